@@ -225,38 +225,15 @@ func (c *cluster) eventually(ctx context.Context, f func(context.Context) error)
 
 // awaitInSync waits until every broker reports that all brokers are live, and a full ISR for every partition.
 func (c *cluster) awaitInSync(ctx context.Context) error {
-	err := c.eventually(ctx, func(ctx context.Context) error {
-		for _, n := range c.brokers() {
-			if err := c.checkInSync(ctx, n); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-	if err != nil {
+	var brokers []*rig.Broker
+	for _, n := range c.brokers() {
+		brokers = append(brokers, &rig.Broker{ID: n.id, Addr: n.addr})
+	}
+	full := func(topic string, p kmsg.MetadataResponseTopicPartition) bool {
+		return rig.InSync(topic, p) && len(p.Replicas) == replicasOf(topic)
+	}
+	if err := c.eventually(ctx, func(ctx context.Context) error { return rig.CheckViews(ctx, brokers, full) }); err != nil {
 		return fmt.Errorf("the cluster is not in sync: %w", err)
-	}
-	return nil
-}
-
-func (c *cluster) checkInSync(ctx context.Context, n *node) error {
-	m, err := rig.Ask[*kmsg.MetadataResponse](ctx, n.addr, kmsg.NewPtrMetadataRequest())
-	if err != nil {
-		return err
-	}
-	var live []int32
-	for _, b := range m.Brokers {
-		live = append(live, b.NodeID)
-	}
-	if setOf(live...) != setOf(c.topology.brokers()...) {
-		return fmt.Errorf("node %d knows the live brokers %v", n.id, live)
-	}
-	for _, t := range m.Topics {
-		for _, p := range t.Partitions {
-			if p.Leader < 0 || len(p.ISR) != replicasOf(*t.Topic) || len(p.Replicas) != replicasOf(*t.Topic) {
-				return fmt.Errorf("node %d says that %s-%d has leader %d, replicas %v and ISR %v", n.id, *t.Topic, p.Partition, p.Leader, p.Replicas, p.ISR)
-			}
-		}
 	}
 	return nil
 }
@@ -264,7 +241,7 @@ func (c *cluster) checkInSync(ctx context.Context, n *node) error {
 // metadata asks the first broker.
 func (c *cluster) metadata(ctx context.Context) (m *kmsg.MetadataResponse, err error) {
 	err = c.eventually(ctx, func(ctx context.Context) error {
-		m, err = rig.Ask[*kmsg.MetadataResponse](ctx, c.brokers()[0].addr, kmsg.NewPtrMetadataRequest())
+		m, err = rig.Metadata(ctx, c.brokers()[0].addr)
 		return err
 	})
 	return m, err

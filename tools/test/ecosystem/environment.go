@@ -63,17 +63,11 @@ func (e *environment) python(script string, args ...string) []string {
 }
 
 // CheckRunning returns an error if a process has exited although the test did not end it.
-func (e *environment) CheckRunning() error {
+func (e *environment) CheckRunning() (err error) {
 	for _, p := range e.processes {
-		select {
-		case <-p.Ended():
-			if p.PID() != 0 {
-				return p.Explain(errors.New("a process exited unexpectedly"))
-			}
-		default:
-		}
+		err = errors.Join(err, p.CheckRunning())
 	}
-	return nil
+	return err
 }
 
 // await calls f until it returns nil. It gives up when patience has run out or a process has exited by itself.

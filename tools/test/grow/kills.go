@@ -36,8 +36,8 @@ var roles = []struct {
 	{"the source", func(_ *cluster, s state, c copying) int32 { return s.partitions[c.partition].Leader }},
 	{"the target", func(_ *cluster, _ state, c copying) int32 { return c.target }},
 	{"the draining broker", func(c *cluster, _ state, _ copying) int32 {
-		if i := slices.IndexFunc(c.nodes, func(n *node) bool { return n.draining }); i >= 0 {
-			return c.nodes[i].id
+		if c.draining != nil {
+			return c.draining.ID
 		}
 		return -1
 	}},
@@ -48,7 +48,7 @@ func (t *trial) awaitBacklog(ctx context.Context) error {
 	for index := range int32(rig.WorkloadPartitions) {
 		id := partitionID{rig.WorkloadTopic, index}
 		err := rig.Eventually(ctx, t.cluster, func(ctx context.Context) error {
-			size, err := t.cluster.nodes[0].sizeOf(ctx, id)
+			size, err := sizeOf(ctx, t.cluster.Nodes[0], id)
 			if err == nil && size < backlogBytes {
 				err = fmt.Errorf("%v has only %d bytes", id, size)
 			}
@@ -81,7 +81,7 @@ func (t *trial) moveWithKills(ctx context.Context, command string) error {
 		if victim == nil {
 			continue
 		}
-		logf("kill -9 %s, node %d, while %v is copied from node %d to node %d", role.name, victim.id, c.partition, s.partitions[c.partition].Leader, c.target)
+		logf("kill -9 %s, node %d, while %v is copied from node %d to node %d", role.name, victim.ID, c.partition, s.partitions[c.partition].Leader, c.target)
 		if err := t.killAndRestart(ctx, victim, s, c); err != nil {
 			return fmt.Errorf("kill %s: %w", role.name, err)
 		}
@@ -124,8 +124,8 @@ func (t *trial) awaitCopying(ctx context.Context) (c copying, err error) {
 			}
 			for _, target := range move.AddingReplicas {
 				c = copying{id, target}
-				copied, targetErr := t.cluster.node(target).sizeOf(ctx, id)
-				total, sourceErr := source.sizeOf(ctx, id)
+				copied, targetErr := sizeOf(ctx, t.cluster.node(target), id)
+				total, sourceErr := sizeOf(ctx, source, id)
 				if err := errors.Join(targetErr, sourceErr); err != nil {
 					return err
 				}
@@ -140,10 +140,10 @@ func (t *trial) awaitCopying(ctx context.Context) (c copying, err error) {
 	return c, errors.Join(err, t.throttle(ctx, holdRate))
 }
 
-func (t *trial) killAndRestart(ctx context.Context, victim *node, before state, c copying) error {
+func (t *trial) killAndRestart(ctx context.Context, victim *rig.Broker, before state, c copying) error {
 	var led, unavailable []partitionID
 	for id, p := range before.partitions {
-		if p.Leader == victim.id {
+		if p.Leader == victim.ID {
 			led = append(led, id)
 			if len(p.ISR) == 1 {
 				unavailable = append(unavailable, id)
@@ -155,10 +155,10 @@ func (t *trial) killAndRestart(ctx context.Context, victim *node, before state, 
 		return err
 	}
 	t.kills++
-	failedOver := func(id partitionID, p kmsg.MetadataResponseTopicPartition) bool {
-		return p.Leader >= 0 && p.Leader != victim.id || slices.Contains(unavailable, id)
+	failedOver := func(topic string, p kmsg.MetadataResponseTopicPartition) bool {
+		return p.Leader >= 0 && p.Leader != victim.ID || slices.Contains(unavailable, partitionID{topic, p.Partition})
 	}
-	if err := rig.Eventually(ctx, t.cluster, func(ctx context.Context) error { return t.cluster.checkViews(ctx, failedOver) }); err != nil {
+	if err := rig.Eventually(ctx, t.cluster, func(ctx context.Context) error { return rig.CheckViews(ctx, t.cluster.Running(), failedOver) }); err != nil {
 		return fmt.Errorf("failover: %w", err)
 	}
 	t.leaders.excuse(unavailable)

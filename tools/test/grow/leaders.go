@@ -50,7 +50,7 @@ func (w *leaderWatch) poll(ctx context.Context, addr string) {
 		if err != nil {
 			continue // the node is not running
 		}
-		if err := checkLeaders(newView(m), slices.Concat(excused, w.currentExcuses())); err != nil {
+		if err := checkLeaders(m, slices.Concat(excused, w.currentExcuses())); err != nil {
 			w.fail(fmt.Errorf("at %s, the node at %s said: %w", time.Now().Format("15:04:05.000"), addr, err))
 		}
 		w.mu.Lock()
@@ -59,10 +59,11 @@ func (w *leaderWatch) poll(ctx context.Context, addr string) {
 	}
 }
 
-func checkLeaders(v view, excused []partitionID) error {
-	for id, p := range v.partitions {
-		if !slices.Contains(v.brokers, p.Leader) && !slices.Contains(excused, id) {
-			return fmt.Errorf("%v has leader %d, replicas %v and ISR %v; the live brokers are %v", id, p.Leader, p.Replicas, p.ISR, v.brokers)
+func checkLeaders(m *kmsg.MetadataResponse, excused []partitionID) error {
+	live := rig.LiveBrokers(m)
+	for id, p := range partitionsOf(m) {
+		if !slices.Contains(live, p.Leader) && !slices.Contains(excused, id) {
+			return fmt.Errorf("%v has leader %d, replicas %v and ISR %v; the live brokers are %v", id, p.Leader, p.Replicas, p.ISR, live)
 		}
 	}
 	return nil

@@ -33,7 +33,7 @@ type trial struct {
 func runScript(ctx context.Context, s script, seed uint64, withKills bool) error {
 	began := time.Now()
 	t := &trial{cluster: &cluster{}, env: append(os.Environ(), "MILLRACE_BROKERS="+s.addresses[0]), withKills: withKills}
-	defer t.cluster.close()
+	defer t.cluster.Kill()
 	logf("$ %s", s.first)
 	err := t.cluster.add(ctx, s.first)
 	if err != nil {
@@ -119,7 +119,7 @@ func (t *trial) drain(ctx context.Context, command string) error {
 	if n == nil {
 		return fmt.Errorf("there is no node %d", id)
 	}
-	n.draining = true
+	t.cluster.draining = n
 	if err := t.move(ctx, command); err != nil {
 		return err
 	}
@@ -161,8 +161,8 @@ func (t *trial) finish(ctx context.Context) (compared int64, err error) {
 	}
 	kept := slices.DeleteFunc(slices.Clone(t.firstVoters), func(id int32) bool { return !slices.Contains(state.voters, id) })
 	switch {
-	case t.mostHolders != 5 || len(t.cluster.nodes) != 3:
-		return 0, fmt.Errorf("the topic was on at most %d brokers, and %d are left; want 5 and 3", t.mostHolders, len(t.cluster.nodes))
+	case t.mostHolders != 5 || len(t.cluster.Nodes) != 3:
+		return 0, fmt.Errorf("the topic was on at most %d brokers, and %d are left; want 5 and 3", t.mostHolders, len(t.cluster.Nodes))
 	case len(state.voters) != 3 || len(kept) != 2:
 		return 0, fmt.Errorf("the voters were %v and are %v; want one of three replaced", t.firstVoters, state.voters)
 	}
@@ -175,12 +175,12 @@ func (t *trial) finish(ctx context.Context) (compared int64, err error) {
 		return 0, err
 	}
 	t.leaders.stop()
-	if err := errors.Join(t.leaders.failure(), t.cluster.awaitInSync(ctx), t.cluster.stop(ctx)); err != nil {
+	if err := errors.Join(t.leaders.failure(), t.cluster.awaitInSync(ctx), t.cluster.Stop(ctx)); err != nil {
 		return 0, err
 	}
 	var logDirs []string
-	for _, n := range t.cluster.nodes {
-		logDirs = append(logDirs, n.data)
+	for _, n := range t.cluster.Nodes {
+		logDirs = append(logDirs, n.Data)
 	}
 	return rig.CompareReplicas(logDirs)
 }

@@ -64,7 +64,7 @@ func startCluster(ctx context.Context, binary, dir string, withKerberos bool) (_
 		err = c.addKerberos(dir)
 	}
 	if err == nil {
-		err = c.start(ctx)
+		err = c.Start(ctx, quietTopic)
 	}
 	if err == nil {
 		err = errors.Join(c.allow(ctx, tenant), c.allow(ctx, quiet))
@@ -73,46 +73,6 @@ func startCluster(ctx context.Context, binary, dir string, withKerberos bool) (_
 		return nil, errors.Join(err, c.close())
 	}
 	return c, nil
-}
-
-// start starts the nodes that are not running, and waits until the quiet user's replicas are all in sync.
-func (c *cluster) start(ctx context.Context) error {
-	for _, n := range c.Nodes {
-		if n.PID() != 0 {
-			continue
-		}
-		err := n.Start()
-		if err != nil {
-			return err
-		}
-	}
-	for _, n := range c.Nodes {
-		err := rig.Eventually(ctx, c, func(ctx context.Context) error { return c.inSync(ctx, n.Addr) })
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (c *cluster) inSync(ctx context.Context, addr string) error {
-	resp, err := describe(ctx, addr, quietTopic)
-	if err != nil {
-		return err
-	}
-	if len(resp.Brokers) != len(c.Nodes) {
-		return fmt.Errorf("%d of %d brokers are live", len(resp.Brokers), len(c.Nodes))
-	}
-	for _, p := range resp.Topics[0].Partitions {
-		if len(p.ISR) != len(p.Replicas) {
-			return fmt.Errorf("partition %d has the ISR %v", p.Partition, p.ISR)
-		}
-	}
-	return nil
-}
-
-func describe(ctx context.Context, addr, topic string) (*kmsg.MetadataResponse, error) {
-	return rig.Ask[*kmsg.MetadataResponse](ctx, addr, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}})
 }
 
 // allow gives a user all rights on its prefix, and waits until every node knows.
@@ -147,12 +107,8 @@ func (c *cluster) client(user string, opts ...kgo.Opt) (*kgo.Client, error) {
 // CheckRunning implements rig.Nodes.
 func (c *cluster) CheckRunning() error {
 	for i, n := range c.Nodes {
-		select {
-		case <-n.Ended():
-			if n.PID() != 0 {
-				return n.Explain(fmt.Errorf("node %d has exited, last seen with %d MiB", i+1, c.limits[i].takePeak()>>20))
-			}
-		default:
+		if err := n.CheckRunning(); err != nil {
+			return fmt.Errorf("node %d was last seen with %d MiB: %w", n.ID, c.limits[i].takePeak()>>20, err)
 		}
 	}
 	return nil
@@ -173,7 +129,7 @@ func (c *cluster) check() (peak int64, err error) {
 
 // replaceLeader kills the leader of a topic's first partition, and returns the time until another node names a new one.
 func (c *cluster) replaceLeader(ctx context.Context, topic string) (time.Duration, error) {
-	resp, err := describe(ctx, c.Nodes[0].Addr, topic)
+	resp, err := rig.Metadata(ctx, c.Nodes[0].Addr, topic)
 	if err != nil {
 		return 0, err
 	}
@@ -187,7 +143,7 @@ func (c *cluster) replaceLeader(ctx context.Context, topic string) (time.Duratio
 		return 0, err
 	}
 	err = rig.Eventually(ctx, c, func(ctx context.Context) error {
-		resp, err := describe(ctx, survivor.Addr, topic)
+		resp, err := rig.Metadata(ctx, survivor.Addr, topic)
 		if err != nil {
 			return err
 		}

@@ -174,7 +174,7 @@ func (t *trial) failOver(ctx context.Context, mix func() attack) error {
 	if took > t.patience {
 		t.failures = append(t.failures, fmt.Errorf("the failover took %v", took))
 	}
-	return t.cluster.start(ctx)
+	return t.cluster.Start(ctx, quietTopic)
 }
 
 // restart kills all nodes, and checks that they recover what the attacks have left, and serve the quiet user again.
@@ -182,7 +182,7 @@ func (t *trial) restart(ctx context.Context) error {
 	_, err := t.cluster.check()
 	err = errors.Join(err, t.cluster.Kill())
 	if err == nil {
-		err = t.cluster.start(ctx)
+		err = t.cluster.Start(ctx, quietTopic)
 	}
 	if err != nil {
 		return fmt.Errorf("restart: %w", err)

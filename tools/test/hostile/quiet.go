@@ -47,7 +47,7 @@ func (o operation) String() string {
 }
 
 func startQuietUser(ctx context.Context, c *cluster) (*quietUser, error) {
-	err := errors.Join(rig.CreateTopic(ctx, c.Bootstrap(), quietTopic, quietPartitions, nil), c.start(ctx))
+	err := errors.Join(rig.CreateTopic(ctx, c.Bootstrap(), quietTopic, quietPartitions, nil), c.Start(ctx, quietTopic))
 	if err != nil {
 		return nil, err
 	}

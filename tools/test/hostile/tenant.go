@@ -149,7 +149,7 @@ func (d *tenantData) storeBombs(ctx context.Context, c *cluster, client *kgo.Cli
 func leaderOf(ctx context.Context, c *cluster, topic string) (leader int32, err error) {
 	err = rig.Eventually(ctx, c, func(ctx context.Context) error {
 		for _, n := range c.Nodes {
-			resp, err := describe(ctx, n.Addr, topic)
+			resp, err := rig.Metadata(ctx, n.Addr, topic)
 			if err != nil || len(resp.Topics[0].Partitions) == 0 {
 				return errors.Join(err, fmt.Errorf("%s does not know %s", n.Addr, topic))
 			}

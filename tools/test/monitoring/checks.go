@@ -11,10 +11,12 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/tools/test/rig"
 )
 
 // checkMetrics lints what the nodes export.
-func checkMetrics(ctx context.Context, all nodes) error {
+func checkMetrics(ctx context.Context, all []*rig.Broker) error {
 	for _, n := range all {
 		for _, path := range []string{"/metrics", "/metrics/partitions"} {
 			text, err := get(ctx, "http://"+n.HTTP+path)

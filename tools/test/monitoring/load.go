@@ -12,7 +12,7 @@ import (
 
 // startLoad starts a light load: a producer, a transactional producer, a consumer group and a share group. The producer
 // also sends one record that is too large, so that there is an error to show. startLoad returns when each client has made progress.
-func startLoad(ctx context.Context, bootstrap string, running nodes) (stop func(), err error) {
+func startLoad(ctx context.Context, bootstrap string, running rig.Nodes) (stop func(), err error) {
 	if err := rig.CreateTopic(ctx, bootstrap, "orders", 6, map[string]*string{"max.message.bytes": new("10000")}); err != nil {
 		return nil, err
 	}

@@ -2,7 +2,6 @@ package monitoring
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 
@@ -38,20 +37,6 @@ func run(ctx context.Context, o options) error {
 	return o.InDir(func(dir string) error { return monitorCluster(ctx, o, dir) })
 }
 
-// nodes implements rig.Nodes.
-type nodes []*rig.Broker
-
-func (all nodes) CheckRunning() error {
-	for _, n := range all {
-		select {
-		case <-n.Ended():
-			return n.Explain(errors.New("a node has exited"))
-		default:
-		}
-	}
-	return nil
-}
-
 func monitorCluster(ctx context.Context, o options, dir string) error {
 	cluster, err := rig.NewCluster(o.Binary, dir, 3, []string{
 		"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "share.coordinator.state.topic.num.partitions=3",
@@ -63,30 +48,29 @@ func monitorCluster(ctx context.Context, o options, dir string) error {
 	if err := cluster.Start(ctx); err != nil {
 		return err
 	}
-	all := nodes(cluster.Nodes)
-	stopLoad, err := startLoad(ctx, cluster.Bootstrap(), all)
+	stopLoad, err := startLoad(ctx, cluster.Bootstrap(), cluster)
 	if err != nil {
 		return err
 	}
 	defer stopLoad()
-	p, err := startPrometheus(filepath.Join(dir, "prometheus"), all)
+	p, err := startPrometheus(filepath.Join(dir, "prometheus"), cluster.Nodes)
 	if err != nil {
 		return err
 	}
 	defer p.Kill()
-	step := func(what string, running nodes, check func(context.Context) error) {
+	step := func(what string, check func(context.Context) error) {
 		if err != nil {
 			return
 		}
-		if err = rig.Eventually(ctx, running, check); err != nil {
+		if err = rig.Eventually(ctx, cluster, check); err != nil {
 			err = fmt.Errorf("%s: %w", what, err)
 			return
 		}
 		fmt.Println("ok ", what)
 	}
-	step("every query of the dashboard returns data", all, p.checkDashboard)
-	step("promtool check metrics", all, func(ctx context.Context) error { return checkMetrics(ctx, all) })
-	step("the healthy cluster raises no alert", all, func(ctx context.Context) error { return p.checkSilent(ctx, dir) })
+	step("every query of the dashboard returns data", p.checkDashboard)
+	step("promtool check metrics", func(ctx context.Context) error { return checkMetrics(ctx, cluster.Nodes) })
+	step("the healthy cluster raises no alert", func(ctx context.Context) error { return p.checkSilent(ctx, dir) })
 	if err != nil {
 		return err
 	}
@@ -95,8 +79,8 @@ func monitorCluster(ctx context.Context, o options, dir string) error {
 		<-ctx.Done()
 		return nil
 	}
-	err = all[0].Kill()
-	step("a killed node raises its alerts", all[1:], func(ctx context.Context) error {
+	err = cluster.Nodes[0].Kill()
+	step("a killed node raises its alerts", func(ctx context.Context) error {
 		return p.checkRaised(ctx, "MillraceNodeDown", "MillraceBrokerFenced", "MillraceUnderReplicated")
 	})
 	return err

@@ -25,7 +25,7 @@ type prometheus struct {
 }
 
 // startPrometheus starts a server with the example configuration, changed to scrape the nodes each second.
-func startPrometheus(dir string, all nodes) (*prometheus, error) {
+func startPrometheus(dir string, all []*rig.Broker) (*prometheus, error) {
 	p := new(prometheus)
 	config, err := os.ReadFile(filepath.Join(filesDir, "prometheus.yml"))
 	if err := errors.Join(err, os.CopyFS(dir, os.DirFS(filesDir)), rig.FindPorts(&p.addr)); err != nil {

@@ -92,6 +92,23 @@ func Ask[Response kmsg.Response](ctx context.Context, addr string, req kmsg.Requ
 	return resp.(Response), nil
 }
 
+// Metadata asks one node about the given topics, or about all if none is given.
+func Metadata(ctx context.Context, addr string, topics ...string) (*kmsg.MetadataResponse, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	for _, topic := range topics {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
+	}
+	return Ask[*kmsg.MetadataResponse](ctx, addr, req)
+}
+
+// LiveBrokers returns the IDs of the brokers in a response.
+func LiveBrokers(m *kmsg.MetadataResponse) (ids []int32) {
+	for _, b := range m.Brokers {
+		ids = append(ids, b.NodeID)
+	}
+	return ids
+}
+
 // Quorum returns the leader and the voters of the metadata quorum. It fails if the node at addr knows no leader.
 func Quorum(ctx context.Context, addr string) (leader int32, voters []int32, err error) {
 	req := kmsg.NewPtrDescribeQuorumRequest()

@@ -15,17 +15,25 @@ type Broker struct {
 	*Process
 	Addr string // HOST:PORT of the listener
 	HTTP string // HOST:PORT of metrics and profiles; empty if disabled
-	// Controller is HOST:PORT of the controller listener of a node of a Cluster with several.
-	Controller string
+
+	// These are set for a node of a Cluster.
+	ID         int32
+	Data       string // the log dir
+	Controller string // HOST:PORT of the controller listener, if there are several nodes
 }
 
 // NewBroker prepares a Millrace process with the given data dir and output file. sets are KEY=VALUE settings.
 func NewBroker(binary, data, log, addr, http string, sets []string) *Broker {
-	command := []string{binary, "serve", "--data-dir", data, "--listen", addr, "--http", http}
+	b := &Broker{Addr: addr, HTTP: http, Process: NewProcess("broker", log, binary, "serve", "--data-dir", data, "--listen", addr, "--http", http)}
+	b.Set(sets...)
+	return b
+}
+
+// Set adds KEY=VALUE settings, from the next start on. The last value of a key applies.
+func (b *Broker) Set(sets ...string) {
 	for _, s := range sets {
-		command = append(command, "--set", s)
+		b.command = append(b.command, "--set", s)
 	}
-	return &Broker{Addr: addr, HTTP: http, Process: NewProcess("broker", log, command...)}
 }
 
 // NewCommand prepares any Kafka-compatible broker from its command line, which is split at spaces.

@@ -4,23 +4,22 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Cluster is one or more Millrace nodes on free loopback ports, each a broker and a controller. Call its methods from
-// one goroutine.
+// Cluster is Millrace nodes on loopback ports. Call its methods from one goroutine.
 type Cluster struct {
-	Nodes []*Broker // Nodes[i] has the ID i+1
-	dir   string
+	Nodes       []*Broker // NewCluster and Add give Nodes[i] the ID i+1
+	binary, dir string
 }
 
-// NewCluster prepares the nodes, with their data and output in dir. sets are KEY=VALUE settings for all nodes.
+// NewCluster prepares nodes on free ports, each a broker and a controller, with their data and output in dir. sets are
+// KEY=VALUE settings for all nodes.
 func NewCluster(binary, dir string, nodes int, sets []string) (*Cluster, error) {
 	addrs := make([]struct{ client, http, controller string }, nodes)
 	var unset []*string
@@ -34,20 +33,25 @@ func NewCluster(binary, dir string, nodes int, sets []string) (*Cluster, error) 
 	for i, a := range addrs {
 		voters = append(voters, fmt.Sprintf("%d@%s", i+1, a.controller))
 	}
-	c := &Cluster{dir: dir}
-	for i, a := range addrs {
-		listeners, own := "listeners=PLAINTEXT://"+a.client, []string{fmt.Sprint("node.id=", i+1)}
+	c := &Cluster{binary: binary, dir: dir}
+	for _, a := range addrs {
+		listeners, quorum := "listeners=PLAINTEXT://"+a.client, []string(nil)
 		if nodes > 1 {
 			listeners += ",CONTROLLER://" + a.controller
-			own = append(own, "controller.listener.names=CONTROLLER", "controller.quorum.voters="+strings.Join(voters, ","))
+			quorum = []string{"controller.listener.names=CONTROLLER", "controller.quorum.voters=" + strings.Join(voters, ",")}
 		}
-		command := []string{binary, "serve", "--data-dir", c.Data(i), "--http", a.http, "--set", listeners}
-		for _, s := range append(own, sets...) {
-			command = append(command, "--set", s)
-		}
-		c.Nodes = append(c.Nodes, &Broker{Addr: a.client, HTTP: a.http, Controller: a.controller, Process: NewProcess("broker", c.Data(i)+".log", command...)})
+		c.Add(a.client, a.http, slices.Concat([]string{listeners}, quorum, sets)...).Controller = a.controller
 	}
 	return c, nil
+}
+
+// Add prepares a node with the next ID. Its KEY=VALUE settings must have a listener at addr.
+func (c *Cluster) Add(addr, http string, sets ...string) *Broker {
+	n := &Broker{ID: int32(len(c.Nodes) + 1), Addr: addr, HTTP: http, Data: c.Data(len(c.Nodes))}
+	n.Process = NewProcess(fmt.Sprint("node ", n.ID), n.Data+".log", c.binary, "serve", "--data-dir", n.Data, "--http", http)
+	n.Set(append([]string{fmt.Sprint("node.id=", n.ID)}, sets...)...)
+	c.Nodes = append(c.Nodes, n)
+	return n
 }
 
 // Data returns the log dir of Nodes[i].
@@ -62,9 +66,21 @@ func (c *Cluster) Bootstrap() string {
 	return strings.Join(addrs, ",")
 }
 
-// Start starts the nodes that are not running. It returns when every node reports that all brokers are live and that
-// every partition has a leader and all its replicas in sync.
-func (c *Cluster) Start(ctx context.Context) error {
+// Running returns the nodes that have been started, and not been killed or stopped.
+func (c *Cluster) Running() []*Broker {
+	return slices.DeleteFunc(slices.Clone(c.Nodes), func(n *Broker) bool { return n.PID() == 0 })
+}
+
+// CheckRunning implements Nodes.
+func (c *Cluster) CheckRunning() (err error) {
+	for _, n := range c.Nodes {
+		err = errors.Join(err, n.CheckRunning())
+	}
+	return err
+}
+
+// Launch starts the nodes that are not running, and does not wait for them.
+func (c *Cluster) Launch() error {
 	for _, n := range c.Nodes {
 		if n.PID() != 0 {
 			continue
@@ -73,37 +89,40 @@ func (c *Cluster) Start(ctx context.Context) error {
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, startLimit)
-	defer cancel()
-	for _, n := range c.Nodes {
-		for err := c.inSync(n.Addr); err != nil; err = c.inSync(n.Addr) {
-			if ended := n.StayAlive(ctx, 20*time.Millisecond); ended != nil {
-				return fmt.Errorf("wait for %s: %w (last: %w)", n.Addr, ended, err)
-			}
-		}
-	}
 	return nil
 }
 
-// inSync makes one attempt to see the state that Start waits for.
-func (c *Cluster) inSync(addr string) error {
-	conn, err := net.DialTimeout("tcp", addr, time.Second)
-	if err != nil {
+// Start launches the nodes, and waits until each reports that all brokers are live and that the partitions are InSync.
+// It looks at the given topics, or at all if none is given.
+func (c *Cluster) Start(ctx context.Context, topics ...string) error {
+	if err := c.Launch(); err != nil {
 		return err
 	}
-	defer conn.Close()
-	req, resp := kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()
-	req.Version, resp.Version = 1, 1
-	if err := errors.Join(conn.SetDeadline(time.Now().Add(10*time.Second)), RoundTrip(conn, req, resp)); err != nil {
-		return err
-	}
-	if len(resp.Brokers) != len(c.Nodes) {
-		return fmt.Errorf("%d of %d brokers are live", len(resp.Brokers), len(c.Nodes))
-	}
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			if p.Leader < 0 || len(p.ISR) != len(p.Replicas) {
-				return fmt.Errorf("%s-%d has leader %d and ISR %v", *t.Topic, p.Partition, p.Leader, p.ISR)
+	return Eventually(ctx, c, func(ctx context.Context) error { return CheckViews(ctx, c.Nodes, InSync, topics...) })
+}
+
+// InSync reports whether a partition has a leader, and all its replicas are in the ISR.
+func InSync(_ string, p kmsg.MetadataResponseTopicPartition) bool {
+	return p.Leader >= 0 && len(p.ISR) == len(p.Replicas)
+}
+
+// CheckViews sends a Metadata request for the given topics, or for all, to each of the brokers. It returns an error
+// unless each lists exactly these brokers as live, and accept holds for every partition.
+func CheckViews(ctx context.Context, brokers []*Broker, accept func(topic string, p kmsg.MetadataResponseTopicPartition) bool, topics ...string) error {
+	for _, n := range brokers {
+		m, err := Metadata(ctx, n.Addr, topics...)
+		if err != nil {
+			return err
+		}
+		live := LiveBrokers(m)
+		if len(live) != len(brokers) || slices.ContainsFunc(brokers, func(b *Broker) bool { return !slices.Contains(live, b.ID) }) {
+			return fmt.Errorf("node %d lists the live brokers %v, but %d are running", n.ID, live, len(brokers))
+		}
+		for _, t := range m.Topics {
+			for _, p := range t.Partitions {
+				if !accept(*t.Topic, p) {
+					return fmt.Errorf("node %d says that %s-%d has leader %d, replicas %v and ISR %v", n.ID, *t.Topic, p.Partition, p.Leader, p.Replicas, p.ISR)
+				}
 			}
 		}
 	}

@@ -8,9 +8,7 @@ import (
 // Set adds KEY=VALUE settings to all nodes, from their next start on. The last value of a key applies.
 func (c *Cluster) Set(sets ...string) {
 	for _, n := range c.Nodes {
-		for _, s := range sets {
-			n.command = append(n.command, "--set", s)
-		}
+		n.Set(sets...)
 	}
 }
 

@@ -62,8 +62,24 @@ func (p *Process) StayAlive(ctx context.Context, d time.Duration) error {
 	case <-time.After(d):
 		return nil
 	case <-p.ended:
-		return p.Explain(fmt.Errorf("%s exited unexpectedly: %v", p.name, p.result))
+		return p.unexpectedExit()
 	}
+}
+
+// CheckRunning returns an error if the process has exited, and neither Kill nor Stop has been called.
+func (p *Process) CheckRunning() error {
+	select {
+	case <-p.ended:
+		if p.cmd != nil {
+			return p.unexpectedExit()
+		}
+	default:
+	}
+	return nil
+}
+
+func (p *Process) unexpectedExit() error {
+	return p.Explain(fmt.Errorf("%s exited unexpectedly: %v", p.name, p.result))
 }
 
 // Kill sends SIGKILL and waits for the process to exit.

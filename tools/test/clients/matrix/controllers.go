@@ -62,11 +62,14 @@ func (m *matrix) controllerTools(ctx context.Context) error {
 	defer tools.stop()
 	for _, s := range controllerSecurities {
 		c := &controllerCluster{controllerSecurity: s, dir: filepath.Join(m.dir, "controllers-"+s.name)}
-		err := c.start(ctx, m.Binary)
+		if c.Cluster, err = rig.NewCluster(m.Binary, c.dir, 0, nil); err != nil {
+			return err
+		}
+		err := c.start(ctx)
 		if err == nil {
 			c.check(tools, &m.report)
 		}
-		if err := errors.Join(err, rig.Together(c.controllers, (*rig.Broker).Kill)); err != nil {
+		if err := errors.Join(err, c.Kill()); err != nil {
 			return fmt.Errorf("%s: %w", s.name, err)
 		}
 	}
@@ -75,13 +78,13 @@ func (m *matrix) controllerTools(ctx context.Context) error {
 
 // controllerCluster has the controllers 1 to 3 and the broker 4.
 type controllerCluster struct {
+	*rig.Cluster
 	controllerSecurity
-	dir         string
-	controllers []*rig.Broker
+	dir string
 }
 
 // start returns when the cluster has the topic "orders" and the SCRAM users, and the broker has stopped.
-func (c *controllerCluster) start(ctx context.Context, binary string) error {
+func (c *controllerCluster) start(ctx context.Context) error {
 	var addrs, web [4]string
 	if err := errors.Join(c.writeFiles(), rig.FindPorts(&addrs[0], &addrs[1], &addrs[2], &addrs[3], &web[0], &web[1], &web[2], &web[3])); err != nil {
 		return err
@@ -95,28 +98,17 @@ func (c *controllerCluster) start(ctx context.Context, binary string) error {
 		sets = append(sets, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 			"super.users=User:ANONYMOUS;User:admin;User:CN=admin")
 	}
-	node := func(i int, role, listener string) *rig.Broker {
-		data := filepath.Join(c.dir, fmt.Sprint("node", i+1))
-		command := []string{binary, "serve", "--data-dir", data, "--http", web[i]}
-		for _, s := range append([]string{fmt.Sprint("node.id=", i+1), "process.roles=" + role, "listeners=" + listener + "://" + addrs[i]}, sets...) {
-			command = append(command, "--set", s)
-		}
-		return &rig.Broker{Addr: addrs[i], HTTP: web[i], Process: rig.NewProcess(role, data+".log", command...)}
-	}
 	for i := range 3 {
-		n := node(i, "controller", "CONTROLLER")
-		if err := n.Start(); err != nil {
-			return err
-		}
-		c.controllers = append(c.controllers, n)
+		c.Add(addrs[i], web[i], "process.roles=controller", "listeners=CONTROLLER://"+addrs[i])
 	}
-	broker := node(3, "broker", "PLAINTEXT")
-	if err := broker.Start(); err != nil {
+	broker := c.Add(addrs[3], web[3], "process.roles=broker", "listeners=PLAINTEXT://"+addrs[3])
+	c.Set(sets...)
+	if err := c.Launch(); err != nil {
 		return err
 	}
-	for _, n := range append(c.controllers, broker) {
+	for _, n := range c.Nodes {
 		if err := awaitReady(ctx, n); err != nil {
-			return errors.Join(err, broker.Kill())
+			return err
 		}
 	}
 	return errors.Join(rig.WithAdmin(broker.Addr, func(adm *kadm.Client) error { return prepareControllerCluster(ctx, adm) }), broker.Stop(ctx))
@@ -171,12 +163,12 @@ func (c *controllerCluster) check(tools *toolRunner, r *report) {
 			s.steps[j].args = login(user) + s.steps[j].args
 			s.steps[j].toController = true
 		}
-		r.cell(s.tool+" on controllers, "+c.name, s.summary, tools.check(s.tool, c.controllers[i%3].Addr, s.steps))
+		r.cell(s.tool+" on controllers, "+c.name, s.summary, tools.check(s.tool, c.Nodes[i%3].Addr, s.steps))
 	}
 	for i, s := range controllerScripts() {
 		run(i, "admin", s)
 	}
-	r.cell("kafka-topics on controllers, "+c.name, "--bootstrap-server fails without a time-out", tools.check("kafka-topics", c.controllers[0].Addr,
+	r.cell("kafka-topics on controllers, "+c.name, "--bootstrap-server fails without a time-out", tools.check("kafka-topics", c.Nodes[0].Addr,
 		[]toolStep{{args: login("admin") + "--list", output: "UnsupportedVersionException", status: 1}}))
 	if !c.authorizer {
 		return

@@ -157,19 +157,7 @@ func (s *Setup) Enroll(ctx context.Context, acls ...*kadm.ACLBuilder) error {
 	if err != nil {
 		return err
 	}
-	return rig.Eventually(ctx, s, func(ctx context.Context) error { return s.checkACLs(ctx, created) })
-}
-
-// CheckRunning implements rig.Nodes.
-func (s *Setup) CheckRunning() error {
-	for _, n := range s.cluster.Nodes {
-		select {
-		case <-n.Ended():
-			return n.Explain(errors.New("a node has exited"))
-		default:
-		}
-	}
-	return nil
+	return rig.Eventually(ctx, s.cluster, func(ctx context.Context) error { return s.checkACLs(ctx, created) })
 }
 
 // checkACLs returns an error unless every node has the given number of ACLs.
