@@ -110,12 +110,7 @@ func (d *disk) remount(ctx context.Context) error {
 func retry(ctx context.Context, f func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	for {
-		err := f()
-		if err == nil || rig.Sleep(ctx, 20*time.Millisecond) != nil {
-			return err
-		}
-	}
+	return rig.Retry(ctx, 20*time.Millisecond, f)
 }
 
 func (d *disk) filler() string { return filepath.Join(d.root, "filler") }

@@ -140,10 +140,8 @@ func (f *filler) awaitWritable(ctx context.Context) error {
 					return fmt.Errorf("produce to %s-%d: %w", f.topic, p, err)
 				}
 			}
-			select {
-			case <-ctx.Done():
+			if rig.Sleep(ctx, 20*time.Millisecond) != nil {
 				return fmt.Errorf("%s-%d is not writable: %w", f.topic, p, err)
-			case <-time.After(20 * time.Millisecond):
 			}
 		}
 	}

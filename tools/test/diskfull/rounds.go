@@ -216,7 +216,7 @@ func (r *rounds) refusesToFill(ctx context.Context) error {
 // commit commits an offset for a new group and reads it back.
 func (r *rounds) commit(ctx context.Context, group string, at int64) error {
 	return rig.WithAdmin(r.o.Listen, func(adm *kadm.Client) error {
-		err := eventually(ctx, func() error {
+		err := rig.Retry(ctx, 50*time.Millisecond, func() error {
 			var offsets kadm.Offsets
 			offsets.AddOffset(keptTopic, 0, at, -1)
 			return adm.CommitAllOffsets(ctx, group, offsets)
@@ -230,7 +230,7 @@ func (r *rounds) commit(ctx context.Context, group string, at int64) error {
 }
 
 func (r *rounds) committed(ctx context.Context, adm *kadm.Client, group string) error {
-	return eventually(ctx, func() error {
+	return rig.Retry(ctx, 50*time.Millisecond, func() error {
 		offsets, err := adm.FetchOffsets(ctx, group)
 		if err != nil {
 			return err
@@ -307,10 +307,8 @@ func (r *rounds) awaitProducerProgress(ctx context.Context) error {
 		if _, now, _ := r.history.Counts(); now > before {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if rig.Sleep(ctx, 5*time.Millisecond) != nil {
 			return fmt.Errorf("the idempotent producer made no progress: %w", context.Cause(ctx))
-		case <-time.After(5 * time.Millisecond):
 		}
 	}
 }

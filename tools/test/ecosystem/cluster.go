@@ -5,9 +5,7 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/tools/test/rig"
 )
@@ -67,19 +65,7 @@ func (c *cluster) createTopics(ctx context.Context, topics ...string) error {
 }
 
 func (c *cluster) setGroupConfig(ctx context.Context, group, name, value string) error {
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Value: &value}},
-	}}
-	resp, err := req.RequestWith(ctx, c.client)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.Resources[0].ErrorCode)
-	}
-	if err != nil {
-		return fmt.Errorf("set %s of group %s: %w", name, group, err)
-	}
-	return nil
+	return rig.ConfigureGroup(ctx, c.Bootstrap(), c, group, map[string]string{name: value})
 }
 
 // produce writes records exactly once, partitioned by key as the Java client does, and waits for the acknowledgements.

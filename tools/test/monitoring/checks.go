@@ -19,7 +19,7 @@ import (
 func checkMetrics(ctx context.Context, all []*rig.Broker) error {
 	for _, n := range all {
 		for _, path := range []string{"/metrics", "/metrics/partitions"} {
-			text, err := get(ctx, "http://"+n.HTTP+path)
+			text, err := rig.Get(ctx, "http://"+n.HTTP+path)
 			if err == nil {
 				err = promtool(ctx, text, "check", "metrics")
 			}
@@ -86,7 +86,7 @@ func (p *prometheus) checkSilent(ctx context.Context, dir string) error {
 			}
 		}
 	}
-	body, err := get(ctx, "http://"+p.addr+"/api/v1/rules")
+	body, err := rig.Get(ctx, "http://"+p.addr+"/api/v1/rules")
 	if err := errors.Join(err, json.Unmarshal(body, &rules)); err != nil {
 		return err
 	}

@@ -6,8 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"net/url"
 	"os"
 	"os/exec"
@@ -53,7 +51,7 @@ type sample struct {
 }
 
 func (p *prometheus) query(ctx context.Context, query string) ([]sample, error) {
-	body, err := get(ctx, "http://"+p.addr+"/api/v1/query?query="+url.QueryEscape(query))
+	body, err := rig.Get(ctx, "http://"+p.addr+"/api/v1/query?query="+url.QueryEscape(query))
 	if err != nil {
 		return nil, err
 	}
@@ -74,23 +72,6 @@ func (p *prometheus) wantData(ctx context.Context, query string) error {
 		}
 	}
 	return fmt.Errorf("no data for %s", query)
-}
-
-func get(ctx context.Context, address string) ([]byte, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
-	if err != nil {
-		return nil, err
-	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return nil, err
-	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(resp.Body)
-	if err == nil && resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("GET %s: %s: %s", address, resp.Status, body)
-	}
-	return body, err
 }
 
 // promtool runs that program in filesDir.

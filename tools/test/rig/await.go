@@ -28,6 +28,16 @@ func Sleep(ctx context.Context, d time.Duration) error {
 	return context.Cause(ctx)
 }
 
+// Retry calls f, with a pause between the calls, until it returns nil or ctx ends. It returns the last error of f.
+func Retry(ctx context.Context, pause time.Duration, f func() error) error {
+	for {
+		err := f()
+		if err == nil || Sleep(ctx, pause) != nil {
+			return err
+		}
+	}
+}
+
 // Together calls f for all values at the same time, and returns the errors of all calls.
 func Together[T any](values []T, f func(T) error) error {
 	errs := make([]error, len(values))

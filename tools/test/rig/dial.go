@@ -3,7 +3,10 @@ package rig
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
+	"io"
 	"net"
+	"net/http"
 	"sync/atomic"
 	"time"
 
@@ -34,4 +37,22 @@ func Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 		return (&tls.Dialer{NetDialer: dialer, Config: config}).DialContext(ctx, network, addr)
 	}
 	return dialer.DialContext(ctx, network, addr)
+}
+
+// Get returns the body of an HTTP response. Any status but 200 is an error.
+func Get(ctx context.Context, address string) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	if err == nil && resp.StatusCode != http.StatusOK {
+		err = fmt.Errorf("GET %s: %s: %s", address, resp.Status, body)
+	}
+	return body, err
 }

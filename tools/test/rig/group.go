@@ -142,10 +142,8 @@ func (c *Consumer) AwaitReading(ctx context.Context, d time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
 	for c.Records() == 0 {
-		select {
-		case <-ctx.Done():
+		if Sleep(ctx, 10*time.Millisecond) != nil {
 			return fmt.Errorf("group %s has read no records: %w", c.group, context.Cause(ctx))
-		case <-time.After(10 * time.Millisecond):
 		}
 	}
 	return nil
@@ -225,10 +223,8 @@ func fetchOffsets(ctx context.Context, adm *kadm.Client, group string) (kadm.Off
 		if err == nil || !kerr.IsRetriable(err) {
 			return offsets, err
 		}
-		select {
-		case <-ctx.Done():
+		if Sleep(ctx, 50*time.Millisecond) != nil {
 			return nil, err
-		case <-time.After(50 * time.Millisecond):
 		}
 	}
 }

@@ -19,19 +19,10 @@ const probeEvery = 2 * time.Millisecond
 // awaitServing waits until the broker answers ListOffsets for every partition of the topic, or ApiVersions if topic is
 // "".
 func awaitServing(ctx context.Context, addr, topic string, partitions int) error {
-	tick := time.NewTicker(probeEvery)
-	defer tick.Stop()
-	for {
-		err := serves(addr, topic, partitions)
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("wait for %s to serve: %w (last: %w)", addr, context.Cause(ctx), err)
-		case <-tick.C:
-		}
+	if err := Retry(ctx, probeEvery, func() error { return serves(addr, topic, partitions) }); err != nil {
+		return fmt.Errorf("wait for %s to serve: %w (last: %w)", addr, context.Cause(ctx), err)
 	}
+	return nil
 }
 
 // serves makes one attempt.

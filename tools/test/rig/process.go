@@ -1,11 +1,14 @@
 package rig
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -124,6 +127,18 @@ func (p *Process) PID() int {
 		return 0
 	}
 	return p.cmd.Process.Pid
+}
+
+// Resources returns the resident memory of the running process, and the numbers of its open files and memory maps.
+func (p *Process) Resources() (rssBytes, files, maps int64, err error) {
+	dir := fmt.Sprint("/proc/", p.PID())
+	status, statusErr := os.ReadFile(dir + "/status")
+	open, filesErr := os.ReadDir(dir + "/fd")
+	mapped, mapsErr := os.ReadFile(dir + "/maps")
+	_, rss, _ := strings.Cut(string(status), "VmRSS:")
+	var kib int64
+	_, err = fmt.Sscan(rss, &kib)
+	return kib << 10, int64(len(open)), int64(bytes.Count(mapped, []byte("\n"))), cmp.Or(statusErr, filesErr, mapsErr, err)
 }
 
 // Explain adds the end of the process's output to an error.

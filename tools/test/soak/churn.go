@@ -142,10 +142,8 @@ func (c *churn) gone(ctx context.Context, data string) error {
 			if err != nil || len(left) == 0 {
 				return err
 			}
-			select {
-			case <-ctx.Done():
+			if rig.Sleep(ctx, 100*time.Millisecond) != nil {
 				return fmt.Errorf("%d directories of deleted topics are left: %s", len(left), strings.Join(left, ", "))
-			case <-time.After(100 * time.Millisecond):
 			}
 		}
 	})

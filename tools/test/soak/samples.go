@@ -1,17 +1,15 @@
 package soak
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"io/fs"
-	"net/http"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
+
+	"millrace/tools/test/rig"
 )
 
 // sample is the broker's resource use at one point in time.
@@ -26,29 +24,13 @@ type sample struct {
 	entries    int64 // files and directories below the data dir
 }
 
-// take measures the process pid. An error means that it has just ended or is not there yet.
-func take(ctx context.Context, pid int, metrics, data string) (sample, error) {
-	s := sample{at: time.Now()}
-	proc := fmt.Sprintf("/proc/%d", pid)
-	status, err := os.ReadFile(filepath.Join(proc, "status"))
-	if err != nil {
+// take measures the broker. An error means that it has just ended or is not there yet.
+func take(ctx context.Context, b *rig.Broker, data string) (s sample, err error) {
+	s.at = time.Now()
+	if s.rssBytes, s.files, s.maps, err = b.Resources(); err != nil {
 		return s, err
 	}
-	if s.rssBytes, err = field(status, "VmRSS:"); err != nil {
-		return s, err
-	}
-	s.rssBytes *= 1024
-	fds, err := os.ReadDir(filepath.Join(proc, "fd"))
-	if err != nil {
-		return s, err
-	}
-	s.files = int64(len(fds))
-	maps, err := os.ReadFile(filepath.Join(proc, "maps"))
-	if err != nil {
-		return s, err
-	}
-	s.maps = int64(bytes.Count(maps, []byte{'\n'}))
-	if err := s.ask(ctx, metrics); err != nil {
+	if err := s.ask(ctx, b.HTTP); err != nil {
 		return s, err
 	}
 	s.entries, err = count(data)
@@ -72,16 +54,7 @@ func field(text []byte, name string) (int64, error) {
 func (s *sample) ask(ctx context.Context, addr string) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/metrics", nil)
-	if err != nil {
-		return err
-	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
+	text, err := rig.Get(ctx, "http://"+addr+"/metrics")
 	if err != nil {
 		return err
 	}

@@ -211,7 +211,7 @@ func (s *soak) watch(ctx context.Context, i int, d time.Duration) error {
 		if err := s.broker.StayAlive(ctx, min(s.sampleEvery(), time.Until(until))); err != nil {
 			return err
 		}
-		x, err := take(ctx, s.broker.PID(), s.o.HTTP, s.data)
+		x, err := take(ctx, s.broker, s.data)
 		if err != nil {
 			return fmt.Errorf("take a sample: %w", err)
 		}

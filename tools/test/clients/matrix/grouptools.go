@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"regexp"
 	"strings"
 
@@ -13,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/tools/test/rig"
 )
 
 // groupTools runs Apache Kafka's tools for consumer, share and streams groups, and for client metrics.
@@ -191,12 +191,7 @@ func (m *matrix) findMetric(series *regexp.Regexp) error {
 // metricsPages returns the metrics of all nodes, one page after the other.
 func (m *matrix) metricsPages() (pages string, err error) {
 	for _, node := range m.cluster.Nodes {
-		resp, err := http.Get("http://" + node.HTTP + "/metrics")
-		if err != nil {
-			return "", err
-		}
-		page, err := io.ReadAll(resp.Body)
-		resp.Body.Close()
+		page, err := rig.Get(context.Background(), "http://"+node.HTTP+"/metrics")
 		if err != nil {
 			return "", err
 		}

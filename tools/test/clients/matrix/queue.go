@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/tools/test/rig"
 )
 
 const (
@@ -73,10 +75,8 @@ func (m *matrix) writeToFullQueue(ctx context.Context, c client) error {
 // drainQueue reads and commits the records of a queue, in the group of the same name.
 func (m *matrix) drainQueue(ctx context.Context, name string) error {
 	for !m.logged("topic=" + name + " partition=0 code=NOT_ENOUGH_REPLICAS") {
-		select {
-		case <-ctx.Done():
+		if rig.Sleep(ctx, 50*time.Millisecond) != nil {
 			return fmt.Errorf("no batch was refused: %w", ctx.Err())
-		case <-time.After(50 * time.Millisecond):
 		}
 	}
 	cl, err := m.connect(kgo.ConsumerGroup(name), kgo.ConsumeTopics(name), kgo.DisableAutoCommit())

@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/tools/test/rig"
 )
 
 // topic is a written topic and what it holds.
@@ -104,10 +106,8 @@ func (m *matrix) awaitMembers(ctx context.Context, group string, members int) er
 		if g := described[group]; g.State == "Stable" && len(g.Members) == members {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if rig.Sleep(ctx, 50*time.Millisecond) != nil {
 			return fmt.Errorf("group %s is %s with %d members: %w", group, described[group].State, len(described[group].Members), ctx.Err())
-		case <-time.After(50 * time.Millisecond):
 		}
 	}
 }

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"net"
-	"os"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -171,25 +169,12 @@ func (n *node) longestWait(done <-chan struct{}) (worst time.Duration) {
 
 // resources reports the process's resident memory, open files and memory maps.
 func (n *node) resources(r *report, when string) error {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.PID()))
+	rssBytes, files, maps, err := n.Resources()
 	if err != nil {
 		return err
 	}
-	var rss int
-	_, field, _ := strings.Cut(string(status), "VmRSS:")
-	if _, err := fmt.Sscan(field, &rss); err != nil {
-		return fmt.Errorf("resident memory: %w", err)
-	}
-	fds, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", n.PID()))
-	if err != nil {
-		return err
-	}
-	maps, err := os.ReadFile(fmt.Sprintf("/proc/%d/maps", n.PID()))
-	if err != nil {
-		return err
-	}
-	r.number("RSS "+when, rss*1024/1e6, rssLimit, " MB")
-	r.number("open files "+when, len(fds), filesLimit, "")
-	r.number("maps "+when, bytes.Count(maps, []byte("\n")), 0, "")
+	r.number("RSS "+when, int(rssBytes/1e6), rssLimit, " MB")
+	r.number("open files "+when, int(files), filesLimit, "")
+	r.number("maps "+when, int(maps), 0, "")
 	return nil
 }
