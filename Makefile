@@ -136,7 +136,7 @@ test.ecosystem = go run ./tools/test ecosystem $(ARGS)
 ##   authorization: compare the authorization of every API with Apache Kafka's recorded answers (ARGS=-record renews them)
 test.authorization = $(GO_TEST) ./tools/test/authorization -run TestEveryAPIIsAuthorizedAsInKafka $(ARGS)
 ##   console: use the web console in headless Chromium against three nodes (installs Debian's chromium)
-test.console = tools/test/deps/install chromium && go run ./tools/test/browser $(ARGS)
+test.console = tools/test/deps/install chromium && go run -C tools/test/browser . --binary $(CURDIR)/bin/millrace $(ARGS)
 ##   http-api: test the HTTP API against its OpenAPI description with schemathesis (longer: ARGS="--max-examples 500")
 test.http-api = tools/test/httpapi/run.sh $(ARGS)
 ##   monitoring: check the alerts and the dashboard with a real Prometheus that scrapes three nodes (ARGS=--hold keeps them)
@@ -217,6 +217,7 @@ lint:
 	$(NO_URING) go vet -C bench/mqload ./...
 	$(STATICCHECK) $(INVARIANTS) ./...
 	$(STATICCHECK) ./segment/invariant ./broker/cluster/clock
+	cd tools/test/browser && go vet . && $(STATICCHECK) .
 	@if command -v golangci-lint >/dev/null; then golangci-lint run --build-tags uring ./...; fi
 
 ## fmt: format all Go files

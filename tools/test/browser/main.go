@@ -1,6 +1,8 @@
 // Command browser uses the web console in headless Chromium, against three nodes. It first does an operator's tasks
 // without authentication, and then restarts the cluster with logins and ACLs. A script error or a violation of the content
 // security policy on any page fails the run. After a failure it keeps a screenshot and the nodes' logs.
+//
+// It is a module of its own, so that the broker's module does not depend on chromedp.
 package main
 
 import (
