@@ -13,18 +13,19 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"millrace/net/wait"
 	"millrace/replication/isr"
 	"millrace/segment"
 )
 
 const (
-	// The pause between two attempts to repair a log grows from the first limit to the second.
-	minRepairPause = 50 * time.Millisecond
-	maxRepairPause = 2 * time.Second
 	// maxPatchBytes and maxPatches bound the memory of a node's patches. A larger range is discarded and copied again.
 	maxPatchBytes = 32 << 20
 	maxPatches    = 2
 )
+
+// The pause between two attempts to repair a log grows from the first limit to the second.
+var repairBackoff = wait.Backoff{First: 50 * time.Millisecond, Max: 2 * time.Second}
 
 // repairs is what the repairs of a node share.
 type repairs struct {
@@ -77,18 +78,17 @@ func (p *Partition) setCorruption(c isr.Corruption) {
 // or make a patch possible: a scrub, a truncation, retention, or a broker that returns.
 func (p *Partition) repair() {
 	logged := ""
-	for pause := minRepairPause; ; pause = min(2*pause, maxRepairPause) {
+	for n := 0; ; n++ {
+		pause := repairBackoff.Delay(n)
 		state, err := p.patchAll()
-		if err != nil && state == isr.Patching && pause == maxRepairPause && err.Error() != logged {
+		if err != nil && state == isr.Patching && pause == repairBackoff.Max && err.Error() != logged {
 			logged = err.Error()
 			p.logFailure(slog.LevelError, "failed to repair a corrupt replica; retrying", err)
 		}
 		if p.endAttempt(state) {
 			return
 		}
-		select {
-		case <-time.After(pause):
-		case <-p.node.repairs.ctx.Done():
+		if !wait.Sleep(p.node.repairs.ctx.Done(), pause) {
 			return
 		}
 	}

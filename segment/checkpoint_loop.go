@@ -231,13 +231,3 @@ func (b notifier) wait(quit <-chan struct{}) bool {
 		return true
 	}
 }
-
-// pause sleeps for d. It returns false if quit is closed first.
-func pause(quit <-chan struct{}, d time.Duration) bool {
-	select {
-	case <-quit:
-		return false
-	case <-time.After(d):
-		return true
-	}
-}

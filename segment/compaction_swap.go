@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/net/wait"
 	"millrace/segment/filecache"
 	"millrace/segment/vfs"
 )
@@ -240,7 +241,7 @@ func (w *swap) retryUntilSpace(ctx context.Context, f func() error) error {
 			return err
 		}
 		l.dir.deleter.Expedite()
-		if !pause(ctx.Done(), memoryPollInterval) {
+		if !wait.Sleep(ctx.Done(), memoryPollInterval) {
 			return err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"millrace/net/wait"
 	"millrace/segment/endfile"
 	"millrace/segment/space"
 )
@@ -82,7 +83,7 @@ func (e *durableEnds) run() {
 		if e.dir.Err() == nil && e.dir.damage.Write() == nil {
 			_ = e.Update() // housekeeping tries again, and reports a failure
 		}
-		pause(e.quit, min(max(endsPauseFactor*time.Since(begun), minEndsPause), maxEndsPause))
+		wait.Sleep(e.quit, min(max(endsPauseFactor*time.Since(begun), minEndsPause), maxEndsPause))
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/net/wait"
 	"millrace/segment/throttle"
 	"millrace/segment/vfs"
 )
@@ -157,7 +158,7 @@ func (s *scrubber) awaitSealed(x suspect) bool {
 		if x.rollIfActive() {
 			return true
 		}
-		if !pause(s.ctx.Done(), sealWaitInterval) {
+		if !wait.Sleep(s.ctx.Done(), sealWaitInterval) {
 			return false
 		}
 	}

@@ -3,6 +3,7 @@ package segment
 import (
 	"time"
 
+	"millrace/net/wait"
 	"millrace/segment/moment"
 )
 
@@ -44,7 +45,7 @@ func (s *journalPreallocator) allocate() {
 	d := s.dir
 	for d.opts.Commit != commitDirect && d.journal.NeedsFile() && s.canAllocate() {
 		urgent := func() bool { return d.deferWriteback() || d.backpressure.Stalled() }
-		yield := func(t time.Duration) bool { return !urgent() && pause(s.quit, t) && !urgent() }
+		yield := func(t time.Duration) bool { return !urgent() && wait.Sleep(s.quit, t) && !urgent() }
 		err := d.createJournalDir()
 		if err == nil {
 			err = d.journal.Prepare(d.space.HasRoom, yield) // the last free space is left to the logs

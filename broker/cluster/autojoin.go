@@ -2,12 +2,12 @@ package cluster
 
 import (
 	"context"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/net/server"
+	"millrace/net/wait"
 )
 
 // BecomeVoter has the controller add this node to the voters, on behalf of the given client. It retries until the node is
@@ -35,9 +35,6 @@ func (c *Client) BecomeVoter(ctx context.Context, as server.Client, answered fun
 			reason = *message
 		}
 		c.log.Warn("failed to become a voter; retrying", "err", reason)
-		select {
-		case <-time.After(waitLogInterval):
-		case <-ctx.Done():
-		}
+		wait.Sleep(ctx.Done(), waitLogInterval)
 	}
 }

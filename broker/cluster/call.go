@@ -10,15 +10,13 @@ import (
 
 	"millrace/broker/cluster/transport"
 	"millrace/broker/meta"
+	"millrace/net/wait"
 	"millrace/replication/isr"
 	"millrace/replication/quorum"
 )
 
-// The pause before a request is repeated doubles from minRetry to maxRetry. A new leader ends the pause.
-const (
-	minRetry = time.Millisecond
-	maxRetry = 100 * time.Millisecond
-)
+// callBackoff gives the pause before a request is repeated. A new leader ends the pause.
+var callBackoff = wait.Backoff{First: time.Millisecond, Max: 100 * time.Millisecond}
 
 var (
 	errNoLeader      = fmt.Errorf("%w: the metadata quorum has no leader", transport.ErrNotSent)
@@ -27,7 +25,7 @@ var (
 
 // call sends a request to the active controller, and repeats it while that is safe. ctx must end with c.ctx.
 func (c *Client) call(ctx context.Context, req request) (reply, error) {
-	for pause := minRetry; ; pause = min(2*pause, maxRetry) {
+	for n := 0; ; n++ {
 		if ctx.Err() != nil {
 			return reply{}, fmt.Errorf("%s: %w", req.operation(), context.Cause(ctx))
 		}
@@ -37,9 +35,9 @@ func (c *Client) call(ctx context.Context, req request) (reply, error) {
 			return r, err
 		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(callBackoff.Delay(n)):
 		case <-changed:
-			pause = minRetry
+			n = 0
 		case <-ctx.Done():
 			return reply{}, fmt.Errorf("%s: %w; the last attempt failed: %v", req.operation(), context.Cause(ctx), err)
 		}

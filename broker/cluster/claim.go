@@ -9,6 +9,7 @@ import (
 
 	"millrace/broker/meta"
 	"millrace/net/peer"
+	"millrace/net/wait"
 	"millrace/replication/election"
 	"millrace/replication/quorum"
 )
@@ -94,7 +95,7 @@ func (c *Client) claimAbsentMembers() {
 				})
 			}
 		}
-		c.pause(claimInterval)
+		wait.Sleep(c.ctx.Done(), claimInterval)
 	}
 }
 
@@ -135,7 +136,7 @@ func isVoter(voters []quorum.Voter, id int32) bool {
 // claim sends Claims to a member until it has answered as a node of this cluster, or is no longer a member.
 func (c *Client) claim(m Member) {
 	var logged time.Time
-	for pause := claimInterval; c.ctx.Err() == nil; c.pause(pause) {
+	for pause := claimInterval; c.ctx.Err() == nil; wait.Sleep(c.ctx.Done(), pause) {
 		claim, dialer, ok := c.newClaim(m)
 		if !ok {
 			return
@@ -143,7 +144,7 @@ func (c *Client) claim(m Member) {
 		d, err := c.ask(c.ctx, dialer, m.Address, claim)
 		switch {
 		case err == nil && d.ClusterID == c.opts.ClusterID:
-			c.pause(ClaimWait / 2)
+			wait.Sleep(c.ctx.Done(), ClaimWait/2)
 			return
 		case errors.Is(err, syscall.ECONNREFUSED):
 			pause = claimInterval
@@ -209,13 +210,5 @@ func (c *Client) receiveClaim(claim Claim) {
 		q.Compare(claim.History)
 	} else if c.opts.Claimed != nil && claim.NodeID >= 0 && len(claim.Others) > 0 {
 		c.opts.Claimed(claim)
-	}
-}
-
-// pause waits for the given time, or until the Client has stopped.
-func (c *Client) pause(d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-c.ctx.Done():
 	}
 }

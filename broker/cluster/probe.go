@@ -12,6 +12,7 @@ import (
 
 	"millrace/broker/metrics/condition"
 	"millrace/net/peer"
+	"millrace/net/wait"
 	"millrace/replication/election"
 	"millrace/replication/isr"
 )
@@ -70,10 +71,7 @@ func (l *Lifecycle) probeBrokers() {
 			}
 			continue
 		}
-		select {
-		case <-time.After(interval):
-		case <-l.ctx.Done():
-		}
+		wait.Sleep(l.ctx.Done(), interval)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"millrace/broker/meta"
+	"millrace/net/wait"
 	"millrace/replication/election"
 	"millrace/replication/quorum"
 )
@@ -48,9 +49,7 @@ func (c *Client) seekBetterController(ctx context.Context) {
 			better, pause = quorum.NoNode, reachPause
 		}
 		previous = better
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !wait.Sleep(ctx.Done(), pause) {
 			return
 		}
 	}

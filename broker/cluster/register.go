@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"millrace/broker/meta"
+	"millrace/net/wait"
 	"millrace/replication/election"
 	"millrace/replication/isr"
 )
@@ -72,10 +73,7 @@ func (l *Lifecycle) register(ctx context.Context, template registerRequest) (isr
 		case time.Since(duplicateSince) > duplicateSessions*c.opts.Transport.Config().SessionTimeout:
 			return isr.NoBrokerEpoch, fmt.Errorf("register broker %d: %w; give each node its own node.id, or stop the other one", c.opts.NodeID, err)
 		}
-		select {
-		case <-time.After(c.opts.Transport.Config().HeartbeatInterval):
-		case <-ctx.Done():
-		}
+		wait.Sleep(ctx.Done(), c.opts.Transport.Config().HeartbeatInterval)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"millrace/broker/meta"
 	"millrace/net/peer"
+	"millrace/net/wait"
 	"millrace/replication/election"
 	"millrace/replication/isr"
 )
@@ -120,8 +121,8 @@ type brokerWatch struct {
 }
 
 func (w *brokerWatch) run(ctx context.Context) {
-	maxPause := w.client.opts.Transport.Config().HeartbeatInterval
-	for pause := minRetry; ; pause = min(2*pause, maxPause) {
+	backoff := wait.Backoff{First: callBackoff.First, Max: w.client.opts.Transport.Config().HeartbeatInterval}
+	for n := 0; ; n++ {
 		im, wasFenced, err := w.awaitRunning(ctx)
 		if err != nil {
 			return
@@ -129,8 +130,8 @@ func (w *brokerWatch) run(ctx context.Context) {
 		conn, err := w.client.dialBroker(ctx, im, w.broker.ID, peer.Watch)
 		if err == nil {
 			w.state = portOpen
-			if hold(ctx, conn) > maxPause {
-				pause = minRetry
+			if hold(ctx, conn) > backoff.Max {
+				n = 0
 			}
 		} else if errors.Is(err, syscall.ECONNREFUSED) {
 			w.refused(wasFenced, err)
@@ -139,9 +140,7 @@ func (w *brokerWatch) run(ctx context.Context) {
 			w.client.log.Warn("failed to authenticate with a broker; its failure will be noticed only by its missing heartbeats",
 				"broker", w.broker.ID, "err", err)
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !wait.Sleep(ctx.Done(), backoff.Delay(n)) {
 			return
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/controller/balance"
 	"millrace/broker/meta"
+	"millrace/net/wait"
 	"millrace/replication/election"
 )
 
@@ -91,10 +92,7 @@ func (b *balancer) run(ctx context.Context) {
 		} else if !im.Config.Balance.Auto {
 			_ = b.store.AwaitApplied(ctx, im.Version+1) // only new metadata can make a step due; an error ends the term
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-		}
+		wait.Sleep(ctx.Done(), pause)
 	}
 }
 

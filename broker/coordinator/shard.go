@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/net/fair"
+	"millrace/net/wait"
 	"millrace/replication/isr"
 	"millrace/segment/batch"
 )
@@ -202,12 +203,12 @@ func (sh *Shard) read(incarnation int, part Partition, err error) {
 // failLoad discards what was loaded and schedules a retry with exponential backoff.
 func (sh *Shard) failLoad(err error) {
 	sh.unload(Failed, kerr.NotCoordinator)
-	wait := min(time.Second<<min(sh.retries, 6), time.Minute)
+	delay := wait.Backoff{First: time.Second, Max: time.Minute}.Delay(sh.retries)
 	sh.retries++
 	sh.loadErr = err
 	sh.env.opts.Logger.Error("failed to load a partition of "+sh.env.opts.Topic+"; its coordinator is unavailable",
-		"partition", sh.Index, "err", err, "retry_in", wait)
-	sh.Arm(&sh.retry, wait)
+		"partition", sh.Index, "err", err, "retry_in", delay)
+	sh.Arm(&sh.retry, delay)
 }
 
 // Append writes records in order. done runs later, under the lock, with nil once the records are committed, or with the

@@ -15,6 +15,7 @@ import (
 	"millrace/broker/http/login"
 	"millrace/net/fair"
 	"millrace/net/server"
+	"millrace/net/wait"
 )
 
 // revocationCheck is how often a request that takes long checks that its login still holds.
@@ -120,10 +121,8 @@ func whileValid(ctx context.Context, l login.Login) (context.Context, context.Ca
 	timer := time.AfterFunc(revocationCheck, func() {
 		defer cancel()
 		for l.Valid() {
-			select {
-			case <-ctx.Done():
+			if !wait.Sleep(ctx.Done(), revocationCheck) {
 				return
-			case <-time.After(revocationCheck):
 			}
 		}
 	})

@@ -8,17 +8,16 @@ import (
 	"time"
 
 	"millrace/broker/meta"
+	"millrace/net/wait"
 	"millrace/replication/election"
 	"millrace/segment"
 )
 
-const (
-	// maxAssignments is the largest number of replicas in one request to the controller.
-	maxAssignments = 4096
-	// The pause after a failed request doubles from minAssignBackoff to maxAssignBackoff.
-	minAssignBackoff = 20 * time.Millisecond
-	maxAssignBackoff = 2 * time.Second
-)
+// maxAssignments is the largest number of replicas in one request to the controller.
+const maxAssignments = 4096
+
+// assignBackoff gives the pause after a failed request.
+var assignBackoff = wait.Backoff{First: 20 * time.Millisecond, Max: 2 * time.Second}
 
 // An assigner has the controller record the log dirs of replicas (KIP-858). It repeats a request until the metadata
 // shows the result, so an unknown outcome needs no special care. One request is under way at a time, which keeps the
@@ -93,21 +92,18 @@ func (a *assigner) close() {
 }
 
 func (a *assigner) send() {
-	var backoff time.Duration
+	failures := 0
 	for batch := a.nextBatch(); len(batch) > 0; batch = a.nextBatch() {
 		err := a.controller.AssignDirectories(a.ctx, batch)
 		if err == nil {
-			backoff = 0
+			failures = 0
 			continue
 		}
-		if backoff == 0 && a.ctx.Err() == nil {
+		if failures == 0 && a.ctx.Err() == nil {
 			a.log.Warn("failed to record the log dirs of replicas; retrying", "replicas", len(batch), "err", err)
 		}
-		backoff = min(max(2*backoff, minAssignBackoff), maxAssignBackoff)
-		select {
-		case <-time.After(backoff):
-		case <-a.ctx.Done():
-		}
+		wait.Sleep(a.ctx.Done(), assignBackoff.Delay(failures))
+		failures++
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
+	"millrace/net/wait"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -19,12 +20,12 @@ const (
 	// maxMarkersPerRequest bounds the transactions of one request.
 	maxMarkersPerRequest = 256
 
-	// The backoff between the attempts to write a marker doubles within these bounds.
-	minMarkerBackoff = 5 * time.Millisecond
-	maxMarkerBackoff = 250 * time.Millisecond
 	// markerWarningAttempts is the number of failed attempts between warnings. A failover takes fewer.
 	markerWarningAttempts = 120
 )
+
+// The backoff between the attempts to write a marker doubles within these bounds.
+var markerBackoff = wait.Backoff{First: 5 * time.Millisecond, Max: 250 * time.Millisecond}
 
 // markerJob is the writing of one prepared transaction's markers.
 type markerJob struct {
@@ -219,7 +220,7 @@ func (s *markerSender) retry(d delivery, partitions partitionSet, cause error) {
 		return
 	}
 	s.retries.Add(1)
-	backoff := min(minMarkerBackoff<<min(d.failures, 10), maxMarkerBackoff)
+	backoff := markerBackoff.Delay(d.failures)
 	d.partitions, d.failures = partitions, d.failures+1
 	if d.failures%markerWarningAttempts == 0 {
 		s.log.Warn("failed to write a transaction marker; retrying", "transactional_id", coordinator.TruncateForLog(d.job.id),

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"millrace/net/tlsconf"
+	"millrace/net/wait"
 )
 
 // Listener is one address that the server listens on.
@@ -65,35 +66,29 @@ func listen(c ListenerConfig) (*Listener, error) {
 func unmapped(a netip.AddrPort) netip.AddrPort { return netip.AddrPortFrom(a.Addr().Unmap(), a.Port()) }
 
 // Bounds of the exponential backoff after a failed accept.
-const (
-	acceptWaitMin = 5 * time.Millisecond
-	acceptWaitMax = time.Second
-)
+var acceptBackoff = wait.Backoff{First: 5 * time.Millisecond, Max: time.Second}
 
 // accept hands connections to the loops until the listener is closed. When accept fails, usually for lack of file
 // descriptors, it backs off: existing connections continue, and new ones wait in the kernel's backlog.
 func (s *Server) accept(ln *Listener) {
 	defer s.acceptors.Done()
-	wait := acceptWaitMin
-	for {
+	for failures := 0; ; {
 		nc, err := ln.ln.Accept()
 		if err == nil {
 			err = s.enroll(ln, nc)
 		}
 		if err == nil {
-			wait = acceptWaitMin
+			failures = 0
 			continue
 		}
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
 		s.acceptFailed(ln, err)
-		select {
-		case <-s.stop:
+		if !wait.Sleep(s.stop, acceptBackoff.Delay(failures)) {
 			return
-		case <-time.After(wait):
 		}
-		wait = min(2*wait, acceptWaitMax)
+		failures++
 	}
 }
 

@@ -1,2 +1,3 @@
-// Package wait polls a condition, for the tests and benchmarks of all folders. The server waits for events instead.
+// Package wait pauses a goroutine: for a given time, or before a retry. It has no state and starts no goroutines.
+// Until and ForSuccess poll a condition, and are for tests and benchmarks. The server waits for events instead.
 package wait

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/net/wait"
 	"millrace/segment"
 	"millrace/segment/batch"
 	"millrace/segment/dirmeta"
@@ -322,9 +323,7 @@ func (s *storage) retry(f func() error) error {
 			}
 			s.shortage.Store(new(err))
 		}
-		select {
-		case <-time.After(retryInterval):
-		case <-s.stop:
+		if !wait.Sleep(s.stop, retryInterval) {
 			return ErrClosed
 		}
 	}

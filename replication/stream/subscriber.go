@@ -7,18 +7,17 @@ import (
 	"time"
 
 	"millrace/net/peer"
+	"millrace/net/wait"
 	"millrace/replication/election"
 	"millrace/replication/isr"
 )
 
-const (
-	// The pause between two dials doubles within these bounds.
-	minRedialPause = 10 * time.Millisecond
-	maxRedialPause = 250 * time.Millisecond
-	// subscriptionExpiry is how long after the last Subscribe message dialing goes on. Replicas repeat unanswered
-	// subscriptions, so silence means that none follows this leader any more.
-	subscriptionExpiry = 2 * time.Second
-)
+// subscriptionExpiry is how long after the last Subscribe message dialing goes on. Replicas repeat unanswered
+// subscriptions, so silence means that none follows this leader any more.
+const subscriptionExpiry = 2 * time.Second
+
+// The pause between two dials doubles within these bounds.
+var redialBackoff = wait.Backoff{First: 10 * time.Millisecond, Max: 250 * time.Millisecond}
 
 // subscriber is the follower's side of the streams to one leader, of which at most one exists at a time.
 type subscriber struct {
@@ -55,20 +54,17 @@ func (s *subscriber) takeMessages(spare []envelope) []envelope {
 // run dials and serves streams for as long as there are subscriptions to send.
 func (s *subscriber) run() {
 	t := s.transport
-	for pause := minRedialPause; s.keepRunning(); pause = min(2*pause, maxRedialPause) {
+	for n := 0; s.keepRunning(); n++ {
 		tail, catchUp, err := s.dial()
 		switch {
 		case err == nil:
 			s.serve(tail, catchUp)
-			pause, s.unreachable = minRedialPause, false
+			n, s.unreachable = 0, false
 		case !s.unreachable && t.ctx.Err() == nil:
 			s.unreachable = true
 			t.opts.Logger.Info("cannot connect to leader for replication; retrying", "leader", s.leader, "err", err)
 		}
-		select {
-		case <-time.After(pause):
-		case <-t.ctx.Done():
-		}
+		wait.Sleep(t.ctx.Done(), redialBackoff.Delay(n))
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"millrace/net/wait"
 	"millrace/segment"
 	"millrace/segment/throttle"
 )
@@ -158,11 +159,8 @@ func (c *Cleaner) clean(j candidate, cfg Config) {
 	}
 }
 
-// The backoff after a failed pass starts at firstRetry and doubles up to lastRetry.
-const (
-	firstRetry = time.Minute
-	lastRetry  = time.Hour
-)
+// retryBackoff gives the pause after a failed pass.
+var retryBackoff = wait.Backoff{First: time.Minute, Max: time.Hour}
 
 // recordResult records how a pass ended and when the log may be retried. c.mu must be held.
 func (c *Cleaner) recordResult(m *history, err error) {
@@ -178,11 +176,11 @@ func (c *Cleaner) recordResult(m *history, err error) {
 		m.retryAt = now.Add(time.Second)
 	case segment.IsTransient(err):
 		c.stats.noSpace.Add(1)
-		m.retryAt = now.Add(firstRetry)
+		m.retryAt = now.Add(retryBackoff.First)
 	default:
 		c.stats.failures.Add(1)
 		m.failed = err
-		m.retryAt = now.Add(min(firstRetry<<min(m.fails, 10), lastRetry))
+		m.retryAt = now.Add(retryBackoff.Delay(m.fails))
 		m.fails++
 	}
 }

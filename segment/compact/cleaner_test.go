@@ -251,7 +251,7 @@ func TestWhatPassesCountsAgainstNoLog(t *testing.T) {
 		for range 3 {
 			c.recordResult(m, err)
 		}
-		if m.failed != nil || m.retryAt.Sub(now) > firstRetry {
+		if m.failed != nil || m.retryAt.Sub(now) > retryBackoff.First {
 			t.Errorf("%v: failed %v, tried again in %v", err, m.failed, m.retryAt.Sub(now))
 		}
 	}

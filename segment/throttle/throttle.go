@@ -5,6 +5,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"millrace/net/wait"
 )
 
 // A Throttle spreads bytes over time. The zero value is ready to use, from any goroutine.
@@ -26,13 +28,11 @@ const (
 // work up for days after it is corrected.
 func (t *Throttle) Take(ctx context.Context, n int, rate func() float64) error {
 	for {
-		wait := t.try(n, rate())
-		if wait == 0 {
+		delay := t.try(n, rate())
+		if delay == 0 {
 			return ctx.Err()
 		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if !wait.Sleep(ctx.Done(), delay) {
 			return ctx.Err()
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/meta"
 	"millrace/net/server"
+	"millrace/net/wait"
 	"millrace/replication/quorum"
 )
 
@@ -136,9 +137,7 @@ func (n *Node) foundOrJoin(ctx context.Context, clusterID string) (a admission, 
 				return a, nil, err
 			}
 		}
-		select {
-		case <-time.After(joinRetryInterval):
-		case <-ctx.Done():
+		if !wait.Sleep(ctx.Done(), joinRetryInterval) {
 			return a, nil, fmt.Errorf("found or join the cluster at %s: %w", strings.Join(list, ","), context.Cause(ctx))
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"millrace/broker/cluster"
 	"millrace/broker/logdirs"
+	"millrace/net/wait"
 	"millrace/replication/quorum"
 )
 
@@ -154,10 +155,7 @@ func (n *Node) keepMembers(running context.Context, inLogDirs bool) {
 		if stored == nil || !slices.Equal(a.members, stored.members) {
 			if err := n.storeMembers(a, inLogDirs); err != nil {
 				n.log.Warn("failed to record the other members in the log dirs; without its metadata log, the node would need --join", "err", err)
-				select {
-				case <-time.After(membersRetryInterval):
-				case <-running.Done():
-				}
+				wait.Sleep(running.Done(), membersRetryInterval)
 				continue
 			}
 			stored = &a

@@ -17,6 +17,7 @@ import (
 	"millrace/broker/meta"
 	"millrace/broker/security/nodeauth"
 	"millrace/net/peer"
+	"millrace/net/wait"
 	"millrace/segment"
 )
 
@@ -177,9 +178,7 @@ func (n *Node) join(ctx context.Context) (admission, error) {
 				n.opts.Starting()
 			}
 		}
-		select {
-		case <-time.After(joinRetryInterval):
-		case <-ctx.Done():
+		if !wait.Sleep(ctx.Done(), joinRetryInterval) {
 			return admission{}, fmt.Errorf("join the cluster at %s: %w", strings.Join(n.config.Cluster.Join, ","), context.Cause(ctx))
 		}
 	}

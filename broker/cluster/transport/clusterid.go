@@ -9,6 +9,7 @@ import (
 
 	"millrace/broker/meta"
 	"millrace/net/peer"
+	"millrace/net/wait"
 )
 
 // identifyInterval is the pause between two rounds of questions for the cluster ID.
@@ -36,9 +37,7 @@ func (t *Transport) FindClusterID(ctx context.Context) (id string, generated boo
 			logged = time.Now()
 			t.reportWait(absent)
 		}
-		select {
-		case <-time.After(identifyInterval):
-		case <-ctx.Done():
+		if !wait.Sleep(ctx.Done(), identifyInterval) {
 			return "", false, fmt.Errorf("ask the voters for the cluster ID: %w", context.Cause(ctx))
 		}
 	}

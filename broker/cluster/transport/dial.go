@@ -11,15 +11,13 @@ import (
 
 	"millrace/broker/config"
 	"millrace/net/peer"
+	"millrace/net/wait"
 	"millrace/replication/quorum"
 )
 
-// The pause between two dials doubles from minRedial to maxRedial. The first pauses are short because the port of a
+// redialBackoff gives the pause between two dials. The first pauses are short because the port of a
 // process that was killed may accept one more connection.
-const (
-	minRedial = 2 * time.Millisecond
-	maxRedial = 200 * time.Millisecond
-)
+var redialBackoff = wait.Backoff{First: 2 * time.Millisecond, Max: 200 * time.Millisecond}
 
 // voter is another voter, as seen by the goroutine that dials it.
 type voter struct {
@@ -43,21 +41,21 @@ func (v *voter) dialSoon() {
 
 // keepConnected holds a connection to a voter until the voter is forgotten or the Transport is closed.
 func (t *Transport) keepConnected(v *voter, q Quorum) {
-	for pause := minRedial; v.ctx.Err() == nil; pause = min(2*pause, maxRedial) {
+	for n := 0; v.ctx.Err() == nil; n++ {
 		c, err := t.dial(v)
 		t.recordDial(v, c, err)
 		if err == nil {
 			connected := time.Now()
 			t.serve(c)
 			t.recordDial(v, nil, nil)
-			if time.Since(connected) > maxRedial {
-				pause = minRedial
+			if time.Since(connected) > redialBackoff.Max {
+				n = 0
 			}
 		} else if errors.Is(err, syscall.ECONNREFUSED) {
 			q.PeerClosed(quorum.NodeID(v.ID))
 		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(redialBackoff.Delay(n)):
 		case <-v.redial:
 		case <-v.ctx.Done():
 		}

@@ -14,6 +14,7 @@ import (
 	"millrace/broker/group"
 	"millrace/broker/meta"
 	"millrace/broker/share/sharestate"
+	"millrace/net/wait"
 )
 
 // The pause after a round grows with the round's work, so that measuring takes a small share of a processor at any size.
@@ -67,9 +68,7 @@ func (m *Monitor) Groups() []Group {
 
 func (m *Monitor) run(ctx context.Context) {
 	for pause := minPause; ; {
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !wait.Sleep(ctx.Done(), pause) {
 			return
 		}
 		r := newRound(m.opts)

@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/net/wait"
 )
 
 // tag is the number of the tagged field. Kafka numbers its own from 0.
@@ -115,9 +117,7 @@ const repeatInterval = 100 * time.Millisecond
 func Confirm(ctx context.Context, broker kmsg.Requestor, scope Scope, a Answer, version int64, deadline time.Time) Answer {
 	isTransient := func(c Condition) bool { return c.Transient }
 	for a.Report != nil && (a.Report.MetadataVersion < version || slices.ContainsFunc(a.Conditions(), isTransient)) && time.Until(deadline) > repeatInterval {
-		select {
-		case <-time.After(repeatInterval):
-		case <-ctx.Done():
+		if !wait.Sleep(ctx.Done(), repeatInterval) {
 			return a
 		}
 		next, err := Ask(ctx, broker, scope)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"millrace/net/wait"
 	"millrace/replication"
 	"millrace/segment"
 )
@@ -80,9 +81,7 @@ func (p *partition) raiseHold(ctx context.Context) error {
 	}
 	for t.log.DurableOffset() < h.end {
 		t.log.RequestFlush()
-		select {
-		case <-time.After(flushPollInterval):
-		case <-ctx.Done():
+		if !wait.Sleep(ctx.Done(), flushPollInterval) {
 			return ctx.Err()
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"millrace/net/fair"
 	"millrace/net/server"
+	"millrace/net/wait"
 )
 
 const (
@@ -245,10 +246,7 @@ func (l *Log) write(d Destination, events [][]byte) {
 		if attempt == 0 {
 			l.log.Warn("failed to write the audit log; retrying", "err", err)
 		}
-		select {
-		case <-time.After(retryInterval):
-		case <-l.ctx.Done():
-		}
+		wait.Sleep(l.ctx.Done(), retryInterval)
 	}
 	_ = ServerLog{l.log}.Write(l.ctx, events) // never fails
 }

@@ -18,15 +18,13 @@ import (
 	"millrace/broker/meta"
 	"millrace/broker/share/window"
 	"millrace/net/fair"
+	"millrace/net/wait"
 	"millrace/replication"
 	"millrace/segment/batch"
 )
 
 // The backoff between the attempts doubles within these bounds.
-const (
-	minBackoff = 10 * time.Millisecond
-	maxBackoff = 2 * time.Second
-)
+var backoff = wait.Backoff{First: 10 * time.Millisecond, Max: 2 * time.Second}
 
 // errUnusable means that retrying cannot help until an operator changes a config or creates the topic.
 var errUnusable = errors.New("the dead-letter topic cannot be used")
@@ -99,14 +97,14 @@ func (w *Writer) Counts() (written, dropped, retries int64) {
 // fails only if ctx ends first. Write modifies ranges, and uses user's share of the memory.
 func (w *Writer) Write(ctx context.Context, user fair.User, group string, source *replication.Partition, ranges []window.Stored) error {
 	j := &job{Writer: w, user: user, group: group, source: source, ranges: ranges}
-	for backoff := minBackoff; len(j.ranges) > 0; {
+	for failures := 0; len(j.ranges) > 0; {
 		err := j.writeBatch(ctx)
 		if errors.Is(err, errUnusable) && j.mayDrop() {
 			err = j.writeWithCurrentMetadata(ctx)
 		}
 		switch {
 		case err == nil:
-			backoff = minBackoff
+			failures = 0
 			continue
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -117,14 +115,11 @@ func (w *Writer) Write(ctx context.Context, user fair.User, group string, source
 			return nil
 		}
 		w.Retries.Add(1)
-		if backoff < maxBackoff && 2*backoff >= maxBackoff {
+		if backoff.Delay(failures) < backoff.Max && backoff.Delay(failures+1) == backoff.Max {
 			w.opts.Logger.Warn("failed to write dead letters; retrying", "group", group, "partition", source, "err", err)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(backoff):
-		}
-		backoff = min(2*backoff, maxBackoff)
+		wait.Sleep(ctx.Done(), backoff.Delay(failures))
+		failures++
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"millrace/broker/coordinator"
 	"millrace/net/fair"
+	"millrace/net/wait"
 )
 
 const (
@@ -19,12 +20,11 @@ const (
 	// the time for which clients wait for a response.
 	retryLimit = 20 * time.Second
 
-	// The backoff between the attempts doubles within these bounds.
-	minBackoff = 5 * time.Millisecond
-	maxBackoff = 250 * time.Millisecond
-
 	maxOperationsPerRequest = 256
 )
+
+// The backoff between the attempts doubles within these bounds.
+var backoff = wait.Backoff{First: 5 * time.Millisecond, Max: 250 * time.Millisecond}
 
 // Caller sends requests to brokers, including this one. Call does not block, and calls done once on another goroutine.
 type Caller interface {
@@ -181,9 +181,9 @@ func (c *Client) retry(op *operation, cause error) {
 	closed := c.closed.Load()
 	if !closed && time.Since(op.started) < c.retryLimit {
 		c.retries.Add(1)
-		backoff := min(minBackoff<<min(op.failures, 10), maxBackoff)
+		delay := backoff.Delay(op.failures)
 		op.failures++
-		time.AfterFunc(backoff, func() { c.repeat(op) })
+		time.AfterFunc(delay, func() { c.repeat(op) })
 		return
 	}
 	if now := time.Now().Unix(); !closed && c.warnedAt.Swap(now) != now { // many operations fail together

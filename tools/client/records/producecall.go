@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/net/wait"
 	"millrace/segment/batch"
 )
 
@@ -114,10 +115,8 @@ func (c *produceCall) round(ctx context.Context) error {
 }
 
 func (c *produceCall) findLeaders(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
+	if !wait.Sleep(ctx.Done(), produceRetryInterval) {
 		return ctx.Err()
-	case <-time.After(produceRetryInterval):
 	}
 	t, err := LookUp(ctx, c.client, c.topic.Name, 0)
 	switch {

@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/net/wait"
 )
 
 const retryInterval = 50 * time.Millisecond
@@ -49,9 +51,6 @@ func Retry(ctx context.Context, request func() error) error {
 
 // Pause waits before a request is repeated, and returns the error of ctx.
 func Pause(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
-	case <-time.After(retryInterval):
-	}
+	wait.Sleep(ctx.Done(), retryInterval)
 	return ctx.Err()
 }

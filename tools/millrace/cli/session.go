@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/net/wait"
 	"millrace/tools/client/admin"
 )
 
@@ -208,10 +209,8 @@ func (s *session) poll(interval time.Duration, done func() (bool, error)) error 
 		if ok, err := done(); ok || err != nil {
 			return err
 		}
-		select {
-		case <-s.ctx.Done():
+		if !wait.Sleep(s.ctx.Done(), interval) {
 			return s.ctx.Err()
-		case <-time.After(interval):
 		}
 	}
 }

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/net/wait"
 	"millrace/segment/batch"
 )
 
@@ -111,9 +111,7 @@ func (s *session) fetchReplica(p verifiedPartition, r *replicaReader) ([]byte, e
 			return nil, last
 		}
 		last, storageFailed = err, storageFailed || errors.Is(err, kerr.KafkaStorageError)
-		select {
-		case <-time.After(retryInterval):
-		case <-ctx.Done():
+		if !wait.Sleep(ctx.Done(), retryInterval) {
 			return nil, last
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/bench/load"
+	"millrace/net/wait"
 )
 
 // TopicPrefix begins the name of every topic that a run creates.
@@ -106,10 +107,8 @@ func (t *topic) delete(ctx context.Context) error {
 		if _, refused := errors.AsType[*kerr.Error](err); refused && !kerr.IsRetriable(err) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx.Done(), time.Second) {
 			return err
-		case <-time.After(time.Second):
 		}
 	}
 }
