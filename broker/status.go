@@ -3,9 +3,9 @@ package broker
 import (
 	"os"
 	"path/filepath"
-	"time"
 
 	"millrace/broker/metrics/status"
+	"millrace/net/latency"
 	"millrace/net/server"
 	"millrace/net/wire"
 	"millrace/segment"
@@ -46,12 +46,9 @@ func (b statusSource) Counters() status.Counters {
 	for _, n := range b.server.Errors() {
 		c.Errors += n
 	}
-	convert := func(d server.Durations) status.Histogram {
-		return status.Histogram{FirstBound: server.DurationBound(0), Buckets: d.Buckets[:], Sum: d.Sum}
-	}
 	for key, d := range b.server.Durations() {
 		if key == wire.KeyProduce {
-			c.Produce.Total = convert(d)
+			c.Produce.Total = d
 		}
 		break // Produce has the first key
 	}
@@ -60,15 +57,14 @@ func (b statusSource) Counters() status.Counters {
 		if key.APIKey == wire.KeyFetch {
 			api = &c.Fetch
 		}
-		phases := [...]*status.Histogram{
+		phases := [...]*latency.Histogram{
 			server.PhaseQueue: &api.Queue, server.PhaseDisk: &api.Disk, server.PhaseReplication: &api.Replication, server.PhaseSend: &api.Send,
 		}
-		*phases[key.Phase] = convert(d)
+		*phases[key.Phase] = d
 	}
 	for _, d := range b.dirs.Opened {
 		s := d.Stats()
-		writes := status.Histogram{FirstBound: segment.LatencyBound(0), Buckets: s.WriteLatency[:], Sum: time.Duration(s.WriteLatencySumNs)}
-		c.Disks = append(c.Disks, status.DiskCounters{WrittenBytes: s.WrittenBytes, Writes: writes})
+		c.Disks = append(c.Disks, status.DiskCounters{WrittenBytes: s.WrittenBytes, Writes: s.WriteLatency})
 	}
 	return c
 }

@@ -1,31 +1,15 @@
 package segment
 
 import (
-	"math/bits"
 	"sync/atomic"
 	"time"
 
+	"millrace/net/latency"
 	"millrace/segment/slab"
 )
 
-// LatencyBuckets is the number of buckets of the write latency histogram. Bucket i counts operations that took less
-// than LatencyBound(i), and the last bucket counts all others.
-const LatencyBuckets = 20
-
-// LatencyBound returns the upper bound of bucket i. The bounds start at 16 µs and double.
-func LatencyBound(i int) time.Duration { return 16 * time.Microsecond << i }
-
-// histogram counts durations in buckets that double.
-type histogram struct {
-	buckets [LatencyBuckets]atomic.Int64
-	sumNs   atomic.Int64
-}
-
-func (h *histogram) observe(d time.Duration) {
-	i := bits.Len64(uint64(d / LatencyBound(0)))
-	h.buckets[min(i, LatencyBuckets-1)].Add(1)
-	h.sumNs.Add(int64(d))
-}
+// firstLatencyBound is the bound of the first bucket of DirStats.WriteLatency.
+const firstLatencyBound = 16 * time.Microsecond
 
 // dirStats are the counters behind DirStats.
 type dirStats struct {
@@ -46,7 +30,7 @@ type dirStats struct {
 	scrubbedBytes, scrubPasses               atomic.Int64
 	scrubPassEndMs                           atomic.Int64
 	stalls                                   atomic.Int64
-	latency                                  histogram
+	latency                                  latency.Counters
 }
 
 // DirStats is a snapshot of a log dir's gauges, and of its counters since it was opened.
@@ -85,10 +69,7 @@ type DirStats struct {
 	ScrubPasses      int64 // completed passes over all sealed segments
 	ScrubPassEndMs   int64 // when the last pass ended, in ms since the epoch; 0 if none has
 	Slabs            slab.Stats
-
-	// WriteLatency counts operations by duration, see LatencyBound.
-	WriteLatency      [LatencyBuckets]int64
-	WriteLatencySumNs int64
+	WriteLatency     latency.Histogram
 }
 
 // Stats returns the current statistics. The fields are read one by one, so they need not be consistent with each other.
@@ -125,12 +106,9 @@ func (d *Dir) Stats() DirStats {
 		ScrubPasses:      s.scrubPasses.Load(),
 		ScrubPassEndMs:   s.scrubPassEndMs.Load(),
 		Slabs:            d.pool.Stats(),
-
-		WriteLatencySumNs: s.latency.sumNs.Load(),
+		WriteLatency:     latency.Histogram{FirstBound: firstLatencyBound},
 	}
-	for i := range out.WriteLatency {
-		out.WriteLatency[i] = s.latency.buckets[i].Load()
-	}
+	s.latency.AddTo(&out.WriteLatency)
 	d.writer.mu.Lock()
 	out.QueuedLogs = int64(len(d.writer.pending))
 	d.writer.mu.Unlock()

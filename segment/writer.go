@@ -351,7 +351,7 @@ func (w *writer) account(op *uring.Op, begun time.Time) {
 		w.dir.loader.NoteCommit()
 	}
 	now := time.Now()
-	s.latency.observe(now.Sub(begun))
+	s.latency.Record(now.Sub(begun), firstLatencyBound)
 	w.dir.stalls.pauses.completed(begun, now, w.dir.opts.StallTimeout)
 	if op.Kind == uring.Datasync {
 		s.flushes.Add(1)

@@ -3,7 +3,8 @@ package metrics
 import (
 	"sync"
 	"sync/atomic"
-	"time"
+
+	"millrace/net/latency"
 )
 
 // Kind is the Prometheus type of a metric.
@@ -71,12 +72,12 @@ func OncePerScrape[S any](read func() S, build func(read func() S) []Metric) []M
 }
 
 // NewHistogram converts per-bucket counts to the cumulative counts that Prometheus expects.
-func NewHistogram(sum time.Duration, counts []int64, bound func(int) time.Duration) Histogram {
-	h := Histogram{Sum: sum.Seconds(), Buckets: map[float64]uint64{}}
-	for i, n := range counts {
+func NewHistogram(l latency.Histogram) Histogram {
+	h := Histogram{Sum: l.Sum.Seconds(), Buckets: map[float64]uint64{}}
+	for i, n := range l.Buckets {
 		h.Count += uint64(n)
-		if i < len(counts)-1 {
-			h.Buckets[bound(i).Seconds()] = h.Count
+		if i < latency.Buckets-1 {
+			h.Buckets[(l.FirstBound << i).Seconds()] = h.Count
 		}
 	}
 	return h

@@ -55,13 +55,12 @@ func Network(read func() server.Stats) []Metric {
 // Requests returns the metrics of the latency and the errors of clients' requests. An API that has not been called
 // has no series, and neither has an error that has not occurred.
 func Requests(s *server.Server) []Metric {
-	durations := func(d server.Durations) Histogram { return NewHistogram(d.Sum, d.Buckets[:], server.DurationBound) }
 	return []Metric{{
 		Name: "request_duration_seconds", Labels: []string{"api"},
 		Help: "Time from receiving a request until its response is ready, by API. Includes the time a Fetch waits for data.",
 		ReadHistogram: func(emit func(Histogram, ...string)) {
 			for key, d := range s.Durations() {
-				emit(durations(d), kmsg.NameForKey(key))
+				emit(NewHistogram(d), kmsg.NameForKey(key))
 			}
 		},
 	}, {
@@ -69,7 +68,7 @@ func Requests(s *server.Server) []Metric {
 		Help: "Time that a Produce or Fetch request spends in each phase: queue, disk, replication or send. Excludes the time a Fetch waits for data.",
 		ReadHistogram: func(emit func(Histogram, ...string)) {
 			for key, d := range s.Phases() {
-				emit(durations(d), kmsg.NameForKey(key.APIKey), key.Phase.String())
+				emit(NewHistogram(d), kmsg.NameForKey(key.APIKey), key.Phase.String())
 			}
 		},
 	}, {

@@ -1,8 +1,6 @@
 package metrics
 
 import (
-	"time"
-
 	"millrace/segment"
 	"millrace/segment/compact"
 )
@@ -45,8 +43,7 @@ func Storage(dirs []*segment.Dir, lost []string) []Metric {
 		}},
 		{Name: "log_write_duration_seconds", Help: "Latency of disk writes.", Labels: []string{"dir"}, ReadHistogram: func(emit func(Histogram, ...string)) {
 			for _, d := range dirs {
-				s := d.Stats()
-				emit(NewHistogram(time.Duration(s.WriteLatencySumNs), s.WriteLatency[:], segment.LatencyBound), d.Path())
+				emit(NewHistogram(d.Stats().WriteLatency), d.Path())
 			}
 		}},
 		row("appended_batches_total", "Batches appended.", Counter, func(s segment.DirStats) int64 { return s.AppendedBatches }),

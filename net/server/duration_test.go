@@ -3,6 +3,8 @@ package server
 import (
 	"testing"
 	"time"
+
+	"millrace/net/latency"
 )
 
 func TestRequestsAreCountedByWhatTheyTook(t *testing.T) {
@@ -15,7 +17,7 @@ func TestRequestsAreCountedByWhatTheyTook(t *testing.T) {
 	n := 0
 	for key, d := range s.Durations() {
 		n++
-		if key != 3 || d.Buckets[0] != 3 || d.Buckets[1] != 1 || d.Buckets[DurationBuckets-1] != 1 {
+		if key != 3 || d.Buckets[0] != 3 || d.Buckets[1] != 1 || d.Buckets[latency.Buckets-1] != 1 {
 			t.Errorf("API %d: %v", key, d.Buckets)
 		}
 	}

@@ -9,6 +9,8 @@ import (
 
 	"github.com/panjf2000/gnet/v2"
 	"golang.org/x/sys/unix"
+
+	"millrace/net/latency"
 )
 
 // Reasons for which a connection wakes its loop.
@@ -46,8 +48,8 @@ type loop struct {
 	runningAfterStop atomic.Bool               // a goroutine is in runAfterStop
 
 	n         counters
-	durations [apiKeys]durations
-	phases    [timedAPIs][PhaseIdle]durations
+	durations [apiKeys]latency.Counters
+	phases    [timedAPIs][PhaseIdle]latency.Counters
 
 	// Loop only.
 	now           time.Time

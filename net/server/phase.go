@@ -4,6 +4,7 @@ import (
 	"iter"
 	"time"
 
+	"millrace/net/latency"
 	"millrace/net/wire"
 )
 
@@ -71,7 +72,7 @@ func (l *loop) endSend(r *Request) {
 func (l *loop) recordPhases(r *Request) {
 	for p := range PhaseIdle {
 		if p != PhaseReplication || r.Header.APIKey == wire.KeyProduce {
-			l.phases[r.Header.APIKey][p].record(r.timer.spent[p])
+			l.phases[r.Header.APIKey][p].Record(r.timer.spent[p], firstDurationBound)
 		}
 	}
 }
@@ -83,11 +84,11 @@ type PhaseKey struct {
 }
 
 // Phases yields the histogram of each phase of Produce and Fetch, once the API has had a request.
-func (s *Server) Phases() iter.Seq2[PhaseKey, Durations] {
-	return func(yield func(PhaseKey, Durations) bool) {
+func (s *Server) Phases() iter.Seq2[PhaseKey, latency.Histogram] {
+	return func(yield func(PhaseKey, latency.Histogram) bool) {
 		for key := range int16(timedAPIs) {
 			for p := range PhaseIdle {
-				sum, any := s.sumDurations(func(l *loop) *durations { return &l.phases[key][p] })
+				sum, any := s.sumDurations(func(l *loop) *latency.Counters { return &l.phases[key][p] })
 				if any && !yield(PhaseKey{key, p}, sum) {
 					return
 				}

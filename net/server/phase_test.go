@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/net/latency"
 	"millrace/net/wait"
 	"millrace/net/wire"
 )
@@ -39,8 +40,10 @@ func TestAResponseBehindALongPollIsNotCountedAsSlowToSend(t *testing.T) {
 	l := new(loop)
 	l.endSend(first)
 	l.endSend(first.next)
-	if d := time.Duration(l.phases[wire.KeyFetch][PhaseSend].sum.Load()); d > time.Minute {
-		t.Errorf("sending took %v", d)
+	var sent latency.Histogram
+	l.phases[wire.KeyFetch][PhaseSend].AddTo(&sent)
+	if sent.Sum > time.Minute {
+		t.Errorf("sending took %v", sent.Sum)
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"millrace/net/latency"
 )
 
 // Counters is one reading of a node's metrics. Except for Connections, they are totals since the start.
@@ -19,44 +21,23 @@ type Counters struct {
 // APICounters are the durations of one API's requests.
 type APICounters struct {
 	// Total is empty for Fetch, whose whole duration includes the wait for new records.
-	Total                          Histogram
-	Queue, Disk, Replication, Send Histogram
+	Total                          latency.Histogram
+	Queue, Disk, Replication, Send latency.Histogram
 }
 
 // DiskCounters are the writes to one log dir.
 type DiskCounters struct {
 	WrittenBytes int64
-	Writes       Histogram
+	Writes       latency.Histogram
 }
 
-// Histogram counts durations. Bucket i has those below FirstBound<<i that no earlier bucket has.
-type Histogram struct {
-	FirstBound time.Duration
-	Buckets    []int64
-	Sum        time.Duration
+func meanMs(h latency.Histogram) float64 {
+	return round(milliseconds(h.Sum) / max(float64(h.Count()), 1))
 }
-
-// since returns the durations that were counted after the earlier reading.
-func (h Histogram) since(earlier Histogram) Histogram {
-	d := Histogram{h.FirstBound, append([]int64(nil), h.Buckets...), h.Sum - earlier.Sum}
-	for i, n := range earlier.Buckets {
-		d.Buckets[i] -= n
-	}
-	return d
-}
-
-func (h Histogram) count() (n float64) {
-	for _, x := range h.Buckets {
-		n += float64(x)
-	}
-	return n
-}
-
-func (h Histogram) meanMs() float64 { return round(milliseconds(h.Sum) / max(h.count(), 1)) }
 
 // quantileMs interpolates within a bucket, as Prometheus does. It returns 0 for an empty histogram.
-func (h Histogram) quantileMs(q float64) float64 {
-	rank, lower := q*h.count(), 0.0
+func quantileMs(h latency.Histogram, q float64) float64 {
+	rank, lower := q*float64(h.Count()), 0.0
 	for i, n := range h.Buckets {
 		upper := milliseconds(h.FirstBound << i)
 		if n > 0 && rank <= float64(n) {
@@ -70,16 +51,16 @@ func (h Histogram) quantileMs(q float64) float64 {
 // latencySince describes the requests that were answered after the earlier reading. Without a histogram of their whole
 // duration, the percentiles are those of the slowest phase.
 func (c APICounters) latencySince(earlier APICounters, seconds float64) Latency {
-	queue, disk := c.Queue.since(earlier.Queue), c.Disk.since(earlier.Disk)
-	replication, send := c.Replication.since(earlier.Replication), c.Send.since(earlier.Send)
-	l := Latency{Queue: queue.meanMs(), Disk: disk.meanMs(), Replication: replication.meanMs(), Send: send.meanMs()}
-	whole := []Histogram{c.Total.since(earlier.Total)}
-	if c.Total.Buckets == nil {
-		whole = []Histogram{queue, disk, replication, send}
+	queue, disk := c.Queue.Since(earlier.Queue), c.Disk.Since(earlier.Disk)
+	replication, send := c.Replication.Since(earlier.Replication), c.Send.Since(earlier.Send)
+	l := Latency{Queue: meanMs(queue), Disk: meanMs(disk), Replication: meanMs(replication), Send: meanMs(send)}
+	whole := []latency.Histogram{c.Total.Since(earlier.Total)}
+	if c.Total.FirstBound == 0 {
+		whole = []latency.Histogram{queue, disk, replication, send}
 	}
 	for _, h := range whole {
-		l.Requests = max(l.Requests, round(h.count()/seconds))
-		l.P50, l.P99 = max(l.P50, h.quantileMs(0.5)), max(l.P99, h.quantileMs(0.99))
+		l.Requests = max(l.Requests, round(float64(h.Count())/seconds))
+		l.P50, l.P99 = max(l.P50, quantileMs(h, 0.5)), max(l.P99, quantileMs(h, 0.99))
 	}
 	return l
 }

@@ -45,10 +45,10 @@ func (h *history) record(r reading, topics []Topic) {
 	}
 	h.disks = h.disks[:0]
 	for i, d := range r.Disks {
-		writes := d.Writes.since(h.last.Disks[i].Writes)
+		writes := d.Writes.Since(h.last.Disks[i].Writes)
 		h.disks = append(h.disks, Disk{
-			Written: rate(d.WrittenBytes, h.last.Disks[i].WrittenBytes), Writes: round(writes.count() / seconds),
-			FlushP50: writes.quantileMs(0.5), FlushP99: writes.quantileMs(0.99),
+			Written: rate(d.WrittenBytes, h.last.Disks[i].WrittenBytes), Writes: round(float64(writes.Count()) / seconds),
+			FlushP50: quantileMs(writes, 0.5), FlushP99: quantileMs(writes, 0.99),
 		})
 		s.FlushP99 = max(s.FlushP99, h.disks[i].FlushP99)
 	}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/net/latency"
 )
 
 var start = time.Unix(1_800_000_000, 0)
@@ -28,7 +30,11 @@ func (h *history) ask(q Query) (n Node) {
 }
 
 func TestASampleDescribesOnlyItsInterval(t *testing.T) {
-	histogram := func(sum time.Duration, buckets ...int64) Histogram { return Histogram{time.Millisecond, buckets, sum} }
+	histogram := func(sum time.Duration, buckets ...int64) latency.Histogram {
+		h := latency.Histogram{FirstBound: time.Millisecond, Sum: sum}
+		copy(h.Buckets[:], buckets)
+		return h
+	}
 	h := newHistory()
 	h.last.Produce = APICounters{Total: histogram(time.Hour, 0, 0, 0, 5000), Disk: histogram(time.Hour, 0, 0, 0, 5000)}
 	h.record(reading{at: start.Add(Interval), cpu: time.Second, Counters: Counters{
