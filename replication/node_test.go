@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"millrace/segment"
@@ -55,14 +56,16 @@ func TestWorkersAreBoundedForEachLogDir(t *testing.T) {
 }
 
 func TestALogLimitReportsWhatItHasSuppressed(t *testing.T) {
-	var limit logLimit
-	out := newLogBuffer()
-	for range logBurst + 7 {
+	synctest.Test(t, func(t *testing.T) {
+		var limit logLimit
+		out := newLogBuffer()
+		for range logRate.LinesPerKey + 7 {
+			limit.log(out.logger(), slog.LevelInfo, "event")
+		}
+		time.Sleep(logRate.Interval)
 		limit.log(out.logger(), slog.LevelInfo, "event")
-	}
-	limit.windowStart = limit.windowStart.Add(-logWindow)
-	limit.log(out.logger(), slog.LevelInfo, "event")
-	if text := out.String(); strings.Count(text, "\n") != logBurst+1 || !strings.HasSuffix(text, "suppressed=7\n") {
-		t.Errorf("logged:\n%s", text)
-	}
+		if text := out.String(); strings.Count(text, "\n") != logRate.LinesPerKey+1 || !strings.HasSuffix(text, "suppressed=7\n") {
+			t.Errorf("logged:\n%s", text)
+		}
+	})
 }

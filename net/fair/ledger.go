@@ -13,11 +13,10 @@ type Ledger struct {
 	Size   int64
 	Logger *slog.Logger
 
-	mu       sync.Mutex
-	users    Limit
-	logged   map[User]bool // since logStart
-	logStart time.Time
-	last     Refusal
+	mu     sync.Mutex
+	users  Limit
+	logged LogLimit[User]
+	last   Refusal
 }
 
 // Refusal describes a call of Ledger.Grow that has failed.
@@ -27,11 +26,8 @@ type Refusal struct {
 	Limit string // the Name of the Ledger
 }
 
-// A refusal is logged once in each logInterval for a user, and for at most maxLoggedUsers users.
-const (
-	logInterval    = time.Minute
-	maxLoggedUsers = 20
-)
+// refusalLogRate limits the lines about refusals, by user.
+var refusalLogRate = LogRate{Interval: time.Minute, Keys: 20, LinesPerKey: 1}
 
 // Holding is the part of a Ledger that one object holds. The object's lock guards it. The zero value holds nothing.
 type Holding struct {
@@ -107,11 +103,7 @@ func (l *Ledger) add(u User, n int64) {
 
 func (l *Ledger) refuse(u User, verdict Verdict) error {
 	l.last = Refusal{time.Now(), u, l.Name}
-	if time.Since(l.logStart) >= logInterval {
-		l.logStart, l.logged = time.Now(), map[User]bool{}
-	}
-	if !l.logged[u] && len(l.logged) < maxLoggedUsers {
-		l.logged[u] = true
+	if _, ok := l.logged.Admit(refusalLogRate, u); ok {
 		l.Logger.Warn("refusing a request because a limit or the user's share of it is used up", "limit", l.Name,
 			"size", l.Size, "used", l.users.Total(), "user", fmt.Sprintf("%.256s", u), "held", l.users.Held(u))
 	}

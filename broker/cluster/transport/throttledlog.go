@@ -2,8 +2,9 @@ package transport
 
 import (
 	"log/slog"
-	"sync"
 	"time"
+
+	"millrace/net/fair"
 )
 
 // logInterval is the least time between two lines about the same lasting condition.
@@ -15,9 +16,7 @@ const unknownNode = -1
 // throttledLog limits the rate of lines about conditions that recur with every dial.
 type throttledLog struct {
 	*slog.Logger
-	mu      sync.Mutex
-	since   time.Time
-	written map[logKey]bool // after since
+	limit fair.LogLimit[logKey]
 }
 
 type logKey struct {
@@ -25,34 +24,13 @@ type logKey struct {
 	node int32
 }
 
-func newThrottledLog(l *slog.Logger) *throttledLog {
-	return &throttledLog{Logger: l, written: map[logKey]bool{}}
-}
-
-// maxLinesPerInterval bounds the memory and the output of a throttledLog.
-const maxLinesPerInterval = 64
-
 // warn logs a warning about a node, unless it has done so in the current interval.
 func (l *throttledLog) warn(msg string, node int32, args ...any) {
-	if !l.admit(logKey{msg, node}) {
+	if _, ok := l.limit.Admit(fair.LogRate{Interval: logInterval, Keys: 64, LinesPerKey: 1}, logKey{msg, node}); !ok {
 		return
 	}
 	if node != unknownNode {
 		args = append([]any{"node", node}, args...)
 	}
 	l.Warn(msg, args...)
-}
-
-func (l *throttledLog) admit(key logKey) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if time.Since(l.since) >= logInterval {
-		l.since = time.Now()
-		clear(l.written)
-	}
-	if l.written[key] || len(l.written) >= maxLinesPerInterval {
-		return false
-	}
-	l.written[key] = true
-	return true
 }

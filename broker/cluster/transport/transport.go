@@ -86,7 +86,7 @@ type Transport struct {
 func Listen(o Options) (*Transport, error) {
 	t := &Transport{
 		nodeID: o.NodeID, clusterID: o.ClusterID, listener: o.Listener, silence: cmp.Or(o.SilenceTimeout, defaultSilenceTimeout),
-		voters: map[int32]*voter{}, inbound: map[int32]*conn{}, log: newThrottledLog(cmp.Or(o.Logger, slog.Default())),
+		voters: map[int32]*voter{}, inbound: map[int32]*conn{}, log: &throttledLog{Logger: cmp.Or(o.Logger, slog.Default())},
 		config: o.Cluster, waiting: o.Waiting, dialer: o.Dialer, newID: o.NewClusterID, handler: o.BeforeStart,
 	}
 	rand.Read(t.process[:]) // never fails
