@@ -24,3 +24,6 @@ var LogClock = &logClock
 
 // ShareStats returns the counts of share sessions, share partitions and their records.
 func (b *Broker) ShareStats() share.Stats { return b.shares.Stats() }
+
+// ParkedFetches returns the number of fetches that are waiting for data.
+func (b *Broker) ParkedFetches() int64 { return b.data.Stats().Parked }

@@ -76,9 +76,6 @@ func (b *Broker) describeRoles() string {
 		b.clusterID, strings.Join(roles, " and a "), b.meta.Quorum().Status().Leader)
 }
 
-// ParkedFetches returns the number of fetches that are waiting for data.
-func (b *Broker) ParkedFetches() int64 { return b.data.Stats().Parked }
-
 // Connections returns the number of open connections.
 func (b *Broker) Connections() int64 { return b.server.Stats().Connections }
 

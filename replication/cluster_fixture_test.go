@@ -140,7 +140,7 @@ func serve(listener net.Listener, self peer.Identity, n *Node) {
 		if err != nil {
 			return
 		}
-		if conn, err := peer.Accept(nc, self); err == nil {
+		if conn, err := (peer.Acceptor{}).Accept(nc, self); err == nil {
 			n.Accept(conn)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -230,7 +231,7 @@ func (e *slowEngine) Queue(op *uring.Op) {
 		off := op.Off
 		for _, v := range op.Iov {
 			if op.Err == nil {
-				_, op.Err = unix.Pwrite(op.Fd, uring.Bytes(v), off)
+				_, op.Err = unix.Pwrite(op.Fd, unsafe.Slice(v.Base, v.Len), off)
 			}
 			off += int64(v.Len)
 		}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -74,8 +73,6 @@ func serveSink(addr, path string) error {
 func (s *sink) run(addr string) error {
 	return gnet.Run(s, "tcp://"+addr, gnet.WithMulticore(true), gnet.WithLogLevel(logging.ErrorLevel))
 }
-
-func (s *sink) stop(ctx context.Context) error { return (<-s.booted).Stop(ctx) }
 
 func (s *sink) OnBoot(e gnet.Engine) gnet.Action {
 	s.booted <- e

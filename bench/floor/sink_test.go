@@ -142,3 +142,5 @@ func TestASlabIsWrittenWhenItsLastFrameIsComplete(t *testing.T) {
 		t.Error("a frame larger than a slab is accepted")
 	}
 }
+
+func (s *sink) stop(ctx context.Context) error { return (<-s.booted).Stop(ctx) }

@@ -190,7 +190,7 @@ func (n *testNode) acceptWatches() {
 		if err != nil {
 			return
 		}
-		if conn, err := peer.Accept(nc, peer.Identity{ClusterID: n.clusterID, NodeID: n.id}); err == nil {
+		if conn, err := (peer.Acceptor{}).Accept(nc, peer.Identity{ClusterID: n.clusterID, NodeID: n.id}); err == nil {
 			go hold(n.portCtx, conn)
 		}
 	}

@@ -8,9 +8,6 @@ import (
 // ID is a topic ID or directory ID (a UUID). The zero ID means none.
 type ID [16]byte
 
-// MetadataTopicID is the fixed topic ID of the metadata log, as in Kafka.
-var MetadataTopicID = ID{15: 1}
-
 // NewID returns a random (version 4) ID. It is never zero or one of Kafka's reserved IDs, which are all below 2^64. Its
 // text never begins with '-', which a command line would take for an option.
 func NewID() ID {

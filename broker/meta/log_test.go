@@ -104,7 +104,7 @@ func TestALogThatKafkaHasLedIsWrittenOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	log, err := dir.OpenLog(meta.ClusterMetadata, 0, segment.LogOptions{
-		TopicID: meta.MetadataTopicID, Config: segment.LogConfig{SegmentBytes: 1 << 20, SegmentMs: 1 << 40, SegmentIndexBytes: 1 << 20},
+		TopicID: meta.ID{15: 1}, Config: segment.LogConfig{SegmentBytes: 1 << 20, SegmentMs: 1 << 40, SegmentIndexBytes: 1 << 20},
 	})
 	if err != nil {
 		t.Fatal(err)

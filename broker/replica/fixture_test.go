@@ -187,7 +187,7 @@ func (b *testBroker) accept() {
 		if err != nil {
 			return
 		}
-		conn, err := peer.Accept(raw, peer.Identity{ClusterID: "c", NodeID: b.id})
+		conn, err := (peer.Acceptor{}).Accept(raw, peer.Identity{ClusterID: "c", NodeID: b.id})
 		if m := b.running.Load(); err == nil && m != nil {
 			m.Node().Accept(conn)
 		} else {

@@ -60,9 +60,6 @@ type Acceptor struct {
 	ServeClient func(nc net.Conn, handshakeBytes int, firstInput []byte) error
 }
 
-// Accept admits any node in plaintext. See Acceptor.Accept.
-func Accept(nc net.Conn, self Identity) (*Conn, error) { return Acceptor{}.Accept(nc, self) }
-
 // Accept performs the handshake on a new TCP connection. On error it closes nc. It returns ErrClientServed if ServeClient
 // has taken the connection.
 func (a Acceptor) Accept(nc net.Conn, self Identity) (*Conn, error) {

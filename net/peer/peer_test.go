@@ -35,7 +35,7 @@ func TestBothSidesLearnTheOutcomeOfTheHandshake(t *testing.T) {
 				nc, err := ln.Accept()
 				if err == nil {
 					defer nc.Close()
-					_, err = Accept(nc, self)
+					_, err = Acceptor{}.Accept(nc, self)
 				}
 				accepted <- err
 			}()

@@ -201,7 +201,7 @@ func TestFollowerEndsAHostileStream(t *testing.T) {
 			var sent atomic.Bool
 			p.dialAddr = listen(t, func(nc net.Conn) {
 				defer nc.Close()
-				if c, err := peer.Accept(nc, identity(leaderID)); err == nil && c.Purpose == peer.ReplicaTail && !sent.Swap(true) {
+				if c, err := (peer.Acceptor{}).Accept(nc, identity(leaderID)); err == nil && c.Purpose == peer.ReplicaTail && !sent.Swap(true) {
 					_, _ = c.Write(input)
 				}
 				_, _ = io.Copy(io.Discard, nc)

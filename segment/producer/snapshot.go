@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"os"
-	"path/filepath"
 	"slices"
 )
 
@@ -89,47 +88,6 @@ func (s *State) AppendSnapshot(dst []byte) []byte {
 	crc := crc32.Checksum(dst[start+snapshotCountPos:], castagnoli)
 	be.PutUint32(dst[start+snapshotCRCPos:], crc)
 	return dst
-}
-
-// WriteSnapshot atomically replaces the file at path with a snapshot of the state. When it returns nil, the file and
-// its directory entry are durable.
-func (s *State) WriteSnapshot(path string) error {
-	if err := writeDurable(path, s.AppendSnapshot(nil)); err != nil {
-		return fmt.Errorf("write producer snapshot %s: %w", path, err)
-	}
-	return nil
-}
-
-func writeDurable(path string, b []byte) error {
-	dir, name := filepath.Split(path)
-	if dir == "" {
-		dir = "."
-	}
-	f, err := os.CreateTemp(dir, name+".*.tmp")
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(b)
-	if err == nil {
-		err = f.Sync()
-	}
-	cerr := f.Close()
-	if err == nil {
-		err = cerr
-	}
-	if err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		os.Remove(f.Name())
-		return err
-	}
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	return d.Sync()
 }
 
 // ReadSnapshot replaces the state with the snapshot at path. After an error, which is ErrCorrupt if the file is

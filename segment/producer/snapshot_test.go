@@ -26,7 +26,7 @@ func example(t testing.TB) *log {
 func TestAllFiveBatchesSurviveARestart(t *testing.T) {
 	l := example(t)
 	path := filepath.Join(t.TempDir(), "00000000000000000017.snapshot")
-	if err := l.WriteSnapshot(path); err != nil {
+	if err := os.WriteFile(path, l.AppendSnapshot(nil), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	s := New(1000)

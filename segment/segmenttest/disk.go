@@ -2,6 +2,7 @@ package segmenttest
 
 import (
 	"sync"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -152,7 +153,7 @@ func (d *Disk) tearLocked(op *uring.Op) {
 			return
 		}
 		k := min(n, int(v.Len))
-		b := uring.Bytes(v)[:k]
+		b := unsafe.Slice(v.Base, v.Len)[:k]
 		// O_DIRECT accepts only whole blocks, so write through a second, buffered descriptor.
 		if err := pwriteBuffered(op.Fd, b, off); err != nil {
 			return

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -340,7 +341,7 @@ func (e *recordingEngine) Queue(op *uring.Op) {
 		if op.Kind == uring.Write {
 			ev.Kind, ev.Off, ev.Durable = evBegin, op.Off, op.Durable
 			for _, v := range op.Iov {
-				ev.Data = append(ev.Data, uring.Bytes(v)...)
+				ev.Data = append(ev.Data, unsafe.Slice(v.Base, v.Len)...)
 			}
 		}
 		e.begun[op] = r.record(ev)

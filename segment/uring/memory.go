@@ -13,6 +13,3 @@ func Iovec(b []byte) unix.Iovec {
 }
 
 func addBase(p *byte, n int) *byte { return (*byte)(unsafe.Add(unsafe.Pointer(p), n)) }
-
-// Bytes returns the memory that v describes. It is meant for wrappers of an Engine.
-func Bytes(v unix.Iovec) []byte { return unsafe.Slice(v.Base, v.Len) }

@@ -32,7 +32,7 @@ func logDir(t *testing.T) string {
 	writeSegment(t, p, 6, 4, 4096)
 	state := producer.New(1 << 40)
 	state.Update(records(t, 0, 0, batch.None), 0, 1)
-	if err := state.WriteSnapshot(filepath.Join(p, name(6)+".snapshot")); err != nil {
+	if err := os.WriteFile(filepath.Join(p, name(6)+".snapshot"), state.AppendSnapshot(nil), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return dir
