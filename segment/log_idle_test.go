@@ -123,7 +123,7 @@ func TestLowFileLimitClosesLogsToOpenOthers(t *testing.T) {
 }
 
 // What is done after a time is not put off by as much as the clock was ahead.
-func TestAClockThatIsPutBackPutsNothingOff(t *testing.T) {
+func TestTimersFireAfterTheClockIsSetBack(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*segment.LogConfig)
 		done   func(*segment.Dir, *watched) bool

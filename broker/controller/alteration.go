@@ -59,7 +59,7 @@ func (c *Controller) alter(client server.Client, alterations []*alteration, vali
 				return nil
 			}
 			d.add(changes...)
-			return d.settleConfigs()
+			return d.completeConfigs()
 		}))
 	})
 	if failed == nil {
@@ -91,7 +91,7 @@ func (c *Controller) alterationChanges(cl *claim, alterations []*alteration, pre
 		}
 		a.err = a.invalid
 		if a.err == nil && a.resource.Type == meta.TopicResource {
-			a.err = a.settleView(&views, im.Topic(a.resource.Name), a.next)
+			a.err = a.completeView(&views, im.Topic(a.resource.Name), a.next)
 		}
 		if a.err == nil {
 			a.err = c.checkGoals(im, a.resource, a.next)

@@ -35,7 +35,7 @@ func (c *Controller) RegisterBroker(r election.Registration, info meta.BrokerInf
 			return nil
 		}
 		d.add(settings...)
-		return d.settleConfigs() // the defaults depend on the brokers and their settings
+		return d.completeConfigs() // the defaults depend on the brokers and their settings
 	})
 	if errors.Is(err, election.ErrAwaitingBrokers) {
 		err = fmt.Errorf("%w: %w", meta.ErrNotController, err) // brokers of all versions repeat the request after that

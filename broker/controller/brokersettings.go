@@ -88,7 +88,7 @@ func (c *Controller) StoreSettings(node int32, settings map[string]string) error
 			return nil
 		}
 		d.add(d.im.SettingChanges(node, settings)...)
-		return d.settleConfigs()
+		return d.completeConfigs()
 	})
 	if err == nil {
 		c.warnOfIgnoredSettings(c.store.Image(), node)

@@ -58,18 +58,18 @@ func (d *draft) advance() error {
 	return nil
 }
 
-// settleDefaults is settleConfigs for a draft that changes no configs itself. It saves a single node the cost of
+// completeDefaults is completeConfigs for a draft that changes no configs itself. It saves a single node the cost of
 // applying the draft twice.
-func (d *draft) settleDefaults() error {
+func (d *draft) completeDefaults() error {
 	if len(sharedDefaultChanges(d.im)) == 0 {
 		return nil
 	}
-	return d.settleConfigs()
+	return d.completeConfigs()
 }
 
-// settleConfigs completes a draft that may change configs. It restores the cluster-wide defaults, and reviews the
+// completeConfigs completes a draft that may change configs. It restores the cluster-wide defaults, and reviews the
 // partitions whose election settings differ from those in the committed image.
-func (d *draft) settleConfigs() error {
+func (d *draft) completeConfigs() error {
 	if err := d.advance(); err != nil {
 		return err
 	}

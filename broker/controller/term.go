@@ -125,7 +125,7 @@ func (c *Controller) startTerm(epoch quorum.Epoch) error {
 			t.election.Backdate(isr.BrokerID(v.NodeID), d.now, max(v.SinceHeard, 0)) // negative if it is unknown
 		}
 		d.apply(resumed)
-		return d.settleDefaults()
+		return d.completeDefaults()
 	})
 	if err != nil {
 		c.endTerm()

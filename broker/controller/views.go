@@ -112,8 +112,8 @@ func setReserved(overrides map[string]string, empty bool) {
 	}
 }
 
-// settleView completes and checks the next overrides of t. If view.source changes, it sets a.recreate.
-func (a *alteration) settleView(p *viewPlan, t *meta.Topic, next map[string]string) *apiError {
+// completeView completes and checks the next overrides of t. If view.source changes, it sets a.recreate.
+func (a *alteration) completeView(p *viewPlan, t *meta.Topic, next map[string]string) *apiError {
 	switch source := sourceName(next); {
 	case source == "" && t.IsView():
 		return errorf(kerr.InvalidConfig, "view.source cannot be removed. Delete the view %s instead.", t.Name)

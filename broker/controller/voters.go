@@ -100,7 +100,7 @@ func (c *Controller) changeQuorum(done string, node int32, timeout time.Duration
 	}
 	c.log.Info(done, "node", node, "voters", len(c.store.Image().Voters()))
 	// The defaults depend on the number of voters. A failure has been logged, and the next controller settles them too.
-	_ = c.decide("settle the defaults", (*draft).settleDefaults)
+	_ = c.decide("settle the defaults", (*draft).completeDefaults)
 	return nil
 }
 

@@ -61,7 +61,7 @@ func (p *partition) restore(state sharestate.State) {
 	p.s.opts.Logger.Debug("loaded share partition", "group", p.key.Group, "partition", p.replica,
 		"start_offset", w.Start(), "state_epoch", state.StateEpoch, "leader_epoch", p.leaderEpoch)
 	p.queueDeadLetters(archiving(stored))
-	p.settle()
+	p.startPendingWork()
 }
 
 // activate ends the loading or the verification. partition.mu must be held.

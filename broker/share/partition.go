@@ -96,7 +96,7 @@ func (p *partition) update(f func(*window.Set)) bool {
 		return false
 	}
 	f(p.windows)
-	p.settle()
+	p.startPendingWork()
 	return true
 }
 
@@ -146,9 +146,9 @@ func limits(im *meta.Image, group string) window.Limits {
 	}
 }
 
-// settle starts what the window's state calls for: a write, the lock timer, a fetch that waits, or the end of a
+// startPendingWork starts what the window's state calls for: a write, the lock timer, a fetch that waits, or the end of a
 // partition that nobody uses. partition.mu must be held.
-func (p *partition) settle() {
+func (p *partition) startPendingWork() {
 	if !p.charge() {
 		return
 	}

@@ -20,7 +20,7 @@ func TestFragmentedWindowsCountAgainstTheShareOfTheirUser(t *testing.T) {
 		if err := p.windows.Acknowledge(1, acks, time.Unix(1, 0)); err != nil {
 			t.Fatal(err)
 		}
-		p.settle()
+		p.startPendingWork()
 	}
 	fragment := func(user fair.User) *partition {
 		p := newPartition(s, "g", partitionID{}, nil, 0)

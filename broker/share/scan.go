@@ -73,7 +73,7 @@ func (p *partition) acquireByScan(f *fetch, plan readPlan) (got records, err err
 	p.mu.Lock()
 	s.round.End()
 	if p.phase != closed {
-		p.settle()
+		p.startPendingWork()
 	}
 	p.mu.Unlock()
 

@@ -87,8 +87,8 @@ func (all *budgets) take(now time.Time, follower isr.BrokerID, t Throttle) (c ch
 	return c, 0
 }
 
-// settle corrects a charge to the size of its frame.
-func (all *budgets) settle(c charge, bytes int) {
+// chargeActualBytes corrects a charge to the size of its frame.
+func (all *budgets) chargeActualBytes(c charge, bytes int) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	c.add(bytes - frameBytes)
@@ -128,7 +128,7 @@ func (l *leaderLink) readThrottled(f *frame) bool {
 		}
 	}
 	f.read(true)
-	budgets.settle(paid, f.size())
+	budgets.chargeActualBytes(paid, f.size())
 	s.exemption.frameOffsets = f.end - f.offset
 	if exempt {
 		s.exemption.usedUpTo += s.exemption.frameOffsets

@@ -29,7 +29,7 @@ func TestThrottledSubscriptionsShareTheirRates(t *testing.T) {
 				paid, wait := all.take(start.Add(now), isr.BrokerID(i%2), c.throttle)
 				due[i] = now + wait
 				if wait == 0 {
-					all.settle(paid, frameBytes/2)
+					all.chargeActualBytes(paid, frameBytes/2)
 					sent += frameBytes / 2
 				}
 			}

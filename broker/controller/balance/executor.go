@@ -44,26 +44,26 @@ const (
 type Executor struct {
 	queue   []Move               // planned, not started
 	started map[PartitionID]bool // by this Executor, and not seen to have ended
-	// premises is what the plans since the last change were based on. plans counts those for a requested balance, and
-	// outdated says that there has been none of any kind yet.
-	premises premises
-	plans    int
-	outdated bool
-	obstacle error
-	wait     Wait
+	// planInputs holds the goals and broker states that the plan used. A change discards the plan. plans counts the plans
+	// for a requested balance since the last change. outdated reports that no plan has been made since then.
+	planInputs planInputs
+	plans      int
+	outdated   bool
+	obstacle   error
+	wait       Wait
 
 	downSince    map[int32]time.Duration
 	stalledSince map[PartitionID]time.Duration
 	nextAuto     time.Duration
 }
 
-// premises are the facts whose change invalidates a plan.
-type premises struct {
+// planInputs are the goals and broker states that a plan depends on.
+type planInputs struct {
 	balance, auto bool
-	brokers       map[int32]brokerPremise
+	brokers       map[int32]brokerInput
 }
 
-type brokerPremise struct {
+type brokerInput struct {
 	mode Mode
 	lost bool // down for at least BrokerWait
 }
@@ -110,10 +110,10 @@ func emptied(c *Cluster) (ids []int32) {
 	return ids
 }
 
-// observeBrokers drops the plan if its premises have changed. It reports whether a serving broker has been down so
+// observeBrokers drops the plan if its inputs have changed. It reports whether a serving broker has been down so
 // briefly that it may only be restarting.
 func (e *Executor) observeBrokers(now time.Duration, c *Cluster, g Goals) (mayReturn bool) {
-	current := premises{g.Balance, g.Auto, map[int32]brokerPremise{}}
+	current := planInputs{g.Balance, g.Auto, map[int32]brokerInput{}}
 	downSince := map[int32]time.Duration{}
 	for _, b := range c.Brokers {
 		lost := false
@@ -122,12 +122,12 @@ func (e *Executor) observeBrokers(now time.Duration, c *Cluster, g Goals) (mayRe
 			lost = now-downSince[b.ID] >= g.BrokerWait
 			mayReturn = mayReturn || !lost
 		}
-		current.brokers[b.ID] = brokerPremise{b.Mode, lost}
+		current.brokers[b.ID] = brokerInput{b.Mode, lost}
 	}
-	if was := e.premises; was.balance != g.Balance || was.auto != g.Auto || !maps.Equal(was.brokers, current.brokers) {
+	if was := e.planInputs; was.balance != g.Balance || was.auto != g.Auto || !maps.Equal(was.brokers, current.brokers) {
 		e.queue, e.plans, e.outdated = nil, 0, true
 	}
-	e.premises, e.downSince = current, downSince
+	e.planInputs, e.downSince = current, downSince
 	return mayReturn
 }
 

@@ -29,7 +29,7 @@ func (e *Executor) explainWait(c *Cluster, g Goals, a *Actions, brokerMayReturn 
 		return Wait{"the drain is waiting: " + refusal.Error(), refusal.topic}
 	case brokerMayReturn && (g.Balance || len(e.queue) > 0):
 		for _, b := range c.Brokers {
-			if b.Status != Up && b.Mode == Serving && !e.premises.brokers[b.ID].lost {
+			if b.Status != Up && b.Mode == Serving && !e.planInputs.brokers[b.ID].lost {
 				return Wait{Reason: fmt.Sprintf("moves wait up to %s for broker %d, which is down; start it", g.BrokerWait, b.ID)}
 			}
 		}

@@ -25,7 +25,7 @@ type summaryEntry struct {
 	levels levelSet
 }
 
-// end returns the first offset of which nothing is known.
+// end returns the offset after the last one that the summary covers.
 func (s *summary) end() int64 {
 	if len(s.entries) == 0 {
 		return 0
