@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/net/wire"
 )
 
 // ErrUnsupported means that the broker does not know the request.
@@ -28,7 +30,7 @@ func ReadAnswer(resp *kmsg.DescribeConfigsResponse, answer any) error {
 	r := resp.Resources[0]
 	switch err := kerr.ErrorForCode(r.ErrorCode); {
 	case err != nil && r.ErrorMessage != nil:
-		return &refusal{err, *r.ErrorMessage}
+		return &wire.Error{Code: err, Message: *r.ErrorMessage}
 	case err != nil:
 		return err
 	case len(r.Configs) != 1 || r.Configs[0].Value == nil:
@@ -37,15 +39,6 @@ func ReadAnswer(resp *kmsg.DescribeConfigsResponse, answer any) error {
 	return json.Unmarshal([]byte(*r.Configs[0].Value), answer)
 }
 
-// refusal is an error code with the broker's message.
-type refusal struct {
-	code    error
-	message string
-}
-
-func (r *refusal) Error() string { return r.message }
-func (r *refusal) Unwrap() error { return r.code }
-
 // firstVersion is the first version of DescribeConfigs whose strings may be longer than 32 KiB.
 const firstVersion = 4
 
@@ -53,7 +46,7 @@ const firstVersion = 4
 func Decode(req *kmsg.DescribeConfigsRequest, query any) (topic string, err error) {
 	topic, text, _ := strings.Cut(req.Resources[0].ResourceName, "/")
 	if req.Version < firstVersion || json.Unmarshal([]byte(text), query) != nil {
-		return "", &refusal{kerr.InvalidRequest, "the query is malformed"}
+		return "", &wire.Error{Code: kerr.InvalidRequest, Message: "the query is malformed"}
 	}
 	return topic, nil
 }

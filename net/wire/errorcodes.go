@@ -8,6 +8,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// Error is an error code with a message that says more than the code's generic description.
+type Error struct {
+	Code    error
+	Message string
+}
+
+func (e *Error) Error() string { return e.Message }
+func (e *Error) Unwrap() error { return e.Code }
+
 // EachErrorCode calls f with each error code of resp that is not 0: its own, and those of its topics, partitions, groups and
 // other items. It does not allocate after the first response of a type.
 func EachErrorCode(resp kmsg.Response, f func(code int16)) {

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/net/wire"
 )
 
 // ID names one connection of one run of a broker. Its text is like 2-k5xq7mza-417.
@@ -26,16 +28,7 @@ func ParseID(text string) (ID, error) {
 	number, _ := strconv.ParseUint(numberText, 10, 64)
 	id := ID{int32(node), run, number}
 	if id.String() != text {
-		return ID{}, &refusal{kerr.InvalidRequest, fmt.Sprintf("%.60q is not the ID of a connection", text)}
+		return ID{}, &wire.Error{Code: kerr.InvalidRequest, Message: fmt.Sprintf("%.60q is not the ID of a connection", text)}
 	}
 	return id, nil
 }
-
-// refusal is an error code with a message that replaces its description.
-type refusal struct {
-	code    error
-	message string
-}
-
-func (r *refusal) Error() string { return r.message }
-func (r *refusal) Unwrap() error { return r.code }

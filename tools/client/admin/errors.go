@@ -6,23 +6,16 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/net/wire"
 )
-
-// Error is an error code with the broker's message, which says more than the code's generic description.
-type Error struct {
-	Code    error
-	Message string
-}
-
-func (e *Error) Error() string { return e.Message }
-func (e *Error) Unwrap() error { return e.Code }
 
 // WithMessage combines the error and the message of a response. It returns nil if err is nil.
 func WithMessage(err error, message string) error {
 	if err == nil || message == "" {
 		return err
 	}
-	return &Error{err, strings.TrimSuffix(message, ".")}
+	return &wire.Error{Code: err, Message: strings.TrimSuffix(message, ".")}
 }
 
 // ResponseError is WithMessage for the fields of a kmsg response.
@@ -42,5 +35,5 @@ func Concise(err error) error {
 	if code, ok := errors.AsType[*kerr.Error](err); ok {
 		text = strings.Replace(text, code.Error(), strings.TrimSuffix(code.Error(), "."), 1)
 	}
-	return &Error{err, text}
+	return &wire.Error{Code: err, Message: text}
 }

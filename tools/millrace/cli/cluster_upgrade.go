@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
+	"millrace/net/wire"
 
 	"millrace/tools/client/admin"
 )
@@ -86,7 +87,7 @@ func (s *session) setFeatureLevel(level int16, validateOnly bool) error {
 	if err == nil {
 		err = admin.ResponseError(resp.ErrorCode, resp.ErrorMessage)
 	}
-	if refusal, ok := errors.AsType[*admin.Error](err); ok { // Kafka's wording begins with two sentences that say nothing new
+	if refusal, ok := errors.AsType[*wire.Error](err); ok { // Kafka's wording begins with two sentences that say nothing new
 		if _, reason, found := strings.Cut(refusal.Message, meta.LevelFeature+". "); found {
 			refusal.Message = reason
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/net/wire"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 )
@@ -106,7 +107,7 @@ func (s *session) explainDenial(cmd *cobra.Command, args []string, err error) er
 			}
 		}
 	}
-	return &admin.Error{Code: err, Message: deniedUnless(display.AllowCommand(s.connection.principal(), operations, flags...))}
+	return &wire.Error{Code: err, Message: deniedUnless(display.AllowCommand(s.connection.principal(), operations, flags...))}
 }
 
 func deniedUnless(command string) string {

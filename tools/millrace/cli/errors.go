@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/config"
+	"millrace/net/wire"
 	"millrace/tools/client/admin"
 )
 
@@ -40,7 +41,7 @@ func (s *session) explain(err error) error {
 	}
 	err = admin.Concise(err)
 	if errors.Is(err, kerr.SecurityDisabled) {
-		return &admin.Error{Code: err, Message: "the cluster has no authorizer, so it allows everything; set authorizer.class.name on every node, as docs/security.md describes"}
+		return &wire.Error{Code: err, Message: "the cluster has no authorizer, so it allows everything; set authorizer.class.name on every node, as docs/security.md describes"}
 	}
 	op, ok := errors.AsType[*net.OpError](err)
 	dialFailed := ok && op.Op == "dial"

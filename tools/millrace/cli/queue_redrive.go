@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/tools/client/admin"
+	"millrace/net/wire"
 	"millrace/tools/client/queues"
 )
 
@@ -52,7 +52,7 @@ func (v *queueRedrive) run(s *session, args []string) error {
 		err = errors.Join(err, s.show(report, func() { v.print(s, report) }))
 	}
 	if denial, ok := errors.AsType[*queues.Denial](err); ok {
-		return &admin.Error{Message: deniedUnless(denial.Command(s.connection.principal()))}
+		return &wire.Error{Message: deniedUnless(denial.Command(s.connection.principal()))}
 	}
 	if _, ok := errors.AsType[queues.Unusable](err); ok {
 		return fmt.Errorf("%w; add --skip to continue without it", err)
