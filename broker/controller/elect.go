@@ -21,12 +21,6 @@ const (
 	uncleanElection   = 1
 )
 
-// topicPartition names a partition as a client does.
-type topicPartition struct {
-	topic string
-	index int32
-}
-
 // ElectLeaders handles the ElectLeaders request (key 43, versions 0-2). It waits for unclean elections, which compare
 // the replicas' logs, until the request's time-out. As in Kafka, the answer to a request for all partitions lists every
 // topic, but not the partitions that need no election.
@@ -38,7 +32,7 @@ func (c *Controller) ElectLeaders(client server.Client, req *kmsg.ElectLeadersRe
 		rt := kmsg.NewElectLeadersResponseTopic()
 		rt.Topic = t.Topic
 		for _, p := range t.Partitions {
-			r := results[topicPartition{t.Topic, p}]
+			r := results[meta.TopicPartition{Topic: t.Topic, Partition: p}]
 			if r == nil {
 				r = failed
 			}
@@ -55,8 +49,8 @@ func (c *Controller) ElectLeaders(client server.Client, req *kmsg.ElectLeadersRe
 }
 
 // elect returns the partitions that the request stands for, the result of each, and the error of the whole request.
-func (c *Controller) elect(client server.Client, req *kmsg.ElectLeadersRequest) ([]kmsg.ElectLeadersRequestTopic, map[topicPartition]*apiError, *apiError) {
-	topics, results := req.Topics, map[topicPartition]*apiError{}
+func (c *Controller) elect(client server.Client, req *kmsg.ElectLeadersRequest) ([]kmsg.ElectLeadersRequestTopic, map[meta.TopicPartition]*apiError, *apiError) {
+	topics, results := req.Topics, map[meta.TopicPartition]*apiError{}
 	if req.ElectionType != preferredElection && req.ElectionType != uncleanElection {
 		return topics, nil, errorf(kerr.InvalidRequest, "Unknown election type %d", req.ElectionType)
 	}
@@ -67,7 +61,7 @@ func (c *Controller) elect(client server.Client, req *kmsg.ElectLeadersRequest) 
 	if r := c.checkItems(client.User(), items, maxItemsPerRequest, "partitions"); r != nil {
 		return topics, nil, r
 	}
-	var started []topicPartition
+	var started []meta.TopicPartition
 	var termCtx context.Context
 	err := c.decideFor(client, "elect leaders", func(d *draft) error {
 		termCtx = d.ctx
@@ -76,7 +70,7 @@ func (c *Controller) elect(client server.Client, req *kmsg.ElectLeadersRequest) 
 		}
 		for _, t := range topics {
 			for _, index := range t.Partitions {
-				p := topicPartition{t.Topic, index}
+				p := meta.TopicPartition{Topic: t.Topic, Partition: index}
 				if _, done := results[p]; done {
 					continue
 				}
@@ -117,16 +111,16 @@ var (
 	eligibleLeadersNotAvailable = errorf(kerr.EligibleLeadersNotAvailable, "Eligible topic partition leaders are not available.")
 )
 
-func (d *draft) elect(p topicPartition, electionType int8) *apiError {
-	t := d.im.Topic(p.topic)
+func (d *draft) elect(p meta.TopicPartition, electionType int8) *apiError {
+	t := d.im.Topic(p.Topic)
 	if t == nil {
-		return errorf(kerr.UnknownTopicOrPartition, "No such topic as %s", p.topic)
+		return errorf(kerr.UnknownTopicOrPartition, "No such topic as %s", p.Topic)
 	}
 	elect := d.election.ElectPreferred
 	if electionType == uncleanElection {
 		elect = d.election.ElectUnclean
 	}
-	decision, err := elect(d.state, d.now, election.PartitionID{Topic: t.ID, Index: p.index})
+	decision, err := elect(d.state, d.now, election.PartitionID{Topic: t.ID, Index: p.Partition})
 	d.apply(decision)
 	switch {
 	case err == nil:
@@ -138,16 +132,16 @@ func (d *draft) elect(p topicPartition, electionType int8) *apiError {
 	case errors.Is(err, election.ErrEligibleLeadersNotAvailable):
 		return eligibleLeadersNotAvailable
 	}
-	return errorf(kerr.UnknownTopicOrPartition, "No such partition as %s-%d", p.topic, p.index)
+	return errorf(kerr.UnknownTopicOrPartition, "No such partition as %s-%d", p.Topic, p.Partition)
 }
 
 // awaitLeaders waits until each partition has a leader or is deleted. It returns those that have none when ctx ends.
-func (c *Controller) awaitLeaders(ctx context.Context, partitions []topicPartition) []topicPartition {
+func (c *Controller) awaitLeaders(ctx context.Context, partitions []meta.TopicPartition) []meta.TopicPartition {
 	for {
 		im := c.store.Image()
-		partitions = slices.DeleteFunc(partitions, func(p topicPartition) bool {
-			t := im.Topic(p.topic)
-			return t == nil || int(p.index) >= len(t.Partitions) || t.Partitions[p.index].Leader != isr.NoLeader
+		partitions = slices.DeleteFunc(partitions, func(p meta.TopicPartition) bool {
+			t := im.Topic(p.Topic)
+			return t == nil || int(p.Partition) >= len(t.Partitions) || t.Partitions[p.Partition].Leader != isr.NoLeader
 		})
 		if len(partitions) == 0 || c.store.AwaitApplied(ctx, im.Version+1) != nil {
 			return partitions

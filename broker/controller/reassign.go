@@ -21,11 +21,11 @@ func (c *Controller) AlterPartitionAssignments(client server.Client, req *kmsg.A
 		resp.ErrorCode, resp.ErrorMessage = r.result()
 		return resp
 	}
-	results := map[topicPartition]*apiError{}
+	results := map[meta.TopicPartition]*apiError{}
 	err := c.decideFor(client, "reassign partitions", func(d *draft) error {
 		for _, t := range req.Topics {
 			for _, p := range t.Partitions {
-				id := topicPartition{t.Topic, p.Partition}
+				id := meta.TopicPartition{Topic: t.Topic, Partition: p.Partition}
 				if _, done := results[id]; !done {
 					results[id] = d.alterAssignment(id, p.Replicas, mayResize)
 				}
@@ -43,7 +43,7 @@ func (c *Controller) AlterPartitionAssignments(client server.Client, req *kmsg.A
 		for _, p := range t.Partitions {
 			rp := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
 			rp.Partition = p.Partition
-			rp.ErrorCode, rp.ErrorMessage = results[topicPartition{t.Topic, p.Partition}].result()
+			rp.ErrorCode, rp.ErrorMessage = results[meta.TopicPartition{Topic: t.Topic, Partition: p.Partition}].result()
 			rt.Partitions = append(rt.Partitions, rp)
 		}
 		resp.Topics = append(resp.Topics, rt)
@@ -60,20 +60,20 @@ func reassignmentItems(req *kmsg.AlterPartitionAssignmentsRequest) (items int) {
 	return items
 }
 
-func (d *draft) alterAssignment(p topicPartition, target []int32, mayResize bool) *apiError {
-	t := d.im.Topic(p.topic)
+func (d *draft) alterAssignment(p meta.TopicPartition, target []int32, mayResize bool) *apiError {
+	t := d.im.Topic(p.Topic)
 	switch {
 	case t == nil:
-		return errorf(kerr.UnknownTopicOrPartition, "Unable to find a topic named %s.", p.topic)
+		return errorf(kerr.UnknownTopicOrPartition, "Unable to find a topic named %s.", p.Topic)
 	case t.IsView():
 		return partitionsOfViewError(t)
-	case p.index < 0 || int(p.index) >= len(t.Partitions):
-		return errorf(kerr.UnknownTopicOrPartition, "Unable to find partition %s:%d.", p.topic, p.index)
+	case p.Partition < 0 || int(p.Partition) >= len(t.Partitions):
+		return errorf(kerr.UnknownTopicOrPartition, "Unable to find partition %s:%d.", p.Topic, p.Partition)
 	}
-	if size := len(t.Partitions[p.index].Target()); !mayResize && len(target) != size && checkAssignment(d.im, target, 0) == nil {
+	if size := len(t.Partitions[p.Partition].Target()); !mayResize && len(target) != size && checkAssignment(d.im, target, 0) == nil {
 		return errorf(kerr.InvalidReplicationFactor, "The replication factor is changed from %d to %d", size, len(target))
 	}
-	return d.reassign(t, p.index, target)
+	return d.reassign(t, p.Partition, target)
 }
 
 // reassign starts to move an existing partition to the target replicas, in place of any reassignment in progress. A nil

@@ -1,6 +1,7 @@
 package data
 
 import (
+	"millrace/broker/meta"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -11,12 +12,12 @@ import (
 // in cancels its move. It may wait for the disk.
 func (s *Service) AlterReplicaLogDirs(_ server.Client, req *kmsg.AlterReplicaLogDirsRequest) *kmsg.AlterReplicaLogDirsResponse {
 	resp := req.ResponseKind().(*kmsg.AlterReplicaLogDirsResponse)
-	wanted := map[topicPartition]string{}
-	var order []topicPartition
+	wanted := map[meta.TopicPartition]string{}
+	var order []meta.TopicPartition
 	for _, d := range req.Dirs {
 		for _, t := range d.Topics {
 			for _, i := range t.Partitions {
-				tp := topicPartition{t.Topic, i}
+				tp := meta.TopicPartition{Topic: t.Topic, Partition: i}
 				if _, twice := wanted[tp]; !twice {
 					order = append(order, tp)
 				}
@@ -26,16 +27,16 @@ func (s *Service) AlterReplicaLogDirs(_ server.Client, req *kmsg.AlterReplicaLog
 	}
 	at := map[string]int{}
 	for _, tp := range order {
-		i, ok := at[tp.topic]
+		i, ok := at[tp.Topic]
 		if !ok {
 			rt := kmsg.NewAlterReplicaLogDirsResponseTopic()
-			rt.Topic = tp.topic
+			rt.Topic = tp.Topic
 			i = len(resp.Topics)
-			at[tp.topic], resp.Topics = i, append(resp.Topics, rt)
+			at[tp.Topic], resp.Topics = i, append(resp.Topics, rt)
 		}
 		rp := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
-		rp.Partition = tp.partition
-		rp.ErrorCode = ErrorCode(s.replicas.AlterLogDir(tp.topic, tp.partition, wanted[tp]))
+		rp.Partition = tp.Partition
+		rp.ErrorCode = ErrorCode(s.replicas.AlterLogDir(tp.Topic, tp.Partition, wanted[tp]))
 		if rp.ErrorCode == kerr.NotLeaderForPartition.Code {
 			// The replica may be about to be reassigned to this broker. Tools retry after this code only.
 			rp.ErrorCode = kerr.ReplicaNotAvailable.Code

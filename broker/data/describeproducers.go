@@ -11,14 +11,14 @@ import (
 // DescribeProducers lists the active producers of partitions (KIP-664).
 func (s *Service) DescribeProducers(c server.Client, req *kmsg.DescribeProducersRequest) *kmsg.DescribeProducersResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeProducersResponse)
-	described := make(map[topicPartition]bool)
+	described := make(map[meta.TopicPartition]bool)
 	for _, t := range req.Topics {
 		rt := kmsg.NewDescribeProducersResponseTopic()
 		rt.Topic = t.Topic
 		topicErr := s.checkDescribable(t.Topic)
 		for _, i := range t.Partitions {
 			// Each partition is described once: four bytes of the request can yield 100,000 producers.
-			tp := topicPartition{t.Topic, i}
+			tp := meta.TopicPartition{Topic: t.Topic, Partition: i}
 			if described[tp] {
 				continue
 			}

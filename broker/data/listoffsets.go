@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"millrace/broker/meta"
 	"millrace/net/server"
 	"millrace/replication"
 	"millrace/segment"
@@ -39,10 +40,10 @@ var noOffset = segment.TimestampOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -
 func (s *Service) ListOffsets(c server.Client, req *kmsg.ListOffsetsRequest) *kmsg.ListOffsetsResponse {
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
 	slot := s.newSlot(c)
-	mentions := map[topicPartition]int{}
+	mentions := map[meta.TopicPartition]int{}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			mentions[topicPartition{t.Topic, p.Partition}]++
+			mentions[meta.TopicPartition{Topic: t.Topic, Partition: p.Partition}]++
 		}
 	}
 	for _, t := range req.Topics {
@@ -54,7 +55,7 @@ func (s *Service) ListOffsets(c server.Client, req *kmsg.ListOffsetsRequest) *km
 			}
 			rp := kmsg.NewListOffsetsResponseTopicPartition()
 			rp.Partition, rp.Offset, rp.Timestamp = p.Partition, -1, -1
-			if mentions[topicPartition{t.Topic, p.Partition}] > 1 { // the client could not tell two results for one partition apart
+			if mentions[meta.TopicPartition{Topic: t.Topic, Partition: p.Partition}] > 1 { // the client could not tell two results for one partition apart
 				rp.ErrorCode = kerr.InvalidRequest.Code
 			} else {
 				rp.ErrorCode = ErrorCode(s.listOffset(slot, req, t.Topic, p, &rp))

@@ -3,6 +3,7 @@ package data
 import (
 	"fmt"
 
+	"millrace/broker/meta"
 	"millrace/net/wire"
 	"millrace/replication"
 	"millrace/segment"
@@ -130,10 +131,10 @@ func (op *produceOp) verify(p *replication.Partition, guard *segment.Guard, b ba
 		TransactionalID: string(op.req.TransactionalID), ProducerID: b.ProducerID(), ProducerEpoch: b.ProducerEpoch(),
 		VerifyOnly: op.r.Header.APIVersion < implicitAddSince,
 	}
-	slots := map[topicPartition][]int{}
+	slots := map[meta.TopicPartition][]int{}
 	add := func(p *replication.Partition, guard *segment.Guard, slot int) {
 		op.verifications[slot] = verification{p.Log(), guard, kerr.CoordinatorNotAvailable.Code}
-		tp := topicPartition{p.Topic, p.Index}
+		tp := meta.TopicPartition{Topic: p.Topic, Partition: p.Index}
 		if slots[tp] = append(slots[tp], slot); len(slots[tp]) > 1 {
 			return
 		}
@@ -156,7 +157,7 @@ func (op *produceOp) verify(p *replication.Partition, guard *segment.Guard, b ba
 	})
 	for _, rt := range op.s.addToTransaction(t).Topics {
 		for _, rp := range rt.Partitions {
-			for _, slot := range slots[topicPartition{rt.Topic, rp.Partition}] {
+			for _, slot := range slots[meta.TopicPartition{Topic: rt.Topic, Partition: rp.Partition}] {
 				op.verifications[slot].code = rp.ErrorCode
 			}
 		}

@@ -55,11 +55,6 @@ type Service struct {
 	copies        CopyBudget
 }
 
-type topicPartition struct {
-	topic     string
-	partition int32
-}
-
 // Traffic counts bytes and records by topic. It is called on the event loops.
 type Traffic interface {
 	Produced(topic string, records, bytes int)

@@ -33,8 +33,8 @@ type location struct {
 type locator struct {
 	*placement
 	image *meta.Image
-	scan  *dirScan                                  // nil except during startup
-	next  func(topicPartition) (*segment.Dir, bool) // nil until a dir has to be chosen
+	scan  *dirScan                                       // nil except during startup
+	next  func(meta.TopicPartition) (*segment.Dir, bool) // nil until a dir has to be chosen
 }
 
 func (pl *placement) newLocator(im *meta.Image) *locator {
@@ -45,7 +45,7 @@ func (pl *placement) newLocator(im *meta.Image) *locator {
 
 // locate returns the location of this broker's replica of a partition.
 func (l *locator) locate(t *meta.Topic, index int32) (location, error) {
-	tp, p := topicPartition{t.Name, index}, &t.Partitions[index]
+	tp, p := meta.TopicPartition{Topic: t.Name, Partition: index}, &t.Partitions[index]
 	id, alone := p.Directory(l.image.NodeID), isOnlyCopy(p, l.image.NodeID)
 	at := location{dir: l.byID[id]}
 	if !id.IsZero() && at.dir == nil && (alone || len(l.lost) > 0) {
@@ -89,11 +89,11 @@ func isOnlyCopy(p *meta.Partition, broker int32) bool {
 
 // find returns the dir in which the startup scan found the current log of a partition, or nil. assigned is the dir
 // that the metadata names, or nil.
-func (l *locator) find(assigned *segment.Dir, id meta.ID, tp topicPartition) (*segment.Dir, error) {
+func (l *locator) find(assigned *segment.Dir, id meta.ID, tp meta.TopicPartition) (*segment.Dir, error) {
 	name := tp.String()
 	// The target of an unfinished move cannot have the current log. A directory with the partition's name there is left
 	// over from an earlier move.
-	_, moving := l.scan.hasFuture(assigned, id, tp.partition)
+	_, moving := l.scan.hasFuture(assigned, id, tp.Partition)
 	if l.scan.directories[assigned][name] && !moving {
 		return assigned, nil
 	}

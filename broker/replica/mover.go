@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"millrace/broker/meta"
 	"millrace/replication"
 	"millrace/segment"
 	"millrace/segment/batch"
@@ -72,7 +73,7 @@ func (m *Manager) AlterLogDir(topic string, partition int32, path string) error 
 		if cordoned {
 			return ErrLogDirCordoned
 		}
-		m.placement.prefer(topicPartition{topic, partition}, to)
+		m.placement.prefer(meta.TopicPartition{Topic: topic, Partition: partition}, to)
 		if t == nil {
 			return ErrUnknownPartition
 		}

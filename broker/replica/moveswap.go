@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"millrace/broker/meta"
 	"millrace/replication"
 	"millrace/segment"
 )
@@ -29,7 +30,7 @@ type sealResult struct {
 // recordTarget runs step 2 of the move.
 func (m *move) recordTarget() error {
 	// Once the metadata names the target dir, startup would take a leftover of an earlier move there for the replica.
-	name := topicPartition{m.topic.name, m.partition.Index}.String()
+	name := meta.TopicPartition{Topic: m.topic.name, Partition: m.partition.Index}.String()
 	if m.to.TopicIDOf(name) == m.topic.id {
 		if err := m.to.Discard(name); err != nil {
 			return err

@@ -25,8 +25,8 @@ type placement struct {
 
 	mu         sync.Mutex
 	partitions map[*segment.Dir]map[*replication.Partition]struct{}
-	preferred  map[topicPartition]*segment.Dir // requested by AlterReplicaLogDirs before the partition existed
-	scan       *dirScan                        // nil except during startup
+	preferred  map[meta.TopicPartition]*segment.Dir // requested by AlterReplicaLogDirs before the partition existed
+	scan       *dirScan                             // nil except during startup
 }
 
 func newPlacement(dirs []*segment.Dir, lost []string, log *slog.Logger) *placement {
@@ -39,7 +39,7 @@ func newPlacement(dirs []*segment.Dir, lost []string, log *slog.Logger) *placeme
 		stalled:     (*segment.Dir).Stalled,
 		usableBytes: usableBytes,
 		partitions:  map[*segment.Dir]map[*replication.Partition]struct{}{},
-		preferred:   map[topicPartition]*segment.Dir{},
+		preferred:   map[meta.TopicPartition]*segment.Dir{},
 	}
 	for _, d := range dirs {
 		pl.partitions[d] = map[*replication.Partition]struct{}{}
@@ -79,7 +79,7 @@ func usableBytes(d *segment.Dir) int64 {
 func (m *Manager) Plan(im *meta.Image) func(topic string, partition int32) (meta.ID, bool) {
 	next := m.placement.plan(im)
 	return func(topic string, partition int32) (meta.ID, bool) {
-		d, ok := next(topicPartition{topic, partition})
+		d, ok := next(meta.TopicPartition{Topic: topic, Partition: partition})
 		if !ok {
 			return meta.ID{}, false
 		}
@@ -94,7 +94,7 @@ const freeSpaceTolerance = 0.1
 // plan returns a function that places each partition in the dir with the most free space, and among equals in the one
 // with the fewest partitions. (Kafka only counts partitions, which fills a small disk as fast as a large one.) Offline
 // dirs get no partitions, and cordoned dirs only those that AlterReplicaLogDirs had asked for.
-func (pl *placement) plan(im *meta.Image) func(topicPartition) (*segment.Dir, bool) {
+func (pl *placement) plan(im *meta.Image) func(meta.TopicPartition) (*segment.Dir, bool) {
 	type candidate struct {
 		dir    *segment.Dir
 		usable int64
@@ -116,7 +116,7 @@ func (pl *placement) plan(im *meta.Image) func(topicPartition) (*segment.Dir, bo
 		most = max(most, c.usable)
 	}
 	all = slices.DeleteFunc(all, func(c candidate) bool { return float64(c.usable) < float64(most)*(1-freeSpaceTolerance) })
-	return func(tp topicPartition) (*segment.Dir, bool) {
+	return func(tp meta.TopicPartition) (*segment.Dir, bool) {
 		if d := pl.preferredDir(tp); d != nil && d.Err() == nil {
 			return d, true
 		}
@@ -148,7 +148,7 @@ func CordonedDirs(im *meta.Image) (paths []string) {
 const maxPreferred = 10_000
 
 // prefer records the dir in which a partition is to be created.
-func (pl *placement) prefer(tp topicPartition, d *segment.Dir) {
+func (pl *placement) prefer(tp meta.TopicPartition, d *segment.Dir) {
 	pl.mu.Lock()
 	defer pl.mu.Unlock()
 	if _, known := pl.preferred[tp]; known || len(pl.preferred) < maxPreferred {
@@ -156,7 +156,7 @@ func (pl *placement) prefer(tp topicPartition, d *segment.Dir) {
 	}
 }
 
-func (pl *placement) preferredDir(tp topicPartition) *segment.Dir {
+func (pl *placement) preferredDir(tp meta.TopicPartition) *segment.Dir {
 	pl.mu.Lock()
 	defer pl.mu.Unlock()
 	return pl.preferred[tp]
@@ -167,7 +167,7 @@ func (pl *placement) add(d *segment.Dir, p *replication.Partition) {
 	pl.mu.Lock()
 	defer pl.mu.Unlock()
 	pl.partitions[d][p] = struct{}{}
-	delete(pl.preferred, topicPartition{p.Topic, p.Index})
+	delete(pl.preferred, meta.TopicPartition{Topic: p.Topic, Partition: p.Index})
 }
 
 // moved records that a partition has changed dirs, unless it was removed in the meantime.

@@ -35,7 +35,7 @@ func TestNewPartitionsGoWhereTheMostSpaceIs(t *testing.T) {
 			next := s.plan(meta.NewImage(&config.Broker{}, "c"))
 			got := map[*segment.Dir]int{}
 			for i := range int32(12) {
-				d, ok := next(topicPartition{"t", i})
+				d, ok := next(meta.TopicPartition{Topic: "t", Partition: i})
 				if !ok {
 					t.Fatal("no log dir")
 				}

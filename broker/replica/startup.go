@@ -195,7 +195,7 @@ func (m *Manager) deleteUnlisted(scan *dirScan) {
 			if slices.Contains(t.Partitions[i].Replicas, im.NodeID) {
 				continue
 			}
-			name := topicPartition{t.Name, int32(i)}.String()
+			name := meta.TopicPartition{Topic: t.Name, Partition: int32(i)}.String()
 			for _, d := range m.dirs {
 				if scan.directories[d][name] {
 					unlisted[d][name] = t.ID
@@ -240,7 +240,7 @@ func (m *Manager) resumeMove(d *segment.Dir, f segment.Future) error {
 func (m *Manager) deleteMovedLogs(scan *dirScan) {
 	for _, current := range m.dirs {
 		for _, p := range m.PartitionsIn(current) {
-			name := topicPartition{p.Topic, p.Index}.String()
+			name := meta.TopicPartition{Topic: p.Topic, Partition: p.Index}.String()
 			for d, directories := range scan.directories {
 				if d == current || !directories[name] || d.TopicIDOf(name) != p.TopicID {
 					continue

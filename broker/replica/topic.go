@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"iter"
 	"maps"
-	"strconv"
 	"sync/atomic"
 
 	"millrace/broker/config"
@@ -144,15 +143,9 @@ func (r *localReplica) id() election.PartitionID {
 	return election.PartitionID{Topic: r.topic.id, Index: r.index}
 }
 
-func (r *localReplica) name() topicPartition { return topicPartition{r.topic.name, r.index} }
-
-type topicPartition struct {
-	topic     string
-	partition int32
+func (r *localReplica) name() meta.TopicPartition {
+	return meta.TopicPartition{Topic: r.topic.name, Partition: r.index}
 }
-
-// String returns the name of the partition's directory.
-func (tp topicPartition) String() string { return tp.topic + "-" + strconv.Itoa(int(tp.partition)) }
 
 // tableShards limits the cost of adding a topic: only one of this many maps is copied.
 const tableShards = 256

@@ -41,7 +41,7 @@ func (s *Service) AddPartitionsToTxn(c server.Client, req *kmsg.AddPartitionsToT
 				rt := kmsg.AddPartitionsToTxnResponseTransactionTopic{Topic: topic.Topic}
 				for _, p := range topic.Partitions {
 					rt.Partitions = append(rt.Partitions, kmsg.AddPartitionsToTxnResponseTransactionTopicPartition{
-						Partition: p, ErrorCode: errorCode(result(topicPartition{topic.Topic, p}), true),
+						Partition: p, ErrorCode: errorCode(result(meta.TopicPartition{Topic: topic.Topic, Partition: p}), true),
 					})
 				}
 				out.Topics = append(out.Topics, rt)
@@ -63,7 +63,7 @@ func (s *Service) addForProducer(u fair.User, req *kmsg.AddPartitionsToTxnReques
 			rt := kmsg.AddPartitionsToTxnResponseTopic{Topic: topic.Topic}
 			for _, p := range topic.Partitions {
 				rt.Partitions = append(rt.Partitions, kmsg.AddPartitionsToTxnResponseTopicPartition{
-					Partition: p, ErrorCode: errorCode(result(topicPartition{topic.Topic, p}), req.Version >= 2),
+					Partition: p, ErrorCode: errorCode(result(meta.TopicPartition{Topic: topic.Topic, Partition: p}), req.Version >= 2),
 				})
 			}
 			resp.Topics = append(resp.Topics, rt)
@@ -73,11 +73,11 @@ func (s *Service) addForProducer(u fair.User, req *kmsg.AddPartitionsToTxnReques
 }
 
 // partitionErrors returns the outcome of a request for one of its partitions.
-type partitionErrors func(topicPartition) *kerr.Error
+type partitionErrors func(meta.TopicPartition) *kerr.Error
 
 // addOrVerify handles one transaction of a request. If one partition is invalid, none is added.
 func (s *Service) addOrVerify(u fair.User, t kmsg.AddPartitionsToTxnRequestTransaction, requestVersion int16, done func(partitionErrors)) {
-	var partitions []topicPartition
+	var partitions []meta.TopicPartition
 	outdated := false // this broker or the leader has old metadata
 	for _, topic := range t.Topics {
 		partitions = appendPartitions(partitions, topic.Topic, topic.Partitions)
@@ -87,11 +87,11 @@ func (s *Service) addOrVerify(u fair.User, t kmsg.AddPartitionsToTxnRequestTrans
 		}
 	}
 	fromBroker := requestVersion >= firstBrokerVersion
-	invalid := func(p topicPartition) *kerr.Error {
+	invalid := func(p meta.TopicPartition) *kerr.Error {
 		switch {
-		case !fromBroker && meta.IsInternal(p.topic), p.topic == meta.AuditLog:
+		case !fromBroker && meta.IsInternal(p.Topic), p.Topic == meta.AuditLog:
 			return kerr.TopicAuthorizationFailed
-		case isView(s.opts.Topics, p.topic):
+		case isView(s.opts.Topics, p.Topic):
 			return kerr.InvalidTopicException
 		case !exists(s.opts.Topics, p):
 			return kerr.UnknownTopicOrPartition
@@ -101,15 +101,15 @@ func (s *Service) addOrVerify(u fair.User, t kmsg.AddPartitionsToTxnRequestTrans
 	p := producer{t.ProducerID, t.ProducerEpoch}
 	switch {
 	case outdated:
-		done(func(topicPartition) *kerr.Error { return kerr.CoordinatorNotAvailable })
-	case slices.ContainsFunc(partitions, func(tp topicPartition) bool { return invalid(tp) != nil }):
-		done(func(tp topicPartition) *kerr.Error { return cmp.Or(invalid(tp), kerr.OperationNotAttempted) })
+		done(func(meta.TopicPartition) *kerr.Error { return kerr.CoordinatorNotAvailable })
+	case slices.ContainsFunc(partitions, func(tp meta.TopicPartition) bool { return invalid(tp) != nil }):
+		done(func(tp meta.TopicPartition) *kerr.Error { return cmp.Or(invalid(tp), kerr.OperationNotAttempted) })
 	case t.VerifyOnly:
 		m, err := s.lookup(t.TransactionalID)
-		done(func(tp topicPartition) *kerr.Error { return cmp.Or(err, m.verify(p, tp)) })
+		done(func(tp meta.TopicPartition) *kerr.Error { return cmp.Or(err, m.verify(p, tp)) })
 	default:
 		s.add(u, t.TransactionalID, p, newPartitionSet(partitions), clientVersion(fromBroker), func(err *kerr.Error) {
-			done(func(topicPartition) *kerr.Error { return err })
+			done(func(meta.TopicPartition) *kerr.Error { return err })
 		})
 	}
 }

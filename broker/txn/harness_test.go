@@ -11,6 +11,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/coordinator"
+	"millrace/broker/meta"
 	"millrace/net/server"
 	"millrace/segment/batch"
 
@@ -32,8 +33,8 @@ type world struct {
 	writes     []stateWrite  // in flight
 
 	topics     map[string]int32 // partition counts
-	leaderless map[topicPartition]bool
-	data       map[topicPartition]*dataPartition
+	leaderless map[meta.TopicPartition]bool
+	data       map[meta.TopicPartition]*dataPartition
 	calls      []markerCall
 	filter     MarkerFilter // of all leaders
 	dataEpoch  int32        // the leader epoch of all partitions of "t"
@@ -55,7 +56,7 @@ type markerCall struct {
 func newWorld(t testing.TB, version int16) *world {
 	w := &world{
 		t: t, clock: time.UnixMilli(1_700_000_000_000), topics: map[string]int32{StateTopic: 1, "t": 4},
-		leaderless: map[topicPartition]bool{}, data: map[topicPartition]*dataPartition{},
+		leaderless: map[meta.TopicPartition]bool{}, data: map[meta.TopicPartition]*dataPartition{},
 	}
 	w.leadership = &leadership{world: w}
 	w.s = New(Options{
@@ -82,7 +83,7 @@ func (w *world) PartitionCount(topic string) (int32, bool) {
 }
 
 func (w *world) Leader(topic string, partition int32, _ string) (coordinator.Node, bool) {
-	return coordinator.Node{ID: partition % 2, LeaderEpoch: w.dataEpoch}, !w.leaderless[topicPartition{topic, partition}]
+	return coordinator.Node{ID: partition % 2, LeaderEpoch: w.dataEpoch}, !w.leaderless[meta.TopicPartition{Topic: topic, Partition: partition}]
 }
 
 func (w *world) Call(node int32, req kmsg.Request, done func(kmsg.Response, error)) {
@@ -195,7 +196,7 @@ type dataPartition struct {
 	open                      map[int64][]func(committed bool)
 }
 
-func (w *world) partition(tp topicPartition) *dataPartition {
+func (w *world) partition(tp meta.TopicPartition) *dataPartition {
 	if w.data[tp] == nil {
 		w.data[tp] = &dataPartition{map[int64]int32{}, map[int64]int32{}, map[int64][]func(bool){}}
 	}
@@ -234,7 +235,7 @@ func (w *world) writeMarkers(req *kmsg.WriteTxnMarkersRequest) kmsg.Response {
 			rt := kmsg.WriteTxnMarkersResponseMarkerTopic{Topic: t.Topic}
 			filter := w.filter.Topic(m.ProducerID, &t)
 			for i, p := range t.Partitions {
-				write := func(done func(int16)) { done(w.partition(topicPartition{t.Topic, p}).mark(&m)) }
+				write := func(done func(int16)) { done(w.partition(meta.TopicPartition{Topic: t.Topic, Partition: p}).mark(&m)) }
 				filter(i, Replica{[16]byte{1}, w.dataEpoch}, write, func(code int16) {
 					rt.Partitions = append(rt.Partitions, kmsg.WriteTxnMarkersResponseMarkerTopicPartition{Partition: p, ErrorCode: code})
 				})
@@ -294,7 +295,7 @@ func (w *world) write(id string, p producer, partition int32, onEnd ...func(comm
 		code := resp.Transactions[0].Topics[0].Partitions[0].ErrorCode
 		if code == 0 {
 			r.outcome = "open"
-			if !w.partition(topicPartition{"t", partition}).append(p, ended) {
+			if !w.partition(meta.TopicPartition{Topic: "t", Partition: partition}).append(p, ended) {
 				code, r.outcome = kerr.InvalidProducerEpoch.Code, ""
 			}
 		}

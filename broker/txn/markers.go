@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
+	"millrace/broker/meta"
 	"millrace/net/wait"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -142,7 +143,7 @@ func (s *markerSender) locate(d delivery) (led map[int32]delivery, leaderless pa
 	for _, p := range d.partitions {
 		if !exists(s.topics, p) {
 			deleted++
-		} else if leader, ok := s.topics.Leader(p.topic, p.partition, s.listener); ok {
+		} else if leader, ok := s.topics.Leader(p.Topic, p.Partition, s.listener); ok {
 			part := led[leader.ID]
 			led[leader.ID] = delivery{d.job, append(part.partitions, p), d.failures, append(part.leaderEpochs, leader.LeaderEpoch)}
 		} else {
@@ -152,9 +153,9 @@ func (s *markerSender) locate(d delivery) (led map[int32]delivery, leaderless pa
 	return led, leaderless, deleted
 }
 
-func exists(topics coordinator.Topics, p topicPartition) bool {
-	n, _ := topics.PartitionCount(p.topic)
-	return p.partition >= 0 && p.partition < n
+func exists(topics coordinator.Topics, p meta.TopicPartition) bool {
+	n, _ := topics.PartitionCount(p.Topic)
+	return p.Partition >= 0 && p.Partition < n
 }
 
 // isView reports whether a topic exists without partitions of its own.
@@ -186,7 +187,7 @@ func (s *markerSender) request(deliveries []delivery) *kmsg.WriteTxnMarkersReque
 // That includes TRANSACTION_COORDINATOR_FENCED, which means that this broker has been replaced as the coordinator. The
 // job is cancelled when the broker learns of that.
 func (s *markerSender) answered(d delivery, resp *kmsg.WriteTxnMarkersResponse) {
-	var written []topicPartition
+	var written []meta.TopicPartition
 	var cause error = kerr.UnknownServerError // for a partition that resp omits
 	for _, m := range resp.Markers {
 		if m.ProducerID != d.job.marker.ProducerID {
@@ -201,7 +202,7 @@ func (s *markerSender) answered(d delivery, resp *kmsg.WriteTxnMarkersResponse) 
 						"transactional_id", coordinator.TruncateForLog(d.job.id), "topic", t.Topic, "partition", p.Partition)
 					fallthrough
 				case 0:
-					written = append(written, topicPartition{t.Topic, p.Partition})
+					written = append(written, meta.TopicPartition{Topic: t.Topic, Partition: p.Partition})
 				default:
 					cause = kerr.ErrorForCode(p.ErrorCode)
 				}
@@ -224,7 +225,7 @@ func (s *markerSender) retry(d delivery, partitions partitionSet, cause error) {
 	d.partitions, d.failures = partitions, d.failures+1
 	if d.failures%markerWarningAttempts == 0 {
 		s.log.Warn("failed to write a transaction marker; retrying", "transactional_id", coordinator.TruncateForLog(d.job.id),
-			"topic", partitions[0].topic, "partition", partitions[0].partition, "attempts", d.failures, "err", cause)
+			"topic", partitions[0].Topic, "partition", partitions[0].Partition, "attempts", d.failures, "err", cause)
 	}
 	s.after(backoff, func() { s.send(d) })
 }

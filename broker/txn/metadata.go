@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/meta"
 	"millrace/net/fair"
 )
 
@@ -183,7 +184,7 @@ func (m metadata) add(p producer, partitions partitionSet, version int8, in inpu
 }
 
 // verify returns an error unless p may write to a partition.
-func (m metadata) verify(p producer, partition topicPartition) *kerr.Error {
+func (m metadata) verify(p producer, partition meta.TopicPartition) *kerr.Error {
 	switch err := m.check(p); {
 	case err != nil:
 		return err

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/meta"
 )
 
 // describe returns the outcome of a request: the state that it writes, if any, and its answer.
@@ -31,7 +33,7 @@ func inState(state kmsg.TransactionState, epoch, lastEpoch int16) metadata {
 	m := absent
 	m.state, m.producerID, m.previousID, m.epoch, m.lastEpoch, m.timeoutMs = state, 7, 7, epoch, lastEpoch, 60_000
 	if m.open() {
-		m.partitions = partitionSet{{"t", 0}}
+		m.partitions = partitionSet{{Topic: "t", Partition: 0}}
 	}
 	return m
 }
@@ -130,7 +132,7 @@ func TestAddAndVerifyInEveryState(t *testing.T) {
 		{inState(ongoing, 5, 4), producer{8, 5}, 0, badMapping, badMapping},
 		{inState(prepareCommit, 5, 4), producer{7, 5}, 0, concurrent, concurrent},
 	} {
-		tp := topicPartition{"t", c.partition}
+		tp := meta.TopicPartition{Topic: "t", Partition: c.partition}
 		add, verify := describe(c.m.add(c.p, partitionSet{tp}, 2, inputsAt(2))), ""
 		if err := c.m.verify(c.p, tp); err != nil {
 			verify = err.Message
@@ -144,7 +146,7 @@ func TestAddAndVerifyInEveryState(t *testing.T) {
 func TestLargestTransactionFitsInABatch(t *testing.T) {
 	var partitions partitionSet
 	for i := range 4000 {
-		partitions = append(partitions, topicPartition{fmt.Sprintf("%0249d", i), 0})
+		partitions = append(partitions, meta.TopicPartition{Topic: fmt.Sprintf("%0249d", i), Partition: 0})
 	}
 	m, p := inState(empty, lastUsableEpoch, -1), producer{7, lastUsableEpoch}
 	if got := describe(m.add(p, partitions, 2, inputsAt(2))); got != "UNKNOWN_SERVER_ERROR" {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
+	"millrace/broker/meta"
 	"millrace/net/server"
 	"millrace/replication/isr"
 	"millrace/segment/batch"
@@ -92,7 +93,7 @@ func TestMarkersWaitForALeaderButNotForADeletedTopic(t *testing.T) {
 	p := w.begin("a")
 	first, second := w.write("a", p, 0), w.write("a", p, 1)
 	w.settle()
-	w.leaderless[topicPartition{"t", 1}] = true
+	w.leaderless[meta.TopicPartition{Topic: "t", Partition: 1}] = true
 	p = w.want(w.end("a", p, true), nil).producer
 	next := w.write("a", p, 2)
 	w.pass(maxWait)
@@ -108,7 +109,7 @@ func TestMarkersWaitForALeaderButNotForADeletedTopic(t *testing.T) {
 	w.wantOutcome("committed", second)
 
 	w.want(w.write("a", p, 1), nil)
-	w.leaderless[topicPartition{"t", 1}] = true
+	w.leaderless[meta.TopicPartition{Topic: "t", Partition: 1}] = true
 	w.want(w.end("a", p, true), nil)
 	delete(w.topics, "t")
 	w.settle()
@@ -240,7 +241,7 @@ func TestTransactionsThatKafkaLeftOpenAreFinished(t *testing.T) {
 			Topics: []kmsg.TxnMetadataValueTopic{{Topic: "t", Partitions: []int32{3, 0}}, {Topic: "deleted", Partitions: []int32{0}}},
 		}
 		records = append(records, coordinator.Record{Key: (&kmsg.TxnMetadataKey{TransactionalID: state.String()}).AppendTo(nil), Value: v.AppendTo(nil)})
-		w.partition(topicPartition{"t", 3}).append(producer{id, 3}, func(committed bool) { outcomes[id] = committed })
+		w.partition(meta.TopicPartition{Topic: "t", Partition: 3}).append(producer{id, 3}, func(committed bool) { outcomes[id] = committed })
 	}
 	w.adopt(append(records, coordinator.Record{Key: []byte{0, 9, 0, 0}, Value: []byte("from a newer release")})...)
 	w.settle()

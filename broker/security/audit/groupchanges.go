@@ -1,6 +1,10 @@
 package audit
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/meta"
+)
 
 func deleteGroups(_ *kmsg.DeleteGroupsRequest, resp *kmsg.DeleteGroupsResponse, add func(Resource)) {
 	for _, g := range resp.Groups {
@@ -25,7 +29,7 @@ func alterShareOffsets(req *kmsg.AlterShareGroupOffsetsRequest, resp *kmsg.Alter
 		add(result(group, req.GroupID, resp.ErrorCode, ""))
 		return
 	}
-	offsets := requested[topicPartition]{}
+	offsets := requested[meta.TopicPartition]{}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			offsets.add(partitionOf(t.Topic, p.Partition), "start_offset=%d", p.StartOffset)

@@ -13,14 +13,9 @@ import (
 	"millrace/broker/meta"
 )
 
-type topicPartition struct {
-	topic     string
-	partition int32
-}
-
 // partitionOf cuts the name, which may have megabytes and is hashed for each partition.
-func partitionOf(topic string, partition int32) topicPartition {
-	return topicPartition{cut(topic, maxNameBytes), partition}
+func partitionOf(topic string, partition int32) meta.TopicPartition {
+	return meta.TopicPartition{Topic: cut(topic, maxNameBytes), Partition: partition}
 }
 
 func createTopics(req *kmsg.CreateTopicsRequest, resp *kmsg.CreateTopicsResponse, add func(Resource)) {
@@ -52,7 +47,7 @@ func createPartitions(req *kmsg.CreatePartitionsRequest, resp *kmsg.CreatePartit
 }
 
 func deleteRecords(req *kmsg.DeleteRecordsRequest, resp *kmsg.DeleteRecordsResponse, add func(Resource)) {
-	offsets := requested[topicPartition]{}
+	offsets := requested[meta.TopicPartition]{}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			offsets.add(partitionOf(t.Topic, p.Partition), "before=%d", p.Offset)
@@ -114,7 +109,7 @@ func alterAssignments(req *kmsg.AlterPartitionAssignmentsRequest, resp *kmsg.Alt
 		add(result(cluster, "", resp.ErrorCode, ""))
 		return
 	}
-	replicas := requested[topicPartition]{}
+	replicas := requested[meta.TopicPartition]{}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			replicas.add(partitionOf(t.Topic, p.Partition), "replicas=%v", p.Replicas)
@@ -129,7 +124,7 @@ func alterAssignments(req *kmsg.AlterPartitionAssignmentsRequest, resp *kmsg.Alt
 
 // alterLogDirs names each log dir once for a partition, because a request can repeat a partition in four bytes.
 func alterLogDirs(req *kmsg.AlterReplicaLogDirsRequest, resp *kmsg.AlterReplicaLogDirsResponse, add func(Resource)) {
-	dirs := make(map[topicPartition][]string)
+	dirs := make(map[meta.TopicPartition][]string)
 	for _, d := range req.Dirs {
 		for _, t := range d.Topics {
 			for _, p := range t.Partitions {
