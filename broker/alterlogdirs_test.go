@@ -325,7 +325,7 @@ func TestAMoveIsDescribedAndEndsWhenTheReplicaIsSentBack(t *testing.T) {
 	}
 }
 
-func TestAMoveGoesOnWhenWhatItHasCopiedIsDeleted(t *testing.T) {
+func TestAMoveContinuesWhenTheCopiedRecordsAreDeleted(t *testing.T) {
 	n := onDirs(t, 2, nil)
 	c := n.Dial(t)
 	c.CreateTopic("t", 1)
@@ -416,7 +416,7 @@ func keyed(t testing.TB, key, value string) []byte {
 
 // A key is deleted, and its tombstone compacted away, while the log dir with half a copy of the partition is missing. The copy
 // still has the key.
-func TestAnInterruptedMoveBringsNoDeletedKeyBack(t *testing.T) {
+func TestAnInterruptedMoveDoesNotRestoreADeletedKey(t *testing.T) {
 	n := onDirs(t, 2, map[string]string{"log.cleaner.backoff.ms": "20", "replica.alter.log.dirs.io.max.bytes.per.second": "10000"})
 	c := n.Dial(t)
 	c.CreateTopic("t", 1, "cleanup.policy", "compact", "segment.bytes", "1048576", "delete.retention.ms", "1",
@@ -443,7 +443,7 @@ func TestAnInterruptedMoveBringsNoDeletedKeyBack(t *testing.T) {
 
 // A log that is not flushed loses its end in a crash, and others are appended in its place, while the log dir with half a copy
 // of it is missing. The copy still has what was lost.
-func TestAnInterruptedMoveMixesNoLostRecordsIn(t *testing.T) {
+func TestAnInterruptedMoveDoesNotRestoreRecordsLostInACrash(t *testing.T) {
 	n := onDirs(t, 2, map[string]string{"replica.alter.log.dirs.io.max.bytes.per.second": "10000"})
 	c := n.Dial(t)
 	c.CreateTopic("t", 1, "durability", "async")
@@ -599,7 +599,7 @@ func (d *slowDeletion) Rename(from, to string) error {
 
 // The last step of a move is to delete the log that the replica came from. A topic made anew before that was over could not
 // open its own in that place until the next start, and the deleted one was described for as long.
-func TestATopicIsDeletedAndMadeAnewAsItsMoveEnds(t *testing.T) {
+func TestATopicIsRecreatedAsItsMoveEnds(t *testing.T) {
 	n := brokertest.New(t, []string{t.TempDir(), t.TempDir()}, nil)
 	disk := &slowDeletion{begun: make(chan struct{}), goneOn: make(chan struct{})}
 	putDisk(n, n.Dirs[0], disk)
@@ -642,7 +642,7 @@ func (d *closedDisk) Open(path string, flags int) (int, error) {
 }
 
 // A replica that cannot be opened where it has moved to has a log there all the same, which was in the way of a new topic.
-func TestATopicIsDeletedAndMadeAnewAfterItsMoveFailedAtTheEnd(t *testing.T) {
+func TestATopicIsRecreatedAfterItsMoveFailedAtTheEnd(t *testing.T) {
 	n := brokertest.New(t, []string{t.TempDir(), t.TempDir()}, nil)
 	disk := &closedDisk{}
 	putDisk(n, n.Dirs[1], disk)

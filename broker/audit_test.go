@@ -51,7 +51,7 @@ func TestEveryAPIWithSideEffectsIsAuditedOrHasAReason(t *testing.T) {
 	}
 }
 
-func TestChangesThatTravelAsReadsAreAudited(t *testing.T) {
+func TestChangesMadeThroughReadRequestsAreAudited(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "audit.log")
 	n := brokertest.Start(t, map[string]string{"audit.log.file": path, "auto.create.topics.enable": "true"})

@@ -37,7 +37,7 @@ func produceToAll(t *testing.T, c *brokertest.Conn, topic string, n int32, recs 
 	}
 }
 
-func TestTopicsOfManyPartitionsAreDeletedAndMadeAnewAtOnce(t *testing.T) {
+func TestTopicsOfManyPartitionsAreDeletedAndRecreatedAtOnce(t *testing.T) {
 	const partitions = 100
 	n := onDirs(t, 2, nil)
 	c := n.Dial(t)
@@ -61,7 +61,7 @@ func TestTopicsOfManyPartitionsAreDeletedAndMadeAnewAtOnce(t *testing.T) {
 
 // A kill between the record that deletes a topic and the last of its directories leaves some, as does a log dir that was
 // offline then.
-func TestWhatACrashLeavesOfADeletedTopicIsRemoved(t *testing.T) {
+func TestDirectoriesOfADeletedTopicAreRemovedAfterACrash(t *testing.T) {
 	n := brokertest.Start(t, nil)
 	c := n.Dial(t)
 	for _, name := range []string{"gone", "again", "foreign"} {

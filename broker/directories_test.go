@@ -49,7 +49,7 @@ func TestDirectoryWithCorruptOrForeignTopicIDIsRefusedAndKept(t *testing.T) {
 	}
 }
 
-func TestADirectoryOfADeletedTopicMakesRoomForItsSuccessor(t *testing.T) {
+func TestADirectoryOfADeletedTopicIsSetAsideForTheRecreatedTopic(t *testing.T) {
 	n := brokertest.Start(t, nil)
 	c := n.Dial(t)
 	c.CreateTopic("t", 1)
@@ -69,7 +69,7 @@ func TestADirectoryOfADeletedTopicMakesRoomForItsSuccessor(t *testing.T) {
 }
 
 // Deleting a topic that cannot be opened, and making it anew, is how an operator gets a working one again.
-func TestATopicThatCannotBeOpenedCanBeMadeAnew(t *testing.T) {
+func TestATopicThatCannotBeOpenedCanBeRecreated(t *testing.T) {
 	n := brokertest.Start(t, nil)
 	other := idText(n.Dial(t).CreateTopic("other", 1))
 	for name, wrong := range map[string]func(id [16]byte) string{

@@ -231,7 +231,7 @@ func TestAFetchPastAnUnknownEpochIsOutOfRange(t *testing.T) {
 	}
 }
 
-func TestWhoMayNotReadIsToldTheLeader(t *testing.T) {
+func TestAFetchAsAReplicaIsRefusedWithALeaderHint(t *testing.T) {
 	c := brokertest.Start(t, nil).Dial(t)
 	id := c.CreateTopic("t", 1)
 	for version, want := range map[int16]int32{15: -1, 16: 1, 17: 1} {
@@ -303,7 +303,7 @@ func TestALongPollDoesNotWaitAtTheEndOfAnOldSegment(t *testing.T) {
 	}
 }
 
-func TestALongPollDoesNotWaitForMoreThanItTakes(t *testing.T) {
+func TestALongPollDoesNotWaitForMoreThanMaxBytes(t *testing.T) {
 	c := brokertest.Start(t, nil).Dial(t)
 	c.CreateTopic("t", 1)
 	produce(c, "t", records(t, 10, nil))
@@ -316,7 +316,7 @@ func TestALongPollDoesNotWaitForMoreThanItTakes(t *testing.T) {
 	}
 }
 
-func TestAParkedFetchHoldsBackWhatComesBehindIt(t *testing.T) {
+func TestAParkedFetchDelaysLaterResponsesOnItsConnection(t *testing.T) {
 	n := brokertest.Start(t, nil)
 	c := n.Dial(t)
 	c.CreateTopic("t", 1)

@@ -51,7 +51,7 @@ func TestApiVersionsAnnouncesWhatIsServed(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBeServedClosesOnlyItsConnection(t *testing.T) {
+func TestAnUnservableRequestClosesOnlyItsConnection(t *testing.T) {
 	n := brokertest.Start(t, nil)
 	frame := func(key, version int16, body ...byte) []byte {
 		b := binary.BigEndian.AppendUint32(nil, uint32(10+len(body)))

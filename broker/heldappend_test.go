@@ -37,7 +37,7 @@ func (d gatedDisk) Open(path string, flags int) (int, error) {
 
 // There are times at which a partition takes no appends. The loop that one comes to goes on with its other connections
 // meanwhile, and the client notices nothing but the wait: all it has sent is appended afterwards, once and in order.
-func TestALoopGoesOnWhileAPartitionTakesNoAppends(t *testing.T) {
+func TestAnEventLoopKeepsServingWhileAPartitionBlocksAppends(t *testing.T) {
 	for _, x := range []struct {
 		name string
 		// hold keeps held-0, which has one record, from taking appends until release.

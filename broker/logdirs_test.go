@@ -232,7 +232,7 @@ func TestALogDirThatLooksLikeAPartitionOfAnotherIsRefused(t *testing.T) {
 	}
 }
 
-func TestALogDirOfSomebodyElseIsRefused(t *testing.T) {
+func TestALogDirOfAnotherClusterNodeOrProcessIsRefused(t *testing.T) {
 	mine, other := t.TempDir(), t.TempDir()
 	for _, dir := range []string{mine, other} {
 		n := brokertest.New(t, []string{dir}, nil)
@@ -416,7 +416,7 @@ func TestALogDirThatIsMissingAtTheStartLeavesTheOthersServing(t *testing.T) {
 }
 
 // Also where no other dir has a partition: nothing else would tell that there were topics.
-func TestAnEmptyLogDirIsNotTakenForTheOneOfTheMetadataLog(t *testing.T) {
+func TestAMissingMetadataLogDirStopsTheStart(t *testing.T) {
 	n := onDirs(t, 2, nil)
 	n.Stop(t)
 	aside := n.Dirs[0] + ".away"

@@ -187,7 +187,7 @@ func TestAProducerHasBothIDAndEpochOrNeither(t *testing.T) {
 	}
 }
 
-func TestDescribeGroupsBoundsWhatIsRepeated(t *testing.T) {
+func TestDescribeGroupsBoundsRepeatedGroups(t *testing.T) {
 	c := brokertest.Start(t, nil).Dial(t)
 	req := kmsg.NewPtrDescribeGroupsRequest()
 	req.Version = 5

@@ -14,7 +14,7 @@ import (
 	"millrace/broker/brokertest"
 )
 
-func TestMetricsTellOfRequestsAndOfTheLagOfGroups(t *testing.T) {
+func TestMetricsReportRequestsAndGroupLag(t *testing.T) {
 	n := brokertest.Start(t, map[string]string{"http.listen": "127.0.0.1:0"})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

@@ -113,7 +113,7 @@ func (d *noFiles) Open(path string, flags int) (int, error) {
 	return d.RealDisk.Open(path, flags)
 }
 
-func TestCommitsWaitForWhatTheNodeIsShortOf(t *testing.T) {
+func TestCommitsWaitForFileDescriptors(t *testing.T) {
 	n := brokertest.New(t, []string{t.TempDir()}, nil)
 	disk := &noFiles{refused: make(chan struct{}, 1)}
 	n.Options.Disk = func(string) segment.Disk { return disk }

@@ -52,7 +52,7 @@ func produce(c *brokertest.Conn, topic string, recs []byte) kmsg.ProduceResponse
 	return c.Do(produceRequest(11, -1, topic, 0, recs)).(*kmsg.ProduceResponse).Topics[0].Partitions[0]
 }
 
-func TestProduceRefusesWhatMayNotBeAppended(t *testing.T) {
+func TestProduceRefusesInvalidBatches(t *testing.T) {
 	n := brokertest.Start(t, map[string]string{"auto.create.topics.enable": "false"})
 	c := n.Dial(t)
 	c.CreateTopic("plain", 1)

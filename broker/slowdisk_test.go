@@ -65,7 +65,7 @@ func (d *slowDisk) Syncfs(fd int) error {
 
 // While a disk takes its time, whoever does not need it notices nothing, though all share one event loop. Whoever does
 // gets the right answer when the disk is done, and so does a shutdown.
-func TestASlowDiskHoldsUpOnlyThoseWhoNeedIt(t *testing.T) {
+func TestASlowDiskDelaysOnlyRequestsThatNeedIt(t *testing.T) {
 	for _, x := range []struct {
 		name string
 		dir  int
@@ -187,7 +187,7 @@ func expectServed(t *testing.T, n *brokertest.Node, slow int32) {
 
 // Where all is on one slow disk, those who change something wait for it, each for himself: members of groups stay alive, and
 // what is known is told.
-func TestChangesThatWaitForASlowDiskHoldUpNobodyElse(t *testing.T) {
+func TestChangesThatWaitForASlowDiskDelayNoOtherRequest(t *testing.T) {
 	n := brokertest.New(t, []string{t.TempDir()}, map[string]string{
 		"net.event.loops": "1", "offsets.topic.num.partitions": "1", "offsets.commit.timeout.ms": "60000",
 	})

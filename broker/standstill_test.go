@@ -34,7 +34,7 @@ func (p *process) goOn(t *testing.T) {
 }
 
 // A member is not silent whose heartbeats the broker did not take because it stood still itself.
-func TestABrokerThatStoodStillKeepsTheMembersOfItsGroups(t *testing.T) {
+func TestAPausedBrokerKeepsTheMembersOfItsGroups(t *testing.T) {
 	const sessionMs = 2500
 	p := startProcess(t, []string{t.TempDir()}, 0)
 	c := p.node.Dial(t)

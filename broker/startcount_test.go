@@ -39,7 +39,7 @@ func TestAnOlderCopyOfOneLogDirIsRefused(t *testing.T) {
 }
 
 // A log dir that was away while the node ran is what it was.
-func TestALogDirThatComesBackIsNoOlderCopy(t *testing.T) {
+func TestATemporarilyMissingLogDirIsNotMistakenForAnOlderCopy(t *testing.T) {
 	n := onDirs(t, 3, nil)
 	n.Stop(t)
 	away := n.Dirs[2]

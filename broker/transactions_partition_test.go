@@ -219,7 +219,7 @@ func TestMarkersAreCheckedAndAnAdministratorCanAbort(t *testing.T) {
 	}
 }
 
-func TestAProducerOutlivesItsRecords(t *testing.T) {
+func TestProducerStateSurvivesTheDeletionOfItsRecords(t *testing.T) {
 	n, c := startForTransactions(t)
 	send := func(id int64, sequence int32) error {
 		return kerr.ErrorForCode(produce(c, "t", records(t, 1, func(b *batch.Builder) {

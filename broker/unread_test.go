@@ -11,7 +11,7 @@ import (
 )
 
 // Requests of a few bytes ask for answers of many KB, and have all begun before the client reads the first.
-func TestAnswersThatNobodyReadsAreNotMade(t *testing.T) {
+func TestUnreadResponsesTakeBoundedMemory(t *testing.T) {
 	const requests, most = 900, 10 << 20
 	n := brokertest.Start(t, nil)
 	c := n.Dial(t)

@@ -161,7 +161,7 @@ func TestFileHasKafkasBytes(t *testing.T) {
 	}
 }
 
-func TestAppendRefusesWhatDoesNotRise(t *testing.T) {
+func TestAppendRefusesEntriesThatDoNotIncrease(t *testing.T) {
 	x := newOffset(t, 0, 16)
 	mustAppend(t, x, 0, 0) // says nothing, left out
 	if x.Entries() != 0 {
@@ -260,7 +260,7 @@ func TestOpenChecksTheFile(t *testing.T) {
 	}
 }
 
-func TestReopenGoesOnWhereItEnded(t *testing.T) {
+func TestAReopenedIndexAppendsAfterItsLastEntry(t *testing.T) {
 	x := newOffset(t, 7, 64)
 	mustAppend(t, x, 8, 1)
 	if err := x.Close(); err != nil {
@@ -280,7 +280,7 @@ func TestReopenGoesOnWhereItEnded(t *testing.T) {
 }
 
 // A file that was cut under the map makes the access fault; that must be an error.
-func TestFaultIsAnError(t *testing.T) {
+func TestAMemoryFaultInATruncatedFileIsAnError(t *testing.T) {
 	x := newOffset(t, 0, 1<<20)
 	for i := int64(1); i <= 10000; i++ {
 		mustAppend(t, x, i, uint32(i))

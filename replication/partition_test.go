@@ -140,7 +140,7 @@ func TestRequestsAreCheckedAgainstRoleAndEpoch(t *testing.T) {
 	wantErr(t, p.CheckFollowerRead(7), isr.ErrNotLeader)
 }
 
-func TestTheEndOfALeadershipIsToldToEveryoneWhoWaits(t *testing.T) {
+func TestTheEndOfALeadershipFailsEveryWaiter(t *testing.T) {
 	var changes []string
 	dir := openDir(t, segment.DirOptions{})
 	n := loneNode(t, NodeOptions{OnLeadership: func(p *Partition, epoch int32, leader bool) {

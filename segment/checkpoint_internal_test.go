@@ -82,7 +82,7 @@ func appendDurably(t *testing.T, l *Log, epoch int32) {
 }
 
 // A write has at most 1,024 pieces. One that had more was refused by the kernel, which took the dir offline.
-func TestABatchDoesNotLieInTooManySlabs(t *testing.T) {
+func TestABatchThatWouldSpanTooManySlabsIsRefused(t *testing.T) {
 	d := openDir(t, DirOptions{SlabBytes: 64 << 20})
 	perChunk := slab.ChunkSize / slab.Small.Bytes()
 	var all []*slab.Slab
@@ -164,7 +164,7 @@ func (d noEpochs) Open(path string, flags int) (int, error) {
 }
 
 // The recovery point passes the batches that tell of the epochs only when the file does.
-func TestLeaderEpochsThatAStartCouldNotWrite(t *testing.T) {
+func TestLeaderEpochsThatStartupCouldNotWriteAreWrittenLater(t *testing.T) {
 	for name, end := range map[string]func(*Dir){
 		"checkpoint": func(d *Dir) { d.checkpointer.recycle() },
 		"stop":       func(d *Dir) { d.Close() },
@@ -256,7 +256,7 @@ func (e *slowEngine) Wait(done []*uring.Op) ([]*uring.Op, error) {
 }
 
 // With enough large commits there was never a place for what only the journal had, and the journal was full for ever.
-func TestLargeCommitsDoNotHoldUpTheJournal(t *testing.T) {
+func TestLargeCommitsDoNotBlockTheJournal(t *testing.T) {
 	d := openDir(t, DirOptions{SlabBytes: 64 << 20, JournalBytes: 1 << 20, Disk: slowWrites{durable: true}})
 	small := openLog(t, d, "small", unlimited)
 	busy, b := unlimited, oneRecord(t, 128<<10)
@@ -292,7 +292,7 @@ func TestLargeCommitsDoNotHoldUpTheJournal(t *testing.T) {
 }
 
 // Where logs that do not use the journal take all memory, it goes on for those that do.
-func TestAsyncLogsDoNotHoldUpTheJournal(t *testing.T) {
+func TestAsyncLogsDoNotBlockTheJournal(t *testing.T) {
 	d := openDir(t, DirOptions{SlabBytes: 16 << 20, Commit: commitJournal, JournalBytes: 1 << 20, Disk: slowWrites{}})
 	urgent := unlimited
 	urgent.SpacePriority = space.Internal
@@ -356,7 +356,7 @@ func (d *removals) Fsync(fd int) error {
 
 // A snapshot of producers from behind the end tells of batches that a crash took. If its removal were undone by the next crash,
 // it would be taken for that of the batches appended since.
-func TestSnapshotBehindTheEndStaysRemoved(t *testing.T) {
+func TestASnapshotBeyondTheLogEndIsRemovedDurably(t *testing.T) {
 	d := openDir(t, DirOptions{Commit: commitDirect})
 	l := openLog(t, d, "t", unlimited)
 	appendDurably(t, l, 0)
@@ -440,7 +440,7 @@ func (d *tellsOnce) Syncfs(int) error {
 
 // A checkpoint of many logs does not count what was to be flushed while another flush of the file system fails, which is done for
 // many new segments.
-func TestAFileSystemThatCannotBeFlushedIsSoForAll(t *testing.T) {
+func TestAFailedFileSystemFlushFailsConcurrentFlushes(t *testing.T) {
 	disk := &tellsOnce{asked: make(chan struct{}), tell: make(chan struct{})}
 	d := openDir(t, DirOptions{Disk: disk})
 	flush := func(result chan<- error) { result <- d.flushAll(vfs.MaxSingleSyncs+1, nil) }

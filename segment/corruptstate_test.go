@@ -118,7 +118,7 @@ func TestCrashWhileRecoveringACorruptJournalKeepsLaterRecords(t *testing.T) {
 }
 
 // What a log had to reach after damage to the journal is forgotten with it: a successor is as long as it is.
-func TestASuccessorNeedNotReachWhatTheJournalHad(t *testing.T) {
+func TestARecreatedLogIgnoresJournalDamageOfTheDeletedOne(t *testing.T) {
 	h := onlyInTheJournal(t)
 	corruptAt(t, filepath.Join(h.path, ".journal", "00000001"), 4*journal.Block, 4*journal.Block+8)
 	d := h.open()

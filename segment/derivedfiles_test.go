@@ -98,7 +98,7 @@ func TestSegmentsWithoutAbortsAreNotSearchedForThem(t *testing.T) {
 }
 
 // The file has more than 16 epochs, one without batches in the middle, and one at the end.
-func TestNoWrongDigitInTheLeaderEpochsIsBelieved(t *testing.T) {
+func TestAnyWrongDigitInTheLeaderEpochsIsDetected(t *testing.T) {
 	t.Parallel()
 	h := inMemory(t)
 	d := h.open()

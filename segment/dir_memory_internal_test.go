@@ -3,7 +3,7 @@ package segment
 import "testing"
 
 // Who comes after somebody who has waited in vain does not wait as well, if that was long.
-func TestOnlyALongShortageSendsEverybodyAway(t *testing.T) {
+func TestOnlyALongMemoryShortageFailsNewWaiters(t *testing.T) {
 	var r memoryWaiters
 	coming := r.wait()
 	r.giveUp()

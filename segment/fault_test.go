@@ -221,7 +221,7 @@ func TestManyLogsShareTheBuffers(t *testing.T) {
 	}
 }
 
-func TestDirRefusesStrangers(t *testing.T) {
+func TestDirRefusesASecondOpenAndForeignIDs(t *testing.T) {
 	h := onOne(t)
 	d := h.open()
 	if _, err := segment.OpenDir(h.opts); err == nil {

@@ -95,7 +95,7 @@ var ticks = func() LogConfig {
 	return c
 }()
 
-func TestAnIndexThatIsMadeLateHasAllThatWaitedForIt(t *testing.T) {
+func TestAnIndexThatIsCreatedLateGetsAllPendingEntries(t *testing.T) {
 	d := openDir(t, DirOptions{})
 	l := openTicking(t, d, ticks)
 	busy := make(chan struct{})

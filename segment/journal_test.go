@@ -128,7 +128,7 @@ func TestJournalIsReplayed(t *testing.T) {
 }
 
 // A log in the journal is truncated: what was cut does not come back from there.
-func TestTruncatedIsNotReplayed(t *testing.T) {
+func TestTruncatedRecordsAreNotReplayed(t *testing.T) {
 	h := onJournal(t)
 	d := h.open()
 	l, other := h.log(d, "t"), h.log(d, "other")
@@ -153,7 +153,7 @@ func TestTruncatedIsNotReplayed(t *testing.T) {
 }
 
 // A log is deleted and made again under the same name and topic id, as when a partition moves away and back.
-func TestDeletedIsNotReplayed(t *testing.T) {
+func TestRecordsOfADeletedLogAreNotReplayed(t *testing.T) {
 	h := onJournal(t)
 	d := h.open()
 	l := h.log(d, "t")
@@ -324,7 +324,7 @@ func TestReplayToADirectoryWithoutATopicID(t *testing.T) {
 
 // What failed while a checkpoint is taken may be what it relies on: no recovery point passes it, and the journal keeps
 // what was acknowledged.
-func TestNoRecoveryPointPassesWhatCouldNotBeWritten(t *testing.T) {
+func TestNoRecoveryPointPassesAFailedWrite(t *testing.T) {
 	h := onJournal(t)
 	disk := segmenttest.NewDisk()
 	h.opts.Disk = disk
@@ -450,7 +450,7 @@ func (e *toldLateEngine) Wait(done []*uring.Op) ([]*uring.Op, error) {
 
 // Records that were acknowledged from the journal stay there when their segment cannot be flushed, also if it is the writer that
 // finds out, while others are about to flush the same file: the one that seals it, or a checkpoint.
-func TestAFlushThatFailsInTheWriterCountsForAll(t *testing.T) {
+func TestAFailedFlushInTheWriterFailsOtherFlushesOfTheFile(t *testing.T) {
 	h := onJournal(t)
 	disk := &toldLate{reached: make(chan struct{})}
 	h.opts.Disk = disk

@@ -10,7 +10,7 @@ import (
 )
 
 // A reader of a deleted log that is between two steps while the topic is made anew does not touch the new log's files.
-func TestAReaderOfADeletedLogLeavesItsSuccessorAlone(t *testing.T) {
+func TestAReaderOfADeletedLogDoesNotTouchTheRecreatedLog(t *testing.T) {
 	d := openDir(t, DirOptions{})
 	written := func(records int64) *Log {
 		c := unlimited

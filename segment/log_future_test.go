@@ -289,7 +289,7 @@ func TestAFutureLogWithoutItsAbortedTransactionsIsNotSealed(t *testing.T) {
 
 // Consumers stand between the start of a compacted log and its first record. They were told that their offset is gone, and went to
 // the end.
-func TestACopyBeginsWhereTheLogDoesThoughItsFirstRecordsAreGone(t *testing.T) {
+func TestACopyKeepsTheLogStartOffsetOfACompactedLog(t *testing.T) {
 	onEach(t, func(t *testing.T, h *harness) {
 		source := newHarness(t, combination{"auto", "auto", "auto"}, t.TempDir())
 		l := source.log(source.open(), "t")
@@ -320,7 +320,7 @@ func TestACopyBeginsWhereTheLogDoesThoughItsFirstRecordsAreGone(t *testing.T) {
 
 // The checkpoints know a replica that is being moved by the name of its directory. A node that was killed before the move was over must
 // not forget where its offsets are.
-func TestAFutureLogIsNotForgotten(t *testing.T) {
+func TestAFutureLogKeepsItsCheckpointedOffsets(t *testing.T) {
 	h, source := onOne(t), onOne(t)
 	l := source.log(source.open(), "t")
 	l.append(build(t, 70, 10, h.nowMs()))
@@ -361,7 +361,7 @@ func (l *watched) abort(h *harness, size int) {
 
 // A replica that left the dir and comes back with fewer records than it had finds nothing of its past in the journal, at no moment: here it has
 // its name already, and nobody has opened it.
-func TestAReplicaThatComesBackLeavesItsPastBehind(t *testing.T) {
+func TestAReplicaThatMovesBackIgnoresItsOldJournalEntries(t *testing.T) {
 	h := onJournal(t)
 	d := h.open()
 	old := h.log(d, "t")

@@ -10,7 +10,7 @@ import (
 	"millrace/segment"
 )
 
-func TestAnIdleLogHoldsNothing(t *testing.T) {
+func TestAnIdleLogReleasesItsFilesAndPreallocatedSpace(t *testing.T) {
 	onEach(t, func(t *testing.T, h *harness) {
 		d := h.open()
 		l := h.log(d, "t")

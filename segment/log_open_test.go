@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestALogWithoutRecordsCostsTheDiskNothing(t *testing.T) {
+func TestALogWithoutRecordsHasNoDirectory(t *testing.T) {
 	h := inMemory(t)
 	d := h.open()
 	l := h.log(d, "t")
@@ -50,7 +50,7 @@ func TestALogWithoutRecordsCostsTheDiskNothing(t *testing.T) {
 	h.log(d, "empty").append(build(t, 1, 100, h.nowMs()))
 }
 
-func TestWhatWasRecoveredIsSettledOnce(t *testing.T) {
+func TestRecoveredLogsAreSyncedOnce(t *testing.T) {
 	onEach(t, func(t *testing.T, h *harness) {
 		d := h.open()
 		for _, name := range []string{"a", "b"} {

@@ -20,7 +20,7 @@ func spilled(t *testing.T, l *Log, size int) {
 }
 
 // A consumer can do nothing with the front of a batch: it fails, or asks for more and more.
-func TestAReadThatMayNotWaitGivesAWholeBatchOrNone(t *testing.T) {
+func TestANonBlockingReadReturnsAWholeBatchOrNone(t *testing.T) {
 	d := openDir(t, DirOptions{})
 	l := openTicking(t, d, unlimited)
 	l.append(100)
@@ -48,7 +48,7 @@ func TestAReadThatMayNotWaitGivesAWholeBatchOrNone(t *testing.T) {
 }
 
 // Its front is in the file alone, since that slab was wanted elsewhere, and its end in memory alone.
-func TestAHeaderHalfOfWhichIsWrittenIsFound(t *testing.T) {
+func TestAHeaderSplitBetweenFileAndMemoryIsFound(t *testing.T) {
 	d := openDir(t, DirOptions{})
 	l := openLog(t, d, "t", unlimited)
 	spilled(t, l, 1000)

@@ -76,7 +76,7 @@ func TestAReplicatedLogServesNoFlippedBitAndIsPatched(t *testing.T) {
 	}
 }
 
-func TestAPatchMustBeTheLostBatches(t *testing.T) {
+func TestAPatchMustMatchTheCorruptBatches(t *testing.T) {
 	h := inMemory(t)
 	size := stoppedLog(t, h)
 	flipBit(t, h.logFile("t", 2, ".log"), size-1, 0)

@@ -11,7 +11,7 @@ import (
 )
 
 // Nobody appends to it any more, and its records are to be compacted in time all the same.
-func TestACompactedLogThatFellQuietRolls(t *testing.T) {
+func TestAnIdleCompactedLogRolls(t *testing.T) {
 	const start = 1_700_000_000
 	var seconds atomic.Int64
 	seconds.Store(start)
@@ -57,7 +57,7 @@ func (d *noRecoveryPoints) Rename(from, to string) error {
 }
 
 // Without it a start would give out the same offsets again, if the next segment has no name by then.
-func TestTheLastSegmentWithANameStaysUntilAStartCanDoWithoutIt(t *testing.T) {
+func TestTheLastNamedSegmentIsKeptUntilARecoveryPointIsWritten(t *testing.T) {
 	disk := &noRecoveryPoints{}
 	d := openDir(t, DirOptions{Disk: disk})
 	l := openTicking(t, d, ticks)
@@ -89,7 +89,7 @@ func TestTheLastSegmentWithANameStaysUntilAStartCanDoWithoutIt(t *testing.T) {
 }
 
 // The start has not moved yet for whoever reads there, and the first segment that is left does not have the offset.
-func TestARecordThatRetentionHasJustTakenIsNotSkipped(t *testing.T) {
+func TestAReadOfAJustDeletedSegmentIsOutOfRange(t *testing.T) {
 	l := openLog(t, openDir(t, DirOptions{}), "t", unlimited)
 	for range 2 {
 		appendDurably(t, l, 0)

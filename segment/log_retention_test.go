@@ -117,7 +117,7 @@ func (d *fixedNameDisk) Rename(from, to string) error {
 }
 
 // On a full disk there may be no block for the longer name. What was renamed before has to give its space back.
-func TestExpiredSegmentsGoThoughTheNextOneCannot(t *testing.T) {
+func TestExpiredSegmentsAreDeletedAlthoughALaterRenameFails(t *testing.T) {
 	h := inMemory(t)
 	disk := &fixedNameDisk{}
 	h.opts.Disk = disk
@@ -157,7 +157,7 @@ func TestTimestampsInTheFutureDoNotKeepSegments(t *testing.T) {
 
 // While a clock was wrong, both the records and their files got its time. Once it is right again they would stay for as long as it
 // was ahead, and all that was written since with them.
-func TestSegmentsOfAClockThatWasAheadGoWithThoseBehindThem(t *testing.T) {
+func TestSegmentsWithFutureTimesExpireWithTheSegmentsAfterThem(t *testing.T) {
 	h := inMemory(t)
 	h.cfg.SegmentBytes, h.cfg.RetentionMs = 11_000, 100_000
 	h.now = time.Now()
@@ -181,7 +181,7 @@ func TestSegmentsOfAClockThatWasAheadGoWithThoseBehindThem(t *testing.T) {
 	retainUntil(t, l, 25)
 }
 
-func TestRetentionGoesByTheClockThatThingsExpireBy(t *testing.T) {
+func TestRetentionUsesTheExpiryClock(t *testing.T) {
 	h := inMemory(t)
 	h.cfg.SegmentBytes, h.cfg.RetentionMs = 11_000, 3_600_000
 	var expiry atomic.Int64
@@ -288,7 +288,7 @@ func TestDeletedRecordsStayDeleted(t *testing.T) {
 }
 
 // A crash of the machine can leave the first file without its content, and so does compaction by Apache Kafka.
-func TestAnEmptyFirstSegmentIsNotInTheWayOfRetention(t *testing.T) {
+func TestAnEmptyFirstSegmentDoesNotBlockRetention(t *testing.T) {
 	for name, change := range map[string]func(*segment.LogConfig){
 		"by time": func(c *segment.LogConfig) { c.RetentionMs = 1000 },
 		"by size": func(c *segment.LogConfig) { c.RetentionBytes = 10 },
@@ -428,7 +428,7 @@ func TestTruncate(t *testing.T) {
 	})
 }
 
-func TestDeletedLogCanBeMadeAnew(t *testing.T) {
+func TestDeletedLogCanBeRecreated(t *testing.T) {
 	onEach(t, func(t *testing.T, h *harness) {
 		d := h.open()
 		for i := range 10 {
@@ -637,7 +637,7 @@ func TestLeaderEpochs(t *testing.T) {
 	}
 }
 
-func TestADeletedRecordIsNotTheNewest(t *testing.T) {
+func TestMaxTimestampIgnoresDeletedRecords(t *testing.T) {
 	h := inMemory(t)
 	h.cfg.SegmentBytes = 250 // two batches
 	l := h.log(h.open(), "t")

@@ -454,7 +454,7 @@ func (b *heldBurst) Release() {
 }
 
 // Whoever waits for a flush is told also if the segment was sealed before the writer came to it.
-func TestASealedSegmentIsAFlushToo(t *testing.T) {
+func TestSealingASegmentCompletesPendingFlushes(t *testing.T) {
 	h := onOne(t)
 	b := &heldBurst{gate: newGate()}
 	h.opts.Burst = b
@@ -476,7 +476,7 @@ func TestASealedSegmentIsAFlushToo(t *testing.T) {
 	l.settle()
 }
 
-func TestAsyncBytesReachTheFileWithoutBeingAskedFor(t *testing.T) {
+func TestAsyncDataIsWrittenBackWithoutAFlush(t *testing.T) {
 	onEach(t, func(t *testing.T, h *harness) {
 		h.cfg.Durability = segment.Async
 		d := h.open()

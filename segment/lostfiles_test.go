@@ -67,7 +67,7 @@ func (w *watched) readOn(next int64) (int64, error) {
 	return next, nil
 }
 
-func TestWhatALostFileHeldIsNotSkipped(t *testing.T) {
+func TestReadsDoNotSkipTheRecordsOfALostFile(t *testing.T) {
 	for name, lose := range map[string]func(path string) error{
 		"removed": os.Remove,
 		"emptied": func(path string) error { return os.Truncate(path, 0) },
@@ -103,7 +103,7 @@ func TestWhatALostFileHeldIsNotSkipped(t *testing.T) {
 	}
 }
 
-func TestAnEmptyFileAmidTheLogHidesNothing(t *testing.T) {
+func TestAStrayEmptySegmentFileHidesNoRecords(t *testing.T) {
 	h := inMemory(t)
 	bases, end := sealedSegments(t, h)
 	for _, name := range []string{fmt.Sprintf("%020d", bases[1]+1), "7", "9223372036854775807"} {
@@ -200,7 +200,7 @@ func TestOrphansWithTheLongestNamesAreSetAside(t *testing.T) {
 	}
 }
 
-func TestADirectoryThatDoesNotSayItsTopicIdIsAskedForWithZeros(t *testing.T) {
+func TestADirectoryWithoutATopicIDIsLookedUpWithTheZeroID(t *testing.T) {
 	h := inMemory(t)
 	d := h.open()
 	for _, name := range []string{"damaged", "missing", "whole"} {
@@ -226,7 +226,7 @@ func TestADirectoryThatDoesNotSayItsTopicIdIsAskedForWithZeros(t *testing.T) {
 	}
 }
 
-func TestLeaderEpochsNewerThanTheBatchesAreNotBelieved(t *testing.T) {
+func TestLeaderEpochsNewerThanTheBatchesAreIgnored(t *testing.T) {
 	for name, unclean := range map[string]bool{"stopped": false, "killed": true} {
 		t.Run(name, func(t *testing.T) {
 			h := inMemory(t)
@@ -258,7 +258,7 @@ func TestLeaderEpochsNewerThanTheBatchesAreNotBelieved(t *testing.T) {
 	}
 }
 
-func TestALeaderEpochThatLacksDigitsIsNotBelieved(t *testing.T) {
+func TestATruncatedLeaderEpochEntryIsIgnored(t *testing.T) {
 	h := inMemory(t)
 	d := h.open()
 	l := h.log(d, "t")
@@ -282,7 +282,7 @@ func TestALeaderEpochThatLacksDigitsIsNotBelieved(t *testing.T) {
 }
 
 // Apache Kafka takes another kind of lock, which ours does not see.
-func TestALogDirThatApacheKafkaHasIsRefused(t *testing.T) {
+func TestALogDirLockedByApacheKafkaIsRefused(t *testing.T) {
 	h := onOne(t)
 	if err := os.MkdirAll(h.path, 0o755); err != nil {
 		t.Fatal(err)

@@ -55,7 +55,7 @@ func onBlocklessDisk(t *testing.T) (*harness, *blocklessDisk) {
 	return h, disk
 }
 
-func TestANewSegmentWaitsForSpaceForItsName(t *testing.T) {
+func TestANewSegmentWaitsForSpaceForItsDirectoryEntry(t *testing.T) {
 	h, disk := onBlocklessDisk(t)
 	d := h.open()
 	l := h.log(d, "t")
@@ -198,7 +198,7 @@ func TestRetentionFreesAFullDiskWhenNoLogIsIdle(t *testing.T) {
 	}
 }
 
-func TestDeletedFilesGoAtOnceOnAFullDisk(t *testing.T) {
+func TestDeletedFilesAreUnlinkedAtOnceOnAFullDisk(t *testing.T) {
 	h, disk := onBlocklessDisk(t)
 	d := h.open()
 	victim, user := h.log(d, "victim"), h.log(d, "user")
@@ -235,7 +235,7 @@ func TestALogMadeOnAFullDiskIsWrittenLater(t *testing.T) {
 	l.settle()
 }
 
-func TestADirOnAFullDiskClosesThoughASegmentWaitsForItsName(t *testing.T) {
+func TestADirOnAFullDiskClosesWhileASegmentLacksItsDirectoryEntry(t *testing.T) {
 	h, disk := onBlocklessDisk(t)
 	d := h.open()
 	kept, l := h.log(d, "kept"), h.log(d, "t")
@@ -266,7 +266,7 @@ func TestADirOnAFullDiskClosesThoughASegmentWaitsForItsName(t *testing.T) {
 
 // A start offset that found no space is not on the disk: what is below it is there after a crash, or its offsets would be given
 // to other records.
-func TestRecordsThatWereNotDeletedForWantOfSpaceAreKept(t *testing.T) {
+func TestRecordsAreKeptIfTheStartOffsetCannotBeWritten(t *testing.T) {
 	h, disk := onBlocklessDisk(t)
 	d := h.open()
 	l := h.log(d, "t")
@@ -311,7 +311,7 @@ func (d namelessDisk) Rename(from, to string) error {
 }
 
 // The file of a segment that waited for its name was made anew for the next one, and the log dir went offline when it got it.
-func TestASegmentThatWaitsForItsNameKeepsItsFile(t *testing.T) {
+func TestASegmentThatWaitsForItsDirectoryEntryKeepsItsFile(t *testing.T) {
 	h := onOne(t)
 	disk := namelessDisk{full: new(atomic.Bool)}
 	h.opts.Disk = disk
@@ -338,7 +338,7 @@ func TestASegmentThatWaitsForItsNameKeepsItsFile(t *testing.T) {
 
 // A segment finds no space for its name, and those behind it must not get theirs: after a crash the log would begin with one of them, behind
 // the offset that consumers are at.
-func TestSegmentsGetTheirNamesInOrder(t *testing.T) {
+func TestSegmentsGetTheirDirectoryEntriesInOrder(t *testing.T) {
 	h := onOne(t)
 	disk := &refusingDisk{suffix: "/00000000000000000001.log"}
 	h.opts.Disk = disk

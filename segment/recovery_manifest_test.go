@@ -100,7 +100,7 @@ func TestCorruptRecoveryPointsAfterACleanShutdown(t *testing.T) {
 	replaceIn(t, filepath.Join(h.path, "recovery-point-offset-checkpoint"), "t 0 3\n", "t 0 3\n")
 }
 
-func TestWhatACleanStopLeftIsNotBelievedBlindly(t *testing.T) {
+func TestAnOutdatedOrDamagedManifestIsIgnored(t *testing.T) {
 	for name, change := range map[string]func(t *testing.T, h *harness){
 		"Kafka was here": func(t *testing.T, h *harness) {
 			if err := os.WriteFile(filepath.Join(h.path, ".kafka_cleanshutdown"), []byte(`{"version":0,"brokerEpoch":12}`), 0o644); err != nil {
@@ -160,7 +160,7 @@ func TestWhatACleanStopLeftIsNotBelievedBlindly(t *testing.T) {
 	}
 }
 
-func TestATopicMadeAnewDoesNotResumeItsPredecessor(t *testing.T) {
+func TestARecreatedTopicDoesNotResumeTheDeletedLog(t *testing.T) {
 	h := inMemory(t)
 	stoppedWithoutFiles(t, h)
 	d := h.open()

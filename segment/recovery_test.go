@@ -214,7 +214,7 @@ func readable(l *watched, from, to int64) (n int, err error) {
 	return n, err
 }
 
-func TestLeftOversOfACrashDoNotDisturb(t *testing.T) {
+func TestFilesLeftByACrashDoNotDisturbRecovery(t *testing.T) {
 	cases := map[string]func(t *testing.T, h *harness){
 		"empty segment": func(t *testing.T, h *harness) {
 			os.WriteFile(h.logFile("t", 10, ".log"), nil, 0o644)
@@ -569,7 +569,7 @@ func TestTheLargestTimestampSurvivesAPowerFailure(t *testing.T) {
 
 // A start that fails before it has opened the logs leaves their files as the crash did. Apache Kafka would believe the marker and
 // not look at them.
-func TestAStartThatOpensNothingIsNoCleanStop(t *testing.T) {
+func TestAStartThatOpensNoLogWritesNoCleanShutdownMarker(t *testing.T) {
 	h := onOne(t)
 	l := h.log(h.open(), "t")
 	l.append(build(t, 1, 100, h.nowMs()))
@@ -591,7 +591,7 @@ func TestAStartThatOpensNothingIsNoCleanStop(t *testing.T) {
 }
 
 // The CRC does not cover a batch's offset. Below the recovery point a wrong one must not end the log.
-func TestAWrongOffsetBelowTheRecoveryPointCostsNoOther(t *testing.T) {
+func TestAWrongOffsetBelowTheRecoveryPointLosesNoOtherBatch(t *testing.T) {
 	h := onOne(t)
 	h.opts.CheckpointBytes = 64 << 10
 	l := h.log(h.open(), "t")
@@ -618,7 +618,7 @@ func TestAWrongOffsetBelowTheRecoveryPointCostsNoOther(t *testing.T) {
 }
 
 // What a start reads after a kill is taken by what the headers say, and the CRC does not cover all of that.
-func TestOneWrongBitAfterAKillCostsOneBatch(t *testing.T) {
+func TestOneFlippedBitAfterAKillLosesOneBatch(t *testing.T) {
 	const n = 80
 	for _, c := range []struct {
 		name string

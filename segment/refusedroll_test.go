@@ -28,7 +28,7 @@ func (d keepingDisk) Remove(path string) error {
 
 // A batch that needs a new segment is refused on a full disk, and smaller ones still fit into the old one. The file that was made for the new
 // one must not count as what follows.
-func TestARefusedSegmentIsNoneAfterTheCrash(t *testing.T) {
+func TestTheFileOfARefusedRollIsIgnoredAfterACrash(t *testing.T) {
 	for _, left := range []string{"as it is", "by the name of the next segment"} {
 		t.Run(left, func(t *testing.T) {
 			h := onJournal(t)

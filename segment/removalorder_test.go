@@ -69,7 +69,7 @@ func fourSealed(t *testing.T, disk segment.Disk) (*segment.Dir, *watched) {
 }
 
 // Of two changes of a directory without a flush between them the later alone may reach the disk, which would leave a hole in the log.
-func TestSegmentsLeaveTheDiskInOrder(t *testing.T) {
+func TestSegmentsAreRemovedDurablyInOrder(t *testing.T) {
 	for name, remove := range map[string]func(*testing.T, *watched){
 		"retention":  func(t *testing.T, l *watched) { retainUntil(t, l, 40) },
 		"truncation": func(_ *testing.T, l *watched) { l.truncate(5) },
@@ -85,7 +85,7 @@ func TestSegmentsLeaveTheDiskInOrder(t *testing.T) {
 	}
 }
 
-func TestRetentionGoesOnWithoutSpaceForItsFlush(t *testing.T) {
+func TestRetentionContinuesWithoutSpaceForItsFlush(t *testing.T) {
 	d, l := fourSealed(t, &removalDisk{syncErr: unix.ENOSPC})
 	retainUntil(t, l, 40)
 	if err := d.Err(); err != nil {
@@ -101,7 +101,7 @@ func TestFailedFlushOfRetentionIsFinal(t *testing.T) {
 }
 
 // A new segment is named by who deletes old ones, and nothing in it is acknowledged before.
-func TestDeletingManySegmentsHoldsUpNoOtherLog(t *testing.T) {
+func TestDeletingManySegmentsDelaysNoOtherLog(t *testing.T) {
 	const segments = 20
 	h := onOne(t)
 	h.cfg.SegmentBytes = 11_000

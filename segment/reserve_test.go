@@ -141,7 +141,7 @@ func blocksBelow(t *testing.T, dir string) (n int64) {
 }
 
 // With thousands of partitions, indexes and snapshots of a few KiB each took all of it, and no topic could be deleted any more.
-func TestWhatIsLeftOfTheReserveIsNotForIndexesAndSnapshots(t *testing.T) {
+func TestIndexesAndSnapshotsDoNotUseTheReserve(t *testing.T) {
 	h := onOne(t)
 	disk := reserveDisk{segmenttest.NewDisk()}
 	h.opts.Disk = disk

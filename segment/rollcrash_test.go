@@ -118,7 +118,7 @@ func TestTruncationDoesNotKeepSegmentsFromBeingSealed(t *testing.T) {
 
 // A segment that ends damaged is not appended to again, so retention may take the last one there is. The log is then
 // empty: what can be read begins at its end.
-func TestRetentionMayTakeTheLastSegment(t *testing.T) {
+func TestRetentionMayDeleteTheLastSegment(t *testing.T) {
 	h := onOne(t)
 	d := h.open()
 	l := h.log(d, "t")

@@ -9,7 +9,7 @@ import (
 )
 
 // What the journal has of a segment's end goes to its file before the segments behind it are sealed, however fast those come.
-func TestRolledSegmentIsWrittenBeforeThoseBehindItAreSealed(t *testing.T) {
+func TestRolledSegmentIsWrittenBeforeLaterOnesAreSealed(t *testing.T) {
 	onEach(t, func(t *testing.T, h *harness) {
 		disk := segmenttest.NewDisk()
 		h.opts.Disk = disk

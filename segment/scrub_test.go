@@ -352,7 +352,7 @@ func TestScrubbingKeepsToItsRateAndOutOfThePageCache(t *testing.T) {
 }
 
 // Scrubbing reads what others append to, truncate and delete, and must not take that for damage.
-func TestScrubbingIsNotFooledByChange(t *testing.T) {
+func TestScrubbingDoesNotReportConcurrentChangesAsCorruption(t *testing.T) {
 	h := scrubbing(onOne(t))
 	d := h.open()
 	h.cfg.SegmentBytes, h.cfg.RetentionBytes = 32<<10, 128<<10

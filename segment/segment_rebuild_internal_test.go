@@ -66,7 +66,7 @@ func (d *lateFullDisk) Fsync(fd int) error {
 	return d.RealDisk.Fsync(fd)
 }
 
-func TestTimesAreKnownThoughThereIsNoSpaceForAnIndex(t *testing.T) {
+func TestTimeLookupsAndRetentionWorkWithoutSpaceForAnIndex(t *testing.T) {
 	d := openDir(t, DirOptions{})
 	l := openTicking(t, d, ticks)
 	first := l.roll()

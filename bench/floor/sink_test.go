@@ -55,7 +55,7 @@ func dial(t *testing.T, addr string) net.Conn {
 	}
 }
 
-func TestASinkAcknowledgesWhatItKeeps(t *testing.T) {
+func TestASinkAcknowledgesRecordsWithOrWithoutAFile(t *testing.T) {
 	for name, path := range map[string]string{"slabs": filepath.Join(t.TempDir(), "sink"), "nothing": ""} {
 		t.Run(name, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -21,7 +21,7 @@ func TestSeveralTopicsAreNumbered(t *testing.T) {
 	}
 }
 
-func TestARawRequestGoesToTheTopicsThatFollow(t *testing.T) {
+func TestRawRequestsRotateThroughTheTopics(t *testing.T) {
 	for _, tc := range []struct {
 		topics, spread int
 		records        int64
@@ -60,7 +60,7 @@ func TestARawRequestGoesToTheTopicsThatFollow(t *testing.T) {
 	}
 }
 
-func TestWhatIsRefusedIsSentAgainToThoseTopicsOnly(t *testing.T) {
+func TestARetryGoesOnlyToTheTopicsThatRefusedTheRequest(t *testing.T) {
 	p := newRawPlan(2, 3, 5)
 	first, _ := p.take(t.Context())
 	p.answered(first, []int{1})
@@ -79,7 +79,7 @@ func TestWhatIsRefusedIsSentAgainToThoseTopicsOnly(t *testing.T) {
 	}
 }
 
-func TestNothingIsHandedOutWhenTheTimeIsOver(t *testing.T) {
+func TestAStoppedPlanYieldsNoMoreRequests(t *testing.T) {
 	p := newRawPlan(1, 1, 1)
 	if _, ok := p.take(t.Context()); !ok {
 		t.Fatal("there is nothing to send")

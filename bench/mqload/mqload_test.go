@@ -75,7 +75,7 @@ func TestWhatIsRefusedOrLostIsAnError(t *testing.T) {
 	}
 }
 
-func TestAPhaseThatIsCutWaitsForWhatWasSent(t *testing.T) {
+func TestAPhaseAtItsTimeLimitWaitsForMessagesInFlight(t *testing.T) {
 	o := &options{size: 100, records: 1_000_000, rate: 1000, maxTime: 100 * time.Millisecond}
 	if records, errs, _ := runLoop(t, o, &loop{}); records == 0 || records > 200 || errs != 0 {
 		t.Errorf("%d records, %d errors", records, errs)

@@ -40,7 +40,7 @@ func recorder(t *testing.T) (b *bench, calls func() []string) {
 	}
 }
 
-func TestATrialRunsItsPhasesInOrderAndLeavesNothing(t *testing.T) {
+func TestATrialRunsItsPhasesInOrderAndDeletesItsTopics(t *testing.T) {
 	b, calls := recorder(t)
 	named := func(name string) *peer {
 		return &peer{contender: contender{name: name}, dir: filepath.Join(b.o.dir, name)}

@@ -144,7 +144,7 @@ func TestEverySuiteHasOneShortRoundWhenQuick(t *testing.T) {
 	}
 }
 
-func TestContendersOnRequestDoNotTakePartByDefault(t *testing.T) {
+func TestOptionalContendersDoNotTakePartByDefault(t *testing.T) {
 	o, err := parseOptions([]string{"latency"})
 	if err != nil {
 		t.Fatal(err)
@@ -168,7 +168,7 @@ func TestLinesThatAreNotJSONAreIgnored(t *testing.T) {
 	}
 }
 
-func TestWorkBecomesArguments(t *testing.T) {
+func TestAWorkloadIsConvertedToLoadgenArguments(t *testing.T) {
 	w := work{mode: "produce", topics: 64, size: 1024, records: 1000, producers: 4, raw: true, maxTime: time.Minute, cut: true}
 	got := strings.Join(w.loadArgs("t"), " ")
 	for _, want := range []string{"--mode produce", "--topic t", "--topics 64", "--raw", "--max-time 1m0s", "--cut", "--records 1000"} {

@@ -12,7 +12,7 @@ import (
 	"millrace/bench/load/result"
 )
 
-func TestAQuotaIsMissedInBothDirections(t *testing.T) {
+func TestARateAboveOrBelowTheQuotaMissesTheTarget(t *testing.T) {
 	s := new(securitySuite)
 	for mbPerS, want := range map[float64]bool{8.9: false, 9.1: true, 10.9: true, 11.1: false} {
 		x := result.Phase{Phase: quotaCell.phase, Partitions: 1, MBPerS: mbPerS}

@@ -56,7 +56,7 @@ func TestTopicsAreComparedWithOneTopicByMedians(t *testing.T) {
 	}
 }
 
-func TestReachingTheClientsLimitIsEnough(t *testing.T) {
+func TestThroughputAtTheClientsLimitMeetsTheTarget(t *testing.T) {
 	for name, tc := range map[string]struct {
 		ours, floor float64
 		missed      bool
@@ -76,7 +76,7 @@ func TestReachingTheClientsLimitIsEnough(t *testing.T) {
 	}
 }
 
-func TestADisturbedProducerIsComparedWithItselfBefore(t *testing.T) {
+func TestProduceLatencyDuringADisturbanceIsComparedWithTheBaseline(t *testing.T) {
 	for during, missed := range map[float64]bool{1.9: false, 2.1: true} {
 		r := &rows{all: []row{
 			{Scenario: "disturbance", Peer: ours, Phase: result.Phase{Phase: "produce before", Partitions: 1, LatencyMs: map[string]float64{"p99": 1}}},

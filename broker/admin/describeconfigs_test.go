@@ -168,7 +168,7 @@ func TestDescribeConfigsOfGroups(t *testing.T) {
 	}
 }
 
-func TestDescribeConfigsBoundsWhatIsRepeated(t *testing.T) {
+func TestDescribeConfigsBoundsRepeatedResources(t *testing.T) {
 	b := open(t, nil)
 	b.commit(override(meta.TopicResource, "a", "retention.ms", "777"))
 	req := kmsg.NewPtrDescribeConfigsRequest()

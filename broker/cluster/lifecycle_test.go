@@ -18,7 +18,7 @@ import (
 
 func leaderOf(im *meta.Image, topic string) int32 { return im.Topic(topic).Partitions[0].Leader }
 
-func TestCleanShutdownIsProvedOnce(t *testing.T) {
+func TestTheCleanShutdownMarkerCountsForOneRegistration(t *testing.T) {
 	c := newTestCluster(t, 0, nil)
 	c.start(1)
 	first := c.nodes[1]
@@ -136,7 +136,7 @@ func TestFailedLogDirIsReportedAtOnce(t *testing.T) {
 	c.awaitImage(n, "the leader changes", func(im *meta.Image) bool { return leaderOf(im, "orders") == 1 })
 }
 
-func TestUnregisteredBrokerIsTold(t *testing.T) {
+func TestUnregisteredBrokerGetsAFatalError(t *testing.T) {
 	c := newTestCluster(t, 1, nil)
 	c.start(1, 2)
 	_, err := c.nodes[1].Forward(c.ctx, server.Client{}, &kmsg.UnregisterBrokerRequest{BrokerID: 2})

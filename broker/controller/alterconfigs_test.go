@@ -119,7 +119,7 @@ func TestIncrementalAlterConfigsRefusals(t *testing.T) {
 }
 
 // What one request removes does not contradict what it sets.
-func TestABrokerConfigTakesThePlaceOfAnother(t *testing.T) {
+func TestOneRequestCanReplaceAConflictingBrokerConfig(t *testing.T) {
 	const least, most = "log.cleaner.min.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms"
 	for name, alter := range map[string]func(b *bench) (int16, *string){
 		"incremental": func(b *bench) (int16, *string) {

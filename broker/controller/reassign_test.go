@@ -36,7 +36,7 @@ func TestInvalidReassignmentsAreRefused(t *testing.T) {
 	c.expectReassignment("t", 0, []int32{3, 2}, nil) // the three replicas of a move are not the replication factor
 }
 
-func TestAReassignmentTakesItsThrottleWithItHoweverItEnds(t *testing.T) {
+func TestAReassignmentRemovesItsThrottleHoweverItEnds(t *testing.T) {
 	c := openCluster(t, 3, nil)
 	for _, name := range []string{"completed", "cancelled", "unchanged"} {
 		c.createOn(name, []int32{1, 2}, config.LeaderThrottledReplicas, "0:1,0:2", config.FollowerThrottledReplicas, "0:3, 10:3")

@@ -10,7 +10,7 @@ import (
 )
 
 // A client that is sent to look for another coordinator comes back with the same, for ever.
-func TestARecordThatNoSegmentTakesIsNoReasonToTryAgain(t *testing.T) {
+func TestABatchTooLargeForASegmentIsNotARetriableError(t *testing.T) {
 	err := fmt.Errorf("append to __consumer_offsets-0: %w", fmt.Errorf("%w: 2 of 1 bytes", segment.ErrBatchTooLarge))
 	if got := ErrorCode(err); got != kerr.UnknownServerError {
 		t.Errorf("%v", got)

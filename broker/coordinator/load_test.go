@@ -43,7 +43,7 @@ func marker(id int64) func(*batch.Builder) {
 // The keys and the value of markers.
 const commit, abort, epoch = "\x00\x00\x00\x01", "\x00\x00\x00\x00", "\x00\x00\x00\x00\x00\x00"
 
-func TestLoadGivesWhatIsInEffectInOrder(t *testing.T) {
+func TestLoadYieldsTheEffectiveRecordsInOrder(t *testing.T) {
 	l := &log{}
 	l.add(t, plain, "a", "1", "b", "1")
 	l.add(t, transaction(7), "a", "7")

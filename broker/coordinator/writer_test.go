@@ -180,7 +180,7 @@ func TestFailedBatchFailsItsAppendsAlone(t *testing.T) {
 	}
 }
 
-func TestClosedWriterFailsWhatIsNotOnItsWay(t *testing.T) {
+func TestClosedWriterFailsAppendsThatAreNotInFlight(t *testing.T) {
 	l := &log{}
 	w := NewWriter(l, now)
 	gone := errors.New("gone")

@@ -13,7 +13,7 @@ type reference struct{ released int }
 func (r *reference) Release() { r.released++ }
 
 // A fetch waits, a later one of the same session forgets a partition, and then the first finds records of it.
-func TestRecordsOfAForgottenPartitionAreGivenBack(t *testing.T) {
+func TestRecordsOfAForgottenPartitionAreReleased(t *testing.T) {
 	x := newSessionCache(1, 0).open(sessionOwner{}, false, time.Now())
 	kept, forgotten := partitionKey{name: "kept"}, partitionKey{name: "forgotten"}
 	x.set(kept, sessionPartition{name: kept.name})

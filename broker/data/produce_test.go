@@ -85,7 +85,7 @@ func TestTheErrorsOfARequestAreBounded(t *testing.T) {
 }
 
 // A batch that waited for memory belongs to its partition. If that is gone when there is some, the next one gets its own.
-func TestBatchThatWaitedGoesNowhereElse(t *testing.T) {
+func TestABatchThatWaitedForMemoryIsNotAppendedToAnotherPartition(t *testing.T) {
 	f := newFixture(t, nil)
 	f.publish(t, "there", 1)()
 	s, p := f.Service, f.replicas.Partition("there", 0)

@@ -12,7 +12,7 @@ import (
 	"millrace/segment"
 )
 
-func TestRejectionsWithOneErrorCodeAreToldApart(t *testing.T) {
+func TestRejectionsWithOneErrorCodeAreDistinguished(t *testing.T) {
 	for reason, cause := range map[string]error{
 		"disk full": segment.ErrNoSpace, "storage error": segment.ErrDirOffline,
 		"queue full": replica.ErrQueueFull, "not enough replicas": isr.ErrNotEnoughReplicas,

@@ -107,7 +107,7 @@ func TestDeleteGroups(t *testing.T) {
 	}
 }
 
-func TestDeleteGroupsTakesCommitsOnTheirWayAlong(t *testing.T) {
+func TestDeleteGroupsAlsoDeletesCommitsInFlight(t *testing.T) {
 	b := newBench(t)
 	b.commit(commitRequest("g", "", -1, "t1", 0, 1))
 	b.disk.hold = true

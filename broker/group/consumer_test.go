@@ -289,7 +289,7 @@ func TestRegularExpressionWithALargeProgramIsRefused(t *testing.T) {
 	wantCode(t, "heartbeat", c.beat(), kerr.InvalidRegularExpression.Code)
 }
 
-func TestConsumerLearnsNothingThatIsNotWritten(t *testing.T) {
+func TestConsumerGroupChangesAreAnsweredOnlyOnceWritten(t *testing.T) {
 	b := newConsumerBench(t)
 	first, second := b.twoConsumers()
 	second.leave(leaveEpoch)
@@ -320,7 +320,7 @@ func TestConsumerLearnsNothingThatIsNotWritten(t *testing.T) {
 
 // The members expire one at a time, each with a constant amount of work under the lock. An assignment or a write for
 // each would keep the shard and the timer goroutine from the other groups.
-func TestVanishingGroupDoesNotDelayOthers(t *testing.T) {
+func TestExpiryOfALargeGroupDoesNotDelayOthers(t *testing.T) {
 	const members = 10_000
 	b := newConsumerBench(t, "group.consumer.assignment.interval.ms", "1000")
 	b.createTopic("large", [16]byte{9}, members)

@@ -82,7 +82,7 @@ func TestDisconnectOfAWaitingSync(t *testing.T) {
 
 // A static member keeps its place when its connection goes, and its group must not wait for the whole rebalance timeout if that
 // happens before the first generation.
-func TestStaticMemberThatRestartsWhileItsGroupBegins(t *testing.T) {
+func TestStaticMemberRestartDoesNotDelayTheFirstGeneration(t *testing.T) {
 	b := newBench(t)
 	b.conn = 1
 	b.joinAsync(staticJoin("g", "i"))

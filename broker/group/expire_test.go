@@ -150,7 +150,7 @@ func TestExpiryDoesNotOvertakeACommit(t *testing.T) {
 	}
 }
 
-func TestOffsetsGoByTheClockThatThingsExpireBy(t *testing.T) {
+func TestOffsetsExpireByTheExpiryClock(t *testing.T) {
 	b := newBench(t, retention(2))
 	expiry := b.clock
 	b.s.opts.ExpiryMs = func() int64 { return expiry.UnixMilli() }

@@ -196,7 +196,7 @@ func TestOffsetsOfTopicsDeletedWithoutACoordinatorAreRemoved(t *testing.T) {
 	}
 }
 
-func TestLateNewsOfADeletionKeepsTheOffsetsOfTheNewTopic(t *testing.T) {
+func TestALateDeletionNoticeKeepsTheOffsetsOfTheRecreatedTopic(t *testing.T) {
 	b := newBench(t)
 	b.commit(commitRequest("g", "", -1, "t1", 0, 5))
 	b.disk.topics["t1"] = fakeTopic{[16]byte{11}, 4}

@@ -84,7 +84,7 @@ func TestBrokerWithoutTheOffsetsTopicIsNoCoordinator(t *testing.T) {
 	wantCode(t, "JoinGroup", f.get().ErrorCode, 16)
 }
 
-func TestGroupsGoOnWhenTheOffsetsTopicWasDeleted(t *testing.T) {
+func TestGroupsWorkAfterTheOffsetsTopicWasDeleted(t *testing.T) {
 	b := newBench(t)
 	b.commit(commitRequest("g", "", -1, "t1", 0, 5))
 	delete(b.disk.topics, OffsetsTopic)
@@ -239,7 +239,7 @@ func TestGroupBeyondMaxSizeRebalancesAfterLoading(t *testing.T) {
 
 // Records of the newer group protocols in an adopted log are passed over, and so is one that nobody can read: the groups of the
 // partition would have no coordinator.
-func TestRecordsOfOtherKindsArePassedOver(t *testing.T) {
+func TestRecordsOfOtherKindsAreSkipped(t *testing.T) {
 	b := newBench(t)
 	b.commit(commitRequest("g", "", -1, "t1", 0, 5))
 	w := batch.NewBuilder()
@@ -261,7 +261,7 @@ func TestRecordsOfOtherKindsArePassedOver(t *testing.T) {
 	}
 }
 
-func TestResignationAnswersEverythingThatWaits(t *testing.T) {
+func TestResignationAnswersEveryWaitingRequest(t *testing.T) {
 	b := newBench(t)
 	ids, generation := b.stable("g", 2)
 	join := b.joinAsync(joinRequest("g", ids[0]))
@@ -283,7 +283,7 @@ func TestResignationAnswersEverythingThatWaits(t *testing.T) {
 }
 
 // A partition that is led without the Service having been told.
-func TestFindCoordinatorTakesOverWhatIsLed(t *testing.T) {
+func TestFindCoordinatorLoadsAPartitionAfterAMissedElection(t *testing.T) {
 	b := newBench(t)
 	b.commit(commitRequest("g", "", -1, "t1", 0, 5))
 	b.elect(false)

@@ -47,7 +47,7 @@ func TestRefusedCommitLeavesNoGroup(t *testing.T) {
 	}
 }
 
-func TestWhoMayCommit(t *testing.T) {
+func TestCommitsAreCheckedAgainstGroupMembership(t *testing.T) {
 	b := newBench(t)
 	ids, generation := b.stable("live", 1)
 	v8 := func(r *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitRequest { r.Version = 8; return r }
@@ -204,7 +204,7 @@ func TestCommitByTopicID(t *testing.T) {
 }
 
 // OffsetFetch answers in the form of each version.
-func TestOffsetFetchOfWhatIsNotThere(t *testing.T) {
+func TestOffsetFetchOfMissingOffsets(t *testing.T) {
 	b := newBench(t)
 	for v := int16(1); v <= 7; v++ {
 		r := kmsg.NewPtrOffsetFetchRequest()
@@ -336,7 +336,7 @@ func TestVeryManyTopicsAreForgottenQuickly(t *testing.T) {
 	}
 }
 
-func TestCommitOvertakenByTheDeletionOfItsTopicGoesToo(t *testing.T) {
+func TestACommitInFlightIsDeletedWithItsTopic(t *testing.T) {
 	b := newBench(t)
 	b.disk.hold = true
 	f := b.commitAsync(commitRequest("g", "", -1, "t1", 0, 5))
@@ -350,7 +350,7 @@ func TestCommitOvertakenByTheDeletionOfItsTopicGoesToo(t *testing.T) {
 	}
 }
 
-func TestACommitForTheSuccessorOfADeletedTopicStays(t *testing.T) {
+func TestACommitForARecreatedTopicIsKept(t *testing.T) {
 	b := newBench(t)
 	b.disk.hold = true
 	old := b.commitAsync(commitRequest("g", "", -1, "t1", 0, 5))
@@ -410,7 +410,7 @@ func TestOffsetsNamedAgainAndAgainDoNotFillTheMemory(t *testing.T) {
 
 // The process may end between the deletion of a topic and that of its offsets, or a partition may be loading meanwhile. Commits of
 // old clients do not say which topic of the name they are for.
-func TestOffsetsServeNoSuccessorOfATopicThatWasDeletedUnnoticed(t *testing.T) {
+func TestARecreatedTopicInheritsNoOffsetsAfterAMissedDeletion(t *testing.T) {
 	for name, remove := range map[string]func(b *bench){
 		"before a restart": func(b *bench) {
 			delete(b.disk.topics, "t1")

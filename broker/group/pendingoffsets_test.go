@@ -110,7 +110,7 @@ func modelOffsets(log []modelRecord, partition int32) (committed, stable int64) 
 	return committed, committed
 }
 
-func TestDeletionTakesPendingOffsetsAlong(t *testing.T) {
+func TestDeletionAlsoRemovesPendingOffsets(t *testing.T) {
 	for name, remove := range map[string]func(*bench){
 		"group": func(b *bench) { wantCode(b.t, "DeleteGroups", b.deleteGroups("g")[0].ErrorCode, 0) },
 		"topic": func(b *bench) {
@@ -139,7 +139,7 @@ func TestDeletionTakesPendingOffsetsAlong(t *testing.T) {
 	}
 }
 
-func TestLateNewsOfADeletionKeepsThePendingOffsetsOfTheNewTopic(t *testing.T) {
+func TestALateDeletionNoticeKeepsThePendingOffsetsOfTheRecreatedTopic(t *testing.T) {
 	b := newBench(t)
 	b.commit(commitRequest("g", "", -1, "t1", 0, 5))
 	b.disk.topics["t1"] = fakeTopic{[16]byte{11}, 4}

@@ -116,7 +116,7 @@ func TestPendingMemberThatLeavesDuringRebalanceDoesNotHoldIt(t *testing.T) {
 	}
 }
 
-func TestMemberThatDoesNotRejoinIsOutAfterTheRebalanceTimeout(t *testing.T) {
+func TestMemberThatDoesNotRejoinIsRemovedAfterTheRebalanceTimeout(t *testing.T) {
 	b := newBench(t)
 	ids, generation := b.stable("g", 2)
 	f := b.joinAsync(joinRequest("g", ids[0]))
@@ -146,7 +146,7 @@ func TestLeaderChangesWhenItDoesNotRejoin(t *testing.T) {
 	}
 }
 
-func TestMemberThatDoesNotSyncIsOutAfterTheRebalanceTimeout(t *testing.T) {
+func TestMemberThatDoesNotSyncIsRemovedAfterTheRebalanceTimeout(t *testing.T) {
 	b := newBench(t)
 	ids, generation := b.stable("g", 2)
 	f := b.joinAsync(joinRequest("g", ids[0]))
@@ -163,7 +163,7 @@ func TestMemberThatDoesNotSyncIsOutAfterTheRebalanceTimeout(t *testing.T) {
 	wantCode(t, "the other", b.heartbeat("g", ids[0], generation), 27)
 }
 
-func TestInitialDelayIsExtendedForThoseThatCome(t *testing.T) {
+func TestInitialDelayIsExtendedWhenMembersJoin(t *testing.T) {
 	b := newBench(t)
 	var joins []*future[*kmsg.JoinGroupResponse]
 	for range 3 {
@@ -207,7 +207,7 @@ func TestClockChangesDoNotExpireMembers(t *testing.T) {
 
 // A process is stopped for an hour. Its loops may run before its timers do: who is heard of then, and never again, is not a member
 // for an hour longer.
-func TestAStandstillExtendsNoSessionThatBeginsAfterIt(t *testing.T) {
+func TestAProcessPauseDoesNotExtendSessionsRenewedAfterIt(t *testing.T) {
 	b := newBench(t)
 	ids, generation := b.stable("g", 2)
 	b.s.runtime.Timers().Sleep(10*time.Second, func() {

@@ -166,7 +166,7 @@ func TestSecondClientWithTheSameInstanceFencesTheFirst(t *testing.T) {
 	})
 }
 
-func TestStaticReplacementThatCannotBeWrittenIsTakenBack(t *testing.T) {
+func TestStaticReplacementThatCannotBeWrittenIsRolledBack(t *testing.T) {
 	b := newBench(t)
 	ids, generation := b.staticGroup("g", "i0", "i1")
 	b.disk.fail = errDisk
@@ -221,7 +221,7 @@ func TestMemberIDsAreText(t *testing.T) {
 }
 
 // Nobody would get the lock of the group's shard again, nor would the service stop.
-func TestAStaticMemberWithoutARebalanceTimeoutIsAwaitedInPeace(t *testing.T) {
+func TestAStaticMemberWithAZeroRebalanceTimeoutCausesNoBusyLoop(t *testing.T) {
 	b := newBench(t)
 	r := staticJoin("g", "i")
 	r.SessionTimeoutMillis = 600_000

@@ -10,7 +10,7 @@ import (
 	"millrace/segment/producer"
 )
 
-func TestWhoMayCommitInATransaction(t *testing.T) {
+func TestTransactionalCommitsAreCheckedAgainstGroupMembership(t *testing.T) {
 	b := newBench(t)
 	ids, generation := b.stable("live", 1)
 	syncing := b.join(joinRequest("syncing", b.newID("syncing")))

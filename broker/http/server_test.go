@@ -116,7 +116,7 @@ func TestProbes(t *testing.T) {
 	}
 }
 
-func TestWhatIsRefused(t *testing.T) {
+func TestInvalidRequestsAreRefusedWithTheRightStatus(t *testing.T) {
 	s := start(t, Options{})
 	for _, c := range []struct {
 		method, path, host, body string
@@ -142,7 +142,7 @@ func TestWhatIsRefused(t *testing.T) {
 	}
 }
 
-func TestOnlyLoopbackUnlessTold(t *testing.T) {
+func TestNonLoopbackAddressesNeedTheRemoteOption(t *testing.T) {
 	for _, addr := range []string{":0", "0.0.0.0:0", "[::]:0", "192.0.2.1:0", "example.org:0", "nonsense"} {
 		if s, err := Start(Options{Addr: addr, Logger: slog.New(slog.DiscardHandler)}); err == nil {
 			t.Errorf("%s is served at %s", addr, s.Addr())
@@ -202,7 +202,7 @@ type deadlines struct {
 func (d *deadlines) SetWriteDeadline(t time.Time) error { d.write = t; return nil }
 
 // Whoever profiles all the time would have every stop of the broker end as a crash.
-func TestAProfileHoldsNoShutdownUp(t *testing.T) {
+func TestARunningProfileDoesNotDelayShutdown(t *testing.T) {
 	s := start(t, Options{})
 	c, err := net.Dial("tcp", s.Addr())
 	if err != nil {

@@ -90,7 +90,7 @@ func leaderChange(t *testing.T) batch.Batch {
 }
 
 // A controller of Apache Kafka begins an epoch each time it is elected.
-func TestALogThatKafkaHasLedIsWrittenOn(t *testing.T) {
+func TestALogWithALeaderEpochOfKafkaAcceptsCommits(t *testing.T) {
 	path := t.TempDir()
 	s, close, err := onDisk(t, path)
 	if err != nil {

@@ -355,7 +355,7 @@ func TestConfigsThatFitAreKeptBesideOneThatDoesNot(t *testing.T) {
 }
 
 // Kafka has ids for "not placed yet" and "lost", and a log dir of that id is not there.
-func TestLogDirsThatKafkaDoesNotKnowAreNotKnown(t *testing.T) {
+func TestKafkasReservedDirectoryIDsAreReadAsUnassigned(t *testing.T) {
 	s, log := metatest.Open(t, nil)
 	create(t, s, "t", 1)
 	for last := range byte(3) {

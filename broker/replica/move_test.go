@@ -11,7 +11,7 @@ import (
 )
 
 // A crash can take from a log what its copy has, and other records come in their place.
-func TestACopyWithOtherRecordsIsNotTheBeginningOfItsLog(t *testing.T) {
+func TestADivergedCopyIsNotAPrefixOfItsLog(t *testing.T) {
 	d, err := segment.OpenDir(segment.DirOptions{Path: t.TempDir(), NodeID: 1, ClusterID: "c", RetentionCheckInterval: -1, Logger: slog.New(slog.NewTextHandler(io.Discard, nil))})
 	if err != nil {
 		t.Fatal(err)
@@ -54,7 +54,7 @@ func TestACopyWithOtherRecordsIsNotTheBeginningOfItsLog(t *testing.T) {
 
 // The index of aborted transactions may not be what it was in a copy that a crash has interrupted: records that were aborted would be read
 // as committed.
-func TestACopyOfAbortedTransactionsBeginsAnew(t *testing.T) {
+func TestACopyOfALogWithAbortedTransactionsIsNotResumed(t *testing.T) {
 	d, err := segment.OpenDir(segment.DirOptions{Path: t.TempDir(), NodeID: 1, ClusterID: "c", RetentionCheckInterval: -1, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)

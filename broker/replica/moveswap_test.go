@@ -143,7 +143,7 @@ func (d noPromotion) Rename(from, to string) error {
 }
 
 // The metadata names the target by then. An empty log must not be created there.
-func TestAMovedReplicaIsNotMadeAnewWhenItsLastStepFails(t *testing.T) {
+func TestAMovedReplicaIsNotRecreatedWhenItsLastStepFails(t *testing.T) {
 	b := soleReplica(t)
 	b.stop()
 	b.disk = noPromotion{}

@@ -28,7 +28,7 @@ func (r *restored) AllocateProducerIDs(n, used int64) (int64, error) {
 	return first, nil
 }
 
-func TestIDsThatLogsKnowAreNotGivenOutAgain(t *testing.T) {
+func TestProducerIDsFoundInLogsAreNotAllocatedAgain(t *testing.T) {
 	p := NewProducerIDs(&restored{next: 5}, func() int64 { return 7000 }, slog.New(slog.DiscardHandler))
 	for want := int64(7001); want < 7004; want++ {
 		if r := initIdempotent(p); r.ProducerID != want {

@@ -44,7 +44,7 @@ func TestOnlyApiVersionsIsServedBeforeTheLogin(t *testing.T) {
 	}
 }
 
-func TestARequestDuringVerificationSpoilsTheLogin(t *testing.T) {
+func TestARequestDuringVerificationFailsTheLogin(t *testing.T) {
 	for _, key := range []kmsg.Key{kmsg.Produce, kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate} {
 		s := verifyingSession(t)
 		verdict := s.Admit(key, loginTime)

@@ -44,7 +44,7 @@ func TestPipelinedColdRangesKeepTheirOrder(t *testing.T) {
 }
 
 // What is behind a range is read while it is sent, and what is behind a response while the client is busy with it.
-func TestWhatAClientAsksNextIsReadMeanwhile(t *testing.T) {
+func TestColdReadsPrefetchTheFollowingBlocks(t *testing.T) {
 	h := coldServer(t, 32<<20)
 	s := startServer(t, Options{Handler: h, Loops: 1})
 	c := dial(t, s)
@@ -67,7 +67,7 @@ func TestWhatAClientAsksNextIsReadMeanwhile(t *testing.T) {
 	}
 }
 
-func TestAConnectionClosedWhileItsFileIsReadLeavesNothing(t *testing.T) {
+func TestClosingAConnectionDuringAColdReadReleasesTheFileAfterwards(t *testing.T) {
 	h := coldServer(t, 8<<20)
 	h.enter, h.gate = make(chan struct{}, 64), make(chan struct{})
 	s := startServer(t, Options{Handler: h, Loops: 1})
@@ -86,7 +86,7 @@ func TestAConnectionClosedWhileItsFileIsReadLeavesNothing(t *testing.T) {
 	}
 }
 
-func TestAFileIsToldWhatTheDiskCannotRead(t *testing.T) {
+func TestAReadErrorIsReportedToTheFilesOwner(t *testing.T) {
 	for _, n := range []int{200, 1 << 20} {
 		h := coldServer(t, 4<<20)
 		h.broken = true

@@ -50,7 +50,7 @@ func TestOnlyAnIdleConnectionIsClosedAtOnce(t *testing.T) {
 	wait.Until(t, 10*time.Second, "a request lies in the socket", func() bool { return !over(quietTime) })
 }
 
-func TestAClientThatGoesOnSendingCannotHoldUpAShutdown(t *testing.T) {
+func TestAClientThatKeepsSendingCannotDelayAShutdown(t *testing.T) {
 	s := startServer(t, Options{Handler: echo})
 	c := dial(t, s)
 	c.send(requestFrame(0, 1, nil))
@@ -79,7 +79,7 @@ func TestAClientThatGoesOnSendingCannotHoldUpAShutdown(t *testing.T) {
 }
 
 // Requests of which only a part was read, or that were held back, go without an answer, and those before them with one.
-func TestAShutdownBeginsNothing(t *testing.T) {
+func TestNoRequestStartsDuringAShutdown(t *testing.T) {
 	p := newParked()
 	s := startServer(t, Options{Handler: p, MaxConnRequests: 2})
 	c := dial(t, s)
@@ -114,7 +114,7 @@ func TestAShutdownBeginsNothing(t *testing.T) {
 }
 
 // It has more answers than the socket takes, and reads none.
-func TestAClientThatReadsNothingCannotHoldUpAShutdown(t *testing.T) {
+func TestAClientThatReadsNothingCannotDelayAShutdown(t *testing.T) {
 	s := startServer(t, Options{Handler: handlerFunc(func(r *Request) { respond(r, make([]byte, len(r.Body)*(20<<20))) })})
 	c := dial(t, s)
 	c.send(requestFrame(0, 1, nil))

@@ -7,7 +7,7 @@ import (
 	"millrace/net/latency"
 )
 
-func TestRequestsAreCountedByWhatTheyTook(t *testing.T) {
+func TestRequestsAreCountedByDuration(t *testing.T) {
 	s := &Server{loops: []*loop{{}, {}}}
 	for i, d := range []time.Duration{-time.Second, 0, 63 * time.Microsecond, 64 * time.Microsecond, time.Hour} {
 		s.loops[i%2].recordDuration(3, d)

@@ -38,7 +38,7 @@ func (l *logBuffer) String() string {
 	return l.b.String()
 }
 
-func TestWhatIsNoFrameClosesTheConnection(t *testing.T) {
+func TestAnInvalidFrameClosesTheConnection(t *testing.T) {
 	length := func(n uint32, rest ...byte) []byte { return append(binary.BigEndian.AppendUint32(nil, n), rest...) }
 	for name, tc := range map[string]struct {
 		send []byte
@@ -96,7 +96,7 @@ func TestHintsAreLoggedOnceAMinute(t *testing.T) {
 	}
 }
 
-func TestALengthAloneCostsNothing(t *testing.T) {
+func TestALengthPrefixAloneTakesNoMemory(t *testing.T) {
 	s := startServer(t, Options{Handler: echo})
 	var before, after runtime.MemStats
 	runtime.GC()
@@ -218,7 +218,7 @@ func TestConnectionLimits(t *testing.T) {
 	}
 }
 
-func TestOutOfDescriptorsOthersGoOn(t *testing.T) {
+func TestConnectionsAreServedWhileAcceptLacksDescriptors(t *testing.T) {
 	var log logBuffer
 	s := startServer(t, Options{Handler: echo, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	good := dial(t, s)
@@ -346,7 +346,7 @@ func TestSmallRequestsPassWhileProducersTakeAllMemory(t *testing.T) {
 }
 
 // Only the length of a frame costs nothing, so it gives no right to memory either.
-func TestFramesBegunByTheirLengthMayNotTakeAllMemory(t *testing.T) {
+func TestFramesWhoseLengthArrivesFirstCannotTakeAllMemory(t *testing.T) {
 	const most = 2 << 20
 	s := startServer(t, Options{Handler: newParked(), MaxInputBytes: most})
 	frame := requestFrame(0, 7, make([]byte, 1<<20))
@@ -366,7 +366,7 @@ func TestFramesBegunByTheirLengthMayNotTakeAllMemory(t *testing.T) {
 	}
 }
 
-func TestMoreLoopsThanThereCanBe(t *testing.T) {
+func TestAServerWorksWithLoopsSetAboveTheMaximum(t *testing.T) {
 	s := startServer(t, Options{Handler: echo, Loops: MaxLoops + 50})
 	c := dial(t, s)
 	c.send(requestFrame(0, 1, nil))

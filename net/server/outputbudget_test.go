@@ -92,7 +92,7 @@ func settled(t *testing.T, s *Server) int64 {
 }
 
 // All requests have begun before the first answer is there.
-func TestAnswersAreMadeAsTheClientReads(t *testing.T) {
+func TestResponsesAreBuiltOnlyAsFastAsTheClientReads(t *testing.T) {
 	const size, n, queued = 300 << 10, 500, 2 << 20
 	s := startServer(t, Options{Handler: queueHandler{size}, MaxConnQueued: queued})
 	c := dial(t, s)

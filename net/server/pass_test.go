@@ -26,7 +26,7 @@ func atOnce(t *testing.T, do func()) {
 
 // A connection that is resumed is served at the end of a round. What a request of it answers is of a connection that has had
 // its turn.
-func TestWhatAResumedConnectionAnswersGoesOut(t *testing.T) {
+func TestResponsesCompletedByAResumedConnectionAreSent(t *testing.T) {
 	const answerKey = 1 // such a request answers the one that other is for
 	p, other := newParked(), make(chan *Request, 1)
 	s := startServer(t, Options{Loops: 1, MaxConnRequests: 2, Handler: handlerFunc(func(r *Request) {
@@ -56,7 +56,7 @@ func TestWhatAResumedConnectionAnswersGoesOut(t *testing.T) {
 }
 
 // A connection that ends gives its part of the budget back, in the middle of a pass as well.
-func TestTheEndOfAConnectionFeedsTheOthers(t *testing.T) {
+func TestAClosedConnectionWakesMemoryWaiters(t *testing.T) {
 	p := newParked()
 	const budget = 64 << 10 // the frame below is charged all of its length at once
 	s := startServer(t, Options{Loops: 1, MaxInputBytes: budget, Handler: p})

@@ -78,7 +78,7 @@ func (p *parked) take1() *Request {
 	return r
 }
 
-func TestAClientThatDoesNotReadIsNotReadEither(t *testing.T) {
+func TestAClientThatDoesNotReadIsPaused(t *testing.T) {
 	s := startServer(t, Options{
 		MaxConnQueued: 1 << 20,
 		Handler:       handlerFunc(func(r *Request) { respond(r, make([]byte, 256<<10)) }),
@@ -96,7 +96,7 @@ func TestAClientThatDoesNotReadIsNotReadEither(t *testing.T) {
 	wait.Until(t, 10*time.Second, "all is over", func() bool { st := s.Stats(); return st.Paused == 0 && st.InFlight == 0 })
 }
 
-func TestFramesUnderWayMayNotTakeAllMemory(t *testing.T) {
+func TestPartialFramesCannotTakeAllMemory(t *testing.T) {
 	s := startServer(t, Options{Handler: newParked(), MaxInputBytes: 1 << 20})
 	for range 4 { // each has begun its frame before the budget is used up
 		c := dial(t, s)
@@ -109,7 +109,7 @@ func TestFramesUnderWayMayNotTakeAllMemory(t *testing.T) {
 	}
 }
 
-func TestASlowReaderHoldsUpNobody(t *testing.T) {
+func TestASlowReaderDelaysNoOtherClient(t *testing.T) {
 	h := &rangeServer{f: patternFile(t, 8<<20), sndbuf: 64 << 10}
 	s := startServer(t, Options{Handler: h, Loops: 1})
 	for range 8 {

@@ -127,7 +127,7 @@ func TestALongClientIDIsCut(t *testing.T) {
 	}
 }
 
-func TestShutdownAnswersWhatHasBegun(t *testing.T) {
+func TestShutdownAnswersRequestsInFlight(t *testing.T) {
 	p := newParked()
 	s := startServer(t, Options{Handler: p})
 	busy, idle := dial(t, s), dial(t, s)
@@ -168,7 +168,7 @@ func TestShutdownAnswersWhatHasBegun(t *testing.T) {
 }
 
 // A long poll that ends with its connection answers, and the loop's wakeup socket may be gone by then: no fault to be reported.
-func TestCuttingOffReportsNoFaults(t *testing.T) {
+func TestAForcedShutdownLogsNoErrors(t *testing.T) {
 	var log logBuffer
 	parked := make(chan struct{}, 50)
 	s := startServer(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil)), Handler: handlerFunc(func(r *Request) {
@@ -194,7 +194,7 @@ func TestCuttingOffReportsNoFaults(t *testing.T) {
 	}
 }
 
-func TestShutdownCutsOffAndDropsLateReplies(t *testing.T) {
+func TestAForcedShutdownDropsLateReplies(t *testing.T) {
 	p := newParked()
 	s := startServer(t, Options{Handler: p})
 	c := dial(t, s)

@@ -35,13 +35,13 @@ func TestTheSameBehaviourOverTLS(t *testing.T) {
 	for _, test := range []func(*testing.T){
 		TestEchoesFramesOfEachSize, TestFramesInPiecesOfAnySize, TestRequestsKnowTheirChecksums, TestLargeMemoryResponses,
 		TestRepliesGoOutInRequestOrder, TestRepliesBeforeAFailureAreSent, TestRepliesBeforeARefusedFrameAreSent,
-		TestRepliesBeforeARefusedFrameSurviveItsUnreadBytes, TestWhatAResumedConnectionAnswersGoesOut,
-		TestAConnectionPastItsBudgetIsNotRead, TestAClientThatDoesNotReadIsNotReadEither, TestAnswersAreMadeAsTheClientReads,
+		TestRepliesBeforeARefusedFrameSurviveItsUnreadBytes, TestResponsesCompletedByAResumedConnectionAreSent,
+		TestAConnectionPastItsBudgetIsNotRead, TestAClientThatDoesNotReadIsPaused, TestResponsesAreBuiltOnlyAsFastAsTheClientReads,
 		TestAReaderWithoutProgressIsClosed, TestASlowSenderIsClosedAndASteadyOneIsNot,
 		TestFileRangesOfEachSizeWarmAndCold, TestManySmallRangesShareASend, TestPipelinedColdRangesKeepTheirOrder,
-		TestWhatAClientAsksNextIsReadMeanwhile, TestAConnectionClosedWhileItsFileIsReadLeavesNothing,
-		TestAFileIsToldWhatTheDiskCannotRead, TestAFileShorterThanItsResponseClosesTheConnection,
-		TestShutdownAnswersWhatHasBegun, TestAShutdownBeginsNothing,
+		TestColdReadsPrefetchTheFollowingBlocks, TestClosingAConnectionDuringAColdReadReleasesTheFileAfterwards,
+		TestAReadErrorIsReportedToTheFilesOwner, TestAFileShorterThanItsResponseClosesTheConnection,
+		TestShutdownAnswersRequestsInFlight, TestNoRequestStartsDuringAShutdown,
 		TestAMuteSpacesPipelinedRequestsEvenAfterTheClientHasClosed, TestAMutedConnectionDelaysNeitherOthersNorTheShutdown,
 		TestLargeFramesNeedALogin, TestOnlyALoginEndsTheLoginDeadline, TestUnfinishedLoginsCannotTakeAllMemory,
 	} {
@@ -50,7 +50,7 @@ func TestTheSameBehaviourOverTLS(t *testing.T) {
 	}
 }
 
-func TestADetachedConnectionGoesOnOverTLS(t *testing.T) {
+func TestADetachedConnectionKeepsWorkingOverTLS(t *testing.T) {
 	s := startServer(t, Options{Handler: handlerFunc(func(r *Request) {
 		nc, err := r.Detach()
 		if err != nil {

@@ -50,7 +50,7 @@ func TestStoresWorkInTheShapesThatKeytoolAndOpenSSLMake(t *testing.T) {
 	}
 }
 
-func TestWhatIsLeftOutIsReported(t *testing.T) {
+func TestOmittedCertificatesKeysAndSuitesAreReported(t *testing.T) {
 	for want, shape := range map[string][3]string{
 		"certificate 1":                       {"node.pem", "with-odd-ca.pem"},
 		`key "a-expired"`:                     {"several.p12", "ca.pem"},

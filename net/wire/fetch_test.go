@@ -256,7 +256,7 @@ func TestFetchResponsesOfEachVersionEncode(t *testing.T) {
 	})
 }
 
-func TestFetchCountsThatLieAllocateNothing(t *testing.T) {
+func TestFalseFetchCountsAllocateNothing(t *testing.T) {
 	head := []byte{0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0}
 	for name, tail := range map[string][]byte{
 		"topics":          {0x7f, 0xff, 0xff, 0xff},

@@ -200,7 +200,7 @@ func checkFrame(t *rapid.T, b []byte, correlation int32, flexible bool) []byte {
 	return b[len(want):]
 }
 
-func TestProduceCountsThatLieAllocateNothing(t *testing.T) {
+func TestFalseProduceCountsAllocateNothing(t *testing.T) {
 	for name, body := range map[string][]byte{
 		"topics":             {0xff, 0xff, 0, 1, 0, 0, 0, 0, 0x7f, 0xff, 0xff, 0xff},
 		"negative topics":    {0xff, 0xff, 0, 1, 0, 0, 0, 0, 0x80, 0, 0, 0},

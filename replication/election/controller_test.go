@@ -441,7 +441,7 @@ func TestUnregisteredBrokerIsNotEligible(t *testing.T) {
 	equal(t, f.try(f.Unregister(f.image, f.now, 1)), ErrBrokerIDNotRegistered)
 }
 
-func TestRenewStandsForAHeartbeatThatChangesNothing(t *testing.T) {
+func TestRenewExtendsASessionLikeAHeartbeat(t *testing.T) {
 	f := newFixture(t, isr.Flush, 1, 2)
 	for range 10 {
 		f.wait(250 * time.Millisecond)

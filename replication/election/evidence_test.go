@@ -13,7 +13,7 @@ func (f *fixture) reportSummary(broker isr.BrokerID, s isr.Summary) {
 	f.commit(f.LogReported(f.image, f.now, LogReport{query, f.member(broker).Epoch, s}))
 }
 
-func TestAReplicaThatHasCrashedIsNotElectedOnItsOwnWord(t *testing.T) {
+func TestACrashedReplicaIsNotElectedOnItsOwnLogReportAlone(t *testing.T) {
 	f := newFixture(t, isr.Flush, 1, 2, 3)
 	f.kill(2, 1, 3)
 	f.restart(1)
@@ -48,7 +48,7 @@ func TestAnyTwoReplicasSufficeAfterAllHaveFailedTogether(t *testing.T) {
 	}
 }
 
-func TestAReplicaOutsideTheELRIsEvidence(t *testing.T) {
+func TestTheLogOfAReplicaOutsideTheELRCountsInAnElection(t *testing.T) {
 	for name, c := range map[string]struct {
 		witness isr.Summary
 		want    string

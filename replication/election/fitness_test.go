@@ -53,7 +53,7 @@ func TestALeaderThatIsAloneInTheISRAndCutOffGivesWayToAnEligibleReplica(t *testi
 	f.want("leader=2 isr=[2] elr=[1]")
 }
 
-func TestABrokerWhoseMetadataStandsStillIsFencedUnlessMostDo(t *testing.T) {
+func TestABrokerWithStaleMetadataIsFencedUnlessMostAreStale(t *testing.T) {
 	f := newFixture(t, isr.Flush, 1, 2, 3)
 	stuck := Condition{MetadataLag: f.timeouts.maxMetadataLag()}
 	f.conditions[1], f.conditions[2] = stuck, stuck

@@ -25,7 +25,7 @@ func TestAnAnswerRenewsTheLeaseOnlyOnceItsVersionIsApplied(t *testing.T) {
 	equal(t, l.Standing(4*s), Outdated)
 }
 
-func TestNewsOfItsFencingEndsABrokersLeaseUntilItIsApplied(t *testing.T) {
+func TestAFencingNoticeEndsTheLeaseUntilItsMetadataIsApplied(t *testing.T) {
 	l := NewLease(0, time.Second)
 	l.Heard(5, true)
 	equal(t, l.Standing(0), Fenced)

@@ -114,7 +114,7 @@ func TestAWrongReportOfAClosedPortCausesNoElection(t *testing.T) {
 	}
 }
 
-func TestALeaderWhoseDiskStandsStillHandsOverAndDoesNotWinAgain(t *testing.T) {
+func TestALeaderWithAFrozenDiskHandsOverAndDoesNotWinAgain(t *testing.T) {
 	c := runningCluster(t, 3, 0)
 	sick := c.leader()
 	sick.diskFrozen, c.load = true, true

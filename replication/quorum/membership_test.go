@@ -54,7 +54,7 @@ func TestAWipedMajorityFoundsNoSecondCluster(t *testing.T) {
 }
 
 // A commit that only the leader and one voter have is lost if that voter forgets it and then votes for the third.
-func TestAVoterDoesNotVoteOnWhatItHasForgotten(t *testing.T) {
+func TestAVoterThatHasLostCommitsDoesNotVote(t *testing.T) {
 	for name, lose := range map[string]func(backup Stored) Stored{
 		"wiped":    func(Stored) Stored { return Stored{} },
 		"restored": func(backup Stored) Stored { return backup },
@@ -119,7 +119,7 @@ func TestACopyFromBeforeAWipeDoesNotBringItsRaftIDBack(t *testing.T) {
 	}
 }
 
-func TestARestoredOnlyVoterStopsForGood(t *testing.T) {
+func TestARestoredOnlyVoterStopsAndRefusesToRestart(t *testing.T) {
 	c := runningCluster(t, 1, 1)
 	voter := c.nodes[0]
 	backup := voter.disk

@@ -252,7 +252,7 @@ func TestAnIdleNodeStopsWhenItsLogDirFails(t *testing.T) {
 	r.await("stop", func() bool { return m.node.Load().Err() != nil })
 }
 
-func TestAQuorumOfOneStopsItsClockUntilAWriteIsUnderWay(t *testing.T) {
+func TestAnIdleQuorumOfOneDoesNotTickUntilItWrites(t *testing.T) {
 	r := newRig(t, 1)
 	r.start(0)
 	m := r.members[r.leader()]

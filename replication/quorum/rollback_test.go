@@ -54,7 +54,7 @@ func TestOneRolledBackVoterUndoesNoCommitIfAllVotersStartInTime(t *testing.T) {
 	}
 }
 
-func TestAMajorityThatRestartsWaitsOnlySoLongForTheOtherVoters(t *testing.T) {
+func TestAMajorityThatRestartsWaitsALimitedTimeForTheOtherVoters(t *testing.T) {
 	c, complete, _, behind := rolledBack(t, 1)
 	c.start(complete, behind)
 	c.await("a leader", int(toTicks(DefaultRestartWait))+6*electionTicks, func() bool { return c.leader() != nil })
@@ -152,7 +152,7 @@ func (c *cluster) wantNoLeader(eachSecond func()) {
 	}
 }
 
-func TestAVoterRemembersAcrossARestartThatAnotherHadMore(t *testing.T) {
+func TestAVoterRemembersAcrossARestartThatAnotherHadMoreCommits(t *testing.T) {
 	for seed := range uint64(10) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			c, complete, restored, behind := rolledBackAfter(t, seed, 0, func(c *cluster) {

@@ -169,7 +169,7 @@ func TestWhichLogsWaitAtEachStallLevel(t *testing.T) {
 }
 
 // Producers write as fast as pacing allows, and a journal file is recycled every second. The journal never fills up.
-func TestPacedRoomLastsUntilAFileIsRecycled(t *testing.T) {
+func TestPacingKeepsTheJournalFromFillingUp(t *testing.T) {
 	const file, group = 256 << 20, 4 << 20
 	d := newDir()
 	recycling(d)

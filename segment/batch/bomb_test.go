@@ -36,7 +36,7 @@ func TestDecompressionStopsAtTheLimit(t *testing.T) {
 }
 
 // Sizes that the input claims must not be allocated (CVE-2023-34455).
-func TestClaimedSizesAreNotBelieved(t *testing.T) {
+func TestClaimedSizesAreNotTrusted(t *testing.T) {
 	const limit = 1 << 30
 	zstdFrame := func(window byte, size uint64) []byte {
 		f := append([]byte{}, zstdMagic...)

@@ -77,7 +77,7 @@ func TestBuilderRoundTrip(t *testing.T) {
 	})
 }
 
-func TestBuilderOfNothing(t *testing.T) {
+func TestAnEmptyBuilderReturnsAnError(t *testing.T) {
 	if _, err := NewBuilder().Build(nil); err == nil {
 		t.Error("a batch without records was built")
 	}

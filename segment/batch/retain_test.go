@@ -95,7 +95,7 @@ func TestRetainKeepsOffsetsTimesAndCodec(t *testing.T) {
 }
 
 // A horizon is set once: later passes leave it.
-func TestRetainLeavesAHorizon(t *testing.T) {
+func TestRetainKeepsAnExistingDeleteHorizon(t *testing.T) {
 	w := NewBuilder()
 	w.Add(1000, []byte("a"), nil)
 	w.Add(1000, []byte("b"), nil)

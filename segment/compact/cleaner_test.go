@@ -35,7 +35,7 @@ func await(t *testing.T, c *Cleaner, what string, ok func(Stats) bool) Stats {
 	}
 }
 
-func TestALogThatCannotBeCleanedHoldsNoOtherUp(t *testing.T) {
+func TestAnUncleanableLogDoesNotBlockOtherLogs(t *testing.T) {
 	h := newHarness(t, "buffered", t.TempDir())
 	h.open()
 	h.say("a=1", "a=2")
@@ -80,7 +80,7 @@ func TestALogThatCannotBeCleanedHoldsNoOtherUp(t *testing.T) {
 }
 
 // A limit set too low by mistake held the pass under way for days after it was raised, and all others behind it.
-func TestARaisedLimitHoldsForThePassUnderWay(t *testing.T) {
+func TestARaisedLimitAppliesToTheRunningPass(t *testing.T) {
 	h := newHarness(t, "buffered", t.TempDir())
 	h.open()
 	h.say("a=1", "a=2")
@@ -96,7 +96,7 @@ func TestARaisedLimitHoldsForThePassUnderWay(t *testing.T) {
 	await(t, c, "its end", func(s Stats) bool { return s.Runs == 1 })
 }
 
-func TestWhatIsDue(t *testing.T) {
+func TestDirtyRatioLagAndTombstonesMakeALogDue(t *testing.T) {
 	h := newHarness(t, "buffered", t.TempDir())
 	h.cfg.MinDirtyRatio = 0.5
 	h.cfg.MaxCompactionLagMs = 3_600_000
@@ -119,7 +119,7 @@ func TestWhatIsDue(t *testing.T) {
 }
 
 // A log that sees a delete each day was written anew each day.
-func TestATombstoneDoesNotHaveADirtyLogWrittenAnew(t *testing.T) {
+func TestAnExpiredTombstoneDoesNotForceAnEarlyRewriteOfADirtyLog(t *testing.T) {
 	h := newHarness(t, "buffered", t.TempDir())
 	h.cfg.MinDirtyRatio = 0.5
 	h.open()
@@ -188,7 +188,7 @@ func TestBytesAreThrottled(t *testing.T) {
 }
 
 // Retention, deletion and truncation may come while a pass is under way.
-func TestLogsChangeUnderAPass(t *testing.T) {
+func TestRetentionTruncationAndDeletionMayRunDuringAPass(t *testing.T) {
 	h := newHarness(t, "buffered", t.TempDir())
 	h.cfg.SegmentBytes, h.cfg.FileDeleteDelayMs = 400, 0
 	h.open()
@@ -225,7 +225,7 @@ func TestLogsChangeUnderAPass(t *testing.T) {
 	}
 }
 
-func TestTombstonesGoByTheClockThatThingsExpireBy(t *testing.T) {
+func TestTombstonesExpireByTheExpiryClock(t *testing.T) {
 	h := newHarness(t, "buffered", t.TempDir())
 	h.open()
 	h.say("a=1", "a-")
@@ -244,7 +244,7 @@ func TestTombstonesGoByTheClockThatThingsExpireBy(t *testing.T) {
 }
 
 // A full disk, or a process without descriptors, is nothing that is wrong with a log.
-func TestWhatPassesCountsAgainstNoLog(t *testing.T) {
+func TestTransientErrorsDoNotMarkALogUncleanable(t *testing.T) {
 	now := time.UnixMilli(1_700_000_000_000)
 	for _, err := range []error{segment.ErrNoSpace, fmt.Errorf("write checkpoint: %w", unix.ENOSPC), fmt.Errorf("open: %w", unix.EMFILE)} {
 		c, m := &Cleaner{opts: Options{Now: func() time.Time { return now }}}, &history{}
@@ -257,7 +257,7 @@ func TestWhatPassesCountsAgainstNoLog(t *testing.T) {
 	}
 }
 
-func TestAnEmptiedBatchDoesNotRefuteTheTimeIndex(t *testing.T) {
+func TestAnEmptiedBatchDoesNotCauseATimeIndexRebuild(t *testing.T) {
 	h := newHarness(t, "buffered", t.TempDir())
 	h.open()
 	h.say("a=1")

@@ -25,7 +25,7 @@ func (s slowSlot) Do(b batch.Batch, f func(int) error) error {
 	return s.Unlimited.Do(b, f)
 }
 
-func TestAHighlyCompressedLogHoldsNoOtherUp(t *testing.T) {
+func TestAHighlyCompressedLogDoesNotBlockOtherLogs(t *testing.T) {
 	const valueBytes, bombs = 8 << 20, 36
 	h := newHarness(t, "buffered", t.TempDir())
 	ctx, resume := context.WithCancel(t.Context())

@@ -21,9 +21,9 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// TestCompactedLogIsItsModel appends records, tombstones and transactions, compacts with tiny offset maps, restarts and
+// TestCompactedLogMatchesItsModel appends records, tombstones and transactions, compacts with tiny offset maps, restarts and
 // kills in random order, and compares with a list and a map in memory.
-func TestCompactedLogIsItsModel(t *testing.T) {
+func TestCompactedLogMatchesItsModel(t *testing.T) {
 	for _, mode := range []string{"direct", "buffered"} {
 		t.Run(mode, func(t *testing.T) {
 			root, runs := t.TempDir(), 0

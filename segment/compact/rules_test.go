@@ -33,7 +33,7 @@ func TestTheNewestRecordOfAKeyStays(t *testing.T) {
 	})
 }
 
-func TestSegmentsFollowEachOtherThoughAllOfOneIsGone(t *testing.T) {
+func TestSegmentsStayContiguousWhenOneLosesAllItsRecords(t *testing.T) {
 	onBothModes(t, func(t *testing.T, h *harness) {
 		h.cfg.SegmentBytes = 400 // groups of one or two
 		h.log.SetConfig(h.cfg)
@@ -56,7 +56,7 @@ func TestSegmentsFollowEachOtherThoughAllOfOneIsGone(t *testing.T) {
 	})
 }
 
-func TestTombstonesStayUntilTheirHorizonThenGo(t *testing.T) {
+func TestTombstonesAreKeptUntilTheirDeleteHorizon(t *testing.T) {
 	onBothModes(t, func(t *testing.T, h *harness) {
 		h.say("a=1", "b=1", "c=1 d=", "a-", "c- b=2")
 		h.roll(h.parse("z=1"))
@@ -131,7 +131,7 @@ func TestTimesAndHeadersSurvive(t *testing.T) {
 	}
 }
 
-func TestRecordsWithoutKeyGo(t *testing.T) {
+func TestRecordsWithoutAKeyAreRemoved(t *testing.T) {
 	h := newHarness(t, "buffered", t.TempDir())
 	h.open()
 	h.say("-=1", "a=1 -=2", "=empty")
@@ -140,7 +140,7 @@ func TestRecordsWithoutKeyGo(t *testing.T) {
 	h.want("[1-2 1:a=1] 3:=empty 4:z=1")
 }
 
-func TestAbortedDataGoesAndMarkersFollow(t *testing.T) {
+func TestAbortedDataIsRemovedBeforeItsMarkers(t *testing.T) {
 	onBothModes(t, func(t *testing.T, h *harness) {
 		h.say("a=0", "b=0")
 		h.append(h.parse("a=1", as(1, 0, true)))
@@ -177,7 +177,7 @@ func TestAbortedDataGoesAndMarkersFollow(t *testing.T) {
 	})
 }
 
-func TestAnOpenTransactionHoldsCompactionUp(t *testing.T) {
+func TestAnOpenTransactionBlocksCompaction(t *testing.T) {
 	h := newHarness(t, "buffered", t.TempDir())
 	h.open()
 	h.say("a=1", "a=2")
@@ -258,7 +258,7 @@ func TestALogLargerThanTheMapConverges(t *testing.T) {
 
 // A pass that begins behind an aborted transaction took the next one of the same producer for aborted: what its tombstone
 // had deleted came back.
-func TestADeletionAfterAnAbortedTransactionHolds(t *testing.T) {
+func TestATombstoneAfterAnAbortedTransactionTakesEffect(t *testing.T) {
 	onBothModes(t, func(t *testing.T, h *harness) {
 		h.use.DedupeBufferBytes = 3 * entryBytes // two keys at a time
 		h.say("a=1", "b=1")
@@ -298,7 +298,7 @@ func TestCorruptDataIsNotRewritten(t *testing.T) {
 	}
 }
 
-func TestAbortedDataIsNotBroughtToLifeByALostIndex(t *testing.T) {
+func TestALostTransactionIndexDoesNotExposeAbortedData(t *testing.T) {
 	h := newHarness(t, "buffered", t.TempDir())
 	h.open()
 	h.say("a=0")
@@ -391,7 +391,7 @@ func TestAGapOfBillionsOfOffsetsIsCompacted(t *testing.T) {
 }
 
 // Kafka compacts a log that was compacted here: its gaps are none that a lost segment has left.
-func TestGapsOfKafkaAreReadAndCompactedInALogThatHadNone(t *testing.T) {
+func TestOffsetGapsLeftByKafkaAreReadAndCompacted(t *testing.T) {
 	for name, marker := range map[string]string{"stopped cleanly": `{"version":0,"brokerEpoch":12}`, "killed": ""} {
 		t.Run(name, func(t *testing.T) {
 			h := newHarness(t, "buffered", t.TempDir())
@@ -434,7 +434,7 @@ func TestGapsOfKafkaAreReadAndCompactedInALogThatHadNone(t *testing.T) {
 }
 
 // Kafka notes how far it has compacted a log at the end of a pass only.
-func TestGapsOfAPassThatKafkaDidNotEndAreReadAndCompacted(t *testing.T) {
+func TestOffsetGapsOfAnUnfinishedKafkaPassAreReadAndCompacted(t *testing.T) {
 	for name, checkpoint := range map[string]string{"the first": "0\n0\n", "a later one": "0\n1\nt 0 1\n"} {
 		t.Run(name, func(t *testing.T) {
 			h := newHarness(t, "buffered", t.TempDir())
@@ -502,7 +502,7 @@ func TestMinCompactionLagAppliesToSegmentsWithoutTimestamps(t *testing.T) {
 	h.want("1:a=2 2:z=1")
 }
 
-func TestTombstonesThatNeedNotStayGoThoughNothingNewComes(t *testing.T) {
+func TestExpiredTombstonesAreRemovedFromAnIdleLog(t *testing.T) {
 	h := newHarness(t, "buffered", t.TempDir())
 	h.cfg.DeleteRetentionMs, h.cfg.MinDirtyRatio = 0, 0.5
 	h.open()

@@ -40,7 +40,7 @@ func TestCrashInTruncationLeavesNoCorruption(t *testing.T) {
 
 // A topic that is made again under the name of one that is gone begins empty, also after a crash before anything was
 // acknowledged in it.
-func TestCrashAfterTopicIsMadeAgainFindsNothingOfTheOldOne(t *testing.T) {
+func TestARecreatedTopicHasNoOldRecordsAfterACrash(t *testing.T) {
 	sample(t, func(w *world) {
 		w.open()
 		l := w.create("a", config(4000))

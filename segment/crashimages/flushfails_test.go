@@ -106,7 +106,7 @@ func TestAFlushThatFailsOnceLosesNothing(t *testing.T) {
 }
 
 // What a failed flush has left in the page cache alone is on the disk before the next start builds on it.
-func TestAStartWritesAgainWhatAFlushHasFailedToWrite(t *testing.T) {
+func TestStartupRewritesDataAfterAFailedFlush(t *testing.T) {
 	async := config(4000)
 	async.Durability = segment.Async
 	for name, script := range map[string]func(w *world){

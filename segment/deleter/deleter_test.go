@@ -17,7 +17,7 @@ import (
 )
 
 // A large file is truncated before it is unlinked, unless it is open for reading or has another hard link.
-func TestOnlyFilesThatNobodyNeedsShrink(t *testing.T) {
+func TestOnlyUnusedFilesAreTruncatedBeforeUnlinking(t *testing.T) {
 	d := stopped()
 	dir := t.TempDir()
 	content := bytes.Repeat([]byte("0123456789abcdef"), (minShrinkBytes+12345)/16)

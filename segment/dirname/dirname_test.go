@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestEachKindOfNameFitsAndIsToldFromTheOthers(t *testing.T) {
+func TestEachKindOfNameFitsAndIsDistinguishable(t *testing.T) {
 	for _, topic := range []string{"orders", "eu.orders-2024", strings.Repeat("t", 249)} {
 		partition := topic + "-4711"
 		for kind, name := range map[string]string{

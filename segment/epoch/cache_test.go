@@ -2,7 +2,7 @@ package epoch
 
 import "testing"
 
-func TestTheEndOfAnEpochAsKafkaTellsIt(t *testing.T) {
+func TestEndOffsetForAnEpochMatchesKafka(t *testing.T) {
 	c := Cache{[]Entry{{5, 100}, {7, 150}}}
 	for _, want := range []struct {
 		asked, epoch int32

@@ -385,7 +385,7 @@ func TestATornGroupIsNotMistakenForACorruptOne(t *testing.T) {
 }
 
 // Whichever bit of a group is flipped, that is told, and nothing is lost.
-func TestAFlippedBitCostsNothing(t *testing.T) {
+func TestAFlippedBitIsRepaired(t *testing.T) {
 	for groups := 1; groups <= 2; groups++ {
 		x := newTester(t, t.TempDir(), 16<<10)
 		if err := x.j.Prepare(anySize, noRest); err != nil {
@@ -492,7 +492,7 @@ func TestSmallGroupsZeroFillTheFollowingBlocks(t *testing.T) {
 	}
 }
 
-func TestScanOfNothing(t *testing.T) {
+func TestScanOfAnEmptyOrMissingDirFindsNoEntries(t *testing.T) {
 	dir := t.TempDir()
 	for _, d := range []string{dir, filepath.Join(dir, "missing")} {
 		if s, err := journal.Scan(d); err != nil || len(s.Entries) != 0 {

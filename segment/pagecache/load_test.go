@@ -126,7 +126,7 @@ func TestOneReadAtATimeWhereCommitsMayCome(t *testing.T) {
 }
 
 // Look-ups come by the thousand, all over the disk.
-func TestALookUpBesideCommitsReadsItsPageAndNoBlock(t *testing.T) {
+func TestALookUpDuringCommitsReadsOnlyOnePage(t *testing.T) {
 	f := uncachedFile(t, 2*blockSize)
 	d := NewLoader()
 	d.NoteCommit()

@@ -76,7 +76,7 @@ func TestKafkasSnapshotIsRead(t *testing.T) {
 }
 
 // Our own first section version stays readable.
-func TestSnapshotBytesStay(t *testing.T) {
+func TestSnapshotMatchesTheGoldenBytes(t *testing.T) {
 	const path = "testdata/millrace-v1.snapshot"
 	want, err := os.ReadFile(path)
 	if err != nil {

@@ -133,7 +133,7 @@ func TestBatchWithoutProducerLeavesNoTrace(t *testing.T) {
 }
 
 // A producer's first batch that found no room is followed by nothing until it has come again.
-func TestExpectedBatchComesFirst(t *testing.T) {
+func TestLaterBatchesAreRefusedUntilTheExpectedOneArrives(t *testing.T) {
 	for _, from := range []int32{0, 500} { // the latter of one that was forgotten for its silence
 		l := newLog()
 		first, second := data(t, 7, 0, from, 3), data(t, 7, 0, from+3, 3)
@@ -155,7 +155,7 @@ func TestExpectedBatchComesFirst(t *testing.T) {
 }
 
 // A producer whose records were all deleted is forgotten at the next start, and may begin anew. At the start after that the log has both.
-func TestAProducerThatBeganAnewRepeatsNothing(t *testing.T) {
+func TestBatchesAfterASequenceRestartAreNotDuplicates(t *testing.T) {
 	l := newLog()
 	l.append(data(t, 1, 0, 0, 4))
 	l.append(data(t, 1, 0, 4, 5))
@@ -226,7 +226,7 @@ func TestCorruptMarkerIsNotTreatedAsAMarker(t *testing.T) {
 	}
 }
 
-func TestExpireForgetsTheSilent(t *testing.T) {
+func TestExpireRemovesIdleProducers(t *testing.T) {
 	l := newLog()
 	for id := int64(1); id <= 3; id++ {
 		l.now = id * 100

@@ -54,7 +54,7 @@ func TestABatchLargerThanTheWindowIsRead(t *testing.T) {
 }
 
 // What follows a corrupt batch is looked for in compressed records, where many places could be the start of one by their length.
-func TestPlacesThatHaveNoOffsetOfTheLogAreNotRead(t *testing.T) {
+func TestScanSkipsCandidateBatchesWithImpossibleOffsets(t *testing.T) {
 	const size = 16 << 20
 	content := make([]byte, 1<<20)
 	fake := oneRecord(t, 1)

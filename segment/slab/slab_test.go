@@ -97,7 +97,7 @@ func TestTrimReturnsIdleMemory(t *testing.T) {
 }
 
 // A thousand logs that went over from one class to another were refused with two thirds of the memory free.
-func TestFreeSlabsOfAnotherClassDo(t *testing.T) {
+func TestGetUsesFreeSlabsOfAnotherClass(t *testing.T) {
 	p := New(8 << 20)
 	defer p.Close()
 	var kept, rest []*Slab
@@ -124,7 +124,7 @@ func TestFreeSlabsOfAnotherClassDo(t *testing.T) {
 }
 
 // What a pause between two bursts returned would have to be cleared again for the second.
-func TestMemoryInUseNotLongAgoIsKept(t *testing.T) {
+func TestTrimKeepsRecentlyUsedMemory(t *testing.T) {
 	p := New(64 << 20)
 	defer p.Close()
 	p.Get(Large).Release()
@@ -165,7 +165,7 @@ func TestThePoolReportsWhenReadersHoldMostOfIt(t *testing.T) {
 	}
 }
 
-func TestCloseLeavesWhatIsReadUntilReleased(t *testing.T) {
+func TestCloseKeepsRetainedSlabsMappedUntilReleased(t *testing.T) {
 	p := New(4 << 20)
 	s := p.Get(Large)
 	gen := s.Generation()
@@ -200,7 +200,7 @@ func TestDropOfARecycledSlabDoesNothing(t *testing.T) {
 }
 
 // Accounts add up whatever is done.
-func TestAccountsAddUp(t *testing.T) {
+func TestMemoryAccountingIsConsistent(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		p := New(8 << 20)
 		type held struct {
@@ -329,7 +329,7 @@ func BenchmarkGetAndPark(b *testing.B) {
 }
 
 // Slabs that are being read, however many and however old, do not hide those that are not.
-func TestSlabsBeingReadDoNotHideTheOthers(t *testing.T) {
+func TestRetainedSlabsDoNotBlockTheEvictionOfOthers(t *testing.T) {
 	const held = 200
 	p := New(int64((held + 8) * Large.Bytes()))
 	defer p.Close()

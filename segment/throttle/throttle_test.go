@@ -7,7 +7,7 @@ import (
 )
 
 // A limit set too low by mistake held moves for days after it was raised.
-func TestARaisedLimitHoldsForWhatWasTakenBefore(t *testing.T) {
+func TestARaisedLimitAppliesToExistingDebt(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	rate := 1.0

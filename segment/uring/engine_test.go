@@ -200,7 +200,7 @@ func TestBuffersSurviveCollection(t *testing.T) {
 	})
 }
 
-func TestChoice(t *testing.T) {
+func TestNewChoosesAnEngineByName(t *testing.T) {
 	if _, _, err := New("steam", 4, 0); err == nil {
 		t.Error("unknown engine accepted")
 	}

@@ -121,7 +121,7 @@ func TestTheLockOfAKilledProcessIsFreeAfterItsWrites(t *testing.T) {
 }
 
 // Otherwise the file system could not be unmounted right after a clean stop.
-func TestAClosedEngineHasLetGoOfTheLock(t *testing.T) {
+func TestAClosedEngineHasReleasedTheLock(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "lock")
 	for range 50 {
 		lock, err := os.Create(path)

@@ -9,7 +9,7 @@ import (
 )
 
 // A container's log driver may stop reading.
-func TestWhoeverLogsWaitsForNoReader(t *testing.T) {
+func TestLoggingDoesNotBlockOnAStalledReader(t *testing.T) {
 	r, w := io.Pipe()
 	q := newLogQueue(w, false)
 	for i := range 2 * maxQueuedLines { // blocks for ever if it waits

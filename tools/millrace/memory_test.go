@@ -62,7 +62,7 @@ func TestTheLimitOfTheCgroupIsFound(t *testing.T) {
 
 // Slabs of the default size and requests of 4 MB from many clients at once would take more than there is. GOMEMLIMIT does for
 // the cgroup's limit, which takes more than an ordinary user to set.
-func TestANodeKeepsToItsMemory(t *testing.T) {
+func TestANodeStaysWithinItsMemoryLimit(t *testing.T) {
 	const limitMB, clients, each, size = 128, 40, 2, 4 << 20
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Second)
 	defer cancel()

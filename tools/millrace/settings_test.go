@@ -49,7 +49,7 @@ func TestAFileForKafkaWithoutALogDirGetsKafkasDefault(t *testing.T) {
 	}
 }
 
-func TestListenTakesAnAddressAsListenersHasIt(t *testing.T) {
+func TestListenAcceptsTheSyntaxOfListeners(t *testing.T) {
 	s := settings{dev: true, listen: "PLAINTEXT://127.0.0.1:4"}
 	if props, err := s.properties(nil); err != nil || props["listeners"] != "PLAINTEXT://127.0.0.1:4" {
 		t.Errorf("listeners %q, %v", props["listeners"], err)

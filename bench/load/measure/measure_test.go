@@ -32,7 +32,7 @@ func TestResultHasThroughputLatencyAndTheUseOfTheBroker(t *testing.T) {
 	}
 }
 
-func TestWhatWasCutIsSaid(t *testing.T) {
+func TestAPhaseWithTooFewRecordsIsMarkedAsCutShort(t *testing.T) {
 	s, err := Begin(nil)
 	if err != nil {
 		t.Fatal(err)

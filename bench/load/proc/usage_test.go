@@ -51,7 +51,7 @@ func TestCPUTicks(t *testing.T) {
 	}
 }
 
-func TestStolenTimeIsToldFromBusyTime(t *testing.T) {
+func TestStolenTimeIsParsedSeparatelyFromBusyTime(t *testing.T) {
 	got, err := parseMachine("cpu  100 200 400 800 1600 3200 6400 50 0 0\ncpu0 1 1 1 1 1 1 1 1 0 0\n")
 	if want := (Machine{BusySeconds: 103, StolenSeconds: 0.5}); err != nil || got != want {
 		t.Errorf("got %+v, %v, want %+v", got, err, want)

@@ -41,7 +41,7 @@ func TestAWaitingNodeSaysWhatIsMissing(t *testing.T) {
 	}
 }
 
-func TestANodeFoundsAloneUnderItsOwnNameAfterItHasListened(t *testing.T) {
+func TestALoneNodeFoundsAClusterOnlyAfterTheListeningPeriod(t *testing.T) {
 	self := Statement{Process: "self", NodeID: 1}
 	c, answers := NewCandidate(self, []string{"a"}), map[string]Answer{"a": {Statement: &self}}
 	c.SetAddresses(nil, []string{"a"})

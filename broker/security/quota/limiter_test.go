@@ -175,7 +175,7 @@ func TestRequestTimeIsPaidInWaitsOfAtMostASecond(t *testing.T) {
 	wantWait(t, "two seconds later", a.RequestWait(start.Add(2*time.Second)), 700*time.Millisecond)
 }
 
-func TestAFloodOfClientIDsTakesBoundedMemoryAndForgivesNoActiveClient(t *testing.T) {
+func TestAFloodOfClientIDsTakesBoundedMemoryAndKeepsActiveClientsThrottled(t *testing.T) {
 	b := newBench(t, nil)
 	b.set("client-id=*", Produce, 1000)
 	active := b.Account(nil, "u", "active")

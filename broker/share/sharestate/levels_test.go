@@ -8,7 +8,7 @@ import (
 
 // The model has the finished offsets of each level. Some writes are for all levels, as before and after the time in
 // which a topic has priorities.
-func TestWritesOfLevelsCommuteAndSurviveTheirEncoding(t *testing.T) {
+func TestWritesOfPriorityLevelsCommuteAndSurviveTheirEncoding(t *testing.T) {
 	const offsets = 30
 	for seed := range uint64(1000) {
 		random := rand.New(rand.NewPCG(seed, 0))

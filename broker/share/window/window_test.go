@@ -101,7 +101,7 @@ func TestWorkInAFragmentedWindowIsLinear(t *testing.T) {
 	}
 }
 
-func TestSuspectRecordsHalveHoweverTheyWereBatched(t *testing.T) {
+func TestRedeliveriesHalveInSizeWhateverTheBatchSize(t *testing.T) {
 	for limit, want := range map[int16][]int64{5: {100, 100, 100, 50, 1}, 10: {100, 100, 100, 100, 100, 50, 25, 12, 6, 1}} {
 		for _, batchRecords := range []int64{1, 10, 100} {
 			for _, markers := range []int64{0, 1} { // the offsets between two batches

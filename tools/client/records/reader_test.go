@@ -10,7 +10,7 @@ import (
 )
 
 // The HTTP API does not ask for the next page while its client does not read.
-func TestIdleReadersOfALargeBatchHoldNoOtherUp(t *testing.T) {
+func TestIdleReadersOfALargeBatchDoNotBlockOtherReaders(t *testing.T) {
 	n := brokertest.Start(t, map[string]string{"message.max.bytes": "8388608"})
 	n.Dial(t).CreateTopic("t", 1)
 	must := func(err error) {

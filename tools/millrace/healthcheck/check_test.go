@@ -36,7 +36,7 @@ func TestCommonHealthChecksAreUnderstood(t *testing.T) {
 	}
 }
 
-func TestACommandThatDoesMoreThanAskNeverSucceeds(t *testing.T) {
+func TestACommandThatIsNotJustAHealthCheckIsRefused(t *testing.T) {
 	for _, script := range []string{
 		"", "exit 0", "sleep 5", "/scripts/init.sh", "nc -l 9092", "kafka-topics --list",
 		"kafka-topics --bootstrap-server a:1 --create --topic t",

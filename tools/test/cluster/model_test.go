@@ -2,7 +2,7 @@ package cluster
 
 import "testing"
 
-func TestPromise(t *testing.T) {
+func TestThePromisedAvailabilityDependsOnLayoutAndFaults(t *testing.T) {
 	three := layout{threeNodes, []int32{1, 2, 3}, [][]int32{{1, 2, 3}}}
 	five := layout{topology{nodes: 5, voters: 3, firstBroker: 1}, []int32{1, 2, 3}, [][]int32{{1, 2, 3}, {4, 2, 3}, {5, 1, 2}}}
 	separate := layout{topology{nodes: 6, voters: 3, firstBroker: 4}, []int32{1, 2, 3}, [][]int32{{4, 5, 6}}}

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestStandstillIsOverdueOnlyUnderAPromise(t *testing.T) {
+func TestAStalledCounterIsOverdueOnlyWhileAvailabilityIsPromised(t *testing.T) {
 	const requestTimeout = time.Minute
 	now := time.Now()
 	m := newMonitor(log.New(io.Discard, "", 0), func() time.Time { return now })

@@ -213,7 +213,7 @@ func TestAJumpOnASingleNodeRefusesNoProducer(t *testing.T) {
 	}
 }
 
-func TestAScheduleGoesOnAfterAllClocksAreSetBack(t *testing.T) {
+func TestAScheduleContinuesAfterAllClocksAreSetBack(t *testing.T) {
 	t.Parallel()
 	cluster := New(t, Options{})
 	setClocks := func(offset time.Duration) {

@@ -120,7 +120,7 @@ func TestACorruptRecordKeepsNoLaterDelayedMessageFromBeingIndexed(t *testing.T) 
 }
 
 // Retention has the leader read the waiting messages, as a release does.
-func TestACorruptDelayedMessageHoldsBackNothing(t *testing.T) {
+func TestACorruptDelayedMessageDoesNotBlockRetention(t *testing.T) {
 	c := startDelay(t, true, "segment.bytes", fmt.Sprint(1<<20))
 	n := c.Node(1)
 	c.send(delayedBy(time.Hour, "<corrupt>"))

@@ -84,7 +84,7 @@ func TestAStalledDiskOfANodeThatIsOnlyAControllerIsReported(t *testing.T) {
 	c.Node(1).awaitHealth(problems, fmt.Sprint("node ", sick.ID), sick.Dirs[0]+" is stalled")
 }
 
-func TestABrokerWithOldMetadataIsReportedAndNotBelieved(t *testing.T) {
+func TestABrokerWithOldMetadataIsReportedAndItsViewIgnored(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 1})
 	stale := c.Node(3)

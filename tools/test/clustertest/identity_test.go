@@ -212,7 +212,7 @@ func stateFiles(n *clustertest.Node) []string {
 	return files
 }
 
-func TestMachineRemembersThatItsNodeIsAMemberWhileNoOtherNodeRuns(t *testing.T) {
+func TestTheStateDirRevealsAWipedOrRestoredNodeWhileNoOtherNodeRuns(t *testing.T) {
 	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Single: true})
 	first, second := c.Node(1), c.Join(c.Node(1))
@@ -240,7 +240,7 @@ func TestMachineRemembersThatItsNodeIsAMemberWhileNoOtherNodeRuns(t *testing.T) 
 	c.CreateTopic("new", [][]int32{{1}})
 }
 
-func TestWipedFirstNodeRejoinsByItsMachinesRecordAndForgetsItWhenDrained(t *testing.T) {
+func TestWipedFirstNodeRejoinsByItsStateDirAndClearsItWhenDrained(t *testing.T) {
 	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Single: true})
 	first, second := c.Node(1), c.Join(c.Node(1))

@@ -95,7 +95,7 @@ func TestLookUpUsesTheIndexOnTheNextLeader(t *testing.T) {
 	}
 }
 
-func TestTheIndexFollowsDamageMovesAndConfigs(t *testing.T) {
+func TestTheHeaderIndexStaysCorrectAfterDamageMovesAndConfigChanges(t *testing.T) {
 	t.Parallel()
 	dirs := []string{t.TempDir(), t.TempDir()}
 	n := brokertest.New(t, dirs, nil)

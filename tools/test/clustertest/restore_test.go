@@ -73,7 +73,7 @@ func TestRestoredLogDirsOfAVoterAreRefusedAndRebuiltWhenEmptied(t *testing.T) {
 }
 
 // A crash between counting a start and registering leaves the log dir ahead of the metadata.
-func TestStartThatDidNotRegisterIsNoRestore(t *testing.T) {
+func TestStartThatDidNotRegisterIsNotMistakenForARestore(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{})
 	n := c.Node(1)

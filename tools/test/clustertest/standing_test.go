@@ -57,7 +57,7 @@ func (c *Cluster) notController() []*Node {
 // ledBy places one partition on all brokers.
 func ledBy(n *Node) [][]int32 { return [][]int32{spread[n.ID-1]} }
 
-func TestBrokerWithAFrozenDiskSendsItsClientsAway(t *testing.T) {
+func TestBrokerWithAFrozenDiskRedirectsItsClients(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{})
 	frozen := c.notController()[0]
@@ -132,7 +132,7 @@ func TestIsolatedLeaderFailsTheRequestsThatWait(t *testing.T) {
 	c.wantValues("t", 0, "a", "b")
 }
 
-func TestLastRunningBrokerKeepsItsClientsAndNamesItsSuccessorsInTurn(t *testing.T) {
+func TestLastRunningBrokerKeepsItsClientsAndNamesTheOtherBrokersInTurn(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{})
 	c.CreateTopic("t", onAll)
@@ -151,7 +151,7 @@ func TestLastRunningBrokerKeepsItsClientsAndNamesItsSuccessorsInTurn(t *testing.
 }
 
 // The leader cannot reach the coordinator either, but the error for that would keep the producer with this broker.
-func TestIsolatedLeaderSendsATransactionalProducerAway(t *testing.T) {
+func TestIsolatedLeaderAnswersATransactionalProducerWithNotLeader(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 1, Props: oneStatePartition})
 	id, epoch, err := c.Client(kgo.TransactionalID("a")).ProducerID(t.Context())
@@ -221,7 +221,7 @@ func TestLeaderWhoseLinksDropLargePacketsIsReplaced(t *testing.T) {
 	c.wantWrites("t", "b")
 }
 
-func TestTransactionsGoOnWhileALinkBetweenBrokersIsCut(t *testing.T) {
+func TestTransactionsContinueWhileALinkBetweenBrokersIsCut(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Props: map[string]string{"transaction.state.log.num.partitions": "3"}})
 	c.CreateTopic("t", spread)

@@ -13,7 +13,7 @@ import (
 )
 
 // A reader takes the first clause of an if for the source of its condition, and overlooks other work there.
-func TestAnIfBeginsOnlyWithWhatItTests(t *testing.T) {
+func TestAnIfInitializerAssignsWhatItsConditionTests(t *testing.T) {
 	files := token.NewFileSet()
 	visit := func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".go") || strings.Contains(path, "/node_modules/") {

@@ -16,7 +16,7 @@ func level(life, n int, from, to int64) (out []sample) {
 	return out
 }
 
-func TestWhatGrowsIsNotFlat(t *testing.T) {
+func TestGrowingResourceUseFailsTheFlatnessCheck(t *testing.T) {
 	const mb = 1 << 20
 	for name, c := range map[string]struct {
 		samples []sample
@@ -63,7 +63,7 @@ func TestTheLastVersionOfAKeyMustBeThere(t *testing.T) {
 	}
 }
 
-func TestAPlanFillsItsTimeAndEndsWithALongLife(t *testing.T) {
+func TestAPlanFillsItsTimeAndEndsWithALongRun(t *testing.T) {
 	for _, minutes := range []time.Duration{2, 3, 17, 60, 24 * 60} {
 		total := minutes * time.Minute
 		lives := plan(total, rand.New(rand.NewPCG(1, 2)))
@@ -100,7 +100,7 @@ func TestAFieldIsReadWhereItsNameBeginsALine(t *testing.T) {
 	}
 }
 
-func TestALogStartThatNobodyAskedForLeavesWhatRetentionKeeps(t *testing.T) {
+func TestALogStartBeyondRetentionAndDeleteRecordsCountsAsLoss(t *testing.T) {
 	for _, c := range []struct {
 		name                string
 		start, asked, bytes int64

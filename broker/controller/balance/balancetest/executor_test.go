@@ -141,7 +141,7 @@ func (s *simulation) wantEven() {
 
 var grown = Shape{Brokers: 6, Empty: 2, Partitions: 200, Replicas: 3, SizeSpread: 0.5}
 
-func TestABalanceWastesNothingOnFailovers(t *testing.T) {
+func TestABalanceCopiesLittleExtraDataAcrossFailovers(t *testing.T) {
 	s := newSimulation(t, grown)
 	least := LeastBytes(s.Cluster)
 	s.goals.Balance = true

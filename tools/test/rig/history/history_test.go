@@ -219,7 +219,7 @@ func TestCommits(t *testing.T) {
 	}
 }
 
-func TestWhereAGroupGoesOn(t *testing.T) {
+func TestAGroupMustResumeAtItsCommittedOffset(t *testing.T) {
 	c := NewCommits()
 	confirm := func(offset int64) func() { return func() { c.Acknowledge(0, offset) } }
 	steps := []struct {
@@ -255,7 +255,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-func TestWhatIsBelowTheLogStartIsNotMissedButMayNotComeAgain(t *testing.T) {
+func TestRecordsBelowTheLogStartAreNotLostButMustNotReappear(t *testing.T) {
 	h := New()
 	var stamps []Stamp
 	for i := range 4 {
@@ -324,7 +324,7 @@ func TestAReaderMayBeShownRecordsAgainAndJumpToTheLogStart(t *testing.T) {
 	}
 }
 
-func TestWhatAReaderIsWronglyShownIsFound(t *testing.T) {
+func TestWrongRecordsShownToAReaderAreFound(t *testing.T) {
 	changed := func(log []Record, at int) []Record {
 		log = slices.Clone(log)
 		log[at].Value = Stamp{1, 0, 3}.Encode(30) // sent, without an answer
