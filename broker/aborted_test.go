@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The log of a Kafka with transactions is served as it was there: readers of committed records are told which to leave out.
+// Transactions in a log written by Kafka are served as by Kafka: read_committed consumers get the list of aborted ones.
 func TestReadersOfCommittedRecordsLearnOfAbortedTransactions(t *testing.T) {
 	n := brokertest.Start(t, nil)
 	c := n.Dial(t)

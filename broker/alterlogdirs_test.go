@@ -108,7 +108,7 @@ func startWriters(t testing.TB, addr, name string, n, buffered int) *writers {
 		w.wg.Go(func() {
 			for k := 0; ctx.Err() == nil; k++ {
 				value := fmt.Sprintf("%s: %d-%d-%s", name, i, k, strings.Repeat("x", k%300))
-				w.wg.Add(1) // the client may tell of a record after it was closed
+				w.wg.Add(1) // the client may report a record after it was closed
 				cl.Produce(ctx, &kgo.Record{Value: []byte(value)}, func(r *kgo.Record, err error) {
 					defer w.wg.Done()
 					if err == nil {
@@ -301,7 +301,7 @@ func TestAMoveIsDescribedAndEndsWhenTheReplicaIsSentBack(t *testing.T) {
 	if future(to) != nil || future(third) == nil {
 		t.Errorf("is in %v", where(c, n, "t-0"))
 	}
-	n.Restart(t) // it goes on
+	n.Restart(t) // the move resumes
 	c = n.Dial(t)
 	if future(third) == nil {
 		t.Errorf("after a restart in %v", where(c, n, "t-0"))
@@ -441,8 +441,8 @@ func TestAnInterruptedMoveDoesNotRestoreADeletedKey(t *testing.T) {
 	}
 }
 
-// A log that is not flushed loses its end in a crash, and others are appended in its place, while the log dir with half a copy
-// of it is missing. The copy still has what was lost.
+// An unflushed log loses its end in a crash, and gets other records at those offsets, while the log dir with a partial copy
+// of it is missing. The copy still has the lost records.
 func TestAnInterruptedMoveDoesNotRestoreRecordsLostInACrash(t *testing.T) {
 	n := onDirs(t, 2, map[string]string{"replica.alter.log.dirs.io.max.bytes.per.second": "10000"})
 	c := n.Dial(t)
@@ -590,15 +590,15 @@ func (d *slowDeletion) Rename(from, to string) error {
 			close(d.begun)
 			select {
 			case <-d.goneOn:
-			case <-time.After(time.Second): // the broker waits for the deletion, as it should, and nothing tells of that
+			case <-time.After(time.Second): // the broker correctly waits for the deletion, and no event signals that wait
 			}
 		})
 	}
 	return d.RealDisk.Rename(from, to)
 }
 
-// The last step of a move is to delete the log that the replica came from. A topic made anew before that was over could not
-// open its own in that place until the next start, and the deleted one was described for as long.
+// The last step of a move deletes the source log. A topic that is recreated during that step must still be able to open its
+// log in the same place, and the deleted log must no longer be described.
 func TestATopicIsRecreatedAsItsMoveEnds(t *testing.T) {
 	n := brokertest.New(t, []string{t.TempDir(), t.TempDir()}, nil)
 	disk := &slowDeletion{begun: make(chan struct{}), goneOn: make(chan struct{})}
@@ -641,7 +641,7 @@ func (d *closedDisk) Open(path string, flags int) (int, error) {
 	return d.RealDisk.Open(path, flags)
 }
 
-// A replica that cannot be opened where it has moved to has a log there all the same, which was in the way of a new topic.
+// A replica that cannot be opened in its target log dir still has a log there. That log must not block a new topic.
 func TestATopicIsRecreatedAfterItsMoveFailedAtTheEnd(t *testing.T) {
 	n := brokertest.New(t, []string{t.TempDir(), t.TempDir()}, nil)
 	disk := &closedDisk{}

@@ -18,7 +18,7 @@ func leaderEpoch(c *brokertest.Conn, topic string) int32 {
 	return c.Do(req).(*kmsg.MetadataResponse).Topics[0].Partitions[0].LeaderEpoch
 }
 
-// Offsets that somebody has read may be given out a second time after a kill. Consumers learn of it by the leader epoch only.
+// Offsets that a consumer has read may be assigned again after a kill. Only the leader epoch reveals that to consumers.
 func TestAsyncTopicsBeginANewEpochAfterAKill(t *testing.T) {
 	n := brokertest.Start(t, nil)
 	c := n.Dial(t)

@@ -59,8 +59,8 @@ func TestTopicsOfManyPartitionsAreDeletedAndRecreatedAtOnce(t *testing.T) {
 	produceToAll(t, n.Dial(t), "a", partitions, records(t, 1, nil), 1)
 }
 
-// A kill between the record that deletes a topic and the last of its directories leaves some, as does a log dir that was
-// offline then.
+// A kill after the record that deletes a topic can leave some of its directories behind. So can a log dir that was offline
+// at the time.
 func TestDirectoriesOfADeletedTopicAreRemovedAfterACrash(t *testing.T) {
 	n := brokertest.Start(t, nil)
 	c := n.Dial(t)

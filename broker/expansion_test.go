@@ -147,7 +147,7 @@ func stoppedWithDueMessages(t *testing.T, n int) *shareQueue {
 	}
 }
 
-// The batches are too much for one round, and the one that comes last has the first message.
+// The batches do not fit into one round, and the last batch has the message that is due first.
 func TestSmallMessagesOfLargeBatchesAreReleasedInOrder(t *testing.T) {
 	t.Parallel()
 	const n = 15

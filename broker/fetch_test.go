@@ -55,7 +55,7 @@ func TestFetchReturnsTheWholeBatchThatHoldsTheOffset(t *testing.T) {
 	}
 }
 
-// After a start the log is looked up on the disk, which is no reason to answer with less than was asked for.
+// After a restart the fetch needs the disk. It must still wait for its minimum number of bytes.
 func TestAFetchFromTheDiskWaitsForItsMinimum(t *testing.T) {
 	n := brokertest.Start(t, nil)
 	n.Dial(t).CreateTopic("t", 1)
@@ -81,8 +81,8 @@ func TestAFetchFromTheDiskWaitsForItsMinimum(t *testing.T) {
 	}
 }
 
-// A fetch of many partitions is not looked through for each record that arrives: it is answered all the same when they are enough,
-// or when something else ends the wait.
+// A fetch of many partitions does not reread all of them for each new record. It must still be answered when there is enough
+// data, or when something else ends the wait.
 func TestAWideFetchWaitsForItsMinimum(t *testing.T) {
 	const partitions = 50
 	n := brokertest.Start(t, map[string]string{"http.listen": "127.0.0.1:0"})
@@ -280,7 +280,7 @@ func TestALongPollEndsWithItsTime(t *testing.T) {
 	}
 }
 
-// After a restart a read ends with its segment. A client that asks for more at a time is not to wait for what is there.
+// After a restart a read ends with its segment. A client with a larger minimum must not wait for data that already exists.
 func TestALongPollDoesNotWaitAtTheEndOfAnOldSegment(t *testing.T) {
 	n := brokertest.Start(t, nil)
 	c := n.Dial(t)

@@ -36,8 +36,8 @@ func TestAFetchBehindAControlRequestParks(t *testing.T) {
 	<-done
 }
 
-// Kafka takes a connection's requests one by one. A fetch of a session that was looked at while the one before it waited took
-// memory for all partitions of the session, and told of the past.
+// Kafka serves a connection's requests one at a time. If a fetch started while an earlier one of its session was waiting, it
+// would take memory for all partitions of the session and return stale results.
 func TestPipelinedFetchesOfASessionRunOneAtATime(t *testing.T) {
 	n := brokertest.Start(t, nil)
 	c := n.Dial(t)

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// gatedDisk holds up whoever opens the segment of held-0 next, once it is armed.
+// gatedDisk blocks the next open of the segment of held-0, once it is armed.
 type gatedDisk struct {
 	segment.RealDisk
 	gate *gate
@@ -35,8 +35,8 @@ func (d gatedDisk) Open(path string, flags int) (int, error) {
 	return d.RealDisk.Open(path, flags)
 }
 
-// There are times at which a partition takes no appends. The loop that one comes to goes on with its other connections
-// meanwhile, and the client notices nothing but the wait: all it has sent is appended afterwards, once and in order.
+// A partition sometimes blocks appends. The event loop must keep serving its other connections meanwhile. The producer only
+// sees a delay: all its batches are appended afterwards, once and in order.
 func TestAnEventLoopKeepsServingWhileAPartitionBlocksAppends(t *testing.T) {
 	for _, x := range []struct {
 		name string

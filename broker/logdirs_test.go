@@ -221,7 +221,7 @@ func TestALogDirThatIsThereTwiceIsRefused(t *testing.T) {
 	refused(t, brokertest.New(t, []string{dir, copied}, nil), dir, copied, "have the same directory.id", "one is a copy of the other")
 }
 
-// It was renamed at each start, which then failed.
+// Regression: such a log dir was renamed at each start, and the start then failed.
 func TestALogDirThatLooksLikeAPartitionOfAnotherIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	inner := filepath.Join(dir, "disk-1")
@@ -349,7 +349,7 @@ func expectFilled(t *testing.T, n *brokertest.Node, partition int32) {
 	}
 }
 
-// The node goes on without its metadata log, and says that it should not for long.
+// The node keeps serving without its metadata log, but reports that it is not ready.
 func TestANodeWhoseMetadataLogFailedServesAndIsNotReady(t *testing.T) {
 	n, second := twoFilled(t, map[string]string{"http.listen": "127.0.0.1:0"})
 	disk := segmenttest.NewDisk()
@@ -371,7 +371,7 @@ func TestANodeWhoseMetadataLogFailedServesAndIsNotReady(t *testing.T) {
 	if p := produceTo(n.Dial(t), "t", second, records(t, 1, nil)); p.ErrorCode != 0 {
 		t.Errorf("produce to the other log dir: error %d", p.ErrorCode)
 	}
-	_ = n.Shutdown(t.Context()) // it tells of the failure
+	_ = n.Shutdown(t.Context()) // returns the failure
 	n.Options.Disk = nil
 	if err := n.TryStart(t); err != nil {
 		t.Fatal(err)
@@ -415,7 +415,7 @@ func TestALogDirThatIsMissingAtTheStartLeavesTheOthersServing(t *testing.T) {
 	expectFilled(t, n, second)
 }
 
-// Also where no other dir has a partition: nothing else would tell that there were topics.
+// This holds even if no other log dir has a partition. Nothing else would show that there were topics.
 func TestAMissingMetadataLogDirStopsTheStart(t *testing.T) {
 	n := onDirs(t, 2, nil)
 	n.Stop(t)
@@ -453,7 +453,7 @@ func TestTheLogDirOfTheMetadataLogIsNotReplacedByAnotherOne(t *testing.T) {
 	expectFilled(t, n, second)
 }
 
-// Without it the dir had a new directory.id, and everything in it was offline.
+// Regression: without the file, the log dir got a new directory.id, and all its partitions were offline.
 func TestALogDirThatLostItsMetaPropertiesIsKnownByItsPartitions(t *testing.T) {
 	n, second := twoFilled(t, nil)
 	lose := map[string]func(string) error{

@@ -203,8 +203,8 @@ func awaitOne(t *testing.T, dirs []string) {
 	})
 }
 
-// Whatever a move was at when the process was killed, the replica is then in one log dir, with every record that was
-// acknowledged, each once, and the move goes on to its end or had not begun.
+// After a kill at any step of a move, the replica is in exactly one log dir and has every acknowledged record once. The move
+// either completes or had not begun.
 func TestAKillAtAnyStepOfAMoveLosesNothing(t *testing.T) {
 	dirs := []string{t.TempDir(), t.TempDir()}
 	p := startProcess(t, dirs, 0)

@@ -48,7 +48,7 @@ func findCoordinator(t *testing.T, c *brokertest.Conn, group string) {
 	await(t, "coordinator of "+group, func() bool { _, code := committedOffset(c, group); return code == 0 })
 }
 
-// A damaged commit costs its own group a step back, and the others nothing.
+// A corrupt commit moves its own group back to the previous commit, and does not affect other groups.
 func TestGroupsAreServedDespiteACorruptCommit(t *testing.T) {
 	for name, damage := range map[string]func(log []byte, key int){
 		"a key": func(log []byte, key int) { log[key] ^= 1 },

@@ -277,7 +277,7 @@ func TestATopicsCompressionTypeIsApplied(t *testing.T) {
 	}
 }
 
-// The broker answers for records that it packs anew: what a consumer could not read is refused.
+// The broker is responsible for the records that it recompresses, so it refuses those that a consumer could not read.
 func TestMalformedCompressedBatchIsNotRecompressed(t *testing.T) {
 	c := brokertest.Start(t, nil).Dial(t)
 	c.CreateTopic("repacked", 1, "compression.type", "uncompressed")

@@ -63,8 +63,8 @@ func (d *slowDisk) Syncfs(fd int) error {
 	return d.Disk.Syncfs(fd)
 }
 
-// While a disk takes its time, whoever does not need it notices nothing, though all share one event loop. Whoever does
-// gets the right answer when the disk is done, and so does a shutdown.
+// A slow disk does not delay requests that do not need it, although all share one event loop. Requests that need the disk,
+// and a shutdown, complete correctly when the disk responds.
 func TestASlowDiskDelaysOnlyRequestsThatNeedIt(t *testing.T) {
 	for _, x := range []struct {
 		name string
@@ -185,8 +185,8 @@ func expectServed(t *testing.T, n *brokertest.Node, slow int32) {
 	describeLogDirs(c)
 }
 
-// Where all is on one slow disk, those who change something wait for it, each for himself: members of groups stay alive, and
-// what is known is told.
+// With everything on one slow disk, only the requests that write wait for it. Group members stay alive, and read requests
+// are answered.
 func TestChangesThatWaitForASlowDiskDelayNoOtherRequest(t *testing.T) {
 	n := brokertest.New(t, []string{t.TempDir()}, map[string]string{
 		"net.event.loops": "1", "offsets.topic.num.partitions": "1", "offsets.commit.timeout.ms": "60000",

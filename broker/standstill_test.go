@@ -33,7 +33,7 @@ func (p *process) goOn(t *testing.T) {
 	}
 }
 
-// A member is not silent whose heartbeats the broker did not take because it stood still itself.
+// A member must not expire because the broker itself was paused and did not read its heartbeats.
 func TestAPausedBrokerKeepsTheMembersOfItsGroups(t *testing.T) {
 	const sessionMs = 2500
 	p := startProcess(t, []string{t.TempDir()}, 0)

@@ -38,7 +38,7 @@ func TestAnOlderCopyOfOneLogDirIsRefused(t *testing.T) {
 	n.Restart(t)
 }
 
-// A log dir that was away while the node ran is what it was.
+// A log dir that was missing while the node ran is unchanged when it returns.
 func TestATemporarilyMissingLogDirIsNotMistakenForAnOlderCopy(t *testing.T) {
 	n := onDirs(t, 3, nil)
 	n.Stop(t)

@@ -7,7 +7,7 @@ import (
 	"millrace/segment/uring"
 )
 
-// Appends that came while the indexes of the last segment were rebuilt all got the same offsets.
+// Regression: appends that arrived while the indexes of the last segment were rebuilt all got the same offsets.
 func TestAppendsWaitForAnIndexBeforeTheyTakeTheirOffsets(t *testing.T) {
 	d := openDir(t, DirOptions{})
 	appendDurably(t, openLog(t, d, "t", unlimited), 0)
@@ -34,7 +34,7 @@ func TestAppendsWaitForAnIndexBeforeTheyTakeTheirOffsets(t *testing.T) {
 			offsets <- info.BaseOffset
 		}()
 	}
-	time.Sleep(50 * time.Millisecond) // they wait where nothing tells of it
+	time.Sleep(50 * time.Millisecond) // no event signals that the appends are waiting
 	mend(false)
 	seen := map[int64]bool{}
 	for range n {

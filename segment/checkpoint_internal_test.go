@@ -109,7 +109,7 @@ func TestABatchThatWouldSpanTooManySlabsIsRefused(t *testing.T) {
 	}
 }
 
-// Its producer was told to try again, for ever.
+// Regression: the producer of such a batch got a retriable error forever.
 func TestABatchLargerThanAllSlabsIsRefused(t *testing.T) {
 	const all = 8 << 20
 	d := openDir(t, DirOptions{SlabBytes: all})
@@ -163,7 +163,7 @@ func (d noEpochs) Open(path string, flags int) (int, error) {
 	return d.RealDisk.Open(path, flags)
 }
 
-// The recovery point passes the batches that tell of the epochs only when the file does.
+// The recovery point may pass the first batch of an epoch only once the epoch file has that epoch.
 func TestLeaderEpochsThatStartupCouldNotWriteAreWrittenLater(t *testing.T) {
 	for name, end := range map[string]func(*Dir){
 		"checkpoint": func(d *Dir) { d.checkpointer.recycle() },
@@ -183,7 +183,7 @@ func TestLeaderEpochsThatStartupCouldNotWriteAreWrittenLater(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			// What a crash leaves that came before the epochs were written.
+			// Simulate a crash before the epochs were written.
 			for _, f := range []string{cleanShutdownFile, manifestFile, recoveryPointFile} {
 				if err := os.Remove(filepath.Join(path, f)); err != nil {
 					t.Fatal(err)
@@ -255,7 +255,7 @@ func (e *slowEngine) Wait(done []*uring.Op) ([]*uring.Op, error) {
 	}
 }
 
-// With enough large commits there was never a place for what only the journal had, and the journal was full for ever.
+// Regression: large commits left no slot for write-back from the journal, so the journal stayed full forever.
 func TestLargeCommitsDoNotBlockTheJournal(t *testing.T) {
 	d := openDir(t, DirOptions{SlabBytes: 64 << 20, JournalBytes: 1 << 20, Disk: slowWrites{durable: true}})
 	small := openLog(t, d, "small", unlimited)
@@ -291,7 +291,7 @@ func TestLargeCommitsDoNotBlockTheJournal(t *testing.T) {
 	wg.Wait()
 }
 
-// Where logs that do not use the journal take all memory, it goes on for those that do.
+// Logs that bypass the journal may take all memory. Logs that use the journal must still make progress.
 func TestAsyncLogsDoNotBlockTheJournal(t *testing.T) {
 	d := openDir(t, DirOptions{SlabBytes: 16 << 20, Commit: commitJournal, JournalBytes: 1 << 20, Disk: slowWrites{}})
 	urgent := unlimited
@@ -354,8 +354,8 @@ func (d *removals) Fsync(fd int) error {
 	return errors.Join(err, d.RealDisk.Fsync(fd))
 }
 
-// A snapshot of producers from behind the end tells of batches that a crash took. If its removal were undone by the next crash,
-// it would be taken for that of the batches appended since.
+// A producer snapshot beyond the log end describes batches that a crash has lost. If the next crash undid its removal, it
+// would be mistaken for a snapshot of the batches appended since.
 func TestASnapshotBeyondTheLogEndIsRemovedDurably(t *testing.T) {
 	d := openDir(t, DirOptions{Commit: commitDirect})
 	l := openLog(t, d, "t", unlimited)
@@ -438,8 +438,8 @@ func (d *tellsOnce) Syncfs(int) error {
 	return unix.EIO
 }
 
-// A checkpoint of many logs does not count what was to be flushed while another flush of the file system fails, which is done for
-// many new segments.
+// A checkpoint of many logs flushes the whole file system, and so does creating many segments. If one such flush fails, a
+// concurrent one must not count as successful.
 func TestAFailedFileSystemFlushFailsConcurrentFlushes(t *testing.T) {
 	disk := &tellsOnce{asked: make(chan struct{}), tell: make(chan struct{})}
 	d := openDir(t, DirOptions{Disk: disk})

@@ -11,14 +11,14 @@ import (
 	"millrace/segment"
 )
 
-// coldFile is what those who send a range ask of its Ref.
+// coldFile is the interface that the sender of a range needs from its Ref.
 type coldFile interface {
 	Retain()
 	Release()
 	Load(off int64, n int) error
 }
 
-// What has left memory, and the page cache, is found and read as it was written, while the log goes on being written.
+// Data that is in neither the slabs nor the page cache is read back correctly while appends continue.
 func TestColdRangesAreReadWhileTheLogIsWritten(t *testing.T) {
 	onEach(t, func(t *testing.T, h *harness) {
 		d := h.open()
@@ -61,7 +61,7 @@ func TestColdRangesAreReadWhileTheLogIsWritten(t *testing.T) {
 	})
 }
 
-// A log that was cut and written anew does not show what was there before.
+// A log that was truncated and appended to does not return the old records.
 func TestColdRangesFollowATruncation(t *testing.T) {
 	onEach(t, func(t *testing.T, h *harness) {
 		d := h.open()

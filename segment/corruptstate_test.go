@@ -42,8 +42,8 @@ func onlyInTheJournal(t *testing.T) *harness {
 	return h
 }
 
-// A wrong digit makes a recovery point too high. What only the journal has is replayed all the same, and nothing is missed that
-// never was.
+// A wrong digit makes a recovery point too high. Records that are only in the journal must still be replayed, and offsets
+// that never existed must not be reported as lost.
 func TestCorruptRecoveryPointIsNotTrusted(t *testing.T) {
 	for _, wrong := range []string{"t 0 9\n", "t 0 13\n", "t 0 93\n"} {
 		h := onlyInTheJournal(t)
@@ -80,7 +80,7 @@ func TestATopicIDOfZeroBytesIsWrittenAgain(t *testing.T) {
 	}
 }
 
-// A wrong character in partition.metadata keeps the log from opening. When somebody has mended it, nothing is missing.
+// A wrong character in partition.metadata keeps the log from opening. After the file is repaired, no record is missing.
 func TestCorruptTopicIDLosesNoRecords(t *testing.T) {
 	h := onlyInTheJournal(t)
 	meta := filepath.Join(h.path, "t-0", "partition.metadata")
@@ -95,8 +95,8 @@ func TestCorruptTopicIDLosesNoRecords(t *testing.T) {
 	}
 }
 
-// A turn of the journal is damaged, and the start that finds that is killed before it is done. What was acknowledged behind the
-// damage is served by the next one, too.
+// A group of the journal is corrupt, and the recovery that finds it is killed before it finishes. The next start must still
+// serve the records that were acknowledged after the corrupt group.
 func TestCrashWhileRecoveringACorruptJournalKeepsLaterRecords(t *testing.T) {
 	for name, reach := range map[string]func(h *harness){
 		"before the log is opened":        func(h *harness) { h.open() },
@@ -117,7 +117,7 @@ func TestCrashWhileRecoveringACorruptJournalKeepsLaterRecords(t *testing.T) {
 	}
 }
 
-// What a log had to reach after damage to the journal is forgotten with it: a successor is as long as it is.
+// The end offset that a log must reach after journal damage is deleted with the log. It does not apply to a recreated log.
 func TestARecreatedLogIgnoresJournalDamageOfTheDeletedOne(t *testing.T) {
 	h := onlyInTheJournal(t)
 	corruptAt(t, filepath.Join(h.path, ".journal", "00000001"), 4*journal.Block, 4*journal.Block+8)

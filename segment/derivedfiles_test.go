@@ -72,7 +72,7 @@ func TestAbortsSurviveTheLossOfAnIndexWithItsChecksum(t *testing.T) {
 	}
 }
 
-// A segment that was searched in vain gets the checksum of an empty index.
+// A segment in which the search found no aborts gets the checksum of an empty index.
 func TestSegmentsWithoutAbortsAreNotSearchedForThem(t *testing.T) {
 	h := inMemory(t)
 	h.cfg.SegmentBytes = 1000

@@ -93,7 +93,7 @@ type Dir struct {
 	fileWorker *workqueue.Queue
 	syncing    sync.Mutex // held by syncAll
 
-	// What a start needs.
+	// State for recovery at startup.
 	recoveryPoints *checkpointfile.File
 	startOffsets   *checkpointfile.File
 	highWatermarks highWatermarks

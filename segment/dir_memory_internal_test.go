@@ -2,7 +2,7 @@ package segment
 
 import "testing"
 
-// Who comes after somebody who has waited in vain does not wait as well, if that was long.
+// After one waiter has timed out in a long shortage, later callers fail at once instead of waiting.
 func TestOnlyALongMemoryShortageFailsNewWaiters(t *testing.T) {
 	var r memoryWaiters
 	coming := r.wait()

@@ -154,7 +154,7 @@ func TestFullDiskRefusesAppendsAndRecovers(t *testing.T) {
 	})
 }
 
-// When all buffers wait for the disk an append is refused, not blocked, and whoever can wait is told when the next one passes.
+// When all buffers wait for the disk, an append is refused, not blocked. A caller can wait until a retry would succeed.
 func TestExhaustedBuffersRefuseAppends(t *testing.T) {
 	onEach(t, func(t *testing.T, h *harness) {
 		disk := segmenttest.NewDisk()
@@ -167,7 +167,7 @@ func TestExhaustedBuffersRefuseAppends(t *testing.T) {
 		n := 1 + l.fill(big)
 		relieved := make(chan bool)
 		go func() { relieved <- l.AwaitMemory(time.Minute) }()
-		if l.AwaitMemory(time.Millisecond) { // whoever is in a hurry sends nobody else away
+		if l.AwaitMemory(time.Millisecond) { // a short timeout does not fail the other waiters
 			t.Error("there is memory while no write ends")
 		}
 		select {

@@ -331,8 +331,8 @@ func (h *harness) crash() {
 
 const endsFile = ".millrace_ends"
 
-// copyDir copies a log dir that is in use, its checkpoints first: they may tell of less than the logs have, not of more.
-// It leaves out endsFile, as an early power loss does, so that a test can tear the last writes.
+// copyDir copies a log dir that is in use. The checkpoints go first, because they may lag the logs but not lead them. It
+// leaves out endsFile, as an early power loss does, so that a test can tear the last writes.
 func copyDir(from, to string) error {
 	checkpoints, err := filepath.Glob(filepath.Join(from, "*-checkpoint"))
 	if err != nil {

@@ -147,7 +147,7 @@ func TestAnIndexThatCouldNotGrowGrowsLater(t *testing.T) {
 	}
 }
 
-// Each rest leaves an entry in the time index. With a record every other minute it was full within three days.
+// Each idle close adds an entry to the time index. With a record every other minute, the index was full within three days.
 func TestLogThatIsOftenClosedAsIdleKeepsItsTimeIndex(t *testing.T) {
 	c := unlimited
 	c.SegmentBytes, c.SegmentIndexBytes = 20_000, 80
@@ -245,7 +245,7 @@ func TestRetentionFreesAFullDiskOfALogWhoseIndexFoundNoSpace(t *testing.T) {
 	}
 }
 
-// It was room for an entry for each byte: gigabytes of index for megabytes of log.
+// Regression: the index had room for one entry per byte, which took gigabytes for megabytes of log.
 func TestAnIndexOfEveryBatchIsSizedByBatches(t *testing.T) {
 	c := unlimited
 	c.SegmentBytes, c.SegmentIndexBytes, c.IndexIntervalBytes = 1<<30, 1<<30, 0

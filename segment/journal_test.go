@@ -289,7 +289,7 @@ func TestCleanStopLeavesNoJournal(t *testing.T) {
 
 var _ segment.Disk = full{}
 
-// A directory that no longer says whose it is keeps what it was acknowledged, and keeps nobody else from starting.
+// A directory that has lost its topic ID keeps its acknowledged records, and does not keep other logs from starting.
 func TestReplayToADirectoryWithoutATopicID(t *testing.T) {
 	h := onJournal(t)
 	d := h.open()
@@ -322,8 +322,8 @@ func TestReplayToADirectoryWithoutATopicID(t *testing.T) {
 	}
 }
 
-// What failed while a checkpoint is taken may be what it relies on: no recovery point passes it, and the journal keeps
-// what was acknowledged.
+// A checkpoint may depend on a write that fails while it is taken. No recovery point may pass that write, and the journal
+// must keep the acknowledged records.
 func TestNoRecoveryPointPassesAFailedWrite(t *testing.T) {
 	h := onJournal(t)
 	disk := segmenttest.NewDisk()
@@ -407,8 +407,8 @@ func TestNoRecoveryPointPassesASegmentThatCouldNotBeFlushed(t *testing.T) {
 	}
 }
 
-// toldLate is a disk on which a flush by the writer fails, of which the writer hears when it is let go. Whoever flushes the same
-// file meanwhile is told that all is well, as by Linux.
+// toldLate is a disk on which a flush by the writer fails, but returns only when the test releases it. As on Linux, another
+// flush of the same file succeeds meanwhile.
 type toldLate struct {
 	segment.RealDisk
 	reached chan struct{} // closed when it has failed
@@ -448,8 +448,8 @@ func (e *toldLateEngine) Wait(done []*uring.Op) ([]*uring.Op, error) {
 	return e.Engine.Wait(done)
 }
 
-// Records that were acknowledged from the journal stay there when their segment cannot be flushed, also if it is the writer that
-// finds out, while others are about to flush the same file: the one that seals it, or a checkpoint.
+// Records that were acknowledged from the journal stay there if their segment cannot be flushed. Here the writer gets the
+// error while sealing or a checkpoint is about to flush the same file.
 func TestAFailedFlushInTheWriterFailsOtherFlushesOfTheFile(t *testing.T) {
 	h := onJournal(t)
 	disk := &toldLate{reached: make(chan struct{})}
@@ -469,7 +469,7 @@ func TestAFailedFlushInTheWriterFailsOtherFlushesOfTheFile(t *testing.T) {
 		b, err := os.ReadFile(filepath.Join(h.path, "recovery-point-offset-checkpoint"))
 		return err == nil && bytes.Contains(b, []byte("t 0 "))
 	}
-	// It must not pass, and nothing tells of what does not happen.
+	// The recovery point must not advance. No event signals that, so poll for a while.
 	for end := time.Now().Add(200 * time.Millisecond); !passed() && time.Now().Before(end); {
 		time.Sleep(time.Millisecond)
 	}
@@ -481,8 +481,8 @@ func TestAFailedFlushInTheWriterFailsOtherFlushesOfTheFile(t *testing.T) {
 	}
 }
 
-// Through the page cache a durable write may be told that all is well because a checkpoint is being told of the failure: it is not
-// acknowledged on that.
+// With buffered I/O, a durable write may report success because a concurrent checkpoint has received the error. The write
+// must not be acknowledged on that result.
 func TestNoWriteIsAcknowledgedWhileAFlushOfItsFileMayFail(t *testing.T) {
 	h := newHarness(t, combination{"auto", "buffered", "journal"}, t.TempDir())
 	disk := &unflushable{reached: make(chan struct{}), fail: make(chan struct{})}
@@ -505,7 +505,7 @@ func TestNoWriteIsAcknowledgedWhileAFlushOfItsFileMayFail(t *testing.T) {
 	}
 }
 
-// A topic is switched between policies while it is written: nothing hangs, nobody waits in vain.
+// A topic's durability is changed during appends. Nothing may hang, and every waiter must be answered.
 func TestDurabilityChangesDuringAppends(t *testing.T) {
 	onEach(t, func(t *testing.T, h *harness) {
 		h.cfg.FlushMessages, h.cfg.FlushMs = 3, 1

@@ -127,7 +127,7 @@ func TestKilledProcessLosesNothingDurable(t *testing.T) {
 	}
 }
 
-// killAppender has a process append until it has printed so many lines, kills it, and returns the durable offsets that it told of.
+// killAppender kills an appending process after the given number of output lines, and returns the durable offsets it printed.
 func killAppender(t *testing.T, path, engine string, lines int) (acked [killedLogs]int64) {
 	t.Helper()
 	cmd := exec.Command(os.Args[0])

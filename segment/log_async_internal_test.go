@@ -2,7 +2,7 @@ package segment
 
 import "testing"
 
-// flush.messages was reached during a flush, and when that is done the timer of flush.ms is quicker than the writer.
+// flush.messages is reached during a flush. When that flush ends, the timer of flush.ms fires before the writer runs.
 func TestFlushMsDoesNotReleaseAcksThatFlushMessagesBlocks(t *testing.T) {
 	l := &Log{cfg: LogConfig{Durability: Async, FlushMessages: 3}, async: asyncState{flushTarget: 2, unflushedRecords: 3}}
 	l.durable.Store(2)

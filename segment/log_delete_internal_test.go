@@ -66,7 +66,7 @@ func awaitDurable(t *testing.T, l *Log) {
 	}
 }
 
-// It had them removed at once.
+// Regression: the longest delay removed the files at once.
 func TestTheLongestDeleteDelayKeepsFiles(t *testing.T) {
 	d := openDir(t, DirOptions{})
 	c := unlimited
@@ -84,7 +84,7 @@ func TestTheLongestDeleteDelayKeepsFiles(t *testing.T) {
 	}
 }
 
-// The log that is made anew under the name would be taken for compacted, and keep what its tombstones delete.
+// Otherwise a log that is recreated under the same name would count as compacted, and keep records that its tombstones delete.
 func TestCompactionOfADeletedLogLeavesNoMark(t *testing.T) {
 	d := openDir(t, DirOptions{})
 	l := openLog(t, d, "t", unlimited)

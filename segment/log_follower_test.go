@@ -6,7 +6,7 @@ import (
 	"millrace/segment/batch"
 )
 
-// A consumer stood at the end of the copy's first segment and got nothing but errors.
+// Regression: a consumer at the end of the copy's first segment got only errors.
 func TestACopyOfALogWithWideGapsCanBeReadFromAnyOffset(t *testing.T) {
 	onEach(t, func(t *testing.T, h *harness) {
 		f := h.log(h.open(), "f")

@@ -81,8 +81,8 @@ func TestAFollowerKeepsOffsetsEpochsAndBytes(t *testing.T) {
 	})
 }
 
-// A sealed future log is the log: batches, producers, epochs, start offset, also after a crash before or after it got
-// the name, and whatever the dir knew of an earlier log of that name.
+// A sealed future log equals its source in batches, producers, epochs and start offset. That holds after a crash before or
+// after its promotion, and whatever state the log dir has of an earlier log with that name.
 func TestAFutureLogTakesThePlaceOfTheLog(t *testing.T) {
 	for _, crash := range []string{"", "after sealing", "after promotion"} {
 		t.Run("crash "+crash, func(t *testing.T) {
@@ -287,8 +287,8 @@ func TestAFutureLogWithoutItsAbortedTransactionsIsNotSealed(t *testing.T) {
 	}
 }
 
-// Consumers stand between the start of a compacted log and its first record. They were told that their offset is gone, and went to
-// the end.
+// Consumers may be between the start offset of a compacted log and its first record. If the copy raised the start offset,
+// they would be out of range and reset to the end.
 func TestACopyKeepsTheLogStartOffsetOfACompactedLog(t *testing.T) {
 	onEach(t, func(t *testing.T, h *harness) {
 		source := newHarness(t, combination{"auto", "auto", "auto"}, t.TempDir())
@@ -359,8 +359,8 @@ func (l *watched) abort(h *harness, size int) {
 	l.append(marker)
 }
 
-// A replica that left the dir and comes back with fewer records than it had finds nothing of its past in the journal, at no moment: here it has
-// its name already, and nobody has opened it.
+// A replica leaves the log dir and returns with fewer records. Its old journal entries must never be replayed. Here the
+// crash comes after the copy has been promoted, but before it is opened.
 func TestAReplicaThatMovesBackIgnoresItsOldJournalEntries(t *testing.T) {
 	h := onJournal(t)
 	d := h.open()

@@ -122,7 +122,7 @@ func TestLowFileLimitClosesLogsToOpenOthers(t *testing.T) {
 	})
 }
 
-// What is done after a time is not put off by as much as the clock was ahead.
+// Setting the clock back must not delay periodic work by the size of the jump.
 func TestTimersFireAfterTheClockIsSetBack(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*segment.LogConfig)

@@ -47,7 +47,7 @@ func TestANonBlockingReadReturnsAWholeBatchOrNone(t *testing.T) {
 	}
 }
 
-// Its front is in the file alone, since that slab was wanted elsewhere, and its end in memory alone.
+// The first part of the header is only in the file, because its slab was evicted. The rest is only in memory.
 func TestAHeaderSplitBetweenFileAndMemoryIsFound(t *testing.T) {
 	d := openDir(t, DirOptions{})
 	l := openLog(t, d, "t", unlimited)

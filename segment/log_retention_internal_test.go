@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Nobody appends to it any more, and its records are to be compacted in time all the same.
+// The log gets no more appends, but its records must still be compacted within the maximum lag.
 func TestAnIdleCompactedLogRolls(t *testing.T) {
 	const start = 1_700_000_000
 	var seconds atomic.Int64
@@ -56,7 +56,7 @@ func (d *noRecoveryPoints) Rename(from, to string) error {
 	return d.RealDisk.Rename(from, to)
 }
 
-// Without it a start would give out the same offsets again, if the next segment has no name by then.
+// Without that segment, a restart would reuse offsets if the next segment had no directory entry yet.
 func TestTheLastNamedSegmentIsKeptUntilARecoveryPointIsWritten(t *testing.T) {
 	disk := &noRecoveryPoints{}
 	d := openDir(t, DirOptions{Disk: disk})
@@ -88,7 +88,7 @@ func TestTheLastNamedSegmentIsKeptUntilARecoveryPointIsWritten(t *testing.T) {
 	l.mu.Unlock()
 }
 
-// The start has not moved yet for whoever reads there, and the first segment that is left does not have the offset.
+// The reader still sees the old log start offset, but the first remaining segment does not contain its offset.
 func TestAReadOfAJustDeletedSegmentIsOutOfRange(t *testing.T) {
 	l := openLog(t, openDir(t, DirOptions{}), "t", unlimited)
 	for range 2 {

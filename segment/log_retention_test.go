@@ -116,7 +116,7 @@ func (d *fixedNameDisk) Rename(from, to string) error {
 	return d.RealDisk.Rename(from, to)
 }
 
-// On a full disk there may be no block for the longer name. What was renamed before has to give its space back.
+// On a full disk there may be no block for the longer name. Segments that were already renamed must still free their space.
 func TestExpiredSegmentsAreDeletedAlthoughALaterRenameFails(t *testing.T) {
 	h := inMemory(t)
 	disk := &fixedNameDisk{}
@@ -155,8 +155,8 @@ func TestTimestampsInTheFutureDoNotKeepSegments(t *testing.T) {
 	retainUntil(t, l, 20)
 }
 
-// While a clock was wrong, both the records and their files got its time. Once it is right again they would stay for as long as it
-// was ahead, and all that was written since with them.
+// While the clock was ahead, both the records and their files got future times. After it is corrected they would be kept for
+// the size of the error, and so would all later segments.
 func TestSegmentsWithFutureTimesExpireWithTheSegmentsAfterThem(t *testing.T) {
 	h := inMemory(t)
 	h.cfg.SegmentBytes, h.cfg.RetentionMs = 11_000, 100_000
@@ -224,7 +224,7 @@ func TestModificationTimesAreConvertedToTheClockOfTheLogDir(t *testing.T) {
 	retainUntil(t, l, 0)
 }
 
-// Whoever deletes all records, maybe because the disk is full, gets their space back also if they are in the segment that is appended to.
+// Deleting all records, perhaps because the disk is full, must also free the space of the active segment.
 func TestDeletingAllRecordsFreesTheirSpace(t *testing.T) {
 	onEach(t, func(t *testing.T, h *harness) {
 		d := h.open()
@@ -367,7 +367,7 @@ func TestATimeIndexWithoutItsEndDeletesNothingEarly(t *testing.T) {
 	}
 }
 
-// A wrong digit could delete what nobody asked to, so none is believed.
+// A wrong digit could delete records that should be kept, so the whole file is ignored.
 func TestCorruptStartOffsetsDeleteNothing(t *testing.T) {
 	h := inMemory(t)
 	d := h.open()
@@ -654,7 +654,7 @@ func TestMaxTimestampIgnoresDeletedRecords(t *testing.T) {
 	}
 }
 
-// By the largest timestamp in its time index a segment is deleted, and look-ups by time pass it over.
+// The largest timestamp in a time index decides when its segment is deleted, and whether look-ups by time skip it.
 func TestAWrongBitInATimeIndexDeletesNothing(t *testing.T) {
 	for name, at := range map[string]int64{"timestamp": 3, "offset": 9} {
 		t.Run(name, func(t *testing.T) {

@@ -439,7 +439,7 @@ func TestFlushMessagesHoldsBackAcknowledgements(t *testing.T) {
 	})
 }
 
-// heldBurst holds the writer up once it is on, when it has told of what was written.
+// heldBurst, once enabled, blocks the writer after it has reported completed writes.
 type heldBurst struct {
 	*gate
 	on atomic.Bool
@@ -453,7 +453,7 @@ func (b *heldBurst) Release() {
 	}
 }
 
-// Whoever waits for a flush is told also if the segment was sealed before the writer came to it.
+// A flush waiter is also notified if the segment was sealed before the writer reached it.
 func TestSealingASegmentCompletesPendingFlushes(t *testing.T) {
 	h := onOne(t)
 	b := &heldBurst{gate: newGate()}

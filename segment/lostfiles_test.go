@@ -146,7 +146,7 @@ func TestProducerStateAfterACorruptBatchSurvivesACrash(t *testing.T) {
 	}
 }
 
-// With durability=async a crash may take records that were deleted already. Who wrote them goes on behind them.
+// With durability=async a crash may lose records that were already deleted. Their producer must be able to continue.
 func TestProducerContinuesAfterDeletedRecordsAreLostInACrash(t *testing.T) {
 	h := inMemory(t)
 	disk := segmenttest.NewDisk()

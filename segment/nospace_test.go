@@ -72,7 +72,7 @@ func TestANewSegmentWaitsForSpaceForItsDirectoryEntry(t *testing.T) {
 	l.settle()
 }
 
-// Clients can take all file descriptors of the process. That passes, and nothing has failed.
+// Clients can use up the file descriptors of the process. That is temporary, and not a disk failure.
 func TestSegmentsWaitForFileDescriptors(t *testing.T) {
 	h := onOne(t)
 	disk := &filelessDisk{Disk: segmenttest.NewDisk()}
@@ -138,7 +138,7 @@ func TestRetentionFreesAFullDiskThoughTheActiveSegmentIsOldToo(t *testing.T) {
 	waitFor(t, func() bool { _, _ = l.ApplyRetention(); return l.LogStartOffset() == 3 })
 }
 
-// Where each log has one segment there is nothing to delete but active ones, and no space for those that come after them.
+// If each log has one segment, only active segments can be deleted, and there is no space for their successors.
 func TestRetentionFreesAFullDiskOfLogsWithOneSegment(t *testing.T) {
 	h, disk := onBlocklessDisk(t)
 	d := h.open()
@@ -176,7 +176,7 @@ func TestRetentionFreesAFullDiskOfLogsWithOneSegment(t *testing.T) {
 	}
 }
 
-// Logs that were appended to a moment ago are not given the space that comes before the deletion either.
+// Recently written logs get no space for the roll that precedes the deletion either.
 func TestRetentionFreesAFullDiskWhenNoLogIsIdle(t *testing.T) {
 	h, disk := onBlocklessDisk(t)
 	h.cfg.SegmentBytes = 1 << 30 // else the next segment's file is there already
@@ -210,7 +210,7 @@ func TestDeletedFilesAreUnlinkedAtOnceOnAFullDisk(t *testing.T) {
 	}
 	_ = victim.Delete() // what it cannot write down must not keep its files
 	waitFor(t, func() bool {
-		_, _ = user.Append(build(t, 1, 100, h.nowMs()), 0) // somebody wants the space
+		_, _ = user.Append(build(t, 1, 100, h.nowMs()), 0) // signals that space is needed
 		left, _ := filepath.Glob(filepath.Join(h.path, "victim-0*"))
 		return len(left) == 0
 	})
@@ -264,14 +264,14 @@ func TestADirOnAFullDiskClosesWhileASegmentLacksItsDirectoryEntry(t *testing.T) 
 	l.settle()
 }
 
-// A start offset that found no space is not on the disk: what is below it is there after a crash, or its offsets would be given
-// to other records.
+// If a start offset cannot be written for lack of space, the records below it must survive a crash. Otherwise their offsets
+// would be assigned again.
 func TestRecordsAreKeptIfTheStartOffsetCannotBeWritten(t *testing.T) {
 	h, disk := onBlocklessDisk(t)
 	d := h.open()
 	l := h.log(d, "t")
 	l.append(build(t, 3, 100, h.nowMs()))
-	if err := d.Close(); err != nil { // what tells of the epoch is not read again
+	if err := d.Close(); err != nil { // the batch with the epoch is not read again
 		t.Fatal(err)
 	}
 	d = h.open()
@@ -310,7 +310,7 @@ func (d namelessDisk) Rename(from, to string) error {
 	return d.RealDisk.Rename(from, to)
 }
 
-// The file of a segment that waited for its name was made anew for the next one, and the log dir went offline when it got it.
+// Regression: the file of a segment that waited for its name was reused for the next segment, which took the log dir offline.
 func TestASegmentThatWaitsForItsDirectoryEntryKeepsItsFile(t *testing.T) {
 	h := onOne(t)
 	disk := namelessDisk{full: new(atomic.Bool)}
@@ -336,8 +336,8 @@ func TestASegmentThatWaitsForItsDirectoryEntryKeepsItsFile(t *testing.T) {
 	}
 }
 
-// A segment finds no space for its name, and those behind it must not get theirs: after a crash the log would begin with one of them, behind
-// the offset that consumers are at.
+// If there is no space for a segment's directory entry, later segments must not get theirs. After a crash the log would
+// otherwise begin with one of them, beyond the consumers' offsets.
 func TestSegmentsGetTheirDirectoryEntriesInOrder(t *testing.T) {
 	h := onOne(t)
 	disk := &refusingDisk{suffix: "/00000000000000000001.log"}

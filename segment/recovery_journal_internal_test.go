@@ -10,8 +10,8 @@ import (
 	"millrace/segment/journal"
 )
 
-// A crash while a journal file is made free again may tear its first turn where the offset of a batch is, which no CRC covers. The segment has
-// all of it by then.
+// A crash while a journal file is recycled may tear its first group at the offset of a batch, which no CRC covers. The
+// segment has all of the group's data by then.
 func TestATornGroupDoesNotCorruptTheSegment(t *testing.T) {
 	d := openDir(t, DirOptions{})
 	dir := filepath.Join(d.opts.Path, "t-0")

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Who opens the indexes of a segment waits for the log's lock in the end. An append that had that and waited for the other way
-// round hung both, for ever.
+// Opening a segment's indexes ends by taking the log's lock. An append that waited for the indexes while it held that lock
+// would deadlock.
 func TestTheFirstAppendAfterAStartWaitsForNoReader(t *testing.T) {
 	d := openDir(t, DirOptions{})
 	appendDurably(t, openLog(t, d, "t", unlimited), 0)

@@ -75,7 +75,7 @@ func TestAfterACleanStopNoFileOfALogIsNeededToOpenIt(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.settle()
-		// What was left is used up: after a crash the files count.
+		// The manifest is valid for one start. After a crash, the segment files are read.
 		h.crash()
 		_ = d.Close()
 		if l := h.log(h.open(), "t"); l.LogEndOffset() != 4 {
@@ -84,7 +84,7 @@ func TestAfterACleanStopNoFileOfALogIsNeededToOpenIt(t *testing.T) {
 	})
 }
 
-// A recovery point with a wrong digit is no reason to read the logs, nor is it believed.
+// A corrupt recovery point is ignored, and does not cause the logs to be read.
 func TestCorruptRecoveryPointsAfterACleanShutdown(t *testing.T) {
 	h := inMemory(t)
 	stoppedWithoutFiles(t, h)

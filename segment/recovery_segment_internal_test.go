@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A sector that cannot be read is no reason for the partition not to open: what it is read for is a timestamp.
+// An unreadable sector must not keep the partition from opening if it is read only for a timestamp.
 func TestAStartNeedsNothingBelowTheRecoveryPoint(t *testing.T) {
 	l := openLog(t, openDir(t, DirOptions{}), "t", unlimited)
 	for range 200 {

@@ -18,8 +18,8 @@ import (
 	"millrace/segment/batch"
 )
 
-// A tail torn at any byte of the last three batches, cut off there, zero from there on or garbage from there on: what
-// is whole stays, the rest goes, and appending goes on.
+// The tail is torn at each byte of the last three batches: cut off, zeroed, or overwritten with garbage. Complete batches
+// stay, the rest is truncated, and appends continue.
 func TestTornTailAtEachByteIsTruncated(t *testing.T) {
 	h := inMemory(t)
 	d := h.open()
@@ -304,7 +304,7 @@ func TestRecoveryReadsOnlyTheTail(t *testing.T) {
 	}
 }
 
-// Many logs, none of which has enough to checkpoint for itself: together they have.
+// No single log has enough data for a checkpoint, but all of them together do.
 func TestRecoveryOfManyLogsReadsABoundedPart(t *testing.T) {
 	h := onOne(t)
 	d := h.open()
@@ -366,8 +366,8 @@ func TestLogsAreOpenedInParallel(t *testing.T) {
 	}
 }
 
-// Retention has deleted batches of a producer, a crash comes before the snapshot that tells of them, and what was left is
-// truncated: what an older snapshot says must not make the producer's next batch one out of order.
+// Retention deletes batches of a producer, a crash precedes the snapshot that covers them, and the rest is truncated. An
+// older snapshot must not make the producer's next batch look out of order.
 func TestASnapshotFromBeforeDeletedBatchesIsNotUsed(t *testing.T) {
 	onEach(t, func(t *testing.T, h *harness) {
 		h.cfg.SegmentBytes = 2000
@@ -450,8 +450,8 @@ func (d *flushedFiles) Fsync(fd int) error {
 	return d.RealDisk.Fsync(fd)
 }
 
-// A start after a crash writes indexes anew. The next loss of power must not take the end of one that is believed by then:
-// look-ups by time would pass the segment's last records, and retention would take it too early.
+// Recovery rewrites indexes. A later power loss must not drop the end of an index that is trusted by then, or look-ups by
+// time would miss the segment's last records and retention would delete it too early.
 func TestRecoveredIndexesOutliveALossOfPower(t *testing.T) {
 	h := onOne(t)
 	h.cfg.SegmentMs = 1000
@@ -510,8 +510,8 @@ func (d flushes) Fsync(fd int) error {
 	return d.RealDisk.Fsync(fd)
 }
 
-// A start believed a time index that had reached the disk later than the other one, and retention deleted the records of today
-// together with the old ones around them.
+// Regression: recovery trusted a time index that had reached the disk later than the offset index, and retention deleted
+// today's records together with the old ones around them.
 func TestTheLargestTimestampSurvivesAPowerFailure(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -617,7 +617,7 @@ func TestAWrongOffsetBelowTheRecoveryPointLosesNoOtherBatch(t *testing.T) {
 	wantNext(t, l, bad+100, bad+100)
 }
 
-// What a start reads after a kill is taken by what the headers say, and the CRC does not cover all of that.
+// Recovery after a kill relies on the batch headers, and the CRC does not cover all of their fields.
 func TestOneFlippedBitAfterAKillLosesOneBatch(t *testing.T) {
 	const n = 80
 	for _, c := range []struct {

@@ -26,8 +26,8 @@ func (d keepingDisk) Remove(path string) error {
 	return d.blocklessDisk.Remove(path)
 }
 
-// A batch that needs a new segment is refused on a full disk, and smaller ones still fit into the old one. The file that was made for the new
-// one must not count as what follows.
+// A batch that needs a new segment is refused on a full disk, and smaller ones still fit into the old segment. The file that
+// was created for the new segment must not count as the next segment.
 func TestTheFileOfARefusedRollIsIgnoredAfterACrash(t *testing.T) {
 	for _, left := range []string{"as it is", "by the name of the next segment"} {
 		t.Run(left, func(t *testing.T) {
@@ -79,8 +79,8 @@ func (d *rolllessDisk) Open(path string, flags int) (int, error) {
 	return d.RealDisk.Open(path, flags)
 }
 
-// On a full disk the last segment cannot be ended, and so not be scrubbed. When there is space again it is, and what is behind the damage
-// can be read.
+// On a full disk the last segment cannot be rolled, so it cannot be scrubbed. Once there is space it is scrubbed, and the
+// records after the damage can be read.
 func TestCorruptionOnAFullDiskIsScrubbedOnceSpaceIsFreed(t *testing.T) {
 	h, disk := onOne(t), &rolllessDisk{}
 	h.opts.Disk = disk

@@ -100,7 +100,7 @@ func TestFailedFlushOfRetentionIsFinal(t *testing.T) {
 	}
 }
 
-// A new segment is named by who deletes old ones, and nothing in it is acknowledged before.
+// The goroutine that deletes old segments also links new ones, and records are not acknowledged until their segment is linked.
 func TestDeletingManySegmentsDelaysNoOtherLog(t *testing.T) {
 	const segments = 20
 	h := onOne(t)

@@ -69,7 +69,7 @@ func TestOnAFullDiskTheReserveIsForMetadataAndOffsetsOnly(t *testing.T) {
 	}
 }
 
-// What is allocated ahead of need would have the reserve gone after a few commits.
+// Preallocation would use up the reserve after a few commits.
 func TestTheReserveLastsForManyLogs(t *testing.T) {
 	h := onOne(t)
 	disk := reserveDisk{segmenttest.NewDisk()}
@@ -140,7 +140,7 @@ func blocksBelow(t *testing.T, dir string) (n int64) {
 	return n
 }
 
-// With thousands of partitions, indexes and snapshots of a few KiB each took all of it, and no topic could be deleted any more.
+// Regression: with thousands of partitions, small indexes and snapshots used up the reserve, and no topic could be deleted.
 func TestIndexesAndSnapshotsDoNotUseTheReserve(t *testing.T) {
 	h := onOne(t)
 	disk := reserveDisk{segmenttest.NewDisk()}

@@ -8,7 +8,7 @@ import (
 	"millrace/segment/segmenttest"
 )
 
-// What the journal has of a segment's end goes to its file before the segments behind it are sealed, however fast those come.
+// The end of a segment is written back from the journal before later segments are sealed, however fast they roll.
 func TestRolledSegmentIsWrittenBeforeLaterOnesAreSealed(t *testing.T) {
 	onEach(t, func(t *testing.T, h *harness) {
 		disk := segmenttest.NewDisk()

@@ -51,7 +51,7 @@ func TestUnreadableSectorCountsAsCorruption(t *testing.T) {
 	}
 }
 
-// With the whole disk gone nothing is known of what was on it.
+// If the whole disk is unreadable, nothing shows that its data is corrupt.
 func TestUnreadableDiskIsNotReportedAsCorruption(t *testing.T) {
 	pass, err := scrubWith(t, 8<<20, oneRecord(t, 1<<20), func(int, []byte, int64) (int, error) { return 0, unix.EIO })
 	if !errors.Is(err, unix.EIO) || len(pass.Found) > 0 {
@@ -59,7 +59,7 @@ func TestUnreadableDiskIsNotReportedAsCorruption(t *testing.T) {
 	}
 }
 
-// A small segment is all bad sectors then, if one goes by their number. Consumers would be sent past good records.
+// On a missing disk, a small segment looks like a few bad sectors. Marking it corrupt would make consumers skip good records.
 func TestMissingDiskDoesNotMarkSmallSegmentsCorrupt(t *testing.T) {
 	c := unlimited
 	c.SegmentBytes = 8000

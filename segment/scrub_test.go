@@ -187,7 +187,7 @@ func containsOffset(t *testing.T, b []byte, offset int64) bool {
 	return false
 }
 
-// A copied log has batches as values; they are no place to go on at.
+// Record values may themselves be batches, as in a copied log. The scrubber must not resume at one of those.
 func TestCorruptRangeDoesNotEndAtABatchInsideARecord(t *testing.T) {
 	h := scrubbing(onOne(t))
 	d := h.open()
@@ -292,7 +292,7 @@ func tenBatches(t *testing.T, h *harness) (size int) {
 	return size
 }
 
-// A quiet log never ends its last segment, and who reads there would get no further. Nor need anything else be scrubbed for that.
+// An idle log never rolls, so a consumer would be stuck at the damage. The other segments need no scrub for this.
 func TestCorruptionInTheLastSegmentIsScrubbed(t *testing.T) {
 	h := onOne(t)
 	size := tenBatches(t, h)

@@ -6,8 +6,8 @@ import (
 	"millrace/segment"
 )
 
-// Readers that are slow to give back what they were handed, far more of it than there is buffer memory, do not keep
-// others from appending: they are served from the file when memory is short.
+// Slow readers that hold far more data than there is buffer memory must not block appends. They are served from the file
+// when memory is short.
 func TestSlowReadersDoNotTakeTheWritersMemory(t *testing.T) {
 	onEach(t, func(t *testing.T, h *harness) {
 		l := h.log(h.open(), "t")

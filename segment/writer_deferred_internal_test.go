@@ -27,7 +27,7 @@ func TestCheckpointRequestsStillWorkAfterAnAwaitedOne(t *testing.T) {
 	}
 }
 
-// What the journal has no room for, and never will have, does not wait for it behind what is there already.
+// A batch that can never fit into the journal must not wait for room in it.
 func TestABatchTooLargeForTheJournalIsCommitted(t *testing.T) {
 	d := openDir(t, DirOptions{AlwaysDeferWriteback: true, JournalBytes: 512 << 10})
 	l := openLog(t, d, "t", unlimited)
@@ -103,7 +103,7 @@ func TestACheckpointUnderLoadCoversOnlyEarlierData(t *testing.T) {
 	recycled := make(chan bool, 1)
 	go func() { recycled <- d.checkpointer.recycle() }()
 	until(t, disk.waiting.Load)
-	for groups := d.stats.journalWrites.Load(); d.stats.journalWrites.Load() == groups; { // the first may go to the segment, for want of a file
+	for groups := d.stats.journalWrites.Load(); d.stats.journalWrites.Load() == groups; { // the first may go to the segment if there is no journal file yet
 		commitPieces(t, late, 1)
 	}
 	d.journal.Rotate(true) // as if it were full

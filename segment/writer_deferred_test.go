@@ -6,8 +6,8 @@ import (
 	"millrace/segment"
 )
 
-// What was committed by the journal, and left there because the disk was busy, is read, stopped and recovered like everything else, be it
-// far more than memory holds, or than the journal does.
+// Data that stays in the journal because the disk is busy must survive reads, a stop and recovery, even if there is far more
+// of it than fits into memory or into the journal.
 func TestDeferredWritebackLosesNothing(t *testing.T) {
 	for _, x := range []struct {
 		name    string
@@ -71,7 +71,7 @@ type sparse struct{ segment.RealDisk }
 
 func (sparse) Fallocate(int, int64, int64) error { return nil }
 
-// The last block of a file is there in part only.
+// Only a part of the file's last block has been written.
 func TestDeferredWritebackResumesInsideABlock(t *testing.T) {
 	h := newHarness(t, combination{"auto", "auto", late}, t.TempDir())
 	h.opts.Disk = sparse{}

@@ -67,7 +67,7 @@ func ServeStatement(s founding.Statement) transport.Handler {
 	return func(context.Context, int32, []byte) []byte { return statementReply(s) }
 }
 
-// statementReply is an error for everybody but a candidate.
+// statementReply returns a reply from which a candidate reads the statement. Any other node sees only its error.
 func statementReply(s founding.Statement) []byte {
 	text := "a listed controller is running, but belongs to no cluster yet"
 	if s.Obstacle != "" {

@@ -118,7 +118,7 @@ func TestIncrementalAlterConfigsRefusals(t *testing.T) {
 	}
 }
 
-// What one request removes does not contradict what it sets.
+// The config that a request removes must not conflict with the one that the same request sets.
 func TestOneRequestCanReplaceAConflictingBrokerConfig(t *testing.T) {
 	const least, most = "log.cleaner.min.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms"
 	for name, alter := range map[string]func(b *bench) (int16, *string){

@@ -100,7 +100,7 @@ func TestMinusOneMeansTheBrokersDefaults(t *testing.T) {
 	}
 }
 
-// A file from a cluster: the start says that 3 is taken as 1.
+// A config file from a cluster asks for 3 replicas. A single node uses 1, and says so at startup.
 func TestTheDefaultReplicationFactorIsNoMoreThanThereAreBrokers(t *testing.T) {
 	b := open(t, map[string]string{"default.replication.factor": "3"})
 	got := b.create(topic("a", -1, -1))[0]

@@ -71,7 +71,7 @@ func TestLoadYieldsTheEffectiveRecordsInOrder(t *testing.T) {
 	}
 }
 
-// Where something is damaged the log is read a second time, from its start. What the first time left open is not of it.
+// After finding damage, Load reads the log again from its start. Transactions that the first pass left open must be dropped.
 func TestATransactionLeftOpenByAnEarlierReadingIsForgotten(t *testing.T) {
 	l := &log{}
 	l.add(t, transaction(7), "a", "1")

@@ -10,7 +10,7 @@ import (
 	"millrace/segment/batch"
 )
 
-// The log's ranges and the server meet here only: a file of the one must be what the other can have read.
+// Only this package connects logs to the server: the Ref of a log's file range must implement the server's File.
 func TestRangesOfALogAreFilesToTheServer(t *testing.T) {
 	open := func(path string) (*segment.Dir, *segment.Log) {
 		d, err := segment.OpenDir(segment.DirOptions{Path: path, NodeID: 1, ClusterID: "cluster", RetentionCheckInterval: -1,

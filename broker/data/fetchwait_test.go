@@ -6,8 +6,7 @@ import (
 	"millrace/replication"
 )
 
-// A request may name a partition a hundred thousand times. It is watched once, or
-// whoever writes to it would pay for every mention.
+// A request may name a partition a hundred thousand times. It is watched once, or every append would pay for each mention.
 func TestAPartitionIsWatchedOnce(t *testing.T) {
 	for _, distinct := range []int{1, maxLinearWatch, maxLinearWatch + 1, 3 * maxLinearWatch} {
 		partitions := make([]replication.Partition, distinct)

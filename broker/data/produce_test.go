@@ -20,7 +20,7 @@ func oneRecord(t *testing.T, value string) batch.Batch {
 	return b
 }
 
-// Refused, the first batch of a producer would come again behind its second.
+// If a producer's first batch were refused, its retry would arrive after the second batch.
 func TestABatchForATopicThatIsBeingCreatedWaitsForIt(t *testing.T) {
 	waitsForCreation(t, newFixture(t, nil))
 }
@@ -84,7 +84,7 @@ func TestTheErrorsOfARequestAreBounded(t *testing.T) {
 	}
 }
 
-// A batch that waited for memory belongs to its partition. If that is gone when there is some, the next one gets its own.
+// If a batch's partition is deleted while the batch waits for memory, the next partition must still get its own batch.
 func TestABatchThatWaitedForMemoryIsNotAppendedToAnotherPartition(t *testing.T) {
 	f := newFixture(t, nil)
 	f.publish(t, "there", 1)()
@@ -97,7 +97,7 @@ func TestABatchThatWaitedForMemoryIsNotAppendedToAnotherPartition(t *testing.T) 
 	op.req = wire.ProduceRequest{Acks: -1, Topics: []wire.ProduceTopic{one("deleted", "lost"), one("there", "own")}}
 	op.begin()
 	op.checked = checkedBatch{0, batch.Batch(op.req.Topics[0].Partitions[0].Records)}
-	op.pending.Add(1) // nobody answers
+	op.pending.Add(1) // keeps the op from sending a response
 	if !op.appendAll() {
 		t.Fatal("waits")
 	}

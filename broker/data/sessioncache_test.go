@@ -101,7 +101,7 @@ func TestPartitionsThatGotDataAreServedLast(t *testing.T) {
 	}
 }
 
-// Others wait for the memory that it holds, and the one before it may wait for data as long as it likes.
+// Other fetches wait for the memory that this fetch holds, and the earlier fetch of its session may wait for a long time.
 func TestAFetchOfManyPartitionsDoesNotWaitForItsSession(t *testing.T) {
 	x := newSessionCache(1, 0).open(sessionOwner{}, false, time.Now())
 	if !x.enter(new(fetchOp)) {

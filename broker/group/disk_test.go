@@ -114,7 +114,7 @@ type memPartition struct {
 	tail     []batch.Batch // in the log above the high watermark, with nobody waiting for them
 	awaiting []func(error) // callers of AwaitCommitted
 	readErr  error
-	endless  bool // it is read until whoever reads has enough
+	endless  bool // reads never reach the end of the log
 	next     int64
 }
 

@@ -61,7 +61,7 @@ func TestOffsetsExpireAfterTheGroupTurnedEmpty(t *testing.T) {
 	}
 }
 
-// Who resets the offsets of a group that has rested for long wants them kept.
+// An operator who resets the offsets of a long-idle group expects them to be kept.
 func TestOffsetsCommittedToAnEmptyGroupGetTheFullRetention(t *testing.T) {
 	b := newBench(t, retention(2))
 	ids, _ := b.stable("g", 1)

@@ -232,8 +232,7 @@ func TestCommitKeepsTheSessionAlive(t *testing.T) {
 	}
 }
 
-// A long rebalance does not expire those who wait for it, except new members,
-// whose clients may have come again under another id.
+// A long rebalance does not expire waiting members, except new ones, whose clients may have rejoined under another ID.
 func TestNewMemberThatWaitsTooLongIsDropped(t *testing.T) {
 	b := newBench(t)
 	slow := joinRequest("g", b.newID("g"))

@@ -220,7 +220,7 @@ func TestMemberIDsAreText(t *testing.T) {
 	}
 }
 
-// Nobody would get the lock of the group's shard again, nor would the service stop.
+// A busy loop would hold the lock of the group's shard forever, and the service could not stop.
 func TestAStaticMemberWithAZeroRebalanceTimeoutCausesNoBusyLoop(t *testing.T) {
 	b := newBench(t)
 	r := staticJoin("g", "i")

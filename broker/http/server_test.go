@@ -201,7 +201,7 @@ type deadlines struct {
 
 func (d *deadlines) SetWriteDeadline(t time.Time) error { d.write = t; return nil }
 
-// Whoever profiles all the time would have every stop of the broker end as a crash.
+// Otherwise continuous profiling would turn every shutdown of the broker into a crash.
 func TestARunningProfileDoesNotDelayShutdown(t *testing.T) {
 	s := start(t, Options{})
 	c, err := net.Dial("tcp", s.Addr())

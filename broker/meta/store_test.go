@@ -374,7 +374,7 @@ func TestKafkasReservedDirectoryIDsAreReadAsUnassigned(t *testing.T) {
 	}
 }
 
-// An override that does not fit any more keeps nobody from changing the broker's configuration, unless that is what it does not fit.
+// A topic override that is no longer valid does not block changes to the broker's config, unless it conflicts with them.
 func TestBrokerConfigsChangeThoughATopicHasAnOldOverride(t *testing.T) {
 	s, log := metatest.Open(t, nil)
 	create(t, s, "t", 1)

@@ -43,7 +43,7 @@ func TestPipelinedColdRangesKeepTheirOrder(t *testing.T) {
 	wait.Until(t, 10*time.Second, "references are released", h.released)
 }
 
-// What is behind a range is read while it is sent, and what is behind a response while the client is busy with it.
+// The blocks after a range are prefetched while it is sent, and those after a response while the client processes it.
 func TestColdReadsPrefetchTheFollowingBlocks(t *testing.T) {
 	h := coldServer(t, 32<<20)
 	s := startServer(t, Options{Handler: h, Loops: 1})

@@ -78,7 +78,7 @@ func TestAClientThatKeepsSendingCannotDelayAShutdown(t *testing.T) {
 	}
 }
 
-// Requests of which only a part was read, or that were held back, go without an answer, and those before them with one.
+// Partly read and held requests get no response. The requests before them do.
 func TestNoRequestStartsDuringAShutdown(t *testing.T) {
 	p := newParked()
 	s := startServer(t, Options{Handler: p, MaxConnRequests: 2})
@@ -113,7 +113,7 @@ func TestNoRequestStartsDuringAShutdown(t *testing.T) {
 	}
 }
 
-// It has more answers than the socket takes, and reads none.
+// The client has more responses than fit into the socket, and reads none.
 func TestAClientThatReadsNothingCannotDelayAShutdown(t *testing.T) {
 	s := startServer(t, Options{Handler: handlerFunc(func(r *Request) { respond(r, make([]byte, len(r.Body)*(20<<20))) })})
 	c := dial(t, s)

@@ -263,7 +263,7 @@ func TestConnectionsAreServedWhileAcceptLacksDescriptors(t *testing.T) {
 	}
 }
 
-// What clients may not take is for files.
+// The descriptors that connections may not use are kept for files.
 func TestConnectionsLeaveDescriptorsToOthers(t *testing.T) {
 	s := startServer(t, Options{Handler: echo, MaxFile: 3})
 	c, err := net.Dial("tcp", s.Listeners()[0].Addr.String())
@@ -309,7 +309,7 @@ func TestIdleConnectionsAreCheap(t *testing.T) {
 	}
 }
 
-// They may have lost their power, and would have an hour for the rest.
+// Such clients may have lost power. Their timeout for the rest of the frame would be an hour.
 func TestRequestsThatStopHalfWayLockNobodyOut(t *testing.T) {
 	s := startServer(t, Options{Handler: echo, MaxInputBytes: 2 << 20, FrameTimeout: 600 * time.Millisecond})
 	for range 3 {
@@ -345,7 +345,7 @@ func TestSmallRequestsPassWhileProducersTakeAllMemory(t *testing.T) {
 	}
 }
 
-// Only the length of a frame costs nothing, so it gives no right to memory either.
+// A length prefix alone is not charged, so it must not entitle the frame to memory either.
 func TestFramesWhoseLengthArrivesFirstCannotTakeAllMemory(t *testing.T) {
 	const most = 2 << 20
 	s := startServer(t, Options{Handler: newParked(), MaxInputBytes: most})

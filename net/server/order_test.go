@@ -196,7 +196,7 @@ func TestFramesInPiecesOfAnySize(t *testing.T) {
 	wait.Until(t, 10*time.Second, "no memory is charged", func() bool { st := s.Stats(); return st.InputBytes == 0 && st.InFlight == 0 })
 }
 
-// A producer that did not get them would send again what is in the log.
+// A producer that missed these replies would resend records that are already in the log.
 func TestRepliesBeforeARefusedFrameAreSent(t *testing.T) {
 	for name, frame := range map[string][]byte{
 		"too long":         binary.BigEndian.AppendUint32(nil, 101<<20),
@@ -223,7 +223,7 @@ func TestRepliesBeforeARefusedFrameAreSent(t *testing.T) {
 	}
 }
 
-// It is still sending what was refused when its last answers go out. A connection that is closed then is reset, and they are lost.
+// The client is still sending the refused frame when its last replies go out. Closing then would reset it and lose them.
 func TestRepliesBeforeARefusedFrameSurviveItsUnreadBytes(t *testing.T) {
 	p := newParked()
 	s := startServer(t, Options{Handler: p})

@@ -118,7 +118,7 @@ func TestAnOutputBudgetWaiterRunsWhenTheConnectionCloses(t *testing.T) {
 	})
 }
 
-// Many clients that do not read share a budget, and are closed for it; one that reads has all its answers meanwhile.
+// Clients that do not read share a budget, and are closed when they exceed it. A client that reads gets all its responses.
 func TestClientsThatDoNotReadMayNotTakeAllMemory(t *testing.T) {
 	const size, conns, budget = 300 << 10, 20, 8 << 20
 	s := startServer(t, Options{Handler: queueHandler{size}, MaxOutputBytes: budget, SlowReaderTimeout: time.Second,

@@ -24,8 +24,8 @@ func atOnce(t *testing.T, do func()) {
 	}
 }
 
-// A connection that is resumed is served at the end of a round. What a request of it answers is of a connection that has had
-// its turn.
+// A resumed connection is served at the end of a round. Its request may complete a response of another connection that has
+// already had its turn in that round.
 func TestResponsesCompletedByAResumedConnectionAreSent(t *testing.T) {
 	const answerKey = 1 // such a request answers the one that other is for
 	p, other := newParked(), make(chan *Request, 1)

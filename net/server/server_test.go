@@ -167,7 +167,7 @@ func TestShutdownAnswersRequestsInFlight(t *testing.T) {
 	}
 }
 
-// A long poll that ends with its connection answers, and the loop's wakeup socket may be gone by then: no fault to be reported.
+// A long poll replies when its connection closes. The loop's wakeup socket may be closed by then, which is not an error.
 func TestAForcedShutdownLogsNoErrors(t *testing.T) {
 	var log logBuffer
 	parked := make(chan struct{}, 50)

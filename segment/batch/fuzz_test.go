@@ -26,8 +26,8 @@ func withCRC(b []byte) Batch {
 	return x
 }
 
-// What Validate and ValidateRecords let pass can be read whole, by the header's
-// count, and decoding it again after building it anew gives the same.
+// A batch that passes Validate and ValidateRecords decodes completely, with the record count of its header. Rebuilding it
+// and decoding it again gives the same records.
 func FuzzValidate(f *testing.F) {
 	addSeeds(f)
 	f.Fuzz(func(t *testing.T, b []byte) {

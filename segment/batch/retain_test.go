@@ -137,7 +137,7 @@ func TestRetainRefusesBombsAndCorruptBatches(t *testing.T) {
 	}
 }
 
-// With one for each record the collector ran 30 times a second during compaction, and held up commits.
+// With one allocation for each record, the garbage collector ran 30 times a second during compaction and delayed commits.
 func TestRetainAllocatesNothingPerRecord(t *testing.T) {
 	const records = 10_000
 	b := build(t, records)

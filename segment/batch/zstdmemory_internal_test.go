@@ -7,7 +7,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// A decoder keeps what it decoded into last, for as long as it is kept itself.
+// A decoder retains its last output buffer for as long as the decoder itself is kept.
 func TestLargeBatchesLeaveNoMemoryBehind(t *testing.T) {
 	w, err := zstd.NewWriter(nil)
 	if err != nil {

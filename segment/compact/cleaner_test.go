@@ -79,7 +79,7 @@ func TestAnUncleanableLogDoesNotBlockOtherLogs(t *testing.T) {
 	}
 }
 
-// A limit set too low by mistake held the pass under way for days after it was raised, and all others behind it.
+// Regression: a limit that was set too low delayed the running pass, and all later ones, for days after it was raised.
 func TestARaisedLimitAppliesToTheRunningPass(t *testing.T) {
 	h := newHarness(t, "buffered", t.TempDir())
 	h.open()
@@ -118,7 +118,7 @@ func TestDirtyRatioLagAndTombstonesMakeALogDue(t *testing.T) {
 	h.want("1:a=2 3:z=1 4:z=2")
 }
 
-// A log that sees a delete each day was written anew each day.
+// Otherwise a log that gets one tombstone a day would be rewritten every day.
 func TestAnExpiredTombstoneDoesNotForceAnEarlyRewriteOfADirtyLog(t *testing.T) {
 	h := newHarness(t, "buffered", t.TempDir())
 	h.cfg.MinDirtyRatio = 0.5
@@ -243,7 +243,7 @@ func TestTombstonesExpireByTheExpiryClock(t *testing.T) {
 	}
 }
 
-// A full disk, or a process without descriptors, is nothing that is wrong with a log.
+// A full disk or a lack of file descriptors is not a fault of the log.
 func TestTransientErrorsDoNotMarkALogUncleanable(t *testing.T) {
 	now := time.UnixMilli(1_700_000_000_000)
 	for _, err := range []error{segment.ErrNoSpace, fmt.Errorf("write checkpoint: %w", unix.ENOSPC), fmt.Errorf("open: %w", unix.EMFILE)} {

@@ -182,8 +182,8 @@ func survivors(t *testing.T, h *harness) (out []string) {
 	return append(kept, fmt.Sprintf("end %d", h.log.LogEndOffset()))
 }
 
-// The journal still has what segments had before they were compacted. It is not written over them, also where nothing says any
-// more what is in the segments.
+// The journal still has the data that segments had before they were compacted. Replay must not overwrite the compacted
+// segments, even if no checkpoint says what they contain.
 func TestNothingIsReplayedOverACompactedSegment(t *testing.T) {
 	h := newHarness(t, "auto", filepath.Join(t.TempDir(), "log"))
 	h.opts.Commit = "journal"
@@ -257,7 +257,7 @@ func TestFailuresLeaveTheLogAsItIs(t *testing.T) {
 	}
 }
 
-// Once the new segment is decided on there is no way back, and files that get other names may need a block of a full disk: that is waited for.
+// A committed swap cannot be undone. Its renames may need a block on a full disk, so the swap waits for space.
 func TestASwapWaitsForSpace(t *testing.T) {
 	h := newHarness(t, "direct", t.TempDir())
 	disk, tried := &tracingDisk{}, map[string]int{}

@@ -22,7 +22,7 @@ func TestTheNewestRecordOfAKeyStays(t *testing.T) {
 		h.roll(h.parse("c=2"))
 		h.say("a=9")
 		h.compact()
-		// What is in the active segment counts for nothing yet.
+		// Records in the active segment do not supersede older ones yet.
 		h.want("[2-4 3:c=1 4:a=3] 5:b=2 6:c=2 7:a=9")
 		h.roll(h.parse("d=1"))
 		h.compact()
@@ -256,8 +256,8 @@ func TestALogLargerThanTheMapConverges(t *testing.T) {
 	})
 }
 
-// A pass that begins behind an aborted transaction took the next one of the same producer for aborted: what its tombstone
-// had deleted came back.
+// Regression: a pass that began after an aborted transaction treated the producer's next transaction as aborted too. The key
+// that its tombstone had deleted came back.
 func TestATombstoneAfterAnAbortedTransactionTakesEffect(t *testing.T) {
 	onBothModes(t, func(t *testing.T, h *harness) {
 		h.use.DedupeBufferBytes = 3 * entryBytes // two keys at a time
@@ -390,7 +390,7 @@ func TestAGapOfBillionsOfOffsetsIsCompacted(t *testing.T) {
 	h.want(want)
 }
 
-// Kafka compacts a log that was compacted here: its gaps are none that a lost segment has left.
+// Kafka compacts a log that Millrace has compacted before. Kafka's gaps must not be mistaken for lost segments.
 func TestOffsetGapsLeftByKafkaAreReadAndCompacted(t *testing.T) {
 	for name, marker := range map[string]string{"stopped cleanly": `{"version":0,"brokerEpoch":12}`, "killed": ""} {
 		t.Run(name, func(t *testing.T) {

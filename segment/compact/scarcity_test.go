@@ -94,7 +94,7 @@ func (l *scarceLog) append(rnd *rand.Rand, nowMs int64) error {
 	return err
 }
 
-// check holds what can be read up to an offset against what was appended.
+// check compares the readable records up to an offset with the appended ones.
 func (l *scarceLog) check(t *testing.T, from *segment.Log, end int64) {
 	t.Helper()
 	l.mu.Lock()
@@ -129,7 +129,7 @@ func (l *scarceLog) check(t *testing.T, from *segment.Log, end int64) {
 	}
 }
 
-// Whatever finds no space, and wherever it is killed then, what was acknowledged is there, and all goes on when there is space.
+// Acknowledged records survive ENOSPC in any operation and a kill at any point. Work resumes when there is space.
 func TestNothingIsLostOnADiskThatIsFullNowAndThen(t *testing.T) {
 	for round := range 4 {
 		seed := rand.Uint64()

@@ -21,8 +21,8 @@ var (
 	flushPhase  = flag.Int("flush-phase", rand.IntN(1000), "selects those flushes (default: at random)")
 )
 
-// failingFlush has one flush fail, as Linux does it: what it was to bring to the disk is not there, and whoever flushes the
-// same again is told that all is well.
+// failingFlush makes one flush fail as on Linux: the data does not reach the disk, and a second flush of the same file
+// reports success.
 type failingFlush struct {
 	*segmenttest.Recorder
 
@@ -43,7 +43,7 @@ func (d *failingFlush) begin(file uint64, dir bool, name string) (counts bool, e
 	if d.left--; d.left != 0 {
 		return true, nil
 	}
-	d.lost[file] = !dir // a file system goes on with its directories, or ends
+	d.lost[file] = !dir // a file system either keeps its directory changes or stops
 	d.at, d.failed = d.Position(), name
 	return false, unix.EIO
 }
@@ -105,7 +105,7 @@ func TestAFlushThatFailsOnceLosesNothing(t *testing.T) {
 	}
 }
 
-// What a failed flush has left in the page cache alone is on the disk before the next start builds on it.
+// Data that a failed flush has left only in the page cache must reach the disk before the next start relies on it.
 func TestStartupRewritesDataAfterAFailedFlush(t *testing.T) {
 	async := config(4000)
 	async.Durability = segment.Async

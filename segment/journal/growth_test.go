@@ -43,7 +43,7 @@ func TestAJournalGrowsWithItsLoadAndNotWithItsAge(t *testing.T) {
 	})
 }
 
-// Kept, it would be full in a moment, and the journal grow again for that.
+// If the small file were kept, it would fill up at once and make the journal grow again.
 func TestAFileRecycledWhileALargerOneIsCreatedIsRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newTester(t, t.TempDir(), 8<<20)

@@ -242,7 +242,7 @@ func corrupt(e journal.Entry, data []byte) journal.Entry {
 	return e
 }
 
-// A corrupt group before others is told, and what is behind it is still found, and what is sound of it.
+// A corrupt group is reported. The later groups are still found, and so are its own intact entries.
 func TestCorruptionBeforeAnotherGroupIsReported(t *testing.T) {
 	dir := t.TempDir()
 	x := newTester(t, dir, 64<<10)
@@ -277,7 +277,7 @@ func TestCorruptionBeforeAnotherGroupIsReported(t *testing.T) {
 	}
 }
 
-// The first block of a file says which groups are of its last use. That it is corrupt does not make a file an unused one.
+// A file's first block says which groups belong to its latest use. If that block is corrupt, the file must not count as unused.
 func TestACorruptFirstHeaderLosesNoOtherGroup(t *testing.T) {
 	dir := t.TempDir()
 	x := newTester(t, dir, 64<<10)
@@ -295,7 +295,7 @@ func TestACorruptFirstHeaderLosesNoOtherGroup(t *testing.T) {
 	if !equal(s.Entries, []journal.Entry{corrupt(a, a.Data), b}) || s.Missing != 1 {
 		t.Errorf("%d entries, %d groups missing", len(s.Entries), s.Missing)
 	}
-	// Without the rest of the header nobody knows that the second group is none of an earlier use. That is told.
+	// Without the rest of the header, the second group could be left from an earlier use of the file. Scan reports that.
 	if _, err := unix.Pwrite(p.Fd, bytes.Repeat([]byte("damage"), 10), p.Offset); err != nil {
 		t.Fatal(err)
 	}
@@ -351,7 +351,7 @@ func TestTheSecondOfTwoConcurrentGroupsMayExistAlone(t *testing.T) {
 	}
 }
 
-// A group is corrupt, and of the next one only a part was written when the node was killed: what is behind that part is of an earlier use.
+// The node was killed with the next group partly written. The bytes after that part are left from an earlier use of the file.
 func TestATornGroupIsNotMistakenForACorruptOne(t *testing.T) {
 	x := newTester(t, t.TempDir(), 64<<10)
 	if err := x.j.Prepare(anySize, noRest); err != nil {
@@ -384,7 +384,7 @@ func TestATornGroupIsNotMistakenForACorruptOne(t *testing.T) {
 	}
 }
 
-// Whichever bit of a group is flipped, that is told, and nothing is lost.
+// Any flipped bit in a group is reported and repaired, and no entry is lost.
 func TestAFlippedBitIsRepaired(t *testing.T) {
 	for groups := 1; groups <= 2; groups++ {
 		x := newTester(t, t.TempDir(), 16<<10)
@@ -429,7 +429,7 @@ func TestAFlippedBitInAnUnusedFileIsHarmless(t *testing.T) {
 	}
 }
 
-// A file that ends amid a group was longer.
+// A file that ends inside a group has been truncated.
 func TestATruncatedFileIsCorrupt(t *testing.T) {
 	x := newTester(t, t.TempDir(), 64<<10)
 	if err := x.j.Prepare(anySize, noRest); err != nil {
@@ -586,7 +586,7 @@ func noRest(time.Duration) bool { return true }
 
 func anySize(int64) bool { return true }
 
-// On a nearly full disk logs need what is left more.
+// On a nearly full disk, the logs need the remaining space more than the journal does.
 func TestNoFileIsCreatedWithoutDiskSpace(t *testing.T) {
 	x := newTester(t, t.TempDir(), 8<<20)
 	asked := int64(0)

@@ -66,7 +66,7 @@ func pages(t testing.TB, f *os.File, from, to int64) int64 {
 	return n
 }
 
-// What was asked for is there, and nothing that may still change.
+// The requested range is loaded, and no page that may still change.
 func TestLoadReadsWhatIsAskedForAndNothingThatMayChange(t *testing.T) {
 	const size, page = 9<<20 + 5000, 4096
 	f := uncachedFile(t, size)
@@ -102,7 +102,7 @@ func TestLoadReportsOnlyIOErrors(t *testing.T) {
 	}
 }
 
-// A commit waits for all that is being read. So while others may come there is one read at a time.
+// A commit waits for all reads in progress, so only one read runs at a time while commits are likely.
 func TestOneReadAtATimeWhereCommitsMayCome(t *testing.T) {
 	d := NewLoader()
 	d.readSlot <- struct{}{} // as if somebody read
@@ -125,7 +125,7 @@ func TestOneReadAtATimeWhereCommitsMayCome(t *testing.T) {
 	}
 }
 
-// Look-ups come by the thousand, all over the disk.
+// Look-ups are numerous and scattered over the disk.
 func TestALookUpDuringCommitsReadsOnlyOnePage(t *testing.T) {
 	f := uncachedFile(t, 2*blockSize)
 	d := NewLoader()

@@ -132,7 +132,7 @@ func TestBatchWithoutProducerLeavesNoTrace(t *testing.T) {
 	}
 }
 
-// A producer's first batch that found no room is followed by nothing until it has come again.
+// After a producer's first batch is refused, its later batches are refused until the first one is retried.
 func TestLaterBatchesAreRefusedUntilTheExpectedOneArrives(t *testing.T) {
 	for _, from := range []int32{0, 500} { // the latter of one that was forgotten for its silence
 		l := newLog()
@@ -154,7 +154,7 @@ func TestLaterBatchesAreRefusedUntilTheExpectedOneArrives(t *testing.T) {
 	}
 }
 
-// A producer whose records were all deleted is forgotten at the next start, and may begin anew. At the start after that the log has both.
+// A producer whose records were all deleted is forgotten at a restart, and may start from sequence 0. Replay then sees both runs.
 func TestBatchesAfterASequenceRestartAreNotDuplicates(t *testing.T) {
 	l := newLog()
 	l.append(data(t, 1, 0, 0, 4))

@@ -32,7 +32,7 @@ func fileOf(t *testing.T, b []byte, size int64) *Scanner {
 	return s
 }
 
-// A flipped bit in a length is not worth hundreds of megabytes, which a small container does not have.
+// A flipped bit in a length must not allocate hundreds of megabytes, which a small container does not have.
 func TestACorruptLengthTakesNoMemory(t *testing.T) {
 	b := oneRecord(t, 100)
 	binary.BigEndian.PutUint32(b[8:], 60<<20)
@@ -53,7 +53,7 @@ func TestABatchLargerThanTheWindowIsRead(t *testing.T) {
 	}
 }
 
-// What follows a corrupt batch is looked for in compressed records, where many places could be the start of one by their length.
+// The search for the batch after a corrupt one passes compressed records, where many positions have a plausible length.
 func TestScanSkipsCandidateBatchesWithImpossibleOffsets(t *testing.T) {
 	const size = 16 << 20
 	content := make([]byte, 1<<20)

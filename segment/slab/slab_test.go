@@ -96,7 +96,7 @@ func TestTrimReturnsIdleMemory(t *testing.T) {
 	}
 }
 
-// A thousand logs that went over from one class to another were refused with two thirds of the memory free.
+// Regression: a thousand logs that changed their size class were refused while two thirds of the memory was free.
 func TestGetUsesFreeSlabsOfAnotherClass(t *testing.T) {
 	p := New(8 << 20)
 	defer p.Close()
@@ -123,7 +123,7 @@ func TestGetUsesFreeSlabsOfAnotherClass(t *testing.T) {
 	}
 }
 
-// What a pause between two bursts returned would have to be cleared again for the second.
+// Memory that is released in a pause between two bursts would have to be zeroed again for the second.
 func TestTrimKeepsRecentlyUsedMemory(t *testing.T) {
 	p := New(64 << 20)
 	defer p.Close()
@@ -199,7 +199,7 @@ func TestDropOfARecycledSlabDoesNothing(t *testing.T) {
 	}
 }
 
-// Accounts add up whatever is done.
+// The pool's byte counts stay consistent under any sequence of operations.
 func TestMemoryAccountingIsConsistent(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		p := New(8 << 20)

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// A limit set too low by mistake held moves for days after it was raised.
+// Regression: a limit that was set too low delayed moves for days after it was raised.
 func TestARaisedLimitAppliesToExistingDebt(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()

@@ -214,7 +214,7 @@ func TestNewChoosesAnEngineByName(t *testing.T) {
 	fmt.Fprintln(os.Stderr, "auto:", e.Name(), why)
 }
 
-// Who has handed something in may come to ring when the owner has done it, and ended.
+// A goroutine that has submitted work may call Wake after the owner has done that work and closed the engine.
 func TestWakeAfterCloseTouchesNothing(t *testing.T) {
 	engines(t, func(t *testing.T, e Engine) {
 		owned(t, e, func() {})

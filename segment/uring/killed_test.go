@@ -79,8 +79,8 @@ func writeUntilKilled(dir string) error {
 	}
 }
 
-// The kernel goes on with writes of a process that was killed. Whoever has its lock next must not meet them: they would go over
-// what it has written.
+// The kernel completes the writes of a killed process. They must end before the next process gets the lock, or they would
+// overwrite its data.
 func TestTheLockOfAKilledProcessIsFreeAfterItsWrites(t *testing.T) {
 	for range 5 {
 		dir := t.TempDir()

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Who writes to more partitions than there are file descriptors for leaves some to those who come later and read.
+// A producer that writes to more partitions than there are file descriptors must leave some for later consumers.
 func TestWritingLeavesFilesForReaders(t *testing.T) {
 	const topics, partitions, each, limit = 100, 4, 3, 256
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Second)

@@ -98,8 +98,8 @@ func TestANodeStaysWithinItsMemoryLimit(t *testing.T) {
 	}
 }
 
-// A consumer names each partition once. Whoever names one thousands of times has thousands of answers made, and all that it takes
-// to make them stays for as long as there is nothing to tell.
+// A consumer names each partition once. A fetch that names one thousands of times needs thousands of entries, and holds
+// their memory for as long as it waits for data.
 func TestFetchesOfManyPartitionsShareTheMemory(t *testing.T) {
 	const limitMB, partitions = 128, 25_000
 	clients := 40

@@ -291,7 +291,7 @@ func command(t *testing.T, args ...string) (status int, out string) {
 	return 0, b.String()
 }
 
-// Who reads the log of a node may end before it, as tee does at Ctrl-C.
+// The reader of a node's log may exit before the node, as tee does at Ctrl-C.
 func TestANodeOutlivesTheReaderOfItsLog(t *testing.T) {
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -319,7 +319,7 @@ func TestANodeOutlivesTheReaderOfItsLog(t *testing.T) {
 	}
 }
 
-// What was ignored of the metadata log was told in another format, to those who read no JSON.
+// Regression: messages about ignored metadata records were printed in another format, which JSON readers cannot parse.
 func TestEachLineOfALogInJSONIsJSON(t *testing.T) {
 	dir := t.TempDir()
 	first := startNode(t, nil, "--data-dir", dir)

@@ -127,8 +127,8 @@ func TestAppendsThatWaitForTheLogKeepTheirOrder(t *testing.T) {
 	appends.Wait()
 }
 
-// loseFile has reads of the file that holds offset fail as a disk does that has lost a sector, until it is opened anew: the memory of
-// a process can be read as a file, and where there is none it answers so.
+// loseFile makes reads of the file that holds offset fail like reads of a bad sector, until the file is reopened. It uses
+// the file of the process's own memory, where reading an unmapped address gives the same error.
 func loseFile(t *testing.T, l *segment.Log, offset int64) {
 	t.Helper()
 	ranges, _, err := l.Read(nil, segment.ReadOptions{Offset: offset, UpTo: offset + 1, MaxBytes: 1 << 20, MinOne: true, Block: true})
@@ -146,7 +146,7 @@ func loseFile(t *testing.T, l *segment.Log, offset int64) {
 	}
 }
 
-// What is read again before a lost sector must not take the place of what was found behind it: groups would go back to old commits.
+// Records that are reread before a bad sector must not replace later ones, or groups would revert to old commits.
 func TestCoordinatorsAreLoadedThoughASectorIsLost(t *testing.T) {
 	path := t.TempDir()
 	dir, p := openLed(t, path)
