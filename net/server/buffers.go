@@ -2,6 +2,7 @@ package server
 
 import (
 	"math/bits"
+	"slices"
 	"sync"
 )
 
@@ -74,33 +75,22 @@ var MaxFreeBufferBytes = 32 << 20
 
 var large largeBuffers
 
-// get returns the smallest free buffer that holds n bytes, or a new one.
+// get returns a buffer of the class of n bytes. A larger one would not do, because its user is charged only for n.
 func (l *largeBuffers) get(n int) *buffer {
-	if b := l.fitting(n); b != nil {
-		return b
-	}
 	_, size := sizeClass(n)
+	l.mu.Lock()
+	for i, b := range slices.Backward(l.free) {
+		if len(b.b) == size {
+			l.remove(i)
+			l.mu.Unlock()
+			return b
+		}
+	}
+	l.mu.Unlock()
 	return &buffer{b: make([]byte, size), class: -1}
 }
 
-// fitting removes and returns the smallest free buffer that holds n bytes, or nil.
-func (l *largeBuffers) fitting(n int) *buffer {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	best := -1
-	for i, b := range l.free {
-		if len(b.b) >= n && (best < 0 || len(b.b) < len(l.free[best].b)) {
-			best = i
-		}
-	}
-	if best < 0 {
-		return nil
-	}
-	return l.take(best)
-}
-
-// put adds b to the free list and evicts the smallest buffers if the list is over its limit, because a large buffer can
-// also serve a small frame.
+// put adds b to the free list, and evicts the oldest buffers if the list is over its limit.
 func (l *largeBuffers) put(b *buffer) {
 	if len(b.b) > MaxFreeBufferBytes {
 		return
@@ -110,23 +100,13 @@ func (l *largeBuffers) put(b *buffer) {
 	l.free = append(l.free, b)
 	l.bytes += len(b.b)
 	for l.bytes > MaxFreeBufferBytes {
-		smallest := 0
-		for i, x := range l.free {
-			if len(x.b) < len(l.free[smallest].b) {
-				smallest = i
-			}
-		}
-		l.take(smallest)
+		l.remove(0)
 	}
 }
 
-// take removes buffer i from the list.
-func (l *largeBuffers) take(i int) *buffer {
-	b, last := l.free[i], len(l.free)-1
-	l.free[i], l.free[last] = l.free[last], nil
-	l.free = l.free[:last]
-	l.bytes -= len(b.b)
-	return b
+func (l *largeBuffers) remove(i int) {
+	l.bytes -= len(l.free[i].b)
+	l.free = slices.Delete(l.free, i, i+1)
 }
 
 // A frame's buffer grows in proportion to the bytes received, not to the length that the client claims. Up to

@@ -41,7 +41,9 @@ func (p *Part) allocatedBytes() int {
 		return 0
 	}
 	switch p.Ref.(type) {
-	case nil, pooled, ReleaseFunc, *buffer:
+	case pooled:
+		return cap(p.Bytes)
+	case nil, ReleaseFunc, *buffer:
 		return len(p.Bytes)
 	}
 	return 0

@@ -4,14 +4,16 @@ import (
 	"bytes"
 	"encoding/binary"
 	"io"
+	"math/rand/v2"
 	"net"
 	"net/netip"
 	"runtime"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/valyala/bytebufferpool"
 
 	"log/slog"
 
@@ -171,19 +173,40 @@ func TestSizeClasses(t *testing.T) {
 	}
 }
 
+// A frame is charged for the size that it asked for. If it could get a much larger buffer, a client could pin any amount
+// of memory by following each large request with a small one that it never completes.
+func TestAFrameGetsNoBufferThatIsMuchLargerThanItsCharge(t *testing.T) {
+	var l largeBuffers
+	for range 1000 {
+		n := pooledMax + 1 + rand.IntN(2<<20)
+		b := l.get(n)
+		if len(b.b) < n || len(b.b) > n+n/4 {
+			t.Fatalf("a buffer of %d bytes for %d", len(b.b), n)
+		}
+		l.put(b)
+	}
+}
+
+func TestAResponseIsChargedForThePooledBufferThatItKeeps(t *testing.T) {
+	for _, from := range []int{0, 50} {
+		b := &bytebufferpool.ByteBuffer{B: make([]byte, 100, 4<<20)}
+		b.B[99] = 7
+		p := PooledPart(b, from)
+		if len(p.Bytes) != 100-from || p.Bytes[99-from] != 7 || cap(p.Bytes) > p.allocatedBytes()+4096 {
+			t.Errorf("from %d: a part of %d bytes keeps %d and is charged %d", from, len(p.Bytes), cap(p.Bytes), p.allocatedBytes())
+		}
+	}
+}
+
 func TestLargeBuffersAreKeptUpToABound(t *testing.T) {
 	var l largeBuffers
-	big := l.get(20 << 20)
-	l.put(big)
-	if b := l.get(1 << 20); b != big {
-		t.Error("a large free buffer was not used for a small frame")
-	}
-	l.put(big)
 	for range 20 {
 		l.put(&buffer{b: make([]byte, 4<<20), class: -1})
 	}
-	if l.bytes > MaxFreeBufferBytes || !slices.Contains(l.free, big) {
-		t.Errorf("%d bytes kept, the largest among them: %v; want at most %d", l.bytes, slices.Contains(l.free, big), MaxFreeBufferBytes)
+	last := l.get(1 << 20)
+	l.put(last)
+	if l.bytes > MaxFreeBufferBytes || l.get(1<<20-100) != last {
+		t.Errorf("%d bytes kept; want at most %d, and the latest buffer among them", l.bytes, MaxFreeBufferBytes)
 	}
 	l.put(&buffer{b: make([]byte, MaxFreeBufferBytes+1), class: -1})
 	if l.bytes > MaxFreeBufferBytes {

@@ -9,7 +9,12 @@ type pooled struct{ *bytebufferpool.ByteBuffer }
 func (b pooled) Release() { bytebufferpool.Put(b.ByteBuffer) }
 
 // PooledPart returns a Part for b.B[from:]. It must be the last part that refers to b, because sending it returns b to
-// its pool.
+// its pool. The part is charged for the unused capacity of b too.
 func PooledPart(b *bytebufferpool.ByteBuffer, from int) Part {
+	if from == 0 && len(b.B) > 0 && cap(b.B) > max(2*len(b.B), firstBytes) { // an earlier response has made b large
+		defer bytebufferpool.Put(b)
+		small := getBuffer(len(b.B))
+		return Part{Bytes: small.b[:copy(small.b, b.B)], Ref: small}
+	}
 	return Part{Bytes: b.B[from:], Ref: pooled{b}}
 }
