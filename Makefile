@@ -2,7 +2,7 @@
 
 SHELL := /bin/bash
 
-# The io_uring engine is behind a build tag, and its library needs the linker flag (see ARCHITECTURE.md). The caller's
+# The io_uring engine is behind a build tag, and its library needs the linker flag -checklinkname=0. The caller's
 # GOFLAGS are kept. Every go command gets -trimpath, so that the program and the tests share compiled packages.
 export GOFLAGS := $(strip $(GOFLAGS) -trimpath -tags=uring -ldflags=-checklinkname=0)
 export CGO_ENABLED ?= 0

@@ -4,6 +4,14 @@
 // package coordinator. Each record holds the whole state of one ID in Kafka's format, so either broker can finish the
 // transactions that the other has left open. A [Router] lets the leader of a partition reach a coordinator.
 //
+// # The path of a transaction
+//
+//  1. A batch that opens a transaction in a partition waits until the coordinator has added that partition, or confirmed
+//     that the producer has ([Router.AddToTransaction]). The transaction then holds back the last stable offset.
+//  2. [Service.EndTxn] commits the outcome, and answers the producer.
+//  3. A markerSender sends markers to the leaders until each has committed them. A new coordinator resumes here.
+//  4. The marker releases the last stable offset. An abort also enters the transaction index, which Fetch reads.
+//
 // # States of a transactional ID
 //
 //	absent, Empty, Complete -> Empty         InitProducerId: a new epoch
