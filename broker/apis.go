@@ -3,6 +3,7 @@ package broker
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/cluster/directions"
 	"millrace/broker/config"
 	"millrace/broker/dispatch"
 	"millrace/broker/dispatch/cost"
@@ -15,7 +16,10 @@ import (
 
 // table lists every API that the broker supports. ApiVersions advertises exactly these.
 func (b *Broker) table(d *dispatch.Dispatcher) []*dispatch.API {
-	guide := b.guide()
+	guide := directions.Guide{
+		Self: b.config.NodeID, Standing: b.client.Standing, Replicas: b.replicas, Admin: b.admin, Image: b.meta.Image,
+		Groups: b.groups, Transactions: b.transactions, ShareState: b.shareCoordinator,
+	}
 	deadLettersAndAudit := dispatch.Async(kmsg.Produce, 3, 13, access.InHandler, b.data.ProduceForBroker)
 	tokens := security.Tokens{Config: b.config, Image: b.meta.Image, Forward: b.forward}
 	return []*dispatch.API{
@@ -25,7 +29,7 @@ func (b *Broker) table(d *dispatch.Dispatcher) []*dispatch.API {
 		guide.Guard(dispatch.Sync(kmsg.Metadata, 0, 13, access.Metadata, guide.Metadata).ReadOnly()).Costs(cost.Partitions),
 		dispatch.Async(kmsg.OffsetCommit, 2, 10, access.OffsetCommit, b.groups.OffsetCommit).Costs(cost.Topics.That(cost.Defers)),
 		dispatch.Async(kmsg.OffsetFetch, 1, 10, access.OffsetFetch, b.groups.OffsetFetch).BetweenBrokers().ReadOnly().Costs(cost.Partitions),
-		guide.Guard(dispatch.Sync(kmsg.FindCoordinator, 0, 6, access.FindCoordinator, b.findCoordinator)).Costs(cost.Entities),
+		guide.Guard(dispatch.Sync(kmsg.FindCoordinator, 0, 6, access.FindCoordinator, guide.FindCoordinator)).Costs(cost.Entities),
 		dispatch.Async(kmsg.JoinGroup, 0, 9, access.JoinGroup, b.groups.JoinGroup).Costs(cost.Opaque),
 		dispatch.Sync(kmsg.Heartbeat, 0, 4, access.Heartbeat, b.groups.Heartbeat).Costs(cost.Single),
 		dispatch.Async(kmsg.LeaveGroup, 0, 5, access.LeaveGroup, b.groups.LeaveGroup).Costs(cost.Entities.That(cost.Defers)),

@@ -1,4 +1,5 @@
-// Package directions keeps a broker that cannot confirm its metadata from misleading clients that ask where to go.
+// Package directions answers the clients that ask where to go, with Metadata and FindCoordinator. It keeps a broker that
+// cannot confirm its metadata from misleading them.
 //
 // Clients keep asking the broker that they are connected to, and no error code makes all of them ask another one. An
 // isolated or outdated broker therefore closes their connections. But an isolated one may be the last that runs, and

@@ -12,7 +12,11 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/coordinator"
 	"millrace/broker/dispatch"
+	"millrace/broker/group"
+	"millrace/broker/meta"
 	"millrace/broker/replica"
+	"millrace/broker/share/sharestate"
+	"millrace/broker/txn"
 	"millrace/net/server"
 	"millrace/replication/isr"
 )
@@ -23,6 +27,11 @@ type Guide struct {
 	Standing func() isr.Standing
 	Replicas *replica.Manager
 	Admin    *admin.Admin
+	Image    func() *meta.Image
+
+	Groups       *group.Service
+	Transactions *txn.Service
+	ShareState   *sharestate.Service
 }
 
 const (
@@ -112,8 +121,8 @@ func (d Guide) referPartition(p *kmsg.MetadataResponseTopicPartition, brokers []
 	}
 }
 
-// ReferCoordinator returns the broker that a client should try if this one knows no coordinator.
-func (d Guide) ReferCoordinator(c server.Client) (coordinator.Node, bool) {
+// referCoordinator returns the broker that a client should try if this one knows no coordinator.
+func (d Guide) referCoordinator(c server.Client) (coordinator.Node, bool) {
 	if !d.refers(c) {
 		return coordinator.Node{}, false
 	}
