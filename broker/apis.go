@@ -3,6 +3,7 @@ package broker
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/cluster"
 	"millrace/broker/cluster/directions"
 	"millrace/broker/config"
 	"millrace/broker/dispatch"
@@ -21,7 +22,7 @@ func (b *Broker) table(d *dispatch.Dispatcher) []*dispatch.API {
 		Groups: b.groups, Transactions: b.transactions, ShareState: b.shareCoordinator,
 	}
 	deadLettersAndAudit := dispatch.Async(kmsg.Produce, 3, 13, access.InHandler, b.data.ProduceForBroker)
-	tokens := security.Tokens{Config: b.config, Image: b.meta.Image, Forward: b.forward}
+	tokens := security.Tokens{Config: b.config, Image: b.meta.Image, Forward: b.forwarder.Forward}
 	return []*dispatch.API{
 		dispatch.Hot(kmsg.Produce, 3, 13, b.data.BeginProduce).ForBrokers(deadLettersAndAudit).Costs(cost.Records),
 		dispatch.Hot(kmsg.Fetch, 4, 18, b.data.BeginFetch).Costs(cost.Partitions),
@@ -47,8 +48,8 @@ func (b *Broker) table(d *dispatch.Dispatcher) []*dispatch.API {
 		dispatch.Async(kmsg.AddOffsetsToTxn, 0, 4, access.AddOffsetsToTxn, b.transactions.AddOffsetsToTxn).Costs(cost.Single),
 		dispatch.Async(kmsg.EndTxn, 0, 5, access.EndTxn, b.transactions.EndTxn).Costs(cost.Single),
 		dispatch.Sync(kmsg.DescribeACLs, 1, 3, access.DescribeACLs, b.admin.DescribeACLs).ReadOnly().Costs(cost.Filter.That(cost.Lists)),
-		dispatch.Sync(kmsg.CreateACLs, 1, 3, access.CreateACLs, b.alterACLs).Costs(cost.Entities.That(cost.Waits)),
-		dispatch.Sync(kmsg.DeleteACLs, 1, 3, access.DeleteACLs, b.alterACLs).Costs(cost.Entities.Collecting()),
+		dispatch.Sync(kmsg.CreateACLs, 1, 3, access.CreateACLs, b.forwarder.AlterACLs).Costs(cost.Entities.That(cost.Waits)),
+		dispatch.Sync(kmsg.DeleteACLs, 1, 3, access.DeleteACLs, b.forwarder.AlterACLs).Costs(cost.Entities.Collecting()),
 		dispatch.Async(kmsg.WriteTxnMarkers, 1, 2, access.WriteTxnMarkers, b.markers.WriteTxnMarkers).BetweenBrokers().Costs(cost.Partitions.That(cost.Defers)),
 		dispatch.Async(kmsg.TxnOffsetCommit, 0, 6, access.TxnOffsetCommit, b.groups.TxnOffsetCommit).Costs(cost.Topics.That(cost.Defers)),
 		dispatch.Sync(kmsg.DescribeConfigs, 1, 4, access.DescribeConfigs, b.describeConfigs()).ReadOnly().Costs(cost.Partitions.That(cost.Waits)),
@@ -133,4 +134,12 @@ func (b *Broker) newDispatcher(image *meta.Image, servesNodes func(*server.Liste
 		BadRequests: b.badRequests, Logins: b.logins, Audit: b.audit, Guard: b.guard, Quotas: b.quotas,
 		ServesNodes: servesNodes, Disconnected: disconnected, NewRequest: newRequest,
 	})
+}
+
+// forwardedAPI returns the API table entry for a request that this broker forwards to the active controller.
+func (b *Broker) forwardedAPI(key kmsg.Key, min, max int16, rule access.Rule) *dispatch.API {
+	if !cluster.Forwardable(key.Int16()) {
+		panic(key.Name() + " lacks its case in cluster.ErrorResponse")
+	}
+	return dispatch.Sync(key, min, max, rule, b.forwarder.Forward)
 }

@@ -5,14 +5,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"millrace/broker/cluster"
 	"millrace/broker/data"
 	"millrace/broker/meta"
 	"millrace/broker/security/audit"
 	"millrace/broker/security/auth"
-	"millrace/net/server"
 	"millrace/segment/batch"
 )
 
@@ -66,16 +62,7 @@ func (b *Broker) startAuditTopic() {
 		return data.ProduceTo(ctx, b.calls.Call, t, 0, events)
 	}
 	b.audit.Start(audit.Topic{Image: b.meta.Image, Produce: produce, NowMs: b.clock.NowMs, Create: func() error {
-		_, err := topicCreator{b}.EnsureInternal(meta.AuditLog, 1, b.config.Audit.TopicOverrides())
+		_, err := b.forwarder.EnsureInternal(meta.AuditLog, 1, b.config.Audit.TopicOverrides())
 		return err
 	}})
-}
-
-// alterACLs handles CreateAcls and DeleteAcls. A broker without an authorizer cannot tell who may change ACLs, so it
-// does not forward them.
-func (b *Broker) alterACLs(c server.Client, req kmsg.Request) kmsg.Response {
-	if !b.authorizer.Enabled() {
-		return cluster.ErrorResponse(req, cluster.ErrNoAuthorizer)
-	}
-	return b.forward(c, req)
 }

@@ -207,7 +207,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 
 		ClusterTime:      b.clock.Now,
 		AddToTransaction: b.router.AddToTransaction,
-		CreateTopics:     topicCreator{b}.Create,
+		CreateTopics:     b.forwarder.Create,
 		MayCreate:        b.guard.MayCreate,
 		TicketOf:         groupTicket,
 		MayMatch:         b.guard.MayMatch,
@@ -279,6 +279,12 @@ func (r *brokerRole) unreachableBrokers() []int32 {
 		return nil
 	}
 	return r.lifecycle.Unreachable()
+}
+
+func (b *Broker) awaitLogs(ctx context.Context) {
+	if b.config.Cluster.IsBroker {
+		b.replicas.AwaitLogs(ctx)
+	}
 }
 
 // reportTopicsToGroups tells the group and share coordinators of the topics created or deleted between prev and next.
@@ -395,5 +401,5 @@ func (b *Broker) watchLeaderships() {
 }
 
 func (b *Broker) internalTopics() storage.Topics {
-	return storage.New(b.meta, b.replicas, topicCreator{b}, b.log)
+	return storage.New(b.meta, b.replicas, b.forwarder, b.log)
 }

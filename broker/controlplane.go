@@ -38,6 +38,7 @@ type controlPlane struct {
 	client     *cluster.Client
 	early      earlyListener
 	guard      *access.Guard // nil without an authorizer
+	forwarder  cluster.Forwarder
 	admin      *admin.Admin
 
 	controllerClients atomic.Pointer[controllerClients] // nil until admin clients may use the controller listener
@@ -129,7 +130,8 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	b.logins.Replays.Join(b.meta.Image, b.client.RecordAuthenticator)
 	b.loadACLs()
 	b.guard = access.NewGuard(b.authorizer, b.meta.Image)
-	b.admin = admin.New(b.meta, topicCreator{b}, b.dirs, b.unreachableBrokers)
+	b.forwarder = cluster.Forwarder{Running: b.running, Client: b.client, Guard: b.guard, Audit: b.audit, BadRequests: b.badRequests, AwaitLogs: b.awaitLogs}
+	b.admin = admin.New(b.meta, b.forwarder, b.dirs, b.unreachableBrokers)
 	isSelf := func(v quorum.Voter) bool { return int32(v.ID) == b.config.NodeID }
 	if !b.config.Cluster.IsController && slices.ContainsFunc(b.meta.Members().Voters, isSelf) {
 		return fmt.Errorf("node %d is a voter, but process.roles lacks controller; add that role, or remove the node from the voters", b.config.NodeID)

@@ -29,7 +29,7 @@ func (b *Broker) newShareService() *share.Service {
 		DeadLetters: deadletter.NewWriter(deadletter.Options{
 			Image:        b.meta.Image,
 			Call:         b.calls.Call,
-			Forward:      func(req kmsg.Request) kmsg.Response { return b.forward(server.Client{}, req) },
+			Forward:      func(req kmsg.Request) kmsg.Response { return b.forwarder.Forward(server.Client{}, req) },
 			AwaitCurrent: b.client.AwaitCurrent,
 			MaxBytes:     b.memory.State.DeadLetters,
 			Slots:        b.decompressionSlots,
