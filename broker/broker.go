@@ -158,7 +158,7 @@ func newBroker(o *Options) *Broker {
 	b.gatewayBudget = gateway.NewBudget(httpConnections())
 	b.clock = clock.New(clock.Options{Dirs: o.Config.LogDirs, Offset: o.ClockOffset, Logger: o.Logger})
 	b.memory = memory.NewBudget(o.Config, o.Memory)
-	b.decompressionSlots = decompress.New(o.Memory, runtime.GOMAXPROCS(0), b.chargeDecompression)
+	b.decompressionSlots = decompress.New(o.Memory, runtime.GOMAXPROCS(0), b.quotas.ChargeDecompression)
 	b.dirs = logdirs.New(logdirs.Options{
 		Files: o.files(), Memory: &b.memory, Clock: b.clock, Now: logClock, Slots: b.decompressionSlots, Wakeups: &b.wakeups, Fail: b.fail, Logger: b.log,
 	})

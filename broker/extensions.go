@@ -66,7 +66,7 @@ func lookupHandler[Query any](b *Broker, lookUp func(queueCaller, string, Query)
 			message = err.Error()
 		}
 		resp := extension.Respond(req, answer, data.ErrorCode(err), message)
-		resp.ThrottleMillis = int32(min(b.chargeSearch(c, 0), maxLookupThrottle).Milliseconds())
+		resp.ThrottleMillis = int32(min(b.quotas.ChargeSearch(c, 0), maxLookupThrottle).Milliseconds())
 		return resp
 	}
 }
@@ -112,7 +112,7 @@ func (c queueCaller) Slot(ctx context.Context) decompress.Slot {
 }
 
 // Searched charges the bytes that a look-up has examined.
-func (c queueCaller) Searched(bytes int64) { c.b.chargeSearch(c.Client, bytes) }
+func (c queueCaller) Searched(bytes int64) { c.b.quotas.ChargeSearch(c.Client, bytes) }
 
 func (c queueCaller) mayDescribe(of kmsg.ACLResourceType, name string) bool {
 	return c.b.authorizer.Permits(c.Client, kmsg.ACLOperationDescribe, of, name)

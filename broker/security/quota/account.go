@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"millrace/broker/meta"
+	"millrace/net/server"
 )
 
 // Account applies the quotas of one user and client ID to one connection.
@@ -102,11 +103,6 @@ func (a *Account) Worked(start, end time.Time) {
 	a.charge(RequestTime, a.requestTime, end, 100*min(end.Sub(start), maxRequestTime).Seconds())
 }
 
-// UnchargedTime returns how much of a request's processor time between two totals lies beyond what Worked charges.
-func UnchargedTime(before, after time.Duration) time.Duration {
-	return max(after-max(before, maxRequestTime), 0)
-}
-
 // Computed charges processor time in full.
 func (a *Account) Computed(now time.Time, d time.Duration) {
 	a.charge(RequestTime, a.requestTime, now, 100*d.Seconds())
@@ -115,4 +111,30 @@ func (a *Account) Computed(now time.Time, d time.Duration) {
 // RequestWait returns the wait for the time that the client's earlier requests have taken.
 func (a *Account) RequestWait(now time.Time) time.Duration {
 	return a.limiter.impose(RequestTime, a.requestTime, min(a.charge(RequestTime, a.requestTime, now, 0), maxRequestWait))
+}
+
+// ChargeDecompression charges the time for which a request has held a decompression slot to request_percentage. Of
+// the time between the two totals, it leaves out what Worked charges.
+func (l *Limiter) ChargeDecompression(c server.Client, before, after time.Duration) {
+	if n := after - max(before, maxRequestTime); n > 0 && l.Enabled() {
+		l.Account(nil, c.Principal.User(), c.ID).Computed(time.Now(), n)
+	}
+}
+
+// ChargeSearch charges the bytes that a look-up has examined to the client's consumer_byte_rate, and returns the wait.
+func (l *Limiter) ChargeSearch(c server.Client, n int64) time.Duration {
+	if !l.Enabled() {
+		return 0
+	}
+	return l.Account(nil, c.Principal.User(), c.ID).Searched(time.Now(), n)
+}
+
+// ChargeRepeats charges n bytes of a topic's schedules to producer_byte_rate, and returns the wait. The log does not tell
+// who has produced a schedule, so each topic counts as a user and client ID of its own.
+func (l *Limiter) ChargeRepeats(topic string, n int) time.Duration {
+	if !l.Enabled() {
+		return 0
+	}
+	name := "schedules:" + topic
+	return l.Account(nil, name, name).Produced(time.Now(), n)
 }
