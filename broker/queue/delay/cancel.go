@@ -11,6 +11,7 @@ import (
 	"millrace/broker/extension/waiting"
 	"millrace/broker/queue/delay/due"
 	"millrace/broker/queue/mark"
+	"millrace/net/server"
 	"millrace/replication"
 	"millrace/segment"
 	"millrace/segment/batch"
@@ -23,14 +24,14 @@ const explainBytes = 64 << 20
 // cancellation is one request to cancel messages. Its maps are keyed by original offset.
 type cancellation struct {
 	*partition
-	client   Caller
+	client   server.Client
 	dueMs    map[int64]int64 // of the messages that do not recur and whose original is in the log
 	open     map[int64]bool  // the messages without an outcome
 	outcomes map[int64]waiting.Outcome
 }
 
 // Cancel cancels messages and returns when that is committed. After an error, some of them may be cancelled.
-func (s *Service) Cancel(client Caller, replica *replication.Partition, q waiting.CancelQuery) (outcomes []waiting.Outcome, err error) {
+func (s *Service) Cancel(client server.Client, replica *replication.Partition, q waiting.CancelQuery) (outcomes []waiting.Outcome, err error) {
 	if len(q.Offsets) > waiting.MaxCancelled {
 		return nil, kerr.InvalidRequest
 	}

@@ -7,12 +7,13 @@ import (
 
 	"millrace/broker/extension/waiting"
 	"millrace/broker/queue/delay/due"
+	"millrace/net/server"
 	"millrace/replication"
 	"millrace/segment"
 )
 
 // List returns the messages that a query asks for. It waits for the disk.
-func (s *Service) List(c Caller, replica *replication.Partition, q waiting.ListQuery) (a waiting.ListAnswer, err error) {
+func (s *Service) List(c server.Client, replica *replication.Partition, q waiting.ListQuery) (a waiting.ListAnswer, err error) {
 	err = s.serve(c.Context(), replica, func(ctx context.Context, p *partition) error {
 		if p == nil {
 			return nil

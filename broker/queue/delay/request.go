@@ -10,8 +10,13 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/data"
+	"millrace/broker/extension"
+	"millrace/broker/extension/waiting"
 	"millrace/broker/queue/delay/due"
+	"millrace/net/server"
 	"millrace/replication"
 	"millrace/segment"
 )
@@ -27,6 +32,35 @@ type request struct {
 	writes bool  // it runs when the leader may append
 	run    func(*worker) error
 	done   chan error
+}
+
+// AnswerList handles a request with a waiting.ListQuery.
+func (s *Service) AnswerList(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
+	return respond(s, c, req, func(q waiting.ListQuery) int32 { return q.Partition }, s.List)
+}
+
+// AnswerCancel handles a request with a waiting.CancelQuery.
+func (s *Service) AnswerCancel(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
+	return respond(s, c, req, func(q waiting.CancelQuery) int32 { return q.Partition }, s.Cancel)
+}
+
+func respond[Q, A any](
+	s *Service, c server.Client, req *kmsg.DescribeConfigsRequest, index func(Q) int32, serve func(server.Client, *replication.Partition, Q) (A, error),
+) *kmsg.DescribeConfigsResponse {
+	var q Q
+	var answer A
+	topic, err := extension.Decode(req, &q)
+	if err != nil {
+		return extension.Respond(req, nil, data.ErrorCode(err), "")
+	}
+	if t := s.opts.Image().Topic(topic); t != nil && t.Config.ViewSource != "" {
+		return extension.Respond(req, nil, kerr.InvalidTopicException.Code, "the topic is a view; its delayed messages wait in its source")
+	}
+	replica, err := s.opts.Replicas.Lookup(topic, index(q))
+	if err == nil {
+		answer, err = serve(c, replica, q)
+	}
+	return extension.Respond(req, answer, data.ErrorCode(err), "")
 }
 
 // serve calls f with the partition of a replica that leads. The partition is nil if the topic has never had the feature.
@@ -101,7 +135,7 @@ func (p *partition) serveWrite(w *worker) error {
 }
 
 // withView calls f with a view of the index, on the caller's goroutine. f is called again if its view has expired.
-func (p *partition) withView(ctx context.Context, c Caller, f func(*due.View) error) error {
+func (p *partition) withView(ctx context.Context, c server.Client, f func(*due.View) error) error {
 	for {
 		err := p.read(ctx, c, func(*worker) error { // a view can take megabytes
 			var v *due.View
@@ -129,9 +163,9 @@ func (p *partition) withView(ctx context.Context, c Caller, f func(*due.View) er
 }
 
 // read calls f, which reads from the disk for a request.
-func (p *partition) read(ctx context.Context, c Caller, f func(*worker) error) error {
+func (p *partition) read(ctx context.Context, c server.Client, f func(*worker) error) error {
 	return p.service.limitsOf(p.replica.Log()).requests.do(ctx, c.User(), func() error {
-		w := newWorker(c.Slot(ctx))
+		w := newWorker(p.service.opts.Slots.For(ctx, c))
 		defer w.free()
 		return f(w)
 	})
@@ -139,7 +173,7 @@ func (p *partition) read(ctx context.Context, c Caller, f func(*worker) error) e
 
 // describe reads the messages in some sources, and passes each to f. Its content is valid only during the call. A source that
 // has been deleted or holds no message is left out.
-func (p *partition) describe(ctx context.Context, c Caller, sources []int64, f func(*message)) error {
+func (p *partition) describe(ctx context.Context, c server.Client, sources []int64, f func(*message)) error {
 	return p.read(ctx, c, func(w *worker) error {
 		log := p.replica.Log()
 		var unreadable error

@@ -21,16 +21,8 @@ const tickInterval = 250 * time.Millisecond
 // Replicas is implemented by replica.Manager.
 type Replicas interface {
 	Partition(topic string, index int32) *replication.Partition
+	Lookup(topic string, index int32) (*replication.Partition, error)
 	Changed() <-chan struct{}
-}
-
-// Caller is the client that lists or cancels messages.
-type Caller interface {
-	// Context ends when the client has gone.
-	Context() context.Context
-	User() fair.User
-	// Slot returns a decompression slot whose work is charged to the client.
-	Slot(context.Context) decompress.Slot
 }
 
 // Options configures a Service.
@@ -39,7 +31,7 @@ type Options struct {
 	Replicas Replicas
 	NowMs    func() int64 // the cluster's time
 	Logger   *slog.Logger
-	Slots    *decompress.Slots // for the work that no Caller has asked for
+	Slots    *decompress.Slots
 	// IndexBytes is the memory for the offsets of waiting messages, of which each topic gets a share.
 	IndexBytes int64
 	// ChargeRepeats charges n bytes of a topic's recurring messages to a quota, and returns the wait.

@@ -10,11 +10,12 @@ import (
 
 	"millrace/broker/extension/trace"
 	"millrace/broker/queue/lookup/keyindex"
+	"millrace/net/server"
 	"millrace/segment/batch"
 )
 
 // Find answers a FindQuery. It leaves out the hidden marks of delayed delivery.
-func (s *Service) Find(c Caller, topic string, q trace.FindQuery) (trace.FindAnswer, error) {
+func (s *Service) Find(c server.Client, topic string, q trace.FindQuery) (trace.FindAnswer, error) {
 	ctx, cancel := context.WithTimeout(c.Context(), requestTimeout)
 	defer cancel()
 	s.stats.finds.Add(1)

@@ -6,13 +6,19 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/data"
 	"millrace/broker/decompress"
-	"millrace/broker/extension/trace"
+	"millrace/broker/extension"
 	"millrace/broker/meta"
 	"millrace/broker/queue/lookup/describe"
 	"millrace/broker/queue/lookup/keyindex"
+	"millrace/broker/security/auth"
+	"millrace/broker/security/quota"
+	"millrace/broker/share"
 	"millrace/net/fair"
+	"millrace/net/server"
 	"millrace/replication"
 )
 
@@ -21,27 +27,20 @@ const (
 	searchTime                   = 500 * time.Millisecond
 	// requestTimeout bounds the waits for a search's turn and for the state of share groups.
 	requestTimeout = 5 * time.Second
+	// maxThrottle bounds the wait after one look-up. The rest of the debt delays later look-ups and fetches.
+	maxThrottle = time.Minute
 )
-
-// Caller is the client that has sent a request.
-type Caller interface {
-	// Context ends when the client has gone.
-	Context() context.Context
-	User() fair.User
-	// Slot returns a decompression slot whose work is charged to the client.
-	Slot(context.Context) decompress.Slot
-	// Searched is called with the bytes that a search has examined, after decompression.
-	Searched(bytes int64)
-}
 
 // Options configures a Service.
 type Options struct {
-	Image   func() *meta.Image
-	Replica func(topic string, index int32) (*replication.Partition, error)
-	Indexes *keyindex.Service
-	NowMs   func() int64 // the cluster's time
-	// ShareState returns the state of a record in a share group. priority is that of its header, or 0.
-	ShareState func(ctx context.Context, group string, p *replication.Partition, offset int64, priority int8) (trace.GroupState, error)
+	Image      func() *meta.Image
+	Replica    func(topic string, index int32) (*replication.Partition, error)
+	Indexes    *keyindex.Service
+	NowMs      func() int64 // the cluster's time
+	Shares     *share.Service
+	Slots      *decompress.Slots
+	Quotas     *quota.Limiter
+	Authorizer *auth.Authorizer // may be nil
 }
 
 // Stats are the counters of a Service since startup.
@@ -68,18 +67,44 @@ func (s *Service) Stats() Stats {
 	return Stats{s.stats.finds.Load(), s.stats.traces.Load(), s.stats.scannedBytes.Load(), s.stats.timedOut.Load()}
 }
 
+// AnswerFind handles a request with a trace.FindQuery.
+func (s *Service) AnswerFind(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
+	return respond(s, c, req, s.Find)
+}
+
+// AnswerTrace handles a request with a trace.RecordQuery.
+func (s *Service) AnswerTrace(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
+	return respond(s, c, req, s.Trace)
+}
+
+func respond[Q, A any](s *Service, c server.Client, req *kmsg.DescribeConfigsRequest, lookUp func(server.Client, string, Q) (A, error)) *kmsg.DescribeConfigsResponse {
+	var q Q
+	var answer A
+	var message string
+	topic, err := extension.Decode(req, &q)
+	if err == nil {
+		answer, err = lookUp(c, topic, q)
+	}
+	if err != nil {
+		message = err.Error()
+	}
+	resp := extension.Respond(req, answer, data.ErrorCode(err), message)
+	resp.ThrottleMillis = int32(min(s.opts.Quotas.ChargeSearch(c, 0), maxThrottle).Milliseconds())
+	return resp
+}
+
 // source is a led partition as one request sees it.
 type source struct {
 	*replication.Partition
 	topic     *meta.Topic // that stores the records
-	client    Caller
+	client    server.Client
 	slot      decompress.Slot
 	view      bool
 	describer describe.Describer
 	end       int64 // the high watermark
 }
 
-func (s *Service) open(c Caller, topic string, partition int32) (*source, error) {
+func (s *Service) open(c server.Client, topic string, partition int32) (*source, error) {
 	im := s.opts.Image()
 	named := im.Topic(topic)
 	if named == nil {
@@ -93,7 +118,7 @@ func (s *Service) open(c Caller, topic string, partition int32) (*source, error)
 	if p.TopicID != t.ID {
 		return nil, kerr.NotLeaderForPartition
 	}
-	src := &source{Partition: p, topic: t, client: c, slot: c.Slot(c.Context()), view: named != t}
+	src := &source{Partition: p, topic: t, client: c, slot: s.opts.Slots.For(c.Context(), c), view: named != t}
 	src.describer = describe.New(p, named, t, s.opts.NowMs())
 	src.end, err = p.LatestOffset(-1)
 	return src, err
@@ -107,7 +132,7 @@ func (s *Service) run(ctx context.Context, q *search) error {
 	defer s.searches.Release(q.client.User(), 1)
 	err := q.run(s.opts.Indexes, time.Now().Add(searchTime))
 	s.stats.scannedBytes.Add(q.scannedBytes)
-	q.client.Searched(q.scannedBytes)
+	s.opts.Quotas.ChargeSearch(q.client, q.scannedBytes)
 	if err == errOutOfTime {
 		s.stats.timedOut.Add(1)
 		return nil

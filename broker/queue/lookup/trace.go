@@ -2,23 +2,24 @@ package lookup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/config"
 	"millrace/broker/extension/trace"
 	"millrace/broker/queue/lookup/describe"
 	"millrace/broker/queue/lookup/keyindex"
+	"millrace/broker/share"
+	"millrace/net/server"
 	"millrace/segment/batch"
 )
 
-// MayDescribe reports whether the caller may describe a topic or a group.
-type MayDescribe func(of kmsg.ACLResourceType, name string) bool
-
 // Trace answers a RecordQuery.
-func (s *Service) Trace(c Caller, topic string, q trace.RecordQuery, may MayDescribe) (a trace.RecordAnswer, err error) {
+func (s *Service) Trace(c server.Client, topic string, q trace.RecordQuery) (a trace.RecordAnswer, err error) {
 	ctx, cancel := context.WithTimeout(c.Context(), requestTimeout)
 	defer cancel()
 	s.stats.traces.Add(1)
@@ -30,6 +31,7 @@ func (s *Service) Trace(c Caller, topic string, q trace.RecordQuery, may MayDesc
 		return a, err
 	}
 	var content describe.Sharing
+	may := s.opts.Authorizer.Describable(c)
 	// No share group reads a view, and those of its source are not the caller's concern.
 	groups := slices.DeleteFunc(slices.Clone(q.ShareGroups), func(g string) bool { return src.view || !may(kmsg.ACLResourceTypeGroup, g) })
 	one := &search{source: src, low: q.Offset, cursor: min(q.Offset, src.end) + 1, limit: 1, matches: func(b batch.Batch, r *batch.Record) bool {
@@ -52,7 +54,7 @@ func (s *Service) Trace(c Caller, topic string, q trace.RecordQuery, may MayDesc
 		return trace.RecordAnswer{}, kerr.GroupAuthorizationFailed
 	}
 	for _, group := range groups {
-		a.Groups = append(a.Groups, s.shareState(ctx, src, group, q.Offset, content, may))
+		a.Groups = append(a.Groups, s.shareState(ctx, src, group, q.Offset, content))
 	}
 	return a, nil
 }
@@ -85,10 +87,20 @@ func (s *Service) delayOf(ctx context.Context, src *source, q trace.RecordQuery,
 	return d, marks.next(), nil
 }
 
-func (s *Service) shareState(ctx context.Context, src *source, group string, offset int64, r describe.Sharing, may MayDescribe) trace.GroupState {
-	g, err := s.opts.ShareState(ctx, group, src.Partition, offset, r.Priority)
-	if err != nil {
+func (s *Service) shareState(ctx context.Context, src *source, group string, offset int64, r describe.Sharing) trace.GroupState {
+	priority := 0
+	if t := s.opts.Image().TopicByID(src.TopicID); t != nil && t.Config.Features.Has(config.FeaturePriority) {
+		priority = int(r.Priority)
+	}
+	status, err := s.opts.Shares.Describe(ctx, group, src.Partition, offset, priority)
+	if errors.Is(err, share.ErrNoState) {
+		status = share.RecordStatus{State: trace.Undelivered}
+	} else if err != nil {
 		return trace.GroupState{Group: group, State: trace.Unknown, Note: err.Error()}
+	}
+	g := trace.GroupState{Group: group, State: status.State, Deliveries: int(status.Deliveries)}
+	if !status.Until.IsZero() {
+		g.UntilMs = status.Until.UnixMilli()
 	}
 	cfg := &s.opts.Image().GroupConfig(group).Share
 	if r.Filtered[group] && (g.State == trace.Undelivered || g.State == trace.Finished) {
@@ -96,11 +108,10 @@ func (s *Service) shareState(ctx context.Context, src *source, group string, off
 	}
 	switch {
 	case cfg.DeadLetterTopic == "":
-	case may(kmsg.ACLResourceTypeTopic, cfg.DeadLetterTopic):
+	case s.opts.Authorizer.Permits(src.client, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, cfg.DeadLetterTopic):
 		g.DeadLetterTopic = cfg.DeadLetterTopic
 	case g.State == trace.Finished:
 		g.Note = "unknown whether it was dead-lettered: no permission for the group's dead-letter topic"
 	}
-	g.Group = group
 	return g
 }

@@ -132,3 +132,10 @@ func reserved(op kmsg.ACLOperation, of kmsg.ACLResourceType, name string) bool {
 	}
 	return meta.Pattern{ResourceType: of, ResourceName: name}.NamesRole()
 }
+
+// Describable returns a function that reports whether Permits lets c describe a resource.
+func (a *Authorizer) Describable(c server.Client) func(of kmsg.ACLResourceType, name string) bool {
+	return func(of kmsg.ACLResourceType, name string) bool {
+		return a.Permits(c, kmsg.ACLOperationDescribe, of, name)
+	}
+}
