@@ -80,9 +80,9 @@ type Broker struct {
 
 	controlPlane
 	brokerRole
-	http          *http.Server
-	gateway       *gateway.Gateway
-	gatewayBudget *gateway.Budget
+	http       *http.Server
+	gateway    *gateway.Gateway
+	httpRouter *gateway.Router
 
 	started  atomic.Bool     // the components of the node's roles exist
 	running  context.Context // ends the waits for other nodes at shutdown
@@ -154,8 +154,8 @@ func newBroker(o *Options) *Broker {
 	b.badRequests = badrequest.NewLog(o.Logger, time.Now)
 	b.tls = security.NewTLS(b.running, o.Logger)
 	b.quotas = quota.NewLimiter(o.Config.Quotas, b.badRequests.Throttled)
-	b.gateway = gateway.New(gateway.Options{Seed: b.gatewaySeed, Dial: b.dialForCaller, Unready: b.unready, Listeners: b.clientListeners, NewClients: o.Web.NewClients})
-	b.gatewayBudget = gateway.NewBudget(httpConnections())
+	b.httpRouter = &gateway.Router{Budget: gateway.NewBudget(httpConnections())}
+	b.gateway = gateway.New(gateway.Options{Seed: b.httpRouter.Seed, Dial: b.httpRouter.Dial, Unready: b.unready, Listeners: b.httpRouter.ClientListeners, NewClients: o.Web.NewClients})
 	b.clock = clock.New(clock.Options{Dirs: o.Config.LogDirs, Offset: o.ClockOffset, Logger: o.Logger})
 	b.memory = memory.NewBudget(o.Config, o.Memory)
 	b.decompressionSlots = decompress.New(o.Memory, runtime.GOMAXPROCS(0), b.quotas.ChargeDecompression)

@@ -15,7 +15,6 @@ import (
 	"millrace/broker/dispatch/cost"
 	"millrace/broker/group"
 	"millrace/broker/group/grouplag"
-	"millrace/broker/http/gateway"
 	"millrace/broker/logdirs"
 	"millrace/broker/meta"
 	"millrace/broker/metrics/status"
@@ -63,7 +62,6 @@ type brokerRole struct {
 	markers            *txn.MarkerHandler
 	cleaner            *compact.Cleaner // nil if compaction is disabled
 	server             *server.Server
-	gatewayListener    atomic.Pointer[gateway.Listener]
 	peerHandshakes     peer.Handshakes           // on the inter-broker listener
 	outsiderHandshakes peer.Handshakes           // on the other listeners, whose clients must not displace nodes
 	controllerWatch    atomic.Pointer[peer.Conn] // the connection by which the active controller notices that this process has ended
@@ -325,7 +323,7 @@ func (b *Broker) stopServing(ctx context.Context) {
 	if b.data != nil {
 		b.data.EndWaits() // likewise for waiting fetches
 	}
-	if l := b.gatewayListener.Load(); l != nil {
+	if l := b.httpRouter.Listener.Load(); l != nil {
 		if err := l.Shutdown(ctx); err != nil {
 			b.log.Warn("closed the connections of HTTP callers with unsent responses at shutdown", "err", err)
 		}

@@ -24,7 +24,7 @@ func (b *Broker) newConnectionAdmin() *connadmin.Service {
 // the controller listener.
 func (b *Broker) servers() []*server.Server {
 	all := []*server.Server{b.server, b.controllerClients.Load().running()}
-	if l := b.gatewayListener.Load(); l != nil {
+	if l := b.httpRouter.Listener.Load(); l != nil {
 		all = append(all, l.Server())
 	}
 	return slices.DeleteFunc(all, func(s *server.Server) bool { return s == nil })

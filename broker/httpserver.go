@@ -89,7 +89,7 @@ func (b *Broker) serveHTTP(version string, web Web) error {
 func (b *Broker) gatewayMetrics() []metrics.Metric {
 	return []metrics.Metric{
 		metrics.Value("http_gateway_clients", "Pairs of a principal and an address for whose HTTP requests a Kafka client is kept.", metrics.Gauge, b.gateway.PooledClients),
-		metrics.Value("http_gateway_connections", "Kafka connections for the HTTP requests to this node and to others.", metrics.Gauge, b.gatewayBudget.Open),
+		metrics.Value("http_gateway_connections", "Kafka connections for the HTTP requests to this node and to others.", metrics.Gauge, b.httpRouter.Budget.Open),
 	}
 }
 

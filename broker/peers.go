@@ -8,10 +8,7 @@ import (
 	"net/netip"
 	"strconv"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"millrace/broker/dispatch"
-	"millrace/broker/security/auth"
 	"millrace/net/peer"
 	"millrace/net/server"
 )
@@ -50,7 +47,7 @@ func (b *Broker) acceptPeer(d *dispatch.Dispatcher, r *server.Request) {
 				b.log.Debug("failed to answer the controller's request", "node", c.Remote.NodeID, "err", err)
 			}
 		case c.Purpose == peer.Gateway:
-			if err := b.serveGateway(c); err != nil {
+			if err := b.httpRouter.Serve(b.running, c); err != nil {
 				b.badRequests.RefusedPeer(client, err)
 			}
 		case !b.meta.Image().HasBroker(c.Remote.NodeID):
@@ -93,15 +90,8 @@ func (b *Broker) memberAddresses() (addresses []string) {
 	return addresses
 }
 
-// believesAnonymous reports whether a peer that has not authenticated may name a principal. It may if an anonymous client
-// at its address may change the ACLs, and could therefore give itself the rights of any principal.
-func (b *Broker) believesAnonymous(from netip.Addr) bool {
-	anonymous := server.Client{Host: from.String(), Principal: server.Anonymous}
-	return b.authorizer.Permits(anonymous, kmsg.ACLOperationAlter, kmsg.ACLResourceTypeCluster, auth.ClusterName)
-}
-
 // mayForwardUnsecured reports whether a node without TLS and a login may forward its clients' requests. Outside a
 // migration the listener has no authentication, and ClusterAction is enough, as in Kafka.
 func (b *Broker) mayForwardUnsecured(from netip.Addr) bool {
-	return !b.config.Cluster.SecurityMigration || b.believesAnonymous(from)
+	return !b.config.Cluster.SecurityMigration || b.authorizer.BelievesAnonymous(from)
 }

@@ -5,8 +5,9 @@
 //	Caller.Dial -+-> socket pair ---------------------------------> Listener of this node
 //	             +-> net/peer connection -> Serve -> socket pair -> Listener of another node
 //
-// A Listener serves these connections with the broker's handler, but on event loops and with memory
-// budgets of its own, so that HTTP traffic cannot use up those of the Kafka listeners. It starts at the first connection.
+// The Router chooses the way. A Listener serves these connections with the broker's handler, but on event loops and with
+// memory budgets of its own, so that HTTP traffic cannot use up those of the Kafka listeners. It starts at the first
+// connection.
 //
 // To reach another node, a client connects as a node (peer.Gateway) and sends one frame with its Identity as JSON. The
 // other node answers with a frame that is empty or holds the reason for a refusal. The Kafka protocol follows.

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"net/netip"
 	"slices"
 	"sync/atomic"
 	"unsafe"
@@ -138,4 +139,11 @@ func (a *Authorizer) Describable(c server.Client) func(of kmsg.ACLResourceType, 
 	return func(of kmsg.ACLResourceType, name string) bool {
 		return a.Permits(c, kmsg.ACLOperationDescribe, of, name)
 	}
+}
+
+// BelievesAnonymous reports whether a peer that has not authenticated may name a principal. It may if an anonymous client
+// at its address may change the ACLs, and could therefore give itself the rights of any principal.
+func (a *Authorizer) BelievesAnonymous(from netip.Addr) bool {
+	anonymous := server.Client{Host: from.String(), Principal: server.Anonymous}
+	return a.Permits(anonymous, kmsg.ACLOperationAlter, kmsg.ACLResourceTypeCluster, ClusterName)
 }
