@@ -74,7 +74,7 @@ func (b *Broker) table(d *dispatch.Dispatcher) []*dispatch.API {
 		b.forwardedAPI(kmsg.AlterUserSCRAMCredentials, 0, 0, access.AlterUserSCRAMCredentials).Costs(cost.Entities.That(cost.Waits)),
 		b.forwardedAPI(kmsg.DescribeQuorum, 0, 2, access.DescribeQuorum).ReadOnly().Costs(cost.Single.That(cost.Waits)),
 		b.forwardedAPI(kmsg.UpdateFeatures, 0, 2, access.UpdateFeatures).Costs(cost.Single.That(cost.Waits)),
-		dispatch.Sync(kmsg.DescribeCluster, 0, 2, access.DescribeCluster, b.describeCluster).ReadOnly().Costs(cost.Single),
+		dispatch.Sync(kmsg.DescribeCluster, 0, 2, access.DescribeCluster, b.admin.DescribeClusterWithConditions(b.authorizer, b.conditionReport)).ReadOnly().Costs(cost.Single),
 		dispatch.Sync(kmsg.DescribeProducers, 0, 0, access.DescribeProducers, b.data.DescribeProducers).ReadOnly().Costs(cost.Partitions.That(cost.Lists)),
 		b.forwardedAPI(kmsg.UnregisterBroker, 0, 0, access.UnregisterBroker).Costs(cost.Single.That(cost.Waits)),
 		dispatch.Sync(kmsg.DescribeTransactions, 0, 0, access.DescribeTransactions, b.transactions.DescribeTransactions).ReadOnly().Costs(cost.Entities.That(cost.Lists)),

@@ -21,6 +21,7 @@ import (
 	"millrace/broker/logdirs"
 	"millrace/broker/meta"
 	"millrace/broker/meta/oldlevel"
+	"millrace/broker/metrics/condition"
 	"millrace/broker/security/access"
 	"millrace/broker/security/nodeauth"
 	"millrace/net/server"
@@ -99,7 +100,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	link := cluster.Options{
 		NodeID: b.config.NodeID, ClusterID: b.clusterID, Inquirer: b.nodes.Inquirer(), BrokerDialer: b.nodes.BrokerDialer,
 		Store: b.meta, Transport: b.transport, Handle: b.handleForwarded, Waiting: o.Starting, Logger: b.log,
-		Conditions: func() json.RawMessage { return b.conditionReport(b.conditions()).Encode() },
+		Conditions: func() json.RawMessage { return b.conditionReport(condition.Node).Encode() },
 		Clock:      b.clock,
 		MayForward: b.mayForwardUnsecured,
 

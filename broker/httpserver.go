@@ -49,8 +49,8 @@ func (b *Broker) serveHTTP(version string, web Web) error {
 		Remote:     !b.config.HTTPLoopback(), // package config has already warned about a remote address
 		Metrics:    append(b.metrics(version), b.gatewayMetrics()...),
 		Partitions: b.partitionMetrics(),
-		Live:       b.live,
-		Ready:      b.ready, // the port is only opened once the broker serves requests
+		Live:       b.dirs.Live,
+		Ready:      func() error { return b.unready().Err() }, // the port is only opened once the broker serves requests
 		Logger:     b.log,
 		Node:       b.identity(version),
 		RecentLog:  b.recentLog.Lines,

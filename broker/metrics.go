@@ -1,27 +1,11 @@
 package broker
 
 import (
-	"errors"
-	"fmt"
 	"slices"
 
 	"millrace/broker/logdirs"
 	"millrace/broker/metrics"
 )
-
-// live is the liveness check. It fails when every log dir is offline.
-func (b *Broker) live() error {
-	var errs []error
-	for _, d := range b.dirs.Opened {
-		if err := d.Err(); err != nil {
-			errs = append(errs, fmt.Errorf("log dir %s: %w", d.Path(), err))
-		}
-	}
-	if len(errs) < len(b.dirs.Opened) {
-		return nil
-	}
-	return errors.Join(errs...)
-}
 
 // metrics collects the rows of /metrics from the components.
 func (b *Broker) metrics(version string) []metrics.Metric {
@@ -30,7 +14,7 @@ func (b *Broker) metrics(version string) []metrics.Metric {
 			Name: "build_info", Help: "Always 1. The version label holds the broker's version.", Kind: metrics.Gauge, Labels: []string{"version"},
 			Read: func(emit func(float64, ...string)) { emit(1, version) },
 		},
-		b.conditionMetric(),
+		metrics.Conditions(b.conditions),
 		b.badRequests.Metric(),
 		b.logins.Metric(),
 		metrics.Value("node_authentication_failures_total", "Connections that claimed to come from a node and were refused.", metrics.Counter, b.nodes.Refusals),

@@ -2,10 +2,14 @@ package admin
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/meta"
+	"millrace/broker/metrics/condition"
+	"millrace/broker/security/auth"
 	"millrace/net/server"
 )
 
@@ -57,4 +61,37 @@ func (a *Admin) DescribeCluster(c server.Client, req *kmsg.DescribeClusterReques
 		resp.Brokers = append(resp.Brokers, out)
 	}
 	return resp
+}
+
+// DescribeClusterWithConditions returns a handler of DescribeCluster that also answers the request of package condition,
+// with the part of the node's report that the client may see.
+func (a *Admin) DescribeClusterWithConditions(
+	authorizer *auth.Authorizer, report func(condition.Scope) condition.Report,
+) func(server.Client, *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
+	return func(c server.Client, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
+		resp := a.DescribeCluster(c, req)
+		if scope, asked := condition.Asked(req); asked {
+			condition.Attach(resp, visibleReport(report, scope, authorizer.Describable(c)))
+		}
+		return resp
+	}
+}
+
+func visibleReport(report func(condition.Scope) condition.Report, scope condition.Scope, mayDescribe func(kmsg.ACLResourceType, string) bool) condition.Report {
+	if !mayDescribe(kmsg.ACLResourceTypeCluster, auth.ClusterName) {
+		r := report(condition.Readiness)
+		for i, x := range r.Conditions {
+			r.Conditions[i] = condition.Condition{Kind: x.Kind, Severity: x.Severity, Transient: x.Transient}
+		}
+		return r
+	}
+	isHidden := func(x condition.Condition) bool {
+		return x.Topic != "" && !meta.IsInternal(x.Topic) && !mayDescribe(kmsg.ACLResourceTypeTopic, x.Topic)
+	}
+	r := report(scope)
+	r.Conditions = slices.DeleteFunc(r.Conditions, isHidden)
+	for i, other := range r.Controllers {
+		r.Controllers[i].Conditions = slices.DeleteFunc(other.Conditions, isHidden)
+	}
+	return r
 }

@@ -61,7 +61,7 @@ type Options struct {
 	Handle func(server.Client, kmsg.Request) (kmsg.Response, error)
 	// MayForward, if not nil, decides whether a node without TLS and a login may forward requests.
 	MayForward func(from netip.Addr) bool
-	// Conditions, if not nil, answers the other nodes' AskConditions.
+	// Conditions, if not nil, answers the other nodes' ControllerConditions.
 	Conditions func() json.RawMessage
 	// RecordAuthenticator, if not nil, answers the other nodes' Client.RecordAuthenticator. It may block.
 	RecordAuthenticator func(context.Context, json.RawMessage) error

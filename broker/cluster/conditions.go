@@ -2,7 +2,10 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
+	"sync"
+	"time"
+
+	"millrace/broker/metrics/condition"
 )
 
 // conditionsRequest asks for a node's conditions. Like levelRequest, any voter answers it.
@@ -18,13 +21,42 @@ func (*conditionsRequest) serve(_ context.Context, s *service, r *reply) error {
 	return nil
 }
 
-// AskConditions returns the result of another voter's Options.Conditions.
-func (c *Client) AskConditions(ctx context.Context, voter int32) (json.RawMessage, error) {
+// askConditions returns the result of another voter's Options.Conditions.
+func (c *Client) askConditions(ctx context.Context, voter int32) (*condition.Report, error) {
 	req := &conditionsRequest{}
 	data, err := c.opts.Transport.Call(ctx, voter, req.operation().lane(), encodeRequest(req))
 	if err != nil {
 		return nil, err
 	}
 	r, err := decodeReply(req, data)
-	return r.Conditions, err
+	if err != nil {
+		return nil, err
+	}
+	return condition.Decode(r.Conditions)
+}
+
+// controllerReportTimeout bounds the wait for the report of a node that is only a controller.
+const controllerReportTimeout = time.Second
+
+// ControllerConditions returns the reports of the voters that are not brokers. It leaves out those that do not answer, because
+// DescribeQuorum shows which voters are down.
+func (c *Client) ControllerConditions(ctx context.Context) []condition.Report {
+	ctx, cancel := context.WithTimeout(ctx, controllerReportTimeout)
+	defer cancel()
+	voters := c.opts.Store.Members().Voters
+	answers := make([]*condition.Report, len(voters))
+	var asking sync.WaitGroup
+	for i, v := range voters {
+		if !c.opts.Store.Image().HasBroker(int32(v.ID)) {
+			asking.Go(func() { answers[i], _ = c.askConditions(ctx, int32(v.ID)) }) // nil after an error
+		}
+	}
+	asking.Wait()
+	var reports []condition.Report
+	for _, r := range answers {
+		if r != nil {
+			reports = append(reports, *r)
+		}
+	}
+	return reports
 }

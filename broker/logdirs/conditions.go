@@ -1,6 +1,8 @@
 package logdirs
 
 import (
+	"errors"
+	"fmt"
 	"time"
 
 	"millrace/broker/metrics/condition"
@@ -47,4 +49,18 @@ func (s *Dirs) CheckMetadataLog(l *condition.List, q *quorum.Node) {
 	case q.Status().StorageStalled:
 		l.Add(condition.New(condition.Problem, condition.MetadataLogStalled, "the metadata log in %s is stalled: its writes do not complete; check the disk", path).IfLasting())
 	}
+}
+
+// Live is the liveness check. It fails when every log dir is offline.
+func (s *Dirs) Live() error {
+	var errs []error
+	for _, d := range s.Opened {
+		if err := d.Err(); err != nil {
+			errs = append(errs, fmt.Errorf("log dir %s: %w", d.Path(), err))
+		}
+	}
+	if len(errs) < len(s.Opened) {
+		return nil
+	}
+	return errors.Join(errs...)
 }

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"millrace/broker/metrics/condition"
 	"millrace/net/latency"
 )
 
@@ -81,4 +82,21 @@ func NewHistogram(l latency.Histogram) Histogram {
 		}
 	}
 	return h
+}
+
+// Conditions returns the metric that counts the conditions of a node.
+func Conditions(current func() condition.List) Metric {
+	return Metric{
+		Name: "conditions", Kind: Gauge, Labels: []string{"kind", "severity"},
+		Help: "What is wrong with this node. The severity is warning, problem or unready. `millrace cluster status` has the messages.",
+		Read: func(emit func(float64, ...string)) {
+			counts := map[[2]string]float64{{string(condition.NoController), string(condition.Unready)}: 0} // so that the metric always exists
+			for _, c := range current() {
+				counts[[2]string{string(c.Kind), string(c.Severity)}]++
+			}
+			for labels, n := range counts {
+				emit(n, labels[:]...)
+			}
+		},
+	}
 }

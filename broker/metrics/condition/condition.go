@@ -2,8 +2,10 @@ package condition
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -160,3 +162,15 @@ func Plural[N int | int16 | int32 | int64](n N, noun string) string {
 
 // LongWait is how long clients must have waited for something before that is a condition. A failover takes less.
 const LongWait = 5 * time.Second
+
+// Err returns an error with one line for each message, or nil if the list is empty.
+func (l List) Err() error {
+	var messages []string
+	for _, c := range l {
+		messages = append(messages, c.Message)
+	}
+	if len(messages) == 0 {
+		return nil
+	}
+	return errors.New(strings.Join(messages, "\n"))
+}

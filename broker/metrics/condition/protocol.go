@@ -44,8 +44,9 @@ func Asked(req *kmsg.DescribeClusterRequest) (Scope, bool) {
 // Attach adds a report to a response.
 func Attach(resp *kmsg.DescribeClusterResponse, r Report) { resp.UnknownTags.Set(tag, r.Encode()) }
 
-// Encode returns the report in JSON.
+// Encode returns the report in JSON, with its conditions Bounded.
 func (r Report) Encode() []byte {
+	r.Conditions = r.Conditions.Bounded()
 	text, _ := json.Marshal(r) // strings and numbers cannot fail
 	return text
 }
