@@ -1,15 +1,11 @@
 package broker
 
 import (
-	"fmt"
 	"net"
-	"slices"
 	"strconv"
-	"strings"
 
 	"millrace/broker/cluster/clock"
 	"millrace/net/server"
-	"millrace/replication/quorum"
 	"millrace/segment"
 )
 
@@ -40,7 +36,7 @@ func (b *Broker) Report() Report {
 		r.Listeners = append(r.Listeners, b.config.Cluster.ControllerListenerName+"://"+address)
 	}
 	if !b.meta.Alone() {
-		r.Cluster = b.describeRoles()
+		r.Cluster = b.member.DescribeRoles()
 	}
 	if b.http != nil {
 		r.HTTP, r.Console, r.Password = b.http.Addr(), b.consoleURL(), b.http.VisitorPassword()
@@ -59,21 +55,6 @@ func describeListeners(s *server.Server) (lines []string) {
 		lines = append(lines, line)
 	}
 	return lines
-}
-
-func (b *Broker) describeRoles() string {
-	var roles []string
-	if b.config.Cluster.IsBroker {
-		roles = append(roles, "broker")
-	}
-	if slices.ContainsFunc(b.meta.Members().Voters, func(v quorum.Voter) bool { return int32(v.ID) == b.config.NodeID }) {
-		roles = append(roles, "controller")
-	}
-	if len(roles) == 0 {
-		roles = append(roles, "controller that is not a voter")
-	}
-	return fmt.Sprintf("%s; this node is a %s; the active controller is node %d",
-		b.clusterID, strings.Join(roles, " and a "), b.meta.Quorum().Status().Leader)
 }
 
 // Connections returns the number of open connections.

@@ -6,6 +6,7 @@ import (
 
 	"millrace/broker/admin"
 	"millrace/broker/meta"
+	"millrace/broker/metrics/status"
 	"millrace/broker/replica"
 	"millrace/segment"
 )
@@ -62,4 +63,24 @@ func (s *Dirs) Describe(describe func(*segment.Dir) string) string {
 		}
 	}
 	return strings.Join(texts, ", ")
+}
+
+// Disks returns the path, state and size of each log dir, beginning with those of Opened.
+func (s *Dirs) Disks() (disks []status.Disk) {
+	for _, d := range s.Opened {
+		disk := status.Disk{Path: d.Path(), State: "online"}
+		switch {
+		case d.Err() != nil:
+			disk.State = "offline"
+		case d.Stalled(): // its file system may not answer
+			disk.State = "stalled"
+		default:
+			disk.TotalBytes, disk.FreeBytes = d.Usage()
+		}
+		disks = append(disks, disk)
+	}
+	for _, l := range s.Lost {
+		disks = append(disks, status.Disk{Path: l.Path, State: "offline"})
+	}
+	return disks
 }

@@ -2,7 +2,10 @@ package membership
 
 import (
 	"crypto/rand"
+	"fmt"
 	"log/slog"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -13,6 +16,7 @@ import (
 	"millrace/broker/meta"
 	"millrace/broker/security/nodeauth"
 	"millrace/net/peer"
+	"millrace/replication/quorum"
 )
 
 // Options configures a memberNode.
@@ -77,3 +81,19 @@ func (n *Node) Connect(o cluster.Options) *cluster.Client {
 
 // Wait returns when the goroutines of KeepMembers and SettleVoters have ended. Their context must have ended.
 func (n *Node) Wait() { n.writers.Wait() }
+
+// DescribeRoles names the cluster, the roles of this node and the active controller. It must follow Connect.
+func (n *Node) DescribeRoles() string {
+	var roles []string
+	if n.config.Cluster.IsBroker {
+		roles = append(roles, "broker")
+	}
+	if slices.ContainsFunc(n.meta.Members().Voters, func(v quorum.Voter) bool { return int32(v.ID) == n.config.NodeID }) {
+		roles = append(roles, "controller")
+	}
+	if len(roles) == 0 {
+		roles = append(roles, "controller that is not a voter")
+	}
+	return fmt.Sprintf("%s; this node is a %s; the active controller is node %d",
+		n.clusterID, strings.Join(roles, " and a "), n.meta.Quorum().Status().Leader)
+}

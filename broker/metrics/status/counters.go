@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"millrace/net/latency"
+	"millrace/net/server"
+	"millrace/net/wire"
+	"millrace/segment"
 )
 
 // Counters is one reading of a node's metrics. Except for Connections, they are totals since the start.
@@ -81,4 +84,34 @@ func processUsage() (cpu time.Duration, rssBytes int64) {
 		_, _ = fmt.Sscan(string(statm), &mapped, &resident)
 	}
 	return cpu, resident * int64(os.Getpagesize())
+}
+
+// ReadCounters returns the current counters of a server and of the log dirs. It does not block.
+func ReadCounters(srv *server.Server, dirs []*segment.Dir) Counters {
+	network := srv.Stats()
+	c := Counters{Requests: network.Requests, Connections: network.Connections}
+	for _, n := range srv.Errors() {
+		c.Errors += n
+	}
+	for key, d := range srv.Durations() {
+		if key == wire.KeyProduce {
+			c.Produce.Total = d
+		}
+		break // Produce has the first key
+	}
+	for key, d := range srv.Phases() {
+		api := &c.Produce
+		if key.APIKey == wire.KeyFetch {
+			api = &c.Fetch
+		}
+		phases := [...]*latency.Histogram{
+			server.PhaseQueue: &api.Queue, server.PhaseDisk: &api.Disk, server.PhaseReplication: &api.Replication, server.PhaseSend: &api.Send,
+		}
+		*phases[key.Phase] = d
+	}
+	for _, d := range dirs {
+		s := d.Stats()
+		c.Disks = append(c.Disks, DiskCounters{WrittenBytes: s.WrittenBytes, Writes: s.WriteLatency})
+	}
+	return c
 }
