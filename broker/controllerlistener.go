@@ -11,9 +11,7 @@ import (
 	"millrace/broker/admin"
 	"millrace/broker/dispatch"
 	"millrace/broker/dispatch/cost"
-	"millrace/broker/metrics"
 	"millrace/broker/security/access"
-	"millrace/broker/security/auth"
 	"millrace/net/peer"
 	"millrace/net/server"
 )
@@ -107,33 +105,9 @@ func (b *Broker) controllerTable(d *dispatch.Dispatcher) []*dispatch.API {
 		}
 	}
 	if !b.config.Cluster.IsBroker && !b.authorizer.Enabled() {
-		b.guardUnenforcedACLs(table)
+		d.GuardUnenforcedACLs(table, b.config.Authorization, b.meta.Image, b.log)
 	}
 	return table
-}
-
-// guardUnenforcedACLs makes the rows serve only super users while the cluster enforces ACLs. Brokers authorize what they
-// forward, so a cluster can enforce ACLs although its controllers have no authorizer. Their listener would then be a way
-// around the ACLs.
-func (b *Broker) guardUnenforcedACLs(table []*dispatch.API) {
-	settings := b.config.Authorization
-	settings.Enabled = true
-	onlySuperUsers := access.NewGuard(auth.New(settings, b.audit), b.meta.Image) // its authorizer never loads the ACLs
-	for _, a := range table {
-		handle := a.Control
-		a.Control = func(r *server.Request, req kmsg.Request, reply func(kmsg.Response)) {
-			c := r.Client() // a refusal recycles r
-			if b.meta.Image().EnforcesACLs() {
-				reply = onlySuperUsers.Admit(a.Rule, c, req, reply)
-			}
-			if reply != nil {
-				handle(r, req, reply)
-			} else if b.badRequests.Admit("unenforced ACLs", c, c.Principal.Name) {
-				b.log.Warn("refused a request on the controller listener, because the cluster enforces ACLs and this node has no authorizer; "+
-					"set authorizer.class.name", "host", c.Host, "principal", c.Principal.Name)
-			}
-		}
-	}
 }
 
 // stopControllerClients answers the requests in flight until ctx is done, and closes the clients' connections.
@@ -153,18 +127,4 @@ func (c *controllerClients) running() *server.Server {
 		return nil
 	}
 	return c.Server()
-}
-
-func (c *controllerClients) metrics() []metrics.Metric {
-	row := metrics.Fields("controller_listener_", func() server.Stats {
-		if s := c.running(); s != nil {
-			return s.Stats()
-		}
-		return server.Stats{}
-	})
-	return []metrics.Metric{
-		row("connections", "Open connections of admin clients to the controller listener.", metrics.Gauge, func(s server.Stats) int64 { return s.Connections }),
-		row("refused_total", "Connections of admin clients that were refused because of a connection limit.", metrics.Counter, func(s server.Stats) int64 { return s.Refused }),
-		row("requests_total", "Requests that admin clients have sent to the controller listener.", metrics.Counter, func(s server.Stats) int64 { return s.Requests }),
-	}
 }

@@ -32,7 +32,7 @@ func (b *Broker) metrics(version string) []metrics.Metric {
 		rows = append(rows, b.controller.Metrics()...)
 	}
 	if clients := b.controllerClients.Load(); clients != nil {
-		rows = append(rows, clients.metrics()...)
+		rows = append(rows, metrics.ControllerListener(clients.OnDemand)...)
 	}
 	if !b.config.Cluster.IsBroker {
 		return rows

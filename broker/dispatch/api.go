@@ -2,11 +2,15 @@ package dispatch
 
 import (
 	"context"
+	"log/slog"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/config"
 	"millrace/broker/dispatch/cost"
+	"millrace/broker/meta"
 	"millrace/broker/security/access"
+	"millrace/broker/security/auth"
 	"millrace/net/server"
 )
 
@@ -114,4 +118,27 @@ func clientOf(r *server.Request) server.Client {
 func (a *API) ForBrokers(other *API) *API {
 	a.async = other.async
 	return a.BetweenBrokers()
+}
+
+// GuardUnenforcedACLs makes the rows serve only super users while the cluster enforces ACLs. Brokers authorize what they
+// forward, so a cluster can enforce ACLs although its controllers have no authorizer. The controller listener would then be
+// a way around the ACLs.
+func (d *Dispatcher) GuardUnenforcedACLs(table []*API, settings config.Authorization, image func() *meta.Image, log *slog.Logger) {
+	settings.Enabled = true
+	onlySuperUsers := access.NewGuard(auth.New(settings, d.Audit), image) // its authorizer never loads the ACLs
+	for _, a := range table {
+		handle := a.Control
+		a.Control = func(r *server.Request, req kmsg.Request, reply func(kmsg.Response)) {
+			c := r.Client() // a refusal recycles r
+			if image().EnforcesACLs() {
+				reply = onlySuperUsers.Admit(a.Rule, c, req, reply)
+			}
+			if reply != nil {
+				handle(r, req, reply)
+			} else if d.BadRequests.Admit("unenforced ACLs", c, c.Principal.Name) {
+				log.Warn("refused a request on the controller listener, because the cluster enforces ACLs and this node has no authorizer; "+
+					"set authorizer.class.name", "host", c.Host, "principal", c.Principal.Name)
+			}
+		}
+	}
 }

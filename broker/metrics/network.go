@@ -98,3 +98,18 @@ func Calls(read func() call.Stats) []Metric {
 		row("failed_calls_total", "Such requests that got no response.", Counter, func(s call.Stats) int64 { return s.Failed }),
 	}
 }
+
+// ControllerListener returns the metrics of the server for admin clients on the controller listener.
+func ControllerListener(clients *server.OnDemand) []Metric {
+	row := Fields("controller_listener_", func() server.Stats {
+		if s := clients.Server(); s != nil {
+			return s.Stats()
+		}
+		return server.Stats{}
+	})
+	return []Metric{
+		row("connections", "Open connections of admin clients to the controller listener.", Gauge, func(s server.Stats) int64 { return s.Connections }),
+		row("refused_total", "Connections of admin clients that were refused because of a connection limit.", Counter, func(s server.Stats) int64 { return s.Refused }),
+		row("requests_total", "Requests that admin clients have sent to the controller listener.", Counter, func(s server.Stats) int64 { return s.Requests }),
+	}
+}
