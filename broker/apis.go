@@ -11,6 +11,7 @@ import (
 	"millrace/broker/meta"
 	"millrace/broker/security"
 	"millrace/broker/security/access"
+	"millrace/broker/security/quota"
 	"millrace/net/sasl"
 	"millrace/net/server"
 )
@@ -142,4 +143,16 @@ func (b *Broker) forwardedAPI(key kmsg.Key, min, max int16, rule access.Rule) *d
 		panic(key.Name() + " lacks its case in cluster.ErrorResponse")
 	}
 	return dispatch.Sync(key, min, max, rule, b.forwarder.Forward)
+}
+
+// shareFetchAPI returns the row of ShareFetch, whose handler encodes the response itself so as not to copy the records.
+func (b *Broker) shareFetchAPI(min, max int16) *dispatch.API {
+	return dispatch.OnConnection(kmsg.ShareFetch, min, max, access.ShareFetch, func(r *server.Request, req kmsg.Request, _ func(kmsg.Response)) {
+		b.shares.ShareFetch(r, req.(*kmsg.ShareFetchRequest))
+	})
+}
+
+// describeClientQuotas handles the DescribeClientQuotas request.
+func (b *Broker) describeClientQuotas(_ server.Client, req *kmsg.DescribeClientQuotasRequest) *kmsg.DescribeClientQuotasResponse {
+	return quota.Describe(b.meta.Image().Quotas(), req)
 }

@@ -9,6 +9,7 @@ import (
 
 	"millrace/broker/admin/connadmin"
 	"millrace/broker/cluster"
+	"millrace/broker/config"
 	"millrace/broker/coordinator/storage"
 	"millrace/broker/data"
 	"millrace/broker/dispatch"
@@ -400,4 +401,22 @@ func (b *Broker) watchLeaderships() {
 
 func (b *Broker) internalTopics() storage.Topics {
 	return storage.New(b.meta, b.replicas, b.forwarder, b.log)
+}
+
+// groupConfig extracts the group coordinator's settings.
+func groupConfig(c *config.Broker, memory int64) group.Config {
+	return group.Config{
+		MinSessionTimeoutMs:      c.GroupMinSessionTimeoutMs,
+		MaxSessionTimeoutMs:      c.GroupMaxSessionTimeoutMs,
+		InitialRebalanceDelayMs:  c.GroupInitialRebalanceDelayMs,
+		MaxSize:                  c.GroupMaxSize,
+		MaxGroups:                c.GroupMaxGroups,
+		MaxBytes:                 memory,
+		OffsetsTopicPartitions:   c.OffsetsTopicPartitions,
+		OffsetsTopicSegmentBytes: c.OffsetsTopicSegmentBytes,
+		OffsetsRetentionMinutes:  c.OffsetsRetentionMinutes,
+		RetentionCheckMs:         c.OffsetsRetentionCheckMs,
+		MetadataMaxBytes:         c.OffsetMetadataMaxBytes,
+		CommitTimeoutMs:          c.OffsetsCommitTimeoutMs,
+	}
 }

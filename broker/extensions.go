@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/admin/connadmin"
 	"millrace/broker/extension"
 	"millrace/net/server"
 )
@@ -37,4 +38,15 @@ func (b *Broker) describeConfigs() extensionHandler {
 		}
 		return b.admin.DescribeConfigs(c, req)
 	}
+}
+
+// newConnectionAdmin returns the service that lists and closes the connections of Kafka clients and of HTTP callers.
+func (b *Broker) newConnectionAdmin() *connadmin.Service {
+	return connadmin.New(connadmin.Options{
+		NodeID: b.config.NodeID, Audit: b.audit, Logger: b.log,
+		Servers: b.servers,
+		MayDescribe: func(c server.Client, topic string) bool {
+			return b.authorizer.Permits(c, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, topic)
+		},
+	})
 }

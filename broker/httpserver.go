@@ -7,6 +7,7 @@ import (
 	"net"
 	nethttp "net/http"
 	"net/netip"
+	"runtime"
 	"strconv"
 	"syscall"
 
@@ -15,6 +16,7 @@ import (
 	"millrace/broker/http/gateway"
 	"millrace/broker/metrics"
 	"millrace/broker/security"
+	"millrace/net/server"
 )
 
 // Web has the applications of the HTTP port. They reach the cluster only as Kafka clients, so they are not part of the
@@ -110,4 +112,21 @@ func (b *Broker) consoleURL() string {
 		}
 	}
 	return scheme + "://" + net.JoinHostPort(host, strconv.Itoa(int(bound.Port()))) + "/"
+}
+
+// Gateway returns the source of the Kafka connections that act as the node's HTTP callers.
+func (b *Broker) Gateway() *gateway.Gateway { return b.gateway }
+
+// listenForGateways prepares the broker's end of the connections of all nodes' gateways. o holds the options of the Kafka
+// listeners, of which interBroker lends its address.
+func (b *Broker) listenForGateways(o server.Options, interBroker *server.Listener) {
+	b.httpRouter.Listener.Store(gateway.NewListener(server.Options{
+		Handler: o.Handler, Logger: o.Logger, MemoryPressure: o.MemoryPressure,
+		Loops:           max(runtime.GOMAXPROCS(0)/4, 1),
+		MaxFrameBytes:   min(o.MaxFrameBytes, int(b.memory.Gateway)),
+		MaxControlBytes: o.MaxControlBytes,
+		MaxConnRequests: o.MaxConnRequests,
+		MaxInputBytes:   min(o.MaxInputBytes, b.memory.Gateway),
+		MaxOutputBytes:  min(o.MaxOutputBytes, b.memory.Gateway),
+	}, &server.Listener{Name: config.HTTPListener, AdvertisedHost: interBroker.AdvertisedHost, AdvertisedPort: interBroker.AdvertisedPort}))
 }

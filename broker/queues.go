@@ -1,10 +1,94 @@
 package broker
 
-import "millrace/broker/queue/consumed"
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/config"
+	"millrace/broker/data"
+	"millrace/broker/queue/consumed"
+	"millrace/broker/queue/delay"
+	"millrace/broker/queue/lookup"
+	"millrace/broker/queue/lookup/keyindex"
+	"millrace/broker/share"
+	"millrace/broker/share/deadletter"
+	"millrace/broker/share/sharestate"
+	"millrace/net/server"
+	"millrace/segment"
+)
 
 // startQueues starts the deletion of acknowledged records.
 func (b *Broker) startQueues() {
 	b.queues = consumed.Start(consumed.Options{
 		Image: b.meta.Image, Partition: b.replicas.Partition, MayDelete: b.dirs.MayDelete, Caller: b.calls, Logger: b.log,
+	})
+}
+
+func (b *Broker) newDelayService() *delay.Service {
+	return delay.New(delay.Options{
+		Image: b.meta.Image, Replicas: b.replicas, NowMs: b.clock.NowMs, Logger: b.log,
+		Slots: b.decompressionSlots, IndexBytes: b.memory.Waiting, ChargeRepeats: b.quotas.ChargeRepeats,
+	})
+}
+
+// startLookups starts the indexing of topics with the feature index.
+func (b *Broker) startLookups() {
+	b.indexes = keyindex.Start(keyindex.Options{Image: b.meta.Image, Partition: b.replicas.Partition, Slots: b.decompressionSlots, Logger: b.log})
+	b.lookups = lookup.New(lookup.Options{
+		Image: b.meta.Image, Replica: b.replicas.Lookup, Indexes: b.indexes, NowMs: b.clock.NowMs,
+		Shares: b.shares, Slots: b.decompressionSlots, Quotas: b.quotas, Authorizer: b.authorizer,
+	})
+}
+
+// prepareShareState creates the share coordinator, and the client by which this broker reaches all share coordinators.
+func (b *Broker) prepareShareState(cfg *config.Broker) {
+	topics, stateConfig := b.internalTopics(), cfg.ShareState
+	stateConfig.MaxBytes = b.memory.State.ShareState
+	b.shareCoordinator = sharestate.New(sharestate.Options{
+		Config: stateConfig, NodeID: cfg.NodeID, Topics: topics, Logger: b.log, Now: time.Now, ClusterTime: b.clock.Now,
+		Replica: func(partition int32) sharestate.Replica {
+			p, _ := topics.Partition(sharestate.StateTopic, partition).(sharestate.Replica) // nil unless this broker leads it
+			return p
+		},
+	})
+	b.shareState = sharestate.NewClient(sharestate.ClientOptions{
+		Topics: topics, Listener: cfg.Cluster.InterBrokerListener, Caller: b.calls, Logger: b.log,
+		Find: func(k sharestate.Key) (int32, bool) {
+			node, ok := b.shareCoordinator.Find(k, cfg.Cluster.InterBrokerListener)
+			return node.ID, ok
+		},
+	})
+}
+
+// newShareService returns the service that delivers records to share groups.
+func (b *Broker) newShareService() *share.Service {
+	var mayConsume func(server.Client, string) bool
+	if b.guard != nil {
+		mayConsume = b.guard.MayConsume
+	}
+	return share.New(share.Options{
+		Consumed:   b.status.Traffic.Consumed,
+		Image:      b.meta.Image,
+		MayConsume: mayConsume,
+		MaxBytes:   b.memory.State.ShareSessions,
+		Copies:     b.data.Copies(),
+		Leaders:    b.data,
+		Store:      b.shareState,
+		DeadLetters: deadletter.NewWriter(deadletter.Options{
+			Image:        b.meta.Image,
+			Call:         b.calls.Call,
+			Forward:      func(req kmsg.Request) kmsg.Response { return b.forwarder.Forward(server.Client{}, req) },
+			AwaitCurrent: b.client.AwaitCurrent,
+			MaxBytes:     b.memory.State.DeadLetters,
+			Slots:        b.decompressionSlots,
+			Now:          b.clock.Now,
+			Logger:       b.log,
+		}),
+		Slots:         b.decompressionSlots,
+		ErrorCode:     data.ErrorCode,
+		FilesPerFetch: segment.MaxFilesPerReader(len(b.dirs.Opened)),
+		Now:           b.clock.Now,
+		Logger:        b.log,
 	})
 }

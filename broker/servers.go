@@ -10,29 +10,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/broker/config"
-	"millrace/broker/group"
+	"millrace/broker/meta"
 	"millrace/net/peer"
 	"millrace/net/server"
 	"millrace/segment"
 )
-
-// groupConfig extracts the group coordinator's settings.
-func groupConfig(c *config.Broker, memory int64) group.Config {
-	return group.Config{
-		MinSessionTimeoutMs:      c.GroupMinSessionTimeoutMs,
-		MaxSessionTimeoutMs:      c.GroupMaxSessionTimeoutMs,
-		InitialRebalanceDelayMs:  c.GroupInitialRebalanceDelayMs,
-		MaxSize:                  c.GroupMaxSize,
-		MaxGroups:                c.GroupMaxGroups,
-		MaxBytes:                 memory,
-		OffsetsTopicPartitions:   c.OffsetsTopicPartitions,
-		OffsetsTopicSegmentBytes: c.OffsetsTopicSegmentBytes,
-		OffsetsRetentionMinutes:  c.OffsetsRetentionMinutes,
-		RetentionCheckMs:         c.OffsetsRetentionCheckMs,
-		MetadataMaxBytes:         c.OffsetMetadataMaxBytes,
-		CommitTimeoutMs:          c.OffsetsCommitTimeoutMs,
-	}
-}
 
 // filesForClients returns the number of file descriptors in use at which new connections are refused. The rest are
 // reserved for segments: if clients held every descriptor, no segment could be created and no record acknowledged.
@@ -102,4 +84,25 @@ func (b *Broker) serverOptions(c *config.Broker, cores int, h server.Handler) se
 		})
 	}
 	return o
+}
+
+// servers returns those that are running of the servers for Kafka clients, for HTTP callers and for the admin clients of
+// the controller listener.
+func (b *Broker) servers() []*server.Server {
+	all := []*server.Server{b.server, b.controllerClients.Load().running()}
+	if l := b.httpRouter.Listener.Load(); l != nil {
+		all = append(all, l.Server())
+	}
+	return slices.DeleteFunc(all, func(s *server.Server) bool { return s == nil })
+}
+
+// followQuotas applies the quotas of a new image. A change ends the current mutes, so that raising a quota helps at once.
+// Debts remain, and are paid at the new rates.
+func (b *Broker) followQuotas(_, next *meta.Image) {
+	if !b.quotas.Update(next) {
+		return
+	}
+	for _, s := range b.servers() {
+		s.Unmute()
+	}
 }
