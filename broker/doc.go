@@ -33,6 +33,7 @@
 // # Adding a feature
 //
 //  1. Give it a folder, and a type whose options name the components that it needs. It never gets the Broker.
-//  2. Create it in listen, start it in startBrokerRole, and stop it in stopServing or brokerRole.close.
+//  2. Create it in listen, start it in startBrokerRole, and stop it in stopServing or brokerRole.close. The queue
+//     features are created in queues.go.
 //  3. Add its rows: its requests in apis.go, its metrics in metrics.go, and its health checks in conditions.go.
 package broker

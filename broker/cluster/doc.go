@@ -22,7 +22,8 @@
 // unknown, except a Kafka request that changes something: its client is told that it has timed out.
 //
 // Heartbeats, the other requests of brokers, and those of clients each have a lane of the connection. A user has only a few
-// forwarded requests in progress. The rest wait on this node, and are dropped when their client has gone.
+// forwarded requests in progress. The rest wait on this node, and are dropped when their client has gone. Request
+// handlers use a [Forwarder], which adds the timeout and turns errors into responses.
 //
 // Every reply has the version of the controller's image. The Client waits until this node has that version, so a
 // change is visible on the broker that reports it.
