@@ -19,10 +19,10 @@ type AskLevel func(ctx context.Context, voter int32) (int16, error)
 // SetAskLevel tells the controller how to ask the voters, which have no registration to state their levels in.
 func (c *Controller) SetAskLevel(ask AskLevel) { c.askLevel.Store(&ask) }
 
-// recordLevel writes down the level of a single node that another node is about to join.
+// recordLevel writes down the level of a cluster that began as a single node, when another node is about to join.
 func (d *draft) recordLevel() {
-	if _, recorded := d.im.Features[meta.LevelFeature]; !recorded && d.im.IsSingleNode() {
-		d.add(&meta.FeatureLevelRecord{Name: meta.LevelFeature, Level: meta.HighestLevel})
+	if _, recorded := d.im.Features[meta.LevelFeature]; !recorded {
+		d.add(&meta.FeatureLevelRecord{Name: meta.LevelFeature, Level: d.im.Level()})
 	}
 }
 

@@ -1,9 +1,11 @@
 package controller_test
 
 import (
+	"log/slog"
 	"strings"
 	"testing"
 
+	"millrace/broker/controller"
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
 )
@@ -20,6 +22,22 @@ func TestASingleNodeRecordsItsLevelWhenASecondBrokerRegisters(t *testing.T) {
 	_, err := c.RegisterBroker(c.registration(2), meta.LocalBrokerInfo(c.image().Config))
 	c.must(err)
 	if level := c.image().Features[meta.LevelFeature]; level != meta.HighestLevel {
+		t.Errorf("the recorded level is %d", level)
+	}
+}
+
+func TestASingleNodeThatHasBecomeAControllerRecordsALevelToo(t *testing.T) {
+	_, log := metatest.Open(t, nil)
+	store := metatest.Reopen(t, log, map[string]string{
+		"process.roles": "controller", "controller.listener.names": "CONTROLLER", "listeners": "CONTROLLER://127.0.0.1:9093",
+		"controller.quorum.voters": "1@127.0.0.1:9093",
+	})
+	c := &cluster{&bench{t: t, store: store, log: log}, &logBuffer{}}
+	c.Controller = controller.New(store, controller.Options{Logger: slog.New(slog.DiscardHandler)})
+	defer c.Close()
+	_, err := c.RegisterBroker(c.registration(2), ofLevel(meta.HighestLevel))
+	c.must(err)
+	if level := c.image().Features[meta.LevelFeature]; level != meta.OldestLevel {
 		t.Errorf("the recorded level is %d", level)
 	}
 }
