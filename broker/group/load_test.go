@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"fmt"
 	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
+	"millrace/broker/coordinator"
 	"millrace/segment/batch"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -258,6 +260,21 @@ func TestRecordsOfOtherKindsAreSkipped(t *testing.T) {
 	b.restart()
 	if got := b.committed("g", "t1", 0); got != 5 {
 		t.Fatalf("offset %d", got)
+	}
+}
+
+func TestGroupsStoredBeforePartitionsWereAddedAreIgnoredWithAWarning(t *testing.T) {
+	b := newBench(t)
+	var output strings.Builder
+	b.s.log = slog.New(slog.NewTextHandler(&output, nil))
+	sh := b.s.runtime.Machines()[(coordinator.PartitionFor("g", 3)+1)%3]
+	for partition := range int32(2) {
+		if err := sh.Replay(offsetKey("g", "t1", partition), []byte{0, 3}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if strings.Count(output.String(), "first_group=g") != 1 || len(sh.groups) != 0 {
+		t.Errorf("%d groups; the log: %s", len(sh.groups), &output)
 	}
 }
 

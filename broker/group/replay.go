@@ -31,6 +31,14 @@ func (sh *shard) skipUnreadable(key []byte, err error) {
 	}
 }
 
+// skipMisplaced warns, once for each load, of a record whose group sends its requests to another partition.
+func (sh *shard) skipMisplaced(group string) {
+	if sh.misplaced++; sh.misplaced == 1 {
+		sh.svc.log.Warn("ignoring groups that were stored before partitions were added to "+OffsetsTopic+"; their old offsets are not used",
+			"partition", sh.Index, "first_group", group)
+	}
+}
+
 // maxUnreadableLogged bounds how many unreadable records of one partition are logged.
 const maxUnreadableLogged = 10
 
@@ -46,7 +54,8 @@ func (sh *shard) replay(key, value []byte) error {
 		sh.replayOwner(k.group, value)
 		return nil
 	case coordinator.PartitionFor(k.group, sh.Partitions) != sh.Index:
-		return nil // no request for the group comes here; Kafka leaves such records when partitions are added
+		sh.skipMisplaced(k.group)
+		return nil
 	case k.kind == heartbeatKind:
 		return sh.replayHeartbeat(k, value)
 	case k.kind == groupKind:
