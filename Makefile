@@ -46,7 +46,7 @@ image-files = tools/release/packages/notices.sh >bin/THIRD-PARTY-NOTICES && tool
 .DEFAULT_GOAL := help
 .PHONY: help build run cluster install dist image test check race fuzz conformance bench lint fmt clean
 
-## help: list the targets and suites; ARGS="..." passes flags to a suite, and ARGS=--help lists them
+## help: list the targets and suites; ARGS="..." passes flags to a suite, and for most ARGS=--help lists them
 help:
 	@sed -nE 's/^## ([a-z]+): /make \1\t/p; s/^##   ([a-z-]+): /  SUITE=\1\t/p' $(MAKEFILE_LIST) | awk -F'\t' '{ printf "%-24s %s\n", $$1, $$2 }'
 
@@ -93,13 +93,13 @@ test: $(if $(SUITE),build)
 # The longest package starts first. The long packages mostly wait, so one more runs than there are processors.
 define test.go
 tools/test/deps/install
-$(GO_TEST) -timeout 20m -p $$(($$(nproc) + 1)) ./tools/test/clustertest ./...
+$(GO_TEST) -timeout 20m -p $$(($$(nproc) + 1)) ./tools/test/clustertest ./... $(ARGS)
 $(NO_URING) go test -C bench/mqload ./...
 $(NO_URING) go test -count=1 ./segment/uring ./segment/vfs
 endef
 ##   no-uring: the storage and broker tests in a build without io_uring
 # The crash image tests use the same engine in both builds.
-test.no-uring = $(NO_URING) go test $$(go list ./segment/... | grep -v /crashimages) ./broker ./tools/millrace
+test.no-uring = $(NO_URING) go test $$(go list ./segment/... | grep -v /crashimages) ./broker ./tools/millrace $(ARGS)
 ##   crash: kill -9 the broker under load 100 times; check for lost, duplicate or reordered records
 test.crash = go run ./tools/test crash $(ARGS)
 ##   crash-images: simulate 100,000 power failures and the failure of every flush (fewer: ARGS="-images 1000 -seed 2")
@@ -123,7 +123,7 @@ test.hostile = go run ./tools/test hostile $(ARGS)
 test.soak = go run ./tools/test soak $(ARGS)
 ##   clients: check that kcat and the Java, Python, Node and Go clients can read each other's records
 define test.clients
-$(client-matrix)
+$(client-matrix) $(ARGS)
 $(client-matrix) --security tls,mtls,scram,oauth,kerberos --only confluent-kafka --phases write,read,access
 endef
 client-matrix = tools/test/deps/install && tools/test/clients/install.sh && go run ./tools/test clients
@@ -148,7 +148,7 @@ test.packages = tools/release/packages/dist.sh && $(image-files) && tools/test/p
 
 ## race: run the Go tests with the race detector and the invariant checks
 race:
-	CGO_ENABLED=1 $(GO_TEST) -race -timeout 60m $(call suite,./...)
+	CGO_ENABLED=1 $(GO_TEST) -race -timeout 60m $(call suite,./...) $(ARGS)
 
 ##   server: only the packages of the server and the console that start goroutines, without the cluster tests
 race.server = $$(tools/test/goroutine-packages.sh)
