@@ -12,6 +12,7 @@ import (
 
 	"millrace/bench/load/histogram"
 	"millrace/bench/load/measure"
+	"millrace/net/wait"
 )
 
 // scatterStep permutes the due times of a backlog. It is a prime larger than any backlog.
@@ -125,10 +126,7 @@ func (o *Options) receiveDelayed(ctx context.Context, due dueTimes, isMeasured f
 					d.add(now.Sub(due(i)), isMeasured(due(i)))
 				}
 			}
-			select {
-			case d.arrived <- struct{}{}:
-			default:
-			}
+			wait.Wake(d.arrived)
 		})
 	})
 	return d, nil

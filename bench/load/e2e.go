@@ -13,6 +13,7 @@ import (
 	"millrace/bench/load/histogram"
 	"millrace/bench/load/pace"
 	"millrace/bench/load/payload"
+	"millrace/net/wait"
 )
 
 // arrival is how long consumers may take for the remaining records after the last acknowledgement.
@@ -74,10 +75,7 @@ func (o *Options) endToEnd(ctx context.Context, emit func(Result) error) error {
 	if got.Load() >= sent.Load() {
 		stop()
 	}
-	select {
-	case <-finished:
-	case <-time.After(arrival):
-	}
+	wait.Sleep(finished, arrival)
 	if n := got.Load(); n < sent.Load() {
 		ph.Fail(fmt.Errorf("received only %d of %d records", n, sent.Load()))
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
+	"millrace/net/wait"
 	"millrace/net/wire/rawconn"
 )
 
@@ -115,10 +116,7 @@ func (m *member) run(stay context.Context) error {
 			}
 		}
 		m.reported.Store(&assignment{resp.MemberEpoch, owned})
-		select {
-		case <-stay.Done():
-		case <-time.After(time.Duration(resp.HeartbeatIntervalMillis) * time.Millisecond):
-		}
+		wait.Sleep(stay.Done(), time.Duration(resp.HeartbeatIntervalMillis)*time.Millisecond)
 	}
 	m.req.MemberEpoch = -1
 	_, err := m.heartbeat()

@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/net/wait"
 )
 
 // overview is the default suite: idle memory, short and sustained produce runs, consuming, and latency.
@@ -64,10 +66,8 @@ func (s *overview) readSlabBudget(ctx context.Context, n *nodes) (err error) {
 
 // idle measures the memory of brokers that have served no load yet.
 func (s *overview) idle(ctx context.Context, n *nodes) error {
-	select {
-	case <-ctx.Done():
+	if !wait.Sleep(ctx.Done(), s.settle) {
 		return context.Cause(ctx)
-	case <-time.After(s.settle):
 	}
 	for _, p := range n.peers {
 		if err := n.keepIdle("idle", "idle", p); err != nil {

@@ -14,6 +14,7 @@ import (
 
 	"millrace/bench/load/launch"
 	"millrace/bench/load/proc"
+	"millrace/net/wait"
 )
 
 // portsPerPeer is the distance between the ports of two brokers, which leaves room for their other listeners. Kafka's
@@ -80,13 +81,9 @@ const goneTime = 5 * time.Minute
 func (p *peer) awaitGone(ctx context.Context, topic string) error {
 	ctx, cancel := context.WithTimeout(ctx, goneTime)
 	defer cancel()
-	tick := time.NewTicker(200 * time.Millisecond)
-	defer tick.Stop()
 	for p.has(topic) {
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx.Done(), 200*time.Millisecond) {
 			return fmt.Errorf("wait for the files of topic %s on %s to be deleted: %w", topic, p.name, context.Cause(ctx))
-		case <-tick.C:
 		}
 	}
 	return nil

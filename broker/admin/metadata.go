@@ -10,6 +10,7 @@ import (
 	"millrace/broker/dispatch/cost"
 	"millrace/broker/meta"
 	"millrace/net/server"
+	"millrace/net/wait"
 )
 
 // allTopics caches the Metadata entries of all topics for one state, because clients poll them. Each list is built on
@@ -34,10 +35,7 @@ func (a *Admin) Metadata(c server.Client, req *kmsg.MetadataRequest) *kmsg.Metad
 	if a.deleted.take(missing) {
 		a.creator.AutoCreate(c, missing)
 	} else if len(missing) > 0 {
-		select {
-		case <-a.creator.AutoCreate(c, missing):
-		case <-time.After(autoCreateWait):
-		}
+		wait.Sleep(a.creator.AutoCreate(c, missing), autoCreateWait)
 		im = a.state()
 	}
 	if !cost.TicketOf(c.Context()).Expect(metadataBytes(im, req)) {

@@ -88,15 +88,9 @@ func (c *Client) callForClient(ctx context.Context, req request) (reply, error) 
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() {
-		check := time.NewTicker(c.opts.Transport.Config().SessionTimeout)
-		defer check.Stop()
-		for ctx.Err() == nil {
-			select {
-			case <-ctx.Done():
-			case <-check.C:
-				if c.Standing() >= isr.Isolated {
-					cancel(errOutdated)
-				}
+		for range wait.Ticks(ctx.Done(), c.opts.Transport.Config().SessionTimeout) {
+			if c.Standing() >= isr.Isolated {
+				cancel(errOutdated)
 			}
 		}
 	}()
@@ -194,9 +188,4 @@ type signal chan struct{}
 
 func newSignal() signal { return make(signal, 1) }
 
-func (s signal) raise() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
-}
+func (s signal) raise() { wait.Wake(s) }

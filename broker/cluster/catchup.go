@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"millrace/broker/meta"
+	"millrace/net/wait"
 	"millrace/replication/quorum"
 )
 
@@ -49,15 +50,8 @@ func (c *Client) catchUp(ctx context.Context) error {
 func (c *Client) whileStarting(ctx context.Context) (context.Context, context.CancelCauseFunc) {
 	ctx, cancel := endWith(ctx, c.ctx)
 	go func() {
-		check := time.NewTicker(startCheckInterval)
-		defer check.Stop()
 		var logged time.Time
-		for {
-			select {
-			case <-check.C:
-			case <-ctx.Done():
-				return
-			}
+		for range wait.Ticks(ctx.Done(), startCheckInterval) {
 			status := c.opts.Store.Quorum().Status()
 			if err := c.refusal(status); err != nil {
 				cancel(err)

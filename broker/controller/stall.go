@@ -1,6 +1,10 @@
 package controller
 
-import "time"
+import (
+	"time"
+
+	"millrace/net/wait"
+)
 
 // defaultStallTimeout is many times what the largest decision takes.
 const defaultStallTimeout = 15 * time.Second
@@ -20,10 +24,8 @@ func (c *Controller) watchStall(what string) (stop func()) {
 			if c.active() && !isOnlyVoter(c.store.Image()) {
 				c.store.Quorum().Resign()
 			}
-			select {
-			case <-done:
+			if !wait.Sleep(done, time.Second) {
 				return
-			case <-time.After(time.Second):
 			}
 		}
 	})

@@ -1,6 +1,10 @@
 package coordinator
 
-import "sync"
+import (
+	"sync"
+
+	"millrace/net/wait"
+)
 
 // jobQueue is an unbounded queue of work for the loader goroutines. A shard has only a few jobs at a time.
 type jobQueue struct {
@@ -14,7 +18,7 @@ func (q *jobQueue) push(f func()) {
 	q.mu.Lock()
 	q.jobs = append(q.jobs, f)
 	q.mu.Unlock()
-	signal(q.ready)
+	wait.Wake(q.ready)
 }
 
 // pop removes and returns the oldest job, or nil.
@@ -27,15 +31,7 @@ func (q *jobQueue) pop() func() {
 	f := q.jobs[0]
 	q.jobs[0] = nil
 	if q.jobs = q.jobs[1:]; len(q.jobs) > 0 {
-		signal(q.ready) // for another loader
+		wait.Wake(q.ready) // for another loader
 	}
 	return f
-}
-
-// signal puts a token into c unless c is full.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

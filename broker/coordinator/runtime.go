@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"millrace/net/wait"
 )
 
 // Options configures a Runtime.
@@ -98,18 +100,11 @@ func (r *Runtime[M]) Close() {
 	r.Refresh()
 }
 
-func (e *environment) stopping() bool {
-	select {
-	case <-e.stop:
-		return true
-	default:
-		return false
-	}
-}
+func (e *environment) stopping() bool { return wait.IsClosed(e.stop) }
 
 // LeadershipChanged tells the Runtime that Topics.Partition has a new result for some partition of the topic. It takes
 // no lock and does not block, so the replication layer may call it under its own locks.
-func (r *Runtime[M]) LeadershipChanged() { signal(r.changed) }
+func (r *Runtime[M]) LeadershipChanged() { wait.Wake(r.changed) }
 
 // Refresh brings all shards in line with Topics. It compares states instead of following events, so changes that were
 // merged or reordered on their way here do no harm. The caller must not hold the lock of a shard.

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"millrace/net/wait"
 )
 
 // Timer runs Fire under its shard's lock when it is due. All fields except at and index are guarded by that lock. A
@@ -69,7 +71,7 @@ func (sh *Shard) Arm(t *Timer, d time.Duration) {
 	head := t.index == 1
 	ts.mu.Unlock()
 	if head {
-		signal(ts.wake)
+		wait.Wake(ts.wake)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"millrace/broker/replica"
 	"millrace/net/server"
+	"millrace/net/wait"
 	"millrace/net/wire"
 	"millrace/replication"
 	"millrace/segment"
@@ -53,10 +54,7 @@ func (op *produceOp) awaitOpen(requested *wire.ProduceTopic, index int32) (*repl
 		if time.Since(op.r.Arrived) > minWait && (time.Now().After(op.deadline()) || op.memoryContended()) {
 			return t, nil, kerr.RequestTimedOut
 		}
-		select {
-		case <-changed:
-		case <-time.After(checkInterval):
-		}
+		wait.Sleep(changed, checkInterval)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"millrace/broker/metrics/condition"
 	"millrace/net/server"
+	"millrace/net/wait"
 	"millrace/segment/batch"
 )
 
@@ -41,16 +42,9 @@ func (w *Watch) Check(l *condition.List) {
 // Run samples the node's memory every second until ctx ends, and logs what is short. The heap is watched
 // only if the node has a memory limit.
 func (w *Watch) Run(ctx context.Context, hasLimit bool, log *slog.Logger) {
-	ticker := time.NewTicker(time.Second)
-	defer ticker.Stop()
 	var heap heapWatch
 	logged := map[condition.Condition]time.Time{}
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
+	for range wait.Ticks(ctx.Done(), time.Second) {
 		var l condition.List
 		now := time.Now()
 		if s := w.server.Load(); s != nil {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"millrace/net/wait"
 	"millrace/replication/quorum"
 )
 
@@ -43,7 +44,7 @@ func (p *publisher) run() {
 		p.mu.Unlock()
 		im, changed := p.current.watchImage()
 		for _, s := range subscribers {
-			if !s.hasSeen(im.Version) && !isClosed(p.stopping) {
+			if !s.hasSeen(im.Version) && !wait.IsClosed(p.stopping) {
 				p.call(s, im)
 			}
 		}
@@ -68,10 +69,7 @@ func (p *publisher) subscribe(from *Image, f func(prev, next *Image)) {
 	p.mu.Lock()
 	p.subscribers = append(p.subscribers, &subscriber{f, from})
 	p.mu.Unlock()
-	select {
-	case p.subscribed <- struct{}{}:
-	default:
-	}
+	wait.Wake(p.subscribed)
 }
 
 // await waits until every subscriber has seen version.
@@ -97,13 +95,4 @@ func (p *publisher) await(ctx context.Context, version int64) error {
 func (p *publisher) stop() {
 	p.stopOnce.Do(func() { close(p.stopping) })
 	<-p.done
-}
-
-func isClosed(ch <-chan struct{}) bool {
-	select {
-	case <-ch:
-		return true
-	default:
-		return false
-	}
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"millrace/net/wait"
 	"millrace/replication/election"
 )
 
@@ -28,12 +29,7 @@ func newFaultReporter() *faultReporter {
 }
 
 // wake makes the goroutine look for faults. It does not block.
-func (f *faultReporter) wake() {
-	select {
-	case f.due <- struct{}{}:
-	default:
-	}
-}
+func (f *faultReporter) wake() { wait.Wake(f.due) }
 
 func (f *faultReporter) close() {
 	f.cancel()

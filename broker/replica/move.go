@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/net/wait"
 	"millrace/replication"
 	"millrace/segment"
 	"millrace/segment/batch"
@@ -76,12 +77,7 @@ const (
 var errReplicaRemoved = errors.New("the metadata no longer lists the replica")
 
 func (m *move) logOptions() segment.LogOptions {
-	signal := func() {
-		select {
-		case m.progress <- struct{}{}:
-		default:
-		}
-	}
+	signal := func() { wait.Wake(m.progress) }
 	return segment.LogOptions{
 		TopicID: m.topic.id, Config: m.config,
 		OnDurable: func(int64) { signal() },
@@ -311,10 +307,8 @@ func (m *move) awaitDurable() error {
 
 // sleep waits for d or until the move is canceled.
 func (m *move) sleep(d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-m.ctx.Done():
+	if !wait.Sleep(m.ctx.Done(), d) {
 		return m.ctx.Err()
 	}
+	return nil
 }

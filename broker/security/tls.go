@@ -19,6 +19,7 @@ import (
 	"millrace/broker/metrics/condition"
 	"millrace/broker/preflight"
 	"millrace/net/tlsconf"
+	"millrace/net/wait"
 )
 
 // tlsReloadInterval is how often key stores and trust stores are compared with their files. Polling works for every
@@ -129,15 +130,8 @@ func (t *TLS) Of(name string) *tlsconf.Context {
 }
 
 func (l *listenerTLS) watch(running context.Context) {
-	tick := time.NewTicker(tlsReloadInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-running.Done():
-			return
-		case <-tick.C:
-			l.reload()
-		}
+	for range wait.Ticks(running.Done(), tlsReloadInterval) {
+		l.reload()
 	}
 }
 

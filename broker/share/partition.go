@@ -12,6 +12,7 @@ import (
 	"millrace/broker/share/sharestate"
 	"millrace/broker/share/window"
 	"millrace/net/fair"
+	"millrace/net/wait"
 	"millrace/replication"
 )
 
@@ -67,12 +68,7 @@ type waiter struct {
 	selective bool
 }
 
-func (w *waiter) signal() {
-	select {
-	case w.wake <- struct{}{}:
-	default:
-	}
-}
+func (w *waiter) signal() { wait.Wake(w.wake) }
 
 func newPartition(s *Service, group string, id partitionID, replica *replication.Partition, leaderEpoch int32) *partition {
 	p := &partition{

@@ -9,6 +9,7 @@ import (
 
 	"millrace/broker/share/window"
 	"millrace/net/server"
+	"millrace/net/wait"
 	"millrace/net/wire"
 )
 
@@ -167,7 +168,7 @@ func (s *Service) await(r *ackResult) {
 		select {
 		case <-r.stored:
 		case <-r.partition.life.Done():
-			if !isClosed(r.stored) {
+			if !wait.IsClosed(r.stored) {
 				r.failure = s.failure(r.partition.err())
 			}
 		}

@@ -18,6 +18,7 @@ import (
 	"millrace/broker/share/window"
 	"millrace/net/fair"
 	"millrace/net/server"
+	"millrace/net/wait"
 	"millrace/net/wire"
 	"millrace/replication"
 )
@@ -150,7 +151,7 @@ func (s *Service) find(x *session, id partitionID, load bool) (*partition, error
 	if g != nil {
 		p = g.partitions[id]
 	}
-	load = load && p == nil && !x.ended() && !isClosed(s.stopping)
+	load = load && p == nil && !x.ended() && !wait.IsClosed(s.stopping)
 	if load {
 		var held fair.Holding
 		err = s.bytes.Grow(&held, x.user, partitionBytes, 0)
@@ -192,15 +193,6 @@ func (s *Service) remove(p *partition, onlyIfUnused bool) bool {
 func (s *Service) removeIfEmpty(id string, g *group) {
 	if len(g.sessions) == 0 && len(g.partitions) == 0 {
 		delete(s.groups, id)
-	}
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"millrace/broker/share/window"
 	"millrace/net/fair"
 	"millrace/net/server"
+	"millrace/net/wait"
 )
 
 // The session epochs with a meaning of their own.
@@ -52,7 +53,7 @@ type session struct {
 	slot, bytes fair.Holding
 }
 
-func (x *session) ended() bool { return isClosed(x.done) }
+func (x *session) ended() bool { return wait.IsClosed(x.done) }
 
 // openSession starts a session that ends with conn. It replaces an earlier session of the member.
 func (s *Service) openSession(groupID, member string, conn *server.Conn) (*session, failure) {

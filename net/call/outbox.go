@@ -4,6 +4,8 @@ import (
 	"context"
 	"io"
 	"sync"
+
+	"millrace/net/wait"
 )
 
 const (
@@ -34,10 +36,7 @@ func (o *outbox) add(id uint64, m message) error {
 		return ErrTooLarge
 	}
 	o.frames = frames
-	select {
-	case o.queued <- struct{}{}:
-	default:
-	}
+	wait.Wake(o.queued)
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"millrace/net/fair"
+	"millrace/net/wait"
 )
 
 // Every connection from a listener counts against the limits of clients: in total, for its listener, for its address,
@@ -163,10 +164,7 @@ func (m *limits) leave(c *Conn) {
 	defer m.mu.Unlock()
 	m.release(c)
 	if m.open.Add(-1) == 0 {
-		select {
-		case m.empty <- struct{}{}:
-		default:
-		}
+		wait.Wake(m.empty)
 	}
 }
 

@@ -3,6 +3,8 @@ package server
 import (
 	"errors"
 	"time"
+
+	"millrace/net/wait"
 )
 
 var (
@@ -134,14 +136,7 @@ func (l *loop) stalled(c *Conn) bool {
 // tickLoops triggers a sweep on every loop at each tick, until stop is closed.
 func (s *Server) tickLoops() {
 	defer s.wg.Done()
-	t := time.NewTicker(s.o.tick())
-	defer t.Stop()
-	for {
-		select {
-		case <-s.stop:
-			return
-		case <-t.C:
-		}
+	for range wait.Ticks(s.stop, s.o.tick()) {
 		s.shortage.observe(time.Now(), s.inputUsage(), s.memoryWaiters())
 		s.accounts.prune()
 		s.tick()

@@ -141,16 +141,8 @@ func (s *Server) admit(ln *Listener, from netip.Addr) bool {
 	if s.o.Admit == nil {
 		return true
 	}
-	wait, ok := s.o.Admit(ln, from)
-	if !ok || wait <= 0 {
-		return ok
-	}
-	select {
-	case <-s.stop:
-		return false
-	case <-time.After(wait):
-		return true
-	}
+	delay, ok := s.o.Admit(ln, from)
+	return ok && (delay <= 0 || wait.Sleep(s.stop, delay))
 }
 
 // fileOf returns the connection's file descriptor. The kernel assigns the lowest free one, so the value is also a lower

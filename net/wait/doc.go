@@ -1,3 +1,3 @@
-// Package wait pauses a goroutine: for a given time, or before a retry. It has no state and starts no goroutines.
+// Package wait pauses and wakes goroutines. It has no state and starts no goroutines.
 // Until and ForSuccess poll a condition, and are for tests and benchmarks. The server waits for events instead.
 package wait

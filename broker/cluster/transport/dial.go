@@ -32,12 +32,7 @@ type voter struct {
 	refusedSince time.Time
 }
 
-func (v *voter) dialSoon() {
-	select {
-	case v.redial <- struct{}{}:
-	default:
-	}
-}
+func (v *voter) dialSoon() { wait.Wake(v.redial) }
 
 // keepConnected holds a connection to a voter until the voter is forgotten or the Transport is closed.
 func (t *Transport) keepConnected(v *voter, q Quorum) {

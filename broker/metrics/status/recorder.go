@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/extension"
+	"millrace/net/wait"
 )
 
 // Source is the node that a Recorder samples.
@@ -50,13 +51,8 @@ func (r *Recorder) Start(ctx context.Context, httpURL string) {
 	defer r.mu.Unlock()
 	r.httpURL, r.history.last = httpURL, first
 	go func() {
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(time.Until(time.Now().Add(Interval / 4).Truncate(Interval).Add(Interval))): // a short interval would give erratic rates
-				r.sample()
-			}
+		for wait.Sleep(ctx.Done(), time.Until(time.Now().Add(Interval/4).Truncate(Interval).Add(Interval))) { // a short interval would give erratic rates
+			r.sample()
 		}
 	}()
 }

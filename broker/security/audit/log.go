@@ -80,10 +80,7 @@ func (l *Log) Close(ctx context.Context) {
 	}
 	l.log.Error("failed to write the last audit events; writing them to this log instead")
 	l.cancel()
-	select {
-	case <-done:
-	case <-time.After(retryInterval): // a write to a file may hang
-	}
+	wait.Sleep(done, retryInterval) // a write to a file may hang
 }
 
 // Stats returns the counts since the start.
@@ -176,12 +173,7 @@ func (l *Log) failAs(u fair.User, f failure) {
 	l.wake()
 }
 
-func (l *Log) wake() {
-	select {
-	case l.reported <- struct{}{}:
-	default:
-	}
-}
+func (l *Log) wake() { wait.Wake(l.reported) }
 
 func (l *Log) run(d Destination) {
 	windows := time.NewTicker(window)
@@ -196,10 +188,7 @@ func (l *Log) run(d Destination) {
 			l.flush(d, true)
 			return
 		}
-		select {
-		case <-time.After(writeInterval):
-		case <-l.closing:
-		}
+		wait.Sleep(l.closing, writeInterval)
 	}
 }
 

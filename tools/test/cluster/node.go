@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/net/wait"
 	"millrace/tools/test/rig"
 )
 
@@ -120,15 +121,7 @@ func (n *node) awaitReady(ctx context.Context) error {
 
 // hasExited reports whether the process has exited although the test has not ended it. mu is held.
 func (n *node) hasExited() bool {
-	if n.process == nil || n.process.PID() == 0 {
-		return false
-	}
-	select {
-	case <-n.process.Ended():
-		return true
-	default:
-		return false
-	}
+	return n.process != nil && n.process.PID() != 0 && wait.IsClosed(n.process.Ended())
 }
 
 // supervise starts a process that has exited by itself again, after the remedy. It returns an error if there is none.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"millrace/net/wait"
 	"millrace/tools/test/rig"
 )
 
@@ -28,10 +29,8 @@ func (e *environment) runWithKills(ctx context.Context, app *rig.Process, out *o
 				return
 			}
 			steps++
-			select {
-			case <-stop:
+			if !wait.Sleep(stop, inputInterval) {
 				return
-			case <-time.After(inputInterval):
 			}
 		}
 	}()

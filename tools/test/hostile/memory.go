@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/net/wait"
 	"millrace/tools/test/rig"
 )
 
@@ -65,14 +66,7 @@ func newCgroup(name string) string {
 
 // sample follows the node's anonymous and shared memory. The kernel can reclaim the rest.
 func (l *memoryLimit) sample() {
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		select {
-		case <-l.stop:
-			return
-		case <-tick.C:
-		}
+	for range wait.Ticks(l.stop, 20*time.Millisecond) {
 		pid, _ := os.ReadFile(l.pidFile)
 		status, _ := os.ReadFile(filepath.Join("/proc", strings.TrimSpace(string(pid)), "status"))
 		var used int64

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/net/wait"
 	"millrace/tools/test/rig"
 )
 
@@ -74,10 +75,7 @@ func (q *quietUser) loop(ctx context.Context) {
 			q.logIn(ctx, int(turn)%len(q.cluster.Nodes))
 		}
 		q.running.Unlock()
-		select {
-		case q.turned <- struct{}{}:
-		default:
-		}
+		wait.Wake(q.turned)
 	}
 }
 

@@ -232,8 +232,6 @@ func fetchOffsets(ctx context.Context, adm *kadm.Client, group string) (kadm.Off
 // CatchUp waits until the group has committed the end offset of every partition, which shows that the group still makes
 // progress after the last crash.
 func (c *Consumer) CatchUp(ctx context.Context, adm *kadm.Client, ends map[int32]int64) error {
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
 	for {
 		at, err := c.Observe(ctx, adm, len(ends))
 		if err != nil && !kerr.IsRetriable(err) {
@@ -248,10 +246,8 @@ func (c *Consumer) CatchUp(ctx context.Context, adm *kadm.Client, ends map[int32
 		if err == nil && behind == 0 {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if Sleep(ctx, 50*time.Millisecond) != nil {
 			return fmt.Errorf("the group did not reach the end of the log: committed %v of %v", at, ends)
-		case <-tick.C:
 		}
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"millrace/net/wait"
 )
 
 // Process is a program that a test starts, kills and starts again. Call its methods from one goroutine.
@@ -71,12 +73,8 @@ func (p *Process) StayAlive(ctx context.Context, d time.Duration) error {
 
 // CheckRunning returns an error if the process has exited, and neither Kill nor Stop has been called.
 func (p *Process) CheckRunning() error {
-	select {
-	case <-p.ended:
-		if p.cmd != nil {
-			return p.unexpectedExit()
-		}
-	default:
+	if wait.IsClosed(p.ended) && p.cmd != nil {
+		return p.unexpectedExit()
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/net/wait"
 	"millrace/tools/test/rig/history"
 )
 
@@ -74,14 +75,7 @@ func NewProducer(addr, topic string, id int32, seed uint64, h *history.History, 
 // Run produces bursts until ctx ends. No other goroutine sends this producer's records, so their sequence numbers
 // follow the send order.
 func (p *Producer) Run(ctx context.Context, partitions int) {
-	tick := time.NewTicker(p.Pace.Every)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for range wait.Ticks(ctx.Done(), p.Pace.Every) {
 		for range p.rng.IntN(p.Pace.Burst + 1) {
 			p.send(int32(p.rng.IntN(partitions)))
 		}

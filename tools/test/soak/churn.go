@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/net/wait"
 	"millrace/tools/test/rig"
 )
 
@@ -38,14 +39,7 @@ type churn struct {
 
 // run loops until ctx ends. Failed deletions are retried later.
 func (c *churn) run(ctx context.Context) {
-	tick := time.NewTicker(churnEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for range wait.Ticks(ctx.Done(), churnEvery) {
 		name := fmt.Sprintf("%s%d", churnPrefix, c.next)
 		c.next++
 		c.mu.Lock()

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/net/wait"
 	"millrace/tools/test/rig"
 	"millrace/tools/test/rig/history"
 )
@@ -53,15 +54,8 @@ func isTombstone(version int64) bool { return version%tombstoneEvery == 0 }
 
 // run writes until ctx ends.
 func (k *keyed) run(ctx context.Context) {
-	tick := time.NewTicker(keyedEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-			k.send(rand.IntN(keys))
-		}
+	for range wait.Ticks(ctx.Done(), keyedEvery) {
+		k.send(rand.IntN(keys))
 	}
 }
 

@@ -4,10 +4,10 @@ import (
 	"context"
 	"math/rand/v2"
 	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"millrace/net/wait"
 	"millrace/tools/test/rig"
 )
 
@@ -29,14 +29,7 @@ func newTrimmer(addr string) *trimmer {
 
 // run loops until ctx ends.
 func (t *trimmer) run(ctx context.Context) {
-	tick := time.NewTicker(deleteRecordsEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for range wait.Ticks(ctx.Done(), deleteRecordsEvery) {
 		t.working.Lock()
 		// Errors are expected while the broker is down.
 		_ = t.trim(ctx, rand.Int32N(eventsPartitions))

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/net/wait"
 	"millrace/tools/test/rig"
 )
 
@@ -62,10 +63,8 @@ func (w *worker) stop() error {
 func awaitWith(workers []*worker, check func() error) error {
 	for deadline := time.Now().Add(rig.Patience); ; time.Sleep(50 * time.Millisecond) {
 		for _, w := range workers {
-			select {
-			case <-w.ended:
+			if wait.IsClosed(w.ended) {
 				return errors.Join(errors.New("a member has ended"), w.err)
-			default:
 			}
 		}
 		if err := check(); err == nil || time.Now().After(deadline) {

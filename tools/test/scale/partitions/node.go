@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/net/wait"
 	"millrace/segment/batch"
 	"millrace/tools/test/rig"
 )
@@ -159,10 +160,8 @@ func (n *node) longestWait(done <-chan struct{}) (worst time.Duration) {
 				worst = max(worst, time.Since(begin))
 			}
 		}
-		select {
-		case <-done:
+		if wait.IsClosed(done) {
 			return worst
-		default:
 		}
 	}
 }
