@@ -3,19 +3,17 @@ package hostile
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/klauspost/compress/zstd"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/segment/batch"
 	"millrace/tools/test/rig"
 )
 
@@ -118,8 +116,8 @@ func (d *tenantData) createTopics(ctx context.Context, c *cluster) error {
 }
 
 func (d *tenantData) storeBombs(ctx context.Context, c *cluster, client *kgo.Client) error {
-	small := batchOf(1000, func() kmsg.Record { return kmsg.Record{Key: []byte("k")} })
-	smallDelayed := batchOf(200, func() kmsg.Record { return kmsg.Record{Key: []byte("k"), Headers: delayedForADay} })
+	small := batchOf(1000, record{key: []byte("k")})
+	smallDelayed := batchOf(200, record{key: []byte("k"), headers: delayedForADay})
 	for _, topic := range []string{jobsTopic, expiringTopic, compactedTopic, largeTopic} {
 		batches := slices.Repeat([][]byte{small}, 30)
 		if topic == expiringTopic {
@@ -130,14 +128,14 @@ func (d *tenantData) storeBombs(ctx context.Context, c *cluster, client *kgo.Cli
 			batches = append(batches, d.bombs[b])
 		}
 		if topic == largeTopic {
-			batches = [][]byte{batchOf(1, func() kmsg.Record { return kmsg.Record{Value: bytes.Repeat([]byte{1}, 15<<20)} })}
+			batches = [][]byte{batchOf(1, record{value: bytes.Repeat([]byte{1}, 15<<20)})}
 		}
 		leader, err := leaderOf(ctx, c, topic)
 		if err != nil {
 			return err
 		}
-		for _, batch := range batches {
-			_, err := client.Broker(int(leader)).RetriableRequest(ctx, d.produce(topic, batch, 1))
+		for _, b := range batches {
+			_, err := client.Broker(int(leader)).RetriableRequest(ctx, d.produce(topic, b, 1))
 			if err != nil {
 				return fmt.Errorf("produce to %s: %w", topic, err)
 			}
@@ -192,41 +190,35 @@ func (d *tenantData) joinGroups(ctx context.Context, client *kgo.Client) error {
 	return err
 }
 
-var delayedForADay = []kmsg.Header{{Key: "millrace.delay.ms", Value: []byte("86400000")}}
+var delayedForADay = []batch.Header{{Key: "millrace.delay.ms", Value: []byte("86400000")}}
 
 func makeBombs() map[bomb][]byte {
 	huge := bytes.Repeat([]byte("a"), 60<<20)
-	with := func(key, value string) []kmsg.Header { return []kmsg.Header{{Key: key, Value: []byte(value)}} }
+	with := func(key, value string) []batch.Header { return []batch.Header{{Key: key, Value: []byte(value)}} }
 	delayed, key := delayedForADay, []byte("k")
-	one := func(r kmsg.Record) []byte { return batchOf(1, func() kmsg.Record { return r }) }
 	return map[bomb][]byte{
-		hugeValue:    one(kmsg.Record{Key: key, Value: huge}),
-		hugeKey:      one(kmsg.Record{Key: huge}),
-		hugeDelayed:  one(kmsg.Record{Key: key, Value: huge, Headers: delayed}),
-		hugeSchedule: one(kmsg.Record{Key: key, Value: huge, Headers: with("millrace.cron", "@every 1s")}),
-		manyHeaders:  one(kmsg.Record{Key: key, Headers: make([]kmsg.Header, 4<<20)}),
-		manyRecords:  batchOf(300_000, func() kmsg.Record { return kmsg.Record{Key: key} }),
-		manyDelayed:  batchOf(200_000, func() kmsg.Record { return kmsg.Record{Key: key, Headers: delayed} }),
+		hugeValue:    batchOf(1, record{key: key, value: huge}),
+		hugeKey:      batchOf(1, record{key: huge}),
+		hugeDelayed:  batchOf(1, record{key: key, value: huge, headers: delayed}),
+		hugeSchedule: batchOf(1, record{key: key, value: huge, headers: with("millrace.cron", "@every 1s")}),
+		manyHeaders:  batchOf(1, record{key: key, headers: make([]batch.Header, 4<<20)}),
+		manyRecords:  batchOf(300_000, record{key: key}),
+		manyDelayed:  batchOf(200_000, record{key: key, headers: delayed}),
 	}
 }
 
-// batchOf returns a zstd batch of n records.
-func batchOf(n int, record func() kmsg.Record) []byte {
-	var records, one []byte
-	for i := range n {
-		r := record()
-		r.OffsetDelta = int32(i)
-		one = r.AppendTo(one[:0])[1:] // without its length of 0
-		records = append(binary.AppendVarint(records, int64(len(one))), one...)
+type record struct {
+	key, value []byte
+	headers    []batch.Header
+}
+
+// batchOf returns a zstd batch of n copies of a record.
+func batchOf(n int, r record) []byte {
+	w, now := batch.NewBuilder(), time.Now().UnixMilli()
+	w.Codec, w.LeaderEpoch = batch.Zstd, 0
+	for range n {
+		w.Add(now, r.key, r.value, r.headers...)
 	}
-	encoder, _ := zstd.NewWriter(nil) // fails only for invalid options
-	now := time.Now().UnixMilli()
-	batch := kmsg.RecordBatch{
-		Magic: 2, Attributes: int16(kgo.CodecZstd), LastOffsetDelta: int32(n - 1), FirstTimestamp: now, MaxTimestamp: now,
-		ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, NumRecords: int32(n), Records: encoder.EncodeAll(records, nil),
-	}
-	b := batch.AppendTo(nil)
-	binary.BigEndian.PutUint32(b[8:], uint32(len(b)-12))
-	binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[21:], crc32.MakeTable(crc32.Castagnoli)))
+	b, _ := w.Build(nil) // fails only above 2 GiB
 	return b
 }
