@@ -189,12 +189,8 @@ func (r *rounds) finish(ctx context.Context, stop func()) error {
 		if err != nil {
 			return err
 		}
-		for p, end := range ends {
-			var failed error
-			r.found.Add(r.history.Check(p, 0, rig.ReadBack(ctx, r.o.Listen, topic, p, 0, end, &failed))...)
-			if failed != nil {
-				return r.broker.Explain(failed)
-			}
+		if err := r.found.CheckTopic(ctx, r.o.Listen, topic, r.history, ends); err != nil {
+			return r.broker.Explain(err)
 		}
 		return r.broker.Explain(r.consumer.CatchUp(ctx, adm, ends))
 	})

@@ -155,13 +155,6 @@ func (f *filler) check(ctx context.Context, found *rig.Findings) error {
 		if err != nil {
 			return err
 		}
-		for p, end := range ends {
-			var failed error
-			found.Add(f.h.Check(p, 0, rig.ReadBack(ctx, f.addr, f.topic, p, 0, end, &failed))...)
-			if failed != nil {
-				return failed
-			}
-		}
-		return nil
+		return found.CheckTopic(ctx, f.addr, f.topic, f.h, ends)
 	})
 }

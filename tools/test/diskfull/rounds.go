@@ -366,12 +366,8 @@ func (r *rounds) finish(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		for p, end := range ends {
-			var failed error
-			r.found.Add(r.history.Check(p, 0, rig.ReadBack(ctx, r.o.Listen, keptTopic, p, 0, end, &failed))...)
-			if failed != nil {
-				return failed
-			}
+		if err := r.found.CheckTopic(ctx, r.o.Listen, keptTopic, r.history, ends); err != nil {
+			return err
 		}
 		for group := range r.commits {
 			if err := r.committed(ctx, adm, group); err != nil {

@@ -14,24 +14,33 @@ import (
 
 // StartOffsets returns the log start offset of each partition.
 func StartOffsets(ctx context.Context, adm *kadm.Client, topic string) (map[int32]int64, error) {
-	listed, err := adm.ListStartOffsets(ctx, topic)
+	return listOffsets(ctx, "start", adm.ListStartOffsets, topic)
+}
+
+// EndOffsets returns the log end offset of each partition.
+func EndOffsets(ctx context.Context, adm *kadm.Client, topic string) (map[int32]int64, error) {
+	return listOffsets(ctx, "end", adm.ListEndOffsets, topic)
+}
+
+func listOffsets(ctx context.Context, which string, list func(context.Context, ...string) (kadm.ListedOffsets, error), topic string) (map[int32]int64, error) {
+	listed, err := list(ctx, topic)
 	if err = errors.Join(err, listed.Error()); err != nil {
-		return nil, fmt.Errorf("list start offsets: %w", err)
+		return nil, fmt.Errorf("list %s offsets: %w", which, err)
 	}
 	out := map[int32]int64{}
 	listed.Each(func(l kadm.ListedOffset) { out[l.Partition] = l.Offset })
 	return out, nil
 }
 
-// EndOffsets returns the log end offset of each partition.
-func EndOffsets(ctx context.Context, adm *kadm.Client, topic string) (map[int32]int64, error) {
-	listed, err := adm.ListEndOffsets(ctx, topic)
-	if err = errors.Join(err, listed.Error()); err != nil {
-		return nil, fmt.Errorf("list end offsets: %w", err)
+// CheckTopic reads each partition from offset 0 to its end, and records how it differs from the history.
+func (f *Findings) CheckTopic(ctx context.Context, addr, topic string, h *history.History, ends map[int32]int64) (failed error) {
+	for p, end := range ends {
+		f.Add(h.Check(p, 0, ReadBack(ctx, addr, topic, p, 0, end, &failed))...)
+		if failed != nil {
+			break
+		}
 	}
-	out := map[int32]int64{}
-	listed.Each(func(l kadm.ListedOffset) { out[l.Partition] = l.Offset })
-	return out, nil
+	return failed
 }
 
 // ReadBack yields a partition's records in [start, end), in the order the broker returns them. If reading stops early,

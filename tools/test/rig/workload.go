@@ -211,12 +211,8 @@ func (w *Workload) Finish(ctx context.Context) error {
 	w.stopReading()
 	w.reading.Wait()
 	w.consumer.Close()
-	for p, end := range ends {
-		var failed error
-		w.findings.Add(w.history.Check(p, 0, ReadBack(ctx, w.bootstrap, WorkloadTopic, p, 0, end, &failed))...)
-		if failed != nil {
-			return failed
-		}
+	if err := w.findings.CheckTopic(ctx, w.bootstrap, WorkloadTopic, w.history, ends); err != nil {
+		return err
 	}
 	return w.Failures()
 }
