@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -92,16 +94,12 @@ func (s *server) control(r request, req kmsg.Request) kmsg.Response {
 
 func apiVersions(resp *kmsg.ApiVersionsResponse) {
 	for key, newest := range served {
-		k := kmsg.NewApiVersionsResponseApiKey()
-		k.ApiKey, k.MaxVersion = key, newest
-		resp.ApiKeys = append(resp.ApiKeys, k)
+		resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key, MaxVersion: newest})
 	}
 }
 
 func (s *server) metadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) {
-	b := kmsg.NewMetadataResponseBroker()
-	b.NodeID, b.Host, b.Port = 1, s.host, s.port
-	resp.Brokers = append(resp.Brokers, b)
+	resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: 1, Host: s.host, Port: s.port})
 	resp.ControllerID, resp.ClusterID = 1, kmsg.StringPtr(clusterID)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -110,9 +108,7 @@ func (s *server) metadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse
 		names = append(names, strings.Clone(*t.Topic))
 	}
 	if req.Topics == nil {
-		for name := range s.topics {
-			names = append(names, name)
-		}
+		names = slices.Collect(maps.Keys(s.topics))
 	}
 	for _, name := range names {
 		t := kmsg.NewMetadataResponseTopic()

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -218,9 +219,7 @@ func (p *partition) end() int64 {
 // response has been sent from it.
 func (p *partition) close() {
 	p.mu.Lock()
-	if p.err == nil {
-		p.err = errClosed
-	}
+	p.err = cmp.Or(p.err, errClosed)
 	p.cond.Broadcast()
 	p.mu.Unlock()
 	_ = os.Remove(p.path)

@@ -85,9 +85,7 @@ func (o *Options) fetchRequests() []*kmsg.FetchRequest {
 			r := out[i%len(out)]
 			i++
 			if n := len(r.Topics); n == 0 || r.Topics[n-1].Topic != name {
-				t := kmsg.NewFetchRequestTopic()
-				t.Topic = name
-				r.Topics = append(r.Topics, t)
+				r.Topics = append(r.Topics, kmsg.FetchRequestTopic{Topic: name})
 			}
 			part := kmsg.NewFetchRequestTopicPartition()
 			part.Partition, part.PartitionMaxBytes = p, fetchPartitionBytes

@@ -5,7 +5,6 @@ import (
 	"io"
 	"runtime"
 	"slices"
-	"strings"
 	"text/tabwriter"
 )
 
@@ -182,10 +181,8 @@ func inScenarios(names ...string) func(row) bool {
 // withCommas formats 10000 as 10,000.
 func withCommas(n int) string {
 	s := fmt.Sprint(n)
-	var parts []string
-	for len(s) > 3 {
-		parts = append([]string{s[len(s)-3:]}, parts...)
-		s = s[:len(s)-3]
+	for i := len(s) - 3; i > 0; i -= 3 {
+		s = s[:i] + "," + s[i:]
 	}
-	return strings.Join(append([]string{s}, parts...), ",")
+	return s
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"os"
 	"runtime"
 
@@ -20,10 +21,7 @@ func raiseMaxProcs(cfg *config.Broker) (cores int) {
 	if os.Getenv("GOMAXPROCS") != "" {
 		return cores
 	}
-	loops := cfg.EventLoops
-	if loops == 0 {
-		loops = cores
-	}
+	loops := cmp.Or(cfg.EventLoops, cores)
 	runtime.GOMAXPROCS(cores + loops + segment.WriterThreads(cfg.LogEngine)*len(cfg.LogDirs) + server.DefaultReaders)
 	return cores
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -43,10 +45,7 @@ func readTopics(ctx context.Context, client *kgo.Client, names []string) (map[st
 	if err != nil || len(topics) == 0 {
 		return nil, err
 	}
-	existing := make([]string, 0, len(topics))
-	for name := range topics {
-		existing = append(existing, name)
-	}
+	existing := slices.Collect(maps.Keys(topics))
 	starts, startErr := kadm.NewClient(client).ListStartOffsets(ctx, existing...)
 	ends, endErr := kadm.NewClient(client).ListEndOffsets(ctx, existing...)
 	// If only some leaders have failed, the lag of their partitions is unknown.

@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -38,9 +39,7 @@ func Verify(path string, r *Report) error {
 // verifyLogDir checks the files of a log dir and each partition in it. It continues after errors and returns the first.
 func verifyLogDir(path string, entries []os.DirEntry, r *Report) (first error) {
 	note := func(err error) {
-		if first == nil {
-			first = err
-		}
+		first = cmp.Or(first, err)
 	}
 	ends := map[string]int64{}
 	for _, e := range entries {
@@ -80,9 +79,7 @@ func verifyLogDir(path string, entries []os.DirEntry, r *Report) (first error) {
 // could not be read. It continues after errors and returns the first.
 func verifyPartition(path string, entries []os.DirEntry, r *Report) (end int64, first error) {
 	note := func(err error) {
-		if first == nil {
-			first = err
-		}
+		first = cmp.Or(first, err)
 	}
 	epochs := epochCheck{}
 	beside := map[string][]string{} // files by segment

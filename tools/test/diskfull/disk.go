@@ -53,8 +53,7 @@ func runInside(flags uintptr, uids []syscall.SysProcIDMap) error {
 	}
 	cmd.SysProcAttr = attr
 	err = cmd.Run()
-	var ended *exec.ExitError
-	if errors.As(err, &ended) {
+	if ended, ok := errors.AsType[*exec.ExitError](err); ok {
 		return &exitError{max(ended.ExitCode(), 1)}
 	}
 	return err
@@ -120,9 +119,4 @@ func (b *ballast) topUp() error {
 }
 
 // remove deletes the file if it exists.
-func (b *ballast) remove() error {
-	if err := os.Remove(b.path); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	return nil
-}
+func (b *ballast) remove() error { return os.RemoveAll(b.path) }

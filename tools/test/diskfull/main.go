@@ -37,8 +37,7 @@ func parseOptions(args []string) (*options, error) {
 // Main runs the suite in a private mount namespace.
 func Main() {
 	if err := inNamespace(); err != nil {
-		var exit *exitError
-		if errors.As(err, &exit) {
+		if exit, ok := errors.AsType[*exitError](err); ok {
 			os.Exit(exit.code)
 		}
 		fmt.Fprintln(os.Stderr, "diskfull:", err)

@@ -1,6 +1,7 @@
 package grow
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -85,9 +86,7 @@ func (w *leaderWatch) currentExcuses() []partitionID {
 func (w *leaderWatch) fail(err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.found == nil {
-		w.found = err
-	}
+	w.found = cmp.Or(w.found, err)
 }
 
 func (w *leaderWatch) failure() error {

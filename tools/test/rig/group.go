@@ -116,8 +116,7 @@ func (c *Consumer) Run(ctx context.Context) {
 // noteLosses reports data loss detected by the client: the log ends before an offset that was already consumed.
 func (c *Consumer) noteLosses(fetches kgo.Fetches) {
 	fetches.EachError(func(_ string, partition int32, err error) {
-		var loss *kgo.ErrDataLoss
-		if errors.As(err, &loss) {
+		if _, lost := errors.AsType[*kgo.ErrDataLoss](err); lost {
 			c.found.Add(history.Violation{Kind: history.Lost, Partition: partition, Text: err.Error()})
 		}
 	})

@@ -2,6 +2,7 @@ package soak
 
 import (
 	"context"
+	"maps"
 	"math/rand/v2"
 	"sync"
 
@@ -78,11 +79,7 @@ func (t *trimmer) resume() { t.working.Unlock() }
 func (t *trimmer) answered() map[int32]int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	out := map[int32]int64{}
-	for p, at := range t.low {
-		out[p] = at
-	}
-	return out
+	return maps.Clone(t.low)
 }
 
 // askedFor returns the highest log start offset requested for a partition.

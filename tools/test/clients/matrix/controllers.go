@@ -5,7 +5,6 @@ import (
 	"crypto/x509/pkix"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -116,7 +115,7 @@ func (c *controllerCluster) start(ctx context.Context) error {
 
 func awaitReady(ctx context.Context, n *rig.Broker) error {
 	for {
-		if resp, err := http.Get("http://" + n.HTTP + "/readyz"); err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK {
+		if _, err := rig.Get(ctx, "http://"+n.HTTP+"/readyz"); err == nil {
 			return nil
 		}
 		if err := n.StayAlive(ctx, 50*time.Millisecond); err != nil {

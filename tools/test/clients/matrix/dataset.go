@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
@@ -41,10 +42,7 @@ func dataSet(start time.Time) []record {
 	}
 	random := make([]byte, 1_000_000)
 	for i, seed := 0, rand.NewPCG(1, 2); i < len(random); i += 8 {
-		word := seed.Uint64()
-		for j := range 8 {
-			random[i+j] = byte(word >> (8 * j))
-		}
+		binary.LittleEndian.PutUint64(random[i:], seed.Uint64())
 	}
 	text, empty := func(s string) []byte { return []byte(s) }, []byte{}
 	headers := [][]header{
@@ -85,8 +83,7 @@ func base64Text(b []byte) *string {
 	if b == nil {
 		return nil
 	}
-	s := base64.StdEncoding.EncodeToString(b)
-	return &s
+	return new(base64.StdEncoding.EncodeToString(b))
 }
 
 // text formats a key or value as clients print it.

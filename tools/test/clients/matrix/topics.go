@@ -1,6 +1,7 @@
 package matrix
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -50,12 +51,8 @@ func (m *matrix) createTopics(ctx context.Context, partitions int32, names ...st
 		return err
 	}
 	defer cl.Close()
-	maxBytes := "4194304"
-	created, err := kadm.NewClient(cl).CreateTopics(ctx, partitions, int16(m.nodes), map[string]*string{"max.message.bytes": &maxBytes}, names...)
-	if err == nil {
-		err = created.Error()
-	}
-	if err != nil {
+	created, err := kadm.NewClient(cl).CreateTopics(ctx, partitions, int16(m.nodes), map[string]*string{"max.message.bytes": new("4194304")}, names...)
+	if err = cmp.Or(err, created.Error()); err != nil {
 		return fmt.Errorf("create topics %s: %w", strings.Join(names, ", "), err)
 	}
 	return nil

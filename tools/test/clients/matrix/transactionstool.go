@@ -95,8 +95,7 @@ func (m *matrix) produceHanging(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	id := "hanging"
-	req := &kmsg.ProduceRequest{TransactionID: &id, Acks: -1, TimeoutMillis: 30_000,
+	req := &kmsg.ProduceRequest{TransactionID: new("hanging"), Acks: -1, TimeoutMillis: 30_000,
 		Topics: []kmsg.ProduceRequestTopic{{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: b}}}}}
 	resp, err := req.RequestWith(ctx, cl.Broker(int(metadata.Topics[0].Partitions[0].Leader)))
 	if err == nil {

@@ -95,13 +95,8 @@ func (m *matrix) startLoad(ctx context.Context, topic string) (stop func() (int6
 	stopping, ended := make(chan struct{}), make(chan error, 1)
 	var end int64
 	go func() {
-		for {
-			select {
-			case <-stopping:
-				ended <- nil
-				return
-			case <-time.After(100 * time.Millisecond):
-			}
+		defer close(ended)
+		for wait.Sleep(stopping, 100*time.Millisecond) {
 			if err := m.produceNumbers(ctx, topic, end, end+10); err != nil {
 				ended <- err
 				return

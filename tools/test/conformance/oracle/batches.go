@@ -2,6 +2,8 @@ package oracle
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/binary"
 	"fmt"
 	"hash/crc32"
 	"strconv"
@@ -74,13 +76,9 @@ func plain(n int) []byte { return batch{records: values(n)}.bytes() }
 
 // bytes encodes b.
 func (b batch) bytes() []byte {
-	if b.firstMs == 0 {
-		b.firstMs = epochMs
-	}
+	b.firstMs = cmp.Or(b.firstMs, epochMs)
 	body, last := encodeRecords(b.records)
-	if b.maxMs == 0 {
-		b.maxMs = b.firstMs + last
-	}
+	b.maxMs = cmp.Or(b.maxMs, b.firstMs+last)
 	if b.editRecords != nil {
 		body = b.editRecords(body)
 	}
@@ -89,14 +87,11 @@ func (b batch) bytes() []byte {
 		compressed = b.editStream(compressed)
 	}
 	rb := kmsg.RecordBatch{
-		PartitionLeaderEpoch: -1, Magic: 2, Attributes: b.attributes | codec,
+		PartitionLeaderEpoch: -1, Magic: cmp.Or(b.magic, 2), Attributes: b.attributes | codec,
 		LastOffsetDelta: int32(len(b.records)) - 1, FirstTimestamp: b.firstMs, MaxTimestamp: b.maxMs,
 		ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1,
 		NumRecords: int32(len(b.records)), Records: compressed,
 		Length: int32(batchHeader - batchPrefix + len(compressed)),
-	}
-	if b.magic != 0 {
-		rb.Magic = b.magic
 	}
 	if p := b.producer; p != nil {
 		rb.ProducerID, rb.ProducerEpoch, rb.FirstSequence = p.id, p.epoch, p.seq
@@ -111,10 +106,7 @@ func (b batch) bytes() []byte {
 
 // seal writes the right CRC.
 func seal(b []byte) {
-	crc := crc32.Checksum(b[crcEnd:], castagnoli)
-	for i := range 4 {
-		b[17+i] = byte(crc >> (24 - 8*i))
-	}
+	binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[crcEnd:], castagnoli))
 }
 
 // encodeRecords returns the records section and the largest timestamp delta.
@@ -149,7 +141,7 @@ func batchFields(dst []Field, path string, b []byte) []Field {
 		element := fmt.Sprintf("%s[%d]", path, i)
 		size := 0
 		if len(b) >= batchPrefix {
-			size = batchPrefix + int(int32(uint32(b[8])<<24|uint32(b[9])<<16|uint32(b[10])<<8|uint32(b[11])))
+			size = batchPrefix + int(int32(binary.BigEndian.Uint32(b[8:])))
 		}
 		if size < batchHeader || size > len(b) {
 			return append(dst, Field{element, fmt.Sprintf("%d bytes of a batch", len(b))})

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 )
 
@@ -67,20 +68,11 @@ func (d *Declared) reason(found Difference) string {
 func (d *Declared) gone(ran []string) []Difference {
 	var gone []Difference
 	for _, l := range d.lines {
-		if l.occurrences == 0 && speaksOf(l, ran) {
+		if l.occurrences == 0 && slices.ContainsFunc(ran, func(probe string) bool { return match(l.Probe, probe) }) {
 			gone = append(gone, l)
 		}
 	}
 	return gone
-}
-
-func speaksOf(d Difference, probes []string) bool {
-	for _, p := range probes {
-		if match(d.Probe, p) {
-			return true
-		}
-	}
-	return false
 }
 
 // compare returns the fields in which two answers to one probe differ, in the order

@@ -41,7 +41,7 @@ func commitProbes() []Probe {
 			}
 		}),
 		stored("metadata", func(r *Run, g, topic string, _ [16]byte) {
-			for _, m := range []*string{ptr("note"), ptr(""), nil, ptr(strings.Repeat("m", 4096)), ptr(strings.Repeat("m", 4097)), ptr("ü")} {
+			for _, m := range []*string{new("note"), new(""), nil, new(strings.Repeat("m", 4096)), new(strings.Repeat("m", 4097)), new("ü")} {
 				req := commit(g, topic, 0, 5)
 				req.Topics[0].Partitions[0].Metadata = m
 				label := "null"
@@ -86,7 +86,7 @@ func commitProbes() []Probe {
 			r.askAny("generation without member", 8, req)
 			r.askAny("empty group", 8, commit("", topic, 0, 1))
 			req = commit(g, topic, 0, 1)
-			req.InstanceID = ptr("i")
+			req.InstanceID = new("i")
 			r.askAny("instance", 8, req)
 		}),
 		stored("into-live-group", func(r *Run, g, topic string, _ [16]byte) {
@@ -101,7 +101,7 @@ func commitProbes() []Probe {
 			other.id = "bogus"
 			other.commit("bogus member", topic, 4)
 			other = *m
-			other.instance = ptr("i")
+			other.instance = new("i")
 			other.commit("bogus instance", topic, 4)
 			read(r, "then", g, topic)
 			m.leave("leave")
@@ -198,7 +198,7 @@ func fetchCommittedProbes() []Probe {
 		}),
 		with("by-member", func(r *Run, g, topic string, _ [16]byte) {
 			req := committed(9, g, topic, 0)
-			req.Groups[0].MemberID, req.Groups[0].MemberEpoch = ptr("stranger"), 3
+			req.Groups[0].MemberID, req.Groups[0].MemberEpoch = new("stranger"), 3
 			r.askAny("stranger", 9, req)
 		}),
 		with("by-topic-id", func(r *Run, g, topic string, id [16]byte) {

@@ -154,65 +154,65 @@ func configProbes() []Probe {
 
 func incrementalProbes() []Probe {
 	return []Probe{
-		alters("set-and-delete", change{"retention.ms", opSet, ptr("1000")}, change{"retention.ms", opDel, nil}),
-		alters("set-default-value", change{"max.message.bytes", opSet, ptr("1048588")}),
+		alters("set-and-delete", change{"retention.ms", opSet, new("1000")}, change{"retention.ms", opDel, nil}),
+		alters("set-default-value", change{"max.message.bytes", opSet, new("1048588")}),
 		alters("set-null", change{"retention.ms", opSet, nil}),
-		alters("unknown-key", change{"no.such.key", opSet, ptr("1")}, change{"no.such.key", opDel, nil}),
-		alters("bad-values", change{"retention.ms", opSet, ptr("x")}, change{"segment.bytes", opSet, ptr("-5")},
-			change{"cleanup.policy", opSet, ptr("burn")}, change{"min.insync.replicas", opSet, ptr("0")},
-			change{"min.cleanable.dirty.ratio", opSet, ptr("2")}, change{"message.timestamp.type", opSet, ptr("Never")},
-			change{"compression.type", opSet, ptr("rar")}, change{"preallocate", opSet, ptr("1")},
-			change{"retention.bytes", opSet, ptr("-3")}, change{"index.interval.bytes", opSet, ptr("-1")},
-			change{"compression.gzip.level", opSet, ptr("42")}, change{"compression.lz4.level", opSet, ptr("0")},
-			change{"compression.zstd.level", opSet, ptr("100")}, change{"retention.ms", opSet, ptr("")},
-			change{"leader.replication.throttled.replicas", opSet, ptr("x")}),
-		alters("append-to-list", change{"cleanup.policy", opAdd, ptr("compact")}),
-		alters("append-twice", change{"cleanup.policy", opAdd, ptr("delete")}),
-		alters("subtract-from-list", change{"cleanup.policy", opSet, ptr("compact,delete")}, change{"cleanup.policy", opSub, ptr("delete")}),
-		alters("subtract-what-is-not-there", change{"cleanup.policy", opSub, ptr("compact")}),
-		alters("append-to-long", change{"retention.ms", opAdd, ptr("1")}, change{"retention.ms", opSub, ptr("1")}),
-		alters("append-bad", change{"cleanup.policy", opAdd, ptr("burn")}),
-		alters("operation-9", change{"retention.ms", 9, ptr("1")}),
-		alters("compression-levels", change{"compression.type", opSet, ptr("zstd")}, change{"compression.zstd.level", opSet, ptr("9")}),
-		alters("timestamp-type", change{"message.timestamp.type", opSet, ptr("LogAppendTime")}),
-		alters("remote", change{"remote.storage.enable", opSet, ptr("true")}, change{"remote.storage.enable", opSet, ptr("false")}),
-		alters("local-retention", change{"local.retention.ms", opSet, ptr("100")}, change{"local.retention.bytes", opSet, ptr("-2")}),
+		alters("unknown-key", change{"no.such.key", opSet, new("1")}, change{"no.such.key", opDel, nil}),
+		alters("bad-values", change{"retention.ms", opSet, new("x")}, change{"segment.bytes", opSet, new("-5")},
+			change{"cleanup.policy", opSet, new("burn")}, change{"min.insync.replicas", opSet, new("0")},
+			change{"min.cleanable.dirty.ratio", opSet, new("2")}, change{"message.timestamp.type", opSet, new("Never")},
+			change{"compression.type", opSet, new("rar")}, change{"preallocate", opSet, new("1")},
+			change{"retention.bytes", opSet, new("-3")}, change{"index.interval.bytes", opSet, new("-1")},
+			change{"compression.gzip.level", opSet, new("42")}, change{"compression.lz4.level", opSet, new("0")},
+			change{"compression.zstd.level", opSet, new("100")}, change{"retention.ms", opSet, new("")},
+			change{"leader.replication.throttled.replicas", opSet, new("x")}),
+		alters("append-to-list", change{"cleanup.policy", opAdd, new("compact")}),
+		alters("append-twice", change{"cleanup.policy", opAdd, new("delete")}),
+		alters("subtract-from-list", change{"cleanup.policy", opSet, new("compact,delete")}, change{"cleanup.policy", opSub, new("delete")}),
+		alters("subtract-what-is-not-there", change{"cleanup.policy", opSub, new("compact")}),
+		alters("append-to-long", change{"retention.ms", opAdd, new("1")}, change{"retention.ms", opSub, new("1")}),
+		alters("append-bad", change{"cleanup.policy", opAdd, new("burn")}),
+		alters("operation-9", change{"retention.ms", 9, new("1")}),
+		alters("compression-levels", change{"compression.type", opSet, new("zstd")}, change{"compression.zstd.level", opSet, new("9")}),
+		alters("timestamp-type", change{"message.timestamp.type", opSet, new("LogAppendTime")}),
+		alters("remote", change{"remote.storage.enable", opSet, new("true")}, change{"remote.storage.enable", opSet, new("false")}),
+		alters("local-retention", change{"local.retention.ms", opSet, new("100")}, change{"local.retention.bytes", opSet, new("-2")}),
 		{Name: "alter-same-key-twice", Rules: configRules, Play: func(r *Run) {
 			topic, _ := r.topic("t", 1)
-			r.askAny("answer", 1, incrementalAlter(topicResource, topic, change{"retention.ms", opSet, ptr("1")}, change{"retention.ms", opSet, ptr("2")}))
+			r.askAny("answer", 1, incrementalAlter(topicResource, topic, change{"retention.ms", opSet, new("1")}, change{"retention.ms", opSet, new("2")}))
 		}},
 		{Name: "alter-one-bad-of-two", Rules: configRules, Play: func(r *Run) {
 			topic, _ := r.topic("t", 1)
-			r.askAny("answer", 1, incrementalAlter(topicResource, topic, change{"retention.ms", opSet, ptr("1")}, change{"segment.bytes", opSet, ptr("x")}))
+			r.askAny("answer", 1, incrementalAlter(topicResource, topic, change{"retention.ms", opSet, new("1")}, change{"segment.bytes", opSet, new("x")}))
 			r.askAny("nothing changed", 4, describeConfigs(topicResource, topic, "retention.ms", "segment.bytes"))
 		}},
 		{Name: "alter-validate-only", Rules: configRules, Play: func(r *Run) {
 			topic, _ := r.topic("t", 1)
-			req := incrementalAlter(topicResource, topic, change{"retention.ms", opSet, ptr("1")})
+			req := incrementalAlter(topicResource, topic, change{"retention.ms", opSet, new("1")})
 			req.ValidateOnly = true
 			r.askAny("answer", 1, req)
 			r.askAny("nothing changed", 4, describeConfigs(topicResource, topic, "retention.ms"))
 			r.askAny("v0", 0, req)
 		}},
 		{Name: "alter-unknown-things", Rules: configRules, Play: func(r *Run) {
-			set := change{"retention.ms", opSet, ptr("1")}
+			set := change{"retention.ms", opSet, new("1")}
 			r.askAny("topic", 1, incrementalAlter(topicResource, r.Name("none"), set))
 			r.askAny("bad topic name", 1, incrementalAlter(topicResource, "a/b", set))
 			r.askAny("empty topic name", 1, incrementalAlter(topicResource, "", set))
-			r.askAny("broker 9", 1, incrementalAlter(brokerResource, "9", change{"log.retention.ms", opSet, ptr("1")}))
+			r.askAny("broker 9", 1, incrementalAlter(brokerResource, "9", change{"log.retention.ms", opSet, new("1")}))
 			r.askAny("broker x", 1, incrementalAlter(brokerResource, "x", set))
 			r.askAny("kind 77", 1, incrementalAlter(77, "x", set))
 			r.askAny("no changes", 1, incrementalAlter(topicResource, r.Name("none")))
 		}},
 		{Name: "alter-resource-twice", Rules: configRules, Play: func(r *Run) {
 			topic, _ := r.topic("t", 1)
-			req := incrementalAlter(topicResource, topic, change{"retention.ms", opSet, ptr("1")})
+			req := incrementalAlter(topicResource, topic, change{"retention.ms", opSet, new("1")})
 			req.Resources = append(req.Resources, req.Resources[0])
 			r.askAny("answer", 1, req)
 		}},
 		{Name: "alter-broker-dynamic", Alone: true, Rules: configRules, Play: func(r *Run) {
 			topic, _ := r.topic("t", 1)
-			r.askAny("set", 1, incrementalAlter(brokerResource, "", change{"message.max.bytes", opSet, ptr("2000000")}))
+			r.askAny("set", 1, incrementalAlter(brokerResource, "", change{"message.max.bytes", opSet, new("2000000")}))
 			defer func() { // whatever happens: other probes look at the default
 				r.askAny("delete", 1, incrementalAlter(brokerResource, "", change{"message.max.bytes", opDel, nil}))
 			}()
@@ -222,9 +222,9 @@ func incrementalProbes() []Probe {
 			})
 			r.askAny("topic sees it", 4, describeConfigs(topicResource, topic, "max.message.bytes"))
 			r.askAny("broker sees it", 4, describeConfigs(brokerResource, "1", "message.max.bytes"))
-			r.askAny("static", 1, incrementalAlter(brokerResource, "1", change{"node.id", opSet, ptr("3")}))
-			r.askAny("bad", 1, incrementalAlter(brokerResource, "1", change{"message.max.bytes", opSet, ptr("x")}))
-			unknown := incrementalAlter(brokerResource, "1", change{"no.such.key", opSet, ptr("1")})
+			r.askAny("static", 1, incrementalAlter(brokerResource, "1", change{"node.id", opSet, new("3")}))
+			r.askAny("bad", 1, incrementalAlter(brokerResource, "1", change{"message.max.bytes", opSet, new("x")}))
+			unknown := incrementalAlter(brokerResource, "1", change{"no.such.key", opSet, new("1")})
 			unknown.ValidateOnly = true
 			r.askAny("unknown key", 1, unknown)
 		}},
@@ -236,7 +236,7 @@ func alterProbes() []Probe {
 		req := kmsg.NewPtrAlterConfigsRequest()
 		res := kmsg.AlterConfigsRequestResource{ResourceType: kind, ResourceName: name}
 		for i := 0; i+1 < len(kv); i += 2 {
-			res.Configs = append(res.Configs, kmsg.AlterConfigsRequestResourceConfig{Name: kv[i], Value: ptr(kv[i+1])})
+			res.Configs = append(res.Configs, kmsg.AlterConfigsRequestResourceConfig{Name: kv[i], Value: new(kv[i+1])})
 		}
 		req.Resources = append(req.Resources, res)
 		return req

@@ -25,7 +25,7 @@ func (g *heartbeatGroup) consumer(id string) *consumerMember { return &consumerM
 // joinRequest asks for the range assignor, whose result is determined by the member IDs.
 func (m *consumerMember) joinRequest() *consumerHeartbeat {
 	return &consumerHeartbeat{
-		Group: m.g.id, MemberID: m.id, RebalanceTimeoutMillis: 60000, ServerAssignor: ptr("range"),
+		Group: m.g.id, MemberID: m.id, RebalanceTimeoutMillis: 60000, ServerAssignor: new("range"),
 		SubscribedTopicNames: []string{m.g.topic}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
 	}
 }
@@ -158,10 +158,10 @@ func consumerGroupProbes() []Probe {
 				g.describeConsumers("subscribed")
 			}
 			req := a.request(a.epoch)
-			req.RackID = ptr("r")
+			req.RackID = new("r")
 			a.ask("rack", req)
 			req = a.request(a.epoch)
-			req.ServerAssignor = ptr("uniform")
+			req.ServerAssignor = new("uniform")
 			a.ask("assignor", req)
 			g.describeConsumers("at the end")
 		}),
@@ -236,19 +236,19 @@ func invalidConsumerHeartbeats(r *Run, g *heartbeatGroup) {
 		{"empty group", func(q *consumerHeartbeat) { q.Group = "" }},
 		{"blank group", func(q *consumerHeartbeat) { q.Group = " " }},
 		{"empty member", func(q *consumerHeartbeat) { q.MemberID = "" }},
-		{"empty instance", func(q *consumerHeartbeat) { q.InstanceID = ptr("") }},
-		{"empty rack", func(q *consumerHeartbeat) { q.RackID = ptr("") }},
+		{"empty instance", func(q *consumerHeartbeat) { q.InstanceID = new("") }},
+		{"empty rack", func(q *consumerHeartbeat) { q.RackID = new("") }},
 		{"no rebalance timeout", func(q *consumerHeartbeat) { q.RebalanceTimeoutMillis = -1 }},
 		{"null partitions", func(q *consumerHeartbeat) { q.Topics = nil }},
 		{"owns partitions", func(q *consumerHeartbeat) {
 			q.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{{TopicID: g.topicID, Partitions: []int32{0}}}
 		}},
 		{"no subscription", func(q *consumerHeartbeat) { q.SubscribedTopicNames = nil }},
-		{"unknown assignor", func(q *consumerHeartbeat) { q.ServerAssignor = ptr("sticky") }},
-		{"empty assignor", func(q *consumerHeartbeat) { q.ServerAssignor = ptr("") }},
+		{"unknown assignor", func(q *consumerHeartbeat) { q.ServerAssignor = new("sticky") }},
+		{"empty assignor", func(q *consumerHeartbeat) { q.ServerAssignor = new("") }},
 		{"epoch -3", func(q *consumerHeartbeat) { q.MemberEpoch = -3 }},
 		{"static leave without instance", func(q *consumerHeartbeat) { q.MemberEpoch = staticLeaveEpoch }},
-		{"bad regex", func(q *consumerHeartbeat) { q.SubscribedTopicRegex = ptr("[") }},
+		{"bad regex", func(q *consumerHeartbeat) { q.SubscribedTopicRegex = new("[") }},
 	})
 	g.noteListed("no group was created", nil, nil)
 	req := g.consumer("a").joinRequest()
@@ -280,7 +280,7 @@ func staticConsumer(r *Run, g *heartbeatGroup) {
 	g.describeConsumers("empty")
 	a.ask("a returns", static("i", a.joinRequest()))
 	r.askAny("removed by an administrator", 5, &kmsg.LeaveGroupRequest{Group: g.id, Members: []kmsg.LeaveGroupRequestMember{
-		{InstanceID: ptr("i")},
+		{InstanceID: new("i")},
 	}})
 	g.describeConsumers("removed")
 }
@@ -299,7 +299,7 @@ func consumerCommits(r *Run, g *heartbeatGroup) {
 	req.Generation = a.epoch
 	r.askAny("current epoch, revoked partition", 9, req)
 	g.commitAs("before the assignment", 9, "a", first-1)
-	g.fetchOffsetAs("fetch with previous epoch", ptr("a"), first)
+	g.fetchOffsetAs("fetch with previous epoch", new("a"), first)
 }
 
 // consumerRegex records no epochs, which depend on when the broker finishes matching the expression.
@@ -316,15 +316,15 @@ func consumerRegex(r *Run, g *heartbeatGroup) {
 	r.settled()
 	a := g.consumer("a")
 	req := a.joinRequest()
-	req.SubscribedTopicNames, req.SubscribedTopicRegex = nil, ptr(r.Name("[tu]"))
+	req.SubscribedTopicNames, req.SubscribedTopicRegex = nil, new(r.Name("[tu]"))
 	r.Note("join", errorName(a.send("join", req).ErrorCode))
 	a.awaitTopics("matched", 2)
 	noteAssigned("matched")
 	g.deleteOffset("delete offset of a matched topic", g.topic)
 	req = a.request(a.epoch)
-	req.SubscribedTopicRegex = ptr("(")
+	req.SubscribedTopicRegex = new("(")
 	a.ask("bad regex", req)
-	req.SubscribedTopicRegex, req.SubscribedTopicNames = ptr(""), []string{g.topic}
+	req.SubscribedTopicRegex, req.SubscribedTopicNames = new(""), []string{g.topic}
 	r.Note("remove regex", errorName(a.send("remove regex", req).ErrorCode))
 	a.awaitTopics("removed", 1)
 	noteAssigned("removed")

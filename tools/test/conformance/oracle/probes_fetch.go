@@ -112,7 +112,7 @@ func fetchProbes() []Probe {
 		}),
 		reads("cluster-id", func(r *Run, topic string, id [16]byte) {
 			req := fetchFrom(topic, 0)
-			req.Topics[0].TopicID, req.ClusterID = id, ptr("no-such-cluster")
+			req.Topics[0].TopicID, req.ClusterID = id, new("no-such-cluster")
 			r.askAny("answer", 13, req)
 		}),
 	}

@@ -81,12 +81,12 @@ func groupConfigProbes() []Probe {
 		{Name: "configs-group-values", Play: func(r *Run) { validateConfigs(r, groupResource, groupConfigValues) }},
 		{Name: "configs-group-life-cycle", Rules: configRules, Play: func(r *Run) {
 			configLifeCycle(r, groupResource,
-				change{"consumer.session.timeout.ms", opSet, ptr("50000")}, change{"share.auto.offset.reset", opSet, ptr("earliest")})
+				change{"consumer.session.timeout.ms", opSet, new("50000")}, change{"share.auto.offset.reset", opSet, new("earliest")})
 		}},
 		{Name: "configs-client-metrics-values", Play: func(r *Run) { validateConfigs(r, clientMetricsResource, clientMetricsValues) }},
 		// A subscription changes what other probes see in ListConfigResources and GetTelemetrySubscriptions.
 		{Name: "configs-client-metrics-life-cycle", Rules: configRules, Alone: true, Play: func(r *Run) {
-			configLifeCycle(r, clientMetricsResource, change{"interval.ms", opSet, ptr("1000")}, change{"metrics", opSet, ptr("a.,b.")})
+			configLifeCycle(r, clientMetricsResource, change{"interval.ms", opSet, new("1000")}, change{"metrics", opSet, new("a.,b.")})
 			r.askAny("describe empty name", 4, describeConfigs(clientMetricsResource, ""))
 		}},
 	}

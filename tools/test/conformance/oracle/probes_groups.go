@@ -87,7 +87,7 @@ func (m *member) sync(label string, work map[string]string) {
 func (m *member) syncRequest(work map[string]string) *kmsg.SyncGroupRequest {
 	req := kmsg.NewPtrSyncGroupRequest()
 	req.Group, req.MemberID, req.Generation, req.InstanceID = m.g.id, m.id, m.generation, m.instance
-	req.ProtocolType, req.Protocol = ptr("consumer"), ptr("range")
+	req.ProtocolType, req.Protocol = new("consumer"), new("range")
 	for id, w := range work {
 		req.GroupAssignment = append(req.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: id, MemberAssignment: []byte(w)})
 	}
@@ -103,9 +103,7 @@ func (m *member) beat(label string) {
 func (m *member) leave(label string) {
 	req := kmsg.NewPtrLeaveGroupRequest()
 	req.Group = m.g.id
-	lm := kmsg.NewLeaveGroupRequestMember()
-	lm.MemberID, lm.InstanceID, lm.Reason = m.id, m.instance, ptr("done")
-	req.Members = append(req.Members, lm)
+	req.Members = append(req.Members, kmsg.LeaveGroupRequestMember{MemberID: m.id, InstanceID: m.instance, Reason: new("done")})
 	m.g.r.askAnyOn(m.c, label, 5, req)
 }
 
@@ -182,8 +180,8 @@ func groupProbes() []Probe {
 			try("session too long", func(req *kmsg.JoinGroupRequest) { req.SessionTimeoutMillis = 1800001 })
 			try("session negative", func(req *kmsg.JoinGroupRequest) { req.SessionTimeoutMillis = -1 })
 			try("empty group", func(req *kmsg.JoinGroupRequest) { req.Group = "" })
-			try("empty instance", func(req *kmsg.JoinGroupRequest) { req.InstanceID = ptr("") })
-			try("bad instance", func(req *kmsg.JoinGroupRequest) { req.InstanceID = ptr("a b") })
+			try("empty instance", func(req *kmsg.JoinGroupRequest) { req.InstanceID = new("") })
+			try("bad instance", func(req *kmsg.JoinGroupRequest) { req.InstanceID = new("a b") })
 		}),
 		group("beats-refused", func(r *Run, g *groupStory) {
 			m := g.stable()
@@ -215,8 +213,8 @@ func groupProbes() []Probe {
 			try("again", func(*kmsg.SyncGroupRequest) {})
 			try("later generation", func(req *kmsg.SyncGroupRequest) { req.Generation++ })
 			try("bogus member", func(req *kmsg.SyncGroupRequest) { req.MemberID = "bogus" })
-			try("other type", func(req *kmsg.SyncGroupRequest) { req.ProtocolType = ptr("connect") })
-			try("other protocol", func(req *kmsg.SyncGroupRequest) { req.Protocol = ptr("sticky") })
+			try("other type", func(req *kmsg.SyncGroupRequest) { req.ProtocolType = new("connect") })
+			try("other protocol", func(req *kmsg.SyncGroupRequest) { req.Protocol = new("sticky") })
 			try("null type and protocol", func(req *kmsg.SyncGroupRequest) { req.ProtocolType, req.Protocol = nil, nil })
 			try("unknown group", func(req *kmsg.SyncGroupRequest) { req.Group = r.Name("none") })
 			try("empty group", func(req *kmsg.SyncGroupRequest) { req.Group = "" })
@@ -237,7 +235,7 @@ func groupProbes() []Probe {
 			leave("unknown group v5", 5, func(req *kmsg.LeaveGroupRequest) { req.Group = r.Name("none") })
 			leave("empty group", 5, func(req *kmsg.LeaveGroupRequest) { req.Group = "" })
 			leave("nobody", 5, func(req *kmsg.LeaveGroupRequest) { req.Members = nil })
-			leave("bogus instance", 5, func(req *kmsg.LeaveGroupRequest) { req.Members[0].InstanceID = ptr("x") })
+			leave("bogus instance", 5, func(req *kmsg.LeaveGroupRequest) { req.Members[0].InstanceID = new("x") })
 			leave("one of two", 5, func(req *kmsg.LeaveGroupRequest) {
 				req.Members = append(req.Members, kmsg.LeaveGroupRequestMember{MemberID: m.id})
 			})
@@ -418,7 +416,7 @@ func (g *groupStory) describeAnyOrder(label string) {
 func staticProbes() []Probe {
 	static := func(g *groupStory, instance string) *member {
 		m := g.newMember()
-		m.instance = ptr(g.r.Name(instance))
+		m.instance = new(g.r.Name(instance))
 		return m
 	}
 	return []Probe{
@@ -443,7 +441,7 @@ func staticProbes() []Probe {
 			m.join("join")
 			m.sync("sync", map[string]string{m.id: "work"})
 			wrong := *m
-			wrong.instance = ptr(r.Name("j"))
+			wrong.instance = new(r.Name("j"))
 			wrong.beat("instance unknown")
 			wrong.id = "bogus"
 			wrong.instance = m.instance

@@ -96,7 +96,7 @@ func softwareNames() []Probe {
 			r.Note("lists keys", len(resp.ApiKeys) > 0)
 		}}
 	}
-	return append(probes, cluster("another-cluster", ptr("no-such-cluster"), -1), cluster("another-node", nil, 77), cluster("this-node", nil, 1))
+	return append(probes, cluster("another-cluster", new("no-such-cluster"), -1), cluster("another-node", nil, 77), cluster("this-node", nil, 1))
 }
 
 // notKafka: bytes of other protocols and broken lengths.
@@ -172,7 +172,7 @@ func oddFrames() []Probe {
 			r.announced("answer", r.Conn(), 1)
 		}},
 		{Name: "frame-client-id-long", Play: func(r *Run) {
-			r.Conn().Write(sized(appendHeader(nil, header{apiVersionsKey, 0, 1, ptr(strings.Repeat("x", 32767)), false})))
+			r.Conn().Write(sized(appendHeader(nil, header{apiVersionsKey, 0, 1, new(strings.Repeat("x", 32767)), false})))
 			r.announced("answer", r.Conn(), 1)
 		}},
 		{Name: "frame-correlation-negative", Play: func(r *Run) {

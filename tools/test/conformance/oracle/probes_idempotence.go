@@ -92,7 +92,7 @@ func producerIDProbes() []Probe {
 		}},
 		{Name: "initproducerid-empty-transactional-id", Rules: rules, Play: func(r *Run) {
 			req := kmsg.NewPtrInitProducerIDRequest()
-			req.ProducerID, req.ProducerEpoch, req.TransactionalID = -1, -1, ptr("")
+			req.ProducerID, req.ProducerEpoch, req.TransactionalID = -1, -1, new("")
 			req.TransactionTimeoutMillis = 60000
 			r.askAny("answer", 4, req)
 		}},

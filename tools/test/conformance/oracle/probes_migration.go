@@ -13,7 +13,7 @@ import (
 // instance ID, so the assignment does not depend on the generated member ID.
 func (g *heartbeatGroup) classicConsumer() *member {
 	m := g.newMember()
-	m.instance = ptr("classic")
+	m.instance = new("classic")
 	g.subscribeClassic(m)
 	return m
 }
@@ -49,7 +49,7 @@ func (g *heartbeatGroup) syncClassic(label string, m *member, partitions ...int3
 func (g *heartbeatGroup) staticConsumer(label string) *consumerMember {
 	m := g.consumer("a")
 	req := m.joinRequest()
-	req.InstanceID = ptr("consumer")
+	req.InstanceID = new("consumer")
 	m.ask(label, req)
 	return m
 }
@@ -111,7 +111,7 @@ func migrationProbes() []Probe {
 			req.ProtocolType = "connect"
 			r.askAny("member with another protocol type", 9, req)
 			other := g.classicConsumer()
-			other.instance, other.protocols[0].Name = ptr("other"), "sticky"
+			other.instance, other.protocols[0].Name = new("other"), "sticky"
 			other.join("no common protocol")
 			g.newMember().beat("beat of a stranger")
 			a.beat("consumer is told to revoke")

@@ -204,7 +204,7 @@ func produceStories() []Probe {
 		{Name: "produce-transactional-id", Rules: produceRules, Play: func(r *Run) {
 			topic, _ := r.topic("t", 1)
 			req := produceTo(topic, 0, plain(1))
-			req.TransactionID = ptr(r.Name("tx"))
+			req.TransactionID = new(r.Name("tx"))
 			r.askAny("plain batch", 9, req)
 		}},
 		{Name: "produce-min-isr-above-replicas", Rules: produceRules, Play: func(r *Run) {

@@ -145,9 +145,7 @@ func (s *sessionStory) request(epoch int32, entries ...kmsg.FetchRequestTopicPar
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID, req.MaxBytes, req.SessionID, req.SessionEpoch = -1, 1<<20, s.id, epoch
 	if len(entries) > 0 {
-		t := kmsg.NewFetchRequestTopic()
-		t.Topic, t.TopicID, t.Partitions = s.topic, s.topicID, entries
-		req.Topics = append(req.Topics, t)
+		req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: s.topic, TopicID: s.topicID, Partitions: entries})
 	}
 	return req
 }

@@ -77,7 +77,7 @@ func shareGroupProbes() []Probe {
 			g.describeShare("before")
 			a := g.shareMember("a")
 			req := a.joinRequest()
-			req.RackID = ptr("r")
+			req.RackID = new("r")
 			a.ask("join", req)
 			r.see("assigned", a.awaitAssignment("assigned", 0))
 			a.beat("beat")
@@ -113,7 +113,7 @@ func shareGroupProbes() []Probe {
 				{"empty group", func(q *shareHeartbeat) { q.GroupID = "" }},
 				{"empty member", func(q *shareHeartbeat) { q.MemberID = "" }},
 				{"long member", func(q *shareHeartbeat) { q.MemberID = strings.Repeat("m", 37) }},
-				{"empty rack", func(q *shareHeartbeat) { q.RackID = ptr("") }},
+				{"empty rack", func(q *shareHeartbeat) { q.RackID = new("") }},
 				{"no subscription", func(q *shareHeartbeat) { q.SubscribedTopicNames = nil }},
 				{"empty subscription", func(q *shareHeartbeat) { q.SubscribedTopicNames = []string{} }},
 				{"epoch -2", func(q *shareHeartbeat) { q.MemberEpoch = staticLeaveEpoch }},

@@ -68,11 +68,11 @@ func shareSessionProbes() []Probe {
 		shareProbe("session-invalid", func(r *Run, g *heartbeatGroup, s *shareSession) {
 			askVariants(r, 2, func() *shareFetch { return s.at(0).pollRequest() }, []variant[*shareFetch]{
 				{"null group", func(q *shareFetch) { q.GroupID = nil }},
-				{"empty group", func(q *shareFetch) { q.GroupID = ptr("") }},
+				{"empty group", func(q *shareFetch) { q.GroupID = new("") }},
 				{"null member", func(q *shareFetch) { q.MemberID = nil }},
-				{"empty member", func(q *shareFetch) { q.MemberID = ptr("") }},
-				{"long member", func(q *shareFetch) { q.MemberID = ptr(strings.Repeat("m", 37)) }},
-				{"unknown group", func(q *shareFetch) { q.GroupID, q.MaxWaitMillis = ptr(r.Name("none")), 2000 }},
+				{"empty member", func(q *shareFetch) { q.MemberID = new("") }},
+				{"long member", func(q *shareFetch) { q.MemberID = new(strings.Repeat("m", 37)) }},
+				{"unknown group", func(q *shareFetch) { q.GroupID, q.MaxWaitMillis = new(r.Name("none")), 2000 }},
 				{"no topics", func(q *shareFetch) { q.Topics = nil }},
 				{"unknown topic", func(q *shareFetch) { q.Topics[0].TopicID = unknownTopicID }},
 				{"unknown partition", func(q *shareFetch) { q.Topics[0].Partitions[0].Partition = 9 }},
@@ -83,7 +83,7 @@ func shareSessionProbes() []Probe {
 			askVariants(r, 2, func() *acknowledge { return s.at(1).acknowledgeRequest() }, []variant[*acknowledge]{
 				{"acknowledge, null group", func(q *acknowledge) { q.GroupID = nil }},
 				{"acknowledge, null member", func(q *acknowledge) { q.MemberID = nil }},
-				{"acknowledge, empty member", func(q *acknowledge) { q.MemberID = ptr("") }},
+				{"acknowledge, empty member", func(q *acknowledge) { q.MemberID = new("") }},
 			})
 		}),
 	}

@@ -28,7 +28,7 @@ func (g *heartbeatGroup) streamsMember(id string, subtopologies ...subtopology) 
 
 func (m *streamsMember) joinRequest() *streamsHeartbeat {
 	return &streamsHeartbeat{
-		Group: m.g.id, MemberID: m.id, RebalanceTimeoutMillis: 60000, ProcessID: ptr("process-" + m.id),
+		Group: m.g.id, MemberID: m.id, RebalanceTimeoutMillis: 60000, ProcessID: new("process-" + m.id),
 		Topology:    &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: m.subtopologies},
 		ActiveTasks: []kmsg.TaskIDs{}, StandbyTasks: []kmsg.TaskIDs{}, WarmupTasks: []kmsg.TaskIDs{},
 	}
@@ -83,7 +83,7 @@ func streamsProbes() []Probe {
 			g.describeStreams("before")
 			a := g.streamsMember("a")
 			req := a.joinRequest()
-			req.RackID, req.UserEndpoint = ptr("r"), &kmsg.StreamsGroupHeartbeatRequestUserEndpoint{Host: "h", Port: 1}
+			req.RackID, req.UserEndpoint = new("r"), &kmsg.StreamsGroupHeartbeatRequestUserEndpoint{Host: "h", Port: 1}
 			req.ClientTags = []kmsg.StreamsGroupHeartbeatRequestClientTag{{Key: "k", Value: "v"}}
 			a.ask("join", req)
 			a.beat("beat")
@@ -188,8 +188,8 @@ func invalidStreamsHeartbeats(r *Run, g *heartbeatGroup) {
 	askVariants(r, 1, func() *streamsHeartbeat { return g.streamsMember("a").joinRequest() }, []variant[*streamsHeartbeat]{
 		{"empty group", func(q *streamsHeartbeat) { q.Group = "" }},
 		{"empty member", func(q *streamsHeartbeat) { q.MemberID = "" }},
-		{"empty instance", func(q *streamsHeartbeat) { q.InstanceID = ptr("") }},
-		{"empty rack", func(q *streamsHeartbeat) { q.RackID = ptr("") }},
+		{"empty instance", func(q *streamsHeartbeat) { q.InstanceID = new("") }},
+		{"empty rack", func(q *streamsHeartbeat) { q.RackID = new("") }},
 		{"no rebalance timeout", func(q *streamsHeartbeat) { q.RebalanceTimeoutMillis = -1 }},
 		{"no topology", func(q *streamsHeartbeat) { q.Topology = nil }},
 		{"null tasks", func(q *streamsHeartbeat) { q.ActiveTasks = nil }},
@@ -211,7 +211,7 @@ func invalidStreamsHeartbeats(r *Run, g *heartbeatGroup) {
 	})
 	g.noteListed("no group was created", nil, nil)
 	req := g.streamsMember("a").joinRequest()
-	req.InstanceID = ptr("i")
+	req.InstanceID = new("i")
 	r.askAny("static member", 1, req)
 	for _, groups := range [][]string{{}, {""}} {
 		r.askAny("describe", 1, &kmsg.StreamsGroupDescribeRequest{Groups: groups})

@@ -42,7 +42,7 @@ func TestBatchIsWhatKafkaClientsSend(t *testing.T) {
 func TestKeyedListsAreSortedAndRulesApply(t *testing.T) {
 	resp := kmsg.NewPtrMetadataResponse()
 	b, a := kmsg.NewMetadataResponseTopic(), kmsg.NewMetadataResponseTopic()
-	b.Topic, a.Topic, a.ErrorCode, a.TopicID = ptr("b"), ptr("a"), 3, [16]byte{1}
+	b.Topic, a.Topic, a.ErrorCode, a.TopicID = new("b"), new("a"), 3, [16]byte{1}
 	resp.Topics = append(resp.Topics, b, a)
 	rules := []Rule{topicsByName, topicIDs}
 	var paths []string

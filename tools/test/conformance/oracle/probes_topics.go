@@ -62,14 +62,14 @@ func topicProbes() []Probe {
 		named("too-long", strings.Repeat("a", 250)), named("internal", "__consumer_offsets"), named("umlaut", "ä"),
 		assigned("one", []int32{1}), assigned("two-partitions", []int32{1}, []int32{1}), assigned("unknown-broker", []int32{7}),
 		assigned("twice-the-same", []int32{1, 1}), assigned("none", []int32{}), assigned("negative", []int32{-1}),
-		withConfig("retention", "retention.ms", ptr("1000")), withConfig("retention-bad", "retention.ms", ptr("soon")),
-		withConfig("unknown", "no.such.config", ptr("1")), withConfig("null", "retention.ms", nil),
-		withConfig("policy-both", "cleanup.policy", ptr("compact,delete")), withConfig("policy-bad", "cleanup.policy", ptr("burn")),
-		withConfig("policy-empty", "cleanup.policy", ptr("")), withConfig("segment-small", "segment.bytes", ptr("1")),
-		withConfig("default-set", "max.message.bytes", ptr("1048588")), withConfig("codec-bad", "compression.type", ptr("rar")),
-		withConfig("ratio-bad", "min.cleanable.dirty.ratio", ptr("1.5")), withConfig("bool-bad", "preallocate", ptr("maybe")),
-		withConfig("bool-case", "preallocate", ptr("TRUE")), withConfig("spaces", "retention.ms", ptr(" 1000 ")),
-		withConfig("lag-order", "max.compaction.lag.ms", ptr("0")), withConfig("int-overflow", "segment.bytes", ptr("2147483648")),
+		withConfig("retention", "retention.ms", new("1000")), withConfig("retention-bad", "retention.ms", new("soon")),
+		withConfig("unknown", "no.such.config", new("1")), withConfig("null", "retention.ms", nil),
+		withConfig("policy-both", "cleanup.policy", new("compact,delete")), withConfig("policy-bad", "cleanup.policy", new("burn")),
+		withConfig("policy-empty", "cleanup.policy", new("")), withConfig("segment-small", "segment.bytes", new("1")),
+		withConfig("default-set", "max.message.bytes", new("1048588")), withConfig("codec-bad", "compression.type", new("rar")),
+		withConfig("ratio-bad", "min.cleanable.dirty.ratio", new("1.5")), withConfig("bool-bad", "preallocate", new("maybe")),
+		withConfig("bool-case", "preallocate", new("TRUE")), withConfig("spaces", "retention.ms", new(" 1000 ")),
+		withConfig("lag-order", "max.compaction.lag.ms", new("0")), withConfig("int-overflow", "segment.bytes", new("2147483648")),
 	}
 	return append(append(probes, createStories()...), partitionAndDelete()...)
 }

@@ -46,7 +46,7 @@ func txnOffsetVersions(r *Run, p *txnProducer, group string) {
 		p.addGroup(group)
 		req := p.offsetRequest(group, int64(v))
 		req.Topics[0].TopicID = id
-		req.Topics[0].Partitions[0].LeaderEpoch, req.Topics[0].Partitions[0].Metadata = 3, ptr("note")
+		req.Topics[0].Partitions[0].LeaderEpoch, req.Topics[0].Partitions[0].Metadata = 3, new("note")
 		r.askAny(fmt.Sprint("v", v), v, req)
 		p.end(true)
 		p.noteOffset(fmt.Sprint("after v", v), group)
@@ -108,7 +108,7 @@ func badTxnOffsets(r *Run, p *txnProducer, group string) {
 	try("no topics", func(req *request, _ *topic) { req.Topics = nil })
 	try("unknown topic", func(_ *request, t *topic) { t.Topic = r.Name("none") })
 	try("unknown partition", func(_ *request, t *topic) { t.Partitions[0].Partition = 9 })
-	try("long metadata", func(_ *request, t *topic) { t.Partitions[0].Metadata = ptr(strings.Repeat("m", 4097)) })
+	try("long metadata", func(_ *request, t *topic) { t.Partitions[0].Metadata = new(strings.Repeat("m", 4097)) })
 	try("empty group", func(req *request, _ *topic) { req.Group = "" })
 	p.noteOffset("nothing", group)
 	try("one unknown, null metadata", func(_ *request, t *topic) {
@@ -134,7 +134,7 @@ func txnOffsetsOfMembers(r *Run, p *txnProducer, group string) {
 	}
 	try("no group", "stranger", 1, nil)
 	m := (&groupStory{r: r, id: group}).newMember()
-	m.instance = ptr("i")
+	m.instance = new("i")
 	m.join("join")
 	try("before sync", m.id, m.generation, m.instance)
 	m.sync("sync", nil)
@@ -147,7 +147,7 @@ func txnOffsetsOfMembers(r *Run, p *txnProducer, group string) {
 	try("no member", "", m.generation, nil)
 	try("unknown member", "stranger", m.generation, nil)
 	try("fenced instance", "stranger", m.generation, m.instance)
-	try("unknown instance", m.id, m.generation, ptr("j"))
+	try("unknown instance", m.id, m.generation, new("j"))
 }
 
 func deletePendingOffsets(r *Run, p *txnProducer, group string) {

@@ -145,9 +145,7 @@ func simple(r *Run, key, version int16) kmsg.Request {
 		req.Resources = []kmsg.AlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: none}}
 		return req
 	case *kmsg.DescribeLogDirsRequest:
-		t := kmsg.NewDescribeLogDirsRequestTopic()
-		t.Topic, t.Partitions = none, []int32{0}
-		req.Topics = append(req.Topics, t)
+		req.Topics = append(req.Topics, kmsg.DescribeLogDirsRequestTopic{Topic: none, Partitions: []int32{0}})
 		return req
 	case *kmsg.CreatePartitionsRequest:
 		req.Topics, req.TimeoutMillis = []kmsg.CreatePartitionsRequestTopic{{Topic: none, Count: 2}}, 5000

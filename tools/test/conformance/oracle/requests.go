@@ -12,10 +12,7 @@ func fetchFrom(topic string, offset int64) *kmsg.FetchRequest {
 	req.ReplicaID, req.MaxBytes, req.SessionEpoch = -1, 1<<20, -1
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.FetchOffset, p.PartitionMaxBytes, p.CurrentLeaderEpoch = offset, 1<<20, -1
-	t := kmsg.NewFetchRequestTopic()
-	t.Topic = topic
-	t.Partitions = append(t.Partitions, p)
-	req.Topics = append(req.Topics, t)
+	req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{p}})
 	return req
 }
 
@@ -25,10 +22,7 @@ func offsetsAt(topic string, partition int32, timestamp int64) *kmsg.ListOffsets
 	req.TimeoutMillis = 5000
 	p := kmsg.NewListOffsetsRequestTopicPartition()
 	p.Partition, p.Timestamp, p.MaxNumOffsets = partition, timestamp, 1
-	t := kmsg.NewListOffsetsRequestTopic()
-	t.Topic = topic
-	t.Partitions = append(t.Partitions, p)
-	req.Topics = append(req.Topics, t)
+	req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}})
 	return req
 }
 
@@ -37,9 +31,7 @@ func metadataOf(topics ...string) *kmsg.MetadataRequest {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{}
 	for _, name := range topics {
-		t := kmsg.NewMetadataRequestTopic()
-		t.Topic = ptr(name)
-		req.Topics = append(req.Topics, t)
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: new(name)})
 	}
 	return req
 }
@@ -49,7 +41,7 @@ func commit(group, topic string, partition int32, offset int64) *kmsg.OffsetComm
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group, req.Generation, req.RetentionTimeMillis = group, -1, -1
 	p := kmsg.NewOffsetCommitRequestTopicPartition()
-	p.Partition, p.Offset, p.Metadata = partition, offset, ptr("")
+	p.Partition, p.Offset, p.Metadata = partition, offset, new("")
 	t := kmsg.NewOffsetCommitRequestTopic()
 	t.Topic = topic
 	t.Partitions = append(t.Partitions, p)
@@ -67,9 +59,7 @@ func committed(version int16, group, topic string, partition int32) *kmsg.Offset
 	}
 	g := kmsg.NewOffsetFetchRequestGroup()
 	g.Group, g.MemberEpoch = group, -1
-	t := kmsg.NewOffsetFetchRequestGroupTopic()
-	t.Topic, t.Partitions = topic, []int32{partition}
-	g.Topics = append(g.Topics, t)
+	g.Topics = append(g.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: topic, Partitions: []int32{partition}})
 	req.Groups = append(req.Groups, g)
 	return req
 }

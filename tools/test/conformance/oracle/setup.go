@@ -31,16 +31,12 @@ func (r *Run) must(label string, errorCode int16) {
 	}
 }
 
-func ptr[T any](v T) *T { return &v }
-
 // newTopic is a CreateTopics entry with RF 1; configs are names and values.
 func newTopic(name string, partitions int32, configs ...string) kmsg.CreateTopicsRequestTopic {
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic, t.NumPartitions, t.ReplicationFactor = name, partitions, 1
 	for i := 0; i+1 < len(configs); i += 2 {
-		c := kmsg.NewCreateTopicsRequestTopicConfig()
-		c.Name, c.Value = configs[i], ptr(configs[i+1])
-		t.Configs = append(t.Configs, c)
+		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: configs[i], Value: new(configs[i+1])})
 	}
 	return t
 }
@@ -70,8 +66,7 @@ func (r *Run) topicID(name string) [16]byte {
 
 func (r *Run) leads(name string, partitions int32) bool {
 	req := kmsg.NewPtrListOffsetsRequest()
-	t := kmsg.NewListOffsetsRequestTopic()
-	t.Topic = name
+	t := kmsg.ListOffsetsRequestTopic{Topic: name}
 	for p := range partitions {
 		lp := kmsg.NewListOffsetsRequestTopicPartition()
 		lp.Partition, lp.Timestamp = p, -1
@@ -95,10 +90,7 @@ func produceTo(topic string, partition int32, records []byte) *kmsg.ProduceReque
 	req.Acks, req.TimeoutMillis = -1, 5000
 	p := kmsg.NewProduceRequestTopicPartition()
 	p.Partition, p.Records = partition, records
-	t := kmsg.NewProduceRequestTopic()
-	t.Topic = topic
-	t.Partitions = append(t.Partitions, p)
-	req.Topics = append(req.Topics, t)
+	req.Topics = append(req.Topics, kmsg.ProduceRequestTopic{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{p}})
 	return req
 }
 

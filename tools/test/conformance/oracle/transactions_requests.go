@@ -50,7 +50,7 @@ func (p *txnProducer) offsetRequest(group string, offset int64) *kmsg.TxnOffsetC
 	return &kmsg.TxnOffsetCommitRequest{
 		TransactionalID: p.txnID, Group: group, ProducerID: p.id, ProducerEpoch: p.epoch, Generation: -1,
 		Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: p.topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{
-			{Offset: offset, LeaderEpoch: -1, Metadata: ptr("")},
+			{Offset: offset, LeaderEpoch: -1, Metadata: new("")},
 		}}},
 	}
 }

@@ -1,6 +1,7 @@
 package exactlyonce
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -145,9 +146,7 @@ func (w *Workload) follow(ctx context.Context) {
 func (w *Workload) fail(err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.failure == nil {
-		w.failure = err
-	}
+	w.failure = cmp.Or(w.failure, err)
 }
 
 func (w *Workload) noteIncident(p *protocol, i incident) {

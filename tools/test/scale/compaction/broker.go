@@ -41,8 +41,7 @@ func topicBytes(ctx context.Context, c *kgo.Client) (n int64, err error) {
 
 // compact enables compaction and waits until it has nothing left to do.
 func (o *options) compact(ctx context.Context, c *kgo.Client) error {
-	one := "1"
-	if _, err := kadm.NewClient(c).AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Op: kadm.SetConfig, Name: "log.cleaner.threads", Value: &one}}); err != nil {
+	if _, err := kadm.NewClient(c).AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Op: kadm.SetConfig, Name: "log.cleaner.threads", Value: new("1")}}); err != nil {
 		return err
 	}
 	for idle := 0; idle < 5; { // the cleaner is briefly idle between two passes

@@ -63,10 +63,9 @@ func (m *model) value(dst []byte, i int64) []byte {
 
 // fill creates the topic and produces all records, in order.
 func (m *model) fill(ctx context.Context, c *kgo.Client, o *options) error {
-	text := func(s string) *string { return &s }
 	_, err := kadm.NewClient(c).CreateTopic(ctx, 1, 1, map[string]*string{
-		"cleanup.policy": text("compact"), "segment.bytes": text(strconv.FormatInt(o.segmentBytes, 10)), "min.cleanable.dirty.ratio": text("0"),
-		"file.delete.delay.ms": text("0"),
+		"cleanup.policy": new("compact"), "segment.bytes": new(strconv.FormatInt(o.segmentBytes, 10)), "min.cleanable.dirty.ratio": new("0"),
+		"file.delete.delay.ms": new("0"),
 	}, topic)
 	if err != nil {
 		return err

@@ -32,16 +32,12 @@ type busyResult struct {
 
 // createTopic creates the topic that the busy connections use.
 func createTopic(ctx context.Context, addr string) error {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(addr))
+	adm, err := kadm.NewOptClient(kgo.SeedBrokers(addr))
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
-	res, err := kadm.NewClient(cl).CreateTopic(ctx, partitions, 1, nil, topic)
-	if err == nil {
-		err = res.Err
-	}
-	if err != nil {
+	defer adm.Close()
+	if _, err := adm.CreateTopic(ctx, partitions, 1, nil, topic); err != nil {
 		return fmt.Errorf("create topic: %w", err)
 	}
 	return nil
@@ -91,9 +87,7 @@ func produce(c net.Conn, partition int32, value []byte) (int64, error) {
 	req.Version, req.Acks, req.TimeoutMillis = 7, -1, 10_000
 	p := kmsg.NewProduceRequestTopicPartition()
 	p.Partition, p.Records = partition, oneRecord(value)
-	t := kmsg.NewProduceRequestTopic()
-	t.Topic, t.Partitions = topic, append(t.Partitions, p)
-	req.Topics = append(req.Topics, t)
+	req.Topics = append(req.Topics, kmsg.ProduceRequestTopic{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{p}})
 	if err := ask(c, req, resp); err != nil {
 		return 0, err
 	}
@@ -111,9 +105,7 @@ func fetch(c net.Conn, partition int32, offset int64, value []byte) error {
 	req.SessionEpoch = -1
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes, p.CurrentLeaderEpoch = partition, offset, 4<<10, -1
-	t := kmsg.NewFetchRequestTopic()
-	t.Topic, t.Partitions = topic, append(t.Partitions, p)
-	req.Topics = append(req.Topics, t)
+	req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{p}})
 	if err := ask(c, req, resp); err != nil {
 		return err
 	}

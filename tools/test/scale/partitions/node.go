@@ -92,9 +92,7 @@ func (n *node) write(topics, partitions int, round int64) (time.Duration, error)
 			t := kmsg.NewProduceRequestTopic()
 			t.Topic = topicName(i)
 			for j := range partitions {
-				p := kmsg.NewProduceRequestTopicPartition()
-				p.Partition, p.Records = int32(j), records
-				t.Partitions = append(t.Partitions, p)
+				t.Partitions = append(t.Partitions, kmsg.ProduceRequestTopicPartition{Partition: int32(j), Records: records})
 			}
 			req.Topics = append(req.Topics, t)
 		}

@@ -3,6 +3,7 @@ package ui
 import (
 	"maps"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -46,12 +47,7 @@ func Paginate[Row any](r *Request, rows []Row, text func(Row) string) ([]Row, Li
 }
 
 func containsAll(text string, words []string) bool {
-	for _, word := range words {
-		if !strings.Contains(text, word) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(text, word) })
 }
 
 // Previous returns the URL of the previous page, or "" on the first.
