@@ -30,10 +30,9 @@ type Broker struct {
 	TelemetryMaxBytes       int32
 	TelemetryMaxSeries      int32 // Millrace only
 
-	NumPartitions            int32
-	DefaultReplicationFactor int16
-	AutoCreateTopics         bool
-	DeleteTopicEnable        bool
+	NumPartitions     int32
+	AutoCreateTopics  bool
+	DeleteTopicEnable bool
 
 	GroupMinSessionTimeoutMs     int32
 	GroupMaxSessionTimeoutMs     int32
@@ -142,7 +141,6 @@ func (b *Broker) fill() (warnings []Warning, err error) {
 	b.TelemetryMaxSeries = int32(b.num("telemetry.max.series"))
 
 	b.NumPartitions = int32(b.num("num.partitions"))
-	b.DefaultReplicationFactor = int16(b.num("default.replication.factor"))
 	b.AutoCreateTopics = b.boolean("auto.create.topics.enable")
 	b.DeleteTopicEnable = b.boolean("delete.topic.enable")
 

@@ -133,9 +133,8 @@ type ShareGroup struct {
 type StreamsGroup struct {
 	Heartbeats
 	InitialRebalanceDelay, TaskOffsetInterval time.Duration
-	StandbyReplicas, WarmupReplicas           int32
+	StandbyReplicas                           int32
 	AcceptableRecoveryLag                     int64
-	Assignor                                  string
 	RackAwareTags                             []string
 }
 
@@ -175,9 +174,7 @@ func (b *Broker) ResolveGroup(overrides map[string]string) *Group {
 			InitialRebalanceDelay: ms("streams.initial.rebalance.delay.ms"),
 			TaskOffsetInterval:    ms("streams.task.offset.interval.ms"),
 			StandbyReplicas:       int32(value("streams.num.standby.replicas").(int64)),
-			WarmupReplicas:        int32(value("streams.num.warmup.replicas").(int64)),
 			AcceptableRecoveryLag: value("streams.acceptable.recovery.lag").(int64),
-			Assignor:              value("streams.assignor.name").(string),
 			RackAwareTags:         value("streams.rack.aware.assignment.tags").([]string),
 		},
 	}

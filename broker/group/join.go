@@ -18,7 +18,7 @@ const newMemberJoinTimeout = 5 * time.Minute
 // JoinGroup handles the JoinGroup request (key 11, versions 0-9). It calls reply once, either before it returns or much
 // later on another goroutine. It retains the request's strings and copies its byte slices.
 func (s *Service) JoinGroup(c server.Client, req *kmsg.JoinGroupRequest, reply func(*kmsg.JoinGroupResponse)) {
-	j := &joinOp{svc: s, client: c, req: req,
+	j := &joinOp{client: c, req: req,
 		parkedJoin: &parkedJoin{resp: req.ResponseKind().(*kmsg.JoinGroupResponse), reply: reply, conn: c.ConnID}}
 	j.resp.Generation = -1
 	config := &s.opts.Config
@@ -94,7 +94,6 @@ func fitsGroupRecord(req *kmsg.JoinGroupRequest) bool {
 // joinOp is a JoinGroup request in progress.
 type joinOp struct {
 	*parkedJoin
-	svc    *Service
 	client server.Client
 	req    *kmsg.JoinGroupRequest
 }

@@ -203,14 +203,6 @@ func (m *Manager) PartitionsIn(d *segment.Dir) []*replication.Partition {
 	return slices.Collect(maps.Keys(m.placement.partitions[d]))
 }
 
-// Partitions returns the open partitions of all log dirs, in no particular order.
-func (m *Manager) Partitions() (all []*replication.Partition) {
-	for _, d := range m.dirs {
-		all = append(all, m.PartitionsIn(d)...)
-	}
-	return all
-}
-
 // OnlinePartitions returns the number of open partitions in log dirs that are not offline.
 func (m *Manager) OnlinePartitions() (n int64) {
 	for _, d := range m.dirs {

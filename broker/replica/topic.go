@@ -43,9 +43,6 @@ type Topic struct {
 // Name returns the name of the topic.
 func (t *Topic) Name() string { return t.name }
 
-// ID returns the topic ID.
-func (t *Topic) ID() meta.ID { return t.id }
-
 // Config returns the current configuration of the topic. The caller must not modify it.
 func (t *Topic) Config() *config.Topic { return t.config.Load() }
 
