@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/net/wire"
 )
 
 // Tagged fields of Millrace's own in the requests between brokers. Kafka ignores them.
@@ -37,7 +39,7 @@ func (a markerAttempt) encode() []byte {
 
 // attemptOf reports false if t has no valid attemptTag.
 func attemptOf(t *kmsg.WriteTxnMarkersRequestMarkerTopic) (markerAttempt, bool) {
-	b := taggedField(&t.UnknownTags, attemptTag)
+	b := wire.TaggedField(&t.UnknownTags, attemptTag)
 	if len(b) != attemptHeaderBytes+4*len(t.Partitions) {
 		return markerAttempt{}, false
 	}
@@ -50,16 +52,7 @@ func attemptOf(t *kmsg.WriteTxnMarkersRequestMarkerTopic) (markerAttempt, bool) 
 
 // topicIDOf reports false if tags have no valid topicIDTag.
 func topicIDOf(tags *kmsg.Tags) (id [16]byte, ok bool) {
-	b := taggedField(tags, topicIDTag)
+	b := wire.TaggedField(tags, topicIDTag)
 	copy(id[:], b)
 	return id, len(b) == len(id)
-}
-
-func taggedField(tags *kmsg.Tags, tag uint32) (value []byte) {
-	tags.Each(func(t uint32, field []byte) {
-		if t == tag {
-			value = field
-		}
-	})
-	return value
 }

@@ -7,6 +7,7 @@ import (
 
 	"millrace/broker/coordinator"
 	"millrace/net/fair"
+	"millrace/net/wire"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -90,7 +91,7 @@ func decodeRecord(key, value []byte) (string, metadata, error) {
 		}
 		m.partitions = newPartitionSet(m.partitions)
 	}
-	m.owner = coordinator.DecodeUser(taggedField(&v.UnknownTags, ownerTag))
+	m.owner = coordinator.DecodeUser(wire.TaggedField(&v.UnknownTags, ownerTag))
 	v.UnknownTags.Each(func(tag uint32, field []byte) {
 		if tag == lastEpochTag && len(field) == 2 {
 			m.lastEpoch = int16(binary.BigEndian.Uint16(field))

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/net/wait"
+	"millrace/net/wire"
 )
 
 // tag is the number of the tagged field. Kafka numbers its own from 0.
@@ -37,7 +38,7 @@ type Report struct {
 
 // Asked returns the scope of a request, and false if the request does not ask for conditions.
 func Asked(req *kmsg.DescribeClusterRequest) (Scope, bool) {
-	value := field(&req.UnknownTags)
+	value := wire.TaggedField(&req.UnknownTags, tag)
 	return Scope(value), value != nil
 }
 
@@ -59,15 +60,6 @@ func Decode(text []byte) (*Report, error) {
 		return nil, fmt.Errorf("decode a node's conditions: %w", err)
 	}
 	return r, nil
-}
-
-func field(tags *kmsg.Tags) (found []byte) {
-	tags.Each(func(key uint32, value []byte) {
-		if key == tag {
-			found = value
-		}
-	})
-	return found
 }
 
 // Answer is a broker's description of the cluster, including the fenced brokers, and of itself.
@@ -93,7 +85,7 @@ func readAnswer(resp *kmsg.DescribeClusterResponse) (Answer, error) {
 	if err != nil {
 		return Answer{}, err
 	}
-	a, value := Answer{Cluster: resp}, field(&resp.UnknownTags)
+	a, value := Answer{Cluster: resp}, wire.TaggedField(&resp.UnknownTags, tag)
 	if value == nil {
 		return a, nil
 	}

@@ -10,6 +10,7 @@ import (
 	"millrace/broker/coordinator"
 	"millrace/net/fair"
 	"millrace/net/server"
+	"millrace/net/wire"
 )
 
 // Initialize creates the state of a share partition, or replaces it, with a start offset or NoOffset. It fails with
@@ -64,13 +65,8 @@ func (s *Service) InitializeShareGroupState(_ server.Client, req *kmsg.Initializ
 }
 
 // ownerOf returns the user that ownerTag names, or fair.Node.
-func ownerOf(tags *kmsg.Tags) (owner fair.User) {
-	tags.Each(func(tag uint32, value []byte) {
-		if tag == ownerTag {
-			owner = coordinator.DecodeUser(value)
-		}
-	})
-	return owner
+func ownerOf(tags *kmsg.Tags) fair.User {
+	return coordinator.DecodeUser(wire.TaggedField(tags, ownerTag))
 }
 
 func (sh *shard) initialize(k Key, owner fair.User, stateEpoch int32, startOffset int64, done func(*kerr.Error)) *refusal {

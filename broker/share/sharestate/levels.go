@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/net/wire"
 )
 
 // levelCount is the number of priority levels.
@@ -133,11 +135,5 @@ func setLevels(tags *kmsg.Tags, levels []State) {
 }
 
 func levelsOf(tags *kmsg.Tags) ([]State, error) {
-	var field []byte
-	tags.Each(func(tag uint32, value []byte) {
-		if tag == levelsTag {
-			field = value
-		}
-	})
-	return decodeLevels(field)
+	return decodeLevels(wire.TaggedField(tags, levelsTag))
 }
