@@ -168,6 +168,3 @@ func (s state) offline(p *meta.Partition) []int32 {
 	}
 	return out
 }
-
-// text returns s as a nullable string field.
-func text(s string) *string { return &s }

@@ -31,10 +31,10 @@ func newClusterResponse(req *kmsg.DescribeClusterRequest, endpoint int8) *kmsg.D
 	}
 	switch name, known := endpointNames[wanted]; {
 	case !known:
-		resp.ErrorCode, resp.ErrorMessage = kerr.UnsupportedEndpointType.Code, text(fmt.Sprintf("Unsupported endpoint type %d", wanted))
+		resp.ErrorCode, resp.ErrorMessage = kerr.UnsupportedEndpointType.Code, new(fmt.Sprintf("Unsupported endpoint type %d", wanted))
 	case wanted != endpoint:
 		resp.ErrorCode = mismatch.Code
-		resp.ErrorMessage = text(fmt.Sprintf("The request was sent to an endpoint of type %s, but we wanted an endpoint of type %s", endpointNames[endpoint], name))
+		resp.ErrorMessage = new(fmt.Sprintf("The request was sent to an endpoint of type %s, but we wanted an endpoint of type %s", endpointNames[endpoint], name))
 	}
 	return resp
 }

@@ -13,7 +13,7 @@ func (a *Admin) DescribeACLs(_ server.Client, req *kmsg.DescribeACLsRequest) *km
 	resp := req.ResponseKind().(*kmsg.DescribeACLsResponse)
 	im := a.images.Image()
 	if !im.Config.Authorization.Enabled {
-		resp.ErrorCode, resp.ErrorMessage = kerr.SecurityDisabled.Code, text("No Authorizer is configured on the broker")
+		resp.ErrorCode, resp.ErrorMessage = kerr.SecurityDisabled.Code, new("No Authorizer is configured on the broker")
 		return resp
 	}
 	filter := meta.ACLFilter{
@@ -21,7 +21,7 @@ func (a *Admin) DescribeACLs(_ server.Client, req *kmsg.DescribeACLsRequest) *km
 		Principal: req.Principal, Host: req.Host, Operation: req.Operation, PermissionType: req.PermissionType,
 	}
 	if err := filter.Validate(); err != nil {
-		resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, text(err.Error())
+		resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, new(err.Error())
 		return resp
 	}
 	found := filter.Select(im.ACLs())

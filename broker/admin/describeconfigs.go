@@ -46,7 +46,7 @@ func (a *Admin) DescribeConfigs(c server.Client, req *kmsg.DescribeConfigsReques
 		}
 		out := kmsg.NewDescribeConfigsResponseResource()
 		out.ResourceType, out.ResourceName = r.ResourceType, r.ResourceName
-		out.ErrorMessage = text("")
+		out.ErrorMessage = new("")
 		topic, add := shareableTopic(im, r), ticket.AddShared
 		out.Configs = recent.find(topic)
 		if out.Configs == nil {
@@ -135,7 +135,7 @@ func describe(im *meta.Image, r *kmsg.DescribeConfigsRequestResource) ([]config.
 		entries := config.TopicEntries(im.Config, meta.Requirements(im.Config, t.Name).Apply(im.Config, t.Overrides))
 		if t.MinISRIsLowered() {
 			i := slices.IndexFunc(entries, func(e config.Entry) bool { return e.Name == config.MinInSyncReplicas })
-			entries[i].Value, entries[i].Source, entries[i].Synonyms = text("1"), config.Default, nil
+			entries[i].Value, entries[i].Source, entries[i].Synonyms = new("1"), config.Default, nil
 		}
 		return entries, nil, ""
 	case meta.BrokerResource:
@@ -210,7 +210,7 @@ func configEntry(e config.Entry, req *kmsg.DescribeConfigsRequest) kmsg.Describe
 		}
 	}
 	if req.IncludeDocumentation {
-		out.Documentation = text(e.Doc) // a pointer into e would keep all of it
+		out.Documentation = new(e.Doc) // a pointer into e would keep all of it
 	}
 	return out
 }

@@ -161,7 +161,7 @@ func namedTopics(im state, req *kmsg.MetadataRequest) []kmsg.MetadataResponseTop
 			}
 			out = append(out, metadataError(kerr.UnknownTopicID, nil, t.TopicID, req))
 		case t.Topic == nil:
-			out = append(out, metadataError(kerr.InvalidRequest, text(""), meta.ID{}, req))
+			out = append(out, metadataError(kerr.InvalidRequest, new(""), meta.ID{}, req))
 		case seenNames[*t.Topic]:
 		default:
 			seenNames[*t.Topic] = true
@@ -203,7 +203,7 @@ func metadataError(e *kerr.Error, name *string, id meta.ID, req *kmsg.MetadataRe
 	if name != nil {
 		out.IsInternal = meta.IsInternal(*name)
 	} else if req.Version < 12 {
-		out.Topic = text("") // the name is not nullable before version 12
+		out.Topic = new("") // the name is not nullable before version 12
 	}
 	out.AuthorizedOperations = operations(req.IncludeTopicAuthorizedOperations, topicOperations)
 	return out

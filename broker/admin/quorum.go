@@ -20,7 +20,7 @@ import (
 // other node answers NOT_LEADER_OR_FOLLOWER.
 func DescribeQuorum(req *kmsg.DescribeQuorumRequest, status quorum.Status, cfg *config.Broker, now time.Time) *kmsg.DescribeQuorumResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeQuorumResponse)
-	resp.ErrorMessage = text("")
+	resp.ErrorMessage = new("")
 	// As in Kafka, the request must name the metadata partition and nothing else.
 	valid := len(req.Topics) == 1 && req.Topics[0].Topic == meta.ClusterMetadata &&
 		len(req.Topics[0].Partitions) == 1 && req.Topics[0].Partitions[0].Partition == 0
@@ -29,12 +29,12 @@ func DescribeQuorum(req *kmsg.DescribeQuorumRequest, status quorum.Status, cfg *
 		topic.Topic = t.Topic
 		for _, p := range t.Partitions {
 			out := kmsg.NewDescribeQuorumResponseTopicPartition()
-			out.Partition, out.ErrorMessage = p.Partition, text("")
+			out.Partition, out.ErrorMessage = p.Partition, new("")
 			switch {
 			case !valid:
-				out.ErrorCode, out.ErrorMessage = kerr.UnknownTopicOrPartition.Code, text(kerr.UnknownTopicOrPartition.Description)
+				out.ErrorCode, out.ErrorMessage = kerr.UnknownTopicOrPartition.Code, new(kerr.UnknownTopicOrPartition.Description)
 			case int32(status.Leader) != cfg.NodeID:
-				out.ErrorCode, out.ErrorMessage = kerr.NotLeaderForPartition.Code, text(kerr.NotLeaderForPartition.Description)
+				out.ErrorCode, out.ErrorMessage = kerr.NotLeaderForPartition.Code, new(kerr.NotLeaderForPartition.Description)
 				out.LeaderID, out.LeaderEpoch = int32(status.Leader), int32(status.Epoch)
 			default:
 				out.LeaderID, out.LeaderEpoch, out.HighWatermark = cfg.NodeID, int32(status.Epoch), status.HighWatermark

@@ -19,7 +19,7 @@ func (a *Admin) DescribeTopicPartitions(c server.Client, req *kmsg.DescribeTopic
 	if invalidCursor(req) {
 		for _, t := range req.Topics {
 			out := kmsg.NewDescribeTopicPartitionsResponseTopic()
-			out.ErrorCode, out.Topic = kerr.InvalidRequest.Code, text(t.Topic)
+			out.ErrorCode, out.Topic = kerr.InvalidRequest.Code, new(t.Topic)
 			out.AuthorizedOperations = operationsNotAsked
 			resp.Topics = append(resp.Topics, out)
 		}
@@ -90,7 +90,7 @@ func (p *page) add(name string, from int32) bool {
 		return false
 	}
 	out := kmsg.NewDescribeTopicPartitionsResponseTopic()
-	out.Topic, out.IsInternal, out.AuthorizedOperations = text(name), meta.IsInternal(name), topicOperations
+	out.Topic, out.IsInternal, out.AuthorizedOperations = new(name), meta.IsInternal(name), topicOperations
 	t := p.im.Topic(name)
 	if t == nil {
 		out.ErrorCode = kerr.UnknownTopicOrPartition.Code

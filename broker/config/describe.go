@@ -70,8 +70,7 @@ func TopicEntries(b *Broker, overrides map[string]string) []Entry {
 		v, err := b.topicValue(o, overrides)
 		e := entry(o, "", false, nil)
 		if err == nil {
-			text := format(v)
-			e.Value = &text
+			e.Value = new(format(v))
 		} else if text, ok := overrides[o.Name]; ok {
 			e.Value = &text // stored by a version with different bounds
 		}
@@ -198,11 +197,8 @@ func selected(rows []*Option, names []string) []*Option {
 	}
 	var out []*Option
 	for _, name := range names {
-		for _, o := range rows {
-			if o.Name == name {
-				out = append(out, o)
-				break
-			}
+		if i := slices.IndexFunc(rows, func(o *Option) bool { return o.Name == name }); i >= 0 {
+			out = append(out, rows[i])
 		}
 	}
 	return out

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"maps"
 	"strings"
 )
 
@@ -37,9 +38,7 @@ func Merge(layers ...map[string]string) map[string]string {
 				delete(out, s)
 			}
 		}
-		for name, value := range layer {
-			out[name] = value
-		}
+		maps.Copy(out, layer)
 	}
 	return out
 }

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -62,13 +63,8 @@ func (c *Controller) alter(client server.Client, alterations []*alteration, vali
 			return d.completeConfigs()
 		}))
 	})
-	if failed == nil {
-		return
-	}
 	for _, a := range alterations {
-		if a.err == nil {
-			a.err = failed
-		}
+		a.err = cmp.Or(a.err, failed)
 	}
 }
 

@@ -17,8 +17,7 @@ type apiError struct {
 
 // errorf returns an apiError with a formatted message.
 func errorf(e *kerr.Error, format string, args ...any) *apiError {
-	message := fmt.Sprintf(format, args...)
-	return &apiError{e.Code, &message}
+	return &apiError{e.Code, new(fmt.Sprintf(format, args...))}
 }
 
 // codeOnlyError returns an apiError without a message.

@@ -85,8 +85,8 @@ type Controller struct {
 // close it before the store.
 func New(store *meta.Store, o Options) *Controller {
 	c := &Controller{
-		store: store, log: o.Logger, maxPartitions: o.MaxPartitions, capacity: o.Capacity, quotas: o.Quotas,
-		formattedUsers: o.FormattedUsers,
+		store: store, log: cmp.Or(o.Logger, slog.Default()), maxPartitions: cmp.Or(o.MaxPartitions, DefaultMaxPartitions),
+		capacity: o.Capacity, quotas: o.Quotas, formattedUsers: o.FormattedUsers,
 		foundingLevel:  cmp.Or(o.FeatureLevel, meta.HighestLevel),
 		start:          time.Now(),
 		maxConfigBytes: cmp.Or(o.MaxConfigBytes, DefaultMaxConfigBytes), stallTimeout: cmp.Or(o.StallTimeout, defaultStallTimeout),
@@ -96,12 +96,6 @@ func New(store *meta.Store, o Options) *Controller {
 	if c.nowMs == nil {
 		c.nowMs = func() int64 { return time.Now().UnixMilli() }
 		c.expiryMs = c.nowMs
-	}
-	if c.log == nil {
-		c.log = slog.Default()
-	}
-	if c.maxPartitions == 0 {
-		c.maxPartitions = DefaultMaxPartitions
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.creator.pending, c.creator.idle.L = newCreationBatch(), &c.creator.mu

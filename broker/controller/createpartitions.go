@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -58,11 +59,7 @@ func (c *Controller) CreatePartitions(client server.Client, req *kmsg.CreatePart
 	for _, name := range names {
 		out := kmsg.NewCreatePartitionsResponseTopic()
 		out.Topic = name
-		r := results[name]
-		if r == nil {
-			r = failed
-		}
-		out.ErrorCode, out.ErrorMessage = r.result()
+		out.ErrorCode, out.ErrorMessage = cmp.Or(results[name], failed).result()
 		resp.Topics = append(resp.Topics, out)
 	}
 	return resp

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -140,13 +141,8 @@ func (c *Controller) deleteTopics(client server.Client, topics []*topicToDelete,
 	if failed == nil {
 		failed = c.commitFor(client, "delete topics", build)
 	}
-	if failed == nil {
-		return
-	}
 	for _, t := range topics {
-		if t.err == nil {
-			t.err = failed
-		}
+		t.err = cmp.Or(t.err, failed)
 	}
 }
 

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -32,10 +33,7 @@ func (c *Controller) ElectLeaders(client server.Client, req *kmsg.ElectLeadersRe
 		rt := kmsg.NewElectLeadersResponseTopic()
 		rt.Topic = t.Topic
 		for _, p := range t.Partitions {
-			r := results[meta.TopicPartition{Topic: t.Topic, Partition: p}]
-			if r == nil {
-				r = failed
-			}
+			r := cmp.Or(results[meta.TopicPartition{Topic: t.Topic, Partition: p}], failed)
 			rp := kmsg.NewElectLeadersResponseTopicPartition()
 			rp.Partition = p
 			rp.ErrorCode, rp.ErrorMessage = r.result()

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -32,9 +33,7 @@ func (c *Controller) UpdateFeatures(client server.Client, req *kmsg.UpdateFeatur
 		}
 		return changes
 	})
-	if failed == nil {
-		failed = refused
-	}
+	failed = cmp.Or(failed, refused)
 	resp.ErrorCode, resp.ErrorMessage = failed.result()
 	if failed != nil {
 		return resp

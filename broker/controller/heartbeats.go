@@ -2,6 +2,7 @@ package controller
 
 import (
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -71,9 +72,7 @@ func (h *heartbeats) addQueries(queries []election.LogQuery) {
 func (h *heartbeats) takeQueries(broker isr.BrokerID) (queries []election.LogQuery) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for _, q := range h.queries[broker] {
-		queries = append(queries, q)
-	}
+	queries = slices.Collect(maps.Values(h.queries[broker]))
 	delete(h.queries, broker)
 	return queries
 }

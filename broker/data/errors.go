@@ -68,8 +68,7 @@ func ErrorCode(err error) int16 {
 
 // knownErrorCode returns nil if err is not a protocol error and has no row in errorCodes.
 func knownErrorCode(err error) *kerr.Error {
-	var protocol *kerr.Error
-	if errors.As(err, &protocol) {
+	if protocol, ok := errors.AsType[*kerr.Error](err); ok {
 		return protocol
 	}
 	for _, m := range errorCodes {

@@ -1,7 +1,9 @@
 package group
 
 import (
+	"cmp"
 	"container/list"
+	"maps"
 	"slices"
 	"time"
 
@@ -202,16 +204,8 @@ func (g *classicGroup) removePending(p *pendingMember) {
 
 // membersInJoinOrder returns the members in the order in which they joined.
 func (g *classicGroup) membersInJoinOrder() []*member {
-	all := make([]*member, 0, len(g.members))
-	for _, m := range g.members {
-		all = append(all, m)
-	}
-	slices.SortFunc(all, func(a, b *member) int {
-		if a.seq < b.seq {
-			return -1
-		}
-		return 1
-	})
+	all := slices.AppendSeq(make([]*member, 0, len(g.members)), maps.Values(g.members))
+	slices.SortFunc(all, func(a, b *member) int { return cmp.Compare(a.seq, b.seq) })
 	return all
 }
 

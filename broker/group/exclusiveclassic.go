@@ -5,6 +5,7 @@ package group
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -60,12 +61,7 @@ func (m *member) mayStillConsume(protocol string) bool {
 	if m.isNew || m.standby || m.join == nil || v.ReadFrom(m.metadata(protocol)) != nil {
 		return false
 	}
-	for _, t := range v.OwnedPartitions {
-		if len(t.Partitions) > 0 {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(v.OwnedPartitions, func(t kmsg.ConsumerMemberMetadataOwnedPartition) bool { return len(t.Partitions) > 0 })
 }
 
 // assignable returns the members that the leader is shown.

@@ -295,8 +295,7 @@ type refusal struct {
 }
 
 func refuse(err *kerr.Error, format string, args ...any) *refusal {
-	message := fmt.Sprintf(format, args...)
-	return &refusal{err, &message}
+	return &refusal{err, new(fmt.Sprintf(format, args...))}
 }
 
 // refusalOf returns a refusal without a message, or nil if err is nil.

@@ -2,6 +2,7 @@ package group
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -18,12 +19,7 @@ func (g *classicGroup) accepts(protocolType string, ps []kmsg.JoinGroupRequestPr
 	if g.protocolType != protocolType {
 		return false
 	}
-	for _, p := range ps {
-		if g.allSupport(p.Name) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(ps, func(p kmsg.JoinGroupRequestProtocol) bool { return g.allSupport(p.Name) })
 }
 
 func (g *classicGroup) allSupport(name string) bool { return g.supported[name] == len(g.members) }

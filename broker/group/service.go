@@ -39,9 +39,7 @@ type Service struct {
 
 // New returns a Service. It coordinates no groups until Start is called.
 func New(o Options) *Service {
-	if o.Logger == nil {
-		o.Logger = slog.Default()
-	}
+	o.Logger = cmp.Or(o.Logger, slog.Default())
 	if o.Now == nil {
 		o.Now = time.Now
 	}

@@ -108,12 +108,8 @@ func isDiskFailure(err error) bool {
 	if errors.As(err, &onPath) || errors.As(err, &onLink) {
 		return true
 	}
-	for _, failed := range []error{syscall.EIO, syscall.EROFS, syscall.ENXIO, syscall.ENODEV} {
-		if errors.Is(err, failed) {
-			return true
-		}
-	}
-	return false
+	failures := []error{syscall.EIO, syscall.EROFS, syscall.ENXIO, syscall.ENODEV}
+	return slices.ContainsFunc(failures, func(failed error) bool { return errors.Is(err, failed) })
 }
 
 // Distinct returns the absolute paths of dirs. It rejects two paths to the same directory (through a symbolic link

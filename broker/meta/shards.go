@@ -3,6 +3,7 @@ package meta
 import (
 	"encoding/binary"
 	"hash/maphash"
+	"maps"
 	"slices"
 )
 
@@ -90,9 +91,7 @@ func (e *shardEdit[K, V]) writable(hash uint64) map[K]V {
 	}
 	copied := make(map[K]V)
 	if old := e.next.table[i]; old != nil {
-		for k, v := range old.m {
-			copied[k] = v
-		}
+		maps.Copy(copied, old.m)
 	}
 	e.next.table[i], e.owned[i] = &shard[K, V]{m: copied}, true
 	return copied

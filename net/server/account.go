@@ -1,6 +1,7 @@
 package server
 
 import (
+	"maps"
 	"sync"
 	"sync/atomic"
 
@@ -59,11 +60,9 @@ func (s *accounts) leave(a *account) {
 func (s *accounts) prune() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for u, a := range s.byUser {
-		if a.conns == 0 && a.requestMemory() == 0 && a.output.Load() == 0 {
-			delete(s.byUser, u)
-		}
-	}
+	maps.DeleteFunc(s.byUser, func(_ fair.User, a *account) bool {
+		return a.conns == 0 && a.requestMemory() == 0 && a.output.Load() == 0
+	})
 }
 
 // largest returns the user who holds the most of some memory, and how many bytes that is.

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -47,9 +48,7 @@ func listen(c ListenerConfig) (*Listener, error) {
 	if c.TLS != nil {
 		l.tls, l.tlsConfig = c.TLS, serverConfig(c.TLS)
 	}
-	if l.AdvertisedPort == 0 {
-		l.AdvertisedPort = int32(bound.Port())
-	}
+	l.AdvertisedPort = cmp.Or(l.AdvertisedPort, int32(bound.Port()))
 	if l.AdvertisedHost == "" {
 		l.AdvertisedHost = host
 		if host == "" || bound.Addr().IsUnspecified() {

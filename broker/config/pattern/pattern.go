@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp/syntax"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -75,12 +76,9 @@ func parse(text string) (*syntax.Regexp, error) {
 
 // mayIgnoreCase reports whether text has something that looks like the flag i.
 func mayIgnoreCase(text string) bool {
-	for _, rest := range strings.Split(text, "(?")[1:] {
-		if strings.HasPrefix(strings.TrimLeft(rest, "msU-"), "i") {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(strings.Split(text, "(?")[1:], func(rest string) bool {
+		return strings.HasPrefix(strings.TrimLeft(rest, "msU-"), "i")
+	})
 }
 
 // wideRanges counts what looks like a range that ends beyond ASCII. Octal and two-digit escapes reach only a few hundred

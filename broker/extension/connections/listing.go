@@ -99,10 +99,7 @@ type Failure struct {
 // Busiest sorts connections by their traffic, and returns the first limit of them.
 func Busiest(all []Connection, limit int) []Connection {
 	slices.SortFunc(all, func(a, b Connection) int {
-		if order := busiestFirst(a.Traffic, b.Traffic); order != 0 {
-			return order
-		}
-		return cmp.Or(cmp.Compare(a.AgeMs, b.AgeMs), strings.Compare(a.ID, b.ID))
+		return cmp.Or(busiestFirst(a.Traffic, b.Traffic), cmp.Compare(a.AgeMs, b.AgeMs), strings.Compare(a.ID, b.ID))
 	})
 	return all[:min(len(all), max(limit, 0), MaxListed)]
 }

@@ -43,8 +43,7 @@ func dumpLog(w io.Writer, path string, records bool) error {
 			}
 			return nil
 		}
-		var bad *badBatch
-		if errors.As(err, &bad) {
+		if bad, ok := errors.AsType[*badBatch](err); ok {
 			return fmt.Errorf("%s: %w", path, bad)
 		}
 		if err != nil {
@@ -208,8 +207,7 @@ func verifyLog(path string, r *Report) (*segmentLog, error) {
 			s.whole = !mayContinueInJournal(path, s.next())
 			return s, nil
 		}
-		var bad *badBatch
-		if errors.As(err, &bad) {
+		if bad, ok := errors.AsType[*badBatch](err); ok {
 			r.problem(path, bad.pos, "%s; the rest of the file was not checked", bad.what)
 			s.whole = false
 			return s, nil
