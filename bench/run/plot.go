@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -47,9 +48,7 @@ func (s *plotSuite) check(o *options, quick bool) error {
 	if quick {
 		s.gb, s.length, dir = 0.02, time.Second, o.results
 	}
-	if s.to == "" {
-		s.to = filepath.Join(dir, "benchmark.svg")
-	}
+	s.to = cmp.Or(s.to, filepath.Join(dir, "benchmark.svg"))
 	if s.from != "" {
 		o.peers = nil
 	}

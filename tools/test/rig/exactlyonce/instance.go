@@ -87,7 +87,7 @@ func (in *instance) run() {
 	defer in.kill()
 	s, err := kgo.NewGroupTransactSession(in.options()...)
 	if err != nil {
-		in.w.fail(err)
+		in.w.findings.Fail(err)
 		return
 	}
 	// A record that was in flight at the kill is failed only by Close, so ProduceSync would wait forever.
@@ -223,7 +223,7 @@ func (in *instance) admit(r request) bool {
 	}
 	if r.key() == kmsg.EndTxn {
 		if old := r.version() < firstNewEndTxn; old != in.protocol.old {
-			in.w.fail(fmt.Errorf("%s uses the wrong protocol: EndTxn has version %d", in.name, r.version()))
+			in.w.findings.Fail(fmt.Errorf("%s uses the wrong protocol: EndTxn has version %d", in.name, r.version()))
 		}
 		if r.commits() {
 			in.reach(a, offsetsSent)

@@ -1,7 +1,6 @@
 package exactlyonce
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,6 +43,7 @@ type Workload struct {
 	history   *history.Transactions
 	protocols []*protocol
 	admin     *kgo.Client
+	findings  rig.Findings
 	// read holds, for each output partition, the next offset of the live reader.
 	read [OutputPartitions]atomic.Int64
 
@@ -52,7 +52,6 @@ type Workload struct {
 
 	mu        sync.Mutex
 	incidents map[string]int // by group and name
-	failure   error
 }
 
 func clientOptions(bootstrap string) []kgo.Opt {
@@ -94,7 +93,7 @@ func Start(ctx context.Context, bootstrap string, nodes rig.Nodes, o Options) (_
 		w.running.Go(func() { p.run(processCtx) })
 	}
 	w.reading.Go(func() { w.follow(readCtx) })
-	if err := rig.AwaitGrowth(ctx, nodes, w.Progress, w.failed); err != nil {
+	if err := rig.AwaitGrowth(ctx, nodes, w.Progress, w.findings.Err); err != nil {
 		return nil, err
 	}
 	return w, nil
@@ -123,7 +122,7 @@ func (w *Workload) prepare(ctx context.Context) error {
 func (w *Workload) follow(ctx context.Context) {
 	cl, err := kgo.NewClient(append(clientOptions(w.bootstrap), kgo.ConsumeTopics(OutputTopic), kgo.KeepControlRecords(), kgo.FetchMaxWait(100*time.Millisecond))...)
 	if err != nil {
-		w.fail(err)
+		w.findings.Fail(err)
 		return
 	}
 	defer cl.Close()
@@ -131,7 +130,7 @@ func (w *Workload) follow(ctx context.Context) {
 		fetches := cl.PollFetches(ctx)
 		fetches.EachError(func(_ string, _ int32, err error) {
 			if _, lost := errors.AsType[*kgo.ErrDataLoss](err); lost {
-				w.fail(fmt.Errorf("%w: %w", rig.ErrAnomaly, err))
+				w.findings.Fail(fmt.Errorf("%w: %w", rig.ErrAnomaly, err))
 			}
 		})
 		for r := range fetches.RecordsAll() {
@@ -141,12 +140,6 @@ func (w *Workload) follow(ctx context.Context) {
 			w.read[r.Partition].Store(r.Offset + 1)
 		}
 	}
-}
-
-func (w *Workload) fail(err error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.failure = cmp.Or(w.failure, err)
 }
 
 func (w *Workload) noteIncident(p *protocol, i incident) {
@@ -178,15 +171,9 @@ func (w *Workload) Progress() map[string]int64 {
 	return counters
 }
 
-func (w *Workload) failed() error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.failure
-}
-
 // Failures returns everything that has gone wrong so far.
 func (w *Workload) Failures() error {
-	return errors.Join(w.failed(), rig.Anomalies(w.history.CheckShown()))
+	return errors.Join(w.findings.Err(), rig.Anomalies(w.history.CheckShown()))
 }
 
 // Finish kills the processors, and waits until the cluster has ended their transactions. It then compares the whole

@@ -58,10 +58,8 @@ func (m *member) run(ctx context.Context) {
 	switch m.rng.IntN(4) {
 	case 0: // killed
 	case 1:
-		select {
-		case <-time.After(2 * sessionTimeout):
+		if rig.Sleep(ctx, 2*sessionTimeout) == nil {
 			_ = m.count(ctx) // the history judges a success
-		case <-ctx.Done():
 		}
 	default:
 		m.w.owners.Leave(m.id)
