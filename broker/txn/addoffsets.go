@@ -16,7 +16,7 @@ func (s *Service) AddOffsetsToTxn(c server.Client, req *kmsg.AddOffsetsToTxnRequ
 	if !ok {
 		n = s.opts.OffsetsPartitions
 	}
-	partitions := partitionSet{{meta.ConsumerOffsets, coordinator.PartitionFor(req.Group, n)}}
+	partitions := partitionSet{{Topic: meta.ConsumerOffsets, Partition: coordinator.PartitionFor(req.Group, n)}}
 	s.add(c.User(), req.TransactionalID, producer{req.ProducerID, req.ProducerEpoch}, partitions, 0, func(err *kerr.Error) {
 		resp := req.ResponseKind().(*kmsg.AddOffsetsToTxnResponse)
 		resp.ErrorCode = errorCode(err, req.Version >= 2)

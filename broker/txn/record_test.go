@@ -7,7 +7,7 @@ import (
 
 func FuzzRecordKeepsItsState(f *testing.F) {
 	rotating := inState(prepareCommit, fencingEpoch, lastUsableEpoch)
-	rotating.nextID, rotating.version, rotating.partitions = 9, 2, partitionSet{{"a", 0}, {"a", 3}, {"b", 1}}
+	rotating.nextID, rotating.version, rotating.partitions = 9, 2, partitionSet{{Topic: "a", Partition: 0}, {Topic: "a", Partition: 3}, {Topic: "b", Partition: 1}}
 	for _, m := range []metadata{absent, inState(empty, 0, -1), inState(ongoing, 5, 4), rotating} {
 		r := encodeRecord("id", &m, 2)
 		if id, got, err := decodeRecord(r.Key, r.Value); err != nil || id != "id" || !reflect.DeepEqual(got, m) {
