@@ -74,6 +74,7 @@ func New(t testing.TB, o Options) *Cluster {
 	for _, n := range c.Nodes {
 		maps.Copy(n.Props, o.Props)
 	}
+	t.TempDir() // the first call registers the removal of all such dirs, which must follow the halt of the nodes
 	t.Cleanup(func() {
 		if t.Failed() {
 			c.printLogs()
