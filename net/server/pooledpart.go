@@ -9,7 +9,8 @@ type pooled struct{ *bytebufferpool.ByteBuffer }
 func (b pooled) Release() { bytebufferpool.Put(b.ByteBuffer) }
 
 // PooledPart returns a Part for b.B[from:]. It must be the last part that refers to b, because sending it returns b to
-// its pool. The part is charged for the unused capacity of b too.
+// its pool. The part is charged for the unused capacity of b too. A whole response that is much smaller than b is copied
+// instead, and b is returned to its pool at once.
 func PooledPart(b *bytebufferpool.ByteBuffer, from int) Part {
 	if from == 0 && len(b.B) > 0 && cap(b.B) > max(2*len(b.B), firstBytes) { // an earlier response has made b large
 		defer bytebufferpool.Put(b)
