@@ -14,6 +14,8 @@ import (
 	"millrace/broker/logdirs"
 	"millrace/broker/meta/oldlevel"
 	"millrace/broker/preflight"
+	"millrace/net/sasl"
+	"millrace/net/tlsconf"
 )
 
 // Check runs the steps of Start that only read, and records the findings in r. It writes and locks nothing, and contacts
@@ -33,22 +35,29 @@ func Check(ctx context.Context, cfg *config.Broker, r *preflight.Report) {
 	b.config = b.member.Config()
 	r.MustChange(b.member.CheckAdvertisedHost(ctx))
 	inUse := logdirs.Check(b.config, r)
-	b.checkAddresses(r, inUse)
+	listeners{Config: b.config, TLS: b.tls.Of, Authenticator: b.logins.Authenticator}.Check(r, inUse)
 }
 
-// checkAddresses tries the node's addresses. If the log dirs are in use, their broker is expected to have the ports.
-func (b *Broker) checkAddresses(r *preflight.Report, dirsInUse bool) {
-	cfg := b.config
+// listeners has a node's config, and what its start has loaded for each listener: nil where it has loaded nothing.
+type listeners struct {
+	Config        *config.Broker
+	TLS           func(listener string) *tlsconf.Context
+	Authenticator func(listener string) *sasl.Authenticator
+}
+
+// Check tries the node's addresses. If the log dirs are in use, their broker is expected to have the ports.
+func (ls listeners) Check(r *preflight.Report, dirsInUse bool) {
+	cfg := ls.Config
 	check := func(key, name, address, details string) {
 		switch err := preflight.CanListen(address); {
 		case errors.Is(err, syscall.EADDRINUSE) && (dirsInUse || key == "http.listen" && !cfg.IsSet(key) && !cfg.Cluster.Standalone()):
-			b.log.Warn("the address is in use", "listener", name, "address", address)
+			r.Logger().Warn("the address is in use", "listener", name, "address", address)
 		case err != nil:
 			r.MustChange(fmt.Errorf("listener %s: %w; set %s to a free address of this machine", name, err, key))
 			return
 		}
-		if b.isSecuredAsConfigured(name) {
-			r.Works("listener %s on %s%s%s", name, address, details, b.describeSecurity(name))
+		if ls.isSecuredAsConfigured(name) {
+			r.Works("listener %s on %s%s%s", name, address, details, ls.describeSecurity(name))
 		}
 	}
 	for _, l := range cfg.Listeners {
@@ -63,17 +72,17 @@ func (b *Broker) checkAddresses(r *preflight.Report, dirsInUse bool) {
 }
 
 // isSecuredAsConfigured reports whether a listener's stores and mechanisms were loaded, as far as it has any.
-func (b *Broker) isSecuredAsConfigured(listener string) bool {
-	protocol := b.config.ProtocolOf(listener)
-	usesTLS := protocol.UsesTLS() || listener == config.HTTPListener && b.config.HTTPUsesTLS()
-	return usesTLS == (b.tls.Of(listener) != nil) && protocol.UsesSASL() == (b.logins.Authenticator(listener) != nil)
+func (ls listeners) isSecuredAsConfigured(listener string) bool {
+	protocol := ls.Config.ProtocolOf(listener)
+	usesTLS := protocol.UsesTLS() || listener == config.HTTPListener && ls.Config.HTTPUsesTLS()
+	return usesTLS == (ls.TLS(listener) != nil) && protocol.UsesSASL() == (ls.Authenticator(listener) != nil)
 }
 
-func (b *Broker) describeSecurity(listener string) (text string) {
-	if b.config.ProtocolOf(listener).UsesSASL() {
-		text = ", mechanisms " + strings.Join(b.config.OnListener(listener).List("sasl.enabled.mechanisms"), " ")
+func (ls listeners) describeSecurity(listener string) (text string) {
+	if ls.Config.ProtocolOf(listener).UsesSASL() {
+		text = ", mechanisms " + strings.Join(ls.Config.OnListener(listener).List("sasl.enabled.mechanisms"), " ")
 	}
-	if c := b.tls.Of(listener); c != nil && c.Certificate() != nil {
+	if c := ls.TLS(listener); c != nil && c.Certificate() != nil {
 		text += fmt.Sprintf(", certificate %s valid until %s, trusted certificates: %d",
 			c.Certificate().Subject, c.Certificate().NotAfter.Format(time.DateOnly), len(c.Authorities()))
 	}

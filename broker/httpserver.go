@@ -17,6 +17,7 @@ import (
 	"millrace/broker/metrics"
 	"millrace/broker/security"
 	"millrace/net/server"
+	"millrace/net/tlsconf"
 )
 
 // Web has the applications of the HTTP port. They reach the cluster only as Kafka clients, so they are not part of the
@@ -95,19 +96,16 @@ func (b *Broker) gatewayMetrics() []metrics.Metric {
 	}
 }
 
-// consoleURL returns where a browser finds the console, or "".
-func (b *Broker) consoleURL() string {
-	if b.http == nil || !b.config.HTTPServesConsole() {
-		return ""
-	}
-	bound, _ := netip.ParseAddrPort(b.http.Addr())
+// consoleURL returns where a browser finds the console of the server at addr. secure is nil without TLS.
+func consoleURL(addr string, secure *tlsconf.Context) string {
+	bound, _ := netip.ParseAddrPort(addr)
 	host, scheme := bound.Addr().String(), "http"
 	if bound.Addr().IsUnspecified() {
 		host = "127.0.0.1"
 	}
-	if b.config.HTTPUsesTLS() {
+	if secure != nil {
 		scheme = "https"
-		if c := b.tls.Of(config.HTTPListener).Certificate(); c.VerifyHostname(host) != nil && len(c.DNSNames) > 0 && !bound.Addr().IsLoopback() {
+		if c := secure.Certificate(); c.VerifyHostname(host) != nil && len(c.DNSNames) > 0 && !bound.Addr().IsLoopback() {
 			host = c.DNSNames[0]
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"millrace/broker/cluster/clock"
+	"millrace/broker/config"
 	"millrace/net/server"
 	"millrace/segment"
 )
@@ -39,7 +40,10 @@ func (b *Broker) Report() Report {
 		r.Cluster = b.member.DescribeRoles()
 	}
 	if b.http != nil {
-		r.HTTP, r.Console, r.Password = b.http.Addr(), b.consoleURL(), b.http.VisitorPassword()
+		r.HTTP, r.Password = b.http.Addr(), b.http.VisitorPassword()
+		if b.config.HTTPServesConsole() {
+			r.Console = consoleURL(r.HTTP, b.tls.Of(config.HTTPListener))
+		}
 	}
 	r.Engine = b.dirs.Describe((*segment.Dir).Engine)
 	r.IO = b.dirs.Describe((*segment.Dir).IO)
