@@ -7,6 +7,7 @@ import (
 
 	"millrace/broker/data"
 	"millrace/broker/meta"
+	"millrace/broker/preflight"
 	"millrace/broker/security/audit"
 	"millrace/broker/security/auth"
 	"millrace/segment/batch"
@@ -23,7 +24,7 @@ func (b *Broker) startAuthorization(ctx context.Context) error {
 		return nil
 	}
 	if b.checkOnly {
-		return checkAuditFile(c.File)
+		return preflight.CheckAuditFile(c.File)
 	}
 	b.audit = audit.New(b.config.NodeID, b.log)
 	b.authorizer = auth.New(b.config.Authorization, b.audit)

@@ -4,11 +4,8 @@ import (
 	"crypto/rand"
 	"errors"
 	"log/slog"
-	"net"
 	nethttp "net/http"
-	"net/netip"
 	"runtime"
-	"strconv"
 	"syscall"
 
 	"millrace/broker/config"
@@ -17,7 +14,6 @@ import (
 	"millrace/broker/metrics"
 	"millrace/broker/security"
 	"millrace/net/server"
-	"millrace/net/tlsconf"
 )
 
 // Web has the applications of the HTTP port. They reach the cluster only as Kafka clients, so they are not part of the
@@ -94,22 +90,6 @@ func (b *Broker) gatewayMetrics() []metrics.Metric {
 		metrics.Value("http_gateway_clients", "Pairs of a principal and an address for whose HTTP requests a Kafka client is kept.", metrics.Gauge, b.gateway.PooledClients),
 		metrics.Value("http_gateway_connections", "Kafka connections for the HTTP requests to this node and to others.", metrics.Gauge, b.httpRouter.Budget.Open),
 	}
-}
-
-// consoleURL returns where a browser finds the console of the server at addr. secure is nil without TLS.
-func consoleURL(addr string, secure *tlsconf.Context) string {
-	bound, _ := netip.ParseAddrPort(addr)
-	host, scheme := bound.Addr().String(), "http"
-	if bound.Addr().IsUnspecified() {
-		host = "127.0.0.1"
-	}
-	if secure != nil {
-		scheme = "https"
-		if c := secure.Certificate(); c.VerifyHostname(host) != nil && len(c.DNSNames) > 0 && !bound.Addr().IsLoopback() {
-			host = c.DNSNames[0]
-		}
-	}
-	return scheme + "://" + net.JoinHostPort(host, strconv.Itoa(int(bound.Port()))) + "/"
 }
 
 // Gateway returns the source of the Kafka connections that act as the node's HTTP callers.

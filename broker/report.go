@@ -6,6 +6,7 @@ import (
 
 	"millrace/broker/cluster/clock"
 	"millrace/broker/config"
+	"millrace/broker/http"
 	"millrace/net/server"
 	"millrace/segment"
 )
@@ -42,7 +43,7 @@ func (b *Broker) Report() Report {
 	if b.http != nil {
 		r.HTTP, r.Password = b.http.Addr(), b.http.VisitorPassword()
 		if b.config.HTTPServesConsole() {
-			r.Console = consoleURL(r.HTTP, b.tls.Of(config.HTTPListener))
+			r.Console = http.ConsoleURL(r.HTTP, b.tls.Of(config.HTTPListener))
 		}
 	}
 	r.Engine = b.dirs.Describe((*segment.Dir).Engine)

@@ -22,6 +22,7 @@ import (
 	"millrace/broker/http/limits"
 	"millrace/broker/http/login"
 	"millrace/broker/metrics"
+	"millrace/net/tlsconf"
 )
 
 const (
@@ -126,6 +127,22 @@ func Start(o Options) (*Server, error) {
 
 // Addr returns the server's address as HOST:PORT.
 func (s *Server) Addr() string { return s.listener.Addr().String() }
+
+// ConsoleURL returns where a browser finds the console of the server at addr. secure is nil without TLS.
+func ConsoleURL(addr string, secure *tlsconf.Context) string {
+	bound, _ := netip.ParseAddrPort(addr)
+	host, scheme := bound.Addr().String(), "http"
+	if bound.Addr().IsUnspecified() {
+		host = "127.0.0.1"
+	}
+	if secure != nil {
+		scheme = "https"
+		if c := secure.Certificate(); c.VerifyHostname(host) != nil && len(c.DNSNames) > 0 && !bound.Addr().IsLoopback() {
+			host = c.DNSNames[0]
+		}
+	}
+	return scheme + "://" + net.JoinHostPort(host, strconv.Itoa(int(bound.Port()))) + "/"
+}
 
 // Drain refuses further requests to the API and the console, and gives those in progress a short time to finish. It does
 // not wait for streams, whose clients resume from a cursor. Metrics and health checks are still served.

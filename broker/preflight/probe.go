@@ -46,6 +46,17 @@ func CanWriteFile(path string) error {
 	return access(path, unix.W_OK)
 }
 
+// CheckAuditFile returns why the audit log could not be written to path. An empty path means that there is no file.
+func CheckAuditFile(path string) error {
+	if path == "" {
+		return nil
+	}
+	if err := CanWriteFile(path); err != nil {
+		return fmt.Errorf("audit.log.file: %w; name a file that this user can write", err)
+	}
+	return nil
+}
+
 func access(path string, mode uint32) error {
 	if err := unix.Faccessat(unix.AT_FDCWD, path, mode, unix.AT_EACCESS); err != nil {
 		return fmt.Errorf("user %d cannot write to %s: %w", os.Geteuid(), path, err)
