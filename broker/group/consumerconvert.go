@@ -4,10 +4,11 @@ package group
 // group.consumer.migration.policy allows. The members keep their partitions and their IDs.
 
 import (
-	"millrace/broker/meta"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/meta"
+	"millrace/replication/election"
 )
 
 // upgrade converts a classic group because the member of h joins with the consumer protocol.
@@ -76,7 +77,7 @@ func (g *consumerGroup) adopt(im *meta.Image, old *member, generation int32) (re
 	var assigned holdings
 	for _, t := range owned {
 		for _, p := range t.Partitions {
-			assigned = append(assigned, holding{partitionID{t.TopicID, p}, generation})
+			assigned = append(assigned, holding{election.PartitionID{Topic: t.TopicID, Index: p}, generation})
 		}
 	}
 	m := g.add(old.id)

@@ -3,12 +3,13 @@ package group
 import (
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"millrace/broker/config"
 	"millrace/broker/coordinator"
 	"millrace/broker/group/assign"
 	"millrace/broker/meta"
-
-	"github.com/twmb/franz-go/pkg/kerr"
+	"millrace/replication/election"
 )
 
 // consumerGroup is the membership of a group that uses the consumer protocol (KIP-848). During a migration it also has
@@ -18,7 +19,7 @@ type consumerGroup struct {
 
 	// owners counts the members that hold or still revoke each partition. A count exceeds 1 only during a load, or if
 	// the assignor of a converted classic group gave a partition to several members.
-	owners    map[partitionID]int32
+	owners    map[election.PartitionID]int32
 	assignors counts // the members that ask for each assignor
 	regexes   regexes
 
@@ -44,7 +45,7 @@ type subscription struct {
 }
 
 func newConsumerGroup(base *group) *consumerGroup {
-	g := &consumerGroup{owners: map[partitionID]int32{}}
+	g := &consumerGroup{owners: map[election.PartitionID]int32{}}
 	g.init(base, ConsumerType, g)
 	return g
 }
@@ -59,7 +60,7 @@ func (g *consumerGroup) removed(m *consumerMember) {
 	g.countSubscription(m.subscription, -1)
 	g.hold(m, nil, nil)
 	if len(g.members) == 0 {
-		g.owners = map[partitionID]int32{} // a map does not shrink
+		g.owners = map[election.PartitionID]int32{} // a map does not shrink
 	}
 }
 
@@ -184,7 +185,7 @@ func orEmpty(s *string) string {
 
 func (g *consumerGroup) checkCommit(c *commit) *kerr.Error {
 	err := g.checkMemberCommit(c, func(m *consumerMember, o commitOffset) (int32, bool) {
-		id := partitionID{o.topicID, o.partition}
+		id := election.PartitionID{Topic: o.topicID, Index: o.partition}
 		if since, ok := m.assigned.since(id); ok {
 			return since, true
 		}

@@ -4,11 +4,12 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/broker/meta"
-	"millrace/net/server"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/meta"
+	"millrace/net/server"
+	"millrace/replication/election"
 )
 
 // ConsumerGroupHeartbeat handles the ConsumerGroupHeartbeat request (key 68, versions 0-1; from version 1 the client
@@ -91,7 +92,7 @@ func (g *consumerGroup) heartbeat(h *heartbeat, req *kmsg.ConsumerGroupHeartbeat
 		return r
 	}
 	m, _, r := g.admit(h, func(m *consumerMember) bool {
-		return !claimed.mayInclude(func(id partitionID) bool { return !m.assigned.has(id) })
+		return !claimed.mayInclude(func(id election.PartitionID) bool { return !m.assigned.has(id) })
 	})
 	if r != nil {
 		return r
@@ -108,7 +109,7 @@ func (g *consumerGroup) heartbeat(h *heartbeat, req *kmsg.ConsumerGroupHeartbeat
 		resp.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{}
 		for _, run := range m.assigned.byTopic() {
 			resp.Assignment.Topics = append(resp.Assignment.Topics,
-				kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: run[0].topic, Partitions: run.numbers()})
+				kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: run[0].Topic, Partitions: run.numbers()})
 		}
 	}
 	return nil

@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"pgregory.net/rapid"
+
+	"millrace/replication/election"
 )
 
 // Whatever is lost or fails, no two consumers have the same partition, and the group ends with all of them assigned.
@@ -28,9 +30,9 @@ func TestConsumerGroupProperties(t *testing.T) {
 			}
 		}
 		owned := func() int {
-			seen := map[partitionID]bool{}
+			seen := map[election.PartitionID]bool{}
 			for _, c := range all {
-				c.owned.mayInclude(func(id partitionID) bool {
+				c.owned.mayInclude(func(id election.PartitionID) bool {
 					if seen[id] {
 						rt.Fatalf("two consumers have partition %v", id)
 					}

@@ -1,28 +1,17 @@
 package group
 
 import (
-	"bytes"
-	"cmp"
 	"slices"
 
-	"millrace/broker/group/assign"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/group/assign"
+	"millrace/replication/election"
 )
-
-// partitionID names a partition by the ID of its topic.
-type partitionID struct {
-	topic     assign.TopicID
-	partition int32
-}
-
-func (p partitionID) compare(q partitionID) int {
-	return cmp.Or(bytes.Compare(p.topic[:], q.topic[:]), cmp.Compare(p.partition, q.partition))
-}
 
 // holding is a partition with the epoch in which its member got it.
 type holding struct {
-	partitionID
+	election.PartitionID
 	epoch int32
 }
 
@@ -30,28 +19,28 @@ type holding struct {
 type holdings []holding
 
 func (hs holdings) sorted() holdings {
-	slices.SortFunc(hs, func(a, b holding) int { return a.compare(b.partitionID) })
-	return slices.CompactFunc(hs, func(a, b holding) bool { return a.partitionID == b.partitionID })
+	slices.SortFunc(hs, func(a, b holding) int { return a.Compare(b.PartitionID) })
+	return slices.CompactFunc(hs, func(a, b holding) bool { return a.PartitionID == b.PartitionID })
 }
 
 // since returns the epoch of a partition, and whether hs has it.
-func (hs holdings) since(id partitionID) (epoch int32, ok bool) {
-	i, ok := slices.BinarySearchFunc(hs, id, holding.compare)
+func (hs holdings) since(id election.PartitionID) (epoch int32, ok bool) {
+	i, ok := slices.BinarySearchFunc(hs, id, holding.Compare)
 	if !ok {
 		return 0, false
 	}
 	return hs[i].epoch, true
 }
 
-func (hs holdings) has(id partitionID) bool {
+func (hs holdings) has(id election.PartitionID) bool {
 	_, ok := hs.since(id)
 	return ok
 }
 
 // split returns the partitions for which keep is true, and the others.
-func (hs holdings) split(keep func(partitionID) bool) (kept, others holdings) {
+func (hs holdings) split(keep func(election.PartitionID) bool) (kept, others holdings) {
 	for _, h := range hs {
-		if keep(h.partitionID) {
+		if keep(h.PartitionID) {
 			kept = append(kept, h)
 		} else {
 			others = append(others, h)
@@ -64,7 +53,7 @@ func (hs holdings) split(keep func(partitionID) bool) (kept, others holdings) {
 func (hs holdings) byTopic() (runs []holdings) {
 	start := 0
 	for i := range hs {
-		if i+1 == len(hs) || hs[i+1].topic != hs[i].topic {
+		if i+1 == len(hs) || hs[i+1].Topic != hs[i].Topic {
 			runs, start = append(runs, hs[start:i+1]), i+1
 		}
 	}
@@ -74,7 +63,7 @@ func (hs holdings) byTopic() (runs []holdings) {
 func (hs holdings) numbers() []int32 {
 	numbers := make([]int32, len(hs))
 	for i, h := range hs {
-		numbers[i] = h.partition
+		numbers[i] = h.Index
 	}
 	return numbers
 }
@@ -82,7 +71,7 @@ func (hs holdings) numbers() []int32 {
 func (hs holdings) assignment() assign.Assignment {
 	a := assign.Assignment{}
 	for _, run := range hs.byTopic() {
-		a[run[0].topic] = run.numbers()
+		a[run[0].Topic] = run.numbers()
 	}
 	return a
 }
@@ -91,10 +80,10 @@ func (hs holdings) assignment() assign.Assignment {
 type claim []kmsg.ConsumerGroupHeartbeatRequestTopic
 
 // mayInclude reports whether the member may be consuming a partition for which match is true.
-func (c claim) mayInclude(match func(partitionID) bool) bool {
+func (c claim) mayInclude(match func(election.PartitionID) bool) bool {
 	for _, t := range c {
 		for _, p := range t.Partitions {
-			if match(partitionID{t.TopicID, p}) {
+			if match(election.PartitionID{Topic: t.TopicID, Index: p}) {
 				return true
 			}
 		}
@@ -106,13 +95,13 @@ func (c claim) mayInclude(match func(partitionID) bool) bool {
 func (g *consumerGroup) hold(m *consumerMember, assigned, revoking holdings) {
 	for _, hs := range [...]holdings{assigned, revoking} {
 		for _, h := range hs {
-			g.owners[h.partitionID]++
+			g.owners[h.PartitionID]++
 		}
 	}
 	for _, hs := range [...]holdings{m.assigned, m.revoking} {
 		for _, h := range hs {
-			if g.owners[h.partitionID]--; g.owners[h.partitionID] == 0 {
-				delete(g.owners, h.partitionID)
+			if g.owners[h.PartitionID]--; g.owners[h.PartitionID] == 0 {
+				delete(g.owners, h.PartitionID)
 			}
 		}
 	}
@@ -140,9 +129,9 @@ func (g *consumerGroup) reconcile(m *consumerMember, claimed claim, topicsChange
 
 func (g *consumerGroup) approachTarget(m *consumerMember, claimed claim) {
 	im := g.image()
-	kept, lost := m.assigned.split(func(id partitionID) bool {
-		_, inTarget := slices.BinarySearch(m.target[id.topic], id.partition)
-		return inTarget && g.isSubscribed(im, m, id.topic)
+	kept, lost := m.assigned.split(func(id election.PartitionID) bool {
+		_, inTarget := slices.BinarySearch(m.target[id.Topic], id.Index)
+		return inTarget && g.isSubscribed(im, m, id.Topic)
 	})
 	if len(lost) > 0 && claimed.mayInclude(lost.has) {
 		g.hold(m, kept, lost)
@@ -168,7 +157,7 @@ func (g *consumerGroup) missingPartitions(m *consumerMember) (free holdings, wai
 			continue
 		}
 		for _, p := range partitions {
-			switch id := (partitionID{topic, p}); {
+			switch id := (election.PartitionID{Topic: topic, Index: p}); {
 			case m.assigned.has(id):
 			case g.owners[id] == 0 || m.revoking.has(id):
 				free = append(free, holding{id, g.assignmentEpoch})
@@ -182,7 +171,7 @@ func (g *consumerGroup) missingPartitions(m *consumerMember) (free holdings, wai
 
 func (g *consumerGroup) revokeUnsubscribed(m *consumerMember, claimed claim) {
 	im := g.image()
-	kept, lost := m.assigned.split(func(id partitionID) bool { return g.isSubscribed(im, m, id.topic) })
+	kept, lost := m.assigned.split(func(id election.PartitionID) bool { return g.isSubscribed(im, m, id.Topic) })
 	if len(lost) == 0 {
 		return
 	}

@@ -7,6 +7,8 @@ import (
 	"bytes"
 
 	"github.com/twmb/franz-go/pkg/kbin"
+
+	"millrace/replication/election"
 )
 
 func (g *consumerGroup) encode(b []byte, part recordPart, m *consumerMember) []byte {
@@ -86,7 +88,7 @@ func (g *consumerGroup) readMetadata(r *kbin.Reader, m *consumerMember) {
 
 func appendHoldings(b []byte, hs holdings) []byte {
 	return appendArray(b, hs.byTopic(), func(b []byte, run holdings) []byte {
-		b = appendArray(kbin.AppendUuid(b, run[0].topic), run, func(b []byte, h holding) []byte { return kbin.AppendInt32(b, h.partition) })
+		b = appendArray(kbin.AppendUuid(b, run[0].Topic), run, func(b []byte, h holding) []byte { return kbin.AppendInt32(b, h.Index) })
 		return appendTag(b, appendArray(nil, run, func(b []byte, h holding) []byte { return kbin.AppendInt32(b, h.epoch) }))
 	})
 }
@@ -100,7 +102,7 @@ func readHoldings(r *kbin.Reader, memberEpoch int32) (hs holdings) {
 			epochs = readArray(field, (*kbin.Reader).Int32)
 		}
 		for i, p := range partitions {
-			h := holding{partitionID{topic, p}, max(memberEpoch, 0)}
+			h := holding{election.PartitionID{Topic: topic, Index: p}, max(memberEpoch, 0)}
 			if len(epochs) == len(partitions) {
 				h.epoch = epochs[i]
 			}

@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/net/server"
+	"millrace/replication/election"
 )
 
 // ShareAcknowledge handles the ShareAcknowledge request (key 79, versions 1-2). It replies when the acknowledgements are
@@ -28,7 +29,7 @@ func (s *Service) ShareAcknowledge(c server.Client, req *kmsg.ShareAcknowledgeRe
 	for _, t := range req.Topics {
 		out := kmsg.ShareAcknowledgeResponseTopic{TopicID: t.TopicID}
 		for _, p := range t.Partitions {
-			results = append(results, s.acknowledge(c, x, partitionID{t.TopicID, p.Partition}, p.AcknowledgementBatches, req.IsRenewAck))
+			results = append(results, s.acknowledge(c, x, election.PartitionID{Topic: t.TopicID, Index: p.Partition}, p.AcknowledgementBatches, req.IsRenewAck))
 			out.Partitions = append(out.Partitions, kmsg.ShareAcknowledgeResponseTopicPartition{Partition: p.Partition})
 		}
 		resp.Topics = append(resp.Topics, out)
@@ -46,7 +47,7 @@ func (s *Service) checkAcknowledge(req *kmsg.ShareAcknowledgeRequest) failure {
 	acked := ackedPartitions{}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			if f := acked.add(partitionID{t.TopicID, p.Partition}, len(p.AcknowledgementBatches)); f.code != 0 {
+			if f := acked.add(election.PartitionID{Topic: t.TopicID, Index: p.Partition}, len(p.AcknowledgementBatches)); f.code != 0 {
 				return f
 			}
 		}
@@ -63,7 +64,7 @@ func (s *Service) completeAcknowledge(resp *kmsg.ShareAcknowledgeResponse, resul
 			results = results[1:]
 			s.await(r)
 			p.ErrorCode, p.ErrorMessage = r.code, r.message
-			p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = hints.add(partitionID{t.TopicID, p.Partition}, r.failure)
+			p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = hints.add(election.PartitionID{Topic: t.TopicID, Index: p.Partition}, r.failure)
 		}
 	}
 	for _, n := range hints.nodes {

@@ -10,6 +10,7 @@ import (
 	"millrace/broker/share/sharestate"
 	"millrace/broker/share/window"
 	"millrace/replication"
+	"millrace/replication/election"
 )
 
 // ErrNoState means that a group has not begun to consume a partition.
@@ -32,7 +33,7 @@ var stateNames = [...]string{
 // Describe returns the state of the record at offset, which has the given priority. This broker must lead the partition.
 // Describe asks the share coordinator unless the share partition is loaded.
 func (s *Service) Describe(ctx context.Context, group string, replica *replication.Partition, offset int64, priority int) (RecordStatus, error) {
-	id := partitionID{replica.TopicID, replica.Index}
+	id := election.PartitionID{Topic: replica.TopicID, Index: replica.Index}
 	var status RecordStatus
 	lookup := func(w *window.Set) {
 		var state window.State
@@ -50,7 +51,7 @@ func (s *Service) Describe(ctx context.Context, group string, replica *replicati
 		refusal *kerr.Error
 	}
 	done := make(chan result, 1)
-	key := sharestate.Key{Group: group, TopicID: id.topic, Partition: id.index}
+	key := sharestate.Key{Group: group, TopicID: id.Topic, Partition: id.Index}
 	s.opts.Store.Read(key, replica.LeaderEpoch(), func(state sharestate.State, refusal *kerr.Error) { done <- result{state, refusal} })
 	select {
 	case <-ctx.Done():
@@ -67,7 +68,7 @@ func (s *Service) Describe(ctx context.Context, group string, replica *replicati
 	}
 }
 
-func (s *Service) loaded(group string, id partitionID) *partition {
+func (s *Service) loaded(group string, id election.PartitionID) *partition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if g := s.groups[group]; g != nil {

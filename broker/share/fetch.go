@@ -10,6 +10,7 @@ import (
 	"millrace/broker/decompress"
 	"millrace/broker/share/window"
 	"millrace/net/server"
+	"millrace/replication/election"
 )
 
 // The acquire modes (KIP-1206). MaxRecords is a hard limit only in the second.
@@ -48,7 +49,7 @@ type fetch struct {
 
 // fetchEntry is the state of one partition in a fetch.
 type fetchEntry struct {
-	id        partitionID
+	id        election.PartitionID
 	fetched   bool       // the partition is in the session
 	added     bool       // by this request
 	acked     bool       // the request has acknowledgements for the partition
@@ -137,7 +138,7 @@ func (s *Service) checkFetch(req *kmsg.ShareFetchRequest) failure {
 	acked := ackedPartitions{}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			if f := acked.add(partitionID{t.TopicID, p.Partition}, len(p.AcknowledgementBatches)); f.code != 0 {
+			if f := acked.add(election.PartitionID{Topic: t.TopicID, Index: p.Partition}, len(p.AcknowledgementBatches)); f.code != 0 {
 				return f
 			}
 			if req.ShareSessionEpoch == initialEpoch && len(p.AcknowledgementBatches) > 0 {
@@ -156,8 +157,8 @@ func (f *fetch) acknowledge(req *kmsg.ShareFetchRequest) {
 			if len(p.AcknowledgementBatches) == 0 {
 				continue
 			}
-			id := partitionID{t.TopicID, p.Partition}
-			i, found := slices.BinarySearchFunc(f.entries[:sorted], id, func(e fetchEntry, id partitionID) int { return e.id.compare(id) })
+			id := election.PartitionID{Topic: t.TopicID, Index: p.Partition}
+			i, found := slices.BinarySearchFunc(f.entries[:sorted], id, func(e fetchEntry, id election.PartitionID) int { return e.id.Compare(id) })
 			if !found {
 				i, f.entries = len(f.entries), append(f.entries, fetchEntry{id: id})
 			}

@@ -27,8 +27,8 @@ func (f *fetch) respond() {
 			f.s.opts.Consumed(e.partition.replica.Topic, e.bytes)
 			f.r.NoteTopic(e.partition.replica.Topic)
 		}
-		if n := len(resp.Topics); n == 0 || resp.Topics[n-1].TopicID != e.id.topic {
-			resp.Topics = append(resp.Topics, kmsg.ShareFetchResponseTopic{TopicID: e.id.topic})
+		if n := len(resp.Topics); n == 0 || resp.Topics[n-1].TopicID != e.id.Topic {
+			resp.Topics = append(resp.Topics, kmsg.ShareFetchResponseTopic{TopicID: e.id.Topic})
 		}
 		t := &resp.Topics[len(resp.Topics)-1]
 		t.Partitions, sizes = append(t.Partitions, e.response(&hints)), append(sizes, e.bytes)
@@ -43,7 +43,7 @@ func (f *fetch) respond() {
 
 func (e *fetchEntry) response(hints *leaderHints) kmsg.ShareFetchResponseTopicPartition {
 	p := kmsg.ShareFetchResponseTopicPartition{
-		Partition: e.id.index, ErrorCode: e.failure.code, ErrorMessage: e.failure.message,
+		Partition: e.id.Index, ErrorCode: e.failure.code, ErrorMessage: e.failure.message,
 		AcknowledgeErrorCode: e.ack.code, AcknowledgeErrorMessage: e.ack.message,
 	}
 	p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = hints.add(e.id, e.failure, e.ack.failure)

@@ -34,7 +34,7 @@ func (p *partition) restore(state sharestate.State) {
 	var stored []window.Update
 	if state.StartOffset >= 0 {
 		im := p.s.opts.Image()
-		t := im.TopicByID(p.id.topic)
+		t := im.TopicByID(p.id.Topic)
 		stored = storedWindows(state, t != nil && hasPriority(t.Config), im.GroupConfig(p.key.Group).Share.DeliveryCountLimit)
 		w = window.RestoreSet(stored)
 	} else if start, err := p.initialOffset(); err == nil {
@@ -86,7 +86,7 @@ func (p *partition) awaitReady(deadline time.Time) {
 func (p *partition) initialOffset() (int64, error) {
 	im := p.s.opts.Image()
 	// A topic that keeps its records for the group would otherwise delete its backlog unread.
-	if t := im.TopicByID(p.id.topic); t != nil && slices.Contains(t.Config.ConsumedGroups, p.key.Group) {
+	if t := im.TopicByID(p.id.Topic); t != nil && slices.Contains(t.Config.ConsumedGroups, p.key.Group) {
 		return p.replica.LogStartOffset(), nil
 	}
 	since, latest := im.GroupConfig(p.key.Group).Share.OffsetReset.Since(p.s.opts.Now())

@@ -14,6 +14,7 @@ import (
 	"millrace/net/fair"
 	"millrace/net/wait"
 	"millrace/replication"
+	"millrace/replication/election"
 )
 
 // phase is the stage of a share partition's life.
@@ -32,7 +33,7 @@ const (
 // partition is a share partition: one group's state in one partition, for one leader epoch.
 type partition struct {
 	s           *Service
-	id          partitionID
+	id          election.PartitionID
 	key         sharestate.Key
 	replica     *replication.Partition
 	leaderEpoch int32
@@ -70,9 +71,9 @@ type waiter struct {
 
 func (w *waiter) signal() { wait.Wake(w.wake) }
 
-func newPartition(s *Service, group string, id partitionID, replica *replication.Partition, leaderEpoch int32) *partition {
+func newPartition(s *Service, group string, id election.PartitionID, replica *replication.Partition, leaderEpoch int32) *partition {
 	p := &partition{
-		s: s, id: id, key: sharestate.Key{Group: group, TopicID: id.topic, Partition: id.index},
+		s: s, id: id, key: sharestate.Key{Group: group, TopicID: id.Topic, Partition: id.Index},
 		replica: replica, leaderEpoch: leaderEpoch, reader: reader{turn: make(chan struct{}, 1)}, ready: make(chan struct{}),
 	}
 	p.life, p.cancel = context.WithCancelCause(context.Background())
@@ -121,7 +122,7 @@ func (p *partition) configureReads(im *meta.Image) error {
 	if cfg.ReadCommitted {
 		p.plan.isolation = replication.ReadCommitted
 	}
-	t := im.TopicByID(p.id.topic)
+	t := im.TopicByID(p.id.Topic)
 	if t == nil {
 		return kerr.NotLeaderForPartition
 	}

@@ -7,6 +7,7 @@ import (
 
 	"millrace/broker/share/window"
 	"millrace/net/fair"
+	"millrace/replication/election"
 )
 
 func TestFragmentedWindowsCountAgainstTheShareOfTheirUser(t *testing.T) {
@@ -23,7 +24,7 @@ func TestFragmentedWindowsCountAgainstTheShareOfTheirUser(t *testing.T) {
 		p.startPendingWork()
 	}
 	fragment := func(user fair.User) *partition {
-		p := newPartition(s, "g", partitionID{}, nil, 0)
+		p := newPartition(s, "g", election.PartitionID{}, nil, 0)
 		t.Cleanup(func() { p.close(nil) })
 		p.windows, p.store.writing, p.expiryAt = window.NewSet(0), make(chan struct{}), time.Unix(0, 0) // no write and no timer
 		s.bytes.Set(&p.held, fair.Holding{User: user, Amount: partitionBytes})

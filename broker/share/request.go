@@ -11,6 +11,7 @@ import (
 	"millrace/net/server"
 	"millrace/net/wait"
 	"millrace/net/wire"
+	"millrace/replication/election"
 )
 
 // maxIDBytes bounds the group and member IDs, which a session keeps.
@@ -56,11 +57,11 @@ func (s *Service) checkRequest(groupID, member *string) failure {
 
 // authorize checks for Read on the topic of a partition. Every request checks all partitions of its session, so a revoked
 // ACL takes effect.
-func (s *Service) authorize(c server.Client, id partitionID) error {
+func (s *Service) authorize(c server.Client, id election.PartitionID) error {
 	if s.opts.MayConsume == nil {
 		return nil
 	}
-	switch t := s.opts.Image().TopicByID(id.topic); {
+	switch t := s.opts.Image().TopicByID(id.Topic); {
 	case t == nil:
 		return kerr.UnknownTopicID
 	case !s.opts.MayConsume(c, t.Name):
@@ -77,10 +78,10 @@ func (s *Service) lockDurationMs(groupID string) int32 {
 type ackBatch = kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch
 
 // ackedPartitions finds a partition that a request acknowledges twice. Each time can cost a pass over its window.
-type ackedPartitions map[partitionID]bool
+type ackedPartitions map[election.PartitionID]bool
 
 // add notes that the request has n acknowledgement batches for a partition.
-func (a ackedPartitions) add(id partitionID, n int) failure {
+func (a ackedPartitions) add(id election.PartitionID, n int) failure {
 	if n == 0 {
 		return failure{}
 	}
@@ -128,7 +129,7 @@ type ackResult struct {
 }
 
 // acknowledge applies the acknowledgements for one partition. They must not be confirmed before await has returned.
-func (s *Service) acknowledge(c server.Client, x *session, id partitionID, batches []ackBatch, mayRenew bool) (result ackResult) {
+func (s *Service) acknowledge(c server.Client, x *session, id election.PartitionID, batches []ackBatch, mayRenew bool) (result ackResult) {
 	if err := s.authorize(c, id); err != nil {
 		return ackResult{failure: s.failure(err)}
 	}
@@ -186,11 +187,11 @@ type leaderHints struct {
 }
 
 // add returns the leader of a partition if one of the failures says that this broker is not the leader.
-func (h *leaderHints) add(id partitionID, failures ...failure) (leader, epoch int32) {
+func (h *leaderHints) add(id election.PartitionID, failures ...failure) (leader, epoch int32) {
 	if !slices.ContainsFunc(failures, func(f failure) bool { return f.code == kerr.NotLeaderForPartition.Code }) {
 		return 0, 0 // the defaults of the fields, which Kafka sends too
 	}
-	epoch, node, ok := h.leaders.CurrentLeader(id.topic, id.index, h.listener)
+	epoch, node, ok := h.leaders.CurrentLeader(id.Topic, id.Index, h.listener)
 	if !ok {
 		return -1, -1
 	}

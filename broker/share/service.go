@@ -1,8 +1,6 @@
 package share
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -21,6 +19,7 @@ import (
 	"millrace/net/wait"
 	"millrace/net/wire"
 	"millrace/replication"
+	"millrace/replication/election"
 )
 
 // Leaders finds the leaders of partitions.
@@ -98,16 +97,7 @@ type Service struct {
 // group is what this broker holds for one share group. It exists while it has a session or a share partition.
 type group struct {
 	sessions   map[sessionKey]*session
-	partitions map[partitionID]*partition
-}
-
-type partitionID struct {
-	topic [16]byte
-	index int32
-}
-
-func (a partitionID) compare(b partitionID) int {
-	return cmp.Or(bytes.Compare(a.topic[:], b.topic[:]), cmp.Compare(a.index, b.index))
+	partitions map[election.PartitionID]*partition
 }
 
 // New returns a Service that is ready for requests.
@@ -139,8 +129,8 @@ func (s *Service) allPartitions() (all []*partition) {
 
 // find returns a share partition of a session's group. If there is none, find starts to load it if load is set, and
 // otherwise fails.
-func (s *Service) find(x *session, id partitionID, load bool) (*partition, error) {
-	replica, err := s.opts.Leaders.Leader(id.topic, id.index)
+func (s *Service) find(x *session, id election.PartitionID, load bool) (*partition, error) {
+	replica, err := s.opts.Leaders.Leader(id.Topic, id.Index)
 	if err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"millrace/net/fair"
 	"millrace/net/server"
 	"millrace/net/wait"
+	"millrace/replication/election"
 )
 
 // The session epochs with a meaning of their own.
@@ -75,7 +76,7 @@ func (s *Service) openSession(groupID, member string, conn *server.Conn) (*sessi
 		x.owner = s.lastOwner
 	}
 	if s.groups[groupID] == nil {
-		s.groups[groupID] = &group{sessions: map[sessionKey]*session{}, partitions: map[partitionID]*partition{}}
+		s.groups[groupID] = &group{sessions: map[sessionKey]*session{}, partitions: map[election.PartitionID]*partition{}}
 	}
 	s.groups[groupID].sessions[x.key] = x
 	s.sessions++
@@ -176,12 +177,12 @@ func (s *Service) endSession(x *session) {
 
 // updateSession adds the partitions that req names to the session and removes those that it forgets. It returns the
 // session's partitions, and those among them that are new.
-func (s *Service) updateSession(x *session, req *kmsg.ShareFetchRequest) (all *rotation, added map[partitionID]bool, refusal failure) {
+func (s *Service) updateSession(x *session, req *kmsg.ShareFetchRequest) (all *rotation, added map[election.PartitionID]bool, refusal failure) {
 	all = x.partitions.Load()
-	added = map[partitionID]bool{}
+	added = map[election.PartitionID]bool{}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			added[partitionID{t.TopicID, p.Partition}] = true
+			added[election.PartitionID{Topic: t.TopicID, Index: p.Partition}] = true
 		}
 	}
 	for _, id := range all.ids {
@@ -190,15 +191,15 @@ func (s *Service) updateSession(x *session, req *kmsg.ShareFetchRequest) (all *r
 	if len(added) == 0 && len(req.ForgottenTopicsData) == 0 {
 		return all, nil, failure{}
 	}
-	forgotten := map[partitionID]bool{}
+	forgotten := map[election.PartitionID]bool{}
 	for _, t := range req.ForgottenTopicsData {
 		for _, index := range t.Partitions {
-			forgotten[partitionID{t.TopicID, index}] = true
+			forgotten[election.PartitionID{Topic: t.TopicID, Index: index}] = true
 		}
 	}
 	ids := slices.AppendSeq(slices.Clone(all.ids), maps.Keys(added))
-	ids = slices.DeleteFunc(ids, func(id partitionID) bool { return forgotten[id] })
-	slices.SortFunc(ids, partitionID.compare)
+	ids = slices.DeleteFunc(ids, func(id election.PartitionID) bool { return forgotten[id] })
+	slices.SortFunc(ids, election.PartitionID.Compare)
 	if len(added) > 0 && s.countUnknown(ids) > maxUnknownPartitions {
 		s.endSession(x)
 		return nil, nil, failureOf(kerr.InvalidRequest)
@@ -213,10 +214,10 @@ func (s *Service) updateSession(x *session, req *kmsg.ShareFetchRequest) (all *r
 	return all, added, failure{}
 }
 
-func (s *Service) countUnknown(ids []partitionID) (n int) {
+func (s *Service) countUnknown(ids []election.PartitionID) (n int) {
 	im := s.opts.Image()
 	for _, id := range ids {
-		if t := im.TopicByID(id.topic); t == nil || id.index < 0 || int(id.index) >= len(t.Partitions) {
+		if t := im.TopicByID(id.Topic); t == nil || id.Index < 0 || int(id.Index) >= len(t.Partitions) {
 			n++
 		}
 	}

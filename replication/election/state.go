@@ -1,6 +1,8 @@
 package election
 
 import (
+	"bytes"
+	"cmp"
 	"iter"
 	"slices"
 
@@ -10,10 +12,15 @@ import (
 // UUID is a topic, directory or incarnation ID. It is an alias, so that a single meta.ID can be assigned to it.
 type UUID = [16]byte
 
-// PartitionID names a partition.
+// PartitionID names a partition by the ID of its topic.
 type PartitionID struct {
 	Topic UUID
 	Index int32
+}
+
+// Compare orders by topic ID, and then by index.
+func (p PartitionID) Compare(q PartitionID) int {
+	return cmp.Or(bytes.Compare(p.Topic[:], q.Topic[:]), cmp.Compare(p.Index, q.Index))
 }
 
 // Status is the state of a broker's registration.

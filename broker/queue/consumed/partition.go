@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"millrace/replication"
+	"millrace/replication/election"
 )
 
 // partition is a partition with retention.consumed.groups, during one leader epoch of this broker.
@@ -17,7 +18,9 @@ type partition struct {
 	failing  bool               // the last deletion failed
 }
 
-func (p *partition) id() partitionID { return partitionID{p.TopicID, p.Index} }
+func (p *partition) id() election.PartitionID {
+	return election.PartitionID{Topic: p.TopicID, Index: p.Index}
+}
 
 // keepCursorsOf forgets other groups. If the topic names one of them again, its old position is out of date.
 func (p *partition) keepCursorsOf(groups []string) {

@@ -9,6 +9,7 @@ import (
 
 	"millrace/broker/coordinator"
 	"millrace/broker/meta"
+	"millrace/replication/election"
 )
 
 // Caller sends requests to brokers, including this one. Call does not block, and calls done once on another goroutine.
@@ -18,13 +19,8 @@ type Caller interface {
 
 var errMalformed = errors.New("the response does not describe one group")
 
-type partitionID struct {
-	topic meta.ID
-	index int32
-}
-
 // positions has a group's position in each partition in which it has one.
-type positions map[partitionID]position
+type positions map[election.PartitionID]position
 
 // query asks a coordinator for the positions of one group.
 type query struct {
@@ -94,7 +90,7 @@ func committedOffsets(resp *kmsg.OffsetFetchResponse) (positions, error) {
 		for _, p := range t.Partitions {
 			err = cmp.Or(err, failure(p.ErrorCode))
 			if p.ErrorCode == 0 && p.Offset >= 0 {
-				found[partitionID{t.TopicID, p.Partition}] = position{p.Offset, p.LeaderEpoch}
+				found[election.PartitionID{Topic: t.TopicID, Index: p.Partition}] = position{p.Offset, p.LeaderEpoch}
 			}
 		}
 	}
@@ -111,7 +107,7 @@ func shareStartOffsets(resp *kmsg.DescribeShareGroupOffsetsResponse) (positions,
 		for _, p := range t.Partitions {
 			err = cmp.Or(err, failure(p.ErrorCode))
 			if p.ErrorCode == 0 && p.StartOffset >= 0 {
-				found[partitionID{t.TopicID, p.Partition}] = position{p.StartOffset, -1}
+				found[election.PartitionID{Topic: t.TopicID, Index: p.Partition}] = position{p.StartOffset, -1}
 			}
 		}
 	}

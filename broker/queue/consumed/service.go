@@ -10,6 +10,7 @@ import (
 	"millrace/broker/coordinator"
 	"millrace/broker/meta"
 	"millrace/broker/replica"
+	"millrace/replication/election"
 	"millrace/replication/isr"
 	"millrace/segment"
 )
@@ -46,7 +47,7 @@ type Service struct {
 
 	// Owned by the service's goroutine.
 	followed   *replica.Followed // the topics that name groups
-	partitions map[partitionID]*partition
+	partitions map[election.PartitionID]*partition
 	asking     map[string]bool // groups with a query in flight
 	failing    map[string]bool // groups whose last query failed
 }
@@ -101,7 +102,7 @@ func (s *Service) check() {
 	s.refreshPartitions()
 	byGroup, held := map[string][]*partition{}, 0
 	for id, p := range s.partitions {
-		groups := s.groupsOf(id.topic)
+		groups := s.groupsOf(id.Topic)
 		for _, group := range groups {
 			byGroup[group] = append(byGroup[group], p)
 		}
@@ -129,12 +130,12 @@ func (s *Service) groupsOf(topic meta.ID) []string {
 
 // refreshPartitions keeps the state of a partition as long as the same replica leads in the same epoch.
 func (s *Service) refreshPartitions() {
-	led := make(map[partitionID]*partition, len(s.partitions))
+	led := make(map[election.PartitionID]*partition, len(s.partitions))
 	for t, r := range s.followed.Replicas(s.opts.Partition) {
 		if r.Role() != isr.Leader {
 			continue
 		}
-		p, epoch := s.partitions[partitionID{t.ID, r.Index}], r.LeaderEpoch()
+		p, epoch := s.partitions[election.PartitionID{Topic: t.ID, Index: r.Index}], r.LeaderEpoch()
 		if p == nil || p.Partition != r || p.epoch != epoch {
 			p = &partition{Partition: r, epoch: epoch, cursors: map[string]*cursor{}}
 		}
