@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/net/wait"
 )
 
 // startSink runs a sink that writes to path and returns its address.
@@ -42,17 +44,16 @@ func startSink(t *testing.T, path string) string {
 }
 
 // dial connects to a server that may still be starting.
-func dial(t *testing.T, addr string) net.Conn {
+func dial(t *testing.T, addr string) (c net.Conn) {
 	t.Helper()
-	for end := time.Now().Add(10 * time.Second); ; time.Sleep(time.Millisecond) {
-		c, err := net.Dial("tcp", addr)
-		if err == nil {
-			return c
-		}
-		if time.Now().After(end) {
-			t.Fatal(err)
-		}
+	err := wait.ForSuccess(t.Context(), 10*time.Second, time.Millisecond, func(context.Context) (err error) {
+		c, err = net.Dial("tcp", addr)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
+	return c
 }
 
 func TestASinkAcknowledgesRecordsWithOrWithoutAFile(t *testing.T) {

@@ -16,11 +16,19 @@ type Test interface {
 // Until fails the test unless holds returns true within limit.
 func Until(t Test, limit time.Duration, what string, holds func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(limit); !holds(); time.Sleep(time.Millisecond) {
+	if !ForTrue(limit, time.Millisecond, holds) {
+		t.Fatalf("timed out waiting until %s", what)
+	}
+}
+
+// ForTrue calls holds, with pauses of interval, until it returns true or limit has passed. It returns the last result.
+func ForTrue(limit, interval time.Duration, holds func() bool) bool {
+	for deadline := time.Now().Add(limit); !holds(); time.Sleep(interval) {
 		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting until %s", what)
+			return false
 		}
 	}
+	return true
 }
 
 // ForSuccess calls f, with pauses of interval, until it returns nil, limit has passed or ctx ends.

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/brokertest"
+	"millrace/net/wait"
 )
 
 // A request is written as its name, its version and its fields in JSON, where keys need no quotes:
@@ -178,10 +179,8 @@ var notReady = regexp.MustCompile(`COORDINATOR_LOAD|COORDINATOR_NOT_AV|NOT_COORD
 
 func (b *target) await(done func() bool, state func() string) {
 	b.t.Helper()
-	for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			b.t.Fatalf("timed out: %s", state())
-		}
+	if !wait.ForTrue(time.Minute, 20*time.Millisecond, done) {
+		b.t.Fatalf("timed out: %s", state())
 	}
 }
 

@@ -214,13 +214,7 @@ func (c *cluster) cli(ctx context.Context, brokers, line string) (string, error)
 func (c *cluster) CheckRunning() error { return forEach(c.nodes, (*node).supervise) }
 
 func (c *cluster) eventually(ctx context.Context, f func(context.Context) error) error {
-	return rig.Eventually(ctx, c, func(ctx context.Context) error {
-		err := f(ctx)
-		if err != nil {
-			time.Sleep(pollInterval)
-		}
-		return err
-	})
+	return rig.EventuallyWithin(ctx, c, rig.Patience, pollInterval, f)
 }
 
 // awaitInSync waits until every broker reports that all brokers are live, and a full ISR for every partition.

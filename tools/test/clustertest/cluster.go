@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"millrace/broker/config"
+	"millrace/net/wait"
 )
 
 // Timeout bounds every wait. It is far longer than any of them should take, so that a busy machine fails no test.
@@ -245,9 +246,7 @@ func (c *Cluster) each(verb string, nodes []*Node, f func(*Node) error) {
 // Await calls done until it returns true. what describes the condition.
 func (c *Cluster) Await(what string, done func() bool) {
 	c.t.Helper()
-	for deadline := time.Now().Add(Timeout); !done(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			c.t.Fatalf("timed out waiting until %s", what)
-		}
+	if !wait.ForTrue(Timeout, 20*time.Millisecond, done) {
+		c.t.Fatalf("timed out waiting until %s", what)
 	}
 }

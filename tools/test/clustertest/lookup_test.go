@@ -20,6 +20,7 @@ import (
 	"millrace/broker/brokertest"
 	"millrace/broker/extension"
 	"millrace/broker/extension/trace"
+	"millrace/net/wait"
 	"millrace/tools/client/queues"
 )
 
@@ -117,10 +118,8 @@ func TestTheHeaderIndexStaysCorrectAfterDamageMovesAndConfigChanges(t *testing.T
 	}
 	await := func(what string, done func() bool) {
 		t.Helper()
-		for deadline := time.Now().Add(Timeout); !done(); time.Sleep(20 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatalf("timed out waiting until %s", what)
-			}
+		if !wait.ForTrue(Timeout, 20*time.Millisecond, done) {
+			t.Fatalf("timed out waiting until %s", what)
 		}
 	}
 	awaitIndexed := func(header string) { // every answer on the way must be right too

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/net/wait"
 )
 
 // insideEnv is set when the program already runs in its own namespace.
@@ -73,15 +75,15 @@ func mount(dir string, mb int) error {
 // unmount unmounts dir, retrying while it is busy: a killed broker's lock file stays open until the kernel has torn
 // down its io_uring.
 func unmount(dir string) error {
-	for end := time.Now().Add(10 * time.Second); ; time.Sleep(10 * time.Millisecond) {
-		err := unix.Unmount(dir, 0)
-		if err == nil {
-			return nil
-		}
-		if !errors.Is(err, unix.EBUSY) || time.Now().After(end) {
-			return fmt.Errorf("unmount %s: %w", dir, err)
-		}
+	var err error
+	wait.ForTrue(10*time.Second, 10*time.Millisecond, func() bool {
+		err = unix.Unmount(dir, 0)
+		return !errors.Is(err, unix.EBUSY)
+	})
+	if err != nil {
+		return fmt.Errorf("unmount %s: %w", dir, err)
 	}
+	return nil
 }
 
 // freeBytes returns the free space on the file system of dir.

@@ -1,7 +1,6 @@
 package ecosystem
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -72,21 +71,10 @@ func (e *environment) CheckRunning() (err error) {
 
 // await calls f until it returns nil. It gives up when patience has run out or a process has exited by itself.
 func (e *environment) await(ctx context.Context, what string, f func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	for last := error(nil); ; time.Sleep(100 * time.Millisecond) {
-		err := f(ctx)
-		if err == nil {
-			return nil
-		}
-		if exited := e.CheckRunning(); exited != nil {
-			return fmt.Errorf("wait for %s: %w", what, exited)
-		}
-		if ctx.Err() != nil {
-			return fmt.Errorf("wait for %s: %w: %w", what, context.Cause(ctx), cmp.Or(last, err))
-		}
-		last = err
+	if err := rig.EventuallyWithin(ctx, e, patience, 100*time.Millisecond, f); err != nil {
+		return fmt.Errorf("wait for %s: %w", what, err)
 	}
+	return nil
 }
 
 // close ends all clients and processes.

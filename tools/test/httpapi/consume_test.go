@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/net/wait"
 )
 
 func TestPagesHaveEachRecordOnce(t *testing.T) {
@@ -77,10 +79,8 @@ func TestReadingEndsAlthoughCompactionRemovedTheLastRecord(t *testing.T) {
 	t.Parallel()
 	c, _ := start(t, `{"name": "t", "configs": {"cleanup.policy": "compact", "delete.retention.ms": "0", "max.compaction.lag.ms": "1", "segment.ms": "1"}}`)
 	c.post("/topics/t/records?partition=0", `{"records": [{"key": "a", "value": "kept"}, {"key": "b", "value": null}]}`).want(t, 200, "")
-	for deadline := time.Now().Add(time.Minute); len(c.readAll("/topics/t/records?limit=1")) != 1; time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("the tombstone is never removed")
-		}
+	if !wait.ForTrue(time.Minute, 20*time.Millisecond, func() bool { return len(c.readAll("/topics/t/records?limit=1")) == 1 }) {
+		t.Fatal("the tombstone is never removed")
 	}
 }
 

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/net/wait"
 )
 
 func TestAStoppingNodeFinishesTheWritesInProgress(t *testing.T) {
@@ -73,9 +75,7 @@ func TestAStreamDoesNotKeepTheMemoryOfALargeRecord(t *testing.T) {
 	if _, err := io.CopyN(io.Discard, resp.Body, eventBytes); err != nil {
 		t.Fatal(resp.Status, err)
 	}
-	for deadline := time.Now().Add(20 * time.Second); heap()-before > eventBytes/2; time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("an idle stream holds %d MiB", (heap()-before)>>20)
-		}
+	if !wait.ForTrue(20*time.Second, 20*time.Millisecond, func() bool { return heap()-before <= eventBytes/2 }) {
+		t.Fatalf("an idle stream holds %d MiB", (heap()-before)>>20)
 	}
 }

@@ -50,21 +50,23 @@ func Together[T any](values []T, f func(T) error) error {
 
 // Eventually calls f until it returns nil. It gives up when Patience has run out or a node has exited by itself.
 func Eventually(ctx context.Context, nodes Nodes, f func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, Patience)
-	defer cancel()
-	for last := error(nil); ; time.Sleep(20 * time.Millisecond) {
+	return EventuallyWithin(ctx, nodes, Patience, 20*time.Millisecond, f)
+}
+
+// EventuallyWithin is Eventually with another time limit, and another pause between the calls.
+func EventuallyWithin(ctx context.Context, nodes Nodes, limit, pause time.Duration, f func(context.Context) error) error {
+	var exited error
+	err := wait.ForSuccess(ctx, limit, pause, func(ctx context.Context) error {
 		err := f(ctx)
-		if err == nil {
-			return nil
+		if err != nil {
+			exited = nodes.CheckRunning()
 		}
-		if err := nodes.CheckRunning(); err != nil {
-			return err
+		if exited != nil {
+			return nil // ends the wait
 		}
-		if ctx.Err() != nil { // err may only say so
-			return fmt.Errorf("%w: %w", context.Cause(ctx), cmp.Or(last, err))
-		}
-		last = err
-	}
+		return err
+	})
+	return cmp.Or(exited, err)
 }
 
 // AwaitGrowth waits until every counter has grown, twice. The first step may have been under way before the call. The

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"millrace/net/wait"
 	"millrace/tools/test/rig"
 )
 
@@ -88,11 +89,11 @@ func (r *toolRunner) check(tool, addr string, steps []toolStep) error {
 }
 
 // retry calls f until it succeeds, for up to ten seconds, and returns its last error.
-func retry(f func() error) error {
-	err := f()
-	for deadline := time.Now().Add(10 * time.Second); err != nil && time.Now().Before(deadline); err = f() {
-		time.Sleep(100 * time.Millisecond)
-	}
+func retry(f func() error) (err error) {
+	wait.ForTrue(10*time.Second, 100*time.Millisecond, func() bool {
+		err = f()
+		return err == nil
+	})
 	return err
 }
 

@@ -60,17 +60,18 @@ func (w *worker) stop() error {
 }
 
 // awaitWith waits until check passes. It fails as soon as one of the workers has ended.
-func awaitWith(workers []*worker, check func() error) error {
-	for deadline := time.Now().Add(rig.Patience); ; time.Sleep(50 * time.Millisecond) {
+func awaitWith(workers []*worker, check func() error) (err error) {
+	wait.ForTrue(rig.Patience, 50*time.Millisecond, func() bool {
 		for _, w := range workers {
 			if wait.IsClosed(w.ended) {
-				return errors.Join(errors.New("a member has ended"), w.err)
+				err = errors.Join(errors.New("a member has ended"), w.err)
+				return true
 			}
 		}
-		if err := check(); err == nil || time.Now().After(deadline) {
-			return err
-		}
-	}
+		err = check()
+		return err == nil
+	})
+	return err
 }
 
 // awaitReading waits until each worker has read 40 more records.

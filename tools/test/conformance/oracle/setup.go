@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/net/wait"
 )
 
 // Setup steps for probes. They record nothing unless they fail; their requests have separate probes.
@@ -17,10 +19,8 @@ const (
 
 // until polls until done returns true.
 func (r *Run) until(label string, done func() bool) {
-	for end := time.Now().Add(settle); !done(); time.Sleep(poll) {
-		if time.Now().After(end) {
-			r.fail(label, fmt.Errorf("timed out after %v", settle))
-		}
+	if !wait.ForTrue(settle, poll, done) {
+		r.fail(label, fmt.Errorf("timed out after %v", settle))
 	}
 }
 
