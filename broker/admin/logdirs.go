@@ -59,17 +59,13 @@ func wantedPartitions(req *kmsg.DescribeLogDirsRequest) func(PartitionSize) bool
 	if req.Topics == nil {
 		return func(PartitionSize) bool { return true }
 	}
-	type key struct {
-		topic     string
-		partition int32
-	}
-	set := make(map[key]bool)
+	set := make(map[meta.TopicPartition]bool)
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			set[key{t.Topic, p}] = true
+			set[meta.TopicPartition{Topic: t.Topic, Partition: p}] = true
 		}
 	}
-	return func(p PartitionSize) bool { return set[key{p.Topic, p.Partition}] }
+	return func(p PartitionSize) bool { return set[meta.TopicPartition{Topic: p.Topic, Partition: p.Partition}] }
 }
 
 // dirTopics returns the wanted partitions, sorted and grouped by topic.

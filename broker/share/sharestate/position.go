@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/meta"
 )
 
 // Position is how far a share group has consumed a partition.
@@ -46,11 +48,7 @@ func (c *Client) Positions(keys []Key, withLag bool, done func([]Position)) {
 
 // addLag sets the lag or the error of each position that has a start offset. It blocks.
 func (c *Client) addLag(keys []Key, positions []Position) {
-	type topicPartition struct {
-		topic     string
-		partition int32
-	}
-	waiting := map[topicPartition][]*Position{}
+	waiting := map[meta.TopicPartition][]*Position{}
 	requests := map[int32]*kmsg.ListOffsetsRequest{}
 	for i, k := range keys {
 		if positions[i].StartOffset == NoOffset {
@@ -58,7 +56,7 @@ func (c *Client) addLag(keys []Key, positions []Position) {
 		}
 		positions[i].Err = kerr.LeaderNotAvailable // until a leader answers
 		topic, _ := c.opts.Topics.TopicName(k.TopicID)
-		tp := topicPartition{topic, k.Partition}
+		tp := meta.TopicPartition{Topic: topic, Partition: k.Partition}
 		waiting[tp] = append(waiting[tp], &positions[i])
 		if leader, ok := c.opts.Topics.Leader(topic, k.Partition, c.opts.Listener); ok && len(waiting[tp]) == 1 {
 			requests[leader.ID] = withLatestOffset(requests[leader.ID], topic, k.Partition)
@@ -76,7 +74,7 @@ func (c *Client) addLag(keys []Key, positions []Position) {
 	for range requests {
 		for _, t := range (<-responses).Topics {
 			for _, answer := range t.Partitions {
-				for _, p := range waiting[topicPartition{t.Topic, answer.Partition}] {
+				for _, p := range waiting[meta.TopicPartition{Topic: t.Topic, Partition: answer.Partition}] {
 					if p.Err = kerr.TypedErrorForCode(answer.ErrorCode); p.Err == nil {
 						p.Lag = max(answer.Offset-p.StartOffset-p.finished, 0)
 					}

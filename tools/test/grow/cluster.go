@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/meta"
 	"millrace/tools/test/rig"
 )
 
@@ -65,30 +66,23 @@ func (c *cluster) awaitExit(ctx context.Context, n *rig.Broker) error {
 	return n.Stop(ctx) // reports the exit status
 }
 
-type partitionID struct {
-	topic string
-	index int32
-}
-
-func (id partitionID) String() string { return fmt.Sprintf("%s-%d", id.topic, id.index) }
-
 // partitions are those of one node's answer to a Metadata request.
-type partitions map[partitionID]kmsg.MetadataResponseTopicPartition
+type partitions map[meta.TopicPartition]kmsg.MetadataResponseTopicPartition
 
 func partitionsOf(m *kmsg.MetadataResponse) partitions {
 	all := partitions{}
 	for _, t := range m.Topics {
 		for _, p := range t.Partitions {
-			all[partitionID{*t.Topic, p.Partition}] = p
+			all[meta.TopicPartition{Topic: *t.Topic, Partition: p.Partition}] = p
 		}
 	}
 	return all
 }
 
 // sizeOf returns the size of a node's replica of a partition, or 0 if it has none.
-func sizeOf(ctx context.Context, n *rig.Broker, id partitionID) (size int64, err error) {
+func sizeOf(ctx context.Context, n *rig.Broker, id meta.TopicPartition) (size int64, err error) {
 	req := kmsg.NewPtrDescribeLogDirsRequest()
-	req.Topics = []kmsg.DescribeLogDirsRequestTopic{{Topic: id.topic, Partitions: []int32{id.index}}}
+	req.Topics = []kmsg.DescribeLogDirsRequestTopic{{Topic: id.Topic, Partitions: []int32{id.Partition}}}
 	resp, err := rig.Ask[*kmsg.DescribeLogDirsResponse](ctx, n.Addr, req)
 	if err != nil {
 		return 0, err
@@ -104,7 +98,7 @@ func sizeOf(ctx context.Context, n *rig.Broker, id partitionID) (size int64, err
 }
 
 // moves are the reassignments in progress.
-type moves map[partitionID]kmsg.ListPartitionReassignmentsResponseTopicPartition
+type moves map[meta.TopicPartition]kmsg.ListPartitionReassignmentsResponseTopicPartition
 
 type state struct {
 	partitions partitions
@@ -124,7 +118,7 @@ func (c *cluster) observe(ctx context.Context) (s state, err error) {
 		s.moves = moves{}
 		for _, t := range listed.Topics {
 			for _, p := range t.Partitions {
-				s.moves[partitionID{t.Topic, p.Partition}] = p
+				s.moves[meta.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p
 			}
 		}
 		m, err := rig.Metadata(ctx, n.Addr)
@@ -147,7 +141,7 @@ func (c *cluster) awaitInSync(ctx context.Context) error {
 		}
 		return rig.CheckViews(ctx, c.Running(), func(topic string, p kmsg.MetadataResponseTopicPartition) bool {
 			return p.Leader >= 0 && !slices.ContainsFunc(p.Replicas, func(broker int32) bool {
-				return !slices.Contains(p.ISR, broker) && !slices.Contains(s.moves[partitionID{topic, p.Partition}].AddingReplicas, broker)
+				return !slices.Contains(p.ISR, broker) && !slices.Contains(s.moves[meta.TopicPartition{Topic: topic, Partition: p.Partition}].AddingReplicas, broker)
 			})
 		})
 	})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/meta"
 	"millrace/tools/test/rig"
 )
 
@@ -23,7 +24,7 @@ const (
 
 // copying is a new replica of the workload's topic that is not in sync yet.
 type copying struct {
-	partition partitionID
+	partition meta.TopicPartition
 	target    int32
 }
 
@@ -46,7 +47,7 @@ var roles = []struct {
 // awaitBacklog waits until the first node has backlogBytes of every partition.
 func (t *trial) awaitBacklog(ctx context.Context) error {
 	for index := range int32(rig.WorkloadPartitions) {
-		id := partitionID{rig.WorkloadTopic, index}
+		id := meta.TopicPartition{Topic: rig.WorkloadTopic, Partition: index}
 		err := rig.Eventually(ctx, t.cluster, func(ctx context.Context) error {
 			size, err := sizeOf(ctx, t.cluster.Nodes[0], id)
 			if err == nil && size < backlogBytes {
@@ -119,7 +120,7 @@ func (t *trial) awaitCopying(ctx context.Context) (c copying, err error) {
 		}
 		for id, move := range s.moves {
 			source := t.cluster.node(s.partitions[id].Leader)
-			if id.topic != rig.WorkloadTopic || source == nil {
+			if id.Topic != rig.WorkloadTopic || source == nil {
 				continue
 			}
 			for _, target := range move.AddingReplicas {
@@ -141,7 +142,7 @@ func (t *trial) awaitCopying(ctx context.Context) (c copying, err error) {
 }
 
 func (t *trial) killAndRestart(ctx context.Context, victim *rig.Broker, before state, c copying) error {
-	var led, unavailable []partitionID
+	var led, unavailable []meta.TopicPartition
 	for id, p := range before.partitions {
 		if p.Leader == victim.ID {
 			led = append(led, id)
@@ -156,7 +157,7 @@ func (t *trial) killAndRestart(ctx context.Context, victim *rig.Broker, before s
 	}
 	t.kills++
 	failedOver := func(topic string, p kmsg.MetadataResponseTopicPartition) bool {
-		return p.Leader >= 0 && p.Leader != victim.ID || slices.Contains(unavailable, partitionID{topic, p.Partition})
+		return p.Leader >= 0 && p.Leader != victim.ID || slices.Contains(unavailable, meta.TopicPartition{Topic: topic, Partition: p.Partition})
 	}
 	if err := rig.Eventually(ctx, t.cluster, func(ctx context.Context) error { return rig.CheckViews(ctx, t.cluster.Running(), failedOver) }); err != nil {
 		return fmt.Errorf("failover: %w", err)

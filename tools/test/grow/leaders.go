@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/meta"
 	"millrace/tools/test/rig"
 )
 
@@ -23,7 +24,7 @@ type leaderWatch struct {
 
 	mu sync.Mutex
 	// excused are the partitions whose leader has been killed. They may be without a leader.
-	excused []partitionID
+	excused []meta.TopicPartition
 	answers int
 	found   error
 }
@@ -60,7 +61,7 @@ func (w *leaderWatch) poll(ctx context.Context, addr string) {
 	}
 }
 
-func checkLeaders(m *kmsg.MetadataResponse, excused []partitionID) error {
+func checkLeaders(m *kmsg.MetadataResponse, excused []meta.TopicPartition) error {
 	live := rig.LiveBrokers(m)
 	for id, p := range partitionsOf(m) {
 		if !slices.Contains(live, p.Leader) && !slices.Contains(excused, id) {
@@ -71,13 +72,13 @@ func checkLeaders(m *kmsg.MetadataResponse, excused []partitionID) error {
 }
 
 // excuse replaces the partitions that may be without a leader.
-func (w *leaderWatch) excuse(partitions []partitionID) {
+func (w *leaderWatch) excuse(partitions []meta.TopicPartition) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.excused = partitions
 }
 
-func (w *leaderWatch) currentExcuses() []partitionID {
+func (w *leaderWatch) currentExcuses() []meta.TopicPartition {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.excused

@@ -141,7 +141,7 @@ func (t *trial) check(ctx context.Context) error {
 	holders := map[int32]bool{}
 	for id, p := range state.partitions {
 		for _, broker := range p.Replicas {
-			if id.topic == rig.WorkloadTopic {
+			if id.Topic == rig.WorkloadTopic {
 				holders[broker] = true
 			}
 		}

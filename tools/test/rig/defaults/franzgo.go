@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/meta"
 	"millrace/tools/test/rig"
 )
 
@@ -76,7 +77,7 @@ func (f franzGo) produce(ctx context.Context, client *kgo.Client) {
 					f.report(ctx, "produce", err)
 					return
 				}
-				f.seen.stored(partition{r.Topic, r.Partition}, r.Offset, string(r.Value))
+				f.seen.stored(meta.TopicPartition{Topic: r.Topic, Partition: r.Partition}, r.Offset, string(r.Value))
 			})
 		}
 	}
@@ -86,10 +87,10 @@ func (f franzGo) consume(ctx context.Context, client *kgo.Client) {
 	for ctx.Err() == nil {
 		fetches := client.PollFetches(ctx)
 		fetches.EachError(func(topic string, p int32, err error) {
-			f.report(ctx, fmt.Sprint("consume ", partition{topic, p}), err)
+			f.report(ctx, fmt.Sprint("consume ", meta.TopicPartition{Topic: topic, Partition: p}), err)
 		})
 		for r := range fetches.RecordsAll() {
-			f.seen.received(partition{r.Topic, r.Partition}, r.Offset, string(r.Value))
+			f.seen.received(meta.TopicPartition{Topic: r.Topic, Partition: r.Partition}, r.Offset, string(r.Value))
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"millrace/broker/meta"
 	"millrace/tools/test/rig"
 )
 
@@ -91,9 +92,9 @@ func (o *observations) record(line []byte) error {
 	}
 	switch e.Kind {
 	case "stored":
-		o.stored(partition{e.Topic, e.Partition}, e.Offset, e.Value)
+		o.stored(meta.TopicPartition{Topic: e.Topic, Partition: e.Partition}, e.Offset, e.Value)
 	case "received":
-		o.received(partition{e.Topic, e.Partition}, e.Offset, e.Value)
+		o.received(meta.TopicPartition{Topic: e.Topic, Partition: e.Partition}, e.Offset, e.Value)
 	case "committing":
 		o.committing(e.Value)
 	case "committed":

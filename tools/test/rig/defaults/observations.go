@@ -7,16 +7,10 @@ import (
 	"sync"
 	"time"
 
+	"millrace/broker/meta"
 	"millrace/tools/test/rig"
 	"millrace/tools/test/rig/history"
 )
-
-type partition struct {
-	topic string
-	index int32
-}
-
-func (p partition) String() string { return fmt.Sprintf("%s-%d", p.topic, p.index) }
 
 // observedPartition is what the clients were told about one partition.
 type observedPartition struct {
@@ -42,7 +36,7 @@ type observations struct {
 	findings rig.Findings
 
 	mu         sync.Mutex
-	partitions map[partition]*observedPartition
+	partitions map[meta.TopicPartition]*observedPartition
 	// transactions has the state of each transaction, by the value that it writes to every partition.
 	transactions map[string]commitState
 	counters     map[string]int64 // by the words for their standstill
@@ -51,12 +45,12 @@ type observations struct {
 
 func newObservations(n names, partitions int32, log io.Writer) *observations {
 	o := &observations{
-		names: n, log: log, partitions: map[partition]*observedPartition{}, transactions: map[string]commitState{},
+		names: n, log: log, partitions: map[meta.TopicPartition]*observedPartition{}, transactions: map[string]commitState{},
 		counters: map[string]int64{n.offsetsStandstill(): 0},
 	}
 	for _, topic := range n.topics() {
 		for i := range partitions {
-			o.partitions[partition{topic, i}] = &observedPartition{values: map[int64]string{}, received: map[int64]bool{}}
+			o.partitions[meta.TopicPartition{Topic: topic, Partition: i}] = &observedPartition{values: map[int64]string{}, received: map[int64]bool{}}
 		}
 	}
 	for _, id := range n.transactionalIDs() {
@@ -67,12 +61,12 @@ func newObservations(n names, partitions int32, log io.Writer) *observations {
 
 func transactionsStandstill(id string) string { return id + " commits no transactions" }
 
-func (o *observations) violate(kind history.Kind, p partition, format string, args ...any) {
-	o.findings.Add(history.Violation{Kind: kind, Partition: p.index, Text: p.topic + ": " + fmt.Sprintf(format, args...)})
+func (o *observations) violate(kind history.Kind, p meta.TopicPartition, format string, args ...any) {
+	o.findings.Add(history.Violation{Kind: kind, Partition: p.Partition, Text: p.Topic + ": " + fmt.Sprintf(format, args...)})
 }
 
 // see records the value at an offset. mu is held.
-func (o *observations) see(p partition, offset int64, value string) {
+func (o *observations) see(p meta.TopicPartition, offset int64, value string) {
 	values := o.partitions[p].values
 	if before, ok := values[offset]; ok && before != value {
 		o.violate(history.Changed, p, "offset %d had the value %q, and now has %q", offset, before, value)
@@ -81,7 +75,7 @@ func (o *observations) see(p partition, offset int64, value string) {
 }
 
 // stored records the acknowledgement of a record that is not part of a transaction.
-func (o *observations) stored(p partition, offset int64, value string) {
+func (o *observations) stored(p meta.TopicPartition, offset int64, value string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.see(p, offset, value)
@@ -89,7 +83,7 @@ func (o *observations) stored(p partition, offset int64, value string) {
 }
 
 // received records that a consumer got a record. A consumer may get a record again after a rebalance.
-func (o *observations) received(p partition, offset int64, value string) {
+func (o *observations) received(p meta.TopicPartition, offset int64, value string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.see(p, offset, value)
@@ -99,8 +93,8 @@ func (o *observations) received(p partition, offset int64, value string) {
 }
 
 // checkCommitRequested checks a record that read_committed shows. mu is held.
-func (o *observations) checkCommitRequested(p partition, offset int64, value string) {
-	if p.topic == o.names.transfers() && o.transactions[value] == notRequested {
+func (o *observations) checkCommitRequested(p meta.TopicPartition, offset int64, value string) {
+	if p.Topic == o.names.transfers() && o.transactions[value] == notRequested {
 		o.violate(history.AbortedRead, p, "offset %d of transaction %q is visible without a commit", offset, value)
 	}
 }
@@ -140,7 +134,7 @@ func (o *observations) progress() map[string]int64 {
 	for p, seen := range o.partitions {
 		consumer := fmt.Sprintf("the consumer of %v receives no records", p)
 		counters[consumer] = seen.position
-		switch p.topic {
+		switch p.Topic {
 		case o.names.events():
 			counters[fmt.Sprintf("%v acknowledges no records", p)] = seen.acknowledged
 		case o.names.quiet():
@@ -157,7 +151,7 @@ func (o *observations) progress() map[string]int64 {
 }
 
 // compare checks the observations against the values that read_committed shows at the end, by partition and offset.
-func (o *observations) compare(logs map[partition]map[int64]string) {
+func (o *observations) compare(logs map[meta.TopicPartition]map[int64]string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for p, seen := range o.partitions {
@@ -178,10 +172,10 @@ func (o *observations) compare(logs map[partition]map[int64]string) {
 }
 
 // compareTransactions checks that each transaction is visible once in every partition, or in none. mu is held.
-func (o *observations) compareTransactions(logs map[partition]map[int64]string) {
-	copies, visible := map[partition]map[string]int{}, map[string]bool{}
+func (o *observations) compareTransactions(logs map[meta.TopicPartition]map[int64]string) {
+	copies, visible := map[meta.TopicPartition]map[string]int{}, map[string]bool{}
 	for p := range o.partitions {
-		if p.topic != o.names.transfers() {
+		if p.Topic != o.names.transfers() {
 			continue
 		}
 		copies[p] = map[string]int{}

@@ -4,13 +4,14 @@ import (
 	"io"
 	"testing"
 
+	"millrace/broker/meta"
 	"millrace/tools/test/rig/history"
 )
 
 func TestObservationsFindEachViolation(t *testing.T) {
 	const n names = "test"
-	events, first, second := partition{n.events(), 0}, partition{n.transfers(), 0}, partition{n.transfers(), 1}
-	type logs = map[partition]map[int64]string
+	events, first, second := meta.TopicPartition{Topic: n.events(), Partition: 0}, meta.TopicPartition{Topic: n.transfers(), Partition: 0}, meta.TopicPartition{Topic: n.transfers(), Partition: 1}
+	type logs = map[meta.TopicPartition]map[int64]string
 	commit := func(o *observations) { o.committed("id", "t") }
 	for _, c := range []struct {
 		name    string
@@ -44,7 +45,7 @@ func TestObservationsFindEachViolation(t *testing.T) {
 
 func TestQuietConsumerIsStuckOnlyWhileItIsBehind(t *testing.T) {
 	const n names = "test"
-	o, quiet := newObservations(n, 1, io.Discard), partition{n.quiet(), 0}
+	o, quiet := newObservations(n, 1, io.Discard), meta.TopicPartition{Topic: n.quiet(), Partition: 0}
 	moves := func() bool {
 		const counter = "the consumer of test-quiet-0 receives no records"
 		before := o.progress()[counter]

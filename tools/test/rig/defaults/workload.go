@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/meta"
 	"millrace/tools/test/rig"
 	"millrace/tools/test/rig/history"
 )
@@ -144,7 +145,7 @@ func (w *Workload) writeRarely(ctx context.Context) error {
 		for _, r := range w.records(w.names.quiet(), fmt.Sprint(n)) {
 			client.Produce(turn, r, func(r *kgo.Record, err error) {
 				if err == nil { // the node that was asked may be down
-					w.seen.stored(partition{r.Topic, r.Partition}, r.Offset, string(r.Value))
+					w.seen.stored(meta.TopicPartition{Topic: r.Topic, Partition: r.Partition}, r.Offset, string(r.Value))
 				}
 			})
 		}
@@ -189,11 +190,11 @@ func (w *Workload) Check(ctx context.Context) error {
 		}
 		starts.Each(func(l kadm.ListedOffset) {
 			if l.Offset > 0 {
-				w.seen.violate(history.Lost, partition{l.Topic, l.Partition}, "the records below offset %d were deleted before their retention time", l.Offset)
+				w.seen.violate(history.Lost, meta.TopicPartition{Topic: l.Topic, Partition: l.Partition}, "the records below offset %d were deleted before their retention time", l.Offset)
 			}
 		})
 		if o, ok := idle.Lookup(w.names.quiet(), 0); !ok || o.At != 0 {
-			w.seen.violate(history.WentBack, partition{w.names.quiet(), 0}, "the offset of group %s is gone", w.names.idleGroup())
+			w.seen.violate(history.WentBack, meta.TopicPartition{Topic: w.names.quiet(), Partition: 0}, "the offset of group %s is gone", w.names.idleGroup())
 		}
 		return nil
 	})
@@ -210,18 +211,18 @@ func (w *Workload) Finish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	logs := map[partition]map[int64]string{}
+	logs := map[meta.TopicPartition]map[int64]string{}
 	for p := range w.seen.partitions {
 		logs[p] = map[int64]string{}
 		var failed error
-		end := ends[p.topic][p.index].Offset
-		for r := range rig.ReadRecords(ctx, w.bootstrap, p.topic, p.index, 0, end, &failed, kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords()) {
+		end := ends[p.Topic][p.Partition].Offset
+		for r := range rig.ReadRecords(ctx, w.bootstrap, p.Topic, p.Partition, 0, end, &failed, kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords()) {
 			if !r.Attrs.IsControl() {
 				logs[p][r.Offset] = string(r.Value)
 			}
 		}
 		if failed != nil {
-			return fmt.Errorf("topic %s: %w", p.topic, failed)
+			return fmt.Errorf("topic %s: %w", p.Topic, failed)
 		}
 	}
 	w.seen.compare(logs)
@@ -251,7 +252,7 @@ func (w *Workload) endTransactions(ctx context.Context) (ends kadm.ListedOffsets
 			return err
 		}
 		for p := range w.seen.partitions {
-			if last, end := stable[p.topic][p.index].Offset, ends[p.topic][p.index].Offset; last != end {
+			if last, end := stable[p.Topic][p.Partition].Offset, ends[p.Topic][p.Partition].Offset; last != end {
 				return fmt.Errorf("%v ends at %d, but its last stable offset is %d", p, end, last)
 			}
 		}
