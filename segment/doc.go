@@ -113,7 +113,7 @@
 // # Goroutines and locks
 //
 // Any goroutine may call Log and Dir. The broker's network event loops each serve many connections, so they may call
-// only methods that do not block: TryAppend, TryAppendAsFollower, Read without Block, AssignLeaderEpoch,
+// only methods that do not block: TryAppend, Read without Block, AssignLeaderEpoch,
 // SetHighWatermark, AdvanceStartOffsetAsFollower and the getters. Those take Log.mu, so no goroutine calls the file
 // system while it holds Log.mu of a log that is in use (see log_fileop.go).
 //

@@ -59,18 +59,6 @@ func (l *Log) AppendAsFollower(batches []byte) error {
 	}
 }
 
-// TryAppendAsFollower is AppendAsFollower without waiting. It makes no file system call. After ErrWouldBlock or ErrBusy,
-// pass rest, the batches that were not appended, to AppendAsFollower on a goroutine that may block.
-func (l *Log) TryAppendAsFollower(batches []byte) (rest []byte, err error) {
-	if err := l.checkBatches(batches); err != nil {
-		return batches, err
-	}
-	if rest, err = l.appendChecked(batches); errors.Is(err, errSegmentsOverlap) {
-		err = ErrWouldBlock
-	}
-	return rest, err
-}
-
 // checkBatches checks that batches is one or more whole batches with valid CRCs, whose offsets rise and whose leader
 // epochs do not fall.
 func (l *Log) checkBatches(batches []byte) error {

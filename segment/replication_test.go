@@ -185,7 +185,7 @@ func TestFollowingAllocatesNothing(t *testing.T) {
 	allocs := testing.AllocsPerRun(200, func() {
 		end := l.LogEndOffset()
 		b.SetBaseOffset(end)
-		if _, err := l.TryAppendAsFollower(b); err != nil {
+		if err := l.AppendAsFollower(b); err != nil {
 			t.Fatal(err)
 		}
 		got, info, err := l.Read(ranges, segment.ReadOptions{Offset: end, MaxBytes: 1 << 20, Mode: segment.ForReplica}) // not yet on disk
