@@ -288,7 +288,8 @@ func TestNoAcknowledgedRecordIsLostWhileTheLeaderChanges(t *testing.T) {
 	}
 	produce(t, c.leader(), isr.AcksAll, "last")
 	c.awaitIdentical()
-	must(t, c.leader().ReadAll(func(b batch.Batch) error {
+	committed := segment.BatchOptions{Offset: c.leader().LogStartOffset(), UpTo: c.leader().HighWatermark()}
+	must(t, c.leader().Batches(committed, func(b batch.Batch) error {
 		if value, ok := acknowledged.LoadAndDelete(b.BaseOffset()); ok && !strings.Contains(string(b), value.(string)) {
 			t.Errorf("offset %d was acknowledged for %s, but holds %q", b.BaseOffset(), value, b)
 		}

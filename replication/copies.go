@@ -11,6 +11,8 @@ import (
 
 	"millrace/net/peer"
 	"millrace/replication/election"
+	"millrace/segment"
+	"millrace/segment/batch"
 )
 
 // A connection with the purpose peer.Repair reads another broker's copy of a partition, whatever the role of that
@@ -71,7 +73,13 @@ func (n *Node) readCopy(q copyRequest) (batches []byte, next int64, err error) {
 	if offset >= end {
 		return nil, end, nil
 	}
-	return log.ReadVerified(offset, end, copyChunkBytes)
+	buf, size, next := new(segment.BatchBuffer), 0, end
+	o := segment.BatchOptions{Offset: offset, UpTo: end, MaxBytes: copyChunkBytes, Mode: segment.ForConsumer, Buffer: buf}
+	err = log.Batches(o, func(b batch.Batch) error {
+		size, next = size+len(b), b.NextOffset()
+		return nil
+	})
+	return buf.Bytes[:size], next, err
 }
 
 // readReplica has another broker verify its batches from offset to end, without those that it has deleted. It passes

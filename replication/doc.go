@@ -56,9 +56,9 @@
 //
 // # Goroutines and locks
 //
-// All methods may be called from any goroutine. Open, Delete, DeleteRecords, ReadAll, a Swap, the methods named Await,
-// and Read and ReadCommitted with block set wait for the disk or for other brokers. No other method does, so event loops
-// may call them. They return segment.ErrWouldBlock where they would have to wait.
+// All methods may be called from any goroutine. Open, Delete, DeleteRecords, Batches, Aborted, a TimeSearch,
+// a Swap, the methods named Await, and Read with Block wait for the disk or for other brokers. No other method does, so event
+// loops may call them. They return segment.ErrWouldBlock where they would have to wait.
 //
 // Ackers, Watchers, NodeOptions.OnLeadership and NodeOptions.Propose are called without the partition's lock, and one
 // at a time for each partition, except for an Acker that TimeOutAck calls. They run on a goroutine that brought an

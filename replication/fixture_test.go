@@ -139,7 +139,7 @@ func awaitPartition(t testing.TB, p *Partition, done func() bool) {
 // contents returns the batches of the whole log.
 func contents(t testing.TB, p *Partition) (all []byte) {
 	t.Helper()
-	must(t, p.Log().ReadBatches(p.LogStartOffset(), p.LogEndOffset(), func(b batch.Batch) error {
+	must(t, p.Log().Batches(segment.BatchOptions{Offset: p.LogStartOffset(), UpTo: p.LogEndOffset()}, func(b batch.Batch) error {
 		all = append(all, b...)
 		return nil
 	}))
@@ -163,7 +163,7 @@ func copyLog(t testing.TB, p *Partition, dir *segment.Dir) {
 	t.Helper()
 	future, err := dir.CreateFuture(p.Topic, p.Index, segment.LogOptions{TopicID: p.TopicID, Config: logConfig(isr.Flush)})
 	must(t, err)
-	must(t, p.Log().ReadBatches(0, p.LogEndOffset(), func(b batch.Batch) error { return future.AppendAsFollower(b) }))
+	must(t, p.Log().Batches(segment.BatchOptions{UpTo: p.LogEndOffset()}, func(b batch.Batch) error { return future.AppendAsFollower(b) }))
 	must(t, future.Seal(p.Log()))
 	must(t, dir.Promote(future.Topic(), p.Topic, p.Index))
 }

@@ -59,8 +59,17 @@ func (p *Partition) ReadError(err error) error {
 	return err
 }
 
-// ReadAll calls f with each batch from the log start offset to the high watermark. It waits for the disk.
-func (p *Partition) ReadAll(f func(batch.Batch) error) error {
-	log := p.Log()
-	return log.ReadBatches(log.LogStartOffset(), p.HighWatermark(), f)
+// Batches is segment.Log.Batches on the current log. Unlike Read, it does not stop at the high watermark.
+func (p *Partition) Batches(o segment.BatchOptions, f func(batch.Batch) error) error {
+	return p.Log().Batches(o, f)
+}
+
+// Aborted returns the aborted transactions that overlap the offsets [from, upTo). It waits for the disk.
+func (p *Partition) Aborted(from, upTo int64) ([]segment.AbortedTxn, error) {
+	return p.Log().Aborted(nil, from, upTo, true)
+}
+
+// TimeSearch returns a search by time of the current log, on behalf of the owner of slot.
+func (p *Partition) TimeSearch(slot batch.Slot) segment.TimeSearch {
+	return segment.TimeSearch{Log: p.Log(), Slot: slot}
 }

@@ -66,7 +66,7 @@
 //
 // [Log.Read] returns references instead of copies. Recent data is returned as slab memory. Older data is returned as ranges
 // of segment files, which the caller sends with sendfile. A log that has other replicas verifies those first
-// (log_verify.go). [ReadOptions] says who a read is for. A [BatchReader] copies the ranges and checks each batch.
+// (log_verify.go). [ReadOptions] says who a read is for. [Log.Batches] copies the ranges and checks each batch.
 //
 // # Hooks
 //

@@ -110,7 +110,7 @@ func (m *writtenLog) checkOffset(l *watched, offset int64) error {
 	case l.EpochForOffset(offset) != batch.Batch(got).LeaderEpoch():
 		return fmt.Errorf("leader epoch %d, but the log says %d", want.LeaderEpoch(), l.EpochForOffset(offset))
 	}
-	found, err := l.OffsetForTimestamp(want.MaxTimestamp())
+	found, err := byTime(l.Log).OffsetForTimestamp(want.MaxTimestamp())
 	if err == nil && found.Offset != offset && !l.Damaged() && !l.Corrupt() {
 		return fmt.Errorf("its timestamp leads to offset %d", found.Offset)
 	}

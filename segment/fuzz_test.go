@@ -76,7 +76,7 @@ func startOn(t *testing.T, root string, recoveryPoint int64) int64 {
 		t.Fatalf("end offset %d below the recovery point %d", l.LogEndOffset(), recoveryPoint)
 	}
 	next := int64(0)
-	_ = l.ReadBatches(l.LogStartOffset(), l.LogEndOffset(), func(b batch.Batch) error {
+	_ = l.Batches(BatchOptions{Offset: l.LogStartOffset(), UpTo: l.LogEndOffset()}, func(b batch.Batch) error {
 		if b.BaseOffset() < next {
 			t.Fatalf("offset %d after %d", b.BaseOffset(), next)
 		}

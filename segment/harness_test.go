@@ -292,7 +292,7 @@ func bytesOf(ranges []segment.Range) ([]byte, error) {
 func (w *watched) contents() (batches []batch.Batch) {
 	w.t.Helper()
 	next := int64(-1)
-	err := w.ReadBatches(w.LogStartOffset(), w.LogEndOffset(), func(b batch.Batch) error {
+	err := w.Batches(segment.BatchOptions{Offset: w.LogStartOffset(), UpTo: w.LogEndOffset()}, func(b batch.Batch) error {
 		if !b.ValidCRC() {
 			return fmt.Errorf("CRC of batch at %d", b.BaseOffset())
 		}
@@ -427,4 +427,9 @@ func (g *gate) hold() {
 		close(g.reached)
 		<-g.pass
 	})
+}
+
+// byTime searches l with a slot of its log dir.
+func byTime(l *segment.Log) segment.TimeSearch {
+	return segment.TimeSearch{Log: l, Slot: l.Dir().NewSlot()}
 }

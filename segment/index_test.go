@@ -105,7 +105,7 @@ func TestCorruptIndexesAreRebuilt(t *testing.T) {
 					}
 				}
 				for i := range 100 {
-					if got, err := l.OffsetForTimestamp(h.nowMs() + int64(i*10)); err != nil || got.Timestamp < h.nowMs()+int64(i*10) || got.Timestamp > h.nowMs()+int64(i*10)+2 {
+					if got, err := byTime(l.Log).OffsetForTimestamp(h.nowMs() + int64(i*10)); err != nil || got.Timestamp < h.nowMs()+int64(i*10) || got.Timestamp > h.nowMs()+int64(i*10)+2 {
 						t.Fatalf("time %d: %+v, %v", i, got, err)
 					}
 				}

@@ -81,7 +81,7 @@ func checkFirstSegment(t *testing.T, l *ticking, c LogConfig) {
 	d = openDir(t, DirOptions{Path: d.opts.Path, Now: func() time.Time { return now }})
 	c.DeleteByRetention, c.RetentionMs = true, now.UnixMilli()-last*1000+1 // its last record is to stay
 	again := openLog(t, d, "t", c)
-	if found, err := again.OffsetForTimestamp(last * 1000); err != nil || found.Offset != last {
+	if found, err := (TimeSearch{again, again.dir.NewSlot()}).OffsetForTimestamp(last * 1000); err != nil || found.Offset != last {
 		t.Errorf("the record of offset %d is found by its time at %+v, %v", last, found, err)
 	}
 	if n, err := again.ApplyRetention(); n != 0 || err != nil {

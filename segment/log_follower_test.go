@@ -3,6 +3,7 @@ package segment_test
 import (
 	"testing"
 
+	"millrace/segment"
 	"millrace/segment/batch"
 )
 
@@ -29,7 +30,7 @@ func TestACopyOfALogWithWideGapsCanBeReadFromAnyOffset(t *testing.T) {
 func wantNext(t *testing.T, l *watched, from, base int64) {
 	t.Helper()
 	got := int64(-1)
-	err := l.ReadBatches(from, l.LogEndOffset(), func(b batch.Batch) error {
+	err := l.Batches(segment.BatchOptions{Offset: from, UpTo: l.LogEndOffset()}, func(b batch.Batch) error {
 		if got < 0 {
 			got = b.BaseOffset()
 		}

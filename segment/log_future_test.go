@@ -18,7 +18,7 @@ import (
 func copyTo(t *testing.T, from *watched, to *segment.Log) {
 	t.Helper()
 	to.BeginAt(from.LogStartOffset())
-	err := from.ReadBatches(max(to.LogEndOffset(), from.LogStartOffset()), from.LogEndOffset(), func(b batch.Batch) error { return to.AppendAsFollower(b) })
+	err := from.Batches(segment.BatchOptions{Offset: max(to.LogEndOffset(), from.LogStartOffset()), UpTo: from.LogEndOffset()}, func(b batch.Batch) error { return to.AppendAsFollower(b) })
 	if err != nil {
 		t.Fatal(err)
 	}

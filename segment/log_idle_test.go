@@ -26,7 +26,7 @@ func TestAnIdleLogReleasesItsFilesAndPreallocatedSpace(t *testing.T) {
 			if s := d.Stats(); fi.Size() != l.Size() || s.OpenLogs != 0 {
 				t.Errorf("the file has %d bytes for %d, %d logs are open", fi.Size(), l.Size(), s.OpenLogs)
 			}
-			if ts, err := l.OffsetForTimestamp(0); err != nil || ts.Offset != 0 {
+			if ts, err := byTime(l.Log).OffsetForTimestamp(0); err != nil || ts.Offset != 0 {
 				t.Errorf("look-up by time: %+v, %v", ts, err)
 			}
 			if n := len(l.contents()); n != i+1 {

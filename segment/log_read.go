@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -350,74 +351,91 @@ func (l *Log) fillHandle(seg *segment) (*filecache.File, error) {
 	return f, err
 }
 
-// readChunk is how many bytes ReadBatches reads at a time.
+// readChunk is how many bytes Batches reads at a time, unless it has MaxBytes.
 const readChunk = 1 << 20
 
-// ReadBatches calls f with each batch from the one containing offset up to upTo, after checking its CRC. The batch is
-// valid only during the call. ReadBatches stops at the first error, and waits for the disk.
-func (l *Log) ReadBatches(offset, upTo int64, f func(batch.Batch) error) error {
-	return new(BatchReader).ReadAll(l, offset, upTo, f)
+// BatchOptions selects what Batches reads, and into which memory.
+type BatchOptions struct {
+	Offset, UpTo int64        // as in ReadOptions
+	MaxBytes     int          // if not 0, there is one read: the first batch, and as many later ones as fit
+	Mode         ReadMode     // only ForBroker waits for file descriptors, and has a corrupt batch scrubbed
+	Slot         batch.Slot   // if not nil, it is held while a large read is in memory
+	Buffer       *BatchBuffer // if not nil, its memory is reused
+	SkipCorrupt  bool         // skip corrupt ranges and lost files; only Offset and UpTo apply
 }
 
-// ReadAll is Log.ReadBatches with the memory and the slot of r.
-func (r *BatchReader) ReadAll(l *Log, offset, upTo int64, f func(batch.Batch) error) error {
-	for offset < upTo {
-		next, err := r.Read(l, offset, readChunk, upTo, f)
-		if err != nil || next == offset {
+// BatchBuffer is the memory of Batches. The zero value is ready to use.
+type BatchBuffer struct {
+	Bytes  []byte // begins with the batches of the last read, unless that was large and had a Slot
+	ranges []Range
+}
+
+// Batches calls f with a copy of each batch that o selects, after checking its CRC. The copy is valid only during the
+// call. Batches stops at the first error, and waits for the disk.
+func (l *Log) Batches(o BatchOptions, f func(batch.Batch) error) error {
+	if o.SkipCorrupt {
+		return l.readGood(o.Offset, o.UpTo, f)
+	}
+	if o.Buffer == nil {
+		o.Buffer = new(BatchBuffer)
+	}
+	once := o.MaxBytes != 0
+	o.MaxBytes = cmp.Or(o.MaxBytes, readChunk)
+	for once || o.Offset < o.UpTo {
+		next, err := l.readBatches(o, f)
+		if once || err != nil || next == o.Offset {
 			return err
 		}
-		offset = next
+		o.Offset = next
 	}
 	return nil
 }
 
-// BatchReader is ReadBatches in steps, with memory that is reused.
-type BatchReader struct {
-	Slot batch.Slot // if not nil, it is held while a large read is in memory
-
-	ranges []Range
-	buf    []byte
-}
-
-// Read calls f with the batch that contains offset, and with as many later ones below upTo as fit in maxBytes. It returns
-// the offset after the last batch for which f has succeeded, or offset if there is none.
-func (r *BatchReader) Read(l *Log, offset int64, maxBytes int, upTo int64, f func(batch.Batch) error) (next int64, err error) {
-	err = l.dir.retryOnEMFILE(func() (err error) {
-		r.ranges, _, err = l.Read(r.ranges[:0], ReadOptions{Offset: offset, UpTo: upTo, MaxBytes: maxBytes, MinOne: true, Block: true})
+// readBatches is one read of Batches. It returns the offset after the last batch for which f has succeeded, or o.Offset
+// if there is none.
+func (l *Log) readBatches(o BatchOptions, f func(batch.Batch) error) (next int64, err error) {
+	buf := o.Buffer
+	read := func() (err error) {
+		buf.ranges, _, err = l.Read(buf.ranges[:0], ReadOptions{Offset: o.Offset, UpTo: o.UpTo, MaxBytes: o.MaxBytes, MinOne: true, Block: true, Mode: o.Mode})
 		return err
-	})
-	if err != nil || len(r.ranges) == 0 {
-		return offset, err
 	}
-	if r.Slot == nil {
-		return r.readRanges(l, offset, f)
+	if o.Mode == ForBroker {
+		err = l.dir.retryOnEMFILE(read)
+	} else {
+		err = read()
 	}
-	next, held := offset, false
-	err = r.Slot.Hold(int(bytesIn(r.ranges)), func() (err error) {
+	if err != nil || len(buf.ranges) == 0 {
+		return o.Offset, err
+	}
+	if o.Slot == nil {
+		return l.copyBatches(o, f)
+	}
+	next, held := o.Offset, false
+	err = o.Slot.Hold(int(bytesIn(buf.ranges)), func() (err error) {
 		held = true
-		next, err = r.readRanges(l, offset, f)
+		next, err = l.copyBatches(o, f)
 		return err
 	})
 	if !held {
-		Trim(r.ranges, 0, 0)
+		Trim(buf.ranges, 0, 0)
 	}
-	if cap(r.buf) > 2*readChunk {
-		r.buf = nil
+	if cap(buf.Bytes) > 2*readChunk {
+		buf.Bytes = nil
 	}
 	return next, err
 }
 
-// readRanges calls f with the batches in r.ranges, and releases the ranges.
-func (r *BatchReader) readRanges(l *Log, offset int64, f func(batch.Batch) error) (next int64, err error) {
-	if r.buf, err = copyRanges(r.buf[:0], r.ranges); err != nil {
-		return offset, err
+// copyBatches calls f with the batches in the ranges of o.Buffer, and releases the ranges.
+func (l *Log) copyBatches(o BatchOptions, f func(batch.Batch) error) (next int64, err error) {
+	if o.Buffer.Bytes, err = copyRanges(o.Buffer.Bytes[:0], o.Buffer.ranges); err != nil {
+		return o.Offset, err
 	}
-	next, err = eachBatch(r.buf, offset, f)
-	if errors.Is(err, ErrCorrupt) && l.replicated.Load() {
+	next, err = eachBatch(o.Buffer.Bytes, o.Offset, f)
+	if errors.Is(err, ErrCorrupt) && o.Mode == ForBroker && l.replicated.Load() {
 		l.ScrubAt(next)
 	}
-	if err == nil && next <= offset {
-		err = fmt.Errorf("%w: no batch for offset %d", ErrCorrupt, offset)
+	if err == nil && next <= o.Offset {
+		err = fmt.Errorf("%w: no batch for offset %d", ErrCorrupt, o.Offset)
 	}
 	return next, err
 }

@@ -205,18 +205,3 @@ func (l *Log) MarkDamaged(offset int64) {
 	defer l.mu.Unlock()
 	l.noteDamage(max(offset, l.start.Load()))
 }
-
-// ReadVerified returns a copy of the whole batches from the one containing offset up to upTo, for the repair of another
-// replica. It stops after about maxBytes, and waits for the disk. next is the offset at which to go on.
-func (l *Log) ReadVerified(offset, upTo int64, maxBytes int) (batches []byte, next int64, err error) {
-	ranges, _, err := l.Read(nil, ReadOptions{Offset: offset, UpTo: upTo, MaxBytes: maxBytes, MinOne: true, Block: true, Mode: ForConsumer})
-	if err != nil || len(ranges) == 0 {
-		return nil, upTo, err
-	}
-	if batches, err = copyRanges(nil, ranges); err != nil {
-		return nil, offset, err
-	}
-	whole := 0
-	next, err = eachBatch(batches, offset, func(b batch.Batch) error { whole += len(b); return nil })
-	return batches[:whole], next, err
-}

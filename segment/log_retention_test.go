@@ -560,12 +560,12 @@ func TestLookUpByTime(t *testing.T) {
 					break
 				}
 			}
-			if got, err := l.OffsetForTimestamp(ts); err != nil || got != want {
+			if got, err := byTime(l.Log).OffsetForTimestamp(ts); err != nil || got != want {
 				t.Fatalf("time %d: %+v, expected %+v, %v", ts-base, got, want, err)
 			}
 		}
 		want := segment.TimestampOffset{Timestamp: timeOf(296), Offset: 296}
-		if got, err := l.MaxTimestamp(); err != nil || got != want {
+		if got, err := byTime(l.Log).MaxTimestamp(); err != nil || got != want {
 			t.Errorf("max timestamp %+v, expected %+v, %v", got, want, err)
 		}
 	}
@@ -578,7 +578,7 @@ func TestLookUpByTime(t *testing.T) {
 	if err := l.AdvanceStartOffset(200); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := l.OffsetForTimestamp(0); err != nil || got.Offset != 200 {
+	if got, err := byTime(l.Log).OffsetForTimestamp(0); err != nil || got.Offset != 200 {
 		t.Errorf("time 0 after deletion: %+v, %v", got, err)
 	}
 }
@@ -648,7 +648,7 @@ func TestMaxTimestampIgnoresDeletedRecords(t *testing.T) {
 		if err := l.AdvanceStartOffset(x.start); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := l.MaxTimestamp(); err != nil || got.Offset != x.newest {
+		if got, err := byTime(l.Log).MaxTimestamp(); err != nil || got.Offset != x.newest {
 			t.Errorf("from %d on the newest is %d, want %d; %v", x.start, got.Offset, x.newest, err)
 		}
 	}
@@ -672,7 +672,7 @@ func TestAWrongBitInATimeIndexDeletesNothing(t *testing.T) {
 			}
 			corruptAt(t, h.logFile("t", 0, ".timeindex"), at, at+1)
 			l = h.log(h.open(), "t")
-			if found, err := l.OffsetForTimestamp(h.nowMs()); err != nil || found.Offset != 0 {
+			if found, err := byTime(l.Log).OffsetForTimestamp(h.nowMs()); err != nil || found.Offset != 0 {
 				t.Errorf("found %+v, %v", found, err)
 			}
 			if n, err := l.ApplyRetention(); n != 0 || err != nil {

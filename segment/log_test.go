@@ -509,11 +509,11 @@ func TestALookupByTimeFailsOnABatchThatCannotBeDecompressed(t *testing.T) {
 	odd.FixCRC()
 	l.append(odd)
 	l.append(build(t, 1, 100, 3000))
-	if found, err := l.OffsetForTimestamp(1500); !errors.Is(err, segment.ErrCorrupt) {
+	if found, err := byTime(l.Log).OffsetForTimestamp(1500); !errors.Is(err, segment.ErrCorrupt) {
 		t.Errorf("a time in the unreadable batch: %+v, %v", found, err)
 	}
 	for ts, want := range map[int64]int64{500: 0, 2500: 4} {
-		if found, err := l.OffsetForTimestamp(ts); err != nil || found.Offset != want {
+		if found, err := byTime(l.Log).OffsetForTimestamp(ts); err != nil || found.Offset != want {
 			t.Errorf("time %d: %+v, %v, want offset %d", ts, found, err, want)
 		}
 	}

@@ -18,18 +18,6 @@ type TimeSearch struct {
 	Slot batch.Slot
 }
 
-func (l TimeSearch) reader() *BatchReader { return &BatchReader{Slot: l.Slot} }
-
-// OffsetForTimestamp is TimeSearch.OffsetForTimestamp for the node itself.
-func (l *Log) OffsetForTimestamp(ts int64) (TimestampOffset, error) {
-	return TimeSearch{l, l.dir.NewSlot()}.OffsetForTimestamp(ts)
-}
-
-// MaxTimestamp is TimeSearch.MaxTimestamp for the node itself.
-func (l *Log) MaxTimestamp() (TimestampOffset, error) {
-	return TimeSearch{l, l.dir.NewSlot()}.MaxTimestamp()
-}
-
 // OffsetForTimestamp finds the first record, in offset order, whose timestamp is at least ts. The offset is -1 if there
 // is none. It waits for the disk.
 func (l TimeSearch) OffsetForTimestamp(ts int64) (TimestampOffset, error) {
@@ -75,7 +63,7 @@ func (l TimeSearch) searchStart(seg *segment, x *indexes, ts int64) int64 {
 		return seg.baseOffset
 	}
 	matches := false
-	_, err := l.reader().Read(l.Log, offset, 1, l.LogEndOffset(), func(b batch.Batch) error {
+	err := l.Batches(BatchOptions{Offset: offset, UpTo: l.LogEndOffset(), MaxBytes: 1, Slot: l.Slot}, func(b batch.Batch) error {
 		matches = b.MaxTimestamp() == entryTs
 		return nil
 	})
@@ -137,7 +125,7 @@ func (l TimeSearch) findMaxTimestamp() (TimestampOffset, *segment, error) {
 // maxTimestampFrom returns the largest timestamp of the records in [start, upTo), or -1 if there is none.
 func (l TimeSearch) maxTimestampFrom(start, upTo int64) (ts int64, err error) {
 	ts = -1
-	err = l.reader().ReadAll(l.Log, start, upTo, func(b batch.Batch) error {
+	err = l.Batches(BatchOptions{Offset: start, UpTo: upTo, Slot: l.Slot}, func(b batch.Batch) error {
 		if b.BaseOffset() >= start || b.IsLogAppendTime() {
 			if b.Count() > 0 {
 				ts = max(ts, b.MaxTimestamp())
@@ -218,7 +206,7 @@ func (l *Log) trySegmentTimes() ([]segmentTime, error) {
 func (l TimeSearch) firstAtOrAfter(from, upTo, ts int64) (TimestampOffset, error) {
 	found := TimestampOffset{-1, -1, -1}
 	start := l.start.Load()
-	err := l.reader().ReadAll(l.Log, from, upTo, func(b batch.Batch) error {
+	err := l.Batches(BatchOptions{Offset: from, UpTo: upTo, Slot: l.Slot}, func(b batch.Batch) error {
 		if b.MaxTimestamp() < ts || b.Count() == 0 {
 			return nil
 		}

@@ -160,7 +160,7 @@ func (s *listTest) read(rt *rapid.T) {
 func (s *listTest) readAll() {
 	var got []batch.Batch
 	if s.l.LogStartOffset() < s.m.end {
-		err := s.l.ReadBatches(s.l.LogStartOffset(), s.m.end, func(b batch.Batch) error {
+		err := s.l.Batches(segment.BatchOptions{Offset: s.l.LogStartOffset(), UpTo: s.m.end}, func(b batch.Batch) error {
 			got = append(got, bytes.Clone(b))
 			return nil
 		})
@@ -378,7 +378,7 @@ func (s *listTest) find(rt *rapid.T) {
 		}
 		return at < ts
 	})
-	got, err := s.l.OffsetForTimestamp(ts)
+	got, err := byTime(s.l.Log).OffsetForTimestamp(ts)
 	if err != nil || got.Offset != want.Offset || got.Timestamp != want.Timestamp {
 		rt.Fatalf("offset for %d: %+v, want %+v; %v", ts, got, want, err)
 	}
@@ -392,7 +392,7 @@ func (s *listTest) newest(rt *rapid.T) {
 		}
 		return true
 	})
-	got, err := s.l.MaxTimestamp()
+	got, err := byTime(s.l.Log).MaxTimestamp()
 	if err != nil || got.Offset != want.Offset || got.Timestamp != want.Timestamp {
 		rt.Fatalf("newest: %+v, want %+v; %v", got, want, err)
 	}

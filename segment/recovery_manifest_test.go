@@ -68,7 +68,7 @@ func TestAfterACleanStopNoFileOfALogIsNeededToOpenIt(t *testing.T) {
 		if got := l.contents(); len(got) != 1 || !samePayload(got[0], payload) {
 			t.Errorf("%d batches", len(got))
 		}
-		if ts, err := l.OffsetForTimestamp(0); err != nil || ts.Offset != 0 {
+		if ts, err := byTime(l.Log).OffsetForTimestamp(0); err != nil || ts.Offset != 0 {
 			t.Errorf("look-up by time: %+v, %v", ts, err)
 		}
 		if _, err := l.Append(build(t, 1, 100, h.nowMs()), 7); err != nil {

@@ -210,7 +210,7 @@ func TestFileShorterThanTheRecoveryPointIsReported(t *testing.T) {
 
 // readable counts the batches that can be read before an error.
 func readable(l *watched, from, to int64) (n int, err error) {
-	err = l.ReadBatches(from, to, func(batch.Batch) error { n++; return nil })
+	err = l.Batches(segment.BatchOptions{Offset: from, UpTo: to}, func(batch.Batch) error { n++; return nil })
 	return n, err
 }
 
@@ -491,7 +491,7 @@ func TestRecoveredIndexesOutliveALossOfPower(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	found, err := h.log(h.open(), "t").OffsetForTimestamp(last)
+	found, err := byTime(h.log(h.open(), "t").Log).OffsetForTimestamp(last)
 	if err != nil || found.Offset != 4 {
 		t.Errorf("the record at offset 4 has that time, found %d, %v", found.Offset, err)
 	}
@@ -560,7 +560,7 @@ func TestTheLargestTimestampSurvivesAPowerFailure(t *testing.T) {
 				t.Error("the recovery point has passed it, and it may not be on the disk")
 			}
 			l = h.log(h.open(), "t")
-			if found, err := l.OffsetForTimestamp(now); err != nil || found.Offset != today {
+			if found, err := byTime(l.Log).OffsetForTimestamp(now); err != nil || found.Offset != today {
 				t.Errorf("found at %d, want %d: %v", found.Offset, today, err)
 			}
 		})

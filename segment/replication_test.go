@@ -165,7 +165,7 @@ func TestPaddingIsReplicatedOnlyAtTheEndOfTheLog(t *testing.T) {
 	waitFor(t, func() bool { return len(leader.Cleanable(30).Segments) == 2 }) // sealed
 	replicate(t, leader, follower, 1<<20)
 	var bases []int64
-	err := follower.ReadBatches(0, 30, func(b batch.Batch) error { bases = append(bases, b.BaseOffset()); return nil })
+	err := follower.Batches(segment.BatchOptions{UpTo: 30}, func(b batch.Batch) error { bases = append(bases, b.BaseOffset()); return nil })
 	if want := []int64{0, 10, 20, 21}; err != nil || !slices.Equal(bases, want) {
 		t.Errorf("batches at %v, want %v: %v", bases, want, err)
 	}

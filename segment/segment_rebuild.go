@@ -129,9 +129,8 @@ func (s *segment) forEachValid(sc *scan.Scanner, f func(b batch.Batch, pos int64
 	return v.Run()
 }
 
-// ReadGood is like ReadBatches, but skips corrupt ranges of any kind and lost files. It reads the segment files, after
-// waiting for the write-back of all committed data.
-func (l *Log) ReadGood(offset, upTo int64, f func(batch.Batch) error) error {
+// readGood is Batches with SkipCorrupt. It reads the segment files, after waiting for the write-back of all committed data.
+func (l *Log) readGood(offset, upTo int64, f func(batch.Batch) error) error {
 	l.mu.Lock()
 	l.awaitWriteback()
 	segments := slices.Clone(l.segments[l.segmentIndex(offset):])

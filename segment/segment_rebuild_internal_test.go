@@ -83,7 +83,7 @@ func TestTimeLookupsAndRetentionWorkWithoutSpaceForAnIndex(t *testing.T) {
 	again := openLog(t, openDir(t, DirOptions{Path: d.opts.Path, Disk: disk}), "t", ticks)
 	disk.full.Store(true)
 	defer disk.full.Store(false)
-	if found, err := again.OffsetForTimestamp(last * 1000); err != nil || found.Offset != last {
+	if found, err := (TimeSearch{again, again.dir.NewSlot()}).OffsetForTimestamp(last * 1000); err != nil || found.Offset != last {
 		t.Errorf("the record of offset %d is found by its time at %+v, %v", last, found, err)
 	}
 	c := ticks

@@ -52,7 +52,7 @@ func TestEveryReaderReportsASegmentThatIsLostWhileRunning(t *testing.T) {
 			_, _, err := l.Read(nil, segment.ReadOptions{Offset: 2, MaxBytes: 1 << 20, Block: true, Mode: segment.ForReplica})
 			return err
 		},
-		"broker":   func(l *watched) error { return l.ReadBatches(0, 6, ignoreBatch) },
+		"broker":   func(l *watched) error { return l.Batches(segment.BatchOptions{UpTo: 6}, ignoreBatch) },
 		"scrubber": func(l *watched) error { l.ScrubAt(2); return segment.ErrCorrupt },
 	}
 	for loss, lose := range fileLosses {
@@ -68,7 +68,7 @@ func TestEveryReaderReportsASegmentThatIsLostWhileRunning(t *testing.T) {
 				if r.FromOffset != 2 || r.ToOffset != 4 {
 					t.Fatalf("the corrupt range is %+v", r)
 				}
-				if err := errors.Join(l.ReadBatches(0, 2, ignoreBatch), l.ReadBatches(4, 6, ignoreBatch)); err != nil {
+				if err := errors.Join(l.Batches(segment.BatchOptions{UpTo: 2}, ignoreBatch), l.Batches(segment.BatchOptions{Offset: 4, UpTo: 6}, ignoreBatch)); err != nil {
 					t.Fatalf("read the other segments: %v", err)
 				}
 				if err := l.Patch(r, intact); err != nil {
@@ -93,7 +93,7 @@ func TestASegmentThatIsLostWhileRunningIsSkippedAndDiscarded(t *testing.T) {
 			}
 			l.awaitCorruptRange()
 			good := 0
-			if err := l.ReadGood(0, 6, func(batch.Batch) error { good++; return nil }); err != nil || good != 4 {
+			if err := l.Batches(segment.BatchOptions{UpTo: 6, SkipCorrupt: true}, func(batch.Batch) error { good++; return nil }); err != nil || good != 4 {
 				t.Fatalf("%d good batches: %v", good, err)
 			}
 			l.MarkDamaged(2)
@@ -119,12 +119,12 @@ func TestASegmentThatCannotBeOpenedIsServedAgainOnceItCan(t *testing.T) {
 	path, aside := h.logFile("t", 2, ".log"), filepath.Join(h.path, "aside")
 	l, _ := loseWhileRunning(t, h, func(string) error { return errors.Join(os.Rename(path, aside), os.Symlink(path, path)) })
 	for range 2 { // ErrCorrupt would let readers give the records up
-		if err := l.ReadBatches(2, 4, ignoreBatch); err == nil || errors.Is(err, segment.ErrCorrupt) || !l.Corrupt() {
+		if err := l.Batches(segment.BatchOptions{Offset: 2, UpTo: 4}, ignoreBatch); err == nil || errors.Is(err, segment.ErrCorrupt) || !l.Corrupt() {
 			t.Fatalf("the read returned %v; corrupt: %v", err, l.Corrupt())
 		}
 	}
-	if err := l.ReadGood(0, 6, ignoreBatch); err == nil {
-		t.Error("ReadGood has skipped records that still exist")
+	if err := l.Batches(segment.BatchOptions{UpTo: 6, SkipCorrupt: true}, ignoreBatch); err == nil {
+		t.Error("SkipCorrupt has skipped records that still exist")
 	}
 	if err := os.Rename(aside, path); err != nil {
 		t.Fatal(err)
@@ -140,7 +140,7 @@ func TestAnIndexThatIsLostWhileRunningIsRebuilt(t *testing.T) {
 		for _, loss := range []string{"removed", "directory"} {
 			h := inMemory(t)
 			l, _ := loseWhileRunning(t, h, func(string) error { return fileLosses[loss](h.logFile("t", 2, suffix)) })
-			if _, err := l.MaxTimestamp(); err != nil || len(l.contents()) != 6 || l.Corrupt() {
+			if _, err := byTime(l.Log).MaxTimestamp(); err != nil || len(l.contents()) != 6 || l.Corrupt() {
 				t.Errorf("%s %s: %v; corrupt: %v", suffix, loss, err, l.Corrupt())
 			}
 		}
@@ -149,7 +149,7 @@ func TestAnIndexThatIsLostWhileRunningIsRebuilt(t *testing.T) {
 
 func TestTheLossOfAnIdleLastSegmentTakesTheLogDirOffline(t *testing.T) {
 	for name, use := range map[string]func(h *harness, l *watched){
-		"read":   func(_ *harness, l *watched) { _ = l.ReadBatches(4, 6, ignoreBatch) },
+		"read":   func(_ *harness, l *watched) { _ = l.Batches(segment.BatchOptions{Offset: 4, UpTo: 6}, ignoreBatch) },
 		"append": func(h *harness, l *watched) { _, _ = l.Append(build(t, 1, 1, h.nowMs()), 0) },
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -39,7 +39,7 @@ func TestABatchTooLargeForTheJournalIsCommitted(t *testing.T) {
 	}
 }
 
-func TestReadGoodSeesJournalOnlyData(t *testing.T) {
+func TestSkipCorruptSeesJournalOnlyData(t *testing.T) {
 	d := openDir(t, DirOptions{AlwaysDeferWriteback: true, Commit: commitJournal})
 	l := openLog(t, d, "t", unlimited)
 	for range 3 {
@@ -49,7 +49,7 @@ func TestReadGoodSeesJournalOnlyData(t *testing.T) {
 		awaitDurable(t, l)
 	}
 	found := 0
-	if err := l.ReadGood(0, 3, func(batch.Batch) error { found++; return nil }); err != nil || found != 3 {
+	if err := l.Batches(BatchOptions{UpTo: 3, SkipCorrupt: true}, func(batch.Batch) error { found++; return nil }); err != nil || found != 3 {
 		t.Errorf("%d batches, %v", found, err)
 	}
 }

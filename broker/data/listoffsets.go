@@ -148,12 +148,11 @@ func (s *Service) searchTimestamp(
 	if p.Log().Dir().Stalled() {
 		return noOffset, kerr.RequestTimedOut
 	}
-	search := segment.TimeSearch{Log: p.Log(), Slot: slot}
 	if timestamp != maxTimestamp {
-		found, err := search.OffsetForTimestamp(timestamp)
+		found, err := p.TimeSearch(slot).OffsetForTimestamp(timestamp)
 		return found, p.ReadError(err)
 	}
-	found, err := search.MaxTimestamp()
+	found, err := p.TimeSearch(slot).MaxTimestamp()
 	if err != nil || found.Offset < p.HighWatermark() || req.ReplicaID == debuggingReplica {
 		return found, p.ReadError(err)
 	}

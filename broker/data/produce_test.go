@@ -6,6 +6,7 @@ import (
 
 	"millrace/net/server"
 	"millrace/net/wire"
+	"millrace/segment"
 	"millrace/segment/batch"
 )
 
@@ -104,7 +105,7 @@ func TestABatchThatWaitedForMemoryIsNotAppendedToAnotherPartition(t *testing.T) 
 	for p.HighWatermark() < 1 {
 		time.Sleep(time.Millisecond)
 	}
-	err := p.ReadAll(func(b batch.Batch) error {
+	err := p.Batches(segment.BatchOptions{Offset: p.LogStartOffset(), UpTo: p.HighWatermark()}, func(b batch.Batch) error {
 		return batch.ForEach(b, 1<<20, func(r *batch.Record) error {
 			if string(r.Value) != "own" {
 				t.Errorf("partition has %q", r.Value)

@@ -307,7 +307,7 @@ func (b *testBroker) awaitValues(want ...string) {
 }
 
 func valuesOf(l *segment.Log) (values []string) {
-	_ = l.ReadBatches(l.LogStartOffset(), l.LogEndOffset(), func(b batch.Batch) error {
+	_ = l.Batches(segment.BatchOptions{Offset: l.LogStartOffset(), UpTo: l.LogEndOffset()}, func(b batch.Batch) error {
 		return batch.ForEach(b, 1<<20, func(r *batch.Record) error {
 			values = append(values, string(r.Value))
 			return nil

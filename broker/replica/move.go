@@ -208,7 +208,7 @@ func (m *move) copyUpTo(end int64, kind passKind) (bytes int64, err error) {
 		if from >= end {
 			return bytes, m.awaitDurable()
 		}
-		err := m.source.ReadBatches(from, end, func(b batch.Batch) error {
+		err := m.source.Batches(segment.BatchOptions{Offset: from, UpTo: end}, func(b batch.Batch) error {
 			if m.sourceTruncated() {
 				return replication.ErrLogTruncated
 			}

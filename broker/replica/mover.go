@@ -178,7 +178,7 @@ func isPrefix(copied, l *segment.Log) bool {
 		crc   uint32
 	}
 	last := func(l *segment.Log) (id identity, err error) {
-		err = l.ReadBatches(end-1, end, func(b batch.Batch) error {
+		err = l.Batches(segment.BatchOptions{Offset: end - 1, UpTo: end}, func(b batch.Batch) error {
 			id = identity{b.BaseOffset(), b.LeaderEpoch(), b.CRC()}
 			return nil
 		})

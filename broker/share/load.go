@@ -102,7 +102,7 @@ func (p *partition) initialOffset() (int64, error) {
 		return 0, err
 	}
 	defer p.s.searches.Release(p.user, 1)
-	found, err := p.replica.Log().OffsetForTimestamp(max(since.UnixMilli(), 0))
+	found, err := p.replica.TimeSearch(p.replica.Log().Dir().NewSlot()).OffsetForTimestamp(max(since.UnixMilli(), 0))
 	if err != nil || found.Offset < 0 {
 		return end, err
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 
+	"millrace/segment"
 	"millrace/segment/batch"
 )
 
@@ -51,7 +52,7 @@ func (s *storage) replay(sm StateMachine) (at position, err error) {
 		return at, err
 	}
 	end := s.log.LogEndOffset()
-	err = s.log.ReadBatches(at.offset, end, func(b batch.Batch) error {
+	err = s.log.Batches(segment.BatchOptions{Offset: at.offset, UpTo: end}, func(b batch.Batch) error {
 		if b.BaseOffset() != at.offset {
 			return fmt.Errorf("batch has base offset %d", b.BaseOffset())
 		}

@@ -203,7 +203,7 @@ func (s *storage) load(st state) (stored Stored, err error) {
 		return Stored{}, err
 	}
 	next, end := st.snapshot.offset, s.log.LogEndOffset()
-	err = s.log.ReadBatches(next, end, func(b batch.Batch) error {
+	err = s.log.Batches(segment.BatchOptions{Offset: next, UpTo: end}, func(b batch.Batch) error {
 		stored.batches, next = append(stored.batches, slices.Clone(b)), b.NextOffset()
 		return nil
 	})

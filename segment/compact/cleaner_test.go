@@ -276,7 +276,7 @@ func TestAnEmptiedBatchDoesNotCauseATimeIndexRebuild(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := h.log.MaxTimestamp(); err != nil {
+	if _, err := byTime(h.log).MaxTimestamp(); err != nil {
 		t.Fatal(err)
 	}
 	if after, err := os.Stat(path); err != nil || !os.SameFile(before, after) {

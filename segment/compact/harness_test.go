@@ -174,7 +174,7 @@ func (h *harness) compact() {
 func (h *harness) batches() (out []batch.Batch) {
 	h.t.Helper()
 	next := h.log.LogStartOffset()
-	err := h.log.ReadBatches(next, h.log.LogEndOffset(), func(b batch.Batch) error {
+	err := h.log.Batches(segment.BatchOptions{Offset: next, UpTo: h.log.LogEndOffset()}, func(b batch.Batch) error {
 		if b.BaseOffset() < next {
 			return fmt.Errorf("batch at %d after offset %d", b.BaseOffset(), next)
 		}
@@ -327,4 +327,9 @@ func (h *harness) files(suffix string) (names []string) {
 		names = append(names, filepath.Base(p))
 	}
 	return names
+}
+
+// byTime searches l with a slot of its log dir.
+func byTime(l *segment.Log) segment.TimeSearch {
+	return segment.TimeSearch{Log: l, Slot: l.Dir().NewSlot()}
 }

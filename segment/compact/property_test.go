@@ -230,7 +230,7 @@ func (m *modelTest) readFrom(rt *rapid.T) {
 	}
 	from := int64(rapid.IntRange(0, int(end)-1).Draw(rt, "from"))
 	next := int64(-1)
-	err := m.h.log.ReadBatches(from, end, func(b batch.Batch) error {
+	err := m.h.log.Batches(segment.BatchOptions{Offset: from, UpTo: end}, func(b batch.Batch) error {
 		if next < 0 && b.LastOffset() < from {
 			return fmt.Errorf("batch %d to %d", b.BaseOffset(), b.LastOffset())
 		}

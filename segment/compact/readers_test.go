@@ -53,11 +53,11 @@ func TestReadersDoNotNoticeCompaction(t *testing.T) {
 						t.Error("a file that compaction has renamed counts as lost")
 						return
 					}
-					if _, err := h.log.OffsetForTimestamp(rand.Int64N(h.nowMs() + 10)); err != nil {
+					if _, err := byTime(h.log).OffsetForTimestamp(rand.Int64N(h.nowMs() + 10)); err != nil {
 						t.Errorf("look-up by time: %v", err)
 						return
 					}
-					if at, err := h.log.MaxTimestamp(); err != nil || at.Offset < 0 {
+					if at, err := byTime(h.log).MaxTimestamp(); err != nil || at.Offset < 0 {
 						t.Errorf("largest timestamp %+v: %v", at, err)
 						return
 					}

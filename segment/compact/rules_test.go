@@ -126,7 +126,7 @@ func TestTimesAndHeadersSurvive(t *testing.T) {
 	if err != nil || i != 2 {
 		t.Errorf("%d records, %v", i, err)
 	}
-	if at, err := h.log.OffsetForTimestamp(6500); err != nil || at.Offset != 1 {
+	if at, err := byTime(h.log).OffsetForTimestamp(6500); err != nil || at.Offset != 1 {
 		t.Errorf("offset for a time %+v, %v", at, err)
 	}
 }
@@ -334,7 +334,7 @@ func TestALostSegmentOfACompactedLogIsNotSkipped(t *testing.T) {
 		t.Fatal(err)
 	}
 	h.open()
-	err := h.log.ReadBatches(0, h.log.LogEndOffset(), func(batch.Batch) error { return nil })
+	err := h.log.Batches(segment.BatchOptions{UpTo: h.log.LogEndOffset()}, func(batch.Batch) error { return nil })
 	if !errors.Is(err, segment.ErrCorrupt) {
 		t.Errorf("read over the gap: %v", err)
 	}
@@ -469,7 +469,7 @@ func TestOffsetGapsOfAnUnfinishedKafkaPassAreReadAndCompacted(t *testing.T) {
 				t.Fatal(err)
 			}
 			h.open()
-			if err := h.log.ReadBatches(0, h.log.LogEndOffset(), func(batch.Batch) error { return nil }); !errors.Is(err, segment.ErrCorrupt) {
+			if err := h.log.Batches(segment.BatchOptions{UpTo: h.log.LogEndOffset()}, func(batch.Batch) error { return nil }); !errors.Is(err, segment.ErrCorrupt) {
 				t.Errorf("read over a lost segment, once there are no gaps any more: %v", err)
 			}
 		})

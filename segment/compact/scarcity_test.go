@@ -103,7 +103,7 @@ func (l *scarceLog) check(t *testing.T, from *segment.Log, end int64) {
 		t.Errorf("%s begins at %d, deleted were those below %d", from.Topic(), start, l.deleted)
 	}
 	var found []batch.Batch
-	if err := from.ReadBatches(from.LogStartOffset(), end, func(b batch.Batch) error {
+	if err := from.Batches(segment.BatchOptions{Offset: from.LogStartOffset(), UpTo: end}, func(b batch.Batch) error {
 		found = append(found, append(batch.Batch(nil), b...))
 		return nil
 	}); errors.Is(err, segment.ErrOffsetOutOfRange) && l.cfg.DeleteByRetention {

@@ -209,7 +209,7 @@ func readState(l *segment.Log) (*state, error) {
 		return s, fmt.Errorf("the log counts as damaged from offset %d", offset)
 	}
 	next, txns := s.start, txnModel{open: map[int64]int64{}}
-	err := l.ReadBatches(s.start, s.end, func(b batch.Batch) error {
+	err := l.Batches(segment.BatchOptions{Offset: s.start, UpTo: s.end}, func(b batch.Batch) error {
 		if !b.ValidCRC() {
 			return fmt.Errorf("batch at %d is corrupt", b.BaseOffset())
 		}

@@ -64,7 +64,7 @@ func moves(w *world) {
 // copyTo appends to the future log the batches that it lacks.
 func (l *liveLog) copyTo(future *segment.Log) {
 	future.BeginAt(l.LogStartOffset())
-	l.w.must(l.ReadBatches(max(future.LogEndOffset(), l.LogStartOffset()), l.LogEndOffset(), func(b batch.Batch) error {
+	l.w.must(l.Batches(segment.BatchOptions{Offset: max(future.LogEndOffset(), l.LogStartOffset()), UpTo: l.LogEndOffset()}, func(b batch.Batch) error {
 		return future.AppendAsFollower(b)
 	}), "copy")
 }

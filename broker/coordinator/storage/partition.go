@@ -43,10 +43,9 @@ func (p internalPartition) AwaitCommitted(done func(error)) {
 // batch. Losing some commits rewinds a few consumers, whereas failing would leave all groups of the partition without a
 // coordinator. If nothing at all is readable the disk has failed, and ReadAll returns the error instead of an empty state.
 func (p internalPartition) ReadAll(f func(batch.Batch) error) error {
-	log, end := p.Partition.Log(), p.HighWatermark()
-	start := log.LogStartOffset()
+	all := segment.BatchOptions{UpTo: p.HighWatermark(), Offset: p.LogStartOffset()}
 	f = memory.WhileHeapHasRoom(f)
-	err := log.ReadBatches(start, end, f)
+	err := p.Batches(all, f)
 	unreadable := errors.Is(err, unix.EIO)
 	if !unreadable && !errors.Is(err, segment.ErrCorrupt) {
 		return err
@@ -54,15 +53,15 @@ func (p internalPartition) ReadAll(f func(batch.Batch) error) error {
 	if len(p.State().ISR) > 1 {
 		return err // the leadership is about to move to an intact replica
 	}
-	some := false
-	if again := log.ReadGood(start, end, func(b batch.Batch) error { some = true; return f(b) }); again != nil {
+	some, intact := false, segment.BatchOptions{Offset: all.Offset, UpTo: all.UpTo, SkipCorrupt: true}
+	if again := p.Batches(intact, func(b batch.Batch) error { some = true; return f(b) }); again != nil {
 		return again
 	}
 	if unreadable && !some {
 		return err
 	}
-	if unreadable && log.ReadBatches(start, end, func(batch.Batch) error { return nil }) == nil {
-		return log.ReadBatches(start, end, f) // the I/O error was transient: replay the skipped batches too
+	if unreadable && p.Batches(all, func(batch.Batch) error { return nil }) == nil {
+		return p.Batches(all, f) // the I/O error was transient: replay the skipped batches too
 	}
 	p.log.Error("internal topic is corrupt; the groups, offsets, transactions or share state in the corrupt range are lost", "partition", fmt.Sprintf("%s-%d", p.Topic, p.Index), "err", err)
 	return nil

@@ -159,17 +159,16 @@ func (c *cancellation) search(ctx context.Context) (found []due.Entry, err error
 func (c *cancellation) explain(ctx context.Context) error {
 	const recentOffsets = 100_000
 	return c.read(ctx, c.client, func(w *worker) error {
-		log, end := c.replica.Log(), c.replica.HighWatermark()
+		end := c.replica.HighWatermark()
 		first := slices.Min(slices.Collect(maps.Keys(c.open)))
 		starts := []int64{first, end - recentOffsets}
 		if dueMs, ok := c.dueMs[first]; ok && dueMs <= c.service.opts.NowMs() {
-			search := segment.TimeSearch{Log: log, Slot: &w.slot}
-			if at, err := search.OffsetForTimestamp(dueMs); err == nil {
+			if at, err := c.replica.TimeSearch(&w.slot).OffsetForTimestamp(dueMs); err == nil {
 				starts = slices.Insert(starts, 0, at.Offset)
 			}
 		}
 		for _, offset := range starts {
-			if err := c.searchMarks(w, log, max(offset, first, log.LogStartOffset()), end); err != nil {
+			if err := c.searchMarks(w, max(offset, first, c.replica.LogStartOffset()), end); err != nil {
 				return ignoreDeleted(err)
 			}
 		}
@@ -178,9 +177,9 @@ func (c *cancellation) explain(ctx context.Context) error {
 }
 
 // searchMarks notes the marks in explainBytes of the log from an offset on.
-func (c *cancellation) searchMarks(w *worker, log *segment.Log, offset, end int64) error {
+func (c *cancellation) searchMarks(w *worker, offset, end int64) error {
 	read, workEnd := 0, w.slot.Bytes()+explainBytes
-	err := w.reader.ReadAll(log, offset, end, func(b batch.Batch) error {
+	err := c.replica.Batches(segment.BatchOptions{Offset: offset, UpTo: end, Slot: &w.slot, Buffer: &w.buffer}, func(b batch.Batch) error {
 		if read >= explainBytes || w.slot.Bytes() >= workEnd || len(c.open) == 0 {
 			return errLimit
 		}

@@ -45,7 +45,7 @@ func (p *partition) prefetch(w *worker) (nextMs int64, err error) {
 		return never, nil
 	case len(f.unread) > 0:
 		w.beginLoad(roundBytes)
-		f.unread, _ = w.loadSome(p.store.log, f.unread) // the release reports an error
+		f.unread, _ = w.loadSome(p.replica, f.unread) // the release reports an error
 	case nowMs >= planMs:
 		maxBytes := min(prefetchBytes/max(int(p.service.leading.Load()), 1), roundBytes)
 		if w.entries, err = dueBy(w.entries[:0], p.store.index, nowMs+prefetchMs, maxBytes); err != nil {

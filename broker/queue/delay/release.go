@@ -65,7 +65,7 @@ func (p *partition) release(w *worker) (err error) {
 // none, and makes the next round smaller. A round of one message is always loaded.
 func (p *partition) loadRound(w *worker) error {
 	t, before := p.term, w.slot.Bytes()
-	n, err := w.loadAll(p.store.log, w.messages)
+	n, err := w.loadAll(p.replica, w.messages)
 	if n == len(w.messages) {
 		if w.slot.Bytes()-before < maxLoadWork/2 {
 			t.roundMessages = min(2*t.roundMessages, maxRoundMessages)

@@ -175,10 +175,9 @@ func (p *partition) read(ctx context.Context, c server.Client, f func(*worker) e
 // has been deleted or holds no message is left out.
 func (p *partition) describe(ctx context.Context, c server.Client, sources []int64, f func(*message)) error {
 	return p.read(ctx, c, func(w *worker) error {
-		log := p.replica.Log()
 		var unreadable error
 		for rest := slices.Compact(slices.Sorted(slices.Values(sources))); len(rest) > 0 && ctx.Err() == nil; {
-			if rest[0] < log.LogStartOffset() || rest[0] >= log.LogEndOffset() {
+			if rest[0] < p.replica.LogStartOffset() || rest[0] >= p.replica.LogEndOffset() {
 				rest = rest[1:]
 				continue
 			}
@@ -186,7 +185,7 @@ func (p *partition) describe(ctx context.Context, c server.Client, sources []int
 			for _, source := range rest {
 				w.messages = append(w.messages, message{source: source})
 			}
-			n, err := w.loadUpTo(log, w.messages, scanBytes)
+			n, err := w.loadUpTo(p.replica, w.messages, scanBytes)
 			for i := range n {
 				if w.messages[i].loaded {
 					f(&w.messages[i])

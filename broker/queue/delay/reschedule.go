@@ -2,6 +2,7 @@ package delay
 
 import (
 	"millrace/broker/queue/mark"
+	"millrace/replication"
 	"millrace/segment"
 	"millrace/segment/batch"
 )
@@ -46,7 +47,7 @@ func (p *partition) followTime(nowMs int64) {
 func (p *partition) reschedule(w *worker) error {
 	c, x, nowMs := &p.term.schedules, p.store.index, p.service.opts.NowMs()
 	if c.phase == checkDue && x.Len() > 0 {
-		*c = scheduleCheck{checkRunning, w.firstBatchAfter(p.store.log, nowMs+minStepBackMs), x.End}
+		*c = scheduleCheck{checkRunning, w.firstBatchAfter(p.replica, nowMs+minStepBackMs), x.End}
 	}
 	if c.phase != checkRunning || c.from >= c.to {
 		c.phase = checkDone
@@ -80,15 +81,15 @@ func (p *partition) reschedule(w *worker) error {
 }
 
 // firstBatchAfter returns an offset below which no batch has a timestamp of ms or later.
-func (w *worker) firstBatchAfter(log *segment.Log, ms int64) (offset int64) {
-	end := log.LogEndOffset()
-	found, err := segment.TimeSearch{Log: log, Slot: &w.slot}.OffsetForTimestamp(ms)
+func (w *worker) firstBatchAfter(replica *replication.Partition, ms int64) (offset int64) {
+	end := replica.LogEndOffset()
+	found, err := replica.TimeSearch(&w.slot).OffsetForTimestamp(ms)
 	if err == nil && found.Offset < 0 {
 		return end
 	}
 	if err == nil {
 		offset = found.Offset
-		_, err = w.reader.Read(log, offset, 1, end, func(b batch.Batch) error {
+		err = replica.Batches(segment.BatchOptions{Offset: offset, UpTo: end, MaxBytes: 1, Slot: &w.slot, Buffer: &w.buffer}, func(b batch.Batch) error {
 			offset = min(offset, b.BaseOffset())
 			return nil
 		})

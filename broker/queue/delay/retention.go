@@ -76,7 +76,7 @@ func (p *partition) loadSources(w *worker, from, to int64) (n int, err error) {
 			w.messages = append(w.messages, message{source: source})
 		}
 	}
-	n, err = w.loadUpTo(p.store.log, w.messages, carryBytes)
+	n, err = w.loadUpTo(p.replica, w.messages, carryBytes)
 	w.messages = w.messages[:n]
 	return n, err
 }

@@ -11,6 +11,7 @@ import (
 	"millrace/broker/decompress"
 	"millrace/broker/queue/delay/due"
 	"millrace/broker/queue/mark"
+	"millrace/replication"
 	"millrace/segment"
 	"millrace/segment/batch"
 )
@@ -30,7 +31,7 @@ type message struct {
 // worker is the memory that a step or a request reuses.
 type worker struct {
 	slot   decompress.Slot
-	reader segment.BatchReader
+	buffer segment.BatchBuffer
 	// A load ends when it has copied room bytes, or when the slot has opened workEnd bytes.
 	room    int
 	workEnd int64
@@ -55,7 +56,7 @@ var workers = sync.Pool{New: func() any { return &worker{builder: newBuilder()} 
 
 func newWorker(slot decompress.Slot) *worker {
 	w := workers.Get().(*worker)
-	w.slot, w.reader.Slot = slot, &w.slot
+	w.slot = slot
 	return w
 }
 
@@ -96,7 +97,7 @@ func (w *worker) exhausted() bool { return w.room <= 0 || w.slot.Bytes() >= w.wo
 // loadAll loads the messages that are not loaded, and reads each batch once. It goes on after an error, so that an
 // unreadable batch does not hold back the others, and returns the first one. The caller has bounded the messages' size,
 // but their batches may be far larger. So loadAll may stop early, and has then tried only n of the messages.
-func (w *worker) loadAll(log *segment.Log, messages []message) (n int, first error) {
+func (w *worker) loadAll(replica *replication.Partition, messages []message) (n int, first error) {
 	w.beginLoad(math.MaxInt)
 	w.missing = w.missing[:0]
 	for i := range messages {
@@ -109,7 +110,7 @@ func (w *worker) loadAll(log *segment.Log, messages []message) (n int, first err
 	rest := w.missing
 	for len(rest) > 0 && !w.exhausted() {
 		var err error
-		rest, err = w.loadSome(log, rest)
+		rest, err = w.loadSome(replica, rest)
 		first = cmp.Or(first, err)
 	}
 	clear(w.missing)
@@ -118,13 +119,13 @@ func (w *worker) loadAll(log *segment.Log, messages []message) (n int, first err
 
 // loadUpTo loads the first n of some messages, which are sorted by source. It stops after the batch with which their
 // size reaches maxBytes, or the work reaches maxLoadWork.
-func (w *worker) loadUpTo(log *segment.Log, messages []message, maxBytes int) (n int, err error) {
+func (w *worker) loadUpTo(replica *replication.Partition, messages []message, maxBytes int) (n int, err error) {
 	wanted := make([]*message, len(messages))
 	for i := range messages {
 		wanted[i] = &messages[i]
 	}
 	for w.beginLoad(maxBytes); len(wanted) > 0 && !w.exhausted() && err == nil; {
-		wanted, err = w.loadSome(log, wanted)
+		wanted, err = w.loadSome(replica, wanted)
 	}
 	return len(messages) - len(wanted), err
 }
@@ -136,9 +137,10 @@ func sortBySource(messages []*message) {
 // loadSome loads the first of some messages, which are sorted by source, and those that the same read brings within
 // the limits of beginLoad. It returns the others.
 // A message whose source holds none, or cannot be read, stays unloaded. A corrupt source is no error.
-func (w *worker) loadSome(log *segment.Log, wanted []*message) (rest []*message, err error) {
+func (w *worker) loadSome(replica *replication.Partition, wanted []*message) (rest []*message, err error) {
 	rest = wanted
-	_, err = w.reader.Read(log, wanted[0].source, readSize(wanted), log.LogEndOffset(), func(b batch.Batch) error {
+	o := segment.BatchOptions{Offset: wanted[0].source, UpTo: replica.LogEndOffset(), MaxBytes: readSize(wanted), Slot: &w.slot, Buffer: &w.buffer}
+	err = replica.Batches(o, func(b batch.Batch) error {
 		n := 0
 		for n < len(rest) && rest[n].source <= b.LastOffset() {
 			n++

@@ -157,7 +157,7 @@ func (s *store) awaitSave() (nextMs int64) {
 func (s *store) scan(w *worker, highWatermark int64, leads bool) error {
 	x, from := s.index, s.index.End
 	records, workEnd := scanRecords, w.slot.Bytes()+scanWork
-	_, err := w.reader.Read(s.log, from, scanBytes, highWatermark, func(b batch.Batch) error {
+	err := s.replica.Batches(segment.BatchOptions{Offset: from, UpTo: highWatermark, MaxBytes: scanBytes, Slot: &w.slot, Buffer: &w.buffer}, func(b batch.Batch) error {
 		if w.slot.Bytes() >= workEnd {
 			return errLimit
 		}

@@ -56,7 +56,7 @@ func (s *store) skipCorruptRange(leads bool) (skipped bool, err error) {
 func (s *store) settleTransactions() error {
 	stable := s.log.FirstUnstableOffset()
 	for id, first := range s.index.OpenTransactions() {
-		aborted, err := s.log.Aborted(nil, first, first+1, true)
+		aborted, err := s.replica.Aborted(first, first+1)
 		if err != nil && !errors.Is(err, segment.ErrCorrupt) {
 			return err
 		}
@@ -106,8 +106,8 @@ func (s *store) reread(w *worker) (nextMs int64) {
 		return u.rereadMs
 	}
 	u.rereadFrom, u.rereadMs = offset+1, nowMs+rereadIntervalMs
-	next, _ := w.reader.Read(s.log, offset, 1, s.index.End, func(batch.Batch) error { return nil })
-	if next == offset {
+	o := segment.BatchOptions{Offset: offset, UpTo: s.index.End, MaxBytes: 1, Slot: &w.slot, Buffer: &w.buffer}
+	if err := s.replica.Batches(o, func(batch.Batch) error { return errRepaired }); !errors.Is(err, errRepaired) {
 		return u.rereadMs
 	}
 	s.reset(errRepaired)

@@ -106,8 +106,7 @@ func (s *search) scan(from int64, inTime func() error) error {
 func (s *search) read(from, upTo int64, proceed func() error) error {
 	var hits []describe.Hit // the newest so far, ascending
 	room, lowest := s.limit-len(s.found), from
-	reader := segment.BatchReader{Slot: &s.slot}
-	err := reader.ReadAll(s.Log(), from, upTo, func(b batch.Batch) error {
+	err := s.Batches(segment.BatchOptions{Offset: from, UpTo: upTo, Slot: &s.slot}, func(b batch.Batch) error {
 		before := s.slot.Bytes()
 		lowest = min(lowest, b.BaseOffset())
 		err := s.examine(b, room, func(h describe.Hit) {

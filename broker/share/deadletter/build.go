@@ -92,8 +92,7 @@ func (b *builder) copyFromSource(keyAndValue bool) error {
 	if committed <= from && from < source.LogEndOffset() {
 		return errors.New("the high watermark of the new leader has not reached the record yet")
 	}
-	reader := segment.BatchReader{Slot: &b.slot}
-	err := reader.ReadAll(source.Log(), from, committed, func(in batch.Batch) error {
+	err := source.Batches(segment.BatchOptions{Offset: from, UpTo: committed, Slot: &b.slot}, func(in batch.Batch) error {
 		if b.full || b.next > in.LastOffset()+maxOffsetsPassed {
 			return errStop
 		}

@@ -97,7 +97,7 @@ func (d *Describer) isAborted(b batch.Batch) (bool, error) {
 	if !b.IsTransactional() {
 		return false, nil
 	}
-	aborted, err := d.partition.Log().Aborted(nil, b.BaseOffset(), b.NextOffset(), true)
+	aborted, err := d.partition.Aborted(b.BaseOffset(), b.NextOffset())
 	return segment.IsAborted(b, aborted), err
 }
 

@@ -111,12 +111,11 @@ type draft struct {
 }
 
 // read indexes the first part of a gap.
-func (b *builder) read(gap span) (*draft, error) {
+func (b *builder) read(p partition, gap span) (*draft, error) {
 	d, bytes := &draft{span: span{gap.base, min(gap.next, gap.base+math.MaxUint32)}}, 0
 	reached := d.base
 	slot := b.slots.ForNode(context.Background())
-	reader := segment.BatchReader{Slot: &slot}
-	err := reader.ReadAll(b.Log, d.base, d.next, func(in batch.Batch) (err error) {
+	err := p.Batches(segment.BatchOptions{Offset: d.base, UpTo: d.next, Slot: &slot}, func(in batch.Batch) (err error) {
 		reached = in.NextOffset()
 		switch bytes += len(in); {
 		case in.IsControl():

@@ -51,6 +51,10 @@ func newTestLog(t *testing.T) *testLog {
 func (l *testLog) HighWatermark() int64 { return l.Log.LogEndOffset() }
 func (l *testLog) Truncations() uint64  { return l.truncations }
 
+func (l *testLog) Batches(o segment.BatchOptions, f func(batch.Batch) error) error {
+	return l.Log.Batches(o, f)
+}
+
 // add appends enough records for one file. Every batch has the key "hot", and other keys that no other batch has.
 func (l *testLog) add(epoch int32) {
 	for range minTailOffsets / batchRecords {

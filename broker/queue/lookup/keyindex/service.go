@@ -14,6 +14,7 @@ import (
 	"millrace/broker/replica"
 	"millrace/replication"
 	"millrace/segment"
+	"millrace/segment/batch"
 )
 
 const (
@@ -174,14 +175,15 @@ func (s *Service) refresh() {
 	s.replicas = indexed
 }
 
-// progress is what step needs of a *replication.Partition.
-type progress interface {
+// partition is what step needs of a *replication.Partition.
+type partition interface {
+	Batches(segment.BatchOptions, func(batch.Batch) error) error
 	HighWatermark() int64
 	Truncations() uint64
 }
 
 // step removes obsolete files and makes at most one. more means that a limit has ended the file early.
-func (r *indexer) step(p progress) (more bool, err error) {
+func (r *indexer) step(p partition) (more bool, err error) {
 	if truncations := p.Truncations(); !r.loaded || r.truncations != truncations {
 		if err := r.load(); err != nil {
 			return false, err
@@ -195,7 +197,7 @@ func (r *indexer) step(p progress) (more bool, err error) {
 	if !ok {
 		return false, nil
 	}
-	d, err := r.read(gap)
+	d, err := r.read(p, gap)
 	if err == nil {
 		err = r.absorb(d, r.files[:position])
 	}
