@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/net/server"
+	"millrace/segment"
 )
 
 // ProduceForBroker handles a Produce request (version 13) from another broker or this one, which writes the dead
@@ -39,7 +40,6 @@ func (s *Service) appendForBroker(topicID [16]byte, index int32, records []byte)
 		return ErrorCode(err)
 	}
 	result := make(chan int16, 1)
-	w := &brokerWrite{partition: p, batch: b, done: func(code int16) { result <- code }}
-	w.start()
+	brokerWrite(p, b, segment.TxnRules{}, func(code int16) { result <- code })
 	return <-result
 }

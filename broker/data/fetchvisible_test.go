@@ -40,7 +40,7 @@ func appendUnchecked(tb testing.TB, f *fixture, topic string, b batch.Batch) {
 		tb.Fatal(err)
 	}
 	appended := make(chan int16, 1)
-	(&brokerWrite{partition: p, batch: b, done: func(code int16) { appended <- code }}).start()
+	brokerWrite(p, b, segment.TxnRules{}, func(code int16) { appended <- code })
 	if code := <-appended; code != 0 {
 		tb.Fatalf("append: error code %d", code)
 	}

@@ -1,7 +1,6 @@
 package data
 
 import (
-	"errors"
 	"sync/atomic"
 	"time"
 
@@ -280,12 +279,12 @@ func (op *produceOp) checkAndAppend(t *replica.Topic, p *replication.Partition, 
 	}
 	op.pending.Add(1)
 	info, err := op.append(p, b, slot)
-	if mustWait(err) && op.mayBlock {
+	if replication.MustWait(err) && op.mayBlock {
 		info, err = op.appendWhenPossible(p, b, slot, err)
 	}
 	if err != nil {
 		op.pending.Add(-1) // this goroutine's own count keeps it above zero
-		if mustWait(err) && !op.mayBlock {
+		if replication.MustWait(err) && !op.mayBlock {
 			op.checked = checkedBatch{slot, b}
 			return false
 		}
@@ -314,11 +313,6 @@ func (op *produceOp) append(p *replication.Partition, b batch.Batch, slot int) (
 		return op.appendInTxn(p, b, slot)
 	}
 	return op.appendWithRules(p, b, segment.TxnRules{}, slot)
-}
-
-// mustWait reports whether an append failed only because it would have had to wait.
-func mustWait(err error) bool {
-	return errors.Is(err, segment.ErrBusy) || errors.Is(err, segment.ErrWouldBlock)
 }
 
 // checkWritable refuses writes to internal topics. Kafka exempts the client ID __admin_client, which any client can claim.

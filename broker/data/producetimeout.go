@@ -63,7 +63,7 @@ func (op *produceOp) appendWhenPossible(p *replication.Partition, b batch.Batch,
 	began := time.Now()
 	op.r.Enter(server.PhaseDisk) // memory and files become free when the disk catches up
 	defer op.r.Enter(server.PhaseQueue)
-	for mustWait(err) {
+	for replication.MustWait(err) {
 		if !op.awaitLog(p, err, began) {
 			op.timedOutDir = p.Log().Dir()
 			p.Log().ExpectRetry(b)

@@ -24,11 +24,5 @@ func (s *Service) WriteMarker(m *kmsg.WriteTxnMarkersRequestMarker, topic string
 	marker := batch.Marker{
 		ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Commit: m.Committed,
 	}
-	w := &brokerWrite{
-		partition: p,
-		batch:     marker.Batch(s.clusterTime().UnixMilli()),
-		rules:     segment.TxnRules{BumpsEpoch: m.TransactionVersion >= 2},
-		done:      done,
-	}
-	w.start()
+	brokerWrite(p, marker.Batch(s.clusterTime().UnixMilli()), segment.TxnRules{BumpsEpoch: m.TransactionVersion >= 2}, done)
 }

@@ -6,6 +6,7 @@ import (
 
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
+	"millrace/replication"
 	"millrace/replication/isr"
 )
 
@@ -22,7 +23,7 @@ func TestCoordinatorWritesNothingOnceItsMetadataNamesASuccessor(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := coordinatedPartition{internalPartition{Partition: replica, epoch: replica.LeaderEpoch(), backlog: &appendBacklog{}}, store}
+	p := coordinatedPartition{internalPartition{Partition: replica, epoch: replica.LeaderEpoch(), backlog: &replication.AppendBacklog{}}, store}
 	outcome := make(chan error, 1)
 	p.Append(oneRecord(t), func(_ int64, err error) { outcome <- err })
 	if err := <-outcome; !errors.Is(err, isr.ErrNotLeader) || p.CheckLeader() == nil {

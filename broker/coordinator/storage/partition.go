@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -24,7 +23,7 @@ type internalPartition struct {
 	*replication.Partition
 	epoch   int32
 	log     *slog.Logger
-	backlog *appendBacklog
+	backlog *replication.AppendBacklog
 }
 
 func (p internalPartition) LeaderEpoch() int32 { return p.epoch }
@@ -94,79 +93,40 @@ const commitTimeout = 30 * time.Second
 // Append appends one batch in the leadership's epoch, after the batches of earlier calls. It calls done, on another
 // goroutine, when the batch is committed, has failed or has timed out.
 func (p internalPartition) Append(b batch.Batch, done func(baseOffset int64, err error)) {
-	p.append(b, &internalAppend{done: done, rules: segment.TxnRules{FromCoordinator: true}})
+	p.append(b, segment.TxnRules{FromCoordinator: true}, done)
 }
 
 // AppendMarker is Append for a marker.
 func (p internalPartition) AppendMarker(b batch.Batch, bumpsEpoch bool, done func(baseOffset int64, err error)) {
-	p.append(b, &internalAppend{done: done, rules: segment.TxnRules{BumpsEpoch: bumpsEpoch}})
+	p.append(b, segment.TxnRules{BumpsEpoch: bumpsEpoch}, done)
 }
 
-func (p internalPartition) append(b batch.Batch, a *internalAppend) {
+func (p internalPartition) append(b batch.Batch, rules segment.TxnRules, done func(int64, error)) {
 	until := time.Now().Add(appendTimeout)
-	var blocked error
-	if !p.backlog.has(p.Partition) {
-		if blocked = p.tryAppend(b, a, until); blocked == nil {
-			return
+	o := replication.AppendOptions{Rules: rules, InEpoch: true, Epoch: p.epoch, Backlog: p.backlog, CommitTimeout: commitTimeout}
+	o.Await = func(blocked error) error {
+		left := time.Until(until)
+		if left <= 0 && errors.Is(blocked, segment.ErrBusy) {
+			return blocked
 		}
-	}
-	p.backlog.run(p.Partition, func() { // the caller may be an event loop that is handling a member's disconnect
-		for {
-			left := time.Until(until)
-			if blocked != nil && !p.Await(blocked, max(left, time.Second)) { // after ErrWouldBlock, left may be negative
-				time.Sleep(min(left, 100*time.Millisecond)) // Await can give up early, so back off and retry
-			}
-			if blocked = p.tryAppend(b, a, until); blocked == nil {
-				return
-			}
+		if !p.Await(blocked, max(left, time.Second)) { // after ErrWouldBlock, left may be negative
+			time.Sleep(min(left, 100*time.Millisecond)) // Await can give up early, so back off and retry
 		}
-	})
-}
-
-// tryAppend returns an error only if the caller has to wait for the log and try again. a gets any other result.
-func (p internalPartition) tryAppend(b batch.Batch, a *internalAppend, until time.Time) (blocked error) {
-	info, err := p.AppendInEpoch(b, a.rules, p.epoch, a, 0)
-	if errors.Is(err, segment.ErrWouldBlock) || errors.Is(err, segment.ErrBusy) && time.Now().Before(until) {
-		return err
-	}
-	if err != nil {
-		err = fmt.Errorf("append to %s-%d: %w", p.Topic, p.Index, err)
-		go a.done(-1, err) // the caller may hold a lock that done takes
 		return nil
 	}
-	a.base = info.BaseOffset
-	a.timeout = time.AfterFunc(commitTimeout, func() { p.TimeOutAck(a, 0) })
-	a.inputArrived()
-	return nil
+	p.AppendAndWait(b, o, func(baseOffset int64, err error) { p.report(done, baseOffset, err) })
 }
 
-// internalAppend calls done once both of its inputs are known: the base offset, set when AppendInEpoch returns, and
-// the acknowledgement, which may arrive before or after that.
-type internalAppend struct {
-	done    func(int64, error)
-	rules   segment.TxnRules
-	base    int64
-	err     error
-	timeout *time.Timer
-	inputs  atomic.Int32
-}
-
-// Appended receives the acknowledgement. The batch is in the log by then, so after any error it may still be committed.
-func (a *internalAppend) Appended(_ int, err error) {
+// report passes the result of an append to done. done runs on a new goroutine, because it takes the coordinator's lock,
+// sends responses and appends the next batch. The caller may hold that lock, or be the log dir's writer.
+func (p internalPartition) report(done func(int64, error), baseOffset int64, err error) {
 	if errors.Is(err, replication.ErrAckTimeout) {
 		err = kerr.RequestTimedOut
 	}
-	if err != nil {
-		a.err = fmt.Errorf("%w: %w", coordinator.ErrOutcomeUnknown, err)
+	if baseOffset < 0 {
+		err = fmt.Errorf("append to %s-%d: %w", p.Topic, p.Index, err)
+	} else if err != nil {
+		err = fmt.Errorf("%w: %w", coordinator.ErrOutcomeUnknown, err)
 	}
-	a.inputArrived()
-}
-
-// inputArrived may be called on the log dir's writer goroutine. done runs on a new goroutine so that it cannot delay the
-// writer: it takes the coordinator's lock, sends responses and appends the next batch.
-func (a *internalAppend) inputArrived() {
-	if a.inputs.Add(1) == 2 {
-		a.timeout.Stop()
-		go a.done(a.base, a.err)
-	}
+	go done(baseOffset, err)
 }

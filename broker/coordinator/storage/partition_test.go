@@ -18,10 +18,9 @@ import (
 
 func TestTheLogWriterDoesNotWaitForACoordinatorsCallback(t *testing.T) {
 	told, goOn := make(chan struct{}), make(chan struct{})
-	a := &internalAppend{done: func(int64, error) { close(told); <-goOn }, timeout: time.NewTimer(time.Hour)}
-	a.inputs.Add(1)
+	done := func(int64, error) { close(told); <-goOn }
 	returned := make(chan struct{})
-	go func() { a.Appended(0, nil); close(returned) }()
+	go func() { internalPartition{}.report(done, 0, nil); close(returned) }()
 	select {
 	case <-returned:
 	case <-time.After(10 * time.Second):
@@ -80,7 +79,7 @@ func TestCoordinatorsAppendWithoutWaiting(t *testing.T) {
 	}
 	returned, offsets := make(chan struct{}), make(chan int64, 2)
 	go func() {
-		internalPartition{p, p.LeaderEpoch(), slog.Default(), &appendBacklog{}}.Append(b, func(offset int64, err error) {
+		internalPartition{p, p.LeaderEpoch(), slog.Default(), &replication.AppendBacklog{}}.Append(b, func(offset int64, err error) {
 			if err != nil {
 				t.Error(err)
 			}
@@ -110,7 +109,7 @@ func TestAppendsThatWaitForTheLogKeepTheirOrder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	part := internalPartition{p, p.LeaderEpoch(), slog.Default(), &appendBacklog{}}
+	part := internalPartition{p, p.LeaderEpoch(), slog.Default(), &replication.AppendBacklog{}}
 	var appends sync.WaitGroup
 	for i := range int64(40) {
 		if i == 20 {
@@ -155,7 +154,7 @@ func TestCoordinatorsAreLoadedThoughASectorIsLost(t *testing.T) {
 	p.Log().SetConfig(c)
 	for range 3 {
 		written := make(chan error, 1)
-		internalPartition{p, p.LeaderEpoch(), slog.Default(), &appendBacklog{}}.Append(oneRecord(t), func(_ int64, err error) { written <- err })
+		internalPartition{p, p.LeaderEpoch(), slog.Default(), &replication.AppendBacklog{}}.Append(oneRecord(t), func(_ int64, err error) { written <- err })
 		if err := <-written; err != nil {
 			t.Fatal(err)
 		}
@@ -167,7 +166,7 @@ func TestCoordinatorsAreLoadedThoughASectorIsLost(t *testing.T) {
 	defer dir.Close()
 	loseFile(t, p.Log(), 1)
 	last := int64(-1)
-	err := internalPartition{p, p.LeaderEpoch(), slog.New(slog.DiscardHandler), &appendBacklog{}}.ReadAll(func(b batch.Batch) error { last = b.LastOffset(); return nil })
+	err := internalPartition{p, p.LeaderEpoch(), slog.New(slog.DiscardHandler), &replication.AppendBacklog{}}.ReadAll(func(b batch.Batch) error { last = b.LastOffset(); return nil })
 	if err != nil || last != 2 {
 		t.Errorf("the last record was that at %d, %v", last, err)
 	}
@@ -187,7 +186,7 @@ func TestCoordinatorsAreFencedByTheLeaderEpoch(t *testing.T) {
 		p.Update(isr.PartitionState{
 			Leader: 1, LeaderEpoch: epoch, PartitionEpoch: isr.PartitionEpoch(epoch), Replicas: []int32{1, 2}, ISR: inSync,
 		})
-		return internalPartition{p, int32(epoch), slog.Default(), &appendBacklog{}}
+		return internalPartition{p, int32(epoch), slog.Default(), &replication.AppendBacklog{}}
 	}
 	awaitCommitted := func(p internalPartition) <-chan error {
 		outcome := make(chan error, 1)

@@ -6,6 +6,7 @@ import (
 	"millrace/broker/coordinator"
 	"millrace/broker/meta"
 	"millrace/broker/replica"
+	"millrace/replication"
 	"millrace/replication/isr"
 )
 
@@ -20,12 +21,12 @@ type Topics struct {
 	replicas *replica.Manager
 	creator  Creator
 	log      *slog.Logger
-	backlog  *appendBacklog
+	backlog  *replication.AppendBacklog
 }
 
 // New returns the internal topics for one coordinator.
 func New(store *meta.Store, replicas *replica.Manager, creator Creator, log *slog.Logger) Topics {
-	return Topics{meta: store, replicas: replicas, creator: creator, log: log, backlog: &appendBacklog{}}
+	return Topics{meta: store, replicas: replicas, creator: creator, log: log, backlog: &replication.AppendBacklog{}}
 }
 
 // Partition returns this broker's current leadership of a partition, or nil.

@@ -11,7 +11,6 @@ import (
 
 	"millrace/broker/queue/delay/due"
 	"millrace/replication"
-	"millrace/segment"
 )
 
 // Times of the next step, in milliseconds since the Unix epoch.
@@ -268,7 +267,7 @@ func (p *partition) handle(err error) (nextMs int64) {
 	switch {
 	case errors.Is(err, due.ErrCorrupt):
 		p.store.reset(err)
-	case errors.Is(err, segment.ErrWouldBlock), errors.Is(err, segment.ErrBusy):
+	case replication.MustWait(err):
 		if p.replica.Await(err, maxRetryDelayMs*time.Millisecond) {
 			return atOnce
 		}

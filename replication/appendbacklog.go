@@ -1,32 +1,28 @@
-package storage
+package replication
 
-import (
-	"sync"
+import "sync"
 
-	"millrace/replication"
-)
-
-// appendBacklog keeps the coordinators' appends in order while a log cannot accept them. Otherwise a marker could
+// AppendBacklog keeps calls of AppendAndWait in order while a log cannot accept them. Otherwise a marker could
 // overtake the records of its transaction. The zero value is empty.
-type appendBacklog struct {
+type AppendBacklog struct {
 	mu sync.Mutex
 	// last holds, for each partition with waiting appends, a channel that is closed when the latest one has ended.
-	last map[*replication.Partition]chan struct{}
+	last map[*Partition]chan struct{}
 }
 
 // has reports whether appends to p are waiting.
-func (q *appendBacklog) has(p *replication.Partition) bool {
+func (q *AppendBacklog) has(p *Partition) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.last[p] != nil
 }
 
 // run calls f on a new goroutine, after the earlier functions for p have returned.
-func (q *appendBacklog) run(p *replication.Partition, f func()) {
+func (q *AppendBacklog) run(p *Partition, f func()) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.last == nil {
-		q.last = map[*replication.Partition]chan struct{}{}
+		q.last = map[*Partition]chan struct{}{}
 	}
 	previous, ended := q.last[p], make(chan struct{})
 	q.last[p] = ended

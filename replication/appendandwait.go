@@ -1,0 +1,93 @@
+package replication
+
+import (
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"millrace/segment"
+	"millrace/segment/batch"
+)
+
+// MustWait reports whether an append failed only because it would have had to wait.
+func MustWait(err error) bool {
+	return errors.Is(err, segment.ErrBusy) || errors.Is(err, segment.ErrWouldBlock)
+}
+
+// AppendOptions are the caller's rules for AppendAndWait.
+type AppendOptions struct {
+	Rules   segment.TxnRules
+	InEpoch bool // append with AppendInEpoch in Epoch, instead of AppendInTxn with acks=all
+	Epoch   int32
+	// Await is called after an attempt that has to wait. It may block, and returns nil to try again or the final error.
+	Await         func(blocked error) error
+	Backlog       *AppendBacklog // required; the appends that share one reach the log in the order of the calls
+	CommitTimeout time.Duration  // how long the appended batch waits for its acknowledgement
+}
+
+// AppendAndWait appends a batch that the broker has made. It does not block: retries run on another goroutine. done is
+// called once, like an Acker. baseOffset is -1 if nothing was appended; after any other error the batch may still be committed.
+func (p *Partition) AppendAndWait(b batch.Batch, o AppendOptions, done func(baseOffset int64, err error)) {
+	a := &waitingAppend{partition: p, batch: b, opts: o, done: done}
+	if o.Backlog.has(p) {
+		o.Backlog.run(p, func() { a.retry(a.try()) })
+	} else if blocked := a.try(); blocked != nil {
+		o.Backlog.run(p, func() { a.retry(blocked) })
+	}
+}
+
+// waitingAppend calls done once both of its inputs are known: the base offset, set when the append returns, and the
+// acknowledgement, which may arrive before or after that.
+type waitingAppend struct {
+	partition *Partition
+	batch     batch.Batch
+	opts      AppendOptions
+	done      func(int64, error)
+
+	info    segment.AppendInfo
+	err     error
+	timeout *time.Timer
+	inputs  atomic.Int32
+}
+
+// try returns an error only if the caller has to wait for the log and try again. done gets any other result.
+func (a *waitingAppend) try() (err error) {
+	if a.opts.InEpoch {
+		a.info, err = a.partition.AppendInEpoch(a.batch, a.opts.Rules, a.opts.Epoch, a, 0)
+	} else {
+		a.info, err = a.partition.AppendInTxn(a.batch, a.opts.Rules, AcksAll, a, 0)
+	}
+	switch {
+	case MustWait(err):
+		return err
+	case err != nil:
+		a.done(-1, err)
+	default:
+		a.timeout = time.AfterFunc(a.opts.CommitTimeout, func() { a.partition.TimeOutAck(a, 0) })
+		a.inputArrived()
+	}
+	return nil
+}
+
+// retry tries until the append no longer has to wait, or Await gives up. blocked is the result of the last try.
+func (a *waitingAppend) retry(blocked error) {
+	for ; blocked != nil; blocked = a.try() {
+		if err := a.opts.Await(blocked); err != nil {
+			a.done(-1, err)
+			return
+		}
+	}
+}
+
+// Appended implements Acker.
+func (a *waitingAppend) Appended(_ int, err error) {
+	a.err = err
+	a.inputArrived()
+}
+
+func (a *waitingAppend) inputArrived() {
+	if a.inputs.Add(1) == 2 {
+		a.timeout.Stop()
+		a.done(a.info.BaseOffset, a.err)
+	}
+}
