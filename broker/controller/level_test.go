@@ -43,6 +43,7 @@ func TestASingleNodeThatHasBecomeAControllerRecordsALevelToo(t *testing.T) {
 }
 
 func TestTheLevelRisesOnlyWithAllBrokersAndNeverFalls(t *testing.T) {
+	metatest.SupportLevel(t, 8)
 	c := openCluster(t, 2, nil)
 	metatest.SupportLevel(t, 9)
 	register := func(id int32, highest int16) error {

@@ -14,9 +14,12 @@ const LevelFeature = "millrace.version"
 // OldestLevel is the lowest feature level that this version can run; see package oldlevel.
 const OldestLevel int16 = 8
 
+// QueueLevel is the feature level of the configs and the stored state that work queues have added, such as share.ordered.
+const QueueLevel int16 = 9
+
 // HighestLevel is the highest feature level that this version supports. A change that a node of the level before would
 // misread, or ignore with harm, needs a new level and waits for it; see Image.LevelRefusal. Only tests assign to it.
-var HighestLevel = OldestLevel
+var HighestLevel = QueueLevel
 
 // Kafka's features that select protocols.
 const (
