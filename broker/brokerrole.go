@@ -164,6 +164,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 		Guard:            dataGuard,
 		Checker:          checker,
 		Transactions:     b.router,
+		BeginPurge:       b.delay.BeginPurge,
 		RaiseHold:        b.delay.RaiseHold,
 		Traffic:          &b.status.Traffic,
 		LogDirs:          len(b.dirs.Opened),

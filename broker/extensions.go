@@ -26,6 +26,7 @@ func (b *Broker) describeConfigs() extensionHandler {
 		},
 		extension.ListWaitingResourceType:     b.delay.AnswerList,
 		extension.CancelWaitingResourceType:   b.delay.AnswerCancel,
+		extension.PurgeResourceType:           b.data.AnswerPurge,
 		extension.ListConnectionsResourceType: b.connections.Answer,
 		extension.CloseConnectionResourceType: b.connections.Answer,
 	}

@@ -29,6 +29,7 @@ type Partition struct {
 	corrupt       atomic.Bool // the goroutine of repair.go is running
 
 	lostFrom atomic.Pointer[int64] // see LostFrom
+	purged   atomic.Int64          // see NotePurge
 
 	appending appendState
 

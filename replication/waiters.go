@@ -27,8 +27,8 @@ type StoreObserver interface {
 	Stored(token int)
 }
 
-// A Watcher is notified when the high watermark, the role or the leader epoch of a partition has changed, and sometimes
-// without a change. Advanced runs on the goroutine that caused the change, and must not block.
+// A Watcher is notified when the high watermark, the role or the leader epoch of a partition has changed, after a purge,
+// and sometimes without a change. Advanced runs on the goroutine that caused the change, and must not block.
 type Watcher interface {
 	Advanced(p *Partition)
 }

@@ -23,6 +23,7 @@ type Service struct {
 	guard        Guard
 	checker      *BatchChecker
 	transactions Transactions
+	beginPurge   func(context.Context, *replication.Partition, int32) (int64, error)
 	raiseHold    func(context.Context, *replication.Partition, int64) error
 	traffic      Traffic
 
@@ -79,6 +80,8 @@ type Options struct {
 	SessionBytes int64 // their memory; 0 means no limit
 	// RaiseHold, if not nil, raises the hold of a leader's log as far towards offset as it can. It blocks.
 	RaiseHold func(ctx context.Context, p *replication.Partition, offset int64) error
+	// BeginPurge ends the waits of delayed messages, and returns the offset below which a leader must purge its log. It blocks.
+	BeginPurge func(ctx context.Context, p *replication.Partition, epoch int32) (int64, error)
 	// AddToResponse, if not nil, counts a part of a response towards its limit, and reports whether it fits.
 	AddToResponse func(c server.Client, part any) bool
 	// NewSlot returns the slot within which one ListOffsets request of a client decompresses batches.
@@ -107,6 +110,7 @@ func New(o Options) *Service {
 		checker:       o.Checker,
 		transactions:  o.Transactions,
 		raiseHold:     o.RaiseHold,
+		beginPurge:    o.BeginPurge,
 		traffic:       o.Traffic,
 		badRequests:   o.BadRequests,
 		logDirs:       o.LogDirs,

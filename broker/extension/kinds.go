@@ -9,6 +9,7 @@ const (
 	TraceResourceType           = 105
 	ListWaitingResourceType     = 110 // package waiting
 	CancelWaitingResourceType   = 111
+	PurgeResourceType           = 112 // package purge
 	ListConnectionsResourceType = 120 // package connections
 	CloseConnectionResourceType = 121
 )
@@ -29,6 +30,7 @@ var Kinds = map[kmsg.ConfigResourceType]Kind{
 	TraceResourceType:           {kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, ""},
 	ListWaitingResourceType:     {kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, ""},
 	CancelWaitingResourceType:   {kmsg.ACLOperationDelete, kmsg.ACLResourceTypeTopic, "CancelDelayedMessages"},
+	PurgeResourceType:           {kmsg.ACLOperationDelete, kmsg.ACLResourceTypeTopic, "PurgeTopic"},
 	ListConnectionsResourceType: {kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeCluster, ""},
 	CloseConnectionResourceType: {kmsg.ACLOperationAlter, kmsg.ACLResourceTypeCluster, "CloseConnection"},
 }

@@ -11,6 +11,7 @@ import (
 
 	"millrace/broker/extension"
 	"millrace/broker/extension/connections"
+	"millrace/broker/extension/purge"
 	"millrace/broker/extension/trace"
 	"millrace/broker/extension/waiting"
 	"millrace/broker/metrics/status"
@@ -86,6 +87,7 @@ func TestMessagesMatchTheGoldenBytes(t *testing.T) {
 	checkExchange[trace.RecordQuery, trace.RecordAnswer](g, "trace", extension.TraceResourceType)
 	checkExchange[waiting.ListQuery, waiting.ListAnswer](g, "list waiting", extension.ListWaitingResourceType)
 	checkExchange[waiting.CancelQuery, []waiting.Outcome](g, "cancel waiting", extension.CancelWaitingResourceType)
+	checkExchange[purge.Query, purge.Answer](g, "purge", extension.PurgeResourceType)
 	checkExchange[connections.Query, connections.Listing](g, "list connections", extension.ListConnectionsResourceType)
 	checkExchange[connections.CloseQuery, connections.Connection](g, "close connection", extension.CloseConnectionResourceType)
 

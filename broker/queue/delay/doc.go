@@ -25,6 +25,11 @@
 // allows that up to the first source of a waiting message, and followers adopt its log start offset. If few messages hold
 // back many records, the leader carries them forward. DeleteRecords is limited in the same way ([Service.RaiseHold]).
 //
+// # Purge
+//
+// A purge appends one mark, which ends every wait before it, and then moves the log start offset to that mark (purge.go). The
+// index remembers the mark, so that the next leader finishes a purge that was interrupted between the two.
+//
 // # Limits
 //
 // A step or a request stops at a limit of decompressed bytes, which it exceeds by at most one batch. A worker that has copied

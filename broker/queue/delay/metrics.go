@@ -13,6 +13,7 @@ func metricRows(read func() Stats) []metrics.Metric {
 			func(s Stats) int64 { return s.OverdueMs / 1000 }),
 		row("released_total", "Delayed messages released.", metrics.Counter, func(s Stats) int64 { return s.Released }),
 		row("cancelled_total", "Delayed messages cancelled.", metrics.Counter, func(s Stats) int64 { return s.Cancelled }),
+		row("purged_total", "Waiting messages dropped by a purge.", metrics.Counter, func(s Stats) int64 { return s.Purged }),
 		row("carried_total", "Waiting messages copied to the end of their log, so that retention can go on.", metrics.Counter, func(s Stats) int64 { return s.Carried }),
 		row("index_rebuilds_total", "Indexes of delayed messages that were corrupt or out of date, and were rebuilt from the log.", metrics.Counter,
 			func(s Stats) int64 { return s.Rebuilds }),

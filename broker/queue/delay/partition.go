@@ -165,6 +165,9 @@ func (p *partition) step() (nextMs int64, err error) {
 	p.followTime(nowMs)
 	retries := nowMs >= p.failure.retryMs
 	p.followRole() // first, so that the store is checked against the log that the term began with
+	if p.term != nil {
+		p.serveUrgent()
+	}
 	if err := p.openStore(); err != nil {
 		return never, err
 	}

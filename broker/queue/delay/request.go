@@ -21,7 +21,7 @@ import (
 	"millrace/segment"
 )
 
-// requestTimeout limits the waits of a request to list or cancel.
+// requestTimeout limits the waits of a request.
 const requestTimeout = 5 * time.Second
 
 var errNotLeader = kerr.NotLeaderForPartition
@@ -30,6 +30,7 @@ var errNotLeader = kerr.NotLeaderForPartition
 type request struct {
 	after  int64 // it runs when the index has reached this offset
 	writes bool  // it runs when the leader may append
+	urgent bool  // it runs at the start of the next step, and must not rely on the index
 	run    func(*worker) error
 	done   chan error
 }
@@ -81,7 +82,12 @@ func (s *Service) serve(ctx context.Context, replica *replication.Partition, f f
 // do has the partition's goroutine call run, once the index reflects all that is committed now. After an error of ctx, run
 // may be in progress.
 func (p *partition) do(ctx context.Context, writes bool, run func(*worker) error) error {
-	r := &request{after: p.replica.HighWatermark(), writes: writes, run: run, done: make(chan error, 1)}
+	return p.submit(ctx, &request{after: p.replica.HighWatermark(), writes: writes, run: run})
+}
+
+// submit passes a request to the partition's goroutine, and waits for its result.
+func (p *partition) submit(ctx context.Context, r *request) error {
+	r.done = make(chan error, 1)
 	p.mu.Lock()
 	p.requests = append(p.requests, r)
 	p.mu.Unlock()
@@ -111,8 +117,14 @@ func (p *partition) takeRequests(take func(*request) bool) (taken []*request) {
 	return taken
 }
 
+func (p *partition) serveUrgent() {
+	for _, r := range p.takeRequests(func(r *request) bool { return r.urgent }) {
+		r.done <- r.run(nil)
+	}
+}
+
 func (p *partition) serveReads() {
-	for _, r := range p.takeRequests(func(r *request) bool { return !r.writes && r.after <= p.store.index.End }) {
+	for _, r := range p.takeRequests(func(r *request) bool { return !r.writes && !r.urgent && r.after <= p.store.index.End }) {
 		r.done <- r.run(nil)
 	}
 }

@@ -18,14 +18,14 @@ type Stats struct {
 	Failing   int64 // gauge: the partitions that wait for a retry after an error
 
 	Released, Cancelled, Carried int64
-	Rebuilds, Unreadable         int64
+	Purged, Rebuilds, Unreadable int64
 	Lateness                     [len(LatenessBoundsMs) + 1]int64 // released messages in each bucket
 	LatenessSumMs                int64
 }
 
 type counters struct {
-	cancelled, carried, rebuilds, unreadable, latenessSumMs atomic.Int64
-	lateness                                                [len(LatenessBoundsMs) + 1]atomic.Int64
+	cancelled, carried, purged, rebuilds, unreadable, latenessSumMs atomic.Int64
+	lateness                                                        [len(LatenessBoundsMs) + 1]atomic.Int64
 }
 
 func (c *counters) countRelease(lateMs int64) {
@@ -39,7 +39,7 @@ func (s *Service) Stats() Stats {
 	c := &s.stats
 	out := Stats{
 		Cancelled: c.cancelled.Load(), Carried: c.carried.Load(), Rebuilds: c.rebuilds.Load(),
-		Unreadable: c.unreadable.Load(), LatenessSumMs: c.latenessSumMs.Load(),
+		Purged: c.purged.Load(), Unreadable: c.unreadable.Load(), LatenessSumMs: c.latenessSumMs.Load(),
 	}
 	for i := range out.Lateness {
 		out.Lateness[i] = c.lateness[i].Load()

@@ -192,6 +192,8 @@ func (s *store) scan(w *worker, highWatermark int64, leads bool) error {
 func (w *worker) apply(x *due.Index, b batch.Batch, records *int) error {
 	if m, ok := b.Marker(); ok {
 		x.EndTransaction(m.ProducerID, m.Commit)
+	} else if mark.IsPurge(b) {
+		x.Purge(b.BaseOffset())
 	} else if b.HasHidden() || b.ProducerID() == batch.BrokerProducerID {
 		err := w.slot.ForEach(b, func(r *batch.Record) error {
 			switch offset := b.BaseOffset() + int64(r.OffsetDelta); {

@@ -33,6 +33,9 @@ var writers = [...]func(*partition, *worker) error{
 func (p *partition) lead(w *worker) (nextMs int64, err error) {
 	t, x := p.term, p.store.index
 	t.dueMs = never
+	if err := p.finishPurge(); err != nil {
+		return never, err
+	}
 	if err := x.Each(func(e due.Entry) bool { t.dueMs = e.DueMs; return false }); err != nil {
 		return never, err
 	}

@@ -7,6 +7,8 @@
 //	Carried    a hidden copy, which is the new source. It lets retention delete the old one.
 //	Cancelled  a hidden record without content.
 //
+// The mark of a [Purge] ends all waits before it.
+//
 // A record is a mark only in a batch with batch.BrokerProducerID. Hidden marks are in batches for which HasHidden is true. The
 // fields of a mark are record headers with decimal text.
 package mark

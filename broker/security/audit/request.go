@@ -24,7 +24,7 @@ var describers = map[kmsg.Key]describer{
 	kmsg.AlterPartitionAssignments: describe(alterAssignments),
 	kmsg.AlterReplicaLogDirs:       describe(alterLogDirs),
 	kmsg.WriteTxnMarkers:           describe(writeMarkers),
-	kmsg.DescribeConfigs:           describe(cancelMessages),
+	kmsg.DescribeConfigs:           describe(extensionChanges),
 
 	kmsg.AlterConfigs:            describe(alterConfigs),
 	kmsg.IncrementalAlterConfigs: describe(incrementalAlterConfigs),
@@ -62,8 +62,8 @@ func (l *Log) Answered(c server.Client, req kmsg.Request, resp kmsg.Response) {
 		return
 	}
 	report := l.newReport(c, kmsg.NameForKey(req.Key()))
-	if req.Key() == kmsg.DescribeConfigs.Int16() {
-		report.request = extension.Kinds[extension.CancelWaitingResourceType].AuditedAs
+	if answer, ok := resp.(*kmsg.DescribeConfigsResponse); ok {
+		report.request = extension.Kinds[changeKind(answer)].AuditedAs
 	}
 	describers[kmsg.Key(req.Key())](req, resp, report.add)
 	report.flush()

@@ -2,14 +2,11 @@ package audit
 
 import (
 	"cmp"
-	"encoding/json"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/extension"
-	"millrace/broker/extension/waiting"
 	"millrace/broker/meta"
 )
 
@@ -60,34 +57,6 @@ func deleteRecords(req *kmsg.DeleteRecordsRequest, resp *kmsg.DeleteRecordsRespo
 			} else {
 				add(result(topic, t.Topic, p.ErrorCode, "partition=%d %s", p.Partition, offsets.take(partitionOf(t.Topic, p.Partition), p.ErrorCode)))
 			}
-		}
-	}
-}
-
-// cancelMessages describes the one request of package waiting that is a change. It reads the response, because
-// authorization removes resources from the request.
-func cancelMessages(_ *kmsg.DescribeConfigsRequest, resp *kmsg.DescribeConfigsResponse, add func(Resource)) {
-	for _, r := range resp.Resources {
-		if r.ResourceType != extension.CancelWaitingResourceType {
-			continue
-		}
-		name, query, _ := strings.Cut(r.ResourceName, "/")
-		var asked waiting.CancelQuery
-		var outcomes []waiting.Outcome
-		if !tookEffect(r.ErrorCode) || json.Unmarshal([]byte(query), &asked) != nil {
-			add(result(topic, name, r.ErrorCode, ""))
-			continue
-		}
-		if len(r.Configs) == 1 && r.Configs[0].Value != nil && json.Unmarshal([]byte(*r.Configs[0].Value), &outcomes) == nil {
-			asked.Offsets = nil
-			for _, o := range outcomes {
-				if o.State == waiting.Cancelled {
-					asked.Offsets = append(asked.Offsets, o.Offset)
-				}
-			}
-		}
-		if len(asked.Offsets) > 0 {
-			add(result(topic, name, r.ErrorCode, "partition=%d offsets=%v", asked.Partition, asked.Offsets))
 		}
 	}
 }

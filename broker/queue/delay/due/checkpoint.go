@@ -55,8 +55,11 @@ func (s *state) encode(topicID [16]byte) []byte {
 	for _, id := range slices.Sorted(maps.Keys(s.uncommitted)) {
 		b = s.uncommitted[id].encode(appendInts(b, id))
 	}
-	if s.unread.len > 0 {
+	if s.unread.len > 0 || s.Purged > 0 {
 		b = s.unread.encode(b)
+	}
+	if s.Purged > 0 {
+		b = appendInts(b, s.Purged)
 	}
 	return be.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
@@ -96,6 +99,9 @@ func decode(b []byte, topicID [16]byte) (state, error) {
 	}
 	if len(d.rest) > 0 {
 		s.unread = d.set(s.End)
+	}
+	if len(d.rest) > 0 {
+		s.Purged = d.between(1, s.End)
 	}
 	if d.failed || len(d.rest) > 0 {
 		return state{}, fmt.Errorf("%w: %s is malformed", ErrCorrupt, checkpointName)

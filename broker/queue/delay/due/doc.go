@@ -19,7 +19,8 @@
 //	                  (due int64 | original int64 | source int64 | size int32)... | checksum, seeded with ID and block number
 //	delay.checkpoint  version int64 | topic ID | end offset int64 | leader epoch int64 |
 //	                  count int64, (run ID int64 | entries int64 | entries passed int64)... | set |
-//	                  count int64, (producer ID int64 | set)... | set of unread offsets, if any | checksum
+//	                  count int64, (producer ID int64 | set)... | set of unread offsets, if any or after a purge |
+//	                  offset of the last purge int64, if any | checksum
 //	set               count int64, (base offset int64 | 512 bits)...
 //
 // # Goroutines

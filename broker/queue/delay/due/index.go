@@ -22,6 +22,7 @@ type Index struct {
 // state is what a checkpoint holds.
 type state struct {
 	Position
+	Purged      int64 // the argument of the last Purge
 	waiting     offsetSet
 	uncommitted map[int64]*offsetSet // the sources in each producer's open transaction
 	unread      offsetSet            // where the log could not be read, so that the index may be wrong
@@ -84,6 +85,12 @@ func (x *Index) RemoveBelow(offset int64) int64 {
 	}
 	x.unread.removeBelow(offset)
 	return x.waiting.removeBelow(offset)
+}
+
+// Purge removes the messages whose source is below offset, and remembers the offset.
+func (x *Index) Purge(offset int64) {
+	x.RemoveBelow(offset)
+	x.Purged = offset
 }
 
 // AddUnread records that the log could not be read at an offset below End.
@@ -160,8 +167,12 @@ func (x *Index) Each(f func(Entry) bool) error {
 // runs returns copies of all runs, after it has advanced each past the entries that no longer count.
 func (x *Index) runs() ([]run, error) {
 	x.sortAdded()
+	empty := x.waiting.len == 0 && len(x.uncommitted) == 0
 	for _, runs := range [...][]run{x.files, x.saving, x.recent} {
 		for i := range runs {
+			if empty { // as after a purge, which should not have to read every entry
+				runs[i].next = runs[i].len
+			}
 			if _, _, err := runs[i].head(x.known); err != nil {
 				return nil, err
 			}

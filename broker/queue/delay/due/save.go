@@ -23,7 +23,7 @@ type Save struct {
 func (x *Index) BeginSave() *Save {
 	x.sortAdded()
 	x.saving, x.recent = x.recent, nil
-	s := &Save{state: state{Position: x.Position, waiting: x.waiting.clone(), unread: x.unread.clone(), uncommitted: map[int64]*offsetSet{}}}
+	s := &Save{state: state{Position: x.Position, Purged: x.Purged, waiting: x.waiting.clone(), unread: x.unread.clone(), uncommitted: map[int64]*offsetSet{}}}
 	counting := x.waiting.len
 	for id, set := range x.uncommitted {
 		c := set.clone()

@@ -1,0 +1,84 @@
+package audit
+
+import (
+	"encoding/json"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/extension"
+	"millrace/broker/extension/purge"
+	"millrace/broker/extension/waiting"
+)
+
+// extensionDescribers has a row for each request of package extension that changes a topic.
+var extensionDescribers = map[kmsg.ConfigResourceType]func(exchange, func(Resource)){
+	extension.CancelWaitingResourceType: cancelMessages,
+	extension.PurgeResourceType:         purgePartition,
+}
+
+// exchange is such a request with its response. The query and the answer are JSON.
+type exchange struct {
+	topic         string
+	code          int16
+	query, answer []byte
+}
+
+// changeKind returns the type of the first resource that has a describer, or 0. Only a request with one resource is served.
+func changeKind(resp *kmsg.DescribeConfigsResponse) kmsg.ConfigResourceType {
+	for _, r := range resp.Resources {
+		if extensionDescribers[r.ResourceType] != nil {
+			return r.ResourceType
+		}
+	}
+	return 0
+}
+
+// extensionChanges reads the response, because authorization removes resources from the request.
+func extensionChanges(_ *kmsg.DescribeConfigsRequest, resp *kmsg.DescribeConfigsResponse, add func(Resource)) {
+	for _, r := range resp.Resources {
+		describe := extensionDescribers[r.ResourceType]
+		if describe == nil {
+			continue
+		}
+		name, query, _ := strings.Cut(r.ResourceName, "/")
+		x := exchange{topic: name, code: r.ErrorCode, query: []byte(query)}
+		if len(r.Configs) == 1 && r.Configs[0].Value != nil {
+			x.answer = []byte(*r.Configs[0].Value)
+		}
+		describe(x, add)
+	}
+}
+
+func cancelMessages(x exchange, add func(Resource)) {
+	var asked waiting.CancelQuery
+	var outcomes []waiting.Outcome
+	if !tookEffect(x.code) || json.Unmarshal(x.query, &asked) != nil {
+		add(result(topic, x.topic, x.code, ""))
+		return
+	}
+	if json.Unmarshal(x.answer, &outcomes) == nil {
+		asked.Offsets = nil
+		for _, o := range outcomes {
+			if o.State == waiting.Cancelled {
+				asked.Offsets = append(asked.Offsets, o.Offset)
+			}
+		}
+	}
+	if len(asked.Offsets) > 0 {
+		add(result(topic, x.topic, x.code, "partition=%d offsets=%v", asked.Partition, asked.Offsets))
+	}
+}
+
+func purgePartition(x exchange, add func(Resource)) {
+	var asked purge.Query
+	var answer purge.Answer
+	switch {
+	case !tookEffect(x.code) || json.Unmarshal(x.query, &asked) != nil:
+		add(result(topic, x.topic, x.code, ""))
+	case json.Unmarshal(x.answer, &answer) != nil:
+		add(result(topic, x.topic, x.code, "partition=%d", asked.Partition))
+	default:
+		add(result(topic, x.topic, x.code, "partition=%d start_offset=%d", asked.Partition, answer.StartOffset))
+	}
+}

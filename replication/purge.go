@@ -1,0 +1,26 @@
+package replication
+
+// Purge is AdvanceLogStart for records that are dropped on purpose, whoever has yet to consume them. It ignores the log's holds.
+func (p *Partition) Purge(offset int64, epoch int32) error {
+	start := p.LogStartOffset()
+	p.NotePurge(offset) // first, so that whoever sees the new log start offset also sees why
+	if err := p.AdvanceLogStart(offset, epoch); err != nil || offset <= start {
+		return err
+	}
+	p.node.opts.Logger.Info("records purged on request", "partition", p.String(), "from", start, "below", offset)
+	p.mu.Lock()
+	defer p.unlock()
+	p.waiters.wakeWatchers()
+	return nil
+}
+
+// NotePurge records that the records below offset are purged once the log start offset has passed them. The note is not stored.
+func (p *Partition) NotePurge(offset int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.purged.Store(max(p.purged.Load(), offset))
+}
+
+// PurgedBelow returns the offset below which the records are known to be purged. It is at most the log start offset, and
+// takes no lock.
+func (p *Partition) PurgedBelow() int64 { return min(p.LogStartOffset(), p.purged.Load()) }

@@ -1,0 +1,44 @@
+package queues
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/broker/extension"
+	"millrace/broker/extension/purge"
+)
+
+// Purged lists the partitions that have been purged, in ascending order.
+type Purged struct {
+	Partitions []purge.Answer `json:"partitions"`
+}
+
+// Purge drops every job that a topic has: ready, retrying, locked, waiting and recurring. Jobs that are sent after it has
+// returned are kept. It needs Delete on the topic. After an error some partitions may be purged; the call can be repeated.
+func Purge(ctx context.Context, client *kgo.Client, topic string) (Purged, error) {
+	done := Purged{Partitions: []purge.Answer{}}
+	t, err := LeadersOf(ctx, client, topic)
+	if err != nil {
+		return done, asDenial(err, "delete", "topic", topic)
+	}
+	id, partitions := t.known.Load().ID, t.Partitions()
+	for _, p := range partitions {
+		var a purge.Answer
+		err := t.Ask(ctx, p, extension.PurgeResourceType, purge.Query{Partition: p, TopicID: id[:]}, &a)
+		if errors.Is(err, kerr.TopicAuthorizationFailed) {
+			return done, asDenial(err, "delete", "topic", topic)
+		}
+		if err != nil && len(done.Partitions) > 0 {
+			return done, fmt.Errorf("purged only %d of %d partitions: %w", len(done.Partitions), len(partitions), err)
+		}
+		if err != nil {
+			return done, fmt.Errorf("purge %w", err)
+		}
+		done.Partitions = append(done.Partitions, a)
+	}
+	return done, nil
+}
