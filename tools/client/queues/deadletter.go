@@ -16,6 +16,12 @@ import (
 // errorPrefix begins the headers that a broker adds to a dead letter (KIP-1191).
 const errorPrefix = "__dlq.errors."
 
+// The headers that say why and after how many deliveries a record was given up.
+const (
+	reasonHeader   = errorPrefix + "message"
+	attemptsHeader = errorPrefix + "delivery.count"
+)
+
 // Source is a topic with the share group that has given up its records. As a selection, an empty field matches every name.
 type Source struct {
 	Topic string `json:"topic,omitempty"`
@@ -29,8 +35,8 @@ func (s Source) includes(other Source) bool {
 // Origin is the record that a dead letter stands for.
 type Origin struct {
 	Source
-	Partition int32
-	Offset    int64
+	Partition int32 `json:"partition"`
+	Offset    int64 `json:"offset"`
 }
 
 var errNoDeadLetter = errors.New("it has no valid __dlq.errors headers")

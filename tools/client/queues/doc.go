@@ -8,6 +8,10 @@
 //
 // The progress is stored as the offsets of the group [RedriveGroup]. A run that selects a source topic or group leaves the
 // other dead letters for a later run, so it cannot move the offset. It stores its own offset in the commit's metadata instead.
+// Dead letters that are sent back or discarded singly are stored there too, as a bounded number of ranges of offsets.
+//
+// A failover can write a dead letter twice. Listing, counting and sending treat unfinished dead letters with the same origin
+// and content as one, if they lie close together (deadletter_scan.go). Missing a copy costs a second delivery, never a job.
 //
 // A run works in steps. Each step writes some records and then the progress, in one transaction if the caller may use the
 // transactional ID with the group's name. Starting a run then fences an earlier one. Without that right, a step that fails

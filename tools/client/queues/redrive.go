@@ -21,6 +21,8 @@ const (
 	stepBytes   = 256 << 10
 	// maxListed bounds the sources and the skipped dead letters of a RedriveReport.
 	maxListed = 1000
+	// copySearchTime bounds finishCopies.
+	copySearchTime = 2 * time.Second
 )
 
 // ErrSelections is the error for a selection whose progress cannot be stored beside that of the earlier ones.
@@ -33,6 +35,10 @@ type RedriveRequest struct {
 	Count     int64 // the most records to send; 0 for no limit
 	Skip      bool  // finish the Unusable dead letters without sending them
 	DryRun    bool
+	// Letters, if not empty, limits the run to these dead letters.
+	Letters []Place
+	// Discard finishes the Letters without sending them.
+	Discard bool
 	// Timeout bounds each request with its retries.
 	Timeout time.Duration
 	// Until, if not zero, is the time after which no further dead letter is taken.
@@ -55,24 +61,28 @@ type redrive struct {
 
 // step has what is not stored yet.
 type step struct {
-	records []*kgo.Record
-	sources []Source // of each record
-	bytes   int
+	records   []*kgo.Record
+	sources   []Source // of each record
+	bytes     int
+	discarded int64
 }
 
 // Redrive sends back the selected dead letters that the topic has now and that no earlier run has finished.
 func Redrive(ctx context.Context, newClient NewClient, req RedriveRequest) (RedriveReport, error) {
 	r := &redrive{RedriveRequest: req, report: RedriveReport{Sources: []Sent{}, Unusable: []Unusable{}, DryRun: req.DryRun}}
+	if err := req.Check(); err != nil {
+		return r.report, err
+	}
 	r.Count = cmp.Or(r.Count, math.MaxInt64)
 	defer r.close()
 	bounds, err := r.start(ctx, newClient)
 	if err != nil {
 		return r.report, err
 	}
-	for _, partition := range bounds.Partitions {
-		if err == nil && !r.report.More {
-			err = r.readPartition(ctx, partition, bounds.Ends[partition])
-		}
+	if len(r.Letters) > 0 {
+		err = r.takeNamed(ctx, bounds)
+	} else {
+		err = r.takeAll(ctx, bounds)
 	}
 	// The dead letters before one that cannot be sent are still sent. The last step also keeps the offsets from expiring.
 	_, unusable := errors.AsType[Unusable](err)
@@ -80,7 +90,7 @@ func Redrive(ctx context.Context, newClient NewClient, req RedriveRequest) (Redr
 		err = cmp.Or(r.store(ctx), err)
 	}
 	if errors.Is(err, kerr.ProducerFenced) || errors.Is(err, kerr.InvalidProducerEpoch) {
-		err = fmt.Errorf("another redrive of topic %s has started, and continues the work: %w", r.Topic, err)
+		err = fmt.Errorf("another redrive of topic %s has started; repeat this one for what is left afterwards: %w", r.Topic, err)
 	}
 	return r.report, err
 }
@@ -108,14 +118,9 @@ func (r *redrive) start(ctx context.Context, newClient NewClient) (_ records.Ran
 	if err := r.resume(ctx, newClient, t); err != nil {
 		return records.Range{}, asDenial(err, "read", "group", RedriveGroup(r.Topic))
 	}
-	for _, partition := range t.Partitions() {
-		p := r.progress[partition]
-		r.progress[partition] = p
-		if len(p.advance(r.Selection, math.MaxInt64).metadata()) > maxMetadataBytes {
-			return records.Range{}, ErrSelections
-		}
-	}
-	return records.ListRange(ctx, r.client, records.OffsetQuery{Topic: r.Topic, Partitions: t.Partitions(), ReadCommitted: true})
+	bounds, err := records.ListRange(ctx, r.client, records.OffsetQuery{Topic: r.Topic, Partitions: t.Partitions(), ReadCommitted: true})
+	skipDeleted(r.progress, bounds)
+	return bounds, err
 }
 
 // resume reads the progress, after it has fenced a run that could still change it.
@@ -134,69 +139,91 @@ func (r *redrive) resume(ctx context.Context, newClient NewClient, t records.Top
 	return err
 }
 
-func (r *redrive) readPartition(ctx context.Context, partition int32, end int64) error {
-	next := r.progress[partition].start(r.Selection)
-	if next >= end {
-		return nil
-	}
-	opening, cancel := context.WithTimeout(ctx, r.Timeout)
-	defer cancel()
-	reader, err := records.Open(opening, r.client, records.Query{Topic: r.Topic, Partitions: []int32{partition}, Committed: records.Offsets{partition: next}})
-	if err != nil {
-		return err
-	}
-	defer reader.Close()
-	for next < end && !r.report.More {
-		reading, cancel := context.WithTimeout(ctx, r.Timeout)
-		page, err := reader.Read(reading, records.Limits{Records: stepRecords, Bytes: stepBytes})
-		cancel()
-		if err == nil && page.Cursor.Next[partition] == next {
-			err = fmt.Errorf("read %s-%d: %w", r.Topic, partition, context.DeadlineExceeded)
+func (r *redrive) scan(partition int32, maxBytes int64) letterScan {
+	return letterScan{r.client, r.Topic, partition, r.Timeout, maxBytes}
+}
+
+// takeAll takes the selected dead letters, up to a limit of the request.
+func (r *redrive) takeAll(ctx context.Context, bounds records.Range) error {
+	for _, p := range r.progress {
+		if !p.advance(r.Selection, math.MaxInt64).fits() {
+			return ErrSelections
 		}
-		if err != nil {
-			return err
-		}
-		next, err = r.takeAll(ctx, page.Records, min(page.Cursor.Next[partition], end))
-		r.advance(partition, next)
-		if err != nil {
+	}
+	for _, partition := range bounds.Partitions {
+		if err := r.takePartition(ctx, partition, bounds.Ends[partition]); err != nil || r.report.More {
 			return err
 		}
 	}
 	return nil
 }
 
+func (r *redrive) takePartition(ctx context.Context, partition int32, end int64) error {
+	taken := recentLetters{}
+	next, err := r.scan(partition, 0).each(ctx, r.progress[partition].start(r.Selection), end, func(letter *kgo.Record) (bool, error) {
+		if r.report.More = r.late(); r.report.More || !r.wants(letter) {
+			return !r.report.More, nil
+		}
+		id := identityOf(letter)
+		if !taken.hasCopy(id, letter.Offset) {
+			if r.report.More = r.full(); r.report.More {
+				return false, nil
+			}
+			r.advance(partition, letter.Offset) // for the step that take may store
+			if err := r.take(ctx, letter); err != nil {
+				return false, err
+			}
+		}
+		taken.add(id, letter.Offset)
+		return true, nil
+	})
+	r.advance(partition, next)
+	if _, unusable := errors.AsType[Unusable](err); len(taken) > 0 && !r.DryRun && (r.report.More || unusable) {
+		r.finishCopies(ctx, Place{partition, next}, end, taken)
+	}
+	return err
+}
+
+// finishCopies finishes the copies of taken dead letters that lie beyond the place where a run stops. A failure only means
+// that a later run sends a copy, so it does not keep the step from being stored.
+func (r *redrive) finishCopies(ctx context.Context, stop Place, end int64, taken recentLetters) {
+	ctx, cancel := context.WithTimeout(ctx, copySearchTime)
+	defer cancel()
+	_, _ = r.scan(stop.Partition, copySearchBytes).each(ctx, stop.Offset, min(stop.Offset+copyDistance, end), func(letter *kgo.Record) (bool, error) {
+		if !taken.hasCopy(identityOf(letter), letter.Offset) {
+			return true, nil
+		}
+		p := r.progress[stop.Partition].finish(letter.Offset)
+		if !p.fits() {
+			return false, nil
+		}
+		r.progress[stop.Partition] = p
+		return true, nil
+	})
+}
+
 func (r *redrive) advance(partition int32, next int64) {
 	r.progress[partition] = r.progress[partition].advance(r.Selection, next)
 }
 
-// takeAll takes the dead letters below end. It returns the offset of the first one that it has left, or end.
-func (r *redrive) takeAll(ctx context.Context, letters []*kgo.Record, end int64) (next int64, err error) {
-	for _, letter := range letters {
-		if letter.Offset >= end {
-			break
-		}
-		o, invalid := OriginOf(letter)
-		wanted := r.Selection.includes(o.Source) && !r.progress[letter.Partition].finished(o.Source, letter.Offset)
-		if r.report.More = wanted && r.full() || !r.Until.IsZero() && time.Now().After(r.Until); r.report.More {
-			return letter.Offset, nil
-		}
-		if wanted && invalid != nil {
-			err = r.skip(letter, invalid)
-		} else if wanted {
-			err = r.take(ctx, letter, o)
-		}
-		if err != nil {
-			return letter.Offset, err
-		}
-	}
-	return end, nil
+// wants reports whether a dead letter is selected and unfinished.
+func (r *redrive) wants(letter *kgo.Record) bool {
+	o, _ := OriginOf(letter)
+	return r.Selection.includes(o.Source) && !r.progress[letter.Partition].finished(o.Source, letter.Offset)
 }
+
+func (r *redrive) late() bool { return !r.Until.IsZero() && time.Now().After(r.Until) }
 
 func (r *redrive) full() bool {
 	return r.report.Sent+int64(len(r.step.records)) >= r.Count || len(r.report.Unusable) >= maxListed || len(r.report.Sources) >= maxListed
 }
 
-func (r *redrive) take(ctx context.Context, letter *kgo.Record, o Origin) error {
+// take adds a dead letter to the step, after storing that step if it is full. The progress must not include the dead letter yet.
+func (r *redrive) take(ctx context.Context, letter *kgo.Record) error {
+	o, err := OriginOf(letter)
+	if err != nil {
+		return r.skip(letter, err)
+	}
 	reading, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
 	record, err := r.sources.restore(reading, letter, o)
@@ -207,7 +234,6 @@ func (r *redrive) take(ctx context.Context, letter *kgo.Record, o Origin) error 
 	}
 	size := records.SizeOf(record)
 	if n := len(r.step.records); n == stepRecords || n > 0 && r.step.bytes+size > stepBytes {
-		r.advance(letter.Partition, letter.Offset)
 		if err := r.store(ctx); err != nil {
 			return err
 		}
@@ -237,6 +263,7 @@ func (r *redrive) store(ctx context.Context) error {
 	for _, s := range r.step.sources {
 		r.report.count(s)
 	}
+	r.report.Discarded += r.step.discarded
 	r.step = step{}
 	return nil
 }

@@ -18,6 +18,9 @@ import (
 // maxMetadataBytes is the default of offset.metadata.max.bytes.
 const maxMetadataBytes = 4096
 
+// maxRanges bounds progress.ranges, so that they fit in maxMetadataBytes.
+const maxRanges = 250
+
 // RedriveGroup returns the name of the group, and of the transactional ID, that keeps the progress in a dead-letter topic.
 func RedriveGroup(topic string) string { return "millrace-redrive." + topic }
 
@@ -25,6 +28,16 @@ func RedriveGroup(topic string) string { return "millrace-redrive." + topic }
 type progress struct {
 	next     int64 // all below it
 	selected []selectedProgress
+	ranges   []offsetRange // finished out of order; sorted, and touching neither next nor each other
+}
+
+// offsetRange is the offsets in [from, end).
+type offsetRange struct{ from, end int64 }
+
+// storedProgress is an element of the metadata of a commit. It has either a selection or ranges.
+type storedProgress struct {
+	selectedProgress
+	Ranges []int64 `json:"ranges,omitempty"` // for each, the distance from the end of the one before, and the length
 }
 
 // selectedProgress says that the dead letters of a selection are finished below an offset.
@@ -33,7 +46,56 @@ type selectedProgress struct {
 	Next int64 `json:"next"`
 }
 
-func (p progress) finished(s Source, offset int64) bool { return offset < p.start(s) }
+func (p progress) finished(s Source, offset int64) bool {
+	return offset < p.start(s) || slices.ContainsFunc(p.ranges, func(r offsetRange) bool { return r.from <= offset && offset < r.end })
+}
+
+// unfinishedBelow counts the offsets below end, ignoring the progress of selections.
+func (p progress) unfinishedBelow(end int64) int64 {
+	n := max(end-p.next, 0)
+	for _, r := range p.ranges {
+		n -= max(min(r.end, end)-r.from, 0)
+	}
+	return n
+}
+
+// finish returns the progress once the dead letters at some offsets are finished.
+func (p progress) finish(offsets ...int64) progress {
+	p.ranges = slices.Clone(p.ranges)
+	for _, offset := range offsets {
+		p.ranges = append(p.ranges, offsetRange{offset, offset + 1})
+	}
+	return p.joined()
+}
+
+// joined restores the invariant of ranges. Moving next as far as possible lets the topic delete the dead letters.
+func (p progress) joined() progress {
+	sorted := slices.SortedFunc(slices.Values(p.ranges), func(a, b offsetRange) int { return cmp.Compare(a.from, b.from) })
+	p.ranges = nil
+	for _, r := range sorted {
+		switch last := len(p.ranges) - 1; {
+		case r.from <= p.next:
+			p.next = max(p.next, r.end)
+		case last >= 0 && r.from <= p.ranges[last].end:
+			p.ranges[last].end = max(p.ranges[last].end, r.end)
+		default:
+			p.ranges = append(p.ranges, r)
+		}
+	}
+	return p
+}
+
+// fits reports whether the progress can be stored.
+func (p progress) fits() bool {
+	return len(p.ranges) <= maxRanges && len(p.metadata()) <= maxMetadataBytes
+}
+
+// skipDeleted finishes the offsets below the start of each partition.
+func skipDeleted(all map[int32]progress, bounds records.Range) {
+	for partition, start := range bounds.Starts {
+		all[partition] = all[partition].advance(Source{}, start)
+	}
+}
 
 // start returns the offset below which all dead letters of a selection are finished.
 func (p progress) start(selection Source) int64 {
@@ -57,15 +119,51 @@ func (p progress) advance(selection Source, next int64) progress {
 	} else {
 		p.selected = append(p.selected, selectedProgress{selection, next})
 	}
-	return p
+	return p.joined()
 }
 
 func (p progress) metadata() string {
-	if len(p.selected) == 0 {
+	var stored []storedProgress
+	for _, s := range p.selected {
+		stored = append(stored, storedProgress{selectedProgress: s})
+	}
+	if len(p.ranges) > 0 {
+		var numbers []int64
+		end := int64(0)
+		for _, r := range p.ranges {
+			numbers, end = append(numbers, r.from-end, r.end-r.from), r.end
+		}
+		stored = append(stored, storedProgress{Ranges: numbers})
+	}
+	if len(stored) == 0 {
 		return ""
 	}
-	text, _ := json.Marshal(p.selected) // cannot fail for strings and numbers
+	text, _ := json.Marshal(stored) // cannot fail for strings and numbers
 	return string(text)
+}
+
+// parseProgress ignores metadata that it cannot read, as when another tool has moved the offset.
+func parseProgress(offset int64, metadata string) progress {
+	plain := progress{next: max(offset, 0)}
+	var stored []storedProgress
+	if json.Unmarshal([]byte(metadata), &stored) != nil {
+		return plain
+	}
+	p := plain
+	for _, s := range stored {
+		if len(s.Ranges) == 0 {
+			p.selected = append(p.selected, s.selectedProgress)
+		}
+		end := int64(0)
+		for pair := range slices.Chunk(s.Ranges, 2) {
+			r := offsetRange{end + pair[0], end + pair[0] + pair[len(pair)-1]}
+			if len(pair) < 2 || r.from < end || r.end <= r.from {
+				return plain
+			}
+			p.ranges, end = append(p.ranges, r), r.end
+		}
+	}
+	return p.joined()
 }
 
 // readProgress waits for the open transactions that have offsets of the group.
@@ -80,11 +178,7 @@ func readProgress(ctx context.Context, client *kgo.Client, topic string) (map[in
 	}
 	all := map[int32]progress{}
 	for partition, o := range fetched[topic] {
-		p := progress{next: max(o.At, 0)}
-		if json.Unmarshal([]byte(o.Metadata), &p.selected) != nil { // another tool has moved the offset
-			p.selected = nil
-		}
-		all[partition] = p
+		all[partition] = parseProgress(o.At, o.Metadata)
 	}
 	return all, nil
 }

@@ -12,9 +12,10 @@ import (
 
 // RedriveReport describes a run. After an error it counts the records of the steps that were completed.
 type RedriveReport struct {
-	Sent     int64      `json:"sent"`
-	Sources  []Sent     `json:"sources"`
-	Unusable []Unusable `json:"skipped"`
+	Sent      int64      `json:"sent"`
+	Discarded int64      `json:"discarded,omitempty"`
+	Sources   []Sent     `json:"sources"`
+	Unusable  []Unusable `json:"skipped"`
 	// More says that the run has ended at a limit, before the end that the topic had at its start.
 	More          bool `json:"more"`
 	Transactional bool `json:"transactional"` // false in a dry run

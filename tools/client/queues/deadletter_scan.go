@@ -1,0 +1,109 @@
+package queues
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/tools/client/records"
+)
+
+// letterScan reads the committed records in a range of one partition of a dead-letter topic.
+type letterScan struct {
+	client    *kgo.Client
+	topic     string
+	partition int32
+	timeout   time.Duration // of each read
+	maxBytes  int64         // the scan ends with the page that reaches this size; 0: no limit
+}
+
+// each calls f for the records in [from, end) until it returns false. It returns the offset of the first record that f has not
+// accepted, or end.
+func (s letterScan) each(ctx context.Context, from, end int64, f func(*kgo.Record) (bool, error)) (next int64, err error) {
+	if from >= end {
+		return from, nil
+	}
+	opening, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	reader, err := records.Open(opening, s.client, records.Query{
+		Topic: s.topic, Partitions: []int32{s.partition}, Committed: records.Offsets{s.partition: from},
+	})
+	if err != nil {
+		return from, err
+	}
+	defer reader.Close()
+	next = from
+	for read := int64(0); next < end && (s.maxBytes == 0 || read < s.maxBytes); {
+		reading, cancel := context.WithTimeout(ctx, s.timeout)
+		page, err := reader.Read(reading, records.Limits{Records: int(min(end-next, stepRecords)), Bytes: stepBytes})
+		cancel()
+		if err == nil && page.Cursor.Next[s.partition] == next {
+			err = fmt.Errorf("read %s-%d: %w", s.topic, s.partition, context.DeadlineExceeded)
+		}
+		if err != nil {
+			return next, err
+		}
+		for _, r := range page.Records {
+			if r.Offset >= end {
+				break
+			}
+			if more, err := f(r); !more || err != nil {
+				return r.Offset, err
+			}
+		}
+		next, read = min(page.Cursor.Next[s.partition], end), read+page.ScannedBytes
+	}
+	return next, nil
+}
+
+// A search for the copies of a dead letter covers copyDistance offsets on each side, or copySearchBytes. The distance exceeds
+// the number of records that a share partition gives up at once.
+const (
+	copyDistance    = 20_000
+	copySearchBytes = 8 << 20
+)
+
+// identity is the same for a dead letter and the copy that the next leader writes after a failover. It includes the content,
+// because a topic that is created again has other records at the same offsets.
+type identity [sha256.Size]byte
+
+func identityOf(letter *kgo.Record) (id identity) {
+	h := sha256.New()
+	add := func(field []byte) {
+		h.Write(binary.AppendUvarint(nil, uint64(len(field))))
+		h.Write(field)
+	}
+	if _, err := OriginOf(letter); err != nil { // no broker has written it, so it has no copies
+		add(binary.AppendVarint(nil, letter.Offset))
+	}
+	add(letter.Key)
+	add(letter.Value)
+	for _, header := range letter.Headers {
+		if header.Key != reasonHeader { // the next leader may have to guess the reason
+			add([]byte(header.Key))
+			add(header.Value)
+		}
+	}
+	return identity(h.Sum(nil))
+}
+
+// recentLetters holds the offsets of dead letters of one partition, which must be added in ascending order.
+type recentLetters map[identity]int64
+
+// hasCopy reports whether the dead letter at an offset is a copy of one that was added.
+func (r recentLetters) hasCopy(id identity, offset int64) bool {
+	earlier, ok := r[id]
+	return ok && offset-earlier <= copyDistance
+}
+
+func (r recentLetters) add(id identity, offset int64) {
+	if len(r) > 2*copyDistance {
+		maps.DeleteFunc(r, func(_ identity, earlier int64) bool { return offset-earlier > copyDistance })
+	}
+	r[id] = offset
+}
