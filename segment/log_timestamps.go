@@ -217,7 +217,7 @@ func (l TimeSearch) firstAtOrAfter(from, upTo, ts int64) (TimestampOffset, error
 		return l.forEachRecord(b, func(r *batch.Record) error {
 			timestamp, offset := b.BaseTimestamp()+r.TimestampDelta, b.BaseOffset()+int64(r.OffsetDelta)
 			if b.HasHidden() && offset == b.LastOffset() {
-				timestamp = b.MaxTimestamp() // the leader may have raised it above that of every record
+				timestamp = max(timestamp, b.MaxTimestamp()) // the leader's time, which may be above that of every record
 			}
 			if timestamp < ts || offset < start {
 				return nil

@@ -8,11 +8,12 @@ const BrokerProducerID int64 = -2
 // which ones; with the BrokerProducerID it is all of them. Validate refuses the attribute, so clients cannot set it.
 func (b Batch) HasHidden() bool { return b.Attributes()&attrHidden != 0 }
 
-// SetHidden marks b, raises its max timestamp to the broker's time nowMs, and recomputes the CRC. The broker may count
-// how long a record stays hidden from the max timestamp, which a producer with a slow clock then cannot shorten.
+// SetHidden marks b, sets its max timestamp to the broker's time nowMs, and recomputes the CRC. The broker counts how long
+// a record stays hidden from that field, which a producer's timestamps then neither shorten nor lengthen. The records keep
+// their own timestamps, but retention and the search by time treat none as later than nowMs.
 func (b Batch) SetHidden(nowMs int64) {
 	b[posAttributes] |= attrHidden >> 8
-	b.SetMaxTimestamp(max(b.MaxTimestamp(), nowMs))
+	b.SetMaxTimestamp(nowMs)
 	b.FixCRC()
 }
 

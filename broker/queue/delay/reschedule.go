@@ -103,8 +103,8 @@ func (w *worker) firstBatchAfter(replica *replication.Partition, ms int64) (offs
 // correctedDueMs returns the next occurrence of a recurring message that was stored in the future, or else 0.
 func (p *partition) correctedDueMs(m *message, nowMs int64) int64 {
 	aheadMs := int64(minStepBackMs)
-	if t := p.service.opts.Image().TopicByID(p.replica.TopicID); t != nil && m.source == m.Original {
-		aheadMs = max(aheadMs, t.Config.TimestampAfterMaxMs) // the timestamp may be the producer's
+	if t := p.service.opts.Image().TopicByID(p.replica.TopicID); t != nil && m.createTime {
+		aheadMs = max(aheadMs, t.Config.TimestampAfterMaxMs)
 	}
 	if !m.loaded || len(m.Cron) == 0 || m.storedMs-nowMs <= aheadMs {
 		return 0

@@ -23,6 +23,7 @@ type message struct {
 	content    batch.Record
 	codec      batch.Codec
 	storedMs   int64
+	createTime bool // storedMs may be the producer's, if an earlier version has accepted the message
 	repeats    bool // its source is the copy of the previous occurrence
 	loaded     bool
 	unreadable bool // its source is corrupt
@@ -220,7 +221,7 @@ func (w *worker) extract(b batch.Batch, it *batch.RecordIter, wanted []*message)
 		start := len(memory)
 		memory, m.content.HeaderCount = mark.AppendContent(memory, r)
 		m.content.RawHeaders, m.repeats = memory[start:], len(m.Cron) > 0 && mark.Read(b, r).Kind == mark.Released
-		m.codec, m.storedMs = b.Codec(), b.MaxTimestamp()
+		m.codec, m.storedMs, m.createTime = b.Codec(), b.MaxTimestamp(), !b.IsLogAppendTime() && m.source == m.Original
 	}
 	clear(w.found)
 	return it.Err()
