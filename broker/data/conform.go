@@ -29,6 +29,8 @@ type BatchChecker struct {
 	MaxDecompressedBytes int
 	// AdmitDelayed, if not nil, returns an error if a topic may get no more delayed messages.
 	AdmitDelayed func(topic string) error
+	// LevelRefusal is that of header.Checker.
+	LevelRefusal func(action string) string
 	Now          func() time.Time
 	// Doubt, if not nil, returns how far the right time may be behind Now and ahead of it. A record is refused only if it
 	// is invalid at all those times.
@@ -55,7 +57,9 @@ func (c *BatchChecker) fromClient(cfg *config.Topic, records []byte, r *server.R
 		return nil, nil, fmt.Errorf("%w: producer ID %d is reserved for the broker", batch.ErrInvalidRecord, batch.BrokerProducerID)
 	case checksHeaders:
 		_, aheadMs := c.doubt()
-		return c.conform(slot, cfg, b, header.NewChecker(cfg, c.Now().UnixMilli()+aheadMs))
+		headers := header.NewChecker(cfg, c.Now().UnixMilli()+aheadMs)
+		headers.LevelRefusal = c.LevelRefusal
+		return c.conform(slot, cfg, b, headers)
 	}
 	return c.conform(slot, cfg, b, nil)
 }

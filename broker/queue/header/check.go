@@ -19,6 +19,10 @@ const (
 
 // Checker checks the records of one produced batch. It ignores the headers of features that the topic lacks.
 type Checker struct {
+	// LevelRefusal, if not nil, is meta.Image.LevelRefusal for meta.QueueLevel. An older leader would release a message whose
+	// schedule it cannot parse at once, and only once.
+	LevelRefusal func(action string) string
+
 	checked    Set
 	maxDelayMs int64
 	nowMs      int64
@@ -89,9 +93,14 @@ func (c *Checker) checkCron(text []byte) error {
 	if err != nil {
 		return fmt.Errorf("header %s is not a valid cron expression: %.200q", Cron, err.Error())
 	}
+	if schedule.lateSunday && c.LevelRefusal != nil {
+		if refusal := c.LevelRefusal("Sunday as 7 or at the end of a range"); refusal != "" {
+			return fmt.Errorf("header %s: %s", Cron, refusal)
+		}
+	}
 	switch next, ok := schedule.Next(c.nowMs); {
 	case !ok:
-		return fmt.Errorf("header %s has no occurrence within five years", Cron)
+		return fmt.Errorf("header %s has no occurrence", Cron)
 	case next-c.nowMs > c.maxDelayMs:
 		return c.tooLong(Cron, next-c.nowMs)
 	}
