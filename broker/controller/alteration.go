@@ -90,6 +90,9 @@ func (c *Controller) alterationChanges(cl *claim, alterations []*alteration, pre
 			a.err = a.completeView(&views, im.Topic(a.resource.Name), a.next)
 		}
 		if a.err == nil {
+			a.err = a.checkDeadLetters(im)
+		}
+		if a.err == nil {
 			a.err = c.checkGoals(im, a.resource, a.next)
 		}
 		if a.err == nil {

@@ -103,7 +103,8 @@ func (c caller) retainedGroups() func() map[string]bool {
 }
 
 // needForGroupConfigs checks a change of where a share group's dead letters go, or of what they contain. The broker
-// writes to that topic and may create it, so the client needs Write on the topic, and Create if it does not exist.
+// writes to that topic and may create it, so the client needs Write on the topic, and Create if it does not exist. It
+// needs Describe too, because the controller says why it refuses a topic.
 //
 // Dead letters that copy records can come from any topic that a member will ever read, and no right on a topic covers
 // that. They need AlterConfigs on the cluster.
@@ -128,7 +129,10 @@ func (c caller) needForGroupConfigs(r meta.Resource, changes []setting) *kerr.Er
 	if name == "" {
 		return nil
 	}
-	if err := c.need(write, topic(name)); err != nil || im.Topic(name) != nil {
+	if err := c.need(write, topic(name)); err != nil {
+		return err
+	}
+	if err := c.need(describe, topic(name)); err != nil || im.Topic(name) != nil {
 		return err
 	}
 	return c.needCreate(name)

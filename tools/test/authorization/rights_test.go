@@ -120,9 +120,15 @@ func setConfig(resourceType, name, key, value string) string {
 	return fmt.Sprintf(`IncrementalAlterConfigs 1 {Resources: [{ResourceType: %q, ResourceName: %q, Configs: [{Name: %q, Value: %q}]}]}`, resourceType, name, key, value)
 }
 
+func (b *target) createDeadLetterTopic(name string) {
+	b.prepare(fmt.Sprintf(`CreateTopics 7 {Topics: [{Topic: %q, NumPartitions: 1, ReplicationFactor: 1, `+
+		`Configs: [{Name: "errors.deadletterqueue.group.enable", Value: "true"}]}]}`, name))
+}
+
 func TestGroupConfigsThatDiscardRecordsNeedReadOnTheGroup(t *testing.T) {
 	b := startWithAlice(t, "allow alter_configs group *")
 	b.prepare(setConfig("TOPIC", "a-topic", "retention.consumed.groups", "g"))
+	b.createDeadLetterTopic("dlq.g")
 	b.prepare(setConfig("GROUP_CONFIG", "g", "errors.deadletterqueue.topic.name", "dlq.g"))
 	b.expect("alice", setConfig("GROUP_CONFIG", "other", "share.auto.offset.reset", "latest"), "other")
 	changes := []string{
@@ -150,7 +156,16 @@ func TestDeadLetterConfigsNeedTheRightsThatTheBrokerUses(t *testing.T) {
 	b.grant("alice", "allow write topic dlq.g")
 	b.expect("alice", name, "g(TOPIC_AUTHORIZATION_FAILED)")
 	b.grant("alice", "allow create topic dlq.g")
+	b.expect("alice", name, "g(INVALID_CONFIG)")
+	b.createDeadLetterTopic("dlq.g")
 	b.expect("alice", name, "g")
+
+	// The answer tells neither whether such a topic exists nor whether it is enabled.
+	b.createDeadLetterTopic("dlq.h")
+	b.grant("alice", "allow write topic dlq.hidden; allow create topic dlq.hidden; deny describe topic dlq.hidden")
+	for _, other := range []string{"dlq.h", " dlq.h ", "dlq.nosuch", "a-topic", "dlq.hidden"} {
+		b.expect("alice", setConfig("GROUP_CONFIG", "g", "errors.deadletterqueue.topic.name", other), "g(TOPIC_AUTHORIZATION_FAILED)")
+	}
 
 	b.prepare(setConfig("GROUP_CONFIG", "h", "errors.deadletterqueue.topic.name", "dlq.h"))
 	b.expect("alice", `AlterConfigs 2 {Resources: [{ResourceType: "GROUP_CONFIG", ResourceName: "g", Configs: [{Name: "errors.deadletterqueue.topic.name", Value: "dlq.h"}]}]}`,

@@ -22,7 +22,6 @@ type shareWorker struct {
 func startShareWorker(t *testing.T, features string, groupConfigs ...string) *shareWorker {
 	c := startForShareFetch(t, groupConfigs...)
 	c.CreateTopic("t", [][]int32{{1, 2}}, "min.insync.replicas", "1", "queue.features", features)
-	c.CreateTopic("dlq.t", [][]int32{{3}}, "errors.deadletterqueue.group.enable", "true")
 	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
 	t.Cleanup(cancel)
 	return &shareWorker{c: c, ctx: ctx, results: make(chan error, 1000)}

@@ -17,7 +17,7 @@ import (
 )
 
 // startForShareFetch starts a cluster with one share coordinator, in which the group "g" begins at the earliest offset
-// and has the dead-letter topic "dlq.t".
+// and has the dead-letter topic "dlq.t" on node 3.
 func startForShareFetch(t *testing.T, groupConfigs ...string) *Cluster {
 	return startForShareFetchWith(t, map[string]string{}, groupConfigs...)
 }
@@ -29,6 +29,7 @@ func startForShareFetchWith(t *testing.T, props map[string]string, groupConfigs 
 		"group.share.min.heartbeat.interval.ms": "100", "group.share.heartbeat.interval.ms": "100",
 	})
 	c := Start(t, Options{Controllers: 1, Props: props})
+	c.CreateTopic("dlq.t", [][]int32{{3}}, "errors.deadletterqueue.group.enable", "true")
 	c.setGroupConfigs(append(groupConfigs, "share.auto.offset.reset", "earliest",
 		"errors.deadletterqueue.topic.name", "dlq.t", "errors.deadletterqueue.copy.record.enable", "true")...)
 	return c
@@ -48,7 +49,6 @@ func (c *Cluster) setGroupConfigs(pairs ...string) {
 func TestNextLeaderKeepsAcknowledgementsAndWritesPendingDeadLetters(t *testing.T) {
 	c := startForShareFetch(t)
 	c.CreateTopic("t", [][]int32{{1, 2}}, "min.insync.replicas", "1")
-	c.CreateTopic("dlq.t", [][]int32{{3}}, "errors.deadletterqueue.group.enable", "true")
 	c.Node(1).produce("t", "held", "accepted", "rejected", "accepted")
 	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
 	defer cancel()
