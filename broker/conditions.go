@@ -45,6 +45,7 @@ func (b *Broker) conditions() condition.List {
 		coordinator.CheckOutages(&l, "share groups", b.shareCoordinator.Outages())
 		b.transactions.CheckOverdue(&l)
 		b.delay.Check(&l)
+		b.shares.Check(&l)
 	}
 	return l
 }

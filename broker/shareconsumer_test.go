@@ -19,17 +19,22 @@ func (q *shareQueue) consumer(opts ...kgo.Opt) *kgo.Client {
 	return q.client(append(opts, kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))...)
 }
 
+// join returns when the group coordinator has assigned the partition to the member.
+func (m *shareMember) join() {
+	heartbeat := &kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: "g", MemberID: m.id, SubscribedTopicNames: []string{"t"}}
+	m.q.await("the member has the partition", func() bool {
+		m.Do(&kmsg.FindCoordinatorRequest{CoordinatorKey: "g"})
+		resp := m.Do(heartbeat).(*kmsg.ShareGroupHeartbeatResponse)
+		heartbeat.MemberEpoch = max(heartbeat.MemberEpoch, resp.MemberEpoch)
+		return resp.Assignment != nil && len(resp.Assignment.TopicPartitions) > 0
+	})
+}
+
 func TestHeldRecordDoesNotStopItsPartition(t *testing.T) {
 	q := startShareQueue(t, map[string]string{"group.share.record.lock.duration.ms": "60000"})
 	q.produce(slices.Repeat([]int{100}, 100)...)
 	holder := q.member("holder")
-	heartbeat := &kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: "g", MemberID: holder.id, SubscribedTopicNames: []string{"t"}}
-	q.await("the holder has the partition", func() bool {
-		holder.Do(&kmsg.FindCoordinatorRequest{CoordinatorKey: "g"})
-		resp := holder.Do(heartbeat).(*kmsg.ShareGroupHeartbeatResponse)
-		heartbeat.MemberEpoch = max(heartbeat.MemberEpoch, resp.MemberEpoch)
-		return resp.Assignment != nil && len(resp.Assignment.TopicPartitions) > 0
-	})
+	holder.join()
 	holder.want(holder.exactly(1), "0-0:1")
 
 	other := q.consumer()

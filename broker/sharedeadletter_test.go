@@ -8,9 +8,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/metrics/condition"
+	"millrace/broker/share/outcome"
 	"millrace/segment/batch"
 )
 
@@ -22,8 +24,10 @@ func (q *shareQueue) createDeadLetterTopic(configs ...string) {
 }
 
 // deadLetters returns at least n dead letters, each as KEY=VALUE and its headers.
-func (q *shareQueue) deadLetters(n int) (letters []string) {
-	reader := q.client(kgo.ConsumeTopics(deadLetterTopic))
+func (q *shareQueue) deadLetters(n int) []string { return q.deadLettersIn(deadLetterTopic, n) }
+
+func (q *shareQueue) deadLettersIn(topic string, n int) (letters []string) {
+	reader := q.client(kgo.ConsumeTopics(topic))
 	defer reader.Close()
 	for len(letters) < n && q.ctx.Err() == nil {
 		reader.PollFetches(q.ctx).EachRecord(func(r *kgo.Record) {
@@ -42,12 +46,8 @@ func TestContentOfDeadLetters(t *testing.T) {
 	q.createDeadLetterTopic("max.message.bytes", "600")
 	q.configure("share.delivery.count.limit", "2")
 	q.produce(3, 3)
-	large, incompressible := batch.NewBuilder(), make([]byte, 1000)
-	rand.Read(incompressible)
-	large.Add(time.Now().UnixMilli(), nil, incompressible)
-	q.append(large)
 	a := q.member("a")
-	a.want(a.waiting(), "0-6:1")
+	a.want(a.waiting(), "0-5:1")
 	a.ack(nil, 0, 0, ackReject)
 	q.awaitStoredStart(1)
 
@@ -58,8 +58,8 @@ func TestContentOfDeadLetters(t *testing.T) {
 	q.awaitStoredStart(2)
 
 	q.configure("errors.deadletterqueue.copy.headers.enable", "true")
-	a.ack(nil, 2, 6, ackReject, ackReject, ackAccept, ackReject, ackReject)
-	q.awaitStoredStart(7)
+	a.ack(nil, 2, 5, ackReject, ackReject, ackAccept, ackReject)
+	q.awaitStoredStart(6)
 
 	const headers = " .topic:t .partition:0 .offset:%d .group:g .delivery.count:%d .message:%s"
 	rejected := func(offset int) string { return fmt.Sprintf(headers, offset, 1, "Offset rejected by client.") }
@@ -67,7 +67,6 @@ func TestContentOfDeadLetters(t *testing.T) {
 		"=" + rejected(0),
 		"1=1" + fmt.Sprintf(headers, 1, 2, "Offset delivery count exceeded the threshold."),
 		"2=2 own:2" + rejected(2), "3=3 own:3" + rejected(3), "5=5 own:5" + rejected(5),
-		"=" + rejected(6), // too large for the topic
 	}
 	if got := q.deadLetters(len(want)); !slices.Equal(got, want) {
 		t.Errorf("dead letters:\n%s\nwant:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
@@ -76,7 +75,7 @@ func TestContentOfDeadLetters(t *testing.T) {
 
 func TestDeadLetterOfARecordThatFitsOnlyIfCompressed(t *testing.T) {
 	value := strings.Repeat("x", 2<<20)
-	for compression, want := range map[string]string{"producer": value, "uncompressed": ""} {
+	for compression, want := range map[string][]string{"producer": {"=before", "=" + value, "=after"}, "uncompressed": {"=before", "=after"}} {
 		t.Run(compression, func(t *testing.T) {
 			q := startShareQueue(t, nil).initialize(1, -1)
 			q.createDeadLetterTopic("compression.type", compression)
@@ -90,12 +89,15 @@ func TestDeadLetterOfARecordThatFitsOnlyIfCompressed(t *testing.T) {
 			a := q.member("a")
 			a.want(a.waiting(), "0-2:1")
 			a.ack(nil, 0, 2, ackReject)
-			q.awaitStoredStart(3)
+			q.await("the others are finished", func() bool {
+				s := q.ShareStats()
+				return s.Archiving == int64(3-len(want)) && s.WaitingLetters == s.Archiving
+			})
 			var got []string
-			for _, letter := range q.deadLetters(3) {
+			for _, letter := range q.deadLetters(len(want)) {
 				got = append(got, strings.Fields(letter)[0])
 			}
-			if !slices.Equal(got, []string{"=before", "=" + want, "=after"}) {
+			if !slices.Equal(got, want) {
 				t.Errorf("dead letters: %.20q", got)
 			}
 		})
@@ -115,50 +117,141 @@ func TestDeadLetterTopicIsCreated(t *testing.T) {
 	}
 }
 
-func TestShareGroupContinuesWithoutItsDeadLetterTopic(t *testing.T) {
+// alterDeadLetterTopic sets a config, or deletes it if value is nil.
+func (q *shareQueue) alterDeadLetterTopic(key string, value *string) {
+	q.t.Helper()
+	change := kadm.AlterConfig{Name: key, Value: value}
+	if value == nil {
+		change.Op = kadm.DeleteConfig
+	}
+	altered, err := kadm.NewClient(q.client()).AlterTopicConfigs(q.ctx, []kadm.AlterConfig{change}, deadLetterTopic)
+	q.must(err)
+	q.must(altered[0].Err)
+}
+
+// rejectWithoutDeadLetterTopic rejects n records after the group's dead-letter topic has been deleted.
+func (q *shareQueue) rejectWithoutDeadLetterTopic(n int) {
+	q.t.Helper()
+	q.createDeadLetterTopic()
+	q.configure("errors.deadletterqueue.copy.record.enable", "true")
+	_, err := kadm.NewClient(q.client()).DeleteTopic(q.ctx, deadLetterTopic)
+	q.must(err)
+	q.produce(n)
+	a := q.member("a")
+	a.want(a.waiting(), fmt.Sprintf("0-%d:1", n-1))
+	a.ack(nil, 0, int64(n-1), ackReject)
+	q.await("the dead letters wait", func() bool { return q.ShareStats().WaitingLetters == int64(n) })
+}
+
+func TestRecordsWaitWhileTheirDeadLetterTopicIsMissingOrDisabled(t *testing.T) {
 	q := startShareQueue(t, nil).initialize(1, -1)
-	q.configure("errors.deadletterqueue.topic.name", deadLetterTopic)
-	q.produce(2)
+	q.rejectWithoutDeadLetterTopic(2)
+	q.await("the cause is logged", func() bool { return q.hasLogged(`dead_letter_topic=dlq.t err="the dead-letter topic does not exist"`) })
+	q.admin.CreateTopic(deadLetterTopic, 1)
+	q.awaitCondition(condition.DeadLettersWaiting, "2 records of t-0: the dead-letter topic does not have errors.deadletterqueue.group.enable=true")
+	q.awaitTraces("archiving", "archiving")
+
+	q.alterDeadLetterTopic("errors.deadletterqueue.group.enable", new("true"))
+	q.awaitStoredStart(2)
+	if got := q.deadLetters(2); len(got) != 2 || !strings.HasPrefix(got[1], "1=1 ") || q.ShareStats().WaitingLetters != 0 {
+		t.Errorf("dead letters: %q", got)
+	}
+	q.wantDropped(nil)
+}
+
+func TestWaitingRecordsAreGivenUpWhenTheyAreDeletedOrTheGroupHasNoDeadLetterTopic(t *testing.T) {
+	q := startShareQueue(t, nil).initialize(1, -1)
+	q.rejectWithoutDeadLetterTopic(3)
+	q.trim(kadm.NewClient(q.client()), 2)
+	q.awaitStoredStart(2)
+	q.configure("errors.deadletterqueue.topic.name", "")
+	q.awaitStoredStart(3)
+	q.awaitTraces("deleted", "deleted", "given_up rejected")
+	q.wantDropped(map[outcome.Outcome]int64{outcome.Deleted: 2, outcome.Rejected: 1})
+}
+
+func TestDeadLetterOfADeletedRecordCountsAsALoss(t *testing.T) {
+	q := startShareQueue(t, nil).initialize(1, -1)
+	q.createDeadLetterTopic()
+	q.configure("errors.deadletterqueue.copy.record.enable", "true")
+	q.produce(1, 1)
 	a := q.member("a")
 	a.want(a.waiting(), "0-1:1")
+	q.trim(kadm.NewClient(q.client()), 1)
 	a.ack(nil, 0, 1, ackReject)
-	q.awaitStoredStart(2)
-	logged := slices.ContainsFunc(q.LogLines(), func(l string) bool { return strings.Contains(l, "dlq.t does not exist") })
-	if dropped := q.ShareStats().DroppedDeadLetters; dropped != 2 || !logged {
-		t.Errorf("%d dead letters are counted as dropped; log: %q", dropped, q.LogLines())
+	q.awaitTraces("deleted", "dead_lettered rejected")
+	q.wantDropped(map[outcome.Outcome]int64{outcome.Deleted: 1})
+}
+
+func TestRefusedDeadLetterWaitsAndDoesNotHoldUpOthers(t *testing.T) {
+	incompressible := make([]byte, 3000)
+	rand.Read(incompressible)
+	for name, c := range map[string]struct {
+		config, value string
+		key           []byte
+	}{
+		"too large":                   {"max.message.bytes", "2000", []byte("key")},
+		"no key in a compacted topic": {"cleanup.policy", "compact", nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			q := startShareQueue(t, nil, "retention.consumed.groups", "g").initialize(1, -1)
+			q.configure("errors.deadletterqueue.copy.record.enable", "true")
+			q.createDeadLetterTopic(c.config, c.value)
+			q.produce(1)
+			refused := batch.NewBuilder()
+			refused.Add(time.Now().UnixMilli(), c.key, incompressible)
+			q.append(refused)
+			q.produce(2)
+			a := q.member("a")
+			a.want(a.waiting(), "0-3:1")
+			a.ack(nil, 0, 2, ackReject)
+			q.awaitTraces("dead_lettered rejected", "archiving", "dead_lettered rejected", "acquired")
+			a.ack(nil, 3, 3, ackReject)
+			q.awaitTraces("dead_lettered rejected", "archiving", "dead_lettered rejected", "dead_lettered rejected")
+			q.await("the cause is logged", func() bool { return q.hasLogged("the dead letter is refused") && q.hasLogged(" offset 1") })
+
+			q.alterDeadLetterTopic(c.config, nil)
+			q.awaitStoredStart(4)
+			if got := q.deadLetters(4); len(got) != 4 || !strings.Contains(got[3], string(incompressible)) {
+				t.Errorf("dead letters: %.40q", got)
+			}
+		})
 	}
 }
 
-func TestQueueKeepsARecordUntilItsDeadLetterIsComplete(t *testing.T) {
-	q := startShareQueue(t, nil, "retention.consumed.groups", "g").initialize(1, -1)
-	q.configure("errors.deadletterqueue.topic.name", deadLetterTopic, "errors.deadletterqueue.copy.record.enable", "true")
-	incompressible := make([]byte, 1000)
-	rand.Read(incompressible)
-	value := string(incompressible)
-	large := batch.NewBuilder()
-	large.Add(time.Now().UnixMilli(), nil, []byte(value))
-	q.append(large)
-	a := q.member("a")
-	a.want(a.waiting(), "0-0:1")
-	a.ack(nil, 0, 0, ackReject)
-	wantKept := func(reason string) {
-		t.Helper()
-		retries := q.ShareStats().DeadLetterRetries + 2 // one attempt may have begun earlier
-		q.await("the dead letter is retried or given up", func() bool { return q.ShareStats().DeadLetterRetries >= retries || q.storedStart() > 0 })
-		if q.storedStart() > 0 {
-			t.Fatalf("the record was finished although %s", reason)
+// rejectEverything starts a member of a group that copies whole records to its dead-letter topic.
+func (q *shareQueue) rejectEverything(group, letterTopic string, topics ...string) {
+	q.configureGroup(group, "share.auto.offset.reset", "earliest", "errors.deadletterqueue.topic.name", letterTopic,
+		"errors.deadletterqueue.copy.record.enable", "true", "errors.deadletterqueue.copy.headers.enable", "true")
+	member := q.client(kgo.ShareGroup(group), kgo.ConsumeTopics(topics...))
+	go func() {
+		for q.ctx.Err() == nil {
+			member.PollFetches(q.ctx).EachRecord(func(r *kgo.Record) { r.Ack(kgo.AckReject) })
 		}
-	}
-	wantKept("the dead-letter topic is missing")
-	q.createDeadLetterTopic("max.message.bytes", "600")
-	wantKept("it is too large for the dead-letter topic")
+	}()
+}
 
-	q.admin.Do(&kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: deadLetterTopic,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "max.message.bytes", Op: kmsg.IncrementalAlterConfigOpDelete}},
-	}}})
-	q.awaitStoredStart(1)
-	if got := q.deadLetters(1); len(got) != 1 || !strings.Contains(got[0], value) {
-		t.Errorf("dead letters: %q", got)
+func TestGroupThatReadsItsOwnDeadLettersWritesOnlyOne(t *testing.T) {
+	q := startShareQueue(t, nil)
+	q.createDeadLetterTopic()
+	q.produce(1)
+	q.rejectEverything("g", deadLetterTopic, "t", deadLetterTopic)
+	q.await("the dead letter is given up", func() bool { return q.hasLogged("partition=dlq.t-0 offsets=0 records=1 reason=dead_letter_loop") })
+	if n := q.ShareStats().DeadLetters; n != 1 {
+		t.Errorf("%d dead letters are written", n)
+	}
+}
+
+func TestDeadLettersDoNotCycleBetweenTwoGroups(t *testing.T) {
+	q := startShareQueue(t, nil)
+	q.createDeadLetterTopic()
+	q.admin.CreateTopic("dlq.other", 1, "errors.deadletterqueue.group.enable", "true")
+	q.produce(1)
+	q.rejectEverything("g", deadLetterTopic, "t", "dlq.other")
+	q.rejectEverything("h", "dlq.other", deadLetterTopic)
+	q.await("the dead letter is given up", func() bool { return q.hasLogged("partition=dlq.other-0 offsets=0 records=1 reason=dead_letter_loop") })
+	want := "0=0 own:0 .topic:dlq.t .partition:0 .offset:0 .group:h .delivery.count:1 .message:Offset rejected by client. .earlier.topics:t"
+	if got := q.deadLettersIn("dlq.other", 1); !slices.Equal(got, []string{want}) || q.ShareStats().DeadLetters != 2 {
+		t.Errorf("the last of %d dead letters is %q", q.ShareStats().DeadLetters, got)
 	}
 }

@@ -91,7 +91,12 @@ func (q *shareQueue) await(what string, done func() bool) {
 // configure sets configs of the group. Its arguments alternate keys and values.
 func (q *shareQueue) configure(pairs ...string) {
 	q.t.Helper()
-	r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "g"}
+	q.configureGroup("g", pairs...)
+}
+
+func (q *shareQueue) configureGroup(group string, pairs ...string) {
+	q.t.Helper()
+	r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group}
 	for pair := range slices.Chunk(pairs, 2) {
 		r.Configs = append(r.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: pair[0], Value: &pair[1]})
 	}

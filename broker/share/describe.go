@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"millrace/broker/share/outcome"
 	"millrace/broker/share/sharestate"
 	"millrace/broker/share/window"
 	"millrace/replication"
@@ -18,11 +19,14 @@ var ErrNoState = errors.New("the share group has no state for the partition")
 
 // RecordStatus is the state of one record in one share group.
 type RecordStatus struct {
-	// State is undelivered, available, acquired, backoff, archiving or finished. A group does not remember how a record
-	// was finished: accepted, given up, or passed over.
+	// State is undelivered, available, acquired, backoff, archiving or finished.
 	State      string
 	Deliveries int16     // 0 if the record is finished
 	Until      time.Time // the end of the lock or the back-off
+	Obstacle   error     // why the dead letters of an archiving record's partition wait, or nil
+	// Outcome says how a finished record was finished, if Certainty is outcome.Known.
+	Outcome   outcome.Range
+	Certainty outcome.Certainty
 }
 
 var stateNames = [...]string{
@@ -35,15 +39,13 @@ var stateNames = [...]string{
 func (s *Service) Describe(ctx context.Context, group string, replica *replication.Partition, offset int64, priority int) (RecordStatus, error) {
 	id := election.PartitionID{Topic: replica.TopicID, Index: replica.Index}
 	var status RecordStatus
-	lookup := func(w *window.Set) {
-		var state window.State
-		state, status.Deliveries, status.Until = w.Lookup(offset, priority)
-		status.State = stateNames[state]
-		if state == window.Available && status.Deliveries == 0 {
-			status.State = "undelivered"
-		}
-	}
-	if p := s.loaded(group, id); p != nil && p.update(lookup) {
+	p := s.loaded(group, id)
+	if p != nil && p.update(func(w *window.Set) {
+		p.bound() // finishes the records that have been deleted
+		p.collectOutcomes()
+		status = statusOf(w, p.outcomes.all, offset, priority, offset < replica.LogStartOffset())
+		_, status.Obstacle = p.letters.waiting()
+	}) {
 		return status, nil
 	}
 	type result struct {
@@ -63,9 +65,31 @@ func (s *Service) Describe(ctx context.Context, group string, replica *replicati
 		case r.refusal != nil:
 			return status, r.refusal
 		}
-		lookup(window.RestoreSet(storedWindows(r.state, false, 0)))
-		return status, nil
+		w, logStart := window.RestoreSet(storedWindows(r.state, false, 0)), replica.LogStartOffset()
+		outcomes := newOutcomeState(r.state.Outcomes, w.End()).all
+		w.SkipBelow(logStart) // as the next load will
+		if j := w.TakeOutcomes(); j != nil {
+			outcomes = outcomes.Merge(&j.History)
+		}
+		return statusOf(w, outcomes, offset, priority, offset < logStart), nil
 	}
+}
+
+// statusOf looks a record up. The priority of a deleted record is unknown, but only its own level can have delivered it.
+func statusOf(w *window.Set, outcomes *outcome.History, offset int64, priority int, deleted bool) (status RecordStatus) {
+	var state window.State
+	state, status.Deliveries, status.Until = w.Lookup(offset, priority)
+	for level := 0; deleted && state == window.Archived && level < window.Levels; level++ {
+		state, status.Deliveries, status.Until = w.Lookup(offset, level)
+	}
+	status.State = stateNames[state]
+	if state == window.Available && status.Deliveries == 0 {
+		status.State = "undelivered"
+	}
+	if state == window.Archived {
+		status.Outcome, status.Certainty = outcomes.Lookup(offset)
+	}
+	return status
 }
 
 func (s *Service) loaded(group string, id election.PartitionID) *partition {

@@ -25,7 +25,8 @@
 // write. Nothing is rolled back: if a write fails, the share partition is closed.
 //
 // A record that is given up is stored as archiving, then copied by package deadletter, and then stored as archived. A
-// new leader writes the dead letters of the archiving records again.
+// new leader writes the dead letters of the archiving records again (deadletters.go). Every record that is finished without
+// being accepted gets an outcome, which is stored with the finish. Those that lose a record are logged (outcomes.go).
 //
 // # Sessions
 //

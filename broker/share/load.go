@@ -49,6 +49,7 @@ func (p *partition) restore(state sharestate.State) {
 		return
 	}
 	p.windows, p.store.stateEpoch, p.store.start = w, state.StateEpoch, state.StartOffset
+	p.outcomes = newOutcomeState(state.Outcomes, w.End())
 	p.configure()
 	if p.phase == closed {
 		return

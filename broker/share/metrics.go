@@ -1,6 +1,9 @@
 package share
 
-import "millrace/broker/metrics"
+import (
+	"millrace/broker/metrics"
+	"millrace/broker/share/outcome"
+)
 
 // Metrics returns the metrics of share sessions and share partitions.
 func (s *Service) Metrics() []metrics.Metric { return metrics.OncePerScrape(s.Stats, metricRows) }
@@ -32,7 +35,25 @@ func metricRows(read func() Stats) []metrics.Metric {
 		row("partition_writes_total", "Writes that share partitions sent to their coordinator.", metrics.Counter, func(s Stats) int64 { return s.Writes }),
 		row("partition_failures_total", "Share partitions closed because their coordinator fenced them or failed.", metrics.Counter, func(s Stats) int64 { return s.StoreFailures }),
 		row("dead_letters_total", "Dead letters written.", metrics.Counter, func(s Stats) int64 { return s.DeadLetters }),
-		row("dropped_dead_letters_total", "Dead letters dropped because their topic is missing or must not be used.", metrics.Counter, func(s Stats) int64 { return s.DroppedDeadLetters }),
+		droppedRow("given_up_records_total", "Records that share groups have lost without accepting them and without a complete dead letter.", read, outcome.Outcome.Lost),
+		droppedRow("discarded_records_total", "Records that share groups have dropped on purpose, without a dead letter.", read, outcome.Outcome.Discarded),
+		row("waiting_dead_letters", "Records whose dead letters cannot be written at present.", metrics.Gauge, func(s Stats) int64 { return s.WaitingLetters }),
+		row("dead_letter_wait_seconds", "The longest time for which a share partition has been unable to write a dead letter.", metrics.Gauge, func(s Stats) int64 { return s.LetterWaitMs / 1000 }),
 		row("dead_letter_retries_total", "Attempts to write dead letters that failed and were repeated.", metrics.Counter, func(s Stats) int64 { return s.DeadLetterRetries }),
 	}
+}
+
+// droppedRow returns a counter with a series for each name of the selected outcomes, also if it is zero.
+func droppedRow(name, help string, read func() Stats, selected func(outcome.Outcome) bool) metrics.Metric {
+	return metrics.Metric{Name: "share_" + name, Help: help, Kind: metrics.Counter, Labels: []string{"reason"}, Read: func(emit func(float64, ...string)) {
+		dropped, byName := read().Dropped, map[string]int64{}
+		for o := range outcome.Count {
+			if selected(o) {
+				byName[o.String()] += dropped[o]
+			}
+		}
+		for reason, n := range byName {
+			emit(float64(n), reason)
+		}
+	}}
 }

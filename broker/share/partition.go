@@ -54,6 +54,8 @@ type partition struct {
 	expiry   *time.Timer
 	expiryAt time.Time // when expiry fires, or zero
 	store    storeState
+	letters  letterState
+	outcomes outcomeState
 }
 
 // readPlan is how the log is read. What was read under an earlier plan is discarded.
@@ -153,7 +155,7 @@ func (p *partition) startPendingWork() {
 	p.armExpiry()
 	p.wakeWaiter()
 	timed := p.windows.Count(window.Acquired) + p.windows.Count(window.BackingOff) // their times are not stored
-	if p.phase == active && p.store.idle() && timed == 0 && p.s.remove(p, true) {
+	if p.phase == active && p.store.idle() && !p.letters.copying && timed == 0 && p.s.remove(p, true) {
 		p.closeLocked(kerr.NotLeaderForPartition)
 	}
 }
@@ -164,7 +166,7 @@ func (p *partition) charge() bool {
 	if p.phase == closed {
 		return false
 	}
-	size := partitionBytes + p.windows.Bytes()/windowStepBytes*windowStepBytes
+	size := partitionBytes + (p.windows.Bytes()+p.outcomes.all.RangeBytes())/windowStepBytes*windowStepBytes
 	if size <= p.held.Amount {
 		p.s.bytes.Set(&p.held, fair.Holding{User: p.held.User, Amount: size})
 		return true

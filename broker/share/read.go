@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"millrace/broker/share/outcome"
 	"millrace/broker/share/window"
 	"millrace/replication"
 	"millrace/segment"
@@ -159,6 +160,9 @@ func offer(w *window.Window, f *fetch, offset int64, batches []batchHeader) (del
 			deliveries = w.Acquire(deliveries, &f.want, b.First, b.Last, now)
 		} else {
 			w.Skip(b.First, b.Last)
+			if !b.Control { // nobody traces a marker, and each transaction has one
+				w.Note(outcome.Range{First: b.First, Last: b.Last, Outcome: outcome.PassedOver})
+			}
 		}
 		if f.want.Records > before {
 			if bytes == 0 {

@@ -12,6 +12,7 @@ import (
 
 	"millrace/broker/decompress"
 	"millrace/broker/meta"
+	"millrace/broker/share/outcome"
 	"millrace/broker/share/sharestate"
 	"millrace/broker/share/window"
 	"millrace/net/fair"
@@ -38,10 +39,10 @@ type Store interface {
 
 // DeadLetters is implemented by deadletter.Writer.
 type DeadLetters interface {
-	// Write returns nil when each record in ranges has a committed dead letter, or its dead letter has been dropped. It
-	// fails only if ctx ends first. It may modify ranges.
-	Write(ctx context.Context, user fair.User, group string, source *replication.Partition, ranges []window.Stored) error
-	Counts() (written, dropped, retries int64)
+	// Write returns nil when it has reported each record as finished. It fails only if ctx ends first. See deadletter.Report.
+	Write(ctx context.Context, user fair.User, group string, source *replication.Partition, ranges []window.Stored,
+		report func(finished []outcome.Range, obstacle error) (further []window.Stored)) error
+	Counts() (written, retries int64)
 }
 
 // CopyBudget bounds the memory of copied batches that have not been sent. It is implemented by data.CopyBudget.
@@ -87,6 +88,9 @@ type Service struct {
 	scans *fair.Semaphore
 	// searches bounds the share partitions that look for their start offset by time. Each holds a batch of its log.
 	searches *fair.Semaphore
+
+	losses  recentLosses
+	waitLog fair.LogLimit[string]
 
 	mu        sync.Mutex
 	groups    map[string]*group

@@ -3,6 +3,7 @@ package share
 import (
 	"sync/atomic"
 
+	"millrace/broker/share/outcome"
 	"millrace/broker/share/window"
 )
 
@@ -12,6 +13,7 @@ type counters struct {
 	acknowledged                                [window.Renew + 1]atomic.Int64
 	loads, writes, storeFailures                atomic.Int64
 	decoded, filtered, pastTTL, mixedResponses  atomic.Int64
+	dropped                                     [outcome.Count]atomic.Int64
 	refusedSessions, waiting                    atomic.Int64
 }
 
@@ -22,11 +24,15 @@ type Stats struct {
 	Locked, BackingOff, Archiving int64
 	// FullWindows counts the share partitions that are at their limit of unfinished records.
 	FullWindows int64
+	// WaitingLetters counts the archiving records whose dead letters cannot be written, and LetterWaitMs is the longest such wait.
+	WaitingLetters, LetterWaitMs int64
 
 	// These count records from the start of the process.
 	Acquired, Accepted, Released, Rejected, Renewed, Expired int64
-	DeadLetters, DroppedDeadLetters                          int64
+	DeadLetters                                              int64
 	Decoded, Filtered, PastTTL                               int64
+	// Dropped counts the records that were neither accepted nor kept as dead letters.
+	Dropped [outcome.Count]int64
 	// These count bytes or events from the start of the process.
 	FetchedBytes, FailedAcks, RefusedSessions, Loads, Writes, StoreFailures, DeadLetterRetries, MixedResponses int64
 }
@@ -42,7 +48,10 @@ func (s *Service) Stats() Stats {
 		Decoded: c.decoded.Load(), Filtered: c.filtered.Load(), PastTTL: c.pastTTL.Load(), MixedResponses: c.mixedResponses.Load(),
 		Loads: c.loads.Load(), Writes: c.writes.Load(), StoreFailures: c.storeFailures.Load(),
 	}
-	st.DeadLetters, st.DroppedDeadLetters, st.DeadLetterRetries = s.opts.DeadLetters.Counts()
+	st.DeadLetters, st.DeadLetterRetries = s.opts.DeadLetters.Counts()
+	for o := range st.Dropped {
+		st.Dropped[o] = c.dropped[o].Load()
+	}
 	for _, p := range s.allPartitions() {
 		st.Partitions++
 		p.mu.Lock()
@@ -50,6 +59,10 @@ func (s *Service) Stats() Stats {
 			st.Locked += w.Count(window.Acquired)
 			st.BackingOff += w.Count(window.BackingOff)
 			st.Archiving += w.Count(window.Archiving)
+			if waited, obstacle := p.letters.waiting(); obstacle != nil {
+				st.WaitingLetters += w.Count(window.Archiving)
+				st.LetterWaitMs = max(st.LetterWaitMs, waited.Milliseconds())
+			}
 			if w.Full() {
 				st.FullWindows++
 			}

@@ -3,14 +3,13 @@ package share
 import (
 	"context"
 	"log/slog"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/share/window"
 )
 
-// storeState is a share partition's progress in storing its window and its dead letters.
+// storeState is a share partition's progress in storing its window.
 type storeState struct {
 	stateEpoch int32
 	start      int64 // the start offset that the coordinator has confirmed
@@ -18,12 +17,9 @@ type storeState struct {
 	// These channels are closed when a write has succeeded. writing belongs to the write in flight. next belongs to the
 	// write after it, and is nil unless a request waits for that.
 	writing, next chan struct{}
-
-	deadLetters []window.Stored // stored as archiving, and not yet passed to the writer
-	copying     bool            // a goroutine is writing dead letters
 }
 
-func (s *storeState) idle() bool { return s.writing == nil && !s.copying }
+func (s *storeState) idle() bool { return s.writing == nil }
 
 // stored returns a channel that is closed when the window's present state is durable, or nil if it is already. The
 // channel is never closed if the partition is closed first. partition.mu must be held.
@@ -49,6 +45,7 @@ func (p *partition) startWrite() {
 	updates := p.windows.TakeUpdates()
 	state := stateChange(updates)
 	state.StateEpoch, state.LeaderEpoch = p.store.stateEpoch, p.leaderEpoch
+	state.Outcomes = p.takeOutcomes()
 	p.s.counters.writes.Add(1)
 	p.s.opts.Store.Write(p.key, state, func(refusal *kerr.Error) {
 		if refusal != nil {
@@ -96,28 +93,4 @@ func (p *partition) storeFailed(operation string, refusal *kerr.Error) {
 	p.s.opts.Logger.Log(context.Background(), level, "closed share partition; its unacknowledged records will be delivered again",
 		"group", p.key.Group, "partition", p.replica, "operation", operation, "err", refusal.Message)
 	p.close(cause)
-}
-
-// queueDeadLetters starts to write the dead letters of records that are stored as archiving. partition.mu must be held.
-func (p *partition) queueDeadLetters(ranges []window.Stored) {
-	p.store.deadLetters = append(p.store.deadLetters, ranges...)
-	if p.store.copying || len(p.store.deadLetters) == 0 {
-		return
-	}
-	ranges, p.store.deadLetters, p.store.copying = p.store.deadLetters, nil, true
-	go p.writeDeadLetters(ranges)
-}
-
-func (p *partition) writeDeadLetters(ranges []window.Stored) {
-	sortRanges(ranges)
-	if p.s.opts.DeadLetters.Write(p.life, p.user, p.key.Group, p.replica, slices.Clone(ranges)) != nil {
-		return // the partition is closed
-	}
-	p.update(func(w *window.Set) {
-		for _, r := range ranges {
-			w.Archive(r.First, r.Last)
-		}
-		p.store.copying = false
-		p.queueDeadLetters(nil)
-	})
 }

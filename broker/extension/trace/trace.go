@@ -118,8 +118,14 @@ const (
 	Acquired     = "acquired"
 	Backoff      = "backoff"   // it waits for a retry
 	Archiving    = "archiving" // its dead letter is being written
-	Finished     = "finished"  // accepted, given up or passed over; the group does not store which
-	Filtered     = "filtered"  // the group's current share.filter does not match
+	Accepted     = "accepted"
+	GivenUp      = "given_up" // without a dead letter that has its content
+	Deleted      = "deleted"  // before the group had finished it
+	TimedOut     = "expired"
+	Purged       = "purged"
+	PassedOver   = "passed_over" // the offset held nothing for consumers
+	Finished     = "finished"    // the group no longer knows how
+	Filtered     = "filtered"    // by share.filter
 	DeadLettered = "dead_lettered"
 )
 
@@ -128,6 +134,8 @@ type GroupState struct {
 	Group string `json:"group"`
 	Type  string `json:"type"`
 	State string `json:"state"`
+	// Reason is rejected, delivery_limit, dead_letter_loop, unreadable or expired, for GivenUp and DeadLettered.
+	Reason string `json:"reason,omitempty"`
 	// Position is the committed offset, or the start offset of a share group.
 	Position   *int64 `json:"position,omitempty"`
 	Deliveries int    `json:"delivery_count,omitempty"`

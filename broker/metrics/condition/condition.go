@@ -57,6 +57,8 @@ const (
 	TransactionNotEnded Kind = "transaction-not-ended"
 	CoordinatorDown     Kind = "coordinator-unavailable"
 	DelayOverdue        Kind = "delay-overdue"
+	RecordsGivenUp      Kind = "records-given-up"
+	DeadLettersWaiting  Kind = "dead-letters-waiting"
 	NoSpareReplica      Kind = "no-spare-replica" // the Subject is the topic
 	MovesWaiting        Kind = "moves-waiting"
 )

@@ -14,6 +14,7 @@ import (
 	"millrace/broker/queue/lookup/describe"
 	"millrace/broker/queue/lookup/keyindex"
 	"millrace/broker/share"
+	"millrace/broker/share/outcome"
 	"millrace/net/server"
 	"millrace/segment/batch"
 )
@@ -102,16 +103,54 @@ func (s *Service) shareState(ctx context.Context, src *source, group string, off
 	if !status.Until.IsZero() {
 		g.UntilMs = status.Until.UnixMilli()
 	}
+	if g.State == trace.Finished {
+		g.State, g.Reason, g.Note = describeOutcome(status.Outcome, status.Certainty)
+	} else if g.State == trace.Archiving && status.Obstacle != nil {
+		g.Note = "it waits: " + status.Obstacle.Error()
+	}
 	cfg := &s.opts.Image().GroupConfig(group).Share
 	if r.Filtered[group] && (g.State == trace.Undelivered || g.State == trace.Finished) {
-		g.State = trace.Filtered
+		g.State, g.Note = trace.Filtered, ""
 	}
 	switch {
 	case cfg.DeadLetterTopic == "":
 	case s.opts.Authorizer.Permits(src.client, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, cfg.DeadLetterTopic):
 		g.DeadLetterTopic = cfg.DeadLetterTopic
-	case g.State == trace.Finished:
+	case g.State == trace.Finished && status.Certainty == outcome.Unknown:
 		g.Note = "unknown whether it was dead-lettered: no permission for the group's dead-letter topic"
 	}
 	return g
+}
+
+// describeOutcome returns the fields of a trace.GroupState for a finished record.
+func describeOutcome(r outcome.Range, certainty outcome.Certainty) (state, reason, note string) {
+	switch {
+	case certainty == outcome.Unknown:
+		return trace.Finished, "", ""
+	case certainty == outcome.NotGivenUp:
+		return trace.Finished, "", "it was not given up, but may have expired or been purged or passed over"
+	case r.Kept():
+		return trace.DeadLettered, r.Outcome.String(), ""
+	case r.DeadLetter:
+		note = "its dead letter lacks the record's content"
+	}
+	switch r.Outcome {
+	case outcome.Accepted:
+		state = trace.Accepted
+	case outcome.Deleted:
+		state = trace.Deleted
+	case outcome.DeletedOrAccepted:
+		state, note = trace.Deleted, "it may have been accepted before, if it had a higher priority than the records that were waiting"
+	case outcome.Expired:
+		state = trace.TimedOut
+	case outcome.Purged:
+		state = trace.Purged
+	case outcome.Filtered:
+		state = trace.Filtered
+	case outcome.PassedOver:
+		state = trace.PassedOver
+	default:
+		state, reason = trace.GivenUp, r.Outcome.String()
+	}
+	return state, reason, note
 }

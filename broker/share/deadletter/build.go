@@ -10,6 +10,7 @@ import (
 
 	"millrace/broker/decompress"
 	"millrace/broker/queue/header"
+	"millrace/broker/share/outcome"
 	"millrace/broker/share/window"
 	"millrace/segment"
 	"millrace/segment/batch"
@@ -37,56 +38,77 @@ var messages = [...]string{
 // errStop ends a read of the source early.
 var errStop = errors.New("stop reading")
 
-// oversized says what happens to a record that does not fit into a batch of the dead-letter topic. Its producer may have
-// compressed it.
-type oversized uint8
-
-const (
-	compressAlone oversized = iota
-	omitContent
-)
-
 // builder makes one batch of dead letters, for the first records of a job.
 type builder struct {
 	*batch.Builder
-	job         *job
-	maxBytes    int
-	oversized   oversized
-	copyHeaders bool
-	nowMs       int64
+	job      *job
+	target   string // the dead-letter topic
+	maxBytes int
+	nowMs    int64
 
-	ranges []window.Stored // ranges[0] contains next
-	next   int64           // the offset of the next dead letter
-	full   bool            // the batch is complete
-	err    error           // why the first dead letter cannot be made
-	record batch.Record    // the next dead letter; its headers stay encoded, because a record can have millions
-	slot   decompress.Slot
+	copyRecord, copyHeaders bool
+	// chained means that the source is a dead-letter topic too. Only such topics can form a cycle.
+	chained bool
+
+	ranges   []window.Stored // ranges[0] contains next
+	next     int64           // the offset of the next dead letter
+	full     bool            // the batch is complete
+	records  int64           // those before next, some of which may have no dead letter
+	finished []outcome.Range // their outcomes once the batch is written
+	record   batch.Record    // the next dead letter; its headers stay encoded, because a record can have millions
+	slot     decompress.Slot
 }
 
-// build returns a batch of at least one dead letter. Only a compressed batch can exceed maxBytes.
-func (j *job) build(maxBytes int, o oversized) (batch.Batch, error) {
-	cfg := &j.opts.Image().GroupConfig(j.group).Share
-	b := &builder{
-		Builder: batch.NewBuilder(), job: j, maxBytes: maxBytes, oversized: o, copyHeaders: cfg.DeadLetterCopyHeaders,
-		nowMs: j.opts.Now().UnixMilli(), ranges: j.ranges, next: j.ranges[0].First, slot: j.opts.Slots.ForNode(context.Background()),
+func (j *job) newBuilder(target string, maxBytes int) *builder {
+	im := j.opts.Image()
+	cfg, source := &im.GroupConfig(j.group).Share, im.TopicByID(j.source.TopicID)
+	return &builder{
+		job: j, target: target, maxBytes: maxBytes, ranges: j.ranges, next: j.ranges[0].First,
+		copyRecord: cfg.DeadLetterCopyRecord, copyHeaders: cfg.DeadLetterCopyHeaders, chained: source != nil && source.Config.DeadLetterEnabled,
 	}
+}
+
+func (b *builder) readsSource() bool { return b.copyRecord || b.copyHeaders || b.chained }
+
+// largestBatch returns the memory to reserve before the batch is built.
+func (b *builder) largestBatch() int {
+	if b.readsSource() {
+		return max(b.maxBytes, 2*targetBatchBytes)
+	}
+	return targetBatchBytes
+}
+
+// build returns a batch for at least one record, or nil if its records get no dead letters. Only a batch of one dead letter
+// can exceed maxBytes.
+func (b *builder) build() (batch.Batch, error) {
+	opts := &b.job.opts
+	b.Builder, b.nowMs, b.slot = batch.NewBuilder(), opts.Now().UnixMilli(), opts.Slots.ForNode(context.Background())
 	defer b.slot.Release()
 	for !b.full {
-		if !cfg.DeadLetterCopyRecord && !cfg.DeadLetterCopyHeaders {
-			b.add(nil)
-		} else if err := b.copyFromSource(cfg.DeadLetterCopyRecord); err != nil {
-			return nil, err
+		if !b.readsSource() {
+			b.add(&batch.Record{}, b.ranges[0].Cause.Outcome(), "")
+			continue
+		}
+		err := b.copyFromSource()
+		switch {
+		case err == nil:
+		case b.records > 0: // the next batch meets the error again
+			b.full = true
+		case errors.Is(err, decompress.ErrNodeTooSmall):
+			return nil, fmt.Errorf("%w: read offset %d: %w", errRefused, b.next, err)
+		default:
+			return nil, fmt.Errorf("read offset %d for its dead letter: %w", b.next, err)
 		}
 	}
-	if b.err != nil {
-		return nil, b.err
+	if b.Len() == 0 {
+		return nil, nil
 	}
 	return b.Build(nil)
 }
 
 // copyFromSource adds dead letters from consecutive batches of the source. A record that is gone or cannot be read any
 // more gets a dead letter without its content.
-func (b *builder) copyFromSource(keyAndValue bool) error {
+func (b *builder) copyFromSource() error {
 	from, source := b.next, b.job.source
 	committed := source.HighWatermark()
 	if committed <= from && from < source.LogEndOffset() {
@@ -101,13 +123,9 @@ func (b *builder) copyFromSource(keyAndValue bool) error {
 		}
 		err := b.slot.ForEach(in, func(r *batch.Record) error {
 			offset := in.BaseOffset() + int64(r.OffsetDelta)
-			b.addMissing(offset)
+			b.addMissing(offset, outcome.Deleted)
 			if !b.full && offset == b.next {
-				content := *r
-				if !keyAndValue {
-					content.Key, content.Value = nil, nil
-				}
-				b.add(&content)
+				b.addCopy(r)
 			}
 			return nil
 		})
@@ -116,58 +134,72 @@ func (b *builder) copyFromSource(keyAndValue bool) error {
 		}
 		if err != nil {
 			b.job.opts.Logger.Warn("failed to decode records for their dead letters", "partition", source, "offset", in.BaseOffset(), "err", err)
+			b.addMissing(in.NextOffset(), outcome.Unreadable)
 		}
-		b.addMissing(in.NextOffset())
+		b.addMissing(in.NextOffset(), outcome.Deleted)
 		return nil
 	})
 	lost := errors.Is(err, segment.ErrOffsetOutOfRange) || errors.Is(err, segment.ErrCorrupt) && len(source.State().Replicas) == 1
 	if err != nil && err != errStop && !lost {
 		return err
 	}
-	if !b.full && b.next == from {
-		b.add(nil)
+	if b.next == from && errors.Is(err, segment.ErrCorrupt) {
+		b.addMissing(from+1, outcome.Unreadable)
+	} else if b.next == from {
+		b.addMissing(from+1, outcome.Deleted)
 	}
 	return nil
 }
 
-// addMissing adds the dead letters for the offsets below end, which the source does not have.
-func (b *builder) addMissing(end int64) {
+// addMissing adds the dead letters for the offsets below end, which the source cannot supply. A lost dead letter gets none,
+// because its path is unknown.
+func (b *builder) addMissing(end int64, why outcome.Outcome) {
 	for !b.full && b.next < end {
-		b.add(nil)
+		if b.chained {
+			b.step(why, false)
+		} else {
+			b.add(&batch.Record{}, why, "")
+		}
 	}
 }
 
-// add adds the dead letter for the next offset, or marks the batch as full. content may be nil.
-func (b *builder) add(content *batch.Record) {
+// addCopy adds the dead letter for the record at the next offset, unless that would close a cycle.
+func (b *builder) addCopy(content *batch.Record) {
+	path, ok := "", true
+	if b.chained {
+		path, ok = pathOf(content, b.target)
+	}
+	if ok {
+		b.add(content, b.ranges[0].Cause.Outcome(), path)
+	} else {
+		b.step(outcome.Loop, false)
+	}
+}
+
+// add adds the dead letter for the next offset, or marks the batch as full.
+func (b *builder) add(content *batch.Record, o outcome.Outcome, path string) {
 	r := &b.record
 	*r = batch.Record{RawHeaders: r.RawHeaders[:0]}
-	if content != nil {
+	if b.copyRecord {
 		r.Key, r.Value = content.Key, content.Value
-		if b.copyHeaders {
-			b.appendOwnHeaders(content)
-		}
 	}
-	b.appendErrorHeaders()
+	if b.copyHeaders {
+		b.appendOwnHeaders(content)
+	}
+	b.appendErrorHeaders(path)
 	size := max(b.Size(), batch.HeaderSize) + recordOverhead + len(r.Key) + len(r.Value) + len(r.RawHeaders)
 	if size > targetBatchBytes {
 		b.slot.Keep() // the copy is in memory until the batch has been built
 	}
-	switch {
-	case b.Len() > 0 && size > min(b.maxBytes, targetBatchBytes):
+	if b.Len() > 0 && size > min(b.maxBytes, targetBatchBytes) {
 		b.full = true
-	case size > b.maxBytes && content != nil && b.oversized == compressAlone:
-		b.AddRecord(b.nowMs, r)
-		b.Codec, b.full = batch.Zstd, true
-	case size > b.maxBytes && content != nil && !b.job.mayDrop():
-		b.full, b.err = true, fmt.Errorf("the dead letter of offset %d has %d bytes, and the limit is %d", b.next, size, b.maxBytes)
-	case size > b.maxBytes && content != nil:
-		b.job.opts.Logger.Warn("record is too large for the dead-letter topic; its dead letter has no content",
-			"group", b.job.group, "partition", b.job.source, "offset", b.next, "bytes", size)
-		b.add(nil)
-	default:
-		b.AddRecord(b.nowMs, r)
-		b.step()
+		return
 	}
+	if size > b.maxBytes { // its producer may have compressed it too
+		b.Codec, b.full = batch.Zstd, true
+	}
+	b.AddRecord(b.nowMs, r)
+	b.step(o, true)
 }
 
 // appendOwnHeaders copies the headers of a record. Renaming those of the queue features keeps them from delaying or
@@ -178,6 +210,9 @@ func (b *builder) appendOwnHeaders(content *batch.Record) {
 	r.RawHeaders = slices.Grow(r.RawHeaders, len(content.RawHeaders)+errorHeaderBytes)
 	var renamed []byte
 	for key, value := range content.AllHeaders() {
+		if bytes.HasPrefix(key, []byte(errorPrefix)) {
+			continue
+		}
 		if bytes.HasPrefix(key, []byte(header.Prefix)) {
 			if _, valid := header.ParsePriority(value); string(key) != header.Priority || !valid {
 				renamed = append(append(renamed[:0], "__dlq."...), key...)
@@ -192,23 +227,29 @@ func (b *builder) appendOwnHeaders(content *batch.Record) {
 // errorHeaderBytes is enough for the usual result of appendErrorHeaders.
 const errorHeaderBytes = 1 << 10
 
-// appendErrorHeaders puts Kafka's headers after the record's own, because clients return the last header of a name.
-func (b *builder) appendErrorHeaders() {
+// appendErrorHeaders puts Kafka's headers after the record's own.
+func (b *builder) appendErrorHeaders(path string) {
 	add := func(key, value string) {
 		b.record.RawHeaders = batch.AppendHeader(b.record.RawHeaders, key, []byte(value))
 		b.record.HeaderCount++
 	}
 	r := b.ranges[0]
-	add("__dlq.errors.topic", b.job.source.Topic)
+	add(topicHeader, b.job.source.Topic)
 	add("__dlq.errors.partition", strconv.Itoa(int(b.job.source.Index)))
 	add("__dlq.errors.offset", strconv.FormatInt(b.next, 10))
 	add("__dlq.errors.group", b.job.group)
 	add("__dlq.errors.delivery.count", strconv.Itoa(int(r.Deliveries)))
 	add("__dlq.errors.message", messages[r.Cause])
+	if path != "" {
+		add(pathHeader, path)
+	}
 }
 
-// step moves to the next offset of the job.
-func (b *builder) step() {
+// step notes the outcome of the next offset of the job, and moves past it.
+func (b *builder) step(o outcome.Outcome, deadLetter bool) {
+	b.finished = outcome.Append(b.finished, outcome.Range{First: b.next, Last: b.next, Outcome: o, DeadLetter: deadLetter})
+	b.records++
+	b.full = b.full || b.job.singly > 0
 	if b.next++; b.next <= b.ranges[0].Last {
 		return
 	}

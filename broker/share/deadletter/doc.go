@@ -1,14 +1,16 @@
 // Package deadletter copies the records that a share group has given up to its dead-letter topic (KIP-1191).
 //
-// A dead letter has Kafka's six __dlq.errors headers. Group configs add the key and value of the record, and its own
-// headers. It goes to the partition with the number of the source partition, modulo the partition count, by a Produce
-// request between brokers. A request whose outcome is unknown is repeated, so a dead letter is written at least once.
+// A dead letter has Kafka's six __dlq.errors headers, which replace any that the record had. Group configs add the key and
+// value of the record, and its own headers. It goes to the partition with the number of the source partition, modulo the
+// partition count, by a Produce request between brokers. A request whose outcome is unknown is repeated, so a dead letter
+// is written at least once.
 //
-// Failures that pass by themselves are retried without a limit. If the topic is missing or must not be used, the dead
-// letters are dropped as in Kafka, because the group would otherwise stop. The records stay in their own topic.
+// Every failure is retried without a limit, and the record stays unfinished meanwhile (job.go). A dead letter that the
+// topic refuses is set aside, so that it does not hold up the others. A record gets no dead letter only if
 //
-// A topic that names the group in retention.consumed.groups deletes finished records. Its dead letters are therefore
-// retried until they can be written with their content, or until the group has no dead-letter topic.
+//   - the group no longer has a dead-letter topic,
+//   - the record has been in that topic already (path.go), or
+//   - the source has deleted the record while its dead letter could not be written.
 //
 // A batch is built only when there is memory for it (memory.go). Users take turns, and a group and a user can each hold
 // only a part. No memory is held between two attempts.

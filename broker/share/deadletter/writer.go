@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -16,21 +14,11 @@ import (
 	"millrace/broker/data"
 	"millrace/broker/decompress"
 	"millrace/broker/meta"
-	"millrace/broker/share/window"
-	"millrace/net/fair"
-	"millrace/net/wait"
-	"millrace/replication"
 	"millrace/segment/batch"
 )
 
-// The backoff between the attempts doubles within these bounds.
-var backoff = wait.Backoff{First: 10 * time.Millisecond, Max: 2 * time.Second}
-
-// errUnusable means that retrying cannot help until an operator changes a config or creates the topic.
-var errUnusable = errors.New("the dead-letter topic cannot be used")
-
-// errTooLarge means that compression has not made a record fit into the dead-letter topic.
-var errTooLarge = errors.New("the compressed dead letter is too large")
+// errRefused means that a dead letter cannot be written until a config changes, although others can.
+var errRefused = errors.New("the dead letter is refused")
 
 // Options configures a Writer. All fields are required.
 type Options struct {
@@ -52,8 +40,8 @@ type Options struct {
 type Writer struct {
 	opts   Options
 	memory *memory
-	// Written and Dropped count dead letters, and Retries counts failed attempts.
-	Written, Dropped, Retries atomic.Int64
+	// Written counts dead letters, and Retries counts failed attempts.
+	Written, Retries atomic.Int64
 
 	confirming  chan struct{} // semaphore that guards confirmedAt
 	confirmedAt time.Time     // when the last successful call of AwaitCurrent began
@@ -89,187 +77,77 @@ func (w *Writer) awaitCurrent(ctx context.Context) error {
 }
 
 // Counts returns the current values of the counters.
-func (w *Writer) Counts() (written, dropped, retries int64) {
-	return w.Written.Load(), w.Dropped.Load(), w.Retries.Load()
-}
+func (w *Writer) Counts() (written, retries int64) { return w.Written.Load(), w.Retries.Load() }
 
-// Write returns nil when each record in ranges has a committed dead letter, or its dead letter has been dropped. It
-// fails only if ctx ends first. Write modifies ranges, and uses user's share of the memory.
-func (w *Writer) Write(ctx context.Context, user fair.User, group string, source *replication.Partition, ranges []window.Stored) error {
-	j := &job{Writer: w, user: user, group: group, source: source, ranges: ranges}
-	for failures := 0; len(j.ranges) > 0; {
-		err := j.writeBatch(ctx)
-		if errors.Is(err, errUnusable) && j.mayDrop() {
-			err = j.writeWithCurrentMetadata(ctx)
-		}
-		switch {
-		case err == nil:
-			failures = 0
-			continue
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case errors.Is(err, errUnusable) && j.mayDrop():
-			first, n := j.ranges[0].First, j.remaining()
-			w.Dropped.Add(n)
-			w.opts.Logger.Error("dropped dead letters", "group", group, "partition", source, "first_offset", first, "records", n, "err", err)
-			return nil
-		}
-		w.Retries.Add(1)
-		if backoff.Delay(failures) < backoff.Max && backoff.Delay(failures+1) == backoff.Max {
-			w.opts.Logger.Warn("failed to write dead letters; retrying", "group", group, "partition", source, "err", err)
-		}
-		wait.Sleep(ctx.Done(), backoff.Delay(failures))
-		failures++
-	}
-	return nil
-}
-
-// job is one call of Write.
-type job struct {
-	*Writer
-	user   fair.User
-	group  string
-	source *replication.Partition
-	ranges []window.Stored // the records that have no dead letter yet
-}
-
-// mayDrop reports whether a record may be finished without its dead letter or that letter's content. It may not if the
-// group wants dead letters and the source deletes the records that the group has finished.
-func (j *job) mayDrop() bool {
-	im := j.opts.Image()
-	source := im.TopicByID(j.source.TopicID)
-	return source == nil || !slices.Contains(source.Config.ConsumedGroups, j.group) || im.GroupConfig(j.group).Share.DeadLetterTopic == ""
-}
-
-func (j *job) remaining() (n int64) {
-	for _, r := range j.ranges {
-		n += r.Last - r.First + 1
-	}
-	return n
-}
-
-// advance removes the first n records from the job.
-func (j *job) advance(n int64) {
-	for left := n; left > 0; {
-		r := &j.ranges[0]
-		step := min(left, r.Last-r.First+1)
-		if r.First, left = r.First+step, left-step; r.First > r.Last {
-			j.ranges = j.ranges[1:]
-		}
-	}
-}
-
-// writeBatch writes one batch with the first dead letters of the job.
-func (j *job) writeBatch(ctx context.Context) error {
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	t, err := j.topic()
-	if err != nil {
-		return err
-	}
-	if err = j.writeTo(ctx, t, compressAlone); errors.Is(err, errTooLarge) {
-		err = j.writeTo(ctx, t, omitContent)
-	}
-	return err
-}
-
-// writeWithCurrentMetadata is the last attempt before records are dropped. The topic may have been created or repaired
-// without this broker knowing it yet.
-func (j *job) writeWithCurrentMetadata(ctx context.Context) error {
-	if err := j.awaitCurrent(ctx); err != nil {
-		return err
-	}
-	return j.writeBatch(ctx)
-}
-
-func (j *job) writeTo(ctx context.Context, t *meta.Topic, o oversized) error {
+// writeBatch writes one batch for the first records of the job, and returns their number. With errRefused, the refused
+// dead letter is among that many.
+func (j *job) writeBatch(ctx context.Context, t *meta.Topic) (records int64, err error) {
 	maxBytes := min(int(t.Config.MaxMessageBytes), maxBatchBytes)
-	reserved, err := j.memory.reserve(ctx, j.user, j.group, j.largestBatch(maxBytes))
+	b := j.newBuilder(t.Name, maxBytes)
+	reserved, err := j.memory.reserve(ctx, j.user, j.group, b.largestBatch())
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer reserved.shrink(0)
-	b, err := j.build(maxBytes, o)
+	letters, err := b.build()
 	if err != nil {
-		return err
+		return 0, err
 	}
-	reserved.shrink(max(len(b), minReservedBytes))
-	compressed := b.Codec() != batch.None
-	if compressed && len(b) > maxBytes {
-		return errTooLarge
+	finished, records := b.finished, b.records // so that the builder's buffers can be freed
+	reserved.shrink(max(len(letters), minReservedBytes))
+	if len(letters) > maxBytes {
+		return records, fmt.Errorf("%w: that of offset %d has %d bytes, and max.message.bytes of the dead-letter topic allows %d",
+			errRefused, j.ranges[0].First, len(letters), maxBytes)
 	}
-	err = j.produce(t, b)
-	if compressed && errors.Is(err, errUnusable) { // the topic has another codec, or limits the decompressed size
-		return errTooLarge
+	if letters != nil {
+		if err := j.produce(t, letters); err != nil {
+			return records, err
+		}
+		j.Written.Add(int64(letters.Count()))
 	}
-	if err != nil {
-		return err
-	}
-	j.Written.Add(int64(b.Count()))
-	j.advance(int64(b.Count()))
-	return nil
-}
-
-// largestBatch returns the memory to reserve before a batch is built.
-func (j *job) largestBatch(maxBytes int) int {
-	cfg := &j.opts.Image().GroupConfig(j.group).Share
-	if cfg.DeadLetterCopyRecord || cfg.DeadLetterCopyHeaders {
-		return max(maxBytes, 2*targetBatchBytes) // the source is read too
-	}
-	return targetBatchBytes
+	j.finished = append(j.finished, finished...)
+	return records, nil
 }
 
 // topic returns the group's dead-letter topic, and creates it if that is allowed.
 func (j *job) topic() (*meta.Topic, error) {
 	im := j.opts.Image()
-	name, prefix := im.GroupConfig(j.group).Share.DeadLetterTopic, im.Config.Groups.DeadLetterPrefix
-	t := im.Topic(name)
-	switch {
-	case name == "":
-		return nil, fmt.Errorf("%w: the group no longer has one", errUnusable)
-	case !strings.HasPrefix(name, prefix) || strings.HasPrefix(name, "__"):
-		return nil, fmt.Errorf("%w: the name %s must begin with %q and not with __", errUnusable, name, prefix)
-	case t == nil && im.Config.Groups.DeadLetterAutoCreate:
-		return j.create(name)
-	case t == nil:
-		return nil, fmt.Errorf("%w: %s does not exist", errUnusable, name)
-	case !t.Config.DeadLetterEnabled:
-		return nil, fmt.Errorf("%w: %s does not have %s=true", errUnusable, name, enableConfig)
+	cfg := &im.GroupConfig(j.group).Share
+	if fault := im.CheckDeadLetterTopic(cfg); fault != nil {
+		return nil, errors.New("the dead-letter topic " + fault.Reason)
 	}
-	return t, nil
+	if t := im.Topic(cfg.DeadLetterTopic); t != nil {
+		return t, nil
+	}
+	return j.create(cfg.DeadLetterTopic)
 }
-
-// enableConfig is the topic config that allows share groups to write to a topic.
-const enableConfig = "errors.deadletterqueue.group.enable"
 
 func (j *job) create(name string) (*meta.Topic, error) {
 	req := &kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{{
 		Topic: name, NumPartitions: -1, ReplicationFactor: -1,
-		Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: enableConfig, Value: kmsg.StringPtr("true")}},
+		Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: meta.DeadLetterEnableConfig, Value: kmsg.StringPtr("true")}},
 	}}}
 	code := j.opts.Forward(req).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode
-	switch {
-	case j.opts.Image().Topic(name) != nil:
+	if j.opts.Image().Topic(name) != nil {
 		return j.topic()
-	case code == kerr.InvalidTopicException.Code:
-		return nil, fmt.Errorf("%w: %s is not a valid name", errUnusable, name)
 	}
-	return nil, fmt.Errorf("create topic %s: error code %d", name, code)
+	return nil, fmt.Errorf("the dead-letter topic could not be created: error code %d", code)
 }
 
 // produce returns nil when b is committed in t. It waits for the call even if the job is cancelled, because the call holds b.
 func (j *job) produce(t *meta.Topic, b batch.Batch) error {
 	index := j.source.Index % int32(len(t.Partitions))
 	if t.Partitions[index].Leader < 0 {
-		return fmt.Errorf("produce to %s-%d: %w", t.Name, index, kerr.LeaderNotAvailable)
+		return fmt.Errorf("partition %d of the dead-letter topic has no leader", index)
 	}
-	err := data.ProduceTo(context.Background(), j.opts.Call, t, index, b)
-	switch err {
+	switch err := data.ProduceTo(context.Background(), j.opts.Call, t, index, b); err {
 	case nil:
 		return nil
 	case kerr.InvalidRecord, kerr.MessageTooLarge, kerr.RecordListTooLarge: // for example, no key in a compacted topic
-		err = fmt.Errorf("%w: %w", errUnusable, err)
+		return fmt.Errorf("%w: for offset %d, the dead-letter topic answers %w", errRefused, j.ranges[0].First, err)
+	case kerr.NotEnoughReplicas:
+		return fmt.Errorf("partition %d of the dead-letter topic is full or lacks in-sync replicas", index)
+	default:
+		return fmt.Errorf("write to partition %d of the dead-letter topic: %w", index, err)
 	}
-	return fmt.Errorf("produce to %s-%d: %w", t.Name, index, err)
 }

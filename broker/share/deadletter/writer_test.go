@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -14,9 +16,11 @@ import (
 
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
+	"millrace/broker/share/outcome"
 	"millrace/broker/share/window"
 	"millrace/net/fair"
 	"millrace/replication"
+	"millrace/segment/batch"
 )
 
 func TestDeadLettersAreDroppedOnlyOnCurrentMetadata(t *testing.T) {
@@ -29,9 +33,33 @@ func TestDeadLettersAreDroppedOnlyOnCurrentMetadata(t *testing.T) {
 		}
 		return nil
 	}})
-	err := w.Write(t.Context(), fair.Node, "g", &replication.Partition{}, []window.Stored{{First: 0, Last: 0}})
-	if err != nil || attempts != 3 || w.Dropped.Load() != 1 {
-		t.Errorf("dropped %d records after %d attempts to reach the controller: %v", w.Dropped.Load(), attempts, err)
+	j := &job{Writer: w, group: "g", source: &replication.Partition{}, ranges: []window.Stored{{Cause: window.Rejected}}}
+	for len(j.ranges) > 0 {
+		if err := j.attempt(t.Context()); (err == nil) != (attempts == 3) {
+			t.Fatalf("attempt %d to reach the controller: %v", attempts, err)
+		}
+	}
+	if !slices.Equal(j.finished, []outcome.Range{{Outcome: outcome.Rejected}}) {
+		t.Errorf("the outcomes are %+v", j.finished)
+	}
+}
+
+func TestPathEndsCyclesAndLongChains(t *testing.T) {
+	for _, c := range []struct {
+		earlier, last, want string
+		ok                  bool
+	}{
+		{"", "", "", true},
+		{"a,b", "c", "a,b,c", true},
+		{"a,dlq.x", "c", "", false},
+		{"a", "dlq.x", "", false},
+		{"a,b,c,d,e,f,g,h", "i", "", false},
+		{strings.Repeat("a", 3000), "b", "", false},
+	} {
+		headers := batch.AppendHeader(batch.AppendHeader(nil, pathHeader, []byte(c.earlier)), topicHeader, []byte(c.last))
+		if path, ok := pathOf(&batch.Record{HeaderCount: 2, RawHeaders: headers}, "dlq.x"); ok != c.ok || ok && path != c.want {
+			t.Errorf("after %.20q and %q: %.20q, %v", c.earlier, c.last, path, ok)
+		}
 	}
 }
 
@@ -58,7 +86,7 @@ func newUnavailableTopic(t *testing.T, stuckGroups int) *unavailableTopic {
 	changes := []meta.Change{set(meta.GroupResource, "ok", topicConfig, "dlq.ok")}
 	for name, id := range map[string]meta.ID{"dlq.stuck": stuck, "dlq.ok": {8}} {
 		changes = append(changes, &meta.TopicRecord{Name: name, ID: id},
-			&meta.PartitionRecord{TopicID: id, Replicas: replicas, ISR: replicas, Leader: 1}, set(meta.TopicResource, name, enableConfig, "true"))
+			&meta.PartitionRecord{TopicID: id, Replicas: replicas, ISR: replicas, Leader: 1}, set(meta.TopicResource, name, meta.DeadLetterEnableConfig, "true"))
 	}
 	for g := range stuckGroups {
 		changes = append(changes, set(meta.GroupResource, strconv.Itoa(g), topicConfig, "dlq.stuck"))
@@ -87,7 +115,8 @@ const recordsPerJob = 3000
 func (u *unavailableTopic) write(user, group string) {
 	ctx, cancel := context.WithTimeout(u.t.Context(), time.Minute)
 	defer cancel()
-	err := u.Write(ctx, fair.User{Name: user}, group, &replication.Partition{}, []window.Stored{{Last: recordsPerJob - 1}})
+	err := u.Write(ctx, fair.User{Name: user}, group, &replication.Partition{}, []window.Stored{{Last: recordsPerJob - 1}},
+		func([]outcome.Range, error) []window.Stored { return nil })
 	if err != nil {
 		u.t.Errorf("group %s: %v", group, err)
 	}

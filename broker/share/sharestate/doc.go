@@ -21,6 +21,11 @@
 // start offset of the share partition is the lowest of those. So a reader that ignores the field delivers records again,
 // and loses none. The levels are dropped when the start offset has passed everything that they say.
 //
+// # Outcomes
+//
+// Another tagged field says how records were finished if they were not accepted (outcomes.go). No delivery depends on it.
+// Initialize discards it, and ranges for which the owner's share of the memory has no room are not kept.
+//
 // # Memory
 //
 // A share partition uses the share of the user who owned its group when it was initialized (memory.go). A write that adds

@@ -26,8 +26,8 @@ func overLimit(err error) *refusal {
 
 // size returns the memory of a share partition with this state.
 func (s *State) size(k Key, owner fair.User) int64 {
-	return int64(partitionOverheadBytes + len(k.Group) + len(owner.Name) +
-		len(s.Levels)*int(unsafe.Sizeof(State{})) + max(s.batchCount(), smallBatches)*int(unsafe.Sizeof(Batch{})))
+	return s.Outcomes.RangeBytes() + int64(partitionOverheadBytes+len(k.Group)+len(owner.Name)+
+		len(s.Levels)*int(unsafe.Sizeof(State{}))+max(s.batchCount(), smallBatches)*int(unsafe.Sizeof(Batch{})))
 }
 
 // trim frees the memory of batches that have been removed.

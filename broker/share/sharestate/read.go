@@ -28,7 +28,7 @@ var readAPI = api{
 	results: func(resp kmsg.Response) (results []result) {
 		for _, t := range resp.(*kmsg.ReadShareGroupStateResponse).Topics {
 			for _, p := range t.Partitions {
-				s := State{StateEpoch: p.StateEpoch, StartOffset: p.StartOffset}
+				s := State{StateEpoch: p.StateEpoch, StartOffset: p.StartOffset, Outcomes: outcomesOf(&p.UnknownTags)}
 				for _, b := range p.StateBatches {
 					s.Batches = append(s.Batches, Batch{b.FirstOffset, b.LastOffset, DeliveryState(b.DeliveryState), b.DeliveryCount})
 				}
@@ -84,6 +84,7 @@ func (sh *shard) read(k Key, leaderEpoch int32, out *kmsg.ReadShareGroupStateRes
 		if err == nil {
 			out.StateEpoch, out.StartOffset = state.StateEpoch, state.StartOffset
 			setLevels(&out.UnknownTags, state.Levels)
+			setOutcomes(&out.UnknownTags, state.Outcomes)
 			for _, b := range state.Batches {
 				out.StateBatches = append(out.StateBatches, kmsg.ReadShareGroupStateResponseTopicPartitionStateBatch{
 					FirstOffset: b.FirstOffset, LastOffset: b.LastOffset, DeliveryState: int8(b.State), DeliveryCount: b.DeliveryCount,

@@ -23,6 +23,8 @@ const (
 	// ownerTag is Millrace's own too. In a snapshot and in the request that initializes, it names the user whose share of
 	// the memory the state uses.
 	ownerTag = 10001
+	// outcomesTag holds State.Outcomes, wherever levelsTag may occur.
+	outcomesTag = 10002
 )
 
 // batchBytes is the encoded size of a Batch.
@@ -76,6 +78,10 @@ func encodeRecord(recordType int16, k Key, v *value) coordinator.Record {
 		b[tagCount]++
 		b = append(kbin.AppendUvarint(kbin.AppendUvarint(b, ownerTag), uint32(len(owner))), owner...)
 	}
+	if outcomes := v.Outcomes.Encode(); outcomes != nil {
+		b[tagCount]++
+		b = append(kbin.AppendUvarint(kbin.AppendUvarint(b, outcomesTag), uint32(len(outcomes))), outcomes...)
+	}
 	return coordinator.Record{Key: encodeKey(recordType, k), Value: b}
 }
 
@@ -122,6 +128,8 @@ func decodeValue(recordType int16, data []byte) (v value, err error) {
 	if owner != nil {
 		v.owner = coordinator.DecodeUser(owner)
 	}
+	tags = r
+	v.Outcomes = decodeOutcomes(taggedField(&tags, outcomesTag))
 	if v.Levels, err = decodeLevels(taggedField(&r, levelsTag)); err != nil {
 		return v, err
 	}

@@ -43,7 +43,7 @@ func (s *Service) newShard(base *coordinator.Shard) *shard {
 func (sh *shard) reset(k Key, v value) *sharePartition {
 	sh.remove(k)
 	p := &sharePartition{value: v, held: fair.Holding{User: cmp.Or(v.owner, unknownOwner)}, initialOffset: NoOffset}
-	p.Batches, p.Levels = nil, nil
+	p.Batches, p.Levels, p.Outcomes = nil, nil, nil
 	sh.partitions[k] = p
 	p.apply(v.State)
 	sh.changed(k, p)

@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"sort"
+
+	"millrace/broker/share/outcome"
 )
 
 // DeliveryState is the stored state of a record. The values are Kafka's. An acquired record is never stored as such: a
@@ -69,6 +71,8 @@ type State struct {
 	// Levels is empty, or has a start offset and batches for each priority level. They apply to the records of that level,
 	// in addition to the fields above.
 	Levels []State
+	// Outcomes says how the latest records that were not accepted have been finished. It may be nil.
+	Outcomes *outcome.History
 }
 
 // apply merges a write into s. Each field and each offset only moves forward, so writes may be repeated and reordered.
@@ -83,6 +87,7 @@ func (s *State) apply(w State) {
 		s.Batches[0].FirstOffset = max(s.Batches[0].FirstOffset, s.StartOffset)
 	}
 	s.applyLevels(w.Levels)
+	s.Outcomes = s.Outcomes.Merge(w.Outcomes)
 }
 
 // firstReaching returns the index of the first batch that ends at or after offset.

@@ -32,6 +32,7 @@ var writeAPI = api{
 				out.FirstOffset, out.LastOffset, out.DeliveryState, out.DeliveryCount = b.FirstOffset, b.LastOffset, int8(b.State), b.DeliveryCount
 			}
 			setLevels(&p.UnknownTags, op.state.Levels)
+			setOutcomes(&p.UnknownTags, op.state.Outcomes)
 			req.Topics = append(req.Topics, kmsg.WriteShareGroupStateRequestTopic{
 				TopicID: op.key.TopicID, Partitions: []kmsg.WriteShareGroupStateRequestTopicPartition{p},
 			})
@@ -69,6 +70,7 @@ func (s *Service) WriteShareGroupState(_ server.Client, req *kmsg.WriteShareGrou
 				if change.Levels, err = levelsOf(&p.UnknownTags); err != nil {
 					return badLevels
 				}
+				change.Outcomes = outcomesOf(&p.UnknownTags)
 				return sh.write(k, change, done)
 			})
 		}
@@ -111,10 +113,15 @@ func (sh *shard) write(k Key, change State, done func(*kerr.Error)) *refusal {
 	if next.batchCount() > maxBatches {
 		return tooManyBatches
 	}
+	if !sh.admitOutcomes(p, next.Outcomes) {
+		change.Outcomes = change.Outcomes.WithoutRanges()
+		next.Outcomes = p.Outcomes.Merge(change.Outcomes)
+	}
 	if sh.admit(k, p, &next) {
 		p.State = next
 	} else {
 		change = next.front(change)
+		change.Outcomes = change.Outcomes.WithoutRanges() // some of those records will be delivered again
 		before := p.batchCount()
 		p.apply(change)
 		p.excess = max(p.excess+p.batchCount()-before, 0)

@@ -12,6 +12,7 @@
 //
 // An available record that has expired becomes archiving or finished. A group without a back-off never backs off.
 // A group without a dead-letter topic has no archiving state; those records are finished at once.
+// A record that is finished without being accepted gets an outcome (outcomes.go).
 //
 // # Representation
 //

@@ -3,6 +3,8 @@ package window
 import (
 	"math"
 	"time"
+
+	"millrace/broker/share/outcome"
 )
 
 // Kind says what a group may do with a record that is not hidden from everyone.
@@ -93,7 +95,9 @@ func (r *Round) Offer(req *Request, in Range, now time.Time) (acquired []Deliver
 		w.pass(span{from[level], x.First - 1}, math.MaxInt16)
 		from[level], levels = x.Last+1, levels|1<<level
 		if x.Kind == Filtered {
-			r.Filtered += w.pass(records, 0)
+			passed := w.pass(records, 0)
+			r.Filtered += passed
+			w.Note(outcome.Range{First: x.Last - passed + 1, Last: x.Last, Outcome: outcome.Filtered})
 		}
 		switch {
 		case r.at.Level != level && r.at.Level != anyLevel:
@@ -106,6 +110,7 @@ func (r *Round) Offer(req *Request, in Range, now time.Time) (acquired []Deliver
 	for level, w := range s.windows {
 		w.pass(span{from[level], in.Last}, math.MaxInt16)
 	}
+	s.noteHidden(in)
 	if len(s.windows) > 1 {
 		s.summarize(in, levels)
 	}
@@ -152,7 +157,7 @@ func (w *Window) giveUpExpired(s span) int64 {
 	if s.first > w.end {
 		return 0
 	}
-	if w.givenUp(status{}, Expired) != finished {
+	if w.givenUp(status{}, Expired).state == Archiving {
 		s.last = min(s.last, w.end+w.room()-1)
 	}
 	if s.len() <= 0 {

@@ -59,7 +59,7 @@ func (s *Set) Single() *Window {
 		return nil
 	}
 	first = Restore(first.end, nil)
-	first.Limits = s.windows[0].Limits
+	first.Limits, first.outcomes = s.windows[0].Limits, s.TakeOutcomes()
 	*s = Set{windows: []*Window{first}}
 	return first
 }
@@ -99,6 +99,9 @@ func (s *Set) Bytes() int64 {
 
 // SkipBelow finishes the offsets below the log start offset, and reports whether there were any.
 func (s *Set) SkipBelow(logStart int64) (skipped bool) {
+	if s.Start() < logStart {
+		s.noteDeleted(logStart)
+	}
 	for _, w := range s.windows {
 		if start := w.Start(); start < logStart {
 			w.Skip(start, logStart-1)

@@ -14,8 +14,8 @@ type Stored struct {
 	Cause       Cause // of Archiving
 }
 
-// finishedDeliveries is stored as the delivery count of all finished records, together with the state Archived. A window
-// does not remember how a record was finished, and Kafka keeps the higher count where stored ranges overlap.
+// finishedDeliveries is stored as the delivery count of all finished records, together with the state Archived. How a record
+// was finished is stored apart (TakeOutcomes), and Kafka keeps the higher count where stored ranges overlap.
 const finishedDeliveries = math.MaxInt16
 
 // Update is a change to the stored state.

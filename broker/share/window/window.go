@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sort"
 	"time"
+
+	"millrace/broker/share/outcome"
 )
 
 // State is the state of a record. The values up to Archived are those that Kafka stores.
@@ -53,7 +55,8 @@ func (s span) len() int64 { return s.last - s.first + 1 }
 // status is what the records of a run have in common.
 type status struct {
 	state      State
-	cause      Cause // of Archiving
+	cause      Cause           // of Archiving
+	outcome    outcome.Outcome // of Archived
 	deliveries int16
 	owner      Owner
 	until      time.Time // when the lock or the back-off ends
@@ -79,6 +82,8 @@ type Window struct {
 	changed []span // offsets whose stored state is out of date, in no order
 	passed  bool   // the end offset has passed offsets that are not in changed
 	due     bool   // an update is needed even if changed is empty
+
+	outcomes *outcome.Journal // nil if there are none to take
 }
 
 // New returns a window at start that has not been stored yet.
@@ -142,6 +147,8 @@ func (w *Window) change(s span, next func(status) status) (from, to int) {
 		w.counts[was.state] -= r.len()
 		if r.state != Archived {
 			w.counts[r.state] += r.len()
+		} else if r.outcome != outcome.Accepted {
+			w.Note(outcome.Range{First: r.first, Last: r.last, Outcome: r.outcome})
 		}
 		backoffEnded := was.state == BackingOff && r.state == Available
 		if r.state != was.state && r.state != Acquired && !backoffEnded { // locks and back-offs are not stored
@@ -198,7 +205,7 @@ func (w *Window) noteChanged(s span) {
 	w.changed = append(w.changed, s)
 }
 
-// finished is the status of records that leave the window.
+// finished is the status of records that leave the window because they are accepted, or whose outcome is noted otherwise.
 var finished = status{state: Archived}
 
 // Skip finishes the offsets from first to last because they hold nothing to deliver: they were compacted away, deleted

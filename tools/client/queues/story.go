@@ -143,9 +143,24 @@ var groupEvents = map[string]Event{
 	trace.Acquired:     {Outlook: Pending, Title: "Acquired", Detail: "a member holds it until this time"},
 	trace.Backoff:      {Outlook: Pending, Title: "Backing off", Detail: "it is delivered again at this time"},
 	trace.Archiving:    {Outlook: Failed, Title: "Given up", Detail: "its dead letter is being written"},
-	trace.Finished:     {Outlook: Done, Title: "Finished", Detail: "accepted, given up or passed over"},
+	trace.Accepted:     {Outlook: Done, Title: "Accepted", Detail: "a member has processed it"},
+	trace.GivenUp:      {Outlook: Failed, Title: "Given up", Detail: "no dead letter keeps it"},
+	trace.Deleted:      {Outlook: Failed, Title: "Deleted", Detail: "the topic deleted it before the group had finished it"},
+	trace.TimedOut:     {Outlook: Failed, Title: "Expired", Detail: "its time to live passed before a member accepted it"},
+	trace.Purged:       {Title: "Purged", Detail: "the queue was purged before a member accepted it"},
+	trace.PassedOver:   {Title: "Passed over", Detail: "it was not for delivery, like an aborted record or the original of a delayed message"},
+	trace.Finished:     {Title: "Finished", Detail: "the group no longer knows how"},
 	trace.Filtered:     {Title: "Filtered out", Detail: "the group's share.filter does not match"},
 	trace.DeadLettered: {Outlook: Failed, Title: "Dead-lettered"},
+}
+
+// giveUpReasons has the words for trace.GroupState.Reason.
+var giveUpReasons = map[string]string{
+	"rejected":         "a member rejected it",
+	"delivery_limit":   "it reached the delivery limit",
+	"dead_letter_loop": "it had been in the dead-letter topic before, or in too many others",
+	"unreadable":       "it could not be read for its dead letter",
+	"expired":          "its time to live passed",
 }
 
 func groupEvent(g trace.GroupState) Event {
@@ -155,6 +170,8 @@ func groupEvent(g trace.GroupState) Event {
 	if d := g.DeadLetter; d != nil {
 		e.Time, e.Related = timeOf(d.TimestampMs), &kgo.Record{Topic: d.Topic, Partition: d.Partition, Offset: d.Offset}
 		details = append(details, fmt.Sprintf("at offset %d of %s-%d", d.Offset, d.Topic, d.Partition), strings.TrimSuffix(d.Reason, "."))
+	} else {
+		details = append(details, cmp.Or(giveUpReasons[g.Reason], g.Reason))
 	}
 	if g.Deliveries > 0 {
 		details = append(details, display.Plural(g.Deliveries, "attempt"))

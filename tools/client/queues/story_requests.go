@@ -104,7 +104,7 @@ func (t tracer) addGroups(ctx context.Context) {
 	deadline := time.Now().Add(searchFor)
 	for some := range slices.Chunk(sharing, trace.MaxGroups) {
 		for _, g := range t.askShareGroups(ctx, some) {
-			if g.DeadLetterTopic != "" && (g.State == trace.Finished || g.State == trace.Filtered) {
+			if g.DeadLetterTopic != "" && (g.State == trace.DeadLettered || g.State == trace.Finished || g.State == trace.Filtered) {
 				t.findDeadLetter(ctx, &g, deadline)
 			}
 			s.Groups = append(s.Groups, g)
@@ -136,6 +136,10 @@ func (t tracer) askShareGroups(ctx context.Context, groups []trace.GroupState) [
 
 func (t tracer) findDeadLetter(ctx context.Context, g *trace.GroupState, deadline time.Time) {
 	const prefix = "__dlq.errors."
+	unknown := "unknown whether it was dead-lettered: "
+	if g.State == trace.DeadLettered {
+		unknown = "unknown where its dead letter is: "
+	}
 	q := Search{Topic: g.DeadLetterTopic, Limit: 1, Headers: []trace.Header{
 		{Key: prefix + "offset", Value: strconv.AppendInt(nil, t.offset, 10)},
 		{Key: prefix + "partition", Value: strconv.AppendInt(nil, int64(t.story.Partition), 10)},
@@ -145,12 +149,12 @@ func (t tracer) findDeadLetter(ctx context.Context, g *trace.GroupState, deadlin
 	for time.Now().Before(deadline) {
 		page, err := SearchRecords(ctx, t.client, q)
 		if err != nil {
-			g.Note = "unknown whether it was dead-lettered: " + err.Error()
+			g.Note = unknown + err.Error()
 			return
 		}
 		if len(page.Records) > 0 {
 			r := page.Records[0]
-			g.State, g.DeadLetter = trace.DeadLettered, &trace.DeadLetter{Topic: q.Topic, Partition: r.Partition, Offset: r.Offset, TimestampMs: r.TimestampMs}
+			g.State, g.Note, g.DeadLetter = trace.DeadLettered, "", &trace.DeadLetter{Topic: q.Topic, Partition: r.Partition, Offset: r.Offset, TimestampMs: r.TimestampMs}
 			for _, h := range r.Headers {
 				switch h.Key {
 				case prefix + "message":
@@ -165,5 +169,5 @@ func (t tracer) findDeadLetter(ctx context.Context, g *trace.GroupState, deadlin
 			return
 		}
 	}
-	g.Note = "unknown whether it was dead-lettered: the search of " + q.Topic + " ran out of time"
+	g.Note = unknown + "the search of " + q.Topic + " ran out of time"
 }

@@ -264,6 +264,21 @@ groups:
           summary: "{{ $labels.instance }} is late in releasing delayed messages."
           runbook_url: OPERATIONS.md#delayed-messages-are-late
 
+      - alert: MillraceRecordsGivenUp
+        expr: increase(millrace_share_given_up_records_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Share groups on {{ $labels.instance }} have given up records without a dead letter ({{ $labels.reason }})."
+          runbook_url: OPERATIONS.md#a-share-group-gives-up-records
+
+      - alert: MillraceDeadLettersWaiting
+        expr: millrace_share_dead_letter_wait_seconds > 60
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write dead letters."
+          runbook_url: OPERATIONS.md#dead-letters-wait
+
       - alert: MillraceReplicaNotRepaired
         expr: millrace_replication_corrupt_replicas > 0
         for: 10m

@@ -593,6 +593,34 @@ tests:
               summary: "a:9644 is late in releasing delayed messages."
               runbook_url: OPERATIONS.md#delayed-messages-are-late
 
+  - name: MillraceRecordsGivenUp
+    interval: 1m
+    input_series:
+      - series: 'millrace_share_given_up_records_total{job="millrace", cluster="main", instance="a:9644", reason="rejected"}'
+        values: 0 0 0 1x60
+    alert_rule_test:
+      - alertname: MillraceRecordsGivenUp
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: millrace, cluster: main, instance: "a:9644", reason: rejected}
+            exp_annotations:
+              summary: "Share groups on a:9644 have given up records without a dead letter (rejected)."
+              runbook_url: OPERATIONS.md#a-share-group-gives-up-records
+
+  - name: MillraceDeadLettersWaiting
+    interval: 1m
+    input_series:
+      - series: 'millrace_share_dead_letter_wait_seconds{job="millrace", cluster="main", instance="a:9644"}'
+        values: 0+60x60
+    alert_rule_test:
+      - alertname: MillraceDeadLettersWaiting
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: millrace, cluster: main, instance: "a:9644"}
+            exp_annotations:
+              summary: "a:9644 cannot write dead letters."
+              runbook_url: OPERATIONS.md#dead-letters-wait
+
   - name: MillraceReplicaNotRepaired
     interval: 1m
     input_series:

@@ -277,7 +277,6 @@ func TestTraceFollowsADelayedMessageAcrossAFailover(t *testing.T) {
 func TestTraceShowsTheStatesInAShareGroup(t *testing.T) {
 	c := startForShareFetch(t)
 	c.CreateTopic("t", [][]int32{{1, 2, 3}})
-	c.CreateTopic("dlq.t", [][]int32{{3}}, "errors.deadletterqueue.group.enable", "true")
 	altered := c.Node(1).Do(&kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "g",
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
@@ -300,11 +299,11 @@ func TestTraceShowsTheStatesInAShareGroup(t *testing.T) {
 	must(t, consumer.FlushAcks(ctx))
 
 	deadLetter := "visible; g dead_lettered after 1 to dlq.t 0:0: Offset rejected by client."
-	for offset, want := range []string{"visible; g acquired after 1", "visible; g finished", deadLetter, "visible; g backoff after 1", "visible; g filtered"} {
+	for offset, want := range []string{"visible; g acquired after 1", "visible; g accepted", deadLetter, "visible; g backoff after 1", "visible; g filtered"} {
 		c.awaitStory(client, int64(offset), want)
 	}
 	c.Crash(c.Node(1))
 	client = c.Client()
-	c.awaitStory(client, 1, "visible; g finished")
+	c.awaitStory(client, 1, "visible; g accepted")
 	c.awaitStory(client, 2, deadLetter)
 }

@@ -1,0 +1,119 @@
+package broker_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"millrace/broker/brokertest"
+	"millrace/broker/extension"
+	"millrace/broker/extension/trace"
+	"millrace/broker/metrics/condition"
+	"millrace/broker/share/outcome"
+	"millrace/segment/batch"
+)
+
+// awaitTraces waits until the offsets from 0 on have the given states in the group, each with its reason.
+func (q *shareQueue) awaitTraces(want ...string) {
+	q.t.Helper()
+	broker := q.client().SeedBrokers()[0]
+	var got []string
+	for ; !slices.Equal(got, want); time.Sleep(5 * time.Millisecond) {
+		if q.ctx.Err() != nil {
+			q.t.Fatalf("the states are %q, want %q", got, want)
+		}
+		got = nil
+		for offset := range int64(len(want)) {
+			query := trace.RecordQuery{Offset: offset, Before: trace.Newest, ShareGroups: []string{"g"}}
+			a, err := brokertest.Ask[trace.RecordAnswer](q.t.Context(), broker, extension.TraceResourceType, "t", query)
+			if err == nil {
+				got = append(got, strings.TrimSpace(a.Groups[0].State+" "+a.Groups[0].Reason))
+			}
+		}
+	}
+}
+
+// awaitCondition waits until the broker reports a condition whose message contains text.
+func (q *shareQueue) awaitCondition(kind condition.Kind, text string) {
+	q.t.Helper()
+	client := q.client()
+	q.await("a condition says: "+text, func() bool {
+		return slices.ContainsFunc(conditionsSeenBy(q.t, client), func(c condition.Condition) bool {
+			return c.Kind == kind && c.Severity == condition.Warning && strings.Contains(c.Message, text)
+		})
+	})
+}
+
+func (q *shareQueue) wantDropped(want map[outcome.Outcome]int64) {
+	q.t.Helper()
+	for o, n := range q.ShareStats().Dropped {
+		if o := outcome.Outcome(o); (o.Lost() || o.Discarded()) && n != want[o] {
+			q.t.Errorf("%d records are counted as %s, want %d", n, o, want[o])
+		}
+	}
+}
+
+func TestRecordsThatAQueueGivesUpAreReportedAndCanBeTraced(t *testing.T) {
+	q := startShareQueue(t, nil, "retention.consumed.groups", "g", "queue.features", "ttl")
+	q.configure("share.delivery.count.limit", "2", "share.filter", "kind IS NULL")
+	q.produceWith(batch.None, time.Minute, "", "", "", "millrace.ttl.ms=1", "kind=other", "")
+	a := q.member("a")
+	a.join()
+	a.want(a.waiting(), "0-2:1 5-5:1")
+	a.ack(nil, 0, 2, ackAccept, ackReject, ackRelease)
+	a.want(a.waiting(), "2-2:2")
+	a.ack(nil, 2, 2, ackRelease)
+	q.createDeadLetterTopic()
+	a.ack(nil, 5, 5, ackReject)
+	q.await("the records are deleted", func() bool { return q.Replicas().Partition("t", 0).LogStartOffset() == 6 })
+
+	q.wantDropped(map[outcome.Outcome]int64{outcome.Rejected: 1, outcome.LimitReached: 1, outcome.Expired: 1})
+	for _, line := range []string{"group=g partition=t-0 offsets=1 records=1 reason=rejected", "offsets=2 records=1 reason=delivery_limit"} {
+		if !q.hasLogged(line) {
+			t.Errorf("the log lacks %q", line)
+		}
+	}
+	q.awaitCondition(condition.RecordsGivenUp, `group "g" has given up 2 records of topic t`)
+	want := []string{"accepted", "given_up rejected", "given_up delivery_limit", "expired", "filtered", "dead_lettered rejected"}
+	q.awaitTraces(want...)
+	q.Restart(t)
+	q.awaitTraces(want...)
+}
+
+func TestRecordsThatAreDeletedUnderAGroupAreReported(t *testing.T) {
+	for _, features := range []string{"", "priority"} {
+		t.Run("features="+features, func(t *testing.T) {
+			q := startShareQueue(t, nil, "queue.features", features).initialize(1, -1)
+			q.produce(3)
+			a := q.member("a")
+			a.want(a.waiting(), "0-2:1")
+			a.ack(nil, 0, 1, ackAccept, ackRelease)
+			q.produce(2, 1)
+			q.trim(kadm.NewClient(q.client()), 5)
+			a.want(a.waiting(), "5-5:1")
+			q.awaitTraces("accepted", "deleted", "acquired", "deleted", "deleted")
+			a.ack(nil, 2, 2, ackAccept)
+			q.wantDropped(map[outcome.Outcome]int64{outcome.Deleted: 3})
+			if !q.hasLogged("offsets=1,3-4 records=3 reason=deleted") {
+				t.Errorf("log: %q", q.LogLines())
+			}
+			a.ack(nil, 5, 5, ackAccept)
+			q.produce(1)
+			q.Restart(t)
+			q.trim(kadm.NewClient(q.client()), 7) // while the group has no member
+			q.awaitTraces("accepted", "deleted", "accepted", "deleted", "deleted", "accepted", "deleted")
+		})
+	}
+}
+
+func TestTraceDoesNotCallARecordAcceptedThatTheGroupNeverHad(t *testing.T) {
+	q := startShareQueue(t, nil, "queue.features", "delay").initialize(1, 1)
+	q.produceWith(batch.None, 0, "", "millrace.delay.ms=3600000", "")
+	a := q.member("a")
+	a.want(a.waiting(), "2-2:1")
+	a.ack(nil, 2, 2, ackAccept)
+	q.awaitTraces("finished", "passed_over", "accepted")
+}
