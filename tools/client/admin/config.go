@@ -197,31 +197,59 @@ func (c *Client) liveBroker(ctx context.Context, wanted string) (string, error) 
 
 // AlterConfigs applies all changes or none. Kafka stores a broker config of any name, so the caller checks the names.
 func (c *Client) AlterConfigs(ctx context.Context, scope Scope, changes []ConfigChange, dryRun bool) error {
-	var resource kmsg.IncrementalAlterConfigsRequestResource
-	resource.ResourceType, resource.ResourceName = scope.resource()
-	for _, change := range changes {
+	return c.AlterScopes(ctx, dryRun, Alteration{scope, changes})
+}
+
+// Alteration is the changes to the configs of one scope.
+type Alteration struct {
+	Scope   Scope
+	Changes []ConfigChange
+}
+
+// AlterScopes is AlterConfigs for several scopes in one request. The controller stores those that it accepts together, even if
+// it refuses another one.
+func (c *Client) AlterScopes(ctx context.Context, dryRun bool, alterations ...Alteration) error {
+	req := &kmsg.IncrementalAlterConfigsRequest{ValidateOnly: dryRun}
+	for _, a := range alterations {
+		req.Resources = append(req.Resources, a.resource())
+	}
+	resp, err := req.RequestWith(ctx, c.kafka)
+	for _, a := range alterations {
+		if err == nil {
+			err = a.result(resp)
+		}
+		if err != nil {
+			return fmt.Errorf("change the configs of %s: %w", a.Scope, err)
+		}
+	}
+	for _, a := range alterations {
+		if !dryRun && len(a.Changes) > 0 && a.Scope.Broker == "" { // a broker's own configs are changed and read at that broker
+			c.awaitConfig(ctx, a.Scope, a.Changes[0])
+		}
+	}
+	return nil
+}
+
+func (a Alteration) resource() (resource kmsg.IncrementalAlterConfigsRequestResource) {
+	resource.ResourceType, resource.ResourceName = a.Scope.resource()
+	for _, change := range a.Changes {
 		op := kmsg.IncrementalAlterConfigOpSet
 		if change.Value == nil {
 			op = kmsg.IncrementalAlterConfigOpDelete
 		}
 		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: change.Name, Op: op, Value: change.Value})
 	}
-	req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}, ValidateOnly: dryRun}
-	resp, err := req.RequestWith(ctx, c.kafka)
-	switch {
-	case err != nil:
-	case len(resp.Resources) != 1:
-		err = errNotOneResource
-	default:
-		err = ResponseError(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
+	return resource
+}
+
+func (a Alteration) result(resp *kmsg.IncrementalAlterConfigsResponse) error {
+	kind, name := a.Scope.resource()
+	for _, r := range resp.Resources {
+		if r.ResourceType == kind && r.ResourceName == name {
+			return ResponseError(r.ErrorCode, r.ErrorMessage)
+		}
 	}
-	if err != nil {
-		return fmt.Errorf("change the configs of %s: %w", scope, err)
-	}
-	if !dryRun && len(changes) > 0 && scope.Broker == "" { // a broker's own configs are changed and read at that broker
-		c.awaitConfig(ctx, scope, changes[0])
-	}
-	return nil
+	return errNotOneResource
 }
 
 func (c *Client) awaitConfig(ctx context.Context, scope Scope, change ConfigChange) {
