@@ -1,5 +1,19 @@
-// Package queues has what the command line, the console and the HTTP API share about the queue features: which features a
-// topic has, its waiting messages, the story of a record, and the redrive of dead letters. It is a Kafka client.
+// Package queues has what the command line, the console and the HTTP API share about queues: their creation and settings, which
+// features a topic has, its waiting messages, the story of a record, and the redrive of dead letters. It is a Kafka client.
+//
+// # Queues
+//
+// A queue NAME is a topic whose retention.consumed.groups contains NAME, the share group NAME, and that group's dead-letter
+// topic. Nothing else is stored about it. [Create] and [Alter] make a plan, have the controller validate all of it, and then apply
+// it in this order:
+//
+//  1. The dead-letter topic.
+//  2. The group configs that all queues have, which name that topic.
+//  3. The topic. From here on jobs are deleted, and a failed one has a place to go. Only one of several calls can create it.
+//  4. The configs that store the [Settings]. A queue whose group has none of them is unfinished.
+//  5. The group and its state; see [EnsureGroup].
+//
+// A call that finds an unfinished queue waits a few seconds for the call that has created the topic, and then takes its place.
 //
 // # Redrive
 //

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -49,14 +50,14 @@ func (u Unusable) Error() string {
 	return fmt.Sprintf("the dead letter at offset %d of partition %d cannot be sent back: %s", u.Offset, u.Partition, u.Reason)
 }
 
-// Denial names the right that a run lacks, in the words of `millrace acl allow`.
+// Denial names the right that the caller lacks, in the words of `millrace acl allow`.
 type Denial struct {
 	Operation, Kind, Name string
 	cause                 error
 }
 
 func (d *Denial) Error() string {
-	return fmt.Sprintf("the right to %s %s %s is missing", d.Operation, d.Kind, d.Name)
+	return fmt.Sprintf("the right to %s %s is missing", d.Operation, strings.TrimSpace(d.Kind+" "+d.Name))
 }
 
 // Command returns the command that gives a principal the right.

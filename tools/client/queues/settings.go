@@ -1,176 +1,280 @@
 package queues
 
 import (
-	"cmp"
-	"context"
+	"errors"
 	"fmt"
-	"maps"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"time"
 
 	"millrace/broker/config"
-	"millrace/tools/client/records"
 )
 
-// FeatureNames are the features that a topic can have.
-var FeatureNames = config.FeatureNames
-
-// Settings are the configs that make a topic a queue, a view or a dead-letter topic.
+// Settings are what differs between queues. Begin with DefaultSettings. The fields of Fields describe them.
 type Settings struct {
-	Features    []string `json:"features,omitempty"`
-	IndexHeader string   `json:"index_header,omitempty"`
-	ViewOf      string   `json:"view_of,omitempty"`
-	Filter      string   `json:"filter,omitempty"`
-	DeadLetters bool     `json:"dead_letters,omitempty"`
-
-	delayUsed bool
+	Partitions        int64  `json:"partitions"` // 0: one, or as many as an existing topic has
+	Replicas          int64  `json:"replicas"`   // 0: the cluster's default
+	Attempts          int64  `json:"attempts"`
+	BackoffMs         int64  `json:"backoff_ms"` // 0: none
+	MaxBackoffMs      int64  `json:"max_backoff_ms"`
+	LockMs            int64  `json:"lock_ms"` // 0: the cluster's default
+	TTLMs             int64  `json:"ttl_ms"`  // 0: none
+	DeadLetterExpired bool   `json:"dead_letter_expired"`
+	Priorities        bool   `json:"priorities"`
+	Ordered           bool   `json:"ordered"`
+	MaxBytes          int64  `json:"max_bytes"`     // of each partition; 0: no limit
+	MaxJobBytes       int64  `json:"max_job_bytes"` // 0: 1 MiB, or the limit of an existing topic
+	Filter            string `json:"filter"`
 }
 
+// DefaultSettings returns the settings of a queue for which none are given.
+func DefaultSettings() Settings {
+	return Settings{Attempts: 5, BackoffMs: time.Second.Milliseconds(), MaxBackoffMs: time.Hour.Milliseconds()}
+}
+
+// The bounds of MaxJobBytes. It also limits batches, so a lower value would refuse those of clients with default settings.
+// With a higher one, a dead letter could exceed the 15 MiB that a broker can write.
+const leastJobBytes, mostJobBytes = 1 << 20, 7 << 20
+
+// deadLetterBytes returns the size that no dead letter of a job exceeds. A letter has further headers, and a longer name for
+// each of the job's own that begins with "millrace.".
+func deadLetterBytes(jobBytes int64) int64 { return 2*min(jobBytes, mostJobBytes) + 64<<10 }
+
+// Unit says how a setting is written as text.
+type Unit int
+
+// The units of settings.
 const (
-	indexHeaderConfig = "queue.index.header"
-	deadLettersConfig = "errors.deadletterqueue.group.enable"
+	UnitCount Unit = iota
+	UnitDuration
+	UnitSize
+	UnitSwitch // true or false
+	UnitText
 )
 
-// Has reports whether the topic has a feature.
-func (s Settings) Has(feature string) bool { return slices.Contains(s.Features, feature) }
+// Field is one setting as the flag of a command and the field of a form.
+type Field struct {
+	Name, Label, Help string
+	Unit              Unit
+	// Optional means that the zero value leaves the choice to the cluster. For other fields it means "none".
+	Optional bool
 
-// MayHaveWaiting reports whether the topic has or once had the delay feature.
-func (s Settings) MayHaveWaiting() bool { return s.delayUsed || s.Has("delay") }
-
-// Configs returns the KEY=VALUE assignments that give a new topic the settings. An indexed header implies its feature.
-func (s Settings) Configs() (configs []string) {
-	add := func(name, value string) {
-		if value != "" {
-			configs = append(configs, name+"="+value)
-		}
-	}
-	if s.IndexHeader != "" && !s.Has("index") {
-		s.Features = append(slices.Clip(s.Features), "index")
-	}
-	add(config.FeaturesConfig, strings.Join(s.Features, ","))
-	add(indexHeaderConfig, s.IndexHeader)
-	add(config.ViewSource, s.ViewOf)
-	add(config.ViewFilter, s.Filter)
-	if s.DeadLetters {
-		add(deadLettersConfig, "true")
-	}
-	return configs
+	config  string              // that stores it, if it has one of its own
+	most    int64               // of a number
+	pointer func(*Settings) any // *int64, *bool or *string
 }
 
-func (s *Settings) set(name, value string) {
-	switch name {
-	case config.FeaturesConfig:
-		s.Features = strings.Fields(strings.ReplaceAll(value, ",", " "))
-	case config.DelayUsedConfig:
-		s.delayUsed = value == "true"
-	case indexHeaderConfig:
-		s.IndexHeader = value
-	case config.ViewSource:
-		s.ViewOf = value
-	case config.ViewFilter:
-		s.Filter = value
-	case deadLettersConfig:
-		s.DeadLetters = value == "true"
-	}
+// Fields lists all settings.
+var Fields = []Field{
+	{"attempts", "Attempts", "how often a job is delivered before it becomes a dead letter",
+		UnitCount, false, attemptsConfig, math.MaxInt16, func(s *Settings) any { return &s.Attempts }},
+	{"backoff", "Back-off", "the wait after a job's first failure, which doubles with each further one",
+		UnitDuration, false, backoffConfig, math.MaxInt32, func(s *Settings) any { return &s.BackoffMs }},
+	{"max-backoff", "Longest back-off", "the longest wait between two attempts",
+		UnitDuration, false, maxBackoffConfig, math.MaxInt32, func(s *Settings) any { return &s.MaxBackoffMs }},
+	{"lock", "Lock", "how long a worker may hold a job without extending its lock; the cluster's default is 30s",
+		UnitDuration, true, lockConfig, math.MaxInt32, func(s *Settings) any { return &s.LockMs }},
+	{"ttl", "Time to live", "the age at which a job expires and is dropped",
+		UnitDuration, false, ttlConfig, math.MaxInt64 / int64(time.Millisecond), func(s *Settings) any { return &s.TTLMs }},
+	{"dead-letter-expired", "Keep expired jobs as dead letters", "keep expired jobs as dead letters",
+		UnitSwitch, false, expiredConfig, 0, func(s *Settings) any { return &s.DeadLetterExpired }},
+	{"priorities", "Priorities", "deliver jobs of a higher priority first",
+		UnitSwitch, false, "", 0, func(s *Settings) any { return &s.Priorities }},
+	{"ordered", "Order by key", "deliver the jobs with the same key one at a time, in order",
+		UnitSwitch, false, orderedConfig, 0, func(s *Settings) any { return &s.Ordered }},
+	{"max-bytes", "Size limit", "the size of a partition's unfinished jobs at which producers have to wait",
+		UnitSize, false, maxBytesConfig, math.MaxInt64, func(s *Settings) any { return &s.MaxBytes }},
+	{"max-job-bytes", "Largest job", "the size of the largest job before compression, from 1MiB (the default) to 7MiB",
+		UnitSize, true, batchBytesConfig, math.MaxInt32, func(s *Settings) any { return &s.MaxJobBytes }},
+	{"filter", "Filter", "deliver only the jobs that match this selector, and drop all others",
+		UnitText, false, config.ShareFilter, 0, func(s *Settings) any { return &s.Filter }},
+	{"partitions", "Partitions", "the number of partitions; the default of one serves any number of workers",
+		UnitCount, true, "", math.MaxInt32, func(s *Settings) any { return &s.Partitions }},
+	{"replicas", "Replicas", "the replication factor; the default is the cluster's",
+		UnitCount, true, "", math.MaxInt16, func(s *Settings) any { return &s.Replicas }},
 }
 
-// Describe returns the settings of topics. It gives only the features of a topic whose configs the caller may not read, and
-// leaves out a topic that does not exist.
-func Describe(ctx context.Context, client *kgo.Client, topics ...string) (map[string]Settings, error) {
-	all := map[string]Settings{}
-	refused, err := describe(ctx, client, topics, all,
-		config.FeaturesConfig, config.DelayUsedConfig, indexHeaderConfig, config.ViewSource, config.ViewFilter, deadLettersConfig)
-	if err == nil {
-		_, err = describe(ctx, client, slices.Collect(maps.Keys(refused)), all, config.FeaturesConfig)
+// none is the text of a setting that is turned off.
+const none = "none"
+
+// Text returns the field's value as Set takes it. It is empty for an optional value that is not given.
+func (f Field) Text(s Settings) string {
+	switch p := f.pointer(&s).(type) {
+	case *bool:
+		return strconv.FormatBool(*p)
+	case *string:
+		if *p != "" {
+			return *p
+		}
+	case *int64:
+		switch plain := strconv.FormatInt(*p, 10); {
+		case *p == 0 && f.Optional:
+			return ""
+		case f.Unit == UnitCount:
+			return plain
+		case *p != 0 && f.Unit == UnitSize:
+			return config.TopicOption(maxBytesConfig).WithUnit(plain)
+		case *p != 0:
+			return config.TopicOption(ttlConfig).WithUnit(plain)
+		}
 	}
-	return all, err
+	return none
 }
 
-// topicsPerRequest keeps a request and its response within the limits of a broker.
-const topicsPerRequest = 2000
-
-func describe(ctx context.Context, client *kgo.Client, topics []string, into map[string]Settings, names ...string) (refused map[string]error, _ error) {
-	refused = map[string]error{}
-	for some := range slices.Chunk(topics, topicsPerRequest) {
-		if err := describeSome(ctx, client, some, into, refused, names); err != nil {
-			return nil, err
-		}
+// Set parses the field's value. An empty text and "none" are the zero value.
+func (f Field) Set(s *Settings, text string) (err error) {
+	if text = strings.TrimSpace(text); text == none {
+		text = ""
 	}
-	return refused, nil
+	switch p := f.pointer(s).(type) {
+	case *string:
+		*p = text
+	case *bool:
+		if *p = text == "true" || text == "on"; !*p && text != "" && text != "false" {
+			return errors.New("must be true or false")
+		}
+	case *int64:
+		*p, err = f.parseNumber(text)
+	}
+	return err
 }
 
-func describeSome(ctx context.Context, client *kgo.Client, topics []string, into map[string]Settings, refused map[string]error, names []string) error {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	for _, topic := range topics {
-		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: names})
-	}
-	// The client would choose any broker, even one that is down.
-	resp, err := client.SeedBrokers()[0].RetriableRequest(ctx, req)
-	if err != nil {
-		return fmt.Errorf("read the queue features: %w", err)
-	}
-	for _, r := range resp.(*kmsg.DescribeConfigsResponse).Resources {
-		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-			refused[r.ResourceName] = err
-			continue
+func (f Field) parseNumber(text string) (int64, error) {
+	switch {
+	case text == "":
+		return 0, nil
+	case f.Unit == UnitSize:
+		return config.ParseSize(text)
+	case f.Unit == UnitDuration:
+		d, err := config.ParseDuration(text)
+		if err == nil && d%time.Millisecond != 0 {
+			err = errors.New("must be a whole number of milliseconds")
 		}
-		var s Settings
-		for _, c := range r.Configs {
-			s.set(c.Name, *cmp.Or(c.Value, new("")))
+		return d.Milliseconds(), err
+	}
+	n, err := strconv.ParseInt(text, 10, 64)
+	if err != nil || n < 1 {
+		return 0, errors.New("must be a whole number of at least 1")
+	}
+	return n, nil
+}
+
+// check refuses what no cluster would accept.
+func (s Settings) check() error {
+	for _, f := range Fields {
+		if n, ok := f.pointer(&s).(*int64); ok && (*n < 0 || *n > f.most) {
+			return invalidSetting(f.Name, "%s is out of range", f.Text(s))
 		}
-		into[r.ResourceName] = s
+	}
+	switch {
+	case s.Ordered && s.Priorities:
+		return invalidSetting("ordered", "a queue cannot be ordered and have priorities, because an urgent job would overtake the earlier ones of its key")
+	case s.BackoffMs > s.MaxBackoffMs:
+		return invalidSetting("backoff", "it exceeds the longest back-off; raise that too")
+	case s.MaxJobBytes != 0 && (s.MaxJobBytes < leastJobBytes || s.MaxJobBytes > mostJobBytes):
+		return invalidSetting("max-job-bytes", "it must be from 1MiB to 7MiB")
 	}
 	return nil
 }
 
-// Views returns the names of a topic's views, sorted.
-func Views(all map[string]Settings, topic string) (views []string) {
-	for name, s := range all {
-		if s.ViewOf == topic {
-			views = append(views, name)
+// Difference is a setting with two values.
+type Difference struct {
+	Setting string `json:"setting"`
+	Old     string `json:"old"`
+	New     string `json:"new"`
+}
+
+// differences leaves out the optional settings that next does not give.
+func (s Settings) differences(next Settings) []Difference {
+	all := []Difference{}
+	for _, f := range Fields {
+		if d := (Difference{f.Name, f.Text(s), f.Text(next)}); d.New != "" && d.Old != d.New {
+			all = append(all, d)
 		}
 	}
-	slices.Sort(views)
-	return views
+	return all
 }
 
-// MissingFeature is the error for a record whose headers its topic would ignore.
-type MissingFeature struct {
-	Topic   string
-	Missing []string
-	Command string // that turns the features on
+// The configs of which a queue consists.
+const (
+	consumedConfig    = "retention.consumed.groups"
+	ttlConfig         = "message.ttl.ms"
+	maxBytesConfig    = "queue.max.bytes"
+	batchBytesConfig  = "max.message.bytes"
+	recordBytesConfig = "max.decompressed.message.bytes"
+
+	attemptsConfig    = "share.delivery.count.limit"
+	backoffConfig     = "share.retry.backoff.ms"
+	maxBackoffConfig  = "share.retry.backoff.max.ms"
+	lockConfig        = "share.record.lock.duration.ms"
+	orderedConfig     = "share.ordered"
+	isolationConfig   = "share.isolation.level"
+	expiredConfig     = "errors.deadletterqueue.expired.enable"
+	letterTopicConfig = "errors.deadletterqueue.topic.name"
+	copyRecordConfig  = "errors.deadletterqueue.copy.record.enable"
+	copyHeadersConfig = "errors.deadletterqueue.copy.headers.enable"
+)
+
+// retentionConfigs delete records whether or not they are finished.
+var retentionConfigs = []string{"retention.ms", "retention.bytes"}
+
+// wanted maps configs to the values that they should have. An empty value means that the config should not be set.
+type wanted map[string]string
+
+// safeGroupConfigs returns the group configs that all queues have.
+func safeGroupConfigs(deadLetterTopic string) wanted {
+	return wanted{
+		"share.auto.offset.reset": "earliest", isolationConfig: "read_committed",
+		letterTopicConfig: deadLetterTopic, copyRecordConfig: "true", copyHeadersConfig: "true",
+	}
 }
 
-func (e *MissingFeature) Error() string {
-	return fmt.Sprintf("topic %s would ignore this, because its queue.features lacks %s", e.Topic, strings.Join(e.Missing, " and "))
+// groupConfigs returns the group configs that depend on the settings.
+func (s Settings) groupConfigs() wanted {
+	w := wanted{
+		attemptsConfig: fmt.Sprint(s.Attempts), backoffConfig: fmt.Sprint(s.BackoffMs), maxBackoffConfig: fmt.Sprint(s.MaxBackoffMs),
+		lockConfig: unlessZero(s.LockMs), config.ShareFilter: s.Filter, orderedConfig: "", expiredConfig: "",
+	}
+	if s.Ordered {
+		w[orderedConfig] = "key"
+	}
+	if s.DeadLetterExpired {
+		w[expiredConfig] = "true"
+	}
+	return w
 }
 
-// Require returns a MissingFeature unless a topic has the needed features. It needs only the right to describe the topic.
-func Require(ctx context.Context, client *kgo.Client, topic string, needed records.Features) error {
-	if needed == 0 {
-		return nil
+// topicConfigs returns the topic configs that depend on the settings, for a topic that has the given features.
+func (s Settings) topicConfigs(features []string) wanted {
+	features = including(features, "delay", "ttl")
+	if s.Priorities {
+		features = including(features, "priority")
+	} else {
+		features = slices.DeleteFunc(features, func(f string) bool { return f == "priority" })
 	}
-	all := map[string]Settings{}
-	refused, err := describe(ctx, client, []string{topic}, all, config.FeaturesConfig)
-	if err == nil && refused[topic] != nil {
-		err = fmt.Errorf("read the queue features of topic %s: %w", topic, refused[topic])
+	// Without the limit on a decompressed record, a job could be too large for any dead-letter topic.
+	return wanted{
+		config.FeaturesConfig: strings.Join(features, ","), ttlConfig: unlessZero(s.TTLMs), maxBytesConfig: unlessZero(s.MaxBytes),
+		batchBytesConfig: unlessZero(s.MaxJobBytes), recordBytesConfig: unlessZero(s.MaxJobBytes),
 	}
-	if err != nil {
-		return err
+}
+
+func unlessZero(n int64) string {
+	if n == 0 {
+		return ""
 	}
-	var missing []string
-	for i, name := range FeatureNames {
-		if needed.Has(1<<i) && !all[topic].Has(name) {
-			missing = append(missing, name)
+	return strconv.FormatInt(n, 10)
+}
+
+// including returns a copy of list with those of the items that it lacks.
+func including(list []string, items ...string) []string {
+	list = slices.Clone(list)
+	for _, item := range items {
+		if !slices.Contains(list, item) {
+			list = append(list, item)
 		}
 	}
-	if len(missing) == 0 {
-		return nil
-	}
-	features := strings.Join(slices.Concat(all[topic].Features, missing), ",")
-	return &MissingFeature{topic, missing, fmt.Sprintf("millrace topic alter %s --set %s=%s", topic, config.FeaturesConfig, features)}
+	return list
 }

@@ -16,7 +16,7 @@ type topicCreate struct {
 	partitions  int32
 	replicas    int16
 	set         []string
-	queue       queues.Settings
+	queue       queues.TopicSettings
 	ifNotExists bool
 	dryRun      bool
 }

@@ -9,23 +9,23 @@ import (
 
 // topicQueue is what `topic list` and `topic describe` show of the queue features.
 type topicQueue struct {
-	queues.Settings
+	queues.TopicSettings
 	Waiting *optional `json:"waiting,omitempty"` // nil if no message can wait
 }
 
 // queueSettings returns nothing after an error, because a listing is useful without them.
-func (s *session) queueSettings(topics []string) map[string]queues.Settings {
+func (s *session) queueSettings(topics []string) map[string]queues.TopicSettings {
 	s, cancel := s.briefly()
 	defer cancel()
-	all, err := queues.Describe(s.ctx, s.client, topics...)
+	all, err := queues.DescribeTopics(s.ctx, s.client, topics...)
 	if err != nil {
 		s.notef("Queue features and views are missing: %v", admin.Concise(err))
 	}
 	return all
 }
 
-func (s *session) topicQueue(topic string, settings queues.Settings) topicQueue {
-	q := topicQueue{Settings: settings}
+func (s *session) topicQueue(topic string, settings queues.TopicSettings) topicQueue {
+	q := topicQueue{TopicSettings: settings}
 	if settings.MayHaveWaiting() {
 		q.Waiting = new(queues.CountWaiting(s.ctx, s.client, topic))
 	}
@@ -35,6 +35,9 @@ func (s *session) topicQueue(topic string, settings queues.Settings) topicQueue 
 func (q topicQueue) print(s *session, views []string) {
 	if q.ViewOf != "" {
 		s.printf("It is a read-only view of topic %s.", q.ViewOf)
+	}
+	if q.Queue {
+		s.printf("It is a queue. `millrace queue describe` shows its jobs and settings.")
 	}
 	if len(q.Features) > 0 {
 		s.printf("Queue features: %s", strings.Join(q.Features, ", "))

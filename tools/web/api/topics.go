@@ -56,7 +56,7 @@ func (a *api) listTopics(r *request) (any, error) {
 type topicInfo struct {
 	Name     string `json:"name"`
 	Internal bool   `json:"internal"`
-	queues.Settings
+	queues.TopicSettings
 	Partitions []admin.PartitionState `json:"partitions"`
 }
 
@@ -81,11 +81,11 @@ func (a *api) topic(r *request) (any, error) {
 		})
 	}
 	admin.New(client, timeout).AddOffsets(r.ctx, name, info.Partitions, offsetsTime)
-	settings, err := queues.Describe(r.ctx, client, name)
+	settings, err := queues.DescribeTopics(r.ctx, client, name)
 	if err != nil {
 		return nil, err
 	}
-	info.Settings = settings[name]
+	info.TopicSettings = settings[name]
 	return info, nil
 }
 

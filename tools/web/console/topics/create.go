@@ -68,8 +68,8 @@ func create(r *ui.Request) (ui.Response, error) {
 	return ui.Redirect{URL: "/topics/" + t.Name, Flash: flash}, nil
 }
 
-func parseSettings(form *ui.Form) queues.Settings {
-	s := queues.Settings{
+func parseSettings(form *ui.Form) queues.TopicSettings {
+	s := queues.TopicSettings{
 		IndexHeader: strings.TrimSpace(form.Get("index_header")), DeadLetters: form.Get("dead_letters") != "",
 		ViewOf: strings.TrimSpace(form.Get("view_of")), Filter: strings.TrimSpace(form.Get("filter")),
 	}

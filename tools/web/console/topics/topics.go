@@ -55,7 +55,7 @@ type topic struct {
 	Name       string
 	Internal   bool
 	Partitions []partition // in ascending order, once ofTopic has sorted them
-	queues.Settings
+	queues.TopicSettings
 	outdated bool // this node is not ready, so the leaders and the ISRs may have changed
 }
 
@@ -77,9 +77,9 @@ func addSettings(r *ui.Request, topics []topic) {
 	for _, t := range topics {
 		names = append(names, t.Name)
 	}
-	all, _ := queues.Describe(r.Context(), client, names...)
+	all, _ := queues.DescribeTopics(r.Context(), client, names...)
 	for i := range topics {
-		topics[i].Settings = all[topics[i].Name]
+		topics[i].TopicSettings = all[topics[i].Name]
 	}
 }
 

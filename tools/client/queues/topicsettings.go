@@ -1,0 +1,186 @@
+package queues
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/config"
+	"millrace/tools/client/records"
+)
+
+// FeatureNames are the features that a topic can have.
+var FeatureNames = config.FeatureNames
+
+// TopicSettings are the configs that make a topic a queue, a view or a dead-letter topic.
+type TopicSettings struct {
+	Features    []string `json:"features,omitempty"`
+	IndexHeader string   `json:"index_header,omitempty"`
+	ViewOf      string   `json:"view_of,omitempty"`
+	Filter      string   `json:"filter,omitempty"`
+	DeadLetters bool     `json:"dead_letters,omitempty"`
+	Queue       bool     `json:"queue,omitempty"` // Configs ignores it; see Create
+
+	delayUsed  bool
+	consumedBy []string
+}
+
+const (
+	indexHeaderConfig = "queue.index.header"
+	deadLettersConfig = "errors.deadletterqueue.group.enable"
+)
+
+// Has reports whether the topic has a feature.
+func (s TopicSettings) Has(feature string) bool { return slices.Contains(s.Features, feature) }
+
+// KeepsRecordsFor reports whether the topic deletes a record only after a group has finished it.
+func (s TopicSettings) KeepsRecordsFor(group string) bool {
+	return slices.Contains(s.consumedBy, group)
+}
+
+// MayHaveWaiting reports whether the topic has or once had the delay feature.
+func (s TopicSettings) MayHaveWaiting() bool { return s.delayUsed || s.Has("delay") }
+
+// Configs returns the KEY=VALUE assignments that give a new topic the settings. An indexed header implies its feature.
+func (s TopicSettings) Configs() (configs []string) {
+	add := func(name, value string) {
+		if value != "" {
+			configs = append(configs, name+"="+value)
+		}
+	}
+	if s.IndexHeader != "" && !s.Has("index") {
+		s.Features = append(slices.Clip(s.Features), "index")
+	}
+	add(config.FeaturesConfig, strings.Join(s.Features, ","))
+	add(indexHeaderConfig, s.IndexHeader)
+	add(config.ViewSource, s.ViewOf)
+	add(config.ViewFilter, s.Filter)
+	if s.DeadLetters {
+		add(deadLettersConfig, "true")
+	}
+	return configs
+}
+
+func (s *TopicSettings) set(name, value string) {
+	switch name {
+	case config.FeaturesConfig:
+		s.Features = strings.Fields(strings.ReplaceAll(value, ",", " "))
+	case consumedConfig:
+		s.consumedBy = splitList(value)
+	case config.DelayUsedConfig:
+		s.delayUsed = value == "true"
+	case indexHeaderConfig:
+		s.IndexHeader = value
+	case config.ViewSource:
+		s.ViewOf = value
+	case config.ViewFilter:
+		s.Filter = value
+	case deadLettersConfig:
+		s.DeadLetters = value == "true"
+	}
+}
+
+// DescribeTopics returns the settings of topics. It gives only the features of a topic whose configs the caller may not read, and
+// leaves out a topic that does not exist.
+func DescribeTopics(ctx context.Context, client *kgo.Client, topics ...string) (map[string]TopicSettings, error) {
+	all := map[string]TopicSettings{}
+	refused, err := describe(ctx, client, topics, all,
+		config.FeaturesConfig, config.DelayUsedConfig, indexHeaderConfig, config.ViewSource, config.ViewFilter, deadLettersConfig, consumedConfig)
+	if err == nil {
+		_, err = describe(ctx, client, slices.Collect(maps.Keys(refused)), all, config.FeaturesConfig)
+	}
+	return all, err
+}
+
+// topicsPerRequest keeps a request and its response within the limits of a broker.
+const topicsPerRequest = 2000
+
+func describe(ctx context.Context, client *kgo.Client, topics []string, into map[string]TopicSettings, names ...string) (refused map[string]error, _ error) {
+	refused = map[string]error{}
+	for some := range slices.Chunk(topics, topicsPerRequest) {
+		if err := describeSome(ctx, client, some, into, refused, names); err != nil {
+			return nil, err
+		}
+	}
+	return refused, nil
+}
+
+func describeSome(ctx context.Context, client *kgo.Client, topics []string, into map[string]TopicSettings, refused map[string]error, names []string) error {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	for _, topic := range topics {
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: names})
+	}
+	// The client would choose any broker, even one that is down.
+	resp, err := client.SeedBrokers()[0].RetriableRequest(ctx, req)
+	if err != nil {
+		return fmt.Errorf("read the queue features: %w", err)
+	}
+	for _, r := range resp.(*kmsg.DescribeConfigsResponse).Resources {
+		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
+			refused[r.ResourceName] = err
+			continue
+		}
+		var s TopicSettings
+		for _, c := range r.Configs {
+			s.set(c.Name, *cmp.Or(c.Value, new("")))
+		}
+		s.Queue = s.KeepsRecordsFor(r.ResourceName)
+		into[r.ResourceName] = s
+	}
+	return nil
+}
+
+// Views returns the names of a topic's views, sorted.
+func Views(all map[string]TopicSettings, topic string) (views []string) {
+	for name, s := range all {
+		if s.ViewOf == topic {
+			views = append(views, name)
+		}
+	}
+	slices.Sort(views)
+	return views
+}
+
+// MissingFeature is the error for a record whose headers its topic would ignore.
+type MissingFeature struct {
+	Topic   string
+	Missing []string
+	Command string // that turns the features on
+}
+
+func (e *MissingFeature) Error() string {
+	return fmt.Sprintf("topic %s would ignore this, because its queue.features lacks %s", e.Topic, strings.Join(e.Missing, " and "))
+}
+
+// Require returns a MissingFeature unless a topic has the needed features. It needs only the right to describe the topic.
+func Require(ctx context.Context, client *kgo.Client, topic string, needed records.Features) error {
+	if needed == 0 {
+		return nil
+	}
+	all := map[string]TopicSettings{}
+	refused, err := describe(ctx, client, []string{topic}, all, config.FeaturesConfig)
+	if err == nil && refused[topic] != nil {
+		err = fmt.Errorf("read the queue features of topic %s: %w", topic, refused[topic])
+	}
+	if err != nil {
+		return err
+	}
+	var missing []string
+	for i, name := range FeatureNames {
+		if needed.Has(1<<i) && !all[topic].Has(name) {
+			missing = append(missing, name)
+		}
+	}
+	if len(missing) == 0 {
+		return nil
+	}
+	features := strings.Join(slices.Concat(all[topic].Features, missing), ",")
+	return &MissingFeature{topic, missing, fmt.Sprintf("millrace topic alter %s --set %s=%s", topic, config.FeaturesConfig, features)}
+}
