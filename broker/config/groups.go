@@ -19,27 +19,29 @@ type Groups struct {
 	MigrationDowngrade   bool     // a consumer group with only classic members may become a classic group
 	RegexRefreshInterval time.Duration
 
-	MaxShareSessions     int32
-	DeadLetterAutoCreate bool
-	DeadLetterPrefix     string
+	MaxShareSessions      int32
+	MaxRecordLockDuration time.Duration
+	DeadLetterAutoCreate  bool
+	DeadLetterPrefix      string
 }
 
 func (b *Broker) fillGroups() error {
 	policy := strings.ToLower(b.str("group.consumer.migration.policy"))
 	protocols := b.list("group.coordinator.rebalance.protocols")
 	b.Groups = Groups{
-		ConsumerProtocol:     slices.Contains(protocols, "consumer"),
-		StreamsProtocol:      slices.Contains(protocols, "streams"),
-		Defaults:             b.ResolveGroup(nil),
-		ConsumerMaxSize:      int32(b.num("group.consumer.max.size")),
-		ShareMaxSize:         int32(b.num("group.share.max.size")),
-		StreamsMaxSize:       int32(b.num("group.streams.max.size")),
-		MigrationUpgrade:     policy == "upgrade" || policy == "bidirectional",
-		MigrationDowngrade:   policy == "downgrade" || policy == "bidirectional",
-		RegexRefreshInterval: b.duration("group.consumer.regex.refresh.interval.ms", time.Millisecond),
-		MaxShareSessions:     int32(b.num("group.share.max.share.sessions")),
-		DeadLetterAutoCreate: b.boolean("errors.deadletterqueue.auto.create.topics.enable"),
-		DeadLetterPrefix:     b.str("errors.deadletterqueue.topic.name.prefix"),
+		ConsumerProtocol:      slices.Contains(protocols, "consumer"),
+		StreamsProtocol:       slices.Contains(protocols, "streams"),
+		Defaults:              b.ResolveGroup(nil),
+		ConsumerMaxSize:       int32(b.num("group.consumer.max.size")),
+		ShareMaxSize:          int32(b.num("group.share.max.size")),
+		StreamsMaxSize:        int32(b.num("group.streams.max.size")),
+		MigrationUpgrade:      policy == "upgrade" || policy == "bidirectional",
+		MigrationDowngrade:    policy == "downgrade" || policy == "bidirectional",
+		RegexRefreshInterval:  b.duration("group.consumer.regex.refresh.interval.ms", time.Millisecond),
+		MaxShareSessions:      int32(b.num("group.share.max.share.sessions")),
+		MaxRecordLockDuration: b.duration("group.share.max.record.lock.duration.ms", time.Millisecond),
+		DeadLetterAutoCreate:  b.boolean("errors.deadletterqueue.auto.create.topics.enable"),
+		DeadLetterPrefix:      b.str("errors.deadletterqueue.topic.name.prefix"),
 	}
 	for _, name := range b.list("group.consumer.assignors") {
 		b.Groups.ConsumerAssignors = append(b.Groups.ConsumerAssignors, assignorNames[name])

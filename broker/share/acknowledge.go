@@ -1,8 +1,11 @@
 package share
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/extension/sessionless"
 	"millrace/net/server"
 	"millrace/replication/election"
 )
@@ -15,16 +18,12 @@ func (s *Service) ShareAcknowledge(c server.Client, req *kmsg.ShareAcknowledgeRe
 		resp.ErrorCode, resp.ErrorMessage = f.code, f.message
 		reply(resp)
 	}
-	if f := s.checkAcknowledge(req); f.code != 0 {
-		refuse(f)
+	x, refusal := s.beginAcknowledge(c, req)
+	if refusal.code != 0 {
+		refuse(refusal)
 		return
 	}
-	x, err := s.continueSession(c, *req.GroupID, *req.MemberID, req.ShareSessionEpoch)
-	if err != nil {
-		refuse(failureOf(err))
-		return
-	}
-	resp.AcquisitionLockTimeoutMillis = s.lockDurationMs(x.group)
+	resp.AcquisitionLockTimeoutMillis = cmp.Or(int32(x.lockDuration.Milliseconds()), s.lockDurationMs(x.group))
 	var results []ackResult
 	for _, t := range req.Topics {
 		out := kmsg.ShareAcknowledgeResponseTopic{TopicID: t.TopicID}
@@ -41,6 +40,21 @@ func (s *Service) ShareAcknowledge(c server.Client, req *kmsg.ShareAcknowledgeRe
 		s.completeAcknowledge(resp, results, c.Listener)
 		reply(resp)
 	}()
+}
+
+// beginAcknowledge checks a request, and returns its session.
+func (s *Service) beginAcknowledge(c server.Client, req *kmsg.ShareAcknowledgeRequest) (*session, failure) {
+	if f := s.checkAcknowledge(req); f.code != 0 {
+		return nil, f
+	}
+	if req.ShareSessionEpoch == sessionless.Epoch {
+		return s.beginAcknowledgeWithoutSession(c, req)
+	}
+	x, err := s.continueSession(c, *req.GroupID, *req.MemberID, req.ShareSessionEpoch)
+	if err != nil {
+		return nil, failureOf(err)
+	}
+	return x, failure{}
 }
 
 func (s *Service) checkAcknowledge(req *kmsg.ShareAcknowledgeRequest) failure {
@@ -64,6 +78,7 @@ func (s *Service) completeAcknowledge(resp *kmsg.ShareAcknowledgeResponse, resul
 			results = results[1:]
 			s.await(r)
 			p.ErrorCode, p.ErrorMessage = r.code, r.message
+			sessionless.SetNotHeld(p, r.notHeld)
 			p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = hints.add(election.PartitionID{Topic: t.TopicID, Index: p.Partition}, r.failure)
 		}
 	}

@@ -35,6 +35,9 @@
 // use it. A user gets a share of the number of sessions, and of the memory for sessions and share partitions.
 // The partitions of a session take turns in being read first (rotation.go).
 //
+// The requests of package extension/sessionless have no session (sessionless.go). Their locks belong to a hash of the
+// principal and a token, and they keep a share partition loaded for a minute.
+//
 // # Goroutines and locks
 //
 // A request updates its session and applies its acknowledgements on the connection's goroutine, in order of arrival.

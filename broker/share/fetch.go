@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/decompress"
+	"millrace/broker/extension/sessionless"
 	"millrace/broker/share/window"
 	"millrace/net/server"
 	"millrace/replication/election"
@@ -53,6 +54,7 @@ type fetchEntry struct {
 	fetched   bool       // the partition is in the session
 	added     bool       // by this request
 	acked     bool       // the request has acknowledgements for the partition
+	ready     bool       // a fetch without a session has seen that there may be records
 	partition *partition // nil unless the fetch can acquire records from it
 	ack       ackResult
 	failure   failure
@@ -72,7 +74,11 @@ func (s *Service) ShareFetch(r *server.Request, req *kmsg.ShareFetchRequest) {
 	f.minBytes = min(int(req.MinBytes), f.maxBytes)
 	f.waiter = waiter{wake: make(chan struct{}, 1), selective: f.minBytes > 1}
 	refusal := f.begin(req)
-	r.Hold(goroutineBytes)
+	held := goroutineBytes
+	if f.session != nil && f.session.sessionless {
+		held += int(f.session.size(len(f.entries)))
+	}
+	r.Hold(held)
 	switch refusal.code {
 	case 0:
 		go f.run()
@@ -90,6 +96,9 @@ func (s *Service) ShareFetch(r *server.Request, req *kmsg.ShareFetchRequest) {
 func (f *fetch) begin(req *kmsg.ShareFetchRequest) failure {
 	if refusal := f.s.checkFetch(req); refusal.code != 0 {
 		return refusal
+	}
+	if req.ShareSessionEpoch == sessionless.Epoch {
+		return f.beginWithoutSession(req)
 	}
 	if req.ShareSessionEpoch == initialEpoch {
 		x, refusal := f.s.openSession(*req.GroupID, *req.MemberID, f.r.Conn)
@@ -179,7 +188,10 @@ func (f *fetch) run() {
 			f.s.await(&e.ack)
 		}
 	}
-	if f.findPartitions() && !f.want.Done() {
+	switch found := f.findPartitions(); {
+	case f.session.sessionless:
+		f.pollWithoutSession()
+	case found && !f.want.Done():
 		f.poll()
 		f.rotate()
 	}
@@ -226,7 +238,9 @@ func (f *fetch) fail(e *fetchEntry, err error) {
 		e.partition.leave(&f.waiter)
 		e.partition = nil
 	}
-	if err != kerr.CoordinatorNotAvailable { // clients do not expect this error here; their next fetch tries again
+	if f.session.sessionless {
+		e.failure, f.failed = f.s.failureWithoutSession(f.session.group, e.id, err), true
+	} else if err != kerr.CoordinatorNotAvailable { // clients do not expect this error here; their next fetch tries again
 		e.failure, f.failed = f.s.failure(err), true
 	}
 }

@@ -20,7 +20,7 @@ func (f *fetch) respond() {
 	var sizes []int
 	for i := range f.entries {
 		e := &f.entries[i]
-		if !e.added && !e.acked && e.bytes == 0 && e.failure.code == 0 {
+		if !e.added && !e.acked && !e.ready && e.bytes == 0 && e.failure.code == 0 {
 			continue
 		}
 		if e.bytes > 0 && e.partition != nil {

@@ -9,6 +9,7 @@ import (
 
 	"millrace/broker/share/sharestate"
 	"millrace/broker/share/window"
+	"millrace/net/wait"
 )
 
 // The bounds of Service.searches.
@@ -67,12 +68,13 @@ func (p *partition) restore(state sharestate.State) {
 
 // activate ends the loading or the verification. partition.mu must be held.
 func (p *partition) activate() {
-	p.phase = active
+	p.phase, p.store.confirmed = active, time.Now()
 	close(p.ready)
 }
 
-// awaitReady waits until the partition is neither loading nor verifying, or until the deadline.
-func (p *partition) awaitReady(deadline time.Time) {
+// awaitReady waits until the partition is neither loading nor verifying, or until the deadline. It reports whether the
+// partition has become active.
+func (p *partition) awaitReady(deadline time.Time) bool {
 	p.mu.Lock()
 	ready := p.ready
 	p.mu.Unlock()
@@ -81,6 +83,7 @@ func (p *partition) awaitReady(deadline time.Time) {
 	case <-p.life.Done():
 	case <-time.After(time.Until(deadline)):
 	}
+	return wait.IsClosed(ready)
 }
 
 // initialOffset returns where a group begins that has no start offset yet.

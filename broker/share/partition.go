@@ -38,6 +38,7 @@ type partition struct {
 	replica     *replication.Partition
 	leaderEpoch int32
 	user        fair.User // whose fetch has loaded the partition
+	created     time.Time
 	// life ends when the partition is closed. Its cause is the error for the requests that used the partition.
 	life   context.Context
 	cancel context.CancelCauseFunc
@@ -56,6 +57,9 @@ type partition struct {
 	store    storeState
 	letters  letterState
 	outcomes outcomeState
+
+	lingering   *time.Timer // nil unless requests without a session keep the partition loaded
+	lingerUntil time.Time
 }
 
 // readPlan is how the log is read. What was read under an earlier plan is discarded.
@@ -76,7 +80,7 @@ func (w *waiter) signal() { wait.Wake(w.wake) }
 func newPartition(s *Service, group string, id election.PartitionID, replica *replication.Partition, leaderEpoch int32) *partition {
 	p := &partition{
 		s: s, id: id, key: sharestate.Key{Group: group, TopicID: id.Topic, Partition: id.Index},
-		replica: replica, leaderEpoch: leaderEpoch, reader: reader{turn: make(chan struct{}, 1)}, ready: make(chan struct{}),
+		replica: replica, leaderEpoch: leaderEpoch, created: time.Now(), reader: reader{turn: make(chan struct{}, 1)}, ready: make(chan struct{}),
 	}
 	p.life, p.cancel = context.WithCancelCause(context.Background())
 	return p
@@ -155,7 +159,7 @@ func (p *partition) startPendingWork() {
 	p.armExpiry()
 	p.wakeWaiter()
 	timed := p.windows.Count(window.Acquired) + p.windows.Count(window.BackingOff) // their times are not stored
-	if p.phase == active && p.store.idle() && !p.letters.copying && timed == 0 && p.s.remove(p, true) {
+	if p.phase == active && p.store.idle() && !p.letters.copying && timed == 0 && p.lingering == nil && p.s.remove(p, true) {
 		p.closeLocked(kerr.NotLeaderForPartition)
 	}
 }
@@ -295,6 +299,9 @@ func (p *partition) closeLocked(cause error) {
 	p.cancel(cause)
 	if p.expiry != nil {
 		p.expiry.Stop()
+	}
+	if p.lingering != nil {
+		p.lingering.Stop()
 	}
 	for _, w := range p.waiters {
 		w.signal()

@@ -93,11 +93,7 @@ func (a ackedPartitions) add(id election.PartitionID, n int) failure {
 }
 
 // parseAcks returns the acknowledgements of one partition as ranges of one type, or false if they are malformed.
-func parseAcks(batches []ackBatch, mayRenew bool) (acks []window.Ack, ok bool) {
-	highest := window.Reject
-	if mayRenew {
-		highest = window.Renew
-	}
+func parseAcks(batches []ackBatch, highest window.AckType) (acks []window.Ack, ok bool) {
 	previous := int64(-1)
 	for _, b := range batches {
 		n := int64(len(b.AcknowledgeTypes))
@@ -124,8 +120,10 @@ func parseAcks(batches []ackBatch, mayRenew bool) (acks []window.Ack, ok bool) {
 // ackResult is the outcome of the acknowledgements for one partition.
 type ackResult struct {
 	failure
+	session   *session
 	partition *partition
 	stored    <-chan struct{} // nil unless the acknowledgements wait for a write
+	notHeld   []int64         // the offsets that a request without a session has not acknowledged
 }
 
 // acknowledge applies the acknowledgements for one partition. They must not be confirmed before await has returned.
@@ -133,17 +131,20 @@ func (s *Service) acknowledge(c server.Client, x *session, id election.Partition
 	if err := s.authorize(c, id); err != nil {
 		return ackResult{failure: s.failure(err)}
 	}
-	acks, ok := parseAcks(batches, mayRenew)
+	acks, ok := parseAcks(batches, x.highestAck(mayRenew))
 	if !ok {
 		return ackResult{failure: failureOf(kerr.InvalidRequest)}
 	}
 	p, err := s.find(x, id, false)
+	if err == errNotLoaded {
+		return noneHeld(acks)
+	}
 	if err != nil {
 		return ackResult{failure: s.failure(err)}
 	}
 	err = window.ErrNotHeld
 	if !p.update(func(w *window.Set) {
-		err = w.Acknowledge(x.owner, acks, time.Now())
+		acks, result.notHeld, err = x.apply(w, acks, time.Now())
 		if err == nil && !p.charge() {
 			err = p.err()
 		}
@@ -154,7 +155,10 @@ func (s *Service) acknowledge(c server.Client, x *session, id election.Partition
 	}) && p.err() != nil {
 		err = p.err()
 	}
-	result.failure = s.failure(err)
+	if err == window.ErrNotHeld && x.sessionless { // the partition is loading
+		return noneHeld(acks)
+	}
+	result.session, result.failure = x, s.failure(x.ackError(err))
 	if err == nil {
 		for _, a := range acks {
 			s.counters.acknowledged[a.Type].Add(a.Last - a.First + 1)
@@ -170,11 +174,11 @@ func (s *Service) await(r *ackResult) {
 		case <-r.stored:
 		case <-r.partition.life.Done():
 			if !wait.IsClosed(r.stored) {
-				r.failure = s.failure(r.partition.err())
+				r.failure = s.failure(r.session.ackError(r.partition.err()))
 			}
 		}
 	}
-	if r.code != 0 {
+	if r.code != 0 || len(r.notHeld) > 0 {
 		s.counters.failedAcks.Add(1)
 	}
 }

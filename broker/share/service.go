@@ -155,12 +155,17 @@ func (s *Service) find(x *session, id election.PartitionID, load bool) (*partiti
 		}
 		p = newPartition(s, x.group, id, replica, epoch)
 		p.held, p.user = held, x.user
-		g.partitions[id] = p
+		s.ensureGroup(x.group).partitions[id] = p
 	}
 	s.mu.Unlock()
+	if p != nil && x.sessionless {
+		p.linger()
+	}
 	switch {
 	case load:
 		p.load()
+	case p == nil && x.sessionless && !wait.IsClosed(s.stopping):
+		return nil, errNotLoaded
 	case p == nil:
 		return nil, kerr.NotLeaderForPartition // the locks have ended with an earlier share partition
 	case p.replica != replica || p.leaderEpoch != epoch:
@@ -182,6 +187,14 @@ func (s *Service) remove(p *partition, onlyIfUnused bool) bool {
 	s.bytes.Release(&p.held)
 	s.removeIfEmpty(p.key.Group, g)
 	return true
+}
+
+// ensureGroup returns a group, to which the caller must add a session or a share partition. Service.mu must be held.
+func (s *Service) ensureGroup(id string) *group {
+	if s.groups[id] == nil {
+		s.groups[id] = &group{sessions: map[sessionKey]*session{}, partitions: map[election.PartitionID]*partition{}}
+	}
+	return s.groups[id]
 }
 
 func (s *Service) removeIfEmpty(id string, g *group) {

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -45,6 +46,9 @@ type session struct {
 	// owner holds the member's locks. A session that replaces another inherits it.
 	owner window.Owner
 	done  chan struct{} // closed when the session has ended or was replaced
+	// sessionless means that the session only stands for one request. See Service.withoutSession.
+	sessionless  bool
+	lockDuration time.Duration // of that request's renewals, or 0 for the group's
 
 	partitions atomic.Pointer[rotation]
 
@@ -75,10 +79,7 @@ func (s *Service) openSession(groupID, member string, conn *server.Conn) (*sessi
 		s.lastOwner++
 		x.owner = s.lastOwner
 	}
-	if s.groups[groupID] == nil {
-		s.groups[groupID] = &group{sessions: map[sessionKey]*session{}, partitions: map[election.PartitionID]*partition{}}
-	}
-	s.groups[groupID].sessions[x.key] = x
+	s.ensureGroup(groupID).sessions[x.key] = x
 	s.sessions++
 	x.cancelClose = conn.OnClose(func() { go s.endSession(x) })
 	return x, failure{}

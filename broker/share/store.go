@@ -3,6 +3,7 @@ package share
 import (
 	"context"
 	"log/slog"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -12,7 +13,8 @@ import (
 // storeState is a share partition's progress in storing its window.
 type storeState struct {
 	stateEpoch int32
-	start      int64 // the start offset that the coordinator has confirmed
+	start      int64     // the start offset that the coordinator has confirmed
+	confirmed  time.Time // when a read or a write has last shown that the stored state is that of the window
 
 	// These channels are closed when a write has succeeded. writing belongs to the write in flight. next belongs to the
 	// write after it, and is nil unless a request waits for that.
@@ -59,7 +61,7 @@ func (p *partition) startWrite() {
 // written ends the write in flight. partition.mu must be held.
 func (p *partition) written(start int64, updates []window.Update) {
 	close(p.store.writing)
-	p.store.writing, p.store.start = nil, start
+	p.store.writing, p.store.start, p.store.confirmed = nil, start, time.Now()
 	if p.phase == loading {
 		p.activate()
 	}
@@ -72,6 +74,9 @@ var errStateFull = &kerr.Error{
 	Description: "the group's owner has used up its share of share.coordinator.state.max.bytes; records will be delivered again",
 }
 
+// errUninitialized means that the group has no state for the partition. Share consumers get it as Kafka sends it.
+var errUninitialized = &kerr.Error{Code: kerr.UnknownServerError.Code, Message: kerr.UnknownServerError.Message, Description: ErrNoState.Error()}
+
 // storeFailed closes the partition after the coordinator has refused an operation, or could not be reached.
 func (p *partition) storeFailed(operation string, refusal *kerr.Error) {
 	if p.err() != nil {
@@ -82,7 +87,7 @@ func (p *partition) storeFailed(operation string, refusal *kerr.Error) {
 	case kerr.FencedLeaderEpoch, kerr.FencedStateEpoch:
 		cause, level = kerr.NotLeaderForPartition, slog.LevelInfo
 	case kerr.InvalidRequest: // the group has no state for the partition, which any client can cause
-		cause, level = kerr.UnknownServerError, slog.LevelDebug
+		cause, level = errUninitialized, slog.LevelDebug
 	case kerr.PolicyViolation: // the coordinator logs it
 		cause, level = errStateFull, slog.LevelDebug
 	case kerr.CoordinatorNotAvailable, kerr.UnknownTopicOrPartition:

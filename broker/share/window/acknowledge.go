@@ -17,6 +17,7 @@ const (
 	Release
 	Reject
 	Renew
+	Undo // no consumer has seen the record, so its delivery does not count; not one of Kafka's
 )
 
 // Ack acknowledges the offsets from First to Last.
@@ -90,6 +91,8 @@ func (w *Window) apply(owner Owner, acks []Ack, now time.Time) {
 				return w.released(s, now)
 			case a.Type == Reject:
 				return w.givenUp(s, Rejected)
+			case a.Type == Undo:
+				return status{state: Available, deliveries: s.deliveries - 1}
 			case a.Type == Renew:
 				s.until = now.Add(w.Limits.LockDuration)
 				return s

@@ -1,0 +1,66 @@
+package sessionless
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/net/wire"
+)
+
+// Epoch is the ShareSessionEpoch of a request without a session. A tagged field cannot mark such a request, because the
+// dispatcher drops those of large requests.
+const Epoch = -1000
+
+const (
+	// MaxRecords bounds the records that a fetch acquires, and the offsets that a request acknowledges.
+	MaxRecords = 100
+	// MaxWait bounds the wait of a fetch.
+	MaxWait = 30 * time.Second
+	// MinLock is the shortest time to which a lock can be extended.
+	MinLock = time.Second
+)
+
+// Undo is the type of acknowledgement for a record that no worker has seen. The record becomes available at once, and
+// the delivery does not count.
+const Undo int8 = 5
+
+// The tagged fields, far above those that Kafka assigns.
+const (
+	lockTag    = 10_000 // of the request: milliseconds as an int64
+	notHeldTag = 10_000 // of a partition of the response: offsets, each an int64
+)
+
+// SetLock makes the renewals of req last for d instead of the group's lock duration.
+func SetLock(req *kmsg.ShareAcknowledgeRequest, d time.Duration) {
+	req.UnknownTags.Set(lockTag, binary.BigEndian.AppendUint64(nil, uint64(d.Milliseconds())))
+}
+
+// LockMs returns the duration that SetLock has set, or false. A malformed one is returned as 0.
+func LockMs(req *kmsg.ShareAcknowledgeRequest) (ms int64, set bool) {
+	field := wire.TaggedField(&req.UnknownTags, lockTag)
+	if len(field) != 8 {
+		return 0, field != nil
+	}
+	return int64(binary.BigEndian.Uint64(field)), true
+}
+
+// SetNotHeld lists the offsets that were not acknowledged, because the token does not hold their locks.
+func SetNotHeld(p *kmsg.ShareAcknowledgeResponseTopicPartition, offsets []int64) {
+	var field []byte
+	for _, offset := range offsets {
+		field = binary.BigEndian.AppendUint64(field, uint64(offset))
+	}
+	if field != nil {
+		p.UnknownTags.Set(notHeldTag, field)
+	}
+}
+
+// NotHeld returns the offsets that SetNotHeld has listed.
+func NotHeld(p *kmsg.ShareAcknowledgeResponseTopicPartition) (offsets []int64) {
+	for field := wire.TaggedField(&p.UnknownTags, notHeldTag); len(field) >= 8; field = field[8:] {
+		offsets = append(offsets, int64(binary.BigEndian.Uint64(field)))
+	}
+	return offsets
+}

@@ -1,0 +1,23 @@
+package window
+
+import (
+	"slices"
+	"time"
+)
+
+// Holds reports whether owner holds the lock on the record at offset.
+func (s *Set) Holds(owner Owner, offset int64) bool {
+	return slices.ContainsFunc(s.windows, func(w *Window) bool { return w.held(owner, span{offset, offset}) > 0 })
+}
+
+// SetLockEnd makes the lock on the record at offset end at the given time, if owner holds it.
+func (s *Set) SetLockEnd(owner Owner, offset int64, until time.Time) {
+	for _, w := range s.windows {
+		if record := (span{offset, offset}); w.held(owner, record) > 0 {
+			w.transition(record, func(s status) status {
+				s.until = until
+				return s
+			})
+		}
+	}
+}
