@@ -15,6 +15,15 @@
 //
 // A call that finds an unfinished queue waits a few seconds for the call that has created the topic, and then takes its place.
 //
+// # Workers
+//
+// [Receive] locks jobs without joining the queue's share group, with the requests of broker/extension/sessionless. Nobody
+// keeps a receipt: it names the job and the token that owns the lock, so any client of the same principal can use it.
+//
+// Every lock uses up one of a job's attempts. Receive therefore waits without locking ([Watcher]), asks one leader at a
+// time, and undoes the deliveries that it cannot return. No request of the shared client waits for jobs, so one client
+// serves many workers.
+//
 // # Redrive
 //
 // Anyone who may write to a dead-letter topic can make up the __dlq.errors headers. Every read and write therefore uses the

@@ -2,6 +2,7 @@ package queues
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -19,8 +20,9 @@ const retryFor = 15 * time.Second
 
 // Leaders sends requests to the leaders of a topic. It is safe for concurrent use.
 type Leaders struct {
-	client *kgo.Client
-	known  atomic.Pointer[records.Topic]
+	client   *kgo.Client
+	known    atomic.Pointer[records.Topic]
+	lookedUp atomic.Pointer[time.Time]
 }
 
 // LeadersOf finds the leaders of a topic.
@@ -33,8 +35,36 @@ func (t *Leaders) refresh(ctx context.Context, name string) error {
 	found, err := records.LookUp(ctx, t.client, name, 0)
 	if err == nil {
 		t.known.Store(&found)
+		t.lookedUp.Store(new(time.Now()))
 	}
 	return err
+}
+
+// leadersAge is how long workers use what they know of the leaders and the number of partitions.
+const leadersAge = 5 * time.Second
+
+// goneError means that a topic has been deleted. Kafka's error alone would count as temporary.
+type goneError struct{ error }
+
+func (e goneError) Unwrap() error { return e.error }
+
+// current returns the topic, which it looks up again if force is set or after leadersAge. If the cluster does not answer,
+// it returns what it knows.
+func (t *Leaders) current(ctx context.Context, force bool) (*records.Topic, error) {
+	last := t.lookedUp.Load()
+	due := time.Since(*last) >= leadersAge && t.lookedUp.CompareAndSwap(last, new(time.Now())) // for one caller only
+	if force || due {
+		lookUp, cancel := context.WithTimeout(ctx, leadersAge)
+		defer cancel()
+		err := t.refresh(lookUp, t.known.Load().Name)
+		switch refusal, refused := errors.AsType[*kerr.Error](err); {
+		case refusal == kerr.UnknownTopicOrPartition:
+			return nil, goneError{err}
+		case refused && !refusal.Retriable:
+			return nil, err
+		}
+	}
+	return t.known.Load(), nil
 }
 
 // Partitions returns the topic's partitions in ascending order.

@@ -132,7 +132,7 @@ func (r *Reader) collect(ctx context.Context, b *backward, record *kgo.Record) e
 		return nil
 	}
 	if size := SizeOf(record); size > b.largest {
-		if err := r.reserve(ctx, record, size); err != nil {
+		if err := reserve(ctx, r.memory, record, size); err != nil {
 			return err
 		}
 		b.largest = size

@@ -228,7 +228,7 @@ func (r *Reader) fill(ctx context.Context, p *Page, limits Limits, mode pageMode
 		p.ScannedBytes += int64(SizeOf(record))
 		if contains(record, r.search) {
 			size += SizeOf(record)
-			if err := r.reserve(ctx, record, size); err != nil {
+			if err := reserve(ctx, r.memory, record, size); err != nil {
 				f.unread(record)
 				return Full, err
 			}
@@ -244,13 +244,13 @@ func (r *Reader) fill(ctx context.Context, p *Page, limits Limits, mode pageMode
 }
 
 // reserve makes room for a page of the given size that ends with record. Only the first record of a page waits.
-func (r *Reader) reserve(ctx context.Context, record *kgo.Record, size int) error {
+func reserve(ctx context.Context, memory *fair.Hold, record *kgo.Record, size int) error {
 	cost := int64(size) * pageCostFactor
 	switch {
-	case r.memory == nil || size <= freePageBytes:
+	case memory == nil || size <= freePageBytes:
 		return nil
 	case size > SizeOf(record):
-		if r.memory.TryGrow(cost) {
+		if memory.TryGrow(cost) {
 			return nil
 		}
 		return fair.ErrNoMemory
@@ -258,7 +258,7 @@ func (r *Reader) reserve(ctx context.Context, record *kgo.Record, size int) erro
 		return fmt.Errorf("%w: the record at offset %d of %s-%d has more than %d bytes",
 			ErrUnreadable, record.Offset, record.Topic, record.Partition, MaxBatchBytes)
 	}
-	return r.memory.Set(ctx, cost)
+	return memory.Set(ctx, cost)
 }
 
 // SizeOf returns the size that Limits count. It includes an overhead, so that the limits also bound empty records and headers.
