@@ -29,7 +29,7 @@ func filesForClients() int {
 // httpConnections returns the limit on HTTP connections, which is also that on the gateway's connections. One of those
 // takes up to three file descriptors, so together they leave most descriptors to the Kafka listeners.
 func httpConnections() int {
-	const most = 1024
+	const most = 2048
 	return min(cmp.Or(filesForClients()/12, most), most)
 }
 

@@ -1,10 +1,12 @@
 package http
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"math"
 	"net/http"
 	"runtime/debug"
 	"sync"
@@ -53,7 +55,8 @@ func mountApplications(mux *router, o *Options, metrics *requestMetrics) {
 	if o.API == nil {
 		mux.Handle("/v1/", http.NotFoundHandler())
 	} else {
-		mount(&application{name: "api", handler: sync.OnceValue(o.API), class: limits.NewClass(32, 64, 16<<20), refuse: refuseAsJSON}, "/v1/")
+		class := limits.NewClass(32, 64, 16<<20).WithPolls(maxPolls(o.MaxConnections))
+		mount(&application{name: "api", handler: sync.OnceValue(o.API), class: class, refuse: refuseAsJSON}, "/v1/")
 	}
 	if o.Console == nil {
 		return
@@ -64,6 +67,13 @@ func mountApplications(mux *router, o *Options, metrics *requestMetrics) {
 	public := sync.OnceValue(func() http.Handler { return loginForm{o}.routes(console()) })
 	mount(&application{name: "public", handler: public, class: limits.NewClass(16, 0, 64<<10), refuse: refuseAsText, public: true},
 		"/static/", loginPath, logoutPath)
+}
+
+// maxPolls returns how many workers may wait for jobs. They may all have one address, as behind a load balancer, and must
+// leave some of its connections to other requests.
+func maxPolls(connections int) int {
+	const most = 384
+	return min(cmp.Or(connections, math.MaxInt)/4/4*3, most)
 }
 
 func (a *application) ServeHTTP(rw http.ResponseWriter, r *http.Request) {

@@ -2,7 +2,7 @@
 //
 // A request begins as an ordinary one, which must end within Timeout. A handler that waits for records calls Stream. Its
 // request then counts against a separate limit, so that streams cannot keep pages from being served.
-// So does a request whose client is slow to send or to read. One user gets three quarters of each limit.
+// So does one that waits for jobs (Poll), and one whose client is slow to send or to read. One user gets three quarters of each limit.
 package limits
 
 import (
@@ -28,8 +28,8 @@ var ErrBusy = errors.New("too many concurrent requests, or the node is stopping;
 
 // Class is a set of requests that share their limits.
 type Class struct {
-	requests, streams, slow *fair.Semaphore
-	bodyBytes               int64
+	requests, streams, polls, slow *fair.Semaphore
+	bodyBytes                      int64
 
 	mu       sync.Mutex
 	draining bool
@@ -38,7 +38,13 @@ type Class struct {
 
 // NewClass returns a Class with the given numbers of concurrent ordinary requests and streams.
 func NewClass(requests, streams int, bodyBytes int64) *Class {
-	return &Class{requests: newSlots(requests), streams: newSlots(streams), slow: newSlots(requests), bodyBytes: bodyBytes}
+	return &Class{requests: newSlots(requests), streams: newSlots(streams), polls: newSlots(1), slow: newSlots(requests), bodyBytes: bodyBytes}
+}
+
+// WithPolls sets the number of concurrent requests that have called Poll. It must be called before Serve.
+func (c *Class) WithPolls(n int) *Class {
+	c.polls = newSlots(n)
+	return c
 }
 
 func newSlots(n int) *fair.Semaphore {
@@ -46,10 +52,11 @@ func newSlots(n int) *fair.Semaphore {
 	return fair.NewSemaphore(size, size-size/4)
 }
 
-// Streams returns the number of streams in progress.
+// Streams returns the number of streams and polls in progress.
 func (c *Class) Streams() int {
-	n, _ := c.streams.Usage()
-	return int(n)
+	streams, _ := c.streams.Usage()
+	polls, _ := c.polls.Usage()
+	return int(streams + polls)
 }
 
 // Drain refuses new requests with ErrBusy, and waits until the ordinary ones in progress or ctx have ended.
@@ -107,12 +114,15 @@ func (a *admission) moveTo(next *fair.Semaphore) bool {
 		return false
 	}
 	a.slot.Release(a.user, 1)
-	if a.slot != a.class.streams && next != a.class.slow {
+	if !a.isLong() && next != a.class.slow {
 		a.class.ordinary.Done()
 	}
 	a.slot = next
 	return true
 }
+
+// isLong reports whether the request is a stream or a poll. The caller must hold mu.
+func (a *admission) isLong() bool { return a.slot == a.class.streams || a.slot == a.class.polls }
 
 // User returns the user whose share the request with the context ctx uses.
 func User(ctx context.Context) fair.User {
@@ -140,7 +150,7 @@ func (c *Class) Serve(w http.ResponseWriter, r *http.Request, user fair.User, ne
 		cancel(nil)
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		streamed = a.slot == c.streams
+		streamed = a.isLong()
 		a.moveTo(nil)
 	}()
 	// Setting a deadline fails only if the connection is closed, or if w belongs to a test.
@@ -164,10 +174,20 @@ type Writer struct {
 // Stream lets a request continue for d, after which its context ends. The caller may wait for a shorter time, and may
 // still write a whole response to w. Stream returns ErrBusy if there are too many streams.
 func Stream(w http.ResponseWriter, r *http.Request, d time.Duration) (*Writer, error) {
+	return prolong(w, r, d, func(c *Class) *fair.Semaphore { return c.streams })
+}
+
+// Poll is Stream for a request that holds no client and no buffer while it waits. Its limit can therefore be higher.
+func Poll(w http.ResponseWriter, r *http.Request, d time.Duration) error {
+	_, err := prolong(w, r, d, func(c *Class) *fair.Semaphore { return c.polls })
+	return err
+}
+
+func prolong(w http.ResponseWriter, r *http.Request, d time.Duration, slots func(*Class) *fair.Semaphore) (*Writer, error) {
 	if a, ok := r.Context().Value(admissionKey{}).(*admission); ok {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		if !a.moveTo(a.class.streams) {
+		if !a.moveTo(slots(a.class)) {
 			return nil, ErrBusy
 		}
 		a.deadline.Reset(d)
