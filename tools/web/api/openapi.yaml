@@ -320,6 +320,93 @@ paths:
         "204": {description: The topic is deleted.}
         default: {$ref: "#/components/responses/Error"}
 
+  /v1/queues/{name}/receive:
+    parameters:
+      - $ref: "#/components/parameters/workQueue"
+    post:
+      operationId: receiveJobs
+      tags: [queues]
+      summary: Lock and return jobs
+      description: |
+        Needs Read on the topic and on the group that have the queue's name. Returns as soon as there is a job. Each job must be
+        accepted, released or rejected by the same user before its lock ends, on any node.
+      parameters:
+        - $ref: "#/components/parameters/maxJobs"
+        - $ref: "#/components/parameters/wait"
+        - $ref: "#/components/parameters/encoding"
+      responses:
+        "200":
+          description: The jobs, or none if the wait has passed.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [jobs]
+                properties:
+                  jobs: {type: array, items: {$ref: "#/components/schemas/Job"}}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/queues/{name}/accept:
+    parameters:
+      - $ref: "#/components/parameters/workQueue"
+    post:
+      operationId: acceptJobs
+      tags: [queues]
+      summary: Finish jobs
+      description: A result is done only when the acknowledgement is stored.
+      parameters:
+        - $ref: "#/components/parameters/receipt"
+      requestBody: {$ref: "#/components/requestBodies/Receipts"}
+      responses:
+        "200": {$ref: "#/components/responses/Acknowledged"}
+        default: {$ref: "#/components/responses/NotAcknowledged"}
+
+  /v1/queues/{name}/release:
+    parameters:
+      - $ref: "#/components/parameters/workQueue"
+    post:
+      operationId: releaseJobs
+      tags: [queues]
+      summary: End attempts that have failed
+      description: Each job comes again after its back-off, or becomes a dead letter after its last attempt.
+      parameters:
+        - $ref: "#/components/parameters/receipt"
+      requestBody: {$ref: "#/components/requestBodies/Receipts"}
+      responses:
+        "200": {$ref: "#/components/responses/Acknowledged"}
+        default: {$ref: "#/components/responses/NotAcknowledged"}
+
+  /v1/queues/{name}/reject:
+    parameters:
+      - $ref: "#/components/parameters/workQueue"
+    post:
+      operationId: rejectJobs
+      tags: [queues]
+      summary: Give jobs up
+      description: Each job becomes a dead letter without further attempts.
+      parameters:
+        - $ref: "#/components/parameters/receipt"
+      requestBody: {$ref: "#/components/requestBodies/Receipts"}
+      responses:
+        "200": {$ref: "#/components/responses/Acknowledged"}
+        default: {$ref: "#/components/responses/NotAcknowledged"}
+
+  /v1/queues/{name}/extend:
+    parameters:
+      - $ref: "#/components/parameters/workQueue"
+    post:
+      operationId: extendJobs
+      tags: [queues]
+      summary: Extend the locks of jobs
+      description: The receipts stay valid.
+      parameters:
+        - $ref: "#/components/parameters/receipt"
+        - $ref: "#/components/parameters/lockDuration"
+      requestBody: {$ref: "#/components/requestBodies/Receipts"}
+      responses:
+        "200": {$ref: "#/components/responses/Acknowledged"}
+        default: {$ref: "#/components/responses/NotAcknowledged"}
+
   /v1/groups:
     get:
       operationId: listGroups
@@ -515,6 +602,12 @@ components:
     recordLimit: {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 10000, default: 100}}
     wait: {name: wait, in: query, schema: {type: integer, minimum: 0, maximum: 60, default: 0},
       description: Seconds to wait for the first record.}
+    workQueue: {name: name, in: path, required: true, schema: {$ref: "#/components/schemas/TopicName"}, example: jobs}
+    maxJobs: {name: max, in: query, schema: {type: integer, minimum: 1, maximum: 100, default: 1}, description: The most jobs to return.}
+    receipt: {name: receipt, in: query, schema: {$ref: "#/components/schemas/Receipts"},
+      description: Receipts from receive. The query and the body together must have 1 to 100.}
+    lockDuration: {name: duration, in: query, schema: {type: string, examples: [45s]},
+      description: "From now, and between 1s and group.share.max.record.lock.duration.ms. The default is the queue's lock duration."}
     searchNames: {name: search, in: query, schema: {type: string}, description: Only names with this text.}
     after: {name: after, in: query, schema: {type: string}, description: The `next` of the previous page.}
     nameLimit: {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
@@ -530,6 +623,16 @@ components:
     ofIP: {name: ip, in: query, schema: {type: string}, description: Only those from this address.}
     ofTopic: {name: topic, in: query, schema: {type: string}, description: Only those that have carried records of this topic recently.}
     ofNode: {name: node, in: query, schema: {type: integer, format: int32, minimum: 0}, description: Only those to this broker.}
+
+  requestBodies:
+    Receipts:
+      content:
+        application/json:
+          schema:
+            type: object
+            additionalProperties: false
+            properties:
+              receipts: {$ref: "#/components/schemas/Receipts"}
 
   responses:
     Error:
@@ -552,6 +655,25 @@ components:
             required: [records]
             properties:
               records: {type: array, items: {$ref: "#/components/schemas/Written"}}
+    Acknowledged:
+      description: The operation is done for every receipt.
+      content:
+        application/json:
+          schema:
+            type: object
+            required: [results]
+            properties:
+              results: {$ref: "#/components/schemas/ReceiptResults"}
+    NotAcknowledged:
+      description: Without `results`, nothing was done. Otherwise the error is that of the result with the highest status.
+      content:
+        application/json:
+          schema:
+            type: object
+            required: [error]
+            properties:
+              error: {$ref: "#/components/schemas/Error"}
+              results: {$ref: "#/components/schemas/ReceiptResults"}
     NotProduced:
       description: Without `records`, nothing was written. The status is 504 if the outcome of any record is unknown.
       content:
@@ -624,6 +746,27 @@ components:
         value: {$ref: "#/components/schemas/Content"}
         value_base64: {$ref: "#/components/schemas/Binary"}
         headers: {type: array, items: {$ref: "#/components/schemas/Header"}}
+    Job:
+      allOf:
+        - $ref: "#/components/schemas/Record"
+        - type: object
+          required: [attempt, receipt, locked_until]
+          properties:
+            attempt: {type: integer, minimum: 1}
+            receipt: {type: string, description: Names this delivery. It needs no escaping in a URL.}
+            locked_until: {type: integer, format: int64, description: Unix milliseconds.}
+    Receipts: {type: array, maxItems: 100, items: {type: string}}
+    ReceiptResults:
+      type: array
+      description: One for each receipt, in the order of the query and then of the body.
+      items:
+        type: object
+        required: [done]
+        properties:
+          done: {type: boolean}
+          locked_until: {type: integer, format: int64, description: "Unix milliseconds, after extend."}
+          code: {type: string, examples: [LOCK_ENDED, FOREIGN_RECEIPT, INVALID_RECEIPT]}
+          message: {type: string}
     Written:
       type: object
       required: [partition, offset]

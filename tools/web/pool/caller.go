@@ -37,7 +37,15 @@ func CallerOf(ctx context.Context) *Caller {
 
 // Client returns a client for administration and for producing, which other requests of the same Identity share. It may
 // be used until the request ends, and must not be closed.
-func (c *Caller) Client() (_ *kgo.Client, err error) {
+func (c *Caller) Client() (*kgo.Client, error) {
+	pooled, err := c.pooledClient()
+	if err != nil {
+		return nil, err
+	}
+	return pooled.client, nil
+}
+
+func (c *Caller) pooledClient() (_ *pooledClient, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.ended {
@@ -48,7 +56,16 @@ func (c *Caller) Client() (_ *kgo.Client, err error) {
 			return nil, err
 		}
 	}
-	return c.pooled.client, nil
+	return c.pooled, nil
+}
+
+func (c *Caller) releasePooled() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.pooled != nil && !c.ended {
+		c.pool.release(c.pooled)
+		c.pooled = nil
+	}
 }
 
 // NewClient returns a client with additional options, such as what to consume. It is closed when the request ends, and

@@ -10,6 +10,7 @@ import (
 
 	"millrace/broker/http/gateway"
 	"millrace/net/fair"
+	"millrace/tools/client/queues"
 )
 
 // ClientID is the client ID of the pool's clients, by which quotas can name them.
@@ -31,10 +32,12 @@ type Pool struct {
 	stop      context.CancelFunc
 	dedicated *fair.Semaphore
 	responses *fair.Semaphore // of allResponseBytes
+	watchers  *fair.Semaphore // of maxWatchers
 
-	mu      sync.Mutex
-	clients map[string]*pooledClient // by the text of the Identity
-	busy    fair.Limit               // the pooled clients that requests are using; a user has one for each address
+	mu        sync.Mutex
+	clients   map[string]*pooledClient // by the text of the Identity
+	busy      fair.Limit               // the pooled clients that requests are using; a user has one for each address
+	waitLists map[waitKey]*waitList
 }
 
 // pooledClient is guarded by the Pool's mutex, except for client, which never changes.
@@ -45,12 +48,14 @@ type pooledClient struct {
 	users     int
 	idleSince time.Time
 	expiry    *time.Timer
+	queues    map[string]*queues.Leaders
 }
 
 // New returns a Pool. It starts nothing until a client is needed.
 func New() *Pool {
 	p := &Pool{dedicated: fair.NewSemaphore(maxDedicated, maxDedicated*3/4), clients: map[string]*pooledClient{}}
 	p.responses = fair.NewSemaphore(allResponseBytes, allResponseBytes*3/4)
+	p.watchers, p.waitLists = fair.NewSemaphore(maxWatchers, maxWatchers*3/4), map[waitKey]*waitList{}
 	p.running, p.stop = context.WithCancel(context.Background())
 	return p
 }
@@ -163,5 +168,8 @@ func (p *Pool) Close() {
 	defer p.mu.Unlock()
 	for _, c := range p.clients {
 		p.remove(c)
+	}
+	for key, l := range p.waitLists {
+		p.removeWaitList(key, l)
 	}
 }
