@@ -20,6 +20,7 @@ import (
 	"millrace/broker/meta"
 	"millrace/broker/metrics/status"
 	"millrace/broker/metrics/telemetry"
+	"millrace/broker/queue/backlog"
 	"millrace/broker/queue/consumed"
 	"millrace/broker/queue/delay"
 	"millrace/broker/queue/lookup"
@@ -60,6 +61,7 @@ type brokerRole struct {
 	delay              *delay.Service
 	indexes            *keyindex.Service
 	lookups            *lookup.Service
+	backlog            *backlog.Counter
 	markers            *txn.MarkerHandler
 	cleaner            *compact.Cleaner // nil if compaction is disabled
 	server             *server.Server
@@ -216,6 +218,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 	})
 	b.markers = &txn.MarkerHandler{Replicas: b.replicas, WriteData: b.data.WriteMarker, WriteOffsets: b.groups.WriteMarker}
 	b.shares = b.newShareService()
+	b.backlog = backlog.NewCounter(backlog.CounterOptions{NowMs: b.clock.NowMs, Slots: b.decompressionSlots, MaxBytes: b.memory.Backlog})
 	b.connections = b.newConnectionAdmin()
 	d.Serve(b.table(d), func(r *server.Request) { b.acceptPeer(d, r) })
 	options := b.serverOptions(cfg, cores, d)

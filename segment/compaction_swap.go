@@ -355,3 +355,6 @@ func (r *logRecovery) nextOffsetOfFile(path string, base int64) (int64, error) {
 	}
 	return base, nil
 }
+
+// Replacements returns a number that grows whenever compaction replaces segments.
+func (l *Log) Replacements() int64 { return l.aborts.replacements.Load() }

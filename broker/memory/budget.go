@@ -26,6 +26,7 @@ type Budget struct {
 	Frame        int64 // the largest request
 	Decompressed int   // the largest batch after decompression
 	Waiting      int64 // the indexes of delayed messages
+	Backlog      int64 // the summaries from which lag is counted
 	Decode       int64 // the largest control request; large fetches have a budget of the same size
 	Gateway      int64 // requests of HTTP callers, and again the responses to them
 
@@ -85,6 +86,7 @@ func NewBudget(c *config.Broker, limit int64) Budget {
 
 		Decompressed: decompress.MaxBatchBytes(limit),
 		Waiting:      1 << 30,
+		Backlog:      64 << 20,
 	}
 	if limit > 0 {
 		m.Slabs = min(m.Slabs, min(max(limit/6, limit-nonSlabBytes), limit/2)/dirs)
@@ -93,6 +95,7 @@ func NewBudget(c *config.Broker, limit int64) Budget {
 		m.Queue = int(min(max(limit/bytesPerQueuedRequest, 16), 1000)) // small responses are not in the output budget
 		m.Frame = min(m.Frame, limit/16)                               // a growing frame may briefly exist twice
 		m.Waiting = limit / 32
+		m.Backlog = min(m.Backlog, limit/128)
 		m.Decode = min(m.Decode, limit/128)
 		m.Connections = limit / 8
 		m.Sockets = limit / 8

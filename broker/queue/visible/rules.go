@@ -1,6 +1,8 @@
 package visible
 
 import (
+	"math"
+
 	"millrace/broker/config"
 	"millrace/broker/queue/header"
 	"millrace/broker/selector"
@@ -42,6 +44,15 @@ func (r Rules) WithFilter(s *selector.Selector) Rules {
 	return r
 }
 
+// WithoutExpiry returns rules under which no record expires.
+func (r Rules) WithoutExpiry() Rules {
+	r.ttlMs, r.ttlHeader = 0, false
+	return r
+}
+
+// Expire reports whether records can expire.
+func (r Rules) Expire() bool { return r.ttlMs > 0 || r.ttlHeader }
+
 // HidesNothing reports whether every record is visible.
 func (r Rules) HidesNothing() bool { return r == Rules{} }
 
@@ -82,13 +93,28 @@ func (r Rules) Record(b batch.Batch, rec *batch.Record, nowMs int64) (v Verdict,
 	case selector.Undecided:
 		return Undecided, work
 	}
-	if timestampMs < 0 { // so that the record expires with its batch
-		timestampMs = b.MaxTimestamp()
-	}
-	if expired(timestampMs, r.ttlMs, nowMs) || r.ttlHeader && expired(timestampMs, header.Read(rec).TTLMs, nowMs) {
+	if nowMs > r.ExpiresMs(b, rec) {
 		return Expired, work
 	}
 	return Visible, work
+}
+
+// ExpiresMs returns the last time at which a record of b has not expired, which is math.MaxInt64 if it never does.
+func (r Rules) ExpiresMs(b batch.Batch, rec *batch.Record) int64 {
+	ttlMs := r.ttlMs
+	if r.ttlHeader {
+		if own := header.Read(rec).TTLMs; own > 0 && (ttlMs == 0 || own < ttlMs) {
+			ttlMs = own
+		}
+	}
+	timestampMs := TimestampOf(b, rec)
+	if timestampMs < 0 { // so that the record expires with its batch
+		timestampMs = b.MaxTimestamp()
+	}
+	if ttlMs == 0 || timestampMs < 0 {
+		return math.MaxInt64
+	}
+	return timestampMs + min(ttlMs, math.MaxInt64-timestampMs)
 }
 
 // freeSteps take about as long as decoding a record. Ordinary selectors need no more.

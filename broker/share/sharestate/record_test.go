@@ -16,10 +16,10 @@ var kafkaRecords = []struct {
 }{
 	{snapshotType, "00000001670200000000000000000000000000000000000000",
 		"000000000001000000020000000300000000000000040000000000000005000000000000000602000000000000000700000000000000080200090001000400000002",
-		value{State{2, 3, 4, 2, []Batch{{7, 8, Acknowledged, 9}}, nil, nil}, fair.Node, 1, 5, 6}},
+		value{State{2, 3, 4, 2, []Batch{{7, 8, Acknowledged, 9}}, nil, nil, false}, fair.Node, 1, 5, 6}},
 	{updateType, "00010001670200000000000000000000000000000000000000",
 		"00000000000100000003000000000000000402000000000000000700000000000000080200090001000400000002",
-		value{State{0, 3, 4, 2, []Batch{{7, 8, Acknowledged, 9}}, nil, nil}, fair.Node, 1, 0, 0}},
+		value{State{0, 3, 4, 2, []Batch{{7, 8, Acknowledged, 9}}, nil, nil, false}, fair.Node, 1, 0, 0}},
 }
 
 func TestRecordsAreKafkas(t *testing.T) {

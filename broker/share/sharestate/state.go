@@ -73,6 +73,8 @@ type State struct {
 	Levels []State
 	// Outcomes says how the latest records that were not accepted have been finished. It may be nil.
 	Outcomes *outcome.History
+	// Abridged means that Client.Inspect has not got Batches and Levels.
+	Abridged bool
 }
 
 // apply merges a write into s. Each field and each offset only moves forward, so writes may be repeated and reordered.

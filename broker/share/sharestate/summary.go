@@ -1,10 +1,14 @@
 package sharestate
 
 import (
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/net/server"
+	"millrace/net/wire"
 )
 
 // Summary returns the committed state of a share partition without its batches. If there is no state, the start offset
@@ -30,6 +34,54 @@ var peekAPI = api{
 	},
 	results: summaryAPI.results,
 	once:    true,
+}
+
+// Inspect is Peek with the batches and the levels. If the coordinator has left them out, the state is Abridged.
+func (c *Client) Inspect(k Key, done func(State, *kerr.Error)) {
+	c.start(&inspectAPI, k, State{}, done)
+}
+
+const (
+	// batchesTag marks a request of Inspect, and holds the batches of each partition in its response.
+	batchesTag = 10002
+	// maxInspectedBatches bounds such a response.
+	maxInspectedBatches = 100_000
+)
+
+var inspectAPI = api{
+	request: func(ops []*operation) kmsg.Request {
+		req := peekAPI.request(ops).(*kmsg.ReadShareGroupStateSummaryRequest)
+		req.UnknownTags.Set(batchesTag, []byte{0})
+		return req
+	},
+	results: func(resp kmsg.Response) []result {
+		results, i := summaryAPI.results(resp), 0
+		for _, t := range resp.(*kmsg.ReadShareGroupStateSummaryResponse).Topics {
+			for _, p := range t.Partitions {
+				s, r := &results[i].state, kbin.Reader{Src: wire.TaggedField(&p.UnknownTags, batchesTag)}
+				batches, batchesErr := readBatches(&r)
+				levels, levelsErr := levelsOf(&p.UnknownTags)
+				if s.Abridged = batchesErr != nil || levelsErr != nil || !r.Ok(); !s.Abridged {
+					s.Batches, s.Levels = batches, levels
+				}
+				i++
+			}
+		}
+		return results
+	},
+	once: true,
+}
+
+// addBatches completes the answer to Inspect, if the response has room.
+func (sh *shard) addBatches(k Key, out *kmsg.ReadShareGroupStateSummaryResponseTopicPartition, inspected *atomic.Int64) {
+	var state State
+	if p := sh.partitions[k]; p != nil {
+		state = p.State
+	}
+	if n := state.batchCount(); n == 0 || inspected.Add(int64(n)) <= maxInspectedBatches {
+		out.UnknownTags.Set(batchesTag, appendBatches(nil, state.Batches))
+		setLevels(&out.UnknownTags, state.Levels)
+	}
 }
 
 func isPeek(req *kmsg.ReadShareGroupStateSummaryRequest) (found bool) {
@@ -64,6 +116,7 @@ func (s *Service) ReadShareGroupStateSummary(_ server.Client, req *kmsg.ReadShar
 	resp := req.ResponseKind().(*kmsg.ReadShareGroupStateSummaryResponse)
 	r := s.newResponse(func() { reply(resp) })
 	defer r.release()
+	var inspected atomic.Int64
 	for _, t := range req.Topics {
 		results := make([]kmsg.ReadShareGroupStateSummaryResponseTopicPartition, len(t.Partitions))
 		resp.Topics = append(resp.Topics, kmsg.ReadShareGroupStateSummaryResponseTopic{TopicID: t.TopicID, Partitions: results})
@@ -72,6 +125,9 @@ func (s *Service) ReadShareGroupStateSummary(_ server.Client, req *kmsg.ReadShar
 			out.Default()
 			out.Partition = p.Partition
 			r.run(k, &out.ErrorCode, &out.ErrorMessage, func(sh *shard, done func(*kerr.Error)) *refusal {
+				if wire.TaggedField(&req.UnknownTags, batchesTag) != nil {
+					sh.addBatches(k, out, &inspected)
+				}
 				return sh.summarize(k, isPeek(req), out, done)
 			})
 		}
