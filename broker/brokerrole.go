@@ -21,6 +21,7 @@ import (
 	"millrace/broker/metrics/status"
 	"millrace/broker/metrics/telemetry"
 	"millrace/broker/queue/backlog"
+	"millrace/broker/queue/backlog/report"
 	"millrace/broker/queue/consumed"
 	"millrace/broker/queue/delay"
 	"millrace/broker/queue/lookup"
@@ -62,6 +63,7 @@ type brokerRole struct {
 	indexes            *keyindex.Service
 	lookups            *lookup.Service
 	backlog            *backlog.Counter
+	counts             *report.Service
 	markers            *txn.MarkerHandler
 	cleaner            *compact.Cleaner // nil if compaction is disabled
 	server             *server.Server
@@ -219,6 +221,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 	b.markers = &txn.MarkerHandler{Replicas: b.replicas, WriteData: b.data.WriteMarker, WriteOffsets: b.groups.WriteMarker}
 	b.shares = b.newShareService()
 	b.backlog = backlog.NewCounter(backlog.CounterOptions{NowMs: b.clock.NowMs, Slots: b.decompressionSlots, MaxBytes: b.memory.Backlog})
+	b.counts = b.newCountService()
 	b.connections = b.newConnectionAdmin()
 	d.Serve(b.table(d), func(r *server.Request) { b.acceptPeer(d, r) })
 	options := b.serverOptions(cfg, cores, d)
@@ -375,7 +378,9 @@ func (r *brokerRole) close() {
 func (b *Broker) otherBrokers() int { return max(len(b.meta.Image().Brokers)-1, 2) }
 
 func (b *Broker) startLagMonitor() {
-	b.lag = grouplag.Start(grouplag.Options{Image: b.meta.Image, Progress: b.groups.Progress, Peek: b.shareState.Peek, Call: b.calls.Call})
+	b.lag = grouplag.Start(grouplag.Options{
+		Image: b.meta.Image, Progress: b.groups.Progress, Peek: b.shareState.Peek, Call: b.calls.Call, Count: b.countClient().Lag,
+	})
 }
 
 // addToResponse is cost.Ticket.Add for the request of a client.

@@ -24,6 +24,7 @@ func (b *Broker) describeConfigs() extensionHandler {
 		extension.TraceResourceType: func(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
 			return b.lookups.AnswerTrace(c, req)
 		},
+		extension.CountResourceType:           b.counts.Answer,
 		extension.ListWaitingResourceType:     b.delay.AnswerList,
 		extension.CancelWaitingResourceType:   b.delay.AnswerCancel,
 		extension.PurgeResourceType:           b.data.AnswerPurge,

@@ -54,6 +54,7 @@ func (b *Broker) metrics(version string) []metrics.Metric {
 		b.indexes.Metrics(),
 		b.lookups.Metrics(),
 		b.queues.Metrics(),
+		b.counts.Metrics(),
 		b.delay.Metrics(),
 		b.telemetry.Metrics(),
 		b.transactions.Metrics(),

@@ -7,6 +7,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/data"
+	"millrace/broker/queue/backlog/report"
 	"millrace/broker/queue/consumed"
 	"millrace/broker/queue/delay"
 	"millrace/broker/queue/lookup"
@@ -41,6 +42,17 @@ func (b *Broker) startLookups() {
 	})
 }
 
+func (b *Broker) newCountService() *report.Service {
+	return report.New(report.Options{
+		Image: b.meta.Image, Replica: b.replicas.Lookup, NowMs: b.clock.NowMs, Counter: b.backlog,
+		Shares: b.shares, Delay: b.delay, Quotas: b.quotas, Authorizer: b.authorizer,
+	})
+}
+
+func (b *Broker) countClient() report.Client {
+	return report.Client{Image: b.meta.Image, Call: b.calls.Call}
+}
+
 // prepareShareState creates the share coordinator, and the client by which this broker reaches all share coordinators.
 func (b *Broker) prepareShareState(cfg *config.Broker) {
 	topics, stateConfig := b.internalTopics(), cfg.ShareState
@@ -53,7 +65,7 @@ func (b *Broker) prepareShareState(cfg *config.Broker) {
 		},
 	})
 	b.shareState = sharestate.NewClient(sharestate.ClientOptions{
-		Topics: topics, Listener: cfg.Cluster.InterBrokerListener, Caller: b.calls, Logger: b.log,
+		Topics: topics, Listener: cfg.Cluster.InterBrokerListener, Caller: b.calls, Logger: b.log, CountLag: b.countClient().ShareLag,
 		Find: func(k sharestate.Key) (int32, bool) {
 			node, ok := b.shareCoordinator.Find(k, cfg.Cluster.InterBrokerListener)
 			return node.ID, ok

@@ -7,6 +7,7 @@ const (
 	StatusResourceType          = 101 // package status
 	FindResourceType            = 104 // package trace
 	TraceResourceType           = 105
+	CountResourceType           = 107 // package counts
 	ListWaitingResourceType     = 110 // package waiting
 	CancelWaitingResourceType   = 111
 	PurgeResourceType           = 112 // package purge
@@ -17,6 +18,7 @@ const (
 // Kind declares who may send a request, and how it is audited.
 type Kind struct {
 	// Needs is the operation that the client must be allowed On the cluster, or on the topic that the request names.
+	// If On is Any, the query names many resources, and the handler checks each.
 	Needs kmsg.ACLOperation
 	On    kmsg.ACLResourceType
 	// AuditedAs is the operation in the audit log. It is empty if the request changes nothing.
@@ -28,6 +30,7 @@ var Kinds = map[kmsg.ConfigResourceType]Kind{
 	StatusResourceType:          {kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeCluster, ""},
 	FindResourceType:            {kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, ""},
 	TraceResourceType:           {kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, ""},
+	CountResourceType:           {kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeAny, ""},
 	ListWaitingResourceType:     {kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, ""},
 	CancelWaitingResourceType:   {kmsg.ACLOperationDelete, kmsg.ACLResourceTypeTopic, "CancelDelayedMessages"},
 	PurgeResourceType:           {kmsg.ACLOperationDelete, kmsg.ACLResourceTypeTopic, "PurgeTopic"},

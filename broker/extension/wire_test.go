@@ -11,6 +11,7 @@ import (
 
 	"millrace/broker/extension"
 	"millrace/broker/extension/connections"
+	"millrace/broker/extension/counts"
 	"millrace/broker/extension/purge"
 	"millrace/broker/extension/trace"
 	"millrace/broker/extension/waiting"
@@ -85,6 +86,7 @@ func TestMessagesMatchTheGoldenBytes(t *testing.T) {
 	g := wiretest.Open(t)
 	checkExchange[trace.FindQuery, trace.FindAnswer](g, "find", extension.FindResourceType)
 	checkExchange[trace.RecordQuery, trace.RecordAnswer](g, "trace", extension.TraceResourceType)
+	checkExchange[counts.Query, []counts.Count](g, "count", extension.CountResourceType)
 	checkExchange[waiting.ListQuery, waiting.ListAnswer](g, "list waiting", extension.ListWaitingResourceType)
 	checkExchange[waiting.CancelQuery, []waiting.Outcome](g, "cancel waiting", extension.CancelWaitingResourceType)
 	checkExchange[purge.Query, purge.Answer](g, "purge", extension.PurgeResourceType)

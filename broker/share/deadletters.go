@@ -69,6 +69,9 @@ func (p *partition) lettersAttempted(finished []outcome.Range, obstacle error) (
 	p.update(func(w *window.Set) {
 		for _, r := range finished {
 			w.ArchiveAs(r)
+			if r.DeadLetter {
+				p.note(DeadLettered, r.Len())
+			}
 		}
 		l, now := &p.letters, time.Now()
 		further, l.queued, l.obstacle = l.queued, nil, obstacle

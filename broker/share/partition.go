@@ -275,7 +275,9 @@ func (p *partition) armExpiry() {
 func (p *partition) expire() {
 	p.update(func(w *window.Set) {
 		p.expiryAt = time.Time{}
-		p.s.counters.expired.Add(w.Expire(time.Now()))
+		locks := w.Expire(time.Now())
+		p.s.counters.expired.Add(locks)
+		p.note(LockExpired, locks)
 	})
 }
 

@@ -36,6 +36,7 @@ type records struct {
 
 // acquire acquires records for f. If there are none, f is woken when there may be some.
 func (p *partition) acquire(f *fetch) (records, error) {
+	defer func(before int64) { p.note(Delivered, f.want.Records-before) }(f.want.Records)
 	if _, _, ok := p.position(f, false); !ok {
 		return records{}, p.err()
 	}

@@ -163,6 +163,7 @@ func (s *Service) acknowledge(c server.Client, x *session, id election.Partition
 		for _, a := range acks {
 			s.counters.acknowledged[a.Type].Add(a.Last - a.First + 1)
 		}
+		p.noteAcknowledged(acks)
 	}
 	return result
 }

@@ -79,9 +79,10 @@ type Options struct {
 
 // Service handles the share requests of one broker.
 type Service struct {
-	opts     Options
-	counters counters
-	stopping chan struct{} // closed by Close
+	opts       Options
+	counters   counters
+	activities activities
+	stopping   chan struct{} // closed by Close
 
 	bytes fair.Ledger // see Options.MaxBytes
 	// slots counts the sessions. Its size is set under mu, from group.share.max.share.sessions.
@@ -109,9 +110,10 @@ type group struct {
 func New(o Options) *Service {
 	return &Service{
 		opts: o, stopping: make(chan struct{}), groups: map[string]*group{}, scans: newScanSlots(),
-		searches: fair.NewSemaphore(maxSearches, maxSearchesPerUser),
-		bytes:    fair.Ledger{Name: "the memory for share sessions", Size: o.MaxBytes, Logger: o.Logger},
-		slots:    fair.Ledger{Name: "group.share.max.share.sessions", Logger: o.Logger},
+		activities: activities{all: map[activityKey]*activity{}},
+		searches:   fair.NewSemaphore(maxSearches, maxSearchesPerUser),
+		bytes:      fair.Ledger{Name: "the memory for share sessions", Size: o.MaxBytes, Logger: o.Logger},
+		slots:      fair.Ledger{Name: "group.share.max.share.sessions", Logger: o.Logger},
 	}
 }
 

@@ -1,17 +1,18 @@
 // Package grouplag measures the lag of the groups that this broker coordinates, for metrics.
 //
 // A group's coordinator knows its positions, but the offsets of a partition are known only to its leader, and the positions
-// of a share group only to the share coordinators. A [Monitor] therefore measures in rounds. Each round takes the positions
-// first, then asks each leader for the offsets of all partitions that the groups read, and publishes the result. A broker
-// that coordinates no group sends no request. Nothing is written to disk.
+// of a share group only to the share coordinators. A [Monitor] therefore measures in rounds. Each round takes the committed
+// offsets, asks each leader for the offsets of all partitions that the groups read, and then the share coordinators. Where
+// that leaves a lag, it asks the leader to count the records. A broker that coordinates no group sends no request. Nothing is
+// written to disk.
 //
-// The lag in a partition is the number of offsets from the group's position up to the high watermark. Offsets below the log
-// start offset do not count, nor do those that a share group has finished. Without a position, all of the partition counts.
-// "millrace group describe" uses the same definition.
+// The lag in a partition is the number of records from the group's position on that could be delivered now and that a share
+// group has not finished; see package backlog. If the leader does not count them, every offset up to the high watermark counts.
+// Without a position, all of the partition counts. "millrace group describe" uses the same definition.
 //
 // # Invariants
 //
-//   - A round uses nothing from earlier rounds. A lag is [Unknown] if any part of it was not answered in time.
+//   - A round uses nothing from earlier rounds. A lag is [Unknown] if an offset or a position was not answered in time.
 //   - A broker stops reporting a group as soon as its metadata names another coordinator.
 //
 // # Goroutines

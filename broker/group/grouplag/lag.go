@@ -10,6 +10,7 @@ type Position struct {
 	Partition int32
 	Offset    int64 // the committed offset, the start offset of a share group, or Unknown
 	Finished  int64 // the number of offsets from Offset on that a share group has finished
+	hidden    int64 // the number of the other offsets that hold nothing to deliver
 }
 
 // Group is the lag of one group, in records.
@@ -19,6 +20,8 @@ type Group struct {
 	Topics []Topic
 	// Partitions is the number of partitions of Topics.
 	Partitions int
+
+	share bool
 }
 
 // Topic is the lag of one group in one topic, in records.
@@ -35,6 +38,9 @@ type Topic struct {
 func (t Topic) Partitions() iter.Seq2[int32, int64] {
 	return func(yield func(int32, int64) bool) {
 		positions := make([]Position, len(t.offsets.partitions))
+		for i, o := range t.offsets.partitions {
+			positions[i] = o.noPosition()
+		}
 		for _, p := range t.positions {
 			positions[p.Partition] = p
 		}
@@ -46,26 +52,33 @@ func (t Topic) Partitions() iter.Seq2[int32, int64] {
 	}
 }
 
-// partitionOffsets holds the log start offset and the high watermark of a partition. Either may be Unknown.
-type partitionOffsets struct{ start, end int64 }
+type partitionOffsets struct {
+	start, end int64 // the log start offset and the high watermark; either may be Unknown
+	positions  int   // the number of groups that have one
+	hidden     int64 // as in Position, for the other groups
+}
+
+func (o partitionOffsets) noPosition() Position { return Position{hidden: o.hidden} }
 
 func (o partitionOffsets) lag(p Position) int64 {
 	if o.start == Unknown || o.end == Unknown || p.Offset == Unknown {
 		return Unknown
 	}
-	return max(o.end-max(o.start, p.Offset+p.Finished), 0)
+	return max(o.end-max(o.start, p.Offset+p.Finished)-p.hidden, 0)
 }
 
 // topicOffsets is shared by all groups that read the topic.
 type topicOffsets struct {
 	partitions []partitionOffsets
+	source     *topicOffsets // of a view
+	groups     int
 	retained   int64 // the lag of a group without positions
 }
 
 // sum sets retained.
 func (t *topicOffsets) sum() {
 	for _, o := range t.partitions {
-		t.retained = add(t.retained, o.lag(Position{}))
+		t.retained = add(t.retained, o.lag(o.noPosition()))
 	}
 }
 
@@ -77,7 +90,7 @@ func (t *topicOffsets) lag(positions []Position) int64 {
 		if total == Unknown || p.Offset == Unknown {
 			return Unknown
 		}
-		total += o.lag(p) - o.lag(Position{})
+		total += o.lag(p) - o.lag(o.noPosition())
 	}
 	return total
 }

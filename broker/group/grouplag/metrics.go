@@ -21,7 +21,7 @@ func (m *Monitor) Metrics() []metrics.Metric { return metrics.OncePerScrape(m.Gr
 func metricRows(read func() []Group) []metrics.Metric {
 	return []metrics.Metric{{
 		Name: "group_lag_records", Kind: metrics.Gauge, Labels: []string{"group", "topic"},
-		Help: "Records of a topic that a group has yet to commit or acknowledge. Reported by the group's coordinator, " +
+		Help: "Records of a topic that could be delivered now, and that a group has yet to commit or acknowledge. Reported by the group's coordinator, " +
 			"for its 10,000 largest values. Absent while unknown.",
 		Read: func(emit func(float64, ...string)) {
 			for _, s := range largestLags(read(), maxLagSeries) {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/coordinator"
+	"millrace/broker/extension/counts"
 	"millrace/broker/group"
 	"millrace/broker/meta"
 	"millrace/broker/share/sharestate"
@@ -32,6 +33,8 @@ type Options struct {
 	Peek func(k sharestate.Key, done func(sharestate.State, *kerr.Error))
 	// Call sends a request to a broker, which may be this one.
 	Call func(node int32, req kmsg.Request, done func(kmsg.Response, error))
+	// Count asks the leaders for the records that could be delivered now, and waits. A lag that they have not told is Unknown.
+	Count func(context.Context, []counts.Question) []int64
 }
 
 // Monitor measures the lag of groups in the background.

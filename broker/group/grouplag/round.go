@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// answerTimeout bounds each of a round's two waits, so that a silent broker does not delay the other groups for long.
+	// answerTimeout bounds each of a round's waits, so that a silent broker does not delay the other groups for long.
 	answerTimeout = 3 * time.Second
 	// maxPending bounds the questions in flight. They share the connections between brokers with transactions.
 	maxPending = 256
@@ -34,8 +34,6 @@ type round struct {
 	groups  []Group
 	offsets map[string]*topicOffsets // of the topics that the groups read
 	work    int                      // positions, topics of groups and partitions
-
-	peeks []question
 }
 
 // question starts a request. When that has ended, it passes answer a function that stores the result.
@@ -50,8 +48,14 @@ func (r *round) measure(ctx context.Context) {
 	for _, g := range r.opts.Progress() {
 		r.addGroup(g)
 	}
-	ask(ctx, r.peeks)
 	ask(ctx, append(r.listOffsets(earliestTimestamp), r.listOffsets(latestTimestamp)...))
+	for _, t := range r.offsets {
+		for i := 0; t.source != nil && i < len(t.partitions); i++ {
+			t.partitions[i].start, t.partitions[i].end = t.source.partitions[i].start, t.source.partitions[i].end
+		}
+	}
+	ask(ctx, r.peeks())
+	r.subtractHidden(ctx)
 	for _, t := range r.offsets {
 		t.sum()
 	}
@@ -87,25 +91,24 @@ func ask(ctx context.Context, questions []question) {
 
 // addGroup adds a group with the topics and partitions that exist.
 func (r *round) addGroup(g group.Progress) {
-	out := Group{Name: g.ID}
+	out := Group{Name: g.ID, share: g.Type == group.ShareType}
 	for name, offsets := range g.Topics {
 		t := r.image.Topic(name)
 		if t == nil {
 			continue
 		}
-		t = r.image.Source(t)
+		known := r.offsetsOf(t)
+		known.groups++
 		positions := make([]Position, 0, len(offsets))
 		for _, o := range offsets {
-			if o.Partition < 0 || int(o.Partition) >= len(t.Partitions) {
+			if o.Partition < 0 || int(o.Partition) >= len(known.partitions) {
 				continue
 			}
 			positions = append(positions, Position{Partition: o.Partition, Offset: max(o.Offset, 0)})
-			if g.Type == group.ShareType {
-				r.peek(sharestate.Key{Group: g.ID, TopicID: t.ID, Partition: o.Partition}, &positions[len(positions)-1])
-			}
+			known.partitions[o.Partition].positions++
 		}
-		out.Topics = append(out.Topics, Topic{Name: name, offsets: r.offsetsOf(t), positions: positions})
-		out.Partitions += len(t.Partitions)
+		out.Topics = append(out.Topics, Topic{Name: name, offsets: known, positions: positions})
+		out.Partitions += len(known.partitions)
 		r.work += 1 + len(positions)
 	}
 	r.groups = append(r.groups, out)
@@ -114,20 +117,38 @@ func (r *round) addGroup(g group.Progress) {
 func (r *round) offsetsOf(t *meta.Topic) *topicOffsets {
 	o := r.offsets[t.Name]
 	if o == nil {
-		o = &topicOffsets{partitions: make([]partitionOffsets, len(t.Partitions))}
+		source := r.image.Source(t)
+		o = &topicOffsets{partitions: make([]partitionOffsets, len(source.Partitions))}
+		if source != t {
+			o.source = r.offsetsOf(source)
+		}
 		for i := range o.partitions {
-			o.partitions[i] = partitionOffsets{Unknown, Unknown}
+			o.partitions[i] = partitionOffsets{start: Unknown, end: Unknown}
 		}
 		r.offsets[t.Name] = o
-		r.work += len(t.Partitions)
+		r.work += len(o.partitions)
 	}
 	return o
 }
 
-// peek adds the question for the position of a share group.
-func (r *round) peek(k sharestate.Key, p *Position) {
+// peeks returns the questions for the positions of share groups. In an empty partition, such as an idle queue's, the position
+// does not matter.
+func (r *round) peeks() (questions []question) {
+	for _, g := range r.groups {
+		for _, t := range g.Topics {
+			for i := 0; g.share && i < len(t.positions); i++ {
+				if p := &t.positions[i]; t.offsets.partitions[p.Partition].lag(Position{}) > 0 {
+					questions = append(questions, r.peek(sharestate.Key{Group: g.Name, TopicID: r.image.Topic(t.Name).ID, Partition: p.Partition}, p))
+				}
+			}
+		}
+	}
+	return questions
+}
+
+func (r *round) peek(k sharestate.Key, p *Position) question {
 	p.Offset = Unknown
-	r.peeks = append(r.peeks, func(answer func(func())) {
+	return func(answer func(func())) {
 		r.opts.Peek(k, func(s sharestate.State, err *kerr.Error) {
 			answer(func() {
 				if err == nil {
@@ -135,7 +156,7 @@ func (r *round) peek(k sharestate.Key, p *Position) {
 				}
 			})
 		})
-	})
+	}
 }
 
 // listOffsets returns the questions for one offset of each partition that has a leader.
@@ -145,7 +166,10 @@ func (r *round) listOffsets(timestamp int64) (questions []question) {
 		partitions int
 	}
 	open := map[int32]*batch{}
-	for name := range r.offsets {
+	for name, offsets := range r.offsets {
+		if offsets.source != nil {
+			continue
+		}
 		for i, p := range r.image.Topic(name).Partitions {
 			if p.Leader < 0 {
 				continue

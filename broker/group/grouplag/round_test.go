@@ -1,6 +1,7 @@
 package grouplag
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/config"
+	"millrace/broker/extension/counts"
 	"millrace/broker/group"
 	"millrace/broker/meta"
 	"millrace/broker/share/sharestate"
@@ -21,10 +23,11 @@ type cluster struct {
 	image  *meta.Image
 	groups []group.Progress
 	// answer, if not nil, replaces the responses of broker 2.
-	answer func(done func(kmsg.Response, error))
-	state  sharestate.State
-	err    *kerr.Error // of the share coordinator
-	calls  int
+	answer  func(done func(kmsg.Response, error))
+	state   sharestate.State
+	err     *kerr.Error // of the share coordinator
+	calls   int
+	counted map[counts.Question]int64 // the answers of the leaders
 }
 
 func newCluster(t *testing.T, groups ...group.Progress) *cluster {
@@ -66,6 +69,16 @@ func (c *cluster) monitor(t *testing.T) (m *Monitor) {
 	synctest.Test(t, func(*testing.T) {
 		m = Start(Options{
 			Image: func() *meta.Image { return c.image }, Progress: func() []group.Progress { return c.groups }, Call: c.call,
+			Count: func(_ context.Context, questions []counts.Question) (lags []int64) {
+				for _, q := range questions {
+					lag, answered := c.counted[q]
+					if !answered {
+						lag = Unknown
+					}
+					lags = append(lags, lag)
+				}
+				return lags
+			},
 			Peek: func(_ sharestate.Key, done func(sharestate.State, *kerr.Error)) { done(c.state, c.err) },
 		})
 		for first := m.latest.Load(); m.latest.Load() == first; {
@@ -104,6 +117,12 @@ func TestLagOfAShareGroupLeavesOutFinishedRecords(t *testing.T) {
 	c.want(t, 145, map[int32]int64{0: 90, 1: 55})
 	c.err = kerr.CoordinatorNotAvailable
 	c.want(t, Unknown, map[int32]int64{0: 90})
+}
+
+func TestLagIsWhatTheLeadersCount(t *testing.T) {
+	c := newCluster(t, reading(group.ClassicType, group.PartitionOffset{Offset: 40}))
+	c.counted = map[counts.Question]int64{{Topic: "t", Offset: 40}: 0, {Topic: "t", Partition: 1}: 7}
+	c.want(t, 7, map[int32]int64{0: 0, 1: 7})
 }
 
 func TestLagIsUnknownWithoutTheAnswerOfALeader(t *testing.T) {

@@ -52,6 +52,7 @@ type partition struct {
 		leads      atomic.Bool
 		start, end atomic.Int64 // of the index
 		waiting    atomic.Int64 // 0 unless the replica leads
+		countedEnd atomic.Int64 // waiting reflects the offsets below it; 0 unless the replica leads
 		indexBytes atomic.Int64
 		failing    atomic.Bool  // the replica leads, and its steps fail
 		dueMs      atomic.Int64 // when the next release is or was due; never unless the replica leads
@@ -248,7 +249,11 @@ func (p *partition) publish() {
 		}
 	}
 	seen.failing.Store(p.term != nil && p.failure.retryMs != 0)
+	seen.countedEnd.Store(0)
 	seen.waiting.Store(waiting)
+	if p.store != nil && p.term != nil {
+		seen.countedEnd.Store(p.store.index.End)
+	}
 	seen.dueMs.Store(dueMs)
 }
 

@@ -33,6 +33,8 @@ func configResource(t kmsg.ConfigResourceType, name string) meta.Resource {
 var DescribeConfigs = rule(func(c caller, req *kmsg.DescribeConfigsRequest) decision {
 	return eachItem(&req.Resources, func(r kmsg.DescribeConfigsRequestResource) *kerr.Error {
 		switch kind := extension.Kinds[r.ResourceType]; kind.On {
+		case kmsg.ACLResourceTypeAny:
+			return nil
 		case kmsg.ACLResourceTypeCluster:
 			return c.need(kind.Needs, cluster)
 		case kmsg.ACLResourceTypeTopic:

@@ -31,7 +31,7 @@ type Caller interface {
 	Call(node int32, req kmsg.Request, done func(kmsg.Response, error))
 }
 
-// ClientOptions configures a Client. All fields are required.
+// ClientOptions configures a Client. All fields but CountLag are required.
 type ClientOptions struct {
 	// Find returns the broker that coordinates a key, and reports false if there is none at present.
 	Find     func(Key) (node int32, ok bool)
@@ -39,6 +39,8 @@ type ClientOptions struct {
 	Listener string // the listener on which brokers reach each other
 	Caller   Caller
 	Logger   *slog.Logger
+	// CountLag asks the partitions' leaders for the unfinished records that are not hidden, and waits. A lag is -1 if unknown.
+	CountLag func([]Key) []int64
 }
 
 // Client reaches the coordinators of share partitions. Its methods do not block, and any goroutine may call them. Each

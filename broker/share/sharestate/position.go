@@ -13,7 +13,7 @@ import (
 type Position struct {
 	StartOffset int64 // NoOffset if the group has not begun, or the partition does not exist
 	LeaderEpoch int32
-	Lag         int64 // the number of unfinished offsets below the high watermark, or -1
+	Lag         int64 // the unfinished records that are not hidden, or else offsets; -1 if unknown
 	Err         *kerr.Error
 
 	finished int64 // the number of finished offsets from StartOffset on
@@ -41,6 +41,7 @@ func (c *Client) Positions(keys []Key, withLag bool, done func([]Position)) {
 		wg.Wait()
 		if withLag {
 			c.addLag(keys, positions)
+			c.subtractHidden(keys, positions)
 		}
 		done(positions)
 	}()
@@ -80,6 +81,26 @@ func (c *Client) addLag(keys []Key, positions []Position) {
 					}
 				}
 			}
+		}
+	}
+}
+
+// subtractHidden replaces each positive lag by the leader's count, if it has one. It blocks.
+func (c *Client) subtractHidden(keys []Key, positions []Position) {
+	var behind []Key
+	index := map[Key]int{} // in behind; a request may repeat a key
+	for i, k := range keys {
+		if _, listed := index[k]; !listed && positions[i].Lag > 0 {
+			index[k], behind = len(behind), append(behind, k)
+		}
+	}
+	if len(behind) == 0 || c.opts.CountLag == nil {
+		return
+	}
+	lags := c.opts.CountLag(behind)
+	for i, k := range keys {
+		if j, listed := index[k]; listed && lags[j] >= 0 {
+			positions[i].Lag = min(positions[i].Lag, lags[j])
 		}
 	}
 }

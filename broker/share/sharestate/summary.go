@@ -43,7 +43,7 @@ func (c *Client) Inspect(k Key, done func(State, *kerr.Error)) {
 
 const (
 	// batchesTag marks a request of Inspect, and holds the batches of each partition in its response.
-	batchesTag = 10002
+	batchesTag = 10010
 	// maxInspectedBatches bounds such a response.
 	maxInspectedBatches = 100_000
 )

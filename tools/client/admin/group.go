@@ -19,6 +19,7 @@ type Group struct {
 	State       string           `json:"state"`
 	Coordinator int32            `json:"coordinator"`
 	Lag         display.Optional `json:"lag"`
+	Delayed     int64            `json:"delayed,omitzero"` // messages of its topics that are not due yet, and are no part of Lag
 	Members     []GroupMember    `json:"members"`
 	Partitions  []GroupPartition `json:"partitions"` // set only by Find
 	Err         error            `json:"-"`          // why the description is incomplete
@@ -43,6 +44,7 @@ type GroupPartition struct {
 	Committed display.Optional `json:"committed_offset"` // the start offset of a share group
 	End       display.Optional `json:"end_offset"`
 	Lag       display.Optional `json:"lag"`
+	Delayed   int64            `json:"delayed,omitzero"`
 	Members   []string         `json:"members,omitempty"` // at most one, except in a share group
 }
 

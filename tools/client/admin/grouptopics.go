@@ -10,25 +10,39 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/tools/client/display"
+	"millrace/tools/client/records"
 )
 
-// maxNamedTopics is the number of names beyond which all topics are asked for instead. Members can invent any number.
-const maxNamedTopics = 1000
+type partitionOffset struct {
+	partition int32
+	offset    int64
+}
 
 // topicOffsets is shared by all groups that read a topic.
 type topicOffsets struct {
 	partitions   int32
 	starts, ends map[int32]kadm.ListedOffset // lack the partitions whose leader has not answered
 	retained     display.Optional            // the lag of a group without positions
+	counted      map[partitionOffset]int64   // the lag at an offset, where the leader has told it
+	delayed      map[int32]int64             // by partition
+	allDelayed   int64
 }
 
 func (t *topicOffsets) has(partition int32) bool { return partition >= 0 && partition < t.partitions }
 
 // lag returns the lag in a partition of a group that reads next at the given offset.
 func (t *topicOffsets) lag(partition int32, next int64) display.Optional {
+	offsets := t.offsetsFrom(partition, next)
+	if counted, ok := t.counted[partitionOffset{partition, next}]; ok {
+		return min(offsets, display.Optional(counted)) // the count is newer than the end offset
+	}
+	return offsets
+}
+
+// offsetsFrom is lag if every offset holds a record that can be delivered.
+func (t *topicOffsets) offsetsFrom(partition int32, next int64) display.Optional {
 	end, listed := t.ends[partition]
 	if !listed || end.Err != nil {
 		return display.None
@@ -39,9 +53,23 @@ func (t *topicOffsets) lag(partition int32, next int64) display.Optional {
 	return display.Optional(max(end.Offset-next, 0))
 }
 
-// readTopics returns those of the named topics that exist and that the client may describe.
-func readTopics(ctx context.Context, client *kgo.Client, names []string) (map[string]*topicOffsets, error) {
-	topics, err := findTopics(ctx, client, names)
+// readTopics returns those topics of the groups that exist and that the client may describe.
+func readTopics(ctx context.Context, client *kgo.Client, groups map[string]*Group) (map[string]*topicOffsets, error) {
+	read := kadm.TopicsSet{}
+	for _, g := range groups {
+		read.MergeTopics(g.subscribed.Topics())
+	}
+	// Package kadm would fail the whole request for one topic that the client may not describe.
+	leaders, err := records.LookUpAll(ctx, client, read.Topics())
+	topics := map[string]*topicOffsets{}
+	for name := range read {
+		switch t, refusal := leaders.Get(name); refusal {
+		case nil:
+			topics[name] = &topicOffsets{partitions: int32(len(t.Leaders)), counted: map[partitionOffset]int64{}, delayed: map[int32]int64{}}
+		case kerr.LeaderNotAvailable:
+			topics[name] = &topicOffsets{retained: display.None}
+		}
+	}
 	if err != nil || len(topics) == 0 {
 		return nil, err
 	}
@@ -54,37 +82,12 @@ func readTopics(ctx context.Context, client *kgo.Client, names []string) (map[st
 	}
 	for name, t := range topics {
 		t.starts, t.ends = starts[name], ends[name]
+	}
+	countDeliverable(ctx, client, groups, topics, leaders)
+	for _, t := range topics {
 		for partition := range t.partitions {
 			t.retained = sum(t.retained, t.lag(partition, 0))
-		}
-	}
-	return topics, nil
-}
-
-// findTopics does not use package kadm, which fails a whole request for one topic that the client may not describe.
-func findTopics(ctx context.Context, client *kgo.Client, names []string) (map[string]*topicOffsets, error) {
-	if len(names) == 0 {
-		return nil, nil
-	}
-	req, wanted := kmsg.NewPtrMetadataRequest(), map[string]bool{}
-	for _, name := range names {
-		wanted[name] = true
-		if len(names) <= maxNamedTopics {
-			req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
-		}
-	}
-	resp, err := req.RequestWith(ctx, client)
-	if err != nil {
-		return nil, err
-	}
-	topics := map[string]*topicOffsets{}
-	for _, t := range resp.Topics {
-		switch {
-		case t.Topic == nil || !wanted[*t.Topic]:
-		case t.ErrorCode == 0:
-			topics[*t.Topic] = &topicOffsets{partitions: int32(len(t.Partitions))}
-		case t.ErrorCode == kerr.LeaderNotAvailable.Code:
-			topics[*t.Topic] = &topicOffsets{retained: display.None}
+			t.allDelayed += t.delayed[partition]
 		}
 	}
 	return topics, nil

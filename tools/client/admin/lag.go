@@ -35,11 +35,7 @@ func DescribeGroups(ctx context.Context, client *kgo.Client, names ...string) (m
 			return nil, err
 		}
 	}
-	read := kadm.TopicsSet{}
-	for _, g := range groups {
-		read.MergeTopics(g.subscribed.Topics())
-	}
-	topics, err := readTopics(ctx, client, read.Topics())
+	topics, err := readTopics(ctx, client, groups)
 	if err != nil {
 		return nil, err
 	}
@@ -146,6 +142,9 @@ func (g *Group) addLag() {
 	g.Lag = 0
 	for topic := range g.subscribed {
 		g.Lag = sum(g.Lag, g.TopicLag(topic))
+		if t := g.topics[topic]; t != nil {
+			g.Delayed += t.allDelayed
+		}
 	}
 }
 
@@ -214,7 +213,7 @@ func (g *Group) partition(topic string, partition int32) GroupPartition {
 	if p.Lag = t.lag(partition, at.offset); p.Lag == display.None {
 		return p
 	}
-	p.End = display.Optional(t.ends[partition].Offset)
+	p.End, p.Delayed = display.Optional(t.ends[partition].Offset), t.delayed[partition]
 	if ok && at.lag >= 0 {
 		p.Lag = min(p.Lag, at.lag)
 	}

@@ -58,14 +58,17 @@ func lookUp(ctx context.Context, client *kgo.Client, name string, maxAge time.Du
 	if err != nil {
 		return Topic{}, fmt.Errorf("look up topic %s: %w", name, err)
 	}
-	found := resp.Topics[0]
+	return topicOf(name, resp.Topics[0]), nil
+}
+
+func topicOf(name string, found kmsg.MetadataResponseTopic) Topic {
 	t := Topic{Name: name, ID: found.TopicID, Leaders: make([]int32, len(found.Partitions)), operations: found.AuthorizedOperations}
 	for _, p := range found.Partitions {
 		if t.Has(p.Partition) {
 			t.Leaders[p.Partition] = p.Leader
 		}
 	}
-	return t, nil
+	return t
 }
 
 // Has reports whether the topic has a partition.

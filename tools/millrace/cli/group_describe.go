@@ -30,6 +30,9 @@ func printGroup(s *session, g *admin.Group) {
 	t := s.table("GROUP", "TYPE", "STATE", "COORDINATOR", "MEMBERS", "LAG")
 	t.row(g.Group, g.Type, g.State, g.Coordinator, len(g.Members), g.Lag)
 	t.flush()
+	if g.Delayed > 0 {
+		s.printf("Delayed messages that are not due yet, and do not count as lag: %d", g.Delayed)
+	}
 	if len(g.Members) > 0 {
 		s.printf("")
 		t = s.table("MEMBER", "CLIENT", "HOST")

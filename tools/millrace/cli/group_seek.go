@@ -105,5 +105,6 @@ func (v *groupSeek) plan(s *session, g *admin.Group) (moves []admin.OffsetMove, 
 		}
 		moves = append(moves, g.Plan(topic, targets, r.Ends)...)
 	}
+	admin.CountLag(s.ctx, s.client, moves)
 	return moves, nil
 }

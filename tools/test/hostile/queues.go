@@ -8,6 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/extension"
+	"millrace/broker/extension/counts"
 )
 
 // queueAttacks returns the attacks that need more than a filled request: those on the queue features, and those whose
@@ -38,9 +41,22 @@ func queueAttacks(d *tenantData) (attacks []attack) {
 	for _, h := range []habit{inTurn, neverRead} {
 		add(fmt.Sprint("wide fetches of which many fit in the budget, habit ", h), h, d.wideFetch)
 	}
+	for name, q := range map[string]counts.Question{"a share group": {Topic: jobsTopic, ShareGroup: shareGroup}, "a view": {Topic: viewTopic}} {
+		add("count the records of "+name, inTurn, func() kmsg.Request { return countAtManyOffsets(q) })
+	}
 	add("create views with costly filters", inTurn, func() kmsg.Request { return d.createViews() })
 	add("append many items to a config", inTurn, func() kmsg.Request { return d.appendToConfig() })
 	return append(attacks, attack{name: "queues: reject every record", prepare: func() func(context.Context, *cluster, int, string) { return rejectAll }})
+}
+
+func countAtManyOffsets(q counts.Question) kmsg.Request {
+	var query counts.Query
+	for q.Offset = 0; len(query.Questions) < counts.MaxQuestions; q.Offset += 3000 {
+		query.Questions = append(query.Questions, q)
+	}
+	req := extension.NewRequest(extension.CountResourceType, "", query)
+	req.Version = req.MaxVersion()
+	return req
 }
 
 func (d *tenantData) wideFetch() kmsg.Request {

@@ -937,6 +937,7 @@ components:
         state: {type: string}
         coordinator: {type: integer}
         lag: {$ref: "#/components/schemas/Optional"}
+        delayed: {type: integer, description: Messages of the group's topics that are not due yet. They are no part of the lag. Absent if 0.}
         members:
           type: array
           items:
@@ -956,6 +957,7 @@ components:
               committed_offset: {$ref: "#/components/schemas/Optional"}
               end_offset: {$ref: "#/components/schemas/Optional"}
               lag: {$ref: "#/components/schemas/Optional"}
+              delayed: {type: integer}
               members: {type: array, items: {type: string}}
     Cluster:
       type: object

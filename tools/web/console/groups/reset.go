@@ -108,6 +108,7 @@ func plan(ctx context.Context, client *kgo.Client, g *admin.Group, form *ui.Form
 		}
 		moves = append(moves, g.Plan(q.Topic, targets, logs.Ends)...)
 	}
+	admin.CountLag(ctx, client, moves)
 	return moves, nil
 }
 

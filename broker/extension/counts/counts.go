@@ -1,0 +1,85 @@
+package counts
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+)
+
+// MaxQuestions is the most that a Query may have.
+const MaxQuestions = 1000
+
+// Query is answered with a Count for each question, in the same order.
+type Query struct {
+	Questions Questions `json:"questions"`
+	// LagOnly leaves out Count.Delayed, for which the leader may have to wait.
+	LagOnly bool `json:"lag_only,omitzero"`
+}
+
+// Questions are at most MaxQuestions in a request.
+type Questions []Question
+
+// UnmarshalJSON stops at MaxQuestions, because a question takes far more memory than its shortest encoding.
+func (q *Questions) UnmarshalJSON(text []byte) error {
+	d := json.NewDecoder(bytes.NewReader(text))
+	first, err := d.Token()
+	if first != nil && first != json.Delim('[') {
+		return errors.New("the questions are not a list")
+	}
+	for *q = nil; err == nil && d.More(); {
+		if len(*q) == MaxQuestions {
+			return errors.New("too many questions")
+		}
+		*q = append(*q, Question{})
+		err = d.Decode(&(*q)[len(*q)-1])
+	}
+	return err
+}
+
+// Question asks about one partition. It needs Describe on the topic, and on the share group if it names one.
+type Question struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition,omitzero"`
+	// ShareGroup is empty for another type of group, which reads next at Offset. All its records are Ready.
+	ShareGroup string `json:"share_group,omitzero"`
+	Offset     int64  `json:"offset,omitzero"`
+}
+
+// Count is the answer to a Question. Hidden and expired records do not count.
+type Count struct {
+	ErrorCode int16 `json:"error_code,omitzero"`
+
+	Ready         int64 `json:"ready,omitzero"`          // can be delivered now, or as soon as their key is free
+	Blocked       int64 `json:"blocked,omitzero"`        // those of Ready that are known to wait for their key
+	Locked        int64 `json:"locked,omitzero"`         // a member has them
+	Retrying      int64 `json:"retrying,omitzero"`       // wait for the end of a back-off
+	DeadLettering int64 `json:"dead_lettering,omitzero"` // given up, and wait for their dead letters to be written
+	Delayed       int64 `json:"delayed,omitzero"`        // the partition's messages that are not due yet; 0 for a view
+	// OldestAgeMs is the age of the first record that is ready, locked or retrying, by its timestamp.
+	OldestAgeMs int64 `json:"oldest_age_ms,omitzero"`
+	// Estimated means that the numbers may include offsets that hold nothing to deliver.
+	Estimated bool `json:"estimated,omitzero"`
+
+	// These are a share group's records per second over the last half minute. A delivery fails if the record is released or
+	// rejected, or its lock expires.
+	DeliveryRate float64 `json:"delivery_rate,omitzero"`
+	AcceptRate   float64 `json:"accept_rate,omitzero"`
+	FailureRate  float64 `json:"failure_rate,omitzero"`
+}
+
+// Lag returns the number of records that the group has yet to finish. Delayed messages are not among them.
+func (c Count) Lag() int64 { return c.Ready + c.Locked + c.Retrying + c.DeadLettering }
+
+// Add adds the Count of another partition.
+func (c *Count) Add(o Count) {
+	c.Ready += o.Ready
+	c.Blocked += o.Blocked
+	c.Locked += o.Locked
+	c.Retrying += o.Retrying
+	c.DeadLettering += o.DeadLettering
+	c.Delayed += o.Delayed
+	c.OldestAgeMs, c.Estimated = max(c.OldestAgeMs, o.OldestAgeMs), c.Estimated || o.Estimated
+	c.DeliveryRate += o.DeliveryRate
+	c.AcceptRate += o.AcceptRate
+	c.FailureRate += o.FailureRate
+}

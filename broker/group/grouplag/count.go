@@ -1,0 +1,50 @@
+package grouplag
+
+import (
+	"context"
+
+	"millrace/broker/extension/counts"
+)
+
+// subtractHidden asks the leaders how many records can be delivered, wherever the offsets leave a lag.
+func (r *round) subtractHidden(ctx context.Context) {
+	type target struct {
+		offsets int64
+		hidden  *int64
+	}
+	var questions []counts.Question
+	var targets []target
+	add := func(q counts.Question, offsets int64, hidden *int64) {
+		if offsets > 0 {
+			questions, targets = append(questions, q), append(targets, target{offsets, hidden})
+		}
+	}
+	for _, g := range r.groups {
+		for _, t := range g.Topics {
+			for i := range t.positions {
+				p := &t.positions[i]
+				q := counts.Question{Topic: t.Name, Partition: p.Partition, Offset: p.Offset}
+				if g.share {
+					q.ShareGroup = g.Name
+				}
+				add(q, t.offsets.partitions[p.Partition].lag(*p), &p.hidden)
+			}
+		}
+	}
+	for name, t := range r.offsets {
+		for i := range t.partitions {
+			if o := &t.partitions[i]; o.positions < t.groups {
+				add(counts.Question{Topic: name, Partition: int32(i)}, o.lag(Position{}), &o.hidden)
+			}
+		}
+	}
+	if len(questions) == 0 {
+		return
+	}
+	r.work += len(questions)
+	for i, lag := range r.opts.Count(ctx, questions) {
+		if lag != Unknown {
+			*targets[i].hidden = targets[i].offsets - lag
+		}
+	}
+}

@@ -1,0 +1,85 @@
+package report
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/extension/counts"
+	"millrace/broker/meta"
+	"millrace/broker/share/sharestate"
+)
+
+// lagTimeout is longer than the waits and the reads of a leader.
+const lagTimeout = 5 * time.Second
+
+// Client asks the leaders of partitions for the lag of groups, on behalf of this broker.
+type Client struct {
+	Image func() *meta.Image
+	// Call sends a request to a broker, which may be this one. It does not block, and calls done once.
+	Call func(node int32, req kmsg.Request, done func(kmsg.Response, error))
+}
+
+// Lag returns the lag for each question, or -1 where no leader has counted it in time.
+func (c Client) Lag(ctx context.Context, questions []counts.Question) []int64 {
+	ctx, cancel := context.WithTimeout(ctx, lagTimeout)
+	defer cancel()
+	im := c.Image()
+	route := counts.Route{
+		Leader: func(q counts.Question) (int32, *kerr.Error) { return leaderOf(im, q) },
+		Send: func(node int32, req *kmsg.DescribeConfigsRequest) (*kmsg.DescribeConfigsResponse, error) {
+			return c.send(ctx, node, req)
+		},
+	}
+	lags := make([]int64, len(questions))
+	for i, a := range route.Ask(counts.Query{Questions: questions, LagOnly: true}) {
+		if lags[i] = a.Lag(); a.Err != nil {
+			lags[i] = -1
+		}
+	}
+	return lags
+}
+
+// ShareLag is Lag for share partitions.
+func (c Client) ShareLag(keys []sharestate.Key) []int64 {
+	im, questions := c.Image(), make([]counts.Question, len(keys))
+	for i, k := range keys {
+		if t := im.TopicByID(k.TopicID); t != nil {
+			questions[i] = counts.Question{Topic: t.Name, Partition: k.Partition, ShareGroup: k.Group}
+		}
+	}
+	return c.Lag(context.Background(), questions)
+}
+
+func leaderOf(im *meta.Image, q counts.Question) (int32, *kerr.Error) {
+	if im.Level() < meta.QueueLevel { // an older broker would close the connection, with all other calls on it
+		return 0, kerr.UnsupportedVersion
+	}
+	t := im.Topic(q.Topic)
+	if t == nil {
+		return 0, kerr.UnknownTopicOrPartition
+	}
+	partitions := im.Source(t).Partitions
+	if q.Partition < 0 || int(q.Partition) >= len(partitions) || partitions[q.Partition].Leader < 0 {
+		return 0, kerr.LeaderNotAvailable
+	}
+	return partitions[q.Partition].Leader, nil
+}
+
+func (c Client) send(ctx context.Context, node int32, req *kmsg.DescribeConfigsRequest) (*kmsg.DescribeConfigsResponse, error) {
+	type outcome struct {
+		resp kmsg.Response
+		err  error
+	}
+	done := make(chan outcome, 1)
+	c.Call(node, req, func(resp kmsg.Response, err error) { done <- outcome{resp, err} })
+	select {
+	case o := <-done:
+		resp, _ := o.resp.(*kmsg.DescribeConfigsResponse) // nil after an error
+		return resp, o.err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}

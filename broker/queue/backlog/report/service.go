@@ -1,0 +1,234 @@
+package report
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/data"
+	"millrace/broker/extension"
+	"millrace/broker/extension/counts"
+	"millrace/broker/meta"
+	"millrace/broker/queue/backlog"
+	"millrace/broker/queue/delay"
+	"millrace/broker/replica"
+	"millrace/broker/security/auth"
+	"millrace/broker/security/quota"
+	"millrace/broker/share"
+	"millrace/broker/share/sharestate"
+	"millrace/net/fair"
+	"millrace/net/server"
+	"millrace/replication"
+)
+
+const (
+	// These are the bytes that one query may read. Brokers ask again every few seconds.
+	clientBudget, nodeBudget = 32 << 20, 8 << 20
+	// waitTime bounds each of the waits for share coordinators and for the indexes of delayed messages.
+	waitTime = time.Second
+	// maxThrottle bounds the wait after one query, as after a look-up.
+	maxThrottle = time.Minute
+	// maxPending bounds the questions to share coordinators that one query has in flight.
+	maxPending = 128
+	// maxRanges bounds the unfinished ranges of share groups that one query holds. Further partitions get a retriable error.
+	maxRanges = 200_000
+)
+
+// Options configures a Service.
+type Options struct {
+	Image      func() *meta.Image
+	Replica    func(topic string, index int32) (*replication.Partition, error)
+	NowMs      func() int64 // the cluster's time
+	Counter    *backlog.Counter
+	Shares     *share.Service
+	Delay      *delay.Service
+	Quotas     *quota.Limiter
+	Authorizer *auth.Authorizer // may be nil
+}
+
+// Service answers the queries for the partitions that this broker leads. It is safe for concurrent use.
+type Service struct {
+	opts    Options
+	queries *fair.Semaphore
+	queues  queueMeasurement
+}
+
+// The bounds of Service.queries.
+const maxQueries, maxQueriesPerUser = 12, 4
+
+// New returns a Service.
+func New(o Options) *Service {
+	return &Service{opts: o, queries: fair.NewSemaphore(maxQueries, maxQueriesPerUser), queues: queueMeasurement{followed: replica.Follow((*meta.Topic).IsQueue)}}
+}
+
+// Answer handles a request with a counts.Query.
+func (s *Service) Answer(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
+	var q counts.Query
+	if _, err := extension.Decode(req, &q); err != nil {
+		return extension.Respond(req, nil, kerr.InvalidRequest.Code, err.Error())
+	}
+	turn, cancel := context.WithTimeout(c.Context(), 5*waitTime)
+	defer cancel()
+	if s.queries.Acquire(turn, c.User(), 1) != nil {
+		return extension.Respond(req, nil, kerr.RequestTimedOut.Code, "the broker is too busy to answer")
+	}
+	defer s.queries.Release(c.User(), 1)
+	counted, scannedBytes := s.count(c, q)
+	resp := extension.Respond(req, counted, 0, "")
+	if c.User() != fair.Node {
+		resp.ThrottleMillis = int32(min(s.opts.Quotas.ChargeSearch(c, scannedBytes), maxThrottle).Milliseconds())
+	}
+	return resp
+}
+
+// subject is a question about a partition that this broker leads.
+type subject struct {
+	counts.Question
+	out          *counts.Count
+	named, topic *meta.Topic // topic stores the records, and named is the same or a view
+	replica      *replication.Partition
+	progress     share.Progress
+	delayUnknown bool
+}
+
+func (s *Service) count(c server.Client, q counts.Query) (counted []counts.Count, scannedBytes int64) {
+	im := s.opts.Image()
+	counted = make([]counts.Count, len(q.Questions))
+	var subjects []*subject
+	for i, question := range q.Questions {
+		x := &subject{Question: question, out: &counted[i]}
+		hasRecords, err := s.open(c, im, x)
+		if x.out.ErrorCode = data.ErrorCode(err); err == nil && hasRecords {
+			subjects = append(subjects, x)
+		}
+	}
+	rand.Shuffle(len(subjects), func(i, j int) { subjects[i], subjects[j] = subjects[j], subjects[i] }) // the last may get no budget
+	if !q.LagOnly {
+		s.countDelayed(c.Context(), subjects) // first, so that a message which is released meanwhile is not missed
+	}
+	s.addProgress(c.Context(), im, subjects)
+	subjects = slices.DeleteFunc(subjects, func(x *subject) bool { return x.out.ErrorCode != 0 })
+
+	budget := int64(clientBudget)
+	if c.User() == fair.Node {
+		budget = nodeBudget
+	}
+	session := s.opts.Counter.NewSession(c.Context(), c, 0)
+	defer session.Close()
+	// Each partition first gets an equal part of the budget, so that large backlogs leave enough for small ones.
+	for _, part := range []int64{budget / int64(max(len(subjects), 1)), budget} {
+		subjects = slices.DeleteFunc(subjects, func(x *subject) (exact bool) {
+			session.Budget = min(part, budget-session.ScannedBytes)
+			return s.countRecords(session, im, x)
+		})
+	}
+	return counted, session.ScannedBytes
+}
+
+// open completes x and sets the parts of its answer that need no reading. It reports whether there is more to count.
+func (s *Service) open(c server.Client, im *meta.Image, x *subject) (hasRecords bool, err error) {
+	may := func(op kmsg.ACLOperation, of kmsg.ACLResourceType, name string) bool {
+		return c.User() == fair.Node || s.opts.Authorizer.Permits(c, op, of, name)
+	}
+	x.named = im.Topic(x.Topic)
+	switch {
+	case !may(kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, x.Topic):
+		return false, kerr.TopicAuthorizationFailed
+	case x.ShareGroup != "" && !may(kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, x.ShareGroup):
+		return false, kerr.GroupAuthorizationFailed
+	case x.named == nil:
+		return false, kerr.UnknownTopicOrPartition
+	}
+	x.topic = im.Source(x.named)
+	switch view := x.topic != x.named; {
+	case view && x.ShareGroup != "":
+		return false, kerr.InvalidTopicException
+	case view && !may(kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, x.Topic): // counts tell which records match
+		return false, kerr.TopicAuthorizationFailed
+	}
+	if x.replica, err = s.opts.Replica(x.topic.Name, x.Partition); err != nil {
+		return false, err
+	}
+	if x.replica.TopicID != x.topic.ID {
+		return false, kerr.NotLeaderForPartition
+	}
+	end, err := x.replica.LatestOffset(-1)
+	if err != nil {
+		return false, err
+	}
+	if x.ShareGroup != "" {
+		rates := s.opts.Shares.Activity(x.ShareGroup, x.topic.ID, x.Partition).Rates
+		x.out.DeliveryRate, x.out.AcceptRate = rates[share.Delivered], rates[share.Accepted]
+		x.out.FailureRate = rates[share.Released] + rates[share.Rejected] + rates[share.LockExpired]
+	}
+	return x.replica.LogStartOffset() < end, nil
+}
+
+func (s *Service) countDelayed(ctx context.Context, subjects []*subject) {
+	ctx, cancel := context.WithTimeout(ctx, waitTime)
+	defer cancel()
+	for _, x := range subjects {
+		if x.topic == x.named && x.topic.Config.DelayUsed {
+			n, exact := s.opts.Delay.Waiting(ctx, x.replica)
+			x.out.Delayed, x.delayUnknown = n, !exact
+		}
+	}
+}
+
+// addProgress sets the progress or the error code of each subject that has a share group.
+func (s *Service) addProgress(ctx context.Context, im *meta.Image, subjects []*subject) {
+	var unasked []*subject
+	for _, x := range subjects {
+		switch {
+		case x.ShareGroup == "":
+		case im.Topic(sharestate.StateTopic) == nil:
+			x.progress = share.NotBegun()
+		default:
+			unasked, x.out.ErrorCode = append(unasked, x), kerr.CoordinatorNotAvailable.Code
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, waitTime)
+	defer cancel()
+	answers, ranges := make(chan func(), maxPending), 0 // with room for late answers
+	for pending := 0; (pending > 0 || len(unasked) > 0) && ranges < maxRanges; pending-- {
+		for ; pending < maxPending && len(unasked) > 0; pending, unasked = pending+1, unasked[1:] {
+			x := unasked[0]
+			s.opts.Shares.Progress(x.ShareGroup, x.replica, func(p share.Progress, err error) {
+				answers <- func() { x.progress, x.out.ErrorCode, ranges = p, data.ErrorCode(err), ranges+len(p.Unfinished) }
+			})
+		}
+		select {
+		case store := <-answers:
+			store()
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// countRecords sets the numbers of records in the answer, and reports whether they are exact.
+func (s *Service) countRecords(session *backlog.Session, im *meta.Image, x *subject) (exact bool) {
+	var jobs backlog.Jobs
+	if x.ShareGroup == "" {
+		jobs.Ready = session.Lag(x.replica, x.topic, x.named.Config.ViewFilter, x.Offset)
+	} else {
+		src := backlog.ShareSource(im, x.topic, x.replica, x.ShareGroup)
+		if !x.progress.Begun && !slices.Contains(x.topic.Config.ConsumedGroups, x.ShareGroup) {
+			src.Filter = nil // anyone can give a group of their own a filter that tests the content of a topic
+		}
+		jobs = session.Jobs(src, x.progress)
+	}
+	out := x.out
+	out.Ready, out.Locked, out.Retrying, out.DeadLettering = jobs.Ready.Records, jobs.Locked.Records, jobs.Retrying.Records, jobs.Archiving.Records
+	exact = !jobs.Total().Estimated
+	out.Estimated = !exact || x.delayUnknown
+	jobs.Archiving = backlog.Result{}
+	if first := jobs.Total().FirstTimeMs; first > 0 {
+		out.OldestAgeMs = max(s.opts.NowMs()-first, 0)
+	}
+	return exact
+}

@@ -1,0 +1,75 @@
+package admin
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/broker/extension/counts"
+	"millrace/tools/client/records"
+)
+
+// countTimeout bounds the wait for the leaders' counts. Without them, every offset counts as a record.
+const countTimeout = 5 * time.Second
+
+// countDeliverable asks the leaders how many of the groups' offsets hold a record that could be delivered now, and how many
+// delayed messages wait. The lag of a share group's positions has been counted by its coordinator.
+func countDeliverable(ctx context.Context, client *kgo.Client, groups map[string]*Group, topics map[string]*topicOffsets, leaders records.Topics) {
+	readers, positions := map[string]int{}, map[counts.Question]int{} // by partition
+	asked := map[counts.Question]bool{}
+	for _, g := range groups {
+		for name := range g.subscribed {
+			t := topics[name]
+			if t == nil {
+				continue
+			}
+			readers[name]++
+			for partition, at := range g.positions[name] {
+				positions[counts.Question{Topic: name, Partition: partition}]++
+				if g.Type != ShareGroup && t.offsetsFrom(partition, at.offset) > 0 {
+					asked[counts.Question{Topic: name, Partition: partition, Offset: at.offset}] = true
+				}
+			}
+		}
+	}
+	for name, t := range topics {
+		for partition := range t.partitions {
+			q := counts.Question{Topic: name, Partition: partition}
+			if positions[q] == readers[name] { // only the delayed messages are needed
+				q.Offset = t.ends[partition].Offset
+			}
+			if t.offsetsFrom(partition, 0) > 0 {
+				asked[q] = true
+			}
+		}
+	}
+	var query counts.Query
+	for q := range asked {
+		query.Questions = append(query.Questions, q)
+	}
+	ctx, cancel := context.WithTimeout(ctx, countTimeout)
+	defer cancel()
+	for i, a := range leaders.Count(ctx, client, query) {
+		if q := query.Questions[i]; a.Err == nil {
+			t := topics[q.Topic]
+			t.counted[partitionOffset{q.Partition, q.Offset}], t.delayed[q.Partition] = a.Lag(), a.Delayed
+		}
+	}
+}
+
+// CountLag lowers the lag of moves to the records that could be delivered now, where their leaders can tell.
+func CountLag(ctx context.Context, client *kgo.Client, moves []OffsetMove) {
+	ctx, cancel := context.WithTimeout(ctx, countTimeout)
+	defer cancel()
+	query, names := counts.Query{LagOnly: true}, make([]string, len(moves))
+	for i, m := range moves {
+		query.Questions, names[i] = append(query.Questions, counts.Question{Topic: m.Topic, Partition: m.Partition, Offset: m.New}), m.Topic
+	}
+	leaders, _ := records.LookUpAll(ctx, client, names) // after a failure every question gets an error
+	for i, a := range leaders.Count(ctx, client, query) {
+		if a.Err == nil {
+			moves[i].Lag = min(moves[i].Lag, a.Lag())
+		}
+	}
+}
