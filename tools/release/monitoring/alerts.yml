@@ -279,6 +279,14 @@ groups:
           summary: "{{ $labels.instance }} cannot write dead letters."
           runbook_url: OPERATIONS.md#dead-letters-wait
 
+      - alert: MillraceJobTooOld
+        expr: max by (cluster, queue) (millrace_queue_oldest_job_age_seconds) > 3600
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Queue {{ $labels.queue }} has a job that is more than an hour old."
+          runbook_url: OPERATIONS.md#a-job-is-not-done
+
       - alert: MillraceReplicaNotRepaired
         expr: millrace_replication_corrupt_replicas > 0
         for: 10m

@@ -621,6 +621,22 @@ tests:
               summary: "a:9644 cannot write dead letters."
               runbook_url: OPERATIONS.md#dead-letters-wait
 
+  - name: MillraceJobTooOld
+    interval: 1m
+    input_series:
+      - series: 'millrace_queue_oldest_job_age_seconds{job="millrace", cluster="main", instance="a:9644", queue="jobs"}'
+        values: 0+60x90
+    alert_rule_test:
+      - alertname: MillraceJobTooOld
+        eval_time: 60m
+      - alertname: MillraceJobTooOld
+        eval_time: 75m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: main, queue: jobs}
+            exp_annotations:
+              summary: "Queue jobs has a job that is more than an hour old."
+              runbook_url: OPERATIONS.md#a-job-is-not-done
+
   - name: MillraceReplicaNotRepaired
     interval: 1m
     input_series:

@@ -10,10 +10,14 @@ import (
 	"millrace/tools/test/rig"
 )
 
-// startLoad starts a light load: a producer, a transactional producer, a consumer group and a share group. The producer
-// also sends one record that is too large, so that there is an error to show. startLoad returns when each client has made progress.
+// startLoad starts a light load: a producer, a transactional producer, a consumer group and a share group, and an idle
+// queue. The producer also sends one record that is too large, so that there is an error to show.
+// startLoad returns when each client has made progress.
 func startLoad(ctx context.Context, bootstrap string, running rig.Nodes) (stop func(), err error) {
 	if err := rig.CreateTopic(ctx, bootstrap, "orders", 6, map[string]*string{"max.message.bytes": new("10000")}); err != nil {
+		return nil, err
+	}
+	if err := rig.CreateTopic(ctx, bootstrap, "jobs", 1, map[string]*string{"retention.consumed.groups": new("jobs")}); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
