@@ -83,7 +83,6 @@ func TestAQueueIsCountedAcrossAFailover(t *testing.T) {
 	c := startForShareFetch(t)
 	ctx, client := t.Context(), c.Client()
 	c.CreateTopic("g", [][]int32{{2, 3}}, "min.insync.replicas", "1", "queue.features", "delay", "retention.consumed.groups", "g")
-	c.CreateTopic("dlq.t", [][]int32{{3}}, "errors.deadletterqueue.group.enable", "true")
 	send := func(headers ...kgo.RecordHeader) {
 		must(t, client.ProduceSync(ctx, &kgo.Record{Topic: "g", Headers: headers}).FirstErr())
 	}
