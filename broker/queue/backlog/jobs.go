@@ -1,7 +1,10 @@
 package backlog
 
 import (
+	"cmp"
+	"maps"
 	"math"
+	"slices"
 
 	"millrace/broker/meta"
 	"millrace/broker/queue/visible"
@@ -36,7 +39,8 @@ func (s *Session) Lag(p *replication.Partition, t *meta.Topic, filter *selector.
 
 // Jobs are the records of one partition that a share group has not finished, by state.
 type Jobs struct {
-	Ready Result // can be delivered now
+	Ready   Result // can be delivered now, or as soon as their key is free
+	Blocked int64  // the records of Ready that are known to wait for their key
 	// Locked and Archiving include expired records, because a member may still accept them, or they get a dead letter.
 	Locked, Archiving Result
 	Retrying          Result // wait for the end of a back-off
@@ -70,21 +74,36 @@ func (s *Session) Jobs(src Source, progress share.Progress) Jobs {
 	unfiltered.Filter = nil
 	held := unfiltered
 	held.Rules = held.Rules.WithoutExpiry()
-	var fresh []Span
-	byState := map[window.State][]Span{}
+	type class struct {
+		state     window.State
+		delivered bool
+	}
+	spans := map[class][]Span{}
 	for _, u := range progress.Unfinished {
-		span := Span{u.From, u.To, Levels(u.Levels)}
-		if u.State == window.Available && !u.Delivered {
-			fresh = append(fresh, span)
-		} else {
-			byState[u.State] = append(byState[u.State], span)
+		c := class{u.State, u.Delivered}
+		spans[c] = append(spans[c], Span{u.From, u.To, Levels(u.Levels)})
+	}
+	var j Jobs
+	for _, c := range slices.SortedFunc(maps.Keys(spans), func(a, b class) int { return cmp.Compare(spans[a][0].From, spans[b][0].From) }) {
+		switch c.state {
+		case window.Acquired:
+			j.Locked.Add(s.Count(held, spans[c]...))
+		case window.Archiving:
+			j.Archiving.Add(s.Count(held, spans[c]...))
+		case window.BackingOff:
+			j.Retrying.Add(s.Count(unfiltered, spans[c]...))
+		default:
+			rules := src
+			if c.delivered {
+				rules = unfiltered
+			}
+			r := s.Count(rules, spans[c]...)
+			j.Ready.Add(r)
+			if c.state != window.Available {
+				j.Blocked += r.Records
+			}
 		}
 	}
-	j := Jobs{
-		Locked: s.Count(held, byState[window.Acquired]...), Archiving: s.Count(held, byState[window.Archiving]...),
-		Retrying: s.Count(unfiltered, byState[window.BackingOff]...), Ready: s.Count(unfiltered, byState[window.Available]...),
-	}
-	j.Ready.Add(s.Count(src, fresh...))
 	j.Ready.Estimated = j.Ready.Estimated || progress.Incomplete
 	return j
 }
