@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,6 +14,7 @@ import (
 
 	"millrace/broker/brokertest"
 	"millrace/broker/extension"
+	"millrace/broker/extension/purge"
 	"millrace/broker/extension/waiting"
 	"millrace/broker/meta"
 	"millrace/broker/security/audit"
@@ -70,10 +72,21 @@ func TestChangesMadeThroughReadRequestsAreAudited(t *testing.T) {
 	if err != nil || outcomes[0].State != waiting.Cancelled {
 		t.Fatal(outcomes, err)
 	}
+	listed, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("jobs")}}}).RequestWith(t.Context(), client)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for id, want := range map[[16]byte]error{listed.Topics[0].TopicID: nil, {1}: kerr.InconsistentTopicID} {
+		_, err := brokertest.Ask[purge.Answer](t.Context(), client.Broker(1), extension.PurgeResourceType, "jobs", purge.Query{TopicID: id[:]})
+		if !errors.Is(err, want) {
+			t.Fatalf("purge of topic ID %x: %v", id, err)
+		}
+	}
 	n.Stop(t)
 	events, _ := os.ReadFile(path)
 	for _, want := range []string{
 		`"CancelDelayedMessages","resources":[{"type":"TOPIC","name":"jobs","detail":"partition=0 offsets=[0]","outcome":"OK"}]`,
+		`"PurgeTopic","resources":[{"type":"TOPIC","name":"jobs","detail":"partition=0 start_offset=2","outcome":"OK"}]`,
 		`"AutoCreateTopics","resources":[{"type":"TOPIC","name":"automatic","outcome":"OK"}]`,
 	} {
 		if !strings.Contains(string(events), want) {
