@@ -38,6 +38,9 @@ func (p *partition) restore(state sharestate.State) {
 		t := im.TopicByID(p.id.Topic)
 		stored = storedWindows(state, t != nil && hasPriority(t.Config), im.GroupConfig(p.key.Group).Share.DeliveryCountLimit)
 		w = window.RestoreSet(stored)
+		if w.Start() < p.replica.LogStartOffset() {
+			p.findPurge()
+		}
 	} else if start, err := p.initialOffset(); err == nil {
 		w = window.NewSet(start)
 	} else {

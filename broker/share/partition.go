@@ -98,6 +98,7 @@ func (p *partition) update(f func(*window.Set)) bool {
 	if p.windows == nil || p.phase == closed {
 		return false
 	}
+	p.skipPurged()
 	f(p.windows)
 	p.startPendingWork()
 	return true
@@ -196,7 +197,8 @@ func (p *partition) nextOffset() (int64, bool) {
 // partition.mu must be held.
 func (p *partition) bound() int64 {
 	offsets := p.replica.Offsets()
-	if p.phase == active && p.windows.SkipBelow(offsets.LogStart) {
+	purged := p.skipPurged() // after the offsets were read, so that no purge is taken for a deletion
+	if p.phase == active && p.windows.SkipBelow(offsets.LogStart) || purged {
 		p.startWrite()
 	}
 	if p.plan.isolation == replication.ReadCommitted {
@@ -251,6 +253,9 @@ func (p *partition) Advanced(*replication.Partition) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.skipPurged() {
+		p.startPendingWork()
+	}
 	p.wakeWaiter()
 }
 

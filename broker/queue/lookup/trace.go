@@ -122,6 +122,8 @@ func (s *Service) shareState(ctx context.Context, src *source, group string, off
 	return g
 }
 
+const maybeAccepted = "it may have been accepted before, if it had a higher priority than the records that were waiting"
+
 // describeOutcome returns the fields of a trace.GroupState for a finished record.
 func describeOutcome(r outcome.Range, certainty outcome.Certainty) (state, reason, note string) {
 	switch {
@@ -140,11 +142,13 @@ func describeOutcome(r outcome.Range, certainty outcome.Certainty) (state, reaso
 	case outcome.Deleted:
 		state = trace.Deleted
 	case outcome.DeletedOrAccepted:
-		state, note = trace.Deleted, "it may have been accepted before, if it had a higher priority than the records that were waiting"
+		state, note = trace.Deleted, maybeAccepted
 	case outcome.Expired:
 		state = trace.TimedOut
 	case outcome.Purged:
 		state = trace.Purged
+	case outcome.PurgedOrAccepted:
+		state, note = trace.Purged, maybeAccepted
 	case outcome.Filtered:
 		state = trace.Filtered
 	case outcome.PassedOver:

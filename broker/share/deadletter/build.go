@@ -155,9 +155,12 @@ func (b *builder) copyFromSource() error {
 // because its path is unknown.
 func (b *builder) addMissing(end int64, why outcome.Outcome) {
 	for !b.full && b.next < end {
-		if b.chained {
+		switch {
+		case b.next < b.job.source.PurgedBelow():
+			b.step(outcome.Purged, false)
+		case b.chained:
 			b.step(why, false)
-		} else {
+		default:
 			b.add(&batch.Record{}, why, "")
 		}
 	}

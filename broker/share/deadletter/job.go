@@ -32,6 +32,7 @@ func (w *Writer) Write(ctx context.Context, user fair.User, group string, source
 	j.add(ranges)
 	for failures := 0; len(j.ranges) > 0 || len(j.refused.ranges) > 0; {
 		j.retryRefused()
+		j.ranges = j.dropPurged(j.ranges)
 		err := j.attempt(ctx)
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -190,11 +191,21 @@ func (j *job) dropDeleted(ranges []window.Stored) []window.Stored {
 	if len(ranges) == 0 {
 		return nil
 	}
-	logStart, left := j.source.LogStartOffset(), ranges[:0]
+	logStart := j.source.LogStartOffset() // first, so that no purge is taken for a deletion
+	return j.dropBelow(j.dropPurged(ranges), logStart, outcome.Deleted)
+}
+
+// dropPurged is dropDeleted for purged records, which get no dead letters at all.
+func (j *job) dropPurged(ranges []window.Stored) []window.Stored {
+	return j.dropBelow(ranges, j.source.PurgedBelow(), outcome.Purged)
+}
+
+func (j *job) dropBelow(ranges []window.Stored, offset int64, why outcome.Outcome) []window.Stored {
+	left := ranges[:0]
 	for _, r := range ranges {
-		if r.First < logStart {
-			j.finished = append(j.finished, outcome.Range{First: r.First, Last: min(r.Last, logStart-1), Outcome: outcome.Deleted})
-			r.First = logStart
+		if r.First < offset {
+			j.finished = append(j.finished, outcome.Range{First: r.First, Last: min(r.Last, offset-1), Outcome: why})
+			r.First = offset
 		}
 		if r.First <= r.Last {
 			left = append(left, r)

@@ -16,6 +16,7 @@ const (
 	DeletedOrAccepted
 	Expired
 	Purged
+	PurgedOrAccepted // like DeletedOrAccepted
 	Filtered
 	PassedOver // the offset holds nothing for consumers, such as an aborted record or the original of a delayed message
 	// Count is the number of outcomes.
@@ -46,6 +47,7 @@ var outcomes = [Count]struct {
 	DeletedOrAccepted: {"deleted", lost},
 	Expired:           {"expired", discarded},
 	Purged:            {"purged", discarded},
+	PurgedOrAccepted:  {"purged", discarded},
 	Filtered:          {"filtered", passed},
 	PassedOver:        {"passed_over", passed},
 }
@@ -59,7 +61,9 @@ func (o Outcome) Lost() bool { return outcomes[o].class == lost }
 // Discarded reports whether the outcome drops a record on purpose.
 func (o Outcome) Discarded() bool { return outcomes[o].class == discarded }
 
-func (o Outcome) deleted() bool { return o == Deleted || o == DeletedOrAccepted }
+func (o Outcome) deleted() bool {
+	return o == Deleted || o == DeletedOrAccepted || o == Purged || o == PurgedOrAccepted
+}
 
 // Range is the outcome of the offsets from First to Last.
 type Range struct {

@@ -65,19 +65,20 @@ func (s *Set) noteHidden(in Range) {
 	s.Note(outcome.Range{First: next, Last: in.Last, Outcome: outcome.PassedOver})
 }
 
-// noteDeleted notes the offsets that SkipBelow is about to finish, each once.
-func (s *Set) noteDeleted(logStart int64) {
-	unsure, end := outcome.Deleted, s.End()
-	if len(s.windows) > 1 {
-		unsure = outcome.DeletedOrAccepted
+// noteRemoved notes the offsets that skipBelow is about to finish, each once. unsure is the outcome of those that another level
+// may have accepted.
+func (s *Set) noteRemoved(logStart int64, sure, unsure outcome.Outcome) {
+	end := s.End()
+	if len(s.windows) == 1 {
+		unsure = sure
 	}
-	all := []outcome.Range{{First: end, Last: logStart - 1, Outcome: outcome.Deleted}}
+	all := []outcome.Range{{First: end, Last: logStart - 1, Outcome: sure}}
 	for _, w := range s.windows {
 		for _, r := range w.runs[:min(w.search(logStart)+1, len(w.runs))] {
 			switch {
 			case r.state == Acquired || r.state == Archiving:
 			case r.deliveries > 0:
-				all = append(all, outcome.Range{First: r.first, Last: r.last, Outcome: outcome.Deleted})
+				all = append(all, outcome.Range{First: r.first, Last: r.last, Outcome: sure})
 			default:
 				all = append(all, outcome.Range{First: r.first, Last: r.last, Outcome: unsure})
 			}

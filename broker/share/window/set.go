@@ -3,6 +3,8 @@ package window
 import (
 	"slices"
 	"time"
+
+	"millrace/broker/share/outcome"
 )
 
 // Levels is the number of priority levels. The highest is delivered first.
@@ -100,8 +102,30 @@ func (s *Set) Bytes() int64 {
 // SkipBelow finishes the offsets below the log start offset, and reports whether there were any.
 func (s *Set) SkipBelow(logStart int64) (skipped bool) {
 	if s.Start() < logStart {
-		s.noteDeleted(logStart)
+		s.noteRemoved(logStart, outcome.Deleted, outcome.DeletedOrAccepted)
 	}
+	return s.skipBelow(logStart)
+}
+
+// Purge is SkipBelow for purged offsets. It also finishes the records that are acquired or archiving.
+func (s *Set) Purge(below int64) (skipped bool) {
+	if s.Start() >= below {
+		return false
+	}
+	s.noteRemoved(below, outcome.Purged, outcome.PurgedOrAccepted)
+	for _, w := range s.windows {
+		w.transition(span{min(w.Start(), below), below - 1}, func(x status) status {
+			if x.state == Acquired || x.state == Archiving {
+				return status{state: Archived, outcome: outcome.Purged}
+			}
+			return x
+		})
+	}
+	s.skipBelow(below)
+	return true
+}
+
+func (s *Set) skipBelow(logStart int64) (skipped bool) {
 	for _, w := range s.windows {
 		if start := w.Start(); start < logStart {
 			w.Skip(start, logStart-1)

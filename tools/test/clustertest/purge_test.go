@@ -148,3 +148,70 @@ func TestWhatOlderNodesWouldMisreadWaitsForTheFeatureLevel(t *testing.T) {
 		t.Errorf("purge: %v; discard: %v; schedule: %v", purgeErr, discardErr, cronErr)
 	}
 }
+
+// startAdoptedQueue starts a cluster with the queue t, whose replicas are on the brokers 1 and 2.
+func startAdoptedQueue(t *testing.T, priorities bool) (*Cluster, *kgo.Client) {
+	t.Parallel()
+	c := Start(t, Options{Controllers: 1, Props: workerProps()})
+	c.CreateTopic("t", [][]int32{{1, 2}}, "min.insync.replicas", "1")
+	c.CreateTopic("dlq.t", [][]int32{{3}}, "errors.deadletterqueue.group.enable", "true")
+	client, s := c.Client(), queues.DefaultSettings()
+	s.BackoffMs, s.TTLMs, s.Priorities = time.Hour.Milliseconds(), time.Hour.Milliseconds(), priorities
+	_, err := queues.Create(t.Context(), client, "t", s, queues.CreateOptions{Adopt: true})
+	must(t, err)
+	return c, client
+}
+
+func (c *Cluster) awaitJobs(client *kgo.Client, want string) {
+	c.t.Helper()
+	c.Await("the counts are "+want, func() bool {
+		n, err := queues.Counts(c.t.Context(), client, "t", "t")
+		return err == nil && want == fmt.Sprint(n.Ready, n.Locked, n.Retrying, n.DeadLettering, n.Delayed)
+	})
+}
+
+func TestPurgedJobsAreNeitherDeliveredNorDeadLettersNorLost(t *testing.T) {
+	for _, priorities := range []bool{false, true} {
+		t.Run(fmt.Sprint("priorities=", priorities), func(t *testing.T) {
+			c, client := startAdoptedQueue(t, priorities)
+			send := func(records ...*kgo.Record) { must(t, client.ProduceSync(t.Context(), records...).FirstErr()) }
+			send(delayRecord("locked"), delayRecord("retrying"), delayRecord("rejected"), delayRecord("ready"), delayedBy(time.Hour, "late"))
+			queue := c.workQueue(client)
+			locked := c.receiveJob(queue, "locked#1")
+			c.wantOutcome(queues.Release(t.Context(), queue, c.receiveJob(queue, "retrying#1").Receipt), nil)
+			c.setConfig("dlq.t", "max.message.bytes", "1")
+			c.Await("the leader knows the limit", func() bool { return c.Node(1).topicConfig("dlq.t", "max.message.bytes") == "1" })
+			c.wantOutcome(queues.Reject(t.Context(), queue, c.receiveJob(queue, "rejected#1").Receipt), nil)
+			c.awaitJobs(client, "1 1 1 1 1")
+
+			c.purge()
+			c.awaitJobs(client, "0 0 0 0 0")
+			c.setConfig("dlq.t", "max.message.bytes", "100000")
+			c.wantOutcome(queues.Reject(t.Context(), queue, locked.Receipt), queues.ErrLockEnded)
+			send(delayRecord("kept"))
+			c.wantOutcome(queues.Accept(t.Context(), queue, c.receiveJob(queue, "kept#1").Receipt), nil)
+			c.Node(1).awaitMetric("share_discarded_records_total", 5)
+			c.Node(1).awaitMetric("share_waiting_dead_letters", 0)
+			if lost, letters := c.Node(1).Metric("share_given_up_records_total"), c.Node(3).listOffset("dlq.t", latest).Offset; lost != 0 || letters != 0 {
+				t.Errorf("%v records count as lost, and %d are dead letters", lost, letters)
+			}
+		})
+	}
+}
+
+func TestTheNextLeaderTellsAPurgeFromALoss(t *testing.T) {
+	c, client := startAdoptedQueue(t, false)
+	must(t, client.ProduceSync(t.Context(), delayRecord("accepted"), delayRecord("purged")).FirstErr())
+	queue := c.workQueue(client)
+	c.wantOutcome(queues.Accept(t.Context(), queue, c.receiveJob(queue, "accepted#1").Receipt), nil)
+	c.Stop(c.Node(1)) // node 2 has not loaded the group's state when it purges
+	c.Start(c.Node(1))
+	c.AwaitISR("t", 0, 1, 2)
+	c.purge()
+	c.Crash(c.Node(2))
+	must(t, client.ProduceSync(t.Context(), delayRecord("kept")).FirstErr())
+	c.wantOutcome(queues.Accept(t.Context(), queue, c.receiveJob(queue, "kept#1").Receipt), nil)
+	if lost := c.Node(1).Metric("share_given_up_records_total"); lost != 0 {
+		t.Errorf("%v records count as lost", lost)
+	}
+}
