@@ -204,6 +204,7 @@ const (
 	maxBytesConfig    = "queue.max.bytes"
 	batchBytesConfig  = "max.message.bytes"
 	recordBytesConfig = "max.decompressed.message.bytes"
+	timestampsConfig  = "message.timestamp.type"
 
 	attemptsConfig    = "share.delivery.count.limit"
 	backoffConfig     = "share.retry.backoff.ms"
@@ -216,6 +217,10 @@ const (
 	copyRecordConfig  = "errors.deadletterqueue.copy.record.enable"
 	copyHeadersConfig = "errors.deadletterqueue.copy.headers.enable"
 )
+
+// brokerTimestamps makes the age and the TTL of a job count from its acceptance. With the producer's timestamps, a clock that is
+// behind would make jobs expire at once.
+const brokerTimestamps = "LogAppendTime"
 
 // retentionConfigs delete records whether or not they are finished.
 var retentionConfigs = []string{"retention.ms", "retention.bytes"}
@@ -258,6 +263,7 @@ func (s Settings) topicConfigs(features []string) wanted {
 	return wanted{
 		config.FeaturesConfig: strings.Join(features, ","), ttlConfig: unlessZero(s.TTLMs), maxBytesConfig: unlessZero(s.MaxBytes),
 		batchBytesConfig: unlessZero(s.MaxJobBytes), recordBytesConfig: unlessZero(s.MaxJobBytes),
+		timestampsConfig: brokerTimestamps,
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"millrace/broker/queue/header"
 	"millrace/broker/queue/mark"
+	"millrace/tools/client/queues"
 )
 
 func TestDelaysAndSchedulesCountFromAcceptanceWhateverTheTimestamps(t *testing.T) {
@@ -58,5 +59,16 @@ func TestAScheduleOccursOnTheDayOnWhichItsTimeIsLeftOut(t *testing.T) {
 	next := time.UnixMilli(headerNumber(c.wantDelivered(time.Now().Add(time.Second/10), "tick")[0], mark.NextHeader)).In(paris)
 	if next.Format("Mon Jan 15:04") != "Sun Mar 03:00" || time.Until(next) > 372*24*time.Hour {
 		t.Errorf("the next occurrence is %s", next)
+	}
+}
+
+func TestTheAgeAndTheTTLOfAJobCountFromItsAcceptance(t *testing.T) {
+	c, client := startAdoptedQueue(t, false)
+	job := delayRecord("from a slow clock")
+	job.Timestamp = time.Now().AddDate(0, 0, -1)
+	must(t, client.ProduceSync(t.Context(), job).FirstErr())
+	c.receiveJob(c.workQueue(client), "from a slow clock#1")
+	if n, err := queues.Counts(t.Context(), client, "t", "t"); err != nil || n.OldestAge() > time.Hour {
+		t.Errorf("the job's age is %s; %v", n.OldestAge(), err)
 	}
 }
