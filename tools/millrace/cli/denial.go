@@ -48,6 +48,7 @@ var verbNeeds = map[string]needs{
 	"topic delete":         {topicResource: "delete"},
 	"queue":                {topicResource: "read"},
 	"queue cancel":         {topicResource: "delete"},
+	"queue work":           {topicResource: "consume", groupResource: "consume"},
 	"trace":                {topicResource: "read"},
 	"group seek":           {topicResource: "consume", groupResource: "consume"},
 	"group delete":         {groupResource: "delete"},
@@ -118,6 +119,9 @@ func deniedUnless(command string) string {
 func resourceNames(cmd *cobra.Command, args []string, kind admin.ResourceKind) []string {
 	if cmd.Name() == "verify" && kind.Type == topicResource {
 		return args
+	}
+	if cmd.Name() == "work" && (kind.Type == topicResource || kind.Type == groupResource) { // both have the queue's name
+		return args[:1]
 	}
 	if usage := strings.Fields(cmd.Use); len(usage) > 1 && len(args) > 0 && strings.HasPrefix(usage[1], strings.ToUpper(kind.Name)) {
 		if strings.HasSuffix(usage[1], "...") {

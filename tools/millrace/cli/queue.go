@@ -17,6 +17,7 @@ func queueCommand() *cobra.Command {
 		queueCancelCommand(),
 		queueFindCommand(),
 		queueRedriveCommand(),
+		queueWorkCommand(),
 	)
 }
 

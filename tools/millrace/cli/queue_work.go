@@ -1,0 +1,223 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"os/signal"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"millrace/net/wait"
+	"millrace/tools/client/admin"
+	"millrace/tools/client/queues"
+)
+
+const (
+	maxConcurrency = 1000
+	// jobWait is how long one receive waits.
+	jobWait = 20 * time.Second
+	// sameSignalWithin is the time in which another signal counts as the same one. timeout(1) and some shells signal both
+	// the process and its group.
+	sameSignalWithin = 250 * time.Millisecond
+)
+
+// queueWorker runs a command for each job of a queue.
+type queueWorker struct {
+	concurrency int
+	count       uint64 // 0 means no limit
+	idle        duration
+
+	s       *session
+	name    string
+	command []string
+	queue   *queues.Leaders
+	busy    chan struct{} // a semaphore with an element for each job
+
+	// taking ends when no further jobs may be taken, and living when the commands must be killed.
+	taking, living context.Context
+	drain          context.CancelCauseFunc
+
+	accepted, released, lost atomic.Int64
+}
+
+func queueWorkCommand() *cobra.Command {
+	w := &queueWorker{}
+	cmd := &cobra.Command{
+		Use:   "work QUEUE [flags] -- COMMAND...",
+		Short: "Run a command for each job of a queue",
+		Long: "Run a command for each job of a queue. The job is accepted if the command exits with status 0, and is otherwise released\n" +
+			"for another attempt. Its lock is extended while the command runs. If the lock is lost, the command is stopped.\n\n" +
+			"The command gets the job's value on standard input. Its environment has MILLRACE_JOB_KEY, MILLRACE_JOB_ATTEMPT,\n" +
+			"MILLRACE_JOB_QUEUE, MILLRACE_JOB_PARTITION, MILLRACE_JOB_OFFSET, MILLRACE_JOB_TIMESTAMP and MILLRACE_JOB_HEADER_NAME.\n\n" +
+			"The first SIGINT or SIGTERM lets the running commands finish. The second kills them and releases their jobs.",
+		Example: "  millrace queue work jobs --concurrency 4 -- ./resize.sh\n" +
+			"  millrace queue work jobs --idle 5s -- sh -c 'echo \"$MILLRACE_JOB_KEY: $(cat)\"'",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if cmd.ArgsLenAtDash() != 1 || len(args) < 2 {
+				return fmt.Errorf("give the queue, then --, and then the command; usage: %s", cmd.UseLine())
+			}
+			return arguments(2, 2)(cmd, args[:2])
+		},
+		ValidArgsFunction: complete(1, (*session).topicNames),
+	}
+	cmd.Flags().IntVar(&w.concurrency, "concurrency", 1, "run up to `N` commands at a time")
+	cmd.Flags().Uint64Var(&w.count, "count", 0, "exit after `N` jobs, whether they succeed or not")
+	cmd.Flags().Var(&w.idle, "idle", "exit when there has been nothing to do for this long")
+	return online(cmd, w.run)
+}
+
+func (w *queueWorker) run(s *session, args []string) error {
+	w.s, w.name, w.command = s, args[0], args[1:]
+	if w.concurrency < 1 || w.concurrency > maxConcurrency {
+		return fmt.Errorf("--concurrency must be from 1 to %d", maxConcurrency)
+	}
+	if _, err := exec.LookPath(w.command[0]); err != nil {
+		return fmt.Errorf("cannot start the command: %v", err)
+	}
+	t, err := s.topic(w.name)
+	if err != nil {
+		return err
+	}
+	if w.queue, err = queues.LeadersOf(s.ctx, s.client, t.Topic); err != nil {
+		return err
+	}
+	waiting, err := s.newClient()
+	if err != nil {
+		return err
+	}
+	defer waiting.Close()
+	var writing sync.Mutex
+	s.out, s.errOut = lockUnlessFile(s.out, &writing), lockUnlessFile(s.errOut, &writing)
+	w.busy = make(chan struct{}, w.concurrency)
+	w.taking, w.drain = context.WithCancelCause(s.ctx)
+	defer w.drain(nil)
+	defer w.handleSignals()()
+
+	var running sync.WaitGroup
+	w.takeJobs(queues.NewWatcher(waiting), &running)
+	running.Wait()
+	if err := w.report(); err != nil {
+		return err
+	}
+	switch cause := context.Cause(w.taking); {
+	case w.living.Err() != nil:
+		return interrupted
+	case !errors.Is(cause, context.Canceled) && s.ctx.Err() == nil:
+		return cause
+	}
+	return nil
+}
+
+// handleSignals sets w.living, and returns a function that ends the handling.
+func (w *queueWorker) handleSignals() (stop func()) {
+	living, kill := context.WithCancel(context.Background())
+	w.living = living
+	signals := make(chan os.Signal, 2)
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	if !signal.Ignored(syscall.SIGHUP) { // it stays ignored under nohup
+		signal.Notify(signals, syscall.SIGHUP)
+	}
+	go func() {
+		defer signal.Stop(signals) // a third signal ends the process at once
+		var first time.Time
+		for living.Err() == nil {
+			select {
+			case <-living.Done():
+			case <-signals:
+				if first.IsZero() {
+					first = time.Now()
+					w.drain(nil)
+					w.s.notef("Taking no further jobs. A second signal kills the commands that are running.")
+				} else if time.Since(first) > sameSignalWithin {
+					kill()
+				}
+			}
+		}
+	}()
+	return kill
+}
+
+// takeJobs starts a command for each job, until the worker must end.
+func (w *queueWorker) takeJobs(watcher *queues.Watcher, running *sync.WaitGroup) {
+	o := queues.ReceiveOptions{Watcher: watcher, Wait: jobWait}
+	if w.idle > 0 {
+		o.Wait = time.Duration(w.idle)
+	}
+	var outage bool
+	for taken := uint64(0); (w.count == 0 || taken < w.count) && w.awaitFreeSlot(); {
+		wasIdle := len(w.busy) == 0
+		o.Max = w.concurrency - len(w.busy)
+		if w.count > 0 {
+			o.Max = int(min(uint64(o.Max), w.count-taken))
+		}
+		jobs, err := queues.Receive(w.taking, w.queue, o)
+		for _, job := range jobs {
+			taken++
+			w.busy <- struct{}{}
+			running.Go(func() {
+				defer func() { <-w.busy }()
+				w.work(job)
+			})
+		}
+		switch {
+		case w.taking.Err() != nil:
+		case queues.MayPass(err):
+			if !outage {
+				w.s.notef("Cannot get jobs, and will keep trying: %v.", admin.Concise(err))
+			}
+		case err != nil:
+			w.drain(err)
+		case len(jobs) == 0 && wasIdle && w.idle > 0:
+			return
+		}
+		outage = err != nil
+	}
+}
+
+// awaitFreeSlot reports false if the worker must take no further jobs. Only takeJobs fills slots, so the slot stays free.
+func (w *queueWorker) awaitFreeSlot() bool {
+	select {
+	case w.busy <- struct{}{}:
+		<-w.busy
+	case <-w.taking.Done():
+	}
+	return !wait.IsClosed(w.taking.Done())
+}
+
+func (w *queueWorker) report() error {
+	counts := struct {
+		Accepted int64 `json:"accepted"`
+		Released int64 `json:"released"`
+		Lost     int64 `json:"lost_locks"`
+	}{w.accepted.Load(), w.released.Load(), w.lost.Load()}
+	return w.s.show(counts, func() {
+		w.s.notef("Accepted %s, released %d, and lost the lock of %d.", plural(counts.Accepted, "job"), counts.Released, counts.Lost)
+	})
+}
+
+// lockUnlessFile returns a writer that several commands can share. They inherit a file, and write to it themselves.
+func lockUnlessFile(w io.Writer, mu *sync.Mutex) io.Writer {
+	if _, ok := w.(*os.File); ok {
+		return w
+	}
+	return lockedWriter{w, mu}
+}
+
+type lockedWriter struct {
+	w  io.Writer
+	mu *sync.Mutex
+}
+
+func (l lockedWriter) Write(b []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.w.Write(b)
+}

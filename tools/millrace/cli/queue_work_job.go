@@ -1,0 +1,159 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"millrace/net/wait"
+	"millrace/tools/client/admin"
+	"millrace/tools/client/queues"
+)
+
+const (
+	// stopGrace is the time between SIGTERM and SIGKILL for a command whose lock is lost.
+	stopGrace = 2 * time.Second
+	// maxJobEnvironment bounds the bytes that a job adds to the environment. With too many, the command would not start.
+	maxJobEnvironment = 64 << 10
+	jobPrefix         = "MILLRACE_JOB_"
+)
+
+// work runs the command for one job, and acknowledges the job.
+func (w *queueWorker) work(job queues.Job) {
+	ctx := context.WithoutCancel(w.s.ctx)
+	name := fmt.Sprintf("Job %s (attempt %d)", place{job.Partition, job.Offset}, job.Attempt)
+	if w.taking.Err() != nil {
+		queues.Undo(ctx, w.queue, job.Receipt) // after a failure the lock expires
+		return
+	}
+	locked, endLock := context.WithCancelCause(ctx)
+	go w.keepLock(locked, endLock, job)
+	state, err := w.execute(locked, job)
+	lost := context.Cause(locked)
+	endLock(nil)
+	switch {
+	case err != nil:
+		w.drain(fmt.Errorf("cannot start the command: %v", err))
+		queues.Undo(ctx, w.queue, job.Receipt)
+	case lost != nil:
+		w.lost.Add(1)
+		w.s.notef("%s lost its lock, so its command was stopped: %v.", name, admin.Concise(lost))
+	case state.Success():
+		if err := queues.Accept(ctx, w.queue, job.Receipt)[0].Err; err != nil {
+			w.lost.Add(1)
+			w.s.notef("%s succeeded, but may run again because its acceptance is not confirmed: %v.", name, admin.Concise(err))
+			return
+		}
+		w.accepted.Add(1)
+	default:
+		if err := queues.Release(ctx, w.queue, job.Receipt)[0].Err; err != nil {
+			w.lost.Add(1)
+			w.s.notef("%s failed with %v, and its release is not confirmed: %v.", name, state, admin.Concise(err))
+			return
+		}
+		w.released.Add(1)
+		w.s.notef("%s failed with %v, and was released.", name, state)
+	}
+}
+
+// keepLock extends the lock of a job after each third of its time, until ctx ends. It calls lose if the lock has ended.
+func (w *queueWorker) keepLock(ctx context.Context, lose context.CancelCauseFunc, job queues.Job) {
+	const minPause = 50 * time.Millisecond
+	until := job.LockedUntil
+	expiry := time.AfterFunc(time.Until(until), func() { lose(errors.New("it could not be extended in time")) })
+	defer expiry.Stop()
+	for wait.Sleep(ctx.Done(), max(time.Until(until)/3, minPause)) {
+		switch o := queues.Extend(context.WithoutCancel(ctx), w.queue, 0, job.Receipt)[0]; {
+		case o.Err == nil:
+			until = o.LockedUntil
+			expiry.Reset(time.Until(until))
+		case errors.Is(o.Err, queues.ErrLockEnded), errors.Is(o.Err, queues.ErrForeignReceipt):
+			lose(o.Err)
+		case !queues.MayPass(o.Err) && ctx.Err() == nil: // the command may still finish in time
+			w.s.notef("Cannot extend the lock of job %s: %v.", place{job.Partition, job.Offset}, admin.Concise(o.Err))
+			<-ctx.Done()
+		}
+	}
+}
+
+// execute runs the command until it exits or is stopped. It returns an error only if the command has not started.
+func (w *queueWorker) execute(locked context.Context, job queues.Job) (*os.ProcessState, error) {
+	cmd := exec.Command(w.command[0], w.command[1:]...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.Env = bytes.NewReader(job.Value), w.s.out, w.s.errOut, jobEnvironment(os.Environ(), job)
+	cmd.WaitDelay = time.Second // a process that the command has left behind may hold its pipes
+	// In a process group of its own, the command does not get the terminal's Ctrl-C, and can be stopped with its children.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	runtime.LockOSThread() // Pdeathsig is sent when the thread that has started the command ends
+	defer runtime.UnlockOSThread()
+	if err := cmd.Start(); err != nil {
+		return nil, err
+	}
+	signalGroup := func(s syscall.Signal) { _ = syscall.Kill(-cmd.Process.Pid, s) } // it fails if no process is left
+	defer signalGroup(syscall.SIGKILL)
+	running, exited := context.WithCancel(w.living)
+	defer exited()
+	defer context.AfterFunc(w.living, func() { signalGroup(syscall.SIGKILL) })()
+	defer context.AfterFunc(locked, func() {
+		signalGroup(syscall.SIGTERM)
+		if wait.Sleep(running.Done(), stopGrace) {
+			signalGroup(syscall.SIGKILL)
+		}
+	})()
+	if err := cmd.Wait(); cmd.ProcessState == nil {
+		return nil, err
+	}
+	return cmd.ProcessState, nil
+}
+
+// jobEnvironment returns the environment of a job's command. A producer chooses the key and the headers, so it can set
+// only variables that begin with jobPrefix, and cannot keep the command from starting.
+func jobEnvironment(inherited []string, job queues.Job) []string {
+	env := slices.DeleteFunc(inherited, func(v string) bool { return strings.HasPrefix(v, jobPrefix) })
+	room, incomplete := maxJobEnvironment, false
+	set := func(name string, value any) {
+		text := fmt.Sprint(value)
+		if strings.ContainsRune(text, 0) {
+			name, text = name+"_BASE64", base64.StdEncoding.EncodeToString([]byte(text))
+		}
+		variable := jobPrefix + name + "=" + text
+		if len(variable) >= room {
+			incomplete = true
+			return
+		}
+		env, room = append(env, variable), room-len(variable)-1
+	}
+	set("QUEUE", job.Topic)
+	set("PARTITION", job.Partition)
+	set("OFFSET", job.Offset)
+	set("TIMESTAMP", job.Timestamp.UnixMilli())
+	set("ATTEMPT", job.Attempt)
+	if job.Key != nil {
+		set("KEY", string(job.Key))
+	}
+	for _, h := range job.Headers {
+		set("HEADER_"+strings.Map(variableRune, h.Key), string(h.Value))
+	}
+	if incomplete {
+		env = append(env, jobPrefix+"INCOMPLETE=1")
+	}
+	return env
+}
+
+func variableRune(r rune) rune {
+	switch {
+	case 'a' <= r && r <= 'z':
+		return r - 'a' + 'A'
+	case 'A' <= r && r <= 'Z', '0' <= r && r <= '9':
+		return r
+	}
+	return '_'
+}

@@ -1,0 +1,76 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/broker/brokertest"
+	"millrace/tools/client/queues"
+)
+
+func withWorkQueue(t *testing.T) *transcript {
+	tr := newTranscript(t, brokertest.Start(t, map[string]string{
+		"group.share.min.record.lock.duration.ms": "1000", "share.coordinator.state.topic.num.partitions": "1", "offsets.topic.num.partitions": "1",
+	}).Addr)
+	tr.dir = t.TempDir()
+	tr.must("", "topic create jobs --partitions 1 --set retention.consumed.groups=jobs")
+	return tr
+}
+
+func TestQueueWork(t *testing.T) {
+	t.Parallel()
+	tr := withWorkQueue(t)
+	tr.mask(`fork/exec \S+`, "fork/exec FILE")
+	if err := os.WriteFile(filepath.Join(tr.dir, "broken"), []byte("#!/no/such/interpreter\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	tr.must("alice:resize\nbob:crop\n", "produce jobs --key-separator : --header trace-id=7")
+	tr.run("queue work jobs cat")
+	tr.run("queue work jobs -- no-such-command")
+	tr.run("queue work jobs -- DIR/broken")
+	tr.run("queue work jobs --count 1 -- sh -c 'exit 3'")
+	tr.run(`queue work jobs --idle 100ms -- sh -c 'echo $(cat) $MILLRACE_JOB_KEY $MILLRACE_JOB_OFFSET $MILLRACE_JOB_ATTEMPT $MILLRACE_JOB_HEADER_TRACE_ID'`)
+	tr.must("", "topic create plain")
+	tr.run("queue work plain -- cat")
+}
+
+func TestQueueWorkRunsCommandsSideBySideAndKeepsTheirLocks(t *testing.T) {
+	t.Parallel()
+	tr := withWorkQueue(t)
+	tr.must("", "config set --group jobs share.record.lock.duration.ms=3000")
+	tr.must("1\n2\n3\n", "produce jobs")
+	// Each command waits for the other two, and then outlasts its first lock.
+	out := tr.must("", `queue work jobs --concurrency 3 --count 3 -- sh -c 'cd DIR; touch $(cat); until [ -e 1 -a -e 2 -a -e 3 ]; do sleep 0.05; done; sleep 3.2'`)
+	if !strings.Contains(out, "Accepted 3 jobs") {
+		t.Error(out)
+	}
+}
+
+func TestQueueWorkStopsACommandWhoseLockIsLost(t *testing.T) {
+	t.Parallel()
+	tr := withWorkQueue(t)
+	tr.must("", "config set --group jobs share.record.lock.duration.ms=1000 share.renew.acknowledge.enable=false")
+	tr.must("1\n", "produce jobs")
+	out := tr.must("", "queue work jobs --count 1 -- sleep 600")
+	if !strings.Contains(out, "lost its lock, so its command was stopped") {
+		t.Error(out)
+	}
+}
+
+func TestAJobCannotSetOtherVariablesOrKeepItsCommandFromStarting(t *testing.T) {
+	env := jobEnvironment([]string{"PATH=/bin", "MILLRACE_JOB_KEY=inherited"}, queues.Job{Attempt: 2, Record: &kgo.Record{
+		Topic: "jobs", Key: []byte("a\x00b"),
+		Headers: []kgo.RecordHeader{{Key: "large", Value: make([]byte, 1<<20)}, {Key: "x=\x00LD_PRELOAD", Value: []byte("$(evil)")}},
+	}})
+	env = slices.DeleteFunc(env, func(v string) bool { return strings.HasPrefix(v, "MILLRACE_JOB_TIMESTAMP=") })
+	const want = "PATH=/bin MILLRACE_JOB_QUEUE=jobs MILLRACE_JOB_PARTITION=0 MILLRACE_JOB_OFFSET=0 MILLRACE_JOB_ATTEMPT=2 " +
+		"MILLRACE_JOB_KEY_BASE64=YQBi MILLRACE_JOB_HEADER_X__LD_PRELOAD=$(evil) MILLRACE_JOB_INCOMPLETE=1"
+	if got := strings.Join(env, " "); got != want {
+		t.Errorf("got %.500s", got)
+	}
+}
