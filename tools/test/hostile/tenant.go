@@ -85,7 +85,7 @@ func storeTenantData(ctx context.Context, c *cluster) (*tenantData, error) {
 		return nil, err
 	}
 	defer client.Close()
-	return d, errors.Join(d.storeBombs(ctx, c, client), d.joinGroups(ctx, client))
+	return d, errors.Join(d.storeBombs(ctx, c, client), d.joinGroups(ctx, client), prepareWorkedTopics(ctx, c, client))
 }
 
 func (d *tenantData) createTopics(ctx context.Context, c *cluster) error {
