@@ -85,7 +85,7 @@ func (p *partition) note(e Event, n int64) {
 }
 
 func (p *partition) noteAcknowledged(acks []window.Ack) {
-	var counted [window.Renew + 1]int64
+	var counted [window.AckTypes]int64
 	for _, a := range acks {
 		counted[a.Type] += a.Last - a.First + 1
 	}

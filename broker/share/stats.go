@@ -10,7 +10,7 @@ import (
 // counters are totals since startup, except for waiting.
 type counters struct {
 	acquired, fetchedBytes, expired, failedAcks atomic.Int64
-	acknowledged                                [window.Undo + 1]atomic.Int64
+	acknowledged                                [window.AckTypes]atomic.Int64
 	loads, writes, storeFailures                atomic.Int64
 	decoded, filtered, pastTTL, mixedResponses  atomic.Int64
 	dropped                                     [outcome.Count]atomic.Int64

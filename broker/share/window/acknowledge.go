@@ -18,6 +18,8 @@ const (
 	Reject
 	Renew
 	Undo // no consumer has seen the record, so its delivery does not count; not one of Kafka's
+
+	AckTypes // the number of types
 )
 
 // Ack acknowledges the offsets from First to Last.
