@@ -132,7 +132,8 @@ func (v verdict) sendAll(ctx context.Context, client *kgo.Client, topic *records
 			mu.Lock()
 			defer mu.Unlock()
 			for _, r := range receipts {
-				if results[r] = (Outcome{Err: err}); err == nil {
+				results[r] = Outcome{Err: err}
+				if err == nil {
 					results[r] = v.outcome(resp.(*kmsg.ShareAcknowledgeResponse), r, sent)
 				}
 			}

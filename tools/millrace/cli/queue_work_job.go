@@ -108,7 +108,8 @@ func (w *queueWorker) execute(locked context.Context, job queues.Job) (*os.Proce
 			signalGroup(syscall.SIGKILL)
 		}
 	})()
-	if err := cmd.Wait(); cmd.ProcessState == nil {
+	err := cmd.Wait()
+	if cmd.ProcessState == nil {
 		return nil, err
 	}
 	return cmd.ProcessState, nil

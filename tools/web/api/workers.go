@@ -134,13 +134,14 @@ func (a *api) acknowledge(r *request, send func(context.Context, *queues.Leaders
 	answer := acknowledged{Results: make([]receiptResult, len(receipts))}
 	for i, o := range send(r.ctx, queue, receipts...) {
 		result := &answer.Results[i]
+		result.Done = o.Err == nil
 		if o.Err != nil {
 			p := problemOf(o.Err)
 			result.Code, result.Message = p.Code, p.Message
 			if p.status > r.status {
 				answer.Error, r.status = a.explain(r, p), p.status
 			}
-		} else if result.Done = true; !o.LockedUntil.IsZero() {
+		} else if !o.LockedUntil.IsZero() {
 			result.LockedUntil = o.LockedUntil.UnixMilli()
 		}
 	}
