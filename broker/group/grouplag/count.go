@@ -10,13 +10,13 @@ import (
 func (r *round) subtractHidden(ctx context.Context) {
 	type target struct {
 		offsets int64
-		hidden  *int64
+		hidden  *hidden
 	}
 	var questions []counts.Question
 	var targets []target
-	add := func(q counts.Question, offsets int64, hidden *int64) {
+	add := func(q counts.Question, offsets int64, h *hidden) {
 		if offsets > 0 {
-			questions, targets = append(questions, q), append(targets, target{offsets, hidden})
+			questions, targets = append(questions, q), append(targets, target{offsets, h})
 		}
 	}
 	for _, g := range r.groups {
@@ -44,7 +44,7 @@ func (r *round) subtractHidden(ctx context.Context) {
 	r.work += len(questions)
 	for i, lag := range r.opts.Count(ctx, questions) {
 		if lag != Unknown {
-			*targets[i].hidden = targets[i].offsets - lag
+			*targets[i].hidden = hidden{targets[i].offsets - lag, true}
 		}
 	}
 }

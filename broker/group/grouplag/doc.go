@@ -2,9 +2,9 @@
 //
 // A group's coordinator knows its positions, but the offsets of a partition are known only to its leader, and the positions
 // of a share group only to the share coordinators. A [Monitor] therefore measures in rounds. Each round takes the committed
-// offsets, asks each leader for the offsets of all partitions that the groups read, and then the share coordinators. Where
-// that leaves a lag, it asks the leader to count the records. A broker that coordinates no group sends no request. Nothing is
-// written to disk.
+// offsets, and asks each leader for the offsets of all partitions that the groups read. Where those leave a lag, it asks the
+// leader to count the records. It asks the share coordinators only if that fails. A broker that coordinates no group sends no
+// request. Nothing is written to disk.
 //
 // The lag in a partition is the number of records from the group's position on that could be delivered now and that a share
 // group has not finished; see package backlog. If the leader does not count them, every offset up to the high watermark counts.

@@ -8,9 +8,15 @@ const Unknown = -1
 // Position is how far a group has consumed one partition.
 type Position struct {
 	Partition int32
-	Offset    int64 // the committed offset, the start offset of a share group, or Unknown
+	Offset    int64 // the committed offset, the start offset of a share group (0 if it was not needed), or Unknown
 	Finished  int64 // the number of offsets from Offset on that a share group has finished
-	hidden    int64 // the number of the other offsets that hold nothing to deliver
+	hidden    hidden
+}
+
+// hidden is the difference between the lag in offsets and the lag that the leader has counted.
+type hidden struct {
+	offsets int64
+	counted bool
 }
 
 // Group is the lag of one group, in records.
@@ -53,9 +59,9 @@ func (t Topic) Partitions() iter.Seq2[int32, int64] {
 }
 
 type partitionOffsets struct {
-	start, end int64 // the log start offset and the high watermark; either may be Unknown
-	positions  int   // the number of groups that have one
-	hidden     int64 // as in Position, for the other groups
+	start, end int64  // the log start offset and the high watermark; either may be Unknown
+	positions  int    // the number of groups that have one
+	hidden     hidden // for the other groups
 }
 
 func (o partitionOffsets) noPosition() Position { return Position{hidden: o.hidden} }
@@ -64,7 +70,7 @@ func (o partitionOffsets) lag(p Position) int64 {
 	if o.start == Unknown || o.end == Unknown || p.Offset == Unknown {
 		return Unknown
 	}
-	return max(o.end-max(o.start, p.Offset+p.Finished)-p.hidden, 0)
+	return max(o.end-max(o.start, p.Offset+p.Finished)-p.hidden.offsets, 0)
 }
 
 // topicOffsets is shared by all groups that read the topic.

@@ -54,8 +54,8 @@ func (r *round) measure(ctx context.Context) {
 			t.partitions[i].start, t.partitions[i].end = t.source.partitions[i].start, t.source.partitions[i].end
 		}
 	}
-	ask(ctx, r.peeks())
 	r.subtractHidden(ctx)
+	ask(ctx, r.peeks())
 	for _, t := range r.offsets {
 		t.sum()
 	}
@@ -131,13 +131,13 @@ func (r *round) offsetsOf(t *meta.Topic) *topicOffsets {
 	return o
 }
 
-// peeks returns the questions for the positions of share groups. In an empty partition, such as an idle queue's, the position
-// does not matter.
+// peeks returns the questions for the positions of share groups whose records no leader has counted. In an empty partition,
+// such as an idle queue's, the position does not matter.
 func (r *round) peeks() (questions []question) {
 	for _, g := range r.groups {
 		for _, t := range g.Topics {
 			for i := 0; g.share && i < len(t.positions); i++ {
-				if p := &t.positions[i]; t.offsets.partitions[p.Partition].lag(Position{}) > 0 {
+				if p := &t.positions[i]; !p.hidden.counted && t.offsets.partitions[p.Partition].lag(Position{}) > 0 {
 					questions = append(questions, r.peek(sharestate.Key{Group: g.Name, TopicID: r.image.Topic(t.Name).ID, Partition: p.Partition}, p))
 				}
 			}

@@ -123,6 +123,10 @@ func TestLagIsWhatTheLeadersCount(t *testing.T) {
 	c := newCluster(t, reading(group.ClassicType, group.PartitionOffset{Offset: 40}))
 	c.counted = map[counts.Question]int64{{Topic: "t", Offset: 40}: 0, {Topic: "t", Partition: 1}: 7}
 	c.want(t, 7, map[int32]int64{0: 0, 1: 7})
+
+	c = newCluster(t, reading(group.ShareType, group.PartitionOffset{Partition: 1}))
+	c.counted, c.err = map[counts.Question]int64{{Topic: "t", Partition: 1, ShareGroup: "g"}: 3}, kerr.CoordinatorNotAvailable
+	c.want(t, 93, map[int32]int64{0: 90, 1: 3})
 }
 
 func TestLagIsUnknownWithoutTheAnswerOfALeader(t *testing.T) {
