@@ -20,7 +20,7 @@ import (
 
 func TestDocumentsAlertsAndDashboardNameMetricsThatExist(t *testing.T) {
 	t.Parallel()
-	// Some metrics have no series until there is a certificate, a partition, an error, a refusal and the lag of a group.
+	// Some metrics have no series until there is a certificate, a partition, an error, a refusal, a queue and the lag of a group.
 	ca := certstest.New(t)
 	n := brokertest.StartWeb(t, web.Applications(), map[string]string{
 		"http.listen": "127.0.0.1:0", "listeners": "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0",
@@ -30,6 +30,7 @@ func TestDocumentsAlertsAndDashboardNameMetricsThatExist(t *testing.T) {
 	if err := c.ProduceSync(t.Context(), kgo.StringRecord("record")).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
+	n.Dial(t).CreateTopic("jobs", 1, "retention.consumed.groups", "jobs")
 	var offsets kadm.Offsets
 	offsets.AddOffset("events", 0, 1, -1)
 	if err := kadm.NewClient(c).CommitAllOffsets(t.Context(), "readers", offsets); err != nil {
@@ -38,7 +39,7 @@ func TestDocumentsAlertsAndDashboardNameMetricsThatExist(t *testing.T) {
 	n.Dial(t).Do(&kmsg.HeartbeatRequest{Group: "unknown"})
 	n.Dial(t).Do(&kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{strings.Repeat("x", 40_000)}})
 	served := ""
-	for deadline := time.Now().Add(time.Minute); !strings.Contains(served, "millrace_group_lag_records") && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(time.Minute); !(strings.Contains(served, "millrace_group_lag_records") && strings.Contains(served, "millrace_queue_jobs")) && time.Now().Before(deadline); {
 		time.Sleep(100 * time.Millisecond)
 		served = scrape(t, n, "/metrics") + scrape(t, n, "/metrics/partitions")
 	}

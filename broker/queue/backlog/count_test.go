@@ -170,7 +170,8 @@ func TestCountsAgreeWithTheRecordsInRandomHistories(t *testing.T) {
 					t.Fatalf("step %d: with a small budget %+v, want %+v", step, got, want)
 				}
 				got := l.exact(src, 1<<30, spans...)
-				if got.Bytes = 0; got != want {
+				got.Bytes = 0
+				if got != want {
 					t.Fatalf("step %d: %+v, want %+v", step, got, want)
 				}
 			}

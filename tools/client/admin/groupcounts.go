@@ -51,7 +51,8 @@ func countDeliverable(ctx context.Context, client *kgo.Client, groups map[string
 	ctx, cancel := context.WithTimeout(ctx, countTimeout)
 	defer cancel()
 	for i, a := range leaders.Count(ctx, client, query) {
-		if q := query.Questions[i]; a.Err == nil {
+		q := query.Questions[i]
+		if a.Err == nil {
 			t := topics[q.Topic]
 			t.counted[partitionOffset{q.Partition, q.Offset}], t.delayed[q.Partition] = a.Lag(), a.Delayed
 		}

@@ -76,7 +76,8 @@ func countOnce(ctx context.Context, client *kgo.Client, subscriptions []Subscrip
 	for _, i := range indexes {
 		s := subscriptions[i]
 		t, err := topics.Get(s.Topic)
-		if all[i] = (Jobs{Partitions: make([]counts.Count, len(t.Leaders))}); err != nil {
+		all[i] = Jobs{Partitions: make([]counts.Count, len(t.Leaders))}
+		if err != nil {
 			all[i].Err = fmt.Errorf("look up topic %s: %w", s.Topic, err)
 		}
 		for _, p := range t.Partitions() {
@@ -94,7 +95,8 @@ func countOnce(ctx context.Context, client *kgo.Client, subscriptions []Subscrip
 			j.Partitions[p] = a.Count
 			j.Add(a.Count)
 		}
-		if answers = answers[len(j.Partitions):]; len(j.Partitions) > 0 && records.IsTemporary(j.Err) {
+		answers = answers[len(j.Partitions):]
+		if len(j.Partitions) > 0 && records.IsTemporary(j.Err) {
 			again = append(again, i)
 		}
 	}

@@ -35,7 +35,8 @@ func (c Client) Lag(ctx context.Context, questions []counts.Question) []int64 {
 	}
 	lags := make([]int64, len(questions))
 	for i, a := range route.Ask(counts.Query{Questions: questions, LagOnly: true}) {
-		if lags[i] = a.Lag(); a.Err != nil {
+		lags[i] = a.Lag()
+		if a.Err != nil {
 			lags[i] = -1
 		}
 	}

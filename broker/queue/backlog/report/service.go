@@ -102,7 +102,8 @@ func (s *Service) count(c server.Client, q counts.Query) (counted []counts.Count
 	for i, question := range q.Questions {
 		x := &subject{Question: question, out: &counted[i]}
 		hasRecords, err := s.open(c, im, x)
-		if x.out.ErrorCode = data.ErrorCode(err); err == nil && hasRecords {
+		x.out.ErrorCode = data.ErrorCode(err)
+		if err == nil && hasRecords {
 			subjects = append(subjects, x)
 		}
 	}
