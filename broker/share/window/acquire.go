@@ -54,14 +54,23 @@ func (w *Window) Next(from int64) (offset int64, ok bool) {
 }
 
 // freeLocks returns how many more records may be acquired. A restored window can have any number available.
-func (w *Window) freeLocks() int64 { return w.Limits.MaxUnfinished + maxExcess - w.counts[Acquired] }
+func (w *Window) freeLocks() int64 {
+	if w.order != nil { // no batch is acquired to its end
+		return w.Limits.MaxUnfinished - w.counts[Acquired]
+	}
+	return w.Limits.MaxUnfinished + maxExcess - w.counts[Acquired]
+}
 
 // nextAvailable returns the first available run with an offset between from and last, cut to begin at from.
 func (w *Window) nextAvailable(from, last int64) (run, bool) {
 	if w.counts[Available] == 0 {
 		return run{}, false
 	}
-	for _, r := range w.runs[w.search(from):] {
+	fromFront := from <= w.availableFrom
+	for _, r := range w.runs[w.search(max(from, w.availableFrom)):] {
+		if fromFront {
+			w.availableFrom = r.first
+		}
 		if r.first > last {
 			break
 		}

@@ -34,4 +34,15 @@
 //
 // Passing over offsets is not stored by itself, because it can be repeated from the log. Restore makes such offsets
 // available, and the next read passes over them again.
+//
+// # Order by key
+//
+// An ordered Set delivers a record only when the finish of every earlier record with its key is stored (order.go). A finish
+// that is only in memory would be lost in a failover, and the record would then follow its successor. A record that has to
+// wait is blocked. It does not count towards Limits.MaxUnfinished, and becomes available when Written frees its key.
+//
+// The set learns the keys in the order of the offsets, and keeps a queue for each (keys.go). Nothing of that is stored. A set
+// that is restored, or that has just become ordered, therefore reads its unfinished records again, whatever their state, and
+// acquires none before it knows the keys of all earlier ones. The queues are shared by the windows of all levels, which
+// remain separate for a while if the group has been served by priority before.
 package window

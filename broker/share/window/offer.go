@@ -29,6 +29,7 @@ type Records struct {
 type Range struct {
 	First, Last int64
 	Records     []Records // sorted and disjoint
+	Keys        []Key     // of each offset in Records; only an ordered set needs them
 }
 
 // Position says where to read, and for which level.
@@ -45,6 +46,10 @@ const maxRunsOfLowestLevel, furtherRunsPerLevel = 13_000, 1000
 
 // Next returns where a fetch should read, or false if the offsets below bound have nothing for it.
 func (s *Set) Next(bound int64) (Position, bool) {
+	if s.order != nil {
+		offset, ok := s.nextInOrder()
+		return Position{offset, anyLevel}, ok && offset < bound
+	}
 	s.limitRuns()
 	next := Position{math.MaxInt64, anyLevel}
 	for level := len(s.windows) - 1; level >= 0; level-- {
@@ -66,7 +71,7 @@ func (s *Set) Next(bound int64) (Position, bool) {
 }
 
 func (s *Set) limitRuns() {
-	if len(s.windows) == 1 {
+	if len(s.windows) == 1 || s.order != nil {
 		return
 	}
 	runs := 0
@@ -83,6 +88,11 @@ func (s *Set) limitRuns() {
 func (r *Round) Offer(req *Request, in Range, now time.Time) (acquired []Delivery) {
 	s, before := r.set, len(r.Deliveries)
 	acquired = r.Deliveries[before:] // a slice of its own, so that no earlier delivery is extended
+	if s.order != nil {
+		if in = s.arrange(in); in.First > in.Last {
+			return acquired
+		}
+	}
 	s.limitRuns()
 	var from [Levels]int64 // for each window, the offset after the last record that concerned it
 	for i := range from {
@@ -94,7 +104,9 @@ func (r *Round) Offer(req *Request, in Range, now time.Time) (acquired []Deliver
 		w, records := s.windows[level], span{x.First, x.Last}
 		w.pass(span{from[level], x.First - 1}, math.MaxInt16)
 		from[level], levels = x.Last+1, levels|1<<level
-		if x.Kind == Filtered {
+		if x.Kind == Filtered && s.order != nil {
+			r.Filtered += w.finishFiltered(records)
+		} else if x.Kind == Filtered {
 			passed := w.pass(records, 0)
 			r.Filtered += passed
 			w.Note(outcome.Range{First: x.Last - passed + 1, Last: x.Last, Outcome: outcome.Filtered})

@@ -60,6 +60,9 @@ func (r *Round) Next() (offset int64, ok bool) {
 	return r.at.Offset, r.Mixed
 }
 
+// Freed reports whether the record that Next has returned is one whose key an ordered set has read before.
+func (r *Round) Freed() bool { return r.set.order != nil && r.at.Offset < r.set.order.known }
+
 func (r *Round) took(acquired []Delivery) {
 	if len(acquired) == 0 {
 		return

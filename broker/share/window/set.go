@@ -18,6 +18,8 @@ type Set struct {
 	priority bool
 	summary  summary
 	cuts     cuts
+	order    *order // nil unless Limits.Ordered
+	writing  bool   // between TakeUpdates and Written
 }
 
 // NewSet returns a set at start that has not been stored yet.
@@ -33,8 +35,9 @@ func RestoreSet(stored []Update) *Set {
 }
 
 // Configure applies the configs. It reports false if the set must be restored from the store with a window for each
-// level: a single window does not know the levels of its unfinished records.
+// level: a single window does not know the levels of its unfinished records. Order by key overrides priority.
 func (s *Set) Configure(limits Limits, priority bool) bool {
+	priority = priority && !limits.Ordered
 	if priority && len(s.windows) == 1 {
 		w := s.windows[0]
 		if len(w.runs) > 0 {
@@ -48,6 +51,7 @@ func (s *Set) Configure(limits Limits, priority bool) bool {
 	for _, w := range s.windows {
 		w.Limits = limits
 	}
+	s.setOrdered(limits.Ordered)
 	return true
 }
 
@@ -60,9 +64,12 @@ func (s *Set) Single() *Window {
 	if s.priority || slices.ContainsFunc(s.windows, func(w *Window) bool { return len(w.runs) > 0 || w.end != first.end || w.Changed() }) {
 		return nil
 	}
+	if s.order != nil && !s.order.idle() {
+		return nil
+	}
 	first = Restore(first.end, nil)
-	first.Limits, first.outcomes = s.windows[0].Limits, s.TakeOutcomes()
-	*s = Set{windows: []*Window{first}}
+	first.Limits, first.outcomes, first.order = s.windows[0].Limits, s.TakeOutcomes(), s.order
+	*s = Set{windows: []*Window{first}, order: s.order, writing: s.writing}
 	return first
 }
 
@@ -91,10 +98,13 @@ func (s *Set) Full() bool { return slices.ContainsFunc(s.windows, (*Window).Full
 
 // Bytes returns the memory of the set.
 func (s *Set) Bytes() int64 {
-	const windowBytes, runBytes, spanBytes = 208, 56, 16
+	const windowBytes, runBytes, spanBytes = 240, 56, 16
 	n := cap(s.summary.entries) * spanBytes
 	for _, w := range s.windows {
 		n += windowBytes + cap(w.runs)*runBytes + cap(w.changed)*spanBytes
+	}
+	if s.order != nil {
+		n += s.order.bytes()
 	}
 	return int64(n)
 }
@@ -131,6 +141,9 @@ func (s *Set) skipBelow(logStart int64) (skipped bool) {
 			w.Skip(start, logStart-1)
 			skipped = true
 		}
+	}
+	if s.order != nil { // a deleted record that is still locked or archiving cannot be read for its key
+		s.order.known = max(s.order.known, logStart)
 	}
 	return skipped
 }
@@ -181,11 +194,14 @@ func (s *Set) NextExpiry() (at time.Time, ok bool) {
 func (s *Set) Changed() bool { return slices.ContainsFunc(s.windows, (*Window).Changed) }
 
 // TakeUpdates returns the changes of each window since the last call. The caller must store them together and in order,
-// and must discard the set if it cannot.
+// and must discard the set if it cannot. It must call Written before the next call.
 func (s *Set) TakeUpdates() []Update {
 	updates := make([]Update, len(s.windows))
 	for level, w := range s.windows {
 		updates[level] = w.TakeUpdate()
+	}
+	if s.writing = true; s.order != nil {
+		s.order.unwritten, s.order.writing = s.order.writing, s.order.unwritten
 	}
 	return updates
 }
@@ -193,12 +209,6 @@ func (s *Set) TakeUpdates() []Update {
 // Lookup returns the state of the record at offset, which has the given priority. until is the end of its lock or
 // back-off. A finished record is Archived, and a record that was never delivered is Available with no deliveries.
 func (s *Set) Lookup(offset int64, level int) (state State, deliveries int16, until time.Time) {
-	w := s.window(level)
-	if i := w.search(offset); i < len(w.runs) && w.runs[i].first <= offset {
-		return w.runs[i].state, w.runs[i].deliveries, w.runs[i].until
-	}
-	if offset < w.end {
-		state = Archived
-	}
-	return state, 0, time.Time{}
+	found := s.window(level).statusAt(offset)
+	return found.state, found.deliveries, found.until
 }

@@ -30,7 +30,7 @@ func (q *testQueue) fetch() Round {
 		if !ok {
 			break
 		}
-		q.in = Range{offset, min(offset+250, q.end) - 1, q.in.Records[:0]}
+		q.in = Range{First: offset, Last: min(offset+250, q.end) - 1, Records: q.in.Records[:0]}
 		for o := offset; o <= q.in.Last; o, q.read = o+1, q.read+1 {
 			if level := q.level(o); level >= 0 {
 				q.in.Records = append(q.in.Records, Records{First: o, Last: o, Level: level})

@@ -91,7 +91,7 @@ func (w *Window) describe(u *Update, s span) {
 		switch r.state {
 		case Acquired: // it was released and has been acquired again since
 			x.State, x.Deliveries = Available, r.deliveries-1
-		case BackingOff:
+		case BackingOff, Blocked:
 			x.State = Available
 		}
 		u.add(x)

@@ -20,6 +20,7 @@ const (
 	Archiving
 	Archived
 	BackingOff // stored as Available
+	Blocked    // by an earlier record with the same key; stored as Available
 	states
 )
 
@@ -38,13 +39,14 @@ type Owner uint64
 
 // Limits are the group's configs that a window obeys. They may change at any time.
 type Limits struct {
-	MaxUnfinished     int64 // not counting the records that are BackingOff
+	MaxUnfinished     int64 // not counting the records that are BackingOff or Blocked
 	DeliveryLimit     int16
 	LockDuration      time.Duration
 	Backoff           Backoff
 	DeadLetters       bool // records that are given up become Archiving
 	DeadLetterExpired bool // with DeadLetters, so do expired records
 	Renewable         bool
+	Ordered           bool // the records of a key are delivered one at a time; only a Set obeys this
 }
 
 // span is a range of offsets, including both ends.
@@ -78,6 +80,11 @@ type Window struct {
 	// deadline is at or before the end of every lock and back-off. It is zero only if there is none.
 	deadline time.Time
 	maxRuns  int // no record is admitted while there are this many runs
+	// availableFrom is at or before the first available record. It saves walking over many blocked runs.
+	availableFrom int64
+
+	order *order // of the set, or nil
+	level int8   // the window's index in an ordered set
 
 	changed []span // offsets whose stored state is out of date, in no order
 	passed  bool   // the end offset has passed offsets that are not in changed
@@ -122,6 +129,25 @@ func (w *Window) search(offset int64) int {
 	return sort.Search(len(w.runs), func(i int) bool { return w.runs[i].last >= offset })
 }
 
+// firstUnfinished returns the first offset at or after from that is not finished.
+func (w *Window) firstUnfinished(from int64) int64 {
+	if i := w.search(from); i < len(w.runs) {
+		return max(w.runs[i].first, from)
+	}
+	return max(w.end, from)
+}
+
+// statusAt returns the status of one record.
+func (w *Window) statusAt(offset int64) status {
+	if offset >= w.end {
+		return status{}
+	}
+	if i := w.search(offset); i < len(w.runs) && w.runs[i].first <= offset {
+		return w.runs[i].status
+	}
+	return finished
+}
+
 // split makes sure that no run crosses the boundary before offset, and returns the index of the first run after it.
 func (w *Window) split(offset int64) int {
 	i := w.search(offset)
@@ -150,9 +176,14 @@ func (w *Window) change(s span, next func(status) status) (from, to int) {
 		} else if r.outcome != outcome.Accepted {
 			w.Note(outcome.Range{First: r.first, Last: r.last, Outcome: r.outcome})
 		}
-		backoffEnded := was.state == BackingOff && r.state == Available
-		if r.state != was.state && r.state != Acquired && !backoffEnded { // locks and back-offs are not stored
+		waitEnded := (was.state == BackingOff || was.state == Blocked) && r.state == Available
+		if r.state != was.state && r.state != Acquired && r.state != Blocked && !waitEnded { // locks and waits are not stored
 			w.noteChanged(r.span)
+		}
+		if r.state == Available {
+			w.availableFrom = min(w.availableFrom, r.first)
+		} else if r.state == Archived && w.order != nil {
+			w.order.noteFinished(r.span, w.level)
 		}
 		if !r.until.IsZero() && (w.deadline.IsZero() || r.until.Before(w.deadline)) {
 			w.deadline = r.until
@@ -195,6 +226,7 @@ func (w *Window) extend(last int64, s status) {
 	r := run{span{w.end, last}, s}
 	w.runs, w.end = append(w.runs, r), last+1
 	w.counts[s.state] += r.len()
+	w.availableFrom = min(w.availableFrom, r.first)
 }
 
 func (w *Window) noteChanged(s span) {
@@ -216,7 +248,7 @@ func (w *Window) Skip(first, last int64) {
 	}
 	w.extend(last, status{state: Available})
 	w.transition(span{first, last}, func(s status) status {
-		if s.state == Available || s.state == BackingOff {
+		if s.state == Available || s.state == BackingOff || s.state == Blocked {
 			return finished
 		}
 		return s
