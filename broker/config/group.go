@@ -39,6 +39,8 @@ var groupRows = sortedByName(rows([]Option{
 		Doc: "Whether a share group writes the records whose TTL has passed to its dead letter topic. Millrace only."},
 	{Name: "share.filter", Type: String, Default: "", Bounds: selectorSyntax, Unlisted: true,
 		Doc: "The selector that chooses the records that a share group delivers. If empty, it delivers all. Millrace only."},
+	{Name: ShareOrdered, Type: String, Default: "none", Bounds: oneOf("none", "key"), Unlisted: true,
+		Doc: "With key, a share group delivers a record only when all earlier records with its key in the partition are finished. Millrace only."},
 	{Name: "share.retry.backoff.ms", Type: Int, Default: "0", Bounds: atLeast(0), Unlisted: true,
 		Doc: "How long a record waits after its first failed delivery. 0 means that it is delivered again at once. Millrace only."},
 	{Name: "share.retry.backoff.multiplier", Type: Double, Default: "2.0", Bounds: backoffMultiplier, Unlisted: true,
@@ -124,6 +126,7 @@ type ShareGroup struct {
 	DeadLetterExpired     bool
 
 	Filter                 string        // a valid selector, or empty
+	Ordered                bool          // by key
 	RetryBackoff           time.Duration // 0: none
 	RetryBackoffMax        time.Duration
 	RetryBackoffMultiplier float64
@@ -165,6 +168,7 @@ func (b *Broker) ResolveGroup(overrides map[string]string) *Group {
 			DeadLetterExpired:     value("errors.deadletterqueue.expired.enable").(bool),
 
 			Filter:                 value("share.filter").(string),
+			Ordered:                IsOrdered(overrides),
 			RetryBackoff:           ms("share.retry.backoff.ms"),
 			RetryBackoffMax:        ms("share.retry.backoff.max.ms"),
 			RetryBackoffMultiplier: value("share.retry.backoff.multiplier").(float64),

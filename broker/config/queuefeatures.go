@@ -45,6 +45,27 @@ const (
 // ShareFilter is the group config that holds a selector.
 const ShareFilter = "share.filter"
 
+// ShareOrdered is the group config that turns on order by key.
+const ShareOrdered = "share.ordered"
+
+// IsOrdered reports whether a group's overrides turn on order by key.
+func IsOrdered(overrides map[string]string) bool {
+	text, set := overrides[ShareOrdered]
+	if !set {
+		return false
+	}
+	v, err := groupByName[ShareOrdered].Parse(text)
+	return err == nil && v == "key"
+}
+
+// PriorityGroups returns the groups that a topic's overrides name in retention.consumed.groups, if they turn on priorities.
+func PriorityGroups(overrides map[string]string) []string {
+	if !slices.Contains(listOverride(FeaturesConfig, overrides), "priority") {
+		return nil
+	}
+	return listOverride("retention.consumed.groups", overrides)
+}
+
 // FeaturesConfig is the topic config that lists the features.
 const FeaturesConfig = "queue.features"
 

@@ -81,6 +81,7 @@ func (a *alteration) validate(im *meta.Image) {
 // of the valid ones.
 func (c *Controller) alterationChanges(cl *claim, alterations []*alteration, prepared, im *meta.Image) (changes []meta.Change) {
 	views := viewPlan{im: im, claim: cl}
+	order := newOrderPlan(im)
 	for _, a := range alterations {
 		if !validatesAlike(prepared, im, a.resource) {
 			a.validate(im)
@@ -94,6 +95,9 @@ func (c *Controller) alterationChanges(cl *claim, alterations []*alteration, pre
 		}
 		if a.err == nil {
 			a.err = c.checkGoals(im, a.resource, a.next)
+		}
+		if a.err == nil {
+			a.err = order.add(a.resource, a.next)
 		}
 		if a.err == nil {
 			a.err = cl.takeConfigs(a.resource, a.growth)

@@ -19,10 +19,11 @@ var ErrNoState = errors.New("the share group has no state for the partition")
 
 // RecordStatus is the state of one record in one share group.
 type RecordStatus struct {
-	// State is undelivered, available, acquired, backoff, archiving or finished.
+	// State is undelivered, available, acquired, backoff, blocked, archiving or finished.
 	State      string
 	Deliveries int16     // 0 if the record is finished
 	Until      time.Time // the end of the lock or the back-off
+	Blocker    int64     // of a blocked record: the oldest offset with its key that it waits for
 	Obstacle   error     // why the dead letters of an archiving record's partition wait, or nil
 	// Outcome says how a finished record was finished, if Certainty is outcome.Known.
 	Outcome   outcome.Range
@@ -31,7 +32,7 @@ type RecordStatus struct {
 
 var stateNames = [...]string{
 	window.Available: "available", window.Acquired: "acquired", window.BackingOff: "backoff",
-	window.Archiving: "archiving", window.Archived: "finished",
+	window.Blocked: "blocked", window.Archiving: "archiving", window.Archived: "finished",
 }
 
 // Describe returns the state of the record at offset, which has the given priority. This broker must lead the partition.
@@ -85,6 +86,9 @@ func statusOf(w *window.Set, outcomes *outcome.History, offset int64, priority i
 	status.State = stateNames[state]
 	if state == window.Available && status.Deliveries == 0 {
 		status.State = "undelivered"
+	}
+	if state == window.Blocked {
+		status.Blocker = w.Blocker(offset)
 	}
 	if state == window.Archived {
 		status.Outcome, status.Certainty = outcomes.Lookup(offset)

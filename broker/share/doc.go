@@ -11,7 +11,7 @@
 //
 // # Queue features
 //
-// If a delay, a TTL, a filter or priorities apply, a fetch decodes the records (scan.go, scanner.go), and sends
+// If a delay, a TTL, a filter, priorities or order by key apply, a fetch decodes the records (scan.go, scanner.go), and sends
 // a copy of those that it acquires, within the CopyBudget. Otherwise it reads only the headers of the batches (read.go),
 // and sends them from the log without a copy.
 //

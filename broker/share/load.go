@@ -36,7 +36,8 @@ func (p *partition) restore(state sharestate.State) {
 	if state.StartOffset >= 0 {
 		im := p.s.opts.Image()
 		t := im.TopicByID(p.id.Topic)
-		stored = storedWindows(state, t != nil && hasPriority(t.Config), im.GroupConfig(p.key.Group).Share.DeliveryCountLimit)
+		cfg := &im.GroupConfig(p.key.Group).Share
+		stored = storedWindows(state, t != nil && byPriority(t.Config, cfg), cfg.DeliveryCountLimit)
 		w = window.RestoreSet(stored)
 		if w.Start() < p.replica.LogStartOffset() {
 			p.findPurge()

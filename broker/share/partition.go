@@ -55,6 +55,7 @@ type partition struct {
 	expiry   *time.Timer
 	expiryAt time.Time // when expiry fires, or zero
 	store    storeState
+	logged   orderLog
 	letters  letterState
 	outcomes outcomeState
 
@@ -121,6 +122,7 @@ func (p *partition) configure() {
 		}
 	}
 	p.plan.rules.Levels = p.windows.Single() == nil
+	p.limitOrder()
 }
 
 func (p *partition) configureReads(im *meta.Image) error {
@@ -133,10 +135,11 @@ func (p *partition) configureReads(im *meta.Image) error {
 	if t == nil {
 		return kerr.NotLeaderForPartition
 	}
-	if err := p.plan.rules.Configure(t.Config, cfg.Filter); err != nil {
+	if err := p.plan.rules.Configure(t.Config, cfg); err != nil {
 		p.s.opts.Logger.Error("failed to parse share.filter", "group", p.key.Group, "err", err)
 		return kerr.UnknownServerError
 	}
+	p.logIgnoredPriority(t)
 	return nil
 }
 
@@ -146,7 +149,7 @@ func limits(im *meta.Image, group string) window.Limits {
 		MaxUnfinished: int64(cfg.MaxRecordLocks), DeliveryLimit: cfg.DeliveryCountLimit, LockDuration: cfg.RecordLockDuration,
 		Backoff:     window.Backoff{Initial: cfg.RetryBackoff, Max: cfg.RetryBackoffMax, Multiplier: cfg.RetryBackoffMultiplier},
 		DeadLetters: cfg.DeadLetterTopic != "" && im.ShareVersion() >= 2, DeadLetterExpired: cfg.DeadLetterExpired,
-		Renewable: cfg.RenewEnabled,
+		Renewable: cfg.RenewEnabled, Ordered: cfg.Ordered,
 	}
 }
 
@@ -159,6 +162,7 @@ func (p *partition) startPendingWork() {
 	p.startWrite()
 	p.armExpiry()
 	p.wakeWaiter()
+	p.logStall()
 	timed := p.windows.Count(window.Acquired) + p.windows.Count(window.BackingOff) // their times are not stored
 	if p.phase == active && p.store.idle() && !p.letters.copying && timed == 0 && p.lingering == nil && p.s.remove(p, true) {
 		p.closeLocked(kerr.NotLeaderForPartition)

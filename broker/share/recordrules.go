@@ -10,8 +10,10 @@ import (
 
 // recordRules hold the configs that decide what a record is to a group. They are comparable.
 type recordRules struct {
-	// Priority means that the topic has that feature.
+	// Priority means that the group is served by priority.
 	Priority bool
+	// Keys means that the group is ordered by key.
+	Keys bool
 	// Levels means that the priority of each record is needed. The caller sets it.
 	Levels bool
 
@@ -20,9 +22,10 @@ type recordRules struct {
 	filterText string
 }
 
-// Configure applies the configs of the topic, and the group's share.filter. It fails if this release cannot parse that.
-func (r *recordRules) Configure(topic *config.Topic, filter string) (err error) {
-	r.topic, r.Priority = visible.Of(topic), hasPriority(topic)
+// Configure applies the configs of the topic, and of the group. It fails if this release cannot parse share.filter.
+func (r *recordRules) Configure(topic *config.Topic, group *config.ShareGroup) (err error) {
+	r.topic, r.Priority, r.Keys = visible.Of(topic), byPriority(topic, group), group.Ordered
+	filter := group.Filter
 	if filter == r.filterText {
 		return nil
 	}
@@ -36,12 +39,14 @@ func (r *recordRules) Configure(topic *config.Topic, filter string) (err error) 
 	return nil
 }
 
-// hasPriority reports whether share groups consume the topic by priority.
-func hasPriority(topic *config.Topic) bool { return topic.Features.Has(config.FeaturePriority) }
+// byPriority reports whether the group consumes the topic by priority.
+func byPriority(topic *config.Topic, group *config.ShareGroup) bool {
+	return topic.Features.Has(config.FeaturePriority) && !group.Ordered
+}
 
 // HeadersSuffice reports whether all records are alike to the group, so that no scanner is needed.
 func (r *recordRules) HeadersSuffice() bool {
-	return !r.Levels && r.filter == nil && r.topic.HidesNothing()
+	return !r.Levels && !r.Keys && r.filter == nil && r.topic.HidesNothing()
 }
 
 // kind returns what a record is to the group, or false if it is hidden for good. work is as in visible.Rules.Record.

@@ -102,12 +102,18 @@ func (s *scan) run() (readable bool, err error) {
 	f := s.f
 	for !f.want.Done() && !f.want.Withheld && s.Work < maxScanWork && s.Bytes() < maxScanResponseBytes {
 		var offset int64
-		ok := false
-		s.locked(func() { offset, ok = s.round.Next() })
+		ok, freed := false, false
+		s.locked(func() {
+			offset, ok = s.round.Next()
+			freed = s.round.Freed()
+		})
 		if !ok {
 			break
 		}
 		if !s.Has(offset) {
+			if freed { // the next one may be far away
+				s.readBytes = chunkBytes
+			}
 			if err := s.read(offset); err != nil || !s.Has(offset) {
 				return false, err
 			}

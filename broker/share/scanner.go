@@ -117,7 +117,7 @@ func (s *scanner) BatchBytes(offset int64) int { return len(s.batches[s.search(o
 // further ones within maxBytes. The caller must call Take, even after an error, which invalidates the result.
 func (s *scanner) Decode(offset int64, rules *recordRules, nowMs int64, maxBytes int) (window.Range, error) {
 	c := &s.chunk
-	c.Range = window.Range{First: offset, Records: c.Records[:0]}
+	c.Range = window.Range{First: offset, Records: c.Records[:0], Keys: c.Keys[:0]}
 	full := s.Work + chunkBytes
 	for i, b := range s.batches[s.search(offset):] {
 		if maxBytes -= len(b); i > 0 && (maxBytes < 0 || s.Work >= full || c.bufferBytes >= chunkBufferBytes) {
@@ -132,7 +132,7 @@ func (s *scanner) Decode(offset int64, rules *recordRules, nowMs int64, maxBytes
 		kind, shown := kindOf(v)
 		switch {
 		case whole && !shown:
-		case whole && !rules.Levels:
+		case whole && !rules.Levels && !rules.Keys:
 			c.add(window.Records{First: max(offset, b.BaseOffset()), Last: c.Last, Kind: kind})
 			c.batches = append(c.batches, decodedBatch{Batch: b})
 		default:
@@ -183,6 +183,9 @@ func (s *scanner) decodeRecords(b batch.Batch, limit int, rules *recordRules, no
 		r := window.Records{First: offset, Last: offset, Kind: kind}
 		if rules.Levels {
 			r.Level = header.Read(rec).Priority
+		}
+		if rules.Keys {
+			c.Keys = append(c.Keys, keyOf(rec.Key))
 		}
 		c.add(r)
 		if c.records = append(c.records, record{offset, it.Raw()}); len(c.records) >= maxChunkRecords {

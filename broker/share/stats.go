@@ -26,6 +26,8 @@ type Stats struct {
 	FullWindows int64
 	// WaitingLetters counts the archiving records whose dead letters cannot be written, and LetterWaitMs is the longest such wait.
 	WaitingLetters, LetterWaitMs int64
+	// Blocked counts the records that wait for their key, and StalledWindows the share partitions with too many of them.
+	Blocked, StalledWindows int64
 
 	// These count records from the start of the process.
 	Acquired, Accepted, Released, Rejected, Renewed, Expired int64
@@ -62,6 +64,10 @@ func (s *Service) Stats() Stats {
 			if waited, obstacle := p.letters.waiting(); obstacle != nil {
 				st.WaitingLetters += w.Count(window.Archiving)
 				st.LetterWaitMs = max(st.LetterWaitMs, waited.Milliseconds())
+			}
+			st.Blocked += w.Count(window.Blocked)
+			if w.Stalled() {
+				st.StalledWindows++
 			}
 			if w.Full() {
 				st.FullWindows++

@@ -62,6 +62,7 @@ func (p *partition) startWrite() {
 func (p *partition) written(start int64, updates []window.Update) {
 	close(p.store.writing)
 	p.store.writing, p.store.start, p.store.confirmed = nil, start, time.Now()
+	p.windows.Written()
 	if p.phase == loading {
 		p.activate()
 	}

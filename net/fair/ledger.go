@@ -81,6 +81,13 @@ func (l *Ledger) Held(u User) int64 {
 	return l.users.Held(u)
 }
 
+// Room returns how much of u's share is unused. It is negative if u holds more than its share.
+func (l *Ledger) Room(u User) int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return share(l.users.leftFor(u, l.Size)) - l.users.Held(u)
+}
+
 // Total returns how much all users hold.
 func (l *Ledger) Total() int64 {
 	l.mu.Lock()

@@ -48,10 +48,14 @@ func share(n int64) int64 { return n - n/4 }
 
 // withinShare reports whether u can take n more without borrowing.
 func (l *Limit) withinShare(u User, n, size int64) bool {
+	held, left := l.users[u].held, l.leftFor(u, size)
+	return held+n <= share(left) || held == 0 && n <= left
+}
+
+// leftFor returns what the other users leave of the limit.
+func (l *Limit) leftFor(u User, size int64) int64 {
 	own := l.users[u]
-	others := l.total.held - own.held - (l.total.borrowed - own.borrowed)
-	left := size - others
-	return own.held+n <= share(left) || own.held == 0 && n <= left
+	return size - (l.total.held - own.held - (l.total.borrowed - own.borrowed))
 }
 
 // Take is Check, followed by Add if the verdict is Granted.

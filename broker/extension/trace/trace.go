@@ -117,6 +117,7 @@ const (
 	Available    = "available" // it was delivered before and can be acquired again
 	Acquired     = "acquired"
 	Backoff      = "backoff"   // it waits for a retry
+	Blocked      = "blocked"   // it waits for an earlier record with its key
 	Archiving    = "archiving" // its dead letter is being written
 	Accepted     = "accepted"
 	GivenUp      = "given_up" // without a dead letter that has its content

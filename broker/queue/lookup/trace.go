@@ -107,6 +107,8 @@ func (s *Service) shareState(ctx context.Context, src *source, group string, off
 		g.State, g.Reason, g.Note = describeOutcome(status.Outcome, status.Certainty)
 	} else if g.State == trace.Archiving && status.Obstacle != nil {
 		g.Note = "it waits: " + status.Obstacle.Error()
+	} else if g.State == trace.Blocked {
+		g.Note = fmt.Sprintf("the oldest is at offset %d", status.Blocker)
 	}
 	cfg := &s.opts.Image().GroupConfig(group).Share
 	if r.Filtered[group] && (g.State == trace.Undelivered || g.State == trace.Finished) {

@@ -142,6 +142,7 @@ var groupEvents = map[string]Event{
 	trace.Available:    {Outlook: Pending, Title: "Available", Detail: "it is delivered again"},
 	trace.Acquired:     {Outlook: Pending, Title: "Acquired", Detail: "a member holds it until this time"},
 	trace.Backoff:      {Outlook: Pending, Title: "Backing off", Detail: "it is delivered again at this time"},
+	trace.Blocked:      {Outlook: Pending, Title: "Blocked", Detail: "it waits for earlier messages with its key"},
 	trace.Archiving:    {Outlook: Failed, Title: "Given up", Detail: "its dead letter is being written"},
 	trace.Accepted:     {Outlook: Done, Title: "Accepted", Detail: "a member has processed it"},
 	trace.GivenUp:      {Outlook: Failed, Title: "Given up", Detail: "no dead letter keeps it"},

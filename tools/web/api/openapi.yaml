@@ -857,7 +857,7 @@ components:
             properties:
               group: {type: string}
               type: {type: string}
-              state: {type: string, examples: [committed, not_committed, undelivered, available, acquired, backoff, archiving, accepted, dead_lettered, given_up, deleted, expired, purged, filtered, passed_over, finished, unknown]}
+              state: {type: string, examples: [committed, not_committed, undelivered, available, acquired, backoff, blocked, archiving, accepted, dead_lettered, given_up, deleted, expired, purged, filtered, passed_over, finished, unknown]}
               reason: {type: string, examples: [rejected, delivery_limit, dead_letter_loop, unreadable, expired], description: Of given_up and dead_lettered.}
               position: {type: integer, description: "The committed offset, or the start offset of a share group."}
               delivery_count: {type: integer}

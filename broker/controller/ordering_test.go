@@ -1,0 +1,45 @@
+package controller_test
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/meta"
+	"millrace/broker/meta/metatest"
+	"millrace/net/server"
+)
+
+func TestOrderAndPriorityAreRefusedTogether(t *testing.T) {
+	const conflict = "cannot have share.ordered=key while its topic"
+	ordered := setting("share.ordered", "key")
+	b := open(t, nil)
+	b.mustCreate(topic("urgent", 1, 1, "queue.features", "priority", "retention.consumed.groups", "urgent"),
+		topic("jobs", 1, 1, "retention.consumed.groups", "jobs"), topic("both", 1, 1, "retention.consumed.groups", "both"))
+	code, message := b.incremental(false, meta.GroupResource, "urgent", ordered...)
+	wantRefusal(t, "the group", code, message, kerr.InvalidConfig, conflict)
+
+	code, message = b.incremental(false, meta.GroupResource, "jobs", ordered...)
+	b.check("order alone", code, message, 0, "")
+	code, message = b.incremental(false, meta.TopicResource, "jobs", setting("queue.features", "priority")...)
+	wantRefusal(t, "the features", code, message, kerr.InvalidConfig, conflict)
+	code, message = b.incremental(false, meta.TopicResource, "urgent", setting("retention.consumed.groups", "urgent,jobs")...)
+	wantRefusal(t, "the topic's groups", code, message, kerr.InvalidConfig, conflict)
+	created := b.create(topic("new", 1, 1, "queue.features", "priority", "retention.consumed.groups", "jobs"))[0]
+	wantRefusal(t, "a new topic", created.ErrorCode, created.ErrorMessage, kerr.InvalidConfig, conflict)
+
+	group := incrementalResource(meta.GroupResource, "both", ordered...)
+	features := incrementalResource(meta.TopicResource, "both", setting("queue.features", "priority")...)
+	for _, resources := range [][]kmsg.IncrementalAlterConfigsRequestResource{{group, features}, {features, group}} {
+		second := b.IncrementalAlterConfigs(server.Client{}, &kmsg.IncrementalAlterConfigsRequest{Version: 1, ValidateOnly: true, Resources: resources}).Resources[1]
+		wantRefusal(t, "one request", second.ErrorCode, second.ErrorMessage, kerr.InvalidConfig, conflict)
+	}
+}
+
+func TestOrderWaitsForItsFeatureLevel(t *testing.T) {
+	metatest.SupportLevel(t, meta.QueueLevel-1)
+	c := openCluster(t, 2, nil)
+	code, message := c.incremental(false, meta.GroupResource, "g", setting("share.ordered", "key")...)
+	wantRefusal(t, "an old cluster", code, message, kerr.InvalidConfig, "millrace cluster upgrade")
+}
