@@ -21,6 +21,7 @@ import (
 	"millrace/tools/test/grow"
 	"millrace/tools/test/hostile"
 	"millrace/tools/test/monitoring"
+	"millrace/tools/test/ordering"
 	"millrace/tools/test/scale/compaction"
 	"millrace/tools/test/scale/conns"
 	"millrace/tools/test/scale/partitions"
@@ -28,7 +29,7 @@ import (
 )
 
 var suites = map[string]func(){
-	"crash": crash.Main, "diskfull": diskfull.Main, "soak": soak.Main,
+	"crash": crash.Main, "diskfull": diskfull.Main, "soak": soak.Main, "ordering": ordering.Main,
 	"cluster": cluster.Main, "grow": grow.Main, "hostile": hostile.Main, "monitoring": monitoring.Main,
 	"clients": matrix.Main, "conformance": conformance.Main, "ecosystem": ecosystem.Main,
 	"compaction": compaction.Main, "conns": conns.Main, "partitions": partitions.Main,
