@@ -104,7 +104,7 @@ func (o *Options) Check() error {
 	if o.Mode == "transact" && (o.Topics != 1 || o.TransactionRecords < 1 || o.TransactionRecords > o.Buffer) {
 		return errors.New("--mode transact needs a single topic, and --transaction-records between 1 and --buffer")
 	}
-	if (o.Mode == "share" || o.Mode == "priority") && o.Topics*o.Partitions != 1 {
+	if (o.Mode == "share" || o.Mode == "priority" || o.Mode == "ordered" || o.Mode == "stuck") && o.Topics*o.Partitions != 1 {
 		return fmt.Errorf("--mode %s needs a single topic with one partition", o.Mode)
 	}
 	if (o.Mode == "delay" || o.Mode == "lateness") && min(o.Length, o.WarmUp) < time.Millisecond {

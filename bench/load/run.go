@@ -20,6 +20,8 @@ var phases = map[string]struct {
 	"share":    {true, []phase{(*Options).share}},
 	"delay":    {true, []phase{(*Options).delay}},
 	"lateness": {true, []phase{(*Options).lateness}},
+	"ordered":  {true, []phase{(*Options).ordered}},
+	"stuck":    {true, []phase{(*Options).stuck}},
 	"priority": {true, []phase{(*Options).priority}},
 	"filter":   {true, []phase{(*Options).filter}},
 	"commit":   {true, []phase{(*Options).commit}},

@@ -21,7 +21,7 @@ func parseOptions(args []string) (*load.Options, error) {
 	f.StringVar(&ca, "ca", "", "use TLS, and trust the authority in this PEM file; not for --raw, commit or settle")
 	f.StringVar(&user, "user", "", "log in with SASL PLAIN as this user; not for --raw, commit or settle")
 	f.StringVar(&password, "password", "", "password of --user")
-	f.StringVar(&o.Mode, "mode", o.Mode, "produce | consume | both (produce, then consume) | e2e (produce and consume concurrently) | transact (produce in transactions) | share (produce, then accept in a share group) | delay (accept and release delayed records) | lateness (of delayed records behind a backlog) | priority (share, with priorities) | filter (scan through a view and a share group) | commit (commit offsets) | settle (join a consumer group) | create | delete (topics only) | ping (wait until the broker responds)")
+	f.StringVar(&o.Mode, "mode", o.Mode, "produce | consume | both (produce, then consume) | e2e (produce and consume concurrently) | transact (produce in transactions) | share (produce, then accept in a share group) | delay (accept and release delayed records) | lateness (of delayed records behind a backlog) | priority (share, with priorities) | ordered (share, in the order of --keys) | stuck (ordered, while one key waits) | filter (scan through a view and a share group) | commit (commit offsets) | settle (join a consumer group) | create | delete (topics only) | ping (wait until the broker responds)")
 	f.StringVar(&o.Topic, "topic", o.Topic, "topic name, or name prefix if --topics is above 1")
 	f.IntVar(&o.Topics, "topics", o.Topics, "number of topics")
 	f.IntVar(&o.Partitions, "partitions", o.Partitions, "partitions of each topic")

@@ -21,6 +21,7 @@ func TestQueueModesFailWithoutTheirFeature(t *testing.T) {
 		"no-delay":    {"--mode delay --records 100 --length 1s --warm-up 1s", 100, "early"},
 		"priority":    {"--mode priority --records 20000" + prioritized, 20000, ""},
 		"no-priority": {"--mode priority --records 20000", 20000, "by priority"},
+		"ordered":     {"--mode ordered --keys 1000 --records 5000", 5000, ""},
 		"filter":      {"--mode filter --records 5000", 5000, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
