@@ -7,6 +7,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/data"
+	"millrace/broker/meta"
 	"millrace/broker/queue/backlog/report"
 	"millrace/broker/queue/consumed"
 	"millrace/broker/queue/delay"
@@ -62,6 +63,11 @@ func (b *Broker) prepareShareState(cfg *config.Broker) {
 		Replica: func(partition int32) sharestate.Replica {
 			p, _ := topics.Partition(sharestate.StateTopic, partition).(sharestate.Replica) // nil unless this broker leads it
 			return p
+		},
+		Remind: func(keys []sharestate.Key) {
+			if b.meta.Image().Level() >= meta.QueueLevel { // older brokers do not serve the request
+				b.shareState.Remind(keys)
+			}
 		},
 	})
 	b.shareState = sharestate.NewClient(sharestate.ClientOptions{

@@ -26,6 +26,11 @@
 // Another tagged field says how records were finished if they were not accepted (outcomes.go). No delivery depends on it.
 // Initialize discards it, and ranges for which the owner's share of the memory has no room are not kept.
 //
+// # Dead letters
+//
+// While a share partition has archiving records, the coordinator reminds its leader every two seconds (remind.go). So their
+// dead letters are written after a failover even if the group has no member.
+//
 // # Memory
 //
 // A share partition uses the share of the user who owned its group when it was initialized (memory.go). A write that adds

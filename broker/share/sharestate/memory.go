@@ -43,6 +43,7 @@ func (s *State) trim() {
 // changed completes a change of p's state, and charges the owner for it whatever the limit.
 func (sh *shard) changed(k Key, p *sharePartition) {
 	p.trim()
+	sh.noteArchiving(k, p)
 	p.DeliveryCompleteCount = p.completeCount()
 	sh.svc.bytes.Set(&p.held, fair.Holding{User: p.held.User, Amount: p.size(k, p.held.User)})
 }

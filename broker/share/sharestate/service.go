@@ -18,7 +18,7 @@ import (
 // StateTopic is the internal topic that stores the state of share partitions.
 const StateTopic = meta.ShareGroupState
 
-// Options configures a Service. All fields but ClusterTime are required.
+// Options configures a Service. All fields but ClusterTime and Remind are required.
 type Options struct {
 	Config  config.ShareState
 	NodeID  int32
@@ -28,6 +28,8 @@ type Options struct {
 	Now     func() time.Time // needs a monotonic reading, or clock changes disturb timers
 	// ClusterTime returns the time that is stored in records. If nil, Now is used.
 	ClusterTime func() time.Time
+	// Remind is called again and again with the share partitions that have archiving records. It must not block.
+	Remind func([]Key)
 }
 
 // Service is the share coordinator of one broker. See the package documentation.

@@ -17,6 +17,7 @@ type shard struct {
 
 	partitions map[Key]*sharePartition
 	pruner     pruner
+	reminders  reminders
 
 	unreadable    int   // number of records that the load could not decode
 	unreadableErr error // why it could not decode the last of them
@@ -36,6 +37,7 @@ type sharePartition struct {
 func (s *Service) newShard(base *coordinator.Shard) *shard {
 	sh := &shard{Shard: base, svc: s, partitions: map[Key]*sharePartition{}}
 	sh.pruner.timer.Fire = sh.prune
+	sh.reminders.keys, sh.reminders.timer.Fire = map[Key]struct{}{}, sh.remind
 	return sh
 }
 
@@ -53,6 +55,7 @@ func (sh *shard) reset(k Key, v value) *sharePartition {
 func (sh *shard) remove(k Key) {
 	if p := sh.partitions[k]; p != nil {
 		delete(sh.partitions, k)
+		delete(sh.reminders.keys, k)
 		sh.svc.bytes.Release(&p.held)
 	}
 }
@@ -80,17 +83,20 @@ func (sh *shard) Replay(key, data []byte) error {
 	return nil
 }
 
-// Activated reports the records that were skipped, and schedules the pruning.
+// Activated reports the records that were skipped, and schedules the pruning and the reminders.
 func (sh *shard) Activated() {
 	if sh.unreadable > 0 {
 		sh.svc.opts.Logger.Warn("skipped unreadable records of "+StateTopic, "partition", sh.Index, "records", sh.unreadable, "err", sh.unreadableErr)
 	}
 	sh.Arm(&sh.pruner.timer, sh.svc.opts.Config.PruneInterval)
+	sh.armReminders()
 }
 
 // Unload discards the shard's share partitions. Requests wait only for writes, which the Shard fails.
 func (sh *shard) Unload(*kerr.Error) {
 	sh.Disarm(&sh.pruner.timer)
+	sh.Disarm(&sh.reminders.timer)
+	sh.reminders.keys, sh.reminders.armed = map[Key]struct{}{}, false
 	for _, p := range sh.partitions {
 		sh.svc.bytes.Release(&p.held)
 	}

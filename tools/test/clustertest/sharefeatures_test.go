@@ -184,3 +184,18 @@ func TestExpiredRecordsBecomeDeadLettersAcrossAFailover(t *testing.T) {
 	}
 	w.wantDeadLetters("held 1 Record expired.", "stale 0 Record expired.")
 }
+
+func TestNextLeaderWritesPendingDeadLettersWithoutAMember(t *testing.T) {
+	w := startShareWorker(t, "priority")
+	w.produce(recordWith("failing", "millrace.priority", 3))
+	records := w.poll()
+	w.c.Stop(w.c.Node(3))
+	w.mustAcknowledge(kgo.AckReject, records...)
+	w.Close()
+	w.c.Node(1).awaitMetric("share_waiting_dead_letters", 1)
+
+	w.c.Crash(w.c.Node(1))
+	w.c.Start(w.c.Node(3))
+	w.wantDeadLetters("failing 1 Offset rejected by client.")
+	w.c.awaitStory(w.c.Client(), 0, "visible; g dead_lettered after 1 to dlq.t 0:0: Offset rejected by client.")
+}

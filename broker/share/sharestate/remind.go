@@ -1,0 +1,78 @@
+package sharestate
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/coordinator"
+)
+
+// remindInterval is how often a leader is told of the dead letters that it has to write.
+const remindInterval = 2 * time.Second
+
+// reminders holds a shard's share partitions that have archiving records. A new leader cannot know of them unless a member
+// fetches, and there may be none.
+type reminders struct {
+	keys  map[Key]struct{}
+	timer coordinator.Timer
+	armed bool
+}
+
+func (s *State) hasArchiving() bool {
+	archiving := func(b Batch) bool { return b.State == Archiving || b.State == ArchivingExpired }
+	return slices.ContainsFunc(s.Batches, archiving) ||
+		slices.ContainsFunc(s.Levels, func(level State) bool { return slices.ContainsFunc(level.Batches, archiving) })
+}
+
+// noteArchiving follows a change of k's state.
+func (sh *shard) noteArchiving(k Key, p *sharePartition) {
+	if !p.hasArchiving() {
+		delete(sh.reminders.keys, k)
+		return
+	}
+	sh.reminders.keys[k] = struct{}{}
+	if sh.State() == coordinator.Active {
+		sh.armReminders()
+	}
+}
+
+func (sh *shard) armReminders() {
+	if r := &sh.reminders; !r.armed && len(r.keys) > 0 && sh.svc.opts.Remind != nil {
+		r.armed = true
+		sh.Arm(&r.timer, remindInterval)
+	}
+}
+
+func (sh *shard) remind() {
+	sh.reminders.armed = false
+	if keys := slices.Collect(maps.Keys(sh.reminders.keys)); len(keys) > 0 {
+		sh.AfterUnlock(func() { sh.svc.opts.Remind(keys) })
+	}
+	sh.armReminders()
+}
+
+// Remind asks the leaders of share partitions to load them, with a ShareFetch between brokers. It makes one attempt.
+func (c *Client) Remind(keys []Key) {
+	type destination struct {
+		leader int32
+		group  string
+	}
+	requests := map[destination][]kmsg.ShareFetchRequestTopic{}
+	for _, k := range keys {
+		topic, _ := c.opts.Topics.TopicName(k.TopicID)
+		if leader, ok := c.opts.Topics.Leader(topic, k.Partition, c.opts.Listener); ok {
+			d := destination{leader.ID, k.Group}
+			requests[d] = append(requests[d], kmsg.ShareFetchRequestTopic{
+				TopicID: k.TopicID, Partitions: []kmsg.ShareFetchRequestTopicPartition{{Partition: k.Partition}},
+			})
+		}
+	}
+	for d, all := range requests {
+		for topics := range slices.Chunk(all, maxOperationsPerRequest) {
+			c.opts.Caller.Call(d.leader, &kmsg.ShareFetchRequest{Version: 2, GroupID: &d.group, Topics: topics}, func(kmsg.Response, error) {})
+		}
+	}
+}
