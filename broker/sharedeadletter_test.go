@@ -11,6 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/brokertest"
+	"millrace/broker/extension"
+	"millrace/broker/extension/purge"
 	"millrace/broker/metrics/condition"
 	"millrace/broker/share/outcome"
 	"millrace/segment/batch"
@@ -168,6 +171,28 @@ func TestWaitingRecordsAreGivenUpWhenTheyAreDeletedOrTheGroupHasNoDeadLetterTopi
 	q.awaitStoredStart(3)
 	q.awaitTraces("deleted", "deleted", "given_up rejected")
 	q.wantDropped(map[outcome.Outcome]int64{outcome.Deleted: 2, outcome.Rejected: 1})
+}
+
+func TestPurgeEndsTheWaitForDeadLettersAndIsNoLoss(t *testing.T) {
+	q := startShareQueue(t, nil).initialize(1, -1)
+	q.rejectWithoutDeadLetterTopic(2)
+	q.produce(1)
+	_, err := brokertest.Ask[purge.Answer](q.ctx, q.client().SeedBrokers()[0], extension.PurgeResourceType, "t", purge.Query{TopicID: q.topicID[:]})
+	q.must(err)
+	q.awaitTraces("purged", "purged", "purged")
+	q.awaitStoredStart(3)
+	q.wantDropped(map[outcome.Outcome]int64{outcome.Purged: 3})
+	q.Restart(t)
+	q.awaitTraces("purged", "purged", "purged")
+}
+
+func TestTraceShowsAPurgeWhileTheGroupHasNoMember(t *testing.T) {
+	q := startShareQueue(t, nil, "queue.features", "delay").initialize(1, 0)
+	q.produce(2)
+	_, err := brokertest.Ask[purge.Answer](q.ctx, q.client().SeedBrokers()[0], extension.PurgeResourceType, "t", purge.Query{TopicID: q.topicID[:]})
+	q.must(err)
+	q.Restart(t)
+	q.awaitTraces("purged", "purged")
 }
 
 func TestDeadLetterOfADeletedRecordCountsAsALoss(t *testing.T) {

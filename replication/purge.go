@@ -23,4 +23,9 @@ func (p *Partition) NotePurge(offset int64) {
 
 // PurgedBelow returns the offset below which the records are known to be purged. It is at most the log start offset, and
 // takes no lock.
-func (p *Partition) PurgedBelow() int64 { return min(p.LogStartOffset(), p.purged.Load()) }
+func (p *Partition) PurgedBelow() int64 {
+	if purged := p.purged.Load(); purged > 0 {
+		return min(p.LogStartOffset(), purged)
+	}
+	return 0
+}

@@ -68,7 +68,11 @@ func (s *Service) Describe(ctx context.Context, group string, replica *replicati
 		}
 		w, logStart := window.RestoreSet(storedWindows(r.state, false, 0)), replica.LogStartOffset()
 		outcomes := newOutcomeState(r.state.Outcomes, w.End()).all
-		w.SkipBelow(logStart) // as the next load will
+		if w.Start() < logStart { // as the next load will
+			s.findPurge(ctx, replica)
+			w.Purge(replica.PurgedBelow())
+			w.SkipBelow(logStart)
+		}
 		if j := w.TakeOutcomes(); j != nil {
 			outcomes = outcomes.Merge(&j.History)
 		}

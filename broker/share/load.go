@@ -40,7 +40,7 @@ func (p *partition) restore(state sharestate.State) {
 		stored = storedWindows(state, t != nil && byPriority(t.Config, cfg), cfg.DeliveryCountLimit)
 		w = window.RestoreSet(stored)
 		if w.Start() < p.replica.LogStartOffset() {
-			p.findPurge()
+			p.s.findPurge(p.life, p.replica)
 		}
 	} else if start, err := p.initialOffset(); err == nil {
 		w = window.NewSet(start)

@@ -1,7 +1,10 @@
 package share
 
 import (
+	"context"
+
 	"millrace/broker/queue/mark"
+	"millrace/replication"
 	"millrace/segment"
 	"millrace/segment/batch"
 )
@@ -15,17 +18,17 @@ func (p *partition) skipPurged() bool {
 
 // findPurge finds out whether the log starts where it does because of a purge, which another leader or an earlier run may have
 // made. After an error the records count as deleted, which is only a false alarm. It waits for the disk.
-func (p *partition) findPurge() {
-	start := p.replica.LogStartOffset()
-	t := p.s.opts.Image().TopicByID(p.id.Topic)
-	if t == nil || !t.Config.DelayUsed || p.replica.PurgedBelow() == start {
+func (s *Service) findPurge(ctx context.Context, replica *replication.Partition) {
+	start := replica.LogStartOffset()
+	t := s.opts.Image().TopicByID(replica.TopicID)
+	if t == nil || !t.Config.DelayUsed || replica.PurgedBelow() == start {
 		return
 	}
-	slot := p.s.opts.Slots.ForNode(p.life)
+	slot := s.opts.Slots.ForNode(ctx)
 	defer slot.Release()
-	_ = p.replica.Batches(segment.BatchOptions{Offset: start, UpTo: p.replica.LogEndOffset(), MaxBytes: 1, Slot: &slot}, func(b batch.Batch) error {
+	_ = replica.Batches(segment.BatchOptions{Offset: start, UpTo: replica.LogEndOffset(), MaxBytes: 1, Slot: &slot}, func(b batch.Batch) error {
 		if mark.IsPurge(b) {
-			p.replica.NotePurge(b.BaseOffset())
+			replica.NotePurge(b.BaseOffset())
 		}
 		return nil
 	})
