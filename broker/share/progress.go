@@ -17,6 +17,8 @@ type Progress struct {
 	Begun bool
 	// Incomplete means that Unfinished also has finished records, because the coordinator has told only the start offset.
 	Incomplete bool
+	// Obstacle says why the dead letters of the archiving records cannot be written, or is nil.
+	Obstacle error
 }
 
 // Progress calls done once, on another goroutine, with the progress of a group in a partition that this broker leads. done
@@ -42,6 +44,7 @@ func (s *Service) Progress(group string, replica *replication.Partition, done fu
 			if p.windows != nil && p.phase != closed && (refusal != nil ||
 				state.StateEpoch == p.store.stateEpoch && confirmed <= state.StartOffset && state.StartOffset <= p.windows.Start()) {
 				progress.Unfinished = p.windows.Unfinished()
+				_, progress.Obstacle = p.letters.waiting()
 			}
 			p.mu.Unlock()
 		}

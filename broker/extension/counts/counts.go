@@ -2,6 +2,7 @@ package counts
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 )
@@ -55,6 +56,8 @@ type Count struct {
 	Retrying      int64 `json:"retrying,omitzero"`       // wait for the end of a back-off
 	DeadLettering int64 `json:"dead_lettering,omitzero"` // given up, and wait for their dead letters to be written
 	Delayed       int64 `json:"delayed,omitzero"`        // the partition's messages that are not due yet; 0 for a view
+	// DeadLetterObstacle says why those dead letters cannot be written at present. It names no topic.
+	DeadLetterObstacle string `json:"dead_letter_obstacle,omitzero"`
 	// OldestAgeMs is the age of the first record that is ready, locked or retrying, by its timestamp.
 	OldestAgeMs int64 `json:"oldest_age_ms,omitzero"`
 	// Estimated means that the numbers may include offsets that hold nothing to deliver.
@@ -77,6 +80,7 @@ func (c *Count) Add(o Count) {
 	c.Locked += o.Locked
 	c.Retrying += o.Retrying
 	c.DeadLettering += o.DeadLettering
+	c.DeadLetterObstacle = cmp.Or(c.DeadLetterObstacle, o.DeadLetterObstacle)
 	c.Delayed += o.Delayed
 	c.OldestAgeMs, c.Estimated = max(c.OldestAgeMs, o.OldestAgeMs), c.Estimated || o.Estimated
 	c.DeliveryRate += o.DeliveryRate

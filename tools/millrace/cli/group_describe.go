@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"millrace/tools/client/admin"
+	"millrace/tools/client/queues"
 )
 
 func groupDescribeCommand() *cobra.Command {
@@ -23,15 +24,22 @@ func describeGroup(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	return s.show(g, func() { printGroup(s, g) })
+	waiting := queues.FindWaitingDeadLetters(s.ctx, s.client, g)
+	return s.show(struct {
+		*admin.Group
+		Waiting []queues.WaitingDeadLetters `json:"waiting_dead_letters,omitempty"`
+	}{g, waiting}, func() { printGroup(s, g, waiting) })
 }
 
-func printGroup(s *session, g *admin.Group) {
+func printGroup(s *session, g *admin.Group, waiting []queues.WaitingDeadLetters) {
 	t := s.table("GROUP", "TYPE", "STATE", "COORDINATOR", "MEMBERS", "LAG")
 	t.row(g.Group, g.Type, g.State, g.Coordinator, len(g.Members), g.Lag)
 	t.flush()
 	if g.Delayed > 0 {
 		s.printf("Delayed messages that are not due yet, and do not count as lag: %d", g.Delayed)
+	}
+	for _, w := range waiting {
+		s.printf("Records of %s that wait for their dead letters: %d (%s)", w.Topic, w.Records, w.Reason)
 	}
 	if len(g.Members) > 0 {
 		s.printf("")

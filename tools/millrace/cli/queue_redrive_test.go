@@ -118,3 +118,14 @@ func TestRedrivesThatOverlapOrFailSendEachRecordOnce(t *testing.T) {
 		t.Errorf("the topic has %d records for %d dead letters", len(got), len(want))
 	}
 }
+
+func TestGroupDescribeSaysWhyDeadLettersWait(t *testing.T) {
+	t.Parallel()
+	tr := withDeadLetters(t, "workers")
+	tr.must("", "topic delete dlq.all --yes")
+	tr.must("pack\n", "produce jobs")
+	tr.must("", "consume jobs --share workers --ack reject")
+	tr.await("group describe workers", "Records of jobs that wait for their dead letters: 1 (the dead-letter topic does not exist)")
+	tr.must("", "topic create dlq.all --dead-letters")
+	tr.await("consume dlq.all --json", "Offset rejected by client.")
+}

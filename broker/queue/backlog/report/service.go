@@ -226,6 +226,9 @@ func (s *Service) countRecords(session *backlog.Session, im *meta.Image, x *subj
 	out := x.out
 	out.Ready, out.Locked, out.Retrying, out.DeadLettering = jobs.Ready.Records, jobs.Locked.Records, jobs.Retrying.Records, jobs.Archiving.Records
 	out.Blocked = jobs.Blocked
+	if x.progress.Obstacle != nil {
+		out.DeadLetterObstacle = x.progress.Obstacle.Error()
+	}
 	exact = !jobs.Total().Estimated
 	out.Estimated = !exact || x.delayUnknown
 	jobs.Archiving = backlog.Result{}

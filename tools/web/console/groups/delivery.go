@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"millrace/tools/client/admin"
+	"millrace/tools/client/queues"
 	"millrace/tools/web/console/ui"
 )
 
@@ -12,6 +13,7 @@ type delivery struct {
 	Filter                          string
 	Backoff, Multiplier, MaxBackoff string
 	DeadLetterTopic                 string
+	WaitingLetters                  []queues.WaitingDeadLetters
 	Exclusive                       bool
 	Active                          admin.GroupMember // of an exclusive group
 }
@@ -37,6 +39,9 @@ func readDelivery(r *ui.Request, g *admin.Group) *delivery {
 	}
 	if !d.Exclusive && d.Filter == "" && d.Backoff == "" && d.DeadLetterTopic == "" {
 		return nil
+	}
+	if client, err := r.Client(); err == nil && d.DeadLetterTopic != "" {
+		d.WaitingLetters = queues.FindWaitingDeadLetters(ctx, client, g)
 	}
 	valueOf := func(name string) string { // a broker lists these only once they are set
 		scope := admin.Scope{Group: g.Group}
