@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/tools/client/admin"
+	"millrace/tools/client/queues"
 )
 
 // workerRecords is how many records a worker holds at a time. Other workers cannot get them meanwhile.
@@ -188,5 +189,14 @@ func (w *worker) finished(s *session) (bool, error) {
 		p := g.Lookup(w.topic, partition)
 		return p.Lag == 0 || int64(p.Committed) >= end
 	})
-	return len(w.ends) == 0, nil
+	if len(w.ends) == 0 {
+		return true, nil
+	}
+	for _, waiting := range queues.FindWaitingDeadLetters(s.ctx, s.client, g) {
+		if waiting.Topic == w.topic && waiting.Records == int64(g.TopicLag(w.topic)) {
+			w.s.notef("Group %s has only records left that wait for their dead letters: %s", w.group, waiting.Reason)
+			return true, nil
+		}
+	}
+	return false, nil
 }
