@@ -90,7 +90,8 @@ func (q *keyQueues) unlink(e *keyEntry) *keyEntry {
 	switch {
 	case e.next != none:
 		next := q.at(e.next)
-		if next.prev = e.prev; e.prev == none {
+		next.prev = e.prev
+		if e.prev == none {
 			return next
 		}
 	case e.prev != none:

@@ -99,16 +99,25 @@ func (s *Set) freeEntries() int {
 // nextInOrder is Next for an ordered set: the first record that is free, or else the first whose key is not known.
 func (s *Set) nextInOrder() (offset int64, ok bool) {
 	o := s.order
-	free, unknown := int64(math.MaxInt64), int64(math.MaxInt64)
+	free := int64(math.MaxInt64)
 	for _, w := range s.windows {
 		if r, found := w.nextAvailable(0, o.known-1); found && w.freeLocks() > 0 {
 			free = min(free, r.first)
 		}
-		unknown = min(unknown, w.firstUnfinished(o.known))
 	}
-	if o.known = unknown; free < o.known {
+	if free < o.known {
 		return free, true
 	}
+	return s.nextUnknown()
+}
+
+// nextUnknown returns the first unfinished offset whose key is not known, and whether the set can learn that key now.
+func (s *Set) nextUnknown() (offset int64, ok bool) {
+	o, unknown := s.order, int64(math.MaxInt64)
+	for _, w := range s.windows {
+		unknown = min(unknown, w.firstUnfinished(o.known))
+	}
+	o.known = unknown
 	full := slices.ContainsFunc(s.windows, func(w *Window) bool { return w.end <= o.known && w.room() <= 0 })
 	return o.known, !full && !o.paused() && s.freeEntries() > 0
 }

@@ -200,7 +200,8 @@ func (s *Set) TakeUpdates() []Update {
 	for level, w := range s.windows {
 		updates[level] = w.TakeUpdate()
 	}
-	if s.writing = true; s.order != nil {
+	s.writing = true
+	if s.order != nil {
 		s.order.unwritten, s.order.writing = s.order.writing, s.order.unwritten
 	}
 	return updates
