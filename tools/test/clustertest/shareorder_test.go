@@ -47,6 +47,7 @@ func TestKeyStaysBlockedDuringBackoffAndUntilItsDeadLetterIsWritten(t *testing.T
 	w.produce(keyedByLetter("a1", "a2", "b1", "-1", "b2", "-2", "c1", "c2")...)
 	first := w.expect("a1", "b1", "-1", "-2", "c1")
 	w.c.Node(1).awaitMetric("share_blocked_records", 3)
+	w.c.awaitStory(w.c.Client(), 4, "visible; g blockedthe oldest is at offset 2")
 	w.c.Stop(w.c.Node(3))
 	w.MarkAcks(kgo.AckRelease, first[0])
 	w.MarkAcks(kgo.AckReject, first[1])

@@ -47,6 +47,7 @@ func queueAttacks(d *tenantData) (attacks []attack) {
 	add("create views with costly filters", inTurn, func() kmsg.Request { return d.createViews() })
 	add("append many items to a config", inTurn, func() kmsg.Request { return d.appendToConfig() })
 	attacks = append(attacks, workerAttacks(d)...)
+	attacks = append(attacks, blockEveryKey())
 	return append(attacks, attack{name: "queues: reject every record", prepare: func() func(context.Context, *cluster, int, string) { return rejectAll }})
 }
 

@@ -26,6 +26,7 @@ const (
 	deadTopic      = "dlq." + tenant       // gets the dead letters of shareGroup
 	wideTopic      = tenant + "-wide"      // has many partitions
 	largeTopic     = tenant + "-large"     // has a record that is largest as JSON
+	keyedTopic     = tenant + "-keyed"     // is consumed in the order of its keys
 	idleTopic      = tenant + "-idle"      // is empty, so that fetches wait
 
 	classicGroup  = tenant + "-classic"
@@ -85,7 +86,7 @@ func storeTenantData(ctx context.Context, c *cluster) (*tenantData, error) {
 		return nil, err
 	}
 	defer client.Close()
-	return d, errors.Join(d.storeBombs(ctx, c, client), d.joinGroups(ctx, client), prepareWorkedTopics(ctx, c, client))
+	return d, errors.Join(d.storeBombs(ctx, c, client), d.joinGroups(ctx, client), prepareWorkedTopics(ctx, c, client), storeKeyedRecords(ctx, c))
 }
 
 func (d *tenantData) createTopics(ctx context.Context, c *cluster) error {
@@ -102,6 +103,7 @@ func (d *tenantData) createTopics(ctx context.Context, c *cluster) error {
 			{compactedTopic, 1, map[string]*string{"cleanup.policy": new("compact"), "max.compaction.lag.ms": new("1000")}},
 			{deadTopic, 1, map[string]*string{"errors.deadletterqueue.group.enable": new("true")}},
 			{wideTopic, 200, nil},
+			{keyedTopic, keyedPartitions, nil},
 			{idleTopic, 1, nil},
 			{largeTopic, 1, nil},
 		} {
