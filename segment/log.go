@@ -64,6 +64,7 @@ type Log struct {
 	recovery   recoveryState
 	trim       trimState
 	hold       holdState
+	limit      limitState
 	compaction logCompactionState
 }
 

@@ -171,6 +171,7 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 		l.dir.fileWorker.SubmitUrgent(func() { l.growIndexes(seg) })
 	}
 	seg.size += int64(len(b))
+	l.limit.appended += int64(len(b))
 	seg.nextOffset, seg.lastEpoch = last+1, leaderEpoch
 	if leaderEpoch > l.epochs.Latest() {
 		l.epochs.Assign(leaderEpoch, max(base, l.start.Load()))

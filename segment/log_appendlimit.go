@@ -1,13 +1,82 @@
 package segment
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
-// AppendLimit makes a log refuse appends while LiveBytes is at least Bytes. A retry succeeds once the log start offset has
-// advanced. Followers, markers and the broker's own batches are not limited.
+// AppendLimit makes a log refuse appends while CountedBytes is at least Bytes. A retry succeeds once the log start offset
+// has advanced, or the owner has lowered the count. Followers, markers and the broker's own batches are not limited.
 type AppendLimit struct {
 	Bytes int64  // 0 or less: no limit
 	Name  string // of the limit, for the error message
 	Err   error  // wrapped by the error of a refused append
+}
+
+// Count is the owner's statement that only Bytes of the batches before a position count towards the AppendLimit.
+type Count struct {
+	Before Position
+	Bytes  int64
+}
+
+// Position is a place between two batches of a log. It is void after a truncation.
+type Position struct {
+	appended    int64 // limitState.appended at that place; negative if the log was opened later
+	truncations int64
+}
+
+// limitState is guarded by Log.mu.
+type limitState struct {
+	appended int64  // bytes since the log was opened
+	count    *Count // nil if all live bytes count
+}
+
+// PositionOf returns the position before the batch that holds offset, or the end of the log. It waits for the disk.
+func (l *Log) PositionOf(offset int64) (Position, error) {
+	l.mu.Lock()
+	end, atEnd := Position{l.limit.appended, l.truncations.Load()}, offset >= l.end.Load()
+	l.mu.Unlock()
+	if atEnd {
+		return end, nil
+	}
+	at, err := l.locate(offset, true)
+	if err != nil {
+		return Position{}, err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	i := slices.Index(l.segments, at.seg)
+	if i < 0 {
+		return Position{}, ErrOffsetOutOfRange // deleted in the meantime
+	}
+	p := Position{l.limit.appended + at.pos, end.truncations}
+	for _, s := range l.segments[i:] {
+		p.appended -= s.size
+	}
+	return p, nil
+}
+
+// SetCount replaces the count. With nil, all live bytes count again. The count is not stored.
+func (l *Log) SetCount(c *Count) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.limit.count = c
+}
+
+// CountedBytes returns the size that the AppendLimit applies to: the Count plus the batches after it, or LiveBytes if that
+// is less.
+func (l *Log) CountedBytes() int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.countedBytes()
+}
+
+func (l *Log) countedBytes() int64 {
+	c := l.limit.count
+	if c == nil || c.Before.truncations != l.truncations.Load() {
+		return l.liveBytes()
+	}
+	return min(l.liveBytes(), c.Bytes+l.limit.appended-c.Before.appended)
 }
 
 // startPosition is the position of the batch that holds a log start offset.
@@ -71,9 +140,9 @@ func (l *Log) checkAppendLimit(marker bool) error {
 	if limit.Bytes <= 0 || marker {
 		return nil
 	}
-	if live := l.liveBytes(); live >= limit.Bytes {
+	if n := l.countedBytes(); n >= limit.Bytes {
 		l.dir.stats.overLimit.Add(1)
-		return fmt.Errorf("%w: the partition holds %d bytes, and %s is %d", limit.Err, live, limit.Name, limit.Bytes)
+		return fmt.Errorf("%w: the partition holds %d bytes, and %s is %d", limit.Err, n, limit.Name, limit.Bytes)
 	}
 	return nil
 }

@@ -32,3 +32,33 @@ func TestAppendLimitCountsOnlyRecordsFromTheLogStartOn(t *testing.T) {
 		fill(3 - int(step.left))
 	}
 }
+
+func TestAppendLimitAppliesToTheOwnersCountAndLaterBatches(t *testing.T) {
+	h := inMemory(t)
+	b := build(t, 1, 1000, h.nowMs())
+	size := int64(len(b))
+	h.cfg.AppendLimit = segment.AppendLimit{Bytes: 4 * size, Name: "the limit", Err: errors.New("full")}
+	l := h.log(h.open(), "t")
+	want := func(batches int64) {
+		t.Helper()
+		waitFor(t, func() bool { return l.CountedBytes() == batches*size })
+	}
+	for range 4 {
+		l.append(b)
+	}
+	at, err := l.PositionOf(3)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.SetCount(&segment.Count{Before: at, Bytes: size})
+	want(2)
+	l.append(b)
+	l.append(b)
+	if _, err := l.Append(b, 0); !errors.Is(err, h.cfg.AppendLimit.Err) {
+		t.Fatalf("append to a full log: %v", err)
+	}
+	if err := l.AdvanceStartOffset(5); err != nil {
+		t.Fatal(err)
+	}
+	want(1)
+}
