@@ -77,6 +77,8 @@ type fetchEntry struct {
 	diverging     wire.DivergingEpoch // Epoch is -1 if the logs do not diverge
 	omitted       bool                // unchanged, and left out of an incremental response
 	hides         bool                // the topic may hide records
+	skipsDeleted  bool                // a fetch offset below the log start offset is no error
+	skipped       bool                // the fetch offset was raised to the log start offset
 	scanned       bool                // some pass of the fetch has searched the partition for visible records
 	endsHidden    bool                // all records from the fetch offset on are hidden, and the client can be moved past them
 	first, n      int                 // the entry's data is ranges[first : first+n]
@@ -299,6 +301,7 @@ func (op *fetchOp) read(e *fetchEntry, block bool) error {
 	if e.preferred = op.preferredReplica(e, offsets); e.preferred >= 0 {
 		return nil
 	}
+	op.skipDeleted(e)
 	var err error
 	limit := min(int(e.fetch.maxBytes), op.maxBytes-op.bytes)
 	first := op.bytes == 0
@@ -316,6 +319,9 @@ func (op *fetchOp) read(e *fetchEntry, block bool) error {
 	case err == nil:
 	case err == segment.ErrWouldBlock:
 		return err
+	case e.skipsDeleted && errors.Is(err, segment.ErrOffsetOutOfRange) && e.partition.LogStartOffset() > e.logStart:
+		op.drop(e.first)
+		return op.read(e, block) // the records were deleted during the read
 	case segment.IsTransient(err):
 		op.drop(e.first)
 		op.outOfFiles = true
@@ -392,9 +398,11 @@ func (op *fetchOp) lookup(e *fetchEntry) (*replication.Partition, error) {
 	} else if t = op.s.replicas.Topic([]byte(e.key.name)); t == nil {
 		return nil, kerr.UnknownTopicOrPartition
 	}
-	if t.Config().FiltersFetches {
+	c := t.Config()
+	if c.FiltersFetches {
 		return op.lookupHiding(t, e)
 	}
+	e.skipsDeleted = len(c.ConsumedGroups) > 0 && op.req.ReplicaID != debuggingReplica
 	return t.Lookup(e.key.index)
 }
 

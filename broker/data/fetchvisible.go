@@ -49,8 +49,19 @@ func (op *fetchOp) lookupHiding(t *replica.Topic, e *fetchEntry) (*replication.P
 		return nil, replica.ErrUnknownPartition
 	}
 	op.hiding.rules = visible.Of(t.Config()).WithFilter(c.ViewFilter)
-	e.hides = !op.hiding.rules.HidesNothing()
+	e.hides, e.skipsDeleted = !op.hiding.rules.HidesNothing(), len(t.Config().ConsumedGroups) > 0
 	return t.Lookup(e.key.index)
+}
+
+// skipDeleted continues a fetch from a queue at the log start offset, as after a gap that compaction has left. Given
+// OFFSET_OUT_OF_RANGE, most clients would go to the end of the log and commit there, which deletes the records between.
+func (op *fetchOp) skipDeleted(e *fetchEntry) {
+	if e.skipsDeleted && 0 <= e.fetch.fetchOffset && e.fetch.fetchOffset < e.logStart {
+		e.fetch.fetchOffset, e.skipped = e.logStart, true
+	}
+	if e.skipped && !e.hides { // the client would not drop the deleted records of the first batch
+		e.hides, op.hiding.rules = true, visible.Rules{}
+	}
 }
 
 // readVisible is readRanges for an entry that hides records. On the event loop it can only tell that all remaining
