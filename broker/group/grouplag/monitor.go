@@ -22,6 +22,8 @@ import (
 const (
 	minPause         = 2 * time.Second
 	pausePerPosition = 50 * time.Microsecond // also for each topic of a group, and for each partition
+	// Thousands of idle groups would still take some percent, so the pause grows faster up to a usual scrape interval.
+	steepPausePerPosition, maxSteepPause = 500 * time.Microsecond, 10 * time.Second
 )
 
 // Options configures a Monitor. The functions that take done do not block, and call done once.
@@ -78,6 +80,6 @@ func (m *Monitor) run(ctx context.Context) {
 		r.measure(ctx)
 		groups := r.groups // not a pointer into r, which would keep the round's image alive
 		m.latest.Store(&groups)
-		pause = minPause + time.Duration(r.work)*pausePerPosition
+		pause = minPause + time.Duration(r.work)*pausePerPosition + min(time.Duration(r.work)*steepPausePerPosition, maxSteepPause)
 	}
 }
