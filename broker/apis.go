@@ -30,7 +30,7 @@ func (b *Broker) table(d *dispatch.Dispatcher) []*dispatch.API {
 		dispatch.Hot(kmsg.Fetch, 4, 18, b.data.BeginFetch).Costs(cost.Partitions),
 		dispatch.Sync(kmsg.ListOffsets, 1, 11, access.ListOffsets, b.data.ListOffsets).ReadOnly().BetweenBrokers().Costs(cost.Partitions.That(cost.Waits)),
 		guide.Guard(dispatch.Sync(kmsg.Metadata, 0, 13, access.Metadata, guide.Metadata).ReadOnly()).Costs(cost.Partitions),
-		dispatch.Async(kmsg.OffsetCommit, 2, 10, access.OffsetCommit, b.groups.OffsetCommit).Costs(cost.Topics.That(cost.Defers)),
+		dispatch.Async(kmsg.OffsetCommit, 2, 10, access.OffsetCommit, b.groups.OffsetCommit).BetweenBrokers().Costs(cost.Topics.That(cost.Defers)),
 		dispatch.Async(kmsg.OffsetFetch, 1, 10, access.OffsetFetch, b.groups.OffsetFetch).BetweenBrokers().ReadOnly().Costs(cost.Partitions),
 		guide.Guard(dispatch.Sync(kmsg.FindCoordinator, 0, 6, access.FindCoordinator, guide.FindCoordinator)).Costs(cost.Entities),
 		dispatch.Async(kmsg.JoinGroup, 0, 9, access.JoinGroup, b.groups.JoinGroup).Costs(cost.Opaque),
@@ -102,7 +102,7 @@ func (b *Broker) table(d *dispatch.Dispatcher) []*dispatch.API {
 		dispatch.Sync(kmsg.StreamsGroupDescribe, 0, 1, access.StreamsGroupDescribe, b.groups.StreamsGroupDescribe).ReadOnly().Costs(cost.Entities.That(cost.Lists)),
 		dispatch.Sync(kmsg.StreamsGroupTopologyDescriptionUpdate, 0, 0, access.StreamsGroupTopologyDescriptionUpdate, b.groups.StreamsGroupTopologyDescriptionUpdate).ReadOnly().Costs(cost.Topics),
 		dispatch.Async(kmsg.DescribeShareGroupOffsets, 0, 1, access.DescribeShareGroupOffsets, b.groups.DescribeShareGroupOffsets).ReadOnly().BetweenBrokers().Blocking().Costs(cost.Topics.Collecting()),
-		dispatch.Async(kmsg.AlterShareGroupOffsets, 0, 0, access.AlterShareGroupOffsets, b.groups.AlterShareGroupOffsets).Costs(cost.Topics.That(cost.Defers)),
+		dispatch.Async(kmsg.AlterShareGroupOffsets, 0, 0, access.AlterShareGroupOffsets, b.groups.AlterShareGroupOffsets).BetweenBrokers().Costs(cost.Topics.That(cost.Defers)),
 		dispatch.Async(kmsg.DeleteShareGroupOffsets, 0, 0, access.DeleteShareGroupOffsets, b.groups.DeleteShareGroupOffsets).Costs(cost.Topics.That(cost.Defers)),
 		b.forwardedAPI(kmsg.UnregisterController, 0, 0, access.UnregisterController).Costs(cost.Single.That(cost.Waits)),
 	}

@@ -12,6 +12,15 @@ import (
 // necessary. The delivery state of the named partitions is discarded.
 func (s *Service) AlterShareGroupOffsets(c server.Client, req *kmsg.AlterShareGroupOffsetsRequest, reply func(*kmsg.AlterShareGroupOffsetsResponse)) {
 	resp := req.ResponseKind().(*kmsg.AlterShareGroupOffsetsResponse)
+	if field := nodeField(c, &req.UnknownTags); len(field) > 0 {
+		s.startShareGroup(req.GroupID, field, func(err *kerr.Error) {
+			if err != nil {
+				resp.ErrorCode = err.Code
+			}
+			reply(resp)
+		})
+		return
+	}
 	s.administerShareGroup(c.User(), req.GroupID, true, func(g *shareGroup, end func(*kerr.Error)) {
 		var growth int64
 		for _, t := range req.Topics {

@@ -55,6 +55,12 @@
 // which one runs at a time (sharestate.go). Each writes the list, calls the share coordinators, and writes the list again.
 // After a failover, the next heartbeat repeats an interrupted creation, and the client repeats the other two.
 //
+// # Queues
+//
+// The leader of a topic that names groups in retention.consumed.groups asks which of them have moved (moves.go), and moves
+// them past records that nobody can receive (queueleader.go). These are Kafka's requests with a tagged field, which counts
+// only if a node has sent it.
+//
 // # Exclusive groups
 //
 // With the group config exclusive, the oldest member of a classic, consumer or share group gets every partition. The

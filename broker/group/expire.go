@@ -42,7 +42,7 @@ func (s *Service) expireOffsets() {
 // expire deletes the group's expired offsets, and the group too if it is empty and no offsets remain. It skips a group
 // with a commit in flight, because the tombstone would follow that commit in the log and delete it.
 func (g *group) expire() {
-	if g.committing > 0 || g.deleting {
+	if len(g.writing) > 0 || g.deleting {
 		return
 	}
 	gone, all := g.expired(g.sh.svc.opts.ExpiryMs())
@@ -66,6 +66,9 @@ func (g *group) expire() {
 // the later commit, and so deletes offsets that an operator has just reset. For a group that never had members,
 // retention counts from each commit. An offset committed with its own retention time expires at that time.
 //
+// The offsets in a topic that names the group in retention.consumed.groups never expire. The group would otherwise get
+// the records again that it has acknowledged and another group has not, or skip the others.
+//
 // A partition with a pending offset does not expire, because the tombstone would delete the pending offset too.
 func (g *group) expired(nowMs int64) (gone []topicPartition, all bool) {
 	retention := int64(g.sh.svc.opts.Config.OffsetsRetentionMinutes) * 60_000
@@ -75,7 +78,7 @@ func (g *group) expired(nowMs int64) (gone []topicPartition, all bool) {
 	}
 	all = len(g.pendingOffsets) == 0
 	for topic, partitions := range g.offsets {
-		if g.membership.subscribes(topic) {
+		if g.membership.subscribes(topic) || g.isNamedBy(topic) {
 			all = false
 			continue
 		}

@@ -13,10 +13,10 @@ type group struct {
 	usage          usage
 	offsets        offsetTable
 	pendingOffsets pendingOffsets
-	// committing is the number of offset commits that are being written.
-	committing   int
+	// writing holds the offset commits that are being written.
+	writing      []*commit
 	latestCommit *commit  // the latest of those commits, or nil
-	idleWaiters  []func() // run when committing drops to 0
+	idleWaiters  []func() // run when writing becomes empty
 
 	// persisted is set once the log has a commit or another record of the group. As in Kafka, the group then exists,
 	// even without members and offsets, until it is deleted or expires.
@@ -59,7 +59,7 @@ func (g *group) convert(next membership) {
 // removeIfUnused removes a group that has no members, no offsets and no records in the log. Such groups are left by
 // clients that never joined with the member ID they were given, and by failed commits.
 func (g *group) removeIfUnused() {
-	if !g.persisted && len(g.offsets) == 0 && g.committing == 0 && !g.deleting && !g.dead && g.isUnused() {
+	if !g.persisted && len(g.offsets) == 0 && len(g.writing) == 0 && !g.deleting && !g.dead && g.isUnused() {
 		g.discard()
 	}
 }

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"slices"
 	"time"
 	"unicode/utf8"
 
@@ -15,7 +16,7 @@ import (
 // OffsetCommit handles the OffsetCommit request (key 8, versions 2-10; version 10 uses topic IDs). It calls reply once,
 // when the offsets are written and visible or the commit has failed.
 func (s *Service) OffsetCommit(client server.Client, req *kmsg.OffsetCommitRequest, reply func(*kmsg.OffsetCommitResponse)) {
-	c := &commit{user: client.User(), req: req, reply: reply}
+	c := &commit{user: client.User(), req: req, reply: reply, raises: nodeField(client, &req.UnknownTags) != nil}
 	if sh := s.beginCommit(c); sh != nil {
 		defer sh.Unlock()
 		sh.commit(c)
@@ -74,6 +75,7 @@ type commit struct {
 	resp       *kmsg.OffsetCommitResponse
 	reply      func(*kmsg.OffsetCommitResponse)
 	producer   *coordinator.Producer // nil outside a transaction
+	raises     bool                  // see NewRaiseRequest
 	offsets    []commitOffset
 	deadline   time.Duration
 	answered   bool
@@ -160,6 +162,8 @@ func (sh *shard) checkCommit(c *commit) (*group, *kerr.Error) {
 	switch g := sh.groups[c.req.Group]; {
 	case g != nil && g.deleting:
 		return nil, kerr.CoordinatorNotAvailable
+	case c.raises:
+		return g, g.checkRaise(c)
 	case g != nil:
 		return g, g.membership.checkCommit(c)
 	case c.req.Generation >= 0 && c.req.Version >= 9:
@@ -214,10 +218,10 @@ func (sh *shard) writeCommit(g *group, c *commit) {
 	for i, o := range c.offsets {
 		records[i] = offsetRecord(g.id, o.topicPartition.topic, o.partition, o.offset)
 	}
-	g.committing++
 	g.latestCommit = c
+	g.writing = append(g.writing, c)
 	written := func(err *kerr.Error) {
-		g.committing--
+		g.endWriting(c)
 		g.releaseCommit(c)
 		switch {
 		case err == nil:
@@ -226,7 +230,7 @@ func (sh *shard) writeCommit(g *group, c *commit) {
 			c.fail(err)
 		}
 		sh.commits.answer(sh, c)
-		if g.committing == 0 {
+		if len(g.writing) == 0 {
 			g.latestCommit = nil
 			idle := g.idleWaiters
 			g.idleWaiters = nil
@@ -240,6 +244,15 @@ func (sh *shard) writeCommit(g *group, c *commit) {
 		sh.AppendTransactional(*c.producer, records, written)
 	} else {
 		sh.Append(records, written)
+	}
+}
+
+// endWriting removes c from g.writing, of which it is usually the first.
+func (g *group) endWriting(c *commit) {
+	i := slices.Index(g.writing, c)
+	g.writing[i], g.writing[0] = g.writing[0], nil
+	if g.writing = g.writing[1:]; len(g.writing) == 0 {
+		g.writing = nil
 	}
 }
 
@@ -261,7 +274,7 @@ func (sh *shard) applyCommit(g *group, c *commit) {
 
 // whenIdle runs f, under the lock, as soon as the group has no commit in flight.
 func (g *group) whenIdle(f func()) {
-	if g.committing == 0 {
+	if len(g.writing) == 0 {
 		f()
 		return
 	}

@@ -79,7 +79,7 @@ func (g *group) fillOffsetDelete(resp *kmsg.OffsetDeleteResponse, req *kmsg.Offs
 				rp.ErrorCode = kerr.UnknownTopicOrPartition.Code
 			case g.membership.subscribes(t.Topic):
 				rp.ErrorCode = kerr.GroupSubscribedToTopic.Code
-			case committed || g.pendingOffsets.has(topicPartition{t.Topic, p.Partition}) || g.committing > 0:
+			case committed || g.pendingOffsets.has(topicPartition{t.Topic, p.Partition}) || len(g.writing) > 0:
 				gone = append(gone, topicPartition{t.Topic, p.Partition})
 			}
 			rt.Partitions = append(rt.Partitions, rp)

@@ -22,6 +22,10 @@ import (
 //
 // For a client with a Ticket it blocks, because the memory for the response can be awaited only on the caller's goroutine.
 func (s *Service) OffsetFetch(c server.Client, req *kmsg.OffsetFetchRequest, reply func(*kmsg.OffsetFetchResponse)) {
+	if since := nodeField(c, &req.UnknownTags); since != nil {
+		reply(s.moves.answer(req, since))
+		return
+	}
 	ticket := s.ticketOf(c)
 	if ticket == (noTicket{}) {
 		s.awaitCommits(req, func(refused []*kerr.Error) { reply(s.fetchOffsets(req, refused, ticket)) })

@@ -34,6 +34,7 @@ func (g *group) setOffset(topic string, partition int32, o offset) {
 		g.resized()
 	}
 	*stored = o
+	g.moved(topic)
 }
 
 // addPendingOffset applies a transactional commit that is in the log.
@@ -58,6 +59,7 @@ func (g *group) dropPendingOffsets(tp topicPartition) {
 func (g *group) dropOffset(topic string, partition int32) {
 	g.dropPendingOffsets(topicPartition{topic, partition})
 	g.resized()
+	g.moved(topic)
 	t := g.offsets[topic]
 	before := len(t)
 	delete(t, partition)

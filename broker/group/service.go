@@ -22,6 +22,7 @@ type Service struct {
 	now     func() time.Time
 	runtime *coordinator.Runtime[*shard]
 	parked  parked
+	moves   moveLog
 	spawn   func(func()) // runs a function on a new goroutine; tests replace it
 
 	groups, bytes fair.Ledger // the number and the memory of the groups of all shards

@@ -2,6 +2,8 @@ package group
 
 import (
 	"cmp"
+	"iter"
+	"maps"
 	"sync/atomic"
 	"time"
 
@@ -88,6 +90,9 @@ func (g *shareGroup) callShareState(topics []*topicCalls, call func(*stateCall, 
 			if g.dead {
 				err = kerr.NotCoordinator
 			}
+			for _, t := range topics {
+				g.moved(t.topic.Name)
+			}
 			done(err)
 		}
 		open.Store(1)
@@ -158,18 +163,18 @@ func (g *shareGroup) initializeSubscribed() {
 		return
 	}
 	g.checkedEpoch = g.epoch // a change of subscriptions or topics raises the epoch
-	if topics := g.uninitialized(); len(topics) > 0 {
+	if topics := g.uninitialized(maps.Keys(g.topics)); len(topics) > 0 {
 		g.operation = initializing
 		g.setState(topics, func(err *kerr.Error) { g.initialized(topics, err) })
 	}
 }
 
-// uninitialized returns the subscribed partitions without state. As in Kafka, a partition that was added to a topic
+// uninitialized returns the topics' partitions without state. As in Kafka, a partition that was added to a topic
 // starts at offset 0, whatever share.auto.offset.reset says, so that the group misses none of its records.
-func (g *shareGroup) uninitialized() (topics []*topicCalls) {
+func (g *shareGroup) uninitialized(names iter.Seq[string]) (topics []*topicCalls) {
 	im := g.image()
 	room := g.stored.room(im)
-	for name := range g.topics {
+	for name := range names {
 		topic := im.Topic(name)
 		if topic == nil {
 			continue

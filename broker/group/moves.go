@@ -1,0 +1,122 @@
+package group
+
+import (
+	"encoding/binary"
+	"hash/fnv"
+	"math/rand/v2"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/net/wire"
+)
+
+// maxMoves bounds a moveLog, and with it a response to 512 KiB.
+const maxMoves = 1 << 16
+
+// MoveKey identifies a group in a topic. Equal keys of different pairs only cause a needless look at a position.
+type MoveKey uint64
+
+// MoveKeyOf returns the key of a group in a topic.
+func MoveKeyOf(group, topic string) MoveKey {
+	h := fnv.New64a()
+	h.Write([]byte(topic + "/" + group))
+	return MoveKey(h.Sum64())
+}
+
+// MoveCursor says which moves of one coordinator a caller knows. The zero value knows none.
+type MoveCursor struct{ history, sequence uint64 }
+
+const moveCursorBytes = 16
+
+func (c MoveCursor) encode() []byte {
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, c.history), c.sequence)
+}
+
+func decodeMoveCursor(b []byte) MoveCursor {
+	if len(b) < moveCursorBytes {
+		return MoveCursor{}
+	}
+	return MoveCursor{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:])}
+}
+
+// Request asks a broker which groups have changed their position since c, in the topics that name them in
+// retention.consumed.groups. It leaves out the acknowledgements of share groups, which pass through the partition's leader.
+func (c MoveCursor) Request() kmsg.Request {
+	req := &kmsg.OffsetFetchRequest{Version: 10}
+	req.UnknownTags.Set(nodeTag, c.encode())
+	return req
+}
+
+// Advance takes the response to Request. all means that any group may have moved: the broker has restarted, has forgotten
+// moves, or is too old to know the request.
+func (c *MoveCursor) Advance(resp kmsg.Response) (moved []MoveKey, all bool) {
+	field, before := wire.TaggedField(&resp.(*kmsg.OffsetFetchResponse).UnknownTags, nodeTag), *c
+	*c = decodeMoveCursor(field)
+	if c.history == 0 || c.history != before.history {
+		return nil, true
+	}
+	for b := field[moveCursorBytes:]; len(b) >= 8; b = b[8:] {
+		moved = append(moved, MoveKey(binary.BigEndian.Uint64(b)))
+	}
+	return moved, false
+}
+
+// moveLog remembers when each group has last moved in a topic that names it. The zero value is empty.
+type moveLog struct {
+	mu     sync.Mutex
+	now    MoveCursor // history is random, and changes whenever moves are forgotten
+	latest map[MoveKey]uint64
+}
+
+func (l *moveLog) restart() {
+	l.now.history, l.latest = rand.Uint64()|1, map[MoveKey]uint64{}
+}
+
+func (l *moveLog) add(k MoveKey) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.latest == nil || len(l.latest) >= maxMoves {
+		l.restart()
+	}
+	l.now.sequence++
+	l.latest[k] = l.now.sequence
+}
+
+// answer returns the response to MoveCursor.Request.
+func (l *moveLog) answer(req *kmsg.OffsetFetchRequest, cursor []byte) *kmsg.OffsetFetchResponse {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.latest == nil {
+		l.restart()
+	}
+	since, field := decodeMoveCursor(cursor), l.now.encode()
+	if since.history == l.now.history && since.sequence < l.now.sequence {
+		for k, sequence := range l.latest {
+			if sequence > since.sequence {
+				field = binary.BigEndian.AppendUint64(field, uint64(k))
+			}
+		}
+	}
+	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
+	resp.UnknownTags.Set(nodeTag, field)
+	return resp
+}
+
+// moved notes that the group's position in a topic may have changed. A load calls it too, because the earlier coordinator
+// may not have been asked about its last commits.
+func (g *group) moved(topic string) {
+	if g.isNamedBy(topic) {
+		g.sh.svc.moves.add(MoveKeyOf(g.id, topic))
+	}
+}
+
+// isNamedBy reports whether a topic has the group in retention.consumed.groups.
+func (g *group) isNamedBy(topic string) bool {
+	if g.sh.svc.opts.Image == nil {
+		return false
+	}
+	t := g.sh.svc.opts.Image().Topic(topic)
+	return t != nil && t.Config != nil && slices.Contains(t.Config.ConsumedGroups, g.id)
+}
