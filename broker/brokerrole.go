@@ -105,7 +105,7 @@ func (b *Broker) startBrokerRole(ctx context.Context, o Options, start logdirs.S
 	b.dirs.AllowDeletion(b.client)
 	b.startLookups()
 	b.cleaner = b.dirs.StartCleaner()
-	b.startQueues()
+	b.queues.Start()
 	b.delay.Start()
 	b.startAuditTopic()
 	b.watchLeaderships()
@@ -223,6 +223,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 	b.backlog = backlog.NewCounter(backlog.CounterOptions{NowMs: b.clock.NowMs, Slots: b.decompressionSlots, MaxBytes: b.memory.Backlog})
 	b.counts = b.newCountService()
 	b.connections = b.newConnectionAdmin()
+	b.queues = b.newQueueService()
 	d.Serve(b.table(d), func(r *server.Request) { b.acceptPeer(d, r) })
 	options := b.serverOptions(cfg, cores, d)
 	options.Admit, options.ServesNodes = d.Accept, servesNodes

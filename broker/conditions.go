@@ -46,6 +46,7 @@ func (b *Broker) conditions() condition.List {
 		b.transactions.CheckOverdue(&l)
 		b.delay.Check(&l)
 		b.shares.Check(&l)
+		b.queues.Check(&l)
 	}
 	return l
 }

@@ -17,20 +17,27 @@ import (
 	"millrace/broker/share/deadletter"
 	"millrace/broker/share/sharestate"
 	"millrace/net/server"
+	"millrace/replication"
 	"millrace/segment"
 )
 
-// startQueues starts the deletion of acknowledged records.
-func (b *Broker) startQueues() {
-	b.queues = consumed.Start(consumed.Options{
-		Image: b.meta.Image, Partition: b.replicas.Partition, MayDelete: b.dirs.MayDelete, Caller: b.calls, Logger: b.log,
+// newQueueService returns the service that deletes the records of queues, and measures what remains to be done in them.
+func (b *Broker) newQueueService() *consumed.Service {
+	return consumed.New(consumed.Options{
+		Image: b.meta.Image, Replicas: b.replicas, MayDelete: b.dirs.MayDelete, Caller: b.calls, Logger: b.log,
+		ExpiryMs:           func() int64 { return min(b.clock.NowMs(), b.dirs.ExpiryMs()) },
+		CreateOffsetsTopic: func() { b.groups.Find("", b.config.Cluster.InterBrokerListener) },
+		Shares:             b.shares, Backlog: b.backlog, Delay: b.delay, Slots: b.decompressionSlots,
 	})
 }
+
+// wakeQueue passes on a change in a partition. The services that call it are created before b.queues.
+func (b *Broker) wakeQueue(p *replication.Partition) { b.queues.Wake(p) }
 
 func (b *Broker) newDelayService() *delay.Service {
 	return delay.New(delay.Options{
 		Image: b.meta.Image, Replicas: b.replicas, NowMs: b.clock.NowMs, Logger: b.log,
-		Slots: b.decompressionSlots, IndexBytes: b.memory.Waiting, ChargeRepeats: b.quotas.ChargeRepeats,
+		Slots: b.decompressionSlots, IndexBytes: b.memory.Waiting, ChargeRepeats: b.quotas.ChargeRepeats, HoldRaised: b.wakeQueue,
 	})
 }
 
@@ -93,6 +100,7 @@ func (b *Broker) newShareService() *share.Service {
 		Copies:     b.data.Copies(),
 		Leaders:    b.data,
 		Store:      b.shareState,
+		Stored:     b.wakeQueue,
 		DeadLetters: deadletter.NewWriter(deadletter.Options{
 			Image:        b.meta.Image,
 			Call:         b.calls.Call,

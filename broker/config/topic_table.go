@@ -87,7 +87,7 @@ var topicTable = []Option{
 	{Name: "queue.index.header", Type: String, Default: "", Unlisted: true,
 		Doc: "With the index feature, the header by whose value records can be looked up, in addition to their key. Millrace only."},
 	{Name: "queue.max.bytes", Type: Long, Default: "-1", Bounds: minusOneOr(1, math.MaxInt64), Unlisted: true,
-		Doc: "The size of a partition's undeleted records at which producers get NOT_ENOUGH_REPLICAS, which they retry. -1 means no limit. Millrace only."},
+		Doc: "The size of a partition's unfinished records, waiting messages and open transactions at which producers get NOT_ENOUGH_REPLICAS, which they retry. -1 means no limit. Millrace only."},
 	{Name: "remote.copy.lag.bytes", Type: Long, Default: "-1", Bounds: atLeast(-1), Synonyms: from("log.remote.copy.lag.bytes"), Unused: true,
 		Doc: "With tiered storage, the number of bytes by which the remote copy may lag."},
 	{Name: "remote.copy.lag.ms", Type: Long, Default: "0", Bounds: atLeast(-1), Synonyms: from("log.remote.copy.lag.ms"), Unused: true,

@@ -89,6 +89,6 @@ func Partitions(dirs []*segment.Dir, find func(topic string, index int32) *repli
 		row("start_offset", "The log start offset: the first offset that can be read.", (*replication.Partition).LogStartOffset),
 		row("end_offset", "The high watermark: the offset after the last record that consumers can read.", (*replication.Partition).HighWatermark),
 		row("bytes", "Size of the partition's segments in bytes.", func(p *replication.Partition) int64 { return p.Log().Size() }),
-		row("queued_bytes", "Size of the records from the log start offset on, which queue.max.bytes limits.", func(p *replication.Partition) int64 { return p.Log().LiveBytes() }),
+		row("queued_bytes", "The size that queue.max.bytes limits. It includes finished records until it nears the limit, and on a follower.", func(p *replication.Partition) int64 { return p.Log().CountedBytes() }),
 	}
 }

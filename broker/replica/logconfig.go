@@ -16,7 +16,7 @@ const DelayHold = "delay"
 // LookupSuffix ends the names of the side files of the look-up index.
 const LookupSuffix = ".lookup"
 
-// ErrQueueFull means that a partition has reached queue.max.bytes. A retry succeeds once its log start offset has advanced.
+// ErrQueueFull means that a partition has reached queue.max.bytes. A retry succeeds once it has less left to do.
 var ErrQueueFull = errors.New("the queue is full")
 
 // logConfig returns the part of a topic's configuration that applies to its logs.

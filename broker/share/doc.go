@@ -18,6 +18,9 @@
 // A scanner holds one read, one chunk and the response. A chunk ends after chunkBytes of records, or within a batch after
 // maxChunkRecords. It waits for decompression slots and for the disk, so an event loop must not use it.
 //
+// A topic that deletes what a group has finished also has its share partition loaded without a session, to finish the
+// records that the group can no longer receive (sweep.go).
+//
 // # Durability
 //
 // An acknowledgement changes the window at once, and is confirmed when the coordinator has stored the change

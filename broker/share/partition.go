@@ -61,6 +61,7 @@ type partition struct {
 
 	lingering   *time.Timer // nil unless requests without a session keep the partition loaded
 	lingerUntil time.Time
+	sweeps      int // calls of Sweep, which keep it loaded too
 }
 
 // readPlan is how the log is read. What was read under an earlier plan is discarded.
@@ -164,7 +165,7 @@ func (p *partition) startPendingWork() {
 	p.wakeWaiter()
 	p.logStall()
 	timed := p.windows.Count(window.Acquired) + p.windows.Count(window.BackingOff) // their times are not stored
-	if p.phase == active && p.store.idle() && !p.letters.copying && timed == 0 && p.lingering == nil && p.s.remove(p, true) {
+	if p.phase == active && p.store.idle() && !p.letters.copying && timed == 0 && p.lingering == nil && p.sweeps == 0 && p.s.remove(p, true) {
 		p.closeLocked(kerr.NotLeaderForPartition)
 	}
 }

@@ -65,6 +65,8 @@ type Options struct {
 	MayConsume func(c server.Client, topic string) bool
 	// Consumed counts the bytes of batches that are sent to a member.
 	Consumed func(topic string, bytes int)
+	// Stored is called when a group's progress in a partition has been stored. It must not block.
+	Stored func(*replication.Partition)
 	// ErrorCode returns the protocol error code for an error of Leaders or of a partition.
 	ErrorCode func(error) int16
 	// Slots bound the batches that are being decompressed.

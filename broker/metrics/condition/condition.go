@@ -59,6 +59,7 @@ const (
 	DelayOverdue        Kind = "delay-overdue"
 	RecordsGivenUp      Kind = "records-given-up"
 	DeadLettersWaiting  Kind = "dead-letters-waiting"
+	QueueRetains        Kind = "queue-retains"    // the Subject is the partition
 	NoSpareReplica      Kind = "no-spare-replica" // the Subject is the topic
 	MovesWaiting        Kind = "moves-waiting"
 )

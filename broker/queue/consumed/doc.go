@@ -1,19 +1,37 @@
-// Package consumed deletes records that all groups in their topic's retention.consumed.groups have acknowledged.
+// Package consumed frees the space of queues. It deletes the records that all groups in their topic's
+// retention.consumed.groups have finished or can no longer receive, and measures what counts towards queue.max.bytes.
 //
-// Twice a second, the leader of such a partition asks each named group's coordinator for the group's position: the
+// # Checks
+//
+// In a check (check.go), the leader of a partition asks each named group's coordinator for the group's position: the
 // committed offset of a consumer or streams group, or the start offset of a share group. It then moves the log start
 // offset to the lowest position, as DeleteRecords does. Followers and the deletion of segments follow from that. The
-// package stores nothing, so a new leader continues by asking again. The limit queue.max.bytes is enforced by package
-// segment.
+// package stores nothing, so a new leader continues by asking again.
+//
+// If the records at a position can no longer be received (head.go), the leader moves the group past them first. It raises
+// a committed offset, and has package share sweep a share group, which also writes the dead letters. A group without a
+// position is taken to stand at the log start offset.
+//
+// Package segment enforces queue.max.bytes. Near the limit, a check tells the log how many bytes count (size.go).
+// That is all that a check does in a topic without named groups.
+//
+// # Scheduling
+//
+// A partition is checked at most every checkInterval, and only if something has woken it: new records, a change of its
+// configs, a write of a share partition, the end of a hold, the expiry of its first record, or a commit. Commits are found
+// by asking each coordinating broker once per interval which groups have moved. A check relies on none of this, so a
+// missed event only delays it, and a few resting partitions are woken in turn to make up for those.
 //
 // # Invariants
 //
-//   - Nothing is deleted from a partition while any named group has no position in it.
-//   - A position counts only for the topic ID and the leader epoch for which it was requested.
+//   - A record is deleted only if each named group has finished it, or cannot receive it.
+//   - A record is not deleted ahead of a share group's start offset, nor before a dead letter that the group wants.
+//   - A position counts only for the topic ID and the leader epoch for which it was requested, and only in its own check.
 //   - A position beyond the log end offset acknowledges nothing, even after the log has grown past it. See cursor.
+//   - The size errs on the high side, and decides nothing but whether producers wait.
 //
 // # Goroutines
 //
-// One goroutine owns all state. Requests to coordinators and deletions run on other goroutines and report to it, so
-// an unreachable coordinator or a slow disk delays only its own partitions.
+// One goroutine finds the partitions and starts their checks. A partition has one check at a time, which owns its term and
+// runs on a goroutine of its own. So an unreachable coordinator or a slow disk delays only its own partitions.
 package consumed

@@ -1,55 +1,177 @@
 package consumed
 
 import (
-	"maps"
-	"math"
 	"slices"
+	"sync/atomic"
+	"time"
 
+	"millrace/broker/meta"
+	"millrace/broker/queue/visible"
 	"millrace/replication"
-	"millrace/replication/election"
 )
 
-// partition is a partition with retention.consumed.groups, during one leader epoch of this broker.
+// partition is this broker's replica of a queue.
 type partition struct {
 	*replication.Partition
+	service *Service
+	woken   atomic.Bool // it is in Service.woken
+
+	// The findings of the last check.
+	held     atomic.Bool  // it has records, and a named group has no trusted position
+	retained atomic.Int64 // bytes of finished records, if they are too many
+
+	// Owned by the service's goroutine.
+	settings  settings
+	checking  bool
+	checkedAt time.Time
+	timer     *time.Timer // nil until a check has set a time for the next one
+
+	term *term // nil unless the replica led at the last check; owned by the check in progress
+}
+
+// term is what a leader remembers between the checks of one epoch under the same settings.
+type term struct {
 	epoch    int32
-	cursors  map[string]*cursor // by group
-	deleting bool               // a deletion is in progress
-	failing  bool               // the last deletion failed
+	settings settings
+	readers  []reader // one for each named group, or else one without a position
+	failures int      // checks in succession that have failed
+
+	nextMeasure     time.Time
+	countedAt       []int64 // the positions of the last measurement, or nil
+	expiredLoggedAt time.Time
 }
 
-func (p *partition) id() election.PartitionID {
-	return election.PartitionID{Topic: p.TopicID, Index: p.Index}
+// reader is a named group in one partition.
+type reader struct {
+	group string
+	cursor
+	share   bool      // the position is a start offset
+	movedAt time.Time // when the position was first seen
+	logged  verdict
+	// The searches by the rules of the topic, and by those of a share group.
+	head, shareHead head
+	sweeps          int // since the position has last moved
 }
 
-// keepCursorsOf forgets other groups. If the topic names one of them again, its old position is out of date.
-func (p *partition) keepCursorsOf(groups []string) {
-	maps.DeleteFunc(p.cursors, func(group string, _ *cursor) bool { return !slices.Contains(groups, group) })
+// settings are the configs on which a check depends.
+type settings struct {
+	groups   []groupSettings
+	rules    visible.Rules
+	maxBytes int64
+	// skips means that every node lets consumers continue after records that were deleted ahead of them.
+	skips bool
 }
 
-// observe passes a position to the group's cursor, and returns the cursor and whether its verdict has changed.
-func (p *partition) observe(group string, at position) (c *cursor, changed bool) {
-	if c = p.cursors[group]; c == nil {
-		c = &cursor{}
-		p.cursors[group] = c
+// groupSettings apply only if the group is a share group.
+type groupSettings struct {
+	name                          string
+	filter                        string
+	readCommitted, expiredLetters bool
+}
+
+// matter reports whether the settings change what becomes of a record. A group that has such settings and does not exist yet
+// is taken to be a share group.
+func (g groupSettings) matter() bool { return g != groupSettings{name: g.name} }
+
+func settingsOf(im *meta.Image, t *meta.Topic) settings {
+	s := settings{rules: visible.Of(t.Config), maxBytes: t.Config.QueueMaxBytes, skips: im.Level() >= meta.QueueLevel}
+	for _, name := range t.Config.ConsumedGroups {
+		c := &im.GroupConfig(name).Share
+		s.groups = append(s.groups, groupSettings{name, c.Filter, c.ReadCommitted, c.DeadLetterExpired && c.DeadLetterTopic != ""})
 	}
-	log, before := logView{end: p.LogEndOffset()}, c.verdict
-	_, log.epochStart = p.Log().EndOffsetForEpoch(p.epoch - 1)
-	_, log.positionEpochEnd = p.Log().EndOffsetForEpoch(at.leaderEpoch)
-	c.observe(at, log)
-	return c, c.verdict != before
+	return s
 }
 
-// acknowledged returns the offset below which all the groups have acknowledged every record. ok is false if one of them
-// has no trusted position.
-func (p *partition) acknowledged(groups []string) (offset int64, ok bool) {
-	offset = math.MaxInt64
-	for _, group := range groups {
-		c := p.cursors[group]
-		if c == nil || c.verdict != trusted {
-			return -1, false
+func (s settings) equal(o settings) bool {
+	return s.rules == o.rules && s.maxBytes == o.maxBytes && s.skips == o.skips && slices.Equal(s.groups, o.groups)
+}
+
+// Advanced implements replication.Watcher.
+func (p *partition) Advanced(*replication.Partition) { p.wake() }
+
+// wake schedules a check. It does not block.
+func (p *partition) wake() {
+	if p.woken.Load() || p.woken.Swap(true) {
+		return
+	}
+	s := p.service
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.woken = append(s.woken, p)
+}
+
+// wakeAfter replaces the time of the next check. 0 means none.
+func (p *partition) wakeAfter(d time.Duration) {
+	switch {
+	case d > 0 && p.timer == nil:
+		p.timer = time.AfterFunc(d, p.wake)
+	case d > 0:
+		p.timer.Reset(d)
+	case p.timer != nil:
+		p.timer.Stop()
+	}
+}
+
+func (p *partition) isEmpty() bool { return p.LogStartOffset() == p.LogEndOffset() }
+
+// followRole begins and ends terms, and reports whether the replica leads. A change of the settings keeps only the cursors
+// of the groups that are still named.
+func (p *partition) followRole() bool {
+	epoch, old := p.LeaderEpoch(), p.term
+	if p.CheckLeaderEpoch(epoch) != nil {
+		p.endTerm()
+		return false
+	}
+	if old != nil && old.epoch == epoch && old.settings.equal(p.settings) {
+		return true
+	}
+	if old != nil && old.epoch != epoch {
+		p.endTerm()
+	}
+	t := &term{epoch: epoch, settings: p.settings}
+	for _, g := range t.settings.groups {
+		t.readers = append(t.readers, reader{group: g.name, cursor: p.term.cursorOf(g.name)})
+	}
+	if len(t.readers) == 0 {
+		t.readers = []reader{{cursor: cursor{noPosition, missing}}}
+	}
+	p.term = t
+	return true
+}
+
+// cursorOf returns a copy of a group's cursor, or a new one. t may be nil.
+func (t *term) cursorOf(group string) cursor {
+	for i := 0; t != nil && i < len(t.readers); i++ {
+		if t.readers[i].group == group {
+			return t.readers[i].cursor
 		}
-		offset = min(offset, c.offset)
 	}
-	return min(offset, p.HighWatermark()), len(groups) > 0
+	return cursor{}
+}
+
+func (p *partition) endTerm() {
+	if p.term == nil {
+		return
+	}
+	p.term = nil
+	p.wakeAfter(0)
+	p.Log().SetCount(nil)
+	p.held.Store(false)
+	p.retained.Store(0)
+}
+
+// observe passes a coordinator's answer to the group's cursor.
+func (p *partition) observe(r *reader, a answer) {
+	at, ok := a.positions[p.ID()]
+	if !ok {
+		at = noPosition
+	}
+	if r.verdict == unasked || at != r.position {
+		r.movedAt, r.sweeps = time.Now(), 0
+	}
+	log := logView{end: p.LogEndOffset()}
+	_, log.epochStart = p.Log().EndOffsetForEpoch(p.term.epoch - 1)
+	_, log.positionEpochEnd = p.Log().EndOffsetForEpoch(at.leaderEpoch)
+	r.cursor.observe(at, log)
+	r.share = ok && a.share
 }

@@ -22,6 +22,22 @@ var errMalformed = errors.New("the response does not describe one group")
 // positions has a group's position in each partition in which it has one.
 type positions map[election.PartitionID]position
 
+// answer is the result of a query.
+type answer struct {
+	positions positions
+	share     bool // they are the start offsets of a share group
+	err       error
+}
+
+// coordinatorOf returns the broker that coordinates a group. It is negative if there is none.
+func coordinatorOf(im *meta.Image, group string) int32 {
+	offsets := im.Topic(meta.ConsumerOffsets)
+	if offsets == nil {
+		return -1
+	}
+	return offsets.Partitions[coordinator.PartitionFor(group, int32(len(offsets.Partitions)))].Leader
+}
+
 // query asks a coordinator for the positions of one group.
 type query struct {
 	caller Caller
@@ -32,15 +48,14 @@ type query struct {
 
 // send calls done once, on another goroutine. It asks for committed offsets first. The group may be a share group only
 // if there are none.
-func (q *query) send(done func(positions, error)) {
-	offsets := q.image.Topic(meta.ConsumerOffsets)
-	if offsets == nil { // no group exists
-		go done(nil, nil)
+func (q *query) send(done func(answer)) {
+	if q.image.Topic(meta.ConsumerOffsets) == nil { // no group exists
+		go done(answer{})
 		return
 	}
-	node := offsets.Partitions[coordinator.PartitionFor(q.group, int32(len(offsets.Partitions)))].Leader
+	node := coordinatorOf(q.image, q.group)
 	if node < 0 {
-		go done(nil, kerr.CoordinatorNotAvailable)
+		go done(answer{err: kerr.CoordinatorNotAvailable})
 		return
 	}
 	q.caller.Call(node, q.offsetFetch(), func(resp kmsg.Response, err error) {
@@ -49,14 +64,14 @@ func (q *query) send(done func(positions, error)) {
 			found, err = committedOffsets(resp.(*kmsg.OffsetFetchResponse))
 		}
 		if err != nil || len(found) > 0 || q.image.ShareVersion() == 0 {
-			done(found, err)
+			done(answer{found, false, err})
 			return
 		}
 		q.caller.Call(node, q.describeShareOffsets(), func(resp kmsg.Response, err error) {
 			if err == nil {
 				found, err = shareStartOffsets(resp.(*kmsg.DescribeShareGroupOffsetsResponse))
 			}
-			done(found, err)
+			done(answer{found, true, err})
 		})
 	})
 }

@@ -1,77 +1,143 @@
 package consumed
 
 import (
-	"errors"
+	"context"
 	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"millrace/broker/coordinator"
+	"millrace/broker/decompress"
+	"millrace/broker/group"
 	"millrace/broker/meta"
+	"millrace/broker/queue/backlog"
 	"millrace/broker/replica"
-	"millrace/replication/election"
-	"millrace/replication/isr"
+	"millrace/broker/share"
+	"millrace/net/wait"
+	"millrace/replication"
 	"millrace/segment"
 )
 
-// checkInterval is how often positions are requested.
-const checkInterval = 500 * time.Millisecond
+const (
+	// checkInterval is how often checks are started, and coordinators asked for moves.
+	checkInterval = 500 * time.Millisecond
+	// maxChecksAtOnce spreads the first checks of a new leader of many partitions over some seconds.
+	maxChecksAtOnce = 2000
+	// In each interval, a few partitions are woken that have records and have rested for restTime.
+	restTime                      = 5 * time.Second
+	restingExamined, restingWoken = 64, 2
+	// readsPerDir bounds the checks that read one log dir at a time.
+	readsPerDir = 2
+)
+
+// Replicas is implemented by replica.Manager.
+type Replicas interface {
+	Partition(topic string, index int32) *replication.Partition
+	Changed() <-chan struct{}
+}
+
+// Shares is implemented by share.Service.
+type Shares interface {
+	Sweep(ctx context.Context, group string, p *replication.Partition, nowMs int64) error
+	Progress(group string, p *replication.Partition, done func(share.Progress, error))
+}
+
+// Delay is implemented by delay.Service.
+type Delay interface {
+	ServeRetention(p *replication.Partition)
+	WaitingBytes(ctx context.Context, p *replication.Partition, offset int64) (bytes, below int64, err error)
+}
 
 // Options configures a Service.
 type Options struct {
-	Image     func() *meta.Image
-	Partition replica.Lookup
+	Image    func() *meta.Image
+	Replicas Replicas
 	// MayDelete reports whether Image is known to be current.
 	MayDelete func() bool
-	Caller    Caller
-	Logger    *slog.Logger
+	// ExpiryMs returns the time by which expired records are deleted, or 0 while none may be.
+	ExpiryMs func() int64
+	Caller   Caller
+	// CreateOffsetsTopic starts to create the topic without which groups have no coordinator.
+	CreateOffsetsTopic func()
+	Shares             Shares
+	Backlog            *backlog.Counter
+	Delay              Delay
+	Slots              *decompress.Slots
+	Logger             *slog.Logger
 }
 
-// Stats are the gauges of a Service, and its counters since startup.
-type Stats struct {
-	Partitions     int64 // gauge: led partitions with retention.consumed.groups
-	Held           int64 // gauge: those of them in which a named group has no trusted position
-	DeletedRecords int64
-	FailedQueries  int64
-}
-
-// Service deletes the acknowledged records of the partitions that this broker leads.
+// Service frees the space of the queues that this broker leads.
 type Service struct {
 	opts    Options
+	ctx     context.Context
+	stop    context.CancelFunc
 	results chan func() // run by the service's goroutine
-	stop    chan struct{}
 	running sync.WaitGroup
+	stats   struct{ checks, deletedRecords, expiredRecords, failedQueries atomic.Int64 }
 
-	stats struct{ partitions, held, deletedRecords, failedQueries atomic.Int64 }
+	partitions atomic.Pointer[map[*replication.Partition]*partition] // replaced, never modified
+
+	mu    sync.Mutex
+	woken []*partition
+	reads map[*segment.Dir]chan struct{} // semaphores
 
 	// Owned by the service's goroutine.
-	followed   *replica.Followed // the topics that name groups
-	partitions map[election.PartitionID]*partition
-	asking     map[string]bool // groups with a query in flight
-	failing    map[string]bool // groups whose last query failed
+	followed *replica.Followed
+	changed  <-chan struct{} // of Replicas
+	index    index
+	moves    map[int32]*moveSource // by broker
+	failing  map[string]bool       // groups whose last query failed
 }
 
-// Start starts a Service.
-func Start(o Options) *Service {
+// index finds the partitions to wake.
+type index struct {
+	byMove map[group.MoveKey][]*partition
+	all    []*partition
+	turn   int // in all
+}
+
+// moveSource is a broker that coordinates groups.
+type moveSource struct {
+	cursor group.MoveCursor
+	asking bool
+}
+
+// New returns a Service that does nothing until Start.
+func New(o Options) *Service {
 	s := &Service{
-		opts: o, results: make(chan func()), stop: make(chan struct{}),
-		followed: replica.Follow(namesGroups), asking: map[string]bool{}, failing: map[string]bool{},
+		opts: o, results: make(chan func()), reads: map[*segment.Dir]chan struct{}{},
+		followed: replica.Follow(isQueue), moves: map[int32]*moveSource{}, failing: map[string]bool{},
 	}
-	s.running.Go(s.run)
+	s.ctx, s.stop = context.WithCancel(context.Background())
+	s.partitions.Store(new(map[*replication.Partition]*partition))
 	return s
 }
 
-// Close stops the service and waits for the deletions in progress.
+// isQueue reports whether a topic names groups, or has a size limit and records that may not count towards it.
+func isQueue(t *meta.Topic) bool {
+	return !t.Internal && (len(t.Config.ConsumedGroups) > 0 || t.Config.QueueMaxBytes > 0 && t.Config.FiltersFetches)
+}
+
+// Start starts the service.
+func (s *Service) Start() { s.running.Go(s.run) }
+
+// Close stops the service and waits for the checks in progress.
 func (s *Service) Close() {
-	close(s.stop)
+	s.stop()
 	s.running.Wait()
 }
 
-// Stats returns the current values.
-func (s *Service) Stats() Stats {
-	return Stats{s.stats.partitions.Load(), s.stats.held.Load(), s.stats.deletedRecords.Load(), s.stats.failedQueries.Load()}
+// Wake has a partition checked soon, if it belongs to a queue. It does not block.
+func (s *Service) Wake(r *replication.Partition) {
+	if p := s.current()[r]; p != nil {
+		p.wake()
+	}
 }
+
+func (s *Service) current() map[*replication.Partition]*partition { return *s.partitions.Load() }
 
 func (s *Service) run() {
 	tick := time.NewTicker(checkInterval)
@@ -79,10 +145,16 @@ func (s *Service) run() {
 	for {
 		select {
 		case <-tick.C:
-			s.check()
+			s.refresh()
+			s.askForMoves()
+			s.wakeResting()
+			s.startChecks()
 		case result := <-s.results:
 			result()
-		case <-s.stop:
+		case <-s.ctx.Done():
+			for _, p := range s.current() {
+				p.wakeAfter(0)
+			}
 			return
 		}
 	}
@@ -92,130 +164,199 @@ func (s *Service) run() {
 func (s *Service) report(result func()) {
 	select {
 	case s.results <- result:
-	case <-s.stop:
+	case <-s.ctx.Done():
 	}
 }
 
-// check sends a query for each named group that has none in flight.
-func (s *Service) check() {
-	s.followed.Update(s.opts.Image())
-	s.refreshPartitions()
-	byGroup, held := map[string][]*partition{}, 0
-	for id, p := range s.partitions {
-		groups := s.groupsOf(id.Topic)
-		for _, group := range groups {
-			byGroup[group] = append(byGroup[group], p)
+// refresh follows the metadata and the broker's replicas, and wakes the partitions whose settings have changed.
+func (s *Service) refresh() {
+	im := s.opts.Image()
+	if im == s.followed.Image && !wait.IsClosed(s.changed) {
+		return
+	}
+	s.changed = s.opts.Replicas.Changed()
+	s.followed.Update(im)
+	old, next := s.current(), map[*replication.Partition]*partition{}
+	s.index = index{byMove: map[group.MoveKey][]*partition{}, turn: s.index.turn}
+	for t, r := range s.followed.Replicas(s.opts.Replicas.Partition) {
+		p, now := old[r], settingsOf(im, t)
+		if p == nil {
+			p = &partition{Partition: r, service: s}
+			r.Watch(p)
 		}
-		if _, ok := p.acknowledged(groups); !ok {
-			held++
+		if !p.settings.equal(now) { // a queue's settings are never zero
+			p.settings = now
+			p.wake()
+		}
+		next[r], s.index.all = p, append(s.index.all, p)
+		for _, name := range t.Config.ConsumedGroups {
+			k := group.MoveKeyOf(name, t.Name)
+			s.index.byMove[k] = append(s.index.byMove[k], p)
 		}
 	}
-	s.stats.partitions.Store(int64(len(s.partitions)))
-	s.stats.held.Store(int64(held))
-	for group, partitions := range byGroup {
-		if !s.asking[group] {
-			s.ask(group, partitions)
+	s.partitions.Store(&next)
+	for r, p := range old {
+		if next[r] == nil {
+			r.Unwatch(p)
+			p.wake() // to end its term
 		}
 	}
 }
 
-func namesGroups(t *meta.Topic) bool { return !t.Internal && len(t.Config.ConsumedGroups) > 0 }
-
-func (s *Service) groupsOf(topic meta.ID) []string {
-	if t := s.followed.Topics[topic]; t != nil {
-		return t.Config.ConsumedGroups
+// askForMoves asks each broker that coordinates groups which of them have moved.
+func (s *Service) askForMoves() {
+	offsets := s.followed.Image.Topic(meta.ConsumerOffsets)
+	if offsets == nil || len(s.index.byMove) == 0 {
+		return
 	}
-	return nil
+	for i := range offsets.Partitions {
+		node := offsets.Partitions[i].Leader
+		if s.moves[node] == nil {
+			s.moves[node] = &moveSource{}
+		}
+		if m := s.moves[node]; node >= 0 && !m.asking {
+			m.asking = true
+			s.opts.Caller.Call(node, m.cursor.Request(), func(resp kmsg.Response, err error) {
+				s.report(func() { s.wakeMoved(node, resp, err) })
+			})
+		}
+	}
 }
 
-// refreshPartitions keeps the state of a partition as long as the same replica leads in the same epoch.
-func (s *Service) refreshPartitions() {
-	led := make(map[election.PartitionID]*partition, len(s.partitions))
-	for t, r := range s.followed.Replicas(s.opts.Partition) {
-		if r.Role() != isr.Leader {
+func (s *Service) wakeMoved(node int32, resp kmsg.Response, err error) {
+	m := s.moves[node]
+	if m.asking = false; err != nil {
+		return
+	}
+	moved, all := m.cursor.Advance(resp)
+	for _, k := range moved {
+		for _, p := range s.index.byMove[k] {
+			p.wake()
+		}
+	}
+	for i := 0; all && i < len(s.index.all); i++ {
+		s.index.all[i].wake()
+	}
+	if len(moved) > 0 {
+		s.startChecks()
+	}
+}
+
+// wakeResting makes up for events that no one reports, such as a step of the clock.
+func (s *Service) wakeResting() {
+	x, woken := &s.index, 0
+	for range min(restingExamined, len(x.all)) {
+		x.turn = (x.turn + 1) % len(x.all)
+		if p := x.all[x.turn]; p.IsLeader() && !p.isEmpty() && time.Since(p.checkedAt) >= restTime {
+			p.wake()
+			if woken++; woken == restingWoken {
+				return
+			}
+		}
+	}
+}
+
+// startChecks starts the checks of the woken partitions, with one query for each group.
+func (s *Service) startChecks() {
+	s.mu.Lock()
+	woken := s.woken
+	s.woken = nil
+	s.mu.Unlock()
+	var later []*partition
+	byGroup, started, now := map[string][]readerOf{}, 0, time.Now()
+	for _, p := range woken {
+		if p.checking || started == maxChecksAtOnce || now.Sub(p.checkedAt) < checkInterval*9/10 {
+			later = append(later, p)
 			continue
 		}
-		p, epoch := s.partitions[election.PartitionID{Topic: t.ID, Index: r.Index}], r.LeaderEpoch()
-		if p == nil || p.Partition != r || p.epoch != epoch {
-			p = &partition{Partition: r, epoch: epoch, cursors: map[string]*cursor{}}
+		p.woken.Store(false)
+		if s.current()[p.Partition] != p {
+			p.endTerm()
+			continue
 		}
-		p.keepCursorsOf(t.Config.ConsumedGroups)
-		led[p.id()] = p
+		if !p.followRole() {
+			continue
+		}
+		p.checking, p.checkedAt, started = true, now, started+1
+		c := &check{partition: p, image: s.followed.Image, topic: s.followed.Topics[p.TopicID], unanswered: len(p.settings.groups)}
+		for i, g := range p.settings.groups {
+			byGroup[g.name] = append(byGroup[g.name], readerOf{c, &p.term.readers[i]})
+		}
+		s.runIfAnswered(c)
 	}
-	s.partitions = led
+	s.stats.checks.Add(int64(started))
+	s.mu.Lock()
+	s.woken = append(later, s.woken...)
+	s.mu.Unlock()
+	for name, readers := range byGroup {
+		s.ask(name, readers)
+	}
 }
 
-func (s *Service) ask(group string, partitions []*partition) {
-	q := &query{caller: s.opts.Caller, image: s.followed.Image, group: group, topics: map[*meta.Topic][]int32{}}
-	for _, p := range partitions {
-		t := s.followed.Topics[p.TopicID]
-		q.topics[t] = append(q.topics[t], p.Index)
+// readerOf is a reader whose position a check waits for.
+type readerOf struct {
+	check  *check
+	reader *reader
+}
+
+func (s *Service) ask(name string, readers []readerOf) {
+	q := &query{caller: s.opts.Caller, image: s.followed.Image, group: name, topics: map[*meta.Topic][]int32{}}
+	for _, r := range readers {
+		q.topics[r.check.topic] = append(q.topics[r.check.topic], r.check.Index)
 	}
-	s.asking[group] = true
-	q.send(func(found positions, err error) {
-		s.report(func() { s.answered(group, partitions, found, err) })
+	q.send(func(a answer) {
+		s.report(func() { s.answered(name, readers, a) })
 	})
 }
 
-func (s *Service) answered(group string, partitions []*partition, found positions, err error) {
-	delete(s.asking, group)
-	if err != nil {
-		s.stats.failedQueries.Add(1)
-		if !s.failing[group] {
-			s.opts.Logger.Info("failed to read the position of a group in retention.consumed.groups; will retry",
-				"group", coordinator.TruncateForLog(group), "err", err)
-		}
-		s.failing[group] = true
-		return
+func (s *Service) answered(name string, readers []readerOf, a answer) {
+	if a.err == nil {
+		delete(s.failing, name)
+	} else if s.stats.failedQueries.Add(1); !s.failing[name] {
+		s.failing[name] = true
+		s.opts.Logger.Info("failed to read the position of a group in retention.consumed.groups; will retry",
+			"group", coordinator.TruncateForLog(name), "err", a.err)
 	}
-	delete(s.failing, group)
-	s.followed.Update(s.opts.Image()) // a group may have been added to a list
-	for _, p := range partitions {
-		at, ok := found[p.id()]
-		if !ok {
-			at = noPosition
+	for _, r := range readers {
+		if a.err == nil {
+			r.check.observe(r.reader, a)
 		}
-		if c, changed := p.observe(group, at); changed {
-			s.logVerdict(p, group, c)
-		}
-		s.deleteAcknowledged(p)
+		r.check.incomplete = r.check.incomplete || a.err != nil
+		r.check.unanswered--
+		s.runIfAnswered(r.check)
 	}
 }
 
-func (s *Service) logVerdict(p *partition, group string, c *cursor) {
-	log := s.opts.Logger.With("partition", p.String(), "group", coordinator.TruncateForLog(group))
-	switch {
-	case c.verdict == missing:
-		log.Info("keeping all records, because a group in retention.consumed.groups has no position")
-	case c.verdict == beyondEnd:
-		log.Warn("keeping all records, because the position of a group is beyond the log end", "position", c.offset, "end_offset", p.LogEndOffset())
-	case c.verdict == unproven && c.offset > p.LogStartOffset():
-		log.Info("keeping records until a group confirms its position from before the leader change", "position", c.offset)
-	}
-}
-
-// deleteAcknowledged starts a deletion if one is due. The deletions of one log dir share writes of its checkpoint file.
-func (s *Service) deleteAcknowledged(p *partition) {
-	offset, ok := p.acknowledged(s.groupsOf(p.TopicID))
-	start := p.LogStartOffset()
-	if !ok {
+func (s *Service) runIfAnswered(c *check) {
+	if c.unanswered > 0 {
 		return
 	}
-	offset = p.Log().LimitToHolds(offset) // a group passes over the delayed messages that still wait
-	if offset <= start || p.deleting || p.Log().Dir().Stalled() || !s.opts.MayDelete() {
-		return
-	}
-	p.deleting = true
 	s.running.Go(func() {
-		err := p.AdvanceLogStart(offset, p.epoch)
-		if err == nil {
-			s.stats.deletedRecords.Add(offset - start)
-		}
+		c.run()
 		s.report(func() {
-			if err != nil && !p.failing && p.CheckLeaderEpoch(p.epoch) == nil && !errors.Is(err, segment.ErrClosed) {
-				s.opts.Logger.Warn("failed to delete acknowledged records; will retry", "partition", p.String(), "below", offset, "err", err)
-			}
-			p.deleting, p.failing = false, err != nil
+			c.checking = false
+			c.wakeAfter(c.again)
 		})
 	})
+}
+
+// read calls f, which reads a log, when few others read its log dir.
+func (s *Service) read(l *segment.Log, f func() error) error {
+	if l.Dir().Stalled() {
+		return segment.ErrWouldBlock
+	}
+	s.mu.Lock()
+	reads := s.reads[l.Dir()]
+	if reads == nil {
+		reads = make(chan struct{}, readsPerDir)
+		s.reads[l.Dir()] = reads
+	}
+	s.mu.Unlock()
+	select {
+	case reads <- struct{}{}:
+		defer func() { <-reads }()
+		return f()
+	case <-s.ctx.Done():
+		return s.ctx.Err()
+	}
 }

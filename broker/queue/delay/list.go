@@ -43,6 +43,27 @@ func (s *Service) List(c server.Client, replica *replication.Partition, q waitin
 	return a, err
 }
 
+// WaitingBytes returns the uncompressed size of the messages that wait below an offset of a leader's log. It lowers that
+// offset to where the index is complete. It waits for the disk.
+func (s *Service) WaitingBytes(ctx context.Context, replica *replication.Partition, offset int64) (bytes, below int64, err error) {
+	below = offset
+	err = s.serve(ctx, replica, func(ctx context.Context, p *partition) error {
+		if p == nil {
+			return nil
+		}
+		return p.withView(ctx, server.Client{}, func(v *due.View) error {
+			bytes, below = 0, min(offset, v.Settled)
+			return v.Each(0, 0, func(e due.Entry) bool {
+				if e.Source < below {
+					bytes += int64(e.Size)
+				}
+				return true
+			})
+		})
+	})
+	return bytes, below, err
+}
+
 func preview(out *waiting.Message, m *message) {
 	prefix := func(b []byte) []byte { return bytes.Clone(b[:min(len(b), waiting.PreviewBytes)]) }
 	out.Cron = string(m.Cron)

@@ -31,7 +31,9 @@ func (s *Service) Admit(topic string) error {
 func (s *Service) measureIndexes() {
 	byTopic := map[string]int64{}
 	for replica, p := range s.current() {
-		byTopic[replica.Topic] += p.published.indexBytes.Load()
+		if n := p.published.indexBytes.Load(); n > 0 {
+			byTopic[replica.Topic] += n
+		}
 	}
 	s.fullTopics.Store(new(overShare(byTopic, s.opts.IndexBytes)))
 }

@@ -46,6 +46,7 @@ type partition struct {
 	activity activity
 	requests []*request
 
+	recent atomic.Bool // it is in Service.recent
 	ticked atomic.Bool // the next step must check retention
 	// published is written after each step.
 	published struct {
@@ -57,6 +58,7 @@ type partition struct {
 		failing    atomic.Bool  // the replica leads, and its steps fail
 		dueMs      atomic.Int64 // when the next release is or was due; never unless the replica leads
 		stepMs     atomic.Int64 // when the last step began
+		blocked    atomic.Pointer[blockedHold]
 	}
 
 	// Owned by the goroutine.
@@ -81,14 +83,27 @@ func startPartition(s *Service, replica *replication.Partition) *partition {
 func (p *partition) Advanced(*replication.Partition) {
 	if p.published.leads.Load() || p.replica.IsLeader() {
 		p.wake()
+	} else {
+		p.markRecent()
 	}
 }
 
+// markRecent has the next tick visit the partition.
+func (p *partition) markRecent() {
+	if p.recent.Load() || p.recent.Swap(true) {
+		return
+	}
+	s := p.service
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.recent = append(s.recent, p)
+}
+
 // tick wakes the partition if it has work. It also makes up for a timer that a step of the clock has made late.
-func (p *partition) tick() {
-	seen, r, nowMs := &p.published, p.replica, p.service.opts.NowMs()
+func (p *partition) tick(nowMs int64) {
+	seen, r := &p.published, p.replica
 	leads := r.IsLeader()
-	if held, wanted := r.Log().Held(holdName); leads && wanted > held {
+	if leads && p.retentionWaits() {
 		p.ticked.Store(true)
 	} else if leads == seen.leads.Load() && r.HighWatermark() == seen.end.Load() && r.LogStartOffset() == seen.start.Load() &&
 		nowMs < seen.dueMs.Load() && seen.stepMs.Load()-nowMs < minStepBackMs {
@@ -121,6 +136,7 @@ func (p *partition) run() {
 			nextMs = p.handle(err)
 		}
 		p.publish()
+		p.markRecent()
 		if nextMs != atOnce && p.rest(nextMs) {
 			return
 		}
@@ -211,6 +227,7 @@ func (p *partition) endTerm() {
 		p.service.leading.Add(-1)
 	}
 	p.term = nil
+	p.published.blocked.Store(nil)
 	p.published.leads.Store(false)
 	for _, r := range p.takeRequests(func(*request) bool { return true }) {
 		r.done <- errNotLeader

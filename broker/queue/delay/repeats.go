@@ -76,7 +76,7 @@ func (p *partition) repeatLimits() repeatLimits {
 		return repeatLimits{reason: "the topic's schedules are over their producer_byte_rate"}
 	}
 	t := s.opts.Image().TopicByID(p.replica.TopicID)
-	if t == nil || t.Config.QueueMaxBytes <= 0 || log.LiveBytes() < t.Config.QueueMaxBytes {
+	if t == nil || t.Config.QueueMaxBytes <= 0 || log.CountedBytes() < t.Config.QueueMaxBytes {
 		return repeatLimits{}
 	}
 	// A repeat whose source is due for deletion only replaces that source, and the queue cannot drain without it.

@@ -4,6 +4,8 @@ import (
 	"millrace/broker/queue/delay/due"
 	"millrace/broker/queue/mark"
 	"millrace/broker/replica"
+	"millrace/replication"
+	"millrace/segment"
 )
 
 // holdName is the name of this package's hold on the retention of a log.
@@ -22,6 +24,27 @@ const (
 // holdRequest says that the hold may be raised to offset when the log is durable up to end. The records that have
 // replaced those below offset are committed, but with durability=async a power loss could still take them.
 type holdRequest struct{ offset, end int64 }
+
+// blockedHold describes a log whose hold can be neither raised nor carried forward. That changes only with one of the fields.
+type blockedHold struct {
+	log               *segment.Log
+	held, wanted, end int64
+}
+
+// ServeRetention has a leader raise its hold, if it can, after a caller of LimitToHolds was held back. It does not block.
+func (s *Service) ServeRetention(r *replication.Partition) {
+	if p := s.current()[r]; p != nil {
+		p.tick(s.opts.NowMs())
+	}
+}
+
+// retentionWaits reports whether serveRetention may have something to do.
+func (p *partition) retentionWaits() bool {
+	log := p.replica.Log()
+	held, wanted := log.Held(holdName)
+	blocked := p.published.blocked.Load()
+	return wanted > held && (blocked == nil || *blocked != blockedHold{log, held, wanted, p.replica.HighWatermark()})
+}
 
 // worthCarrying returns the offset below which the waiting messages should be carried forward, or 0. The gain counts from
 // the log start offset, because a message at the end of a segment holds back all of that segment.
@@ -45,11 +68,17 @@ func (p *partition) serveRetention(w *worker) error {
 	}
 	if log.DurableOffset() >= h.end {
 		log.RaiseHold(holdName, h.offset)
+		if h.offset > held {
+			p.service.opts.HoldRaised(p.replica)
+		}
 	} else if h.offset > held {
 		log.RequestFlush()
 	}
 	below := worthCarrying(x, log.LogStartOffset(), wanted)
 	if below == 0 {
+		if p.store.firstNeeded() <= held {
+			p.published.blocked.Store(&blockedHold{log, held, wanted, x.End})
+		}
 		return nil
 	}
 	p.ticked.Store(true)

@@ -3,6 +3,8 @@ package delay
 import (
 	"context"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +19,10 @@ import (
 
 // tickInterval is how often followers update their indexes, and leaders check what retention wants to delete.
 const tickInterval = 250 * time.Millisecond
+
+// restingPerTick is how many partitions a tick visits although nothing has happened in them. That finds what retention wants,
+// and a step of the clock.
+const restingPerTick = 256
 
 // Replicas is implemented by replica.Manager.
 type Replicas interface {
@@ -34,6 +40,8 @@ type Options struct {
 	Slots    *decompress.Slots
 	// IndexBytes is the memory for the offsets of waiting messages, of which each topic gets a share.
 	IndexBytes int64
+	// HoldRaised is called when a leader may delete more of its log. It must not block.
+	HoldRaised func(*replication.Partition)
 	// ChargeRepeats charges n bytes of a topic's recurring messages to a quota, and returns the wait.
 	ChargeRepeats func(topic string, n int) time.Duration
 }
@@ -55,8 +63,12 @@ type Service struct {
 	mu         sync.Mutex
 	partitions map[*replication.Partition]*partition // replaced, never modified
 	dirs       map[*segment.Dir]*dirLimits
+	recent     []*partition // for the next tick
 
-	followed *replica.Followed // the topics that have had the feature; owned by the service's goroutine
+	// Owned by the service's goroutine.
+	followed *replica.Followed // the topics that have had the feature
+	all      []*partition
+	turn     int // in all
 }
 
 // New returns a Service that does nothing until Start.
@@ -89,15 +101,32 @@ func (s *Service) run() {
 		case <-changed:
 			changed = s.refresh()
 		case <-tick:
-			s.repeats.tick()
-			s.measureIndexes()
-			for _, p := range s.current() {
-				p.tick()
-			}
+			s.tick()
 		case <-s.ctx.Done():
 			s.replace(nil)
 			return
 		}
+	}
+}
+
+// tick visits the partitions in which something has happened since the last tick, and some of the others in turn.
+func (s *Service) tick() {
+	s.repeats.tick()
+	s.mu.Lock()
+	recent := s.recent
+	s.recent = nil
+	s.mu.Unlock()
+	if len(recent) > 0 {
+		s.measureIndexes()
+	}
+	nowMs := s.opts.NowMs()
+	for _, p := range recent {
+		p.recent.Store(false)
+		p.tick(nowMs)
+	}
+	for range min(len(s.all), restingPerTick) {
+		s.turn = (s.turn + 1) % len(s.all)
+		s.all[s.turn].tick(nowMs)
 	}
 }
 
@@ -112,6 +141,8 @@ func (s *Service) refresh() <-chan struct{} {
 		}
 	}
 	s.replace(next)
+	s.all = slices.Collect(maps.Values(next))
+	s.measureIndexes()
 	return changed
 }
 

@@ -287,6 +287,14 @@ groups:
           summary: "Queue {{ $labels.queue }} has a job that is more than an hour old."
           runbook_url: OPERATIONS.md#a-job-is-not-done
 
+      - alert: MillraceQueueKeepsFinishedRecords
+        expr: millrace_queue_retaining_partitions > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A queue on {{ $labels.instance }} grows behind a record that is not finished."
+          runbook_url: OPERATIONS.md#a-queue-keeps-finished-records
+
       - alert: MillraceReplicaNotRepaired
         expr: millrace_replication_corrupt_replicas > 0
         for: 10m

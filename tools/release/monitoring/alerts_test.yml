@@ -637,6 +637,20 @@ tests:
               summary: "Queue jobs has a job that is more than an hour old."
               runbook_url: OPERATIONS.md#a-job-is-not-done
 
+  - name: MillraceQueueKeepsFinishedRecords
+    interval: 1m
+    input_series:
+      - series: 'millrace_queue_retaining_partitions{job="millrace", cluster="main", instance="a:9644"}'
+        values: 0 1x60
+    alert_rule_test:
+      - alertname: MillraceQueueKeepsFinishedRecords
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: millrace, cluster: main, instance: "a:9644"}
+            exp_annotations:
+              summary: "A queue on a:9644 grows behind a record that is not finished."
+              runbook_url: OPERATIONS.md#a-queue-keeps-finished-records
+
   - name: MillraceReplicaNotRepaired
     interval: 1m
     input_series:

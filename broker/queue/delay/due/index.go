@@ -215,6 +215,9 @@ func (x *Index) Close() { closeFiles(x.files) }
 
 // View is a copy of the waiting messages at one moment.
 type View struct {
+	// Settled is the offset below which the view has every message that waits or will wait.
+	Settled int64
+
 	waiting offsetSet
 	runs    []run
 }
@@ -222,7 +225,7 @@ type View struct {
 // View returns the current messages.
 func (x *Index) View() (*View, error) {
 	runs, err := x.runs()
-	return &View{x.waiting.clone(), runs}, err
+	return &View{x.FirstUncommitted(), x.waiting.clone(), runs}, err
 }
 
 // Len returns the number of waiting messages.

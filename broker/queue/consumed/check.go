@@ -1,0 +1,284 @@
+package consumed
+
+import (
+	"cmp"
+	"errors"
+	"log/slog"
+	"math"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/coordinator"
+	"millrace/broker/group"
+	"millrace/broker/meta"
+	"millrace/broker/queue/backlog"
+	"millrace/net/wait"
+	"millrace/replication"
+	"millrace/segment"
+)
+
+// retry is the pause after a check that has failed, or a sweep that has not moved its group.
+var retry = wait.Backoff{First: checkInterval / 2, Max: 4 * time.Second}
+
+const (
+	// logFailureAfter is the number of failed checks in succession that is logged. A failover causes fewer.
+	logFailureAfter = 4
+	// expiredLogInterval is the least time between two log lines about the expired records of a partition.
+	expiredLogInterval = time.Minute
+)
+
+// check is one look at a partition, with positions that were requested for it.
+type check struct {
+	*partition
+	image *meta.Image
+	topic *meta.Topic
+
+	unanswered int  // groups
+	incomplete bool // the query for a group has failed
+
+	nowMs int64         // see Options.ExpiryMs
+	again time.Duration // when the next check is due without an event; 0 if none is
+	err   error         // the first failure
+}
+
+func (c *check) logger() *slog.Logger { return c.service.opts.Logger.With("partition", c.String()) }
+
+// repeatAfter has the partition checked again after d at the latest.
+func (c *check) repeatAfter(d time.Duration) {
+	d = max(d, time.Millisecond)
+	c.again = min(cmp.Or(c.again, d), d)
+}
+
+func (c *check) fail(err error) { c.err = cmp.Or(c.err, err) }
+
+func (c *check) run() {
+	if c.incomplete {
+		c.repeatAfter(0)
+		return
+	}
+	t, below := c.term, int64(math.MaxInt64)
+	c.nowMs = c.service.opts.ExpiryMs()
+	for i := range t.settings.groups {
+		below = min(below, c.finishedBelow(i))
+	}
+	if len(t.settings.groups) > 0 { // otherwise an unknown group may want dead letters
+		c.deleteBelow(min(below, c.HighWatermark()))
+	}
+	c.reportHeld()
+	c.measure()
+	c.reportRetained()
+	if c.err == nil {
+		t.failures = 0
+		return
+	}
+	c.repeatAfter(retry.Delay(t.failures))
+	t.failures++
+	if t.failures == logFailureAfter && c.CheckLeaderEpoch(t.epoch) == nil && !errors.Is(c.err, segment.ErrClosed) && c.service.ctx.Err() == nil {
+		c.logger().Warn("failed to free the space of a queue; will retry", "err", c.err)
+	}
+}
+
+// finishedBelow returns the offset below which a reader needs no record. It first moves the reader past the records that it
+// cannot receive.
+func (c *check) finishedBelow(i int) int64 {
+	r, finished := &c.term.readers[i], c.LogStartOffset()
+	if r.verdict == trusted {
+		finished = max(finished, r.offset)
+	}
+	switch {
+	case !c.term.settings.skips:
+		return finished
+	case r.share:
+		if r.verdict != beyondEnd && c.findHead(r, max(finished, r.offset), true) > r.offset {
+			c.sweep(r)
+		}
+		return finished
+	case r.verdict == missing:
+		if c.findHead(r, finished, true) == finished || c.startShareGroup(r, c.term.settings.groups[i].matter()) {
+			return finished
+		}
+	}
+	next := c.findHead(r, finished, false)
+	if r.verdict != missing && r.offset < next && !c.raise(r, next) {
+		return max(finished, r.offset)
+	}
+	c.countExpired(r)
+	return next
+}
+
+// findHead returns the first offset from an offset on whose record the reader may still receive, and schedules a check for
+// the time at which that changes. Records of open transactions are left alone.
+func (c *check) findHead(r *reader, from int64, share bool) int64 {
+	h, end := &r.head, c.LastStableOffset()
+	if share {
+		h = &r.shareHead
+	}
+	h.moveTo(from)
+	if !h.isCurrent(end, c.nowMs) {
+		v := view{rules: c.term.settings.rules}
+		if share {
+			src := backlog.ShareSource(c.image, c.topic, c.Partition, r.group)
+			v = view{src.Rules.WithFilter(src.Filter), src.Isolation == replication.ReadCommitted}
+		}
+		slot := c.service.opts.Slots.ForNode(c.service.ctx)
+		c.fail(c.service.read(c.Log(), func() error { return h.search(c.Partition, v, &slot, end, c.nowMs) }))
+	}
+	switch {
+	case h.next >= end || c.err != nil:
+	case !h.found:
+		c.repeatAfter(0)
+	case h.expiresMs == math.MaxInt64:
+	case c.nowMs == 0:
+		c.repeatAfter(retry.Max)
+	default:
+		c.repeatAfter(time.Duration(min(h.expiresMs-c.nowMs+1, time.Hour.Milliseconds())) * time.Millisecond)
+	}
+	return h.next
+}
+
+// sweep has a share group finish what it cannot receive. The record at its start offset may be locked, or wait for the end
+// of a back-off or for its dead letter, so the sweep is repeated until the group moves.
+func (c *check) sweep(r *reader) {
+	if c.nowMs > 0 {
+		c.fail(c.service.opts.Shares.Sweep(c.service.ctx, r.group, c.Partition, c.nowMs))
+	}
+	c.repeatAfter(retry.Delay(r.sweeps))
+	r.sweeps++
+}
+
+// startShareGroup gives a share group its first position, and sweeps it. It reports false if the group has another type,
+// or does not exist and create is false.
+func (c *check) startShareGroup(r *reader, create bool) bool {
+	if c.image.Topic(meta.ConsumerOffsets) == nil {
+		if !create {
+			return false
+		}
+		c.service.opts.CreateOffsetsTopic()
+	}
+	resp, err := c.call(r.group, group.NewStartRequest(r.group, c.Topic, create))
+	if err == nil {
+		err = kerr.ErrorForCode(resp.(*kmsg.AlterShareGroupOffsetsResponse).ErrorCode)
+	}
+	switch err {
+	case nil:
+		c.sweep(r)
+	case kerr.GroupIDNotFound:
+		return false
+	default:
+		c.fail(err)
+	}
+	return true
+}
+
+// raise moves a committed offset forward, and reports whether it has. Some clients compare their offset with the log start
+// offset when they get a partition, and go to the end of the log if it is lower. A group that is moving is left to pass the
+// records by itself.
+func (c *check) raise(r *reader, offset int64) bool {
+	if !c.mayDelete() || r.offset >= c.LogStartOffset() && time.Since(r.movedAt) < checkInterval/2 {
+		c.repeatAfter(0)
+		return false
+	}
+	resp, err := c.call(r.group, group.NewRaiseRequest(r.group, c.TopicID, c.Index, offset, c.Log().EpochForOffset(offset-1)))
+	if err == nil {
+		err = errMalformed
+		if topics := resp.(*kmsg.OffsetCommitResponse).Topics; len(topics) == 1 && len(topics[0].Partitions) == 1 {
+			err = kerr.ErrorForCode(topics[0].Partitions[0].ErrorCode)
+		}
+	}
+	if err == kerr.UnstableOffsetCommit {
+		c.repeatAfter(retry.Max) // the commit that is in the way may be aborted
+	} else {
+		c.fail(err)
+	}
+	return err == nil
+}
+
+// call sends a request to a group's coordinator, and waits for the response.
+func (c *check) call(name string, req kmsg.Request) (kmsg.Response, error) {
+	node := coordinatorOf(c.service.opts.Image(), name)
+	if node < 0 {
+		return nil, kerr.CoordinatorNotAvailable
+	}
+	return await(c, func(done func(kmsg.Response, error)) { c.service.opts.Caller.Call(node, req, done) })
+}
+
+// await calls start, and waits until that has called done or the service is closed.
+func await[T any](c *check, start func(done func(T, error))) (value T, err error) {
+	type result struct {
+		value T
+		err   error
+	}
+	results := make(chan result, 1)
+	start(func(value T, err error) { results <- result{value, err} })
+	select {
+	case r := <-results:
+		return r.value, r.err
+	case <-c.service.ctx.Done():
+		return value, c.service.ctx.Err()
+	}
+}
+
+func (c *check) countExpired(r *reader) {
+	n := r.head.expired
+	if n == 0 {
+		return
+	}
+	r.head.expired = 0
+	c.service.stats.expiredRecords.Add(n)
+	if time.Since(c.term.expiredLoggedAt) >= expiredLogInterval {
+		c.term.expiredLoggedAt = time.Now()
+		c.logger().Info("passed over expired records", "group", coordinator.TruncateForLog(r.group), "records", n, "below", r.head.next)
+	}
+}
+
+// mayDelete reports whether the settings of the check are known to be current.
+func (c *check) mayDelete() bool {
+	im := c.service.opts.Image()
+	t := im.TopicByID(c.TopicID)
+	return c.service.opts.MayDelete() && t != nil && (im == c.image || settingsOf(im, t).equal(c.term.settings)) && c.CheckLeaderEpoch(c.term.epoch) == nil
+}
+
+// deleteBelow advances the log start offset. The deletions of one log dir share writes of its checkpoint file.
+func (c *check) deleteBelow(offset int64) {
+	start, wanted := c.LogStartOffset(), offset
+	if offset = c.Log().LimitToHolds(wanted); offset < wanted { // a group passes over the delayed messages that still wait
+		c.service.opts.Delay.ServeRetention(c.Partition)
+	}
+	if offset <= start {
+		return
+	}
+	if c.Log().Dir().Stalled() || !c.mayDelete() {
+		c.repeatAfter(0)
+		return
+	}
+	err := c.AdvanceLogStart(offset, c.term.epoch)
+	if err == nil {
+		c.service.stats.deletedRecords.Add(offset - start)
+	}
+	c.fail(err)
+}
+
+// reportHeld logs why a group keeps records, once for each verdict.
+func (c *check) reportHeld() {
+	held, empty := false, c.isEmpty()
+	for i := range c.term.settings.groups {
+		r := &c.term.readers[i]
+		held = held || r.verdict != trusted && !empty
+		if r.verdict == r.logged || empty && r.verdict == missing {
+			continue
+		}
+		r.logged = r.verdict
+		name := coordinator.TruncateForLog(r.group)
+		switch {
+		case r.verdict == missing:
+			c.logger().Info("keeping records, because a group in retention.consumed.groups has no position", "group", name)
+		case r.verdict == beyondEnd:
+			c.logger().Warn("keeping records, because the position of a group is beyond the log end", "group", name, "position", r.offset, "end_offset", c.LogEndOffset())
+		case r.verdict == unproven && r.offset > c.LogStartOffset():
+			c.logger().Info("keeping records until a group confirms its position from before the leader change", "group", name, "position", r.offset)
+		}
+	}
+	c.held.Store(held)
+}
