@@ -31,16 +31,20 @@ func newOrderedQueue(t testing.TB, end int64, key func(int64) Key) *orderedQueue
 func (q *orderedQueue) fetch(owner Owner, n int64) []Delivery {
 	req, r := Request{Owner: owner, MaxRecords: n, Exact: true}, q.Begin(q.end)
 	for offset, ok := r.Next(); ok && !req.Done(); offset, ok = r.Next() {
-		last := min(offset+recordsPerRead, q.end) - 1
-		q.in = Range{offset, last, append(q.in.Records[:0], Records{offset, last, 0, q.kind}), q.in.Keys[:0]}
-		for o := offset; o <= last; o++ {
-			q.in.Keys = append(q.in.Keys, q.key(o))
-		}
-		q.read += last - offset + 1
-		r.Offer(&req, q.in, time.Unix(0, 0))
+		r.Offer(&req, q.readAt(offset), time.Unix(0, 0))
 	}
 	r.End()
 	return r.Deliveries
+}
+
+func (q *orderedQueue) readAt(offset int64) Range {
+	last := min(offset+recordsPerRead, q.end) - 1
+	q.in = Range{offset, last, append(q.in.Records[:0], Records{offset, last, 0, q.kind}), q.in.Keys[:0]}
+	for o := offset; o <= last; o++ {
+		q.in.Keys = append(q.in.Keys, q.key(o))
+	}
+	q.read += last - offset + 1
+	return q.in
 }
 
 // accept accepts the deliveries and stores that. It returns the number of records.
@@ -140,6 +144,19 @@ func TestBlockedRecordsExpireTogether(t *testing.T) {
 				t.Fatalf("%s: the start offset is %d after %d writes", name, q.Start(), writes)
 			}
 		}
+	}
+}
+
+func TestSweepGetsPastARestoredRecordWhoseKeyIsUnknown(t *testing.T) {
+	q := newOrderedQueue(t, 1000, stuckEvery(2))
+	q.Set, q.kind = RestoreSet([]Update{{Ranges: []Stored{{State: Archiving}}}}), PastTTL
+	q.Configure(Limits{MaxUnfinished: 2000, Ordered: true}, false)
+	r := q.Begin(q.end)
+	for offset, ok := r.NextToSweep(0); ok; offset, ok = r.NextToSweep(q.in.Last + 1) {
+		r.Sweep(q.readAt(offset), time.Unix(0, 0))
+	}
+	if r.Expired != q.end-1 {
+		t.Errorf("%d records have expired", r.Expired)
 	}
 }
 

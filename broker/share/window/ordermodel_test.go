@@ -49,7 +49,7 @@ func TestOrderedSetNeverOvertakesARecordThatCouldComeAgain(t *testing.T) {
 			m.stored[level].offsets = map[int64]Stored{}
 		}
 		m.configure()
-		events := []func(){m.produce, m.fetch, m.fetch, m.fetch, m.acknowledge, m.acknowledge, m.passTime, m.store, m.store, m.archive, m.rare}
+		events := []func(){m.produce, m.fetch, m.fetch, m.fetch, m.acknowledge, m.acknowledge, m.passTime, m.store, m.store, m.archive, m.sweep, m.rare}
 		for step := range 250 {
 			events[m.rng.IntN(len(events))]()
 			if m.check(); t.Failed() {
@@ -138,6 +138,17 @@ func (m *orderModel) fetch() {
 	if req.Records == 0 && !req.Withheld && m.limits.Ordered {
 		m.checkNothingIsFree()
 	}
+}
+
+func (m *orderModel) sweep() {
+	m.s.SkipBelow(m.logStart)
+	r := m.s.Begin(int64(len(m.log)))
+	for offset, ok := r.NextToSweep(0); ok; {
+		in := m.read(offset)
+		r.Sweep(in, m.now)
+		offset, ok = r.NextToSweep(in.Last + 1)
+	}
+	r.End()
 }
 
 func (m *orderModel) delivered(offset int64, count int16, owner Owner) {
@@ -255,6 +266,9 @@ func (m *orderModel) rare() {
 		m.toggle()
 	case 3:
 		m.logStart = min(max(m.logStart, m.s.Start())+m.rng.Int64N(8), int64(len(m.log)))
+		if m.rng.IntN(2) == 0 {
+			m.s.Purge(m.logStart)
+		}
 	case 4:
 		m.s.ReleaseAll(1, m.now)
 	default: // the filter changes, TTLs pass, or compaction removes records
