@@ -7,6 +7,7 @@ import (
 	"io"
 	"strconv"
 	"strings"
+	"sync/atomic"
 )
 
 // job is the value of a record: its key's number, and its position among the jobs of that key, from 1.
@@ -28,6 +29,9 @@ type journal struct {
 	received, accepted map[int]int
 	// late has a job that the worker has received after a later one, until the broker answers its acknowledgement.
 	late map[string]job
+
+	// acceptedJobs counts the different jobs that workers have decided to accept. Any goroutine may read it.
+	acceptedJobs atomic.Int64
 
 	byClient             map[string]int64 // confirmed polls
 	deliveries, lateJobs int
@@ -72,6 +76,7 @@ func (j *journal) check(fields []string) error {
 			return err
 		}
 		if event == "accepting" {
+			j.acceptedJobs.Add(int64(max(number-j.accepted[key], 0)))
 			j.accepted[key] = max(j.accepted[key], number)
 		} else if err := j.receive(worker, job{key, number}); err != nil {
 			return err
@@ -100,12 +105,4 @@ func (j *journal) receive(worker string, got job) error {
 		j.received[got.key] = got.number
 	}
 	return nil
-}
-
-// acceptedJobs returns the number of different jobs that workers have decided to accept.
-func (j *journal) acceptedJobs() (n int64) {
-	for _, number := range j.accepted {
-		n += int64(number)
-	}
-	return n
 }

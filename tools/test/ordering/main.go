@@ -95,7 +95,10 @@ func (t *trial) createQueue(ctx context.Context) error {
 }
 
 func (t *trial) work(ctx context.Context) error {
-	p, err := startProducer(ctx, t.cluster.Bootstrap(), t.Seed)
+	if err := t.awaitMembers(ctx); err != nil {
+		return err
+	}
+	p, err := startProducer(ctx, t.cluster.Bootstrap(), t.Seed, t.journal.acceptedJobs.Load)
 	if err != nil {
 		return err
 	}
@@ -110,7 +113,7 @@ func (t *trial) work(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("kill %d, of the %s: %w", i+1, role.name, err)
 		}
-		fmt.Printf("kill %d: node %d, the %s; %d jobs accepted\n", i+1, n.ID, role.name, t.journal.acceptedJobs())
+		fmt.Printf("kill %d: node %d, the %s; %d jobs accepted\n", i+1, n.ID, role.name, t.journal.acceptedJobs.Load())
 	}
 	sent, err := p.finish(ctx)
 	if err != nil {
@@ -170,7 +173,7 @@ func (t *trial) awaitDrained(ctx context.Context, sent int64) error {
 		if t.journal.follow() != nil {
 			return nil
 		}
-		if accepted := t.journal.acceptedJobs(); accepted != sent || len(t.journal.late) > 0 {
+		if accepted := t.journal.acceptedJobs.Load(); accepted != sent || len(t.journal.late) > 0 {
 			return fmt.Errorf("%d of %d jobs are accepted, and %d workers hold a late duplicate", accepted, sent, len(t.journal.late))
 		}
 		return rig.WithAdmin(t.cluster.Bootstrap(), func(adm *kadm.Client) error {

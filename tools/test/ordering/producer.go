@@ -17,10 +17,10 @@ const (
 	burstInterval = 20 * time.Millisecond
 	// A burst draws its jobs from so few keys that most jobs have to wait for another.
 	burstJobs, burstKeys = 40, 10
-	maxJobs              = 2_000_000
+	maxJobs, maxBacklog  = 2_000_000, 5000
 )
 
-// producer sends jobs at a steady rate. It is idempotent, so the log has each once and in order.
+// producer sends jobs at a steady rate, unless the workers are far behind. It is idempotent, so the log has each once and in order.
 type producer struct {
 	client   *kgo.Client
 	stop     context.CancelFunc
@@ -29,7 +29,7 @@ type producer struct {
 	findings rig.Findings
 }
 
-func startProducer(ctx context.Context, bootstrap string, seed uint64) (*producer, error) {
+func startProducer(ctx context.Context, bootstrap string, seed uint64, accepted func() int64) (*producer, error) {
 	client, err := kgo.NewClient(append(rig.ClientOptions(bootstrap), kgo.DefaultProduceTopic(topic), kgo.MaxBufferedRecords(maxJobs))...)
 	if err != nil {
 		return nil, err
@@ -41,7 +41,7 @@ func startProducer(ctx context.Context, bootstrap string, seed uint64) (*produce
 		rng, numbers := rand.New(rand.NewPCG(seed, 0)), make([]int, keys)
 		for p.sent+burstJobs <= maxJobs && running.Err() == nil {
 			first := rng.IntN(keys)
-			for range burstJobs {
+			for range min(burstJobs, maxBacklog+accepted()-p.sent) {
 				key := (first + rng.IntN(burstKeys)) % keys
 				numbers[key]++
 				p.send(ctx, job{key, numbers[key]})

@@ -1,8 +1,14 @@
 package ordering
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"path/filepath"
 	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"millrace/tools/test/rig"
 )
@@ -19,7 +25,7 @@ func (t *trial) startWorkers(dir, journal string) error {
 	programs := [][]string{
 		{
 			"java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dlog4j2.configurationFile=bench/peers/kafka/log4j2-tools.properties",
-			"-cp", filepath.Join(cache, "kafka-lib", "*"), "tools/test/ordering/Workers.java",
+			"-cp", filepath.Join(cache, "java") + ":" + filepath.Join(cache, "kafka-lib", "*"), "OrderedWorkers",
 		},
 		{filepath.Join(cache, "python/bin/python"), "tools/test/ordering/workers.py"},
 	}
@@ -32,4 +38,17 @@ func (t *trial) startWorkers(dir, journal string) error {
 		t.workers = append(t.workers, p)
 	}
 	return nil
+}
+
+// awaitMembers waits until all workers have joined. A JVM starts slowly if it competes with jobs for the processors.
+func (t *trial) awaitMembers(ctx context.Context) error {
+	return rig.WithAdmin(t.cluster.Bootstrap(), func(adm *kadm.Client) error {
+		return rig.Eventually(ctx, t, func(ctx context.Context) error {
+			groups, err := adm.DescribeShareGroups(ctx, group)
+			if n := len(groups[group].Members); err == nil && n < len(clients)*workersPerClient {
+				err = fmt.Errorf("only %d workers have joined", n)
+			}
+			return errors.Join(err, rig.Sleep(ctx, 200*time.Millisecond))
+		})
+	})
 }

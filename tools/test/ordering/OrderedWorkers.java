@@ -11,7 +11,7 @@ import org.apache.kafka.clients.consumer.KafkaShareConsumer;
 import org.apache.kafka.common.serialization.StringDeserializer;
 
 /** Runs share consumers until it is killed. The arguments are BROKERS TOPIC GROUP WORKERS JOURNAL; see journal.go. */
-public final class Workers {
+public final class OrderedWorkers {
     public static void main(String[] args) {
         for (int i = 0; i < Integer.parseInt(args[3]); i++) {
             String name = "java " + i;
