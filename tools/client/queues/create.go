@@ -189,7 +189,8 @@ func (p *parts) checkSettings(s Settings) error {
 	}
 	switch {
 	case !p.isQueue():
-		if keep("partitions", "replicas"); len(differences) > 0 {
+		keep("partitions", "replicas")
+		if len(differences) > 0 {
 			return invalidSetting(differences[0].Setting, "topic %s has %s; leave this out, and change it afterwards", p.name, differences[0].Old)
 		}
 	case p.isUnfinished():

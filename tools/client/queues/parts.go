@@ -171,7 +171,8 @@ func readParts(ctx context.Context, client *kgo.Client, name string) (*parts, er
 	if found, refused, err = readConfigs(ctx, client, ofTopic(p.letterTopic)); err != nil {
 		return nil, err
 	}
-	if p.letters = found[0]; !errors.Is(refused[0], kerr.UnknownTopicOrPartition) && !errors.Is(refused[0], kerr.InvalidTopicException) {
+	p.letters = found[0]
+	if !errors.Is(refused[0], kerr.UnknownTopicOrPartition) && !errors.Is(refused[0], kerr.InvalidTopicException) {
 		p.lettersRefused = asDenial(refused[0], "describe,describe-configs", "topic", p.letterTopic)
 	}
 	return p, nil

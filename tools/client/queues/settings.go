@@ -210,7 +210,7 @@ const (
 	backoffConfig     = "share.retry.backoff.ms"
 	maxBackoffConfig  = "share.retry.backoff.max.ms"
 	lockConfig        = "share.record.lock.duration.ms"
-	orderedConfig     = "share.ordered"
+	orderedConfig     = config.ShareOrdered
 	isolationConfig   = "share.isolation.level"
 	expiredConfig     = "errors.deadletterqueue.expired.enable"
 	letterTopicConfig = "errors.deadletterqueue.topic.name"

@@ -1,0 +1,127 @@
+package queues
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/broker/config"
+	"millrace/tools/client/display"
+)
+
+// AlterOptions are the options of Alter.
+type AlterOptions struct {
+	// Repair also restores the parts and the configs that every queue has, and removes retention limits.
+	Repair bool
+	DryRun bool
+}
+
+// Alteration says what Alter has done.
+type Alteration struct {
+	Queue   string       `json:"queue"`
+	Changes []Difference `json:"changes"`
+	Applied bool         `json:"applied"`
+}
+
+// Alter gives a queue the settings that change makes of its present ones, and writes only those that differ. All settings but
+// the partitions change in one step. With a *Refusal or a *Denial, it has changed nothing.
+func Alter(ctx context.Context, client *kgo.Client, name string, change func(*Settings) error, o AlterOptions) (Alteration, error) {
+	found, err := readQueue(ctx, client, name)
+	if err != nil {
+		return Alteration{}, err
+	}
+	old := found.settings()
+	next := old
+	if err := change(&next); err != nil {
+		return Alteration{}, err
+	}
+	next.Filter, next.MaxJobBytes = strings.TrimSpace(next.Filter), cmp.Or(next.MaxJobBytes, leastJobBytes)
+	next.Partitions, next.Replicas = cmp.Or(next.Partitions, old.Partitions), cmp.Or(next.Replicas, old.Replicas)
+	if err := found.checkChange(ctx, client, old, next); err != nil {
+		return Alteration{}, err
+	}
+	p, err := planAlteration(found, old, next, o.Repair)
+	if err == nil {
+		err = p.validate(ctx, client)
+	}
+	if err == nil && !o.DryRun {
+		err = p.apply(ctx, client)
+	}
+	if err == nil && !o.DryRun && (p.growTo > 0 || o.Repair) {
+		err = EnsureGroup(ctx, client, name, name)
+	}
+	result := Alteration{name, old.differences(next), err == nil && !o.DryRun}
+	if next.LockMs == 0 && found.group[lockConfig].own {
+		result.Changes = append(result.Changes, Difference{"lock", FieldNamed("lock").Text(old), "the cluster's default"})
+	}
+	return result, err
+}
+
+// FieldNamed returns the one of Fields that has a name. There must be one.
+func FieldNamed(name string) Field {
+	return Fields[slices.IndexFunc(Fields, func(f Field) bool { return f.Name == name })]
+}
+
+func (p *parts) checkChange(ctx context.Context, client *kgo.Client, old, next Settings) error {
+	checked := next
+	if next.MaxJobBytes == old.MaxJobBytes { // a queue that was made by hand may have any limit
+		checked.MaxJobBytes = 0
+	}
+	switch err := checked.check(); {
+	case err != nil:
+		return err
+	case next.Replicas != old.Replicas:
+		return invalidSetting("replicas", "changing them copies data").
+			advise("for this topic and for "+p.letterTopic+", use", "topic alter "+p.name+" --replicas "+FieldNamed("replicas").Text(next))
+	case next.Partitions < old.Partitions:
+		return invalidSetting("partitions", "the queue has %d, and partitions cannot be removed", old.Partitions)
+	case next.Partitions == old.Partitions || !next.Ordered:
+		return nil
+	}
+	f, err := readFigures(ctx, client, p.name)
+	if err != nil {
+		return err
+	}
+	if f.Unfinished() != 0 {
+		return invalidSetting("partitions", "the queue is ordered and has %s, which later jobs with the same key could overtake in a new partition; "+
+			"stop the producers, and let the workers finish first", display.Plural(int64(f.Unfinished()), "job"))
+	}
+	return nil
+}
+
+func planAlteration(found *parts, old, next Settings, repair bool) (*plan, error) {
+	p := &plan{parts: found}
+	if next.Partitions > old.Partitions {
+		p.growTo = next.Partitions
+	}
+	p.groupChanges = found.group.changesTo(changed(old.groupConfigs(), next.groupConfigs()))
+	if next.MaxJobBytes == old.MaxJobBytes && repair {
+		next.MaxJobBytes = found.jobBytes()
+	}
+	if repair {
+		return p, p.restore(next, true)
+	}
+	features := found.topic.list(config.FeaturesConfig)
+	before, after := old.topicConfigs(features), next.topicConfigs(features)
+	if next.TTLMs != old.TTLMs { // a queue that was made by hand may lack the feature
+		delete(before, config.FeaturesConfig)
+	}
+	p.topicChanges = found.topic.changesTo(changed(before, after))
+	if next.MaxJobBytes > old.MaxJobBytes && found.letters != nil {
+		p.letterChanges = found.letters.changesTo(found.letterSize(next.MaxJobBytes))
+	}
+	if next.MaxJobBytes > old.MaxJobBytes {
+		return p, found.lettersRefused
+	}
+	return p, nil
+}
+
+// changed returns the configs whose values differ. Writing only those keeps a concurrent change of another setting.
+func changed(before, after wanted) wanted {
+	maps.DeleteFunc(after, func(name, value string) bool { return before[name] == value })
+	return after
+}

@@ -1,0 +1,235 @@
+package queues
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/tools/client/admin"
+	"millrace/tools/client/display"
+	"millrace/tools/client/records"
+)
+
+// Deletion lists the parts of a queue that Delete removes.
+type Deletion struct {
+	Queue  string   `json:"queue"`
+	Topics []string `json:"topics"`
+	Groups []string `json:"groups"`
+	// Jobs and DeadLetters are what is lost.
+	Jobs        display.Optional `json:"jobs"`
+	DeadLetters display.Optional `json:"dead_letters"`
+	// Kept explains each part that stays.
+	Kept    []string `json:"kept"`
+	Applied bool     `json:"applied"`
+
+	*parts
+	hasGroup, dropsLetters bool
+	groupChanges           []admin.ConfigChange
+}
+
+// Delete removes a queue's topic, its share group with its configs, and its dead-letter topic with the group that has sent
+// letters back. A part that has another use stays. Delete may be repeated after any error, and then removes what is left.
+//
+// confirm, if not nil, sees what will be lost. Its error ends the call before anything is changed.
+func Delete(ctx context.Context, client *kgo.Client, name string, confirm func(Deletion) error) (Deletion, error) {
+	d, err := PlanDeletion(ctx, client, name)
+	if err == nil && confirm != nil {
+		err = confirm(d)
+	}
+	if err != nil {
+		return d, err
+	}
+	err = runSteps(ctx, d.steps(client))
+	d.Applied = err == nil
+	return d, err
+}
+
+// steps begins with the topic, so that no job is ever delivered without its dead-letter topic. The configs go last, because they
+// name that topic for a repeated call.
+func (d Deletion) steps(client *kgo.Client) []planStep {
+	r := deletionRun{d, client, admin.New(client, retryFor)}
+	return []planStep{r.deleteJobs, r.deleteGroup, r.deleteLetters, r.deleteGroupConfigs}
+}
+
+// PlanDeletion returns what Delete would do, or the reason why it would refuse.
+func PlanDeletion(ctx context.Context, client *kgo.Client, name string) (d Deletion, err error) {
+	d = Deletion{Queue: name, Topics: []string{}, Groups: []string{}, Kept: []string{}}
+	if d.parts, err = readParts(ctx, client, name); err != nil {
+		return d, err
+	}
+	if d.topic != nil && !d.isQueue() {
+		return d, refuse(QueueNotFound, "topic %s is not a queue", name).advise("delete it with", "topic delete "+name)
+	}
+	if d.lettersRefused != nil {
+		return d, d.lettersRefused
+	}
+	if d.topic != nil {
+		d.Topics = append(d.Topics, name)
+	}
+	usesLetters, err := d.planGroup(ctx, client)
+	if err != nil {
+		return d, err
+	}
+	d.planLetters(ctx, client, usesLetters)
+	if len(d.Topics)+len(d.Groups) == 0 {
+		return d, refuse(QueueNotFound, "there is no queue %s", name).advise("list the queues with", "queue list")
+	}
+	ctx, cancel := context.WithTimeout(ctx, countTimeout)
+	defer cancel()
+	if d.topic != nil {
+		f, _ := readFigures(ctx, client, name) // a queue without a leader can be deleted too
+		d.Jobs = f.Unfinished()
+	}
+	if d.dropsLetters {
+		d.DeadLetters = countLetters(ctx, client, d.letterTopic)
+	}
+	return d, nil
+}
+
+// planGroup reports whether the group stays, and with it its use of the dead-letter topic.
+func (d *Deletion) planGroup(ctx context.Context, client *kgo.Client) (stays bool, err error) {
+	g, err := findGroup(ctx, client, d.name)
+	switch others := otherTopics(g); {
+	case err != nil:
+		return false, err
+	case g != nil && g.Type != admin.ShareGroup:
+		d.Kept = append(d.Kept, fmt.Sprintf("Group %s stays, because it is a %s group.", d.name, g.Type))
+		return d.group[letterTopicConfig].own, nil
+	case len(others) > 0:
+		d.Kept = append(d.Kept, fmt.Sprintf("Group %s stays with its configs, because it also reads topic %s.", d.name, others[0]))
+		return true, nil
+	case g != nil && len(g.Members) > 0:
+		return false, refuse(QueueConflict, "queue %s has %s", d.name, display.Plural(len(g.Members), "worker")).
+			advise("stop them first, and wait for the session timeout of any that was killed; see", "group describe "+d.name)
+	}
+	unset := wanted{}
+	for name := range d.group {
+		unset[name] = ""
+	}
+	if d.hasGroup, d.groupChanges = g != nil, d.group.changesTo(unset); d.hasGroup || len(d.groupChanges) > 0 {
+		d.Groups = append(d.Groups, d.name)
+	}
+	check := planRun{&plan{parts: d.parts}, admin.New(client, retryFor), true}
+	return false, d.groupDenial(check.alter(ctx, groupAlteration(d.name, d.groupChanges)))
+}
+
+func (d *Deletion) planLetters(ctx context.Context, client *kgo.Client, usedByOwnGroup bool) {
+	if !d.letters.isTrue(deadLettersConfig) {
+		return
+	}
+	user, err := otherUser(ctx, client, d.letterTopic, d.name)
+	if usedByOwnGroup {
+		user = d.name
+	}
+	switch {
+	case user != "":
+		d.Kept = append(d.Kept, fmt.Sprintf("Topic %s stays, because group %s uses it for its dead letters.", d.letterTopic, user))
+	case err != nil:
+		d.Kept = append(d.Kept, fmt.Sprintf("Topic %s stays, because another group may use it: %v. Delete it with `millrace topic delete %[1]s`.", d.letterTopic, err))
+	default:
+		d.dropsLetters = true
+		d.Topics, d.Groups = append(d.Topics, d.letterTopic), append(d.Groups, RedriveGroup(d.letterTopic))
+	}
+}
+
+// otherUser returns a group other than except that has a topic as its dead-letter topic, or "" if there is none.
+func otherUser(ctx context.Context, client *kgo.Client, topic, except string) (string, error) {
+	req := &kmsg.ListConfigResourcesRequest{ResourceTypes: []int8{int8(kmsg.ConfigResourceTypeGroupConfig)}}
+	resp, err := client.SeedBrokers()[0].RetriableRequest(ctx, req)
+	if err != nil {
+		return "", err
+	}
+	listed := resp.(*kmsg.ListConfigResourcesResponse)
+	if err := kerr.ErrorForCode(listed.ErrorCode); errors.Is(err, kerr.ClusterAuthorizationFailed) {
+		return "", &Denial{"describe-configs", "cluster", "", err}
+	} else if err != nil {
+		return "", err
+	}
+	var groups []configResource
+	for _, r := range listed.ConfigResources {
+		if r.Name != except {
+			groups = append(groups, ofGroup(r.Name, letterTopicConfig))
+		}
+	}
+	configs, refused, err := readConfigs(ctx, client, groups...)
+	for i, c := range configs {
+		if c.text(letterTopicConfig) == topic {
+			return groups[i].ResourceName, nil
+		}
+		if refused[i] != nil {
+			err = errors.New("the configs of some groups could not be read")
+		}
+	}
+	return "", err
+}
+
+// deletionRun sends the requests of a Deletion. A part that is already gone is no error.
+type deletionRun struct {
+	Deletion
+	client *kgo.Client
+	manage *admin.Client
+}
+
+func (r deletionRun) deleteJobs(ctx context.Context) error {
+	if r.topic == nil {
+		return nil
+	}
+	return r.removeTopic(ctx, r.name)
+}
+
+func (r deletionRun) deleteGroup(ctx context.Context) error {
+	if !r.hasGroup {
+		return nil
+	}
+	return r.removeGroup(ctx, r.name)
+}
+
+func (r deletionRun) deleteGroupConfigs(ctx context.Context) error {
+	return r.groupDenial(planRun{manage: r.manage}.alter(ctx, groupAlteration(r.name, r.groupChanges)))
+}
+
+func (r deletionRun) deleteLetters(ctx context.Context) error {
+	if !r.dropsLetters {
+		return nil
+	}
+	// A repeated call finds the group only through the topic.
+	if err := r.removeGroup(ctx, RedriveGroup(r.letterTopic)); err != nil {
+		return err
+	}
+	return r.removeTopic(ctx, r.letterTopic)
+}
+
+func (r deletionRun) removeTopic(ctx context.Context, topic string) error {
+	err := r.manage.Retry(ctx, func() error {
+		if err := r.manage.DeleteTopics(ctx, topic); !errors.Is(err, kerr.UnknownTopicOrPartition) {
+			return err
+		}
+		return nil
+	})
+	return asDenial(err, "delete", "topic", topic)
+}
+
+// removeGroup waits briefly for a group to become empty, because EnsureGroup is a member for a moment.
+func (r deletionRun) removeGroup(ctx context.Context, group string) error {
+	for deadline := time.Now().Add(leaveTimeout); ; {
+		err := r.manage.Retry(ctx, func() error {
+			responses, err := kadm.NewClient(r.client).DeleteGroups(ctx, group)
+			return cmp.Or(err, responses[group].Err)
+		})
+		switch {
+		case err == nil || errors.Is(err, kerr.GroupIDNotFound):
+			return nil
+		case !errors.Is(err, kerr.NonEmptyGroup):
+			return asDenial(fmt.Errorf("delete group %s: %w", group, err), "delete", "group", group)
+		case time.Now().After(deadline) || records.Pause(ctx) != nil:
+			return refuse(QueueConflict, "the jobs are deleted, but group %s has got members", group).advise("stop them, and repeat", "queue delete "+r.name)
+		}
+	}
+}

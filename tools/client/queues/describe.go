@@ -1,0 +1,135 @@
+package queues
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/broker/config"
+	"millrace/tools/client/admin"
+	"millrace/tools/client/display"
+)
+
+// Queue is the description of a queue.
+type Queue struct {
+	Summary
+	Settings        Settings `json:"settings"`
+	DeadLetterTopic string   `json:"dead_letter_topic"` // empty if the group has none
+	// Workers are the members of the share group. Workers that use receipts are not members.
+	Workers  []admin.GroupMember `json:"workers"`
+	Warnings []Warning           `json:"warnings"`
+}
+
+// Warning is something that is broken or incomplete.
+type Warning struct {
+	Problem string `json:"problem"`
+	Command string `json:"command"` // that corrects it, or shows more
+}
+
+func (q *Queue) warn(command, format string, args ...any) {
+	q.Warnings = append(q.Warnings, Warning{fmt.Sprintf(format, args...), "millrace " + command})
+}
+
+// Describe returns a queue. It fails only if the configs cannot be read. Any other failure is among the warnings.
+func Describe(ctx context.Context, client *kgo.Client, name string) (Queue, error) {
+	p, err := readQueue(ctx, client, name)
+	if err != nil {
+		return Queue{}, err
+	}
+	q := Queue{
+		Summary: Summary{Name: name}, Settings: p.settings(), DeadLetterTopic: p.group.text(letterTopicConfig),
+		Workers: []admin.GroupMember{}, Warnings: []Warning{},
+	}
+	q.checkConfigs(p)
+	q.checkLetters(p)
+	ctx, cancel := context.WithTimeout(ctx, countTimeout)
+	defer cancel()
+	var counting sync.WaitGroup
+	counting.Go(func() { q.Figures, err = readFigures(ctx, client, name) })
+	counting.Go(func() { q.Dead = countLetters(ctx, client, q.DeadLetterTopic) })
+	q.checkGroups(ctx, client, p)
+	counting.Wait()
+	if err != nil {
+		q.warn("cluster status", "The jobs could not be counted: %v.", admin.Concise(err))
+	}
+	return q, nil
+}
+
+func (p *parts) repairCommand() string { return "queue alter " + p.name + " --repair" }
+
+func (q *Queue) checkConfigs(p *parts) {
+	if p.isUnfinished() {
+		q.warn("queue create "+p.name, "The queue has no settings for retries, because its creation was interrupted or it was made by hand. "+
+			"This command completes it, with the flags that it should have.")
+	}
+	if p.group.text(isolationConfig) != "read_committed" {
+		q.warn(p.repairCommand(), "Workers get the jobs of aborted transactions.")
+	}
+	for _, feature := range []string{"delay", "ttl"} {
+		if !slices.Contains(p.topic.list(config.FeaturesConfig), feature) {
+			q.warn(p.repairCommand(), "The topic lacks the feature %s, so it ignores the headers for that.", feature)
+		}
+	}
+	for _, limit := range retentionConfigs {
+		if p.topic.hasLimit(limit) {
+			q.warn(p.repairCommand(), "The topic's %s deletes jobs that are not finished.", limit)
+		}
+	}
+}
+
+func (c storedConfigs) hasLimit(name string) bool { return c.text(name) != "-1" }
+
+func (q *Queue) checkLetters(p *parts) {
+	warn := func(format string, args ...any) { q.warn(p.repairCommand(), format, args...) }
+	if q.DeadLetterTopic == "" {
+		warn("The queue has no dead-letter topic, so a job that fails %d times is deleted.", q.Settings.Attempts)
+		return
+	}
+	if !p.group.isTrue(copyRecordConfig) || !p.group.isTrue(copyHeadersConfig) {
+		warn("Dead letters lack the content or the headers of their jobs.")
+	}
+	switch {
+	case p.lettersRefused != nil: // a worker need not have rights on it
+	case p.letters == nil:
+		warn("The dead-letter topic %s does not exist, so failed jobs hold up the queue.", p.letterTopic)
+	case !p.letters.isTrue(deadLettersConfig):
+		warn("Topic %s does not take dead letters, so failed jobs hold up the queue.", p.letterTopic)
+	case slices.ContainsFunc(retentionConfigs, p.letters.hasLimit):
+		warn("The retention of topic %s deletes dead letters that were not sent back.", p.letterTopic)
+	case len(p.letterSize(0)) > 0:
+		warn("Topic %s is too small for the dead letters of the largest jobs.", p.letterTopic)
+	}
+}
+
+// checkGroups sets the workers, and warns of the groups that keep finished jobs from being deleted.
+func (q *Queue) checkGroups(ctx context.Context, client *kgo.Client, p *parts) {
+	listed := p.topic.list(consumedConfig)
+	groups, err := admin.DescribeGroups(ctx, client, listed...)
+	own := groups[p.name]
+	if err == nil && own != nil {
+		err = own.Err
+	}
+	switch {
+	case err != nil:
+		q.warn("group describe "+p.name, "The workers could not be listed: %v.", admin.Concise(err))
+		return
+	case own == nil:
+		q.warn(p.repairCommand(), "The share group %s does not exist, so a consumer group can take its name.", p.name)
+	case own.Type != admin.ShareGroup:
+		q.warn("group delete "+p.name, "Group %s is a %s group, so workers cannot join it, and what it commits is deleted.", p.name, own.Type)
+	default:
+		q.Workers = own.Members
+		n, err := partitionsWithState(ctx, client, p.name, p.name)
+		if err == nil && int64(n) < p.partitions {
+			q.warn(p.repairCommand(), "The share group is not prepared for %s.", display.Plural(p.partitions-int64(n), "partition"))
+		}
+	}
+	for _, name := range listed {
+		if g := groups[name]; name != p.name && (g == nil || g.Err == nil && !g.HasOffsets(p.name)) {
+			q.warn("topic alter "+p.name+" --set "+consumedConfig+"="+p.name, "No job is deleted, because %s lists group %s, which has not read the topic.", consumedConfig, name)
+		}
+	}
+}
