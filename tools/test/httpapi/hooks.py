@@ -24,11 +24,15 @@ def before_call(ctx, case, kwargs):
     if case.method.upper() == "DELETE" and "offset" not in path:
         if path.get("topic") == "fixture":
             path["topic"] = "other"
+    elif case.path.endswith("/configs") and case.method.upper() == "PATCH":
+        pass  # a changed config could make the fixture refuse the other requests
     elif case.path.endswith("/events") and case.method.upper() == "GET":
         # A stream that opens lasts for minutes, so only its refusals are tested here.
         path["topic"] = "no-such-topic"
     elif steered:
         path.update({name: "fixture" for name in path if name in ("topic", "group")})
+        if "name" in path:
+            path["name"] = "fixture-queue"
         path.update({name: int(path[name]) % 2 for name in ("partition", "offset") if is_integer(path.get(name))})
         if "cursor" in query:
             query["cursor"] = os.environ["CURSOR"]

@@ -59,3 +59,37 @@ func TestARedriveThatStopsSaysWhatItHasSent(t *testing.T) {
 	c.post("/topics/dlq.jobs/redrive", `{"skip": true}`).want(t, 200, "").wantText(t, `"sent":0`, `"skipped":[{"partition":0,"offset":1,`)
 	wantValues(t, c.get("/topics/jobs/records?wait=60").values(), "again")
 }
+
+func TestAQueueIsCreatedChangedPurgedAndDeleted(t *testing.T) {
+	c, _ := start(t, `{"name": "early"}`)
+	send := func(method, path, body string) reply { return c.do(method, path, strings.NewReader(body)) }
+	send("PUT", "/queues/jobs", `{"attempts": 99}`).want(t, 400, "INVALID_SETTING")
+	send("PUT", "/queues/jobs", `{"attempt": 3}`).want(t, 400, "BAD_REQUEST")
+	c.get("/queues/jobs").want(t, 404, "QUEUE_NOT_FOUND")
+	c.do("PUT", "/queues/jobs", nil).want(t, 201, "").wantText(t, `"attempts":5`, `"dead_letter_topic":"dlq.jobs"`, `"warnings":[]`)
+	send("PUT", "/queues/jobs", `{}`).want(t, 200, "")
+	send("PUT", "/queues/jobs", `{"ttl_ms": 1000}`).want(t, 409, "QUEUE_DIFFERS")
+	send("PUT", "/queues/early", `{}`).want(t, 409, "NOT_ADOPTED")
+	send("PUT", "/queues/early", `{"adopt": true}`).want(t, 201, "")
+	send("PATCH", "/queues/jobs", `{"attempts": 3}`).want(t, 200, "")
+	send("PATCH", "/queues/jobs", `{"backoff_ms": 0}`).want(t, 200, "").wantText(t, `"attempts":3`, `"backoff_ms":0`)
+	send("PATCH", "/queues/jobs", `{"backoff": 0}`).want(t, 400, "BAD_REQUEST")
+	c.get("/queues?limit=1").want(t, 200, "").wantText(t, `"name":"early"`, `"next":"early"`)
+
+	c.produce("/topics/jobs/records", "a", "b")
+	c.do("POST", "/queues/jobs/purge", nil).want(t, 200, "").wantText(t, `"count":2`)
+	c.get("/queues/jobs").wantText(t, `"ready":0`)
+	c.do("DELETE", "/queues/jobs", nil).want(t, 200, "").wantText(t, `"topics":["jobs","dlq.jobs"]`)
+	c.do("DELETE", "/queues/jobs", nil).want(t, 404, "QUEUE_NOT_FOUND")
+}
+
+func TestConfigsAreReadAndChanged(t *testing.T) {
+	c, _ := start(t, `{"name": "orders", "configs": {"retention.bytes": "1GiB"}}`)
+	patch := func(path, body string) reply { return c.do("PATCH", path, strings.NewReader(body)) }
+	patch("/topics/orders/configs", `{"configs": {"retention.ms": "1s", "retention.bytes": null}}`).want(t, 200, "").
+		wantText(t, `{"name":"retention.ms","value":"1000","source":"topic"}`, `{"name":"retention.bytes","value":"-1","source":"default"}`)
+	patch("/topics/orders/configs", `{"configs": {"retention.ms": "2s", "no.such": "1"}}`).want(t, 400, "INVALID_CONFIG")
+	c.get("/topics/orders/configs").wantText(t, `"retention.ms","value":"1000"`)
+	c.get("/topics/gone/configs").want(t, 404, "UNKNOWN_TOPIC_OR_PARTITION")
+	patch("/groups/billing/configs", `{"configs": {"exclusive": "true"}}`).want(t, 200, "").wantText(t, `{"name":"exclusive","value":"true","source":"group"}`)
+}

@@ -23,6 +23,7 @@ post() { curl -fsS -o /dev/null "$api/$1" --json "$2"; }
 curl -fs -o /dev/null --retry 30 --retry-delay 1 --retry-all-errors $api/cluster
 post topics '{"name": "fixture", "partitions": 2, "configs": {"queue.features": "delay,ttl,priority,index"}}'
 post topics/fixture/records '{"records": [{"key": "a", "value": {"b": 1}, "headers": [{"key": "c"}]}, {"value_base64": "/w=="}, {"key": "a", "value": "later", "delay": "1h"}]}'
+curl -fsS -o /dev/null -X PUT $api/queues/fixture-queue
 CURSOR=$(curl -fsS $api/topics/fixture/records | jq -r .cursor)
 post groups/fixture/offsets "{\"topic\": \"fixture\", \"cursor\": \"$CURSOR\"}"
 

@@ -60,6 +60,14 @@ var routes = []route{
 	{"POST", "/v1/topics", "", (*api).createTopic},
 	{"GET", "/v1/topics/{topic}", "", (*api).topic},
 	{"DELETE", "/v1/topics/{topic}", "", (*api).deleteTopic},
+	{"GET", "/v1/topics/{topic}/configs", "", (*api).listConfigs},
+	{"PATCH", "/v1/topics/{topic}/configs", "", (*api).alterConfigs},
+	{"GET", "/v1/queues", "search after limit", (*api).listQueues},
+	{"PUT", "/v1/queues/{name}", "", (*api).createQueue},
+	{"GET", "/v1/queues/{name}", "", (*api).describeQueue},
+	{"PATCH", "/v1/queues/{name}", "", (*api).alterQueue},
+	{"DELETE", "/v1/queues/{name}", "", (*api).deleteQueue},
+	{"POST", "/v1/queues/{name}/purge", "", (*api).purgeQueue},
 	{"POST", "/v1/topics/{topic}/records", writeParameters, (*api).produceRecords},
 	{"POST", "/v1/topics/{topic}/raw", writeParameters + " key_header header", (*api).produceRaw},
 	{"GET", "/v1/topics/{topic}/records", readParameters + " limit wait", (*api).consume},
@@ -76,6 +84,8 @@ var routes = []route{
 	{"POST", "/v1/queues/{name}/extend", "receipt duration", (*api).extendLocks},
 	{"GET", "/v1/groups", "search after limit", (*api).listGroups},
 	{"GET", "/v1/groups/{group}", "", (*api).group},
+	{"GET", "/v1/groups/{group}/configs", "", (*api).listConfigs},
+	{"PATCH", "/v1/groups/{group}/configs", "", (*api).alterConfigs},
 	{"POST", "/v1/groups/{group}/offsets", "", (*api).commit},
 }
 

@@ -96,7 +96,11 @@ func (a *api) readDocument(r *request, document any) error {
 		return err
 	}
 	defer a.release(b)
-	d := json.NewDecoder(bytes.NewReader(b.text))
+	return decodeDocument(b.text, document)
+}
+
+func decodeDocument(text []byte, document any) error {
+	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
 	if err := d.Decode(document); err != nil {
 		return badRequest("invalid body: %v", err)

@@ -95,6 +95,9 @@ func problemOf(err error) *problem {
 
 // queueProblem returns nil unless err is one of package queues.
 func queueProblem(err error, message string) *problem {
+	if refusal, ok := errors.AsType[*queues.Refusal](err); ok {
+		return &problem{refusalStatus(refusal.Code), string(refusal.Code), message}
+	}
 	if missing, ok := errors.AsType[*queues.MissingFeature](err); ok {
 		return &problem{http.StatusConflict, "FEATURE_NOT_ENABLED", message + "; turn it on with `" + missing.Command + "`"}
 	}

@@ -296,6 +296,39 @@ paths:
               schema: {$ref: "#/components/schemas/TopicSummary"}
         default: {$ref: "#/components/responses/Error"}
 
+  /v1/topics/{topic}/configs:
+    parameters:
+      - $ref: "#/components/parameters/topic"
+    get:
+      operationId: listTopicConfigs
+      tags: [topics]
+      summary: List the configs of a topic
+      description: Needs DescribeConfigs on the topic.
+      responses:
+        "200":
+          description: All configs, sorted by name.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Configs"}
+        default: {$ref: "#/components/responses/Error"}
+    patch:
+      operationId: alterTopicConfigs
+      tags: [topics]
+      summary: Change some configs of a topic
+      description: Needs AlterConfigs on the topic. It applies all changes or none.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ConfigChanges"}
+      responses:
+        "200":
+          description: All configs after the change.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Configs"}
+        default: {$ref: "#/components/responses/Error"}
+
   /v1/topics/{topic}:
     parameters:
       - $ref: "#/components/parameters/topic"
@@ -445,6 +478,39 @@ paths:
               schema: {$ref: "#/components/schemas/Group"}
         default: {$ref: "#/components/responses/Error"}
 
+  /v1/groups/{group}/configs:
+    parameters:
+      - $ref: "#/components/parameters/group"
+    get:
+      operationId: listGroupConfigs
+      tags: [groups]
+      summary: List the configs of a group
+      description: Needs DescribeConfigs on the group.
+      responses:
+        "200":
+          description: All configs, sorted by name.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Configs"}
+        default: {$ref: "#/components/responses/Error"}
+    patch:
+      operationId: alterGroupConfigs
+      tags: [groups]
+      summary: Change some configs of a group
+      description: Needs AlterConfigs on the group. It applies all changes or none.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ConfigChanges"}
+      responses:
+        "200":
+          description: All configs after the change.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Configs"}
+        default: {$ref: "#/components/responses/Error"}
+
   /v1/groups/{group}/offsets:
     parameters:
       - $ref: "#/components/parameters/group"
@@ -466,6 +532,151 @@ paths:
                 cursor: {type: string}
       responses:
         "204": {description: The offsets are committed.}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/queues:
+    get:
+      operationId: listQueues
+      tags: [queues]
+      summary: List the queues with their numbers of jobs
+      description: It has the queues on whose topic the caller has DescribeConfigs. Figures that are not known within ten seconds are null.
+      parameters:
+        - $ref: "#/components/parameters/searchNames"
+        - $ref: "#/components/parameters/after"
+        - $ref: "#/components/parameters/nameLimit"
+      responses:
+        "200":
+          description: One page, sorted by name.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [queues]
+                properties:
+                  queues: {type: array, items: {$ref: "#/components/schemas/QueueSummary"}}
+                  next: {$ref: "#/components/schemas/Next"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/queues/{name}:
+    parameters:
+      - $ref: "#/components/parameters/queue"
+    put:
+      operationId: createQueue
+      tags: [queues]
+      summary: Create a queue, or complete one that has the same settings
+      description: |
+        Needs rights on the topic, the group and the dead-letter topic, and AlterConfigs on the cluster. A refused request
+        changes nothing, and names what is missing. A queue with other settings is not changed (409 QUEUE_DIFFERS).
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema:
+              allOf: [{$ref: "#/components/schemas/QueueSettings"}]
+              unevaluatedProperties: false
+              properties:
+                adopt: {type: boolean, description: "Turn an existing topic into the queue. Its records become jobs."}
+            example: {attempts: 3, ttl_ms: 86400000}
+      responses:
+        "200":
+          description: The queue already existed with these settings.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Queue"}
+        "201":
+          description: The queue was created or completed.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Queue"}
+        default: {$ref: "#/components/responses/Error"}
+    get:
+      operationId: describeQueue
+      tags: [queues]
+      summary: Describe a queue's jobs, settings, workers and problems
+      description: Needs Describe and DescribeConfigs on the topic and the group.
+      responses:
+        "200":
+          description: The queue.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Queue"}
+        default: {$ref: "#/components/responses/Error"}
+    patch:
+      operationId: alterQueue
+      tags: [queues]
+      summary: Change some settings of a queue
+      description: Needs AlterConfigs on the topic or the group that stores the setting. A refused request changes nothing.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              allOf: [{$ref: "#/components/schemas/QueueSettings"}]
+              unevaluatedProperties: false
+              properties:
+                repair: {type: boolean, description: "Restore the parts and configs that every queue has, and remove retention limits."}
+            example: {attempts: 8}
+      responses:
+        "200":
+          description: The queue after the change.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Queue"}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: deleteQueue
+      tags: [queues]
+      summary: Delete a queue with its jobs and dead letters
+      description: Needs Delete on each part, and AlterConfigs on the group, which must have no members. Repeat it after an error.
+      responses:
+        "200":
+          description: What was deleted.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [queue, topics, groups, jobs, dead_letters, kept, applied]
+                properties:
+                  queue: {type: string}
+                  topics: {type: array, items: {type: string}}
+                  groups: {type: array, items: {type: string}}
+                  jobs: {$ref: "#/components/schemas/Optional"}
+                  dead_letters: {$ref: "#/components/schemas/Optional"}
+                  kept: {type: array, items: {type: string}, description: A sentence for each part that stays because it has another use.}
+                  applied: {type: boolean}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/queues/{name}/purge:
+    parameters:
+      - $ref: "#/components/parameters/queue"
+    post:
+      operationId: purgeQueue
+      tags: [queues]
+      summary: Drop all jobs of a queue, or its dead letters
+      description: Needs Delete on the topic that is purged, and the rights to describe the queue.
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              properties:
+                dead_letters: {type: boolean, description: "Drop the dead letters, and keep the jobs."}
+      responses:
+        "200":
+          description: What was dropped.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [queue, topic, dead_letters, count, applied]
+                properties:
+                  queue: {type: string}
+                  topic: {type: string}
+                  dead_letters: {type: boolean}
+                  count: {$ref: "#/components/schemas/Optional"}
+                  applied: {type: boolean}
         default: {$ref: "#/components/responses/Error"}
 
   /v1/cluster:
@@ -617,6 +828,7 @@ components:
     step: {name: step, in: query, schema: {type: integer, minimum: 0, maximum: 3600, default: 0},
       description: Merge the samples of this many seconds into one.}
     onlyGroup: {name: group, in: query, schema: {type: string}, description: Report the lag of this group only.}
+    queue: {name: name, in: path, required: true, schema: {$ref: "#/components/schemas/TopicName"}, example: mail}
     connection: {name: connection, in: path, required: true, schema: {$ref: "#/components/schemas/ConnectionID"}, example: 1-k5xq7mza-417}
     ofUser: {name: user, in: query, schema: {type: string}, description: Only the connections of this user.}
     ofClientID: {name: client_id, in: query, schema: {type: string}, description: Only those with this client ID.}
@@ -903,6 +1115,7 @@ components:
         internal: {type: boolean}
         features: {type: array, items: {type: string}, description: "The queue features, if it has any."}
         index_header: {type: string}
+        queue: {type: boolean, description: It is the topic of a queue.}
         view_of: {type: string, description: The source topic of a view.}
         filter: {type: string, description: The selector of a view.}
         dead_letters: {type: boolean, description: Share groups may use it for their dead letters.}
@@ -918,6 +1131,79 @@ components:
               in_sync: {$ref: "#/components/schemas/Brokers"}
               start_offset: {$ref: "#/components/schemas/Optional"}
               end_offset: {$ref: "#/components/schemas/Optional"}
+    Configs:
+      type: object
+      required: [configs]
+      properties:
+        configs:
+          type: array
+          items:
+            type: object
+            required: [name, value, source]
+            properties:
+              name: {type: string}
+              value: {type: [string, "null"]}
+              source: {type: string, examples: [topic, group, cluster, default]}
+    ConfigChanges:
+      type: object
+      additionalProperties: false
+      properties:
+        configs: {type: object, additionalProperties: {type: [string, "null"]}, description: Values may have units. Null restores the default.}
+    QueueSettings:
+      type: object
+      properties:
+        attempts: {type: integer, format: int64, minimum: 0, description: "Deliveries before a job becomes a dead letter. The default is 5."}
+        backoff_ms: {type: integer, format: int64, minimum: 0, description: "The wait after the first failure, which then doubles. The default is 1000, and 0 means none."}
+        max_backoff_ms: {type: integer, format: int64, minimum: 0, description: "The longest wait. The default is an hour."}
+        lock_ms: {type: integer, format: int64, minimum: 0, description: "How long a worker may hold a job. 0 means the default of the cluster."}
+        ttl_ms: {type: integer, format: int64, minimum: 0, description: "The age at which a job expires. 0 means none."}
+        dead_letter_expired: {type: boolean, description: Keep expired jobs as dead letters.}
+        priorities: {type: boolean}
+        ordered: {type: boolean, description: Deliver the jobs of each key in order. It excludes priorities.}
+        max_bytes: {type: integer, format: int64, minimum: 0, description: "The size limit of each partition. 0 means none."}
+        max_job_bytes: {type: integer, format: int64, minimum: 0, description: "The largest job before compression, from 1 MiB (the default) to 7 MiB."}
+        filter: {type: string, description: A selector. Jobs that do not match it are dropped.}
+        partitions: {type: integer, format: int64, minimum: 0, description: "The default is 1. Partitions can only be added."}
+        replicas: {type: integer, format: int64, minimum: 0, description: "It can be given only at the creation."}
+    QueueSummary:
+      type: object
+      required: [name, ready, locked, retrying, delayed, dead_lettering, dead, oldest_age_ms, delivery_rate, accept_rate, failure_rate, exact]
+      properties:
+        name: {type: string}
+        ready: {$ref: "#/components/schemas/Optional"}
+        locked: {$ref: "#/components/schemas/Optional"}
+        retrying: {$ref: "#/components/schemas/Optional"}
+        delayed: {$ref: "#/components/schemas/Optional"}
+        dead_lettering: {$ref: "#/components/schemas/Optional"}
+        dead: {$ref: "#/components/schemas/Optional"}
+        oldest_age_ms: {$ref: "#/components/schemas/Optional"}
+        delivery_rate: {type: [number, "null"], description: Deliveries each second.}
+        accept_rate: {type: [number, "null"], description: Accepted jobs each second.}
+        failure_rate: {type: [number, "null"], description: Failed deliveries each second.}
+        exact: {type: boolean, description: "If false, `ready` may be too high, because a leader is still counting."}
+    Queue:
+      allOf: [{$ref: "#/components/schemas/QueueSummary"}]
+      required: [settings, dead_letter_topic, workers, warnings]
+      properties:
+        settings: {$ref: "#/components/schemas/QueueSettings"}
+        dead_letter_topic: {type: string}
+        workers:
+          type: array
+          description: The members of the share group. Workers that use this API are not members.
+          items:
+            type: object
+            properties:
+              id: {type: string}
+              client_id: {type: string}
+              host: {type: string}
+        warnings:
+          type: array
+          items:
+            type: object
+            required: [problem, command]
+            properties:
+              problem: {type: string}
+              command: {type: string, description: "The command that corrects it, or shows more."}
     GroupSummary:
       type: object
       required: [group, type, state, members, lag]
