@@ -50,6 +50,7 @@ var steps = []struct {
 	{"watch the lag of a group fall", (*test).watchLagFall},
 	{"reset the offsets of a group", (*test).resetOffsets},
 	{"delay, cancel, trace and redrive messages", (*test).useQueue},
+	{"create, change and purge a queue", (*test).manageQueue},
 	{"find a connection and close it", (*test).closeConnection},
 	{"open every kind of page", (*test).openEveryPage},
 	{"refuse the requests of another site", (*test).refuseOtherSite},

@@ -69,3 +69,32 @@ func (t *test) redrive(b *tab) error {
 	}
 	return nil
 }
+
+func (t *test) manageQueue(b *tab) error {
+	b.open(t.url(1, "/queues"))
+	b.submit("#create-queue", 200)
+	b.fill("#field-name", "mail")
+	b.fill("#field-attempts", "3")
+	b.click("#field-priorities")
+	b.submit(mainButton, 200)
+	b.see("#flash", "Created queue mail")
+	if b.err != nil {
+		return nil
+	}
+	later := &kgo.Record{Topic: "mail", Value: []byte("later"), Headers: []kgo.RecordHeader{{Key: "millrace.delay.ms", Value: []byte("3600000")}}}
+	if err := t.client.ProduceSync(b.ctx, &kgo.Record{Topic: "mail", Value: []byte("now")}, later).FirstErr(); err != nil {
+		return err
+	}
+	b.seeExactly("#counts .tile:first-child .tile-value", "1")
+	b.see("#delayed", "later")
+	b.open(t.url(2, "/queues/mail/settings"))
+	b.fill("#field-ttl", "1d")
+	b.submit("#settings button", 200)
+	b.see("#flash", "Changed 1 setting.")
+	b.open(t.url(3, "/queues/mail/manage"))
+	b.click("#purge")
+	b.submit("#confirm-yes", 200)
+	b.see("#flash", "Dropped 2 jobs")
+	b.seeExactly("#counts .tile:first-child .tile-value", "0")
+	return nil
+}

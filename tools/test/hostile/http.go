@@ -59,7 +59,7 @@ func httpAttacks(ctx context.Context, c *cluster) (attacks []attack, err error) 
 			}
 		}
 	}
-	return attacks, nil
+	return append(attacks, queueAdminAttacks()...), nil
 }
 
 var (

@@ -102,6 +102,7 @@ func (d *tenantData) createTopics(ctx context.Context, c *cluster) error {
 			{expiringTopic, 1, map[string]*string{features: new("delay"), "retention.ms": new("1000")}},
 			{compactedTopic, 1, map[string]*string{"cleanup.policy": new("compact"), "max.compaction.lag.ms": new("1000")}},
 			{deadTopic, 1, map[string]*string{"errors.deadletterqueue.group.enable": new("true")}},
+			{managedQueue, 1, managedQueueConfigs()},
 			{wideTopic, 200, nil},
 			{keyedTopic, keyedPartitions, nil},
 			{idleTopic, 1, nil},

@@ -9,6 +9,7 @@ import (
 	"millrace/tools/web/console/cluster"
 	"millrace/tools/web/console/configs"
 	"millrace/tools/web/console/groups"
+	"millrace/tools/web/console/queues"
 	"millrace/tools/web/console/security"
 	"millrace/tools/web/console/topics"
 	"millrace/tools/web/console/transactions"
@@ -27,6 +28,7 @@ type Options struct {
 var navigation = []ui.Link{
 	{Label: "Overview", URL: "/", Icon: "overview"},
 	{Label: "Topics", URL: "/topics", Icon: "topics", Heading: "Data"},
+	{Label: "Queues", URL: "/queues", Icon: "queues"},
 	{Label: "Groups", URL: "/groups", Icon: "groups"},
 	{Label: "Transactions", URL: "/transactions", Icon: "transactions"},
 	{Label: "Brokers", URL: "/brokers", Icon: "brokers", Heading: "Cluster"},
@@ -53,6 +55,7 @@ func Routes() []ui.Route {
 		clients.Routes(),
 		groups.Routes(),
 		topics.Routes(),
+		queues.Routes(),
 		transactions.Routes(),
 		configs.Routes(),
 		security.Routes(),

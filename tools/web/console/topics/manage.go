@@ -27,6 +27,10 @@ func addPartitions(r *ui.Request, t topic) (ui.Response, error) {
 		form.Fail("partitions", fmt.Sprintf("Enter a number above %d.", len(t.Partitions)))
 		return managePage(t, form), nil
 	}
+	if t.Queue { // the order of its keys and its group need care
+		form.Fail("partitions", "This topic is a queue. Add partitions in its settings, under Queues.")
+		return managePage(t, form), nil
+	}
 	client, err := r.Manage()
 	if err != nil {
 		return nil, err

@@ -1,0 +1,166 @@
+package queues
+
+import (
+	"context"
+	"embed"
+	"errors"
+	"html/template"
+	"net/http"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/tools/client/display"
+	"millrace/tools/client/queues"
+	"millrace/tools/web/console/ui"
+)
+
+//go:embed templates
+var templates embed.FS
+
+var views = ui.NewViews(templates, template.FuncMap{
+	"age":      func(ms display.Optional) float64 { return float64(ms) / 1000 },
+	"quantity": queues.Quantity,
+})
+
+// changeTimeout bounds a change, which takes several requests.
+const changeTimeout = 20 * time.Second
+
+// Routes returns the section's routes. No queue's name has a tilde.
+func Routes() []ui.Route {
+	return []ui.Route{
+		{Pattern: "GET /queues", Handle: list},
+		{Pattern: "GET /queues/~new", Handle: showCreate},
+		{Pattern: "POST /queues/~new", Handle: create},
+		{Pattern: "GET /queues/{topic}", Handle: ofQueue(showOverview)},
+		{Pattern: "GET /queues/{topic}/settings", Handle: ofQueue(showSettings)},
+		{Pattern: "POST /queues/{topic}/settings", Handle: ofQueue(alter)},
+		{Pattern: "POST /queues/{topic}/repair", Handle: ofQueue(repair)},
+		{Pattern: "GET /queues/{topic}/manage", Handle: ofQueue(showManage)},
+		{Pattern: "POST /queues/{topic}/purge", Handle: ofQueue(purge)},
+		{Pattern: "POST /queues/{topic}/delete", Handle: ofQueue(remove)},
+	}
+}
+
+var breadcrumbs = []ui.Link{{Label: "Queues", URL: "/queues"}}
+
+// queue is the queue that a request is about.
+type queue struct {
+	queues.Queue
+	ctx    context.Context // for a change
+	client *kgo.Client
+}
+
+// ofQueue calls handle with the existing queue that the path names.
+func ofQueue(handle func(*ui.Request, queue) (ui.Response, error)) func(*ui.Request) (ui.Response, error) {
+	return func(r *ui.Request) (ui.Response, error) {
+		client, err := r.Caller().NewClient() // the shared one would remember a coordinator that has failed
+		if err != nil {
+			return nil, err
+		}
+		reading, cancel := r.Briefly()
+		defer cancel()
+		described, err := queues.Describe(reading, client, r.PathValue("topic"))
+		if err != nil {
+			return nil, explain(r, err)
+		}
+		ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
+		defer cancel()
+		return handle(r, queue{described, ctx, client})
+	}
+}
+
+// explain is Request.Explain with the errors of package queues. err is not nil.
+func explain(r *ui.Request, err error) *ui.Problem {
+	if denial, ok := errors.AsType[*queues.Denial](err); ok {
+		return &ui.Problem{
+			Status: http.StatusForbidden, Title: "Permission denied", Command: denial.Command(r.User()),
+			Text: ui.Sentence(denial) + " An administrator can grant it with this command.",
+		}
+	}
+	refusal, ok := errors.AsType[*queues.Refusal](err)
+	if !ok {
+		return r.Explain(err)
+	}
+	p := &ui.Problem{Status: http.StatusConflict, Title: "The request was refused", Text: ui.Sentence(errors.New(refusal.Reason)), Command: refusal.Command}
+	if refusal.Command != "" {
+		p.Text += " " + ui.Sentence(errors.New(refusal.Advice+" this command"))
+	}
+	if refusal.Code == queues.QueueNotFound || refusal.Setting == "name" {
+		p.Status, p.Title = http.StatusNotFound, "Queue not found"
+	}
+	return p
+}
+
+// URL returns the path of the queue's first page.
+func (q queue) URL() string { return "/queues/" + q.Name }
+
+// WaitingURL returns the path of the list of delayed jobs.
+func (q queue) WaitingURL() string { return "/topics/" + q.Name + "/waiting" }
+
+// DeadLettersURL returns the path of the list of dead letters.
+func (q queue) DeadLettersURL() string { return "/topics/" + q.DeadLetterTopic + "/dead-letters" }
+
+// Tabs returns the queue's pages.
+func (q queue) Tabs() []ui.Link {
+	return []ui.Link{{Label: "Overview", URL: q.URL()}, {Label: "Settings", URL: q.URL() + "/settings"}, {Label: "Manage", URL: q.URL() + "/manage"}}
+}
+
+// tab is the dot of a queue's page.
+type tab struct {
+	Queue queue
+	Label string
+	Data  any
+}
+
+func (q queue) page(label, view string, status int, data any) ui.Page {
+	return ui.Page{Title: q.Name + " · " + label, Breadcrumbs: breadcrumbs, View: views.View(view), Status: status, Data: tab{q, label, data}}
+}
+
+type queueList struct {
+	Rows []queues.Summary
+	List ui.List
+}
+
+func list(r *ui.Request) (ui.Response, error) {
+	client, err := r.Caller().NewClient()
+	if err != nil {
+		return nil, err
+	}
+	names, err := queues.Names(r.Context(), client)
+	if err != nil {
+		return nil, err
+	}
+	var l queueList
+	names, l.List = ui.Paginate(r, names, func(name string) string { return name })
+	ctx, cancel := r.Briefly()
+	defer cancel()
+	l.Rows = queues.List(ctx, client, names)
+	return ui.Page{Title: "Queues", View: views.View("list.html"), Data: l, Live: []string{"results"}}, nil
+}
+
+// shownDelayed is the number of delayed jobs on a queue's overview.
+const shownDelayed = 5
+
+type delayedJob struct {
+	Partition  int32
+	Offset     int64
+	Left       time.Duration
+	Key, Value string
+}
+
+func showOverview(r *ui.Request, q queue) (ui.Response, error) {
+	var next []delayedJob
+	if q.Delayed > 0 {
+		ctx, cancel := r.Briefly()
+		defer cancel()
+		// The page is useful without them, as it is to a user who may not read the topic.
+		listed, _ := queues.ListWaiting(ctx, q.client, queues.WaitingQuery{Topic: q.Name, Limit: shownDelayed})
+		for _, m := range listed.Messages {
+			next = append(next, delayedJob{m.Partition, m.Offset, time.Until(m.Timestamp), string(m.Key), string(m.Value)})
+		}
+	}
+	p := q.page("Overview", "overview.html", 0, next)
+	p.Live = []string{"overview"}
+	return p, nil
+}

@@ -1,0 +1,150 @@
+package queues
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"millrace/tools/client/display"
+	"millrace/tools/client/queues"
+	"millrace/tools/web/console/ui"
+)
+
+// settingsForm is the dot of the fields of a queue's settings.
+type settingsForm struct {
+	*ui.Form
+	IsNew bool
+	// OfferAdopt means that the name is in use, and that the queue could take over what has it.
+	OfferAdopt bool
+}
+
+// Setting returns one field.
+func (f settingsForm) Setting(name string) formField {
+	field := queues.FieldNamed(name)
+	return formField{f.Form, name, field.Label, ui.Sentence(errors.New(field.Help))}
+}
+
+type formField struct {
+	Form              *ui.Form
+	Name, Label, Hint string
+}
+
+// formText returns a setting as its field shows it.
+func formText(f queues.Field, s queues.Settings) string {
+	if text := f.Text(s); text != f.Text(queues.Settings{}) {
+		return text
+	}
+	return ""
+}
+
+// shownPrefix begins the name of a hidden field with the value that the form had at first. Only the fields that the user has
+// edited are applied, so a form that has been open for long does not undo the changes of others.
+const shownPrefix = "shown-"
+
+func formOf(s queues.Settings) *ui.Form {
+	form := ui.NewForm()
+	for _, f := range queues.Fields {
+		form.Values.Set(f.Name, formText(f, s))
+		form.Values.Set(shownPrefix+f.Name, formText(f, s))
+	}
+	return form
+}
+
+var errInvalidForm = errors.New("a field is invalid")
+
+// readForm changes s by the fields that the user has edited.
+func readForm(form *ui.Form, s *queues.Settings) error {
+	for _, f := range queues.Fields {
+		text, shown := form.Get(f.Name), form.Get(shownPrefix+f.Name)
+		if text == shown || f.Unit == queues.UnitSwitch && text != "" && shown != "" {
+			continue
+		}
+		if err := f.Set(s, text); err != nil {
+			form.Fail(f.Name, ui.Sentence(err))
+		}
+	}
+	if !form.Valid() {
+		return errInvalidForm
+	}
+	return nil
+}
+
+// showError puts an error below its field if it has one, and otherwise above the form.
+func showError(r *ui.Request, form *ui.Form, err error) {
+	refusal, ok := errors.AsType[*queues.Refusal](err)
+	switch {
+	case err == errInvalidForm:
+	case ok && refusal.Setting != "" && refusal.Setting != "ordered" && refusal.Command == "": // a checkbox has no room for a message
+		form.Fail(refusal.Setting, ui.Sentence(&queues.Refusal{Reason: refusal.Reason, Advice: refusal.Advice}))
+	default:
+		form.Refusal = explain(r, err)
+	}
+}
+
+func createPage(form settingsForm) ui.Page {
+	form.IsNew = true
+	return ui.Page{Title: "Create a queue", Breadcrumbs: breadcrumbs, View: views.View("create.html"), Data: form, Status: form.Status()}
+}
+
+func showCreate(*ui.Request) (ui.Response, error) {
+	return createPage(settingsForm{Form: formOf(queues.DefaultSettings())}), nil
+}
+
+func create(r *ui.Request) (ui.Response, error) {
+	form, err := r.Submitted()
+	if err != nil {
+		return nil, err
+	}
+	name, settings, adopt := strings.TrimSpace(form.Get("name")), queues.DefaultSettings(), form.Get("adopt") != ""
+	if name == "" {
+		form.Fail("name", "Enter a name.")
+	}
+	if readForm(form, &settings) != nil {
+		return createPage(settingsForm{Form: form, OfferAdopt: adopt}), nil
+	}
+	client, err := r.Caller().NewClient()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
+	defer cancel()
+	result, err := queues.Create(ctx, client, name, settings, queues.CreateOptions{Adopt: adopt})
+	if err != nil {
+		showError(r, form, err)
+		refusal, ok := errors.AsType[*queues.Refusal](err)
+		return createPage(settingsForm{Form: form, OfferAdopt: adopt || ok && refusal.Code == queues.NotAdopted}), nil
+	}
+	flash := "Created queue " + name + "."
+	if result == queues.Unchanged {
+		flash = "Queue " + name + " already exists with these settings."
+	}
+	return ui.Redirect{URL: "/queues/" + name, Flash: flash}, nil
+}
+
+func settingsPage(q queue, form *ui.Form) ui.Page {
+	return q.page("Settings", "settings.html", form.Status(), settingsForm{Form: form})
+}
+
+func showSettings(_ *ui.Request, q queue) (ui.Response, error) {
+	return settingsPage(q, formOf(q.Settings)), nil
+}
+
+func alter(r *ui.Request, q queue) (ui.Response, error) {
+	form, err := r.Submitted()
+	if err != nil {
+		return nil, err
+	}
+	result, err := queues.Alter(q.ctx, q.client, q.Name, func(s *queues.Settings) error { return readForm(form, s) }, queues.AlterOptions{})
+	if err != nil {
+		showError(r, form, err)
+		return settingsPage(q, form), nil
+	}
+	return ui.Redirect{URL: q.URL() + "/settings", Flash: "Changed " + display.Plural(len(result.Changes), "setting") + "."}, nil
+}
+
+func repair(r *ui.Request, q queue) (ui.Response, error) {
+	if _, err := queues.Alter(q.ctx, q.client, q.Name, func(*queues.Settings) error { return nil }, queues.AlterOptions{Repair: true}); err != nil {
+		return nil, explain(r, err)
+	}
+	return ui.Redirect{URL: q.URL(), Flash: "Repaired queue " + q.Name + "."}, nil
+}
