@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/tools/client/admin"
+	"millrace/tools/client/queues"
 )
 
 func aclAllowCommand() *cobra.Command {
@@ -16,6 +17,7 @@ func aclAllowCommand() *cobra.Command {
 		Short: "Allow a user or a role to do something",
 		Example: "  millrace acl allow alice produce --topic orders\n" +
 			"  millrace acl allow bob consume --topic 'orders.*' --group billing\n" +
+			"  millrace acl allow carol consume --queue jobs\n" +
 			"  millrace acl allow Role:operators describe,alter --cluster",
 	})
 }
@@ -39,8 +41,11 @@ func aclAddCommand(permission kmsg.ACLPermissionType, cmd *cobra.Command) *cobra
 	}
 	cmd.Args = arguments(2, 2)
 	var flags aclFlags
+	var queueNames []string
 	var dryRun bool
 	flags.add(cmd)
+	cmd.Flags().StringArrayVarP(&queueNames, "queue", "q", nil, "with produce or consume, the `QUEUE`, or a prefix followed by *; may be repeated")
+	completeFlag(cmd, "queue", (*session).queueNames)
 	addDryRunFlag(cmd, &dryRun)
 	return online(cmd, func(s *session, args []string) error {
 		operations, err := parseOperations(args[1])
@@ -48,9 +53,9 @@ func aclAddCommand(permission kmsg.ACLPermissionType, cmd *cobra.Command) *cobra
 			return err
 		}
 		grant := admin.Grant{Principal: admin.FullPrincipal(args[0]), Permission: permission, Operations: operations, Resources: flags.resources(), Host: flags.host}
-		acls, err := grant.ACLs()
+		acls, err := queues.ACLs(grant, queueNames)
 		if errors.Is(err, admin.ErrNoResource) {
-			return fmt.Errorf("%w; give --topic, --group, --transactional-id or --cluster", err)
+			return fmt.Errorf("%w; give --topic, --group, --queue, --transactional-id or --cluster", err)
 		}
 		if err == nil && !dryRun {
 			err = s.manage.CreateACLs(s.ctx, acls)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -14,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/tools/client/queues"
 	"millrace/tools/client/records"
 )
 
@@ -48,7 +50,7 @@ func consumeCommand() *cobra.Command {
 		Example: "  millrace consume orders\n" +
 			"  millrace consume orders --from \"10m ago\" --follow\n" +
 			"  millrace consume orders --group billing --count 100 --json\n" +
-			"  millrace consume jobs --share workers --follow\n" +
+			"  millrace consume jobs --share jobs --follow\n" +
 			"  millrace consume orders --from -5 --format '%p:%o %k=%v\\n'",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: complete(1, (*session).topicNames),
@@ -105,10 +107,12 @@ func (v *consume) run(s *session, args []string) error {
 	if err := v.plan(s, args[0], c); err != nil {
 		return err
 	}
+	settings := s.queueSettings([]string{c.topic})[c.topic]
+	v.warnOfMissedJobs(s, c.topic, settings)
 	run := c.run
 	if v.share != "" {
 		w := &worker{s: s, topic: c.topic, group: v.share, ack: ackTypes[v.ack], format: format, left: v.count, ends: c.ends}
-		if err := w.start(c.next, v.from.Kind != records.NoPosition); err != nil {
+		if err := w.start(settings, c.next, v.from.Kind != records.NoPosition); err != nil {
 			return err
 		}
 		run = w.run
@@ -122,6 +126,13 @@ func (v *consume) run(s *session, args []string) error {
 		return nil
 	}
 	return err
+}
+
+// warnOfMissedJobs tells the reader of a queue that it is not one of the queue's workers.
+func (v *consume) warnOfMissedJobs(s *session, topic string, settings queues.TopicSettings) {
+	if settings.Queue && !settings.KeepsRecordsFor(cmp.Or(v.group, v.share)) {
+		s.notef("Topic %s is a queue. This leaves its jobs for the workers, and misses those that they have finished. To be a worker, use --share %[1]s.", topic)
+	}
 }
 
 // plan gives c its topic, and the offsets at which it starts and stops.

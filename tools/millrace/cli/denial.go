@@ -16,6 +16,7 @@ import (
 	"millrace/net/wire"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
+	"millrace/tools/client/queues"
 )
 
 const (
@@ -87,6 +88,9 @@ func isDenial(err error) bool {
 
 // explainDenial replaces the text of a denial with the command that would allow the verb.
 func (s *session) explainDenial(cmd *cobra.Command, args []string, err error) error {
+	if denial, ok := errors.AsType[*queues.Denial](err); ok {
+		return &wire.Error{Message: deniedUnless(denial.Command(s.connection.principal()))}
+	}
 	if !isDenial(err) {
 		return err
 	}
@@ -123,7 +127,7 @@ func resourceNames(cmd *cobra.Command, args []string, kind admin.ResourceKind) [
 	if cmd.Name() == "work" && (kind.Type == topicResource || kind.Type == groupResource) { // both have the queue's name
 		return args[:1]
 	}
-	if usage := strings.Fields(cmd.Use); len(usage) > 1 && len(args) > 0 && strings.HasPrefix(usage[1], strings.ToUpper(kind.Name)) {
+	if usage := strings.Fields(cmd.Use); len(usage) > 1 && len(args) > 0 && strings.HasPrefix(strings.TrimPrefix(usage[1], "["), strings.ToUpper(kind.Name)) {
 		if strings.HasSuffix(usage[1], "...") {
 			return args
 		}

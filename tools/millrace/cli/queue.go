@@ -11,9 +11,14 @@ import (
 )
 
 func queueCommand() *cobra.Command {
-	return parent("queue", "List and cancel waiting messages, find records, and send dead letters back",
-		"  millrace queue list reminders\n  millrace queue redrive dlq.jobs --dry-run",
+	return parent("queue", "Create and manage work queues, their waiting messages and their dead letters",
+		"  millrace queue create jobs\n  millrace queue list\n  millrace queue redrive dlq.jobs --dry-run",
+		queueCreateCommand(),
 		queueListCommand(),
+		queueDescribeCommand(),
+		queueAlterCommand(),
+		queuePurgeCommand(),
+		queueDeleteCommand(),
 		queueCancelCommand(),
 		queueFindCommand(),
 		queueRedriveCommand(),

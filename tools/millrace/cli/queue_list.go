@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"context"
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -17,18 +19,46 @@ type queueList struct {
 func queueListCommand() *cobra.Command {
 	var v queueList
 	cmd := &cobra.Command{
-		Use:     "list TOPIC",
+		Use:     "list [TOPIC]",
 		Aliases: []string{"ls"},
-		Short:   "List the messages that wait for their time",
-		Long: "List the delayed and recurring messages of a topic, the earliest first. MESSAGE is the partition and the offset at\n" +
+		Short:   "List the queues, or the messages of one topic that wait for their time",
+		Long: "List the queues with their numbers of jobs.\n" + figuresHelp + "\n\n" +
+			"With TOPIC, list its delayed and recurring messages, the earliest first. MESSAGE is the partition and the offset at\n" +
 			"which a message was produced, as `millrace queue cancel` and `millrace trace` take it.",
-		Example:           "  millrace queue list reminders\n  millrace queue list reminders --count 1 --json | jq .waiting",
-		Args:              arguments(1, 1),
+		Example:           "  millrace queue list\n  millrace queue list reminders\n  millrace queue list reminders --count 1 --json | jq .waiting",
+		Args:              arguments(0, 1),
 		ValidArgsFunction: complete(1, (*session).topicNames),
 	}
 	addPartitionFlag(cmd, &v.partitions)
 	cmd.Flags().IntVarP(&v.count, "count", "n", 100, "list at most `N` messages")
-	return online(cmd, v.run)
+	return online(cmd, func(s *session, args []string) error {
+		switch {
+		case len(args) > 0:
+			return v.run(s, args)
+		case cmd.Flags().Changed("partition") || cmd.Flags().Changed("count"):
+			return errors.New("--partition and --count apply to waiting messages; add the topic's name")
+		}
+		return listQueues(s)
+	})
+}
+
+func listQueues(s *session) error {
+	names, err := queues.Names(s.ctx, s.client)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, s.timeout)
+	defer cancel()
+	all := queues.List(ctx, s.client, names)
+	if err := s.ctx.Err(); err != nil {
+		return err
+	}
+	return s.show(all, func() {
+		s.printQueues(all)
+		if len(all) == 0 {
+			s.notef("There are no queues. Create one with `millrace queue create NAME`.")
+		}
+	})
 }
 
 func (v *queueList) run(s *session, args []string) error {

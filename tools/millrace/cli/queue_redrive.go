@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/net/wire"
 	"millrace/tools/client/queues"
 )
 
@@ -50,9 +49,6 @@ func (v *queueRedrive) run(s *session, args []string) error {
 	report, err := queues.Redrive(s.ctx, s.newClient, v.RedriveRequest)
 	if err == nil || report.Sent > 0 || len(report.Unusable) > 0 {
 		err = errors.Join(err, s.show(report, func() { v.print(s, report) }))
-	}
-	if denial, ok := errors.AsType[*queues.Denial](err); ok {
-		return &wire.Error{Message: deniedUnless(denial.Command(s.connection.principal()))}
 	}
 	if _, ok := errors.AsType[queues.Unusable](err); ok {
 		return fmt.Errorf("%w; add --skip to continue without it", err)

@@ -213,6 +213,7 @@ func TestADenialNamesTheCommandThatAllowsTheVerb(t *testing.T) {
 		"topic create events", "topic describe events", "topic alter events --set retention.ms=1d", "topic add-partitions events 2",
 		"topic trim orders --before 1 --yes", "topic delete events --yes",
 		"produce jobs --delay 1h --key k", "queue list jobs", "queue find jobs --key k", "trace jobs 0:0", "queue cancel jobs 0:0",
+		"queue create mail", "queue delete mail --yes",
 		"group describe billing", "group seek billing --to start --topic orders", "group delete billing --yes",
 		"config get", "config get --topic orders", "config get --group workers", "config set log.retention.ms=9d",
 		"cluster status", "cluster voter list", "cluster balance", "verify --cluster orders",

@@ -47,6 +47,12 @@ func deleteTopics(s *session, names []string, dryRun bool) error {
 			return fmt.Errorf("topic %s is internal, and the brokers need it; see `millrace group` and `millrace txn` to change what it holds", name)
 		}
 	}
+	settings := s.queueSettings(names)
+	for _, name := range names {
+		if settings[name].Queue {
+			s.notef("Topic %s is a queue. `millrace queue delete %[1]s` also deletes its group and its dead letters.", name)
+		}
+	}
 	return confirmDeletion(s, names, dryRun, s.manage.DeleteTopics)
 }
 

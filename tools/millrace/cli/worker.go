@@ -40,9 +40,9 @@ type worker struct {
 
 // start gives the group a start offset in each partition in which it has none. The broker's default, which is the end of
 // the log, would skip the records that wait for the first worker.
-func (w *worker) start(from offsets, explicit bool) error {
+func (w *worker) start(settings queues.TopicSettings, from offsets, explicit bool) error {
 	// The client would retry the broker's refusal without end.
-	if source := w.s.queueSettings([]string{w.topic})[w.topic].ViewOf; source != "" {
+	if source := settings.ViewOf; source != "" {
 		return fmt.Errorf("a share group cannot read the view %s; read topic %s, and set the group's config share.filter", w.topic, source)
 	}
 	g, exists, err := w.s.findGroup(w.group)
@@ -51,6 +51,13 @@ func (w *worker) start(from offsets, explicit bool) error {
 	}
 	if exists && g.Type != admin.ShareGroup {
 		return fmt.Errorf("group %s is a %s group; give --share another name", w.group, g.Type)
+	}
+	// The broker starts such a group at the oldest record. Any later start would delete jobs.
+	if settings.KeepsRecordsFor(w.group) {
+		if explicit {
+			w.s.notef("Topic %s keeps its records for group %s, so --from has no effect.", w.topic, w.group)
+		}
+		return nil
 	}
 	var starts kadm.Offsets
 	for p, offset := range from {

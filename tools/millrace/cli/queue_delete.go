@@ -1,0 +1,51 @@
+package cli
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"millrace/tools/client/queues"
+)
+
+func queueDeleteCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "delete QUEUE",
+		Aliases: []string{"rm"},
+		Short:   "Delete a queue with its jobs and dead letters",
+		Long: "Delete a queue's topic, its share group with its configs, and its dead-letter topic. A group that reads other topics stays,\n" +
+			"and so does a dead-letter topic that another group uses. If the command is interrupted, repeat it.\n\n" +
+			"Stop the workers and the producers first. A producer can create an ordinary topic of the same name.",
+		Example:           "  millrace queue delete jobs\n  millrace queue delete jobs --dry-run",
+		Args:              arguments(1, 1),
+		ValidArgsFunction: complete(1, (*session).queueNames),
+	}
+	var dryRun bool
+	addYesFlag(cmd)
+	addDryRunFlag(cmd, &dryRun)
+	return online(cmd, func(s *session, args []string) (err error) {
+		var d queues.Deletion
+		if dryRun {
+			d, err = queues.PlanDeletion(s.ctx, s.client, args[0])
+		} else {
+			d, err = queues.Delete(s.ctx, s.client, args[0], func(d queues.Deletion) error { return s.confirm("delete " + deletedQueue(d)) })
+		}
+		if err != nil {
+			return err
+		}
+		return s.show(d, func() {
+			s.printf("%s %s.", tense(dryRun, "Deleted", "delete"), deletedQueue(d))
+			for _, kept := range d.Kept {
+				s.printf("%s", kept)
+			}
+		})
+	})
+}
+
+func deletedQueue(d queues.Deletion) string {
+	text := fmt.Sprintf("queue %s with %s and %s", d.Queue, queues.Quantity(d.Jobs, "job"), queues.Quantity(d.DeadLetters, "dead letter"))
+	if len(d.Topics) > 0 {
+		text += " (" + named("topic", d.Topics) + ")"
+	}
+	return text
+}

@@ -1,0 +1,77 @@
+package cli
+
+import (
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"millrace/tools/client/queues"
+)
+
+func queueDescribeCommand() *cobra.Command {
+	return online(&cobra.Command{
+		Use:   "describe QUEUE",
+		Short: "Show a queue's jobs, workers and settings",
+		Long: "Show how many jobs a queue has, its workers and its settings, and warn of anything that is broken.\n\n" + figuresHelp + "\n" +
+			"Only the members of the share group are listed as workers, not those that use the HTTP API or `millrace queue work`.",
+		Example:           "  millrace queue describe jobs\n  millrace queue describe jobs --json | jq .ready",
+		Args:              arguments(1, 1),
+		ValidArgsFunction: complete(1, (*session).queueNames),
+	}, describeQueue)
+}
+
+const figuresHelp = "READY jobs wait for a worker, LOCKED ones are with a worker, RETRYING ones wait for their next attempt, and DELAYED ones\n" +
+	"for their time. DEAD counts the dead letters. OLDEST is the age of the oldest job that is not delayed."
+
+func describeQueue(s *session, args []string) error {
+	q, err := queues.Describe(s.ctx, s.client, args[0])
+	if err != nil {
+		return err
+	}
+	return s.show(q, func() {
+		s.printQueues([]queues.Summary{q.Summary})
+		if q.DeadLettering > 0 {
+			s.printf("Failed jobs that wait for their dead letters to be written: %s", q.DeadLettering)
+		}
+		s.printf("")
+		t := s.table("SETTING", "VALUE")
+		for _, f := range queues.Fields {
+			t.row(f.Name, f.Text(q.Settings))
+		}
+		t.row("dead-letter-topic", q.DeadLetterTopic)
+		t.flush()
+		if len(q.Workers) > 0 {
+			s.printf("")
+			t := s.table("WORKER", "CLIENT", "HOST")
+			for _, w := range q.Workers {
+				t.row(w.ID, w.Client, w.Host)
+			}
+			t.flush()
+		}
+		for _, w := range q.Warnings {
+			s.printf("\nWarning: %s\n  %s", w.Problem, w.Command)
+		}
+	})
+}
+
+func (s *session) printQueues(all []queues.Summary) {
+	t, estimated := s.table("QUEUE", "READY", "LOCKED", "RETRYING", "DELAYED", "DEAD", "OLDEST", "DELIVERED/S", "ACCEPTED/S"), false
+	for _, q := range all {
+		oldest := ""
+		if q.OldestAgeMs >= 0 {
+			oldest = (time.Duration(q.OldestAgeMs) * time.Millisecond).Round(time.Second).String()
+		}
+		t.row(q.Name, q.Ready, q.Locked, q.Retrying, q.Delayed, q.Dead, oldest, q.DeliveryRate, q.AcceptRate)
+		estimated = estimated || !q.Exact && q.Ready >= 0
+	}
+	t.flush()
+	if estimated {
+		s.notef("READY may be too high, because a leader is still counting.")
+	}
+}
+
+// queueNames is for suggestions, so it returns nothing after an error.
+func (s *session) queueNames() []string {
+	names, _ := queues.Names(s.ctx, s.client)
+	return names
+}

@@ -1,0 +1,38 @@
+package cli
+
+import (
+	"github.com/spf13/cobra"
+
+	"millrace/tools/client/queues"
+)
+
+func queuePurgeCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "purge QUEUE",
+		Short: "Drop all jobs of a queue, or its dead letters",
+		Long: "Drop the jobs that a queue has now, including delayed and recurring ones. They do not become dead letters. The queue keeps\n" +
+			"its settings, its workers and its dead letters.",
+		Example:           "  millrace queue purge jobs\n  millrace queue purge jobs --dead-letters --yes",
+		Args:              arguments(1, 1),
+		ValidArgsFunction: complete(1, (*session).queueNames),
+	}
+	var deadLetters, dryRun bool
+	cmd.Flags().BoolVar(&deadLetters, "dead-letters", false, "drop the dead letters, and keep the jobs")
+	addYesFlag(cmd)
+	addDryRunFlag(cmd, &dryRun)
+	return online(cmd, func(s *session, args []string) error {
+		p, err := queues.PlanPurge(s.ctx, s.client, args[0], deadLetters)
+		if err != nil {
+			return err
+		}
+		if !dryRun {
+			if err := s.confirm("drop " + p.String()); err != nil {
+				return err
+			}
+			if err := p.Apply(s.ctx, s.client); err != nil {
+				return err
+			}
+		}
+		return s.show(p, func() { s.printf("%s %s.", tense(dryRun, "Dropped", "drop"), p) })
+	})
+}
