@@ -220,7 +220,8 @@ func (w *Window) add(offset int64) {
 func (w *Window) block(s span) {
 	for {
 		r, ok := w.nextAvailable(s.first, s.last)
-		if r.last = min(r.last, s.last); !ok || r.len() <= 0 {
+		r.last = min(r.last, s.last)
+		if !ok || r.len() <= 0 {
 			return
 		}
 		w.order.each(r.span, func(e *keyEntry) {
@@ -299,7 +300,8 @@ func (s *Set) Written() {
 
 // advance removes the records before first from e, and frees the next record if they were the first of their key.
 func (s *Set) advance(e *keyEntry, first int64) {
-	if e.first = first; e.removed() {
+	e.first = first
+	if e.removed() {
 		if e = s.order.unlink(e); e == nil {
 			return
 		}

@@ -104,7 +104,8 @@ func TestLittleMemoryLowersTheLimitOfBlockedRecords(t *testing.T) {
 	q := newOrderedQueue(t, MaxOrdered, stuckEvery(2))
 	q.LimitBytes(bytes)
 	q.fetch(1, 1)
-	if q.acceptAll(); q.Bytes() > bytes || !q.Stalled() {
+	q.acceptAll()
+	if q.Bytes() > bytes || !q.Stalled() {
 		t.Errorf("the set takes %d bytes; stalled: %v", q.Bytes(), q.Stalled())
 	}
 }

@@ -52,11 +52,13 @@ func TestOrderedSetNeverOvertakesARecordThatCouldComeAgain(t *testing.T) {
 		events := []func(){m.produce, m.fetch, m.fetch, m.fetch, m.acknowledge, m.acknowledge, m.passTime, m.store, m.store, m.archive, m.sweep, m.rare}
 		for step := range 250 {
 			events[m.rng.IntN(len(events))]()
-			if m.check(); t.Failed() {
+			m.check()
+			if t.Failed() {
 				t.Fatalf("seed %d, step %d", seed, step)
 			}
 		}
-		if m.drain(); t.Failed() {
+		m.drain()
+		if t.Failed() {
 			t.Fatalf("seed %d", seed)
 		}
 	}
@@ -301,7 +303,8 @@ func (m *orderModel) check() {
 	for _, w := range m.s.windows {
 		var counts [states]int64
 		for _, r := range w.runs {
-			if counts[r.state] += r.len(); r.state == Available && r.first < w.availableFrom {
+			counts[r.state] += r.len()
+			if r.state == Available && r.first < w.availableFrom {
 				m.t.Errorf("%+v is before the offset %d", r, w.availableFrom)
 			}
 		}
