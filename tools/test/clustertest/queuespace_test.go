@@ -141,24 +141,36 @@ func TestAFetchBelowTheStartOfAQueueContinuesThere(t *testing.T) {
 }
 
 func TestExpiredRecordsGetTheirDeadLettersWithoutAMember(t *testing.T) {
-	c := startLimited(t, true, "queue.features", "ttl,priority", "message.ttl.ms", "300000", "retention.consumed.groups", "g")
+	t.Parallel()
+	t.Run("by priority", func(t *testing.T) { expireWithoutAMember(t, "ttl,priority") })
+	t.Run("in order", func(t *testing.T) { expireWithoutAMember(t, "ttl", "share.ordered", "key") })
+}
+
+func expireWithoutAMember(t *testing.T, features string, groupConfigs ...string) {
+	c := startLimited(t, true, "queue.features", features, "message.ttl.ms", "300000", "retention.consumed.groups", "g")
 	leader := c.Node(1)
 	c.CreateTopic("dlq.t", [][]int32{{1}}, "errors.deadletterqueue.group.enable", "true", "queue.max.bytes", "1")
 	leader.produce("dlq.t", "fills it")
-	c.setGroupConfigs("errors.deadletterqueue.topic.name", "dlq.t", "errors.deadletterqueue.copy.record.enable", "true",
-		"errors.deadletterqueue.expired.enable", "true", "share.partition.max.record.locks", "100")
+	c.setGroupConfigs(append(groupConfigs, "errors.deadletterqueue.topic.name", "dlq.t", "errors.deadletterqueue.copy.record.enable", "true",
+		"errors.deadletterqueue.expired.enable", "true", "share.partition.max.record.locks", "100")...)
 	const expired = 250
 	var records []*kgo.Record
 	for i := range expired {
 		records = append(records, backdated(delayRecord("", header.Priority, fmt.Sprint(i%2))))
+		records[i].Key = []byte{byte(i % 3)}
 	}
 	must(t, c.client.ProduceSync(c.ctx, append(records, delayRecord("live"))...).FirstErr())
 	c.Await("a dead letter is refused", func() bool { return leader.Metric("share_dead_letter_retries_total") > 2 })
+	c.Stop(leader)
+	c.Start(leader)
+	c.Await("a dead letter is refused again", func() bool { return leader.Metric("share_dead_letter_retries_total") > 2 })
 	c.awaitLogStart(0)
 
 	c.setConfig("dlq.t", "queue.max.bytes", "-1")
 	c.awaitLogStart(expired)
-	leader.awaitMetric("share_past_ttl_records_total", expired)
+	if leader.Metric("share_past_ttl_records_total") == 0 || leader.Metric("share_given_up_records_total") > 0 {
+		t.Error("the records are not counted as expired")
+	}
 	if end := leader.listOffset("dlq.t", latest).Offset; end != 1+expired {
 		t.Errorf("%d dead letters, want %d", end-1, expired)
 	}
