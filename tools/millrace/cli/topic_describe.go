@@ -17,7 +17,8 @@ type describedTopic struct {
 	Partitions []describedPartition `json:"partitions"`
 	Configs    []admin.Config       `json:"configs"`
 	topicQueue
-	Views []string `json:"views,omitempty"`
+	Views        []string             `json:"views,omitempty"`
+	AbsentGroups []queues.AbsentGroup `json:"absent_groups,omitempty"`
 }
 
 type describedPartition struct {
@@ -51,6 +52,9 @@ func describeTopic(s *session, args []string) error {
 	brief, cancel := s.briefly()
 	defer cancel()
 	d.topicQueue, d.Views = brief.topicQueue(t.Topic, settings[t.Topic]), queues.Views(settings, t.Topic)
+	if d.AbsentGroups, err = d.TopicSettings.AbsentGroups(brief.ctx, s.client, t.Topic); err != nil {
+		s.notef("The groups in retention.consumed.groups were not checked: %v", admin.Concise(err))
+	}
 	d.sumSizes()
 	return s.show(d, func() {
 		total := d.Size.String()
@@ -59,6 +63,9 @@ func describeTopic(s *session, args []string) error {
 		}
 		s.printf("Topic %s has %s, %s and %s.", d.Topic, plural(len(d.Partitions), "partition"), plural(d.Replicas, "replica"), total)
 		d.print(s, d.Views)
+		for _, g := range d.AbsentGroups {
+			s.printf("%s", g)
+		}
 		s.printf("")
 		table := s.table("PARTITION", "LEADER", "REPLICAS", "IN-SYNC", "START", "END", "SIZE")
 		for _, p := range d.Partitions {

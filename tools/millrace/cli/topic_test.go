@@ -74,6 +74,14 @@ func TestTopicDescribe(t *testing.T) {
 	tr.run("topic describe payments")
 }
 
+func TestTopicDescribeNamesTheGroupsThatStopDeletion(t *testing.T) {
+	tr := singleNode(t, "topic create jobs --set retention.consumed.groups=workers", "topic create mails --set retention.consumed.groups=sendres,workers")
+	tr.must("a", "produce jobs")
+	tr.must("", "group seek workers --topic jobs --to start")
+	tr.run("topic describe mails")
+	tr.run("topic describe jobs")
+}
+
 func TestTopicAlter(t *testing.T) {
 	tr := singleNode(t, "topic create orders --set retention.ms=1d")
 	tr.run("topic alter orders --set retention.bytes=10GiB --unset retention.ms --dry-run")

@@ -73,3 +73,10 @@ func TestFollowARecordToItsDeadLetterAndSendItBack(t *testing.T) {
 	n.Post("/topics/dlq.orders/redrive").Want(200, "Nothing is left")
 	n.Await("/topics/orders/records/1/1", "job", "kind a").Without("__dlq")
 }
+
+func TestATopicNamesTheGroupThatStopsItsDeletion(t *testing.T) {
+	n := start(t)
+	n.cluster.CreateTopic("mails", [][]int32{{1}}, "retention.consumed.groups", "<b>senders")
+	n.Await("/topics/mails", "group <b>senders in retention.consumed.groups does not exist").Without("<b>")
+	n.Get("/topics/orders").Without("retention.consumed.groups")
+}

@@ -1,10 +1,12 @@
 package topics
 
 import (
+	"context"
 	"embed"
 	"errors"
 	"html/template"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -27,7 +29,7 @@ func Routes() []ui.Route {
 		{Pattern: "GET /topics", Handle: list},
 		{Pattern: "GET /topics/~new", Handle: showCreate},
 		{Pattern: "POST /topics/~new", Handle: create, Needs: needs("create")},
-		{Pattern: "GET /topics/{topic}", Handle: ofTopic(browse), Needs: needs("read")},
+		{Pattern: "GET /topics/{topic}", Handle: ofTopic(withAbsentGroups(browse)), Needs: needs("read")},
 		{Pattern: "GET /topics/{topic}/records/{partition}/{offset}", Handle: ofTopic(showRecord), Needs: needs("read")},
 		{Pattern: "GET /topics/{topic}/records/{partition}/{offset}/{part}", Handle: ofTopic(download), Needs: needs("read")},
 		{Pattern: "GET /topics/{topic}/tail", Handle: ofTopic(showTail), Needs: needs("read")},
@@ -41,8 +43,8 @@ func Routes() []ui.Route {
 		{Pattern: "GET /topics/{topic}/redrive", Handle: ofTopic(redrive)},
 		{Pattern: "POST /topics/{topic}/redrive", Handle: ofTopic(redrive), Needs: needs("write")},
 		{Pattern: "GET /topics/{topic}/partitions", Handle: ofTopic(showPartitions)},
-		{Pattern: "GET /topics/{topic}/groups", Handle: ofTopic(showGroups)},
-		{Pattern: "GET /topics/{topic}/configs", Handle: ofTopic(editConfigs), Needs: needs("describe-configs")},
+		{Pattern: "GET /topics/{topic}/groups", Handle: ofTopic(withAbsentGroups(showGroups))},
+		{Pattern: "GET /topics/{topic}/configs", Handle: ofTopic(withAbsentGroups(editConfigs)), Needs: needs("describe-configs")},
 		{Pattern: "POST /topics/{topic}/configs", Handle: ofTopic(editConfigs), Needs: needs("alter-configs")},
 		{Pattern: "GET /topics/{topic}/manage", Handle: ofTopic(showManage)},
 		{Pattern: "POST /topics/{topic}/add-partitions", Handle: ofTopic(addPartitions), Needs: needs("alter")},
@@ -56,7 +58,8 @@ type topic struct {
 	Internal   bool
 	Partitions []partition // in ascending order, once ofTopic has sorted them
 	queues.TopicSettings
-	outdated bool // this node is not ready, so the leaders and the ISRs may have changed
+	Absent   []queues.AbsentGroup // set by withAbsentGroups
+	outdated bool                 // this node is not ready, so the leaders and the ISRs may have changed
 }
 
 type partition = kmsg.MetadataResponseTopicPartition
@@ -80,6 +83,26 @@ func addSettings(r *ui.Request, topics []topic) {
 	all, _ := queues.DescribeTopics(r.Context(), client, names...)
 	for i := range topics {
 		topics[i].TopicSettings = all[topics[i].Name]
+	}
+}
+
+// absentGroupsTimeout keeps an unavailable coordinator from holding up a page.
+const absentGroupsTimeout = 2 * time.Second
+
+// withAbsentGroups has a page warn of the groups that stop the topic's deletion. It ignores errors, as addSettings does.
+func withAbsentGroups(handle func(*ui.Request, topic) (ui.Response, error)) func(*ui.Request, topic) (ui.Response, error) {
+	return func(r *ui.Request, t topic) (ui.Response, error) {
+		if !t.NamesGroups() {
+			return handle(r, t)
+		}
+		client, err := r.Caller().NewClient() // as in showGroups
+		if err != nil {
+			return nil, err
+		}
+		ctx, cancel := context.WithTimeout(r.Context(), absentGroupsTimeout)
+		defer cancel()
+		t.Absent, _ = t.AbsentGroups(ctx, client, t.Name)
+		return handle(r, t)
 	}
 }
 
