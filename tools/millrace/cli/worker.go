@@ -57,7 +57,7 @@ func (w *worker) start(settings queues.TopicSettings, from offsets, explicit boo
 		if explicit {
 			w.s.notef("Topic %s keeps its records for group %s, so --from has no effect.", w.topic, w.group)
 		}
-		return nil
+		return queues.EnsureGroup(w.s.ctx, w.s.client, w.topic, w.group)
 	}
 	var starts kadm.Offsets
 	for p, offset := range from {
