@@ -1,6 +1,9 @@
 package broker_test
 
 import (
+	"slices"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -10,6 +13,7 @@ import (
 	"millrace/segment/batch"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // awaitCount waits until the jobs of the group are as wanted, and returns the whole answer.
@@ -57,6 +61,21 @@ func TestJobsAreCountedByState(t *testing.T) {
 	q.awaitCount(counts.Count{Ready: 4, Delayed: 1})
 }
 
+func TestJobsThatWaitForTheirKeyAreReadyAndBlocked(t *testing.T) {
+	q := startShareQueue(t, nil).initialize(1, 0)
+	q.configure("share.ordered", "key")
+	b := batch.NewBuilder()
+	for _, key := range []string{"a", "a", "b", "a"} {
+		b.Add(time.Now().UnixMilli(), []byte(key), nil)
+	}
+	q.append(b)
+	m := q.member("m")
+	m.want(m.waiting(), "0-0:1 2-2:1")
+	q.awaitCount(counts.Count{Ready: 2, Blocked: 2, Locked: 2})
+	m.ack(nil, 0, 0, ackAccept)
+	q.awaitCount(counts.Count{Ready: 2, Blocked: 1, Locked: 1})
+}
+
 func TestJobsAreCountedAnewAfterOffsetsAreAltered(t *testing.T) {
 	q := startShareQueue(t, nil).initialize(1, 0)
 	q.produce(5)
@@ -74,6 +93,26 @@ func TestAGroupThatHasNotBegunCannotTestRecordsWithItsFilter(t *testing.T) {
 	q.produceWith(batch.None, 0, "secret=a", "secret=b")
 	q.awaitCount(counts.Count{Ready: 2})
 	q.initialize(1, 0).awaitCount(counts.Count{})
+}
+
+func TestManyQuestionsAreDividedAmongRequests(t *testing.T) {
+	q := startShareQueue(t, nil).initialize(1, 0)
+	q.produce(3)
+	query := counts.Query{Questions: []counts.Question{{Topic: "t", ShareGroup: strings.Repeat("x", 32_767)}}}
+	for i := range 2 * counts.MaxQuestions {
+		query.Questions = append(query.Questions, counts.Question{Topic: "t", ShareGroup: strconv.Itoa(i)})
+	}
+	leader := q.client().Broker(1)
+	route := counts.Route{
+		Leader: func(counts.Question) (int32, *kerr.Error) { return 1, nil },
+		Send: func(_ int32, req *kmsg.DescribeConfigsRequest) (*kmsg.DescribeConfigsResponse, error) {
+			return req.RequestWith(q.ctx, leader)
+		},
+	}
+	q.await("all groups but the one with the long name are counted", func() bool {
+		got := route.Ask(query)
+		return got[0].Err != nil && !slices.ContainsFunc(got[1:], func(a counts.Answer) bool { return a.Ready != 3 })
+	})
 }
 
 func TestQuestionsFailSeparately(t *testing.T) {

@@ -1,7 +1,8 @@
 package counts
 
 import (
-	"slices"
+	"cmp"
+	"encoding/json"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -26,26 +27,29 @@ type Answer struct {
 
 // Ask sends any number of questions to their leaders, once, and returns an answer for each.
 func (r Route) Ask(q Query) []Answer {
-	answers, byLeader := make([]Answer, len(q.Questions)), map[int32][]int{}
+	answers, byLeader := make([]Answer, len(q.Questions)), map[int32][]part{}
 	for i, question := range q.Questions {
-		if leader, err := r.Leader(question); err != nil {
+		text, _ := json.Marshal(question) // cannot fail for numbers and strings
+		leader, err := r.Leader(question)
+		switch {
+		case err != nil:
 			answers[i].Err = err
-		} else {
-			byLeader[leader] = append(byLeader[leader], i)
+		case len(text) >= maxQueryBytes:
+			answers[i].Err = kerr.InvalidGroupID
+		default:
+			byLeader[leader] = withQuestion(byLeader[leader], i, len(text)+len(","))
 		}
 	}
 	var asking sync.WaitGroup
-	for leader, all := range byLeader {
+	for leader, parts := range byLeader {
 		asking.Go(func() {
 			var err error // a leader that has failed is not asked again
-			for some := range slices.Chunk(all, MaxQuestions) {
+			for _, p := range parts {
 				if err == nil {
-					err = r.askLeader(leader, q, some, answers)
+					err = r.askLeader(leader, q, p.indexes, answers)
 				}
-				for _, i := range some {
-					if err != nil {
-						answers[i].Err = err
-					}
+				for _, i := range p.indexes {
+					answers[i].Err = cmp.Or(err, answers[i].Err)
 				}
 			}
 		})
@@ -54,13 +58,31 @@ func (r Route) Ask(q Query) []Answer {
 	return answers
 }
 
+// maxQueryBytes keeps a query, which is the name of a resource, within the broker's limit on names.
+const maxQueryBytes = 32_000
+
+// part is the questions of one request.
+type part struct {
+	indexes []int
+	bytes   int
+}
+
+func withQuestion(parts []part, index, bytes int) []part {
+	if n := len(parts); n == 0 || len(parts[n-1].indexes) == MaxQuestions || parts[n-1].bytes+bytes > maxQueryBytes {
+		parts = append(parts, part{})
+	}
+	last := &parts[len(parts)-1]
+	last.indexes, last.bytes = append(last.indexes, index), last.bytes+bytes
+	return parts
+}
+
 // askLeader sets the answers to the questions of q that have the given indexes.
 func (r Route) askLeader(leader int32, q Query, indexes []int, answers []Answer) error {
-	part := Query{LagOnly: q.LagOnly}
+	some := Query{LagOnly: q.LagOnly}
 	for _, i := range indexes {
-		part.Questions = append(part.Questions, q.Questions[i])
+		some.Questions = append(some.Questions, q.Questions[i])
 	}
-	req := extension.NewRequest(extension.CountResourceType, "", part)
+	req := extension.NewRequest(extension.CountResourceType, "", some)
 	req.Version = req.MaxVersion()
 	resp, err := r.Send(leader, req)
 	if err != nil {

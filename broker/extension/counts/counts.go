@@ -1,40 +1,15 @@
 package counts
 
-import (
-	"bytes"
-	"cmp"
-	"encoding/json"
-	"errors"
-)
+import "cmp"
 
 // MaxQuestions is the most that a Query may have.
 const MaxQuestions = 1000
 
 // Query is answered with a Count for each question, in the same order.
 type Query struct {
-	Questions Questions `json:"questions"`
+	Questions []Question `json:"questions"`
 	// LagOnly leaves out Count.Delayed, for which the leader may have to wait.
 	LagOnly bool `json:"lag_only,omitzero"`
-}
-
-// Questions are at most MaxQuestions in a request.
-type Questions []Question
-
-// UnmarshalJSON stops at MaxQuestions, because a question takes far more memory than its shortest encoding.
-func (q *Questions) UnmarshalJSON(text []byte) error {
-	d := json.NewDecoder(bytes.NewReader(text))
-	first, err := d.Token()
-	if first != nil && first != json.Delim('[') {
-		return errors.New("the questions are not a list")
-	}
-	for *q = nil; err == nil && d.More(); {
-		if len(*q) == MaxQuestions {
-			return errors.New("too many questions")
-		}
-		*q = append(*q, Question{})
-		err = d.Decode(&(*q)[len(*q)-1])
-	}
-	return err
 }
 
 // Question asks about one partition. It needs Describe on the topic, and on the share group if it names one.

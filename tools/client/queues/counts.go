@@ -40,7 +40,7 @@ func Counts(ctx context.Context, client *kgo.Client, topic, group string) (Jobs,
 	return all[0], all[0].Err
 }
 
-// CountAll is Counts for many subscriptions, in the same order. It sends each leader one request for every 1,000 partitions.
+// CountAll is Counts for many subscriptions, in the same order. It sends each leader one request for several hundred partitions.
 // A subscription that could not be counted has an error, and does not affect the others.
 func CountAll(ctx context.Context, client *kgo.Client, subscriptions []Subscription) ([]Jobs, error) {
 	return countJobs(ctx, client, subscriptions, listRetryFor)

@@ -53,7 +53,7 @@ func queueAttacks(d *tenantData) (attacks []attack) {
 
 func countAtManyOffsets(q counts.Question) kmsg.Request {
 	var query counts.Query
-	for q.Offset = 0; len(query.Questions) < counts.MaxQuestions; q.Offset += 3000 {
+	for q.Offset = 0; len(query.Questions) < 300; q.Offset += 3000 {
 		query.Questions = append(query.Questions, q)
 	}
 	req := extension.NewRequest(extension.CountResourceType, "", query)

@@ -33,9 +33,9 @@ const (
 	// maxThrottle bounds the wait after one query, as after a look-up.
 	maxThrottle = time.Minute
 	// maxPending bounds the questions to share coordinators that one query has in flight.
-	maxPending = 128
-	// maxRanges bounds the unfinished ranges of share groups that one query holds. Further partitions get a retriable error.
-	maxRanges = 200_000
+	maxPending = 32
+	// maxRanges is the number of unfinished ranges of share groups at which a query counts them before it asks for more.
+	maxRanges = 50_000
 )
 
 // Options configures a Service.
@@ -70,6 +70,9 @@ func (s *Service) Answer(c server.Client, req *kmsg.DescribeConfigsRequest) *kms
 	var q counts.Query
 	if _, err := extension.Decode(req, &q); err != nil {
 		return extension.Respond(req, nil, kerr.InvalidRequest.Code, err.Error())
+	}
+	if len(q.Questions) > counts.MaxQuestions {
+		return extension.Respond(req, nil, kerr.InvalidRequest.Code, "the query has too many questions")
 	}
 	turn, cancel := context.WithTimeout(c.Context(), 5*waitTime)
 	defer cancel()
@@ -111,21 +114,25 @@ func (s *Service) count(c server.Client, q counts.Query) (counted []counts.Count
 	if !q.LagOnly {
 		s.countDelayed(c.Context(), subjects) // first, so that a message which is released meanwhile is not missed
 	}
-	s.addProgress(c.Context(), im, subjects)
-	subjects = slices.DeleteFunc(subjects, func(x *subject) bool { return x.out.ErrorCode != 0 })
-
 	budget := int64(clientBudget)
 	if c.User() == fair.Node {
 		budget = nodeBudget
 	}
+	// Each partition first gets an equal part of the budget, so that large backlogs leave enough for small ones.
+	parts := []int64{budget / int64(max(len(subjects), 1)), budget}
+	n := s.addProgress(c.Context(), im, subjects)
 	session := s.opts.Counter.NewSession(c.Context(), c, 0)
 	defer session.Close()
-	// Each partition first gets an equal part of the budget, so that large backlogs leave enough for small ones.
-	for _, part := range []int64{budget / int64(max(len(subjects), 1)), budget} {
-		subjects = slices.DeleteFunc(subjects, func(x *subject) (exact bool) {
-			session.Budget = min(part, budget-session.ScannedBytes)
-			return s.countRecords(session, im, x)
-		})
+	for ; n > 0; n = s.addProgress(c.Context(), im, subjects) {
+		some := slices.DeleteFunc(subjects[:n], func(x *subject) bool { return x.out.ErrorCode != 0 })
+		for _, part := range parts {
+			some = slices.DeleteFunc(some, func(x *subject) (exact bool) {
+				session.Budget = min(part, budget-session.ScannedBytes)
+				return s.countRecords(session, im, x)
+			})
+		}
+		clear(some) // frees their progress
+		subjects = subjects[n:]
 	}
 	return counted, session.ScannedBytes
 }
@@ -180,33 +187,39 @@ func (s *Service) countDelayed(ctx context.Context, subjects []*subject) {
 	}
 }
 
-// addProgress sets the progress or the error code of each subject that has a share group.
-func (s *Service) addProgress(ctx context.Context, im *meta.Image, subjects []*subject) {
-	var unasked []*subject
-	for _, x := range subjects {
-		switch {
-		case x.ShareGroup == "":
-		case im.Topic(sharestate.StateTopic) == nil:
-			x.progress = share.NotBegun()
-		default:
-			unasked, x.out.ErrorCode = append(unasked, x), kerr.CoordinatorNotAvailable.Code
-		}
-	}
+// addProgress sets the progress or the error code of those among the first n subjects that have a share group. It stops
+// before the end only if they have very many ranges.
+func (s *Service) addProgress(ctx context.Context, im *meta.Image, subjects []*subject) (n int) {
 	ctx, cancel := context.WithTimeout(ctx, waitTime)
 	defer cancel()
-	answers, ranges := make(chan func(), maxPending), 0 // with room for late answers
-	for pending := 0; (pending > 0 || len(unasked) > 0) && ranges < maxRanges; pending-- {
-		for ; pending < maxPending && len(unasked) > 0; pending, unasked = pending+1, unasked[1:] {
-			x := unasked[0]
-			s.opts.Shares.Progress(x.ShareGroup, x.replica, func(p share.Progress, err error) {
-				answers <- func() { x.progress, x.out.ErrorCode, ranges = p, data.ErrorCode(err), ranges+len(p.Unfinished) }
-			})
+	answers := make(chan func(), maxPending) // with room for late answers
+	for pending, ranges := 0, 0; ; pending-- {
+		for ; n < len(subjects) && pending < maxPending && ranges < maxRanges; n++ {
+			x := subjects[n]
+			switch {
+			case x.ShareGroup == "":
+			case im.Topic(sharestate.StateTopic) == nil:
+				x.progress = share.NotBegun()
+			default:
+				x.out.ErrorCode, pending = kerr.CoordinatorNotAvailable.Code, pending+1
+				s.opts.Shares.Progress(x.ShareGroup, x.replica, func(p share.Progress, err error) {
+					answers <- func() { x.progress, x.out.ErrorCode, ranges = p, data.ErrorCode(err), ranges+len(p.Unfinished) }
+				})
+			}
+		}
+		if pending == 0 {
+			return n
 		}
 		select {
 		case store := <-answers:
 			store()
 		case <-ctx.Done():
-			return
+			for _, x := range subjects[n:] {
+				if x.ShareGroup != "" {
+					x.out.ErrorCode = kerr.CoordinatorNotAvailable.Code
+				}
+			}
+			return len(subjects)
 		}
 	}
 }
