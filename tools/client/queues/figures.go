@@ -24,9 +24,11 @@ type Figures struct {
 	AcceptRate    Rate             `json:"accept_rate"`
 	FailureRate   Rate             `json:"failure_rate"`
 	Exact         bool             `json:"exact"`
+	// DeadLetterObstacle says why dead letters cannot be written at present.
+	DeadLetterObstacle string `json:"dead_letter_obstacle,omitempty"`
 }
 
-var unknownFigures = Figures{display.None, display.None, display.None, display.None, display.None, display.None, -1, -1, -1, false}
+var unknownFigures = Figures{display.None, display.None, display.None, display.None, display.None, display.None, -1, -1, -1, false, ""}
 
 func (j Jobs) figures() Figures {
 	if j.Err != nil {
@@ -36,6 +38,7 @@ func (j Jobs) figures() Figures {
 		Ready: display.Optional(j.Ready), Locked: display.Optional(j.Locked), Retrying: display.Optional(j.Retrying),
 		Delayed: display.Optional(j.Delayed), DeadLettering: display.Optional(j.DeadLettering), OldestAgeMs: display.Optional(j.OldestAgeMs),
 		DeliveryRate: Rate(j.DeliveryRate), AcceptRate: Rate(j.AcceptRate), FailureRate: Rate(j.FailureRate), Exact: j.Exact(),
+		DeadLetterObstacle: j.DeadLetterObstacle,
 	}
 	if j.Ready+j.Locked+j.Retrying == 0 {
 		f.OldestAgeMs = display.None

@@ -33,6 +33,9 @@ func describeQueue(s *session, args []string) error {
 		if q.DeadLettering > 0 {
 			s.printf("Failed jobs that wait for their dead letters to be written: %s", q.DeadLettering)
 		}
+		if q.DeadLetterObstacle != "" {
+			s.printf("They cannot be written: %s", q.DeadLetterObstacle)
+		}
 		s.printf("")
 		t := s.table("SETTING", "VALUE")
 		for _, f := range queues.Fields {

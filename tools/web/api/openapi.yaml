@@ -1175,6 +1175,7 @@ components:
         retrying: {$ref: "#/components/schemas/Optional"}
         delayed: {$ref: "#/components/schemas/Optional"}
         dead_lettering: {$ref: "#/components/schemas/Optional"}
+        dead_letter_obstacle: {type: string, description: Why dead letters cannot be written at present. Absent if they can.}
         dead: {$ref: "#/components/schemas/Optional"}
         oldest_age_ms: {$ref: "#/components/schemas/Optional"}
         delivery_rate: {type: [number, "null"], description: Deliveries each second.}
