@@ -100,6 +100,7 @@ type Service struct {
 	groups    map[string]*group
 	sessions  int // in all groups
 	lastOwner window.Owner
+	waiting   map[*server.Conn]bool // the connections on which a fetch without a session waits
 }
 
 // group is what this broker holds for one share group. It exists while it has a session or a share partition.
@@ -111,7 +112,7 @@ type group struct {
 // New returns a Service that is ready for requests.
 func New(o Options) *Service {
 	return &Service{
-		opts: o, stopping: make(chan struct{}), groups: map[string]*group{}, scans: newScanSlots(),
+		opts: o, stopping: make(chan struct{}), groups: map[string]*group{}, waiting: map[*server.Conn]bool{}, scans: newScanSlots(),
 		activities: activities{all: map[activityKey]*activity{}},
 		searches:   fair.NewSemaphore(maxSearches, maxSearchesPerUser),
 		bytes:      fair.Ledger{Name: "the memory for share sessions", Size: o.MaxBytes, Logger: o.Logger},

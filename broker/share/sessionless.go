@@ -50,6 +50,49 @@ func (f *fetch) beginWithoutSession(req *kmsg.ShareFetchRequest) failure {
 	if f.s.opts.Image().GroupConfig(x.group).Exclusive {
 		return newFailure(kerr.PolicyViolation, "the group has exclusive=true, so only its active member may receive; use a Kafka share consumer")
 	}
+	if refusal := f.admitWithoutSession(x); refusal.code != 0 {
+		return refusal
+	}
+	refusal = f.namePartitions(x, req)
+	if refusal.code != 0 {
+		f.endWithoutSession(x)
+	}
+	return refusal
+}
+
+// admitWithoutSession counts a fetch as a session while it runs. Each fetch that waits makes the others of its partitions
+// slower, so a connection may have only one. The responses to later ones could not be sent before it anyway.
+func (f *fetch) admitWithoutSession(x *session) failure {
+	s, waits := f.s, f.want.MaxRecords <= 0
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if waits && s.waiting[f.r.Conn] {
+		return newFailure(kerr.InvalidRequest, "the connection already has a fetch without a session that waits")
+	}
+	if err := s.admit(x); err != nil {
+		s.counters.refusedSessions.Add(1)
+		f.deadline = time.Now() // the client pauses by itself
+		return newFailure(kerr.ShareSessionLimitReached, err.Error())
+	}
+	if waits {
+		s.waiting[f.r.Conn], x.waits = true, true
+	}
+	return failure{}
+}
+
+// endWithoutSession undoes admitWithoutSession.
+func (f *fetch) endWithoutSession(x *session) {
+	s := f.s
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.slots.Release(&x.slot)
+	s.bytes.Release(&x.bytes)
+	if x.waits {
+		delete(s.waiting, f.r.Conn)
+	}
+}
+
+func (f *fetch) namePartitions(x *session, req *kmsg.ShareFetchRequest) failure {
 	named := map[election.PartitionID]bool{}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
@@ -77,6 +120,7 @@ func (f *fetch) beginWithoutSession(req *kmsg.ShareFetchRequest) failure {
 
 // pollWithoutSession waits for records if the fetch wants none, and otherwise acquires those that are there.
 func (f *fetch) pollWithoutSession() {
+	defer f.endWithoutSession(f.session)
 	for i := range f.entries {
 		if p := f.entries[i].partition; p != nil {
 			p.verifyIfIdle()

@@ -10,6 +10,9 @@
 //   - With MaxRecords above 0 it acquires at most that many records, and does not wait for new ones.
 //   - With MaxRecords 0 it acquires nothing, and waits until a partition may have records. The response lists such
 //     partitions. A client can therefore wait on several leaders, and abandon the wait, without using up a delivery.
+//     A connection may have one such request at a time.
+//
+// While it runs, a ShareFetch counts towards group.share.max.share.sessions.
 //
 // Each batch of a ShareAcknowledge has one offset. The broker applies those whose lock the token holds, and lists the
 // others in the response ([NotHeld]). That includes offsets below the start offset, which Kafka would confirm.
