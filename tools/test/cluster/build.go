@@ -26,7 +26,7 @@ func build(ctx context.Context, dir, plant string) (string, error) {
 	binary := filepath.Join(dir, "millrace")
 	args := []string{"build", "-trimpath", "-tags=" + tags, "-o", binary}
 	if plant != "" {
-		overlay, err := plantedBugs[plant].overlay(dir)
+		overlay, err := plantedBugs[plant].change().Overlay(".", dir)
 		if err != nil {
 			return "", err
 		}

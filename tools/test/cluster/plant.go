@@ -1,13 +1,6 @@
 package cluster
 
-import (
-	"encoding/json"
-	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
-	"strings"
-)
+import "millrace/tools/test/rig/plant"
 
 // A plantedBug replaces some text in one source file. The change exists only in the run's own build of the program.
 type plantedBug struct {
@@ -31,26 +24,6 @@ var plantedBugs = map[string]plantedBug{
 	"revocation-not-awaited": {groupMembers, "broker/group/consumerreconcile.go", "len(lost) > 0 && claimed.mayInclude(lost.has) {", "false {"},
 }
 
-// apply returns the changed file. root is the root of the checkout.
-func (b plantedBug) apply(root string) ([]byte, error) {
-	source, err := os.ReadFile(filepath.Join(root, b.file))
-	if err != nil {
-		return nil, err
-	}
-	if n := strings.Count(string(source), b.correct); n != 1 {
-		return nil, fmt.Errorf("%s contains %q %d times instead of once", b.file, b.correct, n)
-	}
-	return []byte(strings.Replace(string(source), b.correct, b.wrong, 1)), nil
-}
-
-// overlay writes the changed file to dir, and returns the flag that makes go build use it. The working directory must be
-// the checkout.
-func (b plantedBug) overlay(dir string) (flag string, err error) {
-	source, err := b.apply(".")
-	if err != nil {
-		return "", err
-	}
-	changed, overlay := filepath.Join(dir, "planted.go"), filepath.Join(dir, "overlay.json")
-	replacements, err := json.Marshal(map[string]any{"Replace": map[string]string{b.file: changed}})
-	return "-overlay=" + overlay, errors.Join(err, os.WriteFile(changed, source, 0o644), os.WriteFile(overlay, replacements, 0o644))
+func (b plantedBug) change() plant.Bug {
+	return plant.Bug{File: b.file, Correct: b.correct, Wrong: b.wrong}
 }

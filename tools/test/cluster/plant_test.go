@@ -4,7 +4,7 @@ import "testing"
 
 func TestPlantedBugsStillFitTheSource(t *testing.T) {
 	for name, bug := range plantedBugs {
-		if _, err := bug.apply("../../.."); err != nil {
+		if _, err := bug.change().Apply("../../.."); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
