@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/extension/counts"
 	"millrace/net/wire"
 	"millrace/tools/client/display"
 )
@@ -26,7 +27,8 @@ type Group struct {
 
 	subscribed kadm.TopicsSet // also has the partitions that are assigned or have a position
 	positions  map[string]map[int32]position
-	topics     map[string]*topicOffsets // the existing topics of all groups that were described together
+	unread     map[counts.Question]display.Optional // the lag where a share group has no start offset yet
+	topics     map[string]*topicOffsets             // the existing topics of all groups that were described together
 }
 
 // GroupMember is a member of a group.

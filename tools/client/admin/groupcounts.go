@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/extension/counts"
+	"millrace/tools/client/display"
 	"millrace/tools/client/records"
 )
 
@@ -19,6 +20,11 @@ func countDeliverable(ctx context.Context, client *kgo.Client, groups map[string
 	readers, positions := map[string]int{}, map[counts.Question]int{} // by partition
 	asked := map[counts.Question]bool{}
 	for _, g := range groups {
+		for q := range g.unread { // the group's filter applies
+			if t := topics[q.Topic]; t != nil && t.offsetsFrom(q.Partition, 0) > 0 {
+				asked[q] = true
+			}
+		}
 		for name := range g.subscribed {
 			t := topics[name]
 			if t == nil {
@@ -51,8 +57,11 @@ func countDeliverable(ctx context.Context, client *kgo.Client, groups map[string
 	ctx, cancel := context.WithTimeout(ctx, countTimeout)
 	defer cancel()
 	for i, a := range leaders.Count(ctx, client, query) {
-		q := query.Questions[i]
-		if a.Err == nil {
+		switch q := query.Questions[i]; {
+		case a.Err != nil:
+		case q.ShareGroup != "":
+			groups[q.ShareGroup].unread[q] = display.Optional(a.Lag())
+		default:
 			t := topics[q.Topic]
 			t.counted[partitionOffset{q.Partition, q.Offset}], t.delayed[q.Partition] = a.Lag(), a.Delayed
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/extension/counts"
 	"millrace/tools/client/display"
 )
 
@@ -132,9 +133,21 @@ func addStartOffsets(ctx context.Context, client *kgo.Client, groups map[string]
 		g.Err = d.Err
 		d.Offsets.Each(func(o kadm.ShareOffset) {
 			g.addPosition(o.Topic, o.Partition, position{o.StartOffset, display.Optional(o.Lag)}, o.Err)
+			if o.Err == nil && o.StartOffset < 0 {
+				g.addUnread(o.Topic, o.Partition)
+			}
 		})
 	}
 	return err
+}
+
+// addUnread notes a partition for which a share group has state, but from which it has not fetched yet. A new queue is like that.
+func (g *Group) addUnread(topic string, partition int32) {
+	if g.unread == nil {
+		g.unread = map[counts.Question]display.Optional{}
+	}
+	g.unread[counts.Question{Topic: topic, Partition: partition, ShareGroup: g.Group}] = display.None
+	g.subscribed.Add(topic, partition)
 }
 
 // addLag sets the total lag, which is unknown if that of any partition of an existing topic is.
@@ -216,6 +229,9 @@ func (g *Group) partition(topic string, partition int32) GroupPartition {
 	p.End, p.Delayed = display.Optional(t.ends[partition].Offset), t.delayed[partition]
 	if ok && at.lag >= 0 {
 		p.Lag = min(p.Lag, at.lag)
+	}
+	if lag, unread := g.unread[counts.Question{Topic: topic, Partition: partition, ShareGroup: g.Group}]; unread && lag >= 0 {
+		p.Lag = min(p.Lag, lag)
 	}
 	return p
 }
