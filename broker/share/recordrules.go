@@ -53,9 +53,11 @@ func (r *recordRules) HeadersSuffice() bool {
 func (r *recordRules) kind(b batch.Batch, rec *batch.Record, nowMs int64) (_ window.Kind, shown bool, work int) {
 	v, work := r.topic.WithFilter(r.filter).Record(b, rec, nowMs)
 	switch v {
-	case visible.Filtered: // it may be a retry, unless it has expired
-		v, _ = r.topic.Record(b, rec, nowMs)
-		return window.Filtered, v == visible.Visible, work
+	case visible.Filtered: // it may be a retry
+		if v, _ = r.topic.Record(b, rec, nowMs); v == visible.Expired {
+			return window.FilteredPastTTL, true, work
+		}
+		return window.Filtered, true, work
 	case visible.Undecided: // it is delivered, because a record that is passed over may be deleted
 		v, _ = r.topic.Record(b, rec, nowMs)
 	}

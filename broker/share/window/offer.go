@@ -16,6 +16,8 @@ const (
 	// Filtered records do not match the group's filter. One that was delivered under an earlier filter is still retried.
 	Filtered
 	PastTTL
+	// FilteredPastTTL records are both. One that was delivered under an earlier filter expires, and the others are filtered.
+	FilteredPastTTL
 )
 
 // Records describes neighboring records of one kind and level.
@@ -104,16 +106,17 @@ func (r *Round) Offer(req *Request, in Range, now time.Time) (acquired []Deliver
 		w, records := s.windows[level], span{x.First, x.Last}
 		w.pass(span{from[level], x.First - 1}, math.MaxInt16)
 		from[level], levels = x.Last+1, levels|1<<level
-		if x.Kind == Filtered && s.order != nil {
+		filtered := x.Kind == Filtered || x.Kind == FilteredPastTTL
+		if filtered && s.order != nil {
 			r.Filtered += w.finishFiltered(records)
-		} else if x.Kind == Filtered {
+		} else if filtered {
 			passed := w.pass(records, 0)
 			r.Filtered += passed
 			w.Note(outcome.Range{First: x.Last - passed + 1, Last: x.Last, Outcome: outcome.Filtered})
 		}
 		switch {
 		case r.at.Level != level && r.at.Level != anyLevel:
-		case x.Kind == PastTTL:
+		case x.Kind == PastTTL || x.Kind == FilteredPastTTL:
 			r.Expired += w.giveUpExpired(records)
 		case !req.Withheld:
 			acquired = w.Acquire(acquired, req, x.First, x.Last, now)
