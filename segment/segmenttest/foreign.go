@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 )
 
@@ -24,6 +25,25 @@ func (r *Recorder) scanAllIndexes() {
 		if e.IsDir() {
 			r.scanIndexes(filepath.Join(r.root, e.Name()))
 		}
+	}
+}
+
+// scanIndexesFor records at least the changes to index files that an operation on an open file or directory concerns.
+func (r *Recorder) scanIndexesFor(fd int) {
+	if !r.LazyIndexes {
+		r.scanAllIndexes()
+		return
+	}
+	link := "/proc/self/fd/" + strconv.Itoa(fd)
+	path, linkErr := os.Readlink(link)
+	fi, err := os.Stat(link)
+	switch {
+	case linkErr != nil || err != nil || !strings.HasPrefix(path, r.root): // the root may be behind a symbolic link
+		r.scanAllIndexes()
+	case fi.IsDir():
+		r.scanIndexes(path)
+	case isIndex(path):
+		r.scanIndexes(filepath.Dir(path))
 	}
 }
 

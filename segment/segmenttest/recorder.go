@@ -23,7 +23,10 @@ import (
 // with their last known content whenever something happens in their directory.
 type Recorder struct {
 	segment.RealDisk
-	root string
+	// LazyIndexes makes a sync compare only the index files of its own directory, which is much faster with many partitions.
+	// The same changes are certain in a crash, but fewer are pending. Set it before the first operation.
+	LazyIndexes bool
+	root        string
 
 	mu     sync.Mutex
 	events []event
@@ -141,7 +144,7 @@ func (r *Recorder) fileOf(fd int) *node {
 	if id, ok := r.byFile[st.Ino]; ok {
 		return r.nodes[id]
 	}
-	r.scanAllIndexes()
+	r.scanIndexesFor(fd)
 	if id, ok := r.byFile[st.Ino]; ok {
 		return r.nodes[id]
 	}
@@ -219,7 +222,7 @@ func (r *Recorder) Fsync(fd int) error {
 	if n == nil {
 		return nil
 	}
-	r.scanAllIndexes()
+	r.scanIndexesFor(fd)
 	if n.dir {
 		r.record(event{Kind: evSyncDir, Node: n.id})
 	} else {

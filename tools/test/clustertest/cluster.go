@@ -31,6 +31,8 @@ type Options struct {
 	Single       bool
 	Props        map[string]string // for all nodes
 	FeatureLevel int16             // 0: the highest
+	// ManyPartitions sets LazyIndexes on the disks.
+	ManyPartitions bool
 }
 
 // Cluster is a cluster under test.
@@ -44,6 +46,7 @@ type Cluster struct {
 	featureLevel int16
 	host, root   string // of all nodes' addresses and log dirs
 	props        map[string]string
+	lazyIndexes  bool
 }
 
 // The first ports of each kind. A node adds its ID. They are below the range from which the system picks ports.
@@ -65,7 +68,7 @@ func Start(t testing.TB, o Options) *Cluster {
 
 // New is like Start, but leaves the nodes stopped.
 func New(t testing.TB, o Options) *Cluster {
-	c := &Cluster{t: t, featureLevel: o.FeatureLevel, network: newNetwork(), root: tempDir(t), props: o.Props}
+	c := &Cluster{t: t, featureLevel: o.FeatureLevel, network: newNetwork(), root: tempDir(t), props: o.Props, lazyIndexes: o.ManyPartitions}
 	c.host = fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(254), rand.IntN(256), 1+rand.IntN(254))
 	if o.Single {
 		c.Controllers = append(c.Controllers, c.addBroker())

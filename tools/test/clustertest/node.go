@@ -54,6 +54,7 @@ func (n *Node) TryStart(ctx context.Context) error {
 		if n.Disks[i], err = newDisk(dir); err != nil {
 			return err
 		}
+		n.Disks[i].LazyIndexes = n.cluster.lazyIndexes
 		n.Disks[i].Full.Store(n.StartsFull)
 	}
 	for public, bound := range n.proxies {
