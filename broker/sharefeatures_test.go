@@ -43,9 +43,14 @@ func (q *shareQueue) producePriorities(digits string) {
 
 func (q *shareQueue) setFeatures(features string) {
 	q.t.Helper()
+	q.setTopicConfig("queue.features", features)
+}
+
+func (q *shareQueue) setTopicConfig(name, value string) {
+	q.t.Helper()
 	resp := q.admin.Do(&kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t",
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "queue.features", Value: &features}},
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Value: &value}},
 	}}})
 	q.must(kerr.ErrorForCode(resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode))
 }
@@ -133,6 +138,27 @@ func TestDeadLetterIsNotDelayedOrExpiredByItsHeaders(t *testing.T) {
 	}
 	if got := q.deadLetters(2); !slices.Equal(got, want) {
 		t.Errorf("dead letters:\n%s\nwant:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+	}
+}
+
+func TestRetryThatANewFilterExcludesGetsItsDeadLetterWhenItExpires(t *testing.T) {
+	q := startShareQueue(t, nil, "queue.features", "ttl").initialize(1, -1)
+	q.createDeadLetterTopic()
+	q.configure("errors.deadletterqueue.expired.enable", "true")
+	q.produceWith(batch.None, 2*time.Hour, "region=eu", "region=eu")
+	a := q.member("a")
+	a.want(a.exactly(1), "0-0:1")
+	q.configure("share.filter", "region = 'us'")
+	q.setTopicConfig("message.ttl.ms", "3600000")
+	a.ack(nil, 0, 0, ackRelease)
+	q.produceWith(batch.None, 0, "region=us")
+	a.want(a.waiting(), "2-2:1")
+	q.awaitStoredStart(2)
+	if s := q.ShareStats(); s.PastTTL != 1 || s.Filtered != 1 {
+		t.Fatalf("%d records count as expired and %d as filtered, want one each", s.PastTTL, s.Filtered)
+	}
+	if got := q.deadLetters(1); !strings.Contains(got[0], ".offset:0 .group:g .delivery.count:1 .message:Record expired.") {
+		t.Errorf("dead letters: %q", got)
 	}
 }
 

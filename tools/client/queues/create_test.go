@@ -391,3 +391,15 @@ func TestADeletionKeepsWhatHasAnotherUse(t *testing.T) {
 	n.must(err)
 	n.wantRemains("configs mail", "configs other", "group mail", "topic dlq.jobs", "topic dlq.mail", "topic orders")
 }
+
+func TestAQueueHasALagBeforeItsFirstReceive(t *testing.T) {
+	n, s := startQueueNode(t), DefaultSettings()
+	s.Filter = "KEY = 'wanted'"
+	n.create("jobs", s, Created)
+	n.must(n.client.ProduceSync(t.Context(), &kgo.Record{Topic: "jobs", Key: []byte("wanted")}, &kgo.Record{Topic: "jobs"}).FirstErr())
+	groups, err := admin.DescribeGroups(t.Context(), n.client, "jobs")
+	n.must(err)
+	if g := groups["jobs"]; g.Lag != 1 || !slices.Equal(g.Topics(), []string{"jobs"}) {
+		t.Errorf("the group has the lag %v in the topics %v, want 1 in jobs", g.Lag, g.Topics())
+	}
+}
