@@ -225,7 +225,8 @@ func (s *Service) askForMoves() {
 
 func (s *Service) wakeMoved(node int32, resp kmsg.Response, err error) {
 	m := s.moves[node]
-	if m.asking = false; err != nil {
+	m.asking = false
+	if err != nil {
 		return
 	}
 	moved, all := m.cursor.Advance(resp)
@@ -310,9 +311,12 @@ func (s *Service) ask(name string, readers []readerOf) {
 }
 
 func (s *Service) answered(name string, readers []readerOf, a answer) {
+	if a.err != nil {
+		s.stats.failedQueries.Add(1)
+	}
 	if a.err == nil {
 		delete(s.failing, name)
-	} else if s.stats.failedQueries.Add(1); !s.failing[name] {
+	} else if !s.failing[name] {
 		s.failing[name] = true
 		s.opts.Logger.Info("failed to read the position of a group in retention.consumed.groups; will retry",
 			"group", coordinator.TruncateForLog(name), "err", a.err)

@@ -133,7 +133,8 @@ func TestAFetchBelowTheStartOfAQueueContinuesThere(t *testing.T) {
 	wantCode(t, "DeleteRecords", leader.deleteRecords("t", 2).ErrorCode, nil)
 	p := leader.fetch(fetchRequest("t", 0))
 	var b kmsg.RecordBatch
-	if wantCode(t, "fetch", p.ErrorCode, nil); b.ReadFrom(p.RecordBatches) != nil || b.NumRecords != 1 {
+	wantCode(t, "fetch", p.ErrorCode, nil)
+	if b.ReadFrom(p.RecordBatches) != nil || b.NumRecords != 1 {
 		t.Errorf("the fetch got %d records, want only the one that is not deleted", b.NumRecords)
 	}
 	wantCode(t, "fetch beyond the end", leader.fetch(fetchRequest("t", 4)).ErrorCode, kerr.OffsetOutOfRange)
