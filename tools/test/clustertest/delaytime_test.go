@@ -63,7 +63,7 @@ func TestAScheduleOccursOnTheDayOnWhichItsTimeIsLeftOut(t *testing.T) {
 }
 
 func TestTheAgeAndTheTTLOfAJobCountFromItsAcceptance(t *testing.T) {
-	c, client := startAdoptedQueue(t, false)
+	c, client := startAdoptedQueue(t, queues.Settings{})
 	job := delayRecord("from a slow clock")
 	job.Timestamp = time.Now().AddDate(0, 0, -1)
 	must(t, client.ProduceSync(t.Context(), job).FirstErr())

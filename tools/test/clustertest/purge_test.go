@@ -150,13 +150,13 @@ func TestWhatOlderNodesWouldMisreadWaitsForTheFeatureLevel(t *testing.T) {
 }
 
 // startAdoptedQueue starts a cluster with the queue t, whose replicas are on the brokers 1 and 2.
-func startAdoptedQueue(t *testing.T, priorities bool) (*Cluster, *kgo.Client) {
+func startAdoptedQueue(t *testing.T, s queues.Settings) (*Cluster, *kgo.Client) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 1, Props: workerProps()})
 	c.CreateTopic("t", [][]int32{{1, 2}}, "min.insync.replicas", "1")
 	c.CreateTopic("dlq.t", [][]int32{{3}}, "errors.deadletterqueue.group.enable", "true")
-	client, s := c.Client(), queues.DefaultSettings()
-	s.BackoffMs, s.TTLMs, s.Priorities = time.Hour.Milliseconds(), time.Hour.Milliseconds(), priorities
+	client, hour := c.Client(), time.Hour.Milliseconds()
+	s.Attempts, s.BackoffMs, s.MaxBackoffMs, s.TTLMs = 5, hour, hour, hour
 	_, err := queues.Create(t.Context(), client, "t", s, queues.CreateOptions{Adopt: true})
 	must(t, err)
 	return c, client
@@ -171,11 +171,12 @@ func (c *Cluster) awaitJobs(client *kgo.Client, want string) {
 }
 
 func TestPurgedJobsAreNeitherDeliveredNorDeadLettersNorLost(t *testing.T) {
-	for _, priorities := range []bool{false, true} {
-		t.Run(fmt.Sprint("priorities=", priorities), func(t *testing.T) {
-			c, client := startAdoptedQueue(t, priorities)
+	for name, settings := range map[string]queues.Settings{"plain": {}, "priorities": {Priorities: true}, "ordered": {Ordered: true}} {
+		t.Run(name, func(t *testing.T) {
+			c, client := startAdoptedQueue(t, settings)
+			keyed := func(value string) *kgo.Record { return &kgo.Record{Topic: "t", Key: []byte("k"), Value: []byte(value)} }
 			send := func(records ...*kgo.Record) { must(t, client.ProduceSync(t.Context(), records...).FirstErr()) }
-			send(delayRecord("locked"), delayRecord("retrying"), delayRecord("rejected"), delayRecord("ready"), delayedBy(time.Hour, "late"))
+			send(keyed("locked"), delayRecord("retrying"), delayRecord("rejected"), keyed("ready"), delayedBy(time.Hour, "late"))
 			queue := c.workQueue(client)
 			locked := c.receiveJob(queue, "locked#1")
 			c.wantOutcome(queues.Release(t.Context(), queue, c.receiveJob(queue, "retrying#1").Receipt), nil)
@@ -188,9 +189,12 @@ func TestPurgedJobsAreNeitherDeliveredNorDeadLettersNorLost(t *testing.T) {
 			c.awaitJobs(client, "0 0 0 0 0")
 			c.setConfig("dlq.t", "max.message.bytes", "100000")
 			c.wantOutcome(queues.Reject(t.Context(), queue, locked.Receipt), queues.ErrLockEnded)
-			send(delayRecord("kept"))
+			send(keyed("kept"))
 			c.wantOutcome(queues.Accept(t.Context(), queue, c.receiveJob(queue, "kept#1").Receipt), nil)
-			c.Node(1).awaitMetric("share_discarded_records_total", 5)
+			// The delayed job counts too, unless the group has already passed over its record.
+			if n := c.Node(1).Metric("share_discarded_records_total"); n != 4 && n != 5 {
+				t.Errorf("%v records count as purged", n)
+			}
 			c.Node(1).awaitMetric("share_waiting_dead_letters", 0)
 			if lost, letters := c.Node(1).Metric("share_given_up_records_total"), c.Node(3).listOffset("dlq.t", latest).Offset; lost != 0 || letters != 0 {
 				t.Errorf("%v records count as lost, and %d are dead letters", lost, letters)
@@ -200,7 +204,7 @@ func TestPurgedJobsAreNeitherDeliveredNorDeadLettersNorLost(t *testing.T) {
 }
 
 func TestTheNextLeaderTellsAPurgeFromALoss(t *testing.T) {
-	c, client := startAdoptedQueue(t, false)
+	c, client := startAdoptedQueue(t, queues.Settings{})
 	must(t, client.ProduceSync(t.Context(), delayRecord("accepted"), delayRecord("purged")).FirstErr())
 	queue := c.workQueue(client)
 	c.wantOutcome(queues.Accept(t.Context(), queue, c.receiveJob(queue, "accepted#1").Receipt), nil)
