@@ -45,6 +45,9 @@ func httpAttacks(ctx context.Context, c *cluster) (attacks []attack, err error) 
 		if r.method == "DELETE" || strings.Contains(r.path, "delete") || !strings.Contains(r.path, "{topic}") {
 			topics = []string{tenant + "-absent"}
 		}
+		if strings.Contains(r.path, "{topic}/dead-letters") {
+			topics = append(topics, deadTopic)
+		}
 		for _, topic := range topics {
 			filled := r
 			offset := "1000"

@@ -11,6 +11,7 @@ import (
 
 	"millrace/broker/extension"
 	"millrace/broker/extension/counts"
+	"millrace/broker/extension/purge"
 )
 
 // queueAttacks returns the attacks that need more than a filled request: those on the queue features, and those whose
@@ -44,6 +45,12 @@ func queueAttacks(d *tenantData) (attacks []attack) {
 	for name, q := range map[string]counts.Question{"a share group": {Topic: jobsTopic, ShareGroup: shareGroup}, "a view": {Topic: viewTopic}} {
 		add("count the records of "+name, inTurn, func() kmsg.Request { return countAtManyOffsets(q) })
 	}
+	add("purge a topic again and again", inTurn, func() kmsg.Request {
+		id := d.ids[purgedTopic]
+		req := extension.NewRequest(extension.PurgeResourceType, purgedTopic, purge.Query{TopicID: id[:]})
+		req.Version = d.versions[req.Key()]
+		return req
+	})
 	add("create views with costly filters", inTurn, func() kmsg.Request { return d.createViews() })
 	add("append many items to a config", inTurn, func() kmsg.Request { return d.appendToConfig() })
 	attacks = append(attacks, workerAttacks(d)...)

@@ -22,6 +22,7 @@ const (
 	jobsTopic      = tenant + "-jobs"      // has every queue feature, and costly records
 	viewTopic      = tenant + "-view"      // of jobsTopic, with a costly filter
 	expiringTopic  = tenant + "-expiring"  // retention makes the leader carry its waiting messages forward
+	purgedTopic    = tenant + "-purged"    // has delays, so that each purge appends a mark
 	compactedTopic = tenant + "-compacted" //
 	deadTopic      = "dlq." + tenant       // gets the dead letters of shareGroup
 	wideTopic      = tenant + "-wide"      // has many partitions
@@ -100,6 +101,7 @@ func (d *tenantData) createTopics(ctx context.Context, c *cluster) error {
 			{jobsTopic, 1, map[string]*string{features: new("delay,ttl,priority,index"), "queue.index.header": new("h")}},
 			{viewTopic, -1, map[string]*string{"view.source": new(jobsTopic), "view.filter": &costlyFilter}},
 			{expiringTopic, 1, map[string]*string{features: new("delay"), "retention.ms": new("1000")}},
+			{purgedTopic, 1, map[string]*string{features: new("delay")}},
 			{compactedTopic, 1, map[string]*string{"cleanup.policy": new("compact"), "max.compaction.lag.ms": new("1000")}},
 			{deadTopic, 1, map[string]*string{"errors.deadletterqueue.group.enable": new("true")}},
 			{managedQueue, 1, managedQueueConfigs()},
