@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -66,6 +67,7 @@ func describeLetter(r *kgo.Record) DeadLetter {
 	shown := &kgo.Record{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp, Key: prefix(r.Key), Value: prefix(r.Value)}
 	d := DeadLetter{Record: shown, ValueBytes: len(r.Value), Truncated: max(len(r.Key), len(r.Value)) > previewBytes}
 	if o, err := OriginOf(r); err == nil {
+		o.Group = strings.Clone(o.Group[:min(len(o.Group), previewBytes)]) // anyone may have written the header
 		d.From = &o
 	}
 	size := 0
@@ -231,9 +233,12 @@ func (p DeadLetterPage) JSON(e records.Encoding) json.RawMessage {
 		if i > 0 {
 			b = append(b, ',')
 		}
-		source, _ := json.Marshal(d.From) // cannot fail for strings and numbers
-		b = fmt.Appendf(b, `{"partition":%d,"offset":%d,"timestamp":%d,"reason":%q,"attempts":%d,"source":%s`,
-			d.Partition, d.Offset, d.Timestamp.UnixMilli(), d.Reason, d.Attempts, source)
+		b = fmt.Appendf(b, `{"partition":%d,"offset":%d,"timestamp":%d,"reason":%q,"attempts":%d`,
+			d.Partition, d.Offset, d.Timestamp.UnixMilli(), d.Reason, d.Attempts)
+		if d.From != nil {
+			source, _ := json.Marshal(d.From) // cannot fail for strings and numbers
+			b = append(append(b, `,"source":`...), source...)
+		}
 		b = fmt.Appendf(e.AppendContent(b, d.Record), `,"truncated":%t}`, d.Truncated)
 	}
 	b = append(b, ']')

@@ -21,7 +21,9 @@ func queueCommand() *cobra.Command {
 		queueDeleteCommand(),
 		queueCancelCommand(),
 		queueFindCommand(),
+		queueDeadCommand(),
 		queueRedriveCommand(),
+		queueDiscardCommand(),
 		queueWorkCommand(),
 	)
 }

@@ -14,24 +14,23 @@ type queueRedrive struct{ queues.RedriveRequest }
 func queueRedriveCommand() *cobra.Command {
 	var v queueRedrive
 	cmd := &cobra.Command{
-		Use:   "redrive DEAD-LETTER-TOPIC",
+		Use:   "redrive QUEUE [PARTITION:OFFSET...]",
 		Short: "Send dead letters back to where they came from",
-		Long: "Write the dead letters that a topic has now to the topics and partitions that they came from. They are new records there,\n" +
-			"so every group of those topics gets them again, not only the one that gave them up.\n\n" +
+		Long: "Write the dead letters that a queue or a dead-letter topic has now to the topics and partitions that they came from. They\n" +
+			"are new records there, so every group of those topics gets them again, not only the one that gave them up. To send only\n" +
+			"some, name them as `millrace queue dead` shows them.\n\n" +
 			"The group millrace-redrive.DEAD-LETTER-TOPIC keeps the progress, so a second run sends only what is left. A dead letter\n" +
 			"that cannot be sent back stops the command, unless --skip is given.",
-		Example:           "  millrace queue redrive dlq.jobs --dry-run\n  millrace queue redrive dlq.jobs --topic jobs --group workers --count 100",
-		Args:              arguments(1, 1),
+		Example: "  millrace queue redrive jobs --dry-run\n  millrace queue redrive jobs 0:7 0:9\n" +
+			"  millrace queue redrive dlq.all --topic jobs --group workers --count 100",
+		Args:              arguments(1, unlimited),
 		ValidArgsFunction: complete(1, (*session).topicNames),
 	}
 	f := cmd.Flags()
-	f.StringVarP(&v.Selection.Topic, "topic", "t", "", "only the dead letters that came from this `TOPIC`")
-	f.StringVarP(&v.Selection.Group, "group", "g", "", "only the dead letters of this share `GROUP`")
+	addSourceFlags(cmd, &v.Selection)
 	f.Int64VarP(&v.Count, "count", "n", 0, "stop after `N` records")
 	f.BoolVar(&v.Skip, "skip", false, "list the dead letters that cannot be sent back, and continue without them")
 	addDryRunFlag(cmd, &v.DryRun)
-	completeFlag(cmd, "topic", (*session).topicNames)
-	completeFlag(cmd, "group", (*session).groupNames)
 	cmd.PreRunE = func(*cobra.Command, []string) error {
 		if f.Changed("count") && v.Count < 1 {
 			return fmt.Errorf("invalid --count %d; use 1 or more", v.Count)
@@ -41,11 +40,27 @@ func queueRedriveCommand() *cobra.Command {
 	return online(cmd, v.run)
 }
 
-func (v *queueRedrive) run(s *session, args []string) error {
-	if _, err := s.topic(args[0]); err != nil {
+// completeRedrive adds the arguments QUEUE [PARTITION:OFFSET...] to a request.
+func (s *session) completeRedrive(req *queues.RedriveRequest, args []string) error {
+	for _, arg := range args[1:] {
+		letter, err := parsePlace(arg)
+		if err != nil {
+			return err
+		}
+		req.Letters = append(req.Letters, queues.Place(letter))
+	}
+	if err := req.Check(); err != nil {
 		return err
 	}
-	v.Topic, v.Timeout = args[0], s.timeout
+	at, err := s.deadLetters(args[0], req.Selection)
+	req.Topic, req.Selection, req.Timeout = at.Topic, at.Selection, s.timeout
+	return err
+}
+
+func (v *queueRedrive) run(s *session, args []string) error {
+	if err := s.completeRedrive(&v.RedriveRequest, args); err != nil {
+		return err
+	}
 	report, err := queues.Redrive(s.ctx, s.newClient, v.RedriveRequest)
 	if err == nil || report.Sent > 0 || len(report.Unusable) > 0 {
 		err = errors.Join(err, s.show(report, func() { v.print(s, report) }))

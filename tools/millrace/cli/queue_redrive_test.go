@@ -129,3 +129,22 @@ func TestGroupDescribeSaysWhyDeadLettersWait(t *testing.T) {
 	tr.must("", "topic create dlq.all --dead-letters")
 	tr.await("consume dlq.all --json", "Offset rejected by client.")
 }
+
+func TestSingleDeadLetters(t *testing.T) {
+	t.Parallel()
+	tr := singleNode(t, "queue create jobs --attempts 2 --backoff none").maskTimes()
+	tr.must("a\nb\nc\nd\n", "produce jobs")
+	tr.must("", "consume jobs --share jobs --ack reject --count 4")
+	tr.await("queue dead jobs", "jobs 0:3")
+	tr.run("queue dead jobs")
+	tr.run("queue redrive jobs 0:2 0:9")
+	tr.run("queue redrive jobs 0:2 --dry-run")
+	tr.run("queue redrive jobs 0:2 0:2")
+	tr.run("queue redrive dlq.jobs 0:2")
+	tr.run("queue discard jobs 0:1")
+	tr.run("queue discard jobs 0:1 --yes")
+	tr.run("queue dead dlq.jobs --count 1")
+	tr.run("queue redrive jobs")
+	tr.run("queue dead jobs")
+	tr.run("consume jobs --share jobs --count 3")
+}

@@ -93,3 +93,28 @@ func TestConfigsAreReadAndChanged(t *testing.T) {
 	c.get("/topics/gone/configs").want(t, 404, "UNKNOWN_TOPIC_OR_PARTITION")
 	patch("/groups/billing/configs", `{"configs": {"exclusive": "true"}}`).want(t, 200, "").wantText(t, `{"name":"exclusive","value":"true","source":"group"}`)
 }
+
+func TestDeadLettersAreListedSentBackAndDiscardedSingly(t *testing.T) {
+	c, _ := start(t, `{"name": "jobs", "configs": {"retention.consumed.groups": "jobs"}}`,
+		`{"name": "dlq.jobs", "configs": {"errors.deadletterqueue.group.enable": "true"}}`)
+	c.get("/queues/dlq.jobs/dead-letters").want(t, 404, "QUEUE_NOT_FOUND")
+	c.get("/queues/jobs/dead-letters").want(t, 409, "QUEUE_CONFLICT")
+	c.do("PATCH", "/groups/jobs/configs", strings.NewReader(`{"configs": {"errors.deadletterqueue.topic.name": "dlq.jobs"}}`)).want(t, 200, "")
+	for _, value := range []string{"a", "b", "c"} {
+		c.post("/topics/dlq.jobs/records", `{"records": [{"value": "`+value+`", "headers": [{"key": "__dlq.errors.topic", "value": "jobs"},
+			{"key": "__dlq.errors.partition", "value": "0"}, {"key": "__dlq.errors.offset", "value": "9"},
+			{"key": "__dlq.errors.delivery.count", "value": "5"}, {"key": "__dlq.errors.message", "value": "Record expired."}]}]}`).want(t, 200, "")
+	}
+	c.get("/queues/jobs/dead-letters?limit=1").want(t, 200, "").
+		wantText(t, `"reason":"expired","attempts":5,"source":{"topic":"jobs","partition":0,"offset":9}`, `"cursor":"0_1"`)
+	c.get("/queues/jobs/dead-letters?cursor=x").want(t, 400, "INVALID_CURSOR")
+	for _, body := range []string{`{"letters": []}`, `{"letters": [{"partition": 0}]}`, `{"letters": [{"partition": 0, "offset": 1}], "count": 1}`} {
+		c.post("/queues/jobs/redrive", body).want(t, 400, "BAD_REQUEST")
+	}
+	c.post("/queues/jobs/redrive", `{"letters": [{"partition": 0, "offset": 1}]}`).want(t, 200, "").wantText(t, `"sent":1`)
+	c.post("/queues/jobs/redrive", `{"letters": [{"partition": 0, "offset": 1}]}`).want(t, 404, "NO_DEAD_LETTER")
+	c.post("/queues/jobs/redrive", `{"letters": [{"partition": -1, "offset": 0}]}`).want(t, 404, "NO_DEAD_LETTER")
+	c.do("DELETE", "/queues/jobs/dead-letters/0/2", nil).want(t, 204, "")
+	c.post("/queues/jobs/redrive", `{}`).want(t, 200, "").wantText(t, `"sent":1`)
+	c.get("/queues/jobs/dead-letters").want(t, 200, "").wantText(t, `{"dead_letters":[]}`)
+}

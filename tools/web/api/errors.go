@@ -104,11 +104,18 @@ func queueProblem(err error, message string) *problem {
 	if _, ok := errors.AsType[queues.Unusable](err); ok {
 		return &problem{http.StatusUnprocessableEntity, "UNUSABLE_DEAD_LETTER", message + "; set skip to continue without it"}
 	}
+	if _, ok := errors.AsType[queues.NoDeadLetter](err); ok {
+		return &problem{http.StatusNotFound, "NO_DEAD_LETTER", message}
+	}
 	switch late, ok := errors.AsType[*queues.NotCancelled](err); {
 	case ok && late.Released:
 		return &problem{http.StatusConflict, "ALREADY_RELEASED", message}
 	case ok:
 		return &problem{http.StatusNotFound, "NOT_WAITING", message}
+	case errors.Is(err, queues.ErrRanges):
+		return &problem{http.StatusConflict, "TOO_MANY_RANGES", message}
+	case errors.Is(err, queues.ErrLevel):
+		return &problem{http.StatusConflict, "FEATURE_NOT_ENABLED", message}
 	case errors.Is(err, queues.ErrSelections), errors.Is(err, queues.ErrInvalidQuery):
 		return badRequest("%s", message)
 	}

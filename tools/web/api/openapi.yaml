@@ -227,7 +227,83 @@ paths:
               properties:
                 topic: {type: string, description: Only the dead letters that came from this topic.}
                 group: {type: string, description: Only the dead letters of this share group.}
+                letters: {$ref: "#/components/schemas/Letters"}
                 count: {type: integer, format: int64, minimum: 1, description: The most records to send.}
+                skip: {type: boolean, description: "List the dead letters that cannot be sent back, and continue without them."}
+                dry_run: {type: boolean}
+            example: {dry_run: true}
+      responses:
+        "200":
+          description: What was sent.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Redriven"}
+        default:
+          description: An error. If the run had started, the fields of Redriven say what it sent before.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [error]
+                properties:
+                  error: {$ref: "#/components/schemas/Error"}
+
+  /v1/queues/{name}/dead-letters:
+    parameters:
+      - $ref: "#/components/parameters/workQueue"
+    get:
+      operationId: listDeadLetters
+      tags: [queues]
+      summary: List the dead letters that have been neither sent back nor discarded
+      description: Needs Read on the dead-letter topic, and Describe on the group millrace-redrive.DEAD-LETTER-TOPIC.
+      parameters:
+        - $ref: "#/components/parameters/pageCursor"
+        - $ref: "#/components/parameters/letterLimit"
+        - $ref: "#/components/parameters/encoding"
+      responses:
+        "200":
+          description: One page, in the order of partition and offset. It may be empty and still have a cursor.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/DeadLetterPage"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/queues/{name}/dead-letters/{partition}/{offset}:
+    parameters:
+      - $ref: "#/components/parameters/workQueue"
+      - $ref: "#/components/parameters/partition"
+      - $ref: "#/components/parameters/offset"
+    delete:
+      operationId: discardDeadLetter
+      tags: [queues]
+      summary: Discard a dead letter
+      description: |
+        Needs Read on the dead-letter topic and on the group millrace-redrive.DEAD-LETTER-TOPIC. 404 NO_DEAD_LETTER and
+        409 TOO_MANY_RANGES say that nothing was discarded.
+      responses:
+        "204": {description: The dead letter is no longer listed or sent back.}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/queues/{name}/redrive:
+    parameters:
+      - $ref: "#/components/parameters/workQueue"
+    post:
+      operationId: redriveQueue
+      tags: [queues]
+      summary: Send dead letters back to the queue
+      description: |
+        Needs Read on the dead-letter topic and on the group millrace-redrive.DEAD-LETTER-TOPIC, and Write on the queue's
+        topic. A request works for about ten seconds; repeat it while `more` is true.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              properties:
+                letters: {$ref: "#/components/schemas/Letters"}
+                count: {type: integer, format: int64, minimum: 1, description: The most jobs to send.}
                 skip: {type: boolean, description: "List the dead letters that cannot be sent back, and continue without them."}
                 dry_run: {type: boolean}
             example: {dry_run: true}
@@ -788,6 +864,7 @@ components:
     priority: {name: priority, in: query, schema: {$ref: "#/components/schemas/Priority"}}
     pageCursor: {name: cursor, in: query, schema: {type: string}, description: The `cursor` of the previous page.}
     waitingLimit: {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 999, default: 100}}
+    letterLimit: {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
     foundLimit: {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 100, default: 20}}
     withKey: {name: key, in: query, schema: {type: string}, description: Only records with exactly this key.}
     withHeaders: {name: header, in: query, schema: {type: array, maxItems: 8, items: {type: string, pattern: "="}},
@@ -1085,6 +1162,44 @@ components:
                   reason: {type: string}
               note: {type: string}
         notes: {type: array, items: {type: string}, description: "What is missing from the story, and why."}
+    DeadLetterPage:
+      type: object
+      required: [dead_letters]
+      properties:
+        cursor: {type: string, description: The last page has none.}
+        dead_letters:
+          type: array
+          items:
+            type: object
+            required: [partition, offset, timestamp, reason, attempts, truncated]
+            properties:
+              partition: {$ref: "#/components/schemas/Partition"}
+              offset: {$ref: "#/components/schemas/Offset"}
+              timestamp: {type: integer, format: int64, description: "When the job was given up, in Unix milliseconds."}
+              reason: {type: string, enum: [rejected, delivery_limit, expired, unknown]}
+              attempts: {type: integer}
+              source:
+                type: object
+                description: Where the job was. It is missing if the record is no valid dead letter.
+                properties: {topic: {type: string}, group: {type: string}, partition: {type: integer}, offset: {type: integer, format: int64}}
+              key: {$ref: "#/components/schemas/Content"}
+              key_base64: {$ref: "#/components/schemas/Binary"}
+              value: {$ref: "#/components/schemas/Content"}
+              value_base64: {$ref: "#/components/schemas/Binary"}
+              headers: {type: array, items: {$ref: "#/components/schemas/Header"}}
+              truncated: {type: boolean, description: "Only the first 4 KiB of the key, the value or the headers are given."}
+    Letters:
+      type: array
+      description: Only these dead letters. If one of them is not listed, the answer is 404 NO_DEAD_LETTER and none is sent.
+      minItems: 1
+      maxItems: 100
+      items:
+        type: object
+        additionalProperties: false
+        required: [partition, offset]
+        properties:
+          partition: {$ref: "#/components/schemas/Partition"}
+          offset: {$ref: "#/components/schemas/Offset"}
     Redriven:
       type: object
       required: [sent, sources, skipped, more, transactional, dry_run]

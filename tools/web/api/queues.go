@@ -12,11 +12,7 @@ import (
 
 	"millrace/tools/client/queues"
 	"millrace/tools/client/records"
-	"millrace/tools/web/pool"
 )
-
-// redriveTime is how long a redrive takes further dead letters. The rest of the timeout is for storing them.
-const redriveTime = timeout / 2
 
 func (a *api) listWaiting(r *request) (any, error) {
 	q := queues.WaitingQuery{Topic: r.name("topic"), Partitions: r.partitions(), Cursor: r.text("cursor"), Limit: r.integer("limit", 100, 1, queues.MaxWaitingPage)}
@@ -52,42 +48,6 @@ func (a *api) cancelWaiting(r *request) (any, error) {
 	}
 	r.w.WriteHeader(http.StatusNoContent)
 	return nil, nil
-}
-
-// redriven is the answer to a redrive. One that has failed may have sent records before.
-type redriven struct {
-	Error *problem `json:"error,omitempty"`
-	queues.RedriveReport
-}
-
-func (a *api) redrive(r *request) (any, error) {
-	var body struct {
-		queues.Source
-		Count  *int64 `json:"count"`
-		Skip   bool   `json:"skip"`
-		DryRun bool   `json:"dry_run"`
-	}
-	if err := a.readDocument(r, &body); err != nil {
-		return nil, err
-	}
-	req := queues.RedriveRequest{
-		Topic: r.name("topic"), Selection: body.Source, Count: *cmp.Or(body.Count, new(int64(math.MaxInt64))), Skip: body.Skip, DryRun: body.DryRun,
-		Timeout: timeout, Until: time.Now().Add(redriveTime),
-	}
-	if req.Count < 1 {
-		r.refuse("count must be at least 1")
-	}
-	if r.invalid != nil {
-		return nil, r.invalid
-	}
-	report, err := queues.Redrive(r.ctx, pool.CallerOf(r.ctx).NewClient, req)
-	result := redriven{RedriveReport: report}
-	if err != nil {
-		result.Error = a.explain(r, err)
-		result.Error.advise(r.w)
-		r.status = result.Error.status
-	}
-	return result, nil
 }
 
 // setDelivery gives a record the delivery fields of the query, and returns the features that they need.

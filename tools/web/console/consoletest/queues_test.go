@@ -65,6 +65,7 @@ func TestFollowARecordToItsDeadLetterAndSendItBack(t *testing.T) {
 		"Back-off 5s after the first failure, then 2.0 times as long after each, up to 1h", "Dead letters dlq.orders").Without("<b>")
 	n.Await("/topics/orders/trace/1/0", "Dead-lettered in group workers", "Offset rejected by client")
 
+	n.Get("/topics/dlq.orders/dead-letters").Want(200, "rejected 1 orders 1:0 in workers", "Send back")
 	n.Get("/topics/dlq.orders/redrive").Want(200, "Every group of that topic gets it again").Without(`id="send"`)
 	n.Get("/topics/dlq.orders/redrive?preview=&group=other").Want(200, "Nothing is left")
 	n.Get("/topics/dlq.orders/redrive?preview=").Want(200, "Would send back 1 dead letter", "orders workers 1")
@@ -79,4 +80,19 @@ func TestATopicNamesTheGroupThatStopsItsDeletion(t *testing.T) {
 	n.cluster.CreateTopic("mails", [][]int32{{1}}, "retention.consumed.groups", "<b>senders")
 	n.Await("/topics/mails", "group <b>senders in retention.consumed.groups does not exist").Without("<b>")
 	n.Get("/topics/orders").Without("retention.consumed.groups")
+}
+
+func TestSendBackOneDeadLetterAndDiscardAnother(t *testing.T) {
+	n := start(t)
+	n.Post("/topics/~new", "topic", "dlq.orders", "dead_letters", "on").Want(200)
+	for _, value := range []string{"<b>first", "second"} {
+		n.Post("/topics/dlq.orders/produce", "value", value, "partition", "0",
+			"headers", "__dlq.errors.topic=orders\n__dlq.errors.partition=1\n__dlq.errors.offset=5\n__dlq.errors.group=<b>").Want(200)
+	}
+	n.Get("/topics/dlq.orders/dead-letters").Want(200, "first", "second").Without("<b>")
+	consoletest.Visit(t, n.cluster.Node(1).Broker, "User:alice").Post("/topics/dlq.orders/dead-letters/0/1/discard").Want(403)
+	n.Post("/topics/dlq.orders/dead-letters/0/1/redrive").Want(200, "Sent back the dead letter 0:1", "first").Without(">second<")
+	n.Post("/topics/dlq.orders/dead-letters/0/1/redrive").Want(404, "sent back or discarded already")
+	n.Post("/topics/dlq.orders/dead-letters/0/0/discard").Want(200, "No dead letters")
+	n.Await("/topics/orders/records/1/0", "second")
 }

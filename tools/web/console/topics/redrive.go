@@ -56,5 +56,11 @@ func explainRedrive(r *ui.Request, err error) *ui.Problem {
 		text := ui.Sentence(err) + " Choose to skip such dead letters to continue without it."
 		return &ui.Problem{Status: http.StatusUnprocessableEntity, Title: "The redrive stops at a dead letter", Text: text}
 	}
-	return r.Explain(err)
+	if _, missing := errors.AsType[queues.NoDeadLetter](err); missing {
+		return &ui.Problem{Status: http.StatusNotFound, Title: "Dead letter not found", Text: ui.Sentence(err)}
+	}
+	if errors.Is(err, queues.ErrRanges) || errors.Is(err, queues.ErrLevel) {
+		return &ui.Problem{Status: http.StatusConflict, Title: "Nothing was changed", Text: ui.Sentence(err)}
+	}
+	return explainRead(r, err)
 }

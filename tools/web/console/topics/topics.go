@@ -40,6 +40,9 @@ func Routes() []ui.Route {
 		{Pattern: "POST /topics/{topic}/waiting/{partition}/{offset}/cancel", Handle: ofTopic(cancelWaiting), Needs: needs("delete")},
 		{Pattern: "GET /topics/{topic}/lookup", Handle: ofTopic(lookUp), Needs: needs("read")},
 		{Pattern: "GET /topics/{topic}/trace/{partition}/{offset}", Handle: ofTopic(showTrace), Needs: needs("read")},
+		{Pattern: "GET /topics/{topic}/dead-letters", Handle: ofTopic(showDeadLetters), Needs: needs("read")},
+		{Pattern: "POST /topics/{topic}/dead-letters/{partition}/{offset}/redrive", Handle: ofTopic(redriveLetter), Needs: needs("read")},
+		{Pattern: "POST /topics/{topic}/dead-letters/{partition}/{offset}/discard", Handle: ofTopic(discardLetter), Needs: needs("read")},
 		{Pattern: "GET /topics/{topic}/redrive", Handle: ofTopic(redrive)},
 		{Pattern: "POST /topics/{topic}/redrive", Handle: ofTopic(redrive), Needs: needs("write")},
 		{Pattern: "GET /topics/{topic}/partitions", Handle: ofTopic(showPartitions)},
@@ -193,6 +196,7 @@ func (t topic) Tabs() (tabs []ui.Link) {
 	add("Live tail", "/tail", true)
 	add("Look-up", "/lookup", true)
 	add("Waiting", "/waiting", t.MayHaveWaiting())
+	add("Dead letters", "/dead-letters", t.DeadLetters)
 	add("Redrive", "/redrive", t.DeadLetters)
 	add("Produce", "/produce", t.ViewOf == "")
 	add("Partitions", "/partitions", true)

@@ -1,0 +1,70 @@
+package topics
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"millrace/tools/client/queues"
+	"millrace/tools/web/console/ui"
+)
+
+type deadLettersPage struct {
+	Rows        []deadLetterRow
+	First, Next string // URLs; empty on the first and on the last page
+	Problem     *ui.Problem
+}
+
+type deadLetterRow struct {
+	shownRecord
+	Reason               string
+	Attempts, ValueBytes int
+	From                 *queues.Origin
+}
+
+func showDeadLetters(r *ui.Request, t topic) (ui.Response, error) {
+	client, err := r.Caller().NewClient()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := r.Briefly()
+	defer cancel()
+	cursor := r.FormValue("cursor")
+	listed, err := queues.DeadLetters(ctx, client, queues.DeadLetterQuery{Topic: t.Name, Cursor: cursor, Limit: ui.PageRows})
+	p, status := deadLettersPage{Problem: explainRedrive(r, err)}, http.StatusOK
+	if p.Problem != nil {
+		status = p.Problem.Status
+	}
+	for _, d := range listed.Letters {
+		p.Rows = append(p.Rows, deadLetterRow{show(d.Record, "", inTable), strings.ReplaceAll(d.Reason, "_", " "), d.Attempts, d.ValueBytes, d.From})
+	}
+	p.First, p.Next = pageLinks(r, cursor, listed.Next)
+	return t.page("Dead letters", "deadletters.html", status, p), nil
+}
+
+func redriveLetter(r *ui.Request, t topic) (ui.Response, error) {
+	return finishLetter(r, t, queues.RedriveRequest{}, "Sent back")
+}
+
+func discardLetter(r *ui.Request, t topic) (ui.Response, error) {
+	return finishLetter(r, t, queues.RedriveRequest{Discard: true}, "Discarded")
+}
+
+// finishLetter runs req for the dead letter that the path names.
+func finishLetter(r *ui.Request, t topic, req queues.RedriveRequest, done string) (ui.Response, error) {
+	partition, offset, err := parsePlace(r, t)
+	if err != nil {
+		return nil, err
+	}
+	at := queues.Place{Partition: partition, Offset: offset}
+	req.Topic, req.Letters, req.Timeout = t.Name, []queues.Place{at}, redriveTimeout
+	_, err = queues.Redrive(r.Context(), r.Caller().NewClient, req)
+	if unusable, ok := errors.AsType[queues.Unusable](err); ok {
+		return nil, &ui.Problem{Status: http.StatusUnprocessableEntity, Title: "The dead letter was not sent back", Text: ui.Sentence(unusable)}
+	}
+	if err != nil {
+		return nil, explainRedrive(r, err)
+	}
+	return ui.Redirect{URL: t.URL() + "/dead-letters", Flash: fmt.Sprintf("%s the dead letter %s.", done, at)}, nil
+}
