@@ -1,5 +1,5 @@
 // Package selector parses and evaluates message selectors: the subset of SQL-92 that JMS and RocketMQ use, over a
-// record's headers, key and timestamp. docs/queues.md defines the language.
+// record's headers, key and timestamp. docs/queue-reference.md defines the language.
 //
 // The lexer bounds length and nesting (lexer.go). The parser (grammar.go) has the compiler give each node one of three
 // types (compile.go): condition, number or text. Every type error is therefore found when the selector is set. Evaluate

@@ -63,3 +63,13 @@ func TestTheQueueTutorialPrintsWhatItShows(t *testing.T) {
 		}
 	}
 }
+
+// The suite clients runs the rest of the guide, whose examples need Java and Python.
+func TestTheCommandsOfTheQueueGuideAndReferenceWork(t *testing.T) {
+	sh := shellWithBroker(t)
+	guide := codeBlocks(t, "docs/queues.md", "# Queues", "sh")
+	examples := codeBlocks(t, "docs/queues.md", "## Run the examples", "sh")
+	for _, script := range append(guide[:len(guide)-len(examples)], codeBlocks(t, "docs/queue-reference.md", "# Queue reference", "sh")...) {
+		sh.run(script)
+	}
+}

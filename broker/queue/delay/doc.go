@@ -1,5 +1,5 @@
 // Package delay releases delayed messages when they are due, keeps retention from deleting them, and lists and cancels
-// them. Package mark describes the records that it appends, and docs/queues.md the behaviour.
+// them. Package mark describes the records that it appends, and docs/queue-reference.md the behaviour.
 //
 // Produce stores a delayed record unchanged, and marks its batch as hidden. Shortly before the due time the leader reads
 // the record (prefetch.go), and at the due time it appends a copy that names the original (release.go).
