@@ -57,8 +57,18 @@ func TestPlantedBugsAreFoundAndShrunk(t *testing.T) {
 }
 
 func findPlantedBug(t *testing.T) {
-	run := func(all []history) []outcome { return runRound(t, all, *patience) }
-	for histories := range rounds(0, maxRounds*roundSize) {
+	run := func(all []history) []outcome {
+		t.Logf("running %d histories, the first with %d steps", len(all), len(all[0].steps))
+		return runRound(t, all, *patience)
+	}
+	all := slices.Collect(rounds(0, maxRounds*roundSize))
+	// Most bugs show before the first fault, which takes far less time.
+	var beginnings []history
+	for _, h := range all[0] {
+		h.steps, h.stopsEarly = h.steps[:slices.IndexFunc(h.steps, func(s step) bool { return s.action == doFault })], true
+		beginnings = append(beginnings, h)
+	}
+	for _, histories := range append([][]history{beginnings}, all...) {
 		outcomes, first := run(histories), -1
 		for i, o := range outcomes {
 			if o.failure != nil && (first < 0 || o.steps < outcomes[first].steps) {

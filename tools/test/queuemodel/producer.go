@@ -74,7 +74,7 @@ func (r *runner) send(jobs []payload, transactional bool) {
 	if transactional && !p.inTransaction {
 		r.beginTransaction()
 	}
-	var res result
+	res := unknown
 	r.eventually(func() error {
 		began := r.start()
 		base, err := r.produce(jobs, transactional)
@@ -110,7 +110,8 @@ var errFull = errors.New("the queue is full")
 func (r *runner) produce(jobs []payload, transactional bool) (base int64, err error) {
 	b, partition := batch.NewBuilder(), jobs[0].partition
 	req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: int32(r.round.patience.Milliseconds())}
-	if p := &r.producer; transactional {
+	if transactional {
+		p := &r.producer
 		req.TransactionID = &r.queue
 		b.Transactional, b.ProducerID, b.ProducerEpoch, b.BaseSequence = true, p.id, p.epoch, p.sequences[partition]
 	}
