@@ -20,6 +20,7 @@ import (
 	"millrace/tools/test/rig/delay"
 	"millrace/tools/test/rig/membership"
 	"millrace/tools/test/rig/queue"
+	"millrace/tools/test/rig/workqueue"
 )
 
 // pollInterval separates the attempts of a wait that costs the nodes some work.
@@ -83,7 +84,7 @@ func (c *cluster) configure(n *node) error {
 		fmt.Sprint("transaction.state.log.num.partitions=", defaults.Coordinators),
 		"share.coordinator.state.topic.num.partitions=3",
 		"leader.imbalance.check.interval.seconds=2",
-	}, queue.BrokerSettings, membership.BrokerSettings, delay.BrokerSettings, defaults.BrokerSettings)
+	}, queue.BrokerSettings, workqueue.BrokerSettings, membership.BrokerSettings, delay.BrokerSettings, defaults.BrokerSettings)
 	n.flags = []string{"--config", n.base + ".properties", "--data-dir", n.disks[0].logDir()}
 	for _, d := range n.chosenDisks(metadataDisk) {
 		n.flags = append(n.flags, "--set", "metadata.log.dir="+d.logDir()) // --data-dir would override the file

@@ -24,6 +24,7 @@
 //     expires early. Every schedule has at least one of the two libraries.
 //   - exactlyonce: each input of a consume-transform-produce loop is processed once, and no transaction stays open.
 //   - queue: a share group accepts or dead-letters every record, and only consumed records are deleted.
+//   - workqueue: every job is accepted, dead-lettered, expired or purged, each key in order, and the queues end empty.
 //   - membership: no partition has two owners in a consumer group of KIP-848.
 //   - delay: a delayed message is delivered once and not early, and never if it is aborted or cancelled.
 //   - tworeplicas.go in this package: a topic with two replicas and the default min.insync.replicas loses no acknowledged
@@ -61,7 +62,8 @@
 // and no partition may change its leader more than twice (busy.go). That needs root.
 //
 // With --upgrade-from, three nodes start with an older program, and the checks of records and offsets run during a
-// rolling upgrade, a roll-back and the raising of the feature level (upgrade.go). `make test SUITE=upgrade` does that.
+// rolling upgrade, a roll-back and the raising of the feature level (upgrade.go). The work queues run after that.
+// `make test SUITE=upgrade` does all this.
 //
 // With --benchmark, three Millrace nodes and three Kafka nodes get the same single faults, and the program prints how long
 // librdkafka's clients stand still (benchmark.go). That needs root. bench/README.md has the method and the results.

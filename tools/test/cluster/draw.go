@@ -50,7 +50,7 @@ type generator struct {
 }
 
 // draw returns the schedule of a seed. It has one long round, and one or two short ones. Of five consecutive seeds, two
-// found their cluster from bootstrap servers unless it is grown, and two have a topic with two replicas.
+// found their cluster from bootstrap servers unless it is grown, two have a topic with two replicas, and two have work queues.
 func draw(seed uint64, c choices) schedule {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), choices: c}
 	g.schedule = schedule{seed: seed, topology: oneOf(g, c.topologies...), metadataDisk: g.oneIn(3), consumerProtocol: g.oneIn(2)}
@@ -90,6 +90,9 @@ func (g *generator) drawWorkloads() {
 	g.schedule.workloads = slices.Concat(libraries, others[:1+g.IntN(2)])
 	if class := g.schedule.seed % 5; class == 1 || class == 2 {
 		g.schedule.workloads = append(g.schedule.workloads, twoReplicas)
+	}
+	if class := g.schedule.seed % 5; class == 0 || class == 3 {
+		g.schedule.workloads = append(g.schedule.workloads, workQueue)
 	}
 	if len(g.choices.workloads) > 0 {
 		g.schedule.workloads = g.choices.workloads

@@ -11,6 +11,7 @@ import (
 
 	"millrace/broker/meta"
 	"millrace/tools/test/rig"
+	"millrace/tools/test/rig/workqueue"
 )
 
 // upgrade takes a cluster under load from an old program to a new one.
@@ -29,6 +30,9 @@ func (t *trial) runUpgrade(ctx context.Context) error {
 
 func (u *upgrade) run(ctx context.Context) error {
 	u.sameLevel = u.cli(ctx, true, "already at", "cluster upgrade --dry-run") == nil
+	if u.sameLevel {
+		u.cluster.timeline.Print("both programs have the same feature level, so none will be raised")
+	}
 	for _, step := range []struct {
 		name string
 		run  func(context.Context) error
@@ -41,6 +45,7 @@ func (u *upgrade) run(ctx context.Context) error {
 		{"upgrade all nodes", func(ctx context.Context) error { return u.replace(ctx, u.new, 1, 2, 3) }},
 		{"raise the level, which keeps the old version out", u.raiseLevel},
 		{"all features work", u.useFeatures},
+		{"work queues work", u.useWorkQueues},
 		{"the replicas agree", func(ctx context.Context) error { return u.cli(ctx, true, "no differences", "verify --cluster") }},
 	} {
 		u.cluster.timeline.Print(step.name)
@@ -134,6 +139,16 @@ func (u *upgrade) useFeatures(ctx context.Context) error {
 	return u.commitTransaction(ctx)
 }
 
+// useWorkQueues runs the workload that needs the new feature level.
+func (u *upgrade) useWorkQueues(ctx context.Context) error {
+	w, err := workqueue.Start(ctx, u.cluster.bootstrap(), u.cluster, 1)
+	if err != nil {
+		return err
+	}
+	defer w.Close()
+	return w.Finish(ctx)
+}
+
 // commitTransaction writes one record to the topic small.
 func (u *upgrade) commitTransaction(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, rig.Patience)
@@ -159,6 +174,7 @@ func (u *upgrade) raiseLevel(ctx context.Context) error {
 	if err := u.cli(ctx, true, "Raised", "cluster upgrade --yes"); err != nil {
 		return err
 	}
+	u.cluster.timeline.Print("the feature level is now ", meta.HighestLevel)
 	n := u.cluster.nodes[2]
 	if err := n.stop(ctx); err != nil {
 		return err

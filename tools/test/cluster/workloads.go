@@ -13,6 +13,7 @@ import (
 	"millrace/tools/test/rig/exactlyonce"
 	"millrace/tools/test/rig/membership"
 	"millrace/tools/test/rig/queue"
+	"millrace/tools/test/rig/workqueue"
 )
 
 // The workloads that a schedule draws. It always has a rig.Workload too.
@@ -24,9 +25,10 @@ const (
 	groupMembers    = "group-members"
 	delayedMessages = "delayed-messages"
 	twoReplicas     = "two-replicas"
+	workQueue       = "work-queue"
 )
 
-var workloadNames = []string{franzGo, librdkafka, exactlyOnce, shareGroup, groupMembers, delayedMessages, twoReplicas}
+var workloadNames = []string{franzGo, librdkafka, exactlyOnce, shareGroup, groupMembers, delayedMessages, twoReplicas, workQueue}
 
 const (
 	// recordsTick keeps the load of the rig.Workload light.
@@ -103,6 +105,8 @@ func (t *trial) startWorkload(ctx context.Context, name string) (w workload, err
 		w.clients, err = membership.Start(ctx, bootstrap, c, seed)
 	case delayedMessages:
 		w.clients, err = delay.Start(ctx, bootstrap, c, seed)
+	case workQueue:
+		w.clients, err = workqueue.Start(ctx, bootstrap, c, seed)
 	case twoReplicas:
 		w.clients, err = startTwoReplicaClients(ctx, c, seed)
 	}

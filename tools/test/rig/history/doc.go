@@ -42,5 +42,8 @@
 // Delays checks delayed messages. Besides Lost, Duplicate, Phantom and AbortedRead, it finds Early: a message is released
 // before it is due, and NotCancelled: a message is delivered although the broker has confirmed its cancellation.
 //
+// Jobs checks a work queue. Besides the violations of Shares, it finds Reordered: a job is delivered while an earlier one
+// with its key is unfinished, and Early: a job expires before its TTL.
+//
 // All histories are safe for concurrent use.
 package history
