@@ -199,6 +199,8 @@ define bench.queues
 $(if $(FROM),$(build-from),@rm -f bin/millrace-old; echo "there is no tag to compare with; the scenario ordinary needs FROM=COMMIT")
 $(bench-run)
 endef
+##   work-queues: compare order by key with RocketMQ, latency and 5,000 idle queues with RabbitMQ, and HTTP with Kafka workers
+bench.work-queues = $(bench-run)
 ##   security: compare TLS throughput, the cost of 50,000 ACLs, quotas and stalled TLS handshakes with Kafka
 bench.security = $(bench-run)
 ##   console: measure the cost of the console and of scrapes, pages with 10,000 topics, HTTP produce, idle memory and binary size

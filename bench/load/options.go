@@ -66,9 +66,10 @@ type Options struct {
 	BatchRecords int
 	RequestBytes int
 
-	FetchWait  time.Duration
-	BrokerPIDs []int
-	Label      string
+	FetchRecords int
+	FetchWait    time.Duration
+	BrokerPIDs   []int
+	Label        string
 	// OnBegin receives the counters of each phase when its clock starts. It may be nil.
 	OnBegin func(*measure.Stretch)
 }
@@ -104,8 +105,14 @@ func (o *Options) Check() error {
 	if o.Mode == "transact" && (o.Topics != 1 || o.TransactionRecords < 1 || o.TransactionRecords > o.Buffer) {
 		return errors.New("--mode transact needs a single topic, and --transaction-records between 1 and --buffer")
 	}
-	if (o.Mode == "share" || o.Mode == "priority" || o.Mode == "ordered" || o.Mode == "stuck") && o.Topics*o.Partitions != 1 {
+	if (o.Mode == "share" || o.Mode == "priority" || o.Mode == "ordered" || o.Mode == "stuck" || o.Mode == "job") && o.Topics*o.Partitions != 1 {
 		return fmt.Errorf("--mode %s needs a single topic with one partition", o.Mode)
+	}
+	if (o.Mode == "ordered" || o.Mode == "stuck") && (o.Keys < 2 || o.Producers != 1) {
+		return fmt.Errorf("--mode %s needs a single producer and at least two --keys", o.Mode)
+	}
+	if o.Mode == "job" && (o.Producers != 1 || o.Consumers != 1) {
+		return errors.New("--mode job needs a single producer and consumer")
 	}
 	if (o.Mode == "delay" || o.Mode == "lateness") && min(o.Length, o.WarmUp) < time.Millisecond {
 		return fmt.Errorf("--mode %s needs --length and --warm-up", o.Mode)

@@ -22,6 +22,7 @@ var phases = map[string]struct {
 	"lateness": {true, []phase{(*Options).lateness}},
 	"ordered":  {true, []phase{(*Options).ordered}},
 	"stuck":    {true, []phase{(*Options).stuck}},
+	"job":      {true, []phase{(*Options).job}},
 	"priority": {true, []phase{(*Options).priority}},
 	"filter":   {true, []phase{(*Options).filter}},
 	"commit":   {true, []phase{(*Options).commit}},

@@ -12,7 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/bench/load/histogram"
 	"millrace/bench/load/measure"
+	"millrace/bench/load/payload"
 )
 
 // share fills an empty partition, and measures how a share group accepts its records. The clock runs from the first
@@ -25,7 +27,7 @@ func (o *Options) share(ctx context.Context, emit func(Result) error) error {
 	if err != nil {
 		return err
 	}
-	if err := o.produce(ctx, func(Result) error { return nil }); err != nil { // a missing record fails the phase below
+	if err := o.fill(ctx, o.drawKeys()); err != nil {
 		return err
 	}
 	seen := make(receipts, o.Records) // by offset; a record that is delivered twice counts once
@@ -34,6 +36,25 @@ func (o *Options) share(ctx context.Context, emit func(Result) error) error {
 		return err
 	}
 	return o.end(emit, ph, "share", nil, nil)
+}
+
+// fill sends the records of a phase that measures only their consumption. keyOf is the result of drawKeys.
+func (o *Options) fill(ctx context.Context, keyOf []int) error {
+	producers, err := o.newProducers(ctx)
+	if err != nil {
+		return err
+	}
+	defer producers.close()
+	values, err := payload.Values(o.Payload, o.Size)
+	if err != nil {
+		return err
+	}
+	s := sender{o: o, values: values, keys: makeKeys(o.Keys), keyOf: keyOf, ph: new(measure.Stretch), publish: new(histogram.Histogram)}
+	s.run(ctx, ctx, producers)
+	if err := s.ph.Err(); err != nil {
+		return fmt.Errorf("produce: %w", err)
+	}
+	return nil
 }
 
 // shareGroup is a share group that is named after the topic, and starts at its beginning.
@@ -50,10 +71,14 @@ func (o *Options) newShareGroup(ctx context.Context, configs map[string]string) 
 	if err := o.configureGroup(ctx, configs); err != nil {
 		return g, err
 	}
+	opts := o.consumerOptions()
+	if o.FetchRecords > 0 {
+		opts = append(opts, kgo.ShareMaxRecords(int32(o.FetchRecords)), kgo.ShareMaxRecordsStrict())
+	}
 	for range o.Consumers {
 		// Fetch only while polling, as the Java client does. Acknowledgements would otherwise queue behind a fetch ahead,
 		// which waits for them when the window is full.
-		cl, err := kgo.NewClient(append(o.consumerOptions(), kgo.MaxConcurrentFetches(0),
+		cl, err := kgo.NewClient(append(opts, kgo.MaxConcurrentFetches(0),
 			kgo.ShareGroup(o.Topic), kgo.ConsumeTopics(o.Topic), kgo.ShareAckCallback(g.acknowledged))...)
 		if err != nil {
 			return g, err

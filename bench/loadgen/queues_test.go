@@ -22,6 +22,8 @@ func TestQueueModesFailWithoutTheirFeature(t *testing.T) {
 		"priority":    {"--mode priority --records 20000" + prioritized, 20000, ""},
 		"no-priority": {"--mode priority --records 20000", 20000, "by priority"},
 		"ordered":     {"--mode ordered --keys 1000 --records 5000", 5000, ""},
+		"stuck":       {"--mode stuck --keys 1000 --records 5000", 4997, ""}, // without those of the first key
+		"job":         {"--mode job --rate 1000 --records 20 --fetch-records 1", 20, ""},
 		"filter":      {"--mode filter --records 5000", 5000, ""},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"sync"
@@ -110,6 +111,8 @@ type load struct {
 	probed, arrived chan struct{}
 	once            sync.Once // closes arrived
 	started         atomic.Bool
+	// lastSent is the send time of the last message that was received. Only got uses it.
+	lastSent time.Time
 }
 
 func newLoad(o *options, values [][]byte) *load {
@@ -121,7 +124,13 @@ func (l *load) got(value []byte) {
 		close(l.probed)
 		return
 	}
-	l.arrivalTime.Add(time.Since(payload.SentAt(value)))
+	sent := payload.SentAt(value)
+	l.arrivalTime.Add(time.Since(sent))
+	// Send times grow only if the pace leaves more than a millisecond between two messages, as that of jobs does.
+	if l.o.oneAtATime() && !sent.After(l.lastSent) {
+		l.ph.Fail(errors.New("a message arrived twice or out of order"))
+	}
+	l.lastSent = sent
 	l.received.Add(1)
 	l.arrivedAll()
 }

@@ -23,6 +23,7 @@ type options struct {
 	name      string // of the stream or queue
 	size      int
 	records   int64
+	queues    int
 	consumers int
 	rate      float64
 	maxTime   time.Duration
@@ -32,6 +33,7 @@ type options struct {
 // modes maps each --mode to its implementation.
 var modes = map[string]func(*options, context.Context, io.Writer) error{
 	"e2e": (*options).endToEnd, "share": (*options).share, "priority": (*options).share,
+	"job": (*options).endToEnd, "create": (*options).createQueues,
 }
 
 func main() {
@@ -56,9 +58,10 @@ func parseOptions(args []string) (*options, error) {
 	f.StringVar(&o.kind, "kind", "nats", "nats | rabbitmq | rabbitmq-stream")
 	f.StringVar(&o.broker, "brokers", "127.0.0.1:24222", "address of the broker")
 	f.StringVar(&pids, "broker-pid", "", "comma-separated PIDs of the broker, for measuring its CPU time and memory")
-	f.StringVar(&o.mode, "mode", "e2e", "e2e (produce and consume concurrently) | share (fill a RabbitMQ quorum queue, then acknowledge its messages) | priority (the same with a classic priority queue)")
+	f.StringVar(&o.mode, "mode", "e2e", "e2e (produce and consume concurrently) | share (fill a RabbitMQ quorum queue, then acknowledge its messages) | priority (the same with a classic priority queue) | job (e2e on a quorum queue, whose consumer takes and acknowledges one message at a time) | create (make --topics quorum queues, and pass a message through each)")
 	f.IntVar(&o.consumers, "consumers", 1, "number of workers of --mode share and priority")
 	f.StringVar(&o.name, "topic", "load", "name of the stream or queue to create and later delete")
+	f.IntVar(&o.queues, "topics", 1, "number of queues of --mode create")
 	f.IntVar(&o.size, "size", 1024, "value size in bytes (at least 16)")
 	f.Int64Var(&o.records, "records", 10_000, "records to produce and consume")
 	f.Float64Var(&o.rate, "rate", 1000, "records per second; 0 is as fast as possible")

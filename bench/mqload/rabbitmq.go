@@ -7,12 +7,15 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 )
 
-// rabbitQueue is a durable classic queue.
+// rabbitQueue is a durable classic queue, or a quorum queue in the job mode.
 type rabbitQueue struct {
 	o          *options
 	prod, cons *amqp.Connection
 	ch         *amqp.Channel
 }
+
+// quorum has the arguments that declare a quorum queue.
+var quorum = amqp.Table{amqp.QueueTypeArg: amqp.QueueTypeQuorum}
 
 // errNack means that the broker rejected a message.
 var errNack = errors.New("broker rejected the message")
@@ -39,7 +42,11 @@ func (q *rabbitQueue) open(h handlers) (err error) {
 	if q.ch, err = q.prod.Channel(); err != nil {
 		return err
 	}
-	if _, err := q.ch.QueueDeclare(q.o.name, true, false, false, false, nil); err != nil {
+	var kind amqp.Table
+	if q.o.oneAtATime() {
+		kind = quorum
+	}
+	if _, err := q.ch.QueueDeclare(q.o.name, true, false, false, false, kind); err != nil {
 		return err
 	}
 	if err := q.ch.Confirm(false); err != nil {
@@ -59,6 +66,9 @@ func (q *rabbitQueue) open(h handlers) (err error) {
 	if err != nil {
 		return err
 	}
+	if q.o.oneAtATime() {
+		return q.workOneAtATime(reading, h)
+	}
 	// Use auto-ack, because the consumers of the other brokers send no acknowledgements either.
 	messages, err := reading.Consume(q.o.name, "", true, false, false, false, nil)
 	if err != nil {
@@ -67,6 +77,26 @@ func (q *rabbitQueue) open(h handlers) (err error) {
 	go func() {
 		for m := range messages {
 			h.got(m.Body)
+		}
+	}()
+	return nil
+}
+
+func (o *options) oneAtATime() bool { return o.mode == "job" }
+
+// workOneAtATime starts a consumer that gets a message only when it has acknowledged the previous one.
+func (q *rabbitQueue) workOneAtATime(ch *amqp.Channel, h handlers) error {
+	if err := ch.Qos(1, 0, false); err != nil {
+		return err
+	}
+	messages, err := ch.Consume(q.o.name, "", false, false, false, false, nil)
+	if err != nil {
+		return err
+	}
+	go func() {
+		for m := range messages {
+			h.got(m.Body)
+			_ = m.Ack(false) // after a failure, the missing messages fail the phase
 		}
 	}()
 	return nil

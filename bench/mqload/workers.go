@@ -97,7 +97,7 @@ func (o *options) fill(ctx context.Context, w io.Writer, ch *amqp.Channel) error
 	if err != nil {
 		return err
 	}
-	kind := amqp.Table{amqp.QueueTypeArg: amqp.QueueTypeQuorum}
+	kind := quorum
 	if o.prioritized() { // a quorum queue of RabbitMQ 4.2 has only two priorities
 		kind = amqp.Table{amqp.QueueTypeArg: amqp.QueueTypeClassic, "x-max-priority": int32(priority.Levels - 1)}
 	}

@@ -1,7 +1,7 @@
 // Command run benchmarks Millrace against other brokers and the floor (bench/floor), and prints tables of results and a
 // comparison with reference targets. Its first argument selects a suite: overview (the default), topics, produce,
-// consume, latency, cluster, transactions, groups, queues, security, console or plot. `make bench` and
-// `make bench SUITE=NAME` run it with the flags in ARGS.
+// consume, latency, cluster, transactions, groups, queues, work-queues, security, console or plot. `make bench`
+// and `make bench SUITE=NAME` run it with the flags in ARGS.
 //
 // In the overview and the suites topics, produce, consume, latency and plot, all brokers run side by side. After a
 // warm-up, each round measures them in turn (A B A B) with the same amount of data on new topics. The topics are then

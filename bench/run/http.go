@@ -18,7 +18,7 @@ func (n *nodes) url(path string) string { return "http://" + n.addrOf(1, launch.
 
 func get(ctx context.Context, url string) ([]byte, error) { return call(ctx, http.MethodGet, url, nil) }
 
-// call sends a request with a JSON body or none, and returns the body of a response with status 200.
+// call sends a request with a JSON body or none, and returns the body of a response with status 200 or 201.
 func call(ctx context.Context, method, url string, body []byte) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
 	if err != nil {
@@ -33,7 +33,7 @@ func call(ctx context.Context, method, url string, body []byte) ([]byte, error) 
 	}
 	defer resp.Body.Close()
 	answer, err := io.ReadAll(resp.Body)
-	if err == nil && resp.StatusCode != http.StatusOK {
+	if err == nil && resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusCreated {
 		err = fmt.Errorf("%s %s: %s: %.300s", method, url, resp.Status, answer)
 	}
 	return answer, err

@@ -33,6 +33,7 @@ var suites = map[string]func() suite{
 	"cluster":      func() suite { return new(clusterSuite) },
 	"groups":       func() suite { return new(groupsSuite) },
 	"queues":       func() suite { return new(queuesSuite) },
+	"work-queues":  func() suite { return new(workQueuesSuite) },
 	"security":     func() suite { return new(securitySuite) },
 	"console":      func() suite { return new(consoleSuite) },
 	"plot":         func() suite { return new(plotSuite) },

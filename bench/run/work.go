@@ -29,6 +29,8 @@ type work struct {
 	verify                  bool
 	backoff, requestTimeout time.Duration
 	fetchWait               time.Duration
+	// fetchRecords, if positive, is the most records that a share consumer takes at once.
+	fetchRecords int
 	// transactionRecords is the size of a transaction. Every abortEvery-th one aborts.
 	transactionRecords, abortEvery int
 	readCommitted                  bool
@@ -82,6 +84,7 @@ func (w work) loadArgs(topic string) []string {
 	number("consumers", w.consumers)
 	number("keys", w.keys)
 	number("groups", w.groups)
+	number("fetch-records", w.fetchRecords)
 	number("batch-bytes", w.batchBytes)
 	number("transaction-records", w.transactionRecords)
 	number("abort-every", w.abortEvery)
@@ -139,6 +142,9 @@ func (w work) rocketArgs(topic string) []string {
 	args := []string{
 		"mode=" + w.mode, "topic=" + topic, fmt.Sprint("size=", w.size), fmt.Sprint("records=", w.records),
 		fmt.Sprint("maxtime=", int(math.Ceil(w.maxTime.Seconds()))),
+	}
+	if w.mode == "ordered" { // an orderly consumer has one busy thread for each queue
+		w.partitions, args = w.consumers, append(args, fmt.Sprint("keys=", w.keys))
 	}
 	if w.mode != "produce" {
 		return append(args, fmt.Sprint("queues=", w.partitions), fmt.Sprint("rounds=", w.rounds), fmt.Sprint("inflight=", rocketTimerMessages),
