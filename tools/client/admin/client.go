@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -45,14 +46,29 @@ func (c *Client) Retry(ctx context.Context, request func() error) (last error) {
 // controller, which may be down.
 func (c *Client) seed() kmsg.Requestor { return c.kafka.SeedBrokers()[0] }
 
+// brokerIDs returns the IDs of the live brokers in ascending order. kadm's ListBrokers would also fetch every topic.
+func (c *Client) brokerIDs(ctx context.Context) ([]int32, error) {
+	req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
+	resp, err := req.RequestWith(ctx, c.kafka)
+	if err != nil {
+		return nil, err
+	}
+	var ids []int32
+	for _, broker := range resp.Brokers {
+		ids = append(ids, broker.NodeID)
+	}
+	slices.Sort(ids)
+	return ids, nil
+}
+
 // awaitBrokers waits until applied reports that each broker knows a change. The change is committed, so an error only
 // ends the wait.
 func (c *Client) awaitBrokers(ctx context.Context, applied func(ctx context.Context, broker kmsg.Requestor) (bool, error)) {
 	ctx, cancel := context.WithTimeout(ctx, min(propagationTimeout, c.timeout))
 	defer cancel()
-	brokers, _ := c.admin.ListBrokers(ctx)
+	ids, _ := c.brokerIDs(ctx)
 	var wg sync.WaitGroup
-	for _, id := range brokers.NodeIDs() {
+	for _, id := range ids {
 		wg.Go(func() {
 			for {
 				if ok, err := applied(ctx, c.kafka.Broker(int(id))); ok || err != nil || records.Pause(ctx) != nil {

@@ -181,12 +181,12 @@ func describeConfigs(ctx context.Context, to kmsg.Requestor, scope Scope, names 
 
 // liveBroker returns wanted if that broker is live, or the lowest live ID if wanted is empty.
 func (c *Client) liveBroker(ctx context.Context, wanted string) (string, error) {
-	brokers, err := c.admin.ListBrokers(ctx)
+	live, err := c.brokerIDs(ctx)
 	if err != nil {
 		return "", fmt.Errorf("list brokers: %w", err)
 	}
 	var ids []string
-	for _, id := range brokers.NodeIDs() {
+	for _, id := range live {
 		ids = append(ids, strconv.Itoa(int(id)))
 	}
 	if i := slices.IndexFunc(ids, func(id string) bool { return wanted == "" || wanted == id }); i >= 0 {
