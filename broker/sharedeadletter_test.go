@@ -36,6 +36,9 @@ func (q *shareQueue) deadLettersIn(topic string, n int) (letters []string) {
 		reader.PollFetches(q.ctx).EachRecord(func(r *kgo.Record) {
 			text := fmt.Sprintf("%s=%s", r.Key, r.Value)
 			for _, h := range r.Headers {
+				if h.Key == "__dlq.errors.copy.of" { // it has the topic's random ID
+					h.Value = []byte("ID")
+				}
 				text += fmt.Sprintf(" %s:%s", strings.TrimPrefix(h.Key, "__dlq.errors"), h.Value)
 			}
 			letters = append(letters, text)
@@ -69,7 +72,7 @@ func TestContentOfDeadLetters(t *testing.T) {
 	want := []string{
 		"=" + rejected(0),
 		"1=1" + fmt.Sprintf(headers, 1, 2, "Offset delivery count exceeded the threshold."),
-		"2=2 own:2" + rejected(2), "3=3 own:3" + rejected(3), "5=5 own:5" + rejected(5),
+		"2=2 own:2" + rejected(2) + " .copy.of:ID", "3=3 own:3" + rejected(3) + " .copy.of:ID", "5=5 own:5" + rejected(5) + " .copy.of:ID",
 	}
 	if got := q.deadLetters(len(want)); !slices.Equal(got, want) {
 		t.Errorf("dead letters:\n%s\nwant:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"millrace/broker/decompress"
+	"millrace/broker/meta"
 	"millrace/broker/queue/header"
 	"millrace/broker/share/outcome"
 	"millrace/broker/share/window"
@@ -34,6 +35,14 @@ var messages = [...]string{
 	window.Rejected:     "Offset rejected by client.",
 	window.Expired:      "Record expired.",
 }
+
+// copyOfHeader is only on a dead letter that has the key, the value and the headers of its record. The content cannot show that,
+// because a record may have none of them. Its value is the ID of the source topic and the leader epoch of the record. They
+// tell apart the records that have had the same offset, in a topic that was created again or a log that was truncated.
+const copyOfHeader = errorPrefix + "copy.of"
+
+// extraHeaders has the values of the __dlq.errors headers that Kafka does not write. An empty one is left out.
+type extraHeaders struct{ path, copyOf string }
 
 // errStop ends a read of the source early.
 var errStop = errors.New("stop reading")
@@ -86,7 +95,7 @@ func (b *builder) build() (batch.Batch, error) {
 	defer b.slot.Release()
 	for !b.full {
 		if !b.readsSource() {
-			b.add(&batch.Record{}, b.ranges[0].Cause.Outcome(), "")
+			b.add(&batch.Record{}, b.ranges[0].Cause.Outcome(), extraHeaders{})
 			continue
 		}
 		err := b.copyFromSource()
@@ -125,7 +134,7 @@ func (b *builder) copyFromSource() error {
 			offset := in.BaseOffset() + int64(r.OffsetDelta)
 			b.addMissing(offset, outcome.Deleted)
 			if !b.full && offset == b.next {
-				b.addCopy(r)
+				b.addCopy(r, in.LeaderEpoch())
 			}
 			return nil
 		})
@@ -161,26 +170,29 @@ func (b *builder) addMissing(end int64, why outcome.Outcome) {
 		case b.chained:
 			b.step(why, false)
 		default:
-			b.add(&batch.Record{}, why, "")
+			b.add(&batch.Record{}, why, extraHeaders{})
 		}
 	}
 }
 
 // addCopy adds the dead letter for the record at the next offset, unless that would close a cycle.
-func (b *builder) addCopy(content *batch.Record) {
-	path, ok := "", true
+func (b *builder) addCopy(content *batch.Record, leaderEpoch int32) {
+	extra, ok := extraHeaders{}, true
+	if b.copyRecord && b.copyHeaders {
+		extra.copyOf = fmt.Sprintf("%s:%d", meta.ID(b.job.source.TopicID), leaderEpoch)
+	}
 	if b.chained {
-		path, ok = pathOf(content, b.target)
+		extra.path, ok = pathOf(content, b.target)
 	}
 	if ok {
-		b.add(content, b.ranges[0].Cause.Outcome(), path)
+		b.add(content, b.ranges[0].Cause.Outcome(), extra)
 	} else {
 		b.step(outcome.Loop, false)
 	}
 }
 
 // add adds the dead letter for the next offset, or marks the batch as full.
-func (b *builder) add(content *batch.Record, o outcome.Outcome, path string) {
+func (b *builder) add(content *batch.Record, o outcome.Outcome, extra extraHeaders) {
 	r := &b.record
 	*r = batch.Record{RawHeaders: r.RawHeaders[:0]}
 	if b.copyRecord {
@@ -189,7 +201,7 @@ func (b *builder) add(content *batch.Record, o outcome.Outcome, path string) {
 	if b.copyHeaders {
 		b.appendOwnHeaders(content)
 	}
-	b.appendErrorHeaders(path)
+	b.appendErrorHeaders(extra)
 	size := max(b.Size(), batch.HeaderSize) + recordOverhead + len(r.Key) + len(r.Value) + len(r.RawHeaders)
 	if size > targetBatchBytes {
 		b.slot.Keep() // the copy is in memory until the batch has been built
@@ -231,7 +243,7 @@ func (b *builder) appendOwnHeaders(content *batch.Record) {
 const errorHeaderBytes = 1 << 10
 
 // appendErrorHeaders puts Kafka's headers after the record's own.
-func (b *builder) appendErrorHeaders(path string) {
+func (b *builder) appendErrorHeaders(extra extraHeaders) {
 	add := func(key, value string) {
 		b.record.RawHeaders = batch.AppendHeader(b.record.RawHeaders, key, []byte(value))
 		b.record.HeaderCount++
@@ -243,8 +255,11 @@ func (b *builder) appendErrorHeaders(path string) {
 	add("__dlq.errors.group", b.job.group)
 	add("__dlq.errors.delivery.count", strconv.Itoa(int(r.Deliveries)))
 	add("__dlq.errors.message", messages[r.Cause])
-	if path != "" {
-		add(pathHeader, path)
+	if extra.path != "" {
+		add(pathHeader, extra.path)
+	}
+	if extra.copyOf != "" {
+		add(copyOfHeader, extra.copyOf)
 	}
 }
 
