@@ -15,7 +15,7 @@ import (
 
 // AlterOptions are the options of Alter.
 type AlterOptions struct {
-	// Repair also restores the parts and the configs that every queue has, and removes retention limits.
+	// Repair also restores the parts and the configs that every queue has, and removes the configs that can lose jobs.
 	Repair bool
 	DryRun bool
 }
@@ -90,7 +90,27 @@ func (p *parts) checkChange(ctx context.Context, client *kgo.Client, old, next S
 		return invalidSetting("partitions", "the queue is ordered and has %s, which later jobs with the same key could overtake in a new partition; "+
 			"stop the producers, and let the workers finish first", display.Plural(int64(f.Unfinished()), "job"))
 	}
-	return nil
+	// This comes second, because a job counts as unfinished until its dead letter is written.
+	dead, err := p.hasLetters(ctx, client)
+	if dead {
+		return invalidSetting("partitions", "the queue is ordered and has dead letters, which would return to their old partition and run "+
+			"at the same time as later jobs with the same key; send them back or discard them first").advise("list them with", "queue dead "+p.name)
+	}
+	return err
+}
+
+// hasLetters reports whether the queue has dead letters that could be sent back.
+func (p *parts) hasLetters(ctx context.Context, client *kgo.Client) (bool, error) {
+	if p.letters == nil && p.lettersRefused == nil {
+		return false, nil
+	}
+	for q := (DeadLetterQuery{Topic: p.letterTopic, Selection: Source{Topic: p.name}, Limit: 1}); ; {
+		page, err := DeadLetters(ctx, client, q)
+		if err != nil || len(page.Letters) > 0 || page.Next == "" {
+			return len(page.Letters) > 0, err
+		}
+		q.Cursor = page.Next
+	}
 }
 
 func planAlteration(found *parts, old, next Settings, repair bool) (*plan, error) {

@@ -316,6 +316,11 @@ func TestEachBrokenPartIsReportedAndRepaired(t *testing.T) {
 		"lacks the feature":    func() { n.configure(topic, "queue.features=delay") },
 		"too small":            func() { n.configure(topic, "max.message.bytes=4MiB") },
 		"deletes dead letters": func() { n.configure(letters, "retention.bytes=1GiB") },
+		"letters expire":       func() { n.configure(letters, "queue.features=ttl", "message.ttl.ms=500") },
+		"deleted too early":    func() { n.configure(letters, consumedConfig+"=auditors") },
+		"power failure":        func() { n.configure(letters, "durability=async") },
+		"in a failover":        func() { n.configure(topic, "unclean.leader.election.enable=true") },
+		"expire early":         func() { n.configure(topic, timestampsConfig+"=CreateTime") },
 		"aborted":              func() { n.configure(group, "share.isolation.level=read_uncommitted") },
 		"no dead-letter topic": func() { n.configure(group, letterTopicConfig+"=") },
 		"lack the content":     func() { n.configure(group, copyHeadersConfig+"=false") },
@@ -402,4 +407,18 @@ func TestAQueueHasALagBeforeItsFirstReceive(t *testing.T) {
 	if g := groups["jobs"]; g.Lag != 1 || !slices.Equal(g.Topics(), []string{"jobs"}) {
 		t.Errorf("the group has the lag %v in the topics %v, want 1 in jobs", g.Lag, g.Topics())
 	}
+}
+
+func TestAnExistingDeadLetterTopicStopsLosingRecords(t *testing.T) {
+	n := startQueueNode(t)
+	n.createTopic("dlq.jobs", deadLettersConfig+"=true", "queue.features=ttl", "message.ttl.ms=1", "retention.ms=1h", "durability=async")
+	n.createTopic("dlq.mail", deadLettersConfig+"=true", "cleanup.policy=compact")
+	for _, name := range []string{"jobs", "mail"} {
+		n.create(name, DefaultSettings(), Created)
+		n.wantSound(name)
+	}
+	n.createTopic("source")
+	n.createTopic("dlq.shown", "view.source=source", "view.filter=TRUE")
+	_, err := Create(t.Context(), n.client, "shown", DefaultSettings(), CreateOptions{Adopt: true})
+	n.wantRefusal(err, QueueConflict, "is a view")
 }

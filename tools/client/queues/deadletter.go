@@ -22,6 +22,10 @@ const (
 	attemptsHeader = errorPrefix + "delivery.count"
 )
 
+// copyOfHeader is on the dead letters that have the key, the value and the headers of their record. Together with the Origin, its
+// value identifies that record.
+const copyOfHeader = errorPrefix + "copy.of"
+
 // Source is a topic with the share group that has given up its records. As a selection, an empty field matches every name.
 type Source struct {
 	Topic string `json:"topic,omitempty"`
@@ -61,6 +65,11 @@ func OriginOf(r *kgo.Record) (Origin, error) {
 var topicName = regexp.MustCompile(`^[\w.-]{1,249}$`)
 
 func isErrorHeader(h kgo.RecordHeader) bool { return strings.HasPrefix(h.Key, errorPrefix) }
+
+// isComplete reports whether the broker has marked a dead letter as a complete copy of its record.
+func isComplete(r *kgo.Record) bool {
+	return slices.ContainsFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == copyOfHeader })
+}
 
 // hasOwnHeaders reports whether a dead letter has kept the headers of its record.
 func hasOwnHeaders(r *kgo.Record) bool {

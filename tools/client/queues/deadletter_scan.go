@@ -68,8 +68,9 @@ const (
 	copySearchBytes = 8 << 20
 )
 
-// identity is the same for a dead letter and the copy that the next leader writes after a failover. It includes the content,
-// because a topic that is created again has other records at the same offsets.
+// identity is the same for a dead letter and the copy that the next leader writes after a failover. Equal origins and
+// contents do not prove that, because a topic that is created again can have an equal record at the same offset. Only
+// copyOfHeader does, so a dead letter without it has no copies.
 type identity [sha256.Size]byte
 
 func identityOf(letter *kgo.Record) (id identity) {
@@ -78,7 +79,7 @@ func identityOf(letter *kgo.Record) (id identity) {
 		h.Write(binary.AppendUvarint(nil, uint64(len(field))))
 		h.Write(field)
 	}
-	if _, err := OriginOf(letter); err != nil { // no broker has written it, so it has no copies
+	if _, err := OriginOf(letter); err != nil || !isComplete(letter) {
 		add(binary.AppendVarint(nil, letter.Offset))
 	}
 	add(letter.Key)

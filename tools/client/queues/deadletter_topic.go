@@ -15,6 +15,7 @@ type LetterLocation struct {
 	Topic string
 	// Selection is set only if the topic may also hold the dead letters of others. A redrive with a selection frees no space.
 	Selection Source
+	Queue     string // empty if the dead-letter topic was named instead
 }
 
 // LettersOfQueue returns where the dead letters of a queue are. It assumes the default for configs that the caller may not read,
@@ -44,10 +45,10 @@ func locateLetters(ctx context.Context, client *kgo.Client, name string, orTopic
 	case !isQueue:
 		return LetterLocation{}, refuse(QueueNotFound, "there is no queue %s", name).advise("list the queues with", "queue list")
 	case refused[1] != nil || letters == prefix+name:
-		return LetterLocation{Topic: prefix + name}, nil
+		return LetterLocation{Topic: prefix + name, Queue: name}, nil
 	case letters == "":
 		return LetterLocation{}, refuse(QueueConflict, "queue %s has no dead-letter topic", name).advise("see", "queue describe "+name)
 	default:
-		return LetterLocation{letters, Source{Topic: name, Group: name}}, nil
+		return LetterLocation{letters, Source{Topic: name, Group: name}, name}, nil
 	}
 }

@@ -78,13 +78,25 @@ func (q *Queue) checkConfigs(p *parts) {
 			q.warn(p.repairCommand(), "The topic's %s deletes jobs that are not finished.", limit)
 		}
 	}
+	if p.topic.text(timestampsConfig) != brokerTimestamps {
+		q.warn(p.repairCommand(), "Jobs have their producers' timestamps, so a clock that is behind makes them expire early.")
+	}
+	q.checkLossyConfigs(p, p.name, p.topic)
+}
+
+func (q *Queue) checkLossyConfigs(p *parts, topic string, configs storedConfigs) {
+	for _, c := range lossyConfigs {
+		if configs.hasOwn(c.name, c.value) {
+			q.warn(p.repairCommand(), "Topic %s has %s=%s, which %s.", topic, c.name, c.value, c.effect)
+		}
+	}
 }
 
 func (c storedConfigs) hasLimit(name string) bool { return c.text(name) != "-1" }
 
 func (q *Queue) checkLetters(p *parts) {
 	warn := func(format string, args ...any) { q.warn(p.repairCommand(), format, args...) }
-	if q.DeadLetterTopic == "" {
+	if q.DeadLetterTopic == "" || q.DeadLetterTopic == p.name {
 		warn("The queue has no dead-letter topic, so a job that fails %d times is deleted.", q.Settings.Attempts)
 		return
 	}
@@ -99,9 +111,15 @@ func (q *Queue) checkLetters(p *parts) {
 		warn("Topic %s does not take dead letters, so failed jobs hold up the queue.", p.letterTopic)
 	case slices.ContainsFunc(retentionConfigs, p.letters.hasLimit):
 		warn("The retention of topic %s deletes dead letters that were not sent back.", p.letterTopic)
+	case p.letters.number(ttlConfig) > 0:
+		warn("The %s of topic %s makes dead letters expire.", ttlConfig, p.letterTopic)
+	case !slices.Contains(p.letters.list(consumedConfig), RedriveGroup(p.letterTopic)):
+		warn("The %s of topic %s lacks group %s, so dead letters can be deleted too early or sent back twice.",
+			consumedConfig, p.letterTopic, RedriveGroup(p.letterTopic))
 	case len(p.letterSize(0)) > 0:
 		warn("Topic %s is too small for the dead letters of the largest jobs.", p.letterTopic)
 	}
+	q.checkLossyConfigs(p, p.letterTopic, p.letters)
 }
 
 // checkGroups sets the workers, and warns of the groups that keep finished jobs from being deleted.

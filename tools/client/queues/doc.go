@@ -33,10 +33,14 @@
 // other dead letters for a later run, so it cannot move the offset. It stores its own offset in the commit's metadata instead.
 // Dead letters that are sent back or discarded singly are stored there too, as a bounded number of ranges of offsets.
 //
-// A failover can write a dead letter twice. Listing, counting and sending treat unfinished dead letters with the same origin
-// and content as one, if they lie close together (deadletter_scan.go). Missing a copy costs a second delivery, never a job.
+// A failover can write a dead letter twice. Listing, counting and sending treat unfinished dead letters that the broker has
+// marked as copies of one record as one, if they lie close together (deadletter_scan.go). Missing a copy costs a second delivery, never a job.
 //
 // A run works in steps. Each step writes some records and then the progress, in one transaction if the caller may use the
 // transactional ID with the group's name. Starting a run then fences an earlier one. Without that right, a step that fails
 // between the two writes is repeated by the next run.
+//
+// Only a discard finishes a dead letter without sending it. A run keeps one that it cannot send, and stores the progress behind
+// it as a range. If a topic refuses records of a step, the run starts again from the stored progress, and gives each of those
+// records a step of its own to find the ones at fault.
 package queues

@@ -165,7 +165,7 @@ func readParts(ctx context.Context, client *kgo.Client, name string) (*parts, er
 			return nil, err
 		}
 	}
-	if p.letterTopic == "" {
+	if p.letterTopic == "" || p.letterTopic == name { // a topic cannot take its own dead letters
 		p.letterTopic = deadLetterPrefix(ctx, client) + name
 	}
 	if found, refused, err = readConfigs(ctx, client, ofTopic(p.letterTopic)); err != nil {

@@ -63,22 +63,25 @@ func (p *parts) letterSize(jobBytes int64) wanted {
 }
 
 // restore adds the changes that give a queue with the settings s its topic's configs, its dead-letter topic and the group configs
-// that all queues have. With dropRetention it also removes the limits that delete unfinished jobs and dead letters.
-func (p *plan) restore(s Settings, dropRetention bool) error {
+// that all queues have. With dropLossy it also removes the configs that can lose unfinished jobs and dead letters.
+func (p *plan) restore(s Settings, dropLossy bool) error {
 	if err := meta.ValidateTopicName(p.letterTopic); err != nil {
 		return invalidSetting("name", "the dead-letter topic would need a name of %d characters that is not valid: %v", len(p.letterTopic), err)
 	}
 	if p.lettersRefused != nil {
 		return p.lettersRefused
 	}
+	if p.letters.text(config.ViewSource) != "" {
+		return refuse(QueueConflict, "topic %s cannot take the dead letters, because it is a view; delete it, or choose another name", p.letterTopic)
+	}
 	topic, letters := s.topicConfigs(p.topic.list(config.FeaturesConfig)), p.letterSize(s.MaxJobBytes)
 	topic[consumedConfig] = strings.Join(including(p.topic.list(consumedConfig), p.name), ",")
 	letters[consumedConfig] = strings.Join(including(p.letters.list(consumedConfig), RedriveGroup(p.letterTopic)), ",")
 	letters[deadLettersConfig] = "true"
-	for _, name := range retentionConfigs {
-		if dropRetention {
-			topic[name], letters[name] = "", ""
-		}
+	if dropLossy {
+		topic.dropLossy(p.topic)
+		letters.dropLossy(p.letters)
+		letters[ttlConfig] = "" // the topic's is a setting of the queue
 	}
 	if p.letters == nil {
 		p.newLetters = newTopicWith(p.letterTopic, 1, cmp.Or(p.replicas, s.Replicas), letters)
@@ -92,6 +95,18 @@ func (p *plan) restore(s Settings, dropRetention bool) error {
 	}
 	p.earlyChanges = p.group.changesTo(safeGroupConfigs(p.letterTopic))
 	return nil
+}
+
+// dropLossy removes those of a topic's configs that can lose records.
+func (w wanted) dropLossy(topic storedConfigs) {
+	for _, name := range retentionConfigs {
+		w[name] = ""
+	}
+	for _, c := range lossyConfigs {
+		if topic.hasOwn(c.name, c.value) {
+			w[c.name] = ""
+		}
+	}
 }
 
 // validate returns the error that apply would have, as far as the cluster can tell without changing anything.

@@ -19,7 +19,7 @@ const (
 	// A step has at most stepRecords and stepBytes, or one larger record.
 	stepRecords = 1000
 	stepBytes   = 256 << 10
-	// maxListed bounds the sources and the skipped dead letters of a RedriveReport.
+	// maxListed bounds the sources and the Unusable dead letters of a RedriveReport.
 	maxListed = 1000
 	// copySearchTime bounds finishCopies.
 	copySearchTime = 2 * time.Second
@@ -32,9 +32,11 @@ var ErrSelections = errors.New("the progress of so many different selections can
 type RedriveRequest struct {
 	Topic     string // of the dead letters
 	Selection Source
-	Count     int64 // the most records to send; 0 for no limit
-	Skip      bool  // finish the Unusable dead letters without sending them
-	DryRun    bool
+	// Queue, if not empty, makes the selected dead letters that did not come from this queue Unusable.
+	Queue  string
+	Count  int64 // the most records to send; 0 for no limit
+	Skip   bool  // Unusable dead letters are no error
+	DryRun bool
 	// Letters, if not empty, limits the run to these dead letters.
 	Letters []Place
 	// Discard finishes the Letters without sending them.
@@ -57,19 +59,30 @@ type redrive struct {
 	sources  sources
 	progress map[int32]progress // includes step
 	step     step
+
+	named []*namedLetter // the Letters, once they have been found
+	// These remain when the run starts again after a refused step.
+	suspects map[Place]bool  // were in such a step, and get a step of their own
+	refused  map[Place]error // were refused in a step of their own
+	passed   map[int32]int64 // one past the last dead letter that was kept
 }
 
 // step has what is not stored yet.
 type step struct {
 	records   []*kgo.Record
 	sources   []Source // of each record
+	letters   []Place  // of each record
 	bytes     int
 	discarded int64
 }
 
-// Redrive sends back the selected dead letters that the topic has now and that no earlier run has finished.
+// Redrive sends back the selected dead letters that the topic has now and that no earlier run has finished. It keeps those
+// that cannot be sent back, and goes on with the others.
 func Redrive(ctx context.Context, newClient NewClient, req RedriveRequest) (RedriveReport, error) {
-	r := &redrive{RedriveRequest: req, report: RedriveReport{Sources: []Sent{}, Unusable: []Unusable{}, DryRun: req.DryRun}}
+	r := &redrive{
+		RedriveRequest: req, report: RedriveReport{Sources: []Sent{}, Unusable: []Unusable{}, DryRun: req.DryRun},
+		suspects: map[Place]bool{}, refused: map[Place]error{}, passed: map[int32]int64{},
+	}
 	if err := req.Check(); err != nil {
 		return r.report, err
 	}
@@ -79,20 +92,55 @@ func Redrive(ctx context.Context, newClient NewClient, req RedriveRequest) (Redr
 	if err != nil {
 		return r.report, err
 	}
+	for again := true; again; {
+		again, err = r.restartIfRefused(ctx, newClient, r.send(ctx, bounds))
+	}
+	if errors.Is(err, kerr.ProducerFenced) || errors.Is(err, kerr.InvalidProducerEpoch) {
+		err = fmt.Errorf("another redrive of topic %s has started; repeat this one for what is left afterwards: %w", r.Topic, err)
+	}
+	// A caller that repeats a run while it reports More must not do so for ever, if kept dead letters take all its time.
+	if err == nil && r.report.Kept > 0 && (!r.Skip || r.report.More && r.report.Sent == 0) {
+		err = r.report.Unusable[0]
+	}
+	return r.report, err
+}
+
+func (r *redrive) send(ctx context.Context, bounds records.Range) (err error) {
 	if len(r.Letters) > 0 {
 		err = r.takeNamed(ctx, bounds)
 	} else {
 		err = r.takeAll(ctx, bounds)
 	}
-	// The dead letters before one that cannot be sent are still sent. The last step also keeps the offsets from expiring.
-	_, unusable := errors.AsType[Unusable](err)
-	if _, denied := errors.AsType[*Denial](err); err == nil || unusable || denied {
-		err = cmp.Or(r.store(ctx), err)
+	// The dead letters before the place where a run has to stop are still sent. The last step also keeps the offsets from expiring.
+	if _, stopped := errors.AsType[stoppedRun](err); err == nil || stopped {
+		return cmp.Or(r.store(ctx), err)
 	}
-	if errors.Is(err, kerr.ProducerFenced) || errors.Is(err, kerr.InvalidProducerEpoch) {
-		err = fmt.Errorf("another redrive of topic %s has started; repeat this one for what is left afterwards: %w", r.Topic, err)
+	return err
+}
+
+// stoppedRun is the error for a run whose further progress cannot be stored.
+type stoppedRun struct{ error }
+
+func (s stoppedRun) Unwrap() error { return s.error }
+
+// restartIfRefused returns to the stored progress if err says that a topic has refused records of the step. Each restart makes
+// a suspect or a refused dead letter, so their number is bounded.
+func (r *redrive) restartIfRefused(ctx context.Context, newClient NewClient, err error) (bool, error) {
+	refused, ok := errors.AsType[refusedRecords](err)
+	if !ok {
+		return false, err
 	}
-	return r.report, err
+	for i, record := range r.step.records {
+		if at := r.step.letters[i]; len(r.step.records) == 1 {
+			r.refused[at] = refused[record]
+		} else if refused[record] != nil {
+			r.suspects[at] = true
+		}
+	}
+	r.close()
+	r.client, r.writer, r.step, r.report.More = nil, nil, step{}, false
+	_, err = r.start(ctx, newClient)
+	return err == nil, err
 }
 
 func (r *redrive) close() {
@@ -110,7 +158,10 @@ func (r *redrive) start(ctx context.Context, newClient NewClient) (_ records.Ran
 	if r.client, err = newClient(); err != nil {
 		return records.Range{}, err
 	}
-	r.sources = sources{client: r.client, deadLetters: r.Topic, writable: map[string]records.Topic{}, unreadable: map[string]error{}}
+	r.sources = sources{
+		client: r.client, deadLetters: r.Topic,
+		writable: map[string]records.Topic{}, unwritable: map[string]error{}, unreadable: map[string]error{},
+	}
 	t, err := records.LookUpFor(ctx, r.client, r.Topic, kmsg.ACLOperationRead)
 	if err != nil {
 		return records.Range{}, asDenial(err, "read", "topic", r.Topic)
@@ -158,31 +209,60 @@ func (r *redrive) takeAll(ctx context.Context, bounds records.Range) error {
 	return nil
 }
 
-func (r *redrive) takePartition(ctx context.Context, partition int32, end int64) error {
+func (r *redrive) takePartition(ctx context.Context, partition int32, end int64) (err error) {
 	taken := recentLetters{}
-	next, err := r.scan(partition, 0).each(ctx, r.progress[partition].start(r.Selection), end, func(letter *kgo.Record) (bool, error) {
-		if r.report.More = r.late(); r.report.More || !r.wants(letter) {
-			return !r.report.More, nil
-		}
-		id := identityOf(letter)
-		if !taken.hasCopy(id, letter.Offset) {
-			if r.report.More = r.full(); r.report.More {
+	next := max(r.progress[partition].start(r.Selection), r.passed[partition])
+	for jump := true; jump; {
+		jump = false
+		next, err = r.scan(partition, 0).each(ctx, r.progress[partition].finishedUntil(r.Selection, next), end, func(letter *kgo.Record) (bool, error) {
+			// Behind a kept dead letter there may be millions that earlier runs have finished.
+			jump = r.progress[partition].finishedUntil(r.Selection, letter.Offset) > letter.Offset+stepRecords
+			if jump {
 				return false, nil
 			}
-			r.advance(partition, letter.Offset) // for the step that take may store
-			if err := r.take(ctx, letter); err != nil {
-				return false, err
-			}
-		}
-		taken.add(id, letter.Offset)
-		return true, nil
-	})
-	r.advance(partition, next)
-	if _, unusable := errors.AsType[Unusable](err); len(taken) > 0 && !r.DryRun && (r.report.More || unusable) {
+			return r.takeNext(ctx, letter, taken)
+		})
+	}
+	if p := r.progressBelow(partition, next); p.fits() {
+		r.progress[partition] = p
+	}
+	if _, stopped := errors.AsType[stoppedRun](err); len(taken) > 0 && !r.DryRun && (r.report.More || stopped) {
 		r.finishCopies(ctx, Place{partition, next}, end, taken)
 	}
 	return err
 }
+
+// takeNext deals with the next record of a partition, or reports that the run ends before it.
+func (r *redrive) takeNext(ctx context.Context, letter *kgo.Record, taken recentLetters) (bool, error) {
+	if r.report.More = r.late(); r.report.More || !r.wants(letter) {
+		return !r.report.More, nil
+	}
+	id, after := identityOf(letter), r.progressBelow(letter.Partition, letter.Offset+1)
+	if !after.fits() {
+		return false, stoppedRun{fmt.Errorf("the run has stopped at the dead letter %s: %w", placeOf(letter), ErrRanges)}
+	}
+	if !taken.hasCopy(id, letter.Offset) {
+		if r.report.More = r.full(); r.report.More {
+			return false, nil
+		}
+		if p := r.progressBelow(letter.Partition, letter.Offset); p.fits() {
+			r.progress[letter.Partition] = p // for the step that take may store
+		}
+		if kept, err := r.take(ctx, letter); kept || err != nil {
+			return err == nil, err
+		}
+	}
+	r.progress[letter.Partition] = after
+	taken.add(id, letter.Offset)
+	return true, nil
+}
+
+// progressBelow returns the progress once the selected dead letters between the last kept one and next are finished.
+func (r *redrive) progressBelow(partition int32, next int64) progress {
+	return r.progress[partition].finishRange(r.Selection, r.passed[partition], next)
+}
+
+func placeOf(letter *kgo.Record) Place { return Place{letter.Partition, letter.Offset} }
 
 // finishCopies finishes the copies of taken dead letters that lie beyond the place where a run stops. A failure only means
 // that a later run sends a copy, so it does not keep the step from being stored.
@@ -202,10 +282,6 @@ func (r *redrive) finishCopies(ctx context.Context, stop Place, end int64, taken
 	})
 }
 
-func (r *redrive) advance(partition int32, next int64) {
-	r.progress[partition] = r.progress[partition].advance(r.Selection, next)
-}
-
 // wants reports whether a dead letter is selected and unfinished.
 func (r *redrive) wants(letter *kgo.Record) bool {
 	o, _ := OriginOf(letter)
@@ -215,39 +291,64 @@ func (r *redrive) wants(letter *kgo.Record) bool {
 func (r *redrive) late() bool { return !r.Until.IsZero() && time.Now().After(r.Until) }
 
 func (r *redrive) full() bool {
-	return r.report.Sent+int64(len(r.step.records)) >= r.Count || len(r.report.Unusable) >= maxListed || len(r.report.Sources) >= maxListed
+	return r.report.Sent+int64(len(r.step.records)) >= r.Count || len(r.report.Sources) >= maxListed
 }
 
-// take adds a dead letter to the step, after storing that step if it is full. The progress must not include the dead letter yet.
-func (r *redrive) take(ctx context.Context, letter *kgo.Record) error {
-	o, err := OriginOf(letter)
-	if err != nil {
-		return r.skip(letter, err)
-	}
-	reading, cancel := context.WithTimeout(ctx, r.Timeout)
-	defer cancel()
-	record, err := r.sources.restore(reading, letter, o)
-	if _, ok := errors.AsType[obstacle](err); ok {
-		return r.skip(letter, err)
+// take adds a dead letter to the step, after storing that step if it is full, or else keeps the dead letter. The progress must
+// not include the dead letter yet.
+func (r *redrive) take(ctx context.Context, letter *kgo.Record) (kept bool, err error) {
+	record, source, err := r.restore(ctx, letter)
+	if o, ok := errors.AsType[obstacle](err); ok {
+		return true, r.keep(ctx, placeOf(letter), o.error)
 	} else if err != nil {
-		return err
+		return false, err
 	}
-	size := records.SizeOf(record)
-	if n := len(r.step.records); n == stepRecords || n > 0 && r.step.bytes+size > stepBytes {
+	size, n := records.SizeOf(record), len(r.step.records)
+	if n > 0 && (n == stepRecords || r.step.bytes+size > stepBytes || r.suspects[placeOf(letter)] || r.suspects[r.step.letters[0]]) {
+		if err := r.store(ctx); err != nil {
+			return false, err
+		}
+	}
+	r.step.records, r.step.sources, r.step.letters = append(r.step.records, record), append(r.step.sources, source), append(r.step.letters, placeOf(letter))
+	r.step.bytes += size
+	return false, nil
+}
+
+func (r *redrive) restore(ctx context.Context, letter *kgo.Record) (*kgo.Record, Source, error) {
+	o, err := OriginOf(letter)
+	if err := cmp.Or(err, r.refused[placeOf(letter)]); err != nil {
+		return nil, o.Source, obstacle{err}
+	}
+	if r.Queue != "" && o.Source != (Source{r.Queue, r.Queue}) {
+		return nil, o.Source, obstaclef("it did not come from queue %s, but from topic %s and group %.250q", r.Queue, o.Topic, o.Group)
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+	defer cancel()
+	record, err := r.sources.restore(ctx, letter, o)
+	return record, o.Source, err
+}
+
+// keep leaves a dead letter unfinished, and adds it to the report. It first stores the step, so that a restart never has to
+// return to a place before it.
+func (r *redrive) keep(ctx context.Context, at Place, reason error) error {
+	if len(r.step.records) > 0 {
 		if err := r.store(ctx); err != nil {
 			return err
 		}
 	}
-	r.step.records, r.step.sources, r.step.bytes = append(r.step.records, record), append(r.step.sources, o.Source), r.step.bytes+size
-	return nil
-}
-
-func (r *redrive) skip(letter *kgo.Record, reason error) error {
-	u := Unusable{letter.Partition, letter.Offset, reason.Error()}
-	if !r.Skip {
-		return u
+	u := Unusable{at.Partition, at.Offset, reason.Error(), reason}
+	if len(r.report.Unusable) < maxListed {
+		r.report.Unusable = append(r.report.Unusable, u)
 	}
-	r.report.Unusable = append(r.report.Unusable, u)
+	r.report.Kept++
+	r.passed[at.Partition] = at.Offset + 1
+	delete(r.refused, at)
+	if r.report.Kept > 1 {
+		return nil
+	}
+	if err := r.checkLevel(ctx); err != nil { // later dead letters are finished out of order
+		return stoppedRun{fmt.Errorf("%v; the run cannot go past it: %w", u, err)}
+	}
 	return nil
 }
 
@@ -260,8 +361,9 @@ func (r *redrive) store(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, s := range r.step.sources {
+	for i, s := range r.step.sources {
 		r.report.count(s)
+		delete(r.suspects, r.step.letters[i])
 	}
 	r.report.Discarded += r.step.discarded
 	r.step = step{}

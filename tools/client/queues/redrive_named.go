@@ -36,9 +36,9 @@ func (e NoDeadLetter) Error() string {
 	return fmt.Sprintf("topic %s has no dead letter at %s; it may have been sent back or discarded already", e.Topic, e.Place)
 }
 
-// ErrRanges is the error for named dead letters whose progress cannot be stored.
-var ErrRanges = fmt.Errorf("the dead letters that were finished out of order would form more than %d separate ranges in one partition; "+
-	"send back or discard the oldest dead letters first, or all", maxRanges)
+// ErrRanges is the error for dead letters that are finished out of order, and whose progress cannot be stored.
+var ErrRanges = errors.New("the dead letters that were finished out of order would form too many separate ranges in one partition; " +
+	"send back or discard the oldest dead letters first")
 
 // ErrLevel is the error for naming dead letters while a node may run a version that would send them back again.
 var ErrLevel = errors.New("the cluster's feature level is too low")
@@ -63,44 +63,63 @@ type namedLetter struct {
 }
 
 // takeNamed takes the dead letters that the request names. It takes none if one is missing, or if their progress does not fit.
-func (r *redrive) takeNamed(ctx context.Context, bounds records.Range) error {
+func (r *redrive) takeNamed(ctx context.Context, bounds records.Range) (err error) {
+	restarted := r.named != nil
+	if !restarted {
+		if r.named, err = r.findAllNamed(ctx, bounds); err != nil {
+			return err
+		}
+	}
+	for _, named := range r.named {
+		if r.report.More = r.late(); r.report.More {
+			return nil
+		}
+		letter, err := r.readNamed(ctx, named.Place, bounds.Ends[named.Partition])
+		if _, finished := errors.AsType[NoDeadLetter](err); restarted && finished || named.Offset < r.passed[named.Partition] {
+			continue
+		} else if err != nil {
+			return err
+		}
+		after := r.progress[named.Partition].finish(named.offsets...)
+		if !after.fits() { // a kept dead letter has split a range
+			return stoppedRun{ErrRanges}
+		}
+		kept := false
+		if r.Discard {
+			r.step.discarded++
+		} else if kept, err = r.take(ctx, letter); err != nil {
+			return err
+		}
+		if !kept {
+			r.progress[named.Partition] = after
+		}
+	}
+	return nil
+}
+
+// findAllNamed returns the dead letters that the request names, sorted.
+func (r *redrive) findAllNamed(ctx context.Context, bounds records.Range) (all []*namedLetter, err error) {
 	if err := r.checkLevel(ctx); err != nil {
-		return err
+		return nil, err
 	}
 	byPartition := map[int32][]int64{}
 	for _, at := range r.Letters {
 		byPartition[at.Partition] = append(byPartition[at.Partition], at.Offset)
 	}
-	var all []*namedLetter
 	for _, partition := range slices.Sorted(maps.Keys(byPartition)) {
 		letters, err := r.findNamed(ctx, partition, slices.Sorted(slices.Values(byPartition[partition])), bounds.Ends[partition])
 		if err != nil {
-			return err
+			return nil, err
 		}
 		p := r.progress[partition]
 		for _, letter := range letters { // a step may end after any of them
 			if p = p.finish(letter.offsets...); !p.fits() {
-				return ErrRanges
+				return nil, ErrRanges
 			}
 		}
 		all = append(all, letters...)
 	}
-	for _, named := range all {
-		if r.report.More = r.late(); r.report.More {
-			return nil
-		}
-		letter, err := r.readNamed(ctx, named.Place, bounds.Ends[named.Partition])
-		if err != nil {
-			return err
-		}
-		if r.Discard {
-			r.step.discarded++
-		} else if err := r.take(ctx, letter); err != nil {
-			return err
-		}
-		r.progress[named.Partition] = r.progress[named.Partition].finish(named.offsets...)
-	}
-	return nil
+	return all, nil
 }
 
 // checkLevel allows a cluster that names no level, as a single node and Kafka do.

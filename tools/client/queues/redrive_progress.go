@@ -29,15 +29,24 @@ type progress struct {
 	next     int64 // all below it
 	selected []selectedProgress
 	ranges   []offsetRange // finished out of order; sorted, and touching neither next nor each other
+	spans    []selectedSpan
+}
+
+// selectedSpan says that the dead letters of a selection are finished in [From, End). Ranges cannot say that, because the
+// dead letters of other selections lie between them.
+type selectedSpan struct {
+	Source
+	From, End int64
 }
 
 // offsetRange is the offsets in [from, end).
 type offsetRange struct{ from, end int64 }
 
-// storedProgress is an element of the metadata of a commit. It has either a selection or ranges.
+// storedProgress is an element of the metadata of a commit. It has a selection with Next or with Span, or else ranges.
 type storedProgress struct {
 	selectedProgress
 	Ranges []int64 `json:"ranges,omitempty"` // for each, the distance from the end of the one before, and the length
+	Span   []int64 `json:"span,omitempty"`   // From and End
 }
 
 // selectedProgress says that the dead letters of a selection are finished below an offset.
@@ -46,8 +55,46 @@ type selectedProgress struct {
 	Next int64 `json:"next"`
 }
 
-func (p progress) finished(s Source, offset int64) bool {
-	return offset < p.start(s) || slices.ContainsFunc(p.ranges, func(r offsetRange) bool { return r.from <= offset && offset < r.end })
+func (p progress) finished(s Source, offset int64) bool { return p.finishedUntil(s, offset) > offset }
+
+// finishedUntil returns an offset up to which the dead letters of a selection are finished from offset on.
+func (p progress) finishedUntil(s Source, offset int64) int64 {
+	offset = max(offset, p.start(s))
+	for _, r := range p.ranges {
+		if r.from <= offset {
+			offset = max(offset, r.end)
+		}
+	}
+	for _, span := range p.spans {
+		if span.includes(s) && span.From <= offset {
+			offset = max(offset, span.End)
+		}
+	}
+	return offset
+}
+
+// finishRange returns the progress once the dead letters of a selection are finished in [from, end).
+func (p progress) finishRange(selection Source, from, end int64) progress {
+	switch {
+	case from >= end:
+		return p
+	case from <= p.start(selection):
+		return p.advance(selection, end)
+	case selection == Source{}:
+		p.ranges = append(slices.Clone(p.ranges), offsetRange{from, end})
+		return p.joined()
+	}
+	added := selectedSpan{selection, from, end}
+	var others []selectedSpan
+	for _, s := range p.spans {
+		if s.Source == selection && s.From <= end && from <= s.End {
+			added.From, added.End = min(added.From, s.From), max(added.End, s.End)
+		} else {
+			others = append(others, s)
+		}
+	}
+	p.spans = append(others, added)
+	return p
 }
 
 // unfinishedBelow counts the offsets below end, ignoring the progress of selections.
@@ -114,6 +161,7 @@ func (p progress) advance(selection Source, next int64) progress {
 		return p
 	}
 	p.selected = slices.DeleteFunc(slices.Clone(p.selected), func(s selectedProgress) bool { return selection.includes(s.Source) && s.Next <= next })
+	p.spans = slices.DeleteFunc(slices.Clone(p.spans), func(s selectedSpan) bool { return selection.includes(s.Source) && s.End <= next })
 	if selection == (Source{}) {
 		p.next = next
 	} else {
@@ -126,6 +174,9 @@ func (p progress) metadata() string {
 	var stored []storedProgress
 	for _, s := range p.selected {
 		stored = append(stored, storedProgress{selectedProgress: s})
+	}
+	for _, s := range p.spans {
+		stored = append(stored, storedProgress{selectedProgress: selectedProgress{Source: s.Source}, Span: []int64{s.From, s.End}})
 	}
 	if len(p.ranges) > 0 {
 		var numbers []int64
@@ -151,7 +202,9 @@ func parseProgress(offset int64, metadata string) progress {
 	}
 	p := plain
 	for _, s := range stored {
-		if len(s.Ranges) == 0 {
+		if len(s.Span) == 2 {
+			p.spans = append(p.spans, selectedSpan{s.Source, s.Span[0], s.Span[1]})
+		} else if len(s.Ranges) == 0 {
 			p.selected = append(p.selected, s.selectedProgress)
 		}
 		end := int64(0)

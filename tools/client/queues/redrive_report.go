@@ -16,7 +16,8 @@ type RedriveReport struct {
 	Sent      int64      `json:"sent"`
 	Discarded int64      `json:"discarded,omitempty"`
 	Sources   []Sent     `json:"sources"`
-	Unusable  []Unusable `json:"skipped"`
+	Unusable  []Unusable `json:"skipped"`        // the first maxListed
+	Kept      int64      `json:"kept,omitempty"` // the number of all Unusable dead letters
 	// More says that the run has ended at a limit, before the end that the topic had at its start.
 	More          bool `json:"more"`
 	Transactional bool `json:"transactional"` // false in a dry run
@@ -39,15 +40,19 @@ func (r *RedriveReport) count(s Source) {
 	r.Sent++
 }
 
-// Unusable is a dead letter that cannot be sent back. It ends a run as an error, unless the request says Skip.
+// Unusable is a dead letter that cannot be sent back. It stays unfinished. The first one is the error of a run,
+// unless the request says Skip.
 type Unusable struct {
 	Partition int32  `json:"partition"`
 	Offset    int64  `json:"offset"`
 	Reason    string `json:"reason"`
+	cause     error
 }
 
+func (u Unusable) Unwrap() error { return u.cause }
+
 func (u Unusable) Error() string {
-	return fmt.Sprintf("the dead letter at offset %d of partition %d cannot be sent back: %s", u.Offset, u.Partition, u.Reason)
+	return fmt.Sprintf("the dead letter %s cannot be sent back, and is kept: %s", Place{u.Partition, u.Offset}, u.Reason)
 }
 
 // Denial names the right that the caller lacks, in the words of `millrace acl allow`.

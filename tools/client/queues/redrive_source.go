@@ -21,6 +21,7 @@ type sources struct {
 	client      *kgo.Client
 	deadLetters string
 	writable    map[string]records.Topic
+	unwritable  map[string]error // at most maxListed
 	unreadable  map[string]error
 	// page has consecutive records of one partition, from pageStart on. Neighbouring dead letters mostly stand for
 	// neighbouring records.
@@ -28,23 +29,29 @@ type sources struct {
 	pageStart Origin
 }
 
-// obstacle is why a dead letter can never be sent back.
+// obstacle is why one dead letter cannot be sent back, although others may be.
 type obstacle struct{ error }
+
+func (o obstacle) Unwrap() error { return o.error }
 
 func obstaclef(format string, args ...any) error { return obstacle{fmt.Errorf(format, args...)} }
 
 // restore returns the record that a dead letter stands for. It prefers the source unless the dead letter is complete,
-// because by default a dead letter has lost the record's headers.
+// because by default a dead letter has lost the record's headers. Kafka and earlier versions do not mark complete ones.
 func (s *sources) restore(ctx context.Context, letter *kgo.Record, o Origin) (*kgo.Record, error) {
 	if err := s.checkDestination(ctx, o); err != nil {
 		return nil, err
 	}
 	from, hasContent := letter, letter.Key != nil || letter.Value != nil
-	if !hasContent || !hasOwnHeaders(letter) {
+	if !isComplete(letter) && (!hasContent || !hasOwnHeaders(letter)) {
 		original, err := s.read(ctx, o)
 		_, denied := errors.AsType[*Denial](err)
 		switch {
-		case err != nil && !(denied && hasContent):
+		case denied && !hasContent:
+			return nil, obstacle{err}
+		case errors.Is(err, records.ErrUnreadable):
+			return nil, obstaclef("it is not a complete copy, and its record cannot be read: %v", err)
+		case err != nil && !denied:
 			return nil, err
 		case original == nil && !hasContent:
 			return nil, obstaclef("it has no copy of the record, and offset %d of %s-%d is deleted or expired", o.Offset, o.Topic, o.Partition)
@@ -59,21 +66,37 @@ func (s *sources) checkDestination(ctx context.Context, o Origin) error {
 	if strings.HasPrefix(o.Topic, "__") || o.Topic == s.deadLetters {
 		return obstaclef("it names topic %s, from which no dead letters come", o.Topic)
 	}
-	t, known := s.writable[o.Topic]
-	if !known {
-		var err error
-		t, err = records.LookUpFor(ctx, s.client, o.Topic, kmsg.ACLOperationWrite)
-		if errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.InvalidTopicException) {
-			return obstaclef("its topic %s does not exist", o.Topic)
-		} else if err != nil {
-			return asDenial(err, "write", "topic", o.Topic)
-		}
-		s.writable[o.Topic] = t
+	t, err := s.lookUp(ctx, o.Topic)
+	if err != nil {
+		return err
 	}
 	if !t.Has(o.Partition) {
 		return obstaclef("its topic %s has no partition %d", o.Topic, o.Partition)
 	}
 	return nil
+}
+
+// lookUp returns a topic that the caller may write.
+func (s *sources) lookUp(ctx context.Context, topic string) (records.Topic, error) {
+	if t, known := s.writable[topic]; known || s.unwritable[topic] != nil {
+		return t, s.unwritable[topic]
+	}
+	t, err := records.LookUpFor(ctx, s.client, topic, kmsg.ACLOperationWrite)
+	switch {
+	case err == nil:
+		s.writable[topic] = t
+		return t, nil
+	case errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.InvalidTopicException):
+		err = obstaclef("its topic %s does not exist", topic)
+	case errors.Is(err, kerr.TopicAuthorizationFailed):
+		err = obstacle{asDenial(err, "write", "topic", topic)}
+	default:
+		return t, err
+	}
+	if len(s.unwritable) < maxListed {
+		s.unwritable[topic] = err
+	}
+	return t, err
 }
 
 // read returns nil if consumers no longer get the record.

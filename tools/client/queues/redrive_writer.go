@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -97,26 +98,39 @@ func (w *writer) write(ctx context.Context, batch []*kgo.Record, all map[int32]p
 	return w.client.EndTransaction(ctx, kgo.TryCommit)
 }
 
+// refusedRecords is the error for a step with records that their topics do not take. A topic refuses a whole batch, and the
+// client then fails the later ones too, so only some of the records may be at fault.
+type refusedRecords map[*kgo.Record]error
+
+func (refusedRecords) Error() string { return "a topic has refused records" }
+
+// refusals are the errors of a Produce request that a retry does not change.
+var refusals = []error{kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.InvalidRecord, kerr.InvalidTopicException, kerr.InvalidRequest,
+	kerr.PolicyViolation, kerr.TopicAuthorizationFailed}
+
 // produce does not use ProduceSync, which ignores ctx once a record has been sent.
 func (w *writer) produce(ctx context.Context, batch []*kgo.Record) error {
-	results := make(chan error, len(batch))
+	results := make(chan kgo.ProduceResult, len(batch))
 	for _, r := range batch {
-		w.client.Produce(ctx, r, func(r *kgo.Record, err error) {
-			if err != nil {
-				err = fmt.Errorf("write to %s-%d: %w", r.Topic, r.Partition, err)
-			}
-			results <- err
-		})
+		w.client.Produce(ctx, r, func(r *kgo.Record, err error) { results <- kgo.ProduceResult{Record: r, Err: err} })
 	}
+	refused := refusedRecords{}
 	for range batch {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case err := <-results:
-			if err != nil {
-				return err
+		case result := <-results:
+			switch r, err := result.Record, result.Err; {
+			case err == nil:
+			case slices.ContainsFunc(refusals, func(refusal error) bool { return errors.Is(err, refusal) }):
+				refused[r] = fmt.Errorf("topic %s refuses it: %w", r.Topic, err)
+			case len(refused) == 0: // after a refusal, the next attempt shows whether the error remains
+				return fmt.Errorf("write to %s-%d: %w", r.Topic, r.Partition, err)
 			}
 		}
+	}
+	if len(refused) > 0 {
+		return refused
 	}
 	return nil
 }

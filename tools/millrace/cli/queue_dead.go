@@ -49,6 +49,9 @@ func (s *session) deadLetters(name string, flags queues.Source) (queues.LetterLo
 	if isDenial(err) {
 		err = &queues.Denial{Operation: "read", Kind: "topic", Name: at.Topic}
 	}
+	if cmp.Or(flags.Topic, name) != name || cmp.Or(flags.Group, name) != name {
+		at.Queue = ""
+	}
 	at.Selection = queues.Source{Topic: cmp.Or(flags.Topic, at.Selection.Topic), Group: cmp.Or(flags.Group, at.Selection.Group)}
 	return at, err
 }

@@ -16,11 +16,11 @@ func queueRedriveCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "redrive QUEUE [PARTITION:OFFSET...]",
 		Short: "Send dead letters back to where they came from",
-		Long: "Write the dead letters that a queue or a dead-letter topic has now to the topics and partitions that they came from. They\n" +
-			"are new records there, so every group of those topics gets them again, not only the one that gave them up. To send only\n" +
-			"some, name them as `millrace queue dead` shows them.\n\n" +
+		Long: "Send the dead letters that a queue has now back to it, as new jobs. To send only some, name them as `millrace queue dead`\n" +
+			"shows them. Given a dead-letter topic instead, it writes each to the topic and partition that it came from, so every group\n" +
+			"of those topics gets it again.\n\n" +
 			"The group millrace-redrive.DEAD-LETTER-TOPIC keeps the progress, so a second run sends only what is left. A dead letter\n" +
-			"that cannot be sent back stops the command, unless --skip is given.",
+			"that cannot be sent back is listed and kept, and the others are sent. The command then fails, unless --skip is given.",
 		Example: "  millrace queue redrive jobs --dry-run\n  millrace queue redrive jobs 0:7 0:9\n" +
 			"  millrace queue redrive dlq.all --topic jobs --group workers --count 100",
 		Args:              arguments(1, unlimited),
@@ -28,8 +28,8 @@ func queueRedriveCommand() *cobra.Command {
 	}
 	f := cmd.Flags()
 	addSourceFlags(cmd, &v.Selection)
-	f.Int64VarP(&v.Count, "count", "n", 0, "stop after `N` records")
-	f.BoolVar(&v.Skip, "skip", false, "list the dead letters that cannot be sent back, and continue without them")
+	f.Int64VarP(&v.Count, "count", "n", 0, "stop after `N` dead letters")
+	f.BoolVar(&v.Skip, "skip", false, "succeed even if some dead letters cannot be sent back; they are kept")
 	addDryRunFlag(cmd, &v.DryRun)
 	cmd.PreRunE = func(*cobra.Command, []string) error {
 		if f.Changed("count") && v.Count < 1 {
@@ -53,7 +53,7 @@ func (s *session) completeRedrive(req *queues.RedriveRequest, args []string) err
 		return err
 	}
 	at, err := s.deadLetters(args[0], req.Selection)
-	req.Topic, req.Selection, req.Timeout = at.Topic, at.Selection, s.timeout
+	req.Topic, req.Selection, req.Queue, req.Timeout = at.Topic, at.Selection, at.Queue, s.timeout
 	return err
 }
 
@@ -65,14 +65,14 @@ func (v *queueRedrive) run(s *session, args []string) error {
 	if err == nil || report.Sent > 0 || len(report.Unusable) > 0 {
 		err = errors.Join(err, s.show(report, func() { v.print(s, report) }))
 	}
-	if _, ok := errors.AsType[queues.Unusable](err); ok {
-		return fmt.Errorf("%w; add --skip to continue without it", err)
+	if u, ok := errors.AsType[queues.Unusable](err); ok {
+		return fmt.Errorf("%w; correct the cause, or drop it with `millrace queue discard %s %s`", err, args[0], place{u.Partition, u.Offset})
 	}
 	return err
 }
 
 func (v *queueRedrive) print(s *session, r queues.RedriveReport) {
-	if len(r.Sources) > 0 {
+	if len(r.Sources) > 0 && v.Queue == "" {
 		t := s.table("TOPIC", "GROUP", "RECORDS")
 		for _, source := range r.Sources {
 			t.row(source.Topic, source.Group, source.Records)
@@ -81,19 +81,26 @@ func (v *queueRedrive) print(s *session, r queues.RedriveReport) {
 		s.printf("")
 	}
 	if len(r.Unusable) > 0 {
-		t := s.table("SKIPPED", "REASON")
+		t := s.table("KEPT", "REASON")
 		for _, u := range r.Unusable {
 			t.row(place{u.Partition, u.Offset}, u.Reason)
 		}
 		t.flush()
 		s.printf("")
 	}
-	s.printf("%s back %s from topic %s.", tense(r.DryRun, "Sent", "send"), plural(r.Sent, "dead letter"), v.Topic)
-	if r.Sent > 0 {
+	if v.Queue != "" {
+		s.printf("%s %s back to queue %s.", tense(r.DryRun, "Sent", "send"), plural(r.Sent, "job"), v.Queue)
+	} else {
+		s.printf("%s back %s from topic %s.", tense(r.DryRun, "Sent", "send"), plural(r.Sent, "dead letter"), v.Topic)
+	}
+	if r.Kept > 0 {
+		s.printf("%s %s that cannot be sent back.", tense(r.DryRun, "Kept", "keep"), plural(r.Kept, "dead letter"))
+	}
+	if r.Sent > 0 && v.Queue == "" {
 		s.notef("Every group that reads their topics gets them again.")
 	}
 	if r.Sent > 0 && !r.DryRun && !r.Transactional {
-		s.notef("Without the right to write the transactional ID %s, a run that fails may repeat records.", queues.RedriveGroup(v.Topic))
+		s.notef("Without the right to write the transactional ID %s, a run that fails may send some twice.", queues.RedriveGroup(v.Topic))
 	}
 	if r.More {
 		s.notef("More dead letters are left for another run.")

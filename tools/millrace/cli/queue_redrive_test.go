@@ -58,13 +58,24 @@ func TestRedriveOfUnusableDeadLetters(t *testing.T) {
 	tr.must(deadLetter("jobs", 0, `"first"`)+deadLetter("jobs", 0, "null")+`{"value": "no headers"}`+"\n"+deadLetter("gone", 0, `"x"`)+
 		deadLetter("__consumer_offsets", 0, `"x"`)+deadLetter("dlq.all", 0, `"x"`)+deadLetter("jobs", 1, `"last"`), "produce dlq.all --format json")
 	tr.run("queue redrive dlq.all")
-	tr.run("queue redrive dlq.all")
 	tr.run("queue redrive dlq.all --skip")
-	tr.run("queue redrive dlq.all")
 	tr.run(`consume jobs --format '%v %h{%k=%v }\n'`)
-	tr.must(deadLetter("gone", 0, `"x"`), "produce dlq.all --format json")
-	tr.run("queue redrive dlq.all --skip")
+	tr.must("", "topic create gone")
+	tr.must("", "queue discard dlq.all 0:1 0:2 0:4 0:5 --yes")
 	tr.run("queue redrive dlq.all")
+}
+
+func TestRedriveOfAQueueKeepsForeignDeadLetters(t *testing.T) {
+	t.Parallel()
+	tr := singleNode(t, "queue create jobs", "topic create other").maskTimes()
+	tr.must(deadLetter("other", 0, `"foreign"`), "produce dlq.jobs --format json")
+	tr.must("own\n", "produce jobs")
+	tr.must("", "consume jobs --share jobs --ack reject --count 1")
+	tr.await("queue dead jobs", "own")
+	tr.run("queue redrive jobs")
+	tr.run("queue redrive jobs --skip")
+	tr.run("queue dead jobs")
+	tr.run("queue redrive dlq.jobs")
 }
 
 func TestRedriveUsesOnlyTheCallersRights(t *testing.T) {
@@ -74,7 +85,7 @@ func TestRedriveUsesOnlyTheCallersRights(t *testing.T) {
 	suggestion := regexp.MustCompile("permission denied.*`millrace (acl allow .*)`")
 	tr.must("", "acl allow alice describe --topic dlq.all")
 	for range 4 {
-		m := suggestion.FindStringSubmatch(tr.run("queue redrive dlq.all --skip --profile DIR/alice.properties"))
+		m := suggestion.FindStringSubmatch(tr.run("queue redrive dlq.all --profile DIR/alice.properties"))
 		if got := tr.must("", "consume jobs --uncommitted"); m == nil || got != "job\n" {
 			t.Fatalf("the topic has %q after:\n%s", got, &tr.text)
 		}
@@ -108,7 +119,7 @@ func TestRedrivesThatOverlapOrFailSendEachRecordOnce(t *testing.T) {
 		})
 	}
 	runs.Wait()
-	if output, _ := tr.try("", "queue redrive dlq.all"); !strings.Contains(output, "write to small-0: MESSAGE_TOO_LARGE") {
+	if output, _ := tr.try("", "queue redrive dlq.all"); !strings.Contains(output, "topic small refuses it: MESSAGE_TOO_LARGE") {
 		t.Errorf("the refusal is reported as:\n%s", output)
 	}
 	tr.must("", "topic alter small --unset max.message.bytes")

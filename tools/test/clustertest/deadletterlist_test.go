@@ -30,7 +30,7 @@ func (c letterCluster) write(client *kgo.Client, values ...string) {
 	var letters []*kgo.Record
 	for i, value := range values {
 		r := delayRecord(value, "own", "", "__dlq.errors.topic", "t", "__dlq.errors.partition", "0", "__dlq.errors.offset", "0",
-			"__dlq.errors.message", fmt.Sprint(i))
+			"__dlq.errors.copy.of", "id:0", "__dlq.errors.message", fmt.Sprint(i))
 		r.Topic, letters = "dlq.t", append(letters, r)
 	}
 	must(c.t, client.ProduceSync(c.t.Context(), letters...).FirstErr())

@@ -50,7 +50,7 @@ func TestWaitingMessagesAreListedCancelledAndTraced(t *testing.T) {
 	c.get("/topics/jobs/trace/0/99").want(t, 404, "OFFSET_OUT_OF_RANGE")
 }
 
-func TestARedriveThatStopsSaysWhatItHasSent(t *testing.T) {
+func TestARedriveThatKeepsADeadLetterSaysWhatItHasSent(t *testing.T) {
 	c, _ := start(t, `{"name": "jobs"}`, `{"name": "dlq.jobs"}`)
 	c.post("/topics/dlq.jobs/records", `{"records": [{"value": "again", "headers": [{"key": "__dlq.errors.topic", "value": "jobs"},
 		{"key": "__dlq.errors.partition", "value": "0"}, {"key": "__dlq.errors.offset", "value": "0"}]}, {"value": "stray"}]}`).want(t, 200, "")
@@ -102,11 +102,11 @@ func TestDeadLettersAreListedSentBackAndDiscardedSingly(t *testing.T) {
 	c.do("PATCH", "/groups/jobs/configs", strings.NewReader(`{"configs": {"errors.deadletterqueue.topic.name": "dlq.jobs"}}`)).want(t, 200, "")
 	for _, value := range []string{"a", "b", "c"} {
 		c.post("/topics/dlq.jobs/records", `{"records": [{"value": "`+value+`", "headers": [{"key": "__dlq.errors.topic", "value": "jobs"},
-			{"key": "__dlq.errors.partition", "value": "0"}, {"key": "__dlq.errors.offset", "value": "9"},
+			{"key": "__dlq.errors.partition", "value": "0"}, {"key": "__dlq.errors.offset", "value": "9"}, {"key": "__dlq.errors.group", "value": "jobs"},
 			{"key": "__dlq.errors.delivery.count", "value": "5"}, {"key": "__dlq.errors.message", "value": "Record expired."}]}]}`).want(t, 200, "")
 	}
 	c.get("/queues/jobs/dead-letters?limit=1").want(t, 200, "").
-		wantText(t, `"reason":"expired","attempts":5,"source":{"topic":"jobs","partition":0,"offset":9}`, `"cursor":"0_1"`)
+		wantText(t, `"reason":"expired","attempts":5,"source":{"topic":"jobs","group":"jobs","partition":0,"offset":9}`, `"cursor":"0_1"`)
 	c.get("/queues/jobs/dead-letters?cursor=x").want(t, 400, "INVALID_CURSOR")
 	for _, body := range []string{`{"letters": []}`, `{"letters": [{"partition": 0}]}`, `{"letters": [{"partition": 0, "offset": 1}], "count": 1}`} {
 		c.post("/queues/jobs/redrive", body).want(t, 400, "BAD_REQUEST")

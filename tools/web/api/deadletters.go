@@ -99,7 +99,7 @@ func (a *api) redriveQueue(r *request) (any, error) {
 
 func (a *api) redrive(r *request, at queues.LetterLocation, body redriveBody) (any, error) {
 	req := queues.RedriveRequest{
-		Topic: at.Topic, Selection: at.Selection, Count: *cmp.Or(body.Count, new(int64)), Skip: body.Skip, DryRun: body.DryRun,
+		Topic: at.Topic, Selection: at.Selection, Queue: at.Queue, Count: *cmp.Or(body.Count, new(int64)), Skip: body.Skip, DryRun: body.DryRun,
 		Timeout: timeout, Until: time.Now().Add(redriveTime),
 	}
 	for _, letter := range body.Letters {

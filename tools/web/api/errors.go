@@ -102,7 +102,7 @@ func queueProblem(err error, message string) *problem {
 		return &problem{http.StatusConflict, "FEATURE_NOT_ENABLED", message + "; turn it on with `" + missing.Command + "`"}
 	}
 	if _, ok := errors.AsType[queues.Unusable](err); ok {
-		return &problem{http.StatusUnprocessableEntity, "UNUSABLE_DEAD_LETTER", message + "; set skip to continue without it"}
+		return &problem{http.StatusUnprocessableEntity, "UNUSABLE_DEAD_LETTER", message + "; correct the cause or discard it"}
 	}
 	if _, ok := errors.AsType[queues.NoDeadLetter](err); ok {
 		return &problem{http.StatusNotFound, "NO_DEAD_LETTER", message}

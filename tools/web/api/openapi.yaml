@@ -229,7 +229,7 @@ paths:
                 group: {type: string, description: Only the dead letters of this share group.}
                 letters: {$ref: "#/components/schemas/Letters"}
                 count: {type: integer, format: int64, minimum: 1, description: The most records to send.}
-                skip: {type: boolean, description: "List the dead letters that cannot be sent back, and continue without them."}
+                skip: {type: boolean, description: "Succeed even if some dead letters cannot be sent back. They are listed and kept."}
                 dry_run: {type: boolean}
             example: {dry_run: true}
       responses:
@@ -304,7 +304,7 @@ paths:
               properties:
                 letters: {$ref: "#/components/schemas/Letters"}
                 count: {type: integer, format: int64, minimum: 1, description: The most jobs to send.}
-                skip: {type: boolean, description: "List the dead letters that cannot be sent back, and continue without them."}
+                skip: {type: boolean, description: "Succeed even if some dead letters cannot be sent back. They are listed and kept."}
                 dry_run: {type: boolean}
             example: {dry_run: true}
       responses:
@@ -1208,8 +1208,10 @@ components:
         sources:
           type: array
           items: {type: object, properties: {topic: {type: string}, group: {type: string}, records: {type: integer}}}
+        kept: {type: integer, description: "The number of dead letters that cannot be sent back, if there are any."}
         skipped:
           type: array
+          description: The first 1000 of them.
           items: {type: object, properties: {partition: {type: integer}, offset: {type: integer}, reason: {type: string}}}
         more: {type: boolean, description: Dead letters are left for another request.}
         transactional: {type: boolean, description: False if a failed request may repeat records.}

@@ -23,7 +23,7 @@ type redrivePage struct {
 }
 
 // Fields returns the fields that the preview passes on to the run.
-func (redrivePage) Fields() []string { return []string{"source", "group", "count", "skip"} }
+func (redrivePage) Fields() []string { return []string{"source", "group", "count"} }
 
 // redrive previews for a GET with the field preview, and sends for a POST.
 func redrive(r *ui.Request, t topic) (ui.Response, error) {
@@ -34,7 +34,7 @@ func redrive(r *ui.Request, t topic) (ui.Response, error) {
 	p := redrivePage{Form: form, Group: queues.RedriveGroup(t.Name)}
 	req := queues.RedriveRequest{
 		Topic: t.Name, Selection: queues.Source{Topic: strings.TrimSpace(form.Get("source")), Group: form.Get("group")},
-		Count: int64(positive(form, "count", 31, 0)), Skip: form.Get("skip") != "", DryRun: r.Method != http.MethodPost,
+		Count: int64(positive(form, "count", 31, 0)), DryRun: r.Method != http.MethodPost,
 		Timeout: redriveTimeout, Until: time.Now().Add(redriveTime),
 	}
 	if form.Valid() && (!req.DryRun || form.Values.Has("preview")) {
@@ -53,14 +53,14 @@ func explainRedrive(r *ui.Request, err error) *ui.Problem {
 		return &ui.Problem{Status: http.StatusForbidden, Title: "Permission denied", Text: text, Command: denial.Command(r.User())}
 	}
 	if _, ok := errors.AsType[queues.Unusable](err); ok {
-		text := ui.Sentence(err) + " Choose to skip such dead letters to continue without it."
-		return &ui.Problem{Status: http.StatusUnprocessableEntity, Title: "The redrive stops at a dead letter", Text: text}
+		text := ui.Sentence(err) + " Correct the cause, or discard it."
+		return &ui.Problem{Status: http.StatusUnprocessableEntity, Title: "Not all dead letters can be sent back", Text: text}
 	}
 	if _, missing := errors.AsType[queues.NoDeadLetter](err); missing {
 		return &ui.Problem{Status: http.StatusNotFound, Title: "Dead letter not found", Text: ui.Sentence(err)}
 	}
 	if errors.Is(err, queues.ErrRanges) || errors.Is(err, queues.ErrLevel) {
-		return &ui.Problem{Status: http.StatusConflict, Title: "Nothing was changed", Text: ui.Sentence(err)}
+		return &ui.Problem{Status: http.StatusConflict, Title: "The progress cannot be stored", Text: ui.Sentence(err)}
 	}
 	return explainRead(r, err)
 }

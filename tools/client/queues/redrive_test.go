@@ -1,0 +1,152 @@
+package queues
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/tools/client/records"
+)
+
+// letters returns the places of the dead letters of queue jobs.
+func (n *queueNode) letters() (places []Place) {
+	n.Helper()
+	page, err := DeadLetters(n.Context(), n.client, DeadLetterQuery{Topic: "dlq.jobs", Limit: MaxDeadLetterPage})
+	n.must(err)
+	for _, d := range page.Letters {
+		places = append(places, placeOf(d.Record))
+	}
+	return places
+}
+
+// fail sends jobs to queue jobs and rejects them. It returns when the queue has that many more dead letters.
+func (n *queueNode) fail(jobs ...*kgo.Record) {
+	n.Helper()
+	want := len(n.letters()) + len(jobs)
+	n.must(n.newClient(kgo.DefaultProduceTopic("jobs")).ProduceSync(n.Context(), jobs...).FirstErr())
+	for rejected := 0; rejected < len(jobs); {
+		rejected += len(n.work("jobs", kgo.AckReject))
+	}
+	for deadline := time.Now().Add(time.Minute); len(n.letters()) != want; n.must(records.Pause(n.Context())) {
+		if time.Now().After(deadline) {
+			n.Fatalf("got the dead letters %v, want %d", n.letters(), want)
+		}
+	}
+}
+
+func (n *queueNode) redrive(req RedriveRequest) (RedriveReport, error) {
+	req.Topic, req.Timeout = "dlq.jobs", time.Minute
+	return Redrive(n.Context(), func(opts ...kgo.Opt) (*kgo.Client, error) { return n.newClient(opts...), nil }, req)
+}
+
+func (n *queueNode) wantRedrive(req RedriveRequest, sent, kept int64) {
+	n.Helper()
+	if r, err := n.redrive(req); err != nil || r.Sent != sent || r.Kept != kept || len(r.Unusable) != int(kept) {
+		n.Fatalf("got %+v, %v; want %d sent and %d kept", r, err, sent, kept)
+	}
+}
+
+func (n *queueNode) alter(change func(*Settings)) error {
+	_, err := Alter(n.Context(), n.client, "jobs", func(s *Settings) error { change(s); return nil }, AlterOptions{})
+	return err
+}
+
+func TestACompleteDeadLetterNeverNeedsItsSource(t *testing.T) {
+	n := startQueueNode(t)
+	n.create("jobs", DefaultSettings(), Created)
+	n.fail(&kgo.Record{Headers: []kgo.RecordHeader{{Key: "order", Value: []byte("42")}}}, &kgo.Record{}, &kgo.Record{Value: []byte("plain")})
+	n.must(n.manage.DeleteTopics(t.Context(), "jobs"))
+	n.client = n.newClient() // the old one knows the deleted topic's ID
+	n.create("jobs", DefaultSettings(), Created)
+	for range 3 {
+		n.send("jobs", "another")
+	}
+	n.wantRedrive(RedriveRequest{Queue: "jobs"}, 3, 0)
+	var got []string
+	for len(got) < 6 {
+		for _, job := range n.work("jobs", kgo.AckAccept) {
+			got = append(got, fmt.Sprintf("%s%s", job.Value, job.Headers))
+		}
+	}
+	if want := []string{"[{order 42}]", "[]", "plain[]"}; !slices.Equal(got[3:], want) {
+		t.Errorf("got the jobs %q, want %q", got[3:], want)
+	}
+}
+
+func TestEqualJobsOfATopicThatWasCreatedAgainHaveDistinctDeadLetters(t *testing.T) {
+	n := startQueueNode(t)
+	n.create("jobs", DefaultSettings(), Created)
+	n.fail(&kgo.Record{Value: []byte("charge 10")})
+	n.must(n.manage.DeleteTopics(t.Context(), "jobs"))
+	n.client = n.newClient() // the old one knows the deleted topic's ID
+	n.create("jobs", DefaultSettings(), Created)
+	n.fail(&kgo.Record{Value: []byte("charge 10")})
+	n.wantRedrive(RedriveRequest{Queue: "jobs"}, 2, 0)
+}
+
+func TestAnOrderedQueueWithDeadLettersGetsNoPartitions(t *testing.T) {
+	n := startQueueNode(t)
+	n.create("jobs", settingsWith(func(s *Settings) { s.Ordered = true }), Created)
+	n.fail(&kgo.Record{Key: []byte("k")})
+	for n.describe("jobs").Unfinished() != 0 {
+		n.must(records.Pause(t.Context()))
+	}
+	grow := func(s *Settings) { s.Partitions = 2 }
+	n.wantRefusal(n.alter(grow), InvalidSetting, "has dead letters")
+	n.wantRedrive(RedriveRequest{Letters: n.letters(), Discard: true}, 0, 0)
+	n.must(n.alter(grow))
+}
+
+func TestADeadLetterThatItsTopicRefusesIsKeptAndTheOthersAreSentOnce(t *testing.T) {
+	for name, req := range map[string]RedriveRequest{
+		"all": {}, "selected": {Selection: Source{"jobs", "jobs"}}, "named": {Letters: []Place{{0, 0}, {0, 1}, {0, 2}, {0, 3}, {0, 4}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := startQueueNode(t)
+			n.create("jobs", settingsWith(func(s *Settings) { s.MaxJobBytes = 2 << 20 }), Created)
+			random := make([]byte, 1100<<10)
+			rand.Read(random)
+			n.fail(kgo.StringRecord("a"), kgo.SliceRecord(random))
+			n.fail(kgo.StringRecord("b"), kgo.SliceRecord(make([]byte, len(random))), kgo.StringRecord("c"))
+			n.must(n.alter(func(s *Settings) { s.MaxJobBytes = 1 << 20 }))
+
+			r, err := n.redrive(req)
+			if u, _ := errors.AsType[Unusable](err); u.Offset != 1 || !strings.Contains(u.Reason, "refuses it") || r.Sent != 3 || r.Kept != 2 {
+				t.Fatalf("got %+v, %v", r, err)
+			}
+			n.wantRedrive(RedriveRequest{Selection: req.Selection, Skip: true}, 0, 2)
+			if got := n.letters(); !slices.Equal(got, []Place{{0, 1}, {0, 3}}) {
+				t.Fatalf("the dead letters are %v", got)
+			}
+			n.must(n.alter(func(s *Settings) { s.MaxJobBytes = 2 << 20 }))
+			n.wantRedrive(RedriveRequest{Selection: req.Selection}, 2, 0)
+			var sizes []int
+			for len(sizes) < 5 {
+				for _, job := range n.work("jobs", kgo.AckAccept) {
+					sizes = append(sizes, len(job.Value))
+				}
+			}
+			if !slices.Equal(sizes, []int{1, 1, 1, len(random), len(random)}) {
+				t.Errorf("the jobs have the sizes %v", sizes)
+			}
+		})
+	}
+}
+
+func TestASpanFinishesOnlyItsSelection(t *testing.T) {
+	mine, other := Source{"jobs", "jobs"}, Source{"jobs", "auditors"}
+	p := progress{}.finishRange(mine, 0, 3).finishRange(mine, 4, 6).finishRange(mine, 4, 9)
+	p = parseProgress(p.next, p.metadata())
+	if len(p.spans) != 1 || p.finished(mine, 3) || p.finishedUntil(mine, 4) != 9 || p.finished(other, 5) || p.finished(Source{}, 5) {
+		t.Errorf("the progress is %+v", p)
+	}
+	if p = p.advance(Source{}, 9); p.metadata() != "" {
+		t.Errorf("the metadata %s remains", p.metadata())
+	}
+}
