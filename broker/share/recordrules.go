@@ -16,6 +16,8 @@ type recordRules struct {
 	Keys bool
 	// Levels means that the priority of each record is needed. The caller sets it.
 	Levels bool
+	// TTLEnds means that records can expire during a back-off.
+	TTLEnds bool
 
 	topic      visible.Rules
 	filter     *selector.Selector
@@ -25,6 +27,7 @@ type recordRules struct {
 // Configure applies the configs of the topic, and of the group. It fails if this release cannot parse share.filter.
 func (r *recordRules) Configure(topic *config.Topic, group *config.ShareGroup) (err error) {
 	r.topic, r.Priority, r.Keys = visible.Of(topic), byPriority(topic, group), group.Ordered
+	r.TTLEnds = r.topic.Expire() && group.RetryBackoff > 0
 	filter := group.Filter
 	if filter == r.filterText {
 		return nil

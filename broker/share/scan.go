@@ -177,9 +177,14 @@ func (s *scan) read(offset int64) error {
 func (s *scan) offer(offset int64, maxBytes int) error {
 	var acquired []window.Delivery
 	s.charge(s.Bytes() + s.BatchBytes(offset)) // in advance, because Decode may wait
-	chunk, err := s.Decode(offset, &s.plan.rules, s.p.s.opts.Now().UnixMilli(), maxBytes)
+	nowMs := s.p.s.opts.Now().UnixMilli()
+	chunk, err := s.Decode(offset, &s.plan.rules, nowMs, maxBytes)
 	if err == nil {
-		s.locked(func() { acquired = s.round.Offer(&s.f.want, chunk, time.Now()) })
+		s.locked(func() {
+			now := time.Now()
+			acquired = s.round.Offer(&s.f.want, chunk, now)
+			s.chunk.ttlEnds.apply(s.p.windows, s.f.want.Owner, acquired, now.UnixMilli()-nowMs)
+		})
 	}
 	s.Take(acquired)
 	s.charge(s.Bytes())

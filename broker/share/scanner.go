@@ -43,7 +43,8 @@ type chunk struct {
 	window.Range
 	batches     []decodedBatch
 	records     []record // that are not hidden
-	bufferBytes int      // of the iterators
+	ttlEnds     ttlEnds
+	bufferBytes int // of the iterators
 }
 
 type decodedBatch struct {
@@ -118,6 +119,7 @@ func (s *scanner) BatchBytes(offset int64) int { return len(s.batches[s.search(o
 func (s *scanner) Decode(offset int64, rules *recordRules, nowMs int64, maxBytes int) (window.Range, error) {
 	c := &s.chunk
 	c.Range = window.Range{First: offset, Records: c.Records[:0], Keys: c.Keys[:0]}
+	c.ttlEnds = c.ttlEnds[:0]
 	full := s.Work + chunkBytes
 	for i, b := range s.batches[s.search(offset):] {
 		if maxBytes -= len(b); i > 0 && (maxBytes < 0 || s.Work >= full || c.bufferBytes >= chunkBufferBytes) {
@@ -135,6 +137,9 @@ func (s *scanner) Decode(offset int64, rules *recordRules, nowMs int64, maxBytes
 		case whole && !rules.Levels && !rules.Keys:
 			c.add(window.Records{First: max(offset, b.BaseOffset()), Last: c.Last, Kind: kind})
 			c.batches = append(c.batches, decodedBatch{Batch: b})
+			if rules.TTLEnds { // all its records expire together
+				c.ttlEnds.add(max(offset, b.BaseOffset()), c.Last, rules.topic.ExpiresMs(b, &batch.Record{}))
+			}
 		default:
 			if err := s.decodeBatch(b, rules, nowMs); err != nil {
 				return window.Range{}, err
@@ -186,6 +191,9 @@ func (s *scanner) decodeRecords(b batch.Batch, limit int, rules *recordRules, no
 		}
 		if rules.Keys {
 			c.Keys = append(c.Keys, keyOf(rec.Key))
+		}
+		if rules.TTLEnds {
+			c.ttlEnds.add(offset, offset, rules.topic.ExpiresMs(b, rec))
 		}
 		c.add(r)
 		if c.records = append(c.records, record{offset, it.Raw()}); len(c.records) >= maxChunkRecords {

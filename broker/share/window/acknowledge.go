@@ -141,7 +141,11 @@ func (w *Window) released(s status, now time.Time) status {
 	if s.deliveries >= w.Limits.DeliveryLimit {
 		return w.givenUp(s, LimitReached)
 	}
-	if wait := w.Limits.Backoff.after(s.deliveries); wait > 0 {
+	wait := w.Limits.Backoff.after(s.deliveries)
+	if leftMs := s.expiresMs - now.UnixMilli(); s.expiresMs != 0 && leftMs < wait.Milliseconds() {
+		wait = time.Duration(leftMs) * time.Millisecond
+	}
+	if wait > 0 {
 		return status{state: BackingOff, deliveries: s.deliveries, until: now.Add(wait)}
 	}
 	return status{state: Available, deliveries: s.deliveries}

@@ -21,3 +21,18 @@ func (s *Set) SetLockEnd(owner Owner, offset int64, until time.Time) {
 		}
 	}
 }
+
+// SetTTLEnd notes when the records from first to last that owner holds expire. If their delivery fails, the back-off ends
+// then at the latest, because only an available record is read again and given up.
+func (s *Set) SetTTLEnd(owner Owner, first, last, unixMs int64) {
+	for _, w := range s.windows {
+		if records := (span{first, last}); w.held(owner, records) > 0 {
+			w.transition(records, func(s status) status {
+				if s.owner == owner {
+					s.expiresMs = unixMs
+				}
+				return s
+			})
+		}
+	}
+}

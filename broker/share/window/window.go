@@ -62,6 +62,7 @@ type status struct {
 	deliveries int16
 	owner      Owner
 	until      time.Time // when the lock or the back-off ends
+	expiresMs  int64     // of Acquired: when the TTL has passed, in Unix time, or 0; see SetTTLEnd
 }
 
 type run struct {

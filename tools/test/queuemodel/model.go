@@ -1,6 +1,7 @@
 package queuemodel
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -81,17 +82,18 @@ func (all states) add(s state, end span) bool {
 // job is one record that the queue may deliver, or a schedule.
 type job struct {
 	payload
-	kind      jobKind
-	sentAt    int64 // the offset that its producer was told, or -1
-	offset    int64 // at which it is delivered, or -1 while that is unknown
-	due       span  // if it has a delay
-	stamp     span  // the timestamp from which its age counts
-	states    states
-	letter    letterState
-	overtaken bool // by a purge, while its dead letter may have been on its way
-	inOrder   bool // it has been delivered since the queue became ordered
-	exempt    bool // it may have been delivered before that
-	recurred  int  // of a schedule: how many of its occurrences the model has
+	kind        jobKind
+	sentAt      int64 // the offset that its producer was told, or -1
+	offset      int64 // at which it is delivered, or -1 while that is unknown
+	due         span  // if it has a delay
+	stamp       span  // the timestamp from which its age counts
+	firstExpiry int64 // the earliest under any settings so far, or 0
+	states      states
+	letter      letterState
+	overtaken   bool // by a purge, while its dead letter may have been on its way
+	inOrder     bool // it has been delivered since the queue became ordered
+	exempt      bool // it may have been delivered before that
+	recurred    int  // of a schedule: how many of its occurrences the model has
 }
 
 type jobKind int
@@ -202,6 +204,9 @@ func (m *model) advance(now int64) {
 		}
 	}
 	for _, j := range m.jobs {
+		for _, c := range m.settings {
+			j.firstExpiry = min(cmp.Or(j.firstExpiry, never), j.expiry(c).from)
+		}
 		for changed := j.may(unfinished | dead); changed; {
 			changed = false
 			for s, end := range j.states {
@@ -222,6 +227,9 @@ func (m *model) steps(j *job, s state, end span, c settings, now int64, add func
 	case s.phase == locked:
 		add(c.failed(s, end))
 	case s.phase == retrying:
+		add(state{phase: ready, attempts: s.attempts, stored: s.stored}, span{})
+	}
+	if s.phase == retrying && j.firstExpiry <= now { // a back-off ends at the expiry that held when the job was delivered
 		add(state{phase: ready, attempts: s.attempts, stored: s.stored}, span{})
 	}
 	if s.phase&(ready|retrying) != 0 {
