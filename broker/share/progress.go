@@ -19,6 +19,8 @@ type Progress struct {
 	Incomplete bool
 	// Obstacle says why the dead letters of the archiving records cannot be written, or is nil.
 	Obstacle error
+	// Stalled means that so many records wait for their keys that the group reads no further.
+	Stalled bool
 }
 
 // Progress calls done once, on another goroutine, with the progress of a group in a partition that this broker leads. done
@@ -43,7 +45,7 @@ func (s *Service) Progress(group string, replica *replication.Partition, done fu
 			// A partition can stay loaded after its group's offsets were altered; see verify.
 			if p.windows != nil && p.phase != closed && (refusal != nil ||
 				state.StateEpoch == p.store.stateEpoch && confirmed <= state.StartOffset && state.StartOffset <= p.windows.Start()) {
-				progress.Unfinished = p.windows.Unfinished()
+				progress.Unfinished, progress.Stalled = p.windows.Unfinished(), p.windows.Stalled()
 				_, progress.Obstacle = p.letters.waiting()
 			}
 			p.mu.Unlock()

@@ -21,7 +21,7 @@ type Question struct {
 	Offset     int64  `json:"offset,omitzero"`
 }
 
-// Count is the answer to a Question. Hidden and expired records do not count.
+// Count is the answer to a Question. Hidden records do not count, nor do expired ones that get no dead letter.
 type Count struct {
 	ErrorCode int16 `json:"error_code,omitzero"`
 
@@ -29,10 +29,12 @@ type Count struct {
 	Blocked       int64 `json:"blocked,omitzero"`        // those of Ready that are known to wait for their key
 	Locked        int64 `json:"locked,omitzero"`         // a member has them
 	Retrying      int64 `json:"retrying,omitzero"`       // wait for the end of a back-off
-	DeadLettering int64 `json:"dead_lettering,omitzero"` // given up, and wait for their dead letters to be written
+	DeadLettering int64 `json:"dead_lettering,omitzero"` // given up or expired, and wait for their dead letters to be written
 	Delayed       int64 `json:"delayed,omitzero"`        // the partition's messages that are not due yet; 0 for a view
 	// DeadLetterObstacle says why those dead letters cannot be written at present. It names no topic.
 	DeadLetterObstacle string `json:"dead_letter_obstacle,omitzero"`
+	// Stalled means that so many records wait for their keys that those with other keys wait too.
+	Stalled bool `json:"stalled,omitzero"`
 	// OldestAgeMs is the age of the first record that is ready, locked or retrying, by its timestamp.
 	OldestAgeMs int64 `json:"oldest_age_ms,omitzero"`
 	// Estimated means that the numbers may include offsets that hold nothing to deliver.
@@ -56,6 +58,7 @@ func (c *Count) Add(o Count) {
 	c.Retrying += o.Retrying
 	c.DeadLettering += o.DeadLettering
 	c.DeadLetterObstacle = cmp.Or(c.DeadLetterObstacle, o.DeadLetterObstacle)
+	c.Stalled = c.Stalled || o.Stalled
 	c.Delayed += o.Delayed
 	c.OldestAgeMs, c.Estimated = max(c.OldestAgeMs, o.OldestAgeMs), c.Estimated || o.Estimated
 	c.DeliveryRate += o.DeliveryRate

@@ -57,14 +57,15 @@ func newChunk(from, to, work int64, runs []run, nowMs int64) *chunk {
 	for i := range runs {
 		r := &runs[i]
 		c.lastExpiresMs = max(c.lastExpiresMs, r.expiresMs)
-		if r.expiresMs < nowMs {
-			c.expiredMs = max(c.expiredMs, r.expiresMs)
-			continue
-		}
-		c.expiresMs = min(c.expiresMs, r.expiresMs)
 		for len(c.totals) <= int(r.level) {
 			c.totals = append(c.totals, Result{})
 		}
+		if r.expiresMs < nowMs {
+			c.expiredMs = max(c.expiredMs, r.expiresMs)
+			c.totals[r.level].Expired += r.within(from, to).Records
+			continue
+		}
+		c.expiresMs = min(c.expiresMs, r.expiresMs)
 		c.totals[r.level].Add(r.within(from, to))
 	}
 	c.usedMs.Store(nowMs)

@@ -94,7 +94,7 @@ func (c *count) covers(ch *chunk) bool {
 // add counts a chunk, or reports false if that needs the runs which it has dropped.
 func (c *count) add(ch *chunk) bool {
 	switch {
-	case ch.lastExpiresMs < c.nowMs:
+	case ch.lastExpiresMs < c.nowMs && !c.src.CountExpired:
 	case c.covers(ch) && ch.totalsHold(c.nowMs):
 		c.result.Add(ch.total(c.spans[0].Levels))
 	case ch.detailed:
@@ -115,8 +115,12 @@ func (c *count) addRuns(ch *chunk) {
 		}
 		i := sort.Search(len(ch.runs), func(i int) bool { return ch.runs[i].end() > s.From })
 		for ; i < len(ch.runs) && ch.runs[i].first < s.To; i++ {
-			if r := &ch.runs[i]; s.Levels.has(r.level) && c.nowMs <= r.expiresMs {
+			switch r := &ch.runs[i]; {
+			case !s.Levels.has(r.level):
+			case c.nowMs <= r.expiresMs:
 				c.result.Add(r.within(s.From, s.To))
+			default:
+				c.result.Expired += r.within(s.From, s.To).Records
 			}
 		}
 	}

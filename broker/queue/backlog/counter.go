@@ -62,6 +62,8 @@ type Source struct {
 	// MaxPlainOffsets spares the disk if the rules and the filter hide nothing, so that nearly every offset is a record. If
 	// it is positive, a count of more offsets reads only as far as the first deliverable record.
 	MaxPlainOffsets int64
+	// CountExpired asks for Result.Expired.
+	CountExpired bool
 }
 
 func (s *Source) hidesNothing() bool { return s.Rules.HidesNothing() && s.Filter == nil }
@@ -79,10 +81,13 @@ type Result struct {
 	FirstTimeMs int64
 	// Estimated means that the result is not exact, because it includes offsets that were not examined.
 	Estimated bool
+	// Expired is the number of further records that only their TTL hides, among the offsets that were examined.
+	Expired int64
 }
 
 // Add adds the result for other spans of the same partition.
 func (r *Result) Add(o Result) {
+	r.Expired += o.Expired
 	r.Estimated = r.Estimated || o.Estimated
 	if o.Records == 0 {
 		return
@@ -142,6 +147,9 @@ func (s *Session) Count(src Source, spans ...Span) Result {
 		c.estimate(end)
 	} else {
 		s.counter.summaries.put(c.key, c.kept)
+	}
+	if !src.CountExpired {
+		c.result.Expired = 0 // it is incomplete
 	}
 	return c.result
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/config"
+	"millrace/broker/extension/counts"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 )
@@ -48,14 +49,26 @@ func Describe(ctx context.Context, client *kgo.Client, name string) (Queue, erro
 	ctx, cancel := context.WithTimeout(ctx, countTimeout)
 	defer cancel()
 	var counting sync.WaitGroup
-	counting.Go(func() { q.Figures, err = readFigures(ctx, client, name) })
+	var jobs Jobs
+	counting.Go(func() { jobs, err = Counts(ctx, client, name, name) })
 	counting.Go(func() { q.Dead = countLetters(ctx, client, q.DeadLetterTopic) })
 	q.checkGroups(ctx, client, p)
 	counting.Wait()
+	q.Figures = jobs.figures()
+	q.checkKeys(jobs)
 	if err != nil {
 		q.warn("cluster status", "The jobs could not be counted: %v.", admin.Concise(err))
 	}
 	return q, nil
+}
+
+// checkKeys warns of the first partition in which some keys hold up all others.
+func (q *Queue) checkKeys(jobs Jobs) {
+	if p := slices.IndexFunc(jobs.Partitions, func(c counts.Count) bool { return c.Stalled }); p >= 0 {
+		q.warn(fmt.Sprintf("consume %s --partition %d --count 10", q.Name, p),
+			"In partition %d, %d jobs wait for earlier ones with their key. That is the limit, so later jobs wait too, whatever their key. "+
+				"The oldest jobs show which keys are busy.", p, jobs.Partitions[p].Blocked)
+	}
 }
 
 func (p *parts) repairCommand() string { return "queue alter " + p.name + " --repair" }

@@ -18,7 +18,7 @@ type Figures struct {
 	Locked        display.Optional `json:"locked"`
 	Retrying      display.Optional `json:"retrying"`
 	Delayed       display.Optional `json:"delayed"`
-	DeadLettering display.Optional `json:"dead_lettering"` // given up, and not yet written as dead letters
+	DeadLettering display.Optional `json:"dead_lettering"` // given up or expired, and not yet written as dead letters
 	OldestAgeMs   display.Optional `json:"oldest_age_ms"`  // unknown also if there is no job
 	DeliveryRate  Rate             `json:"delivery_rate"`
 	AcceptRate    Rate             `json:"accept_rate"`

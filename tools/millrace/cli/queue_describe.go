@@ -31,7 +31,7 @@ func describeQueue(s *session, args []string) error {
 	return s.show(q, func() {
 		s.printQueues([]queues.Summary{q.Summary})
 		if q.DeadLettering > 0 {
-			s.printf("Failed jobs that wait for their dead letters to be written: %s", q.DeadLettering)
+			s.printf("Failed or expired jobs that wait for their dead letters to be written: %s", q.DeadLettering)
 		}
 		if q.DeadLetterObstacle != "" {
 			s.printf("They cannot be written: %s", q.DeadLetterObstacle)

@@ -55,6 +55,11 @@ func listQueues(s *session) error {
 	}
 	return s.show(all, func() {
 		s.printQueues(all)
+		for _, q := range all {
+			if q.DeadLettering > 0 {
+				s.notef("Failed or expired jobs of %s that wait for their dead letters to be written: %s", q.Name, q.DeadLettering)
+			}
+		}
 		if len(all) == 0 {
 			s.notef("There are no queues. Create one with `millrace queue create NAME`.")
 		}

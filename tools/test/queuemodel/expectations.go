@@ -144,11 +144,21 @@ func (m *model) shownAs(j *job, s state, at span, settled bool) phase {
 	}
 	mayBeHidden, isHidden := m.hidden(j, s, at)
 	mayBeBehind, isBehind := m.behindTransaction(j)
-	switch {
-	case isHidden || isBehind:
-		return absent
-	case mayBeHidden || mayBeBehind:
-		return s.phase | absent
+	c, whenHidden := m.current(), absent
+	if c.expiredLetters && !(s.attempts == 0 && c.excludes(j.payload)) {
+		whenHidden = dead
 	}
-	return s.phase
+	shown := s.phase
+	switch {
+	case isBehind:
+		return absent
+	case isHidden:
+		shown = whenHidden
+	case mayBeHidden:
+		shown |= whenHidden
+	}
+	if mayBeBehind {
+		shown |= absent
+	}
+	return shown
 }

@@ -234,11 +234,14 @@ func (s *Service) countRecords(session *backlog.Session, im *meta.Image, x *subj
 		if !x.progress.Begun && !slices.Contains(x.topic.Config.ConsumedGroups, x.ShareGroup) {
 			src.Filter = nil // anyone can give a group of their own a filter that tests the content of a topic
 		}
+		cfg := &im.GroupConfig(x.ShareGroup).Share
+		src.CountExpired = cfg.DeadLetterExpired && cfg.DeadLetterTopic != "" && im.ShareVersion() >= 2
 		jobs = session.Jobs(src, x.progress)
 	}
 	out := x.out
 	out.Ready, out.Locked, out.Retrying, out.DeadLettering = jobs.Ready.Records, jobs.Locked.Records, jobs.Retrying.Records, jobs.Archiving.Records
-	out.Blocked = jobs.Blocked
+	out.DeadLettering += jobs.Total().Expired
+	out.Blocked, out.Stalled = jobs.Blocked, x.progress.Stalled
 	if x.progress.Obstacle != nil {
 		out.DeadLetterObstacle = x.progress.Obstacle.Error()
 	}
