@@ -72,6 +72,19 @@ func TestInvalidAcknowledgementsChangeNothing(t *testing.T) {
 	a.ack(kerr.InvalidRecordState, 1, 4, ackAccept)
 }
 
+func TestAcknowledgementsOfFinishedRecordsAreNotCounted(t *testing.T) {
+	q := startShareQueue(t, nil).initialize(1, -1)
+	q.produce(5)
+	a := q.member("a")
+	a.want(a.waiting(), "0-4:1")
+	a.ack(nil, 0, 2, ackAccept)
+	a.ack(nil, 0, 1, ackReject)
+	a.ack(nil, 1, 4, ackAccept)
+	if s := q.ShareStats(); s.Accepted != 5 || s.Rejected != 0 {
+		t.Errorf("of 5 records, %d count as accepted and %d as rejected", s.Accepted, s.Rejected)
+	}
+}
+
 func TestWaitingShareFetchesAreWoken(t *testing.T) {
 	q := startShareQueue(t, nil).initialize(1, -1)
 	a, b := q.member("a"), q.member("b")

@@ -84,10 +84,17 @@ func (p *partition) note(e Event, n int64) {
 	a.buckets[a.latest%rateBuckets][e] += int32(n)
 }
 
-func (p *partition) noteAcknowledged(acks []window.Ack) {
+// noteAcknowledged counts acks that have succeeded. Offsets below start, the start offset before them, were not held: they had
+// been finished already.
+func (p *partition) noteAcknowledged(acks []window.Ack, start int64) {
 	var counted [window.AckTypes]int64
 	for _, a := range acks {
-		counted[a.Type] += a.Last - a.First + 1
+		counted[a.Type] += max(a.Last-max(a.First, start)+1, 0)
+	}
+	for t, n := range counted {
+		if n > 0 {
+			p.s.counters.acknowledged[t].Add(n)
+		}
 	}
 	p.note(Accepted, counted[window.Accept])
 	p.note(Released, counted[window.Release])

@@ -143,7 +143,9 @@ func (s *Service) acknowledge(c server.Client, x *session, id election.Partition
 		return ackResult{failure: s.failure(err)}
 	}
 	err = window.ErrNotHeld
+	var start int64
 	if !p.update(func(w *window.Set) {
+		start = w.Start()
 		acks, result.notHeld, err = x.apply(w, acks, time.Now())
 		if err == nil && !p.charge() {
 			err = p.err()
@@ -160,10 +162,7 @@ func (s *Service) acknowledge(c server.Client, x *session, id election.Partition
 	}
 	result.session, result.failure = x, s.failure(x.ackError(err))
 	if err == nil {
-		for _, a := range acks {
-			s.counters.acknowledged[a.Type].Add(a.Last - a.First + 1)
-		}
-		p.noteAcknowledged(acks)
+		p.noteAcknowledged(acks, start)
 	}
 	return result
 }
