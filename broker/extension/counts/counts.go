@@ -45,6 +45,8 @@ type Count struct {
 	DeliveryRate float64 `json:"delivery_rate,omitzero"`
 	AcceptRate   float64 `json:"accept_rate,omitzero"`
 	FailureRate  float64 `json:"failure_rate,omitzero"`
+	// LockExpiryRate is the part of FailureRate that is due to expired locks.
+	LockExpiryRate float64 `json:"lock_expiry_rate,omitzero"`
 }
 
 // Lag returns the number of records that the group has yet to finish. Delayed messages are not among them.
@@ -64,4 +66,5 @@ func (c *Count) Add(o Count) {
 	c.DeliveryRate += o.DeliveryRate
 	c.AcceptRate += o.AcceptRate
 	c.FailureRate += o.FailureRate
+	c.LockExpiryRate += o.LockExpiryRate
 }

@@ -160,8 +160,8 @@ func settingsWith(change func(*Settings)) Settings {
 func TestARefusedSettingChangesNothing(t *testing.T) {
 	n := startQueueNode(t)
 	for want, change := range map[string]func(*Settings){
-		"invalid attempts: share.delivery.count.limit must be in the range": func(s *Settings) { s.Attempts = 11 },
-		"group.share.max.record.lock.duration.ms":                           func(s *Settings) { s.LockMs = 1 << 30 },
+		"invalid attempts: this cluster allows 2 to 10": func(s *Settings) { s.Attempts = 11 },
+		"group.share.max.record.lock.duration.ms":       func(s *Settings) { s.LockMs = 1 << 30 },
 		"invalid filter":        func(s *Settings) { s.Filter = "region =" },
 		"invalid replicas":      func(s *Settings) { s.Replicas = 2 },
 		"invalid ordered":       func(s *Settings) { s.Ordered, s.Priorities = true, true },

@@ -22,7 +22,7 @@ type Deletion struct {
 	Queue  string   `json:"queue"`
 	Topics []string `json:"topics"`
 	Groups []string `json:"groups"`
-	// Jobs and DeadLetters are what is lost.
+	// Jobs and DeadLetters are what is lost. DeadLetters has no value if their topic stays.
 	Jobs        display.Optional `json:"jobs"`
 	DeadLetters display.Optional `json:"dead_letters"`
 	// Kept explains each part that stays.
@@ -33,6 +33,9 @@ type Deletion struct {
 	hasGroup, dropsLetters bool
 	groupChanges           []admin.ConfigChange
 }
+
+// KeepsLetters reports whether the dead-letter topic stays.
+func (d Deletion) KeepsLetters() bool { return d.letters != nil && !d.dropsLetters }
 
 // Delete removes a queue's topic, its share group with its configs, and its dead-letter topic with the group that has sent
 // letters back. A part that has another use stays. Delete may be repeated after any error, and then removes what is left.
@@ -87,8 +90,11 @@ func PlanDeletion(ctx context.Context, client *kgo.Client, name string) (d Delet
 		f, _ := readFigures(ctx, client, name) // a queue without a leader can be deleted too
 		d.Jobs = f.Unfinished()
 	}
-	if d.dropsLetters {
+	switch {
+	case d.dropsLetters:
 		d.DeadLetters = countLetters(ctx, client, d.letterTopic)
+	case d.KeepsLetters():
+		d.DeadLetters = display.None
 	}
 	return d, nil
 }
@@ -121,8 +127,18 @@ func (d *Deletion) planGroup(ctx context.Context, client *kgo.Client) (stays boo
 }
 
 func (d *Deletion) planLetters(ctx context.Context, client *kgo.Client, usedByOwnGroup bool) {
-	if !d.letters.isTrue(deadLettersConfig) {
+	if d.letters == nil {
 		return
+	}
+	if !d.letters.isTrue(deadLettersConfig) {
+		d.Kept = append(d.Kept, fmt.Sprintf("Topic %s stays, because it does not take dead letters.", d.letterTopic))
+		return
+	}
+	keep := func(reason string) {
+		ctx, cancel := context.WithTimeout(ctx, countTimeout)
+		defer cancel()
+		d.Kept = append(d.Kept, fmt.Sprintf("Topic %s stays with %s, because %s. A new queue that uses the topic inherits its dead letters.",
+			d.letterTopic, Quantity(countLetters(ctx, client, d.letterTopic), "dead letter"), reason))
 	}
 	user, err := otherUser(ctx, client, d.letterTopic, d.name)
 	if usedByOwnGroup {
@@ -130,9 +146,10 @@ func (d *Deletion) planLetters(ctx context.Context, client *kgo.Client, usedByOw
 	}
 	switch {
 	case user != "":
-		d.Kept = append(d.Kept, fmt.Sprintf("Topic %s stays, because group %s uses it for its dead letters.", d.letterTopic, user))
+		keep("group " + user + " uses it")
 	case err != nil:
-		d.Kept = append(d.Kept, fmt.Sprintf("Topic %s stays, because another group may use it: %v. Delete it with `millrace topic delete %[1]s`.", d.letterTopic, err))
+		keep(fmt.Sprintf("another group may use it (%v)", err))
+		d.Kept = append(d.Kept, fmt.Sprintf("If no group does, run `millrace topic delete %s`.", d.letterTopic))
 	default:
 		d.dropsLetters = true
 		d.Topics, d.Groups = append(d.Topics, d.letterTopic), append(d.Groups, RedriveGroup(d.letterTopic))
@@ -164,7 +181,7 @@ func otherUser(ctx context.Context, client *kgo.Client, topic, except string) (s
 			return groups[i].ResourceName, nil
 		}
 		if refused[i] != nil {
-			err = errors.New("the configs of some groups could not be read")
+			err = asDenial(refused[i], "describe-configs", "group", "*")
 		}
 	}
 	return "", err

@@ -53,12 +53,14 @@ func Describe(ctx context.Context, client *kgo.Client, name string) (Queue, erro
 	counting.Go(func() { jobs, err = Counts(ctx, client, name, name) })
 	counting.Go(func() { q.Dead = countLetters(ctx, client, q.DeadLetterTopic) })
 	q.checkGroups(ctx, client, p)
+	q.checkOtherGroups(ctx, client, p)
 	counting.Wait()
 	q.Figures = jobs.figures()
 	q.checkKeys(jobs)
 	if err != nil {
 		q.warn("cluster status", "The jobs could not be counted: %v.", admin.Concise(err))
 	}
+	q.checkLocks()
 	return q, nil
 }
 

@@ -154,10 +154,10 @@ func readParts(ctx context.Context, client *kgo.Client, name string) (*parts, er
 		return nil, err
 	}
 	if err := refused[0]; err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
-		return nil, asDenial(err, "describe,describe-configs", "topic", name)
+		return nil, asDenial(err, "describe", "queue", name)
 	}
 	if err := refused[1]; err != nil {
-		return nil, asDenial(err, "describe,describe-configs", "group", name)
+		return nil, asDenial(err, "describe", "queue", name)
 	}
 	p := &parts{name: name, topic: found[0], group: found[1], letterTopic: found[1].text(letterTopicConfig)}
 	if p.topic != nil {

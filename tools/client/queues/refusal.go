@@ -93,11 +93,27 @@ func blameSetting(err error) error {
 		if f.config == "" || !errors.Is(err, kerr.InvalidConfig) || !strings.Contains(refused.Message, f.config) {
 			continue
 		}
-		r := invalidSetting(f.Name, "%s", refused.Message)
-		if limit, ok := strings.CutPrefix(f.config, "share."); ok && strings.Contains(refused.Message, "in the range") {
-			r.Advice = fmt.Sprintf("the broker configs group.share.min.%s and group.share.max.%[1]s set that range", limit)
-		}
-		return r
+		return f.refusal(refused.Message)
 	}
 	return err
+}
+
+// refusal restates a broker's refusal of the field's config, with a range in the field's own unit.
+func (f Field) refusal(message string) *Refusal {
+	_, bounds, _ := strings.Cut(message, f.config+" must be in the range ")
+	var low, high int64
+	if _, err := fmt.Sscanf(bounds, "%d to %d", &low, &high); err != nil {
+		return invalidSetting(f.Name, "%s", message)
+	}
+	text := func(n int64) string {
+		var s Settings
+		*f.pointer(&s).(*int64) = n
+		return f.Text(s)
+	}
+	r := invalidSetting(f.Name, "this cluster allows %s to %s", text(low), text(high))
+	r.Advice = "to allow more, raise group.share.max." + strings.TrimPrefix(f.config, "share.") + " in the properties of every node and restart them"
+	if f.config == lockConfig {
+		r.Advice = "a worker can extend its lock for a longer job; " + r.Advice
+	}
+	return r
 }

@@ -9,8 +9,8 @@ import (
 	"millrace/tools/client/admin"
 )
 
-// ACLs returns those of a grant, and those that make its principal a producer or a worker of some queues. A worker may also
-// describe its queue. A name that ends with * is a prefix.
+// ACLs returns those of a grant, and those that make its principal a producer, a worker or an observer of some queues. A
+// worker may also describe its queue. A name that ends with * is a prefix.
 func ACLs(g admin.Grant, queues []string) ([]admin.ACL, error) {
 	var grants []admin.Grant
 	if len(g.Resources) > 0 || len(queues) == 0 {
@@ -23,10 +23,10 @@ func ACLs(g admin.Grant, queues []string) ([]admin.ACL, error) {
 			switch operation {
 			case "produce":
 				part.Operations, part.Resources = []string{operation}, []admin.Resource{topic}
-			case "consume":
+			case "consume", "describe":
 				part.Operations, part.Resources = []string{operation, "describe-configs"}, []admin.Resource{topic, group}
 			default:
-				return nil, fmt.Errorf("a queue has no operation %s; use produce or consume, or name its topic and its group", operation)
+				return nil, fmt.Errorf("a queue has no operation %s; use produce, consume or describe, or name its topic and its group", operation)
 			}
 			grants = append(grants, part)
 		}

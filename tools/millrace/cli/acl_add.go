@@ -44,7 +44,7 @@ func aclAddCommand(permission kmsg.ACLPermissionType, cmd *cobra.Command) *cobra
 	var queueNames []string
 	var dryRun bool
 	flags.add(cmd)
-	cmd.Flags().StringArrayVarP(&queueNames, "queue", "q", nil, "with produce or consume, the `QUEUE`, or a prefix followed by *; may be repeated")
+	cmd.Flags().StringArrayVarP(&queueNames, "queue", "q", nil, "with produce, consume or describe, the `QUEUE`, or a prefix followed by *; may be repeated")
 	completeFlag(cmd, "queue", (*session).queueNames)
 	addDryRunFlag(cmd, &dryRun)
 	return online(cmd, func(s *session, args []string) error {

@@ -46,7 +46,9 @@ func consumeCommand() *cobra.Command {
 			"An offset is committed after its record has been written to the output.\n\n" +
 			"With --share, the command is one worker of a queue. Each record goes to one member of the share group, and is\n" +
 			"acknowledged after it has been written to the output. Without --follow, it exits when the group has finished.\n" +
-			"--ack release counts as a failed attempt, after which the record is delivered again. --ack reject gives it up.",
+			"--ack release counts as a failed attempt, after which the record is delivered again. --ack reject gives it up.\n" +
+			"A queue deletes the jobs that are accepted. A record counts as written once it is in a pipe's buffer, even if the reader\n" +
+			"never takes it, so `| head -1` can lose many. Use --count, or `millrace queue work`; to look at jobs, leave out --share.",
 		Example: "  millrace consume orders\n" +
 			"  millrace consume orders --from \"10m ago\" --follow\n" +
 			"  millrace consume orders --group billing --count 100 --json\n" +
@@ -131,7 +133,7 @@ func (v *consume) run(s *session, args []string) error {
 // warnOfMissedJobs tells the reader of a queue that it is not one of the queue's workers.
 func (v *consume) warnOfMissedJobs(s *session, topic string, settings queues.TopicSettings) {
 	if settings.Queue && !settings.KeepsRecordsFor(cmp.Or(v.group, v.share)) {
-		s.notef("Topic %s is a queue. This leaves its jobs for the workers, and misses those that they have finished. To be a worker, use --share %[1]s.", topic)
+		s.notef("Topic %s is a queue. This leaves its jobs for the workers, and misses those that they have finished. To be a worker, use `millrace queue work`.", topic)
 	}
 }
 

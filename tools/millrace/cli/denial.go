@@ -100,6 +100,9 @@ func (s *session) explainDenial(cmd *cobra.Command, args []string, err error) er
 		denied = topicResource
 	}
 	operations := cmp.Or(n[denied], "describe")
+	if operations == "consume" && (cmd.Name() == "work" || cmd.Name() == "consume" && flagText(cmd, "share") == args[0]) {
+		return &wire.Error{Code: err, Message: deniedUnless(display.AllowCommand(s.connection.principal(), operations, display.ResourceFlag("queue", args[0])))}
+	}
 	var flags []string
 	for _, kind := range admin.ResourceKinds {
 		names := resourceNames(cmd, args, kind)
@@ -123,9 +126,6 @@ func deniedUnless(command string) string {
 func resourceNames(cmd *cobra.Command, args []string, kind admin.ResourceKind) []string {
 	if cmd.Name() == "verify" && kind.Type == topicResource {
 		return args
-	}
-	if cmd.Name() == "work" && (kind.Type == topicResource || kind.Type == groupResource) { // both have the queue's name
-		return args[:1]
 	}
 	if usage := strings.Fields(cmd.Use); len(usage) > 1 && len(args) > 0 && strings.HasPrefix(strings.TrimPrefix(usage[1], "["), strings.ToUpper(kind.Name)) {
 		if strings.HasSuffix(usage[1], "...") {

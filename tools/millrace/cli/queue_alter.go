@@ -31,15 +31,18 @@ func queueAlterCommand() *cobra.Command {
 		if len(fields) == 0 && !o.Repair {
 			return errors.New("there is nothing to change; see `millrace queue alter --help`")
 		}
+		var next queues.Settings
 		result, err := queues.Alter(s.ctx, s.client, args[0], func(settings *queues.Settings) (err error) {
 			for _, f := range fields {
 				err = errors.Join(err, f.Set(settings, f.Text(given)))
 			}
+			next = *settings
 			return err
 		}, o)
 		if err != nil {
 			return err
 		}
+		defer s.noteCautions(next)
 		return s.show(result, func() {
 			for _, d := range result.Changes {
 				s.printf("%s %s from %s to %s.", tense(o.DryRun, "Changed", "change"), d.Setting, d.Old, d.New)

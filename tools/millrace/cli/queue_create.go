@@ -70,6 +70,11 @@ func queueCreateCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if settings.Ordered && result != queues.Created {
+			t, _ := s.topic(name) // an existing topic keeps its partitions
+			settings.Partitions = int64(len(t.Partitions))
+		}
+		defer s.noteCautions(settings)
 		return s.show(createdQueue{name, result, !o.DryRun}, func() {
 			switch result {
 			case queues.Created:
@@ -83,4 +88,10 @@ func queueCreateCommand() *cobra.Command {
 			}
 		})
 	})
+}
+
+func (s *session) noteCautions(settings queues.Settings) {
+	for _, caution := range settings.Cautions() {
+		s.notef("Warning: %s", caution)
+	}
 }

@@ -1,6 +1,13 @@
 package cli
 
-import "testing"
+import (
+	"io"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
 
 // maskFigures hides the age of the oldest job and the rates, which end the row of a queue.
 func (tr *transcript) maskFigures() *transcript {
@@ -82,4 +89,51 @@ func TestAnOrderedQueueGetsPartitionsOnlyWhileItIsEmpty(t *testing.T) {
 	tr.run("queue alter payments --partitions 2")
 	tr.run("consume payments --share payments")
 	tr.run("queue alter payments --partitions 2")
+}
+
+func TestTheDocumentedRightsDeleteAQueueAndLesserOnesSayWhatStays(t *testing.T) {
+	tr := securedNode(t, "user create ops --save DIR/ops.properties", "queue create secret")
+	const asOps = " --profile DIR/ops.properties"
+	tr.wantOutput("", "queue list"+asOps, 0, "no queues that you may describe")
+	tr.wantOutput("", "queue work secret --count 1"+asOps+" -- true", 1, "acl allow ops consume --queue secret`")
+	tr.wantOutput("", "queue describe secret"+asOps, 1, "acl allow ops describe --queue secret`")
+
+	tr.must("", "acl allow ops all --topic jobs --topic dlq.jobs --group jobs --group millrace-redrive.dlq.jobs")
+	tr.must("", "acl allow ops alter-configs --cluster")
+	tr.must("", "queue create jobs"+asOps)
+	tr.must("bad\n", "produce jobs")
+	tr.must("", "consume jobs --share jobs --count 1 --ack reject")
+	tr.await("queue describe jobs --json", `"dead": 1`)
+	tr.wantOutput("", "queue delete jobs"+asOps, 1, "but not its dead letters", "dlq.jobs stays with 1 dead letter", "describe-configs group *")
+	tr.wantOutput("", "queue delete jobs --dry-run --json"+asOps, 0, `"dead_letters": null`)
+
+	tr.must("", "acl allow ops describe-configs --group *")
+	tr.wantOutput("", "queue delete jobs --yes"+asOps, 0, "and 1 dead letter (topics jobs, dlq.jobs)")
+
+	tr.must("", "acl allow ops describe --queue secret")
+	tr.await("queue describe secret --json"+asOps, `"warnings": []`)
+}
+
+// closedPipe fails every write.
+type closedPipe struct{}
+
+func (closedPipe) Write([]byte) (int, error) { return 0, syscall.EPIPE }
+
+func TestJobsThatCannotBeWrittenStayInTheQueue(t *testing.T) {
+	t.Parallel()
+	tr := singleNode(t, "queue create jobs --backoff none")
+	tr.must("a\nb\n", "produce jobs")
+	tr.execute(t.Context(), strings.NewReader(""), closedPipe{}, io.Discard, "consume jobs --share jobs")
+	tr.wantOutput("", "consume jobs --share jobs", 0, "a\n", "b\n")
+}
+
+func TestRiskySettingsAndWorkersAreWarnedOf(t *testing.T) {
+	t.Parallel()
+	tr := singleNode(t, "topic create early --partitions 2")
+	tr.wantOutput("", "queue create jobs --lock 5m", 1, "allows 15s to 1m", "raise group.share.max.record.lock.duration.ms")
+	tr.wantOutput("", "queue create jobs --ordered --partitions 4", 0, "partitioner=murmur2_random")
+	tr.wantOutput("", "queue create early --ordered --adopt", 0, "partitioner=murmur2_random")
+	tr.wantOutput("", "queue alter jobs --attempts 2", 0, "fewer than 3 attempts")
+	tr.client(kgo.ShareGroup("mistyped"), kgo.ConsumeTopics("jobs"))
+	tr.await("queue describe jobs", "Share group mistyped reads the topic")
 }

@@ -14,7 +14,8 @@ func queueDeleteCommand() *cobra.Command {
 		Aliases: []string{"rm"},
 		Short:   "Delete a queue with its jobs and dead letters",
 		Long: "Delete a queue's topic, its share group with its configs, and its dead-letter topic. A group that reads other topics stays,\n" +
-			"and so does a dead-letter topic that another group uses. If the command is interrupted, repeat it.\n\n" +
+			"and so does a dead-letter topic that another group uses or may use. To rule that out, the command needs the right\n" +
+			"describe-configs on all groups. If the command is interrupted, repeat it.\n\n" +
 			"Stop the workers and the producers first. A producer can create an ordinary topic of the same name.",
 		Example:           "  millrace queue delete jobs\n  millrace queue delete jobs --dry-run",
 		Args:              arguments(1, 1),
@@ -28,22 +29,34 @@ func queueDeleteCommand() *cobra.Command {
 		if dryRun {
 			d, err = queues.PlanDeletion(s.ctx, s.client, args[0])
 		} else {
-			d, err = queues.Delete(s.ctx, s.client, args[0], func(d queues.Deletion) error { return s.confirm("delete " + deletedQueue(d)) })
+			d, err = queues.Delete(s.ctx, s.client, args[0], func(d queues.Deletion) error {
+				for _, kept := range d.Kept {
+					s.notef("%s", kept)
+				}
+				return s.confirm("delete " + deletedQueue(d))
+			})
 		}
 		if err != nil {
 			return err
 		}
 		return s.show(d, func() {
 			s.printf("%s %s.", tense(dryRun, "Deleted", "delete"), deletedQueue(d))
-			for _, kept := range d.Kept {
-				s.printf("%s", kept)
+			if dryRun {
+				for _, kept := range d.Kept {
+					s.printf("%s", kept)
+				}
 			}
 		})
 	})
 }
 
 func deletedQueue(d queues.Deletion) string {
-	text := fmt.Sprintf("queue %s with %s and %s", d.Queue, queues.Quantity(d.Jobs, "job"), queues.Quantity(d.DeadLetters, "dead letter"))
+	text := fmt.Sprintf("queue %s with %s", d.Queue, queues.Quantity(d.Jobs, "job"))
+	if d.KeepsLetters() {
+		text += ", but not its dead letters"
+	} else {
+		text += " and " + queues.Quantity(d.DeadLetters, "dead letter")
+	}
 	if len(d.Topics) > 0 {
 		text += " (" + named("topic", d.Topics) + ")"
 	}

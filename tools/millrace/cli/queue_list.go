@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"millrace/tools/client/display"
 	"millrace/tools/client/queues"
 	"millrace/tools/client/records"
 )
@@ -61,9 +62,20 @@ func listQueues(s *session) error {
 			}
 		}
 		if len(all) == 0 {
-			s.notef("There are no queues. Create one with `millrace queue create NAME`.")
+			s.noteNoQueues()
 		}
 	})
+}
+
+// noteNoQueues allows for the queues that ACLs hide from a user who has logged in.
+func (s *session) noteNoQueues() {
+	user := s.connection.principal()
+	if user == "ANONYMOUS" {
+		s.notef("There are no queues. Create one with `millrace queue create NAME`.")
+		return
+	}
+	s.notef("There are no queues that you may describe. If one exists, an administrator can allow that with `%s`.",
+		display.AllowCommand(user, "describe", display.ResourceFlag("queue", "NAME")))
 }
 
 func (v *queueList) run(s *session, args []string) error {

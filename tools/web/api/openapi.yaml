@@ -718,7 +718,7 @@ paths:
                   groups: {type: array, items: {type: string}}
                   jobs: {$ref: "#/components/schemas/Optional"}
                   dead_letters: {$ref: "#/components/schemas/Optional"}
-                  kept: {type: array, items: {type: string}, description: A sentence for each part that stays because it has another use.}
+                  kept: {type: array, items: {type: string}, description: "Says which parts stay because they may have another use. If the dead-letter topic does, dead_letters is null."}
                   applied: {type: boolean}
         default: {$ref: "#/components/responses/Error"}
 

@@ -172,6 +172,7 @@ func (s *Service) open(c server.Client, im *meta.Image, x *subject) (hasRecords 
 		rates := s.opts.Shares.Activity(x.ShareGroup, x.topic.ID, x.Partition).Rates
 		x.out.DeliveryRate, x.out.AcceptRate = rates[share.Delivered], rates[share.Accepted]
 		x.out.FailureRate = rates[share.Released] + rates[share.Rejected] + rates[share.LockExpired]
+		x.out.LockExpiryRate = rates[share.LockExpired]
 	}
 	return x.replica.LogStartOffset() < end, nil
 }
