@@ -120,7 +120,7 @@ func (c caller) needAlterConfigs(r meta.Resource, changes []setting, retained fu
 	}
 	switch r.Type {
 	case meta.TopicResource:
-		return c.needForTopicConfigs(c.image().Topic(r.Name), changes)
+		return c.needForTopicConfigs(r.Name, c.image().Topic(r.Name), changes)
 	case meta.GroupResource:
 		if err := c.needForDelivery(r.Name, changes, retained); err != nil {
 			return err

@@ -23,9 +23,10 @@ const (
 	deadLetterHeaders = deadLetterConfigs + "copy.headers.enable"
 )
 
-// needForTopicConfigs checks for Describe on each group that is added to retention.consumed.groups, because the topic's
-// log start offset then shows the group's position. current is nil for a new topic.
-func (c caller) needForTopicConfigs(current *meta.Topic, changes []setting) *kerr.Error {
+// needForTopicConfigs checks for the rights of a consumer, Read on the group and on the topic, for each group that is added
+// to retention.consumed.groups. The broker then acts as a member: it creates the group, moves and keeps its offsets, and
+// copies the topic's records to the group's dead-letter topic. current is nil for a new topic.
+func (c caller) needForTopicConfigs(name string, current *meta.Topic, changes []setting) *kerr.Error {
 	if err := c.needForView(current, changes); err != nil {
 		return err
 	}
@@ -43,7 +44,10 @@ func (c caller) needForTopicConfigs(current *meta.Topic, changes []setting) *ker
 			if id = strings.TrimSpace(id); id == "" || listed[id] {
 				continue
 			}
-			if err := c.need(describe, group(id)); err != nil {
+			if err := c.need(read, group(id)); err != nil {
+				return err
+			}
+			if err := c.need(read, topic(name)); err != nil {
 				return err
 			}
 		}

@@ -24,7 +24,7 @@ var CreateTopics = rule(func(c caller, req *kmsg.CreateTopicsRequest) decision {
 		if err := c.needCreate(t.Topic); err != nil {
 			return err
 		}
-		return c.needForTopicConfigs(nil, convert(t.Configs, func(x kmsg.CreateTopicsRequestTopicConfig) setting { return setting{x.Name, x.Value} }))
+		return c.needForTopicConfigs(t.Topic, nil, convert(t.Configs, func(x kmsg.CreateTopicsRequestTopicConfig) setting { return setting{x.Name, x.Value} }))
 	}, func(resp *kmsg.CreateTopicsResponse, t kmsg.CreateTopicsRequestTopic, code int16) {
 		out := kmsg.NewCreateTopicsResponseTopic()
 		out.Topic, out.ErrorCode, out.ErrorMessage = t.Topic, code, message(code)

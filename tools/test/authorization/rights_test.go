@@ -1,6 +1,7 @@
 package authorization
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -180,12 +181,20 @@ func TestDeadLetterConfigsNeedTheRightsThatTheBrokerUses(t *testing.T) {
 	b.expect("alice", copyRecords, "g")
 }
 
-func TestConsumedGroupsNeedDescribeOnTheGroups(t *testing.T) {
-	b := startWithAlice(t, "allow all topic *; allow describe group a-*")
-	b.expect("alice", setConfig("TOPIC", "a-topic", "retention.consumed.groups", "a-group"), "a-topic")
+func TestConsumedGroupsNeedTheRightsOfAConsumer(t *testing.T) {
+	b := startWithAlice(t, "allow alter_configs topic *; allow create topic *; allow describe group *")
+	const configs = `Configs: [{Name: "retention.consumed.groups", Value: "a-group"}]`
+	expectAll := func(answer string) {
+		b.expect("alice", `CreateTopics 7 {Topics: [{Topic: "q", NumPartitions: 1, ReplicationFactor: 1, `+configs+`}]}`, "q"+cmp.Or(answer, "#"))
+		b.expect("alice", `AlterConfigs 2 {Resources: [{ResourceType: "TOPIC", ResourceName: "b-topic", `+configs+`}]}`, "b-topic"+answer)
+		b.expect("alice", setConfig("TOPIC", "a-topic", "retention.consumed.groups", "a-group"), "a-topic"+answer)
+	}
+	expectAll("(GROUP_AUTHORIZATION_FAILED)")
+	b.grant("alice", "allow read group a-*")
+	expectAll("(TOPIC_AUTHORIZATION_FAILED)") // the group's dead letters would show her the topic's records
+	b.grant("alice", "allow read topic *")
+	expectAll("")
 	b.expect("alice", setConfig("TOPIC", "a-topic", "retention.consumed.groups", "a-group, b-group"), "a-topic(GROUP_AUTHORIZATION_FAILED)")
-	b.expect("alice", `CreateTopics 7 {Topics: [{Topic: "q", NumPartitions: 1, ReplicationFactor: 1, Configs: [{Name: "retention.consumed.groups", Value: "b-group"}]}]}`,
-		"q(GROUP_AUTHORIZATION_FAILED)")
 }
 
 func TestBalanceDrainAndMaintenanceNeedAlterOnTheCluster(t *testing.T) {
