@@ -49,7 +49,7 @@ func (p *partition) acquire(f *fetch) (records, error) {
 	if !ok {
 		return records{}, p.err()
 	}
-	if !plan.rules.HeadersSuffice() {
+	if !plan.rules.HeadersSuffice() || f.session.sessionless {
 		return p.acquireByScan(f, plan)
 	}
 	ranges, err := p.read(offset, p.reader.readBytes(f), plan.isolation)

@@ -49,10 +49,12 @@ type scan struct {
 	plan      readPlan
 	round     window.Round // guarded by partition.mu
 	readBytes int
-	charged   int // bytes of Options.Copies
+	charged   int  // bytes of Options.Copies
+	full      bool // the response has no room for the next record
 }
 
-// acquireByScan is acquire for a group or topic with queue features. The caller must have the turn.
+// acquireByScan is acquire for a group or topic with queue features, and for a fetch without a session. The caller
+// must have the turn.
 func (p *partition) acquireByScan(f *fetch, plan readPlan) (got records, err error) {
 	if p.s.opts.Copies.Room(f.r.Conn) <= 0 {
 		f.want.Withheld = true // until the client has read its earlier responses
@@ -63,6 +65,7 @@ func (p *partition) acquireByScan(f *fetch, plan readPlan) (got records, err err
 	}
 	defer p.s.scans.Release(f.client.User(), 1)
 	s := scan{scanner: newScanner(&f.slot), p: p, f: f, plan: plan, readBytes: minScanReadBytes}
+	s.response.unpacked = f.session.sessionless
 	p.mu.Lock()
 	s.round = p.windows.Begin(p.bound())
 	p.mu.Unlock()
@@ -100,7 +103,7 @@ func (p *partition) acquireByScan(f *fetch, plan readPlan) (got records, err err
 // run acquires records until the fetch or the round is complete. It reports false if the log could not be read.
 func (s *scan) run() (readable bool, err error) {
 	f := s.f
-	for !f.want.Done() && !f.want.Withheld && s.Work < maxScanWork && s.Bytes() < maxScanResponseBytes {
+	for !f.want.Done() && !f.want.Withheld && !s.full && s.Work < maxScanWork && s.Bytes() < maxScanResponseBytes {
 		var offset int64
 		ok, freed := false, false
 		s.locked(func() {
@@ -180,13 +183,31 @@ func (s *scan) offer(offset int64, maxBytes int) error {
 	nowMs := s.p.s.opts.Now().UnixMilli()
 	chunk, err := s.Decode(offset, &s.plan.rules, nowMs, maxBytes)
 	if err == nil {
-		s.locked(func() {
-			now := time.Now()
-			acquired = s.round.Offer(&s.f.want, chunk, now)
-			s.chunk.ttlEnds.apply(s.p.windows, s.f.want.Owner, acquired, now.UnixMilli()-nowMs)
-		})
+		acquired = s.acquire(chunk, nowMs, maxBytes)
 	}
 	s.Take(acquired)
 	s.charge(s.Bytes())
 	return err
+}
+
+// acquire offers a chunk that was decoded at nowMs to the round. The size of the stored batches does not bound an unpacked
+// response, so that acquires only as many records as are sure to fit into maxBytes.
+func (s *scan) acquire(chunk window.Range, nowMs int64, maxBytes int) (acquired []window.Delivery) {
+	want := &s.f.want
+	if s.response.unpacked {
+		fitting := s.Fitting(maxBytes)
+		if s.f.bytes+s.Bytes() == 0 {
+			fitting = max(fitting, 1)
+		}
+		defer func(asked int64) { s.full, want.MaxRecords = want.Done(), asked }(want.MaxRecords)
+		want.MaxRecords = want.Records + min(want.MaxRecords-want.Records, fitting)
+	}
+	if !want.Done() {
+		s.locked(func() {
+			now := time.Now()
+			acquired = s.round.Offer(want, chunk, now)
+			s.chunk.ttlEnds.apply(s.p.windows, want.Owner, acquired, now.UnixMilli()-nowMs)
+		})
+	}
+	return acquired
 }

@@ -2,6 +2,7 @@ package share
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"sort"
 	"sync"
@@ -111,7 +112,8 @@ func (s *scanner) search(offset int64) int {
 	return sort.Search(len(s.batches), func(i int) bool { return s.batches[i].LastOffset() >= offset })
 }
 
-// BatchBytes returns the size of the first batch that Decode would take, which is the most that it adds to a response.
+// BatchBytes returns the size of the first batch that Decode would take, which is the most that it adds to a response
+// that is not unpacked.
 func (s *scanner) BatchBytes(offset int64) int { return len(s.batches[s.search(offset)]) }
 
 // Decode describes the next chunk, which begins at offset. The last read must cover offset. The chunk has one batch, and
@@ -134,7 +136,7 @@ func (s *scanner) Decode(offset int64, rules *recordRules, nowMs int64, maxBytes
 		kind, shown := kindOf(v)
 		switch {
 		case whole && !shown:
-		case whole && !rules.Levels && !rules.Keys:
+		case whole && !rules.Levels && !rules.Keys && (!s.response.unpacked || kind == window.PastTTL):
 			c.add(window.Records{First: max(offset, b.BaseOffset()), Last: c.Last, Kind: kind})
 			c.batches = append(c.batches, decodedBatch{Batch: b})
 			if rules.TTLEnds { // all its records expire together
@@ -214,6 +216,18 @@ func (c *chunk) add(r window.Records) {
 	c.Records = append(c.Records, r)
 }
 
+// Fitting returns a number of the chunk's decoded records that fit into maxBytes uncompressed, whichever are chosen.
+func (s *scanner) Fitting(maxBytes int) int64 {
+	total, largest := batch.HeaderSize*len(s.chunk.batches), 0
+	for _, r := range s.chunk.records {
+		total, largest = total+len(r.raw), max(largest, len(r.raw))
+	}
+	if total <= maxBytes {
+		return math.MaxInt64
+	}
+	return int64(max(maxBytes, 0) / (batch.HeaderSize + largest))
+}
+
 // Take adds the acquired records of the chunk, which must be sorted, to the response, and ends the chunk.
 func (s *scanner) Take(acquired []window.Delivery) {
 	c := &s.chunk
@@ -248,6 +262,7 @@ func (s *scanner) Bytes() int { return s.response.size() }
 // no longer needs them.
 func (s *scanner) Finish() (batches []byte, free func()) {
 	batches, free = s.response.finish()
+	s.response.unpacked = false
 	s.endRead()
 	s.Work, s.Decoded, s.batches, s.aborted, s.slot = 0, 0, s.batches[:0], nil, nil
 	scanners.Put(s)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/valyala/bytebufferpool"
 
+	"millrace/broker/extension/sessionless"
 	"millrace/broker/share/window"
 	"millrace/segment/batch"
 )
@@ -14,6 +15,10 @@ var responseBuffers bytebufferpool.Pool
 
 // response holds the batches that are sent for one partition.
 type response struct {
+	// unpacked means that the client gets only its acquired records, uncompressed. Such a client has little memory for
+	// decompression, and could otherwise not read a small record of a large batch.
+	unpacked bool
+
 	buf    *bytebufferpool.ByteBuffer // nil until the first batch
 	pieces []piece
 	raw    [][]byte // the records of the next piece
@@ -51,7 +56,8 @@ func (r *response) addWhole(b batch.Batch) {
 }
 
 // addRecords adds the acquired records of b, and returns the records after b. They are not compressed again. If the stored
-// batch is smaller it is sent instead, since clients ignore the records that they have not acquired.
+// batch is smaller it is sent instead, since clients ignore the records that they have not acquired. An unpacked response
+// does so only for a record that is too large to be copied.
 func (r *response) addRecords(b batch.Batch, records []record, acquired []window.Delivery) []record {
 	size := batch.HeaderSize
 	for ; len(records) > 0 && records[0].offset <= b.LastOffset(); records = records[1:] {
@@ -63,7 +69,7 @@ func (r *response) addRecords(b batch.Batch, records []record, acquired []window
 			r.raw, size = append(r.raw, rec.raw), size+len(rec.raw)
 		}
 	}
-	if size >= len(b) {
+	if size >= len(b) && (!r.unpacked || size > batch.HeaderSize+sessionless.MaxRecordBytes) {
 		r.addWhole(b)
 	} else {
 		r.addSubset(b)

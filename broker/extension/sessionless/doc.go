@@ -7,7 +7,9 @@
 //
 // A ShareFetch names all its partitions, and has no acknowledgements. It has one of two forms:
 //
-//   - With MaxRecords above 0 it acquires at most that many records, and does not wait for new ones.
+//   - With MaxRecords above 0 it acquires at most that many records, and does not wait for new ones. The response has
+//     only those records, uncompressed, and exceeds MaxBytes only for a single one. A record above [MaxRecordBytes]
+//     comes in its stored batch instead.
 //   - With MaxRecords 0 it acquires nothing, and waits until a partition may have records. The response lists such
 //     partitions. A client can therefore wait on several leaders, and abandon the wait, without using up a delivery.
 //     A connection may have one such request at a time.

@@ -16,6 +16,8 @@ const Epoch = -1000
 const (
 	// MaxRecords bounds the records that a fetch acquires, and the offsets that a request acknowledges.
 	MaxRecords = 100
+	// MaxRecordBytes bounds a record that the broker decompresses for a fetch.
+	MaxRecordBytes = 16 << 20
 	// MaxWait bounds the wait of a fetch.
 	MaxWait = 30 * time.Second
 	// MinLock is the shortest time to which a lock can be extended.

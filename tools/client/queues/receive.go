@@ -25,7 +25,7 @@ import (
 const MaxJobs = sessionless.MaxRecords
 
 const (
-	// receiveBytes bounds the batches of a response, except for the first.
+	// receiveBytes bounds the records of a response, unless it has only one.
 	receiveBytes = 1 << 20
 	// failoverWait is how long Receive retries temporary errors, however short its wait.
 	failoverWait = 5 * time.Second
@@ -59,7 +59,8 @@ type ReceiveOptions struct {
 
 // Receive locks and returns up to o.Max jobs of the queue, whose topic and share group have the same name. It returns as
 // soon as it has one, and returns none if o.Wait passes first. It locks no job that it does not return, unless a
-// connection is lost. It fails with a temporary error only if no partition has answered in the end.
+// connection is lost. It fails with a temporary error only if no partition has answered in the end. After
+// records.ErrUnreadable, one job that is too large has used an attempt, and the caller may go on.
 func Receive(ctx context.Context, queue *Leaders, o ReceiveOptions) ([]Job, error) {
 	start := time.Now()
 	r := receiver{queue: queue, ReceiveOptions: o, first: noLeader}

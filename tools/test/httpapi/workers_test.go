@@ -228,16 +228,16 @@ func TestEveryPartitionGetsItsTurnAlsoIfItIsAddedLater(t *testing.T) {
 func TestJobsThatDoNotFitInThePageKeepTheirAttempts(t *testing.T) {
 	t.Parallel()
 	q := startForWorkers(t).create("jobs", nil)
-	large := strings.Repeat("x", 600<<10)
+	headers := make([]kgo.RecordHeader, 20_000) // the broker sends all three jobs, because headers are large only once decoded
 	producer := kafka(t, q.node, kgo.ProducerBatchCompression(kgo.ZstdCompression()), kgo.ProducerBatchMaxBytes(8<<20), kgo.ManualFlushing())
 	for range 3 {
-		producer.Produce(t.Context(), &kgo.Record{Topic: "jobs", Value: []byte(large)}, nil)
+		producer.Produce(t.Context(), &kgo.Record{Topic: "jobs", Value: []byte("x"), Headers: headers}, nil)
 	}
 	if err := producer.Flush(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	q.receive("max=10", large+"#1 "+large+"#1")
-	q.receive("max=10", large+"#1")
+	q.receive("max=10", "x#1 x#1")
+	q.receive("max=10", "x#1")
 }
 
 func TestWorkersFollowTheGroupWhenItIsDeleted(t *testing.T) {
