@@ -97,12 +97,13 @@ func (c *Controller) alterationChanges(cl *claim, alterations []*alteration, pre
 			a.err = c.checkGoals(im, a.resource, a.next)
 		}
 		if a.err == nil {
-			a.err = order.add(a.resource, a.next)
+			a.err = order.check(a.resource, a.next)
 		}
 		if a.err == nil {
 			a.err = cl.takeConfigs(a.resource, a.growth)
 		}
 		if a.err == nil {
+			order.accept(a.resource, a.next)
 			changes = append(changes, a.records(im, a.next)...)
 			changes = append(changes, a.confirmDefault(im)...)
 		}

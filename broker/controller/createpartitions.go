@@ -60,6 +60,9 @@ func (c *Controller) CreatePartitions(client server.Client, req *kmsg.CreatePart
 		out := kmsg.NewCreatePartitionsResponseTopic()
 		out.Topic = name
 		out.ErrorCode, out.ErrorMessage = cmp.Or(results[name], failed).result()
+		if out.ErrorCode == 0 && !req.ValidateOnly {
+			c.warnOfMovedKeys(name)
+		}
 		resp.Topics = append(resp.Topics, out)
 	}
 	return resp

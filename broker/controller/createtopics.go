@@ -213,7 +213,7 @@ func (p *topicPlan) add(t *newTopic) *apiError {
 		return t.invalid
 	}
 	t.overrides = t.validOverrides
-	if r := newOrderPlan(p.im).add(topicResource(t.name), t.overrides); r != nil {
+	if r := newOrderPlan(p.im).check(topicResource(t.name), t.overrides); r != nil {
 		return r
 	}
 	if r := p.claim.takeConfigs(topicResource(t.name), t.configSize); r != nil {

@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/config"
@@ -8,68 +10,108 @@ import (
 )
 
 // orderPlan refuses order by key for a group that a topic with priorities names in retention.consumed.groups. Which other
-// topics a group consumes is not in the metadata. It checks the resources of one request against an image and against each
-// other, and errs towards refusing: ending one of the two features and beginning the other takes two requests.
+// topics a group consumes is not in the metadata. It checks each resource of a request against an image and the resources
+// that were accepted before it, so a request can end one of the two features and then begin the other.
 type orderPlan struct {
 	im      *meta.Image
-	ordered map[string]bool // the groups that the request orders
-	// byPriority has a topic with priorities for each group that one names. The image's topics are added when a group needs them.
-	byPriority map[string]string
-	complete   bool
+	ordered map[string]bool // for each group that the request has changed
+	changed map[string]bool // the topics that the request has changed
+	// byPriority has the topics with priorities that name each group, of those that the request has changed.
+	byPriority map[string][]string
+	// stored is the same for the image. It is nil until a group needs it.
+	stored map[string][]string
 }
 
 func newOrderPlan(im *meta.Image) *orderPlan {
-	return &orderPlan{im: im, ordered: map[string]bool{}, byPriority: map[string]string{}}
+	return &orderPlan{im: im, ordered: map[string]bool{}, changed: map[string]bool{}, byPriority: map[string][]string{}}
 }
 
-// add checks the valid overrides that a resource is about to get.
-func (p *orderPlan) add(r meta.Resource, next map[string]string) *apiError {
+// check checks the valid overrides that a resource is about to get.
+func (p *orderPlan) check(r meta.Resource, next map[string]string) *apiError {
 	switch {
 	case r.Type == meta.TopicResource:
-		return p.addTopic(r.Name, config.PriorityGroups(next))
+		return p.checkTopic(r.Name, config.PriorityGroups(next))
 	case r.Type == meta.GroupResource && config.IsOrdered(next):
-		return p.addGroup(r.Name)
+		return p.checkGroup(r.Name)
 	}
 	return nil
 }
 
-func (p *orderPlan) addTopic(topic string, groups []string) *apiError {
-	for _, group := range groups {
-		if p.ordered[group] || config.IsOrdered(p.im.Overrides(meta.Resource{Type: meta.GroupResource, Name: group})) {
-			return orderConflict(group, topic)
+// accept notes that a resource gets its overrides. Nothing may refuse the resource afterwards.
+func (p *orderPlan) accept(r meta.Resource, next map[string]string) {
+	switch r.Type {
+	case meta.TopicResource:
+		p.changed[r.Name] = true
+		for _, group := range config.PriorityGroups(next) {
+			p.byPriority[group] = append(p.byPriority[group], r.Name)
 		}
+	case meta.GroupResource:
+		p.ordered[r.Name] = config.IsOrdered(next)
 	}
-	for _, group := range groups {
-		p.byPriority[group] = topic
+}
+
+func (p *orderPlan) isOrdered(group string) bool {
+	if ordered, changed := p.ordered[group]; changed {
+		return ordered
+	}
+	return config.IsOrdered(p.im.Overrides(meta.Resource{Type: meta.GroupResource, Name: group}))
+}
+
+func (p *orderPlan) checkTopic(topic string, groups []string) *apiError {
+	if i := slices.IndexFunc(groups, p.isOrdered); i >= 0 {
+		return orderConflict(groups[i], topic)
 	}
 	return nil
 }
 
-func (p *orderPlan) addGroup(group string) *apiError {
-	if config.IsOrdered(p.im.Overrides(meta.Resource{Type: meta.GroupResource, Name: group})) {
+func (p *orderPlan) checkGroup(group string) *apiError {
+	if p.isOrdered(group) {
 		return nil
 	}
 	if reason := p.im.LevelRefusal(meta.QueueLevel, "Order by key"); reason != "" {
 		return errorf(kerr.InvalidConfig, "%s", reason)
 	}
-	if !p.complete {
-		p.complete = true
-		for _, t := range p.im.Topics() {
-			if t.Config.Features.Has(config.FeaturePriority) {
-				for _, named := range t.Config.ConsumedGroups {
-					p.byPriority[named] = t.Name
-				}
+	if topics := p.byPriority[group]; len(topics) > 0 {
+		return orderConflict(group, topics[0])
+	}
+	if p.stored == nil {
+		p.stored = priorityTopicsByGroup(p.im)
+	}
+	for _, topic := range p.stored[group] {
+		if !p.changed[topic] {
+			return orderConflict(group, topic)
+		}
+	}
+	return nil
+}
+
+func priorityTopicsByGroup(im *meta.Image) map[string][]string {
+	topics := map[string][]string{}
+	for _, t := range im.Topics() {
+		if t.Config.Features.Has(config.FeaturePriority) {
+			for _, group := range t.Config.ConsumedGroups {
+				topics[group] = append(topics[group], t.Name)
 			}
 		}
 	}
-	if topic, found := p.byPriority[group]; found {
-		return orderConflict(group, topic)
-	}
-	p.ordered[group] = true
-	return nil
+	return topics
 }
 
 func orderConflict(group, topic string) *apiError {
 	return errorf(kerr.InvalidConfig, "The group %s cannot have %s=key while its topic %s has priority in queue.features, "+
 		"because an urgent record would overtake earlier ones with its key. Turn one of them off first.", group, config.ShareOrdered, topic)
+}
+
+// warnOfMovedKeys logs that a topic with an ordered group has got partitions. The controller cannot refuse them, because only
+// the leaders know whether the group has unfinished records.
+func (c *Controller) warnOfMovedKeys(topic string) {
+	im := c.store.Image()
+	t := im.Topic(topic)
+	if t == nil {
+		return
+	}
+	if i := slices.IndexFunc(t.Config.ConsumedGroups, newOrderPlan(im).isOrdered); i >= 0 {
+		c.log.Warn("partitions were added to an ordered queue; new records can overtake unfinished ones with the same key",
+			"topic", topic, "group", t.Config.ConsumedGroups[i])
+	}
 }

@@ -1,6 +1,7 @@
 package controller_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -42,4 +43,40 @@ func TestOrderWaitsForItsFeatureLevel(t *testing.T) {
 	c := openCluster(t, 2, nil)
 	code, message := c.incremental(false, meta.GroupResource, "g", setting("share.ordered", "key")...)
 	wantRefusal(t, "an old cluster", code, message, kerr.InvalidConfig, "millrace cluster upgrade")
+}
+
+func TestOneRequestCanReplacePriorityByOrderAndBack(t *testing.T) {
+	b := open(t, nil)
+	b.mustCreate(topic("jobs", 1, 1, "queue.features", "priority", "retention.consumed.groups", "jobs"))
+	type resource = kmsg.IncrementalAlterConfigsRequestResource
+	features := func(list string) resource {
+		return incrementalResource(meta.TopicResource, "jobs", setting("queue.features", list)...)
+	}
+	ordered := incrementalResource(meta.GroupResource, "jobs", setting("share.ordered", "key")...)
+	unordered := incrementalResource(meta.GroupResource, "jobs")
+	unordered.Configs = []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.ordered", Op: kmsg.IncrementalAlterConfigOpDelete}}
+	second := func(resources ...resource) (int16, *string) {
+		r := b.IncrementalAlterConfigs(server.Client{}, &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: resources}).Resources[1]
+		return r.ErrorCode, r.ErrorMessage
+	}
+	code, message := second(features("misspelled"), ordered)
+	wantRefusal(t, "after a refused change", code, message, kerr.InvalidConfig, "cannot have share.ordered=key")
+	code, message = second(features("ttl"), ordered)
+	b.check("to order", code, message, 0, "")
+	code, message = second(unordered, features("priority"))
+	b.check("to priority", code, message, 0, "")
+}
+
+func TestNewPartitionsOfAnOrderedQueueAreLogged(t *testing.T) {
+	c := openCluster(t, 1, nil)
+	c.mustCreate(topic("payments", 1, 1, "retention.consumed.groups", "payments"), topic("mail", 1, 1, "retention.consumed.groups", "mail"))
+	code, message := c.incremental(false, meta.GroupResource, "payments", setting("share.ordered", "key")...)
+	c.check("order", code, message, 0, "")
+	warns := func(topic string, validateOnly bool) bool {
+		c.createPartitions(validateOnly, kmsg.CreatePartitionsRequestTopic{Topic: topic, Count: 2})
+		return strings.Contains(c.output.take(), "added to an ordered queue")
+	}
+	if warns("mail", false) || warns("payments", true) || !warns("payments", false) || warns("payments", false) {
+		t.Error("want a warning only when the ordered queue has got a partition")
+	}
 }

@@ -422,3 +422,20 @@ func TestAnExistingDeadLetterTopicStopsLosingRecords(t *testing.T) {
 	_, err := Create(t.Context(), n.client, "shown", DefaultSettings(), CreateOptions{Adopt: true})
 	n.wantRefusal(err, QueueConflict, "is a view")
 }
+
+func TestOneAlterationReplacesPrioritiesByOrderAndBack(t *testing.T) {
+	n := startQueueNode(t)
+	n.create("jobs", settingsWith(func(s *Settings) { s.Priorities = true }), Created)
+	for _, ordered := range []bool{true, false} {
+		n.send("jobs", "a")
+		_, err := Alter(n.Context(), n.client, "jobs", func(s *Settings) error {
+			s.Ordered, s.Priorities = ordered, !ordered
+			return nil
+		}, AlterOptions{})
+		n.must(err)
+		if s := n.describe("jobs").Settings; s.Ordered != ordered || s.Priorities == ordered {
+			t.Fatalf("got the settings %+v", s)
+		}
+		n.drain("jobs", 1)
+	}
+}

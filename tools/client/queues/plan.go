@@ -174,15 +174,23 @@ func (r planRun) create(ctx context.Context, t *admin.NewTopic, listedGroup stri
 		_, _, err := r.manage.CreateTopic(ctx, *t, r.dryRun)
 		return err
 	})
-	return topicDenial(err, "create", t.Name, listedGroup)
+	return topicDenial(err, "create,read", t.Name, listedGroup)
 }
 
-// topicDenial names the right that a change of a topic lacks. Listing a group in its configs needs a right on that group.
+// topicDenial names the right that a change of a topic lacks. Listing a group in its configs needs Read on both.
 func topicDenial(err error, operation, topic, listedGroup string) error {
 	if errors.Is(err, kerr.GroupAuthorizationFailed) {
-		return asDenial(err, "describe", "group", listedGroup)
+		return asDenial(err, "read", "group", listedGroup)
 	}
 	return asDenial(err, operation, "topic", topic)
+}
+
+// rightsToChange returns the operations on a topic that changes of its configs need.
+func rightsToChange(changes []admin.ConfigChange) string {
+	if slices.ContainsFunc(changes, func(c admin.ConfigChange) bool { return c.Name == consumedConfig }) {
+		return "alter-configs,read"
+	}
+	return "alter-configs"
 }
 
 func (r planRun) alter(ctx context.Context, alterations ...admin.Alteration) error {
@@ -205,7 +213,8 @@ func (r planRun) prepareLetters(ctx context.Context) error {
 	if err := r.create(ctx, r.newLetters, RedriveGroup(r.letterTopic)); err != nil {
 		return err
 	}
-	return topicDenial(r.alter(ctx, topicAlteration(r.letterTopic, r.letterChanges)), "alter-configs", r.letterTopic, RedriveGroup(r.letterTopic))
+	err := r.alter(ctx, topicAlteration(r.letterTopic, r.letterChanges))
+	return topicDenial(err, rightsToChange(r.letterChanges), r.letterTopic, RedriveGroup(r.letterTopic))
 }
 
 func (r planRun) prepareGroup(ctx context.Context) error {
@@ -215,11 +224,29 @@ func (r planRun) prepareGroup(ctx context.Context) error {
 func (r planRun) createTopic(ctx context.Context) error { return r.create(ctx, r.newTopic, r.name) }
 
 func (r planRun) alterTopic(ctx context.Context) error {
-	return topicDenial(r.alter(ctx, topicAlteration(r.name, r.topicChanges)), "alter-configs", r.name, r.name)
+	end := r.endOfOrder()
+	err := r.alterBoth(ctx, end)
+	if len(end) > 0 && errors.Is(err, kerr.GroupAuthorizationFailed) {
+		return r.groupDenial(err)
+	}
+	return topicDenial(err, rightsToChange(r.topicChanges), r.name, r.name)
 }
 
-func (r planRun) storeSettings(ctx context.Context) error {
-	return r.alter(ctx, topicAlteration(r.name, r.topicChanges), groupAlteration(r.name, r.groupChanges))
+func (r planRun) storeSettings(ctx context.Context) error { return r.alterBoth(ctx, r.groupChanges) }
+
+// alterBoth sends the topic's changes and some of the group's in one request. The controller checks them in their order, and
+// refuses priorities together with order by key, so the one that ends comes first.
+func (r planRun) alterBoth(ctx context.Context, groupChanges []admin.ConfigChange) error {
+	topic, group := topicAlteration(r.name, r.topicChanges), groupAlteration(r.name, groupChanges)
+	if len(r.endOfOrder()) > 0 {
+		return r.alter(ctx, group, topic)
+	}
+	return r.alter(ctx, topic, group)
+}
+
+// endOfOrder returns the change that turns order by key off, if the plan has one.
+func (p *plan) endOfOrder() []admin.ConfigChange {
+	return slices.DeleteFunc(slices.Clone(p.groupChanges), func(c admin.ConfigChange) bool { return c.Name != orderedConfig || c.Value != nil })
 }
 
 func (r planRun) grow(ctx context.Context) error {
@@ -235,13 +262,13 @@ func (r planRun) validateGroup(ctx context.Context) error {
 	for _, change := range slices.Concat(r.earlyChanges, r.groupChanges) {
 		byName[change.Name] = change
 	}
-	err := r.alter(ctx, groupAlteration(r.name, slices.Collect(maps.Values(byName))))
+	err := r.alterBoth(ctx, slices.Collect(maps.Values(byName)))
 	// The controller may refuse a dead-letter topic that is not ready yet. The rights have been checked by then.
 	if errors.Is(err, kerr.InvalidConfig) && (r.newLetters != nil || len(r.letterChanges) > 0) {
 		for _, name := range []string{letterTopicConfig, copyRecordConfig, copyHeadersConfig, expiredConfig} {
 			byName[name] = admin.ConfigChange{Name: name}
 		}
-		err = r.alter(ctx, groupAlteration(r.name, slices.Collect(maps.Values(byName))))
+		err = r.alterBoth(ctx, slices.Collect(maps.Values(byName)))
 	}
 	return r.groupDenial(err)
 }
