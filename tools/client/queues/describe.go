@@ -166,3 +166,12 @@ func (q *Queue) checkGroups(ctx context.Context, client *kgo.Client, p *parts) {
 		}
 	}
 }
+
+// AttemptLimit returns the number of attempts that a job of a queue has, and the topic that then takes it, if there is one.
+func AttemptLimit(ctx context.Context, client *kgo.Client, name string) (attempts int, letterTopic string, err error) {
+	found, refused, err := readConfigs(ctx, client, ofGroup(name, attemptsConfig, letterTopicConfig))
+	if err != nil {
+		return 0, "", err
+	}
+	return int(found[0].number(attemptsConfig)), found[0].text(letterTopicConfig), refused[0]
+}

@@ -15,7 +15,10 @@ import (
 const retryInterval = 50 * time.Millisecond
 
 // topic returns the metadata of an existing topic.
-func (s *session) topic(name string) (kadm.TopicDetail, error) {
+func (s *session) topic(name string) (kadm.TopicDetail, error) { return s.topicAs("topic", name) }
+
+// topicAs is topic for a verb that calls the topic by another noun, which must have the verbs list and create.
+func (s *session) topicAs(noun, name string) (kadm.TopicDetail, error) {
 	var topics kadm.TopicDetails
 	err := s.retry(func() (err error) {
 		topics, err = s.admin.ListTopicsWithInternal(s.ctx, name)
@@ -26,7 +29,8 @@ func (s *session) topic(name string) (kadm.TopicDetail, error) {
 	}
 	t := topics[name]
 	if errors.Is(t.Err, kerr.UnknownTopicOrPartition) || errors.Is(t.Err, kerr.InvalidTopicException) {
-		return t, unknown("topic", name, s.topicNames(), "list the topics with `millrace topic list`, or create it with `millrace topic create "+name+"`")
+		advice := fmt.Sprintf("list the %ss with `millrace %[1]s list`, or create it with `millrace %[1]s create %s`", noun, name)
+		return t, unknown(noun, name, s.topicNames(), advice)
 	}
 	if t.Err != nil {
 		return t, fmt.Errorf("look up topic %s: %w", name, t.Err)

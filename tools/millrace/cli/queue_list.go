@@ -108,5 +108,8 @@ func (v *queueList) run(s *session, args []string) error {
 		if q.Cursor != "" {
 			s.notef("These are the first %d of %d. --count shows more.", len(all.Messages), all.Total)
 		}
+		if s.queueSettings([]string{t.Topic})[t.Topic].Queue {
+			s.notef("This lists only the delayed jobs. `millrace queue describe %s` counts all jobs.", t.Topic)
+		}
 	})
 }

@@ -18,6 +18,7 @@ import (
 	"millrace/net/wait"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/queues"
+	"millrace/tools/client/records"
 )
 
 const (
@@ -46,6 +47,7 @@ type queueWorker struct {
 	drain          context.CancelCauseFunc
 
 	accepted, released, lost atomic.Int64
+	configsDenied            atomic.Bool // the group's configs are not asked for again, because each denial is audited
 }
 
 func queueWorkCommand() *cobra.Command {
@@ -82,7 +84,7 @@ func (w *queueWorker) run(s *session, args []string) error {
 	if _, err := exec.LookPath(w.command[0]); err != nil {
 		return fmt.Errorf("cannot start the command: %v", err)
 	}
-	t, err := s.topic(w.name)
+	t, err := s.topicAs("queue", w.name)
 	if err != nil {
 		return err
 	}
@@ -173,12 +175,14 @@ func (w *queueWorker) takeJobs(watcher *queues.Watcher, running *sync.WaitGroup)
 			if !outage {
 				w.s.notef("Cannot get jobs, and will keep trying: %v.", admin.Concise(err))
 			}
+		case errors.Is(err, records.ErrUnreadable):
+			w.s.notef("A job cannot be read, which counts as a failed attempt: %v.", admin.Concise(err))
 		case err != nil:
 			w.drain(err)
 		case len(jobs) == 0 && wasIdle && w.idle > 0:
 			return
 		}
-		outage = err != nil
+		outage = queues.MayPass(err)
 	}
 }
 

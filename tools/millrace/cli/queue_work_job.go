@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"millrace/net/wait"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/queues"
@@ -61,8 +63,29 @@ func (w *queueWorker) work(job queues.Job) {
 			return
 		}
 		w.released.Add(1)
-		w.s.notef("%s failed with %v, and was released.", name, state)
+		w.s.notef("%s failed with %v, and %s.", name, state, w.afterRelease(job))
 	}
+}
+
+// afterRelease says what becomes of a released job, as far as the worker can read the queue's settings.
+func (w *queueWorker) afterRelease(job queues.Job) string {
+	const released = "was released"
+	if w.configsDenied.Load() {
+		return released
+	}
+	s, cancel := w.s.briefly()
+	defer cancel()
+	attempts, letterTopic, err := queues.AttemptLimit(s.ctx, s.client, w.name)
+	if errors.Is(err, kerr.GroupAuthorizationFailed) {
+		w.configsDenied.Store(true)
+	}
+	switch {
+	case err != nil || job.Attempt < attempts:
+		return released
+	case letterTopic == "":
+		return "is given up, because that was its last attempt"
+	}
+	return "becomes a dead letter, because that was its last attempt"
 }
 
 // keepLock extends the lock of a job after each third of its time, until ctx ends. It calls lose if the lock has ended.

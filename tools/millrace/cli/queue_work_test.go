@@ -37,6 +37,30 @@ func TestQueueWork(t *testing.T) {
 	tr.run(`queue work jobs --idle 100ms -- sh -c 'echo $(cat) $MILLRACE_JOB_KEY $MILLRACE_JOB_OFFSET $MILLRACE_JOB_ATTEMPT $MILLRACE_JOB_HEADER_TRACE_ID'`)
 	tr.must("", "topic create plain")
 	tr.run("queue work plain -- cat")
+	tr.run("queue work nope -- cat")
+	tr.run("queue list jobs")
+	tr.must("", "config set --group jobs share.delivery.count.limit=2")
+	tr.must("fail\n", "produce jobs")
+	tr.run("queue work jobs --count 2 -- false")
+}
+
+func TestQueueWorkGoesOnAfterAJobThatItCannotRead(t *testing.T) {
+	t.Parallel()
+	tr := withWorkQueue(t)
+	tr.must("", "config set --group jobs share.delivery.count.limit=2")
+	client, err := kgo.NewClient(kgo.SeedBrokers(tr.brokers))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "jobs", Headers: make([]kgo.RecordHeader, 70_000)}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	tr.must("good\n", "produce jobs")
+	out := tr.must("", "queue work jobs --count 1 -- sh -c 'echo $(cat) $MILLRACE_JOB_ATTEMPT'")
+	if !strings.Contains(out, "A job cannot be read") || !strings.Contains(out, "good 1") {
+		t.Error(out)
+	}
 }
 
 func TestQueueWorkRunsCommandsSideBySideAndKeepsTheirLocks(t *testing.T) {
