@@ -101,8 +101,8 @@ func TestTheQuickStartOfTheReadmeWorks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// make uses the existing binary, and the broker takes free ports.
-	sh.env = append(sh.env, "ARGS=--listen 127.0.0.1:0 --http 127.0.0.1:0")
+	// make uses the existing binary, and the broker takes free ports. MAKEFLAGS would have the ARGS of `make test`.
+	sh.env = append(sh.env, "MAKEFLAGS=", "ARGS=--listen 127.0.0.1:0 --http 127.0.0.1:0")
 	broker := sh.command(fmt.Sprintf("make() { exec make -f %q -o build \"$@\"; }\n%s", makefile, codeBlocks(t, "README.md", "## Run it", "sh")[0]))
 	banner, addr := sh.start(broker), ""
 	defer broker.Wait()
