@@ -12,10 +12,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"millrace/tools/client/queues"
 	"millrace/tools/test/rig"
 )
 
-// The users. Each has all rights on the resources whose names begin with its own, except for nobody, who has none.
+// The users. Each has all rights on the resources whose names begin with its own, and on their dead-letter
+// topics. The exception is nobody, who has none.
 const (
 	tenant   = "tenant"
 	nobody   = "nobody"
@@ -90,10 +92,12 @@ func (c *cluster) allow(ctx context.Context, user string) error {
 func aclsOf(user string) *kmsg.CreateACLsRequest {
 	req := kmsg.NewPtrCreateACLsRequest()
 	for _, kind := range []kmsg.ACLResourceType{kmsg.ACLResourceTypeTopic, kmsg.ACLResourceTypeGroup, kmsg.ACLResourceTypeTransactionalId} {
-		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
-			ResourceType: kind, ResourceName: user, ResourcePatternType: kmsg.ACLResourcePatternTypePrefixed,
-			Principal: "User:" + user, Host: "*", Operation: kmsg.ACLOperationAll, PermissionType: kmsg.ACLPermissionTypeAllow,
-		})
+		for _, prefix := range []string{user, "dlq." + user, queues.RedriveGroup("dlq." + user)} {
+			req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
+				ResourceType: kind, ResourceName: prefix, ResourcePatternType: kmsg.ACLResourcePatternTypePrefixed,
+				Principal: "User:" + user, Host: "*", Operation: kmsg.ACLOperationAll, PermissionType: kmsg.ACLPermissionTypeAllow,
+			})
+		}
 	}
 	return req
 }

@@ -87,7 +87,8 @@ func storeTenantData(ctx context.Context, c *cluster) (*tenantData, error) {
 		return nil, err
 	}
 	defer client.Close()
-	return d, errors.Join(d.storeBombs(ctx, c, client), d.joinGroups(ctx, client), prepareWorkedTopics(ctx, c, client), storeKeyedRecords(ctx, c))
+	return d, errors.Join(d.storeBombs(ctx, c, client), d.joinGroups(ctx, client), prepareWorkedTopics(ctx, c, client), storeKeyedRecords(ctx, c),
+		d.storeWorkQueues(ctx, c, client))
 }
 
 func (d *tenantData) createTopics(ctx context.Context, c *cluster) error {
@@ -135,15 +136,23 @@ func (d *tenantData) storeBombs(ctx context.Context, c *cluster, client *kgo.Cli
 		if topic == largeTopic {
 			batches = [][]byte{batchOf(1, record{value: bytes.Repeat([]byte{1}, 15<<20)})}
 		}
-		leader, err := leaderOf(ctx, c, topic)
-		if err != nil {
+		if err := d.store(ctx, c, client, topic, batches); err != nil {
 			return err
 		}
-		for _, b := range batches {
-			_, err := client.Broker(int(leader)).RetriableRequest(ctx, d.produce(topic, b, 1))
-			if err != nil {
-				return fmt.Errorf("produce to %s: %w", topic, err)
-			}
+	}
+	return nil
+}
+
+// store sends batches to a topic's first partition.
+func (d *tenantData) store(ctx context.Context, c *cluster, client *kgo.Client, topic string, batches [][]byte) error {
+	leader, err := leaderOf(ctx, c, topic)
+	if err != nil {
+		return err
+	}
+	for _, b := range batches {
+		_, err := client.Broker(int(leader)).RetriableRequest(ctx, d.produce(topic, b, 1))
+		if err != nil {
+			return fmt.Errorf("produce to %s: %w", topic, err)
 		}
 	}
 	return nil

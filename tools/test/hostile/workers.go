@@ -32,7 +32,7 @@ func workerAttacks(d *tenantData) (attacks []attack) {
 	for _, topic := range workedTopics {
 		attacks = append(attacks, attack{name: "workers: receive and release from " + topic, prepare: func() func(context.Context, *cluster, int, string) {
 			return func(ctx context.Context, c *cluster, node int, user string) {
-				receiveAndRelease(ctx, c.Nodes[node].HTTP, user, topic)
+				receiveAnd(ctx, c.Nodes[node].HTTP, user, topic, "release")
 			}
 		}})
 	}
@@ -54,8 +54,8 @@ func (d *tenantData) fetchWithoutSession(topic string, maxRecords int32) kmsg.Re
 
 var receiptField = regexp.MustCompile(`"receipt":"([\w-]+)"`)
 
-// receiveAndRelease also leaves many long polls waiting, when the topic has no jobs.
-func receiveAndRelease(ctx context.Context, addr, user, topic string) {
+// receiveAnd receives jobs and sends their receipts to the route verb. It also leaves many long polls waiting, when the topic has no jobs.
+func receiveAnd(ctx context.Context, addr, user, topic, verb string) {
 	path := "/v1/queues/" + topic
 	for sends := 0; sends < maxSends && ctx.Err() == nil; sends++ {
 		var page bytes.Buffer
@@ -64,6 +64,6 @@ func receiveAndRelease(ctx context.Context, addr, user, topic string) {
 		for _, m := range receiptField.FindAllSubmatch(page.Bytes(), -1) {
 			receipts.Add("receipt", string(m[1]))
 		}
-		_ = call(ctx, addr, user, route{"POST", path + "/release", receipts}, nil, &page)
+		_ = call(ctx, addr, user, route{"POST", path + "/" + verb, receipts}, nil, &page)
 	}
 }
