@@ -278,7 +278,7 @@ func TestDeadLettersDoNotCycleBetweenTwoGroups(t *testing.T) {
 	q.rejectEverything("g", deadLetterTopic, "t", "dlq.other")
 	q.rejectEverything("h", "dlq.other", deadLetterTopic)
 	q.await("the dead letter is given up", func() bool { return q.hasLogged("partition=dlq.other-0 offsets=0 records=1 reason=dead_letter_loop") })
-	want := "0=0 own:0 .topic:dlq.t .partition:0 .offset:0 .group:h .delivery.count:1 .message:Offset rejected by client. .earlier.topics:t"
+	want := "0=0 own:0 .topic:dlq.t .partition:0 .offset:0 .group:h .delivery.count:1 .message:Offset rejected by client. .earlier.topics:t .copy.of:ID"
 	if got := q.deadLettersIn("dlq.other", 1); !slices.Equal(got, []string{want}) || q.ShareStats().DeadLetters != 2 {
 		t.Errorf("the last of %d dead letters is %q", q.ShareStats().DeadLetters, got)
 	}
