@@ -131,7 +131,8 @@ func (r *redrive) restartIfRefused(ctx context.Context, newClient NewClient, err
 		return false, err
 	}
 	for i, record := range r.step.records {
-		if at := r.step.letters[i]; len(r.step.records) == 1 {
+		at := r.step.letters[i]
+		if len(r.step.records) == 1 {
 			r.refused[at] = refused[record]
 		} else if refused[record] != nil {
 			r.suspects[at] = true
