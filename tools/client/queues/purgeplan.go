@@ -37,8 +37,11 @@ func PlanPurge(ctx context.Context, client *kgo.Client, name string, deadLetters
 	if !p.group[letterTopicConfig].own || !p.letters.isTrue(deadLettersConfig) {
 		return nil, refuse(QueueConflict, "queue %s has no dead-letter topic", name).advise("see", "queue describe "+name)
 	}
-	// A caller who may not see the other groups still needs the right to delete the topic's records.
-	if user, _ := otherUser(ctx, client, p.letterTopic, name); user != "" {
+	user, err := otherUser(ctx, client, p.letterTopic, name)
+	if err != nil {
+		return nil, fmt.Errorf("check whether topic %s has the dead letters of other groups: %w", p.letterTopic, err)
+	}
+	if user != "" {
 		return nil, refuse(QueueConflict, "topic %s also has the dead letters of group %s", p.letterTopic, user).
 			advise("drop them all with", "topic trim "+p.letterTopic+" --before end")
 	}

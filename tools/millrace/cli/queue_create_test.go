@@ -104,6 +104,7 @@ func TestTheDocumentedRightsDeleteAQueueAndLesserOnesSayWhatStays(t *testing.T) 
 	tr.must("bad\n", "produce jobs")
 	tr.must("", "consume jobs --share jobs --count 1 --ack reject")
 	tr.await("queue describe jobs --json", `"dead": 1`)
+	tr.wantOutput("", "queue purge jobs --dead-letters --yes"+asOps, 1, "describe-configs")
 	tr.wantOutput("", "queue delete jobs"+asOps, 1, "but not its dead letters", "dlq.jobs stays with 1 dead letter", "describe-configs group *")
 	tr.wantOutput("", "queue delete jobs --dry-run --json"+asOps, 0, `"dead_letters": null`)
 
