@@ -72,6 +72,9 @@ func (op *fetchOp) readVisible(e *fetchEntry, limit int, minOne, block bool) err
 	switch {
 	case offset < e.logStart || offset > e.partition.LogEndOffset():
 		return segment.ErrOffsetOutOfRange
+	case offset == end && e.skipped: // a client that reads up to the end would otherwise wait for the deleted records
+		op.noteHiddenEnd(e)
+		return nil
 	case offset >= end:
 		return nil
 	case op.s.visible.Skip(source, offset) >= end:

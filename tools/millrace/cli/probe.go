@@ -32,6 +32,9 @@ func (c *consumer) hasRecords(s *session, t kadm.TopicDetail, partition int32, o
 			noteDeleted(s, t.Topic, partition, offset, next)
 		case p.Err != nil:
 			return false, fmt.Errorf("read %s-%d: %w", t.Topic, partition, p.Err)
+		case offset < p.LogStartOffset: // a queue does not answer OFFSET_OUT_OF_RANGE
+			next = p.LogStartOffset
+			noteDeleted(s, t.Topic, partition, offset, next)
 		case len(p.Records) > 0:
 			return p.Records[0].Offset < end, nil
 		case next <= offset:

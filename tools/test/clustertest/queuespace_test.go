@@ -141,6 +141,19 @@ func TestAFetchBelowTheStartOfAQueueContinuesThere(t *testing.T) {
 	c.Await("the committed offset follows the log start offset", func() bool { return c.committed().At == 2 })
 }
 
+func TestAFetchBelowTheStartOfAnEmptyQueueMovesTheClientToItsEnd(t *testing.T) {
+	c := startLimited(t, true, "retention.consumed.groups", "g")
+	leader := c.Node(1)
+	wantCode(t, "produce", leader.tryProduce("t", acksAll, Timeout, "a", "b", "c"), nil)
+	wantCode(t, "DeleteRecords", leader.deleteRecords("t", 3).ErrorCode, nil)
+	p := firstPartition(leader.dialAs("kgo").Do(fetchRequest("t", 0)))
+	wantCode(t, "fetch", p.ErrorCode, nil)
+	read, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Topic: "t"}, &p, kgo.DefaultDecompressor(), nil)
+	if len(read.Records) != 0 || next != 3 {
+		t.Errorf("the client got %d records and is at offset %d, want none and offset 3", len(read.Records), next)
+	}
+}
+
 func TestExpiredRecordsGetTheirDeadLettersWithoutAMember(t *testing.T) {
 	t.Parallel()
 	t.Run("by priority", func(t *testing.T) { expireWithoutAMember(t, "ttl,priority") })
