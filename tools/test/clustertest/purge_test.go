@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -101,10 +102,12 @@ func TestAPurgeDropsWhatAnOpenTransactionHasSentSoFar(t *testing.T) {
 	reader := c.Client(kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	c.send(delayRecord("last"))
 	var got []string
-	c.Await("the last record is read", func() bool {
-		reader.PollFetches(nil).EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
-		return slices.Contains(got, "last")
-	})
+	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
+	defer cancel()
+	for !slices.Contains(got, "last") {
+		reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
+		must(t, ctx.Err())
+	}
 	if !slices.Equal(got, []string{"after0", "last"}) {
 		t.Errorf("read %q", got)
 	}
