@@ -46,12 +46,12 @@ func CountAll(ctx context.Context, client *kgo.Client, subscriptions []Subscript
 	return countJobs(ctx, client, subscriptions, listRetryFor)
 }
 
-func countJobs(ctx context.Context, client *kgo.Client, subscriptions []Subscription, patience time.Duration) ([]Jobs, error) {
+func countJobs(ctx context.Context, client *kgo.Client, subscriptions []Subscription, retryLimit time.Duration) ([]Jobs, error) {
 	all, pending := make([]Jobs, len(subscriptions)), make([]int, len(subscriptions))
 	for i := range pending {
 		pending[i] = i
 	}
-	for deadline := time.Now().Add(patience); ; {
+	for deadline := time.Now().Add(retryLimit); ; {
 		var err error
 		if pending, err = countOnce(ctx, client, subscriptions, pending, all); err != nil {
 			return nil, err
