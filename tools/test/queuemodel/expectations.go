@@ -10,6 +10,34 @@ import (
 // recordOverhead is more than the bytes that a stored record has besides its value, even in a batch of its own.
 const recordOverhead = 400
 
+// settled returns the states of a job that remain once the broker has acted on every timer that it must act on.
+func (m *model) settled(j *job, at span) states {
+	if j.may(delayed) && m.mayPostpone(j.partition, at) {
+		return j.after(locked|retrying, at.from)
+	}
+	return j.after(delayed|locked|retrying, at.from)
+}
+
+// mayPostpone reports whether a partition may keep jobs waiting that are due. While it is full, an occurrence of a schedule waits
+// until the records up to the previous one are finished, and the later jobs wait with it.
+func (m *model) mayPostpone(partition int32, at span) bool {
+	var recurs, hasWork bool
+	var size int64
+	for _, j := range m.jobs {
+		if j.partition != partition || !j.may(unfinished) {
+			continue
+		}
+		size += int64(j.size) + recordOverhead
+		recurs = recurs || j.kind == schedule && j.everyMs == frequentMs
+		for s := range j.states { // a delayed job that nobody has seen is no excuse for its own postponement
+			_, hidden := m.hidden(j, s, at)
+			hasWork = hasWork || s.phase == uncommitted || s.phase&deliverable != 0 && !hidden && (j.offset >= 0 || j.everyMs > 0 || j.delayMs == 0)
+		}
+	}
+	limit := m.current().maxBytes
+	return limit > 0 && size >= limit && recurs && hasWork
+}
+
 // bytes returns the least that counts towards a partition's size limit now, and the most that may count eventually.
 func (m *model) bytes(partition int32, at span) (least, most int64) {
 	for _, j := range m.jobs {
@@ -21,11 +49,11 @@ func (m *model) bytes(partition int32, at span) (least, most int64) {
 			hidden, _ := m.hidden(j, s, at)
 			surely = surely && s.phase&unfinished != 0 && !(hidden && s.phase != delayed)
 		}
-		for s := range j.settled(at.from) {
+		for s := range m.settled(j, at) {
 			_, hidden := m.hidden(j, s, at)
 			possibly = possibly || s.phase&unfinished != 0 && !(hidden && s.phase != delayed)
 		}
-		if surely {
+		if surely && !j.compressed {
 			least += int64(j.size)
 		}
 		if possibly {
@@ -45,7 +73,7 @@ func (m *model) hasRoom(partition int32, further int64, at span) bool {
 // owed returns a job that a receive must eventually get from some partitions, or nil.
 func (m *model) owed(at span, partitions ...int32) *job {
 	for _, j := range m.jobs {
-		if slices.Contains(partitions, j.partition) && m.available(j, j.settled(at.from), at) {
+		if slices.Contains(partitions, j.partition) && m.available(j, m.settled(j, at), at) {
 			return j
 		}
 	}
@@ -75,7 +103,7 @@ func (m *model) owedOccurrence() *job {
 // owedLetter returns a job whose dead letter must eventually be listed, or nil.
 func (m *model) owedLetter(at span) *job {
 	for _, j := range m.jobs {
-		if j.letter == unseen && (&job{states: j.settled(at.from)}).must(dead) {
+		if j.letter == unseen && (&job{states: m.settled(j, at)}).must(dead) {
 			return j
 		}
 	}
@@ -115,7 +143,7 @@ func (m *model) count(columns phase, at span, settled bool, partitions ...int32)
 		}
 		all, shownAs := j.states, phase(0)
 		if settled {
-			all = j.settled(at.from)
+			all = m.settled(j, at)
 		}
 		for s := range all {
 			shownAs |= m.shownAs(j, s, at, settled)

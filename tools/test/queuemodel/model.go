@@ -93,6 +93,7 @@ type job struct {
 	overtaken   bool // by a purge, while its dead letter may have been on its way
 	inOrder     bool // it has been delivered since the queue became ordered
 	exempt      bool // it may have been delivered before that
+	compressed  bool // by a redrive, so its stored size is unknown
 	recurred    int  // of a schedule: how many of its occurrences the model has
 }
 
@@ -122,10 +123,10 @@ func (j *job) phases() (all phase) {
 func (j *job) may(p phase) bool  { return j.phases()&p != 0 }
 func (j *job) must(p phase) bool { return j.phases()&^p == 0 }
 
-// settled returns the states that remain once the broker has acted on every timer that has surely ended at a time.
-func (j *job) settled(at int64) states {
+// after returns the states that remain once the broker has acted on the timers of some phases that have surely ended at a time.
+func (j *job) after(timed phase, at int64) states {
 	all := maps.Clone(j.states)
-	maps.DeleteFunc(all, func(s state, end span) bool { return s.phase&(delayed|locked|retrying) != 0 && end.to < at })
+	maps.DeleteFunc(all, func(s state, end span) bool { return s.phase&timed != 0 && end.to < at })
 	return all
 }
 

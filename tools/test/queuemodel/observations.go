@@ -337,7 +337,7 @@ func (m *model) sentBack(at span, letter sighting) error {
 	}
 	p := j.payload
 	j.letter, p.delayMs, p.ttlMs = sentBack, 0, 0
-	m.jobs = append(m.jobs, &job{payload: p, sentAt: -1, offset: -1, stamp: at, states: states{{phase: ready}: {}}})
+	m.jobs = append(m.jobs, &job{payload: p, sentAt: -1, offset: -1, stamp: at, compressed: true, states: states{{phase: ready}: {}}})
 	return nil
 }
 
