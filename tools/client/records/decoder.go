@@ -105,12 +105,25 @@ func (d *decoder) start(ctx context.Context, topic string, partition int32, b ba
 	return nil
 }
 
-// next returns the next record at or after an offset. It returns nil and closes the batch at its end.
-func (d *decoder) next(from int64) (_ *kgo.Record, err error) {
+// next returns the next record at or after an offset. It returns nil and closes the batch at its end. With placeholders, a
+// record that exceeds a limit is no error.
+func (d *decoder) next(from int64, placeholders bool) (_ *kgo.Record, err error) {
 	for d.records.Next() {
 		in, out := d.records.Record(), &d.record
 		if out.Offset = d.batch.BaseOffset() + int64(in.OffsetDelta); out.Offset < from {
 			continue
+		}
+		timestamp := d.batch.BaseTimestamp() + in.TimestampDelta
+		if d.batch.IsLogAppendTime() {
+			timestamp = d.batch.MaxTimestamp()
+		}
+		out.Timestamp, out.Context = time.UnixMilli(timestamp), nil
+		if placeholders {
+			if cause := exceedsLimits(in); cause != nil {
+				out.Key, out.Value, out.Headers = nil, nil, appendLastHeaders(out.Headers[:0], in)
+				markUnreadable(out, cause)
+				return out, nil
+			}
 		}
 		if in.HeaderCount > maxHeaders {
 			return nil, d.fail(fmt.Errorf("a record has %d headers", in.HeaderCount))
@@ -122,11 +135,6 @@ func (d *decoder) next(from int64) (_ *kgo.Record, err error) {
 		for _, h := range d.headers {
 			out.Headers = append(out.Headers, kgo.RecordHeader(h))
 		}
-		timestamp := d.batch.BaseTimestamp() + in.TimestampDelta
-		if d.batch.IsLogAppendTime() {
-			timestamp = d.batch.MaxTimestamp()
-		}
-		out.Timestamp = time.UnixMilli(timestamp)
 		return out, nil
 	}
 	if err := d.records.Err(); err != nil {

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/segment/batch"
 )
 
 const (
@@ -37,6 +39,7 @@ type fetcher struct {
 	readCommitted bool
 	follow        bool // read beyond ends
 	randomStart   bool // Query.RandomStart, until the first batch is taken
+	placeholders  bool // Query.Placeholders
 	cursor        Cursor
 	ends          Offsets
 	deleted       int64
@@ -47,6 +50,7 @@ type fetcher struct {
 	busy       map[int32]bool // leaders
 	fetched    []*partitionData
 	decoder    decoder
+	unreadable []unreadableRange // come before the fetched batches of their partitions
 }
 
 type response struct {
@@ -100,13 +104,18 @@ func (f *fetcher) stopUnlessDone(stop Stop) Stop {
 // next returns the next record that has been fetched, or nil. The record is valid until the next call.
 func (f *fetcher) next(ctx context.Context) (*kgo.Record, error) {
 	for {
+		if record := f.nextPlaceholder(); record != nil {
+			return record, nil
+		}
 		if d := &f.decoder; d.open() {
-			p := d.record.Partition
-			record, err := d.next(f.cursor.Next[p])
+			p, b := d.record.Partition, d.batch
+			record, err := d.next(f.cursor.Next[p], f.placeholders)
 			switch {
 			case err != nil:
-				f.fetched = nil
-				return nil, err
+				if err := f.failBatch(p, b, err); err != nil {
+					return nil, err
+				}
+				continue
 			case record != nil:
 				f.cursor.Next[p] = record.Offset + 1
 				return record, nil
@@ -125,10 +134,30 @@ func (f *fetcher) next(ctx context.Context) (*kgo.Record, error) {
 		if b, visible := chosen.take(); !visible {
 			f.cursor.Next[p] = max(f.cursor.Next[p], b.NextOffset())
 		} else if err := f.decoder.start(ctx, f.topic.Name, p, b); err != nil {
-			f.fetched = nil
-			return nil, err
+			if err := f.failBatch(p, b, err); err != nil {
+				return nil, err
+			}
 		}
 	}
+}
+
+// failBatch handles an error of the decoder. It returns nil if placeholders stand for the rest of the batch.
+func (f *fetcher) failBatch(partition int32, b batch.Batch, err error) error {
+	if !f.placeholders || !errors.Is(err, ErrUnreadable) {
+		f.fetched = nil
+		return err
+	}
+	end := b.NextOffset()
+	if b.ValidCRC() {
+		f.cursor.Next[partition] = max(f.cursor.Next[partition], b.BaseOffset())
+	} else { // its offsets may be wrong, so only the next batch tells where it ends
+		end = f.cursor.Next[partition] + 1
+		if i := slices.IndexFunc(f.fetched, func(p *partitionData) bool { return p.partition == partition && p.first != nil }); i >= 0 {
+			end = f.fetched[i].first.BaseOffset()
+		}
+	}
+	f.skipUnreadable(partition, end, b.MaxTimestamp(), err)
+	return nil
 }
 
 // choosePartition returns the fetched partition whose batch comes next.
@@ -274,7 +303,10 @@ func (f *fetcher) receive(ctx context.Context, r response) error {
 	}
 	var failure error
 	for _, p := range r.Topics[0].Partitions {
-		if err := f.receivePartition(ctx, p); err != nil && (failure == nil || !IsTemporary(err)) {
+		switch err := f.receivePartition(ctx, p); {
+		case f.placeholders && (errors.Is(err, ErrUnreadable) || err == kerr.CorruptMessage):
+			f.skipUnreadable(p.Partition, f.cursor.Next[p.Partition]+1, 0, err) // the extent of the damage is unknown
+		case err != nil && (failure == nil || !IsTemporary(err)):
 			failure = fmt.Errorf("read %s-%d: %w", f.topic.Name, p.Partition, err)
 		}
 	}

@@ -33,6 +33,9 @@ type Query struct {
 	// RandomStart makes the first batch come from a random partition, instead of being the oldest. Producers choose the
 	// timestamps, so a caller that opens a Reader for each page could otherwise be kept in one partition forever.
 	RandomStart bool
+	// Placeholders makes Read and Poll return a placeholder for each record that is corrupt or too large, instead of failing
+	// with ErrUnreadable. A placeholder has no key and no value, and at most the last few headers. See Unreadable.
+	Placeholders bool
 }
 
 // Limits bound one page. A zero field has a default. The deadline of the context bounds the time.
@@ -152,7 +155,7 @@ func Open(ctx context.Context, client *kgo.Client, q Query) (*Reader, error) {
 		}
 	}
 	r.fetcher = newFetcher(client, t, cursor, r.Range)
-	r.fetcher.randomStart = q.RandomStart
+	r.fetcher.randomStart, r.fetcher.placeholders = q.RandomStart, q.Placeholders
 	return r, nil
 }
 
@@ -261,12 +264,14 @@ func reserve(ctx context.Context, memory *fair.Hold, record *kgo.Record, size in
 	return memory.Set(ctx, cost)
 }
 
-// SizeOf returns the size that Limits count. It includes an overhead, so that the limits also bound empty records and headers.
+// sizeOverhead is counted for each record and header, so that the limits also bound empty ones.
+const sizeOverhead = 32
+
+// SizeOf returns the size that Limits count.
 func SizeOf(r *kgo.Record) int {
-	const overhead = 32
-	size := overhead + len(r.Key) + len(r.Value)
+	size := sizeOverhead + len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {
-		size += overhead + len(h.Key) + len(h.Value)
+		size += sizeOverhead + len(h.Key) + len(h.Value)
 	}
 	return size
 }

@@ -49,7 +49,7 @@ func (s *Selection) Add(ctx context.Context, topic string, partition int32, batc
 // addBatch returns the offsets that remain for later batches.
 func (s *Selection) addBatch(ctx context.Context, d *decoder, offsets []int64) ([]int64, error) {
 	for len(offsets) > 0 {
-		record, err := d.next(offsets[0])
+		record, err := d.next(offsets[0], false)
 		if record == nil {
 			return offsets, err
 		}
