@@ -35,6 +35,8 @@ type Count struct {
 	DeadLetterObstacle string `json:"dead_letter_obstacle,omitzero"`
 	// Stalled means that so many records wait for their keys that those with other keys wait too.
 	Stalled bool `json:"stalled,omitzero"`
+	// Full means that the partition refuses records, because it has reached queue.max.bytes.
+	Full bool `json:"full,omitzero"`
 	// OldestAgeMs is the age of the first record that is ready, locked or retrying, by its timestamp.
 	OldestAgeMs int64 `json:"oldest_age_ms,omitzero"`
 	// Estimated means that the numbers may include offsets that hold nothing to deliver.
@@ -60,7 +62,7 @@ func (c *Count) Add(o Count) {
 	c.Retrying += o.Retrying
 	c.DeadLettering += o.DeadLettering
 	c.DeadLetterObstacle = cmp.Or(c.DeadLetterObstacle, o.DeadLetterObstacle)
-	c.Stalled = c.Stalled || o.Stalled
+	c.Stalled, c.Full = c.Stalled || o.Stalled, c.Full || o.Full
 	c.Delayed += o.Delayed
 	c.OldestAgeMs, c.Estimated = max(c.OldestAgeMs, o.OldestAgeMs), c.Estimated || o.Estimated
 	c.DeliveryRate += o.DeliveryRate

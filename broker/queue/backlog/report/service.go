@@ -168,6 +168,9 @@ func (s *Service) open(c server.Client, im *meta.Image, x *subject) (hasRecords 
 	if err != nil {
 		return false, err
 	}
+	if limit := x.named.Config.QueueMaxBytes; limit > 0 && x.topic == x.named {
+		x.out.Full = x.replica.Log().CountedBytes() >= limit
+	}
 	if x.ShareGroup != "" {
 		rates := s.opts.Shares.Activity(x.ShareGroup, x.topic.ID, x.Partition).Rates
 		x.out.DeliveryRate, x.out.AcceptRate = rates[share.Delivered], rates[share.Accepted]
