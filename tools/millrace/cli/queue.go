@@ -11,7 +11,7 @@ import (
 )
 
 func queueCommand() *cobra.Command {
-	return parent("queue", "Create and manage work queues, their waiting messages and their dead letters",
+	return parent("queue", "Create and manage work queues, their delayed jobs and their dead letters",
 		"  millrace queue create jobs\n  millrace queue list\n  millrace queue redrive dlq.jobs --dry-run",
 		queueCreateCommand(),
 		queueListCommand(),

@@ -18,9 +18,9 @@ type cancelledMessage struct {
 func queueCancelCommand() *cobra.Command {
 	return online(&cobra.Command{
 		Use:   "cancel TOPIC PARTITION:OFFSET...",
-		Short: "Cancel waiting messages",
-		Long: "Cancel delayed or recurring messages, named as `millrace queue list` shows them. A cancelled message is not delivered,\n" +
-			"and does not recur. The exit status is 0 only if all were cancelled.",
+		Short: "Cancel delayed or recurring jobs",
+		Long: "Cancel delayed or recurring jobs, named as `millrace queue list` shows them. A cancelled job is not delivered,\n" +
+			"and does not recur. The exit status is 0 only if all were cancelled. TOPIC is a queue, or any other topic with delays.",
 		Example:           "  millrace queue cancel reminders 0:42 1:7",
 		Args:              arguments(2, unlimited),
 		ValidArgsFunction: complete(1, (*session).topicNames),
@@ -55,12 +55,12 @@ func cancelMessages(s *session, args []string) (err error) {
 		} else {
 			r.Cancelled = true
 			if !s.json {
-				s.printf("Cancelled message %s of topic %s.", r.place, t.Topic)
+				s.printf("Cancelled job %s of topic %s.", r.place, t.Topic)
 			}
 		}
 	}
 	if err := s.show(results, func() {}); err != nil || missed == 0 {
 		return err
 	}
-	return fmt.Errorf("%s could not be cancelled; see `millrace queue list %s`", plural(missed, "message"), t.Topic)
+	return fmt.Errorf("%s could not be cancelled; see `millrace queue list %s`", plural(missed, "job"), t.Topic)
 }

@@ -22,22 +22,22 @@ func queueListCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list [TOPIC]",
 		Aliases: []string{"ls"},
-		Short:   "List the queues, or the messages of one topic that wait for their time",
+		Short:   "List the queues, or the delayed jobs of one",
 		Long: "List the queues with their numbers of jobs.\n" + figuresHelp + "\n\n" +
-			"With TOPIC, list its delayed and recurring messages, the earliest first. MESSAGE is the partition and the offset at\n" +
-			"which a message was produced, as `millrace queue cancel` and `millrace trace` take it.",
+			"With TOPIC, which is a queue or any other topic with delays, list its delayed and recurring jobs, the earliest first.\n" +
+			"JOB is the partition and the offset at which a job was sent, as `millrace queue cancel` and `millrace trace` take it.",
 		Example:           "  millrace queue list\n  millrace queue list reminders\n  millrace queue list reminders --count 1 --json | jq .waiting",
 		Args:              arguments(0, 1),
 		ValidArgsFunction: complete(1, (*session).topicNames),
 	}
 	addPartitionFlag(cmd, &v.partitions)
-	cmd.Flags().IntVarP(&v.count, "count", "n", 100, "list at most `N` messages")
+	cmd.Flags().IntVarP(&v.count, "count", "n", 100, "list at most `N` jobs")
 	return online(cmd, func(s *session, args []string) error {
 		switch {
 		case len(args) > 0:
 			return v.run(s, args)
 		case cmd.Flags().Changed("partition") || cmd.Flags().Changed("count"):
-			return errors.New("--partition and --count apply to waiting messages; add the topic's name")
+			return errors.New("--partition and --count apply to delayed jobs; add the topic's name")
 		}
 		return listQueues(s)
 	})
@@ -100,7 +100,7 @@ func (v *queueList) run(s *session, args []string) error {
 		all.Messages, all.Total, q.Cursor = append(all.Messages, page.Messages...), page.Total, page.Next
 	}
 	return s.show(all.JSON(records.AsText), func() {
-		table := s.table("MESSAGE", "DUE", "CRON", "KEY", "VALUE")
+		table := s.table("JOB", "DUE", "CRON", "KEY", "VALUE")
 		for _, m := range all.Messages {
 			table.row(place{m.Partition, m.Offset}, localTime(m.Timestamp), m.Cron, excerpt(m.Key), excerpt(m.Value))
 		}
