@@ -115,7 +115,7 @@ func (t *trial) prepare(ctx context.Context) ([]attack, error) {
 	if err != nil {
 		return nil, err
 	}
-	attacks := slices.Concat(queueAttacks(data), workQueueAttacks(data), routes, requestAttacks(data), controllerAttacks(data), kerberosAttacks(t.cluster))
+	attacks := slices.Concat(queueAttacks(data), workQueueAttacks(data), nodeRequestAttacks(data), routes, requestAttacks(data), controllerAttacks(data), kerberosAttacks(t.cluster))
 	attacks = slices.DeleteFunc(attacks, func(a attack) bool { return !only.MatchString(a.name) })
 	if len(attacks) == 0 {
 		return nil, fmt.Errorf("no attack matches %q", t.only)
