@@ -22,6 +22,7 @@ type Queue struct {
 	// Workers are the members of the share group. Workers that use receipts are not members.
 	Workers  []admin.GroupMember `json:"workers"`
 	Warnings []Warning           `json:"warnings"`
+	Cautions []string            `json:"cautions"` // see Settings.Cautions
 }
 
 // Warning is something that is broken or incomplete.
@@ -42,7 +43,7 @@ func Describe(ctx context.Context, client *kgo.Client, name string) (Queue, erro
 	}
 	q := Queue{
 		Summary: Summary{Name: name}, Settings: p.settings(), DeadLetterTopic: p.group.text(letterTopicConfig),
-		Workers: []admin.GroupMember{}, Warnings: []Warning{},
+		Workers: []admin.GroupMember{}, Warnings: []Warning{}, Cautions: append([]string{}, p.settings().Cautions()...),
 	}
 	q.checkConfigs(p)
 	q.checkLetters(p)

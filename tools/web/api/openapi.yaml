@@ -1301,7 +1301,7 @@ components:
         exact: {type: boolean, description: "If false, `ready` may be too high, because a leader is still counting."}
     Queue:
       allOf: [{$ref: "#/components/schemas/QueueSummary"}]
-      required: [settings, dead_letter_topic, workers, warnings]
+      required: [settings, dead_letter_topic, workers, warnings, cautions]
       properties:
         settings: {$ref: "#/components/schemas/QueueSettings"}
         dead_letter_topic: {type: string}
@@ -1322,6 +1322,10 @@ components:
             properties:
               problem: {type: string}
               command: {type: string, description: "The command that corrects it, or shows more."}
+        cautions:
+          type: array
+          items: {type: string}
+          description: What the clients of a queue with these settings must do, such as choosing a partitioner.
     GroupSummary:
       type: object
       required: [group, type, state, members, lag]
