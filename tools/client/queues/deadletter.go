@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/queue/header"
+	"millrace/tools/client/records"
 )
 
 // errorPrefix begins the headers that a broker adds to a dead letter (KIP-1191).
@@ -34,6 +35,13 @@ type Source struct {
 
 func (s Source) includes(other Source) bool {
 	return (s.Topic == "" || s.Topic == other.Topic) && (s.Group == "" || s.Group == other.Group)
+}
+
+// selects reports whether a dead letter is in the selection. One that cannot be read and whose source is unknown is in every
+// selection, because it may be from any source.
+func (s Source) selects(letter *kgo.Record) bool {
+	o, err := OriginOf(letter)
+	return s.includes(o.Source) || err != nil && records.Unreadable(letter) != nil
 }
 
 // Origin is the record that a dead letter stands for.

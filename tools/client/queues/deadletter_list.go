@@ -49,7 +49,7 @@ type DeadLetterPage struct {
 type DeadLetter struct {
 	*kgo.Record
 	From       *Origin // nil if the record has no valid __dlq.errors headers
-	Reason     string  // "rejected", "delivery_limit", "expired" or "unknown"
+	Reason     string  // "rejected", "delivery_limit", "expired" or "unknown"; "unreadable" if the record is only a placeholder
 	Attempts   int
 	ValueBytes int
 	Truncated  bool // the record has only the beginning of the key, the value or the headers
@@ -89,6 +89,9 @@ func describeLetter(r *kgo.Record) DeadLetter {
 		}
 	}
 	d.Reason = cmp.Or(d.Reason, "unknown")
+	if records.Unreadable(r) != nil {
+		d.Reason, d.Truncated, shown.Headers = "unreadable", true, nil
+	}
 	return d
 }
 
@@ -128,7 +131,7 @@ func (l letterTopic) each(ctx context.Context, at Place, selection Source, maxBy
 	p, recent := l.progress[at.Partition], recentLetters{}
 	isNew := func(letter *kgo.Record) bool {
 		o, _ := OriginOf(letter)
-		if !selection.includes(o.Source) || p.finished(o.Source, letter.Offset) {
+		if !selection.selects(letter) || p.finished(o.Source, letter.Offset) {
 			return false
 		}
 		id := identityOf(letter)

@@ -13,7 +13,8 @@ import (
 	"millrace/tools/client/records"
 )
 
-// letterScan reads the committed records in a range of one partition of a dead-letter topic.
+// letterScan reads the committed records in a range of one partition of a dead-letter topic. It gives placeholders for those
+// that cannot be read, so that they do not hold up the others.
 type letterScan struct {
 	client    *kgo.Client
 	topic     string
@@ -31,7 +32,7 @@ func (s letterScan) each(ctx context.Context, from, end int64, f func(*kgo.Recor
 	opening, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	reader, err := records.Open(opening, s.client, records.Query{
-		Topic: s.topic, Partitions: []int32{s.partition}, Committed: records.Offsets{s.partition: from},
+		Topic: s.topic, Partitions: []int32{s.partition}, Committed: records.Offsets{s.partition: from}, Placeholders: true,
 	})
 	if err != nil {
 		return from, err
@@ -79,7 +80,7 @@ func identityOf(letter *kgo.Record) (id identity) {
 		h.Write(binary.AppendUvarint(nil, uint64(len(field))))
 		h.Write(field)
 	}
-	if _, err := OriginOf(letter); err != nil || !isComplete(letter) {
+	if _, err := OriginOf(letter); err != nil || !isComplete(letter) || records.Unreadable(letter) != nil {
 		add(binary.AppendVarint(nil, letter.Offset))
 	}
 	add(letter.Key)

@@ -45,6 +45,9 @@ type RedriveRequest struct {
 	Timeout time.Duration
 	// Until, if not zero, is the time after which no further dead letter is taken.
 	Until time.Time
+	// OnFull, if not nil, is called once if the run has to wait for room in a topic. It is called on another goroutine, but not
+	// after Redrive has returned.
+	OnFull func(topic string)
 }
 
 // NewClient returns a new client that acts as the caller, with further options.
@@ -286,7 +289,7 @@ func (r *redrive) finishCopies(ctx context.Context, stop Place, end int64, taken
 // wants reports whether a dead letter is selected and unfinished.
 func (r *redrive) wants(letter *kgo.Record) bool {
 	o, _ := OriginOf(letter)
-	return r.Selection.includes(o.Source) && !r.progress[letter.Partition].finished(o.Source, letter.Offset)
+	return r.Selection.selects(letter) && !r.progress[letter.Partition].finished(o.Source, letter.Offset)
 }
 
 func (r *redrive) late() bool { return !r.Until.IsZero() && time.Now().After(r.Until) }
@@ -317,6 +320,9 @@ func (r *redrive) take(ctx context.Context, letter *kgo.Record) (kept bool, err 
 
 func (r *redrive) restore(ctx context.Context, letter *kgo.Record) (*kgo.Record, Source, error) {
 	o, err := OriginOf(letter)
+	if cause := records.Unreadable(letter); cause != nil {
+		return nil, o.Source, obstaclef("it cannot be read: %v", cause)
+	}
 	if err := cmp.Or(err, r.refused[placeOf(letter)]); err != nil {
 		return nil, o.Source, obstacle{err}
 	}
@@ -358,7 +364,12 @@ func (r *redrive) store(ctx context.Context) error {
 	if r.writer != nil {
 		ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 		defer cancel()
-		if err := r.writer.write(ctx, r.step.records, r.progress); err != nil {
+		stopWatching := r.watchForFullQueue(ctx)
+		err := r.writer.write(ctx, r.step.records, r.progress)
+		if full := stopWatching(); full != nil && errors.Is(err, context.DeadlineExceeded) {
+			return full
+		}
+		if err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,7 @@
 package queues
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/tools/client/admin"
 	"millrace/tools/client/records"
 )
 
@@ -149,4 +151,86 @@ func TestASpanFinishesOnlyItsSelection(t *testing.T) {
 	if p = p.advance(Source{}, 9); p.metadata() != "" {
 		t.Errorf("the metadata %s remains", p.metadata())
 	}
+}
+
+// listed returns the reason and the value of each dead letter of a selection, and checks their count.
+func (n *queueNode) listed(selection Source) (all []string) {
+	n.Helper()
+	page, err := DeadLetters(n.Context(), n.client, DeadLetterQuery{Topic: "dlq.jobs", Selection: selection})
+	n.must(err)
+	for _, d := range page.Letters {
+		all = append(all, d.Reason+":"+string(d.Value))
+	}
+	if count, err := CountDeadLetters(n.Context(), n.client, "dlq.jobs"); err != nil || count.Letters < int64(len(all)) {
+		n.Fatalf("counted %+v, %v; listed %q", count, err, all)
+	}
+	return all
+}
+
+func TestAnUnreadableJobHoldsUpNeitherOtherJobsNorOtherDeadLetters(t *testing.T) {
+	for name, unreadable := range map[string]kgo.Record{
+		"many headers": {Headers: make([]kgo.RecordHeader, 70_000)},
+		"huge value":   {Topic: "dlq.jobs", Value: make([]byte, records.MaxBatchBytes+1)}, // the queue refuses such a job
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := startQueueNode(t)
+			n.create("jobs", settingsWith(func(s *Settings) { s.Attempts, s.BackoffMs = 2, 0 }), Created)
+			n.fail(kgo.StringRecord("a"))
+			producer, err := kgo.NewClient(kgo.SeedBrokers(n.addr), kgo.DefaultProduceTopic("jobs"), kgo.ProducerBatchMaxBytes(32<<20),
+				kgo.ProducerBatchCompression(kgo.ZstdCompression()))
+			n.must(err)
+			defer producer.Close()
+			n.must(producer.ProduceSync(t.Context(), &unreadable, kgo.StringRecord("accepted")).FirstErr())
+			n.drain("jobs", 1)
+			queue, err := LeadersOf(t.Context(), n.client, "jobs")
+			n.must(err)
+			for deadline := time.Now().Add(time.Minute); len(n.letters()) < 2; { // uses up its attempts
+				jobs, err := Receive(t.Context(), queue, ReceiveOptions{})
+				if len(jobs) > 0 || err != nil && !errors.Is(err, records.ErrUnreadable) || time.Now().After(deadline) {
+					t.Fatalf("got %d jobs and the error %v, but no dead letter", len(jobs), err)
+				}
+				n.must(records.Pause(t.Context()))
+			}
+			n.fail(kgo.StringRecord("b"))
+
+			own := Source{"jobs", "jobs"}
+			if got := n.listed(own); !slices.Equal(got, []string{"rejected:a", "unreadable:", "rejected:b"}) {
+				t.Fatalf("listed %q", got)
+			}
+			r, err := n.redrive(RedriveRequest{Selection: own})
+			if u, _ := errors.AsType[Unusable](err); u.Offset != 1 || !strings.Contains(u.Reason, "cannot be read") || r.Sent != 2 || r.Kept != 1 {
+				t.Fatalf("got %+v, %v", r, err)
+			}
+			n.wantRedrive(RedriveRequest{Skip: true}, 0, 1)
+			n.wantRedrive(RedriveRequest{Letters: []Place{{0, 1}}, Skip: true}, 0, 1)
+			n.wantRedrive(RedriveRequest{Selection: own, Letters: []Place{{0, 1}}, Discard: true}, 0, 0)
+			if got := n.listed(Source{}); len(got) > 0 {
+				t.Errorf("listed %q after the discard", got)
+			}
+		})
+	}
+}
+
+func TestARedriveSaysThatItsQueueIsFull(t *testing.T) {
+	n := startQueueNode(t)
+	n.create("jobs", DefaultSettings(), Created)
+	n.wantRedrive(RedriveRequest{}, 0, 0) // starts the coordinators
+	n.fail(kgo.StringRecord("failed"))
+	n.send("jobs", "waiting")
+	n.configure(admin.Scope{Topic: "jobs"}, maxBytesConfig+"=1")
+
+	newClient := func(opts ...kgo.Opt) (*kgo.Client, error) { return n.newClient(opts...), nil }
+	for timeout := time.Second; ; timeout *= 2 { // a busy machine may need longer to reach the write
+		full := ""
+		r, err := Redrive(t.Context(), newClient, RedriveRequest{Topic: "dlq.jobs", Timeout: timeout, OnFull: func(topic string) { full += topic }})
+		if errors.Is(err, ErrFull) && full == "jobs" && r.Sent == 0 {
+			break
+		}
+		if !errors.Is(err, context.DeadlineExceeded) || timeout > 30*time.Second {
+			t.Fatalf("got %+v, %v, and was told of %q", r, err, full)
+		}
+	}
+	n.work("jobs", kgo.AckAccept)
+	n.configure(admin.Scope{Topic: "jobs"}, maxBytesConfig+"=-1")
+	n.wantRedrive(RedriveRequest{}, 1, 0)
 }

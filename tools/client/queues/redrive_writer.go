@@ -118,14 +118,14 @@ func (w *writer) produce(ctx context.Context, batch []*kgo.Record) error {
 	for range batch {
 		select {
 		case <-ctx.Done():
-			return explainTimeout(ctx.Err())
+			return fmt.Errorf("the records were not accepted in time: %w", ctx.Err())
 		case result := <-results:
 			switch r, err := result.Record, result.Err; {
 			case err == nil:
 			case slices.ContainsFunc(refusals, func(refusal error) bool { return errors.Is(err, refusal) }):
 				refused[r] = fmt.Errorf("topic %s refuses it: %w", r.Topic, err)
 			case len(refused) == 0: // after a refusal, the next attempt shows whether the error remains
-				return explainTimeout(fmt.Errorf("write to %s-%d: %w", r.Topic, r.Partition, err))
+				return fmt.Errorf("write to %s-%d: %w", r.Topic, r.Partition, err)
 			}
 		}
 	}
@@ -133,15 +133,6 @@ func (w *writer) produce(ctx context.Context, batch []*kgo.Record) error {
 		return refused
 	}
 	return nil
-}
-
-// explainTimeout names the usual reason why a write times out. The client retries the broker's refusal without reporting it.
-func explainTimeout(err error) error {
-	if !errors.Is(err, context.DeadlineExceeded) {
-		return err
-	}
-	return fmt.Errorf("the records were not accepted in time, because the queue is full (%s) or a broker is unavailable; "+
-		"repeat the redrive when there is room: %w", maxBytesConfig, err)
 }
 
 func (w *writer) commit(ctx context.Context, all map[int32]progress) error {

@@ -61,6 +61,7 @@ func (v *queueRedrive) run(s *session, args []string) error {
 	if err := s.completeRedrive(&v.RedriveRequest, args); err != nil {
 		return err
 	}
+	v.OnFull = func(topic string) { s.notef("Queue %s is full. Waiting up to %v for room.", topic, v.Timeout) }
 	report, err := queues.Redrive(s.ctx, s.newClient, v.RedriveRequest)
 	if err == nil || report.Sent > 0 || len(report.Unusable) > 0 {
 		err = errors.Join(err, s.show(report, func() { v.print(s, report) }))

@@ -112,6 +112,8 @@ func queueProblem(err error, message string) *problem {
 		return &problem{http.StatusConflict, "ALREADY_RELEASED", message}
 	case ok:
 		return &problem{http.StatusNotFound, "NOT_WAITING", message}
+	case errors.Is(err, queues.ErrFull):
+		return &problem{http.StatusServiceUnavailable, "QUEUE_FULL", message}
 	case errors.Is(err, queues.ErrRanges):
 		return &problem{http.StatusConflict, "TOO_MANY_RANGES", message}
 	case errors.Is(err, queues.ErrLevel):

@@ -1176,7 +1176,7 @@ components:
               partition: {$ref: "#/components/schemas/Partition"}
               offset: {$ref: "#/components/schemas/Offset"}
               timestamp: {type: integer, format: int64, description: "When the job was given up, in Unix milliseconds."}
-              reason: {type: string, enum: [rejected, delivery_limit, expired, unknown]}
+              reason: {type: string, enum: [rejected, delivery_limit, expired, unknown, unreadable], description: An unreadable dead letter is corrupt or too large to be shown or sent back.}
               attempts: {type: integer}
               source:
                 type: object

@@ -59,6 +59,9 @@ func explainRedrive(r *ui.Request, err error) *ui.Problem {
 	if _, missing := errors.AsType[queues.NoDeadLetter](err); missing {
 		return &ui.Problem{Status: http.StatusNotFound, Title: "Dead letter not found", Text: ui.Sentence(err)}
 	}
+	if errors.Is(err, queues.ErrFull) {
+		return &ui.Problem{Status: http.StatusServiceUnavailable, Title: "The queue is full", Text: ui.Sentence(err)}
+	}
 	if errors.Is(err, queues.ErrRanges) || errors.Is(err, queues.ErrLevel) {
 		return &ui.Problem{Status: http.StatusConflict, Title: "The progress cannot be stored", Text: ui.Sentence(err)}
 	}
