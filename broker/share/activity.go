@@ -1,6 +1,7 @@
 package share
 
 import (
+	"hash/maphash"
 	"maps"
 	"sync"
 	"time"
@@ -41,9 +42,15 @@ type Activity struct {
 	Rates  [events]float64 // per second
 }
 
+// activityKey identifies a share partition. It holds a hash of the group's name, because a name can have 32 KiB and no user
+// is charged for this memory.
 type activityKey struct {
-	group string
+	group uint64
 	id    election.PartitionID
+}
+
+func activityKeyOf(group string, id election.PartitionID) activityKey {
+	return activityKey{maphash.String(keySeed, group), id}
 }
 
 // activity outlives the loading of its share partition, which ends whenever the group has no member.
@@ -70,7 +77,7 @@ func (p *partition) note(e Event, n int64) {
 		return
 	}
 	now := time.Since(processStart)
-	a := p.s.activityOf(activityKey{p.key.Group, p.id}, now)
+	a := p.s.activityOf(activityKeyOf(p.key.Group, p.id), now)
 	if a == nil {
 		return
 	}
@@ -113,7 +120,7 @@ func (s *Service) activityOf(k activityKey, now time.Duration) *activity {
 	im := s.opts.Image()
 	isQueue := func(k activityKey) bool {
 		t := im.TopicByID(k.id.Topic)
-		return t != nil && t.Name == k.group && t.IsQueue()
+		return t != nil && t.IsQueue() && activityKeyOf(t.Name, k.id) == k
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -134,7 +141,7 @@ func (s *Service) activityOf(k activityKey, now time.Duration) *activity {
 // Activity returns the activity of a group in a partition.
 func (s *Service) Activity(group string, topicID [16]byte, index int32) (out Activity) {
 	s.activities.mu.RLock()
-	a := s.activities.all[activityKey{group, election.PartitionID{Topic: topicID, Index: index}}]
+	a := s.activities.all[activityKeyOf(group, election.PartitionID{Topic: topicID, Index: index})]
 	s.activities.mu.RUnlock()
 	if a == nil {
 		return out

@@ -8,7 +8,7 @@ import (
 	"millrace/broker/share/window"
 )
 
-// keySeed keeps producers from finding keys with the same hash. Hashes are not stored, so each process has its own.
+// keySeed keeps clients from finding keys or group names with the same hash. Hashes are not stored, so each process has its own.
 var keySeed = maphash.MakeSeed()
 
 // keyOf returns the hash of a record's key. An empty key is a key like any other.
