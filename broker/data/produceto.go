@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
+	"millrace/net/wait"
 	"millrace/segment/batch"
 )
 
@@ -19,19 +20,11 @@ func ProduceTo(ctx context.Context, call Caller, t *meta.Topic, partition int32,
 	req := &kmsg.ProduceRequest{Version: 13, Acks: -1, Topics: []kmsg.ProduceRequestTopic{{
 		TopicID: t.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: b}},
 	}}}
-	result := make(chan error, 1)
-	call(t.Partitions[partition].Leader, req, func(resp kmsg.Response, err error) {
-		if err == nil {
-			err = produceError(resp.(*kmsg.ProduceResponse))
-		}
-		result <- err
-	})
-	select {
-	case err := <-result:
+	resp, err := wait.Result(ctx, func(done func(kmsg.Response, error)) { call(t.Partitions[partition].Leader, req, done) })
+	if err != nil {
 		return err
-	case <-ctx.Done():
-		return ctx.Err()
 	}
+	return produceError(resp.(*kmsg.ProduceResponse))
 }
 
 func produceError(resp *kmsg.ProduceResponse) error {

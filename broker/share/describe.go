@@ -10,6 +10,7 @@ import (
 	"millrace/broker/share/outcome"
 	"millrace/broker/share/sharestate"
 	"millrace/broker/share/window"
+	"millrace/net/wait"
 	"millrace/replication"
 	"millrace/replication/election"
 )
@@ -49,35 +50,33 @@ func (s *Service) Describe(ctx context.Context, group string, replica *replicati
 	}) {
 		return status, nil
 	}
-	type result struct {
-		state   sharestate.State
-		refusal *kerr.Error
+	state, err := wait.Result(ctx, func(done func(sharestate.State, error)) {
+		key := sharestate.Key{Group: group, TopicID: id.Topic, Partition: id.Index}
+		s.opts.Store.Read(key, replica.LeaderEpoch(), func(state sharestate.State, refusal *kerr.Error) {
+			switch {
+			case refusal == kerr.InvalidRequest || refusal == nil && state.StartOffset < 0:
+				done(state, ErrNoState)
+			case refusal != nil:
+				done(state, refusal)
+			default:
+				done(state, nil)
+			}
+		})
+	})
+	if err != nil {
+		return status, err
 	}
-	done := make(chan result, 1)
-	key := sharestate.Key{Group: group, TopicID: id.Topic, Partition: id.Index}
-	s.opts.Store.Read(key, replica.LeaderEpoch(), func(state sharestate.State, refusal *kerr.Error) { done <- result{state, refusal} })
-	select {
-	case <-ctx.Done():
-		return status, ctx.Err()
-	case r := <-done:
-		switch {
-		case r.refusal == kerr.InvalidRequest || r.refusal == nil && r.state.StartOffset < 0:
-			return status, ErrNoState
-		case r.refusal != nil:
-			return status, r.refusal
-		}
-		w, logStart := window.RestoreSet(storedWindows(r.state, false, 0)), replica.LogStartOffset()
-		outcomes := newOutcomeState(r.state.Outcomes, w.End()).all
-		if w.Start() < logStart { // as the next load will
-			s.findPurge(ctx, replica)
-			w.Purge(replica.PurgedBelow())
-			w.SkipBelow(logStart)
-		}
-		if j := w.TakeOutcomes(); j != nil {
-			outcomes = outcomes.Merge(&j.History)
-		}
-		return statusOf(w, outcomes, offset, priority, offset < logStart), nil
+	w, logStart := window.RestoreSet(storedWindows(state, false, 0)), replica.LogStartOffset()
+	outcomes := newOutcomeState(state.Outcomes, w.End()).all
+	if w.Start() < logStart { // finish the deleted records, as the next load will
+		s.findPurge(ctx, replica)
+		w.Purge(replica.PurgedBelow())
+		w.SkipBelow(logStart)
 	}
+	if j := w.TakeOutcomes(); j != nil {
+		outcomes = outcomes.Merge(&j.History)
+	}
+	return statusOf(w, outcomes, offset, priority, offset < logStart), nil
 }
 
 // statusOf looks a record up. The priority of a deleted record is unknown, but only its own level can have delivered it.

@@ -201,23 +201,7 @@ func (c *check) call(name string, req kmsg.Request) (kmsg.Response, error) {
 	if node < 0 {
 		return nil, kerr.CoordinatorNotAvailable
 	}
-	return await(c, func(done func(kmsg.Response, error)) { c.service.opts.Caller.Call(node, req, done) })
-}
-
-// await calls start, and waits until that has called done or the service is closed.
-func await[T any](c *check, start func(done func(T, error))) (value T, err error) {
-	type result struct {
-		value T
-		err   error
-	}
-	results := make(chan result, 1)
-	start(func(value T, err error) { results <- result{value, err} })
-	select {
-	case r := <-results:
-		return r.value, r.err
-	case <-c.service.ctx.Done():
-		return value, c.service.ctx.Err()
-	}
+	return wait.Result(c.service.ctx, func(done func(kmsg.Response, error)) { c.service.opts.Caller.Call(node, req, done) })
 }
 
 func (c *check) countExpired(r *reader) {

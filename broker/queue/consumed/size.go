@@ -6,8 +6,8 @@ import (
 
 	"millrace/broker/queue/backlog"
 	"millrace/broker/share"
-	"millrace/broker/share/window"
 	"millrace/net/server"
+	"millrace/net/wait"
 	"millrace/replication"
 	"millrace/segment"
 )
@@ -117,13 +117,13 @@ func (c *check) unfinished(i int, from, end int64) (_ backlog.Result, err error)
 	asShare := r.share && r.verdict != beyondEnd
 	var progress share.Progress
 	if asShare {
-		progress, err = await(c, func(done func(share.Progress, error)) { s.opts.Shares.Progress(r.group, c.Partition, done) })
+		progress, err = wait.Result(s.ctx, func(done func(share.Progress, error)) { s.opts.Shares.Progress(r.group, c.Partition, done) })
 		if err != nil {
 			return backlog.Result{}, err
 		}
 	}
 	if r.verdict == missing && len(groups) > 0 && groups[i].matter() {
-		asShare, progress.Unfinished = true, window.NewSet(0).Unfinished()
+		asShare, progress = true, share.NotBegun()
 	}
 	session := s.opts.Backlog.NewSession(s.ctx, server.Client{}, measureBudget)
 	defer session.Close()

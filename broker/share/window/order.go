@@ -108,12 +108,7 @@ func (s *Set) nextInOrder() (offset int64, ok bool) {
 	if free < o.known {
 		return free, true
 	}
-	return s.nextUnknown()
-}
-
-// nextUnknown returns the first unfinished offset whose key is not known, and whether the set can learn that key now.
-func (s *Set) nextUnknown() (offset int64, ok bool) {
-	o, unknown := s.order, int64(math.MaxInt64)
+	unknown := int64(math.MaxInt64)
 	for _, w := range s.windows {
 		unknown = min(unknown, w.firstUnfinished(o.known))
 	}

@@ -14,11 +14,6 @@ func (r *Round) NextToSweep(from int64) (offset int64, ok bool) {
 		return offset, ok && from <= offset && offset < r.bound
 	}
 	offset = math.MaxInt64
-	if r.set.order != nil { // no record is finished before the keys up to it are known
-		if offset, _ = r.set.nextUnknown(); offset < from {
-			return 0, false
-		}
-	}
 	for _, w := range r.set.windows {
 		if w.end < from {
 			return 0, false

@@ -23,7 +23,7 @@ func (a *api) receive(r *request) (any, error) {
 	}
 	defer o.Memory.Release()
 	// The server notices a closed connection only once the body has been read.
-	if r.ContentLength != 0 && a.readDocument(r, &struct{}{}) != nil {
+	if a.readOptionalDocument(r, &struct{}{}) != nil {
 		r.refuse("this operation has no body; give max and wait in the query")
 	}
 	if r.invalid != nil {
@@ -156,10 +156,8 @@ func (a *api) readReceipts(r *request) ([]string, error) {
 	var document struct {
 		Receipts []string `json:"receipts"`
 	}
-	if r.ContentLength != 0 {
-		if err := a.readDocument(r, &document); err != nil {
-			return nil, err
-		}
+	if err := a.readOptionalDocument(r, &document); err != nil {
+		return nil, err
 	}
 	receipts := append(r.values["receipt"], document.Receipts...)
 	if len(receipts) == 0 || len(receipts) > queues.MaxJobs {

@@ -10,6 +10,7 @@ import (
 	"millrace/broker/extension/counts"
 	"millrace/broker/meta"
 	"millrace/broker/share/sharestate"
+	"millrace/net/wait"
 )
 
 // lagTimeout is longer than the waits and the reads of a leader.
@@ -30,7 +31,9 @@ func (c Client) Lag(ctx context.Context, questions []counts.Question) []int64 {
 	route := counts.Route{
 		Leader: func(q counts.Question) (int32, *kerr.Error) { return leaderOf(im, q) },
 		Send: func(node int32, req *kmsg.DescribeConfigsRequest) (*kmsg.DescribeConfigsResponse, error) {
-			return c.send(ctx, node, req)
+			resp, err := wait.Result(ctx, func(done func(kmsg.Response, error)) { c.Call(node, req, done) })
+			described, _ := resp.(*kmsg.DescribeConfigsResponse) // nil after an error
+			return described, err
 		},
 	}
 	lags := make([]int64, len(questions))
@@ -67,20 +70,4 @@ func leaderOf(im *meta.Image, q counts.Question) (int32, *kerr.Error) {
 		return 0, kerr.LeaderNotAvailable
 	}
 	return partitions[q.Partition].Leader, nil
-}
-
-func (c Client) send(ctx context.Context, node int32, req *kmsg.DescribeConfigsRequest) (*kmsg.DescribeConfigsResponse, error) {
-	type outcome struct {
-		resp kmsg.Response
-		err  error
-	}
-	done := make(chan outcome, 1)
-	c.Call(node, req, func(resp kmsg.Response, err error) { done <- outcome{resp, err} })
-	select {
-	case o := <-done:
-		resp, _ := o.resp.(*kmsg.DescribeConfigsResponse) // nil after an error
-		return resp, o.err
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
 }
