@@ -1,9 +1,10 @@
 package replication
 
-// Purge is AdvanceLogStart for records that are dropped on purpose, whoever has yet to consume them. It ignores the log's holds.
+// Purge is AdvanceLogStart for records that are dropped on purpose, even if a group has not consumed them. It ignores
+// the log's holds.
 func (p *Partition) Purge(offset int64, epoch int32) error {
 	start := p.LogStartOffset()
-	p.NotePurge(offset) // first, so that whoever sees the new log start offset also sees why
+	p.NotePurge(offset) // first, so that a reader of the new log start offset also sees the purge
 	if err := p.AdvanceLogStart(offset, epoch); err != nil || offset <= start {
 		return err
 	}

@@ -6,20 +6,21 @@ import (
 )
 
 // AppendLimit makes a log refuse appends while CountedBytes is at least Bytes. A retry succeeds once the log start offset
-// has advanced, or the owner has lowered the count. Followers, markers and the broker's own batches are not limited.
+// has advanced, or SetCountedPrefix has lowered the size. Followers, markers and the broker's own batches are not limited.
 type AppendLimit struct {
 	Bytes int64  // 0 or less: no limit
 	Name  string // of the limit, for the error message
 	Err   error  // wrapped by the error of a refused append
 }
 
-// Count is the owner's statement that only Bytes of the batches before a position count towards the AppendLimit.
-type Count struct {
+// CountedPrefix says that only Bytes of the batches before a position count towards the AppendLimit. The log's owner measures
+// it, because the log does not know which records are finished.
+type CountedPrefix struct {
 	Before Position
 	Bytes  int64
 }
 
-// Position is a place between two batches of a log. It is void after a truncation.
+// Position is a place between two batches of a log. A truncation invalidates it.
 type Position struct {
 	appended    int64 // limitState.appended at that place; negative if the log was opened later
 	truncations int64
@@ -27,8 +28,8 @@ type Position struct {
 
 // limitState is guarded by Log.mu.
 type limitState struct {
-	appended int64  // bytes since the log was opened
-	count    *Count // nil if all live bytes count
+	appended int64          // bytes since the log was opened
+	prefix   *CountedPrefix // nil if all live bytes count
 }
 
 // PositionOf returns the position before the batch that holds offset, or the end of the log. It waits for the disk.
@@ -56,15 +57,15 @@ func (l *Log) PositionOf(offset int64) (Position, error) {
 	return p, nil
 }
 
-// SetCount replaces the count. With nil, all live bytes count again. The count is not stored.
-func (l *Log) SetCount(c *Count) {
+// SetCountedPrefix replaces the log's CountedPrefix, which is kept only in memory. With nil, all live bytes count again.
+func (l *Log) SetCountedPrefix(c *CountedPrefix) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.limit.count = c
+	l.limit.prefix = c
 }
 
-// CountedBytes returns the size that the AppendLimit applies to: the Count plus the batches after it, or LiveBytes if that
-// is less.
+// CountedBytes returns the size that the AppendLimit applies to: the bytes of the CountedPrefix plus the batches after
+// it, or LiveBytes if that is less.
 func (l *Log) CountedBytes() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -72,7 +73,7 @@ func (l *Log) CountedBytes() int64 {
 }
 
 func (l *Log) countedBytes() int64 {
-	c := l.limit.count
+	c := l.limit.prefix
 	if c == nil || c.Before.truncations != l.truncations.Load() {
 		return l.liveBytes()
 	}

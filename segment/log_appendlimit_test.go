@@ -50,7 +50,7 @@ func TestAppendLimitAppliesToTheOwnersCountAndLaterBatches(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l.SetCount(&segment.Count{Before: at, Bytes: size})
+	l.SetCountedPrefix(&segment.CountedPrefix{Before: at, Bytes: size})
 	want(2)
 	l.append(b)
 	l.append(b)

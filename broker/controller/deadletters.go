@@ -10,13 +10,13 @@ import (
 	"millrace/broker/meta"
 )
 
-// deadLetterConfigs begins the keys of a group's dead-letter configs.
+// deadLetterConfigs is the prefix of the keys of a group's dead-letter configs.
 const deadLetterConfigs = "errors.deadletterqueue."
 
 // checkDeadLetters refuses dead-letter configs that cannot work. A group whose topic has since been deleted or disabled
 // can still change its other configs.
 //
-// The messages describe the topic. Package access has checked that the client may write to it and describe it.
+// The error messages reveal the topic's configs. Package access has checked that the client may describe the topic.
 func (a *alteration) checkDeadLetters(im *meta.Image) *apiError {
 	if a.resource.Type != meta.GroupResource || !a.setsDeadLetters(im.Overrides(a.resource)) {
 		return nil

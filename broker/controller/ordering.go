@@ -9,9 +9,9 @@ import (
 	"millrace/broker/meta"
 )
 
-// orderPlan refuses order by key for a group that a topic with priorities names in retention.consumed.groups. Which other
-// topics a group consumes is not in the metadata. It checks each resource of a request against an image and the resources
-// that were accepted before it, so a request can end one of the two features and then begin the other.
+// orderPlan refuses order by key for a group that a topic with priorities names in retention.consumed.groups. The
+// metadata does not show which other topics a group consumes. Each resource of a request is checked against the image and
+// the resources accepted before it, so one request can turn off one of the two features and then turn on the other.
 type orderPlan struct {
 	im      *meta.Image
 	ordered map[string]bool // for each group that the request has changed
@@ -102,7 +102,7 @@ func orderConflict(group, topic string) *apiError {
 		"because an urgent record would overtake earlier ones with its key. Turn one of them off first.", group, config.ShareOrdered, topic)
 }
 
-// warnOfMovedKeys logs that a topic with an ordered group has got partitions. The controller cannot refuse them, because only
+// warnOfMovedKeys logs that partitions were added to a topic with an ordered group. The controller cannot refuse them, because only
 // the leaders know whether the group has unfinished records.
 func (c *Controller) warnOfMovedKeys(topic string) {
 	im := c.store.Image()

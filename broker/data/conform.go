@@ -29,7 +29,7 @@ type BatchChecker struct {
 	MaxDecompressedBytes int
 	// AdmitDelayed, if not nil, returns an error if a topic may get no more delayed messages.
 	AdmitDelayed func(topic string) error
-	// LevelRefusal is that of header.Checker.
+	// LevelRefusal is passed to header.Checker.
 	LevelRefusal func(action string) string
 	Now          func() time.Time
 	// Doubt, if not nil, returns how far the right time may be behind Now and ahead of it. A record is refused only if it

@@ -66,8 +66,8 @@ func (g *group) expire() {
 // the later commit, and so deletes offsets that an operator has just reset. For a group that never had members,
 // retention counts from each commit. An offset committed with its own retention time expires at that time.
 //
-// The offsets in a topic that names the group in retention.consumed.groups never expire. The group would otherwise get
-// the records again that it has acknowledged and another group has not, or skip the others.
+// The offsets in a topic that names the group in retention.consumed.groups never expire. Depending on
+// auto.offset.reset, the group would otherwise repeat the records that are kept for other groups, or skip unread ones.
 //
 // A partition with a pending offset does not expire, because the tombstone would delete the pending offset too.
 func (g *group) expired(nowMs int64) (gone []topicPartition, all bool) {

@@ -15,7 +15,7 @@ import (
 // maxMoves bounds a moveLog, and with it a response to 512 KiB.
 const maxMoves = 1 << 16
 
-// MoveKey identifies a group in a topic. Equal keys of different pairs only cause a needless look at a position.
+// MoveKey is a hash of a group and a topic. A collision only causes an unnecessary request for a position.
 type MoveKey uint64
 
 // MoveKeyOf returns the key of a group in a topic.
@@ -25,7 +25,8 @@ func MoveKeyOf(group, topic string) MoveKey {
 	return MoveKey(h.Sum64())
 }
 
-// MoveCursor says which moves of one coordinator a caller knows. The zero value knows none.
+// MoveCursor marks how far a caller has read the moves of one coordinator. A move is a change of a group's position in a
+// topic. The zero value has read none.
 type MoveCursor struct{ history, sequence uint64 }
 
 const moveCursorBytes = 16
@@ -49,8 +50,8 @@ func (c MoveCursor) Request() kmsg.Request {
 	return req
 }
 
-// Advance takes the response to Request. all means that any group may have moved: the broker has restarted, has forgotten
-// moves, or is too old to know the request.
+// Advance applies the response to Request, and returns the moves in it. all means that any group may have moved: the
+// broker has restarted, has forgotten moves, or is too old to know the request.
 func (c *MoveCursor) Advance(resp kmsg.Response) (moved []MoveKey, all bool) {
 	field, before := wire.TaggedField(&resp.(*kmsg.OffsetFetchResponse).UnknownTags, nodeTag), *c
 	*c = decodeMoveCursor(field)
@@ -104,8 +105,8 @@ func (l *moveLog) answer(req *kmsg.OffsetFetchRequest, cursor []byte) *kmsg.Offs
 	return resp
 }
 
-// moved notes that the group's position in a topic may have changed. A load calls it too, because the earlier coordinator
-// may not have been asked about its last commits.
+// moved notes that the group's position in a topic may have changed. Loading a group calls it too, because
+// queue leaders may have missed the last commits at the previous coordinator.
 func (g *group) moved(topic string) {
 	if g.isNamedBy(topic) {
 		g.sh.svc.moves.add(MoveKeyOf(g.id, topic))

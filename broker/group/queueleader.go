@@ -14,10 +14,10 @@ import (
 	"millrace/net/wire"
 )
 
-// nodeTag is the tagged field that makes a request one of a queue's leader.
+// nodeTag is the tagged field that marks the requests of a queue's leader to a group coordinator.
 const nodeTag = 10100
 
-// nodeField returns the value of nodeTag, or nil if the request has none or is a client's.
+// nodeField returns the value of nodeTag, or nil if the request has none or does not come from a node.
 func nodeField(c server.Client, tags *kmsg.Tags) []byte {
 	if tags.Len() == 0 || c.User() != fair.Node {
 		return nil

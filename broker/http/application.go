@@ -69,8 +69,8 @@ func mountApplications(mux *router, o *Options, metrics *requestMetrics) {
 		"/static/", loginPath, logoutPath)
 }
 
-// maxPolls returns how many workers may wait for jobs. They may all have one address, as behind a load balancer, and must
-// leave some of its connections to other requests.
+// maxPolls returns how many workers may wait for jobs. Behind a load balancer they all have one address, whose share is
+// a quarter of the connections. The workers get three quarters of that share, which leaves room for other requests.
 func maxPolls(connections int) int {
 	const most = 384
 	return min(cmp.Or(connections, math.MaxInt)/4/4*3, most)

@@ -29,7 +29,7 @@ const (
 	rateBuckets, rateBucketTime = 7, 5 * time.Second
 	// maxActivities bounds the share partitions whose events are counted to about 30 MiB. Half of them are for queues.
 	maxActivities = 100_000
-	// keepActivity is how long the events of a share partition that is not a queue's are kept after the last one.
+	// keepActivity is how long the counts are kept after the last event. The counts of a queue are kept while it exists.
 	keepActivity = time.Minute
 )
 
@@ -38,7 +38,7 @@ type Totals [events]int64
 
 // Activity is what has happened to the records of a share partition on this broker, by Event.
 type Activity struct {
-	Totals Totals          // only those of a queue are never reset
+	Totals Totals          // reset after keepActivity, unless the group is a queue's
 	Rates  [events]float64 // per second
 }
 
@@ -53,7 +53,8 @@ func activityKeyOf(group string, id election.PartitionID) activityKey {
 	return activityKey{maphash.String(keySeed, group), id}
 }
 
-// activity outlives the loading of its share partition, which ends whenever the group has no member.
+// activity counts the events of one share partition. It is not a field of partition, which is closed whenever the group has
+// no member.
 type activity struct {
 	mu      sync.Mutex
 	totals  Totals
@@ -91,8 +92,8 @@ func (p *partition) note(e Event, n int64) {
 	a.buckets[a.latest%rateBuckets][e] += int32(n)
 }
 
-// noteAcknowledged counts acks that have succeeded. Offsets below start, the start offset before them, were not held: they had
-// been finished already.
+// noteAcknowledged counts acks that have succeeded. start is the start offset before the acks were applied. The offsets below
+// it were already finished, and are not counted.
 func (p *partition) noteAcknowledged(acks []window.Ack, start int64) {
 	var counted [window.AckTypes]int64
 	for _, a := range acks {

@@ -16,8 +16,8 @@ import (
 	"millrace/replication/election"
 )
 
-// verifyWaitingInterval is how often a partition whose dead letters wait asks whether its group still exists. It has no
-// write that would be fenced.
+// verifyWaitingInterval is how often a partition with waiting dead letters checks that its group still exists. Such a
+// partition writes no state, so the coordinator cannot fence it.
 const verifyWaitingInterval = 30 * time.Second
 
 // waitLogRate limits the lines about dead letters that wait, by group.
@@ -103,7 +103,7 @@ func (p *partition) logWaitingLetters(records int64, obstacle error) {
 	}
 }
 
-// resumer holds the shares of the partitions that ResumeDeadLetters loads. No client has this address.
+// resumer is the user that is charged for the partitions that ResumeDeadLetters loads. No client can have this name.
 var resumer = fair.User{Name: "pending dead letters"}
 
 // ResumeDeadLetters handles a ShareFetch between brokers, which the share coordinator sends for the share partitions that have

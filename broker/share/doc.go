@@ -18,8 +18,8 @@
 // A scanner holds one read, one chunk and the response. A chunk ends after chunkBytes of records, or within a batch after
 // maxChunkRecords. It waits for decompression slots and for the disk, so an event loop must not use it.
 //
-// A topic that deletes what a group has finished also has its share partition loaded without a session, to finish the
-// records that the group can no longer receive (sweep.go).
+// If a topic deletes the records that a group has finished, a sweep can also load the share partition. It needs no session,
+// and finishes the records that the group can no longer receive (sweep.go).
 //
 // # Durability
 //
@@ -29,7 +29,7 @@
 //
 // A record that is given up is stored as archiving, then copied by package deadletter, and then stored as archived. A
 // new leader writes the dead letters of the archiving records again (deadletters.go). Every record that is finished without
-// being accepted gets an outcome, which is stored with the finish. Those that lose a record are logged (outcomes.go).
+// being accepted gets an outcome, which is stored with the finish. Outcomes that lose a record are logged (outcomes.go).
 //
 // # Sessions
 //

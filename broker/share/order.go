@@ -19,11 +19,11 @@ func keyOf(key []byte) window.Key {
 	return max(window.Key(maphash.Bytes(keySeed, key)), window.NoKey+1)
 }
 
-// orderLog has what a share partition has logged about order by key, which it does once.
+// orderLog notes which warnings about order by key a share partition has logged. Each is logged once.
 type orderLog struct{ priority, stall bool }
 
-// limitOrder keeps an ordered partition from reading so far ahead that charge would close it, again after each load. The
-// partition may grow by half of what its user has left, apart from a reserve for sessions and for other groups.
+// limitOrder bounds how far an ordered partition reads ahead. Without the bound, charge would close the partition after each
+// load. The partition may grow by half of its user's free memory, minus a reserve for sessions and for other groups.
 // partition.mu must be held.
 func (p *partition) limitOrder() {
 	if p.plan.rules.Keys {

@@ -15,7 +15,7 @@ import (
 	"millrace/net/fair"
 )
 
-// outcomeState is what a share partition knows of the records that it has finished without an acceptance.
+// outcomeState holds the outcomes of the records that a share partition has finished without accepting them.
 type outcomeState struct {
 	all      *outcome.History
 	unstored *outcome.History // the part of all that the coordinator lacks
@@ -60,7 +60,7 @@ func (p *partition) takeOutcomes() (h *outcome.History) {
 // lossLogRate limits the lines about lost records, by group.
 var lossLogRate = fair.LogRate{Interval: 10 * time.Second, Keys: 50, LinesPerKey: 10}
 
-// maxLoggedRanges bounds one such line.
+// maxLoggedRanges bounds the ranges of offsets in one line about lost records.
 const maxLoggedRanges = 20
 
 // reportLoss reports n records with the outcome o, which are among lost.

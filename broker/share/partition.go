@@ -202,7 +202,7 @@ func (p *partition) nextOffset() (int64, bool) {
 // partition.mu must be held.
 func (p *partition) bound() int64 {
 	offsets := p.replica.Offsets()
-	purged := p.skipPurged() // after the offsets were read, so that no purge is taken for a deletion
+	purged := p.skipPurged() // after the offsets were read, so that a purge is not reported as a deletion
 	if p.phase == active && p.windows.SkipBelow(offsets.LogStart) || purged {
 		p.startWrite()
 	}

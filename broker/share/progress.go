@@ -10,12 +10,12 @@ import (
 )
 
 // Progress says which records of a partition a share group has not finished. It may include acknowledgements that are not
-// durable yet, so no record may be deleted on the strength of it.
+// durable yet, so no record may be deleted based on it.
 type Progress struct {
 	Unfinished []window.Unfinished
 	// Begun is false if the group has no start offset. All offsets are then unfinished.
 	Begun bool
-	// Incomplete means that Unfinished also has finished records, because the coordinator has told only the start offset.
+	// Incomplete means that Unfinished also has finished records, because the coordinator has returned only the start offset.
 	Incomplete bool
 	// Obstacle says why the dead letters of the archiving records cannot be written, or is nil.
 	Obstacle error

@@ -16,8 +16,8 @@ func (p *partition) skipPurged() bool {
 	return below > 0 && p.phase == active && p.windows.Purge(below)
 }
 
-// findPurge finds out whether the log starts where it does because of a purge, which another leader or an earlier run may have
-// made. After an error the records count as deleted, which is only a false alarm. It waits for the disk.
+// findPurge notes a purge if the log begins with its mark. Another leader or an earlier process may have made that purge. After
+// a read error the purged records are reported as deleted, which only causes a false warning. findPurge waits for the disk.
 func (s *Service) findPurge(ctx context.Context, replica *replication.Partition) {
 	start := replica.LogStartOffset()
 	t := s.opts.Image().TopicByID(replica.TopicID)

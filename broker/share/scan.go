@@ -191,7 +191,7 @@ func (s *scan) offer(offset int64, maxBytes int) error {
 }
 
 // acquire offers a chunk that was decoded at nowMs to the round. The size of the stored batches does not bound an unpacked
-// response, so that acquires only as many records as are sure to fit into maxBytes.
+// response, so such a response acquires only as many records as are sure to fit into maxBytes.
 func (s *scan) acquire(chunk window.Range, nowMs int64, maxBytes int) (acquired []window.Delivery) {
 	want := &s.f.want
 	if s.response.unpacked {

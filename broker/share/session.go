@@ -46,7 +46,7 @@ type session struct {
 	// owner holds the member's locks. A session that replaces another inherits it.
 	owner window.Owner
 	done  chan struct{} // closed when the session has ended or was replaced
-	// sessionless means that the session only stands for one request. See Service.withoutSession.
+	// sessionless means that the session is temporary, and serves one request. See Service.withoutSession.
 	sessionless  bool
 	waits        bool          // that request is a fetch in Service.waiting
 	lockDuration time.Duration // of that request's renewals, or 0 for the group's

@@ -19,18 +19,18 @@ import (
 )
 
 const (
-	// lingerTime is how long a share partition stays loaded after a fetch without a session. It outlasts such a fetch.
+	// lingerTime is how long a share partition stays loaded after a request without a session. It exceeds the longest wait.
 	lingerTime = 2 * sessionless.MaxWait
-	// confirmedFor is how long such fetches trust a window in which they find nothing. See partition.verifyIfIdle.
+	// confirmedFor is how long an empty window is used without asking the coordinator. See partition.verifyIfIdle.
 	confirmedFor = 2 * time.Second
-	// maxSearchTime is how long such a fetch passes over records that it cannot acquire.
+	// maxSearchTime is how long a fetch without a session passes over records that it cannot acquire.
 	maxSearchTime = 500 * time.Millisecond
 )
 
 // ownerSeed is secret, so that no user can find a token with the owner of another user's locks.
 var ownerSeed = maphash.MakeSeed()
 
-// withoutSession returns what stands for the session of one request of package sessionless. No group lists it.
+// withoutSession returns a temporary session for one request of package sessionless. It is not added to its group.
 func (s *Service) withoutSession(c server.Client, group, token string) (*session, failure) {
 	if message := s.opts.Image().LevelRefusal(meta.QueueLevel, "Working on a queue without a share consumer"); message != "" {
 		return nil, newFailure(kerr.UnsupportedVersion, message)
@@ -53,15 +53,15 @@ func (f *fetch) beginWithoutSession(req *kmsg.ShareFetchRequest) failure {
 	if refusal := f.admitWithoutSession(x); refusal.code != 0 {
 		return refusal
 	}
-	refusal = f.namePartitions(x, req)
+	refusal = f.setPartitions(x, req)
 	if refusal.code != 0 {
 		f.endWithoutSession(x)
 	}
 	return refusal
 }
 
-// admitWithoutSession counts a fetch as a session while it runs. Each fetch that waits makes the others of its partitions
-// slower, so a connection may have only one. The responses to later ones could not be sent before it anyway.
+// admitWithoutSession counts a fetch as a session while it runs. A connection may have only one waiting fetch,
+// because each slows down the other fetches of its partitions. Responses are sent in order, so a second would be useless.
 func (f *fetch) admitWithoutSession(x *session) failure {
 	s, waits := f.s, f.want.MaxRecords <= 0
 	s.mu.Lock()
@@ -92,7 +92,8 @@ func (f *fetch) endWithoutSession(x *session) {
 	}
 }
 
-func (f *fetch) namePartitions(x *session, req *kmsg.ShareFetchRequest) failure {
+// setPartitions checks the partitions of a request without a session, and prepares the fetch for them.
+func (f *fetch) setPartitions(x *session, req *kmsg.ShareFetchRequest) failure {
 	named := map[election.PartitionID]bool{}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
@@ -233,7 +234,7 @@ func (p *partition) verifyIfIdle() {
 	}
 }
 
-// beginAcknowledgeWithoutSession checks a request, and returns what stands for its session.
+// beginAcknowledgeWithoutSession checks a request, and returns its temporary session.
 func (s *Service) beginAcknowledgeWithoutSession(c server.Client, req *kmsg.ShareAcknowledgeRequest) (*session, failure) {
 	x, refusal := s.withoutSession(c, *req.GroupID, *req.MemberID)
 	if refusal.code != 0 {

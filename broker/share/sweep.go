@@ -14,10 +14,10 @@ import (
 	"millrace/segment"
 )
 
-// sweepTime is how long one Sweep begins further passes.
+// sweepTime is the time after which Sweep starts no further pass.
 const sweepTime = time.Second
 
-// sweeper holds the shares of all sweeps, which no client has asked for. No client has this address.
+// sweeper is the user that is charged for all sweeps, because no client requests them. No client can have this name.
 var sweeper = fair.User{Name: "expiry"}
 
 // Sweep finishes the records of a partition that a group can no longer receive at nowMs, up to the first one that remains to
@@ -107,7 +107,7 @@ func (p *partition) sweep(ctx context.Context, w *waiter, nowMs int64) (more boo
 	p.update(func(set *window.Set) {
 		x.round.End()
 		if more = x.Work >= maxScanWork || x.round.Expired > 0 && set.Full(); more {
-			p.enlist(w) // dead letters make room
+			p.enlist(w) // a full window gets room when its dead letters are written
 		}
 	})
 	c := &p.s.counters
@@ -117,7 +117,7 @@ func (p *partition) sweep(ctx context.Context, w *waiter, nowMs int64) (more boo
 	return more, err
 }
 
-// sweep is a scan without a fetch.
+// sweep is the state of one pass. It reads like a scan, but acquires no records.
 type sweep struct {
 	*scanner
 	p     *partition

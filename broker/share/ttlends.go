@@ -9,7 +9,7 @@ import (
 // ttlStepMs is the step to which the end of a TTL is rounded, so that neighboring records remain one run of their window.
 const ttlStepMs = 100
 
-// ttlEnd is a time of the cluster by which the records from first to last have expired.
+// ttlEnd says that the records from first to last have expired at atMs, in the cluster's time.
 type ttlEnd struct{ first, last, atMs int64 }
 
 // ttlEnds describes the records of a chunk that have a TTL, in the order of their offsets.
@@ -19,7 +19,7 @@ func (all *ttlEnds) add(first, last, expiresMs int64) {
 	if expiresMs > math.MaxInt64/2 {
 		return
 	}
-	// The further step keeps a back-off from ending just before its record expires, which would deliver the record early.
+	// Round up and add one step. A back-off that ended just before its record expired would deliver the record early.
 	atMs := (expiresMs/ttlStepMs + 2) * ttlStepMs
 	if n := len(*all); n > 0 && (*all)[n-1].last+1 == first && (*all)[n-1].atMs == atMs {
 		(*all)[n-1].last = last

@@ -2,7 +2,7 @@ package counts
 
 import "cmp"
 
-// MaxQuestions is the most that a Query may have.
+// MaxQuestions is the largest number of questions in a Query.
 const MaxQuestions = 1000
 
 // Query is answered with a Count for each question, in the same order.
@@ -31,7 +31,7 @@ type Count struct {
 	Retrying      int64 `json:"retrying,omitzero"`       // wait for the end of a back-off
 	DeadLettering int64 `json:"dead_lettering,omitzero"` // given up or expired, and wait for their dead letters to be written
 	Delayed       int64 `json:"delayed,omitzero"`        // the partition's messages that are not due yet; 0 for a view
-	// DeadLetterObstacle says why those dead letters cannot be written at present. It names no topic.
+	// DeadLetterObstacle says why the dead letters of DeadLettering cannot be written at present. It names no topic.
 	DeadLetterObstacle string `json:"dead_letter_obstacle,omitzero"`
 	// Stalled means that so many records wait for their keys that those with other keys wait too.
 	Stalled bool `json:"stalled,omitzero"`

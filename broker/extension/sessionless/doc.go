@@ -2,7 +2,7 @@
 // member of the group. The HTTP API and `millrace queue work` use them. They need meta.QueueLevel.
 //
 // Such a request has the session epoch [Epoch], for which Kafka and earlier levels find no session and do nothing. Its
-// member ID is a token that the client draws for each fetch. The locks belong to the token together with the principal.
+// member ID is a random token, which is new for each fetch. The locks belong to the token together with the principal.
 // They end with an acknowledgement or when their time is up, but not with a connection.
 //
 // A ShareFetch names all its partitions, and has no acknowledgements. It has one of two forms:

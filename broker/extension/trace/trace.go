@@ -125,7 +125,7 @@ const (
 	TimedOut     = "expired"
 	Purged       = "purged"
 	PassedOver   = "passed_over" // the offset held nothing for consumers
-	Finished     = "finished"    // the group no longer knows how
+	Finished     = "finished"    // the group no longer knows the outcome
 	Filtered     = "filtered"    // by share.filter
 	DeadLettered = "dead_lettered"
 )

@@ -6,7 +6,7 @@ import (
 	"millrace/broker/extension/counts"
 )
 
-// subtractHidden asks the leaders how many records can be delivered, wherever the offsets leave a lag.
+// subtractHidden asks the leaders how many records can be delivered, for each partition with a positive lag in offsets.
 func (r *round) subtractHidden(ctx context.Context) {
 	type target struct {
 		offsets int64

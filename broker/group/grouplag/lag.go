@@ -60,8 +60,8 @@ func (t Topic) Partitions() iter.Seq2[int32, int64] {
 
 type partitionOffsets struct {
 	start, end int64  // the log start offset and the high watermark; either may be Unknown
-	positions  int    // the number of groups that have one
-	hidden     hidden // for the other groups
+	positions  int    // the number of groups that have a position in the partition
+	hidden     hidden // for the groups without a position
 }
 
 func (o partitionOffsets) noPosition() Position { return Position{hidden: o.hidden} }

@@ -22,7 +22,8 @@ import (
 const (
 	minPause         = 2 * time.Second
 	pausePerPosition = 50 * time.Microsecond // also for each topic of a group, and for each partition
-	// Thousands of idle groups would still take some percent, so the pause grows faster up to a usual scrape interval.
+	// At that rate, thousands of idle groups would still take a few percent of a processor. A second term therefore grows
+	// faster, up to a typical scrape interval.
 	steepPausePerPosition, maxSteepPause = 500 * time.Microsecond, 10 * time.Second
 )
 
@@ -35,7 +36,7 @@ type Options struct {
 	Peek func(k sharestate.Key, done func(sharestate.State, *kerr.Error))
 	// Call sends a request to a broker, which may be this one.
 	Call func(node int32, req kmsg.Request, done func(kmsg.Response, error))
-	// Count asks the leaders for the records that could be delivered now, and waits. A lag that they have not told is Unknown.
+	// Count asks the leaders for the records that could be delivered now, and waits. A lag without an answer is Unknown.
 	Count func(context.Context, []counts.Question) []int64
 }
 

@@ -10,7 +10,7 @@ import (
 // A chunk ends at either limit, so that it is quick to read again.
 const maxChunkRuns, maxChunkWork = 1024, 1 << 20
 
-// run is neighboring records of one batch that are deliverable until they expire together.
+// run is a sequence of deliverable records in one batch that expire at the same time.
 type run struct {
 	first     int64
 	timeMs    int64 // of the first record
@@ -35,8 +35,8 @@ func (r *run) within(from, to int64) Result {
 // chunk describes the offsets in [from, to).
 type chunk struct {
 	from, to int64
-	work     int64 // the bytes that it takes to read the chunk
-	small    bool  // far from both limits
+	work     int64 // the cost of reading the chunk again, in bytes
+	small    bool  // the chunk is far below maxChunkRuns and maxChunkWork
 
 	// totals has the deliverable records by level, for the times after expiredMs and up to expiresMs. Levels beyond its
 	// length have none.

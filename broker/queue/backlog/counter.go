@@ -55,12 +55,12 @@ type Source struct {
 	Partition Partition
 	Rules     visible.Rules      // of the topic, without a filter
 	Filter    *selector.Selector // of a view or a share group, or nil
-	// Undecided means that a record counts if Filter takes too many steps for it, as in a share group.
+	// Undecided means that a record counts if Filter exceeds its step limit on it. A share group delivers such records.
 	Undecided bool
 	// Isolation also sets the end of a count: the last stable offset or the high watermark.
 	Isolation replication.Isolation
-	// MaxPlainOffsets spares the disk if the rules and the filter hide nothing, so that nearly every offset is a record. If
-	// it is positive, a count of more offsets reads only as far as the first deliverable record.
+	// MaxPlainOffsets, if positive, limits reads when the rules and the filter hide nothing, so that nearly every offset is a
+	// record. A count of more offsets than this reads only up to the first deliverable record, and estimates the rest.
 	MaxPlainOffsets int64
 	// CountExpired asks for Result.Expired.
 	CountExpired bool
@@ -143,7 +143,7 @@ func (s *Session) Count(src Source, spans ...Span) Result {
 	c := newCount(s, src, spans, end)
 	c.run(s.counter.summaries.get(c.key, c.nowMs), offsets.LogStart)
 	if now := keyOf(&src, src.Partition.Log(), c.key.byLevel); now.log != c.key.log || now.truncations != c.key.truncations {
-		c.spans, c.next, c.result = spans, 0, Result{} // the chunks may belong to different histories
+		c.spans, c.next, c.result = spans, 0, Result{} // the log was truncated or replaced during the count
 		c.estimate(end)
 	} else {
 		s.counter.summaries.put(c.key, c.kept)

@@ -5,8 +5,8 @@
 //
 // # Summaries
 //
-// The log is read on demand, and what was read is kept as a summary: a sorted list of chunks, with gaps where nobody has
-// asked. A chunk has the totals of each priority level, which hold until its next record expires. If a count needs only a
+// The log is read on demand, and what was read is kept as a summary: a sorted list of chunks, with gaps for the offsets that
+// no count has needed. A chunk has the totals of each priority level, which hold until its next record expires. If a count needs only a
 // part of a chunk, or one of its records has expired, it uses the chunk's runs, which describe every deliverable record.
 // Runs are kept only while they are in use. Without them the offsets are read again.
 //

@@ -16,7 +16,7 @@ import (
 const (
 	// Reads start small, because a count may want few records, and double.
 	minReadBytes, maxReadBytes = 32 << 10, 1 << 20
-	// These are what a read, a record and at most a batch header cost, as the number of bytes that take as long to scan.
+	// The cost of a read, the cost of a record, and the highest cost of a batch header. The unit is one scanned byte.
 	readWork, recordWork, maxHeaderWork = 4 << 10, 32, 16 << 10
 )
 
@@ -193,7 +193,7 @@ func (r *reading) decode(b batch.Batch, it *batch.RecordIter) error {
 		if offset >= r.limit {
 			return nil
 		}
-		verdict, work := rules.Record(b, rec, 0) // nothing has expired at that time
+		verdict, work := rules.Record(b, rec, 0) // with the time 0 no record has expired; the run stores the expiry
 		r.charge(recordWork + int64(work))
 		r.to = offset + 1
 		if verdict != visible.Visible && (verdict != visible.Undecided || !r.src.Undecided) {

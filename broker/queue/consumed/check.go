@@ -29,13 +29,14 @@ const (
 	expiredLogInterval = time.Minute
 )
 
-// check is one look at a partition, with positions that were requested for it.
+// check is one pass over a partition. It deletes finished records and measures the rest, using positions that were
+// requested for this pass.
 type check struct {
 	*partition
 	image *meta.Image
 	topic *meta.Topic
 
-	unanswered int  // groups
+	unanswered int  // the number of groups whose position has not arrived
 	incomplete bool // the query for a group has failed
 
 	nowMs int64         // see Options.ExpiryMs
@@ -45,7 +46,7 @@ type check struct {
 
 func (c *check) logger() *slog.Logger { return c.service.opts.Logger.With("partition", c.String()) }
 
-// repeatAfter has the partition checked again after d at the latest.
+// repeatAfter schedules another check after d, unless an earlier one is scheduled.
 func (c *check) repeatAfter(d time.Duration) {
 	d = max(d, time.Millisecond)
 	c.again = min(cmp.Or(c.again, d), d)
@@ -88,7 +89,7 @@ func (c *check) finishedBelow(i int) int64 {
 		finished = max(finished, r.offset)
 	}
 	switch {
-	case !c.term.settings.skips:
+	case !c.term.settings.passExpired:
 		return finished
 	case r.share:
 		if r.verdict != beyondEnd && c.findHead(r, max(finished, r.offset), true) > r.offset {
@@ -96,7 +97,7 @@ func (c *check) finishedBelow(i int) int64 {
 		}
 		return finished
 	case r.verdict == missing:
-		if c.findHead(r, finished, true) == finished || c.startShareGroup(r, c.term.settings.groups[i].matter()) {
+		if c.findHead(r, finished, true) == finished || c.startShareGroup(r, c.term.settings.groups[i].affectRecords()) {
 			return finished
 		}
 	}
@@ -108,8 +109,8 @@ func (c *check) finishedBelow(i int) int64 {
 	return next
 }
 
-// findHead returns the first offset from an offset on whose record the reader may still receive, and schedules a check for
-// the time at which that changes. Records of open transactions are left alone.
+// findHead returns the first offset at or after from whose record the reader may still receive, and schedules a check for
+// the time at which that record expires. The search ends at the last stable offset.
 func (c *check) findHead(r *reader, from int64, share bool) int64 {
 	h, end := &r.head, c.LastStableOffset()
 	if share {
@@ -138,7 +139,7 @@ func (c *check) findHead(r *reader, from int64, share bool) int64 {
 	return h.next
 }
 
-// sweep has a share group finish what it cannot receive. The record at its start offset may be locked, or wait for the end
+// sweep makes a share group finish the records that it cannot receive. The record at its start offset may be locked, or wait for the end
 // of a back-off or for its dead letter, so the sweep is repeated until the group moves.
 func (c *check) sweep(r *reader) {
 	if c.nowMs > 0 {
@@ -172,9 +173,9 @@ func (c *check) startShareGroup(r *reader, create bool) bool {
 	return true
 }
 
-// raise moves a committed offset forward, and reports whether it has. Some clients compare their offset with the log start
-// offset when they get a partition, and go to the end of the log if it is lower. A group that is moving is left to pass the
-// records by itself.
+// raise moves a committed offset forward, and reports whether it succeeded. Deleting the records is not enough: some clients
+// go to the end of the log if their committed offset is below the log start offset. A group that has just committed is left
+// to pass the records by itself.
 func (c *check) raise(r *reader, offset int64) bool {
 	if !c.mayDelete() || r.offset >= c.LogStartOffset() && time.Since(r.movedAt) < checkInterval/2 {
 		c.repeatAfter(0)
@@ -188,7 +189,7 @@ func (c *check) raise(r *reader, offset int64) bool {
 		}
 	}
 	if err == kerr.UnstableOffsetCommit {
-		c.repeatAfter(retry.Max) // the commit that is in the way may be aborted
+		c.repeatAfter(retry.Max) // the conflicting commit may be aborted
 	} else {
 		c.fail(err)
 	}

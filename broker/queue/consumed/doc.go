@@ -10,7 +10,7 @@
 //
 // If the records at a position can no longer be received (head.go), the leader moves the group past them first. It raises
 // a committed offset, and has package share sweep a share group, which also writes the dead letters. A group without a
-// position is taken to stand at the log start offset.
+// position counts as being at the log start offset.
 //
 // Package segment enforces queue.max.bytes. Near the limit, a check tells the log how many bytes count (size.go).
 // That is all that a check does in a topic without named groups.
@@ -20,7 +20,7 @@
 // A partition is checked at most every checkInterval, and only if something has woken it: new records, a change of its
 // configs, a write of a share partition, the end of a hold, the expiry of its first record, or a commit. Commits are found
 // by asking each coordinating broker once per interval which groups have moved. A check relies on none of this, so a
-// missed event only delays it, and a few resting partitions are woken in turn to make up for those.
+// missed event only delays it, and a few idle partitions are woken in turn in case an event was missed.
 //
 // # Invariants
 //
@@ -28,7 +28,7 @@
 //   - A record is not deleted ahead of a share group's start offset, nor before a dead letter that the group wants.
 //   - A position counts only for the topic ID and the leader epoch for which it was requested, and only in its own check.
 //   - A position beyond the log end offset acknowledges nothing, even after the log has grown past it. See cursor.
-//   - The size errs on the high side, and decides nothing but whether producers wait.
+//   - The measured size may be too high. It only decides whether producers wait, and never causes a deletion.
 //
 // # Goroutines
 //

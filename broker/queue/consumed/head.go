@@ -26,10 +26,10 @@ type view struct {
 
 // head is the search for the first record that a group can still receive.
 type head struct {
-	from, next int64 // no record from here up to next can be received
-	found      bool  // the record at next can be, until expiresMs
+	from, next int64 // no record in [from, next) can be received
+	found      bool  // the record at next can be received until expiresMs
 	expiresMs  int64
-	expired    int64 // records that were passed and have not been counted
+	expired    int64 // expired records that the search has passed, and that are not in the metrics yet
 }
 
 // moveTo makes the search begin at offset.

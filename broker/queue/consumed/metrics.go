@@ -16,7 +16,7 @@ func metricRows(read func() Stats) []metrics.Metric {
 			metrics.Gauge, func(s Stats) int64 { return s.Retaining }),
 		row("expired_records_total", "Expired records that the leader passed over for a consumer group, or for a group without a position.",
 			metrics.Counter, func(s Stats) int64 { return s.ExpiredRecords }),
-		row("checks_total", "Times that a leader has looked at the groups of a partition. An idle partition causes hardly any.", metrics.Counter, func(s Stats) int64 { return s.Checks }),
+		row("checks_total", "Times that a leader has checked the positions of a partition's groups. An idle partition causes hardly any.", metrics.Counter, func(s Stats) int64 { return s.Checks }),
 		row("failed_queries_total", "Requests for the position of a group that failed.", metrics.Counter, func(s Stats) int64 { return s.FailedQueries }),
 	}
 }

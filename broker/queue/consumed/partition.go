@@ -14,10 +14,10 @@ import (
 type partition struct {
 	*replication.Partition
 	service *Service
-	woken   atomic.Bool // it is in Service.woken
+	woken   atomic.Bool // the partition is in Service.woken
 
 	// The findings of the last check.
-	held     atomic.Bool  // it has records, and a named group has no trusted position
+	held     atomic.Bool  // the partition has records, and a named group has no trusted position
 	retained atomic.Int64 // bytes of finished records, if they are too many
 
 	// Owned by the service's goroutine.
@@ -29,11 +29,11 @@ type partition struct {
 	term *term // nil unless the replica led at the last check; owned by the check in progress
 }
 
-// term is what a leader remembers between the checks of one epoch under the same settings.
+// term holds the state between checks. It lasts while the leader epoch and the settings stay the same.
 type term struct {
 	epoch    int32
 	settings settings
-	readers  []reader // one for each named group, or else one without a position
+	readers  []reader // one for each named group; a topic without named groups has one without a position
 	failures int      // checks in succession that have failed
 
 	nextMeasure     time.Time
@@ -41,16 +41,16 @@ type term struct {
 	expiredLoggedAt time.Time
 }
 
-// reader is a named group in one partition.
+// reader is the state of one group of retention.consumed.groups in one partition.
 type reader struct {
 	group string
 	cursor
 	share   bool      // the position is a start offset
 	movedAt time.Time // when the position was first seen
 	logged  verdict
-	// The searches by the rules of the topic, and by those of a share group.
+	// head searches with the topic's rules. shareHead also applies the share group's filter and isolation level.
 	head, shareHead head
-	sweeps          int // since the position has last moved
+	sweeps          int // the number of sweeps since the position last moved
 }
 
 // settings are the configs on which a check depends.
@@ -58,8 +58,9 @@ type settings struct {
 	groups   []groupSettings
 	rules    visible.Rules
 	maxBytes int64
-	// skips means that every node lets consumers continue after records that were deleted ahead of them.
-	skips bool
+	// passExpired means that the leader may move groups past records that they cannot receive. It needs a feature level
+	// at which every node continues a fetch after deleted records.
+	passExpired bool
 }
 
 // groupSettings apply only if the group is a share group.
@@ -69,12 +70,12 @@ type groupSettings struct {
 	readCommitted, expiredLetters bool
 }
 
-// matter reports whether the settings change what becomes of a record. A group that has such settings and does not exist yet
-// is taken to be a share group.
-func (g groupSettings) matter() bool { return g != groupSettings{name: g.name} }
+// affectRecords reports whether the settings change which records are delivered or get dead letters. A group that has such
+// settings and does not exist yet is assumed to be a share group.
+func (g groupSettings) affectRecords() bool { return g != groupSettings{name: g.name} }
 
 func settingsOf(im *meta.Image, t *meta.Topic) settings {
-	s := settings{rules: visible.Of(t.Config), maxBytes: t.Config.QueueMaxBytes, skips: im.Level() >= meta.QueueLevel}
+	s := settings{rules: visible.Of(t.Config), maxBytes: t.Config.QueueMaxBytes, passExpired: im.Level() >= meta.QueueLevel}
 	for _, name := range t.Config.ConsumedGroups {
 		c := &im.GroupConfig(name).Share
 		s.groups = append(s.groups, groupSettings{name, c.Filter, c.ReadCommitted, c.DeadLetterExpired && c.DeadLetterTopic != ""})
@@ -83,7 +84,7 @@ func settingsOf(im *meta.Image, t *meta.Topic) settings {
 }
 
 func (s settings) equal(o settings) bool {
-	return s.rules == o.rules && s.maxBytes == o.maxBytes && s.skips == o.skips && slices.Equal(s.groups, o.groups)
+	return s.rules == o.rules && s.maxBytes == o.maxBytes && s.passExpired == o.passExpired && slices.Equal(s.groups, o.groups)
 }
 
 // Advanced implements replication.Watcher.
@@ -155,7 +156,7 @@ func (p *partition) endTerm() {
 	}
 	p.term = nil
 	p.wakeAfter(0)
-	p.Log().SetCount(nil)
+	p.Log().SetCountedPrefix(nil)
 	p.held.Store(false)
 	p.retained.Store(0)
 }

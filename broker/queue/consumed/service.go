@@ -26,7 +26,7 @@ const (
 	checkInterval = 500 * time.Millisecond
 	// maxChecksAtOnce spreads the first checks of a new leader of many partitions over some seconds.
 	maxChecksAtOnce = 2000
-	// In each interval, a few partitions are woken that have records and have rested for restTime.
+	// Each interval wakes a few partitions that have records and have not been checked for restTime.
 	restTime                      = 5 * time.Second
 	restingExamined, restingWoken = 64, 2
 	// readsPerDir bounds the checks that read one log dir at a time.
@@ -130,7 +130,7 @@ func (s *Service) Close() {
 	s.running.Wait()
 }
 
-// Wake has a partition checked soon, if it belongs to a queue. It does not block.
+// Wake schedules a check of a partition, if it belongs to a queue. It does not block.
 func (s *Service) Wake(r *replication.Partition) {
 	if p := s.current()[r]; p != nil {
 		p.wake()
@@ -243,7 +243,7 @@ func (s *Service) wakeMoved(node int32, resp kmsg.Response, err error) {
 	}
 }
 
-// wakeResting makes up for events that no one reports, such as a step of the clock.
+// wakeResting wakes a few idle partitions in turn, because some events are not reported, such as a step of the clock.
 func (s *Service) wakeResting() {
 	x, woken := &s.index, 0
 	for range min(restingExamined, len(x.all)) {
@@ -344,7 +344,7 @@ func (s *Service) runIfAnswered(c *check) {
 	})
 }
 
-// read calls f, which reads a log, when few others read its log dir.
+// read calls f, which reads l. It waits while readsPerDir other checks are reading the same log dir.
 func (s *Service) read(l *segment.Log, f func() error) error {
 	if l.Dir().Stalled() {
 		return segment.ErrWouldBlock

@@ -15,7 +15,7 @@ import (
 const (
 	// measureBudget is the number of bytes that one measurement may read. The next one continues where it has stopped.
 	measureBudget = 256 << 20
-	// measurePauseFactor is how many times its duration passes after a measurement, up to maxMeasurePause.
+	// The pause after a measurement is measurePauseFactor times its duration, and at most maxMeasurePause.
 	measurePauseFactor = 4
 	maxMeasurePause    = 4 * time.Second
 	// fullInterval is how often a full partition is measured, because records expire without an event.
@@ -28,7 +28,7 @@ const (
 	unlimitedInterval      = time.Minute
 )
 
-// measure tells the log how many of its bytes are still to be done, if that can make a difference.
+// measure tells the log the size of its unfinished records. It does nothing while the partition is far from its limit.
 func (c *check) measure() {
 	t, log, began := c.term, c.Log(), time.Now()
 	limit := t.settings.maxBytes
@@ -46,7 +46,7 @@ func (c *check) measure() {
 		c.fail(err)
 		return
 	}
-	log.SetCount(count)
+	log.SetCountedPrefix(count)
 	t.countedAt = c.positions()
 	if limit <= 0 {
 		t.nextMeasure = time.Now().Add(unlimitedInterval)
@@ -85,8 +85,8 @@ func (c *check) positions() (offsets []int64) {
 
 // count returns the size of the unfinished records of the slowest group and of the waiting messages. It ends at the first
 // open transaction, so that all later records count.
-func (c *check) count() (_ *segment.Count, err error) {
-	s, count, end := c.service, new(segment.Count), c.LastStableOffset()
+func (c *check) count() (_ *segment.CountedPrefix, err error) {
+	s, count, end := c.service, new(segment.CountedPrefix), c.LastStableOffset()
 	if c.topic.Config.DelayUsed {
 		if count.Bytes, end, err = s.opts.Delay.WaitingBytes(s.ctx, c.Partition, end); err != nil {
 			return nil, err
@@ -122,7 +122,7 @@ func (c *check) unfinished(i int, from, end int64) (_ backlog.Result, err error)
 			return backlog.Result{}, err
 		}
 	}
-	if r.verdict == missing && len(groups) > 0 && groups[i].matter() {
+	if r.verdict == missing && len(groups) > 0 && groups[i].affectRecords() {
 		asShare, progress = true, share.NotBegun()
 	}
 	session := s.opts.Backlog.NewSession(s.ctx, server.Client{}, measureBudget)

@@ -46,7 +46,7 @@ type partition struct {
 	activity activity
 	requests []*request
 
-	recent atomic.Bool // it is in Service.recent
+	recent atomic.Bool // the partition is in Service.recent
 	ticked atomic.Bool // the next step must check retention
 	// published is written after each step.
 	published struct {
@@ -88,7 +88,7 @@ func (p *partition) Advanced(*replication.Partition) {
 	}
 }
 
-// markRecent has the next tick visit the partition.
+// markRecent makes the next tick visit the partition.
 func (p *partition) markRecent() {
 	if p.recent.Load() || p.recent.Swap(true) {
 		return

@@ -31,7 +31,7 @@ type blockedHold struct {
 	held, wanted, end int64
 }
 
-// ServeRetention has a leader raise its hold, if it can, after a caller of LimitToHolds was held back. It does not block.
+// ServeRetention asks a leader to raise its hold on retention. Call it when LimitToHolds has lowered an offset. It does not block.
 func (s *Service) ServeRetention(r *replication.Partition) {
 	if p := s.current()[r]; p != nil {
 		p.tick(s.opts.NowMs())

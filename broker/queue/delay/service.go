@@ -20,8 +20,8 @@ import (
 // tickInterval is how often followers update their indexes, and leaders check what retention wants to delete.
 const tickInterval = 250 * time.Millisecond
 
-// restingPerTick is how many partitions a tick visits although nothing has happened in them. That finds what retention wants,
-// and a step of the clock.
+// restingPerTick is the number of idle partitions that each tick visits. No event reports that retention wants to delete
+// records, or that the clock has been stepped.
 const restingPerTick = 256
 
 // Replicas is implemented by replica.Manager.

@@ -19,8 +19,8 @@ const (
 
 // Checker checks the records of one produced batch. It ignores the headers of features that the topic lacks.
 type Checker struct {
-	// LevelRefusal, if not nil, is meta.Image.LevelRefusal for meta.QueueLevel. An older leader would release a message whose
-	// schedule it cannot parse at once, and only once.
+	// LevelRefusal, if not nil, is meta.Image.LevelRefusal for meta.QueueLevel. If an older leader cannot parse a schedule,
+	// it releases the message immediately and never repeats it.
 	LevelRefusal func(action string) string
 
 	checked    Set

@@ -19,7 +19,7 @@ type Schedule struct {
 	everyMs int64 // 0 unless it is an interval
 	fields  cronFields
 	zone    *time.Location
-	// lateSunday means that a node below meta.QueueLevel cannot parse the expression.
+	// lateSunday means that Sunday is written as 7 or ends a range. A node below meta.QueueLevel cannot parse that.
 	lateSunday bool
 }
 

@@ -62,8 +62,8 @@ type builder struct {
 	ranges   []window.Stored // ranges[0] contains next
 	next     int64           // the offset of the next dead letter
 	full     bool            // the batch is complete
-	records  int64           // those before next, some of which may have no dead letter
-	finished []outcome.Range // their outcomes once the batch is written
+	records  int64           // the number of records before next; some may have no dead letter
+	finished []outcome.Range // the outcomes of those records once the batch is written
 	record   batch.Record    // the next dead letter; its headers stay encoded, because a record can have millions
 	slot     decompress.Slot
 }
@@ -160,8 +160,8 @@ func (b *builder) copyFromSource() error {
 	return nil
 }
 
-// addMissing adds the dead letters for the offsets below end, which the source cannot supply. A lost dead letter gets none,
-// because its path is unknown.
+// addMissing adds the dead letters for the offsets below end, which the source cannot supply. Purged records get none.
+// Neither do the records of a dead-letter topic, because a cycle cannot be detected without their headers.
 func (b *builder) addMissing(end int64, why outcome.Outcome) {
 	for !b.full && b.next < end {
 		switch {

@@ -68,7 +68,8 @@ type job struct {
 	ranges   []window.Stored // the records that have no dead letter yet, sorted
 	refused  refused
 	finished []outcome.Range // not reported yet
-	// singly is the number of records that get a batch each, to find those for which the topic has refused a batch.
+	// singly is the number of records that are written in a batch each. After the topic has refused a batch, this finds
+	// the records that caused the refusal.
 	singly int64
 }
 
@@ -81,7 +82,7 @@ type refused struct {
 	under configs
 }
 
-// configs are what decides whether a dead letter is refused.
+// configs decide whether a dead letter is refused.
 type configs struct {
 	group config.ShareGroup
 	topic *config.Topic // nil if the topic does not exist
@@ -103,7 +104,7 @@ func (j *job) add(ranges []window.Stored) {
 	}
 }
 
-// retryRefused gives the refused records another attempt if that may succeed.
+// retryRefused queues the refused records again after a config change, or after refusedRetryInterval.
 func (j *job) retryRefused() {
 	if r := &j.refused; len(r.ranges) > 0 && (r.under != j.configs() || time.Since(r.at) > refusedRetryInterval) {
 		j.add(r.ranges)
@@ -191,7 +192,7 @@ func (j *job) dropDeleted(ranges []window.Stored) []window.Stored {
 	if len(ranges) == 0 {
 		return nil
 	}
-	logStart := j.source.LogStartOffset() // first, so that no purge is taken for a deletion
+	logStart := j.source.LogStartOffset() // read before the purge offset, so that a purge is not reported as a deletion
 	return j.dropBelow(j.dropPurged(ranges), logStart, outcome.Deleted)
 }
 

@@ -14,7 +14,7 @@ const (
 	// has been before the one in topicHeader, separated by commas.
 	pathHeader = errorPrefix + "earlier.topics"
 
-	// maxPathTopics ends chains that have no cycle, because several groups on each topic would multiply a record.
+	// maxPathTopics limits a chain of dead-letter topics even without a cycle, because each group on each topic copies the record.
 	maxPathTopics = 8
 	maxPathBytes  = maxPathTopics * 250
 )

@@ -5,11 +5,11 @@
 // # Invariants
 //
 //   - A history has a bounded list of ranges for each class of outcomes, so that many expirations do not evict a record
-//     that was given up. A full list drops its lowest offsets and raises its horizon.
+//     that was given up. A full list drops its lowest offsets and raises its horizon, the offset from which the list is complete.
 //   - A finished offset that is in no list and at or above every horizon was accepted.
 //   - Merging a history a second time changes nothing, so a write may be repeated.
 //
 // # Goroutines
 //
-// A History is immutable once its Journal has been given away. A Journal belongs to one goroutine at a time.
+// A History is immutable once its Journal has been passed on. A Journal belongs to one goroutine at a time.
 package outcome

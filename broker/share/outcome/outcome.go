@@ -29,7 +29,7 @@ type class int8
 const (
 	lost class = iota
 	deadLettered
-	discarded // as the user has asked
+	discarded // dropped on purpose
 	passed
 	classes
 )
@@ -55,7 +55,7 @@ var outcomes = [Count]struct {
 // String returns the name of the outcome in logs, metrics and traces.
 func (o Outcome) String() string { return outcomes[o].name }
 
-// Lost reports whether a record with this outcome and no dead letter is gone although nobody has asked for that.
+// Lost reports whether a record with this outcome and no dead letter is lost unintentionally.
 func (o Outcome) Lost() bool { return outcomes[o].class == lost }
 
 // Discarded reports whether the outcome drops a record on purpose.

@@ -29,8 +29,8 @@ func outcomesOf(tags *kmsg.Tags) *outcome.History {
 	return decodeOutcomes(wire.TaggedField(tags, outcomesTag))
 }
 
-// admitOutcomes reports whether p may get the outcomes next. They leave half of what the owner holds free for the state
-// that deliveries depend on.
+// admitOutcomes reports whether next may replace the outcomes of p. The owner's share must keep room for half as much memory
+// as the owner already uses, because deliveries depend on the other state.
 func (sh *shard) admitOutcomes(p *sharePartition, next *outcome.History) bool {
 	growth := next.RangeBytes() - p.Outcomes.RangeBytes()
 	return growth <= 0 || sh.svc.bytes.Grow(&p.held, p.held.User, growth, sh.svc.bytes.Held(p.held.User)/2) == nil

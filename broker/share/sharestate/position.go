@@ -13,7 +13,7 @@ import (
 type Position struct {
 	StartOffset int64 // NoOffset if the group has not begun, or the partition does not exist
 	LeaderEpoch int32
-	Lag         int64 // the unfinished records that are not hidden, or else offsets; -1 if unknown
+	Lag         int64 // the unfinished records that are not hidden; offsets if the leader has not counted them; -1 if unknown
 	Err         *kerr.Error
 
 	finished int64 // the number of finished offsets from StartOffset on
@@ -41,7 +41,7 @@ func (c *Client) Positions(keys []Key, withLag bool, done func([]Position)) {
 		wg.Wait()
 		if withLag {
 			c.addLag(keys, positions)
-			c.subtractHidden(keys, positions)
+			c.applyCountedLag(keys, positions)
 		}
 		done(positions)
 	}()
@@ -85,8 +85,8 @@ func (c *Client) addLag(keys []Key, positions []Position) {
 	}
 }
 
-// subtractHidden replaces each positive lag by the leader's count, if it has one. It blocks.
-func (c *Client) subtractHidden(keys []Key, positions []Position) {
+// applyCountedLag replaces each positive lag by the leader's count, if it has one. It blocks.
+func (c *Client) applyCountedLag(keys []Key, positions []Position) {
 	var behind []Key
 	index := map[Key]int{} // in behind; a request may repeat a key
 	for i, k := range keys {

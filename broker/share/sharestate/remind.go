@@ -27,7 +27,7 @@ func (s *State) hasArchiving() bool {
 		slices.ContainsFunc(s.Levels, func(level State) bool { return slices.ContainsFunc(level.Batches, archiving) })
 }
 
-// noteArchiving follows a change of k's state.
+// noteArchiving adds k to the reminders or removes it, after a change of its state.
 func (sh *shard) noteArchiving(k Key, p *sharePartition) {
 	if !p.hasArchiving() {
 		delete(sh.reminders.keys, k)

@@ -28,7 +28,7 @@ type Options struct {
 	Now     func() time.Time // needs a monotonic reading, or clock changes disturb timers
 	// ClusterTime returns the time that is stored in records. If nil, Now is used.
 	ClusterTime func() time.Time
-	// Remind is called again and again with the share partitions that have archiving records. It must not block.
+	// Remind is called every remindInterval with the share partitions that have archiving records. It must not block.
 	Remind func([]Key)
 }
 

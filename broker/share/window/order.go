@@ -24,7 +24,7 @@ type order struct {
 	// Invariant: known <= the end offset of each window.
 	known int64
 	limit int // of entries
-	// unwritten has the finishes that no update has yet, and writing those of the update that is being stored.
+	// unwritten has the finished records that are in no update yet. writing has those of the update that is being stored.
 	unwritten, writing finishes
 }
 
@@ -59,7 +59,7 @@ func (o *order) bytes() int {
 	return orderBytes + o.keyQueues.bytes() + (cap(o.unwritten.spans)+cap(o.writing.spans))*levelSpanBytes
 }
 
-// setOrdered turns order by key on or off. Locks and back-offs go on.
+// setOrdered turns order by key on or off. Locks and back-offs are kept.
 func (s *Set) setOrdered(on bool) {
 	if on == (s.order != nil) {
 		return
@@ -96,7 +96,8 @@ func (s *Set) freeEntries() int {
 	return max(min(o.limit, MaxOrdered-unknownRuns), minOrdered) - o.live
 }
 
-// nextInOrder is Next for an ordered set: the first record that is free, or else the first whose key is not known.
+// nextInOrder is Next for an ordered set. It returns the first available record, or else the first unfinished offset whose
+// key is not known. In the second case, ok reports whether the set may learn that key now.
 func (s *Set) nextInOrder() (offset int64, ok bool) {
 	o := s.order
 	free := int64(math.MaxInt64)
@@ -184,7 +185,7 @@ func (s *Set) learn(in Range) (known int64) {
 			if o.live >= maxLive || isNew && room[w.level] <= 0 {
 				return offset
 			}
-			// Only records that are stored alike share an entry.
+			// Only a record that was never delivered may join an entry. Others would add stored ranges to it.
 			first := !(was == status{} && o.join(offset, key, w.level)) && o.push(offset, key, w.level)
 			if !isNew {
 				continue
@@ -233,7 +234,7 @@ func (w *Window) block(s span) {
 }
 
 // unblockUnwanted makes blocked records available that are hidden, filtered or expired. Otherwise each would
-// wait for a write of its own. It takes only the front of an entry, so that the entry's stored ranges do not multiply.
+// be finished only after its predecessor's write. It takes only the front of an entry, so that the entry's stored ranges do not multiply.
 func (s *Set) unblockUnwanted(unwanted span, needsRoom bool) {
 	if unwanted.len() <= 0 || s.Count(Blocked) == 0 {
 		return
@@ -303,7 +304,7 @@ func (s *Set) advance(e *keyEntry, first int64) {
 	}
 	w := s.windows[e.level]
 	if next := w.firstUnfinished(e.first); next > e.first {
-		// These records were finished before their predecessors. After one more write, that is certain to be stored.
+		// These records were finished before their predecessors. Their finish is certain to be stored after one more write.
 		s.order.noteFinished(span{e.first, min(next-1, e.last)}, e.level)
 		w.due = true
 	} else if e.prev == none {

@@ -65,8 +65,8 @@ func (s *Set) noteHidden(in Range) {
 	s.Note(outcome.Range{First: next, Last: in.Last, Outcome: outcome.PassedOver})
 }
 
-// noteRemoved notes the offsets that skipBelow is about to finish, each once. unsure is the outcome of those that another level
-// may have accepted.
+// noteRemoved notes an outcome for each offset that skipBelow is about to finish. The outcome is unsure if the window of another
+// level may have accepted the record, and sure otherwise.
 func (s *Set) noteRemoved(logStart int64, sure, unsure outcome.Outcome) {
 	end := s.End()
 	if len(s.windows) == 1 {

@@ -9,7 +9,7 @@ import (
 // or a dead letter. It reports false if there is none, or if a window has stopped before from: at a record that remains to
 // be delivered, or because it is full.
 func (r *Round) NextToSweep(from int64) (offset int64, ok bool) {
-	if r.set.order != nil { // it must read the keys of locked and waiting records too, before it can finish later ones
+	if r.set.order != nil { // an ordered set must read the keys of locked and waiting records before it finishes later ones
 		offset, ok = r.set.nextInOrder()
 		return offset, ok && from <= offset && offset < r.bound
 	}

@@ -88,7 +88,7 @@ func (s *Service) Answer(c server.Client, req *kmsg.DescribeConfigsRequest) *kms
 	return resp
 }
 
-// subject is a question about a partition that this broker leads.
+// subject holds the state of one question while it is counted.
 type subject struct {
 	counts.Question
 	out          *counts.Count
@@ -110,7 +110,7 @@ func (s *Service) count(c server.Client, q counts.Query) (counted []counts.Count
 			subjects = append(subjects, x)
 		}
 	}
-	rand.Shuffle(len(subjects), func(i, j int) { subjects[i], subjects[j] = subjects[j], subjects[i] }) // the last may get no budget
+	rand.Shuffle(len(subjects), func(i, j int) { subjects[i], subjects[j] = subjects[j], subjects[i] }) // the budget may run out before the last ones
 	if !q.LagOnly {
 		s.countDelayed(c.Context(), subjects) // first, so that a message which is released meanwhile is not missed
 	}
