@@ -28,39 +28,39 @@ type Outcome struct {
 
 // Accept finishes jobs. Like the functions below, it returns an Outcome for each receipt, and retries during a failover.
 func Accept(ctx context.Context, queue *Leaders, receipts ...string) []Outcome {
-	return verdict{kind: int8(kgo.AckAccept)}.give(ctx, queue, receipts)
+	return ack{kind: int8(kgo.AckAccept)}.send(ctx, queue, receipts)
 }
 
 // Release ends attempts that have failed. Each job comes again after its back-off, or is given up after its last attempt.
 func Release(ctx context.Context, queue *Leaders, receipts ...string) []Outcome {
-	return verdict{kind: int8(kgo.AckRelease)}.give(ctx, queue, receipts)
+	return ack{kind: int8(kgo.AckRelease)}.send(ctx, queue, receipts)
 }
 
 // Reject gives jobs up, which makes them dead letters.
 func Reject(ctx context.Context, queue *Leaders, receipts ...string) []Outcome {
-	return verdict{kind: int8(kgo.AckReject)}.give(ctx, queue, receipts)
+	return ack{kind: int8(kgo.AckReject)}.send(ctx, queue, receipts)
 }
 
 // Extend makes the locks of jobs end after d from now, or after the queue's lock duration if d is 0.
 func Extend(ctx context.Context, queue *Leaders, d time.Duration, receipts ...string) []Outcome {
-	return verdict{kind: int8(kgo.AckRenew), lock: d}.give(ctx, queue, receipts)
+	return ack{kind: int8(kgo.AckRenew), lock: d}.send(ctx, queue, receipts)
 }
 
-// Undo gives back jobs that no worker has begun. They are available at once, and the attempts do not count.
+// Undo returns jobs that no worker has started. They are available at once, and the attempts do not count.
 func Undo(ctx context.Context, queue *Leaders, receipts ...string) []Outcome {
-	return verdict{kind: sessionless.Undo}.give(ctx, queue, receipts)
+	return ack{kind: sessionless.Undo}.send(ctx, queue, receipts)
 }
 
-// verdict is a type of acknowledgement.
-type verdict struct {
+// ack is a type of acknowledgement, with the lock duration of a renewal.
+type ack struct {
 	kind int8
 	lock time.Duration
 }
 
-// gap is the verdict on an offset that has no record.
-var gap = verdict{kind: 0}
+// gap acknowledges an offset that has no record.
+var gap = ack{kind: 0}
 
-func (v verdict) give(ctx context.Context, queue *Leaders, texts []string) []Outcome {
+func (v ack) send(ctx context.Context, queue *Leaders, texts []string) []Outcome {
 	outcomes, receipts := make([]Outcome, len(texts)), make([]receipt, len(texts))
 	open := map[receipt]bool{}
 	for i, text := range texts {
@@ -68,7 +68,7 @@ func (v verdict) give(ctx context.Context, queue *Leaders, texts []string) []Out
 			open[receipts[i]] = true
 		}
 	}
-	results := v.settle(ctx, queue, slices.Collect(maps.Keys(open)))
+	results := v.sendWithRetries(ctx, queue, slices.Collect(maps.Keys(open)))
 	for i, r := range receipts {
 		if outcomes[i].Err == nil {
 			outcomes[i] = results[r]
@@ -77,8 +77,8 @@ func (v verdict) give(ctx context.Context, queue *Leaders, texts []string) []Out
 	return outcomes
 }
 
-// settle acknowledges distinct receipts, and repeats those with a temporary error.
-func (v verdict) settle(ctx context.Context, queue *Leaders, open []receipt) map[receipt]Outcome {
+// sendWithRetries acknowledges distinct receipts, and repeats those with a temporary error.
+func (v ack) sendWithRetries(ctx context.Context, queue *Leaders, open []receipt) map[receipt]Outcome {
 	ctx, cancel := context.WithTimeout(ctx, retryFor)
 	defer cancel()
 	slices.SortFunc(open, func(a, b receipt) int {
@@ -89,13 +89,13 @@ func (v verdict) settle(ctx context.Context, queue *Leaders, open []receipt) map
 		known := queue.known.Load()
 		topic, err := queue.current(ctx, again || slices.ContainsFunc(open, func(r receipt) bool { return !r.isOf(known) }))
 		if err == nil {
-			v.sendAll(ctx, queue.client, topic, open, results)
+			v.sendOnce(ctx, queue.client, topic, open, results)
 		} else {
 			for _, r := range open {
 				results[r] = Outcome{Err: err}
 			}
 		}
-		open = slices.DeleteFunc(open, func(r receipt) bool { return !MayPass(results[r].Err) })
+		open = slices.DeleteFunc(open, func(r receipt) bool { return !IsTemporary(results[r].Err) })
 		if len(open) > 0 && records.Pause(ctx) != nil {
 			break
 		}
@@ -105,8 +105,8 @@ func (v verdict) settle(ctx context.Context, queue *Leaders, open []receipt) map
 
 func (r receipt) isOf(t *records.Topic) bool { return r.topicID == t.ID && t.Has(r.partition) }
 
-// sendAll sends one request for each fetch that the sorted receipts are from, and enters the results.
-func (v verdict) sendAll(ctx context.Context, client *kgo.Client, topic *records.Topic, receipts []receipt, results map[receipt]Outcome) {
+// sendOnce sends one request for each leader and token of the sorted receipts, and stores the outcomes in results.
+func (v ack) sendOnce(ctx context.Context, client *kgo.Client, topic *records.Topic, receipts []receipt, results map[receipt]Outcome) {
 	type destination struct {
 		leader int32
 		token  token
@@ -143,7 +143,7 @@ func (v verdict) sendAll(ctx context.Context, client *kgo.Client, topic *records
 }
 
 // request returns the request for sorted receipts that have the same token.
-func (v verdict) request(topic *records.Topic, receipts []receipt) *kmsg.ShareAcknowledgeRequest {
+func (v ack) request(topic *records.Topic, receipts []receipt) *kmsg.ShareAcknowledgeRequest {
 	req := &kmsg.ShareAcknowledgeRequest{
 		GroupID: &topic.Name, MemberID: receipts[0].token.memberID(), ShareSessionEpoch: sessionless.Epoch, IsRenewAck: v.kind == int8(kgo.AckRenew),
 	}
@@ -164,7 +164,7 @@ func (v verdict) request(topic *records.Topic, receipts []receipt) *kmsg.ShareAc
 	return req
 }
 
-func (v verdict) outcome(resp *kmsg.ShareAcknowledgeResponse, r receipt, sent time.Time) Outcome {
+func (v ack) outcome(resp *kmsg.ShareAcknowledgeResponse, r receipt, sent time.Time) Outcome {
 	if err := refusalOf(resp.ErrorCode, resp.ErrorMessage); err != nil {
 		return Outcome{Err: err}
 	}
@@ -209,8 +209,8 @@ func exchange(ctx context.Context, client *kgo.Client, broker int32, req kmsg.Re
 
 var errNoAnswer = admin.WithMessage(kerr.NetworkException, "the partition's leader did not answer")
 
-// MayPass reports whether an error of Receive or of an acknowledgement may pass by itself, as that of a failover does.
-func MayPass(err error) bool {
+// IsTemporary reports whether an error of Receive or of an acknowledgement may end by itself, as after a failover.
+func IsTemporary(err error) bool {
 	if _, gone := errors.AsType[goneError](err); gone || err == nil {
 		return false
 	}

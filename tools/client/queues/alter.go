@@ -27,7 +27,7 @@ type Alteration struct {
 	Applied bool         `json:"applied"`
 }
 
-// Alter gives a queue the settings that change makes of its present ones, and writes only those that differ. All settings but
+// Alter applies change to a queue's current settings, and writes only the settings that differ. All settings but
 // the partitions change in one step. With a *Refusal or a *Denial, it has changed nothing.
 func Alter(ctx context.Context, client *kgo.Client, name string, change func(*Settings) error, o AlterOptions) (Alteration, error) {
 	found, err := readQueue(ctx, client, name)
@@ -61,7 +61,7 @@ func Alter(ctx context.Context, client *kgo.Client, name string, change func(*Se
 	return result, err
 }
 
-// FieldNamed returns the one of Fields that has a name. There must be one.
+// FieldNamed returns the element of Fields with the given name, which must exist.
 func FieldNamed(name string) Field {
 	return Fields[slices.IndexFunc(Fields, func(f Field) bool { return f.Name == name })]
 }

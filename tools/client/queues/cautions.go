@@ -7,7 +7,7 @@ func (s Settings) Cautions() (all []string) {
 			"Set partitioner=murmur2_random in clients that use librdkafka, such as confluent-kafka, "+
 			"because their default differs from that of Java, the command line and the HTTP API.")
 	}
-	// Only with more attempts is a job delivered alone before it is given up.
+	// A job that keeps failing is delivered alone before it is given up, but only if it has at least three attempts.
 	if s.Attempts <= 2 {
 		all = append(all, "With fewer than 3 attempts, a job that crashes a share consumer takes all jobs of its batch to the dead letters. "+
 			"Allow 3 attempts, or let each worker fetch one job at a time.")

@@ -19,7 +19,7 @@ import (
 	"millrace/tools/client/records"
 )
 
-// finishTimeout is how long Create waits for another call to finish a queue, before it takes that call for interrupted.
+// finishTimeout is how long Create waits for another call to finish a queue, before it assumes that the call was interrupted.
 const finishTimeout = 5 * time.Second
 
 // CreateOptions are the options of Create.

@@ -22,7 +22,7 @@ type Deletion struct {
 	Queue  string   `json:"queue"`
 	Topics []string `json:"topics"`
 	Groups []string `json:"groups"`
-	// Jobs and DeadLetters are what is lost. DeadLetters has no value if their topic stays.
+	// Jobs and DeadLetters are the numbers that the deletion drops. DeadLetters has no value if their topic stays.
 	Jobs        display.Optional `json:"jobs"`
 	DeadLetters display.Optional `json:"dead_letters"`
 	// Kept explains each part that stays.
@@ -246,7 +246,7 @@ func (r deletionRun) removeGroup(ctx context.Context, group string) error {
 		case !errors.Is(err, kerr.NonEmptyGroup):
 			return asDenial(fmt.Errorf("delete group %s: %w", group, err), "delete", "group", group)
 		case time.Now().After(deadline) || records.Pause(ctx) != nil:
-			return refuse(QueueConflict, "the jobs are deleted, but group %s has got members", group).advise("stop them, and repeat", "queue delete "+r.name)
+			return refuse(QueueConflict, "the jobs are deleted, but group %s has new members", group).advise("stop them, and repeat", "queue delete "+r.name)
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // Figures are the Jobs of a queue as they are shown. All are unknown if a partition could not be counted, because the sum of the
-// others would look like the truth.
+// others would be mistaken for the total.
 type Figures struct {
 	Ready         display.Optional `json:"ready"`
 	Locked        display.Optional `json:"locked"`

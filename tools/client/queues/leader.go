@@ -40,7 +40,7 @@ func (t *Leaders) refresh(ctx context.Context, name string) error {
 	return err
 }
 
-// leadersAge is how long workers use what they know of the leaders and the number of partitions.
+// leadersAge is how long workers use the cached leaders and number of partitions.
 const leadersAge = 5 * time.Second
 
 // goneError means that a topic has been deleted. Kafka's error alone would count as temporary.
@@ -49,7 +49,7 @@ type goneError struct{ error }
 func (e goneError) Unwrap() error { return e.error }
 
 // current returns the topic, which it looks up again if force is set or after leadersAge. If the cluster does not answer,
-// it returns what it knows.
+// it returns the cached topic.
 func (t *Leaders) current(ctx context.Context, force bool) (*records.Topic, error) {
 	last := t.lookedUp.Load()
 	due := time.Since(*last) >= leadersAge && t.lookedUp.CompareAndSwap(last, new(time.Now())) // for one caller only

@@ -106,7 +106,7 @@ func readConfigs(ctx context.Context, client *kgo.Client, resources ...configRes
 	return all, refused, nil
 }
 
-// parts is what the cluster has of a queue.
+// parts holds the configs of a queue's topic, group and dead-letter topic, as far as they exist.
 type parts struct {
 	name                 string
 	topic, group         storedConfigs // topic is nil if there is none

@@ -53,7 +53,8 @@ func (p *parts) jobBytes() int64 {
 	return min(max(limit, leastJobBytes), mostJobBytes)
 }
 
-// letterSize returns the config with which the dead-letter topic takes jobs of a size, and those that the queue already has.
+// letterSize returns the max.message.bytes that the dead-letter topic needs for jobs of jobBytes, and for the jobs that the
+// queue already has. The result is empty if the topic's limit is high enough.
 func (p *parts) letterSize(jobBytes int64) wanted {
 	needed := deadLetterBytes(max(jobBytes, p.topic.number(batchBytesConfig)&^(1<<10-1)))
 	if p.letters.number(batchBytesConfig) >= needed {
@@ -235,7 +236,7 @@ func (r planRun) alterTopic(ctx context.Context) error {
 func (r planRun) storeSettings(ctx context.Context) error { return r.alterBoth(ctx, r.groupChanges) }
 
 // alterBoth sends the topic's changes and some of the group's in one request. The controller checks them in their order, and
-// refuses priorities together with order by key, so the one that ends comes first.
+// refuses priorities together with order by key, so the change that turns one of them off comes first.
 func (r planRun) alterBoth(ctx context.Context, groupChanges []admin.ConfigChange) error {
 	topic, group := topicAlteration(r.name, r.topicChanges), groupAlteration(r.name, groupChanges)
 	if len(r.endOfOrder()) > 0 {

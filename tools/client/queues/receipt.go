@@ -16,7 +16,7 @@ var (
 		"ended with a failover, or another user has received it; a job that is not finished is delivered again")
 )
 
-// token is drawn for each fetch. Together with the principal, it owns the locks of that fetch.
+// token is random, and new for each fetch. Together with the principal, it owns the locks of that fetch.
 type token [15]byte
 
 func newToken() (t token) {
@@ -27,7 +27,7 @@ func newToken() (t token) {
 func (t token) memberID() *string { return new(base64.RawURLEncoding.EncodeToString(t[:])) }
 
 // receipt names one delivery of one job. Its text is URL-safe base64 of a version byte, the fields, and a checksum. The
-// checksum only detects damage; it is the lock that cannot be forged.
+// checksum only detects damage; a forged receipt is useless, because its token holds no lock.
 type receipt struct {
 	topicID   [16]byte
 	token     token

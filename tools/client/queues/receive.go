@@ -21,7 +21,7 @@ import (
 	"millrace/tools/client/records"
 )
 
-// MaxJobs is the most jobs that one call receives.
+// MaxJobs is the largest number of jobs that one call receives.
 const MaxJobs = sessionless.MaxRecords
 
 const (
@@ -29,7 +29,7 @@ const (
 	receiveBytes = 1 << 20
 	// failoverWait is how long Receive retries temporary errors, however short its wait.
 	failoverWait = 5 * time.Second
-	// minWatchInterval bounds the rate of a Receive that is told of jobs which it then does not get.
+	// minWatchInterval bounds the rate of requests if a Watcher keeps reporting jobs that other workers then take.
 	minWatchInterval = 5 * time.Millisecond
 )
 
@@ -49,7 +49,7 @@ type Job struct {
 type ReceiveOptions struct {
 	Max  int           // 1 to MaxJobs; 0 means 1
 	Wait time.Duration // for the first job
-	// Watcher tells at once when a job arrives. Without one, Receive asks again at intervals.
+	// Watcher reports a new job at once. Without one, Receive polls.
 	Watcher *Watcher
 	// Memory, if not nil, is charged for the jobs. The caller releases it.
 	Memory *fair.Hold
@@ -59,14 +59,14 @@ type ReceiveOptions struct {
 
 // Receive locks and returns up to o.Max jobs of the queue, whose topic and share group have the same name. It returns as
 // soon as it has one, and returns none if o.Wait passes first. It locks no job that it does not return, unless a
-// connection is lost. It fails with a temporary error only if no partition has answered in the end. After
+// connection is lost. It fails with a temporary error only if no partition answered its last attempt. After
 // records.ErrUnreadable, one job that is too large has used an attempt, and the caller may go on.
 func Receive(ctx context.Context, queue *Leaders, o ReceiveOptions) ([]Job, error) {
 	start := time.Now()
 	r := receiver{queue: queue, ReceiveOptions: o, first: noLeader}
 	for pauses := 0; ; {
 		jobs, err := r.pass(ctx)
-		if len(jobs) > 0 || err != nil && !MayPass(err) {
+		if len(jobs) > 0 || err != nil && !IsTemporary(err) {
 			return jobs, err
 		}
 		limit := o.Wait
@@ -134,7 +134,7 @@ func (r *receiver) pass(ctx context.Context) ([]Job, error) {
 		if len(jobs) > 0 {
 			return jobs, nil
 		}
-		if failure == nil || err != nil && MayPass(failure) {
+		if failure == nil || err != nil && IsTemporary(failure) {
 			failure = err
 		}
 	}
@@ -182,7 +182,7 @@ func (r *receiver) fetch(ctx context.Context, t *records.Topic, leader int32, pa
 	if leader == noLeader {
 		return nil, kerr.LeaderNotAvailable
 	}
-	d := delivery{token: newToken(), topic: t, page: records.Selection{Memory: r.Memory}, unused: map[verdict][]receipt{}}
+	d := delivery{token: newToken(), topic: t, page: records.Selection{Memory: r.Memory}, unused: map[ack][]receipt{}}
 	req := fetchRequest(t, d.token, partitions)
 	req.MaxRecords = int32(min(max(r.Max, 1), MaxJobs))
 	sent := time.Now()
@@ -210,12 +210,13 @@ func (r *receiver) fetch(ctx context.Context, t *records.Topic, leader int32, pa
 	}
 	r.answered = r.answered || failed < len(partitions)
 	for v, receipts := range d.unused {
-		v.settle(context.WithoutCancel(ctx), r.queue, receipts) // after a failure the locks expire
+		v.sendWithRetries(context.WithoutCancel(ctx), r.queue, receipts) // after a failure the locks expire
 	}
 	return d.jobs, cmp.Or(d.err, r.repair(ctx, t, failures))
 }
 
-// batchCost returns what to reserve for a response. A batch that is too large to be read must still use up its attempts.
+// batchCost returns the memory to reserve for a response. It is capped, so that a batch that is too large fails as unreadable
+// and uses up its attempts. A failed reservation would undo the delivery each time.
 func batchCost(resp *kmsg.ShareFetchResponse) int64 {
 	const free = 64 << 10
 	size := 0
@@ -227,14 +228,15 @@ func batchCost(resp *kmsg.ShareFetchResponse) int64 {
 	return int64(min(max(size-free, 0), records.MaxBatchBytes))
 }
 
-// repair creates the group's state where it is missing. It returns the most lasting of the errors of some partitions.
+// repair creates the group's state where it is missing. It returns one of the partitions' errors, a permanent one if
+// there is any.
 func (r *receiver) repair(ctx context.Context, t *records.Topic, failures map[int16]error) error {
 	if failures[kerr.GroupIDNotFound.Code] != nil {
 		failures[kerr.GroupIDNotFound.Code] = cmp.Or(EnsureGroup(ctx, r.queue.client, t.Name, t.Name), error(kerr.CoordinatorLoadInProgress))
 	}
 	var found error
 	for _, code := range slices.Sorted(maps.Keys(failures)) {
-		if found == nil || MayPass(found) {
+		if found == nil || IsTemporary(found) {
 			found = failures[code]
 		}
 	}
@@ -249,8 +251,8 @@ type delivery struct {
 	page        records.Selection
 
 	jobs   []Job
-	unused map[verdict][]receipt // the acquired offsets that have not become jobs
-	err    error                 // why no further records are decoded
+	unused map[ack][]receipt // the acquired offsets that have not become jobs
+	err    error             // why no further records are decoded
 }
 
 func (d *delivery) add(ctx context.Context, p *kmsg.ShareFetchResponseTopicPartition) {
@@ -272,7 +274,7 @@ func (d *delivery) add(ctx context.Context, p *kmsg.ShareFetchResponseTopicParti
 	}
 	found := d.page.Records[before:]
 	for i, offset := range offsets {
-		r, v := receipt{d.topic.ID, d.token, p.Partition, offset}, verdict{kind: sessionless.Undo}
+		r, v := receipt{d.topic.ID, d.token, p.Partition, offset}, ack{kind: sessionless.Undo}
 		switch {
 		case len(found) > 0 && found[0].Offset == offset:
 			d.jobs, found = append(d.jobs, Job{found[0], attempts[i], r.String(), d.lockedUntil}), found[1:]
@@ -280,7 +282,7 @@ func (d *delivery) add(ctx context.Context, p *kmsg.ShareFetchResponseTopicParti
 		case len(found) > 0 || d.err == nil:
 			v = gap
 		case unreadable: // the attempt counts, so that the record ends as a dead letter and does not stop the queue
-			v, unreadable = verdict{kind: int8(kgo.AckRelease)}, false
+			v, unreadable = ack{kind: int8(kgo.AckRelease)}, false
 		}
 		d.unused[v] = append(d.unused[v], r)
 	}

@@ -12,7 +12,7 @@ import (
 	"millrace/broker/config"
 )
 
-// Settings are what differs between queues. Begin with DefaultSettings. The fields of Fields describe them.
+// Settings are the options of a queue. Begin with DefaultSettings. Fields describes each of them.
 type Settings struct {
 	Partitions        int64  `json:"partitions"` // 0: one, or as many as an existing topic has
 	Replicas          int64  `json:"replicas"`   // 0: the cluster's default

@@ -72,7 +72,7 @@ func (w *Watcher) await(ctx context.Context, queue *Leaders, d time.Duration) (l
 		}
 		select {
 		case <-w.ended:
-		case <-time.After(min(left, leadersAge)): // a leader that is cut off does not tell of its successor
+		case <-time.After(min(left, leadersAge)): // an unreachable leader does not report that it was replaced
 		case <-ctx.Done():
 		}
 	}

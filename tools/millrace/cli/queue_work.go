@@ -171,7 +171,7 @@ func (w *queueWorker) takeJobs(watcher *queues.Watcher, running *sync.WaitGroup)
 		}
 		switch {
 		case w.taking.Err() != nil:
-		case queues.MayPass(err):
+		case queues.IsTemporary(err):
 			if !outage {
 				w.s.notef("Cannot get jobs, and will keep trying: %v.", admin.Concise(err))
 			}
@@ -182,7 +182,7 @@ func (w *queueWorker) takeJobs(watcher *queues.Watcher, running *sync.WaitGroup)
 		case len(jobs) == 0 && wasIdle && w.idle > 0:
 			return
 		}
-		outage = queues.MayPass(err)
+		outage = queues.IsTemporary(err)
 	}
 }
 

@@ -101,7 +101,7 @@ func (w *queueWorker) keepLock(ctx context.Context, lose context.CancelCauseFunc
 			expiry.Reset(time.Until(until))
 		case errors.Is(o.Err, queues.ErrLockEnded), errors.Is(o.Err, queues.ErrForeignReceipt):
 			lose(o.Err)
-		case !queues.MayPass(o.Err) && ctx.Err() == nil: // the command may still finish in time
+		case !queues.IsTemporary(o.Err) && ctx.Err() == nil: // the command may still finish in time
 			w.s.notef("Cannot extend the lock of job %s: %v.", place{job.Partition, job.Offset}, admin.Concise(o.Err))
 			<-ctx.Done()
 		}

@@ -49,7 +49,7 @@ func (a *api) receive(r *request) (any, error) {
 	return nil, nil
 }
 
-// receiveJobs counts as a long poll only if no job is there at once.
+// receiveJobs returns the next jobs. The request counts towards the limit of long polls only if it has to wait.
 func (r *request) receiveJobs(name string, o queues.ReceiveOptions) ([]queues.Job, error) {
 	caller, deadline := pool.CallerOf(r.ctx), time.Now().Add(o.Wait)
 	queue, err := caller.Queue(r.ctx, name)
@@ -60,7 +60,7 @@ func (r *request) receiveJobs(name string, o queues.ReceiveOptions) ([]queues.Jo
 		return queues.Receive(r.ctx, queue, o)
 	}
 	jobs, err := queues.TryReceive(r.ctx, queue, o)
-	if len(jobs) > 0 || err != nil && !queues.MayPass(err) {
+	if len(jobs) > 0 || err != nil && !queues.IsTemporary(err) {
 		return jobs, err
 	}
 	if err := limits.Poll(r.w, r.Request, o.Wait+timeout); err != nil {
@@ -80,7 +80,7 @@ func (r *request) receiveJobs(name string, o queues.ReceiveOptions) ([]queues.Jo
 	return queues.Receive(r.Context(), queue, o)
 }
 
-// undo gives back the jobs of a caller that has gone. If that fails, their locks expire.
+// undo returns the jobs of a caller that has disconnected. If that fails, their locks expire.
 func (r *request) undo(name string, jobs []queues.Job) {
 	ctx := context.WithoutCancel(r.ctx)
 	queue, err := pool.CallerOf(ctx).Queue(ctx, name)

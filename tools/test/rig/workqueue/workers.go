@@ -74,7 +74,7 @@ func (q *queue) work(ctx context.Context, rng *rand.Rand) {
 
 // checkError fails the run for an error that tells a worker not to try again.
 func (q *queue) checkError(ctx context.Context, call string, err error) {
-	if err != nil && ctx.Err() == nil && !queues.MayPass(err) && !errors.Is(err, queues.ErrLockEnded) {
+	if err != nil && ctx.Err() == nil && !queues.IsTemporary(err) && !errors.Is(err, queues.ErrLockEnded) {
 		q.findings.Fail(fmt.Errorf("%s: %w", call, err))
 	}
 }
