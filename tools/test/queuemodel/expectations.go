@@ -40,7 +40,8 @@ func (m *model) mayPostpone(partition int32, at span) bool {
 
 // bytes returns the least that counts towards a partition's size limit now, and the most that may count eventually.
 func (m *model) bytes(partition int32, at span) (least, most int64) {
-	for _, j := range m.jobs {
+	recurred := map[int]bool{} // a schedule waits in the record of its last occurrence, which is stored only once
+	for _, j := range slices.Backward(m.jobs) {
 		if j.partition != partition {
 			continue
 		}
@@ -53,8 +54,9 @@ func (m *model) bytes(partition int32, at span) (least, most int64) {
 			_, hidden := m.hidden(j, s, at)
 			possibly = possibly || s.phase&unfinished != 0 && !(hidden && s.phase != delayed)
 		}
-		if surely && !j.compressed {
+		if surely && !j.compressed && !(j.kind == schedule && recurred[j.id]) {
 			least += int64(j.size)
+			recurred[j.id] = recurred[j.id] || j.kind == occurrence
 		}
 		if possibly {
 			most += int64(j.size) + recordOverhead

@@ -237,7 +237,9 @@ var pollBackoff = wait.Backoff{First: 20 * time.Millisecond, Max: 400 * time.Mil
 // eventually repeats f until it returns nil. The time of a fault does not count against the patience.
 func (r *runner) eventually(f func() error) {
 	for i, since := 0, time.Now(); r.failure == nil; i++ {
+		began := now()
 		err := f()
+		r.trouble(began, nil) // a leader that has lost its lease meanwhile has dropped its locks, even if it still leads
 		switch {
 		case err == nil:
 			return
