@@ -18,6 +18,7 @@ import (
 	"millrace/broker/extension/counts"
 	"millrace/segment/batch"
 	"millrace/tools/client/queues"
+	"millrace/tools/client/records"
 	"millrace/tools/test/rig"
 )
 
@@ -74,7 +75,10 @@ func createBareQueue(ctx context.Context, client *kgo.Client, name string) error
 	if err != nil {
 		return fmt.Errorf("create topic %s: %w", name, err)
 	}
-	return queues.EnsureGroup(ctx, client, name, name)
+	ctx, cancel := context.WithTimeout(ctx, rig.Patience)
+	defer cancel()
+	// The node that is asked may not know the topic yet.
+	return records.Retry(ctx, func() error { return queues.EnsureGroup(ctx, client, name, name) })
 }
 
 func createIdleQueues(ctx context.Context, client *kgo.Client) error {
