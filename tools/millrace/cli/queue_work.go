@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -45,6 +44,7 @@ type queueWorker struct {
 	// taking ends when no further jobs may be taken, and living when the commands must be killed.
 	taking, living context.Context
 	drain          context.CancelCauseFunc
+	signalled      chan struct{} // closed at the first signal that asks the worker to end
 
 	accepted, released, lost atomic.Int64
 	configsDenied            atomic.Bool // the group's configs are not asked for again, because each denial is audited
@@ -103,25 +103,54 @@ func (w *queueWorker) run(s *session, args []string) error {
 	defer w.drain(nil)
 	defer w.handleSignals()()
 
-	var running sync.WaitGroup
-	w.takeJobs(queues.NewWatcher(waiting), &running)
-	running.Wait()
-	if err := w.report(); err != nil {
-		return err
-	}
+	// A closed pipe would kill the worker with its jobs locked. Unlike signal.Ignore, this does not affect the commands.
+	// It stays in effect for the printing of the final error.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+	// A suspended worker would lose its locks while its commands go on.
+	suspensions := make(chan os.Signal, 1)
+	signal.Notify(suspensions, syscall.SIGTSTP)
+	defer signal.Stop(suspensions)
+	signal.Ignore(syscall.SIGTTOU) // with a handler, a write from the background would be repeated for ever
+
+	finished := make(chan struct{})
+	go func() {
+		defer close(finished)
+		var running sync.WaitGroup
+		w.takeJobs(queues.NewWatcher(waiting), &running)
+		running.Wait()
+	}()
+	w.explainSignals(suspensions, finished)
+	err = w.awaitOutput(w.report)
 	switch cause := context.Cause(w.taking); {
 	case w.living.Err() != nil:
 		return interrupted
 	case !errors.Is(cause, context.Canceled) && s.ctx.Err() == nil:
 		return cause
 	}
-	return nil
+	return err
 }
 
-// handleSignals sets w.living, and returns a function that ends the handling.
+// explainSignals tells the user what signals have done, and returns when finished is closed.
+func (w *queueWorker) explainSignals(suspensions <-chan os.Signal, finished <-chan struct{}) {
+	signalled := w.signalled
+	for {
+		select {
+		case <-suspensions:
+			w.notef("The worker cannot be suspended, because its jobs would lose their locks. Ctrl-C stops it.")
+		case <-signalled:
+			signalled = nil
+			w.notef("Taking no further jobs. A second signal kills the commands that are running.")
+		case <-finished:
+			return
+		}
+	}
+}
+
+// handleSignals sets w.living and w.signalled, and returns a function that ends the handling. The handling writes nothing,
+// because a write can block.
 func (w *queueWorker) handleSignals() (stop func()) {
 	living, kill := context.WithCancel(context.Background())
-	w.living = living
+	w.living, w.signalled = living, make(chan struct{})
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	if !signal.Ignored(syscall.SIGHUP) { // it stays ignored under nohup
@@ -136,8 +165,8 @@ func (w *queueWorker) handleSignals() (stop func()) {
 			case <-signals:
 				if first.IsZero() {
 					first = time.Now()
+					close(w.signalled)
 					w.drain(nil)
-					w.s.notef("Taking no further jobs. A second signal kills the commands that are running.")
 				} else if time.Since(first) > sameSignalWithin {
 					kill()
 				}
@@ -173,10 +202,10 @@ func (w *queueWorker) takeJobs(watcher *queues.Watcher, running *sync.WaitGroup)
 		case w.taking.Err() != nil:
 		case queues.IsTemporary(err):
 			if !outage {
-				w.s.notef("Cannot get jobs, and will keep trying: %v.", admin.Concise(err))
+				w.notef("Cannot get jobs, and will keep trying: %v.", admin.Concise(err))
 			}
 		case errors.Is(err, records.ErrUnreadable):
-			w.s.notef("A job cannot be read, which counts as a failed attempt: %v.", admin.Concise(err))
+			w.notef("A job cannot be read, which counts as a failed attempt: %v.", admin.Concise(err))
 		case err != nil:
 			w.drain(err)
 		case len(jobs) == 0 && wasIdle && w.idle > 0:
@@ -193,7 +222,7 @@ func (w *queueWorker) awaitFreeSlot() bool {
 		<-w.busy
 	case <-w.taking.Done():
 	}
-	return !wait.IsClosed(w.taking.Done())
+	return w.checkOutput() == nil && !wait.IsClosed(w.taking.Done())
 }
 
 func (w *queueWorker) report() error {
@@ -205,23 +234,4 @@ func (w *queueWorker) report() error {
 	return w.s.show(counts, func() {
 		w.s.notef("Accepted %s, released %d, and lost the lock of %d.", plural(counts.Accepted, "job"), counts.Released, counts.Lost)
 	})
-}
-
-// lockUnlessFile returns a writer that several commands can share. They inherit a file, and write to it themselves.
-func lockUnlessFile(w io.Writer, mu *sync.Mutex) io.Writer {
-	if _, ok := w.(*os.File); ok {
-		return w
-	}
-	return lockedWriter{w, mu}
-}
-
-type lockedWriter struct {
-	w  io.Writer
-	mu *sync.Mutex
-}
-
-func (l lockedWriter) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.w.Write(b)
 }

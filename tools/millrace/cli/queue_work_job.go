@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -33,12 +34,14 @@ const (
 func (w *queueWorker) work(job queues.Job) {
 	ctx := context.WithoutCancel(w.s.ctx)
 	name := fmt.Sprintf("Job %s (attempt %d)", place{job.Partition, job.Offset}, job.Attempt)
-	if w.taking.Err() != nil {
+	if w.checkOutput() != nil || w.taking.Err() != nil {
 		queues.Undo(ctx, w.queue, job.Receipt) // after a failure the lock expires
 		return
 	}
 	locked, endLock := context.WithCancelCause(ctx)
-	go w.keepLock(locked, endLock, job)
+	var renewing sync.WaitGroup
+	renewing.Go(func() { w.keepLock(locked, endLock, job) })
+	defer renewing.Wait()
 	state, err := w.execute(locked, job)
 	lost := context.Cause(locked)
 	endLock(nil)
@@ -48,22 +51,29 @@ func (w *queueWorker) work(job queues.Job) {
 		queues.Undo(ctx, w.queue, job.Receipt)
 	case lost != nil:
 		w.lost.Add(1)
-		w.s.notef("%s lost its lock, so its command was stopped: %v.", name, admin.Concise(lost))
+		w.notef("%s lost its lock, so its command was stopped: %v.", name, admin.Concise(lost))
 	case state.Success():
 		if err := queues.Accept(ctx, w.queue, job.Receipt)[0].Err; err != nil {
 			w.lost.Add(1)
-			w.s.notef("%s succeeded, but may run again because its acceptance is not confirmed: %v.", name, admin.Concise(err))
+			w.notef("%s succeeded, but may run again because its acceptance is not confirmed: %v.", name, admin.Concise(err))
 			return
 		}
 		w.accepted.Add(1)
+	case w.checkOutput() != nil: // the command has probably failed because of that
+		if err := queues.Undo(ctx, w.queue, job.Receipt)[0].Err; err != nil {
+			w.lost.Add(1)
+			w.notef("%s failed with %v, and its return is not confirmed: %v.", name, state, admin.Concise(err))
+			return
+		}
+		w.notef("%s failed with %v. The attempt does not count, because the worker's output is closed.", name, state)
 	default:
 		if err := queues.Release(ctx, w.queue, job.Receipt)[0].Err; err != nil {
 			w.lost.Add(1)
-			w.s.notef("%s failed with %v, and its release is not confirmed: %v.", name, state, admin.Concise(err))
+			w.notef("%s failed with %v, and its release is not confirmed: %v.", name, state, admin.Concise(err))
 			return
 		}
 		w.released.Add(1)
-		w.s.notef("%s failed with %v, and %s.", name, state, w.afterRelease(job))
+		w.notef("%s failed with %v, and %s.", name, state, w.afterRelease(job))
 	}
 }
 
@@ -102,7 +112,7 @@ func (w *queueWorker) keepLock(ctx context.Context, lose context.CancelCauseFunc
 		case errors.Is(o.Err, queues.ErrLockEnded), errors.Is(o.Err, queues.ErrForeignReceipt):
 			lose(o.Err)
 		case !queues.IsTemporary(o.Err) && ctx.Err() == nil: // the command may still finish in time
-			w.s.notef("Cannot extend the lock of job %s: %v.", place{job.Partition, job.Offset}, admin.Concise(o.Err))
+			w.notef("Cannot extend the lock of job %s: %v.", place{job.Partition, job.Offset}, admin.Concise(o.Err))
 			<-ctx.Done()
 		}
 	}
@@ -113,8 +123,9 @@ func (w *queueWorker) execute(locked context.Context, job queues.Job) (*os.Proce
 	cmd := exec.Command(w.command[0], w.command[1:]...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.Env = bytes.NewReader(job.Value), w.s.out, w.s.errOut, jobEnvironment(os.Environ(), job)
 	cmd.WaitDelay = time.Second // a process that the command has left behind may hold its pipes
-	// In a process group of its own, the command does not get the terminal's Ctrl-C, and can be stopped with its children.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	// In a session of its own, the command does not get the terminal's Ctrl-C, and can be stopped with its children. It also
+	// cannot open /dev/tty. With only a process group of its own, a read from there would suspend it for ever.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 	runtime.LockOSThread() // Pdeathsig is sent when the thread that has started the command ends
 	defer runtime.UnlockOSThread()
 	if err := cmd.Start(); err != nil {
