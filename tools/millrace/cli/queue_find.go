@@ -54,6 +54,22 @@ func (v *search) find(s *session, topic string) (all queues.FoundPage, err error
 	return all, nil
 }
 
+// deadLetterHint returns the end of a message that says that a search has found nothing. It is empty unless the topic is a queue.
+func deadLetterHint(s *session, topic string) string {
+	s, cancel := s.briefly()
+	defer cancel()
+	settings, err := queues.DescribeTopics(s.ctx, s.client, topic)
+	if err != nil || !settings[topic].Queue {
+		return ""
+	}
+	hint := "; a queue deletes its finished jobs"
+	letters, err := queues.LettersOfQueue(s.ctx, s.client, topic)
+	if err != nil {
+		return hint
+	}
+	return fmt.Sprintf("%s, so look for a dead letter with `millrace queue find %s` and the same flags", hint, letters.Topic)
+}
+
 func queueFindCommand() *cobra.Command {
 	var v search
 	cmd := &cobra.Command{
@@ -78,6 +94,9 @@ func queueFindCommand() *cobra.Command {
 				t.row(place{r.Partition, r.Offset}, localTime(r.Timestamp), r.State, excerpt(r.Key), excerpt(r.Value))
 			}
 			t.flush()
+			if len(found.Records) == 0 {
+				s.notef("Topic %s has no such record%s.", args[0], deadLetterHint(s, args[0]))
+			}
 		})
 	})
 }

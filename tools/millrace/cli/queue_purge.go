@@ -26,7 +26,11 @@ func queuePurgeCommand() *cobra.Command {
 			return err
 		}
 		if !dryRun {
-			if err := s.confirm("drop " + p.String()); err != nil {
+			action := "drop " + p.String()
+			if !deadLetters {
+				action += ", including all delayed and recurring ones"
+			}
+			if err := s.confirm(action); err != nil {
 				return err
 			}
 			if err := p.Apply(s.ctx, s.client); err != nil {

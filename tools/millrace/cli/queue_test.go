@@ -89,6 +89,21 @@ func TestTrace(t *testing.T) {
 	tr.run("trace jobs")
 }
 
+func TestASearchForAFinishedJobPointsToTheDeadLetters(t *testing.T) {
+	t.Parallel()
+	tr := singleNode(t, "queue create jobs")
+	tr.must("bad\n", "produce jobs --header order-id=7")
+	tr.must("", "consume jobs --share jobs --count 1 --ack reject")
+	tr.await("topic describe jobs --json", `"start_offset": 1`)
+	for _, verb := range []string{"trace", "queue find"} {
+		out, _ := tr.try("", verb+" jobs --header order-id=7")
+		if !strings.Contains(out, "`millrace queue find dlq.jobs`") {
+			t.Errorf("%s printed %s", verb, out)
+		}
+	}
+	tr.await("queue find dlq.jobs --header order-id=7", "bad")
+}
+
 func TestAWorkerReleasesUntilTheDeliveryLimit(t *testing.T) {
 	t.Parallel()
 	tr := singleNode(t, "topic create jobs", "config set --group workers share.delivery.count.limit=3")

@@ -66,7 +66,7 @@ func (v *traceVerb) places(s *session, args []string) (places []place, err error
 	}
 	found, err := v.find(s, args[0])
 	if err == nil && len(found.Records) == 0 {
-		err = fmt.Errorf("topic %s has no such record; the key and the headers must match exactly", args[0])
+		err = fmt.Errorf("topic %s has no such record; the key and the headers must match exactly%s", args[0], deadLetterHint(s, args[0]))
 	}
 	// A delayed message and its copy have the same story. The copy comes first, and has the content that was delivered.
 	var told []place
