@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -107,6 +108,10 @@ func New(o Options) http.Handler {
 			writeError(w, http.StatusMethodNotAllowed, "METHOD_NOT_ALLOWED", "use "+strings.Join(allowed, " or "))
 		})
 	}
+	mux.HandleFunc("/v1/queues/{name}/", func(w http.ResponseWriter, r *http.Request) {
+		send := "POST /v1/topics/" + url.PathEscape(r.PathValue("name")) + "/records"
+		writeError(w, http.StatusNotFound, "NOT_FOUND", "there is no such operation; send jobs with "+send+", or see /v1/openapi.yaml")
+	})
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
 		writeError(w, http.StatusNotFound, "NOT_FOUND", "there is no such operation; see /v1/openapi.yaml")
 	})
