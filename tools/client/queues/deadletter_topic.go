@@ -29,6 +29,19 @@ func LettersOf(ctx context.Context, client *kgo.Client, name string) (LetterLoca
 	return locateLetters(ctx, client, name, true)
 }
 
+// QueueOfLetters returns the queue that a dead-letter topic is named after and belongs to, or "" if none is known.
+func QueueOfLetters(ctx context.Context, client *kgo.Client, topic string) string {
+	name, ok := strings.CutPrefix(topic, deadLetterPrefix(ctx, client))
+	if !ok {
+		return ""
+	}
+	letters, err := LettersOfQueue(ctx, client, name)
+	if err != nil || letters.Topic != topic {
+		return ""
+	}
+	return name
+}
+
 func locateLetters(ctx context.Context, client *kgo.Client, name string, orTopic bool) (LetterLocation, error) {
 	found, refused, err := readConfigs(ctx, client, ofTopic(name), ofGroup(name))
 	if err != nil {

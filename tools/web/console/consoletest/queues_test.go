@@ -89,7 +89,7 @@ func TestSendBackOneDeadLetterAndDiscardAnother(t *testing.T) {
 		n.Post("/topics/dlq.orders/produce", "value", value, "partition", "0",
 			"headers", "__dlq.errors.topic=orders\n__dlq.errors.partition=1\n__dlq.errors.offset=5\n__dlq.errors.group=<b>").Want(200)
 	}
-	n.Get("/topics/dlq.orders/dead-letters").Want(200, "first", "second").Without("<b>")
+	n.Get("/topics/dlq.orders/dead-letters").Want(200, "first", "second").Without("<b>").Without("Back to queue")
 	consoletest.Visit(t, n.cluster.Node(1).Broker, "User:alice").Post("/topics/dlq.orders/dead-letters/0/1/discard").Want(403)
 	n.Post("/topics/dlq.orders/dead-letters/0/1/redrive").Want(200, "Sent back the dead letter 0:1", "first").Without(">second<")
 	n.Post("/topics/dlq.orders/dead-letters/0/1/redrive").Want(404, "sent back or discarded already")

@@ -13,6 +13,7 @@ import (
 type deadLettersPage struct {
 	Rows        []deadLetterRow
 	First, Next string // URLs; empty on the first and on the last page
+	Queue       string // empty if the topic is not a queue's
 	Problem     *ui.Problem
 }
 
@@ -39,6 +40,7 @@ func showDeadLetters(r *ui.Request, t topic) (ui.Response, error) {
 	for _, d := range listed.Letters {
 		p.Rows = append(p.Rows, deadLetterRow{show(d.Record, "", inTable), strings.ReplaceAll(d.Reason, "_", " "), d.Attempts, d.ValueBytes, d.From})
 	}
+	p.Queue = queues.QueueOfLetters(ctx, client, t.Name)
 	p.First, p.Next = pageLinks(r, cursor, listed.Next)
 	return t.page("Dead letters", "deadletters.html", status, p), nil
 }
