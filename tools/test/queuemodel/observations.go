@@ -113,6 +113,14 @@ func (m *model) find(s sighting, p phase) (*job, error) {
 	if len(free) == 0 {
 		return nil, fmt.Errorf("%v is early, a duplicate, or a job that has ended: %v", s, others)
 	}
+	// The oldest free occurrence stands for the delivered one, although it may itself have become a dead letter unseen.
+	for i := len(free) - 1; i > 0 && p == ready && free[i].kind == occurrence; i-- {
+		for earlier, end := range free[i-1].states {
+			if earlier.phase == dead {
+				free[i].states.add(earlier, end)
+			}
+		}
+	}
 	free[0].offset = s.offset
 	return free[0], nil
 }
