@@ -107,9 +107,10 @@ func (r *Round) Offer(req *Request, in Range, now time.Time) (acquired []Deliver
 		w.pass(span{from[level], x.First - 1}, math.MaxInt16)
 		from[level], levels = x.Last+1, levels|1<<level
 		filtered := x.Kind == Filtered || x.Kind == FilteredPastTTL
-		if filtered && s.order != nil {
+		if filtered && x.First < w.end {
 			r.Filtered += w.finishFiltered(records)
-		} else if filtered {
+		}
+		if filtered && s.order == nil {
 			passed := w.pass(records, 0)
 			r.Filtered += passed
 			w.Note(outcome.Range{First: x.Last - passed + 1, Last: x.Last, Outcome: outcome.Filtered})

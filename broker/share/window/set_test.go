@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"millrace/broker/share/outcome"
 )
 
 // testQueue is a Set over a log that a function describes.
@@ -161,5 +163,22 @@ func BenchmarkMixedLevels(b *testing.B) {
 	b.ReportAllocs()
 	for q.answer(q.fetch(), Accept) > 0 {
 		q.TakeUpdates()
+	}
+}
+
+// A failover forgets the first delivery of offsets 0 and 1. They are then inside the window, and count as never delivered.
+func TestAFilteredRecordInsideTheWindowIsNotTakenForAccepted(t *testing.T) {
+	s := RestoreSet([]Update{{Ranges: []Stored{{First: 2, Last: 2, State: Archived}}}})
+	s.Configure(testLimits, false)
+	r := s.Begin(4)
+	r.Sweep(Range{First: 0, Last: 3, Records: []Records{{First: 0, Last: 3, Kind: Filtered}}}, time.Time{})
+	noted := s.TakeOutcomes()
+	for offset, want := range []outcome.Outcome{outcome.Filtered, outcome.Filtered, outcome.Accepted, outcome.Filtered} {
+		if got, _ := noted.Lookup(int64(offset)); got.Outcome != want {
+			t.Errorf("offset %d is %v, want %v", offset, got.Outcome, want)
+		}
+	}
+	if r.Filtered != 3 {
+		t.Errorf("%d records count as filtered, want 3", r.Filtered)
 	}
 }
