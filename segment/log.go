@@ -112,6 +112,7 @@ func (l *Log) SetConfig(c LogConfig) {
 		l.dir.housekeeping.rechecks.add(l, time.Now())
 	}
 	l.cfg = c
+	l.keepHeadroom()
 	l.producers.SetExpiration(c.ProducerExpirationMs)
 	end := l.end.Load()
 	l.mu.Unlock()
@@ -144,6 +145,7 @@ func (l *Log) name() string { return filepath.Base(l.path) }
 
 func newLog(d *Dir, topic string, partition int32, o LogOptions) *Log {
 	l := &Log{dir: d, topic: topic, partition: partition, opts: o, cfg: o.Config}
+	l.keepHeadroom()
 	l.path = d.logPath(topicPartition{topic, partition})
 	l.changed.L = &l.mu
 	l.tail = tail{pool: d.pool, align: d.align, class: slab.Small, urgent: o.Config.SpacePriority.UsesReserve()}

@@ -6,7 +6,10 @@ import (
 	"fmt"
 	"math"
 
+	"golang.org/x/sys/unix"
+
 	"millrace/segment/batch"
+	"millrace/segment/space"
 )
 
 // Append assigns offsets to one validated batch, checks and updates producer state, and hands a copy to the writer. The
@@ -84,7 +87,7 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 	}
 	base := l.end.Load()
 	last := base + int64(b.LastOffsetDelta())
-	seg, err := l.segmentFor(b, last, leaderEpoch, now)
+	seg, err := l.segmentFor(b, l.leaderPriority(b, rules), last, leaderEpoch, now)
 	if err == nil {
 		err = l.reserveMemory(seg, b)
 	}
@@ -236,16 +239,19 @@ func (l *Log) submit() {
 
 // segmentFor returns the segment that takes b, after a roll if one is due. The segment has preallocated space for b.
 // If that needs a system call, segmentFor leaves the work to AwaitAppends and returns ErrWouldBlock.
-func (l *Log) segmentFor(b batch.Batch, last int64, leaderEpoch int32, now int64) (*segment, error) {
+func (l *Log) segmentFor(b batch.Batch, priority space.Priority, last int64, leaderEpoch int32, now int64) (*segment, error) {
+	if priority == space.Data && l.usesHeadroom() && l.dir.space.HeadroomInUse() { // the preallocated space may be headroom
+		return nil, l.allocationFailed(l.path, 0, unix.ENOSPC)
+	}
 	size := int64(len(b))
-	seg, needs := l.active(), appendNeeds{batchBytes: size, marker: hasMarkerPriority(b)}
+	seg, needs := l.active(), appendNeeds{batchBytes: size, priority: priority}
 	if seg == nil || seg.out == nil { // even a segment that is due to roll is opened, because sealing needs its files
 		return nil, l.fileOp.request(needs)
 	}
 	// A log whose records are all deleted accepts any epoch, but recovery takes one that falls within a segment for a
 	// torn write.
 	if l.mustRoll(seg, size, last, b.MaxTimestamp(), now) || seg.size > 0 && leaderEpoch < seg.lastEpoch {
-		if !needs.marker && l.mustAwaitSealing() {
+		if priority < space.Marker && l.mustAwaitSealing() {
 			return nil, ErrBusy
 		}
 		if l.rollover.prepared == nil {
@@ -260,15 +266,6 @@ func (l *Log) segmentFor(b batch.Batch, last int64, leaderEpoch int32, now int64
 	}
 	l.fileOp.err = nil
 	return seg, nil
-}
-
-// maxReservedHiddenBytes is the size of the largest hidden batch of the broker that may use the space reserve.
-const maxReservedHiddenBytes = 256 << 10
-
-// hasMarkerPriority reports whether b has the priority space.Marker. Besides transaction markers, that is a small hidden
-// batch of the broker, which may have to be appended before a hold can be raised and space be freed.
-func hasMarkerPriority(b batch.Batch) bool {
-	return b.IsControl() || b.ProducerID() == batch.BrokerProducerID && b.HasHidden() && len(b) <= maxReservedHiddenBytes
 }
 
 // TookHidden reports whether a batch with hidden records has been appended since the log was opened. It is true before

@@ -23,27 +23,27 @@ type fileOpState struct {
 	// wanted is what the last append that returned ErrWouldBlock lacked. AwaitAppends provides it.
 	wanted appendNeeds
 	// err is why AwaitAppends failed to do so. The next append that lacks something returns it.
-	err       error
-	errMarker bool // err was for a marker, so it holds despite the reserve
+	err         error
+	errPriority space.Priority // of the batch that caused err; a higher one may still get space
 }
 
 // appendNeeds describes a batch that cannot be appended without a file operation. The zero value needs nothing.
 type appendNeeds struct {
 	batchBytes int64
-	roll       bool  // the batch belongs in the next segment
-	marker     bool  // the batch may use the disk space reserve; see hasMarkerPriority
-	below      int64 // how far below the log end offset the first segment must begin; see AppendAsFollower
+	roll       bool           // the batch belongs in the next segment
+	priority   space.Priority // of the batch, whatever that of its log
+	below      int64          // how far below the log end offset the first segment must begin; see AppendAsFollower
 }
 
-// request records what an append lacks, and returns the error for that append. Other batches take nothing away
-// from a marker, since producers keep failing on a full disk.
+// request records what an append lacks, and returns the error for that append. A batch takes nothing away
+// from one of a higher priority, since producers keep failing on a full disk.
 func (s *fileOpState) request(needs appendNeeds) error {
 	err := s.err
 	s.err = nil
-	if err != nil && (s.errMarker || !needs.marker) {
+	if err != nil && needs.priority <= s.errPriority {
 		return err
 	}
-	if needs.marker || !s.wanted.marker {
+	if needs.priority >= s.wanted.priority {
 		s.wanted = needs
 	}
 	return ErrWouldBlock
@@ -106,16 +106,13 @@ func (l *Log) AwaitAppends() {
 	l.fileOp.wanted = appendNeeds{}
 	if needs.batchBytes > 0 && l.canMaintain() {
 		l.fileOp.err = l.runFileOp(func() error { return l.prepareAppend(needs) })
-		l.fileOp.errMarker = needs.marker
+		l.fileOp.errPriority = needs.priority
 	}
 }
 
 // prepareAppend takes the next step towards appending a batch. It is a file operation.
 func (l *Log) prepareAppend(needs appendNeeds) error {
-	priority := l.cfg.SpacePriority
-	if needs.marker {
-		priority = max(priority, space.Marker)
-	}
+	priority := max(l.cfg.SpacePriority, needs.priority)
 	if l.Damaged() { // new records may hide what showed the damage
 		_ = l.withoutLock(func() error { l.dir.saveDamage(); return nil })
 	}

@@ -143,7 +143,7 @@ func (l *Log) appendAt(b batch.Batch) (next afterAppend, err error) {
 		return next, err
 	}
 	now := l.dir.nowMs()
-	seg, err := l.segmentFor(b, last, epoch, now)
+	seg, err := l.segmentFor(b, l.followerPriority(b), last, epoch, now)
 	if err != nil {
 		if len(l.segments) == 0 {
 			l.fileOp.wanted.below = max(l.end.Load()-base, 0)

@@ -40,6 +40,6 @@ func (s *Service) appendForBroker(topicID [16]byte, index int32, records []byte)
 		return ErrorCode(err)
 	}
 	result := make(chan int16, 1)
-	brokerWrite(p, b, segment.TxnRules{}, func(code int16) { result <- code })
+	brokerWrite(p, b, segment.TxnRules{FromBroker: true}, func(code int16) { result <- code })
 	return <-result
 }

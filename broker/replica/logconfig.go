@@ -52,6 +52,8 @@ func logConfig(t *config.Topic, b *config.Broker) segment.LogConfig {
 		FlushMs:              t.FlushMs,
 		FileDeleteDelayMs:    t.FileDeleteDelayMs,
 		Preallocate:          t.Preallocate,
+		DelayedMessages:      t.DelayUsed,
+		DeadLetters:          t.DeadLetterEnabled,
 		Durability:           d,
 		ProducerExpirationMs: b.ProducerIDExpirationMs,
 	}

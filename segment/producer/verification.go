@@ -37,6 +37,8 @@ type TxnRules struct {
 	FromCoordinator bool
 	// BeyondBudget admits a new producer although the log is over its share of the Budget. It applies to any batch.
 	BeyondBudget bool
+	// FromBroker is set for a batch that a broker has made and sent to the leader, such as dead letters.
+	FromBroker bool
 }
 
 // CheckEpoch returns an error if the producer of b has been fenced.

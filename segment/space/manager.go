@@ -25,18 +25,20 @@ const (
 	ampleInodes = 32
 )
 
-// Priority says how much of the released reserve an allocation may use.
+// Priority says how much of the headroom and of the released reserve an allocation may use.
 type Priority uint8
 
 const (
 	Data     Priority = iota // records of ordinary topics
+	Replica                  // such records that a leader has accepted already
+	Queue                    // dead letters, and the copies that release or carry delayed messages
 	Marker                   // transaction markers in ordinary topics, and small hidden batches of the broker
 	Internal                 // internal topics, such as __consumer_offsets
 	Metadata                 // the metadata log, without which no topic can be deleted
 )
 
 // UsesReserve reports whether an allocation of this priority may release and use the reserve.
-func (p Priority) UsesReserve() bool { return p > Data }
+func (p Priority) UsesReserve() bool { return p >= Marker }
 
 // mustLeave is how many bytes of the released reserve each priority leaves for higher ones and for checkpoints.
 var mustLeave = [...]int64{Marker: reserveBytes / 2, Internal: reserveBytes / 4, Metadata: 0}
@@ -51,7 +53,9 @@ type Manager struct {
 	full     atomic.Bool // an allocation was refused since the last ClearFull
 	paused   atomic.Bool // see Pause
 
-	// mu is held exclusively while the reserve is released or restored. Allocations of priority Data hold it shared,
+	headroom headroom
+
+	// mu is held exclusively while the reserve is released or restored. Allocations that cannot use it hold mu shared,
 	// so that one that is in flight cannot take the released space.
 	mu         sync.RWMutex
 	releasedAt time.Time
@@ -108,6 +112,7 @@ func (m *Manager) Release() bool {
 // Restore recreates a released reserve if there is room for it. Allocations of priority Data then resume.
 func (m *Manager) Restore() {
 	defer m.refill()
+	defer m.checkHeadroom()
 	if !m.released.Load() {
 		return // even waiting for the lock would block all allocations behind the slowest one
 	}
@@ -134,9 +139,13 @@ func (m *Manager) Full() bool { return m.full.Load() || m.released.Load() }
 // ClearFull returns Full and forgets the failures so far.
 func (m *Manager) ClearFull() bool { return m.full.Swap(false) || m.released.Load() }
 
-// HasRoom reports whether allocating n more bytes would leave at least as much free as the reserve holds. Ask before
-// a large allocation: a file system that refuses one may leave all of its remaining space attached to the file.
-func (m *Manager) HasRoom(n int64) bool { return m.leaves(reserveBytes, n) }
+// HasRoom reports whether allocating n more bytes would leave at least as much free as the reserve holds, besides the
+// headroom. Ask before a large allocation: a file system that refuses one may leave all of its remaining space attached
+// to the file.
+func (m *Manager) HasRoom(n int64) bool {
+	free, size, ok := m.measure()
+	return !ok || free >= n+reserveBytes+m.headroom.leftBy(Data, size)
+}
 
 // CanSpare reports whether n bytes may be used for a file that the broker can do without, such as a rebuilt index.
 func (m *Manager) CanSpare(n int64) bool {
@@ -145,14 +154,14 @@ func (m *Manager) CanSpare(n int64) bool {
 
 // Low reports whether the reserve is released, or the file system has little or an unknown amount of free space.
 func (m *Manager) Low() bool {
-	free, ok := m.freeBytes()
+	free, _, ok := m.measure()
 	return m.released.Load() || !ok || free < reserveBytes
 }
 
-// Ample reports whether space is not Low, no allocations are paused, and the file system has free inodes.
+// Ample reports whether space is not Low, even without the headroom, no allocations are paused, and there are free inodes.
 func (m *Manager) Ample() bool {
 	var st unix.Statfs_t
-	if m.Low() || m.paused.Load() || unix.Statfs(m.dir, &st) != nil {
+	if m.Low() || !m.HasRoom(0) || m.paused.Load() || m.fs.Statfs(m.dir, &st) != nil {
 		return false
 	}
 	return st.Files == 0 || st.Ffree >= ampleInodes // some file systems have no limit
@@ -160,26 +169,31 @@ func (m *Manager) Ample() bool {
 
 // leaves reports whether allocating n bytes would leave rest bytes free. It assumes so if the free space is unknown.
 func (m *Manager) leaves(rest, n int64) bool {
-	free, ok := m.freeBytes()
+	free, _, ok := m.measure()
 	return !ok || free >= n+rest
 }
 
-// freeBytes returns how much of the file system this process may still use.
-func (m *Manager) freeBytes() (n int64, ok bool) {
+// measure returns how many bytes of the file system this process may still use, and the size of the file system.
+func (m *Manager) measure() (free, size int64, ok bool) {
 	var st unix.Statfs_t
-	if unix.Statfs(m.dir, &st) != nil {
-		return 0, false
+	if m.fs.Statfs(m.dir, &st) != nil {
+		return 0, 0, false
 	}
-	free := st.Bavail
+	blocks := st.Bavail
 	if os.Geteuid() == 0 {
-		free = st.Bfree // includes the blocks that are set aside for root
+		blocks = st.Bfree // includes the blocks that are set aside for root
 	}
-	return int64(free) * st.Bsize, true
+	return int64(blocks) * st.Bsize, int64(st.Blocks) * st.Bsize, true
 }
 
 // Allocate preallocates bytes [from, to) of a file, and returns the end of the allocated range. If space is short, or
 // comes from the reserve, it allocates only [from, least). It returns ENOSPC if priority p gets no space now.
 func (m *Manager) Allocate(fd int, from, to, least int64, p Priority) (end int64, err error) {
+	defer func() {
+		if p == Queue && vfs.IsNoSpace(err) {
+			m.headroom.refused.Mark()
+		}
+	}()
 	if p < Metadata && m.paused.Load() {
 		return 0, unix.ENOSPC
 	}
@@ -197,6 +211,12 @@ func (m *Manager) Allocate(fd int, from, to, least int64, p Priority) (end int64
 	if to > least && !m.HasRoom(to-from) {
 		to = least
 	}
+	granted := to - from
+	if !m.beginAllocation(p, granted) {
+		m.NoteFull()
+		return 0, unix.ENOSPC
+	}
+	defer m.endAllocation(granted)
 	err = m.fs.Fallocate(fd, from, to-from)
 	if vfs.IsNoSpace(err) && to > least {
 		to = least

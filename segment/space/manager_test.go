@@ -73,3 +73,32 @@ func TestRestoreDoesNotWaitIfTheReserveExists(t *testing.T) {
 		return nil
 	})
 }
+
+// fullOnce refuses the next allocation if full is set.
+type fullOnce struct {
+	vfs.OS
+	full bool
+}
+
+func (d *fullOnce) Fallocate(int, int64, int64) error {
+	if d.full {
+		d.full = false
+		return unix.ENOSPC
+	}
+	return nil
+}
+
+func TestFreedSpaceGoesFirstToAQueueWriteThatWasRefused(t *testing.T) {
+	fs := &fullOnce{}
+	m := newManager(t, fs)
+	fs.full = true
+	if _, err := m.Allocate(0, 0, 4096, 4096, Queue); !errors.Is(err, unix.ENOSPC) || m.Released() {
+		t.Fatalf("priority Queue on a full disk: %v; the reserve is released: %v", err, m.Released())
+	}
+	if _, err := m.Allocate(0, 0, 4096, 4096, Data); !errors.Is(err, unix.ENOSPC) {
+		t.Errorf("priority Data before the retry: %v", err)
+	}
+	if _, err := m.Allocate(0, 0, 4096, 4096, Queue); err != nil {
+		t.Errorf("the retry: %v", err)
+	}
+}

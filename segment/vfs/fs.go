@@ -33,6 +33,8 @@ type FS interface {
 	Syncfs(fd int) error
 	// SyncfsReportsErrors reports whether a nil result of Syncfs proves that everything is durable. It does not block.
 	SyncfsReportsErrors() bool
+	// Statfs returns the size and the free space of the file system that contains path.
+	Statfs(path string, st *unix.Statfs_t) error
 	Mkdir(path string) error
 	Rename(from, to string) error
 	Remove(path string) error
@@ -71,6 +73,8 @@ func (OS) Fallocate(fd int, off, size int64) error {
 	}
 	return err
 }
+
+func (OS) Statfs(path string, st *unix.Statfs_t) error { return unix.Statfs(path, st) }
 
 func (OS) Truncate(fd int, size int64) error {
 	return ignoringEINTR(func() error { return unix.Ftruncate(fd, size) })

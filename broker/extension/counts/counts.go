@@ -33,6 +33,8 @@ type Count struct {
 	Delayed       int64 `json:"delayed,omitzero"`        // the partition's messages that are not due yet; 0 for a view
 	// DeadLetterObstacle says why the dead letters of DeadLettering cannot be written at present. It names no topic.
 	DeadLetterObstacle string `json:"dead_letter_obstacle,omitzero"`
+	// DelayedLackSpace means that the leader's disk has no room to release delayed messages, or to copy them forward.
+	DelayedLackSpace bool `json:"delayed_lack_space,omitzero"`
 	// Stalled means that so many records wait for their keys that those with other keys wait too.
 	Stalled bool `json:"stalled,omitzero"`
 	// Full means that the partition refuses records, because it has reached queue.max.bytes.
@@ -64,6 +66,7 @@ func (c *Count) Add(o Count) {
 	c.DeadLetterObstacle = cmp.Or(c.DeadLetterObstacle, o.DeadLetterObstacle)
 	c.Stalled, c.Full = c.Stalled || o.Stalled, c.Full || o.Full
 	c.Delayed += o.Delayed
+	c.DelayedLackSpace = c.DelayedLackSpace || o.DelayedLackSpace
 	c.OldestAgeMs, c.Estimated = max(c.OldestAgeMs, o.OldestAgeMs), c.Estimated || o.Estimated
 	c.DeliveryRate += o.DeliveryRate
 	c.AcceptRate += o.AcceptRate

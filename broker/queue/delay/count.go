@@ -29,3 +29,9 @@ func (s *Service) Waiting(ctx context.Context, replica *replication.Partition) (
 	})
 	return n, err == nil
 }
+
+// LacksSpace reports whether a full disk keeps the leader from releasing or carrying the messages of a partition. It does not block.
+func (s *Service) LacksSpace(replica *replication.Partition) bool {
+	p := s.current()[replica]
+	return p != nil && p.published.noSpace.Load()
+}

@@ -11,6 +11,7 @@ import (
 
 	"millrace/broker/queue/delay/due"
 	"millrace/replication"
+	"millrace/segment"
 )
 
 // Times of the next step, in milliseconds since the Unix epoch.
@@ -56,6 +57,7 @@ type partition struct {
 		countedEnd atomic.Int64 // waiting reflects the offsets below it; 0 unless the replica leads
 		indexBytes atomic.Int64
 		failing    atomic.Bool  // the replica leads, and its steps fail
+		noSpace    atomic.Bool  // they fail because the disk is full
 		dueMs      atomic.Int64 // when the next release is or was due; never unless the replica leads
 		stepMs     atomic.Int64 // when the last step began
 		blocked    atomic.Pointer[blockedHold]
@@ -266,6 +268,7 @@ func (p *partition) publish() {
 		}
 	}
 	seen.failing.Store(p.term != nil && p.failure.retryMs != 0)
+	seen.noSpace.Store(p.term != nil && p.failure.noSpace)
 	seen.countedEnd.Store(0)
 	seen.waiting.Store(waiting)
 	if p.store != nil && p.term != nil {
@@ -279,6 +282,7 @@ type failure struct {
 	sinceMs int64
 	retryMs int64 // the leader appends nothing before this time
 	logged  bool
+	noSpace bool // the last step found the disk full
 }
 
 const (
@@ -298,6 +302,7 @@ func (p *partition) handle(err error) (nextMs int64) {
 		}
 	}
 	f, nowMs := &p.failure, p.service.opts.NowMs()
+	f.noSpace = errors.Is(err, segment.ErrNoSpace)
 	if f.sinceMs == 0 {
 		f.sinceMs = nowMs
 	}

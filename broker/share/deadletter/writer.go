@@ -147,6 +147,8 @@ func (j *job) produce(t *meta.Topic, b batch.Batch) error {
 		return fmt.Errorf("%w: for offset %d, the dead-letter topic answers %w", errRefused, j.ranges[0].First, err)
 	case kerr.NotEnoughReplicas:
 		return fmt.Errorf("partition %d of the dead-letter topic is full or lacks in-sync replicas", index)
+	case kerr.KafkaStorageError:
+		return fmt.Errorf("the disk of partition %d of the dead-letter topic is full or has failed; add or free space on it", index)
 	default:
 		return fmt.Errorf("write to partition %d of the dead-letter topic: %w", index, err)
 	}

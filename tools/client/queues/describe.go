@@ -58,6 +58,10 @@ func Describe(ctx context.Context, client *kgo.Client, name string) (Queue, erro
 	counting.Wait()
 	q.Figures = jobs.figures()
 	q.checkKeys(jobs)
+	if jobs.DelayedLackSpace {
+		q.warn("cluster status", "A disk is too full to release or copy delayed jobs, so the finished jobs behind them are not deleted. "+
+			"No job is lost. Add space, or free some in other topics.")
+	}
 	if err != nil {
 		q.warn("cluster status", "The jobs could not be counted: %v.", admin.Concise(err))
 	}

@@ -187,6 +187,7 @@ func (s *Service) countDelayed(ctx context.Context, subjects []*subject) {
 		if x.topic == x.named && x.topic.Config.DelayUsed {
 			n, exact := s.opts.Delay.Waiting(ctx, x.replica)
 			x.out.Delayed, x.delayUnknown = n, !exact
+			x.out.DelayedLackSpace = s.opts.Delay.LacksSpace(x.replica)
 		}
 	}
 }

@@ -1,0 +1,42 @@
+package segment
+
+import (
+	"millrace/segment/batch"
+	"millrace/segment/space"
+)
+
+// maxReservedHiddenBytes is the size of the largest hidden batch of the broker that may use the space reserve.
+const maxReservedHiddenBytes = 256 << 10
+
+// hasMarkerPriority reports whether b has the priority space.Marker. Besides transaction markers, that is a small hidden
+// batch of the broker, which may have to be appended before a hold can be raised and space be freed.
+func hasMarkerPriority(b batch.Batch) bool {
+	return b.IsControl() || b.ProducerID() == batch.BrokerProducerID && b.HasHidden() && len(b) <= maxReservedHiddenBytes
+}
+
+// leaderPriority returns the priority with which a leader appends b. Log.mu must be held.
+func (l *Log) leaderPriority(b batch.Batch, rules TxnRules) space.Priority {
+	switch {
+	case hasMarkerPriority(b):
+		return space.Marker
+	case b.ProducerID() == batch.BrokerProducerID || l.cfg.DeadLetters && rules.FromBroker:
+		return space.Queue
+	}
+	return space.Data
+}
+
+// followerPriority returns the priority with which a follower appends b. A batch does not show whether it has dead letters
+// or comes from a producer, but the leader has applied the stricter limit to the latter. Log.mu must be held.
+func (l *Log) followerPriority(b batch.Batch) space.Priority {
+	return max(l.leaderPriority(b, TxnRules{FromBroker: true}), space.Replica)
+}
+
+// usesHeadroom reports whether the log gets batches of priority space.Queue. Log.mu must be held.
+func (l *Log) usesHeadroom() bool { return l.cfg.DelayedMessages || l.cfg.DeadLetters }
+
+// keepHeadroom makes the log dir keep headroom if the log needs it. Log.mu must be held, unless the log is new.
+func (l *Log) keepHeadroom() {
+	if l.usesHeadroom() {
+		l.dir.space.KeepHeadroom()
+	}
+}

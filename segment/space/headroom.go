@@ -1,0 +1,80 @@
+package space
+
+import (
+	"sync/atomic"
+	"time"
+
+	"millrace/segment/moment"
+)
+
+const (
+	// The headroom is the size of the file system divided by headroomDivisor, and at most maxHeadroomBytes.
+	headroomDivisor  = 8
+	maxHeadroomBytes = 512 << 20
+
+	// queueRetryTime is longer than the pause after which the broker repeats a refused write of priority Queue.
+	queueRetryTime = 5 * time.Second
+)
+
+// headroom is the free space that producers leave for the broker's own writes to queues.
+type headroom struct {
+	kept       atomic.Bool
+	inUse      atomic.Bool   // see HeadroomInUse
+	allocating atomic.Int64  // bytes of the allocations in progress, which the file system may not show yet
+	refused    moment.Moment // when priority Queue last found no space
+}
+
+// leftBy returns how many bytes priority p must leave free on a file system of the given size.
+func (h *headroom) leftBy(p Priority, size int64) int64 {
+	all := min(size/headroomDivisor, maxHeadroomBytes)
+	switch {
+	case !h.kept.Load() || p >= Queue:
+		return 0
+	case p == Replica:
+		return all / 2
+	}
+	return all
+}
+
+// KeepHeadroom makes producers leave the headroom free from now on.
+func (m *Manager) KeepHeadroom() { m.headroom.kept.Store(true) }
+
+// HeadroomInUse reports whether priority Queue has been given a part of the headroom, which is not free again yet. A log
+// must then keep producers out of the space that it has preallocated.
+func (m *Manager) HeadroomInUse() bool { return m.headroom.inUse.Load() }
+
+// checkHeadroom ends HeadroomInUse if the headroom is free again.
+func (m *Manager) checkHeadroom() {
+	if !m.HeadroomInUse() {
+		return
+	}
+	free, size, ok := m.measure()
+	if !ok || free-m.headroom.allocating.Load() >= m.headroom.leftBy(Data, size) {
+		m.headroom.inUse.Store(false)
+	}
+}
+
+// beginAllocation reports whether the headroom allows priority p to allocate n bytes. If so, the caller must call
+// endAllocation when the file system has answered.
+func (m *Manager) beginAllocation(p Priority, n int64) bool {
+	h := &m.headroom
+	if p == Data && h.refused.Age() < queueRetryTime { // space that has become free is for the write that waits
+		return false
+	}
+	allocating := h.allocating.Add(n)
+	if !h.kept.Load() || p.UsesReserve() {
+		return true
+	}
+	free, size, ok := m.measure()
+	switch left := free - allocating; {
+	case !ok || size == 0 || left >= h.leftBy(Data, size):
+	case p == Queue:
+		h.inUse.Store(true)
+	case left < h.leftBy(p, size):
+		m.endAllocation(n)
+		return false
+	}
+	return true
+}
+
+func (m *Manager) endAllocation(n int64) { m.headroom.allocating.Add(-n) }
