@@ -50,6 +50,9 @@ func Create(ctx context.Context, client *kgo.Client, name string, s Settings, o 
 	if strings.HasPrefix(name, "__") || meta.IsInternal(name) {
 		return "", invalidSetting("name", "names that begin with __ are for internal topics")
 	}
+	if strings.HasPrefix(name, redrivePrefix) {
+		return "", invalidSetting("name", "names that begin with %s are for the groups that send dead letters back", redrivePrefix)
+	}
 	// Of several calls, only one can create a topic. The others start again, and compare their settings with its result.
 	for deadline := time.Now().Add(retryFor); ; {
 		result, err := createOnce(ctx, client, name, s, o)
@@ -73,7 +76,9 @@ func createOnce(ctx context.Context, client *kgo.Client, name string, s Settings
 	if err != nil {
 		return "", err
 	}
-	if err := cmp.Or(found.checkGroupType(g), found.checkAdoption(ctx, client, g, o.Adopt), found.checkSettings(s)); err != nil {
+	err = cmp.Or(found.checkGroupType(g), found.checkLetterTopic(), found.checkAdoption(ctx, client, g, o.Adopt),
+		found.checkNotLetterTopic(ctx, client), found.checkSettings(s))
+	if err != nil {
 		return "", err
 	}
 	p, err := planCreation(found, s)
@@ -129,6 +134,20 @@ func (p *parts) checkGroupType(g *admin.Group) error {
 	}
 	return refuse(QueueConflict, "a queue needs the share group %s, but that is a %s group", p.name, g.Type).
 		advise("choose another name, or stop its members and delete it with", "group delete "+p.name)
+}
+
+// checkNotLetterTopic refuses the name of another queue's dead-letter topic, even if that topic is missing at present. If the
+// caller may not read that queue's configs, checkLetterTopic still keeps it from taking the new queue.
+func (p *parts) checkNotLetterTopic(ctx context.Context, client *kgo.Client) error {
+	owner, hasPrefix := strings.CutPrefix(p.name, strings.TrimSuffix(p.letterTopic, p.name))
+	if !hasPrefix || owner == "" || p.isQueue() {
+		return nil
+	}
+	found, _, err := readConfigs(ctx, client, ofGroup(owner, letterTopicConfig))
+	if err != nil || found[0].text(letterTopicConfig) != p.name {
+		return err
+	}
+	return refuse(QueueConflict, "topic %s cannot become a queue, because it takes the dead letters of %s; choose another name", p.name, owner)
 }
 
 // checkAdoption refuses to change a topic or a group that has another use, unless adopt allows it and no record is lost.

@@ -439,3 +439,38 @@ func TestOneAlterationReplacesPrioritiesByOrderAndBack(t *testing.T) {
 		n.drain("jobs", 1)
 	}
 }
+
+func TestAQueueIsNeverTheDeadLetterTopicOfAnother(t *testing.T) {
+	n := startQueueNode(t)
+	wantRefused := func(name, text string) {
+		t.Helper()
+		for _, adopt := range []bool{false, true} {
+			_, err := Create(t.Context(), n.client, name, DefaultSettings(), CreateOptions{Adopt: adopt})
+			n.wantRefusal(err, QueueConflict, text)
+		}
+	}
+	n.create("dlq.x", DefaultSettings(), Created)
+	wantRefused("x", "is a queue itself")
+	n.create("y", DefaultSettings(), Created)
+	wantRefused("dlq.y", "takes dead letters")
+	n.must(n.manage.DeleteTopics(t.Context(), "dlq.y"))
+	wantRefused("dlq.y", "takes the dead letters of y")
+}
+
+func TestDeleteKeepsADeadLetterTopicThatIsAQueue(t *testing.T) {
+	n := startQueueNode(t)
+	n.create("x", DefaultSettings(), Created)
+	n.configure(admin.Scope{Topic: "dlq.x"}, consumedConfig+"=dlq.x")
+	_, err := PlanPurge(t.Context(), n.client, "x", true)
+	n.wantRefusal(err, QueueConflict, "is a queue itself")
+	_, err = Delete(t.Context(), n.client, "x", nil)
+	n.must(err)
+	if left := n.remains(); !slices.Contains(left, "topic dlq.x") || slices.Contains(left, "topic x") {
+		t.Errorf("the cluster has %q", left)
+	}
+}
+
+func TestAQueueCannotHaveTheNameOfARedriveGroup(t *testing.T) {
+	_, err := Create(t.Context(), nil, RedriveGroup("dlq.x"), DefaultSettings(), CreateOptions{})
+	(&queueNode{T: t}).wantRefusal(err, InvalidSetting, redrivePrefix)
+}

@@ -130,6 +130,10 @@ func (d *Deletion) planLetters(ctx context.Context, client *kgo.Client, usedByOw
 	if d.letters == nil {
 		return
 	}
+	if d.lettersAreQueue() {
+		d.Kept = append(d.Kept, fmt.Sprintf("Topic %s stays, because it is a queue itself.", d.letterTopic))
+		return
+	}
 	if !d.letters.isTrue(deadLettersConfig) {
 		d.Kept = append(d.Kept, fmt.Sprintf("Topic %s stays, because it does not take dead letters.", d.letterTopic))
 		return

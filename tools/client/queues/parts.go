@@ -119,6 +119,19 @@ type parts struct {
 
 func (p *parts) isQueue() bool { return slices.Contains(p.topic.list(consumedConfig), p.name) }
 
+// lettersAreQueue reports whether the dead-letter topic is a queue itself, so that its records are jobs.
+func (p *parts) lettersAreQueue() bool {
+	return slices.Contains(p.letters.list(consumedConfig), p.letterTopic)
+}
+
+// checkLetterTopic refuses to make another queue the dead-letter topic. An existing queue that has such a topic can still be altered.
+func (p *parts) checkLetterTopic() error {
+	if !p.lettersAreQueue() || p.isQueue() && p.letters.isTrue(deadLettersConfig) {
+		return nil
+	}
+	return refuse(QueueConflict, "topic %s cannot take the dead letters of %s, because it is a queue itself; choose another name", p.letterTopic, p.name)
+}
+
 // isUnfinished reports whether the last step of Create has yet to store the settings in the group's configs.
 func (p *parts) isUnfinished() bool {
 	for name := range DefaultSettings().groupConfigs() {

@@ -72,6 +72,9 @@ func (p *plan) restore(s Settings, dropLossy bool) error {
 	if p.lettersRefused != nil {
 		return p.lettersRefused
 	}
+	if err := p.checkLetterTopic(); err != nil {
+		return err
+	}
 	if p.letters.text(config.ViewSource) != "" {
 		return refuse(QueueConflict, "topic %s cannot take the dead letters, because it is a view; delete it, or choose another name", p.letterTopic)
 	}

@@ -37,6 +37,9 @@ func PlanPurge(ctx context.Context, client *kgo.Client, name string, deadLetters
 	if !p.group[letterTopicConfig].own || !p.letters.isTrue(deadLettersConfig) {
 		return nil, refuse(QueueConflict, "queue %s has no dead-letter topic", name).advise("see", "queue describe "+name)
 	}
+	if p.lettersAreQueue() {
+		return nil, refuse(QueueConflict, "topic %s is a queue itself", p.letterTopic).advise("drop its jobs too with", "queue purge "+p.letterTopic)
+	}
 	user, err := otherUser(ctx, client, p.letterTopic, name)
 	if err != nil {
 		return nil, fmt.Errorf("check whether topic %s has the dead letters of other groups: %w", p.letterTopic, err)

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/selector"
 	"millrace/tools/client/records"
 )
 
@@ -165,6 +166,7 @@ func (r *redrive) start(ctx context.Context, newClient NewClient) (_ records.Ran
 	r.sources = sources{
 		client: r.client, deadLetters: r.Topic,
 		writable: map[string]records.Topic{}, unwritable: map[string]error{}, unreadable: map[string]error{},
+		filters: map[string]*selector.Selector{},
 	}
 	t, err := records.LookUpFor(ctx, r.client, r.Topic, kmsg.ACLOperationRead)
 	if err != nil {

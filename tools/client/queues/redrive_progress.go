@@ -22,7 +22,9 @@ const maxMetadataBytes = 4096
 const maxRanges = 250
 
 // RedriveGroup returns the name of the group, and of the transactional ID, that keeps the progress in a dead-letter topic.
-func RedriveGroup(topic string) string { return "millrace-redrive." + topic }
+func RedriveGroup(topic string) string { return redrivePrefix + topic }
+
+const redrivePrefix = "millrace-redrive."
 
 // progress says which dead letters of one partition are finished.
 type progress struct {

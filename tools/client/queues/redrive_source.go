@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/selector"
 	"millrace/tools/client/records"
 )
 
@@ -23,6 +24,7 @@ type sources struct {
 	writable    map[string]records.Topic
 	unwritable  map[string]error // at most maxListed
 	unreadable  map[string]error
+	filters     map[string]*selector.Selector // by group; nil if it has none; at most maxListed
 	// page has consecutive records of one partition, from pageStart on. Neighbouring dead letters mostly stand for
 	// neighbouring records.
 	page      []*kgo.Record
@@ -59,7 +61,8 @@ func (s *sources) restore(ctx context.Context, letter *kgo.Record, o Origin) (*k
 			from = original
 		}
 	}
-	return &kgo.Record{Topic: o.Topic, Partition: o.Partition, Key: from.Key, Value: from.Value, Headers: keptHeaders(from)}, nil
+	record := &kgo.Record{Topic: o.Topic, Partition: o.Partition, Key: from.Key, Value: from.Value, Headers: keptHeaders(from)}
+	return record, s.checkFilter(ctx, record, o.Group)
 }
 
 func (s *sources) checkDestination(ctx context.Context, o Origin) error {

@@ -234,3 +234,16 @@ func TestARedriveSaysThatItsQueueIsFull(t *testing.T) {
 	n.configure(admin.Scope{Topic: "jobs"}, maxBytesConfig+"=-1")
 	n.wantRedrive(RedriveRequest{}, 1, 0)
 }
+
+func TestADeadLetterThatTheFilterExcludesIsKept(t *testing.T) {
+	n := startQueueNode(t)
+	n.create("jobs", DefaultSettings(), Created)
+	n.fail(kgo.StringRecord("a"), &kgo.Record{Headers: []kgo.RecordHeader{{Key: "region", Value: []byte("eu")}}})
+	n.must(n.alter(func(s *Settings) { s.Filter = "region = 'eu'" }))
+	r, err := n.redrive(RedriveRequest{Queue: "jobs"})
+	if u, _ := errors.AsType[Unusable](err); u.Offset != 0 || !strings.Contains(u.Reason, "filter") || r.Sent != 1 || r.Kept != 1 {
+		t.Fatalf("got %+v, %v", r, err)
+	}
+	n.must(n.alter(func(s *Settings) { s.Filter = "" }))
+	n.wantRedrive(RedriveRequest{Queue: "jobs"}, 1, 0)
+}

@@ -1,0 +1,55 @@
+package queues
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/broker/config"
+	"millrace/broker/selector"
+	"millrace/segment/batch"
+	"millrace/tools/client/records"
+)
+
+// checkFilter returns an obstacle if the group would pass over the record, which would then be deleted unseen.
+func (s *sources) checkFilter(ctx context.Context, r *kgo.Record, group string) error {
+	filter, err := s.filterOf(ctx, group)
+	if filter == nil {
+		return err
+	}
+	encoded := batch.Record{Key: r.Key, HeaderCount: int32(len(r.Headers))}
+	for _, h := range r.Headers {
+		encoded.RawHeaders = batch.AppendHeader(encoded.RawHeaders, h.Key, h.Value)
+	}
+	outcome, _ := filter.Evaluate(&encoded, time.Now().UnixMilli(), 1)
+	if outcome == selector.NoMatch {
+		return obstaclef("the filter of group %.250q excludes it; change or remove the filter first", group)
+	}
+	return nil
+}
+
+// filterOf returns nil if a group has no filter, or if the caller may not read its configs.
+func (s *sources) filterOf(ctx context.Context, group string) (filter *selector.Selector, err error) {
+	if filter, known := s.filters[group]; known || group == "" {
+		return filter, nil
+	}
+	found, refused, err := readConfigs(ctx, s.client, ofGroup(group, config.ShareFilter))
+	if err != nil {
+		return nil, err
+	}
+	if records.IsTemporary(refused[0]) {
+		return nil, fmt.Errorf("read the filter of group %.250q: %w", group, refused[0])
+	}
+	if text := found[0].text(config.ShareFilter); text != "" {
+		filter, err = selector.Parse(text)
+	}
+	if err != nil {
+		return nil, obstaclef("this version cannot check it against the filter of group %.250q: %v", group, err)
+	}
+	if len(s.filters) < maxListed {
+		s.filters[group] = filter
+	}
+	return filter, nil
+}
