@@ -264,6 +264,7 @@ func (r *runner) listLetters() (letters []letter) {
 func (r *runner) redrive(n int) {
 	all := r.listLetters()
 	letters := pick(slices.DeleteFunc(slices.Clone(all), func(l letter) bool { return l.id == 0 || r.producer.payloads[l.id].everyMs > 0 }), n)
+	letters = slices.DeleteFunc(letters, r.keepsFiltered)
 	var bytes int64
 	for _, l := range letters {
 		bytes += int64(r.producer.payloads[l.id].size) + recordOverhead
@@ -303,4 +304,17 @@ func (r *runner) redrive(n int) {
 		r.observe(at.from, func(m *model, at span) error { return m.sentBack(at, l.sighting) })
 		r.tally["operations: redrive"]++
 	}
+}
+
+// keepsFiltered reports whether the filter excludes a dead letter, and then checks that a redrive refuses it.
+func (r *runner) keepsFiltered(l letter) bool {
+	if !r.model.current().excludes(r.producer.payloads[l.id]) {
+		return false
+	}
+	req := queues.RedriveRequest{Topic: r.letterTopic(), Timeout: r.round.patience, Letters: []queues.Place{l.place}}
+	if _, err := queues.Redrive(r.ctx, r.newClient, req); err == nil {
+		r.fail(fmt.Errorf("the dead letter of %v was sent back, although the filter excludes it", l.sighting))
+	}
+	r.tally["operations: redrive, refused"]++
+	return true
 }
