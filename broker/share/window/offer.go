@@ -111,9 +111,7 @@ func (r *Round) Offer(req *Request, in Range, now time.Time) (acquired []Deliver
 			r.Filtered += w.finishFiltered(records)
 		}
 		if filtered && s.order == nil {
-			passed := w.pass(records, 0)
-			r.Filtered += passed
-			w.Note(outcome.Range{First: x.Last - passed + 1, Last: x.Last, Outcome: outcome.Filtered})
+			r.Filtered += w.passFiltered(records)
 		}
 		switch {
 		case r.at.Level != level && r.at.Level != anyLevel:
@@ -163,6 +161,19 @@ func (w *Window) pass(s span, maxDeliveries int16) (moved int64) {
 	}
 	if moved = max(s.last+1-w.end, 0); moved > 0 {
 		w.end, w.passed = s.last+1, true
+	}
+	return moved
+}
+
+// passFiltered is pass for records that the filter excludes. The update that carries their outcome also stores them as
+// finished. Otherwise the next leader could deliver them under another filter, and their traces would still say filtered.
+func (w *Window) passFiltered(s span) (moved int64) {
+	if moved = w.pass(s, 0); moved > 0 {
+		w.Note(outcome.Range{First: s.last - moved + 1, Last: s.last, Outcome: outcome.Filtered})
+		if !w.hasFiltered {
+			w.hasFiltered, w.filtered.first = true, s.last-moved+1
+		}
+		w.filtered.last = s.last
 	}
 	return moved
 }

@@ -182,3 +182,19 @@ func TestAFilteredRecordInsideTheWindowIsNotTakenForAccepted(t *testing.T) {
 		t.Errorf("%d records count as filtered, want 3", r.Filtered)
 	}
 }
+
+func TestAFilteredRecordIsStoredAsFinishedWithItsOutcome(t *testing.T) {
+	s := NewSet(0)
+	s.Configure(testLimits, false)
+	r := s.Begin(3)
+	r.Next()
+	in := Range{First: 0, Last: 2, Records: []Records{{First: 0, Last: 0}, {First: 1, Last: 1, Kind: Filtered}, {First: 2, Last: 2}}}
+	r.Offer(&Request{Owner: 1, MaxRecords: 10, Exact: true}, in, time.Time{})
+	r.End()
+	restored := RestoreSet(s.TakeUpdates())
+	for offset, want := range []State{Available, Archived, Available} {
+		if got, _, _ := restored.Lookup(int64(offset), 0); got != want {
+			t.Errorf("after a failover, offset %d is %v, want %v", offset, got, want)
+		}
+	}
+}

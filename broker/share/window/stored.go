@@ -52,6 +52,9 @@ func (w *Window) TakeUpdate() Update {
 	if n := len(w.runs); w.passed && n > 0 && w.runs[n-1].last < w.end-1 {
 		w.noteChanged(span{w.end - 1, w.end - 1})
 	}
+	if w.hasFiltered {
+		w.noteChanged(w.filtered)
+	}
 	slices.SortFunc(w.changed, func(a, b span) int { return cmp.Compare(a.first, b.first) })
 	next := u.Start
 	for _, s := range w.changed {
@@ -62,7 +65,7 @@ func (w *Window) TakeUpdate() Update {
 			next = s.last + 1
 		}
 	}
-	w.changed, w.passed, w.due = shrink(w.changed[:0]), false, false
+	w.changed, w.passed, w.due, w.hasFiltered = shrink(w.changed[:0]), false, false, false
 	return u
 }
 

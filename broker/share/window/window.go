@@ -89,7 +89,10 @@ type Window struct {
 
 	changed []span // offsets whose stored state is out of date, in no order
 	passed  bool   // the end offset has passed offsets that are not in changed
-	due     bool   // an update is needed even if changed is empty
+	// filtered covers the records that passFiltered has passed since the last update, if hasFiltered is set.
+	filtered    span
+	hasFiltered bool
+	due         bool // an update is needed even if changed is empty
 
 	outcomes *outcome.Journal // nil if there are none to take
 }
