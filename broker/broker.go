@@ -29,7 +29,6 @@ import (
 	"millrace/broker/security/auth"
 	"millrace/broker/security/nodeauth"
 	"millrace/broker/security/quota"
-	"millrace/net/server"
 	"millrace/segment"
 )
 
@@ -72,7 +71,6 @@ type Broker struct {
 	checkOnly     bool // set by Check: startSecurity must write nothing
 
 	dirs               *logdirs.Dirs
-	wakeups            server.WakeupBatcher
 	decompressionSlots *decompress.Slots
 
 	authorizer *auth.Authorizer // nil: everything is allowed
@@ -160,7 +158,7 @@ func newBroker(o *Options) *Broker {
 	b.memory = memory.NewBudget(o.Config, o.Memory)
 	b.decompressionSlots = decompress.New(o.Memory, runtime.GOMAXPROCS(0), b.quotas.ChargeDecompression)
 	b.dirs = logdirs.New(logdirs.Options{
-		Files: o.files(), Memory: &b.memory, Clock: b.clock, Now: logClock, Slots: b.decompressionSlots, Wakeups: &b.wakeups, Fail: b.fail, Logger: b.log,
+		Files: o.files(), Memory: &b.memory, Clock: b.clock, Now: logClock, Slots: b.decompressionSlots, Fail: b.fail, Logger: b.log,
 	})
 	b.member = membership.New(membership.Options{
 		Config: o.Config, Files: o.files(), StateDir: o.StateDir, ClaimWait: o.ClaimWait, InCluster: o.InCluster, Starting: o.Starting,

@@ -54,7 +54,6 @@ func (b *Broker) serverOptions(c *config.Broker, cores int, h server.Handler) se
 	o := server.Options{
 		Handler:         h,
 		Logger:          b.log,
-		Wakeups:         &b.wakeups,
 		Loops:           cmp.Or(c.EventLoops, cores),
 		MaxFrameBytes:   int(b.memory.Frame),
 		MaxControlBytes: int(min(b.memory.Decode, b.memory.Frame)),

@@ -214,7 +214,8 @@ func TestACorruptBatchIsLoggedAndNotAppended(t *testing.T) {
 	c := newCluster(t, isr.Flush, nil)
 	follower, b := c.broker(2), record(t, "a")
 	b[len(b)-1] ^= 1
-	wantErr(t, follower.appendAsFollower(&isr.Message{EndOffset: 1}, b), batch.ErrCorrupt)
+	_, err := follower.appendAsFollower(&isr.Message{EndOffset: 1}, b)
+	wantErr(t, err, batch.ErrCorrupt)
 	follower.log.await(t, `level=ERROR msg="refused a corrupt batch from the leader"`)
 	if end := follower.LogEndOffset(); end != 0 {
 		t.Errorf("log end offset %d", end)
@@ -227,7 +228,8 @@ func TestAFrameWithRecordsOfALaterLeaderIsNotAppended(t *testing.T) {
 	w.Add(1, nil, []byte("v"))
 	b, err := w.Build(nil)
 	must(t, err)
-	wantErr(t, p.appendAsFollower(&isr.Message{Subscription: isr.Subscription{LeaderEpoch: 3}, EndOffset: 1}, b), errStaleFrame)
+	_, err = p.appendAsFollower(&isr.Message{Subscription: isr.Subscription{LeaderEpoch: 3}, EndOffset: 1}, b)
+	wantErr(t, err, errStaleFrame)
 	if end := p.LogEndOffset(); end != 0 {
 		t.Errorf("log end offset %d", end)
 	}

@@ -47,15 +47,27 @@ func (b streamBroker) lost(peer isr.BrokerID, role isr.Role) {
 type streamReplica struct{ p *Partition }
 
 func (r streamReplica) Step(m isr.Message, batches []byte) {
+	if finish := r.TryStep(m, batches); finish != nil {
+		finish()
+	}
+}
+
+func (r streamReplica) TryStep(m isr.Message, batches []byte) (finish func()) {
 	p := r.p
 	p.mu.Lock()
 	e := p.newEvent()
 	e.cause = m.Kind
 	mustAppend := p.act(e, p.replica.Step(e.actions, e.now, m))
 	p.unlock()
-	if mustAppend {
-		p.logOperationDone(p.appendAsFollower(&m, batches))
+	if !mustAppend {
+		return nil
 	}
+	rest, err := p.appendAsFollower(&m, batches)
+	if rest == nil {
+		p.logOperationDone(err)
+		return nil
+	}
+	return func() { p.logOperationDone(rest()) }
 }
 
 func (r streamReplica) Read(dst []segment.Range, offset int64, maxBytes int, block bool) ([]segment.Range, int64, error) {
@@ -86,21 +98,31 @@ func (r streamReplica) Throttle(follower isr.BrokerID) (Throttle, bool) {
 
 func (r streamReplica) LogDir() any { return r.p.Log().Dir() }
 
-// appendAsFollower appends the batches of a frame. After an error the replica subscribes again from its log end offset.
-func (p *Partition) appendAsFollower(frame *isr.Message, batches []byte) error {
+// appendAsFollower appends the batches of a frame. If it would have to wait, it returns a function that does the rest and must be
+// called. After an error the replica subscribes again from its log end offset.
+func (p *Partition) appendAsFollower(frame *isr.Message, batches []byte) (rest func() error, _ error) {
 	// The leader reads a file while it sends it. If the leader is deposed and truncates meanwhile, the frame can hold
 	// the records of a later leader, which need not continue this log (KAFKA-18723).
 	if hasEpochAbove(batches, int32(frame.Subscription.LeaderEpoch)) {
-		return errStaleFrame
+		return nil, errStaleFrame
 	}
 	// Waiting for a Swap would hold up all the other partitions that this goroutine serves.
 	if !p.changes.endMu.TryLock() {
-		return segment.ErrWouldBlock
+		return nil, segment.ErrWouldBlock
 	}
-	err := p.Log().AppendAsFollower(batches)
+	end := frame.EndOffset
+	left, err := p.Log().TryAppendAsFollower(batches)
+	if errors.Is(err, segment.ErrWouldBlock) {
+		return func() error { return p.endFollowerAppend(end, p.Log().AppendAsFollower(left)) }, nil
+	}
+	return nil, p.endFollowerAppend(end, err)
+}
+
+// endFollowerAppend takes the log's result for a frame that ends at the offset end.
+func (p *Partition) endFollowerAppend(end int64, err error) error {
 	p.changes.endMu.Unlock()
 	switch {
-	case err == nil && p.LogEndOffset() != frame.EndOffset:
+	case err == nil && p.LogEndOffset() != end:
 		return errStaleFrame
 	case err == nil || p.Role() == isr.Stopped:
 	case errors.Is(err, batch.ErrCorrupt) || errors.Is(err, segment.ErrInvalidBatch):

@@ -59,6 +59,18 @@ func (l *Log) AppendAsFollower(batches []byte) error {
 	}
 }
 
+// TryAppendAsFollower is AppendAsFollower that does not block. If it would have to, it returns the batches that it has not
+// appended and ErrWouldBlock.
+func (l *Log) TryAppendAsFollower(batches []byte) (rest []byte, err error) {
+	if err := l.checkBatches(batches); err != nil {
+		return nil, err
+	}
+	if rest, err = l.appendChecked(batches); errors.Is(err, ErrBusy) {
+		err = ErrWouldBlock
+	}
+	return rest, err
+}
+
 // checkBatches checks that batches is one or more whole batches with valid CRCs, whose offsets rise and whose leader
 // epochs do not fall.
 func (l *Log) checkBatches(batches []byte) error {

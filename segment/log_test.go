@@ -439,31 +439,21 @@ func TestFlushMessagesHoldsBackAcknowledgements(t *testing.T) {
 	})
 }
 
-// heldBurst, once enabled, blocks the writer after it has reported completed writes.
-type heldBurst struct {
-	*gate
-	on atomic.Bool
-}
-
-func (*heldBurst) Hold() {}
-
-func (b *heldBurst) Release() {
-	if b.on.Load() {
-		b.hold()
-	}
-}
-
 // A flush waiter is also notified if the segment was sealed before the writer reached it.
 func TestSealingASegmentCompletesPendingFlushes(t *testing.T) {
 	h := onOne(t)
-	b := &heldBurst{gate: newGate()}
-	h.opts.Burst = b
+	b, holding := newGate(), new(atomic.Bool)
+	h.opts.AfterCompletions = func() {
+		if holding.Load() {
+			b.hold()
+		}
+	}
 	h.cfg.Durability, h.cfg.FlushMessages, h.cfg.SegmentBytes = segment.Async, 2, 9000
 	d := h.open()
 	l := h.log(d, "t")
 	l.append(build(t, 1, 3000, h.nowMs()))
 	waitFor(t, func() bool { return d.Stats().WritebackBytes == l.Size() })
-	b.on.Store(true)
+	holding.Store(true)
 	l.append(build(t, 1, 3000, h.nowMs())) // asks for the flush
 	<-b.reached
 	first := l.Size()

@@ -69,16 +69,11 @@ type DirOptions struct {
 	// OnOffline, if set, is called once when the log dir goes offline, after every log's OnFailed. It may be called on
 	// any goroutine.
 	OnOffline func(error)
-	// Burst, if set, is called on the writer goroutine around the OnDurable calls of writes that completed together.
-	// The owner can use it to wake each event loop once.
-	Burst interface {
-		Hold()
-		Release()
-	}
 
 	// For tests.
-	Disk                 Disk // (the real file system)
-	AlwaysDeferWriteback bool // behave as if the disk were saturated and memory short
+	Disk                 Disk   // (the real file system)
+	AfterCompletions     func() // called by the writer before it starts further operations
+	AlwaysDeferWriteback bool   // behave as if the disk were saturated and memory short
 }
 
 func (o DirOptions) withDefaults() DirOptions {

@@ -3,11 +3,11 @@ package segment
 import (
 	"errors"
 	"fmt"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"millrace/net/handoff"
 	"millrace/segment/journal"
 	"millrace/segment/uring"
 )
@@ -52,7 +52,6 @@ type writer struct {
 	inFlight    int // operations in the engine
 	done        []*uring.Op
 	pendingAcks []*Log // Async logs whose flush was done by a checkpoint, and whose owners must be notified
-	yielded     time.Time
 }
 
 func newWriter(d *Dir, e Engine) (*writer, error) {
@@ -139,7 +138,6 @@ func (w *writer) run(started chan<- error) {
 		w.sleeping.Store(false)
 		if len(w.done) > 0 {
 			w.takeDone()
-			w.yield()
 		}
 		if err != nil {
 			// The outcome of the operations in flight is unknown. They stay unacknowledged, and their memory stays with
@@ -166,26 +164,13 @@ func (w *writer) notifyPendingAcks() {
 	w.pendingAcks = w.pendingAcks[:0]
 }
 
-// yieldAfter is how often the writer yields to the Go scheduler. If a goroutine never yields, the runtime's sysmon
-// takes its processor away during system calls and polls every 20 us to do so. At full load that cost 14 to 20 % of the
-// broker's CPU time.
-const yieldAfter = 5 * time.Millisecond
-
-func (w *writer) yield() {
-	if now := time.Now(); now.Sub(w.yielded) > yieldAfter {
-		w.yielded = now
-		runtime.Gosched()
-	}
-}
-
-// takeDone handles the completed operations.
+// takeDone handles the completed operations. If they were small and the writer has nothing else to do, it also sends the
+// replies and the reports to leaders that they have caused, instead of waking other threads for that.
 func (w *writer) takeDone() {
-	if b := w.dir.opts.Burst; b != nil {
-		b.Hold()
-		defer b.Release()
-	}
+	scope, bytes := handoff.Begin(), 0
 	for i, op := range w.done {
 		w.inFlight--
+		bytes += op.Bytes
 		switch owner := op.Owner.(type) {
 		case *writeOp:
 			w.complete(owner)
@@ -195,6 +180,14 @@ func (w *writer) takeDone() {
 		w.done[i] = nil
 	}
 	w.dir.memoryWaiters.wakeIfAvailable(w.dir.memoryFull)
+	if bytes < directBytes && w.inFlight == 0 && w.groups.empty() && w.segments.empty() && !w.mustNotSleep(false) {
+		scope.Run()
+	} else {
+		scope.Wake()
+	}
+	if after := w.dir.opts.AfterCompletions; after != nil {
+		after()
+	}
 }
 
 // mustNotSleep reports whether work arrived before sleeping was set, in which case no wakeup will follow.

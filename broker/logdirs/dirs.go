@@ -14,21 +14,19 @@ import (
 	"millrace/broker/memory"
 	"millrace/broker/meta"
 	"millrace/broker/replica"
-	"millrace/net/server"
 	"millrace/segment"
 	"millrace/segment/vfs"
 )
 
 // Options configures dirSet.
 type Options struct {
-	Files   Files
-	Memory  *memory.Budget
-	Clock   *clock.Clock
-	Now     func() time.Time // for tests: replaces Clock.Now in appends; may be nil
-	Slots   *decompress.Slots
-	Wakeups *server.WakeupBatcher
-	Fail    func(error) // stops the node; must not block
-	Logger  *slog.Logger
+	Files  Files
+	Memory *memory.Budget
+	Clock  *clock.Clock
+	Now    func() time.Time // for tests: replaces Clock.Now in appends; may be nil
+	Slots  *decompress.Slots
+	Fail   func(error) // stops the node; must not block
+	Logger *slog.Logger
 }
 
 // Dirs is the log dirs of a node. Its exported fields are written only by Open and FindMetadata.

@@ -58,7 +58,6 @@ func (s *Dirs) Open(paths []string, cfg *config.Broker, clusterID string) error 
 			EmergencyReserve:                true,
 			SideFilePrefixes:                []string{due.FilePrefix},
 			OnOffline:                       s.onOffline,
-			Burst:                           s.opts.Wakeups,
 			NewSlot:                         func() batch.Slot { return new(s.opts.Slots.ForNode(context.Background())) },
 		})
 		if isDiskFailure(err) {

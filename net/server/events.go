@@ -10,6 +10,8 @@ import (
 
 	"github.com/panjf2000/gnet/v2"
 	"golang.org/x/sys/unix"
+
+	"millrace/net/handoff"
 )
 
 // events implements gnet's callbacks. The context of a gnet connection is a *Conn for a client, the *loop for a wakeup
@@ -23,6 +25,7 @@ func (e *events) OnOpen(g gnet.Conn) ([]byte, gnet.Action) {
 	switch c := g.Context().(type) {
 	case *loop:
 		c.ev, c.wakeupConn = g.EventLoop(), g
+		c.epoll, c.gnetHasTasks, c.pollerErr = pollerOf(g)
 	case *Conn:
 		l := e.s.loopOf(g.EventLoop())
 		if l == nil {
@@ -53,19 +56,26 @@ func (e *events) OnTraffic(g gnet.Conn) gnet.Action {
 		if _, err := g.Discard(-1); err != nil {
 			return gnet.Close
 		}
-		c.pass()
-		c.yieldIfDue()
+		scope := handoff.Begin()
+		if !c.pass() {
+			c.notify()
+		}
+		c.endCallback(scope)
 	case *canary:
 		if _, err := g.Discard(-1); err != nil {
 			return gnet.Close
 		}
 		c.read <- struct{}{}
 	case *Conn:
-		action := c.loop.traffic(c)
-		if action == gnet.None {
-			c.loop.yieldIfDue()
+		scope := handoff.Begin()
+		if action := c.loop.traffic(c); action != gnet.None {
+			scope.Wake()
+			return action
 		}
-		return action
+		c.loop.endCallback(scope)
+		if c.closed.Load() { // by a pass during the sleep
+			return gnet.Close
+		}
 	}
 	return gnet.None
 }

@@ -1,5 +1,7 @@
 package server
 
+import "millrace/net/handoff"
+
 // Other goroutines hand work to a loop by pushing it on one of the loop's lists and calling notify.
 
 // answered hands an answered request to the loop, from any goroutine. Only a push on an empty list sends a wakeup, and
@@ -10,6 +12,7 @@ func (l *loop) answered(r *Request) {
 		l.reply(r)
 		return
 	}
+	l.items.Add(1)
 	for {
 		head := l.answers.Load()
 		r.nextReady = head
@@ -44,14 +47,15 @@ func (l *loop) post(t Task) { l.postFor(nil, t) }
 
 // postFor is post for a task that works for c, and so takes turns with those of other users.
 func (l *loop) postFor(c *Conn, t Task) {
+	l.items.Add(1)
 	l.mu.Lock()
 	l.posted = append(l.posted, postedTask{t, c})
 	l.mu.Unlock()
 	l.notify()
 }
 
-// notify wakes the loop. It sends nothing if a wakeup is already pending, if a WakeupBatcher defers it, or if the
-// caller is the loop's own pass, which checks for work before it ends.
+// notify arranges for a pass, unless one is already pending, or the caller is the loop's own pass, which checks for work
+// before it ends.
 func (l *loop) notify() {
 	if l.stopped.Load() {
 		l.runAfterStop()
@@ -60,20 +64,8 @@ func (l *loop) notify() {
 	if l.inPass() {
 		return
 	}
-	if l.wakeupPending.CompareAndSwap(false, true) && !l.s.o.Wakeups.deferWakeup(l) {
-		l.sendWakeup()
-	}
-}
-
-func (l *loop) sendWakeup() {
-	if l.stopped.Load() {
-		l.runAfterStop()
-		return
-	}
-	// The socket pair holds at most one byte, so this write cannot block. While gnet stops, it may close its end early;
-	// stopAll then does the remaining work.
-	if _, err := l.wakeupSocket.Write([]byte{1}); err != nil && !l.s.stopping.Load() {
-		l.s.log.Error("failed to wake an event loop", "loop", l.index, "err", err)
+	if l.wakeupPending.CompareAndSwap(false, true) {
+		handoff.Notify(l)
 	}
 }
 

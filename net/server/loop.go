@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/net/latency"
+	"millrace/net/syswait"
 )
 
 // Reasons for which a connection wakes its loop.
@@ -23,12 +24,21 @@ const (
 )
 
 // loop is the state of one gnet event loop. Other goroutines hand it work through the lists in the first half
-// (inbox.go). Only the loop's own goroutine touches the fields under "Loop only".
+// (inbox.go). Only the goroutine that holds awake touches the fields under "Loop only".
 type loop struct {
 	s     *Server
 	index int
 	ev    gnet.EventLoop
-	epoll int // gnet's epoll for this loop; see pause_linux.go
+	// The result of pollerOf; see pause_linux.go.
+	epoll        int
+	gnetHasTasks *int32
+	pollerErr    error
+
+	// awake is locked except while the loop's goroutine sleeps. A goroutine that locks it then is the loop until it unlocks it.
+	awake  sync.Mutex
+	items  atomic.Int32   // answers and tasks since the last pass began
+	waiter syswait.Waiter // belongs to the loop's own goroutine, as does events
+	events [1]unix.PollFd
 
 	wakeupSocket     *os.File // our end of the wakeup socket pair
 	wakeupConn       gnet.Conn
@@ -69,7 +79,7 @@ type loop struct {
 	scratch       *tlsScratch // nil until the first TLS connection
 	poll          [1]unix.PollFd
 	zeroTimeout   unix.Timespec
-	yielded       time.Time
+	lent          bool // another goroutine runs the pass; see sleep_linux.go
 }
 
 // inPass reports whether the caller is running inside this loop's pass.
@@ -78,9 +88,11 @@ func (l *loop) inPass() bool {
 	return t != 0 && t == thread()
 }
 
-// pass does all the work queued for the loop, in one or more rounds. It runs when the wakeup socket is readable.
-func (l *loop) pass() {
+// pass does all the work queued for the loop, in one or more rounds. It runs when the wakeup socket is readable, and
+// reports false if work is left.
+func (l *loop) pass() (done bool) {
 	l.wakeupPending.Store(false)
+	l.items.Store(0)
 	l.now = time.Now()
 	runtime.LockOSThread()
 	l.passThread.Store(thread())
@@ -90,9 +102,7 @@ func (l *loop) pass() {
 	}
 	l.passThread.Store(0)
 	runtime.UnlockOSThread()
-	if len(l.requeued) > 0 || l.hasPendingWork() {
-		l.notify()
-	}
+	return len(l.requeued) == 0 && !l.hasPendingWork()
 }
 
 const (
@@ -108,7 +118,7 @@ func (l *loop) needsAnotherRound(i int) bool {
 	if l.hasPendingWork() {
 		return i < ownRounds
 	}
-	return len(l.requeued) > 0 && i < quietRounds && !l.ticked.Load() && !l.socketsReady()
+	return len(l.requeued) > 0 && i < quietRounds && !l.lent && !l.ticked.Load() && !l.socketsReady()
 }
 
 // hasPendingWork reports whether work was queued too late for the last round. No wakeup is sent for work that the pass
@@ -183,7 +193,7 @@ func (l *loop) requeue(c *Conn) {
 // serveInPass serves c, or requeues it if this round has already sent passBytes. Without that limit a thousand busy
 // connections would keep the loop from its sockets.
 func (l *loop) serveInPass(c *Conn) {
-	if l.passSent >= passBytes {
+	if l.passSent >= passBytes || l.lent && !c.hasLittleToDo() {
 		l.requeue(c)
 		return
 	}

@@ -31,10 +31,9 @@ type ListenerConfig struct {
 type Options struct {
 	Listeners []ListenerConfig // may be empty if all clients come from Connect or Adopt
 	Handler   Handler
-	Logger    *slog.Logger   // default slog.Default()
-	Loops     int            // event loops; default GOMAXPROCS; at most MaxLoops
-	Wakeups   *WakeupBatcher // lets goroutines that answer many requests batch wakeups; may be nil
-	Readers   int            // goroutines per disk that load file ranges into the page cache; default DefaultReaders
+	Logger    *slog.Logger // default slog.Default()
+	Loops     int          // event loops; default GOMAXPROCS; at most MaxLoops
+	Readers   int          // goroutines per disk that load file ranges into the page cache; default DefaultReaders
 
 	MaxFrameBytes   int // socket.request.max.bytes; default 100 MiB
 	MaxControlBytes int // the limit for requests other than Produce; default 16 MiB

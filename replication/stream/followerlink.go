@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"millrace/net/handoff"
 	"millrace/net/peer"
 	"millrace/replication/election"
 	"millrace/replication/isr"
@@ -25,8 +26,7 @@ type followerLink struct {
 	mu    sync.Mutex     // guards lanes and their contents
 	lanes []*receiveLane // those that have had a frame
 
-	// Owned by the writer.
-	out       output
+	// Guarded by awake.
 	messages  []envelope
 	laneOfDir map[any]uint8
 }
@@ -39,6 +39,7 @@ type receiveLane struct {
 
 	queue []receivedFrame // the frames from head on are waiting
 	head  int
+	busy  bool // a frame is being delivered
 
 	received, processed, returned int64
 	requested                     int64 // the leader is waiting for the credit up to here
@@ -89,7 +90,7 @@ func (l *followerLink) read() error {
 	}
 }
 
-// receiveFrame reads the batches of r, and queues them for their lane.
+// receiveFrame reads the batches of r, and queues them for their lane. It delivers a small frame itself if the lane is idle.
 func (l *followerLink) receiveFrame(r *record) (err error) {
 	f := receivedFrame{record: *r}
 	if r.wireSize > 0 {
@@ -98,16 +99,55 @@ func (l *followerLink) receiveFrame(r *record) (err error) {
 		}
 	}
 	l.mu.Lock()
-	defer l.mu.Unlock()
 	lane := l.lane(r.lane)
 	if lane.received-lane.returned >= l.window {
+		l.mu.Unlock()
 		f.batches.Release()
 		return fmt.Errorf("%w: a frame without credit", errProtocol)
 	}
 	lane.received += r.cost()
-	lane.push(f)
-	lane.wake.raise()
+	direct := !lane.busy && lane.head == len(lane.queue) && r.codec == codecNone && r.size < smallBytes
+	if direct {
+		lane.busy = true
+	} else {
+		lane.push(f)
+		lane.wake.raise()
+	}
+	l.mu.Unlock()
+	if direct {
+		l.tryDeliver(lane, r, f.batches)
+	}
 	return nil
+}
+
+// tryDeliver delivers an uncompressed frame on the reader's goroutine, and leaves it to another one if that has to wait.
+func (l *followerLink) tryDeliver(lane *receiveLane, r *record, batches *buffer) {
+	scope := handoff.Begin()
+	var bytes []byte
+	if batches != nil {
+		bytes = batches.bytes
+	}
+	l.socket.counters.payloadReceived.Add(int64(len(bytes)))
+	var finish func()
+	if replica := l.recipient(r); replica != nil {
+		finish = replica.TryStep(r.message, bytes)
+	}
+	if cost := r.cost(); finish == nil {
+		batches.Release()
+		l.endDelivery(lane, cost)
+	} else {
+		go func() {
+			finish()
+			batches.Release()
+			l.endDelivery(lane, cost)
+			lane.wake.raise()
+		}()
+	}
+	if l.socket.input.hasRecord() {
+		scope.Wake() // the writer goroutine combines the reports
+	} else {
+		scope.Run()
+	}
 }
 
 // readBatches waits until the lane's log dir has memory for the batches of r, and reads them.
@@ -166,25 +206,37 @@ func (l *followerLink) dropFrames() {
 // because a replica drops the frames of a subscription that has ended.
 func (l *followerLink) runLane(lane *receiveLane) {
 	for lane.wake.await(l.ctx) {
-		for f, ok := l.nextFrame(lane, 0); ok; f, ok = l.nextFrame(lane, f.cost()) {
+		for f, ok := l.nextFrame(lane); ok; f, ok = l.nextFrame(lane) {
 			if err := l.deliverFrame(&f); err != nil {
 				l.fail(err)
 				return
 			}
+			l.endDelivery(lane, f.cost())
 		}
 	}
 }
 
-// nextFrame records that the previous frame, of the given cost, was processed, and returns the next one. Credit usually
-// travels with the next progress report or keep-alive, which saves a message for each frame.
-func (l *followerLink) nextFrame(lane *receiveLane, cost int64) (receivedFrame, bool) {
+// nextFrame begins the delivery of the lane's next frame, unless another one is being delivered.
+func (l *followerLink) nextFrame(lane *receiveLane) (f receivedFrame, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if !lane.busy {
+		f, ok = lane.pop()
+		lane.busy = ok
+	}
+	return f, ok
+}
+
+// endDelivery records that a frame of the given cost was processed. Credit usually travels with the next progress report or
+// keep-alive, which saves a message for each frame.
+func (l *followerLink) endDelivery(lane *receiveLane, cost int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	lane.busy = false
 	lane.processed += cost
-	if cost > 0 && (lane.processed <= lane.requested || lane.processed-lane.returned >= l.window/4) {
+	if lane.processed <= lane.requested || lane.processed-lane.returned >= l.window/4 {
 		l.wake.raise()
 	}
-	return lane.pop()
 }
 
 func (l *followerLink) deliverFrame(f *receivedFrame) error {
@@ -206,31 +258,35 @@ func (l *followerLink) deliverFrame(f *receivedFrame) error {
 }
 
 func (l *followerLink) deliver(r *record, batches []byte) {
-	opts := &l.subscriber.transport.opts
-	if replica := opts.Broker.Replica(r.partition); replica != nil {
-		r.message.From, r.message.To = l.subscriber.leader, opts.ID
+	if replica := l.recipient(r); replica != nil {
 		replica.Step(r.message, batches)
 	}
 }
 
+// recipient completes the message in r, and returns its replica, or nil.
+func (l *followerLink) recipient(r *record) Replica {
+	opts := &l.subscriber.transport.opts
+	r.message.From, r.message.To = l.subscriber.leader, opts.ID
+	return opts.Broker.Replica(r.partition)
+}
+
 func (l *followerLink) write() error {
-	for l.wake.await(l.ctx) {
-		if l.socket.conn.Purpose == peer.ReplicaTail {
-			l.addMessages()
-		}
-		l.addCredit()
-		l.addKeepAlive(&l.out)
-		if l.out.empty() {
-			continue
-		}
-		if starved := time.Duration(l.socket.reader.starvation.total.Swap(0)); starved > 0 {
-			l.out.add(&record{typ: starvedRecord, starved: min(starved, maxStarvedReport)}, nil)
-		}
-		if err := l.socket.flush(&l.out); err != nil {
-			return err
-		}
+	return l.runWriter(l.ctx, l.fail, l.fill, func() bool { l.fill(); return len(l.out.records) < smallBytes }, l.flush)
+}
+
+// fill adds what is due to l.out.
+func (l *followerLink) fill() {
+	if l.socket.conn.Purpose == peer.ReplicaTail {
+		l.addMessages()
 	}
-	return nil
+	l.addCredit()
+	l.addKeepAlive()
+	if l.out.empty() {
+		return
+	}
+	if starved := time.Duration(l.socket.reader.starvation.total.Swap(0)); starved > 0 {
+		l.out.add(&record{typ: starvedRecord, starved: min(starved, maxStarvedReport)}, nil)
+	}
 }
 
 func (l *followerLink) addMessages() {

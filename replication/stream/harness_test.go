@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"millrace/net/certs/certstest"
+	"millrace/net/handoff"
 	"millrace/net/peer"
 	"millrace/net/wait"
 	"millrace/replication/election"
@@ -188,7 +189,9 @@ type testLeader struct {
 	progress     int64
 }
 
+// update changes the offsets as an event loop does, which sends small frames itself.
 func (l *testLeader) update(change func(*Offsets)) {
+	defer handoff.Begin().Run()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	change(&l.offsets)
@@ -277,6 +280,8 @@ func (l *testLeader) Read(dst []segment.Range, offset int64, maxBytes int, block
 	return dst, end, nil
 }
 
+func (l *testLeader) TryStep(isr.Message, []byte) func() { panic("a leader has got a frame") }
+
 func (l *testLeader) Release()    { l.held.Add(-1) }
 func (l *testLeader) LogDir() any { return nil }
 
@@ -305,7 +310,8 @@ type testFollower struct {
 	id        election.PartitionID
 	dir       string
 	// onAppend, if set, replaces the append, and is called without mu.
-	onAppend func(batches []byte)
+	onAppend   func(batches []byte)
+	neverWaits bool
 
 	mu           sync.Mutex
 	subscription isr.Subscription
@@ -334,6 +340,15 @@ func (f *testFollower) lastMessage() isr.Message {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.last
+}
+
+// TryStep leaves one frame in three to another goroutine, and every frame if onAppend may wait.
+func (f *testFollower) TryStep(m isr.Message, batches []byte) (finish func()) {
+	if !f.neverWaits && (f.onAppend != nil || m.EndOffset%3 == 0) {
+		return func() { f.Step(m, batches) }
+	}
+	f.Step(m, batches)
+	return nil
 }
 
 func (f *testFollower) Step(m isr.Message, batches []byte) {

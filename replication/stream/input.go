@@ -38,6 +38,12 @@ func (in *input) readRecord(r *record) error {
 	return r.parse(recordType(typ), body)
 }
 
+// hasRecord reports whether readRecord can return without a read from the connection.
+func (in *input) hasRecord() bool {
+	buffered, _ := in.reader.Peek(in.reader.Buffered()) // cannot fail
+	return len(buffered) >= 2 && len(buffered) >= 2+int(buffered[1])
+}
+
 // readBatches reads n bytes. Above the size of pooled buffers it allocates only as the bytes arrive, so a peer cannot
 // cause a large allocation by claiming a size.
 func (in *input) readBatches(n int) (*buffer, error) {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"millrace/net/handoff"
 	"millrace/replication/isr"
 	"millrace/segment"
 )
@@ -36,13 +37,12 @@ type leaderLink struct {
 	// writeMu serializes the writers of the catch-up connection. It is held from the commit of a frame to the end of
 	// its write, so frames are written in the order of their credit.
 	writeMu sync.Mutex
-	coldOut output // guarded by writeMu
-	out     output // of the writer goroutine, as are the fields below
-	ranges  []segment.Range
+	coldOut output          // guarded by writeMu
+	ranges  []segment.Range // guarded by awake
 }
 
 func newLeaderLink(s *leaderStream, sock *socket, queue *sendQueue, hello *record) *leaderLink {
-	l := &leaderLink{link: link{socket: sock, wake: newSignal()}, stream: s, queue: queue}
+	l := &leaderLink{link: link{socket: sock, wake: newWriterSignal()}, stream: s, queue: queue}
 	queue.wake, queue.window = l.wake, hello.bytes
 	l.compressor.init(hello.codec)
 	l.compressor.memory = s.transport.memory.compressed
@@ -62,49 +62,84 @@ func (l *leaderLink) read() error {
 		if err := l.socket.input.readRecord(&r); err != nil {
 			return err
 		}
-		switch {
-		case r.typ == messageRecord && fromFollower(r.message.Kind) && l.isTail():
-			l.stream.deliver(&r)
-		case r.typ == creditRecord:
-			if err := l.stream.scheduler.returnCredit(l.queue, r.lane, r.bytes); err != nil {
-				return err
-			}
-		case r.typ == starvedRecord:
-			l.compressor.starved.Add(int64(r.starved))
-		case r.typ != keepAliveRecord:
-			return r.unexpected()
+		if err := l.handleBuffered(&r); err != nil {
+			return err
 		}
 	}
 }
 
-func (l *leaderLink) write() error {
-	for l.wake.await(l.stream.ctx) {
-		if l.isTail() {
-			l.stream.addRefusals(&l.out)
-			l.addTailFrames()
-		} else {
-			l.startCatchUpFrames()
-		}
-		l.stream.scheduler.addCreditRequests(l.queue, &l.out)
-		l.addKeepAlive(&l.out)
-		if l.out.empty() {
-			continue
-		}
-		l.writeMu.Lock()
-		err := l.socket.flush(&l.out)
-		l.writeMu.Unlock()
-		if err != nil {
+// handleBuffered handles r and the records that have arrived with it. It then sends the replies to the producers whose records
+// they have committed, unless there are many.
+func (l *leaderLink) handleBuffered(r *record) error {
+	defer handoff.Begin().Run()
+	for {
+		if err := l.handle(r); err != nil || !l.socket.input.hasRecord() {
 			return err
 		}
+		if err := l.socket.input.readRecord(r); err != nil {
+			return err
+		}
+	}
+}
+
+func (l *leaderLink) handle(r *record) error {
+	switch {
+	case r.typ == messageRecord && fromFollower(r.message.Kind) && l.isTail():
+		l.stream.deliver(r)
+	case r.typ == creditRecord:
+		return l.stream.scheduler.returnCredit(l.queue, r.lane, r.bytes)
+	case r.typ == starvedRecord:
+		l.compressor.starved.Add(int64(r.starved))
+	case r.typ != keepAliveRecord:
+		return r.unexpected()
 	}
 	return nil
 }
 
+func (l *leaderLink) write() error {
+	var tryFill func() bool
+	if l.isTail() {
+		tryFill = l.tryFill
+	}
+	return l.runWriter(l.stream.ctx, l.stream.fail, func() { l.fill(maxWriteBytes) }, tryFill, func() error {
+		if l.isTail() {
+			return l.flush()
+		}
+		if l.out.empty() {
+			return nil
+		}
+		l.writeMu.Lock()
+		defer l.writeMu.Unlock()
+		return l.flush()
+	})
+}
+
+// fill adds what is due to l.out. It takes no more frames once l.out has maxBytes of batches.
+func (l *leaderLink) fill(maxBytes int) {
+	if l.isTail() {
+		l.stream.addRefusals(&l.out)
+		l.addTailFrames(maxBytes)
+	} else {
+		l.startCatchUpFrames()
+	}
+	l.stream.scheduler.addCreditRequests(l.queue, &l.out)
+	l.addKeepAlive()
+}
+
+// tryFill leaves compression and large writes to the writer goroutine.
+func (l *leaderLink) tryFill() bool {
+	if l.compressor.active() {
+		return false
+	}
+	l.fill(smallBytes)
+	return l.out.payload < smallBytes
+}
+
 // addTailFrames adds the frames for one write. Whatever is not in memory is left to the catch-up connection, and so is
 // a new subscription that is more than one frame behind.
-func (l *leaderLink) addTailFrames() {
+func (l *leaderLink) addTailFrames(maxBytes int) {
 	scheduler := &l.stream.scheduler
-	for n := 0; n < maxWriteFrames && l.out.payload < maxWriteBytes; n++ {
+	for n := 0; n < maxWriteFrames && l.out.payload < maxBytes; n++ {
 		t, ok := scheduler.next(l.queue)
 		if !ok {
 			return

@@ -31,7 +31,7 @@ type sendLane struct {
 
 // sendQueue holds the senders of one connection.
 type sendQueue struct {
-	wake     signal // of the connection's writer
+	wake     *writerSignal
 	window   int64
 	lanes    []*sendLane // by ID, from 1
 	nextLane int         // the index at which the search for a ready sender begins
@@ -50,7 +50,6 @@ type scheduler struct {
 	tail, catchUp sendQueue
 	delayed       senderList
 	delayTimer    *time.Timer // nil until it is needed
-	delayDue      bool        // delayTimer is running
 	subscribeLane uint8       // of the Subscribe message that is being delivered
 }
 
@@ -103,29 +102,28 @@ func (c *scheduler) schedule(s *Sender) {
 	switch {
 	case s.offset < s.leader.LogEndOffset || !s.hasSentFrame():
 		s.enter(ready, &s.lane.ready)
-		s.lane.queue.wake.raise()
+		s.lane.queue.wake.notify()
 	case s.state == delayed:
 	case s.leader.HighWatermark > s.announced.HighWatermark || s.leader.LogStartOffset > s.announced.LogStartOffset:
+		if c.delayed.first == nil {
+			c.startDelay()
+		}
 		s.enter(delayed, &c.delayed)
-		c.startDelay()
 	}
 }
 
+// startDelay starts the timer again even if it is running, so it does not fire while batches carry the announcements.
 func (c *scheduler) startDelay() {
-	switch {
-	case c.delayDue:
-	case c.delayTimer == nil:
+	if c.delayTimer == nil {
 		c.delayTimer = time.AfterFunc(announceDelay, c.endDelay)
-	default:
+	} else {
 		c.delayTimer.Reset(announceDelay)
 	}
-	c.delayDue = true
 }
 
 func (c *scheduler) endDelay() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.delayDue = false
 	for s := c.delayed.first; s != nil; s = c.delayed.first {
 		s.enter(ready, &s.lane.ready)
 		s.lane.queue.wake.raise()

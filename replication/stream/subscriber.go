@@ -23,7 +23,7 @@ var redialBackoff = wait.Backoff{First: 10 * time.Millisecond, Max: 250 * time.M
 type subscriber struct {
 	transport *Transport
 	leader    isr.BrokerID
-	wake      signal // of the writer of the tail connection
+	wake      *writerSignal // of the writer of the tail connection
 
 	mu          sync.Mutex
 	outbox      outbox
@@ -41,7 +41,7 @@ func (s *subscriber) send(id election.PartitionID, m isr.Message) {
 	}
 	if s.running {
 		s.outbox.put(id, m)
-		s.wake.raise()
+		s.wake.notify()
 	}
 }
 
@@ -105,7 +105,7 @@ func (s *subscriber) serve(tailSocket, catchUpSocket *socket) {
 	ctx, fail := context.WithCancelCause(t.ctx)
 	hello := record{typ: helloRecord, streamID: rand.Uint64(), codec: t.compression}
 	memoryOfLane := new(laneMemory)
-	newLink := func(sock *socket, wake signal, window int64) *followerLink {
+	newLink := func(sock *socket, wake *writerSignal, window int64) *followerLink {
 		l := &followerLink{link: link{socket: sock, wake: wake}, subscriber: s, ctx: ctx, fail: fail, window: window}
 		l.laneOfDir, l.memoryOfLane = make(map[any]uint8), memoryOfLane
 		hello.bytes = window
@@ -115,7 +115,7 @@ func (s *subscriber) serve(tailSocket, catchUpSocket *socket) {
 	}
 	tailWindow, catchUpWindow := t.memory.windows(t.limits)
 	tail := newLink(tailSocket, s.wake, tailWindow)
-	catchUp := newLink(catchUpSocket, newSignal(), catchUpWindow)
+	catchUp := newLink(catchUpSocket, newWriterSignal(), catchUpWindow)
 	t.opts.Logger.Info("replication stream established", "leader", s.leader)
 	var writers sync.WaitGroup
 	err := t.supervise(ctx, fail, &writers, tail, catchUp)

@@ -66,35 +66,6 @@ func (m *waitMarker) tick() int {
 	return m.ticks
 }
 
-// link is what the leader's and the follower's end of a connection have in common.
-type link struct {
-	socket       *socket
-	wake         signal // of the writer
-	keepAliveDue atomic.Bool
-}
-
-// tick checks the connection's time limits, and asks for a keep-alive if nothing was written since the last tick.
-func (l *link) tick() error {
-	switch {
-	case l.socket.reader.wait.tick() >= silenceTicks:
-		return errSilent
-	case l.socket.writer.wait.tick() >= writeStallTicks:
-		return errWriteStalled
-	case !l.socket.writer.active.Swap(false):
-		l.keepAliveDue.Store(true)
-		l.wake.raise()
-	}
-	return nil
-}
-
-func (l *link) addKeepAlive(out *output) {
-	if l.keepAliveDue.Swap(false) && out.empty() {
-		out.add(&record{typ: keepAliveRecord}, nil)
-	}
-}
-
-func (l *link) interrupt() { l.socket.interrupt() }
-
 // endpoint is the leader's or the follower's end of a connection.
 type endpoint interface {
 	// read and write run until the stream fails.

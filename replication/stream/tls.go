@@ -33,8 +33,10 @@ func (t *tlsLayer) Read(p []byte) (int, error) { return t.socket.receive(p) }
 // Write sends TLS records.
 func (t *tlsLayer) Write(p []byte) (int, error) {
 	t.record[0] = segment.Range{Mem: p, Len: len(p)}
-	err := t.socket.send(t.record[:])
-	return t.socket.writer.written, err
+	if err := t.socket.send(t.record[:]); err != nil {
+		return 0, err
+	}
+	return len(p), nil
 }
 
 // encrypt sends ranges through TLS.

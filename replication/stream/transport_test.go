@@ -280,7 +280,7 @@ func TestOutboxKeepsTheNewestMessageOfEachPartition(t *testing.T) {
 
 func TestPartitionsAndLanesTakeTurns(t *testing.T) {
 	var c scheduler
-	c.tail.window = 1 << 30
+	c.tail.window, c.tail.wake = 1<<30, newWriterSignal()
 	for i, lane := range []uint8{1, 1, 2} {
 		c.expectSubscription(lane)
 		c.add(&Sender{partition: partitionID(i), notified: Offsets{LogEndOffset: 100}})
@@ -311,7 +311,7 @@ func newRoundTrip(t testing.TB, batchBytes int) func() {
 	var leaders [16]*testLeader
 	for i := range leaders {
 		l, f := p.add(i)
-		f.onAppend = func([]byte) { appended.Done() }
+		f.onAppend, f.neverWaits = func([]byte) { appended.Done() }, true
 		f.subscribe()
 		p.awaitCopy(l, f)
 		l.update(func(o *Offsets) {

@@ -6,8 +6,8 @@
 // used where io_uring is forbidden or not built in, and as the reference in tests. [New] chooses at startup. The
 // library needs the linker flag -checklinkname=0, hence the build tag: a plain go build gives a program that works.
 //
-// One goroutine calls Start, Queue, Wait and Close. The io_uring engine locks that goroutine to its OS thread from
-// Start to Close. Any goroutine may call Wake. An Op belongs to the engine from Queue until Wait returns it. The engine
+// One goroutine calls Start, Queue, Wait and Close. The io_uring engine locks that goroutine to its OS thread while
+// operations are in flight. Any goroutine may call Wake. An Op belongs to the engine from Queue until Wait returns it. The engine
 // keeps the Op reachable, and the caller must not move, change or unmap the memory that its iovecs point to.
 //
 // A write completes only when all of its bytes are written. The engine continues a short write from an aligned

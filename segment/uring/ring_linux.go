@@ -12,6 +12,8 @@ import (
 
 	"github.com/pawelgaczynski/giouring"
 	"golang.org/x/sys/unix"
+
+	"millrace/net/syswait"
 )
 
 // Each of these rules avoids a giouring bug that was reproduced:
@@ -20,18 +22,14 @@ import (
 //     corrupts writes once the ring has wrapped.
 //   - At most one file is registered, and timeouts are not used. The library passes the wrong memory for both.
 //   - The garbage collector does not see pointers in an SQE. Each Op therefore stays in ring.inFlight until its CQE
-//     has been read, and the eventfd's buffer is mapped memory.
+//     has been read.
 //   - A CQE is copied before CQESeen, and its result is checked against the request.
-
-// wakeTag is the user data of the read that is always pending on the eventfd.
-const wakeTag = ^uint64(0)
 
 type ring struct {
 	depth int
 	lock  int        // see New
 	mu    sync.Mutex // guards efd against being closed while it is written
 	efd   int        // the eventfd that Wake writes to; -1 after Close
-	buf   []byte     // the eventfd's 8 bytes, in mapped memory
 	// wakePending is set if the eventfd was written since it was last read. Further writes are then unnecessary.
 	wakePending atomic.Bool
 
@@ -39,12 +37,13 @@ type ring struct {
 	r        *giouring.Ring
 	inFlight []*Op
 	free     []int32
-	unarmed  bool // the read on the eventfd must be queued again
+	waiter   syswait.Waiter
+	poll     [2]unix.PollFd // the eventfd and the ring
 }
 
 // newRing creates the eventfd, so that Wake works before the owner runs. Start creates the ring.
 func newRing(depth, lock int) (Engine, error) {
-	fd, err := unix.Eventfd(0, unix.EFD_CLOEXEC)
+	fd, err := unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK)
 	if err != nil {
 		return nil, fmt.Errorf("eventfd: %w", err)
 	}
@@ -78,20 +77,14 @@ func probeRing() error {
 func (g *ring) Name() string { return "ring" }
 func (g *ring) Depth() int   { return g.depth }
 
-func (g *ring) Start() (err error) {
-	// SINGLE_ISSUER binds the ring to this thread for its whole life.
-	runtime.LockOSThread()
+func (g *ring) Start() error {
 	g.r = giouring.NewRing()
 	entries := uint32(8)
-	for int(entries) < g.depth+1 {
+	for int(entries) <= g.depth {
 		entries *= 2
 	}
-	if err := g.r.QueueInit(entries, giouring.SetupSingleIssuer|giouring.SetupDeferTaskrun); err != nil {
+	if err := g.r.QueueInit(entries, 0); err != nil {
 		return fmt.Errorf("io_uring_setup: %w", err)
-	}
-	if g.buf, err = unix.Mmap(-1, 0, 4096, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE); err != nil {
-		g.r.QueueExit()
-		return fmt.Errorf("mmap: %w", err)
 	}
 	if g.lock > 0 {
 		// A ring releases its registered files only when no operation is in flight. The library passes ints where the
@@ -104,7 +97,7 @@ func (g *ring) Start() (err error) {
 	for i := range g.depth {
 		g.free = append(g.free, int32(i))
 	}
-	g.unarmed = true
+	g.poll = [...]unix.PollFd{{Fd: int32(g.efd), Events: unix.POLLIN}, {Fd: int32(g.r.RingFd()), Events: unix.POLLIN}}
 	return nil
 }
 
@@ -139,51 +132,61 @@ func (g *ring) prepare(op *Op) {
 	sqe.UserData = uint64(op.slot)
 }
 
-func (g *ring) arm() {
-	sqe := g.entry()
-	sqe.PrepareRead(g.efd, uintptr(unsafe.Pointer(&g.buf[0])), 8, 0)
-	sqe.UserData = wakeTag
-	g.unarmed = false
+func (g *ring) Wait(done []*Op) ([]*Op, error) {
+	for before := len(done); ; {
+		g.lockThreadWhileInFlight()
+		for g.r.SQReady() > 0 {
+			if _, err := g.r.Submit(); err != nil && !errors.Is(err, unix.EINTR) && !errors.Is(err, unix.EAGAIN) {
+				return done, fmt.Errorf("io_uring_enter: %w", err)
+			}
+		}
+		err := g.waiter.Poll(g.poll[:])
+		if err != nil {
+			return done, fmt.Errorf("poll: %w", err)
+		}
+		woken := g.poll[0].Revents != 0
+		if woken {
+			var count [8]byte
+			_, _ = unix.Read(g.efd, count[:]) // after a failure the next poll reports the eventfd again
+			g.wakePending.Store(false)
+		}
+		// The next Wait submits the operations that reap has queued again.
+		if done, err = g.reap(done); err != nil || woken || len(done) > before {
+			return done, err
+		}
+	}
 }
 
-func (g *ring) Wait(done []*Op) ([]*Op, error) {
-	for {
-		if g.unarmed {
-			g.arm()
+// lockThreadWhileInFlight keeps the goroutine on the thread that has submitted the operations in flight. The kernel completes
+// them on that thread, so another goroutine could otherwise hold them up by using it to wait for a different, hung disk.
+// Without operations the goroutine is not locked, which makes it cheaper to yield.
+func (g *ring) lockThreadWhileInFlight() {
+	switch inFlight := len(g.free) < g.depth; {
+	case inFlight && !g.waiter.Locked:
+		runtime.LockOSThread()
+		g.waiter.Locked = true
+	case !inFlight && g.waiter.Locked:
+		runtime.UnlockOSThread()
+		g.waiter.Locked = false
+	}
+}
+
+// reap appends the completed operations to done.
+func (g *ring) reap(done []*Op) ([]*Op, error) {
+	for g.r.CQReady() > 0 {
+		cqe, err := g.r.PeekCQE()
+		if err != nil {
+			return done, fmt.Errorf("read completion: %w", err)
 		}
-		if _, err := g.r.SubmitAndWait(1); err != nil && !errors.Is(err, unix.EINTR) && !errors.Is(err, unix.EAGAIN) {
-			return done, fmt.Errorf("io_uring_enter: %w", err)
-		}
-		woken := false
-		before := len(done)
-		for g.r.CQReady() > 0 {
-			cqe, err := g.r.PeekCQE()
-			if err != nil {
-				return done, fmt.Errorf("read completion: %w", err)
-			}
-			tag, res := cqe.UserData, cqe.Res
-			g.r.CQESeen(cqe)
-			if tag == wakeTag {
-				if res < 0 && unix.Errno(-res) != unix.EINTR && unix.Errno(-res) != unix.EAGAIN {
-					return done, fmt.Errorf("read eventfd: %w", unix.Errno(-res))
-				}
-				g.wakePending.Store(false)
-				g.unarmed, woken = true, true
-				continue
-			}
-			op := g.inFlight[tag]
-			if !g.finish(op, res) {
-				continue
-			}
-			g.inFlight[tag] = nil
+		op, res := g.inFlight[cqe.UserData], cqe.Res
+		g.r.CQESeen(cqe)
+		if g.finish(op, res) {
+			g.inFlight[op.slot] = nil
 			g.free = append(g.free, op.slot)
 			done = append(done, op)
 		}
-		if woken || len(done) > before {
-			// The next Wait submits the operations that were queued again.
-			return done, nil
-		}
 	}
+	return done, nil
 }
 
 // finish handles a completion. It returns false if the operation was queued again, to retry or continue it.
@@ -225,14 +228,10 @@ func (g *ring) Close() {
 		// Otherwise the kernel releases the file shortly after the process exits, and an unmount until then fails.
 		_, _ = g.r.UnregisterFiles()
 	}
-	// Closing the ring cancels the armed read; the buffer is unmapped after that.
 	g.r.QueueExit()
 	g.mu.Lock()
 	unix.Close(g.efd)
 	g.efd = -1
 	g.mu.Unlock()
-	if err := unix.Munmap(g.buf); err != nil {
-		panic(fmt.Sprintf("uring: unmap eventfd buffer: %v", err))
-	}
-	runtime.UnlockOSThread()
+	g.lockThreadWhileInFlight()
 }

@@ -7,6 +7,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/net/server"
+	"millrace/net/syswait"
 	"millrace/segment"
 )
 
@@ -23,5 +24,6 @@ func raiseMaxProcs(cfg *config.Broker) (cores int) {
 	}
 	loops := cmp.Or(cfg.EventLoops, cores)
 	runtime.GOMAXPROCS(cores + loops + segment.WriterThreads(cfg.LogEngine)*len(cfg.LogDirs) + server.DefaultReaders)
+	syswait.SpareProcessor()
 	return cores
 }
