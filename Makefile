@@ -211,6 +211,8 @@ bench.plot = $(bench-run)
 bench.conns = go run ./tools/test conns $(ARGS)
 ##   partitions: measure startup time, memory and open files with 100,000 mostly empty and with 4,096 written partitions
 bench.partitions = go run ./tools/test partitions $(ARGS)
+##   wakeups: count thread wake-ups for each small request and on idle nodes, with one node and with three
+bench.wakeups = go run ./tools/test wakeups $(ARGS)
 ##   compaction: compact 50 million records (5 GB) in 1 GB of memory and verify them (ARGS="--records N --gb X")
 bench.compaction = go run ./tools/test compaction $(ARGS)
 

@@ -25,6 +25,7 @@ import (
 	"millrace/tools/test/scale/compaction"
 	"millrace/tools/test/scale/conns"
 	"millrace/tools/test/scale/partitions"
+	"millrace/tools/test/scale/wakeups"
 	"millrace/tools/test/soak"
 )
 
@@ -32,7 +33,7 @@ var suites = map[string]func(){
 	"crash": crash.Main, "diskfull": diskfull.Main, "soak": soak.Main, "ordering": ordering.Main,
 	"cluster": cluster.Main, "grow": grow.Main, "hostile": hostile.Main, "monitoring": monitoring.Main,
 	"clients": matrix.Main, "conformance": conformance.Main, "ecosystem": ecosystem.Main,
-	"compaction": compaction.Main, "conns": conns.Main, "partitions": partitions.Main,
+	"compaction": compaction.Main, "conns": conns.Main, "partitions": partitions.Main, "wakeups": wakeups.Main,
 }
 
 func main() {

@@ -58,8 +58,8 @@ func (u *Usage) add(pid int) error {
 	if err != nil {
 		return err
 	}
-	u.RSSMiB += kibibytes(status, "VmRSS:") / 1024
-	u.PeakMiB += kibibytes(status, "VmHWM:") / 1024
+	u.RSSMiB += statusValue(status, "VmRSS:") / 1024
+	u.PeakMiB += statusValue(status, "VmHWM:") / 1024
 	return nil
 }
 
@@ -78,9 +78,9 @@ func cpuTicks(stat []byte) (user, sys float64, err error) {
 	return user, sys, err
 }
 
-// kibibytes is the value of one "Name: 123 kB" line of a status file, 0 if it is not
+// statusValue is the number in one "Name: 123 kB" line of a status file, 0 if it is not
 // there (a process that has ended has no memory lines).
-func kibibytes(status []byte, name string) float64 {
+func statusValue(status []byte, name string) float64 {
 	for line := range strings.Lines(string(status)) {
 		f := strings.Fields(line)
 		if len(f) >= 2 && f[0] == name {
