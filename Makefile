@@ -213,6 +213,8 @@ bench.conns = go run ./tools/test conns $(ARGS)
 bench.partitions = go run ./tools/test partitions $(ARGS)
 ##   wakeups: count thread wake-ups for each small request and on idle nodes, with one node and with three
 bench.wakeups = go run ./tools/test wakeups $(ARGS)
+##   metadata: simulate 100 brokers with 10,000 to a million partitions; measure failover, snapshots and memory
+bench.metadata = go run ./tools/test metadata $(ARGS)
 ##   compaction: compact 50 million records (5 GB) in 1 GB of memory and verify them (ARGS="--records N --gb X")
 bench.compaction = go run ./tools/test compaction $(ARGS)
 
