@@ -24,12 +24,10 @@ func (c *Controller) checkElections(l *condition.List) {
 	}
 	im := c.store.Image()
 	state := im.ElectionState()
-	for p := range state.Partitions() {
-		if p.Leader == isr.NoLeader {
-			topic := im.TopicByID(meta.ID(p.ID.Topic)).Name
-			l.Add(condition.New(condition.Problem, condition.NoLeader,
-				"%s-%d has no leader: %s", topic, p.ID.Index, election.WhyLeaderless(state, p)).AboutPartition(topic, p.ID.Index).IfLasting())
-		}
+	for p := range state.PartitionsWhere(func(leader isr.BrokerID, _ []isr.BrokerID) bool { return leader == isr.NoLeader }) {
+		topic := im.TopicByID(meta.ID(p.ID.Topic)).Name
+		l.Add(condition.New(condition.Problem, condition.NoLeader,
+			"%s-%d has no leader: %s", topic, p.ID.Index, election.WhyLeaderless(state, p)).AboutPartition(topic, p.ID.Index).IfLasting())
 	}
 }
 

@@ -63,22 +63,18 @@ func (s electionState) Partition(id election.PartitionID) (election.Partition, b
 	if t == nil || id.Index < 0 || int(id.Index) >= len(t.Partitions) {
 		return election.Partition{}, false
 	}
-	return s.partition(t, id.Index, convertIDs[election.UUID](t.Partitions[id.Index].Directories)), true
+	return s.partition(t, id.Index), true
 }
 
 func (s electionState) Partitions() iter.Seq[election.Partition] {
+	return s.PartitionsWhere(func(isr.BrokerID, []isr.BrokerID) bool { return true })
+}
+
+func (s electionState) PartitionsWhere(match election.Filter) iter.Seq[election.Partition] {
 	return func(yield func(election.Partition) bool) {
-		converted := map[*ID][]election.UUID{} // partitions share their lists of directories
 		for _, t := range s.im.Topics() {
 			for i := range t.Partitions {
-				var dirs []election.UUID
-				if own := t.Partitions[i].Directories; len(own) > 0 {
-					if dirs = converted[&own[0]]; len(dirs) != len(own) {
-						dirs = convertIDs[election.UUID](own)
-						converted[&own[0]] = dirs
-					}
-				}
-				if !yield(s.partition(t, int32(i), dirs)) {
+				if p := &t.Partitions[i]; match(p.Leader, p.Replicas) && !yield(s.partition(t, int32(i))) {
 					return
 				}
 			}
@@ -93,13 +89,13 @@ func (s electionState) broker(n *Node) election.Broker {
 	}
 }
 
-func (s electionState) partition(t *Topic, i int32, dirs []election.UUID) election.Partition {
+func (s electionState) partition(t *Topic, i int32) election.Partition {
 	return election.Partition{
 		ID:             election.PartitionID{Topic: t.ID, Index: i},
 		PartitionState: t.PartitionState(i),
 		Unverified:     t.Partitions[i].Unverified,
 		Removing:       t.Partitions[i].Removing,
-		Directories:    dirs,
+		Directories:    convertIDs[election.UUID](t.Partitions[i].Directories),
 	}
 }
 

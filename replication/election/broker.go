@@ -74,7 +74,7 @@ func (c *Controller) Register(st State, now time.Duration, r Registration) (isr.
 		damaged[id] = true
 	}
 	clean := known && r.CleanShutdownEpoch == old.Epoch
-	for p := range st.Partitions() {
+	for p := range d.affected() {
 		e := newEdit(p, reasonRegistered)
 		if damaged[p.ID] || !onLogDirs(&p, &old, r.LogDirs) || !clean && !survivesCrash(&p) {
 			d.removeUnavailable(&e)
@@ -119,12 +119,10 @@ func (c *Controller) Unregister(st State, now time.Duration, id isr.BrokerID) (D
 	}
 	d := c.draft(st, now)
 	d.brokers = append(d.brokers, Broker{ID: id})
-	for p := range st.Partitions() {
-		if slices.Contains(p.Replicas, id) {
-			e := newEdit(p, reasonUnregistered)
-			e.disqualify(id)
-			d.review(&e)
-		}
+	for p := range d.affected() {
+		e := newEdit(p, reasonUnregistered)
+		e.disqualify(id)
+		d.review(&e)
 	}
 	d.brokerRecords = append(d.brokerRecords, UnregisterBroker{id, b.Epoch})
 	decision := d.finish()
@@ -174,12 +172,12 @@ func (c *Controller) Heartbeat(st State, now time.Duration, h Heartbeat) (Status
 		d.failLogDirs(b, without(b.LogDirs, h.FailedLogDirs...))
 	case h.WantShutdown && b.Status == Active:
 		d.changeBroker(b, Stopping, nil, reasonShutdown)
-		d.reviewAll(reasonShutdown)
+		d.reviewEach(d.affected(), reasonShutdown)
 	case h.WantShutdown && b.Status == Fenced, b.Status == Stopping && caughtUp:
 		d.changeBroker(b, Stopped, nil, reasonShutdown)
 	case b.Status == Fenced && caughtUp && h.Condition.MetadataLag < c.timeouts.maxMetadataLag()/2:
 		d.changeBroker(b, Active, nil, reasonUnfenced)
-		d.reviewAll(reasonUnfenced)
+		d.reviewEach(d.affected(), reasonUnfenced)
 	}
 	return d.broker(h.ID).Status, d.finish(), nil
 }
@@ -197,8 +195,8 @@ func (h Heartbeat) failsLogDir(b Broker) bool {
 // failLogDirs takes the replicas that are not in the remaining log dirs out of their ISR and ELR.
 func (d *draft) failLogDirs(b Broker, remaining []UUID) {
 	d.changeBroker(b, b.Status, remaining, reasonLogDirFailed)
-	for p := range d.st.Partitions() {
-		if slices.Contains(p.Replicas, b.ID) && !onLogDirs(&p, &b, remaining) {
+	for p := range d.affected() {
+		if !onLogDirs(&p, &b, remaining) {
 			e := newEdit(p, reasonLogDirFailed)
 			e.disqualify(b.ID)
 			d.review(&e)

@@ -25,6 +25,15 @@ type link [2]isr.BrokerID
 
 func linkBetween(a, b isr.BrokerID) link { return link{min(a, b), max(a, b)} }
 
+// endsOf returns the brokers at the ends of the links, each once.
+func endsOf(links map[link]bool) (ends []isr.BrokerID) {
+	for l := range links {
+		ends = append(ends, l[:]...)
+	}
+	slices.Sort(ends)
+	return slices.Compact(ends)
+}
+
 // connectivity is what the controller knows about the links between the active brokers.
 type connectivity struct {
 	cut map[link]bool
@@ -86,7 +95,7 @@ func (d *draft) coverLinks(links map[link]bool) (cover []isr.BrokerID) {
 		return nil
 	}
 	leads := map[isr.BrokerID]int{}
-	for p := range d.st.Partitions() {
+	for p := range d.st.PartitionsWhere(ledBy(endsOf(links)...)) {
 		leads[p.Leader]++
 	}
 	for open := maps.Clone(links); len(open) > 0; {

@@ -2,7 +2,6 @@ package election
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	"millrace/replication/isr"
@@ -63,7 +62,7 @@ type Controller struct {
 	leaders  leaderReview
 
 	// pending holds the elections that wait for log reports. pendingOrder has the same elections and some that have
-	// ended, oldest first.
+	// ended, in the order in which the ticks will review them.
 	pending      map[PartitionID]*pendingElection
 	pendingOrder []*pendingElection
 }
@@ -82,7 +81,7 @@ func New(st State, now time.Duration, t Timeouts) (*Controller, Decision) {
 	for b := range st.Brokers() {
 		d.session(b.ID)
 	}
-	d.reviewAll("controller changed")
+	d.reviewEach(st.Partitions(), "controller changed")
 	return c, d.finish()
 }
 
@@ -109,11 +108,10 @@ func (c *Controller) Tick(st State, now time.Duration) Decision {
 		}
 	}
 	if reason != "" {
-		d.reviewAll(reason)
+		d.reviewEach(d.affected(), reason)
 	} else {
 		d.reviewPending()
 	}
-	c.pendingOrder = slices.DeleteFunc(c.pendingOrder, func(e *pendingElection) bool { return c.pending[e.id] != e })
 	return d.finish()
 }
 

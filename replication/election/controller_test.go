@@ -164,6 +164,8 @@ type withoutPartitions struct{ State }
 
 func (withoutPartitions) Partitions() iter.Seq[Partition] { panic("the partitions were listed") }
 
+func (w withoutPartitions) PartitionsWhere(Filter) iter.Seq[Partition] { return w.Partitions() }
+
 func TestTicksAndHeartbeatsDoNotVisitPartitions(t *testing.T) {
 	f := newFixture(t, isr.Flush, 1, 2, 3)
 	f.Tick(withoutPartitions{f.image}, f.now)

@@ -56,6 +56,11 @@
 // ISR would be smaller than it is without the new replicas. Cancelling is a reassignment to the original replicas that
 // is refused unless it can complete at once.
 //
+// # Cost
+//
+// Only the start of a term reviews every partition. A change to a broker reviews those with a replica on it, which the
+// State finds with a [Filter]. A tick reviews a bounded number of pending elections, and a heartbeat none.
+//
 // # Invariants
 //
 //   - The leader is in the ISR, and the ISR and ELR are disjoint.

@@ -1,6 +1,7 @@
 package election
 
 import (
+	"iter"
 	"slices"
 
 	"millrace/replication/isr"
@@ -63,8 +64,17 @@ func (d *draft) available(p *Partition, id isr.BrokerID) bool {
 	return b.Status == Active && (slices.Contains(b.LogDirs, dir) || dir == UUID{} && len(b.LogDirs) > 0)
 }
 
-func (d *draft) reviewAll(reason string) {
-	for p := range d.st.Partitions() {
+// affected iterates over the partitions that have a replica on a broker that the draft has changed.
+func (d *draft) affected() iter.Seq[Partition] {
+	ids := make([]isr.BrokerID, len(d.brokers))
+	for i, b := range d.brokers {
+		ids[i] = b.ID
+	}
+	return d.st.PartitionsWhere(onBrokers(ids...))
+}
+
+func (d *draft) reviewEach(partitions iter.Seq[Partition], reason string) {
+	for p := range partitions {
 		e := newEdit(p, reason)
 		d.review(&e)
 	}

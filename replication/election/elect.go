@@ -133,17 +133,27 @@ func (p *pendingElection) report(b Broker) *LogReport {
 	return nil
 }
 
+// maxPendingPerTick bounds the elections that one tick reviews. After a power failure every partition has one, and ticks
+// that reviewed them all would leave no time for the reports that end them.
+const maxPendingPerTick = 10_000
+
+// reviewPending reviews the pending elections in turn, which repeats their queries and applies their deadlines.
 func (d *draft) reviewPending() {
-	for _, pending := range d.pendingOrder {
+	for left, reviewed := len(d.pendingOrder), 0; left > 0 && reviewed < maxPendingPerTick; left-- {
+		pending := d.pendingOrder[0]
+		d.pendingOrder[0], d.pendingOrder = nil, d.pendingOrder[1:]
 		if d.pending[pending.id] != pending {
 			continue
 		}
-		if p, ok := d.st.Partition(pending.id); ok {
-			e := newEdit(p, reasonWaiting)
-			d.review(&e)
-		} else {
+		p, exists := d.st.Partition(pending.id)
+		if !exists {
 			delete(d.pending, pending.id)
+			continue
 		}
+		e := newEdit(p, reasonWaiting)
+		d.review(&e)
+		d.pendingOrder = append(d.pendingOrder, pending)
+		reviewed++
 	}
 }
 
@@ -201,7 +211,8 @@ func (c *Controller) ElectPreferred(st State, now time.Duration, id PartitionID)
 // leader.imbalance.check.interval.seconds if auto.leader.rebalance.enable is set.
 func (c *Controller) RestorePreferredLeaders(st State, now time.Duration, limit int) Decision {
 	d := c.draft(st, now)
-	for p := range st.Partitions() {
+	displaced := func(leader isr.BrokerID, replicas []isr.BrokerID) bool { return leader != replicas[0] }
+	for p := range st.PartitionsWhere(displaced) {
 		if len(d.decision.Records) >= limit {
 			break
 		}

@@ -101,29 +101,33 @@ type leaderReview struct {
 func (c *Controller) MoveLeaders(st State, now time.Duration, limit int) Decision {
 	d, review := c.draft(st, now), &c.leaders
 	changed := d.updateConnectivity()
-	if !changed && review.nextOffset == st.NextOffset() && now < review.repeatAt || !d.anyUnfit() {
+	if !changed && review.nextOffset == st.NextOffset() && now < review.repeatAt {
+		return Decision{}
+	}
+	unfit := d.unfitBrokers()
+	if len(unfit) == 0 {
 		return Decision{}
 	}
 	maps.DeleteFunc(review.deposed, func(_ PartitionID, until time.Duration) bool { return until <= now })
 	review.nextOffset, review.repeatAt = st.NextOffset(), now+c.timeouts.Session
-	for p := range st.Partitions() {
+	for p := range st.PartitionsWhere(ledBy(unfit...)) {
 		if len(d.decision.Records) >= limit {
 			break
 		}
-		if p.Leader != isr.NoLeader {
-			d.moveLeader(p)
-		}
+		d.moveLeader(p)
 	}
 	return d.finish()
 }
 
-func (d *draft) anyUnfit() bool {
+// unfitBrokers returns the brokers on which a leader can be less than fit.
+func (d *draft) unfitBrokers() []isr.BrokerID {
+	unfit := endsOf(d.links.cut)
 	for b := range d.st.Brokers() {
 		if b.AvoidsLeadership || b.Status == Active && len(d.session(b.ID).condition.UnwritableDirs) > 0 {
-			return true
+			unfit = append(unfit, b.ID)
 		}
 	}
-	return len(d.links.cut) > 0
+	return unfit
 }
 
 func (d *draft) moveLeader(p Partition) {

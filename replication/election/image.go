@@ -25,6 +25,17 @@ func (im *Image) Brokers() iter.Seq[Broker] { return slices.Values(im.brokers) }
 // Partitions iterates in the order of creation.
 func (im *Image) Partitions() iter.Seq[Partition] { return slices.Values(im.partitions) }
 
+// PartitionsWhere iterates in the order of creation.
+func (im *Image) PartitionsWhere(match Filter) iter.Seq[Partition] {
+	return func(yield func(Partition) bool) {
+		for _, p := range im.partitions {
+			if match(p.Leader, p.Replicas) && !yield(p) {
+				return
+			}
+		}
+	}
+}
+
 // Broker returns the registration of a broker.
 func (im *Image) Broker(id isr.BrokerID) (Broker, bool) {
 	if b := im.broker(id); b != nil {

@@ -77,7 +77,7 @@ func (c *Controller) ConnectionRefused(st State, now time.Duration, id isr.Broke
 		s.presumeDead(now, reasonPortClosed)
 	}
 	if reason := d.fenceLost(isr.NoLeader); reason != "" {
-		d.reviewAll(reason)
+		d.reviewEach(d.affected(), reason)
 	}
 	return d.finish()
 }

@@ -81,9 +81,26 @@ type State interface {
 	NextOffset() int64
 	Broker(id isr.BrokerID) (Broker, bool)
 	Partition(id PartitionID) (Partition, bool)
-	// Brokers and Partitions must iterate in an order that depends only on the metadata.
+	// The iterators must use an order that depends only on the metadata.
 	Brokers() iter.Seq[Broker]
 	Partitions() iter.Seq[Partition]
+	// PartitionsWhere is Partitions for those that pass a filter. The others must cost much less.
+	PartitionsWhere(Filter) iter.Seq[Partition]
+}
+
+// A Filter selects partitions by their leader, which may be isr.NoLeader, and their replicas.
+type Filter func(leader isr.BrokerID, replicas []isr.BrokerID) bool
+
+// onBrokers selects the partitions that have a replica on one of the brokers.
+func onBrokers(brokers ...isr.BrokerID) Filter {
+	return func(_ isr.BrokerID, replicas []isr.BrokerID) bool {
+		return slices.ContainsFunc(replicas, func(id isr.BrokerID) bool { return slices.Contains(brokers, id) })
+	}
+}
+
+// ledBy selects the partitions that one of the brokers leads.
+func ledBy(brokers ...isr.BrokerID) Filter {
+	return func(leader isr.BrokerID, _ []isr.BrokerID) bool { return slices.Contains(brokers, leader) }
 }
 
 // Proposal is a leader's AlterPartition request together with the partition that it is about.
