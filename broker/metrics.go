@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"millrace/broker/logdirs"
 	"millrace/broker/metrics"
 	"millrace/broker/metrics/status"
 	"millrace/net/wire"
@@ -43,7 +42,7 @@ func (b *Broker) metrics(version string) []metrics.Metric {
 		return rows
 	}
 	rows = append(rows, metrics.QueueFull(b.dirs.Opened), metrics.Value("offline_partitions", "Partitions that could not be opened because their log dir is offline or their files are corrupt.",
-		metrics.Gauge, func() int64 { return max(int64(logdirs.HostedPartitions(b.meta.Image()))-b.data.Stats().Partitions, 0) }))
+		metrics.Gauge, func() int64 { return max(int64(b.meta.Image().HostedCount)-b.data.Stats().Partitions, 0) }))
 	return slices.Concat(rows,
 		metrics.Network(b.server.Stats),
 		metrics.Requests(b.server),

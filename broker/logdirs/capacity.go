@@ -3,7 +3,6 @@ package logdirs
 import (
 	"fmt"
 	"math"
-	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -19,18 +18,6 @@ const (
 	// client that writes to all of them would make the broker reopen files constantly.
 	partitionsPerOpenLog = 22
 )
-
-// HostedPartitions returns the number of partitions that have a replica on this node.
-func HostedPartitions(im *meta.Image) (n int) {
-	for _, t := range im.Topics() {
-		for i := range t.Partitions {
-			if slices.Contains(t.Partitions[i].Replicas, im.NodeID) {
-				n++
-			}
-		}
-	}
-	return n
-}
 
 // PartitionCapacity returns the total number of partitions that this machine can hold, and describes the limiting
 // resource.
@@ -56,7 +43,7 @@ func (s *Dirs) PartitionCapacity(im *meta.Image) (partitions int, limit string) 
 		}
 		inodes, counted = inodes+st.Ffree, true
 	}
-	if n := HostedPartitions(im) + int(min(inodes/inodesPerPartition, math.MaxInt32)); counted && n < partitions {
+	if n := im.HostedCount + int(min(inodes/inodesPerPartition, math.MaxInt32)); counted && n < partitions {
 		partitions, limit = n, fmt.Sprintf("the log dirs have %d free inodes, and a partition needs up to %d", inodes, inodesPerPartition)
 	}
 	return partitions, limit
@@ -64,7 +51,7 @@ func (s *Dirs) PartitionCapacity(im *meta.Image) (partitions int, limit string) 
 
 // PartitionLimits describes the resource limits that are too low for the existing partitions, and how to raise them.
 func (s *Dirs) PartitionLimits(im *meta.Image) (out []string) {
-	hosted := HostedPartitions(im)
+	hosted := im.HostedCount
 	if maxOpen := segment.MaxOpenLogs(1); hosted > maxOpen {
 		out = append(out, fmt.Sprintf("open files: only %d of %d partitions can be open for writing at a time; "+
 			"set LimitNOFILE=1048576 in the systemd unit, or raise ulimit -n", maxOpen, hosted))

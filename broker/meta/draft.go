@@ -23,6 +23,7 @@ type draft struct {
 	features      map[string]int16               // nil: unchanged
 	registrations map[int32]*RegisterBrokerRecord
 	nextProducer  int64
+	hosted        int // the next HostedCount
 	removed       *removedTopic
 	security      securityDraft
 	opaque        []*opaqueRecord
@@ -49,6 +50,7 @@ func newDraft(base *Image) *draft {
 		names:        make(map[string]*draftTopic),
 		configs:      make(map[Resource]map[string]string),
 		nextProducer: base.NextProducerID,
+		hosted:       base.HostedCount,
 		removed:      base.removed,
 		opaque:       slices.Clip(base.opaque),
 		replicas:     make(replicaSets),
@@ -60,6 +62,19 @@ func newDraft(base *Image) *draft {
 func (d *draft) place(t *Topic) {
 	dt := &draftTopic{topic: t, ownsPartitions: true, ownsOverrides: true}
 	d.topics[t.ID], d.names[t.Name] = dt, dt
+	for i := range t.Partitions {
+		d.countHosted(nil, t.Partitions[i].Replicas)
+	}
+}
+
+// countHosted notes that the replicas of a partition change.
+func (d *draft) countHosted(old, now []int32) {
+	if slices.Contains(old, d.base.NodeID) {
+		d.hosted--
+	}
+	if slices.Contains(now, d.base.NodeID) {
+		d.hosted++
+	}
 }
 
 // byID returns a topic for changing, or nil if it does not exist.
@@ -147,8 +162,10 @@ func (r *PartitionRecord) apply(d *draft) error {
 	parts := dt.partitions()
 	switch n := int(r.Partition); {
 	case 0 <= n && n < len(parts):
+		d.countHosted(parts[n].Replicas, p.Replicas)
 		parts[n] = p
 	case n == len(parts):
+		d.countHosted(nil, p.Replicas)
 		dt.topic.Partitions = append(parts, p)
 	default:
 		return fmt.Errorf("cannot create partition %d of topic %q, which has %d partitions", r.Partition, dt.topic.Name, len(parts))
@@ -176,6 +193,7 @@ func (r *PartitionChangeRecord) apply(d *draft) error {
 		p.Unverified = d.replicas.share(r.LastKnownELR)
 	}
 	if r.Replicas != nil {
+		d.countHosted(p.Replicas, r.Replicas)
 		p.Replicas = d.replicas.share(r.Replicas)
 	}
 	if r.AddingReplicas != nil {
@@ -206,6 +224,9 @@ func (r *RemoveTopicRecord) apply(d *draft) error {
 		return fmt.Errorf("cannot delete unknown topic ID %s", r.ID)
 	}
 	name := dt.topic.Name
+	for i := range dt.topic.Partitions {
+		d.countHosted(dt.topic.Partitions[i].Replicas, nil)
+	}
 	d.removed = d.removed.add(r.ID, name)
 	dt.removed, dt.topic = true, nil
 	d.names[name] = nil

@@ -23,9 +23,9 @@ type Image struct {
 
 	// NextProducerID is one past the last producer id handed out in a block.
 	NextProducerID int64
-	// PartitionCount is the number of partitions of all topics.
-	PartitionCount int
-	viewCount      int
+	// PartitionCount is the number of partitions of all topics, and HostedCount of those with a replica on this node.
+	PartitionCount, HostedCount int
+	viewCount                   int
 
 	byName shards[string, *Topic]
 	byID   shards[ID, *Topic]
@@ -293,16 +293,22 @@ func eachChanged(before, after *shard[string, *Topic], f func(old, now *Topic)) 
 	if after != nil {
 		is = after.m
 	}
-	// Sort by name, so that the effects of a change always happen in the same order.
-	for _, name := range slices.Sorted(maps.Keys(was)) {
-		if now := is[name]; now != was[name] {
-			f(was[name], now)
+	var changed, created []string
+	for name, old := range was {
+		if is[name] != old {
+			changed = append(changed, name)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(is)) {
+	for name := range is {
 		if was[name] == nil {
-			f(nil, is[name])
+			created = append(created, name)
 		}
+	}
+	// Sort by name, so that the effects of a change always happen in the same order.
+	slices.Sort(changed)
+	slices.Sort(created)
+	for _, name := range append(changed, created...) {
+		f(was[name], is[name])
 	}
 }
 

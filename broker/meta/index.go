@@ -137,7 +137,7 @@ func (d *draft) indexTopics(next *Image) {
 		}
 	}
 	next.byName, next.byID, next.byUnified = byName.next, byID.next, byUnified.next
-	next.sorted = d.sortedAfter()
+	next.sorted, next.HostedCount = d.sortedAfter(), d.hosted
 }
 
 func editUnified(e *shardEdit[string, []string], name string, present bool) {

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"millrace/broker/controller"
-	"millrace/broker/logdirs"
 	"millrace/broker/meta"
 	"millrace/broker/metrics/condition"
 	"millrace/replication/election"
@@ -61,10 +60,7 @@ func (s *simulation) found() (err error) {
 	if err := s.startVoter(0); err != nil {
 		return err
 	}
-	s.controller = controller.New(s.voter.Store, controller.Options{
-		MaxPartitions: 2 * s.partitions, Logger: quiet,
-		Capacity: func(im *meta.Image) (int, string) { return logdirs.HostedPartitions(im) + s.partitions, "" },
-	})
+	s.controller = controller.New(s.voter.Store, controller.Options{MaxPartitions: 2 * s.partitions, Logger: quiet})
 	if s.broker, err = openNode(realBroker, filepath.Join(s.dir, "broker"), s.network, 0); err != nil {
 		return err
 	}
