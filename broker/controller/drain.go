@@ -25,7 +25,7 @@ func isDraining(im *meta.Image, broker int32) bool {
 // hasReplicas must be called with c.deciding held.
 func (c *Controller) hasReplicas(im *meta.Image, broker int32) bool {
 	load := c.load.of(im)
-	return load.leaders(broker)+load.followers(broker) > 0
+	return load.leaders[broker]+load.followers[broker] > 0
 }
 
 // checkGoals validates the next overrides of a resource. It refuses a drain that the metadata shows to be impossible.

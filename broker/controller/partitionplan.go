@@ -36,12 +36,12 @@ type partitionPlan struct {
 // planPartitions must be called with c.deciding held.
 func (c *Controller) planPartitions(im *meta.Image, m *quota.Mutations, cl *claim) *partitionPlan {
 	p := &partitionPlan{
-		im: im, brokers: brokerPlan{cluster: load{}}, quota: m, claim: cl, views: viewPlan{im: im, claim: cl},
+		im: im, brokers: brokerPlan{cluster: newLoad()}, quota: m, claim: cl, views: viewPlan{im: im, claim: cl},
 		maxPartitions: c.maxPartitions, localReplicas: im.PartitionCount, capacity: -1,
 	}
 	if len(im.Brokers) > 1 {
 		p.brokers.cluster = c.load.of(im)
-		p.localReplicas = p.brokers.cluster.leaders(im.NodeID) + p.brokers.cluster.followers(im.NodeID)
+		p.localReplicas = p.brokers.cluster.leaders[im.NodeID] + p.brokers.cluster.followers[im.NodeID]
 	}
 	for b := range im.ElectionState().Brokers() {
 		if c.term.election.Unwritable(b) {

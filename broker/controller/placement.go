@@ -10,47 +10,51 @@ import (
 	"millrace/replication/election"
 )
 
-// load counts the replicas of a set of partitions by broker.
-type load map[loadKey]int
-
-type loadKey struct {
-	role   replicaRole
-	broker int32
-	leader int32 // only for roleSuccessor
+// load counts the replicas of a set of partitions by broker. Placement looks up every broker for each replica, so the
+// keys are of the sizes for which maps are fastest.
+type load struct {
+	leaders   map[int32]int // first replicas
+	followers map[int32]int // all other replicas
+	// successors counts the pairs of first and second replica. The second takes over when the leader fails.
+	successors map[[2]int32]int
 }
 
-type replicaRole int8
-
-const (
-	roleLeader    replicaRole = iota // the first replica
-	roleFollower                     // any other replica
-	roleSuccessor                    // the second replica, which takes over when the leader fails
-)
+func newLoad() load { return load{map[int32]int{}, map[int32]int{}, map[[2]int32]int{}} }
 
 func (l load) add(replicas []int32, n int) {
 	for i, id := range replicas {
 		if i == 0 {
-			l[loadKey{role: roleLeader, broker: id}] += n
+			l.leaders[id] += n
 			continue
 		}
-		l[loadKey{role: roleFollower, broker: id}] += n
+		l.followers[id] += n
 		if i == 1 {
-			l[loadKey{roleSuccessor, id, replicas[0]}] += n
+			l.successors[[2]int32{replicas[0], id}] += n
 		}
 	}
 }
 
-func (l load) addTopic(t *meta.Topic, n int) {
-	if t != nil {
-		for i := range t.Partitions {
-			l.add(t.Partitions[i].Replicas, n)
+// update counts the difference between two states of a topic, of which one may be nil.
+func (l load) update(old, now *meta.Topic) {
+	for i := 0; ; i++ {
+		was, existed := replicasOf(old, i)
+		is, exists := replicasOf(now, i)
+		if !existed && !exists {
+			return
+		}
+		if !slices.Equal(was, is) {
+			l.add(was, -1)
+			l.add(is, 1)
 		}
 	}
 }
 
-func (l load) leaders(id int32) int            { return l[loadKey{role: roleLeader, broker: id}] }
-func (l load) followers(id int32) int          { return l[loadKey{role: roleFollower, broker: id}] }
-func (l load) successors(id, leader int32) int { return l[loadKey{roleSuccessor, id, leader}] }
+func replicasOf(t *meta.Topic, partition int) (replicas []int32, exists bool) {
+	if t == nil || partition >= len(t.Partitions) {
+		return nil, false
+	}
+	return t.Partitions[partition].Replicas, true
+}
 
 // clusterLoad caches the load of all partitions, so that creating a topic does not visit every other topic.
 type clusterLoad struct {
@@ -60,15 +64,12 @@ type clusterLoad struct {
 
 // of returns the load of im. The caller owns the result.
 func (c *clusterLoad) of(im *meta.Image) load {
-	if c.load == nil {
-		c.load = load{}
+	if c.im == nil {
+		c.load = newLoad()
 	}
-	im.EachChanged(c.im, func(old, now *meta.Topic) {
-		c.load.addTopic(old, -1)
-		c.load.addTopic(now, 1)
-	})
+	im.EachChanged(c.im, c.load.update)
 	c.im = im
-	return maps.Clone(c.load)
+	return load{maps.Clone(c.load.leaders), maps.Clone(c.load.followers), maps.Clone(c.load.successors)}
 }
 
 // brokerPlan chooses the brokers for the new partitions of one commit.
@@ -97,12 +98,12 @@ func (p brokerPlan) place(existing []meta.Partition, n, replication int) ([][]in
 		return nil, errorf(kerr.InvalidReplicationFactor,
 			"Unable to replicate the partition %d time(s): All brokers are currently fenced, or have all their log directories cordoned.", replication)
 	}
-	topic := load{}
+	topic := newLoad()
 	for i := range existing {
 		topic.add(existing[i].Replicas, 1)
 	}
 	out := make([][]int32, n)
-	chosen := make([]meta.Node, 0, replication)
+	chosen := make([]*meta.Node, 0, replication)
 	for i := range out {
 		out[i], chosen = make([]int32, replication), chosen[:0]
 		for j := range out[i] {
@@ -116,15 +117,15 @@ func (p brokerPlan) place(existing []meta.Partition, n, replication int) ([][]in
 }
 
 // next returns the best broker for the replica that follows the chosen ones.
-func (p brokerPlan) next(topic load, chosen []meta.Node) (best meta.Node) {
+func (p brokerPlan) next(topic load, chosen []*meta.Node) (best *meta.Node) {
 	var lowest placementCost
-	found := false
-	for _, n := range p.candidates {
-		if slices.ContainsFunc(chosen, func(c meta.Node) bool { return c.ID == n.ID }) {
+	for i := range p.candidates {
+		n := &p.candidates[i]
+		if slices.Contains(chosen, n) {
 			continue
 		}
-		if cost := p.cost(topic, chosen, n); !found || slices.Compare(cost[:], lowest[:]) < 0 {
-			best, lowest, found = n, cost, true
+		if cost := p.cost(topic, chosen, n); best == nil || slices.Compare(cost[:], lowest[:]) < 0 {
+			best, lowest = n, cost
 		}
 	}
 	return best
@@ -136,27 +137,27 @@ type placementCost [6]int
 // cost ranks racks above liveness, as Kafka does, because a placement outlasts an outage. It ranks the balance of the
 // topic above that of the cluster, because topics differ in traffic. The second replica is spread for each leader, so
 // that the partitions of a failed broker go to all the others.
-func (p brokerPlan) cost(topic load, chosen []meta.Node, n meta.Node) placementCost {
+func (p brokerPlan) cost(topic load, chosen []*meta.Node, n *meta.Node) placementCost {
 	sameRack, inactive := 0, 0
 	for _, c := range chosen {
 		if c.Rack == n.Rack {
 			sameRack++
 		}
 	}
-	if !canLead(n) || slices.Contains(p.unwritable, n.ID) {
+	if !canLead(*n) || slices.Contains(p.unwritable, n.ID) {
 		inactive = 1
 	}
 	switch len(chosen) {
 	case 0:
-		return placementCost{inactive, topic.leaders(n.ID), p.cluster.leaders(n.ID), topic.followers(n.ID), p.cluster.followers(n.ID)}
+		return placementCost{inactive, topic.leaders[n.ID], p.cluster.leaders[n.ID], topic.followers[n.ID], p.cluster.followers[n.ID]}
 	case 1:
-		leader := chosen[0].ID
+		pair := [2]int32{chosen[0].ID, n.ID}
 		return placementCost{
-			sameRack, inactive, topic.successors(n.ID, leader), p.cluster.successors(n.ID, leader),
-			topic.followers(n.ID), p.cluster.followers(n.ID),
+			sameRack, inactive, topic.successors[pair], p.cluster.successors[pair],
+			topic.followers[n.ID], p.cluster.followers[n.ID],
 		}
 	}
-	return placementCost{sameRack, inactive, topic.followers(n.ID), p.cluster.followers(n.ID)}
+	return placementCost{sameRack, inactive, topic.followers[n.ID], p.cluster.followers[n.ID]}
 }
 
 func tooFewBrokers(replication, brokers int) *apiError {
