@@ -13,6 +13,8 @@ import (
 type imageChanges struct {
 	added, removed []*localReplica
 	updated        []*localReplica // their partition or its topic's configuration has changed
+
+	addedTopics, removedTopics []*Topic
 }
 
 // Apply brings the local replicas in line with the next image. prev is the image of the previous call, or of Load.
@@ -35,8 +37,10 @@ func (m *Manager) Apply(prev, next *meta.Image) {
 			m.updateTopic(&c, now, next.NodeID, next.Config)
 		}
 	})
+	m.topics.replace(c.removedTopics, c.addedTopics)
 	for _, r := range c.removed {
 		r.removed = true
+		m.markChanged(r)
 		if p := r.online(); p != nil {
 			p.Stop()
 		}
@@ -61,13 +65,13 @@ func (m *Manager) AwaitLogs(ctx context.Context) {
 	}
 }
 
-// removeTopic takes a topic out of the table. The caller holds m.mu.
+// removeTopic notes that a topic and its replicas must go. The caller holds m.mu.
 func (m *Manager) removeTopic(c *imageChanges, id meta.ID) {
 	t := m.topics.byID(id)
 	if t == nil {
 		return
 	}
-	m.topics.remove(t)
+	c.removedTopics = append(c.removedTopics, t)
 	if len(m.deletedNames) >= maxDeletedNames {
 		m.deletedNames = map[string]bool{}
 	}
@@ -86,7 +90,7 @@ func (m *Manager) updateTopic(c *imageChanges, now *meta.Topic, self int32, b *c
 	if t == nil {
 		t = &Topic{name: now.Name, id: now.ID, recreated: m.deletedNames[now.Name]}
 		delete(m.deletedNames, now.Name)
-		defer m.topics.put(t) // only once it is complete
+		c.addedTopics = append(c.addedTopics, t)
 	} else {
 		copy(replicas, *t.replicas.Load())
 	}

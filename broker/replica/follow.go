@@ -25,13 +25,18 @@ func Follow(wanted func(*meta.Topic) bool) *Followed {
 }
 
 // Update moves on to a newer image. It looks only at the topics that have changed.
-func (f *Followed) Update(image *meta.Image) {
+func (f *Followed) Update(image *meta.Image) { f.update(image, func(meta.ID) {}) }
+
+// update calls changed for each topic that enters the set, leaves it, or changes in it.
+func (f *Followed) update(image *meta.Image, changed func(meta.ID)) {
 	image.EachChanged(f.Image, func(old, now *meta.Topic) {
-		if old != nil {
+		if old != nil && f.Topics[old.ID] != nil {
 			delete(f.Topics, old.ID)
+			changed(old.ID)
 		}
 		if now != nil && f.wanted(now) {
 			f.Topics[now.ID] = now
+			changed(now.ID)
 		}
 	})
 	f.Image = image

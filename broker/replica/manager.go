@@ -70,6 +70,7 @@ type Manager struct {
 	damageListed bool
 	// deletedNames holds the names of topics that were deleted, and have not been created again.
 	deletedNames map[string]bool
+	trackers     []*Tracker
 }
 
 // maxDeletedNames bounds Manager.deletedNames, which the next deletion empties when it is full.
@@ -91,7 +92,7 @@ func New(o Options) *Manager {
 		queues:         map[*segment.Dir]*dirQueue{},
 	}
 	o.Node.Cluster, o.Node.OnLeadership = &m.cluster, m.leadershipChanged
-	o.Node.Throttle = (&throttles{cluster: &m.cluster}).of
+	o.Node.Throttle = newThrottles(&m.cluster).of
 	o.Node.OnFault, o.Node.ReportFaults = m.faults.wake, o.Controller.ReportFaults
 	m.node = replication.NewNode(o.Node)
 	m.placement.stalled = func(d *segment.Dir) bool { return m.queues[d].stalled() }

@@ -130,6 +130,7 @@ func (m *Manager) bringOnline(r *localReplica) {
 	r.transition(starting)
 	m.update(r)
 	r.transition(online)
+	m.markChanged(r)
 }
 
 // scheduleRetry arranges another attempt for replicas that lacked disk space or file descriptors. Until it succeeds,

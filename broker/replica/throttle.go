@@ -18,8 +18,14 @@ type throttles struct {
 	cluster *clusterView
 
 	mu      sync.Mutex
-	image   *meta.Image
-	leaders map[receiver]int // in image; filled on demand
+	topics  *Followed        // those that can have throttled followers
+	leaders map[receiver]int // in topics; filled on demand
+}
+
+func newThrottles(cluster *clusterView) *throttles {
+	return &throttles{cluster: cluster, topics: Follow(func(t *meta.Topic) bool {
+		return t.Config.FollowerThrottled != nil || slices.ContainsFunc(t.Partitions, func(p meta.Partition) bool { return len(p.Adding) > 0 })
+	})}
 }
 
 // receiver identifies the subscriptions that share one rate of a follower.
@@ -61,19 +67,20 @@ func (ts *throttles) of(id election.PartitionID, follower int32) (replication.Th
 func (ts *throttles) share(im *meta.Image, r receiver, rate int64) int64 {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
-	if ts.image != im {
-		ts.image, ts.leaders = im, map[receiver]int{}
+	if ts.topics.Image != im {
+		ts.topics.Update(im)
+		ts.leaders = map[receiver]int{}
 	}
 	if ts.leaders[r] == 0 {
-		ts.leaders[r] = countLeaders(im, r)
+		ts.leaders[r] = countLeaders(ts.topics, r)
 	}
 	return rate / int64(ts.leaders[r])
 }
 
 // countLeaders returns the number of brokers, including this one, that have throttled records for r.
-func countLeaders(im *meta.Image, r receiver) int {
-	leaders := map[int32]bool{im.NodeID: true}
-	for _, t := range im.Topics() {
+func countLeaders(topics *Followed, r receiver) int {
+	leaders := map[int32]bool{topics.Image.NodeID: true}
+	for _, t := range topics.Topics {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
 			throttled := slices.Contains(p.Adding, r.broker)

@@ -205,28 +205,38 @@ func (t *topicTable) replica(id election.PartitionID) *localReplica {
 	return nil
 }
 
-func (t *topicTable) put(x *Topic) {
-	replaceEntry(&t.names[shardOf(x.name)], x.name, x)
-	replaceEntry(&t.ids[x.id[0]], x.id, x)
+// replace removes some topics and then adds others. It copies each shard at most once.
+func (t *topicTable) replace(removed, added []*Topic) {
+	names, ids := tableEdit[string]{}, tableEdit[meta.ID]{}
+	for _, x := range removed {
+		if t.byName([]byte(x.name)) == x { // a newer topic may have taken the name
+			delete(names.copyOf(&t.names[shardOf(x.name)]), x.name)
+		}
+		delete(ids.copyOf(&t.ids[x.id[0]]), x.id)
+	}
+	for _, x := range added {
+		names.copyOf(&t.names[shardOf(x.name)])[x.name] = x
+		ids.copyOf(&t.ids[x.id[0]])[x.id] = x
+	}
+	names.publish()
+	ids.publish()
 }
 
-func (t *topicTable) remove(x *Topic) {
-	if t.byName([]byte(x.name)) == x { // a newer topic may have taken the name
-		replaceEntry(&t.names[shardOf(x.name)], x.name, nil)
+// tableEdit holds the next contents of some shards.
+type tableEdit[K comparable] map[*atomic.Pointer[map[K]*Topic]]map[K]*Topic
+
+func (e tableEdit[K]) copyOf(shard *atomic.Pointer[map[K]*Topic]) map[K]*Topic {
+	if e[shard] == nil {
+		e[shard] = map[K]*Topic{}
+		if m := shard.Load(); m != nil {
+			e[shard] = maps.Clone(*m)
+		}
 	}
-	replaceEntry(&t.ids[x.id[0]], x.id, nil)
+	return e[shard]
 }
 
-// replaceEntry publishes a copy of the shard in which key maps to v, or is absent if v is nil.
-func replaceEntry[K comparable](shard *atomic.Pointer[map[K]*Topic], key K, v *Topic) {
-	next := map[K]*Topic{}
-	if m := shard.Load(); m != nil {
-		maps.Copy(next, *m)
+func (e tableEdit[K]) publish() {
+	for shard, next := range e {
+		shard.Store(&next)
 	}
-	if v == nil {
-		delete(next, key)
-	} else {
-		next[key] = v
-	}
-	shard.Store(&next)
 }

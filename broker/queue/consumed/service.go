@@ -3,6 +3,8 @@ package consumed
 import (
 	"context"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,7 +18,6 @@ import (
 	"millrace/broker/queue/backlog"
 	"millrace/broker/replica"
 	"millrace/broker/share"
-	"millrace/net/wait"
 	"millrace/replication"
 	"millrace/segment"
 )
@@ -35,8 +36,7 @@ const (
 
 // Replicas is implemented by replica.Manager.
 type Replicas interface {
-	Partition(topic string, index int32) *replication.Partition
-	Changed() <-chan struct{}
+	Track(wanted func(*meta.Topic) bool) *replica.Tracker
 }
 
 // Shares is implemented by share.Service.
@@ -78,25 +78,16 @@ type Service struct {
 	running sync.WaitGroup
 	stats   struct{ checks, deletedRecords, expiredRecords, failedQueries atomic.Int64 }
 
-	partitions atomic.Pointer[map[*replication.Partition]*partition] // replaced, never modified
-
-	mu    sync.Mutex
-	woken []*partition
-	reads map[*segment.Dir]chan struct{} // semaphores
+	mu         sync.Mutex
+	partitions map[*replication.Partition]*partition
+	woken      []*partition
+	reads      map[*segment.Dir]chan struct{} // semaphores
 
 	// Owned by the service's goroutine.
-	followed *replica.Followed
-	changed  <-chan struct{} // of Replicas
+	followed *replica.Tracker
 	index    index
 	moves    map[int32]*moveSource // by broker
 	failing  map[string]bool       // groups whose last query failed
-}
-
-// index finds the partitions to wake.
-type index struct {
-	byMove map[group.MoveKey][]*partition
-	all    []*partition
-	turn   int // in all
 }
 
 // moveSource is a broker that coordinates groups.
@@ -109,10 +100,10 @@ type moveSource struct {
 func New(o Options) *Service {
 	s := &Service{
 		opts: o, results: make(chan func()), reads: map[*segment.Dir]chan struct{}{},
-		followed: replica.Follow(isQueue), moves: map[int32]*moveSource{}, failing: map[string]bool{},
+		partitions: map[*replication.Partition]*partition{}, index: newIndex(),
+		followed: o.Replicas.Track(isQueue), moves: map[int32]*moveSource{}, failing: map[string]bool{},
 	}
 	s.ctx, s.stop = context.WithCancel(context.Background())
-	s.partitions.Store(new(map[*replication.Partition]*partition))
 	return s
 }
 
@@ -132,12 +123,24 @@ func (s *Service) Close() {
 
 // Wake schedules a check of a partition, if it belongs to a queue. It does not block.
 func (s *Service) Wake(r *replication.Partition) {
-	if p := s.current()[r]; p != nil {
+	if p := s.find(r); p != nil {
 		p.wake()
 	}
 }
 
-func (s *Service) current() map[*replication.Partition]*partition { return *s.partitions.Load() }
+// find returns the partition of a replica, or nil.
+func (s *Service) find(r *replication.Partition) *partition {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.partitions[r]
+}
+
+// current returns a copy of s.partitions.
+func (s *Service) current() map[*replication.Partition]*partition {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return maps.Clone(s.partitions)
+}
 
 func (s *Service) run() {
 	tick := time.NewTicker(checkInterval)
@@ -170,37 +173,53 @@ func (s *Service) report(result func()) {
 
 // refresh follows the metadata and the broker's replicas, and wakes the partitions whose settings have changed.
 func (s *Service) refresh() {
-	im := s.opts.Image()
-	if im == s.followed.Image && !wait.IsClosed(s.changed) {
+	prev, im := s.followed.Image, s.opts.Image()
+	s.followed.Advance(im, s.remove, s.update)
+	if prev == nil {
 		return
 	}
-	s.changed = s.opts.Replicas.Changed()
-	s.followed.Update(im)
-	old, next := s.current(), map[*replication.Partition]*partition{}
-	s.index = index{byMove: map[group.MoveKey][]*partition{}, turn: s.index.turn}
-	for t, r := range s.followed.Replicas(s.opts.Replicas.Partition) {
-		p, now := old[r], settingsOf(im, t)
-		if p == nil {
-			p = &partition{Partition: r, service: s}
-			r.Watch(p)
-		}
-		if !p.settings.equal(now) { // a queue's settings are never zero
-			p.settings = now
-			p.wake()
-		}
-		next[r], s.index.all = p, append(s.index.all, p)
-		for _, name := range t.Config.ConsumedGroups {
-			k := group.MoveKeyOf(name, t.Name)
-			s.index.byMove[k] = append(s.index.byMove[k], p)
-		}
+	var affected []*partition
+	if im.Config != prev.Config || im.Level() != prev.Level() {
+		affected = slices.Clone(s.index.all)
 	}
-	s.partitions.Store(&next)
-	for r, p := range old {
-		if next[r] == nil {
-			r.Unwatch(p)
-			p.wake() // to end its term
+	im.EachChangedOverrides(prev, func(r meta.Resource, _, _ map[string]string) {
+		if r.Type == meta.GroupResource {
+			affected = slices.AppendSeq(affected, maps.Keys(s.index.byGroup[r.Name]))
 		}
+	})
+	for _, p := range affected {
+		s.update(s.followed.Topics[p.TopicID], p.Partition)
 	}
+}
+
+// update gives a replica of t a partition with the present settings.
+func (s *Service) update(t *meta.Topic, r *replication.Partition) {
+	p, now := s.find(r), settingsOf(s.followed.Image, t)
+	switch {
+	case p == nil:
+		p = &partition{Partition: r, service: s}
+		r.Watch(p)
+		s.mu.Lock()
+		s.partitions[r] = p
+		s.mu.Unlock()
+	case p.settings.equal(now):
+		return
+	default:
+		s.index.remove(p)
+	}
+	p.settings = now
+	s.index.add(p)
+	p.wake()
+}
+
+func (s *Service) remove(r *replication.Partition) {
+	p := s.find(r)
+	s.index.remove(p)
+	s.mu.Lock()
+	delete(s.partitions, r)
+	s.mu.Unlock()
+	r.Unwatch(p)
+	p.wake() // to end its term
 }
 
 // askForMoves asks each broker that coordinates groups which of them have moved.
@@ -231,7 +250,7 @@ func (s *Service) wakeMoved(node int32, resp kmsg.Response, err error) {
 	}
 	moved, all := m.cursor.Advance(resp)
 	for _, k := range moved {
-		for _, p := range s.index.byMove[k] {
+		for p := range s.index.byMove[k] {
 			p.wake()
 		}
 	}
@@ -271,7 +290,7 @@ func (s *Service) startChecks() {
 			continue
 		}
 		p.woken.Store(false)
-		if s.current()[p.Partition] != p {
+		if s.find(p.Partition) != p {
 			p.endTerm()
 			continue
 		}

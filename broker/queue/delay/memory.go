@@ -30,9 +30,9 @@ func (s *Service) Admit(topic string) error {
 // measureIndexes finds the topics that Admit refuses.
 func (s *Service) measureIndexes() {
 	byTopic := map[string]int64{}
-	for replica, p := range s.current() {
+	for _, p := range s.all {
 		if n := p.published.indexBytes.Load(); n > 0 {
-			byTopic[replica.Topic] += n
+			byTopic[p.replica.Topic] += n
 		}
 	}
 	s.fullTopics.Store(new(overShare(byTopic, s.opts.IndexBytes)))
@@ -58,5 +58,5 @@ func (s *store) mustSave() bool {
 	n := s.index.InMemory()
 	total := s.service.unsaved.Add(n - s.counted)
 	s.counted = n
-	return total >= nodeUnsavedEntries && n > nodeUnsavedEntries/int64(max(len(s.service.current()), 1))
+	return total >= nodeUnsavedEntries && n > nodeUnsavedEntries/int64(max(s.service.partitionCount(), 1))
 }

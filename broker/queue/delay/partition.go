@@ -41,7 +41,8 @@ type owner struct {
 // partition runs delayed delivery for one replica.
 type partition struct {
 	owner
-	cancel context.CancelFunc // stops the partition at its next step
+	cancel   context.CancelFunc // stops the partition at its next step
+	position int                // in Service.all; owned by the service's goroutine
 
 	mu       sync.Mutex
 	activity activity

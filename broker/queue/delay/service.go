@@ -26,7 +26,7 @@ const restingPerTick = 256
 
 // Replicas is implemented by replica.Manager.
 type Replicas interface {
-	Partition(topic string, index int32) *replication.Partition
+	Track(wanted func(*meta.Topic) bool) *replica.Tracker
 	Lookup(topic string, index int32) (*replication.Partition, error)
 	Changed() <-chan struct{}
 }
@@ -61,20 +61,20 @@ type Service struct {
 	postponedLogMs atomic.Int64 // when a postponed repeat was last logged
 
 	mu         sync.Mutex
-	partitions map[*replication.Partition]*partition // replaced, never modified
+	partitions map[*replication.Partition]*partition
 	dirs       map[*segment.Dir]*dirLimits
 	recent     []*partition // for the next tick
 
 	// Owned by the service's goroutine.
-	followed *replica.Followed // the topics that have had the feature
+	followed *replica.Tracker // the topics that have had the feature
 	all      []*partition
 	turn     int // in all
 }
 
 // New returns a Service that does nothing until Start.
 func New(o Options) *Service {
-	s := &Service{opts: o, dirs: map[*segment.Dir]*dirLimits{}}
-	s.followed = replica.Follow(func(t *meta.Topic) bool { return t.Config.DelayUsed })
+	s := &Service{opts: o, partitions: map[*replication.Partition]*partition{}, dirs: map[*segment.Dir]*dirLimits{}}
+	s.followed = o.Replicas.Track(func(t *meta.Topic) bool { return t.Config.DelayUsed })
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	return s
 }
@@ -103,7 +103,9 @@ func (s *Service) run() {
 		case <-tick:
 			s.tick()
 		case <-s.ctx.Done():
-			s.replace(nil)
+			for r := range s.current() {
+				s.remove(r)
+			}
 			return
 		}
 	}
@@ -133,36 +135,59 @@ func (s *Service) tick() {
 // refresh starts and stops partitions to match the broker's replicas. It returns a channel that is closed when those change.
 func (s *Service) refresh() <-chan struct{} {
 	changed := s.opts.Replicas.Changed()
-	s.followed.Update(s.opts.Image())
-	old, next := s.current(), map[*replication.Partition]*partition{}
-	for _, r := range s.followed.Replicas(s.opts.Replicas.Partition) {
-		if next[r] = old[r]; next[r] == nil {
-			next[r] = startPartition(s, r)
-		}
+	removed := false
+	s.followed.Advance(s.opts.Image(), func(r *replication.Partition) {
+		s.remove(r)
+		removed = true
+	}, s.add)
+	if removed {
+		s.measureIndexes()
 	}
-	s.replace(next)
-	s.all = slices.Collect(maps.Values(next))
-	s.measureIndexes()
 	return changed
 }
 
-// replace stops the partitions that are not in next.
-func (s *Service) replace(next map[*replication.Partition]*partition) {
-	for replica, p := range s.current() {
-		if next[replica] == nil {
-			p.cancel()
-			p.wake()
-		}
+// add starts the partition of a replica, unless it has one.
+func (s *Service) add(_ *meta.Topic, r *replication.Partition) {
+	if s.find(r) != nil {
+		return
 	}
+	p := startPartition(s, r)
+	p.position, s.all = len(s.all), append(s.all, p)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.partitions = next
+	s.partitions[r] = p
 }
 
+// remove stops the partition of a replica.
+func (s *Service) remove(r *replication.Partition) {
+	p, last := s.find(r), len(s.all)-1
+	p.cancel()
+	p.wake()
+	s.all[last].position, s.all[p.position] = p.position, s.all[last]
+	s.all = slices.Delete(s.all, last, last+1)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.partitions, r)
+}
+
+// find returns the partition of a replica, or nil.
+func (s *Service) find(r *replication.Partition) *partition {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.partitions[r]
+}
+
+func (s *Service) partitionCount() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.partitions)
+}
+
+// current returns a copy of s.partitions.
 func (s *Service) current() map[*replication.Partition]*partition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.partitions
+	return maps.Clone(s.partitions)
 }
 
 // How many steps, saves and requests run at a time in one log dir, and how many of them for one topic or user.
