@@ -51,12 +51,12 @@ func (p *configsPage) addBrokers(r *ui.Request) error {
 	if err != nil {
 		return err
 	}
-	brokers, err := client.ListBrokers(r.Context())
+	cluster, err := client.BrokerMetadata(r.Context()) // ListBrokers would fetch all topics too
 	if err != nil {
 		return err
 	}
 	wanted := r.URL.Query().Get("broker")
-	for _, nodeID := range brokers.NodeIDs() {
+	for _, nodeID := range cluster.Brokers.NodeIDs() {
 		id := strconv.Itoa(int(nodeID))
 		p.Tabs = append(p.Tabs, ui.Link{Label: "Broker " + id, URL: "/configs?broker=" + id})
 		if id == wanted {
