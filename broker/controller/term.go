@@ -158,7 +158,9 @@ func (c *Controller) renewSessions(t *term) {
 // ones. It also maintains users and delegation tokens.
 func (c *Controller) tick(t *term) error {
 	im := c.store.Image()
-	t.nextTick = c.now() + tickInterval(im)/2 // half, so that a request just before the timer does not double the interval
+	// The pause counts from the end, or a slow tick would precede every request. It is half the interval, so that a
+	// request just before the timer does not double that.
+	defer func() { t.nextTick = c.now() + tickInterval(im)/2 }()
 	err := c.commitIn(t, "fence brokers", func(d *draft) error {
 		// If the only broker runs in this process, no other could take over. A registration that an earlier process left
 		// must still expire, unless RegisterBroker can replace it at once.

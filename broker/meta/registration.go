@@ -1,9 +1,9 @@
 package meta
 
 import (
-	"cmp"
 	"maps"
 	"slices"
+	"sort"
 
 	"millrace/broker/config"
 	"millrace/replication/election"
@@ -66,8 +66,8 @@ func statusFlags(s election.Status) (fenced, inControlledShutdown bool) {
 
 // Broker returns the registration of a broker.
 func (im *Image) Broker(id int32) (Node, bool) {
-	i, ok := slices.BinarySearchFunc(im.Brokers, id, func(n Node, id int32) int { return cmp.Compare(n.ID, id) })
-	if !ok {
+	i := sort.Search(len(im.Brokers), func(i int) bool { return im.Brokers[i].ID >= id }) // by index, because a Node is large
+	if i == len(im.Brokers) || im.Brokers[i].ID != id {
 		return Node{}, false
 	}
 	return im.Brokers[i], true

@@ -135,7 +135,7 @@ func (p *pendingElection) report(b Broker) *LogReport {
 
 // maxPendingPerTick bounds the elections that one tick reviews. After a power failure every partition has one, and ticks
 // that reviewed them all would leave no time for the reports that end them.
-const maxPendingPerTick = 10_000
+const maxPendingPerTick = 2500
 
 // reviewPending reviews the pending elections in turn, which repeats their queries and applies their deadlines.
 func (d *draft) reviewPending() {

@@ -23,7 +23,13 @@ func (t *table) add(row, format string, args ...any) {
 	t.cells[row] = append(t.cells[row], fmt.Sprintf(format, args...))
 }
 
-func (t *table) addTime(row string, d time.Duration) { t.add(row, "%.4g ms", d.Seconds()*1000) }
+func (t *table) addTime(row string, d time.Duration) {
+	unit := time.Duration(1)
+	for d/unit >= 1000 { // three digits are enough
+		unit *= 10
+	}
+	t.add(row, "%v", d.Round(unit))
+}
 
 func (t *table) addBytes(row string, n int64) { t.add(row, "%.1f MB", float64(n)/1e6) }
 
