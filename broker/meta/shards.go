@@ -91,7 +91,7 @@ func (e *shardEdit[K, V]) writable(hash uint64) map[K]V {
 	}
 	copied := make(map[K]V)
 	if old := e.next.table[i]; old != nil {
-		maps.Copy(copied, old.m)
+		copied = maps.Clone(old.m) // several times as fast as inserting the entries
 	}
 	e.next.table[i], e.owned[i] = &shard[K, V]{m: copied}, true
 	return copied
