@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"sync"
+	"time"
 
 	"millrace/broker/config"
 	"millrace/broker/meta"
@@ -96,12 +97,17 @@ func (n *node) receive(inbox <-chan []byte) {
 	}
 }
 
+// noTimeouts keeps the replicas from using the processor for retries, because no other broker answers them.
+var noTimeouts = isr.Timeouts{
+	SlowFollower: time.Hour, LastFollower: time.Hour, MaxLag: time.Hour, ProposalRetry: time.Hour, MinBackoff: time.Hour, MaxBackoff: time.Hour,
+}
+
 // hostReplicas starts the node's replica.Manager. The image must have the node's registration.
 func (n *node) hostReplicas() error {
 	im := n.Image()
 	n.replicas = replica.New(replica.Options{
 		Dirs: []*segment.Dir{n.dir}, Metadata: n, Controller: noRequests{}, Logger: quiet,
-		Node: replication.NodeOptions{ID: im.NodeID, Propose: func(election.Proposal) {}, Dial: dialNobody, Logger: quiet},
+		Node: replication.NodeOptions{ID: im.NodeID, Propose: func(election.Proposal) {}, Dial: dialNobody, Timeouts: noTimeouts, Logger: quiet},
 	})
 	if err := n.replicas.Load(im, nil); err != nil {
 		return err

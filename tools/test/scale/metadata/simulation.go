@@ -232,7 +232,7 @@ func (s *simulation) failAllBrokers() error {
 	}
 	return s.measure("restart all, elect all leaders", 1, func() error {
 		for _, id := range s.brokerIDs() {
-			if err := s.start(id); err != nil {
+			if err := s.await(func() error { return s.start(id) }); err != nil {
 				return err
 			}
 		}
