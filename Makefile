@@ -123,6 +123,8 @@ test.grow = go run ./tools/test grow $(ARGS)
 test.ordering = tools/test/deps/install && tools/test/clients/install.sh && go run ./tools/test ordering $(ARGS)
 ##   hostile: send the costliest requests of every API to three nodes of 1 GiB, beside a quiet user (some: ARGS="--only Fetch")
 test.hostile = go run ./tools/test hostile $(ARGS)
+##   nodes: run 30 nodes under load, kill a broker and the controller, and verify; report what an idle node uses
+test.nodes = go run ./tools/test nodes $(ARGS)
 ##   soak: run a mixed workload with restarts for an hour; check for data loss and leaks (shorter: ARGS="--minutes 2")
 test.soak = go run ./tools/test soak $(ARGS)
 ##   clients: check that kcat and the Java, Python, Node and Go clients can read each other's records

@@ -25,6 +25,7 @@ import (
 	"millrace/tools/test/scale/compaction"
 	"millrace/tools/test/scale/conns"
 	"millrace/tools/test/scale/metadata"
+	"millrace/tools/test/scale/nodes"
 	"millrace/tools/test/scale/partitions"
 	"millrace/tools/test/scale/wakeups"
 	"millrace/tools/test/soak"
@@ -35,7 +36,7 @@ var suites = map[string]func(){
 	"cluster": cluster.Main, "grow": grow.Main, "hostile": hostile.Main, "monitoring": monitoring.Main,
 	"clients": matrix.Main, "conformance": conformance.Main, "ecosystem": ecosystem.Main,
 	"compaction": compaction.Main, "conns": conns.Main, "partitions": partitions.Main, "wakeups": wakeups.Main,
-	"metadata": metadata.Main,
+	"metadata": metadata.Main, "nodes": nodes.Main,
 }
 
 func main() {
