@@ -181,7 +181,7 @@ func (d *Dir) open() (err error) {
 	if d.opts.Commit == commitJournal {
 		d.preallocator.allocate()
 	}
-	d.pool = slab.New(d.opts.SlabBytes)
+	d.pool = d.newPool()
 	maxOpen, maxReading := fileLimits(d.opts.Dirs)
 	d.loader = pagecache.NewLoader()
 	d.files = filecache.New(min(maxReading, defaultOpenFiles), maxReading, d.loader)

@@ -11,7 +11,7 @@ const (
 	housekeepingInterval = time.Second
 	// slabIdleTimeout is how long a log without unwritten data keeps its current slab.
 	slabIdleTimeout = 10 * time.Second
-	// hotTailTimeout is how long written slabs stay in memory for readers, if the memory is not needed earlier.
+	// hotTailTimeout is how long written slabs stay within the slab budget, if the memory is not needed earlier.
 	hotTailTimeout = time.Minute
 	// checkpointInterval is how long appended bytes wait for a checkpoint, unless write-back is deferred.
 	checkpointInterval = 5 * time.Second
@@ -177,6 +177,7 @@ func (l *Log) maintain(expire, diskFull bool) (hasNewData bool) {
 	}
 	l.evictUnusedAborts(now)
 	if expire {
+		l.tail.prune()
 		l.producers.Expire(l.dir.opts.ExpiryMs())
 	}
 	idle := idleTimeout

@@ -8,6 +8,19 @@ import (
 	"millrace/segment/slab"
 )
 
+func (d *Dir) newPool() *slab.Pool {
+	if d.directFlag == 0 { // buffered writes leave recent data in the page cache
+		return slab.New(d.opts.SlabBytes)
+	}
+	return slab.NewWithCache(d.opts.SlabBytes, d.opts.CacheBytes)
+}
+
+// CachedBytes returns the memory that holds data behind the hot tail.
+func (d *Dir) CachedBytes() int64 { return d.pool.CachedBytes() }
+
+// LimitCache bounds that memory, up to DirOptions.CacheBytes, and frees the excess. It never waits for the disk.
+func (d *Dir) LimitCache(bytes int64) { d.pool.LimitCache(bytes) }
+
 // memoryWaiters lets appenders wait until writes in flight have freed slab memory.
 type memoryWaiters struct {
 	reclaimPending atomic.Bool // a job of reclaimMemory is queued

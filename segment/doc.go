@@ -64,9 +64,10 @@
 //
 // # The read path
 //
-// [Log.Read] returns references instead of copies. Recent data is returned as slab memory. Older data is returned as ranges
-// of segment files, which the caller sends with sendfile. A log that has other replicas verifies those first
-// (log_verify.go). [ReadOptions] says who a read is for. [Log.Batches] copies the ranges and checks each batch.
+// [Log.Read] returns references instead of copies. Recent data is returned as slab memory, from the hot tail or
+// from the cache behind it (package slab). Older data is returned as ranges of segment files, which the caller sends with
+// sendfile. A log that has other replicas verifies those first, once while they stay in the page cache (log_verify.go).
+// [ReadOptions] says who a read is for. [Log.Batches] copies the ranges and checks each batch.
 //
 // # Hooks
 //
@@ -137,7 +138,7 @@
 // # Many partitions
 //
 // A log that was never appended to has no directory. A log that has been idle for a minute holds no file descriptor,
-// memory map, slab or preallocated space. Files of older segments are opened on demand, within a limit.
+// memory map or preallocated space, and its slabs belong to the pool. Files of older segments are opened on demand, within a limit.
 //
 // # Invariants
 //

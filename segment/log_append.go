@@ -89,7 +89,7 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 	last := base + int64(b.LastOffsetDelta())
 	seg, err := l.segmentFor(b, l.leaderPriority(b, rules), last, leaderEpoch, now)
 	if err == nil {
-		err = l.reserveMemory(seg, b)
+		err = l.reserveMemory(seg, b, false)
 	}
 	if err != nil {
 		err = l.busyIfOutOfFiles(err)
@@ -113,7 +113,8 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 
 // reserveMemory reserves slab memory for a batch. ErrBusy is temporary. A marker may exceed the memory budget, because
 // consumers and producers wait for it.
-func (l *Log) reserveMemory(seg *segment, b batch.Batch) error {
+func (l *Log) reserveMemory(seg *segment, b batch.Batch, following bool) error {
+	l.tail.following = following
 	if l.tail.reserve(seg, len(b), b.IsControl()) {
 		return nil
 	}

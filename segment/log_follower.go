@@ -165,7 +165,7 @@ func (l *Log) appendAt(b batch.Batch) (next afterAppend, err error) {
 	if base < seg.nextOffset { // the log has rolled at its log end offset
 		return next, errSegmentsOverlap
 	}
-	if err := l.reserveMemory(seg, b); err != nil {
+	if err := l.reserveMemory(seg, b, true); err != nil {
 		return next, err
 	}
 	l.tail.write(seg, seg.size, b)

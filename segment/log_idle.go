@@ -246,8 +246,7 @@ func (l *Log) deactivate(seg *segment) error {
 	seg.closeOut()
 	seg.handle.Close()
 	seg.allocated = seg.size
-	l.tail.drop()
-	l.tail.slabs = nil
+	l.tail.parkAll()
 	l.write.marks, l.write.points, seg.journalOnly = markRing{}, pointRing{}, journalExtents{}
 	l.dir.openLogs.remove(l)
 	l.dir.stats.idleCloses.Add(1)

@@ -67,6 +67,9 @@ func (l *Log) readRanges(dst []Range, o ReadOptions) ([]Range, error) {
 	if o.Offset < l.start.Load() || o.Offset > end {
 		return dst, ErrOffsetOutOfRange
 	}
+	if o.Mode == ForConsumer {
+		l.tail.consumed.Mark()
+	}
 	o.UpTo = min(o.UpTo, end)
 	if o.Offset >= o.UpTo {
 		return dst, nil
@@ -135,7 +138,9 @@ func (l *Log) read(dst []Range, o *ReadOptions) ([]Range, error) {
 	if err != nil && bytesIn(dst[found:]) >= at.size && (outOfFiles(err) || isPersistent(err) || errors.Is(err, ErrCorrupt)) {
 		err = nil // a later file cannot be opened, so return what was found so far
 	}
-	if err == nil && mode != ForBroker { // other callers check the CRCs themselves
+	if err == nil && mode == ForConsumer { // ForBroker leaves the CRCs to the caller
+		err = l.verifyRanges(dst[found:], offset, at, verifyCRCsOnce, block)
+	} else if err == nil && mode == ForVerifier {
 		err = l.verifyRanges(dst[found:], offset, at, verifyCRCs, block)
 	}
 	if err != nil {
@@ -224,17 +229,15 @@ func (l *Log) collect(dst []Range, at batchLocation, limit mark, budget int64, b
 			continue
 		}
 		n := min(budget, end-pos)
-		i, until, ok := 0, seg.written, false
+		r, until := Range{}, seg.written
 		if pos < seg.reopenedAt && l.replicated.Load() {
 			until = seg.reopenedAt // only file ranges are verified
 		} else if pos >= seg.written || mode != ForVerifier && !l.tail.pool.HeldByReaders() {
-			i, until, ok = l.tail.find(seg, pos)
+			r, until = l.tail.read(seg, pos, n)
 		}
+		ok := r.Mem != nil
 		if ok {
-			ts := &l.tail.slabs[i]
-			n = min(n, ts.end()-pos)
-			from := pos - ts.pos
-			dst = append(dst, Range{Mem: ts.mem[from : from+n : from+n], Len: int(n), Ref: ts.slab})
+			dst, n = append(dst, r), int64(r.Len)
 			l.dir.stats.slabReadBytes.Add(n)
 		}
 		written := seg.written
@@ -257,6 +260,7 @@ func (l *Log) collect(dst []Range, at batchLocation, limit mark, budget int64, b
 				return dst, err
 			}
 			f.MarkStable(written)
+			f.NoteRead(pos, int(n))
 			dst = append(dst, Range{Fd: f.Fd, Off: pos, Len: int(n), Ref: f})
 			l.dir.stats.fileReadBytes.Add(n)
 		}
@@ -287,7 +291,7 @@ func (l *Log) HasMoreAfter(offset, upTo int64) bool {
 // UnderPressure reports whether readers hold resources that others need: slab memory, open files or, on a full disk,
 // the space of deleted segments.
 func (d *Dir) UnderPressure() bool {
-	return d.pool.HeldByReaders() || d.files.Contended() || d.space.Full()
+	return d.pool.HeldByReaders() || d.pool.CacheHeldByReaders() || d.files.Contended() || d.space.Full()
 }
 
 // openToRead returns the segment's file with a reference for the caller. It opens the file if necessary and if block is

@@ -412,7 +412,10 @@ func (l *Log) activate(seg *segment, priority space.Priority) error {
 	old := seg.indexes.Load()
 	seg.takeIndexes(x, bytes)
 	old.release()
-	seg.out, seg.reopenedAt, l.tail.partial = out, size, partial
+	seg.out, l.tail.partial = out, partial
+	if !l.tail.holds(seg, size-int64(len(partial)), partial) {
+		seg.reopenedAt = size
+	}
 	seg.setState(segmentActive)
 	l.markOpen()
 	return nil

@@ -1,9 +1,12 @@
 package segment
 
 import (
+	"bytes"
 	"math"
+	"slices"
 	"time"
 
+	"millrace/segment/moment"
 	"millrace/segment/slab"
 	"millrace/segment/uring"
 )
@@ -25,7 +28,8 @@ func (t *tailSlab) end() int64 { return t.pos + int64(t.used) }
 //	slabs  [ parked | parked | ... | owned | owned | current ]
 //	                                 ^ owned
 //
-// The pool may recycle a parked slab at any time. TryRetain detects that.
+// The pool may recycle a parked slab, or move it to its cache, at any time. Reads of the slab detect that. Parked slabs
+// need not be adjacent in the file.
 type tail struct {
 	pool  *slab.Pool
 	align int64 // slabs begin at multiples of this in the file
@@ -43,6 +47,21 @@ type tail struct {
 	class    slab.Class   // of the next slab
 	openedAt time.Time    // when the current slab was opened
 	spare    []*slab.Slab // reserved and not yet used
+
+	// These decide whether new slabs are worth a place in the cache.
+	following bool          // the last batch came from a leader
+	consumed  moment.Moment // the last read by a consumer; needs no lock
+	sparse    bool          // the last slab was parked when it was mostly empty
+}
+
+// consumerTimeout is how long after a consumer's last read a follower still caches new data.
+const consumerTimeout = time.Minute
+
+// cacheable reports whether a new slab for need bytes should outlast the hot tail. Most followers have no readers, and a
+// log that gets a few bytes now and then would fill the cache with empty space.
+func (t *tail) cacheable(need int) bool {
+	hasReaders := !t.following || t.consumed.Age() < consumerTimeout
+	return hasReaders && (!t.sparse || need >= slab.Small.Bytes()/4)
 }
 
 // room returns the free bytes in the current slab.
@@ -66,6 +85,7 @@ func (t *tail) reserve(seg *segment, n int, urgent bool) bool {
 		if need <= 0 {
 			return true
 		}
+		t.sparse = false
 		switch filled := time.Since(t.openedAt); {
 		case t.class > slab.Small && (filled > 8*fastFill || !t.pool.LowUsage()):
 			t.class--
@@ -82,8 +102,8 @@ func (t *tail) reserve(seg *segment, n int, urgent bool) bool {
 	for class < slab.Large && targetSlabsPerBatch*class.Bytes() < need {
 		class++
 	}
-	for need > 0 {
-		s := t.get(class, urgent)
+	for cacheable := t.cacheable(need); need > 0; {
+		s := t.get(class, urgent, cacheable)
 		if s == nil {
 			t.releaseSpare()
 			return false
@@ -114,9 +134,12 @@ func (t *tail) releaseSpare() {
 	t.spare = t.spare[:0]
 }
 
-func (t *tail) get(c slab.Class, urgent bool) *slab.Slab {
-	if urgent || t.urgent {
+func (t *tail) get(c slab.Class, urgent, cacheable bool) *slab.Slab {
+	switch {
+	case urgent || t.urgent:
 		return t.pool.GetUrgent(c)
+	case cacheable:
+		return t.pool.GetCacheable(c)
 	}
 	return t.pool.Get(c)
 }
@@ -144,7 +167,10 @@ func (t *tail) next(seg *segment, pos int64) {
 	s := t.spare[0]
 	copy(t.spare, t.spare[1:])
 	t.spare = t.spare[:len(t.spare)-1]
-	t.compact()
+	if len(t.slabs) == cap(t.slabs) {
+		t.prune()
+		t.slabs = slices.Grow(t.slabs, len(t.slabs)) // so that the next prune is as many appends away
+	}
 	ts := tailSlab{slab: s, gen: s.Generation(), seg: seg, pos: pos - pos%t.align, mem: s.Bytes()}
 	if ts.pos < pos {
 		ts.used = copy(ts.mem, t.partial)
@@ -158,22 +184,18 @@ func (t *tail) next(seg *segment, pos int64) {
 // close stops appending to the current slab.
 func (t *tail) close() { t.current = false }
 
-// compact removes recycled slabs from the front of a full list, if they are at least half of it.
-func (t *tail) compact() {
-	if len(t.slabs) < cap(t.slabs) {
-		return
+// prune removes the recycled slabs from the list, and drops those of deleted segments.
+func (t *tail) prune() {
+	kept := slices.DeleteFunc(t.slabs[:t.owned], func(ts tailSlab) bool {
+		if ts.seg.dropped {
+			t.pool.Drop(ts.slab, ts.gen)
+		}
+		return ts.seg.dropped || !ts.slab.Readable(ts.gen)
+	})
+	t.slabs, t.owned = slices.Delete(t.slabs, len(kept), t.owned), len(kept)
+	if len(t.slabs) < cap(t.slabs)/8 || len(t.slabs) == 0 {
+		t.slabs = append([]tailSlab(nil), t.slabs...)
 	}
-	dead := 0
-	for dead < t.owned && t.slabs[dead].slab.Generation() != t.slabs[dead].gen {
-		dead++
-	}
-	if dead*2 < len(t.slabs) {
-		return
-	}
-	n := copy(t.slabs, t.slabs[dead:])
-	clear(t.slabs[n:])
-	t.slabs = t.slabs[:n]
-	t.owned -= dead
 }
 
 // park hands the slabs that are full and completely written to the pool. The caller has updated seg.written.
@@ -214,9 +236,18 @@ func (t *tail) releaseIdle(idle time.Duration) {
 		return
 	}
 	t.keepPartial()
-	t.class = slab.Small
+	t.class, t.sparse = slab.Small, last.used < len(last.mem)/4
 	t.current = false
 	t.park()
+}
+
+// parkAll parks every slab when the log's files are closed, so that consumers still find its data. All bytes must be
+// written.
+func (t *tail) parkAll() {
+	t.releaseIdle(0)
+	t.park()
+	t.partial = nil
+	t.prune()
 }
 
 // keepPartial copies the last, partial block before the current slab is parked.
@@ -240,22 +271,39 @@ func (t *tail) drop() {
 	t.slabs, t.owned, t.current, t.partial = t.slabs[:0], 0, false, nil
 }
 
-// find returns the index of the slab that holds position pos of seg, and takes a reference to it. If there is none, ok
-// is false and until is the position of the next slab of seg that is still in memory, or seg.size.
-func (t *tail) find(seg *segment, pos int64) (i int, until int64, ok bool) {
-	i = t.search(seg, pos)
-	if i >= 0 && pos < t.slabs[i].end() && t.slabs[i].seg == seg && t.retain(i) {
-		return i, 0, true
+// holding returns the slab for position pos of seg, which may have been recycled, or nil. next is the index after it.
+func (t *tail) holding(seg *segment, pos int64) (ts *tailSlab, next int) {
+	i := t.search(seg, pos)
+	if i >= 0 && pos < t.slabs[i].end() && t.slabs[i].seg == seg {
+		ts = &t.slabs[i]
 	}
-	for i++; i < len(t.slabs) && t.slabs[i].seg == seg; i++ {
-		if t.retain(i) {
-			t.slabs[i].slab.Release()
-			if t.slabs[i].pos > pos {
-				return -1, t.slabs[i].pos, false
-			}
+	return ts, i + 1
+}
+
+// longScan is the number of recycled slabs after which a read prunes the list.
+const longScan = 32
+
+// read returns up to n bytes at pos of seg from one slab. If they are not in memory, r.Mem is nil and until is the
+// position of the next slab of seg that is, or seg.size.
+func (t *tail) read(seg *segment, pos, n int64) (r Range, until int64) {
+	ts, next := t.holding(seg, pos)
+	if ts != nil {
+		if mem, ref, ok := ts.slab.Read(ts.gen, int(pos-ts.pos), int(min(pos+n, ts.end())-ts.pos)); ok {
+			return Range{Mem: mem, Len: len(mem), Ref: ref}, 0
 		}
 	}
-	return -1, seg.size, false
+	until = seg.size
+	i := next
+	for ; i < len(t.slabs) && t.slabs[i].seg == seg; i++ {
+		if t.slabs[i].slab.Readable(t.slabs[i].gen) {
+			until = t.slabs[i].pos
+			break
+		}
+	}
+	if i-next > longScan {
+		t.prune()
+	}
+	return Range{}, until
 }
 
 // search returns the index of the last slab that begins at or before position pos of seg, or -1.
@@ -273,20 +321,25 @@ func (t *tail) search(seg *segment, pos int64) int {
 	return lo - 1
 }
 
-func (t *tail) retain(i int) bool {
-	return t.slabs[i].slab.TryRetain(t.slabs[i].gen)
-}
-
 // copyOut copies the bytes at pos of seg to b, as far as they are in memory, and returns their number.
 func (t *tail) copyOut(seg *segment, pos int64, b []byte) (n int) {
 	for n < len(b) {
-		i, _, ok := t.find(seg, pos+int64(n))
-		if !ok {
-			return n
+		ts, _ := t.holding(seg, pos+int64(n))
+		if ts == nil {
+			break
 		}
-		ts := &t.slabs[i]
-		n += copy(b[n:], ts.mem[pos+int64(n)-ts.pos:ts.used])
-		ts.slab.Release()
+		from := int(pos-ts.pos) + n
+		part := b[n:min(len(b), n+ts.used-from)]
+		if !ts.slab.Copy(part, ts.gen, from) {
+			break
+		}
+		n += len(part)
 	}
 	return n
+}
+
+// holds reports whether the bytes at pos of seg are in memory and equal to b.
+func (t *tail) holds(seg *segment, pos int64, b []byte) bool {
+	own := make([]byte, len(b))
+	return t.copyOut(seg, pos, own) == len(b) && bytes.Equal(own, b)
 }

@@ -15,15 +15,17 @@ import (
 // A log that has other replicas therefore checks them first: its readers can be sent elsewhere. Ranges in memory were
 // checked when they were appended, so reads at the end of a log cost nothing more.
 //
-// No result is remembered, because the kernel may evict a page and read it again at any time.
+// A range that consumers read again is not checked again while it stays in the page cache; see
+// filecache.File.MarkVerified.
 
 // verification says what a read checks in the file ranges that it returns.
 type verification uint8
 
 const (
 	// verifyHeaders checks the base offsets and leader epochs, which no CRC covers. A follower checks the CRCs itself.
-	verifyHeaders verification = iota
-	verifyCRCs                 // the headers too
+	verifyHeaders  verification = iota
+	verifyCRCs                  // the headers too
+	verifyCRCsOnce              // likewise, but not in ranges that have been verified
 )
 
 // SetReplicated tells the log whether it has other replicas. If so, Read verifies what it takes from files, in every
@@ -35,13 +37,10 @@ func (l *Log) verifyRanges(ranges []Range, offset int64, at batchLocation, v ver
 	if !l.replicated.Load() || !slices.ContainsFunc(ranges, func(r Range) bool { return r.Mem == nil }) {
 		return nil
 	}
-	if !block {
-		return ErrWouldBlock
-	}
 	seg, pos, least := at.seg, at.pos, min(offset, at.base)
 	for left := bytesIn(ranges); ; {
 		l.mu.Lock()
-		c := segmentCheck{log: l, seg: seg, size: seg.size, nextOffset: seg.nextOffset, verification: v}
+		c := segmentCheck{log: l, seg: seg, size: seg.size, nextOffset: seg.nextOffset, verification: v, block: block}
 		written, next := seg.written, l.nextSegment(seg)
 		l.mu.Unlock()
 		if err := c.run(pos, min(pos+left, c.size), written, least); err != nil {
@@ -70,7 +69,10 @@ type segmentCheck struct {
 	seg              *segment
 	size, nextOffset int64 // of seg
 	verification     verification
+	block            bool
 	window           fileWindow
+	// good is the last batch boundary below which walk has checked everything.
+	good filecache.Boundary
 }
 
 // run verifies the batches from pos to end, as far as they lie below written. Their offsets must be at least least.
@@ -81,19 +83,37 @@ func (c *segmentCheck) run(pos, end, written, least int64) error {
 	if pos >= written {
 		return nil
 	}
-	f, err := c.log.openToRead(c.seg, true)
+	if !c.block && c.verification != verifyCRCsOnce {
+		return ErrWouldBlock
+	}
+	f, err := c.log.openToRead(c.seg, c.block)
 	if err != nil {
 		return err
 	}
 	defer f.Release()
 	f.MarkStable(written)
+	if c.verification == verifyCRCsOnce {
+		if known, ok := f.VerifiedFrom(pos); ok {
+			pos, least = known.Pos, known.NextOffset
+		}
+	}
+	if pos >= min(end, written) {
+		return nil
+	}
+	if !c.block {
+		return ErrWouldBlock
+	}
 	buf := verifyBuffers.Get().(*[verifyBufferBytes]byte)
 	defer verifyBuffers.Put(buf)
 	c.window = fileWindow{file: f, buf: buf[:], limit: min(written, end+headerSize), reach: len(buf)}
 	if end-pos >= verifyBufferBytes { // a reader that is catching up
 		f.Prefetch(end)
 	}
+	from := pos
 	pos, least, err = c.walk(pos, end, least)
+	if err == nil && c.good.Pos > from {
+		f.MarkVerified(from, c.good)
+	}
 	if errors.Is(err, batch.ErrCorrupt) || errors.Is(err, unix.EIO) {
 		return c.log.corrupt(c.seg, badRange{From: pos, To: c.size, FromOffset: least, ToOffset: c.nextOffset})
 	}
@@ -114,6 +134,9 @@ func (c *segmentCheck) walk(pos, end, least int64) (int64, int64, error) {
 		if !ok || p.last >= c.nextOffset || b.LeaderEpoch() != checkedEpoch && !c.log.hasOwnEpoch(b) {
 			return pos, least, batch.ErrCorrupt
 		}
+		if afterGap && c.verification != verifyHeaders {
+			c.good = filecache.Boundary{Pos: pos, NextOffset: least}
+		}
 		checkedEpoch, afterGap = b.LeaderEpoch(), p.base > least
 		switch {
 		case c.verification == verifyHeaders && p.size >= int64(len(headerWindow{}.b)):
@@ -123,6 +146,9 @@ func (c *segmentCheck) walk(pos, end, least int64) (int64, int64, error) {
 		case pos+p.size <= min(end, c.window.limit): // clients drop a partial batch
 			if err := c.checkCRC(p, b.CRC()); err != nil {
 				return pos, least, err
+			}
+			if !afterGap {
+				c.good = filecache.Boundary{Pos: pos + p.size, NextOffset: p.last + 1}
 			}
 		}
 		pos, least = pos+p.size, p.last+1

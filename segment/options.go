@@ -34,6 +34,8 @@ type DirOptions struct {
 	// CheckpointBytes is how many bytes one log may get between checkpoints (64 MiB). All logs together may get at
 	// least twice as many.
 	CheckpointBytes int64
+	// CacheBytes is the most memory for data that has left the hot tail; see Dir.LimitCache (none).
+	CacheBytes int64
 
 	EmergencyReserve bool // see package space
 	// SideFilePrefixes begin the names of the side files that do not begin with an offset. If a partition directory is a

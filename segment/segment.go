@@ -46,7 +46,7 @@ type segment struct {
 	// Positions in bytes; see writer_commit.go. flushed <= written <= durablePos <= size <= allocated.
 	flushed, written, durablePos, size int64
 	allocated                          int64 // valid while out is open
-	reopenedAt                         int64 // bytes below it that are in a slab were read from the file
+	reopenedAt                         int64 // bytes below it that are in a slab may have been read from the file
 	nextOffset                         int64 // one past the last offset; baseOffset if the segment is empty
 	durableOffset                      int64 // one past the last offset below durablePos
 	writtenOffset                      int64 // a batch boundary at or below written

@@ -30,6 +30,7 @@ type File struct {
 	used       atomic.Bool  // the reference bit of the clock algorithm
 	stable     atomic.Int64 // the bytes below this position no longer change
 	unreadable atomic.Bool
+	verified   verifiedRanges
 }
 
 // TryRetain adds a reference, unless the last one has been released.
@@ -94,11 +95,15 @@ func (f *File) MarkStable(n int64) {
 	}
 }
 
+// NoteRead records that n bytes at off are about to be read through the page cache. It does not block.
+func (f *File) NoteRead(off int64, n int) { f.verified.forgetEvicted(f.Fd, off, off+int64(n)) }
+
 // Load brings n bytes at off into the page cache. It returns only I/O errors. A file that was cut short becomes
 // Unreadable.
 func (f *File) Load(off int64, n int) error {
 	stable := f.stable.Load()
 	f.WithFd(func(fd int) {
+		f.verified.forgetEvicted(fd, off, off+int64(n))
 		var st unix.Stat_t
 		if unix.Fstat(fd, &st) == nil && st.Size < min(off+int64(n), stable) {
 			f.Unreadable()

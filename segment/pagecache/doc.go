@@ -11,8 +11,5 @@
 // A commit queues behind all reads in flight on its disk. While a log dir has recent commits, it therefore has one
 // large read in flight at a time.
 //
-// Loaded pages stay cached, except on virtual machines where fresh memory costs more than reading again
-// (evictbehind.go).
-//
 // Any goroutine may call the package. Load waits for the disk, so an event loop must not call it.
 package pagecache

@@ -4,7 +4,6 @@ import (
 	"os"
 	"strconv"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -27,17 +26,11 @@ const (
 type Loader struct {
 	lastCommit moment.Moment
 	readSlot   chan struct{} // capacity 1; held during a large read while commits are expected
-	blockReads atomic.Int64  // in flight
-	evictor    *evictor      // nil if loaded pages stay cached
 }
 
 // NewLoader returns a Loader.
 func NewLoader() *Loader {
-	l := &Loader{readSlot: make(chan struct{}, 1)}
-	if reportsFreePages() {
-		l.evictor = new(evictor)
-	}
-	return l
+	return &Loader{readSlot: make(chan struct{}, 1)}
 }
 
 // NoteCommit records that a durable write to the log dir has completed. It does not block.
@@ -54,14 +47,14 @@ type File interface {
 func (l *Loader) Load(f File, off int64, n int, stable int64) (err error) {
 	f.WithFd(func(fd int) {
 		for end := min(off+int64(n), stable); off < end && err == nil; {
-			off, err = l.loadSome(f, fd, off, end, stable)
+			off, err = l.loadSome(fd, off, end, stable)
 		}
 	})
 	return err
 }
 
 // loadSome loads bytes from off up to end or to the end of their block, and returns the position that it reached.
-func (l *Loader) loadSome(f File, fd int, off, end, stable int64) (next int64, err error) {
+func (l *Loader) loadSome(fd int, off, end, stable int64) (next int64, err error) {
 	block := off &^ (blockSize - 1)
 	next = min(block+blockSize, end)
 	if l.lastCommit.Age() <= commitWindow {
@@ -74,29 +67,14 @@ func (l *Loader) loadSome(f File, fd int, off, end, stable int64) (next int64, e
 		case <-time.After(maxSlotWait):
 		}
 	}
-	if block+blockSize <= stable && l.loadBlock(f, fd, block) {
+	if block+blockSize <= stable && loadBlock(fd, block) {
 		return next, nil
 	}
 	return next, loadPages(fd, off, next)
 }
 
 // loadBlock loads the block at off as one huge page if the kernel can, and reports whether the block was loaded.
-func (l *Loader) loadBlock(f File, fd int, off int64) bool {
-	if !HugePages() {
-		return false
-	}
-	// Waiting for a block that another goroutine is reading says nothing about the speed of the disk.
-	if l.evictor == nil || Resident(fd, off, off+blockSize) {
-		return populateHuge(fd, off)
-	}
-	began, concurrent := time.Now(), l.blockReads.Add(1)
-	ok := populateHuge(fd, off)
-	concurrent = max(concurrent, l.blockReads.Add(-1)+1)
-	if ok {
-		l.evictor.blockRead(f, off, time.Since(began)/time.Duration(concurrent))
-	}
-	return ok
-}
+func loadBlock(fd int, off int64) bool { return HugePages() && populateHuge(fd, off) }
 
 // HugePages reports whether the kernel reads a file that is mapped with MADV_HUGEPAGE in pages of blockSize. Linux has
 // done so since 5.18. The presence of cachestat(2), added in 6.5, serves as the version test.
@@ -167,8 +145,19 @@ func loadPages(fd int, off, end int64) error {
 // Resident reports whether all pages of bytes [off, end) are in the page cache or being read into it. It returns true
 // if the kernel cannot tell. Unlike a read with RWF_NOWAIT it starts no I/O, and so no uncontrolled read-ahead.
 func Resident(fd int, off, end int64) bool {
+	resident, err := countResident(fd, off, end)
+	return resident || err != nil
+}
+
+// KnownResident is like Resident, but returns false if the kernel cannot tell.
+func KnownResident(fd int, off, end int64) bool {
+	resident, err := countResident(fd, off, end)
+	return resident && err == nil
+}
+
+func countResident(fd int, off, end int64) (all bool, err error) {
 	var have unix.Cachestat_t
-	err := unix.Cachestat(uint(fd), &unix.CachestatRange{Off: uint64(off), Len: uint64(end - off)}, &have, 0)
+	err = unix.Cachestat(uint(fd), &unix.CachestatRange{Off: uint64(off), Len: uint64(end - off)}, &have, 0)
 	page := int64(os.Getpagesize())
-	return err != nil || int64(have.Cache) >= (end-1)/page-off/page+1
+	return int64(have.Cache) >= (end-1)/page-off/page+1, err
 }

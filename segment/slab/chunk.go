@@ -12,65 +12,103 @@ type mapping struct {
 	huge bool // a huge page was requested (pages.go)
 }
 
-// chunk is one mapping, carved into slabs of one class.
-type chunk struct {
-	mapping
-	slabs []*Slab
-	used  int // number of slabs that are not free
-}
-
-// mapChunk maps a chunk and carves it into free slabs of class c. It reports whether the mapping succeeded.
-func (p *Pool) mapChunk(c Class) bool {
+func newMapping(huge bool) (m mapping, ok bool) {
 	mem, err := unix.Mmap(-1, 0, ChunkSize, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err != nil {
-		return false
+		return m, false
 	}
-	m := mapping{mem: mem}
-	m.advise(p.throughput.high)
-	p.carve(m, c)
-	p.mapped += ChunkSize
-	return true
+	m.mem = mem
+	m.advise(huge)
+	return m, true
 }
 
-// carve divides a mapping into free slabs of class c.
-func (p *Pool) carve(m mapping, c Class) {
-	ch := &chunk{mapping: m}
-	size := c.Bytes()
-	for at := 0; at < ChunkSize; at += size {
-		s := &Slab{mem: m.mem[at : at+size : at+size], pool: p, chunk: ch, class: c}
-		ch.slabs = append(ch.slabs, s)
-		p.free[c].push(s)
+func (m mapping) unmap() {
+	if err := unix.Munmap(m.mem); err != nil {
+		panic(fmt.Sprintf("slab: unmap %d bytes: %v", len(m.mem), err))
 	}
-	p.emptyChunks[c]++
 }
 
-// reuse carves an empty chunk into slabs of class c, which is cheaper than having the kernel clear fresh memory. If the
+// kind is what the slabs of a chunk have in common: their class, and whether they go to the cache. The cache takes only
+// whole chunks, so that it can return any amount of memory to the system at once.
+type kind int8
+
+const kinds = 2 * kind(classes)
+
+func kindOf(c Class, cacheable bool) kind {
+	if cacheable {
+		return 2*kind(c) + 1
+	}
+	return 2 * kind(c)
+}
+
+func (k kind) class() Class { return Class(k / 2) }
+
+func (k kind) cacheable() bool { return k%2 == 1 }
+
+// chunk is one mapping, carved into slabs of one kind.
+type chunk struct {
+	mapping
+	kind   kind
+	slabs  []*Slab
+	used   int     // number of slabs that are not free
+	parked int     // number of those that are parked
+	cached *cached // set when the chunk moves to the cache, from which only its mapping returns
+}
+
+// mapChunk adds a chunk to the budget and carves it into free slabs of kind k. It reports whether there was memory.
+func (p *Pool) mapChunk(k kind) bool {
+	m, ok := p.cache.takeSurplus()
+	if !ok && p.cache.bytes() > 0 && p.mapped >= p.budget-2*ChunkSize {
+		m, ok = p.takePrefaulted()
+	}
+	if !ok {
+		m, ok = newMapping(p.throughput.high)
+	}
+	if ok {
+		p.carve(m, k)
+		p.mapped += ChunkSize
+	}
+	return ok
+}
+
+// carve divides a mapping into free slabs of kind k.
+func (p *Pool) carve(m mapping, k kind) {
+	size := k.class().Bytes()
+	ch := &chunk{mapping: m, kind: k, slabs: make([]*Slab, ChunkSize/size)}
+	slabs := make([]Slab, len(ch.slabs))
+	for i := range slabs {
+		s, at := &slabs[i], i*size
+		s.mem, s.pool, s.chunk, s.class = m.mem[at:at+size:at+size], p, ch, k.class()
+		ch.slabs[i] = s
+		p.free[k].push(s)
+	}
+	p.emptyChunks[k]++
+}
+
+// reuse carves an empty chunk into slabs of kind k, which is cheaper than having the kernel clear fresh memory. If the
 // pool is over its budget, the chunk is unmapped instead.
-func (p *Pool) reuse(ch *chunk, c Class) {
+func (p *Pool) reuse(ch *chunk, k kind) {
 	if p.mapped > p.budget {
 		p.unmap(ch)
 		return
 	}
-	p.carve(p.dissolve(ch), c)
+	p.carve(p.dissolve(ch), k)
 }
 
 // dissolve removes an empty chunk's slabs from the pool. Stale pointers to them are harmless: the slabs have no
 // references, and their generation has advanced.
 func (p *Pool) dissolve(ch *chunk) (m mapping) {
 	for _, s := range ch.slabs {
-		p.free[s.class].remove(s)
+		p.free[ch.kind].remove(s)
 		s.mem = nil
 	}
-	p.emptyChunks[ch.slabs[0].class]--
+	p.emptyChunks[ch.kind]--
 	m, ch.mapping = ch.mapping, mapping{}
 	return m
 }
 
 // unmap returns an empty chunk to the system.
 func (p *Pool) unmap(ch *chunk) {
-	mem := p.dissolve(ch).mem
-	if err := unix.Munmap(mem); err != nil {
-		panic(fmt.Sprintf("slab: unmap %d bytes: %v", len(mem), err))
-	}
+	p.dissolve(ch).unmap()
 	p.mapped -= ChunkSize
 }

@@ -5,11 +5,12 @@
 // carved into slabs of one of three sizes. Quiet partitions use small slabs, so that thousands of them fit into the
 // budget, and busy partitions use large ones.
 //
-// A slab is in one of three states:
+// A slab is in one of four states:
 //
 //	owned    a log is filling or writing the slab, and holds one reference
 //	parked   the pool holds that reference and evicts the slab, oldest first, when it needs memory;
 //	         readers may still retain it
+//	cached   the slab's chunk has left the budget; the slab has no references, and Read and Copy still work
 //	free     the slab is on a free list, or its chunk was carved again or unmapped
 //
 // A slab with a reader (from TryRetain to Release) is neither recycled nor unmapped. Recycling advances the slab's
@@ -20,12 +21,26 @@
 //
 //  1. Use a free slab of the requested size.
 //  2. Map a chunk within the budget.
-//  3. Evict parked slabs.
+//  3. Evict parked slabs, or move their chunks to the cache.
 //  4. Use a free slab of another size.
 //  5. Exceed the budget by a quarter of the memory for unwritten data, or by one chunk if that is more.
 //
 // If all of these fail, Get returns nil and the caller rejects or retries the append. No method blocks, except that Get
 // waits for the kernel once per chunk when the chunk is converted to a huge page (pages.go).
+//
+// # The cache
+//
+// A pool may keep older data for consumers that are behind. Slabs from GetCacheable have chunks of their own. When the
+// oldest parked slab is in such a chunk, the whole chunk moves to the cache without a copy (cache.go). All logs thus keep
+// the same span of time, and reads neither add to the cache nor reorder it.
+//
+// The owner of the pool adapts the cache to the machine's memory with LimitCache. A chunk leaves the cache when its data
+// is dropped, after 15 minutes, or when the cache is full. So that slow readers cannot keep it from shrinking, a small
+// read gets a copy, and all readers together hold at most LendableBytes (read.go).
+//
+// # Goroutines
+//
+// While the cache grows, one goroutine maps memory ahead of its use (prefault.go).
 //
 // All methods may be called from any goroutine. The pool's mutex is last in the lock order.
 package slab

@@ -1,6 +1,8 @@
 package slab
 
 import (
+	"cmp"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +19,10 @@ type Stats struct {
 	Parked    int64 // the part of InUse that may be evicted
 	Evictions int64 // number of evicted slabs
 	Refused   int64 // number of Gets that returned nil
+
+	Cached     int64 // the size of the cache, which is not part of Mapped
+	CacheRead  int64 // read from the cache
+	CacheLimit int64 // the size that it may have now
 }
 
 // Pool hands out slabs under one budget.
@@ -25,15 +31,19 @@ type Pool struct {
 	working int64 // the part of the budget for unwritten data; the rest is for readers
 	limit   int64 // the budget plus the permitted overcommit
 
+	// These are 0 for a pool without a cache.
+	maxCache int64 // the largest cache.limit
+	lendable int64 // the limit of cache.lent
+
 	// heldByReaders is set while readers hold so much memory that appends may find none.
 	heldByReaders atomic.Bool
 	// held is the total size of the slabs that have a reader, that is, more than one reference.
 	held atomic.Int64
 
 	mu          sync.Mutex
-	free        [classes]list // unused slabs
-	emptyChunks [classes]int  // number of chunks with no slab in use
-	oldest      list          // parked slabs, oldest first
+	free        [kinds]list // unused slabs
+	emptyChunks [kinds]int  // number of chunks with no slab in use
+	oldest      list        // parked slabs, oldest first
 	mapped      int64
 	inUse       int64
 	parked      int64
@@ -41,16 +51,24 @@ type Pool struct {
 	refused     int64
 	closed      bool
 	throughput  throughput
+	cache       cache
+	prefaulter  prefaulter
 
 	minFree      int64 // lowest amount of free mapped memory since minFreeSince
 	minFreeSince time.Time
 }
 
 // New creates a pool with the given budget in bytes. No memory is mapped until the first Get.
-func New(budget int64) *Pool {
+func New(budget int64) *Pool { return NewWithCache(budget, 0) }
+
+// NewWithCache creates a pool that keeps up to cacheBytes of older data beyond its budget.
+func NewWithCache(budget, cacheBytes int64) *Pool {
 	budget = max(budget, 2*ChunkSize)
 	working := min(budget, workingBytes)
-	return &Pool{budget: budget, working: working, limit: budget + max(working/4, ChunkSize)}
+	return &Pool{
+		budget: budget, working: working, limit: budget + max(working/4, ChunkSize),
+		lendable: LendableBytes(cacheBytes), maxCache: cacheBytes, cache: cache{limit: cacheBytes},
+	}
 }
 
 // workingBytes is the share of a large budget that is meant for unwritten data. More does not make writes faster.
@@ -58,18 +76,21 @@ const workingBytes = 256 << 20
 
 // Get returns a slab with one reference, which the caller owns. The slab is of class c, or of any class if memory is
 // short. Its bytes are not zeroed. Get returns nil if the budget is used up by slabs that are being written or read.
-func (p *Pool) Get(c Class) *Slab { return p.get(c, p.limit) }
+func (p *Pool) Get(c Class) *Slab { return p.get(kindOf(c, false), p.limit) }
+
+// GetCacheable is like Get, for data that should move to the cache when it would be evicted.
+func (p *Pool) GetCacheable(c Class) *Slab { return p.get(kindOf(c, p.maxCache > 0), p.limit) }
 
 // GetUrgent is like Get, but may exceed the limit by urgentBytes. It is for logs that the broker cannot work without.
-func (p *Pool) GetUrgent(c Class) *Slab { return p.get(c, p.limit+urgentBytes) }
+func (p *Pool) GetUrgent(c Class) *Slab { return p.get(kindOf(c, false), p.limit+urgentBytes) }
 
 // urgentBytes is how far GetUrgent may exceed the limit.
 const urgentBytes = 4 * ChunkSize
 
-func (p *Pool) get(c Class, limit int64) *Slab {
+func (p *Pool) get(k kind, limit int64) *Slab {
 	p.mu.Lock()
 	p.throughput.update()
-	s := p.find(c, limit)
+	s := p.find(k, limit)
 	needsHugePage := s != nil && p.throughput.high && !s.chunk.huge
 	if needsHugePage {
 		s.chunk.advise(true)
@@ -82,25 +103,25 @@ func (p *Pool) get(c Class, limit int64) *Slab {
 }
 
 // find allocates a slab while keeping at most limit bytes mapped. p.mu must be held.
-func (p *Pool) find(c Class, limit int64) *Slab {
+func (p *Pool) find(k kind, limit int64) *Slab {
 	if p.closed {
 		return nil
 	}
 	for {
-		if s := p.free[c].first(); s != nil {
+		if s := p.free[k].first(); s != nil {
 			return p.take(s)
 		}
-		if p.mapped+ChunkSize <= p.budget && p.mapChunk(c) {
+		if p.mapped+ChunkSize <= p.budget && p.mapChunk(k) {
 			continue
 		}
-		if p.reclaim(c) {
+		if p.reclaim(k) {
 			continue
 		}
-		if s := p.otherFree(c); s != nil {
+		if s := p.otherFree(k); s != nil {
 			return p.take(s)
 		}
 		p.heldByReaders.Store(true)
-		if p.mapped+ChunkSize <= limit && p.mapChunk(c) {
+		if p.mapped+ChunkSize <= limit && p.mapChunk(k) {
 			continue
 		}
 		p.refused++
@@ -108,16 +129,16 @@ func (p *Pool) find(c Class, limit int64) *Slab {
 	}
 }
 
-// otherFree returns a free slab of another class than c, preferring larger ones, or nil. This is needed when many logs
+// otherFree returns a free slab of another kind than k, preferring larger ones, or nil. This is needed when many logs
 // change class at once: every chunk then still has a slab in use, so none can be carved again.
-func (p *Pool) otherFree(c Class) *Slab {
-	for k := c + 1; k < classes; k++ {
-		if s := p.free[k].first(); s != nil {
+func (p *Pool) otherFree(k kind) *Slab {
+	for other := k + 1; other < kinds; other++ {
+		if s := p.free[other].first(); s != nil {
 			return s
 		}
 	}
-	for k := c - 1; k >= 0; k-- {
-		if s := p.free[k].first(); s != nil {
+	for other := k - 1; other >= 0; other-- {
+		if s := p.free[other].first(); s != nil {
 			return s
 		}
 	}
@@ -161,9 +182,9 @@ const Full = 5
 
 // take moves a slab from free to owned.
 func (p *Pool) take(s *Slab) *Slab {
-	p.free[s.class].remove(s)
+	p.free[s.chunk.kind].remove(s)
 	if s.chunk.used == 0 {
-		p.emptyChunks[s.class]--
+		p.emptyChunks[s.chunk.kind]--
 	}
 	s.chunk.used++
 	p.inUse += int64(len(s.mem))
@@ -172,42 +193,46 @@ func (p *Pool) take(s *Slab) *Slab {
 	return s
 }
 
-// reclaim evicts the oldest parked slabs until one of class c is free, or until an empty chunk has been carved again or
-// unmapped. It reports whether it made progress.
-func (p *Pool) reclaim(c Class) bool {
+// reclaim evicts the oldest parked slabs until one of kind k is free, until an empty chunk has been carved again or
+// unmapped, or until a chunk has moved to the cache. It reports whether it made progress.
+func (p *Pool) reclaim(k kind) bool {
 	now := time.Now()
-	s := p.oldest.first()
-	for i := 0; i < evictScan && s != nil; {
-		next := s.next
+	var firstBusy *Slab // the scan has seen every slab when it meets this one again
+	for s, busy := p.oldest.first(), 0; s != nil && s != firstBusy && busy < evictScan; s = p.oldest.first() {
+		if s.chunk.kind.cacheable() && p.moveToCache(s.chunk) {
+			return true
+		}
+		if s.chunk.kind.cacheable() && !s.skipped {
+			s.skipped = true // the other slabs of its chunk are likely to be parked by its next turn
+			p.requeue(s, now)
+			firstBusy = nil
+			continue
+		}
 		if !s.evict() {
-			// The slab has a reader. Move it to the back, so that the next scan does not start with it.
-			p.oldest.remove(s)
-			p.oldest.push(s)
-			s.parkedAt = now
-			i++
-			s = next
+			p.requeue(s, now) // it has a reader
+			firstBusy = cmp.Or(firstBusy, s)
+			busy++
 			continue
 		}
 		p.unpark(s)
 		p.evictions++
 		p.put(s)
-		if s.class == c {
+		if s.chunk.kind == k {
 			return true
 		}
 		if s.chunk.used == 0 {
-			p.reuse(s.chunk, c)
+			p.reuse(s.chunk, k)
 			return true
 		}
-		s = next
 	}
-	// Another class may have an empty chunk.
-	for k := range p.free {
-		if Class(k) == c || p.emptyChunks[k] == 0 {
+	// Another kind may have an empty chunk.
+	for other := range kinds {
+		if other == k || p.emptyChunks[other] == 0 {
 			continue
 		}
-		for f := p.free[k].first(); f != nil; f = f.next {
+		for f := p.free[other].first(); f != nil; f = f.next {
 			if f.chunk.used == 0 {
-				p.reuse(f.chunk, c)
+				p.reuse(f.chunk, k)
 				return true
 			}
 		}
@@ -215,13 +240,20 @@ func (p *Pool) reclaim(c Class) bool {
 	return false
 }
 
+// requeue makes a parked slab the last to be evicted.
+func (p *Pool) requeue(s *Slab, now time.Time) {
+	p.oldest.remove(s)
+	p.oldest.push(s)
+	s.parkedAt = now
+}
+
 // put adds an unreferenced slab to the free list. The caller has already advanced its generation.
 func (p *Pool) put(s *Slab) {
 	p.inUse -= int64(len(s.mem))
 	if s.chunk.used--; s.chunk.used == 0 {
-		p.emptyChunks[s.class]++
+		p.emptyChunks[s.chunk.kind]++
 	}
-	p.free[s.class].pushFront(s) // reuse it first, while it is in the CPU cache
+	p.free[s.chunk.kind].pushFront(s) // reuse it first, while it is in the CPU cache
 	if p.closed && s.chunk.used == 0 {
 		p.unmap(s.chunk)
 	}
@@ -247,22 +279,26 @@ func (p *Pool) Park(s *Slab) {
 		p.dropLocked(s)
 		return
 	}
-	s.parked = true
+	s.parked, s.skipped = true, false
+	s.chunk.parked++
 	s.parkedAt = time.Now()
 	p.oldest.push(s)
 	p.parked += int64(len(s.mem))
 }
 
-// Drop removes a parked slab from the hot tail because its data was truncated or deleted. It does nothing if the slab
+// Drop removes a parked or cached slab because its data was truncated or deleted. It does nothing if the slab
 // has been recycled since the given generation.
 func (p *Pool) Drop(s *Slab, generation uint32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !s.parked || s.Generation() != generation {
-		return
+	switch {
+	case !s.Readable(generation):
+	case s.chunk.cached != nil:
+		p.cache.drop(s)
+	case s.parked:
+		p.unpark(s)
+		p.dropLocked(s)
 	}
-	p.unpark(s)
-	p.dropLocked(s)
 }
 
 // dropLocked releases one reference. p.mu must be held.
@@ -277,25 +313,49 @@ func (p *Pool) dropLocked(s *Slab) {
 
 func (p *Pool) unpark(s *Slab) {
 	s.parked = false
+	s.chunk.parked--
 	p.oldest.remove(s)
 	p.parked -= int64(len(s.mem))
 }
 
-// Trim evicts slabs that have been parked for idle or longer, and unmaps memory that has been unused for as long, so
-// that an idle process stays small. It also updates HeldByReaders.
-func (p *Pool) Trim(idle time.Duration) {
-	now := time.Now()
+// Trim evicts slabs that have been parked for idle or longer, or moves them to the cache, and unmaps memory that has been
+// unused for as long, so that an idle process stays small. It also updates HeldByReaders, and removes old data
+// from the cache.
+func (p *Pool) Trim(idle time.Duration) { p.trim(time.Now(), idle) }
+
+func (p *Pool) trim(now time.Time, idle time.Duration) {
 	p.mu.Lock()
-	defer p.mu.Unlock()
+	p.trimParked(now, idle)
+	p.trimFree(now, idle)
+	unused := p.prefaulter.trim()
+	p.mu.Unlock()
+	for _, m := range unused {
+		m.unmap()
+	}
+	p.trimCache(now)
+}
+
+func (p *Pool) trimParked(now time.Time, idle time.Duration) {
+	var chunks []*chunk // moving one changes the list
 	for s := p.oldest.first(); s != nil && now.Sub(s.parkedAt) >= idle; {
 		next := s.next
-		if s.evict() {
+		if s.chunk.kind.cacheable() && now.Sub(s.parkedAt) < cacheTimeout {
+			chunks = append(chunks, s.chunk)
+		} else if s.evict() {
 			p.unpark(s)
 			p.evictions++
 			p.put(s)
 		}
 		s = next
 	}
+	for _, ch := range slices.Compact(chunks) {
+		if ch.cached == nil {
+			p.moveToCache(ch)
+		}
+	}
+}
+
+func (p *Pool) trimFree(now time.Time, idle time.Duration) {
 	p.heldByReaders.Store(p.held.Load() > p.budget/2)
 	if idle == 0 {
 		p.minFree = p.mapped - p.inUse
@@ -326,6 +386,7 @@ func (p *Pool) unmapFree(bytes int64) {
 func (p *Pool) Close() {
 	p.mu.Lock()
 	p.closed = true
+	p.cache.limit, p.prefaulter.used = 0, false
 	for s := p.oldest.first(); s != nil; s = p.oldest.first() {
 		p.unpark(s)
 		p.dropLocked(s)
@@ -341,5 +402,6 @@ func (p *Pool) Stats() Stats {
 	return Stats{
 		Budget: p.budget, Mapped: p.mapped, InUse: p.inUse, Parked: p.parked,
 		Evictions: p.evictions, Refused: p.refused,
+		Cached: p.cache.bytes(), CacheLimit: p.cache.limit, CacheRead: p.cache.read.Load(),
 	}
 }

@@ -41,6 +41,7 @@ type Slab struct {
 	// Guarded by pool.mu. parked is set while the slab is in the pool's eviction list.
 	prev, next *Slab
 	parked     bool
+	skipped    bool // eviction has passed it once, because its chunk could not move to the cache yet
 	parkedAt   time.Time
 }
 
@@ -51,7 +52,7 @@ func (s *Slab) Bytes() []byte { return s.mem }
 func (s *Slab) Generation() uint32 { return uint32(s.state.Load() >> 32) }
 
 // TryRetain takes a reference if the slab is still in the given generation. It returns false if the slab has been
-// recycled.
+// recycled or is in the cache.
 func (s *Slab) TryRetain(generation uint32) bool {
 	for {
 		v := s.state.Load()

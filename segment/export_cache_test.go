@@ -1,0 +1,9 @@
+package segment
+
+// CloseIdle closes the log's files as if it had been idle, and reports whether it could.
+func (l *Log) CloseIdle() bool {
+	l.dir.checkpointer.request()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.closeIdle()
+}

@@ -1,0 +1,159 @@
+package slab
+
+import "sync"
+
+// Ref keeps the result of Read valid. The holder must call Release exactly once.
+type Ref interface{ Release() }
+
+// Read returns bytes [from, to) of the slab, which must no longer change. ok is false if the slab has been recycled
+// since the given generation, or if readers hold too much of the cache.
+func (s *Slab) Read(generation uint32, from, to int) (mem []byte, ref Ref, ok bool) {
+	if s.TryRetain(generation) {
+		return s.mem[from:to:to], s, true
+	}
+	if to-from <= Medium.Bytes() {
+		return s.readCopy(generation, from, to)
+	}
+	return s.readLarge(generation, from, to)
+}
+
+// readCopy serves a small read from the cache. Holding the slab would keep its whole chunk from being unmapped.
+func (s *Slab) readCopy(generation uint32, from, to int) ([]byte, Ref, bool) {
+	class := Small
+	if to-from > Small.Bytes() {
+		class = Medium
+	}
+	if !s.Readable(generation) || !s.pool.lend(class.Bytes()) {
+		return nil, nil, false
+	}
+	c, _ := copies[class].Get().(*copied)
+	if c == nil {
+		c = &copied{class: class, mem: make([]byte, class.Bytes())}
+	}
+	c.pool = s.pool
+	mem := c.mem[: to-from : to-from]
+	if !s.Copy(mem, generation, from) {
+		c.Release()
+		return nil, nil, false
+	}
+	return mem, c, true
+}
+
+// copied is the Ref of a copy.
+type copied struct {
+	pool  *Pool
+	class Class
+	mem   []byte
+}
+
+var copies [Large]sync.Pool
+
+func (c *copied) Release() {
+	c.pool.cache.lent.Add(-int64(len(c.mem)))
+	c.pool = nil
+	copies[c.class].Put(c)
+}
+
+// readLarge serves a large read from the cache, without a copy.
+func (s *Slab) readLarge(generation uint32, from, to int) ([]byte, Ref, bool) {
+	switch s.acquire(generation) {
+	case recycled:
+		return nil, nil, false
+	case retained:
+		return s.mem[from:to:to], s, true
+	}
+	if !s.pool.lend(ChunkSize) {
+		s.releaseCached()
+		return nil, nil, false
+	}
+	s.pool.cache.read.Add(int64(to - from))
+	return s.mem[from:to:to], (*lentSlab)(s), true
+}
+
+// lentSlab is the Ref of a slab in the cache.
+type lentSlab Slab
+
+func (s *lentSlab) Release() {
+	s.pool.cache.lent.Add(-ChunkSize)
+	(*Slab)(s).releaseCached()
+}
+
+// Copy fills dst with the slab's bytes from position from on. It reports false if the slab has been recycled since the
+// given generation.
+func (s *Slab) Copy(dst []byte, generation uint32, from int) bool {
+	switch s.acquire(generation) {
+	case recycled:
+		return false
+	case retained:
+		defer s.Release()
+	case inCache:
+		defer s.releaseCached()
+		s.pool.cache.read.Add(int64(len(dst)))
+	}
+	copy(dst, s.mem[from:])
+	return true
+}
+
+// Readable reports whether the slab has not been recycled since the given generation.
+func (s *Slab) Readable(generation uint32) bool { return s.Generation() == generation }
+
+// access is the result of acquire.
+type access int8
+
+const (
+	recycled access = iota
+	retained        // the caller calls Slab.Release
+	inCache         // the caller calls Slab.releaseCached
+)
+
+// acquire keeps the slab's memory from being reused or unmapped.
+func (s *Slab) acquire(generation uint32) access {
+	if s.TryRetain(generation) {
+		return retained
+	}
+	if !s.Readable(generation) {
+		return recycled
+	}
+	s.pool.mu.Lock()
+	defer s.pool.mu.Unlock()
+	switch {
+	case s.TryRetain(generation): // moveToCache has given up
+		return retained
+	case s.Readable(generation) && s.chunk.cached != nil:
+		s.chunk.cached.readers++
+		return inCache
+	}
+	return recycled
+}
+
+// releaseCached ends a read of a cached slab.
+func (s *Slab) releaseCached() {
+	s.pool.mu.Lock()
+	c := s.chunk.cached
+	c.readers--
+	last := c.readers == 0 && c.element == nil
+	s.pool.mu.Unlock()
+	if last {
+		s.chunk.unmap()
+	}
+}
+
+// LendableBytes returns how much memory the readers of a cache of the given size may hold. LimitCache cannot free it.
+func LendableBytes(cacheBytes int64) int64 {
+	if cacheBytes == 0 {
+		return 0
+	}
+	return min(max(cacheBytes/8, 2*ChunkSize), 512<<20)
+}
+
+// lend reserves n bytes for a reader of the cache, and reports whether they were available.
+func (p *Pool) lend(n int) bool {
+	if p.cache.lent.Add(int64(n)) <= p.lendable {
+		return true
+	}
+	p.cache.lent.Add(-int64(n))
+	return false
+}
+
+// CacheHeldByReaders reports whether readers hold so much of the cache that others may have to read the files.
+func (p *Pool) CacheHeldByReaders() bool { return p.cache.lent.Load() > p.lendable/4*3 }
