@@ -252,6 +252,9 @@ func (b *Broker) openDirs(ctx context.Context, o Options) error {
 	if err := b.dirs.Open(paths, b.config, b.clusterID); err != nil {
 		return err
 	}
+	if b.memory.Cache > 0 {
+		go memory.SizeCaches(b.running, b.dirs.Opened)
+	}
 	if newCluster {
 		b.log.Info("log dirs are empty; creating a new cluster", "dirs", strings.Join(paths, ","))
 	}

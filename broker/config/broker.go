@@ -80,6 +80,7 @@ type Broker struct {
 	JournalBytes int64
 	LogEngine    string // log.engine: auto | ring | pwritev2
 	SlabBytes    int64  // log.slab.bytes: budget per log dir
+	CacheBytes   int64  // log.cache.bytes: for all log dirs; negative to derive it from the memory limit
 	HTTPAddr     string // http.listen; empty: no HTTP server
 	EventLoops   int    // net.event.loops; 0: one per core
 	// log.scrub.bytes.per.second and log.scrub.interval.ms
@@ -178,6 +179,7 @@ func (b *Broker) fill() (warnings []Warning, err error) {
 	b.LogCommit = b.str("log.commit")
 	b.JournalBytes = b.num("log.journal.file.bytes")
 	b.SlabBytes = b.num("log.slab.bytes")
+	b.CacheBytes = b.num("log.cache.bytes")
 	b.ScrubBytesPerSecond, b.ScrubIntervalMs = b.num("log.scrub.bytes.per.second"), b.num("log.scrub.interval.ms")
 	b.StallTimeoutMs = b.num("log.stall.timeout.ms")
 	b.HTTPAddr = b.str("http.listen")

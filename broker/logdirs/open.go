@@ -38,6 +38,7 @@ func (s *Dirs) Open(paths []string, cfg *config.Broker, clusterID string) error 
 			Commit:                 s.config.LogCommit,
 			JournalBytes:           s.config.JournalBytes,
 			SlabBytes:              s.opts.Memory.Slabs,
+			CacheBytes:             s.opts.Memory.Cache,
 			ProducerBudget:         s.opts.Memory.State.Producers,
 			MaxSegments:            s.opts.Memory.State.Segments / int64(len(paths)),
 			Now:                    now,

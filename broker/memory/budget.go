@@ -13,12 +13,14 @@ import (
 	"millrace/replication"
 	"millrace/replication/stream"
 	"millrace/segment"
+	"millrace/segment/slab"
 )
 
 // Budget divides the process's memory among the broker's components. Sizes are in bytes. Configured sizes apply
 // unless the memory limit is too small for them.
 type Budget struct {
 	Slabs        int64 // log.slab.bytes of each log dir
+	Cache        int64 // log.cache.bytes of each log dir; SizeCaches lowers it while memory is short
 	Dedupe       int64 // upper bound on log.cleaner.dedupe.buffer.size, which can change at run time
 	Input        int64 // unanswered requests
 	Output       int64 // unsent responses, excluding record data
@@ -74,6 +76,7 @@ func NewBudget(c *config.Broker, limit int64) Budget {
 	dirs := int64(len(c.LogDirs))
 	m := Budget{
 		Slabs:  c.SlabBytes,
+		Cache:  max(c.CacheBytes, 0) / dirs,
 		Dedupe: math.MaxInt64,
 		Output: maxOutputBytes,
 		Frame:  int64(c.SocketRequestMaxBytes),
@@ -90,6 +93,7 @@ func NewBudget(c *config.Broker, limit int64) Budget {
 	}
 	if limit > 0 {
 		m.Slabs = min(m.Slabs, min(max(limit/6, limit-nonSlabBytes), limit/2)/dirs)
+		m.Cache = cacheBytes(c.CacheBytes, limit, m.Slabs*dirs) / dirs
 		m.Dedupe = limit / 16
 		m.Output = min(m.Output, limit/16)
 		m.Queue = int(min(max(limit/bytesPerQueuedRequest, 16), 1000)) // small responses are not in the output budget
@@ -112,6 +116,19 @@ func NewBudget(c *config.Broker, limit int64) Budget {
 		m.Input = min(m.Input, limit/8)
 	}
 	return m
+}
+
+// maxDefaultCacheBytes bounds the default size of the cache, each 2 MiB of which may need one of the process's memory maps.
+const maxDefaultCacheBytes = 32 << 30
+
+// cacheBytes sizes the caches from the memory that the slabs and the heap usually leave unused. A configured size is
+// reduced to three quarters of that.
+func cacheBytes(configured, limit, slabs int64) int64 {
+	spare := max(limit-max(nonSlabBytes, slabs+nonSlabBytes*3/4), 0)
+	if configured < 0 {
+		return min(spare/2, maxDefaultCacheBytes)
+	}
+	return min(configured, spare/4*3)
 }
 
 // ForReplication divides the memory of replication. otherBrokers returns the current number of other brokers.
@@ -144,11 +161,11 @@ func (m *Budget) Warnings(c *config.Broker) []string {
 const programBytes = 24 << 20
 
 // LimitHeap sets Go's soft memory limit, so that garbage is collected before the process reaches limit and not only
-// when the heap has doubled. It leaves space for memory outside the Go heap: slabs and their overdraft, one file of
-// each journal, the executable, thread stacks and kernel memory.
+// when the heap has doubled. It leaves space for memory outside the Go heap: slabs and their overdraft, the part of
+// the cache that readers hold, one file of each journal, the executable, thread stacks and kernel memory.
 func (m *Budget) LimitHeap(limit int64, dirs int) {
 	server.MaxFreeBufferBytes = min(server.MaxFreeBufferBytes, int(limit/32))
-	others := (m.Slabs/4*5+segment.LoadBytes(m.Slabs))*int64(dirs) + programBytes + limit/8
+	others := (m.Slabs/4*5+slab.LendableBytes(m.Cache)+segment.LoadBytes(m.Slabs))*int64(dirs) + programBytes + limit/8
 	debug.SetMemoryLimit(max(limit-others, limit/4))
 }
 

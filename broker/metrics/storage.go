@@ -75,6 +75,9 @@ func Storage(dirs []*segment.Dir, lost []string) []Metric {
 		row("scrub_last_pass_timestamp_seconds", "Unix time at which the last scrub pass completed, or 0 if none has.", Gauge, func(s segment.DirStats) int64 { return s.ScrubPassEndMs / 1000 }),
 		row("slab_mapped_bytes", "Bytes of memory mapped for slabs, the buffers that hold the log tails.", Gauge, func(s segment.DirStats) int64 { return s.Slabs.Mapped }),
 		row("slab_used_bytes", "Bytes of slab memory in use.", Gauge, func(s segment.DirStats) int64 { return s.Slabs.InUse }),
+		row("cache_bytes", "Bytes of memory that keep records for consumers that are behind.", Gauge, func(s segment.DirStats) int64 { return s.Slabs.Cached }),
+		row("cache_read_bytes_total", "Bytes read from that cache.", Counter, func(s segment.DirStats) int64 { return s.Slabs.CacheRead }),
+		row("cache_limit_bytes", "The size to which that cache may grow now. It falls when memory is short.", Gauge, func(s segment.DirStats) int64 { return s.Slabs.CacheLimit }),
 		row("slab_refused_total", "Appends delayed or refused for lack of slab memory.", Counter, func(s segment.DirStats) int64 { return s.Slabs.Refused }),
 	}
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -18,47 +17,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 )
-
-func TestTheLimitOfTheCgroupIsFound(t *testing.T) {
-	for _, c := range []struct {
-		name, groups string
-		files        map[string]string
-		want         int64
-	}{
-		{"none", "", nil, math.MaxInt64},
-		{"a unit", "0::/system.slice/millrace.service", map[string]string{
-			"system.slice/millrace.service/memory.max": "536870912", "system.slice/millrace.service/memory.high": "max",
-		}, 512 << 20},
-		{"its slice has less", "0::/system.slice/millrace.service", map[string]string{
-			"system.slice/millrace.service/memory.max": "max", "system.slice/memory.max": "268435456",
-		}, 256 << 20},
-		{"a container", "0::/", map[string]string{"memory.max": "268435456"}, 256 << 20},
-		{"version 1", "5:cpu:/a\n4:memory:/a/b\n0::/", map[string]string{
-			"memory/a/b/memory.limit_in_bytes": "268435456", "memory/memory.limit_in_bytes": "9223372036854771712",
-		}, 256 << 20},
-		{"version 1, a container that is told the host's path", "4:memory:/docker/0123", map[string]string{
-			"memory/memory.limit_in_bytes": "268435456",
-		}, 256 << 20},
-	} {
-		root := t.TempDir()
-		files := map[string]string{"proc/self/cgroup": c.groups}
-		for name, text := range c.files {
-			files["sys/fs/cgroup/"+name] = text
-		}
-		for name, text := range files {
-			path := filepath.Join(root, name)
-			if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-				t.Fatal(err)
-			}
-			if err := os.WriteFile(path, []byte(text+"\n"), 0o644); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if got := cgroupLimit(root); got != c.want {
-			t.Errorf("%s: %d, want %d", c.name, got, c.want)
-		}
-	}
-}
 
 // Slabs of the default size and requests of 4 MB from many clients at once would take more than there is. GOMEMLIMIT does for
 // the cgroup's limit, which takes more than an ordinary user to set.

@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"millrace/broker"
+	"millrace/broker/memory"
 
 	"github.com/spf13/cobra"
 )
@@ -30,7 +31,7 @@ func recoverQuorumCommand() *cobra.Command {
 				return err
 			}
 			log := slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelWarn}))
-			node, err := broker.RecoverQuorum(cmd.Context(), broker.Options{Config: cfg, Logger: log, Memory: memoryLimit()}, yes)
+			node, err := broker.RecoverQuorum(cmd.Context(), broker.Options{Config: cfg, Logger: log, Memory: memory.Limit()}, yes)
 			if err != nil {
 				return err
 			}

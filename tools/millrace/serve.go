@@ -13,6 +13,7 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/config"
+	"millrace/broker/memory"
 	"millrace/tools/millrace/service"
 	"millrace/tools/web"
 
@@ -94,7 +95,7 @@ func serve(ctx context.Context, cfg *config.Broker, log *slog.Logger, flush func
 		}()
 	})
 	b, err := broker.Start(starting, broker.Options{
-		Config: cfg, Logger: log, Version: versionString(), Cores: raiseMaxProcs(cfg), Memory: memoryLimit(),
+		Config: cfg, Logger: log, Version: versionString(), Cores: raiseMaxProcs(cfg), Memory: memory.Limit(),
 		Starting:  systemd.Starting,
 		InCluster: cancelOnSignal,
 		StateDir:  stateDir(),

@@ -43,6 +43,7 @@ func (s *settings) register(f *pflag.FlagSet) {
 var devProperties = map[string]string{
 	"listeners":                        "PLAINTEXT://127.0.0.1:9092",
 	"log.dirs":                         "data",
+	"log.cache.bytes":                  "0",
 	"group.initial.rebalance.delay.ms": "0",
 }
 

@@ -1,0 +1,80 @@
+package memory
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"millrace/net/wait"
+)
+
+// The kernel cannot reclaim the caches of recent data, so they must shrink before it runs out. They leave a reserve of
+// available memory in the machine and in each cgroup, and it is sampled so often that no program can use it up unnoticed.
+// Nodes that share a machine need no coordination, because each sees what the others have taken.
+//
+// With MADV_FREE the kernel could reclaim the caches itself. But a host that reclaims memory proactively discards such
+// pages within seconds, however much memory is free.
+
+const (
+	// The reserve is a quarter of the memory, within these bounds.
+	minReserveBytes = 512 << 20
+	maxReserveBytes = 4 << 30
+	// fastestAllocation is how many bytes in a second the other programs together are assumed to take at most.
+	fastestAllocation = 16 << 30
+	// Bounds of the time between two samples.
+	minSampleInterval = 25 * time.Millisecond
+	maxSampleInterval = time.Second
+	// smallCacheBytes is the size below which the caches are not worth waking an idle node more often.
+	smallCacheBytes = 128 << 20
+	// growthDivisor is the part of the memory beyond the reserve that a node may take until its next sample.
+	growthDivisor = 3
+)
+
+// Cache is the cache of one log dir; see segment.Dir.
+type Cache interface {
+	CachedBytes() int64
+	LimitCache(bytes int64)
+}
+
+// SizeCaches adapts the caches to the available memory until ctx ends.
+func SizeCaches[C Cache](ctx context.Context, caches []C) {
+	s := findSystem("/")
+	for wait.Sleep(ctx.Done(), resize(caches, s.supplies())) {
+	}
+}
+
+// resize sets the limit of each cache, and returns the time until the next sample.
+func resize[C Cache](caches []C, supplies []supply) time.Duration {
+	spare, available := spareBytes(supplies)
+	sizes, total := make([]int64, len(caches)), int64(0)
+	for i, c := range caches {
+		sizes[i] = c.CachedBytes()
+		total += sizes[i]
+	}
+	for i, c := range caches {
+		if spare > 0 {
+			c.LimitCache(sizes[i] + spare/growthDivisor/int64(len(caches)))
+		} else {
+			c.LimitCache(int64(float64(sizes[i]) * float64(max(total+spare, 0)) / float64(max(total, 1))))
+		}
+	}
+	if total < smallCacheBytes {
+		return maxSampleInterval
+	}
+	untilExhausted := time.Duration(float64(available) / fastestAllocation * float64(time.Second))
+	return min(max(untilExhausted, minSampleInterval), maxSampleInterval)
+}
+
+// spareBytes returns the least memory that a supply has beyond its reserve, which may be negative, and the least that one
+// has available. If nothing could be read, for example for lack of file descriptors, it assumes that memory is short.
+func spareBytes(supplies []supply) (spare, available int64) {
+	if len(supplies) == 0 {
+		return -maxReserveBytes, 0
+	}
+	spare, available = math.MaxInt64, math.MaxInt64
+	for _, s := range supplies {
+		reserve := min(max(s.total/4, minReserveBytes), maxReserveBytes)
+		spare, available = min(spare, s.available-reserve), min(available, s.available)
+	}
+	return spare, available
+}
