@@ -209,6 +209,8 @@ bench.security = $(bench-run)
 bench.console = $(bench-run)
 ##   plot: measure Millrace and Kafka, with and without flushes, and draw docs/images/benchmark.svg; needs an idle machine
 bench.plot = $(bench-run)
+##   cache: check that a consumer 2 GB behind causes no disk read, also after a scan, and that the cache yields to pressure
+bench.cache = go run ./tools/test cache $(ARGS)
 ##   conns: open 10,000 idle and 200 busy connections; check that none is refused and memory stays within its limit
 bench.conns = go run ./tools/test conns $(ARGS)
 ##   partitions: measure startup time, memory and open files with 100,000 mostly empty and with 4,096 written partitions

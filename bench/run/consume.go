@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"millrace/bench/load/result"
@@ -38,7 +39,12 @@ func (s *consumeSuite) check(o *options, quick bool) error {
 	return nil
 }
 
-func (s *consumeSuite) contenders() []contender { return the(rival, ours, floor) }
+// contenders turns off Millrace's cache of recent data, which evict could not empty for the cold reads.
+func (s *consumeSuite) contenders() []contender {
+	cs := the(rival, ours, floor)
+	cs[1].sets = slices.Concat(cs[1].sets, []string{"log.cache.bytes=0"})
+	return cs
+}
 
 // consumerCounts are the numbers of consumers to measure. Each consumer has its own partition.
 var consumerCounts = []int{1, 16}
@@ -90,7 +96,7 @@ func (s *consumeSuite) works(n int, gb float64) (produce, tail, read work) {
 	return produce, tail, read
 }
 
-// pushGB exceeds the amount of recent data that Millrace keeps in its own memory.
+// pushGB exceeds the amount of recent data that Millrace keeps in its slabs.
 const pushGB = 0.4
 
 // push returns work that writes another topic, to displace the measured topic from the broker's own memory.

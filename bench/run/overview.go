@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -29,6 +28,7 @@ type overview struct {
 
 	// slabMiB is the slab budget that Millrace reports.
 	slabMiB float64
+	cached  bool // the bound on RSS applies only with --set millrace:log.cache.bytes=0
 }
 
 func (s *overview) flags(f *flag.FlagSet, o *options) {
@@ -59,7 +59,9 @@ func (s *overview) contenders() []contender { return the(rival, ours, floor) }
 
 func (s *overview) readSlabBudget(ctx context.Context, n *nodes) (err error) {
 	for _, p := range n.running(ours) {
-		s.slabMiB, err = slabBudgetMiB(ctx, p.addr)
+		slabs, failed := brokerSetting(ctx, p.addr, "log.slab.bytes")
+		cache, _ := brokerSetting(ctx, p.addr, "log.cache.bytes") // earlier versions have no cache
+		s.slabMiB, s.cached, err = slabs/(1<<20), cache != 0, failed
 	}
 	return err
 }
@@ -137,12 +139,12 @@ func (s *overview) tables(r *rows) []table {
 		{"end to end p99", latency, endToEnd("p99"), atMost(0.5, rival)},
 	}, extra: []verdict{
 		under("idle RSS under 60 MB", idle.median, 60, measured),
-		under(fmt.Sprintf("RSS in this run under the slab budget (%.0f MB) plus 150 MB", slabs), peak, slabs+150, peak > 0),
+		under(fmt.Sprintf("RSS in this run under the slab budget (%.0f MB) plus 150 MB", slabs), peak, slabs+150, peak > 0 && !s.cached),
 	}}}
 }
 
-// slabBudgetMiB asks the broker for its setting.
-func slabBudgetMiB(ctx context.Context, addr string) (float64, error) {
+// brokerSetting asks the broker for the value of a numeric config.
+func brokerSetting(ctx context.Context, addr, key string) (float64, error) {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(addr))
 	if err != nil {
 		return 0, err
@@ -159,11 +161,10 @@ func slabBudgetMiB(ctx context.Context, addr string) (float64, error) {
 	}
 	for _, rc := range configs {
 		for _, c := range rc.Configs {
-			if c.Key == "log.slab.bytes" {
-				n, err := strconv.ParseFloat(c.MaybeValue(), 64)
-				return n / (1 << 20), err
+			if c.Key == key {
+				return strconv.ParseFloat(c.MaybeValue(), 64)
 			}
 		}
 	}
-	return 0, errors.New("the broker does not report log.slab.bytes")
+	return 0, fmt.Errorf("the broker does not report %s", key)
 }

@@ -22,6 +22,7 @@ import (
 	"millrace/tools/test/hostile"
 	"millrace/tools/test/monitoring"
 	"millrace/tools/test/ordering"
+	"millrace/tools/test/scale/cache"
 	"millrace/tools/test/scale/compaction"
 	"millrace/tools/test/scale/conns"
 	"millrace/tools/test/scale/metadata"
@@ -35,6 +36,7 @@ var suites = map[string]func(){
 	"crash": crash.Main, "diskfull": diskfull.Main, "soak": soak.Main, "ordering": ordering.Main,
 	"cluster": cluster.Main, "grow": grow.Main, "hostile": hostile.Main, "monitoring": monitoring.Main,
 	"clients": matrix.Main, "conformance": conformance.Main, "ecosystem": ecosystem.Main,
+	"cache":      cache.Main,
 	"compaction": compaction.Main, "conns": conns.Main, "partitions": partitions.Main, "wakeups": wakeups.Main,
 	"metadata": metadata.Main, "nodes": nodes.Main,
 }

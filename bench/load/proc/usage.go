@@ -63,6 +63,12 @@ func (u *Usage) add(pid int) error {
 	return nil
 }
 
+// DiskReadBytes returns how many bytes the process has caused to be read from disks.
+func DiskReadBytes(pid int) (int64, error) {
+	io, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
+	return int64(statusValue(io, "read_bytes:")), err
+}
+
 // cpuTicks takes utime and stime, fields 14 and 15, out of a stat line. The second
 // field is the command in parentheses and may itself hold spaces and parentheses.
 func cpuTicks(stat []byte) (user, sys float64, err error) {

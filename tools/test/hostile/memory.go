@@ -26,7 +26,7 @@ type memoryLimit struct {
 // limitMemory applies the limit to each start of p.
 func limitMemory(p *rig.Process, index int) *memoryLimit {
 	l := &memoryLimit{
-		cgroup:  newCgroup(fmt.Sprintf("millrace-hostile-%d-%d", os.Getpid(), index)),
+		cgroup:  rig.NewMemoryCgroup(fmt.Sprintf("millrace-hostile-%d-%d", os.Getpid(), index), memoryLimitBytes),
 		pidFile: p.Log + ".pid",
 		stop:    make(chan struct{}),
 	}
@@ -35,33 +35,9 @@ func limitMemory(p *rig.Process, index int) *memoryLimit {
 	} else {
 		p.RunUnder("env", fmt.Sprint("GOMEMLIMIT=", memoryLimitBytes))
 	}
-	p.RunUnder("sh", "-c", `echo $$ >"$0" && exec "$@"`, l.pidFile)
+	p.WritePIDTo(l.pidFile)
 	go l.sample()
 	return l
-}
-
-// newCgroup creates a memory cgroup below that of this process, and returns its directory, or "" if that is not allowed.
-func newCgroup(name string) string {
-	groups, _ := os.ReadFile("/proc/self/cgroup")
-	for line := range strings.Lines(string(groups)) {
-		fields := strings.SplitN(strings.TrimSpace(line), ":", 3) // ID:CONTROLLERS:PATH
-		if len(fields) != 3 || fields[1] != "" && fields[1] != "memory" {
-			continue
-		}
-		dir, file := filepath.Join("/sys/fs/cgroup", fields[1], fields[2], name), "memory.limit_in_bytes"
-		if fields[1] == "" {
-			file = "memory.max"
-		}
-		if os.Mkdir(dir, 0o755) != nil {
-			continue
-		}
-		_, missing := os.Stat(filepath.Join(dir, file))
-		if missing == nil && os.WriteFile(filepath.Join(dir, file), []byte(strconv.Itoa(memoryLimitBytes)), 0) == nil {
-			return dir
-		}
-		_ = os.Remove(dir)
-	}
-	return ""
 }
 
 // sample follows the node's anonymous and shared memory. The kernel can reclaim the rest.

@@ -47,6 +47,7 @@ var (
 // settings shorten the intervals of background work, so that minutes cover what normally takes days.
 var settings = []string{
 	"log.slab.bytes=16777216",
+	"log.cache.bytes=16777216",
 	"log.retention.check.interval.ms=2000",
 	"log.segment.delete.delay.ms=1000",
 	"log.cleaner.backoff.ms=2000",

@@ -70,6 +70,7 @@ func (o *options) run(ctx context.Context, w io.Writer) (err error) {
 	}
 	defer func() { err = errors.Join(err, launch.Stop("millrace", dir)) }()
 	pids, err := launch.Start(ctx, "millrace", dir, o.port, append([]string{
+		"log.cache.bytes=0", // the cache would count as resident memory
 		"log.cleaner.threads=0", "log.cleaner.backoff.ms=200", fmt.Sprintf("log.cleaner.dedupe.buffer.size=%d", o.dedupeBytes),
 		fmt.Sprintf("http.listen=127.0.0.1:%d", o.port+1),
 	}, o.sets...))

@@ -34,7 +34,11 @@ func (o *options) run(ctx context.Context, w io.Writer) (err error) {
 	}
 	// A failed start may also leave processes running.
 	defer func() { err = errors.Join(err, launch.Stop(o.peer, dir)) }()
-	pids, err := launch.Start(ctx, o.peer, dir, o.port, o.sets)
+	sets := o.sets
+	if o.peer == "millrace" { // the cache of recent data would count as resident memory
+		sets = append([]string{"log.cache.bytes=0"}, sets...)
+	}
+	pids, err := launch.Start(ctx, o.peer, dir, o.port, sets)
 	if err != nil {
 		return err
 	}
