@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"millrace/net/syswait"
 	"millrace/net/wait"
 	"millrace/segment/endfile"
 	"millrace/segment/space"
@@ -19,7 +20,7 @@ const (
 	// endsFile exists from the first commit until a clean shutdown. See package endfile.
 	endsFile = ".millrace_ends"
 	// The pause after an update of the file is endsPauseFactor times as long as the update, within these limits.
-	minEndsPause    = 2 * time.Millisecond
+	minEndsPause    = 10 * time.Millisecond
 	maxEndsPause    = time.Second
 	endsPauseFactor = 50
 )
@@ -70,6 +71,7 @@ func (e *durableEnds) markChanged(l *Log) {
 func (e *durableEnds) run() {
 	defer close(e.done)
 	var logs []*Log
+	var waiter syswait.Waiter
 	for e.notifier.wait(e.quit) {
 		begun := time.Now()
 		e.mu.Lock()
@@ -83,7 +85,11 @@ func (e *durableEnds) run() {
 		if e.dir.Err() == nil && e.dir.damage.Write() == nil {
 			_ = e.Update() // housekeeping tries again, and reports a failure
 		}
-		wait.Sleep(e.quit, min(max(endsPauseFactor*time.Since(begun), minEndsPause), maxEndsPause))
+		pause := min(endsPauseFactor*time.Since(begun), maxEndsPause)
+		waiter.Sleep(minEndsPause) // under a steady load, a timer would add a wake-up to every other small request
+		if pause > minEndsPause {
+			wait.Sleep(e.quit, pause-minEndsPause)
+		}
 	}
 }
 

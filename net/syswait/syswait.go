@@ -76,7 +76,7 @@ func (w *Waiter) Poll(fds []unix.PollFd) error {
 		if keep {
 			_, _, errno = unix.Syscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&fds[0])), uintptr(len(fds)), 0, 0, 0, 0)
 		} else {
-			errno = pollWithoutProcessor(&fds[0], len(fds))
+			errno = pollWithoutProcessor(&fds[0], len(fds), nil)
 		}
 	}
 	if keep {
@@ -91,6 +91,15 @@ func (w *Waiter) Poll(fds []unix.PollFd) error {
 	return nil
 }
 
+// Sleep blocks for d at the cost of one wake-up, where a timer of the runtime takes about five. Nothing can end it early.
+func (w *Waiter) Sleep(d time.Duration) {
+	w.Yield()
+	left := unix.NsecToTimespec(int64(d)) // the kernel subtracts the time that has passed
+	for errno := unix.EINTR; errno == unix.EINTR; {
+		errno = pollWithoutProcessor(nil, 0, &left)
+	}
+}
+
 // claimProcessor reports whether the caller may keep its processor, because no other Waiter still has one.
 func claimProcessor(now time.Duration) bool {
 	since := keptSince.Load()
@@ -102,9 +111,9 @@ func claimProcessor(now time.Duration) bool {
 //go:nosplit
 //go:norace
 //go:noinline
-func pollWithoutProcessor(fds *unix.PollFd, n int) syscall.Errno {
+func pollWithoutProcessor(fds *unix.PollFd, n int, timeout *unix.Timespec) syscall.Errno {
 	entersyscallblock()
-	_, _, errno := syscall.RawSyscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(fds)), uintptr(n), 0, 0, 0, 0)
+	_, _, errno := syscall.RawSyscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(fds)), uintptr(n), uintptr(unsafe.Pointer(timeout)), 0, 0, 0)
 	exitsyscall()
 	return errno
 }

@@ -61,3 +61,12 @@ func TestOneWaiterAtATimeKeepsItsProcessor(t *testing.T) {
 		}
 	}
 }
+
+func TestSleepDoesNotEndEarly(t *testing.T) {
+	const d = 5 * time.Millisecond
+	began := time.Now()
+	new(Waiter).Sleep(d)
+	if slept := time.Since(began); slept < d {
+		t.Errorf("slept for %v, want %v", slept, d)
+	}
+}
