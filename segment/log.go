@@ -47,6 +47,7 @@ type Log struct {
 	truncation truncationState
 
 	path      string // of the partition directory
+	nameAt    int    // where its name begins in path
 	directory partitionDirectory
 	cfg       LogConfig
 	segments  []*segment // in offset order
@@ -141,12 +142,15 @@ func (l *Log) Producers() []ProducerInfo {
 }
 
 // name returns the name of the partition directory.
-func (l *Log) name() string { return filepath.Base(l.path) }
+func (l *Log) name() string { return l.path[l.nameAt:] }
+
+// setPath sets the path of the partition directory, before the log is opened.
+func (l *Log) setPath(path string) { l.path, l.nameAt = path, len(path)-len(filepath.Base(path)) }
 
 func newLog(d *Dir, topic string, partition int32, o LogOptions) *Log {
 	l := &Log{dir: d, topic: topic, partition: partition, opts: o, cfg: o.Config}
 	l.keepHeadroom()
-	l.path = d.logPath(topicPartition{topic, partition})
+	l.setPath(d.logPath(topicPartition{topic, partition}))
 	l.changed.L = &l.mu
 	l.tail = tail{pool: d.pool, align: d.align, class: slab.Small, urgent: o.Config.SpacePriority.UsesReserve()}
 	l.producers = producer.New(o.Config.ProducerExpirationMs)

@@ -74,7 +74,7 @@ func (d *Dir) CreateFuture(topic string, partition int32, o LogOptions) (*Log, e
 func (d *Dir) OpenFuture(f Future, o LogOptions) (*Log, error) {
 	l, err := d.openLog(topicPartition{f.Name, f.Partition}, func() *Log {
 		l := newLog(d, f.Name, f.Partition, o)
-		l.path = filepath.Join(d.opts.Path, f.Name)
+		l.setPath(filepath.Join(d.opts.Path, f.Name))
 		return l
 	})
 	if err != nil {

@@ -2,6 +2,8 @@ package segment
 
 import (
 	"bytes"
+	"fmt"
+	"iter"
 	"math"
 	"slices"
 	"time"
@@ -213,6 +215,27 @@ func (t *tail) park() {
 		}
 		t.pool.Park(ts.slab)
 		t.owned++
+	}
+}
+
+// uncommitted yields the uncommitted bytes of seg in order. The log owns their slabs, so they need no further reference.
+func (t *tail) uncommitted(seg *segment) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		// They are at the end. A binary search would read entries that are not in the CPU cache.
+		pos, i := seg.durablePos, len(t.slabs)-1
+		for i >= t.owned && (t.slabs[i].seg != seg || t.slabs[i].pos > pos) {
+			i--
+		}
+		for ; pos < seg.size; i++ {
+			if i < t.owned || t.slabs[i].seg != seg {
+				panic(fmt.Sprintf("segment: %s: uncommitted bytes at %d are not in memory", seg.path, pos))
+			}
+			ts := &t.slabs[i]
+			if !yield(ts.mem[pos-ts.pos : ts.used]) {
+				return
+			}
+			pos = ts.end()
+		}
 	}
 }
 

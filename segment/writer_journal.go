@@ -168,13 +168,12 @@ func (g *commitGroups) add(l *Log) bool {
 	if !t.content.Fits(l.name(), n, g.room) {
 		return false
 	}
-	dst, at := t.content.Add(&journal.Entry{
+	at := t.content.Add(&journal.Entry{
 		Name: l.name(), TopicID: l.opts.TopicID, Segment: seg.baseOffset, Position: seg.durablePos, End: upTo.offset,
 	}, n)
-	if l.tail.copyOut(seg, seg.durablePos, dst) != n {
-		panic(fmt.Sprintf("segment: %s: bytes to be committed are not in memory", seg.path))
+	for part := range l.tail.uncommitted(seg) {
+		t.content.Fill(part)
 	}
-	t.content.Sum()
 	l.write.countCommit(n)
 	t.members = append(t.members, groupMember{l, seg.durablePos, at, upTo})
 	l.write.beginCommit(viaJournal)

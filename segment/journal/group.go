@@ -7,6 +7,8 @@ import (
 	"math/bits"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/segment/crccopy"
 )
 
 const (
@@ -46,9 +48,8 @@ type Group struct {
 	mem     []byte // mapped
 	n       int
 	entries uint32
-	summed  int    // the entries below this position are included in sum
-	sum     uint32 // CRC-32C of the entries
-	trailer uint32 // CRC-32 (IEEE) of the same bytes
+	missing int          // bytes of the last entry that Fill has yet to add
+	sums    crccopy.Sums // of the entries
 }
 
 // NewGroup returns an empty group with a capacity of size bytes, which must be a multiple of Block.
@@ -79,9 +80,10 @@ func (g *Group) Fits(name string, n int, limit int64) bool {
 	return end <= len(g.mem) && padded(end) <= limit && len(name) <= maxName
 }
 
-// Add adds an entry of n bytes that Fits. It returns the memory for the data, which the caller must fill, and its
-// position in the group. e.Data is ignored.
-func (g *Group) Add(e *Entry, n int) (data []byte, at int64) {
+// Add adds an entry of n bytes that Fits. The caller must then pass exactly n bytes to Fill. Add returns their position
+// in the group. e.Data is ignored.
+func (g *Group) Add(e *Entry, n int) (at int64) {
+	g.checkFilled()
 	h := g.mem[g.n:][:entryHeader]
 	binary.LittleEndian.PutUint32(h, uint32(n))
 	binary.LittleEndian.PutUint16(h[4:], uint16(len(e.Name)))
@@ -92,17 +94,24 @@ func (g *Group) Add(e *Entry, n int) (data []byte, at int64) {
 	g.n += entryHeader
 	g.n += copy(g.mem[g.n:], e.Name)
 	binary.LittleEndian.PutUint16(h[6:], checkEntry(h[:entryHeader+len(e.Name)]))
-	data, at = g.mem[g.n:][:n:n], int64(g.n)
-	g.n += n
+	g.sums.Add(h[:entryHeader+len(e.Name)])
+	g.missing = n
 	g.entries++
-	return data, at
+	return int64(g.n)
 }
 
-// Sum checksums the entries added so far, while they are in the CPU cache. Place checksums any that remain.
-func (g *Group) Sum() {
-	g.sum = crc32.Update(g.sum, castagnoli, g.mem[g.summed:g.n])
-	g.trailer = crc32.Update(g.trailer, crc32.IEEETable, g.mem[g.summed:g.n])
-	g.summed = g.n
+// Fill copies the next part of the last entry's data into the group, and checksums it.
+func (g *Group) Fill(data []byte) {
+	g.sums.Copy(g.mem[g.n:], data)
+	g.n += len(data)
+	g.missing -= len(data)
+}
+
+// checkFilled stops the process before a group with valid checksums and a wrong length can be written.
+func (g *Group) checkFilled() {
+	if g.missing != 0 {
+		panic(fmt.Sprintf("journal: entry %d of a group lacks %d bytes", g.entries, g.missing))
+	}
 }
 
 // Size returns the size of the group in bytes, including padding.
@@ -120,9 +129,9 @@ func (g *Group) seal(u incarnation, sequence uint64, concurrent bool) []byte {
 	binary.LittleEndian.PutUint64(h[16:], u.generation)
 	binary.LittleEndian.PutUint64(h[24:], sequence)
 	binary.LittleEndian.PutUint32(h[32:], entries)
-	g.Sum()
-	binary.LittleEndian.PutUint32(g.mem[g.n:], g.trailer)
-	binary.LittleEndian.PutUint32(h[36:], crc32.Update(g.sum, castagnoli, g.mem[g.n:end]))
+	g.checkFilled()
+	binary.LittleEndian.PutUint32(g.mem[g.n:], g.sums.IEEE)
+	binary.LittleEndian.PutUint32(h[36:], crc32.Update(g.sums.Castagnoli, castagnoli, g.mem[g.n:end]))
 	binary.LittleEndian.PutUint64(h[40:], u.salt)
 	binary.LittleEndian.PutUint32(h[8:], crc32.Checksum(h[12:], castagnoli))
 	out := g.mem[:padded(end)]
@@ -139,7 +148,7 @@ func (g *Group) zeroFill(n int64) []byte {
 
 // Reset empties the group.
 func (g *Group) Reset() {
-	g.n, g.entries, g.summed, g.sum, g.trailer = groupHeader, 0, groupHeader, 0, 0
+	g.n, g.entries, g.missing, g.sums = groupHeader, 0, 0, crccopy.Sums{}
 }
 
 func padded(n int) int64 { return (int64(n) + Block - 1) / Block * Block }

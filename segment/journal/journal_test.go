@@ -64,11 +64,14 @@ func (x *tester) write(t testing.TB) journal.Place {
 // add puts an entry in the group and returns it as Scan should give it back.
 func (x *tester) add(name string, n int) journal.Entry {
 	e := journal.Entry{Name: name, TopicID: [16]byte{byte(n)}, Segment: int64(n), Position: int64(2 * n), End: int64(3*n + 1)}
-	data, _ := x.t.Add(&e, n)
+	x.t.Add(&e, n)
+	data := make([]byte, n)
 	for i := range data {
 		data[i] = byte(rand.Uint32())
 	}
-	e.Data = bytes.Clone(data)
+	x.t.Fill(data[:n/3])
+	x.t.Fill(data[n/3:])
+	e.Data = data
 	return e
 }
 
