@@ -43,7 +43,7 @@ func (l *Log) TryAppendInTxn(b batch.Batch, leaderEpoch int32, rules TxnRules) (
 	info, next, err := l.append(b, leaderEpoch, rules)
 	l.mu.Unlock()
 	if next.wakeWriter {
-		l.dir.writer.wake()
+		l.dir.writer.wakeFor(len(b))
 	}
 	if next.durable {
 		l.notifyDurable(info.LastOffset + 1)

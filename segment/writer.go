@@ -83,6 +83,22 @@ func (w *writer) wake() {
 	}
 }
 
+// wakeFor is wake after an append of n bytes. While the disk is busy, a small commit would wait for it anyway, so the
+// wake-up is left to the end of the caller's handoff scope. A request for many logs then wakes the writer only once.
+func (w *writer) wakeFor(n int) {
+	if n >= directBytes || !w.awaitsDisk.Load() {
+		w.wake()
+	} else if w.sleeping.Load() && w.sleeping.CompareAndSwap(true, false) {
+		handoff.Notify(w)
+	}
+}
+
+// Wake implements handoff.Target.
+func (w *writer) Wake() { w.engine.Wake() }
+
+// TryRun implements handoff.Target. Only the writer's goroutine may use the engine.
+func (w *writer) TryRun() bool { return false }
+
 // close waits until the goroutine has finished all queued work and exited.
 func (w *writer) close() {
 	w.mu.Lock()
