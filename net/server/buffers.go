@@ -20,6 +20,7 @@ type buffer struct {
 	b     []byte   // its length is the size of the class
 	class int      // -1 for buffers above pooledMax
 	sums  []uint32 // checksums of the leading blocks of the current frame; see checksum.go
+	parts int      // how many parts of the current frame were checksummed
 }
 
 var bufferPools [4*(18-minClassBits) + 1]sync.Pool
@@ -52,7 +53,7 @@ func (b *buffer) free() {
 	if b == nil {
 		return
 	}
-	b.sums = b.sums[:0]
+	b.sums, b.parts = b.sums[:0], 0
 	if b.class < 0 {
 		large.put(b)
 		return

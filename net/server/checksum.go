@@ -13,6 +13,10 @@ import (
 // sumBlock is how many bytes of a frame one checksum covers.
 const sumBlock = 8 << 10
 
+// minSummedPart is the mean size of batches from which block checksums pay off. Each batch has about one block's worth
+// of bytes at its ends, which are checksummed twice.
+const minSummedPart = 8 * sumBlock
+
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // sum checksums the new complete blocks within the first fill bytes of the buffer.
@@ -54,8 +58,14 @@ var blockShiftTable = sync.OnceValue(func() *[4][256]uint32 {
 })
 
 // CRC32C returns the CRC-32C of part. If part is a slice of Body and the request is large, most of the work was done
-// while the request arrived.
+// while the request arrived, unless the connection's previous request had many small parts.
 func (r *Request) CRC32C(part []byte) uint32 {
+	if r.frame != nil && len(r.Body) >= minSummedPart {
+		r.frame.parts++
+		if small := len(r.Body) < r.frame.parts*minSummedPart; small != r.Conn.smallParts.Load() {
+			r.Conn.smallParts.Store(small)
+		}
+	}
 	if r.frame != nil && len(r.frame.sums) > 0 {
 		from := uintptr(unsafe.Pointer(unsafe.SliceData(part))) - uintptr(unsafe.Pointer(unsafe.SliceData(r.frame.b)))
 		if from < uintptr(len(r.frame.b)) {

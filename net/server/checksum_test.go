@@ -3,6 +3,7 @@ package server
 import (
 	"hash/crc32"
 	"math/rand/v2"
+	"slices"
 	"testing"
 )
 
@@ -23,6 +24,32 @@ func TestChecksumsOfArrivedBlocksAreJoined(t *testing.T) {
 		to := from + r.IntN(len(b.b)-from+1)
 		if got, want := b.crc32c(from, to), crc32.Checksum(b.b[from:to], castagnoli); got != want {
 			t.Fatalf("bytes %d to %d: %08x, want %08x", from, to, got, want)
+		}
+	}
+}
+
+func TestBlockChecksumsAreSkippedAfterARequestOfSmallBatches(t *testing.T) {
+	const small, large = 16 << 10, 1 << 20
+	summed := make(chan bool, 1)
+	s := startServer(t, Options{Handler: handlerFunc(func(r *Request) {
+		for part := range slices.Chunk(r.Body, int(r.Header.CorrelationID)) {
+			if r.CRC32C(part) != crc32.Checksum(part, castagnoli) {
+				t.Errorf("wrong checksum of %d bytes", len(part))
+			}
+		}
+		summed <- len(r.frame.sums) > 0
+		r.ReplyNothing()
+	})})
+	c := dial(t, s)
+	for i, step := range []struct {
+		batchBytes int32
+		summed     bool
+	}{{small, true}, {small, false}, {large, false}, {large, true}} {
+		if _, err := c.Write(requestFrame(0, step.batchBytes, make([]byte, large))); err != nil {
+			t.Fatal(err)
+		}
+		if got := <-summed; got != step.summed {
+			t.Errorf("request %d was checksummed on arrival: %v", i, got)
 		}
 	}
 }

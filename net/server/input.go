@@ -295,7 +295,7 @@ func (l *loop) frameFilled(c *Conn, n int) error {
 	in := &c.in
 	before := in.fill
 	in.fill += n
-	if isProduce(in.frame.b) {
+	if isProduce(in.frame.b) && !c.smallParts.Load() {
 		in.frame.sum(in.fill)
 	}
 	return l.advance(c, before)
