@@ -302,7 +302,7 @@ func (op *produceOp) checkAndAppend(t *replica.Topic, p *replication.Partition, 
 	op.s.produced.batches.Add(1)
 	op.s.produced.records.Add(int64(b.Count()))
 	op.s.produced.bytes.Add(int64(len(b)))
-	op.s.traffic.Produced(p.Topic, int(b.Count()), len(b))
+	op.s.traffic.Produced(p.Topic, &t.Produced, int(b.Count()), len(b))
 	op.r.NoteTopic(p.Topic)
 	return true
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"millrace/broker/meta"
+	"millrace/broker/metrics/status"
 	"millrace/broker/queue/visible"
 	"millrace/broker/replica"
 	"millrace/net/fair"
@@ -58,7 +59,7 @@ type Service struct {
 
 // Traffic counts bytes and records by topic. It is called on the event loops.
 type Traffic interface {
-	Produced(topic string, records, bytes int)
+	Produced(topic string, tally *status.Tally, records, bytes int)
 	Consumed(topic string, bytes int)
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/meta"
+	"millrace/broker/metrics/status"
 	"millrace/broker/queue/visible"
 	"millrace/broker/replica"
 	"millrace/net/peer"
@@ -150,5 +151,5 @@ func (*fixture) ReportFaults(context.Context, []election.ReplicaFault) error { r
 
 type noTraffic struct{}
 
-func (noTraffic) Produced(string, int, int) {}
-func (noTraffic) Consumed(string, int)      {}
+func (noTraffic) Produced(string, *status.Tally, int, int) {}
+func (noTraffic) Consumed(string, int)                     {}

@@ -9,6 +9,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/meta"
+	"millrace/broker/metrics/status"
 	"millrace/replication"
 	"millrace/replication/election"
 	"millrace/replication/isr"
@@ -30,6 +31,8 @@ type Topic struct {
 	// replicas is indexed by partition, and has nil where this broker is not a replica. The slice is replaced, never
 	// modified.
 	replicas atomic.Pointer[[]*localReplica]
+	// Produced counts what producers have appended, for status.Traffic.
+	Produced status.Tally
 
 	// Guarded by Manager.mu.
 	metadata  *meta.Topic // from the applied image

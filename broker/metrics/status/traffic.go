@@ -10,15 +10,43 @@ import (
 // not grow with the number of topics. The zero Traffic is ready for use by any goroutine.
 type Traffic struct {
 	topics sync.Map // of *topicCounters, by name
+
+	mu      sync.Mutex
+	tallies []namedTally // those with bytes
+}
+
+// Tally holds what was produced to one topic since the last sample. Its owner keeps it with the topic, which saves a
+// look-up for each batch. The zero Tally is ready for use.
+type Tally struct{ bytes, records atomic.Int64 }
+
+type namedTally struct {
+	topic string
+	*Tally
 }
 
 type topicCounters struct{ bytesIn, bytesOut, recordsIn atomic.Int64 }
 
-// Produced counts a batch that a producer has appended.
-func (t *Traffic) Produced(topic string, records, bytes int) {
-	c := t.counters(topic)
-	c.bytesIn.Add(int64(bytes))
-	c.recordsIn.Add(int64(records))
+// Produced counts a batch that a producer has appended. bytes must be positive.
+func (t *Traffic) Produced(topic string, tally *Tally, records, bytes int) {
+	tally.records.Add(int64(records))
+	if first := tally.bytes.Add(int64(bytes)) == int64(bytes); first {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.tallies = append(t.tallies, namedTally{topic, tally})
+	}
+}
+
+// collectTallies empties the tallies into the counters of their topics.
+func (t *Traffic) collectTallies() {
+	t.mu.Lock()
+	tallies := t.tallies
+	t.tallies = nil
+	t.mu.Unlock()
+	for _, tally := range tallies {
+		c := t.counters(tally.topic)
+		c.bytesIn.Add(tally.bytes.Swap(0))
+		c.recordsIn.Add(tally.records.Swap(0))
+	}
 }
 
 // Consumed counts the bytes of batches that are sent to a consumer.
@@ -33,8 +61,9 @@ func (t *Traffic) counters(topic string) *topicCounters {
 }
 
 // take returns the rates since the last call, the busiest topic first, and forgets the topics that had no traffic. A batch that
-// arrives just while its topic is forgotten is not counted, which spares the event loops a lock.
+// is consumed just while its topic is forgotten is not counted, which spares the event loops a lock.
 func (t *Traffic) take(seconds float64) (topics []Topic) {
+	t.collectTallies()
 	t.topics.Range(func(name, value any) bool {
 		c := value.(*topicCounters)
 		rate := func(n *atomic.Int64) float64 { return round(float64(n.Swap(0)) / seconds) }
