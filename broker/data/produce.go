@@ -158,6 +158,9 @@ func (op *produceOp) appendAll() bool {
 		requested := &op.req.Topics[i]
 		for j := range requested.Partitions {
 			if slot == op.appended {
+				if slot%prefetchWindow == 0 && len(op.results) > 1 {
+					op.prefetch(i, j)
+				}
 				if !op.appendOne(requested, &requested.Partitions[j], slot) {
 					return false
 				}
@@ -220,11 +223,7 @@ func expectFirstBatch(p *replication.Partition, b batch.Batch) {
 // replica.ErrOpening for every partition that the broker is about to open or to lead. The topic may be non-nil despite
 // an error.
 func (op *produceOp) lookup(requested *wire.ProduceTopic, index int32) (t *replica.Topic, p *replication.Partition, err error) {
-	if op.r.Header.APIVersion >= 13 {
-		t, err = op.s.replicas.TopicByID(requested.TopicID), kerr.UnknownTopicID
-	} else {
-		t, err = op.s.replicas.Topic(requested.Name), kerr.UnknownTopicOrPartition
-	}
+	t, err = op.findTopic(requested)
 	if t != nil {
 		p, err = t.Lookup(index)
 	}
@@ -245,6 +244,14 @@ func (op *produceOp) lookup(requested *wire.ProduceTopic, index int32) (t *repli
 		err = replication.ErrNotLeader // without the cost of waiting, or of validating the batch
 	}
 	return t, p, err
+}
+
+// findTopic returns the requested topic or nil, and the error for a topic that does not exist.
+func (op *produceOp) findTopic(requested *wire.ProduceTopic) (t *replica.Topic, ifUnknown error) {
+	if op.r.Header.APIVersion >= 13 {
+		return op.s.replicas.TopicByID(requested.TopicID), kerr.UnknownTopicID
+	}
+	return op.s.replicas.Topic(requested.Name), kerr.UnknownTopicOrPartition
 }
 
 // partitionIn returns the metadata of a requested partition, or nil.
