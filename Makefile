@@ -219,6 +219,8 @@ bench.partitions = go run ./tools/test partitions $(ARGS)
 bench.wakeups = go run ./tools/test wakeups $(ARGS)
 ##   metadata: simulate 100 brokers with 10,000 to a million partitions; measure failover, snapshots and memory
 bench.metadata = go run ./tools/test metadata $(ARGS)
+##   many-topics: check that a GB to 1,024 topics takes at most twice the CPU time of a GB to one
+bench.many-topics = go run ./tools/test many-topics $(ARGS)
 ##   compaction: compact 50 million records (5 GB) in 1 GB of memory and verify them (ARGS="--records N --gb X")
 bench.compaction = go run ./tools/test compaction $(ARGS)
 

@@ -25,6 +25,7 @@ import (
 	"millrace/tools/test/scale/cache"
 	"millrace/tools/test/scale/compaction"
 	"millrace/tools/test/scale/conns"
+	"millrace/tools/test/scale/manytopics"
 	"millrace/tools/test/scale/metadata"
 	"millrace/tools/test/scale/nodes"
 	"millrace/tools/test/scale/partitions"
@@ -39,6 +40,7 @@ var suites = map[string]func(){
 	"cache":      cache.Main,
 	"compaction": compaction.Main, "conns": conns.Main, "partitions": partitions.Main, "wakeups": wakeups.Main,
 	"metadata": metadata.Main, "nodes": nodes.Main,
+	"many-topics": manytopics.Main,
 }
 
 func main() {
