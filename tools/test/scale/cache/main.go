@@ -74,7 +74,7 @@ func (s scenario) runIn(ctx context.Context, binary, dir string) (err error) {
 		return errors.New("failed to create a memory cgroup; run the suite as root")
 	}
 	defer func() { err = errors.Join(err, os.Remove(cgroup)) }()
-	c, err := rig.NewCluster(binary, dir, s.nodes, nil)
+	c, err := rig.NewCluster(binary, dir, s.nodes, []string{"log.scrub.bytes.per.second=0"}) // the scrubber reads the disk
 	if err != nil {
 		return err
 	}
