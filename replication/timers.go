@@ -4,6 +4,8 @@ import (
 	"container/heap"
 	"sync"
 	"time"
+
+	"millrace/net/wait"
 )
 
 // timers runs the timers of all partitions on one goroutine, which sleeps while no timer is set.
@@ -65,12 +67,12 @@ func (t *timers) run() {
 	sleep := time.NewTimer(0)
 	defer sleep.Stop()
 	for {
-		switch p, wait := t.next(); {
+		switch p, left := t.next(); {
 		case p != nil:
 			p.tick()
 			continue
-		case wait > 0:
-			sleep.Reset(min(wait, t.clock.interval()))
+		case left > 0:
+			sleep.Reset(min(left, wait.UntilTick(t.clock.interval())))
 		default:
 			sleep.Stop()
 		}
@@ -85,14 +87,14 @@ func (t *timers) run() {
 
 // next removes and returns a partition whose timer is due. If there is none, it returns the time until the earliest
 // timer, or 0 if no timer is set.
-func (t *timers) next() (due *Partition, wait time.Duration) {
+func (t *timers) next() (due *Partition, left time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.heap) == 0 {
 		return nil, 0
 	}
-	if wait = t.heap[0].timer.at - t.clock.now(); wait > 0 {
-		return nil, wait
+	if left = t.heap[0].timer.at - t.clock.now(); left > 0 {
+		return nil, left
 	}
 	return heap.Pop(&t.heap).(*Partition), 0
 }

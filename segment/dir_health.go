@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/net/wait"
 )
 
 // A log dir can be unhealthy in three ways. It is offline after an I/O error, or after its files were removed; that
@@ -236,16 +238,9 @@ func (s *stallDetector) start(d *Dir) {
 func (s *stallDetector) run(d *Dir) {
 	defer close(s.done)
 	interval := d.opts.StallTimeout / stallSamples
-	tick := time.NewTicker(interval)
-	defer tick.Stop()
 	var lastWrites, lastEnded int64
 	samples := 0 // in a row without progress
-	for {
-		select {
-		case <-s.quit:
-			return
-		case <-tick.C:
-		}
+	for range wait.Ticks(s.quit, interval) {
 		s.reviewPauses(d)
 		ended, writes := s.ended.Load(), d.stats.writes.Load()+d.stats.flushes.Load()
 		running, writing := s.begun.Load()-ended, d.stats.inFlight.Load()

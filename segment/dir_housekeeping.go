@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"millrace/net/wait"
 )
 
 // Intervals of housekeeping.
@@ -47,8 +49,7 @@ func newHousekeeping(d *Dir) *housekeeping {
 
 func (h *housekeeping) run() {
 	defer close(h.done)
-	tick := time.NewTicker(housekeepingInterval)
-	defer tick.Stop()
+	tick := wait.NextTick(housekeepingInterval)
 	for {
 		select {
 		case <-h.quit:
@@ -57,7 +58,8 @@ func (h *housekeeping) run() {
 			h.dir.segmentCreator.retry()
 			h.dir.space.Restore()
 			h.dir.evictIdle()
-		case now := <-tick.C:
+		case now := <-tick:
+			tick = wait.NextTick(housekeepingInterval)
 			h.tick(now)
 		}
 	}

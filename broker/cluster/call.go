@@ -88,7 +88,7 @@ func (c *Client) callForClient(ctx context.Context, req request) (reply, error) 
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() {
-		for range wait.Ticks(ctx.Done(), c.opts.Transport.Config().SessionTimeout) {
+		for wait.Sleep(ctx.Done(), c.opts.Transport.Config().SessionTimeout) {
 			if c.Standing() >= isr.Isolated {
 				cancel(errOutdated)
 			}

@@ -51,7 +51,7 @@ func (c *Client) whileStarting(ctx context.Context) (context.Context, context.Ca
 	ctx, cancel := endWith(ctx, c.ctx)
 	go func() {
 		var logged time.Time
-		for range wait.Ticks(ctx.Done(), startCheckInterval) {
+		for wait.Sleep(ctx.Done(), startCheckInterval) {
 			status := c.opts.Store.Quorum().Status()
 			if err := c.refusal(status); err != nil {
 				cancel(err)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"millrace/broker/cluster/transport"
+	"millrace/net/wait"
 	"millrace/replication/election"
 	"millrace/replication/isr"
 	"millrace/replication/quorum"
@@ -15,8 +16,8 @@ import (
 // sendHeartbeats sends one heartbeat at a time, for as long as the broker has a session.
 func (l *Lifecycle) sendHeartbeats() {
 	c := l.client
-	interval := time.NewTicker(c.opts.Transport.Config().HeartbeatInterval)
-	defer interval.Stop()
+	interval := c.opts.Transport.Config().HeartbeatInterval
+	tick := wait.NextTick(interval)
 	var failureLogged time.Time
 	for {
 		_, leaderChanged := c.opts.Store.Leadership()
@@ -31,7 +32,8 @@ func (l *Lifecycle) sendHeartbeats() {
 			c.log.Warn("heartbeat to the controller failed", "err", err)
 		}
 		select {
-		case <-interval.C:
+		case <-tick:
+			tick = wait.NextTick(interval)
 		case <-l.heartbeatNow:
 		case <-leaderChanged:
 		case <-l.ctx.Done():

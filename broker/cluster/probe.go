@@ -71,7 +71,7 @@ func (l *Lifecycle) probeBrokers() {
 			}
 			continue
 		}
-		wait.Sleep(l.ctx.Done(), interval)
+		wait.Sleep(l.ctx.Done(), wait.UntilTick(interval))
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"millrace/net/wait"
 )
 
 const (
@@ -33,7 +35,7 @@ func (c *Client) PublishSettings(ctx context.Context, settings map[string]string
 	c.workers.Go(func() {
 		for {
 			select {
-			case <-time.After(pause):
+			case <-wait.NextTick(pause):
 				pause = c.storeSettings(c.ctx, req)
 			case <-c.ctx.Done():
 				return

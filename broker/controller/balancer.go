@@ -91,6 +91,8 @@ func (b *balancer) run(ctx context.Context) {
 			pause = max(pause, stepPauseFactor*(b.now()-began))
 		} else if !im.Config.Balance.Auto {
 			_ = b.store.AwaitApplied(ctx, im.Version+1) // only new metadata can make a step due; an error ends the term
+		} else {
+			pause = wait.UntilTick(wait.GridInterval)
 		}
 		wait.Sleep(ctx.Done(), pause)
 	}

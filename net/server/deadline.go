@@ -133,20 +133,22 @@ func (l *loop) stalled(c *Conn) bool {
 	return l.now.Sub(c.stall.moved) > o.MaxIdle || l.s.userShort(c) || o.MemoryPressure == nil || o.MemoryPressure()
 }
 
-// tickLoops triggers a sweep on every loop at each tick, until stop is closed.
+// tickLoops triggers a sweep on every loop that has connections at each tick, until stop is closed.
 func (s *Server) tickLoops() {
 	defer s.wg.Done()
 	for range wait.Ticks(s.stop, s.o.tick()) {
 		s.shortage.observe(time.Now(), s.inputUsage(), s.memoryWaiters())
 		s.accounts.prune()
-		s.tick()
+		for _, l := range s.loops {
+			if l.hasConns.Load() {
+				l.tick()
+			}
+		}
 	}
 }
 
-func (s *Server) tick() {
-	for _, l := range s.loops {
-		if !l.ticked.Swap(true) {
-			l.notify()
-		}
+func (l *loop) tick() {
+	if !l.ticked.Swap(true) {
+		l.notify()
 	}
 }

@@ -48,7 +48,9 @@ func (s *Server) awaitDrained(ctx context.Context) error {
 			return fmt.Errorf("shutdown timed out with %d connections open: %w", s.limits.open.Load(), ctx.Err())
 		case <-s.limits.empty:
 		case <-t.C:
-			s.tick()
+			for _, l := range s.loops {
+				l.tick()
+			}
 		}
 	}
 	return nil

@@ -51,6 +51,7 @@ type loop struct {
 	backlogged       bool         // guarded by mu; backlog is not empty
 	passThread       atomic.Int32 // ID of the thread running a pass, or 0
 	ticked           atomic.Bool
+	hasConns         atomic.Bool               // conns is not empty
 	pinged           atomic.Bool               // Server.Ping awaits an answer
 	check            atomic.Pointer[loopCheck] // for which Server.StuckLoops waits
 	numMemoryWaiters atomic.Int64              // connections in memoryWaiters
@@ -290,6 +291,7 @@ func (l *loop) logClose(c *Conn, err error) {
 func (l *loop) add(c *Conn) {
 	c.slot = len(l.conns)
 	l.conns = append(l.conns, c)
+	l.hasConns.Store(true)
 }
 
 func (l *loop) remove(c *Conn) {
@@ -299,4 +301,5 @@ func (l *loop) remove(c *Conn) {
 	moved.slot = c.slot
 	l.conns[last] = nil
 	l.conns = l.conns[:last]
+	l.hasConns.Store(last > 0)
 }

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"os"
 	"reflect"
+	"sync"
 	"time"
 	"unsafe"
 
 	"github.com/panjf2000/gnet/v2"
+	"github.com/panjf2000/gnet/v2/pkg/pool/goroutine"
 	"golang.org/x/sys/unix"
 )
 
@@ -147,6 +149,7 @@ func (l *loop) enrollCanary() (*canary, error) {
 		return nil, err
 	}
 	w := &canary{ours: ours, read: make(chan struct{}, 1)}
+	defer useGnetWorkers()()
 	result, err := l.ev.Enroll(gnet.NewContext(context.Background(), w), theirs)
 	if err == nil {
 		err = (<-result).Err
@@ -156,6 +159,20 @@ func (l *loop) enrollCanary() (*canary, error) {
 		return nil, fmt.Errorf("enroll a connection on the event loop: %w", err)
 	}
 	return w, nil
+}
+
+// gnetWorkersMu guards gnet's global pool of goroutines, which only EventLoop.Enroll needs.
+var gnetWorkersMu sync.Mutex
+
+// useGnetWorkers provides that pool until stop is called. An open pool wakes the process twice a second.
+func useGnetWorkers() (stop func()) {
+	gnetWorkersMu.Lock()
+	goroutine.DefaultWorkerPool.Release()
+	goroutine.DefaultWorkerPool = goroutine.Default()
+	return func() {
+		goroutine.DefaultWorkerPool.Release()
+		gnetWorkersMu.Unlock()
+	}
 }
 
 // ping sends a byte and waits until the loop has read it.

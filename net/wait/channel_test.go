@@ -24,6 +24,20 @@ func TestTicksKeepTheirRateAndEndWithDone(t *testing.T) {
 	})
 }
 
+func TestTimersThatStartAtDifferentTimesFireTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(UntilTick(time.Second))
+		want := time.Now().Add(time.Second)
+		first := NextTick(time.Second)
+		time.Sleep(760 * time.Millisecond)
+		for _, c := range []<-chan time.Time{first, NextTick(GridInterval), time.After(RoundUp(time.Millisecond))} {
+			if got := <-c; !got.Equal(want) {
+				t.Errorf("fired at %v, want %v", got, want)
+			}
+		}
+	})
+}
+
 func TestWakeAndIsClosedDoNotBlock(t *testing.T) {
 	c := make(chan struct{}, 1)
 	if IsClosed(c) {

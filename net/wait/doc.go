@@ -1,3 +1,7 @@
-// Package wait pauses and wakes goroutines. It has no state and starts no goroutines.
+// Package wait pauses and wakes goroutines. It starts no goroutines.
+//
+// Each separate instant at which a timer fires or a message arrives wakes several threads of an idle process. Periodic work
+// therefore runs on one grid of instants, with [Ticks], [NextTick], [UntilTick] or [RoundUp], and not on a time.Ticker.
+//
 // Until, ForTrue and ForSuccess poll a condition, and are for tests and benchmarks. The server waits for events instead.
 package wait

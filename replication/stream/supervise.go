@@ -5,10 +5,12 @@ import (
 	"errors"
 	"sync"
 	"sync/atomic"
-	"time"
+
+	"millrace/net/handoff"
+	"millrace/net/wait"
 )
 
-// The time limits of a connection, in ticks. A ticker skips the ticks that a paused process has missed.
+// The time limits of a connection, in ticks. wait.Ticks skips the ticks that a paused process has missed.
 const (
 	silenceTicks    = 8
 	writeStallTicks = 20
@@ -84,18 +86,14 @@ func (t *Transport) supervise(ctx context.Context, fail context.CancelCauseFunc,
 		readers.Go(func() { fail(e.read()) })
 		writers.Go(func() { fail(e.write()) })
 	}
-	ticker := time.NewTicker(t.limits.tick)
-	defer ticker.Stop()
-	for ctx.Err() == nil {
-		select {
-		case <-ctx.Done():
-		case <-ticker.C:
-			for _, e := range ends {
-				if err := e.tick(); err != nil {
-					fail(err)
-				}
+	for range wait.Ticks(ctx.Done(), t.limits.tick) {
+		scope := handoff.Begin() // to write the keep-alives without waking the writers
+		for _, e := range ends {
+			if err := e.tick(); err != nil {
+				fail(err)
 			}
 		}
+		scope.Run()
 	}
 	for _, e := range ends {
 		e.interrupt()

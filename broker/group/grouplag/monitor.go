@@ -74,7 +74,7 @@ func (m *Monitor) Groups() []Group {
 
 func (m *Monitor) run(ctx context.Context) {
 	for pause := minPause; ; {
-		if !wait.Sleep(ctx.Done(), pause) {
+		if !wait.Sleep(ctx.Done(), wait.RoundUp(pause)) {
 			return
 		}
 		r := newRound(m.opts)

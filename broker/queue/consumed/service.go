@@ -18,6 +18,7 @@ import (
 	"millrace/broker/queue/backlog"
 	"millrace/broker/replica"
 	"millrace/broker/share"
+	"millrace/net/wait"
 	"millrace/replication"
 	"millrace/segment"
 )
@@ -143,11 +144,11 @@ func (s *Service) current() map[*replication.Partition]*partition {
 }
 
 func (s *Service) run() {
-	tick := time.NewTicker(checkInterval)
-	defer tick.Stop()
+	tick := wait.NextTick(checkInterval)
 	for {
 		select {
-		case <-tick.C:
+		case <-tick:
+			tick = wait.NextTick(checkInterval)
 			s.refresh()
 			s.askForMoves()
 			s.wakeResting()

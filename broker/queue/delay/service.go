@@ -13,6 +13,7 @@ import (
 	"millrace/broker/meta"
 	"millrace/broker/replica"
 	"millrace/net/fair"
+	"millrace/net/wait"
 	"millrace/replication"
 	"millrace/segment"
 )
@@ -89,18 +90,17 @@ func (s *Service) Close() {
 }
 
 func (s *Service) run() {
-	ticker := time.NewTicker(tickInterval)
-	defer ticker.Stop()
+	var tick <-chan time.Time
 	changed := s.refresh()
 	for {
-		var tick <-chan time.Time
-		if len(s.followed.Topics) > 0 {
-			tick = ticker.C
+		if tick == nil && len(s.followed.Topics) > 0 {
+			tick = wait.NextTick(tickInterval)
 		}
 		select {
 		case <-changed:
 			changed = s.refresh()
 		case <-tick:
+			tick = nil
 			s.tick()
 		case <-s.ctx.Done():
 			for r := range s.current() {

@@ -12,6 +12,7 @@ import (
 	"millrace/broker/decompress"
 	"millrace/broker/meta"
 	"millrace/broker/replica"
+	"millrace/net/wait"
 	"millrace/replication"
 	"millrace/segment"
 	"millrace/segment/batch"
@@ -74,12 +75,12 @@ func Start(o Options) *Service {
 	var ctx context.Context
 	ctx, s.stop = context.WithCancel(context.Background())
 	s.running.Go(func() {
-		tick := time.NewTicker(checkInterval)
-		defer tick.Stop()
+		tick := wait.NextTick(checkInterval)
 		for ctx.Err() == nil {
 			if behind := s.pass(ctx); !behind {
 				select {
-				case <-tick.C:
+				case <-tick:
+					tick = wait.NextTick(checkInterval)
 				case <-ctx.Done():
 				}
 			}
