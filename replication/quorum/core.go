@@ -33,6 +33,9 @@ type Core struct {
 	err   error // why the Core has stopped
 	now   ticks
 	out   Output
+	// ticksLeft counts the ticks that catchUp still has to run, including the current one.
+	ticksLeft   ticks
+	heartbeatAt ticks // when the last heartbeat of the current leader arrived
 
 	raft    *raft.RawNode // nil until the first phaseRunning
 	state   state         // as it will be stored when all issued writes are durable, except that commit may be ahead
@@ -205,7 +208,7 @@ func (c *Core) Tick() {
 		}
 		c.tickRestart()
 		c.tickMarks()
-		if c.now%helloTicks == 0 {
+		if c.now%helloTicks == 0 && (c.ticksLeft == 0 || c.now%(2*helloTicks) == 0) {
 			c.peers.forgetAbsent(c.now, c.members)
 			c.sayHello()
 		}
@@ -215,13 +218,6 @@ func (c *Core) Tick() {
 		}
 	}
 	c.advance()
-}
-
-// idle reports whether Tick has nothing to do until the next event: this node leads a quorum of one, hears from no
-// other node, and waits for no write.
-func (c *Core) idle() bool {
-	return c.leadership.Active && c.cfg.alone() && c.members.isOnlyVoter(c.state.id) && len(c.members.learners) == 0 &&
-		len(c.peers) == 0 && c.writes.idle()
 }
 
 // advance does all work that the last event has made possible. Every event ends with it, so between events c.log and
@@ -259,6 +255,10 @@ func (c *Core) handleReady(rd raft.Ready) {
 			c.queueApply(m)
 		case pb.MsgSnap:
 			c.beginTransfer(raftID(m.GetTo()))
+		case pb.MsgHeartbeat:
+			if c.ticksLeft <= heartbeatTicks { // otherwise a later one follows at once
+				c.send(raftID(m.GetTo()), raftBody{m})
+			}
 		default:
 			c.send(raftID(m.GetTo()), raftBody{m})
 		}

@@ -15,6 +15,9 @@
 // Cores and uses a [Stored] as each disk. Election time-outs and raft IDs come from crypto/rand, so a simulation must
 // call testing/cryptotest.SetGlobalRandom, which rules out parallel tests.
 //
+// A Node ticks every 20 ms, and a leader then sends heartbeats ten times a second. While the quorum is steady, a Node wakes
+// only four times a second and runs the ticks that are due at once; see clock.go. That also halves the hello frames.
+//
 // # Entries and files
 //
 // One Raft entry is one batch, and its term is the batch's leader epoch. The Raft index is the snapshot's index plus a

@@ -18,6 +18,7 @@ type leaderState struct {
 	recentCommit uint64
 	caughtUpAt   map[raftID]ticks
 	changeIndex  uint64 // of the last membership change that this leader has proposed
+	changedAt    ticks  // when it last had a change to make for the nodes that have said hello
 	transfers    []*transfer
 	lastTarget   raftID // of the last attempt to hand over
 	last         uint64 // the last index at the previous heartbeat
@@ -100,6 +101,7 @@ func (c *Core) tickLeader() {
 	}
 	c.tickTransfers(progress)
 	if ch, ok := c.nextChange(progress); ok {
+		c.leader.changedAt = c.now
 		_ = c.proposeChange(ch) // a change that is rejected now comes up again
 	}
 	c.leader.recentCommit = max(c.leader.recentCommit, c.leader.commit)

@@ -3,6 +3,7 @@ package quorum
 import (
 	"context"
 	"fmt"
+	"math"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -103,9 +104,9 @@ func Open(o Options) (*Node, error) {
 func (n *Node) loop(toStorage chan<- []Write, toStateMachine chan<- []Task) {
 	defer close(n.done)
 	defer close(toStateMachine)
-	ticker := time.NewTicker(TickInterval)
-	defer ticker.Stop()
-	ticking := true
+	var clock clock
+	timer := time.NewTimer(math.MaxInt64)
+	defer timer.Stop()
 	var writes []Write
 	var tasks []Task
 	for {
@@ -115,17 +116,17 @@ func (n *Node) loop(toStorage chan<- []Write, toStateMachine chan<- []Task) {
 			return
 		}
 		writes, tasks = append(writes, out.Writes...), append(tasks, out.Tasks...)
-		if ticking == n.core.idle() {
-			if ticking = !ticking; ticking {
-				ticker.Reset(TickInterval)
-			} else {
-				ticker.Stop()
+		if now := time.Now(); clock.plan(n.core, now) {
+			timer.Stop()
+			if clock.pace != paceStopped {
+				timer.Reset(clock.wakeAt.Sub(now))
 			}
 		}
 		select {
-		case <-ticker.C:
-			n.core.Tick()
+		case <-timer.C:
+			clock.advance(n.core, time.Now())
 		case f := <-n.calls:
+			clock.beforeEvent(n.core, time.Now())
 			f()
 		case unlessEmpty(toStorage, writes) <- writes:
 			writes = nil

@@ -70,13 +70,18 @@ func (c *Core) RemoveMember(node NodeID) (ProposalID, error) {
 
 // hasMajorityWithout reports whether the quorum could still commit after the removal of a member.
 func (c *Core) hasMajorityWithout(removed raftID) bool {
+	return c.hasMajorityWithin(silenceTicks, removed)
+}
+
+// hasMajorityWithin is hasMajorityWithout for voters that have been silent for less than the given time.
+func (c *Core) hasMajorityWithin(silence ticks, removed raftID) bool {
 	var voters, present int
 	for _, id := range c.members.voters {
 		if id == removed {
 			continue
 		}
 		voters++
-		if id == c.state.id || c.peers.find(id).present(c.now) {
+		if p := c.peers.find(id); id == c.state.id || p != nil && c.now-p.heardAt < silence {
 			present++
 		}
 	}

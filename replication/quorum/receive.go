@@ -87,6 +87,9 @@ func (c *Core) receiveRaft(m *pb.Message) {
 		// The answers would pile up behind the stalled write.
 	default:
 		c.step(m)
+		if t == pb.MsgHeartbeat && term >= c.state.term {
+			c.heartbeatAt = c.now
+		}
 	}
 }
 
