@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"millrace/broker/meta"
+	"millrace/net/wait"
 	"millrace/replication/election"
 	"millrace/replication/isr"
 )
@@ -68,6 +69,9 @@ func (c *Controller) BrokerHeartbeat(h election.Heartbeat) (election.Status, []e
 	h.Condition = knownPart(im, b, h.Condition)
 	if h.ChangesNothing(b) {
 		c.heartbeats.arrive(h, c.now(), 0)
+		if h.Condition.HasFault(im.Config.Cluster.SessionTimeout) {
+			wait.Wake(c.unsteady)
+		}
 		return b.Status, c.heartbeats.takeQueries(h.ID), nil
 	}
 	c.heartbeats.arrive(h, c.now(), 1)

@@ -61,6 +61,8 @@ type Controller struct {
 	ctx     context.Context // ends at Close
 	cancel  context.CancelFunc
 	workers sync.WaitGroup
+	// unsteady wakes run after an event that may make the next tick due sooner.
+	unsteady chan struct{}
 
 	// adminTurn is held by the one admin request that may wait for deciding or hold it. It guards usage.
 	adminTurn    *fair.Semaphore
@@ -89,6 +91,7 @@ func New(store *meta.Store, o Options) *Controller {
 		capacity: o.Capacity, quotas: o.Quotas, formattedUsers: o.FormattedUsers,
 		foundingLevel:  cmp.Or(o.FeatureLevel, meta.HighestLevel),
 		start:          time.Now(),
+		unsteady:       make(chan struct{}, 1),
 		maxConfigBytes: cmp.Or(o.MaxConfigBytes, DefaultMaxConfigBytes), stallTimeout: cmp.Or(o.StallTimeout, defaultStallTimeout),
 		adminTurn: fair.NewSemaphore(1, 1), usage: usage{owners: map[meta.Resource][measures]*fair.User{}},
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"millrace/broker/meta"
+	"millrace/net/wait"
 	"millrace/replication/election"
 	"millrace/replication/isr"
 	"millrace/replication/quorum"
@@ -29,11 +30,22 @@ type term struct {
 	cancel   context.CancelFunc
 
 	nextTick, nextRebalance, nextTokenCheck time.Duration
+	changedAt                               time.Duration // of the last commit that changed something
 	checkedInitialUsers                     bool
 }
 
 func tickInterval(im *meta.Image) time.Duration {
 	return max(time.Millisecond, min(maxTickInterval, im.Config.Cluster.SessionTimeout/8))
+}
+
+// untilTick returns how long run may sleep. While nothing happens, the ticks are on the grid. deciding must be held.
+func (c *Controller) untilTick() time.Duration {
+	im, t, now := c.store.Image(), c.term, c.now()
+	session := im.Config.Cluster.SessionTimeout
+	if t != nil && session >= 4*wait.GridInterval && now-t.changedAt >= 2*maxTickInterval && t.election.Steady(im.ElectionState(), now) {
+		return wait.UntilTick(wait.GridInterval)
+	}
+	return tickInterval(im)
 }
 
 // run starts and ends the terms, and keeps time while there is one.
@@ -45,17 +57,19 @@ func (c *Controller) run() {
 		closed := c.ctx.Err() != nil
 		c.deciding.Lock()
 		_, _ = c.currentTerm() // a failure has been logged, and the next tick tries again
+		pause := c.untilTick()
 		c.deciding.Unlock()
 		if closed {
 			return
 		}
 		var tick <-chan time.Time
 		if leadership.Active {
-			timer.Reset(tickInterval(c.store.Image()))
+			timer.Reset(pause)
 			tick = timer.C
 		}
 		select {
 		case <-tick:
+		case <-c.unsteady:
 		case <-changed:
 		case <-c.ctx.Done():
 		}
@@ -66,6 +80,7 @@ func (c *Controller) run() {
 func (c *Controller) decide(what string, build func(d *draft) error) error {
 	c.deciding.Lock()
 	defer c.deciding.Unlock()
+	defer wait.Wake(c.unsteady)
 	t, err := c.currentTerm()
 	if errors.Is(err, meta.ErrUncertain) && !isOnlyVoter(c.store.Image()) {
 		return meta.ErrNotController // the uncertain commit was not the caller's, and another voter will take over
@@ -212,6 +227,9 @@ func (c *Controller) commitIn(t *term, what string, build func(d *draft) error) 
 	})
 	if err == nil {
 		c.failing = c.failing && len(d.changes) == 0
+		if len(d.changes) > 0 {
+			t.changedAt = c.now()
+		}
 		c.heartbeats.addQueries(d.decision.Queries)
 		c.logChanges(d.base, d.changes)
 		c.recordDecision(d.base, d.decision.Records)

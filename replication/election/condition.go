@@ -19,6 +19,11 @@ type Condition struct {
 	MetadataLag time.Duration
 }
 
+// HasFault reports whether the controller may soon have to act on the condition, with the given session timeout.
+func (c Condition) HasFault(session time.Duration) bool {
+	return len(c.UnwritableDirs) > 0 || len(c.Unreachable) > 0 || c.MetadataLag >= session
+}
+
 // link is a pair of brokers, the lower ID first. Reports have a direction, but either one makes the link unusable:
 // followers connect to leaders, and leaders and coordinators connect to each other.
 type link [2]isr.BrokerID

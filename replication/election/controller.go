@@ -115,6 +115,21 @@ func (c *Controller) Tick(st State, now time.Duration) Decision {
 	return d.finish()
 }
 
+// Steady reports whether Tick and MoveLeaders can wait for a quarter of the session timeout, unless another event comes
+// first: no session is about to expire, no broker reports a fault, and no election is pending.
+func (c *Controller) Steady(st State, now time.Duration) bool {
+	for b := range st.Brokers() {
+		if !b.Status.running() {
+			continue
+		}
+		s := c.sessions[b.ID]
+		if s == nil || s.lostBecause != "" || now-s.lastHeartbeat >= c.timeouts.Session/2 || s.condition.HasFault(c.timeouts.Session) {
+			return false
+		}
+	}
+	return len(c.pending) == 0 && len(c.links.cut) == 0 && !c.links.collecting
+}
+
 // draft is a Decision that is being made. It overlays the State with the changes to brokers. Each partition is visited
 // once, after all those changes, and gets at most one record.
 type draft struct {

@@ -150,6 +150,18 @@ func TestSilenceFencesAfterTheSessionTimeout(t *testing.T) {
 	f.want("leader=2 isr=[2 3] elr=[]")
 }
 
+func TestTheControllerIsSteadyUntilABrokerIsLateOrReportsAFault(t *testing.T) {
+	f := newFixture(t, isr.Flush, 1, 2, 3)
+	f.wait(time.Second, 1, 2, 3)
+	equal(t, f.Steady(f.image, f.now), true)
+	f.wait(750*time.Millisecond, 1, 2)
+	equal(t, f.Steady(f.image, f.now), false)
+	f.wait(time.Second, 1, 2) // broker 3 is fenced
+	equal(t, f.Steady(f.image, f.now), true)
+	f.Renew(f.image, f.now, Heartbeat{ID: 1, Epoch: f.member(1).Epoch, Condition: Condition{UnwritableDirs: []UUID{dirOf(1)}}})
+	equal(t, f.Steady(f.image, f.now), false)
+}
+
 func TestAPausedControllerFencesNobodyAtFirst(t *testing.T) {
 	f := newFixture(t, isr.Flush, 1, 2, 3)
 	f.now += time.Minute
