@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"sync"
@@ -82,11 +83,13 @@ func (c *Client) claimAbsentMembers() {
 			}
 			continue
 		}
-		l, _ := c.opts.Store.Leadership()
+		version := c.opts.Store.Image().Version
+		l, leaderChanged := c.opts.Store.Leadership()
 		if l.Leader != quorum.NoNode {
 			leaderSeen = time.Now()
 		}
-		for _, m := range c.absentMembers(members.Voters, l, time.Since(leaderSeen) > searchInterval) {
+		absent := c.absentMembers(members.Voters, l, time.Since(leaderSeen) > searchInterval)
+		for _, m := range absent {
 			_, underWay := claiming.LoadOrStore(m, true)
 			if !underWay {
 				c.workers.Go(func() {
@@ -95,7 +98,28 @@ func (c *Client) claimAbsentMembers() {
 				})
 			}
 		}
+		if len(absent) == 0 && l.Leader != quorum.NoNode {
+			c.awaitPossibleAbsence(version, changed, leaderChanged)
+			leaderSeen = time.Now()
+		}
 		wait.Sleep(c.ctx.Done(), claimInterval)
+	}
+}
+
+// awaitPossibleAbsence waits for a change of anything on which absentMembers depends: the image of the given version, the
+// members, the leader or the connections.
+func (c *Client) awaitPossibleAbsence(version int64, membersChanged, leaderChanged <-chan struct{}) {
+	ctx, cancel := context.WithCancel(c.ctx)
+	defer cancel()
+	go func() {
+		defer cancel()
+		_ = c.opts.Store.AwaitApplied(ctx, version+1) // an error ends the wait too
+	}()
+	select {
+	case <-ctx.Done():
+	case <-membersChanged:
+	case <-leaderChanged:
+	case <-c.opts.Transport.Disconnected():
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"millrace/net/peer"
+	"millrace/net/wait"
 )
 
 const (
@@ -164,5 +165,6 @@ func (t *Transport) forgetInbound(c *conn) {
 	defer t.mu.Unlock()
 	if t.inbound[c.node] == c {
 		delete(t.inbound, c.node)
+		wait.Wake(t.disconnected)
 	}
 }

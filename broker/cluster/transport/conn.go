@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"millrace/net/peer"
+	"millrace/net/wait"
 	"millrace/replication/quorum"
 )
 
@@ -28,6 +29,8 @@ const (
 	maxQueuedFrameBytes = 4 * quorum.MaxFrameBytes
 
 	pingsPerTimeout = 4
+	// A ping is left out if a message was sent within this part of the silence timeout.
+	skipPingDivisor = 6
 )
 
 var errSilent = errors.New("nothing has arrived within the silence timeout")
@@ -229,8 +232,7 @@ func (c *conn) receiveReply(m message) error {
 // reading either stops its pings too or finds this node silent.
 func (c *conn) writeLoop() error {
 	w := bufio.NewWriter(c.nc)
-	ping := time.NewTicker(c.silence / pingsPerTimeout)
-	defer ping.Stop()
+	ping := wait.NextTick(c.silence / pingsPerTimeout)
 	var current [laneCount]*message
 	for {
 		idle := true
@@ -254,7 +256,15 @@ func (c *conn) writeLoop() error {
 		if err := w.Flush(); err != nil {
 			return err
 		}
-		m := c.await(ping.C)
+		flushed := time.Now()
+		m := c.await(ping)
+		for m != nil && m.kind == kindPing {
+			ping = wait.NextTick(c.silence / pingsPerTimeout)
+			if time.Since(flushed) >= c.silence/skipPingDivisor {
+				break
+			}
+			m = c.await(ping)
+		}
 		if m == nil {
 			return nil
 		}

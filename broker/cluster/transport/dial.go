@@ -109,6 +109,9 @@ func (t *Transport) recordDial(v *voter, c *conn, err error) {
 	if v.refusal == nil {
 		v.refusedSince = time.Now()
 	}
+	if v.conn != nil {
+		wait.Wake(t.disconnected)
+	}
 	v.conn, v.refusal = c, err
 }
 

@@ -18,8 +18,9 @@
 // # Connections
 //
 // Every node keeps a connection to each other voter. Either end may use a connection, so a learner is answered over the
-// one that it has opened. Both ends send pings, and close a connection on which nothing arrives for the silence
-// timeout. The dialing end dials again at once, and tells the quorum when the port is closed.
+// one that it has opened. Both ends send pings when they have nothing else to send, and close a connection on which nothing
+// arrives for the silence timeout. The dialing end dials again at once,
+// and tells the quorum when the port is closed.
 //
 // After the handshake of package peer, the two ends exchange random process IDs. A second process with the node ID of a
 // connected one is refused. Among two processes that claim to be one voter, the one at the voter's address wins.

@@ -80,6 +80,8 @@ type Transport struct {
 	quorum     Quorum // nil before Start
 	handler    Handler
 	inbound    map[int32]*conn
+
+	disconnected chan struct{} // see Disconnected
 }
 
 // Listen binds the controller listener, if the node has one, and begins to answer questions for the cluster ID.
@@ -88,6 +90,7 @@ func Listen(o Options) (*Transport, error) {
 		nodeID: o.NodeID, clusterID: o.ClusterID, listener: o.Listener, silence: cmp.Or(o.SilenceTimeout, defaultSilenceTimeout),
 		voters: map[int32]*voter{}, inbound: map[int32]*conn{}, log: &throttledLog{Logger: cmp.Or(o.Logger, slog.Default())},
 		config: o.Cluster, waiting: o.Waiting, dialer: o.Dialer, newID: o.NewClusterID, handler: o.BeforeStart,
+		disconnected: make(chan struct{}, 1),
 	}
 	rand.Read(t.process[:]) // never fails
 	t.ctx, t.cancel = context.WithCancel(context.Background())
@@ -196,6 +199,9 @@ func (t *Transport) Connected() []int32 {
 	slices.Sort(nodes)
 	return slices.Compact(nodes)
 }
+
+// Disconnected returns a channel that receives after a node may have left the result of Connected. It serves one receiver.
+func (t *Transport) Disconnected() <-chan struct{} { return t.disconnected }
 
 // connTo returns the connection to use for a node, or nil.
 func (t *Transport) connTo(node int32) *conn {
