@@ -39,7 +39,7 @@ type Cache interface {
 // SizeCaches adapts the caches to the available memory until ctx ends.
 func SizeCaches[C Cache](ctx context.Context, caches []C) {
 	s := findSystem("/")
-	for wait.Sleep(ctx.Done(), resize(caches, s.supplies())) {
+	for wait.Sleep(ctx.Done(), roundDown(resize(caches, s.supplies()))) {
 	}
 }
 
@@ -63,6 +63,14 @@ func resize[C Cache](caches []C, supplies []supply) time.Duration {
 	}
 	untilExhausted := time.Duration(float64(available) / fastestAllocation * float64(time.Second))
 	return min(max(untilExhausted, minSampleInterval), maxSampleInterval)
+}
+
+// roundDown shortens a long pause so that it ends when the node's other timers fire.
+func roundDown(pause time.Duration) time.Duration {
+	if pause < wait.GridInterval {
+		return pause
+	}
+	return wait.RoundUp(pause - wait.GridInterval)
 }
 
 // spareBytes returns the least memory that a supply has beyond its reserve, which may be negative, and the least that one
