@@ -82,7 +82,8 @@ func (w *Waiter) Poll(fds []unix.PollFd) error {
 	if keep {
 		keptSince.CompareAndSwap(int64(began), 0)
 	}
-	if w.short = min(w.short+1, frequentWaits); time.Since(epoch)-began >= monitorInterval {
+	w.short = min(w.short+1, frequentWaits)
+	if time.Since(epoch)-began >= monitorInterval {
 		w.short = 0
 	}
 	if errno != 0 {

@@ -132,7 +132,8 @@ func (l *followerLink) tryDeliver(lane *receiveLane, r *record, batches *buffer)
 	if replica := l.recipient(r); replica != nil {
 		finish = replica.TryStep(r.message, bytes)
 	}
-	if cost := r.cost(); finish == nil {
+	cost := r.cost()
+	if finish == nil {
 		batches.Release()
 		l.endDelivery(lane, cost)
 	} else {
