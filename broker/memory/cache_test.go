@@ -27,14 +27,16 @@ func TestNodesOnOneMachineLeaveAReserveAndYieldToOtherPrograms(t *testing.T) {
 		}
 	}
 	for range 20 {
-		if step(gib); machine(gib).available < 4*gib {
+		step(gib)
+		if machine(gib).available < 4*gib {
 			t.Fatalf("the caches have left %d MiB", machine(gib).available>>20)
 		}
 	}
 	if left := machine(gib).available; left > 5*gib {
 		t.Errorf("%d MiB stay unused", left>>20)
 	}
-	if step(4 * gib); machine(4*gib).available < 4*gib {
+	step(4 * gib)
+	if machine(4*gib).available < 4*gib {
 		t.Errorf("%d MiB are available one sample after another program has grown", machine(4*gib).available>>20)
 	}
 }
@@ -45,7 +47,8 @@ func TestTheTightestLimitSizesTheCachesAndTheirSampling(t *testing.T) {
 	if busy.bytes != 2*gib || empty.bytes != 0 || interval > 100*time.Millisecond {
 		t.Errorf("caches of %d and %d MiB, sampled after %v", busy.bytes>>20, empty.bytes>>20, interval)
 	}
-	if resize([]Cache{busy}, nil); busy.bytes != 0 {
+	resize([]Cache{busy}, nil)
+	if busy.bytes != 0 {
 		t.Errorf("%d MiB are cached although the available memory is unknown", busy.bytes>>20)
 	}
 }

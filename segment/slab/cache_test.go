@@ -154,11 +154,13 @@ func TestALowerLimitFreesTheOldestDataAtOnce(t *testing.T) {
 		t.Errorf("%d old slabs are readable: %+v", n, p.Stats())
 	}
 	p.LimitCache(0)
-	if store(t, p, Large, 4*ChunkSize); p.CachedBytes() != 0 {
+	store(t, p, Large, 4*ChunkSize)
+	if p.CachedBytes() != 0 {
 		t.Errorf("with a limit of 0: %+v", p.Stats())
 	}
 	p.LimitCache(1 << 40)
-	if store(t, p, Large, 12*ChunkSize); p.CachedBytes() != 8*ChunkSize {
+	store(t, p, Large, 12*ChunkSize)
+	if p.CachedBytes() != 8*ChunkSize {
 		t.Errorf("with a limit above the configured size: %+v", p.Stats())
 	}
 }

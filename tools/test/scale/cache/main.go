@@ -163,7 +163,8 @@ func (c *cluster) metric(ctx context.Context, name string) (sum int64, _ error) 
 			return 0, err
 		}
 		for line := range strings.Lines(string(metrics)) {
-			if fields := strings.Fields(line); strings.HasPrefix(line, name) {
+			if strings.HasPrefix(line, name) {
+				fields := strings.Fields(line)
 				bytes, _ := strconv.ParseFloat(fields[len(fields)-1], 64)
 				sum += int64(bytes)
 			}
