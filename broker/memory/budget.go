@@ -76,7 +76,7 @@ func NewBudget(c *config.Broker, limit int64) Budget {
 	dirs := int64(len(c.LogDirs))
 	m := Budget{
 		Slabs:  c.SlabBytes,
-		Cache:  max(c.CacheBytes, 0) / dirs,
+		Cache:  max(c.CacheBytes, 0) / max(dirs, 1),
 		Dedupe: math.MaxInt64,
 		Output: maxOutputBytes,
 		Frame:  int64(c.SocketRequestMaxBytes),
