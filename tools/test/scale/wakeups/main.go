@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"millrace/bench/load"
 	"millrace/bench/load/measure"
 	"millrace/bench/load/proc"
@@ -73,6 +75,7 @@ func checkLoad(ctx context.Context, c *rig.Cluster, length time.Duration, limit 
 	if err := l.Run(ctx, func(load.Result) error { return nil }); err != nil {
 		return err
 	}
+	unix.Sync() // the write-back of other programs would stall the flushes
 	var before int64
 	var failed error
 	l.Records = int64(length.Seconds() * recordsPerSecond)
@@ -91,7 +94,7 @@ func checkLoad(ctx context.Context, c *rig.Cluster, length time.Duration, limit 
 		case r.LatencyMs["p50"] > maxPublishMs:
 			return fmt.Errorf("the median acknowledgement took %.1f ms, so records have shared requests, and the count is too low", r.LatencyMs["p50"])
 		case each > limit:
-			return fmt.Errorf("a record takes %.1f wake-ups in a cluster of %d; the limit is %g", each, len(c.Nodes), limit)
+			return fmt.Errorf("a record takes %.2f wake-ups in a cluster of %d; the limit is %g", each, len(c.Nodes), limit)
 		}
 		return nil
 	})
