@@ -2,9 +2,11 @@ package queues
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/config"
@@ -30,10 +32,13 @@ func (s *sources) checkFilter(ctx context.Context, r *kgo.Record, group string) 
 	return nil
 }
 
-// filterOf returns nil if a group has no filter, or if the caller may not read its configs.
+// filterOf returns nil if a group has no filter. It returns an obstacle if the caller may not read the group's configs.
 func (s *sources) filterOf(ctx context.Context, group string) (filter *selector.Selector, err error) {
 	if filter, known := s.filters[group]; known || group == "" {
 		return filter, nil
+	}
+	if group == s.deniedGroup {
+		return nil, unknownFilter(group)
 	}
 	found, refused, err := readConfigs(ctx, s.client, ofGroup(group, config.ShareFilter))
 	if err != nil {
@@ -41,6 +46,10 @@ func (s *sources) filterOf(ctx context.Context, group string) (filter *selector.
 	}
 	if records.IsTemporary(refused[0]) {
 		return nil, fmt.Errorf("read the filter of group %.250q: %w", group, refused[0])
+	}
+	if errors.Is(refused[0], kerr.GroupAuthorizationFailed) {
+		s.deniedGroup = group
+		return nil, unknownFilter(group)
 	}
 	if text := found[0].text(config.ShareFilter); text != "" {
 		filter, err = selector.Parse(text)
@@ -52,4 +61,9 @@ func (s *sources) filterOf(ctx context.Context, group string) (filter *selector.
 		s.filters[group] = filter
 	}
 	return filter, nil
+}
+
+// unknownFilter keeps a dead letter that a filter might drop.
+func unknownFilter(group string) error {
+	return obstacle{&Denial{"describe-configs", "group", group, kerr.GroupAuthorizationFailed}}
 }

@@ -25,6 +25,7 @@ type sources struct {
 	unwritable  map[string]error // at most maxListed
 	unreadable  map[string]error
 	filters     map[string]*selector.Selector // by group; nil if it has none; at most maxListed
+	deniedGroup string                        // the last one whose configs the caller may not read
 	// page has consecutive records of one partition, from pageStart on. Neighbouring dead letters mostly stand for
 	// neighbouring records.
 	page      []*kgo.Record

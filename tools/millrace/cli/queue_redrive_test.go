@@ -84,7 +84,7 @@ func TestRedriveUsesOnlyTheCallersRights(t *testing.T) {
 	tr.must(deadLetter("jobs", 0, "null"), "produce dlq.all --format json")
 	suggestion := regexp.MustCompile("permission denied.*`millrace (acl allow .*)`")
 	tr.must("", "acl allow alice describe --topic dlq.all")
-	for range 4 {
+	for range 5 {
 		m := suggestion.FindStringSubmatch(tr.run("queue redrive dlq.all --profile DIR/alice.properties"))
 		if got := tr.must("", "consume jobs --uncommitted"); m == nil || got != "job\n" {
 			t.Fatalf("the topic has %q after:\n%s", got, &tr.text)
