@@ -43,6 +43,7 @@ func (l *loop) TryRun() bool {
 	l.lent = true
 	done := l.pass()
 	l.lent = false
+	// Work that is left needs the caller's Wake, unless another goroutine has sent a wakeup meanwhile.
 	return done || !l.wakeupPending.CompareAndSwap(false, true)
 }
 
@@ -52,8 +53,8 @@ func (l *loop) Wake() {
 		l.runAfterStop()
 		return
 	}
-	// The socket pair holds at most one byte, so this write cannot block. While gnet stops, it may close its end early;
-	// stopAll then does the remaining work.
+	// At most one byte is written between two passes, and the loop reads them when it wakes, so the socket pair has room.
+	// While gnet stops, it may close its end early; stopAll then does the remaining work.
 	if _, err := l.wakeupSocket.Write([]byte{1}); err != nil && !l.s.stopping.Load() {
 		l.s.log.Error("failed to wake an event loop", "loop", l.index, "err", err)
 	}

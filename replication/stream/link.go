@@ -32,7 +32,7 @@ type writerSignal struct {
 
 func newWriterSignal() *writerSignal { return &writerSignal{signal: newSignal()} }
 
-// notify is raise for work that the caller may do itself, once it holds no lock.
+// notify wakes the writer, or lets the caller do the write itself when its handoff.Scope ends.
 func (s *writerSignal) notify() {
 	if s.notified.CompareAndSwap(false, true) {
 		handoff.Notify(s)
@@ -60,7 +60,7 @@ func (l *link) runWriter(ctx context.Context, fail func(error), fill func(), try
 	defer l.out.reset()
 	for {
 		woken := l.wake.await(ctx)
-		l.awake.Lock() // and never unlocked after the end
+		l.awake.Lock() // it stays locked after a return, so that no other goroutine writes to a stream that has ended
 		if !woken {
 			return nil
 		}
@@ -72,6 +72,7 @@ func (l *link) runWriter(ctx context.Context, fail func(error), fill func(), try
 	}
 }
 
+// tryWrite does the work of a sleeping writer without waiting for the socket. It reports false if the writer must be woken.
 func (l *link) tryWrite(tryFill func() bool, fail func(error)) bool {
 	if !l.awake.TryLock() {
 		return false
