@@ -190,6 +190,17 @@ func (l *Log) BeginCompaction(firstDirty int64) error {
 	return c.write()
 }
 
+// MayBeCompactedFrom reports whether compaction may have removed a record below offset in favour of one at or above it.
+func (l *Log) MayBeCompactedFrom(offset int64) bool {
+	if !l.WasCompacted() {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	seg := l.active()
+	return offset < l.end.Load() && (seg == nil || offset < seg.baseOffset)
+}
+
 // WasCompacted reports whether compaction may have removed records from the log, whatever its cleanup policy is now.
 func (l *Log) WasCompacted() bool {
 	_, ok := l.dir.compaction.firstDirty.Get(l.topic, l.partition)

@@ -63,6 +63,9 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 	if err := l.checkAppendable(leaderEpoch); err != nil {
 		return info, next, err
 	}
+	if l.cfg.Refusal.RefusesAll() {
+		return info, next, l.cfg.Refusal.Err
+	}
 	dup, err := l.checkProducer(b, rules)
 	if err != nil {
 		return info, next, err
@@ -72,6 +75,9 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 			BaseOffset: dup.BaseOffset, LastOffset: dup.LastOffset, LogStartOffset: l.start.Load(),
 			AppendTimeMs: dup.TimestampMs, Duplicate: true,
 		}, next, nil
+	}
+	if l.cfg.Refusal.Err != nil && !b.IsControl() {
+		return info, next, l.cfg.Refusal.Err
 	}
 	if err := l.producers.CheckTxn(b, rules); err != nil {
 		return info, next, err

@@ -35,7 +35,7 @@ func (l *Log) AppendAsFollower(batches []byte) error {
 	}
 	var deadline time.Time
 	for {
-		rest, err := l.appendChecked(batches)
+		rest, err := l.appendChecked(batches, true)
 		if len(rest) < len(batches) {
 			batches, deadline = rest, time.Time{}
 		}
@@ -65,8 +65,20 @@ func (l *Log) TryAppendAsFollower(batches []byte) (rest []byte, err error) {
 	if err := l.checkBatches(batches); err != nil {
 		return nil, err
 	}
-	if rest, err = l.appendChecked(batches); errors.Is(err, ErrBusy) {
+	if rest, err = l.appendChecked(batches, true); errors.Is(err, ErrBusy) {
 		err = ErrWouldBlock
+	}
+	return rest, err
+}
+
+// TryAppendAtOffsets is TryAppendAsFollower for a leader. It may use no more memory and disk space than a producer, and
+// returns ErrBusy and ErrWouldBlock like TryAppend.
+func (l *Log) TryAppendAtOffsets(batches []byte) (rest []byte, err error) {
+	if err := l.checkBatches(batches); err != nil {
+		return batches, err
+	}
+	if rest, err = l.appendChecked(batches, false); errors.Is(err, errSegmentsOverlap) {
+		err = ErrOffsetOutOfRange // a leader's log is never restarted
 	}
 	return rest, err
 }
@@ -92,7 +104,7 @@ func (l *Log) checkBatches(batches []byte) error {
 
 // appendChecked appends batches that have passed checkBatches until one fails, and returns those that remain. It wakes
 // the writer only at the end, so that they share a commit.
-func (l *Log) appendChecked(batches []byte) (rest []byte, err error) {
+func (l *Log) appendChecked(batches []byte, following bool) (rest []byte, err error) {
 	wake, acknowledged := false, int64(-1)
 	for len(batches) > 0 && err == nil {
 		l.mu.Lock()
@@ -101,7 +113,7 @@ func (l *Log) appendChecked(batches []byte) (rest []byte, err error) {
 			b = b[:b.Size()]
 			var next afterAppend
 			stored := l.nextToStore(b)
-			if next, err = l.appendAt(stored); err != nil {
+			if next, err = l.appendAt(stored, following); err != nil {
 				break
 			}
 			wake = wake || next.wakeWriter
@@ -143,7 +155,7 @@ func (l *Log) nextToStore(b batch.Batch) batch.Batch {
 }
 
 // appendAt appends one batch at its own offsets. Log.mu must be held.
-func (l *Log) appendAt(b batch.Batch) (next afterAppend, err error) {
+func (l *Log) appendAt(b batch.Batch, following bool) (next afterAppend, err error) {
 	base, last, epoch := b.BaseOffset(), b.LastOffset(), b.LeaderEpoch()
 	if epoch < l.epochs.Latest() && !l.appendsBlocked() {
 		l.dropEpochsWithoutRecords()
@@ -154,8 +166,11 @@ func (l *Log) appendAt(b batch.Batch) (next afterAppend, err error) {
 	if err := l.checkContinues(base, last); err != nil {
 		return next, err
 	}
-	now := l.dir.nowMs()
-	seg, err := l.segmentFor(b, l.followerPriority(b), last, epoch, now)
+	now, priority := l.dir.nowMs(), l.leaderPriority(b, TxnRules{})
+	if following {
+		priority = l.followerPriority(b)
+	}
+	seg, err := l.segmentFor(b, priority, last, epoch, now)
 	if err != nil {
 		if len(l.segments) == 0 {
 			l.fileOp.wanted.below = max(l.end.Load()-base, 0)
@@ -165,7 +180,7 @@ func (l *Log) appendAt(b batch.Batch) (next afterAppend, err error) {
 	if base < seg.nextOffset { // the log has rolled at its log end offset
 		return next, errSegmentsOverlap
 	}
-	if err := l.reserveMemory(seg, b, true); err != nil {
+	if err := l.reserveMemory(seg, b, following); err != nil {
 		return next, err
 	}
 	l.tail.write(seg, seg.size, b)

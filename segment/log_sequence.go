@@ -27,7 +27,11 @@ func (l *Log) checkProducer(b batch.Batch, rules TxnRules) (dup *producer.Entry,
 func (l *Log) ExpectRetry(b batch.Batch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.lifecycle.closed() {
+	switch {
+	case l.lifecycle.closed():
+	case l.cfg.Refusal.RefusesAll():
+		l.producers.ExpectAfterReset(b, l.dir.nowMs())
+	default:
 		if _, err := l.checkProducer(b, TxnRules{BeyondBudget: true}); err == nil {
 			l.producers.Expect(b, l.dir.nowMs())
 		}

@@ -70,12 +70,23 @@ func (l *Log) CoordinatorEpoch(producerID int64) int32 {
 	return l.producers.CoordinatorEpoch(producerID)
 }
 
-// IdleTxnSinceMs returns the earliest time of the last append to an open transaction, or false if none is open.
+// OpenTxns returns the number of transactions without a marker.
+func (l *Log) OpenTxns() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.producers.OpenTxns()
+}
+
+// IdleTxnSinceMs returns the earliest time of the last append to an open transaction, or false if none is open. The
+// transactions of another cluster do not count.
 func (l *Log) IdleTxnSinceMs() (int64, bool) {
 	if l.FirstUnstableOffset() == math.MaxInt64 {
 		return 0, false
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.cfg.Refusal.RefusesAll() {
+		return 0, false
+	}
 	return l.producers.IdleTxnSinceMs()
 }

@@ -156,7 +156,19 @@ type LogConfig struct {
 	AppendLimit     AppendLimit
 	UnusedSideFiles string // a suffix; recovery removes the side files that have it
 	Holds           string // names of the holds on retention, separated by spaces; see Log.RaiseHold
+	Refusal         Refusal
 }
+
+// Refusal makes a log refuse the batches to which it would assign offsets. The zero value refuses nothing.
+type Refusal struct {
+	Err error
+	// KeepsProducers lets the log's producers finish: it still takes markers, and recognizes the retries of stored batches.
+	// Without it, the producers of the log are those of another cluster.
+	KeepsProducers bool
+}
+
+// RefusesAll reports whether the log takes only batches that have their offsets already.
+func (r Refusal) RefusesAll() bool { return r.Err != nil && !r.KeepsProducers }
 
 // LogOptions configures one log.
 type LogOptions struct {

@@ -84,3 +84,12 @@ func (r *fieldReader) take(n int) []byte {
 	r.b = r.b[n:]
 	return field
 }
+
+// ResetMarker returns the marker at which a log forgets all its producers. It follows batches that were copied from another
+// cluster, whose producer IDs this one hands out again. Clients take it for the commit of an unknown transaction.
+func ResetMarker(timestampMs int64) Batch {
+	return Marker{ProducerID: BrokerProducerID, Commit: true}.Batch(timestampMs)
+}
+
+// IsResetMarker reports whether b has the header of a ResetMarker.
+func (b Batch) IsResetMarker() bool { return b.IsControl() && b.ProducerID() == BrokerProducerID }

@@ -130,3 +130,28 @@ func (b Batch) validateAttributes() error {
 	}
 	return nil
 }
+
+// ValidateStored checks the header of a whole batch from another broker's log. Unlike a producer's batch, it may be a marker,
+// and may have lost records to compaction. ValidateStored checks neither the CRC nor the records.
+func (b Batch) ValidateStored() error {
+	_, isMarker := b.Marker()
+	switch count := b.Count(); {
+	case b.BaseOffset() < 0 || b.LastOffsetDelta() < 0 || b.NextOffset() <= b.BaseOffset():
+		return fmt.Errorf("%w: invalid offsets", ErrInvalidRecord)
+	case count < 0 || int64(count) > int64(b.LastOffsetDelta())+1 ||
+		int64(count)*minRecordSize > maxExpansion(b.Codec(), int64(b.Size()-HeaderSize)):
+		return fmt.Errorf("%w: invalid record count %d", ErrInvalidRecord, count)
+	case b.Codec() > Zstd:
+		return fmt.Errorf("%w: %d", ErrUnsupportedCodec, b.Codec())
+	case b.Attributes()&^(knownAttributes|attrControl|attrDeleteHorizon|attrHidden) != 0:
+		return fmt.Errorf("%w: unsupported bits in attributes %#04x", ErrInvalidRecord, uint16(b.Attributes()))
+	case b.IsControl() && count > 0 && (!isMarker || count > 1 || b.Size() > maxStoredMarkerBytes):
+		return fmt.Errorf("%w: a control batch that is not a transaction marker", ErrInvalidRecord)
+	case b.IsTransactional() && !b.HasProducer() && !b.IsResetMarker():
+		return fmt.Errorf("%w: transactional batch without producer id", ErrInvalidRecord)
+	}
+	return nil
+}
+
+// maxStoredMarkerBytes leaves room for later versions of a marker, which has 78 bytes today.
+const maxStoredMarkerBytes = 1024

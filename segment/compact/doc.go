@@ -27,6 +27,7 @@
 //     delete.retention.ms later (KIP-534). Unlike in Kafka, no horizon expires while a replica is out of sync: that
 //     replica would miss the tombstone and keep the deleted record.
 //   - a transaction marker while any batch of the transaction remains, and then until a delete horizon of its own.
+//   - every batch.ResetMarker.
 //   - at least the header of each active producer's last batch, so that its sequence number can be recovered from the
 //     log.
 //

@@ -101,6 +101,9 @@ const (
 )
 
 func (t *transactions) marker(b batch.Batch) (verdict, error) {
+	if b.IsResetMarker() {
+		return needed, nil // a replica that copies the log would otherwise remember the producers before it
+	}
 	if b.Count() == 0 {
 		return discardable, nil // its record was removed before
 	}

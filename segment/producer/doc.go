@@ -14,6 +14,7 @@
 //     log that has never held a record requires sequence 0 (CheckFirst), and a batch that was refused for a transient
 //     reason must be retried first (Expect).
 //   - A higher epoch must start at sequence 0. A lower epoch is refused.
+//   - A batch.ResetMarker makes every producer unknown.
 //
 // verification.go has the additional rules for transactions. A Budget bounds the producers of all logs together.
 //

@@ -131,8 +131,16 @@ func CheckFirst(b batch.Batch) error {
 // it. An unknown producer may otherwise start at any sequence, and a batch that it has pipelined behind b would be
 // taken for its first.
 func (s *State) Expect(b batch.Batch, nowMs int64) {
+	if s.producers[b.ProducerID()] == nil {
+		s.ExpectAfterReset(b, nowMs)
+	}
+}
+
+// ExpectAfterReset is Expect for a log that accepts no producer before its next batch.ResetMarker. A known producer with the
+// ID of b is then another one.
+func (s *State) ExpectAfterReset(b batch.Batch, nowMs int64) {
 	id := b.ProducerID()
-	if id < 0 || b.IsControl() || s.producers[id] != nil {
+	if id < 0 || b.IsControl() {
 		return
 	}
 	if s.expected == nil || s.expectedFull() {
@@ -185,6 +193,9 @@ func (s *State) Update(b batch.Batch, baseOffset, nowMs int64) (done CompletedTx
 	}
 	id := b.ProducerID()
 	if id < 0 {
+		if b.IsResetMarker() {
+			s.reset(baseOffset)
+		}
 		return CompletedTxn{}, false
 	}
 	if b.IsControl() {
@@ -200,6 +211,16 @@ func (s *State) Update(b batch.Batch, baseOffset, nowMs int64) (done CompletedTx
 		delete(s.guards, id)
 	}
 	return CompletedTxn{}, false
+}
+
+// reset forgets all producers at a batch.ResetMarker. Its writer has aborted the open transactions, or deleted their records.
+func (s *State) reset(markerOffset int64) {
+	for len(s.open) > 0 {
+		s.closeTxn(s.producers[s.open[0].producerID], markerOffset)
+	}
+	for s.oldest != nil {
+		s.forget(s.oldest)
+	}
 }
 
 func (s *State) updateMarker(b batch.Batch, baseOffset, nowMs int64) (done CompletedTxn, ok bool) {

@@ -44,6 +44,9 @@ func (s *State) FirstOpenOffset() (int64, bool) {
 	return s.open[0].firstOffset, true
 }
 
+// OpenTxns returns the number of transactions without a marker.
+func (s *State) OpenTxns() int { return len(s.open) }
+
 // FirstUnstable returns the first offset and the marker's offset of the earliest transaction that is open, or whose
 // marker is at or above the high watermark. Each is math.MaxInt64 if it does not exist. The high watermark must not be
 // lower than in earlier calls, because the transactions that have ended below it are forgotten.
