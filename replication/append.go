@@ -49,14 +49,22 @@ func (p *Partition) AppendInEpoch(b batch.Batch, rules segment.TxnRules, epoch i
 	p.mu.Lock()
 	defer p.unlock()
 	now := p.now()
+	if err := p.checkCommits(epoch); err != nil {
+		return segment.AppendInfo{}, err
+	}
+	return p.append(b, rules, epoch, now, isr.AcksAll, pendingAck{ack: ack, token: token})
+}
+
+// checkCommits returns nil if the replica leads in the given epoch, and may append with acks=all. p.mu must be held.
+func (p *Partition) checkCommits(epoch int32) error {
 	err := p.checkLeads(epoch)
 	if err == nil {
 		_, _, err = p.replica.CheckAppend(isr.AcksAll)
 	}
 	if err != nil {
-		return segment.AppendInfo{}, p.refusal(err)
+		return p.refusal(err)
 	}
-	return p.append(b, rules, epoch, now, isr.AcksAll, pendingAck{ack: ack, token: token})
+	return nil
 }
 
 // append appends a batch and starts its wait. p.mu must be held since the check of the role.
@@ -68,7 +76,6 @@ func (p *Partition) append(
 	}
 	p.appending.begin()
 	info, err := p.Log().TryAppendInTxn(b, epoch, rules)
-	reported := p.appending.end()
 	if err == nil && a.ack != nil {
 		a.end = info.LastOffset + 1
 		p.waiters.queue(wait).push(a)
@@ -76,11 +83,16 @@ func (p *Partition) append(
 			p.waiters.acknowledge(wait, p.replica.Acknowledged(wait))
 		}
 	}
-	if reported || !p.replica.LeadsAlone() {
+	p.endAppend(now)
+	return info, err
+}
+
+// endAppend tells the replica of an append, unless it needs only the log's later report. p.mu must be held.
+func (p *Partition) endAppend(now time.Duration) {
+	if p.appending.end() || !p.replica.LeadsAlone() {
 		e := p.newEventAt(now)
 		p.act(e, p.replica.LogAdvanced(e.actions, e.now))
 	}
-	return info, err
 }
 
 // Await waits until an append that failed with err is worth retrying, and reports false if that did not happen within

@@ -11,6 +11,7 @@
 //
 //	Update                        the metadata has changed
 //	AppendAsLeader, AppendInEpoch a producer or coordinator appends
+//	AppendCopies                  a mirror appends the batches of another cluster
 //	the log's OnDurable           records have reached the disk
 //	the log's OnFailed, Stop      the replica ends
 //	the transport                 a message has arrived, or a stream was lost
@@ -56,7 +57,7 @@
 //
 // # Goroutines and locks
 //
-// All methods may be called from any goroutine. Open, Delete, DeleteRecords, Batches, Aborted, a TimeSearch,
+// All methods may be called from any goroutine. Open, Delete, DeleteRecords, AppendCopies, Batches, Aborted, a TimeSearch,
 // a Swap, the methods named Await, and Read with Block wait for the disk or for other brokers. No other method does, so event
 // loops may call them. They return segment.ErrWouldBlock where they would have to wait.
 //

@@ -7,18 +7,21 @@ import (
 	"millrace/replication/isr"
 )
 
-// cut is a truncation or a restart of a follower's log.
+// cut is a truncation or a restart of a log whose replica does not lead.
 type cut struct {
 	kind   isr.ActionKind // Truncate, Restart, or one of the discards
 	offset int64
 	cause  isr.MessageKind // the leader's answer that made the cut necessary, if any
 	leader int32
 	lost   int64 // the committed offsets that an unclean election has given up
+	// ordered is set while isr.PartitionState.CutTo is.
+	ordered bool
 }
 
 // startCut queues a truncation or restart. p.mu must be held.
 func (p *Partition) startCut(a *isr.Action, e *event) {
-	c := cut{kind: a.Kind, offset: a.Offset, cause: e.cause, leader: p.replica.State().Leader, lost: a.Lost}
+	s := p.replica.State()
+	c := cut{kind: a.Kind, offset: a.Offset, cause: e.cause, leader: s.Leader, lost: a.Lost, ordered: s.CutTo != nil}
 	p.node.workers.submit(p.Log().Dir(), func() { p.logOperationDone(p.cutLog(c)) })
 }
 
@@ -30,6 +33,9 @@ func (p *Partition) cutLog(c cut) (err error) {
 	}
 	log := p.log.Load()
 	start, end := log.LogStartOffset(), log.LogEndOffset()
+	if c.kind == isr.Truncate && (c.lost > 0 || c.ordered) && log.MayBeCompactedFrom(c.offset) {
+		c.kind, c.offset = isr.Restart, 0 // the rest of the log may lack the records that the removed ones had replaced
+	}
 	switch c.kind {
 	case isr.Restart:
 		err = log.Restart(c.offset)
@@ -61,6 +67,8 @@ func (p *Partition) logCut(c cut, start, end int64) {
 		msg = "discarded the log to continue at the leader's log start offset"
 	}
 	switch {
+	case c.ordered:
+		reason = "an operator has given up the end of the log"
 	case c.kind == isr.DiscardDamaged || c.kind == isr.DiscardCorrupt:
 		reason = "the log is damaged"
 	case c.kind == isr.DiscardCopy:
@@ -73,7 +81,7 @@ func (p *Partition) logCut(c cut, start, end int64) {
 		"partition", p.String(), "offset", offset, "old_log_start_offset", start, "old_log_end_offset", end,
 		"leader", c.leader, "reason", reason,
 	}
-	if c.lost > 0 {
+	if c.lost > 0 && !c.ordered {
 		level, args = slog.LevelError, append(args, "committed_offsets_removed", c.lost)
 	}
 	p.node.opts.Logger.Log(context.Background(), level, msg, args...)

@@ -65,6 +65,7 @@
 //   - A follower appends, reports and takes over the high watermark only after the leader has accepted its log.
 //   - A follower gives up records below its high watermark only after an unclean election, or if its topic allows those.
 //     The exceptions are a damaged log and an interrupted copy of a compacted one, which are copied again.
+//   - A leader's offsets never decrease. A replica obeys PartitionState.CutTo before it leads.
 //   - Appends that wait when a leadership ends are failed, before any truncation.
 //
 // # Differences from Kafka

@@ -248,7 +248,7 @@ func (r *Replica) finish() []Action {
 	switch r.role {
 	case BecomingLeader:
 		if r.operation == noOperation && r.reached(r.retry.due) {
-			r.startOperation(beginningEpoch, Action{Kind: BeginEpoch, LeaderEpoch: r.state.LeaderEpoch})
+			r.prepareToLead()
 		}
 	case Leader:
 		r.advanceLeader()
@@ -262,6 +262,22 @@ func (r *Replica) finish() []Action {
 	out := r.out
 	r.out = nil
 	return out
+}
+
+// prepareToLead starts the next log operation of an elected replica.
+func (r *Replica) prepareToLead() {
+	to := r.state.CutTo
+	if to == nil || r.log.LogEndOffset() <= *to {
+		r.startOperation(beginningEpoch, Action{Kind: BeginEpoch, LeaderEpoch: r.state.LeaderEpoch})
+		return
+	}
+	cut := Action{Kind: Truncate, Offset: *to, Lost: max(r.highWatermark-*to, 0)}
+	if *to < r.log.LogStartOffset() {
+		cut.Kind, cut.Offset = Restart, 0
+	}
+	r.led = endedLeadership{epoch: NoLeaderEpoch}
+	r.setHighWatermark(min(r.highWatermark, cut.Offset))
+	r.startOperation(truncating, cut)
 }
 
 // resign gives up the current role. Waiting appends must fail now: after a truncation, other records would be

@@ -62,6 +62,10 @@ type PartitionState struct {
 	UncleanElection bool
 	// Compacted is set if cleanup.policy includes compact.
 	Compacted bool
+	// CutTo, if not nil, is an offset from which an operator has given up the records, although they are committed. A replica
+	// removes them before it leads, and its followers then truncate as after an unclean election. It is set together with
+	// UncleanEpoch, and the caller must append nothing while it is set.
+	CutTo *int64
 }
 
 // ReplicationFactor returns the number of replicas. Those that a reassignment adds count once it has completed.
