@@ -82,7 +82,8 @@ func TopicEntries(b *Broker, overrides map[string]string) []Entry {
 		}
 		e.ReadOnly = false
 		e.finish()
-		if o.Name == "durability" || slices.Contains(QueueConfigs, o.Name) || slices.Contains(QueueFeatureConfigs, o.Name) {
+		if o.Name == "durability" || slices.Contains(QueueConfigs, o.Name) || slices.Contains(QueueFeatureConfigs, o.Name) ||
+			slices.Contains(WriteConfigs, o.Name) {
 			e.hideFromCopying(o)
 		}
 		out = append(out, e)

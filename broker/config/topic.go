@@ -57,7 +57,25 @@ type Topic struct {
 	ViewFilter   *selector.Selector // nil: none
 	// FiltersFetches is set if a Fetch cannot simply return the topic's log, because of delay, a TTL or a view.
 	FiltersFetches bool
+
+	// Why the topic takes no records from this cluster (Millrace only).
+	Mirror    string // the mirror that writes the topic, or empty
+	Promoting bool   // that mirror is about to make the topic writable
+	ReadOnly  bool
 }
+
+// The topic configs that keep clients from writing.
+const (
+	MirrorName      = "mirror.name"
+	MirrorPromoting = "mirror.promoting"
+	ReadOnlyTopic   = "read.only"
+)
+
+// WriteConfigs lists them.
+var WriteConfigs = []string{MirrorName, MirrorPromoting, ReadOnlyTopic}
+
+// Writable reports whether producers and the broker's own features may append records.
+func (t *Topic) Writable() bool { return t.Mirror == "" && !t.ReadOnly }
 
 // ValidateTopic checks a topic's overrides. The error names the key and says what is allowed.
 func ValidateTopic(b *Broker, overrides map[string]string) error {
@@ -119,6 +137,9 @@ func (b *Broker) ResolveTopic(overrides map[string]string) (*Topic, error) {
 		MaxDelayMs:             v["queue.delay.max.ms"].(int64),
 		IndexHeader:            v["queue.index.header"].(string),
 		ViewSource:             strings.TrimSpace(v[ViewSource].(string)),
+		Mirror:                 v[MirrorName].(string),
+		Promoting:              v[MirrorPromoting].(bool),
+		ReadOnly:               v[ReadOnlyTopic].(bool),
 	}
 	if t.MinCompactionLagMs > t.MaxCompactionLagMs {
 		return nil, Refusal(fmt.Sprintf("conflict topic config setting min.compaction.lag.ms (%d) > max.compaction.lag.ms (%d)",

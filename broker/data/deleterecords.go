@@ -73,7 +73,7 @@ func (s *Service) deleteOnLeader(ctx context.Context, topic string, index int32,
 }
 
 // checkDeletable refuses the topics whose records Kafka does not let clients delete: internal topics, and those whose
-// cleanup policy is only compaction. It also refuses views, whose records belong to their sources.
+// cleanup policy is only compaction. It also refuses views and mirrors, whose records belong to their sources.
 func (s *Service) checkDeletable(name string) error {
 	if m := s.metadata.Image().Topic(name); m != nil && m.Internal {
 		return kerr.InvalidTopicException
@@ -82,7 +82,7 @@ func (s *Service) checkDeletable(name string) error {
 		switch c := t.Config(); {
 		case c.ViewSource != "":
 			return kerr.InvalidTopicException
-		case c.Compact && !c.Delete:
+		case c.Compact && !c.Delete, c.Mirror != "":
 			return kerr.PolicyViolation
 		}
 	}

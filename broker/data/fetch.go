@@ -396,7 +396,7 @@ func (op *fetchOp) find(e *fetchEntry) error {
 	switch {
 	case op.req.ReplicaID == debuggingReplica:
 		return p.CheckInspection(e.fetch.currentLeaderEpoch)
-	case op.r.Header.APIVersion >= followerReadSince:
+	case op.r.Header.APIVersion >= followerReadSince && op.req.ReplicaID != wire.MirrorReplica:
 		return p.CheckFollowerRead(e.fetch.currentLeaderEpoch)
 	}
 	return p.CheckLeaderEpoch(e.fetch.currentLeaderEpoch)
@@ -419,7 +419,7 @@ func (op *fetchOp) lookup(e *fetchEntry) (*replication.Partition, error) {
 	if c.FiltersFetches {
 		return op.lookupHiding(t, e)
 	}
-	e.skipsDeleted = len(c.ConsumedGroups) > 0 && op.req.ReplicaID != debuggingReplica
+	e.skipsDeleted = len(c.ConsumedGroups) > 0 && !op.readsStored()
 	return t.Lookup(e.key.index)
 }
 

@@ -118,7 +118,7 @@ func (op *fetchOp) readRanges(e *fetchEntry, limit int, minOne, block bool) (err
 	op.ranges, e.aborted, err = e.partition.Read(op.ranges, replication.Isolation(op.req.Isolation), o)
 	// A follower can get delayed records before it learns that their topic has the feature. The test follows the read, so
 	// that it covers every batch that was read.
-	if err == nil && e.partition.Log().TookHidden() && op.req.ReplicaID != debuggingReplica {
+	if err == nil && e.partition.Log().TookHidden() && !op.readsStored() {
 		op.drop(e.first)
 		e.hides, e.aborted, op.hiding.rules = true, nil, visible.Rules{} // a Reader hides delayed records under any rules
 		return op.readVisible(e, limit, minOne, block)

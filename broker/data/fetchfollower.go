@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"millrace/broker/meta"
+	"millrace/net/wire"
 	"millrace/replication"
 	"millrace/segment"
 )
@@ -78,4 +79,9 @@ func (n *nearbyReplicas) choose(offset int64) int32 {
 		}
 	}
 	return best
+}
+
+// readsStored reports whether the client gets the batches as they are stored, with the records that queue features hide.
+func (op *fetchOp) readsStored() bool {
+	return op.req.ReplicaID == debuggingReplica || op.req.ReplicaID == wire.MirrorReplica
 }

@@ -42,7 +42,7 @@ type scanned struct {
 // lookupHiding is lookup for a view, or for a topic that may hide records.
 func (op *fetchOp) lookupHiding(t *replica.Topic, e *fetchEntry) (*replication.Partition, error) {
 	c := t.Config()
-	if c.ViewSource == "" && op.req.ReplicaID == debuggingReplica {
+	if c.ViewSource == "" && op.readsStored() {
 		return t.Lookup(e.key.index) // not for a view, whose readers may have no right to read the source
 	}
 	if t = op.s.replicas.Source(t); t == nil {

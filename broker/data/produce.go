@@ -214,6 +214,9 @@ func (op *produceOp) appendOne(requested *wire.ProduceTopic, in *wire.ProducePar
 	if err == nil {
 		err = op.checkWritable(t)
 	}
+	if err == replica.ErrMirror || err == replica.ErrPromoting {
+		res.message = err.Error()
+	}
 	if err != nil {
 		res.err = ErrorCode(err)
 	} else if !op.checkAndAppend(t, p, in, slot) {
@@ -343,8 +346,12 @@ func (op *produceOp) append(p *replication.Partition, b batch.Batch, slot int) (
 	return op.appendWithRules(p, b, segment.TxnRules{}, slot)
 }
 
-// checkWritable refuses writes to internal topics. Kafka exempts the client ID __admin_client, which any client can claim.
+// checkWritable refuses writes to mirrors and internal topics. Kafka exempts the client ID __admin_client, which any client
+// can claim.
 func (op *produceOp) checkWritable(t *replica.Topic) error {
+	if c := t.Config(); c.Mirror != "" { // before the verification of a transaction, which would meet the source's producers
+		return replica.RefusalOf(c).Err
+	}
 	if name := t.Name(); len(name) > 2 && name[:2] == "__" {
 		if m := op.s.metadata.Image().Topic(name); m != nil && m.Internal {
 			return kerr.InvalidTopicException

@@ -30,7 +30,10 @@ func (s *Service) AnswerPurge(c server.Client, req *kmsg.DescribeConfigsRequest)
 		return extension.Respond(req, nil, kerr.UnsupportedVersion.Code, refusal)
 	}
 	if err := s.checkDeletable(topic); err != nil {
-		return extension.Respond(req, nil, ErrorCode(err), "views, internal topics and compacted topics cannot be purged")
+		return extension.Respond(req, nil, ErrorCode(err), "views, mirrors, internal topics and compacted topics cannot be purged")
+	}
+	if t := s.metadata.Image().Topic(topic); t != nil && t.Config.ReadOnly {
+		return extension.Respond(req, nil, kerr.PolicyViolation.Code, "the topic has read.only=true")
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), purgeTimeout)
 	defer cancel()

@@ -21,6 +21,10 @@ func (s *Service) WriteMarker(m *kmsg.WriteTxnMarkersRequestMarker, topic string
 		done(ErrorCode(err))
 		return
 	}
+	if p.IsLeader() && p.Log().Config().Refusal.RefusesAll() {
+		done(0) // a mirror has no transaction of this cluster, and the coordinator would repeat a refused marker for ever
+		return
+	}
 	marker := batch.Marker{
 		ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Commit: m.Committed,
 	}

@@ -31,6 +31,7 @@ type Budget struct {
 	Waiting      int64 // the indexes of delayed messages
 	Backlog      int64 // the summaries from which lag is counted
 	Decode       int64 // the largest control request; large fetches have a budget of the same size
+	Mirrors      int64 // responses from the sources of mirrors
 	Gateway      int64 // requests of HTTP callers, and again the responses to them
 
 	// These are 0 without a memory limit.
@@ -91,6 +92,7 @@ func NewBudget(c *config.Broker, limit int64) Budget {
 		Decompressed: decompress.MaxBatchBytes(limit),
 		Waiting:      1 << 30,
 		Backlog:      64 << 20,
+		Mirrors:      256 << 20,
 	}
 	if limit > 0 {
 		m.Slabs = min(m.Slabs, min(max(limit/6, limit-nonSlabBytes), limit/2)/dirs)
@@ -101,6 +103,7 @@ func NewBudget(c *config.Broker, limit int64) Budget {
 		m.Frame = min(m.Frame, limit/16)                               // a growing frame may briefly exist twice
 		m.Waiting = limit / 32
 		m.Backlog = min(m.Backlog, limit/128)
+		m.Mirrors = min(m.Mirrors, limit/32)
 		m.Decode = min(m.Decode, limit/128)
 		m.Connections = limit / 8
 		m.Sockets = limit / 8

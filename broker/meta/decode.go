@@ -163,6 +163,8 @@ func decodePartition(r *kbin.Reader, version uint32) Change {
 			c.LastKnownELR = int32s(r)
 		case uncleanTag:
 			c.UncleanEpoch = r.Int32()
+		case cutTag:
+			c.CutTo = new(r.Int64())
 		}
 	})
 	return c
@@ -207,6 +209,8 @@ func decodePartitionChange(r *kbin.Reader, _ uint32) Change {
 			c.Directories = directories(r)
 		case uncleanTag:
 			c.Unclean = r.Bool()
+		case cutTag:
+			c.CutTo = new(r.Int64())
 		}
 	})
 	return c

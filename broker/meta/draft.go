@@ -155,6 +155,7 @@ func (r *PartitionRecord) apply(d *draft) error {
 		ELR:            d.replicas.share(r.EligibleLeaders),
 		Unverified:     d.replicas.share(r.LastKnownELR),
 		UncleanEpoch:   r.UncleanEpoch,
+		CutTo:          r.CutTo,
 		Adding:         d.replicas.share(r.AddingReplicas),
 		Removing:       d.replicas.share(r.RemovingReplicas),
 		Directories:    d.directories.share(r.Directories),
@@ -213,6 +214,11 @@ func (r *PartitionChangeRecord) apply(d *draft) error {
 	}
 	if r.Unclean {
 		p.UncleanEpoch = p.LeaderEpoch
+	}
+	if r.CutTo != nil && *r.CutTo == NoCut {
+		p.CutTo = nil
+	} else if r.CutTo != nil {
+		p.CutTo = r.CutTo
 	}
 	p.PartitionEpoch++
 	return nil

@@ -20,6 +20,7 @@ func (t *Topic) PartitionState(i int32) isr.PartitionState {
 		ELR:            p.ELR,
 		MinISR:         1,
 		UncleanEpoch:   isr.LeaderEpoch(p.UncleanEpoch),
+		CutTo:          p.CutTo,
 	}
 	if t.Config == nil {
 		return s

@@ -47,6 +47,13 @@ func (t *tags) addInt32s(tag uint32, v []int32) {
 	}
 }
 
+// addInt64 adds a tagged number unless it is nil.
+func (t *tags) addInt64(tag uint32, v *int64) {
+	if v != nil {
+		t.add(tag, kbin.AppendInt64(nil, *v))
+	}
+}
+
 func (t *tags) appendTo(dst []byte) []byte {
 	return append(kbin.AppendUvarint(dst, t.count), t.fields...)
 }
@@ -88,6 +95,7 @@ func (r *PartitionRecord) append(dst []byte) []byte {
 	if r.UncleanEpoch != 0 {
 		t.add(uncleanTag, kbin.AppendInt32(nil, r.UncleanEpoch))
 	}
+	t.addInt64(cutTag, r.CutTo)
 	return t.appendTo(dst)
 }
 
@@ -123,6 +131,7 @@ func (r *PartitionChangeRecord) append(dst []byte) []byte {
 	if r.Unclean {
 		t.add(uncleanTag, []byte{1})
 	}
+	t.addInt64(cutTag, r.CutTo)
 	return t.appendTo(dst)
 }
 

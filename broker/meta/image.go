@@ -109,6 +109,7 @@ type Partition struct {
 	// Directories holds the directory.id of each replica's log dir, and is shared like Replicas. A nil slice or a zero
 	// ID means unknown.
 	Directories []ID
+	CutTo       *int64 // see isr.PartitionState
 }
 
 // Reassigning reports whether a reassignment is in progress.

@@ -17,9 +17,12 @@ const OldestLevel int16 = 8
 // QueueLevel is the feature level of the configs and the stored state that work queues have added, such as share.ordered.
 const QueueLevel int16 = 9
 
+// MirrorLevel is the feature level of mirrors and of read-only topics.
+const MirrorLevel int16 = 10
+
 // HighestLevel is the highest feature level that this version supports. A change that a node of the level before would
 // misread, or ignore with harm, needs a new level and waits for it; see Image.LevelRefusal. Only tests assign to it.
-var HighestLevel = QueueLevel
+var HighestLevel = MirrorLevel
 
 // Kafka's features that select protocols.
 const (

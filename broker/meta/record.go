@@ -29,11 +29,18 @@ type PartitionRecord struct {
 	Directories         []ID // one for each replica; nil: unassigned
 	EligibleLeaders     []int32
 	LastKnownELR        []int32
-	UncleanEpoch        int32 // in uncleanTag
+	UncleanEpoch        int32  // in uncleanTag
+	CutTo               *int64 // in cutTag
 }
 
-// uncleanTag is Millrace's own tagged field in the two records of a partition. Kafka ignores it.
-const uncleanTag = 10_000
+// Millrace's own tagged fields in the two records of a partition. Kafka ignores them.
+const (
+	uncleanTag = 10_000
+	cutTag     = 10_001 // needs MirrorLevel
+)
+
+// NoCut, as the CutTo of a PartitionChangeRecord, removes that of the partition.
+const NoCut int64 = -1
 
 // ConfigRecord sets a config of a resource, or removes it if Value is nil.
 type ConfigRecord struct {
@@ -56,7 +63,8 @@ type PartitionChangeRecord struct {
 	Directories         []ID
 	EligibleLeaders     []int32
 	LastKnownELR        []int32
-	Unclean             bool // in uncleanTag: the new leader may lack committed records
+	Unclean             bool   // in uncleanTag: the new leader may lack committed records
+	CutTo               *int64 // in cutTag; nil: no change
 }
 
 // LeaderUnchanged, as the Leader of a PartitionChangeRecord, keeps the leader and the leader epoch.

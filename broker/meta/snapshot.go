@@ -115,6 +115,7 @@ func (t *Topic) eachRecord(f func(Change)) {
 			Partition: int32(i), TopicID: t.ID, Replicas: p.Replicas, ISR: p.ISR, EligibleLeaders: p.ELR,
 			Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, Directories: p.Directories,
 			AddingReplicas: p.Adding, RemovingReplicas: p.Removing, LastKnownELR: p.Unverified, UncleanEpoch: p.UncleanEpoch,
+			CutTo: p.CutTo,
 		}
 		f(&r)
 	}

@@ -19,6 +19,26 @@ const LookupSuffix = ".lookup"
 // ErrQueueFull means that a partition has reached queue.max.bytes. A retry succeeds once it has less left to do.
 var ErrQueueFull = errors.New("the queue is full")
 
+// The reasons why a topic takes no records.
+var (
+	ErrMirror    = errors.New("the topic is a read-only copy that a mirror writes; produce to its source, or run `millrace mirror promote`")
+	ErrPromoting = errors.New("the topic is being promoted, and will be writable shortly")
+	ErrReadOnly  = errors.New("the topic has read.only=true; it may have moved to another cluster")
+)
+
+// RefusalOf returns what the logs of a topic refuse.
+func RefusalOf(t *config.Topic) segment.Refusal {
+	switch {
+	case t.Writable():
+		return segment.Refusal{}
+	case t.Mirror == "":
+		return segment.Refusal{Err: ErrReadOnly, KeepsProducers: true}
+	case t.Promoting:
+		return segment.Refusal{Err: ErrPromoting}
+	}
+	return segment.Refusal{Err: ErrMirror}
+}
+
 // logConfig returns the part of a topic's configuration that applies to its logs.
 func logConfig(t *config.Topic, b *config.Broker) segment.LogConfig {
 	d := segment.Flush
@@ -41,7 +61,7 @@ func logConfig(t *config.Topic, b *config.Broker) segment.LogConfig {
 		RetentionMs:          t.RetentionMs,
 		RetentionBytes:       t.RetentionBytes,
 		AppendLimit:          segment.AppendLimit{Bytes: t.QueueMaxBytes, Name: "queue.max.bytes", Err: ErrQueueFull},
-		DeleteByRetention:    t.Delete,
+		DeleteByRetention:    t.Delete && t.Mirror == "", // a mirror follows the log start offset of its source
 		Compact:              t.Compact,
 		MinDirtyRatio:        t.MinCleanableDirtyRatio,
 		MinCompactionLagMs:   t.MinCompactionLagMs,
@@ -55,6 +75,7 @@ func logConfig(t *config.Topic, b *config.Broker) segment.LogConfig {
 		DelayedMessages:      t.DelayUsed,
 		DeadLetters:          t.DeadLetterEnabled,
 		Durability:           d,
+		Refusal:              RefusalOf(t),
 		ProducerExpirationMs: b.ProducerIDExpirationMs,
 	}
 	if !t.Features.Has(config.FeatureIndex) {

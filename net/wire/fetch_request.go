@@ -202,3 +202,6 @@ func (r *FetchRequest) decodeTags(d *decoder, version int16) {
 		d.endTag(&field)
 	}
 }
+
+// MirrorReplica is the replica ID with which a mirror fetches from Millrace. It gets the leader's batches as they are stored.
+const MirrorReplica = -3

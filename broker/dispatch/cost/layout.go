@@ -32,9 +32,12 @@ type layout struct {
 // textFields are the string fields that are not names. Their handlers have limits and error codes of their own.
 var textFields = map[string]bool{"Value": true, "Metadata": true, "Reason": true, "SubscribedTopicRegex": true, "TransactionalIDPattern": true}
 
-type apiVersion struct{ key, version int16 }
+type apiVersion struct {
+	key, version int16
+	response     bool
+}
 
-// requestLayout is the layout of a whole request.
+// requestLayout is the layout of a whole request or response.
 type requestLayout struct {
 	*layout
 	flexible bool
@@ -42,20 +45,27 @@ type requestLayout struct {
 
 var layouts sync.Map // from apiVersion to *requestLayout
 
-// layoutOf returns the layout of a version of a request.
+// layoutOf returns the layout of a version of a message.
 //
 // kmsg declares fields in the order of their encoding, but does not export which versions have them. A copy of the
 // schemas would have to follow every update of kmsg, so the layout is derived from its encoder instead: a version has a
 // field if changing the field changes the encoding.
-func layoutOf(key, version int16) *requestLayout {
-	found, ok := layouts.Load(apiVersion{key, version})
+func layoutOf(v apiVersion) *requestLayout {
+	found, ok := layouts.Load(v)
 	if ok {
 		return found.(*requestLayout)
 	}
-	req := kmsg.RequestForKey(key)
-	req.SetVersion(version)
-	l := &requestLayout{prober{req.AppendTo}.structLayout(reflect.ValueOf(req).Elem()), req.IsFlexible()}
-	layouts.Store(apiVersion{key, version}, l)
+	var m interface {
+		SetVersion(int16)
+		IsFlexible() bool
+		AppendTo([]byte) []byte
+	} = kmsg.RequestForKey(v.key)
+	if v.response {
+		m = kmsg.ResponseForKey(v.key)
+	}
+	m.SetVersion(v.version)
+	l := &requestLayout{prober{m.AppendTo}.structLayout(reflect.ValueOf(m).Elem()), m.IsFlexible()}
+	layouts.Store(v, l)
 	return l
 }
 

@@ -31,12 +31,22 @@ func (s Size) memory() int { return 2*s.Bytes + s.Items*bytesPerItem + s.NameUse
 // MayDecodeToRefuse reports whether a request that exceeds its Bound is small enough to be decoded for Refusal.
 func (s Size) MayDecodeToRefuse() bool { return s.Items <= maxItemsToRefuse }
 
-var errTruncated = errors.New("the request ends inside a field")
+var errTruncated = errors.New("the message ends inside a field")
 
 // Measure returns the size of the body of a request that kmsg knows, other than Fetch. It accepts all that kmsg accepts.
 func Measure(key, version int16, body []byte) (Size, error) {
-	l := layoutOf(key, version)
-	s := scanner{rest: body, flexible: l.flexible, Size: Size{Bytes: len(body)}}
+	return measure(apiVersion{key: key, version: version}, body, maxCounted)
+}
+
+// MeasureResponse is Measure for the response of a broker that is not trusted. It stops above maxItems. The version must have
+// no tagged fields that kmsg knows.
+func MeasureResponse(key, version int16, body []byte, maxItems int) (Size, error) {
+	return measure(apiVersion{key, version, true}, body, maxItems)
+}
+
+func measure(v apiVersion, body []byte, maxItems int) (Size, error) {
+	l := layoutOf(v)
+	s := scanner{rest: body, flexible: l.flexible, maxItems: maxItems, Size: Size{Bytes: len(body)}}
 	s.scan(l.layout)
 	if s.truncated {
 		return Size{}, errTruncated
@@ -49,10 +59,11 @@ type scanner struct {
 	Size
 	rest      []byte
 	flexible  bool
+	maxItems  int
 	truncated bool
 }
 
-func (s *scanner) stopped() bool { return s.truncated || s.Items > maxCounted }
+func (s *scanner) stopped() bool { return s.truncated || s.Items > s.maxItems }
 
 // scan passes over one value. It returns the length of a name, and 0 for any other value.
 func (s *scanner) scan(l *layout) (nameBytes int) {

@@ -19,6 +19,8 @@
 // Corrupt records are the one exception (unread.go). A leader skips a corrupt range, and takes a message whose source is corrupt
 // out of its index. The index remembers those offsets, and is rebuilt when one of them has been repaired.
 //
+// The leader of a mirror or of a read-only topic keeps its index, but appends nothing until the topic is writable.
+//
 // # Retention
 //
 // The log of a topic that has had the feature deletes nothing until it is allowed to (segment.LogConfig.Holds). The leader

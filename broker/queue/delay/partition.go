@@ -53,6 +53,7 @@ type partition struct {
 	// published is written after each step.
 	published struct {
 		leads      atomic.Bool
+		refused    atomic.Bool  // see term.refused
 		start, end atomic.Int64 // of the index
 		waiting    atomic.Int64 // 0 unless the replica leads
 		countedEnd atomic.Int64 // waiting reflects the offsets below it; 0 unless the replica leads
@@ -108,7 +109,11 @@ func (p *partition) tick(nowMs int64) {
 	leads := r.IsLeader()
 	if leads && p.retentionWaits() {
 		p.ticked.Store(true)
-	} else if leads == seen.leads.Load() && r.HighWatermark() == seen.end.Load() && r.LogStartOffset() == seen.start.Load() &&
+	} else if seen.refused.Load() && r.Log().Config().Refusal.Err != nil {
+		if r.LogStartOffset() == seen.start.Load() {
+			return
+		}
+	} else if !seen.refused.Load() && leads == seen.leads.Load() && r.HighWatermark() == seen.end.Load() && r.LogStartOffset() == seen.start.Load() &&
 		nowMs < seen.dueMs.Load() && seen.stepMs.Load()-nowMs < minStepBackMs {
 		return
 	}
@@ -269,6 +274,7 @@ func (p *partition) publish() {
 		}
 	}
 	seen.failing.Store(p.term != nil && p.failure.retryMs != 0)
+	seen.refused.Store(p.term != nil && p.term.refused)
 	seen.noSpace.Store(p.term != nil && p.failure.noSpace)
 	seen.countedEnd.Store(0)
 	seen.waiting.Store(waiting)

@@ -148,7 +148,8 @@ func (s *Service) refresh() <-chan struct{} {
 
 // add starts the partition of a replica, unless it has one.
 func (s *Service) add(_ *meta.Topic, r *replication.Partition) {
-	if s.find(r) != nil {
+	if p := s.find(r); p != nil {
+		p.markRecent()
 		return
 	}
 	p := startPartition(s, r)

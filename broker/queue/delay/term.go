@@ -22,6 +22,8 @@ type term struct {
 	postponed     postponement
 
 	schedules scheduleCheck
+	// refused is set while the log takes no marks from this leader. Those of a mirror's source may still arrive.
+	refused bool
 }
 
 // writers are the reasons to append a round of marks. They take turns, so that none starves another.
@@ -33,6 +35,17 @@ var writers = [...]func(*partition, *worker) error{
 func (p *partition) lead(w *worker) (nextMs int64, err error) {
 	t, x := p.term, p.store.index
 	t.dueMs = never
+	if err := t.log.Config().Refusal.Err; err != nil {
+		t.refused, t.prefetch = true, prefetch{}
+		p.serveReads()
+		for _, r := range p.takeRequests(func(r *request) bool { return r.writes }) {
+			r.done <- err
+		}
+		return never, nil
+	}
+	if t.refused {
+		t.refused, t.marksEnd = false, t.log.LogEndOffset()
+	}
 	if err := p.finishPurge(); err != nil {
 		return never, err
 	}
