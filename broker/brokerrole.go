@@ -20,6 +20,7 @@ import (
 	"millrace/broker/meta"
 	"millrace/broker/metrics/status"
 	"millrace/broker/metrics/telemetry"
+	"millrace/broker/mirror"
 	"millrace/broker/queue/backlog"
 	"millrace/broker/queue/backlog/report"
 	"millrace/broker/queue/consumed"
@@ -64,6 +65,7 @@ type brokerRole struct {
 	lookups            *lookup.Service
 	backlog            *backlog.Counter
 	counts             *report.Service
+	mirrors            *mirror.Service
 	markers            *txn.MarkerHandler
 	cleaner            *compact.Cleaner // nil if compaction is disabled
 	server             *server.Server
@@ -113,6 +115,7 @@ func (b *Broker) startBrokerRole(ctx context.Context, o Options, start logdirs.S
 	b.transactions.Start()
 	b.shareCoordinator.Start()
 	b.startLagMonitor()
+	b.mirrors.Start()
 	return nil
 }
 
@@ -224,6 +227,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 	b.counts = b.newCountService()
 	b.connections = b.newConnectionAdmin()
 	b.queues = b.newQueueService()
+	b.mirrors = b.newMirrorService()
 	d.Serve(b.table(d), func(r *server.Request) { b.acceptPeer(d, r) })
 	options := b.serverOptions(cfg, cores, d)
 	options.Admit, options.ServesNodes = d.Accept, servesNodes
@@ -314,6 +318,9 @@ func (b *Broker) reportTopicsToGroups(prev, next *meta.Image) {
 
 // stopServing answers the requests in flight until ctx is done, and closes the clients' connections.
 func (b *Broker) stopServing(ctx context.Context) {
+	if b.mirrors != nil {
+		b.mirrors.Close()
+	}
 	if b.lag != nil {
 		b.lag.Close()
 	}

@@ -47,6 +47,7 @@ func (b *Broker) conditions() condition.List {
 		b.delay.Check(&l)
 		b.shares.Check(&l)
 		b.queues.Check(&l)
+		b.mirrors.Check(&l)
 	}
 	return l
 }

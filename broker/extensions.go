@@ -30,6 +30,9 @@ func (b *Broker) describeConfigs() extensionHandler {
 		extension.PurgeResourceType:           b.data.AnswerPurge,
 		extension.ListConnectionsResourceType: b.connections.Answer,
 		extension.CloseConnectionResourceType: b.connections.Answer,
+		extension.MirrorStatusResourceType:    b.mirrors.AnswerStatus,
+		extension.MirrorCommandResourceType:   b.mirrors.AnswerCommand,
+		extension.MirrorNodeResourceType:      b.mirrors.AnswerNode,
 	}
 	if !maps.EqualFunc(handlers, extension.Kinds, func(extensionHandler, extension.Kind) bool { return true }) {
 		panic("the handlers do not match the rows of extension.Kinds")

@@ -55,6 +55,7 @@ func (b *Broker) metrics(version string) []metrics.Metric {
 		b.queues.Metrics(),
 		b.counts.Metrics(),
 		b.delay.Metrics(),
+		b.mirrors.Metrics(),
 		b.telemetry.Metrics(),
 		b.transactions.Metrics(),
 		b.shares.Metrics(),

@@ -18,6 +18,7 @@ import (
 	"millrace/broker/cluster/founding"
 	"millrace/broker/cluster/transport"
 	"millrace/broker/meta"
+	"millrace/broker/mirror/link"
 	"millrace/net/peer"
 	"millrace/net/server"
 	"millrace/replication/election"
@@ -65,6 +66,8 @@ type Options struct {
 	Conditions func() json.RawMessage
 	// RecordAuthenticator, if not nil, answers the other nodes' Client.RecordAuthenticator. It may block.
 	RecordAuthenticator func(context.Context, json.RawMessage) error
+	// ChangeMirror, if not nil, answers Client.ChangeMirror on the active controller.
+	ChangeMirror func(context.Context, link.Change) (link.Result, error)
 	// Claimed, if not nil, is called when a node of another cluster counts this node's address as a member. It may block.
 	Claimed func(Claim)
 	// Statement, if not nil, is added to the answers to inquiries until this node has a quorum.

@@ -13,6 +13,7 @@ import (
 	"millrace/broker/cluster/clock"
 	"millrace/broker/cluster/transport"
 	"millrace/broker/meta"
+	"millrace/broker/mirror/link"
 	"millrace/net/server"
 	"millrace/replication/election"
 	"millrace/replication/isr"
@@ -39,6 +40,7 @@ const (
 	opConditions
 	opAuthenticator
 	opSettings
+	opMirror
 )
 
 var operations = [...]struct {
@@ -63,6 +65,7 @@ var operations = [...]struct {
 	opConditions:        {"ask for the conditions", transport.BrokerLane, func() request { return new(conditionsRequest) }},
 	opAuthenticator:     {"record a Kerberos authenticator", transport.AdminLane, func() request { return new(authenticatorRequest) }},
 	opSettings:          {"store the node's settings", transport.BrokerLane, func() request { return new(settingsRequest) }},
+	opMirror:            {"change a mirror", transport.AdminLane, func() request { return new(mirrorRequest) }},
 }
 
 func (op operation) String() string       { return operations[op].name }
@@ -92,6 +95,7 @@ type reply struct {
 	Connected       []int32         `json:"connected,omitempty"`
 	Conditions      json.RawMessage `json:"conditions,omitempty"`
 	Refusal         string          `json:"refusal,omitempty"`
+	Mirror          json.RawMessage `json:"mirror,omitempty"`
 
 	Clock json.RawMessage `json:"clock,omitempty"`
 
@@ -106,8 +110,9 @@ type service struct {
 	handle        func(server.Client, kmsg.Request) (kmsg.Response, error)
 	mayForward    func(netip.Addr) bool // may be nil
 	connected     func() []int32
-	conditions    func() json.RawMessage                       // may be nil
-	authenticator func(context.Context, json.RawMessage) error // may be nil
+	conditions    func() json.RawMessage                                  // may be nil
+	authenticator func(context.Context, json.RawMessage) error            // may be nil
+	changeMirror  func(context.Context, link.Change) (link.Result, error) // may be nil
 	// decoding holds, for each lane, the bytes of the large requests from all nodes that are being decoded or served. A
 	// decoded request can take many times the memory of its message.
 	decoding [transport.CallLanes]*semaphore.Weighted
@@ -118,7 +123,7 @@ const smallRequestBytes = 4 << 10
 
 func newService(o Options) *service {
 	s := &service{store: o.Store, clock: o.Clock, controller: o.Controller, handle: o.Handle, connected: o.Transport.Connected, conditions: o.Conditions}
-	s.mayForward, s.authenticator = o.MayForward, o.RecordAuthenticator
+	s.mayForward, s.authenticator, s.changeMirror = o.MayForward, o.RecordAuthenticator, o.ChangeMirror
 	for lane := range s.decoding {
 		s.decoding[lane] = semaphore.NewWeighted(transport.MaxRequestBytes)
 	}

@@ -20,6 +20,7 @@ type alteration struct {
 	ops      []configOp
 	replace  bool // AlterConfigs: remove the overrides that ops does not name
 	recreate bool // the topic is replaced with a view
+	byMirror bool
 	err      *apiError
 
 	// The result of validate.

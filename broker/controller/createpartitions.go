@@ -40,6 +40,10 @@ func (c *Controller) CreatePartitions(client server.Client, req *kmsg.CreatePart
 				results[t.Topic] = errorf(kerr.InvalidRequest, "Duplicate topic name.")
 				continue
 			}
+			if found := im.Topic(t.Topic); found != nil && found.Config.Mirror != "" {
+				results[t.Topic] = errorf(kerr.PolicyViolation, "%s is a copy in the mirror %s. Add partitions on its source.", t.Topic, found.Config.Mirror)
+				continue
+			}
 			more, r := addPartitions(plan, t)
 			results[t.Topic] = r
 			changes = append(changes, more...)

@@ -26,6 +26,7 @@ type newTopic struct {
 	assignments map[int32][]int32 // by partition; nil: the controller places the replicas
 	overrides   map[string]string
 	origin      int32 // the broker that creates the topic automatically, or noBroker
+	byMirror    bool
 	err         *apiError
 
 	configSize int // of overrides
@@ -112,6 +113,9 @@ func (c *Controller) checkSize(user fair.User, topics []*newTopic) *apiError {
 // validateConfigs does the part of the validation that parses configs, which needs no lock.
 func (t *newTopic) validateConfigs(im *meta.Image) {
 	t.invalid = cmp.Or(t.err, checkLengths(t.name, t.overrides))
+	if t.invalid == nil && !t.byMirror {
+		t.invalid = checkWriteConfigs(im, t.name, nil, t.overrides)
+	}
 	if t.invalid == nil {
 		t.validOverrides, t.invalid = withRequirements(im, t.name, t.overrides)
 	}

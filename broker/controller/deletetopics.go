@@ -111,10 +111,7 @@ func (c *Controller) deleteTopics(client server.Client, topics []*topicToDelete,
 			}
 		}
 		var changes []meta.Change
-		views, deleted := make(map[string][]*meta.Topic), make(map[meta.ID]bool)
-		for _, view := range im.Views() {
-			views[view.Config.ViewSource] = append(views[view.Config.ViewSource], view)
-		}
+		views, deleted := viewsBySource(im), make(map[meta.ID]bool)
 		for _, t := range viewsFirst(im, topics) {
 			switch {
 			case t.err != nil:

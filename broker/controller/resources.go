@@ -30,6 +30,11 @@ func (a *alteration) applyTopic(im *meta.Image) (map[string]string, *apiError) {
 			return nil, errorf(kerr.InvalidConfig, "queue.features cannot be used on a compacted topic. To end compaction, set cleanup.policy=delete as well.")
 		}
 	}
+	if !a.byMirror {
+		if r := checkWriteConfigs(im, a.resource.Name, im.Overrides(a.resource), next); r != nil {
+			return nil, r
+		}
+	}
 	next, r = withRequirements(im, a.resource.Name, next)
 	if r != nil {
 		return nil, r

@@ -164,6 +164,14 @@ func partitionsOfViewError(view *meta.Topic) *apiError {
 	return errorf(kerr.InvalidTopicException, "%s is a view and has the partitions of its source. Change those instead.", view.Name)
 }
 
+func viewsBySource(im *meta.Image) map[string][]*meta.Topic {
+	views := make(map[string][]*meta.Topic)
+	for _, view := range im.Views() {
+		views[view.Config.ViewSource] = append(views[view.Config.ViewSource], view)
+	}
+	return views
+}
+
 // maxViewsListed bounds the IDs in the error of checkNoViews.
 const maxViewsListed = 10
 

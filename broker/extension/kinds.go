@@ -13,6 +13,9 @@ const (
 	PurgeResourceType           = 112 // package purge
 	ListConnectionsResourceType = 120 // package connections
 	CloseConnectionResourceType = 121
+	MirrorStatusResourceType    = 122 // package mirrors
+	MirrorCommandResourceType   = 123
+	MirrorNodeResourceType      = 124 // between brokers; see package mirror
 )
 
 // Kind declares who may send a request, and how it is audited.
@@ -36,4 +39,7 @@ var Kinds = map[kmsg.ConfigResourceType]Kind{
 	PurgeResourceType:           {kmsg.ACLOperationDelete, kmsg.ACLResourceTypeTopic, "PurgeTopic"},
 	ListConnectionsResourceType: {kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeCluster, ""},
 	CloseConnectionResourceType: {kmsg.ACLOperationAlter, kmsg.ACLResourceTypeCluster, "CloseConnection"},
+	MirrorStatusResourceType:    {kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeCluster, ""},
+	MirrorCommandResourceType:   {kmsg.ACLOperationAlter, kmsg.ACLResourceTypeCluster, "AlterMirror"},
+	MirrorNodeResourceType:      {kmsg.ACLOperationClusterAction, kmsg.ACLResourceTypeCluster, ""},
 }

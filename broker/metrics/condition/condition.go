@@ -61,6 +61,9 @@ const (
 	DeadLettersWaiting  Kind = "dead-letters-waiting"
 	QueueRetains        Kind = "queue-retains"    // the Subject is the partition
 	NoSpareReplica      Kind = "no-spare-replica" // the Subject is the topic
+	MirrorStopped       Kind = "mirror-stopped"   // the Subject of these three is the mirror
+	MirrorFailing       Kind = "mirror-failing"
+	MirrorLeftBehind    Kind = "mirror-left-behind"
 	MovesWaiting        Kind = "moves-waiting"
 )
 

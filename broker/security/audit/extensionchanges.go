@@ -2,19 +2,23 @@ package audit
 
 import (
 	"encoding/json"
+	"fmt"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/extension"
+	"millrace/broker/extension/mirrors"
 	"millrace/broker/extension/purge"
 	"millrace/broker/extension/waiting"
 )
 
-// extensionDescribers has a row for each request of package extension that changes a topic.
+// extensionDescribers has a row for each request of package extension that changes a topic or a mirror.
 var extensionDescribers = map[kmsg.ConfigResourceType]func(exchange, func(Resource)){
 	extension.CancelWaitingResourceType: cancelMessages,
 	extension.PurgeResourceType:         purgePartition,
+	extension.MirrorCommandResourceType: commandMirror,
 }
 
 // exchange is such a request with its response. The query and the answer are JSON.
@@ -81,4 +85,17 @@ func purgePartition(x exchange, add func(Resource)) {
 	default:
 		add(result(topic, x.topic, x.code, "partition=%d start_offset=%d", asked.Partition, answer.StartOffset))
 	}
+}
+
+func commandMirror(x exchange, add func(Resource)) {
+	var asked mirrors.Command
+	var outcome mirrors.Outcome
+	if json.Unmarshal(x.query, &asked) == nil && asked.DryRun {
+		return
+	}
+	if json.Unmarshal(x.answer, &outcome) == nil && len(outcome.Obstacles) > 0 {
+		x.code = kerr.OperationNotAttempted.Code
+	}
+	add(result("MIRROR", fmt.Sprintf("%.100s", x.topic), x.code, "verb=%.20q source=%.200q topics=%d",
+		asked.Verb, strings.Join(asked.Settings.Source, ","), len(outcome.Topics)))
 }

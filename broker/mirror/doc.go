@@ -1,0 +1,28 @@
+// Package mirror copies another cluster, Kafka or Millrace, at the same offsets, and makes the copy writable. docs/mirrors.md
+// describes the behaviour.
+//
+//	link/     the state in the metadata log, and the rules by which it changes
+//	source/   requests to the source, which is not trusted
+//	leader/   copies, promotes and cuts the partitions that this broker leads
+//	offsets/  copies the positions of groups
+//	rights/   copies ACLs and quotas
+//
+// This package answers the requests of package extension/mirrors, and runs the supervisors.
+//
+// # Supervisors
+//
+// One active broker supervises each mirror (supervisor.go). It polls the source for topics and their configs (survey.go), offsets
+// and rights, and keeps what it has found for the status. It stores nothing, and the controller or a group's coordinator checks
+// each change, so two brokers may briefly do the same work.
+//
+// # Commands
+//
+// The broker that receives a command carries it out. Each ends in one commit, after which the leaders finish the work, whatever
+// becomes of that broker. Before that commit, only a promotion changes anything: it makes the topics of a Millrace source
+// read-only, and undoes that if it gives up (promote.go).
+//
+// # Goroutines
+//
+// The service has one goroutine, which starts and stops the supervisors. A supervisor has one for each thing that it polls.
+// Requests run on the goroutines of their connections, and a few at a time.
+package mirror

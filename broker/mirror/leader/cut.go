@@ -1,0 +1,255 @@
+package leader
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/data"
+	"millrace/broker/extension/mirrors"
+	"millrace/broker/meta"
+	"millrace/broker/mirror/link"
+	"millrace/broker/queue/mark"
+	"millrace/broker/queue/visible"
+	"millrace/net/wait"
+	"millrace/segment"
+	"millrace/segment/batch"
+)
+
+const (
+	// maxSaving bounds the partitions that hold records for the topic of a cut.
+	maxSaving = 2
+	// savedBatchBytes is below the default limits of all consumers.
+	savedBatchBytes = 512 << 10
+	saveTimeout     = 30 * time.Second
+)
+
+var errCutPending = errors.New("waiting for the replicas to remove the records; see `millrace cluster status`")
+
+// cut takes the next step of a failback. The controller begins a new leader epoch between the two, at the start of which the
+// records are removed.
+func (t *term) cut() error {
+	t.writing.Lock()
+	defer t.writing.Unlock()
+	state := t.state(t.mirror.service.opts.Image())
+	switch {
+	case state.Step == link.Save:
+		if err := t.saveCut(&state); err != nil {
+			return err
+		}
+	case state.Step != link.Cut:
+		return nil
+	case t.replica.LogEndOffset() > state.Cut.Offset || !t.replica.FollowersMatch(t.epoch):
+		return errCutPending
+	default:
+		state.Step = link.Copy
+	}
+	if state.Step == link.Copy {
+		state.Handover, state.CutEpoch, state.First = nil, t.epoch, 0
+	}
+	if state.Step == link.Copy && t.replica.LogEndOffset() == 0 {
+		state.CompleteMs = 0 // the copy begins wherever the source does
+	}
+	_, err := t.store(state)
+	return err
+}
+
+// saveCut finds the offset of the cut, saves the records from there on, and sets the next step.
+func (t *term) saveCut(state *link.Partition) error {
+	log, h := t.replica.Log(), state.Handover
+	if !log.Config().Refusal.RefusesAll() {
+		return errCutPending // the broker has not applied the image yet
+	}
+	end, err := t.awaitCommitted()
+	if err != nil {
+		return err
+	}
+	start := t.replica.LogStartOffset()
+	cut := &mirrors.Cut{Offset: cutOffset(h, end, log.EndOffsetForEpoch), End: end}
+	from := cut.Offset
+	if len(h.Aborted) > 0 {
+		from = min(from, h.Aborted[0].FirstOffset)
+	}
+	if cut.Saved, err = t.save(max(from, start), cut.Offset, end); err != nil {
+		return fmt.Errorf("failed to save the records that the source lacks: %w", err)
+	}
+	state.Cut, state.Step = cut, link.Copy
+	if cut.Offset < end {
+		state.Step = link.Cut
+		t.mirror.logger.Warn("removing records that the source lacks", "partition", t.replica.String(),
+			"from", cut.Offset, "to", end-1, "saved_records", cut.Saved)
+	}
+	// This log may have deleted waiting messages after carrying them forward into the part that is removed.
+	if cut.Offset < end && log.Config().DelayedMessages && start > h.Start {
+		cut.Offset = 0
+	}
+	return nil
+}
+
+// txnOutcomes has the markers of each producer in a range of the log, in order.
+type txnOutcomes map[int64][]txnOutcome
+
+type txnOutcome struct {
+	offset int64
+	commit bool
+}
+
+// of returns how the transaction of b has ended. The offset is math.MaxInt64 if it is open. Calls must follow the order of the log.
+func (o txnOutcomes) of(b batch.Batch) txnOutcome {
+	markers := o[b.ProducerID()]
+	for len(markers) > 0 && markers[0].offset < b.BaseOffset() {
+		markers = markers[1:]
+	}
+	o[b.ProducerID()] = markers
+	if len(markers) == 0 {
+		return txnOutcome{offset: math.MaxInt64}
+	}
+	return markers[0]
+}
+
+// save copies the records of [cut, end), and those from offset from on whose transactions end there, to the topic of the cut. The
+// source has aborted those transactions. save returns the number of records. After an error it may have saved some.
+func (t *term) save(from, cut, end int64) (int64, error) {
+	if from >= end {
+		return 0, nil
+	}
+	o := &t.mirror.service.opts
+	select {
+	case t.mirror.service.saving <- struct{}{}:
+		defer func() { <-t.mirror.service.saving }()
+	case <-t.ctx.Done():
+		return 0, t.ctx.Err()
+	}
+	outcomes, all := txnOutcomes{}, segment.BatchOptions{Offset: from, UpTo: end}
+	err := t.replica.Batches(all, func(b batch.Batch) error {
+		if m, ok := b.Marker(); ok {
+			outcomes[m.ProducerID] = append(outcomes[m.ProducerID], txnOutcome{b.BaseOffset(), m.Commit})
+		}
+		return t.ctx.Err()
+	})
+	if err != nil {
+		return 0, err
+	}
+	topic, _ := t.mirror.link.Load().Topic(o.Image(), t.replica.Topic)
+	w := cutWriter{term: t, topic: topic.CutTopic, from: from, builder: batch.NewBuilder()}
+	err = t.replica.Batches(all, func(b batch.Batch) error {
+		switch {
+		case b.IsControl():
+		case !b.IsTransactional() && b.LastOffset() >= cut:
+			return w.add(b, "")
+		case b.IsTransactional():
+			return w.addTransactional(b, outcomes.of(b), cut)
+		}
+		return nil
+	})
+	if err == nil {
+		err = w.flush()
+	}
+	return w.saved, err
+}
+
+// cutWriter produces records to the topic of a cut.
+type cutWriter struct {
+	term    *term
+	topic   string
+	from    int64
+	builder *batch.Builder
+	headers []byte
+	saved   int64
+}
+
+func (w *cutWriter) addTransactional(b batch.Batch, outcome txnOutcome, cut int64) error {
+	switch {
+	case outcome.offset == math.MaxInt64: // its coordinator may have acknowledged a commit
+		return w.add(b, "open")
+	case outcome.commit && outcome.offset >= cut:
+		return w.add(b, "committed")
+	}
+	return nil
+}
+
+func (w *cutWriter) add(b batch.Batch, transaction string) error {
+	if mark.IsPurge(b) {
+		return nil
+	}
+	if w.builder.Size()+b.Size() > savedBatchBytes || w.builder.Codec != b.Codec() {
+		if err := w.flush(); err != nil {
+			return err
+		}
+	}
+	w.builder.Codec = b.Codec()
+	slot := w.term.mirror.service.opts.Slots.ForNode(w.term.ctx)
+	partition := strconv.AppendInt(nil, int64(w.term.replica.Index), 10)
+	return slot.ForEach(b, func(r *batch.Record) error {
+		offset := b.BaseOffset() + int64(r.OffsetDelta)
+		if offset < w.from || mark.Read(b, r).Kind == mark.Cancelled {
+			return nil
+		}
+		saved := *r
+		w.headers = batch.AppendHeader(append(w.headers[:0], r.RawHeaders...), mirrors.CutPartitionHeader, partition)
+		w.headers = batch.AppendHeader(w.headers, mirrors.CutOffsetHeader, strconv.AppendInt(nil, offset, 10))
+		saved.HeaderCount += 2
+		if transaction != "" {
+			w.headers = batch.AppendHeader(w.headers, mirrors.CutTransactionHeader, []byte(transaction))
+			saved.HeaderCount++
+		}
+		saved.RawHeaders = w.headers
+		w.builder.AddRecord(visible.TimestampOf(b, r), &saved)
+		return nil
+	})
+}
+
+func (w *cutWriter) flush() error {
+	if w.builder.Len() == 0 {
+		return nil
+	}
+	b, err := w.builder.Build(nil)
+	if err != nil {
+		return err
+	}
+	o := &w.term.mirror.service.opts
+	err = wait.ForSuccess(w.term.ctx, saveTimeout, retryBackoff.First, func(ctx context.Context) error {
+		topic, err := w.ensureTopic()
+		if err != nil {
+			return err
+		}
+		return data.ProduceTo(ctx, o.Call, topic, 0, b)
+	})
+	w.saved += int64(w.builder.Len())
+	w.builder.Reset()
+	return err
+}
+
+// cutTopicConfigs accept whatever a log can hold, and keep it until an operator deletes the topic.
+var cutTopicConfigs = [][2]string{
+	{"cleanup.policy", "delete"}, {"retention.ms", "-1"}, {"retention.bytes", "-1"}, {"durability", "flush"}, {"compression.type", "producer"},
+	{"max.message.bytes", strconv.Itoa(math.MaxInt32)}, {"message.timestamp.type", "CreateTime"},
+	{"message.timestamp.before.max.ms", strconv.Itoa(math.MaxInt64)}, {"message.timestamp.after.max.ms", strconv.Itoa(math.MaxInt64)},
+}
+
+func (w *cutWriter) ensureTopic() (*meta.Topic, error) {
+	o := &w.term.mirror.service.opts
+	if o.Image().Topic(w.topic) == nil {
+		create := kmsg.CreateTopicsRequestTopic{Topic: w.topic, NumPartitions: 1, ReplicationFactor: -1}
+		for _, c := range cutTopicConfigs {
+			create.Configs = append(create.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: c[0], Value: &c[1]})
+		}
+		resp := o.Forward(&kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{create}})
+		for _, t := range resp.(*kmsg.CreateTopicsResponse).Topics {
+			if t.ErrorCode != 0 && t.ErrorCode != kerr.TopicAlreadyExists.Code {
+				return nil, fmt.Errorf("create %s: %w", w.topic, kerr.ErrorForCode(t.ErrorCode))
+			}
+		}
+	}
+	topic := o.Image().Topic(w.topic)
+	if topic == nil || topic.IsView() || topic.Config.Compact || topic.Config.RetentionMs >= 0 || topic.Config.RetentionBytes >= 0 {
+		return nil, fmt.Errorf("%s is missing, or has configs with which it would delete records; delete it to have it created again", w.topic)
+	}
+	return topic, nil
+}

@@ -1,0 +1,90 @@
+package leader
+
+import "time"
+
+// sighting is the state of the source's partition at a time.
+type sighting struct{ start, end, atMs int64 }
+
+// progress follows how far a copy is behind. It has no clock.
+type progress struct {
+	latest sighting // end is -1 before the first one
+	// goal is an earlier sighting, so that a copy that is always a little behind still reaches one.
+	goal    sighting
+	reached sighting // the last one whose records are all committed here
+	// timestampMs is that of the last copied batch.
+	timestampMs int64
+}
+
+func newProgress() progress { return progress{latest: sighting{end: -1}} }
+
+// see adds a sighting.
+func (p *progress) see(s sighting, highWatermark int64) {
+	p.advance(highWatermark)
+	p.latest = s
+	if p.goal.atMs == 0 {
+		p.goal = s
+	}
+	p.advance(highWatermark)
+}
+
+// advance takes the local high watermark.
+func (p *progress) advance(highWatermark int64) {
+	switch {
+	case p.latest.atMs == 0:
+	case highWatermark >= p.latest.end:
+		p.reached, p.goal = p.latest, sighting{}
+	case p.goal.atMs != 0 && highWatermark >= p.goal.end:
+		p.reached, p.goal = p.goal, p.latest
+	}
+}
+
+// freshMs is the age up to which a sighting counts as current. An idle lane gets a response every fetchWait.
+const freshMs = int64(3 * fetchWait / time.Millisecond)
+
+// lagMs returns the age of the oldest change that may be missing. sinceMs is when the leader began to look.
+func (p *progress) lagMs(nowMs, sinceMs int64) int64 {
+	switch {
+	case p.reached == p.latest && nowMs-p.latest.atMs < freshMs:
+		return 0
+	case p.reached.atMs != 0:
+		sinceMs = max(p.reached.atMs, p.timestampMs)
+	case p.timestampMs > 0:
+		sinceMs = p.timestampMs
+	}
+	return max(nowMs-sinceMs, 0)
+}
+
+// rate estimates how fast a total grows, from samples of it.
+type rate struct {
+	samples [10]struct{ total, atMs int64 } // a ring
+	n       int
+}
+
+func (r *rate) add(total, atMs int64) {
+	s := &r.samples[r.n%len(r.samples)]
+	s.total, s.atMs = total, atMs
+	r.n++
+}
+
+// perSecond returns the mean over the samples, or 0 if there are too few.
+func (r *rate) perSecond() int64 {
+	if r.n < 2 {
+		return 0
+	}
+	first, last := r.samples[max(r.n-len(r.samples), 0)%len(r.samples)], r.samples[(r.n-1)%len(r.samples)]
+	return (last.total - first.total) * 1000 / max(last.atMs-first.atMs, 1)
+}
+
+// throttle spaces out fetches.
+type throttle struct{ freeAt time.Time }
+
+// maxThrottleBurst is how much unused time a throttle saves up.
+const maxThrottleBurst = 100 * time.Millisecond
+
+// charge counts bytes that have arrived.
+func (t *throttle) charge(bytes int, perSecond int64, now time.Time) {
+	if earliest := now.Add(-maxThrottleBurst); t.freeAt.Before(earliest) {
+		t.freeAt = earliest
+	}
+	t.freeAt = t.freeAt.Add(time.Duration(float64(bytes) / float64(perSecond) * float64(time.Second)))
+}

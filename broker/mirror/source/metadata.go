@@ -1,0 +1,229 @@
+package source
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/meta"
+)
+
+// Metadata describes the source.
+type Metadata struct {
+	Brokers []int32 // sorted
+	Topics  map[string]*Topic
+}
+
+// Topic is a topic of the source. Its name is valid.
+type Topic struct {
+	Name     string
+	ID       meta.ID // zero if the source has no topic IDs
+	Internal bool
+	Err      error
+	Leaders  []Leader // by partition
+	// operations has a bit for each ACL operation that the mirror's user may perform, and is negative if that is unknown.
+	operations int32
+}
+
+// Leader is the leader of a partition. Broker is negative if there is none, and Epoch if the source has no leader epochs.
+type Leader struct{ Broker, Epoch int32 }
+
+// IDText returns the topic's ID as package link stores it.
+func (t *Topic) IDText() string {
+	if t.ID.IsZero() {
+		return ""
+	}
+	return t.ID.String()
+}
+
+// Denies reports whether the mirror's user is known to lack a right on the topic.
+func (t *Topic) Denies(op kmsg.ACLOperation) bool {
+	return t.operations > 0 && t.operations&(1<<op) == 0
+}
+
+// Metadata describes the named topics, or all that the user may see if names is nil.
+func (c *Cluster) Metadata(ctx context.Context, names []string) (*Metadata, error) {
+	req := &kmsg.MetadataRequest{IncludeTopicAuthorizedOperations: true}
+	if names != nil {
+		req.Topics = make([]kmsg.MetadataRequestTopic, len(names))
+	}
+	for i := range names {
+		req.Topics[i].Topic = &names[i]
+	}
+	resp, err := Do[*kmsg.MetadataResponse](ctx, c, AnyBroker, req)
+	if err != nil {
+		return nil, err
+	}
+	if len(resp.Brokers) > maxBrokers {
+		return nil, fmt.Errorf("the source lists more than %d brokers", maxBrokers)
+	}
+	brokers := map[int32]string{}
+	for _, b := range resp.Brokers {
+		if b.NodeID >= 0 {
+			brokers[b.NodeID] = net.JoinHostPort(Quote(b.Host), strconv.Itoa(int(b.Port)))
+		}
+	}
+	c.mu.Lock()
+	c.brokers = brokers
+	c.mu.Unlock()
+	m := &Metadata{Brokers: slices.Sorted(maps.Keys(brokers)), Topics: map[string]*Topic{}}
+	for i := range resp.Topics {
+		if t := &resp.Topics[i]; t.Topic != nil && meta.ValidateTopicName(*t.Topic) == nil {
+			m.Topics[*t.Topic] = readTopic(t, brokers)
+		}
+	}
+	return m, nil
+}
+
+func readTopic(r *kmsg.MetadataResponseTopic, brokers map[int32]string) *Topic {
+	t := &Topic{Name: *r.Topic, ID: r.TopicID, Internal: r.IsInternal, Err: CodeError(r.ErrorCode), operations: r.AuthorizedOperations}
+	if t.Err != nil {
+		return t
+	}
+	t.Leaders = slices.Repeat([]Leader{{-1, -1}}, len(r.Partitions))
+	for _, p := range r.Partitions {
+		if p.Partition < 0 || int(p.Partition) >= len(t.Leaders) {
+			t.Err, t.Leaders = ErrMalformed, nil
+			break
+		}
+		if _, listed := brokers[p.Leader]; listed {
+			t.Leaders[p.Partition] = Leader{p.Leader, max(p.LeaderEpoch, -1)}
+		}
+	}
+	return t
+}
+
+// Bound selects an offset of a partition.
+type Bound int
+
+// The bounds.
+const (
+	LogStart Bound = iota
+	HighWatermark
+	LastStable
+)
+
+// MaxOffset bounds the offsets of a source. A gap takes a segment for every 2^31 offsets.
+const MaxOffset = 1 << 42
+
+// Offsets has an offset for each partition of some topics, or -1 where the source has not told it.
+type Offsets map[string][]int64
+
+// Of returns the offset of a partition, or -1.
+func (o Offsets) Of(topic string, partition int32) int64 {
+	if int(partition) >= len(o[topic]) {
+		return -1
+	}
+	return o[topic][partition]
+}
+
+// ByLeader groups the partitions of the topics by their leaders, and by topic.
+func ByLeader(topics []*Topic) map[int32]map[*Topic][]int32 {
+	groups := map[int32]map[*Topic][]int32{}
+	for _, t := range topics {
+		for i, l := range t.Leaders {
+			if groups[l.Broker] == nil {
+				groups[l.Broker] = map[*Topic][]int32{}
+			}
+			groups[l.Broker][t] = append(groups[l.Broker][t], int32(i))
+		}
+	}
+	delete(groups, -1)
+	return groups
+}
+
+// maxParallel bounds the brokers that EachBroker asks at a time.
+const maxParallel = 8
+
+// EachBroker calls f for each entry, several at a time, and returns one of the errors.
+func EachBroker[V any](work map[int32]V, f func(broker int32, v V) error) (failure error) {
+	var mu sync.Mutex
+	var running sync.WaitGroup
+	slots := make(chan struct{}, maxParallel)
+	for broker, v := range work {
+		slots <- struct{}{}
+		running.Go(func() {
+			defer func() { <-slots }()
+			if err := f(broker, v); err != nil {
+				mu.Lock()
+				defer mu.Unlock()
+				failure = err
+			}
+		})
+	}
+	running.Wait()
+	return failure
+}
+
+// Offsets asks the leaders of the topics. The error is the reason for one of the offsets that are missing.
+func (c *Cluster) Offsets(ctx context.Context, topics []*Topic, bound Bound) (Offsets, error) {
+	offsets := Offsets{}
+	for _, t := range topics {
+		offsets[t.Name] = slices.Repeat([]int64{-1}, len(t.Leaders))
+	}
+	var mu sync.Mutex
+	err := EachBroker(ByLeader(topics), func(broker int32, led map[*Topic][]int32) error {
+		req := NewListOffsets(bound)
+		for t, partitions := range led {
+			asked := kmsg.ListOffsetsRequestTopic{Topic: t.Name}
+			for _, i := range partitions {
+				asked.Partitions = append(asked.Partitions, bound.Of(i, t.Leaders[i].Epoch))
+			}
+			req.Topics = append(req.Topics, asked)
+		}
+		resp, err := Do[*kmsg.ListOffsetsResponse](ctx, c, broker, req)
+		if err != nil {
+			return err
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		return offsets.Add(resp)
+	})
+	for _, t := range topics {
+		if i := slices.Index(offsets[t.Name], -1); i >= 0 && err == nil {
+			err = fmt.Errorf("%s-%d: %w", t.Name, i, CodeError(kerr.LeaderNotAvailable.Code))
+		}
+	}
+	return offsets, err
+}
+
+// Add sets the offsets that a response has, and returns the error of one that it lacks.
+func (o Offsets) Add(resp *kmsg.ListOffsetsResponse) (err error) {
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			switch {
+			case p.Partition < 0 || int(p.Partition) >= len(o[t.Topic]):
+			case p.ErrorCode != 0:
+				err = fmt.Errorf("%s-%d: %w", t.Topic, p.Partition, CodeError(p.ErrorCode))
+			case p.Offset >= 0 && p.Offset <= MaxOffset:
+				o[t.Topic][p.Partition] = p.Offset
+			}
+		}
+	}
+	return err
+}
+
+// NewListOffsets returns a request without partitions.
+func NewListOffsets(b Bound) *kmsg.ListOffsetsRequest {
+	req := &kmsg.ListOffsetsRequest{ReplicaID: -1}
+	if b == LastStable {
+		req.IsolationLevel = 1
+	}
+	return req
+}
+
+// Of returns the entry of a partition in a request from NewListOffsets.
+func (b Bound) Of(partition, leaderEpoch int32) kmsg.ListOffsetsRequestTopicPartition {
+	p := kmsg.ListOffsetsRequestTopicPartition{Partition: partition, CurrentLeaderEpoch: leaderEpoch, Timestamp: -1}
+	if b == LogStart {
+		p.Timestamp = -2
+	}
+	return p
+}
