@@ -22,6 +22,7 @@ func Commands() []*cobra.Command {
 		clientCommand(),
 		configCommand(),
 		clusterCommand(),
+		mirrorCommand(),
 		topCommand(),
 		profileCommand(),
 		userCommand(),

@@ -1,0 +1,27 @@
+package cli
+
+import (
+	"github.com/spf13/cobra"
+
+	"millrace/broker/extension/mirrors"
+)
+
+func mirrorResumeCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "resume MIRROR",
+		Short: "Continue a paused mirror, and retry its stopped partitions",
+		Long: "End a pause, and let the stopped partitions try again. A partition stops again if the cause remains. --topics limits\n" +
+			"the partitions that are retried; a pause always ends for the whole mirror.",
+		Example:           "  millrace mirror resume move\n  millrace mirror resume move --topics clicks --skip-deleted",
+		Args:              arguments(1, 1),
+		ValidArgsFunction: complete(1, (*session).mirrorNames),
+	}
+	c := mirrors.Command{Verb: mirrors.Resume}
+	addMirrorTopicsFlag(cmd, &c.Topics)
+	cmd.Flags().BoolVar(&c.SkipDeleted, "skip-deleted", false, "let the stopped partitions skip, once, the records that the source has deleted")
+	return online(cmd, func(s *session, args []string) error {
+		return s.runMirrorCommand(args[0], c, func(r mirrorResult) {
+			s.printf("Resumed mirror %s. Check it with `millrace mirror status %[1]s`.", r.Mirror)
+		})
+	})
+}
