@@ -41,5 +41,5 @@ var Kinds = map[kmsg.ConfigResourceType]Kind{
 	CloseConnectionResourceType: {kmsg.ACLOperationAlter, kmsg.ACLResourceTypeCluster, "CloseConnection"},
 	MirrorStatusResourceType:    {kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeCluster, ""},
 	MirrorCommandResourceType:   {kmsg.ACLOperationAlter, kmsg.ACLResourceTypeCluster, "AlterMirror"},
-	MirrorNodeResourceType:      {kmsg.ACLOperationClusterAction, kmsg.ACLResourceTypeCluster, ""},
+	MirrorNodeResourceType:      {kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeCluster, ""}, // its handler refuses all clients
 }

@@ -17,6 +17,7 @@ import (
 	"millrace/broker/meta"
 	"millrace/broker/mirror/leader"
 	"millrace/broker/mirror/source"
+	"millrace/net/fair"
 	"millrace/net/server"
 	"millrace/net/wait"
 )
@@ -46,10 +47,12 @@ const (
 )
 
 // AnswerNode handles another broker's nodeQuery.
-func (s *Service) AnswerNode(_ server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
+func (s *Service) AnswerNode(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
 	var q nodeQuery
 	name, err := extension.Decode(req, &q)
 	switch {
+	case c.User() != fair.Node:
+		return respond(req, nil, kerr.ClusterAuthorizationFailed)
 	case err != nil:
 		return respond(req, nil, err)
 	case q.Probe != nil:
