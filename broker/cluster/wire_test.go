@@ -16,6 +16,7 @@ import (
 	"millrace/broker/cluster/founding"
 	"millrace/broker/config"
 	"millrace/broker/meta"
+	"millrace/broker/mirror/link"
 	"millrace/net/peer"
 	"millrace/net/server"
 	"millrace/net/wire/wiretest"
@@ -77,6 +78,7 @@ func goldenRequests() map[string]request {
 		"conditions":            &conditionsRequest{},
 		"authenticator":         &authenticatorRequest{json.RawMessage(`{"ClockSkew":72}`)},
 		"settings":              &settingsRequest{NodeID: 73, Settings: map[string]string{"key": "value"}},
+		"mirror":                &mirrorRequest{wiretest.Filled[link.Change]()},
 		"forward": &forwardRequest{
 			Key: int16(kmsg.DeleteTopics), Version: 3, ClientID: "admin", Host: "10.0.0.7", Listener: "CLIENTS", Principal: principal(goldenPrincipal),
 			client:  server.Client{ID: "admin", Host: "10.0.0.7", Listener: &server.Listener{Name: "CLIENTS"}, Principal: goldenPrincipal},
@@ -100,6 +102,7 @@ func goldenReplies() map[string]reply {
 			Conditions: json.RawMessage(`{"node":57}`), Clock: json.RawMessage(`{"time_ms":58}`),
 		},
 		"zero":        {},
+		"mirror":      {Mirror: json.RawMessage(`{"refused":[{"topic":"orders","message":"message"}]}`)},
 		"refusal":     {Refusal: "refusal"},
 		"active":      {Status: election.Active},
 		"stopping":    {Status: election.Stopping},

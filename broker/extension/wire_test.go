@@ -2,9 +2,7 @@ package extension_test
 
 import (
 	"encoding/json"
-	"reflect"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -12,6 +10,7 @@ import (
 	"millrace/broker/extension"
 	"millrace/broker/extension/connections"
 	"millrace/broker/extension/counts"
+	"millrace/broker/extension/mirrors"
 	"millrace/broker/extension/purge"
 	"millrace/broker/extension/trace"
 	"millrace/broker/extension/waiting"
@@ -19,60 +18,22 @@ import (
 	"millrace/net/wire/wiretest"
 )
 
-// filled returns a value in which every field is set, so that its JSON has every key.
-func filled[T any]() (value T) {
-	fill(reflect.ValueOf(&value).Elem())
-	return value
-}
-
-func fill(v reflect.Value) {
-	switch kind := v.Kind(); {
-	case !v.CanSet():
-	case v.Type() == reflect.TypeFor[time.Time]():
-		v.Set(reflect.ValueOf(time.Unix(1, 0).UTC()))
-	case kind == reflect.Struct:
-		for field, value := range v.Fields() {
-			if field.Tag.Get("json") != "-" {
-				fill(value)
-			}
-		}
-	case kind == reflect.Pointer:
-		v.Set(reflect.New(v.Type().Elem()))
-		fill(v.Elem())
-	case kind == reflect.Slice:
-		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
-		fill(v.Index(0))
-	case kind == reflect.Map:
-		key, element := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
-		fill(key)
-		fill(element)
-		v.Set(reflect.MakeMap(v.Type()))
-		v.SetMapIndex(key, element)
-	case kind == reflect.String:
-		v.SetString("s")
-	case kind == reflect.Bool:
-		v.SetBool(true)
-	default:
-		v.Set(reflect.ValueOf(1).Convert(v.Type()))
-	}
-}
-
 func checkExchange[Query, Answer any](g *wiretest.Golden, name string, kind kmsg.ConfigResourceType) {
 	request := func(q Query) *kmsg.DescribeConfigsRequest {
 		req := extension.NewRequest(kind, "topic", q)
 		req.Version = 4
 		return req
 	}
-	wiretest.Check(g, name+" request", filled[Query](), func(q Query) []byte { return request(q).AppendTo(nil) }, func(b []byte) (q Query, err error) {
+	wiretest.Check(g, name+" request", wiretest.Filled[Query](), func(q Query) []byte { return request(q).AppendTo(nil) }, func(b []byte) (q Query, err error) {
 		req := &kmsg.DescribeConfigsRequest{Version: 4}
 		if err = req.ReadFrom(b); err == nil {
 			_, err = extension.Decode(req, &q)
 		}
 		return q, err
 	})
-	req := request(filled[Query]())
+	req := request(wiretest.Filled[Query]())
 	encode := func(a Answer) []byte { return extension.Respond(req, a, 0, "").AppendTo(nil) }
-	wiretest.Check(g, name+" response", filled[Answer](), encode, func(b []byte) (a Answer, err error) {
+	wiretest.Check(g, name+" response", wiretest.Filled[Answer](), encode, func(b []byte) (a Answer, err error) {
 		resp := &kmsg.DescribeConfigsResponse{Version: 4}
 		if err = resp.ReadFrom(b); err == nil {
 			err = extension.ReadAnswer(resp, &a)
@@ -92,10 +53,12 @@ func TestMessagesMatchTheGoldenBytes(t *testing.T) {
 	checkExchange[purge.Query, purge.Answer](g, "purge", extension.PurgeResourceType)
 	checkExchange[connections.Query, connections.Listing](g, "list connections", extension.ListConnectionsResourceType)
 	checkExchange[connections.CloseQuery, connections.Connection](g, "close connection", extension.CloseConnectionResourceType)
+	checkExchange[mirrors.Query, []mirrors.Mirror](g, "mirror status", extension.MirrorStatusResourceType)
+	checkExchange[mirrors.Command, mirrors.Outcome](g, "mirror command", extension.MirrorCommandResourceType)
 
 	g.Bytes("status resource type", []byte{extension.StatusResourceType})
-	wiretest.CheckJSON(g, "status query", filled[status.Query]())
-	answer, err := json.Marshal(filled[status.Node]())
+	wiretest.CheckJSON(g, "status query", wiretest.Filled[status.Query]())
+	answer, err := json.Marshal(wiretest.Filled[status.Node]())
 	if err != nil {
 		t.Fatal(err)
 	}

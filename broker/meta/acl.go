@@ -13,18 +13,18 @@ import (
 
 // Pattern selects the resources to which an ACL applies.
 type Pattern struct {
-	ResourceType kmsg.ACLResourceType
-	PatternType  kmsg.ACLResourcePatternType
-	ResourceName string
+	ResourceType kmsg.ACLResourceType        `json:"resource_type"`
+	PatternType  kmsg.ACLResourcePatternType `json:"pattern_type"`
+	ResourceName string                      `json:"resource_name"`
 }
 
 // ACL allows or denies one operation on the resources of a pattern.
 type ACL struct {
 	Pattern
-	Principal  string
-	Host       string
-	Operation  kmsg.ACLOperation
-	Permission kmsg.ACLPermissionType
+	Principal  string                 `json:"principal"`
+	Host       string                 `json:"host"`
+	Operation  kmsg.ACLOperation      `json:"operation"`
+	Permission kmsg.ACLPermissionType `json:"permission"`
 }
 
 // ACLOf returns the ACL that an entry of a CreateAcls request describes.

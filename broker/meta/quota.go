@@ -10,12 +10,16 @@ import (
 )
 
 // QuotaEntity is the owner of client quotas: a user, a client ID, a pair of both, or an address.
-type QuotaEntity struct{ User, ClientID, IP QuotaName }
+type QuotaEntity struct {
+	User     QuotaName `json:"user,omitzero"`
+	ClientID QuotaName `json:"client_id,omitzero"`
+	IP       QuotaName `json:"ip,omitzero"`
+}
 
 // QuotaName is one part of a QuotaEntity. The zero value means that the entity lacks this part.
 type QuotaName struct {
-	Kind QuotaNameKind
-	Name string // "" unless Kind is QuotaNamed
+	Kind QuotaNameKind `json:"kind"`
+	Name string        `json:"name,omitempty"` // "" unless Kind is QuotaNamed
 }
 
 // QuotaNameKind says whether a part of an entity is absent, the default, or has a name.

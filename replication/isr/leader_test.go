@@ -244,3 +244,24 @@ func TestAnIdleReplicaHasNoTimer(t *testing.T) {
 		equal(t, f.timer, never)
 	}
 }
+
+func TestAReplicaObeysACutBeforeItLeads(t *testing.T) {
+	for _, c := range []struct {
+		start, cutTo int64
+		kind         ActionKind
+		end          int64
+	}{{0, 7, Truncate, 7}, {8, 7, Restart, 0}} {
+		f := newLeader(t, Flush)
+		f.log.start = c.start
+		f.meta.LeaderEpoch, f.meta.PartitionEpoch = f.meta.LeaderEpoch+1, f.meta.PartitionEpoch+1
+		f.meta.UncleanEpoch, f.meta.CutTo = f.meta.LeaderEpoch, &c.cutTo
+		f.update()
+		equal(t, f.want(c.kind).Offset, c.end)
+		equal(t, f.HighWatermark(), c.end)
+		equal(t, f.Role(), BecomingLeader)
+		f.wantNo(BeginEpoch)
+		f.log.start, f.log.end, f.log.durable = 0, c.end, c.end
+		f.done()
+		f.want(BeginEpoch)
+	}
+}

@@ -344,3 +344,23 @@ func BenchmarkCheckAndUpdate(b *testing.B) {
 		s.Update(d, int64(i), int64(i))
 	}
 }
+
+func TestAfterAResetMarkerAProducerWithAKnownIDIsNew(t *testing.T) {
+	l := newLog()
+	first, second := data(t, 7, 0, 0, 3), data(t, 7, 0, 3, 3)
+	l.append(first)
+	l.append(data(t, 8, 5, 0, 1, transactional))
+	l.ExpectAfterReset(first, 0) // the new producer was refused during the promotion
+	l.append(batch.ResetMarker(0))
+	if _, open := l.FirstOpenOffset(); open || l.Len() > 0 {
+		t.Errorf("%d producers remain; a transaction is open: %v", l.Len(), open)
+	}
+	if _, err := l.Check(second); !errors.Is(err, ErrOutOfOrderSequence) {
+		t.Errorf("a batch that has overtaken the first got %v", err)
+	}
+	for _, b := range []batch.Batch{first, data(t, 8, 0, 0, 1)} {
+		if dup, err := l.Check(b); dup != nil || err != nil {
+			t.Errorf("the first batch of producer %d got %v, %v", b.ProducerID(), dup, err)
+		}
+	}
+}
