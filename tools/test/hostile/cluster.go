@@ -31,6 +31,7 @@ type cluster struct {
 	secured []string // addresses of the listener for the users
 	realm   *realm   // nil if no listener accepts Kerberos tickets
 	limits  []*memoryLimit
+	source  *source // nil until a mirror copies it
 }
 
 func startCluster(ctx context.Context, binary, dir string, memoryBytes int64, withKerberos bool) (_ *cluster, err error) {
@@ -170,6 +171,9 @@ func (c *cluster) limitedBy() string {
 
 func (c *cluster) close() error {
 	err := c.Kill()
+	if c.source != nil {
+		c.source.listener.Close()
+	}
 	if c.realm != nil {
 		c.realm.kdc.Stop()
 	}

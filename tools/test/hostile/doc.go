@@ -13,6 +13,7 @@
 //   - kerberos.go sends large, malformed, unfinished and very many Kerberos logins. It needs a KDC, so --short leaves it
 //     out unless --only is given.
 //   - cache.go fills the cache of recent data, and holds its memory with responses that are never read. It needs --memory 2048.
+//   - mirrors.go attacks a copy and the requests that manage mirrors, and source.go is a source that attacks its mirror.
 //   - tenant.go stores costly records and state for those requests to meet, with every queue feature.
 //
 // The test fails if a node exits or exceeds its limit, if an operation of the quiet user fails or takes too long, if a
