@@ -245,7 +245,8 @@ func (p *promotion) copyOthers() {
 	}
 }
 
-// checkUnchanged also looks for new partitions, which the earlier questions would miss.
+// checkUnchanged also looks for what the earlier questions would miss: new partitions, and records that wait for a slow replica.
+// The source acknowledges those whenever that replica catches up.
 func (p *promotion) checkUnchanged(ends source.Offsets) {
 	if p.DryRun && p.link.SourceIsMillrace {
 		return
@@ -256,10 +257,10 @@ func (p *promotion) checkUnchanged(ends source.Offsets) {
 		return
 	}
 	p.onSource = sourceTopics(metadata, p.topics)
-	now := p.askOffsets(source.HighWatermark)
+	now := p.askOffsets(source.LogEnd)
 	for _, t := range p.topics {
 		if !p.blocked() && !slices.Equal(now[t.Name], ends[t.Name]) {
-			p.problem(t.Name, "the topic is still being written on the source; stop its producers")
+			p.problem(t.Name, "the topic is still being written on the source, or has records that are not replicated there yet; stop its producers")
 		}
 	}
 }

@@ -108,6 +108,7 @@ const (
 	LogStart Bound = iota
 	HighWatermark
 	LastStable
+	LogEnd // includes the records that are not committed yet
 )
 
 // MaxOffset bounds the offsets of a source. A gap takes a segment for every 2^31 offsets.
@@ -213,8 +214,11 @@ func (o Offsets) Add(resp *kmsg.ListOffsetsResponse) (err error) {
 // NewListOffsets returns a request without partitions.
 func NewListOffsets(b Bound) *kmsg.ListOffsetsRequest {
 	req := &kmsg.ListOffsetsRequest{ReplicaID: -1}
-	if b == LastStable {
+	switch b {
+	case LastStable:
 		req.IsolationLevel = 1
+	case LogEnd:
+		req.ReplicaID = -2 // Kafka's debugging replica, which needs no further right
 	}
 	return req
 }
