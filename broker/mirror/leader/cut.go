@@ -85,6 +85,16 @@ func (t *term) saveCut(state *link.Partition) error {
 		t.mirror.logger.Warn("removing records that the source lacks", "partition", t.replica.String(),
 			"from", cut.Offset, "to", end-1, "saved_records", cut.Saved)
 	}
+	// Compaction may have acted on the outcome of a transaction that ends after the cut, and the source may have another outcome.
+	// A replica looks for compaction only in the part that it removes, so that must include the transaction. The source's list
+	// lacks the transactions that it has seen end in records that this log has lost.
+	switch {
+	case cut.Offset == end || !log.Config().Compact && !log.WasCompacted():
+	case cut.Offset < h.End:
+		cut.Offset = 0
+	default:
+		cut.Offset = max(from, 0)
+	}
 	// This log may have deleted waiting messages after carrying them forward into the part that is removed.
 	if cut.Offset < end && log.Config().DelayedMessages && start > h.Start {
 		cut.Offset = 0
