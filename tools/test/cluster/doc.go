@@ -30,6 +30,9 @@
 //   - topicclients.go in this package: a topic with two replicas and the default min.insync.replicas loses no acknowledged
 //     record, and accepts records after each round. Its schedules damage no files.
 //   - cachedrecords.go in this package: a consumer that is behind gets the same records from slabs, the cache and files.
+//   - mirror.go in this package, with rig/mirrored: the cluster is the target or the source of a mirror, whose other end is a node
+//     outside the faults. The copy has the same offsets and CRCs, no partition stops, and the mirror's status is true. The target
+//     promotes some topics during the second round, and takes over their producers. --secure leaves these out.
 //
 // No node may log a panic, an unclean election or the removal of committed offsets. At the end `millrace verify --cluster`
 // must pass, and three brokers without latent damage must hold the same bytes.

@@ -63,6 +63,7 @@ func (j job) choices(o options) (c choices, leftOut []string) {
 			c.topologies = append(c.topologies, t)
 		}
 	}
+	c.secure = o.secure
 	switch {
 	case len(o.workloads) > 0:
 		c.workloads = o.workloads

@@ -106,6 +106,8 @@ func (o options) validate() error {
 		return errors.New("--faults must be among " + strings.Join(kindNames(), ", "))
 	case slices.ContainsFunc(o.workloads, func(name string) bool { return !slices.Contains(workloadNames, name) }):
 		return errors.New("--workloads must be among " + strings.Join(workloadNames, ", "))
+	case o.secure && slices.ContainsFunc(o.workloads, isMirror):
+		return errors.New("--secure cannot be combined with the workloads of mirrors")
 	case o.oldBinary != "" && (o.secure || o.busy):
 		return errors.New("--upgrade-from cannot be combined with --secure or --busy")
 	case o.plant != "" && !isBug:

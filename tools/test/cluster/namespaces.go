@@ -43,6 +43,8 @@ func (namespaceNetwork) addresses(node int32) addresses {
 	return addresses{shared, shared, shared, controller, controller}
 }
 
+func (namespaceNetwork) testerHost() string { return "10.0.0.254" }
+
 // commandPrefix does not use `ip netns exec`, whose copy of the mounts would keep every node's disk mounted.
 func (namespaceNetwork) commandPrefix(node int32) []string {
 	return []string{"nsenter", fmt.Sprint("--net=/run/netns/node", node)}

@@ -42,6 +42,8 @@ type addresses struct {
 // A network connects the nodes, and can cut the links between them. Its methods are safe for concurrent use.
 type network interface {
 	addresses(node int32) addresses
+	// testerHost returns the host at which the nodes reach this process and its other children. Those links are never cut.
+	testerHost() string
 	// commandPrefix returns the words, if any, that make a command run as the given node.
 	commandPrefix(node int32) []string
 	// setRunning reports that a node's process is about to start, or has exited.

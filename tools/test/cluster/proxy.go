@@ -38,6 +38,7 @@ func newProxyNetwork(nodes []int32) (*proxyNetwork, error) {
 }
 
 func (p *proxyNetwork) addresses(node int32) addresses { return p.nodes[node] }
+func (p *proxyNetwork) testerHost() string             { return "127.0.0.1" }
 func (p *proxyNetwork) commandPrefix(int32) []string   { return nil }
 
 func (p *proxyNetwork) setRunning(node int32, running bool) error {

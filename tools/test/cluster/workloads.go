@@ -27,9 +27,15 @@ const (
 	twoReplicas     = "two-replicas"
 	workQueue       = "work-queue"
 	cachedRecords   = "cached-records"
+	mirrorTarget    = "mirror-target"
+	mirrorSource    = "mirror-source"
 )
 
-var workloadNames = []string{franzGo, librdkafka, exactlyOnce, shareGroup, groupMembers, delayedMessages, twoReplicas, workQueue, cachedRecords}
+var workloadNames = []string{
+	franzGo, librdkafka, exactlyOnce, shareGroup, groupMembers, delayedMessages, twoReplicas, workQueue, cachedRecords, mirrorTarget, mirrorSource,
+}
+
+func isMirror(workload string) bool { return workload == mirrorTarget || workload == mirrorSource }
 
 const (
 	// recordsTick keeps the load of the rig.Workload light.
@@ -113,6 +119,11 @@ func (t *trial) startWorkload(ctx context.Context, name string) (w workload, err
 	case cachedRecords:
 		w.comparableTopics = []string{cachedTopic}
 		w.clients, err = startCachedClients(ctx, c, seed)
+	case mirrorSource:
+		w.requestTimeout = sourceRequestTimeout
+		fallthrough
+	case mirrorTarget:
+		w.clients, err = startMirrorClients(ctx, c, name, t.job.Dir, seed)
 	}
 	return w, err
 }
