@@ -119,6 +119,8 @@ go run ./tools/test cluster --bin bin/millrace --upgrade-from $(or $(OLD_BIN),bi
 endef
 ##   grow: grow and shrink a cluster under load with the README's commands; then again with kills during the moves
 test.grow = go run ./tools/test grow $(ARGS)
+##   site-loss: kill one of two mirrored clusters under load, fail over and fail back, with kills meanwhile (replay: ARGS="--seed N")
+test.site-loss = go run ./tools/test site-loss $(ARGS)
 ##   ordering: check that Java and confluent-kafka share consumers get each key in order while nodes are killed 20 times
 test.ordering = tools/test/deps/install && tools/test/clients/install.sh && go run ./tools/test ordering $(ARGS)
 ##   hostile: send the costliest requests of every API to three nodes of 1 GiB, beside a quiet user (some: ARGS="--only Fetch")

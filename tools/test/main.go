@@ -30,6 +30,7 @@ import (
 	"millrace/tools/test/scale/nodes"
 	"millrace/tools/test/scale/partitions"
 	"millrace/tools/test/scale/wakeups"
+	"millrace/tools/test/siteloss"
 	"millrace/tools/test/soak"
 )
 
@@ -41,6 +42,7 @@ var suites = map[string]func(){
 	"compaction": compaction.Main, "conns": conns.Main, "partitions": partitions.Main, "wakeups": wakeups.Main,
 	"metadata": metadata.Main, "nodes": nodes.Main,
 	"many-topics": manytopics.Main,
+	"site-loss":   siteloss.Main,
 }
 
 func main() {
