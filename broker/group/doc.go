@@ -61,6 +61,12 @@
 // them past records that nobody can receive (queueleader.go). These are Kafka's requests with a tagged field, which counts
 // only if a node has sent it.
 //
+// # Mirrors
+//
+// A mirror lists the positions in its topics (mirrorlist.go), and changes them with a [Copy], in the same way. The coordinator
+// decides whether the source's position replaces the stored one. For that, a copied offset has a tagged field, and the list of a
+// share group's partitions has the start offsets that were copied (mirrorshare.go).
+//
 // # Exclusive groups
 //
 // With the group config exclusive, the oldest member of a classic, consumer or share group gets every partition. The

@@ -16,6 +16,10 @@ import (
 // OffsetCommit handles the OffsetCommit request (key 8, versions 2-10; version 10 uses topic IDs). It calls reply once,
 // when the offsets are written and visible or the commit has failed.
 func (s *Service) OffsetCommit(client server.Client, req *kmsg.OffsetCommitRequest, reply func(*kmsg.OffsetCommitResponse)) {
+	if field := mirrorField(client, &req.UnknownTags); field != nil {
+		s.serveCopy(req, field, reply)
+		return
+	}
 	c := &commit{user: client.User(), req: req, reply: reply, raises: nodeField(client, &req.UnknownTags) != nil}
 	if sh := s.beginCommit(c); sh != nil {
 		defer sh.Unlock()
@@ -53,8 +57,13 @@ func (sh *shard) commit(c *commit) {
 		sh.commits.answer(sh, c)
 		return
 	}
+	sh.commitChecked(g, c)
+}
+
+// commitChecked writes the offsets of a commit that its group accepts.
+func (sh *shard) commitChecked(g *group, c *commit) {
 	c.prepare(sh.svc)
-	err = g.reserveCommit(c)
+	err := g.reserveCommit(c)
 	if err != nil {
 		c.fail(err)
 	}
@@ -74,6 +83,7 @@ type commit struct {
 	reply      func(*kmsg.OffsetCommitResponse)
 	producer   *coordinator.Producer // nil outside a transaction
 	raises     bool                  // see NewRaiseRequest
+	copy       *Copy                 // nil unless it comes from a mirror
 	small      bool                  // it comes from TryOffsetCommit
 	offsets    []commitOffset
 	deadline   time.Duration
@@ -195,7 +205,9 @@ func (c *commit) prepare(s *Service) {
 			c.setError(o, kerr.OffsetMetadataTooLarge)
 			continue
 		}
-		o.commitMs = now
+		if c.copy == nil {
+			o.commitMs = now
+		}
 		if c.req.Version <= 4 && c.req.RetentionTimeMillis >= 0 {
 			o.expireMs = now + c.req.RetentionTimeMillis
 		}

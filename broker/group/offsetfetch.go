@@ -26,6 +26,10 @@ func (s *Service) OffsetFetch(c server.Client, req *kmsg.OffsetFetchRequest, rep
 		reply(s.moves.answer(req, since))
 		return
 	}
+	if field := mirrorField(c, &req.UnknownTags); field != nil {
+		reply(s.serveListing(req, field))
+		return
+	}
 	ticket := s.ticketOf(c)
 	if ticket == (noTicket{}) {
 		s.awaitCommits(req, func(refused []*kerr.Error) { reply(s.fetchOffsets(req, refused, ticket)) })

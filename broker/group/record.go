@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"millrace/broker/coordinator"
+	"millrace/net/wire"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -34,6 +35,9 @@ func offsetRecord(group, topic string, partition int32, o offset) coordinator.Re
 	if o.topicID != ([16]byte{}) {
 		v.Version = offsetValueTopicIDVersion
 		v.TopicID = o.topicID
+	}
+	if o.copied {
+		v.UnknownTags.Set(mirrorTag, []byte{1})
 	}
 	if o.expireMs >= 0 {
 		v.Version = 1 // the only version with an expiry timestamp
@@ -168,7 +172,7 @@ func decodeOffset(value []byte) (offset, error) {
 		return offset{}, fmt.Errorf("decode offset commit value: %w", err)
 	}
 	o := offset{offset: v.Offset, leaderEpoch: -1, metadata: v.Metadata,
-		commitMs: v.CommitTimestamp, expireMs: -1, topicID: v.TopicID}
+		commitMs: v.CommitTimestamp, expireMs: -1, topicID: v.TopicID, copied: wire.TaggedField(&v.UnknownTags, mirrorTag) != nil}
 	if v.Version >= 3 {
 		o.leaderEpoch = v.LeaderEpoch
 	}

@@ -63,7 +63,13 @@ func (g *shareGroup) replay(k recordKey, value []byte) error {
 
 // writeStored queues the ShareGroupStatePartitionMetadata record.
 func (g *shareGroup) writeStored() {
-	g.stored.dropDeleted(g.image())
+	im := g.image()
+	g.stored.dropDeleted(im)
+	for id, t := range g.stored {
+		if !isCopy(im.TopicByID(id)) {
+			t.marks = nil
+		}
+	}
 	g.write(g.record(extraPart, "", g.stored.encode(newValue())))
 }
 
@@ -73,8 +79,9 @@ type storedTopics map[meta.ID]*storedTopic
 
 type storedTopic struct {
 	name                      string
-	initializing, initialized []int32 // sorted
-	deleting                  bool    // the deletion of all its partitions' state has begun
+	initializing, initialized []int32             // sorted
+	deleting                  bool                // the deletion of all its partitions' state has begun
+	marks                     map[int32]startMark // only while the topic is a mirror's copy
 }
 
 // leadingInitialized returns how many partitions, from 0 on and without a gap, have state. t may be nil.
@@ -122,7 +129,13 @@ func (s storedTopics) dropDeleted(im *meta.Image) {
 }
 
 // storedBytes is an upper bound on the bytes that a topic takes in the record, where it can occur in two lists.
-func storedBytes(t *meta.Topic) int { return 2*(24+len(t.Name)) + 4*len(t.Partitions) }
+func storedBytes(t *meta.Topic) int {
+	n := 2*(24+len(t.Name)) + 4*len(t.Partitions)
+	if isCopy(t) {
+		n += 16 + startMarkBytes*len(t.Partitions)
+	}
+	return n
+}
 
 // room returns how many bytes of further topics fit into the record.
 func (s storedTopics) room(im *meta.Image) int {
@@ -165,7 +178,12 @@ func (s storedTopics) encode(b []byte) []byte {
 	appendTopic := func(b []byte, id meta.ID) []byte { return kbin.AppendCompactString(kbin.AppendUuid(b, id), s[id].name) }
 	for _, list := range partitionLists {
 		b = appendArray(b, s.ids(func(t *storedTopic) bool { return len(*list(t)) > 0 }), func(b []byte, id meta.ID) []byte {
-			return append(appendArray(appendTopic(b, id), *list(s[id]), kbin.AppendInt32), noTags)
+			t := s[id]
+			b = appendArray(appendTopic(b, id), *list(t), kbin.AppendInt32)
+			if list(t) == &t.initialized {
+				return t.appendMarks(b)
+			}
+			return append(b, noTags)
 		})
 	}
 	b = appendArray(b, s.ids(func(t *storedTopic) bool { return t.deleting }), func(b []byte, id meta.ID) []byte {
@@ -179,7 +197,7 @@ func (s storedTopics) decode(r *kbin.Reader) {
 		for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
 			t := s.ensure(r.Uuid(), r.CompactString())
 			*list(t) = sortedSet(readArray(r, (*kbin.Reader).Int32))
-			readTag(r)
+			t.readMarks(r)
 		}
 	}
 	for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {

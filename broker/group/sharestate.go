@@ -113,7 +113,12 @@ func (g *shareGroup) callShareState(topics []*topicCalls, call func(*stateCall, 
 func (g *shareGroup) setState(topics []*topicCalls, done func(*kerr.Error)) {
 	for _, t := range topics {
 		g.stored.begin(t.topic, t.succeeded())
+		g.markLocal(t)
 	}
+	g.callInitialize(topics, done)
+}
+
+func (g *shareGroup) callInitialize(topics []*topicCalls, done func(*kerr.Error)) {
 	epoch, owner := g.epoch, g.usage.bytes.User
 	g.callShareState(topics, func(c *stateCall, done func(*kerr.Error)) {
 		g.sh.svc.opts.ShareState.Initialize(c.key, owner, epoch, c.startOffset, done)

@@ -1,0 +1,126 @@
+package group
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/net/fair"
+)
+
+// serveCopy serves Copy.Request, given its tagged field. A mirror counts as a user, so its source cannot take all of the memory.
+func (s *Service) serveCopy(req *kmsg.OffsetCommitRequest, field []byte, reply func(*kmsg.OffsetCommitResponse)) {
+	m, ok := decodeCopy(field)
+	c := &commit{user: fair.User{Name: "mirror " + m.Mirror, Authenticated: true}, req: req, reply: reply, copy: &m}
+	sh := s.beginCommit(c)
+	if sh == nil {
+		return
+	}
+	defer sh.Unlock()
+	g := sh.groups[req.Group]
+	err := kerr.InvalidRequest
+	if ok {
+		err = sh.checkCopy(g, c)
+	}
+	if err == nil && !m.Share {
+		g.selectCopied(c)
+	}
+	if err == nil && g == nil && len(c.offsets) > 0 {
+		g, err = sh.admitCopied(c)
+	}
+	switch {
+	case err != nil || len(c.offsets) == 0:
+		sh.endCopy(c, err)
+	case m.Share:
+		g.membership.(*shareGroup).copyStarts(c)
+	case m.Action == DeletePosition:
+		g.deleteCopied(c)
+	default:
+		sh.commitChecked(g, c)
+	}
+}
+
+// endCopy answers c. err may be nil.
+func (sh *shard) endCopy(c *commit, err *kerr.Error) {
+	if err != nil && !c.answered {
+		c.fail(err)
+	}
+	sh.commits.answer(sh, c)
+}
+
+// checkCopy removes the topics that the mirror no longer copies from c, and returns the error for all others. g may be nil.
+func (sh *shard) checkCopy(g *group, c *commit) *kerr.Error {
+	m, im := c.copy, sh.svc.opts.Image()
+	c.offsets = slices.DeleteFunc(c.offsets, func(o commitOffset) bool {
+		t := im.TopicByID(o.topicID)
+		fenced := t == nil || t.Config.Mirror != m.Mirror || t.Config.Promoting
+		if fenced {
+			c.setError(o, kerr.InvalidTopicException)
+		}
+		return fenced
+	})
+	switch {
+	case m.Share && sh.svc.checkShareGroups() != nil:
+		return kerr.UnsupportedVersion
+	case m.Share && c.req.Group == "":
+		return kerr.InvalidGroupID
+	case g == nil && m.Action != SetPosition:
+		c.offsets = nil
+	case g == nil:
+	case g.deleting:
+		return kerr.CoordinatorNotAvailable
+	case m.Share != (g.membership.kind() == ShareType):
+		return kerr.InconsistentGroupProtocol
+	case m.Action != RewindPosition && !g.isUnused():
+		return kerr.NonEmptyGroup
+	case len(g.writing) > 0: // the later record in the log would win, whatever its offset
+		return kerr.UnstableOffsetCommit
+	}
+	return nil
+}
+
+func (sh *shard) admitCopied(c *commit) (*group, *kerr.Error) {
+	g, r := sh.admitGroup(c.user, c.req.Group)
+	if r != nil {
+		return nil, r.err
+	}
+	if c.copy.Share {
+		g.convert(newShareGroup(g))
+	}
+	return g, nil
+}
+
+// selectCopied keeps the offsets of c that change the group, and gives them the values to store. g may be nil.
+func (g *group) selectCopied(c *commit) {
+	m, kept := c.copy, c.offsets[:0]
+	for _, o := range c.offsets {
+		stored, exists := g.committed(o.topicPartition.topic, o.topicID, o.partition)
+		p, wanted := stored.position(o.partition), c.copiedPosition(o)
+		o.copied, o.commitMs = true, m.ReadMs
+		switch {
+		case g != nil && g.pendingOffsets.has(o.topicPartition):
+			c.setError(o, kerr.UnstableOffsetCommit)
+		case m.Action == RewindPosition:
+			if exists && p.IsBeyond(wanted) {
+				o.copied, o.commitMs, o.metadata = false, stored.commitMs, stored.metadata // it stays as old as it is
+				kept = append(kept, o)
+			}
+		case exists && p.isNewerThan(m.ReadMs, g.sh.svc.opts.ClusterTime().UnixMilli()):
+			if m.Action == DeletePosition || !p.Equals(wanted) {
+				c.setError(o, kerr.UnstableOffsetCommit)
+			}
+		case m.Action == DeletePosition && p.Copied, m.Action == SetPosition && (!exists || p.YieldsTo(wanted)):
+			kept = append(kept, o)
+		}
+	}
+	c.offsets = kept
+}
+
+func (g *group) deleteCopied(c *commit) {
+	gone := make([]topicPartition, len(c.offsets))
+	for i, o := range c.offsets {
+		gone[i] = o.topicPartition
+	}
+	g.deleteOffsets(gone, func(err *kerr.Error) { g.sh.endCopy(c, err) })
+}

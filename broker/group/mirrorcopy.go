@@ -1,0 +1,159 @@
+package group
+
+import (
+	"hash/fnv"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/meta"
+	"millrace/net/fair"
+	"millrace/net/server"
+	"millrace/net/wire"
+)
+
+// mirrorTag is the tagged field that marks the requests of a mirror, and the records of what they have stored. Kafka skips it.
+const mirrorTag = 10101
+
+// mirrorField returns the value of mirrorTag, or nil if the request has none or does not come from a node.
+func mirrorField(c server.Client, tags *kmsg.Tags) []byte {
+	if tags.Len() == 0 || c.User() != fair.Node {
+		return nil
+	}
+	return wire.TaggedField(tags, mirrorTag)
+}
+
+// CopyAction is what a Copy does to each of its partitions.
+type CopyAction int8
+
+// The actions. Their values are sent between nodes.
+const (
+	// SetPosition stores the source's position, if StoredPosition.YieldsTo allows that.
+	SetPosition CopyAction = iota
+	// DeletePosition deletes a committed offset that an earlier SetPosition has stored.
+	DeletePosition
+	// RewindPosition moves a position back to the cut of a failback, even if the group has members.
+	RewindPosition
+)
+
+// Copy is a mirror's change to the positions of one group. It needs meta.MirrorLevel. A partition fails with
+//
+//	INVALID_TOPIC_EXCEPTION      if the mirror no longer copies the topic
+//	NON_EMPTY_GROUP              if the group has members
+//	INCONSISTENT_GROUP_PROTOCOL  if only one of the group and the Copy is of the share type
+//	UNSTABLE_OFFSET_COMMIT       if another commit is under way, or the position comes from a later read of the source
+//
+// A partition that keeps its position for any other reason succeeds.
+type Copy struct {
+	Mirror, Group string
+	Share         bool
+	Action        CopyAction
+	ReadMs        int64 // the cluster's time before the source was asked
+	Positions     []CopiedPosition
+}
+
+// CopiedPosition is one partition of a Copy.
+type CopiedPosition struct {
+	Topic     meta.ID
+	Partition int32
+	Offset    int64
+	Metadata  string
+	// Capped means that the source's position is higher than Offset.
+	Capped bool
+	// SinceMs is 0 unless a failback has made the topic a copy. What was stored before that time refers to the old log.
+	SinceMs int64
+	// CutEpoch, for RewindPosition, is the first leader epoch of the records after the cut.
+	CutEpoch int32
+}
+
+// Request returns the request for the group's coordinator.
+func (c *Copy) Request() *kmsg.OffsetCommitRequest {
+	req := &kmsg.OffsetCommitRequest{Version: 10, Group: c.Group, Generation: -1}
+	header := kbin.AppendBool(kbin.AppendInt8(kbin.AppendCompactString(nil, c.Mirror), int8(c.Action)), c.Share)
+	req.UnknownTags.Set(mirrorTag, kbin.AppendInt64(header, c.ReadMs))
+	for i, p := range c.Positions {
+		if i == 0 || p.Topic != c.Positions[i-1].Topic {
+			req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{TopicID: p.Topic})
+		}
+		// The source's leader epochs mean nothing here, and a consumer that is given a higher one receives no records.
+		out := kmsg.OffsetCommitRequestTopicPartition{Partition: p.Partition, Offset: p.Offset, LeaderEpoch: -1, Metadata: &p.Metadata}
+		if p.Capped || p.SinceMs != 0 {
+			out.UnknownTags.Set(mirrorTag, kbin.AppendInt32(kbin.AppendInt64(kbin.AppendBool(nil, p.Capped), p.SinceMs), p.CutEpoch))
+		}
+		t := &req.Topics[len(req.Topics)-1]
+		t.Partitions = append(t.Partitions, out)
+	}
+	return req
+}
+
+// decodeCopy returns a Copy without its group and its positions.
+func decodeCopy(field []byte) (c Copy, ok bool) {
+	r := kbin.Reader{Src: field}
+	c.Mirror, c.Action, c.Share, c.ReadMs = r.CompactString(), CopyAction(r.Int8()), r.Bool(), r.Int64()
+	known := c.Action == SetPosition || c.Action == RewindPosition || c.Action == DeletePosition && !c.Share
+	return c, r.Ok() && c.Mirror != "" && known
+}
+
+// copiedPosition returns what the request of a Copy says about one of its offsets.
+func (c *commit) copiedPosition(o commitOffset) CopiedPosition {
+	r := kbin.Reader{Src: wire.TaggedField(&c.req.Topics[o.topic].Partitions[o.part].UnknownTags, mirrorTag)}
+	return CopiedPosition{
+		Topic: o.topicID, Partition: o.partition, Offset: o.offset.offset, Metadata: o.metadata,
+		Capped: r.Bool(), SinceMs: r.Int64(), CutEpoch: r.Int32(), // zeros without the field
+	}
+}
+
+// StoredPosition is a group's position in one partition, as far as a mirror needs it.
+type StoredPosition struct {
+	Topic        meta.ID
+	Partition    int32
+	Offset       int64
+	LeaderEpoch  int32
+	MetadataHash uint64
+	// Copied is set if a mirror has stored the position. StoredMs is then the ReadMs of its Copy.
+	Copied   bool
+	StoredMs int64
+}
+
+func (o *offset) position(partition int32) StoredPosition {
+	return StoredPosition{o.topicID, partition, o.offset, o.leaderEpoch, hashMetadata(o.metadata), o.copied, o.commitMs}
+}
+
+func hashMetadata(metadata string) uint64 {
+	if metadata == "" {
+		return 0
+	}
+	h := fnv.New64a()
+	h.Write([]byte(metadata))
+	return h.Sum64()
+}
+
+// Equals reports whether p already has the values of c.
+func (p StoredPosition) Equals(c CopiedPosition) bool {
+	return p.Offset == c.Offset && p.MetadataHash == hashMetadata(c.Metadata)
+}
+
+// YieldsTo reports whether the source's position may replace p.
+func (p StoredPosition) YieldsTo(c CopiedPosition) bool {
+	switch {
+	case p.StoredMs < c.SinceMs:
+		return true
+	case !p.Copied:
+		return c.Offset > p.Offset
+	}
+	return c.Offset >= p.Offset || !c.Capped // a cap may be out of date, whereas a reset on the source must be followed
+}
+
+// IsBeyond reports whether a committed offset refers to records that a failback has removed. A consumer that was running can
+// commit such an offset after the cut too.
+func (p StoredPosition) IsBeyond(cut CopiedPosition) bool {
+	return p.Offset > cut.Offset && (p.StoredMs < cut.SinceMs || p.LeaderEpoch >= 0 && p.LeaderEpoch < cut.CutEpoch)
+}
+
+// maxClockLeadMs is how far the cluster's time on another broker may be ahead. A later time means that the clock was set back.
+const maxClockLeadMs = 5000
+
+// isNewerThan reports whether p comes from a later read of the source than the one at readMs.
+func (p StoredPosition) isNewerThan(readMs, nowMs int64) bool {
+	return p.Copied && p.StoredMs > readMs && p.StoredMs <= nowMs+maxClockLeadMs
+}

@@ -1,0 +1,140 @@
+package group
+
+import (
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/meta"
+	"millrace/net/wire"
+)
+
+// Listing asks a coordinator for the positions of its groups in a mirror's topics. It needs meta.MirrorLevel. The answer is not
+// confirmed, so it may come from a coordinator that has just been replaced.
+type Listing struct {
+	Mirror string
+	// Partitions are those of the offsets topic. The answer covers at least the first.
+	Partitions []int32
+	// Groups, if there are any, restricts the answer to them, and widens it to all topics.
+	Groups []string
+}
+
+// ListedGroup is one group in the answer to a Listing.
+type ListedGroup struct {
+	Group             string
+	Share, HasMembers bool
+	// Positions has, for a share group, the start offsets that were last set and not the present ones.
+	Positions []StoredPosition
+}
+
+// maxListingBytes is the size of an answer from which no further partition is added.
+const maxListingBytes = 1 << 20
+
+// Request returns the request for the leader of the partitions.
+func (l Listing) Request() kmsg.Request {
+	req := &kmsg.OffsetFetchRequest{Version: 10}
+	field := appendArray(kbin.AppendCompactString(nil, l.Mirror), l.Partitions, kbin.AppendInt32)
+	req.UnknownTags.Set(mirrorTag, appendArray(field, l.Groups, kbin.AppendCompactString))
+	return req
+}
+
+// Advance returns the groups in the response to Request, and removes the partitions that it covers from l.
+func (l *Listing) Advance(resp kmsg.Response) (groups []ListedGroup, _ error) {
+	r := &kbin.Reader{Src: wire.TaggedField(&resp.(*kmsg.OffsetFetchResponse).UnknownTags, mirrorTag)}
+	code, covered := r.Int16(), int(r.Int32())
+	if code != 0 {
+		return nil, kerr.ErrorForCode(code)
+	}
+	for r.Ok() && len(r.Src) > 0 {
+		groups = append(groups, ListedGroup{r.CompactString(), r.Bool(), r.Bool(), readArray(r, func(r *kbin.Reader) StoredPosition {
+			return StoredPosition{r.Uuid(), r.Int32(), r.Int64(), r.Int32(), uint64(r.Int64()), r.Bool(), r.Int64()}
+		})})
+	}
+	if !r.Ok() || covered < 1 || covered > len(l.Partitions) {
+		return nil, errors.New("the coordinator has sent a malformed list of groups")
+	}
+	l.Partitions = l.Partitions[covered:]
+	return groups, nil
+}
+
+func (g ListedGroup) appendTo(b []byte) []byte {
+	b = kbin.AppendBool(kbin.AppendBool(kbin.AppendCompactString(b, g.Group), g.Share), g.HasMembers)
+	return appendArray(b, g.Positions, func(b []byte, p StoredPosition) []byte {
+		b = kbin.AppendInt32(kbin.AppendInt64(kbin.AppendInt32(kbin.AppendUuid(b, p.Topic), p.Partition), p.Offset), p.LeaderEpoch)
+		return kbin.AppendInt64(kbin.AppendBool(kbin.AppendInt64(b, int64(p.MetadataHash)), p.Copied), p.StoredMs)
+	})
+}
+
+// serveListing serves Listing.Request, given its tagged field.
+func (s *Service) serveListing(req *kmsg.OffsetFetchRequest, field []byte) *kmsg.OffsetFetchResponse {
+	r := &kbin.Reader{Src: field}
+	l := Listing{r.CompactString(), readArray(r, (*kbin.Reader).Int32), readArray(r, (*kbin.Reader).CompactString)}
+	var groups []byte
+	var code int16
+	covered, all := 0, s.runtime.Machines()
+	for ; covered < len(l.Partitions) && code == 0 && len(groups) < maxListingBytes; covered++ {
+		err := kerr.NotCoordinator
+		if i := int(l.Partitions[covered]); i >= 0 && i < len(all) {
+			groups, err = all[i].appendListed(groups, l)
+		}
+		if err != nil {
+			groups, code = nil, err.Code
+		}
+	}
+	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
+	resp.UnknownTags.Set(mirrorTag, append(kbin.AppendInt32(kbin.AppendInt16(nil, code), int32(covered)), groups...))
+	return resp
+}
+
+func (sh *shard) appendListed(b []byte, l Listing) ([]byte, *kerr.Error) {
+	sh.Lock()
+	defer sh.Unlock()
+	if err := sh.Ready(); err != nil {
+		return nil, err
+	}
+	for _, id := range l.Groups {
+		if g := sh.groups[id]; g != nil {
+			b = g.listed(func(*meta.Topic) bool { return true }).appendTo(b)
+		}
+	}
+	if len(l.Groups) > 0 {
+		return b, nil
+	}
+	for _, g := range sh.groups {
+		if listed := g.listed(func(t *meta.Topic) bool { return t.Config.Mirror == l.Mirror }); len(listed.Positions) > 0 {
+			b = listed.appendTo(b)
+		}
+	}
+	return b, nil
+}
+
+func (g *group) listed(selects func(*meta.Topic) bool) ListedGroup {
+	im := g.sh.svc.opts.Image()
+	share, isShare := g.membership.(*shareGroup)
+	out := ListedGroup{Group: g.id, Share: isShare, HasMembers: !g.isUnused()}
+	for name, partitions := range g.offsets {
+		t := im.Topic(name)
+		if t == nil || !selects(t) {
+			continue
+		}
+		for partition := range partitions {
+			if o, ok := g.committed(name, t.ID, partition); ok {
+				o.topicID = t.ID // an old record has none
+				out.Positions = append(out.Positions, o.position(partition))
+			}
+		}
+	}
+	if !isShare {
+		return out
+	}
+	for id, stored := range share.stored {
+		if t := im.TopicByID(id); t != nil && selects(t) {
+			for _, partition := range stored.initialized {
+				out.Positions = append(out.Positions, stored.marks[partition].position(id, partition))
+			}
+		}
+	}
+	return out
+}
