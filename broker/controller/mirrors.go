@@ -78,7 +78,15 @@ func (p *mirrorPlanner) Configure(name string, overrides map[string]string) ([]m
 	if sourceName(overrides) != "" {
 		return nil, errorf(kerr.InvalidConfig, "A copy cannot become a view.").asError()
 	}
-	a := &alteration{resource: topicResource(name), replace: true, byMirror: true}
+	return p.replaceOverrides(topicResource(name), overrides)
+}
+
+func (p *mirrorPlanner) ConfigureGroup(name string, overrides map[string]string) ([]meta.Change, error) {
+	return p.replaceOverrides(meta.Resource{Type: meta.GroupResource, Name: name}, overrides)
+}
+
+func (p *mirrorPlanner) replaceOverrides(r meta.Resource, overrides map[string]string) ([]meta.Change, error) {
+	a := &alteration{resource: r, replace: true, byMirror: true}
 	for _, key := range slices.Sorted(maps.Keys(overrides)) {
 		a.ops = append(a.ops, configOp{key, kmsg.IncrementalAlterConfigOpSet, new(overrides[key])})
 	}

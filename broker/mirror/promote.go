@@ -292,6 +292,9 @@ func (c *command) failover() error {
 		}
 	}
 	c.Warnings = addNotes(c.Warnings, slices.DeleteFunc(g.Problems, func(n mirrors.Note) bool { return n.Topic == "" || !c.Topics.Matches(n.Topic) })...)
+	if !c.DryRun && !c.blocked() {
+		c.Warnings = addNotes(c.Warnings, s.newCopier().Rewind(c.ctx, c.link, offsets.Final)...)
+	}
 	reachable := make(chan bool, 1)
 	go func() {
 		ctx, cancel := context.WithTimeout(c.ctx, reachTimeout)

@@ -164,5 +164,5 @@ func (s *Service) closeSources(im *meta.Image) {
 }
 
 func (s *Service) newCopier() *offsets.Copier {
-	return offsets.New(offsets.Options{Image: s.Image, Call: s.Call, Forward: s.Forward, Coordinator: s.opts.Coordinator, NowMs: s.NowMs})
+	return offsets.New(offsets.Options{Image: s.Image, Call: s.Call, Change: s.Change, Coordinator: s.opts.Coordinator, NowMs: s.NowMs})
 }

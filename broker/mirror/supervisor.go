@@ -28,6 +28,7 @@ type poll struct {
 var polls = []poll{
 	{3 * time.Second, false, (*supervisor).pollTopics},
 	{time.Second, false, (*supervisor).pollOffsets},
+	{time.Second, true, (*supervisor).pollCuts},
 	{5 * time.Second, false, (*supervisor).pollRights},
 	{5 * time.Second, true, (*supervisor).pollEnds},
 }
@@ -182,6 +183,11 @@ func (v *supervisor) pollOffsets(ctx context.Context, n *notes) {
 	if len(r.Problems) == 0 {
 		v.update(func(f *findings) { f.Others.Groups = r.Groups })
 	}
+}
+
+// pollCuts needs no source, which may be gone again.
+func (v *supervisor) pollCuts(ctx context.Context, n *notes) {
+	n.add(notes{Problems: v.service.newCopier().Rewind(ctx, v.link, offsets.Periodic)})
 }
 
 func (v *supervisor) pollRights(ctx context.Context, n *notes) {

@@ -52,6 +52,7 @@ func (t *term) cut() error {
 	}
 	if state.Step == link.Copy {
 		state.Handover, state.CutEpoch, state.First = nil, t.epoch, 0
+		state.CutMs = t.mirror.service.opts.NowMs()
 	}
 	if state.Step == link.Copy && t.replica.LogEndOffset() == 0 {
 		state.CompleteMs = 0 // the copy begins wherever the source does

@@ -30,6 +30,7 @@ type Change struct {
 	Promote    *Promotion        `json:"promote,omitempty"`
 	Partitions []PartitionUpdate `json:"partitions,omitempty"`
 	Rights     *Rights           `json:"rights,omitempty"`
+	Groups     []GroupConfigs    `json:"groups,omitempty"`
 }
 
 // Change returns a change of the link that does nothing yet.
@@ -54,7 +55,7 @@ type Deletion struct {
 
 // Result is the answer to a Change that was committed.
 type Result struct {
-	// Refused has the topics and quotas that were left out.
+	// Refused has the topics, quotas and groups that were left out.
 	Refused []mirrors.Note `json:"refused,omitempty"`
 }
 
@@ -64,6 +65,8 @@ type TopicPlanner interface {
 	Grow(name string, partitions int32) ([]meta.Change, error)
 	// Configure replaces the overrides of a topic.
 	Configure(name string, overrides map[string]string) ([]meta.Change, error)
+	// ConfigureGroup replaces the overrides of a group.
+	ConfigureGroup(name string, overrides map[string]string) ([]meta.Change, error)
 	Delete(t *meta.Topic) ([]meta.Change, error)
 }
 
@@ -119,6 +122,8 @@ func (e *edit) change(c Change) error {
 		return e.promote(c.Promote)
 	case c.Rights != nil:
 		e.setRights(c.Rights)
+	case len(c.Groups) > 0:
+		e.configureGroups(c.Groups)
 	case len(c.Topics) > 0:
 		e.followTopics(c.Topics)
 	default:
@@ -224,7 +229,7 @@ func (e *edit) resume(r *Resumption) error {
 	return e.setMode(Running)
 }
 
-// delete keeps the ACLs and quotas that the link has copied, because promoted topics rely on them.
+// delete keeps the ACLs, quotas and group configs that the link has copied, because promoted topics rely on them.
 func (e *edit) delete(d *Deletion) error {
 	name := e.link.Name
 	for _, t := range e.link.Topics(e.im) {
@@ -245,7 +250,7 @@ func (e *edit) delete(d *Deletion) error {
 		}
 		e.add(changes...)
 	}
-	e.add(slices.Concat(removeAll(e.im, topicsOf(name)), removeAll(e.im, quotasOf(name)))...)
+	e.add(slices.Concat(removeAll(e.im, topicsOf(name)), removeAll(e.im, quotasOf(name)), removeAll(e.im, groupsOf(name)))...)
 	e.add(&meta.ConfigRecord{Resource: links, Key: name})
 	return nil
 }

@@ -9,6 +9,7 @@
 //	mirror/NAME          TOPIC      Topic
 //	mirror/NAME/TOPIC    INDEX      Partition
 //	mirror-quotas/NAME   quota      the value that the link has set
+//	mirror-groups/NAME   GROUP      a hash of the configs that the link has set, and when
 //
 // A topic is read-only while it has the config mirror.name, which changes in the same commit as its Topic.
 //
@@ -21,7 +22,7 @@
 //     exception, and raises the version too.
 //   - A topic becomes writable in the commit in which the last of its partitions is sealed.
 //   - A promoted topic is not copied again, even after it was deleted, except by a failback.
-//   - A link never changes a topic, an ACL or a quota that it has not created, except by a failback.
+//   - A link never changes a topic, an ACL, a quota or the configs of a group that it has not created, except by a failback.
 //
 // Any goroutine may call the package.
 package link

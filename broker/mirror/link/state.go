@@ -85,6 +85,7 @@ type Partition struct {
 	Handover *mirrors.Promotion `json:"handover,omitempty"` // the source's promotion, until the cut is done
 	Cut      *mirrors.Cut       `json:"cut,omitempty"`
 	CutEpoch int32              `json:"cut_epoch,omitempty"`
+	CutMs    int64              `json:"cut_ms,omitempty"` // when the cut was done
 }
 
 // Step is what the leader of a partition does next.

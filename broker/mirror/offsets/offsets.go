@@ -1,15 +1,20 @@
-// Package offsets copies the positions of the source's groups in a mirror's topics.
 package offsets
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
+	"sync"
+	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/data"
 	"millrace/broker/extension/mirrors"
+	"millrace/broker/group"
 	"millrace/broker/meta"
 	"millrace/broker/mirror/link"
 	"millrace/broker/mirror/source"
@@ -20,18 +25,31 @@ import (
 type Options struct {
 	Image func() *meta.Image
 	Call  data.Caller
-	// Forward sends a request to the controller, and returns when Image shows its effect.
-	Forward func(kmsg.Request) kmsg.Response
+	// Change commits a change of a link, and returns when Image shows its effect.
+	Change func(context.Context, link.Change) (link.Result, error)
 	// Coordinator returns the broker that coordinates a group here. If there is none, it starts to create the offsets topic.
 	Coordinator func(group string) (broker int32, found bool)
 	NowMs       func() int64 // the cluster's time
 }
 
 // Copier copies offsets for one mirror. It belongs to one goroutine.
-type Copier struct{ opts Options }
+type Copier struct {
+	opts Options
+	// missingSince says since when the source has lacked the offsets that were copied from it.
+	missingSince map[groupTopic]time.Time
+	// configs is the result of the last comparison of group configs, which periodic rounds do not repeat each time.
+	configs      Report
+	configsAt    time.Time
+	configsCount int // of the groups at that time
+}
+
+type groupTopic struct {
+	group string
+	topic meta.ID
+}
 
 // New returns a Copier.
-func New(o Options) *Copier { return &Copier{o} }
+func New(o Options) *Copier { return &Copier{opts: o} }
 
 // Mode says what Copy does.
 type Mode int
@@ -62,65 +80,137 @@ type Report struct {
 	Problems, Warnings []mirrors.Note
 }
 
+// retryTimeout is how long a command waits for coordinators that move or load, and for pending offsets.
+const retryTimeout = 10 * time.Second
+
+var retryBackoff = wait.Backoff{First: 20 * time.Millisecond, Max: time.Second}
+
 // Copy copies the positions once.
-func (c *Copier) Copy(ctx context.Context, round Round) (r Report) {
-	for _, broker := range round.Brokers {
-		if err := c.copyFrom(ctx, round, broker, &r); err != nil {
-			r.Problems = append(r.Problems, mirrors.Note{Message: fmt.Sprintf("failed to copy the offsets of groups: %v", err)})
+func (c *Copier) Copy(ctx context.Context, round Round) Report {
+	return c.repeat(ctx, round, (*attempt).copy)
+}
+
+// repeat makes attempts until one has no problem that waiting may solve. A periodic round makes only one.
+func (c *Copier) repeat(ctx context.Context, round Round, run func(*attempt)) Report {
+	for deadline, failures := time.Now().Add(retryTimeout), 0; ; failures++ {
+		a := &attempt{
+			Copier: c, Round: round, ctx: ctx, im: c.opts.Image(), readMs: c.opts.NowMs(), sending: make(chan struct{}, maxSending),
+			found: map[string]foundGroup{}, missing: map[groupTopic]time.Time{}, lines: map[line][]string{},
+		}
+		run(a)
+		if round.Mode == Periodic || !a.mayPass || time.Now().After(deadline) || !wait.Sleep(ctx.Done(), retryBackoff.Delay(failures)) {
+			return a.report()
+		}
+	}
+}
+
+// attempt is one pass over the groups.
+type attempt struct {
+	*Copier
+	Round
+	ctx    context.Context
+	im     *meta.Image
+	readMs int64
+	// These do not change once the source's positions are being read.
+	topics map[string]*copiedTopic // by name
+	byID   map[meta.ID]*copiedTopic
+	local  map[string]group.ListedGroup
+
+	sending chan struct{} // has an element for each request to a local coordinator
+	sent    sync.WaitGroup
+
+	mu      sync.Mutex
+	found   map[string]foundGroup // the groups that have a position in the topics
+	missing map[groupTopic]time.Time
+	lines   map[line][]string // the groups that each line is about
+	notes   Report            // complete lines
+	mayPass bool              // another attempt may do better
+}
+
+type foundGroup struct {
+	sourceGroup
+	topic string // the first by name in which it has a position
+}
+
+func (a *attempt) copy() {
+	a.selectTopics()
+	if a.Mode != Inspect && !a.listLocal() {
+		return
+	}
+	if a.Mode == Final {
+		a.rewind()
+		defer a.watchCoordinators()()
+	}
+	a.checkHidden()
+	_ = source.EachBroker(a.listSource(), a.readGroups) // they note their errors
+	a.sent.Wait()
+	a.missingSince = a.missing
+	a.copyConfigs()
+}
+
+// line is a message of the report, to which the names of the groups are added.
+type line struct {
+	warning bool
+	text    string
+}
+
+// maxLines bounds the lines of each kind, and maxNamed the groups in one.
+const maxLines, maxNamed = 50, 10
+
+func (a *attempt) note(l line, groups ...string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if _, known := a.lines[l]; !known && len(a.lines) >= maxLines {
+		l.text = "there are further difficulties"
+	}
+	a.lines[l] = append(a.lines[l], groups...)
+}
+
+func (a *attempt) problem(text string, groups ...string) { a.note(line{false, text}, groups...) }
+func (a *attempt) warn(text string, groups ...string)    { a.note(line{true, text}, groups...) }
+
+// failed notes an error as a problem.
+func (a *attempt) failed(what string, err error, groups ...string) {
+	code, hasCode := errors.AsType[*kerr.Error](err)
+	lasting := hasCode && !code.Retriable || errors.Is(err, source.ErrUnsupported) || errors.Is(err, source.ErrTooLarge) ||
+		errors.Is(err, source.ErrMalformed) || errors.Is(err, source.ErrLogin)
+	a.problem(fmt.Sprintf("failed to %s: %v", what, err), groups...)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.mayPass = a.mayPass || !lasting
+}
+
+func (a *attempt) report() Report {
+	r := a.notes
+	r.Groups = len(a.found)
+	for _, id := range slices.Sorted(maps.Keys(a.found)) {
+		if a.found[id].active {
+			r.Active = append(r.Active, source.Quote(id))
+		}
+	}
+	for _, l := range slices.SortedFunc(maps.Keys(a.lines), func(x, y line) int { return strings.Compare(x.text, y.text) }) {
+		n := mirrors.Note{Message: l.text + nameGroups(a.lines[l])}
+		if l.warning {
+			r.Warnings = append(r.Warnings, n)
+		} else {
+			r.Problems = append(r.Problems, n)
 		}
 	}
 	return r
 }
 
-func (c *Copier) copyFrom(ctx context.Context, round Round, broker int32, r *Report) error {
-	listed, err := source.Do[*kmsg.ListGroupsResponse](ctx, round.Source, broker, kmsg.NewPtrListGroupsRequest())
-	if err != nil {
-		return err
+func nameGroups(groups []string) string {
+	slices.Sort(groups)
+	groups = slices.Compact(groups)
+	var names []string
+	for _, id := range groups[:min(len(groups), maxNamed)] {
+		names = append(names, source.Quote(id))
 	}
-	for _, g := range listed.Groups {
-		if !round.Link.Settings.Groups.Matches(g.Group) || g.GroupType == "share" {
-			continue
-		}
-		req := &kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{{Group: g.Group}}, RequireStable: round.Mode == Final}
-		fetched, err := source.Do[*kmsg.OffsetFetchResponse](ctx, round.Source, broker, req)
-		if err != nil {
-			return err
-		}
-		commit := commitOf(g.Group, fetched, round)
-		if len(commit.Topics) == 0 {
-			continue
-		}
-		r.Groups++
-		if !slices.Contains([]string{"Empty", "Dead"}, g.GroupState) {
-			r.Active = append(r.Active, source.Quote(g.Group))
-		}
-		if round.Mode == Inspect {
-			continue
-		}
-		coordinator, _ := c.opts.Coordinator(g.Group)
-		if _, err := wait.Result(ctx, func(done func(kmsg.Response, error)) { c.opts.Call(coordinator, commit, done) }); err != nil {
-			return err
-		}
+	switch {
+	case len(groups) == 0:
+		return ""
+	case len(groups) > maxNamed:
+		return fmt.Sprintf(" (groups: %s and %d more)", strings.Join(names, ", "), len(groups)-maxNamed)
 	}
-	return source.CodeError(listed.ErrorCode)
-}
-
-// commitOf drops the leader epochs, which are the source's.
-func commitOf(group string, fetched *kmsg.OffsetFetchResponse, round Round) *kmsg.OffsetCommitRequest {
-	commit := &kmsg.OffsetCommitRequest{Version: 9, Group: group, Generation: -1}
-	for _, g := range fetched.Groups {
-		for _, t := range g.Topics {
-			out := kmsg.OffsetCommitRequestTopic{Topic: t.Topic}
-			for _, p := range t.Partitions {
-				if limit := round.Limits.Of(t.Topic, max(p.Partition, 0)); limit >= 0 && p.Offset >= 0 {
-					out.Partitions = append(out.Partitions,
-						kmsg.OffsetCommitRequestTopicPartition{Partition: p.Partition, Offset: min(p.Offset, limit), LeaderEpoch: -1, Metadata: p.Metadata})
-				}
-			}
-			if len(out.Partitions) > 0 {
-				commit.Topics = append(commit.Topics, out)
-			}
-		}
-	}
-	return commit
+	return fmt.Sprintf(" (groups: %s)", strings.Join(names, ", "))
 }

@@ -47,6 +47,8 @@ var versions = map[kmsg.Key][2]int16{
 	kmsg.DescribeClientQuotas:         {0, 1},
 	kmsg.DescribeUserSCRAMCredentials: {0, 0},
 	kmsg.DescribeProducers:            {0, 0},
+	kmsg.DescribeCluster:              {0, 0},
+	kmsg.ListConfigResources:          {1, 1},
 	kmsg.ListTransactions:             {0, 1},
 	kmsg.DescribeShareGroupOffsets:    {0, 0},
 }
@@ -56,6 +58,7 @@ var (
 	ErrUnsupported  = errors.New("the source does not support the request")
 	ErrOtherCluster = errors.New("the address belongs to another cluster")
 	ErrMalformed    = errors.New("the source has sent a malformed response")
+	ErrTooLarge     = errors.New("the response is too large")
 	// ErrCredentials means that this node cannot use the file with the credentials.
 	ErrCredentials = errors.New("failed to load the credentials")
 	ErrLogin       = errors.New("failed to log in")
@@ -212,7 +215,7 @@ func (c *Conn) Do(ctx context.Context, req kmsg.Request) (kmsg.Response, error) 
 			return ErrMalformed
 		}
 		if size.Items > c.memory.maxItems() {
-			return fmt.Errorf("the response has more than %d items, which is too many for this node's memory", c.memory.maxItems())
+			return fmt.Errorf("%w: it has more than %d items, which is too many for this node's memory", ErrTooLarge, c.memory.maxItems())
 		}
 		if req.Key() == kmsg.SASLAuthenticate.Int16() { // the only response with bytes, which kmsg does not copy
 			body = bytes.Clone(body)
@@ -267,7 +270,7 @@ func (c *Conn) roundTrip(ctx context.Context, req kmsg.Request, limit int) (*[]b
 	case size < 0 || int32(binary.BigEndian.Uint32(head[4:])) != c.correlation:
 		return nil, ErrMalformed
 	case size > limit:
-		return nil, fmt.Errorf("the response has %d bytes, but this node's memory and socket.request.max.bytes allow %d", size, limit)
+		return nil, fmt.Errorf("%w: it has %d bytes, but this node's memory and socket.request.max.bytes allow %d", ErrTooLarge, size, limit)
 	}
 	frame, err := c.memory.take(ctx, c.user, size)
 	if err != nil {
