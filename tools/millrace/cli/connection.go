@@ -16,12 +16,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
-	franzsasl "github.com/twmb/franz-go/pkg/sasl"
-	"github.com/twmb/franz-go/pkg/sasl/oauth"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"millrace/net/tlsconf"
+	"millrace/broker/security/clientlogin"
 )
 
 // The environment variables of the verbs.
@@ -37,31 +33,11 @@ func IsClientVariable(entry string) bool {
 	return name == brokersVariable || name == profileVariable || name == passwordVariable
 }
 
-const (
-	scramSHA512    = "SCRAM-SHA-512"
-	scramSHA256    = "SCRAM-SHA-256"
-	plainMechanism = "PLAIN"
-	oauthBearer    = "OAUTHBEARER"
-	gssapi         = "GSSAPI"
-)
-
-var mechanisms = []string{scramSHA512, scramSHA256, plainMechanism, oauthBearer, gssapi}
-
 // connection says where the brokers are and how to log in.
 type connection struct {
 	brokers []string
-	tls     map[string]string // Kafka's ssl.* keys; nil for plaintext
-	login   login
-}
-
-// login is a SASL login. Its zero value means no SASL.
-type login struct {
-	mechanism string
-	user      string
-	password  string
-	tokenFile string        // for OAUTHBEARER
-	delegated bool          // user and password are the ID and the HMAC of a delegation token
-	kerberos  kerberosLogin // for GSSAPI
+	tls     clientlogin.TLS
+	login   clientlogin.Login
 }
 
 // tlsFlags maps each flag that names a file to its key.
@@ -79,7 +55,8 @@ func securityFlags() *pflag.FlagSet {
 	f.String("user", "", "log in as `NAME`")
 	f.String("password-file", "", "read the password from the first line of `FILE`, or of standard input for - (default $"+passwordVariable+", or ask)")
 	f.String("token-file", "", "log in with the OAuth token in `FILE`")
-	f.String("mechanism", "", "log in with `MECHANISM`: "+scramSHA512+" (the default), "+scramSHA256+", "+plainMechanism+" or "+gssapi)
+	f.String("mechanism", "", "log in with `MECHANISM`: "+clientlogin.ScramSHA512+" (the default), "+
+		clientlogin.ScramSHA256+", "+clientlogin.Plain+" or "+clientlogin.GSSAPI)
 	return f
 }
 
@@ -109,7 +86,7 @@ func (s *session) readConnection(cmd *cobra.Command) (c connection, err error) {
 	if err := c.applyTLSFlags(cmd); err != nil {
 		return c, err
 	}
-	if err := c.login.applyFlags(cmd); err != nil {
+	if err := applyLoginFlags(&c.login, cmd); err != nil {
 		return c, err
 	}
 	return c, s.completeLogin(&c.login, flagText(cmd, "password-file"))
@@ -150,47 +127,47 @@ func (c *connection) dropCertificate() {
 	maps.DeleteFunc(c.tls, func(key, _ string) bool { return strings.HasPrefix(key, "ssl.key") })
 }
 
-func (l *login) applyFlags(cmd *cobra.Command) (err error) {
+func applyLoginFlags(l *clientlogin.Login, cmd *cobra.Command) (err error) {
 	user, tokenFile := flagText(cmd, "user"), flagText(cmd, "token-file")
 	switch {
 	case user != "" && tokenFile != "":
 		return errors.New("give either --user or --token-file")
 	case tokenFile != "":
-		*l = login{mechanism: oauthBearer}
-		l.tokenFile, err = filepath.Abs(tokenFile)
-	case user != "" && (l.mechanism == oauthBearer || l.mechanism == gssapi):
-		*l = login{user: user}
-	case user != "" && user != l.user:
-		*l = login{mechanism: l.mechanism, user: user}
+		*l = clientlogin.Login{Mechanism: clientlogin.OAuthBearer}
+		l.TokenFile, err = filepath.Abs(tokenFile)
+	case user != "" && (l.Mechanism == clientlogin.OAuthBearer || l.Mechanism == clientlogin.GSSAPI):
+		*l = clientlogin.Login{User: user}
+	case user != "" && user != l.User:
+		*l = clientlogin.Login{Mechanism: l.Mechanism, User: user}
 	}
-	l.mechanism = cmp.Or(strings.ToUpper(flagText(cmd, "mechanism")), l.mechanism)
-	if l.user != "" {
-		l.mechanism = cmp.Or(l.mechanism, scramSHA512)
+	l.Mechanism = cmp.Or(strings.ToUpper(flagText(cmd, "mechanism")), l.Mechanism)
+	if l.User != "" {
+		l.Mechanism = cmp.Or(l.Mechanism, clientlogin.ScramSHA512)
 	}
 	return err
 }
 
 // completeLogin checks a login, and gets its password if it has none.
-func (s *session) completeLogin(l *login, passwordFile string) (err error) {
+func (s *session) completeLogin(l *clientlogin.Login, passwordFile string) (err error) {
 	switch {
-	case l.mechanism == "" && passwordFile == "":
-	case l.mechanism != "" && !slices.Contains(mechanisms, l.mechanism):
-		return fmt.Errorf("the SASL mechanism %s is not supported; use one of %s", l.mechanism, strings.Join(mechanisms, ", "))
-	case l.mechanism == oauthBearer && l.tokenFile == "":
+	case l.Mechanism == "" && passwordFile == "":
+	case l.Mechanism != "" && !slices.Contains(clientlogin.Mechanisms, l.Mechanism):
+		return fmt.Errorf("the SASL mechanism %s is not supported; use one of %s", l.Mechanism, strings.Join(clientlogin.Mechanisms, ", "))
+	case l.Mechanism == clientlogin.OAuthBearer && l.TokenFile == "":
 		return errors.New("the login needs a token; give --token-file FILE")
-	case l.mechanism == gssapi && l.user != "":
+	case l.Mechanism == clientlogin.GSSAPI && l.User != "":
 		return errors.New("a Kerberos login takes no user; run kinit, or use a profile that names a keytab")
-	case l.mechanism == oauthBearer, l.mechanism == gssapi:
-	case l.user == "":
+	case l.Mechanism == clientlogin.OAuthBearer, l.Mechanism == clientlogin.GSSAPI:
+	case l.User == "":
 		return errors.New("the login needs a user; give --user NAME")
 	case passwordFile != "":
-		l.password, err = s.readPassword(passwordFile)
-	case l.password != "":
+		l.Password, err = s.readPassword(passwordFile)
+	case l.Password != "":
 	case os.Getenv(passwordVariable) != "":
-		l.password = os.Getenv(passwordVariable)
+		l.Password = os.Getenv(passwordVariable)
 	default:
-		if l.password, err = s.askPassword("Password of " + l.user); errors.Is(err, errNoTerminal) {
-			return fmt.Errorf("user %s needs a password; give --password-file FILE, or set %s", l.user, passwordVariable)
+		if l.Password, err = s.askPassword("Password of " + l.User); errors.Is(err, errNoTerminal) {
+			return fmt.Errorf("user %s needs a password; give --password-file FILE, or set %s", l.User, passwordVariable)
 		}
 	}
 	return err
@@ -201,7 +178,7 @@ func (c connection) transport() ([]kgo.Opt, error) {
 	if c.tls == nil {
 		return nil, nil
 	}
-	loaded, err := c.loadTLS()
+	loaded, err := c.tls.Load()
 	if err != nil {
 		return nil, err
 	}
@@ -212,39 +189,15 @@ func (c connection) transport() ([]kgo.Opt, error) {
 	})}, nil
 }
 
-func (c connection) loadTLS() (*tlsconf.Context, error) {
-	return tlsconf.Load(tlsconf.FromProperties(func(key string) (string, bool) {
-		value, ok := c.tls[key]
-		return value, ok
-	}))
-}
-
 // options returns the options of a client that connects and logs in.
 func (c connection) options() ([]kgo.Opt, error) {
 	opts, err := c.transport()
-	if err != nil || c.login.mechanism == "" {
+	if err != nil || c.login.Mechanism == "" {
 		return opts, err
 	}
-	if c.login.mechanism != gssapi {
-		return append(opts, kgo.SASL(c.login.sasl())), nil
+	mechanism, err := c.login.SASL()
+	if c.login.Mechanism == clientlogin.GSSAPI {
+		mechanism = markedInitiator{mechanism}
 	}
-	mechanism, err := c.login.kerberos.sasl()
 	return append(opts, kgo.SASL(mechanism)), err
-}
-
-func (l login) sasl() franzsasl.Mechanism {
-	auth := scram.Auth{User: l.user, Pass: l.password, IsToken: l.delegated}
-	switch l.mechanism {
-	case scramSHA512:
-		return auth.AsSha512Mechanism()
-	case scramSHA256:
-		return auth.AsSha256Mechanism()
-	case plainMechanism:
-		return plain.Auth{User: l.user, Pass: l.password}.AsMechanism()
-	}
-	// The file is read for each login, so that a long run continues with a refreshed token.
-	return oauth.Oauth(func(context.Context) (oauth.Auth, error) {
-		token, err := os.ReadFile(l.tokenFile)
-		return oauth.Auth{Token: strings.TrimSpace(string(token))}, err
-	})
 }

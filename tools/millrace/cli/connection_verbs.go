@@ -20,7 +20,7 @@ type listedProfile struct {
 }
 
 func (c connection) listed(name string) listedProfile {
-	return listedProfile{name, append([]string{}, c.brokers...), c.protocol(), c.login.user}
+	return listedProfile{name, append([]string{}, c.brokers...), c.protocol(), c.login.User}
 }
 
 func connectionCommand() *cobra.Command {

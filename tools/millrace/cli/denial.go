@@ -150,13 +150,13 @@ func resourceNames(cmd *cobra.Command, args []string, kind admin.ResourceKind) [
 
 // principal returns the name under which the broker knows this client, or a placeholder if only the broker can tell.
 func (c connection) principal() string {
-	if c.login.user != "" && !c.login.delegated {
-		return c.login.user
+	if c.login.User != "" && !c.login.Delegated {
+		return c.login.User
 	}
-	if c.login.mechanism != "" {
+	if c.login.Mechanism != "" {
 		return "PRINCIPAL"
 	}
-	if loaded, err := c.loadTLS(); err == nil && loaded.ClientCertificate() != nil {
+	if loaded, err := c.tls.Load(); err == nil && loaded.ClientCertificate() != nil {
 		// This is the default mapping. The broker may have rules of its own.
 		name, _ := loaded.Principal(tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{loaded.ClientCertificate()}}})
 		return cmp.Or(name, "PRINCIPAL")

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/security/clientlogin"
 	"millrace/tools/client/display"
 )
 
@@ -71,12 +72,12 @@ func (c connection) explainRefusal(broker string, err error) error {
 	switch {
 	case !errors.Is(err, kerr.SaslAuthenticationFailed):
 		return nil
-	case c.login.mechanism == gssapi:
+	case c.login.Mechanism == clientlogin.GSSAPI:
 		return fmt.Errorf("the broker at %s refused the Kerberos ticket; see the reason in the broker's log", broker)
-	case c.login.mechanism == oauthBearer:
-		return fmt.Errorf("the broker at %s refused the token in %s; get a new one, or see the reason in the broker's log", broker, c.login.tokenFile)
+	case c.login.Mechanism == clientlogin.OAuthBearer:
+		return fmt.Errorf("the broker at %s refused the token in %s; get a new one, or see the reason in the broker's log", broker, c.login.TokenFile)
 	}
-	return fmt.Errorf("the broker at %s refused the %s login of %s; check the name and the password", broker, c.login.mechanism, c.login.user)
+	return fmt.Errorf("the broker at %s refused the %s login of %s; check the name and the password", broker, c.login.Mechanism, c.login.User)
 }
 
 // findMismatch returns nil if the listener uses the connection's protocol and mechanism, or does not answer.
@@ -96,14 +97,14 @@ func (c connection) findMismatch(ctx context.Context, broker string) error {
 			return fmt.Errorf("the broker at %s does not use TLS; use the port of a TLS listener, or leave out the TLS flags and the profile", broker)
 		}
 		return c.explainRefusal(broker, err)
-	case len(offered) == 0 && c.login.mechanism != "":
+	case len(offered) == 0 && c.login.Mechanism != "":
 		return fmt.Errorf("the broker at %s takes no login; use the port of a SASL listener, or leave out the login", broker)
-	case slices.Equal(offered, []string{gssapi}) && c.login.mechanism == "":
-		return fmt.Errorf("the broker at %s needs a Kerberos login; give --profile, or run kinit and give --mechanism %s", broker, gssapi)
-	case len(offered) > 0 && c.login.mechanism == "":
+	case slices.Equal(offered, []string{clientlogin.GSSAPI}) && c.login.Mechanism == "":
+		return fmt.Errorf("the broker at %s needs a Kerberos login; give --profile, or run kinit and give --mechanism %s", broker, clientlogin.GSSAPI)
+	case len(offered) > 0 && c.login.Mechanism == "":
 		return fmt.Errorf("the broker at %s needs a login with %s; give --profile, --user NAME or --token-file FILE", broker, strings.Join(offered, " or "))
-	case len(offered) > 0 && !slices.Contains(offered, c.login.mechanism):
-		return fmt.Errorf("the broker at %s does not offer %s; use --mechanism with %s", broker, c.login.mechanism, strings.Join(offered, " or "))
+	case len(offered) > 0 && !slices.Contains(offered, c.login.Mechanism):
+		return fmt.Errorf("the broker at %s does not offer %s; use --mechanism with %s", broker, c.login.Mechanism, strings.Join(offered, " or "))
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/metrics/status"
+	"millrace/broker/security/clientlogin"
 	"millrace/tools/client/health"
 	"millrace/tools/millrace/profile"
 )
@@ -80,7 +81,7 @@ func (s *session) reachNode(address, serverName string) (*profile.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	loaded, err := s.connection.loadTLS()
+	loaded, err := s.connection.tls.Load()
 	if err != nil {
 		return nil, err
 	}
@@ -88,24 +89,24 @@ func (s *session) reachNode(address, serverName string) (*profile.Node, error) {
 		Transport:     &http.Transport{TLSClientConfig: loaded.Client(cmp.Or(serverName, parsed.Hostname())), DisableKeepAlives: true},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
-	if port.Authorization, err = s.connection.login.httpAuthorization(); err != nil {
+	if port.Authorization, err = httpAuthorization(s.connection.login); err != nil {
 		return nil, err
 	}
 	return port.Reach(s.ctx)
 }
 
 // httpAuthorization returns the login as the value of an Authorization header, or "".
-func (l login) httpAuthorization() (string, error) {
-	switch l.mechanism {
+func httpAuthorization(l clientlogin.Login) (string, error) {
+	switch l.Mechanism {
 	case "":
 		return "", nil
-	case gssapi:
+	case clientlogin.GSSAPI:
 		return "", errors.New("the HTTP port takes no Kerberos ticket; give --user NAME or --token-file FILE")
-	case oauthBearer:
-		token, err := os.ReadFile(l.tokenFile)
+	case clientlogin.OAuthBearer:
+		token, err := os.ReadFile(l.TokenFile)
 		return "Bearer " + strings.TrimSpace(string(token)), err
 	}
-	return "Basic " + base64.StdEncoding.EncodeToString([]byte(l.user+":"+l.password)), nil
+	return "Basic " + base64.StdEncoding.EncodeToString([]byte(l.User+":"+l.Password)), nil
 }
 
 // checkSameCluster keeps a bundle from describing another cluster than that of its node.

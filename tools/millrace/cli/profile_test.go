@@ -18,6 +18,7 @@ import (
 
 	"millrace/broker/brokertest"
 	"millrace/broker/config"
+	"millrace/broker/security/clientlogin"
 	"millrace/net/certs/certstest"
 )
 
@@ -84,7 +85,7 @@ func TestProfilingFromAnotherMachineNeedsAnAdministrator(t *testing.T) {
 	ca := certstest.New(t)
 	identity := ca.Node("node")
 	n := brokertest.Start(t, map[string]string{
-		"listeners": "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms": scramSHA512,
+		"listeners": "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms": clientlogin.ScramSHA512,
 		"sasl.scram.initial.credentials": "SCRAM-SHA-512=[name=admin,password=right];SCRAM-SHA-512=[name=alice,password=right]",
 		"authorizer.class.name":          config.StandardAuthorizer, "super.users": "User:admin",
 		"http.listen": "127.0.0.1:0", "http.ssl.enable": "true", "listener.name.http.ssl.keystore.location": identity.File,

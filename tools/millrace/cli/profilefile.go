@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,13 +12,11 @@ import (
 	"unicode/utf16"
 
 	"millrace/broker/config"
+	"millrace/broker/security/clientlogin"
 )
 
 // A profile is a connection in the format of a Kafka client's properties file, so Kafka's tools can use it too.
-const (
-	profileSuffix = ".properties"
-	tokenURLKey   = "sasl.oauthbearer.token.endpoint.url"
-)
+const profileSuffix = ".properties"
 
 // profileDir returns the directory of the profiles that have a name.
 func profileDir() (string, error) {
@@ -79,36 +76,8 @@ func parseConnection(props map[string]string) (c connection, err error) {
 	if brokers := splitBrokers(props["bootstrap.servers"]); len(brokers) > 0 {
 		c.brokers = brokers
 	}
-	protocol := strings.ToUpper(cmp.Or(strings.TrimSpace(props["security.protocol"]), "PLAINTEXT"))
-	if !slices.Contains([]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, protocol) {
-		return c, fmt.Errorf("invalid security.protocol %q; use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL", protocol)
-	}
-	if strings.HasSuffix(protocol, "SSL") {
-		c.tls = maps.Clone(props)
-		maps.DeleteFunc(c.tls, func(key, _ string) bool { return !strings.HasPrefix(key, "ssl.") })
-	}
-	if strings.HasPrefix(protocol, "SASL") {
-		c.login, err = parseLogin(props)
-	}
+	c.tls, c.login, err = clientlogin.Parse(props)
 	return c, err
-}
-
-func parseLogin(props map[string]string) (l login, err error) {
-	l.mechanism = scramSHA512
-	if props[serviceNameKey] != "" || strings.Contains(props["sasl.jaas.config"], config.KerberosModule) {
-		l.mechanism = gssapi // Kafka's default, which such a file often leaves out
-	}
-	l.mechanism = strings.ToUpper(cmp.Or(strings.TrimSpace(props["sasl.mechanism"]), l.mechanism))
-	if file, ok := strings.CutPrefix(props[tokenURLKey], "file:"); ok {
-		l.tokenFile = filepath.Clean(file)
-	}
-	jaas, err := config.ParseJAAS(props["sasl.jaas.config"])
-	if err != nil {
-		return l, fmt.Errorf("sasl.jaas.config: %w", err)
-	}
-	l.user, l.password, l.delegated = jaas["username"], jaas["password"], jaas["tokenauth"] == "true"
-	l.kerberos = parseKerberosLogin(props, jaas)
-	return l, nil
 }
 
 // protocol returns the value of security.protocol.
@@ -117,7 +86,7 @@ func (c connection) protocol() string {
 	if c.tls == nil {
 		transport = "PLAINTEXT"
 	}
-	if c.login.mechanism == "" {
+	if c.login.Mechanism == "" {
 		return transport
 	}
 	return "SASL_" + transport
@@ -127,17 +96,17 @@ func (c connection) protocol() string {
 func (c connection) profile() []byte {
 	props := map[string]string{"bootstrap.servers": strings.Join(c.brokers, ","), "security.protocol": c.protocol()}
 	maps.Copy(props, c.tls)
-	if c.login.mechanism != "" {
-		props["sasl.mechanism"] = c.login.mechanism
+	if c.login.Mechanism != "" {
+		props["sasl.mechanism"] = c.login.Mechanism
 	}
-	if c.login.tokenFile != "" {
-		props[tokenURLKey] = "file://" + c.login.tokenFile
+	if c.login.TokenFile != "" {
+		props[clientlogin.TokenURLKey] = "file://" + c.login.TokenFile
 	}
-	if c.login.user != "" {
-		props["sasl.jaas.config"] = c.login.jaas()
+	if c.login.User != "" {
+		props["sasl.jaas.config"] = passwordJAAS(c.login)
 	}
-	if c.login.mechanism == gssapi {
-		props["sasl.jaas.config"], props[serviceNameKey] = c.login.kerberos.jaas(), c.login.kerberos.serviceName()
+	if c.login.Mechanism == clientlogin.GSSAPI {
+		props["sasl.jaas.config"], props[clientlogin.ServiceNameKey] = kerberosJAAS(c.login.Kerberos), c.login.Kerberos.ServiceName()
 	}
 	text := []byte("# A profile for `millrace --profile`, and a properties file for Kafka's Java clients and tools.\n")
 	for _, key := range slices.Sorted(maps.Keys(props)) {
@@ -146,16 +115,16 @@ func (c connection) profile() []byte {
 	return text
 }
 
-func (l login) jaas() string {
+func passwordJAAS(l clientlogin.Login) string {
 	module, extra := "scram.ScramLoginModule", ""
-	if l.mechanism == plainMechanism {
+	if l.Mechanism == clientlogin.Plain {
 		module = "plain.PlainLoginModule"
 	}
-	if l.delegated {
+	if l.Delegated {
 		extra = ` tokenauth="true"`
 	}
 	quoted := strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace
-	return fmt.Sprintf(`org.apache.kafka.common.security.%s required username="%s" password="%s"%s;`, module, quoted(l.user), quoted(l.password), extra)
+	return fmt.Sprintf(`org.apache.kafka.common.security.%s required username="%s" password="%s"%s;`, module, quoted(l.User), quoted(l.Password), extra)
 }
 
 // escapeProperty writes only ASCII, because Java reads properties files as ISO 8859-1.

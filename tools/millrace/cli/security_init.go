@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"millrace/broker/security/clientlogin"
 	"millrace/net/certs"
 	"millrace/net/sasl"
 	"millrace/tools/client/display"
@@ -55,9 +56,9 @@ func (i *issuer) clusterFiles(nodes []nodeAddress) (files []issuedFile, err erro
 		return nil, err
 	}
 	client := i.connection(addressesAt(nodes, loginPort))
-	client.login.mechanism = scramSHA512
+	client.login.Mechanism = clientlogin.ScramSHA512
 	superUser := client
-	superUser.login.user, superUser.login.password = adminUser, rand.Text()
+	superUser.login.User, superUser.login.Password = adminUser, rand.Text()
 	files = []issuedFile{
 		{i.path(authorityKeyFile), "the authority's key; keep it off the nodes", nil, i.authority.KeyPEM, secretFile},
 		{i.path(authorityFile), "the authority's certificate, which clients trust", &i.authority.TLS.Leaf.NotAfter, i.authority.CertPEM, publicFile},
@@ -79,17 +80,17 @@ func (i *issuer) clusterFiles(nodes []nodeAddress) (files []issuedFile, err erro
 }
 
 // firstStartConfig returns the configs with which the first nodes form a cluster that has an administrator.
-func firstStartConfig(nodes []nodeAddress, superUser login) (string, error) {
+func firstStartConfig(nodes []nodeAddress, superUser clientlogin.Login) (string, error) {
 	var voters, credentials []string
 	for n, a := range nodes {
 		voters = append(voters, fmt.Sprintf("%d@%s", n+1, a.at(controllerPort)))
 	}
-	for _, mechanism := range []string{scramSHA512, scramSHA256} {
-		c, err := sasl.NewCredential(mechanism, superUser.password, admin.ScramIterations)
+	for _, mechanism := range []string{clientlogin.ScramSHA512, clientlogin.ScramSHA256} {
+		c, err := sasl.NewCredential(mechanism, superUser.Password, admin.ScramIterations)
 		if err != nil {
 			return "", err
 		}
-		credentials = append(credentials, sasl.FormatUser(superUser.user, mechanism, c))
+		credentials = append(credentials, sasl.FormatUser(superUser.User, mechanism, c))
 	}
 	return "controller.quorum.voters=" + strings.Join(voters, ",") + "\n" +
 		"# Salted hashes of the first password. They have no effect once the cluster has users.\n" +

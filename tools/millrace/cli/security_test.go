@@ -14,6 +14,7 @@ import (
 
 	"millrace/broker/brokertest"
 	"millrace/broker/config"
+	"millrace/broker/security/clientlogin"
 	"millrace/net/certs"
 )
 
@@ -90,7 +91,7 @@ func TestSecurityInit(t *testing.T) {
 		if info, _ := d.Info(); !d.IsDir() && d.Name() != authorityFile && info.Mode() != secretFile {
 			t.Errorf("%s has the mode %s", path, info.Mode())
 		}
-		if !d.IsDir() && path != adminProfile && bytes.Contains(tr.read(path), []byte(admin.login.password)) {
+		if !d.IsDir() && path != adminProfile && bytes.Contains(tr.read(path), []byte(admin.login.Password)) {
 			t.Errorf("%s has the administrator's password", path)
 		}
 		return nil
@@ -182,7 +183,7 @@ func TestProfiles(t *testing.T) {
 
 func TestAProfileKeepsAnyPassword(t *testing.T) {
 	for _, password := range []string{` a "b" \c; `, "ü€😀", `\u0041\n`, "#=:!/*"} {
-		saved := connection{brokers: []string{"a:1"}, login: login{mechanism: plainMechanism, user: "alice", password: password}}
+		saved := connection{brokers: []string{"a:1"}, login: clientlogin.Login{Mechanism: clientlogin.Plain, User: "alice", Password: password}}
 		props, err := config.ParseProperties(bytes.NewReader(saved.profile()))
 		if err != nil {
 			t.Fatal(err)

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/security/clientlogin"
 	"millrace/net/wait"
 	"millrace/tools/client/admin"
 )
@@ -80,7 +81,7 @@ func AddConnectionFlags(cmd *cobra.Command) {
 	cmd.Flags().Var(&timeout, "timeout", "how long to retry a request")
 	cmd.Flags().Bool("json", false, "print JSON")
 	cmd.Flags().AddFlagSet(securityFlags())
-	offerValues(cmd, "mechanism", mechanisms...)
+	offerValues(cmd, "mechanism", clientlogin.Mechanisms...)
 	_ = cmd.RegisterFlagCompletionFunc("profile", completeProfiles) // it fails only if there is no such flag
 }
 

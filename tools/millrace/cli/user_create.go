@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"millrace/broker/security/clientlogin"
 	"millrace/tools/client/display"
 )
 
@@ -124,10 +125,10 @@ func (v *setPassword) saveProfile(s *session, user, password string) (path strin
 	if v.profile == "" {
 		return "", nil
 	}
-	c := connection{s.connection.brokers, maps.Clone(s.connection.tls), login{mechanism: scramSHA512, user: user, password: password}}
+	c := connection{s.connection.brokers, maps.Clone(s.connection.tls), clientlogin.Login{Mechanism: clientlogin.ScramSHA512, User: user, Password: password}}
 	c.dropCertificate()
-	if s.connection.login.mechanism == scramSHA256 {
-		c.login.mechanism = scramSHA256
+	if s.connection.login.Mechanism == clientlogin.ScramSHA256 {
+		c.login.Mechanism = clientlogin.ScramSHA256
 	}
 	if path, err = profilePath(v.profile); err != nil {
 		return "", err

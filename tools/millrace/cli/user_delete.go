@@ -32,7 +32,7 @@ func deleteUser(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	if user == s.connection.login.user {
+	if user == s.connection.login.User {
 		return fmt.Errorf("you are logged in as %s, and could lock yourself out; log in as another administrator", user)
 	}
 	if err := s.confirm("delete user " + user); err != nil {
