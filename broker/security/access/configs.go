@@ -29,7 +29,7 @@ func configResource(t kmsg.ConfigResourceType, name string) meta.Resource {
 }
 
 // DescribeConfigs needs DescribeConfigs on each topic or group, and on the cluster for any other resource. Describe on a
-// topic is enough to ask for its queue.features alone. Millrace's own requests need what extension.Kinds says.
+// topic is enough to ask for only the disclosed configs. Millrace's own requests need what extension.Kinds says.
 var DescribeConfigs = rule(func(c caller, req *kmsg.DescribeConfigsRequest) decision {
 	return eachItem(&req.Resources, func(r kmsg.DescribeConfigsRequestResource) *kerr.Error {
 		switch kind := extension.Kinds[r.ResourceType]; kind.On {
@@ -41,9 +41,7 @@ var DescribeConfigs = rule(func(c caller, req *kmsg.DescribeConfigsRequest) deci
 			name, _, _ := strings.Cut(r.ResourceName, "/")
 			return c.need(kind.Needs, topic(name))
 		}
-		// A producer must be able to learn whether its delay would be ignored.
-		if r.ResourceType == kmsg.ConfigResourceTypeTopic && slices.Equal(r.ConfigNames, []string{config.FeaturesConfig}) &&
-			c.may(describe, topic(r.ResourceName)) {
+		if r.ResourceType == kmsg.ConfigResourceTypeTopic && onlyDisclosed(r.ConfigNames) && c.may(describe, topic(r.ResourceName)) {
 			return nil
 		}
 		return c.need(describeConfigs, owner(configResource(r.ResourceType, r.ResourceName)))
@@ -53,6 +51,15 @@ var DescribeConfigs = rule(func(c caller, req *kmsg.DescribeConfigsRequest) deci
 		})
 	})
 })
+
+// disclosed lists the topic configs that need only Describe. A producer must be able to learn whether its delay would be ignored,
+// and why its records are refused.
+var disclosed = []string{config.FeaturesConfig, config.MirrorName, config.ReadOnlyTopic}
+
+// onlyDisclosed is false for an empty list, which asks for all configs.
+func onlyDisclosed(names []string) bool {
+	return len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(disclosed, name) })
+}
 
 // ListConfigResources needs DescribeConfigs on the cluster.
 var ListConfigResources = onCluster(describeConfigs, func(_ *kmsg.ListConfigResourcesRequest, resp *kmsg.ListConfigResourcesResponse, code int16) {
