@@ -126,3 +126,23 @@ func FuzzDump(f *testing.F) {
 		_ = Verify(path, &Report{})
 	})
 }
+
+func TestDumpAndVerifyKnowTheResetMarkerOfAPromotion(t *testing.T) {
+	dir := t.TempDir()
+	path := filepath.Join(dir, name(0)+".log")
+	write(t, path, batch.ResetMarker(1_700_000_000_000))
+	var out strings.Builder
+	if err := Dump(&out, path, true); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"producerId: -2 ", "isvalid: true", "endTxnMarker: COMMIT coordinatorEpoch: 0 resetsProducers: true\n"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("no %q in\n%s", want, out.String())
+		}
+	}
+	check := txnCheck{open: map[int64]int64{7: 0}}
+	check.check(&segmentLog{path: path, whole: true, txns: []txnBatch{{3, batch.BrokerProducerID, true, true}}}, &Report{})
+	if len(check.open) > 0 {
+		t.Errorf("these transactions outlast the marker: %v", check.open)
+	}
+}

@@ -111,9 +111,12 @@ func dumpRecords(w io.Writer, topic string, b batch.Batch) error {
 		}
 		display.Fprintf(w, "| offset: %d %s: %d keySize: %d valueSize: %d sequence: %d headerKeys: [%s]",
 			b.BaseOffset()+int64(r.OffsetDelta), timestampType(b), timestamp, size(r.Key), size(r.Value), sequence, strings.Join(keys, ","))
-		if b.IsControl() {
+		switch {
+		case b.IsResetMarker():
+			display.Fprintf(w, " %s resetsProducers: true\n", controlRecord(r.Key, r.Value))
+		case b.IsControl():
 			display.Fprintf(w, " %s\n", controlRecord(r.Key, r.Value))
-		} else {
+		default:
 			display.Fprintf(w, " %s\n", decode(r.Key, r.Value))
 		}
 		return nil

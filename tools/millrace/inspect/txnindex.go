@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"millrace/index"
+	"millrace/segment/batch"
 	"millrace/tools/client/display"
 )
 
@@ -101,6 +102,9 @@ func (c txnCheck) check(log *segmentLog, r *Report) {
 			continue
 		}
 		delete(c.open, b.producer)
+		if b.producer == batch.BrokerProducerID { // a batch.ResetMarker; later producers reuse the IDs
+			clear(c.open)
+		}
 		later := entries[len(entries.Below(b.offset)):]
 		listed := len(later) > 0 && later[0].LastOffset == b.offset && later[0].ProducerID == b.producer && later[0].FirstOffset <= first
 		if open && !b.commit && !listed && err == nil && !mayContinueInJournal(log.path, b.offset) {
