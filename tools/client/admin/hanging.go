@@ -8,14 +8,19 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/config"
 	"millrace/broker/meta"
 )
 
 // Hanging returns the transactions that are open in a partition, but that no coordinator will ever end there. It looks
-// in the given partitions, or in all if the set is empty.
+// in the given partitions, or in all if the set is empty. It leaves out the copies of mirrors, whose transactions are the source's.
 func (c *Client) Hanging(ctx context.Context, partitions kadm.TopicsSet) ([]kadm.DescribedProducer, error) {
 	open, err := c.OpenInPartitions(ctx, partitions)
+	if err == nil {
+		open, err = c.withoutCopies(ctx, open)
+	}
 	// A listing can miss a coordinator that moves to another broker meanwhile, so a second one must agree.
 	for round := 0; round < 2 && len(open) > 0 && err == nil; round++ {
 		open, err = c.withoutCoordinator(ctx, open)
@@ -27,6 +32,9 @@ func (c *Client) Hanging(ctx context.Context, partitions kadm.TopicsSet) ([]kadm
 // decide, and a marker would abort a later transaction of the same producer. Only the topic, partition and first offset
 // of the given transactions are used.
 func (c *Client) AbortHanging(ctx context.Context, chosen []kadm.DescribedProducer) ([]kadm.DescribedProducer, error) {
+	if err := c.RefuseAbortInCopies(ctx, partitionsOf(chosen).Topics()...); err != nil {
+		return nil, err
+	}
 	hanging, err := c.Hanging(ctx, partitionsOf(chosen))
 	if err != nil {
 		return nil, err
@@ -38,6 +46,58 @@ func (c *Client) AbortHanging(ctx context.Context, chosen []kadm.DescribedProduc
 		}
 	}
 	return hanging, nil
+}
+
+// RefuseAbortInCopies returns an error if a mirror writes one of the topics. A broker would acknowledge a marker for it, but
+// write none.
+func (c *Client) RefuseAbortInCopies(ctx context.Context, topics ...string) error {
+	mirrors, err := c.mirrorsOf(ctx, topics)
+	for _, topic := range topics {
+		if mirrors[topic] != "" {
+			return WithMessage(kerr.PolicyViolation, fmt.Sprintf(
+				"cannot abort a transaction in topic %s, which is a copy that mirror %s writes; abort it on the source", topic, mirrors[topic]))
+		}
+	}
+	return err
+}
+
+func (c *Client) withoutCopies(ctx context.Context, open []kadm.DescribedProducer) ([]kadm.DescribedProducer, error) {
+	mirrors, err := c.mirrorsOf(ctx, partitionsOf(open).Topics())
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(open, func(p kadm.DescribedProducer) bool { return mirrors[p.Topic] != "" }), nil
+}
+
+// mirrorsOf returns the mirror of each topic that is a copy. Only a broker without mirrors denies the question to a client that
+// may describe the topic.
+func (c *Client) mirrorsOf(ctx context.Context, topics []string) (map[string]string, error) {
+	mirrors := map[string]string{}
+	if len(topics) == 0 {
+		return mirrors, nil
+	}
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	for _, topic := range topics {
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
+			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{config.MirrorName},
+		})
+	}
+	var resp *kmsg.DescribeConfigsResponse
+	err := c.Retry(ctx, func() (err error) {
+		resp, err = req.RequestWith(ctx, c.seed())
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("ask which topics are copies: %w", err)
+	}
+	for _, r := range resp.Resources {
+		for _, entry := range r.Configs {
+			if entry.Name == config.MirrorName && entry.Value != nil {
+				mirrors[r.ResourceName] = *entry.Value
+			}
+		}
+	}
+	return mirrors, nil
 }
 
 // writeAbortMarker uses the epochs that the partition has seen, so it is refused if the producer or its coordinator has

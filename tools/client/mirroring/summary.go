@@ -72,6 +72,19 @@ func Duration(ms int64) string {
 	return (time.Duration(ms) * time.Millisecond).Round(time.Second).String()
 }
 
+// Product names the software of a source.
+func Product(isMillrace bool) string {
+	if isMillrace {
+		return "Millrace"
+	}
+	return "Kafka"
+}
+
+// Others counts what a mirror copies besides topics.
+func Others(o mirrors.Others) string {
+	return fmt.Sprintf("%s, %s and %s", display.Plural(o.Groups, "group"), display.Plural(o.ACLs, "ACL"), display.Plural(o.Quotas, "quota"))
+}
+
 // Lines returns a line for each distinct message, which begins with the topics that it is about.
 func Lines(notes []mirrors.Note) (lines []string) {
 	var messages []string

@@ -19,7 +19,7 @@ import (
 // FeatureNames are the features that a topic can have.
 var FeatureNames = config.FeatureNames
 
-// TopicSettings are the configs that make a topic a queue, a view or a dead-letter topic.
+// TopicSettings are the configs that make a topic a queue, a view, a dead-letter topic or read-only.
 type TopicSettings struct {
 	Features    []string `json:"features,omitempty"`
 	IndexHeader string   `json:"index_header,omitempty"`
@@ -27,6 +27,9 @@ type TopicSettings struct {
 	Filter      string   `json:"filter,omitempty"`
 	DeadLetters bool     `json:"dead_letters,omitempty"`
 	Queue       bool     `json:"queue,omitempty"` // Configs ignores it; see Create
+	// Configs ignores these too.
+	Mirror   string `json:"mirror,omitempty"` // the mirror that writes the topic, which is then a copy
+	ReadOnly bool   `json:"read_only,omitempty"`
 
 	delayUsed  bool
 	consumedBy []string
@@ -47,6 +50,18 @@ func (s TopicSettings) KeepsRecordsFor(group string) bool {
 
 // MayHaveWaiting reports whether the topic has or once had the delay feature.
 func (s TopicSettings) MayHaveWaiting() bool { return s.delayUsed || s.Has("delay") }
+
+// WriteRefusal continues a sentence that begins with the topic, and says why it takes no records. It is empty unless the topic
+// is a copy or has read.only.
+func (s TopicSettings) WriteRefusal() string {
+	switch {
+	case s.Mirror != "":
+		return fmt.Sprintf("is a read-only copy that mirror %s writes; produce to its source, or run `millrace mirror promote %[1]s`", s.Mirror)
+	case s.ReadOnly:
+		return "has read.only=true, as after a move to another cluster; produce there, or unset that config"
+	}
+	return ""
+}
 
 // Configs returns the KEY=VALUE assignments that give a new topic the settings. An indexed header implies its feature.
 func (s TopicSettings) Configs() (configs []string) {
@@ -82,19 +97,26 @@ func (s *TopicSettings) set(name, value string) {
 		s.ViewOf = value
 	case config.ViewFilter:
 		s.Filter = value
+	case config.MirrorName:
+		s.Mirror = value
+	case config.ReadOnlyTopic:
+		s.ReadOnly = value == "true"
 	case deadLettersConfig:
 		s.DeadLetters = value == "true"
 	}
 }
 
-// DescribeTopics returns the settings of topics. It gives only the features of a topic whose configs the caller may not read, and
-// leaves out a topic that does not exist.
+// disclosed lists the configs that a broker tells to a client that may only describe the topic.
+var disclosed = []string{config.FeaturesConfig, config.MirrorName, config.ReadOnlyTopic}
+
+// DescribeTopics returns the settings of topics. It gives only the disclosed ones of a topic whose configs the caller may not read,
+// and leaves out a topic that does not exist.
 func DescribeTopics(ctx context.Context, client *kgo.Client, topics ...string) (map[string]TopicSettings, error) {
 	all := map[string]TopicSettings{}
-	refused, err := describe(ctx, client, topics, all,
-		config.FeaturesConfig, config.DelayUsedConfig, indexHeaderConfig, config.ViewSource, config.ViewFilter, deadLettersConfig, consumedConfig)
+	refused, err := describe(ctx, client, topics, all, slices.Concat(disclosed,
+		[]string{config.DelayUsedConfig, indexHeaderConfig, config.ViewSource, config.ViewFilter, deadLettersConfig, consumedConfig})...)
 	if err == nil {
-		_, err = describe(ctx, client, slices.Collect(maps.Keys(refused)), all, config.FeaturesConfig)
+		_, err = describe(ctx, client, slices.Collect(maps.Keys(refused)), all, disclosed...)
 	}
 	return all, err
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/net/wait"
+	"millrace/net/wire"
 	"millrace/segment/batch"
 )
 
@@ -223,6 +224,9 @@ func withMessage(code error, p *kmsg.ProduceResponseTopicPartition) error {
 	}
 	if code == nil || message == nil {
 		return code
+	}
+	if code == kerr.PolicyViolation { // its description speaks of the request's parameters, and would only mislead
+		return &wire.Error{Code: code, Message: *message}
 	}
 	return fmt.Errorf("%s: %w", *message, code)
 }

@@ -60,9 +60,13 @@ func (s *session) showMirrorResult(r mirrorResult, text func()) error {
 	err := s.show(r, func() {
 		if len(obstacles) == 0 {
 			text()
+		} else {
+			s.printf("Obstacles:")
+		}
+		for _, line := range obstacles {
+			s.printf("  %s", line)
 		}
 		s.printList("Warnings:", mirroring.Lines(r.Warnings))
-		s.printList("Obstacles:", obstacles)
 	})
 	if err != nil || len(obstacles) == 0 {
 		return err

@@ -39,6 +39,7 @@ func mirrorCreateCommand() *cobra.Command {
 		}
 		if !s.json && len(r.Obstacles) > 0 && len(r.Topics) > 0 {
 			s.printCopyPlan(r, c.Settings)
+			s.printf("")
 		}
 		return s.showMirrorResult(r, func() {
 			s.printCopyPlan(r, c.Settings)
@@ -52,7 +53,7 @@ func mirrorCreateCommand() *cobra.Command {
 }
 
 func (s *session) printCopyPlan(r mirrorResult, settings mirrors.Settings) {
-	s.printf("The source is the %s cluster %s.\n", productName(r.SourceIsMillrace), r.SourceClusterID)
+	s.printf("The source is the %s cluster %s.\n", mirroring.Product(r.SourceIsMillrace), r.SourceClusterID)
 	var partitions int
 	var bytes size
 	t := s.table("TOPIC", "PARTITIONS", "RECORDS", "SIZE")
@@ -72,7 +73,7 @@ func (s *session) printCopyPlan(r mirrorResult, settings mirrors.Settings) {
 	if bytes > 0 {
 		amount += fmt.Sprintf(" (%s for each replica)", bytes)
 	}
-	s.printf("To copy: %s with %s and %s; %s.", plural(len(r.Topics), "topic"), plural(partitions, "partition"), amount, othersText(r.Others))
+	s.printf("To copy: %s with %s and %s; %s.", plural(len(r.Topics), "topic"), plural(partitions, "partition"), amount, mirroring.Others(r.Others))
 	records, _ := plannedRecords(r.Topics)
 	switch throttle := size(settings.ThrottleBytes); {
 	case throttle > 0 && bytes > throttle:
@@ -84,17 +85,6 @@ func (s *session) printCopyPlan(r mirrorResult, settings mirrors.Settings) {
 		s.printf("If the copy slows down the source's clients, limit it with `millrace mirror alter %s --throttle 50MiB`.", r.Mirror)
 	}
 	s.printMissingUsers(r.Others.Users)
-}
-
-func productName(isMillrace bool) string {
-	if isMillrace {
-		return "Millrace"
-	}
-	return "Kafka"
-}
-
-func othersText(o mirrors.Others) string {
-	return fmt.Sprintf("%s, %s and %s", plural(o.Groups, "group"), plural(o.ACLs, "ACL"), plural(o.Quotas, "quota"))
 }
 
 func (s *session) printMissingUsers(users []string) {

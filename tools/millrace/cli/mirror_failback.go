@@ -76,7 +76,7 @@ func (s *session) failBack(name string, c mirrors.Command) error {
 		}
 		s.printList("Cut by the failback:", cuts)
 		if i := slices.IndexFunc(m.Topics, func(t mirrors.Topic) bool { return t.CutTopic != "" }); i >= 0 {
-			s.printf("Read the saved records with `millrace consume %s --from start --format json`, and send again those that you need.", m.Topics[i].CutTopic)
+			s.printf("\nRead the saved records with `millrace consume %s --json`, and send again those that you need.", m.Topics[i].CutTopic)
 		}
 		s.printf("\nTo move the clients back, run `millrace mirror status %s --wait` and `millrace mirror promote %[1]s` here.", name)
 	})

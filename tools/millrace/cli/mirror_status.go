@@ -213,11 +213,11 @@ func mirrorProgressLine(m mirrors.Mirror) string {
 }
 
 func (v mirrorStatus) printMirror(m mirrors.Mirror) {
-	v.printf("Mirror %s is %s. Its source is the %s cluster %s at %s.", m.Name, m.State, productName(m.SourceIsMillrace), m.SourceClusterID,
+	v.printf("Mirror %s is %s. Its source is the %s cluster %s at %s.", m.Name, m.State, mirroring.Product(m.SourceIsMillrace), m.SourceClusterID,
 		strings.Join(m.Settings.Source, ","))
 	if mirroring.IsActive(m) {
 		v.printf("%s", mirrorProgressLine(m))
-		v.printf("It copies %s.", othersText(m.Others))
+		v.printf("It copies %s.", mirroring.Others(m.Others))
 		defaults := mirroring.SettingRows(mirrors.Settings{Source: m.Settings.Source})
 		var changed []string
 		for i, row := range mirroring.SettingRows(m.Settings) {

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -203,6 +204,9 @@ func (v *produce) run(s *session, args []string) error {
 		return fmt.Errorf("topic %s refused a record as invalid, and records from number %d on may be missing; %s", topic, sent.firstFailed, v.invalidHint())
 	case errors.Is(sendErr, kerr.InvalidTopicException):
 		return fmt.Errorf("topic %s is read-only, because it is a view or an internal topic; for a view, produce to its source", topic)
+	case errors.Is(sendErr, kerr.PolicyViolation): // franz-go drops the broker's message
+		return fmt.Errorf("topic %s %s; records from number %d on may be missing", topic,
+			cmp.Or(s.settingsOf(topic).WriteRefusal(), "refused a record with POLICY_VIOLATION, so it may be read-only"), sent.firstFailed)
 	case sendErr != nil:
 		return fmt.Errorf("produce to topic %s: %w; records from number %d on may be missing", topic, sendErr, sent.firstFailed)
 	case readErr != nil && s.ctx.Err() == nil:

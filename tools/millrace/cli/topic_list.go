@@ -24,7 +24,8 @@ func topicListCommand() *cobra.Command {
 		Use:     "list",
 		Aliases: []string{"ls"},
 		Short:   "List the topics",
-		Long:    "List the topics. SIZE counts one replica of each partition. If any topic has queue features or is a view,\nfurther columns show that, and how many messages wait.",
+		Long: "List the topics. SIZE counts one replica of each partition. If any topic has queue features or is a view,\n" +
+			"further columns show that, and how many messages wait. The same holds for read-only topics and the copies of mirrors.",
 		Example: "  millrace topic list\n  millrace topic list --json | jq -r '.[].topic'",
 		Args:    arguments(0, 0),
 	}
@@ -54,12 +55,20 @@ func listTopics(s *session, all bool) error {
 	}
 	return s.show(listed, func() {
 		headings := []any{"TOPIC", "PARTITIONS", "REPLICAS", "SIZE"}
-		if slices.ContainsFunc(listed, func(l listedTopic) bool { return len(l.Features) > 0 || l.Waiting != nil || l.ViewOf != "" }) {
+		hasFeatures := slices.ContainsFunc(listed, func(l listedTopic) bool { return len(l.Features) > 0 || l.Waiting != nil || l.ViewOf != "" })
+		if hasFeatures {
 			headings = append(headings, "FEATURES", "WAITING", "VIEW-OF")
+		}
+		if slices.ContainsFunc(listed, func(l listedTopic) bool { return l.WriteRefusal() != "" }) {
+			headings = append(headings, "READ-ONLY", "MIRROR")
 		}
 		t := s.table(headings...)
 		for _, l := range listed {
-			row := []any{l.Topic, l.Partitions, l.Replicas, l.Size, strings.Join(l.Features, ","), *cmp.Or(l.Waiting, new(none)), l.ViewOf}
+			row := []any{l.Topic, l.Partitions, l.Replicas, l.Size}
+			if hasFeatures {
+				row = append(row, strings.Join(l.Features, ","), *cmp.Or(l.Waiting, new(none)), l.ViewOf)
+			}
+			row = append(row, l.WriteRefusal() != "" || l.ViewOf != "", l.Mirror)
 			t.row(row[:len(headings)]...)
 		}
 		t.flush()

@@ -24,6 +24,14 @@ func (s *session) queueSettings(topics []string) map[string]queues.TopicSettings
 	return all
 }
 
+// settingsOf returns the zero value after an error, because it only serves to explain another error.
+func (s *session) settingsOf(topic string) queues.TopicSettings {
+	s, cancel := s.briefly()
+	defer cancel()
+	all, _ := queues.DescribeTopics(s.ctx, s.client, topic)
+	return all[topic]
+}
+
 func (s *session) topicQueue(topic string, settings queues.TopicSettings) topicQueue {
 	q := topicQueue{TopicSettings: settings}
 	if settings.MayHaveWaiting() {
@@ -35,6 +43,9 @@ func (s *session) topicQueue(topic string, settings queues.TopicSettings) topicQ
 func (q topicQueue) print(s *session, views []string) {
 	if q.ViewOf != "" {
 		s.printf("It is a read-only view of topic %s.", q.ViewOf)
+	}
+	if refusal := q.WriteRefusal(); refusal != "" {
+		s.printf("It %s.", refusal)
 	}
 	if q.Queue {
 		s.printf("It is a queue. `millrace queue describe` shows its jobs and settings.")

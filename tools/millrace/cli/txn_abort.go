@@ -64,6 +64,11 @@ func abortTransaction(s *session, id string, dryRun bool) error {
 }
 
 func abortHanging(s *session, flags *hangingFlags, dryRun bool) error {
+	if flags.topic != "" {
+		if err := s.manage.RefuseAbortInCopies(s.ctx, flags.topic); err != nil {
+			return err
+		}
+	}
 	found, err := flags.find(s)
 	if err != nil {
 		return err

@@ -8,7 +8,8 @@ import (
 )
 
 const hangingHelp = "A transaction is hanging if it is open in a partition, but no coordinator will ever end it there. It then holds up\n" +
-	"the partition's read_committed consumers until it is aborted."
+	"the partition's read_committed consumers until it is aborted. The transactions in a mirror's copy do not count, because\n" +
+	"only its source can end them."
 
 // hangingFlags selects the partitions in which to look for hanging transactions.
 type hangingFlags struct {

@@ -1236,6 +1236,8 @@ components:
         view_of: {type: string, description: The source topic of a view.}
         filter: {type: string, description: The selector of a view.}
         dead_letters: {type: boolean, description: Share groups may use it for their dead letters.}
+        mirror: {type: string, description: "The mirror that writes the topic, which is then a read-only copy."}
+        read_only: {type: boolean, description: "It has read.only=true, and refuses records."}
         partitions:
           type: array
           items:
