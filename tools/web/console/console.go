@@ -9,6 +9,7 @@ import (
 	"millrace/tools/web/console/cluster"
 	"millrace/tools/web/console/configs"
 	"millrace/tools/web/console/groups"
+	"millrace/tools/web/console/mirrors"
 	"millrace/tools/web/console/queues"
 	"millrace/tools/web/console/security"
 	"millrace/tools/web/console/topics"
@@ -34,6 +35,7 @@ var navigation = []ui.Link{
 	{Label: "Brokers", URL: "/brokers", Icon: "brokers", Heading: "Cluster"},
 	{Label: "Clients", URL: "/clients", Icon: "clients"},
 	{Label: "Reassignments", URL: "/reassignments", Icon: "reassignments"},
+	{Label: "Mirrors", URL: "/mirrors", Icon: "mirrors"},
 	{Label: "Configs", URL: "/configs", Icon: "configs"},
 	{Label: "Client settings", URL: "/connect", Icon: "connect"},
 	{Label: "Users", URL: "/users", Icon: "user", Heading: "Access"},
@@ -57,6 +59,7 @@ func Routes() []ui.Route {
 		topics.Routes(),
 		queues.Routes(),
 		transactions.Routes(),
+		mirrors.Routes(),
 		configs.Routes(),
 		security.Routes(),
 	)

@@ -1,0 +1,121 @@
+package mirrors
+
+import (
+	"context"
+	"embed"
+	"errors"
+	"html/template"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/broker/extension/mirrors"
+	"millrace/tools/client/mirroring"
+	"millrace/tools/web/console/ui"
+)
+
+//go:embed templates
+var templates embed.FS
+
+var views = ui.NewViews(templates, template.FuncMap{
+	"ms":       func(n int64) time.Duration { return time.Duration(n) * time.Millisecond },
+	"tone":     func(state mirrors.State) string { return tones[state] },
+	"isCopy":   func(state mirrors.State) bool { return state != mirrors.Promoted && state != mirrors.Promoting },
+	"state":    mirroring.State,
+	"active":   mirroring.IsActive,
+	"percent":  mirroring.Percent,
+	"timeLeft": mirroring.TimeLeft,
+	"size":     mirroring.Partitions,
+	"product":  mirroring.Product,
+	"others":   mirroring.Others,
+	"settings": mirroring.SettingRows,
+})
+
+var tones = map[mirrors.State]string{
+	mirrors.Copying: "ok", mirrors.Paused: "warn", mirrors.Failing: "warn", mirrors.Stopped: "bad",
+	mirrors.Cutting: "info", mirrors.Promoting: "info", mirrors.Promoted: "neutral",
+}
+
+// Routes returns the section's routes.
+func Routes() []ui.Route {
+	return []ui.Route{
+		{Pattern: "GET /mirrors", Handle: list},
+		{Pattern: "GET /mirrors/{mirror}", Handle: show},
+	}
+}
+
+// statusTimeout outlasts the time for which the answering broker waits for one that hangs.
+const statusTimeout = 10 * time.Second
+
+func list(r *ui.Request) (ui.Response, error) {
+	client, err := r.Client()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), statusTimeout)
+	defer cancel()
+	all, err := mirroring.List(ctx, client, mirrors.WithProgress)
+	if err != nil {
+		return nil, err
+	}
+	return ui.Page{Title: "Mirrors", View: views.View("list.html"), Data: all, Live: []string{"results"}}, nil
+}
+
+type mirrorPage struct {
+	Mirror  mirrors.Mirror
+	Notices []notice
+	Rows    []mirrors.Topic
+	List    ui.List
+}
+
+// notice is a list of findings.
+type notice struct {
+	Tone, Title, Command string
+	Lines                []string
+	More                 int // lines that are left out
+}
+
+// maxLines keeps the page short if each partition has a reason of its own.
+const maxLines = 20
+
+func show(r *ui.Request) (ui.Response, error) {
+	client, err := r.Client()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), statusTimeout)
+	defer cancel()
+	name := r.PathValue("mirror")
+	m, err := mirroring.Describe(ctx, client, name, mirrors.WithPartitions)
+	if errors.Is(err, kerr.ResourceNotFound) || errors.Is(err, kerr.InvalidRequest) {
+		return nil, ui.NotFound("Mirror not found", "There is no mirror "+name+". It may have been deleted.")
+	}
+	if err != nil {
+		return nil, err
+	}
+	p := mirrorPage{Mirror: m, Notices: noticesOf(m)}
+	p.Rows, p.List = ui.Paginate(r, m.Topics, func(t mirrors.Topic) string { return t.Name + " " + string(t.State) })
+	return ui.Page{
+		Title: m.Name, Breadcrumbs: []ui.Link{{Label: "Mirrors", URL: "/mirrors"}},
+		View: views.View("mirror.html"), Data: p, Live: []string{"mirror-header", "overview", "results"},
+	}, nil
+}
+
+func noticesOf(m mirrors.Mirror) []notice {
+	all := []notice{
+		{Tone: "bad", Title: "Stopped partitions", Lines: mirroring.Reasons(m, mirrors.Stopped), Command: "millrace mirror resume " + m.Name},
+		{Tone: "warn", Title: "Failing partitions, which are being retried", Lines: mirroring.Reasons(m, mirrors.Failing)},
+		{Tone: "bad", Title: "Problems", Lines: mirroring.Lines(m.Problems)},
+		{Tone: "warn", Title: "Warnings", Lines: mirroring.Lines(m.Warnings)},
+		{Tone: "warn", Title: "Skipped, because the source deleted them before they were copied", Lines: mirroring.Skips(m)},
+		{Tone: "info", Title: "Cut by the failback", Lines: mirroring.Cuts(m)},
+		{Tone: "info", Title: "Passwords cannot be copied, so these users must be created again", Lines: m.Others.Users, Command: "millrace user create USER"},
+	}
+	for i := range all {
+		if n := &all[i]; len(n.Lines) > maxLines {
+			n.Lines, n.More = n.Lines[:maxLines], len(n.Lines)-maxLines
+		}
+	}
+	return slices.DeleteFunc(all, func(n notice) bool { return len(n.Lines) == 0 })
+}
