@@ -20,7 +20,8 @@ import (
 
 func TestDocumentsAlertsAndDashboardNameMetricsThatExist(t *testing.T) {
 	t.Parallel()
-	// Some metrics have no series until there is a certificate, a partition, an error, a refusal, a queue and the lag of a group.
+	// Some metrics have no series until there is a certificate, a partition, an error, a refusal, a queue, a mirror and
+	// the lag of a group.
 	ca := certstest.New(t)
 	n := brokertest.StartWeb(t, web.Applications(), map[string]string{
 		"http.listen": "127.0.0.1:0", "listeners": "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0",
@@ -31,6 +32,9 @@ func TestDocumentsAlertsAndDashboardNameMetricsThatExist(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.Dial(t).CreateTopic("jobs", 1, "retention.consumed.groups", "jobs")
+	if status := run([]string{"mirror", "create", "dr", "--source", brokertest.Start(t, nil).Addr, "--brokers", n.Addr}); status != 0 {
+		t.Fatalf("mirror create has the exit status %d", status)
+	}
 	var offsets kadm.Offsets
 	offsets.AddOffset("events", 0, 1, -1)
 	if err := kadm.NewClient(c).CommitAllOffsets(t.Context(), "readers", offsets); err != nil {

@@ -325,3 +325,36 @@ groups:
         annotations:
           summary: "The cluster keeps electing controllers."
           runbook_url: OPERATIONS.md#the-cluster-is-unstable
+
+  - name: millrace-mirrors
+    rules:
+      - alert: MillraceMirrorStopped
+        expr: sum by (cluster, mirror) (millrace_mirror_stopped_partitions) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} has stopped copying {{ $value }} partitions."
+          runbook_url: OPERATIONS.md#a-mirror-does-not-copy
+
+      - alert: MillraceMirrorFailing
+        expr: sum by (cluster, mirror) (millrace_mirror_failing_partitions + millrace_mirror_problems) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} fails to copy some partitions, topics, offsets or rights."
+          runbook_url: OPERATIONS.md#a-mirror-does-not-copy
+
+      - alert: MillraceMirrorBehind
+        expr: max by (cluster, mirror) (millrace_mirror_lag_seconds) > 300
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} is more than 5 minutes behind its source."
+          runbook_url: OPERATIONS.md#a-mirror-is-behind
+
+      - alert: MillraceMirrorLeftRecordsBehind
+        expr: max by (cluster, mirror) (millrace_mirror_left_behind_records) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The source of mirror {{ $labels.mirror }} has received {{ $value }} records since the promotion."
+          runbook_url: OPERATIONS.md#records-were-written-to-the-old-cluster

@@ -8,6 +8,16 @@ tests:
     input_series:
       - series: 'up{job="millrace", cluster="main", instance="a:9644"}'
         values: 1x90
+      - series: 'millrace_mirror_stopped_partitions{job="millrace", cluster="main", instance="a:9644", mirror="dr"}'
+        values: 0x90
+      - series: 'millrace_mirror_failing_partitions{job="millrace", cluster="main", instance="a:9644", mirror="dr"}'
+        values: 0x10 3x2 0x77
+      - series: 'millrace_mirror_problems{job="millrace", cluster="main", instance="a:9644", mirror="dr"}'
+        values: 0x90
+      - series: 'millrace_mirror_lag_seconds{job="millrace", cluster="main", instance="a:9644", mirror="dr"}'
+        values: 0x10 400x5 1x74
+      - series: 'millrace_mirror_left_behind_records{job="millrace", cluster="main", instance="a:9644", mirror="dr"}'
+        values: 0x90
       - series: 'process_start_time_seconds{job="millrace", cluster="main", instance="a:9644"}'
         values: 0x90
       - series: 'process_open_fds{job="millrace", cluster="main", instance="a:9644"}'
@@ -706,3 +716,65 @@ tests:
             exp_annotations:
               summary: "The cluster keeps electing controllers."
               runbook_url: OPERATIONS.md#the-cluster-is-unstable
+
+  - name: MillraceMirrorStopped
+    interval: 1m
+    input_series:
+      - series: 'millrace_mirror_stopped_partitions{job="millrace", cluster="main", instance="a:9644", mirror="dr"}'
+        values: 2x30
+      - series: 'millrace_mirror_stopped_partitions{job="millrace", cluster="main", instance="b:9644", mirror="dr"}'
+        values: 1x30
+    alert_rule_test:
+      - alertname: MillraceMirrorStopped
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: main, mirror: dr}
+            exp_annotations:
+              summary: "Mirror dr has stopped copying 3 partitions."
+              runbook_url: OPERATIONS.md#a-mirror-does-not-copy
+
+  - name: MillraceMirrorFailing
+    interval: 1m
+    input_series:
+      - series: 'millrace_mirror_failing_partitions{job="millrace", cluster="main", instance="a:9644", mirror="dr"}'
+        values: 0x30
+      - series: 'millrace_mirror_problems{job="millrace", cluster="main", instance="a:9644", mirror="dr"}'
+        values: 1x30
+    alert_rule_test:
+      - alertname: MillraceMirrorFailing
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: main, mirror: dr}
+            exp_annotations:
+              summary: "Mirror dr fails to copy some partitions, topics, offsets or rights."
+              runbook_url: OPERATIONS.md#a-mirror-does-not-copy
+
+  - name: MillraceMirrorBehind
+    interval: 1m
+    input_series:
+      - series: 'millrace_mirror_lag_seconds{job="millrace", cluster="main", instance="a:9644", mirror="dr"}'
+        values: 0+60x30
+      - series: 'millrace_mirror_lag_seconds{job="millrace", cluster="main", instance="b:9644", mirror="dr"}'
+        values: 0x30
+    alert_rule_test:
+      - alertname: MillraceMirrorBehind
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: main, mirror: dr}
+            exp_annotations:
+              summary: "Mirror dr is more than 5 minutes behind its source."
+              runbook_url: OPERATIONS.md#a-mirror-is-behind
+
+  - name: MillraceMirrorLeftRecordsBehind
+    interval: 1m
+    input_series:
+      - series: 'millrace_mirror_left_behind_records{job="millrace", cluster="main", instance="a:9644", mirror="dr"}'
+        values: 0 0 7x30
+    alert_rule_test:
+      - alertname: MillraceMirrorLeftRecordsBehind
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: main, mirror: dr}
+            exp_annotations:
+              summary: "The source of mirror dr has received 7 records since the promotion."
+              runbook_url: OPERATIONS.md#records-were-written-to-the-old-cluster

@@ -53,6 +53,11 @@ func monitorCluster(ctx context.Context, o options, dir string) error {
 		return err
 	}
 	defer stopLoad()
+	source, err := startMirror(ctx, o.Binary, filepath.Join(dir, "source"), cluster)
+	if err != nil {
+		return err
+	}
+	defer source.Kill()
 	p, err := startPrometheus(filepath.Join(dir, "prometheus"), cluster.Nodes)
 	if err != nil {
 		return err
