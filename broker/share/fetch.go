@@ -236,6 +236,8 @@ func (f *fetch) findPartitions() (found bool) {
 			f.fail(e, err)
 		} else if e.added {
 			p.verify()
+		} else if p != nil && p.ofCopy.Load() {
+			p.verifyIfIdle()
 		}
 	}
 	deadline := time.Now().Add(loadWait)

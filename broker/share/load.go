@@ -17,6 +17,7 @@ const maxSearches, maxSearchesPerUser = 6, 2
 
 // load starts to read the partition's state. The read also fences the writes of earlier leaders.
 func (p *partition) load() {
+	p.ofCopy.Store(p.replica.Log().Config().Refusal.RefusesAll())
 	p.replica.Watch(p)
 	context.AfterFunc(p.life, func() { p.replica.Unwatch(p) })
 	p.Advanced(p.replica) // the leadership may have ended before the watch began

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -39,6 +40,9 @@ type partition struct {
 	leaderEpoch int32
 	user        fair.User // whose fetch has loaded the partition
 	created     time.Time
+	// ofCopy is set if the topic was a mirror's copy when the partition was loaded. A failback then replaces the stored state
+	// even while the group has members.
+	ofCopy atomic.Bool
 	// life ends when the partition is closed. Its cause is the error for the requests that used the partition.
 	life   context.Context
 	cancel context.CancelCauseFunc
