@@ -31,6 +31,9 @@ const (
 	credentialsLifetime = 5 * time.Second
 	// maxIdleTime is well below the time after which brokers and firewalls close a connection.
 	maxIdleTime = 30 * time.Second
+	// maxAnyBrokerTime is how long one broker stands for AnyBroker. A Kafka broker that has lost contact with its cluster goes on
+	// answering, with old leaders or none.
+	maxAnyBrokerTime = 5 * time.Second
 	// maxBrokers bounds the brokers of a source, to each of which a node may have several connections.
 	maxBrokers = 512
 	// nextAddressDelay is how long an address may take before the next one is tried as well.
@@ -50,6 +53,7 @@ type Cluster struct {
 	millrace bool
 	brokers  map[int32]string
 	idle     map[int32]*Conn // nil after Close
+	turn     int             // counts the connections to AnyBroker, each of which begins with another address
 }
 
 // New returns a Cluster that has not connected yet.
@@ -111,7 +115,11 @@ func (c *Cluster) Dial(ctx context.Context, broker int32) (*Conn, error) {
 	}
 	c.mu.Lock()
 	address, known := c.brokers[broker]
-	all := slices.Concat(c.settings.Bootstrap, slices.Collect(maps.Values(c.brokers)))
+	all := slices.Concat(c.settings.Bootstrap, slices.Sorted(maps.Values(c.brokers)))
+	if broker == AnyBroker && len(all) > 0 {
+		first := c.turn % len(all)
+		all, c.turn = slices.Concat(all[first:], all[:first]), c.turn+1
+	}
 	c.mu.Unlock()
 	switch {
 	case broker == AnyBroker:
@@ -162,7 +170,7 @@ func (c *Cluster) dialFor(ctx context.Context, address string, cr credentials, c
 }
 
 func (c *Cluster) dial(ctx context.Context, address string, cr credentials) (*Conn, error) {
-	conn := &Conn{address: address, memory: c.memory, user: fair.User{Name: c.current().Mirror}}
+	conn := &Conn{address: address, openedAt: time.Now(), memory: c.memory, user: fair.User{Name: c.current().Mirror}}
 	err := conn.connect(ctx, cr)
 	if err == nil {
 		err = c.identify(conn)
@@ -220,8 +228,8 @@ func Do[Resp kmsg.Response](ctx context.Context, c *Cluster, broker int32, req k
 func (c *Cluster) takeIdle(broker int32) *Conn {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	maps.DeleteFunc(c.idle, func(_ int32, conn *Conn) bool {
-		stale := time.Since(conn.usedAt) > maxIdleTime
+	maps.DeleteFunc(c.idle, func(id int32, conn *Conn) bool {
+		stale := time.Since(conn.usedAt) > maxIdleTime || id == AnyBroker && time.Since(conn.openedAt) > maxAnyBrokerTime
 		if stale {
 			conn.Close()
 		}

@@ -88,6 +88,7 @@ type Conn struct {
 	clusterID   string
 	correlation int32
 	request     []byte
+	openedAt    time.Time
 	usedAt      time.Time
 }
 

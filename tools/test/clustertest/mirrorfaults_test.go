@@ -189,6 +189,20 @@ func TestAMirrorWaitsForEnoughReplicas(t *testing.T) {
 	c.wantValues("t", 0, "a", "b")
 }
 
+func TestAMirrorLeavesABrokerThatIsCutOffFromItsCluster(t *testing.T) {
+	t.Parallel()
+	old, c := Start(t, Options{Controllers: 1}), Start(t, Options{Single: true})
+	old.CreateTopic("t", onAll)
+	isolated, other := old.Node(1), old.Node(2)
+	isolated.produce("t", "a")
+	c.mirror(mirrors.Command{Verb: mirrors.Create, Settings: mirrors.Settings{Source: []string{isolated.Addr}}})
+	c.awaitCopy(old, "t", 0)
+	old.Cut(isolated, old.Nodes...)
+	old.Await("another broker leads", func() bool { return other.Partition("t", 0).Leader > isolated.ID })
+	old.Node(other.Partition("t", 0).Leader).produce("t", "b")
+	c.awaitMirror("has the record", "t", 0, func(p mirrors.Partition) bool { return p.Offset == 2 })
+}
+
 func TestADivergedSourceStopsTheMirrorAndAFailbackKeepsBothHistories(t *testing.T) {
 	t.Parallel()
 	// Each case writes "lost", calls copied, and makes the source lose the record.
