@@ -221,7 +221,8 @@ func (p *producer) sendBurst(ctx context.Context, topic string, initial outcome)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, result := range results {
-		if r := &l.records[indexes[result.Record]]; result.Err == nil {
+		if result.Err == nil {
+			r := &l.records[indexes[result.Record]]
 			r.offset = result.Record.Offset
 			if initial == unknown { // outside a transaction
 				r.outcome = acknowledged
