@@ -20,6 +20,7 @@ import (
 	"millrace/tools/test/ecosystem"
 	"millrace/tools/test/grow"
 	"millrace/tools/test/hostile"
+	"millrace/tools/test/mirror"
 	"millrace/tools/test/monitoring"
 	"millrace/tools/test/ordering"
 	"millrace/tools/test/scale/cache"
@@ -43,6 +44,7 @@ var suites = map[string]func(){
 	"metadata": metadata.Main, "nodes": nodes.Main,
 	"many-topics": manytopics.Main,
 	"site-loss":   siteloss.Main,
+	"mirror":      mirror.Main,
 }
 
 func main() {

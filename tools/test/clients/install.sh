@@ -45,7 +45,7 @@ if [ ! -d "$lib" ]; then
 	say "Apache Kafka"
 	"$root/bench/peers/peers" install kafka >&2 9>&-
 fi
-sources=("$here"/java/*.java "$root/docs/examples/queues/Queues.java" "$root/tools/test/ordering/OrderedWorkers.java")
+sources=("$here"/java/*.java "$root/docs/examples/queues/Queues.java" "$root/tools/test/ordering/OrderedWorkers.java" "$root/tools/test/mirror/MovedApplications.java")
 if ! fresh java "${sources[@]}" || [ ! -f "$cache/java/Client.class" ]; then
 	mkdir -p "$cache/java"
 	javac -cp "$lib/*" -d "$cache/java" "${sources[@]}" 9>&-
