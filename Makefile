@@ -211,6 +211,8 @@ bench.work-queues = $(bench-run)
 bench.security = $(bench-run)
 ##   console: measure the cost of the console and of scrapes, pages with 10,000 topics, HTTP produce, idle memory and binary size
 bench.console = $(bench-run)
+##   mirror: compare a mirror's first copy with MirrorMaker 2; measure its lag, promotion, memory and rate over a long link
+bench.mirror = $(bench-run)
 ##   workloads: compare consuming, latency, keyed producers, offset commits and TLS with a warm Kafka, on one node and on three
 bench.workloads = $(bench-run)
 ##   plot: measure throughput and latency as workloads does, and draw docs/images/benchmark.svg; needs an idle machine

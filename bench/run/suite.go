@@ -40,6 +40,7 @@ var suites = map[string]func() suite{
 	"security":     func() suite { return new(securitySuite) },
 	"console":      func() suite { return new(consoleSuite) },
 	"workloads":    func() suite { return new(workloadsSuite) },
+	"mirror":       func() suite { return new(mirrorSuite) },
 	"plot":         func() suite { return new(plotSuite) },
 	"transactions": func() suite { return new(transactionsSuite) },
 }
