@@ -24,7 +24,6 @@ const (
 	lateTopic         = "copy-late"       // is created after the mirror, and gets more partitions
 
 	loadedPartitions = 3
-	killRounds       = 2
 )
 
 // copyTrial is the state of the scenario copy.
@@ -215,20 +214,25 @@ func (c *copyTrial) awaitConfig(ctx context.Context, key, want string) error {
 	})
 }
 
-// killLeaders kills the leader of one partition on both sides. In the first round the copy must go on between the two kills.
+// killLeaders kills the leader of one partition on both sides, in each round. In every other round the copy must go on between the
+// two kills. The last node of Kafka stays down, because its start is the slowest step.
 func (c *copyTrial) killLeaders(ctx context.Context) error {
-	for round, topic := range [killRounds]string{codecsTopic, transactionsTopic} {
+	grow := func(ctx context.Context) error { return c.awaitGrowth(ctx, &c.target) }
+	for round := range c.kills {
+		topic := []string{codecsTopic, transactionsTopic}[round%2]
+		if err := c.source.start(ctx); err != nil {
+			return err
+		}
 		c.logf("kill the leaders of %s-0", topic)
 		err := c.source.killLeader(ctx, topic)
-		if err == nil && round == 0 {
-			err = c.awaitGrowth(ctx, &c.target)
+		if err == nil && round%2 == 0 {
+			err = grow(ctx)
 		}
 		if err != nil {
 			return err
 		}
-		grow := func(ctx context.Context) error { return c.awaitGrowth(ctx, &c.target) }
 		kill := func(ctx context.Context) error { return c.target.killLeader(ctx, topic) }
-		if err := steps(ctx, kill, grow, c.source.start, c.target.start, grow); err != nil {
+		if err := steps(ctx, kill, grow, c.target.start, grow); err != nil {
 			return err
 		}
 	}

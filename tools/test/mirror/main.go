@@ -17,7 +17,7 @@ type scenario struct {
 	run  func(context.Context, *trial) error
 }
 
-// scenarios run in this order. collide needs the low producer IDs of a new Kafka, and stop leaves a node of it down.
+// scenarios run in this order. collide needs the low producer IDs of a new Kafka, and copy and stop leave a node of it down.
 var scenarios = []scenario{
 	{"collide", testCollidingProducers},
 	{"copy", testCopy},
@@ -29,6 +29,7 @@ var scenarios = []scenario{
 type options struct {
 	rig.Run
 	kafkaVersion string
+	kills        int
 	selected     []string
 }
 
@@ -44,6 +45,7 @@ func parseOptions(args []string) (o options, err error) {
 	f := o.Flags()
 	only := f.String("only", strings.Join(names, ","), "the scenarios to run, separated by commas")
 	f.StringVar(&o.kafkaVersion, "kafka", "", "the `version` of Kafka, from 3.0.0 on; secure needs 4.1 (default: that of bench/peers)")
+	f.IntVar(&o.kills, "kills", 2, "how often the scenario copy kills a leader on both sides")
 	if err := f.Parse(args); err != nil {
 		return o, err
 	}
@@ -74,7 +76,7 @@ func (o options) runScenarios(ctx context.Context, source *kafka, dir string) er
 			continue
 		}
 		fmt.Println("===", s.name)
-		t := &trial{name: s.name, binary: o.Binary, dir: filepath.Join(dir, s.name), begin: time.Now(), source: source}
+		t := &trial{name: s.name, binary: o.Binary, dir: filepath.Join(dir, s.name), begin: time.Now(), source: source, kills: o.kills}
 		err := t.start(ctx)
 		if err == nil {
 			err = s.run(ctx, t)

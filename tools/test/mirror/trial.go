@@ -20,7 +20,7 @@ import (
 
 const (
 	// patience bounds each wait. It covers the start of three JVMs on a busy machine.
-	patience = 3 * time.Minute
+	patience = 5 * time.Minute
 	// mirrorName is the name that the guide uses.
 	mirrorName = "kafka"
 )
@@ -29,6 +29,7 @@ const (
 type trial struct {
 	name, binary, dir string
 	begin             time.Time
+	kills             int
 	source            *kafka
 	target            cluster
 	applications      []*rig.Process
