@@ -146,6 +146,28 @@ func TestProducerStateAfterACorruptBatchSurvivesACrash(t *testing.T) {
 	}
 }
 
+// Otherwise a new producer with the ID of a copied one would have its first batch acknowledged as a duplicate.
+func TestProducersBeforeAResetMarkerStayForgottenAfterACrash(t *testing.T) {
+	h := inMemory(t)
+	l := h.log(h.open(), "t")
+	first := func() batch.Batch {
+		return build(t, 1, 100, h.nowMs(), func(b *batch.Builder) { b.ProducerID, b.ProducerEpoch, b.BaseSequence = 1, 0, 0 })
+	}
+	l.append(first())
+	marker := batch.ResetMarker(h.nowMs())
+	marker.SetBaseOffset(1)
+	marker.SetLeaderEpoch(0)
+	if err := l.AppendAsFollower(marker); err != nil {
+		t.Fatal(err)
+	}
+	l.append(build(t, 1, 100, h.nowMs()))
+	l.settle()
+	h.crash()
+	if info, err := h.log(h.open(), "t").Append(first(), 0); err != nil || info.Duplicate || info.BaseOffset != 3 {
+		t.Errorf("%+v, %v", info, err)
+	}
+}
+
 // With durability=async a crash may lose records that were already deleted. Their producer must be able to continue.
 func TestProducerContinuesAfterDeletedRecordsAreLostInACrash(t *testing.T) {
 	h := inMemory(t)

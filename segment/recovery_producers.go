@@ -61,7 +61,7 @@ func (r *logRecovery) recoverProducers(end int64) error {
 	err = r.replayBatches(from, batchReplay{
 		batch: func(b batch.Batch) {
 			l.checkpoint.bytesSinceSnapshot += int64(b.Size())
-			if b.HasProducer() {
+			if b.HasProducer() || b.IsResetMarker() {
 				l.producers.Update(b, b.BaseOffset(), now)
 			}
 			if b.IsTransactional() {
