@@ -138,7 +138,7 @@ func (t *term) leaderIn(topic *source.Topic) (source.Leader, error) {
 	var none source.Leader
 	switch {
 	case topic == nil || errors.Is(topic.Err, kerr.UnknownTopicOrPartition):
-		return none, stop("the source no longer has the topic; keep this copy with `millrace mirror failover`, or delete it")
+		return none, stop("the source no longer has the topic; keep this copy with `millrace mirror failover --topics`, or delete it")
 	case topic.Err != nil:
 		return none, describeSource(topic.Err)
 	case topic.IDText() != t.sourceID && t.sourceID != "":

@@ -19,7 +19,7 @@ func (s stop) Error() string { return string(s) }
 func stopf(format string, args ...any) error { return stop(fmt.Sprintf(format, args...)) }
 
 // copyAgain ends the reason for a stop after which the copy is of no further use.
-const copyAgain = "; keep this copy with `millrace mirror failover`, or delete the topic here to have it copied again"
+const copyAgain = "; keep this copy with `millrace mirror failover --topics`, or delete the topic here to have it copied again"
 
 // view is what the rules know of a partition.
 type view struct {
