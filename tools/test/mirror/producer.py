@@ -21,7 +21,7 @@ with open(sys.argv[2] + "/acknowledged", "a+", buffering=1) as acknowledged:
             sys.exit(f"failed to deliver {message.value()}: {error}")
         print(message.value().decode(), file=acknowledged)
 
-    while not stopping.wait(0.05):
+    while not stopping.wait(0.2):
         for _ in range(5):
             producer.produce("move-orders", key=str(number), value=str(number), on_delivery=delivered)
             number += 1
