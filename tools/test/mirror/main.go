@@ -44,7 +44,7 @@ func parseOptions(args []string) (o options, err error) {
 	o.Run = rig.Run{Name: "mirror", Binary: rig.BuiltBinary}
 	f := o.Flags()
 	only := f.String("only", strings.Join(names, ","), "the scenarios to run, separated by commas")
-	f.StringVar(&o.kafkaVersion, "kafka", "", "the `version` of Kafka, from 3.0.0 on; secure needs 4.1 (default: that of bench/peers)")
+	f.StringVar(&o.kafkaVersion, "kafka", "", "the `version` of Kafka; secure needs group configs (default: that of bench/peers)")
 	f.IntVar(&o.kills, "kills", 2, "how often the scenario copy kills a leader on both sides")
 	if err := f.Parse(args); err != nil {
 		return o, err
