@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/extension/mirrors"
+	"millrace/broker/meta"
 )
 
 func deleteRecords(t *testing.T, c *Cluster, topic string, partition int32, below int64) {
@@ -160,4 +161,110 @@ func TestAMirrorStopsAtRecordsThatTheSourceHasDeleted(t *testing.T) {
 	c.mirror(mirrors.Command{Verb: mirrors.Resume, SkipDeleted: true})
 	c.awaitCopy(old, "orders", 0)
 	wantValues(t, "the copy", c.committedValues("orders", 0), kept) // the open transaction has ended too
+}
+
+// wantObstacle checks that a command changes nothing, for a reason that contains the text.
+func (c *Cluster) wantObstacle(cmd mirrors.Command, text string) {
+	c.t.Helper()
+	o, err := c.tryMirror(cmd)
+	if err != nil {
+		o.Obstacles = append(o.Obstacles, mirrors.Note{Message: err.Error()})
+	}
+	if !slices.ContainsFunc(o.Obstacles, func(n mirrors.Note) bool { return strings.Contains(n.Message, text) }) {
+		c.t.Errorf("%s has the obstacles %v, want one with %q", cmd.Verb, o.Obstacles, text)
+	}
+}
+
+func TestAMirrorThatCannotWorkIsRefused(t *testing.T) {
+	t.Parallel()
+	a, b, c := Start(t, Options{Single: true}), Start(t, Options{Single: true}), Start(t, Options{Single: true})
+	a.CreateTopic("orders", [][]int32{{1}})
+	a.CreateTopic("taken", [][]int32{{1}})
+	b.CreateTopic("taken", [][]int32{{1}})
+	create := func(source *Cluster, change func(*mirrors.Settings)) mirrors.Command {
+		cmd := mirrors.Command{Verb: mirrors.Create, Settings: source.asSource()}
+		change(&cmd.Settings)
+		return cmd
+	}
+	unchanged := func(*mirrors.Settings) {}
+	b.wantObstacle(create(b, unchanged), "this cluster itself")
+	b.wantObstacle(create(a, unchanged), "never overwritten")
+	b.wantObstacle(create(a, func(s *mirrors.Settings) { s.Source = []string{"127.0.0.1:1"} }), "connection refused")
+	b.wantObstacle(create(a, func(s *mirrors.Settings) { s.Source = []string{"kafka"} }), "HOST:PORT")
+	b.wantObstacle(create(a, func(s *mirrors.Settings) { s.ConfigFile = "/missing.properties" }), "every broker needs the file")
+	b.wantObstacle(create(a, func(s *mirrors.Settings) { s.Topics.Include = []string{"oders"} }), "no such topic")
+	b.wantObstacle(mirrors.Command{Verb: mirrors.Promote}, "there is no mirror")
+
+	b.mirror(create(a, func(s *mirrors.Settings) { s.Topics.Exclude = []string{"tak*"} }))
+	b.wantObstacle(create(a, unchanged), "already exists")
+	c.mirror(create(b, unchanged))
+	a.wantObstacle(create(b, unchanged), "loop")
+	a.wantObstacle(create(c, unchanged), "loop")
+	a.wantObstacle(mirrors.Command{Verb: mirrors.Failback, Settings: b.asSource()}, "has promoted no topic")
+}
+
+func TestACopyFollowsItsSourceAndNotItsClients(t *testing.T) {
+	t.Parallel()
+	old := Start(t, Options{Single: true, Props: map[string]string{"log.retention.ms": "-1"}})
+	c := Start(t, Options{Single: true})
+	c.mirror(mirrors.Command{Verb: mirrors.Create, Settings: old.asSource()})
+	old.CreateTopic("orders", [][]int32{{1}})
+	there, here := kadm.NewClient(old.Client()), kadm.NewClient(c.Client())
+	set := func(admin *kadm.Client, key, value string) error {
+		altered, err := admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: key, Value: &value}}, "orders")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return altered[0].Err
+	}
+	c.awaitCopy(old, "orders", 0)
+	if _, err := there.UpdatePartitions(t.Context(), 2, "orders"); err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(set(there, "max.message.bytes", "2000000"), set(here, "durability", "async")); err != nil {
+		t.Fatal(err)
+	}
+	sendValues(t, old.Client(), "orders", 1, "a", 3)
+	c.awaitCopy(old, "orders", 1)
+	c.Await("the configs are copied", func() bool {
+		described, _ := here.DescribeTopicConfigs(t.Context(), "orders") // an error leaves it empty
+		matching := 0
+		for _, d := range described {
+			for _, x := range d.Configs {
+				if slices.Contains([]string{"max.message.bytes=2000000", "retention.ms=-1", "durability=async"}, x.Key+"="+x.MaybeValue()) {
+					matching++
+				}
+			}
+		}
+		return matching == 3
+	})
+
+	var all kadm.Offsets
+	all.AddOffset("orders", 1, 3, -1)
+	deleted, _ := here.DeleteRecords(t.Context(), all)
+	grown, _ := here.UpdatePartitions(t.Context(), 3, "orders")
+	for what, err := range map[string]error{
+		"ending the mirror by a config": set(here, "mirror.name", ""), "changing the retention": set(here, "retention.ms", "1"),
+		"starting a mirror by a config": set(there, "mirror.name", mirrorName), "deleting records": deleted.Error(), "adding partitions": grown.Error(),
+	} {
+		if !errors.Is(err, kerr.InvalidConfig) && !errors.Is(err, kerr.PolicyViolation) {
+			t.Errorf("%s got %v", what, err)
+		}
+	}
+
+	if _, err := here.DeleteTopic(t.Context(), "orders"); err != nil {
+		t.Fatal(err)
+	}
+	c.awaitCopy(old, "orders", 1)
+	c.wantObstacle(mirrors.Command{Verb: mirrors.Delete}, "--delete-topics")
+	c.mirror(mirrors.Command{Verb: mirrors.Delete, DeleteTopics: true})
+	if c.Node(1).Partition("orders", 0).Leader >= 0 {
+		t.Error("the copy has outlasted its mirror")
+	}
+}
+
+func TestMirrorsNeedTheirFeatureLevel(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{FeatureLevel: meta.MirrorLevel - 1})
+	c.wantObstacle(mirrors.Command{Verb: mirrors.Create, Settings: c.asSource()}, "millrace cluster upgrade")
 }
