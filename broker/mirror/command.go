@@ -23,6 +23,7 @@ type command struct {
 	service *Service
 	ctx     context.Context
 	link    link.Link
+	lease   string // the token of the link.Lease that the command holds, if any
 	outcome mirrors.Outcome
 }
 

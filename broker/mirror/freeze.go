@@ -11,9 +11,35 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/config"
+	"millrace/broker/extension/mirrors"
+	"millrace/broker/meta"
 	"millrace/broker/mirror/link"
 	"millrace/broker/mirror/source"
 )
+
+// takeLease must precede the look at which topics are read-only already. The caller must call release after thaw.
+func (p *promotion) takeLease() (release func()) {
+	if !p.link.SourceIsMillrace || p.DryRun {
+		return func() {}
+	}
+	s := p.service
+	self, _ := s.Image().Broker(s.Image().NodeID)
+	lease := link.Lease{
+		Token: meta.NewID().String(), Broker: self.ID, BrokerEpoch: int64(self.Epoch),
+		UntilMs: s.NowMs() + mirrors.CommandTimeoutMs + 2*thawTimeout.Milliseconds(),
+	}
+	if err := p.commit(func(x *link.Change) { x.Lease = &lease }); err != nil {
+		p.problem("", "%v", err)
+	}
+	p.lease = lease.Token
+	return func() {
+		ctx, cancel := context.WithTimeout(s.ctx, thawTimeout)
+		defer cancel()
+		change := p.link.Change()
+		change.Lease = &link.Lease{Token: lease.Token}
+		_, _ = s.Change(ctx, change) // the lease also ends by itself
+	}
+}
 
 // freeze makes the topics of a Millrace source read-only, and waits until their leaders know it.
 func (p *promotion) freeze() {

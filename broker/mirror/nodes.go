@@ -135,15 +135,20 @@ func (s *Service) askBroker(ctx context.Context, broker int32, name string, q no
 type gathered struct {
 	partitions                       map[meta.TopicPartition]leader.Partition
 	bytesPerSecond, catchUpPerSecond int64
+	silent                           []int32 // the brokers that have not answered
 	findings
 }
 
-// gather leaves out the brokers that do not answer.
 func (s *Service) gather(ctx context.Context, name string) *gathered {
 	ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
 	defer cancel()
 	g := &gathered{partitions: map[meta.TopicPartition]leader.Partition{}}
-	s.askBrokers(ctx, name, nodeQuery{}, func(_ int32, a nodeAnswer, _ error) { g.add(a) })
+	s.askBrokers(ctx, name, nodeQuery{}, func(broker int32, a nodeAnswer, err error) {
+		g.add(a)
+		if err != nil {
+			g.silent = append(g.silent, broker)
+		}
+	})
 	return g
 }
 

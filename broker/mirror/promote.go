@@ -51,6 +51,10 @@ func (c *command) promote() error {
 		return invalid("the mirror is paused; resume it first")
 	}
 	p := &promotion{command: c, source: c.service.sourceOf(c.link)}
+	defer p.takeLease()()
+	if c.blocked() {
+		return nil
+	}
 	if err := p.selectTopics(); err != nil || c.blocked() {
 		return err
 	}
@@ -311,7 +315,7 @@ func (c *command) failover() error {
 
 func (c *command) commitPromotion(topics []link.Topic, failover bool) error {
 	err := c.commit(func(x *link.Change) {
-		x.Promote = &link.Promotion{Topics: topicNames(topics), Failover: failover, Close: c.Topics.IsZero()}
+		x.Promote = &link.Promotion{Topics: topicNames(topics), Failover: failover, Close: c.Topics.IsZero(), Lease: c.lease}
 	})
 	if err == nil && !c.blocked() && !c.DryRun {
 		c.awaitWritable(topics)

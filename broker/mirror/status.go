@@ -176,6 +176,8 @@ func describePartition(im *meta.Image, l link.Link, own link.Topic, index int32,
 		p.State, p.Reason = mirrors.Stopped, state.Stop
 	case own.Local(im).Partitions[index].Leader < 0:
 		p.State, p.Reason = mirrors.Failing, "the partition has no leader here; see `millrace cluster status`"
+	case !known && slices.Contains(g.silent, own.Local(im).Partitions[index].Leader):
+		p.State, p.Reason = mirrors.Failing, "its leader here does not answer, so the lag is unknown; see `millrace cluster status`"
 	case p.State == mirrors.Failing || p.State == mirrors.Stopped && own.Phase == link.Copying:
 	case own.Phase == link.Promoting:
 		p.State, p.Reason = mirrors.Promoting, ""

@@ -15,5 +15,6 @@ func TestMessagesMatchTheGoldenBytes(t *testing.T) {
 	wiretest.CheckJSON(g, "stored link", wiretest.Filled[link.Link]())
 	wiretest.CheckJSON(g, "stored topic", wiretest.Filled[link.Topic]())
 	wiretest.CheckJSON(g, "stored partition", wiretest.Filled[link.Partition]())
+	wiretest.CheckJSON(g, "stored lease", wiretest.Filled[link.Lease]())
 	wiretest.CheckJSON(g, "stored quota", wiretest.Filled[link.Quota]())
 }

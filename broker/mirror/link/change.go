@@ -27,6 +27,7 @@ type Change struct {
 	Resume     *Resumption       `json:"resume,omitempty"`
 	Delete     *Deletion         `json:"delete,omitempty"`
 	Topics     []SourceTopic     `json:"topics,omitempty"`
+	Lease      *Lease            `json:"lease,omitempty"`
 	Promote    *Promotion        `json:"promote,omitempty"`
 	Partitions []PartitionUpdate `json:"partitions,omitempty"`
 	Rights     *Rights           `json:"rights,omitempty"`
@@ -118,6 +119,8 @@ func (e *edit) change(c Change) error {
 		return e.resume(c.Resume)
 	case c.Delete != nil:
 		return e.delete(c.Delete)
+	case c.Lease != nil:
+		return e.setLease(*c.Lease)
 	case c.Promote != nil:
 		return e.promote(c.Promote)
 	case c.Rights != nil:
@@ -251,6 +254,6 @@ func (e *edit) delete(d *Deletion) error {
 		e.add(changes...)
 	}
 	e.add(slices.Concat(removeAll(e.im, topicsOf(name)), removeAll(e.im, quotasOf(name)), removeAll(e.im, groupsOf(name)))...)
-	e.add(&meta.ConfigRecord{Resource: links, Key: name})
+	e.add(&meta.ConfigRecord{Resource: leases, Key: name}, &meta.ConfigRecord{Resource: links, Key: name})
 	return nil
 }

@@ -8,6 +8,7 @@
 //	mirrors              NAME       Link
 //	mirror/NAME          TOPIC      Topic
 //	mirror/NAME/TOPIC    INDEX      Partition
+//	mirror-leases        NAME       Lease
 //	mirror-quotas/NAME   quota      the value that the link has set
 //	mirror-groups/NAME   GROUP      a hash of the configs that the link has set, and when
 //

@@ -15,9 +15,13 @@ type Promotion struct {
 	Topics   []string `json:"topics"`
 	Failover bool     `json:"failover,omitempty"`
 	Close    bool     `json:"close,omitempty"` // the link ends with them, and the remaining topics are promoted too
+	Lease    string   `json:"lease,omitempty"` // the token of the Lease that must still be the last one, if any
 }
 
 func (e *edit) promote(p *Promotion) error {
+	if p.Lease != "" && p.Lease != e.currentLease().Token {
+		return refuse(kerr.OperationNotAttempted, "another promotion has taken over; try again")
+	}
 	named := map[string]bool{}
 	for _, name := range p.Topics {
 		named[name] = true

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/extension"
 	"millrace/broker/extension/mirrors"
 	"millrace/broker/meta"
 )
@@ -267,4 +268,33 @@ func TestMirrorsNeedTheirFeatureLevel(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{FeatureLevel: meta.MirrorLevel - 1})
 	c.wantObstacle(mirrors.Command{Verb: mirrors.Create, Settings: c.asSource()}, "millrace cluster upgrade")
+}
+
+func TestOnlyOnePromotionAtATimeMakesTheSourceReadOnly(t *testing.T) {
+	t.Parallel()
+	old, c := Start(t, Options{Single: true}), Start(t, Options{Single: true})
+	old.CreateTopic("orders", [][]int32{{1}})
+	txn := old.Client(kgo.TransactionalID("t"))
+	values := transact(t, txn, "orders", "a", 1) // it keeps the first promotion waiting
+	c.mirror(mirrors.Command{Verb: mirrors.Create, Settings: old.asSource()})
+	c.awaitCopy(old, "orders", 0)
+
+	first := extension.NewRequest(extension.MirrorCommandResourceType, mirrorName, mirrors.Command{Verb: mirrors.Promote})
+	client, ended := c.Client(kgo.RequestTimeoutOverhead(Timeout)), make(chan struct{})
+	go func() {
+		defer close(ended)
+		_, _ = client.SeedBrokers()[0].Request(t.Context(), first) // it may succeed or give up
+	}()
+	old.Await("the source is read-only", func() bool { return old.Node(1).Logged("config changed", "read.only") })
+	if o, err := c.tryMirror(mirrors.Command{Verb: mirrors.Promote}); err != nil || len(o.Obstacles) == 0 ||
+		!strings.Contains(o.Obstacles[0].Message, "another promotion") && !old.Node(1).Logged("read.only", "deleted=true") {
+		t.Errorf("the second promotion gave %+v, %v", o, err)
+	}
+	endTransaction(t, txn, kgo.TryCommit)
+	<-ended
+	c.mirror(mirrors.Command{Verb: mirrors.Promote})
+	wantValues(t, "the promoted partition", c.committedValues("orders", 0), values)
+	if err := old.Client().ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr(); !errors.Is(err, kerr.PolicyViolation) {
+		t.Errorf("a write to the source after the promotion got %v", err)
+	}
 }

@@ -1,0 +1,37 @@
+package link
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/broker/meta"
+	"millrace/replication/election"
+)
+
+// Lease gives one command the right to make the source read-only and to undo that. Without it, a promotion that gives up could make
+// the source writable under another one. It ends at UntilMs, or when its broker is fenced or has restarted.
+type Lease struct {
+	Token       string `json:"token"`
+	Broker      int32  `json:"broker"`
+	BrokerEpoch int64  `json:"broker_epoch"`
+	UntilMs     int64  `json:"until_ms"` // 0 releases it
+}
+
+var leases = meta.Resource{Name: "mirror-leases"}
+
+func (e *edit) currentLease() Lease { return decode[Lease](e.im.Overrides(leases)[e.link.Name]) }
+
+func (e *edit) setLease(wanted Lease) error {
+	held := e.currentLease()
+	holder, _ := e.im.Broker(held.Broker)
+	valid := held.UntilMs > e.nowMs && holder.Status != election.Fenced && int64(holder.Epoch) == held.BrokerEpoch
+	switch {
+	case wanted.UntilMs == 0 && held.Token == wanted.Token:
+		e.add(&meta.ConfigRecord{Resource: leases, Key: e.link.Name})
+	case wanted.UntilMs == 0:
+	case valid && held.Token != wanted.Token:
+		return refuse(kerr.OperationNotAttempted, "another promotion is in progress on node %d", held.Broker)
+	default:
+		e.add(put(leases, e.link.Name, wanted))
+	}
+	return nil
+}
