@@ -2,6 +2,7 @@ package hostile
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -27,8 +28,11 @@ func mirrorAttacks(ctx context.Context, c *cluster, d *tenantData) (attacks []at
 	if err == nil {
 		err = extension.ReadAnswer(resp, &outcome)
 	}
-	if err != nil || len(outcome.Obstacles) > 0 {
-		return nil, fmt.Errorf("create the mirror: %v, %w", outcome.Obstacles, err)
+	if err == nil && len(outcome.Obstacles) > 0 {
+		err = errors.New(outcome.Obstacles[0].Message)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("create the mirror: %w", err)
 	}
 	add := func(name string, h habit, req kmsg.Request) {
 		attacks = append(attacks, sending("mirrors: "+name, h, func() []byte { return frameOf(req, 0) }))

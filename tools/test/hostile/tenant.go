@@ -64,9 +64,13 @@ type tenantData struct {
 // storeTenantData creates the tenant's topics and groups, and fills them. The broker may refuse any of their content.
 func storeTenantData(ctx context.Context, c *cluster) (*tenantData, error) {
 	d := &tenantData{ids: map[string][16]byte{}, versions: map[int16]int16{}, bombs: makeBombs()}
-	versions, err := rig.Ask[*kmsg.ApiVersionsResponse](ctx, c.Nodes[0].Addr, &kmsg.ApiVersionsRequest{ClientSoftwareName: "hostile", ClientSoftwareVersion: "1"})
+	req := &kmsg.ApiVersionsRequest{ClientSoftwareName: "hostile", ClientSoftwareVersion: "1", NodeID: -1}
+	versions, err := rig.Ask[*kmsg.ApiVersionsResponse](ctx, c.Nodes[0].Addr, req)
 	if err != nil {
 		return nil, err
+	}
+	if len(versions.ApiKeys) == 0 { // every attack would use version 0, which most APIs refuse unread
+		return nil, fmt.Errorf("ApiVersions lists no API; its error code is %d", versions.ErrorCode)
 	}
 	for _, api := range versions.ApiKeys {
 		d.versions[api.ApiKey] = api.MaxVersion
