@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -18,7 +17,6 @@ import (
 
 const (
 	watchInterval = 2 * time.Second
-	eraseScreen   = "\x1b[H\x1b[2J"
 )
 
 // mirrorStatus is one run of the verb.
@@ -125,7 +123,7 @@ func (v mirrorStatus) beginScreen() {
 	switch {
 	case v.json:
 	case isTerminal(v.out):
-		io.WriteString(v.out, eraseScreen)
+		v.eraseScreen()
 	default:
 		v.printf("\n%s", localTime(time.Now()))
 	}

@@ -65,6 +65,9 @@ func (s *session) printLines(text string) {
 	}
 }
 
+// eraseScreen clears the terminal that gets the result.
+func (s *session) eraseScreen() { fmt.Fprint(s.out, "\x1b[H\x1b[2J") }
+
 // notef prints a line that is not part of the result.
 func (s *session) notef(format string, args ...any) { display.Fprintf(s.errOut, format+"\n", args...) }
 
