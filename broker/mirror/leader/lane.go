@@ -52,9 +52,9 @@ type entry struct {
 	failures   int
 	retryAt    time.Time
 
-	offset  int64    // of the current fetch
-	seen    sighting // from the last response that had the partition; end is -1 if there is none in this session
-	records []byte   // of the current response, that have not been appended yet
+	offset  int64       // of the current fetch
+	seen    observation // from the last response that had the partition; end is -1 if there is none in this session
+	records []byte      // of the current response, that have not been appended yet
 }
 
 func (l *lane) run() {
@@ -189,7 +189,7 @@ func (l *lane) receive(asked []*entry) (advanced bool) {
 		case p.LogStart > e.offset: // deleted while the fetch was being served
 			l.refused(e, kerr.OffsetOutOfRange.Code)
 		default:
-			e.seen, e.records, e.outOfRange = sighting{start: p.LogStart, end: p.HighWatermark}, p.Records, false
+			e.seen, e.records, e.outOfRange = observation{start: p.LogStart, end: p.HighWatermark}, p.Records, false
 			if e.records == nil {
 				e.records = []byte{}
 			}
@@ -205,7 +205,7 @@ func (l *lane) receive(asked []*entry) (advanced bool) {
 	// A response in a session leaves out the partitions that have not changed.
 	for _, e := range asked {
 		if e.seen.end >= 0 {
-			e.term.see(sighting{e.seen.start, e.seen.end, received})
+			e.term.see(observation{e.seen.start, e.seen.end, received})
 		}
 		if e.verified && e.seen.end >= 0 {
 			e.failures = 0

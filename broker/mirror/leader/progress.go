@@ -2,23 +2,23 @@ package leader
 
 import "time"
 
-// sighting is the state of the source's partition at a time.
-type sighting struct{ start, end, atMs int64 }
+// observation is the log start offset and the high watermark of the source's partition, as reported at the time atMs.
+type observation struct{ start, end, atMs int64 }
 
 // progress follows how far a copy is behind. It has no clock.
 type progress struct {
-	latest sighting // end is -1 before the first one
-	// goal is an earlier sighting, so that a copy that is always a little behind still reaches one.
-	goal    sighting
-	reached sighting // the last one whose records are all committed here
-	// timestampMs is that of the last copied batch.
+	latest observation // end is -1 before the first one
+	// goal is an earlier observation, so that a copy that is always a little behind still reaches one.
+	goal    observation
+	reached observation // the last one whose records are all committed here
+	// timestampMs is the highest timestamp that has been copied.
 	timestampMs int64
 }
 
-func newProgress() progress { return progress{latest: sighting{end: -1}} }
+func newProgress() progress { return progress{latest: observation{end: -1}} }
 
-// see adds a sighting.
-func (p *progress) see(s sighting, highWatermark int64) {
+// see adds an observation.
+func (p *progress) see(s observation, highWatermark int64) {
 	p.advance(highWatermark)
 	p.latest = s
 	if p.goal.atMs == 0 {
@@ -32,13 +32,13 @@ func (p *progress) advance(highWatermark int64) {
 	switch {
 	case p.latest.atMs == 0:
 	case highWatermark >= p.latest.end:
-		p.reached, p.goal = p.latest, sighting{}
+		p.reached, p.goal = p.latest, observation{}
 	case p.goal.atMs != 0 && highWatermark >= p.goal.end:
 		p.reached, p.goal = p.goal, p.latest
 	}
 }
 
-// freshMs is the age up to which a sighting counts as current. An idle lane gets a response every fetchWait.
+// freshMs is the age up to which an observation counts as current. An idle lane gets a response every fetchWait.
 const freshMs = int64(3 * fetchWait / time.Millisecond)
 
 // lagMs returns the age of the oldest change that may be missing. sinceMs is when the leader began to look.

@@ -97,7 +97,7 @@ func (r *router) place(terms []*term) (complete bool) {
 		t.block(string(blocked))
 		switch {
 		case err == errNotOnSource:
-			t.see(sighting{atMs: r.service.opts.NowMs()})
+			t.see(observation{atMs: r.service.opts.NowMs()})
 			t.fail(nil)
 		case isBlocked:
 			t.fail(nil)

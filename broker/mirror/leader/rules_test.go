@@ -221,7 +221,7 @@ func TestAFailbackCutsWhereTheLogsPart(t *testing.T) {
 func TestTheLagOfACopyThatNeverQuiteCatchesUp(t *testing.T) {
 	p := newProgress()
 	for second := int64(1); second <= 100; second++ {
-		p.see(sighting{start: second, end: second * 100, atMs: second * 1000}, (second-1)*100)
+		p.see(observation{start: second, end: second * 100, atMs: second * 1000}, (second-1)*100)
 	}
 	if lag := p.lagMs(100_000, 0); lag > 2000 || p.reached.start < 98 {
 		t.Errorf("the lag is %d ms, and the log may start at %d", lag, p.reached.start)

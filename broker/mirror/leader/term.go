@@ -101,7 +101,7 @@ func (t *term) update(state link.Partition) link.PartitionUpdate {
 }
 
 // see notes the source's offsets, which are proof that the copy works unless it fails afterwards.
-func (t *term) see(s sighting) {
+func (t *term) see(s observation) {
 	highWatermark := t.replica.HighWatermark()
 	t.mu.Lock()
 	defer t.mu.Unlock()
