@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/meta"
+
 	"millrace/net/wire"
 )
 
@@ -119,5 +121,9 @@ func (g *group) isNamedBy(topic string) bool {
 		return false
 	}
 	t := g.sh.svc.opts.Image().Topic(topic)
-	return t != nil && t.Config != nil && slices.Contains(t.Config.ConsumedGroups, g.id)
+	return t != nil && namesGroup(t, g.id)
+}
+
+func namesGroup(t *meta.Topic, group string) bool {
+	return t.Config != nil && slices.Contains(t.Config.ConsumedGroups, group)
 }

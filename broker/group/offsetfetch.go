@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"millrace/net/server"
+	"millrace/net/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -177,7 +178,7 @@ func (s *Service) fetchGroup(whole *kmsg.OffsetFetchRequest, req kmsg.OffsetFetc
 		out.Topics = g.allOffsets(byID, unstable)
 		return out
 	}
-	left := g.offsetCount() + maxRepeats
+	left, withLogEpochs := g.offsetCount()+maxRepeats, wire.TaggedField(&req.UnknownTags, logEpochTag) != nil
 	for _, t := range req.Topics {
 		name, id, missing := t.Topic, [16]byte{}, (*kerr.Error)(nil)
 		if byID {
@@ -204,6 +205,9 @@ func (s *Service) fetchGroup(whole *kmsg.OffsetFetchRequest, req kmsg.OffsetFetc
 				x.Partitions = append(x.Partitions, notFetched(p, kerr.UnstableOffsetCommit.Code))
 			default:
 				x.Partitions = append(x.Partitions, fetched(p, o, ok))
+				if withLogEpochs {
+					setLogEpoch(&x.Partitions[len(x.Partitions)-1].UnknownTags, o.logEpoch)
+				}
 			}
 		}
 		out.Topics = append(out.Topics, x)

@@ -6,6 +6,7 @@ import "iter"
 type offset struct {
 	offset      int64
 	leaderEpoch int32 // -1 if unknown
+	logEpoch    int32 // see truncation.go
 	copied      bool  // a mirror has stored it, and commitMs is when that asked its source
 	metadata    string
 	commitMs    int64    // wall-clock time of the commit

@@ -35,30 +35,25 @@ func NewRaiseRequest(group string, topic meta.ID, partition int32, offset int64,
 	return req
 }
 
-// NewLowerRequest is like NewRaiseRequest, but moves the offset back, and only if it still equals from. It drops the metadata,
-// which may describe the offsets too.
-func NewLowerRequest(group string, topic meta.ID, partition int32, from, offset int64, leaderEpoch int32) *kmsg.OffsetCommitRequest {
-	req := NewRaiseRequest(group, topic, partition, offset, leaderEpoch)
-	req.UnknownTags.Set(nodeTag, kbin.AppendInt64(nil, from))
-	return req
-}
-
-// checkRaise is checkCommit for NewRaiseRequest and NewLowerRequest. A raise gets the metadata that the group has stored. g may be nil.
+// checkRaise is checkCommit for NewRaiseRequest and NewRewindRequest. The offsets keep their metadata and log epoch. g may be nil.
 // The later record in the log wins, so a raise must not follow a commit that is being written or is part of a transaction.
 func (g *group) checkRaise(c *commit) *kerr.Error {
 	if g == nil {
 		return kerr.GroupIDNotFound
 	}
-	field := kbin.Reader{Src: wire.TaggedField(&c.req.UnknownTags, nodeTag)}
-	from := field.Int64()
-	for i, o := range c.offsets {
+	rewind, rewinds := rewindOf(c.req)
+	for i := range c.offsets {
+		o := &c.offsets[i]
 		stored := g.offsets[o.topicPartition.topic][o.partition]
-		switch lowers := field.Ok(); {
-		case stored == nil || g.pendingOffsets.has(o.topicPartition) || g.isWriting(o.topicPartition),
-			lowers && stored.offset != from, !lowers && stored.offset >= o.offset.offset:
+		if stored == nil || g.pendingOffsets.has(o.topicPartition) || g.isWriting(o.topicPartition) || !rewinds && stored.offset >= o.offset.offset {
 			return kerr.UnstableOffsetCommit
-		case !lowers:
-			c.offsets[i].metadata = stored.metadata
+		}
+		o.metadata, o.logEpoch = stored.metadata, stored.logEpoch
+		if !rewinds {
+			continue
+		}
+		if err := g.checkRewind(rewind, o, stored); err != nil {
+			return err
 		}
 	}
 	c.user = g.usage.bytes.User

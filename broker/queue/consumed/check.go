@@ -91,10 +91,12 @@ func (c *check) finishedBelow(i int) int64 {
 		finished = max(finished, r.offset)
 	}
 	switch {
-	case r.verdict == truncated:
-		c.fail(c.moveBack(r))
+	case r.verdict == truncated && r.share:
+		c.fail(c.service.opts.Shares.Reconcile(c.service.ctx, r.group, c.Partition, c.term.epoch))
 		c.repeatAfter(0)
 		return finished
+	case r.verdict == truncated:
+		return max(finished, c.moveBack(r))
 	case !c.term.settings.passExpired:
 		return finished
 	case r.share:
@@ -208,30 +210,42 @@ func (c *check) raise(r *reader, offset int64) bool {
 	return err == nil
 }
 
-// moveBack corrects a position from before an unclean election, so that the group receives the records that take the offsets
-// of the lost ones.
-func (c *check) moveBack(r *reader) error {
-	if r.share {
-		return c.service.opts.Shares.Reconcile(c.service.ctx, r.group, c.Partition, c.term.epoch)
-	}
-	epoch := r.leaderEpoch
-	if epoch < 0 {
-		epoch = c.UncleanEpoch() - 1
-	}
-	offset, err := c.ReusedFrom(epoch, c.term.epoch)
+// moveBack tries to correct a committed offset from before an unclean election, so that the group receives the records that take
+// the offsets of the lost ones. It returns the offset below which the group has finished the records of this log.
+func (c *check) moveBack(r *reader) int64 {
+	reused, err := c.ReusedFrom(r.logEpoch, c.term.epoch)
 	if err != nil {
-		return err
+		c.fail(err)
+		return 0
 	}
-	if offset >= r.offset || !c.term.settings.passExpired { // retention has passed the position, or the coordinator may lack the request
-		r.verdict = unproven
-		return nil
+	to := min(r.offset, reused)
+	if !c.term.settings.passExpired { // the coordinator may lack the request
+		return to
 	}
-	err = c.commit(group.NewLowerRequest(r.group, c.TopicID, c.Index, r.offset, offset, c.Log().EpochForOffset(offset-1)))
-	if err == nil {
-		c.logger().Warn("moved a group back, because an unclean election has removed records below its offset",
-			"group", coordinator.TruncateForLog(r.group), "offset", offset, "old_offset", r.offset)
+	// After a later election, running consumers have made progress that a clean failover must not undo.
+	force := r.rewind == notRewound && to < r.offset && (c.UncleanEpoch() == c.term.epoch || r.offset > c.LogEndOffset())
+	rewind := group.Rewind{From: r.offset, To: to, LeaderEpoch: c.Log().EpochForOffset(to - 1), LogEpoch: c.term.epoch, Force: force}
+	switch err := c.commit(group.NewRewindRequest(r.group, c.TopicID, c.Index, rewind)); err {
+	case nil:
+		r.rewind = rewound
+		c.repeatAfter(0)
+		if to < r.offset {
+			c.logger().Warn("moved a group back, because an unclean election has removed records below its offset",
+				"group", coordinator.TruncateForLog(r.group), "offset", to, "old_offset", r.offset)
+		}
+	case kerr.NonEmptyGroup:
+		c.repeatAfter(retry.Max) // no event reports that a group has stopped
+		if to < r.offset && r.rewind != awaitsStop {
+			r.rewind = awaitsStop
+			c.logger().Warn("keeping records that a group may have skipped after an unclean election; stop its consumers, and run `millrace group seek`",
+				"group", coordinator.TruncateForLog(r.group), "from_offset", reused)
+		}
+	case kerr.UnstableOffsetCommit:
+		c.repeatAfter(checkInterval)
+	default:
+		c.fail(err)
 	}
-	return err
+	return to
 }
 
 // commit sends a commit for one partition.

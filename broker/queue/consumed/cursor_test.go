@@ -9,7 +9,7 @@ func TestCursor(t *testing.T) {
 		log    logView
 		want   verdict
 	}
-	none, now, earlier := uncleanElection{}, uncleanElection{4, 10, true}, uncleanElection{4, 10, false}
+	const none = 0
 	for name, steps := range map[string][]step{
 		"a group appears, advances and is deleted": {
 			{-1, -1, logView{10, 0, -1, none}, missing},
@@ -33,20 +33,16 @@ func TestCursor(t *testing.T) {
 			{15, 3, logView{20, 10, 10, none}, unproven},
 			{15, 4, logView{20, 10, 20, none}, trusted},
 		},
-		"a member commits its lost position again": {
-			{15, 3, logView{20, 10, 10, now}, truncated},
-			{10, 3, logView{20, 10, 10, now}, trusted},
-			{15, 3, logView{20, 10, 10, now}, unproven},
-			{15, 4, logView{20, 10, 20, now}, trusted},
+		"a consumer runs on after an unclean election": {
+			{15, -1, logView{10, 10, -1, 4}, truncated},
+			{10, 3, logView{20, 10, 10, 4}, truncated},
+			{16, -1, logView{20, 10, -1, 4}, truncated},
+			{20, -1, logView{20, 10, -1, 4}, truncated},
 		},
-		"new records have passed a lost position without an epoch": {{15, -1, logView{20, 10, -1, now}, truncated}},
-		"new records have just reached a lost position":            {{20, 3, logView{20, 20, 10, earlier}, unproven}},
-		"a later leader finds a lost position beyond its log":      {{25, -1, logView{20, 20, -1, earlier}, truncated}},
-		"a clean failover long after an unclean election":          {{15, -1, logView{20, 20, -1, earlier}, unproven}},
-		"an unclean election has lost nothing":                     {{10, -1, logView{10, 10, -1, now}, trusted}},
-		"a new leader has the record that was read":                {{15, 3, logView{20, 20, 20, none}, trusted}},
-		"a new leader has appended the record":                     {{25, -1, logView{30, 20, -1, none}, trusted}},
-		"the group had finished before a leader change":            {{20, -1, logView{20, 20, -1, none}, trusted}},
+		"a later leader finds a position from before an unclean election": {{20, 3, logView{20, 20, 10, 4}, truncated}},
+		"a new leader has the record that was read":                       {{15, 3, logView{20, 20, 20, none}, trusted}},
+		"a new leader has appended the record":                            {{25, -1, logView{30, 20, -1, none}, trusted}},
+		"the group had finished before a leader change":                   {{20, -1, logView{20, 20, -1, none}, trusted}},
 	} {
 		var c cursor
 		for i, s := range steps {

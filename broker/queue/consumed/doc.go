@@ -29,6 +29,7 @@
 //   - A position counts only for the topic ID and the leader epoch for which it was requested, and only in its own check.
 //   - A position beyond the log end offset acknowledges nothing, even after the log has grown past it. See cursor.
 //   - A position from before an unclean election acknowledges no record from after it. The leader moves such a group back.
+//     Consumers that keep running cannot be moved, so the same holds for their later commits; see package group's truncation.go.
 //   - The measured size may be too high. It only decides whether producers wait, and never causes a deletion.
 //
 // # Goroutines

@@ -51,7 +51,17 @@ type reader struct {
 	// head searches with the topic's rules. shareHead also applies the share group's filter and isolation level.
 	head, shareHead head
 	sweeps          int // the number of sweeps since the position last moved
+	rewind          rewindState
 }
+
+// rewindState is how far moveBack has got with a group in one term.
+type rewindState uint8
+
+const (
+	notRewound rewindState = iota
+	rewound                // the committed offset has been moved, but consumers that are running may not have noticed
+	awaitsStop             // the coordinator has refused, because consumers may be running
+)
 
 // settings are the configs on which a check depends.
 type settings struct {
@@ -170,12 +180,8 @@ func (p *partition) observe(r *reader, a answer) {
 	if r.verdict == unasked || at.offset != r.offset || at.leaderEpoch != r.leaderEpoch {
 		r.movedAt, r.sweeps = time.Now(), 0
 	}
-	log := logView{end: p.LogEndOffset()}
+	log := logView{end: p.LogEndOffset(), uncleanEpoch: p.UncleanEpoch()}
 	_, log.epochStart = p.Log().EndOffsetForEpoch(p.term.epoch - 1)
 	_, log.positionEpochEnd = p.Log().EndOffsetForEpoch(at.leaderEpoch)
-	if epoch := p.UncleanEpoch(); epoch > 0 {
-		log.unclean = uncleanElection{epoch: epoch, current: epoch == p.term.epoch}
-		_, log.unclean.start = p.Log().EndOffsetForEpoch(epoch - 1)
-	}
 	r.cursor.observe(at, log)
 }

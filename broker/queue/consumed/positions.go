@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/coordinator"
+	"millrace/broker/group"
 	"millrace/broker/meta"
 	"millrace/replication/election"
 )
@@ -80,6 +81,7 @@ func (q *query) send(done func(answer)) {
 func (q *query) offsetFetch() kmsg.Request {
 	g := kmsg.NewOffsetFetchRequestGroup()
 	g.Group = q.group
+	group.AskForLogEpochs(&g)
 	for t, partitions := range q.topics {
 		g.Topics = append(g.Topics, kmsg.OffsetFetchRequestGroupTopic{TopicID: t.ID, Partitions: partitions})
 	}
@@ -104,7 +106,9 @@ func committedOffsets(resp *kmsg.OffsetFetchResponse) (positions, error) {
 		for _, p := range t.Partitions {
 			err = cmp.Or(err, failure(p.ErrorCode))
 			if p.ErrorCode == 0 && p.Offset >= 0 {
-				found[election.PartitionID{Topic: t.TopicID, Index: p.Partition}] = position{offset: p.Offset, leaderEpoch: p.LeaderEpoch}
+				found[election.PartitionID{Topic: t.TopicID, Index: p.Partition}] = position{
+					offset: p.Offset, leaderEpoch: p.LeaderEpoch, logEpoch: group.LogEpoch(&p.UnknownTags),
+				}
 			}
 		}
 	}
@@ -121,7 +125,7 @@ func shareStartOffsets(resp *kmsg.DescribeShareGroupOffsetsResponse) (positions,
 		for _, p := range t.Partitions {
 			err = cmp.Or(err, failure(p.ErrorCode))
 			if p.ErrorCode == 0 && p.StartOffset >= 0 {
-				found[election.PartitionID{Topic: t.TopicID, Index: p.Partition}] = position{offset: p.StartOffset, leaderEpoch: -1, share: true, readInEpoch: p.LeaderEpoch}
+				found[election.PartitionID{Topic: t.TopicID, Index: p.Partition}] = position{offset: p.StartOffset, leaderEpoch: -1, share: true, logEpoch: p.LeaderEpoch}
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -43,7 +44,27 @@ func (g *Group) Seek(ctx context.Context, client *kgo.Client, moves []OffsetMove
 	for _, m := range moves {
 		offsets.AddOffset(m.Topic, m.Partition, m.New, -1)
 	}
+	if g.Type != ShareGroup {
+		addLeaderEpochs(ctx, client, offsets)
+	}
 	return g.SetOffsets(ctx, client, offsets)
+}
+
+// addLeaderEpochs binds offsets to the present logs (KIP-320), which confirms a group's position after an unclean election. It leaves out
+// offsets beyond the log end, and partitions whose leader does not answer in time.
+func addLeaderEpochs(ctx context.Context, client *kgo.Client, offsets kadm.Offsets) {
+	if len(offsets) == 0 {
+		return // no topics would mean all
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	ends, _ := kadm.NewClient(client).ListEndOffsets(ctx, offsets.TopicsSet().Topics()...)
+	for _, o := range offsets.Sorted() {
+		if end, ok := ends.Lookup(o.Topic, o.Partition); ok && end.Err == nil && o.At <= end.Offset {
+			o.LeaderEpoch = end.LeaderEpoch
+			offsets[o.Topic][o.Partition] = o
+		}
+	}
 }
 
 // SetOffsets is Seek for offsets with their metadata.

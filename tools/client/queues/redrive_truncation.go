@@ -23,6 +23,14 @@ func versionOf(t records.Topic, leaderEpoch int32) logVersion {
 	return logVersion{crc32.ChecksumIEEE(t.ID[:]), leaderEpoch}
 }
 
+// leaderEpoch is committed with the progress. After an unclean election, the topic deletes nothing until a commit has a later epoch.
+func (p progress) leaderEpoch() int32 {
+	if p.log == (logVersion{}) {
+		return -1
+	}
+	return p.log.LeaderEpoch
+}
+
 // noteLogVersions binds the progress to the present logs. The run must already have chosen the offsets at which it ends.
 func noteLogVersions(ctx context.Context, client *kgo.Client, t records.Topic, all map[int32]progress) error {
 	var ends kadm.ListedOffsets

@@ -138,7 +138,7 @@ func (w *writer) produce(ctx context.Context, batch []*kgo.Record) error {
 func (w *writer) commit(ctx context.Context, all map[int32]progress) error {
 	var offsets kadm.Offsets
 	for partition, p := range all {
-		offsets.Add(kadm.Offset{Topic: w.topic.Name, Partition: partition, At: p.next, LeaderEpoch: -1, Metadata: p.metadata()})
+		offsets.Add(kadm.Offset{Topic: w.topic.Name, Partition: partition, At: p.next, LeaderEpoch: p.leaderEpoch(), Metadata: p.metadata()})
 	}
 	return records.Retry(ctx, func() error {
 		return kadm.NewClient(w.client).CommitAllOffsets(ctx, RedriveGroup(w.topic.Name), offsets)
@@ -155,7 +155,7 @@ func (w *writer) commitInTransaction(ctx context.Context, all map[int32]progress
 	topic := kmsg.TxnOffsetCommitRequestTopic{Topic: w.topic.Name, TopicID: w.topic.ID}
 	for partition, p := range all {
 		topic.Partitions = append(topic.Partitions,
-			kmsg.TxnOffsetCommitRequestTopicPartition{Partition: partition, Offset: p.next, LeaderEpoch: -1, Metadata: new(p.metadata())})
+			kmsg.TxnOffsetCommitRequestTopicPartition{Partition: partition, Offset: p.next, LeaderEpoch: p.leaderEpoch(), Metadata: new(p.metadata())})
 	}
 	req.Topics = append(req.Topics, topic)
 	return records.Retry(ctx, func() error {

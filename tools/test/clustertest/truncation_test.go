@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
+	"millrace/tools/client/admin"
 	"millrace/tools/client/queues"
 )
 
@@ -144,6 +145,36 @@ func TestACommittedOffsetFromBeforeAnUncleanElectionDeletesNothing(t *testing.T)
 		})
 	}
 	c.awaitLogStart(1)
+}
+
+// awaitKept waits until a leader has decided to keep the records after "kept".
+func (c truncationCluster) awaitKept(leader *Node) {
+	c.t.Helper()
+	c.Await("the leader keeps the records", func() bool { return leader.Logged("keeping records that a group may have skipped", "from_offset=1") })
+	c.awaitLogStart(1)
+}
+
+func TestAConsumerThatMissesAnUncleanElectionDeletesNothingUntilItIsMoved(t *testing.T) {
+	c := startTruncation(t, "retention.consumed.groups", "g")
+	c.produceToLose(numbered("lost", 4)...)
+	c.commit("g", "t", 5, -1)
+	c.awaitLogStart(5)
+	c.loseLog()
+	c.Node(2).produce("t", numbered("new", 6)...)
+	c.Await("the group goes back", func() bool { return c.Node(2).Logged("moved a group back", "offset=1") })
+	c.commit("g", "t", 7, -1)
+	c.awaitKept(c.Node(2))
+
+	c.Stop(c.Node(2))
+	c.AwaitISR("t", 0, 1).produce("t", "last")
+	c.commit("g", "t", 8, -1)
+	c.awaitKept(c.Node(1))
+
+	var g admin.Group
+	g.Group = "g"
+	must(t, g.Seek(t.Context(), c.Client(), []admin.OffsetMove{{Topic: "t", New: 1}}))
+	c.commit("g", "t", 8, -1)
+	c.awaitLogStart(8)
 }
 
 func TestADeadLetterThatGetsTheOffsetOfADiscardedOneIsListed(t *testing.T) {
