@@ -225,7 +225,7 @@ endef
 bench.work-queues = $(bench-run)
 ##   security: compare TLS throughput, the cost of 50,000 ACLs, quotas and stalled TLS handshakes with Kafka
 bench.security = $(bench-run)
-##   console: measure the cost of the console and of scrapes, pages with 10,000 topics, HTTP produce, idle memory and binary size
+##   console: measure the cost of the console and of scrapes, pages with 10,000 topics, HTTP produce, start time, idle memory and binary size
 bench.console = $(bench-run)
 ##   mirror: compare a mirror's first copy with MirrorMaker 2; measure its lag, promotion, memory and rate over a long link
 bench.mirror = $(bench-run)

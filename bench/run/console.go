@@ -41,6 +41,7 @@ func (s *consoleSuite) contenders() []contender { return the(ours) }
 func (s *consoleSuite) flags(f *flag.FlagSet, o *options) {
 	only := []string{ours}
 	o.scenarios = []scenario{
+		{"start", noCluster, only, measureStarts},
 		{"footprint", emptyNode, only, s.measureFootprint},
 		{"watched", singleNode, only, s.measureWatched},
 		{"http", singleNode, only, s.measureHTTPProduce},
@@ -217,6 +218,10 @@ func (s *consoleSuite) tables(r *rows) []table {
 		{"produce with the console open and scrapes, CPU s/GB", produce.in(watched), cpuCost, shown},
 		{batches + ", Kafka protocol, MB/s", batched.in(overKafka), throughput, shown},
 		{batches + ", HTTP, MB/s", batched.in(overHTTP), throughput, atLeast(1.0/3, ours).with(overKafka)},
+		{"start with no data, ms", cellOf("start", firstStart, 0).in(onLoopback), ms, atMost(startMs, fixedBound)},
+		{"restart, ms", cellOf("start", secondStart, 0).in(onLoopback), ms, atMost(startMs, fixedBound)},
+		{"start with no data at an address for other machines, ms", cellOf("start", firstStart, 0).in(reachable), ms, shown},
+		{"restart at an address for other machines, ms", cellOf("start", secondStart, 0).in(reachable), ms, shown},
 		{"idle RSS, MB", cellOf("footprint", "idle", 0), rssMB, atMost(footprintMB, fixedBound)},
 		{"idle RSS after a visit to the console, MB", cellOf("footprint", "visited", 0), rssMB, shown},
 		page(pageRequests[0], shown), page(pageRequests[1], prompt), page(pageRequests[2], prompt),
