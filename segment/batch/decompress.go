@@ -178,9 +178,10 @@ func decodeLZ4(dst, src []byte, limit int) ([]byte, error) {
 		return dst, errors.New("not exactly one complete frame")
 	}
 	// The library decodes directly into dst only if a block of the frame's maximum size fits, and otherwise copies.
-	// The byte after the flags selects that size, from 64 KiB to 4 MiB.
+	// The byte after the flags selects that size, from 64 KiB to 4 MiB. A small batch is cheap to copy, and should not
+	// make a pooled buffer that large.
 	maxBlock := 1 << (8 + 2*(src[len(lz4Magic)+1]>>4&7))
-	dst = slices.Grow(dst, min(maxBlock+4*len(src), limit))
+	dst = slices.Grow(dst, min(maxBlock+4*len(src), 256*len(src), limit))
 	d := lz4Decoders.Get().(*lz4Decoder)
 	defer lz4Decoders.Put(d)
 	d.src.Reset(src)
