@@ -112,7 +112,7 @@ func (f *startFile) applyOnce(ctx context.Context, b *broker.Broker, log *slog.L
 		return err
 	}
 	for _, note := range plan.Notes {
-		log.Warn("left out a definition; see `millrace apply --dry-run`", "reason", note)
+		log.Warn("left out a definition", "reason", note)
 	}
 	log.Info("applied the definitions", "changes", plan.Applied)
 	return nil

@@ -66,10 +66,16 @@ func (p *planner) planCluster() error {
 	if len(changes) == 0 || !p.validateConfigs(wanted, func() error { return p.manage.AlterConfigs(p.ctx, scope, changes, true) }) {
 		return nil
 	}
+	changes = p.safePart(admin.Alteration{Scope: scope, Changes: changes}, wanted.line, func(some []admin.ConfigChange) []Loss {
+		losses, _ := p.brokerLosses(scope, some)
+		return losses
+	})
+	if len(changes) == 0 {
+		return nil
+	}
 	c := p.alteration(scope, p.cluster.own, changes, wanted.line, phaseCluster)
 	losses, next := p.brokerLosses(scope, changes)
-	c.Losses = texts(losses)
-	if !p.Unattended || len(losses) == 0 {
+	if c.Losses = p.obstacles(losses); !p.Unattended || len(c.Losses) == 0 {
 		p.defaults = &next
 	}
 	p.add(c)
@@ -100,7 +106,7 @@ func (p *planner) planGroup(name string, wanted configs, reserved map[string]str
 		return p.reviewFilter(&c).AskForChanges(p.ctx, p.client, scope, changes)
 	})
 	if valid {
-		c.Losses = append(c.Losses, texts(p.groupLosses(name, changes))...)
+		c.Losses = append(c.Losses, p.obstacles(p.groupLosses(name, changes))...)
 		p.add(c)
 	}
 }

@@ -10,7 +10,7 @@
 //   - Nothing is deleted without Options.Prune, and then only in the sections that the file has.
 //   - An export has no secret, and fails instead of leaving out what the caller may not see.
 //
-// [Losses] is the check for lost data that a plan uses, for the commands that change configs themselves.
+// [Losses] is the check for lost data that a plan uses, for the commands, the console and the HTTP API.
 //
 // Apply is not atomic. Its order is such that each change finds what it needs, and a new plan continues after any interruption:
 // cluster configs, schemas, dead-letter topics, queues, groups, topics, views, quotas, deletions, ACLs and users. Several callers may

@@ -12,9 +12,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/config"
+	"millrace/broker/extension/tiers"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 	"millrace/tools/client/records"
+	"millrace/tools/client/tiering"
 )
 
 const (
@@ -23,8 +25,9 @@ const (
 	// maxListedLosses bounds the topics that one change of the cluster's defaults names.
 	maxListedLosses = 10
 
-	ttlConfig       = "message.ttl.ms"
-	minInSyncConfig = "min.insync.replicas"
+	ttlConfig             = "message.ttl.ms"
+	minInSyncConfig       = "min.insync.replicas"
+	backupRetentionConfig = "backup.retention.ms"
 )
 
 // Loss is what a change of configs can cost. Package config decides which changes can cost anything.
@@ -33,16 +36,28 @@ type Loss struct {
 	Now  bool // stored data is at risk now, or that could not be ruled out
 }
 
-func texts(losses []Loss) (all []string) {
+// AtRisk reports whether a loss concerns stored data. The user must then confirm the change.
+func AtRisk(losses []Loss) bool {
+	return slices.ContainsFunc(losses, func(l Loss) bool { return l.Now })
+}
+
+// Texts returns the text of each loss.
+func Texts(losses []Loss) (all []string) {
 	for _, l := range losses {
 		all = append(all, l.Text)
 	}
 	return all
 }
 
-// Losses returns what alterations can cost, as a plan would show it. It leaves a group's filter to queues.FilterApproval.
+// Losses returns what alterations can cost, as a plan would show it. It leaves a group's filter to queues.FilterApproval. If a single
+// alteration has losses, it is also validated, so that a refusal comes before a question. queues.Alter validates its own.
 func Losses(ctx context.Context, client *kgo.Client, manage *admin.Client, alterations ...admin.Alteration) (losses []Loss, err error) {
 	s := newState(ctx, client, manage)
+	if deadline, ok := ctx.Deadline(); ok { // the caller needs time to report a number that is unknown
+		var cancel context.CancelFunc
+		s.ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)*3/4)
+		defer cancel()
+	}
 	for _, a := range alterations {
 		switch scope := a.Scope; {
 		case len(a.Changes) == 0 || scope.ClientMetrics != "":
@@ -61,7 +76,10 @@ func Losses(ctx context.Context, client *kgo.Client, manage *admin.Client, alter
 			losses = append(losses, found...)
 		}
 	}
-	return losses, nil
+	if len(losses) > 0 && len(alterations) == 1 {
+		err = manage.AlterScopes(ctx, true, alterations...)
+	}
+	return losses, err
 }
 
 // readDefaults returns the configs of one broker, or nil if they cannot be read.
@@ -224,7 +242,8 @@ func (s *state) brokerLosses(scope admin.Scope, changes []admin.ConfigChange) (l
 		before, next = nil, nil
 	}
 	for _, r := range config.BrokerRisks(before, after) {
-		losses = append(losses, laterLoss(scope, r))
+		l := laterLoss(scope, r)
+		losses = append(losses, Loss{l.Text, l.Now && (r.Name != backupRetentionConfig || s.mayHaveBackups())})
 	}
 	uncompacted := map[string]string{"cleanup.policy": "delete"} // only such a topic inherits tiering
 	risks := append(config.DefaultRisks(topicBefore, topicAfter), config.DefaultRisks(old.TopicValues(uncompacted), next.TopicValues(uncompacted))...)
@@ -246,6 +265,13 @@ func (s *state) brokerLosses(scope admin.Scope, changes []admin.ConfigChange) (l
 	return all.inheritedLosses(losses, old, next), next
 }
 
+func (s *state) mayHaveBackups() bool {
+	ctx, cancel := context.WithTimeout(s.ctx, countTimeout)
+	defer cancel()
+	status, err := tiering.Status(ctx, s.client, tiers.Query{})
+	return err != nil || len(status.Backups) > 0
+}
+
 // inheritedLosses adds what new defaults do to all topics of the state.
 func (s *state) inheritedLosses(losses []Loss, old, next config.Described) []Loss {
 	for _, name := range sorted(s.topics) {
@@ -254,10 +280,10 @@ func (s *state) inheritedLosses(losses []Loss, old, next config.Described) []Los
 			continue
 		}
 		for _, l := range s.recordLosses(name, old.TopicValues(own), next.TopicValues(own)) {
-			if len(losses) >= maxListedLosses && !slices.Contains(texts(losses), l.Text) {
+			if len(losses) >= maxListedLosses && !slices.Contains(Texts(losses), l.Text) {
 				l.Text = "further topics may lose records too"
 			}
-			i := slices.Index(texts(losses), l.Text)
+			i := slices.Index(Texts(losses), l.Text)
 			if i < 0 {
 				i, losses = len(losses), append(losses, l)
 			}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -20,7 +21,8 @@ import (
 type Options struct {
 	// Prune deletes what a section of the file does not name.
 	Prune bool
-	// Unattended leaves out the changes that lose data or that existing topics rule out, and makes a note of each.
+	// Unattended leaves out the changes that lose data or that existing topics rule out, and makes a note of each. The configs of the
+	// cluster and of a topic are left out singly.
 	Unattended bool
 	// Force accepts a filter whose names do not fit the topic's schemas.
 	Force bool
@@ -97,11 +99,13 @@ type planner struct {
 	prefix      string          // of dead-letter topics, after the changes
 	letters     map[string]bool // the dead-letter topics of the file's queues
 	addsSchemas bool
+	isEmpty     func() bool // whether the cluster has no records
 }
 
 // NewPlan compares a file with the cluster. An error of the type Problems is the file's fault.
 func NewPlan(ctx context.Context, client *kgo.Client, manage *admin.Client, f *File, o Options) (*Plan, error) {
 	p := &planner{state: newState(ctx, client, manage), report: report{name: f.name}, Options: o, file: f, letters: map[string]bool{}}
+	p.isEmpty = sync.OnceValue(p.hasNoRecords)
 	p.plan = Plan{Changes: []Change{}, Notes: []string{}, file: f.name}
 	if o.Prune && !f.complete {
 		p.fail(f.lastLine, "pruning needs `end: true` as the last line, which shows that the file has not been cut off")
@@ -175,7 +179,7 @@ func (p *planner) validateConfigs(c configs, check func() error) bool {
 
 func (p *planner) add(c Change) {
 	if p.Unattended && len(c.Losses) > 0 {
-		p.note("%s:%d: did not %s, because %s", p.name, c.Line, c, strings.Join(c.Losses, ", and "))
+		p.noteLeftOut(c.Line, c.String(), c.Losses)
 		return
 	}
 	p.plan.Changes = append(p.plan.Changes, c)

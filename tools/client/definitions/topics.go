@@ -152,8 +152,14 @@ func (p *planner) planTopicConfigs(name string, wanted configs, reserved map[str
 	if !valid {
 		return
 	}
+	changes = p.safePart(admin.Alteration{Scope: scope, Changes: changes}, wanted.line, func(some []admin.ConfigChange) []Loss {
+		return p.topicLosses(name, some)
+	})
+	if len(changes) == 0 {
+		return
+	}
 	c := p.alteration(scope, t.own, changes, wanted.line, when)
-	c.Losses = texts(p.topicLosses(name, changes))
+	c.Losses = p.obstacles(p.topicLosses(name, changes))
 	p.add(c)
 }
 
@@ -250,9 +256,9 @@ func (p *planner) planQueueSettings(c *Change, q queue) error {
 	review := func(alterations ...admin.Alteration) error {
 		for _, a := range alterations {
 			if a.Scope.Group != "" {
-				c.Losses = append(c.Losses, texts(p.groupLosses(a.Scope.Group, a.Changes))...)
+				c.Losses = append(c.Losses, p.obstacles(p.groupLosses(a.Scope.Group, a.Changes))...)
 			} else {
-				c.Losses = append(c.Losses, texts(p.topicLosses(a.Scope.Topic, a.Changes))...)
+				c.Losses = append(c.Losses, p.obstacles(p.topicLosses(a.Scope.Topic, a.Changes))...)
 			}
 		}
 		return nil

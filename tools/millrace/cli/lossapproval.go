@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"slices"
-
 	"millrace/tools/client/admin"
 	"millrace/tools/client/definitions"
 )
@@ -13,15 +11,10 @@ func (s *session) approveLosses(dryRun bool, alterations ...admin.Alteration) er
 	if err != nil || len(losses) == 0 {
 		return err
 	}
-	if len(alterations) == 1 { // a refusal comes before the question; queues.Alter has validated its own
-		if err := s.manage.AlterScopes(s.ctx, true, alterations...); err != nil {
-			return err
-		}
-	}
 	for _, l := range losses {
 		s.notef("LOSS: %s", l.Text)
 	}
-	if dryRun || !slices.ContainsFunc(losses, func(l definitions.Loss) bool { return l.Now }) {
+	if dryRun || !definitions.AtRisk(losses) {
 		return nil
 	}
 	return s.confirm("make a change that can lose data")
