@@ -37,6 +37,7 @@ func backupCommand() *cobra.Command {
 	every := cmd.Flags().String("every", "", "also make a backup every `DURATION` from now on, or stop that with off (sets backup.interval.ms)")
 	keep := cmd.Flags().String("keep", "", "keep backups for `DURATION`, such as 7d (sets backup.retention.ms)")
 	full := cmd.Flags().Bool("full", false, "upload all records again, except tiered ones, so that this backup has none that were deleted or compacted")
+	addYesFlag(cmd)
 	explainVerb := cmd.RunE
 	online(cmd, func(s *session, _ []string) error { return backUp(s, *every, *keep, *full) })
 	run := cmd.RunE
@@ -98,6 +99,9 @@ func (s *session) changeBackupSchedule(status *tiers.Status, every, keep string)
 	}
 	if len(changes) == 0 {
 		return nil
+	}
+	if err := s.approveLosses(false, admin.Alteration{Changes: changes}); err != nil {
+		return err
 	}
 	return s.manage.AlterConfigs(s.ctx, admin.Scope{}, changes, false)
 }

@@ -36,6 +36,7 @@ func TestTierBackupAndRestore(t *testing.T) {
 	tr.run("backup --every 1d --keep 30d --json")
 	tr.run("backup --every off")
 	tr.run("backup --keep soon")
+	tr.run("backup --keep 1h")
 	tr.run("tier status")
 	tr.run("doctor --cluster")
 	tr.run("backup list")

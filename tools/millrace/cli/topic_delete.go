@@ -7,7 +7,9 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/meta/naming"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/queues"
 )
@@ -33,14 +35,42 @@ func topicDeleteCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&byID, "by-id", false, "take topic IDs, as for the views that keep a topic from being deleted")
 	return online(cmd, func(s *session, args []string) error {
 		names := slices.Compact(slices.Sorted(slices.Values(args)))
+		remove, known := s.manage.DeleteTopics, names
+		var err error
 		if byID {
-			return confirmDeletion(s, names, dryRun, s.manage.DeleteTopicsByID)
+			remove = s.manage.DeleteTopicsByID
+			known, err = s.topicsWithIDs(names)
 		}
-		return deleteTopics(s, names, dryRun)
+		if err == nil && len(known) > 0 {
+			err = s.reviewDeletion(known)
+		}
+		if err != nil {
+			return err
+		}
+		return confirmDeletion(s, names, dryRun, remove)
 	})
 }
 
-func deleteTopics(s *session, names []string, dryRun bool) error {
+// topicsWithIDs returns the names of the topics that have one of the IDs, and that the caller may describe.
+func (s *session) topicsWithIDs(ids []string) (names []string, err error) {
+	resp, err := s.client.SeedBrokers()[0].RetriableRequest(s.ctx, kmsg.NewPtrMetadataRequest())
+	if err != nil {
+		return nil, fmt.Errorf("look up topics: %w", err)
+	}
+	for _, t := range resp.(*kmsg.MetadataResponse).Topics {
+		if t.Topic != nil && slices.ContainsFunc(ids, func(text string) bool {
+			id, ok := naming.ParseID(text)
+			return ok && id == t.TopicID
+		}) {
+			names = append(names, *t.Topic)
+		}
+	}
+	slices.Sort(names)
+	return names, nil
+}
+
+// reviewDeletion refuses internal topics, and warns of those that queues need.
+func (s *session) reviewDeletion(names []string) error {
 	for _, name := range names {
 		t, err := s.topic(name)
 		if err != nil {
@@ -57,7 +87,7 @@ func deleteTopics(s *session, names []string, dryRun bool) error {
 		}
 	}
 	s.warnOfLetterUsers(names)
-	return confirmDeletion(s, names, dryRun, s.manage.DeleteTopics)
+	return nil
 }
 
 // warnOfLetterUsers names the groups that would lose their dead-letter topic.
