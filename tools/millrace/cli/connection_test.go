@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -73,4 +74,13 @@ func TestPlainAndTokenLogins(t *testing.T) {
 	tr.run("topic list --token-file DIR/expired")
 	tr.run("connection save sso --token-file DIR/token")
 	tr.run("topic list --profile sso")
+}
+
+func TestHelpCallsWhatIsSavedAProfile(t *testing.T) {
+	parent := connectionCommand()
+	for _, cmd := range append(parent.Commands(), parent) {
+		if !strings.Contains(cmd.Short, "profile") || strings.Contains(cmd.Short, "connection") {
+			t.Errorf("%s: %s", cmd.Name(), cmd.Short)
+		}
+	}
 }

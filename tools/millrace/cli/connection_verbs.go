@@ -27,8 +27,8 @@ func (c connection) listed(name string) listedProfile {
 func connectionCommand() *cobra.Command {
 	save := online(&cobra.Command{
 		Use:   "save NAME",
-		Short: "Check the connection flags, and save them with the password",
-		Long: "Connect with the given flags, and save them with the password in ~/.config/millrace, readable only by you.\n" +
+		Short: "Check the addresses and the login, and save them as a profile",
+		Long: "Connect with the given flags, and save them with the password as a profile in ~/.config/millrace, readable only by you.\n" +
 			"A NAME with a slash or a dot is a file. Use the profile with --profile NAME, or choose it as the default with `millrace connection use`.",
 		Example: "  millrace connection save prod --brokers 10.0.0.1:9092 --tls-ca ca.pem --user alice\n" +
 			"  millrace connection save admin --profile secure/admin.properties",

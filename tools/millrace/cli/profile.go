@@ -48,7 +48,7 @@ func profileCommand() *cobra.Command {
 		Long: "Collect the CPU, heap, goroutine, mutex and block profiles and an execution trace of a running node into one .tar.gz,\n" +
 			"and print the functions that use most CPU. On the node's machine, `perf record` runs too if it is installed.\n\n" +
 			"Run it on the node's machine. From another, the node's HTTP port must have TLS, and you need Alter on the cluster.\n" +
-			"To save connection flags for --profile, see `millrace connection`.",
+			"To save a profile for the flag --profile, see `millrace connection save`.",
 		Example: "  millrace profile\n  millrace profile --node 2 --bundle\n  millrace profile --http 127.0.0.1:9644 --duration 30s",
 		Args:    arguments(0, 0),
 	}, func(s *session, _ []string) error {
