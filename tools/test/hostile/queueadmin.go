@@ -21,14 +21,14 @@ func managedQueueConfigs() map[string]*string {
 
 // queueAdminAttacks calls the routes that manage queues with bodies that are valid, and so get past the parser.
 func queueAdminAttacks() (attacks []attack) {
-	filter := fmt.Sprintf(`{"filter": %q}`, costlyFilter)
+	filter := fmt.Sprintf(`{"filter": %q, "accept_loss": true}`, costlyFilter)
 	for _, r := range []struct{ method, path, body string }{
 		{"PUT", "/v1/queues/" + managedQueue + "-new", filter},
 		{"GET", "/v1/queues/" + managedQueue, ""},
 		{"GET", "/queues/" + managedQueue, ""},
 		{"PATCH", "/v1/queues/" + managedQueue, filter},
 		{"POST", "/v1/queues/" + managedQueue + "/purge", "{}"},
-		{"PATCH", "/v1/groups/" + managedQueue + "/configs", fmt.Sprintf(`{"configs": {"share.filter": %q}}`, costlyFilter)},
+		{"PATCH", "/v1/groups/" + managedQueue + "/configs", fmt.Sprintf(`{"configs": {"share.filter": %q}, "accept_loss": true}`, costlyFilter)},
 	} {
 		attacks = append(attacks, attack{name: "managing queues: " + r.method + " " + r.path, prepare: func() func(context.Context, *cluster, int, string) {
 			return func(ctx context.Context, c *cluster, node int, user string) {

@@ -146,7 +146,10 @@ func workQueueAttacks(d *tenantData) (attacks []attack) {
 	})
 	attacks = append(attacks,
 		floodingRoute("PATCH", "/v1/queues/"+backlogQueue, nil, func(n int64) string { // each change invalidates the counts
-			return fmt.Sprintf(`{"ttl_ms": %d, "filter": "KEY <> '%d'"}`, 86_400_000+n, n)
+			return fmt.Sprintf(`{"ttl_ms": %d, "filter": "KEY <> '%d'", "accept_loss": true}`, 86_400_000+n, n)
+		}),
+		floodingRoute("PATCH", "/v1/groups/"+backlogQueue+"/configs", nil, func(n int64) string { // each refusal reads a sample of the jobs
+			return fmt.Sprintf(`{"configs": {"share.filter": "KEY <> '%d'"}}`, n)
 		}),
 		floodingRoute("GET", "/v1/queues/"+failingQueue+"/dead-letters", url.Values{"limit": {"1000"}}, nil),
 		floodingRoute("POST", "/v1/queues/"+failingQueue+"/redrive", nil, func(n int64) string {

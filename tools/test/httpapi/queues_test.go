@@ -95,6 +95,32 @@ func TestConfigsAreReadAndChanged(t *testing.T) {
 	patch("/groups/billing/configs", `{"configs": {"exclusive": "true"}}`).want(t, 200, "").wantText(t, `{"name":"exclusive","value":"true","source":"group"}`)
 }
 
+func TestChangesThatCanLoseRecordsNeedConsent(t *testing.T) {
+	c, _ := start(t, `{"name": "orders"}`)
+	send := func(method, path, body string) reply { return c.do(method, path, strings.NewReader(body)) }
+	send("PUT", "/queues/jobs", `{}`).want(t, 201, "")
+	c.produce("/topics/orders/records", "a", "b")
+	c.produce("/topics/jobs/records", "a", "b")
+	send("PATCH", "/topics/orders/configs", `{"configs": {"retention.ms": "1d"}}`).want(t, 200, "")
+	send("PATCH", "/topics/orders/configs", `{"configs": {"cleanup.policy": "shred"}}`).want(t, 400, "INVALID_CONFIG")
+	send("PATCH", "/topics/jobs/configs", `{"configs": {"message.timestamp.type": "CreateTime"}}`).want(t, 200, "")
+	for _, r := range []struct {
+		method, path, fields, loss string
+		status                     int
+	}{
+		{"PUT", "/queues/orders", `"adopt": true, "filter": "x = 1"`, "drop 2 of 2 waiting jobs", 201},
+		{"PATCH", "/queues/jobs", `"ttl_ms": 86400000`, "of the 2 records of jobs", 200},
+		{"PATCH", "/queues/jobs", `"filter": "x = 1"`, "drop 2 of 2 waiting jobs", 200},
+		{"PATCH", "/groups/jobs/configs", `"configs": {"share.filter": "x = 2"}`, "drop 2 of 2 waiting jobs", 200},
+		{"PATCH", "/topics/jobs/configs", `"configs": {"message.ttl.ms": "1h"}`, "of the 2 records of jobs", 200},
+	} {
+		for range 2 { // the first refusal has changed nothing
+			send(r.method, r.path, "{"+r.fields+"}").want(t, 409, "LOSS_NOT_ACCEPTED").wantText(t, r.loss, "accept_loss")
+		}
+		send(r.method, r.path, `{"accept_loss": true, `+r.fields+"}").want(t, r.status, "")
+	}
+}
+
 func TestDeadLettersAreListedSentBackAndDiscardedSingly(t *testing.T) {
 	c, _ := start(t, `{"name": "jobs", "configs": {"retention.consumed.groups": "jobs"}}`,
 		`{"name": "dlq.jobs", "configs": {"errors.deadletterqueue.group.enable": "true"}}`)

@@ -44,6 +44,7 @@ func (a *api) listConfigs(r *request) (any, error) {
 func (a *api) alterConfigs(r *request) (any, error) {
 	var body struct {
 		Configs map[string]*string `json:"configs"`
+		consent
 	}
 	if err := a.readDocument(r, &body); err != nil {
 		return nil, err
@@ -66,6 +67,16 @@ func (a *api) alterConfigs(r *request) (any, error) {
 	changes, err := scope.ParseChanges(set, unset)
 	if err != nil {
 		return nil, badRequest("%v", err)
+	}
+	own, err := r.ownClient() // the reviews read records, and wait for leaders
+	if err == nil {
+		err = body.approveFilter().AskForChanges(r.ctx, own, scope, changes)
+	}
+	if err == nil {
+		err = body.approveLosses(r.ctx, own, admin.Alteration{Scope: scope, Changes: changes})
+	}
+	if err != nil {
+		return nil, err
 	}
 	if err := client.AlterConfigs(r.ctx, scope, changes, false); err != nil {
 		return nil, err

@@ -406,7 +406,7 @@ paths:
       operationId: alterTopicConfigs
       tags: [topics]
       summary: Change some configs of a topic
-      description: Needs AlterConfigs on the topic. It applies all changes or none.
+      description: Needs AlterConfigs on the topic. It applies all changes or none. 409 LOSS_NOT_ACCEPTED asks for `accept_loss`.
       requestBody:
         required: true
         content:
@@ -589,7 +589,7 @@ paths:
       operationId: alterGroupConfigs
       tags: [groups]
       summary: Change some configs of a group
-      description: Needs AlterConfigs on the group. It applies all changes or none.
+      description: Needs AlterConfigs on the group. It applies all changes or none. 409 LOSS_NOT_ACCEPTED asks for `accept_loss`.
       requestBody:
         required: true
         content:
@@ -668,6 +668,7 @@ paths:
               unevaluatedProperties: false
               properties:
                 adopt: {type: boolean, description: "Turn an existing topic into the queue. Its records become jobs."}
+                accept_loss: {$ref: "#/components/schemas/AcceptLoss"}
             example: {attempts: 3, ttl_ms: 86400000}
       responses:
         "200":
@@ -707,6 +708,7 @@ paths:
               unevaluatedProperties: false
               properties:
                 repair: {type: boolean, description: "Restore the parts and configs that every queue has, and remove retention limits."}
+                accept_loss: {$ref: "#/components/schemas/AcceptLoss"}
             example: {attempts: 8}
       responses:
         "200":
@@ -1526,6 +1528,12 @@ components:
       additionalProperties: false
       properties:
         configs: {type: object, additionalProperties: {type: [string, "null"]}, description: Values may have units. Null restores the default.}
+        accept_loss: {$ref: "#/components/schemas/AcceptLoss"}
+    AcceptLoss:
+      type: boolean
+      description: |
+        Confirms a change that can lose stored data, such as a shorter retention or a filter that drops jobs. Without it, such a
+        change gets 409 LOSS_NOT_ACCEPTED, whose message says how much would be lost.
     QueueSettings:
       type: object
       properties:

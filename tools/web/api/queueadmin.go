@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"net/http"
 
+	"millrace/tools/client/admin"
 	"millrace/tools/client/queues"
 )
 
@@ -54,6 +55,7 @@ func (a *api) createQueue(r *request) (any, error) {
 	body := struct {
 		queues.Settings
 		Adopt bool `json:"adopt"`
+		consent
 	}{Settings: queues.DefaultSettings()}
 	if err := a.readOptionalDocument(r, &body); err != nil {
 		return nil, err
@@ -63,7 +65,7 @@ func (a *api) createQueue(r *request) (any, error) {
 	if err := cmp.Or(r.invalid, err); err != nil {
 		return nil, err
 	}
-	result, err := queues.Create(r.ctx, client, name, body.Settings, queues.CreateOptions{Adopt: body.Adopt})
+	result, err := queues.Create(r.ctx, client, name, body.Settings, queues.CreateOptions{Adopt: body.Adopt, Approve: body.approveFilter()})
 	if err != nil {
 		return nil, err
 	}
@@ -78,6 +80,7 @@ func (a *api) createQueue(r *request) (any, error) {
 type queueChange struct {
 	queues.Settings
 	Repair bool `json:"repair"`
+	consent
 }
 
 func (a *api) alterQueue(r *request) (any, error) {
@@ -95,7 +98,9 @@ func (a *api) alterQueue(r *request) (any, error) {
 		return nil, err
 	}
 	change := func(s *queues.Settings) error { return json.Unmarshal(text, s) }
-	if _, err := queues.Alter(r.ctx, client, name, change, queues.AlterOptions{Repair: body.Repair}); err != nil {
+	o := queues.AlterOptions{Repair: body.Repair, Approve: body.approveFilter()}
+	o.Review = func(all ...admin.Alteration) error { return body.approveLosses(r.ctx, client, all...) }
+	if _, err := queues.Alter(r.ctx, client, name, change, o); err != nil {
 		return nil, err
 	}
 	return queues.Describe(r.ctx, client, name)
