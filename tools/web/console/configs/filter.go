@@ -15,11 +15,14 @@ var ErrFilterObjected = errors.New("the filter needs a confirmation")
 func ApproveFilter(form *ui.Form, field string) queues.FilterApproval {
 	return func(r queues.FilterReview) error {
 		objection := r.Objection()
-		if objection == "" || form.Get("insist") == r.Filter {
+		if objection == "" {
+			return nil
+		}
+		form.Values.Set("objected", r.Filter) // also after a confirmation, because the form may come back for another reason
+		if form.Get("insist") == r.Filter {
 			return nil
 		}
 		form.Fail(field, objection)
-		form.Values.Set("objected", r.Filter)
 		return ErrFilterObjected
 	}
 }

@@ -111,12 +111,16 @@ func change(r *ui.Request, client *admin.Client, scope admin.Scope, form *ui.For
 	if err == nil {
 		err = ApproveFilter(form, "value").AskForChanges(r.Context(), kafka, scope, changes)
 	}
+	var note string
+	if err == nil {
+		note, err = ApproveLosses(r.Context(), kafka, client, form, admin.Alteration{Scope: scope, Changes: changes})
+	}
 	if err == nil {
 		err = client.AlterConfigs(r.Context(), scope, changes, false)
 	}
 	switch {
 	case err == nil:
-		return done
+		return done + note
 	case err == ErrFilterObjected:
 	case errors.Is(err, kerr.InvalidConfig) || errors.Is(err, kerr.InvalidRequest):
 		form.Fail("value", ui.Sentence(errors.Unwrap(err)))

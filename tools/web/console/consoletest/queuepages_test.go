@@ -21,6 +21,7 @@ func TestCreateChangePurgeAndDeleteAQueue(t *testing.T) {
 	n.Post("/topics/jobs/produce", "value", "<b>", "delay", "1h").Want(200)
 	n.Get("/topics/jobs").Want(200, "the jobs of queue jobs")
 	n.Get("/topics/dlq.jobs/dead-letters").Want(200, "Back to queue jobs")
+	n.Get("/topics/dlq.jobs/manage").Want(200, "takes dead letters from group jobs.")
 	n.Post("/topics/jobs/add-partitions", "partitions", "2").Want(422, "This topic is a queue")
 	n.Await("/queues/jobs", "Ready 1", "Delayed 1", "Dead 0", "Next delayed jobs", "<b>").Without("<b>")
 	n.Await("/queues", "jobs 1 0 0 1 0")

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/config"
+	"millrace/tools/client/admin"
 	"millrace/tools/test/clustertest"
 	"millrace/tools/web/console/consoletest"
 )
@@ -115,11 +116,18 @@ func TestPartitionsOfAStoppedBrokerAreReported(t *testing.T) {
 	c.CreateTopic("single", [][]int32{{3}, {1}})
 	v := consoletest.Visit(t, c.Node(4).Broker, "User:ANONYMOUS") // only a controller
 	v.Await("/topics?show=unhealthy", "All topics are healthy", "2 topics")
+	g, client := &admin.Group{Group: "billing", Type: admin.ClassicGroup}, c.Client()
+	c.Await("the offsets of the group", func() bool {
+		return g.Seek(t.Context(), client, []admin.OffsetMove{{Topic: "single"}, {Topic: "single", Partition: 1}}) == nil
+	})
 	c.Stop(c.Node(3))
 	v.Await("/topics?show=unhealthy", "replicated Under-replicated 1 3 0", "single Offline 2 1 – –")
 	v.Get("/topics/replicated/partitions").Want(200, "1 2 3 out of sync")
 	v.Post("/topics/single/produce", "value", "still readable").Want(200, "Stored the record in partition 1")
 	v.Get("/topics/single").Want(200, "offline partitions cannot be read", "still readable")
+	const reset = "/groups/reset?group=billing&to=latest"
+	v.Await(reset+"&partitions=1", "and skip 1")
+	v.Get(reset).Want(422, "Partition single-0 is offline, because broker 3 is down. Choose other partitions")
 }
 
 func TestReadOnlyUserIsToldTheMissingRight(t *testing.T) {

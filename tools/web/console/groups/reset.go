@@ -15,6 +15,7 @@ import (
 
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
+	"millrace/tools/client/health"
 	"millrace/tools/client/records"
 	"millrace/tools/web/console/ui"
 )
@@ -60,7 +61,7 @@ func reset(r *ui.Request, client *kgo.Client, g *admin.Group) (ui.Response, erro
 	defer cancel()
 	var moves []admin.OffsetMove
 	if form.Get("to") != "" {
-		if moves, err = plan(ctx, client, g, form); err != nil {
+		if moves, err = plan(ctx, client, g, form, r.Caller().Offline(ctx)); err != nil {
 			return nil, err
 		}
 	}
@@ -103,8 +104,16 @@ func apply(ctx context.Context, client *kgo.Client, g *admin.Group, moves []admi
 }
 
 // plan returns no moves if the form has errors.
-func plan(ctx context.Context, client *kgo.Client, g *admin.Group, form *ui.Form) (moves []admin.OffsetMove, err error) {
+func plan(ctx context.Context, client *kgo.Client, g *admin.Group, form *ui.Form, offline health.Offline) (moves []admin.OffsetMove, err error) {
 	to, queries := position(form), selection(g, form)
+	offline = slices.DeleteFunc(offline, func(p health.OfflinePartition) bool {
+		return !slices.ContainsFunc(queries, func(q records.OffsetQuery) bool {
+			return q.Topic == p.Topic && slices.Contains(q.Partitions, p.Partition)
+		})
+	})
+	if len(offline) > 0 { // listing their offsets would wait for a leader
+		form.Fail("partitions", ui.Sentence(errors.New(offline.String()))+" Choose other partitions, or try again later.")
+	}
 	if !form.Valid() {
 		return nil, nil
 	}

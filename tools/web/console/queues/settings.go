@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 
+	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 	"millrace/tools/client/queues"
 	"millrace/tools/web/console/configs"
@@ -144,19 +145,34 @@ func alter(r *ui.Request, q queue) (ui.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	var note string
-	o := queues.AlterOptions{Approve: approveFilter(form, &note)}
+	return submitSettings(r, q, form)
+}
+
+// repair shows the settings if it needs a confirmation. Their form then repeats the request.
+func repair(r *ui.Request, q queue) (ui.Response, error) {
+	form := formOf(q.Settings)
+	form.Values.Set("repair", "on")
+	return submitSettings(r, q, form)
+}
+
+func submitSettings(r *ui.Request, q queue, form *ui.Form) (ui.Response, error) {
+	manage, err := r.Manage()
+	if err != nil {
+		return nil, err
+	}
+	var filterNote, lossNote string
+	o := queues.AlterOptions{Repair: form.Get("repair") != "", Approve: approveFilter(form, &filterNote)}
+	o.Review = func(all ...admin.Alteration) (err error) {
+		lossNote, err = configs.ApproveLosses(q.ctx, q.client, manage, form, all...)
+		return err
+	}
 	result, err := queues.Alter(q.ctx, q.client, q.Name, func(s *queues.Settings) error { return readForm(form, s) }, o)
 	if err != nil {
 		showError(r, form, err)
 		return settingsPage(q, form), nil
 	}
-	return ui.Redirect{URL: q.URL() + "/settings", Flash: "Changed " + display.Plural(len(result.Changes), "setting") + "." + note}, nil
-}
-
-func repair(r *ui.Request, q queue) (ui.Response, error) {
-	if _, err := queues.Alter(q.ctx, q.client, q.Name, func(*queues.Settings) error { return nil }, queues.AlterOptions{Repair: true}); err != nil {
-		return nil, explain(r, err)
+	if o.Repair {
+		return ui.Redirect{URL: q.URL(), Flash: "Repaired queue " + q.Name + "." + filterNote + lossNote}, nil
 	}
-	return ui.Redirect{URL: q.URL(), Flash: "Repaired queue " + q.Name + "."}, nil
+	return ui.Redirect{URL: q.URL() + "/settings", Flash: "Changed " + display.Plural(len(result.Changes), "setting") + "." + filterNote + lossNote}, nil
 }

@@ -2,14 +2,18 @@ package topics
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 
+	"millrace/tools/client/queues"
 	"millrace/tools/web/console/ui"
 )
 
 type manageData struct {
 	Form     *ui.Form
 	Contents contents
+	// LetterUsers are the groups whose dead-letter topic this is, as far as the user may see them.
+	LetterUsers []string
 }
 
 func showManage(r *ui.Request, t topic) (ui.Response, error) {
@@ -24,7 +28,21 @@ func managePage(r *ui.Request, t topic, form *ui.Form) ui.Page {
 	if t.EmptyRefusal() == nil {
 		data.Contents = readContents(r, t)
 	}
+	if t.DeadLetters {
+		data.LetterUsers = letterUsers(r, t)
+	}
 	return t.page("Manage", "manage.html", form.Status(), data)
+}
+
+func letterUsers(r *ui.Request, t topic) []string {
+	client, err := r.Client()
+	if err != nil {
+		return nil
+	}
+	ctx, cancel := r.Briefly()
+	defer cancel()
+	users, _ := queues.LetterUsers(ctx, client) // the page also warns without their names
+	return slices.Sorted(slices.Values(users[t.Name]))
 }
 
 // addPartitions takes the new total, so that a form that is sent twice adds only once.
