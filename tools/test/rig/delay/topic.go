@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -61,7 +62,7 @@ func (t *topic) read(ctx context.Context, positions chan<- kadm.Offsets) {
 		})
 		now := time.Now()
 		for r := range fetches.RecordsAll() {
-			t.history.Deliver(r.Partition, history.Record{Offset: r.Offset, Value: r.Value}, r.Timestamp, now)
+			t.history.Deliver(r.Partition, history.Record{Offset: r.Offset, Value: r.Value}, dueTime(r), r.Timestamp, now)
 			last[r.Partition] = r
 		}
 		var position kadm.Offsets
@@ -144,4 +145,14 @@ func (t *topic) explain(err error) error {
 		return fmt.Errorf("topic %s: %w", t.name, err)
 	}
 	return nil
+}
+
+// dueTime returns the time for which the broker has scheduled a released record. A record that was due on arrival has only its timestamp.
+func dueTime(r *kgo.Record) time.Time {
+	for _, h := range r.Headers {
+		if ms, err := strconv.ParseInt(string(h.Value), 10, 64); h.Key == "millrace.due.at" && err == nil {
+			return time.UnixMilli(ms)
+		}
+	}
+	return r.Timestamp
 }

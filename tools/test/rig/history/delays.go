@@ -91,11 +91,12 @@ func (h *Delays) Settle(fate Fate, ids ...int) {
 }
 
 // estimateError is how far a timestamp may be behind the test's clock. A node whose clock is wrong estimates the cluster's time
-// from its heartbeats, and both accepts and releases a message by that estimate.
+// from its heartbeats, and both accepts and releases a message by that estimate. The due time of a relative delay can be early by as much.
 const estimateError = 250 * time.Millisecond
 
-// Deliver records that the reader has received a record. released is the record's timestamp.
-func (h *Delays) Deliver(partition int32, r Record, released, now time.Time) {
+// Deliver records that the reader has received a record. due is the broker's due time, from the record's header, and released
+// is its timestamp.
+func (h *Delays) Deliver(partition int32, r Record, due, released, now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.deliveries[partition]++
@@ -118,8 +119,9 @@ func (h *Delays) Deliver(partition int32, r Record, released, now time.Time) {
 		found.add(AbortedRead, "message %d from offset %d is delivered at offset %d without a commit", id, m.stored, r.Offset)
 	case m.fate == Cancelled:
 		found.add(NotCancelled, "message %d from offset %d was cancelled, and is delivered at offset %d", id, m.stored, r.Offset)
-	case released.Add(estimateError).Before(m.due) || now.Before(m.due):
-		found.add(Early, "message %d is due at %d, was released at %d and delivered at %d", id, m.due.UnixMilli(), released.UnixMilli(), now.UnixMilli())
+	case due.Add(estimateError).Before(m.due) || released.Add(estimateError).Before(m.due) || now.Before(due):
+		found.add(Early, "message %d is due at %d (%d for the broker), was released at %d and delivered at %d",
+			id, m.due.UnixMilli(), due.UnixMilli(), released.UnixMilli(), now.UnixMilli())
 	}
 	m.deliveredAt = r.Offset
 }

@@ -10,7 +10,7 @@ func TestDelayAnomaliesAreFound(t *testing.T) {
 	at := func(seconds int64) time.Time { return time.Unix(seconds, 0) }
 	// deliver delivers message id at an offset. It was released and is received at the given times.
 	deliver := func(h *Delays, id int, offset, released, received int64) {
-		h.Deliver(0, Record{Offset: offset, Value: delayedValue(id)}, at(released), at(received))
+		h.Deliver(0, Record{Offset: offset, Value: delayedValue(id)}, h.messages[min(id, len(h.messages)-1)].due, at(released), at(received))
 	}
 	onTime := func(h *Delays) { deliver(h, 0, 7, 10, 10) }
 	another := func(released, received int64) func(*Delays) {
@@ -41,8 +41,8 @@ func TestDelayAnomaliesAreFound(t *testing.T) {
 		{"cancelled and delivered", Cancelled, onTime, []Kind{NotCancelled}},
 		{"delivered and cancelled", Promised, func(h *Delays) { onTime(h); h.Settle(Cancelled, 0) }, []Kind{NotCancelled}},
 		{"never sent", Unsettled, func(h *Delays) { deliver(h, 1, 7, 10, 10) }, []Kind{Phantom}},
-		{"a mark is visible", Unsettled, func(h *Delays) { h.Deliver(0, Record{}, at(10), at(10)) }, []Kind{Phantom}},
-		{"in another partition", Unsettled, func(h *Delays) { h.Deliver(1, Record{Value: delayedValue(0)}, at(10), at(10)) }, []Kind{Phantom}},
+		{"a mark is visible", Unsettled, func(h *Delays) { h.Deliver(0, Record{}, at(10), at(10), at(10)) }, []Kind{Phantom}},
+		{"in another partition", Unsettled, func(h *Delays) { h.Deliver(1, Record{Value: delayedValue(0)}, at(10), at(10), at(10)) }, []Kind{Phantom}},
 		{"retention overtakes the reader", Promised, another(15, 31), nil},
 		{"a stall is too late to explain a loss", Promised, func(h *Delays) {
 			id, _ := h.Send(0, at(400), Promised)
