@@ -63,7 +63,7 @@ func (sh *shard) commit(c *commit) {
 // commitChecked writes the offsets of a commit that its group accepts.
 func (sh *shard) commitChecked(g *group, c *commit) {
 	c.prepare(sh.svc)
-	g.setLogEpochs(c)
+	g.setLineages(c)
 	err := g.reserveCommit(c)
 	if err != nil {
 		c.fail(err)

@@ -206,7 +206,7 @@ func (s *Service) fetchGroup(whole *kmsg.OffsetFetchRequest, req kmsg.OffsetFetc
 			default:
 				x.Partitions = append(x.Partitions, fetched(p, o, ok))
 				if withLogEpochs {
-					setLogEpoch(&x.Partitions[len(x.Partitions)-1].UnknownTags, o.logEpoch)
+					o.lineage.store(&x.Partitions[len(x.Partitions)-1].UnknownTags)
 				}
 			}
 		}

@@ -35,7 +35,7 @@ func NewRaiseRequest(group string, topic meta.ID, partition int32, offset int64,
 	return req
 }
 
-// checkRaise is checkCommit for NewRaiseRequest and NewRewindRequest. The offsets keep their metadata and log epoch. g may be nil.
+// checkRaise is checkCommit for NewRaiseRequest and NewRewindRequest. The offsets keep their metadata and lineage. g may be nil.
 // The later record in the log wins, so a raise must not follow a commit that is being written or is part of a transaction.
 func (g *group) checkRaise(c *commit) *kerr.Error {
 	if g == nil {
@@ -48,7 +48,7 @@ func (g *group) checkRaise(c *commit) *kerr.Error {
 		if stored == nil || g.pendingOffsets.has(o.topicPartition) || g.isWriting(o.topicPartition) || !rewinds && stored.offset >= o.offset.offset {
 			return kerr.UnstableOffsetCommit
 		}
-		o.metadata, o.logEpoch = stored.metadata, stored.logEpoch
+		o.metadata, o.lineage = stored.metadata, stored.lineage
 		if !rewinds {
 			continue
 		}

@@ -39,7 +39,7 @@ func offsetRecord(group, topic string, partition int32, o offset) coordinator.Re
 	if o.copied {
 		v.UnknownTags.Set(mirrorTag, []byte{1})
 	}
-	setLogEpoch(&v.UnknownTags, o.logEpoch)
+	o.lineage.store(&v.UnknownTags)
 	if o.expireMs >= 0 {
 		v.Version = 1 // the only version with an expiry timestamp
 		v.ExpireTimestamp = o.expireMs
@@ -172,7 +172,7 @@ func decodeOffset(value []byte) (offset, error) {
 	if err := v.ReadFrom(value); err != nil {
 		return offset{}, fmt.Errorf("decode offset commit value: %w", err)
 	}
-	o := offset{offset: v.Offset, leaderEpoch: -1, logEpoch: LogEpoch(&v.UnknownTags), metadata: v.Metadata,
+	o := offset{offset: v.Offset, leaderEpoch: -1, lineage: lineageOf(&v.UnknownTags), metadata: v.Metadata,
 		commitMs: v.CommitTimestamp, expireMs: -1, topicID: v.TopicID, copied: wire.TaggedField(&v.UnknownTags, mirrorTag) != nil}
 	if v.Version >= 3 {
 		o.leaderEpoch = v.LeaderEpoch

@@ -4,8 +4,10 @@ package group
 // commits would make a topic with retention.consumed.groups delete them. The offset of a named group therefore has a log epoch:
 // the latest leader epoch to whose log the group's position is known to refer. It stays below the epoch of an unclean election until
 //
-//   - a commit has a leader epoch since the election, which shows that the client checks leader epochs (KIP-320), or
-//   - the partition's leader has moved the group back while it was stopped.
+//   - a commit has naming.CheckedTag and a leader epoch since the election, or
+//   - a member commits after the partition's leader has moved the group back while it had no members.
+//
+// A leader epoch in a commit proves nothing by itself. Clients that check epochs (KIP-320) also skip records, when they start or reset.
 
 import (
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -13,28 +15,50 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
+	"millrace/broker/meta/naming"
 	"millrace/net/wire"
 )
 
-// logEpochTag holds a log epoch in an offset's record, and in a partition of an OffsetFetch response. In a group of the request, it asks for those.
+// logEpochTag holds a lineage in an offset's record and in a partition of an OffsetFetch response. In a group of the request, it asks for those.
 const logEpochTag = 10102
+
+// lineage says to which log an offset refers.
+type lineage struct {
+	logEpoch  int32
+	rewoundIn int32 // the leader epoch in which the leader has moved the stopped group back, or 0
+	origin    origin
+}
+
+// origin says whether a leader may move an offset back. The values are stored.
+type origin int8
+
+const (
+	fromMember    origin = iota
+	fromNonMember        // the consumer cannot be known to have stopped
+	// firstAfterElection is the origin of a group's first position if the partition has had an unclean election. The group probably
+	// began afterwards, and moving it back would only repeat records.
+	firstAfterElection
+)
+
+func lineageOf(tags *kmsg.Tags) lineage {
+	r := kbin.Reader{Src: wire.TaggedField(tags, logEpochTag)}
+	return lineage{r.Int32(), r.Int32(), origin(r.Int8())}
+}
+
+func (l lineage) store(tags *kmsg.Tags) {
+	if l != (lineage{}) {
+		tags.Set(logEpochTag, kbin.AppendInt8(kbin.AppendInt32(kbin.AppendInt32(nil, l.logEpoch), l.rewoundIn), int8(l.origin)))
+	}
+}
 
 // AskForLogEpochs makes the partitions of the response have what LogEpoch reads.
 func AskForLogEpochs(g *kmsg.OffsetFetchRequestGroup) { g.UnknownTags.Set(logEpochTag, []byte{1}) }
 
 // LogEpoch returns the log epoch in the tagged fields of an offset, or 0.
-func LogEpoch(tags *kmsg.Tags) int32 {
-	return (&kbin.Reader{Src: wire.TaggedField(tags, logEpochTag)}).Int32()
-}
+func LogEpoch(tags *kmsg.Tags) int32 { return lineageOf(tags).logEpoch }
 
-func setLogEpoch(tags *kmsg.Tags, epoch int32) {
-	if epoch != 0 {
-		tags.Set(logEpochTag, kbin.AppendInt32(nil, epoch))
-	}
-}
-
-// setLogEpochs completes the offsets of a commit, except those of a leader, which checkRaise completes.
-func (g *group) setLogEpochs(c *commit) {
+// setLineages completes the offsets of a commit, except those of a leader, which checkRaise completes.
+func (g *group) setLineages(c *commit) {
 	if c.raises || g.sh.svc.opts.Image == nil {
 		return
 	}
@@ -45,20 +69,32 @@ func (g *group) setLogEpochs(c *commit) {
 		if t == nil || int(o.partition) >= len(t.Partitions) {
 			continue
 		}
-		p, named := &t.Partitions[o.partition], namesGroup(t, g.id)
-		if !named && p.UncleanEpoch == 0 {
-			continue
-		}
-		stored, _ := g.committed(t.Name, o.topicID, o.partition)
-		o.logEpoch = stored.logEpoch
-		noticed := p.UncleanEpoch <= o.leaderEpoch && o.leaderEpoch <= p.LeaderEpoch
-		if !named || c.copy != nil || noticed || stored.logEpoch >= p.UncleanEpoch {
-			o.logEpoch = max(o.logEpoch, p.LeaderEpoch)
-		}
-		if named {
+		switch p := &t.Partitions[o.partition]; {
+		case namesGroup(t, g.id):
+			o.lineage = g.nextLineage(c, o, p)
 			o.expireMs = -1 // it would not apply, and a record with it has no tagged fields
+		case p.UncleanEpoch > 0:
+			o.logEpoch = p.LeaderEpoch // the topic may name the group later
 		}
 	}
+}
+
+func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next lineage) {
+	stored, exists := g.committed(o.topicPartition.topic, o.topicID, o.partition)
+	member := c.req.Generation >= 0
+	if !member {
+		next.origin = fromNonMember
+	}
+	checked := wire.TaggedField(&c.req.UnknownTags, naming.CheckedTag) != nil && p.UncleanEpoch <= o.leaderEpoch && o.leaderEpoch <= p.LeaderEpoch
+	switch {
+	case stored.logEpoch >= p.UncleanEpoch, checked, c.copy != nil, member && stored.rewoundIn >= p.UncleanEpoch:
+		next.logEpoch = max(stored.logEpoch, p.LeaderEpoch)
+	case !exists:
+		next.origin = firstAfterElection
+	default:
+		next.logEpoch, next.origin = stored.logEpoch, max(next.origin, stored.origin)
+	}
+	return next
 }
 
 // Rewind moves a group back to the first offset that an unclean election has given to a new record.
@@ -67,12 +103,11 @@ type Rewind struct {
 	To          int64 // at most From
 	LeaderEpoch int32 // of the record before To
 	LogEpoch    int32 // the leader's epoch
-	// Force moves the offset even if consumers may be running. They can commit their old position again, so the log epoch stays.
+	// Force moves the offset even if consumers may be running. They can commit their old position again, so that confirms nothing.
 	Force bool
 }
 
-// NewRewindRequest is like NewRaiseRequest. It fails with NON_EMPTY_GROUP if the group has members, or its consumers assign
-// partitions to themselves and so cannot be known to have stopped.
+// NewRewindRequest is like NewRaiseRequest. It fails with NON_EMPTY_GROUP if consumers may be running, or there is nothing to change.
 func NewRewindRequest(group string, topic meta.ID, partition int32, r Rewind) *kmsg.OffsetCommitRequest {
 	req := NewRaiseRequest(group, topic, partition, r.To, r.LeaderEpoch)
 	req.UnknownTags.Set(nodeTag, kbin.AppendBool(kbin.AppendInt32(kbin.AppendInt64(nil, r.From), r.LogEpoch), r.Force))
@@ -94,10 +129,10 @@ func (g *group) checkRewind(r Rewind, o *commitOffset, stored *offset) *kerr.Err
 		o.metadata = "" // it may describe the offsets too
 	}
 	_, memberless := g.membership.(offsetsOnly)
-	switch {
-	case !memberless && g.isUnused():
-		o.logEpoch = r.LogEpoch
-	case !r.Force:
+	switch stopped := !memberless && stored.origin == fromMember && g.isUnused(); {
+	case stopped && (o.offset.offset < stored.offset || stored.rewoundIn < r.LogEpoch):
+		o.rewoundIn = r.LogEpoch
+	case !r.Force || stored.origin == firstAfterElection:
 		return kerr.NonEmptyGroup
 	}
 	return nil

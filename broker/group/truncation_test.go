@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
+	"millrace/broker/meta/naming"
 	"millrace/net/server"
 )
 
@@ -56,30 +57,60 @@ func TestAGroupThatRunsThroughUncleanElectionsIsMovedBackWhenItStops(t *testing.
 	wantCode(t, "from another offset", b.rewind(Rewind{From: 7, To: 1, LogEpoch: last}), kerr.UnstableOffsetCommit.Code)
 	wantCode(t, "without members", b.rewind(Rewind{From: 9, To: 1, LogEpoch: last}), 0)
 	b.restart()
-	b.commit(commitRequest("g", "", -1, "t1", 0, 9))
+	wantCode(t, "again", b.rewind(Rewind{From: 1, To: 1, LogEpoch: last}), kerr.NonEmptyGroup.Code)
+	ids, generation = b.stable("g", 1)
+	commit(9)
 	b.wantPosition("t1", 9, last)
-	wantCode(t, "again", b.rewind(Rewind{From: 9, To: 1, LogEpoch: last}), kerr.UnstableOffsetCommit.Code)
+	wantCode(t, "after the next commit", b.rewind(Rewind{From: 9, To: 1, LogEpoch: last}), kerr.UnstableOffsetCommit.Code)
 }
 
-func TestOnlyALeaderEpochSinceAnUncleanElectionConfirmsACommit(t *testing.T) {
+func TestAConsumerWithoutMembershipIsNotTakenForStopped(t *testing.T) {
 	b := newQueueBench(t)
-	commit := func(topic string, offset int64, leaderEpoch int32) {
+	ids, generation := b.stable("g", 1)
+	b.commit(commitRequest("g", ids[0], generation, "t1", 0, 5))
+	b.leave("g", kmsg.LeaveGroupRequestMember{MemberID: ids[0]})
+	unclean := b.beginEpoch("t1", true)
+	wantCode(t, "before its first commit", b.rewind(Rewind{From: 5, To: 1, LogEpoch: unclean}), 0)
+	b.commit(commitRequest("g", "", -1, "t1", 0, 9))
+	b.restart()
+	b.wantPosition("t1", 9, 0)
+	wantCode(t, "after it", b.rewind(Rewind{From: 9, To: 1, LogEpoch: unclean}), kerr.NonEmptyGroup.Code)
+}
+
+func TestAFirstPositionAfterAnUncleanElectionIsNeitherTrustedNorMoved(t *testing.T) {
+	b := newQueueBench(t)
+	unclean := b.beginEpoch("t1", true)
+	ids, generation := b.stable("g", 1)
+	b.commit(commitRequest("g", ids[0], generation, "t1", 0, 5))
+	b.commit(commitRequest("g", ids[0], generation, "t1", 0, 6))
+	b.leave("g", kmsg.LeaveGroupRequestMember{MemberID: ids[0]})
+	wantCode(t, "rewind", b.rewind(Rewind{From: 6, LogEpoch: unclean, Force: true}), kerr.NonEmptyGroup.Code)
+	b.wantPosition("t1", 6, 0)
+}
+
+func TestOnlyACheckedCommitWithALeaderEpochSinceTheElectionConfirmsAPosition(t *testing.T) {
+	b := newQueueBench(t)
+	commit := func(topic string, offset int64, leaderEpoch int32, checked bool) {
 		req := commitRequest("g", "", -1, topic, 0, offset)
+		if checked {
+			req.UnknownTags.Set(naming.CheckedTag, []byte{1})
+		}
 		req.Topics[0].Partitions[0].LeaderEpoch = leaderEpoch
 		wantCode(t, "commit", b.commit(req), 0)
 	}
 	before := b.beginEpoch("t1", false)
-	commit("t1", 5, -1)
+	commit("t1", 5, -1, false)
 	unclean := b.beginEpoch("t1", true)
+	commit("t1", 7, unclean, false)
 	for _, epoch := range []int32{-1, before, unclean + 1} {
-		commit("t1", 7, epoch)
+		commit("t1", 7, epoch, true)
 		b.wantPosition("t1", 7, before)
 	}
 	wantCode(t, "a group that never had members", b.rewind(Rewind{From: 7, To: 1, LogEpoch: unclean}), kerr.NonEmptyGroup.Code)
-	commit("t1", 7, unclean)
+	commit("t1", 7, unclean, true)
 	b.wantPosition("t1", 7, unclean)
 
 	unclean = b.beginEpoch("t2", true) // the topic does not name the group, and may do so later
-	commit("t2", 7, -1)
+	commit("t2", 7, -1, false)
 	b.wantPosition("t2", 7, unclean)
 }

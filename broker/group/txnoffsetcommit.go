@@ -35,7 +35,7 @@ func asOffsetCommit(req *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitRequest 
 	default:
 		out.Version = 5
 	}
-	out.Group = req.Group
+	out.Group, out.UnknownTags = req.Group, req.UnknownTags
 	if req.Version >= 3 {
 		out.Generation, out.MemberID, out.InstanceID = req.Generation, req.MemberID, req.InstanceID
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/tools/client/display"
+	"millrace/tools/client/records"
 )
 
 // OffsetMove is the change of a group's offset in one partition.
@@ -44,10 +45,11 @@ func (g *Group) Seek(ctx context.Context, client *kgo.Client, moves []OffsetMove
 	for _, m := range moves {
 		offsets.AddOffset(m.Topic, m.Partition, m.New, -1)
 	}
-	if g.Type != ShareGroup {
-		addLeaderEpochs(ctx, client, offsets)
+	if g.Type == ShareGroup {
+		return SetStartOffsets(ctx, client, g.Group, offsets)
 	}
-	return g.SetOffsets(ctx, client, offsets)
+	addLeaderEpochs(ctx, client, offsets)
+	return records.CommitChecked(ctx, client, g.Group, offsets)
 }
 
 // addLeaderEpochs binds offsets to the present logs (KIP-320), which confirms a group's position after an unclean election. It leaves out
@@ -67,7 +69,7 @@ func addLeaderEpochs(ctx context.Context, client *kgo.Client, offsets kadm.Offse
 	}
 }
 
-// SetOffsets is Seek for offsets with their metadata.
+// SetOffsets is like Seek, for offsets with their metadata. It confirms no position after an unclean election.
 func (g *Group) SetOffsets(ctx context.Context, client *kgo.Client, offsets kadm.Offsets) error {
 	if g.Type != ShareGroup {
 		return kadm.NewClient(client).CommitAllOffsets(ctx, g.Group, offsets)

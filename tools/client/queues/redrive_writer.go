@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/meta/naming"
 	"millrace/tools/client/records"
 )
 
@@ -141,7 +142,7 @@ func (w *writer) commit(ctx context.Context, all map[int32]progress) error {
 		offsets.Add(kadm.Offset{Topic: w.topic.Name, Partition: partition, At: p.next, LeaderEpoch: p.leaderEpoch(), Metadata: p.metadata()})
 	}
 	return records.Retry(ctx, func() error {
-		return kadm.NewClient(w.client).CommitAllOffsets(ctx, RedriveGroup(w.topic.Name), offsets)
+		return records.CommitChecked(ctx, w.client, RedriveGroup(w.topic.Name), offsets)
 	})
 }
 
@@ -149,6 +150,7 @@ func (w *writer) commit(ctx context.Context, all map[int32]progress) error {
 func (w *writer) commitInTransaction(ctx context.Context, all map[int32]progress) (err error) {
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
 	req.TransactionalID, req.Group = RedriveGroup(w.topic.Name), RedriveGroup(w.topic.Name)
+	req.UnknownTags.Set(naming.CheckedTag, []byte{1})
 	if req.ProducerID, req.ProducerEpoch, err = w.client.ProducerID(ctx); err != nil {
 		return err
 	}

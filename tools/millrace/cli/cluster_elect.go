@@ -23,7 +23,7 @@ func clusterElectCommand() *cobra.Command {
 		Long: "Make the first replica of each partition its leader, where it is in sync. That copies and loses nothing.\n\n" +
 			"With --unclean, give each offline partition the running replica with the most recent log as its leader. That can lose\n" +
 			"acknowledged records, so the command first shows each replica's log and what would be lost, and asks. New records get the offsets\n" +
-			"of the lost ones, and consumers whose client does not check leader epochs skip them.",
+			"of the lost ones, and consumers can skip them.",
 		Example:           "  millrace cluster elect\n  millrace cluster elect --unclean --dry-run\n  millrace cluster elect orders --partition 0 --unclean",
 		Args:              arguments(0, 1),
 		ValidArgsFunction: complete(1, (*session).topicNames),
