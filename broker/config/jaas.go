@@ -32,6 +32,9 @@ func ParseJAAS(text string) (map[string]string, error) {
 		if m == nil {
 			return nil, errors.New("a quote is not closed, or a value with a slash is not quoted")
 		}
+		if err := checkJAASToken(m[1]); err != nil {
+			return nil, err
+		}
 		text = text[len(m[0]):]
 		if m[1] != "" {
 			tokens = append(tokens, m[1])

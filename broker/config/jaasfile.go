@@ -35,10 +35,13 @@ func (m LoginModule) String() string {
 func ParseJAASFile(text string) (map[string][]LoginModule, error) {
 	var tokens []string
 	for rest := text; rest != ""; {
+		line := func() int { return 1 + strings.Count(text[:len(text)-len(rest)], "\n") }
 		m := jaasFileToken.FindStringSubmatch(rest)
 		if m == nil {
-			line := 1 + strings.Count(text[:len(text)-len(rest)], "\n")
-			return nil, fmt.Errorf("line %d: a quote is not closed, or a value with a slash is not quoted", line)
+			return nil, fmt.Errorf("line %d: a quote is not closed, or a value with a slash is not quoted", line())
+		}
+		if err := checkJAASToken(m[1]); err != nil {
+			return nil, fmt.Errorf("line %d: %w", line(), err)
 		}
 		rest = rest[len(m[0]):]
 		if m[1] != "" {

@@ -42,6 +42,11 @@ func parse(props map[string]string) (*Broker, []Warning, error) {
 	if err := resolvePlaceholders(static); err != nil {
 		return nil, nil, err
 	}
+	for _, key := range slices.Sorted(maps.Keys(static)) {
+		if err := checkSecurityValue(key, static[key]); err != nil {
+			return nil, nil, err
+		}
+	}
 	if err := convertUnits(static); err != nil {
 		return nil, nil, withPlaceholders(err, props)
 	}

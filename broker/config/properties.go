@@ -5,10 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"millrace/net/textfile"
 )
 
 // maxPropertiesLine is the maximum length of a logical line of a properties file, in bytes.
@@ -16,14 +17,17 @@ const maxPropertiesLine = 1 << 20
 
 var errUnicodeEscape = errors.New(`\u needs four hexadecimal digits; write a backslash twice`)
 
-// ReadProperties reads a properties file.
+// ReadProperties reads a file of configs that a user has written.
 func ReadProperties(path string) (map[string]string, error) {
-	f, err := os.Open(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
-	props, err := ParseProperties(f)
+	props := map[string]string{}
+	err = scanProperties(strings.NewReader(text), func(_ int, key, value string) error {
+		props[key] = value
+		return checkCharacters(key, value)
+	})
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
@@ -32,7 +36,8 @@ func ReadProperties(path string) (map[string]string, error) {
 
 // ParseProperties reads the syntax of java.util.Properties, in UTF-8: a key and a value are separated by =, : or
 // blanks; a line that begins with # or ! is a comment; a backslash at its end continues a line; \t \n \r \f \uXXXX
-// and \ before any other character are escapes. If a key is repeated, the last value wins.
+// and \ before any other character are escapes. If a key is repeated, the last value wins. A user's text must have passed
+// textfile.Decode.
 func ParseProperties(r io.Reader) (map[string]string, error) {
 	props := map[string]string{}
 	err := scanProperties(r, func(_ int, key, value string) error {

@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"millrace/net/textfile"
 )
 
 const (
@@ -107,7 +109,7 @@ func (p provider) fromEnvironment(path, variable string) (string, error) {
 	if !ok {
 		return "", fmt.Errorf("environment variable %s is not set", variable)
 	}
-	return value, nil
+	return strings.TrimPrefix(value, textfile.ByteOrderMark), nil
 }
 
 // fromFile returns the value of a key in a properties file.
@@ -115,9 +117,13 @@ func (p provider) fromFile(path, key string) (string, error) {
 	if err := p.checkPath(path); err != nil {
 		return "", err
 	}
-	props, err := ReadProperties(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return "", err
+	}
+	props, err := ParseProperties(strings.NewReader(text)) // the keys are not those of configs, and may have any letter
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", path, err)
 	}
 	value, ok := props[key]
 	if !ok {
@@ -135,8 +141,8 @@ func (p provider) fromDirectory(dir, file string) (string, error) {
 	if file != filepath.Base(file) {
 		return "", fmt.Errorf("%q is not a file name", file)
 	}
-	content, err := os.ReadFile(filepath.Join(dir, file))
-	return strings.TrimSpace(string(content)), err
+	content, err := textfile.Read(filepath.Join(dir, file))
+	return strings.TrimSpace(content), err
 }
 
 // checkPath returns an error if the provider has allowed.paths and path, with its links followed, is outside them.

@@ -6,18 +6,31 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"millrace/net/textfile"
 )
 
 // dottedName matches what has the form of a config's name. Passwords, tokens and the lines of a PEM text rarely do.
 var dottedName = regexp.MustCompile(`^[a-z][a-z0-9_-]*(\.[\w-]+)+$`)
 
-// ParseNodeProperties is ParseProperties for a node's own file, whose keys and most of whose values may appear in
+// ParseNodeProperties is ReadProperties for a node's own file, whose keys and most of whose values may appear in
 // messages. A missing backslash turns a part of a secret into a key, so a line that does not seem to set a config is left
 // out and reported only by its number. An extra backslash makes a secret a part of another value, which is an error.
 func ParseNodeProperties(r io.Reader) (map[string]string, []Warning, error) {
+	content, err := io.ReadAll(r)
+	if err != nil {
+		return nil, nil, err
+	}
+	text, err := textfile.Decode(string(content))
+	if err != nil {
+		return nil, nil, err
+	}
 	props := map[string]string{}
 	var stray []string
-	err := scanProperties(r, func(line int, key, value string) error {
+	err = scanProperties(strings.NewReader(text), func(line int, key, value string) error {
+		if err := checkCharacters(key, value); err != nil {
+			return err
+		}
 		switch {
 		case isConfigLine(key, value):
 			props[key] = value

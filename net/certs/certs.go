@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -13,6 +14,8 @@ import (
 	"net"
 	"slices"
 	"time"
+
+	"millrace/net/textfile"
 )
 
 // clockSkew is how long before its creation a certificate is valid, so that a machine with a late clock accepts it.
@@ -27,6 +30,12 @@ type Pair struct {
 
 // ParsePair reads a certificate and its key. Both arguments may be the same bundle.
 func ParsePair(certPEM, keyPEM []byte) (Pair, error) {
+	certText, certErr := textfile.Decode(string(certPEM))
+	keyText, keyErr := textfile.Decode(string(keyPEM))
+	if err := cmp.Or(certErr, keyErr); err != nil {
+		return Pair{}, err
+	}
+	certPEM, keyPEM = []byte(certText), []byte(keyText)
 	parsed, err := tls.X509KeyPair(certPEM, keyPEM)
 	return Pair{certPEM, keyPEM, parsed}, err
 }

@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"millrace/net/textfile"
 )
 
 const (
@@ -87,22 +89,30 @@ func (c *krb5Conf) libDefault(name string) string {
 
 func (c *krb5Conf) defaultRealm() string { return c.libDefault("default_realm") }
 
-// read skips the lines that it does not understand, because the file belongs to the whole machine.
+// read skips the lines that it does not understand, because the file belongs to the whole machine. It refuses only those that
+// would not mean what they seem to.
 func (c *krb5Conf) read(file string, depth int) error {
 	if depth > maxIncludeDepth {
 		return fmt.Errorf("%s includes itself", file)
 	}
-	text, err := readFile(file)
+	content, err := readFile(file)
 	if err != nil {
 		return err
 	}
+	text, err := textfile.Decode(string(content))
+	if err != nil {
+		return fmt.Errorf("%s: %w", file, err)
+	}
 	var path []string // the section, and the open braces in it
-	for line := range strings.Lines(string(text)) {
+	for i, line := range strings.Split(text, "\n") {
 		line = strings.TrimSpace(line)
 		key, value, assigns := strings.Cut(line, "=")
 		key, value = strings.TrimSpace(key), strings.Trim(strings.TrimSpace(value), `"`)
+		hidden := textfile.CheckVisible(key)
 		switch words := strings.Fields(line); {
 		case line == "" || line[0] == '#' || line[0] == ';':
+		case hidden != nil:
+			err = fmt.Errorf("%s: line %d %w", file, i+1, hidden)
 		case len(words) == 2 && words[0] == "include":
 			err = c.read(words[1], depth+1)
 		case len(words) == 2 && words[0] == "includedir":

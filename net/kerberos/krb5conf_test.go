@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -70,5 +71,15 @@ func TestTheEnvironmentNamesTheConfiguration(t *testing.T) {
 	t.Setenv("KAFKA_OPTS", "-Djava.security.krb5.conf=/missing")
 	if _, err := loadConf(""); err == nil {
 		t.Error("a missing file is ignored")
+	}
+}
+
+func TestInvisibleCharactersHideNoSetting(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "krb5.conf")
+	if c, err := loadConf(write(t, path, "\ufeff[libdefaults]\r# f\xfcr\r\u00a0clockskew = 7\r")); err != nil || c.clockSkew != 7*time.Second {
+		t.Errorf("got %+v, %v", c, err)
+	}
+	if _, err := loadConf(write(t, path, "[libdefaults]\n\u200bclockskew = 7")); err == nil || !strings.Contains(err.Error(), "line 2 has the invisible") {
+		t.Errorf("got %v", err)
 	}
 }

@@ -47,7 +47,7 @@ func Decode(content, password string) (*Store, error) {
 		return decodeJKS([]byte(content), password)
 	case isPKCS12([]byte(content)):
 		return decodePKCS12([]byte(content), password)
-	case pemBegin.MatchString(content):
+	case pemBegin.MatchString(content), pemHidden.MatchString(content):
 		return decodePEM(content)
 	}
 	return nil, errors.New("the content is not in the PEM, PKCS#12 or JKS format, or is incomplete")

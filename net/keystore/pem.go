@@ -13,6 +13,8 @@ import (
 var (
 	pemBegin = regexp.MustCompile(`-+BEGIN\s`)
 	pemBlock = regexp.MustCompile(`(?s)^([^-]+)-+(.*?)-+END\s+([^-]+)-`)
+	// pemHidden matches the first line of a block that pemBegin would miss, so that the other blocks would pass for the whole file.
+	pemHidden = regexp.MustCompile(`B\x00E\x00G\x00I\x00N|-BEGIN[[:^ascii:]]|[[:^ascii:]]BEGIN [A-Z0-9 ]*(CERTIFICATE|KEY)`)
 	// lineBreaks matches what becomes of line breaks in environment variables and in values that were escaped twice.
 	lineBreaks = regexp.MustCompile(`\\[nr]|\\`)
 )
@@ -20,6 +22,9 @@ var (
 // decodePEM does not use encoding/pem, for two reasons. A value in a properties file has no line breaks, and
 // encoding/pem skips a truncated block, so that a half-written file would pass for a complete one.
 func decodePEM(text string) (*Store, error) {
+	if at := pemHidden.FindStringIndex(text); at != nil {
+		return nil, fmt.Errorf("line %d is in UTF-16 or has a character that is not ASCII; save the PEM text as ASCII", 1+strings.Count(text[:at[0]], "\n"))
+	}
 	s := &Store{}
 	for i, block := range pemBegin.Split(text, -1)[1:] {
 		m := pemBlock.FindStringSubmatch(block)

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
@@ -20,6 +19,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/net/kerberos"
+	"millrace/net/textfile"
 	"millrace/net/tlsconf"
 )
 
@@ -115,8 +115,8 @@ func (l Login) SASL() (sasl.Mechanism, error) {
 	case l.Mechanism == OAuthBearer:
 		// The file is read for each login, so that a long run continues with a refreshed token.
 		return oauth.Oauth(func(context.Context) (oauth.Auth, error) {
-			token, err := os.ReadFile(l.TokenFile)
-			return oauth.Auth{Token: strings.TrimSpace(string(token))}, err
+			token, err := textfile.Read(l.TokenFile)
+			return oauth.Auth{Token: strings.TrimSpace(token)}, err
 		}), nil
 	case l.User == "" || l.Password == "":
 		return nil, errors.New("the login needs a username and a password in sasl.jaas.config")

@@ -17,7 +17,7 @@ import (
 
 func testKeys(t testing.TB) *Keys {
 	file := filepath.Join(t.TempDir(), "keys")
-	err := os.WriteFile(file, []byte("# the first\n"+strings.Repeat("A", 43)+"=\n"), 0o600)
+	err := os.WriteFile(file, []byte("\ufeff# the first\r"+strings.Repeat("A", 43)+"=\n"), 0o600)
 	keys, loadErr := LoadKeys(file)
 	if err = errors.Join(err, loadErr); err != nil {
 		t.Fatal(err)

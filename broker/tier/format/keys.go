@@ -14,6 +14,8 @@ import (
 	"os"
 	"strings"
 	"sync/atomic"
+
+	"millrace/net/textfile"
 )
 
 var (
@@ -58,12 +60,12 @@ func (k *Keys) Reload() error {
 	if k.file == "" {
 		return nil
 	}
-	text, err := os.ReadFile(k.file)
+	text, err := textfile.Read(k.file)
 	if err != nil {
 		return err
 	}
 	ring := &keyRing{byID: map[KeyID][]byte{}}
-	for i, line := range strings.Split(string(text), "\n") {
+	for i, line := range strings.Split(text, "\n") {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.yaml.in/yaml/v3"
+
+	"millrace/net/textfile"
 )
 
 const maxPasswordBytes = 4096
@@ -38,7 +40,7 @@ func (r *reader) users(section *yaml.Node) map[string]user {
 }
 
 func (u user) password() (string, error) {
-	text := os.Getenv(u.variable)
+	text := strings.TrimPrefix(os.Getenv(u.variable), textfile.ByteOrderMark)
 	if u.file != "" {
 		f, err := os.Open(u.file)
 		if err != nil {
@@ -49,7 +51,10 @@ func (u user) password() (string, error) {
 		if err != nil {
 			return "", err
 		}
-		text, _, _ = strings.Cut(string(content), "\n")
+		if text, err = textfile.Decode(string(content)); err != nil {
+			return "", fmt.Errorf("%s: %w", u.file, err)
+		}
+		text, _, _ = strings.Cut(text, "\n")
 	}
 	if text = strings.TrimSuffix(text, "\r"); text == "" || len(text) > maxPasswordBytes {
 		return "", fmt.Errorf("%s must hold a password of 1 to %d bytes", cmp.Or(u.file, "the variable "+u.variable), maxPasswordBytes)

@@ -18,6 +18,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"millrace/broker/config"
+	"millrace/net/textfile"
 )
 
 // maxProblems bounds a report.
@@ -77,6 +78,7 @@ func decodeAll(text []byte) (documents []*yaml.Node, err error) {
 
 // document returns the root of the text's only document, or nil.
 func (r *reader) document(text []byte) *yaml.Node {
+	text = bytes.ReplaceAll(text, []byte("\n"+textfile.ByteOrderMark), []byte("\n")) // the library removes only that of the first line
 	documents, err := decodeAll(text)
 	switch {
 	case err != nil:

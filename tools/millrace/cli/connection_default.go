@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"millrace/net/textfile"
 )
 
 func connectionUseCommand() *cobra.Command {
@@ -66,8 +68,8 @@ func defaultProfile() string {
 	if err != nil {
 		return ""
 	}
-	name, _ := os.ReadFile(filepath.Join(dir, defaultFile))
-	return strings.TrimSpace(string(name))
+	name, _ := textfile.Read(filepath.Join(dir, defaultFile))
+	return strings.TrimSpace(name)
 }
 
 // setDefaultProfile removes the default if name is empty.

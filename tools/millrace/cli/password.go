@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 
+	"millrace/net/textfile"
 	"millrace/tools/millrace/platform"
 )
 
@@ -49,7 +50,11 @@ func (s *session) firstLine(r io.Reader) (string, error) {
 			return "", fmt.Errorf("read the password: %w", err)
 		}
 	}
-	password := strings.TrimSuffix(string(line), "\r")
+	text, err := textfile.Decode(string(line))
+	if err != nil {
+		return "", fmt.Errorf("read the password: %w", err)
+	}
+	password, _, _ := strings.Cut(text, "\n")
 	if password == "" {
 		return "", errors.New("the password is empty")
 	}

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 
@@ -17,6 +16,7 @@ import (
 
 	"millrace/broker/metrics/status"
 	"millrace/broker/security/clientlogin"
+	"millrace/net/textfile"
 	"millrace/tools/client/health"
 	"millrace/tools/millrace/profile"
 )
@@ -103,8 +103,8 @@ func httpAuthorization(l clientlogin.Login) (string, error) {
 	case clientlogin.GSSAPI:
 		return "", errors.New("the HTTP port takes no Kerberos ticket; give --user NAME or --token-file FILE")
 	case clientlogin.OAuthBearer:
-		token, err := os.ReadFile(l.TokenFile)
-		return "Bearer " + strings.TrimSpace(string(token)), err
+		token, err := textfile.Read(l.TokenFile)
+		return "Bearer " + strings.TrimSpace(token), err
 	}
 	return "Basic " + base64.StdEncoding.EncodeToString([]byte(l.User+":"+l.Password)), nil
 }

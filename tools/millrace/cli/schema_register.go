@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +15,7 @@ import (
 
 	"millrace/broker/extension/schemas"
 	"millrace/broker/schema"
+	"millrace/net/textfile"
 	"millrace/tools/client/registry"
 )
 
@@ -109,7 +111,10 @@ func readSchemaText(in io.Reader, path string) (string, error) {
 	case !utf8.Valid(text):
 		return "", fmt.Errorf("%s is not text in UTF-8", path)
 	}
-	return strings.TrimPrefix(string(text), "\ufeff"), err
+	if !bytes.Contains(text, []byte("\n")) { // otherwise a comment of Protobuf would hide all later lines
+		text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
+	}
+	return strings.ReplaceAll(strings.TrimPrefix(string(text), textfile.ByteOrderMark), "\n"+textfile.ByteOrderMark, "\n"), err
 }
 
 type registeredSchema struct {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"millrace/broker/config"
+	"millrace/net/textfile"
 )
 
 const (
@@ -44,13 +45,20 @@ func (r *resolver) exists(file string) bool {
 	return err == nil || errors.Is(err, fs.ErrPermission)
 }
 
-// read returns the content of a file without the newlines at its end, as a shell's $(cat FILE) does.
+// read returns the decoded content of a file without the newlines at its end, as a shell's $(cat FILE) does.
 func (r *resolver) read(file string) (string, error) {
 	content, err := fs.ReadFile(r.sources.Root, r.inRoot(file))
 	if onPath, ok := errors.AsType[*fs.PathError](err); ok {
 		return "", fmt.Errorf("read %s: %w", file, onPath.Err)
 	}
-	return strings.TrimRight(string(content), "\n"), err
+	if err != nil {
+		return "", err
+	}
+	text, err := textfile.Decode(string(content))
+	if err != nil {
+		return "", fmt.Errorf("read %s: %w", file, err)
+	}
+	return strings.TrimRight(text, "\n"), nil
 }
 
 // readPassword is read with an error that lacks the file's name, which may be the password itself by mistake.

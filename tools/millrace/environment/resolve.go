@@ -51,7 +51,11 @@ type resolver struct {
 func Resolve(s Sources) (Result, error) {
 	r := &resolver{sources: s, vars: map[string]string{}, used: map[string]bool{ImageVariable: true}}
 	for _, entry := range s.Environ {
-		if name, value, _ := strings.Cut(entry, "="); !describesService(name, value) {
+		name, value, err := splitVariable(entry)
+		if err != nil {
+			return Result{}, err
+		}
+		if !describesService(name, value) {
 			r.vars[name] = value
 		}
 	}

@@ -48,7 +48,7 @@ func (r *resolver) readSecrets() error {
 		}
 		r.used[v.name], r.Properties[v.key] = true, file
 		if v.content {
-			r.Properties[v.key] = strings.TrimRight(content, "\r")
+			r.Properties[v.key] = content
 		}
 	}
 	return nil
