@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/meta"
 	"millrace/net/server"
 )
 
@@ -118,5 +119,30 @@ func TestARequestBeyondTheLimitChangesNoACL(t *testing.T) {
 	b.createACLs(acls[1:]...)
 	if r := b.deleteACLs(anyACL())[0]; r.ErrorCode != kerr.InvalidRequest.Code || b.image().ACLs().Len() != len(acls) {
 		t.Fatalf("deletion: error %d, %d ACLs are left", r.ErrorCode, b.image().ACLs().Len())
+	}
+}
+
+func TestOnlyANewDenialMustMatchAClient(t *testing.T) {
+	b := open(t, nil)
+	allow := readACL(literal, "t", "User:a")
+	allow.Host = "localhost"
+	deny, odd := allow, readACL(literal, "t*", "User:a")
+	deny.PermissionType, odd.PermissionType = kmsg.ACLPermissionTypeDeny, kmsg.ACLPermissionTypeDeny
+	r := b.createACLs(allow, deny, odd)
+	if r[0].ErrorCode != 0 || r[2].ErrorCode != 0 || r[1].ErrorCode != kerr.InvalidRequest.Code || !strings.Contains(*r[1].ErrorMessage, "never apply") {
+		t.Fatalf("got %+v", r)
+	}
+	if reason := meta.ACLOf(deny).ReasonAgainst(); reason != "" {
+		t.Errorf("a mirror would stop at the denial: %s", reason)
+	}
+	copied := &meta.AccessControlEntryRecord{ID: meta.NewID(), ACL: meta.ACLOf(deny)}
+	if err := b.store.Commit(func(*meta.Image) ([]meta.Change, error) { return []meta.Change{copied}, nil }); err != nil {
+		t.Fatal(err)
+	}
+	if r := b.createACLs(deny)[0]; r.ErrorCode != 0 {
+		t.Errorf("a denial that exists: %+v", r)
+	}
+	if r := b.deleteACLs(anyACL())[0]; len(r.MatchingACLs) != 3 || b.image().ACLs().Len() != 0 {
+		t.Errorf("deletion: %+v", r)
 	}
 }

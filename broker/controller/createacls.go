@@ -2,6 +2,8 @@ package controller
 
 import (
 	"cmp"
+	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,12 +24,18 @@ func (c *Controller) CreateACLs(client server.Client, req *kmsg.CreateACLsReques
 		if refused != nil {
 			return nil
 		}
+		clear(errs) // this function runs again if the ACLs have changed meanwhile
 		added := make(map[meta.ACL]bool)
 		for i, creation := range req.Creations {
 			acl := meta.ACLOf(creation)
-			if reason := acl.ReasonAgainst(); reason != "" {
+			denial, denies := acl.Denial()
+			switch reason := acl.ReasonAgainst(); {
+			case reason != "":
 				errs[i] = errorf(kerr.InvalidRequest, "%s", reason)
-			} else if !added[acl] && !im.ACLs().Contains(acl) {
+			case added[acl] || im.ACLs().Contains(acl):
+			case denies && denial.MatchesNoClient() != "":
+				errs[i] = errorf(kerr.InvalidRequest, "This DENY would never apply: %s", denial.MatchesNoClient())
+			default:
 				added[acl], changes = true, append(changes, &meta.AccessControlEntryRecord{ID: meta.NewID(), ACL: acl})
 			}
 			if len(changes) > maxACLsPerRequest {
@@ -37,10 +45,33 @@ func (c *Controller) CreateACLs(client server.Client, req *kmsg.CreateACLsReques
 		}
 		return changes
 	})
+	if failed == nil && refused == nil {
+		c.warnOfIneffectiveDenials(req.Creations, errs)
+	}
 	resp := req.ResponseKind().(*kmsg.CreateACLsResponse)
 	resp.Results = make([]kmsg.CreateACLsResponseResult, len(errs))
 	for i, err := range errs {
 		resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage = cmp.Or(err, failed, refused).result()
 	}
 	return resp
+}
+
+// warnOfIneffectiveDenials logs one line for a request, with the first of its accepted denials that probably match nothing.
+func (c *Controller) warnOfIneffectiveDenials(creations []kmsg.CreateACLsRequestCreation, errs []*apiError) {
+	superUsers := c.store.Image().Config.Authorization.SuperUsers
+	for i, creation := range creations {
+		d, denies := meta.ACLOf(creation).Denial()
+		if !denies || errs[i] != nil {
+			continue
+		}
+		reason := d.Warning()
+		if slices.Contains(superUsers, d.Principal) {
+			reason = "no ACL applies to a super user"
+		}
+		if reason != "" {
+			c.log.Warn("a new DENY ACL probably has no effect; see `millrace acl list`",
+				"principal", fmt.Sprintf("%.256s", d.Principal), "resource", fmt.Sprintf("%.256s", d.Name), "reason", reason)
+			return
+		}
+	}
 }

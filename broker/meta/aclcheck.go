@@ -7,13 +7,15 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/meta/naming"
 )
 
 const (
 	// ClusterName is the name of the only resource of type CLUSTER.
 	ClusterName = "kafka-cluster"
-	// TwoPhaseCommit is the operation of KIP-939, which kmsg does not name. It is the highest operation.
-	TwoPhaseCommit kmsg.ACLOperation = 15
+	// TwoPhaseCommit is the highest operation.
+	TwoPhaseCommit = naming.TwoPhaseCommit
 
 	literal  = kmsg.ACLResourcePatternTypeLiteral
 	prefixed = kmsg.ACLResourcePatternTypePrefixed
@@ -42,6 +44,12 @@ func (a ACL) ReasonAgainst() string {
 		return reasonAgainstMembership(a)
 	}
 	return reasonAgainstHost(a.Host)
+}
+
+// Denial returns the ACL as a denial, and whether it is one.
+func (a ACL) Denial() (naming.Denial, bool) {
+	return naming.Denial{Principal: a.Principal, Host: a.Host, Operation: a.Operation, ResourceType: a.ResourceType, Name: a.ResourceName,
+		Prefixed: a.PatternType == prefixed}, a.Permission == kmsg.ACLPermissionTypeDeny
 }
 
 func reasonAgainstMembership(a ACL) string {

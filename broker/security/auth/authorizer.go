@@ -10,6 +10,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/meta"
+	"millrace/broker/meta/naming"
 	"millrace/broker/security/audit"
 	"millrace/net/server"
 )
@@ -84,7 +85,7 @@ func (a *Authorizer) Granted(c server.Client, op kmsg.ACLOperation, of kmsg.ACLR
 
 // Operations returns the bit field of the operations that the client may perform on a resource (KIP-430).
 func (a *Authorizer) Operations(c server.Client, of kmsg.ACLResourceType, name string) (bits int32) {
-	for _, op := range operationsOn[of] {
+	for _, op := range naming.OperationsOn[of] {
 		if a.permits(&c, op, of, name) {
 			bits |= 1 << op
 		}

@@ -59,6 +59,7 @@ type ListedACL struct {
 	Name       string `json:"name"`
 	Prefix     bool   `json:"prefix"`
 	Host       string `json:"host"`
+	Warning    string `json:"warning,omitempty"` // why a denial probably matches nothing
 }
 
 // Listed returns the ACL in the words of the command line.
@@ -69,7 +70,24 @@ func (a ACL) Listed() ListedACL {
 		operation = operationNames[a.Operation]
 	}
 	r := a.Resource
-	return ListedACL{a.Principal, word(a.Permission), operation, word(r.Type), r.Name, r.Pattern == kmsg.ACLResourcePatternTypePrefixed, a.Host}
+	l := ListedACL{a.Principal, word(a.Permission), operation, word(r.Type), r.Name, r.Pattern == kmsg.ACLResourcePatternTypePrefixed, a.Host, ""}
+	if d, denies := a.denial(); denies {
+		l.Warning = d.Warning()
+	}
+	return l
+}
+
+func (a ACL) denial() (naming.Denial, bool) {
+	return naming.Denial{Principal: a.Principal, Host: a.Host, Operation: a.Operation, ResourceType: a.Resource.Type, Name: a.Resource.Name,
+		Prefixed: a.Resource.Pattern == kmsg.ACLResourcePatternTypePrefixed}, a.Permission == kmsg.ACLPermissionTypeDeny
+}
+
+// CheckNew returns the reason why the brokers would refuse an ACL that passes Check, unless they have it already.
+func (a ACL) CheckNew() error {
+	if d, denies := a.denial(); denies && d.MatchesNoClient() != "" {
+		return errors.New("the denial would never apply: " + d.MatchesNoClient())
+	}
+	return nil
 }
 
 // Parse is the inverse of Listed. It refuses what the brokers would refuse.

@@ -142,6 +142,16 @@ func exportACLs(acls []admin.ACL) (roles, rules *yaml.Node) {
 	return byRole.Node, rules
 }
 
+// refusedACLs warns of each ACL that has come from Kafka or a backup, and that a new cluster would refuse.
+func refusedACLs(acls []admin.ACL) (notes []string) {
+	for _, a := range acls {
+		if err := a.CheckNew(); err != nil {
+			notes = append(notes, fmt.Sprintf("WARNING: a new cluster refuses this file because of the ACL %q: %v. Delete it, and export again.", describeACL(a), err))
+		}
+	}
+	return notes
+}
+
 func ruleNode(acls []admin.ACL) *yaml.Node {
 	l := acls[0].Listed()
 	name, pattern := l.Name, "literal"
@@ -217,6 +227,13 @@ func (p *planner) planACLs() error {
 		}
 	}
 	added := slices.SortedFunc(maps.Keys(missing), admin.CompareACLs)
+	for _, a := range added {
+		if err := a.CheckNew(); err != nil {
+			p.fail(f.acls[a], "%v", err)
+		} else if warning := a.Listed().Warning; warning != "" {
+			p.note("%s:%d: the ACL %q probably has no effect: %s", p.name, f.acls[a], describeACL(a), warning)
+		}
+	}
 	if len(added)+len(removed) == 0 {
 		return nil
 	}

@@ -33,6 +33,9 @@ func Export(ctx context.Context, client *kgo.Client, manage *admin.Client, secti
 		if notes, err = s.exportConfigs(found, wants("topics", "queues", "groups")); err != nil {
 			return nil, nil, err
 		}
+		if wants("queues") && (!wants("topics") || !wants("groups")) {
+			notes = append(notes, s.irregularQueues()...)
+		}
 	}
 	if wants("schemas") {
 		if found["schemas"], err = s.exportSchemas(); err != nil {
@@ -42,6 +45,9 @@ func Export(ctx context.Context, client *kgo.Client, manage *admin.Client, secti
 	if wants("roles", "acls") {
 		if acls, err := manage.ACLs(ctx, nil); err == nil {
 			found["roles"], found["acls"] = exportACLs(acls)
+			if wants("acls") {
+				notes = append(notes, refusedACLs(acls)...)
+			}
 		} else if !errors.Is(err, kerr.SecurityDisabled) {
 			return nil, nil, err
 		}
@@ -135,6 +141,17 @@ func (s *state) exportConfigs(found map[string]*yaml.Node, withTopics bool) (not
 		notes = append(notes, "The file lacks "+display.Plural(copies, "topic")+" that mirrors write.")
 	}
 	return notes, nil
+}
+
+// irregularQueues names the queues that exportConfigs has left among the topics and groups.
+func (s *state) irregularQueues() (notes []string) {
+	for _, name := range sorted(s.topics) {
+		if t := s.topics[name]; t.mirror() == "" && queues.IsQueue(name, t.own) {
+			notes = append(notes, fmt.Sprintf("WARNING: the file lacks the queue %s, which has settings that the section queues cannot hold. "+
+				"Add topics and groups to --only.", name))
+		}
+	}
+	return notes
 }
 
 // unusableLetterTopics warns of each group whose dead-letter topic a new cluster would refuse.

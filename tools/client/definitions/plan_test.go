@@ -1,6 +1,7 @@
 package definitions
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -34,6 +35,7 @@ schemas:
         - {type: avro, schema: '"string"'}
 `, Options{}, "f:3: topic old has 2", "f:4: ", "f:5: ", "f:7: ", "f:9: ", "f:11: ", "f:13: ", "f:18: the schema is not compatible")
 	c.refuses("schemas: {subjects: {a: {versions: [{type: avro, references: [b=a], schema: '\"int\"'}]}}}", Options{}, "refers to itself")
+	c.refuses("topics: {new: }\n\ufeffacls: [{principal: 'Group:g', deny: read, topic: t}]", Options{}, "f:2: the denial would never apply")
 	c.refuses("topics: {}\n", Options{Prune: true}, "needs `end: true`")
 	c.refuses("end: true\ntopics: {}\n", Options{Prune: true}, "needs `end: true`")
 	if after := c.export(); after != before {
@@ -73,6 +75,12 @@ func TestIrregularQueuesAreExportedAsTheirParts(t *testing.T) {
 	first.must(first.manage.AlterConfigs(t.Context(), admin.Scope{Topic: "q"}, []admin.ConfigChange{{Name: "queue.features", Value: new("index")}}, false))
 	exported := first.export()
 	first.want(exported, "topics:\n  dlq.q:", "queues:\n  r:", "groups:\n  q:")
+	for sections, want := range map[string]int{"queues": 1, "queues topics": 1, "queues topics groups": 0, "cluster": 0} {
+		_, notes, err := Export(t.Context(), first.client, first.manage, strings.Fields(sections))
+		if err != nil || len(notes) != want || want > 0 && !strings.Contains(notes[0], "lacks the queue q,") {
+			t.Errorf("%s: got %q, %v", sections, notes, err)
+		}
+	}
 	first.want(first.apply("queues: {r: }\nend: true", Options{Prune: true}), "change queue r")
 	first.want(first.export(), "topics:\n  dlq.q:", "\n  q:\n    partitions")
 	second.apply(exported, Options{})

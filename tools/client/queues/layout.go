@@ -28,5 +28,11 @@ func SettingsOf(name string, topic, group map[string]string) (s Settings, ok boo
 	return p.settings(), p.isQueue() && !p.isUnfinished()
 }
 
+// IsQueue reports whether a topic with these configs of its own holds the jobs of a queue.
+func IsQueue(name string, topic map[string]string) bool {
+	p := parts{name: name, topic: storedConfigs{consumedConfig: {topic[consumedConfig], true}}}
+	return p.isQueue()
+}
+
 // Check refuses what no cluster would accept.
 func (s Settings) Check() error { return s.check() }

@@ -25,12 +25,16 @@ func listACLs(acls []admin.ACL) []admin.ListedACL {
 }
 
 func (s *session) printACLs(acls []admin.ListedACL) {
-	t := s.table("PRINCIPAL", "PERMISSION", "OPERATION", "RESOURCE", "NAME", "HOST")
+	header := []any{"PRINCIPAL", "PERMISSION", "OPERATION", "RESOURCE", "NAME", "HOST"}
+	if slices.ContainsFunc(acls, func(a admin.ListedACL) bool { return a.Warning != "" }) {
+		header = append(header, "WARNING")
+	}
+	t := s.table(header...)
 	for _, a := range acls {
 		if a.Prefix {
 			a.Name += "*"
 		}
-		t.row(a.Principal, a.Permission, a.Operation, a.Resource, a.Name, a.Host)
+		t.row([]any{a.Principal, a.Permission, a.Operation, a.Resource, a.Name, a.Host, a.Warning}[:len(header)]...)
 	}
 	t.flush()
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
@@ -50,11 +51,26 @@ func (s *session) findACLs(flags *aclFlags, args []string) (acls []admin.ACL, er
 			return nil, err
 		}
 	}
-	principal := admin.FullPrincipal(args[0])
-	if acls, err = s.manage.ACLs(s.ctx, &principal); err != nil {
+	// Other tools can make ACLs for user:alice or for the literal name orders*. If one exists, the words that the list shows mean that one.
+	principal := args[0]
+	if acls, err = s.manage.ACLs(s.ctx, &principal); err == nil && len(acls) == 0 {
+		principal = admin.FullPrincipal(principal)
+		acls, err = s.manage.ACLs(s.ctx, &principal)
+	}
+	if err != nil {
 		return nil, err
 	}
-	sameResource := func(a, b admin.Resource) bool { return a == b }
+	existing := map[admin.Resource]bool{}
+	for _, a := range acls {
+		existing[a.Resource] = true
+	}
+	sameResource := func(ofACL, named admin.Resource) bool {
+		literal := admin.Resource{Type: named.Type, Pattern: kmsg.ACLResourcePatternTypeLiteral, Name: named.Name + "*"}
+		if named.Pattern == kmsg.ACLResourcePatternTypePrefixed && existing[literal] {
+			return ofACL == literal
+		}
+		return ofACL == named
+	}
 	acls = slices.DeleteFunc(acls, func(a admin.ACL) bool {
 		meant := func(word string) bool { return admin.OperationOn(a.Resource.Type, word) == a.Listed().Operation }
 		_, isMembership := a.MemberOf()

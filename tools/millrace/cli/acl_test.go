@@ -1,6 +1,9 @@
 package cli
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestACLs(t *testing.T) {
 	tr := securedNode(t, "topic create orders", "user create alice --save alice")
@@ -45,4 +48,18 @@ func TestRoles(t *testing.T) {
 	tr.run("role delete analysts")
 	tr.run("role delete analysts --yes")
 	tr.run("role list --json")
+}
+
+func TestADenialThatMatchesNothingIsRefusedOrMarked(t *testing.T) {
+	tr := securedNode(t, "acl deny bob write --topic 'orders*'", "acl allow bob read --topic t")
+	tr.wantOutput("", "acl deny Group:staff read --topic t", 1, "no client has the principal")
+	tr.write("f.yaml", "acls:\n- {principal: 'User:bob', deny: write, topic: 'orders*', pattern: literal}\n"+
+		"- {principal: 'user:bob', allow: write, topic: t, pattern: literal}")
+	tr.wantOutput("", "apply DIR/f.yaml", 0, "no wildcard")
+	tr.wantOutput("", "acl list", 0, "WARNING", "the * in the name is no wildcard")
+	tr.wantOutput("", "acl delete bob --topic 'orders*' --yes", 0, "no wildcard", "Deleted 1 ACL")
+	tr.wantOutput("", "acl delete user:bob --yes", 0, "user:bob", "Deleted 1 ACL")
+	if list := tr.must("", "acl list"); strings.Contains(list, "WARNING") || !strings.Contains(list, "orders*") {
+		t.Errorf("only the prefixed denial should be left:\n%s", list)
+	}
 }

@@ -1152,6 +1152,7 @@ components:
         name: {type: string, description: "* matches all names. The cluster's name is kafka-cluster."}
         prefix: {type: boolean, default: false}
         host: {type: string, default: "*"}
+        warning: {type: string, description: Why a denial probably matches nothing. It is ignored in a request.}
     ACLs:
       type: object
       required: [acls, truncated]

@@ -138,6 +138,14 @@ func (a *api) createACLs(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	for i, acl := range acls { // the brokers would create the others
+		if err := acl.CheckNew(); err != nil {
+			r.refuse("ACL %d: %v", i, err)
+		}
+	}
+	if r.invalid != nil {
+		return nil, r.invalid
+	}
 	return r.noContent(client.CreateACLs(r.ctx, acls))
 }
 
