@@ -45,7 +45,7 @@ func recoverQuorumCommand() *cobra.Command {
 				return nil
 			}
 			fmt.Fprintf(out, "Node %d is now the only voter. %d of %d partitions need an unclean election.\n"+
-				"Start this node. On each other node, remove __cluster_metadata-0 and start it with --join %s\n"+
+				"Start this node. On each other node, move __cluster_metadata-0 out of the log dir and start the node with --join %s\n"+
 				"When all of them run: millrace cluster elect --unclean\n",
 				node.NodeID, node.Replicated, node.Partitions, joinAddress(cfg))
 			return nil

@@ -208,7 +208,8 @@ func (h *Report) judgeBroker(o *observation, b kmsg.DescribeClusterResponseBroke
 		h.problemf("a node of another cluster answers at %s, the address of broker %d; stop that node", address, id)
 		return "unreachable"
 	case b.IsFenced:
-		h.problemf("broker %d is down; start it, or if it is lost for good, add a node and run `millrace cluster replace %[1]d --with NODE`", id)
+		h.problemf("broker %d is down; start it, or if its data is lost for good, start an empty node with its ID (docs/cluster.md), "+
+			"or add a node and run `millrace cluster replace %[1]d --with NODE`", id)
 		return "down"
 	case a.err != nil && o.answered(id):
 		h.problemf("broker %d does not describe its log dirs (%s); check its disks", id, display.NetworkCause(a.err))

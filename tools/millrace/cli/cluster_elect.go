@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/controller/balance"
+	"millrace/broker/meta/naming"
 	"millrace/tools/client/placement"
 )
 
@@ -160,11 +161,45 @@ func (s *session) electUnclean(p *placement.State, chosen placement.Selection, d
 	return errors.Join(s.show(result, func() { s.printf("Elected leaders for %s.", plural(len(possible), "partition")) }), stranded)
 }
 
+// maxInternalRows is the number of an internal topic's offline partitions that are listed beside those of other topics.
+const maxInternalRows = 3
+
 // printOffline prints each replica's log and what each partition would lose, unless the result is to be JSON.
 func (s *session) printOffline(offline []placement.Offline) {
-	if s.json || len(offline) == 0 {
+	if s.json {
 		return
 	}
+	listed, summaries := summarizeInternal(offline)
+	if len(listed) > 0 {
+		s.printReplicaLogs(listed)
+	}
+	if len(summaries) > 0 {
+		s.printf("Internal topics, whose partitions `millrace cluster elect TOPIC --unclean --dry-run` lists:")
+		for _, line := range summaries {
+			s.printf("  %s", line)
+		}
+		s.printf("")
+	}
+}
+
+// summarizeInternal replaces the partitions of each large internal topic with a sentence, so that the user's topics can be seen.
+func summarizeInternal(offline []placement.Offline) (listed []placement.Offline, summaries []string) {
+	internal := map[string][]placement.Offline{}
+	for _, o := range offline {
+		if naming.IsInternal(o.Topic) && o.Leader != none {
+			internal[o.Topic] = append(internal[o.Topic], o)
+		}
+	}
+	oneTopic := !slices.ContainsFunc(offline, func(o placement.Offline) bool { return o.Topic != offline[0].Topic })
+	maps.DeleteFunc(internal, func(_ string, all []placement.Offline) bool { return oneTopic || len(all) <= maxInternalRows })
+	for _, topic := range slices.Sorted(maps.Keys(internal)) {
+		all := internal[topic]
+		summaries = append(summaries, fmt.Sprintf("elections in %s of %s would %s", plural(len(all), "partition"), topic, describeLoss(all)))
+	}
+	return slices.DeleteFunc(slices.Clone(offline), func(o placement.Offline) bool { return internal[o.Topic] != nil && o.Leader != none }), summaries
+}
+
+func (s *session) printReplicaLogs(offline []placement.Offline) {
 	t := s.table("PARTITION", "BROKER", "ELIGIBLE", "LAST-EPOCH", "LOG-END", "OUTCOME")
 	for _, o := range offline {
 		for _, l := range o.Logs {
