@@ -190,22 +190,32 @@ func (s *state) recordLosses(name string, old, next config.Values) (losses []Los
 			l := laterLoss(admin.Scope{Topic: name}, r)
 			losses = append(losses, Loss{l.Text, l.Now && total != 0})
 		} else if total != 0 {
-			losses = append(losses, s.describeLoss(name, r, old, recordsText(total)+" of "+name))
+			losses = append(losses, s.describeLoss(name, r, old, total))
 		}
 	}
 	return losses
 }
 
-func (s *state) describeLoss(name string, r config.RiskyChange, old config.Values, all string) Loss {
-	setting := r.Setting(config.TopicOption(r.Name))
+func (s *state) describeLoss(name string, r config.RiskyChange, old config.Values, total display.Optional) Loss {
+	setting, all := r.Setting(config.TopicOption(r.Name)), recordsText(total)+" of "+name
+	others := func(dropped display.Optional) string {
+		if total != display.None && dropped >= total {
+			return ""
+		}
+		return ", and the others sooner"
+	}
 	switch limit, known := r.Next.(int64); {
 	case known && r.Name == "retention.ms":
-		n := s.count(name, max(time.Now().UnixMilli()-limit, 0))
-		return Loss{fmt.Sprintf("%s drops %s of the %s now, and the others sooner", setting, n, all), n != 0}
+		switch n := s.count(name, max(time.Now().UnixMilli()-limit, 0)); {
+		case n == 0:
+			return Loss{fmt.Sprintf("%s drops 0 of the %s now, but all of them sooner", setting, all), false}
+		case n > 0: // only whole segments are deleted
+			return Loss{fmt.Sprintf("%s drops up to %d of the %s now%s", setting, n, all, others(n)), true}
+		}
 	case known && r.Name == ttlConfig:
 		// The count ends at the first record that is young enough. Older ones can follow it if the producers set the timestamps.
 		n := s.count(name, max(time.Now().UnixMilli()-limit, 0))
-		return Loss{fmt.Sprintf("%s drops at least %d of the %s now, and the others sooner", setting, max(n, 0), all),
+		return Loss{fmt.Sprintf("%s drops at least %d of the %s now%s", setting, max(n, 0), all, others(n)),
 			n != 0 || old["message.timestamp.type"] != "LogAppendTime"}
 	case known && r.Name == "retention.bytes" && old[config.TierEnable] == false:
 		if excess, err := s.excess(name, limit); err == nil {

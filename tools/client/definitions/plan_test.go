@@ -54,7 +54,7 @@ func TestLossesAreCounted(t *testing.T) {
 	const lossy = "topics: {a: {configs: {retention.ms: 1d}}, b: {configs: {cleanup.policy: compact}}, empty: {configs: {retention.ms: 1}}}\n" +
 		"queues: {q: {filter: x = 1}}\ncluster: {log.retention.bytes: 1GiB}"
 	c.want(c.apply(lossy, Options{Unattended: true}), "change topic empty\n",
-		"did not change retention.ms of topic a, because retention.ms=1d drops 1 of the 2 records of a now", "cleanup.policy=compact may drop any of the 2 records of b",
+		"did not change retention.ms of topic a, because retention.ms=1d drops up to 1 of the 2 records of a now", "cleanup.policy=compact may drop any of the 2 records of b",
 		"the filter would drop 2 of 2 waiting jobs",
 		"did not change log.retention.bytes of the cluster, because retention.bytes=1GiB drops up to 0B of the 2 records of a")
 	c.want(c.apply("cluster: {unclean.leader.election.enable: true, log.durability: flush}", Options{}), "may lose acknowledged records")

@@ -14,8 +14,9 @@ func TestAConfigThatCanLoseRecordsNeedsConfirmation(t *testing.T) {
 	const path = "/topics/orders/configs?q=retention.ms"
 	o.Post(path, "name", "retention.ms", "value", "1d").Want(200, "Set retention.ms to 1d. Note that retention.ms=1d drops 0 of the 20 records")
 	o.Post("/configs?q=log.cleanup.policy", "name", "log.cleanup.policy", "value", "compact").Want(409, "any of the 20 records of orders").Find(lossCheckbox)
-	accepted := o.Post(path, "name", "retention.ms", "value", "150m").Want(409, "can lose data", "drops 16 of the 20 records").Find(lossCheckbox)
-	o.Post(path, "name", "retention.ms", "value", "90m", "accept_loss", accepted).Want(409, "drops 18 of the 20 records")
+	accepted := o.Post(path, "name", "retention.ms", "value", "150m").Want(409, "can lose data", "drops up to 16 of the 20 records").Find(lossCheckbox)
+	o.Post(path, "name", "retention.ms", "value", "90m", "accept_loss", accepted).Want(409, "drops up to 18 of the 20 records")
+	o.Post(path, "name", "retention.ms", "value", "1ms").Want(409, "drops up to 20 of the 20 records").Without("the others")
 	o.Get(path).Want(200, "1d topic Edit")
 	o.Post(path, "name", "retention.ms", "value", "150m", "accept_loss", accepted).Want(200, "Set retention.ms")
 }
