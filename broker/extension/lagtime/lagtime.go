@@ -66,11 +66,6 @@ type Timing struct {
 // Empty is the timing of no partitions.
 var Empty = Timing{LastCommitSeconds: -1}
 
-// CommittedRecently reports whether the newest commit is younger than RecentCommit.
-func (t *Timing) CommittedRecently() bool {
-	return t.LastCommitSeconds >= 0 && t.LastCommitSeconds < int64(RecentCommit/time.Second)
-}
-
 // Add adds the timing of other partitions.
 func (t *Timing) Add(o Timing) {
 	t.LagSeconds, t.LagAtLeast = max(t.LagSeconds, o.LagSeconds), t.LagAtLeast || o.LagAtLeast

@@ -29,13 +29,13 @@ func TestTimingsAreToldOnlyForWhatTheCallerMayDescribe(t *testing.T) {
 	}
 }
 
-func TestOnlyARunningGroupThatIsStuckIsAWarning(t *testing.T) {
+func TestAStuckGroupIsAWarningEvenAfterItsMembersHaveLeft(t *testing.T) {
 	m := newCluster(t, reading(group.ClassicType, group.PartitionOffset{Offset: 40})).monitor(t)
 	topic := &m.Groups()[0].Topics[0]
 	for _, c := range []struct {
 		subscribed  bool
 		stuck, want int
-	}{{true, 0, 0}, {true, 2, 1}, {false, 2, 0}} {
+	}{{true, 0, 0}, {true, 2, 1}, {false, 0, 0}, {false, 2, 1}} {
 		topic.subscribed, topic.timing = c.subscribed, lagtime.Timing{StuckPartitions: c.stuck, LastCommitSeconds: 130}
 		var l condition.List
 		m.Check(&l)

@@ -23,8 +23,9 @@ type Group struct {
 	State       string           `json:"state"`
 	Coordinator int32            `json:"coordinator"`
 	Lag         display.Optional `json:"lag"`
-	Delayed     int64            `json:"delayed,omitzero"` // messages of its topics that are not due yet, and are no part of Lag
-	Timing      *Timing          `json:"timing,omitempty"` // set only by AddTiming; nil while unknown
+	Delayed     int64            `json:"delayed,omitzero"`            // messages of its topics that are not due yet, and are no part of Lag
+	Timing      *Timing          `json:"timing,omitempty"`            // set only by AddTiming; nil while unknown
+	BeyondEnd   int              `json:"offsets_beyond_end,omitzero"` // partitions whose offset is beyond the log end; they have no lag
 	Members     []GroupMember    `json:"members"`
 	Partitions  []GroupPartition `json:"partitions"` // set only by Find
 	Err         error            `json:"-"`          // why the description is incomplete
@@ -41,6 +42,8 @@ type GroupMember struct {
 	Client   string         `json:"client_id"`
 	Host     string         `json:"host"`
 	Assigned kadm.TopicsSet `json:"-"`
+
+	topics []string // its subscription
 }
 
 // GroupPartition is the progress of a group in one partition.
@@ -66,6 +69,15 @@ func (g *Group) Topics() []string {
 	}
 	slices.Sort(topics)
 	return topics
+}
+
+// BeyondEndWarning returns a warning if the group has offsets beyond the log end, or else "".
+func (g *Group) BeyondEndWarning() string {
+	if g.BeyondEnd == 0 {
+		return ""
+	}
+	return fmt.Sprintf("Group %s has %s beyond the end of the log, as after a restore or an unclean election, so it may skip new records. "+
+		"Stop its consumers, and seek to the first record that they have not processed.", display.Visible(g.Group), display.Plural(g.BeyondEnd, "offset"))
 }
 
 // HasOffsets reports whether the group has an offset in any partition of a topic.

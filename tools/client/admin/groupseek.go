@@ -23,16 +23,22 @@ type OffsetMove struct {
 	Old       display.Optional `json:"old_offset"`
 	New       int64            `json:"new_offset"`
 	Lag       display.Optional `json:"lag"` // after the move
+	// Skipped is the most records that the group passes without reading them. Without an old offset in the log, it counts from the log start.
+	Skipped int64 `json:"skipped"`
 }
 
-// Plan returns the moves to the target offsets in one topic, whose partitions have the given end offsets. Without an end
-// offset, the lag is unknown.
-func (g *Group) Plan(topic string, targets, ends map[int32]int64) (moves []OffsetMove) {
+// Plan returns the moves to the target offsets in one topic. The lag is unknown in a partition that logs lacks.
+func (g *Group) Plan(topic string, targets map[int32]int64, logs records.Range) (moves []OffsetMove) {
 	for _, p := range slices.Sorted(maps.Keys(targets)) {
-		m := OffsetMove{topic, p, g.Lookup(topic, p).Committed, targets[p], display.None}
-		if end, known := ends[p]; known {
+		m := OffsetMove{topic, p, g.Lookup(topic, p).Committed, targets[p], display.None, 0}
+		from := max(int64(m.Old), logs.Starts[p])
+		if end, known := logs.Ends[p]; known {
 			m.Lag = display.Optional(max(end-m.New, 0))
+			if from > end { // the offset belongs to an earlier log
+				from = logs.Starts[p]
+			}
 		}
+		m.Skipped = max(m.New-from, 0)
 		moves = append(moves, m)
 	}
 	return moves

@@ -7,9 +7,13 @@ import (
 	"millrace/tools/client/display"
 )
 
-// CommitCaveat says why the records of a StuckPartition begin before its offset.
-const CommitCaveat = "The offset is only where the group would resume. With auto-commit, the record in progress may be the one before it, " +
-	"and with batches a later one. Confirm the record in the consumer's log before you skip it."
+// CommitCaveat says why neither a restart nor a seek is safe if it relies on the committed offset.
+const CommitCaveat = "The committed offset only approximates the consumer's position: the record in progress may be far before or after it. " +
+	"With auto-commit, librdkafka commits all that it has handed over, processed or not, so a restart alone can lose records. " +
+	"Before a restart, seek every partition of that member back to its first unprocessed record. See \"A group falls behind\" in OPERATIONS.md."
+
+// nearbyRecords is how many records of a consumer group's stuck partition are worth a first look.
+const nearbyRecords = 20
 
 // Stall is a set of stuck partitions with one cause.
 type Stall struct {
@@ -21,7 +25,7 @@ type Stall struct {
 type StuckPartition struct {
 	GroupPartition
 	Text string
-	// From and Count select the records to look at. Count is 0 if the consumer waits for an open transaction.
+	// From and Count select the records to look at first. Count is 0 if the consumer waits for an open transaction.
 	From, Count int64
 }
 
@@ -39,25 +43,25 @@ func (g *Group) ExplainStuck(limit int) (s Stuck) {
 		if p.Stuck == nil {
 			continue
 		}
-		cause, named := "", true
+		if listed == limit {
+			s.Omitted++
+			continue
+		}
+		var cause string
 		switch {
 		case p.Stuck.OpenTransaction:
 		case g.State == "PreparingRebalance" || g.State == "CompletingRebalance" || g.State == "Reconciling" && len(p.Members) == 0:
-			cause, named = "A rebalance waits for a member that has not rejoined or given up its partitions. "+
-				"Look in the consumers' logs for one that hangs, and restart it.", false
+			cause = "A rebalance waits for a member that has not rejoined or given up its partitions. " +
+				"Look in the consumers' logs for one that hangs, or that crashes at a record after each start."
+		case len(g.Members) == 0 && g.Type != ShareGroup:
+			cause = "The group has no members, but a consumer may still run: one that hangs leaves after max.poll.interval.ms. " +
+				"It may also have crashed or been stopped, or assign partitions to itself."
 		case len(p.Members) == 1:
 			cause = stopped[p.Members[0]]
-		}
-		if named && listed == limit {
-			s.Omitted++
-			continue
 		}
 		i := slices.IndexFunc(s.Stalls, func(x Stall) bool { return x.Cause == cause })
 		if i < 0 {
 			i, s.Stalls = len(s.Stalls), append(s.Stalls, Stall{Cause: cause})
-		}
-		if !named {
-			continue
 		}
 		listed++
 		s.Stalls[i].Partitions = append(s.Stalls[i].Partitions, g.describeStuck(p))
@@ -70,15 +74,18 @@ func (g *Group) ExplainStuck(limit int) (s Stuck) {
 
 func (g *Group) describeStuck(p GroupPartition) StuckPartition {
 	format := "Partition %d of %s has been stuck at offset %d for %s."
-	if len(g.Members) == 0 { // its consumers have just stopped, or assign partitions themselves
-		format = "The group has no members. In partition %d of %s, it has not passed offset %d for %s."
+	if g.Type != ShareGroup && p.Committed == display.None {
+		format = "Partition %d of %s, which starts at offset %d, has had no commit for %s."
 	}
 	s := StuckPartition{p, fmt.Sprintf(format, p.Partition, p.Topic, p.Stuck.Offset, display.Duration(1000*p.Stuck.Seconds)), p.Stuck.Offset, 1}
 	switch {
 	case p.Stuck.OpenTransaction:
 		s.Count = 0
-	case g.Type != ShareGroup && p.Committed > 0: // librdkafka commits a record that it has handed to the application
-		s.From, s.Count = int64(p.Committed)-1, 2
+	case g.Type == ShareGroup:
+	case p.Committed > 0: // librdkafka commits a record that it has handed to the application
+		s.From, s.Count = int64(p.Committed)-1, nearbyRecords
+	default:
+		s.Count = nearbyRecords
 	}
 	return s
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"millrace/broker/extension/lagtime"
+	"millrace/tools/client/display"
 )
 
 // hungGroup has a member that is stuck at offset 7 in two partitions, and has no lag in a third.
@@ -22,7 +23,7 @@ func hungGroup() *Group {
 func TestTheRecordsOfAStuckPartitionBeginBeforeTheCommittedOffset(t *testing.T) {
 	g := hungGroup()
 	s := g.ExplainStuck(1)
-	if p := s.Stalls[0].Partitions[0]; p.From != 6 || p.Count != 2 || s.Caveat == "" || s.Omitted != 1 {
+	if p := s.Stalls[0].Partitions[0]; p.From != 6 || p.Count != nearbyRecords || s.Caveat == "" || s.Omitted != 1 {
 		t.Errorf("consumer group: %+v", s)
 	}
 	g.Type = ShareGroup
@@ -42,17 +43,27 @@ func TestStuckPartitionsAreExplainedByTheirCommonCause(t *testing.T) {
 		t.Errorf("a member that reads another partition: %+v", s)
 	}
 	g.State = "PreparingRebalance"
-	if s := g.ExplainStuck(9).Stalls; len(s) != 1 || s[0].Partitions != nil || !strings.HasPrefix(s[0].Cause, "A rebalance waits") {
+	if s := g.ExplainStuck(9).Stalls; len(s) != 1 || len(s[0].Partitions) != 2 || !strings.HasPrefix(s[0].Cause, "A rebalance waits") {
 		t.Errorf("a rebalance: %+v", s)
 	}
 }
 
-func TestAGroupThatWasStoppedIsNotStuck(t *testing.T) {
+func TestAGroupStaysStuckAfterItsMemberHasLeft(t *testing.T) {
 	g := hungGroup()
 	g.Members, g.Partitions = nil, g.Partitions[:1]
 	timing := lagtime.Timing{LastCommitSeconds: 130, StuckPartitions: 1}
 	g.setTiming(lagtime.Group{Timing: timing, Partitions: []lagtime.Partition{{Topic: "t", Committed: 7, Timing: timing, Stuck: g.Partitions[0].Stuck}}})
-	if s := g.ExplainStuck(9); s.Stalls != nil || g.Timing.StuckPartitions != 0 {
+	if s := g.ExplainStuck(9); len(s.Stalls) != 1 || !strings.Contains(s.Stalls[0].Cause, "may still run") || s.Caveat == "" || g.Timing.StuckPartitions != 1 {
 		t.Errorf("%+v, %+v", s, g.Timing)
+	}
+}
+
+func TestACrashLoopWithoutACommitPointsToTheLogStart(t *testing.T) {
+	g := hungGroup()
+	g.State, g.Partitions[0].Committed = "PreparingRebalance", display.None
+	s := g.ExplainStuck(1)
+	p := s.Stalls[0].Partitions[0]
+	if p.From != 7 || p.Count != nearbyRecords || !strings.Contains(p.Text, "no commit") || !strings.Contains(s.Stalls[0].Cause, "crashes") || s.Caveat == "" {
+		t.Errorf("%+v", s)
 	}
 }

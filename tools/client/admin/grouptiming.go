@@ -108,21 +108,17 @@ func (g *Group) setTiming(measured lagtime.Group) {
 	for _, m := range measured.Partitions {
 		byPartition[key{m.Topic, m.Partition}] = m
 	}
-	stopped := len(g.Members) == 0 && !measured.Timing.CommittedRecently() // the coordinator keeps the mark across restarts of a consumer
 	for i := range g.Partitions {
 		p := &g.Partitions[i]
 		m, ok := byPartition[key{p.Topic, p.Partition}]
 		if !ok {
 			continue
 		}
-		if moved := p.Lag == 0 || g.Type != ShareGroup && int64(p.Committed) != m.Committed; (moved || stopped) && m.Stuck != nil {
+		if moved := p.Lag == 0 || g.Type != ShareGroup && int64(p.Committed) != m.Committed; moved && m.Stuck != nil {
 			m.Stuck, m.Timing.StuckPartitions = nil, 0
 			measured.Timing.StuckPartitions--
 		}
 		p.Timing, p.Stuck = newTiming(m.Timing, p.Lag), m.Stuck
-	}
-	if stopped {
-		measured.Timing.StuckPartitions = 0
 	}
 	g.Timing = newTiming(measured.Timing, g.Lag)
 }

@@ -81,8 +81,9 @@ func newGroup(name, state string, coordinator int32, err error) *Group {
 func (g *Group) addMember(id, client, host string, topics []string, assigned kadm.TopicsSet) {
 	invalid := func(topic string) bool { return naming.ValidateTopicName(topic) != nil }
 	maps.DeleteFunc(assigned, func(topic string, _ map[int32]struct{}) bool { return invalid(topic) })
-	g.Members = append(g.Members, GroupMember{id, client, strings.TrimPrefix(host, "/"), assigned})
-	g.subscribed.MergeTopics(slices.DeleteFunc(topics, invalid))
+	topics = slices.DeleteFunc(topics, invalid)
+	g.Members = append(g.Members, GroupMember{id, client, strings.TrimPrefix(host, "/"), assigned, topics})
+	g.subscribed.MergeTopics(topics)
 	g.subscribed.Merge(assigned)
 }
 

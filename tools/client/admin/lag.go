@@ -157,6 +157,11 @@ func (g *Group) addLag() {
 		g.Lag = sum(g.Lag, g.TopicLag(topic))
 		if t := g.topics[topic]; t != nil {
 			g.Delayed += t.allDelayed
+			for partition, at := range g.positions[topic] { // read before the ends, so a consumer's progress cannot pass them
+				if end, listed := t.ends[partition]; listed && end.Err == nil && at.offset > end.Offset {
+					g.BeyondEnd++
+				}
+			}
 		}
 	}
 }

@@ -57,11 +57,15 @@ func (s *session) group(name string) (*admin.Group, error) {
 	return g, err
 }
 
+// killedMembers follows a refusal that the members of a group cause.
+const killedMembers = "One that was killed counts until its session times out, by default after 45 s"
+
 func requireNoMembers(g *admin.Group) error {
 	if len(g.Members) == 0 {
 		return nil
 	}
-	return fmt.Errorf("group %s has %s; stop its consumers first (`millrace group describe %[1]s` lists them)", g.Group, plural(len(g.Members), "member"))
+	return fmt.Errorf("group %s has %s; stop its consumers first (`millrace group describe %[1]s` lists them). %[3]s",
+		g.Group, plural(len(g.Members), "member"), killedMembers)
 }
 
 // committedOffsets returns a group's offsets of one topic.

@@ -125,13 +125,12 @@ func planCopy(s *session, target *admin.Group, copied kadm.Offsets) (moves []adm
 		if settings[topic].NamesGroups() && !kept {
 			s.notef("Topic %s deletes records without waiting for group %s, which is not in its retention.consumed.groups.", topic, target.Group)
 		}
-		for _, m := range target.Plan(topic, next, logs.Ends) {
-			passed := max(0, m.New-max(int64(m.Old), logs.Starts[m.Partition])) // an upper bound if the partition is offline
+		for _, m := range target.Plan(topic, next, logs) {
 			if m.Old != none && (int64(m.Old) != m.New || target.Type == admin.ShareGroup) {
-				replaced, skipped = replaced+1, skipped+passed
+				replaced, skipped = replaced+1, skipped+m.Skipped
 			}
 			if kept {
-				deleted += passed
+				deleted += m.Skipped
 			}
 			moves = append(moves, m)
 		}
@@ -178,7 +177,7 @@ func topicsWithOffsets(g *admin.Group, wanted []string) ([]string, error) {
 		}
 	}
 	if len(topics) == 0 {
-		return nil, fmt.Errorf("group %s has no offsets", g.Group)
+		return nil, fmt.Errorf("group %s has no offsets, because it has never committed or they have expired", g.Group)
 	}
 	if len(wanted) > 0 {
 		topics = slices.Compact(slices.Sorted(slices.Values(wanted)))

@@ -50,7 +50,8 @@ func deleteOffsets(s *session, name string, topics []string, dryRun bool) error 
 	}
 	result := deletedOffsets{Group: name, Deleted: !dryRun}
 	result.Offsets = slices.DeleteFunc(slices.Clone(g.Partitions), func(p admin.GroupPartition) bool { return !slices.Contains(topics, p.Topic) })
-	reading := fmt.Errorf("group %s still reads %s; stop those consumers first (`millrace group describe %[1]s` lists them)", name, named("topic", topics))
+	reading := fmt.Errorf("group %s still reads %s; stop those consumers first (`millrace group describe %[1]s` lists them). %[3]s",
+		name, named("topic", topics), killedMembers)
 	if slices.ContainsFunc(result.Offsets, func(p admin.GroupPartition) bool { return len(p.Members) > 0 }) {
 		return reading
 	}

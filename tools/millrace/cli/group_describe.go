@@ -85,4 +85,11 @@ func printGroup(s *session, g *admin.Group, waiting []queues.WaitingDeadLetters)
 		t.flush()
 		printStuck(s, g)
 	}
+	printBeyondEnd(s, g)
+}
+
+func printBeyondEnd(s *session, g *admin.Group) {
+	if warning := g.BeyondEndWarning(); warning != "" {
+		s.printf("\n%s", warning)
+	}
 }

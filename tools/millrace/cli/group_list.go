@@ -19,6 +19,8 @@ type listedGroup struct {
 	Lag     optional      `json:"lag"`
 	Timing  *admin.Timing `json:"timing,omitempty"`
 	Topics  []string      `json:"topics"`
+
+	BeyondEnd int `json:"offsets_beyond_end,omitzero"`
 }
 
 func groupListCommand() *cobra.Command {
@@ -53,10 +55,10 @@ func listGroups(s *session, patterns []string) error {
 	admin.AddTiming(s.ctx, s.client, maps.Values(described))
 	listed := []listedGroup{}
 	for _, g := range groups.Sorted() {
-		l := listedGroup{g.Group, strings.ToLower(g.GroupType), g.State, none, none, nil, []string{}}
+		l := listedGroup{g.Group, strings.ToLower(g.GroupType), g.State, none, none, nil, []string{}, 0}
 		if d := described[g.Group]; d != nil && d.Err == nil {
 			l.Type, l.Members, l.Lag, l.Topics = d.Type, optional(len(d.Members)), d.Lag, d.Topics()
-			l.Timing = d.Timing
+			l.Timing, l.BeyondEnd = d.Timing, d.BeyondEnd
 		}
 		listed = append(listed, l)
 	}
@@ -67,5 +69,10 @@ func listGroups(s *session, patterns []string) error {
 			t.row(l.Group, l.Type, l.State, l.Members, l.Lag, behind, lastCommit, catchUp, joinFirst(l.Topics))
 		}
 		t.flush()
+		for _, l := range listed {
+			if l.BeyondEnd > 0 {
+				printBeyondEnd(s, described[l.Group])
+			}
+		}
 	})
 }

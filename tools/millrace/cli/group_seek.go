@@ -10,6 +10,9 @@ import (
 	"millrace/tools/client/records"
 )
 
+// maxSkipNotes is the number of partitions whose skipped records get a line of their own.
+const maxSkipNotes = 10
+
 type groupSeek struct {
 	to         position
 	topics     []string
@@ -30,7 +33,9 @@ func groupSeekCommand() *cobra.Command {
 		Use:   "seek GROUP --to POSITION",
 		Short: "Move a group's offsets",
 		Long: "Move a group's offsets, so that it reads records again or skips them. The group must have no members. With\n" +
-			"--topic, a group that does not exist is created. A share group forgets its acknowledgements and delivery counts.\n\n" + positionHelp,
+			"--topic, a group that does not exist is created. A share group forgets its acknowledgements and delivery counts.\n" +
+			"If records would be skipped, the command says how many and how to save them, and asks. In a partition without a committed\n" +
+			"offset, it counts from the oldest record.\n\n" + positionHelp,
 		Example:           "  millrace group seek billing --to \"1h ago\" --dry-run\n  millrace group seek billing --to 1500 --topic orders --partition 2",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: complete(1, (*session).groupNames),
@@ -40,6 +45,7 @@ func groupSeekCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&v.share, "share", false, "create a share group, if the group does not exist")
 	addPartitionFlag(cmd, &v.partitions)
 	addDryRunFlag(cmd, &v.dryRun)
+	addYesFlag(cmd)
 	completeFlag(cmd, "topic", (*session).topicNames)
 	return online(cmd, v.run)
 }
@@ -71,6 +77,11 @@ func (v *groupSeek) run(s *session, args []string) error {
 	if result.Offsets, err = v.plan(s, g); err != nil {
 		return err
 	}
+	if skipped := noteSkipped(s, result.Offsets); skipped > 0 && !v.dryRun {
+		if err := s.confirm(fmt.Sprintf("make group %s skip up to %s", name, plural(skipped, "record"))); err != nil {
+			return err
+		}
+	}
 	if !v.dryRun {
 		if v.share {
 			g.Type = admin.ShareGroup
@@ -93,6 +104,24 @@ func (v *groupSeek) run(s *session, args []string) error {
 	})
 }
 
+// noteSkipped says which records the moves skip, and returns their number.
+func noteSkipped(s *session, moves []admin.OffsetMove) (total int64) {
+	partitions := 0
+	for _, m := range moves {
+		if m.Skipped == 0 {
+			continue
+		}
+		if total, partitions = total+m.Skipped, partitions+1; partitions <= maxSkipNotes {
+			s.notef("LOSS: skips up to %s of %s-%d. To save them: millrace consume %[2]s --partition %[3]d --from %d --until %d --json",
+				plural(m.Skipped, "record"), m.Topic, m.Partition, m.New-m.Skipped, m.New)
+		}
+	}
+	if partitions > maxSkipNotes {
+		s.notef("LOSS: skips up to %s of %s in all. --dry-run --json lists them.", plural(total, "record"), plural(partitions, "partition"))
+	}
+	return total
+}
+
 func (v *groupSeek) plan(s *session, g *admin.Group) (moves []admin.OffsetMove, err error) {
 	for _, topic := range v.topics {
 		r, err := s.logRangeOf(topic, v.partitions)
@@ -103,7 +132,7 @@ func (v *groupSeek) plan(s *session, g *admin.Group) (moves []admin.OffsetMove, 
 		if err != nil {
 			return nil, err
 		}
-		moves = append(moves, g.Plan(topic, targets, r.Ends)...)
+		moves = append(moves, g.Plan(topic, targets, r)...)
 	}
 	admin.CountLag(s.ctx, s.client, moves)
 	return moves, nil

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 // follow runs a command in the background. next returns its next line, and stop interrupts it and returns its status.
@@ -90,8 +92,34 @@ func TestGroupSeek(t *testing.T) {
 	tr.run("group seek billing --to 2020-05-03T00:00:00Z")
 	tr.run("consume orders --group billing")
 	tr.run("group seek audit --to start")
-	tr.run("group seek audit --to -1 --topic orders --partition 0 --json")
+	tr.run("group seek audit --to -1 --topic orders --partition 0 --json --yes")
 	tr.run("consume orders --group audit")
+}
+
+func TestGroupSeekAsksBeforeItSkipsRecords(t *testing.T) {
+	t.Parallel()
+	tr := singleNode(t).withOrders()
+	tr.run("group seek billing --to 2 --topic orders") // without a commit
+	tr.run("consume orders --partition 0 --from 0 --until 2")
+	tr.run("group seek billing --to 2 --topic orders --yes")
+	tr.run("group seek billing --to end --dry-run")
+	tr.run("group seek billing --to 1")
+}
+
+func TestOffsetsBeyondTheEndAreFlagged(t *testing.T) {
+	t.Parallel()
+	tr := singleNode(t).withOrders()
+	tr.must("", "group seek far --to start --topic orders")
+	var far kadm.Offsets
+	far.AddOffset("orders", 0, 5, -1)
+	if err := kadm.NewClient(tr.client()).CommitAllOffsets(t.Context(), "far", far); err != nil {
+		t.Fatal(err)
+	}
+	tr.run("group list")
+	tr.run("group describe far")
+	tr.run("group seek far --to end")
+	tr.must("", "group seek far --to end --yes")
+	tr.run("group list")
 }
 
 func TestGroupDelete(t *testing.T) {

@@ -45,7 +45,7 @@ func printStuck(s *session, g *admin.Group) {
 			if p.Stuck.OpenTransaction {
 				s.printf("A read_committed consumer waits there for an open transaction. Find it with `millrace txn list`.")
 			} else {
-				s.printf("See the records: millrace consume %s --partition %d --from %d --count %d --uncommitted --json", p.Topic, p.Partition, p.From, p.Count)
+				s.printf("See the nearest records: millrace consume %s --partition %d --from %d --count %d --uncommitted --json", p.Topic, p.Partition, p.From, p.Count)
 			}
 		}
 	}

@@ -29,7 +29,7 @@ func (tr *transcript) manageGroup(name string, leave func()) {
 	tr.run("group seek " + name + " --to start")
 	tr.run("group delete " + name + " --yes")
 	leave()
-	tr.run("group seek " + name + " --to 2 --topic orders")
+	tr.run("group seek " + name + " --to 2 --topic orders --yes")
 	tr.run("group describe " + name)
 	tr.run("group delete " + name + " --yes")
 	tr.run("group list --json")
@@ -38,7 +38,7 @@ func (tr *transcript) manageGroup(name string, leave func()) {
 func TestGroupOfTypeConsumer(t *testing.T) {
 	t.Parallel()
 	tr := singleNode(t).withOrders()
-	tr.must("", "group seek billing --to 1 --topic orders")
+	tr.must("", "group seek billing --to 1 --topic orders --yes")
 	member := tr.client(kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit(),
 		kgo.ServerSideBalancer())
 	tr.manageGroup("billing", member.Close)
@@ -47,7 +47,7 @@ func TestGroupOfTypeConsumer(t *testing.T) {
 func TestGroupOfTypeShare(t *testing.T) {
 	t.Parallel()
 	tr := singleNode(t).withOrders()
-	tr.run("group seek workers --to 1 --topic orders --share")
+	tr.run("group seek workers --to 1 --topic orders --share --yes")
 	tr.must("", "consume orders --share workers")
 	_, stop := tr.follow("consume orders --share workers --follow")
 	tr.manageGroup("workers", func() { stop() })

@@ -25,9 +25,9 @@ func TestLagMetricsEqualWhatGroupDescribeShows(t *testing.T) {
 	for p := range 3 {
 		tr.must(strings.Repeat("x\n", 10), fmt.Sprint("produce orders --partition ", p))
 	}
-	tr.must("", "group seek audit --to 2 --topic orders")
-	tr.must("", "group seek billing --to 6 --topic orders --partition 1")
-	tr.must("", "group seek workers --to 7 --topic orders --share")
+	tr.must("", "group seek audit --to 2 --topic orders --yes")
+	tr.must("", "group seek billing --to 6 --topic orders --partition 1 --yes")
+	tr.must("", "group seek workers --to 7 --topic orders --share --yes")
 	tr.must("", "topic trim orders --before 4 --partition 0 --yes")
 	// These members commit nothing, so only their subscriptions name the topic.
 	c.Client(kgo.ConsumerGroup("classic"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())

@@ -54,7 +54,7 @@ func (tr mirrorTranscript) pause() {
 
 func TestMirrorMovesACluster(t *testing.T) {
 	tr := withMirrorSource(t)
-	tr.source.must("", "group seek billing --to end --topic orders")
+	tr.source.must("", "group seek billing --to end --topic orders --yes")
 	tr.source.must("secret", "user create alice --new-password-file -")
 	tr.run("mirror list")
 	tr.run("mirror create move --dry-run" + tr.from)

@@ -165,7 +165,7 @@ func TestClientMetricsAndKafkaFeatures(t *testing.T) {
 func TestGroupCopyAndDeleteOffsets(t *testing.T) {
 	t.Parallel()
 	tr := singleNode(t).withOrders()
-	tr.must("", "group seek audit --to 1 --topic orders")
+	tr.must("", "group seek audit --to 1 --topic orders --yes")
 	stop := tr.withMember()
 	tr.run("group copy-offsets audit billing")
 	tr.run("group delete-offsets billing --topic orders --yes")
@@ -203,7 +203,7 @@ func TestCopiedOffsetsAreWithinTheLog(t *testing.T) {
 func TestVerbsDoNotWaitForAnOfflinePartition(t *testing.T) {
 	tr, c := threeBrokers(t, [][]int32{{1}, {3}})
 	c.CreateTopic("replicated", [][]int32{{1, 3}})
-	tr.must("", "group seek billing --to end --topic orders")
+	tr.must("", "group seek billing --to end --topic orders --yes")
 	c.Stop(c.Node(3))
 	for _, n := range c.Running() {
 		c.Await("the partition is offline", func() bool { return n.Partition("orders", 1).Leader < 0 })
@@ -218,8 +218,8 @@ func TestVerbsDoNotWaitForAnOfflinePartition(t *testing.T) {
 func TestOffsetsAreNotCopiedOrDeletedDuringATransaction(t *testing.T) {
 	t.Parallel()
 	tr := singleNode(t).withOrders()
-	tr.must("", "group seek billing --to 1 --topic orders")
-	tr.must("", "group seek audit --to 1 --topic orders")
+	tr.must("", "group seek billing --to 1 --topic orders --yes")
+	tr.must("", "group seek audit --to 1 --topic orders --yes")
 	client := tr.client(kgo.TransactionalID("app"))
 	id, epoch, err := client.ProducerID(t.Context())
 	if err != nil {

@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -26,7 +28,8 @@ func restoreCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore",
 		Short: "Restore a cluster or a topic from a backup",
-		Long: "Restore a whole cluster, or with --topic one topic. Records keep their offsets. A restore never overwrites.\n\n" +
+		Long: "Restore a whole cluster, or with --topic one topic. Records keep their offsets. A restore never overwrites, and is\n" +
+			"refused while a group has members that read the topic.\n\n" +
 			"For a whole cluster, start a new and empty one with the same remote.storage.url, and keep its clients away until this\n" +
 			"command ends. It waits until all partitions serve. If you interrupt it, the restore goes on.\n\n" +
 			"A topic's retention applies at once. To keep records that are older, add --config retention.ms=-1.",
@@ -63,11 +66,22 @@ func restoreCommand() *cobra.Command {
 }
 
 func restore(s *session, c tiers.Command) error {
-	o, err := s.runTierCommand(c)
+	running, unchecked := s.runningConsumers(cmp.Or(c.As, c.Topic))
+	request := c
+	request.DryRun = c.DryRun || running != "" // the broker's refusal comes first, so that nobody stops consumers in vain
+	o, err := s.runTierCommand(request)
 	if err = s.suggestOtherClusters(c, o, err); err != nil {
 		return err
 	}
 	r := restoreResult{o.Backups[0], c.DryRun, append([]tiers.RestoredTopic{}, o.Topics...), o.Users, o.ACLs, o.Warnings}
+	switch {
+	case running != "" && !c.DryRun:
+		return errors.New(running)
+	case running != "":
+		r.Warnings = append(r.Warnings, running)
+	case unchecked != nil:
+		r.Warnings = append(r.Warnings, fmt.Sprintf("could not check whether consumers still run (%v); stop any that do", admin.Concise(unchecked)))
+	}
 	if !c.DryRun {
 		if err := s.awaitRestore(); err != nil {
 			s.noteList("Warnings:", r.Warnings)
@@ -87,8 +101,24 @@ func restore(s *session, c tiers.Command) error {
 		}
 		s.printf("\n%s %s from %s.", tense(c.DryRun, "Restored", "restore"), what, backupName(r.Backup))
 		s.printf("Records that were committed after %s may be missing.", localTimeMs(r.Backup.RecoveryMs))
+		if c.Topic != "" && c.As == "" { // not every consumer is a member that subscribes by name
+			s.printf("A consumer that has run since the deletion would skip new records. Stop it, and set its offsets with `millrace group seek`.")
+		}
 		s.printList("Warnings:", r.Warnings)
 	})
+}
+
+// runningConsumers returns a refusal if groups have members that read a topic, or any topic if the name is empty. Such a member keeps its
+// position in the lost log, which can be beyond the end of the restored one.
+func (s *session) runningConsumers(topic string) (refusal string, unchecked error) {
+	ctx, cancel := context.WithTimeout(s.ctx, s.timeout)
+	defer cancel()
+	groups, err := admin.GroupsReading(ctx, s.client, topic)
+	if len(groups) == 0 {
+		return "", err
+	}
+	return fmt.Sprintf("consumers still run, and could skip records after the restore; first stop those of %s (%s). %s",
+		plural(len(groups), "group"), joinFirst(groups), killedMembers), err
 }
 
 func skipLostObjects(s *session) error {

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"millrace/broker/brokertest"
 )
 
@@ -22,7 +24,7 @@ func TestTierBackupAndRestore(t *testing.T) {
 	tr.mask(`"(created|recovery)_ms": \d+`, `"${1}_ms": MS`)
 	tr.mask(`(?m)^(1 +0B +0s +0) +\d+ +\d+$`, "$1  N  N")
 	tr.mask(`is \w+s old`, "is AGE old")
-	tr.must("", "group seek billing --to end --topic orders")
+	tr.must("", "group seek billing --to end --topic orders --yes")
 	tr.must("secret", "user create alice --new-password-file -")
 	tr.run("topic create events --partitions 1 --set remote.storage.enable=true --set local.retention.ms=1")
 	tr.must("first", "produce events")
@@ -75,6 +77,22 @@ func TestTierBackupAndRestore(t *testing.T) {
 	if output, status := tr.try("", "backup verify"); status != 1 || !strings.Contains(output, "orders-0, offsets 0 to 3: ") {
 		t.Errorf("the verification of corrupt objects has the exit status %d:\n%s", status, output)
 	}
+}
+
+func TestATopicIsNotRestoredWhileAGroupReadsIt(t *testing.T) {
+	t.Parallel()
+	props := map[string]string{"remote.storage.url": "file://" + t.TempDir(), "offsets.topic.num.partitions": "1"}
+	tr := newTranscript(t, brokertest.Start(t, props).Addr).withOrders()
+	tr.must("", "backup")
+	member := tr.client(kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit(), kgo.ServerSideBalancer())
+	tr.await("group describe billing", "Stable")
+	tr.must("", "topic delete orders --yes")
+	tr.wantOutput("", "restore --topic orders --dry-run", 0, "consumers still run")
+	tr.wantOutput("", "restore --topic orders", 1, "first stop those of 1 group (billing)")
+	tr.wantOutput("", "restore --topic orders --as copy --dry-run", 0, "Would restore 1 topic")
+	member.Close()
+	tr.await("group list --json", `"members": 0`)
+	tr.wantOutput("", "restore --topic orders", 0, "Restored 1 topic", "millrace group seek")
 }
 
 func TestTierVerbsWithoutAStore(t *testing.T) {

@@ -24,6 +24,8 @@ type groupSummary struct {
 	Lag     display.Optional `json:"lag"`
 	Timing  *admin.Timing    `json:"timing,omitempty"`
 	Error   *problem         `json:"error,omitempty"` // why the other fields are incomplete
+
+	BeyondEnd int `json:"offsets_beyond_end,omitzero"`
 }
 
 type groupList struct {
@@ -53,7 +55,7 @@ func (a *api) listGroups(r *request) (any, error) {
 	admin.AddTiming(r.ctx, client, maps.Values(groups))
 	for _, name := range names {
 		if g := groups[name]; g != nil {
-			summary := groupSummary{Group: name, Type: g.Type, State: g.State, Members: len(g.Members), Lag: g.Lag, Timing: g.Timing}
+			summary := groupSummary{Group: name, Type: g.Type, State: g.State, Members: len(g.Members), Lag: g.Lag, Timing: g.Timing, BeyondEnd: g.BeyondEnd}
 			if g.Err != nil {
 				summary.Error = problemOf(g.Err)
 			}

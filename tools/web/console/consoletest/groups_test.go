@@ -65,6 +65,15 @@ func TestLagInTimeAndTheTrafficOfATopic(t *testing.T) {
 	o.Get("/topics/orders/plots").Want(200)
 }
 
+func TestOffsetsBeyondTheEndAreMarked(t *testing.T) {
+	o := startOrders(t, nil)
+	o.create("billing", admin.ClassicGroup, 11)
+	o.Get("/groups").Want(200, "Beyond the end")
+	o.Get("/topics/orders/groups").Want(200, "Beyond the end")
+	o.Get("/groups/view?group=billing").Want(200, "has 2 offsets beyond the end")
+	o.Get("/groups/reset?group=billing&to=latest").Want(200, "skip up to 20").Find(`which then skips up to (20) records`)
+}
+
 func TestResetAndDelete(t *testing.T) {
 	o := startOrders(t, nil)
 	o.Get("/groups").Want(200, "No groups yet", "millrace consume")
@@ -72,7 +81,7 @@ func TestResetAndDelete(t *testing.T) {
 	o.Get("/groups").Want(200, "billing Empty classic orders 0 12")
 	for query, want := range map[string]string{
 		"to=earliest":                       "read 8 records again and skip 0",
-		"to=latest":                         "read 0 records again and skip 12",
+		"to=latest":                         "read 0 records again and skip up to 12",
 		"to=time&time=150m+ago":             "orders 0 4 8 2 orders 1 4 8 2",
 		"to=offset&offset=99&partitions=1,": "Lag afterwards orders 1 4 10 0",
 	} {

@@ -36,6 +36,7 @@ type listedGroup struct {
 	MoreTopics        int              // the number of the others
 	Members, Lag      display.Optional // unknown if the group could not be read
 	Timing            *admin.Timing
+	BeyondEnd         int
 }
 
 // listedTopics is the number of topics that a row names.
@@ -103,7 +104,7 @@ func addDetails(r *ui.Request, client *kgo.Client, rows []listedGroup) error {
 			row, topics := &rows[i], g.Topics()
 			row.Topics = slices.Clone(topics[:min(len(topics), listedTopics)])
 			row.MoreTopics, row.Members, row.Lag = len(topics)-len(row.Topics), display.Optional(len(g.Members)), g.Lag
-			row.Timing = g.Timing
+			row.Timing, row.BeyondEnd = g.Timing, g.BeyondEnd
 		}
 	}
 	return err

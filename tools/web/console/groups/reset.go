@@ -42,6 +42,7 @@ var moveTable = ui.Table[admin.OffsetMove]{
 		"partition": func(m admin.OffsetMove) any { return m.Partition },
 		"current":   func(m admin.OffsetMove) any { return m.Old },
 		"new":       func(m admin.OffsetMove) any { return m.New },
+		"skipped":   func(m admin.OffsetMove) any { return m.Skipped },
 		"lag":       func(m admin.OffsetMove) any { return m.Lag },
 	},
 }
@@ -74,10 +75,7 @@ func reset(r *ui.Request, client *kgo.Client, g *admin.Group) (ui.Response, erro
 		p.Active = activeDuringReset(g)
 	}
 	for _, m := range moves {
-		distance := m.New - int64(m.Old)
-		if m.Old != display.None {
-			p.Repeated, p.Skipped = p.Repeated+max(-distance, 0), p.Skipped+max(distance, 0)
-		}
+		p.Repeated, p.Skipped = p.Repeated+max(int64(m.Old)-m.New, 0), p.Skipped+m.Skipped
 	}
 	p.Moves, p.List = moveTable.Page(r, moves)
 	page := ui.Page{Title: "Reset offsets", Breadcrumbs: []ui.Link{allGroups, {Label: display.Visible(g.Group), URL: groupURL(g.Group)}}, View: views.View("reset.html"), Data: p}
@@ -126,7 +124,7 @@ func plan(ctx context.Context, client *kgo.Client, g *admin.Group, form *ui.Form
 		if err != nil {
 			return nil, err
 		}
-		moves = append(moves, g.Plan(q.Topic, targets, logs.Ends)...)
+		moves = append(moves, g.Plan(q.Topic, targets, logs)...)
 	}
 	admin.CountLag(ctx, client, moves)
 	return moves, nil

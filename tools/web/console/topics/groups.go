@@ -60,5 +60,10 @@ func showGroups(r *ui.Request, t topic) (ui.Response, error) {
 		}
 	}
 	data.Rows, data.List = groupTable.Page(r, data.Rows)
+	var shown []*admin.Group
+	for _, row := range data.Rows {
+		shown = append(shown, row.Group)
+	}
+	admin.AddTiming(r.Context(), client, slices.Values(shown))
 	return t.page("Groups", "groups.html", http.StatusOK, data), nil
 }
