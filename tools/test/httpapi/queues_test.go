@@ -101,7 +101,7 @@ func TestChangesThatCanLoseRecordsNeedConsent(t *testing.T) {
 	send("PUT", "/queues/jobs", `{}`).want(t, 201, "")
 	c.produce("/topics/orders/records", "a", "b")
 	c.produce("/topics/jobs/records", "a", "b")
-	send("PATCH", "/topics/orders/configs", `{"configs": {"retention.ms": "1d"}}`).want(t, 200, "")
+	send("PATCH", "/topics/orders/configs", `{"configs": {"retention.ms": "1d"}}`).want(t, 200, "").wantText(t, `"notes"`, "drops 0 of the 2 records")
 	send("PATCH", "/topics/orders/configs", `{"configs": {"cleanup.policy": "shred"}}`).want(t, 400, "INVALID_CONFIG")
 	send("PATCH", "/topics/jobs/configs", `{"configs": {"message.timestamp.type": "CreateTime"}}`).want(t, 200, "")
 	for _, r := range []struct {

@@ -14,3 +14,21 @@ func TestAnUnknownOperationOnAQueueNamesTheRouteForJobs(t *testing.T) {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
 }
+
+func TestAValueOfTheWrongTypeIsExplainedInTermsOfJSON(t *testing.T) {
+	for text, want := range map[string]string{
+		`{"configs": {"retention.ms": 5}}`: "configs has a JSON number where it needs a string in quotes",
+		`{"accept_loss": "yes"}`:           "accept_loss has a JSON string where it needs true or false",
+		`{"attempts": 1.5}`:                "attempts has a JSON number 1.5 where it needs a whole number within its range",
+		`[]`:                               "it has a JSON array where it needs an object",
+		`{"other": 1}`:                     `unknown field "other"`,
+	} {
+		var body struct {
+			queueChange
+			Configs map[string]*string `json:"configs"`
+		}
+		if err := decodeDocument([]byte(text), &body); err == nil || !strings.HasSuffix(err.Error(), "invalid body: "+want) {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}

@@ -2,11 +2,14 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"mime"
 	"net/http"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -103,12 +106,37 @@ func decodeDocument(text []byte, document any) error {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
 	if err := d.Decode(document); err != nil {
-		return badRequest("invalid body: %v", err)
+		return badRequest("invalid body: %s", explainJSON(err))
 	}
 	if _, err := d.Token(); err != io.EOF {
 		return badRequest("invalid body: there is text after the object")
 	}
 	return nil
+}
+
+// explainJSON describes an error of the decoder without the names of Go's types.
+func explainJSON(err error) string {
+	wrong, ok := errors.AsType[*json.UnmarshalTypeError](err)
+	if !ok {
+		return strings.TrimPrefix(err.Error(), "json: ")
+	}
+	want := "a value of another type"
+	switch kind := wrong.Type.Kind(); {
+	case kind == reflect.String:
+		want = "a string in quotes"
+	case kind == reflect.Bool:
+		want = "true or false"
+	case kind >= reflect.Int && kind <= reflect.Uint64:
+		want = "a whole number within its range"
+	case kind == reflect.Float64:
+		want = "a number"
+	case kind == reflect.Slice:
+		want = "an array"
+	case kind == reflect.Map || kind == reflect.Struct:
+		want = "an object"
+	}
+	field := wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:] // the path also has the names of embedded structs
+	return fmt.Sprintf("%s has a JSON %.50s where it needs %s", cmp.Or(field, "it"), wrong.Value, want)
 }
 
 // mediaType returns the type of the body, if it is one of those accepted.

@@ -12,6 +12,7 @@ import (
 
 type configList struct {
 	Configs []admin.Config `json:"configs"`
+	Notes   []string       `json:"notes,omitempty"`
 }
 
 // configOwner returns a client, and the group or the existing topic that the path names.
@@ -38,7 +39,7 @@ func (a *api) listConfigs(r *request) (any, error) {
 		return nil, err
 	}
 	configs, err := client.Configs(r.ctx, scope)
-	return configList{configs}, err
+	return configList{Configs: configs}, err
 }
 
 func (a *api) alterConfigs(r *request) (any, error) {
@@ -72,8 +73,9 @@ func (a *api) alterConfigs(r *request) (any, error) {
 	if err == nil {
 		err = body.approveFilter().AskForChanges(r.ctx, own, scope, changes)
 	}
+	var notes []string
 	if err == nil {
-		err = body.approveLosses(r.ctx, own, admin.Alteration{Scope: scope, Changes: changes})
+		notes, err = body.approveLosses(r.ctx, own, admin.Alteration{Scope: scope, Changes: changes})
 	}
 	if err != nil {
 		return nil, err
@@ -82,5 +84,5 @@ func (a *api) alterConfigs(r *request) (any, error) {
 		return nil, err
 	}
 	configs, err := client.Configs(r.ctx, scope)
-	return configList{configs}, err
+	return configList{configs, notes}, err
 }

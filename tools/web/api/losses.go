@@ -33,13 +33,14 @@ func (c consent) approveFilter() queues.FilterApproval {
 	}
 }
 
-func (c consent) approveLosses(ctx context.Context, client *kgo.Client, alterations ...admin.Alteration) error {
+// approveLosses returns notes on what the alterations can lose later, unless the loss is accepted.
+func (c consent) approveLosses(ctx context.Context, client *kgo.Client, alterations ...admin.Alteration) (notes []string, _ error) {
 	if c.AcceptLoss {
-		return nil
+		return nil, nil
 	}
 	losses, err := definitions.Losses(ctx, client, admin.New(client, timeout), alterations...)
 	if err != nil || !definitions.AtRisk(losses) {
-		return err
+		return definitions.Texts(losses), err
 	}
-	return lossNotAccepted("This can lose data: " + strings.Join(definitions.Texts(losses), "; ") + ".")
+	return nil, lossNotAccepted("This can lose data: " + strings.Join(definitions.Texts(losses), "; ") + ".")
 }

@@ -1524,6 +1524,8 @@ components:
               name: {type: string}
               value: {type: [string, "null"]}
               source: {type: string, examples: [topic, group, cluster, default]}
+        notes: {$ref: "#/components/schemas/LossNotes"}
+    LossNotes: {type: array, items: {type: string}, description: "What a change without `accept_loss` can lose later. Only a PATCH has it."}
     ConfigChanges:
       type: object
       additionalProperties: false
@@ -1574,6 +1576,7 @@ components:
       properties:
         settings: {$ref: "#/components/schemas/QueueSettings"}
         dead_letter_topic: {type: string}
+        notes: {$ref: "#/components/schemas/LossNotes"}
         validation: {type: object, additionalProperties: {type: string}, description: The schema.validation configs that are on.}
         workers:
           type: array
@@ -1608,6 +1611,7 @@ components:
         catch_up_seconds: {type: integer, description: When the lag will be 0 at its present trend. Absent without an estimate.}
         not_catching_up: {type: boolean}
         stuck_partitions: {type: integer}
+    OffsetsBeyondEnd: {type: integer, description: "Partitions in which the group's offset is beyond the end, so that it may skip new records. Absent if 0."}
     GroupSummary:
       type: object
       required: [group, type, state, members, lag]
@@ -1618,6 +1622,7 @@ components:
         members: {type: integer}
         lag: {$ref: "#/components/schemas/Optional"}
         timing: {$ref: "#/components/schemas/Timing"}
+        offsets_beyond_end: {$ref: "#/components/schemas/OffsetsBeyondEnd"}
         error: {$ref: "#/components/schemas/Error"}
     Group:
       type: object
@@ -1629,6 +1634,7 @@ components:
         coordinator: {type: integer}
         lag: {$ref: "#/components/schemas/Optional"}
         timing: {$ref: "#/components/schemas/Timing"}
+        offsets_beyond_end: {$ref: "#/components/schemas/OffsetsBeyondEnd"}
         delayed: {type: integer, description: Messages of the group's topics that are not due yet. They are no part of the lag. Absent if 0.}
         members:
           type: array
@@ -1653,10 +1659,10 @@ components:
               timing: {$ref: "#/components/schemas/Timing"}
               stuck:
                 type: object
-                description: Present if the group runs, and has made no progress here for 2 minutes.
+                description: Present if the group has run for 2 minutes without progress here. It stays for 10 minutes after the members have left.
                 required: [offset, seconds]
                 properties:
-                  offset: {type: integer, description: "Where the group would resume. With auto-commit, the record in progress may be the one before."}
+                  offset: {type: integer, description: "Where the group would resume. The record in progress may be far before or after it."}
                   seconds: {type: integer}
                   open_transaction: {type: boolean, description: A read_committed consumer cannot get the record until a transaction ends.}
               members: {type: array, items: {type: string}}

@@ -99,11 +99,19 @@ func (a *api) alterQueue(r *request) (any, error) {
 	}
 	change := func(s *queues.Settings) error { return json.Unmarshal(text, s) }
 	o := queues.AlterOptions{Repair: body.Repair, Approve: body.approveFilter()}
-	o.Review = func(all ...admin.Alteration) error { return body.approveLosses(r.ctx, client, all...) }
+	var notes []string
+	o.Review = func(all ...admin.Alteration) (err error) {
+		notes, err = body.approveLosses(r.ctx, client, all...)
+		return err
+	}
 	if _, err := queues.Alter(r.ctx, client, name, change, o); err != nil {
 		return nil, err
 	}
-	return queues.Describe(r.ctx, client, name)
+	described, err := queues.Describe(r.ctx, client, name)
+	return struct {
+		queues.Queue
+		Notes []string `json:"notes,omitempty"`
+	}{described, notes}, err
 }
 
 func (a *api) deleteQueue(r *request) (any, error) {

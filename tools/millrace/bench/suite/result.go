@@ -3,6 +3,7 @@ package suite
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -103,7 +104,11 @@ func (r Result) Test(name string) Test {
 
 // Read parses a JSON list of results.
 func Read(r io.Reader) (results []Result, err error) {
-	if err := json.NewDecoder(r).Decode(&results); err != nil || len(results) == 0 {
+	err = json.NewDecoder(r).Decode(&results)
+	if errors.As(err, new(*json.UnmarshalTypeError)) { // its text names Go's types
+		err = errors.New("the JSON has another structure")
+	}
+	if err != nil || len(results) == 0 {
 		return nil, fmt.Errorf("not a results file of `millrace bench`: %w", cmp.Or(err, io.EOF))
 	}
 	for _, r := range results {
