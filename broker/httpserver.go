@@ -60,7 +60,7 @@ func (b *Broker) serveHTTP(version string, web Web, secure *tls.Config) error {
 	if b.config.HTTPAddr == "" && b.config.Registry().Listener == "" {
 		return nil
 	}
-	callers := security.HTTP{Config: b.config, TLS: b.tls, Logins: b.logins, Authorizer: b.authorizer}
+	callers := security.HTTP{Config: b.config, TLS: b.tls, Logins: b.logins, Authorizer: b.authorizer, IsOwnUser: b.nodes.IsOwnUser}
 	o := http.Options{
 		TLS:            secure,
 		Logger:         b.log,

@@ -33,6 +33,15 @@ func (b *Broker) SASLListeners() []string {
 	return slices.DeleteFunc(names, func(name string) bool { return !b.ProtocolOf(name).UsesSASL() })
 }
 
+// IsOnlyForNodes reports whether a listener is the controller listener, or one of several listeners and that at which other nodes log in.
+func (b *Broker) IsOnlyForNodes(listener string) bool {
+	if listener == b.Cluster.InterBrokerListener && len(b.Listeners) > 1 {
+		_, err := b.NodeLogin(listener, false)
+		return err == nil
+	}
+	return listener == b.Cluster.ControllerListenerName
+}
+
 // SASL returns the options of a listener's authenticator, without a credential store.
 func (b *Broker) SASL(listener string) (o sasl.Options, err error) {
 	l := b.OnListener(listener)

@@ -23,6 +23,8 @@ type HTTP struct {
 	TLS        *TLS
 	Logins     *Logins
 	Authorizer *auth.Authorizer // may be nil
+	// IsOwnUser reports whether this node has a user name at other nodes.
+	IsOwnUser func(user string) bool
 }
 
 // LoginOptions returns how the HTTP server checks credentials.
@@ -45,17 +47,29 @@ func (h HTTP) MayAdminister(id gateway.Identity) bool {
 	return h.Authorizer.Allowed(httpClient(id), kmsg.ACLOperationAlter, kmsg.ACLResourceTypeCluster, auth.ClusterName)
 }
 
-// logIn accepts the passwords and tokens that any of the node's listeners accepts. Unsigned tokens are the exception,
-// because their listener may be protected only by its address.
 func (h HTTP) logIn(ctx context.Context, from netip.Addr, secret login.Secret) (login.Login, error) {
 	mechanism, revoked := sasl.OAuthBearer, func() bool { return false }
 	if secret.Token == "" {
 		mechanism, revoked = sasl.Plain, h.Logins.credentials.watch(secret.User) // before the check, so that no change is missed
 	}
-	var l *sasl.Login
-	var err error = &sasl.Failure{User: secret.User, Reason: "no listener has SASL"}
-	for _, name := range h.Config.SASLListeners() {
+	l, err := h.check(ctx, secret)
+	if err != nil {
+		h.Logins.Failed(httpClient(gateway.Identity{Principal: server.Anonymous, Host: from}), mechanism, err)
+		return login.Login{}, err
+	}
+	h.Logins.count(config.HTTPListener, mechanism, loginSucceeded)
+	return login.Login{Principal: l.Principal, Expires: l.Expires, Revoked: revoked}, nil
+}
+
+// check accepts the passwords and tokens that a listener for clients accepts. Unsigned tokens are the exception,
+// because their listener may be protected only by its address.
+func (h HTTP) check(ctx context.Context, secret login.Secret) (l *sasl.Login, err error) {
+	ofNode, borrowed := h.refuseNode(secret.User), h.Logins.http.borrowed
+	err = &sasl.Failure{User: secret.User, Reason: "no listener has SASL"}
+	for _, name := range h.Logins.http.listeners {
 		switch a := h.Logins.Authenticator(name); {
+		case secret.Token == "" && ofNode != nil && (borrowed || !slices.ContainsFunc(a.Mechanisms(), usesPassword)):
+			err = ofNode // CheckPassword would accept a stored user, although no client can log in as one at this listener
 		case secret.Token == "":
 			l, err = a.CheckPassword(ctx, secret.User, secret.Password)
 		case a.AcceptsUnsignedTokens():
@@ -64,12 +78,17 @@ func (h HTTP) logIn(ctx context.Context, from netip.Addr, secret login.Secret) (
 			l, err = a.CheckBearer(ctx, secret.Token)
 		}
 		if err == nil {
-			h.Logins.count(config.HTTPListener, mechanism, loginSucceeded)
-			return login.Login{Principal: l.Principal, Expires: l.Expires, Revoked: revoked}, nil
+			break
 		}
 	}
-	h.Logins.Failed(httpClient(gateway.Identity{Principal: server.Anonymous, Host: from}), mechanism, err)
-	return login.Login{}, err
+	if err == nil && borrowed {
+		err = h.refuseNode(l.Principal.User()) // that of a token
+	}
+	return l, err
+}
+
+func usesPassword(mechanism string) bool {
+	return mechanism == sasl.Plain || mechanism == sasl.ScramSHA256 || mechanism == sasl.ScramSHA512
 }
 
 // VisitorRefused logs, counts and audits a failed login with the generated password like any other.

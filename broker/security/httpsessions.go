@@ -20,10 +20,12 @@ func (h HTTP) Credentials() func(server.Principal) string {
 		return fmt.Sprintf("%q %q %q %q", o.Issuer, o.Audiences, o.SubjectClaim, o.RolesClaim)
 	}
 	passwords, providers := map[string][]string{}, map[string][]string{} // by user, and by mechanism
-	for _, name := range h.Config.SASLListeners() {
+	for _, name := range h.Logins.http.listeners {
 		o, _ := h.Config.SASL(name) // NewLogins has reported an error
 		for user, password := range o.Passwords {
-			passwords[user] = append(passwords[user], password)
+			if !h.Logins.http.borrowed {
+				passwords[user] = append(passwords[user], password)
+			}
 		}
 		if o.OAuth != nil && !o.OAuth.Unsigned {
 			providers[sasl.OAuthBearer] = append(providers[sasl.OAuthBearer], describe(*o.OAuth))
@@ -56,7 +58,7 @@ func (h HTTP) Provider(callbackPath string) (*oidc.Provider, error) {
 	c := h.Config.OIDC()
 	return oidc.New(oidc.Options{
 		ClientID: c.ClientID, ClientSecret: c.ClientSecret, Scopes: c.Scopes, Token: c.Token, Logger: h.Logins.log,
-		RedirectURL: h.Config.HTTPPublicURL().String() + callbackPath,
+		RedirectURL: h.Config.HTTPPublicURL().String() + callbackPath, CheckUser: h.refuseNode,
 		Checked: func(from netip.Addr, err error) {
 			if err == nil {
 				h.Logins.count(config.HTTPListener, oidc.Mechanism, loginSucceeded)

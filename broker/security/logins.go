@@ -31,6 +31,7 @@ type Logins struct {
 
 	credentials    *credentials
 	authenticators map[string]*sasl.Authenticator // by listener; immutable
+	http           httpUsers                      // immutable
 	audit          *audit.Log
 	badRequests    *badrequest.Log
 	log            *slog.Logger
@@ -55,7 +56,7 @@ const (
 func NewLogins(cfg *config.Broker, clock *clock.Clock, auditLog *audit.Log, badRequests *badrequest.Log, log *slog.Logger) (*Logins, error) {
 	l := &Logins{
 		credentials:    &credentials{initial: sasl.NewUserList(cfg.InitialUsers()), tokenKey: cfg.DelegationTokens().SecretKey, clock: clock},
-		authenticators: map[string]*sasl.Authenticator{}, counts: map[loginKind]int64{},
+		authenticators: map[string]*sasl.Authenticator{}, counts: map[loginKind]int64{}, http: newHTTPUsers(cfg),
 		FailureDelay: cfg.FailedLoginDelay(), audit: auditLog, badRequests: badRequests, log: log, Replays: replays.New(log),
 	}
 	var errs []error

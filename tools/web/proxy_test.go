@@ -177,6 +177,7 @@ func (c *company) testAttacksOnSingleSignOn(t *testing.T) {
 	refuse(b.visitProvider("/") + "&iss=https://evil.example")
 	for _, claims := range []jwt.MapClaims{
 		{"nonce": "other"}, {"nonce": nil}, {"aud": "other"}, {"azp": "other"}, {"iss": "https://evil.example"}, {"exp": 1}, {"email_verified": false}, {"email": ""},
+		{"email": "ANONYMOUS"}, // the user of these nodes
 	} {
 		c.provider.change(func() { c.provider.claims = claims })
 		refuse(b.visitProvider("/"))

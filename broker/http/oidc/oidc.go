@@ -41,6 +41,8 @@ type Options struct {
 	Scopes                 []string
 	// Token has the issuer, the names of the claims, the clock skew and the trust store.
 	Token sasl.OAuthOptions
+	// CheckUser returns a *sasl.Failure for a name that no user of the provider may have.
+	CheckUser func(user string) error
 	// Checked reports a finished login. err is nil, or a *sasl.Failure. Of those without a usable code, it gets one in a second.
 	Checked func(from netip.Addr, err error)
 	Logger  *slog.Logger
@@ -155,6 +157,9 @@ func (p *Provider) verify(ctx context.Context, e *endpoints, token, nonce string
 		return l, &sasl.Failure{User: user, Reason: "the token was issued to another client"}
 	case p.o.Token.SubjectClaim == "email" && (claims["email_verified"] == false || claims["email_verified"] == "false"):
 		return l, &sasl.Failure{User: user, Reason: "the provider has not verified the email address"}
+	}
+	if err := p.o.CheckUser(user); err != nil {
+		return l, err
 	}
 	l.Principal, l.Expires = bearer.Principal, time.Now().Add(max(time.Until(bearer.Expires), minSession))
 	l.Principal.Mechanism = Mechanism

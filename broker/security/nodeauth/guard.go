@@ -169,6 +169,15 @@ func (p *Policy) step(exchange sasl.Exchange, message []byte, from net.Addr) ([]
 	return exchange.Step(ctx, message)
 }
 
+// IsOwnUser reports whether one of this node's logins or certificates has the given user name.
+func (p *Policy) IsOwnUser(user string) bool {
+	ticket := server.Principal{Name: server.UserType + user, Mechanism: sasl.GSSAPI}
+	return user != "" && (p.hasCertificateOf(user) || slices.ContainsFunc(p.routes(), func(r *route) bool {
+		a := p.opts.SASL(r.listener)
+		return r.credentials.User == user || a != nil && a.Kerberos() != nil && p.hasKeytabOf(r.listener, ticket)
+	}))
+}
+
 // hasCertificateOf reports whether one of this node's certificates maps to the given user name.
 func (p *Policy) hasCertificateOf(user string) bool {
 	return slices.ContainsFunc(p.routes(), func(r *route) bool {
