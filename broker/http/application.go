@@ -175,7 +175,7 @@ func statusOf(h http.Header, err error) (status int, code string) {
 	case limits.ErrBusy, errStarting:
 		h.Set("Retry-After", "1")
 		return http.StatusServiceUnavailable, "BUSY"
-	case oidc.ErrUnavailable:
+	case oidc.ErrUnavailable, login.ErrLogoutNotStored:
 		return http.StatusServiceUnavailable, "BUSY"
 	case errInternal:
 		return http.StatusInternalServerError, "INTERNAL"

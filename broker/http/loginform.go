@@ -74,7 +74,10 @@ func (f loginForm) refuse(w http.ResponseWriter, r *http.Request, page LoginPage
 }
 
 func (f loginForm) logOut(w http.ResponseWriter, r *http.Request) {
-	f.logins.EndSession(w, r)
+	if err := f.logins.EndSession(w, r); err != nil {
+		f.refuse(w, r, LoginPage{Next: "/"}, err)
+		return
+	}
 	http.Redirect(w, r, loginPath, http.StatusSeeOther)
 }
 

@@ -32,6 +32,10 @@ var (
 	ErrTooManyRoles = errors.New("the token has too many roles for a session; have the identity provider send only those that ACLs use")
 )
 
+// ErrLogoutNotStored may be shown to the client.
+var ErrLogoutNotStored = errors.New("this browser is logged out, but the cluster has not stored the logout. Unless this node can store it " +
+	"before it restarts, a stolen copy of the session's cookie works for up to 12 hours. Changing a password ends its sessions")
+
 // Secret is a user with a password, or an OAuth token.
 type Secret struct{ User, Password, Token string }
 

@@ -65,33 +65,34 @@ func (s *Service) begin(w http.ResponseWriter, r *http.Request, l Login) error {
 		c.Value = rand.Text()
 		s.sessions.put(s.hash(c.Value), l, sessionIdle)
 	}
-	s.forget(r)
+	_ = s.forget(r) // the user has not asked for a logout
 	s.report(r, l, "StartSession", c.Value)
 	http.SetCookie(w, c)
 	return nil
 }
 
-// EndSession ends the session of a request, if it has one.
-func (s *Service) EndSession(w http.ResponseWriter, r *http.Request) {
-	s.forget(r)
+// EndSession ends the session of a request, if it has one. It removes the cookie even if it returns ErrLogoutNotStored.
+func (s *Service) EndSession(w http.ResponseWriter, r *http.Request) error {
 	c := sessionCookie(r)
 	c.MaxAge = -1
 	http.SetCookie(w, c)
+	return s.forget(r)
 }
 
-func (s *Service) forget(r *http.Request) {
+func (s *Service) forget(r *http.Request) error {
 	c, err := r.Cookie(sessionCookie(r).Name)
 	if err != nil {
-		return
+		return nil
 	}
 	l, ok := s.sessions.get(s.hash(c.Value), 0)
 	s.sessions.remove(s.hash(c.Value))
 	if !ok && s.shared != nil {
-		l, ok = s.shared.end(r.Context(), c.Value)
+		l, ok, err = s.shared.end(r.Context(), c.Value)
 	}
 	if ok {
 		s.report(r, l, "EndSession", c.Value)
 	}
+	return err
 }
 
 func (s *Service) report(r *http.Request, l Login, operation, cookie string) {

@@ -97,10 +97,16 @@ func (s *sharedSessions) start(ctx context.Context, l Login) (cookie string, _ e
 	return strconv.FormatInt(s.Metadata.Image().Version, 10) + cookie, nil
 }
 
+// isBehind reports whether this node's metadata is older than a cookie.
+func (s *sharedSessions) isBehind(cookie string) (version int64, behind bool) {
+	text, _, _ := strings.Cut(cookie, ".")
+	version, err := strconv.ParseInt(text, 10, 64)
+	return version, err == nil && version > s.Metadata.Image().Version
+}
+
 // catchUp waits briefly until this node's metadata is as new as a cookie.
 func (s *sharedSessions) catchUp(ctx context.Context, cookie string) {
-	text, _, _ := strings.Cut(cookie, ".")
-	if version, err := strconv.ParseInt(text, 10, 64); err == nil && version > s.Metadata.Image().Version {
+	if version, behind := s.isBehind(cookie); behind {
 		ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 		defer cancel()
 		_ = s.Metadata.AwaitApplied(ctx, version) // otherwise the session is not found
@@ -149,24 +155,29 @@ func (s *sharedSessions) extend(session meta.HTTPSession) {
 	}()
 }
 
-// end ends a session on this node at once. If the controller does not answer in time, it keeps trying in the background.
-func (s *sharedSessions) end(ctx context.Context, cookie string) (l Login, existed bool) {
+// end ends a session on this node at once. If the controller does not answer in time, it returns ErrLogoutNotStored and keeps
+// trying in the background, which a restart ends.
+func (s *sharedSessions) end(ctx context.Context, cookie string) (l Login, existed bool, _ error) {
 	if s.waitingLogouts.Add(1) <= maxWaitingLogouts {
 		s.catchUp(ctx, cookie)
 	}
 	s.waitingLogouts.Add(-1)
+	_, behind := s.isBehind(cookie)
 	l, session, _ := s.find(cookie)
+	if session.ID == "" && behind {
+		return Login{}, false, ErrLogoutNotStored
+	}
 	if session.ID == "" {
-		return Login{}, false
+		return Login{}, false, nil
 	}
 	if _, underWay := s.ending.LoadOrStore(session.ID, true); underWay {
-		return Login{}, false
+		return Login{}, false, ErrLogoutNotStored
 	}
 	removal := meta.HTTPSession{ID: session.ID}
 	err := s.change(s.Running, removal) // also if the browser leaves
 	if err == nil {
 		s.ending.Delete(session.ID)
-		return l, true
+		return l, true, nil
 	}
 	s.Logger.Warn("failed to end a console session on the other nodes; retrying", "principal", l.Principal.Name, "err", err)
 	go func() {
@@ -177,5 +188,5 @@ func (s *sharedSessions) end(ctx context.Context, cookie string) (l Login, exist
 		}
 		s.ending.Delete(session.ID)
 	}()
-	return l, true
+	return l, true, ErrLogoutNotStored
 }

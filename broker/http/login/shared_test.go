@@ -90,7 +90,11 @@ func TestLoginsAndLogoutsWithoutAQuorum(t *testing.T) {
 		if during := a.browser(t, "alice"); !a.accepts(during) || b.accepts(during) || !b.accepts(before) {
 			t.Error("a new session must be valid only on its node, and an older one on all")
 		}
-		a.EndSession(httptest.NewRecorder(), before)
+		for range 2 {
+			if w := httptest.NewRecorder(); a.EndSession(w, before) != ErrLogoutNotStored || w.Result().Cookies()[0].MaxAge >= 0 {
+				t.Error("the user is not told that the logout may not last, or the browser keeps its cookie")
+			}
+		}
 		if a.accepts(before) {
 			t.Error("the session continues on the node of the logout")
 		}
@@ -102,6 +106,20 @@ func TestLoginsAndLogoutsWithoutAQuorum(t *testing.T) {
 		}
 		if a.accepts(before) || b.accepts(before) {
 			t.Error("the logout has not reached the cluster, or a late extension has undone it")
+		}
+		if err := a.EndSession(httptest.NewRecorder(), b.browser(t, "alice")); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestALogoutOnANodeThatDoesNotKnowTheSessionYetFails(t *testing.T) {
+	withTwoNodes(t, func(t *testing.T, m *metadataLog, a, b *checker) {
+		behind := &metadataLog{}
+		behind.image.Store(m.Image())
+		b.shared.Metadata = behind
+		if err := b.EndSession(httptest.NewRecorder(), a.browser(t, "alice")); err != ErrLogoutNotStored {
+			t.Errorf("got %v", err)
 		}
 	})
 }
