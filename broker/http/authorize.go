@@ -15,6 +15,7 @@ var (
 	errRemotePlaintext = errors.New("only available on this machine, or with http.ssl.enable=true")
 	errLocalPlaintext  = errors.New("this needs a login, and so http.ssl.enable=true")
 	errNoAdministrator = errors.New("this needs the operation Alter on the cluster")
+	errHiddenReason    = errors.New("unavailable; the node tells the reason at its own address")
 )
 
 // newLogins returns a login.Service whose checks end the process if they panic.

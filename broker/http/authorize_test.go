@@ -7,10 +7,13 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"net/url"
+	"strings"
 	"testing"
 
 	"millrace/broker/http/gateway"
 	"millrace/broker/http/login"
+	"millrace/broker/http/proxy"
 	"millrace/net/server"
 )
 
@@ -56,6 +59,38 @@ func TestProfilesNeedCredentialsFromAnotherMachine(t *testing.T) {
 		h.ServeHTTP(w, r)
 		if w.Code != c.want {
 			t.Errorf("%+v: status %d", c, w.Code)
+		}
+	}
+}
+
+func TestAProxyOffersNoDetailsOfANode(t *testing.T) {
+	public, trusted := &url.URL{Scheme: "https", Host: "example.com", Path: "/kafka"}, []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}
+	both, failing := proxy.Options{URL: public, Trusted: trusted}, func() error { return errors.New("secret-0 is offline") }
+	for _, c := range []struct {
+		proxy        proxy.Options
+		root, header string
+		hidden       bool
+	}{
+		{both, "127.0.0.1", "", false},
+		{both, "127.0.0.1", "X-Forwarded-For", true},
+		{both, "127.0.0.1", "X-Forwarded-Host", true},
+		{both, "127.0.0.1/kafka", "", true},
+		{both, "example.com", "", true},
+		{proxy.Options{URL: public}, "127.0.0.1", "X-Forwarded-For", true},
+		{proxy.Options{Trusted: trusted}, "127.0.0.1", "X-Forwarded-For", true},
+	} {
+		h, err := handler(Options{Remote: true, Proxy: c.proxy, Live: failing, Ready: failing, InSync: failing})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, path := range []string{"/metrics", "/metrics/partitions", "/debug/pprof/", "/debug/node", "/debug/logs", "/healthz", "/readyz", "/readyz/in-sync"} {
+			r, w := httptest.NewRequest(http.MethodGet, "http://"+c.root+path, nil), httptest.NewRecorder()
+			r.RemoteAddr = "127.0.0.1:1"
+			r.Header.Set(c.header, "192.0.2.1")
+			h.ServeHTTP(w, r)
+			if shown := w.Code == http.StatusOK || strings.Contains(w.Body.String(), "secret"); shown == c.hidden {
+				t.Errorf("%s with %+v: status %d", path, c, w.Code)
+			}
 		}
 	}
 }

@@ -259,14 +259,18 @@ func runUnrecovered(f func()) {
 	<-done
 }
 
-// probeHandler serves a health probe: 200 if check passes, otherwise 503 with the error.
+// probeHandler serves a health probe: 200 if check passes, otherwise 503 with the error. The users of a proxy do not get
+// the error, which may name topics and directories.
 func probeHandler(check func() error) http.HandlerFunc {
-	return func(w http.ResponseWriter, _ *http.Request) {
+	return func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		if check != nil {
 			var err error
 			runUnrecovered(func() { err = check() })
+			if err != nil && proxy.Of(r).HidesNode {
+				err = errHiddenReason
+			}
 			if err != nil {
 				w.WriteHeader(http.StatusServiceUnavailable)
 				fmt.Fprintln(w, err)

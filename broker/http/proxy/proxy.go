@@ -37,11 +37,15 @@ type Route struct {
 	Confidential bool
 	// SharedConnection means that the connection, and so its client certificate, is that of the proxy.
 	SharedConnection bool
-	// HidesNode means that the request is for the public URL, which does not offer the metrics and profiles of single nodes.
+	// HidesNode means that the request has come through the configured proxy, which does not offer the metrics and profiles of
+	// single nodes. Host is no sign of a direct request, because a proxy may replace it.
 	HidesNode bool
 }
 
 type routeKey struct{}
+
+// proxyHeaders are signs of a proxy. X-Forwarded-Proto is none, because a service mesh adds it to direct requests.
+var proxyHeaders = []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Prefix", "X-Real-IP", "Via"}
 
 // Of returns the route of a request.
 func Of(r *http.Request) Route {
@@ -84,18 +88,18 @@ func (o Options) trusts(a netip.Addr) bool {
 func (o Options) route(r *http.Request) Route {
 	from, _ := netip.ParseAddrPort(r.RemoteAddr) // net/http has formatted it
 	peer := from.Addr().Unmap()
-	forwarded := slices.ContainsFunc([]string{"Forwarded", "X-Forwarded-For", "X-Real-IP", "Via"}, func(name string) bool { return r.Header.Get(name) != "" })
+	forwarded := slices.ContainsFunc(proxyHeaders, func(name string) bool { return r.Header.Get(name) != "" })
 	prefixed, trusted := o.hasPrefix(r), o.trusts(peer)
 	route := Route{Client: peer, Proxied: forwarded || prefixed, Confidential: r.TLS != nil || peer.IsLoopback(), SharedConnection: trusted}
 	if trusted {
-		route.Client = o.client(peer, r.Header.Values("X-Forwarded-For"))
+		route.Client, route.HidesNode = o.client(peer, r.Header.Values("X-Forwarded-For")), forwarded
 	}
 	if o.URL == nil {
 		return route
 	}
 	named := strings.EqualFold(r.Host, o.URL.Host)
 	if named || route.Proxied {
-		route.Public, route.Prefix, route.HidesNode = o.URL, o.URL.Path, prefixed || named && forwarded
+		route.Public, route.Prefix, route.HidesNode = o.URL, o.URL.Path, route.Proxied || trusted
 		route.SharedConnection = trusted || forwarded
 		route.Confidential = route.Confidential || trusted && o.URL.Scheme == "https" && r.Header.Get("X-Forwarded-Proto") != "http"
 	}
