@@ -49,13 +49,13 @@ func DescribeGroups(ctx context.Context, client *kgo.Client, names ...string) (m
 	return groups, nil
 }
 
-// readGroups adds the named groups to all. If a response is too large, it asks for each half separately.
+// readGroups adds the named groups to all. If a response is too large or a group is denied, it asks for each half separately.
 func readGroups(ctx context.Context, client *kgo.Client, versions *kmsg.ApiVersionsResponse, names []string, all map[string]*Group) error {
 	groups, err := describeByType(ctx, client, versions, names)
 	if err == nil {
 		err = addPositions(ctx, client, groups)
 	}
-	if err != nil && !tooLarge(err) {
+	if err != nil && !tooLarge(err) && !errors.Is(err, kerr.GroupAuthorizationFailed) {
 		return err
 	}
 	split := err != nil

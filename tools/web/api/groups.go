@@ -54,7 +54,7 @@ func (a *api) listGroups(r *request) (any, error) {
 	}
 	admin.AddTiming(r.ctx, client, maps.Values(groups))
 	for _, name := range names {
-		if g := groups[name]; g != nil {
+		if g := groups[name]; g != nil && !errors.Is(g.Err, kerr.GroupAuthorizationFailed) { // Describe on the cluster lists all names
 			summary := groupSummary{Group: name, Type: g.Type, State: g.State, Members: len(g.Members), Lag: g.Lag, Timing: g.Timing, BeyondEnd: g.BeyondEnd}
 			if g.Err != nil {
 				summary.Error = problemOf(g.Err)

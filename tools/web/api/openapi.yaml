@@ -537,6 +537,7 @@ paths:
       operationId: listGroups
       tags: [groups]
       summary: List the groups that the caller may describe, with their lag
+      description: A page may be short or empty although it has `next`.
       parameters:
         - $ref: "#/components/parameters/searchNames"
         - $ref: "#/components/parameters/after"
