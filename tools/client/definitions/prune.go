@@ -46,11 +46,12 @@ func (p *planner) pruneTopics() error {
 		// An export has a queue of another form under topics, so only both sections together show that it is unwanted.
 		_, regular := p.regularQueue(name, letterPrefix(p.cluster))
 		if p.isQueue(name) && !kept[name] && p.topics[name].mirror() == "" && f.has("queues") && (regular || f.has("topics")) {
-			for _, topic := range p.pruneQueue(name, kept) {
+			for _, topic := range p.pruneQueue(name, kept).Topics {
 				withQueue[topic] = true
 			}
 		}
 	}
+	pruned := p.pruneRemains(kept, withQueue)
 	for _, name := range sorted(p.topics) {
 		switch t := p.topics[name]; {
 		case kept[name] || withQueue[name] || p.isQueue(name) || !f.has("topics"):
@@ -66,11 +67,35 @@ func (p *planner) pruneTopics() error {
 	}
 	for _, name := range sorted(p.groups) {
 		_, listed := f.groups[name]
-		if ofQueue := f.queues[name].line != 0 || p.isQueue(name) && f.topics[name].line == 0; !listed && !ofQueue && f.has("groups") {
+		if ofQueue := f.queues[name].line != 0 || p.isQueue(name) && f.topics[name].line == 0; !listed && !ofQueue && !pruned[name] && f.has("groups") {
 			p.planGroup(name, configs{line: f.sections["groups"]}, nil, phaseDeletions)
 		}
 	}
 	return nil
+}
+
+// pruneRemains finishes the deletion of each queue whose topic is gone. A deletion removes the group's configs last, so they
+// identify what is left. It adds the topics that it deletes to withQueue, and returns the groups.
+func (p *planner) pruneRemains(kept, withQueue map[string]bool) map[string]bool {
+	f, pruned := p.file, map[string]bool{}
+	isCopy := func(topic string) bool { return p.topics[topic] != nil && p.topics[topic].mirror() != "" }
+	for _, name := range sorted(p.groups) {
+		letterTopic := p.groups[name].own[letterTopicConfig]
+		switch {
+		case !f.has("queues") || kept[name] || f.groups[name].line+f.topics[letterTopic].line != 0:
+		case p.isQueue(name) || !queues.HasGroupLayout(name, letterTopic, p.groups[name].own):
+		case isCopy(name) || isCopy(letterTopic):
+		case p.topics[name] != nil:
+			p.note("group %s has the configs of a queue, but topic %[1]s is none; `millrace queue delete %[1]s` removes them once that topic is gone", name)
+		case letterTopic == letterPrefix(p.cluster)+name || f.has("topics"):
+			d := p.pruneQueue(name, kept)
+			pruned[name] = slices.Contains(d.Groups, name)
+			for _, topic := range d.Topics {
+				withQueue[topic] = true
+			}
+		}
+	}
+	return pruned
 }
 
 func (p *planner) pruneTopic(name string) {
@@ -90,12 +115,16 @@ func (p *planner) pruneTopic(name string) {
 	p.add(c)
 }
 
-// pruneQueue returns the topics that it deletes.
-func (p *planner) pruneQueue(name string, kept map[string]bool) []string {
+// pruneQueue returns what it deletes.
+func (p *planner) pruneQueue(name string, kept map[string]bool) queues.Deletion {
 	c := Change{Action: Delete, Kind: "queue", Name: name, Line: p.file.sections["queues"], phase: phaseDeletions}
 	var planned queues.Deletion
 	valid := p.validate(c.Line, func() (err error) {
-		if planned, err = queues.PlanDeletion(p.ctx, p.client, name); err != nil {
+		planned, err = queues.PlanDeletion(p.ctx, p.client, name)
+		if r, ok := errors.AsType[*queues.Refusal](err); ok && r.Code == queues.QueueNotFound && p.topics[name] == nil {
+			return nil // the parts that are left have another use
+		}
+		if err != nil {
 			return fmt.Errorf("delete queue %s: %w", name, err)
 		}
 		if slices.ContainsFunc(planned.Topics, func(topic string) bool { return kept[topic] }) || p.file.groups[name].line != 0 {
@@ -103,8 +132,8 @@ func (p *planner) pruneQueue(name string, kept map[string]bool) []string {
 		}
 		return nil
 	})
-	if !valid {
-		return nil
+	if !valid || len(planned.Topics)+len(planned.Groups) == 0 {
+		return queues.Deletion{}
 	}
 	for _, topic := range planned.Topics {
 		p.needOnTopic(c.Line, topic, kmsg.ACLOperationDelete)
@@ -114,6 +143,9 @@ func (p *planner) pruneQueue(name string, kept map[string]bool) []string {
 		c.Losses = append(c.Losses, queues.Quantity(planned.DeadLetters, "dead letter"))
 	}
 	c.Losses = append(c.Losses, planned.Others...)
+	if p.topics[name] == nil {
+		c.Details = append(c.Details, "Its topic is already deleted.")
+	}
 	c.apply = func(ctx context.Context) error {
 		_, err := queues.Delete(ctx, p.client, name, func(d queues.Deletion) error {
 			if len(d.Topics) > len(planned.Topics) { // an earlier change has removed the other user of its dead-letter topic
@@ -124,5 +156,5 @@ func (p *planner) pruneQueue(name string, kept map[string]bool) []string {
 		return err
 	}
 	p.add(c)
-	return planned.Topics
+	return planned
 }

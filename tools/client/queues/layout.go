@@ -34,5 +34,14 @@ func IsQueue(name string, topic map[string]string) bool {
 	return p.isQueue()
 }
 
+// HasGroupLayout reports whether the configs that are set on a group are those that Create gives the group of a queue.
+func HasGroupLayout(name, letterTopic string, group map[string]string) bool {
+	s, ok := SettingsOf(name, map[string]string{consumedConfig: name}, group)
+	for key, value := range s.Layout(name, letterTopic).Group {
+		ok = ok && group[key] == value
+	}
+	return ok && letterTopic != ""
+}
+
 // Check refuses what no cluster would accept.
 func (s Settings) Check() error { return s.check() }
