@@ -224,8 +224,8 @@ func outcome(o placement.Offline, l placement.ReplicaLog) string {
 		return "down"
 	case optional(l.Broker) != o.Leader:
 		return "follows"
-	case o.Lost == none:
-		return fmt.Sprintf("leads; loses any records from offset %d on", int64(l.End))
+	case o.Lost == none: // after an earlier unclean election, a replica that is down can have other records at lower offsets
+		return fmt.Sprintf("leads; loses any records from offset %d on, and any of a later epoch", int64(l.End))
 	case o.Lost > 0:
 		return "leads; loses at least " + plural(int64(o.Lost), "record")
 	}
