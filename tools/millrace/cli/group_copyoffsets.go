@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -26,7 +28,8 @@ func groupCopyOffsetsCommand() *cobra.Command {
 		Short: "Give another group the offsets of a group",
 		Long: "Give the group TARGET the offsets of GROUP, so that it goes on from there. TARGET must have no members, and is created\n" +
 			"if it does not exist. Of a share group, only the start offsets are copied: TARGET gets every record after the oldest\n" +
-			"unfinished one. An offset outside the log becomes the log's start or end.",
+			"unfinished one. An offset in records that an unclean election has lost goes back to the first reused offset, if it has a\n" +
+			"leader epoch. Another offset outside the log becomes the log's start or, if you confirm it, its end.",
 		Example:           "  millrace group copy-offsets billing billing-v2\n  millrace group copy-offsets billing workers --topic orders --share",
 		Args:              arguments(2, 2),
 		ValidArgsFunction: complete(2, (*session).groupNames),
@@ -103,20 +106,21 @@ func (v *groupCopyOffsets) run(s *session, args []string) error {
 	})
 }
 
-// planCopy moves the copied offsets into their logs. It also returns what the user must confirm, if the target loses offsets or
-// a topic deletes records because of the copy.
+// planCopy moves the copied offsets into their logs. It also returns what the user must confirm, if the target loses offsets, may
+// skip records, or makes a topic delete records.
 func planCopy(s *session, target *admin.Group, copied kadm.Offsets) (moves []admin.OffsetMove, question string, _ error) {
 	topics := slices.Sorted(maps.Keys(copied))
 	settings, err := queues.DescribeTopics(s.ctx, s.client, topics...)
 	if err != nil {
 		return nil, "", err
 	}
-	var replaced, skipped, deleted int64
+	var replaced, skipped, deleted, beyond int64
 	for _, topic := range topics {
-		logs, err := clampOffsets(s, topic, copied[topic])
+		logs, clamped, err := clampOffsets(s, topic, copied[topic])
 		if err != nil {
 			return nil, "", err
 		}
+		beyond += clamped
 		next := offsets{}
 		for partition, o := range copied[topic] {
 			next[partition] = o.At
@@ -141,31 +145,75 @@ func planCopy(s *session, target *admin.Group, copied kadm.Offsets) (moves []adm
 	} else if replaced > 0 {
 		question = fmt.Sprintf("replace %s of group %s, which then skips %s", plural(replaced, "offset"), target.Group, plural(skipped, "record"))
 	}
+	if beyond > 0 {
+		skip := fmt.Sprintf("copy %s beyond the end of a log as that end, so that group %s skips any records that have replaced lost ones",
+			plural(beyond, "offset"), target.Group)
+		question = strings.TrimSuffix(skip+", and "+question, ", and ")
+	}
 	return moves, question, nil
 }
 
-// clampOffsets moves each offset that is outside its log to the nearer end. It returns the range of the partitions that are online.
-func clampOffsets(s *session, topic string, copied map[int32]kadm.Offset) (records.Range, error) {
+// clampOffsets moves each offset that is outside its log to the nearer end. It returns the range of the partitions that are online,
+// and the number of offsets beyond the end that no leader epoch explains.
+func clampOffsets(s *session, topic string, copied map[int32]kadm.Offset) (logs records.Range, beyond int64, _ error) {
 	online, offline, err := s.splitByLeader(topic, slices.Collect(maps.Keys(copied)))
 	if err != nil {
-		return records.Range{}, err
+		return logs, 0, err
 	}
 	if len(offline) > 0 {
 		s.notef("Offsets are copied unchecked where topic %s is offline: %s.", topic, namedIDs("partition", offline))
 	}
-	logs, err := s.logRange(records.OffsetQuery{Topic: topic, Partitions: online})
-	if err != nil {
-		return logs, err
+	if err := rewindLostOffsets(s, topic, online, copied); err != nil {
+		return logs, 0, err
+	}
+	if logs, err = s.logRange(records.OffsetQuery{Topic: topic, Partitions: online}); err != nil {
+		return logs, 0, err
 	}
 	for _, p := range online {
 		o := copied[p]
+		if o.At > logs.Ends[p] {
+			beyond++
+		}
 		if within := max(logs.Starts[p], min(o.At, logs.Ends[p])); within != o.At {
 			s.notef("Offset %d is outside the log of %s-%d, so the copy is %d.", o.At, topic, p, within)
 			o.At, o.LeaderEpoch = within, -1
 			copied[p] = o
 		}
 	}
-	return logs, nil
+	return logs, beyond, nil
+}
+
+// rewindLostOffsets moves each offset that is beyond the end of its leader epoch back to that end (KIP-320). The log may have grown
+// past such an offset again, and the target may be a share group or have a client that checks no epochs.
+func rewindLostOffsets(s *session, topic string, partitions []int32, copied map[int32]kadm.Offset) error {
+	var req kadm.OffsetForLeaderEpochRequest
+	for _, p := range partitions {
+		if epoch := copied[p].LeaderEpoch; epoch >= 0 {
+			req.Add(topic, p, epoch)
+		}
+	}
+	if len(req) == 0 {
+		return nil
+	}
+	var ends kadm.OffsetsForLeaderEpochs
+	err := s.retry(func() (err error) {
+		ends, err = s.admin.OffsetForLeaderEpoch(s.ctx, req)
+		for _, end := range ends[topic] {
+			err = cmp.Or(err, end.Err)
+		}
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("check the leader epochs of the offsets in topic %s: %w", topic, err)
+	}
+	for _, p := range slices.Sorted(maps.Keys(ends[topic])) {
+		if o, end := copied[p], ends[topic][p]; 0 <= end.EndOffset && end.EndOffset < o.At {
+			s.notef("Offset %d of %s-%d follows records that the log has lost, so the copy is %d, where new records begin.", o.At, topic, p, end.EndOffset)
+			o.At, o.LeaderEpoch, o.Metadata = end.EndOffset, end.LeaderEpoch, "" // the metadata may describe the lost records
+			copied[p] = o
+		}
+	}
+	return nil
 }
 
 // topicsWithOffsets returns the wanted topics, or all in which the group has offsets if none is wanted.

@@ -195,9 +195,37 @@ func TestCopiedOffsetsAreWithinTheLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	tr.run("group copy-offsets far near")
-	tr.run("group copy-offsets far workers --share")
+	tr.run("group copy-offsets far workers --share --yes")
 	tr.must("next", "produce orders --partition 0")
 	tr.wantOutput("", "consume orders --share workers --count 1", 0, "next")
+}
+
+func TestACopiedOffsetGoesBackToWhereAnUncleanElectionCutTheLog(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{Controllers: 1, Props: map[string]string{"offsets.topic.num.partitions": "1"}})
+	tr := newTranscript(t, c.Node(1).Addr)
+	c.CreateTopic("orders", [][]int32{{3, 2}}, "unclean.leader.election.enable", "true")
+	tr.must("kept", "produce orders")
+	c.Stop(c.Node(2))
+	c.AwaitISR("orders", 0, 3)
+	tr.must("lost\nlost\nlost", "produce orders")
+	var read kadm.Offsets
+	read.AddOffset("orders", 0, 4, c.Node(3).Partition("orders", 0).LeaderEpoch)
+	c.Await("the offset is committed", func() bool { return kadm.NewClient(tr.client()).CommitAllOffsets(t.Context(), "source", read) == nil })
+	c.Stop(c.Node(3))
+	c.Start(c.Node(2))
+	awaitLeader(c, "orders", 2)
+	c.Start(c.Node(3))
+	c.AwaitISR("orders", 0, 2, 3)
+	const note = "Offset 4 of orders-0 follows records that the log has lost, so the copy is 1"
+	for _, target := range []string{"beyond-the-end", "within-the-log"} {
+		tr.must("new\nnew", "produce orders")
+		tr.wantOutput("", "group copy-offsets source "+target, 0, note)
+	}
+	tr.wantOutput("", "group copy-offsets source workers --share", 0, note)
+	for _, group := range []string{"--group beyond-the-end", "--group within-the-log", "--share workers"} {
+		tr.wantOutput("", "consume orders --count 4 "+group, 0, strings.Repeat("new\n", 4))
+	}
 }
 
 func TestVerbsDoNotWaitForAnOfflinePartition(t *testing.T) {
