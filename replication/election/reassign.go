@@ -32,8 +32,8 @@ func (c *Controller) Reassign(st State, now time.Duration, id PartitionID, targe
 	return d.finish(), nil
 }
 
-// CancelReassignment returns a partition to its original replicas at once. It fails with ErrOriginalReplicasBehind if
-// the partition depends on an added replica.
+// CancelReassignment returns a partition to its original replicas at once. As in Kafka, they stay in the order that the
+// reassignment gave them. It fails with ErrOriginalReplicasBehind if the partition depends on an added replica.
 func (c *Controller) CancelReassignment(st State, now time.Duration, id PartitionID) (Decision, error) {
 	p, ok := st.Partition(id)
 	switch {

@@ -82,6 +82,12 @@ type Partition struct {
 // Moving reports whether a replica is being added, removed or moved to another log dir.
 func (p *Partition) Moving() bool { return len(p.Adding)+len(p.Removing)+len(p.ChangingDir) > 0 }
 
+// Original returns the brokers from before the reassignment in progress, which keep their replicas until its end. The metadata
+// does not keep their order, so they are in the order that a cancellation leaves.
+func (p *Partition) Original() []int32 {
+	return slices.DeleteFunc(append(BrokerIDs(p.Replicas), p.Removing...), func(id int32) bool { return slices.Contains(p.Adding, id) })
+}
+
 // IsOn reports whether a broker has a replica of the partition, even one that is being added or removed.
 func (p *Partition) IsOn(broker int32) bool {
 	return indexOf(p.Replicas, broker) >= 0 || slices.Contains(p.Removing, broker)

@@ -78,6 +78,7 @@ type Move struct {
 	Dirs      []DirMove    `json:"log_dirs,omitempty"`
 
 	reassigns bool
+	leader    int32
 }
 
 // DirMove is the move of a replica between two log dirs of its broker.
@@ -91,10 +92,9 @@ type DirMove struct {
 func (p *State) Moves(chosen Selection) []Move {
 	moves, dirs := []Move{}, p.dirMoves()
 	for _, q := range p.Selected(func(q *balance.Partition) bool { return q.Moving() && chosen(q) }) {
-		to := balance.BrokerIDs(q.Replicas)
-		from := slices.DeleteFunc(slices.Concat(to, q.Removing), func(id int32) bool { return slices.Contains(q.Adding, id) })
+		from, to := q.Original(), balance.BrokerIDs(q.Replicas)
 		moves = append(moves, Move{
-			q.Topic, q.Index, from, to, display.Size(q.Bytes), display.Size(q.BytesToCopy), dirs[q.PartitionID], len(q.Adding)+len(q.Removing) > 0,
+			q.Topic, q.Index, from, to, display.Size(q.Bytes), display.Size(q.BytesToCopy), dirs[q.PartitionID], len(q.Adding)+len(q.Removing) > 0, q.Leader,
 		})
 	}
 	return moves
@@ -145,6 +145,28 @@ func (p *State) Cancel(ctx context.Context, client *kgo.Client, moves []Move) (e
 		err = cmp.Or(err, alterAssignments(ctx, client, req), p.chooseLogDirs(ctx, client, back))
 	}
 	return err
+}
+
+// Reorders returns a note if the cancellation of moves makes a broker the preferred leader of a partition that another one leads, or "".
+// As in Kafka, the metadata does not keep the order of the replicas from before a move.
+func Reorders(moves []Move) string {
+	changed := slices.DeleteFunc(slices.Clone(moves), func(m Move) bool { return !m.reassigns || slices.Index(m.From, m.leader) < 1 })
+	if len(changed) == 0 {
+		return ""
+	}
+	m := changed[0]
+	order := fmt.Sprint(m.leader)
+	for _, id := range m.From {
+		if id != m.leader {
+			order += fmt.Sprint(",", id)
+		}
+	}
+	note := fmt.Sprintf("After the cancellation, %s-%d prefers broker %d as its leader. "+
+		"To keep broker %d, run `millrace cluster move %[1]s --partition %[2]d --to %[5]s`.", m.Topic, m.Partition, m.From[0], m.leader, order)
+	if len(changed) > 1 {
+		note += fmt.Sprintf(" Another leader is preferred in %s too.", display.Plural(len(changed)-1, "other partition"))
+	}
+	return note
 }
 
 // Restarts says why the controller may start a cancelled move again, or returns "".

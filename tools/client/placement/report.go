@@ -44,14 +44,19 @@ type PlannedMove struct {
 	LogDirs   map[int32]string `json:"log_dirs,omitempty"` // of the copies on brokers that have several
 }
 
-// NewReport describes a plan, after which the elected partitions get their preferred leaders.
+// NewReport describes a plan, after which the elected partitions get their preferred leaders. A partition that is moving
+// counts as being on its original brokers before the plan.
 func (p *State) NewReport(plan balance.Plan, elected Selection) *Report {
-	r := &Report{State: "planned", Bytes: display.Size(plan.Bytes()), Moves: []PlannedMove{}, Plan: plan}
+	r := &Report{State: "planned", Moves: []PlannedMove{}, Plan: plan}
 	next := p.After(plan)
-	before, after := p.Loads(), next.Loads()
+	before, after := p.presentLoads(), next.Loads()
 	leadersBefore, leadersAfter := map[int32]int{}, map[int32]int{}
+	moving := map[balance.PartitionID][]int32{}
 	for i := range p.Partitions {
 		q := &p.Partitions[i]
+		if q.Moving() {
+			moving[q.PartitionID] = q.Original()
+		}
 		leadersBefore[q.Leader]++
 		leadersAfter[p.nextLeader(q.Leader, &next.Partitions[i], elected(q))]++
 	}
@@ -62,15 +67,39 @@ func (p *State) NewReport(plan balance.Plan, elected Selection) *Report {
 		r.Brokers = append(r.Brokers, BrokerChange{b.ID, b.Rack, StateOf(&b), load(before[b.ID], leadersBefore[b.ID]), load(after[b.ID], leadersAfter[b.ID])})
 	}
 	for _, m := range plan {
+		from, ok := moving[m.PartitionID]
+		if !ok {
+			from = balance.BrokerIDs(m.From)
+		}
 		dirs := map[int32]string{}
 		for _, to := range m.Copies() {
 			if len(p.Broker(to.Broker).Disks) > 1 || !m.Reassigns() {
 				dirs[to.Broker] = to.Dir
+			} else if slices.Contains(from, to.Broker) {
+				continue // the replaced move has not removed the replica yet
 			}
+			r.Bytes += display.Size(m.Bytes)
 		}
-		r.Moves = append(r.Moves, PlannedMove{m.Topic, m.Index, display.Size(m.Bytes), balance.BrokerIDs(m.From), balance.BrokerIDs(m.To), dirs})
+		r.Moves = append(r.Moves, PlannedMove{m.Topic, m.Index, display.Size(m.Bytes), from, balance.BrokerIDs(m.To), dirs})
 	}
 	return r
+}
+
+// presentLoads is Loads without the copies and deletions that the moves in progress have yet to complete.
+func (p *State) presentLoads() map[int32]balance.Load {
+	loads := map[int32]balance.Load{}
+	for id, l := range p.Loads() {
+		loads[id] = balance.Load{Leaders: l.Leaders}
+	}
+	for i := range p.Partitions {
+		q := &p.Partitions[i]
+		for _, id := range q.Original() {
+			l := loads[id]
+			l.Bytes, l.Replicas = l.Bytes+q.Bytes, l.Replicas+1
+			loads[id] = l
+		}
+	}
+	return loads
 }
 
 // nextLeader returns the leader of a partition after a plan. A replica that is down, out of sync or in maintenance is not elected.
@@ -79,8 +108,8 @@ func (p *State) nextLeader(leader int32, next *balance.Partition, elected bool) 
 		b := p.Broker(r.Broker)
 		return b != nil && b.Status == balance.Up && b.Mode != balance.Maintenance && slices.Contains(next.ISR, b.ID)
 	})
-	b := p.Broker(leader)
-	if leader >= 0 && first >= 0 && (first == 0 && elected || !next.IsOn(leader) || b != nil && b.Mode == balance.Maintenance) {
+	b, stays := p.Broker(leader), slices.Contains(balance.BrokerIDs(next.Replicas), leader)
+	if leader >= 0 && first >= 0 && (first == 0 && elected || !stays || b != nil && b.Mode == balance.Maintenance) {
 		return next.Replicas[first].Broker
 	}
 	return leader

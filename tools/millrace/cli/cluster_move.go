@@ -37,7 +37,7 @@ func clusterMoveCommand() *cobra.Command {
 	cmd.Flags().Lookup("to").DefValue = ""
 	cmd.Flags().StringVar(&v.node, "node", "", "with --dir: the `ID` of the broker")
 	cmd.Flags().StringVar(&v.dir, "dir", "", "the log dir to move to, as the `PATH` that cluster status shows")
-	cmd.Flags().BoolVar(&v.cancel, "cancel", false, "return the partitions to where they were before their moves")
+	cmd.Flags().BoolVar(&v.cancel, "cancel", false, "keep the partitions on their old brokers and log dirs; the preferred leader may change")
 	cmd.Flags().BoolVar(&v.all, "all", false, "with --cancel or --dir: every topic")
 	v.moveFlags.add(cmd)
 	addYesFlag(cmd)
@@ -145,8 +145,10 @@ func (s *session) cancelMoves(p *placement.State, chosen placement.Selection, dr
 			return fmt.Errorf("cancel the moves: %w", err)
 		}
 	}
-	if note := p.Restarts(); note != "" {
-		s.notef("%s", note)
+	for _, note := range []string{placement.Reorders(moves), p.Restarts()} {
+		if note != "" {
+			s.notef("%s", note)
+		}
 	}
 	return s.show(moves, func() {
 		s.printMoves(moves)

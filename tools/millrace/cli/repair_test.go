@@ -85,6 +85,7 @@ func TestClusterMove(t *testing.T) {
 	defer c.Node(3).Disks[0].Faults.Resume()
 	tr.must("", "cluster move orders -p 1 --to 1,3 --no-wait")
 	tr.wantOutput("", "cluster moves", 0, "orders  1", "1,2   1,3")
+	tr.wantOutput("", "cluster move orders -p 1 --to 2,3 --dry-run", 0, "1,2   2,3")
 	tr.wantOutput("", "cluster move --all --cancel", 0, "Cancelled 1 move.")
 	tr.wantOutput("", "cluster moves", 0, "No move is in progress.")
 }

@@ -88,8 +88,10 @@ func proposeCancellation(c call) (*proposal, error) {
 		parent: reassignments, subject: chosen, done: ui.Redirect{URL: reassignments.URL, Flash: "Cancelled the move."},
 		start: func() error { return c.state.Cancel(c.ctx, c.client, moves) },
 	}
-	if note := c.state.Restarts(); note != "" {
-		p.Notes = []string{note}
+	for _, note := range []string{placement.Reorders(moves), c.state.Restarts()} {
+		if note != "" {
+			p.Notes = append(p.Notes, note)
+		}
 	}
 	return p, nil
 }
