@@ -56,7 +56,7 @@ func (b *Broker) startLookups() {
 func (b *Broker) newCountService() *report.Service {
 	return report.New(report.Options{
 		Image: b.meta.Image, Replica: b.replicas.Lookup, NowMs: b.clock.NowMs, Counter: b.backlog,
-		Shares: b.shares, Delay: b.delay, Quotas: b.quotas, Authorizer: b.authorizer,
+		Shares: b.shares, Delay: b.delay, Quotas: b.quotas, Authorizer: b.authorizer, TieredTimeMs: b.tier.TimeBoundMs,
 	})
 }
 

@@ -20,7 +20,8 @@ func metricRows(read func() Stats) []metrics.Metric {
 		row("backoff_records", "Records that wait for their next delivery because of share.retry.backoff.ms.", metrics.Gauge, func(s Stats) int64 { return s.BackingOff }),
 		row("blocked_records", "Records that wait for an earlier record with their key, because of share.ordered.", metrics.Gauge, func(s Stats) int64 { return s.Blocked }),
 		row("blocked_partitions", "Share partitions with so many blocked records that the records of other keys wait too.", metrics.Gauge, func(s Stats) int64 { return s.StalledWindows }),
-		row("archiving_records", "Records that wait for their dead letters to be written.", metrics.Gauge, func(s Stats) int64 { return s.Archiving }),
+		row("archiving_records", "Records that a share group has given up, and whose dead letters are not written yet. "+
+			"Expired records count only once the group has reached them.", metrics.Gauge, func(s Stats) int64 { return s.Archiving }),
 		row("fetched_bytes_total", "Bytes of record batches sent to share consumers.", metrics.Counter, func(s Stats) int64 { return s.FetchedBytes }),
 		row("acquired_records_total", "Records delivered to share consumers, including redeliveries.", metrics.Counter, func(s Stats) int64 { return s.Acquired }),
 		row("accepted_records_total", "Records that share consumers accepted.", metrics.Counter, func(s Stats) int64 { return s.Accepted }),
@@ -39,7 +40,8 @@ func metricRows(read func() Stats) []metrics.Metric {
 		row("dead_letters_total", "Dead letters written.", metrics.Counter, func(s Stats) int64 { return s.DeadLetters }),
 		droppedRow("given_up_records_total", "Records that share groups have lost without accepting them and without a complete dead letter.", read, outcome.Outcome.Lost),
 		droppedRow("discarded_records_total", "Records that share groups have dropped on purpose, without a dead letter.", read, outcome.Outcome.Discarded),
-		row("waiting_dead_letters", "Records whose dead letters cannot be written at present.", metrics.Gauge, func(s Stats) int64 { return s.WaitingLetters }),
+		row("waiting_dead_letters", "Those of millrace_share_archiving_records whose dead letters cannot be written at present. "+
+			"For all jobs without a dead letter yet, see the state dead_lettering of millrace_queue_jobs.", metrics.Gauge, func(s Stats) int64 { return s.WaitingLetters }),
 		row("dead_letter_wait_seconds", "The longest time for which a share partition has been unable to write a dead letter.", metrics.Gauge, func(s Stats) int64 { return s.LetterWaitMs / 1000 }),
 		row("dead_letter_retries_total", "Attempts to write dead letters that failed and were repeated.", metrics.Counter, func(s Stats) int64 { return s.DeadLetterRetries }),
 	}

@@ -227,3 +227,9 @@ func (s *Service) review(im *meta.Image, now time.Time) {
 		}
 	}
 }
+
+// TimeBoundMs returns a time at or before which the first tiered record from an offset on was written, or 0 or less if it knows none.
+// It downloads nothing, and does not block.
+func (s *Service) TimeBoundMs(p *replication.Partition, offset int64) int64 {
+	return s.cache.TimeBoundMs(state.PointerOf(s.opts.Image(), p.TopicID, p.Index), offset)
+}

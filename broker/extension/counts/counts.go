@@ -29,7 +29,7 @@ type Count struct {
 	Blocked       int64 `json:"blocked,omitzero"`        // those of Ready that are known to wait for their key
 	Locked        int64 `json:"locked,omitzero"`         // a member has them
 	Retrying      int64 `json:"retrying,omitzero"`       // wait for the end of a back-off
-	DeadLettering int64 `json:"dead_lettering,omitzero"` // given up or expired, and wait for their dead letters to be written
+	DeadLettering int64 `json:"dead_lettering,omitzero"` // given up or expired, and without a dead letter so far
 	Delayed       int64 `json:"delayed,omitzero"`        // the partition's messages that are not due yet; 0 for a view
 	// DeadLetterObstacle says why the dead letters of DeadLettering cannot be written at present. It names no topic.
 	DeadLetterObstacle string `json:"dead_letter_obstacle,omitzero"`
@@ -41,8 +41,8 @@ type Count struct {
 	Full bool `json:"full,omitzero"`
 	// OldestAgeMs is the age of the first record that is ready, locked or retrying, by its timestamp.
 	OldestAgeMs int64 `json:"oldest_age_ms,omitzero"`
-	// OldestOffset is the offset of that record. AgeAtLeast means that its timestamp was not read, as in the remote store.
-	// InTransaction means that it is not below the last stable offset. Add leaves these three alone.
+	// OldestOffset is the offset of that record. AgeAtLeast means that the age is a lower bound, as for a record in the remote store.
+	// InTransaction means that the record is not below the last stable offset. Add leaves OldestOffset and InTransaction alone.
 	OldestOffset  int64 `json:"oldest_offset,omitzero"`
 	AgeAtLeast    bool  `json:"age_at_least,omitzero"`
 	InTransaction bool  `json:"in_transaction,omitzero"`
@@ -61,6 +61,9 @@ type Count struct {
 // Lag returns the number of records that the group has yet to finish. Delayed messages are not among them.
 func (c Count) Lag() int64 { return c.Ready + c.Locked + c.Retrying + c.DeadLettering }
 
+// AgeUnknown reports whether OldestAgeMs is a lower bound of 0, which says nothing.
+func (c Count) AgeUnknown() bool { return c.AgeAtLeast && c.OldestAgeMs == 0 }
+
 // Add adds the Count of another partition.
 func (c *Count) Add(o Count) {
 	c.Ready += o.Ready
@@ -72,7 +75,8 @@ func (c *Count) Add(o Count) {
 	c.Stalled, c.Full = c.Stalled || o.Stalled, c.Full || o.Full
 	c.Delayed += o.Delayed
 	c.DelayedLackSpace = c.DelayedLackSpace || o.DelayedLackSpace
-	c.OldestAgeMs, c.Estimated = max(c.OldestAgeMs, o.OldestAgeMs), c.Estimated || o.Estimated
+	c.OldestAgeMs, c.AgeAtLeast = max(c.OldestAgeMs, o.OldestAgeMs), c.AgeAtLeast || o.AgeAtLeast
+	c.Estimated = c.Estimated || o.Estimated
 	c.DeliveryRate += o.DeliveryRate
 	c.AcceptRate += o.AcceptRate
 	c.FailureRate += o.FailureRate

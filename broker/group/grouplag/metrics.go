@@ -59,7 +59,8 @@ func metricRows(read func() scrape) []metrics.Metric {
 			}
 			return n
 		}),
-		timed("group_lag_seconds", "How long the oldest record of a topic that a group has yet to finish has waited, or 0. Absent while unknown.",
+		timed("group_lag_seconds", "How long the oldest record of a topic that a group has yet to finish has waited, or 0. "+
+			"A lower bound if the record is only in remote storage. Absent while unknown.",
 			func(t *Topic) (float64, bool) { return float64(t.timing.LagSeconds), t.complete }),
 		timed("group_last_commit_age_seconds", "Age of a group's newest commit in a topic. Absent for a share group.",
 			func(t *Topic) (float64, bool) {

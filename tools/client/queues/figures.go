@@ -24,13 +24,15 @@ type Figures struct {
 	AcceptRate    Rate             `json:"accept_rate"`
 	FailureRate   Rate             `json:"failure_rate"`
 	Exact         bool             `json:"exact"`
+	// OldestAgeAtLeast means that OldestAgeMs is a lower bound.
+	OldestAgeAtLeast bool `json:"oldest_age_at_least,omitzero"`
 	// DeadLetterObstacle says why dead letters cannot be written at present.
 	DeadLetterObstacle string `json:"dead_letter_obstacle,omitempty"`
 
 	locksExpire bool
 }
 
-var unknownFigures = Figures{display.None, display.None, display.None, display.None, display.None, display.None, -1, -1, -1, false, "", false}
+var unknownFigures = Figures{display.None, display.None, display.None, display.None, display.None, display.None, -1, -1, -1, false, false, "", false}
 
 func (j Jobs) figures() Figures {
 	if j.Err != nil {
@@ -40,10 +42,10 @@ func (j Jobs) figures() Figures {
 		Ready: display.Optional(j.Ready), Locked: display.Optional(j.Locked), Retrying: display.Optional(j.Retrying),
 		Delayed: display.Optional(j.Delayed), DeadLettering: display.Optional(j.DeadLettering), OldestAgeMs: display.Optional(j.OldestAgeMs),
 		DeliveryRate: Rate(j.DeliveryRate), AcceptRate: Rate(j.AcceptRate), FailureRate: Rate(j.FailureRate), Exact: j.Exact(),
-		DeadLetterObstacle: j.DeadLetterObstacle, locksExpire: j.LockExpiryRate > 0,
+		OldestAgeAtLeast: j.AgeAtLeast, DeadLetterObstacle: j.DeadLetterObstacle, locksExpire: j.LockExpiryRate > 0,
 	}
-	if j.Ready+j.Locked+j.Retrying == 0 {
-		f.OldestAgeMs = display.None
+	if j.Ready+j.Locked+j.Retrying == 0 || j.AgeUnknown() {
+		f.OldestAgeMs, f.OldestAgeAtLeast = display.None, false
 	}
 	return f
 }

@@ -25,6 +25,8 @@ func queueDescribeCommand() *cobra.Command {
 const figuresHelp = "READY jobs wait for a worker, LOCKED ones are with a worker, RETRYING ones wait for their next attempt, and DELAYED ones\n" +
 	"for their time. DEAD counts the dead letters. OLDEST is the age of the oldest job that is not delayed."
 
+const expiredJobsNote = "An expired job gets its dead letter when a worker reaches it, or when the jobs before it have finished or expired."
+
 func describeQueue(s *session, args []string) error {
 	q, err := queues.Describe(s.ctx, s.client, args[0])
 	if err != nil {
@@ -33,7 +35,10 @@ func describeQueue(s *session, args []string) error {
 	return s.show(q, func() {
 		s.printQueues([]queues.Summary{q.Summary})
 		if q.DeadLettering > 0 {
-			s.printf("Failed or expired jobs that wait for their dead letters to be written: %s", q.DeadLettering)
+			s.printf("Failed or expired jobs that have no dead letter yet: %s", q.DeadLettering)
+			if q.Settings.DeadLetterExpired {
+				s.printf("%s", expiredJobsNote)
+			}
 		}
 		if q.DeadLetterObstacle != "" {
 			s.printf("They cannot be written: %s", q.DeadLetterObstacle)
@@ -68,6 +73,9 @@ func (s *session) printQueues(all []queues.Summary) {
 		oldest := ""
 		if q.OldestAgeMs >= 0 {
 			oldest = (time.Duration(q.OldestAgeMs) * time.Millisecond).Round(time.Second).String()
+		}
+		if q.OldestAgeAtLeast {
+			oldest = ">=" + oldest
 		}
 		t.row(q.Name, q.Ready, q.Locked, q.Retrying, q.Delayed, q.Dead, oldest, q.DeliveryRate, q.AcceptRate)
 		estimated = estimated || !q.Exact && q.Ready >= 0

@@ -58,10 +58,15 @@ func listQueues(s *session) error {
 	}
 	return s.show(all, func() {
 		s.printQueues(all)
+		mayBeExpired := false
 		for _, q := range all {
 			if q.DeadLettering > 0 {
-				s.notef("Failed or expired jobs of %s that wait for their dead letters to be written: %s", q.Name, q.DeadLettering)
+				s.notef("Failed or expired jobs of %s that have no dead letter yet: %s", q.Name, q.DeadLettering)
+				mayBeExpired = mayBeExpired || q.DeadLetterObstacle == ""
 			}
+		}
+		if mayBeExpired {
+			s.notef("%s", expiredJobsNote)
 		}
 		if len(all) == 0 {
 			s.noteNoQueues()

@@ -159,3 +159,12 @@ func TestSingleDeadLetters(t *testing.T) {
 	tr.run("queue dead jobs")
 	tr.run("consume jobs --share jobs --count 3")
 }
+
+func TestQueueListSaysWhenAnExpiredJobGetsItsDeadLetter(t *testing.T) {
+	t.Parallel()
+	tr := singleNode(t, "queue create jobs --dead-letter-expired")
+	tr.must("live", "produce jobs --ttl 1h")
+	tr.must("expired", "produce jobs --ttl 1ms")
+	tr.await("queue list", "Failed or expired jobs of jobs that have no dead letter yet: 1\n"+expiredJobsNote)
+	tr.await("queue describe jobs", "Failed or expired jobs that have no dead letter yet: 1\n"+expiredJobsNote)
+}

@@ -1563,10 +1563,11 @@ components:
         locked: {$ref: "#/components/schemas/Optional"}
         retrying: {$ref: "#/components/schemas/Optional"}
         delayed: {$ref: "#/components/schemas/Optional"}
-        dead_lettering: {$ref: "#/components/schemas/Optional"}
+        dead_lettering: {$ref: "#/components/schemas/Optional", description: Failed or expired jobs that have no dead letter yet.}
         dead_letter_obstacle: {type: string, description: Why dead letters cannot be written at present. Absent if they can.}
         dead: {$ref: "#/components/schemas/Optional"}
         oldest_age_ms: {$ref: "#/components/schemas/Optional"}
+        oldest_age_at_least: {type: boolean, description: The true value of oldest_age_ms may be higher.}
         delivery_rate: {type: [number, "null"], description: Deliveries each second.}
         accept_rate: {type: [number, "null"], description: Accepted jobs each second.}
         failure_rate: {type: [number, "null"], description: Failed deliveries each second.}

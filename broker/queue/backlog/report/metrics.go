@@ -128,7 +128,8 @@ func metricRows(read func() measured) []metrics.Metric {
 		return m
 	}
 	return []metrics.Metric{
-		row("queue_jobs", "Jobs in the partitions of a queue that this broker leads. The state is ready, blocked, locked, retrying, dead_lettering or delayed. Absent while unknown.",
+		row("queue_jobs", "Jobs in the partitions of a queue that this broker leads. The state is ready, blocked, locked, retrying, dead_lettering or delayed. "+
+			"A dead_lettering job has failed or expired, and has no dead letter yet. Absent while unknown.",
 			metrics.Gauge, "state", func(q *queue, emit func(float64, ...string)) {
 				emit(float64(q.Ready-q.Blocked), q.name, "ready")
 				emit(float64(q.Blocked), q.name, "blocked")
@@ -137,8 +138,13 @@ func metricRows(read func() measured) []metrics.Metric {
 				emit(float64(q.DeadLettering), q.name, "dead_lettering")
 				emit(float64(q.Delayed), q.name, "delayed")
 			}),
-		row("queue_oldest_job_age_seconds", "Age of the oldest job of a queue that is ready, blocked, locked or retrying, or 0. Absent while unknown.",
-			metrics.Gauge, "", func(q *queue, emit func(float64, ...string)) { emit(float64(q.OldestAgeMs)/1000, q.name) }),
+		row("queue_oldest_job_age_seconds", "Age of the oldest job of a queue that is ready, blocked, locked or retrying, or 0. "+
+			"A lower bound if the job is only in remote storage. Absent while unknown.",
+			metrics.Gauge, "", func(q *queue, emit func(float64, ...string)) {
+				if !q.AgeUnknown() {
+					emit(float64(q.OldestAgeMs)/1000, q.name)
+				}
+			}),
 		row("queue_deliveries_total", "Jobs of a queue that were delivered, including redeliveries.",
 			metrics.Counter, "", func(q *queue, emit func(float64, ...string)) { emit(float64(q.totals[share.Delivered]), q.name) }),
 		row("queue_acknowledgements_total", "Deliveries of a queue that have ended. The outcome is accepted, released, rejected or lock_expired.",

@@ -48,6 +48,8 @@ type Options struct {
 	Delay      *delay.Service
 	Quotas     *quota.Limiter
 	Authorizer *auth.Authorizer // may be nil
+	// TieredTimeMs is tier.Service.TimeBoundMs.
+	TieredTimeMs func(p *replication.Partition, offset int64) int64
 }
 
 // Service answers the queries for the partitions that this broker leads. It is safe for concurrent use.
@@ -260,11 +262,20 @@ func (s *Service) countRecords(session *backlog.Session, im *meta.Image, x *subj
 	oldest, local := jobs.Total(), x.replica.Log().LogStartOffset()
 	out.OldestOffset, out.InTransaction = oldest.First, oldest.First >= x.replica.LastStableOffset()
 	out.AgeAtLeast = oldest.FirstTimeMs <= 0 || oldest.First < local
-	if oldest.FirstTimeMs <= 0 && oldest.First < local { // the first local record gives a bound without a download
-		oldest = session.Lag(x.replica, x.topic, x.named.Config.ViewFilter, local)
-	}
-	if oldest.FirstTimeMs > 0 {
-		out.OldestAgeMs = max(s.opts.NowMs()-oldest.FirstTimeMs, 0)
+	out.OldestAgeMs = s.ageMs(oldest.FirstTimeMs)
+	if oldest.First < local { // the store's metadata and the first local record each give a bound without a download
+		if oldest.FirstTimeMs <= 0 {
+			out.OldestAgeMs = s.ageMs(session.Lag(x.replica, x.topic, x.named.Config.ViewFilter, local).FirstTimeMs)
+		}
+		out.OldestAgeMs = max(out.OldestAgeMs, s.ageMs(s.opts.TieredTimeMs(x.replica, oldest.First)))
 	}
 	return exact
+}
+
+// ageMs returns 0 for a time that is unknown or in the future.
+func (s *Service) ageMs(timeMs int64) int64 {
+	if timeMs <= 0 {
+		return 0
+	}
+	return max(s.opts.NowMs()-timeMs, 0)
 }
