@@ -82,8 +82,8 @@ func TestResetAndDelete(t *testing.T) {
 	for query, want := range map[string]string{
 		"to=earliest":                       "read 8 records again and skip 0",
 		"to=latest":                         "read 0 records again and skip up to 12",
-		"to=time&time=150m+ago":             "orders 0 4 8 2 orders 1 4 8 2",
-		"to=offset&offset=99&partitions=1,": "Lag afterwards orders 1 4 10 0",
+		"to=time&time=150m+ago":             "orders 0 4 8 4 2 orders 1 4 8 4 2",
+		"to=offset&offset=99&partitions=1,": "Lag afterwards orders 1 4 10 6 0",
 	} {
 		o.Get("/groups/reset?group=billing&"+query).Want(200, want)
 	}

@@ -126,7 +126,7 @@ func TestPartitionsOfAStoppedBrokerAreReported(t *testing.T) {
 	v.Post("/topics/single/produce", "value", "still readable").Want(200, "Stored the record in partition 1")
 	v.Get("/topics/single").Want(200, "offline partitions cannot be read", "still readable")
 	const reset = "/groups/reset?group=billing&to=latest"
-	v.Await(reset+"&partitions=1", "and skip 1")
+	v.Await(reset+"&partitions=1", "and skip up to 1")
 	v.Get(reset).Want(422, "Partition single-0 is offline, because broker 3 is down. Choose other partitions")
 }
 
