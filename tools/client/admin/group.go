@@ -76,7 +76,7 @@ func (g *Group) BeyondEndWarning() string {
 	if g.BeyondEnd == 0 {
 		return ""
 	}
-	return fmt.Sprintf("Group %s has %s beyond the end of the log, as after a restore or an unclean election, so it may skip new records. "+
+	return fmt.Sprintf("Group %.300s has %s beyond the end of the log, as after a restore or an unclean election, so it may skip new records. "+
 		"Stop its consumers, and seek to the first record that they have not processed.", display.Visible(g.Group), display.Plural(g.BeyondEnd, "offset"))
 }
 
