@@ -195,6 +195,7 @@ func TestMirrorStatusNamesStoppedPartitionsAndSkippedOffsets(t *testing.T) {
 	}
 	tr.run("mirror resume dr --topics orders --skip-deleted")
 	tr.await("mirror status dr", "Skipped")
+	tr.await("mirror status dr", "100%")
 	tr.run("mirror status dr --wait")
 }
 
