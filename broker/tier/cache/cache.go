@@ -53,6 +53,7 @@ type Cache struct {
 	loadingBytes shares
 	refused      map[waker]bool // wait for a share
 	waking       bool           // a timer will wake them
+	sweeping     bool           // a timer will call sweep
 }
 
 // pool is the entries of one kind.
@@ -103,6 +104,7 @@ type entry struct {
 	loads   int64 // likewise, while it is loading
 	pins    int
 	element *list.Element // in the evictable list of its pool, or nil
+	usedAt  time.Time     // when it last moved to the back of that list
 	waiters map[waker]bool
 	ahead   int // how many chunks are loaded in advance when a reader finishes this one
 }
@@ -210,6 +212,7 @@ func (c *Cache) get(r reader, k key, expectedBytes int64, load loader) (*entry, 
 	default:
 		if e.element != nil {
 			c.poolOf(e).evictable.MoveToBack(e.element)
+			e.usedAt = time.Now()
 		}
 		return e, nil
 	}
@@ -339,7 +342,8 @@ func (c *Cache) markRead(e *entry) {
 
 func (c *Cache) unpinned(e *entry) {
 	if e.pins == 0 && e.phase == loaded {
-		e.element = c.poolOf(e).evictable.PushBack(e)
+		e.element, e.usedAt = c.poolOf(e).evictable.PushBack(e), time.Now()
+		c.scheduleSweep()
 	}
 }
 
