@@ -34,9 +34,9 @@ const (
 // logTopicID is the fixed topic ID of the metadata log, as in Kafka.
 var logTopicID = [16]byte{15: 1}
 
-// logConfig has no retention. The segments are small because they are preallocated.
+// logConfig has no retention. The segments are small because they are preallocated, and because a snapshot frees only whole ones.
 var logConfig = segment.LogConfig{
-	SegmentBytes:         64 << 20,
+	SegmentBytes:         2 * MaxBatchBytes,
 	SegmentMs:            (7 * 24 * time.Hour).Milliseconds(),
 	SegmentIndexBytes:    1 << 20,
 	IndexIntervalBytes:   4096,
