@@ -59,6 +59,8 @@ type entry struct {
 	offset  int64       // of the current fetch
 	seen    observation // from the last response that had the partition; end is -1 if there is none in this session
 	records []byte      // of the current response, that have not been appended yet
+	// deleteRetentionMs is the source's config as read after the current response, or 0.
+	deleteRetentionMs int64
 }
 
 func (l *lane) run() {
@@ -169,8 +171,12 @@ func (l *lane) round(ready []*entry, maxWait time.Duration) (pause time.Duration
 	latestMs := l.mirror.service.opts.NowMs() + int64(req.MaxWaitMillis) // a response may be read long after it was written
 	var failure error
 	err = l.conn.Fetch(l.ctx, req, len(ready), &l.fetched, func() {
-		failure = l.session.answered(&l.fetched)
-		if failure == nil && !l.receive(ready, min(l.mirror.service.opts.NowMs(), latestMs)) && time.Since(began) < idlePause {
+		if failure = l.session.answered(&l.fetched); failure != nil {
+			return
+		}
+		var advanced bool
+		advanced, failure = l.receive(ready, min(l.mirror.service.opts.NowMs(), latestMs))
+		if !advanced && time.Since(began) < idlePause {
 			pause = idlePause
 		}
 	})
@@ -181,8 +187,9 @@ func (l *lane) round(ready []*entry, maxWait time.Duration) (pause time.Duration
 	return max(pause, throttled), errors.Join(err, failure)
 }
 
-// receive handles a response that describes the source at the given time, and reports whether it has moved a partition forward.
-func (l *lane) receive(asked []*entry, atMs int64) (advanced bool) {
+// receive handles a response that describes the source at the given time, and reports whether it has moved a partition forward. An
+// error concerns the connection.
+func (l *lane) receive(asked []*entry, atMs int64) (advanced bool, _ error) {
 	var pending []*entry
 	bytes := 0
 	for i := range l.fetched.Partitions {
@@ -211,9 +218,12 @@ func (l *lane) receive(asked []*entry, atMs int64) (advanced bool) {
 			e.term.hear(im, observation{e.seen.start, e.seen.end, atMs})
 		}
 	}
-	l.appendAll(pending)
+	err := l.appendAll(pending)
 	for _, e := range pending {
-		advanced, e.records = advanced || e.term.replica.LogEndOffset() > e.offset, nil
+		advanced, e.records, e.deleteRetentionMs = advanced || e.term.replica.LogEndOffset() > e.offset, nil, 0
+	}
+	if err != nil {
+		return advanced, err
 	}
 	// A response in a session leaves out the partitions that have not changed.
 	for _, e := range asked {
@@ -230,7 +240,7 @@ func (l *lane) receive(asked []*entry, atMs int64) (advanced bool) {
 			e.term.fail(nil)
 		}
 	}
-	return advanced
+	return advanced, nil
 }
 
 // refused handles a partition's error code in a Fetch response.
@@ -258,16 +268,27 @@ func (l *lane) fail(e *entry, err error) {
 	e.failures++
 }
 
-// appendAll appends the records of the entries. Those that must first store their state do so together.
-func (l *lane) appendAll(pending []*entry) {
+// appendAll appends the records of the entries. Those that must first store their state, or read a config, do so together. An error
+// concerns the connection.
+func (l *lane) appendAll(pending []*entry) error {
 	for len(pending) > 0 {
 		var changes stateChanges
+		var unread []*entry
 		for _, e := range pending {
-			next, err := e.appendRecords()
-			l.collect(&changes, e, next, err)
+			if next, err := e.appendRecords(); err == errRetentionUnread {
+				unread = append(unread, e)
+			} else {
+				l.collect(&changes, e, next, err)
+			}
 		}
-		pending = l.store(changes)
+		stored := l.store(changes)
+		read, err := l.readDeleteRetention(unread)
+		if err != nil {
+			return err
+		}
+		pending = append(stored, read...)
 	}
+	return nil
 }
 
 // appendRecords appends as much of e.records as it can. It returns the state that must be stored before it can go on, or nil.
@@ -284,6 +305,9 @@ func (e *entry) appendRecords() (*link.Partition, error) {
 			return &v.state, err
 		} else if !done {
 			return nil, nil
+		}
+		if v.retentionRead = e.deleteRetentionMs > 0; v.retentionRead {
+			v.state.DeleteRetentionMs = min(v.state.DeleteRetentionMs, e.deleteRetentionMs)
 		}
 		s, err := v.examine(e.records, e.seen.end)
 		switch {

@@ -33,6 +33,8 @@ type view struct {
 	fromMillrace bool
 	skipsDeleted bool
 	added        bool // the source has added the partition to a topic that was being copied
+	// retentionRead is set if state.DeleteRetentionMs includes the source's config from after the records were fetched.
+	retentionRead bool
 
 	// From the topic's configs.
 	compacted, delayed bool
@@ -228,9 +230,13 @@ func (v view) checkContinues(b batch.Batch, next int64) error {
 	}
 	// Compaction removes a tombstone or a marker delete.retention.ms after the records that it concerns, of which the log may
 	// have some. Without a gap it has removed nothing. The topic need not be compacted any more.
-	if hasGap(b, next) && v.start < v.end && v.nowMs-v.completeMs >= v.state.DeleteRetentionMs {
+	switch {
+	case !hasGap(b, next) || v.start >= v.end:
+	case v.nowMs-v.completeMs >= v.state.DeleteRetentionMs:
 		return stopf("the copy was behind for longer than delete.retention.ms (%d), so it may lack tombstones and markers from offset %d on; "+
 			"raise that config on the source, and delete the topic here to have it copied again", v.state.DeleteRetentionMs, next)
+	case !v.retentionRead:
+		return errRetentionUnread
 	}
 	return nil
 }

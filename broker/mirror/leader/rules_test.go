@@ -138,7 +138,8 @@ func TestBatchesThatCannotContinueTheLog(t *testing.T) {
 		stops   bool
 	}{
 		"the next one":                    {nil, testBatch(10, 0, 1, "v"), "", false},
-		"a gap":                           {func(v *view) { v.completeMs = v.nowMs }, testBatch(15, 0, 1, "v"), "", false},
+		"a gap":                           {func(v *view) { v.completeMs, v.retentionRead = v.nowMs, true }, testBatch(15, 0, 1, "v"), "", false},
+		"a gap, and an old config":        {func(v *view) { v.completeMs = v.nowMs }, testBatch(15, 0, 1, "v"), "not told delete.retention.ms", false},
 		"an overlap":                      {nil, testBatch(9, 0, 2, "v"), "overlaps", true},
 		"an old format":                   {nil, legacy, "format v1", true},
 		"a wrong checksum":                {nil, padded, "corrupt", false},
@@ -170,7 +171,7 @@ func FuzzExamine(f *testing.F) {
 	f.Add([]byte(slices.Concat(testBatch(10, 0, 2, "a"), testBatch(14, 3, 1, "b"), batch.ResetMarker(1))), int64(100), true)
 	f.Add([]byte(batch.Filler(nil, 5, 20, 1)), int64(21), false)
 	f.Fuzz(func(t *testing.T, records []byte, highWatermark int64, fromMillrace bool) {
-		v := view{end: 10, nowMs: 1, fromMillrace: fromMillrace, delayed: true}
+		v := view{end: 10, nowMs: 1, fromMillrace: fromMillrace, delayed: true, retentionRead: true}
 		s, err := v.examine(records, highWatermark)
 		next := v.end
 		for b, bad := range batch.All(s.batches) {
