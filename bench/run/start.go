@@ -25,7 +25,7 @@ const (
 	startMs = 100
 	// The phases of the start scenario.
 	firstStart, secondStart = "start", "restart"
-	// The settings of the start scenario. A reachable node first listens for a cluster that counts it as a member.
+	// The settings of the start scenario. A new node listens longer for a cluster that counts it as a member if it is reachable.
 	onLoopback, reachable = "on loopback", "reachable"
 )
 
