@@ -9,8 +9,8 @@ import (
 
 // CommitCaveat says why neither a restart nor a seek is safe if it relies on the committed offset.
 const CommitCaveat = "The committed offset only approximates the consumer's position: the record in progress may be far before or after it. " +
-	"With auto-commit, librdkafka commits all that it has handed over, processed or not, so a restart alone can lose records. " +
-	"Before a restart, seek every partition of that member back to its first unprocessed record. See \"A group falls behind\" in OPERATIONS.md."
+	"With auto-commit, librdkafka commits all that it has handed over, processed or not, so a restart or a rebalance can lose records. " +
+	"Seek every partition of that member back to its first unprocessed record, even if the lag goes away. See \"A group falls behind\" in OPERATIONS.md."
 
 // nearbyRecords is how many records of a consumer group's stuck partition are worth a first look.
 const nearbyRecords = 20
@@ -38,7 +38,7 @@ type Stuck struct {
 
 // ExplainStuck describes at most limit stuck partitions. It needs AddTiming.
 func (g *Group) ExplainStuck(limit int) (s Stuck) {
-	stopped, listed := g.stoppedMembers(), 0
+	stalled, listed := g.stalledMembers(), 0
 	for _, p := range g.Partitions {
 		if p.Stuck == nil {
 			continue
@@ -57,7 +57,7 @@ func (g *Group) ExplainStuck(limit int) (s Stuck) {
 			cause = "The group has no members, but a consumer may still run: one that hangs leaves after max.poll.interval.ms. " +
 				"It may also have crashed or been stopped, or assign partitions to itself."
 		case len(p.Members) == 1:
-			cause = stopped[p.Members[0]]
+			cause = stalled[p.Members[0]]
 		}
 		i := slices.IndexFunc(s.Stalls, func(x Stall) bool { return x.Cause == cause })
 		if i < 0 {
@@ -90,23 +90,28 @@ func (g *Group) describeStuck(p GroupPartition) StuckPartition {
 	return s
 }
 
-// stoppedMembers returns a sentence for each member that has several partitions with lag, all of them stuck.
-func (g *Group) stoppedMembers() map[string]string {
-	lagging, stuck := map[string]int{}, map[string]int{}
+// stalledMembers returns a sentence for each member that has several partitions, and is stuck in all of those that have lag.
+func (g *Group) stalledMembers() map[string]string {
+	assigned, lagging, stuck := map[string]int{}, map[string]int{}, map[string]int{}
 	for _, p := range g.Partitions {
-		if g.Type == ShareGroup || len(p.Members) != 1 || p.Lag == 0 || p.Stuck != nil && p.Stuck.OpenTransaction {
+		if g.Type == ShareGroup || len(p.Members) != 1 || p.Stuck != nil && p.Stuck.OpenTransaction {
 			continue
 		}
-		lagging[p.Members[0]]++
+		member := p.Members[0]
+		assigned[member]++
+		if p.Lag == 0 {
+			continue
+		}
+		lagging[member]++
 		if p.Stuck != nil {
-			stuck[p.Members[0]]++
+			stuck[member]++
 		}
 	}
 	causes := map[string]string{}
 	for _, m := range g.Members {
-		if n := stuck[m.ID]; n > 1 && n == lagging[m.ID] {
-			causes[m.ID] = fmt.Sprintf("Member %s has stopped: all its %d partitions with lag are stuck. A record in only one of them may be the cause.",
-				display.Visible(m.Label()), n)
+		if assigned[m.ID] > 1 && stuck[m.ID] > 0 && stuck[m.ID] == lagging[m.ID] {
+			causes[m.ID] = fmt.Sprintf("Member %s makes no progress: it hangs, or works on a long batch. "+
+				"The cause can be a record in any of its %d partitions, even in one without lag.", display.Visible(m.Label()), assigned[m.ID])
 		}
 	}
 	return causes

@@ -35,9 +35,14 @@ func TestTheRecordsOfAStuckPartitionBeginBeforeTheCommittedOffset(t *testing.T) 
 
 func TestStuckPartitionsAreExplainedByTheirCommonCause(t *testing.T) {
 	g := hungGroup()
-	if s := g.ExplainStuck(9).Stalls; len(s) != 1 || !strings.HasPrefix(s[0].Cause, "Member 23456789 at 10.0.0.7 (rdkafka) has stopped") {
+	if s := g.ExplainStuck(9).Stalls; len(s) != 1 || !strings.HasPrefix(s[0].Cause, "Member 23456789 at 10.0.0.7 (rdkafka) makes no progress") {
 		t.Errorf("a member that hangs: %+v", s)
 	}
+	g.Partitions[1].Lag, g.Partitions[1].Stuck = 0, nil
+	if s := g.ExplainStuck(9).Stalls; !strings.Contains(s[0].Cause, "any of its 3 partitions, even in one without lag") {
+		t.Errorf("a member that has committed the whole of its other partitions: %+v", s)
+	}
+	g = hungGroup()
 	g.Partitions[2].Lag = 1
 	if s := g.ExplainStuck(9).Stalls; s[0].Cause != "" {
 		t.Errorf("a member that reads another partition: %+v", s)
