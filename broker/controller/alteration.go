@@ -170,7 +170,7 @@ func (a *alteration) apply(im *meta.Image) (map[string]string, *apiError) {
 	return nil, errorf(kerr.InvalidRequest, "Unknown resource type %d", int8(a.resource.Type))
 }
 
-// listLookup reports whether a config is a list, and returns its default. Only lists allow APPEND and SUBTRACT.
+// listLookup reports whether a config is a list, and returns its value without an override. Only lists allow APPEND and SUBTRACT.
 type listLookup func(key string) (defaultValue string, isList bool)
 
 // merge returns the overrides after the alteration, without validating them. notList returns the error for an APPEND or

@@ -1,6 +1,7 @@
 package controller_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -174,6 +175,26 @@ func TestIncrementalAlterConfigsOfATopic(t *testing.T) {
 	}
 	if again := metatest.Reopen(t, b.log, nil).Image().Topic("a"); again.Config.RetentionMs != 7 || len(again.Overrides) != 2 {
 		t.Errorf("after a restart: %v", again.Overrides)
+	}
+}
+
+func TestAListIsAlteredFromItsInheritedValue(t *testing.T) {
+	b := open(t, nil)
+	code, message := b.incremental(false, meta.BrokerResource, "", op{"log.cleanup.policy", set, text("compact")})
+	b.check("the cluster's default", code, message, 0, "")
+	for name, o := range map[string]op{"a": {"cleanup.policy", appendTo, text("compact")}, "b": {"cleanup.policy", subtract, text("delete")}} {
+		b.mustCreate(topic(name, 1, 1))
+		code, message = b.incremental(false, meta.TopicResource, name, o)
+		b.check(name, code, message, 0, "")
+		if got := b.image().Topic(name).Overrides["cleanup.policy"]; got != "compact" {
+			t.Errorf("topic %s has cleanup.policy=%s", name, got)
+		}
+	}
+	node := meta.Resource{Type: meta.BrokerResource, Name: fmt.Sprint(b.image().NodeID)}
+	code, message = b.incremental(false, node.Type, node.Name, op{"log.cleanup.policy", appendTo, text("compact")})
+	b.check("a node", code, message, 0, "")
+	if got := b.image().Overrides(node)["log.cleanup.policy"]; got != "compact" {
+		t.Errorf("the node has log.cleanup.policy=%s", got)
 	}
 }
 

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,7 +13,7 @@ import (
 
 func (a *alteration) applyTopic(im *meta.Image) (map[string]string, *apiError) {
 	next, r := a.merge(im.Overrides(a.resource), func(key string) (string, bool) {
-		return listDefault(config.TopicOption(key))
+		return inheritedList(config.TopicOption(key), config.TopicEntries(im.Config, im.Overrides(a.resource)))
 	}, notListError)
 	if r != nil {
 		return nil, r
@@ -75,6 +76,22 @@ func listDefault(o *config.Option) (string, bool) {
 	return o.Default, true
 }
 
+// inheritedList is listDefault with the value that the cluster or the config file gives. Kafka ignores these, so appending "compact"
+// to the cleanup.policy of a topic that inherits "compact" turns on deletion there.
+func inheritedList(o *config.Option, entries []config.Entry) (string, bool) {
+	value, isList := listDefault(o)
+	i := slices.IndexFunc(entries, func(e config.Entry) bool { return isList && e.Name == o.Name })
+	if i < 0 {
+		return value, isList
+	}
+	for _, s := range entries[i].Synonyms {
+		if s.Source != config.DynamicBroker && s.Value != nil { // this node's own override is not for others
+			return *s.Value, true
+		}
+	}
+	return value, true
+}
+
 // applyBroker alters broker configs. The resource with an empty name is the default for all brokers. Any other name
 // must be the ID of a node of the cluster.
 func (a *alteration) applyBroker(im *meta.Image) (map[string]string, *apiError) {
@@ -96,7 +113,10 @@ func (a *alteration) applyBroker(im *meta.Image) (map[string]string, *apiError) 
 	}
 	current := im.Overrides(a.resource)
 	next, r := a.merge(current, func(key string) (string, bool) {
-		return listDefault(config.BrokerOption(key))
+		if key == config.CordonedLogDirs && !local { // this node's config has other paths
+			return listDefault(config.BrokerOption(key))
+		}
+		return inheritedList(config.BrokerOption(key), im.Config.Entries([]string{key}))
 	}, brokerNotListError)
 	if r != nil {
 		return nil, r
