@@ -23,7 +23,7 @@ func (b *Broker) table(d *dispatch.Dispatcher) []*dispatch.API {
 		Groups: b.groups, Transactions: b.transactions, ShareState: b.shareCoordinator,
 	}
 	deadLettersAndAudit := dispatch.Async(kmsg.Produce, 3, 13, access.InHandler, b.data.ProduceForBroker)
-	pendingDeadLetters := dispatch.Async(kmsg.ShareFetch, 1, 2, access.ShareFetch, b.shares.ResumeDeadLetters)
+	fromShareCoordinator := dispatch.Async(kmsg.ShareFetch, 1, 2, access.ShareFetch, b.shares.FromCoordinator)
 	tokens := security.Tokens{Config: b.config, Image: b.meta.Image, Forward: b.forwarder.Forward}
 	return []*dispatch.API{
 		dispatch.Hot(kmsg.Produce, 3, 13, b.data.BeginProduce).ForBrokers(deadLettersAndAudit).Costs(cost.Records),
@@ -89,7 +89,7 @@ func (b *Broker) table(d *dispatch.Dispatcher) []*dispatch.API {
 		dispatch.Sync(kmsg.DescribeTopicPartitions, 0, 0, access.DescribeTopicPartitions, b.admin.DescribeTopicPartitions).ReadOnly().Costs(cost.Topics.That(cost.Lists)),
 		dispatch.OnLoop(dispatch.Async(kmsg.ShareGroupHeartbeat, 1, 1, access.ShareGroupHeartbeat, b.groups.ShareGroupHeartbeat), b.groups.TryShareGroupHeartbeat).Costs(cost.Topics),
 		dispatch.Sync(kmsg.ShareGroupDescribe, 1, 1, access.ShareGroupDescribe, b.groups.ShareGroupDescribe).ReadOnly().Costs(cost.Entities.That(cost.Lists)),
-		b.shareFetchAPI(1, 2).ForBrokers(pendingDeadLetters).Costs(cost.Partitions),
+		b.shareFetchAPI(1, 2).ForBrokers(fromShareCoordinator).Costs(cost.Partitions),
 		dispatch.Async(kmsg.ShareAcknowledge, 1, 2, access.ShareAcknowledge, b.shares.ShareAcknowledge).Costs(cost.Partitions.That(cost.Defers)),
 		b.forwardedAPI(kmsg.AddRaftVoter, 0, 1, access.AddRaftVoter).Costs(cost.Single.That(cost.Waits)),
 		b.forwardedAPI(kmsg.RemoveRaftVoter, 0, 0, access.RemoveRaftVoter).Costs(cost.Single.That(cost.Waits)),

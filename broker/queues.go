@@ -85,6 +85,12 @@ func (b *Broker) prepareShareState(cfg *config.Broker) {
 				b.shareState.Remind(keys)
 			}
 		},
+		Invalidate: func(keys []sharestate.Key, done func()) {
+			if b.meta.Image().Level() < meta.QueueLevel { // nor do they have workers without a session
+				keys = nil
+			}
+			b.shareState.Invalidate(keys, done)
+		},
 	})
 	b.shareState = sharestate.NewClient(sharestate.ClientOptions{
 		Topics: topics, Listener: cfg.Cluster.InterBrokerListener, Caller: b.calls, Logger: b.log, CountLag: b.countClient().ShareLag,

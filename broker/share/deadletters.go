@@ -5,15 +5,11 @@ import (
 	"errors"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"millrace/broker/coordinator"
 	"millrace/broker/metrics/condition"
 	"millrace/broker/share/outcome"
 	"millrace/broker/share/window"
 	"millrace/net/fair"
-	"millrace/net/server"
-	"millrace/replication/election"
 )
 
 // verifyWaitingInterval is how often a partition with waiting dead letters checks that its group still exists. Such a
@@ -100,24 +96,6 @@ func (p *partition) logWaitingLetters(records int64, obstacle error) {
 		topic := p.s.opts.Image().GroupConfig(p.key.Group).Share.DeadLetterTopic
 		p.s.opts.Logger.Warn("failed to write dead letters; their records wait", "group", coordinator.TruncateForLog(p.key.Group),
 			"partition", p.replica, "records", records, "dead_letter_topic", coordinator.TruncateForLog(topic), "err", obstacle)
-	}
-}
-
-// resumer is the user that is charged for the partitions that ResumeDeadLetters loads. No client can have this name.
-var resumer = fair.User{Name: "pending dead letters"}
-
-// ResumeDeadLetters handles a ShareFetch between brokers, which the share coordinator sends for the share partitions that have
-// archiving records. It loads them, which starts their dead letters, and acquires nothing.
-func (s *Service) ResumeDeadLetters(_ server.Client, req *kmsg.ShareFetchRequest, reply func(*kmsg.ShareFetchResponse)) {
-	defer reply(req.ResponseKind().(*kmsg.ShareFetchResponse))
-	if req.GroupID == nil {
-		return
-	}
-	x := &session{group: *req.GroupID, user: resumer, sessionless: true}
-	for _, t := range req.Topics {
-		for _, p := range t.Partitions {
-			_, _ = s.find(x, election.PartitionID{Topic: t.TopicID, Index: p.Partition}, true) // the coordinator asks again
-		}
 	}
 }
 

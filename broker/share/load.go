@@ -6,10 +6,14 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/share/sharestate"
 	"millrace/broker/share/window"
+	"millrace/net/fair"
+	"millrace/net/server"
 	"millrace/net/wait"
+	"millrace/replication/election"
 )
 
 // The bounds of Service.searches.
@@ -146,4 +150,39 @@ func (p *partition) verify() {
 			p.storeFailed("read", kerr.FencedStateEpoch)
 		}
 	})
+}
+
+// invalidate keeps the partition from delivering until the coordinator has shown that its window is still that of the stored state.
+func (p *partition) invalidate() {
+	p.mu.Lock()
+	if p.phase != active { // the read in flight may have preceded the change
+		p.closeLocked(kerr.NotLeaderForPartition)
+	}
+	p.mu.Unlock()
+	p.verify()
+}
+
+// resumer is the user that is charged for the partitions that FromCoordinator loads. No client can have this name.
+var resumer = fair.User{Name: "pending dead letters"}
+
+// FromCoordinator handles a ShareFetch between brokers, which acquires nothing. Its topics are the share partitions that have
+// archiving records; loading them starts their dead letters. Its forgotten topics are those whose stored state was replaced.
+func (s *Service) FromCoordinator(_ server.Client, req *kmsg.ShareFetchRequest, reply func(*kmsg.ShareFetchResponse)) {
+	defer reply(req.ResponseKind().(*kmsg.ShareFetchResponse))
+	if req.GroupID == nil {
+		return
+	}
+	for _, t := range req.ForgottenTopicsData {
+		for _, index := range t.Partitions {
+			if p := s.loaded(*req.GroupID, election.PartitionID{Topic: t.TopicID, Index: index}); p != nil {
+				p.invalidate()
+			}
+		}
+	}
+	x := &session{group: *req.GroupID, user: resumer, sessionless: true}
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			_, _ = s.find(x, election.PartitionID{Topic: t.TopicID, Index: p.Partition}, true) // the coordinator asks again
+		}
+	}
 }

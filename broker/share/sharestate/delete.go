@@ -41,7 +41,8 @@ var deleteAPI = api{
 // DeleteShareGroupState handles the request with key 86 (version 0).
 func (s *Service) DeleteShareGroupState(_ server.Client, req *kmsg.DeleteShareGroupStateRequest, reply func(*kmsg.DeleteShareGroupStateResponse)) {
 	resp := req.ResponseKind().(*kmsg.DeleteShareGroupStateResponse)
-	r := s.newResponse(func() { reply(resp) })
+	var deleted []Key
+	r := s.newResponse(func() { s.invalidate(deleted, func() { reply(resp) }) })
 	defer r.release()
 	for _, t := range req.Topics {
 		results := make([]kmsg.DeleteShareGroupStateResponseTopicPartition, len(t.Partitions))
@@ -56,6 +57,7 @@ func (s *Service) DeleteShareGroupState(_ server.Client, req *kmsg.DeleteShareGr
 				}
 				// The tombstone is written even without state in memory, because an earlier one may have been lost.
 				sh.remove(k)
+				deleted = append(deleted, k)
 				sh.append([]coordinator.Record{tombstone(k)}, done)
 				return nil
 			})

@@ -31,6 +31,11 @@
 // While a share partition has archiving records, the coordinator reminds its leader every two seconds (remind.go). So their
 // dead letters are written after a failover even if the group has no member.
 //
+// # Workers without a session
+//
+// They are not members, so a group's offsets can be altered or deleted while a leader has its share partition loaded. The
+// coordinator therefore tells the leader before it confirms such a change (Client.Invalidate).
+//
 // # Memory
 //
 // A share partition uses the share of the user who owned its group when it was initialized (memory.go). A write that adds

@@ -48,7 +48,8 @@ var initializeAPI = api{
 // InitializeShareGroupState handles the request with key 83 (version 0).
 func (s *Service) InitializeShareGroupState(_ server.Client, req *kmsg.InitializeShareGroupStateRequest, reply func(*kmsg.InitializeShareGroupStateResponse)) {
 	resp := req.ResponseKind().(*kmsg.InitializeShareGroupStateResponse)
-	r := s.newResponse(func() { reply(resp) })
+	var replaced []Key
+	r := s.newResponse(func() { s.invalidate(replaced, func() { reply(resp) }) })
 	defer r.release()
 	for _, t := range req.Topics {
 		results := make([]kmsg.InitializeShareGroupStateResponseTopicPartition, len(t.Partitions))
@@ -58,7 +59,12 @@ func (s *Service) InitializeShareGroupState(_ server.Client, req *kmsg.Initializ
 			out.Default()
 			out.Partition = p.Partition
 			r.run(k, &out.ErrorCode, &out.ErrorMessage, func(sh *shard, done func(*kerr.Error)) *refusal {
-				return sh.initialize(k, ownerOf(&p.UnknownTags), p.StateEpoch, max(p.StartOffset, NoOffset), done)
+				was := sh.partitions[k]
+				refused := sh.initialize(k, ownerOf(&p.UnknownTags), p.StateEpoch, max(p.StartOffset, NoOffset), done)
+				if was != nil && was != sh.partitions[k] {
+					replaced = append(replaced, k)
+				}
+				return refused
 			})
 		}
 	}

@@ -3,6 +3,7 @@ package sharestate
 import (
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -56,23 +57,52 @@ func (sh *shard) remind() {
 
 // Remind asks the leaders of share partitions to load them, with a ShareFetch between brokers. It makes one attempt.
 func (c *Client) Remind(keys []Key) {
+	c.callLeaders(keys, func() {}, func(req *kmsg.ShareFetchRequest, k Key) {
+		req.Topics = append(req.Topics, kmsg.ShareFetchRequestTopic{
+			TopicID: k.TopicID, Partitions: []kmsg.ShareFetchRequestTopicPartition{{Partition: k.Partition}},
+		})
+	})
+}
+
+// invalidateWait bounds the time for which a leader that does not answer delays a change of a group's offsets.
+const invalidateWait = time.Second
+
+// Invalidate tells the leaders of share partitions that the stored state was replaced or deleted, with the forgotten topics of a
+// ShareFetch between brokers. It makes one attempt. A leader that misses it finds out with its next write.
+func (c *Client) Invalidate(keys []Key, done func()) {
+	done = sync.OnceFunc(done)
+	late := time.AfterFunc(invalidateWait, done)
+	c.callLeaders(keys, func() { late.Stop(); done() }, func(req *kmsg.ShareFetchRequest, k Key) {
+		req.ForgottenTopicsData = append(req.ForgottenTopicsData, kmsg.ShareFetchRequestForgottenTopicsData{
+			TopicID: k.TopicID, Partitions: []int32{k.Partition},
+		})
+	})
+}
+
+// callLeaders sends requests to the leaders of share partitions, to which add has added each key. It calls done when all have ended.
+func (c *Client) callLeaders(keys []Key, done func(), add func(*kmsg.ShareFetchRequest, Key)) {
 	type destination struct {
 		leader int32
 		group  string
 	}
-	requests := map[destination][]kmsg.ShareFetchRequestTopic{}
+	led := map[destination][]Key{}
 	for _, k := range keys {
 		topic, _ := c.opts.Topics.TopicName(k.TopicID)
 		if leader, ok := c.opts.Topics.Leader(topic, k.Partition, c.opts.Listener); ok {
 			d := destination{leader.ID, k.Group}
-			requests[d] = append(requests[d], kmsg.ShareFetchRequestTopic{
-				TopicID: k.TopicID, Partitions: []kmsg.ShareFetchRequestTopicPartition{{Partition: k.Partition}},
-			})
+			led[d] = append(led[d], k)
 		}
 	}
-	for d, all := range requests {
-		for topics := range slices.Chunk(all, maxOperationsPerRequest) {
-			c.opts.Caller.Call(d.leader, &kmsg.ShareFetchRequest{Version: 2, GroupID: &d.group, Topics: topics}, func(kmsg.Response, error) {})
+	calls := newCountdown(done)
+	defer calls.release()
+	for d, all := range led {
+		for some := range slices.Chunk(all, maxOperationsPerRequest) {
+			req := &kmsg.ShareFetchRequest{Version: 2, GroupID: &d.group}
+			for _, k := range some {
+				add(req, k)
+			}
+			calls.add()
+			c.opts.Caller.Call(d.leader, req, func(kmsg.Response, error) { calls.release() })
 		}
 	}
 }

@@ -18,7 +18,7 @@ import (
 // StateTopic is the internal topic that stores the state of share partitions.
 const StateTopic = meta.ShareGroupState
 
-// Options configures a Service. All fields but ClusterTime and Remind are required.
+// Options configures a Service. All fields but ClusterTime, Remind and Invalidate are required.
 type Options struct {
 	Config  config.ShareState
 	NodeID  int32
@@ -32,6 +32,9 @@ type Options struct {
 	LeaderEpoch func(Key) int32
 	// Remind is called every remindInterval with the share partitions that have archiving records. It must not block.
 	Remind func([]Key)
+	// Invalidate is called with the share partitions whose state a request has replaced or deleted. The response waits for
+	// done. It must not block.
+	Invalidate func(keys []Key, done func())
 }
 
 // Service is the share coordinator of one broker. See the package documentation.
@@ -106,32 +109,51 @@ var (
 	fencedState       = &refusal{code: kerr.FencedStateEpoch}
 )
 
-// response runs the operations of one request, which may belong to different shards, and replies when all have ended.
-type response struct {
-	svc     *Service
-	reply   func()
-	pending atomic.Int32 // operations in progress, plus one until release is called for the request itself
+// countdown calls done when it has been released once, and once more for each add.
+type countdown struct {
+	done    func()
+	pending atomic.Int32
 }
 
-func (s *Service) newResponse(reply func()) *response {
-	r := &response{svc: s, reply: reply}
-	r.pending.Store(1)
-	return r
+func newCountdown(done func()) *countdown {
+	c := &countdown{done: done}
+	c.pending.Store(1)
+	return c
 }
 
-func (r *response) release() {
-	if r.pending.Add(-1) == 0 {
-		r.reply()
+func (c *countdown) add() { c.pending.Add(1) }
+
+func (c *countdown) release() {
+	if c.pending.Add(-1) == 0 {
+		c.done()
 	}
+}
+
+// response runs the operations of one request, which may belong to different shards, and replies when all have ended. The handler
+// must release it.
+type response struct {
+	*countdown
+	svc *Service
+}
+
+func (s *Service) newResponse(reply func()) response { return response{newCountdown(reply), s} }
+
+// invalidate calls Options.Invalidate if there is a need, and otherwise done.
+func (s *Service) invalidate(keys []Key, done func()) {
+	if len(keys) == 0 || s.opts.Invalidate == nil {
+		done()
+		return
+	}
+	s.opts.Invalidate(keys, done)
 }
 
 // run calls op under the lock of k's shard, and stores the outcome in code and message. op either returns a refusal or
 // has done called once, under the lock.
-func (r *response) run(k Key, code *int16, message **string, op func(sh *shard, done func(*kerr.Error)) *refusal) {
+func (r response) run(k Key, code *int16, message **string, op func(sh *shard, done func(*kerr.Error)) *refusal) {
 	sh, refused := r.svc.lockShard(k)
 	if refused == nil {
 		defer sh.Unlock()
-		r.pending.Add(1)
+		r.add()
 		refused = op(sh, func(err *kerr.Error) {
 			if err != nil {
 				*code = err.Code
@@ -141,7 +163,7 @@ func (r *response) run(k Key, code *int16, message **string, op func(sh *shard, 
 		if refused == nil {
 			return
 		}
-		r.pending.Add(-1)
+		r.release()
 	}
 	*code, *message = refused.code.Code, &refused.code.Description
 	if refused.message != "" {

@@ -65,6 +65,7 @@ func Receive(ctx context.Context, queue *Leaders, o ReceiveOptions) ([]Job, erro
 	start := time.Now()
 	r := receiver{queue: queue, ReceiveOptions: o, first: noLeader}
 	for pauses := 0; ; {
+		hadFailed := r.failed
 		jobs, err := r.pass(ctx)
 		if len(jobs) > 0 || err != nil && !IsTemporary(err) {
 			return jobs, err
@@ -77,8 +78,9 @@ func Receive(ctx context.Context, queue *Leaders, o ReceiveOptions) ([]Job, erro
 		switch {
 		case left <= 0 && r.answered:
 			return nil, nil
-		case left <= 0:
+		case left <= 0 && hadFailed:
 			return nil, err
+		case left <= 0: // the first error of a long wait, which new metadata or a reloaded share partition may end
 		case err != nil || !r.watch(ctx, left):
 			wait.Sleep(ctx.Done(), min(pollBackoff.Delay(pauses), left))
 			pauses++

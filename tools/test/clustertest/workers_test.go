@@ -166,3 +166,25 @@ func TestWorkersWithoutASessionNeedTheQueueLevel(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestWorkersWithoutASessionFollowASeekAtOnce(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Controllers: 1, Props: workerProps()})
+	c.CreateTopic("t", [][]int32{{1}}, "min.insync.replicas", "1", "retention.consumed.groups", "t,other")
+	c.Node(1).produce("t", "a", "b", "c")
+	queue := c.workQueue(c.Client())
+	for _, leader := range []int32{1, 2} { // at least one of them is not the coordinator
+		c.reassign("t", 0, leader)
+		c.awaitLeader("t", leader)
+		c.setShareStart("t", 0)
+		held := c.receiveJob(queue, "a#1")
+
+		c.setShareStart("t", 0)
+		again := c.receiveJob(queue, "a#1")
+		c.wantOutcome(queues.Accept(t.Context(), queue, held.Receipt), queues.ErrLockEnded)
+		c.wantOutcome(queues.Accept(t.Context(), queue, again.Receipt), nil)
+
+		c.setShareStart("t", 2)
+		c.wantOutcome(queues.Accept(t.Context(), queue, c.receiveJob(queue, "c#1").Receipt), nil)
+	}
+}
