@@ -16,7 +16,8 @@ import (
 // The copy's config may be seconds old, in which the source can have lowered it and removed a tombstone.
 var errRetentionUnread = errors.New("the source has not told delete.retention.ms")
 
-// retentionsPerRequest keeps a response so small that it does not wait for memory, of which the lane holds some meanwhile.
+// retentionsPerRequest keeps a response below the size at which it waits for the memory budget. The lane still holds its fetch
+// buffer from that budget, so such a wait could deadlock.
 const retentionsPerRequest = 100
 
 // readDeleteRetention sets deleteRetentionMs of the entries and returns them, except those that have failed. An error concerns the

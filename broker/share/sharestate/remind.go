@@ -67,8 +67,9 @@ func (c *Client) Remind(keys []Key) {
 // invalidateWait bounds the time for which a leader that does not answer delays a change of a group's offsets.
 const invalidateWait = time.Second
 
-// Invalidate tells the leaders of share partitions that the stored state was replaced or deleted, with the forgotten topics of a
-// ShareFetch between brokers. It makes one attempt. A leader that misses it finds out with its next write.
+// Invalidate tells the leaders of share partitions that the stored state was replaced or deleted. It names the partitions in the
+// ForgottenTopicsData of a ShareFetch between brokers, and calls done when all leaders have answered or after invalidateWait. It
+// makes one attempt. A leader that misses it finds out with its next write.
 func (c *Client) Invalidate(keys []Key, done func()) {
 	done = sync.OnceFunc(done)
 	late := time.AfterFunc(invalidateWait, done)
