@@ -44,7 +44,7 @@ func sleep(d time.Duration) {
 	if d > coarse {
 		time.Sleep(d - coarse)
 	}
-	if rest := time.Until(end); rest > 0 {
+	for rest := time.Until(end); rest > 0; rest = time.Until(end) {
 		sleepBriefly(rest)
 	}
 }

@@ -8,5 +8,5 @@ import (
 
 func sleepBriefly(d time.Duration) {
 	ts := unix.NsecToTimespec(d.Nanoseconds())
-	_ = unix.Nanosleep(&ts, nil) // a signal only makes one record slightly early
+	_ = unix.Nanosleep(&ts, nil) // after a signal, the caller sleeps again
 }
