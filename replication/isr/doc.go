@@ -36,9 +36,10 @@
 // A follower joins when it has reached both the high watermark and the start of the leader's epoch, and is not lagging.
 // It leaves at once if its stream is lost, and after Timeouts.SlowFollower if it is slow, provided that
 // min.insync.replicas members, and at least two, keep up. Otherwise it leaves after Timeouts.MaxLag, or after
-// Timeouts.LastFollower if min.insync.replicas is 1.
+// Timeouts.LastFollower if min.insync.replicas is 1. A follower that reports a slow disk leaves as soon as it is behind,
+// and stays out, while that many members with other disks keep up.
 //
-// A partition that is idle and fully replicated sends nothing and has no timer.
+// A partition that is idle and fully replicated sends nothing and has no timer, except on a slow disk.
 //
 // # When a leader serves
 //

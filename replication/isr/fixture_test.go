@@ -11,12 +11,14 @@ import (
 type fakeLog struct {
 	start, durable, end int64
 	epochs              epoch.Cache
+	slowDisk            bool
 }
 
 func (l *fakeLog) LogStartOffset() int64                    { return l.start }
 func (l *fakeLog) DurableStartOffset() int64                { return l.start }
 func (l *fakeLog) LogEndOffset() int64                      { return l.end }
 func (l *fakeLog) HasUnflushedMarker() bool                 { return false }
+func (l *fakeLog) OnSlowDisk() bool                         { return l.slowDisk }
 func (l *fakeLog) AsyncOffset() int64                       { return l.end }
 func (l *fakeLog) DurableOffset() int64                     { return l.durable }
 func (l *fakeLog) LeaderEpoch() int32                       { return l.epochs.Latest() }
@@ -99,6 +101,10 @@ func (f *fixture) subscribeFrom(id BrokerID) {
 
 func (f *fixture) progress(id BrokerID, offset int64) {
 	f.step(Message{Kind: Progress, From: id, Subscription: subscription(1), Offset: offset})
+}
+
+func (f *fixture) progressOnSlowDisk(id BrokerID, offset int64) {
+	f.step(Message{Kind: Progress, From: id, Subscription: subscription(1), Offset: offset, SlowDisk: true})
 }
 
 func (f *fixture) grow(durable, end int64) {

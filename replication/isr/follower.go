@@ -21,8 +21,9 @@ type following struct {
 	leaderHighWatermark, leaderLogStart int64
 	// requestedLogStart is the offset of the last AdvanceLogStart action.
 	requestedLogStart int64
-	// The offsets in the last Progress message.
+	// The contents of the last Progress message.
 	reportedOffset, reportedLogStart int64
+	reportedSlowDisk                 bool
 }
 
 // advanceFollower subscribes or reports, whichever is due.
@@ -102,9 +103,13 @@ func (r *Replica) dropSubscription() {
 
 func (r *Replica) report() {
 	f := &r.follow
-	if offset, start := r.storedOffset(), r.log.DurableStartOffset(); offset > f.reportedOffset || start > f.reportedLogStart {
-		f.reportedOffset, f.reportedLogStart = offset, start
-		r.sendToLeader(Message{Kind: Progress, Offset: offset, LogStartOffset: start})
+	offset, start, slow := r.storedOffset(), r.log.DurableStartOffset(), r.log.OnSlowDisk()
+	if offset > f.reportedOffset || start > f.reportedLogStart || slow != f.reportedSlowDisk {
+		f.reportedOffset, f.reportedLogStart, f.reportedSlowDisk = offset, start, slow
+		r.sendToLeader(Message{Kind: Progress, Offset: offset, LogStartOffset: start, SlowDisk: slow})
+	}
+	if slow {
+		r.reached(r.now + r.cfg.SlowFollower) // the leader of an idle partition must learn of the recovery too
 	}
 }
 

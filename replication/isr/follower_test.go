@@ -3,6 +3,7 @@ package isr
 import (
 	"errors"
 	"testing"
+	"time"
 )
 
 func TestAFollowerReportsOnlyWhatIsDurable(t *testing.T) {
@@ -192,4 +193,17 @@ func TestACompactedReplicaThatWasOnlyOutOfSyncKeepsItsLog(t *testing.T) {
 	f.meta.Leader, f.meta.LeaderEpoch = 3, testLeaderEpoch+1
 	f.commitISR(2, 3)
 	f.wantNo(DiscardCopy)
+}
+
+func TestAnIdleFollowerReportsThatItsDiskHasRecovered(t *testing.T) {
+	f := newStreamingFollower(t)
+	f.log.slowDisk = true
+	f.grow(10, 10)
+	equal(t, f.want(Send).Message.SlowDisk, true)
+	f.wait(time.Minute)
+	f.wantNo(Send)
+	f.log.slowDisk = false
+	f.wait(f.cfg.SlowFollower)
+	equal(t, f.want(Send).Message, Message{Kind: Progress, From: 1, To: 2, Subscription: subscription(1), Offset: 10})
+	equal(t, f.timer, never)
 }

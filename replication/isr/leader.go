@@ -91,7 +91,7 @@ func (r *Replica) stepLeader(m *Message) {
 	case m.Kind == Subscribe && !current && !m.Subscription.before(f.subscription):
 		r.answerSubscription(f, m)
 	case m.Kind == Progress && current && m.Offset <= r.log.LogEndOffset():
-		f.offset, f.logStart = max(f.offset, m.Offset), max(f.logStart, m.LogStartOffset)
+		f.offset, f.logStart, f.slowDisk = max(f.offset, m.Offset), max(f.logStart, m.LogStartOffset), m.SlowDisk
 	case m.Kind == Unsubscribe && current:
 		r.closeStream(f, streamLost)
 	case m.Kind == Corrupt && current:

@@ -92,6 +92,42 @@ func TestASlowFollowerLeavesIfTheOtherKeepsUp(t *testing.T) {
 	f.wantProposal(1, 2)
 }
 
+func TestAFollowerOnASlowDiskStaysOutUntilItRecoversOrIsNeeded(t *testing.T) {
+	for name, event := range map[string]func(*fixture){
+		"the disk recovers":          func(f *fixture) { f.progress(3, 11) },
+		"the other follower is lost": func(f *fixture) { f.lose(2) },
+		"the other disk is slow too": func(f *fixture) { f.progressOnSlowDisk(2, 11) },
+		"the other follower stalls":  func(f *fixture) { f.grow(12, 12); f.wait(f.cfg.SlowFollower / 2); f.progressOnSlowDisk(3, 12) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newLeader(t, Flush)
+			f.progressOnSlowDisk(3, 10)
+			f.wantNo(Propose)
+			f.grow(11, 11)
+			f.wantProposal(1, 2)
+			f.commitISR(1, 2)
+			f.progress(2, 11)
+			equal(t, f.HighWatermark(), 11)
+			f.progressOnSlowDisk(3, 11)
+			f.wantNo(Propose)
+			event(f)
+			f.wantProposal(1, 2, 3)
+			f.commitISR(1, 2, 3)
+			equal(t, f.lead.follower(3).membership, inSync)
+		})
+	}
+}
+
+func TestFollowersStayIfAllOfTheirDisksAreSlow(t *testing.T) {
+	f := newLeader(t, Flush)
+	f.progressOnSlowDisk(2, 10)
+	f.progressOnSlowDisk(3, 10)
+	f.grow(11, 11)
+	f.wantNo(Propose)
+	f.lose(2)
+	f.wantProposal(1, 3)
+}
+
 func TestFollowersThatStallTogetherStayUntilMaxLagAndDoNotRejoin(t *testing.T) {
 	f := newLeader(t, Flush)
 	f.grow(11, 11)

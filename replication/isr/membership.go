@@ -32,6 +32,7 @@ type follower struct {
 	subscription Subscription // the newest that was seen
 	offset       int64        // as last reported
 	logStart     int64        // as last reported
+	slowDisk     bool         // as last reported
 
 	// The leader had stored the records below target at time behindSince, and the follower still lacks some of them.
 	// Under steady load a follower is always a little behind, but it keeps reaching its target and getting a new one.
@@ -67,6 +68,7 @@ const (
 	reasonCaughtUp   = "follower caught up"
 	reasonStreamLost = "follower's stream was lost"
 	reasonSlow       = "follower holds back the high watermark"
+	reasonSlowDisk   = "follower's log dir is slow"
 	reasonMaxLag     = "follower exceeded replica.lag.time.max.ms"
 )
 
@@ -78,39 +80,61 @@ func (r *Replica) reviewISR() {
 		}
 		return
 	}
-	redundant := r.keepingUp() >= max(2, r.state.EffectiveMinISR())
+	level := r.redundancy()
 	for i := range r.lead.followers {
-		if reason := r.reasonToChange(&r.lead.followers[i], redundant); reason != "" {
-			r.propose(reason, redundant)
+		if reason := r.reasonToChange(&r.lead.followers[i], level); reason != "" {
+			r.propose(reason, level)
 			return
 		}
 	}
 }
 
-// keepingUp counts the members of the ISR that keep up, the leader included. The limit is half of SlowFollower, so that
+// redundancy says which followers the ISR can do without.
+type redundancy uint8
+
+const (
+	notRedundant         redundancy = iota
+	redundant                       // min.insync.replicas members, and at least two, keep up
+	redundantOnFastDisks            // that is so even without the followers that report a slow disk
+)
+
+// redundancy counts the members of the ISR that keep up, the leader included. The limit is half of SlowFollower, so that
 // followers that stalled at about the same time do not count as evidence against each other.
-func (r *Replica) keepingUp() int {
-	n := 1
+func (r *Replica) redundancy() redundancy {
+	keepingUp, slowDisks := 1, 0
 	for i := range r.lead.followers {
 		f := &r.lead.followers[i]
 		if f.membership == inSync && f.offset != unknownOffset && f.lag(r.now) < r.cfg.SlowFollower/2 {
-			n++
+			keepingUp++
+			if f.slowDisk {
+				slowDisks++
+			}
 		}
 	}
-	return n
+	switch needed := max(2, r.state.EffectiveMinISR()); {
+	case keepingUp-slowDisks >= needed:
+		return redundantOnFastDisks
+	case keepingUp >= needed:
+		return redundant
+	}
+	return notRedundant
 }
 
-// reasonToChange returns why f should leave or join the ISR, or "". redundant says that enough members keep up.
-func (r *Replica) reasonToChange(f *follower, redundant bool) string {
+// reasonToChange returns why f should leave or join the ISR, or "".
+func (r *Replica) reasonToChange(f *follower, level redundancy) string {
+	// A disk whose pauses are each shorter than SlowFollower never lags, but every acks=all append would wait for it.
+	avoided := f.slowDisk && level == redundantOnFastDisks
 	switch {
 	case f.membership != inSync:
-		if r.mayJoin(f) && r.reached(r.lead.joinAt) {
+		if !avoided && r.mayJoin(f) && r.reached(r.lead.joinAt) {
 			return reasonCaughtUp
 		}
 	case f.behindSince == never:
-	case redundant && f.stream == streamLost:
+	case level >= redundant && f.stream == streamLost:
 		return reasonStreamLost
-	case r.reached(f.behindSince+r.cfg.SlowFollower) && redundant:
+	case avoided:
+		return reasonSlowDisk
+	case r.reached(f.behindSince+r.cfg.SlowFollower) && level >= redundant:
 		return reasonSlow
 	case r.state.EffectiveMinISR() == 1 && r.reached(f.behindSince+r.cfg.LastFollower):
 		return reasonSlow
@@ -134,12 +158,12 @@ func (r *Replica) mayJoin(f *follower) bool {
 }
 
 // propose asks for all the changes that are due. reason is that of the first one.
-func (r *Replica) propose(reason string, redundant bool) {
+func (r *Replica) propose(reason string, level redundancy) {
 	self := Member{r.cfg.Broker, r.cfg.BrokerEpoch}
 	members := []Member{self}
 	for i := range r.lead.followers {
 		f := &r.lead.followers[i]
-		changes := r.reasonToChange(f, redundant) != ""
+		changes := r.reasonToChange(f, level) != ""
 		if changes && f.membership == outOfSync {
 			f.membership = joining
 		}

@@ -11,7 +11,7 @@ const (
 	// the record before Offset, or NoLeaderEpoch if the follower's log is empty.
 	Subscribe MessageKind = iota + 1
 	// Progress reports that the follower has the records below Offset, as the durability policy defines it, and that
-	// its log starts at LogStartOffset, also after a crash.
+	// its log starts at LogStartOffset, also after a crash. SlowDisk is set too.
 	Progress
 	// Unsubscribe ends the subscription, because the follower has stopped or has left the leader epoch.
 	Unsubscribe
@@ -56,6 +56,7 @@ type Message struct {
 	EndOffset      int64
 	HighWatermark  int64
 	LogStartOffset int64
+	SlowDisk       bool // see Log.OnSlowDisk
 }
 
 // AlterPartition is a leader's request to replace the ISR. The controller grants it only if the partition still has

@@ -99,6 +99,8 @@ type Log interface {
 	AsyncOffset() int64
 	// HasUnflushedMarker reports whether a transaction marker may lie at or above DurableOffset.
 	HasUnflushedMarker() bool
+	// OnSlowDisk reports whether the log's disk keeps pausing. The Replica needs no event when that changes.
+	OnSlowDisk() bool
 	// LeaderEpoch, EpochForOffset and EndOffsetForEpoch are Latest, At and EndOffsetFor of the log's epoch.Cache.
 	LeaderEpoch() int32
 	EpochForOffset(offset int64) int32

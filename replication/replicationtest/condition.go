@@ -8,6 +8,16 @@ import (
 // stallTimeout is how long a flush may take before the log dir is reported as unwritable.
 const stallTimeout = 1000 * ms
 
+// logOnNode is a log whose disk counts as slow during a stall, and for stallTimeout afterwards.
+type logOnNode struct {
+	isr.Log
+	node *node
+}
+
+func (l logOnNode) OnSlowDisk() bool {
+	return l.node.diskStalledUntil > 0 && l.node.now < l.node.diskStalledUntil+stallTimeout
+}
+
 // Standing implements isr.Cluster.
 func (p *process) Standing() isr.Standing { return p.standing }
 

@@ -30,6 +30,7 @@ func (l *memoryLog) LogStartOffset() int64             { return l.start }
 func (l *memoryLog) DurableStartOffset() int64         { return l.start }
 func (l *memoryLog) LogEndOffset() int64               { return l.start + int64(len(l.records)) }
 func (l *memoryLog) HasUnflushedMarker() bool          { return false }
+func (l *memoryLog) OnSlowDisk() bool                  { return false }
 func (l *memoryLog) AsyncOffset() int64                { return l.LogEndOffset() }
 func (l *memoryLog) DurableOffset() int64              { return l.durable }
 func (l *memoryLog) LeaderEpoch() int32                { return l.epochs.Latest() }

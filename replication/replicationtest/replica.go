@@ -49,7 +49,7 @@ func newReplica(p *process, index int) *replica {
 	if p.hooks.log != nil {
 		log = p.hooks.log(r.log)
 	}
-	r.machine = isr.New(p.config, log, r.log.highWatermark)
+	r.machine = isr.New(p.config, logOnNode{log, p.node}, r.log.highWatermark)
 	return r
 }
 

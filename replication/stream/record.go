@@ -40,6 +40,8 @@ const (
 	maxCreditBytes = 1 << 40
 	// maxStarvedReport bounds the time in a starvedRecord for the same reason.
 	maxStarvedReport = time.Hour
+	// progressSlowDisk is an optional last field of a Progress message, and sets SlowDisk.
+	progressSlowDisk = 1
 )
 
 var errProtocol = errors.New("protocol violation")
@@ -82,6 +84,8 @@ func (r *record) appendTo(b []byte) []byte {
 			int64(m.LastEpoch), m.Offset, m.EndOffset, m.HighWatermark, m.LogStartOffset)
 		if m.Kind == isr.Frame {
 			b = appendVarints(b, int64(r.codec), int64(r.size), int64(r.wireSize))
+		} else if m.SlowDisk {
+			b = appendVarints(b, progressSlowDisk)
 		}
 	case creditRecord:
 		b = appendVarints(b, int64(r.lane), r.bytes)
@@ -139,6 +143,9 @@ func (r *record) parseMessage(f *fields) {
 	m.Offset, m.EndOffset = f.between(0, math.MaxInt64), f.between(-1, math.MaxInt64)
 	m.HighWatermark, m.LogStartOffset = f.between(0, math.MaxInt64), f.between(0, math.MaxInt64)
 	f.require(r.lane != noLane || m.Kind != isr.Subscribe && m.Kind != isr.Frame)
+	if m.Kind == isr.Progress && len(f.rest) > 0 {
+		m.SlowDisk = f.between(progressSlowDisk, progressSlowDisk) != 0
+	}
 	if m.Kind != isr.Frame {
 		return
 	}

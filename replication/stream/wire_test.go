@@ -34,6 +34,7 @@ func goldenRecords() map[string]record {
 		"subscribe":      message(isr.Subscribe),
 		"progress":       message(isr.Progress),
 		"progress, zero": {typ: messageRecord, message: isr.Message{Kind: isr.Progress}},
+		"progress, slow": {typ: messageRecord, message: isr.Message{Kind: isr.Progress, SlowDisk: true}},
 		"unsubscribe":    message(isr.Unsubscribe),
 		"corrupt":        message(isr.Corrupt),
 		"diverged":       message(isr.Diverged),
