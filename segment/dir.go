@@ -89,9 +89,12 @@ type Dir struct {
 	temporaryFiles atomic.Int64 // numbers the segment files that have no final name yet
 	segmentCount   segmentCount
 	// fileWorker creates, names, extends and seals segments, and writes their producer snapshots. The order of its normal
-	// jobs ensures that a recovery point never passes an unsealed segment or an unwritten snapshot.
+	// jobs ensures that a recovery point never passes an unsealed segment or an unwritten snapshot. Truncations and
+	// checkpoints wait for it, so a job must never wait for either of them, as a read of a log does.
 	fileWorker *workqueue.Queue
-	syncing    sync.Mutex // held by syncAll
+	// locator runs Log.locateStart, which reads a log.
+	locator *workqueue.Queue
+	syncing sync.Mutex // held by syncAll
 
 	// State for recovery at startup.
 	recoveryPoints *checkpointfile.File
@@ -211,6 +214,7 @@ func (d *Dir) open() (err error) {
 		defer d.stalls.track()()
 		job()
 	}, d.saveRecoveryPoints)
+	d.locator = workqueue.Start(func(job func()) { job() }, func() {})
 	go d.checkpointer.run()
 	go d.preallocator.run()
 	go d.ends.run()

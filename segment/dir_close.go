@@ -67,6 +67,7 @@ func (d *Dir) Close() error {
 			l.markClosedCleanly()
 		}
 	}
+	d.locator.Close()
 	d.fileWorker.Close()
 	if err := d.RetryWithReserve(d.startOffsets.Write); err != nil {
 		errs = append(errs, err)

@@ -126,6 +126,7 @@
 //	journal preallocator  creates journal files before they are needed
 //	journal readers       copy data that is only in the journal to its segments
 //	file worker           creates, names, extends and seals segment files
+//	locator               finds the position of the log start offset in logs that have an AppendLimit
 //	housekeeping          starts periodic work: time-based rolls, retention, closing idle logs, offset checkpoints
 //	deleter               removes deleted files gradually
 //	scrubber              rereads sealed segments to find corruption

@@ -100,7 +100,7 @@ func (l *Log) LiveBytes() int64 {
 	return l.liveBytes()
 }
 
-// liveBytes overestimates until the file worker has located the log start offset. Log.mu must be held.
+// liveBytes overestimates until the locator has found the log start offset. Log.mu must be held.
 func (l *Log) liveBytes() (n int64) {
 	start := l.start.Load()
 	if len(l.segments) == 0 {
@@ -121,12 +121,12 @@ func (l *Log) liveBytes() (n int64) {
 	}
 	if l.trim.position.offset < start && !l.trim.locating && l.cfg.AppendLimit.Bytes > 0 {
 		l.trim.locating = true
-		l.dir.fileWorker.Submit(l.locateStart)
+		l.dir.locator.Submit(l.locateStart)
 	}
 	return n - l.trim.position.pos
 }
 
-// locateStart finds the position of the log start offset, on the file worker. After a failure, the next call of
+// locateStart finds the position of the log start offset, on the locator. After a failure, the next call of
 // liveBytes tries again.
 func (l *Log) locateStart() {
 	start := l.start.Load()

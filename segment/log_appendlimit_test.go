@@ -2,7 +2,9 @@ package segment_test
 
 import (
 	"errors"
+	"runtime"
 	"testing"
+	"time"
 
 	"millrace/segment"
 )
@@ -61,4 +63,35 @@ func TestAppendLimitAppliesToTheOwnersCountAndLaterBatches(t *testing.T) {
 		t.Fatal(err)
 	}
 	want(1)
+}
+
+func TestMeasuringALimitedLogDoesNotBlockItsTruncation(t *testing.T) {
+	h := inMemory(t)
+	b := build(t, 1, 1000, h.nowMs())
+	h.cfg.AppendLimit = segment.AppendLimit{Bytes: 1 << 30, Name: "the limit", Err: errors.New("full")}
+	l := h.log(h.open(), "t")
+	l.append(b)
+	for start := int64(1); start <= 20; start++ {
+		l.append(b)
+		l.append(b)
+		if err := l.AdvanceStartOffset(start); err != nil {
+			t.Fatal(err)
+		}
+		truncated := make(chan error, 1)
+		before := l.Truncations()
+		go func() { truncated <- l.Truncate(start + 1) }()
+		for l.Truncations() == before && len(truncated) == 0 {
+			runtime.Gosched()
+		}
+		l.LiveBytes() // has the new log start offset located
+		select {
+		case err := <-truncated:
+			if err != nil {
+				t.Fatal(err)
+			}
+		case <-time.After(time.Minute):
+			t.Fatal("the truncation does not end")
+		}
+		waitFor(t, func() bool { return l.LiveBytes() == int64(len(b)) })
+	}
 }
