@@ -1,11 +1,13 @@
 package leader
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -16,9 +18,13 @@ import (
 // The copy's config may be seconds old, in which the source can have lowered it and removed a tombstone.
 var errRetentionUnread = errors.New("the source has not told delete.retention.ms")
 
-// retentionsPerRequest keeps a response below the size at which it waits for the memory budget. The lane still holds its fetch
-// buffer from that budget, so such a wait could deadlock.
-const retentionsPerRequest = 100
+// The lane holds its fetch buffer from the memory budget while it asks, so a response that waits for that budget could deadlock.
+const (
+	// retentionsPerRequest keeps a response below the size at which it waits.
+	retentionsPerRequest = 100
+	// retentionTimeout ends the wait for a source that answers with more than it was asked for.
+	retentionTimeout = 30 * time.Second
+)
 
 // readDeleteRetention sets deleteRetentionMs of the entries and returns them, except those that have failed. An error concerns the
 // connection.
@@ -34,7 +40,9 @@ func (l *lane) readDeleteRetention(entries []*entry) (read []*entry, _ error) {
 				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: []string{"delete.retention.ms"},
 			})
 		}
-		resp, err := l.conn.Do(l.ctx, req)
+		ctx, cancel := context.WithTimeout(l.ctx, retentionTimeout)
+		resp, err := l.conn.Do(ctx, req)
+		cancel()
 		if err != nil {
 			return nil, err
 		}
