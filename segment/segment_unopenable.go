@@ -47,9 +47,16 @@ func (l *Log) checkFilesAfter(err error) {
 		return
 	}
 	l.mu.Lock()
-	segments := slices.Clone(l.segments)
+	segments, swapping := slices.Clone(l.segments), l.compaction.swapping
 	l.mu.Unlock()
 	for _, seg := range segments {
+		// Compaction may hold openMu until there is disk space, and the caller may be the file worker, which frees space.
+		if swapping {
+			if !seg.openMu.TryLock() {
+				continue
+			}
+			seg.openMu.Unlock()
+		}
 		l.checkFile(seg)
 	}
 }
