@@ -131,9 +131,14 @@ func Delete(ps []*Partition) []error {
 	}
 	logs := make([]*segment.Log, len(ps))
 	for i, p := range ps {
-		logs[i] = p.settledLog()
+		logs[i] = p.finalLog()
 	}
-	return segment.DeleteLogs(logs)
+	// The logs are closed first, because a truncation or an append may be waiting for the space that the deletion frees.
+	finish := segment.BeginDelete(logs)
+	for _, p := range ps {
+		p.settledLog()
+	}
+	return finish()
 }
 
 // Stop ends the replica's role for good and removes the partition from its node. Waiting appends fail with

@@ -40,6 +40,17 @@ func (p *Partition) settledLog() *segment.Log {
 	return p.Log()
 }
 
+// finalLog returns the log of a partition on which Stop has been called. It waits only for a Swap.
+func (p *Partition) finalLog() *segment.Log {
+	p.mu.Lock()
+	swapping := p.swapping
+	p.mu.Unlock()
+	if swapping {
+		return p.settledLog()
+	}
+	return p.Log()
+}
+
 // Truncations counts the truncations and restarts of the log since the partition was opened. A copy of the log is valid
 // only as long as the count has the value that it had before the copy began.
 func (p *Partition) Truncations() uint64 { return p.changes.truncations.Load() }
@@ -50,8 +61,8 @@ func (p *Partition) Truncations() uint64 { return p.changes.truncations.Load() }
 type Swap struct{ p *Partition }
 
 // BeginSwap blocks changes to the log. truncations is the result of Truncations from before the copy began. The errors
-// are ErrLogTruncated, and isr.ErrNotLeader if the partition has been stopped. The caller must keep the partition from
-// being deleted concurrently.
+// are ErrLogTruncated, and isr.ErrNotLeader if the partition has been stopped. BeginSwap waits for a truncation, which
+// Delete ends. Delete waits for the end of a Swap that has begun.
 func (p *Partition) BeginSwap(truncations uint64) (*Swap, error) {
 	p.changes.lock()
 	p.mu.Lock()

@@ -24,18 +24,26 @@ func (l *Log) Delete() error { return DeleteLogs([]*Log{l})[0] }
 
 // DeleteLogs deletes many logs and returns one error, or nil, for each. It syncs each log dir only once, because all
 // other metadata changes wait while a topic with thousands of partitions is deleted.
-func DeleteLogs(logs []*Log) []error {
+func DeleteLogs(logs []*Log) []error { return BeginDelete(logs)() }
+
+// BeginDelete is the first half of DeleteLogs. It closes the logs without waiting for anything, which ends the calls that
+// wait in them. The caller must then call finish, which does the rest.
+func BeginDelete(logs []*Log) (finish func() []error) {
 	errs := make([]error, len(logs))
 	of := map[*Dir][]*deletion{}
 	for i, l := range logs {
-		of[l.dir] = append(of[l.dir], &deletion{log: l, err: &errs[i]})
+		if errs[i] = l.beginDelete(); errs[i] == nil {
+			of[l.dir] = append(of[l.dir], &deletion{log: l, err: &errs[i]})
+		}
 	}
-	var wg sync.WaitGroup
-	for d, list := range of {
-		wg.Go(func() { d.delete(list) })
+	return func() []error {
+		var wg sync.WaitGroup
+		for d, list := range of {
+			wg.Go(func() { d.delete(list) })
+		}
+		wg.Wait()
+		return errs
 	}
-	wg.Wait()
-	return errs
 }
 
 // deletion is a log being deleted.
@@ -46,11 +54,6 @@ type deletion struct {
 }
 
 func (d *Dir) delete(list []*deletion) {
-	// Close all logs before waiting for any, so that their writes complete concurrently.
-	list = slices.DeleteFunc(list, func(x *deletion) bool {
-		*x.err = x.log.beginDelete()
-		return *x.err != nil
-	})
 	for _, x := range list {
 		x.log.awaitQuiescent()
 	}

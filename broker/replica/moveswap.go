@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -49,20 +50,21 @@ func (m *move) recordTarget() error {
 
 // beginSwap blocks appends. It fails if the move was canceled; otherwise a deletion of the replica waits for endSwap.
 func (m *move) beginSwap() (*replication.Swap, error) {
+	// First, because this can wait for a truncation that only the deletion ends.
+	swap, err := m.partition.BeginSwap(m.truncations)
+	if err != nil {
+		return nil, cmp.Or(m.ctx.Err(), err)
+	}
 	m.mover.mu.Lock()
-	err := m.ctx.Err()
-	if err == nil {
+	if err = m.ctx.Err(); err == nil {
 		m.swapEnded = make(chan struct{})
 	}
 	m.mover.mu.Unlock()
 	if err != nil {
+		swap.Abort()
 		return nil, err
 	}
-	swap, err := m.partition.BeginSwap(m.truncations)
-	if err != nil {
-		m.endSwap()
-	}
-	return swap, err
+	return swap, nil
 }
 
 func (m *move) endSwap() {
