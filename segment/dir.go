@@ -393,14 +393,13 @@ func (d *Dir) ID() string { return d.id }
 // WasClean reports whether the last process that used the log dir shut down cleanly.
 func (d *Dir) WasClean() bool { return d.clean }
 
-// Usage returns the size of the file system, and how much of it an unprivileged process can still use. Both are 0 after
-// an error.
+// Usage returns what space.Usage reports for the log dir's file system. Both results are 0 after an error.
 func (d *Dir) Usage() (totalBytes, usableBytes int64) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(d.opts.Path, &st); err != nil {
 		return 0, 0
 	}
-	return int64(st.Blocks) * st.Bsize, int64(st.Bavail) * st.Bsize
+	return space.Usage(&st)
 }
 
 func (d *Dir) nowMs() int64 { return d.opts.Now().UnixMilli() }

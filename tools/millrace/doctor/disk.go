@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/segment/pagecache"
+	"millrace/segment/space"
 )
 
 // disk holds the facts about one log dir.
@@ -109,8 +110,8 @@ func (d disk) checkFileSystem() Finding {
 func (d disk) checkSpace() Finding {
 	const check, gigabyte = "free space", 1e9
 	s := d.stat
-	free, total := float64(s.Bavail)*float64(s.Bsize), float64(s.Blocks)*float64(s.Bsize)
-	detail := fmt.Sprintf("%.1f of %.1f GB", free/gigabyte, total/gigabyte)
+	total, free := space.Usage(&s)
+	detail := fmt.Sprintf("%.1f of %.1f GB", float64(free)/gigabyte, float64(total)/gigabyte)
 	switch {
 	case free < total/10:
 		return warning(check, "only "+detail+"; on a full disk, producers are refused",

@@ -61,7 +61,7 @@ func TestEachDiskFaultGetsItsFix(t *testing.T) {
 		{"ext4 or XFS", Problem, func(d *disk) { d.mount.fileSystem = "tmpfs" }},
 		{"ext4 or XFS", Warning, func(d *disk) { d.mount.fileSystem = "nfs4" }},
 		{"remount,barrier /srv", Problem, func(d *disk) { d.mount.options = []string{"rw", "nobarrier"} }},
-		{"retention.bytes", Warning, func(d *disk) { d.stat = unix.Statfs_t{Blocks: 100, Bavail: 5, Bsize: 4096} }},
+		{"retention.bytes", Warning, func(d *disk) { d.stat = unix.Statfs_t{Blocks: 100, Bfree: 5, Bavail: 5, Bsize: 4096} }},
 		{"--inodes", Warning, func(d *disk) { d.stat = unix.Statfs_t{Files: 100, Ffree: 5} }},
 		{`KERNEL=="sdb"`, Warning, func(d *disk) {
 			d.readAhead = pagecache.ReadAhead{KiB: 4096, Setting: "/sys/block/sdb/queue/read_ahead_kb"}

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/segment/space"
 	"millrace/tools/test/rig"
 )
 
@@ -112,7 +113,11 @@ func (p *prometheus) checkSilent(ctx context.Context, dir string) error {
 // almostFull reports whether the alert about free space is right on this machine.
 func almostFull(dir string) bool {
 	var fs unix.Statfs_t
-	return unix.Statfs(dir, &fs) == nil && fs.Bavail < fs.Blocks/10
+	if unix.Statfs(dir, &fs) != nil {
+		return false
+	}
+	total, usable := space.Usage(&fs)
+	return usable < total/10
 }
 
 // checkRaised fails unless each alert is pending or firing.

@@ -1,0 +1,10 @@
+package space
+
+import "golang.org/x/sys/unix"
+
+// Usage returns the size of a file system, and how much of it an unprivileged process can still use. Free blocks that
+// are set aside for root count toward neither, so the share in use is the one that df prints.
+func Usage(st *unix.Statfs_t) (totalBytes, usableBytes int64) {
+	used := st.Blocks - min(st.Bfree, st.Blocks)
+	return int64(used+st.Bavail) * st.Bsize, int64(st.Bavail) * st.Bsize
+}
