@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -75,6 +76,11 @@ func (r *rounds) freeByRetention(ctx context.Context) error {
 	limit := kadm.AlterConfig{Name: "retention.bytes", Value: kadm.StringPtr("1048576")}
 	if r.oneSegment {
 		limit = kadm.AlterConfig{Name: "retention.ms", Value: kadm.StringPtr("1000")}
+		// All partitions must have expired by the first retention check. If one is deleted before another, the check for
+		// writability appends to the other one, which then rightly keeps its segment.
+		if err := rig.Sleep(ctx, time.Second); err != nil {
+			return err
+		}
 	}
 	return rig.WithAdmin(r.o.Listen, func(adm *kadm.Client) error {
 		res, err := adm.AlterTopicConfigs(ctx, []kadm.AlterConfig{limit}, r.filler.topic)
