@@ -6,7 +6,8 @@ umask 022
 cd "$(dirname "$0")/../../.."
 
 nfpm=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
-max_program_bytes=60000000
+# Catches a large dependency that was added by accident. Version 1.0.0 has 62 MB on amd64.
+max_program_bytes=65000000
 VERSION=${VERSION:-$(tools/release/packages/version.sh)}
 VERSION=${VERSION#v}
 if [[ ! $VERSION =~ ^[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.]+)?(\+[0-9A-Za-z.]+)?$ ]]; then
