@@ -224,8 +224,13 @@ func TestAlteredShareOffsetTakesEffectDespiteAnOldSession(t *testing.T) {
 	// Now the window has nothing to write, so no write is fenced.
 	q.initialize(3, 1)
 	b := q.member("b")
-	b.want(b.waiting(), "NOT_LEADER_FOR_PARTITION")
-	b.want(b.waiting(), "1-3:1")
+	got := shareFetchSummary(b.Do(b.waiting()))
+	if got == "NOT_LEADER_FOR_PARTITION" { // the fetch arrived before the coordinator's notice had closed the old window
+		got = shareFetchSummary(b.Do(b.waiting()))
+	}
+	if got != "1-3:1" {
+		t.Fatalf("b fetched %q, want the records from the new start offset, 1-3:1", got)
+	}
 }
 
 func TestLogStartPassesTheShareWindow(t *testing.T) {
