@@ -2,6 +2,7 @@ package consoletest_test
 
 import (
 	"fmt"
+	"sync"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -99,7 +100,7 @@ func TestListSearchesAndPages(t *testing.T) {
 	n.Post("/quotas", "user", "alice", "produce", "900KiB").Want(200)
 	n.Post("/quotas", "user", "bob", "produce", "2MiB").Want(200)
 	n.Await("/quotas?sort=-produce", "Actions bob", "alice")
-	for _, path := range []string{"/", "/brokers", "/brokers/1", "/clients", "/configs", "/groups/view?group=shipping", "/topics/orders/groups"} {
+	for _, path := range []string{"/brokers", "/brokers/1", "/clients", "/configs", "/groups/view?group=shipping", "/topics/orders/groups"} {
 		n.Get(path).EachOrder(n.Visitor)
 	}
 	n.Get("/topics?show=internal").Want(200, "__consumer_offsets").Without("orders")
@@ -107,6 +108,16 @@ func TestListSearchesAndPages(t *testing.T) {
 	n.Get("/topics/orders/partitions").Want(200, "0 Healthy Broker 1 1 0 2 2 ", "1 Healthy Broker 1 1 0 1 1 ")
 	n.Get("/topics/orders/groups").Want(200, "<b>billing classic Empty 0 2").Without("<b>")
 	n.Get("/topics/log-00/groups").Want(200, "No group reads this topic")
+
+	// The overview has its table of topics only while there is traffic.
+	var producer sync.WaitGroup
+	t.Cleanup(producer.Wait)
+	producer.Go(func() {
+		for t.Context().Err() == nil {
+			n.client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"})
+		}
+	})
+	n.Await("/", "Records/s In Out orders", "shipping").EachOrder(n.Visitor)
 }
 
 func TestPartitionsOfAStoppedBrokerAreReported(t *testing.T) {
