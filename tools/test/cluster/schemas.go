@@ -27,6 +27,10 @@ const (
 	validatedSubject = validatedTopic + "-value"
 	// registryTimeout is how long a broker waits for the registry, such as for the schema of a record.
 	registryTimeout = 8 * time.Second
+	// Each record may have a schema of its own, and records pile up during a fault. These sizes keep a batch below the
+	// broker's limit of 32 schemas.
+	validatedBatchBytes = 1024
+	validatedKeyBytes   = validatedBatchBytes / 32
 )
 
 // registrySettings need no port, because the clients reach the registry over their Kafka connections.
@@ -57,7 +61,8 @@ func startSchemaClients(ctx context.Context, c *cluster) (w *schemaClients, err 
 	if err := rig.CreateTopic(ctx, c.bootstrap(), validatedTopic, topicPartitions, map[string]*string{config.ValueValidation: new("full")}); err != nil {
 		return nil, err
 	}
-	opts := append(rig.ImpatientOptions(c.bootstrap()), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.StopProducerOnDataLossDetected())
+	opts := append(rig.ImpatientOptions(c.bootstrap()), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.StopProducerOnDataLossDetected(),
+		kgo.ProducerBatchMaxBytes(validatedBatchBytes))
 	if w.producer, err = kgo.NewClient(opts...); err != nil {
 		return nil, err
 	}
@@ -127,6 +132,7 @@ func (w *schemaClients) noteGiven(v schemas.Version) {
 
 // produce gives each record the offset that it must get as its value.
 func (w *schemaClients) produce(ctx context.Context) {
+	key := make([]byte, validatedKeyBytes)
 	for range wait.Ticks(ctx.Done(), rig.Paced(2*recordsTick)) {
 		id, offset := w.newestID.Load(), w.sent
 		if id == 0 {
@@ -134,7 +140,7 @@ func (w *schemaClients) produce(ctx context.Context) {
 		}
 		w.sent++
 		for p := range int32(topicPartitions) {
-			record := &kgo.Record{Topic: validatedTopic, Partition: p, Value: binary.AppendVarint(schema.AppendID(nil, id), offset)}
+			record := &kgo.Record{Topic: validatedTopic, Partition: p, Key: key, Value: binary.AppendVarint(schema.AppendID(nil, id), offset)}
 			w.producer.Produce(context.Background(), record, func(_ *kgo.Record, err error) { // Finish waits for it
 				if err != nil {
 					w.anomaly("record %d of %s-%d, with the acknowledged schema %d: %w", offset, validatedTopic, p, id, err)
