@@ -170,7 +170,7 @@ func (w *mirrorClients) deleteOldEvents(ctx context.Context) error {
 
 // confirmCompaction follows the advice of a mirror whose source has compacted a topic while it was out of contact.
 func (w *mirrorClients) confirmCompaction(ctx context.Context, m mirrors.Mirror) {
-	if !strings.Contains(fmt.Sprint(m.Problems), "while it was out of contact") {
+	if !strings.Contains(fmt.Sprint(m.Warnings), "while it was out of contact") {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, commandLimit)
