@@ -187,6 +187,11 @@ func (w *mirrorClients) move(ctx context.Context, delay time.Duration) error {
 	err := rig.Retry(ctx, time.Second, func() error {
 		err := w.command(ctx, fmt.Sprintf("promote %s --topics %[1]s.moved.*", w.name))
 		w.cluster.timeline.Print("promotion: ", err)
+		if err != nil {
+			// The warning that refuses a promotion can appear after Finish has stopped deleteOldEvents.
+			m, _ := w.status(ctx) // errors are normal during a fault
+			w.confirmCompaction(ctx, m)
+		}
 		return err
 	})
 	if err != nil {
