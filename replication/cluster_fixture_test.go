@@ -64,6 +64,7 @@ func newCluster(t *testing.T, d isr.Durability, configure func(id int32, o *segm
 }
 
 func (c *cluster) Standing() isr.Standing { return isr.Current }
+func (c *cluster) InSession() bool        { return true }
 
 func (c *cluster) Broker(id isr.BrokerID) (isr.BrokerEpoch, bool) {
 	for _, b := range *c.view.Load() {

@@ -220,6 +220,7 @@ type steadyCluster struct{}
 
 func (steadyCluster) Broker(isr.BrokerID) (isr.BrokerEpoch, bool) { return 1, true }
 func (steadyCluster) Standing() isr.Standing                      { return isr.Current }
+func (steadyCluster) InSession() bool                             { return true }
 
 // loneNode returns broker 1 of a cluster whose other brokers never connect.
 func loneNode(t testing.TB, o NodeOptions) *Node {

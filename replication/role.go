@@ -115,6 +115,13 @@ func (p *Partition) CheckLeaderEpoch(known int32) error {
 	return p.refusal(p.replica.CheckLeader(leaderEpoch(known)))
 }
 
+// CheckLogEnd is isr.Replica.CheckLogEnd. Call it before telling a client that an offset or an epoch is beyond the leader's log.
+func (p *Partition) CheckLogEnd() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.refusal(p.replica.CheckLogEnd())
+}
+
 // CheckFollowerRead is CheckLeaderEpoch for a consumer that may read from a follower too (KIP-392). The follower must
 // be one that gets new records.
 func (p *Partition) CheckFollowerRead(known int32) error {

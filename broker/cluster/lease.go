@@ -12,12 +12,14 @@ import (
 // lease runs an isr.Lease on the real clock. The zero value is current, as befits a broker that has just caught up with
 // the controller and leads nothing yet.
 type lease struct {
-	standing atomic.Uint32             // an isr.Standing, written under mu
-	until    atomic.Pointer[time.Time] // when the lease ends; nil before start
+	standing   atomic.Uint32             // an isr.Standing, written under mu
+	until      atomic.Pointer[time.Time] // when the lease ends; nil before start
+	sessionEnd atomic.Pointer[time.Time] // the earliest time at which the controller can miss the heartbeats; nil before start
 
 	mu      sync.Mutex
 	state   *isr.Lease // nil before start
 	origin  time.Time
+	session time.Duration
 	expiry  *time.Timer
 	changed func(from, to isr.Standing) // called under mu; nil after stop
 }
@@ -27,6 +29,7 @@ func (l *lease) start(session time.Duration, changed func(from, to isr.Standing)
 	defer l.mu.Unlock()
 	duration := election.Timeouts{Session: session}.Lease()
 	l.state, l.origin, l.changed = isr.NewLease(0, duration), time.Now(), changed
+	l.session = session
 	l.expiry = time.AfterFunc(duration, func() { l.update(func(*isr.Lease, time.Duration) {}) })
 }
 
@@ -52,6 +55,7 @@ func (l *lease) update(event func(s *isr.Lease, now time.Duration)) {
 		return
 	}
 	l.until.Store(new(l.origin.Add(l.state.Expiry())))
+	l.sessionEnd.Store(new(l.origin.Add(l.state.Renewed() + l.session)))
 	if left := l.state.Expiry() - now; left > 0 {
 		l.expiry.Reset(left)
 	}
@@ -76,9 +80,13 @@ func (c *Client) Standing() isr.Standing {
 }
 
 // IsCurrent reports whether the standing is current at this very moment. It neither blocks nor takes a lock.
-func (c *Client) IsCurrent() bool {
-	until := c.lease.until.Load()
-	return c.opts.Store.Alone() || c.Standing() == isr.Current && (until == nil || time.Now().Before(*until))
+func (c *Client) IsCurrent() bool { return c.isCurrentUntil(c.lease.until.Load()) }
+
+// InSession is as in isr.Cluster. It neither blocks nor takes a lock.
+func (c *Client) InSession() bool { return c.isCurrentUntil(c.lease.sessionEnd.Load()) }
+
+func (c *Client) isCurrentUntil(end *time.Time) bool {
+	return c.opts.Store.Alone() || c.Standing() == isr.Current && (end == nil || time.Now().Before(*end))
 }
 
 // WhyNotCurrent explains a standing other than isr.Current to an operator, and otherwise returns "".

@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -318,7 +319,7 @@ func (op *fetchOp) read(e *fetchEntry, block bool) error {
 	}
 	// The offsets are read before the data, so that park notices if the high watermark advances in between.
 	offsets := e.partition.Offsets()
-	if err := e.checkFollowerOffset(offsets); err != nil {
+	if err := cmp.Or(e.checkFollowerOffset(offsets), e.checkLeaderOffset(offsets)); err != nil {
 		e.err = ErrorCode(err)
 		return nil
 	}

@@ -31,6 +31,14 @@ func (e *fetchEntry) checkFollowerOffset(offsets replication.Offsets) error {
 	}
 }
 
+// checkLeaderOffset sends a client that is ahead of this log to look for a successor, if there may be one.
+func (e *fetchEntry) checkLeaderOffset(offsets replication.Offsets) error {
+	if e.role.role == replication.Follower || e.fetch.fetchOffset <= offsets.LogEnd && e.fetch.lastFetchedEpoch <= e.role.epoch {
+		return nil
+	}
+	return e.partition.CheckLogEnd()
+}
+
 // nearbyReplicas is what a fetch needs to choose a follower. Its slices are reused.
 type nearbyReplicas struct {
 	brokers   []int32 // in the client's rack; empty if the client is to read from the leader

@@ -23,6 +23,9 @@ func (s *Service) OffsetForLeaderEpoch(_ server.Client, req *kmsg.OffsetForLeade
 			if err == nil {
 				err = partition.CheckLeaderEpoch(p.CurrentLeaderEpoch)
 			}
+			if err == nil && p.LeaderEpoch > partition.LeaderEpoch() {
+				err = partition.CheckLogEnd()
+			}
 			if err == nil {
 				rp.LeaderEpoch, rp.EndOffset = endOfEpoch(partition, p.LeaderEpoch)
 			}

@@ -40,6 +40,7 @@ func (*fixture) AssignDirectories(ctx context.Context, _ []election.Assignment) 
 }
 
 func (*fixture) Standing() isr.Standing { return isr.Current }
+func (*fixture) InSession() bool        { return true }
 
 func (*fixture) Malformed(*server.Request, error) {}
 

@@ -23,6 +23,7 @@ func (v *clusterView) Broker(id isr.BrokerID) (isr.BrokerEpoch, bool) {
 }
 
 func (v *clusterView) Standing() isr.Standing { return v.controller.Standing() }
+func (v *clusterView) InSession() bool        { return v.controller.InSession() }
 
 // brokerState returns the epoch of a broker's registration and whether the broker is active. im may be nil.
 func brokerState(im *meta.Image, id isr.BrokerID) (epoch isr.BrokerEpoch, active bool) {

@@ -136,6 +136,7 @@ func (c *testCluster) await(what string, done func() bool) {
 func (b *testBroker) Image() *meta.Image { return b.image.Load() }
 
 func (*testBroker) Standing() isr.Standing { return isr.Current }
+func (*testBroker) InSession() bool        { return true }
 
 func (b *testBroker) AssignDirectories(ctx context.Context, list []election.Assignment) error {
 	if f := b.beforeAssign.Load(); f != nil {

@@ -25,8 +25,9 @@ type Controller interface {
 	// ReportFaults reports replicas that cannot serve, and returns when Apply has seen the controller's decision. After
 	// an error the outcome is unknown.
 	ReportFaults(ctx context.Context, list []election.ReplicaFault) error
-	// Standing is as in isr.Cluster.
+	// Standing and InSession are as in isr.Cluster.
 	Standing() isr.Standing
+	InSession() bool
 }
 
 // Options configure a Manager.

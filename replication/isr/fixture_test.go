@@ -40,10 +40,12 @@ type fixture struct {
 	actions  []Action // of the last event
 	fenced   BrokerID
 	standing Standing
+	silent   bool // the broker has missed its heartbeats for a session
 }
 
 func (f *fixture) Broker(id BrokerID) (BrokerEpoch, bool) { return testBrokerEpoch, id != f.fenced }
 func (f *fixture) Standing() Standing                     { return f.standing }
+func (f *fixture) InSession() bool                        { return f.standing == Current && !f.silent }
 
 // newFixture returns an inactive replica with ten durable records of epoch 1.
 func newFixture(t testing.TB, leader BrokerID, d Durability) *fixture {

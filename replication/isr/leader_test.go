@@ -222,6 +222,22 @@ func TestALeaderServesUntilItHasLostBothItsLeaseAndAFollower(t *testing.T) {
 	}
 }
 
+func TestALeaderNeedsItsSessionAndItsFollowersToDenyAnOffset(t *testing.T) {
+	for name, doubt := range map[string]func(*fixture){
+		"stream lost":       func(f *fixture) { f.lose(2) },
+		"unsubscribed":      func(f *fixture) { f.step(Message{Kind: Unsubscribe, From: 2, Subscription: subscription(1)}) },
+		"heartbeats missed": func(f *fixture) { f.silent = true },
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newLeader(t, Flush)
+			equal(t, f.CheckLogEnd(), nil)
+			doubt(f)
+			equal(t, f.CheckLeader(NoLeaderEpoch), nil)
+			equal(t, f.CheckLogEnd(), ErrNotLeader)
+		})
+	}
+}
+
 func TestAFencedLeaderRefusesWhateverItsFollowersSay(t *testing.T) {
 	f := newLeader(t, Flush)
 	f.setStanding(Fenced)

@@ -91,6 +91,9 @@ func (l *Lease) SetUnreachable(unreachable, others int) {
 // maxLikelyDown is the largest number of brokers whose failure is a plausible reason for their being out of reach.
 const maxLikelyDown = 2
 
+// Renewed returns when the newest confirmed heartbeat was sent.
+func (l *Lease) Renewed() time.Duration { return l.renewed }
+
 // Expiry returns when the lease ends unless it is renewed.
 func (l *Lease) Expiry() time.Duration { return l.renewed + l.duration }
 

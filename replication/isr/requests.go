@@ -41,6 +41,11 @@ func (r *Replica) provesLeadership() bool {
 	case standing == Fenced || r.state.UnderMinISR():
 		return false
 	}
+	return r.followersKeepUp()
+}
+
+// followersKeepUp reports whether every follower in the maximal ISR is subscribed and not slow.
+func (r *Replica) followersKeepUp() bool {
 	for i := range r.lead.followers {
 		f := &r.lead.followers[i]
 		if f.membership == outOfSync {
@@ -51,6 +56,19 @@ func (r *Replica) provesLeadership() bool {
 		}
 	}
 	return true
+}
+
+// CheckLogEnd returns nil if the leader may tell a client that an offset or an epoch beyond its log does not exist, and
+// otherwise ErrNotLeader. A replaced leader serves until its lease ends, while its successor already appends. Consumers
+// give up their position after that answer, so it needs both proofs of the leadership instead of one.
+func (r *Replica) CheckLogEnd() error {
+	if err := r.CheckLeader(NoLeaderEpoch); err != nil {
+		return err
+	}
+	if len(r.state.Replicas) > 1 && !(r.cfg.Cluster.InSession() && r.followersKeepUp()) {
+		return ErrNotLeader
+	}
+	return nil
 }
 
 // ServesAsFollower reports whether the replica is a follower from which a consumer can expect new records (KIP-392).

@@ -123,6 +123,9 @@ type Cluster interface {
 	Broker(id BrokerID) (epoch BrokerEpoch, active bool)
 	// Standing returns that of the broker's Lease. When it has changed, the caller must call Tick on every leader.
 	Standing() Standing
+	// InSession reports whether the broker is Current, and was confirmed so recently that the controller cannot have fenced
+	// it for missed heartbeats. A Lease lasts longer than that.
+	InSession() bool
 }
 
 // Config is shared by all replicas of one broker, and must not change while they are in use.

@@ -21,6 +21,10 @@ func (l logOnNode) OnSlowDisk() bool {
 // Standing implements isr.Cluster.
 func (p *process) Standing() isr.Standing { return p.standing }
 
+func (p *process) InSession() bool {
+	return p.standing == isr.Current && (p.lease == nil || p.now < p.lease.Renewed()+controllerTimeouts.Session)
+}
+
 // reviewStanding tells the replicas about a change of the standing.
 func (p *process) reviewStanding() {
 	if p.lease == nil {

@@ -35,6 +35,7 @@ type oneBroker struct{}
 
 func (oneBroker) Broker(int32) (isr.BrokerEpoch, bool) { return 1, true }
 func (oneBroker) Standing() isr.Standing               { return isr.Current }
+func (oneBroker) InSession() bool                      { return true }
 
 // openLed opens a log dir and a partition in it that this node leads.
 func openLed(t *testing.T, path string) (*segment.Dir, *replication.Partition) {

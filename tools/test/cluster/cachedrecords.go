@@ -68,7 +68,8 @@ func (w *cachedClients) read(ctx context.Context, rng *rand.Rand) error {
 			sum := crc32.ChecksumIEEE(r.Value)
 			if earlier, ok := sums[at]; r.Offset != at.offset || ok && earlier != sum {
 				cancel()
-				return fmt.Errorf("%w: the record at offset %d of %s-%d has changed or is missing", rig.ErrAnomaly, at.offset, w.topic, at.partition)
+				return fmt.Errorf("%w: the record at offset %d of %s-%d has changed or is missing; the consumer got offset %d",
+					rig.ErrAnomaly, at.offset, w.topic, at.partition, r.Offset)
 			}
 			sums[at] = sum
 			at.offset++

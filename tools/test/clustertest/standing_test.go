@@ -132,6 +132,30 @@ func TestIsolatedLeaderFailsTheRequestsThatWait(t *testing.T) {
 	c.wantValues("t", 0, "a", "b")
 }
 
+// A consumer that gets OFFSET_OUT_OF_RANGE, or no end for its epoch, gives up its position.
+func TestReplacedLeaderDoesNotDenyTheRecordsOfItsSuccessor(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{})
+	others := c.notController()
+	replaced := others[0]
+	c.CreateTopic("t", ledBy(replaced))
+	replaced.produce("t", "a")
+	ahead := fetchRequest("t", 2)
+	c.Await("the leader denies an offset that does not exist", func() bool { return replaced.fetch(ahead).ErrorCode == kerr.OffsetOutOfRange.Code })
+
+	c.Cut(replaced, c.Nodes...)
+	var p kmsg.MetadataResponseTopicPartition
+	c.Await("there is a successor", func() bool {
+		p = others[1].Partition("t", 0)
+		return p.Leader >= 0 && p.Leader != replaced.ID
+	})
+	wantCode(t, "fetch", replaced.fetch(ahead).ErrorCode, kerr.NotLeaderForPartition)
+	ask := &kmsg.OffsetForLeaderEpochRequest{Version: 3, ReplicaID: -1, Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{
+		Topic: "t", Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{CurrentLeaderEpoch: -1, LeaderEpoch: p.LeaderEpoch}},
+	}}}
+	wantCode(t, "end of the epoch", replaced.Do(ask).(*kmsg.OffsetForLeaderEpochResponse).Topics[0].Partitions[0].ErrorCode, kerr.NotLeaderForPartition)
+}
+
 func TestLastRunningBrokerKeepsItsClientsAndNamesTheOtherBrokersInTurn(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{})

@@ -148,3 +148,4 @@ func (noRequests) ReportFaults(context.Context, []election.ReplicaFault) error {
 }
 
 func (noRequests) Standing() isr.Standing { return isr.Current }
+func (noRequests) InSession() bool        { return true }
