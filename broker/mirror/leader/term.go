@@ -251,10 +251,25 @@ func (t *term) checkCut(v view) error {
 		return nil
 	}
 	from := max(v.state.Cut.Offset, v.start)
-	if epoch := t.replica.Log().EpochForOffset(from); from < v.end && epoch >= 0 && epoch < v.state.CutEpoch {
+	predatesCut := func(offset int64) bool {
+		epoch := t.replica.Log().EpochForOffset(offset)
+		return epoch >= 0 && epoch < v.state.CutEpoch
+	}
+	if from >= v.end || !predatesCut(from) {
+		return nil
+	}
+	// The source may have compacted the offsets after the cut. A follower counts that gap towards the epoch before it.
+	first := int64(-1)
+	err := t.replica.Batches(segment.BatchOptions{Offset: from, UpTo: v.end, MaxBytes: 1}, func(b batch.Batch) error {
+		if first < 0 {
+			first = b.LastOffset()
+		}
+		return nil
+	})
+	if err == nil && predatesCut(max(first, from)) {
 		return stopf("a replica that had missed the failback has become the leader" + copyAgain)
 	}
-	return nil
+	return err
 }
 
 // crcAt returns the originalCRC of the batch that has an offset, or 0 if the log has none.

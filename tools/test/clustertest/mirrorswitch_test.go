@@ -471,3 +471,22 @@ func TestACopyIsNotPromotedIfTheSourceHasCompactedItsNextRecordsUnobserved(t *te
 	b.mirror(mirrors.Command{Verb: mirrors.Resume, SkipDeleted: true})
 	b.mirror(mirrors.Command{Verb: mirrors.Promote})
 }
+
+func TestAFailbackGoesOnUnderANewLeaderAlthoughTheOffsetsAfterItsCutAreCompacted(t *testing.T) {
+	t.Parallel()
+	a, b := Start(t, Options{}), Start(t, Options{Single: true, Props: frequentCleaning})
+	a.CreateTopic("t", onAll, eagerlyCompacted...)
+	a.Node(1).produce("t", "common")
+	b.startCopying(a)
+	b.mirror(mirrors.Command{Verb: mirrors.Failover})
+	a.Node(1).produce("t", "lost")
+	b.Node(1).produce("t", "x1")
+	b.Node(1).produce("t", "x2")
+	b.fillSegment()
+	b.awaitCompacted("x1")
+	a.failBackFrom(b)
+
+	a.Stop(a.AwaitISR("t", 0, 1, 2, 3))
+	b.Node(1).produce("t", "y")
+	a.awaitCopy(b, "t", 0)
+}
