@@ -477,13 +477,14 @@ func TestAFailbackGoesOnUnderANewLeaderAlthoughTheOffsetsAfterItsCutAreCompacted
 	a, b := Start(t, Options{}), Start(t, Options{Single: true, Props: frequentCleaning})
 	a.CreateTopic("t", onAll, eagerlyCompacted...)
 	a.Node(1).produce("t", "common")
+	producer := a.Client(longTransactions...)
+	must(t, producer.BeginTransaction())
+	sendValues(t, producer, "t", 0, "aborted", 1) // the cut moves back to this record
 	b.startCopying(a)
 	b.mirror(mirrors.Command{Verb: mirrors.Failover})
 	a.Node(1).produce("t", "lost")
-	b.Node(1).produce("t", "x1")
-	b.Node(1).produce("t", "x2")
 	b.fillSegment()
-	b.awaitCompacted("x1")
+	b.awaitCompacted("aborted0")
 	a.failBackFrom(b)
 
 	a.Stop(a.AwaitISR("t", 0, 1, 2, 3))
