@@ -60,7 +60,7 @@ func (r *Replica) followersKeepUp() bool {
 
 // CheckLogEnd returns nil if the leader may tell a client that an offset or an epoch beyond its log does not exist, and
 // otherwise ErrNotLeader. A replaced leader serves until its lease ends, while its successor already appends. Consumers
-// give up their position after that answer, so it needs both proofs of the leadership instead of one.
+// reset their position on OFFSET_OUT_OF_RANGE, so that answer needs both a current session and followers that keep up.
 func (r *Replica) CheckLogEnd() error {
 	if err := r.CheckLeader(NoLeaderEpoch); err != nil {
 		return err
