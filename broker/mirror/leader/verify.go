@@ -2,6 +2,8 @@ package leader
 
 import (
 	"errors"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -25,7 +27,10 @@ type verification struct {
 
 type verifications map[meta.TopicPartition]*verification
 
-var errUnanswered = errors.New("the source has left the partition out of its response")
+var (
+	errUnanswered = errors.New("the source has left the partition out of its response")
+	errOtherTopic = errors.New("the partition's leader on the source has another topic of that name, or none")
+)
 
 // verify checks the partitions that are not verified against the source's log. Every request names the source's leader epoch,
 // so the result holds for each fetch that the source accepts in that epoch.
@@ -51,6 +56,9 @@ func (l *lane) verify(entries []*entry) error {
 		return err
 	}
 	if err := l.askStarts(all); err != nil {
+		return err
+	}
+	if err := l.confirmTopics(all); err != nil {
 		return err
 	}
 	var changes stateChanges
@@ -112,6 +120,35 @@ func (t *term) noteSkipped(before link.Partition) {
 	if _, ok := t.mirror.service.skipLog.Admit(skipLogRate, t.mirror.link.Load().Name); ok {
 		t.mirror.logger.Warn("skipped records that the source had deleted", "partition", t.replica.String(), "from", now.First-n, "to", now.First-1)
 	}
+}
+
+// confirmTopics rejects the answers that may be about a topic that was created again since the router last asked. The requests
+// name a topic without its ID, and a new topic uses the same leader epochs.
+func (l *lane) confirmTopics(all verifications) error {
+	names := map[string]bool{}
+	for key, x := range all {
+		if x.needsConfirmation() {
+			names[key.Topic] = true
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	ids, err := l.conn.TopicIDs(l.ctx, slices.Collect(maps.Keys(names)))
+	if err != nil {
+		return err
+	}
+	for key, x := range all {
+		// A broker that is older than the one that the router has asked may report no IDs.
+		if id, found := ids[key.Topic]; x.needsConfirmation() && (!found || !id.IsZero() && id != x.entry.topicID) {
+			x.startErr = errOtherTopic
+		}
+	}
+	return nil
+}
+
+func (x *verification) needsConfirmation() bool {
+	return x.startErr == nil && x.entry.topicID != [16]byte{}
 }
 
 func (l *lane) askStarts(all verifications) error {

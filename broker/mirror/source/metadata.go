@@ -50,13 +50,8 @@ func (t *Topic) Denies(op kmsg.ACLOperation) bool {
 
 // Metadata describes the named topics, or all that the user may see if names is nil.
 func (c *Cluster) Metadata(ctx context.Context, names []string) (*Metadata, error) {
-	req := &kmsg.MetadataRequest{IncludeTopicAuthorizedOperations: true}
-	if names != nil {
-		req.Topics = make([]kmsg.MetadataRequestTopic, len(names))
-	}
-	for i := range names {
-		req.Topics[i].Topic = &names[i]
-	}
+	req := newMetadataRequest(names)
+	req.IncludeTopicAuthorizedOperations = true
 	resp, err := Do[*kmsg.MetadataResponse](ctx, c, AnyBroker, req)
 	if err != nil {
 		return nil, err
@@ -80,6 +75,32 @@ func (c *Cluster) Metadata(ctx context.Context, names []string) (*Metadata, erro
 		}
 	}
 	return m, nil
+}
+
+// TopicIDs returns the IDs that the connection's broker has for the named topics. It leaves out those that the broker does not describe.
+func (c *Conn) TopicIDs(ctx context.Context, names []string) (map[string]meta.ID, error) {
+	resp, err := c.Do(ctx, newMetadataRequest(names))
+	if err != nil {
+		return nil, err
+	}
+	ids := map[string]meta.ID{}
+	for _, t := range resp.(*kmsg.MetadataResponse).Topics {
+		if t.Topic != nil && t.ErrorCode == 0 {
+			ids[*t.Topic] = t.TopicID
+		}
+	}
+	return ids, nil
+}
+
+func newMetadataRequest(names []string) *kmsg.MetadataRequest {
+	req := &kmsg.MetadataRequest{}
+	if names != nil {
+		req.Topics = make([]kmsg.MetadataRequestTopic, len(names))
+	}
+	for i := range names {
+		req.Topics[i].Topic = &names[i]
+	}
+	return req
 }
 
 func readTopic(r *kmsg.MetadataResponseTopic, brokers map[int32]string) *Topic {

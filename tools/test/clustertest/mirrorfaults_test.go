@@ -289,6 +289,22 @@ func TestAMirrorTakesNothingFromAnotherTopicOrClusterAtTheSameAddress(t *testing
 	}
 }
 
+// A partition without a leader makes the mirror ask for metadata only every two seconds, while it retries the others at once.
+func TestAMirrorWithOldMetadataDoesNotCompareItsCopyWithANewTopic(t *testing.T) {
+	t.Parallel()
+	old, c := Start(t, Options{}), Start(t, Options{Single: true})
+	old.CreateTopic("t", [][]int32{{1}, {2}})
+	old.Node(1).produce("t", "a")
+	c.startCopying(old)
+	old.Stop(old.Node(2))
+	c.awaitMirror("has had no leader for 4 s", "t", 1, func(p mirrors.Partition) bool { return p.Progress.LagMs > 4000 })
+	_, err := kadm.NewClient(old.Client()).DeleteTopic(t.Context(), "t")
+	must(t, err)
+	old.CreateTopic("t", onFirst) // it stays empty, and so looks like a log that has lost its records
+	c.awaitReason(mirrors.Stopped, "created again")
+	c.wantValues("t", 0, "a")
+}
+
 func TestACompactedCopyStopsAfterBeingBehindForDeleteRetention(t *testing.T) {
 	t.Parallel()
 	old, c := Start(t, Options{Single: true, Props: frequentCleaning}), Start(t, Options{Single: true})
