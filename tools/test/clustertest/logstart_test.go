@@ -93,7 +93,7 @@ func TestTheLogStartNeverPassesTheHighWatermark(t *testing.T) {
 
 	wantCode(t, "DeleteRecords above the high watermark", leader.deleteRecords("t", highWatermark+1).ErrorCode, kerr.OffsetOutOfRange)
 	for _, offset := range []int64{highWatermark - 1, int64(len(values)) + 1} {
-		p := leader.fetch(fetchRequest("t", offset))
+		p := leader.fetchAsLeader(fetchRequest("t", offset))
 		wantCode(t, fmt.Sprint("fetch at ", offset), p.ErrorCode, kerr.OffsetOutOfRange)
 		if p.LogStartOffset != -1 || p.HighWatermark != -1 {
 			t.Errorf("fetch at %d: log start %d and high watermark %d, want -1 as from Kafka", offset, p.LogStartOffset, p.HighWatermark)

@@ -137,7 +137,7 @@ func TestAFetchBelowTheStartOfAQueueContinuesThere(t *testing.T) {
 	if b.ReadFrom(p.RecordBatches) != nil || b.NumRecords != 1 {
 		t.Errorf("the fetch got %d records, want only the one that is not deleted", b.NumRecords)
 	}
-	wantCode(t, "fetch beyond the end", leader.fetch(fetchRequest("t", 4)).ErrorCode, kerr.OffsetOutOfRange)
+	wantCode(t, "fetch beyond the end", leader.fetchAsLeader(fetchRequest("t", 4)).ErrorCode, kerr.OffsetOutOfRange)
 	c.Await("the committed offset follows the log start offset", func() bool { return c.committed().At == 2 })
 }
 

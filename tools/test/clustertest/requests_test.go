@@ -82,6 +82,16 @@ func (n *Node) fetch(req *kmsg.FetchRequest) kmsg.FetchResponseTopicPartition {
 	return n.Do(req).(*kmsg.FetchResponse).Topics[0].Partitions[0]
 }
 
+// fetchAsLeader repeats a fetch as a client would. A leader denies no offset while a follower or the controller may know a successor.
+func (n *Node) fetchAsLeader(req *kmsg.FetchRequest) (p kmsg.FetchResponseTopicPartition) {
+	n.cluster.t.Helper()
+	n.cluster.Await("the node answers a fetch as the leader", func() bool {
+		p = n.fetch(req)
+		return p.ErrorCode != kerr.NotLeaderForPartition.Code
+	})
+	return p
+}
+
 // The special timestamps of ListOffsets.
 const (
 	latest   = -1
