@@ -70,6 +70,7 @@ func FuzzRecords(f *testing.F) {
 		if x == nil {
 			return
 		}
+		x.SetBaseOffset(0) // as in the batch that is built
 		w := NewBuilder()
 		read := func(r *Record) error {
 			h, err := r.Headers(nil)
