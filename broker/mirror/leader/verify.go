@@ -122,8 +122,9 @@ func (t *term) noteSkipped(before link.Partition) {
 	}
 }
 
-// confirmTopics rejects the answers that may be about a topic that was created again since the router last asked. The requests
-// name a topic without its ID, and a new topic uses the same leader epochs.
+// confirmTopics checks that the source's topics still have the expected IDs, and fails the verifications of those that do not.
+// ListOffsets and OffsetForLeaderEpoch identify a topic only by name, so their answers may describe one that was deleted and
+// created again. The leader epoch does not reveal that, because the new topic's epochs start at 0 too.
 func (l *lane) confirmTopics(all verifications) error {
 	names := map[string]bool{}
 	for key, x := range all {
@@ -139,7 +140,7 @@ func (l *lane) confirmTopics(all verifications) error {
 		return err
 	}
 	for key, x := range all {
-		// A broker that is older than the one that the router has asked may report no IDs.
+		// During an upgrade of the source, this broker may be too old to report topic IDs.
 		if id, found := ids[key.Topic]; x.needsConfirmation() && (!found || !id.IsZero() && id != x.entry.topicID) {
 			x.startErr = errOtherTopic
 		}

@@ -82,7 +82,8 @@ func (n *Node) fetch(req *kmsg.FetchRequest) kmsg.FetchResponseTopicPartition {
 	return n.Do(req).(*kmsg.FetchResponse).Topics[0].Partitions[0]
 }
 
-// fetchAsLeader repeats a fetch as a client would. A leader denies no offset while a follower or the controller may know a successor.
+// fetchAsLeader retries a fetch after NOT_LEADER_OR_FOLLOWER, as a client would. A leader returns that error for an offset beyond
+// its log while it cannot rule out that it has been replaced.
 func (n *Node) fetchAsLeader(req *kmsg.FetchRequest) (p kmsg.FetchResponseTopicPartition) {
 	n.cluster.t.Helper()
 	n.cluster.Await("the node answers a fetch as the leader", func() bool {
