@@ -39,6 +39,7 @@ func (p *Partition) AppendInTxn(b batch.Batch, rules segment.TxnRules, acks isr.
 	if b.IsControl() {
 		wait = isr.AcksAll
 	}
+	rules.FollowersFull = p.replica.FollowersAreFull()
 	return p.append(b, rules, int32(epoch), now, wait, pendingAck{ack: ack, token: token})
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"millrace/net/peer"
 	"millrace/replication/election"
+	"millrace/replication/isr"
 	"millrace/segment"
 	"millrace/segment/batch"
 )
@@ -40,7 +41,8 @@ type copyContent uint8
 const (
 	wantNothing copyContent = iota
 	wantBatches
-	wantProducers // segment.Log.ProducersBelow for Offset; only for a partition with an isr.Tier
+	wantProducers // of a leader: segment.Log.ProducersBelow for Offset
+	wantEpochs    // of a leader: segment.Log.Epochs, which must reach back to Offset
 )
 
 type copyReply struct {
@@ -78,8 +80,15 @@ func (n *Node) readCopy(q copyRequest) (batches []byte, next int64, err error) {
 		return nil, 0, errors.New("the broker has no such replica")
 	}
 	log := p.Log()
-	if q.Want == wantProducers {
-		return log.ProducersBelow(q.Offset), q.Offset, p.CheckLeaderEpoch(-1)
+	switch q.Want {
+	case wantProducers:
+		return log.ProducersBelow(q.Offset), q.Offset, p.checkReplicates()
+	case wantEpochs:
+		epochs := log.Epochs()
+		if q.Offset < log.LogStartOffset() {
+			return nil, 0, segment.ErrOffsetOutOfRange
+		}
+		return epochs, q.Offset, p.checkReplicates()
 	}
 	offset, end := max(q.Offset, log.LogStartOffset()), min(q.End, log.LogEndOffset())
 	if offset >= end {
@@ -92,6 +101,28 @@ func (n *Node) readCopy(q copyRequest) (batches []byte, next int64, err error) {
 		return nil
 	})
 	return buf.Bytes[:size], next, err
+}
+
+// checkReplicates returns nil if the replica leads, even if it is suspended.
+func (p *Partition) checkReplicates() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.replica.Role() != isr.Leader {
+		return isr.ErrNotLeader
+	}
+	return nil
+}
+
+// askLeader returns the state that a follower cannot derive from the records that it gets.
+func (p *Partition) askLeader(ctx context.Context, leader int32, offset int64, want copyContent) ([]byte, error) {
+	c, err := p.node.opts.Dial(ctx, leader, peer.Repair)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	defer context.AfterFunc(ctx, func() { c.Close() })()
+	state, _, err := requestCopy(c, copyRequest{p.ID().Topic, p.ID().Index, offset, offset, want})
+	return state, err
 }
 
 // readReplica has another broker verify its batches from offset to end, without those that it has deleted. It passes

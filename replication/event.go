@@ -89,10 +89,10 @@ func (p *Partition) carryOut(a *isr.Action, e *event) {
 		p.startRestore()
 	case isr.DiscardDamaged, isr.DiscardCorrupt, isr.DiscardCopy:
 		p.startDiscard(a.Kind)
+	case isr.KeepFrom:
+		p.keptFrom.Store(a.Offset)
+		p.limitRetention()
 	case isr.Send:
-		if a.Message.Kind == isr.OutOfRange {
-			p.keepForFollower(a.Message.LogStartOffset)
-		}
 		p.node.transport.Send(p.ID(), a.Message)
 	case isr.StartSending:
 		p.startSending(a.Message)

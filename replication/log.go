@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"millrace/replication/isr"
 	"millrace/segment"
 )
 
@@ -86,7 +87,11 @@ func (c currentLog) LeaderEpoch() int32                { return c.p.Log().Leader
 func (c currentLog) EpochForOffset(offset int64) int32 { return c.p.Log().EpochForOffset(offset) }
 func (c currentLog) DurableOffset() int64              { return c.p.Log().DurableOffset() }
 func (c currentLog) HasUnflushedMarker() bool          { return c.p.Log().HasUnflushedMarker() }
-func (c currentLog) OnSlowDisk() bool                  { return c.p.Log().Dir().Slow() }
+
+func (c currentLog) Disk() isr.Disk {
+	log := c.p.Log()
+	return isr.Disk{Slow: log.Dir().Slow(), NearlyFull: log.NeedsHeadroom()}
+}
 
 func (c currentLog) DurableStartOffset() int64 {
 	if c.p.unsyncedStart != nil {

@@ -61,6 +61,11 @@ func (p *Partition) advanceLocalStart(offset int64, epoch int32) error {
 	return nil
 }
 
+// KeptFrom returns the offset from which a follower that is catching up needs the leader's records, or math.MaxInt64. Whatever
+// deletes records without a user's request must stop there. The limit ends if the follower lags by twice replica.lag.time.max.ms.
+// KeptFrom takes no lock.
+func (p *Partition) KeptFrom() int64 { return p.keptFrom.Load() }
+
 // AwaitLowWatermark waits until the low watermark, which is the least log start offset in the ISR, has reached offset,
 // and returns it. It returns isr.ErrNotLeader as soon as the replica does not lead, and the context's error if the
 // context ends first.

@@ -32,6 +32,7 @@ type Partition struct {
 	tier     atomic.Pointer[isr.Tier] // see Tier
 	lostFrom atomic.Pointer[int64]    // see LostFrom
 	purged   atomic.Int64             // see NotePurge
+	keptFrom atomic.Int64             // see KeptFrom
 
 	appending appendState
 
@@ -47,9 +48,7 @@ type Partition struct {
 	waiters  waiters
 	senders  []sender // one for each subscribed follower
 	// unsyncedStart is set while a log start offset that was adopted from the leader is being written.
-	unsyncedStart *startSync
-	// keptFrom, if set, is the offset at which a follower was told to begin. See keepForFollower.
-	keptFrom       *int64
+	unsyncedStart  *startSync
 	storeIntact    atomic.Bool
 	restoreFailure atomic.Pointer[error]
 }
@@ -75,6 +74,7 @@ func (p *Partition) start(l *partitionLog, subscriptions uint64) {
 	p.mu.Lock()
 	defer p.unlock()
 	p.log.Store(l)
+	p.keptFrom.Store(isr.KeepNothing)
 	p.replica = isr.New(&p.node.config, currentLog{p}, l.CheckpointedHighWatermark())
 	p.replica.NumberSubscriptionsAfter(subscriptions)
 	if l.Damaged() {

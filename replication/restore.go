@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"millrace/net/peer"
 	"millrace/net/wait"
 	"millrace/replication/isr"
 	"millrace/segment"
@@ -34,26 +33,6 @@ func (p *Partition) whileIn(role isr.Role, failure string, operation func(contex
 		}
 		p.logOperationDone(err)
 	}()
-}
-
-// startTieredRestart is startCut for the Restart of a tiered follower. Its log is short, so a producer's last batches are often
-// below the new start. The follower could not recognize their retries if it did not ask the leader. p.mu must be held.
-func (p *Partition) startTieredRestart(c cut, tier *isr.Tier) {
-	if !c.ordered {
-		c.offset = max(c.offset, tier.SkipTo)
-	}
-	p.whileIn(isr.Follower, "failed to begin the log at the end of the tiered records; retrying", func(ctx context.Context) error {
-		conn, err := p.node.opts.Dial(ctx, c.leader, peer.Repair)
-		if err != nil {
-			return err
-		}
-		defer conn.Close()
-		defer context.AfterFunc(ctx, func() { conn.Close() })()
-		if c.producers, _, err = requestCopy(conn, copyRequest{p.ID().Topic, p.ID().Index, c.offset, c.offset, wantProducers}); err != nil {
-			return err
-		}
-		return p.cutLog(c)
-	})
 }
 
 // startRestore carries out isr.Restore. p.mu must be held.

@@ -65,9 +65,6 @@ func (p *Partition) Update(s isr.PartitionState) {
 	defer p.unlock()
 	was, old := p.loadStatus(), p.replica.State()
 	p.Log().SetReplicated(len(s.Replicas) > 1) // before the role lets anybody read
-	if len(s.ISR) == len(s.Replicas) {
-		p.keptFrom = nil
-	}
 	p.setTier(s.Tier)
 	e := p.newEventAt(p.node.clock.now())
 	p.act(e, p.replica.Update(e.actions, e.now, s))

@@ -64,10 +64,7 @@ func (p *Partition) limitRetention() {
 	} else if t != nil {
 		limit = t.KeepFrom
 	}
-	if p.keptFrom != nil {
-		limit = min(limit, *p.keptFrom)
-	}
-	p.Log().LimitRetention(limit)
+	p.Log().LimitRetention(min(limit, p.KeptFrom()))
 }
 
 // SetStoreIntact says whether the store is known to have what was uploaded. Unless it is, retention deletes no tiered records, because
@@ -78,29 +75,6 @@ func (p *Partition) SetStoreIntact(intact bool) {
 		defer p.unlock()
 		p.limitRetention()
 	}
-}
-
-// followerWait is how long a leader keeps tiered records for a follower that is not in sync.
-const followerWait = 30 * time.Second
-
-// keepForFollower makes retention keep the records from offset on, until all replicas are in sync or followerWait has passed. A
-// tiered log may lose its first records every second. A follower that takes longer to restart its log would otherwise be out of
-// range each time. p.mu must be held.
-func (p *Partition) keepForFollower(offset int64) {
-	t, s := p.Tier(), p.replica.State()
-	if t == nil || !t.Serves || p.keptFrom != nil || len(s.ISR) == len(s.Replicas) {
-		return
-	}
-	p.keptFrom = &offset
-	p.limitRetention()
-	time.AfterFunc(followerWait, func() {
-		p.mu.Lock()
-		defer p.unlock()
-		if p.keptFrom == &offset {
-			p.keptFrom = nil
-			p.limitRetention()
-		}
-	})
 }
 
 // logStart returns the partition's log start offset, given that of its log. That one must have been read first.

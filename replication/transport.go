@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"errors"
 	"log/slog"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"millrace/replication/stream"
 	"millrace/segment"
 	"millrace/segment/batch"
+	epochcache "millrace/segment/epoch"
 )
 
 // Throttle limits how fast a follower catches up.
@@ -83,11 +85,7 @@ func (r streamReplica) Read(dst []segment.Range, offset int64, maxBytes int, blo
 func (r streamReplica) Frame(to isr.BrokerID, s isr.Subscription, offset, end int64) (isr.Message, bool) {
 	r.p.mu.Lock()
 	defer r.p.mu.Unlock()
-	m, ok := r.p.replica.Frame(to, s, offset, end)
-	if ok && m.Kind == isr.OutOfRange {
-		r.p.keepForFollower(m.LogStartOffset)
-	}
-	return m, ok
+	return r.p.replica.Frame(to, s, offset, end)
 }
 
 func (r streamReplica) Throttle(follower isr.BrokerID) (Throttle, bool) {
@@ -107,7 +105,8 @@ func (r streamReplica) LogDir() any { return r.p.Log().Dir() }
 func (p *Partition) appendAsFollower(frame *isr.Message, batches []byte) (rest func() error, _ error) {
 	// The leader reads a file while it sends it. If the leader is deposed and truncates meanwhile, the frame can hold
 	// the records of a later leader, which need not continue this log (KAFKA-18723).
-	if hasEpochAbove(batches, int32(frame.Subscription.LeaderEpoch)) {
+	lastEpoch, hasGap := scanHeaders(batches, frame.Offset)
+	if lastEpoch > int32(frame.Subscription.LeaderEpoch) {
 		return nil, errStaleFrame
 	}
 	// Waiting for a Swap would hold up all the other partitions that this goroutine serves.
@@ -115,6 +114,10 @@ func (p *Partition) appendAsFollower(frame *isr.Message, batches []byte) (rest f
 		return nil, segment.ErrWouldBlock
 	}
 	end := frame.EndOffset
+	if hasGap && lastEpoch > p.Log().LeaderEpoch() {
+		leader, epoch := frame.From, frame.Subscription.LeaderEpoch
+		return func() error { return p.endFollowerAppend(end, p.appendWithLeaderEpochs(leader, epoch, batches)) }, nil
+	}
 	left, err := p.Log().TryAppendAsFollower(batches)
 	if errors.Is(err, segment.ErrWouldBlock) {
 		return func() error { return p.endFollowerAppend(end, p.Log().AppendAsFollower(left)) }, nil
@@ -142,15 +145,33 @@ func (p *Partition) endFollowerAppend(end int64, err error) error {
 // errStaleFrame means that the batches of a frame are not those that its header describes.
 var errStaleFrame = errors.New("the leader's log changed while a frame was being sent")
 
-// hasEpochAbove reports whether a batch has a leader epoch above the given one. It stops at a malformed batch, which the
-// log refuses.
-func hasEpochAbove(batches []byte, epoch int32) bool {
+// scanHeaders returns the highest leader epoch of the batches, and whether any offset from next on has lost its record together with
+// its header. It stops at a malformed batch, which the log refuses.
+func scanHeaders(batches []byte, next int64) (epoch int32, hasGap bool) {
+	epoch = -1
 	for b := batch.Batch(batches); len(b) >= batch.HeaderSize && b.Size() >= batch.HeaderSize && b.Size() <= len(b); b = b[b.Size():] {
-		if b.LeaderEpoch() > epoch {
-			return true
-		}
+		epoch, hasGap, next = max(epoch, b.LeaderEpoch()), hasGap || b.BaseOffset() > next || b.Count() == 0, b.NextOffset()
 	}
-	return false
+	return epoch, hasGap
+}
+
+// appendWithLeaderEpochs appends batches that may not show where their leader epochs begin. If the log took that from the batches,
+// it would later, as a leader, accept a follower whose records of an earlier epoch were never committed.
+func (p *Partition) appendWithLeaderEpochs(leader int32, epoch isr.LeaderEpoch, batches []byte) error {
+	ctx, cancel := p.whileStatus(newStatus(isr.Follower, epoch))
+	defer cancel()
+	text, err := p.askLeader(ctx, leader, p.LogEndOffset(), wantEpochs)
+	if err != nil {
+		return err
+	}
+	if len(text) == 0 { // version 1.0 does not tell them
+		return p.Log().AppendAsFollower(batches)
+	}
+	epochs, err := epochcache.Parse(text)
+	if err != nil || epochs.Latest() != int32(epoch) {
+		return cmp.Or(err, errStaleFrame)
+	}
+	return p.Log().AppendWithEpochs(batches, epochs.Entries())
 }
 
 // sender is the leader's end of one follower's subscription.

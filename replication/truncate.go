@@ -6,6 +6,7 @@ import (
 	"log/slog"
 
 	"millrace/replication/isr"
+	"millrace/segment/vfs"
 )
 
 // cut is a truncation or a restart of a log whose replica does not lead.
@@ -26,11 +27,27 @@ type cut struct {
 func (p *Partition) startCut(a *isr.Action, e *event) {
 	s := p.replica.State()
 	c := cut{kind: a.Kind, offset: a.Offset, cause: e.cause, leader: s.Leader, lost: a.Lost, ordered: s.CutTo != nil}
-	if a.Kind == isr.Restart && p.replica.Role() == isr.Follower && s.Tier != nil && s.Tier.Serves {
-		p.startTieredRestart(c, s.Tier)
+	if a.Kind == isr.Restart && a.Offset > 0 {
+		p.whileIn(isr.Follower, "failed to begin the log at the leader's log start offset; retrying", func(ctx context.Context) error {
+			return p.restartAsFollower(ctx, c)
+		})
 		return
 	}
 	p.node.workers.submit(p.Log().Dir(), func() { p.logOperationDone(p.cutLog(c)) })
+}
+
+// restartAsFollower asks the leader for the producers of the deleted records, without which the replica could not recognize their
+// retries.
+func (p *Partition) restartAsFollower(ctx context.Context, c cut) (err error) {
+	if c.producers, err = p.askLeader(ctx, c.leader, c.offset, wantProducers); err != nil {
+		return err
+	}
+	if err = p.cutLog(c); vfs.IsNoSpace(err) && c.offset > p.LogEndOffset() {
+		// The old records take the space that the producers need. The replica restarts an empty log again.
+		c.producers = nil
+		_ = p.cutLog(c)
+	}
+	return err
 }
 
 func (p *Partition) cutLog(c cut) (err error) {
@@ -63,7 +80,7 @@ func (p *Partition) cutLog(c cut) (err error) {
 	if now := log.LogEndOffset(); p.purged.Load() > now { // other records will get the offsets from there on
 		p.purged.Store(now)
 	}
-	if err == nil && !c.restores && (c.producers == nil || start < end) {
+	if err == nil && !c.restores && (c.kind != isr.Restart || start < end || c.offset < start) {
 		p.logCut(c, start, end)
 	} else if err != nil && p.Role() != isr.Stopped {
 		p.logFailure(slog.LevelWarn, "failed to truncate the log; retrying", err)
@@ -83,7 +100,7 @@ func (p *Partition) logCut(c cut, start, end int64) {
 	case c.kind == isr.DiscardDamaged || c.kind == isr.DiscardCorrupt:
 		reason = "the log is damaged"
 	case c.kind == isr.DiscardCopy:
-		reason = "an interrupted copy of a compacted partition must start again"
+		reason = "the copy of a compacted partition must start again"
 	case c.cause == isr.OutOfRange:
 		reason = "the log is outside the leader's range of offsets"
 	}

@@ -440,14 +440,16 @@ func (l *Log) replaceSnapshot(path string, snapshot []byte) error {
 	})
 }
 
-// writeSnapshot writes a producer snapshot durably, and reports whether it succeeded. A failure only slows down the
-// next recovery.
-func (l *Log) writeSnapshot(path string, snapshot []byte) bool {
-	err := vfs.WriteAtomic(l.dir.disk, path, snapshot)
-	if err != nil && !l.isClosed() {
-		l.dir.log.Warn("failed to write producer snapshot", "file", path, "err", err)
-	}
-	return err == nil
+// queueSnapshot has the file worker durably write the producers, for the segment that begins at base. That may use the reserve,
+// because the deletion that frees a full disk makes the snapshot the only record of its producers. Log.mu must be held.
+func (l *Log) queueSnapshot(base int64) {
+	path, snapshot := filepath.Join(l.path, baseName(base)+snapshotSuffix), l.producers.AppendSnapshot(nil)
+	l.dir.fileWorker.Submit(func() {
+		err := l.retryWithReserve(func() error { return vfs.WriteAtomic(l.dir.disk, path, snapshot) })
+		if err != nil && !l.isClosed() {
+			l.dir.log.Warn("failed to write producer snapshot", "file", path, "err", err)
+		}
+	})
 }
 
 func (l *Log) isClosed() bool {

@@ -88,13 +88,17 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 		return info, next, fmt.Errorf("%w: %d of %d bytes", ErrBatchTooLarge, len(b), l.cfg.SegmentBytes)
 	}
 	now := l.dir.nowMs()
-	if err := l.checkAppendLimit(b.IsControl() || fromBroker); err != nil {
+	priority := l.leaderPriority(b, rules)
+	if err = l.checkAppendLimit(b.IsControl() || fromBroker); rules.FollowersFull && priority == space.Data {
+		err = errFollowersFull
+	}
+	if err != nil {
 		l.producers.Expect(b, now)
 		return info, next, err
 	}
 	base := l.end.Load()
 	last := base + int64(b.LastOffsetDelta())
-	seg, err := l.segmentFor(b, l.leaderPriority(b, rules), last, leaderEpoch, now)
+	seg, err := l.segmentFor(b, priority, last, leaderEpoch, now)
 	if err == nil {
 		err = l.reserveMemory(seg, b, false)
 	}

@@ -142,6 +142,36 @@ func (l *Log) AssignLeaderEpoch(epoch int32) error {
 	return nil
 }
 
+// Epochs returns the leader epochs in the format of leader-epoch-checkpoint.
+func (l *Log) Epochs() []byte {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.epochs.Format()
+}
+
+// adoptEpochs adds another log's epochs up to the given one, whose first batch is about to be appended. They are written at once,
+// because recovery could not find their beginnings in the batches.
+func (l *Log) adoptEpochs(entries []epoch.Entry, upTo int32) error {
+	l.mu.Lock()
+	if upTo <= l.epochs.Latest() {
+		l.mu.Unlock()
+		return nil
+	}
+	l.awaitFileOp()
+	err := l.runFileOp(l.createDirectory)
+	for _, e := range entries {
+		if err == nil && l.epochs.Latest() < e.Epoch && e.Epoch <= upTo {
+			l.epochs.Assign(e.Epoch, max(e.StartOffset, l.end.Load()))
+			l.epochFile.set(epochsWriteFailed) // so that the write is flushed even in a new directory
+		}
+	}
+	l.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	return l.writeEpochs()
+}
+
 // dropEpochsWithoutRecords removes the newest epochs if the log has no record of them. Log.mu must be held.
 func (l *Log) dropEpochsWithoutRecords() {
 	if end := l.end.Load(); l.start.Load() < end {

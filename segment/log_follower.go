@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"millrace/segment/batch"
+	"millrace/segment/epoch"
 )
 
 // followerMemoryTimeout is how long AppendAsFollower waits for the memory for one batch.
@@ -41,7 +42,8 @@ func (l *Log) AppendAsFollower(batches []byte) error {
 		}
 		switch {
 		case errors.Is(err, errSegmentsOverlap):
-			if err := l.Restart(l.end.Load()); err != nil {
+			end := l.end.Load()
+			if err := l.RestartWith(end, l.ProducersBelow(end)); err != nil {
 				return err
 			}
 		case errors.Is(err, ErrWouldBlock):
@@ -57,6 +59,29 @@ func (l *Log) AppendAsFollower(batches []byte) error {
 			return err
 		}
 	}
+}
+
+// AppendWithEpochs is AppendAsFollower for batches from a compacted log, which may have lost the first batches of a leader epoch.
+// epochs are those of that log.
+func (l *Log) AppendWithEpochs(batches []byte, epochs []epoch.Entry) error {
+	if err := l.checkBatches(batches); err != nil {
+		return err
+	}
+	for len(batches) > 0 {
+		first := batch.Batch(batches)
+		size := first.Size()
+		for size < len(batches) && batch.Batch(batches[size:]).LeaderEpoch() == first.LeaderEpoch() {
+			size += batch.Batch(batches[size:]).Size()
+		}
+		if err := l.adoptEpochs(epochs, first.LeaderEpoch()); err != nil {
+			return err
+		}
+		if err := l.AppendAsFollower(batches[:size]); err != nil {
+			return err
+		}
+		batches = batches[size:]
+	}
+	return nil
 }
 
 // TryAppendAsFollower is AppendAsFollower that does not block. If it would have to, it returns the batches that it has not
@@ -205,16 +230,6 @@ func (l *Log) checkContinues(base, last int64) error {
 		return errSegmentsOverlap
 	}
 	return nil
-}
-
-// BeginAt moves a log without segments forward to offset, in memory only, so that it can copy a log that starts there.
-// The first batch cannot tell that offset, because compaction may have removed the first records.
-func (l *Log) BeginAt(offset int64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(l.segments) == 0 && offset > l.end.Load() {
-		l.beginAt(offset)
-	}
 }
 
 func (l *Log) beginAt(offset int64) {

@@ -17,7 +17,11 @@ import (
 // copyTo appends to a follower all that a log has and it lacks.
 func copyTo(t *testing.T, from *watched, to *segment.Log) {
 	t.Helper()
-	to.BeginAt(from.LogStartOffset())
+	if start := from.LogStartOffset(); to.LogEndOffset() < start {
+		if err := to.RestartWith(start, from.ProducersBelow(start)); err != nil {
+			t.Fatal(err)
+		}
+	}
 	err := from.Batches(segment.BatchOptions{Offset: max(to.LogEndOffset(), from.LogStartOffset()), UpTo: from.LogEndOffset()}, func(b batch.Batch) error { return to.AppendAsFollower(b) })
 	if err != nil {
 		t.Fatal(err)

@@ -1,6 +1,8 @@
 package segment
 
 import (
+	"fmt"
+
 	"millrace/segment/batch"
 	"millrace/segment/space"
 )
@@ -33,6 +35,19 @@ func (l *Log) followerPriority(b batch.Batch) space.Priority {
 
 // usesHeadroom reports whether the log gets batches of priority space.Queue. Log.mu must be held.
 func (l *Log) usesHeadroom() bool { return l.cfg.DelayedMessages || l.cfg.DeadLetters }
+
+// errFollowersFull is the error for TxnRules.FollowersFull.
+var errFollowersFull = fmt.Errorf("%w: the disks of the followers are full", ErrNoSpace)
+
+// NeedsHeadroom reports whether the log gets batches that may use the headroom, and the disk has no other space left.
+func (l *Log) NeedsHeadroom() bool {
+	if !l.dir.space.HeadroomInUse() {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.usesHeadroom()
+}
 
 // keepHeadroom makes the log dir keep headroom if the log needs it. Log.mu must be held, unless the log is new.
 func (l *Log) keepHeadroom() {

@@ -25,8 +25,7 @@ const restartSuffix = ".restart"
 // blocks and fails like Truncate.
 func (l *Log) Restart(offset int64) error { return l.RestartWith(offset, nil) }
 
-// RestartWith is Restart for a log that continues another. producers is the result of ProducersBelow on that one, or nil. The log may
-// forget them if offset lies inside a batch, which means that DeleteRecords has removed all of their batches.
+// RestartWith is Restart for a log that continues another. producers is the result of ProducersBelow on that one, or nil.
 func (l *Log) RestartWith(offset int64, producers []byte) error {
 	if offset < 0 {
 		return ErrOffsetOutOfRange

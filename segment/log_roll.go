@@ -271,8 +271,13 @@ func (l *Log) createFirstActive(priority space.Priority, below int64) error {
 	if err := l.prepareNextFile(priority); err != nil {
 		return err
 	}
-	if l.canMaintain() {
-		l.startSegment(l.end.Load()-below, l.dir.nowMs())
+	if !l.canMaintain() {
+		return nil
+	}
+	base := l.end.Load() - below
+	l.startSegment(base, l.dir.nowMs())
+	if below > 0 && l.producers.Len() > 0 { // only the snapshot at the base of a segment lasts as long as the segment
+		l.queueSnapshot(base)
 	}
 	return nil
 }
@@ -365,9 +370,7 @@ func (l *Log) endSegment(old *segment) {
 	old.setState(segmentRolled)
 	old.aborts.cached = len(old.aborts.txns) == 0 // readers need not wait for the snapshot that confirms it
 	l.checkpoint.bytesSinceSnapshot = 0
-	snapshot, at := l.producers.AppendSnapshot(nil), l.end.Load()
-	path := filepath.Join(l.path, baseName(at)+snapshotSuffix)
-	l.dir.fileWorker.Submit(func() { l.writeSnapshot(path, snapshot) })
+	l.queueSnapshot(l.end.Load())
 	l.tail.park()
 	l.sealWhenWritten(old)
 	l.dir.stats.rolls.Add(1)

@@ -52,8 +52,10 @@ func (s *Service) purge(ctx context.Context, topic string, q purge.Query) (start
 	case p.Log().Dir().Stalled():
 		return -1, kerr.RequestTimedOut
 	}
-	epoch := p.LeaderEpoch()
+	epoch, committed := p.LeaderEpoch(), p.HighWatermark()
 	if start, err = s.beginPurge(ctx, p, epoch); err != nil {
+		// Followers with full disks can commit nothing until they have deleted something. The client's retry purges the rest.
+		_ = p.Purge(committed, epoch)
 		return -1, err
 	}
 	if err := p.Purge(start, epoch); err != nil {

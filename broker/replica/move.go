@@ -197,14 +197,13 @@ func (m *move) catchUp() (bytes int64, err error) {
 // copyUpTo appends the missing batches below end to the future log and waits until they are durable.
 func (m *move) copyUpTo(end int64, kind passKind) (bytes int64, err error) {
 	for {
-		if future := m.future.Load(); future.LogEndOffset() < m.source.LogStartOffset() && future.Size() > 0 {
-			if err := m.restart(); err != nil { // the source has deleted everything that was copied
+		future, start := m.future.Load(), m.source.LogStartOffset()
+		if future.LogEndOffset() < start { // the source has deleted everything that was copied
+			if err := future.RestartWith(start, m.source.ProducersBelow(start)); err != nil {
 				return bytes, err
 			}
 		}
-		future := m.future.Load()
-		future.BeginAt(m.source.LogStartOffset())
-		from := max(future.LogEndOffset(), m.source.LogStartOffset())
+		from := future.LogEndOffset()
 		if from >= end {
 			return bytes, m.awaitDurable()
 		}

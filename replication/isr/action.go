@@ -2,6 +2,7 @@ package isr
 
 import (
 	"errors"
+	"math"
 	"time"
 )
 
@@ -26,13 +27,14 @@ type ActionKind uint8
 const (
 	// BeginEpoch starts LeaderEpoch at the log end offset. The epoch need not be on disk before its first record is.
 	BeginEpoch ActionKind = iota + 1
-	// Append appends the batches of the Frame that was just passed to Step.
+	// Append appends the batches of the Frame that was just passed to Step. If compaction has removed the first records of a
+	// leader epoch, the log must learn from the leader where that epoch begins.
 	Append
 	// Truncate durably removes the records and leader epochs from Offset on. Offset may be the log end offset.
 	Truncate
 	// Restart durably discards all records and leader epochs, and makes the log begin at Offset. A crash meanwhile
-	// must not leave a log that ends below both Offset and the old log end offset. A follower may begin at Tier.SkipTo instead,
-	// if that is higher.
+	// must not leave a log that ends below both Offset and the old log end offset. A follower takes the producers of the
+	// records below Offset from its leader.
 	Restart
 	// DiscardDamaged durably removes the records from the first damaged one on. See Replica.MarkDamaged. It fails unless
 	// the leader can read its own copy of them, which may have become corrupt unnoticed.
@@ -55,6 +57,9 @@ const (
 	Scrub
 	// AdvanceLogStart raises the log start offset to Offset. The caller calls Replica.LogAdvanced when that is durable.
 	AdvanceLogStart
+	// KeepFrom asks a leader to delete no record from Offset on unless a user demands it, because a follower is about to copy
+	// them. It replaces the earlier request. KeepNothing ends it.
+	KeepFrom
 	// SetHighWatermark publishes Offset as the high watermark, and acknowledges the waiting appends with AcksAll that
 	// end at or below it. The high watermark falls only on a follower, after an unclean election.
 	SetHighWatermark
@@ -75,6 +80,9 @@ const (
 	// SetTimer asks for a call to Replica.Tick at time At. It replaces the replica's earlier timer.
 	SetTimer
 )
+
+// KeepNothing is the offset of a KeepFrom action when no follower needs records to be kept.
+const KeepNothing int64 = math.MaxInt64
 
 // Action is something that the caller of a Replica must do. Actions must be started in order.
 type Action struct {

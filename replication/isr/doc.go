@@ -39,7 +39,7 @@
 // Timeouts.LastFollower if min.insync.replicas is 1. A follower that reports a slow disk leaves as soon as it is behind,
 // and stays out, while that many members with other disks keep up.
 //
-// A partition that is idle and fully replicated sends nothing and has no timer, except on a slow disk.
+// A partition that is idle and fully replicated sends nothing and has no timer, except on a slow or nearly full disk.
 //
 // # When a leader serves
 //
@@ -64,9 +64,11 @@
 //   - Every member of the committed ISR and of the ELR has stored all records below the high watermark, unless it has
 //     since crashed or lost its disk. The high watermark therefore stands still while the ISR is below the minimum.
 //   - A leader epoch and an offset identify one record. A restarted broker therefore never leads in an old epoch.
-//   - A follower appends, reports and takes over the high watermark only after the leader has accepted its log.
+//   - A follower appends, reports and takes over the leader's offsets only after the leader has accepted its log. It takes
+//     them over even if it cannot append.
+//   - A follower joins the ISR with an empty log only if this leader has told it where to begin, and with which producers.
 //   - A follower gives up records below its high watermark only after an unclean election, or if its topic allows those.
-//     The exceptions are a damaged log and an interrupted copy of a compacted one, which are copied again.
+//     The exceptions are a damaged log and a compacted one that cannot be continued, which are copied again.
 //   - A leader's offsets never decrease. A replica obeys PartitionState.CutTo before it leads.
 //   - A leader's log continues what the remote store has (tier.go).
 //   - Appends that wait when a leadership ends are failed, before any truncation.
@@ -77,6 +79,9 @@
 //
 // A follower whose log ends exactly at the leader's log start offset discards its log, unless the leader knows its last
 // epoch. Keeping such a log lets records that were never committed be served after a later election.
+//
+// An empty log has no record that shows its history, so Kafka accepts it at any offset. After an unclean election it may then
+// begin above records that the leader keeps, and delete them when it leads. Here it begins again at the leader's log start offset.
 //
 // A follower that has reached the high watermark does not join while it is lagging. Otherwise a stalled follower would
 // rejoin at once whenever its removal had taken the ISR below the minimum.

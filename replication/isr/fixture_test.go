@@ -11,14 +11,14 @@ import (
 type fakeLog struct {
 	start, durable, end int64
 	epochs              epoch.Cache
-	slowDisk            bool
+	disk                Disk
 }
 
 func (l *fakeLog) LogStartOffset() int64                    { return l.start }
 func (l *fakeLog) DurableStartOffset() int64                { return l.start }
 func (l *fakeLog) LogEndOffset() int64                      { return l.end }
 func (l *fakeLog) HasUnflushedMarker() bool                 { return false }
-func (l *fakeLog) OnSlowDisk() bool                         { return l.slowDisk }
+func (l *fakeLog) Disk() Disk                               { return l.disk }
 func (l *fakeLog) AsyncOffset() int64                       { return l.end }
 func (l *fakeLog) DurableOffset() int64                     { return l.durable }
 func (l *fakeLog) LeaderEpoch() int32                       { return l.epochs.Latest() }
@@ -106,7 +106,7 @@ func (f *fixture) progress(id BrokerID, offset int64) {
 }
 
 func (f *fixture) progressOnSlowDisk(id BrokerID, offset int64) {
-	f.step(Message{Kind: Progress, From: id, Subscription: subscription(1), Offset: offset, SlowDisk: true})
+	f.step(Message{Kind: Progress, From: id, Subscription: subscription(1), Offset: offset, Disk: Disk{Slow: true}})
 }
 
 func (f *fixture) grow(durable, end int64) {

@@ -23,7 +23,7 @@ type following struct {
 	requestedLogStart int64
 	// The contents of the last Progress message.
 	reportedOffset, reportedLogStart int64
-	reportedSlowDisk                 bool
+	reportedDisk                     Disk
 }
 
 // advanceFollower subscribes or reports, whichever is due.
@@ -36,11 +36,8 @@ func (r *Replica) advanceFollower() {
 	case r.operation != noOperation || !r.reached(r.retry.due):
 	case r.damaged && !slices.Contains(r.state.ISR, r.cfg.Broker):
 		r.startOperation(discardingDamaged, Action{Kind: DiscardDamaged})
-	case r.mayLackTombstones():
+	case r.mustCopyAgain():
 		r.startOperation(truncating, Action{Kind: DiscardCopy})
-	case r.maySkipTiered():
-		r.skippedIn = r.state.LeaderEpoch
-		r.startOperation(truncating, Action{Kind: Restart, Offset: r.state.Tier.SkipTo})
 	case r.log.LeaderEpoch() != r.log.EpochForOffset(r.log.LogEndOffset()-1):
 		// A leader that wrote nothing has left its epoch in the log, which would refuse records of older epochs.
 		r.startOperation(truncating, Action{Kind: Truncate, Offset: r.log.LogEndOffset()})
@@ -49,21 +46,38 @@ func (r *Replica) advanceFollower() {
 	}
 }
 
-// mayLackTombstones reports whether continuing a compacted log could keep a record whose tombstone or abort marker the
-// leader has already removed. Compaction keeps both for a replica that is out of sync, which is not enough in two cases.
+// isEligible reports whether the controller relies on this replica having every committed record. Until the replica has subscribed,
+// that cannot become true within a leader epoch, so its own metadata suffices.
+func (r *Replica) isEligible() bool {
+	return slices.Contains(r.state.ISR, r.cfg.Broker) || slices.Contains(r.state.ELR, r.cfg.Broker)
+}
+
+func (r *Replica) isEmpty() bool { return r.log.LogStartOffset() == r.log.LogEndOffset() }
+
+// mustCopyAgain reports whether continuing a compacted log could give it other keys than the leader has. Compaction keeps
+// tombstones and abort markers for a replica that is out of sync, which is not enough in three cases.
 //
 // A copy that began with an empty log needs all of its records from one leader, because each replica compacts at its own
-// pace. And nothing is kept for a replica between its removal and a later reassignment that adds it again. A removal
-// starts a new leader epoch, so in both cases the log may be continued only in the epoch in which it was begun.
-func (r *Replica) mayLackTombstones() bool {
-	s, self := &r.state, r.cfg.Broker
-	switch {
-	case !s.Compacted || r.subscribedIn == s.LeaderEpoch || r.log.LogStartOffset() == r.log.LogEndOffset():
-		return false
-	case slices.Contains(s.ISR, self) || slices.Contains(s.ELR, self):
+// pace. Nothing is kept for a replica between its removal and a later reassignment that adds it again. And an unclean election may
+// have given up records in favor of which either log has removed earlier ones.
+func (r *Replica) mustCopyAgain() bool {
+	s := &r.state
+	if !s.Compacted || r.matchedIn == s.LeaderEpoch || r.isEmpty() || r.isEligible() {
 		return false
 	}
-	return r.copying() || slices.Contains(s.Adding, self)
+	predatesUncleanElection := s.UncleanEpoch > 0 && LastEpoch(r.log) < s.UncleanEpoch
+	return r.copying() || slices.Contains(s.Adding, r.cfg.Broker) || predatesUncleanElection
+}
+
+// mustRestart reports whether an empty log must begin again where the leader says. It has no record that the leader could compare,
+// so nothing shows that it has deleted the same records as the leader, or that it still knows their producers. A log that begins
+// at offset 0 has deleted nothing, but need not copy what a remote store has (KIP-1023).
+func (r *Replica) mustRestart() bool {
+	if r.matchedIn == r.state.LeaderEpoch || !r.isEmpty() {
+		return false
+	}
+	end := r.log.LogEndOffset()
+	return end > 0 && !r.isEligible() || end < r.state.Tier.skipTo()
 }
 
 // copying reports whether a compacted log began empty and has not caught up with its leader's high watermark yet.
@@ -79,7 +93,6 @@ func (r *Replica) subscribe() {
 	if r.follow.phase == unsubscribed {
 		r.damaged = false // the leader is about to count on this log, so it is too late to discard any of it
 		r.subscriptions++
-		r.subscribedIn = r.state.LeaderEpoch
 		r.follow = following{
 			phase:          subscribing,
 			subscription:   Subscription{r.state.LeaderEpoch, r.cfg.BrokerEpoch, r.subscriptions},
@@ -87,7 +100,11 @@ func (r *Replica) subscribe() {
 			conflicts:      r.follow.conflicts,
 		}
 	}
-	r.sendToLeader(Message{Kind: Subscribe, Offset: r.log.LogEndOffset(), LastEpoch: LastEpoch(r.log)})
+	m := Message{Kind: Subscribe, Offset: r.log.LogEndOffset(), LastEpoch: LastEpoch(r.log)}
+	if r.mustRestart() {
+		m.Offset = beyondEveryLog
+	}
+	r.sendToLeader(m)
 	r.retry.postpone(r.now, &r.cfg.Timeouts)
 	r.reached(r.retry.due)
 }
@@ -103,12 +120,12 @@ func (r *Replica) dropSubscription() {
 
 func (r *Replica) report() {
 	f := &r.follow
-	offset, start, slow := r.storedOffset(), r.log.DurableStartOffset(), r.log.OnSlowDisk()
-	if offset > f.reportedOffset || start > f.reportedLogStart || slow != f.reportedSlowDisk {
-		f.reportedOffset, f.reportedLogStart, f.reportedSlowDisk = offset, start, slow
-		r.sendToLeader(Message{Kind: Progress, Offset: offset, LogStartOffset: start, SlowDisk: slow})
+	offset, start, disk := r.storedOffset(), r.log.DurableStartOffset(), r.log.Disk()
+	if offset > f.reportedOffset || start > f.reportedLogStart || disk != f.reportedDisk {
+		f.reportedOffset, f.reportedLogStart, f.reportedDisk = offset, start, disk
+		r.sendToLeader(Message{Kind: Progress, Offset: offset, LogStartOffset: start, Disk: disk})
 	}
-	if slow {
+	if disk != (Disk{}) {
 		r.reached(r.now + r.cfg.SlowFollower) // the leader of an idle partition must learn of the recovery too
 	}
 }
@@ -127,8 +144,10 @@ func (r *Replica) stepFollower(m *Message) {
 		r.acceptFrame(m)
 	case m.Kind == Diverged && r.follow.phase == subscribing:
 		r.truncateDiverged(m)
-	case m.Kind == OutOfRange:
-		r.cutLog(Action{Kind: Restart, Offset: m.LogStartOffset})
+	case m.Kind == OutOfRange && r.follow.phase == subscribing:
+		r.restart(m.LogStartOffset, 0)
+	case m.Kind == OutOfRange: // the leader keeps its records only for a subscription that it has refused
+		r.dropSubscription()
 	}
 }
 
@@ -137,23 +156,24 @@ func (r *Replica) acceptFrame(m *Message) {
 		r.dropSubscription()
 		return
 	}
-	r.follow.phase, r.follow.conflicts = streaming, false
+	r.follow.phase, r.follow.conflicts, r.matchedIn = streaming, false, r.state.LeaderEpoch
 	r.follow.leaderHighWatermark, r.follow.leaderLogStart = m.HighWatermark, m.LogStartOffset
+	r.adoptLeaderOffsets() // before the append, which may need the space that a deletion frees
 	if m.EndOffset > m.Offset {
 		r.startOperation(appending, Action{Kind: Append})
 	} else {
-		r.adoptLeaderOffsets()
+		r.retry = backoff{}
 	}
 }
 
 // adoptLeaderOffsets takes over the leader's high watermark and log start offset, as far as the log reaches.
 func (r *Replica) adoptLeaderOffsets() {
-	f := &r.follow
-	r.retry = backoff{}
-	if r.copying() && r.log.LogEndOffset() < f.leaderHighWatermark {
-		return
+	f, end := &r.follow, r.log.LogEndOffset()
+	committed := f.leaderHighWatermark
+	if r.copying() && end < committed {
+		committed = f.leaderLogStart
 	}
-	r.setHighWatermark(max(r.highWatermark, min(f.leaderHighWatermark, r.log.LogEndOffset())))
+	r.setHighWatermark(max(r.highWatermark, min(committed, end)))
 	if start := min(f.leaderLogStart, r.highWatermark); start > max(f.requestedLogStart, r.log.LogStartOffset()) {
 		f.requestedLogStart = start
 		r.emit(Action{Kind: AdvanceLogStart, Offset: start})
@@ -173,10 +193,19 @@ func (r *Replica) truncateDiverged(m *Message) {
 	}
 	_, end := r.log.EndOffsetForEpoch(int32(m.LastEpoch))
 	if offset := min(end, m.EndOffset); offset >= r.log.LogStartOffset() {
-		r.cutLog(Action{Kind: Truncate, Offset: offset, Lost: lost})
+		r.cutLog(truncating, Action{Kind: Truncate, Offset: offset, Lost: lost})
 	} else {
-		r.cutLog(Action{Kind: Restart, Offset: m.LogStartOffset, Lost: lost})
+		r.restart(m.LogStartOffset, lost)
 	}
+}
+
+// restart discards the log, and begins it at the leader's log start offset or after the tiered records.
+func (r *Replica) restart(leaderLogStart, lost int64) {
+	if r.state.CutTo == nil {
+		leaderLogStart = max(leaderLogStart, r.state.Tier.skipTo())
+	}
+	r.matchedIn = NoLeaderEpoch
+	r.cutLog(restarting, Action{Kind: Restart, Offset: leaderLogStart, Lost: lost})
 }
 
 // Conflicts reports whether the replica is a follower that refuses to follow, because its leader lacks records that
@@ -184,8 +213,8 @@ func (r *Replica) truncateDiverged(m *Message) {
 func (r *Replica) Conflicts() bool { return r.follow.conflicts }
 
 // cutLog ends the subscription and starts a Truncate or Restart. A new subscription follows as soon as that is done.
-func (r *Replica) cutLog(a Action) {
+func (r *Replica) cutLog(op operation, a Action) {
 	r.follow.phase, r.follow.conflicts, r.retry.due = unsubscribed, false, r.now
 	r.setHighWatermark(min(r.highWatermark, a.Offset))
-	r.startOperation(truncating, a)
+	r.startOperation(op, a)
 }

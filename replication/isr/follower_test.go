@@ -57,7 +57,9 @@ func TestAnElectionWaitsForTheTruncationInProgress(t *testing.T) {
 
 func TestAFollowerBehindTheLeadersLogStartBeginsThere(t *testing.T) {
 	f := newStreamingFollower(t)
-	f.step(Message{Kind: OutOfRange, From: 2, Subscription: subscription(1), LogStartOffset: 50})
+	f.step(Message{Kind: OutOfRange, From: 2, Subscription: subscription(1), LogStartOffset: 40})
+	f.wait(f.cfg.MinBackoff)
+	f.step(Message{Kind: OutOfRange, From: 2, Subscription: f.want(Send).Message.Subscription, LogStartOffset: 50})
 	equal(t, f.want(Restart).Offset, 50)
 	*f.log = fakeLog{start: 50, durable: 50, end: 50}
 	f.done()
@@ -65,6 +67,27 @@ func TestAFollowerBehindTheLeadersLogStartBeginsThere(t *testing.T) {
 	m := f.want(Send).Message
 	equal(t, m.Offset, 50)
 	equal(t, m.LastEpoch, NoLeaderEpoch)
+}
+
+func TestAnEmptyLogBeginsWhereTheLeaderSaysUnlessItIsEligible(t *testing.T) {
+	f := newFixture(t, 2, Flush)
+	f.log.start = 10
+	f.update()
+	equal(t, f.want(Send).Message.Offset, 10)
+
+	f = newFixture(t, 2, Flush)
+	f.log.start = 10
+	f.commitISR(2, 3)
+	equal(t, f.want(Send).Message.Offset, beyondEveryLog)
+	f.step(Message{Kind: OutOfRange, From: 2, Subscription: subscription(1), LogStartOffset: 4})
+	equal(t, f.want(Restart).Offset, 4)
+	f.actions = f.LogOperationDone(nil, f.time, errors.New("the leader does not answer"))
+	f.wait(f.cfg.MaxBackoff)
+	equal(t, f.want(Send).Message.Offset, beyondEveryLog)
+	f.step(Message{Kind: OutOfRange, From: 2, Subscription: subscription(2), LogStartOffset: 4})
+	*f.log = fakeLog{start: 4, durable: 4, end: 4}
+	f.done()
+	equal(t, f.want(Send).Message.Offset, 4)
 }
 
 func TestAStoppedFollowerUnsubscribes(t *testing.T) {
@@ -197,12 +220,12 @@ func TestACompactedReplicaThatWasOnlyOutOfSyncKeepsItsLog(t *testing.T) {
 
 func TestAnIdleFollowerReportsThatItsDiskHasRecovered(t *testing.T) {
 	f := newStreamingFollower(t)
-	f.log.slowDisk = true
+	f.log.disk.Slow = true
 	f.grow(10, 10)
-	equal(t, f.want(Send).Message.SlowDisk, true)
+	equal(t, f.want(Send).Message.Disk.Slow, true)
 	f.wait(time.Minute)
 	f.wantNo(Send)
-	f.log.slowDisk = false
+	f.log.disk.Slow = false
 	f.wait(f.cfg.SlowFollower)
 	equal(t, f.want(Send).Message, Message{Kind: Progress, From: 1, To: 2, Subscription: subscription(1), Offset: 10})
 	equal(t, f.timer, never)

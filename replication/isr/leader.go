@@ -13,6 +13,7 @@ type leadership struct {
 	acknowledged int64
 	followers    []follower // in the order of the replicas
 	suspended    bool       // see Replica.Suspended
+	keptFrom     int64      // the offset of the last KeepFrom action
 
 	proposal *AlterPartition // the request whose outcome is not in the metadata yet, or nil
 	resendAt time.Duration   // when proposal is sent again
@@ -30,7 +31,7 @@ func (l *leadership) follower(id BrokerID) *follower {
 
 func (r *Replica) beginLeadership() {
 	roleTransitions.Move(&r.role, Leader)
-	r.lead = leadership{epochStart: r.log.LogEndOffset()}
+	r.lead = leadership{epochStart: r.log.LogEndOffset(), keptFrom: KeepNothing}
 	r.assignFollowers()
 	if r.damaged {
 		r.damaged = false
@@ -70,7 +71,7 @@ func (r *Replica) assignFollowers() {
 		}
 		switch {
 		case slices.Contains(r.state.ISR, id):
-			f.membership = inSync
+			f.membership, f.restartAt = inSync, unknownOffset
 		case f.membership == joining: // refused; do not fill the metadata log with refusals
 			f.membership, r.lead.joinAt = outOfSync, r.now+r.cfg.ProposalRetry
 		default:
@@ -91,7 +92,7 @@ func (r *Replica) stepLeader(m *Message) {
 	case m.Kind == Subscribe && !current && !m.Subscription.before(f.subscription):
 		r.answerSubscription(f, m)
 	case m.Kind == Progress && current && m.Offset <= r.log.LogEndOffset():
-		f.offset, f.logStart, f.slowDisk = max(f.offset, m.Offset), max(f.logStart, m.LogStartOffset), m.SlowDisk
+		f.offset, f.logStart, f.disk = max(f.offset, m.Offset), max(f.logStart, m.LogStartOffset), m.Disk
 	case m.Kind == Unsubscribe && current:
 		r.closeStream(f, streamLost)
 	case m.Kind == Corrupt && current:
@@ -110,6 +111,9 @@ func (r *Replica) answerSubscription(f *follower, m *Message) {
 	f.subscription = m.Subscription
 	answer := Message{From: r.cfg.Broker, To: f.id, Subscription: m.Subscription, LogStartOffset: r.log.LogStartOffset()}
 	if r.outOfRange(m, answer.LogStartOffset) {
+		if f.membership == outOfSync && f.restartAt != answer.LogStartOffset {
+			f.restartAt, f.behindSince = answer.LogStartOffset, never // its lag counts from now
+		}
 		answer.Kind = OutOfRange
 		r.emit(Action{Kind: Send, Message: answer})
 		return
@@ -173,14 +177,17 @@ func (r *Replica) advanceLeader() {
 		r.lead.acknowledged = stored
 		r.emit(Action{Kind: AcknowledgeLocal, Offset: stored})
 	}
-	least := stored
+	least, needed := stored, KeepNothing
 	for i := range r.lead.followers {
 		f := &r.lead.followers[i]
 		f.trackLag(r.now, stored)
 		if f.membership != outOfSync {
 			least = min(least, f.offset)
+		} else if r.isCatchingUp(f) {
+			needed = min(needed, max(f.restartAt, f.offset))
 		}
 	}
+	r.keepFrom(needed)
 	// Only the committed ISR counts towards the minimum. While it is too small, the controller relies on the former
 	// members having every committed record (KIP-966).
 	if least > r.highWatermark && !r.state.UnderMinISR() {
@@ -188,4 +195,17 @@ func (r *Replica) advanceLeader() {
 	}
 	r.reviewISR()
 	r.reviewSuspension()
+}
+
+// isCatchingUp reports whether f was told to restart its log, and may still reach the leader. The log start offset of a queue moves
+// faster than a slow follower restarts, so that follower would otherwise be out of range again each time.
+func (r *Replica) isCatchingUp(f *follower) bool {
+	return f.restartAt != unknownOffset && (f.behindSince == never || !r.reached(f.behindSince+2*r.cfg.MaxLag))
+}
+
+func (r *Replica) keepFrom(offset int64) {
+	if offset != r.lead.keptFrom {
+		r.lead.keptFrom = offset
+		r.emit(Action{Kind: KeepFrom, Offset: offset})
+	}
 }

@@ -317,3 +317,44 @@ func TestAReplicaObeysACutBeforeItLeads(t *testing.T) {
 		f.want(BeginEpoch)
 	}
 }
+
+func TestALeaderKeepsRecordsForARestartingFollowerWhileItCatchesUp(t *testing.T) {
+	f := newLeader(t, Flush)
+	f.lose(3)
+	f.commitISR(1, 2)
+	f.log.start = 6
+	subscribe := func(number uint64, offset int64) {
+		f.step(Message{Kind: Subscribe, From: 3, Subscription: subscription(number), Offset: offset, LastEpoch: NoLeaderEpoch})
+	}
+	subscribe(2, 0)
+	equal(t, f.want(KeepFrom).Offset, 6)
+	subscribe(3, 6)
+	f.step(Message{Kind: Progress, From: 3, Subscription: subscription(3), Offset: 8})
+	equal(t, f.want(KeepFrom).Offset, 8)
+	f.wait(2 * f.cfg.MaxLag)
+	equal(t, f.want(KeepFrom).Offset, KeepNothing)
+
+	// A follower that fails to restart cannot hold the same records for ever.
+	subscribe(4, 0)
+	f.wantNo(KeepFrom)
+	f.log.start = 9
+	subscribe(5, 0)
+	equal(t, f.want(KeepFrom).Offset, 9)
+	f.actions = f.Stop(nil, f.time, ErrNotLeader)
+	equal(t, f.want(KeepFrom).Offset, KeepNothing)
+}
+
+func TestFollowersAreFullOnlyIfTheMinimumISRNeedsThem(t *testing.T) {
+	f := newLeader(t, Flush)
+	report := func(id BrokerID, full bool) {
+		f.step(Message{Kind: Progress, From: id, Subscription: subscription(1), Offset: 10, Disk: Disk{NearlyFull: full}})
+	}
+	report(2, true)
+	equal(t, f.FollowersAreFull(), false)
+	report(3, true)
+	equal(t, f.FollowersAreFull(), true)
+	report(2, false)
+	equal(t, f.FollowersAreFull(), false)
+	f.commitISR(1, 3)
+	equal(t, f.FollowersAreFull(), true)
+}

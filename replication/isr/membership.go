@@ -32,7 +32,9 @@ type follower struct {
 	subscription Subscription // the newest that was seen
 	offset       int64        // as last reported
 	logStart     int64        // as last reported
-	slowDisk     bool         // as last reported
+	disk         Disk         // as last reported
+	// restartAt is the offset at which a follower that is out of sync was told to begin, or unknownOffset.
+	restartAt int64
 
 	// The leader had stored the records below target at time behindSince, and the follower still lacks some of them.
 	// Under steady load a follower is always a little behind, but it keeps reaching its target and getting a new one.
@@ -47,6 +49,7 @@ func newFollower(id BrokerID) follower {
 		subscription: Subscription{BrokerEpoch: NoBrokerEpoch},
 		offset:       unknownOffset,
 		logStart:     unknownOffset,
+		restartAt:    unknownOffset,
 		behindSince:  never,
 	}
 }
@@ -106,7 +109,7 @@ func (r *Replica) redundancy() redundancy {
 		f := &r.lead.followers[i]
 		if f.membership == inSync && f.offset != unknownOffset && f.lag(r.now) < r.cfg.SlowFollower/2 {
 			keepingUp++
-			if f.slowDisk {
+			if f.disk.Slow {
 				slowDisks++
 			}
 		}
@@ -123,7 +126,7 @@ func (r *Replica) redundancy() redundancy {
 // reasonToChange returns why f should leave or join the ISR, or "".
 func (r *Replica) reasonToChange(f *follower, level redundancy) string {
 	// A disk whose pauses are each shorter than SlowFollower never lags, but every acks=all append would wait for it.
-	avoided := f.slowDisk && level == redundantOnFastDisks
+	avoided := f.disk.Slow && level == redundantOnFastDisks
 	switch {
 	case f.membership != inSync:
 		if !avoided && r.mayJoin(f) && r.reached(r.lead.joinAt) {
@@ -185,6 +188,20 @@ func (r *Replica) sendProposal() {
 	r.emit(Action{Kind: Propose, Proposal: r.lead.proposal})
 	r.lead.resendAt = r.now + r.cfg.ProposalRetry
 	r.reached(r.lead.resendAt)
+}
+
+// FollowersAreFull reports whether the replica leads, and the high watermark depends on followers whose disks are nearly full. A
+// follower must take all earlier records before one that frees space, so producers must stop while it still has room.
+func (r *Replica) FollowersAreFull() bool {
+	full, others := 0, 1
+	for i := range r.lead.followers {
+		if f := &r.lead.followers[i]; f.disk.NearlyFull {
+			full++
+		} else if f.membership == inSync {
+			others++
+		}
+	}
+	return full > 0 && others < r.state.EffectiveMinISR()
 }
 
 // WaitsFor reports whether the replica leads, and its high watermark waits for a follower.

@@ -1,6 +1,9 @@
 package isr
 
-import "fmt"
+import (
+	"fmt"
+	"math"
+)
 
 // MessageKind says what a Message means, and which of its fields are set.
 type MessageKind uint8
@@ -8,10 +11,10 @@ type MessageKind uint8
 // The messages from a follower to its leader, and then those from a leader to a follower.
 const (
 	// Subscribe asks for the records from Offset on, which is the follower's log end offset. LastEpoch is the epoch of
-	// the record before Offset, or NoLeaderEpoch if the follower's log is empty.
+	// the record before Offset, or NoLeaderEpoch if the follower's log is empty. See also beyondEveryLog.
 	Subscribe MessageKind = iota + 1
 	// Progress reports that the follower has the records below Offset, as the durability policy defines it, and that
-	// its log starts at LogStartOffset, also after a crash. SlowDisk is set too.
+	// its log starts at LogStartOffset, also after a crash. Disk is set too.
 	Progress
 	// Unsubscribe ends the subscription, because the follower has stopped or has left the leader epoch.
 	Unsubscribe
@@ -25,9 +28,12 @@ const (
 	// Diverged refuses a subscription. LastEpoch is the leader's largest epoch that is not above the follower's, and
 	// EndOffset is where that epoch ends in the leader's log (KIP-279). LogStartOffset is set too.
 	Diverged
-	// OutOfRange refuses or ends a subscription. The follower must discard its log and begin at LogStartOffset.
+	// OutOfRange refuses or ends a subscription. After a refusal, the follower must discard its log and begin at LogStartOffset.
 	OutOfRange
 )
+
+// beyondEveryLog is the offset of a subscription that only asks where to begin. The answer is OutOfRange.
+const beyondEveryLog = math.MaxInt64
 
 var messageNames = [...]string{"", "Subscribe", "Progress", "Unsubscribe", "Corrupt", "Frame", "Diverged", "OutOfRange"}
 
@@ -56,7 +62,7 @@ type Message struct {
 	EndOffset      int64
 	HighWatermark  int64
 	LogStartOffset int64
-	SlowDisk       bool // see Log.OnSlowDisk
+	Disk           Disk
 }
 
 // AlterPartition is a leader's request to replace the ISR. The controller grants it only if the partition still has

@@ -39,7 +39,8 @@ const (
 	noOperation operation = iota
 	beginningEpoch
 	appending
-	truncating // or restarting, or discarding a copy
+	truncating // or discarding a copy
+	restarting // as a follower
 	discardingDamaged
 	discardingCorrupt
 	restoring
@@ -71,10 +72,10 @@ type Replica struct {
 	led    endedLeadership
 	// subscriptions counts the subscriptions made in all leader epochs.
 	subscriptions uint64
-	// subscribedIn is the leader epoch of the newest subscription, or NoLeaderEpoch.
-	subscribedIn LeaderEpoch
-	// The last leader epochs in which a Restore has succeeded, and in which the replica has tried to skip the tiered records.
-	restoredIn, skippedIn LeaderEpoch
+	// matchedIn is the last leader epoch in which the log was found, or made, to continue that of the leader, or NoLeaderEpoch.
+	matchedIn LeaderEpoch
+	// restoredIn is the last leader epoch in which a Restore has succeeded.
+	restoredIn LeaderEpoch
 
 	// The arguments of the current event.
 	out []Action
@@ -90,9 +91,8 @@ func New(cfg *Config, log Log, highWatermark int64) *Replica {
 		state:         PartitionState{Leader: NoLeader, LeaderEpoch: NoLeaderEpoch, PartitionEpoch: -1},
 		highWatermark: min(max(highWatermark, log.LogStartOffset()), log.LogEndOffset()),
 		timer:         never,
-		subscribedIn:  NoLeaderEpoch,
+		matchedIn:     NoLeaderEpoch,
 		restoredIn:    NoLeaderEpoch,
-		skippedIn:     NoLeaderEpoch,
 		led:           endedLeadership{epoch: NoLeaderEpoch},
 	}
 }
@@ -198,7 +198,7 @@ func (r *Replica) LogOperationDone(dst []Action, now time.Duration, err error) [
 	r.operation = noOperation
 	r.setHighWatermark(min(max(r.highWatermark, r.log.LogStartOffset()), r.log.LogEndOffset()))
 	if done == discardingCorrupt {
-		r.corruption = min(r.corruption, Patching) // the caller decides again
+		r.corruption, r.matchedIn = min(r.corruption, Patching), NoLeaderEpoch // the caller decides again
 	}
 	switch {
 	case done == superseded:
@@ -215,7 +215,10 @@ func (r *Replica) LogOperationDone(dst []Action, now time.Duration, err error) [
 		r.restoredIn = r.state.LeaderEpoch
 	case done == discardingDamaged:
 		r.damaged = false
+	case done == restarting:
+		r.matchedIn = r.state.LeaderEpoch
 	case done == appending:
+		r.retry = backoff{}
 		r.adoptLeaderOffsets()
 	}
 	return r.finish()
@@ -300,6 +303,7 @@ func (r *Replica) resign(err error) {
 			r.closeStream(&r.lead.followers[i], streamLost)
 		}
 		r.failAppends(err)
+		r.keepFrom(KeepNothing)
 		r.led = endedLeadership{r.state.LeaderEpoch, r.positionAt(max(r.highWatermark, r.lead.epochStart))}
 	}
 	if r.role == Follower && r.follow.phase != unsubscribed {

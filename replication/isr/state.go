@@ -99,12 +99,19 @@ type Log interface {
 	AsyncOffset() int64
 	// HasUnflushedMarker reports whether a transaction marker may lie at or above DurableOffset.
 	HasUnflushedMarker() bool
-	// OnSlowDisk reports whether the log's disk keeps pausing. The Replica needs no event when that changes.
-	OnSlowDisk() bool
+	// Disk returns the condition of the log's disk. The Replica needs no event when that changes.
+	Disk() Disk
 	// LeaderEpoch, EpochForOffset and EndOffsetForEpoch are Latest, At and EndOffsetFor of the log's epoch.Cache.
 	LeaderEpoch() int32
 	EpochForOffset(offset int64) int32
 	EndOffsetForEpoch(epoch int32) (foundEpoch int32, endOffset int64)
+}
+
+// Disk is the condition of a replica's disk. The zero value is healthy.
+type Disk struct {
+	Slow bool // it keeps pausing
+	// NearlyFull means that the remaining space is needed for the records that let the log delete others.
+	NearlyFull bool
 }
 
 // LastEpoch returns the leader epoch of the last record in log, or NoLeaderEpoch if the log is empty.

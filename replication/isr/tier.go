@@ -40,9 +40,10 @@ func (r *Replica) mustRestore() bool {
 	return t.LastEpoch != NoLeaderEpoch && r.log.LogStartOffset() < t.End && LeaderEpoch(r.log.EpochForOffset(t.End-1)) != t.LastEpoch
 }
 
-// maySkipTiered reports whether a follower should begin at Tier.SkipTo instead of copying what the store has (KIP-1023). It tries
-// that once in an epoch, so a failure only makes the copy longer.
-func (r *Replica) maySkipTiered() bool {
-	tier, end := r.state.Tier, r.log.LogEndOffset()
-	return tier != nil && r.follow.phase == unsubscribed && r.skippedIn != r.state.LeaderEpoch && end < tier.SkipTo && r.log.LogStartOffset() == end
+// skipTo returns SkipTo, or 0 if t is nil.
+func (t *Tier) skipTo() int64 {
+	if t == nil {
+		return 0
+	}
+	return t.SkipTo
 }

@@ -3,6 +3,7 @@ package replicationtest
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"millrace/replication/isr"
@@ -13,6 +14,7 @@ var (
 	ErrAcknowledgedLost     = errors.New("an acknowledged record is lost")
 	ErrReadVanished         = errors.New("a record that a consumer has seen is gone")
 	ErrOffsetWentBack       = errors.New("the latest offset went back")
+	ErrRetryStoredTwice     = errors.New("a replica that can lead would store a retry again")
 	ErrUnsafeCandidate      = errors.New("a replica in the ISR or ELR lacks a committed record")
 	ErrUnsafeReassignment   = errors.New("a reassignment has harmed its partition")
 	ErrDiverged             = errors.New("replicas differ")
@@ -29,8 +31,10 @@ type history struct {
 	promises []promise // by offset
 	// latest holds, by leader epoch, the highest offset that a client knows to be committed.
 	latest []int64
-	// voided says that an unclean election has withdrawn the promises.
-	voided  bool
+	// since is the epoch of the last unclean election, which has withdrawn the earlier promises.
+	since isr.LeaderEpoch
+	// deleted holds, by leader epoch, the offset below which that leader has deleted its records.
+	deleted []int64
 	commits int // counts the advances of a leader's high watermark
 }
 
@@ -41,26 +45,46 @@ type promise struct {
 	broken error           // the violation if the record is lost
 }
 
-func (h *history) void() { *h = history{voided: true, commits: h.commits} }
+func (h *history) void(since isr.LeaderEpoch) { h.promises, h.latest, h.since = nil, nil, since }
 
-func (h *history) announce(epoch isr.LeaderEpoch, end int64) {
-	for int(epoch) >= len(h.latest) {
-		h.latest = append(h.latest, 0)
+// raise returns offsets with at least the given offset for an epoch.
+func raise(offsets []int64, epoch isr.LeaderEpoch, offset int64) []int64 {
+	for int(epoch) >= len(offsets) {
+		offsets = append(offsets, 0)
 	}
-	h.latest[epoch] = max(h.latest[epoch], end)
+	offsets[epoch] = max(offsets[epoch], offset)
+	return offsets
+}
+
+func (h *history) announce(epoch isr.LeaderEpoch, end int64) { h.latest = raise(h.latest, epoch, end) }
+func (h *history) noteDeletion(epoch isr.LeaderEpoch, end int64) {
+	h.deleted = raise(h.deleted, epoch, end)
+}
+
+// wasDeleted reports whether a leader that could have had the record has deleted its offset.
+func (h *history) wasDeleted(offset int64, rec record) bool {
+	return int(rec.epoch) < len(h.deleted) && slices.Max(h.deleted[rec.epoch:]) > offset
 }
 
 // promised returns the history of a partition, or nil if the run may lose records.
 func (w *world) promised(index int) *history {
-	if w.unclean || w.histories[index].voided {
+	if w.lossy {
 		return nil
 	}
 	return &w.histories[index]
 }
 
+// promised returns nil also if an unclean election has replaced the replica's leader.
+func (r *replica) promised() *history {
+	if r.machine.LeaderEpoch() < r.histories[r.index].since {
+		return nil
+	}
+	return r.world.promised(r.index)
+}
+
 func (r *replica) promise(offset int64, rec record, broken error) {
-	h := r.promised(r.index)
-	if h == nil {
+	h := r.promised()
+	if h == nil || rec == gap {
 		return
 	}
 	for offset >= int64(len(h.promises)) {
@@ -101,7 +125,7 @@ func (r *replica) consume(highWatermark int64) {
 // checkLatestOffset compares a leader's answer with all that was announced in its own and earlier epochs. A deposed
 // leader may be behind its successor, but a client that has seen the later epoch does not accept its answer (KIP-320).
 func (r *replica) checkLatestOffset() {
-	h := r.promised(r.index)
+	h := r.promised()
 	latest, err := r.machine.LatestOffset(isr.NoLeaderEpoch)
 	if h == nil || err != nil {
 		return
@@ -113,21 +137,33 @@ func (r *replica) checkLatestOffset() {
 	}
 }
 
-// has reports whether the log has the record below end, or has deleted it from its start.
-func (l *memoryLog) has(offset int64, rec record, end int64) bool {
-	return offset < l.start || offset < end && l.at(offset) == rec
+// has reports whether a log of a partition has the record below end, or has a reason not to.
+func (w *world) has(index int, l *memoryLog, offset int64, rec record, end int64) bool {
+	if offset < l.start {
+		return w.storage == tiered || w.histories[index].wasDeleted(offset, rec)
+	}
+	return offset < end && (l.at(offset) == rec || l.at(offset) == gap && l.replaced(offset, rec, end))
 }
 
-// checkNewLeader checks that a leader has all records that were promised before its epoch.
 func (r *replica) checkNewLeader() {
 	r.checkStore()
-	h := r.promised(r.index)
+	r.checkPromises()
+}
+
+// checkPromises checks that a replica that leads, or could lead, has all records that were promised up to its epoch.
+func (r *replica) checkPromises() {
+	h := r.promised()
 	if h == nil {
 		return
 	}
-	for offset, p := range h.promises {
-		if p.broken != nil && p.epoch <= r.machine.State().LeaderEpoch && !r.log.has(int64(offset), p.record, r.log.LogEndOffset()) {
-			r.violate(p.broken, "leader %d of p%d lacks %v at offset %d", r.id, r.index, p.record, offset)
+	tracksProducers := r.storage == retained || r.storage == queued
+	for i, p := range h.promises {
+		switch offset := int64(i); {
+		case p.broken == nil || p.epoch > r.machine.LeaderEpoch():
+		case !r.has(r.index, r.log, offset, p.record, r.log.LogEndOffset()):
+			r.violate(p.broken, "broker %d lacks %v at offset %d of p%d", r.id, p.record, offset, r.index)
+		case tracksProducers && !r.log.knowsProducer(offset, p.record):
+			r.violate(ErrRetryStoredTwice, "broker %d does not know the producer of %v at offset %d of p%d", r.id, p.record, offset, r.index)
 		}
 	}
 }
@@ -153,7 +189,7 @@ func (w *world) checkCandidates(index int) {
 		if w.durability == isr.Flush {
 			end = log.durable
 		}
-		if !log.has(offset, h.promises[offset].record, end) {
+		if !w.has(index, log, offset, h.promises[offset].record, end) {
 			w.violate(ErrUnsafeCandidate, "broker %d lacks offset %d of %s", id, offset, describePartition(p))
 		}
 	}
@@ -190,6 +226,10 @@ func (w *world) unsettled(index int) string {
 		if len(process.replicas[index].log.corrupt) > 0 {
 			return fmt.Sprintf("p%d is corrupt on broker %d", index, id)
 		}
+		// A follower's log may start later: a leader may have died before it had told all followers of a deletion.
+		if start := process.replicas[index].log.start; start < leader.log.start {
+			return fmt.Sprintf("p%d starts at %d on broker %d, and at %d on the leader", index, start, id, leader.log.start)
+		}
 		if r := process.replicas[index]; r.machine.HighWatermark() != end || r.log.LogEndOffset() != end {
 			return fmt.Sprintf("p%d ends at %d, but at %d with high watermark %d on broker %d",
 				index, end, r.log.LogEndOffset(), r.machine.HighWatermark(), id)
@@ -209,13 +249,16 @@ func (w *world) checkIdentical(index int) {
 	}
 	for _, id := range w.partition(index).Replicas {
 		log := w.node(id).disk.logs[index]
-		// A follower's log may start later: a leader may have died before it had told all followers of a deletion.
-		if log.start < leader.log.start {
-			w.violate(ErrDiverged, "p%d starts at %d on broker %d, and at %d on the leader", index, log.start, id, leader.log.start)
-			return
+		w.node(id).process.replicas[index].checkPromises()
+		if !maps.Equal(log.newest(log.start), leader.log.newest(log.start)) {
+			w.violate(ErrDiverged, "the keys of p%d on brokers %d and %d", index, id, leader.id)
 		}
-		if !slices.Equal(log.records, leader.log.records[log.start-leader.log.start:]) {
-			w.violate(ErrDiverged, "p%d on brokers %d and %d", index, id, leader.id)
+		for offset := log.start; offset < log.LogEndOffset(); offset++ {
+			a, b := log.at(offset), leader.log.at(offset)
+			sameEpoch := log.EpochForOffset(offset) == leader.log.EpochForOffset(offset) || w.hooks.clientChecksOnly
+			if a != b && a != gap && b != gap || !sameEpoch {
+				w.violate(ErrDiverged, "offset %d of p%d on brokers %d and %d", offset, index, id, leader.id)
+			}
 		}
 	}
 }

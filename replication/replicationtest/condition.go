@@ -14,8 +14,8 @@ type logOnNode struct {
 	node *node
 }
 
-func (l logOnNode) OnSlowDisk() bool {
-	return l.node.diskStalledUntil > 0 && l.node.now < l.node.diskStalledUntil+stallTimeout
+func (l logOnNode) Disk() isr.Disk {
+	return isr.Disk{Slow: l.node.diskStalledUntil > 0 && l.node.now < l.node.diskStalledUntil+stallTimeout}
 }
 
 // Standing implements isr.Cluster.

@@ -47,8 +47,9 @@ func (c *controller) tick() {
 }
 
 // request sends a request from a broker. handle runs if it arrives while there is an active controller.
-func (c *controller) request(from isr.BrokerID, handle func() election.Decision) {
-	c.world.network.datagram(from, controllerID, func() {
+// kind and data are those of a label.
+func (c *controller) request(kind string, from isr.BrokerID, data any, handle func() election.Decision) {
+	c.world.network.datagram(label{kind, from, controllerID, nil, data}, func() {
 		if c.active != nil {
 			c.carryOut(handle())
 		}
@@ -56,8 +57,8 @@ func (c *controller) request(from isr.BrokerID, handle func() election.Decision)
 }
 
 // reply sends a message to a process.
-func (c *controller) reply(to *process, handle func()) {
-	c.world.network.datagram(controllerID, to.id, func() { to.do(handle) })
+func (c *controller) reply(kind string, to *process, data any, handle func()) {
+	c.world.network.datagram(label{kind, controllerID, to.id, to, data}, func() { to.do(handle) })
 }
 
 func (c *controller) carryOut(d election.Decision) {
@@ -76,7 +77,7 @@ func (c *controller) carryOut(d election.Decision) {
 	}
 	for _, q := range d.Queries {
 		if p := c.world.node(q.Broker).process; p != nil {
-			c.reply(p, func() { p.answerLogQuery(q) })
+			c.reply("log query", p, q, func() { p.answerLogQuery(q) })
 		}
 	}
 }
@@ -117,7 +118,9 @@ func (c *controller) setMinISR(index, minISR int) {
 func (c *controller) refuseConnections(id isr.BrokerID) {
 	b, _ := c.image.Broker(id)
 	for range 2 {
-		c.request(id, func() election.Decision { return c.active.ConnectionRefused(&c.image, c.world.now, id, b.Epoch) })
+		c.request("refused connection", id, b.Epoch, func() election.Decision {
+			return c.active.ConnectionRefused(&c.image, c.world.now, id, b.Epoch)
+		})
 	}
 }
 
@@ -140,7 +143,7 @@ func (c *controller) observe(r election.Record) {
 		switch {
 		case r.Unclean:
 			w.stats.UncleanElections++
-			w.histories[r.ID.Index].void()
+			w.histories[r.ID.Index].void(p.LeaderEpoch)
 		case r.Leader >= 0 && strings.Contains(r.Reason, "eligible"):
 			w.stats.ELRElections++
 		case r.Leader >= 0 && (strings.Contains(r.Reason, "reach") || strings.Contains(r.Reason, "link")):

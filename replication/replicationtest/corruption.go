@@ -48,7 +48,7 @@ func (w *world) repairing() bool {
 func (n *node) corruptRecords() {
 	index := int(n.upTo(int64(n.partitions - 1)))
 	p, leader := n.partition(index), n.leader(index)
-	if n.unclean || len(p.Replicas) < 2 || leader == nil || len(p.ISR) < len(p.Replicas) || p.Reassigning() || n.anyCorrupt() {
+	if n.unclean || n.storage == compacted || len(p.Replicas) < 2 || leader == nil || len(p.ISR) < len(p.Replicas) || p.Reassigning() || n.anyCorrupt() {
 		return
 	}
 	from, to := int64(0), leader.machine.HighWatermark()
@@ -129,12 +129,12 @@ func (r *replica) reportCorruption(applied func()) {
 	c, self := &r.controller, isr.Member{ID: r.id, Epoch: r.config.BrokerEpoch}
 	fault := election.ReplicaFault{Partition: partitionID(r.index), Damaged: true, Repairable: true}
 	r.reportedUntil = r.now + longestReplay
-	c.request(r.id, func() election.Decision {
+	c.request("", r.id, nil, func() election.Decision {
 		d, err := c.active.ReplicaFaulted(&c.image, r.now, self, fault)
 		c.carryOut(d)
 		if err == nil {
 			entries := len(c.log)
-			c.reply(r.process, func() {
+			c.reply("", r.process, nil, func() {
 				r.applyMetadata(entries)
 				applied()
 			})

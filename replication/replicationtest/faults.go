@@ -24,6 +24,7 @@ var faults = []func(*node){
 	(*node).stallMetadata,
 	(*node).freezeDisk,
 	(*node).fillDisk,
+	(*node).fillDiskWithRecords,
 	(*node).isolate,
 	(*node).isolateFromBrokers,
 	(*node).blockOneLink,
@@ -61,7 +62,7 @@ func (n *node) mayLoseRecords() bool {
 			count++
 		}
 	}
-	return n.unclean || !n.repairing() && count < min(n.minISR, n.replicas)
+	return n.lossy || !n.repairing() && count < min(n.minISR, n.replicas)
 }
 
 // anyUnderMinISR keeps a loss in the budget if a reassignment has removed the replica that had it.
@@ -102,7 +103,7 @@ func (n *node) powerOffAndRestart() {
 }
 
 func (n *node) powerOffAll() {
-	if n.durability != isr.Flush && !n.unclean {
+	if n.durability != isr.Flush && !n.lossy {
 		return
 	}
 	n.stats.PowerLosses++
@@ -164,6 +165,13 @@ func (n *node) failDiskAndRestart() {
 
 func (n *node) stallDisk() { n.diskStalledUntil = max(n.diskStalledUntil, n.now+n.faultDuration()) }
 func (n *node) fillDisk()  { n.diskFullUntil = max(n.diskFullUntil, n.now+n.faultDuration()) }
+
+// fillDiskWithRecords makes the disk just large enough for the records that it has.
+func (n *node) fillDiskWithRecords() {
+	for _, l := range n.disk.logs {
+		l.fullBelow = l.LogEndOffset()
+	}
+}
 
 func (n *node) stallMetadata() {
 	n.metadataStalledUntil = max(n.metadataStalledUntil, n.now+n.faultDuration())

@@ -114,6 +114,7 @@ func (w *world) addLastingFaults(until time.Duration) (sick []isr.BrokerID) {
 func (w *world) produceUntil(end time.Duration) {
 	for w.now < end && w.violation == nil {
 		for i := range w.partitions {
+			w.freeDisks(i)
 			w.produceEverywhere(i, "at"+strconv.Itoa(int(w.now/ms)))
 		}
 		w.nodes[0].restorePreferredLeaders()

@@ -32,7 +32,8 @@ const (
 
 type connection struct {
 	state   connectionState
-	ends    [2]*process      // by ascending broker ID; nil if that broker was down
+	brokers [2]isr.BrokerID  // ascending
+	ends    [2]*process      // nil if that broker was down
 	arrival [2]time.Duration // of the last message to each end
 }
 
@@ -44,11 +45,11 @@ type packet struct {
 }
 
 // datagram delivers a message to or from the controller.
-func (n *network) datagram(from, to isr.BrokerID, deliver func()) {
-	if !n.carries(from, to) || n.chance(n.lossRate) {
+func (n *network) datagram(l label, deliver func()) {
+	if !n.carries(l.from, l.to) || n.chance(n.lossRate) {
 		return
 	}
-	n.after(n.latency(), deliver)
+	n.post(l, n.latency(), deliver)
 	if n.chance(n.replayRate) {
 		n.after(n.between(ms, longestReplay), deliver)
 	}
@@ -76,7 +77,7 @@ func (n *network) send(from *process, p packet) {
 	}
 	receiver := c.ends[end]
 	c.arrival[end] = max(c.arrival[end], n.now+n.latency())
-	receiver.after(c.arrival[end]-n.now, func() {
+	receiver.post("message", from.id, []any{c, p}, c.arrival[end]-n.now, func() {
 		if c.state == connected && receiver.connections[from.id] != c {
 			receiver.connectionLost(from.id, receiver.connections[from.id])
 			receiver.connections[from.id] = c
@@ -95,7 +96,7 @@ func (n *network) dial(a, b isr.BrokerID) *connection {
 	ends := [2]*process{n.node(a).process, n.node(b).process}
 	c := n.connections[a][b]
 	if c == nil || c.state != connected || c.ends != ends {
-		c = &connection{ends: ends}
+		c = &connection{brokers: [2]isr.BrokerID{a, b}, ends: ends}
 		n.connections[a][b] = c
 	}
 	return c
@@ -110,14 +111,12 @@ func (n *network) disconnect(c *connection, noticeWithin time.Duration) {
 	if n.chance(0.5) {
 		c.state = draining
 	}
-	for _, p := range c.ends {
+	for i, p := range c.ends {
 		if p == nil {
 			continue
 		}
-		p.after(n.between(noticeWithin/2, noticeWithin), func() {
-			for _, peer := range n.nodes {
-				p.connectionLost(peer.id, c)
-			}
+		p.post("lost connection", c.brokers[1-i], c, n.between(noticeWithin/2, noticeWithin), func() {
+			p.connectionLost(c.brokers[1-i], c)
 		})
 	}
 }

@@ -103,6 +103,9 @@ func (n *node) powerOff() {
 func (n *node) crash(noticeWithin time.Duration) {
 	for _, l := range n.disk.logs {
 		l.loseFrom(l.durable + n.upTo(l.LogEndOffset()-l.durable))
+		if l.startUnflushed {
+			l.restart(l.start, nil)
+		}
 	}
 	if n.durability != isr.Flush {
 		n.lostIn = n.starts
@@ -154,6 +157,11 @@ func (p *process) do(f func()) {
 
 func (p *process) after(d time.Duration, f func()) { p.world.after(d, func() { p.do(f) }) }
 
+// post is after for an event that the exhaustive check explores. See label.
+func (p *process) post(kind string, from isr.BrokerID, data any, d time.Duration, f func()) {
+	p.world.post(label{kind, from, p.id, p, data}, d, func() { p.do(f) })
+}
+
 func (p *process) runningTime() time.Duration { return p.clock.Advance(p.now) }
 
 func (p *process) resume() {
@@ -198,11 +206,11 @@ func (p *process) heartbeat() {
 		ID: p.id, Epoch: p.config.BrokerEpoch, NextMetadataOffset: p.image.NextOffset(),
 		WantShutdown: p.wantShutdown, FailedLogDirs: p.failedDirs, Condition: p.condition(),
 	}
-	c.request(p.id, func() election.Decision {
+	c.request("heartbeat", p.id, h, func() election.Decision {
 		status, d, err := c.active.Heartbeat(&c.image, p.now, h)
 		if err == nil {
 			version := c.image.NextOffset() + int64(len(d.Records)) - 1
-			c.reply(p, func() { p.heartbeatAnswered(status, sent, version) })
+			c.reply("", p, nil, func() { p.heartbeatAnswered(status, sent, version) })
 		}
 		return d
 	})
@@ -210,6 +218,7 @@ func (p *process) heartbeat() {
 		r.assignDirectory()
 		r.repair()
 		r.upload()
+		r.cleanUp()
 		if p.chance(0.2) {
 			r.log.highWatermark = r.machine.HighWatermark()
 		}
@@ -239,10 +248,10 @@ func (p *process) register() {
 	if p.hooks.registration != nil {
 		p.hooks.registration(&r)
 	}
-	c.request(p.id, func() election.Decision {
+	c.request("registration", p.id, r, func() election.Decision {
 		epoch, d, err := c.active.Register(&c.image, p.now, r)
 		if err == nil {
-			c.reply(p, func() { p.registered(epoch) })
+			c.reply("broker epoch", p, epoch, func() { p.registered(epoch) })
 		}
 		return d
 	})
@@ -263,7 +272,7 @@ func (p *process) registered(epoch isr.BrokerEpoch) {
 // fetchMetadata lets the entries that are committed now arrive a little later.
 func (p *process) fetchMetadata() {
 	if n := len(p.controller.log); n > p.applied && p.now >= p.metadataStalledUntil {
-		p.controller.reply(p, func() { p.applyMetadata(n) })
+		p.controller.reply("metadata", p, func() bool { return n == len(p.controller.log) }, func() { p.applyMetadata(n) })
 	}
 }
 
@@ -290,7 +299,7 @@ func (p *process) answerLogQuery(q election.LogQuery) {
 	c := &p.controller
 	report := election.LogReport{LogQuery: q, BrokerEpoch: p.config.BrokerEpoch, Summary: r.machine.Summary(q.LeaderEpoch)}
 	r.tracef("reports last epoch %d, end offset %d, high watermark %d", report.LastEpoch, report.EndOffset, report.HighWatermark)
-	c.request(p.id, func() election.Decision { return c.active.LogReported(&c.image, p.now, report) })
+	c.request("log report", p.id, report, func() election.Decision { return c.active.LogReported(&c.image, p.now, report) })
 }
 
 func (p *process) receive(k packet) {

@@ -9,7 +9,13 @@ import (
 	"millrace/replication/isr"
 )
 
-var errDisk = errors.New("disk error")
+var (
+	errDisk     = errors.New("disk error")
+	errNoAnswer = errors.New("the leader does not answer")
+)
+
+// timerEvent is the kind of the event that isr.SetTimer asks for.
+const timerEvent = "timer"
 
 // replica carries out the actions of one isr.Replica, as a broker does.
 type replica struct {
@@ -27,6 +33,7 @@ type replica struct {
 	flushBegan time.Duration
 	timers     int            // numbers the timers; only the newest fires
 	corruption isr.Corruption // as last told to the machine
+	keptFrom   int64          // see isr.KeepFrom
 	readTo     int64          // the consumer of this replica has read the records below this offset
 }
 
@@ -44,7 +51,7 @@ type sender struct {
 }
 
 func newReplica(p *process, index int) *replica {
-	r := &replica{process: p, index: index, log: p.disk.logs[index]}
+	r := &replica{process: p, index: index, log: p.disk.logs[index], keptFrom: isr.KeepNothing}
 	var log isr.Log = r.log
 	if p.hooks.log != nil {
 		log = p.hooks.log(r.log)
@@ -78,18 +85,20 @@ func (r *replica) assignDirectory() {
 		return
 	}
 	c, self, dir := &r.controller, isr.Member{ID: r.id, Epoch: r.config.BrokerEpoch}, r.disk.id
-	c.request(r.id, func() election.Decision {
+	c.request("directory", r.id, []any{self, dir}, func() election.Decision {
 		d, _ := c.active.AssignDirectory(&c.image, r.now, p.ID, self, dir) // repeated until the metadata shows it
 		return d
 	})
 }
+
+func (r *replica) diskFull() bool { return r.now < r.diskFullUntil || r.log.start < r.log.fullBelow }
 
 func (r *replica) produce(value string, acks isr.Acks) error {
 	epoch, wait, err := r.machine.CheckAppend(acks)
 	if err != nil {
 		return err
 	}
-	if r.now < r.diskFullUntil {
+	if r.diskFull() {
 		return errDisk
 	}
 	a := waitingAppend{r.log.LogEndOffset(), record{int32(epoch), value}, wait}
@@ -117,10 +126,14 @@ func (r *replica) flush() {
 	if r.durability != isr.Flush {
 		delay *= 20
 	}
-	r.after(max(delay, r.diskStalledUntil-r.now), func() {
+	valid := func() bool { return r.log.cuts == cuts }
+	r.post("flush", r.id, []any{end, valid}, max(delay, r.diskStalledUntil-r.now), func() {
 		r.flushing = false
-		if r.log.cuts == cuts {
+		if valid() {
 			r.log.durable = max(r.log.durable, end)
+		}
+		if !valid() || end >= r.log.start || r.log.durable == r.log.LogEndOffset() {
+			r.log.startUnflushed = false
 		}
 		r.flush()
 		r.logAdvanced()
@@ -132,9 +145,22 @@ func (r *replica) deleteRecords(offset int64) {
 	if t := r.machine.State().Tier; t != nil {
 		offset = min(offset, t.KeepFrom)
 	}
+	r.histories[r.index].noteDeletion(r.machine.LeaderEpoch(), offset)
 	r.log.advanceStart(offset)
 	r.logAdvanced()
 }
+
+// cleanUp does the periodic work that the scenario's storage asks for.
+func (r *replica) cleanUp() {
+	switch committed := r.machine.HighWatermark(); {
+	case r.storage == queued && r.machine.Role() == isr.Leader && committed > r.log.start && r.chance(0.8):
+		r.deleteRecords(min(committed, r.keptFrom))
+	case r.storage == compacted && r.chance(0.2):
+		r.compact()
+	}
+}
+
+func (r *replica) compact() { r.log.compact(min(r.machine.HighWatermark(), r.log.durable)) }
 
 func (r *replica) receive(p packet) {
 	r.inbox = append(r.inbox, p)
@@ -171,7 +197,7 @@ func (r *replica) act(actions []isr.Action) {
 
 func (r *replica) carryOut(a isr.Action) {
 	switch a.Kind {
-	case isr.BeginEpoch, isr.Append, isr.Truncate, isr.Restart, isr.Restore:
+	case isr.BeginEpoch, isr.Append, isr.Truncate, isr.Restart, isr.DiscardCopy, isr.Restore:
 		r.startOperation(a)
 	case isr.DiscardCorrupt:
 		r.discardCorrupt()
@@ -179,7 +205,9 @@ func (r *replica) carryOut(a isr.Action) {
 		r.violate(ErrAcknowledgedLost, "broker %d has %d committed offsets of p%d that its leader lacks", r.id, a.Lost, r.index)
 	case isr.AdvanceLogStart:
 		r.log.advanceStart(a.Offset)
-		r.after(0, r.logAdvanced)
+		r.post("stored start", r.id, nil, 0, r.logAdvanced)
+	case isr.KeepFrom:
+		r.keptFrom = a.Offset
 	case isr.SetHighWatermark:
 		if r.machine.Role() == isr.Leader {
 			r.histories[r.index].commits++
@@ -210,7 +238,7 @@ func (r *replica) carryOut(a isr.Action) {
 	case isr.SetTimer:
 		r.timers++
 		timer := r.timers
-		r.after(a.At-r.runningTime(), func() {
+		r.post(timerEvent, r.id, nil, a.At-r.runningTime(), func() {
 			if timer == r.timers {
 				r.act(r.machine.Tick(nil, r.runningTime()))
 			}
@@ -218,20 +246,29 @@ func (r *replica) carryOut(a isr.Action) {
 	}
 }
 
+// operation is a log operation with what it needs to know from its beginning.
+type operation struct {
+	isr.Action
+	records []record // of an Append
+	tier    *isr.Tier
+	leader  isr.BrokerID // isr.NoLeader unless the replica follows
+	epoch   isr.LeaderEpoch
+}
+
 // startOperation runs a log operation in the background. Sometimes it fails without an effect.
 func (r *replica) startOperation(a isr.Action) {
-	records, tier, delay := r.frame, r.machine.State().Tier, r.latency()
-	if a.Kind == isr.Restart && tier != nil {
-		a.Offset = max(a.Offset, tier.SkipTo)
+	s, delay := r.machine.State(), r.latency()
+	op := operation{Action: a, tier: s.Tier, leader: isr.NoLeader, epoch: s.LeaderEpoch}
+	if r.machine.Role() == isr.Follower {
+		op.leader = s.Leader
 	}
 	if a.Kind == isr.Append {
-		r.appending, delay = true, delay/10
+		op.records, r.appending, delay = r.frame, true, delay/10
 	}
-	r.after(delay, func() {
+	r.post("log operation", r.id, op, delay, func() {
 		err := errDisk
-		if !r.chance(r.network.lossRate) && (a.Kind != isr.Append || r.now >= r.diskFullUntil) {
-			r.changeLog(a, records, tier)
-			err = nil
+		if !r.chance(r.network.lossRate) {
+			err = r.changeLog(op)
 		}
 		r.appending = false
 		wasLeader := r.machine.Role() == isr.Leader
@@ -243,26 +280,75 @@ func (r *replica) startOperation(a isr.Action) {
 	})
 }
 
-func (r *replica) changeLog(a isr.Action, records []record, tier *isr.Tier) {
-	switch a.Kind {
+func (r *replica) changeLog(op operation) error {
+	switch op.Kind {
 	case isr.BeginEpoch:
-		r.tracef("begins epoch %d at offset %d", a.LeaderEpoch, r.log.LogEndOffset())
-		r.log.epochs.Assign(int32(a.LeaderEpoch), r.log.LogEndOffset())
+		r.tracef("begins epoch %d at offset %d", op.LeaderEpoch, r.log.LogEndOffset())
+		r.log.epochs.Assign(int32(op.LeaderEpoch), r.log.LogEndOffset())
 	case isr.Append:
-		r.append(records...)
+		return r.appendFrame(op)
 	case isr.Truncate:
-		if end := r.log.LogEndOffset(); a.Offset < end {
-			r.tracef("truncates from offset %d to %d", end, a.Offset)
+		if end := r.log.LogEndOffset(); op.Offset < end {
+			r.tracef("truncates from offset %d to %d", end, op.Offset)
 			r.stats.Truncations++
 		}
-		r.log.truncate(a.Offset)
+		r.log.truncate(op.Offset)
+	case isr.DiscardCopy:
+		r.tracef("discards its compacted log")
+		r.stats.DiscardedCopies++
+		r.log.truncate(r.log.start)
 	case isr.Restart:
-		r.tracef("discards its log and begins at offset %d", a.Offset)
-		r.stats.Restarts++
-		r.log.restart(a.Offset)
+		return r.restart(op)
 	case isr.Restore:
-		r.restore(tier)
+		r.restore(op.tier)
 	}
+	return nil
+}
+
+// askLeader returns the log of the leader that an operation follows, or nil unless that is within reach and leads in the same epoch.
+func (r *replica) askLeader(op operation) *memoryLog {
+	if r.copyOn(op.leader) == nil {
+		return nil
+	}
+	leader := r.world.node(op.leader).process.replicas[r.index]
+	if leader == nil || leader.machine.Role() != isr.Leader || leader.machine.LeaderEpoch() != op.epoch {
+		return nil
+	}
+	return leader.log
+}
+
+func (r *replica) appendFrame(op operation) error {
+	if r.diskFull() {
+		return errDisk
+	}
+	if !slices.Contains(op.records, gap) || r.hooks.omitEpochs {
+		r.append(op.records...)
+		return nil
+	}
+	leader := r.askLeader(op)
+	if leader == nil || leader.start > r.log.LogEndOffset() {
+		return errNoAnswer
+	}
+	for _, rec := range op.records {
+		r.log.epochs.Assign(leader.EpochForOffset(r.log.LogEndOffset()), r.log.LogEndOffset())
+		r.append(rec)
+	}
+	return nil
+}
+
+func (r *replica) restart(op operation) error {
+	var deleted []record
+	if op.leader != isr.NoLeader && op.Offset > 0 && !r.hooks.omitProducers {
+		leader := r.askLeader(op)
+		if leader == nil {
+			return errNoAnswer
+		}
+		deleted = leader.recordsBelow(op.Offset)
+	}
+	r.tracef("discards its log and begins at offset %d", op.Offset)
+	r.stats.Restarts++
+	r.log.restart(op.Offset, deleted)
+	return nil
 }
 
 func (r *replica) acknowledge(acks isr.Acks, end int64) {
@@ -280,7 +366,7 @@ func (r *replica) acknowledge(acks isr.Acks, end int64) {
 
 func (r *replica) propose(request isr.AlterPartition) {
 	c, id := &r.controller, partitionID(r.index)
-	c.request(r.id, func() election.Decision {
+	c.request("proposal", r.id, request, func() election.Decision {
 		if r.hooks.proposal != nil {
 			r.hooks.proposal(&c.image, id, &request)
 		}
@@ -300,13 +386,17 @@ func (r *replica) scheduleFrame(to isr.BrokerID, s *sender) {
 		return
 	}
 	offset := s.last.EndOffset
-	records := r.log.read(offset, 8+r.upTo(24))
+	n := 8 + r.upTo(24)
+	for offset >= r.log.start && offset+n < r.log.LogEndOffset() && r.log.at(offset+n-1) == gap {
+		n++
+	}
+	records := r.log.read(offset, n)
 	records = records[:r.log.readableTo(offset, offset+int64(len(records)))-offset]
 	if len(records) == 0 && offset >= r.log.start && offset < r.log.LogEndOffset() {
 		return // until the record is repaired
 	}
 	s.scheduled = true
-	r.after(r.between(ms, 3*ms), func() {
+	r.post("frame", to, []any{s, offset, records}, r.between(ms, 3*ms), func() {
 		m, ok := r.machine.Frame(to, s.subscription, offset, offset+int64(len(records)))
 		if ok && r.senders[to] == s {
 			s.last, s.scheduled = m, false

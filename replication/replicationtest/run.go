@@ -25,7 +25,7 @@ type Stats struct {
 	PowerLosses, WipedDisks, CleanShutdowns                int
 	Reassignments, CancelledReassignments, RemovedReplicas int
 	BlockedElections, MovesForLinks, Rollbacks             int
-	Patches, Discards, Restores                            int
+	Patches, Discards, DiscardedCopies, Restores           int
 }
 
 // Run simulates a cluster with the shape and faults that seed selects. It returns the first violation, in an error that
@@ -35,7 +35,7 @@ func Run(seed uint64, stats *Stats, trace io.Writer) error { return run(seed, st
 func run(seed uint64, stats *Stats, trace io.Writer, h hooks) (err error) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	s := randomScenario(random)
-	s.tiered = seed%3 == 0
+	s.storage = storage(seed % uint64(len(storageNames)))
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("%w: panic: %v\n%s", ErrProtocol, p, debug.Stack())
@@ -60,12 +60,14 @@ func randomScenario(random *rand.Rand) scenario {
 		{5, 3, 2}, {3, 1, 2},
 	}
 	shape := shapes[random.IntN(len(shapes))]
-	return scenario{
+	s := scenario{
 		brokers: shape.brokers, replicas: shape.replicas, minISR: shape.minISR,
 		partitions: 1 + random.IntN(2),
 		durability: []isr.Durability{isr.Flush, isr.Flush, isr.Flush, isr.Replicated, isr.Async}[random.IntN(5)],
-		unclean:    random.IntN(8) == 0,
+		unclean:    random.IntN(4) == 0,
 	}
+	s.lossy = s.unclean && random.IntN(2) == 0
+	return s
 }
 
 // injectFaults runs producers and faults. Each run uses only some kinds of fault, so that those occur close together.
@@ -126,11 +128,27 @@ func (w *world) heal() {
 	}
 }
 
+// freeDisks does what the runbook says about the full disks of a partition: it deletes the committed records that fill them. If
+// there are none, it adds space.
+func (w *world) freeDisks(index int) {
+	leader := w.leader(index)
+	for _, n := range w.nodes {
+		switch log := n.disk.logs[index]; {
+		case log.fullBelow <= log.start || leader == nil:
+		case log.fullBelow > leader.machine.HighWatermark():
+			log.fullBelow = 0
+		case log.fullBelow > leader.log.start && !leader.paused:
+			leader.deleteRecords(log.fullBelow)
+		}
+	}
+}
+
 // settle waits until every partition is fully replicated and committed.
 func (w *world) settle() {
 	for deadline := w.now + settleLimit; w.violation == nil; w.run(heartbeatInterval) {
 		problem := ""
 		for i := 0; i < w.partitions && problem == ""; i++ {
+			w.freeDisks(i)
 			problem = w.unsettled(i)
 		}
 		if problem == "" {

@@ -27,7 +27,7 @@ func (r *replica) upload() {
 		return
 	}
 	c := &r.controller
-	r.network.datagram(r.id, controllerID, func() {
+	r.network.datagram(label{from: r.id, to: controllerID}, func() {
 		if p := r.partition(r.index); c.active != nil && p.LeaderEpoch == s.LeaderEpoch && p.Tier.End == from {
 			r.stored[r.index] = append(r.stored[r.index], records...)
 			p.Tier = r.tierAfter(r.stored[r.index])
@@ -41,23 +41,23 @@ func (r *replica) upload() {
 func (r *replica) restore(t *isr.Tier) {
 	r.tracef("continues the store at offset %d", t.End)
 	r.stats.Restores++
-	r.log.restart(t.LocalFrom)
+	r.log.restart(t.LocalFrom, nil)
 	r.append(r.stored[r.index][t.LocalFrom:t.End]...)
 }
 
 // checkStore checks that the store and the log of the current leader together have each offset, and agree on its record.
 func (r *replica) checkStore() {
 	stored := r.stored[r.index]
-	if !r.tiered || r.machine.State().LeaderEpoch != r.partition(r.index).LeaderEpoch {
+	if r.storage != tiered || r.machine.State().LeaderEpoch != r.partition(r.index).LeaderEpoch {
 		return
 	}
 	if end := int64(len(stored)); end < r.log.start || end > r.log.LogEndOffset() {
 		r.violate(ErrStoreDiffers, "it has p%d up to %d, and leader %d has %d to %d", r.index, end, r.id, r.log.start, r.log.LogEndOffset())
 		return
 	}
-	h := r.promised(r.index)
+	h := r.promised()
 	for offset, rec := range stored {
-		if !r.log.has(int64(offset), rec, r.log.LogEndOffset()) {
+		if int64(offset) >= r.log.start && r.log.at(int64(offset)) != rec {
 			r.violate(ErrStoreDiffers, "it has %v at offset %d of p%d, and leader %d has %v", rec, offset, r.index, r.id, r.log.at(int64(offset)))
 		}
 		if h != nil && offset < len(h.promises) && h.promises[offset].broken != nil && h.promises[offset].record != rec {

@@ -27,14 +27,26 @@ const heartbeatInterval = 100 * ms
 type scenario struct {
 	brokers, partitions, replicas, minISR int
 	durability                            isr.Durability
-	// unclean enables unclean elections and lifts the fault budget. Records may then be lost.
-	unclean bool
-	tiered  bool
+	unclean                               bool // unclean.leader.election.enable
+	lossy                                 bool // the fault budget is lifted, so any record may be lost
+	storage                               storage
 }
 
+// storage says what becomes of committed records.
+type storage uint8
+
+const (
+	retained  storage = iota // they stay, unless a fault applies retention
+	tiered                   // they move to a remote store
+	queued                   // the leader deletes them at once, so the logs are mostly empty
+	compacted                // each replica compacts its log
+)
+
+var storageNames = []string{retained: "retained", tiered: "tiered", queued: "queued", compacted: "compacted"}
+
 func (s scenario) String() string {
-	return fmt.Sprintf("brokers=%d partitions=%d replicas=%d min-isr=%d durability=%s unclean=%t tiered=%t",
-		s.brokers, s.partitions, s.replicas, s.minISR, durabilityNames[s.durability], s.unclean, s.tiered)
+	return fmt.Sprintf("brokers=%d partitions=%d replicas=%d min-isr=%d durability=%s unclean=%t lossy=%t %s",
+		s.brokers, s.partitions, s.replicas, s.minISR, durabilityNames[s.durability], s.unclean, s.lossy, storageNames[s.storage])
 }
 
 var durabilityNames = []string{isr.Flush: "flush", isr.Replicated: "replicated", isr.Async: "async"}
@@ -50,6 +62,9 @@ type hooks struct {
 	standing     func(*isr.Standing)
 	record       func(*election.PartitionChange) // before it is committed
 	log          func(*memoryLog) isr.Log
+
+	// A follower does not ask its leader for the producers of deleted records, or for the epochs of compacted ones.
+	omitProducers, omitEpochs bool
 
 	// clientChecksOnly turns off the check of the ISR and ELR, so that a bug must do real damage to be found.
 	clientChecksOnly bool
@@ -91,8 +106,8 @@ func newWorld(s scenario, random *rand.Rand, h hooks) *world {
 	w.run(time.Second)
 	for i := range s.partitions {
 		p := election.Partition{ID: partitionID(i)}
-		p.UncleanElection = s.unclean
-		if s.tiered {
+		p.UncleanElection, p.Compacted = s.unclean, s.storage == compacted
+		if s.storage == tiered {
 			p.Tier = w.tierAfter(nil)
 		}
 		p.Replicas, p.MinISR, p.Durability = s.placement(i), s.minISR, s.durability
@@ -154,9 +169,12 @@ type scheduler struct {
 	random    *rand.Rand
 }
 
-func (s *scheduler) after(d time.Duration, f func()) {
+// after schedules an event that the exhaustive check does without: periodic work, or the end of a random fault.
+func (s *scheduler) after(d time.Duration, f func()) { s.post(label{}, d, f) }
+
+func (s *scheduler) post(l label, d time.Duration, f func()) {
 	s.scheduled++
-	heap.Push(&s.queue, &event{s.now + d, s.scheduled, f})
+	heap.Push(&s.queue, &event{l, s.now + d, s.scheduled, f})
 }
 
 func (s *scheduler) chance(p float64) bool { return s.random != nil && s.random.Float64() < p }
@@ -181,7 +199,17 @@ func (s *scheduler) latency() time.Duration {
 	return s.between(ms, 5*ms)
 }
 
+// label describes an event to the exhaustive check, which cannot look into a function.
+type label struct {
+	// Events with the same kind, sender and receiver keep their order.
+	kind     string
+	from, to isr.BrokerID
+	receiver *process // nil for the controller; the event ends with the process
+	data     any      // what the function has captured; a func() bool stands for its present result
+}
+
 type event struct {
+	label
 	at       time.Duration
 	sequence uint64 // orders events of the same time
 	run      func()

@@ -40,8 +40,11 @@ const (
 	maxCreditBytes = 1 << 40
 	// maxStarvedReport bounds the time in a starvedRecord for the same reason.
 	maxStarvedReport = time.Hour
-	// progressSlowDisk is an optional last field of a Progress message, and sets SlowDisk.
+	// progressSlowDisk is an optional last field of a Progress message, and sets Disk.Slow.
 	progressSlowDisk = 1
+	// progressNearlyFull sets Disk.NearlyFull. It takes the place of the high watermark, which a Progress message does not
+	// have, because version 1.0 refuses a further field.
+	progressNearlyFull = 1
 )
 
 var errProtocol = errors.New("protocol violation")
@@ -77,14 +80,17 @@ func (r *record) appendTo(b []byte) []byte {
 	case helloRecord:
 		b = appendVarints(b, int64(r.streamID), int64(r.codec), r.bytes)
 	case messageRecord:
-		m, s := &r.message, &r.message.Subscription
+		m, s, highWatermark := &r.message, &r.message.Subscription, r.message.HighWatermark
+		if m.Disk.NearlyFull {
+			highWatermark = progressNearlyFull
+		}
 		b = append(b, r.partition.Topic[:]...)
 		b = appendVarints(b, int64(r.partition.Index), int64(r.lane), int64(m.Kind),
 			int64(s.LeaderEpoch), int64(s.BrokerEpoch), int64(s.Number),
-			int64(m.LastEpoch), m.Offset, m.EndOffset, m.HighWatermark, m.LogStartOffset)
+			int64(m.LastEpoch), m.Offset, m.EndOffset, highWatermark, m.LogStartOffset)
 		if m.Kind == isr.Frame {
 			b = appendVarints(b, int64(r.codec), int64(r.size), int64(r.wireSize))
-		} else if m.SlowDisk {
+		} else if m.Disk.Slow {
 			b = appendVarints(b, progressSlowDisk)
 		}
 	case creditRecord:
@@ -143,8 +149,11 @@ func (r *record) parseMessage(f *fields) {
 	m.Offset, m.EndOffset = f.between(0, math.MaxInt64), f.between(-1, math.MaxInt64)
 	m.HighWatermark, m.LogStartOffset = f.between(0, math.MaxInt64), f.between(0, math.MaxInt64)
 	f.require(r.lane != noLane || m.Kind != isr.Subscribe && m.Kind != isr.Frame)
-	if m.Kind == isr.Progress && len(f.rest) > 0 {
-		m.SlowDisk = f.between(progressSlowDisk, progressSlowDisk) != 0
+	if m.Kind == isr.Progress {
+		if m.Disk.NearlyFull = m.HighWatermark == progressNearlyFull; m.Disk.NearlyFull {
+			m.HighWatermark = 0
+		}
+		m.Disk.Slow = len(f.rest) > 0 && f.between(progressSlowDisk, progressSlowDisk) != 0
 	}
 	if m.Kind != isr.Frame {
 		return

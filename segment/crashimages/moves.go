@@ -63,7 +63,9 @@ func moves(w *world) {
 
 // copyTo appends to the future log the batches that it lacks.
 func (l *liveLog) copyTo(future *segment.Log) {
-	future.BeginAt(l.LogStartOffset())
+	if start := l.LogStartOffset(); future.LogEndOffset() < start {
+		l.w.must(future.RestartWith(start, l.ProducersBelow(start)), "restart the copy")
+	}
 	l.w.must(l.Batches(segment.BatchOptions{Offset: max(future.LogEndOffset(), l.LogStartOffset()), UpTo: l.LogEndOffset()}, func(b batch.Batch) error {
 		return future.AppendAsFollower(b)
 	}), "copy")

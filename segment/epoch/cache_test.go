@@ -28,11 +28,11 @@ func FuzzLeaderEpochs(f *testing.F) {
 	f.Add([]byte("0\n0\n"))
 	f.Add([]byte("0\n2\n3 0\n3 120\n"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		c, err := parse(b)
+		c, err := Parse(b)
 		if err != nil {
 			return
 		}
-		again, err := parse(c.Format())
+		again, err := Parse(c.Format())
 		if err != nil || len(again.entries) != len(c.entries) {
 			t.Fatalf("formatted and read: %v", err)
 		}

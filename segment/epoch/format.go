@@ -27,14 +27,15 @@ func ReadFile(path string) (Cache, error) {
 	if err != nil {
 		return Cache{}, err
 	}
-	c, err := parse(b)
+	c, err := Parse(b)
 	if err != nil {
 		return Cache{}, fmt.Errorf("%s is corrupt: %w", path, err)
 	}
 	return c, nil
 }
 
-func parse(b []byte) (Cache, error) {
+// Parse decodes the result of Format.
+func Parse(b []byte) (Cache, error) {
 	var c Cache
 	text, whole := strings.CutSuffix(string(b), "\n")
 	if !whole {

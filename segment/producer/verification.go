@@ -39,6 +39,8 @@ type TxnRules struct {
 	BeyondBudget bool
 	// FromBroker is set for a batch that a broker has made and sent to the leader, such as dead letters.
 	FromBroker bool
+	// FollowersFull refuses a producer's batch, as if the log's own disk were as full as those of its followers.
+	FollowersFull bool
 }
 
 // CheckEpoch returns an error if the producer of b has been fenced.

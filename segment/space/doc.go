@@ -19,7 +19,7 @@
 // is stored. A log dir with such logs therefore also keeps headroom, which is free space and not a file:
 //
 //	Data      leaves all of it, and gets no space for a few seconds after Queue was refused
-//	Replica   leaves half, so that a follower whose disk is a little fuller than its leader's stays in sync
+//	Replica   leaves half, so that a follower stays in sync until its leader has stopped the producers
 //	Queue     may take all of it, but nothing of the reserves
 //
 // Any goroutine may call a Manager. Released, Pause, Full, NoteFull, ClearFull, KeepHeadroom and HeadroomInUse are atomic

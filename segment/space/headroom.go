@@ -39,7 +39,7 @@ func (h *headroom) leftBy(p Priority, size int64) int64 {
 // KeepHeadroom makes producers leave the headroom free from now on.
 func (m *Manager) KeepHeadroom() { m.headroom.kept.Store(true) }
 
-// HeadroomInUse reports whether priority Queue has been given a part of the headroom, which is not free again yet. A log
+// HeadroomInUse reports whether priority Replica or Queue has needed a part of the headroom, which is not free again yet. A log
 // must then keep producers out of the space that it has preallocated.
 func (m *Manager) HeadroomInUse() bool { return m.headroom.inUse.Load() }
 
@@ -66,11 +66,14 @@ func (m *Manager) beginAllocation(p Priority, n int64) bool {
 		return true
 	}
 	free, size, ok := m.measure()
-	switch left := free - allocating; {
-	case !ok || size == 0 || left >= h.leftBy(Data, size):
-	case p == Queue:
+	left := free - allocating
+	if !ok || size == 0 || left >= h.leftBy(Data, size) {
+		return true
+	}
+	if p != Data {
 		h.inUse.Store(true)
-	case left < h.leftBy(p, size):
+	}
+	if p != Queue && left < h.leftBy(p, size) {
 		m.endAllocation(n)
 		return false
 	}

@@ -162,7 +162,8 @@ func (m *mirror) keepUp() {
 // would have raised the log start offset as far.
 func (t *term) followStartIfCopying() {
 	if _, err := t.view(); err == nil {
-		_ = t.followStart(t.mirror.service.opts.Image()) // the log dir reports the failure, and the next round tries again
+		// The log dir reports a failure, and the next round tries again.
+		_ = t.followStart(t.mirror.service.opts.Image(), t.replica.KeptFrom())
 	}
 }
 

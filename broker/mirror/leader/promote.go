@@ -23,7 +23,7 @@ func (t *term) promote() error {
 	if err != nil {
 		return err
 	}
-	if err := t.followStart(im); err != nil {
+	if err := t.followStart(im, end); err != nil {
 		return err
 	}
 	open := slices.DeleteFunc(t.replica.Log().Producers(), func(p segment.ProducerInfo) bool { return p.CurrentTxnStartOffset < 0 })

@@ -235,9 +235,9 @@ func (t *term) wantedStart(im *meta.Image) int64 {
 	return wanted
 }
 
-// followStart raises the log start offset.
-func (t *term) followStart(im *meta.Image) error {
-	wanted := t.wantedStart(im)
+// followStart raises the log start offset, but not above limit.
+func (t *term) followStart(im *meta.Image, limit int64) error {
+	wanted := min(t.wantedStart(im), limit)
 	if wanted <= t.replica.LogStartOffset() {
 		return nil
 	}

@@ -291,7 +291,10 @@ func (c *check) mayDelete() bool {
 
 // deleteBelow advances the log start offset. The deletions of one log dir share writes of its checkpoint file.
 func (c *check) deleteBelow(offset int64) {
-	start, wanted := c.LogStartOffset(), offset
+	start, wanted := c.LogStartOffset(), min(offset, c.KeptFrom())
+	if wanted < offset {
+		c.repeatAfter(0) // no event reports that the follower has caught up
+	}
 	if offset = c.Log().LimitToHolds(wanted); offset < wanted { // a group passes over the delayed messages that still wait
 		c.service.opts.Delay.ServeRetention(c.Partition)
 	}

@@ -1,7 +1,10 @@
 package clustertest
 
 import (
+	"io/fs"
 	"os"
+	"path/filepath"
+	"strings"
 	"sync/atomic"
 
 	"golang.org/x/sys/unix"
@@ -15,6 +18,10 @@ type Disk struct {
 	*segmenttest.Recorder
 	Faults *segmenttest.Disk // fails or delays writes to segments and the journal
 	Full   atomic.Bool       // refuses allocations
+	Bytes  atomic.Int64      // the size of the file system, or 0 for no limit
+
+	dir    string
+	onOpen func(path string)
 }
 
 func newDisk(dir string) (*Disk, error) {
@@ -22,7 +29,7 @@ func newDisk(dir string) (*Disk, error) {
 		return nil, err
 	}
 	r, err := segmenttest.NewRecorder(dir)
-	return &Disk{Recorder: r, Faults: segmenttest.NewDisk()}, err
+	return &Disk{Recorder: r, Faults: segmenttest.NewDisk(), dir: dir}, err
 }
 
 // Engine implements segment.Disk.
@@ -42,8 +49,41 @@ func (d *Disk) restore(dir string, position int) error {
 
 // Fallocate implements segment.Disk.
 func (d *Disk) Fallocate(fd int, off, size int64) error {
-	if d.Full.Load() {
+	if limit := d.Bytes.Load(); d.Full.Load() || limit > 0 && d.Used()+size > limit {
 		return unix.ENOSPC
 	}
 	return d.Recorder.Fallocate(fd, off, size)
+}
+
+// Open implements segment.Disk.
+func (d *Disk) Open(path string, flags int) (int, error) {
+	if d.onOpen != nil {
+		d.onOpen(path)
+	}
+	return d.Recorder.Open(path, flags)
+}
+
+// Statfs implements segment.Disk.
+func (d *Disk) Statfs(path string, st *unix.Statfs_t) error {
+	limit := d.Bytes.Load()
+	if limit == 0 {
+		return d.Recorder.Statfs(path, st)
+	}
+	free := uint64(max(limit-d.Used(), 0))
+	*st = unix.Statfs_t{Bsize: 1, Blocks: uint64(limit), Bfree: free, Bavail: free}
+	return nil
+}
+
+// Used returns the size of the log dir's files, without the sparse indexes.
+func (d *Disk) Used() (bytes int64) {
+	_ = filepath.WalkDir(d.dir, func(path string, e fs.DirEntry, err error) error { // files may be removed meanwhile
+		if err != nil || strings.Contains(e.Name(), "index") {
+			return nil
+		}
+		if info, err := e.Info(); err == nil {
+			bytes += info.Size()
+		}
+		return nil
+	})
+	return bytes
 }
