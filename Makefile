@@ -108,6 +108,8 @@ test.crash-images = go test ./segment/crashimages -count=1 -v -timeout 3h -run '
 test.diskfull = go run ./tools/test diskfull $(ARGS)
 ##   simulate: run the replication protocol through 10,000 fault schedules (trace one: ARGS="-seed 42 -seeds 1")
 test.simulate = $(GO_TEST) ./replication/replicationtest -v -timeout 3h -run 'TestSimulation$$' -seeds 10000 -seed 1 $(ARGS)
+##   explore: visit every state of the replication protocol in small scopes, also those that are too long for CI
+test.explore = $(GO_TEST) ./replication/replicationtest -v -timeout 3h -run 'TestEveryStateOfASmallScope' -long $(ARGS)
 ##   queue-model: compare queues with a model in 2,000 random histories, then find three planted bugs (replay one: ARGS="-seed N -histories 1")
 test.queue-model = $(GO_TEST) ./tools/test/queuemodel -v -timeout 3h -histories 2000 $(if $(ARGS),$(ARGS),-plant all)
 ##   cluster: run clusters under load through 20 random schedules of faults, a minute each (replay one: ARGS="--seed N")

@@ -1,0 +1,105 @@
+package replicationtest
+
+import (
+	"cmp"
+	"errors"
+	"flag"
+	"slices"
+	"testing"
+	"time"
+
+	"millrace/replication/isr"
+)
+
+var long = flag.Bool("long", false, "explore the long scopes too")
+
+// scope bounds an exploration of three replicas.
+type scope struct {
+	budget
+	minISR int // 0 means 2
+	long   bool
+}
+
+var scopes = map[string]scope{
+	"unclean election": {budget: budget{records: 2, crashes: 3, trims: 1, uncleanElections: 1}},
+	"lost disk":        {budget: budget{records: 1, crashes: 2, lostDisks: 1, trims: 1, cleanElections: 1}},
+	"compaction":       {budget: budget{records: 3, crashes: 1, isolations: 1, compactions: 1, cleanElections: 1}, minISR: 1},
+	"full disks":       {budget: budget{records: 2, crashes: 1, trims: 1, fullDisks: 2}},
+	"cut link":         {budget: budget{records: 2, crashes: 1, trims: 1, cutLinks: 1}},
+	"one reordering":   {budget: budget{records: 1, crashes: 1, trims: 1, cleanElections: 1, reorderings: 1}},
+	"any order":        {budget: budget{records: 2, reorderings: anyOrder}},
+
+	"long: every fault once": {long: true, budget: budget{
+		records: 2, crashes: 2, lostDisks: 1, trims: 1, compactions: 1, fullDisks: 1, cleanElections: 1, uncleanElections: 1, cutLinks: 1,
+	}},
+	"long: unclean elections": {long: true, budget: budget{records: 2, crashes: 3, lostDisks: 1, trims: 2, checkpoints: 1, uncleanElections: 2}},
+	"long: unclean compaction": {long: true, minISR: 1, budget: budget{
+		records: 2, otherKeys: 1, crashes: 3, checkpoints: 1, compactions: 1, uncleanElections: 1,
+	}},
+	"long: compaction":            {long: true, budget: budget{records: 3, crashes: 2, lostDisks: 1, isolations: 1, compactions: 1}},
+	"long: two reorderings":       {long: true, budget: budget{records: 2, crashes: 1, lostDisks: 1, trims: 1, timeouts: 1, reorderings: 2}},
+	"long: any order, trim":       {long: true, budget: budget{records: 2, trims: 1, fullDisks: 1, reorderings: anyOrder}},
+	"long: any order, a crash":    {long: true, budget: budget{records: 1, crashes: 1, reorderings: anyOrder}},
+	"long: any order, a cut link": {long: true, budget: budget{records: 1, cutLinks: 1, reorderings: anyOrder}},
+}
+
+func (s scope) explore(h hooks) (states int, err error) {
+	cluster := scenario{brokers: 3, partitions: 1, replicas: 3, minISR: cmp.Or(s.minISR, 2)}
+	if s.compactions > 0 {
+		cluster.storage = compacted
+	}
+	return explore(cluster, s.budget, h)
+}
+
+func TestEveryStateOfASmallScope(t *testing.T) {
+	t.Parallel()
+	for name, s := range scopes {
+		if s.long && !*long {
+			continue
+		}
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			began := time.Now()
+			states, err := s.explore(hooks{})
+			if t.Logf("%d states in %.0f s: %v", states, time.Since(began).Seconds(), s.budget); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+// The rules of version 1.0 are restored by changing the input or output of the unmodified state machines. The exploration is told
+// only a scope.
+var formerRules = []struct {
+	name, scope string
+	hooks       hooks
+	want        []error
+}{
+	{"an empty log is accepted at any offset", "unclean election", hooks{message: acceptEmptyLog}, []error{ErrUnsafeCandidate}},
+	{"a restarted log has no producers", "lost disk", hooks{message: acceptEmptyLog, omitProducers: true}, []error{ErrRetryStoredTwice}},
+	{"a follower takes the epochs from the batches", "compaction", hooks{omitEpochs: true, clientChecksOnly: true}, dataLoss},
+	{"a follower deletes records only after an append", "full disks", hooks{message: func(r *replica, m *isr.Message) {
+		if m.Kind == isr.Frame && m.EndOffset > m.Offset && r.diskFull() {
+			m.LogStartOffset = r.log.start
+		}
+	}}, []error{ErrNoProgress}},
+}
+
+func acceptEmptyLog(r *replica, m *isr.Message) {
+	if m.Kind == isr.Subscribe && m.LastEpoch == isr.NoLeaderEpoch {
+		m.Offset = r.world.node(m.From).disk.logs[0].LogEndOffset()
+	}
+}
+
+func TestTheExplorationFindsTheFaultsOfFormerRules(t *testing.T) {
+	t.Parallel()
+	for _, rule := range formerRules {
+		t.Run(rule.name, func(t *testing.T) {
+			t.Parallel()
+			states, err := scopes[rule.scope].explore(rule.hooks)
+			if t.Logf("after %d states: %v", states, err); !slices.ContainsFunc(rule.want, func(want error) bool { return errors.Is(err, want) }) {
+				t.Errorf("want one of %v", rule.want)
+			}
+		})
+	}
+}
