@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"millrace/net/server"
+	"millrace/net/wire"
 	"millrace/replication"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,7 +21,9 @@ func (s *Service) OffsetForLeaderEpoch(_ server.Client, req *kmsg.OffsetForLeade
 			rp := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
 			rp.Partition, rp.LeaderEpoch, rp.EndOffset = p.Partition, -1, -1
 			partition, err := s.replicas.LookupSource(t.Topic, p.Partition)
-			if err == nil {
+			if err == nil && req.ReplicaID == wire.VerifyingReplica {
+				err = partition.CheckInspection(p.CurrentLeaderEpoch)
+			} else if err == nil {
 				err = partition.CheckLeaderEpoch(p.CurrentLeaderEpoch)
 			}
 			if err == nil && p.LeaderEpoch > partition.LeaderEpoch() {

@@ -205,3 +205,7 @@ func (r *FetchRequest) decodeTags(d *decoder, version int16) {
 
 // MirrorReplica is the replica ID with which a mirror fetches from Millrace. It gets the leader's batches as they are stored.
 const MirrorReplica = -3
+
+// VerifyingReplica is the replica ID with which a client may send OffsetForLeaderEpoch to a follower. Kafka's ID for debugging is
+// that request's default, so it cannot have this meaning.
+const VerifyingReplica = -4

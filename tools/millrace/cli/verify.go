@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -13,10 +15,15 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"millrace/broker/config"
+	"millrace/net/wait"
+	"millrace/segment/batch"
 )
 
 // partitionsVerifiedAtOnce keeps the load on the brokers like that of a few consumers.
 const partitionsVerifiedAtOnce = 4
+
+// deletionWait is how long a deletion may take to reach all replicas in sync.
+const deletionWait = time.Second
 
 // WithClusterFlag adds --cluster to the command that verifies files. With that flag the arguments are topics.
 func WithClusterFlag(verify *cobra.Command) *cobra.Command {
@@ -64,8 +71,7 @@ func verifyCluster(s *session, topics []string) error {
 	group.SetLimit(partitionsVerifiedAtOnce)
 	for _, p := range partitions {
 		group.Go(func() error {
-			replicas := s.openReplicas(p)
-			found := compareReplicas(p, replicas)
+			replicas, found := s.verifyPartition(p)
 			mu.Lock()
 			defer mu.Unlock()
 			result.Partitions++
@@ -100,6 +106,28 @@ func verifyCluster(s *session, topics []string) error {
 	return ExitStatus(1)
 }
 
+// verifyPartition compares the replicas of p. A deletion or a compaction that is under way can look like a difference, so such a
+// difference counts only if a second comparison finds it too.
+func (s *session) verifyPartition(p verifiedPartition) ([]*replicaReader, []difference) {
+	replicas := s.openReplicas(p)
+	found, doubtful := compareReplicas(p, replicas)
+	found = append(found, s.compareEpochs(p, replicas)...)
+	if len(doubtful) == 0 || !wait.Sleep(s.ctx.Done(), deletionWait) {
+		return replicas, found
+	}
+	ends, _ := s.admin.ListEndOffsets(s.ctx, p.Topic) // without an answer the old end stays
+	if end, ok := ends.Lookup(p.Topic, p.Partition); ok && end.Err == nil {
+		p.end = end.Offset
+	}
+	_, again := compareReplicas(p, s.openReplicas(p))
+	for _, d := range again {
+		if slices.ContainsFunc(doubtful, func(e difference) bool { return e.Broker == d.Broker && e.FirstOffset == d.FirstOffset }) {
+			found = append(found, d)
+		}
+	}
+	return replicas, found
+}
+
 func (s *session) printVerification(v verification) {
 	outcome := "no differences"
 	if len(v.Differences) > 0 {
@@ -119,6 +147,15 @@ type verifiedPartition struct {
 	topicID   kadm.TopicID
 	compacted bool
 	end       int64 // the high watermark when the comparison began, or -1 if there is no leader
+	// Each replica applies retention to its own segments. It may have deleted records that are older than retentionMs, or that
+	// are followed by retentionBytes. -1 means no limit.
+	retentionMs, retentionBytes int64
+}
+
+// mayHaveExpired reports whether retention.ms may have deleted b. Without a plausible timestamp, the age of a file decides that.
+func (p verifiedPartition) mayHaveExpired(b batch.Batch) bool {
+	ageMs := time.Now().UnixMilli() - b.MaxTimestamp()
+	return p.retentionMs >= 0 && (ageMs < 0 || ageMs > p.retentionMs)
 }
 
 func (p verifiedPartition) String() string { return fmt.Sprintf("%s-%d", p.Topic, p.Partition) }
@@ -151,14 +188,21 @@ func (s *session) partitionsToVerify(names []string) (partitions []verifiedParti
 	}
 	ends, _ := s.admin.ListEndOffsets(s.ctx, names...) // a partition without an answer is reported by itself
 	for _, c := range configs {
-		if slices.ContainsFunc(c.Configs, func(c kadm.Config) bool { return c.Key == config.ViewSource && c.MaybeValue() != "" }) {
+		values := map[string]string{}
+		for _, entry := range c.Configs {
+			values[entry.Key] = entry.MaybeValue()
+		}
+		if values[config.ViewSource] != "" {
 			continue // a view has no replicas of its own
 		}
-		compacted := slices.ContainsFunc(c.Configs, func(c kadm.Config) bool {
-			return c.Key == "cleanup.policy" && strings.Contains(c.MaybeValue(), "compact")
-		})
-		for _, detail := range topics[c.Name].Partitions.Sorted() {
-			p := verifiedPartition{detail, topics[c.Name].ID, compacted, -1}
+		p := verifiedPartition{topicID: topics[c.Name].ID, compacted: strings.Contains(values["cleanup.policy"], "compact")}
+		p.retentionMs, p.retentionBytes = -1, -1
+		if strings.Contains(values["cleanup.policy"], "delete") { // the broker has checked the numbers
+			p.retentionMs, _ = strconv.ParseInt(values["retention.ms"], 10, 64)
+			p.retentionBytes, _ = strconv.ParseInt(values["retention.bytes"], 10, 64)
+		}
+		for _, p.PartitionDetail = range topics[c.Name].Partitions.Sorted() {
+			p.end = -1
 			if end, ok := ends.Lookup(p.Topic, p.Partition); ok && end.Err == nil {
 				p.end = end.Offset
 			}

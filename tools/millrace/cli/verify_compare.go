@@ -35,8 +35,11 @@ type replicaBatch struct {
 	batch  batch.Batch
 }
 
-func compareReplicas(p verifiedPartition, readers []*replicaReader) []difference {
-	c := comparison{partition: p, open: map[int32]int{}}
+// compareReplicas also returns the differences that a deletion or a compaction during the comparison could explain.
+func compareReplicas(p verifiedPartition, readers []*replicaReader) (found, doubtful []difference) {
+	c, deleted := comparison{partition: p, open: map[int32]int{}}, comparison{partition: p, open: map[int32]int{}}
+	inSync := slices.DeleteFunc(slices.Clone(readers), func(r *replicaReader) bool { return !slices.Contains(p.ISR, r.broker) })
+	keys := newKeyComparison(inSync)
 	for {
 		var first batch.Batch
 		for _, r := range readers {
@@ -57,8 +60,16 @@ func compareReplicas(p verifiedPartition, readers []*replicaReader) []difference
 				copies = append(copies, replicaBatch{r.broker, nil})
 			}
 		}
+		if p.compacted {
+			keys.add(first, copies)
+		}
+		deleted.compareStarts(first, copies, inSync)
 		c.compare(first, copies)
 	}
+	doubtful = slices.DeleteFunc(deleted.differences, func(d difference) bool {
+		r := inSync[slices.IndexFunc(inSync, func(r *replicaReader) bool { return r.broker == d.Broker })]
+		return p.retentionBytes >= 0 && r.bytes >= p.retentionBytes
+	})
 	for _, r := range readers {
 		for _, t := range r.aborts.wrong {
 			c.note(r.broker, t.first, t.last, t.problem())
@@ -67,7 +78,21 @@ func compareReplicas(p verifiedPartition, readers []*replicaReader) []difference
 			c.note(r.broker, r.offset, r.end-1, "not read: "+readFailure(r.err))
 		}
 	}
-	return c.differences
+	return c.differences, append(doubtful, keys.differences(p)...)
+}
+
+// compareStarts notes the replicas in sync that have deleted a batch which another one keeps.
+func (c *comparison) compareStarts(at batch.Batch, copies []replicaBatch, inSync []*replicaReader) {
+	i := slices.IndexFunc(copies, func(x replicaBatch) bool { return x.batch != nil && slices.Contains(c.partition.ISR, x.broker) })
+	if i < 0 || c.partition.mayHaveExpired(at) {
+		return
+	}
+	keeper := inSync[slices.IndexFunc(inSync, func(r *replicaReader) bool { return r.broker == copies[i].broker })]
+	for _, r := range inSync {
+		if first, last := max(at.BaseOffset(), keeper.start), min(at.LastOffset(), r.start-1); first <= last {
+			c.note(r.broker, first, last, fmt.Sprintf("deleted, but present on broker %d", keeper.broker))
+		}
+	}
 }
 
 func readFailure(err error) string {

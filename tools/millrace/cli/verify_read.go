@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -167,26 +168,30 @@ func (s *session) fetchAs(ctx context.Context, p verifiedPartition, r *replicaRe
 
 // findLogStart moves r forward to its log start offset. It returns errBehind if r is already there.
 func (s *session) findLogStart(ctx context.Context, p verifiedPartition, r *replicaReader) error {
-	const earliest = -2
+	start, err := s.logStart(ctx, p, r.broker, earliestAnywhere)
+	if err != nil || start <= r.offset {
+		return cmp.Or(err, errBehind)
+	}
+	r.start, r.offset = start, start
+	return nil
+}
+
+// The timestamps with which ListOffsets asks for the start of a log, with and without its tiered records.
+const (
+	earliestAnywhere = -2
+	earliestLocal    = -4
+)
+
+func (s *session) logStart(ctx context.Context, p verifiedPartition, broker int32, timestamp int64) (int64, error) {
 	partition := kmsg.NewListOffsetsRequestTopicPartition()
-	partition.Partition, partition.Timestamp = p.Partition, earliest
+	partition.Partition, partition.Timestamp = p.Partition, timestamp
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = debuggingReplica
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: p.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{partition}}}
-	resp, err := req.RequestWith(ctx, s.client.Broker(int(r.broker)))
-	if err != nil {
-		return err
+	resp, err := req.RequestWith(ctx, s.client.Broker(int(broker)))
+	if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return 0, cmp.Or(err, errBehind)
 	}
-	for _, t := range resp.Topics {
-		for _, answer := range t.Partitions {
-			if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
-				return err
-			}
-			if answer.Offset > r.offset {
-				r.start, r.offset = answer.Offset, answer.Offset
-				return nil
-			}
-		}
-	}
-	return errBehind
+	answer := resp.Topics[0].Partitions[0]
+	return answer.Offset, kerr.ErrorForCode(answer.ErrorCode)
 }

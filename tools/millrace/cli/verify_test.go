@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -101,17 +102,21 @@ func TestVerifyClusterFindsACorruptFileWhoseRecordsAreStillInMemory(t *testing.T
 }
 
 // readerOf returns a replica whose batches are given as "BASE:VALUES", with one record for each letter. A dash stands for
-// a record that compaction has removed.
+// a record that compaction has removed. The key is the letter in lower case, and T is a tombstone.
 func readerOf(t *testing.T, broker int32, start int64, batches string) *replicaReader {
 	var log []byte
 	for text := range strings.FieldsSeq(batches) {
 		w := batch.NewBuilder()
 		for _, value := range text[2:] {
-			w.Add(1, []byte("k"), []byte{byte(value)})
+			if key := []byte(strings.ToLower(string(value))); value == 'T' {
+				w.Add(1, key, nil)
+			} else {
+				w.Add(1, key, []byte{byte(value)})
+			}
 		}
 		b, err := w.Build(nil)
 		if err == nil {
-			keep := func(r *batch.Record) bool { return r.Value[0] != '-' }
+			keep := func(r *batch.Record) bool { return r.Key[0] != '-' }
 			b, _, err = batch.Retain(nil, b, batch.RetainOptions{Keep: keep, Limit: batch.MaxDecompressedBytes})
 		}
 		if err != nil {
@@ -137,13 +142,85 @@ func TestReplicasAreComparedWhereTheyOverlap(t *testing.T) {
 	} {
 		readers := []*replicaReader{readerOf(t, 1, 0, "0:ab 2:cd 4:ef"), readerOf(t, 2, c.start, c.second)}
 		var got []string
-		for _, d := range compareReplicas(verifiedPartition{compacted: c.compacted}, readers) {
+		found, _ := compareReplicas(verifiedPartition{compacted: c.compacted}, readers)
+		for _, d := range found {
 			got = append(got, fmt.Sprintf("%d-%d %s", d.FirstOffset, d.LastOffset, d.Problem))
 		}
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}
+}
+
+func TestReplicasInSyncMustAgreeOnTheirStartAndOnEveryKey(t *testing.T) {
+	const otherValue = " the key of this record on broker 1 has another value or none"
+	for name, c := range map[string]struct {
+		first, second               string
+		start                       int64
+		retentionMs, retentionBytes int64
+		want                        []string
+	}{
+		"later start":           {first: "0:ab 2:cd 4:ef", second: "2:cd 4:ef", start: 3, want: []string{"0-2 deleted, but present on broker 1"}},
+		"expired":               {first: "0:ab 2:cd 4:ef", second: "2:cd 4:ef", start: 3, retentionMs: 1000},
+		"beyond the size limit": {first: "0:ab 2:cd 4:ef", second: "2:cd 4:ef", start: 3, retentionBytes: 100},
+		"compacted further":     {first: "0:at 2:Td 4:Af", second: "2:-d 4:Af"},
+		"lost value":            {first: "0:ab 2:cd 4:Af", second: "2:cd 4:Af", want: []string{"1-1" + otherValue}},
+		"older value":           {first: "0:ab 2:Bd 4:ef", second: "0:ab 2:-d 4:ef", want: []string{"2-2" + otherValue}},
+		"further tombstone":     {first: "0:at 2:-d 4:ef", second: "0:at 2:Td 4:ef", want: []string{"1-1" + otherValue}},
+	} {
+		p := verifiedPartition{compacted: c.start == 0, retentionMs: cmp.Or(c.retentionMs, -1), retentionBytes: cmp.Or(c.retentionBytes, -1)}
+		p.ISR = []int32{1, 2}
+		readers := []*replicaReader{readerOf(t, 1, 0, c.first), readerOf(t, 2, c.start, c.second)}
+		found, doubtful := compareReplicas(p, readers)
+		var got []string
+		for _, d := range append(found, doubtful...) {
+			got = append(got, fmt.Sprintf("%d-%d %s", d.FirstOffset, d.LastOffset, d.Problem))
+		}
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestVerifyClusterFindsAnotherStartAndOtherEpochs(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{Props: map[string]string{"log.cleaner.backoff.ms": "50", "log.cleaner.dedupe.buffer.size": "2MiB"}})
+	c.CreateTopic("orders", [][]int32{{1, 2, 3}})
+	c.CreateTopic("accounts", [][]int32{{1, 2, 3}}, "cleanup.policy", "compact", "segment.bytes", "1048576", "min.cleanable.dirty.ratio", "0")
+	client, third := c.Client(kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.NoCompression())), c.Node(3)
+	produce := func(topic, key string, n int) {
+		for range n {
+			if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Key: []byte(key), Value: make([]byte, 400<<10)}).FirstErr(); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	produce("orders", "", 3)
+	produce("accounts", "first", 1)
+	c.Stop(c.Node(1))
+	c.Start(c.Node(1))
+	c.AwaitISR("accounts", 0, 1, 2, 3)
+	produce("accounts", "second", 6)
+	c.Await("the beginning of the second epoch is compacted", func() bool {
+		info, err := os.Stat(filepath.Join(third.Dirs[0], "accounts-0", "00000000000000000000.log"))
+		return err == nil && info.Size() < 500<<10
+	})
+	tr := newTranscript(t, c.Node(1).Addr)
+	tr.mask(`on broker [12]`, "on broker N")
+	tr.run("verify --cluster orders accounts")
+
+	c.Stop(third)
+	err := errors.Join(
+		os.Remove(filepath.Join(third.Dirs[0], ".millrace_stopped")),
+		os.WriteFile(filepath.Join(third.Dirs[0], "log-start-offset-checkpoint"), []byte("0\n1\norders 0 2\n"), 0o644),
+		os.WriteFile(filepath.Join(third.Dirs[0], "accounts-0", "leader-epoch-checkpoint"), []byte("0\n2\n0 0\n1 2\n"), 0o644))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Start(third)
+	c.AwaitISR("orders", 0, 1, 2, 3)
+	c.AwaitISR("accounts", 0, 1, 2, 3)
+	tr.run("verify --cluster orders accounts")
 }
 
 // The index gets a matching checksum, so the broker cannot notice.
