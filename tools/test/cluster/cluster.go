@@ -95,7 +95,7 @@ func (c *cluster) prepare(j job, s schedule, secure bool) (err error) {
 		n := &node{cluster: c, id: id, addr: c.network.addresses(id).client, base: filepath.Join(j.Dir, fmt.Sprint("node", id))}
 		c.nodes = append(c.nodes, n)
 		for _, name := range disks {
-			d, err := newDisk(j, fmt.Sprintf("node%d-%s", id, name))
+			d, err := newDisk(j, fmt.Sprintf("node%d-%s", id, name), diskSizes[(s.seed+uint64(id))%uint64(len(diskSizes))])
 			if err != nil {
 				return err
 			}

@@ -16,9 +16,10 @@ import (
 	"millrace/tools/test/rig"
 )
 
-const (
-	diskSize = "1G"
+// diskSizes are given to the nodes in turn, in MiB.
+var diskSizes = []int64{1024, 640, 1536}
 
+const (
 	// The ioctls FIFREEZE, FITHAW and EXT4_IOC_SHUTDOWN, and the flag of the last that discards unwritten data.
 	ioctlFreeze    = 0xc0045877
 	ioctlThaw      = 0xc0045878
@@ -31,6 +32,7 @@ const (
 type disk struct {
 	root  string
 	image string
+	bytes int64
 }
 
 // disksWork reports whether this process can mount and freeze a file system. It uses dir for the attempt.
@@ -51,13 +53,13 @@ func imagePrefix(jobDir string) string {
 	return filepath.Base(filepath.Dir(jobDir)) + "-" + filepath.Base(jobDir) + "-"
 }
 
-func newDisk(j job, name string) (*disk, error) {
-	d := &disk{root: filepath.Join(j.Dir, name)}
+func newDisk(j job, name string, mib int64) (*disk, error) {
+	d := &disk{root: filepath.Join(j.Dir, name), bytes: mib << 20}
 	if err := os.Mkdir(d.root, 0o755); err != nil || !j.Disks {
 		return d, err
 	}
 	d.image = filepath.Join(j.Dir, "images", imagePrefix(j.Dir)+name)
-	if err := shell(fmt.Sprintf("mkfs.ext4 -q -m 0 -E lazy_journal_init=1 %s %s", d.image, diskSize)); err != nil {
+	if err := shell(fmt.Sprintf("mkfs.ext4 -q -m 0 -E lazy_journal_init=1 %s %dM", d.image, mib)); err != nil {
 		return nil, err
 	}
 	return d, d.mount()
@@ -115,13 +117,22 @@ func retry(ctx context.Context, f func() error) error {
 
 func (d *disk) filler() string { return filepath.Join(d.root, "filler") }
 
-// fill gives all free blocks to a file outside the log dir.
-func (d *disk) fill() error {
+// fill gives the free blocks to a file outside the log dir, except for the given percentage of the disk.
+func (d *disk) fill(leftPercent int64) error {
 	f, err := os.OpenFile(d.filler(), os.O_CREATE|os.O_WRONLY, 0o644)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
+	if leftPercent > 0 {
+		var fs unix.Statfs_t
+		var file unix.Stat_t
+		err := errors.Join(unix.Fstatfs(int(f.Fd()), &fs), unix.Fstat(int(f.Fd()), &file))
+		if excess := int64(fs.Bavail)*fs.Bsize - d.bytes*leftPercent/100; err == nil && excess > 0 {
+			err = unix.Fallocate(int(f.Fd()), 0, file.Size, excess)
+		}
+		return err
+	}
 	err = unix.Fallocate(int(f.Fd()), 0, 0, 1<<40) // ext4 keeps the blocks that it has found
 	if errors.Is(err, unix.ENOSPC) {
 		return nil

@@ -33,6 +33,8 @@
 //   - exactlyonce: each input of a consume-transform-produce loop is processed once, and no transaction stays open.
 //   - queue: a share group accepts or dead-letters every record, and only consumed records are deleted.
 //   - workqueue: every job is accepted, dead-lettered, expired or purged, each key in order, and the queues end empty.
+//   - emptyqueue.go in this package: a queue that is usually empty deletes no unfinished job, and recognizes the retry of a deleted
+//     one. Every schedule has this workload.
 //   - membership: no partition has two owners in a consumer group of KIP-848.
 //   - delay: a delayed message is delivered once and not early, and never if it is aborted or cancelled.
 //   - topicclients.go in this package: a topic with two replicas and the default min.insync.replicas loses no acknowledged
@@ -59,7 +61,7 @@
 //
 // The program builds Millrace with the tag invariants, which lets it set a node's clock. It then runs each schedule in a
 // copy of itself (job.go). As root, that copy has private network and mount namespaces. Each node gets a network namespace
-// whose links nftables cuts, and ext4 on loop devices. Otherwise the nodes talk through proxies, and the program prints
+// whose links nftables cuts, and ext4 on loop devices of different sizes. Otherwise the nodes talk through proxies, and the program prints
 // which faults it leaves out. Clients can always reach every running node, so they do reach a leader that has been
 // deposed without its knowledge.
 //

@@ -97,7 +97,7 @@ func (g *generator) drawWorkloads() {
 	libraries := oneOf(g, []string{librdkafka}, []string{librdkafka}, []string{franzGo}, []string{franzGo, librdkafka})
 	others := []string{exactlyOnce, shareGroup, groupMembers, delayedMessages}
 	g.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
-	g.schedule.workloads = slices.Concat(libraries, others[:1+g.IntN(2)])
+	g.schedule.workloads = slices.Concat(libraries, others[:1+g.IntN(2)], []string{emptyQueue})
 	if class := g.schedule.seed % 5; class == 1 || class == 2 {
 		g.schedule.workloads = append(g.schedule.workloads, twoReplicas)
 	}

@@ -138,8 +138,10 @@ func (in injector) hold(ctx context.Context, f fault, links []link, rng *rand.Ra
 	case fullDisk:
 		n.diskFull.Store(true)
 		defer n.diskFull.Store(false)
+		// A disk with a queue's headroom refuses producers below 12 %, and its leaders' batches below 6 %.
+		left := []int64{0, 0, 4, 9}[rng.IntN(4)]
 		// The node frees blocks by retention, and by giving up its reserve.
-		return errors.Join(d.fill(), every(ctx, pollInterval, func(context.Context) error { return d.fill() }), d.free())
+		return errors.Join(d.fill(left), every(ctx, pollInterval, func(context.Context) error { return d.fill(left) }), d.free())
 	case failingDisk:
 		n.diskFailing.Store(true)
 		return between(d.fail(), func() error { return nil })

@@ -26,6 +26,7 @@ const (
 	delayedMessages = "delayed-messages"
 	twoReplicas     = "two-replicas"
 	workQueue       = "work-queue"
+	emptyQueue      = "empty-queue"
 	cachedRecords   = "cached-records"
 	mirrorTarget    = "mirror-target"
 	mirrorSource    = "mirror-source"
@@ -34,7 +35,7 @@ const (
 
 var workloadNames = []string{
 	franzGo, librdkafka, exactlyOnce, shareGroup, groupMembers, delayedMessages, twoReplicas, workQueue, cachedRecords, mirrorTarget, mirrorSource,
-	schemaRegistry,
+	schemaRegistry, emptyQueue,
 }
 
 const (
@@ -120,6 +121,8 @@ func (t *trial) startWorkload(ctx context.Context, name string) (w workload, err
 		w.clients, err = delay.Start(ctx, bootstrap, c, seed)
 	case workQueue:
 		w.clients, err = workqueue.Start(ctx, bootstrap, c, seed)
+	case emptyQueue:
+		w.clients, err = startEmptyQueueClients(ctx, c)
 	case twoReplicas:
 		w.clients, err = startTopicClients(ctx, c, twoReplicaTopic, rig.DefaultPace.ValueBytes, seed)
 	case cachedRecords:
