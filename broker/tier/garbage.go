@@ -1,6 +1,8 @@
 package tier
 
 import (
+	"fmt"
+	"slices"
 	"time"
 
 	"millrace/broker/tier/archive"
@@ -12,6 +14,10 @@ const (
 	graceTime = 3 * time.Second
 	// A partition whose backups keep unlisted objects is swept again after a quarter of their retention, within these limits.
 	minSweepInterval, maxSweepInterval = 2 * time.Second, time.Hour
+	// A sweep reads a manifest of each backup. For each, the next sweep waits so long, but at most a quarter of the backups' retention.
+	restPerManifest = 20 * time.Second
+	// unreadablePause is the longest wait of a sweep that has met an unreadable backup or manifest.
+	unreadablePause = time.Minute
 	// lateWriteTime is how long after a failed request its object may still appear.
 	lateWriteTime = time.Minute
 )
@@ -24,6 +30,8 @@ type garbage struct {
 	lateAt time.Time
 	// forBackups is set while sweepAt waits for backups to expire.
 	forBackups bool
+	restUntil  time.Time // see restPerManifest
+	unreadable error     // why the last sweep could not delete anything
 }
 
 type retirement struct {
@@ -50,7 +58,7 @@ func (g *garbage) sweepBy(at time.Time) {
 }
 
 func (g *garbage) sweepIsDue(v view) bool {
-	return !g.sweepAt.IsZero() && (v.now.After(g.sweepAt) || g.forBackups && !v.hasBackups)
+	return !g.sweepAt.IsZero() && (v.now.After(g.sweepAt) && v.now.After(g.restUntil) || g.forBackups && !v.hasBackups)
 }
 
 func (g *garbage) isDue(v view) bool {
@@ -61,10 +69,11 @@ func (g *garbage) isDue(v view) bool {
 func (t *term) collect(v view) error {
 	s, g := t.service, &t.garbage
 	im := s.opts.Image() // it shows the commits that have retired the objects, and so every backup that began before them
-	retention := time.Duration(min(im.Config.Store().BackupRetentionMs/4, maxSweepInterval.Milliseconds())) * time.Millisecond
+	quarterMs := im.Config.Store().BackupRetentionMs / 4
+	interval := max(time.Duration(min(quarterMs, maxSweepInterval.Milliseconds()))*time.Millisecond, minSweepInterval)
 	for len(g.retired) > 0 && v.now.After(g.retired[0].due) {
 		if state.HasBackups(im) {
-			g.sweepBy(v.now.Add(max(retention, minSweepInterval)))
+			g.sweepBy(v.now.Add(interval))
 			g.forBackups = true
 		} else if err := t.writer.Delete(t.ctx, g.retired[0].names); err != nil {
 			g.retired = nil // so that a long outage of the store takes no memory
@@ -76,20 +85,28 @@ func (t *term) collect(v view) error {
 	if !g.sweepIsDue(v) {
 		return nil
 	}
+	if im.TopicByID(t.replica.TopicID) == nil { // the pointer of a deleted topic may be gone
+		return nil
+	}
 	roots, err := s.backups.RootsOf(t.ctx, im, t.replica.TopicID, t.replica.Index)
-	if err != nil || im.TopicByID(t.replica.TopicID) == nil { // the pointer of a deleted topic may be gone
+	remain := false
+	if err == nil {
+		remain, err = t.writer.Sweep(t.ctx, roots)
+	}
+	// Any object may be needed once the unreadable one is put back. But a backup that has just expired is no reason to wait.
+	if archive.IsUnreadable(err) && slices.Equal(state.Backups(im), state.Backups(s.opts.Image())) {
+		err = fmt.Errorf("no object is deleted until this is put back, or its backup or its records are deleted: %w", err)
+		remain, interval = true, min(interval, unreadablePause)
+	} else if err != nil {
 		return err
 	}
-	remain, err := t.writer.Sweep(t.ctx, roots)
-	if err != nil {
-		return err
-	}
-	g.sweepAt, g.forBackups = time.Time{}, remain && state.HasBackups(im)
+	g.sweepAt, g.forBackups, g.unreadable = time.Time{}, remain && state.HasBackups(im), err
+	g.restUntil = time.Now().Add(time.Duration(min(int64(len(roots.Saved))*restPerManifest.Milliseconds(), quarterMs)) * time.Millisecond)
 	if remain {
-		g.sweepBy(time.Now().Add(max(retention, minSweepInterval)))
+		g.sweepBy(time.Now().Add(interval))
 	}
 	if g.lateAt.After(v.now) {
 		g.sweepBy(g.lateAt)
 	}
-	return nil
+	return err
 }

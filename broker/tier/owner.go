@@ -81,13 +81,11 @@ func lacksKey(im *meta.Image, keys *format.Keys) error {
 	return nil
 }
 
-// health reports whether the last check has found the store as it should be, and whether one has found that it lacks this cluster's
-// objects or that their key is missing. Both are false while the store does not answer.
-func (o *ownership) health(im *meta.Image, keys *format.Keys) (intact, lost bool) {
+// isIntact reports whether the last check has found the store as it should be, and this broker has the key of its objects.
+func (o *ownership) isIntact(im *meta.Image, keys *format.Keys) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	lost = o.verdict != nil || lacksKey(im, keys) != nil
-	return o.checked && o.failure == nil && !lost, lost
+	return o.checked && o.failure == nil && lacksKey(im, keys) == nil
 }
 
 // isNewPlace reports whether the broker may be a copy that was made since the last renewal. o.mu must be held.

@@ -205,7 +205,7 @@ func (s *Service) run(followed *replica.Tracker) {
 // review derives every term from the image and the roles of the replicas, and starts the work that is due. s.mu must be held.
 func (s *Service) review(im *meta.Image, now time.Time) {
 	shared := s.sharedView(im, now)
-	intact, _ := s.owner.health(im, s.bucket.Keys)
+	intact := s.owner.isIntact(im, s.bucket.Keys)
 	for r, t := range s.terms {
 		r.SetStoreIntact(intact)
 		topic := im.TopicByID(r.TopicID)

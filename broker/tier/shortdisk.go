@@ -18,7 +18,7 @@ var earlyLogRate = fair.LogRate{Interval: 10 * time.Minute, Keys: 64, LinesPerKe
 // freeShortDisks makes the replicas on a short disk delete half of the tiered records that they still have, once a second.
 func (s *Service) freeShortDisks() {
 	for range wait.Ticks(s.ctx.Done(), time.Second) {
-		if _, lost := s.owner.health(s.opts.Image(), s.bucket.Keys); lost {
+		if !s.owner.isIntact(s.opts.Image(), s.bucket.Keys) { // the disks may have the last copy
 			continue
 		}
 		s.mu.Lock()

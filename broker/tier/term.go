@@ -263,7 +263,7 @@ func (t *term) forgetFailures(v view, due []step) {
 		t.uploads.err = nil
 	}
 	if v.writable && !slices.ContainsFunc(due, step.isUpkeep) && !t.garbage.isDue(v) {
-		t.upkeep.err = nil
+		t.upkeep.err = t.garbage.unreadable
 	}
 	if v.pointer.Objects == 0 || v.pointer.Key == v.owner.Key {
 		t.uncopied, t.pass = nil, archive.Pass{}

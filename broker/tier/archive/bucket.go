@@ -27,6 +27,9 @@ func IsLost(err error) bool {
 	return errors.Is(err, store.ErrNotFound) || errors.Is(err, format.ErrCorrupt)
 }
 
+// spareKind takes the place of the kind in the name of a manifest's second copy.
+const spareKind = ".spare."
+
 // spareOf returns the name of a manifest's second copy. Without one, the loss of one object would hide all records of a partition.
 // It returns "" for any other object.
 func spareOf(name string) string {
@@ -34,7 +37,7 @@ func spareOf(name string) string {
 	if !found {
 		return ""
 	}
-	return before + ".spare." + after
+	return before + spareKind + after
 }
 
 // ReadManifest returns a manifest or a page. That of the empty name is empty.
@@ -96,10 +99,14 @@ func (b Bucket) Check(ctx context.Context, o format.Object, deep bool) error {
 	return err
 }
 
-// Listed returns the names of a pointer's manifests, and of all that they list.
-func (b Bucket) Listed(ctx context.Context, p state.Pointer) (map[string]bool, error) {
-	names := map[string]bool{p.Manifest: true, spareOf(p.Manifest): true, p.Tail: true, spareOf(p.Tail): true}
-	for pending := []string{p.Manifest, p.Tail}; len(pending) > 0; pending = pending[1:] {
+// Listed returns the names of some pointers' manifests, and of all that they list.
+func (b Bucket) Listed(ctx context.Context, pointers ...state.Pointer) (map[string]bool, error) {
+	names, pending := map[string]bool{}, []string{}
+	for _, p := range pointers {
+		pending = append(pending, p.Manifest, p.Tail)
+	}
+	for ; len(pending) > 0; pending = pending[1:] {
+		names[pending[0]], names[spareOf(pending[0])] = true, true
 		m, err := b.ReadManifest(ctx, pending[0])
 		if err != nil {
 			return nil, fmt.Errorf("list the objects: %w", err)

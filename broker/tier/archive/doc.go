@@ -7,7 +7,8 @@
 //
 // # Invariants
 //
-//   - Everything that a pointer lists is in the store, whether the pointer is the current one or that of a backup.
+//   - Everything that a pointer lists is in the store, whether the pointer is the current one or that of a backup. A sweep reads the
+//     manifests of all backups, and assumes nothing about what they list.
 //   - An object carries the sequence number of the pointer that will first list it. Once that number is committed, an object that
 //     is not listed never will be. Nor will one of an ended leader epoch. So a sweep needs no clock, and is safe on a deposed leader.
 //   - A leader deletes only in its partition's own directory. The objects that a restore has borrowed are not there.

@@ -118,10 +118,11 @@ func (w *world) Read(dst []segment.Range, o segment.ReadOptions) (_ []segment.Ra
 }
 
 func (w *world) roots() Roots {
-	r := Roots{Current: w.pointer, Pending: w.pending != nil}
-	if n := len(w.backups); n > 0 {
-		r.Oldest, r.Newest = new(w.backups[0]), new(w.backups[n-1])
+	r := Roots{Current: w.pointer, Saved: map[Fingerprint]int64{}, Pending: w.pending != nil}
+	for i, p := range w.backups {
+		r.Saved[FingerprintOf(p.Manifest)], r.Saved[FingerprintOf(p.Tail)] = int64(i), int64(i)
 	}
+	delete(r.Saved, FingerprintOf(""))
 	return r
 }
 
@@ -251,15 +252,20 @@ func (w *world) actions() map[string]func(*rapid.T) {
 			e.Next.Suspect = e.Next.Suspect.Including(state.Offsets{UpTo: w.end})
 			return e.Repair(ctx, w, 3*format.ChunkBytes)
 		}),
-		"rewrite":       edit(func(_ *rapid.T, e *Edit) error { return e.Rewrite(ctx, w, 3*format.ChunkBytes, new(Pass)) }),
-		"turn off":      asLeader(func(_ *rapid.T, l *leader) { _, _ = l.Replace(ctx, l.roots.Current, l.roots.Current.Empty(w.end)) }),
-		"sweep":         asLeader(func(_ *rapid.T, l *leader) { _, _ = l.Sweep(ctx, l.roots) }),
-		"elect":         func(*rapid.T) { w.elect() },
-		"encrypt":       func(*rapid.T) { w.key = w.keys.Current() },
-		"begin backup":  func(*rapid.T) { w.pending = append(w.pending, w.pointer) },
+		"rewrite":      edit(func(_ *rapid.T, e *Edit) error { return e.Rewrite(ctx, w, 3*format.ChunkBytes, new(Pass)) }),
+		"turn off":     asLeader(func(_ *rapid.T, l *leader) { _, _ = l.Replace(ctx, l.roots.Current, l.roots.Current.Empty(w.end)) }),
+		"sweep":        asLeader(func(_ *rapid.T, l *leader) { _, _ = l.Sweep(ctx, l.roots) }),
+		"elect":        func(*rapid.T) { w.elect() },
+		"encrypt":      func(*rapid.T) { w.key = w.keys.Current() },
+		"begin backup": func(*rapid.T) { w.pending = append(w.pending, w.pointer) },
+		"save nothing": func(*rapid.T) { // as when the records that the backup needs were deleted during its upload
+			if w.pending != nil {
+				w.pending = append(w.pending, w.pointer.Empty(w.pointer.Start).WithSequence(w.pointer.Sequence))
+			}
+		},
 		"cancel backup": func(*rapid.T) { w.pending = nil },
 		"delete retired": asLeader(func(_ *rapid.T, l *leader) {
-			if l.roots.Oldest == nil && !l.roots.Pending {
+			if len(l.roots.Saved) == 0 && !l.roots.Pending {
 				_ = l.Delete(ctx, l.Retired)
 			}
 			l.Retired = nil

@@ -2,49 +2,52 @@ package archive
 
 import (
 	"context"
+	"fmt"
+	"hash/maphash"
+	"slices"
 	"strings"
 
 	"golang.org/x/sync/errgroup"
 
 	"millrace/broker/tier/format"
 	"millrace/broker/tier/state"
+	"millrace/broker/tier/store"
 )
 
-// Roots are the pointers whose objects must stay. They come from one image, in which the Writer's epoch has begun.
+// Roots says which objects must stay. It comes from one image, in which the Writer's epoch has begun.
 type Roots struct {
 	Current state.Pointer
-	// Oldest and Newest are the partition's pointers in the first and the last backup, or nil without backups. They are zero if
-	// that backup lacks the partition.
-	Oldest, Newest *state.Pointer
-	Pending        bool // a backup may take any pointer from here on, or may have taken an earlier one
+	// Saved has the manifests of all kept backups in the Writer's directory, each with the number of one such backup.
+	Saved   map[Fingerprint]int64
+	Pending bool // a backup is being made
 }
 
-// mayNeed reports whether a backup may list an object that the current pointer does not. The backups between the oldest and the
-// newest are not read, so what was written between those two stays.
-func (r Roots) mayNeed(sequence int64, inOldest bool) bool {
-	switch {
-	case r.Oldest == nil:
-		return r.Pending
-	case sequence <= r.Oldest.Sequence:
-		return inOldest
-	}
-	return r.Pending || sequence <= r.Newest.Sequence
+// Fingerprint stands for a name in this process. A broker remembers one for each partition of each backup, so the names themselves
+// would take too much memory.
+type Fingerprint uint64
+
+var fingerprintSeed = maphash.MakeSeed()
+
+// FingerprintOf returns the Fingerprint of a name.
+func FingerprintOf(name string) Fingerprint {
+	return Fingerprint(maphash.String(fingerprintSeed, name))
 }
 
-// Sweep deletes the objects of the partition that nothing needs. It reports whether others remain that only a backup may need.
+// Sweep deletes the objects of the partition that neither its pointer nor any backup lists. It reports whether others remain that
+// the pointer does not list. It deletes nothing unless it can read all manifests.
 func (w *Writer) Sweep(ctx context.Context, r Roots) (remain bool, _ error) {
 	names, err := w.Store.List(ctx, w.Dir)
 	if err != nil || len(names) == 0 {
 		return false, err
 	}
 	current, err := w.Listed(ctx, r.Current)
-	var oldest map[string]bool
-	if err == nil && r.Oldest != nil {
-		oldest, err = w.Listed(ctx, *r.Oldest)
+	if err != nil {
+		return false, err
 	}
-	if IsUnreadable(err) { // any object may be needed once it is put back
-		return true, nil
+	if !slices.ContainsFunc(names, func(name string) bool { return !current[name] }) {
+		return false, nil
 	}
+	saved, lastSaved, err := w.listedInBackups(ctx, r, names)
 	if err != nil {
 		return false, err
 	}
@@ -52,15 +55,36 @@ func (w *Writer) Sweep(ctx context.Context, r Roots) (remain bool, _ error) {
 	for _, name := range names {
 		switch n := format.Numbers(name, 2); {
 		case n == nil || current[name]:
+		case saved[name]:
+			remain = true
 		case n[0] > r.Current.Sequence && n[1] >= int64(w.Epoch): // it may still be committed
 			remain = true
-		case n[0] <= r.Current.Sequence && r.mayNeed(n[0], oldest[name]):
+		case r.Pending && n[0] > lastSaved: // the pending backup may have taken any pointer since the complete ones
 			remain = true
 		default:
 			garbage = append(garbage, name)
 		}
 	}
 	return remain, w.Delete(ctx, garbage)
+}
+
+// listedInBackups returns all that the backups list, given the names in the directory, and the highest sequence number of their manifests.
+func (w *Writer) listedInBackups(ctx context.Context, r Roots, names []string) (listed map[string]bool, lastSequence int64, err error) {
+	found := map[Fingerprint]string{}
+	for _, name := range names {
+		name = strings.Replace(name, spareKind, "."+string(format.ManifestKind)+".", 1)
+		found[FingerprintOf(name)] = name
+	}
+	var pointers []state.Pointer
+	for manifest, backup := range r.Saved {
+		n := format.Numbers(found[manifest], 2)
+		if n == nil {
+			return nil, 0, fmt.Errorf("the manifest of backup %d in %s: %w", backup, w.Dir, store.ErrNotFound)
+		}
+		pointers, lastSequence = append(pointers, state.Pointer{Manifest: found[manifest]}), max(lastSequence, n[0])
+	}
+	listed, err = w.Listed(ctx, pointers...)
+	return listed, lastSequence, err
 }
 
 // Delete deletes those of the named objects that are in the partition's directory.

@@ -5,8 +5,10 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"path"
 	"slices"
+	"sort"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -42,8 +44,8 @@ type Service struct {
 	progress atomic.Pointer[tiers.Progress] // of the backup that Step is making
 	pinned   atomic.Value                   // see Pinned
 
-	loading *semaphore.Weighted // of 1; guards loaded
-	loaded  map[string]map[string][]state.Pointer
+	loading *semaphore.Weighted        // of 1; guards loaded
+	loaded  map[string][]savedManifest // by the name of the backup
 
 	expiry struct { // owned by the caller of Expire
 		pinned   map[int64]pinnedBackup // by number
@@ -59,7 +61,7 @@ type pinnedBackup struct {
 
 // New returns a Service.
 func New(o Options) *Service {
-	s := &Service{Options: o, loading: semaphore.NewWeighted(1)}
+	s := &Service{Options: o, loading: semaphore.NewWeighted(1), loaded: map[string][]savedManifest{}}
 	s.expiry.pinned = map[int64]pinnedBackup{}
 	return s
 }
@@ -184,53 +186,48 @@ func (s *Service) read(ctx context.Context, name string) (*state.Snapshot, error
 	return state.Decode[state.Snapshot](data)
 }
 
-// RootsOf returns what a sweep of a partition must keep. It may read two backups.
+// RootsOf returns what a sweep of a partition must keep. It reads the backups that this broker has not read yet.
 func (s *Service) RootsOf(ctx context.Context, im *meta.Image, topic meta.ID, index int32) (archive.Roots, error) {
-	r, all := archive.Roots{Current: state.PointerOf(im, topic, index), Pending: state.RoundsOf(im).Pending}, state.Backups(im)
-	if len(all) == 0 {
-		return r, nil
-	}
-	pointers, err := s.pointersOf(ctx, all[0].Name, all[len(all)-1].Name)
-	if archive.IsUnreadable(err) { // it may need any object once it or its key is put back
-		r.Pending = true
-		return r, nil
-	}
-	if err != nil {
+	r := archive.Roots{Current: state.PointerOf(im, topic, index), Saved: map[archive.Fingerprint]int64{}, Pending: state.RoundsOf(im).Pending}
+	if err := s.loading.Acquire(ctx, 1); err != nil {
 		return r, err
 	}
-	in := func(b state.Backup) *state.Pointer {
-		if partitions := pointers[b.Name][topic.String()]; int(index) < len(partitions) {
-			return &partitions[index]
+	defer s.loading.Release(1)
+	dir, kept := archive.FingerprintOf(format.PartitionDir(state.OwnerOf(im).Dir, topic.String(), index)), map[string]bool{}
+	for _, b := range state.Backups(im) {
+		manifests, err := s.manifestsOf(ctx, b.Name)
+		if err != nil {
+			return r, fmt.Errorf("read backup %d: %w", b.Number, err)
 		}
-		return new(state.Pointer)
+		i := sort.Search(len(manifests), func(i int) bool { return manifests[i].dir >= dir })
+		for ; i < len(manifests) && manifests[i].dir == dir; i++ {
+			r.Saved[manifests[i].name] = b.Number
+		}
+		kept[b.Name] = true
 	}
-	r.Oldest, r.Newest = in(all[0]), in(all[len(all)-1])
+	maps.DeleteFunc(s.loaded, func(name string, _ []savedManifest) bool { return !kept[name] })
 	return r, nil
 }
 
-// pointersOf returns the pointers of some backups, by their names and by topic ID. It keeps them until it is asked for others.
-func (s *Service) pointersOf(ctx context.Context, names ...string) (map[string]map[string][]state.Pointer, error) {
-	if err := s.loading.Acquire(ctx, 1); err != nil {
+// savedManifest is a manifest that a backup names.
+type savedManifest struct{ dir, name archive.Fingerprint }
+
+// manifestsOf returns the manifests of a backup, sorted by directory. The caller must hold s.loading.
+func (s *Service) manifestsOf(ctx context.Context, name string) ([]savedManifest, error) {
+	if manifests, known := s.loaded[name]; known {
+		return manifests, nil
+	}
+	snapshot, err := s.read(ctx, name)
+	if err != nil {
 		return nil, err
 	}
-	defer s.loading.Release(1)
-	next := map[string]map[string][]state.Pointer{}
-	for _, name := range names {
-		if next[name] == nil {
-			next[name] = s.loaded[name]
-		}
-		if next[name] != nil {
-			continue
-		}
-		snapshot, err := s.read(ctx, name)
-		if err != nil {
-			return nil, fmt.Errorf("read backup %d: %w", Describe(name).Number, err)
-		}
-		next[name] = map[string][]state.Pointer{}
-		for _, t := range snapshot.Topics {
-			next[name][t.ID] = t.Partitions
+	var manifests []savedManifest
+	for _, x := range extentsOf(snapshot) {
+		if x.manifest != "" {
+			manifests = append(manifests, savedManifest{archive.FingerprintOf(path.Dir(x.manifest) + "/"), archive.FingerprintOf(x.manifest)})
 		}
 	}
-	s.loaded = next
-	return next, nil
+	slices.SortFunc(manifests, func(a, b savedManifest) int { return cmp.Compare(a.dir, b.dir) })
+	s.loaded[name] = manifests
+	return manifests, nil
 }

@@ -171,6 +171,8 @@ func TierOf(im *meta.Image, t *meta.Topic, index int32) *isr.Tier {
 	switch {
 	case p.Restoring:
 		tier.KeepFrom = 0
+	case p.Serves && !p.Suspect.IsEmpty(): // the log may have the last copy
+		tier.KeepFrom = min(max(p.Suspect.From, p.Start), p.End)
 	case p.Serves && (Copies(t) || p.HasRecords()):
 		tier.KeepFrom = p.End
 	}

@@ -263,3 +263,25 @@ func TestASearchOfManyPartitionsAsksTheStoreForAllBeforeItWaits(t *testing.T) {
 		}
 	}
 }
+
+func TestAFullDiskKeepsTieredRecordsWhileTheStoreCannotConfirmThem(t *testing.T) {
+	c := startTiered(t, Options{Single: true})
+	c.CreateTopic("t", onFirst, tiered("local.retention.ms", "-2", "remote.copy.lag.ms", "1", "segment.bytes", "1048576")...)
+	c.send("t", bulkyValues("a", 40)...)
+	c.awaitPartition("t", "is uploaded", func(p tiers.Partition) bool { return p.TieredEnd == 40 })
+	n := c.Node(1)
+	c.Stop(n)
+	c.store.SetFaults(func(storetest.Request) storetest.Fault { return storetest.Fail })
+	c.Start(n)
+	n.Disks[0].Full.Store(true)
+	c.Await("a write is refused", func() bool { return n.tryProduce("t", acksAll, time.Second, bulkyValues("b", 9)...) != 0 })
+	fullAt := time.Now()
+	c.awaitPartition("t", "has been full for some checks of the disk", func(p tiers.Partition) bool {
+		if p.LocalStart > 0 {
+			t.Fatalf("the records below offset %d are deleted, although the store may have lost them", p.LocalStart)
+		}
+		return time.Since(fullAt) > 2500*time.Millisecond
+	})
+	c.store.SetFaults(nil)
+	c.awaitPartition("t", "has freed space", func(p tiers.Partition) bool { return p.LocalStart > 0 })
+}
