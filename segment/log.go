@@ -34,6 +34,7 @@ type Log struct {
 	failed      atomic.Bool  // OnFailed was called
 	replicated  atomic.Bool  // see SetReplicated
 	markerEnd   atomic.Int64 // the offset after the last marker appended since the log was opened; set before end
+	plainFrom   atomic.Int64 // see PlainFrom; set before end
 	// mayBeCorrupt is set whenever Corrupt would return true. Written under mu.
 	mayBeCorrupt atomic.Bool
 	tookHidden   atomic.Bool // see TookHidden

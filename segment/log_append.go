@@ -197,6 +197,9 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 	if b.IsControl() {
 		l.markerEnd.Store(last + 1)
 	}
+	if b.IsResetMarker() || b.Count() == 0 {
+		l.plainFrom.Store(last + 1)
+	}
 	if b.HasHidden() {
 		l.tookHidden.Store(true)
 	}
@@ -279,3 +282,7 @@ func (l *Log) segmentFor(b batch.Batch, priority space.Priority, last int64, lea
 // TookHidden reports whether a batch with hidden records has been appended since the log was opened. It is true before
 // such a batch can be read, and does not block.
 func (l *Log) TookHidden() bool { return l.tookHidden.Load() }
+
+// PlainFrom returns an offset from which on the log has no batch.ResetMarker, and no empty batch but those that its own compaction
+// has left. It covers every batch that has been read, and does not block.
+func (l *Log) PlainFrom() int64 { return max(l.plainFrom.Load(), l.start.Load()) }

@@ -70,6 +70,7 @@ func (r *logRecovery) recover() error {
 		l.start.Store(end)
 	}
 	end = max(end, l.start.Load())
+	l.plainFrom.Store(end)
 	l.end.Store(end)
 	l.durable.Store(end)
 	l.epochs.TruncateFromEnd(end + 1) // an epoch that starts at the end has no batch yet

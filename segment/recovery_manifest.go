@@ -144,6 +144,7 @@ func (r *logRecovery) openFromManifest(s *manifest.Entry) bool {
 	last.lastEpoch = l.epochs.Latest()
 	l.epochs.TruncateFromEnd(end + 1) // the file may differ in epochs without records, so the first append rewrites it
 	l.start.Store(start)
+	l.plainFrom.Store(end)
 	l.end.Store(end)
 	l.durable.Store(end)
 	if !known { // the file of recovery points was corrupt

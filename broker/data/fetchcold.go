@@ -116,20 +116,22 @@ func (op *fetchOp) readRanges(e *fetchEntry, limit int, minOne, block bool) (err
 		o.Mode = segment.ForVerifier
 	}
 	op.ranges, e.aborted, err = e.partition.ReadFor(op.holder, op.ranges, replication.Isolation(op.req.Isolation), o)
-	// A follower can get delayed records before it learns that their topic has the feature. The test follows the read, so
-	// that it covers every batch that was read.
-	if err == nil && e.partition.Log().TookHidden() && !op.readsStored() {
+	// The tests follow the read, so that they cover every batch that was read.
+	if err == nil && !op.readsStored() {
+		e.hides = e.partition.Log().TookHidden() // a follower can get delayed records before it learns that their topic has the feature
+		if !e.hides {
+			e.hides, err = op.hasUnfitBatch(e, block)
+		}
+	}
+	if e.hides {
 		op.drop(e.first)
-		e.hides, e.aborted, op.hiding.rules = true, nil, visible.Rules{} // a Reader hides delayed records under any rules
+		e.aborted, op.hiding.rules = nil, visible.Rules{} // a Reader leaves all of these out under any rules
 		return op.readVisible(e, limit, minOne, block)
 	}
 	if err == nil && op.r.Meter != nil {
 		err = op.dropPartialBatch(e, limit, block)
 	}
-	if err != nil {
-		return err
-	}
-	return op.replaceEmptyBatches(e, block)
+	return err
 }
 
 // parkTask parks a fetch whose cold read found too little data.

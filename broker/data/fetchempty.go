@@ -21,15 +21,6 @@ func needsControlBatch(c *server.Conn) bool {
 	return server.IsLibrdkafka(name)
 }
 
-// emptyBatch returns a batch without records that moves the client past the offset last.
-func (op *fetchOp) emptyBatch(last int64, leaderEpoch int32) segment.Range {
-	b := batch.Filler(nil, last, last, leaderEpoch)
-	if needsControlBatch(op.r.Conn) {
-		b.SetControl()
-	}
-	return segment.Range{Mem: b, Len: len(b), Ref: server.ReleaseFunc(func() {})}
-}
-
 // addEmptyBatches moves the client past the hidden records at the end of its partitions, as far as the response has room.
 func (op *fetchOp) addEmptyBatches() {
 	for i := range op.entries {
@@ -38,36 +29,34 @@ func (op *fetchOp) addEmptyBatches() {
 			continue
 		}
 		last := op.bound(e) - 1
-		e.first, e.n, e.bytes = len(op.ranges), 1, batch.HeaderSize
-		op.ranges = append(op.ranges, op.emptyBatch(last, e.partition.Log().EpochForOffset(last)))
+		b := batch.Filler(nil, last, last, e.partition.Log().EpochForOffset(last))
+		if needsControlBatch(op.r.Conn) {
+			b.SetControl()
+		}
+		e.first, e.n, e.bytes = len(op.ranges), 1, len(b)
+		op.ranges = append(op.ranges, segment.Range{Mem: b, Len: len(b), Ref: server.ReleaseFunc(func() {})})
 		op.bytes += e.bytes
 	}
 }
 
-// replaceEmptyBatches gives a client that needs a control batch one in place of an entry's stored batches, if all of them are
-// empty. Compaction, mirrors and restores store such batches. The only possible error is segment.ErrWouldBlock.
-func (op *fetchOp) replaceEmptyBatches(e *fetchEntry, block bool) error {
-	ranges, read := op.ranges[e.first:], 0
+// hasUnfitBatch reports whether an entry has a batch that the client must not get as it is stored. That is a batch.ResetMarker, which
+// clients without transactions deliver as a record, or an empty batch. Compaction, mirrors and restores store such batches. The
+// only possible error is segment.ErrWouldBlock.
+func (op *fetchOp) hasUnfitBatch(e *fetchEntry, block bool) (found bool, _ error) {
+	ranges, read, plainFrom := op.ranges[e.first:], 0, e.partition.Log().PlainFrom()
 	for _, r := range ranges {
 		read += r.Len
 	}
-	if read == 0 || read%batch.HeaderSize != 0 || !needsControlBatch(op.r.Conn) { // spares most fetches the read of a header
-		return nil
+	mayBeAllEmpty := read%batch.HeaderSize == 0
+	if read == 0 || e.fetch.fetchOffset >= plainFrom && !mayBeAllEmpty { // spares most fetches the read of a header
+		return false, nil
 	}
-	emptyBytes, last, leaderEpoch := 0, int64(0), int32(0)
 	err := segment.EachHeader(ranges, block, func(h batch.Batch) bool {
-		if h.Count() > 0 {
-			return false
-		}
-		emptyBytes, last, leaderEpoch = emptyBytes+h.Size(), h.LastOffset(), h.LeaderEpoch()
-		return true
+		found = h.IsResetMarker() || h.Count() == 0 && (!acceptsEmptyBatch(op.r.Conn) || needsControlBatch(op.r.Conn))
+		return !found && h.NextOffset() < plainFrom
 	})
 	if err == segment.ErrWouldBlock {
-		return err
+		return false, err
 	}
-	if err == nil && emptyBytes == read {
-		op.drop(e.first)
-		op.ranges = append(op.ranges, op.emptyBatch(last, leaderEpoch))
-	}
-	return nil
+	return found, nil // the client meets a corrupt batch itself
 }

@@ -1,11 +1,16 @@
 package data
 
 import (
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"pgregory.net/rapid"
+
+	"millrace/broker/meta"
 	"millrace/net/server"
 	"millrace/segment"
 	"millrace/segment/batch"
@@ -88,6 +93,58 @@ func TestLibrdkafkaGetsAControlBatchInPlaceOfOnlyEmptyBatches(t *testing.T) {
 		t.Fatalf("built %d bytes, want the size of two empty batches: %v", len(b), err)
 	}
 	store(b)
-	check("librdkafka", 3, "last=5 records=0 control=false", "last=6 records=1 control=false")
+	check("librdkafka", 3, "last=6 records=1 control=false")
 	check("librdkafka", 6, "last=6 records=1 control=false")
+}
+
+// Given an empty batch at the end of a response, or two in a row, kafka-go begins again at offset 1 or panics.
+func TestEveryClientGetsAllRecordsAndNoBatchThatItCannotHandle(t *testing.T) {
+	f, topics := newFixture(t, nil), 0
+	rapid.Check(t, func(rt *rapid.T) {
+		topics++
+		topic := fmt.Sprint("t", topics)
+		id, only := meta.NewID(), []int32{1}
+		f.commit(t, &meta.TopicRecord{Name: topic, ID: id}, &meta.PartitionRecord{TopicID: id, Replicas: only, ISR: only, Leader: 1})()
+		p, err := f.replicas.Lookup(topic, 0)
+		if err != nil {
+			rt.Fatal(err)
+		}
+		kinds := rapid.SliceOfN(rapid.SampledFrom([]string{"record", "filler", "marker"}), 1, 8).Draw(rt, "batches")
+		var stored []byte
+		for offset, kind := range kinds {
+			w := batch.NewBuilder()
+			w.Add(1, nil, []byte("value"))
+			b, _ := w.Build(nil)
+			if kind == "filler" {
+				b = batch.Filler(nil, 0, 0, 0)
+			} else if kind == "marker" {
+				b = batch.ResetMarker(1)
+			}
+			b.SetBaseOffset(int64(offset))
+			stored = append(stored, b...)
+		}
+		end := int64(len(kinds))
+		err = errors.Join(p.AppendCopies(stored, p.LeaderEpoch(), time.Minute), p.AwaitHighWatermark(t.Context(), p.LeaderEpoch(), end))
+		if err != nil {
+			rt.Fatal(err)
+		}
+		for software, movesToEnd := range map[string]bool{"": false, "kgo": true, "librdkafka": true} {
+			for offset := range end {
+				var want []string
+				for i := offset; i < end; i++ {
+					if kinds[i] == "record" {
+						want = append(want, fmt.Sprintf("last=%d records=1 control=false", i))
+					}
+				}
+				got := describeFetch(t, f, software, topic, offset)
+				records := slices.DeleteFunc(slices.Clone(got), func(b string) bool { return movesToEnd && strings.Contains(b, "records=0") })
+				if !slices.Equal(records, want) {
+					rt.Fatalf("%q got %q from offset %d, want %q", software, got, offset, want)
+				}
+				if movesToEnd && len(want) == 0 && (len(got) == 0 || !strings.HasPrefix(got[len(got)-1], fmt.Sprintf("last=%d ", end-1))) {
+					rt.Fatalf("%q got %q from offset %d, which does not move it to the end", software, got, offset)
+				}
+			}
+		}
+	})
 }

@@ -152,7 +152,7 @@ func offer(w *window.Window, f *fetch, offset int64, batches []batchHeader) (del
 	for _, b := range batches {
 		next, ok := w.Next(offset)
 		tooLarge := f.bytes > 0 && f.bytes+pos+b.Bytes > f.maxBytes // the first batch of a response may exceed the limit
-		if !ok || next < offset || tooLarge || f.want.Done() || f.want.Withheld || bytes > 0 && unwanted > maxUnwantedBytes {
+		if !ok || next < offset || tooLarge || f.want.Done() || f.want.Withheld || bytes > 0 && (b.Reset || unwanted > maxUnwantedBytes) {
 			break
 		}
 		w.Skip(offset, b.First-1) // compaction has removed these offsets

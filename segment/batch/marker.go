@@ -86,7 +86,7 @@ func (r *fieldReader) take(n int) []byte {
 }
 
 // ResetMarker returns the marker at which a log forgets all its producers. It follows batches that were copied from another
-// cluster, whose producer IDs this one hands out again. Clients take it for the commit of an unknown transaction.
+// cluster, whose producer IDs this one hands out again. Replicas and mirrors get it, but consumers do not.
 func ResetMarker(timestampMs int64) Batch {
 	return Marker{ProducerID: BrokerProducerID, Commit: true}.Batch(timestampMs)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -174,23 +175,32 @@ func sendValues(t testing.TB, client *kgo.Client, topic string, partition int32,
 func (c *Cluster) committedValues(topic string, partition int32) (values []string) {
 	c.t.Helper()
 	stored := c.storedLog(topic, partition)
-	client := c.Client(kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(),
-		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().At(stored.start)}}))
+	client, next := c.Client(), stored.start
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(c.t.Context(), Timeout)
-	defer cancel()
-	for next := stored.start; next < stored.end; {
-		fetches := client.PollFetches(ctx)
-		if ctx.Err() != nil {
-			c.t.Fatalf("read %s-%d up to offset %d of %d: %v", topic, partition, next, stored.end, ctx.Err())
-		}
-		for r := range fetches.RecordsAll() {
-			next = r.Offset + 1
-			if !r.Attrs.IsControl() {
+	// A consumer would not tell when it has passed the batches without records at the end.
+	c.Await(fmt.Sprintf("%s-%d is read up to offset %d", topic, partition, stored.end), func() bool {
+		for next < stored.end {
+			topics, _ := kadm.NewClient(client).ListTopics(c.t.Context(), topic) // after a failure, the fetch fails too
+			asked, req := kmsg.NewFetchRequestTopicPartition(), kmsg.NewPtrFetchRequest()
+			asked.Partition, asked.FetchOffset, asked.PartitionMaxBytes = partition, next, 8<<20
+			req.IsolationLevel = 1
+			req.Topics = []kmsg.FetchRequestTopic{{TopicID: topics[topic].ID, Partitions: []kmsg.FetchRequestTopicPartition{asked}}}
+			resp, err := req.RequestWith(c.t.Context(), client.Broker(int(topics[topic].Partitions[partition].Leader)))
+			if err != nil || len(resp.Topics) == 0 {
+				return false
+			}
+			o := kgo.ProcessFetchPartitionOpts{Offset: next, IsolationLevel: kgo.ReadCommitted()}
+			got, after := kgo.ProcessFetchPartition(o, &resp.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
+			for _, r := range got.Records {
 				values = append(values, string(r.Value))
 			}
+			if after == next {
+				return false
+			}
+			next = after
 		}
-	}
+		return true
+	})
 	return values
 }
 

@@ -150,6 +150,12 @@ func (n *Node) read(topic string, partition int32, offset int64) (r replicaConte
 			return r, kerr.ErrorForCode(p.ErrorCode)
 		}
 		parsed, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: offset}, &p, kgo.DefaultDecompressor(), nil)
+		if next == offset { // consumers do not get the marker with which a promoted or restored log ends
+			req.ReplicaID = -2
+			if stored, _, err := batch.Next(n.fetch(req).RecordBatches); err == nil && stored.IsResetMarker() {
+				next = stored.NextOffset()
+			}
+		}
 		if parsed.Err != nil || next == offset {
 			return r, fmt.Errorf("no progress at offset %d: %v", offset, parsed.Err)
 		}

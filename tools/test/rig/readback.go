@@ -5,10 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/segment/batch"
 	"millrace/tools/test/rig/history"
 )
 
@@ -70,7 +73,13 @@ func ReadRecords(ctx context.Context, addr, topic string, partition int32, start
 		}
 		defer cl.Close()
 		for next := start; next < end; {
-			fetches := cl.PollFetches(ctx)
+			idle, cancel := context.WithTimeout(ctx, time.Second)
+			fetches := cl.PollFetches(idle)
+			cancel()
+			if ctx.Err() == nil && errors.Is(fetches.Err(), context.DeadlineExceeded) {
+				next = skipEmpty(ctx, cl, topic, partition, next)
+				continue
+			}
 			if err := fetches.Err(); err != nil {
 				*failed = fmt.Errorf("read partition %d back at offset %d of %d: %w", partition, next, end, err)
 				return
@@ -86,4 +95,21 @@ func ReadRecords(ctx context.Context, addr, topic string, partition int32, start
 			}
 		}
 	}
+}
+
+// skipEmpty returns the offset after the empty batch at an offset, or else that offset. The client does not tell when it passes such
+// a batch, with which a promoted or restored partition ends.
+func skipEmpty(ctx context.Context, cl *kgo.Client, topic string, partition int32, offset int64) int64 {
+	asked, req := kmsg.NewFetchRequestTopicPartition(), kmsg.NewPtrFetchRequest()
+	asked.Partition, asked.FetchOffset, asked.PartitionMaxBytes = partition, offset, 8<<20
+	topics, _ := kadm.NewClient(cl).ListTopics(ctx, topic) // after a failure, the fetch fails too
+	req.IsolationLevel = cl.OptValue(kgo.FetchIsolationLevel).(int8)
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: topic, TopicID: topics[topic].ID, Partitions: []kmsg.FetchRequestTopicPartition{asked}}}
+	resp, err := req.RequestWith(ctx, cl.Broker(int(topics[topic].Partitions[partition].Leader)))
+	if err == nil && len(resp.Topics) > 0 {
+		if b, _, err := batch.Next(resp.Topics[0].Partitions[0].RecordBatches); err == nil && b.Count() == 0 {
+			return b.NextOffset()
+		}
+	}
+	return offset
 }

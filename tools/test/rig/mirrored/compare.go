@@ -12,6 +12,7 @@ import (
 
 	"millrace/broker/extension"
 	"millrace/broker/extension/mirrors"
+	"millrace/net/wire"
 	"millrace/segment/batch"
 	"millrace/tools/test/rig"
 )
@@ -129,6 +130,7 @@ func ReadBatches(ctx context.Context, bootstrap, topic string, partition int32, 
 		asked := kmsg.NewFetchRequestTopicPartition()
 		asked.Partition, asked.FetchOffset, asked.PartitionMaxBytes = partition, start, 8<<20
 		req := kmsg.NewPtrFetchRequest()
+		req.ReplicaID, req.ReplicaState.ID = wire.MirrorReplica, wire.MirrorReplica
 		req.MinBytes, req.MaxWaitMillis = 1, 5000 // the batches may come from a remote store
 		req.Topics = []kmsg.FetchRequestTopic{{Topic: topic, TopicID: t.TopicID, Partitions: []kmsg.FetchRequestTopicPartition{asked}}}
 		resp, err := req.RequestWith(ctx, client.SeedBrokers()[0])
