@@ -69,6 +69,8 @@ func (g *group) expire() {
 // The offsets in a topic that names the group in retention.consumed.groups never expire. Depending on
 // auto.offset.reset, the group would otherwise repeat the records that are kept for other groups, or skip unread ones.
 //
+// Nor does a copied offset while its topic is a copy. The mirror deletes it if the source does, and a source that is silent may need it.
+//
 // A partition with a pending offset does not expire, because the tombstone would delete the pending offset too.
 func (g *group) expired(nowMs int64) (gone []topicPartition, all bool) {
 	retention := int64(g.sh.svc.opts.Config.OffsetsRetentionMinutes) * 60_000
@@ -87,7 +89,7 @@ func (g *group) expired(nowMs int64) (gone []topicPartition, all bool) {
 			if o.expireMs >= 0 {
 				old = nowMs >= o.expireMs
 			}
-			if old && !g.pendingOffsets.has(topicPartition{topic, p}) {
+			if old && !g.pendingOffsets.has(topicPartition{topic, p}) && !(o.copied && g.sh.isMirrored(topic)) {
 				gone = append(gone, topicPartition{topic, p})
 			} else {
 				all = false
@@ -95,4 +97,10 @@ func (g *group) expired(nowMs int64) (gone []topicPartition, all bool) {
 		}
 	}
 	return gone, all
+}
+
+func (sh *shard) isMirrored(topic string) bool {
+	im := sh.svc.opts.Image()
+	t := im.Source(im.Topic(topic))
+	return t != nil && t.Config.Mirror != ""
 }

@@ -71,6 +71,24 @@ func TestOnlyTheMirrorThatCopiesATopicSetsItsOffsets(t *testing.T) {
 	b.wantCopied("during the promotion", b.copyOf(6), kerr.InvalidTopicException, 5)
 }
 
+func TestACopiedOffsetOutlastsAnyOutageOfTheSource(t *testing.T) {
+	b := newMirrorBench(t)
+	b.wantCopied("the last read of the source", b.copyOf(5), nil, 5)
+	afterAYear := func() int64 {
+		b.clock = b.clock.Add(365 * 24 * time.Hour)
+		b.s.expireOffsets()
+		b.settle()
+		return b.committed("g", "t1", 0)
+	}
+	if got := afterAYear(); got != 5 {
+		t.Errorf("the offset in the copy is %d", got)
+	}
+	b.configureCopy(config.MirrorName, "")
+	if got := afterAYear(); got != -1 {
+		t.Errorf("the offset is still %d, although nobody has used it since the promotion", got)
+	}
+}
+
 func TestACopyLeavesTheWorkOfLocalConsumersAlone(t *testing.T) {
 	b := newMirrorBench(t)
 	b.commit(commitRequest("g", "", -1, "t1", 0, 5))

@@ -230,8 +230,15 @@ func (v *supervisor) pollCuts(ctx context.Context, n *notes) {
 
 func (v *supervisor) pollRights(ctx context.Context, n *notes) {
 	s, src := v.service, v.service.sourceOf(v.link)
-	if _, err := src.Metadata(ctx, []string{}); err != nil {
+	topics := v.link.TopicsIn(s.Image(), link.Copying)
+	metadata, err := src.Metadata(ctx, topicNames(topics))
+	if err != nil {
 		n.unreachable(err)
+		return
+	}
+	// A cluster that was formatted again may have its old ID. Its empty lists would remove the rights that a failover needs.
+	if len(topics) > 0 && len(sourceTopics(metadata, topics)) == 0 {
+		n.warn("", "the source has none of the copied topics, so their ACLs and quotas stay as they are; remove revoked ones here")
 		return
 	}
 	plan := s.followRights(ctx, v.link, src, n)

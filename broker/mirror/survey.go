@@ -102,7 +102,16 @@ func (s *survey) describe(ctx context.Context, src *source.Cluster, names []stri
 	for _, name := range names {
 		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
 	}
-	resp, err := source.Do[*kmsg.DescribeConfigsResponse](ctx, src, source.AnyBroker, req)
+	var resp *kmsg.DescribeConfigsResponse
+	var ids map[string]meta.ID // the request has only names, which may belong to other topics by now
+	err := src.With(ctx, source.AnyBroker, func(conn *source.Conn) error {
+		answer, err := conn.Do(ctx, req)
+		if err == nil {
+			resp = answer.(*kmsg.DescribeConfigsResponse)
+			ids, err = conn.TopicIDs(ctx, names)
+		}
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -117,6 +126,7 @@ func (s *survey) describe(ctx context.Context, src *source.Cluster, names []stri
 		}
 	}
 	for _, name := range names {
+		id, found := ids[name]
 		switch r := described[name]; {
 		case r == nil:
 			s.problem(name, "the source has not described the topic's configs")
@@ -124,11 +134,19 @@ func (s *survey) describe(ctx context.Context, src *source.Cluster, names []stri
 			s.problem(name, "the source denies access to the topic's configs; allow the mirror's user DescribeConfigs on it, or exclude it")
 		case r.ErrorCode != 0:
 			s.problem(name, "the topic's configs cannot be described: %v", source.CodeError(r.ErrorCode))
+		case !tells(r, "cleanup.policy") || !tells(r, "retention.ms"): // this cluster's defaults could delete the records
+			s.problem(name, "the source has not told the topic's cleanup.policy and retention.ms")
+		case !found || !id.IsZero() && id != s.metadata.Topics[name].ID: // during an upgrade, this broker may be too old for IDs
+			s.problem(name, "the topic was deleted or created again while its configs were read")
 		default:
 			s.addTopic(s.metadata.Topics[name], r.Configs, defaults, im.Config)
 		}
 	}
 	return nil
+}
+
+func tells(r *kmsg.DescribeConfigsResponseResource, key string) bool {
+	return slices.ContainsFunc(r.Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool { return c.Name == key && c.Value != nil })
 }
 
 // keptValues are the configs that decide which records a topic accepts and keeps. The copy gets the source's value even if that

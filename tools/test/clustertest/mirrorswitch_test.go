@@ -491,3 +491,22 @@ func TestAFailbackGoesOnUnderANewLeaderAlthoughTheOffsetsAfterItsCutAreCompacted
 	b.Node(1).produce("t", "y")
 	a.awaitCopy(b, "t", 0)
 }
+
+// A cluster that is formatted again with its old ID looks like this.
+func TestACopyKeepsItsACLsWhenTheSourceHasLostAllItsTopics(t *testing.T) {
+	t.Parallel()
+	a, b := startWithUsers(t, Options{Single: true}), startWithUsers(t, Options{Single: true})
+	a.CreateTopic("t", onFirst)
+	a.Node(1).allow("alice", kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, "t")
+	b.copyFrom(a)
+	b.Await("the ACL is copied", func() bool { return len(b.describeACLs()) == 1 })
+	_, err := kadm.NewClient(a.Client()).DeleteTopic(t.Context(), "t")
+	must(t, err)
+	a.Node(1).deleteACLsOf("User:alice")
+	b.Await("the status says that the ACLs stay", func() bool {
+		if len(b.describeACLs()) == 0 {
+			t.Fatal("the copy has lost its ACL")
+		}
+		return slices.ContainsFunc(b.mirrorStatus().Warnings, func(n mirrors.Note) bool { return strings.Contains(n.Message, "ACLs and quotas stay") })
+	})
+}
