@@ -137,7 +137,8 @@ func TestEveryClientGetsAllRecordsAndNoBatchThatItCannotHandle(t *testing.T) {
 					}
 				}
 				got := describeFetch(t, f, software, topic, offset)
-				records := slices.DeleteFunc(slices.Clone(got), func(b string) bool { return movesToEnd && strings.Contains(b, "records=0") })
+				isSkipped := func(b string) bool { return movesToEnd && strings.Contains(b, "records=0") }
+				records := slices.DeleteFunc(slices.Clone(got), isSkipped)
 				if !slices.Equal(records, want) {
 					rt.Fatalf("%q got %q from offset %d, want %q", software, got, offset, want)
 				}

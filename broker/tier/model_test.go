@@ -121,7 +121,9 @@ func newNode(t rapid.TB, tiered bool) (_ *node, closeNode func()) {
 	n.must(err)
 	n.image.Store(meta.NewImage(cfg, "c"))
 	nowMs := func() int64 { return time.Now().UnixMilli() }
-	n.Service, err = New(Options{Config: cfg.Store(), MemoryBytes: 16 << 20, Image: n.Image, Change: n.apply, NowMs: nowMs, ExpiryMs: nowMs, Logger: log})
+	n.Service, err = New(Options{
+		Config: cfg.Store(), MemoryBytes: 16 << 20, Image: n.Image, Change: n.apply, NowMs: nowMs, ExpiryMs: nowMs, Logger: log,
+	})
 	n.must(err)
 	n.metered.Store, n.owner.checked = &n.store, true
 

@@ -188,7 +188,8 @@ func (s *Service) read(ctx context.Context, name string) (*state.Snapshot, error
 
 // RootsOf returns what a sweep of a partition must keep. It reads the backups that this broker has not read yet.
 func (s *Service) RootsOf(ctx context.Context, im *meta.Image, topic meta.ID, index int32) (archive.Roots, error) {
-	r := archive.Roots{Current: state.PointerOf(im, topic, index), Saved: map[archive.Fingerprint]int64{}, Pending: state.RoundsOf(im).Pending}
+	r := archive.Roots{Current: state.PointerOf(im, topic, index), Pending: state.RoundsOf(im).Pending}
+	r.Saved = map[archive.Fingerprint]int64{}
 	if err := s.loading.Acquire(ctx, 1); err != nil {
 		return r, err
 	}
@@ -224,7 +225,8 @@ func (s *Service) manifestsOf(ctx context.Context, name string) ([]savedManifest
 	var manifests []savedManifest
 	for _, x := range extentsOf(snapshot) {
 		if x.manifest != "" {
-			manifests = append(manifests, savedManifest{archive.FingerprintOf(path.Dir(x.manifest) + "/"), archive.FingerprintOf(x.manifest)})
+			dir := path.Dir(x.manifest) + "/"
+			manifests = append(manifests, savedManifest{archive.FingerprintOf(dir), archive.FingerprintOf(x.manifest)})
 		}
 	}
 	slices.SortFunc(manifests, func(a, b savedManifest) int { return cmp.Compare(a.dir, b.dir) })

@@ -507,6 +507,6 @@ func TestACopyKeepsItsACLsWhenTheSourceHasLostAllItsTopics(t *testing.T) {
 		if len(b.describeACLs()) == 0 {
 			t.Fatal("the copy has lost its ACL")
 		}
-		return slices.ContainsFunc(b.mirrorStatus().Warnings, func(n mirrors.Note) bool { return strings.Contains(n.Message, "ACLs and quotas stay") })
+		return strings.Contains(fmt.Sprint(b.mirrorStatus().Warnings), "ACLs and quotas stay")
 	})
 }
