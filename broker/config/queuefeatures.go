@@ -63,7 +63,7 @@ func PriorityGroups(overrides map[string]string) []string {
 	if !slices.Contains(listOverride(FeaturesConfig, overrides), "priority") {
 		return nil
 	}
-	return listOverride("retention.consumed.groups", overrides)
+	return listOverride(consumedGroups, overrides)
 }
 
 // FeaturesConfig is the topic config that lists the features.

@@ -56,7 +56,7 @@ func TestRisksCompareEffectiveValues(t *testing.T) {
 		{"retention.ms=3600001", "", "retention.ms"},
 		{"retention.ms=3600000", "", ""},
 		{"retention.ms=-1;retention.consumed.groups=a", "retention.consumed.groups=b,a", ""},
-		{"retention.consumed.groups=a", "", "retention.consumed.groups retention.ms"},
+		{"retention.consumed.groups=a", "", "retention.consumed.groups retention.ms unclean.leader.election.enable"},
 		{"cleanup.policy=compact;min.compaction.lag.ms=9", "cleanup.policy=compact", "min.compaction.lag.ms"},
 		{"min.compaction.lag.ms=9", "", ""},
 		{"durability=replicated", "durability=async", "durability"},

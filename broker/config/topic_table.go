@@ -110,7 +110,8 @@ var topicTable = []Option{
 		Doc: "With cleanup.policy=delete, the size of a partition above which old segments are deleted. -1 means no limit."},
 	{Name: "retention.consumed.groups", Type: List, Default: "", Unlisted: true,
 		Doc: "The groups that must all have acknowledged a record for it to be deleted. It changes the topic's defaults to retention.ms=-1, " +
-			"retention.bytes=-1, cleanup.policy=delete, file.delete.delay.ms=0 and segments of 32 MiB. Millrace only."},
+			"retention.bytes=-1, cleanup.policy=delete, file.delete.delay.ms=0, segments of 32 MiB, no unclean elections, " +
+			"durability=flush in place of async, and with the feature ttl to LogAppendTime. Millrace only."},
 	{Name: "retention.ms", Type: Long, Default: "604800000", Bounds: atLeast(-1),
 		Synonyms: []Synonym{{Name: "log.retention.ms"}, {"log.retention.minutes", msPerMinute}, {"log.retention.hours", msPerHour}},
 		Doc:      "With cleanup.policy=delete, how long records are kept. -1 means no limit."},

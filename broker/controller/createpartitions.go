@@ -44,6 +44,9 @@ func (c *Controller) CreatePartitions(client server.Client, req *kmsg.CreatePart
 				results[t.Topic] = errorf(kerr.PolicyViolation, "%s is a copy in the mirror %s. Add partitions on its source.", t.Topic, found.Config.Mirror)
 				continue
 			}
+			if results[t.Topic] = checkMovedKeys(im, im.Topic(t.Topic), req); results[t.Topic] != nil {
+				continue
+			}
 			more, r := addPartitions(plan, t)
 			results[t.Topic] = r
 			changes = append(changes, more...)
@@ -64,9 +67,6 @@ func (c *Controller) CreatePartitions(client server.Client, req *kmsg.CreatePart
 		out := kmsg.NewCreatePartitionsResponseTopic()
 		out.Topic = name
 		out.ErrorCode, out.ErrorMessage = cmp.Or(results[name], failed).result()
-		if out.ErrorCode == 0 && !req.ValidateOnly {
-			c.warnOfMovedKeys(name)
-		}
 		resp.Topics = append(resp.Topics, out)
 	}
 	return resp

@@ -27,6 +27,7 @@ type newTopic struct {
 	overrides   map[string]string
 	origin      int32 // the broker that creates the topic automatically, or noBroker
 	byMirror    bool
+	restored    bool
 	hasRecords  bool // it comes from a backup, and may have had some
 	err         *apiError
 
@@ -122,6 +123,12 @@ func (t *newTopic) validateConfigs(im *meta.Image) {
 	}
 	if t.invalid == nil {
 		t.invalid = cmp.Or(validateTopicConfigs(im, t.name, t.validOverrides), checkViewConfigs(t.validOverrides), checkFilterLevel(im, t.validOverrides))
+	}
+	if t.invalid != nil || t.byMirror || t.restored { // a copy has the configs that its original has
+		return
+	}
+	if err := im.Config.CheckQueueChange(t.name, nil, t.validOverrides); err != nil {
+		t.invalid = errorf(kerr.InvalidConfig, "%v", err)
 	}
 }
 

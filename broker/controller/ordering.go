@@ -4,9 +4,12 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/config"
 	"millrace/broker/meta"
+	"millrace/broker/meta/naming"
+	"millrace/net/wire"
 )
 
 // orderPlan refuses order by key for a group that a topic with priorities names in retention.consumed.groups. The
@@ -102,16 +105,17 @@ func orderConflict(group, topic string) *apiError {
 		"because an urgent record would overtake earlier ones with its key. Turn one of them off first.", group, config.ShareOrdered, topic)
 }
 
-// warnOfMovedKeys logs that partitions were added to a topic with an ordered group. The controller cannot refuse them, because only
-// the leaders know whether the group has unfinished records.
-func (c *Controller) warnOfMovedKeys(topic string) {
-	im := c.store.Image()
-	t := im.Topic(topic)
-	if t == nil {
-		return
+// checkMovedKeys refuses new partitions for a topic with an ordered group. Only the leaders know whether the group has unfinished
+// records, so the client must have asked them. t may be nil.
+func checkMovedKeys(im *meta.Image, t *meta.Topic, req *kmsg.CreatePartitionsRequest) *apiError {
+	if t == nil || wire.TaggedField(&req.UnknownTags, naming.CheckedTag) != nil {
+		return nil
 	}
-	if i := slices.IndexFunc(t.Config.ConsumedGroups, newOrderPlan(im).isOrdered); i >= 0 {
-		c.log.Warn("partitions were added to an ordered queue; new records can overtake unfinished ones with the same key",
-			"topic", topic, "group", t.Config.ConsumedGroups[i])
+	i := slices.IndexFunc(t.Config.ConsumedGroups, newOrderPlan(im).isOrdered)
+	if i < 0 {
+		return nil
 	}
+	return errorf(kerr.PolicyViolation, "The group %s is ordered by key, and records in new partitions could overtake unfinished ones. "+
+		"For a queue, use `millrace queue alter %s --partitions N`. Otherwise remove %s first.",
+		t.Config.ConsumedGroups[i], t.Name, config.ShareOrdered)
 }

@@ -1,7 +1,6 @@
 package controller_test
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -67,16 +66,14 @@ func TestOneRequestCanReplacePriorityByOrderAndBack(t *testing.T) {
 	b.check("to priority", code, message, 0, "")
 }
 
-func TestNewPartitionsOfAnOrderedQueueAreLogged(t *testing.T) {
+func TestAnOrderedQueueGetsNoUncheckedPartitions(t *testing.T) {
 	c := openCluster(t, 1, nil)
 	c.mustCreate(topic("payments", 1, 1, "retention.consumed.groups", "payments"), topic("mail", 1, 1, "retention.consumed.groups", "mail"))
 	code, message := c.incremental(false, meta.GroupResource, "payments", setting("share.ordered", "key")...)
 	c.check("order", code, message, 0, "")
-	warns := func(topic string, validateOnly bool) bool {
-		c.createPartitions(validateOnly, kmsg.CreatePartitionsRequestTopic{Topic: topic, Count: 2})
-		return strings.Contains(c.output.take(), "added to an ordered queue")
-	}
-	if warns("mail", false) || warns("payments", true) || !warns("payments", false) || warns("payments", false) {
-		t.Error("want a warning only when the ordered queue has got a partition")
+	for topic, want := range map[string]int16{"mail": 0, "payments": kerr.PolicyViolation.Code} {
+		if got := c.createPartitions(false, kmsg.CreatePartitionsRequestTopic{Topic: topic, Count: 2})[0].ErrorCode; got != want {
+			t.Errorf("%s: got the error code %d, want %d", topic, got, want)
+		}
 	}
 }

@@ -4,11 +4,13 @@ import (
 	"errors"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/config"
 	"millrace/broker/meta"
+	"millrace/broker/meta/naming"
 )
 
 func (a *alteration) applyTopic(im *meta.Image) (map[string]string, *apiError) {
@@ -45,6 +47,9 @@ func (a *alteration) applyTopic(im *meta.Image) (map[string]string, *apiError) {
 	}
 	if im.Topic(a.resource.Name) == nil {
 		return nil, errorf(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", a.resource.Name)
+	}
+	if err := im.Config.CheckQueueChange(a.resource.Name, im.Overrides(a.resource), next); err != nil && !a.byMirror {
+		return nil, errorf(kerr.InvalidConfig, "%v", err)
 	}
 	return next, nil
 }
@@ -181,6 +186,9 @@ func (a *alteration) applyGroup(im *meta.Image) (map[string]string, *apiError) {
 	}
 	if a.resource.Name == "" {
 		return nil, errorf(kerr.InvalidRequest, "Default group resources are not allowed.")
+	}
+	if len(next) > 0 && strings.HasPrefix(a.resource.Name, naming.RedrivePrefix) {
+		return nil, errorf(kerr.InvalidConfig, "A group that stores the progress of a redrive cannot have configs.")
 	}
 	if err := im.Config.ValidateGroup(next); err != nil {
 		return nil, errorf(kerr.InvalidConfig, "%v", err)

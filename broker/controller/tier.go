@@ -48,7 +48,7 @@ func (p *restorePlanner) Restore(saved state.SavedTopic, earlier []meta.Change) 
 	}
 	_, reserved := t.overrides[config.ViewSource]
 	isView := sourceName(t.overrides) != ""
-	t.hasRecords = !reserved
+	t.restored, t.hasRecords = true, !reserved
 	if isView {
 		t.partitions, t.replication = -1, -1
 	}

@@ -49,3 +49,7 @@ func ValidateTopicName(name string) error {
 func isTopicChar(c byte) bool {
 	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '.' || c == '_' || c == '-'
 }
+
+// RedrivePrefix, followed by the name of a dead-letter topic, names the group whose offsets say which of its dead letters have been
+// sent back or discarded.
+const RedrivePrefix = "millrace-redrive."

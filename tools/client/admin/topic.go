@@ -51,15 +51,16 @@ func (c *Client) CreateTopic(ctx context.Context, t NewTopic, dryRun bool) (part
 	return r.NumPartitions, r.ReplicationFactor, nil
 }
 
-// GrowTopic adds partitions until a topic has total of them.
-func (c *Client) GrowTopic(ctx context.Context, topic string, total int, dryRun bool) error {
-	update := c.admin.UpdatePartitions
-	if dryRun {
-		update = c.admin.ValidateUpdatePartitions
+// GrowTopic adds partitions until a topic has total of them. The request gets the given tagged fields.
+func (c *Client) GrowTopic(ctx context.Context, topic string, total int, dryRun bool, tags ...uint32) error {
+	req := kmsg.NewPtrCreatePartitionsRequest()
+	req.Topics, req.ValidateOnly = []kmsg.CreatePartitionsRequestTopic{{Topic: topic, Count: int32(total)}}, dryRun
+	for _, tag := range tags {
+		req.UnknownTags.Set(tag, []byte{1})
 	}
-	responses, err := update(ctx, total, topic)
-	if err == nil {
-		err = WithMessage(responses[topic].Err, responses[topic].ErrMessage)
+	resp, err := req.RequestWith(ctx, c.kafka)
+	for i := 0; err == nil && i < len(resp.Topics); i++ {
+		err = ResponseError(resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage)
 	}
 	if err != nil {
 		return fmt.Errorf("add partitions to topic %s: %w", topic, err)

@@ -312,15 +312,9 @@ func TestEachBrokenPartIsReportedAndRepaired(t *testing.T) {
 	n.create("jobs", settingsWith(func(s *Settings) { s.Attempts = 3 }), Created)
 	topic, letters, group := admin.Scope{Topic: "jobs"}, admin.Scope{Topic: "dlq.jobs"}, admin.Scope{Group: "jobs"}
 	for want, damage := range map[string]func(){
-		"deletes jobs":         func() { n.configure(topic, "retention.ms=1d") },
 		"lacks the feature":    func() { n.configure(topic, "queue.features=delay") },
 		"too small":            func() { n.configure(topic, "max.message.bytes=4MiB") },
-		"deletes dead letters": func() { n.configure(letters, "retention.bytes=1GiB") },
-		"letters expire":       func() { n.configure(letters, "queue.features=ttl", "message.ttl.ms=500") },
-		"deleted too early":    func() { n.configure(letters, consumedConfig+"=auditors") },
-		"power failure":        func() { n.configure(letters, "durability=async") },
-		"in a failover":        func() { n.configure(topic, "unclean.leader.election.enable=true") },
-		"expire early":         func() { n.configure(topic, timestampsConfig+"=CreateTime") },
+		"deleted too early":    func() { n.configure(letters, consumedConfig+"=", "retention.ms=-1") },
 		"aborted":              func() { n.configure(group, "share.isolation.level=read_uncommitted") },
 		"no dead-letter topic": func() { n.configure(group, letterTopicConfig+"=") },
 		"lack the content":     func() { n.configure(group, copyHeadersConfig+"=false") },
@@ -359,7 +353,7 @@ func TestAnInterruptedDeletionIsCompletedAndANewQueueStartsClean(t *testing.T) {
 		n.must(records.Retry(t.Context(), func() error {
 			var offsets kadm.Offsets
 			offsets.AddOffset("dlq.jobs", 0, 0, -1)
-			return kadm.NewClient(n.newClient()).CommitAllOffsets(t.Context(), RedriveGroup("dlq.jobs"), offsets)
+			return records.CommitChecked(t.Context(), n.newClient(), RedriveGroup("dlq.jobs"), offsets)
 		}))
 		d, err := PlanDeletion(t.Context(), n.client, "jobs")
 		n.must(err)
@@ -460,7 +454,7 @@ func TestAQueueIsNeverTheDeadLetterTopicOfAnother(t *testing.T) {
 func TestDeleteKeepsADeadLetterTopicThatIsAQueue(t *testing.T) {
 	n := startQueueNode(t)
 	n.create("x", DefaultSettings(), Created)
-	n.configure(admin.Scope{Topic: "dlq.x"}, consumedConfig+"=dlq.x")
+	n.configure(admin.Scope{Topic: "dlq.x"}, consumedConfig+"=dlq.x,"+RedriveGroup("dlq.x"))
 	_, err := PlanPurge(t.Context(), n.client, "x", true)
 	n.wantRefusal(err, QueueConflict, "is a queue itself")
 	_, err = Delete(t.Context(), n.client, "x", nil)
@@ -472,5 +466,5 @@ func TestDeleteKeepsADeadLetterTopicThatIsAQueue(t *testing.T) {
 
 func TestAQueueCannotHaveTheNameOfARedriveGroup(t *testing.T) {
 	_, err := Create(t.Context(), nil, RedriveGroup("dlq.x"), DefaultSettings(), CreateOptions{})
-	(&queueNode{T: t}).wantRefusal(err, InvalidSetting, redrivePrefix)
+	(&queueNode{T: t}).wantRefusal(err, InvalidSetting, RedriveGroup(""))
 }

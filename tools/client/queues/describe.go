@@ -98,35 +98,25 @@ func (q *Queue) checkConfigs(p *parts) {
 			q.warn(p.repairCommand(), "The topic lacks the feature %s, so it ignores the headers for that.", feature)
 		}
 	}
-	for _, limit := range retentionConfigs {
-		if p.topic.hasLimit(limit) {
-			q.warn(p.repairCommand(), "The topic's %s deletes jobs that are not finished.", limit)
-		}
-	}
-	if p.topic.text(timestampsConfig) != brokerTimestamps {
-		q.warn(p.repairCommand(), "Jobs have their producers' timestamps, so a clock that is behind makes them expire early.")
-	}
 	q.checkLossyConfigs(p, p.name, p.topic)
 }
 
+// checkLossyConfigs warns of the configs that brokers refuse, but that version 1.0.0 has accepted.
 func (q *Queue) checkLossyConfigs(p *parts, topic string, configs storedConfigs) {
-	for _, c := range lossyConfigs {
-		if configs.hasOwn(c.name, c.value) {
-			q.warn(p.repairCommand(), "Topic %s has %s=%s, which %s.", topic, c.name, c.value, c.effect)
-		}
+	effects := config.LossyQueueConfigs(topic, configs.overrides())
+	for _, name := range slices.Sorted(maps.Keys(effects)) {
+		q.warn(p.repairCommand(), "Topic %s has %s=%s, which %s.", topic, name, configs.text(name), effects[name])
 	}
 }
-
-func (c storedConfigs) hasLimit(name string) bool { return c.text(name) != "-1" }
 
 func (q *Queue) checkLetters(p *parts) {
 	warn := func(format string, args ...any) { q.warn(p.repairCommand(), format, args...) }
 	if q.DeadLetterTopic == "" || q.DeadLetterTopic == p.name {
-		warn("The queue has no dead-letter topic, so a job that fails %d times is deleted.", q.Settings.Attempts)
+		warn("The queue has no dead-letter topic, so failed jobs hold up the queue.")
 		return
 	}
 	if !p.group.isTrue(copyRecordConfig) || !p.group.isTrue(copyHeadersConfig) {
-		warn("Dead letters lack the content or the headers of their jobs.")
+		warn("Dead letters would lack the content or the headers of their jobs, so failed jobs hold up the queue.")
 	}
 	switch {
 	case p.lettersRefused != nil: // a worker need not have rights on it
@@ -134,10 +124,6 @@ func (q *Queue) checkLetters(p *parts) {
 		warn("The dead-letter topic %s does not exist, so failed jobs hold up the queue.", p.letterTopic)
 	case !p.letters.isTrue(deadLettersConfig):
 		warn("Topic %s does not take dead letters, so failed jobs hold up the queue.", p.letterTopic)
-	case slices.ContainsFunc(retentionConfigs, p.letters.hasLimit):
-		warn("The retention of topic %s deletes dead letters that were not sent back.", p.letterTopic)
-	case p.letters.number(ttlConfig) > 0:
-		warn("The %s of topic %s makes dead letters expire.", ttlConfig, p.letterTopic)
 	case !slices.Contains(p.letters.list(consumedConfig), RedriveGroup(p.letterTopic)):
 		warn("The %s of topic %s lacks group %s, so dead letters can be deleted too early or sent back twice.",
 			consumedConfig, p.letterTopic, RedriveGroup(p.letterTopic))
@@ -160,7 +146,7 @@ func (q *Queue) checkGroups(ctx context.Context, client *kgo.Client, p *parts) {
 		q.warn("group describe "+p.name, "The workers could not be listed: %v.", admin.Concise(err))
 		return
 	case own == nil:
-		q.warn(p.repairCommand(), "The share group %s does not exist, so a consumer group can take its name.", p.name)
+		q.warn(p.repairCommand(), "The share group %s does not exist.", p.name)
 	case own.Type != admin.ShareGroup:
 		q.warn("group delete "+p.name, "Group %s is a %s group, so workers cannot join it, and what it commits is deleted.", p.name, own.Type)
 	default:

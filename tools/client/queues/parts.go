@@ -47,6 +47,17 @@ func splitList(text string) (items []string) {
 	return items
 }
 
+// overrides returns the configs that are set on the topic or the group itself.
+func (c storedConfigs) overrides() map[string]string {
+	own := map[string]string{}
+	for name, stored := range c {
+		if stored.own {
+			own[name] = stored.value
+		}
+	}
+	return own
+}
+
 // changesTo returns the changes that give the configs their wanted values, sorted by name.
 func (c storedConfigs) changesTo(w wanted) (changes []admin.ConfigChange) {
 	for _, name := range slices.Sorted(maps.Keys(w)) {

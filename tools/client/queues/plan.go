@@ -82,9 +82,8 @@ func (p *plan) restore(s Settings, dropLossy bool) error {
 	letters[consumedConfig] = strings.Join(including(p.letters.list(consumedConfig), RedriveGroup(p.letterTopic)), ",")
 	letters[deadLettersConfig] = "true"
 	if dropLossy {
-		topic.dropLossy(p.topic)
-		letters.dropLossy(p.letters)
-		letters[ttlConfig] = "" // the topic's is a setting of the queue
+		topic.dropLossy(p.name, p.topic)
+		letters.dropLossy(p.letterTopic, p.letters)
 	}
 	if p.letters == nil {
 		p.newLetters = newTopicWith(p.letterTopic, 1, cmp.Or(p.replicas, s.Replicas), letters)
@@ -100,15 +99,12 @@ func (p *plan) restore(s Settings, dropLossy bool) error {
 	return nil
 }
 
-// dropLossy removes those of a topic's configs that can lose records.
-func (w wanted) dropLossy(topic storedConfigs) {
-	for _, name := range retentionConfigs {
+// dropLossy removes those of a topic's configs that can lose jobs once it has the wanted ones.
+func (w wanted) dropLossy(topic string, stored storedConfigs) {
+	next := stored.overrides()
+	maps.Copy(next, w)
+	for name := range config.LossyQueueConfigs(topic, next) {
 		w[name] = ""
-	}
-	for _, c := range lossyConfigs {
-		if topic.hasOwn(c.name, c.value) {
-			w[c.name] = ""
-		}
 	}
 }
 
@@ -254,7 +250,8 @@ func (r planRun) grow(ctx context.Context) error {
 	if r.growTo == 0 {
 		return nil
 	}
-	return asDenial(r.manage.GrowTopic(ctx, r.name, int(r.growTo), r.dryRun), "alter", "topic", r.name)
+	// checkChange has found an ordered queue empty.
+	return asDenial(r.manage.GrowTopic(ctx, r.name, int(r.growTo), r.dryRun, naming.CheckedTag), "alter", "topic", r.name)
 }
 
 // validateGroup checks both changes of the group's configs as one.

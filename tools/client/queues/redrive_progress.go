@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/meta/naming"
 	"millrace/tools/client/records"
 )
 
@@ -22,9 +23,7 @@ const maxMetadataBytes = 4096
 const maxRanges = 250
 
 // RedriveGroup returns the name of the group, and of the transactional ID, that keeps the progress in a dead-letter topic.
-func RedriveGroup(topic string) string { return redrivePrefix + topic }
-
-const redrivePrefix = "millrace-redrive."
+func RedriveGroup(topic string) string { return naming.RedrivePrefix + topic }
 
 // progress says which dead letters of one partition are finished.
 type progress struct {

@@ -222,21 +222,6 @@ const (
 // behind would make jobs expire at once.
 const brokerTimestamps = "LogAppendTime"
 
-// retentionConfigs delete records whether or not they are finished.
-var retentionConfigs = []string{"retention.ms", "retention.bytes"}
-
-// lossyConfigs have a value with which a topic can lose records that it has acknowledged.
-var lossyConfigs = []struct{ name, value, effect string }{
-	{"cleanup.policy", "compact", "keeps only the newest record of each key"},
-	{"durability", "async", "loses records in a power failure"},
-	{"unclean.leader.election.enable", "true", "can lose records in a failover"},
-}
-
-// hasOwn reports whether a config that is set on the topic itself lists a value. The cluster's defaults are the operator's choice.
-func (c storedConfigs) hasOwn(name, value string) bool {
-	return c[name].own && slices.ContainsFunc(c.list(name), func(v string) bool { return strings.EqualFold(v, value) })
-}
-
 // wanted maps configs to the values that they should have. An empty value means that the config should not be set.
 type wanted map[string]string
 

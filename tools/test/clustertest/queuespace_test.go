@@ -88,7 +88,8 @@ func (c *spaceCluster) committed() kadm.Offset {
 }
 
 func TestAQueueFullOfExpiredRecordsAcceptsRecordsWithoutAConsumer(t *testing.T) {
-	c := startLimited(t, true, "queue.features", "ttl", "message.ttl.ms", "1000", "retention.consumed.groups", "g")
+	c := startLimited(t, true, "queue.features", "ttl", "message.ttl.ms", "1000", "retention.consumed.groups", "g",
+		"message.timestamp.type", "CreateTime")
 	c.put(large())
 	c.awaitLogStart(1) // the group does not exist
 
@@ -99,7 +100,8 @@ func TestAQueueFullOfExpiredRecordsAcceptsRecordsWithoutAConsumer(t *testing.T) 
 }
 
 func TestAConsumerGetsTheRecordsBehindThoseThatHaveExpired(t *testing.T) {
-	c := startLimited(t, true, "queue.features", "ttl", "message.ttl.ms", "3600000", "retention.consumed.groups", "g")
+	c := startLimited(t, true, "queue.features", "ttl", "message.ttl.ms", "3600000", "retention.consumed.groups", "g",
+		"message.timestamp.type", "CreateTime")
 	leader := c.Node(1)
 	c.put(delayRecord("first"))
 	consumer := c.Client(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit(), kgo.FetchMaxWait(50*time.Millisecond),
@@ -161,7 +163,8 @@ func TestExpiredRecordsGetTheirDeadLettersWithoutAMember(t *testing.T) {
 }
 
 func expireWithoutAMember(t *testing.T, features string, groupConfigs ...string) {
-	c := startLimited(t, true, "queue.features", features, "message.ttl.ms", "300000", "retention.consumed.groups", "g")
+	c := startLimited(t, true, "queue.features", features, "message.ttl.ms", "300000", "retention.consumed.groups", "g",
+		"message.timestamp.type", "CreateTime")
 	leader := c.Node(1)
 	c.CreateTopic("dlq.t", [][]int32{{1}}, "errors.deadletterqueue.group.enable", "true", "queue.max.bytes", "1")
 	leader.produce("dlq.t", "fills it")
@@ -235,7 +238,8 @@ func TestFinishedRecordsBehindAnUnfinishedJobDoNotFillAQueue(t *testing.T) {
 }
 
 func TestAQueueWarnsWhenItGrowsBehindOneRecord(t *testing.T) {
-	c := startLimited(t, true, "queue.features", "ttl", "retention.consumed.groups", "g", "max.message.bytes", "20000000")
+	c := startLimited(t, true, "queue.features", "ttl", "retention.consumed.groups", "g", "max.message.bytes", "20000000",
+		"message.timestamp.type", "CreateTime")
 	leader := c.Node(1)
 	c.client = c.Client(kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(20_000_000))
 	c.put(delayRecord("stays"), backdated(delayRecord(strings.Repeat("x", 17<<20), header.TTLMs, "1")))

@@ -1,0 +1,76 @@
+package controller_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/broker/meta"
+)
+
+const listedGroups = "retention.consumed.groups"
+
+func (b *bench) wantInvalidConfig(what string, code int16, message *string, named string) {
+	b.t.Helper()
+	if code != kerr.InvalidConfig.Code || !strings.Contains(*message, named) {
+		b.t.Errorf("%s: error %d, want INVALID_CONFIG with a message that names %s", what, code, named)
+	}
+}
+
+func TestAQueueRefusesConfigsThatLoseJobs(t *testing.T) {
+	c := openCluster(t, 1, nil)
+	both := [][]string{
+		{"retention.ms", "1000"}, {"retention.bytes", "0"}, {"durability", "async"}, {"unclean.leader.election.enable", " TRUE"},
+	}
+	for _, q := range []struct {
+		name, group string
+		own         []string
+	}{
+		{"jobs", "jobs", []string{"message.timestamp.type", "CreateTime"}},
+		{"dlq.jobs", "millrace-redrive.dlq.jobs", []string{"message.ttl.ms", "1000", "queue.features", "ttl"}},
+	} {
+		lossy := append(slices.Clone(both), q.own)
+		for _, config := range lossy {
+			created := c.create(topic(q.name, 1, 1, append([]string{listedGroups, q.group}, config...)...))[0]
+			c.wantInvalidConfig("create with "+config[0], created.ErrorCode, created.ErrorMessage, config[0])
+		}
+		c.mustCreate(topic(q.name, 1, 1, listedGroups, q.group))
+		for _, config := range append(lossy, []string{listedGroups, "other"}, []string{listedGroups, ""}) {
+			code, message := c.incremental(false, meta.TopicResource, q.name, setting(config...)...)
+			c.wantInvalidConfig("set "+config[0], code, message, config[0])
+		}
+		code, message := c.incremental(false, meta.TopicResource, q.name, setting(listedGroups, "", "retention.ms", "1000")...)
+		c.check("end the queue and choose a retention", code, message, 0, "")
+		code, message = c.incremental(false, meta.TopicResource, q.name, setting(listedGroups, q.group)...)
+		c.wantInvalidConfig("become a queue with that retention", code, message, "retention.ms")
+	}
+	code, message := c.incremental(false, meta.GroupResource, "millrace-redrive.dlq.jobs", setting("share.filter", "FALSE")...)
+	c.wantInvalidConfig("a filter for a redrive", code, message, "redrive")
+}
+
+func TestAQueueThatAlreadyHasALossyConfigCanBeAltered(t *testing.T) {
+	c := openCluster(t, 1, nil)
+	c.mustCreate(topic("jobs", 1, 1, listedGroups, "jobs"))
+	c.must(c.store.Commit(func(*meta.Image) ([]meta.Change, error) { // as version 1.0.0 did
+		jobs := meta.Resource{Type: meta.TopicResource, Name: "jobs"}
+		return []meta.Change{&meta.ConfigRecord{Resource: jobs, Key: "retention.ms", Value: new("1000")}}, nil
+	}))
+	for _, config := range [][]string{{"queue.max.bytes", "1000"}, {"retention.ms", "2000"}, {"retention.ms", "-1"}} {
+		code, message := c.incremental(false, meta.TopicResource, "jobs", setting(config...)...)
+		c.check("set "+config[0], code, message, 0, "")
+	}
+}
+
+func TestAQueueDoesNotInheritDefaultsThatLoseJobs(t *testing.T) {
+	c := openCluster(t, 1, map[string]string{"log.durability": "async", "unclean.leader.election.enable": "true"})
+	c.mustCreate(topic("jobs", 1, 1, listedGroups, "workers", "queue.features", "ttl"), topic("plain", 1, 1, "queue.features", "ttl"))
+	for name, safe := range map[string]bool{"jobs": true, "plain": false} {
+		got := c.store.Image().Topic(name).Config
+		if (got.Durability == "flush") != safe || got.UncleanLeaderElection == safe || got.LogAppendTime != safe {
+			t.Errorf("%s has durability=%s, unclean elections %v and LogAppendTime %v",
+				name, got.Durability, got.UncleanLeaderElection, got.LogAppendTime)
+		}
+	}
+}
