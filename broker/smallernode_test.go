@@ -57,6 +57,28 @@ func TestABatchThatIsTooLargeForTheNodeWaitsAndIsNotSkipped(t *testing.T) {
 	}
 }
 
+func TestADelayedMessageInABatchThatIsTooLargeForTheNodeIsNotForgotten(t *testing.T) {
+	output, code := inChild(t, func() {
+		q := newShareQueue(t, nil, "queue.features", "delay")
+		b := batch.NewBuilder()
+		b.Codec = batch.Zstd
+		b.Add(time.Now().UnixMilli(), nil, []byte("delayed"), textHeader(header.DelayMs, 3_600_000))
+		for range 60 {
+			b.Add(time.Now().UnixMilli()+1, nil, make([]byte, 1<<20))
+		}
+		q.append(b)
+
+		q.restartWithMemory(256 << 20)
+		q.await("the node says why it cannot read the batch", func() bool { return q.hasLogged(decompress.ErrNodeTooSmall.Error()) })
+		if q.hasLogged("skipping a batch") {
+			t.Fatal("the index lacks the message, so retention may delete it")
+		}
+	})
+	if code != 0 {
+		t.Fatalf("exit code %d; output:\n%s", code, output)
+	}
+}
+
 func TestStoredGroupsThatDoNotFitInMemoryAreNotLoaded(t *testing.T) {
 	output, code := inChild(t, func() {
 		const groups, partitions = 10, 200

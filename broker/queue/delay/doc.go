@@ -17,7 +17,7 @@
 // if the log no longer has the batch at which the index ends.
 //
 // Corrupt records are the one exception (unread.go). A leader skips a corrupt range, and takes a message whose source is corrupt
-// out of its index. The index remembers those offsets, and is rebuilt when one of them has been repaired.
+// out of its index. The index remembers those offsets, keeps retention from them, and is rebuilt when one of them has been repaired.
 //
 // The leader of a mirror or of a read-only topic keeps its index, but appends nothing until the topic is writable.
 //

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io/fs"
 
+	"millrace/broker/decompress"
 	"millrace/broker/queue/delay/due"
 	"millrace/broker/queue/mark"
 	"millrace/segment"
@@ -163,10 +164,11 @@ func (s *store) scan(w *worker, highWatermark int64, leads bool) error {
 		}
 		switch err := w.apply(x, b, &records); {
 		case err == nil:
-		case errors.Is(err, errLimit), s.ctx.Err() != nil:
+		case errors.Is(err, errLimit), errors.Is(err, decompress.ErrNodeTooSmall), s.ctx.Err() != nil:
 			return err
 		default: // every replica has the same bytes
 			s.logger.Error("skipping a batch whose records cannot be decoded", "offset", b.BaseOffset(), "err", err)
+			x.AddUnread(b.BaseOffset())
 			x.Position = due.Position{End: b.NextOffset(), LeaderEpoch: b.LeaderEpoch()}
 		}
 		return nil

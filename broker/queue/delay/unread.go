@@ -1,6 +1,7 @@
 package delay
 
 import (
+	"cmp"
 	"errors"
 	"syscall"
 
@@ -52,15 +53,15 @@ func (s *store) skipCorruptRange(leads bool) (skipped bool, err error) {
 }
 
 // settleTransactions takes the outcomes of the index's open transactions from the log, because their markers may be in a
-// range that is skipped. The messages of a transaction whose outcome is lost are not released.
+// range that is skipped.
 func (s *store) settleTransactions() error {
 	stable := s.log.FirstUnstableOffset()
 	for id, first := range s.index.OpenTransactions() {
 		aborted, err := s.replica.Aborted(first, first+1)
-		if err != nil && !errors.Is(err, segment.ErrCorrupt) {
+		if err != nil {
 			return err
 		}
-		commit := err == nil
+		commit := true
 		for _, t := range aborted {
 			commit = commit && t.ProducerID != id
 		}
@@ -107,17 +108,21 @@ func (s *store) reread(w *worker) (nextMs int64) {
 	}
 	u.rereadFrom, u.rereadMs = offset+1, nowMs+rereadIntervalMs
 	o := segment.BatchOptions{Offset: offset, UpTo: s.index.End, MaxBytes: 1, Slot: &w.slot, Buffer: &w.buffer}
-	if err := s.replica.Batches(o, func(batch.Batch) error { return errRepaired }); !errors.Is(err, errRepaired) {
+	decode := func(b batch.Batch) error {
+		return cmp.Or(w.slot.ForEach(b, func(*batch.Record) error { return nil }), errRepaired)
+	}
+	if err := s.replica.Batches(o, decode); !errors.Is(err, errRepaired) {
 		return u.rereadMs
 	}
 	s.reset(errRepaired)
 	return atOnce
 }
 
-// firstNeeded returns the offset from which retention must keep the log. That includes what another replica may still repair.
+// firstNeeded returns the offset from which retention must keep the log. That includes what could not be read, because
+// messages may wait there. Only DeleteRecords and a purge delete it.
 func (s *store) firstNeeded() int64 {
 	first := s.index.FirstNeeded()
-	if unread, ok := s.index.NextUnread(0); ok && s.replicated() {
+	if unread, ok := s.index.NextUnread(0); ok {
 		return min(first, unread)
 	}
 	return first

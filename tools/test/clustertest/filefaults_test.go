@@ -120,7 +120,7 @@ func TestACorruptRecordKeepsNoLaterDelayedMessageFromBeingIndexed(t *testing.T) 
 }
 
 // Retention has the leader read the waiting messages, as a release does.
-func TestACorruptDelayedMessageDoesNotBlockRetention(t *testing.T) {
+func TestRetentionKeepsACorruptDelayedMessageUntilItIsTrimmed(t *testing.T) {
 	c := startDelay(t, true, "segment.bytes", fmt.Sprint(1<<20))
 	n := c.Node(1)
 	c.send(delayedBy(time.Hour, "<corrupt>"))
@@ -134,6 +134,12 @@ func TestACorruptDelayedMessageDoesNotBlockRetention(t *testing.T) {
 	n.flipBit("t", "<corrupt>")
 	_, err := kadm.NewClient(c.client).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "retention.bytes", Value: new("1")}}, "t")
 	must(t, err)
+	c.Await("the intact message is carried forward", func() bool { return n.Metric("delay_carried_total") > 0 })
+	c.wantWaiting("<intact>")
+	if start := n.listOffset("t", -2).Offset; start != 0 {
+		t.Fatalf("the log starts at %d", start)
+	}
+	deleteRecords(t, c.Cluster, "t", 0, 1)
 	c.Await("the first segment is deleted", func() bool { return n.listOffset("t", -2).Offset > 1 })
 	c.wantWaiting("<intact>")
 }
