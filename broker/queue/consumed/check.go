@@ -312,9 +312,13 @@ func (c *check) deleteBelow(offset int64) {
 // reportHeld logs why a group keeps records, once for each verdict.
 func (c *check) reportHeld() {
 	held, empty := false, c.isEmpty()
+	var doubted *string
 	for i := range c.term.settings.groups {
 		r := &c.term.readers[i]
 		held = held || r.verdict != trusted && !empty
+		if r.verdict == beyondEnd || r.verdict == truncated && !empty {
+			doubted = new(coordinator.TruncateForLog(r.group))
+		}
 		if r.verdict == r.logged || empty && r.verdict == missing {
 			continue
 		}
@@ -330,4 +334,5 @@ func (c *check) reportHeld() {
 		}
 	}
 	c.held.Store(held)
+	c.doubted.Store(doubted)
 }

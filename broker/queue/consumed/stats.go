@@ -29,10 +29,14 @@ func (s *Service) Stats() Stats {
 	return out
 }
 
-// Check finds the partitions that keep too many finished records.
+// Check finds the partitions that keep too many finished records, or cannot tell which are finished.
 func (s *Service) Check(l *condition.List) {
 	for _, p := range s.current() {
-		if n := p.retained.Load(); n > 0 {
+		if group := p.doubted.Load(); group != nil {
+			l.Add(condition.New(condition.Warning, condition.QueueRetains,
+				"%s keeps its records, because the position of group %q is beyond the log end or from before an unclean election; "+
+					"stop the group, and move it with `millrace group seek`", p.String(), *group).AboutPartition(p.Topic, p.Index).IfLasting())
+		} else if n := p.retained.Load(); n > 0 {
 			l.Add(condition.New(condition.Warning, condition.QueueRetains,
 				"%s keeps %d MiB of finished records behind an unfinished one; `millrace trace %s %d:%d` shows the oldest record",
 				p.String(), n>>20, p.Topic, p.Index, p.LogStartOffset()).AboutPartition(p.Topic, p.Index).IfLasting())
