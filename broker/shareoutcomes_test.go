@@ -56,8 +56,8 @@ func (q *shareQueue) wantDropped(want map[outcome.Outcome]int64) {
 	}
 }
 
-func TestRecordsThatAQueueGivesUpAreReportedAndCanBeTraced(t *testing.T) {
-	q := startShareQueue(t, nil, "retention.consumed.groups", "g", "queue.features", "ttl")
+func TestRecordsThatAGroupGivesUpAreReportedAndCanBeTraced(t *testing.T) {
+	q := startShareQueue(t, nil, "queue.features", "ttl")
 	q.configure("share.delivery.count.limit", "2", "share.filter", "kind IS NULL")
 	q.produceWith(batch.None, time.Minute, "", "", "", "millrace.ttl.ms=1", "kind=other", "")
 	a := q.member("a")
@@ -68,7 +68,8 @@ func TestRecordsThatAQueueGivesUpAreReportedAndCanBeTraced(t *testing.T) {
 	a.ack(nil, 2, 2, ackRelease)
 	q.createDeadLetterTopic()
 	a.ack(nil, 5, 5, ackReject)
-	q.await("the records are deleted", func() bool { return q.Replicas().Partition("t", 0).LogStartOffset() == 6 })
+	q.awaitStoredStart(6)
+	q.trim(kadm.NewClient(q.client()), 6)
 
 	q.wantDropped(map[outcome.Outcome]int64{outcome.Rejected: 1, outcome.LimitReached: 1, outcome.Expired: 1})
 	for _, line := range []string{"group=g partition=t-0 offsets=1 records=1 reason=rejected", "offsets=2 records=1 reason=delivery_limit"} {
@@ -116,4 +117,14 @@ func TestTraceDoesNotCallARecordAcceptedThatTheGroupNeverHad(t *testing.T) {
 	a.want(a.waiting(), "2-2:1")
 	a.ack(nil, 2, 2, ackAccept)
 	q.awaitTraces("finished", "passed_over", "accepted")
+}
+
+func TestTheStatusNamesAListedGroupWhosePositionIsBeyondTheLogEnd(t *testing.T) {
+	q := startShareQueue(t, nil, "retention.consumed.groups", "readers")
+	q.produce(1)
+	var offsets kadm.Offsets
+	offsets.AddOffset("t", 0, 5, -1)
+	admin := kadm.NewClient(q.client())
+	q.await("the offset is committed", func() bool { return admin.CommitAllOffsets(q.ctx, "readers", offsets) == nil })
+	q.awaitCondition(condition.QueueRetains, `the position of group "readers" is beyond the log end`)
 }

@@ -122,7 +122,7 @@ func (p *partition) configure() {
 		p.image = im
 		if err := p.configureReads(im); err != nil {
 			p.closeLocked(err)
-		} else if !p.windows.Configure(limits(im, p.key.Group), p.plan.rules.Priority) {
+		} else if !p.windows.Configure(limits(im, p.key.Group, im.TopicByID(p.id.Topic)), p.plan.rules.Priority) {
 			p.s.opts.Logger.Info("reloading share partition to deliver by priority; its unacknowledged records will be delivered again",
 				"group", p.key.Group, "partition", p.replica)
 			p.closeLocked(kerr.NotLeaderForPartition)
@@ -150,12 +150,14 @@ func (p *partition) configureReads(im *meta.Image) error {
 	return nil
 }
 
-func limits(im *meta.Image, group string) window.Limits {
-	cfg := &im.GroupConfig(group).Share
+// limits keeps failed records unfinished if the topic would delete them. In a queue that includes rejected ones.
+func limits(im *meta.Image, group string, t *meta.Topic) window.Limits {
+	cfg, deletes := &im.GroupConfig(group).Share, t.KeepsFor(group)
+	hasLetters := cfg.DeadLetterTopic != "" && (im.ShareVersion() >= 2 || deletes)
 	return window.Limits{
 		MaxUnfinished: int64(cfg.MaxRecordLocks), DeliveryLimit: cfg.DeliveryCountLimit, LockDuration: cfg.RecordLockDuration,
 		Backoff:     window.Backoff{Initial: cfg.RetryBackoff, Max: cfg.RetryBackoffMax, Multiplier: cfg.RetryBackoffMultiplier},
-		DeadLetters: cfg.DeadLetterTopic != "" && im.ShareVersion() >= 2, DeadLetterExpired: cfg.DeadLetterExpired,
+		DeadLetters: hasLetters || deletes && t.Name == group, DeadLetterExpired: cfg.DeadLetterExpired, KeepFailed: deletes,
 		Renewable: cfg.RenewEnabled, Ordered: cfg.Ordered,
 	}
 }

@@ -58,6 +58,10 @@ type builder struct {
 	copyRecord, copyHeaders bool
 	// chained means that the source is a dead-letter topic too. Only such topics can form a cycle.
 	chained bool
+	// onlyCopy means that the source deletes a record when it is finished. One that can have no complete dead letter then ends the batch, with
+	// the reason in withheld.
+	onlyCopy bool
+	withheld string
 
 	ranges   []window.Stored // ranges[0] contains next
 	next     int64           // the offset of the next dead letter
@@ -74,6 +78,7 @@ func (j *job) newBuilder(target string, maxBytes int) *builder {
 	return &builder{
 		job: j, target: target, maxBytes: maxBytes, ranges: j.ranges, next: j.ranges[0].First,
 		copyRecord: cfg.DeadLetterCopyRecord, copyHeaders: cfg.DeadLetterCopyHeaders, chained: source != nil && source.Config.DeadLetterEnabled,
+		onlyCopy: source.KeepsFor(j.group),
 	}
 }
 
@@ -108,6 +113,9 @@ func (b *builder) build() (batch.Batch, error) {
 		default:
 			return nil, fmt.Errorf("read offset %d for its dead letter: %w", b.next, err)
 		}
+	}
+	if b.records == 0 && b.withheld != "" {
+		return nil, fmt.Errorf("%w: the record at offset %d %s", errRefused, b.next, b.withheld)
 	}
 	if b.Len() == 0 {
 		return nil, nil
@@ -167,6 +175,8 @@ func (b *builder) addMissing(end int64, why outcome.Outcome) {
 		switch {
 		case b.next < b.job.source.PurgedBelow():
 			b.step(outcome.Purged, false)
+		case b.onlyCopy && why == outcome.Unreadable:
+			b.full, b.withheld = true, "is corrupt"
 		case b.chained:
 			b.step(why, false)
 		default:
@@ -184,9 +194,12 @@ func (b *builder) addCopy(content *batch.Record, leaderEpoch int32) {
 	if b.chained {
 		extra.path, ok = pathOf(content, b.target)
 	}
-	if ok {
+	switch {
+	case ok:
 		b.add(content, b.ranges[0].Cause.Outcome(), extra)
-	} else {
+	case b.onlyCopy:
+		b.full, b.withheld = true, "has already been in the dead-letter topic, or in too many others"
+	default:
 		b.step(outcome.Loop, false)
 	}
 }

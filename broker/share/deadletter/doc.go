@@ -12,6 +12,9 @@
 //   - the record has been in that topic already (path.go), or
 //   - the source has deleted the record while its dead letter could not be written.
 //
+// If the source has the group in retention.consumed.groups, finishing a record deletes it. There a record also waits in the first two
+// cases, and if its dead letter would lack its content.
+//
 // A batch is built only when there is memory for it (memory.go). Users take turns, and a group and a user can each hold
 // only a part. No memory is held between two attempts.
 package deadletter

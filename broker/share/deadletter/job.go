@@ -118,6 +118,9 @@ func (j *job) attempt(ctx context.Context) error {
 		return nil
 	}
 	under := j.configs()
+	if err := j.checkContentIsKept(); err != nil {
+		return err
+	}
 	if !j.hasOtherTopic() {
 		return j.giveUp(ctx)
 	}
@@ -139,6 +142,22 @@ func (j *job) attempt(ctx context.Context) error {
 	return nil
 }
 
+// checkContentIsKept fails if the source deletes the records that the group has finished, and no dead letter would have their content.
+func (j *job) checkContentIsKept() error {
+	im := j.opts.Image()
+	source, cfg := im.TopicByID(j.source.TopicID), &im.GroupConfig(j.group).Share
+	switch {
+	case !source.KeepsFor(j.group):
+	case !j.hasOtherTopic():
+		return errors.New("the group has no dead-letter topic, and its topic would delete the records; set errors.deadletterqueue.topic.name")
+	case !cfg.DeadLetterCopyRecord:
+		return errors.New("the dead letters would lack the content of the records; set errors.deadletterqueue.copy.record.enable=true")
+	case !cfg.DeadLetterCopyHeaders && source.Name == j.group:
+		return errors.New("the dead letters would lack the headers of the jobs; set errors.deadletterqueue.copy.headers.enable=true")
+	}
+	return nil
+}
+
 // hasOtherTopic reports whether the group has a dead-letter topic other than the source.
 func (j *job) hasOtherTopic() bool {
 	name := j.opts.Image().GroupConfig(j.group).Share.DeadLetterTopic
@@ -147,7 +166,7 @@ func (j *job) hasOtherTopic() bool {
 
 // giveUp finishes the records without dead letters, unless this broker has missed a change of the group's configs.
 func (j *job) giveUp(ctx context.Context) error {
-	err := j.awaitCurrent(ctx)
+	err := cmp.Or(j.awaitCurrent(ctx), j.checkContentIsKept())
 	if err != nil || j.hasOtherTopic() {
 		return err
 	}

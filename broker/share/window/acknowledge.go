@@ -152,7 +152,8 @@ func (w *Window) released(s status, now time.Time) status {
 }
 
 func (w *Window) givenUp(s status, cause Cause) status {
-	if !w.Limits.DeadLetters || cause == Expired && !w.Limits.DeadLetterExpired {
+	kept := w.Limits.DeadLetters || cause == LimitReached && w.Limits.KeepFailed
+	if !kept || cause == Expired && !w.Limits.DeadLetterExpired {
 		return status{state: Archived, outcome: cause.Outcome()}
 	}
 	return status{state: Archiving, cause: cause, deliveries: s.deliveries}

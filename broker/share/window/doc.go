@@ -12,7 +12,7 @@
 //
 // An available record that has expired becomes archiving or finished, so a back-off ends when its record expires.
 // A group without a back-off never backs off.
-// A group without a dead-letter topic has no archiving state; those records are finished at once.
+// A group without a dead-letter topic has no archiving state; those records are finished at once, but see Limits.KeepFailed.
 // A record that is finished without being accepted gets an outcome (outcomes.go).
 //
 // # Representation

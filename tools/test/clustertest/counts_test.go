@@ -80,7 +80,7 @@ func TestLagCountsOnlyRecordsThatCanBeDelivered(t *testing.T) {
 }
 
 func TestAQueueIsCountedAcrossAFailover(t *testing.T) {
-	c := startForShareFetch(t)
+	c := startForShareFetch(t, "errors.deadletterqueue.copy.headers.enable", "true")
 	ctx, client := t.Context(), c.Client()
 	c.CreateTopic("g", [][]int32{{2, 3}}, "min.insync.replicas", "1", "queue.features", "delay", "retention.consumed.groups", "g")
 	send := func(headers ...kgo.RecordHeader) {
