@@ -82,6 +82,16 @@ func (g *consumerGroup) countRegex(text string, n int) {
 	delete(g.regexes.byText, text)
 }
 
+// retention lets nothing expire while a regular expression is not resolved, because it may match any topic.
+func (g *consumerGroup) retention() (fromMs int64, expires bool) {
+	for _, r := range g.regexes.byText {
+		if !r.resolved {
+			return -1, false
+		}
+	}
+	return g.heartbeatGroup.retention()
+}
+
 func (g *consumerGroup) setMatches(r *regex, topics []string) {
 	g.watch(topics, 1)
 	g.watch(r.topics, -1)

@@ -1,15 +1,16 @@
 package group
 
 import (
+	"cmp"
 	"maps"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/config"
 	"millrace/broker/coordinator"
 	"millrace/broker/meta"
-
-	"github.com/twmb/franz-go/pkg/kbin"
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // heartbeatGroup is what the consumer, share and streams protocols have in common. Each embeds it, supplies
@@ -31,7 +32,7 @@ type heartbeatGroup[M protocolMember] struct {
 	epoch           int32
 	assignmentEpoch int32
 	assignedAtMs    int64 // wall-clock time of the target assignment; 0 if the next one need not wait
-	emptySinceMs    int64 // -1 if unknown
+	emptySinceMs    int64 // -1 if the group has members, or has never had any
 	stale           bool  // the next refresh raises the epoch
 
 	topics       counts // the watched topics, each with the number of its subscriptions
@@ -256,6 +257,9 @@ func (g *heartbeatGroup[M]) checkMemberCommit(c *commit, heldSince func(M, commi
 
 // resume gives each member a full session timeout, because it could not send heartbeats during the load.
 func (g *heartbeatGroup[M]) resume() {
+	if len(g.members) == 0 { // without a stored time, the last member may have left just now
+		g.emptySinceMs, g.assignedAtMs = cmp.Or(g.assignedAtMs, g.sh.svc.opts.ClusterTime().UnixMilli()), 0
+	}
 	if len(g.members) > 0 && g.hasStandbys() {
 		g.activeRank = g.membersInJoinOrder()[0].base().rank
 	}

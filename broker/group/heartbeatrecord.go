@@ -108,7 +108,8 @@ func (g *heartbeatGroup[M]) encodeMarked() (records []coordinator.Record) {
 	members(memberPart)
 	members(targetPart)
 	if g.marked&assignmentPart != 0 {
-		records = append(records, g.record(assignmentPart, "", appendInt64Tag(kbin.AppendInt32(newValue(), g.assignmentEpoch), g.assignedAtMs)))
+		atMs := max(g.assignedAtMs, g.emptySinceMs) // an empty group has no other use for the timestamp; see resume
+		records = append(records, g.record(assignmentPart, "", appendInt64Tag(kbin.AppendInt32(newValue(), g.assignmentEpoch), atMs)))
 	}
 	members(currentPart)
 	g.marked, g.markedMembers = 0, nil
