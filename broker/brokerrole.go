@@ -241,6 +241,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 		TicketOf:         groupTicket,
 		MayMatch:         b.guard.MayMatch,
 		ShareState:       b.shareState,
+		Call:             b.calls.Call,
 	})
 	b.markers = &txn.MarkerHandler{Replicas: b.replicas, WriteData: b.data.WriteMarker, WriteOffsets: b.groups.WriteMarker}
 	b.shares = b.newShareService()

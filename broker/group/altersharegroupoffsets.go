@@ -12,15 +12,33 @@ import (
 // necessary. The delivery state of the named partitions is discarded.
 func (s *Service) AlterShareGroupOffsets(c server.Client, req *kmsg.AlterShareGroupOffsetsRequest, reply func(*kmsg.AlterShareGroupOffsetsResponse)) {
 	resp := req.ResponseKind().(*kmsg.AlterShareGroupOffsetsResponse)
+	answer := func(r *refusal) {
+		if r != nil {
+			resp.ErrorCode, resp.ErrorMessage, resp.Topics = r.err.Code, r.message, nil
+		}
+		reply(resp)
+	}
 	if field := nodeField(c, &req.UnknownTags); len(field) > 0 {
-		s.startShareGroup(req.GroupID, field, func(err *kerr.Error) {
-			if err != nil {
-				resp.ErrorCode = err.Code
-			}
-			reply(resp)
-		})
+		s.startShareGroup(req, field, func(err *kerr.Error) { answer(refusalOf(err)) })
 		return
 	}
+	im := s.opts.Image()
+	targets := keptTargets(im, req)
+	if len(targets) == 0 {
+		s.alterShareGroup(c, req, resp, answer)
+		return
+	}
+	go func() {
+		if r := s.checkNoSkip(im, targets); r != nil {
+			answer(r)
+			return
+		}
+		s.alterShareGroup(c, req, resp, answer)
+	}()
+}
+
+func (s *Service) alterShareGroup(c server.Client, req *kmsg.AlterShareGroupOffsetsRequest, resp *kmsg.AlterShareGroupOffsetsResponse,
+	done func(*refusal)) {
 	s.administerShareGroup(c.User(), req.GroupID, true, func(g *shareGroup, end func(*kerr.Error)) {
 		var growth int64
 		for _, t := range req.Topics {
@@ -33,12 +51,7 @@ func (s *Service) AlterShareGroupOffsets(c server.Client, req *kmsg.AlterShareGr
 			return
 		}
 		g.alterOffsets(req, resp, end)
-	}, func(r *refusal) {
-		if r != nil {
-			resp.ErrorCode, resp.ErrorMessage, resp.Topics = r.err.Code, r.message, nil
-		}
-		reply(resp)
-	})
+	}, done)
 }
 
 func (g *shareGroup) alterOffsets(req *kmsg.AlterShareGroupOffsetsRequest, resp *kmsg.AlterShareGroupOffsetsResponse, end func(*kerr.Error)) {

@@ -63,6 +63,8 @@ func (s *Service) deleteGroup(name string, done func(*kerr.Error)) {
 		err = kerr.GroupIDNotFound
 	case g.deleting:
 		err = kerr.CoordinatorNotAvailable
+	case s.isRedriveOfQueue(name):
+		err = kerr.PolicyViolation
 	case !g.isEmpty():
 		err = kerr.NonEmptyGroup
 	}

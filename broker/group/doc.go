@@ -54,12 +54,13 @@
 // which partitions have state there, and assigns only those. Creating, resetting and deleting state are operations of
 // which one runs at a time (sharestate.go). Each writes the list, calls the share coordinators, and writes the list again.
 // After a failover, the next heartbeat repeats an interrupted creation, and the client repeats the other two.
+// If a share coordinator has lost the state of a listed partition, the partition's leader has it created again (NewRecreateRequest).
 //
 // # Queues
 //
 // The leader of a topic that names groups in retention.consumed.groups asks which of them have moved (moves.go), and moves
 // them past records that nobody can receive (queueleader.go). These are Kafka's requests with a tagged field, which counts
-// only if a node has sent it.
+// only if a node has sent it. Clients cannot move such a group past records by accident (queueguard.go).
 //
 // # Mirrors
 //

@@ -68,6 +68,7 @@ func (g *group) expire() {
 //
 // The offsets in a topic that names the group in retention.consumed.groups never expire. Depending on
 // auto.offset.reset, the group would otherwise repeat the records that are kept for other groups, or skip unread ones.
+// Neither does the progress of a redrive, because the next run would send all dead letters again.
 //
 // A partition with a pending offset does not expire, because the tombstone would delete the pending offset too.
 func (g *group) expired(nowMs int64) (gone []topicPartition, all bool) {
@@ -78,7 +79,7 @@ func (g *group) expired(nowMs int64) (gone []topicPartition, all bool) {
 	}
 	all = len(g.pendingOffsets) == 0
 	for topic, partitions := range g.offsets {
-		if g.membership.subscribes(topic) || g.isNamedBy(topic) {
+		if g.membership.subscribes(topic) || g.isNamedBy(topic) || isRedriveGroup(g.id) {
 			all = false
 			continue
 		}

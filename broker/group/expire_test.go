@@ -3,6 +3,8 @@ package group
 import (
 	"testing"
 	"time"
+
+	"millrace/broker/meta/naming"
 )
 
 func retention(minutes int32) func(*Config) {
@@ -164,5 +166,53 @@ func TestOffsetsExpireByTheExpiryClock(t *testing.T) {
 	b.expire()
 	if got := b.committed("g", "t1", 0); got != -1 {
 		t.Fatalf("offset %d after its time", got)
+	}
+}
+
+func TestTheProgressOfARedriveDoesNotExpire(t *testing.T) {
+	b := newBench(t, retention(2))
+	req := commitRequest("millrace-redrive.t1", "", -1, "t1", 0, 5)
+	req.UnknownTags.Set(naming.CheckedTag, []byte{1})
+	b.commit(req)
+	b.advance(3 * time.Minute)
+	b.expire()
+	if got := b.committed("millrace-redrive.t1", "t1", 0); got != 5 {
+		t.Fatalf("offset %d", got)
+	}
+	if got := b.s.Progress(); len(got) > 0 {
+		t.Errorf("the lag of %v is measured", got)
+	}
+}
+
+// A consumer of an idle topic commits nothing, so its offsets can be older than the retention when it leaves.
+func TestRetentionCountsFromWhenAConsumerGroupTurnedEmptyAlsoAfterARestart(t *testing.T) {
+	b := newImageBench(t, nil, retention(2))
+	b.commit(commitRequest("g", "", -1, "t1", 0, 5))
+	c := b.consumer("a", "t1")
+	for range 60 {
+		wantCode(t, "heartbeat", c.beat(), 0)
+		b.advance(5 * time.Second)
+	}
+	c.leave(leaveEpoch)
+	for _, want := range []int64{5, -1} {
+		b.advance(90 * time.Second)
+		b.restart()
+		b.expire()
+		if got := b.committed("g", "t1", 0); got != want {
+			t.Fatalf("offset %d, want %d", got, want)
+		}
+	}
+}
+
+func TestOffsetsStayWhileARegularExpressionIsNotResolved(t *testing.T) {
+	b := newImageBench(t, nil, retention(2))
+	b.commit(commitRequest("g", "", -1, "t1", 0, 5))
+	b.advance(3 * time.Minute)
+	c := b.consumer("a")
+	c.join.SubscribedTopicRegex = new("t1")
+	wantCode(t, "heartbeat", c.beat(), 0)
+	b.expire()
+	if got := b.committed("g", "t1", 0); got != 5 {
+		t.Fatalf("offset %d", got)
 	}
 }

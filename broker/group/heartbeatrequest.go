@@ -57,7 +57,7 @@ func serveHeartbeat[G membership](s *Service, t Type, h *heartbeat, handle func(
 	g := sh.groups[h.group]
 	if h.epoch == joinEpoch {
 		var r *refusal
-		if g, r = sh.admitGroup(h.client.User(), h.group); r == nil {
+		if g, r = sh.admitAs(h.client.User(), h.group, t); r == nil {
 			defer g.removeIfUnused()
 			r = g.prepareJoin(t, h)
 		}

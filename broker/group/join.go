@@ -39,7 +39,7 @@ func (s *Service) JoinGroup(c server.Client, req *kmsg.JoinGroupRequest, reply f
 		return
 	}
 	defer sh.Unlock()
-	g, r := sh.admitGroup(c.User(), req.Group)
+	g, r := sh.admitAs(c.User(), req.Group, ClassicType)
 	if r != nil {
 		j.reject(sh, req.MemberID, r.err)
 		return

@@ -4,12 +4,9 @@ import (
 	"encoding/binary"
 	"hash/fnv"
 	"math/rand/v2"
-	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"millrace/broker/meta"
 
 	"millrace/net/wire"
 )
@@ -117,13 +114,5 @@ func (g *group) moved(topic string) {
 
 // isNamedBy reports whether a topic has the group in retention.consumed.groups.
 func (g *group) isNamedBy(topic string) bool {
-	if g.sh.svc.opts.Image == nil {
-		return false
-	}
-	t := g.sh.svc.opts.Image().Topic(topic)
-	return t != nil && namesGroup(t, g.id)
-}
-
-func namesGroup(t *meta.Topic, group string) bool {
-	return t.Config != nil && slices.Contains(t.Config.ConsumedGroups, group)
+	return g.sh.svc.opts.Image != nil && g.sh.svc.opts.Image().Topic(topic).KeepsFor(g.id)
 }

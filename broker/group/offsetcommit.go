@@ -178,6 +178,8 @@ func (sh *shard) checkCommit(c *commit) (*group, *kerr.Error) {
 		return nil, kerr.CoordinatorNotAvailable
 	case c.raises:
 		return g, g.checkRaise(c)
+	case sh.deletesUnread(g, c):
+		return nil, kerr.PolicyViolation
 	case g != nil:
 		return g, g.membership.checkCommit(c)
 	case c.req.Generation >= 0 && c.req.Version >= 9:

@@ -35,6 +35,8 @@ func (s *Service) OffsetDelete(c server.Client, req *kmsg.OffsetDeleteRequest, r
 		err = kerr.GroupIDNotFound
 	case g.deleting:
 		err = kerr.CoordinatorNotAvailable
+	case s.isRedriveOfQueue(req.Group):
+		err = kerr.PolicyViolation
 	default:
 		err = g.membership.checkOffsetDelete()
 	}

@@ -13,8 +13,8 @@ import (
 )
 
 // OffsetFetch handles the OffsetFetch request (key 9, versions 1-10; several groups from version 8, topic IDs from
-// version 10). An unknown group or partition is not an error and has offset -1. With RequireStable, a partition for
-// which an open transaction has committed an offset gets UNSTABLE_OFFSET_COMMIT.
+// version 10). An unknown group or partition is not an error and has offset -1, but see addLogStarts. With RequireStable,
+// a partition for which an open transaction has committed an offset gets UNSTABLE_OFFSET_COMMIT.
 //
 // It calls reply once, after the groups' earlier commits have been answered. A client may send a commit and fetch its
 // offsets without waiting for the response. Given the old offset, it would consume records twice.
@@ -84,6 +84,12 @@ func (s *Service) fetchOffsets(req *kmsg.OffsetFetchRequest, refused []*kerr.Err
 	if asksForAllOffsets(req) && !ticket.Reserve() {
 		return resp
 	}
+	add := func(out *kmsg.OffsetFetchResponseGroup) bool {
+		if ticket != (noTicket{}) { // a node must see that an offset is missing, and its request must not block
+			s.addLogStarts(out)
+		}
+		return ticket.Add(out)
+	}
 	if req.Version >= 8 {
 		named := make(map[string]bool, len(req.Groups))
 		for i, g := range req.Groups {
@@ -95,7 +101,7 @@ func (s *Service) fetchOffsets(req *kmsg.OffsetFetchRequest, refused []*kerr.Err
 			}
 			named[g.Group] = true
 			out := s.fetchGroup(req, g, refused[i])
-			if !ticket.Add(&out) {
+			if !add(&out) {
 				break
 			}
 			resp.Groups = append(resp.Groups, out)
@@ -113,7 +119,7 @@ func (s *Service) fetchOffsets(req *kmsg.OffsetFetchRequest, refused []*kerr.Err
 		one.Topics = append(one.Topics, x)
 	}
 	out := s.fetchGroup(req, one, refused[0])
-	if ticket.Add(&out) {
+	if add(&out) {
 		flatten(resp, out, one.Topics)
 	}
 	return resp

@@ -48,10 +48,12 @@ type Options struct {
 	// MayMatch reports whether a client's regular expression may match a topic. If nil, it may match all.
 	MayMatch   func(c server.Client, topic string) bool
 	ShareState ShareState
-	Config     Config
-	NodeID     int32
-	Logger     *slog.Logger     // nil: slog.Default()
-	Now        func() time.Time // nil: time.Now; needs a monotonic reading, or clock changes disturb timers
+	// Call sends a request to a broker. It must not block, and calls done once.
+	Call   func(node int32, req kmsg.Request, done func(kmsg.Response, error))
+	Config Config
+	NodeID int32
+	Logger *slog.Logger     // nil: slog.Default()
+	Now    func() time.Time // nil: time.Now; needs a monotonic reading, or clock changes disturb timers
 	// ClusterTime returns the time that is stored in records. If nil, Now is used.
 	ClusterTime func() time.Time
 	// ExpiryMs returns the time, in Unix milliseconds, that is used to expire offsets. If nil, Now is used.

@@ -30,7 +30,9 @@ func (s *Service) Progress() (all []Progress) {
 		sh.Lock()
 		if len(sh.groups) > 0 && sh.Ready() == nil {
 			for _, g := range sh.groups {
-				all = append(all, g.progress())
+				if !isRedriveGroup(g.id) { // dead letters are no lag
+					all = append(all, g.progress())
+				}
 			}
 		}
 		sh.Unlock()

@@ -75,10 +75,21 @@ func NewStartRequest(group, topic string, create bool) *kmsg.AlterShareGroupOffs
 	return req
 }
 
-// startShareGroup serves NewStartRequest, given its tagged field.
-func (s *Service) startShareGroup(id string, field []byte, done func(*kerr.Error)) {
-	create, topic := field[0] != 0, string(field[1:])
-	if s.checkShareGroups() != nil {
+// NewRecreateRequest returns a request that gives a share group state in a partition whose share coordinator has none, although the
+// group lists the partition as initialized. It fails with GROUP_ID_NOT_FOUND if the group does not. To version 1.0.0 it is a
+// NewStartRequest without a topic, which fails too.
+func NewRecreateRequest(group, topic string, partition int32, startOffset int64) *kmsg.AlterShareGroupOffsetsRequest {
+	req := NewStartRequest(group, "", false)
+	req.Topics = []kmsg.AlterShareGroupOffsetsRequestTopic{{
+		Topic: topic, Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{Partition: partition, StartOffset: startOffset}},
+	}}
+	return req
+}
+
+// startShareGroup serves NewStartRequest and NewRecreateRequest, given the tagged field.
+func (s *Service) startShareGroup(req *kmsg.AlterShareGroupOffsetsRequest, field []byte, done func(*kerr.Error)) {
+	id, create, topic := req.GroupID, field[0] != 0, string(field[1:])
+	if s.checkShareGroups() != nil || isRedriveGroup(id) {
 		done(kerr.GroupIDNotFound)
 		return
 	}
@@ -99,15 +110,37 @@ func (s *Service) startShareGroup(id string, field []byte, done func(*kerr.Error
 		base.convert(newShareGroup(base))
 	}
 	g, r := membershipAs[*shareGroup](base, id, ShareType)
-	if r != nil {
+	switch {
+	case r != nil:
 		answer(r.err)
+	case g.operation != noOperation:
+		answer(kerr.CoordinatorLoadInProgress)
+	case len(req.Topics) == 1 && len(req.Topics[0].Partitions) == 1:
+		g.recreate(g.image().Topic(req.Topics[0].Topic), req.Topics[0].Partitions[0], answer)
+	default:
+		g.start(topic, answer)
+	}
+}
+
+// recreate uses the state epoch 0. That is below every group epoch, so it cannot replace state that the group has set meanwhile.
+func (g *shareGroup) recreate(topic *meta.Topic, p kmsg.AlterShareGroupOffsetsRequestTopicPartition, done func(*kerr.Error)) {
+	if topic == nil || !g.stored[topic.ID].has(p.Partition) {
+		done(kerr.GroupIDNotFound)
 		return
 	}
-	g.start(topic, answer)
+	t, owner := &topicCalls{topic: topic}, g.usage.bytes.User
+	t.add(g.id, p.Partition, p.StartOffset)
+	g.operation = initializing
+	g.callShareState([]*topicCalls{t}, func(c *stateCall, done func(*kerr.Error)) {
+		g.sh.svc.opts.ShareState.Initialize(c.key, owner, 0, c.startOffset, done)
+	}, func(err *kerr.Error) {
+		g.endOperation()
+		done(cmp.Or(err, t.err()))
+	})
 }
 
 func (g *shareGroup) start(topic string, done func(*kerr.Error)) {
-	if g.deleting || g.operation != noOperation || !g.isNamedBy(topic) {
+	if !g.isNamedBy(topic) {
 		done(kerr.CoordinatorLoadInProgress)
 		return
 	}

@@ -296,7 +296,7 @@ func (s *Service) administerShareGroup(u fair.User, id string, create bool, op f
 	defer sh.Unlock()
 	if create && base == nil {
 		var r *refusal
-		if base, r = sh.admitGroup(u, id); r != nil {
+		if base, r = sh.admitAs(u, id, ShareType); r != nil {
 			sh.AfterUnlock(func() { done(r) })
 			return
 		}

@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
-	"millrace/broker/meta/naming"
 	"millrace/net/wire"
 )
 
@@ -70,7 +69,7 @@ func (g *group) setLineages(c *commit) {
 			continue
 		}
 		switch p := &t.Partitions[o.partition]; {
-		case namesGroup(t, g.id):
+		case t.KeepsFor(g.id):
 			o.lineage = g.nextLineage(c, o, p)
 			o.expireMs = -1 // it would not apply, and a record with it has no tagged fields
 		case p.UncleanEpoch > 0:
@@ -85,7 +84,7 @@ func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next
 	if !member {
 		next.origin = fromNonMember
 	}
-	checked := wire.TaggedField(&c.req.UnknownTags, naming.CheckedTag) != nil && p.UncleanEpoch <= o.leaderEpoch && o.leaderEpoch <= p.LeaderEpoch
+	checked := c.isChecked() && p.UncleanEpoch <= o.leaderEpoch && o.leaderEpoch <= p.LeaderEpoch
 	switch {
 	case stored.logEpoch >= p.UncleanEpoch, checked, c.copy != nil, member && stored.rewoundIn >= p.UncleanEpoch:
 		next.logEpoch = max(stored.logEpoch, p.LeaderEpoch)

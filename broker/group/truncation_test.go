@@ -71,6 +71,7 @@ func TestAConsumerWithoutMembershipIsNotTakenForStopped(t *testing.T) {
 	b.leave("g", kmsg.LeaveGroupRequestMember{MemberID: ids[0]})
 	unclean := b.beginEpoch("t1", true)
 	wantCode(t, "before its first commit", b.rewind(Rewind{From: 5, To: 1, LogEpoch: unclean}), 0)
+	b.commit(commitRequest("g", "", -1, "t1", 0, 1)) // only then may it pass a member's offset
 	b.commit(commitRequest("g", "", -1, "t1", 0, 9))
 	b.restart()
 	b.wantPosition("t1", 9, 0)

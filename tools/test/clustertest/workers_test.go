@@ -184,6 +184,9 @@ func TestWorkersWithoutASessionFollowASeekAtOnce(t *testing.T) {
 		c.wantOutcome(queues.Accept(t.Context(), queue, held.Receipt), queues.ErrLockEnded)
 		c.wantOutcome(queues.Accept(t.Context(), queue, again.Receipt), nil)
 
+		for _, job := range []string{"b#1", "c#1"} {
+			c.wantOutcome(queues.Accept(t.Context(), queue, c.receiveJob(queue, job).Receipt), nil)
+		}
 		c.setShareStart("t", 2)
 		c.wantOutcome(queues.Accept(t.Context(), queue, c.receiveJob(queue, "c#1").Receipt), nil)
 	}
