@@ -3,10 +3,12 @@ package broker
 import (
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/config"
 	"millrace/broker/data"
+	"millrace/broker/group"
 	"millrace/broker/meta"
 	"millrace/broker/queue/backlog/report"
 	"millrace/broker/queue/consumed"
@@ -117,6 +119,7 @@ func (b *Broker) newShareService() *share.Service {
 		Leaders:    b.data,
 		Store:      b.shareState,
 		Stored:     b.wakeQueue,
+		Recreate:   b.recreateShareState,
 		DeadLetters: deadletter.NewWriter(deadletter.Options{
 			Image:        b.meta.Image,
 			Call:         b.calls.Call,
@@ -133,5 +136,20 @@ func (b *Broker) newShareService() *share.Service {
 		FilesPerFetch: segment.MaxFilesPerReader(len(b.dirs.Opened)),
 		Now:           b.clock.Now,
 		Logger:        b.log,
+	})
+}
+
+// recreateShareState is share.Options.Recreate.
+func (b *Broker) recreateShareState(id string, p *replication.Partition, done func(error)) {
+	node, ok := b.groups.Find(id, b.config.Cluster.InterBrokerListener)
+	if !ok {
+		done(kerr.CoordinatorNotAvailable)
+		return
+	}
+	b.calls.Call(node.ID, group.NewRecreateRequest(id, p.Topic, p.Index, p.LogStartOffset()), func(resp kmsg.Response, err error) {
+		if err == nil {
+			err = kerr.ErrorForCode(resp.(*kmsg.AlterShareGroupOffsetsResponse).ErrorCode)
+		}
+		done(err)
 	})
 }

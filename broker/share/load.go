@@ -2,12 +2,12 @@ package share
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/coordinator"
 	"millrace/broker/share/sharestate"
 	"millrace/broker/share/window"
 	"millrace/net/fair"
@@ -25,12 +25,35 @@ func (p *partition) load() {
 	p.replica.Watch(p)
 	context.AfterFunc(p.life, func() { p.replica.Unwatch(p) })
 	p.Advanced(p.replica) // the leadership may have ended before the watch began
+	p.readStored(p.recreate)
+}
+
+// readStored calls ifMissing if the coordinator has no state.
+func (p *partition) readStored(ifMissing func()) {
 	p.s.readState(p.key.Group, p.replica, p.leaderEpoch, func(state sharestate.State, refusal *kerr.Error) {
-		if refusal != nil {
+		switch refusal {
+		case nil:
+			go p.restore(state) // it may wait for the disk
+		case kerr.InvalidRequest:
+			ifMissing()
+		default:
 			p.storeFailed("read", refusal)
+		}
+	})
+}
+
+// recreate replaces state that the share coordinator has lost. The group would otherwise never receive a record again, because its own
+// coordinator creates state only once.
+func (p *partition) recreate() {
+	fail := func() { p.storeFailed("read", kerr.InvalidRequest) }
+	p.s.opts.Recreate(p.key.Group, p.replica, func(err error) {
+		if err != nil {
+			fail()
 			return
 		}
-		go p.restore(state) // it may wait for the disk
+		p.s.opts.Logger.Warn("the state of a share group was lost; it starts again at the log start offset",
+			"group", coordinator.TruncateForLog(p.key.Group), "partition", p.replica)
+		p.readStored(fail)
 	})
 }
 
@@ -99,7 +122,7 @@ func (p *partition) awaitReady(deadline time.Time) bool {
 func (p *partition) initialOffset() (int64, error) {
 	im := p.s.opts.Image()
 	// A topic that keeps its records for the group would otherwise delete its backlog unread.
-	if t := im.TopicByID(p.id.Topic); t != nil && slices.Contains(t.Config.ConsumedGroups, p.key.Group) {
+	if im.TopicByID(p.id.Topic).KeepsFor(p.key.Group) {
 		return p.replica.LogStartOffset(), nil
 	}
 	since, latest := im.GroupConfig(p.key.Group).Share.OffsetReset.Since(p.s.opts.Now())

@@ -1,0 +1,90 @@
+package clustertest
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/broker/meta"
+)
+
+func TestAQueueDeliversItsJobsAfterACoordinatorHasLostItsState(t *testing.T) {
+	for _, lost := range []string{meta.ShareGroupState, meta.ConsumerOffsets} {
+		t.Run(lost, func(t *testing.T) {
+			cluster := startForShareFetchWith(t, map[string]string{"group.share.assignment.interval.ms": "0"})
+			cluster.CreateTopic(lost, [][]int32{{2, 3}}, "min.insync.replicas", "1")
+			kept := map[string]string{meta.ShareGroupState: meta.ConsumerOffsets, meta.ConsumerOffsets: meta.ShareGroupState}[lost]
+			cluster.CreateTopic(kept, [][]int32{{1}})
+			cluster.CreateTopic("t", [][]int32{{1}}, "retention.consumed.groups", "g")
+			c := truncationCluster{&queueCluster{Cluster: cluster}}
+			awaitLogStart := func(want int64) {
+				c.Await("the finished jobs are deleted", func() bool { return c.Node(1).listOffset("t", earliest).Offset == want })
+			}
+			c.Node(1).produce("t", "done")
+			c.work("done")
+			awaitLogStart(1)
+			jobs := numbered("job", 10)
+			c.Node(1).produce("t", jobs...)
+
+			c.wipe(c.Node(2), c.Node(3))
+			c.awaitLeader(lost, -1)
+			c.Start(c.Node(2), c.Node(3))
+			c.Await("an empty replica leads", func() bool {
+				c.Node(1).elect(kadm.ElectLiveReplica, lost)
+				return c.Node(1).Partition(lost, 0).Leader >= 0
+			})
+			c.work(jobs...)
+			awaitLogStart(11)
+			if c.Node(1).Logged("gave up records") {
+				t.Error("finished jobs are reported as lost")
+			}
+		})
+	}
+}
+
+// restartWithFlippedBit corrupts a value of the single node, and removes the index of delayed messages.
+func (n *Node) restartWithFlippedBit(topic, value string) {
+	n.cluster.Stop(n)
+	n.flipBit(topic, value)
+	files, _ := filepath.Glob(filepath.Join(n.Dirs[0], topic+"-0", "delay.*"))
+	for _, file := range files {
+		must(n.cluster.t, os.Remove(file))
+	}
+	n.cluster.Start(n)
+}
+
+func TestASingleReplicaKeepsACorruptDelayedMessageUntilItIsTrimmed(t *testing.T) {
+	delayed := startDelay(t, true, "retention.consumed.groups", "g")
+	c, n := &queueCluster{Cluster: delayed.Cluster, admin: kadm.NewClient(delayed.client)}, delayed.Node(1)
+	delayed.send(delayRecord("first"))
+	delayed.send(delayedBy(time.Hour, "corrupt"))
+	delayed.send(delayRecord("last"))
+	n.restartWithFlippedBit("t", "corrupt")
+	c.Await("the index has passed the record", func() bool { return n.Metric("delay_unreadable_total") > 0 })
+	c.commit("g", "t", 3, -1)
+	c.awaitChecks(n, "g")
+	c.Await("the log starts at the corrupt record", func() bool { return n.listOffset("t", earliest).Offset == 1 })
+	delayed.wantTrimmedTo(3, 3)
+}
+
+func TestAQueueKeepsAFailedJobThatIsCorrupt(t *testing.T) {
+	c := startDelay(t, true, "retention.consumed.groups", "g")
+	n := c.Node(1)
+	c.CreateTopic("dlq.t", [][]int32{{1}}, "errors.deadletterqueue.group.enable", "true")
+	c.setGroupConfigs("errors.deadletterqueue.topic.name", "dlq.t", "errors.deadletterqueue.copy.record.enable", "true")
+	_, err := kadm.NewClient(c.client).DeleteTopic(t.Context(), "dlq.t")
+	must(t, err)
+	c.send(delayRecord("corrupt"))
+	worker := c.Client(kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))
+	worker.MarkAcks(kgo.AckReject, worker.PollFetches(t.Context()).Records()...)
+	must(t, worker.FlushAcks(t.Context()))
+	worker.Close()
+	c.send(delayRecord("last"))
+	n.restartWithFlippedBit("t", "corrupt")
+	c.CreateTopic("dlq.t", [][]int32{{1}}, "errors.deadletterqueue.group.enable", "true")
+	c.Await("the job waits", func() bool { return n.Logged("failed to write dead letters", "is corrupt") })
+}
