@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -12,6 +13,7 @@ import (
 
 	"millrace/broker/extension/counts"
 	"millrace/broker/extension/lagtime"
+	"millrace/broker/meta/naming"
 	"millrace/net/wire"
 	"millrace/tools/client/display"
 )
@@ -78,6 +80,23 @@ func (g *Group) BeyondEndWarning() string {
 	}
 	return fmt.Sprintf("Group %.300s has %s beyond the end of the log, as after a restore or an unclean election, so it may skip new records. "+
 		"Stop its consumers, and seek to the first record that they have not processed.", display.Visible(g.Group), display.Plural(g.BeyondEnd, "offset"))
+}
+
+// RedriveNote explains a group that stores the progress of a redrive. It is empty for other groups.
+func (g *Group) RedriveNote() string {
+	topic, ok := strings.CutPrefix(g.Group, naming.RedrivePrefix)
+	if !ok {
+		return ""
+	}
+	return fmt.Sprintf("This group is part of the dead-letter topic %.300s, and stores which dead letters are finished. "+
+		"Use `millrace queue redrive` or `millrace queue discard`.", display.Visible(topic))
+}
+
+// ListGroups lists the groups of applications, which leaves out those of redrives. With an error, it returns those that it has found.
+func ListGroups(ctx context.Context, client *kgo.Client) (kadm.ListedGroups, error) {
+	listed, err := kadm.NewClient(client).ListGroups(ctx)
+	maps.DeleteFunc(listed, func(name string, _ kadm.ListedGroup) bool { return strings.HasPrefix(name, naming.RedrivePrefix) })
+	return listed, err
 }
 
 // HasOffsets reports whether the group has an offset in any partition of a topic.

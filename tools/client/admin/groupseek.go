@@ -77,10 +77,14 @@ func addLeaderEpochs(ctx context.Context, client *kgo.Client, offsets kadm.Offse
 
 // SetOffsets is like Seek, for offsets with their metadata. It confirms no position after an unclean election.
 func (g *Group) SetOffsets(ctx context.Context, client *kgo.Client, offsets kadm.Offsets) error {
-	if g.Type != ShareGroup {
-		return kadm.NewClient(client).CommitAllOffsets(ctx, g.Group, offsets)
+	if g.Type == ShareGroup {
+		return SetStartOffsets(ctx, client, g.Group, offsets)
 	}
-	return SetStartOffsets(ctx, client, g.Group, offsets)
+	err := kadm.NewClient(client).CommitAllOffsets(ctx, g.Group, offsets)
+	if errors.Is(err, kerr.PolicyViolation) {
+		return WithMessage(err, "a topic would delete records that the group has not read; if you want that, use `millrace group seek`")
+	}
+	return err
 }
 
 // SetStartOffsets moves a share group, and creates it if it does not exist.

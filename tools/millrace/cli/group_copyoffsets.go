@@ -114,7 +114,7 @@ func planCopy(s *session, target *admin.Group, copied kadm.Offsets) (moves []adm
 	if err != nil {
 		return nil, "", err
 	}
-	var replaced, skipped, deleted, beyond int64
+	var replaced, skipped, beyond int64
 	for _, topic := range topics {
 		logs, clamped, err := clampOffsets(s, topic, copied[topic])
 		if err != nil {
@@ -125,19 +125,19 @@ func planCopy(s *session, target *admin.Group, copied kadm.Offsets) (moves []adm
 		for partition, o := range copied[topic] {
 			next[partition] = o.At
 		}
-		kept := settings[topic].KeepsRecordsFor(target.Group)
-		if settings[topic].NamesGroups() && !kept {
+		if settings[topic].NamesGroups() && !settings[topic].KeepsRecordsFor(target.Group) {
 			s.notef("Topic %s deletes records without waiting for group %s, which is not in its retention.consumed.groups.", topic, target.Group)
 		}
 		for _, m := range target.Plan(topic, next, logs) {
 			if m.Old != none && (int64(m.Old) != m.New || target.Type == admin.ShareGroup) {
 				replaced, skipped = replaced+1, skipped+m.Skipped
 			}
-			if kept {
-				deleted += m.Skipped
-			}
 			moves = append(moves, m)
 		}
+	}
+	deleted, err := queues.CheckSeek(s.ctx, s.client, target, moves)
+	if err != nil {
+		return nil, "", err
 	}
 	admin.CountLag(s.ctx, s.client, moves)
 	if deleted > 0 {

@@ -31,6 +31,9 @@ func deleteGroups(s *session, names []string, dryRun bool) error {
 		if err != nil {
 			return err
 		}
+		if note := g.RedriveNote(); note != "" {
+			s.notef("%s", note)
+		}
 		if err := requireNoMembers(g); err != nil {
 			return err
 		}

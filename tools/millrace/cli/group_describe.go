@@ -57,6 +57,9 @@ func printGroup(s *session, g *admin.Group, waiting []queues.WaitingDeadLetters)
 	behind, lastCommit, catchUp := timingCells(g.Timing)
 	t.row(g.Group, g.Type, g.State, g.Coordinator, len(g.Members), g.Lag, behind, lastCommit, catchUp)
 	t.flush()
+	if note := g.RedriveNote(); note != "" {
+		s.printf("%s", note)
+	}
 	if g.Delayed > 0 {
 		s.printf("Delayed messages that are not due yet, and do not count as lag: %d", g.Delayed)
 	}

@@ -35,7 +35,7 @@ func groupListCommand() *cobra.Command {
 
 func (s *session) listedGroups() (groups kadm.ListedGroups, err error) {
 	err = s.retry(func() (err error) {
-		groups, err = s.admin.ListGroups(s.ctx)
+		groups, err = admin.ListGroups(s.ctx, s.client)
 		return err
 	})
 	return groups, err

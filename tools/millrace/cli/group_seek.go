@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"millrace/tools/client/admin"
+	"millrace/tools/client/queues"
 	"millrace/tools/client/records"
 )
 
@@ -35,7 +36,8 @@ func groupSeekCommand() *cobra.Command {
 		Long: "Move a group's offsets, so that it reads records again or skips them. The group must have no members. With\n" +
 			"--topic, a group that does not exist is created. A share group forgets its acknowledgements and delivery counts.\n" +
 			"If records would be skipped, the command says how many and how to save them, and asks. In a partition without a committed\n" +
-			"offset, it counts from the oldest record.\n\n" + positionHelp,
+			"offset, it counts from the oldest record. It does not skip the jobs or the dead letters of a queue, which would\n" +
+			"delete them.\n\n" + positionHelp,
 		Example:           "  millrace group seek billing --to \"1h ago\" --dry-run\n  millrace group seek billing --to 1500 --topic orders --partition 2",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: complete(1, (*session).groupNames),
@@ -77,15 +79,23 @@ func (v *groupSeek) run(s *session, args []string) error {
 	if result.Offsets, err = v.plan(s, g); err != nil {
 		return err
 	}
-	if skipped := noteSkipped(s, result.Offsets); skipped > 0 && !v.dryRun {
+	if v.share {
+		g.Type = admin.ShareGroup
+	}
+	deleted, err := queues.CheckSeek(s.ctx, s.client, g, result.Offsets)
+	if err != nil {
+		return err
+	}
+	skipped := noteSkipped(s, result.Offsets)
+	if deleted > 0 {
+		s.notef("LOSS: deletes up to %s for good, because retention.consumed.groups lists the group.", plural(deleted, "record"))
+	}
+	if skipped > 0 && !v.dryRun {
 		if err := s.confirm(fmt.Sprintf("make group %s skip up to %s", name, plural(skipped, "record"))); err != nil {
 			return err
 		}
 	}
 	if !v.dryRun {
-		if v.share {
-			g.Type = admin.ShareGroup
-		}
 		if err := s.retry(func() error { return g.Seek(s.ctx, s.client, result.Offsets) }); err != nil {
 			return fmt.Errorf("move the offsets of group %s: %w", name, err)
 		}

@@ -168,3 +168,23 @@ func TestQueueListSaysWhenAnExpiredJobGetsItsDeadLetter(t *testing.T) {
 	tr.await("queue list", "Failed or expired jobs of jobs that have no dead letter yet: 1\n"+expiredJobsNote)
 	tr.await("queue describe jobs", "Failed or expired jobs that have no dead letter yet: 1\n"+expiredJobsNote)
 }
+
+func TestTidyingTheGroupsOfAQueueDeletesNothing(t *testing.T) {
+	t.Parallel()
+	tr := singleNode(t, "queue create jobs", "topic create builds --set retention.consumed.groups=runners")
+	tr.must("a\nb\nc\n", "produce jobs")
+	tr.must("", "consume jobs --share jobs --ack reject --count 3")
+	tr.await("queue dead jobs", "jobs 0:2")
+	tr.must("", "queue redrive jobs 0:0")
+	if listed := tr.must("", "group list"); strings.Contains(listed, "redrive") {
+		t.Errorf("the groups are:\n%s", listed)
+	}
+	tr.wantOutput("", "group describe millrace-redrive.dlq.jobs", 0, "part of the dead-letter topic dlq.jobs")
+	tr.wantOutput("", "group seek millrace-redrive.dlq.jobs --to end --yes", 1, "delete up to 2 dead letters", "queue discard")
+	tr.wantOutput("", "group delete millrace-redrive.dlq.jobs --yes", 1, "queue discard")
+	tr.wantOutput("", "group seek jobs --to end --yes", 1, "would delete up to", "topic trim jobs")
+	tr.wantOutput("", "queue dead jobs", 0, "jobs 0:1", "jobs 0:2")
+
+	tr.must("a\n", "produce builds")
+	tr.wantOutput("", "group seek runners --topic builds --to end --dry-run", 0, "deletes up to 1 record for good")
+}

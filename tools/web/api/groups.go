@@ -39,7 +39,7 @@ func (a *api) listGroups(r *request) (any, error) {
 	if err := cmp.Or(r.invalid, err); err != nil {
 		return nil, err
 	}
-	listed, err := kadm.NewClient(client).ListGroups(r.ctx)
+	listed, err := admin.ListGroups(r.ctx, client)
 	if err != nil {
 		return nil, fmt.Errorf("list the groups: %w", err)
 	}

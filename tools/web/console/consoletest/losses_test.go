@@ -42,3 +42,15 @@ func TestARepairThatCanLoseRecordsNeedsConfirmation(t *testing.T) {
 	page := o.Post("/queues/orders/repair").Want(409, "1 record of dlq.orders", "Save settings and repair")
 	o.Post("/queues/orders/settings", "repair", "on", "accept_loss", page.Find(lossCheckbox)).Want(200, "Repaired queue orders")
 }
+
+func TestTheGroupOfARedriveIsNotListedAndCannotSkipDeadLetters(t *testing.T) {
+	o := startOrders(t, nil)
+	const group = "millrace-redrive.dlq.orders"
+	o.Post("/queues/~new", "name", "orders", "adopt", "on").Want(200)
+	o.Post("/topics/dlq.orders/produce", "value", "dead").Want(200)
+	g := admin.Group{Group: group}
+	o.must(g.Seek(t.Context(), o.client, []admin.OffsetMove{{Topic: "dlq.orders"}}))
+	o.Get("/groups").Want(200).Without(group)
+	o.Get("/groups/view?group="+group).Want(200, "part of the dead-letter topic").Without("Reset offsets")
+	o.Post("/groups/reset", "group", group, "to", "latest").Want(422, "delete up to 1 dead letter")
+}

@@ -67,7 +67,7 @@ func list(r *ui.Request) (ui.Response, error) {
 	}
 	ctx, cancel := r.Briefly()
 	defer cancel()
-	listed, err := kadm.NewClient(client).ListGroups(ctx)
+	listed, err := admin.ListGroups(ctx, client)
 	if shards, ok := errors.AsType[*kadm.ShardErrors](err); err != nil && (!ok || shards.AllFailed) {
 		return nil, err
 	}

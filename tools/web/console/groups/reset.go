@@ -16,6 +16,7 @@ import (
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 	"millrace/tools/client/health"
+	"millrace/tools/client/queues"
 	"millrace/tools/client/records"
 	"millrace/tools/web/console/ui"
 )
@@ -30,9 +31,9 @@ type resetPage struct {
 	Form   *ui.Form
 
 	// The preview, if the form is complete.
-	Moves             []admin.OffsetMove
-	List              ui.List
-	Repeated, Skipped int64 // records, over all partitions
+	Moves                      []admin.OffsetMove
+	List                       ui.List
+	Repeated, Skipped, Deleted int64 // records, over all partitions
 }
 
 var moveTable = ui.Table[admin.OffsetMove]{
@@ -66,11 +67,16 @@ func reset(r *ui.Request, client *kgo.Client, g *admin.Group) (ui.Response, erro
 			return nil, err
 		}
 	}
+	deleted, err := queues.CheckSeek(ctx, client, g, moves)
+	if err != nil {
+		form.Fail("to", ui.Sentence(err))
+		moves = nil
+	}
 	if r.Method == http.MethodPost && len(moves) > 0 {
 		return apply(ctx, client, g, moves)
 	}
 
-	p := resetPage{Group: g, Name: g.Group, Form: form}
+	p := resetPage{Group: g, Name: g.Group, Form: form, Deleted: deleted}
 	if len(g.Members) > 0 {
 		p.Active = activeDuringReset(g)
 	}

@@ -5,8 +5,6 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"millrace/tools/client/admin"
 	"millrace/tools/web/console/ui"
 )
@@ -40,7 +38,7 @@ func showGroups(r *ui.Request, t topic) (ui.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	listed, err := kadm.NewClient(client).ListGroups(r.Context())
+	listed, err := admin.ListGroups(r.Context(), client)
 	if err != nil && len(listed) == 0 {
 		return nil, err
 	}
