@@ -68,6 +68,7 @@ func (g *group) expire() {
 //
 // The offsets in a topic that names the group in retention.consumed.groups never expire. Depending on
 // auto.offset.reset, the group would otherwise repeat the records that are kept for other groups, or skip unread ones.
+// Neither does the progress of a redrive, because the next run would send all dead letters again.
 //
 // Nor does a copied offset while its topic is a copy. The mirror deletes it if the source does, and a source that is silent may need it.
 //
@@ -80,7 +81,7 @@ func (g *group) expired(nowMs int64) (gone []topicPartition, all bool) {
 	}
 	all = len(g.pendingOffsets) == 0
 	for topic, partitions := range g.offsets {
-		if g.membership.subscribes(topic) || g.isNamedBy(topic) {
+		if g.membership.subscribes(topic) || g.isNamedBy(topic) || isRedriveGroup(g.id) {
 			all = false
 			continue
 		}
