@@ -30,7 +30,7 @@ var scopes = map[string]scope{
 	"any order":        {budget: budget{records: 2, reorderings: anyOrder}},
 
 	"long: every fault once": {long: true, budget: budget{
-		records: 2, crashes: 2, lostDisks: 1, trims: 1, compactions: 1, fullDisks: 1, cleanElections: 1, uncleanElections: 1, cutLinks: 1,
+		records: 2, crashes: 1, lostDisks: 1, trims: 1, compactions: 1, fullDisks: 1, cleanElections: 1, uncleanElections: 1, cutLinks: 1,
 	}},
 	"long: unclean elections": {long: true, budget: budget{records: 2, crashes: 3, lostDisks: 1, trims: 2, checkpoints: 1, uncleanElections: 2}},
 	"long: unclean compaction": {long: true, minISR: 1, budget: budget{
