@@ -91,10 +91,10 @@ func (k *clock) advance(c *Core, now time.Time) {
 }
 
 // idle reports whether Tick has nothing to do until the next event: this node leads a quorum of one, hears from no
-// other node, and waits for no write.
+// other node, waits for no write, and has recorded its address. After Recover, no other node can join without that.
 func (c *Core) idle() bool {
 	return c.leadership.Active && c.cfg.alone() && c.members.isOnlyVoter(c.state.id) && len(c.members.learners) == 0 &&
-		len(c.peers) == 0 && c.writes.idle()
+		len(c.peers) == 0 && c.writes.idle() && c.nextList() == nil
 }
 
 // steady reports whether the ticks of the next gridTicks may come all at once: the leader and its majority have just heard
