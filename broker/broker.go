@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"runtime"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -21,7 +20,6 @@ import (
 	"millrace/broker/http/gateway"
 	"millrace/broker/logdirs"
 	"millrace/broker/memory"
-	"millrace/broker/meta"
 	"millrace/broker/meta/oldlevel"
 	"millrace/broker/metrics/status"
 	"millrace/broker/schema"
@@ -51,7 +49,7 @@ type Options struct {
 	StateDir string
 	// FeatureLevel is the level of a cluster that this node founds. 0 means the highest. Tests set it.
 	FeatureLevel int16
-	// ClaimWait is how long a node that votes alone listens before it serves. 0 means cluster.ClaimWait. Tests set it.
+	// ClaimWait is how long a node that may have founded a second cluster listens first. 0 means the default. Tests set it.
 	ClaimWait time.Duration
 	// ClockOffset, if not nil, returns an error to add to the machine's wall clock. Tests set it.
 	ClockOffset func() time.Duration
@@ -103,12 +101,7 @@ type Broker struct {
 func Start(ctx context.Context, o Options) (*Broker, error) {
 	files := o.files()
 	wasEmpty := files.AllEmpty()
-	first := o
-	if o.ClaimWait == 0 && o.Config.MayReplaceAMember() && !slices.ContainsFunc(o.Config.LogDirs, meta.HasLog) {
-		// The members may still be waiting for a machine that was off, and TCP tries again only after a second.
-		first.ClaimWait = cluster.FounderClaimWait
-	}
-	b, err := startOnce(ctx, first)
+	b, err := startOnce(ctx, o)
 	claim, claimed := errors.AsType[membership.ClaimedError](err)
 	if !claimed || !wasEmpty {
 		return b, err

@@ -123,7 +123,13 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	if b.controller != nil {
 		b.controller.StartBalancer(b.client.AskBroker)
 	}
-	if err := b.client.CatchUp(ctx); err != nil {
+	caughtUp := make(chan error, 1)
+	go func() { caughtUp <- b.client.CatchUp(ctx) }()
+	select {
+	case err = <-caughtUp:
+	case err = <-b.failed: // if another cluster has claimed the other voters too, no controller will be elected
+	}
+	if err != nil {
 		return fmt.Errorf("join the cluster: %w", err)
 	}
 	if err := oldlevel.CheckCluster(b.meta.Image()); err != nil {

@@ -13,7 +13,7 @@ import (
 )
 
 // FounderClaimWait is how long a node listens before it agrees to found a cluster. It exceeds the longest pause between
-// two Claims.
+// two Claims, and the second after which TCP tries again to connect.
 const FounderClaimWait = searchInterval + ClaimWait
 
 // rejectionWait is how long a node that all others reject keeps listening. They ask it meanwhile, and so learn of the

@@ -100,7 +100,8 @@ func (c *Client) logWait(status quorum.Status) bool {
 	case len(c.opts.Store.Members().Contacts) == 0:
 		c.log.Info("waiting for a member of the cluster to name the voters", "addresses", c.opts.Transport.Config().Join)
 	case len(status.Voters) == 0:
-		c.log.Info("waiting for the voters to elect a controller and admit this node")
+		c.log.Info("waiting for the voters to elect a controller and admit this node",
+			"remedy", "if most voters have lost their disks, stop all nodes and run millrace recover-quorum on another node")
 	case status.Leader == quorum.NoNode:
 		c.log.Info("waiting for the voters to elect a controller", "voters", voterIDs(status))
 	default:

@@ -166,18 +166,20 @@ func (c *Client) claim(m Member) {
 			return
 		}
 		d, err := c.ask(c.ctx, dialer, m.Address, claim)
+		// The cluster ID proves nothing, because the operator may have given the same one to a new cluster.
+		hasQuorum := err == nil && d.History.Quorum != 0
 		switch {
-		case err == nil && d.ClusterID == c.opts.ClusterID:
+		case hasQuorum && d.History.Quorum == claim.History.Quorum:
 			wait.Sleep(c.ctx.Done(), ClaimWait/2)
 			return
 		case errors.Is(err, syscall.ECONNREFUSED):
 			pause = claimInterval
-		case err == nil, errors.Is(err, peer.ErrAuthentication), errors.Is(err, peer.ErrNotPeer):
+		case hasQuorum, errors.Is(err, peer.ErrAuthentication), errors.Is(err, peer.ErrNotPeer):
 			pause = min(2*pause, searchInterval)
 		default: // the node may be starting
 			pause = min(2*pause, ClaimWait/2)
 		}
-		if err == nil && time.Since(logged) >= waitLogInterval {
+		if hasQuorum && time.Since(logged) >= waitLogInterval {
 			logged = time.Now()
 			c.log.Warn("a node of another cluster is running at the address of a member", "node", m.ID, "address", m.Address, "its_cluster.id", d.ClusterID)
 		}

@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,16 +10,19 @@ import (
 	"time"
 
 	"millrace/broker/cluster"
+	"millrace/broker/config"
 	"millrace/broker/logdirs"
 	"millrace/net/wait"
 	"millrace/replication/quorum"
 )
 
-// A node that is configured as the only voter needs no other node to start. If it has lost what it knew about the nodes
-// that joined it, it would serve as a second cluster at the address of a member. Three things prevent that. It keeps their
-// addresses in membersFile, in case it loses only the metadata log, and in a memberRecord, in case it loses the log dirs.
-// In case it loses the machine, the other nodes keep telling its address that it is a member (cluster.Claim), so it listens
-// for a moment before it serves.
+// The first voters of a cluster need no other node to start. If they have lost what they knew about the other members, they
+// would serve as a second cluster at the addresses of the first. The members therefore keep telling those addresses to which
+// cluster they belong (cluster.Claim). However a cluster was founded, it listens for a moment before its first broker
+// registers, and its founders give way to a claim.
+//
+// A node that is configured as the only voter also keeps the members' addresses: in membersFile, in case it loses only the
+// metadata log, and in a memberRecord, in case it loses the log dirs.
 
 // ClaimedError stops a node that another cluster counts as a member.
 type ClaimedError struct{ admission }
@@ -33,14 +35,16 @@ func (e ClaimedError) Error() string {
 }
 
 // claimed handles a Claim from another cluster. Addresses get reused, so the node stops only if it may have founded its
-// cluster by mistake. A cluster that others have joined does not give way to the remains of one without a controller.
+// cluster by mistake. A cluster of several nodes that is in use does not give way to the remains of one without a controller.
 func (n *Node) claimed(c cluster.Claim) {
 	cfg := n.config
-	founder := cfg.Cluster.ListsOnly(cfg.NodeID) || n.files.Exists(foundersFile)
+	listed := slices.ContainsFunc(cfg.Cluster.Voters, func(v config.Voter) bool { return v.ID == cfg.NodeID })
+	founder := listed || n.files.Exists(foundersFile)
+	givesWay := c.HasLeader || n.isNew.Load() || n.meta.Members().Alone
 	if cfg.HasNodeID() && cfg.NodeID != c.NodeID {
 		return
 	}
-	if !founder || !c.HasLeader && !n.meta.Members().Alone {
+	if !founder || !givesWay {
 		n.firstIgnoredClaim.Do(func() {
 			n.log.Warn("a node of another cluster counts this node as a member; this cluster may have been founded on disks that were empty by mistake",
 				"its_cluster.id", c.ClusterID, "address", c.Others[0],
@@ -54,18 +58,27 @@ func (n *Node) claimed(c cluster.Claim) {
 	})
 }
 
-// CheckIdentity fails if another node knows that this one must not serve. It gives the others the time to find a node that
-// votes alone, and returns any error that arrives on failed meanwhile. The node's port must be open.
+// CheckIdentity fails if another node knows that this one must not serve. It gives the others the time to find a new cluster,
+// or a node that votes alone and may be an old copy. It returns any error that arrives on failed meanwhile. The node's port must be open.
 func (n *Node) CheckIdentity(ctx context.Context, failed <-chan error) error {
+	defer n.isNew.Store(false)
 	if err := n.client.CompareHistories(ctx); err != nil {
 		return err
 	}
 	voters := n.meta.Members().Voters
-	if len(voters) != 1 || int32(voters[0].ID) != n.config.NodeID || interBrokerPort(n.config) == 0 {
+	votesAlone := len(voters) == 1 && int32(voters[0].ID) == n.config.NodeID
+	inUse := len(n.meta.Image().Brokers) > 0
+	claimWait := cluster.ClaimWait
+	switch {
+	case inUse && !votesAlone || interBrokerPort(n.config) == 0:
 		return nil
+	case n.opts.ClaimWait != 0:
+		claimWait = n.opts.ClaimWait
+	case n.isNew.Load() && n.config.MayReplaceAMember() && !n.config.Cluster.Founding: // a candidate has waited that long
+		claimWait = cluster.FounderClaimWait // the members may still be waiting for a machine that was off
 	}
 	select {
-	case <-time.After(cmp.Or(n.opts.ClaimWait, cluster.ClaimWait)):
+	case <-time.After(claimWait):
 	case <-n.meta.Quorum().Done():
 	case <-ctx.Done():
 		return context.Cause(ctx)

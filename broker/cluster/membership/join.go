@@ -18,6 +18,7 @@ import (
 	"millrace/broker/security/nodeauth"
 	"millrace/net/peer"
 	"millrace/net/wait"
+	"millrace/replication/quorum"
 	"millrace/segment"
 )
 
@@ -33,6 +34,7 @@ const (
 // cluster's ID, or "" for any other node. It waits for a member until ctx ends.
 func (n *Node) Resolve(ctx context.Context, nodes *nodeauth.Policy) (clusterID string, err error) {
 	n.nodes = nodes
+	n.isNew.Store(!slices.ContainsFunc(n.config.LogDirs, quorum.HasJoined))
 	a, joined, err := n.files.read(joinFile)
 	if err != nil {
 		return "", err

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"millrace/broker/cluster"
@@ -50,6 +51,8 @@ type Node struct {
 	meta      *meta.Store
 	client    *cluster.Client
 
+	// isNew is set from Resolve until CheckIdentity if the node has started without a quorum.
+	isNew             atomic.Bool
 	firstClaim        sync.Once
 	firstIgnoredClaim sync.Once
 	writers           sync.WaitGroup

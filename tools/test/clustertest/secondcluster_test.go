@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +16,7 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/config"
+	"millrace/net/wait"
 )
 
 const oldRecord, newRecord = "written to the old cluster", "written to the new cluster"
@@ -123,4 +125,88 @@ func TestASecondClusterStopsWithItsRecordsWhenTheOldOneHasAController(t *testing
 		c.wantStored(n, newRecord)
 	}
 	c.wantValues("t", 0, oldRecord)
+}
+
+// addStaticBroker adds a stopped node that is only a broker, and lists the voters.
+func (c *Cluster) addStaticBroker() *Node {
+	n := c.addBroker()
+	maps.Copy(n.Props, c.props)
+	n.Props["node.id"], n.Props["process.roles"], n.Props["controller.listener.names"] = fmt.Sprint(n.ID), "broker", "CONTROLLER"
+	n.Props["controller.quorum.voters"] = c.Node(1).Props["controller.quorum.voters"]
+	return n
+}
+
+func TestEmptyVotersDoNotServeWhileABrokerOfTheirClusterRuns(t *testing.T) {
+	t.Parallel()
+	const claimWait = 4 * time.Second // long enough to be found on a busy machine
+	for name, tc := range map[string]struct {
+		controllers int
+		clusterID   string
+		formatted   bool
+	}{
+		"voters that are brokers": {},
+		"only controllers":        {controllers: 3},
+		"the same cluster ID":     {clusterID: formattedID},
+		"formatted log dirs":      {clusterID: formattedID, formatted: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := New(t, Options{Controllers: tc.controllers, Props: map[string]string{config.ClusterIDKey: tc.clusterID}})
+			voters, survivor := c.Controllers, c.addStaticBroker()
+			c.Start(c.Nodes...)
+			c.CreateTopic("t", [][]int32{{survivor.ID}})
+			c.AwaitISR("t", 0, survivor.ID).produce("t", oldRecord)
+
+			c.wipe(voters...)
+			ctx, cancel := context.WithTimeout(t.Context(), Timeout)
+			defer cancel()
+			results := make(chan error, len(voters))
+			for _, n := range voters {
+				if tc.formatted {
+					c.format(n)
+				}
+				n.ClaimWait = claimWait
+				go func() { results <- n.TryStart(ctx) }()
+			}
+			decided := func() int { // the voters that have exited, serve, or wait for the old cluster
+				joining := slices.DeleteFunc(slices.Clone(voters), func(n *Node) bool { return !n.Logged("joining that cluster instead") })
+				return len(results) + len(joining)
+			}
+			c.Await("a voter has decided", func() bool { return decided() > 0 })
+			// The others may have the old cluster ID, and then just wait for the first one.
+			wait.ForTrue(2*claimWait, 20*time.Millisecond, func() bool { return decided() == len(voters) })
+			cancel()
+			var errs []error
+			for range voters {
+				if errs = append(errs, <-results); errs[len(errs)-1] == nil {
+					t.Error("a voter serves as a second cluster")
+				}
+			}
+			if tc.formatted && !strings.Contains(fmt.Sprint(errs), "empty the log dirs and start the node with --join") {
+				t.Errorf("the starts have returned %v", errs)
+			}
+			if t.Failed() || tc.controllers > 0 { // those could not reach a voter without a controller listener
+				return
+			}
+
+			c.Crash(c.Nodes...)
+			survivor.Props["process.roles"] = "broker,controller"
+			delete(survivor.Props, "controller.quorum.voters")
+			delete(survivor.Props, "controller.listener.names")
+			cfg, _, err := config.Load(survivor.Props)
+			must(t, err)
+			_, err = broker.RecoverQuorum(t.Context(), broker.Options{Config: cfg, Logger: slog.New(slog.DiscardHandler)}, true)
+			must(t, err)
+			c.Start(survivor)
+			c.wipe(voters...)
+			for _, n := range voters {
+				n.Props[config.JoinKey] = survivor.Addr
+			}
+			c.Start(voters...)
+			c.wantOneCluster(survivor.ID)
+			if end := c.AwaitISR("t", 0, survivor.ID).listOffset("t", latest).Offset; end != 1 {
+				t.Errorf("the topic ends at offset %d, want 1", end)
+			}
+		})
+	}
 }
