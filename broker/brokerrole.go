@@ -285,7 +285,7 @@ func (b *Broker) register(ctx context.Context, image *meta.Image, start logdirs.
 	}
 	b.lifecycle = cluster.NewLifecycle(b.client, cluster.LifecycleOptions{
 		Dirs: dirs, FailedDirs: b.replicas.FailedDirs, UnwritableDirs: b.replicas.UnwritableDirs, ReportLogs: b.replicas.ReportLogs,
-		OnStanding: b.replicas.Node().StandingChanged, OnUnreachable: func(id int32) { b.failCalls(id, errUnreachable) },
+		OnStanding: b.replicas.Node().StandingChanged, OnLinkChange: func(id int32) { b.failCalls(id, errLinkChange) },
 	})
 	epoch, err := b.lifecycle.Register(ctx, start.Incarnation(), info, append(b.replicas.Damaged(start.Restored), emptied...))
 	if err != nil {
@@ -306,14 +306,6 @@ func (b *Broker) register(ctx context.Context, image *meta.Image, start logdirs.
 	b.replicas.FinishStartup()
 	b.lifecycle.Start()
 	return b.lifecycle.AwaitActive(ctx)
-}
-
-// unreachableBrokers returns the active brokers that do not answer this one.
-func (r *brokerRole) unreachableBrokers() []int32 {
-	if r.lifecycle == nil { // the start has failed while requests were waiting
-		return nil
-	}
-	return r.lifecycle.Unreachable()
 }
 
 func (b *Broker) awaitLogs(ctx context.Context) {

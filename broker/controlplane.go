@@ -139,8 +139,10 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	b.loadACLs()
 	b.guard = access.NewGuard(b.authorizer, b.meta.Image)
 	b.forwarder = cluster.Forwarder{Running: b.running, Client: b.client, Guard: b.guard, Audit: b.audit, BadRequests: b.badRequests, AwaitLogs: b.awaitLogs}
-	b.httpRouter.Cluster = gateway.Cluster{Config: b.config, Image: b.meta.Image, Logins: b.logins.Authenticator, Authorizer: b.authorizer, DialBroker: b.client.DialBroker}
-	b.admin = admin.New(b.meta, b.forwarder, b.dirs, b.unreachableBrokers)
+	b.httpRouter.Cluster = gateway.Cluster{
+		Config: b.config, Image: b.meta.Image, Logins: b.logins.Authenticator, Authorizer: b.authorizer, DialBroker: b.client.ReachBroker,
+	}
+	b.admin = admin.New(b.meta, b.forwarder, b.dirs, b.client.Unreachable)
 	isSelf := func(v quorum.Voter) bool { return int32(v.ID) == b.config.NodeID }
 	if !b.config.Cluster.IsController && slices.ContainsFunc(b.meta.Members().Voters, isSelf) {
 		return fmt.Errorf("node %d is a voter, but process.roles lacks controller; add that role, or remove the node from the voters", b.config.NodeID)

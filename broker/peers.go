@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"strconv"
@@ -38,12 +39,18 @@ func (b *Broker) acceptPeer(d *dispatch.Dispatcher, r *server.Request) {
 	go func() {
 		acceptor := b.nodes.Acceptor(client.Listener.Name)
 		acceptor.BrokerOnly = !b.config.Cluster.SharesListener()
-		c, err := acceptor.Answer(nc, peer.Identity{ClusterID: b.clusterID, NodeID: b.config.NodeID}, version, hello)
+		self := peer.Identity{ClusterID: b.clusterID, NodeID: b.config.NodeID}
+		c, err := acceptor.Answer(nc, self, version, hello)
+		relayed := false
+		for ; err == nil && c.Purpose == peer.Relayed; relayed = true {
+			c, err = acceptor.AcceptRelayed(c, self)
+		}
 		endHandshake()
 		switch {
+		case relayed && errors.Is(err, io.EOF): // the caller has chosen another relay
 		case err != nil:
 			b.badRequests.RefusedPeer(client, err)
-		case c.Purpose == peer.Identify, c.Purpose == peer.Control, c.Purpose == peer.Inquiry:
+		case c.Purpose == peer.Identify, c.Purpose == peer.Control, c.Purpose == peer.Inquiry, c.Purpose == peer.Relay:
 			b.transport.Accept(c)
 		case c.Purpose == peer.Watch:
 			b.serveControllerWatch(c)
@@ -108,8 +115,8 @@ func (b *Broker) mayForwardUnsecured(from netip.Addr) bool {
 const callTimeout = 10 * time.Second
 
 var (
-	errFenced      = errors.New("the controller has fenced the broker")
-	errUnreachable = errors.New("the broker does not answer probes")
+	errFenced     = errors.New("the controller has fenced the broker")
+	errLinkChange = errors.New("the link to the broker was cut or restored")
 )
 
 // prepareCalls creates both ends of the calls between brokers. They serve the rows of d that are marked BetweenBrokers.
@@ -124,7 +131,7 @@ func (b *Broker) newCalls(d *dispatch.Dispatcher, purpose peer.Purpose, window c
 	s := call.NewServer(d.CallHandler, b.log)
 	s.Window = window
 	dial := func(ctx context.Context, broker int32) (net.Conn, error) {
-		c, err := b.client.DialBroker(ctx, broker, purpose)
+		c, err := b.client.ReachBroker(ctx, broker, purpose)
 		if err != nil {
 			return nil, err
 		}

@@ -20,7 +20,7 @@ const maxAnswerBytes = 256 << 20
 // have a flexible version that the broker supports.
 func (c *Client) AskBroker(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
 	var resp kmsg.Response
-	conn, err := c.DialBroker(ctx, broker, peer.Ask)
+	conn, err := c.ReachBroker(ctx, broker, peer.Ask)
 	if err == nil {
 		resp, err = exchange(ctx, conn, req)
 	}

@@ -204,13 +204,8 @@ func (c *Client) newClaim(m Member) (claim Claim, dialer peer.Dialer, ok bool) {
 	if !found || id != m.ID {
 		return claim, nil, false
 	}
-	dialer = c.opts.Inquirer
-	address, plaintext, _ := c.brokerAddress(im, m.ID)
-	if address == m.Address && c.opts.BrokerDialer != nil {
-		dialer = c.opts.BrokerDialer(plaintext)
-	}
 	claim = Claim{c.opts.ClusterID, m.ID, otherAddresses(members, c.opts.NodeID, m.ID), status.Leader != quorum.NoNode, status.History}
-	return claim, dialer, len(claim.Others) > 0
+	return claim, c.memberDialer(im, m), len(claim.Others) > 0
 }
 
 // otherAddresses returns as many addresses as fit into a Claim. Those of first come first, and those of except are left out.

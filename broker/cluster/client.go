@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -113,6 +114,7 @@ type Client struct {
 	brokerEpoch isr.BrokerEpoch
 	lease       lease
 	probers     probers
+	unreachable atomic.Pointer[[]int32] // written by the Lifecycle's probes
 	timeouts    timeouts
 
 	proposals proposalQueue
@@ -146,6 +148,7 @@ func NewClient(o Options) *Client {
 		c.workers.Go(c.watchBrokers)
 	}
 	o.Transport.SetVoters(o.Store.Members().Contacts)
+	o.Transport.SetRelay(c.relay)
 	o.Transport.Start(o.ClusterID, q, c.serveRemote)
 	c.workers.Go(c.followMembers)
 	c.workers.Go(c.searchQuorum)

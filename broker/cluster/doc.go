@@ -37,8 +37,8 @@
 // # Lease and links
 //
 // The answers to heartbeats renew the broker's lease (lease.go), on which its leaders and coordinators rely. Brokers
-// probe each other (probe.go), and report the cut links in their heartbeats. A controller that reaches fewer brokers
-// than another voter hands over (reach.go).
+// probe each other (probe.go), and report the cut links in their heartbeats. Requests then go through another node
+// (relay.go). A controller that reaches fewer brokers than another voter hands over (reach.go).
 //
 // # Nodes that have forgotten the cluster
 //

@@ -47,7 +47,7 @@ func (l *Lifecycle) sendHeartbeat(h election.Heartbeat) error {
 	ctx, cancel := context.WithTimeout(l.ctx, c.opts.Transport.Config().SessionTimeout)
 	defer cancel()
 	h.FailedLogDirs = convertIDs[election.UUID](l.opts.FailedDirs())
-	h.Condition = election.Condition{Unreachable: l.Unreachable(), MetadataLag: c.lease.metadataLag()}
+	h.Condition = election.Condition{Unreachable: c.Unreachable(), MetadataLag: c.lease.metadataLag()}
 	h.Condition.UnwritableDirs = convertIDs[election.UUID](l.opts.UnwritableDirs())
 	sent := time.Now()
 	r, err := c.call(ctx, newHeartbeatRequest(h))

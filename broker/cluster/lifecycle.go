@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"millrace/broker/meta"
@@ -42,8 +41,8 @@ type LifecycleOptions struct {
 	ReportLogs func([]election.LogQuery) []election.LogReport
 	// OnStanding, if set, is called after each change of Client.Standing. It must not block or call the Lifecycle.
 	OnStanding func()
-	// OnUnreachable, if set, is called repeatedly while another broker does not answer this one. It must not block.
-	OnUnreachable func(broker int32)
+	// OnLinkChange, if set, is called when the link to another broker has been cut or restored. It must not block.
+	OnLinkChange func(broker int32)
 }
 
 // maxQueuedQueries bounds the replies whose queries wait for ReportLogs. The controller repeats a lost query.
@@ -60,7 +59,6 @@ type Lifecycle struct {
 	heartbeatNow signal
 	queries      chan reply
 	fatal        chan error
-	unreachable  atomic.Pointer[[]int32]
 
 	mu      sync.Mutex
 	state   brokerState

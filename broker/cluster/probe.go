@@ -44,8 +44,8 @@ type probedBroker struct {
 
 // Unreachable returns the active brokers that do not answer this broker, in ascending order. The caller must not modify
 // the slice.
-func (l *Lifecycle) Unreachable() []int32 {
-	if ids := l.unreachable.Load(); ids != nil {
+func (c *Client) Unreachable() []int32 {
+	if ids := c.unreachable.Load(); ids != nil {
 		return *ids
 	}
 	return nil
@@ -78,7 +78,7 @@ func (l *Lifecycle) probeBrokers() {
 // updateProbes ends one interval and begins the next.
 func (l *Lifecycle) updateProbes(probed map[isr.Member]*probedBroker, active map[isr.Member]bool, interval time.Duration) {
 	c := l.client
-	var unreachable []int32
+	var unreachable, changed []int32
 	for m, p := range probed {
 		if !active[m] {
 			p.cancel()
@@ -91,13 +91,13 @@ func (l *Lifecycle) updateProbes(probed map[isr.Member]*probedBroker, active map
 		if p.link.Cut() {
 			unreachable = append(unreachable, m.ID)
 		}
-		if p.link.Silent() && l.opts.OnUnreachable != nil {
-			l.opts.OnUnreachable(m.ID)
-		}
 		if p.link.Cut() && !wasCut {
 			c.log.Warn("cannot reach another broker; check the network between the two", "broker", m.ID)
 		} else if wasCut && !p.link.Cut() {
 			c.log.Info("another broker can be reached again", "broker", m.ID)
+		}
+		if p.link.Cut() != wasCut {
+			changed = append(changed, m.ID)
 		}
 	}
 	for m := range active {
@@ -109,7 +109,12 @@ func (l *Lifecycle) updateProbes(probed map[isr.Member]*probedBroker, active map
 		}
 	}
 	slices.Sort(unreachable)
-	l.unreachable.Store(&unreachable)
+	c.unreachable.Store(&unreachable)
+	for _, id := range changed { // only now, so that the next connection takes the new route
+		if l.opts.OnLinkChange != nil {
+			l.opts.OnLinkChange(id)
+		}
+	}
 	c.lease.update(func(s *isr.Lease, _ time.Duration) { s.SetUnreachable(len(unreachable), len(active)) })
 }
 
@@ -202,7 +207,7 @@ func (c *Client) AnswerProbes(conn *peer.Conn) {
 
 // CheckLinks finds the active brokers that this broker cannot reach.
 func (l *Lifecycle) CheckLinks(list *condition.List) {
-	for _, id := range l.Unreachable() {
+	for _, id := range l.client.Unreachable() {
 		list.Add(condition.New(condition.Problem, condition.BrokerUnreachable,
 			"broker %d cannot be reached from here; check the network, and its inter-broker listener", id).About(fmt.Sprint(id)).IfLasting())
 	}

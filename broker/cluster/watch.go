@@ -24,15 +24,32 @@ func (c *Client) DialBroker(ctx context.Context, broker int32, purpose peer.Purp
 }
 
 func (c *Client) dialBroker(ctx context.Context, im *meta.Image, broker int32, purpose peer.Purpose) (*peer.Conn, error) {
-	address, plaintext, err := c.brokerAddress(im, broker)
+	address, dialer, err := c.brokerRoute(im, broker)
 	if err != nil {
 		return nil, err
 	}
-	var dialer peer.Dialer
+	return dialer.Dial(ctx, address, c.identity(), broker, purpose)
+}
+
+func (c *Client) identity() peer.Identity {
+	return peer.Identity{ClusterID: c.opts.ClusterID, NodeID: c.opts.NodeID}
+}
+
+// brokerRoute returns the address of a broker's inter-broker listener, and how to connect to it.
+func (c *Client) brokerRoute(im *meta.Image, broker int32) (address string, dialer peer.Dialer, err error) {
+	address, plaintext, err := c.brokerAddress(im, broker)
 	if c.opts.BrokerDialer != nil {
 		dialer = c.opts.BrokerDialer(plaintext)
 	}
-	return dialer.Dial(ctx, address, peer.Identity{ClusterID: c.opts.ClusterID, NodeID: c.opts.NodeID}, broker, purpose)
+	return address, dialer, err
+}
+
+// memberDialer returns how to connect to a member's address, which may be that of either listener.
+func (c *Client) memberDialer(im *meta.Image, m Member) peer.Dialer {
+	if address, dialer, _ := c.brokerRoute(im, m.ID); address == m.Address && c.opts.BrokerDialer != nil {
+		return dialer
+	}
+	return c.opts.Inquirer
 }
 
 // brokerAddress returns the address of a broker's inter-broker listener, and whether it is registered as plaintext.

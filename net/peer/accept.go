@@ -87,6 +87,15 @@ func (a Acceptor) Accept(nc net.Conn, self Identity) (*Conn, error) {
 	return a.Answer(nc, self, apiVersion, body)
 }
 
+// AcceptRelayed performs the handshake of the caller on a connection with the purpose Relayed. On error it closes relay.
+func (a Acceptor) AcceptRelayed(relay *Conn, self Identity) (*Conn, error) {
+	c, err := a.Accept(relay.TCP, self)
+	if err == nil {
+		c.relayed = true
+	}
+	return c, err
+}
+
 // divertClient reads the size and the API key of the first request. It returns them, unless the key is one of Kafka's.
 func (a Acceptor) divertClient(nc net.Conn, handshakeBytes int) (first []byte, err error) {
 	first = make([]byte, 6)

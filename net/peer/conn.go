@@ -16,6 +16,7 @@ type Conn struct {
 	Purpose  Purpose
 	// Unsecured means that the handshake had neither TLS nor a login, so nothing proves who is at the other end.
 	Unsecured bool
+	relayed   bool // see Acceptor.AcceptRelayed
 }
 
 // newConn takes a TCP connection, or a TLS connection on a tlsconf.Socket that holds one.
@@ -30,8 +31,11 @@ func newConn(nc net.Conn) *Conn {
 // truncation is noticed without one.
 func (c *Conn) Close() error { return c.TCP.Close() }
 
-// RemoteIP returns the address of the other end.
+// RemoteIP returns the address of the other end. Behind a relay it is 0.0.0.0, so that nobody gains the rights of the relay's host.
 func (c *Conn) RemoteIP() netip.Addr {
+	if c.relayed {
+		return netip.IPv4Unspecified()
+	}
 	return c.TCP.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap()
 }
 

@@ -48,6 +48,17 @@ func (d Dialer) Dial(ctx context.Context, addr string, self Identity, remoteID i
 	return nil, failure
 }
 
+// DialOver is Dial with the first credentials, on a TCP connection that leads to addr through a relay. On error it closes nc.
+func (d Dialer) DialOver(ctx context.Context, nc net.Conn, addr string, self Identity, remoteID int32, purpose Purpose) (*Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
+	var credentials Credentials
+	if len(d) > 0 {
+		credentials = d[0]
+	}
+	return credentials.handshake(ctx, nc, addr, hello{purpose: purpose, to: remoteID, from: self})
+}
+
 // conclusive reports whether other credentials would fail in the same way.
 func conclusive(err error) bool {
 	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) ||
@@ -61,8 +72,12 @@ func (cr Credentials) dial(ctx context.Context, addr string, h hello) (*Conn, er
 	if err != nil {
 		return nil, err
 	}
+	return cr.handshake(ctx, nc, addr, h)
+}
+
+func (cr Credentials) handshake(ctx context.Context, nc net.Conn, addr string, h hello) (_ *Conn, err error) {
 	if cr.TLS != nil {
-		host, _, _ := net.SplitHostPort(addr) // the dial has checked it
+		host, _, _ := net.SplitHostPort(addr) // an invalid address fails the check of the certificate
 		nc = tls.Client(&tlsconf.Socket{Conn: nc}, cr.TLS(host))
 	}
 	c := newConn(nc)

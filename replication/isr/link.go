@@ -24,15 +24,12 @@ func (l *Link) Tick(answered bool) {
 	if answered {
 		l.misses = 0
 	}
-	if l.Silent() {
+	if l.misses >= MissesToCut {
 		l.restoreIn = intervalsToRestore
 	} else if l.restoreIn > 0 {
 		l.restoreIn--
 	}
 }
 
-// Silent reports whether the other broker has not answered for MissesToCut intervals.
-func (l *Link) Silent() bool { return l.misses >= MissesToCut }
-
-// Cut reports whether the link is silent, or has been so lately.
+// Cut reports whether the other broker has not answered for MissesToCut intervals, now or lately.
 func (l *Link) Cut() bool { return l.restoreIn > 0 }

@@ -101,8 +101,14 @@ func (t *Transport) handshake(nc net.Conn, a peer.Acceptor, borrowed bool) (*con
 
 // identified is the part of handshake that follows the hello.
 func (t *Transport) identified(pc *peer.Conn) (*conn, error) {
+	t.mu.Lock()
+	relay := t.relay
+	t.mu.Unlock()
 	switch {
-	case pc.Purpose == peer.Identify:
+	case pc.Purpose == peer.Identify, pc.Purpose == peer.Relay && relay == nil:
+		return nil, nil
+	case pc.Purpose == peer.Relay:
+		relay(pc)
 		return nil, nil
 	case pc.Purpose == peer.Inquiry:
 		return nil, t.answerInquiry(pc)

@@ -79,6 +79,7 @@ type Transport struct {
 	clusterID  string
 	quorum     Quorum // nil before Start
 	handler    Handler
+	relay      func(*peer.Conn) // nil before SetRelay
 	inbound    map[int32]*conn
 
 	disconnected chan struct{} // see Disconnected
@@ -121,6 +122,14 @@ func (t *Transport) Start(clusterID string, q Quorum, h Handler) {
 	for _, v := range t.voters {
 		t.workers.Go(func() { t.keepConnected(v, q) })
 	}
+}
+
+// SetRelay names the function that serves connections with the purpose peer.Relay. They count as handshakes while they
+// last, which bounds their number.
+func (t *Transport) SetRelay(relay func(*peer.Conn)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.relay = relay
 }
 
 // SetVoters replaces the voters to which this node connects. It must not be called during FindClusterID or after Close.

@@ -6,7 +6,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
+	"log/slog"
 	"maps"
+	"net"
 	"os"
 	"strings"
 	"testing"
@@ -19,6 +22,7 @@ import (
 
 	"millrace/broker/cluster/transport"
 	"millrace/broker/config"
+	"millrace/net/call"
 	"millrace/net/certs/certstest"
 	"millrace/net/peer"
 )
@@ -82,8 +86,9 @@ func (c *Cluster) pose(credentials peer.Credentials, ports int32, purpose peer.P
 func (c *Cluster) wantRefused(who string, credentials peer.Credentials) {
 	c.t.Helper()
 	for ports, purposes := range map[int32][]peer.Purpose{
-		controllerPorts: {peer.Identify, peer.Control, peer.Inquiry},
-		internalPorts:   {peer.Watch, peer.ReplicaTail, peer.ReplicaCatchUp, peer.Inquiry, peer.Repair, peer.Call, peer.RegistryCall, peer.Ask},
+		controllerPorts: {peer.Identify, peer.Control, peer.Inquiry, peer.Relay},
+		internalPorts: {peer.Watch, peer.ReplicaTail, peer.ReplicaCatchUp, peer.Inquiry, peer.Repair, peer.Call, peer.RegistryCall, peer.Ask,
+			peer.Relay, peer.Relayed},
 	} {
 		for _, purpose := range purposes {
 			if c.pose(credentials, ports, purpose) == nil {
@@ -103,6 +108,41 @@ func withTLS(ca *certstest.Authority, identities ...certstest.Identity) func(str
 
 func plainLogin(user, password string) peer.Credentials {
 	return peer.Credentials{Login: plain.Auth{User: user, Pass: password}.AsMechanism(), User: user}
+}
+
+func TestABrokerAuthenticatesTheCallerBehindARelay(t *testing.T) {
+	t.Parallel()
+	c, ca := startSecured(t, Options{}, config.SASLSSL, "PLAIN")
+	target, relay := c.Node(1), c.Node(3)
+	self := peer.Identity{ClusterID: c.wantOneCluster(1, 2, 3), NodeID: 2}
+	node := plainLogin("node", "node-secret")
+	node.TLS = withTLS(ca, ca.Node("node2", c.host))
+	stranger := plainLogin("alice", "alice-secret")
+	stranger.TLS = node.TLS
+	for _, ports := range []int32{controllerPorts, internalPorts} {
+		connect := func(credentials peer.Credentials) (net.Conn, error) {
+			conn, err := peer.Dialer{node}.Dial(t.Context(), c.addr(relay, ports), self, relay.ID, peer.Relay)
+			must(t, err)
+			_, err = conn.Write(binary.BigEndian.AppendUint32(nil, uint32(target.ID)))
+			must(t, err)
+			_, err = io.ReadFull(conn, make([]byte, 1))
+			must(t, err)
+			return peer.Dialer{credentials}.DialOver(t.Context(), conn.TCP, c.addr(target, internalPorts), self, target.ID, peer.Call)
+		}
+		for name, credentials := range map[string]peer.Credentials{"no TLS": {}, "no login": {TLS: node.TLS}, "a client's login": stranger} {
+			if _, err := connect(credentials); err == nil {
+				t.Errorf("a caller with %s was accepted through port %d", name, ports)
+			}
+		}
+		conn, err := connect(node)
+		must(t, err)
+		dial := func(context.Context, int32) (net.Conn, error) { return conn, nil }
+		calls := call.NewClient(call.ClientOptions{NodeID: self.NodeID, Dial: dial, Timeout: Timeout, Logger: slog.New(slog.DiscardHandler)})
+		answered := make(chan error)
+		calls.Call(target.ID, &kmsg.ListOffsetsRequest{Version: 7}, func(_ kmsg.Response, err error) { answered <- err })
+		must(t, <-answered)
+		calls.Close()
+	}
 }
 
 func TestSecuredNodesReplicateCatchUpAndStartCold(t *testing.T) {
