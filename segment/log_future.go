@@ -246,6 +246,13 @@ func (d *Dir) Discard(name string) error {
 	return vfs.SyncDir(d.disk, d.opts.Path)
 }
 
+// RecordedEnd returns the highest offset that the log dir has recorded as durable for a log that is not open.
+func (d *Dir) RecordedEnd(topic string, partition int32) (offset int64, known bool) {
+	recoveryPoint, hasPoint := d.recoveryPoints.Get(topic, partition)
+	end, hasEnd := d.ends.Get(topic, partition)
+	return max(recoveryPoint, end), hasPoint || hasEnd
+}
+
 // BelongsTo reports whether the named directory has the given topic ID, or a corrupt copy of it.
 func (d *Dir) BelongsTo(name string, id [16]byte) bool {
 	found := d.TopicIDOf(name)

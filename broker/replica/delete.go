@@ -105,14 +105,8 @@ func (m *Manager) deleteLeftovers(d *segment.Dir, x *deletion) {
 		if p := r.online(); d.Err() != nil || p != nil && p.Err() == nil {
 			continue
 		}
-		var err error
-		name, id := r.name().String(), r.topic.id
-		if d.BelongsTo(name, id) {
-			err = d.Discard(name)
-		} else {
-			_, err = d.SetAside(name)
-		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		name := r.name().String()
+		if err := discardIf(d.BelongsTo(name, r.topic.id), d, name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			m.log.Error("failed to delete log", "topic", r.topic.name, "partition", r.index, "err", err)
 		}
 		m.queues[d].progress()

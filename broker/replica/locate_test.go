@@ -78,3 +78,64 @@ func TestTheOnlyReplicaIsNotReplacedByAnEmptyLog(t *testing.T) {
 		t.Errorf("lookup: %v", err)
 	}
 }
+
+// wantSetAside checks that one directory of t-0 was set aside in a log dir, with its segment.
+func wantSetAside(t *testing.T, dir string) {
+	t.Helper()
+	if found, _ := filepath.Glob(filepath.Join(dir, "t-0*.orphan-*", "*.log")); len(found) != 1 {
+		t.Errorf("the segments that were set aside are %q", found)
+	}
+}
+
+func TestALogOnADiskThatReturnsIsKeptUnlessItsReplacementHasCaughtUp(t *testing.T) {
+	for name, caughtUp := range map[string]bool{"caught up": true, "behind": false} {
+		t.Run(name, func(t *testing.T) {
+			c, b := stoppedFollower(t)
+			returning, replacement := b.paths[0], t.TempDir()
+			b.paths = []string{replacement}
+			b.start()
+			b.awaitRecorded()
+			b.awaitValues("a", "b")
+			c.brokers[1].stop()
+			if !caughtUp {
+				c.check(b.partition().Log().Truncate(1))
+			}
+			b.stop()
+			b.paths = []string{replacement, returning}
+			b.start()
+			if left, _ := filepath.Glob(filepath.Join(returning, "t-0*.orphan-*")); caughtUp && len(left) > 0 {
+				t.Errorf("%q was kept", left)
+			} else if !caughtUp {
+				wantSetAside(t, returning)
+			}
+			b.awaitOnlyIn(replacement)
+		})
+	}
+}
+
+func TestTheCopyOfAMoveIsKeptWhenItsSourceIsLost(t *testing.T) {
+	for name, tc := range map[string]struct {
+		replicas    []int32
+		lostTopicID bool
+	}{"of a replicated partition": {[]int32{1, 2}, false}, "without its topic ID": {[]int32{1}, true}} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t, int32(len(tc.replicas)), 2)
+			c.createT(tc.replicas...)
+			b := c.brokers[1]
+			b.produce(isr.AcksAll, "a")
+			reached, resume := pause(&b.afterAssign, nil)
+			to := b.beginMove()
+			<-reached
+			b.stop()
+			resume()
+			if tc.lostTopicID {
+				files, _ := filepath.Glob(filepath.Join(to, "t-0.*-future", "partition.metadata"))
+				c.check(os.Remove(files[0]))
+			}
+			b.paths = []string{to}
+			c.elect(-1)
+			b.start()
+			wantSetAside(t, to)
+		})
+	}
+}

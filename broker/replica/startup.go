@@ -219,24 +219,36 @@ func (m *Manager) deleteUnlisted(scan *dirScan) {
 	}
 }
 
-// resumeMove resumes the move that left future log f in d, or deletes f if the move is obsolete.
+// resumeMove resumes the move that left future log f in d, or deletes f if the move is obsolete. It sets f aside if
+// f may be the only copy: because its topic is unknown, or because the log that it was copied from is lost.
 func (m *Manager) resumeMove(d *segment.Dir, f segment.Future) error {
 	t := m.topics.byID(f.TopicID)
 	if t == nil || t.replica(f.Partition) == nil {
-		return d.Discard(f.Name)
+		_, deleted := m.Applied().Removed()[f.TopicID]
+		return discardIf(t != nil || deleted || !hasRecords(d, f), d, f.Name)
 	}
 	p := t.replica(f.Partition).online()
 	switch {
 	case p == nil:
 		return nil // the partition is offline; keep the copy for the operator
 	case p.Log().Dir() == d || m.mover.moveOf(p) != nil:
-		return d.Discard(f.Name)
+		return discardIf(!t.replica(f.Partition).location.sourceLost, d, f.Name)
 	}
 	return m.mover.start(t, p, d, &f)
 }
 
+// discardIf deletes a directory if it is known to be obsolete, and otherwise sets it aside.
+func discardIf(obsolete bool, d *segment.Dir, name string) error {
+	if obsolete {
+		return d.Discard(name)
+	}
+	_, err := d.SetAside(name)
+	return err
+}
+
 // deleteMovedLogs deletes the logs of partitions that are served from another dir. Such a log remains when the process
-// ends just before the last step of a move.
+// ends just before the last step of a move. It also remains on a disk that was missing for a while, and may then have
+// records that its replacement has not copied yet.
 func (m *Manager) deleteMovedLogs(scan *dirScan) {
 	for _, current := range m.dirs {
 		for _, p := range m.PartitionsIn(current) {
@@ -245,8 +257,11 @@ func (m *Manager) deleteMovedLogs(scan *dirScan) {
 				if d == current || !directories[name] || d.TopicIDOf(name) != p.TopicID {
 					continue
 				}
-				m.log.Warn("deleting the old log of a moved replica", "partition", name, "dir", d.Path(), "current_dir", current.Path())
-				if err := d.Discard(name); err != nil {
+				end, known := d.RecordedEnd(p.Topic, p.Index)
+				obsolete := known && end <= p.LogEndOffset() && !p.Log().Damaged()
+				m.log.Warn("removing the old log of a moved replica", "partition", name, "dir", d.Path(), "current_dir", current.Path(),
+					"set_aside", !obsolete)
+				if err := discardIf(obsolete, d, name); err != nil {
 					m.log.Error("failed to delete the old log of a moved replica", "partition", name, "dir", d.Path(), "err", err)
 				}
 			}
