@@ -174,3 +174,40 @@ func TestALogIsDeletedFromAFullDiskWhosePathLooksLikeAPattern(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestTheJournalIsKeptWhileTheDiskOfALinkedPartitionIsMissing(t *testing.T) {
+	h := newHarness(t, combination{"auto", "auto", late}, t.TempDir())
+	l := h.log(h.open(), "t")
+	l.append(build(t, 1, 100, h.nowMs()))
+	l.settle()
+	h.crash()
+	link, target := filepath.Join(h.path, "t-0"), filepath.Join(t.TempDir(), "t-0")
+	err := errors.Join(os.Truncate(h.logFile("t", 0, ".log"), 0), os.Rename(link, target+".unmounted"), os.Symlink(target, link))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if d, err := segment.OpenDir(h.opts); err == nil {
+		d.Close()
+	} else if !strings.Contains(err.Error(), "mount its disk") {
+		t.Errorf("the error names no remedy: %v", err)
+	}
+	if err := os.Rename(target+".unmounted", target); err != nil {
+		t.Fatal(err)
+	}
+	if got := h.log(h.open(), "t").contents(); len(got) != 1 {
+		t.Errorf("%d batches are left of 1", len(got))
+	}
+}
+
+func TestOnlyDirectoriesThatABrokerHasMarkedAreDeleted(t *testing.T) {
+	h := onOne(t)
+	kept, marked := filepath.Join(h.path, "t-0.do-not-delete"), filepath.Join(h.path, "u-0.0123456789abcdef0123456789abcdef-delete")
+	if err := errors.Join(os.Mkdir(kept, 0o755), os.Mkdir(marked, 0o755)); err != nil {
+		t.Fatal(err)
+	}
+	orphans(t, h.open(), false, false)
+	waitFor(t, func() bool { return absent(marked) }) // the directories are deleted in the order of their names
+	if absent(kept) {
+		t.Error("the operator's directory was deleted")
+	}
+}

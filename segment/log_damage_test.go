@@ -5,6 +5,9 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"millrace/segment"
+	"millrace/segment/batch"
 )
 
 // stoppedLog leaves a cleanly closed log with offsets 0 to 6 in three segments, and returns the size of each batch.
@@ -97,5 +100,48 @@ func TestDamageEndsWhenItsRecordsAreDeletedOrItIsCleared(t *testing.T) {
 				t.Error("the log is still damaged")
 			}
 		})
+	}
+}
+
+func TestACorruptBatchCostsAnAsyncLogWithoutARecoveryPointNoLaterSegment(t *testing.T) {
+	for name, tc := range map[string]struct {
+		checkpoint string
+		crashed    bool
+	}{"moved by hand": {"0\n0\n", false}, "corrupt checkpoint": {"garbage", true}} {
+		t.Run(name, func(t *testing.T) {
+			h := onOne(t)
+			batchBytes := stoppedLog(t, h)
+			h.cfg.Durability = segment.Async
+			marker := filepath.Join(h.path, ".kafka_cleanshutdown")
+			err := errors.Join(os.WriteFile(filepath.Join(h.path, "recovery-point-offset-checkpoint"), []byte(tc.checkpoint), 0o644),
+				os.WriteFile(marker, nil, 0o644)) // it names no manifest
+			if err != nil {
+				t.Fatal(err)
+			}
+			if tc.crashed {
+				remove(t, marker)
+			}
+			corruptAt(t, h.logFile("t", 0, ".log"), batchBytes, batchBytes+20)
+			l := h.log(h.open(), "t")
+			read := 0
+			err = l.Batches(segment.BatchOptions{Offset: 2, UpTo: 6}, func(batch.Batch) error { read++; return nil })
+			if err != nil || read != 4 {
+				t.Errorf("read %d of the 4 later batches, %v; the log ends at %d", read, err, l.LogEndOffset())
+			}
+		})
+	}
+}
+
+func TestAProducerSnapshotThatCannotBeOpenedIsKept(t *testing.T) {
+	h := onOne(t)
+	stoppedLog(t, h)
+	remove(t, filepath.Join(h.path, ".kafka_cleanshutdown"))
+	snapshot := h.logFile("t", 6, ".snapshot")
+	remove(t, snapshot)
+	if err := os.Symlink(snapshot, snapshot); err != nil { // permissions would not stop root
+		t.Fatal(err)
+	}
+	if _, err := h.tryLog(h.open(), "t"); err == nil || absent(snapshot) {
+		t.Errorf("opening the log has returned %v; the snapshot was removed: %v", err, absent(snapshot))
 	}
 }

@@ -24,14 +24,12 @@ const (
 // active segment if all of it has expired or retention.bytes is 0. It waits for the disk.
 func (l *Log) ApplyRetention() (segments int, err error) {
 	now := l.dir.nowMs()
-	if err := l.loadOldTimestamps(); err != nil {
-		return 0, err
-	}
+	loadErr := l.loadOldTimestamps() // a segment of unknown age is still deleted by size, or below the log start offset
 	for {
 		n, err := l.dropDue(now, true)
 		segments += n
 		if n == 0 || err != nil {
-			return segments, err
+			return segments, errors.Join(loadErr, err)
 		}
 	}
 }
@@ -223,14 +221,12 @@ func (l *Log) rollExpired(s *segment, now int64) error {
 // retention.bytes=0 each roll would schedule it again. It deletes a few segments and then resubmits itself, so that
 // other jobs can run.
 func (l *Log) retentionJob() {
-	n, err := 0, l.loadOldTimestamps()
-	if err == nil {
-		n, err = l.dropDue(l.dir.nowMs(), false)
-	}
+	loadErr := l.loadOldTimestamps()
+	n, err := l.dropDue(l.dir.nowMs(), false)
 	if n > 0 {
 		l.dir.fileWorker.Submit(l.retentionJob)
 	}
-	l.reportRetention(err)
+	l.reportRetention(errors.Join(loadErr, err))
 }
 
 // reportRetention logs the error of a background pass, if there is one.

@@ -367,6 +367,39 @@ func TestATimeIndexWithoutItsEndDeletesNothingEarly(t *testing.T) {
 	}
 }
 
+func TestATimeIndexThatCannotBeCheckedDeletesNothingByAge(t *testing.T) {
+	h, disk := inMemory(t), &hookedDisk{}
+	h.opts.Disk, h.cfg.SegmentBytes, h.cfg.RetentionMs = disk, 450_000, 60_000
+	d := h.open()
+	l := h.log(d, "t")
+	for _, ageMs := range []int64{120_000, 120_000, 120_000, 0, 0} { // the last begins a segment
+		l.append(build(t, 1, 100_000, h.nowMs()-ageMs))
+	}
+	l.settle()
+	if err := errors.Join(d.Close(), os.Truncate(h.logFile("t", 0, ".timeindex"), 12)); err != nil {
+		t.Fatal(err)
+	}
+	l = h.log(h.open(), "t")
+	if err := l.Batches(segment.BatchOptions{Offset: 2, UpTo: 3}, func(batch.Batch) error { return nil }); err != nil { // opens the indexes
+		t.Fatal(err)
+	}
+	disk.onOpen(func(path string) error {
+		if path == h.logFile("t", 0, ".log") {
+			return unix.EMFILE
+		}
+		return nil
+	})
+	if _, err := l.ApplyRetention(); err == nil || l.LogStartOffset() != 0 {
+		t.Fatalf("the log starts at %d, %v", l.LogStartOffset(), err)
+	}
+	h.cfg.RetentionBytes = 1
+	l.SetConfig(h.cfg)
+	_, err := l.ApplyRetention()
+	if l.LogStartOffset() != 4 {
+		t.Errorf("with a limit on its size, the log starts at %d, %v", l.LogStartOffset(), err)
+	}
+}
+
 // A wrong digit could delete records that should be kept, so the whole file is ignored.
 func TestCorruptStartOffsetsDeleteNothing(t *testing.T) {
 	h := inMemory(t)

@@ -254,7 +254,11 @@ func (l *Log) largestTimestamp(s *segment) (ts, at int64, err error) {
 	}
 	l.mu.Unlock()
 	x, err := l.indexesOf(s, true)
-	if err == nil && x != nil && !l.timeIndexMatches(s, x) {
+	matches := true
+	if err == nil && x != nil {
+		matches, err = l.timeIndexMatches(s, x)
+	}
+	if err == nil && !matches {
 		refuted := x
 		l.rebuildBadIndexes(s)
 		if x, err = l.indexesOf(s, true); err == nil && x == refuted {
@@ -287,16 +291,16 @@ func (l *Log) scanTimestamps(seg *segment) error {
 }
 
 // timeIndexMatches reports whether the last entry of the time index holds the segment's largest timestamp, as far as
-// the log shows. It returns true if the log cannot be read. Retention deletes the segment by that timestamp, so a
-// corrupt or truncated index must not be trusted.
-func (l *Log) timeIndexMatches(seg *segment, x *indexes) bool {
+// the log shows. Retention deletes the segment by that timestamp, so an index that is corrupt or truncated, or that cannot
+// be compared with the log, must not be trusted.
+func (l *Log) timeIndexMatches(seg *segment, x *indexes) (bool, error) {
 	ts, at, ok := x.times.Last()
 	if !ok {
-		return true
+		return true, nil
 	}
 	scan, f, err := l.scanFile(seg)
 	if err != nil {
-		return true
+		return false, err
 	}
 	defer f.Release()
 	defer scan.Close()
@@ -304,10 +308,14 @@ func (l *Log) timeIndexMatches(seg *segment, x *indexes) bool {
 	for {
 		b, err := scan.BatchAt(pos, least, math.MinInt32, false)
 		if err != nil {
-			return true
+			return false, err
 		}
-		if b == nil || b.LastOffset() >= at {
-			return b != nil && b.MaxTimestamp() == ts && !seg.hasLargerTimestamp(scan, x, pos, ts)
+		if b == nil || b.LastOffset() >= at && b.MaxTimestamp() != ts {
+			return false, nil
+		}
+		if b.LastOffset() >= at {
+			larger, err := seg.hasLargerTimestamp(scan, x, pos, ts)
+			return !larger, err
 		}
 		pos, least = pos+int64(b.Size()), b.NextOffset()
 	}
@@ -316,14 +324,14 @@ func (l *Log) timeIndexMatches(seg *segment, x *indexes) bool {
 // hasLargerTimestamp reports whether a batch from pos on has a timestamp above ts. It examines only timestampScanBytes
 // and the end of the segment, so that a lookup by time does not read whole logs. With rising timestamps that covers
 // everything after the largest one.
-func (s *segment) hasLargerTimestamp(sc *scan.Scanner, x *indexes, pos, ts int64) bool {
+func (s *segment) hasLargerTimestamp(sc *scan.Scanner, x *indexes, pos, ts int64) (bool, error) {
 	for leap := pos + timestampScanBytes; ; {
 		b, err := sc.BatchAt(pos, s.baseOffset, math.MinInt32, false)
 		if err != nil || b == nil {
-			return false
+			return false, err
 		}
 		if b.MaxTimestamp() > ts && b.Count() > 0 { // as countTimestamp
-			return true
+			return true, nil
 		}
 		if pos += int64(b.Size()); pos > leap {
 			last, _ := s.seek(sc, x, s.baseOffset+math.MaxInt32)

@@ -237,7 +237,7 @@ func (r *logRecovery) recoverSegment(i int, rp int64) error {
 	if begun || !last && r.replayedTo > l.segments[i+1].baseOffset { // even if its first batch is corrupt
 		next = l.segments[i+1].baseOffset
 	}
-	sr := &segmentRecovery{logRecovery: r, seg: seg, recoveryPoint: rp, next: next, async: l.cfg.Durability == Async}
+	sr := &segmentRecovery{logRecovery: r, seg: seg, recoveryPoint: rp, next: next, async: r.mayLackOldWrites()}
 	if err := sr.run(fi.Size()); err != nil {
 		return fmt.Errorf("recover %s: %w", seg.path+logSuffix, err)
 	}
@@ -269,6 +269,15 @@ func (r *logRecovery) recoverSegment(i int, rp int64) error {
 		seg.setState(segmentIdle) // the next append continues it
 	}
 	return nil
+}
+
+// mayLackOldWrites reports whether the log ends at the first invalid data above its recovery point. That needs a recovery
+// point: if it was lost, or the log was brought here by hand, one corrupt batch would cost all later ones.
+func (r *logRecovery) mayLackOldWrites() bool {
+	l := r.log
+	_, known := r.dir.recoveryPoints.Get(l.topic, l.partition)
+	lost := !known && l.lifecycle == logRecovering && (r.dir.clean || r.dir.recoveryPointsLost)
+	return l.cfg.Durability == Async && !lost
 }
 
 // dropEmptySegment removes segment i, an empty file in the middle of the log, and recovers the segment that takes its

@@ -157,6 +157,10 @@ func (d *Dir) replayLog(name string, entries []journal.Entry, flush func(fd int)
 		if _, serr := os.Lstat(path); errors.Is(serr, fs.ErrNotExist) {
 			return nil // deleted
 		}
+		if _, serr := os.Stat(path); serr != nil {
+			return fmt.Errorf("the journal has records of a partition whose symbolic link leads nowhere; mount its disk, or remove the "+
+				"link to give them up: %w", serr)
+		}
 		err = fmt.Errorf("%w: %w", dirmeta.ErrCorrupt, err)
 	}
 	last := entries[len(entries)-1].TopicID

@@ -1,12 +1,16 @@
 package segment
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 
+	"golang.org/x/sys/unix"
+
 	"millrace/segment/batch"
+	"millrace/segment/producer"
 	"millrace/segment/vfs"
 )
 
@@ -39,10 +43,12 @@ func (r *logRecovery) recoverProducers(end int64) error {
 		if loaded {
 			continue
 		}
-		if err := l.producers.ReadSnapshot(path); err != nil {
+		if err := l.producers.ReadSnapshot(path); errors.Is(err, producer.ErrCorrupt) || errors.Is(err, unix.EIO) {
 			r.dir.log.Warn("failed to read producer snapshot; removing it", "file", path, "err", err)
 			_ = r.dir.disk.Remove(path)
 			continue
+		} else if err != nil {
+			return err // the file may be intact, and the only record of producers whose batches were deleted
 		}
 		l.checkpoint.snapshotPath = path
 		from = max(from, at)

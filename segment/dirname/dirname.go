@@ -19,6 +19,7 @@ const (
 
 var (
 	future        = regexp.MustCompile(`^.+-(\d+)\.[0-9a-f]{32}` + futureSuffix + `$`)
+	deleted       = regexp.MustCompile(`\.[0-9a-f]{32}` + deleteSuffix + `$`)
 	partitionFile = regexp.MustCompile(`^(\d{20}\.|prepared\.\d+\.|leader-epoch-checkpoint|partition\.metadata)`)
 )
 
@@ -56,10 +57,8 @@ func ParseFuture(name string) (partition int32, ok bool) {
 // Deleted returns a new, unique name that marks the directory name as deleted.
 func Deleted(name string) string { return withSuffix(name, "."+randomID()+deleteSuffix) }
 
-// IsDeleted reports whether name marks a directory as deleted.
-func IsDeleted(name string) bool {
-	return strings.HasSuffix(name, deleteSuffix) && strings.Contains(name, ".")
-}
+// IsDeleted reports whether name marks a directory as deleted. An operator's orders-0.do-not-delete does not.
+func IsDeleted(name string) bool { return deleted.MatchString(name) }
 
 // Orphan returns the name under which the partition directory name is set aside at the given Unix time in nanoseconds.
 // If that is too long, the topic is shortened and the partition number is kept.
