@@ -39,7 +39,7 @@ func (p internalPartition) AwaitCommitted(done func(error)) {
 
 // ReadAll calls f with each batch from the log start offset to the high watermark.
 //
-// If the only in-sync replica meets corrupt data or an unreadable sector, it starts over and calls f with every intact
+// If the only replica meets corrupt data or an unreadable sector, it starts over and calls f with every intact
 // batch. Losing some commits rewinds a few consumers, whereas failing would leave all groups of the partition without a
 // coordinator. If nothing at all is readable the disk has failed, and ReadAll returns the error instead of an empty state.
 func (p internalPartition) ReadAll(f func(batch.Batch) error) error {
@@ -50,8 +50,8 @@ func (p internalPartition) ReadAll(f func(batch.Batch) error) error {
 	if !unreadable && !errors.Is(err, segment.ErrCorrupt) {
 		return err
 	}
-	if len(p.State().ISR) > 1 {
-		return err // the leadership is about to move to an intact replica
+	if len(p.State().Replicas) > 1 {
+		return err // another replica will lead or repair this one, even if it is down now
 	}
 	some, intact := false, segment.BatchOptions{Offset: all.Offset, UpTo: all.UpTo, SkipCorrupt: true}
 	if again := p.Batches(intact, func(b batch.Batch) error { some = true; return f(b) }); again != nil {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 func TestACoordinatorOnADamagedReplicaReturnsNoOlderOffset(t *testing.T) {
@@ -40,4 +41,36 @@ func TestACoordinatorOnADamagedReplicaReturnsNoOlderOffset(t *testing.T) {
 		return true
 	})
 	c.Await("the damaged replica is repaired", func() bool { return damaged.segmentWith(offsetsTopic, "<commit 1>") != "" })
+}
+
+func TestACoordinatorOnTheLastRunningReplicaWaitsForAnIntactOne(t *testing.T) {
+	t.Parallel()
+	const offsetsTopic = "__consumer_offsets"
+	c := Start(t, Options{Controllers: 1, Props: map[string]string{"offsets.topic.num.partitions": "1"}})
+	c.CreateTopic("t", onAll)
+	admin := kadm.NewClient(c.Client())
+	for i, group := range []string{"g", "g", "other"} {
+		var offsets kadm.Offsets
+		offsets.Add(kadm.Offset{Topic: "t", At: int64(i), LeaderEpoch: -1, Metadata: fmt.Sprintf("<commit %d>", i)})
+		c.Await("the offset is committed", func() bool { return admin.CommitAllOffsets(t.Context(), group, offsets) == nil })
+	}
+	c.AwaitISR(offsetsTopic, 0, 1, 2, 3)
+	damaged := c.Node(3)
+	c.Stop(c.Node(1))
+	c.Stop(c.Node(2))
+	c.Stop(damaged)
+	damaged.flipBit(offsetsTopic, "<commit 1>")
+	c.Start(damaged)
+	c.Await("the coordinator has met the damage", func() bool {
+		return damaged.Logged("failed to load a partition") || damaged.Logged("internal topic is corrupt")
+	})
+	fetch := &kmsg.OffsetFetchRequest{Version: 7, Group: "g"}
+	if resp := damaged.Do(fetch).(*kmsg.OffsetFetchResponse); resp.ErrorCode == 0 {
+		t.Fatalf("the damaged replica has answered %+v", resp.Topics)
+	}
+	c.Start(c.Node(1), c.Node(2))
+	resp := askCoordinator(c, 0, "g", fetch, func(r *kmsg.OffsetFetchResponse) int16 { return r.ErrorCode })
+	if got := resp.Topics[0].Partitions[0].Offset; got != 1 {
+		t.Errorf("the committed offset is %d, want 1", got)
+	}
 }
