@@ -58,7 +58,8 @@ func encodeRecord(id string, m *metadata, clusterVersion int8) coordinator.Recor
 	return r
 }
 
-// decodeRecord returns the transactional ID and the state that a record stores. It retains neither key nor value.
+// decodeRecord returns the transactional ID and the state that a record stores. It retains neither key nor value. If only
+// the value is unreadable, it returns the ID with the error.
 func decodeRecord(key, value []byte) (string, metadata, error) {
 	var k kmsg.TxnMetadataKey
 	if err := k.ReadFrom(key); err != nil {
@@ -72,10 +73,10 @@ func decodeRecord(key, value []byte) (string, metadata, error) {
 	}
 	var v kmsg.TxnMetadataValue
 	if err := v.ReadFrom(value); err != nil {
-		return "", absent, fmt.Errorf("decode value: %w", err)
+		return k.TransactionalID, absent, fmt.Errorf("decode value: %w", err)
 	}
 	if v.Version < 0 || v.Version > maxValueVersion || v.State < empty || v.State > dead {
-		return "", absent, fmt.Errorf("unknown value version %d or state %d", v.Version, v.State)
+		return k.TransactionalID, absent, fmt.Errorf("unknown value version %d or state %d", v.Version, v.State)
 	}
 	m := metadata{
 		producerID: v.ProducerID, epoch: v.ProducerEpoch, previousID: v.PreviousProducerID, nextID: -1, lastEpoch: -1,

@@ -254,6 +254,18 @@ func TestTransactionsThatKafkaLeftOpenAreFinished(t *testing.T) {
 	}
 }
 
+func TestATransactionWhoseLatestStateIsUnreadableIsNotAborted(t *testing.T) {
+	w := newWorld(t, 2)
+	record := w.want(w.write("a", w.begin("a"), 0), nil)
+	key := kmsg.TxnMetadataKey{TransactionalID: "a"}
+	w.adopt(coordinator.Record{Key: key.AppendTo(nil), Value: []byte("\x00\x09 a commit in a newer format")})
+	w.pass(2 * testTimeout)
+	w.wantOutcome("open", record)
+	if outages := w.s.runtime.Outages(); len(outages) != 1 || !strings.Contains(fmt.Sprint(outages[0].Err), `transactional ID "a"`) {
+		t.Errorf("the status reports %v", outages)
+	}
+}
+
 func TestIDsAreBoundedAndExpire(t *testing.T) {
 	w := newWorld(t, 2)
 	w.s.idBytes.Size = 2 * (idOverheadBytes + 1)

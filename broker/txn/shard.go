@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"fmt"
 	"time"
 
 	"millrace/broker/coordinator"
@@ -62,12 +63,16 @@ func (sh *shard) store(id string, m metadata) {
 	}
 }
 
-// Replay applies one record. As in Kafka, it skips a record that it cannot decode, which a newer release may have written.
+// Replay applies one record. As in Kafka, it skips an unknown kind of record, which a newer release may have written. An
+// unreadable state of an ID fails the load: by the state before it, a committed transaction could be aborted.
 func (sh *shard) Replay(key, value []byte) error {
-	if id, m, err := decodeRecord(key, value); err != nil {
-		sh.unreadable, sh.unreadableErr = sh.unreadable+1, err
-	} else {
+	switch id, m, err := decodeRecord(key, value); {
+	case err == nil:
 		sh.store(id, m)
+	case id != "":
+		return fmt.Errorf("transactional ID %q, which a newer release may have written: %w", coordinator.TruncateForLog(id), err)
+	default:
+		sh.unreadable, sh.unreadableErr = sh.unreadable+1, err
 	}
 	return nil
 }
