@@ -166,18 +166,20 @@ func (c *Client) claim(m Member) {
 			return
 		}
 		d, err := c.ask(c.ctx, dialer, m.Address, claim)
+		// The cluster ID proves nothing, because the operator may have given the same one to a new cluster.
+		hasQuorum := err == nil && d.History.Quorum != 0
 		switch {
-		case err == nil && d.ClusterID == c.opts.ClusterID:
+		case hasQuorum && d.History.Quorum == claim.History.Quorum:
 			wait.Sleep(c.ctx.Done(), ClaimWait/2)
 			return
 		case errors.Is(err, syscall.ECONNREFUSED):
 			pause = claimInterval
-		case err == nil, errors.Is(err, peer.ErrAuthentication), errors.Is(err, peer.ErrNotPeer):
+		case hasQuorum, errors.Is(err, peer.ErrAuthentication), errors.Is(err, peer.ErrNotPeer):
 			pause = min(2*pause, searchInterval)
 		default: // the node may be starting
 			pause = min(2*pause, ClaimWait/2)
 		}
-		if err == nil && time.Since(logged) >= waitLogInterval {
+		if hasQuorum && time.Since(logged) >= waitLogInterval {
 			logged = time.Now()
 			c.log.Warn("a node of another cluster is running at the address of a member", "node", m.ID, "address", m.Address, "its_cluster.id", d.ClusterID)
 		}
@@ -202,13 +204,8 @@ func (c *Client) newClaim(m Member) (claim Claim, dialer peer.Dialer, ok bool) {
 	if !found || id != m.ID {
 		return claim, nil, false
 	}
-	dialer = c.opts.Inquirer
-	address, plaintext, _ := c.brokerAddress(im, m.ID)
-	if address == m.Address && c.opts.BrokerDialer != nil {
-		dialer = c.opts.BrokerDialer(plaintext)
-	}
 	claim = Claim{c.opts.ClusterID, m.ID, otherAddresses(members, c.opts.NodeID, m.ID), status.Leader != quorum.NoNode, status.History}
-	return claim, dialer, len(claim.Others) > 0
+	return claim, c.memberDialer(im, m), len(claim.Others) > 0
 }
 
 // otherAddresses returns as many addresses as fit into a Claim. Those of first come first, and those of except are left out.
