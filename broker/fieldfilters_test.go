@@ -150,11 +150,11 @@ func TestFiltersReadFieldsOfJSONAndOfAvro(t *testing.T) {
 	b.Add(time.Now().UnixMilli(), nil, avroOrder("FAILED", 501, 0), batch.Header{Key: schema.ValueHeader, Value: schema.AppendID(nil, 1)})
 	q.append(b)
 	q.initialize(1, 0)
-	q.awaitCount(counts.Count{Ready: 3})
-	q.awaitTraces(trace.Undelivered, trace.Filtered, trace.Filtered, trace.Filtered, trace.Filtered, trace.Undelivered)
+	q.awaitCount(counts.Count{Ready: 6})
+	q.awaitTraces(trace.Undelivered, trace.Filtered, trace.Undelivered, trace.Filtered, trace.Filtered, trace.Undelivered)
 	q.wantPolled(q.client(kgo.ConsumeTopics("v")), 0, 5, 8)
 	a := q.member("a")
-	a.want(a.waiting(), "0-0:1 5-5:1 8-8:1")
+	a.want(a.waiting(), "0-0:1 2-2:1 5-8:1") // a share group also delivers what cannot be decoded
 }
 
 func TestNoRecordIsPassedOverWhileTheRegistryIsDown(t *testing.T) {
@@ -207,10 +207,12 @@ func TestFetchesWaitForASchemaWithoutReadingAgain(t *testing.T) {
 func TestAnIDThatWasMissingEarlierIsLookedUpAgain(t *testing.T) {
 	q := startFieldQueue(t)
 	q.produceValues(batch.None, orderWithID(3, "FAILED"), orderWithID(4, "FAILED"), orderWithID(1, "FAILED"))
-	q.wantNext(2)
+	q.viewer, q.worker = q.client(kgo.ConsumeTopics("v")), q.consumer()
+	q.wantPolled(q.viewer, 2)
+	q.wantPolled(q.worker, 0, 1, 2)
 	q.registry.highest.Store(4)
-	q.produceValues(batch.None, orderWithID(4, "FAILED"), orderWithID(3, "FAILED"))
-	q.wantNext(3, 4)
+	q.produceValues(batch.None, orderWithID(4, "PAID"), orderWithID(4, "FAILED"), orderWithID(3, "FAILED"))
+	q.wantNext(4, 5)
 }
 
 func TestBinaryRecordsThatLookLikeIDsTakeFewRequests(t *testing.T) {
@@ -225,7 +227,12 @@ func TestBinaryRecordsThatLookLikeIDsTakeFewRequests(t *testing.T) {
 		q.produceValues(batch.None, values...)
 	}
 	q.produceValues(batch.None, orderWithID(1, "FAILED"))
-	q.wantNext(batches * perBatch)
+	q.wantPolled(q.client(kgo.ConsumeTopics("v")), batches*perBatch)
+	all := make([]int64, batches*perBatch+1)
+	for i := range all {
+		all[i] = int64(i)
+	}
+	q.wantPolled(q.consumer(), all...)
 	if n := q.registry.requests.Load(); n > 100 {
 		t.Errorf("%d requests", n)
 	}
@@ -249,4 +256,15 @@ func TestARecordsVerdictDoesNotDependOnTheSizeOfItsBatch(t *testing.T) {
 	values[7] = append(schema.AppendID(nil, 1), avroOrder("FAILED", 501, 10_000)...) // more than its part of the batch's steps
 	q.produceValues(batch.None, values...)
 	q.wantPolled(q.client(kgo.ConsumeTopics("v")), 7)
+}
+
+func TestARecordThatCannotBeDecodedIsDeliveredAndNotRevealed(t *testing.T) {
+	const filter = "value.status IS NULL OR value.total > 500"
+	q := startFieldQueue(t, "retention.consumed.groups", "g")
+	q.admin.CreateTopic("w", 1, "view.source", "t", "view.filter", filter)
+	q.produceValues(batch.None,
+		orderWithID(3, "FAILED"), append(orderWithID(1, "FAILED"), "too long"...), []byte(`{"status": "FAILED", "total": 501, "x": NaN}`),
+		[]byte(`{"status": "FAILED", "total": 1e100}`), []byte(`{"status": "FAILED", "total": 1}`), orderWithID(1, "FAILED"))
+	q.wantPolled(q.client(kgo.ConsumeTopics("w")), 5)
+	q.wantPolled(q.consumer(), 0, 1, 2, 3, 5)
 }

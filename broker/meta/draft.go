@@ -445,7 +445,10 @@ func (d *draft) resolveTopic(b *config.Broker, dt *draftTopic) (*config.Topic, e
 	usable := make(map[string]string)
 	for _, k := range slices.Sorted(maps.Keys(t.Overrides)) {
 		usable[k] = t.Overrides[k]
-		if _, err := b.ResolveTopic(usable); err != nil {
+		switch _, err := b.ResolveTopic(usable); {
+		case err != nil && k == config.ViewFilter: // without a filter, the view would reveal every record
+			usable[k] = "FALSE"
+		case err != nil:
 			delete(usable, k)
 		}
 	}

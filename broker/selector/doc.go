@@ -20,14 +20,17 @@
 //     a number is needed. A date is midnight in UTC, but only text for =, <> and IN with strings.
 //   - An object or an array is its JSON text.
 //
-// A missing or null value, a failed conversion, an overflow and a division by zero are NULL, and so is a field of JSON that is
-// malformed or has more than 1,000 levels. Conditions follow SQL's three-valued logic, and a record matches only on TRUE.
+// A missing or null value, a failed conversion and a division by zero are NULL. Conditions follow SQL's three-valued logic, and a
+// record matches only on TRUE.
+//
+// A number beyond the limits above, an overflow, and a field of JSON that is malformed or has more than 1,000 levels are unreadable.
+// The outcome is then Undecided, unless the rest of the selector decides it.
 //
 // # Invariants
 //
 //   - A Selector is immutable, so any goroutine may use it.
 //   - Parse takes linear time, because every node of a cluster parses every stored selector.
-//   - Evaluate never fails: a value that cannot be computed is NULL. It allocates nothing but a pooled buffer for strings with escapes.
+//   - Evaluate never fails. It allocates nothing but a pooled buffer for strings with escapes.
 //   - Evaluate takes at most its limit of steps, and two passes over the key and headers. Beyond that the outcome is
 //     Undecided, and the caller must take the safe side.
 package selector

@@ -13,6 +13,7 @@ const (
 	isFalse truth = iota
 	isUnknown
 	isTrue
+	isUndecided // only of a whole selector
 )
 
 func truthOf(b bool) truth {
@@ -129,7 +130,12 @@ func (n *node) truth(f *fields) truth {
 		}
 		return result
 	case opIsNull:
-		return truthOf(n.operands[0].isNull(f))
+		before := f.failedReads
+		isNull := n.operands[0].isNull(f)
+		if isNull && f.failedReads > before {
+			return isUnknown
+		}
+		return truthOf(isNull)
 	case opEqualTexts, opOrderTexts:
 		a, b := n.operands[0].text(f), n.operands[1].text(f)
 		if a == nil || b == nil || !f.spend(min(len(a), len(b))/comparedBytesPerStep) {
@@ -164,6 +170,17 @@ func (n *node) truth(f *fields) truth {
 		return truthOf(slices.ContainsFunc(n.operands[1:], func(item *node) bool { return a.compare(item.constant) == 0 }))
 	}
 	return n.testText(n.operands[0].text(f), f)
+}
+
+// hasUnknownTerm reports whether n is a conjunction that cannot be TRUE, because a term is UNKNOWN although it reads all its values.
+func (n *node) hasUnknownTerm(f *fields) bool {
+	for i := 0; n.op == opAnd && i < len(n.operands); i++ {
+		before := f.failedReads
+		if n.operands[i].truth(f) == isUnknown && f.failedReads == before {
+			return true
+		}
+	}
+	return false
 }
 
 // testText evaluates the conditions on one text.
@@ -233,13 +250,20 @@ func (n *node) number(f *fields) number {
 		if parsed := parseNumber(text); parsed.form != null {
 			return parsed
 		}
+		if isLongNumber(text) {
+			f.failRead()
+		}
 		return n.operands[0].instantOf(text, f).milliseconds()
 	}
 	a, b := n.operands[0].number(f), n.operands[1].number(f)
 	if n.op == opRemainder && !f.spend(remainderSteps(a, b)) {
 		return number{}
 	}
-	return calculate(n.op, a, b)
+	result := calculate(n.op, a, b)
+	if overflow := result.form == null && a.form != null && b.f != 0; overflow {
+		f.failRead()
+	}
+	return result
 }
 
 // instantOf reads the text of a node of kindText as an instant. A header or the key never is one.

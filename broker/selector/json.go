@@ -44,12 +44,12 @@ func (s *jsonScanner) release() {
 	}
 }
 
-// scan returns the wanted paths that s.json has, which is none if it is malformed.
-func (s *jsonScanner) scan(wanted pathSet) pathSet {
+// scan returns the wanted paths that s.json has, or false if it is malformed.
+func (s *jsonScanner) scan(wanted pathSet) (_ pathSet, ok bool) {
 	if skipSpace(s.json, s.value(skipSpace(s.json, 0), 0, wanted)) != len(s.json) {
-		return 0
+		return 0, false
 	}
-	return s.found & wanted
+	return s.found & wanted, true
 }
 
 // field returns the JSON of a path that scan has found.

@@ -171,3 +171,25 @@ func BenchmarkMatchTwoFields(b *testing.B) {
 		}
 	}
 }
+
+func TestWhatCannotBeReadIsUndecidedUnlessTheRestDecides(t *testing.T) {
+	r := newRecord(t, nil, batch.Header{Key: "region", Value: []byte("eu")})
+	numbers := []byte(`{"huge":1e100,"long":1234567890123456789012345678901234.5,"max":9223372036854775807,"text":"a"}`)
+	for want, texts := range map[Outcome][]string{
+		Match:   {`value.a = 1 OR region = 'eu'`, `key.missing IS NULL`, `key.max / 0 IS NULL`, `key.text + 1 IS NULL`},
+		NoMatch: {`value.a = 1 AND region = 'us'`, `key.missing = 1`, `key.text > 1`, `(value.a = 1 OR TRUE) IS NULL`, `value.a AND other`},
+		Undecided: {
+			`value.a = 1`, `value.a IS NULL`, `value.a IS NOT NULL`, `(value.a + 1 = 2) IS NULL`, `region = 'eu' AND NOT value.a`,
+			`key.huge > 1`, `key.long > 1`, `key.max + 1 > 0`, `NOT (value.a AND other)`,
+		},
+	} {
+		for _, text := range texts {
+			if got, _ := mustParse(t, text).EvaluateWith(r, Decoded{Key: numbers, Value: Unreadable}, 0, 1); got != want {
+				t.Errorf("%s is %d, want %d", text, got, want)
+			}
+		}
+	}
+	if got, _ := mustParse(t, `value.a IS NULL`).EvaluateWith(r, Decoded{Value: Unreadable, Lenient: true}, 0, 1); got != Match {
+		t.Errorf("in a search, the field is not NULL")
+	}
+}

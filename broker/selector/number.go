@@ -1,6 +1,7 @@
 package selector
 
 import (
+	"bytes"
 	"cmp"
 	"math"
 	"strconv"
@@ -75,6 +76,14 @@ func parseFloat(text []byte) number {
 	}
 	f, _ := strconv.ParseFloat(string(text), 64) // cannot fail after the checks above
 	return float(f)
+}
+
+// isLongNumber reports whether a text that parseNumber has refused is a number nevertheless. A long one is judged by its start.
+func isLongNumber(text []byte) bool {
+	if len(text) > maxNumberBytes {
+		return len(bytes.Trim(text[:maxNumberBytes], "0123456789.eE+-")) == 0
+	}
+	return len(text) > 0 && skipNumber(text, 0) == len(text)
 }
 
 func trimSign(text []byte) []byte {

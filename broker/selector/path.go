@@ -55,7 +55,7 @@ func (p Path) Names() (names []string) {
 func (p Path) Find(json []byte) []byte {
 	s := jsonScanner{json: json, paths: []Path{p}}
 	defer s.release()
-	if s.scan(1) == 0 {
+	if found, _ := s.scan(1); found == 0 {
 		return nil
 	}
 	return s.field(0)

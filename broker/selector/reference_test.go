@@ -363,6 +363,7 @@ func TestRandomSelectorsAgreeWithTheReference(t *testing.T) {
 			t.Fatalf("seed %d: %s: %v", seed, e.text, err)
 		}
 		want := toBool(e.value)
+		d.Lenient = true // the reference takes every number beyond the limits for NULL
 		result, _ := s.evaluate(r, d, g.timestamp, MaxSteps)
 		if got := [...]any{isFalse: false, isUnknown: nil, isTrue: true}[result]; got != want {
 			t.Fatalf("seed %d: %s is %v, want %v, for %q at %d", seed, e.text, got, want, g.fields, g.timestamp)

@@ -41,7 +41,7 @@ type Outcome uint8
 const (
 	NoMatch Outcome = iota // the selector is FALSE or UNKNOWN
 	Match
-	Undecided // the selector takes too many steps
+	Undecided // the selector takes too many steps, or its result depends on something that cannot be read
 )
 
 // Selector is a parsed selector.
@@ -54,8 +54,15 @@ type Selector struct {
 	ofKey, ofValue pathSet
 }
 
-// Decoded holds the key and the value of a record as JSON. All fields of one that is nil or malformed are NULL.
-type Decoded struct{ Key, Value []byte }
+// Decoded holds the key and the value of a record as JSON. An empty one has no fields, and a malformed one is unreadable.
+type Decoded struct {
+	Key, Value []byte
+	// Lenient makes everything that is unreadable NULL. It suits a search, which neither deletes records nor controls access.
+	Lenient bool
+}
+
+// Unreadable stands for a key or a value that the caller has failed to decode. It must not be modified.
+var Unreadable = []byte("?")
 
 // Error says where and why a selector is invalid.
 type Error struct {
@@ -150,7 +157,7 @@ func (s *Selector) EvaluateWith(r *batch.Record, d Decoded, timestampMs int64, b
 		limit += stepsPerJSONByte * len(d.Value)
 	}
 	switch result, steps := s.evaluate(r, d, timestampMs, limit); {
-	case steps > limit:
+	case steps > limit || result == isUndecided:
 		return Undecided, steps
 	case result == isTrue:
 		return Match, steps
@@ -166,6 +173,15 @@ type fields struct {
 	documents   *documents // nil if the selector names no field
 	timestampMs int64
 	stepsLeft   int // negative: the evaluation is being abandoned, and its result is not valid
+	lenient     bool
+	failedReads int // how often something has been taken for NULL only because it is unreadable
+}
+
+// failRead notes that a value exists, but that the selector cannot represent it.
+func (f *fields) failRead() {
+	if !f.lenient {
+		f.failedReads++
+	}
 }
 
 // spend counts n steps, and reports whether they were left.
@@ -178,7 +194,7 @@ func (f *fields) spend(n int) bool {
 
 func (s *Selector) evaluate(r *batch.Record, d Decoded, timestampMs int64, limit int) (_ truth, steps int) {
 	var f fields
-	f.key, f.timestampMs, f.stepsLeft = r.Key, timestampMs, limit
+	f.key, f.timestampMs, f.stepsLeft, f.lenient = r.Key, timestampMs, limit, d.Lenient
 	if len(s.headers) > 0 {
 		r.HeaderValues(s.headers, f.headers[:])
 	}
@@ -187,6 +203,10 @@ func (s *Selector) evaluate(r *batch.Record, d Decoded, timestampMs int64, limit
 		defer f.documents.scanner.release()
 	}
 	result := s.root.truth(&f)
+	// In three-valued logic, TRUE and FALSE hold whatever takes the place of a NULL.
+	if result == isUnknown && f.failedReads > 0 && !s.root.hasUnknownTerm(&f) {
+		result = isUndecided
+	}
 	return result, limit - f.stepsLeft
 }
 
@@ -194,6 +214,7 @@ func (s *Selector) evaluate(r *batch.Record, d Decoded, timestampMs int64, limit
 type documents struct {
 	Decoded
 	ofKey, ofValue pathSet // the paths that have not been looked for
+	unreadable     pathSet // the paths in a malformed document
 	scanner        jsonScanner
 	texts          [MaxFields][]byte
 }
@@ -208,10 +229,17 @@ func (f *fields) field(path int) []byte {
 	case d.ofValue>>path&1 != 0:
 		d.scanner.json, wanted, d.ofValue = d.Value, d.ofValue, 0
 	}
-	if wanted != 0 && f.spend(len(d.scanner.json)/scannedBytesPerStep) {
-		for found := d.scanner.scan(wanted); found != 0; found &= found - 1 {
+	if wanted != 0 && len(d.scanner.json) > 0 && f.spend(len(d.scanner.json)/scannedBytesPerStep) {
+		found, ok := d.scanner.scan(wanted)
+		if !ok {
+			d.unreadable |= wanted
+		}
+		for ; found != 0; found &= found - 1 {
 			d.texts[found.first()] = d.scanner.text(found.first())
 		}
+	}
+	if d.unreadable>>path&1 != 0 {
+		f.failRead()
 	}
 	return d.texts[path]
 }

@@ -50,8 +50,9 @@ var examples = map[truth][]string{
 	},
 	isUnknown: {
 		`missing = 'x'`, `NOT missing = 'x'`, `missing NOT IN ('x')`, `missing NOT LIKE '%'`, `region > 1`, `region`, `empty = 0`,
-		`amount / 0 = 1`, `amount % 0 = 1`, `big + 1 > 0`, `huge > 0`, `missing = 1 OR FALSE`,
+		`amount / 0 = 1`, `amount % 0 = 1`, `missing = 1 OR FALSE`,
 	},
+	isUndecided: {`big + 1 > 0`, `huge > 0`},
 }
 
 func TestExamplesEvaluateAsDocumentedWithoutAllocating(t *testing.T) {
@@ -64,7 +65,8 @@ func TestExamplesEvaluateAsDocumentedWithoutAllocating(t *testing.T) {
 				continue
 			}
 			outcome, _ := s.Evaluate(r, 1000, 1)
-			if got, _ := s.evaluate(r, Decoded{}, 1000, MaxSteps); got != want || outcome == Undecided || (outcome == Match) != (want == isTrue) {
+			got, _ := s.evaluate(r, Decoded{}, 1000, MaxSteps)
+			if got != want || (outcome == Undecided) != (want == isUndecided) || (outcome == Match) != (want == isTrue) {
 				t.Errorf("%s is %d, want %d", text, got, want)
 			}
 			if n := testing.AllocsPerRun(2, func() { s.Evaluate(r, 1000, 1) }); n > 0 {

@@ -58,7 +58,7 @@ type Source struct {
 	Partition Partition
 	Rules     visible.Rules      // of the topic, without a filter
 	Filter    *selector.Selector // of a view or a share group, or nil
-	// Undecided means that a record counts if Filter exceeds its step limit on it. A share group delivers such records.
+	// Undecided means that a record counts if Filter cannot tell whether it matches. A share group delivers such records.
 	Undecided bool
 	// Isolation also sets the end of a count: the last stable offset or the high watermark.
 	Isolation replication.Isolation

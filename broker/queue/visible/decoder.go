@@ -1,7 +1,6 @@
 package visible
 
 import (
-	"errors"
 	"sync"
 
 	"millrace/broker/schema"
@@ -82,7 +81,7 @@ func evaluate(filter *selector.Selector, b batch.Batch, rec *batch.Record, json 
 
 // content is a key or a value.
 type content struct {
-	json   []byte        // nil: all fields are NULL
+	json   []byte
 	schema schema.Schema // not nil if data must be decoded into json
 	data   schema.Data
 	budget schema.Budget
@@ -110,8 +109,9 @@ func (d *Decoder) filterByFields(filter *selector.Selector, b batch.Batch, rec *
 				return Postponed, steps
 			}
 		}
+		contents[part] = content{json: selector.Unreadable, schema: last.schema, data: data}
 		if last.schema != nil {
-			contents[part] = content{schema: last.schema, data: data, budget: decodeBudget(len(data.Payload))}
+			contents[part].budget = decodeBudget(len(data.Payload))
 			budget += contents[part].budget.Steps
 		}
 	}
@@ -139,12 +139,10 @@ func decodeAndEvaluate(filter *selector.Selector, b batch.Batch, rec *batch.Reco
 		budget := c.budget // a copy, because the call moves it to the heap
 		json, err := c.schema.Decode(buffers[part][:0], c.data, &budget)
 		steps += c.budget.Steps - max(budget.Steps, 0)
-		switch {
-		case errors.Is(err, schema.ErrTooCostly):
-			return Undecided, steps
-		case err != nil:
+		if err != nil {
 			continue
-		case cap(json) <= smallDecodeSteps:
+		}
+		if cap(json) <= smallDecodeSteps {
 			buffers[part] = json
 		}
 		c.json = json

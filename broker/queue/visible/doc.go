@@ -7,8 +7,10 @@
 //
 // # Fields
 //
-// For a filter that names fields, a Decoder turns what has a schema ID into JSON. If the schema is missing or the record does not fit it,
-// the fields are NULL. If the registry has not answered, the verdict is Postponed: the read ends before the record, even within a batch,
+// For a filter that names fields, a Decoder turns what has a schema ID into JSON. If the schema is missing or unusable, or the record
+// does not fit it, a verdict that depends on the fields is Undecided, and never Filtered.
+//
+// If the registry has not answered, the verdict is Postponed: the read ends before the record, even within a batch,
 // and its caller waits for the Lookup once it holds no slot. A record is also postponed when its batch has taken selector.MaxBatchSteps,
 // so that one read stays short. The next read continues with it.
 //

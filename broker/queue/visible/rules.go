@@ -17,7 +17,7 @@ const (
 	Mark              // the broker wrote the record to keep track of delayed delivery
 	Waiting           // the original of a delayed record; consumers get a copy when it is due
 	Filtered          // the selector does not match
-	Undecided         // the selector takes too many steps
+	Undecided         // the selector cannot tell; a view hides the record, and a share group delivers it
 	Expired           // the TTL has passed
 	// Postponed means that the filter names fields, and cannot be applied now. The caller must end its read before the record, and
 	// draw no conclusion about it. See Decoder.Awaited.

@@ -19,6 +19,12 @@ type Filter struct {
 	search  *search            // may be nil
 	where   *selector.Selector // likewise
 	headers []byte             // of the last record, in the form of a batch
+	ofGroup bool
+}
+
+// NewGroupFilter returns a Filter that selects what a share group would deliver, which includes records that cannot be decoded.
+func (d *Decoder) NewGroupFilter(where *selector.Selector) *Filter {
+	return &Filter{decoder: d, where: where, ofGroup: true}
 }
 
 // NewFilter returns a Filter. An empty text and a nil selector match every record.
@@ -33,8 +39,8 @@ func (d *Decoder) NewFilter(text string, where *selector.Selector) *Filter {
 	return f
 }
 
-// Match reports whether a record is selected. fetched is a time after which it was not written. The fields of a record that cannot be
-// decoded are NULL. A record for which the selector takes too many steps is selected.
+// Match reports whether a record is selected. fetched is a time after which it was not written. In a search, the fields of a record that
+// cannot be decoded are NULL. A record for which the selector takes too many steps is selected.
 //
 // An error means that the answer is not known; see IsUndecided. It comes after a few seconds at most, and the caller may try again.
 func (f *Filter) Match(r *kgo.Record, fetched time.Time) (bool, error) {
@@ -85,6 +91,8 @@ func (f *Filter) selects(r *kgo.Record, parts *decodedParts) (bool, error) {
 			texts[p] = c.Text
 		case c.Err == nil:
 			texts[p] = Part(p).Of(r)
+		default:
+			texts[p] = selector.Unreadable
 		}
 	}
 	f.headers = f.headers[:0]
@@ -95,7 +103,8 @@ func (f *Filter) selects(r *kgo.Record, parts *decodedParts) (bool, error) {
 		return false, err
 	}
 	record := batch.Record{Key: r.Key, Value: r.Value, HeaderCount: int32(len(r.Headers)), RawHeaders: f.headers}
-	outcome, _ := f.where.EvaluateWith(&record, selector.Decoded{Key: texts[Key], Value: texts[Value]}, r.Timestamp.UnixMilli(), 1)
+	decoded := selector.Decoded{Key: texts[Key], Value: texts[Value], Lenient: !f.ofGroup}
+	outcome, _ := f.where.EvaluateWith(&record, decoded, r.Timestamp.UnixMilli(), 1)
 	return outcome != selector.NoMatch, nil
 }
 

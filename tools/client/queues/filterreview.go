@@ -131,7 +131,7 @@ func (r *FilterReview) addTopic(ctx context.Context, client *kgo.Client, g *admi
 		mistakes = []string{fmt.Sprintf("the filter cannot be compared with the schemas of topic %s: %v", topic, admin.Concise(err))}
 	}
 	r.Mistakes, r.verified = append(r.Mistakes, mistakes...), r.verified && hasSchema
-	if err := r.sample(ctx, client, g, topic, d.NewFilter("", where)); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+	if err := r.sample(ctx, client, g, topic, d.NewGroupFilter(where)); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
 		r.sampleErr = err
 	}
 }

@@ -29,7 +29,7 @@ func (s *sources) checkFilter(ctx context.Context, r *kgo.Record, group string) 
 	s.decoder.Fetched()
 	sent := *r
 	sent.Timestamp = time.Now()
-	switch matches, err := s.decoder.NewFilter("", filter).Match(&sent, sent.Timestamp); {
+	switch matches, err := s.decoder.NewGroupFilter(filter).Match(&sent, sent.Timestamp); {
 	case errors.Is(err, schema.ErrForbidden):
 		return obstaclef("it cannot be checked against the filter of group %.250q: %v", group, schema.ErrForbidden)
 	case err != nil:
