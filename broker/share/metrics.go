@@ -30,7 +30,7 @@ func metricRows(read func() Stats) []metrics.Metric {
 		row("renewed_records_total", "Record locks that share consumers renewed.", metrics.Counter, func(s Stats) int64 { return s.Renewed }),
 		row("expired_records_total", "Record locks that timed out.", metrics.Counter, func(s Stats) int64 { return s.Expired }),
 		row("decoded_records_total", "Records decoded because of a delay, TTL, filter, priority or order by key. A record may be decoded several times.", metrics.Counter, func(s Stats) int64 { return s.Decoded }),
-		row("filtered_records_total", "Records passed over because of share.filter.", metrics.Counter, func(s Stats) int64 { return s.Filtered }),
+		row("filtered_records_total", "Records that share.filter has excluded.", metrics.Counter, func(s Stats) int64 { return s.Filtered }),
 		row("past_ttl_records_total", "Records given up because their TTL had passed.", metrics.Counter, func(s Stats) int64 { return s.PastTTL }),
 		row("mixed_priority_responses_total", "Responses that were filled up with lower priorities, because higher ones kept arriving.", metrics.Counter, func(s Stats) int64 { return s.MixedResponses }),
 		row("failed_acknowledgements_total", "Acknowledgements for a partition that were answered with an error.", metrics.Counter, func(s Stats) int64 { return s.FailedAcks }),

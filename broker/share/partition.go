@@ -142,7 +142,7 @@ func (p *partition) configureReads(im *meta.Image) error {
 	if t == nil {
 		return kerr.NotLeaderForPartition
 	}
-	if err := p.plan.rules.Configure(t.Config, cfg); err != nil {
+	if err := p.plan.rules.Configure(im, t.Config, p.key.Group); err != nil {
 		p.s.opts.Logger.Error("failed to parse share.filter", "group", p.key.Group, "err", err)
 		return kerr.UnknownServerError
 	}

@@ -27,6 +27,8 @@ func storedWindow(state sharestate.State, deliveryLimit int16) window.Update {
 		switch {
 		case b.State == sharestate.ArchivingExpired:
 			r.State, r.Cause = window.Archiving, window.Expired
+		case b.State == sharestate.Archiving && b.DeliveryCount == 0:
+			r.Cause = window.Unmatched
 		case b.DeliveryCount < deliveryLimit: // the other causes are not stored, and this is Kafka's guess too
 			r.Cause = window.Rejected
 		}

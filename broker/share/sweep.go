@@ -106,7 +106,7 @@ func (p *partition) sweep(ctx context.Context, w *waiter, nowMs int64) (more boo
 	err = x.run()
 	p.update(func(set *window.Set) {
 		x.round.End()
-		if more = x.Work >= maxScanWork || x.round.Expired > 0 && set.Full(); more {
+		if more = x.Work >= maxScanWork || x.round.Expired+x.round.Filtered > 0 && set.Full(); more {
 			p.enlist(w) // a full window gets room when its dead letters are written
 		}
 	})

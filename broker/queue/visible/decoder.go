@@ -55,11 +55,10 @@ func (d *Decoder) Awaited() *Lookup { return d.awaited }
 // Filter returns Visible, Filtered, Undecided or Postponed for a record of b, and the steps that it took. filter may be nil.
 func (d *Decoder) Filter(filter *selector.Selector, b batch.Batch, rec *batch.Record) (v Verdict, steps int) {
 	d.awaited = nil
-	if !filter.UsesFields() {
-		return evaluate(filter, b, rec, selector.Decoded{}, int(b.Count()))
+	if filter == nil {
+		return Visible, 0
 	}
-	// Each record has the limits of a selector to itself, so that its verdict does not depend on how it was batched. The work on a batch
-	// is bounded by continuing it in another read.
+	// The work on a batch is bounded by continuing it in another read.
 	if b.BaseOffset() != d.baseOffset {
 		d.baseOffset, d.batchSteps = b.BaseOffset(), 0
 	}
@@ -67,7 +66,31 @@ func (d *Decoder) Filter(filter *selector.Selector, b batch.Batch, rec *batch.Re
 		d.batchSteps = 0
 		return Postponed, 0
 	}
-	v, steps = d.filterByFields(filter, b, rec)
+	return d.apply(filter, b, rec)
+}
+
+// FilterForOthers continues with a record for which Filter has just returned Filtered. It returns Filtered again if a share group with
+// one of the other filters would deliver it, and otherwise Unwanted or Postponed.
+func (d *Decoder) FilterForOthers(others []*selector.Selector, b batch.Batch, rec *batch.Record) (_ Verdict, steps int) {
+	for i := 0; i < len(others) && steps <= selector.MaxBatchSteps; i++ {
+		v, work := d.apply(others[i], b, rec)
+		steps += work
+		switch v {
+		case Postponed:
+			return Postponed, steps
+		case Visible, Undecided:
+			return Filtered, steps
+		}
+	}
+	return Unwanted, steps
+}
+
+func (d *Decoder) apply(filter *selector.Selector, b batch.Batch, rec *batch.Record) (v Verdict, steps int) {
+	if filter.UsesFields() { // each record has the limits of a selector to itself, so that its verdict does not depend on its batch
+		v, steps = d.filterByFields(filter, b, rec)
+	} else {
+		v, steps = evaluate(filter, b, rec, selector.Decoded{}, int(b.Count()))
+	}
 	d.batchSteps += steps
 	return v, steps
 }

@@ -19,13 +19,14 @@ const (
 	Filtered          // the selector does not match
 	Undecided         // the selector cannot tell; a view hides the record, and a share group delivers it
 	Expired           // the TTL has passed
-	// Postponed means that the filter names fields, and cannot be applied now. The caller must end its read before the record, and
+	// Postponed means that the filter cannot be applied now. The caller must end its read before the record, and
 	// draw no conclusion about it. See Decoder.Awaited.
 	Postponed
+	Unwanted // only from Decoder.FilterForOthers: no group's selector matches
 )
 
 func (v Verdict) String() string {
-	return [...]string{"visible", "mark", "waiting", "filtered", "undecided", "expired", "postponed"}[v]
+	return [...]string{"visible", "mark", "waiting", "filtered", "undecided", "expired", "postponed", "unwanted"}[v]
 }
 
 // Rules decide which records are hidden. The zero value hides nothing. Equal Rules give equal verdicts.

@@ -34,6 +34,7 @@ var messages = [...]string{
 	window.LimitReached: "Offset delivery count exceeded the threshold.",
 	window.Rejected:     "Offset rejected by client.",
 	window.Expired:      "Record expired.",
+	window.Unmatched:    "Record did not match the filter.",
 }
 
 // copyOfHeader is only on a dead letter that has the key, the value and the headers of its record. The content cannot show that,

@@ -18,6 +18,8 @@ const (
 	PastTTL
 	// FilteredPastTTL records are both. One that was delivered under an earlier filter expires, and the others are filtered.
 	FilteredPastTTL
+	// Unwanted records are like Filtered ones, but are given up, because they would be deleted before any group has had them.
+	Unwanted
 )
 
 // Records describes neighboring records of one kind and level.
@@ -116,7 +118,12 @@ func (r *Round) Offer(req *Request, in Range, now time.Time) (acquired []Deliver
 		switch {
 		case r.at.Level != level && r.at.Level != anyLevel:
 		case x.Kind == PastTTL || x.Kind == FilteredPastTTL:
-			r.Expired += w.giveUpExpired(records)
+			r.Expired += w.giveUp(records, Expired)
+		case x.Kind == Unwanted:
+			r.Filtered += w.giveUp(records, Unmatched)
+			if !req.Withheld { // only retries remain below the end offset
+				acquired = w.Acquire(acquired, req, x.First, min(x.Last, w.end-1), now)
+			}
 		case !req.Withheld:
 			acquired = w.Acquire(acquired, req, x.First, x.Last, now)
 		}
@@ -178,13 +185,13 @@ func (w *Window) passFiltered(s span) (moved int64) {
 	return moved
 }
 
-// giveUpExpired gives up the records in s that are neither locked nor backing off, and returns their number. Those that
+// giveUp gives up the available records in s, and returns their number. A filter spares those that have been delivered. Records that
 // need a dead letter take room in the window, so some may remain.
-func (w *Window) giveUpExpired(s span) int64 {
+func (w *Window) giveUp(s span, cause Cause) int64 {
 	if s.first > w.end {
 		return 0
 	}
-	if w.givenUp(status{}, Expired).state == Archiving {
+	if w.givenUp(status{}, cause).state == Archiving {
 		s.last = min(s.last, w.end+w.room()-1)
 	}
 	if s.len() <= 0 {
@@ -193,8 +200,8 @@ func (w *Window) giveUpExpired(s span) int64 {
 	w.extend(s.last, status{state: Available})
 	before := w.counts[Available]
 	w.transition(s, func(s status) status {
-		if s.state == Available {
-			return w.givenUp(s, Expired)
+		if s.state == Available && (cause != Unmatched || s.deliveries == 0) {
+			return w.givenUp(s, cause)
 		}
 		return s
 	})

@@ -7,7 +7,9 @@ import (
 	"millrace/broker/share/outcome"
 )
 
-var outcomeOf = [...]outcome.Outcome{LimitReached: outcome.LimitReached, Rejected: outcome.Rejected, Expired: outcome.Expired}
+var outcomeOf = [...]outcome.Outcome{
+	LimitReached: outcome.LimitReached, Rejected: outcome.Rejected, Expired: outcome.Expired, Unmatched: outcome.Filtered,
+}
 
 // Outcome returns the outcome of a record that was given up for this cause.
 func (c Cause) Outcome() outcome.Outcome { return outcomeOf[c] }

@@ -31,7 +31,8 @@ type Cause int8
 const (
 	LimitReached Cause = iota // the last delivery has failed
 	Rejected
-	Expired // the record's TTL has passed
+	Expired   // the record's TTL has passed
+	Unmatched // the record is Unwanted
 )
 
 // Owner identifies the holder of a lock. It is never zero.

@@ -116,14 +116,14 @@ func (p *planner) preparesLetters(name string) bool {
 	return strings.HasPrefix(name, p.prefix) && (p.letters[name] || isTrue(p.file.topics[name].values[takesLetters]))
 }
 
-// reviewFilter adds what a new filter drops to the losses of c.
+// reviewFilter adds what a new filter excludes to the losses of c.
 func (p *planner) reviewFilter(c *Change) queues.FilterApproval {
 	return func(r queues.FilterReview) error {
 		if len(r.Mistakes) > 0 && !p.Force {
 			if !p.addsSchemas {
 				return fmt.Errorf("%s does not fit the schemas, and needs --force. %s", config.ShareFilter, r.Objection())
 			}
-			c.Losses = append(c.Losses, "the filter may drop all jobs unless the file's new schemas fit it: "+strings.Join(r.Mistakes, "; "))
+			c.Losses = append(c.Losses, "the filter may exclude all jobs unless the file's new schemas fit it: "+strings.Join(r.Mistakes, "; "))
 		}
 		if loss := r.Loss(); loss != "" {
 			c.Losses = append(c.Losses, "the filter would "+loss)

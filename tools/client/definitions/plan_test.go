@@ -55,7 +55,7 @@ func TestLossesAreCounted(t *testing.T) {
 		"queues: {q: {filter: x = 1}}\ncluster: {log.retention.bytes: 1GiB}"
 	c.want(c.apply(lossy, Options{Unattended: true}), "change topic empty\n",
 		"did not change retention.ms of topic a, because retention.ms=1d drops up to 1 of the 2 records of a now", "cleanup.policy=compact may drop any of the 2 records of b",
-		"the filter would drop 2 of 2 waiting jobs",
+		"the filter would exclude 2 of 2 waiting jobs",
 		"did not change log.retention.bytes of the cluster, because retention.bytes=1GiB drops up to 0B of the 2 records of a")
 	c.want(c.apply("cluster: {unclean.leader.election.enable: true, log.durability: flush}", Options{}), "may lose acknowledged records")
 	c.apply("cluster: {}\nend: true", Options{Prune: true})

@@ -66,6 +66,7 @@ var reasons = map[string]string{
 	"Offset delivery count exceeded the threshold.": "delivery_limit",
 	"Offset rejected by client.":                    "rejected",
 	"Record expired.":                               "expired",
+	"Record did not match the filter.":              "filtered",
 }
 
 func describeLetter(r *kgo.Record) DeadLetter {

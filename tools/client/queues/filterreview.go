@@ -29,7 +29,8 @@ const (
 	reviewTimeout     = 10 * time.Second
 )
 
-// FilterReview says what a new filter of a share group would do. The group drops the jobs that do not match, so a mistake loses them.
+// FilterReview says what a new filter of a share group would do. A mistake keeps jobs from the workers, and loses them
+// if the group has no dead-letter topic.
 type FilterReview struct {
 	Filter   string
 	Mistakes []string // names that do not fit the schemas, or the reason why they could not be checked
@@ -42,15 +43,15 @@ type FilterReview struct {
 	verified  bool  // all its names are fields of a schema
 }
 
-// Loss returns an action such as "drop 2 of 3 waiting jobs", or "" if the filter is known to drop none of them.
+// Loss returns an action such as "exclude 2 of 3 waiting jobs", or "" if the filter is known to exclude none of them.
 func (r FilterReview) Loss() string {
 	switch jobs := display.Plural(r.Sampled, "waiting job"); {
 	case r.sampleErr != nil:
-		return fmt.Sprintf("drop an unknown number of waiting jobs, which could not be checked (%v)", admin.Concise(r.sampleErr))
+		return fmt.Sprintf("exclude an unknown number of waiting jobs, which could not be checked (%v)", admin.Concise(r.sampleErr))
 	case r.partial:
-		return fmt.Sprintf("drop %d of a sample of %s, and any others that do not match", r.Dropped, jobs)
+		return fmt.Sprintf("exclude %d of a sample of %s, and any others that do not match", r.Dropped, jobs)
 	case r.Dropped > 0:
-		return fmt.Sprintf("drop %d of %s", r.Dropped, jobs)
+		return fmt.Sprintf("exclude %d of %s", r.Dropped, jobs)
 	}
 	return ""
 }
@@ -60,7 +61,7 @@ func (r FilterReview) Note() string {
 	if r.verified {
 		return ""
 	}
-	return "Jobs that do not match the filter are dropped, without a dead letter. A bare name in it is a header; write a field as value.NAME."
+	return "A queue makes dead letters of the jobs that do not match. A bare name in a filter is a header; write a field as value.NAME."
 }
 
 // Objection returns the mistakes and the loss as sentences, or "" if there are none.

@@ -17,7 +17,7 @@ import (
 	"millrace/tools/client/registry"
 )
 
-// checkFilter returns an obstacle if the group would pass over the record, which would then be deleted unseen.
+// checkFilter returns an obstacle if the group would not deliver the record.
 func (s *sources) checkFilter(ctx context.Context, r *kgo.Record, group string) error {
 	filter, err := s.filterOf(ctx, group)
 	if filter == nil {

@@ -88,7 +88,7 @@ var Fields = []Field{
 		UnitSize, false, maxBytesConfig, math.MaxInt64, func(s *Settings) any { return &s.MaxBytes }},
 	{"max-job-bytes", "Largest job", "the size of the largest job before compression, from 1MiB (the default) to 7MiB",
 		UnitSize, true, batchBytesConfig, math.MaxInt32, func(s *Settings) any { return &s.MaxJobBytes }},
-	{"filter", "Filter", "deliver only the jobs that match this selector, and drop all others",
+	{"filter", "Filter", "deliver only the jobs that match this selector, and make dead letters of the others",
 		UnitText, false, config.ShareFilter, 0, func(s *Settings) any { return &s.Filter }},
 	{"partitions", "Partitions", "the number of partitions; the default of one serves any number of workers",
 		UnitCount, true, "", math.MaxInt32, func(s *Settings) any { return &s.Partitions }},

@@ -162,6 +162,7 @@ var giveUpReasons = map[string]string{
 	"dead_letter_loop": "it had been in the dead-letter topic before, or in too many others",
 	"unreadable":       "it could not be read for its dead letter",
 	"expired":          "its time to live passed",
+	"filtered":         "it did not match the filter",
 }
 
 func groupEvent(g trace.GroupState) Event {

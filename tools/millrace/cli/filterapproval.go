@@ -14,7 +14,7 @@ func addFilterFlags(cmd *cobra.Command, force *bool) {
 	addYesFlag(cmd)
 }
 
-// approveFilter refuses a filter with mistakes, and asks before one drops waiting jobs.
+// approveFilter refuses a filter with mistakes, and asks before one excludes waiting jobs.
 func (s *session) approveFilter(force, dryRun bool) queues.FilterApproval {
 	return func(r queues.FilterReview) error {
 		if len(r.Mistakes) > 0 && !force {
@@ -29,7 +29,7 @@ func (s *session) approveFilter(force, dryRun bool) queues.FilterApproval {
 		case loss != "":
 			s.notef("Warning: The filter %s %s.", map[bool]string{true: "would", false: "will"}[dryRun], loss)
 		case r.Sampled > 0:
-			s.notef("The filter drops none of %s.", plural(r.Sampled, "waiting job"))
+			s.notef("The filter excludes none of %s.", plural(r.Sampled, "waiting job"))
 		}
 		return nil
 	}

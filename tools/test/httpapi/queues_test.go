@@ -108,10 +108,10 @@ func TestChangesThatCanLoseRecordsNeedConsent(t *testing.T) {
 		method, path, fields, loss string
 		status                     int
 	}{
-		{"PUT", "/queues/orders", `"adopt": true, "filter": "x = 1"`, "drop 2 of 2 waiting jobs", 201},
+		{"PUT", "/queues/orders", `"adopt": true, "filter": "x = 1"`, "exclude 2 of 2 waiting jobs", 201},
 		{"PATCH", "/queues/jobs", `"ttl_ms": 86400000`, "of the 2 records of jobs", 200},
-		{"PATCH", "/queues/jobs", `"filter": "x = 1"`, "drop 2 of 2 waiting jobs", 200},
-		{"PATCH", "/groups/jobs/configs", `"configs": {"share.filter": "x = 2"}`, "drop 2 of 2 waiting jobs", 200},
+		{"PATCH", "/queues/jobs", `"filter": "x = 1"`, "exclude 2 of 2 waiting jobs", 200},
+		{"PATCH", "/groups/jobs/configs", `"configs": {"share.filter": "x = 2"}`, "exclude 2 of 2 waiting jobs", 200},
 		{"PATCH", "/topics/jobs/configs", `"configs": {"message.ttl.ms": "1h"}`, "of the 2 records of jobs", 200},
 	} {
 		for range 2 { // the first refusal has changed nothing

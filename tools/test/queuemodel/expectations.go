@@ -175,7 +175,9 @@ func (m *model) shownAs(j *job, s state, at span, settled bool) phase {
 	mayBeHidden, isHidden := m.hidden(j, s, at)
 	mayBeBehind, isBehind := m.behindTransaction(j)
 	c, whenHidden := m.current(), absent
-	if c.expiredLetters && !(s.attempts == 0 && c.excludes(j.payload)) {
+	if s.attempts == 0 && c.excludes(j.payload) { // it counts only while its dead letter is being written
+		whenHidden = dead | absent
+	} else if c.expiredLetters {
 		whenHidden = dead
 	}
 	shown := s.phase

@@ -52,7 +52,7 @@ func (p phase) String() string {
 }
 
 // The reasons of dead letters.
-const rejected, overLimit, tooOld = "rejected", "delivery_limit", "expired"
+const rejected, overLimit, tooOld, unmatched = "rejected", "delivery_limit", "expired", "filtered"
 
 // state is one state in which a job may be.
 type state struct {
@@ -241,7 +241,11 @@ func (m *model) steps(j *job, s state, end span, c settings, now int64, add func
 		default:
 			add(state{phase: expired}, span{})
 		}
-		if s.attempts == 0 && c.excludes(j.payload) {
+		switch {
+		case s.attempts > 0 || !c.excludes(j.payload):
+		case c.letters:
+			add(state{phase: dead, reason: unmatched}, span{})
+		default:
 			add(state{phase: filtered}, span{})
 		}
 		if s.attempts >= c.attempts { // the limit was lowered

@@ -1397,7 +1397,7 @@ components:
               group: {type: string}
               type: {type: string}
               state: {type: string, examples: [committed, not_committed, undelivered, available, acquired, backoff, blocked, archiving, accepted, dead_lettered, given_up, deleted, expired, purged, filtered, passed_over, finished, unknown]}
-              reason: {type: string, examples: [rejected, delivery_limit, dead_letter_loop, unreadable, expired], description: Of given_up and dead_lettered.}
+              reason: {type: string, examples: [rejected, delivery_limit, dead_letter_loop, unreadable, expired, filtered], description: Of given_up and dead_lettered.}
               position: {type: integer, description: "The committed offset, or the start offset of a share group."}
               delivery_count: {type: integer}
               until_ms: {type: integer, description: The end of the lock or the back-off.}
@@ -1536,7 +1536,7 @@ components:
     AcceptLoss:
       type: boolean
       description: |
-        Confirms a change that can lose stored data, such as a shorter retention or a filter that drops jobs. Without it, such a
+        Confirms a change that can lose stored data, such as a shorter retention or a filter that excludes jobs. Without it, such a
         change gets 409 LOSS_NOT_ACCEPTED, whose message says how much would be lost.
     QueueSettings:
       type: object
@@ -1551,7 +1551,7 @@ components:
         ordered: {type: boolean, description: Deliver the jobs of each key in order. It excludes priorities.}
         max_bytes: {type: integer, format: int64, minimum: 0, description: "The size limit of each partition. 0 means none."}
         max_job_bytes: {type: integer, format: int64, minimum: 0, description: "The largest job before compression, from 1 MiB (the default) to 7 MiB."}
-        filter: {type: string, description: A selector. Jobs that do not match it are dropped.}
+        filter: {type: string, description: A selector. Jobs that do not match it become dead letters.}
         partitions: {type: integer, format: int64, minimum: 0, description: "The default is 1. Partitions can only be added."}
         replicas: {type: integer, format: int64, minimum: 0, description: "It can be given only at the creation."}
     QueueSummary:

@@ -7,11 +7,12 @@ func TestFormsReviewAFilter(t *testing.T) {
 	n.produce(keyed("k", schema1+paid7), keyed("k", schema1+sent8))
 	n.Post("/queues/~new", "name", "events", "filter", "status = 'x'").Want(422, "did you mean value.status?", "Set this filter anyway")
 	n.Post("/queues/~new", "name", "events", "filter", "status = 'x'", "insist", "status = 'x'").Want(200, "Created queue events", "is a header")
-	n.Post("/queues/~new", "name", "orders", "adopt", "on", "filter", "value.total = 7").Want(422, "drop 1 of 2 waiting jobs", "Take over")
+	n.Post("/queues/~new", "name", "orders", "adopt", "on", "filter", "value.total = 7").Want(422, "exclude 1 of 2 waiting jobs", "Take over")
 	n.Post("/queues/~new", "name", "orders", "adopt", "on").Want(200)
-	n.Post("/queues/orders/settings", "filter", "value.staus = 'x'", "insist", "another filter").Want(422, "did you mean status", "drop 2 of 2")
+	n.Post("/queues/orders/settings", "filter", "value.staus = 'x'", "insist", "another filter").
+		Want(422, "did you mean status", "exclude 2 of 2")
 	change := []string{"name", "share.filter", "value", "value.total = 7"}
-	n.Post("/configs?group=orders&q=share.filter", change...).Want(422, "drop 1 of 2", "Set this filter anyway")
+	n.Post("/configs?group=orders&q=share.filter", change...).Want(422, "exclude 1 of 2", "Set this filter anyway")
 	n.Post("/configs?group=orders", append(change, "insist", "value.total = 7")...).Want(200, "Set share.filter")
 }
 

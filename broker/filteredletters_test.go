@@ -1,0 +1,68 @@
+package broker_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"millrace/segment/batch"
+)
+
+const filteredLetter = ".delivery.count:0 .message:Record did not match the filter."
+
+func TestAWrongFilterMakesDeadLettersOfAllJobs(t *testing.T) {
+	for name, configs := range map[string]struct{ topic, group []string }{
+		"plain": {}, "priorities": {topic: []string{"queue.features", "priority"}}, "ordered": {group: []string{"share.ordered", "key"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			const jobs = 350 // more than fit into the window
+			q := startShareQueue(t, nil, append(configs.topic, "retention.consumed.groups", "g")...).initialize(1, 0)
+			q.createDeadLetterTopic()
+			q.configure(append(configs.group, "share.filter", "regoin = 'eu'", "share.partition.max.record.locks", "100")...)
+			q.produceWith(batch.None, 0, slices.Repeat([]string{"region=eu", "region=eu millrace.priority=7"}, jobs/2)...)
+			q.awaitStoredStart(jobs)
+			letters := q.deadLetters(jobs)
+			if len(letters) != jobs || slices.ContainsFunc(letters, func(l string) bool { return !strings.Contains(l, filteredLetter) }) {
+				t.Errorf("%d dead letters: %.3q", len(letters), letters)
+			}
+		})
+	}
+}
+
+func TestOnlyARecordThatNoListedGroupTakesIsADeadLetter(t *testing.T) {
+	q := startShareQueue(t, nil, "retention.consumed.groups", "g,h").initialize(1, 0)
+	q.createDeadLetterTopic()
+	q.configure("share.filter", "region = 'eu'")
+	q.produceWith(batch.None, 0, "region=asia", "region=eu") // h has no filter yet
+	a := q.member("a")
+	a.want(a.waiting(), "1-1:1")
+	a.ack(nil, 1, 1, ackRelease)
+
+	q.configureGroup("h", "share.filter", "region = 'us'")
+	q.configure("share.filter", "region = 'uk'")
+	q.produceWith(batch.None, 0, "region=us", "region=asia", "region=uk")
+	a.want(a.waiting(), "1-1:2 4-4:1")
+	if got := q.deadLetters(1); len(got) != 1 || !strings.Contains(got[0], ".offset:3 .group:g "+filteredLetter) {
+		t.Errorf("dead letters: %q", got)
+	}
+}
+
+func TestAFilteredJobWaitsForItsDeadLetterAcrossARestart(t *testing.T) {
+	q := startShareQueue(t, nil, "retention.consumed.groups", "g").initialize(1, 0)
+	q.createDeadLetterTopic()
+	q.alterDeadLetterTopic("errors.deadletterqueue.group.enable", new("false"))
+	q.configure("share.filter", "region = 'eu'")
+	q.produceWith(batch.None, 0, "region=us", "region=eu")
+	a := q.member("a")
+	a.want(a.waiting(), "1-1:1")
+	a.ack(nil, 1, 1, ackAccept)
+	if start := q.storedStart(); start != 0 {
+		t.Fatalf("the group is at offset %d without a dead letter", start)
+	}
+	q.Restart(t)
+	q.admin = q.Dial(t)
+	q.alterDeadLetterTopic("errors.deadletterqueue.group.enable", new("true"))
+	if got := q.deadLetters(1); len(got) != 1 || !strings.Contains(got[0], ".offset:0 .group:g "+filteredLetter) {
+		t.Errorf("dead letters: %q", got)
+	}
+}
