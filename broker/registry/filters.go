@@ -21,52 +21,74 @@ import (
 )
 
 const (
-	stepsPerFilter = 1 << 20
+	stepsPerFilter = 1 << 22
 	// coordinatorTimeout is short, because the request holds a slot.
 	coordinatorTimeout = 3 * time.Second
 )
 
 // fieldChange is a subject's step from one version to the next.
 type fieldChange struct {
-	old, next schema.FieldCounter
+	old, next schema.FieldDescriber
 	inKey     bool
 }
 
-// breaks says how a filter would miss the records of the next version, or returns "". For each field that goes, the filter must
-// name one that comes. It cannot be known which belong together, because a rename may also be a removal and an addition.
+// breaks says why a filter could give another answer for a payload with the next version, or returns "". A field must keep all its
+// forms, and may not be new. The exception is a rename, in which one field of the filter loses the forms that another gains.
 func (c fieldChange) breaks(text string) string {
 	filter, err := selector.Parse(text)
 	if err != nil {
 		return ""
 	}
-	var lost []string
-	gained, budget := 0, schema.Budget{Steps: stepsPerFilter}
+	budget := schema.Budget{Steps: stepsPerFilter}
+	oldMessages := map[string]bool{} // no payload of the old version holds another one
+	for f := range schema.Describe(c.old, nil, false, &budget) {
+		oldMessages[f.Message] = true
+	}
+	gained := map[schema.Form]int{} // how many more fields have a form than before
+	removed, added := map[schema.Form]selector.Path{}, map[schema.Form]selector.Path{}
 	for _, path := range filter.Fields() {
 		if path.InKey() != c.inKey {
 			continue
 		}
-		names := path.Names()
-		if before, after := c.old.CountField(names, &budget), c.next.CountField(names, &budget); after < before {
-			lost = append(lost, path.String())
-		} else if after > before {
-			gained++
+		before := schema.Describe(c.old, path.Names(), path.ReadsValue(), &budget)
+		after := schema.Describe(c.next, path.Names(), path.ReadsValue(), &budget)
+		losses, gains := schema.Missing(before, after), schema.Missing(after, before)
+		switch {
+		case budget.Steps < 0:
+			return "has fields that take too much work to find in the schemas"
+		case len(losses) > 0 && len(gains) > 0:
+			return fmt.Sprintf("names %.500s, which the new schema decodes differently (add a field with another name instead)", path)
+		}
+		for _, f := range losses {
+			gained[f], removed[f] = gained[f]-1, path
+		}
+		for _, f := range gains {
+			gained[f]++
+			if f.Value == "" && oldMessages[f.Message] {
+				added[f] = path
+			}
 		}
 	}
-	switch {
-	case budget.Steps < 0:
-		return "has fields that take too much work to find in the schemas"
-	case len(lost) > gained:
-		return fmt.Sprintf("names %.500s, which the new schema renames or removes", strings.Join(lost, " and "))
+	for f, path := range removed {
+		if gained[f] < 0 {
+			return fmt.Sprintf("names %.500s, which the new schema renames, narrows or removes (first make it name both the old and "+
+				"the new field, or neither)", path)
+		}
+	}
+	for f, path := range added {
+		if gained[f] > 0 {
+			return fmt.Sprintf("names %.500s, which the new schema adds (register the schema before a filter names the field)", path)
+		}
 	}
 	return ""
 }
 
-// brokenFilters returns a message for each view and share group of the subject's topic that would miss records of the next version.
+// brokenFilters returns a message for each view and share group of the subject's topic whose filter the next version would break.
 // It must be called in a slot.
 func (r *request) brokenFilters(old, next schema.Schema) (messages []string, _ error) {
 	im, c := r.opts.Image(), fieldChange{inKey: strings.HasSuffix(r.subject, "-key")}
-	c.old, _ = old.(schema.FieldCounter)
-	c.next, _ = next.(schema.FieldCounter)
+	c.old, _ = old.(schema.FieldDescriber)
+	c.next, _ = next.(schema.FieldDescriber)
 	topic := im.Topic(topicOf(r.subject))
 	if c.old == nil || c.next == nil || topic == nil || topic.Name == r.subject {
 		return nil, nil
@@ -77,8 +99,7 @@ func (r *request) brokenFilters(old, next schema.Schema) (messages []string, _ e
 			owner = "a " + kind + " that you may not describe"
 		}
 		if how != "" && len(messages) < schema.MaxReasons {
-			messages = append(messages, fmt.Sprintf("FILTER_FIELD_REMOVED at /: the %s of %s %s (it would miss new records, so first make it "+
-				"name both the old and the new field, or neither)", key, owner, how))
+			messages = append(messages, fmt.Sprintf("FILTER_FIELD_REMOVED at /: the %s of %s %s", key, owner, how))
 		}
 	}
 	for _, t := range im.Topics() {

@@ -93,13 +93,6 @@ type Schema interface {
 	Message(d Data) string
 }
 
-// FieldCounter is a Schema whose records have only the fields that it declares. JSON Schema is none.
-type FieldCounter interface {
-	// CountField returns how many kinds of record have a field in the output of Decode. names leads to the field from the outside, and
-	// has nothing for the index of an array. The result is not valid if the budget is used up.
-	CountField(names []string, b *Budget) int
-}
-
 // MaxReasons bounds the result of Schema.CanRead.
 const MaxReasons = 20
 

@@ -1,36 +1,98 @@
 package protobuf
 
-import "millrace/broker/schema"
+import (
+	"fmt"
 
-// CountField implements schema.FieldCounter. Each message of the text counts, because a record may be any of them.
-func (p *parsed) CountField(names []string, b *schema.Budget) int { return countField(p.top, names, b) }
+	"google.golang.org/protobuf/reflect/protoreflect"
 
-func countField(messages []*message, names []string, b *schema.Budget) (count int) {
-	for _, m := range messages {
-		if m.indexes != nil && m.hasField(names, b) {
-			count++
+	"millrace/broker/schema"
+)
+
+// DescribeField implements schema.FieldDescriber. A record may hold any message of the text.
+func (p *parsed) DescribeField(names []string, d *schema.FieldDescription) {
+	for _, m := range p.messages {
+		if d.Budget.Spend(1) && m.indexes != nil {
+			describer{p, d}.message(m, schema.Form{Message: m.name}, names)
 		}
-		count += countField(m.nested, names, b)
 	}
-	return count
 }
 
-func (m *message) hasField(names []string, b *schema.Budget) bool {
-	for ; len(names) > 0; names = names[1:] {
-		if m == nil || !b.Spend(4+len(names[0])/32) {
-			return false
+// describer follows names as Decode writes them. The Place of its argument at lists the numbers and the labels of the fields on the way.
+type describer struct {
+	*parsed
+	*schema.FieldDescription
+}
+
+func (d describer) message(m *message, at schema.Form, names []string) {
+	if !d.Budget.Spend(4 + len(at.Place)/4) {
+		return
+	}
+	if hasAnyMember := m.form == containerForm || m.form == valueForm || m.form == anyForm; len(names) == 0 || hasAnyMember {
+		d.Add(at)
+	}
+	switch {
+	case m.form == anyForm && (len(names) > 0 || d.WithValue):
+		for _, held := range d.messages {
+			if d.Budget.Spend(1) && held.form == ordinary {
+				d.message(held, schema.Form{Message: held.name, Place: at.Place + " in an Any of " + at.Message}, names)
+			}
 		}
-		if m.form == containerForm || m.form == valueForm || m.form == anyForm { // these may have any member
-			return true
+	case len(names) > 0:
+		if f := m.byName[names[0]]; f != nil && f.name == names[0] { // Decode does not write JSON names
+			d.field(f, at, names[1:])
 		}
-		f := m.byName[names[0]]
-		if f == nil || f.name != names[0] { // Decode does not write JSON names
-			return false
-		}
-		m = f.message
-		if f.isMap && len(names) > 1 {
-			m, names = m.fields[1].message, names[1:]
+	case d.WithValue:
+		d.Add(schema.Form{Message: at.Message, Place: at.Place, Value: m.name})
+		if d.FirstVisit(m) {
+			var members []string
+			for i := range m.fields {
+				members = append(members, fmt.Sprint(m.fields[i].name, "=", m.fields[i].number))
+				d.field(&m.fields[i], schema.Form{Place: m.name}, nil)
+			}
+			d.Add(schema.Form{Place: m.name, Value: fmt.Sprint(members)})
 		}
 	}
-	return true
+}
+
+// narrower lists the types all of whose values have the same bytes and the same JSON in another type.
+var narrower = map[protoreflect.Kind][]protoreflect.Kind{
+	protoreflect.Int64Kind:  {protoreflect.Int32Kind, protoreflect.Uint32Kind},
+	protoreflect.Uint64Kind: {protoreflect.Uint32Kind},
+	protoreflect.Sint64Kind: {protoreflect.Sint32Kind},
+}
+
+func (d describer) field(f *field, at schema.Form, names []string) {
+	if !d.Budget.Spend(16) {
+		return
+	}
+	at.Place += fmt.Sprint(".", f.number, " default=", f.absent != "")
+	if f.isMap {
+		at.Place += "{" + f.message.fields[0].kind.String() + "}"
+		f, names = &f.message.fields[1], names[min(len(names), 1):]
+	} else if f.repeated {
+		at.Place += "[]"
+	}
+	if f.message != nil {
+		d.message(f.message, at, names)
+		return
+	}
+	if len(names) > 0 {
+		return
+	}
+	d.Add(at)
+	add := func(value ...any) { d.Add(schema.Form{Message: at.Message, Place: at.Place, Value: fmt.Sprint(value)}) }
+	switch {
+	case f.enum != nil && f.enum.isNull:
+		add("null")
+	case !d.WithValue:
+	case f.enum != nil:
+		for number, name := range f.enum.names {
+			add(number, name)
+		}
+	default:
+		add(f.kind)
+		for _, kind := range narrower[f.kind] {
+			add(kind)
+		}
+	}
 }

@@ -24,8 +24,9 @@ const (
 	stepsPerVersion = 1 << 22
 )
 
-// CheckNames compares a selector with the subjects TOPIC-key and TOPIC-value. It returns a message for each field that no version has,
-// and for each header that is named like a field of the value. hasSchema reports whether one of the subjects that it needs exists.
+// CheckNames compares a selector with the subjects TOPIC-key and TOPIC-value. It returns a message for each field that no version has
+// or that two versions decode differently, and for each header that is named like a field of the value. hasSchema reports whether one
+// of the subjects that it needs exists.
 func (d *Decoder) CheckNames(topic string, where *selector.Selector) (mistakes []string, hasSchema bool, _ error) {
 	for _, p := range Parts {
 		fields := slices.DeleteFunc(slices.Clone(where.Fields()), func(f selector.Path) bool { return f.InKey() != (p == Key) })
@@ -42,8 +43,12 @@ func (d *Decoder) CheckNames(topic string, where *selector.Selector) (mistakes [
 			return nil, false, err
 		}
 		var latest *declared
-		for i := len(versions) - 1; i >= max(len(versions)-maxCheckedVersions, 0) && len(fields)+len(headers) > 0; i-- {
+		alike := slices.Clone(fields)
+		for i := len(versions) - 1; i >= max(len(versions)-maxCheckedVersions, 0); i-- {
 			e, err := d.NewEncoder(p, Choice{Subject: subject, Version: versions[i]})
+			if errors.Is(err, schema.ErrUnusable) && len(fields)+len(headers) == 0 { // a group delivers the records of such a version
+				continue
+			}
 			if err != nil {
 				return nil, false, err
 			}
@@ -51,6 +56,13 @@ func (d *Decoder) CheckNames(topic string, where *selector.Selector) (mistakes [
 			if latest == nil {
 				latest, hasSchema = version, true
 			}
+			alike = slices.DeleteFunc(alike, func(f selector.Path) bool {
+				differs := version.differsFrom(latest, f)
+				if differs {
+					mistakes = append(mistakes, fmt.Sprintf("version %d of %s decodes %.200s unlike the latest one", versions[i], subject, f))
+				}
+				return differs
+			})
 			fields = slices.DeleteFunc(fields, func(f selector.Path) bool { return version.mayHave(f.Names()) })
 			headers = slices.DeleteFunc(headers, func(name string) bool {
 				isField := version.has([]string{name})
@@ -87,19 +99,20 @@ func (d *Decoder) versionsOf(subject string) (versions []int32, _ error) {
 
 // declared finds the fields of one schema.
 type declared struct {
-	text    string
-	counter schema.FieldCounter // nil for JSON Schema
-	budget  schema.Budget
+	text   string
+	typ    schema.Type
+	fields schema.FieldDescriber // nil for JSON Schema
+	budget schema.Budget
 	// A JSON Schema has only the names of its properties at any depth. They are incomplete if it refers to another document.
 	properties map[string]bool
 	incomplete bool
 }
 
 func declaredBy(s schema.Schema) *declared {
-	d := &declared{text: s.Text(), budget: schema.Budget{Steps: stepsPerVersion}, properties: map[string]bool{}}
-	d.counter, _ = s.(schema.FieldCounter)
+	d := &declared{text: s.Text(), typ: s.Type(), budget: schema.Budget{Steps: stepsPerVersion}, properties: map[string]bool{}}
+	d.fields, _ = s.(schema.FieldDescriber)
 	var document any
-	if d.counter == nil && json.Unmarshal([]byte(d.text), &document) == nil {
+	if d.fields == nil && json.Unmarshal([]byte(d.text), &document) == nil {
 		d.addProperties(document)
 	}
 	return d
@@ -126,15 +139,25 @@ func (d *declared) addProperties(value any) {
 }
 
 func (d *declared) has(names []string) bool {
-	if d.counter != nil {
-		return d.counter.CountField(names, &d.budget) > 0
+	if d.fields != nil {
+		return len(schema.Describe(d.fields, names, false, &d.budget)) > 0
 	}
 	return !slices.ContainsFunc(names, func(name string) bool { return !d.properties[name] })
 }
 
+// differsFrom reports whether a later version has a field too, but not with all the forms that it has here.
+func (d *declared) differsFrom(later *declared, field selector.Path) bool {
+	if d.fields == nil || later.fields == nil || d.typ != later.typ {
+		return false
+	}
+	before := schema.Describe(d.fields, field.Names(), field.ReadsValue(), &d.budget)
+	after := schema.Describe(later.fields, field.Names(), field.ReadsValue(), &d.budget)
+	return d.budget.Steps >= 0 && len(after) > 0 && len(schema.Missing(before, after)) > 0
+}
+
 // mayHave is has, and also true if the schema does not tell.
 func (d *declared) mayHave(names []string) bool {
-	return d.has(names) || d.budget.Steps < 0 || d.counter == nil && (d.incomplete || len(d.properties) == 0)
+	return d.has(names) || d.budget.Steps < 0 || d.fields == nil && (d.incomplete || len(d.properties) == 0)
 }
 
 var identifier = regexp.MustCompile(`\w+`)

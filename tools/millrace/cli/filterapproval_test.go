@@ -26,6 +26,10 @@ func TestFiltersAreReviewedBeforeTheyDropJobs(t *testing.T) {
 	}
 	tr.run("queue create proto --filter 'value.paymentId = 1'")
 	tr.run("queue create proto --filter 'value.old = 1'")
+	for _, typ := range []string{"string", "bytes"} {
+		register("changed-value", schema.Definition{Type: schema.Protobuf, Text: `syntax = "proto3"; message P { ` + typ + " f = 1; }"})
+	}
+	tr.run("queue create changed --filter 'value.f = 1'")
 	tr.run("queue create json --filter 'value.totl = 1 OR status IS NULL'")
 	tr.run("queue create json --filter 'total = 1' --force")
 	tr.run("queue create json --filter 'total = 1'")
