@@ -52,6 +52,7 @@ func (b *Broker) conditions() condition.List {
 		b.queues.Check(&l)
 		b.mirrors.Check(&l)
 		b.tier.Check(&l)
+		b.registry.Check(&l)
 	}
 	return l
 }

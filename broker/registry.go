@@ -34,6 +34,7 @@ func (b *Broker) newRegistry(version string) (*registry.Service, error) {
 // serveRegistry starts the registry's listener, if there is one, with the security of the HTTP server's options.
 func (b *Broker) serveRegistry(o http.Options) (err error) {
 	if c := b.config.Registry(); c.Listener != "" {
+		go b.registry.Watch(b.running)
 		o.Addr, o.Remote, o.Registry = c.Listener, !c.Loopback(), b.registry
 		b.registryHTTP, err = http.Start(o)
 	}

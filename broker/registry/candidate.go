@@ -21,6 +21,7 @@ type candidate struct {
 	wantedVersion   int32
 	wantedGUID      string
 	parsed          schema.Schema
+	invalid         error               // why parsed is nil; the text is then that of a stored version, which only findSame may be asked for
 	referred        []*catalog.Version  // directly
 	forms           []schema.Definition // of an import: as it was sent, canonical and normalized
 
@@ -61,11 +62,15 @@ func (r *request) readCandidate() (*candidate, error) {
 		}
 		return err
 	})
-	if err == nil {
-		x.parsed, err = formats.Parse(x.Definition, imports)
-	}
 	if err != nil {
 		return nil, err
+	}
+	if x.parsed, x.invalid = formats.Parse(x.Definition, imports); x.invalid != nil {
+		// Another registry may have stored it, and serializers need its ID.
+		if slices.ContainsFunc(x.versions, func(v *catalog.Version) bool { return v.Text == x.Text }) {
+			return x, nil
+		}
+		return nil, x.invalid
 	}
 	if x.mode == importMode {
 		x.forms = []schema.Definition{x.Definition, formOf(x.Definition, x.parsed, false), formOf(x.Definition, x.parsed, true)}

@@ -90,6 +90,9 @@ func (r *request) testCompatibility() (any, error) {
 			return err
 		}
 		priors, err := r.priorsToTest(x)
+		if len(priors) > 0 {
+			err = cmp.Or(err, x.invalid)
+		}
 		if err == nil {
 			messages, err = r.conflicts(x, priors)
 		}

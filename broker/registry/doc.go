@@ -16,6 +16,6 @@
 //
 // # Goroutines
 //
-// The Service has none. A request runs on its caller's goroutine, which must not be an event loop. Schemas are parsed and compared
-// without a lock, in a few slots that users take in turn. The change is then made only if its subject is still the same.
+// The only one is that of Watch. A request runs on its caller's goroutine, which must not be an event loop. Schemas are parsed and
+// compared without a lock, in a few slots that users take in turn. The change is then made only if its subject is still the same.
 package registry

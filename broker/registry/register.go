@@ -57,6 +57,9 @@ func (r *request) tryRegister() (answer registered, _ error) {
 			return err
 		}
 		same = nil
+		if x.invalid != nil {
+			return x.invalid
+		}
 		return r.checkNew(x)
 	})
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"millrace/broker/extension/schemas"
 	"millrace/broker/meta"
 	"millrace/broker/metrics"
+	"millrace/broker/metrics/condition"
 	"millrace/broker/schema/cache"
 	"millrace/broker/security/audit"
 	"millrace/broker/security/auth"
@@ -51,8 +52,9 @@ type Service struct {
 	// received bounds the requests of this broker's clients, and passedOn those of other brokers' clients.
 	received, passedOn admission
 	// work bounds the requests that parse schemas or build lists.
-	work  *fair.Semaphore
-	views atomic.Pointer[viewIndex]
+	work     *fair.Semaphore
+	views    atomic.Pointer[viewIndex]
+	unusable atomic.Pointer[condition.List] // from Watch
 
 	requests [3]atomic.Int64 // by outcome
 }
@@ -70,9 +72,10 @@ func New(o Options) (_ *Service, err error) {
 			return nil, config.Refusal(config.RegistryURL + " is invalid: " + err.Error())
 		}
 	}
-	s.cache = cache.New(cache.Options{MaxBytes: o.MaxBytes / 4, ForBroker: true, Transport: func(ctx context.Context, q schemas.Request) (schemas.Response, error) {
+	ask := func(ctx context.Context, q schemas.Request) (schemas.Response, error) {
 		return s.answer(ctx, nil, q), nil
-	}})
+	}
+	s.cache = cache.New(cache.Options{MaxBytes: o.MaxBytes / 4, ForBroker: true, Transport: ask, Logger: o.Logger})
 	return s, nil
 }
 

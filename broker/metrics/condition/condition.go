@@ -72,6 +72,7 @@ const (
 	BackupPinned        Kind = "backup-pinned"
 	BackupLate          Kind = "backup-late"
 	MovesWaiting        Kind = "moves-waiting"
+	SchemaUnusable      Kind = "schema-unusable" // the Subject is the schema's ID
 )
 
 // Condition is one thing that is wrong with a node.

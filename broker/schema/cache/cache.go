@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -39,6 +40,8 @@ type Options struct {
 	ForBroker bool
 	// Parsing bounds the parsing of several caches together. It may be nil.
 	Parsing *fair.Semaphore
+	// Logger is told of schemas that cannot be parsed. It may be nil.
+	Logger *slog.Logger
 }
 
 // Cache implements schema.Source.

@@ -30,6 +30,9 @@ func (c *Cache) lookUp(ctx context.Context, k key, before answer) (_ answer, err
 		a.err = err
 	case invalid:
 		a.err = fmt.Errorf("%w: %v", schema.ErrUnusable, err)
+		if c.opts.Logger != nil && !before.lasts() {
+			c.opts.Logger.Warn("failed to parse the schema of a record", "id", id, "err", err)
+		}
 	case refused && (refusal.Code == schemas.SchemaNotFound || refusal.Code == schemas.Disabled):
 		a.err = schema.ErrNotFound
 		if refusal.Code == schemas.Disabled {

@@ -121,10 +121,10 @@ func (v *Validator) checkPart(p *part, content, header []byte) error {
 		return err
 	case errors.Is(err, cache.ErrOtherSubject):
 		return fmt.Errorf("has schema %s, which is not a version of the subject %s", id, p.subject)
+	case p.level == config.ValidateID && (err == nil || errors.Is(err, schema.ErrUnusable)):
+		return nil
 	case err != nil:
 		return fmt.Errorf("has schema %s: %w", id, err)
-	case p.level == config.ValidateID:
-		return nil
 	}
 	more := min(schema.StepsPerByte*(len(content)+16), maxBatchSteps-v.granted)
 	v.granted, v.budget.Steps = v.granted+more, v.budget.Steps+more
