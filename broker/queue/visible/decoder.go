@@ -1,7 +1,6 @@
 package visible
 
 import (
-	"errors"
 	"sync"
 
 	"millrace/broker/schema"
@@ -56,11 +55,10 @@ func (d *Decoder) Awaited() *Lookup { return d.awaited }
 // Filter returns Visible, Filtered, Undecided or Postponed for a record of b, and the steps that it took. filter may be nil.
 func (d *Decoder) Filter(filter *selector.Selector, b batch.Batch, rec *batch.Record) (v Verdict, steps int) {
 	d.awaited = nil
-	if !filter.UsesFields() {
-		return evaluate(filter, b, rec, selector.Decoded{}, int(b.Count()))
+	if filter == nil {
+		return Visible, 0
 	}
-	// Each record has the limits of a selector to itself, so that its verdict does not depend on how it was batched. The work on a batch
-	// is bounded by continuing it in another read.
+	// The work on a batch is bounded by continuing it in another read.
 	if b.BaseOffset() != d.baseOffset {
 		d.baseOffset, d.batchSteps = b.BaseOffset(), 0
 	}
@@ -68,7 +66,31 @@ func (d *Decoder) Filter(filter *selector.Selector, b batch.Batch, rec *batch.Re
 		d.batchSteps = 0
 		return Postponed, 0
 	}
-	v, steps = d.filterByFields(filter, b, rec)
+	return d.apply(filter, b, rec)
+}
+
+// FilterForOthers continues with a record for which Filter has just returned Filtered. It returns Filtered again if a share group with
+// one of the other filters would deliver it, and otherwise Unwanted or Postponed.
+func (d *Decoder) FilterForOthers(others []*selector.Selector, b batch.Batch, rec *batch.Record) (_ Verdict, steps int) {
+	for i := 0; i < len(others) && steps <= selector.MaxBatchSteps; i++ {
+		v, work := d.apply(others[i], b, rec)
+		steps += work
+		switch v {
+		case Postponed:
+			return Postponed, steps
+		case Visible, Undecided:
+			return Filtered, steps
+		}
+	}
+	return Unwanted, steps
+}
+
+func (d *Decoder) apply(filter *selector.Selector, b batch.Batch, rec *batch.Record) (v Verdict, steps int) {
+	if filter.UsesFields() { // each record has the limits of a selector to itself, so that its verdict does not depend on its batch
+		v, steps = d.filterByFields(filter, b, rec)
+	} else {
+		v, steps = evaluate(filter, b, rec, selector.Decoded{}, int(b.Count()))
+	}
 	d.batchSteps += steps
 	return v, steps
 }
@@ -82,7 +104,7 @@ func evaluate(filter *selector.Selector, b batch.Batch, rec *batch.Record, json 
 
 // content is a key or a value.
 type content struct {
-	json   []byte        // nil: all fields are NULL
+	json   []byte
 	schema schema.Schema // not nil if data must be decoded into json
 	data   schema.Data
 	budget schema.Budget
@@ -110,8 +132,9 @@ func (d *Decoder) filterByFields(filter *selector.Selector, b batch.Batch, rec *
 				return Postponed, steps
 			}
 		}
+		contents[part] = content{json: selector.Unreadable, schema: last.schema, data: data}
 		if last.schema != nil {
-			contents[part] = content{schema: last.schema, data: data, budget: decodeBudget(len(data.Payload))}
+			contents[part].budget = decodeBudget(len(data.Payload))
 			budget += contents[part].budget.Steps
 		}
 	}
@@ -139,12 +162,10 @@ func decodeAndEvaluate(filter *selector.Selector, b batch.Batch, rec *batch.Reco
 		budget := c.budget // a copy, because the call moves it to the heap
 		json, err := c.schema.Decode(buffers[part][:0], c.data, &budget)
 		steps += c.budget.Steps - max(budget.Steps, 0)
-		switch {
-		case errors.Is(err, schema.ErrTooCostly):
-			return Undecided, steps
-		case err != nil:
+		if err != nil {
 			continue
-		case cap(json) <= smallDecodeSteps:
+		}
+		if cap(json) <= smallDecodeSteps {
 			buffers[part] = json
 		}
 		c.json = json
