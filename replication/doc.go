@@ -42,6 +42,12 @@
 // its own copy of those offsets (discard.go). If that fails, the leader has found its own corruption, and repairs it
 // first, possibly from this follower.
 //
+// # State that batches do not carry
+//
+// A follower derives its producers and leader epochs from the batches that it appends. Deleted and compacted batches never
+// reach it, so it asks the leader (copies.go): for the producers when it restarts its log, and for the epochs when a gap
+// precedes the first batch of one.
+//
 // # Tiered storage
 //
 // The log of a partition with an isr.Tier may begin above the partition's log start offset. The methods of Partition hide that

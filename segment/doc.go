@@ -88,7 +88,8 @@
 //
 // AssignLeaderEpoch changes only memory. leader-epoch-checkpoint is written when a checkpoint or a seal is about to move
 // the recovery point past a record of a new epoch. Until then, recovery finds the epoch in the batches. An epoch without
-// records costs no I/O, and may be lost.
+// records costs no I/O, and may be lost. Compaction can remove the first batches of an epoch, so a copy of such a log takes the
+// epochs from its source, and writes them first (AppendWithEpochs).
 //
 // Truncate removes the end of a log, and Restart all of it. Both first wait for a checkpoint that empties the journal of
 // the log's data, which concurrent calls share. The file OFFSET.restart makes a Restart atomic.

@@ -147,8 +147,8 @@ type verifiedPartition struct {
 	topicID   kadm.TopicID
 	compacted bool
 	end       int64 // the high watermark when the comparison began, or -1 if there is no leader
-	// Each replica applies retention to its own segments. It may have deleted records that are older than retentionMs, or that
-	// are followed by retentionBytes. -1 means no limit.
+	// Retention deletes whole segments, which differ between replicas. So a present or former leader may have deleted records that
+	// are older than retentionMs, and any replica those that are followed by retentionBytes. -1 means no limit.
 	retentionMs, retentionBytes int64
 }
 
