@@ -89,7 +89,8 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 	}
 	now := l.dir.nowMs()
 	priority := l.leaderPriority(b, rules)
-	if err = l.checkAppendLimit(b.IsControl() || fromBroker); rules.FollowersFull && priority == space.Data {
+	err = l.checkAppendLimit(b.IsControl() || fromBroker)
+	if rules.FollowersFull && priority == space.Data {
 		err = errFollowersFull
 	}
 	if err != nil {

@@ -61,7 +61,8 @@ func TestEveryStateOfASmallScope(t *testing.T) {
 			t.Parallel()
 			began := time.Now()
 			states, err := s.explore(hooks{})
-			if t.Logf("%d states in %.0f s: %v", states, time.Since(began).Seconds(), s.budget); err != nil {
+			t.Logf("%d states in %.0f s: %v", states, time.Since(began).Seconds(), s.budget)
+			if err != nil {
 				t.Error(err)
 			}
 		})
@@ -97,7 +98,8 @@ func TestTheExplorationFindsTheFaultsOfFormerRules(t *testing.T) {
 		t.Run(rule.name, func(t *testing.T) {
 			t.Parallel()
 			states, err := scopes[rule.scope].explore(rule.hooks)
-			if t.Logf("after %d states: %v", states, err); !slices.ContainsFunc(rule.want, func(want error) bool { return errors.Is(err, want) }) {
+			t.Logf("after %d states: %v", states, err)
+			if !slices.ContainsFunc(rule.want, func(want error) bool { return errors.Is(err, want) }) {
 				t.Errorf("want one of %v", rule.want)
 			}
 		})

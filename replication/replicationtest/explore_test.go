@@ -90,7 +90,8 @@ func explore(s scenario, b budget, h hooks) (states int, err error) {
 	x.take(x.passTime)
 	x.runEvents()
 	first := x.saver.save(x.world)
-	if x.search(b); x.violation == nil {
+	x.search(b)
+	if x.violation == nil {
 		return len(x.seen), nil
 	}
 	var trace strings.Builder
@@ -127,7 +128,8 @@ func (x *explorer) search(left budget) {
 		here.restore()
 		x.path = append(x.path, s)
 		x.take(s.run)
-		if x.search(s.left); x.violation == nil {
+		x.search(s.left)
+		if x.violation == nil {
 			x.path = x.path[:len(x.path)-1]
 		}
 	}
@@ -232,7 +234,8 @@ func (x *explorer) runEvents() {
 		if oldest == nil {
 			return
 		}
-		if x.take(func() { x.runEvent(oldest) }); n == 10_000 {
+		x.take(func() { x.runEvent(oldest) })
+		if n == 10_000 {
 			x.violate(ErrNotIdle, "the events do not end")
 		}
 	}
@@ -372,7 +375,8 @@ func (x *explorer) checkRecovery() {
 		}
 	})
 	x.settle()
-	if leader := x.leader(0); x.violation == nil {
+	leader := x.leader(0)
+	if x.violation == nil {
 		x.checkIdentical(0)
 		x.take(func() { x.freeDisks(0) })
 		x.runEvents()

@@ -121,7 +121,8 @@ func (s *saver) newVisitor(t reflect.Type) func(unsafe.Pointer) {
 			}
 			object, content := reflect.NewAt(t.Elem(), to).Elem(), reflect.New(t.Elem()).Elem()
 			content.Set(object)
-			if s.objects = append(s.objects, savedObject{object, content}); visit != nil {
+			s.objects = append(s.objects, savedObject{object, content})
+			if visit != nil {
 				visit(to)
 			}
 		}
@@ -199,7 +200,8 @@ func (h *hasher) hash(w *world, events []*event) uint64 {
 	h.brokerEpochs, h.subscriptions, h.partitionEpochs = append(h.brokerEpochs[:0], isr.NoBrokerEpoch), h.subscriptions[:0], h.partitionEpochs[:0]
 	add(h, &w)
 	for _, n := range w.nodes {
-		if add(h, new(n.lossRegistered())); n.process != nil {
+		add(h, new(n.lossRegistered()))
+		if n.process != nil {
 			add(h, new(w.controller.log[n.process.applied:]))
 		}
 	}
@@ -275,7 +277,8 @@ func (h *hasher) addTime(t time.Duration) {
 }
 
 func (h *hasher) addBool(b bool) {
-	if h.bytes = append(h.bytes, 0); b {
+	h.bytes = append(h.bytes, 0)
+	if b {
 		h.bytes[len(h.bytes)-1] = 1
 	}
 }
@@ -317,7 +320,8 @@ func (h *hasher) newEncoder(t reflect.Type) encoder {
 		element, size, plain := h.encoder(t.Elem()), t.Elem().Size(), h.isPlain(t.Elem())
 		return func(p unsafe.Pointer) {
 			s := *(*[]byte)(p) // the header does not depend on the type of the elements
-			if h.addNumber(len(s)); plain {
+			h.addNumber(len(s))
+			if plain {
 				h.bytes = append(h.bytes, unsafe.Slice(unsafe.SliceData(s), uintptr(len(s))*size)...)
 				return
 			}
@@ -351,7 +355,8 @@ func (h *hasher) pointerEncoder(t reflect.Type) encoder {
 			return
 		}
 		i, isNew := indexOf(&h.pointers, to)
-		if h.addNumber(i); isNew {
+		h.addNumber(i)
+		if isNew {
 			target(to)
 		}
 	}

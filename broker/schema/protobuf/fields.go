@@ -80,7 +80,9 @@ func (d describer) field(f *field, at schema.Form, names []string) {
 		return
 	}
 	d.Add(at)
-	add := func(value ...any) { d.Add(schema.Form{Message: at.Message, Place: at.Place, Value: fmt.Sprintln(value...)}) }
+	add := func(value ...any) {
+		d.Add(schema.Form{Message: at.Message, Place: at.Place, Value: fmt.Sprintln(value...)})
+	}
 	switch {
 	case f.enum != nil && f.enum.isNull:
 		add("null")

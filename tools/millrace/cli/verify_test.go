@@ -108,7 +108,8 @@ func readerOf(t *testing.T, broker int32, start int64, batches string) *replicaR
 	for text := range strings.FieldsSeq(batches) {
 		w := batch.NewBuilder()
 		for _, value := range text[2:] {
-			if key := []byte(strings.ToLower(string(value))); value == 'T' {
+			key := []byte(strings.ToLower(string(value)))
+			if value == 'T' {
 				w.Add(1, key, nil)
 			} else {
 				w.Add(1, key, []byte{byte(value)})
