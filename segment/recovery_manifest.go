@@ -74,7 +74,7 @@ func (l *Log) manifestEntry(deleting map[string]bool) *manifest.Entry {
 	if last.size > 0 && last.lastEpoch > l.epochs.Latest() {
 		return nil // only its deleted batches tell that epoch
 	}
-	s.NextOffset, s.BaseEpoch = last.nextOffset, last.baseEpoch
+	s.NextOffset, s.BaseEpoch, s.PlainFrom = last.nextOffset, last.baseEpoch, l.PlainFrom()
 	s.FirstTimestamp, s.MaxTimestamp, s.MaxTimestampAt = last.firstTimestamp, last.maxTimestamp, last.maxTimestampAt
 	if l.producers.Len() > 0 || l.producers.AbortsEnd() > 0 {
 		if s.Producers = l.producers.AppendSnapshot(nil); len(s.Producers) > maxManifestSnapshotBytes {
@@ -144,7 +144,7 @@ func (r *logRecovery) openFromManifest(s *manifest.Entry) bool {
 	last.lastEpoch = l.epochs.Latest()
 	l.epochs.TruncateFromEnd(end + 1) // the file may differ in epochs without records, so the first append rewrites it
 	l.start.Store(start)
-	l.plainFrom.Store(end)
+	l.plainFrom.Store(s.PlainFrom)
 	l.end.Store(end)
 	l.durable.Store(end)
 	if !known { // the file of recovery points was corrupt

@@ -177,3 +177,23 @@ func TestARecreatedTopicDoesNotResumeTheDeletedLog(t *testing.T) {
 		t.Errorf("log of another topic without records: %v", err)
 	}
 }
+
+// Fetches below PlainFrom read every batch header.
+func TestPlainFromOutlastsACleanStop(t *testing.T) {
+	onEach(t, func(t *testing.T, h *harness) {
+		d := h.open()
+		l := h.log(d, "t")
+		for _, b := range []batch.Batch{build(t, 3, 100, h.nowMs()), batch.ResetMarker(h.nowMs()), build(t, 3, 100, h.nowMs())} {
+			if _, err := l.Append(b, 7); err != nil {
+				t.Fatal(err)
+			}
+		}
+		l.settle()
+		if err := d.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if got := h.log(h.open(), "t").PlainFrom(); got != 4 {
+			t.Errorf("PlainFrom is %d after a marker at offset 3", got)
+		}
+	})
+}

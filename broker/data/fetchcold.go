@@ -120,7 +120,7 @@ func (op *fetchOp) readRanges(e *fetchEntry, limit int, minOne, block bool) (err
 	if err == nil && !op.readsStored() {
 		e.hides = e.partition.Log().TookHidden() // a follower can get delayed records before it learns that their topic has the feature
 		if !e.hides {
-			e.hides, err = op.hasUnfitBatch(e, block)
+			e.hides, err = op.hasBatchToHide(e, block)
 		}
 	}
 	if e.hides {

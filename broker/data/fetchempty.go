@@ -39,16 +39,16 @@ func (op *fetchOp) addEmptyBatches() {
 	}
 }
 
-// hasUnfitBatch reports whether an entry has a batch that the client must not get as it is stored. That is a batch.ResetMarker, which
+// hasBatchToHide reports whether an entry has a batch that the client must not get as it is stored. That is a batch.ResetMarker, which
 // clients without transactions deliver as a record, or an empty batch. Compaction, mirrors and restores store such batches. The
 // only possible error is segment.ErrWouldBlock.
-func (op *fetchOp) hasUnfitBatch(e *fetchEntry, block bool) (found bool, _ error) {
+func (op *fetchOp) hasBatchToHide(e *fetchEntry, block bool) (found bool, _ error) {
 	ranges, read, plainFrom := op.ranges[e.first:], 0, e.partition.Log().PlainFrom()
 	for _, r := range ranges {
 		read += r.Len
 	}
 	mayBeAllEmpty := read%batch.HeaderSize == 0
-	if read == 0 || e.fetch.fetchOffset >= plainFrom && !mayBeAllEmpty { // spares most fetches the read of a header
+	if read == 0 || e.fetch.fetchOffset >= plainFrom && !mayBeAllEmpty { // the usual case, which reads no header
 		return false, nil
 	}
 	err := segment.EachHeader(ranges, block, func(h batch.Batch) bool {

@@ -6,7 +6,8 @@
 //	CRC-32C of all of the above, uint32
 //
 // Fixed-size integers are big-endian. Version 1 had the same layout, but also listed logs with aborted transactions in
-// the last segment, and did not imply that the message formats had been checked.
+// the last segment, and did not imply that the message formats had been checked. Version 2 lacks the last
+// varint, and is still read.
 //
 // The package has no state, and any goroutine may call it.
 package manifest
@@ -24,7 +25,7 @@ import (
 
 const (
 	magic       = "MRSTOP"
-	version     = 2
+	version     = 3
 	headerBytes = len(magic) + 2 + 16 + 4
 )
 
@@ -43,6 +44,7 @@ type Entry struct {
 	Epochs          []epoch.Entry
 	Producers       []byte // producer snapshot at the log end offset; empty if there are no producers and no aborts
 	Segments        []Segment
+	PlainFrom       int64 // see segment.Log.PlainFrom
 
 	// Of the last segment.
 	NextOffset                                   int64
@@ -85,7 +87,7 @@ func (s *Entry) append(b []byte) []byte {
 		put(seg.BaseOffset, seg.Size)
 	}
 	put(int64(len(s.Producers)))
-	return append(b, s.Producers...)
+	return binary.AppendVarint(append(b, s.Producers...), s.PlainFrom)
 }
 
 // ReadFile reads a manifest. The error for an invalid file wraps ErrCorrupt, unless only its version is unknown.
@@ -105,7 +107,7 @@ func decode(b []byte) (logs []*Entry, err error) {
 	if len(b) < headerBytes+4 || !bytes.HasPrefix(b, []byte(magic)) {
 		return nil, fmt.Errorf("%w: %d bytes", ErrCorrupt, len(b))
 	}
-	if v := be.Uint16(b[len(magic):]); v != version {
+	if v := be.Uint16(b[len(magic):]); v != version && v != 2 {
 		return nil, fmt.Errorf("unsupported version %d", v)
 	}
 	if want, got := be.Uint32(b[len(b)-4:]), crc32.Checksum(b[:len(b)-4], castagnoli); want != got {
@@ -179,7 +181,10 @@ func decodeEntry(b []byte) (*Entry, bool) {
 	for range r.count(2) {
 		s.Segments = append(s.Segments, Segment{r.next(), r.next()})
 	}
-	s.Producers = r.take(r.count(1))
+	s.Producers, s.PlainFrom = r.take(r.count(1)), s.NextOffset
+	if len(r.b) > 0 {
+		s.PlainFrom = r.next()
+	}
 	ok := !r.bad && len(r.b) == 0 && len(s.Segments) > 0
 	for i, seg := range s.Segments {
 		ok = ok && seg.BaseOffset >= 0 && seg.Size >= 0 && (i == 0 || seg.BaseOffset > s.Segments[i-1].BaseOffset)
