@@ -18,6 +18,7 @@ func TestAWrongFilterMakesDeadLettersOfAllJobs(t *testing.T) {
 			const jobs = 350 // more than fit into the window
 			q := startShareQueue(t, nil, append(configs.topic, "retention.consumed.groups", "g")...).initialize(1, 0)
 			q.createDeadLetterTopic()
+			q.configure("errors.deadletterqueue.copy.record.enable", "true")
 			q.configure(append(configs.group, "share.filter", "regoin = 'eu'", "share.partition.max.record.locks", "100")...)
 			q.produceWith(batch.None, 0, slices.Repeat([]string{"region=eu", "region=eu millrace.priority=7"}, jobs/2)...)
 			q.awaitStoredStart(jobs)
@@ -29,20 +30,16 @@ func TestAWrongFilterMakesDeadLettersOfAllJobs(t *testing.T) {
 	}
 }
 
-func TestOnlyARecordThatNoListedGroupTakesIsADeadLetter(t *testing.T) {
+func TestGroupsThatDivideATopicWriteNoDeadLettersForEachOthersRecords(t *testing.T) {
 	q := startShareQueue(t, nil, "retention.consumed.groups", "g,h").initialize(1, 0)
 	q.createDeadLetterTopic()
+	q.configure("errors.deadletterqueue.copy.record.enable", "true")
 	q.configure("share.filter", "region = 'eu'")
-	q.produceWith(batch.None, 0, "region=asia", "region=eu") // h has no filter yet
+	q.produceWith(batch.None, 0, "region=us", "region=eu")
 	a := q.member("a")
 	a.want(a.waiting(), "1-1:1")
-	a.ack(nil, 1, 1, ackRelease)
-
-	q.configureGroup("h", "share.filter", "region = 'us'")
-	q.configure("share.filter", "region = 'uk'")
-	q.produceWith(batch.None, 0, "region=us", "region=asia", "region=uk")
-	a.want(a.waiting(), "1-1:2 4-4:1")
-	if got := q.deadLetters(1); len(got) != 1 || !strings.Contains(got[0], ".offset:3 .group:g "+filteredLetter) {
+	a.ack(nil, 1, 1, ackReject)
+	if got := q.deadLetters(1); len(got) != 1 || !strings.Contains(got[0], ".offset:1 ") {
 		t.Errorf("dead letters: %q", got)
 	}
 }
@@ -50,6 +47,7 @@ func TestOnlyARecordThatNoListedGroupTakesIsADeadLetter(t *testing.T) {
 func TestAFilteredJobWaitsForItsDeadLetterAcrossARestart(t *testing.T) {
 	q := startShareQueue(t, nil, "retention.consumed.groups", "g").initialize(1, 0)
 	q.createDeadLetterTopic()
+	q.configure("errors.deadletterqueue.copy.record.enable", "true")
 	q.alterDeadLetterTopic("errors.deadletterqueue.group.enable", new("false"))
 	q.configure("share.filter", "region = 'eu'")
 	q.produceWith(batch.None, 0, "region=us", "region=eu")

@@ -66,26 +66,6 @@ func (d *Decoder) Filter(filter *selector.Selector, b batch.Batch, rec *batch.Re
 		d.batchSteps = 0
 		return Postponed, 0
 	}
-	return d.apply(filter, b, rec)
-}
-
-// FilterForOthers continues with a record for which Filter has just returned Filtered. It returns Filtered again if a share group with
-// one of the other filters would deliver it, and otherwise Unwanted or Postponed.
-func (d *Decoder) FilterForOthers(others []*selector.Selector, b batch.Batch, rec *batch.Record) (_ Verdict, steps int) {
-	for i := 0; i < len(others) && steps <= selector.MaxBatchSteps; i++ {
-		v, work := d.apply(others[i], b, rec)
-		steps += work
-		switch v {
-		case Postponed:
-			return Postponed, steps
-		case Visible, Undecided:
-			return Filtered, steps
-		}
-	}
-	return Unwanted, steps
-}
-
-func (d *Decoder) apply(filter *selector.Selector, b batch.Batch, rec *batch.Record) (v Verdict, steps int) {
 	if filter.UsesFields() { // each record has the limits of a selector to itself, so that its verdict does not depend on its batch
 		v, steps = d.filterByFields(filter, b, rec)
 	} else {

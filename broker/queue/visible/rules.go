@@ -22,11 +22,10 @@ const (
 	// Postponed means that the filter cannot be applied now. The caller must end its read before the record, and
 	// draw no conclusion about it. See Decoder.Awaited.
 	Postponed
-	Unwanted // only from Decoder.FilterForOthers: no group's selector matches
 )
 
 func (v Verdict) String() string {
-	return [...]string{"visible", "mark", "waiting", "filtered", "undecided", "expired", "postponed", "unwanted"}[v]
+	return [...]string{"visible", "mark", "waiting", "filtered", "undecided", "expired", "postponed"}[v]
 }
 
 // Rules decide which records are hidden. The zero value hides nothing. Equal Rules give equal verdicts.

@@ -11,7 +11,7 @@
 //	                           at the delivery limit
 //
 // An available record that has expired becomes archiving or finished, so a back-off ends when its record expires.
-// An Unwanted record becomes archiving without a delivery.
+// An Excluded record becomes archiving without a delivery.
 // A group without a back-off never backs off.
 // A group without a dead-letter topic has no archiving state; those records are finished at once, but see Limits.KeepFailed.
 // A record that is finished without being accepted gets an outcome (outcomes.go).

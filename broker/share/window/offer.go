@@ -18,8 +18,8 @@ const (
 	PastTTL
 	// FilteredPastTTL records are both. One that was delivered under an earlier filter expires, and the others are filtered.
 	FilteredPastTTL
-	// Unwanted records are like Filtered ones, but are given up, because they would be deleted before any group has had them.
-	Unwanted
+	// Excluded records are like Filtered ones, but get a dead letter, because the topic deletes what the group has passed.
+	Excluded
 )
 
 // Records describes neighboring records of one kind and level.
@@ -119,7 +119,7 @@ func (r *Round) Offer(req *Request, in Range, now time.Time) (acquired []Deliver
 		case r.at.Level != level && r.at.Level != anyLevel:
 		case x.Kind == PastTTL || x.Kind == FilteredPastTTL:
 			r.Expired += w.giveUp(records, Expired)
-		case x.Kind == Unwanted:
+		case x.Kind == Excluded:
 			r.Filtered += w.giveUp(records, Unmatched)
 			if !req.Withheld { // only retries remain below the end offset
 				acquired = w.Acquire(acquired, req, x.First, min(x.Last, w.end-1), now)

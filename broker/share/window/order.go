@@ -161,7 +161,7 @@ func (r Range) below(end int64) Range {
 
 // needsRoom reports whether a record of the kind stays in the window after it has been offered.
 func (w *Window) needsRoom(kind Kind) bool {
-	return kind == Deliverable || kind == Unwanted || kind == PastTTL && w.givenUp(status{}, Expired).state == Archiving
+	return kind == Deliverable || kind == Excluded || kind == PastTTL && w.givenUp(status{}, Expired).state == Archiving
 }
 
 // learn adds entries for the unfinished records from order.known on, and returns the offset at which a limit stopped it.

@@ -69,7 +69,7 @@ func (m *orderModel) produce() {
 		j := job{key: Key(m.rng.IntN(m.keys + 1)), level: int8(m.rng.IntN(3)), hidden: m.rng.IntN(10) == 0}
 		for range 1 + m.rng.IntN(2)*m.rng.IntN(5) {
 			if m.rng.IntN(6) == 0 {
-				j.kind = []Kind{Deliverable, Filtered, PastTTL, Unwanted}[m.rng.IntN(4)]
+				j.kind = []Kind{Deliverable, Filtered, PastTTL, Excluded}[m.rng.IntN(4)]
 			}
 			m.log = append(m.log, j)
 		}
@@ -280,7 +280,7 @@ func (m *orderModel) rare() {
 			case m.rng.IntN(4) == 0:
 				j.hidden = true
 			case m.limits.Ordered:
-				j.kind = []Kind{Deliverable, Filtered, PastTTL, Unwanted}[m.rng.IntN(4)]
+				j.kind = []Kind{Deliverable, Filtered, PastTTL, Excluded}[m.rng.IntN(4)]
 			}
 		}
 	}
@@ -290,7 +290,7 @@ func (m *orderModel) rare() {
 func (m *orderModel) toggle() {
 	if m.limits.Ordered = !m.limits.Ordered; m.limits.Ordered {
 		for o := range m.log {
-			if j := &m.log[o]; (j.kind == Filtered || j.kind == Unwanted) && m.state(int64(o)) == Archived {
+			if j := &m.log[o]; (j.kind == Filtered || j.kind == Excluded) && m.state(int64(o)) == Archived {
 				j.hidden = true
 			}
 		}

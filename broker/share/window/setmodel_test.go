@@ -71,7 +71,7 @@ func (m *setModel) produce() {
 	for range m.rng.IntN(12) {
 		e := entry{level: m.levels[m.rng.IntN(len(m.levels))], hidden: m.rng.IntN(8) == 0}
 		if m.rng.IntN(4) == 0 {
-			e.kind = []Kind{Deliverable, Filtered, PastTTL, Unwanted}[m.rng.IntN(4)]
+			e.kind = []Kind{Deliverable, Filtered, PastTTL, Excluded}[m.rng.IntN(4)]
 		}
 		for range 1 + m.rng.IntN(3) {
 			m.log = append(m.log, e)
@@ -132,7 +132,7 @@ func (m *setModel) fetch() {
 			if state == Archived && e.kind == PastTTL && m.limits.DeadLetterExpired {
 				m.t.Errorf("offset %d has expired without a dead letter", o)
 			}
-			if state == Archived && e.kind == Unwanted && m.limits.DeadLetters {
+			if state == Archived && e.kind == Excluded && m.limits.DeadLetters {
 				m.t.Errorf("offset %d was filtered without a dead letter", o)
 			}
 		}
@@ -275,7 +275,7 @@ func (m *setModel) rare() {
 	case 2, 3: // the filter changes, or the TTL passes
 		for o := range m.log {
 			if e := &m.log[o]; e.kind == Deliverable && e.deliveries > 0 && e.state != Archived && m.rng.IntN(4) == 0 {
-				e.kind = []Kind{Filtered, PastTTL, Unwanted}[m.rng.IntN(3)]
+				e.kind = []Kind{Filtered, PastTTL, Excluded}[m.rng.IntN(3)]
 			}
 		}
 	}

@@ -32,7 +32,7 @@ const (
 	LimitReached Cause = iota // the last delivery has failed
 	Rejected
 	Expired   // the record's TTL has passed
-	Unmatched // the record is Unwanted
+	Unmatched // the record is Excluded
 )
 
 // Owner identifies the holder of a lock. It is never zero.
