@@ -50,8 +50,8 @@ func (c fieldChange) breaks(text string) string {
 		if path.InKey() != c.inKey {
 			continue
 		}
-		before := schema.Describe(c.old, path.Names(), path.ReadsValue(), &budget)
-		after := schema.Describe(c.next, path.Names(), path.ReadsValue(), &budget)
+		before := schema.Describe(c.old, path.Names(), true, &budget)
+		after := schema.Describe(c.next, path.Names(), true, &budget)
 		losses, gains := schema.Missing(before, after), schema.Missing(after, before)
 		switch {
 		case budget.Steps < 0:

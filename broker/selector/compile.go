@@ -102,11 +102,9 @@ func (c *compiler) field(text string, offset int) *node {
 	case i >= 0:
 	case len(c.paths) == MaxFields:
 		c.fail(offset, "more than %d different fields", MaxFields)
-		i = 0
 	default:
 		i, c.paths = len(c.paths), append(c.paths, path)
 	}
-	c.paths[i].reads++
 	return &node{op: opField, offset: offset, index: i}
 }
 

@@ -92,9 +92,6 @@ func (p *parser) test(left *node) *node {
 	case "":
 		return left
 	case "IS":
-		if left.op == opField {
-			p.paths[left.index].reads--
-		}
 		n := combine(opIsNull, left)
 		if p.accept("NOT") != "" {
 			n = combine(opNot, n)

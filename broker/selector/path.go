@@ -11,7 +11,6 @@ type Path struct {
 	text  string
 	inKey bool
 	steps []pathStep // at least one
-	reads int        // the occurrences in its selector, apart from those before IS NULL
 }
 
 // pathStep leads to the element of an array, or to the member of an object if index is negative.
@@ -40,9 +39,6 @@ func (p Path) String() string { return p.text }
 
 // InKey reports whether the path names a field of the key, and not of the value.
 func (p Path) InKey() bool { return p.inKey }
-
-// ReadsValue reports whether the path's selector does more than to test the field for NULL.
-func (p Path) ReadsValue() bool { return p.reads > 0 }
 
 // Names returns the names of the path's members from the outside in, without the indexes of arrays.
 func (p Path) Names() (names []string) {

@@ -150,8 +150,8 @@ func (d *declared) differsFrom(later *declared, field selector.Path) bool {
 	if d.fields == nil || later.fields == nil || d.typ != later.typ {
 		return false
 	}
-	before := schema.Describe(d.fields, field.Names(), field.ReadsValue(), &d.budget)
-	after := schema.Describe(later.fields, field.Names(), field.ReadsValue(), &d.budget)
+	before := schema.Describe(d.fields, field.Names(), true, &d.budget)
+	after := schema.Describe(later.fields, field.Names(), true, &d.budget)
 	return d.budget.Steps >= 0 && len(after) > 0 && len(schema.Missing(before, after)) > 0
 }
 
