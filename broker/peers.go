@@ -41,8 +41,8 @@ func (b *Broker) acceptPeer(d *dispatch.Dispatcher, r *server.Request) {
 		acceptor.BrokerOnly = !b.config.Cluster.SharesListener()
 		self := peer.Identity{ClusterID: b.clusterID, NodeID: b.config.NodeID}
 		c, err := acceptor.Answer(nc, self, version, hello)
-		relayed := false
-		for ; err == nil && c.Purpose == peer.Relayed; relayed = true {
+		relayed := err == nil && c.Purpose == peer.Relayed
+		if relayed {
 			c, err = acceptor.AcceptRelayed(c, self)
 		}
 		endHandshake()

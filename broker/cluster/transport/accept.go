@@ -43,7 +43,7 @@ func (t *Transport) Borrow(l *net.TCPListener, a peer.Acceptor) (release func())
 
 // Accept serves a connection that a broker's listener has accepted, until it ends.
 func (t *Transport) Accept(pc *peer.Conn) {
-	t.serveInbound(pc, t.handshakes.Begin(pc), func() (*conn, error) { return t.identified(pc) })
+	t.serveInbound(pc, t.handshakes.Begin(pc), func() (*peer.Conn, error) { return pc, nil })
 }
 
 func (t *Transport) acceptLoop(ctx context.Context, l net.Listener, a peer.Acceptor) {
@@ -51,7 +51,9 @@ func (t *Transport) acceptLoop(ctx context.Context, l net.Listener, a peer.Accep
 		nc, err := l.Accept()
 		if err == nil {
 			end := t.handshakes.Begin(nc)
-			t.workers.Go(func() { t.serveInbound(nc, end, func() (*conn, error) { return t.handshake(nc, a, l != t.listener) }) })
+			t.workers.Go(func() {
+				t.serveInbound(nc, end, func() (*peer.Conn, error) { return t.handshake(nc, a, l != t.listener) })
+			})
 			continue
 		}
 		if ctx.Err() != nil {
@@ -62,10 +64,14 @@ func (t *Transport) acceptLoop(ctx context.Context, l net.Listener, a peer.Accep
 	}
 }
 
-func (t *Transport) serveInbound(nc net.Conn, endHandshake func(), handshake func() (*conn, error)) {
+func (t *Transport) serveInbound(nc net.Conn, endHandshake func(), handshake func() (*peer.Conn, error)) {
 	defer nc.Close()
 	defer context.AfterFunc(t.ctx, func() { nc.Close() })()
-	c, err := handshake()
+	var c *conn
+	pc, err := handshake()
+	if err == nil {
+		c, err = t.identified(pc, endHandshake)
+	}
 	endHandshake()
 	switch {
 	case c != nil:
@@ -84,8 +90,8 @@ func (t *Transport) serveInbound(nc net.Conn, endHandshake func(), handshake fun
 	}
 }
 
-// handshake answers a new connection. It returns nil and no error if the other node has only asked a question.
-func (t *Transport) handshake(nc net.Conn, a peer.Acceptor, borrowed bool) (*conn, error) {
+// handshake answers the hello of a new connection.
+func (t *Transport) handshake(nc net.Conn, a peer.Acceptor, borrowed bool) (*peer.Conn, error) {
 	self := t.identity()
 	pc, err := a.Accept(nc, self)
 	switch {
@@ -96,11 +102,11 @@ func (t *Transport) handshake(nc net.Conn, a peer.Acceptor, borrowed bool) (*con
 	case borrowed && pc.Purpose != peer.Control && pc.Purpose != peer.Inquiry:
 		return nil, errNotStarted
 	}
-	return t.identified(pc)
+	return pc, nil
 }
 
-// identified is the part of handshake that follows the hello.
-func (t *Transport) identified(pc *peer.Conn) (*conn, error) {
+// identified continues after the hello. It returns nil and no error if the connection has served its purpose.
+func (t *Transport) identified(pc *peer.Conn, endHandshake func()) (*conn, error) {
 	t.mu.Lock()
 	relay := t.relay
 	t.mu.Unlock()
@@ -108,6 +114,7 @@ func (t *Transport) identified(pc *peer.Conn) (*conn, error) {
 	case pc.Purpose == peer.Identify, pc.Purpose == peer.Relay && relay == nil:
 		return nil, nil
 	case pc.Purpose == peer.Relay:
+		endHandshake() // or a burst of new connections would close this one
 		relay(pc)
 		return nil, nil
 	case pc.Purpose == peer.Inquiry:
