@@ -272,8 +272,8 @@ func (r *logRecovery) recoverSegment(i int, rp int64) error {
 	return nil
 }
 
-// mayLackOldWrites reports whether the log ends at the first invalid data above its recovery point. That needs a recovery
-// point: if it was lost, or the log was brought here by hand, one corrupt batch would cost all later ones.
+// mayLackOldWrites reports whether a crash may have left gaps above the recovery point, so that the log ends at the first invalid data
+// there. That needs a recovery point: if it was lost, or the log was brought here by hand, one corrupt batch would cost all later ones.
 func (r *logRecovery) mayLackOldWrites() bool {
 	l := r.log
 	_, known := r.dir.recoveryPoints.Get(l.topic, l.partition)

@@ -70,7 +70,8 @@ func (g *group) expire() {
 // auto.offset.reset, the group would otherwise repeat the records that are kept for other groups, or skip unread ones.
 // Neither does the progress of a redrive, because the next run would send all dead letters again.
 //
-// Nor does a copied offset while its topic is a copy. The mirror deletes it if the source does, and a source that is silent may need it.
+// Nor does a copied offset while its topic is a copy. The mirror deletes it when the source does. If the source is unreachable, a
+// failover needs the offset.
 //
 // A partition with a pending offset does not expire, because the tombstone would delete the pending offset too.
 func (g *group) expired(nowMs int64) (gone []topicPartition, all bool) {

@@ -21,7 +21,7 @@ type candidate struct {
 	wantedVersion   int32
 	wantedGUID      string
 	parsed          schema.Schema
-	invalid         error               // why parsed is nil; the text is then that of a stored version, which only findSame may be asked for
+	invalid         error               // why parsed is nil; such a candidate can only be looked up by its text
 	referred        []*catalog.Version  // directly
 	forms           []schema.Definition // of an import: as it was sent, canonical and normalized
 

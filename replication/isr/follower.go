@@ -58,8 +58,8 @@ func (r *Replica) isEmpty() bool { return r.log.LogStartOffset() == r.log.LogEnd
 // tombstones and abort markers for a replica that is out of sync, which is not enough in three cases.
 //
 // A copy that began with an empty log needs all of its records from one leader, because each replica compacts at its own
-// pace. Nothing is kept for a replica between its removal and a later reassignment that adds it again. And an unclean election may
-// have given up records in favor of which either log has removed earlier ones.
+// pace. Nothing is kept for a replica between its removal and a later reassignment that adds it again. And after an unclean
+// election, either log may have removed a key's older record because of a newer one that the election has given up.
 func (r *Replica) mustCopyAgain() bool {
 	s := &r.state
 	if !s.Compacted || r.matchedIn == s.LeaderEpoch || r.isEmpty() || r.isEligible() {

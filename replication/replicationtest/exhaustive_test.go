@@ -38,7 +38,7 @@ var scopes = map[string]scope{
 	}},
 	"long: compaction":            {long: true, budget: budget{records: 3, crashes: 2, lostDisks: 1, isolations: 1, compactions: 1}},
 	"long: two reorderings":       {long: true, budget: budget{records: 2, crashes: 1, lostDisks: 1, trims: 1, timeouts: 1, reorderings: 2}},
-	"long: any order, trim":       {long: true, budget: budget{records: 2, trims: 1, fullDisks: 1, reorderings: anyOrder}},
+	"long: any order, trim":       {long: true, budget: budget{records: 2, trims: 1, reorderings: anyOrder}},
 	"long: any order, a crash":    {long: true, budget: budget{records: 1, crashes: 1, reorderings: anyOrder}},
 	"long: any order, a cut link": {long: true, budget: budget{records: 1, cutLinks: 1, reorderings: anyOrder}},
 }

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// maxComparedKeys bounds the memory for a partition to about 100 MB. A further key is compared only from the first record on
-	// that a replica lacks.
+	// maxComparedKeys bounds the keys on which a partition's replicas agree to about 100 MB. A further key is compared only from the
+	// first record on that a replica lacks. Keys in dispute are all kept, because forgetting one would hide a difference.
 	maxComparedKeys = 2_000_000
 	// maxKeyDifferences is how many keys of a partition are reported.
 	maxKeyDifferences = 10
