@@ -301,3 +301,16 @@ func TestNoAcknowledgedRecordIsLostWhileTheLeaderChanges(t *testing.T) {
 		t.Errorf("%s at offset %d is missing", value, offset)
 	}
 }
+
+func TestAFollowerRestartsItsLogWhileItsBrokerRestoresOthers(t *testing.T) {
+	c := newCluster(t, isr.Flush, nil)
+	behind := c.stop(3)
+	c.fence(behind)
+	produce(t, c.leader(), isr.AcksAll, "a", "b")
+	_, err := c.leader().DeleteRecords(2)
+	must(t, err)
+	c.elect(isr.NoLeader, 1, 2)
+	must(t, c.restart(behind).node.repairs.restores.Acquire(t.Context(), maxRestores))
+	c.elect(1, 1, 2)
+	c.awaitISR(1, 2, 3)
+}

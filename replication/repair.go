@@ -29,8 +29,9 @@ var repairBackoff = wait.Backoff{First: 50 * time.Millisecond, Max: 2 * time.Sec
 
 // repairs is what the repairs of a node share.
 type repairs struct {
-	restores   *semaphore.Weighted // of maxRestores
-	patchBytes int64               // maxPatchBytes, or less under a memory limit
+	restores         *semaphore.Weighted // of maxRestores
+	producerRequests *semaphore.Weighted // of maxProducerRequests
+	patchBytes       int64               // maxPatchBytes, or less under a memory limit
 
 	ctx    context.Context // ends when the node is closed
 	cancel context.CancelFunc
@@ -41,6 +42,7 @@ type repairs struct {
 
 func newRepairs(memory int64) *repairs {
 	r := &repairs{slots: semaphore.NewWeighted(maxPatches), restores: semaphore.NewWeighted(maxRestores)}
+	r.producerRequests = semaphore.NewWeighted(maxProducerRequests)
 	r.patchBytes = min(cmp.Or(memory/maxPatches, maxPatchBytes), maxPatchBytes)
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r

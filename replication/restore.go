@@ -14,36 +14,26 @@ import (
 	"millrace/segment/batch"
 )
 
-// maxRestores bounds the logs of a node that are being filled from the store, or that ask their leader for its producers.
+// maxRestores bounds the logs of a node that are being filled from the store.
 const maxRestores = 16
-
-// whileIn runs a log operation that waits for other machines, on a goroutine of its own. p.mu must be held.
-func (p *Partition) whileIn(role isr.Role, failure string, operation func(context.Context) error) {
-	during := newStatus(role, p.replica.LeaderEpoch())
-	go func() {
-		ctx, cancel := p.whileStatus(during)
-		defer cancel()
-		err := p.node.repairs.restores.Acquire(ctx, 1)
-		if err == nil {
-			err = operation(ctx)
-			p.node.repairs.restores.Release(1)
-		}
-		if err != nil && ctx.Err() == nil {
-			p.logFailure(slog.LevelWarn, failure, err)
-		}
-		p.logOperationDone(err)
-	}()
-}
 
 // startRestore carries out isr.Restore. p.mu must be held.
 func (p *Partition) startRestore() {
 	s := p.replica.State()
-	p.whileIn(isr.BecomingLeader, "failed to fill the log from remote storage; the partition has no leader until that succeeds",
-		func(ctx context.Context) error {
-			err := p.restore(ctx, s.Tier, int32(s.LeaderEpoch))
+	go func() {
+		ctx, cancel := p.whileStatus(newStatus(isr.BecomingLeader, s.LeaderEpoch))
+		defer cancel()
+		err := p.node.repairs.restores.Acquire(ctx, 1)
+		if err == nil {
+			err = p.restore(ctx, s.Tier, int32(s.LeaderEpoch))
 			p.restoreFailure.Store(&err)
-			return err
-		})
+			p.node.repairs.restores.Release(1)
+		}
+		if err != nil && ctx.Err() == nil {
+			p.logFailure(slog.LevelWarn, "failed to fill the log from remote storage; the partition has no leader until that succeeds", err)
+		}
+		p.logOperationDone(err)
+	}()
 }
 
 // restore makes the log continue the store. It goes on from wherever a crash or another leader has stopped.

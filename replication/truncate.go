@@ -9,6 +9,9 @@ import (
 	"millrace/segment/vfs"
 )
 
+// maxProducerRequests bounds the connections on which a node asks leaders for their producers.
+const maxProducerRequests = 16
+
 // cut is a truncation or a restart of a log whose replica does not lead.
 type cut struct {
 	kind   isr.ActionKind // Truncate, Restart, or one of the discards
@@ -28,26 +31,38 @@ func (p *Partition) startCut(a *isr.Action, e *event) {
 	s := p.replica.State()
 	c := cut{kind: a.Kind, offset: a.Offset, cause: e.cause, leader: s.Leader, lost: a.Lost, ordered: s.CutTo != nil}
 	if a.Kind == isr.Restart && a.Offset > 0 {
-		p.whileIn(isr.Follower, "failed to begin the log at the leader's log start offset; retrying", func(ctx context.Context) error {
-			return p.restartAsFollower(ctx, c)
-		})
+		go p.restartAsFollower(c, s.LeaderEpoch)
 		return
 	}
 	p.node.workers.submit(p.Log().Dir(), func() { p.logOperationDone(p.cutLog(c)) })
 }
 
 // restartAsFollower asks the leader for the producers of the deleted records, without which the replica could not recognize their
-// retries.
-func (p *Partition) restartAsFollower(ctx context.Context, c cut) (err error) {
-	if c.producers, err = p.askLeader(ctx, c.leader, c.offset, wantProducers); err != nil {
-		return err
+// retries. It occupies a worker only after the answer.
+func (p *Partition) restartAsFollower(c cut, epoch isr.LeaderEpoch) {
+	ctx, cancel := p.whileStatus(newStatus(isr.Follower, epoch))
+	defer cancel()
+	err := p.node.repairs.producerRequests.Acquire(ctx, 1)
+	if err == nil {
+		c.producers, err = p.askLeader(ctx, c.leader, c.offset, wantProducers)
+		p.node.repairs.producerRequests.Release(1)
 	}
-	if err = p.cutLog(c); vfs.IsNoSpace(err) && c.offset > p.LogEndOffset() {
-		// The old records take the space that the producers need. The replica restarts an empty log again.
-		c.producers = nil
-		_ = p.cutLog(c)
+	if err != nil {
+		if ctx.Err() == nil {
+			p.logFailure(slog.LevelWarn, "failed to begin the log at the leader's log start offset; retrying", err)
+		}
+		p.logOperationDone(err)
+		return
 	}
-	return err
+	p.node.workers.submit(p.Log().Dir(), func() {
+		err := p.cutLog(c)
+		if vfs.IsNoSpace(err) && c.offset > p.LogEndOffset() {
+			// The old records take the space that the producers need. The replica restarts an empty log again.
+			c.producers = nil
+			_ = p.cutLog(c)
+		}
+		p.logOperationDone(err)
+	})
 }
 
 func (p *Partition) cutLog(c cut) (err error) {
