@@ -121,7 +121,7 @@ func changesOf(current map[string]string, settings []setting) (changes []setting
 	return changes
 }
 
-func (c caller) needAlterConfigs(r meta.Resource, changes []setting, retained func() map[string]bool) *kerr.Error {
+func (c caller) needAlterConfigs(r meta.Resource, changes []setting, retained func() map[string][]string) *kerr.Error {
 	if err := c.need(alterConfigs, owner(r)); err != nil {
 		return err
 	}
@@ -133,6 +133,9 @@ func (c caller) needAlterConfigs(r meta.Resource, changes []setting, retained fu
 			return err
 		}
 		if err := c.needForFields(config.ShareFilter, changes); err != nil {
+			return err
+		}
+		if err := c.needForFilteredLetters(r.Name, changes, retained); err != nil {
 			return err
 		}
 		return c.needForGroupConfigs(r, changes)

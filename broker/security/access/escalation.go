@@ -112,22 +112,38 @@ var skipConfigs = []string{"share.auto.offset.reset", "share.delivery.count.limi
 // needForDelivery checks for Read on a group whose records a change can discard: through its filter, by taking its dead
 // letters away, or through skipConfigs. Kafka asks only AlterConfigs for the latter, so they need Read only if a topic
 // deletes what the group has finished.
-func (c caller) needForDelivery(id string, changes []setting, retained func() map[string]bool) *kerr.Error {
+func (c caller) needForDelivery(id string, changes []setting, retained func() map[string][]string) *kerr.Error {
 	for _, s := range changes {
-		if s.key == config.ShareFilter || strings.HasPrefix(s.key, deadLetterConfigs) || slices.Contains(skipConfigs, s.key) && retained()[id] {
+		skips := slices.Contains(skipConfigs, s.key) && retained()[id] != nil
+		if skips || s.key == config.ShareFilter || strings.HasPrefix(s.key, deadLetterConfigs) {
 			return c.need(read, group(id))
 		}
 	}
 	return nil
 }
 
-// retainedGroups returns a function that finds the groups in any topic's retention.consumed.groups, at its first call.
-func (c caller) retainedGroups() func() map[string]bool {
-	return sync.OnceValue(func() map[string]bool {
-		groups := map[string]bool{}
+// needForFilteredLetters checks for Read on the topics whose records a new filter can have copied to the group's dead-letter topic.
+func (c caller) needForFilteredLetters(id string, changes []setting, retained func() map[string][]string) *kerr.Error {
+	cfg := &c.image().GroupConfig(id).Share
+	filters := slices.ContainsFunc(changes, func(s setting) bool { return s.key == config.ShareFilter && orEmpty(s.value) != "" })
+	if !filters || !cfg.DeadLetterCopyRecord {
+		return nil
+	}
+	for _, name := range retained()[id] {
+		if err := c.need(read, topic(name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// retainedGroups returns a function that finds the topics that have each group in retention.consumed.groups, at its first call.
+func (c caller) retainedGroups() func() map[string][]string {
+	return sync.OnceValue(func() map[string][]string {
+		groups := map[string][]string{}
 		for _, t := range c.image().Topics() {
 			for _, id := range t.Config.ConsumedGroups {
-				groups[id] = true
+				groups[id] = append(groups[id], t.Name)
 			}
 		}
 		return groups

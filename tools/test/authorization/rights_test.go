@@ -211,3 +211,15 @@ func TestBalanceDrainAndMaintenanceNeedAlterOnTheCluster(t *testing.T) {
 	b.grant("alice", "allow alter cluster *")
 	b.expect("alice", setConfig("BROKER", "", config.BalanceAuto, "false"), "ok")
 }
+
+func TestAFilterThatCopiesJobsToTheDeadLettersNeedsReadOnTheirTopic(t *testing.T) {
+	b := startWithAlice(t, "allow alter_configs group g; allow read group g; allow read topic dlq.g")
+	b.prepare(setConfig("TOPIC", "a-topic", "retention.consumed.groups", "g"))
+	b.createDeadLetterTopic("dlq.g")
+	b.prepare(setConfig("GROUP_CONFIG", "g", "errors.deadletterqueue.topic.name", "dlq.g"))
+	b.prepare(setConfig("GROUP_CONFIG", "g", "errors.deadletterqueue.copy.record.enable", "true"))
+	excludeAll := setConfig("GROUP_CONFIG", "g", "share.filter", "FALSE")
+	b.expect("alice", excludeAll, "g(TOPIC_AUTHORIZATION_FAILED)")
+	b.grant("alice", "allow read topic a-topic")
+	b.expect("alice", excludeAll, "g")
+}
