@@ -8,7 +8,8 @@ import (
 	"millrace/broker/meta/naming"
 )
 
-const consumedGroups = "retention.consumed.groups"
+// ConsumedGroups is the topic config that lists the groups for which records are kept.
+const ConsumedGroups = "retention.consumed.groups"
 
 // queueSegmentBytes is the default segment size of a topic with retention.consumed.groups. Space is freed by whole
 // segments, so this is about the most that a partition keeps of its acknowledged records.
@@ -26,7 +27,7 @@ func (b *Broker) queueDefault(o *Option, overrides map[string]string) (value any
 			return []string{"delete"}, true
 		}
 	}
-	if len(listOverride(consumedGroups, overrides)) == 0 {
+	if len(listOverride(ConsumedGroups, overrides)) == 0 {
 		return nil, false
 	}
 	switch o.Name {
@@ -55,7 +56,7 @@ func (b *Broker) queueDefault(o *Option, overrides map[string]string) (value any
 
 // ownGroup returns the group that makes a topic a queue or the dead-letter topic of one, or "" if the overrides name neither.
 func ownGroup(topic string, overrides map[string]string) string {
-	for _, group := range listOverride(consumedGroups, overrides) {
+	for _, group := range listOverride(ConsumedGroups, overrides) {
 		if group == topic || group == naming.RedrivePrefix+topic {
 			return group
 		}
@@ -98,13 +99,13 @@ func (b *Broker) CheckQueueChange(topic string, was, next map[string]string) err
 			return Refusal(fmt.Sprintf("%s=%s cannot be used on a queue or its dead-letter topic, because it %s", name, next[name], lossy[name]))
 		}
 	}
-	if groups := listOverride(consumedGroups, next); len(groups) > 0 {
+	if groups := listOverride(ConsumedGroups, next); len(groups) > 0 {
 		if own := ownGroup(topic, was); own != "" && !slices.Contains(groups, own) {
-			return Refusal(fmt.Sprintf("%s must keep the group %s, because the other groups would delete its unfinished jobs", consumedGroups, own))
+			return Refusal(fmt.Sprintf("%s must keep the group %s, because the other groups would delete its unfinished jobs", ConsumedGroups, own))
 		}
 		return nil
 	}
-	if len(listOverride(consumedGroups, was)) == 0 {
+	if len(listOverride(ConsumedGroups, was)) == 0 {
 		return nil
 	}
 	for _, name := range []string{"retention.ms", "retention.bytes", "cleanup.policy"} {
@@ -112,7 +113,7 @@ func (b *Broker) CheckQueueChange(topic string, was, next map[string]string) err
 		after, _ := b.topicValue(topicByName[name], next)
 		if _, chosen := next[name]; !chosen && format(before) != format(after) {
 			return Refusal(fmt.Sprintf("without %s, the default %s=%s would delete unfinished records at once; set %[2]s in the same request",
-				consumedGroups, name, format(after)))
+				ConsumedGroups, name, format(after)))
 		}
 	}
 	return nil

@@ -63,7 +63,7 @@ func PriorityGroups(overrides map[string]string) []string {
 	if !slices.Contains(listOverride(FeaturesConfig, overrides), "priority") {
 		return nil
 	}
-	return listOverride(consumedGroups, overrides)
+	return listOverride(ConsumedGroups, overrides)
 }
 
 // FeaturesConfig is the topic config that lists the features.

@@ -28,6 +28,10 @@ func (a *alteration) applyTopic(im *meta.Image) (map[string]string, *apiError) {
 	}
 	if t := im.Topic(a.resource.Name); t != nil {
 		t.Config.KeepDelayUsed(next)
+		if _, named := next[config.ConsumedGroups]; a.replace && !a.byMirror && !named && len(t.Config.ConsumedGroups) > 0 {
+			return nil, errorf(kerr.InvalidConfig, "AlterConfigs would remove %s, which keeps the unfinished records. "+
+				"Repeat that config, or use IncrementalAlterConfigs.", config.ConsumedGroups)
+		}
 		// Such a topic would stop inheriting compaction, and retention would delete its records.
 		if _, explicit := next["cleanup.policy"]; t.Config.Compact && !explicit && config.UsesFeatures(next) {
 			return nil, errorf(kerr.InvalidConfig, "queue.features cannot be used on a compacted topic. To end compaction, set cleanup.policy=delete as well.")

@@ -194,3 +194,16 @@ func TestATopicKeepsARecordWhoseDeadLetterWouldCloseACycle(t *testing.T) {
 	n.must(worker.FlushAcks(t.Context()))
 	n.awaitWaitingLetter("g")
 }
+
+func TestAToolThatReplacesAllConfigsCannotEndAQueue(t *testing.T) {
+	n := startQueueNode(t)
+	n.create("jobs", DefaultSettings(), Created)
+	for _, topic := range []string{"jobs", "dlq.jobs"} {
+		n.wantError("AlterConfigs of "+topic, kerr.InvalidConfig, func() error {
+			configs := []kadm.AlterConfig{{Name: "retention.ms", Value: new("1000")}}
+			results, err := kadm.NewClient(n.client).AlterTopicConfigsState(t.Context(), configs, topic)
+			n.must(err)
+			return results[0].Err
+		})
+	}
+}
