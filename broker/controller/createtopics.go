@@ -119,7 +119,7 @@ func (t *newTopic) validateConfigs(im *meta.Image) {
 		t.invalid = checkWriteConfigs(im, t.name, nil, t.overrides)
 	}
 	if t.invalid == nil {
-		t.validOverrides, t.invalid = withRequirements(im, t.name, t.overrides)
+		t.validOverrides, t.invalid = withRequirements(im, t.name, t.withRedriveGroup(im))
 	}
 	if t.invalid == nil {
 		t.invalid = cmp.Or(validateTopicConfigs(im, t.name, t.validOverrides), checkViewConfigs(t.validOverrides), checkFilterLevel(im, t.validOverrides))

@@ -1,13 +1,16 @@
 package controller
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/config"
 	"millrace/broker/meta"
+	"millrace/broker/meta/naming"
 )
 
 // deadLetterConfigs is the prefix of the keys of a group's dead-letter configs.
@@ -51,4 +54,16 @@ func (a *alteration) setsDeadLetters(current map[string]string) bool {
 	return !a.replace && slices.ContainsFunc(a.ops, func(op configOp) bool {
 		return op.op == kmsg.IncrementalAlterConfigOpSet && strings.HasPrefix(op.key, deadLetterConfigs)
 	})
+}
+
+// withRedriveGroup returns the overrides of t. If t replaces the dead-letter topic of a queue, they list the group of its redrives
+// by default. The broker's retention would otherwise delete the only copies of failed jobs.
+func (t *newTopic) withRedriveGroup(im *meta.Image) map[string]string {
+	queue := strings.TrimPrefix(t.name, im.Config.Groups.DeadLetterPrefix)
+	if t.byMirror || t.restored || !im.Topic(queue).KeepsFor(queue) || im.GroupConfig(queue).Share.DeadLetterTopic != t.name {
+		return t.overrides
+	}
+	overrides := map[string]string{config.ConsumedGroups: naming.RedrivePrefix + t.name}
+	maps.Copy(overrides, t.overrides)
+	return overrides
 }

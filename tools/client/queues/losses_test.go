@@ -207,3 +207,15 @@ func TestAToolThatReplacesAllConfigsCannotEndAQueue(t *testing.T) {
 		})
 	}
 }
+
+func TestADeadLetterTopicThatIsCreatedAgainKeepsItsDeadLetters(t *testing.T) {
+	n := startQueueNode(t)
+	n.create("jobs", DefaultSettings(), Created)
+	n.must(n.manage.DeleteTopics(t.Context(), "dlq.jobs"))
+	n.createTopic("dlq.jobs", deadLettersConfig+"=true")
+	p, err := readParts(t.Context(), n.client, "jobs")
+	n.must(err)
+	if got := p.letters.text("retention.ms"); got != "-1" {
+		t.Errorf("the dead-letter topic has retention.ms=%s", got)
+	}
+}
