@@ -56,12 +56,14 @@ func (c *commit) isChecked() bool {
 // Consumers that assign their partitions themselves commit as such a tool does, so only the offsets of members are protected.
 func (sh *shard) deletesUnread(g *group, c *commit) bool {
 	switch {
+	case g == nil && sh.svc.isQueueGroup(c.req.Group): // the new consumer group would also lock the workers out
+		return true
 	case c.isChecked():
 		return false
 	case isRedriveGroup(c.req.Group):
 		return true
 	case g == nil:
-		return sh.svc.isQueueGroup(c.req.Group)
+		return false
 	}
 	if _, memberless := g.membership.(offsetsOnly); memberless || c.producer != nil || !c.isAnonymous() || !g.isUnused() {
 		return false

@@ -219,3 +219,12 @@ func TestADeadLetterTopicThatIsCreatedAgainKeepsItsDeadLetters(t *testing.T) {
 		t.Errorf("the dead-letter topic has retention.ms=%s", got)
 	}
 }
+
+func TestASeekCannotGiveTheNameOfAQueueToAConsumerGroup(t *testing.T) {
+	n := startQueueNode(t)
+	n.create("jobs", DefaultSettings(), Created)
+	n.must(deletionRun{client: n.client, manage: n.manage}.removeGroup(t.Context(), "jobs"))
+	n.wantError("a seek", kerr.PolicyViolation, func() error {
+		return records.CommitChecked(t.Context(), n.client, "jobs", offsetIn("jobs", 0))
+	})
+}
