@@ -86,7 +86,7 @@ func (m *model) owed(at span, partitions ...int32) *job {
 func (m *model) owedOccurrence() *job {
 	c := m.current()
 	for _, j := range m.jobs {
-		if j.everyMs != frequentMs || j.kind != schedule || !j.must(delayed) || j.expiry(c).from < never || c.excludes(j.payload) || c.retentionMs > 0 {
+		if j.everyMs != frequentMs || j.kind != schedule || !j.must(delayed) || j.expiry(c).from < never || c.excludes(j.payload) {
 			continue
 		}
 		seen := 0

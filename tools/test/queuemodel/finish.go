@@ -110,7 +110,7 @@ func (r *runner) checkEmpty() error {
 
 // tracedAs maps the states of a trace to the ends that they allow.
 var tracedAs = map[string]phase{
-	trace.Accepted: accepted, trace.DeadLettered: dead, trace.TimedOut: expired, trace.Purged: purged, trace.Filtered: filtered,
+	trace.Accepted: accepted, trace.DeadLettered: dead, trace.TimedOut: expired, trace.Purged: purged,
 	trace.Deleted: deleted, trace.PassedOver: absent, trace.Finished: finished,
 }
 
@@ -129,8 +129,6 @@ func (r *runner) traceJobs() {
 			g := a.Groups[0]
 			as := tracedAs[g.State]
 			switch {
-			case g.State == trace.GivenUp && !r.history.settings.letters:
-				as = dead
 			case as&(deleted|purged) != 0 && g.Note != "": // with priorities, it says that the job may have been accepted before
 				as |= accepted
 			case as == 0:

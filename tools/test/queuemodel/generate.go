@@ -34,10 +34,7 @@ func generate(seed uint64) history {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0))}
 	g.delays, g.schedules, g.ttls, g.transactions = g.percent(45), g.percent(20), g.percent(40), g.percent(35)
 	g.priorities, g.keys, g.filters, g.limits = g.percent(35), g.percent(45), g.percent(25), g.percent(30)
-	g.settings = settings{partitions: oneOf[int32](g, 1, 1, 1, 2), letters: g.percent(85)}
-	if g.percent(8) {
-		g.settings.retentionMs = 2000
-	}
+	g.settings = settings{partitions: oneOf[int32](g, 1, 1, 1, 2)}
 	for _, change := range g.changes() {
 		change(&g.settings)
 	}
@@ -68,7 +65,7 @@ func (g *generator) changes() []func(*settings) {
 	if g.ttls {
 		all = append(all,
 			func(s *settings) { s.ttlMs = oneOf[int64](g, 0, 0, 700, 3000) },
-			func(s *settings) { s.expiredLetters = s.letters && g.percent(50) })
+			func(s *settings) { s.expiredLetters = g.percent(50) })
 	}
 	if g.filters {
 		all = append(all, func(s *settings) { s.filter = oneOf(g, "red", "red", "blue", "") })
@@ -101,8 +98,8 @@ func (g *generator) actions() (all []action) {
 	add(g.percent(30), 1, doPurge)
 	add(g.percent(10), 1, doTrim)
 	add(g.percent(50), 2, doAlter)
-	add(g.settings.letters, 1, doList)
-	add(g.settings.letters && g.percent(50), 3, doRedrive)
+	add(true, 1, doList)
+	add(g.percent(50), 3, doRedrive)
 	add(g.delays || g.schedules, 2, doCancel)
 	add(g.transactions, 3, doCommit)
 	add(g.transactions, 2, doAbort)

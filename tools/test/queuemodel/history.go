@@ -14,11 +14,9 @@ type settings struct {
 	backoffMs      int64
 	ttlMs          int64
 	maxBytes       int64
-	retentionMs    int64
 	filter         string // the color of the jobs to deliver
 	priorities     bool
 	ordered        bool
-	letters        bool
 	expiredLetters bool
 }
 

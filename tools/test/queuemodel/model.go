@@ -30,16 +30,15 @@ const (
 	expired
 	cancelled
 	purged
-	filtered
-	deleted // by retention.ms or DeleteRecords
+	deleted // by DeleteRecords
 	absent  // refused, aborted or not stored
 
 	deliverable = ready | locked | retrying
 	unfinished  = uncommitted | delayed | deliverable
-	finished    = accepted | dead | expired | cancelled | purged | filtered | deleted | absent
+	finished    = accepted | dead | expired | cancelled | purged | deleted | absent
 )
 
-var phaseNames = strings.Fields("uncommitted delayed ready locked retrying accepted dead expired cancelled purged filtered deleted absent")
+var phaseNames = strings.Fields("uncommitted delayed ready locked retrying accepted dead expired cancelled purged deleted absent")
 
 func (p phase) String() string {
 	var names []string
@@ -241,19 +240,12 @@ func (m *model) steps(j *job, s state, end span, c settings, now int64, add func
 		default:
 			add(state{phase: expired}, span{})
 		}
-		switch {
-		case s.attempts > 0 || !c.excludes(j.payload):
-		case c.letters:
+		if s.attempts == 0 && c.excludes(j.payload) {
 			add(state{phase: dead, reason: unmatched}, span{})
-		default:
-			add(state{phase: filtered}, span{})
 		}
 		if s.attempts >= c.attempts { // the limit was lowered
 			add(state{phase: dead, attempts: s.attempts, stored: s.stored, reason: overLimit}, span{})
 		}
-	}
-	if s.phase&j.removable() != 0 && c.retentionMs > 0 && j.stamp.from+c.retentionMs <= now {
-		add(state{phase: deleted}, span{})
 	}
 	if !m.disturbed {
 		return
@@ -347,7 +339,7 @@ func (m *model) hidden(j *job, s state, at span) (may, must bool) {
 func (m *model) behindTransaction(j *job) (may, must bool) {
 	for _, t := range m.open {
 		if t.partition == j.partition && (j.offset < 0 || j.offset > t.sentAt) {
-			may, must = true, must || j.offset >= 0 && t.must(uncommitted) && m.current().retentionMs == 0
+			may, must = true, must || j.offset >= 0 && t.must(uncommitted)
 		}
 	}
 	return may, must

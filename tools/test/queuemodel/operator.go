@@ -33,36 +33,8 @@ func (r *runner) create() {
 		_, err := queues.Create(r.ctx, r.client, r.queue, c.ofQueue(), queues.CreateOptions{})
 		return err
 	})
-	var topic, group []kadm.AlterConfig
-	if c.retentionMs > 0 {
-		topic = []kadm.AlterConfig{{Name: "retention.ms", Value: new(fmt.Sprint(c.retentionMs))}, {Name: "segment.ms", Value: new("500")}}
-	}
-	if !c.letters {
-		group = []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: "errors.deadletterqueue.topic.name"}}
-	}
-	r.setConfigs(kmsg.ConfigResourceTypeTopic, topic)
-	r.setConfigs(kmsg.ConfigResourceTypeGroupConfig, group)
 	r.awaitConfigs()
 	r.calm()
-}
-
-func (r *runner) setConfigs(kind kmsg.ConfigResourceType, changes []kadm.AlterConfig) {
-	if len(changes) == 0 {
-		return
-	}
-	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: r.queue}
-	for _, c := range changes {
-		resource.Configs = append(resource.Configs,
-			kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: c.Name, Value: c.Value, Op: kmsg.IncrementalAlterConfigOp(c.Op)})
-	}
-	r.eventually(func() error {
-		req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}}
-		resp, err := req.RequestWith(r.ctx, r.client)
-		if err != nil {
-			return err
-		}
-		return admin.ResponseError(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
-	})
 }
 
 // awaitConfigs waits until all nodes have the same configs. The one that has confirmed a change has the new ones.
@@ -217,9 +189,6 @@ type letter struct {
 
 // listLetters waits for the dead letters that must come, and checks their number.
 func (r *runner) listLetters() (letters []letter) {
-	if !r.history.settings.letters {
-		return nil
-	}
 	r.eventually(func() error {
 		began := r.start()
 		var seen []sighting

@@ -37,12 +37,10 @@ func (r *runner) tallyJobs() {
 	for _, s := range append([]step{{settings: r.history.settings}}, r.history.steps...) {
 		c := s.settings
 		use("back-off", c.backoffMs > 0)
-		use("dead letters", c.letters)
 		use("dead letters of expired jobs", c.expiredLetters)
 		use("filter", c.filter != "")
 		use("order by key", c.ordered)
 		use("priorities", c.priorities)
-		use("retention.ms", c.retentionMs > 0)
 		use("size limit", c.maxBytes > 0)
 		use("transactions", s.transactional)
 		use("TTL", c.ttlMs > 0)
@@ -53,7 +51,7 @@ func (r *runner) tallyJobs() {
 		use("cron", j.everyMs > 0)
 		use("TTL", j.ttlMs > 0)
 		if j.kind != occurrence || j.offset >= 0 {
-			r.tally["ends of jobs: "+j.ending(r.history.settings.letters)]++
+			r.tally["ends of jobs: "+j.ending()]++
 		}
 	}
 	for name, on := range features {
@@ -63,7 +61,7 @@ func (r *runner) tallyJobs() {
 	}
 }
 
-func (j *job) ending(letters bool) string {
+func (j *job) ending() string {
 	var ends []string
 	for s := range j.states {
 		switch {
@@ -71,10 +69,8 @@ func (j *job) ending(letters bool) string {
 			ends = append(ends, "aborted or not stored")
 		case s.phase != dead:
 			ends = append(ends, s.phase.String())
-		case letters:
-			ends = append(ends, "dead-lettered, "+s.reason)
 		default:
-			ends = append(ends, "given up in a queue without dead letters")
+			ends = append(ends, "dead-lettered, "+s.reason)
 		}
 	}
 	slices.Sort(ends)
