@@ -99,9 +99,11 @@ func (s *Service) logStart(t *meta.Topic, partition int32) (int64, *kerr.Error) 
 }
 
 // addLogStarts answers with the log start offset where a topic keeps its records for a group that has no offset. A consumer could
-// otherwise begin at the end, and its first commit would delete the whole backlog. addLogStarts blocks.
+// otherwise begin at the end, and its first commit would delete the whole backlog. So could one that gets a guess, because some
+// clients go to the end from an offset below the log start. Without an answer from a leader, the client therefore has to retry.
+// addLogStarts blocks.
 func (s *Service) addLogStarts(out *kmsg.OffsetFetchResponseGroup) {
-	im, starts, failed := s.opts.Image(), map[topicPartition]int64{}, false
+	im, starts := s.opts.Image(), map[topicPartition]int64{}
 	for _, asked := range out.Topics {
 		t := cmp.Or(im.Topic(asked.Topic), im.TopicByID(asked.TopicID))
 		if !t.KeepsFor(out.Group) {
@@ -111,12 +113,14 @@ func (s *Service) addLogStarts(out *kmsg.OffsetFetchResponseGroup) {
 			if p.Offset >= 0 || p.ErrorCode != 0 || !hasPartition(t, p.Partition) {
 				continue
 			}
-			// After a failure the offset is 0, because a fetch of deleted offsets continues at the log start too. Only some clients
-			// compare the two first.
 			tp := topicPartition{t.Name, p.Partition}
-			if _, known := starts[tp]; !known && !failed {
+			if _, known := starts[tp]; !known {
 				start, err := s.logStart(t, p.Partition)
-				starts[tp], failed = start, err != nil
+				if err != nil {
+					out.Topics, out.ErrorCode = nil, kerr.CoordinatorLoadInProgress.Code
+					return
+				}
+				starts[tp] = start
 			}
 			asked.Partitions[i].Offset = starts[tp]
 		}

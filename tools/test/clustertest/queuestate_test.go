@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
 )
@@ -87,4 +89,20 @@ func TestAQueueKeepsAFailedJobThatIsCorrupt(t *testing.T) {
 	n.restartWithFlippedBit("t", "corrupt")
 	c.CreateTopic("dlq.t", [][]int32{{1}}, "errors.deadletterqueue.group.enable", "true")
 	c.Await("the job waits", func() bool { return n.Logged("failed to write dead letters", "is corrupt") })
+}
+
+func TestAListedGroupWithoutAnOffsetRetriesUntilTheLogStartIsKnown(t *testing.T) {
+	c := startForShareFetchWith(t, map[string]string{})
+	c.CreateTopic(meta.ConsumerOffsets, [][]int32{{1}})
+	c.CreateTopic("t", [][]int32{{2}}, "retention.consumed.groups", "g")
+	req := &kmsg.OffsetFetchRequest{Version: 7, Group: "g", Topics: []kmsg.OffsetFetchRequestTopic{{Topic: "t", Partitions: []int32{0}}}}
+	fetch := func() *kmsg.OffsetFetchResponse { return c.Node(1).Do(req).(*kmsg.OffsetFetchResponse) }
+	c.Await("the group gets the log start", func() bool {
+		resp := fetch()
+		return resp.ErrorCode == 0 && resp.Topics[0].Partitions[0].Offset == 0
+	})
+	c.Stop(c.Node(2))
+	if resp := fetch(); !kerr.IsRetriable(kerr.ErrorForCode(resp.ErrorCode)) {
+		t.Errorf("without a leader, the response is %+v", resp)
+	}
 }
