@@ -17,6 +17,7 @@ type logView struct {
 	// positionEpochEnd is the offset at which the position's leader epoch ends in this log, or -1.
 	positionEpochEnd int64
 	uncleanEpoch     int32 // began with the latest unclean election, or 0
+	start            int64
 }
 
 // verdict says whether a position may be used to delete records.
@@ -25,7 +26,7 @@ type verdict uint8
 const (
 	unasked   verdict = iota // the coordinator has not answered in this leader epoch
 	missing                  // the group does not exist, or has no position in the partition
-	beyondEnd                // the position was beyond the log end offset when it was first seen
+	beyondEnd                // the position was beyond the log end offset when it was first seen, or continues such a one
 	unproven                 // the position may have been beyond the log end offset under an earlier leader
 	truncated                // the position may refer to records that an unclean election has lost
 	trusted
@@ -38,6 +39,8 @@ const (
 type cursor struct {
 	position
 	verdict verdict
+	// skippedTo is the position that has caused the verdict beyondEnd. Consumers that continue from there leave the earlier records unread.
+	skippedTo int64
 }
 
 // observe takes the coordinator's latest answer.
@@ -45,7 +48,11 @@ func (c *cursor) observe(p position, log logView) {
 	if c.verdict != unasked && p == c.position {
 		return
 	}
-	c.position, c.verdict = p, judge(p, log, c.verdict == unasked)
+	c.position = p
+	skipsRecords := c.verdict == beyondEnd && log.start < c.skippedTo && c.skippedTo <= p.offset
+	if !skipsRecords {
+		c.verdict, c.skippedTo = judge(p, log, c.verdict == unasked), p.offset
+	}
 }
 
 // judge returns the verdict on a new position. first means that it may have been committed under an earlier leader.
