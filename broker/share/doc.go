@@ -24,8 +24,8 @@
 // A chunk also ends before a record whose schema the filter needs and the registry has not given yet. Fetches then wait as if the
 // log ended there (schemawait.go).
 //
-// A filter must not be the only reason why a record is gone. So a record that the filters of all groups in retention.consumed.groups
-// exclude gets a dead letter from each of them that has a dead-letter topic (recordrules.go).
+// A filter must not be the only reason why a record is gone. So a record that is excluded by the group of a queue, or by the only group
+// in retention.consumed.groups, gets a dead letter (recordrules.go).
 //
 // If a topic deletes the records that a group has finished, a sweep can also load the share partition. It needs no session,
 // and finishes the records that the group can no longer receive (sweep.go).

@@ -124,8 +124,7 @@ func (t *Transport) Start(clusterID string, q Quorum, h Handler) {
 	}
 }
 
-// SetRelay names the function that serves connections with the purpose peer.Relay. They count as handshakes while they
-// last, which bounds their number.
+// SetRelay names the function that serves connections with the purpose peer.Relay. Only admitted nodes can open them.
 func (t *Transport) SetRelay(relay func(*peer.Conn)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

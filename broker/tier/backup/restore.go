@@ -213,7 +213,7 @@ func isSchemas(t state.SavedTopic) bool { return t.Name == meta.Schemas }
 func (p *plan) checkSchemas(id string) {
 	switch local := p.im.Topic(meta.Schemas); {
 	case local == nil:
-		p.warn("the backup's schemas are left out, so records with a schema ID cannot be decoded, and filters pass over them; "+
+		p.warn("the backup's schemas are left out, so records with a schema ID can be neither decoded nor filtered; "+
 			"restore the schemas with --topic %s before you read the records or register a schema", meta.Schemas)
 	case local.ID.String() != id:
 		p.warn("the backup's schemas are left out, and this cluster has another topic %s; unless that is a copy of the backup's, "+

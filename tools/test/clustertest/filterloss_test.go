@@ -31,7 +31,8 @@ func (c *Cluster) createFilteredQueue(name, filter string) {
 	c.t.Helper()
 	c.CreateTopic("dlq."+name, onFirst, "errors.deadletterqueue.group.enable", "true")
 	c.configureGroup(name, "share.filter", filter, "share.auto.offset.reset", "earliest",
-		"errors.deadletterqueue.topic.name", "dlq."+name, "errors.deadletterqueue.copy.record.enable", "true")
+		"errors.deadletterqueue.topic.name", "dlq."+name, "errors.deadletterqueue.copy.record.enable", "true",
+		"errors.deadletterqueue.copy.headers.enable", "true")
 	c.CreateTopic(name, onFirst, "retention.consumed.groups", name)
 }
 
@@ -60,11 +61,11 @@ func TestAVersionThatChangesAFilteredFieldIsRefused(t *testing.T) {
 		{avroWithField(`["int","long"]`), avroWithField(`["long","double"]`), "value.f.long = 2", false},
 		{avroWithField(`"int"`), avroWithField(`[{"type":"int","logicalType":"date"},"long"]`), "value.f = 2", false},
 		{protobufMessage(""), protobufMessage("string f = 1;"), "value.f = 'eu' OR value.f IS NULL", false},
+		{protobufMessage("string f = 1;"), protobufMessage("bytes f = 1;"), "value.f IS NOT NULL", false},
 		{importing("strings", "string f = 1;"), importing("bytes", "bytes f = 1;"), "value.i.f = 'eu'", false},
 
 		{protobufMessage("int32 f = 1;"), protobufMessage("int64 f = 1; bytes g = 2;"), "value.f = 2", true},
 		{protobufMessage("string f = 1;"), protobufMessage("string f = 1; message N { int32 f = 1; }"), "value.f = 'eu'", true},
-		{protobufMessage("string f = 1;"), protobufMessage("bytes f = 1;"), "value.f IS NOT NULL", true},
 		{avroWithField(`"int"`), avroWithField(`["null","long","string"]`), "value.f = 2", true},
 		{avroWithField(`{"type":"enum","name":"E","symbols":["A"]}`), avroWithField(`{"type":"enum","name":"E","symbols":["B","A"]}`),
 			"value.f = 'A'", true},

@@ -50,7 +50,7 @@ func (w *linkWorkload) createTopics() {
 	w.CreateTopic("t", oneEach)
 	w.CreateTopic("jobs", oneEach, "retention.consumed.groups", "g")
 	w.CreateTopic("dlq.g", oneEach[:1], "errors.deadletterqueue.group.enable", "true")
-	w.setGroupConfigs("errors.deadletterqueue.topic.name", "dlq.g")
+	w.setGroupConfigs("errors.deadletterqueue.topic.name", "dlq.g", "errors.deadletterqueue.copy.record.enable", "true")
 }
 
 func (w *linkWorkload) recordForEachBroker(topic string) (records []*kgo.Record) {

@@ -98,21 +98,23 @@ func TestConfigsAreReadAndChanged(t *testing.T) {
 func TestChangesThatCanLoseRecordsNeedConsent(t *testing.T) {
 	c, _ := start(t, `{"name": "orders"}`)
 	send := func(method, path, body string) reply { return c.do(method, path, strings.NewReader(body)) }
-	send("PUT", "/queues/jobs", `{}`).want(t, 201, "")
+	for _, queue := range []string{"jobs", "mail", "bills", "tasks"} { // each change empties its queue
+		send("PUT", "/queues/"+queue, `{}`).want(t, 201, "")
+		c.produce("/topics/"+queue+"/records", "a", "b")
+	}
 	c.produce("/topics/orders/records", "a", "b")
-	c.produce("/topics/jobs/records", "a", "b")
 	send("PATCH", "/topics/orders/configs", `{"configs": {"retention.ms": "1d"}}`).want(t, 200, "").wantText(t, `"notes"`, "drops 0 of the 2 records")
 	send("PATCH", "/topics/orders/configs", `{"configs": {"cleanup.policy": "shred"}}`).want(t, 400, "INVALID_CONFIG")
-	send("PATCH", "/topics/jobs/configs", `{"configs": {"message.timestamp.type": "CreateTime"}}`).want(t, 200, "")
+	send("PATCH", "/topics/jobs/configs", `{"configs": {"message.timestamp.type": "CreateTime"}}`).want(t, 400, "INVALID_CONFIG")
 	for _, r := range []struct {
 		method, path, fields, loss string
 		status                     int
 	}{
 		{"PUT", "/queues/orders", `"adopt": true, "filter": "x = 1"`, "exclude 2 of 2 waiting jobs", 201},
-		{"PATCH", "/queues/jobs", `"ttl_ms": 86400000`, "of the 2 records of jobs", 200},
-		{"PATCH", "/queues/jobs", `"filter": "x = 1"`, "exclude 2 of 2 waiting jobs", 200},
-		{"PATCH", "/groups/jobs/configs", `"configs": {"share.filter": "x = 2"}`, "exclude 2 of 2 waiting jobs", 200},
-		{"PATCH", "/topics/jobs/configs", `"configs": {"message.ttl.ms": "1h"}`, "of the 2 records of jobs", 200},
+		{"PATCH", "/queues/jobs", `"ttl_ms": 1`, "of the 2 records of jobs", 200},
+		{"PATCH", "/queues/mail", `"filter": "x = 1"`, "exclude 2 of 2 waiting jobs", 200},
+		{"PATCH", "/groups/bills/configs", `"configs": {"share.filter": "x = 2"}`, "exclude 2 of 2 waiting jobs", 200},
+		{"PATCH", "/topics/tasks/configs", `"configs": {"message.ttl.ms": "1"}`, "of the 2 records of tasks", 200},
 	} {
 		for range 2 { // the first refusal has changed nothing
 			send(r.method, r.path, "{"+r.fields+"}").want(t, 409, "LOSS_NOT_ACCEPTED").wantText(t, r.loss, "accept_loss")
@@ -123,7 +125,7 @@ func TestChangesThatCanLoseRecordsNeedConsent(t *testing.T) {
 
 func TestDeadLettersAreListedSentBackAndDiscardedSingly(t *testing.T) {
 	c, _ := start(t, `{"name": "jobs", "configs": {"retention.consumed.groups": "jobs"}}`,
-		`{"name": "dlq.jobs", "configs": {"errors.deadletterqueue.group.enable": "true"}}`)
+		`{"name": "dlq.jobs", "configs": {"errors.deadletterqueue.group.enable": "true", "retention.ms": "-1"}}`)
 	c.get("/queues/dlq.jobs/dead-letters").want(t, 404, "QUEUE_NOT_FOUND")
 	c.get("/queues/jobs/dead-letters").want(t, 409, "QUEUE_CONFLICT")
 	c.do("PATCH", "/groups/jobs/configs", strings.NewReader(`{"configs": {"errors.deadletterqueue.topic.name": "dlq.jobs"}}`)).want(t, 200, "")

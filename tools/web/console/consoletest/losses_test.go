@@ -26,7 +26,7 @@ func TestQueueSettingsThatCanLoseJobsNeedConfirmation(t *testing.T) {
 	o.Post("/queues/~new", "name", "orders", "adopt", "on").Want(200)
 	const path = "/queues/orders/settings"
 	change := []string{"ttl", "150m", "filter", "x = 1"}
-	o.Post(path, change...).Want(422, "drop 20 of 20")
+	o.Post(path, change...).Want(422, "exclude 20 of 20")
 	change = append(change, "insist", "x = 1")
 	page := o.Post(path, change...).Want(409, "drops at least 16 of the 20 records")
 	page.Find(`name="insist" value="x = 1" (checked)`)
