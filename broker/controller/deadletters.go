@@ -38,6 +38,20 @@ func (a *alteration) checkDeadLetters(im *meta.Image) *apiError {
 	if fault := im.CheckDeadLetterTopic(cfg); fault != nil {
 		return errorf(kerr.InvalidConfig, "The dead-letter topic %.255s %s. %.1000s", cfg.DeadLetterTopic, fault.Reason, fault.Remedy)
 	}
+	return a.checkKeepsLetters(im, im.Topic(cfg.DeadLetterTopic))
+}
+
+// checkKeepsLetters refuses to give a queue a dead-letter topic that would delete the only copies of failed jobs. letters may be nil.
+func (a *alteration) checkKeepsLetters(im *meta.Image, letters *meta.Topic) *apiError {
+	group := a.resource.Name
+	changes := letters != nil && im.GroupConfig(group).Share.DeadLetterTopic != letters.Name
+	if !changes || a.byMirror || !im.Topic(group).KeepsFor(group) {
+		return nil
+	}
+	if cfg := letters.Config; cfg.Compact || cfg.RetentionMs >= 0 || cfg.RetentionBytes >= 0 {
+		return errorf(kerr.InvalidConfig, "The topic %s would delete the dead letters of the queue. First run: millrace topic alter %[1]s "+
+			"--set retention.ms=-1 --set retention.bytes=-1 --set cleanup.policy=delete", letters.Name)
+	}
 	return nil
 }
 

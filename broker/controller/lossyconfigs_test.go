@@ -74,3 +74,14 @@ func TestAQueueDoesNotInheritDefaultsThatLoseJobs(t *testing.T) {
 		}
 	}
 }
+
+func TestAQueueRefusesADeadLetterTopicThatDeletesRecords(t *testing.T) {
+	c := openCluster(t, 1, nil)
+	c.mustCreate(topic("jobs", 1, 1, listedGroups, "jobs"))
+	c.mustCreate(topic("dlq.week", 1, 1, meta.DeadLetterEnableConfig, "true"))
+	c.mustCreate(topic("dlq.kept", 1, 1, meta.DeadLetterEnableConfig, "true", "retention.ms", "-1"))
+	code, message := c.incremental(false, meta.GroupResource, "jobs", setting(letterTopic, "dlq.week")...)
+	c.wantInvalidConfig("a topic with retention", code, message, "retention.ms=-1")
+	code, message = c.incremental(false, meta.GroupResource, "jobs", setting(letterTopic, "dlq.kept")...)
+	c.check("a topic without retention", code, message, 0, "")
+}
