@@ -24,7 +24,7 @@ func (l *Log) IsOnlyPadding(b batch.Batch) bool {
 	endsSegment := len(l.segments) > 0 && l.segments[l.segmentIndex(b.LastOffset())].nextOffset == b.NextOffset()
 	l.mu.Unlock()
 	return endsSegment && !slices.ContainsFunc(l.LastRecords(nil), func(r LastRecord) bool {
-		return r.ProducerID == b.ProducerID() && (r.LastOffset == b.LastOffset() || b.IsControl())
+		return r.ProducerID == b.ProducerID() && (r.NeedsDataBatch(b) || b.IsControl())
 	})
 }
 

@@ -29,7 +29,7 @@
 //   - a transaction marker while any batch of the transaction remains, and then until a delete horizon of its own.
 //   - every batch.ResetMarker.
 //   - at least the header of each active producer's last batch, so that its sequence number can be recovered from the
-//     log.
+//     log. Unlike in Kafka, that applies to its last five batches outside transactions, because it may retry any of them.
 //
 // Offsets never change, and a rewritten batch keeps its base and last offset, so a consumer's position reaches the end
 // of the log.

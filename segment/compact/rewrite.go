@@ -135,7 +135,7 @@ func (g *groupPass) keeps(b batch.Batch, r *batch.Record, expired bool) bool {
 
 // header returns b without its records if its header must be kept, and nil otherwise.
 func (g *groupPass) header(b batch.Batch) batch.Batch {
-	if b.NextOffset() != g.end && !g.isLastOfProducer(b) {
+	if b.NextOffset() != g.end && !g.holdsProducerState(b) {
 		return nil
 	}
 	if b.Count() == 0 {
@@ -146,8 +146,8 @@ func (g *groupPass) header(b batch.Batch) batch.Batch {
 	return left
 }
 
-// isLastOfProducer reports whether the state of an active producer comes from b.
-func (g *groupPass) isLastOfProducer(b batch.Batch) bool {
+// holdsProducerState reports whether the state of an active producer comes from b.
+func (g *groupPass) holdsProducerState(b batch.Batch) bool {
 	if !b.HasProducer() {
 		return false
 	}
@@ -156,7 +156,7 @@ func (g *groupPass) isLastOfProducer(b batch.Batch) bool {
 	case !ok:
 		return false
 	case last.LastOffset >= 0:
-		return b.LastOffset() == last.LastOffset
+		return last.NeedsDataBatch(b)
 	}
 	return b.IsControl() && b.ProducerEpoch() == last.ProducerEpoch
 }

@@ -199,7 +199,7 @@ func TestSequencesSurviveWithoutASnapshot(t *testing.T) {
 		h.say("a=2")
 		h.roll(h.parse("z=1"))
 		h.compact()
-		h.want("[3-3] 4:a=2 5:z=1")
+		h.want("[0-0] [1-1] [2-2] [3-3] 4:a=2 5:z=1")
 		h.close()
 		for _, name := range h.files(".snapshot") {
 			if err := os.Remove(filepath.Join(h.opts.Path, "t-0", name)); err != nil {

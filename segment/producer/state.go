@@ -370,16 +370,26 @@ func (s *State) LargestID() int64 {
 type LastRecord struct {
 	ProducerID    int64
 	LastOffset    int64 // of its last data batch in its current epoch; -1 if it has only a marker
+	OldestOffset  int64 // like LastOffset, but of the oldest batch whose retry is recognized
 	ProducerEpoch int16
+}
+
+// NeedsDataBatch reports whether a replica needs the header of b, a batch of this producer below the last stable offset, to continue its
+// sequence or to recognize a retry. The batches of an ended transaction are not retried.
+func (r LastRecord) NeedsDataBatch(b batch.Batch) bool {
+	if b.IsTransactional() {
+		return b.LastOffset() == r.LastOffset
+	}
+	return r.OldestOffset <= b.LastOffset() && b.LastOffset() <= r.LastOffset
 }
 
 // LastRecords appends the last record of each producer to dst. Compaction keeps the batches of these records, so that
 // the producer state can be rebuilt from the log.
 func (s *State) LastRecords(dst []LastRecord) []LastRecord {
 	for p := s.oldest; p != nil; p = p.next {
-		r := LastRecord{p.id, -1, p.epoch}
+		r := LastRecord{p.id, -1, -1, p.epoch}
 		if p.n > 0 {
-			r.LastOffset = p.batches[p.n-1].LastOffset
+			r.LastOffset, r.OldestOffset = p.batches[p.n-1].LastOffset, p.batches[0].LastOffset
 		}
 		dst = append(dst, r)
 	}
