@@ -184,6 +184,7 @@ func (w *swap) install(ctx context.Context) error {
 	segments := append([]*segment(nil), l.segments[:i]...)
 	segments = append(segments, seg)
 	l.segments = append(segments, l.segments[i+len(w.group):]...)
+	l.plainFrom.Store(max(l.plainFrom.Load(), seg.nextOffset))
 	l.aborts.replacements.Add(1)
 	for _, s := range w.group {
 		s.seg.replaced.Store(true)

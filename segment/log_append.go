@@ -288,7 +288,6 @@ func (l *Log) segmentFor(b batch.Batch, priority space.Priority, last int64, lea
 // such a batch can be read, and does not block.
 func (l *Log) TookHidden() bool { return l.tookHidden.Load() }
 
-// PlainFrom returns an offset from which on the log has no batch.ResetMarker, and no empty batch but those that its own compaction
-// has left. It covers every batch that has been read, and does not block. It outlasts a clean shutdown; after a crash it is the end
-// of the recovered log.
+// PlainFrom returns an offset from which on the log has no batch.ResetMarker and no empty batch. It covers every batch that has been
+// read, and does not block. It outlasts a clean shutdown; after a crash it is the end of the recovered log.
 func (l *Log) PlainFrom() int64 { return max(l.plainFrom.Load(), l.start.Load()) }

@@ -36,6 +36,9 @@ func TestANewReplicaRecognizesTheRetriesOfCompactedBatches(t *testing.T) {
 		content, err := c.Node(1).read("t", 0, 0)
 		return err == nil && content.records[0].Offset == 5
 	})
+	if first := batch.Batch(c.Node(1).fetch(fetchRequest("t", 0)).RecordBatches); first.Count() == 0 {
+		t.Error("an unknown client gets the empty batches, on which kafka-go panics")
+	}
 	c.reassign("t", 0, 2)
 	sendFive(c.AwaitISR("t", 0, 2))
 }
