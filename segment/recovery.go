@@ -87,6 +87,7 @@ func (r *logRecovery) recover() error {
 		return err
 	}
 	r.checkTxns(l)
+	l.recovery.lostBatches = r.unread || l.segmentsEndOffset() < end
 	if l.segmentsEndOffset() < end {
 		// Records below the log start offset were lost, so the sequence numbers are unknown. Treat every producer as
 		// new.

@@ -20,6 +20,7 @@ type recoveryState struct {
 	needsSync   bool  // what recovery found may not be on disk yet
 	modified    bool  // recovery found new batches or truncated a file
 	recoveredTo int64 // becomes the recovery point after the sync
+	lostBatches bool  // the producers lack the effect of batches that were missing or corrupt
 }
 
 // unsyncedLogs collects the recovered logs that wait for SyncRecovered.

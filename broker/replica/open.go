@@ -95,6 +95,10 @@ func (m *Manager) open(r *localReplica) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	defer m.notifyChanged()
+	if err == nil && !r.removed && len(r.metadata().Replicas) > 1 && p.Log().LostProducers() {
+		m.log.Warn("empty log has lost its producers; taking them from another replica", "partition", p.String())
+		p.DistrustLog() // as the leader, it would store retries twice
+	}
 	switch {
 	case r.removed: // the deletion is already queued behind this task
 		return nil

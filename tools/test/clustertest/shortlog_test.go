@@ -133,6 +133,32 @@ func TestEveryReplicaRecognizesTheRetryOfADeletedRecord(t *testing.T) {
 	}
 }
 
+// All logs are empty at the same offset, so the election cannot tell by comparing them.
+func TestAReplicaThatHasLostADeletedRecordDoesNotLeadWithoutItsProducer(t *testing.T) {
+	t.Parallel()
+	for name, damage := range map[string]func(*Node){
+		"corrupt": func(n *Node) { n.flipBit("t", "the job") },
+		"missing": func(n *Node) { must(n.cluster.t, os.Truncate(n.segmentWith("t", "the job"), 0)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := Start(t, Options{Props: map[string]string{"log.commit": "direct"}})
+			n := c.Node(1)
+			c.CreateTopic("t", onAll)
+			n.sendAs(7, "the job")
+			wantCode(t, "DeleteRecords", n.deleteRecords("t", 1).ErrorCode, nil)
+			c.Crash(c.Nodes...)
+			damage(n)
+			c.Start(c.Nodes...)
+			c.AwaitISR("t", 0, 1, 2, 3)
+			c.electPreferred()
+			if offset := n.sendAs(7, "the job"); offset != 0 {
+				t.Errorf("the retry is stored again, at offset %d", offset)
+			}
+		})
+	}
+}
+
 // electPreferred repeats the election, because the controller avoids a broker for some time after its links were cut.
 func (c *Cluster) electPreferred() {
 	c.t.Helper()
