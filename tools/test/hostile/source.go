@@ -152,6 +152,7 @@ func (s *source) answer(req kmsg.Request) kmsg.Response {
 			resp.Resources = append(resp.Resources, kmsg.DescribeConfigsResponseResource{
 				ResourceType: r.ResourceType, ResourceName: r.ResourceName, Configs: []kmsg.DescribeConfigsResponseResourceConfig{
 					{Name: "cleanup.policy", Value: new("compact")}, {Name: "segment.ms", Value: new("1000"), Source: kmsg.ConfigSourceDynamicTopicConfig},
+					{Name: "retention.ms", Value: new("604800000")},
 				},
 			})
 		}
