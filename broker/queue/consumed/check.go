@@ -315,12 +315,12 @@ func (c *check) deleteBelow(offset int64) {
 // reportHeld logs why a group keeps records, once for each verdict.
 func (c *check) reportHeld() {
 	held, empty := false, c.isEmpty()
-	var doubted *string
+	var untrustedGroup *string
 	for i := range c.term.settings.groups {
 		r := &c.term.readers[i]
 		held = held || r.verdict != trusted && !empty
 		if r.verdict == beyondEnd || r.verdict == truncated && !empty {
-			doubted = new(coordinator.TruncateForLog(r.group))
+			untrustedGroup = new(coordinator.TruncateForLog(r.group))
 		}
 		if r.verdict == r.logged || empty && r.verdict == missing {
 			continue
@@ -337,5 +337,5 @@ func (c *check) reportHeld() {
 		}
 	}
 	c.held.Store(held)
-	c.doubted.Store(doubted)
+	c.untrustedGroup.Store(untrustedGroup)
 }

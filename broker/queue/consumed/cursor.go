@@ -35,7 +35,8 @@ const (
 // cursor follows the position of one group in one partition during one leader epoch.
 //
 // A coordinator accepts any offset. One beyond the log end looks plausible once the log has grown past it, although no consumer
-// has seen the records below it. A cursor therefore judges a position when it first sees it, and keeps the verdict until the group commits another position.
+// has seen the records below it. A cursor therefore judges a position when it first sees it, and keeps the verdict until the
+// group commits another position. The verdict beyondEnd lasts until the group moves back, or the skipped records are trimmed.
 type cursor struct {
 	position
 	verdict verdict

@@ -17,9 +17,9 @@ type partition struct {
 	woken   atomic.Bool // the partition is in Service.woken
 
 	// The findings of the last check.
-	held     atomic.Bool            // the partition has records, and a named group has no trusted position
-	doubted  atomic.Pointer[string] // a group whose position may not refer to this log, or nil
-	retained atomic.Int64           // bytes of finished records, if they are too many
+	held           atomic.Bool            // the partition has records, and a named group has no trusted position
+	untrustedGroup atomic.Pointer[string] // a group whose position may not refer to this log, or nil
+	retained       atomic.Int64           // bytes of finished records, if they are too many
 
 	// Owned by the service's goroutine.
 	settings  settings
@@ -169,7 +169,7 @@ func (p *partition) endTerm() {
 	p.wakeAfter(0)
 	p.Log().SetCountedPrefix(nil)
 	p.held.Store(false)
-	p.doubted.Store(nil)
+	p.untrustedGroup.Store(nil)
 	p.retained.Store(0)
 }
 

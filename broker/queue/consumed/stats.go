@@ -32,7 +32,7 @@ func (s *Service) Stats() Stats {
 // Check finds the partitions that keep too many finished records, or cannot tell which are finished.
 func (s *Service) Check(l *condition.List) {
 	for _, p := range s.current() {
-		if group := p.doubted.Load(); group != nil {
+		if group := p.untrustedGroup.Load(); group != nil {
 			l.Add(condition.New(condition.Warning, condition.QueueRetains,
 				"%s keeps its records, because the position of group %q is beyond the log end or from before an unclean election; "+
 					"stop the group, and move it with `millrace group seek`", p.String(), *group).AboutPartition(p.Topic, p.Index).IfLasting())

@@ -87,10 +87,10 @@ func (c *comparison) compareStarts(at batch.Batch, copies []replicaBatch, inSync
 	if i < 0 || c.partition.mayHaveExpired(at) {
 		return
 	}
-	keeper := inSync[slices.IndexFunc(inSync, func(r *replicaReader) bool { return r.broker == copies[i].broker })]
+	reference := inSync[slices.IndexFunc(inSync, func(r *replicaReader) bool { return r.broker == copies[i].broker })]
 	for _, r := range inSync {
-		if first, last := max(at.BaseOffset(), keeper.start), min(at.LastOffset(), r.start-1); first <= last {
-			c.note(r.broker, first, last, fmt.Sprintf("deleted, but present on broker %d", keeper.broker))
+		if first, last := max(at.BaseOffset(), reference.start), min(at.LastOffset(), r.start-1); first <= last {
+			c.note(r.broker, first, last, fmt.Sprintf("deleted, but present on broker %d", reference.broker))
 		}
 	}
 }
