@@ -34,12 +34,12 @@ func (l *Log) FirstDamagedOffset() (int64, bool) {
 	return offset, offset != notDamaged
 }
 
-// LostProducers reports whether a log that has just been opened is empty, and has lost the deleted batches from which it would know
+// LostProducers reports whether a log that has just been opened has lost the deleted batches or the snapshot from which it would know
 // its producers. Its offsets do not show that. Without Flush durability it reports false, because any power loss may have that effect.
 func (l *Log) LostProducers() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.recovery.lostBatches && l.start.Load() == l.end.Load() && l.cfg.Durability == Flush
+	return l.recovery.lostProducers && l.cfg.Durability == Flush
 }
 
 // DiscardDamaged removes everything from the first damaged offset on, so that a follower can copy it again. It does

@@ -30,6 +30,8 @@ type logRecovery struct {
 
 	unread     bool // the replay of producer state has skipped a corrupt batch, first at offset unreadFrom
 	unreadFrom int64
+
+	lostSnapshot bool // the only record of the producers of deleted segments was corrupt
 }
 
 // recover opens the log from the files in its directory. It trusts the segments that are wholly below the recovery
@@ -87,7 +89,8 @@ func (r *logRecovery) recover() error {
 		return err
 	}
 	r.checkTxns(l)
-	l.recovery.lostBatches = r.unread || l.segmentsEndOffset() < end
+	skippedDeleted := r.unread && r.unreadFrom < l.start.Load()
+	l.recovery.lostProducers = r.lostSnapshot || skippedDeleted || l.segmentsEndOffset() < end
 	if l.segmentsEndOffset() < end {
 		// Records below the log start offset were lost, so the sequence numbers are unknown. Treat every producer as
 		// new.

@@ -46,6 +46,7 @@ func (r *logRecovery) recoverProducers(end int64) error {
 		if err := l.producers.ReadSnapshot(path); errors.Is(err, producer.ErrCorrupt) || errors.Is(err, unix.EIO) {
 			r.dir.log.Warn("failed to read producer snapshot; removing it", "file", path, "err", err)
 			_ = r.dir.disk.Remove(path)
+			r.lostSnapshot = at == first && first > 0
 			continue
 		} else if err != nil {
 			return err // the file may be intact, and the only record of producers whose batches were deleted

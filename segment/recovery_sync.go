@@ -20,7 +20,8 @@ type recoveryState struct {
 	needsSync   bool  // what recovery found may not be on disk yet
 	modified    bool  // recovery found new batches or truncated a file
 	recoveredTo int64 // becomes the recovery point after the sync
-	lostBatches bool  // the producers lack the effect of batches that were missing or corrupt
+
+	lostProducers bool // see Log.LostProducers
 }
 
 // unsyncedLogs collects the recovered logs that wait for SyncRecovered.

@@ -96,7 +96,7 @@ func (m *Manager) open(r *localReplica) error {
 	defer m.mu.Unlock()
 	defer m.notifyChanged()
 	if err == nil && !r.removed && len(r.metadata().Replicas) > 1 && p.Log().LostProducers() {
-		m.log.Warn("empty log has lost its producers; taking them from another replica", "partition", p.String())
+		m.log.Warn("log has lost its producers; taking them from another replica", "partition", p.String())
 		p.DistrustLog() // as the leader, it would store retries twice
 	}
 	switch {
