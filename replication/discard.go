@@ -50,8 +50,7 @@ func (p *Partition) prepareDiscard(ctx context.Context, kind isr.ActionKind, lea
 			return 0, errors.New("the log has no corrupt range any more")
 		}
 		offset = ranges[0].FromOffset
-		fault := election.ReplicaFault{Partition: p.ID(), Damaged: true, Repairable: true}
-		if err := p.node.opts.ReportFaults(ctx, []election.ReplicaFault{fault}); err != nil {
+		if err := p.giveUpEligibility(ctx); err != nil {
 			return 0, err
 		}
 	}
@@ -66,6 +65,11 @@ func (p *Partition) prepareDiscard(ctx context.Context, kind isr.ActionKind, lea
 		}
 	}
 	return offset, nil
+}
+
+// giveUpEligibility has the controller remove the replica from the ISR and the ELR, if another replica is in sync.
+func (p *Partition) giveUpEligibility(ctx context.Context) error {
+	return p.node.opts.ReportFaults(ctx, []election.ReplicaFault{{Partition: p.ID(), Damaged: true, Repairable: true}})
 }
 
 // whileStatus returns a context that ends when the replica's role or leader epoch differs from s.

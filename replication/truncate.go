@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"time"
 
 	"millrace/replication/isr"
 	"millrace/segment/vfs"
@@ -56,13 +57,27 @@ func (p *Partition) restartAsFollower(c cut, epoch isr.LeaderEpoch) {
 	}
 	p.node.workers.submit(p.Log().Dir(), func() {
 		err := p.cutLog(c)
-		if vfs.IsNoSpace(err) && c.offset > p.LogEndOffset() {
-			// The old records take the space that the producers need. The replica restarts an empty log again.
-			c.producers = nil
-			_ = p.cutLog(c)
+		if vfs.IsNoSpace(err) {
+			p.makeRoomForProducers(c)
 		}
 		p.logOperationDone(err)
 	})
+}
+
+// makeRoomForProducers discards the old records, which take the space that the producers need. The replica then restarts its empty log
+// again. It lacks its producers until then, so an eligible replica only gives up its eligibility, and makes room at its next attempt.
+func (p *Partition) makeRoomForProducers(c cut) {
+	p.mu.Lock()
+	eligible := p.replica.Eligible()
+	p.mu.Unlock()
+	if !eligible {
+		c.producers = nil
+		_ = p.cutLog(c)
+		return
+	}
+	ctx, cancel := context.WithTimeout(p.node.repairs.ctx, time.Second) // this occupies a worker
+	defer cancel()
+	_ = p.giveUpEligibility(ctx)
 }
 
 func (p *Partition) cutLog(c cut) (err error) {

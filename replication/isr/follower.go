@@ -46,9 +46,9 @@ func (r *Replica) advanceFollower() {
 	}
 }
 
-// isEligible reports whether the controller relies on this replica having every committed record. Until the replica has subscribed,
+// Eligible reports whether the controller relies on this replica having every committed record. Until the replica has subscribed,
 // that cannot become true within a leader epoch, so its own metadata suffices.
-func (r *Replica) isEligible() bool {
+func (r *Replica) Eligible() bool {
 	return slices.Contains(r.state.ISR, r.cfg.Broker) || slices.Contains(r.state.ELR, r.cfg.Broker)
 }
 
@@ -62,7 +62,7 @@ func (r *Replica) isEmpty() bool { return r.log.LogStartOffset() == r.log.LogEnd
 // election, either log may have removed a key's older record because of a newer one that the election has given up.
 func (r *Replica) mustCopyAgain() bool {
 	s := &r.state
-	if !s.Compacted || r.matchedIn == s.LeaderEpoch || r.isEmpty() || r.isEligible() {
+	if !s.Compacted || r.matchedIn == s.LeaderEpoch || r.isEmpty() || r.Eligible() {
 		return false
 	}
 	predatesUncleanElection := s.UncleanEpoch > 0 && LastEpoch(r.log) < s.UncleanEpoch
@@ -77,7 +77,7 @@ func (r *Replica) mustRestart() bool {
 		return false
 	}
 	end := r.log.LogEndOffset()
-	return end > 0 && !r.isEligible() || end < r.state.Tier.skipTo()
+	return end > 0 && !r.Eligible() || end < r.state.Tier.skipTo()
 }
 
 // copying reports whether a compacted log began empty and has not caught up with its leader's high watermark yet.

@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -20,8 +21,9 @@ type Disk struct {
 	Full   atomic.Bool       // refuses allocations
 	Bytes  atomic.Int64      // the size of the file system, or 0 for no limit
 
-	dir    string
-	onOpen func(path string)
+	dir     string
+	onOpen  func(path string)
+	onWrite func(path string) error
 }
 
 func newDisk(dir string) (*Disk, error) {
@@ -61,6 +63,17 @@ func (d *Disk) Open(path string, flags int) (int, error) {
 		d.onOpen(path)
 	}
 	return d.Recorder.Open(path, flags)
+}
+
+// WriteAt implements segment.Disk.
+func (d *Disk) WriteAt(fd int, b []byte, off int64) error {
+	if d.onWrite != nil && len(b) > 0 {
+		path, _ := os.Readlink(fmt.Sprint("/proc/self/fd/", fd))
+		if err := d.onWrite(path); err != nil {
+			return err
+		}
+	}
+	return d.Recorder.WriteAt(fd, b, off)
 }
 
 // Statfs implements segment.Disk.

@@ -27,10 +27,11 @@ type Node struct {
 	Dirs           []string // the log dirs, and metadata.log.dir if it is set
 	Disks          []*Disk  // of Dirs; each start creates new ones
 	Props          map[string]string
-	ClaimWait      time.Duration     // see broker.Options
-	StateDir       string            // likewise; without one, each start is on a new machine
-	StartsFull     bool              // sets Disk.Full at each start
-	OnOpen         func(path string) // from the next start on, called before the node opens a file to write it
+	ClaimWait      time.Duration           // see broker.Options
+	StateDir       string                  // likewise; without one, each start is on a new machine
+	StartsFull     bool                    // sets Disk.Full at each start
+	OnOpen         func(path string)       // from the next start on, called before the node opens a file to write it
+	OnWrite        func(path string) error // likewise before a write outside the engine, which an error fails
 
 	cluster *Cluster
 	proxies map[string]string // from the advertised address to the bound one
@@ -55,7 +56,7 @@ func (n *Node) TryStart(ctx context.Context) error {
 		if n.Disks[i], err = newDisk(dir); err != nil {
 			return err
 		}
-		n.Disks[i].LazyIndexes, n.Disks[i].onOpen = n.cluster.lazyIndexes, n.OnOpen
+		n.Disks[i].LazyIndexes, n.Disks[i].onOpen, n.Disks[i].onWrite = n.cluster.lazyIndexes, n.OnOpen, n.OnWrite
 		n.Disks[i].Full.Store(n.StartsFull)
 	}
 	for public, bound := range n.proxies {

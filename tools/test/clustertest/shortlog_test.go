@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -159,6 +160,43 @@ func TestAReplicaThatHasLostADeletedRecordDoesNotLeadWithoutItsProducer(t *testi
 	}
 }
 
+func TestAReplicaWithRecordsDoesNotLeadWithoutTheProducersOfDeletedOnes(t *testing.T) {
+	t.Parallel()
+	for _, corrupt := range []string{"batch", "snapshot"} {
+		t.Run(corrupt, func(t *testing.T) {
+			t.Parallel()
+			c := Start(t, Options{Controllers: 1, Props: map[string]string{"log.commit": "direct"}})
+			n := c.Node(1)
+			c.CreateTopic("t", onAll)
+			leader := n
+			if corrupt == "snapshot" { // the replica will begin its log after the job
+				c.Stop(n)
+				leader = c.AwaitISR("t", 0, 2, 3)
+			}
+			leader.sendAs(7, "the job")
+			leader.produce("t", "kept")
+			wantCode(t, "DeleteRecords", leader.deleteRecords("t", 1).ErrorCode, nil)
+			if corrupt == "snapshot" {
+				c.Start(n)
+				c.AwaitISR("t", 0, 1, 2, 3)
+				c.Crash(n)
+				must(t, os.Truncate(filepath.Join(n.Dirs[0], "t-0", "00000000000000000001.snapshot"), 12))
+			} else {
+				c.Crash(n)
+				n.flipBit("t", "the job")
+			}
+			c.AwaitISR("t", 0, 2, 3)
+			c.Start(n)
+			c.AwaitISR("t", 0, 1, 2, 3)
+			c.electPreferred()
+			if offset := n.sendAs(7, "the job"); offset != 0 {
+				t.Errorf("the retry is stored again, at offset %d", offset)
+			}
+			c.wantConsumed([]string{"kept"})
+		})
+	}
+}
+
 // electPreferred repeats the election, because the controller avoids a broker for some time after its links were cut.
 func (c *Cluster) electPreferred() {
 	c.t.Helper()
@@ -262,6 +300,36 @@ func TestADeletionReachesFollowersWhoseDisksAreFull(t *testing.T) {
 			leader.fill()
 			wantCode(t, "DeleteRecords", leader.deleteRecords("t", -1).ErrorCode, nil)
 			c.awaitWritable()
+		})
+	}
+}
+
+func TestAFullFollowerThatEndsAtTheLeadersStartMakesRoomForTheProducers(t *testing.T) {
+	t.Parallel()
+	for name, minISR := range map[string]string{"not eligible": "2", "eligible": "3"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := Start(t, Options{Controllers: 1})
+			n := c.Node(1)
+			c.CreateTopic("t", onAll, "min.insync.replicas", minISR)
+			n.sendAs(7, "job")
+			c.Stop(n)
+			leader := c.AwaitISR("t", 0, 2, 3)
+			c.Await("the job is deleted", func() bool { return leader.deleteRecords("t", 1).ErrorCode == 0 })
+			var refused atomic.Bool
+			n.OnWrite = func(path string) error {
+				if segments, _ := filepath.Glob(filepath.Dir(path) + "/*.log"); len(segments) > 0 && strings.HasSuffix(path, ".restart") {
+					refused.Store(true)
+					return syscall.ENOSPC
+				}
+				return nil
+			}
+			c.Start(n)
+			c.AwaitISR("t", 0, 1, 2, 3)
+			c.electPreferred()
+			if offset := n.sendAs(7, "job"); offset != 0 || !refused.Load() {
+				t.Errorf("the retry is stored at offset %d; a write was refused: %t", offset, refused.Load())
+			}
 		})
 	}
 }
