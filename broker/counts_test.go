@@ -39,7 +39,7 @@ func (q *shareQueue) awaitCount(want counts.Count) (got counts.Count) {
 }
 
 func TestJobsAreCountedByState(t *testing.T) {
-	q := startShareQueue(t, nil, "queue.features", "delay,ttl,priority", "retention.consumed.groups", "g",
+	q := startShareQueue(t, nil, "queue.features", "delay,ttl,priority", "retention.consumed.groups", "g,unfiltered",
 		"message.timestamp.type", "CreateTime")
 	q.configure("share.filter", "skip IS NULL", "share.retry.backoff.ms", "600000", "share.record.lock.duration.ms", "60000")
 	q.produceWith(batch.Zstd, time.Hour, "", "", "skip=1", "millrace.ttl.ms=1", "millrace.delay.ms=86400000")

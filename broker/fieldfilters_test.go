@@ -159,6 +159,8 @@ func TestFiltersReadFieldsOfJSONAndOfAvro(t *testing.T) {
 
 func TestNoRecordIsPassedOverWhileTheRegistryIsDown(t *testing.T) {
 	q := startFieldQueue(t, "retention.consumed.groups", "g")
+	q.createDeadLetterTopic()
+	q.configure("errors.deadletterqueue.copy.record.enable", "true")
 	q.produceValues(batch.None, orderWithID(1, "FAILED"))
 	q.wantNext(0)
 

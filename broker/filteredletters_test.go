@@ -30,7 +30,31 @@ func TestAWrongFilterMakesDeadLettersOfAllJobs(t *testing.T) {
 	}
 }
 
-func TestGroupsThatDivideATopicWriteNoDeadLettersForEachOthersRecords(t *testing.T) {
+func TestARecordThatNoListedGroupMatchesIsKeptUntilItHasADeadLetter(t *testing.T) {
+	for _, listed := range []string{"g", "g,g", "g,h"} {
+		t.Run(listed, func(t *testing.T) {
+			q := startShareQueue(t, nil, "retention.consumed.groups", listed).initialize(1, 0)
+			q.configure("share.filter", "region = 'eu'")
+			q.configureGroup("h", "share.filter", "region = 'us'")
+			q.produceWith(batch.None, 0, "region=asia", "region=eu")
+			a := q.member("a")
+			a.want(a.waiting(), "1-1:1")
+			a.ack(nil, 1, 1, ackAccept)
+			if start := q.storedStart(); start != 0 {
+				t.Fatalf("the group is at offset %d without a dead letter", start)
+			}
+			q.await("the dead letter waits", func() bool { return q.ShareStats().WaitingLetters > 0 })
+			q.createDeadLetterTopic()
+			q.configure("errors.deadletterqueue.copy.record.enable", "true")
+			q.awaitStoredStart(2)
+			if got := q.deadLetters(1); len(got) != 1 || !strings.Contains(got[0], ".offset:0 .group:g "+filteredLetter) {
+				t.Errorf("dead letters: %q", got)
+			}
+		})
+	}
+}
+
+func TestExcludedRecordsAreLeftToAListedGroupWithoutAFilter(t *testing.T) {
 	q := startShareQueue(t, nil, "retention.consumed.groups", "g,h").initialize(1, 0)
 	q.createDeadLetterTopic()
 	q.configure("errors.deadletterqueue.copy.record.enable", "true")

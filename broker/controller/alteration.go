@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -83,6 +84,7 @@ func (a *alteration) validate(im *meta.Image) {
 func (c *Controller) alterationChanges(cl *claim, alterations []*alteration, prepared, im *meta.Image) (changes []meta.Change) {
 	views := viewPlan{im: im, claim: cl}
 	order := newOrderPlan(im)
+	sharing := sync.OnceValue(func() map[string]bool { return groupsThatShareATopic(im) })
 	for _, a := range alterations {
 		if !validatesAlike(prepared, im, a.resource) {
 			a.validate(im)
@@ -92,7 +94,7 @@ func (c *Controller) alterationChanges(cl *claim, alterations []*alteration, pre
 			a.err = a.completeView(&views, im.Topic(a.resource.Name), a.next)
 		}
 		if a.err == nil {
-			a.err = a.checkDeadLetters(im)
+			a.err = cmp.Or(a.checkDeadLetters(im), a.checkKeepsFilter(im, sharing))
 		}
 		if a.err == nil {
 			a.err = c.checkGoals(im, a.resource, a.next)

@@ -85,3 +85,20 @@ func TestAQueueRefusesADeadLetterTopicThatDeletesRecords(t *testing.T) {
 	code, message = c.incremental(false, meta.GroupResource, "jobs", setting(letterTopic, "dlq.kept")...)
 	c.check("a topic without retention", code, message, 0, "")
 }
+
+func TestAGroupThatSharesATopicCannotLoseItsFilter(t *testing.T) {
+	c := openCluster(t, 1, nil)
+	c.mustCreate(topic("shared", 1, 1, listedGroups, "g,h"))
+	c.mustCreate(topic("owned", 1, 1, listedGroups, "alone"))
+	c.mustCreate(topic("jobs", 1, 1, listedGroups, "jobs,audit"))
+	for _, group := range []string{"g", "alone", "jobs", "audit", "unlisted"} {
+		for _, filter := range []string{"a = 1", "", "TRUE", " "} {
+			code, message := c.incremental(false, meta.GroupResource, group, setting("share.filter", filter)...)
+			if group == "g" && strings.TrimSpace(filter) == "" {
+				c.wantInvalidConfig("remove the filter", code, message, "share.filter=TRUE")
+			} else {
+				c.check("set the filter of "+group, code, message, 0, "")
+			}
+		}
+	}
+}

@@ -150,7 +150,7 @@ func (p *partition) configureReads(im *meta.Image) error {
 	return nil
 }
 
-// limits keeps failed records unfinished if the topic would delete them. In a queue that includes rejected ones.
+// limits keeps failed and excluded records unfinished if the topic would delete them. In a queue that includes rejected ones.
 func limits(im *meta.Image, group string, t *meta.Topic) window.Limits {
 	cfg, deletes := &im.GroupConfig(group).Share, t.KeepsFor(group)
 	hasLetters := cfg.DeadLetterTopic != "" && (im.ShareVersion() >= 2 || deletes)

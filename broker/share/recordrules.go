@@ -1,6 +1,8 @@
 package share
 
 import (
+	"slices"
+
 	"millrace/broker/config"
 	"millrace/broker/meta"
 	"millrace/broker/queue/visible"
@@ -32,9 +34,7 @@ func (r *recordRules) Configure(im *meta.Image, t *meta.Topic, name string) (err
 	topic, group := t.Config, &im.GroupConfig(name).Share
 	r.topic, r.Priority, r.Keys = visible.Of(topic), byPriority(topic, group), group.Ordered
 	r.TTLEnds = r.topic.Expire() && group.RetryBackoff > 0
-	// Several groups may divide a topic by their filters, and would each get the others' records as dead letters.
-	ownsTopic := t.KeepsFor(name) && (t.Name == name || len(topic.ConsumedGroups) == 1)
-	r.keepsExcluded = ownsTopic && limits(im, name, t).DeadLetters
+	r.keepsExcluded = t.KeepsFor(name) && !leavesExcludedToAnother(im, t, name)
 	filter := group.Filter
 	if filter == r.filterText {
 		return nil
@@ -47,6 +47,18 @@ func (r *recordRules) Configure(im *meta.Image, t *meta.Topic, name string) (err
 	}
 	r.filter, r.filterText = parsed, filter
 	return nil
+}
+
+// leavesExcludedToAnother reports whether another listed group is certain to deliver or dead-letter the records that this group excludes.
+// A filter that matches them now is no evidence, because its group may have passed them under an earlier one. The absence of a filter is,
+// because the controller refuses to remove one.
+func leavesExcludedToAnother(im *meta.Image, t *meta.Topic, group string) bool {
+	if t.IsQueue() {
+		return group != t.Name
+	}
+	return slices.ContainsFunc(t.Config.ConsumedGroups, func(other string) bool {
+		return other != group && im.GroupConfig(other).Share.Filter == ""
+	})
 }
 
 // byPriority reports whether the group consumes the topic by priority.

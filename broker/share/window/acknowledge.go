@@ -152,7 +152,7 @@ func (w *Window) released(s status, now time.Time) status {
 }
 
 func (w *Window) givenUp(s status, cause Cause) status {
-	kept := w.Limits.DeadLetters || cause == LimitReached && w.Limits.KeepFailed
+	kept := w.Limits.DeadLetters || (cause == LimitReached || cause == Unmatched) && w.Limits.KeepFailed
 	if !kept || cause == Expired && !w.Limits.DeadLetterExpired {
 		return status{state: Archived, outcome: cause.Outcome()}
 	}

@@ -46,7 +46,7 @@ type Limits struct {
 	Backoff           Backoff
 	DeadLetters       bool // records that are given up become Archiving
 	DeadLetterExpired bool // with DeadLetters, so do expired records
-	KeepFailed        bool // records at the delivery limit become Archiving even without DeadLetters
+	KeepFailed        bool // Excluded records and those at the delivery limit become Archiving even without DeadLetters
 	Renewable         bool
 	Ordered           bool // the records of a key are delivered one at a time; only a Set obeys this
 }

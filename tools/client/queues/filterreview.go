@@ -29,8 +29,7 @@ const (
 	reviewTimeout     = 10 * time.Second
 )
 
-// FilterReview says what a new filter of a share group would do. A mistake keeps jobs from the workers, and loses them
-// if the group has no dead-letter topic.
+// FilterReview says what a new filter of a share group would do. A mistake keeps jobs from the workers.
 type FilterReview struct {
 	Filter   string
 	Mistakes []string // names that do not fit the schemas, or the reason why they could not be checked

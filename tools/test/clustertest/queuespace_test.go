@@ -199,7 +199,9 @@ func expireWithoutAMember(t *testing.T, features string, groupConfigs ...string)
 
 func TestAQueueDeletesWhatIsHiddenFromAllItsGroups(t *testing.T) {
 	c := startLimited(t, true, "queue.features", "delay", "retention.consumed.groups", "g")
-	c.setGroupConfigs("share.filter", "wanted IS NOT NULL", "share.isolation.level", "read_committed")
+	c.CreateTopic("dlq.t", [][]int32{{1}}, "errors.deadletterqueue.group.enable", "true")
+	c.setGroupConfigs("share.filter", "wanted IS NOT NULL", "share.isolation.level", "read_committed",
+		"errors.deadletterqueue.topic.name", "dlq.t", "errors.deadletterqueue.copy.record.enable", "true")
 	txn := c.Client(kgo.TransactionalID("x"), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	must(t, txn.BeginTransaction())
 	must(t, txn.ProduceSync(c.ctx, large("wanted", "")).FirstErr())
