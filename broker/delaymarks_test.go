@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -60,5 +61,41 @@ func TestStoredMessagesKeepTheirDueTimesUntilAnInterruptedPurgeIsFinished(t *tes
 	store(purge)
 	if a := list(); a.Waiting != 0 || p.LogStartOffset() != 2 || p.PurgedBelow() != 2 {
 		t.Errorf("the log starts at %d, and the listing is %+v", p.LogStartOffset(), a)
+	}
+}
+
+// The batch is appended as a leader that knows more time zones would have left it.
+func TestAScheduleThatTheLeaderCannotParseIsKeptAndHoldsUpNothing(t *testing.T) {
+	const cron = "CRON_TZ=Mars/Olympus @daily"
+	q := startShareQueue(t, nil, "queue.features", "delay")
+	q.produce(1)
+	p, nowMs := q.Broker.Replicas().Partition("t", 0), time.Now().UnixMilli()
+	builder := batch.NewBuilder()
+	builder.Add(nowMs, nil, []byte("schedule"), textHeader(header.Cron, cron))
+	builder.Add(nowMs, nil, []byte("job"), textHeader(header.DelayMs, 1))
+	b := batch.Batch(built(t, builder))
+	b.SetHidden(nowMs)
+	q.await("the batch is appended", func() bool {
+		_, err := p.AppendInEpoch(b, segment.TxnRules{}, p.LeaderEpoch(), nil, 0)
+		return err == nil
+	})
+	reader := q.client(kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().At(1)))
+	var released []*kgo.Record
+	for len(released) == 0 {
+		q.must(q.ctx.Err())
+		released = reader.PollFetches(q.ctx).Records()
+	}
+	if len(released) != 1 || string(released[0].Value) != "job" {
+		t.Fatalf("%d records are released, and the first is %q", len(released), released[0].Value)
+	}
+	q.await("only the schedule waits", func() bool {
+		a, err := brokertest.Ask[waiting.ListAnswer](q.ctx, reader.Broker(1), extension.ListWaitingResourceType, "t", waiting.ListQuery{Limit: 2})
+		return err == nil && len(a.Messages) == 1 && a.Messages[0].Cron == cron && a.Messages[0].DueMs > nowMs+60_000
+	})
+	if end := p.LogEndOffset(); end != 5 {
+		t.Errorf("%d marks, want one for each message", end-3)
+	}
+	if !strings.Contains(strings.Join(q.LogLines(), "\n"), "failed to parse a schedule") {
+		t.Error("the schedule is not logged")
 	}
 }

@@ -41,7 +41,7 @@
 // # Time
 //
 // Messages are due by the cluster's time (package clock). If that is set back, the leader carries the recurring messages
-// forward with a new due time.
+// forward with a new due time. It does the same with a due schedule that it cannot parse.
 //
 // # Goroutines
 //

@@ -50,6 +50,9 @@ func (p *partition) release(w *worker) (err error) {
 	}
 	unread := p.loadRound(w)
 	w.messages = p.limitRepeats(w.messages, nowMs)
+	if err := p.carryUnparsable(w, nowMs); err != nil {
+		return err
+	}
 	var repeats, repeatBytes int
 	err = p.copyMessages(w, mark.Released, unread, func(m *message) {
 		p.service.stats.countRelease(max(nowMs-max(m.DueMs, m.storedMs), 0))

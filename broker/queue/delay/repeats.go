@@ -2,6 +2,7 @@ package delay
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -117,14 +118,19 @@ func (p *partition) limitRepeats(messages []message, nowMs int64) []message {
 			continue
 		}
 		p.term.postponed = postponement{m.source, nowMs + postponeMs}
-		last := p.service.postponedLogMs.Load()
-		if (nowMs-last >= postponedLogIntervalMs || nowMs < last) && p.service.postponedLogMs.CompareAndSwap(last, nowMs) {
+		if mayLog(&p.service.postponedLogMs, nowMs) {
 			p.logger.Warn("postponing recurring messages, and the messages that are due after them", "reason", limits.reason)
 		}
 		clear(messages[i:])
 		return messages[:i]
 	}
 	return messages
+}
+
+// mayLog reports whether postponedLogIntervalMs has passed since lastMs, and if so updates lastMs.
+func mayLog(lastMs *atomic.Int64, nowMs int64) bool {
+	last := lastMs.Load()
+	return (nowMs-last >= postponedLogIntervalMs || nowMs < last) && lastMs.CompareAndSwap(last, nowMs)
 }
 
 // chargeRepeats charges n repeats whose content has the given size.

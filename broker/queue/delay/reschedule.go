@@ -1,6 +1,9 @@
 package delay
 
 import (
+	"slices"
+
+	"millrace/broker/queue/header"
 	"millrace/broker/queue/mark"
 	"millrace/replication"
 	"millrace/segment"
@@ -113,4 +116,29 @@ func (p *partition) correctedDueMs(m *message, nowMs int64) int64 {
 		return 0 // a delay header has postponed the first occurrence
 	}
 	return mark.Message{DueMs: nowMs, Cron: m.Cron}.Next(nowMs)
+}
+
+// unparsableRetryMs is the time after which a schedule that cannot be parsed is due again. Each attempt appends a copy.
+const unparsableRetryMs = 5 * 60_000
+
+// carryUnparsable takes the schedules that this node cannot parse out of w.messages, and carries them forward with a later due time.
+// The node that accepted them may know more time zones. A release would end them, and waiting would hold up later messages.
+func (p *partition) carryUnparsable(w *worker, nowMs int64) error {
+	var carried []message
+	w.messages = slices.DeleteFunc(w.messages, func(m message) bool {
+		if len(m.Cron) == 0 {
+			return false
+		}
+		_, err := header.ParseCron(m.Cron)
+		if err == nil {
+			return false
+		}
+		if mayLog(&p.service.unparsableLogMs, nowMs) {
+			p.logger.Error("failed to parse a schedule; it waits for a leader that can", "offset", m.Original, "err", err)
+		}
+		m.DueMs = nowMs + unparsableRetryMs
+		carried = append(carried, m)
+		return true
+	})
+	return p.appendMarks(w, mark.Carried, carried, func(*message) { p.service.stats.carried.Add(1) })
 }

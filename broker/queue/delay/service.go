@@ -59,10 +59,11 @@ type Service struct {
 	leading atomic.Int64 // partitions with a term
 	unsaved atomic.Int64 // entries of all indexes that are only in memory
 
-	fullTopics     atomic.Pointer[map[string]bool] // see Admit
-	fullCopies     atomic.Pointer[map[string]bool] // see AdmitCopied
-	repeats        repeatBudget
-	postponedLogMs atomic.Int64 // when a postponed repeat was last logged
+	fullTopics      atomic.Pointer[map[string]bool] // see Admit
+	fullCopies      atomic.Pointer[map[string]bool] // see AdmitCopied
+	repeats         repeatBudget
+	postponedLogMs  atomic.Int64 // when a postponed repeat was last logged
+	unparsableLogMs atomic.Int64 // the same for a schedule that cannot be parsed
 
 	mu         sync.Mutex
 	partitions map[*replication.Partition]*partition

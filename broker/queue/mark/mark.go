@@ -50,6 +50,7 @@ type Message struct {
 }
 
 // Next returns the occurrence that follows a release at nowMs, or 0 if there is none. Those that were missed are left out.
+// It also returns 0 if this node cannot parse the schedule, so such a message must not be released.
 func (m Message) Next(nowMs int64) int64 {
 	if len(m.Cron) == 0 {
 		return 0
