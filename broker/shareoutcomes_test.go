@@ -126,5 +126,30 @@ func TestTheStatusNamesAListedGroupWhosePositionIsBeyondTheLogEnd(t *testing.T) 
 	offsets.AddOffset("t", 0, 5, -1)
 	admin := kadm.NewClient(q.client())
 	q.await("the offset is committed", func() bool { return admin.CommitAllOffsets(q.ctx, "readers", offsets) == nil })
-	q.awaitCondition(condition.QueueRetains, `the position of group "readers" is beyond the log end`)
+	q.awaitCondition(condition.QueueRetains, `the position of group "readers" was beyond the log end`)
+}
+
+func TestAShareGroupThatIsListedWhileBeyondTheLogEndIsMovedBack(t *testing.T) {
+	q := startShareQueue(t, nil)
+	q.produce(1)
+	var offsets kadm.Offsets
+	offsets.AddOffset("t", 0, 3, -1)
+	admin := kadm.NewClient(q.client())
+	q.await("the group is moved", func() bool {
+		moved, err := admin.AlterShareGroupOffsets(q.ctx, "g", offsets)
+		return err == nil && moved.Error() == nil
+	})
+	a := q.member("a")
+	a.want(a.request(), "") // loads the window
+	q.setTopicConfig("retention.consumed.groups", "g")
+	q.await("the group is moved back", func() bool { return q.hasLogged("its position was beyond the log end") })
+	q.awaitStoredStart(0)
+	q.produce(3)
+	b := q.member("b")
+	b.want(b.waiting(), "0-3:1")
+	b.ack(nil, 0, 3, ackAccept)
+	q.await("the finished records are deleted", func() bool {
+		starts, _ := admin.ListStartOffsets(q.ctx, "t")
+		return starts["t"][0].Offset == 4
+	})
 }

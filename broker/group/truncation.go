@@ -8,6 +8,9 @@ package group
 //   - a member commits after the partition's leader has moved the group back while it had no members.
 //
 // A leader epoch in a commit proves nothing by itself. Clients that check epochs (KIP-320) also skip records, when they start or reset.
+//
+// A consumer that continues from an offset beyond the log end skips records too. The leader gives such an offset NoLogEpoch, which
+// lasts until one of the same two events.
 
 import (
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -21,10 +24,13 @@ import (
 // logEpochTag holds a lineage in an offset's record and in a partition of an OffsetFetch response. In a group of the request, it asks for those.
 const logEpochTag = 10102
 
+// NoLogEpoch is the log epoch of a position that was beyond the log end. It is below the UncleanEpoch of every partition.
+const NoLogEpoch = -1
+
 // lineage says to which log an offset refers.
 type lineage struct {
 	logEpoch  int32
-	rewoundIn int32 // the leader epoch in which the leader has moved the stopped group back, or 0
+	rewoundIn int32 // the leader epoch in which the leader has moved the stopped group back; otherwise 0 or NoLogEpoch
 	origin    origin
 }
 
@@ -92,11 +98,12 @@ func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next
 		next.origin = firstAfterElection
 	default:
 		next.logEpoch, next.origin = stored.logEpoch, max(next.origin, stored.origin)
+		next.rewoundIn = min(stored.logEpoch, 0) // 0 would confirm the next commit if there has been no unclean election
 	}
 	return next
 }
 
-// Rewind moves a group back to the first offset that an unclean election has given to a new record.
+// Rewind moves a group back to the first record that it may have skipped.
 type Rewind struct {
 	From        int64 // the committed offset, which must not have changed
 	To          int64 // at most From
@@ -104,23 +111,32 @@ type Rewind struct {
 	LogEpoch    int32 // the leader's epoch
 	// Force moves the offset even if consumers may be running. They can commit their old position again, so that confirms nothing.
 	Force bool
+	// BeyondEnd means that From was beyond the log end. The offset is moved as by Force, even if it has risen, and gets NoLogEpoch.
+	BeyondEnd bool
 }
 
 // NewRewindRequest is like NewRaiseRequest. It fails with NON_EMPTY_GROUP if consumers may be running, or there is nothing to change.
 func NewRewindRequest(group string, topic meta.ID, partition int32, r Rewind) *kmsg.OffsetCommitRequest {
 	req := NewRaiseRequest(group, topic, partition, r.To, r.LeaderEpoch)
-	req.UnknownTags.Set(nodeTag, kbin.AppendBool(kbin.AppendInt32(kbin.AppendInt64(nil, r.From), r.LogEpoch), r.Force))
+	field := kbin.AppendBool(kbin.AppendInt32(kbin.AppendInt64(nil, r.From), r.LogEpoch), r.Force)
+	req.UnknownTags.Set(nodeTag, kbin.AppendBool(field, r.BeyondEnd))
 	return req
 }
 
 // rewindOf returns the fields of a Rewind that are not those of an ordinary commit.
 func rewindOf(req *kmsg.OffsetCommitRequest) (r Rewind, ok bool) {
 	field := kbin.Reader{Src: wire.TaggedField(&req.UnknownTags, nodeTag)}
-	return Rewind{From: field.Int64(), LogEpoch: field.Int32(), Force: field.Bool()}, field.Ok()
+	r = Rewind{From: field.Int64(), LogEpoch: field.Int32(), Force: field.Bool()}
+	r.BeyondEnd = len(field.Src) > 0 && field.Bool() // version 1.0.0 does not send it
+	return r, field.Ok()
 }
 
 // checkRewind completes o, which replaces stored.
 func (g *group) checkRewind(r Rewind, o *commitOffset, stored *offset) *kerr.Error {
+	if r.BeyondEnd && stored.offset >= r.From && stored.logEpoch <= r.LogEpoch {
+		o.metadata, o.logEpoch, o.rewoundIn = "", NoLogEpoch, NoLogEpoch
+		return nil
+	}
 	if stored.offset != r.From || stored.logEpoch >= r.LogEpoch {
 		return kerr.UnstableOffsetCommit
 	}

@@ -64,6 +64,27 @@ func TestAGroupThatRunsThroughUncleanElectionsIsMovedBackWhenItStops(t *testing.
 	wantCode(t, "after the next commit", b.rewind(Rewind{From: 9, To: 1, LogEpoch: last}), kerr.UnstableOffsetCommit.Code)
 }
 
+func TestAGroupThatContinuesFromBeyondTheLogEndIsNotConfirmedUntilItStops(t *testing.T) {
+	b := newQueueBench(t)
+	ids, generation := b.stable("g", 1)
+	commit := func(offset int64) { b.commit(commitRequest("g", ids[0], generation, "t1", 0, offset)) }
+	epoch := b.beginEpoch("t1", false)
+	commit(6)
+	wantCode(t, "an earlier leader", b.rewind(Rewind{From: 6, LogEpoch: epoch - 1, BeyondEnd: true}), kerr.UnstableOffsetCommit.Code)
+	wantCode(t, "it has moved back", b.rewind(Rewind{From: 7, LogEpoch: epoch, BeyondEnd: true}), kerr.UnstableOffsetCommit.Code)
+	wantCode(t, "it has continued", b.rewind(Rewind{From: 5, To: 1, LogEpoch: epoch, BeyondEnd: true}), 0)
+	b.wantPosition("t1", 1, NoLogEpoch)
+	b.restart()
+	commit(7)
+	commit(8)
+	b.wantPosition("t1", 8, NoLogEpoch)
+	b.leave("g", kmsg.LeaveGroupRequestMember{MemberID: ids[0]})
+	wantCode(t, "without members", b.rewind(Rewind{From: 8, To: 1, LogEpoch: epoch}), 0)
+	ids, generation = b.stable("g", 1)
+	commit(2)
+	b.wantPosition("t1", 2, epoch)
+}
+
 func TestAConsumerWithoutMembershipIsNotTakenForStopped(t *testing.T) {
 	b := newQueueBench(t)
 	ids, generation := b.stable("g", 1)

@@ -17,6 +17,7 @@ type storeState struct {
 	stateEpoch int32
 	start      int64     // the start offset that the coordinator has confirmed
 	confirmed  time.Time // when a read or a write has last shown that the stored state is that of the window
+	stopped    bool      // no further write may start; see MoveBack
 
 	// These channels are closed when a write has succeeded. writing belongs to the write in flight. next belongs to the
 	// write after it, and is nil unless a request waits for that.
@@ -82,7 +83,7 @@ func (p *partition) runStoreCallbacks() {
 
 // startWrite sends the window's changes to the coordinator, unless a write is in flight. partition.mu must be held.
 func (p *partition) startWrite() {
-	if p.store.writing != nil || !p.windows.Changed() {
+	if p.store.writing != nil || p.store.stopped || !p.windows.Changed() {
 		return
 	}
 	if p.store.writing, p.store.next = p.store.next, nil; p.store.writing == nil {

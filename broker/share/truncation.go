@@ -1,6 +1,7 @@
 package share
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -46,6 +47,43 @@ func (s *Service) readTruncated(key sharestate.Key, replica *replication.Partiti
 func (s *Service) Reconcile(ctx context.Context, group string, replica *replication.Partition, epoch int32) error {
 	_, err := s.awaitState(ctx, group, replica, epoch)
 	return err
+}
+
+// MoveBack makes a group receive the records from offset on again, even if it has members. It blocks.
+//
+// Only the group coordinator can raise the state epoch, so nothing fences a write of the old window. The share partition therefore
+// stays loaded, without writing, until the stored state has changed.
+func (s *Service) MoveBack(ctx context.Context, group string, replica *replication.Partition, offset int64) error {
+	p, err := s.pin(group, replica)
+	if err != nil {
+		return err
+	}
+	defer p.close(kerr.NotLeaderForPartition)
+	p.mu.Lock()
+	p.store.stopped = true
+	writing := p.store.writing
+	p.mu.Unlock()
+	if writing != nil {
+		select {
+		case <-writing:
+		case <-p.life.Done():
+		case <-ctx.Done():
+		}
+	}
+	if err := cmp.Or(p.err(), ctx.Err()); err != nil {
+		return err
+	}
+	cut := sharestate.Truncation{UncleanEpoch: p.leaderEpoch + 1, Offset: offset} // also applies to state of the present epoch
+	refusal, err := wait.Result(ctx, func(done func(*kerr.Error, error)) {
+		s.opts.Store.ReadTruncated(p.key, p.leaderEpoch, cut, func(_ sharestate.State, refusal *kerr.Error) { done(refusal, nil) })
+	})
+	if next := s.loaded(group, p.id); next != nil && next != p { // p has failed meanwhile
+		next.close(kerr.NotLeaderForPartition)
+	}
+	if refusal != nil {
+		return refusal
+	}
+	return cmp.Or(err, p.err())
 }
 
 // awaitState waits for readState. It fails with ErrNoState if the group has no start offset.

@@ -99,8 +99,11 @@ func (c *check) finishedBelow(i int) int64 {
 		return max(finished, c.moveBack(r))
 	case !c.term.settings.passExpired:
 		return finished
+	case r.verdict == beyondEnd:
+		c.moveToStart(r)
+		return finished
 	case r.share:
-		if r.verdict != beyondEnd && c.findHead(r, max(finished, r.offset), true) > r.offset {
+		if c.findHead(r, max(finished, r.offset), true) > r.offset {
 			c.sweep(r)
 		}
 		return finished
@@ -210,6 +213,29 @@ func (c *check) raise(r *reader, offset int64) bool {
 	return err == nil
 }
 
+// moveToStart moves a group from beyond the log end to the log start offset. Nothing shows which records it has finished.
+func (c *check) moveToStart(r *reader) {
+	c.repeatAfter(0)
+	if !c.mayDelete() { // a later leader may have a longer log
+		return
+	}
+	var err error
+	to := c.LogStartOffset()
+	if r.share {
+		err = c.service.opts.Shares.MoveBack(c.service.ctx, r.group, c.Partition, to)
+	} else {
+		rewind := group.Rewind{From: r.offset, To: to, LeaderEpoch: -1, LogEpoch: c.term.epoch, BeyondEnd: true}
+		err = c.commit(group.NewRewindRequest(r.group, c.TopicID, c.Index, rewind))
+	}
+	if err != nil {
+		c.fail(err)
+		return
+	}
+	c.logger().Warn("moved a group back, because its position was beyond the log end",
+		"group", coordinator.TruncateForLog(r.group), "offset", to, "old_offset", r.offset)
+	r.offset, r.verdict, r.rewind = to, trusted, rewound
+}
+
 // moveBack tries to correct a committed offset from before an unclean election, so that the group receives the records that take
 // the offsets of the lost ones. It returns the offset below which the group has finished the records of this log.
 func (c *check) moveBack(r *reader) int64 {
@@ -217,6 +243,10 @@ func (c *check) moveBack(r *reader) int64 {
 	if err != nil {
 		c.fail(err)
 		return 0
+	}
+	cause := "an unclean election"
+	if r.logEpoch == group.NoLogEpoch {
+		reused, cause = c.LogStartOffset(), "a position beyond the log end"
 	}
 	to := min(r.offset, reused)
 	if !c.term.settings.passExpired { // the coordinator may lack the request
@@ -230,14 +260,14 @@ func (c *check) moveBack(r *reader) int64 {
 		r.rewind = rewound
 		c.repeatAfter(0)
 		if to < r.offset {
-			c.logger().Warn("moved a group back, because an unclean election has removed records below its offset",
+			c.logger().Warn("moved a group back, because it may have skipped records after "+cause,
 				"group", coordinator.TruncateForLog(r.group), "offset", to, "old_offset", r.offset)
 		}
 	case kerr.NonEmptyGroup:
 		c.repeatAfter(retry.Max) // no event reports that a group has stopped
 		if to < r.offset && r.rewind != awaitsStop {
 			r.rewind = awaitsStop
-			c.logger().Warn("keeping records that a group may have skipped after an unclean election; stop its consumers, and run `millrace group seek`",
+			c.logger().Warn("keeping records that a group may have skipped after "+cause+"; stop its consumers, and run `millrace group seek`",
 				"group", coordinator.TruncateForLog(r.group), "from_offset", reused)
 		}
 	case kerr.UnstableOffsetCommit:

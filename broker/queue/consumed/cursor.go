@@ -17,7 +17,6 @@ type logView struct {
 	// positionEpochEnd is the offset at which the position's leader epoch ends in this log, or -1.
 	positionEpochEnd int64
 	uncleanEpoch     int32 // began with the latest unclean election, or 0
-	start            int64
 }
 
 // verdict says whether a position may be used to delete records.
@@ -28,7 +27,7 @@ const (
 	missing                  // the group does not exist, or has no position in the partition
 	beyondEnd                // the position was beyond the log end offset when it was first seen, or continues such a one
 	unproven                 // the position may have been beyond the log end offset under an earlier leader
-	truncated                // the position may refer to records that an unclean election has lost
+	truncated                // the position may refer to records that an unclean election has lost, or has group.NoLogEpoch
 	trusted
 )
 
@@ -36,12 +35,10 @@ const (
 //
 // A coordinator accepts any offset. One beyond the log end looks plausible once the log has grown past it, although no consumer
 // has seen the records below it. A cursor therefore judges a position when it first sees it, and keeps the verdict until the
-// group commits another position. The verdict beyondEnd lasts until the group moves back, or the skipped records are trimmed.
+// group commits another position. The verdict beyondEnd lasts until the group is moved back; see check.moveToStart.
 type cursor struct {
 	position
 	verdict verdict
-	// skippedTo is the position that has caused the verdict beyondEnd. Consumers that continue from there leave the earlier records unread.
-	skippedTo int64
 }
 
 // observe takes the coordinator's latest answer.
@@ -49,11 +46,10 @@ func (c *cursor) observe(p position, log logView) {
 	if c.verdict != unasked && p == c.position {
 		return
 	}
-	c.position = p
-	skipsRecords := c.verdict == beyondEnd && log.start < c.skippedTo && c.skippedTo <= p.offset
-	if !skipsRecords {
-		c.verdict, c.skippedTo = judge(p, log, c.verdict == unasked), p.offset
+	if c.verdict == beyondEnd && p.offset >= c.offset {
+		return // consumers that continue from there leave the earlier records unread
 	}
+	c.position, c.verdict = p, judge(p, log, c.verdict == unasked)
 }
 
 // judge returns the verdict on a new position. first means that it may have been committed under an earlier leader.

@@ -182,7 +182,7 @@ func (p *partition) observe(r *reader, a answer) {
 	if r.verdict == unasked || at.offset != r.offset || at.leaderEpoch != r.leaderEpoch {
 		r.movedAt, r.sweeps = time.Now(), 0
 	}
-	log := logView{start: p.LogStartOffset(), end: p.LogEndOffset(), uncleanEpoch: p.UncleanEpoch()}
+	log := logView{end: p.LogEndOffset(), uncleanEpoch: p.UncleanEpoch()}
 	_, log.epochStart = p.Log().EndOffsetForEpoch(p.term.epoch - 1)
 	_, log.positionEpochEnd = p.Log().EndOffsetForEpoch(at.leaderEpoch)
 	r.cursor.observe(at, log)

@@ -45,6 +45,7 @@ type Replicas interface {
 type Shares interface {
 	Sweep(ctx context.Context, group string, p *replication.Partition, nowMs int64) error
 	Reconcile(ctx context.Context, group string, p *replication.Partition, epoch int32) error
+	MoveBack(ctx context.Context, group string, p *replication.Partition, offset int64) error
 	Progress(group string, p *replication.Partition, done func(share.Progress, error))
 }
 

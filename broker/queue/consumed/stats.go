@@ -34,7 +34,7 @@ func (s *Service) Check(l *condition.List) {
 	for _, p := range s.current() {
 		if group := p.untrustedGroup.Load(); group != nil {
 			l.Add(condition.New(condition.Warning, condition.QueueRetains,
-				"%s keeps its records, because the position of group %q is beyond the log end or from before an unclean election; "+
+				"%s keeps its records, because the position of group %q was beyond the log end or is from before an unclean election; "+
 					"stop the group, and move it with `millrace group seek`", p.String(), *group).AboutPartition(p.Topic, p.Index).IfLasting())
 		} else if n := p.retained.Load(); n > 0 {
 			l.Add(condition.New(condition.Warning, condition.QueueRetains,

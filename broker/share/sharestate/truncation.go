@@ -60,7 +60,7 @@ func (sh *shard) truncate(k Key, p *sharePartition, t Truncation) {
 	cut := p.Truncated(t.Offset)
 	if !cut.equal(p.State) {
 		topic, _ := sh.svc.opts.Topics.TopicName(k.TopicID)
-		sh.svc.opts.Logger.Warn("moved a share group back, because an unclean election has removed records that it had received",
+		sh.svc.opts.Logger.Warn("moved a share group back, because its state describes records that the log lacks, as after an unclean election",
 			"group", coordinator.TruncateForLog(k.Group), "topic", topic, "partition", k.Partition, "offset", t.Offset, "old_start_offset", p.StartOffset)
 	}
 	p.State = cut

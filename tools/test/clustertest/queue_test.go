@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/tools/client/admin"
 )
 
 // queueCluster has a queue t, whose first leader is broker 1.
@@ -163,13 +165,16 @@ func TestAnOffsetBeyondTheLogEndAcknowledgesNothing(t *testing.T) {
 	c.Await("the leader warns", func() bool { return leader.Logged("beyond the log end", "t-0") })
 	leader.produce("t", "b", "c", "d")
 	c.awaitChecks(leader, "g")
+	c.commit("g", "t", 4, 0) // a consumer has continued from there
+	c.awaitChecks(leader, "g")
 	c.wantValues("t", 0, "a", "b", "c", "d")
 
 	c.Crash(leader)
 	c.awaitChecks(c.AwaitISR("t", 0, 2, 3), "g")
 	c.awaitLogStart(0)
 
-	c.commit("g", "t", 2, -1)
+	g := admin.Group{Group: "g"}
+	must(t, g.Seek(t.Context(), c.Client(), []admin.OffsetMove{{Topic: "t", New: 2}}))
 	c.awaitLogStart(2)
 }
 
