@@ -85,6 +85,9 @@ func (c *Consumer) Run(ctx context.Context) {
 			}
 		}
 	})
+	// A commit that is repeated after a rebalance can be ahead of the position that the member has fetched meanwhile. The member then
+	// reads up to that commit again, maybe in several polls, and must not undo it.
+	next, highest := map[int32]int64{}, map[int32]int64{}
 	for ctx.Err() == nil {
 		fetches := c.cl.PollRecords(ctx, 5000)
 		c.noteLosses(fetches)
@@ -94,9 +97,15 @@ func (c *Consumer) Run(ctx context.Context) {
 				return
 			}
 			first, last := p.Records[0], p.Records[len(p.Records)-1]
-			c.found.Add(c.commits.Give(p.Partition, first.Offset)...)
+			if wentBack := c.commits.Give(p.Partition, first.Offset); first.Offset != next[p.Partition] {
+				c.found.Add(wentBack...)
+			}
 			c.found.Add(c.h.Show(p.Partition, values(p.Records))...)
-			ends[p.Partition] = kgo.EpochOffset{Epoch: last.LeaderEpoch, Offset: last.Offset + 1}
+			end := last.Offset + 1
+			next[p.Partition] = end
+			if end >= highest[p.Partition] {
+				highest[p.Partition], ends[p.Partition] = end, kgo.EpochOffset{Epoch: last.LeaderEpoch, Offset: end}
+			}
 			c.records.Add(int64(len(p.Records)))
 		})
 		c.cl.AllowRebalance()
