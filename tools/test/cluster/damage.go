@@ -79,7 +79,10 @@ func removeFile(disks []*disk, rng *rand.Rand) (what string, err error) {
 
 // flipBit flips a bit at the end of the journal, at the end of another recently modified file, or anywhere in any file.
 func flipBit(disks []*disk, rng *rand.Rand) (what string, err error) {
-	files := listFiles(disks)
+	// A replica with a corrupt topic ID stays offline until an operator repairs the file, so its cluster would never be in sync.
+	files := slices.DeleteFunc(listFiles(disks), func(f storedFile) bool {
+		return filepath.Base(f.path) == "partition.metadata" && !strings.Contains(f.path, "__cluster_metadata")
+	})
 	journal := slices.DeleteFunc(slices.Clone(files), func(f storedFile) bool { return !f.inJournal() })
 	var candidates []storedFile
 	window := recentBytes

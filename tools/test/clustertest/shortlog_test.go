@@ -313,6 +313,7 @@ func TestAFullFollowerThatEndsAtTheLeadersStartMakesRoomForTheProducers(t *testi
 			n := c.Node(1)
 			c.CreateTopic("t", onAll, "min.insync.replicas", minISR)
 			n.sendAs(7, "job")
+			c.wantValues("t", 0, "job") // the next leader must know that it is committed
 			c.Stop(n)
 			leader := c.AwaitISR("t", 0, 2, 3)
 			c.Await("the job is deleted", func() bool { return leader.deleteRecords("t", 1).ErrorCode == 0 })
