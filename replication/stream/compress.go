@@ -86,8 +86,6 @@ func (c *compressor) tick(writerDelay time.Duration) {
 	c.lastTick = now
 }
 
-func (c *compressor) active() bool { return codec(c.current.Load()) != codecNone }
-
 // compress replaces the batches of the frame r by their compressed form, if that is worthwhile, and updates r. It reads
 // file ranges, and so may wait for the disk.
 func (c *compressor) compress(r *record, batches []segment.Range) []segment.Range {

@@ -52,9 +52,8 @@
 // A stream has one goroutine that supervises it, and a reader and a writer for each connection. The leader reads each
 // catch-up frame on a goroutine of its own, and the credit bounds their number.
 //
-// Small frames and reports bypass most of these goroutines. Whoever has appended a batch or made it durable writes to the tail
-// connection itself, if its writer sleeps (link.go, and package handoff). The follower's reader appends a small frame itself,
-// if the lane is idle. Neither ever waits: what the socket or the log does not take at once goes to the usual goroutine.
+// The follower's reader appends a small frame itself, if the lane is idle. It never waits for the log: what the log does not take
+// at once goes to another goroutine.
 //
 // Transport.Send, Transport.StartSending and the methods of Sender may be called on event loops under a replica's lock.
 // The locks that they take are never held during I/O or during a call of a Broker or Replica.

@@ -13,6 +13,9 @@ import (
 	"millrace/replication/isr"
 )
 
+// smallBytes is the size below which the reader appends a frame itself, instead of waking the goroutine of its lane.
+const smallBytes = inputBufferBytes / 2
+
 // followerLink is the follower's end of one connection.
 type followerLink struct {
 	link
@@ -26,7 +29,7 @@ type followerLink struct {
 	mu    sync.Mutex     // guards lanes and their contents
 	lanes []*receiveLane // those that have had a frame
 
-	// Guarded by awake.
+	// Owned by the writer.
 	messages  []envelope
 	laneOfDir map[any]uint8
 }
@@ -122,7 +125,7 @@ func (l *followerLink) receiveFrame(r *record) (err error) {
 
 // tryDeliver delivers an uncompressed frame on the reader's goroutine, and leaves it to another one if that has to wait.
 func (l *followerLink) tryDeliver(lane *receiveLane, r *record, batches *buffer) {
-	scope := handoff.Begin()
+	defer handoff.Begin().Wake()
 	var bytes []byte
 	if batches != nil {
 		bytes = batches.bytes
@@ -143,11 +146,6 @@ func (l *followerLink) tryDeliver(lane *receiveLane, r *record, batches *buffer)
 			l.endDelivery(lane, cost)
 			lane.wake.raise()
 		}()
-	}
-	if l.socket.input.hasRecord() {
-		scope.Wake() // the writer goroutine combines the reports
-	} else {
-		scope.Run()
 	}
 }
 
@@ -271,23 +269,22 @@ func (l *followerLink) recipient(r *record) Replica {
 	return opts.Broker.Replica(r.partition)
 }
 
-func (l *followerLink) write() error {
-	return l.runWriter(l.ctx, l.fail, l.fill, func() bool { l.fill(); return len(l.out.records) < smallBytes }, l.flush)
-}
+func (l *followerLink) write() error { return l.runWriter(l.ctx, l.writeDue) }
 
-// fill adds what is due to l.out.
-func (l *followerLink) fill() {
+// writeDue sends what is due in one write.
+func (l *followerLink) writeDue() error {
 	if l.socket.conn.Purpose == peer.ReplicaTail {
 		l.addMessages()
 	}
 	l.addCredit()
 	l.addKeepAlive()
 	if l.out.empty() {
-		return
+		return nil
 	}
 	if starved := time.Duration(l.socket.reader.starvation.total.Swap(0)); starved > 0 {
 		l.out.add(&record{typ: starvedRecord, starved: min(starved, maxStarvedReport)}, nil)
 	}
+	return l.socket.flush(&l.out)
 }
 
 func (l *followerLink) addMessages() {

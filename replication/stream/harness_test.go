@@ -189,9 +189,9 @@ type testLeader struct {
 	progress     int64
 }
 
-// update changes the offsets as an event loop does, which sends small frames itself.
+// update changes the offsets as an event loop does.
 func (l *testLeader) update(change func(*Offsets)) {
-	defer handoff.Begin().Run()
+	defer handoff.Begin().Wake()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	change(&l.offsets)

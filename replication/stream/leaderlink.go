@@ -38,7 +38,7 @@ type leaderLink struct {
 	// its write, so frames are written in the order of their credit.
 	writeMu sync.Mutex
 	coldOut output          // guarded by writeMu
-	ranges  []segment.Range // guarded by awake
+	ranges  []segment.Range // belongs to the writer
 }
 
 func newLeaderLink(s *leaderStream, sock *socket, queue *sendQueue, hello *record) *leaderLink {
@@ -68,10 +68,9 @@ func (l *leaderLink) read() error {
 	}
 }
 
-// handleBuffered handles r and the records that have arrived with it. It then sends the replies to the producers whose records
-// they have committed, unless there are many.
+// handleBuffered handles r and the records that have arrived with it. An event loop is woken once for all that they commit.
 func (l *leaderLink) handleBuffered(r *record) error {
-	defer handoff.Begin().Run()
+	defer handoff.Begin().Wake()
 	for {
 		if err := l.handle(r); err != nil || !l.socket.input.hasRecord() {
 			return err
@@ -96,50 +95,31 @@ func (l *leaderLink) handle(r *record) error {
 	return nil
 }
 
-func (l *leaderLink) write() error {
-	var tryFill func() bool
-	if l.isTail() {
-		tryFill = l.tryFill
-	}
-	return l.runWriter(l.stream.ctx, l.stream.fail, func() { l.fill(maxWriteBytes) }, tryFill, func() error {
-		if l.isTail() {
-			return l.flush()
-		}
-		if l.out.empty() {
-			return nil
-		}
-		l.writeMu.Lock()
-		defer l.writeMu.Unlock()
-		return l.flush()
-	})
-}
+func (l *leaderLink) write() error { return l.runWriter(l.stream.ctx, l.writeDue) }
 
-// fill adds what is due to l.out. It takes no more frames once l.out has maxBytes of batches.
-func (l *leaderLink) fill(maxBytes int) {
+// writeDue sends what is due in one write.
+func (l *leaderLink) writeDue() error {
 	if l.isTail() {
 		l.stream.addRefusals(&l.out)
-		l.addTailFrames(maxBytes)
+		l.addTailFrames()
 	} else {
 		l.startCatchUpFrames()
 	}
 	l.stream.scheduler.addCreditRequests(l.queue, &l.out)
 	l.addKeepAlive()
-}
-
-// tryFill leaves compression and large writes to the writer goroutine.
-func (l *leaderLink) tryFill() bool {
-	if l.compressor.active() {
-		return false
+	if l.out.empty() {
+		return nil
 	}
-	l.fill(smallBytes)
-	return l.out.payload < smallBytes
+	l.writeMu.Lock()
+	defer l.writeMu.Unlock()
+	return l.socket.flush(&l.out)
 }
 
 // addTailFrames adds the frames for one write. Whatever is not in memory is left to the catch-up connection, and so is
 // a new subscription that is more than one frame behind.
-func (l *leaderLink) addTailFrames(maxBytes int) {
+func (l *leaderLink) addTailFrames() {
 	scheduler := &l.stream.scheduler
-	for n := 0; n < maxWriteFrames && l.out.payload < maxBytes; n++ {
+	for n := 0; n < maxWriteFrames && l.out.payload < maxWriteBytes; n++ {
 		t, ok := scheduler.next(l.queue)
 		if !ok {
 			return

@@ -1,12 +1,9 @@
 package stream
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"net"
-	"os"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -15,7 +12,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/net/peer"
-	"millrace/net/syswait"
 	"millrace/segment"
 )
 
@@ -25,31 +21,29 @@ const maxIovecs = 1024
 var errShortFile = errors.New("a segment file was truncated while it was being sent")
 
 // socket is one connection of a stream. One goroutine may read while another writes. It makes its own system calls,
-// because it must know when they wait, and because package net cannot send from a shared file descriptor. It also waits in
-// the kernel instead of the runtime's poller; see package syswait.
+// because it must know when they wait, and because package net cannot send from a shared file descriptor.
 type socket struct {
-	conn        *peer.Conn
-	file        *os.File // replaces conn.TCP, and keeps the descriptor open during a system call
-	raw         syscall.RawConn
-	interrupted atomic.Bool
-	counters    *counters
-	input       input
-	reader      socketReader
-	writer      socketWriter
-	tls         *tlsLayer // nil on a plaintext connection
+	conn     *peer.Conn
+	raw      syscall.RawConn
+	counters *counters
+	input    input
+	reader   socketReader
+	writer   socketWriter
+	tls      *tlsLayer // nil on a plaintext connection
 }
 
 // newSocket takes over c, and closes it on error.
 func newSocket(c *peer.Conn, n *counters) (*socket, error) {
 	_ = c.TCP.SetLinger(0) // close discards unsent data, so that the peer learns of the end at once
-	file, err := leavePoller(c.TCP)
+	raw, err := c.TCP.SyscallConn()
 	if err != nil {
+		_ = c.Close()
 		return nil, err
 	}
-	s := &socket{conn: c, file: file, counters: n}
-	s.raw, _ = file.SyscallConn() // fails only for a nil file
+	s := &socket{conn: c, raw: raw, counters: n}
 	s.input.init(s)
-	s.reader.input, s.reader.run, s.writer.run = &s.input, s.awaitInput, s.writeAll
+	s.reader.input, s.reader.attempt = &s.input, s.reader.try
+	s.writer.attempt = s.writer.try
 	if c.Encrypted() {
 		s.tls = newTLSLayer(s)
 	}
@@ -57,74 +51,13 @@ func newSocket(c *peer.Conn, n *counters) (*socket, error) {
 	return s, nil
 }
 
-// leavePoller closes c, and returns its socket as a non-blocking file that the runtime does not poll.
-func leavePoller(c *net.TCPConn) (*os.File, error) {
-	defer c.Close()
-	raw, err := c.SyscallConn()
-	if err != nil {
-		return nil, err
-	}
-	var fd int
-	if failed := raw.Control(func(old uintptr) { fd, err = unix.FcntlInt(old, unix.F_DUPFD_CLOEXEC, 0) }); failed != nil || err != nil {
-		return nil, fmt.Errorf("duplicate a socket: %w", cmp.Or(failed, err))
-	}
-	err = unix.SetNonblock(fd, false) // NewFile adds a non-blocking descriptor to the poller
-	file := os.NewFile(uintptr(fd), "replication socket")
-	if err = cmp.Or(err, unix.SetNonblock(fd, true)); err != nil {
-		_ = file.Close()
-		return nil, err
-	}
-	return file, nil
-}
-
 // interrupt makes all current and future reads and writes fail.
-func (s *socket) interrupt() {
-	s.interrupted.Store(true)
-	_ = s.raw.Control(func(fd uintptr) { _ = unix.Shutdown(int(fd), unix.SHUT_RDWR) })
-}
+func (s *socket) interrupt() { _ = s.conn.TCP.SetDeadline(time.Unix(1, 0)) }
 
 // close must be called exactly once.
 func (s *socket) close() {
-	s.interrupt()
-	_ = s.file.Close()
+	_ = s.conn.Close()
 	s.counters.connections.Add(-1)
-}
-
-// await repeats try until it reports true, and waits for events in between.
-func (s *socket) await(w *pollState, fd uintptr, events int16, try func(fd uintptr) bool) error {
-	for !s.interrupted.Load() {
-		if try(fd) {
-			w.waiter.Yield()
-			return nil
-		}
-		w.fds[0] = unix.PollFd{Fd: int32(fd), Events: events}
-		if err := w.waiter.Poll(w.fds[:]); err != nil {
-			return err
-		}
-	}
-	return net.ErrClosed
-}
-
-// pollState is what a reader or a writer needs to wait.
-type pollState struct {
-	waiter syswait.Waiter
-	fds    [1]unix.PollFd
-}
-
-func (s *socket) awaitInput(fd uintptr) {
-	r := &s.reader
-	if err := s.await(&r.poll, fd, unix.POLLIN, r.try); err != nil {
-		r.err = err
-	}
-}
-
-func (s *socket) writeAll(fd uintptr) {
-	w := &s.writer
-	if w.noWait {
-		w.writeOrKeep(fd)
-	} else if err := s.await(&w.poll, fd, unix.POLLOUT, w.try); err != nil {
-		w.err = err
-	}
 }
 
 // Read implements io.Reader for s.input.
@@ -139,7 +72,7 @@ func (s *socket) Read(p []byte) (int, error) {
 func (s *socket) receive(p []byte) (int, error) {
 	r := &s.reader
 	r.dst = p
-	err := s.raw.Control(r.run)
+	err := s.raw.Read(r.attempt)
 	r.dst = nil
 	switch {
 	case err != nil:
@@ -167,32 +100,13 @@ func (s *socket) flush(out *output) (err error) {
 	return err
 }
 
-// tryFlush is flush that does not wait, for ranges in memory. It copies what the socket does not take, and reports false if it
-// has done so. The caller must then call finishFlush before the next flush.
-func (s *socket) tryFlush(out *output) (done bool, err error) {
-	s.writer.noWait = true
-	err = s.flush(out)
-	s.writer.noWait = false
-	return len(s.writer.unsent) == 0, err
-}
-
-// finishFlush writes what tryFlush has left, if anything.
-func (s *socket) finishFlush() error {
-	unsent := s.writer.unsent
-	if len(unsent) == 0 {
-		return nil
-	}
-	s.writer.unsent = nil
-	return s.send([]segment.Range{{Mem: unsent, Len: len(unsent)}})
-}
-
 // send writes to the TCP connection. It modifies ranges.
 func (s *socket) send(ranges []segment.Range) error {
 	w := &s.writer
 	w.rest, w.written, w.err = ranges, 0, nil
 	began := time.Now()
 	w.backlogged = 0
-	err := s.raw.Control(w.run)
+	err := s.raw.Write(w.attempt)
 	w.delay.Add(int64(time.Since(began) - w.backlogged))
 	w.active.Store(true)
 	s.counters.wireSent.Add(int64(w.written))
@@ -204,8 +118,7 @@ func (s *socket) send(ranges []segment.Range) error {
 
 // socketReader is the state of a read.
 type socketReader struct {
-	run        func(fd uintptr) // awaitInput, bound once so that a read does not allocate
-	poll       pollState
+	attempt    func(fd uintptr) bool // try, bound once so that a read does not allocate
 	input      *input
 	wait       waitMarker
 	starvation starvationMeter
@@ -235,16 +148,13 @@ func (r *socketReader) try(fd uintptr) bool {
 
 // socketWriter is the state of a write.
 type socketWriter struct {
-	run    func(fd uintptr) // writeAll, bound once so that a write does not allocate
-	poll   pollState
-	wait   waitMarker
-	active atomic.Bool // set by each write, and cleared by each tick
+	attempt func(fd uintptr) bool // try, bound once so that a write does not allocate
+	wait    waitMarker
+	active  atomic.Bool // set by each write, and cleared by each tick
 	// delay sums the time in writes during which the socket may have had nothing to send. The writer itself, and not
 	// the link, may have kept the peer waiting for that long.
 	delay atomic.Int64
 
-	noWait     bool   // during tryFlush
-	unsent     []byte // left by tryFlush
 	rest       []segment.Range
 	iovecs     []unix.Iovec
 	written    int
@@ -275,16 +185,6 @@ func (w *socketWriter) try(fd uintptr) bool {
 		}
 	}
 	return true
-}
-
-// writeOrKeep writes what the socket takes at once, and adds the rest to w.unsent.
-func (w *socketWriter) writeOrKeep(fd uintptr) {
-	if len(w.unsent) == 0 && w.try(fd) {
-		return
-	}
-	for _, r := range w.rest {
-		w.unsent = append(w.unsent, r.Mem[:r.Len]...)
-	}
 }
 
 // writeSome makes one system call for the first file range, or for all memory ranges before the next file range.

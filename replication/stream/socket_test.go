@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
-	"math/rand/v2"
 	"net"
 	"strings"
 	"testing"
@@ -41,37 +40,6 @@ func socketPair(t testing.TB, encrypted bool) (s *socket, other net.Conn) {
 		_ = other.Close()
 	})
 	return s, other
-}
-
-func TestTryFlushKeepsWhatAFullSocketDoesNotTake(t *testing.T) {
-	t.Run("plaintext", func(t *testing.T) { fillSocket(t, false) })
-	t.Run("TLS", func(t *testing.T) { fillSocket(t, true) })
-}
-
-func fillSocket(t *testing.T, encrypted bool) {
-	s, other := socketPair(t, encrypted)
-	var sent []byte
-	var out output
-	random, piece := rand.NewChaCha8([32]byte{}), make([]byte, smallBytes-1)
-	add := func() {
-		_, _ = random.Read(piece) // which overwrites the previous piece, as the reuse of a slab does
-		out.ranges, sent = append(out.ranges, segment.Range{Mem: piece, Len: len(piece)}), append(sent, piece...)
-	}
-	for done := true; done; done = must(s.tryFlush(&out)) {
-		add()
-	}
-	add()
-	received := make(chan []byte)
-	go func() { received <- must(io.ReadAll(io.LimitReader(other, int64(len(sent))))) }()
-	if err := s.finishFlush(); err != nil {
-		t.Fatal(err)
-	}
-	if err := s.flush(&out); err != nil {
-		t.Fatal(err)
-	}
-	if !bytes.Equal(<-received, sent) {
-		t.Error("the bytes that have arrived differ from those that were sent")
-	}
 }
 
 func TestAlertOfTheReaderIsSentWithTheNextFlush(t *testing.T) {

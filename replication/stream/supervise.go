@@ -6,7 +6,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"millrace/net/handoff"
 	"millrace/net/wait"
 )
 
@@ -87,13 +86,11 @@ func (t *Transport) supervise(ctx context.Context, fail context.CancelCauseFunc,
 		writers.Go(func() { fail(e.write()) })
 	}
 	for range wait.Ticks(ctx.Done(), t.limits.tick) {
-		scope := handoff.Begin() // to write the keep-alives without waking the writers
 		for _, e := range ends {
 			if err := e.tick(); err != nil {
 				fail(err)
 			}
 		}
-		scope.Run()
 	}
 	for _, e := range ends {
 		e.interrupt()
