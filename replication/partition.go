@@ -49,6 +49,7 @@ type Partition struct {
 	senders  []sender // one for each subscribed follower
 	// unsyncedStart is set while a log start offset that was adopted from the leader is being written.
 	unsyncedStart  *startSync
+	followerReads  bool // see ExpectFollowerReads
 	storeIntact    atomic.Bool
 	restoreFailure atomic.Pointer[error]
 }

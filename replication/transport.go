@@ -180,6 +180,15 @@ type sender struct {
 	follower isr.BrokerID
 }
 
+// ExpectFollowerReads tells a leader that it has referred a consumer to a follower (KIP-392). From then on the followers learn
+// each high watermark at once. A successor need not be told, because a new leader epoch sends consumers back to the leader.
+func (p *Partition) ExpectFollowerReads() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.followerReads = true
+	p.notifySenders()
+}
+
 // The following methods require p.mu.
 
 func (p *Partition) startSending(m isr.Message) {
@@ -207,5 +216,8 @@ func (p *Partition) notifySenders() {
 
 func (p *Partition) streamOffsets() stream.Offsets {
 	log := p.Log()
-	return stream.Offsets{LogStartOffset: log.LogStartOffset(), HighWatermark: p.replica.HighWatermark(), LogEndOffset: log.LogEndOffset()}
+	return stream.Offsets{
+		LogStartOffset: log.LogStartOffset(), HighWatermark: p.replica.HighWatermark(), LogEndOffset: log.LogEndOffset(),
+		FollowerReads: p.followerReads,
+	}
 }

@@ -75,7 +75,11 @@ func (op *fetchOp) preferredReplica(e *fetchEntry, offsets replication.Offsets) 
 		return -1
 	}
 	n.followers = e.partition.Followers(n.followers[:0])
-	return n.choose(offset)
+	follower := n.choose(offset)
+	if follower >= 0 {
+		e.partition.ExpectFollowerReads()
+	}
+	return follower
 }
 
 // choose returns the most advanced of the nearby in-sync followers that have the offset, or -1.

@@ -55,7 +55,7 @@
 //   - deliver the messages between two brokers in order, or else call StreamLost on both of them. That includes a
 //     connection that has gone silent. Reordered and repeated messages cost a new subscription, but are safe;
 //   - between StartSending and StopSending, send a frame whenever the log end offset, the high watermark or the log
-//     start offset has changed. A frame without batches may wait a few milliseconds for batches to carry its offsets;
+//     start offset has changed. A high watermark may wait for batches to carry it, because a follower's is only a lower bound;
 //   - hold back a partition's next frame until the Append of the previous one is done;
 //   - drop messages for partitions that the broker does not have yet. The follower repeats its subscription.
 //

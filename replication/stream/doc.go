@@ -14,6 +14,14 @@
 // The leader chooses the connection for each subscription. A subscription changes connections only after the follower
 // has processed all of its frames, so they arrive in order.
 //
+// # Writes
+//
+// A system call and the wake-up of its reader cost far more than a frame. So one write carries the frames of all partitions that
+// have new batches, and one write carries the reports of a whole commit group.
+//
+// Every frame has the high watermark. Those that no batch has carried are sent together within 50 ms, or at once if consumers
+// read from the partition's followers. A new log start offset is sent at once, because DeleteRecords waits for the followers.
+//
 // # Flow control
 //
 // The follower assigns each subscription to a lane, one lane for each of its log dirs. On each connection every lane has

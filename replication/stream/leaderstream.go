@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"millrace/net/peer"
-	"millrace/net/syswait"
 	"millrace/replication/election"
 	"millrace/replication/isr"
 )
@@ -126,19 +125,12 @@ func (s *leaderStream) run(previous *leaderStream) {
 
 func (s *leaderStream) serve() {
 	t := s.transport
-	timer, err := syswait.NewTimer(s.scheduler.endDelay)
-	if err != nil {
-		t.opts.Logger.Warn("failed to set up a replication stream; the follower will try again", "follower", s.follower, "err", err)
-		s.fail(err)
-		return
-	}
-	defer timer.Close()
-	s.scheduler.delayTimer = timer
+	s.scheduler.announceDelay = t.limits.announceDelay
 	t.mu.Lock()
 	t.serving[s.follower] = s
 	t.mu.Unlock()
 	t.opts.Logger.Info("replication stream established", "follower", s.follower, "compression", s.tail.compressor.setting.String())
-	err = t.supervise(s.ctx, s.fail, &t.wg, s.tail, s.catchUp)
+	err := t.supervise(s.ctx, s.fail, &t.wg, s.tail, s.catchUp)
 	t.mu.Lock()
 	delete(t.serving, s.follower)
 	t.mu.Unlock()

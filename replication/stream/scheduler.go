@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"millrace/net/syswait"
 	"millrace/replication/isr"
 )
 
@@ -14,8 +13,6 @@ const (
 	frameBytes = 512 << 10
 	// maxTailBacklog is how many bytes a partition may be behind before it moves to the catch-up connection.
 	maxTailBacklog = 8 << 20
-	// announceDelay is how long a new high watermark or log start offset waits for batches to travel with.
-	announceDelay = 4 * time.Millisecond
 	// readRetryDelay is the pause after the log could not be read.
 	readRetryDelay = 250 * time.Millisecond
 )
@@ -50,8 +47,9 @@ type scheduler struct {
 	mu            sync.Mutex
 	tail, catchUp sendQueue
 	delayed       senderList
-	delayTimer    *syswait.Timer // calls endDelay
-	subscribeLane uint8          // of the Subscribe message that is being delivered
+	announceDelay time.Duration
+	timerSet      bool  // endDelay will be called
+	subscribeLane uint8 // of the Subscribe message that is being delivered
 }
 
 // turn is a sender's permission to prepare one frame. It must end with commit, divert, postpone or stop.
@@ -100,22 +98,26 @@ func (c *scheduler) stop(s *Sender) {
 
 // schedule queues an idle or delayed sender if it has something to send.
 func (c *scheduler) schedule(s *Sender) {
+	committed := s.leader.HighWatermark > s.announced.HighWatermark
 	switch {
-	case s.offset < s.leader.LogEndOffset || !s.hasSentFrame():
+	case s.offset < s.leader.LogEndOffset, !s.hasSentFrame(),
+		s.leader.LogStartOffset > s.announced.LogStartOffset, committed && s.leader.FollowerReads:
 		s.enter(ready, &s.lane.ready)
 		s.lane.queue.wake.notify()
-	case s.state == delayed:
-	case s.leader.HighWatermark > s.announced.HighWatermark || s.leader.LogStartOffset > s.announced.LogStartOffset:
-		if c.delayed.first == nil {
-			c.delayTimer.Reset(announceDelay) // even if it is running, so it does not expire while batches carry the announcements
+	case committed && s.state == idle:
+		if !c.timerSet {
+			c.timerSet = true
+			time.AfterFunc(c.announceDelay, c.endDelay)
 		}
 		s.enter(delayed, &c.delayed)
 	}
 }
 
+// endDelay sends the high watermarks that no batch has carried, for all partitions together.
 func (c *scheduler) endDelay() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.timerSet = false
 	for s := c.delayed.first; s != nil; s = c.delayed.first {
 		s.enter(ready, &s.lane.ready)
 		s.lane.queue.wake.raise()

@@ -11,7 +11,7 @@ type senderState uint8
 
 const (
 	idle       senderState = iota // the follower knows everything
-	delayed                       // only the high watermark or log start offset has changed; in scheduler.delayed
+	delayed                       // only the high watermark has changed; in scheduler.delayed
 	ready                         // has a frame to send; in its lane's ready list
 	sending                       // a goroutine is preparing its frame, and its lane has reserved credit for that
 	moving                        // changes connections when its frames are processed; in its lane's moving list
@@ -51,8 +51,8 @@ type Sender struct {
 	readErrors int // in a row
 }
 
-// Notify tells the sender the leader's offsets. Call it after every event that may have changed one. It costs three
-// comparisons if none has.
+// Notify tells the sender the leader's offsets. Call it after every event that may have changed one. It takes no
+// lock if none has.
 func (s *Sender) Notify(now Offsets) {
 	if now != s.notified && s.scheduler != nil {
 		s.notified = now

@@ -61,6 +61,8 @@ type Options struct {
 // Offsets are the offsets of a leader that its followers must learn.
 type Offsets struct {
 	LogStartOffset, HighWatermark, LogEndOffset int64
+	// FollowerReads means that consumers may be waiting for the high watermark on a follower, so it is sent at once.
+	FollowerReads bool
 }
 
 // Stats are the counters of a Transport. Payload is record batches before compression. Wire bytes are all bytes that
@@ -80,9 +82,10 @@ type counters struct {
 type limits struct {
 	tailWindow, catchUpWindow int64 // bytes of credit for each lane
 	tick                      time.Duration
+	announceDelay             time.Duration // the longest that a new high watermark waits for batches to travel with
 }
 
-var defaultLimits = limits{tailWindow: 32 << 20, catchUpWindow: 16 << 20, tick: 250 * time.Millisecond}
+var defaultLimits = limits{tailWindow: 32 << 20, catchUpWindow: 16 << 20, tick: 250 * time.Millisecond, announceDelay: 50 * time.Millisecond}
 
 var errClosed = errors.New("the broker is shutting down")
 

@@ -64,6 +64,24 @@ func TestOffsetsTravelWithoutBatches(t *testing.T) {
 	wait.Until(t, time.Minute, "the log start offset arrives", func() bool { return f.lastMessage().LogStartOffset == 1 })
 }
 
+func TestOffsetsThatClientsWaitForAreSentAtOnce(t *testing.T) {
+	p := newPair(t, "none")
+	p.leader.limits.announceDelay = time.Hour
+	l, f := p.add(0)
+	f.subscribe()
+	for range 3 {
+		l.append(noise(100))
+	}
+	p.awaitCopy(l, f)
+	l.update(func(o *Offsets) { o.HighWatermark, o.LogStartOffset = 1, 1 })
+	wait.Until(t, time.Minute, "the log start offset arrives", func() bool { return f.lastMessage().LogStartOffset == 1 })
+	l.update(func(o *Offsets) { o.HighWatermark = 2 })
+	l.update(func(o *Offsets) { o.FollowerReads = true })
+	wait.Until(t, time.Minute, "the delayed high watermark arrives", func() bool { return f.lastMessage().HighWatermark == 2 })
+	l.update(func(o *Offsets) { o.HighWatermark = 3 })
+	wait.Until(t, time.Minute, "the next high watermark arrives", func() bool { return f.lastMessage().HighWatermark == 3 })
+}
+
 func TestRefusalsReachTheFollower(t *testing.T) {
 	p := newPair(t, "none")
 	_, ahead := p.add(0)
