@@ -50,11 +50,11 @@ type streamReplica struct{ p *Partition }
 
 func (r streamReplica) Step(m isr.Message, batches []byte) {
 	if finish := r.TryStep(m, batches); finish != nil {
-		finish()
+		finish(batches)
 	}
 }
 
-func (r streamReplica) TryStep(m isr.Message, batches []byte) (finish func()) {
+func (r streamReplica) TryStep(m isr.Message, batches []byte) (finish func([]byte)) {
 	p := r.p
 	p.mu.Lock()
 	e := p.newEvent()
@@ -69,7 +69,7 @@ func (r streamReplica) TryStep(m isr.Message, batches []byte) (finish func()) {
 		p.logOperationDone(err)
 		return nil
 	}
-	return func() { p.logOperationDone(rest()) }
+	return func(b []byte) { p.logOperationDone(rest(b)) }
 }
 
 func (r streamReplica) Read(dst []segment.Range, offset int64, maxBytes int, block bool) ([]segment.Range, int64, error) {
@@ -101,8 +101,8 @@ func (r streamReplica) Throttle(follower isr.BrokerID) (Throttle, bool) {
 func (r streamReplica) LogDir() any { return r.p.Log().Dir() }
 
 // appendAsFollower appends the batches of a frame. If it would have to wait, it returns a function that does the rest and must be
-// called. After an error the replica subscribes again from its log end offset.
-func (p *Partition) appendAsFollower(frame *isr.Message, batches []byte) (rest func() error, _ error) {
+// called with the same bytes. After an error the replica subscribes again from its log end offset.
+func (p *Partition) appendAsFollower(frame *isr.Message, batches []byte) (rest func([]byte) error, _ error) {
 	// The leader reads a file while it sends it. If the leader is deposed and truncates meanwhile, the frame can hold
 	// the records of a later leader, which need not continue this log (KAFKA-18723).
 	lastEpoch, hasGap := scanHeaders(batches, frame.Offset)
@@ -116,11 +116,11 @@ func (p *Partition) appendAsFollower(frame *isr.Message, batches []byte) (rest f
 	end := frame.EndOffset
 	if hasGap && lastEpoch > p.Log().LeaderEpoch() {
 		leader, epoch := frame.From, frame.Subscription.LeaderEpoch
-		return func() error { return p.endFollowerAppend(end, p.appendWithLeaderEpochs(leader, epoch, batches)) }, nil
+		return func(b []byte) error { return p.endFollowerAppend(end, p.appendWithLeaderEpochs(leader, epoch, b)) }, nil
 	}
 	left, err := p.Log().TryAppendAsFollower(batches)
 	if errors.Is(err, segment.ErrWouldBlock) {
-		return func() error { return p.endFollowerAppend(end, p.Log().AppendAsFollower(left)) }, nil
+		return func(b []byte) error { return p.endFollowerAppend(end, p.Log().AppendAsFollower(b[len(b)-len(left):])) }, nil
 	}
 	return nil, p.endFollowerAppend(end, err)
 }

@@ -130,7 +130,7 @@ func (l *Log) checkBatches(batches []byte) error {
 // appendChecked appends batches that have passed checkBatches until one fails, and returns those that remain. It wakes
 // the writer only at the end, so that they share a commit.
 func (l *Log) appendChecked(batches []byte, following bool) (rest []byte, err error) {
-	wake, acknowledged := false, int64(-1)
+	wake, acknowledged, size := false, int64(-1), len(batches)
 	for len(batches) > 0 && err == nil {
 		l.mu.Lock()
 		for copied := 0; len(batches) > 0 && copied < followerRunBytes; {
@@ -153,7 +153,7 @@ func (l *Log) appendChecked(batches []byte, following bool) (rest []byte, err er
 		l.mu.Unlock()
 	}
 	if wake {
-		l.dir.writer.wake()
+		l.dir.writer.wakeFor(size)
 	}
 	l.notifyDurable(acknowledged)
 	return batches, err

@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"millrace/net/handoff"
@@ -26,8 +28,11 @@ type followerLink struct {
 
 	memoryOfLane *laneMemory // shared by the two connections of the stream
 
-	mu    sync.Mutex     // guards lanes and their contents
-	lanes []*receiveLane // those that have had a frame
+	mu    sync.Mutex     // guards lanes and their queues
+	lanes []*receiveLane // those that have had a frame; only the reader adds to it
+
+	// scope is open while the reader appends frames that have arrived together, so that they share a commit group.
+	scope *handoff.Scope
 
 	// Owned by the writer.
 	messages  []envelope
@@ -42,10 +47,12 @@ type receiveLane struct {
 
 	queue []receivedFrame // the frames from head on are waiting
 	head  int
-	busy  bool // a frame is being delivered
 
-	received, processed, returned int64
-	requested                     int64 // the leader is waiting for the credit up to here
+	finishing sync.WaitGroup // a delivery that the reader has begun, and which precedes the queue
+
+	received            int64 // belongs to the reader
+	processed, returned atomic.Int64
+	requested           atomic.Int64 // the leader is waiting for the credit up to here
 }
 
 type receivedFrame struct {
@@ -73,8 +80,12 @@ func (q *receiveLane) pop() (f receivedFrame, ok bool) {
 
 func (l *followerLink) read() error {
 	defer l.dropFrames()
+	defer l.endScope()
 	var r record
 	for {
+		if !l.socket.input.hasRecord() {
+			l.endScope()
+		}
 		err := l.socket.input.readRecord(&r)
 		switch {
 		case err != nil || r.typ == keepAliveRecord:
@@ -93,8 +104,24 @@ func (l *followerLink) read() error {
 	}
 }
 
+// endScope wakes the writers that the reader has given work. The reader must call it before it waits.
+func (l *followerLink) endScope() {
+	l.scope.Wake()
+	l.scope = nil
+}
+
 // receiveFrame reads the batches of r, and queues them for their lane. It delivers a small frame itself if the lane is idle.
 func (l *followerLink) receiveFrame(r *record) (err error) {
+	lane := l.lane(r.lane)
+	if lane.received-lane.returned.Load() >= l.window {
+		return fmt.Errorf("%w: a frame without credit", errProtocol)
+	}
+	laneIdle := lane.processed.Load() == lane.received
+	lane.received += r.cost()
+	if laneIdle && r.codec == codecNone && r.size < smallBytes {
+		return l.deliverInPlace(lane, r)
+	}
+	l.endScope()
 	f := receivedFrame{record: *r}
 	if r.wireSize > 0 {
 		if f.batches, err = l.readBatches(r); err != nil {
@@ -102,51 +129,41 @@ func (l *followerLink) receiveFrame(r *record) (err error) {
 		}
 	}
 	l.mu.Lock()
-	lane := l.lane(r.lane)
-	if lane.received-lane.returned >= l.window {
-		l.mu.Unlock()
-		f.batches.Release()
-		return fmt.Errorf("%w: a frame without credit", errProtocol)
-	}
-	lane.received += r.cost()
-	direct := !lane.busy && lane.head == len(lane.queue) && r.codec == codecNone && r.size < smallBytes
-	if direct {
-		lane.busy = true
-	} else {
-		lane.push(f)
-		lane.wake.raise()
-	}
+	lane.push(f)
 	l.mu.Unlock()
-	if direct {
-		l.tryDeliver(lane, r, f.batches)
-	}
+	lane.wake.raise()
 	return nil
 }
 
-// tryDeliver delivers an uncompressed frame on the reader's goroutine, and leaves it to another one if that has to wait.
-func (l *followerLink) tryDeliver(lane *receiveLane, r *record, batches *buffer) {
-	defer handoff.Begin().Wake()
-	var bytes []byte
-	if batches != nil {
-		bytes = batches.bytes
+// deliverInPlace delivers a frame straight from the input buffer. If the append has to wait, another goroutine finishes it with a
+// copy. A lane has at most one such copy, so it needs no reservation.
+func (l *followerLink) deliverInPlace(lane *receiveLane, r *record) error {
+	if l.socket.input.reader.Buffered() < r.size {
+		l.endScope()
 	}
-	l.socket.counters.payloadReceived.Add(int64(len(bytes)))
-	var finish func()
+	batches, err := l.socket.input.next(r.size)
+	if err != nil {
+		return err
+	}
+	if l.scope == nil {
+		l.scope = handoff.Begin()
+	}
+	l.socket.counters.payloadReceived.Add(int64(r.size))
+	var finish func([]byte)
 	if replica := l.recipient(r); replica != nil {
-		finish = replica.TryStep(r.message, bytes)
+		finish = replica.TryStep(r.message, batches)
 	}
 	cost := r.cost()
 	if finish == nil {
-		batches.Release()
 		l.endDelivery(lane, cost)
-	} else {
-		go func() {
-			finish()
-			batches.Release()
-			l.endDelivery(lane, cost)
-			lane.wake.raise()
-		}()
+		return nil
 	}
+	kept := slices.Clone(batches)
+	lane.finishing.Go(func() {
+		finish(kept)
+		l.endDelivery(lane, cost)
+	})
+	return nil
 }
 
 // readBatches waits until the lane's log dir has memory for the batches of r, and reads them.
@@ -167,7 +184,7 @@ func (l *followerLink) readBatches(r *record) (*buffer, error) {
 	return b, nil
 }
 
-// lane returns a lane, and starts it if it is new. l.mu must be held.
+// lane returns a lane, and starts it if it is new. Only the reader may call it.
 func (l *followerLink) lane(id uint8) *receiveLane {
 	for _, lane := range l.lanes {
 		if lane.id == id {
@@ -175,17 +192,17 @@ func (l *followerLink) lane(id uint8) *receiveLane {
 		}
 	}
 	lane := &receiveLane{id: id, wake: newSignal()}
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	l.lanes = append(l.lanes, lane)
 	go l.runLane(lane)
 	return lane
 }
 
 func (l *followerLink) requestCredit(id uint8) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	lane := l.lane(id)
-	lane.requested = lane.received
-	if lane.returned < lane.processed {
+	lane.requested.Store(lane.received)
+	if lane.returned.Load() < lane.processed.Load() {
 		l.wake.raise()
 	}
 }
@@ -206,6 +223,7 @@ func (l *followerLink) dropFrames() {
 func (l *followerLink) runLane(lane *receiveLane) {
 	for lane.wake.await(l.ctx) {
 		for f, ok := l.nextFrame(lane); ok; f, ok = l.nextFrame(lane) {
+			lane.finishing.Wait()
 			if err := l.deliverFrame(&f); err != nil {
 				l.fail(err)
 				return
@@ -215,25 +233,17 @@ func (l *followerLink) runLane(lane *receiveLane) {
 	}
 }
 
-// nextFrame begins the delivery of the lane's next frame, unless another one is being delivered.
-func (l *followerLink) nextFrame(lane *receiveLane) (f receivedFrame, ok bool) {
+func (l *followerLink) nextFrame(lane *receiveLane) (receivedFrame, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !lane.busy {
-		f, ok = lane.pop()
-		lane.busy = ok
-	}
-	return f, ok
+	return lane.pop()
 }
 
 // endDelivery records that a frame of the given cost was processed. Credit usually travels with the next progress report or
 // keep-alive, which saves a message for each frame.
 func (l *followerLink) endDelivery(lane *receiveLane, cost int64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	lane.busy = false
-	lane.processed += cost
-	if lane.processed <= lane.requested || lane.processed-lane.returned >= l.window/4 {
+	processed := lane.processed.Add(cost)
+	if processed <= lane.requested.Load() || processed-lane.returned.Load() >= l.window/4 {
 		l.wake.raise()
 	}
 }
@@ -315,8 +325,8 @@ func (l *followerLink) addCredit() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, lane := range l.lanes {
-		if bytes := lane.processed - lane.returned; bytes > 0 {
-			lane.returned = lane.processed
+		if bytes := lane.processed.Load() - lane.returned.Load(); bytes > 0 {
+			lane.returned.Add(bytes)
 			l.out.add(&record{typ: creditRecord, lane: lane.id, bytes: bytes}, nil)
 		}
 	}

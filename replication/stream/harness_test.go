@@ -280,7 +280,7 @@ func (l *testLeader) Read(dst []segment.Range, offset int64, maxBytes int, block
 	return dst, end, nil
 }
 
-func (l *testLeader) TryStep(isr.Message, []byte) func() { panic("a leader has got a frame") }
+func (l *testLeader) TryStep(isr.Message, []byte) func([]byte) { panic("a leader has got a frame") }
 
 func (l *testLeader) Release()    { l.held.Add(-1) }
 func (l *testLeader) LogDir() any { return nil }
@@ -319,6 +319,7 @@ type testFollower struct {
 	data         []byte
 	end          int64
 	last         isr.Message
+	frames       atomic.Int64
 }
 
 func (f *testFollower) LogDir() any { return f.dir }
@@ -343,9 +344,9 @@ func (f *testFollower) lastMessage() isr.Message {
 }
 
 // TryStep leaves one frame in three to another goroutine, and every frame if onAppend may wait.
-func (f *testFollower) TryStep(m isr.Message, batches []byte) (finish func()) {
+func (f *testFollower) TryStep(m isr.Message, batches []byte) (finish func([]byte)) {
 	if !f.neverWaits && (f.onAppend != nil || m.EndOffset%3 == 0) {
-		return func() { f.Step(m, batches) }
+		return func(b []byte) { f.Step(m, b) }
 	}
 	f.Step(m, batches)
 	return nil
@@ -361,6 +362,7 @@ func (f *testFollower) Step(m isr.Message, batches []byte) {
 	if m.Kind != isr.Frame {
 		return
 	}
+	f.frames.Add(1)
 	if m.Offset != f.end || f.appending || m.From != leaderID || m.To != followerID {
 		f.t.Errorf("got %+v at log end offset %d (appending: %v)", m, f.end, f.appending)
 	}

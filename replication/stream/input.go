@@ -30,12 +30,18 @@ func (in *input) readRecord(r *record) error {
 	if err != nil {
 		return err
 	}
-	body, err := in.reader.Peek(int(length))
+	body, err := in.next(int(length))
 	if err != nil {
 		return err
 	}
-	_, _ = in.reader.Discard(len(body)) // cannot fail after Peek
 	return r.parse(recordType(typ), body)
+}
+
+// next reads n bytes, at most inputBufferBytes, without copying them. They are valid until the next read.
+func (in *input) next(n int) ([]byte, error) {
+	b, err := in.reader.Peek(n)
+	_, _ = in.reader.Discard(len(b)) // cannot fail after Peek
+	return b, err
 }
 
 // hasRecord reports whether readRecord can return without a read from the connection.

@@ -89,6 +89,7 @@ func (s *socket) receive(p []byte) (int, error) {
 // flush writes and resets out. It releases the batches even if it fails.
 func (s *socket) flush(out *output) (err error) {
 	defer out.reset()
+	s.counters.writes.Add(1)
 	if s.tls != nil {
 		err = s.tls.encrypt(out.finish())
 	} else {

@@ -32,9 +32,9 @@ type Replica interface {
 	// batches and returns after LogOperationDone. Otherwise it must not wait for I/O. The batches are valid only
 	// during the call.
 	Step(m isr.Message, batches []byte)
-	// TryStep is Step that does not wait. If it would have to, it returns a function that does the rest, and the batches stay
-	// valid until that has returned. The caller must call it before it delivers another frame.
-	TryStep(m isr.Message, batches []byte) (finish func())
+	// TryStep is Step that does not wait. If it would have to, it returns a function that does the rest. The caller must call
+	// that with the batches or a copy of them, before it delivers another frame.
+	TryStep(m isr.Message, batches []byte) (finish func(batches []byte))
 	// Read appends to dst the whole batches from offset on, up to about maxBytes but at least one, and returns the
 	// offset after the last of them. If block is false, it returns segment.ErrWouldBlock instead of waiting for the disk.
 	Read(dst []segment.Range, offset int64, maxBytes int, block bool) (_ []segment.Range, end int64, _ error)
@@ -76,6 +76,8 @@ type Stats struct {
 
 type counters struct {
 	payloadSent, payloadReceived, wireSent, wireReceived, connections, streamsLost atomic.Int64
+
+	writes atomic.Int64 // for tests
 }
 
 // limits are the sizes and times that tests shorten.

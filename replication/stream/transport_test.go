@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/net/handoff"
 	"millrace/net/wait"
 	"millrace/replication/isr"
 	"millrace/segment"
@@ -80,6 +81,44 @@ func TestOffsetsThatClientsWaitForAreSentAtOnce(t *testing.T) {
 	wait.Until(t, time.Minute, "the delayed high watermark arrives", func() bool { return f.lastMessage().HighWatermark == 2 })
 	l.update(func(o *Offsets) { o.HighWatermark = 3 })
 	wait.Until(t, time.Minute, "the next high watermark arrives", func() bool { return f.lastMessage().HighWatermark == 3 })
+}
+
+func TestARequestTakesOneFrameForEachBatchAndOneWriteEachWay(t *testing.T) {
+	const partitions, requests = 16, 20
+	p := newPair(t, "none")
+	p.leader.limits.tick, p.follower.limits.tick, p.leader.limits.announceDelay = time.Hour, time.Hour, time.Hour
+	replicas := map[*testLeader]*testFollower{}
+	for i := range partitions {
+		l, f := p.add(i)
+		replicas[l], f.neverWaits = f, true
+		f.subscribe()
+		p.awaitCopy(l, f)
+		f.frames.Store(0)
+	}
+	p.leader.counters.writes.Store(0)
+	p.follower.counters.writes.Store(0)
+	for range requests {
+		scope := handoff.Begin()
+		for l := range replicas {
+			l.append(noise(1000))
+		}
+		scope.Wake()
+		for l, f := range replicas {
+			p.awaitCopy(l, f)
+			l.update(func(o *Offsets) { o.HighWatermark = o.LogEndOffset })
+		}
+	}
+	for _, f := range replicas {
+		if frames, committed := f.frames.Load(), f.lastMessage().HighWatermark; frames != requests || committed != requests-1 {
+			t.Errorf("%d batches took %d frames, and brought high watermark %d", requests, frames, committed)
+		}
+	}
+	// The kernel may deliver a write in parts.
+	sent, reported := p.leader.counters.writes.Load(), p.follower.counters.writes.Load()
+	t.Logf("%d requests took %d writes of the leader and %d of the follower", requests, sent, reported)
+	if max(sent, reported) > requests*3/2 {
+		t.Error("too many writes")
+	}
 }
 
 func TestRefusalsReachTheFollower(t *testing.T) {
