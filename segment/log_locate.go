@@ -50,7 +50,7 @@ func (l *Log) locate(offset int64, block bool) (batchLocation, error) {
 		return batchLocation{}, err
 	}
 	if m, ok := l.write.points.find(offset); ok {
-		// A recent write ended at this offset, so its position is known.
+		// A recent write or read ended at this offset, so its position is known.
 		if p, ok := l.headerInTail(m); ok {
 			l.mu.Unlock()
 			return p, nil

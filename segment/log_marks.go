@@ -1,5 +1,7 @@
 package segment
 
+import "slices"
+
 // mark is a batch boundary: the records below offset end at position pos of seg.
 type mark struct {
 	seg    *segment
@@ -71,14 +73,17 @@ func (r *markRing) reset() {
 	r.head, r.n = 0, 0
 }
 
-// pointRing holds the batch boundaries of the most recent commits. The high watermark and consumers at the tail are
-// usually at one of them, so most reads need no index lookup.
+// pointRing holds the batch boundaries of the most recent commits and reads for followers. The high watermark and readers at
+// the tail are usually at one of them, so most reads need no index lookup.
 type pointRing struct {
 	points [8]mark
 	next   int
 }
 
 func (r *pointRing) add(m mark) {
+	if slices.Contains(r.points[:], m) {
+		return
+	}
 	r.points[r.next%len(r.points)] = m
 	r.next++
 }
