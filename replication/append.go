@@ -31,7 +31,6 @@ func (p *Partition) AppendInTxn(b batch.Batch, rules segment.TxnRules, acks isr.
 	if p.Role() == isr.BecomingLeader {
 		return segment.AppendInfo{}, segment.ErrWouldBlock
 	}
-	now := p.now()
 	epoch, wait, err := p.replica.CheckAppend(acks)
 	if err != nil {
 		return segment.AppendInfo{}, p.refusal(err)
@@ -40,7 +39,7 @@ func (p *Partition) AppendInTxn(b batch.Batch, rules segment.TxnRules, acks isr.
 		wait = isr.AcksAll
 	}
 	rules.FollowersFull = p.replica.FollowersAreFull()
-	return p.append(b, rules, int32(epoch), now, wait, pendingAck{ack: ack, token: token})
+	return p.append(b, rules, int32(epoch), wait, pendingAck{ack: ack, token: token})
 }
 
 // AppendInEpoch is AppendInTxn with acks=all for a coordinator, whose state is valid for one leader epoch. It
@@ -49,11 +48,10 @@ func (p *Partition) AppendInTxn(b batch.Batch, rules segment.TxnRules, acks isr.
 func (p *Partition) AppendInEpoch(b batch.Batch, rules segment.TxnRules, epoch int32, ack Acker, token int) (segment.AppendInfo, error) {
 	p.mu.Lock()
 	defer p.unlock()
-	now := p.now()
 	if err := p.checkCommits(epoch); err != nil {
 		return segment.AppendInfo{}, err
 	}
-	return p.append(b, rules, epoch, now, isr.AcksAll, pendingAck{ack: ack, token: token})
+	return p.append(b, rules, epoch, isr.AcksAll, pendingAck{ack: ack, token: token})
 }
 
 // checkCommits returns nil if the replica leads in the given epoch, and may append with acks=all. p.mu must be held.
@@ -70,7 +68,7 @@ func (p *Partition) checkCommits(epoch int32) error {
 
 // append appends a batch and starts its wait. p.mu must be held since the check of the role.
 func (p *Partition) append(
-	b batch.Batch, rules segment.TxnRules, epoch int32, now time.Duration, wait isr.Acks, a pendingAck,
+	b batch.Batch, rules segment.TxnRules, epoch int32, wait isr.Acks, a pendingAck,
 ) (segment.AppendInfo, error) {
 	if p.swapping {
 		return segment.AppendInfo{}, segment.ErrWouldBlock
@@ -84,15 +82,17 @@ func (p *Partition) append(
 			p.waiters.acknowledge(wait, p.replica.Acknowledged(wait))
 		}
 	}
-	p.endAppend(now)
+	p.endAppend()
 	return info, err
 }
 
 // endAppend tells the replica of an append, unless it needs only the log's later report. p.mu must be held.
-func (p *Partition) endAppend(now time.Duration) {
-	if p.appending.end() || !p.replica.LeadsAlone() {
-		e := p.newEventAt(now)
+func (p *Partition) endAppend() {
+	if p.appending.end() || p.replica.CountsUnflushed() {
+		e := p.newEvent()
 		p.act(e, p.replica.LogAdvanced(e.actions, e.now))
+	} else {
+		p.notifySenders()
 	}
 }
 

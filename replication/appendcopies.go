@@ -42,7 +42,6 @@ func (p *Partition) AppendCopies(batches []byte, epoch int32, timeout time.Durat
 func (p *Partition) tryAppendCopies(batches []byte, epoch int32) (rest []byte, err error) {
 	p.mu.Lock()
 	defer p.unlock()
-	now := p.now()
 	if err := p.checkCommits(epoch); err != nil {
 		return batches, err
 	}
@@ -54,7 +53,7 @@ func (p *Partition) tryAppendCopies(batches []byte, epoch int32) (rest []byte, e
 	}
 	p.appending.begin()
 	rest, err = p.Log().TryAppendAtOffsets(batches)
-	p.endAppend(now)
+	p.endAppend()
 	return rest, err
 }
 

@@ -116,6 +116,9 @@ func (r *Replica) Role() Role { return r.role }
 // only when its stored offset has risen, and uses the time only in Update.
 func (r *Replica) LeadsAlone() bool { return r.role == Leader && len(r.lead.followers) == 0 }
 
+// CountsUnflushed reports whether a leader needs LogAdvanced after each append, and not only when the log reports records as stored.
+func (r *Replica) CountsUnflushed() bool { return r.state.Durability != Flush && !r.LeadsAlone() }
+
 // State returns the metadata that the replica acts on. It names the leader for error responses (KIP-951).
 func (r *Replica) State() PartitionState { return r.state }
 

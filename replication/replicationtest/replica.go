@@ -104,7 +104,11 @@ func (r *replica) produce(value string, acks isr.Acks) error {
 	a := waitingAppend{r.log.LogEndOffset(), record{int32(epoch), value}, wait}
 	r.append(a.record)
 	r.waiting = append(r.waiting, a)
-	r.logAdvanced()
+	if r.machine.CountsUnflushed() || r.machine.State().Durability == isr.Async { // an Async log reports from within the append
+		r.logAdvanced()
+	} else {
+		r.act(nil) // sends the frames
+	}
 	return nil
 }
 
