@@ -73,6 +73,7 @@
 // a Swap, the methods named Await, and Read with Block wait for the disk or for other brokers. No other method does, so event
 // loops may call them. They return segment.ErrWouldBlock where they would have to wait.
 //
+// The target of a Trigger is called under the partition's lock, and only records the change.
 // Ackers, Watchers, NodeOptions.OnLeadership and NodeOptions.Propose are called without the partition's lock, and one
 // at a time for each partition, except for an Acker that TimeOutAck calls. They run on a goroutine that brought an
 // event, such as the log dir's writer or an event loop, so they must not block. They may call the partition.

@@ -58,6 +58,7 @@ func (p *Partition) act(e *event, actions []isr.Action) (mustAppend bool) {
 	clear(actions)
 	e.actions = actions[:0]
 	eventPool.Put(e)
+	p.publishLogStart()
 	p.publishStatus()
 	p.notifySenders()
 	if p.waiters.awaitingFollowers > 0 {

@@ -39,6 +39,7 @@ type waiters struct {
 	local     ackQueue // wait for the leader's own log
 	committed ackQueue // wait for the high watermark
 	watchers  []Watcher
+	triggers  triggers
 	// awaitingFollowers counts the watchers that must be notified after every event, because they wait for a report.
 	awaitingFollowers int32
 
@@ -53,7 +54,7 @@ type notifications struct {
 	outcomes []outcome
 	calls    []func()
 	wake     bool      // the watchers must be notified
-	watchers []Watcher // a copy, made just before the delivery
+	watchers []Watcher // those that triggers have returned; the others are added just before the delivery
 }
 
 type outcome struct {
@@ -92,6 +93,7 @@ func (w *waiters) finish(q *ackQueue, offset int64, err error) {
 }
 
 func (w *waiters) wakeWatchers() {
+	w.fireTriggers()
 	if len(w.watchers) > 0 {
 		w.due().wake = true
 	}
@@ -170,11 +172,11 @@ func (p *Partition) Unwatch(x Watcher) {
 	}
 }
 
-// Watched returns the number of watchers, for metrics and tests.
+// Watched returns the number of watchers and armed triggers, for metrics and tests.
 func (p *Partition) Watched() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return len(p.waiters.watchers)
+	return len(p.waiters.watchers) + len(p.waiters.triggers.armed)
 }
 
 // signal is a Watcher that wakes a goroutine.

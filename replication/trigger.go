@@ -1,0 +1,85 @@
+package replication
+
+import "sync/atomic"
+
+// A Trigger reports the next change of a partition: any that a Watcher is notified of, or a new log start offset. It fires
+// once and must then be armed again, so a reader that has gone away costs later appends nothing. The zero value is disarmed.
+// Only one goroutine at a time may call its methods.
+type Trigger struct {
+	partition atomic.Pointer[Partition] // nil while disarmed; written under that partition's lock
+	target    TriggerTarget
+	position  int // in triggers.armed
+}
+
+// A TriggerTarget records that a Trigger has fired. Triggered runs under the partition's lock, so the change is recorded
+// before any append is acknowledged. It must not block or use a partition. It returns a Watcher to notify outside the lock, or nil.
+type TriggerTarget interface {
+	Triggered() Watcher
+}
+
+// triggers holds the armed triggers of a partition. Guarded by Partition.mu.
+type triggers struct {
+	armed    []*Trigger
+	changes  atomic.Uint64 // may be read without the lock
+	logStart int64         // at the end of the last event
+}
+
+// Changes counts the changes that fire triggers. Call it before reading the partition, and pass the result to Trigger.Arm.
+func (p *Partition) Changes() uint64 { return p.waiters.triggers.changes.Load() }
+
+// Arm makes the trigger fire at the next change of p. If p has already changed since Changes returned seen, it returns
+// false instead.
+func (t *Trigger) Arm(p *Partition, seen uint64, target TriggerTarget) bool {
+	t.Disarm()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.Changes() != seen {
+		return false
+	}
+	all := &p.waiters.triggers
+	t.target, t.position = target, len(all.armed)
+	all.armed = append(all.armed, t)
+	t.partition.Store(p)
+	return true
+}
+
+// Disarm takes constant time. When it returns, no call of the target is in progress.
+func (t *Trigger) Disarm() {
+	p := t.partition.Load()
+	if p == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if t.partition.Swap(nil) == nil {
+		return
+	}
+	all := &p.waiters.triggers
+	last := len(all.armed) - 1
+	all.armed[last].position = t.position
+	all.armed[t.position], all.armed[last] = all.armed[last], nil
+	all.armed = all.armed[:last]
+}
+
+// fireTriggers must follow the change that it reports.
+func (w *waiters) fireTriggers() {
+	all := &w.triggers
+	all.changes.Add(1)
+	for _, t := range all.armed {
+		if x := t.target.Triggered(); x != nil {
+			n := w.due()
+			n.watchers = append(n.watchers, x)
+		}
+		t.partition.Store(nil) // last, because the owner may then reuse the trigger and its target
+	}
+	clear(all.armed)
+	all.armed = all.armed[:0]
+}
+
+// publishLogStart fires the triggers if the log start offset has changed. p.mu must be held.
+func (p *Partition) publishLogStart() {
+	if start := p.LogStartOffset(); start != p.waiters.triggers.logStart {
+		p.waiters.triggers.logStart = start
+		p.waiters.fireTriggers()
+	}
+}
