@@ -18,19 +18,39 @@ type Guard interface {
 	MayReplicate(c server.Client) bool
 }
 
+// producedTopic remembers the lookup and the authorization of one topic of a request, for all its partitions.
+type producedTopic struct {
+	requested *wire.ProduceTopic
+	topic     *replica.Topic // nil if the replica manager does not have it
+	ifUnknown error
+	denied    error
+}
+
 // lookupAuthorized is lookup for a client that needs Write on the topic. Whether a denied name exists does not change the
 // result.
 func (op *produceOp) lookupAuthorized(requested *wire.ProduceTopic, index int32) (*replica.Topic, *replication.Partition, error) {
-	if op.s.guard != nil {
-		name, ok := op.s.topicName(op.r.Header.APIVersion >= 13, requested.Name, requested.TopicID)
-		if !ok {
-			return nil, nil, kerr.UnknownTopicID
-		}
-		if !op.s.guard.MayProduce(op.r.Client(), name) {
-			return nil, nil, kerr.TopicAuthorizationFailed
-		}
+	if op.current.requested != requested {
+		t, ifUnknown := op.findTopic(requested)
+		op.current = producedTopic{requested, t, ifUnknown, op.authorize(requested)}
 	}
-	return op.lookup(requested, index)
+	if op.current.denied != nil {
+		return nil, nil, op.current.denied
+	}
+	return op.lookup(index)
+}
+
+func (op *produceOp) authorize(requested *wire.ProduceTopic) error {
+	if op.s.guard == nil {
+		return nil
+	}
+	name, ok := op.s.topicName(op.r.Header.APIVersion >= 13, requested.Name, requested.TopicID)
+	if !ok {
+		return kerr.UnknownTopicID
+	}
+	if !op.s.guard.MayProduce(op.r.Client(), name) {
+		return kerr.TopicAuthorizationFailed
+	}
+	return nil
 }
 
 // mayUseTransactionalID reports whether the request has a transactional ID that the client may write.

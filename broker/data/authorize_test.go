@@ -3,6 +3,7 @@ package data
 import (
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/config"
@@ -32,6 +33,7 @@ func TestAuthorizingProduceAndFetchDoesNotAllocate(t *testing.T) {
 		fetch := &fetchOp{s: f.Service, r: r, req: wire.FetchRequest{ReplicaID: -1}}
 		requested := &wire.ProduceTopic{Name: []byte("orders"), TopicID: topicID}
 		n := testing.AllocsPerRun(100, func() {
+			produce.current = producedTopic{}
 			_, _, err := produce.lookupAuthorized(requested, 0)
 			if err != nil || !produce.mayUseTransactionalID() || fetch.decide(partitionKey{name: "orders", id: topicID}) != nil {
 				t.Fatal("denied")
@@ -40,5 +42,34 @@ func TestAuthorizingProduceAndFetchDoesNotAllocate(t *testing.T) {
 		if n != 0 {
 			t.Errorf("version %d: %v allocations", version, n)
 		}
+	}
+}
+
+// produceGuard allows only the topic t.
+type produceGuard struct {
+	Guard
+	calls int
+}
+
+func (g *produceGuard) MayProduce(_ server.Client, topic string) bool {
+	g.calls++
+	return topic == "t"
+}
+
+func TestProduceAuthorizesEachTopicOnce(t *testing.T) {
+	f, guard := newFixture(t, nil), new(produceGuard)
+	f.publish(t, "t", 3)()
+	f.guard = guard
+	op := &produceOp{s: f.Service, r: &server.Request{Conn: &server.Conn{}}}
+	for name, want := range map[string]error{"t": nil, "other": kerr.TopicAuthorizationFailed} {
+		requested := &wire.ProduceTopic{Name: []byte(name)}
+		for index := range int32(3) {
+			if _, _, err := op.lookupAuthorized(requested, index); err != want {
+				t.Errorf("%s-%d: %v, want %v", name, index, err, want)
+			}
+		}
+	}
+	if guard.calls != 2 {
+		t.Errorf("%d authorizations of two topics", guard.calls)
 	}
 }

@@ -34,6 +34,7 @@ type produceOp struct {
 	explained int             // the number of per-record errors in results
 	checker   *checkSession   // stays with the op in the pool
 	checked   checkedBatch
+	current   producedTopic
 	names     []byte // backs the topic names after the frame has been freed
 
 	refusal       error          // why no batch of the request is appended, or nil
@@ -245,11 +246,10 @@ func expectFirstBatch(p *replication.Partition, b batch.Batch) {
 	}
 }
 
-// lookup finds a partition that this broker leads, by topic ID from version 13 on and by name before. It returns
-// replica.ErrOpening for every partition that the broker is about to open or to lead. The topic may be non-nil despite
-// an error.
-func (op *produceOp) lookup(requested *wire.ProduceTopic, index int32) (t *replica.Topic, p *replication.Partition, err error) {
-	t, err = op.findTopic(requested)
+// lookup finds a partition of the current topic that this broker leads. It returns replica.ErrOpening for every partition
+// that the broker is about to open or to lead. The topic may be non-nil despite an error.
+func (op *produceOp) lookup(index int32) (t *replica.Topic, p *replication.Partition, err error) {
+	t, err = op.current.topic, op.current.ifUnknown
 	if t != nil {
 		p, err = t.Lookup(index)
 	}
@@ -258,7 +258,7 @@ func (op *produceOp) lookup(requested *wire.ProduceTopic, index int32) (t *repli
 	}
 	// An image is published before the replica manager applies it, so the client may know more than the manager.
 	im := op.s.metadata.Image()
-	listed := op.partitionIn(im, requested, index)
+	listed := op.partitionIn(im, op.current.requested, index)
 	switch {
 	case listed == nil:
 	case t == nil || err == replica.ErrUnknownPartition:
@@ -446,7 +446,7 @@ func (op *produceOp) free() {
 	clear(op.results)
 	op.results = op.results[:0]
 	op.r, op.checked, op.timedOutDir = nil, checkedBatch{}, nil
-	op.refusal, op.verifications = nil, nil
+	op.refusal, op.verifications, op.current = nil, nil, producedTopic{}
 	op.checker.Reset()
 	op.s.produceOps.Put(op)
 }

@@ -48,7 +48,8 @@ func (op *produceOp) shouldShed(dir *segment.Dir) bool { return dir.Stalled() &&
 func (op *produceOp) awaitOpen(requested *wire.ProduceTopic, index int32) (*replica.Topic, *replication.Partition, error) {
 	for {
 		changed := op.s.replicas.Changed()
-		t, p, err := op.lookup(requested, index)
+		op.current.topic, _ = op.findTopic(requested)
+		t, p, err := op.lookup(index)
 		if err != replica.ErrOpening {
 			return t, p, err
 		}
