@@ -12,6 +12,13 @@
 // A Produce or Fetch request that fails because the leader has changed is told the new one (leaderhint.go). A parked
 // fetch is answered as soon as one of its partitions changes its role.
 //
+// # Fetch sessions
+//
+// A session owns its entries (fetchset.go), and an incremental fetch reads only the active ones. An entry becomes idle when the
+// client has all its records and knows its offsets. It becomes active when a request names it, when its replication.Trigger
+// fires, or when the fetchConditions change, as with new metadata. A fetch without a session has a set of its own, in which all
+// entries stay active. The lock order is sessionCache.mu, session.mu, a partition's lock, fetchSet.mu.
+//
 // # Transactions
 //
 // Produce asks the transaction coordinator before a batch opens a transaction in a partition (producetxn.go). The

@@ -31,16 +31,16 @@ type fetchOp struct {
 	r        *server.Request
 	req      wire.FetchRequest
 	maxBytes int
-	serving  *session // the session that this request continues; its next fetch starts when this one is answered
+	serving  *session // the session that this request opens or continues; its next fetch starts when this one is answered
 	session  *session // nil for a fetch without a session
 	full     bool     // the response lists every partition, not only those that changed
 	deadline time.Time
 	budget   int64     // bytes taken from Service.fetchBudget
 	holder   fair.User // of budget, and of cold-read slots
 
-	entries   []fetchEntry
-	positions map[partitionKey]int32 // empty; memory for addRequested
-	start     int                    // the entry that is read first
+	*fetchSet // that of serving, or own
+	own       fetchSet
+	start     int // the entry that is read first
 	ranges    []segment.Range
 	resp      wire.FetchResponse
 	parts     []server.Part
@@ -67,28 +67,51 @@ type collected struct {
 	verdict topicVerdict // for the topic that was authorized last
 }
 
-// fetchEntry is the request and the result for one partition of a fetch.
+// fetchEntry is one partition of a fetchSet.
 type fetchEntry struct {
-	key           partitionKey
-	fetch         sessionPartition
-	err           int16
-	partition     *replication.Partition
-	role          replicaRole // of partition, when it was read
-	preferred     int32       // the replica that the client should read from instead, or -1
-	highWatermark int64
-	lastStable    int64
-	logStart      int64
-	diverging     wire.DivergingEpoch // Epoch is -1 if the logs do not diverge
-	omitted       bool                // unchanged, and left out of an incremental response
-	hides         bool                // the topic may hide records
-	skipsDeleted  bool                // a fetch offset below the log start offset is no error
-	skipped       bool                // the fetch offset was raised to the log start offset
-	scanned       bool                // some pass of the fetch has searched the partition for visible records
-	endsHidden    bool                // all records from the fetch offset on are hidden, and the client can be moved past them
-	first, n      int                 // the entry's data is ranges[first : first+n]
-	bytes         int
-	aborted       []segment.AbortedTxn // only for read_committed
-	awaited       *visible.Lookup      // the schema without which the entry's first visible record cannot be found, or nil
+	set       *fetchSet
+	key       partitionKey
+	fetch     fetchPosition
+	sent      sentState
+	order     uint64 // an incremental fetch reads the lowest first
+	trigger   replication.Trigger
+	role      replicaRole // of the partition, when it was last read
+	hasRole   bool        // a different role ends the current fetch
+	active    bool        // in set.entries
+	changed   bool        // in set.changed; guarded by set.mu
+	forgotten bool
+	fetchResult
+}
+
+// fetchPosition is what the client has last requested of a partition.
+type fetchPosition struct {
+	fetchOffset        int64
+	maxBytes           int32
+	currentLeaderEpoch int32
+	lastFetchedEpoch   int32
+}
+
+// fetchResult is what one fetch has read of a partition. It is zero between fetches, so a session keeps no deleted partition in memory.
+type fetchResult struct {
+	partition      *replication.Partition
+	seenChanges    uint64 // partition.Changes before the read
+	skippedBy      int64  // how far the fetch offset was raised to reach the log start offset
+	err            int16
+	preferred      int32 // the replica that the client should read from instead, or -1
+	highWatermark  int64
+	lastStable     int64
+	logStart       int64
+	diverging      wire.DivergingEpoch // Epoch is -1 if the logs do not diverge
+	omitted        bool                // unchanged, and left out of an incremental response
+	hides          bool                // the topic may hide records
+	skipsDeleted   bool                // a fetch offset below the log start offset is no error
+	awaitsFollower bool                // a nearby follower may become preferred, which fires no trigger
+	scanned        bool                // some pass of the fetch has searched the partition for visible records
+	endsHidden     bool                // all records from the fetch offset on are hidden, and the client can be moved past them
+	first, n       int                 // the entry's data is ranges[first : first+n]
+	bytes          int
+	aborted        []segment.AbortedTxn // only for read_committed
+	awaited        *visible.Lookup      // the schema without which the entry's first visible record cannot be found, or nil
 }
 
 // replicaRole is the role of a replica in one leader epoch.
@@ -226,6 +249,7 @@ func (op *fetchOp) releaseRequest() {
 		needed := min(int64(len(op.entries)+1)*partitionRequestBytes, op.budget)
 		op.s.fetchBudget.Release(op.holder, op.budget-needed)
 		op.budget, op.req.Topics, op.req.Forgotten, op.req.RackID, op.req.ClusterID = needed, nil, nil, nil, nil
+		op.own.byKey = nil
 		op.r.Hold(int(needed))
 	case op.session != nil: // the session cache bounds its entries
 		op.r.Hold(0)
@@ -259,7 +283,7 @@ func (t resumeSessionTask) Run() {
 	t.op.begin(time.Now())
 }
 
-// step reads every partition and then responds, parks, or starts a cold read.
+// step reads the active entries and then responds, parks, or starts a cold read.
 func (op *fetchOp) step() {
 	if err := op.collect(false); err != nil {
 		op.startColdRead()
@@ -274,7 +298,7 @@ func (op *fetchOp) step() {
 // (KIP-74).
 func (op *fetchOp) satisfied() bool {
 	return op.failed || op.limited || op.roleChanged || op.bytes >= op.minBytes() ||
-		op.req.MaxWaitMs <= 0 || len(op.entries) == 0 || op.r.Conn.Closed()
+		op.req.MaxWaitMs <= 0 || op.full && len(op.entries) == 0 || op.r.Conn.Closed()
 }
 
 // minBytes returns the number of bytes to wait for, which never exceeds the size limit of the response.
@@ -284,9 +308,10 @@ func (op *fetchOp) minBytes() int { return min(int(op.req.MinBytes), op.maxBytes
 // remote.fetch.max.wait.ms. Some clients take an empty response for the end of the partition.
 const tierWaitMs = 500
 
-// collect reads the partitions, from start on, into entries and ranges. The only possible error is
+// collect reads the active entries, from start on, into ranges. The only possible error is
 // segment.ErrWouldBlock, after which the caller must release the ranges.
 func (op *fetchOp) collect(block bool) error {
+	op.refresh()
 	op.collected = collected{}
 	op.ranges = op.ranges[:0]
 	for i := range op.entries {
@@ -312,12 +337,11 @@ func (op *fetchOp) read(e *fetchEntry, block bool) error {
 	e.first, e.n, e.bytes, e.err = len(op.ranges), 0, 0, 0
 	e.highWatermark, e.lastStable, e.logStart = -1, -1, -1
 	e.diverging = wire.DivergingEpoch{Epoch: -1, EndOffset: -1}
-	e.aborted, e.preferred, e.hides, e.endsHidden = nil, -1, false, false
+	e.aborted, e.preferred, e.hides, e.endsHidden, e.awaitsFollower = nil, -1, false, false, false
 	if err := op.find(e); err != nil {
 		e.err, e.partition = ErrorCode(err), nil
 		return nil
 	}
-	// The offsets are read before the data, so that park notices if the high watermark advances in between.
 	offsets := e.partition.Offsets()
 	if err := cmp.Or(e.checkFollowerOffset(offsets), e.checkLeaderOffset(offsets)); err != nil {
 		e.err = ErrorCode(err)
@@ -406,9 +430,10 @@ func (op *fetchOp) find(e *fetchEntry) error {
 	if err != nil {
 		return err
 	}
-	role := roleOf(p) // before the check, so that park notices a change in between
-	op.roleChanged = op.roleChanged || e.partition != nil && role != e.role
-	e.partition, e.role = p, role
+	e.seenChanges = p.Changes()
+	role := roleOf(p)
+	op.roleChanged = op.roleChanged || e.hasRole && role != e.role
+	e.partition, e.role, e.hasRole = p, role, true
 	switch {
 	case op.req.ReplicaID == debuggingReplica:
 		return p.CheckInspection(e.fetch.currentLeaderEpoch)
@@ -473,19 +498,17 @@ func (op *fetchOp) drop(first int) {
 func (op *fetchOp) release() { op.drop(0) }
 
 func (op *fetchOp) free() {
-	if op.serving != nil {
-		op.serving.leave()
-	}
+	op.leaveSession()
+	op.own.reset()
 	if op.budget > 0 {
 		op.s.fetchBudget.Release(op.holder, op.budget)
 		*op = fetchOp{} // not pooled: ordinary fetches do not need such large buffers
 		return
 	}
-	clear(op.entries)
 	clear(op.parts)
 	clear(op.ranges)
-	op.entries, op.ranges, op.parts = op.entries[:0], op.ranges[:0], op.parts[:0]
-	op.s, op.r, op.serving, op.session, op.wait = nil, nil, nil, nil, nil
+	op.ranges, op.parts = op.ranges[:0], op.parts[:0]
+	op.s, op.r, op.session, op.wait = nil, nil, nil, nil
 	op.resp.B, op.hiding = nil, hiding{}
 	op.full, op.wasCold, op.roleChanged, op.start = false, false, false, 0
 	fetchOps.Put(op)

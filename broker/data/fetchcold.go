@@ -53,7 +53,7 @@ func (op *fetchOp) startColdRead() {
 	op.s.cold.running.Go(op.readCold)
 }
 
-// readCold reads all partitions again, waiting for the disk where necessary. If that yields too little, the fetch
+// readCold reads the active entries again, waiting for the disk where necessary. If that yields too little, the fetch
 // returns to its event loop and parks. It does so only once if it has data, because the data may never stay cached.
 func (op *fetchOp) readCold() {
 	op.skippedDir = nil

@@ -19,7 +19,7 @@ func TestAFetchSkipsALogDirWhoseColdReadsAllHang(t *testing.T) {
 	fetch := func() int {
 		op := &fetchOp{s: f.Service, r: &server.Request{Header: wire.RequestHeader{APIVersion: 12}}, maxBytes: 1 << 20}
 		op.req.ReplicaID = -1
-		op.entries = []fetchEntry{{key: partitionKey{name: "t"}, fetch: sessionPartition{maxBytes: 1 << 20, currentLeaderEpoch: -1, lastFetchedEpoch: -1}}}
+		op.fetchSet = setOf("t", 0, -1)
 		if err := op.collect(true); err != nil || op.failed {
 			t.Fatalf("error %v, code %d", err, op.entries[0].err)
 		}

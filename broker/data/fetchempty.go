@@ -23,8 +23,7 @@ func needsControlBatch(c *server.Conn) bool {
 
 // addEmptyBatches moves the client past the hidden records at the end of its partitions, as far as the response has room.
 func (op *fetchOp) addEmptyBatches() {
-	for i := range op.entries {
-		e := &op.entries[i]
+	for _, e := range op.entries {
 		if !e.endsHidden || op.bytes > 0 && op.bytes+batch.HeaderSize > op.maxBytes {
 			continue
 		}

@@ -75,6 +75,7 @@ func (op *fetchOp) preferredReplica(e *fetchEntry, offsets replication.Offsets) 
 		return -1
 	}
 	n.followers = e.partition.Followers(n.followers[:0])
+	e.awaitsFollower = slices.ContainsFunc(n.followers, n.isCandidate)
 	follower := n.choose(offset)
 	if follower >= 0 {
 		e.partition.ExpectFollowerReads()
@@ -82,11 +83,15 @@ func (op *fetchOp) preferredReplica(e *fetchEntry, offsets replication.Offsets) 
 	return follower
 }
 
+func (n *nearbyReplicas) isCandidate(f replication.FollowerStatus) bool {
+	return f.InSync && slices.Contains(n.brokers, f.ID)
+}
+
 // choose returns the most advanced of the nearby in-sync followers that have the offset, or -1.
 func (n *nearbyReplicas) choose(offset int64) int32 {
 	best, bestOffset := int32(-1), offset-1
 	for _, f := range n.followers {
-		if f.InSync && f.Offset > bestOffset && f.LogStartOffset <= offset && slices.Contains(n.brokers, f.ID) {
+		if n.isCandidate(f) && f.Offset > bestOffset && f.LogStartOffset <= offset {
 			best, bestOffset = f.ID, f.Offset
 		}
 	}

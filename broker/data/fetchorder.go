@@ -41,8 +41,8 @@ func (op *fetchOp) chooseStart() {
 		return
 	}
 	p := v.(resumePoint)
-	if !slices.ContainsFunc(op.entries, func(e fetchEntry) bool { return e.key == p.served && e.fetch.fetchOffset <= p.offset }) {
-		op.start = max(slices.IndexFunc(op.entries, func(e fetchEntry) bool { return e.key == p.leftOut }), 0)
+	if !slices.ContainsFunc(op.entries, func(e *fetchEntry) bool { return e.key == p.served && e.fetch.fetchOffset <= p.offset }) {
+		op.start = max(slices.IndexFunc(op.entries, func(e *fetchEntry) bool { return e.key == p.leftOut }), 0)
 	}
 }
 
@@ -73,23 +73,22 @@ func (op *fetchOp) isLeftOut(e *fetchEntry) bool {
 }
 
 // entryAt returns the entry that is read in the i-th place.
-func (op *fetchOp) entryAt(i int) *fetchEntry { return &op.entries[(op.start+i)%len(op.entries)] }
+func (op *fetchOp) entryAt(i int) *fetchEntry { return op.entries[(op.start+i)%len(op.entries)] }
 
 // rotateSession moves the partitions that have returned data, or were scanned for it, to the end of the session's order.
-// The first one that was scanned becomes the last, because it had the largest share of the scan. The caller holds
-// session.mu.
+// The first one that was scanned becomes the last, because it had the largest share of the scan.
 func (op *fetchOp) rotateSession() {
 	var firstScanned *fetchEntry
 	for i := range op.entries {
 		e := op.entryAt(i)
 		if e.bytes > 0 || e.scanned {
-			op.session.moveToBack(e.key)
+			op.moveToBack(e)
 		}
 		if e.scanned && firstScanned == nil {
 			firstScanned = e
 		}
 	}
 	if firstScanned != nil {
-		op.session.moveToBack(firstScanned.key)
+		op.moveToBack(firstScanned)
 	}
 }

@@ -35,8 +35,7 @@ func (op *fetchOp) dropPartialBatch(e *fetchEntry, limit int, block bool) error 
 func (op *fetchOp) withholdRecords() {
 	op.release()
 	op.bytes = 0
-	for i := range op.entries {
-		e := &op.entries[i]
+	for _, e := range op.entries {
 		e.first, e.n, e.bytes = 0, 0, 0
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"millrace/net/server"
 	"millrace/net/wire"
 	"millrace/replication"
-	"millrace/segment"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/valyala/bytebufferpool"
@@ -55,7 +54,7 @@ func (op *fetchOp) finish() {
 			k := op.entries[i].key
 			op.resp.BeginTopic([]byte(k.name), k.id, included)
 			for j := i; j < i+n; j++ {
-				if e := &op.entries[j]; !e.omitted {
+				if e := op.entries[j]; !e.omitted {
 					op.encode(e, &hints)
 				}
 			}
@@ -67,10 +66,10 @@ func (op *fetchOp) finish() {
 	buf.B = op.resp.B
 	op.interleave(buf)
 	r := op.r
-	if op.serving != nil { // before the reply, which lets the client send its next fetch
-		op.serving.leave()
-		op.serving = nil
+	if op.session != nil {
+		op.deactivateIdle()
 	}
+	op.leaveSession() // before the reply, which lets the client send its next fetch
 	r.Reply(op.parts...)
 	op.ranges = op.ranges[:0] // the connection owns the references now
 	op.free()
@@ -78,29 +77,10 @@ func (op *fetchOp) finish() {
 
 // omitUnchanged marks the entries that an incremental response leaves out, and updates the session.
 func (op *fetchOp) omitUnchanged() {
-	x := op.session
-	x.mu.Lock()
-	defer x.mu.Unlock()
 	op.rotateSession()
-	for i := range op.entries {
-		e := &op.entries[i]
-		e.omitted = !x.changed(e) && !op.full
-		if e.omitted {
-			op.releaseEntry(e)
-		}
+	for _, e := range op.entries {
+		e.omitted, e.sent = !op.full && !e.hasNews(), e.state()
 	}
-}
-
-// releaseEntry releases the ranges of an omitted entry. It has some if a later request removed the partition from the
-// session while this fetch was waiting.
-func (op *fetchOp) releaseEntry(e *fetchEntry) {
-	for i := range op.ranges[e.first : e.first+e.n] {
-		r := &op.ranges[e.first+i]
-		r.Ref.Release()
-		*r = segment.Range{}
-	}
-	op.bytes -= e.bytes
-	e.n, e.bytes = 0, 0
 }
 
 // topicRun returns the number of consecutive entries from i on that belong to one topic, and how many of them are not
@@ -195,7 +175,7 @@ func (op *fetchOp) interleave(buf *bytebufferpool.ByteBuffer) {
 		for op.entries[entry].bytes == 0 {
 			entry++
 		}
-		e := &op.entries[entry]
+		e := op.entries[entry]
 		for _, x := range op.ranges[e.first : e.first+e.n] {
 			op.parts = append(op.parts, server.Part{Bytes: x.Mem, Fd: x.Fd, Off: x.Off, Len: x.Len, Ref: x.Ref})
 		}

@@ -1,10 +1,12 @@
 package data
 
 import (
+	"cmp"
 	"slices"
 
 	"millrace/broker/meta"
 	"millrace/net/wire"
+	"millrace/replication/isr"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -20,96 +22,110 @@ func (op *fetchOp) continues() bool {
 	return op.req.SessionEpoch != finalEpoch && op.req.SessionEpoch != initialEpoch
 }
 
-// openSession fills entries from the request and, for an incremental fetch, from its session. It returns a top-level
-// error code, or 0.
+// openSession applies the request to the partitions of its session, if any. It returns a top-level error code, or 0.
 func (op *fetchOp) openSession() int16 {
-	req := &op.req
-	tooLong := op.hasOverlongName()
 	if !op.continues() {
-		if req.SessionID != 0 {
-			op.s.sessions.close(op.sessionOwner(), req.SessionID)
-		}
-		op.full = true
-		op.addRequested()
-		if req.SessionEpoch == initialEpoch && !tooLong { // even without partitions, as in Kafka
-			op.session = op.s.sessions.open(op.sessionOwner(), op.byID(), op.s.now())
-			if op.session != nil && !op.s.sessions.resize(op.session, op.sessionSize(op.session, len(op.entries))) {
-				op.session = nil
-			}
-			if op.session != nil {
-				for i := range op.entries {
-					op.session.set(op.entries[i].key, op.entries[i].fetch)
-				}
-			}
-		}
+		op.beginFull()
 		return 0
 	}
-	if tooLong { // the client falls back to a full fetch, which reports the actual error
+	if op.hasOverlongName() { // the client falls back to a full fetch, which reports the actual error
 		return kerr.InvalidFetchSessionEpoch.Code
 	}
 	x := op.serving
 	if x == nil {
 		return kerr.FetchSessionIDNotFound.Code
 	}
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if req.SessionEpoch != x.epoch {
+	if op.req.SessionEpoch != x.epoch {
 		return kerr.InvalidFetchSessionEpoch.Code
 	}
 	if x.byID != op.byID() {
 		return kerr.FetchSessionTopicIDError.Code
 	}
-	op.eachRequested(func(k partitionKey, p *wire.FetchPartition) { x.set(k, newSessionPartition(k, p)) })
-	op.eachForgotten(x.forget)
+	op.fetchSet = &x.partitions
+	op.eachRequested(op.request)
+	op.eachForgotten(op.forget)
+	op.takeChanged()
+	op.entries = slices.DeleteFunc(op.entries, func(e *fetchEntry) bool { return e.forgotten })
+	for _, e := range op.entries {
+		e.hasRole = false
+	}
 	x.epoch = nextEpoch(x.epoch)
-	if !op.s.sessions.resize(x, op.sessionSize(x, len(x.parts))) {
+	if !op.s.sessions.resize(x, op.sessionSize(x)) {
 		return kerr.FetchSessionIDNotFound.Code
 	}
-	if len(x.parts) == 0 {
+	if len(op.byKey) == 0 {
 		op.s.sessions.close(x.owner, x.id)
 		op.full = true
 		return 0
 	}
 	op.session = x
-	for e := x.order.Front(); e != nil; e = e.Next() {
-		p := e.Value.(*sessionPartition)
-		op.entries = append(op.entries, fetchEntry{key: partitionKey{p.name, p.id, p.index}, fetch: *p})
-	}
 	return 0
 }
 
-// maxLinearEntries is the number of partitions up to which addRequested finds repeats by linear search.
-const maxLinearEntries = 8
+// beginFull adds the partitions of a full fetch, in a new session if the client wants one and there is room.
+func (op *fetchOp) beginFull() {
+	if op.req.SessionID != 0 {
+		op.s.sessions.close(op.sessionOwner(), op.req.SessionID)
+	}
+	op.full, op.fetchSet = true, &op.own
+	if op.req.SessionEpoch == initialEpoch && !op.hasOverlongName() { // even without partitions, as in Kafka
+		op.serving = op.s.sessions.open(op.sessionOwner(), op.byID(), op.s.now())
+	}
+	x := op.serving
+	if x != nil {
+		op.fetchSet = &x.partitions
+	} else if op.byKey == nil {
+		op.byKey = make(map[partitionKey]*fetchEntry, op.requestedPartitions())
+	}
+	op.eachRequested(op.request)
+	if x != nil && op.s.sessions.resize(x, op.sessionSize(x)) {
+		op.session = x
+	}
+}
 
-// addRequested adds an entry for each partition of a full fetch. As in Kafka, the last mention of a partition replaces the
-// earlier ones, so that a parked fetch cannot cost more than the partitions that exist.
-func (op *fetchOp) addRequested() {
-	n := op.requestedPartitions()
-	op.entries = slices.Grow(op.entries, n)
-	if n > maxLinearEntries && op.positions == nil {
-		op.positions = make(map[partitionKey]int32, n)
-	}
-	op.eachRequested(func(k partitionKey, p *wire.FetchPartition) {
-		at := len(op.entries)
-		if n <= maxLinearEntries {
-			for i := range op.entries {
-				if op.entries[i].key == k {
-					at = i
-				}
-			}
-		} else if i, ok := op.positions[k]; ok {
-			at = int(i)
-		} else {
-			op.positions[k] = int32(at)
+// leaveSession hands the session to its next fetch. The op must not use its entries afterwards.
+func (op *fetchOp) leaveSession() {
+	if x := op.serving; x != nil {
+		for _, e := range x.partitions.entries {
+			e.fetch.fetchOffset -= e.skippedBy
+			e.fetchResult = fetchResult{}
 		}
-		op.entries = op.entries[:max(len(op.entries), at+1)]
-		op.entries[at] = fetchEntry{key: k, fetch: newSessionPartition(k, p)}
-	})
-	if op.budget > 0 {
-		op.positions = nil
-	} else if n > maxLinearEntries {
-		clear(op.positions)
+		x.leave()
 	}
+	op.serving, op.fetchSet = nil, nil
+}
+
+// fetchConditions, with session.roles and session.nearby, is all that can change the result of an idle entry without firing its trigger.
+type fetchConditions struct {
+	image     int64  // the version of the metadata, which includes the ACLs
+	replicas  uint64 // they follow the metadata later
+	standing  isr.Standing
+	conn      uint64 // stands for the client's address and listener
+	version   int16
+	replicaID int32
+	isolation int8
+}
+
+// refresh chooses the entries of the next pass, and their order.
+func (op *fetchOp) refresh() {
+	op.takeChanged()
+	x := op.session
+	if x == nil {
+		return
+	}
+	roles := op.r.Conn.Principal().Roles // another login may change them
+	now := fetchConditions{
+		image: op.s.metadata.Image().Version, replicas: op.s.replicas.Generation(), standing: op.s.replicas.Standing(),
+		conn: op.r.Conn.ID(), version: op.r.Header.APIVersion, replicaID: op.req.ReplicaID, isolation: op.req.Isolation,
+	}
+	// Unless the standing is Current, a follower stops serving when it loses its stream, which fires no trigger.
+	if now != x.conditions || now.standing != isr.Current || !slices.Equal(roles, x.roles) || !slices.Equal(op.nearby.brokers, x.nearby) {
+		x.conditions, x.roles, x.nearby = now, roles, append(x.nearby[:0], op.nearby.brokers...)
+		for _, e := range op.byKey {
+			op.activate(e)
+		}
+	}
+	slices.SortFunc(op.entries, func(a, b *fetchEntry) int { return cmp.Compare(a.order, b.order) })
 }
 
 func (op *fetchOp) requestedPartitions() (n int) {
@@ -123,13 +139,13 @@ func (op *fetchOp) sessionOwner() sessionOwner {
 	return sessionOwner{op.r.Conn.Principal().Name, op.r.Conn.User()}
 }
 
-// sessionSize returns the memory of x once it has the request's topics and the given number of partitions.
-func (op *fetchOp) sessionSize(x *session, partitions int) int64 {
+// sessionSize returns the memory of x once the request has been applied to it.
+func (op *fetchOp) sessionSize(x *session) int64 {
 	unknown := func(t wire.FetchTopic) bool { return op.s.replicas.Topic(t.Name) == nil }
 	if !x.byID && slices.ContainsFunc(op.req.Topics, unknown) {
 		x.nameBytes = unknownNameBytes
 	}
-	return sessionBytes + int64(partitions)*(sessionPartitionBytes+x.nameBytes)
+	return sessionBytes + int64(len(op.byKey))*(sessionPartitionBytes+x.nameBytes)
 }
 
 // byID reports whether the request names topics by ID.
@@ -170,24 +186,13 @@ func (op *fetchOp) topicName(name []byte) string {
 	return string(name)
 }
 
-func newSessionPartition(k partitionKey, p *wire.FetchPartition) sessionPartition {
-	return sessionPartition{
-		name: k.name, id: k.id, index: k.index,
-		fetchOffset: p.FetchOffset, maxBytes: p.MaxBytes, currentLeaderEpoch: p.CurrentLeaderEpoch,
-		lastFetchedEpoch: p.LastFetchedEpoch, sentHighWatermark: -1, sentLogStart: -1,
-	}
+// sentState is what the responses of a session have last said about a partition.
+type sentState struct {
+	highWatermark, logStart int64
+	failed                  bool
 }
 
-// changed reports whether an incremental response must include the partition, and records the values that the response
-// will carry. The caller holds x.mu.
-func (x *session) changed(e *fetchEntry) bool {
-	el, ok := x.parts[e.key]
-	if !ok { // a later request has removed the partition
-		return false
-	}
-	p := el.Value.(*sessionPartition)
-	differs := e.bytes > 0 || e.endsFetch() || p.sentError ||
-		p.sentHighWatermark != e.highWatermark || p.sentLogStart != e.logStart
-	p.sentHighWatermark, p.sentLogStart, p.sentError = e.highWatermark, e.logStart, e.err != 0
-	return differs
-}
+func (e *fetchEntry) state() sentState { return sentState{e.highWatermark, e.logStart, e.err != 0} }
+
+// hasNews reports whether an incremental response must include the partition.
+func (e *fetchEntry) hasNews() bool { return e.bytes > 0 || e.endsFetch() || e.sent != e.state() }

@@ -60,9 +60,9 @@ func (op *fetchOp) lookupHiding(t *replica.Topic, e *fetchEntry) (*replication.P
 // OFFSET_OUT_OF_RANGE, most clients would go to the end of the log and commit there, which deletes the records between.
 func (op *fetchOp) skipDeleted(e *fetchEntry) {
 	if e.skipsDeleted && 0 <= e.fetch.fetchOffset && e.fetch.fetchOffset < e.logStart {
-		e.fetch.fetchOffset, e.skipped = e.logStart, true
+		e.fetch.fetchOffset, e.skippedBy = e.logStart, e.skippedBy+e.logStart-e.fetch.fetchOffset
 	}
-	if e.skipped && !e.hides { // the client would not drop the deleted records of the first batch
+	if e.skippedBy > 0 && !e.hides { // the client would not drop the deleted records of the first batch
 		e.hides, op.hiding.rules = true, visible.Rules{}
 	}
 }
@@ -80,7 +80,7 @@ func (op *fetchOp) readVisible(e *fetchEntry, limit int, minOne, block bool) err
 	switch {
 	case offset < e.logStart || offset > e.partition.LogEndOffset():
 		return segment.ErrOffsetOutOfRange
-	case offset == end && e.skipped: // a client that reads up to the end would otherwise wait for the deleted records
+	case offset == end && e.skippedBy > 0: // a client that reads up to the end would otherwise wait for the deleted records
 		op.noteHiddenEnd(e)
 		return nil
 	case offset >= end:
@@ -122,17 +122,17 @@ func (op *fetchOp) readVisible(e *fetchEntry, limit int, minOne, block bool) err
 }
 
 // watchSchema wakes a parked fetch when the first schema that it awaits has been found. The fetch then parks again for the next one.
-func (w *fetchWait) watchSchema(entries []fetchEntry) {
-	i := slices.IndexFunc(entries, func(e fetchEntry) bool { return e.awaited != nil })
+func (w *fetchWait) watchSchema(entries []*fetchEntry) {
+	i := slices.IndexFunc(entries, func(e *fetchEntry) bool { return e.awaited != nil })
 	if i < 0 {
 		return
 	}
-	lookup, partition := entries[i].awaited, entries[i].partition
+	lookup := entries[i].awaited
 	ctx, cancel := context.WithCancel(context.Background())
 	w.cancelLookup = cancel
 	go func() {
 		if lookup.Await(ctx) {
-			w.Advanced(partition)
+			w.wake()
 		}
 	}()
 }

@@ -50,7 +50,7 @@ func fetchFromStart(f *fixture, conn *server.Conn, topic string) *fetchOp {
 	return &fetchOp{
 		s: f.Service, r: &server.Request{Conn: conn, Header: wire.RequestHeader{APIVersion: 12}},
 		req: wire.FetchRequest{ReplicaID: -1}, maxBytes: 1 << 20,
-		entries: []fetchEntry{{key: partitionKey{name: topic}, fetch: sessionPartition{maxBytes: 1 << 20, currentLeaderEpoch: -1, lastFetchedEpoch: -1}}},
+		fetchSet: setOf(topic, 0, -1),
 	}
 }
 

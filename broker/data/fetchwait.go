@@ -1,8 +1,6 @@
 package data
 
 import (
-	"maps"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -16,22 +14,15 @@ import (
 type fetchWait struct {
 	conn         *server.Conn
 	op           *fetchOp // used only on the event loop; nil when the wait is over
-	watched      []*replication.Partition
 	short        bool
 	posted       atomic.Bool
 	delay        delay
 	cancelClose  func()
-	cancelLookup func()             // nil unless the fetch awaits a schema
-	changed      *changedPartitions // nil if every wake-up reads all partitions
+	cancelLookup func() // nil unless the fetch awaits a schema
 }
 
 // Advanced implements replication.Watcher.
-func (w *fetchWait) Advanced(p *replication.Partition) {
-	if w.changed != nil {
-		w.changed.add(p)
-	}
-	w.wake()
-}
+func (w *fetchWait) Advanced(*replication.Partition) { w.wake() }
 
 func (w *fetchWait) wake() {
 	if w.posted.CompareAndSwap(false, true) {
@@ -67,80 +58,44 @@ func (op *fetchOp) park() bool {
 	op.release()
 	op.r.EnterAt(server.PhaseIdle, op.deadline.Sub(op.r.Arrived)-left)
 	w := &fetchWait{conn: op.r.Conn, op: op, short: len(op.entries) <= maxShortPartitions && op.minBytes() <= maxShortMinBytes}
-	if len(op.entries) > maxLinearWatch {
-		w.changed = newChangedPartitions(op.entries)
-	}
 	op.wait, op.hiding.hasParked = w, true
-	w.watch(op.entries)
+	op.watchAll()
 	if op.scanned.awaitsSchema {
 		w.watchSchema(op.entries)
 	}
 	op.s.fetched.parked.Add(1)
 	op.s.parked.Park(&w.delay, left, w.wake)
 	w.cancelClose = w.conn.OnClose(w.wake)
-	// A record that was committed, or a role that changed, between the read and the watch has not woken the fetch.
-	for i := range op.entries {
-		e := &op.entries[i]
-		if e.partition != nil && (e.partition.HighWatermark() != e.highWatermark || roleOf(e.partition) != e.role) {
-			w.Advanced(e.partition)
-		}
-	}
+	op.awaitChange()
 	return true
 }
 
-// maxLinearWatch is the number of partitions up to which watch finds duplicates by linear search.
-const maxLinearWatch = 32
-
-// watch watches each partition once, however many of its views the request names, because the log dir's writer has to call every
-// watcher.
-func (w *fetchWait) watch(entries []fetchEntry) {
-	if w.changed != nil { // already free of duplicates
-		w.watched = slices.Collect(maps.Keys(w.changed.entryIndex))
-		for _, p := range w.watched {
-			p.Watch(w)
-		}
-		return
-	}
-	w.watched = make([]*replication.Partition, 0, min(len(entries), maxLinearWatch))
-	var seen map[*replication.Partition]struct{}
-	for i := range entries {
-		p := entries[i].partition
-		if p == nil {
-			continue
-		}
-		if seen == nil {
-			if slices.Contains(w.watched, p) {
-				continue
-			}
-			if len(w.watched) == maxLinearWatch {
-				seen = make(map[*replication.Partition]struct{}, len(entries)-i)
-				for _, x := range w.watched {
-					seen[x] = struct{}{}
-				}
-			}
-		}
-		if seen != nil {
-			if _, ok := seen[p]; ok {
-				continue
-			}
-			seen[p] = struct{}{}
-		}
-		p.Watch(w)
-		w.watched = append(w.watched, p)
+// awaitChange resumes the parked fetch when there is a changed entry, which may be at once.
+func (op *fetchOp) awaitChange() {
+	if op.setParked(op.wait) {
+		op.wait.wake()
 	}
 }
 
-// end stops the timer and all watches.
+// watchAll prepares for a wait after a complete pass.
+func (op *fetchOp) watchAll() {
+	if !op.full {
+		op.deactivateIdle()
+	}
+	for _, e := range op.entries {
+		e.watch()
+	}
+}
+
+// end stops the timer and the wake-ups. The triggers stay armed.
 func (w *fetchWait) end() {
 	w.op.r.Enter(server.PhaseQueue)
+	w.op.setParked(nil)
 	w.op.wait, w.op = nil, nil
 	w.delay.Leave()
 	w.cancelClose()
 	if w.cancelLookup != nil {
 		w.cancelLookup()
-	}
-	for _, p := range w.watched {
-		p.Unwatch(w)
 	}
 }
 
@@ -157,7 +112,8 @@ func (op *fetchOp) resume() {
 		op.step()
 		return
 	}
-	if changed := op.wait.changed; changed != nil && !op.mayComplete(changed.take()) {
+	if !op.mayComplete(op.takeChanged()) {
+		op.awaitChange()
 		return
 	}
 	err := op.collect(false)
@@ -170,7 +126,31 @@ func (op *fetchOp) resume() {
 		op.finish()
 	default:
 		op.release()
+		op.watchAll()
+		op.awaitChange()
 	}
+}
+
+// mayComplete reports whether a complete pass might satisfy the fetch. It rereads only the changed entries and uses the
+// previous sizes of the others. A fetch of thousands of partitions with a large fetch.min.bytes is woken for every record,
+// and a complete pass each time would monopolize the event loop.
+func (op *fetchOp) mayComplete(changed []*fetchEntry) bool {
+	otherCause := len(changed) == 0 || op.scanned.awaitsSchema
+	if otherCause || 2*len(changed) >= len(op.entries) { // or a complete pass costs little more
+		return true
+	}
+	defer op.release()
+	op.files, op.limited, op.outOfFiles = 0, false, false
+	for _, e := range changed {
+		op.bytes -= e.bytes
+		err := op.read(e, false)
+		op.bytes += e.bytes
+		if err != nil || e.endsFetch() || op.outOfFiles || op.satisfied() {
+			return true
+		}
+		e.watch()
+	}
+	return false
 }
 
 // abandon ends a fetch whose connection has been closed.

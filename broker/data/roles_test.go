@@ -143,10 +143,7 @@ func TestProduceWaitsForAnElectionThatIsAboutToBeApplied(t *testing.T) {
 func (f *fixture) newFetch(version int16, replicaID int32, offset int64, knownEpoch int32) *fetchOp {
 	op := &fetchOp{s: f.Service, r: &server.Request{Header: wire.RequestHeader{APIVersion: version}}, maxBytes: 1 << 20}
 	op.req.ReplicaID = replicaID
-	op.entries = []fetchEntry{{
-		key:   partitionKey{name: "t"},
-		fetch: sessionPartition{fetchOffset: offset, maxBytes: 1 << 20, currentLeaderEpoch: knownEpoch, lastFetchedEpoch: -1},
-	}}
+	op.fetchSet = setOf("t", offset, knownEpoch)
 	_ = op.collect(true) // a blocking collect does not fail
 	op.release()
 	return op

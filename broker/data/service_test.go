@@ -30,6 +30,8 @@ type fixture struct {
 	*Service
 	dir   *segment.Dir
 	image atomic.Pointer[meta.Image]
+
+	unconfirmed atomic.Bool // the standing
 }
 
 func (f *fixture) Image() *meta.Image { return f.image.Load() }
@@ -39,8 +41,14 @@ func (*fixture) AssignDirectories(ctx context.Context, _ []election.Assignment) 
 	return ctx.Err()
 }
 
-func (*fixture) Standing() isr.Standing { return isr.Current }
-func (*fixture) InSession() bool        { return true }
+func (f *fixture) Standing() isr.Standing {
+	if f.unconfirmed.Load() {
+		return isr.Unconfirmed
+	}
+	return isr.Current
+}
+
+func (*fixture) InSession() bool { return true }
 
 func (*fixture) Malformed(*server.Request, error) {}
 

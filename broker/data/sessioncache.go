@@ -15,23 +15,6 @@ import (
 // In a fetch session (KIP-227) the broker remembers a consumer's partitions and offsets, so that requests and responses
 // carry only what has changed.
 
-// sessionPartition is the state of one partition in a session.
-type sessionPartition struct {
-	name               string // "" if the client fetches by id
-	id                 meta.ID
-	index              int32
-	fetchOffset        int64
-	maxBytes           int32
-	currentLeaderEpoch int32
-	lastFetchedEpoch   int32
-
-	// The values of the last response. If they are unchanged and there is no data, an incremental response omits the
-	// partition.
-	sentHighWatermark int64
-	sentLogStart      int64
-	sentError         bool
-}
-
 // partitionKey identifies a partition in a session, by topic name or by topic ID depending on the request version.
 type partitionKey struct {
 	name  string
@@ -45,27 +28,29 @@ type sessionOwner struct {
 	user      fair.User // whose share it uses
 }
 
-// session is one fetch session. A fetch holds mu only while it reads or changes the session, never while it waits.
+// session is one fetch session. Only one fetch uses it at a time, however many the client sends on however many connections.
 type session struct {
-	id int32
+	id    int32
+	owner sessionOwner
+	byID  bool
 
-	owner     sessionOwner
-	mu        sync.Mutex
-	epoch     int32 // the epoch the next request must carry
-	nameBytes int64 // 0 or unknownNameBytes
-	byID      bool
-	order     list.List // of *sessionPartition: the order in which they are served
-	parts     map[partitionKey]*list.Element
+	// These belong to the fetch in progress, and are guarded by mu while there is none.
+	epoch      int32 // the epoch the next request must carry
+	nameBytes  int64 // 0 or unknownNameBytes
+	partitions fetchSet
+	conditions fetchConditions // under which the idle entries were read, like roles and nearby
+	roles      []string
+	nearby     []int32
 
-	// A fetch in progress holds a copy of the session's partitions. Only one runs at a time, however many the client
-	// pipelines.
+	mu      sync.Mutex
 	busy    bool
+	closed  bool
 	waiting []*fetchOp
 
 	// Guarded by sessionCache.mu.
 	lastUsed time.Time
 	lruEntry *list.Element
-	counted  int64 // the size last passed to resize
+	counted  int64 // the largest size passed to resize
 }
 
 // enter reports whether op may use the session now. Otherwise op starts when the earlier fetches are answered, as in
@@ -91,6 +76,7 @@ func (s *session) leave() {
 	s.mu.Lock()
 	if len(s.waiting) == 0 {
 		s.busy, s.waiting = false, nil
+		s.disarmIfUnused()
 		s.mu.Unlock()
 		return
 	}
@@ -101,30 +87,15 @@ func (s *session) leave() {
 	next.r.Conn.Post(resumeSessionTask{next}) // runs the task on this goroutine if the event loops have stopped
 }
 
-func (s *session) set(k partitionKey, p sessionPartition) {
-	if e, ok := s.parts[k]; ok {
-		x := e.Value.(*sessionPartition)
-		x.fetchOffset, x.maxBytes, x.currentLeaderEpoch = p.fetchOffset, p.maxBytes, p.currentLeaderEpoch
-		x.lastFetchedEpoch = p.lastFetchedEpoch
+// disarmIfUnused ends the watches of a closed session after its last fetch. The caller holds s.mu.
+func (s *session) disarmIfUnused() {
+	if !s.closed || s.busy {
 		return
 	}
-	p.sentHighWatermark, p.sentLogStart = -1, -1
-	s.parts[k] = s.order.PushBack(&p)
-}
-
-func (s *session) forget(k partitionKey) {
-	if e, ok := s.parts[k]; ok {
-		s.order.Remove(e)
-		delete(s.parts, k)
+	for _, e := range s.partitions.byKey {
+		e.trigger.Disarm()
 	}
-}
-
-// moveToBack moves a partition that returned data to the end of the order, so that a small response size limit starves
-// no partition.
-func (s *session) moveToBack(k partitionKey) {
-	if e, ok := s.parts[k]; ok {
-		s.order.MoveToBack(e)
-	}
+	s.conditions = fetchConditions{} // a fetch that has found the session just before it was closed must read all entries
 }
 
 // nextEpoch wraps from 2^31-1 to 1: 0 opens a session and -1 closes it.
@@ -141,8 +112,8 @@ const minEvictionAge = 2 * time.Minute
 
 // The memory of a session, in bytes.
 const (
-	sessionBytes          = 512
-	sessionPartitionBytes = 280
+	sessionBytes          = 1024
+	sessionPartitionBytes = 420
 	// unknownNameBytes is added for each partition of a session that holds names of topics that do not exist.
 	unknownNameBytes = 256
 )
@@ -162,8 +133,8 @@ func newSessionCache(slots int, maxBytes int64) *sessionCache {
 	return &sessionCache{slots: int64(slots), maxBytes: cmp.Or(maxBytes, math.MaxInt64), byID: map[int32]*session{}}
 }
 
-// open creates a session. It returns nil if the owner's share is full of active sessions, and the fetch is then served
-// without one.
+// open creates a session, which the caller must leave. It returns nil if the owner's share is full of active sessions, and
+// the fetch is then served without one.
 func (c *sessionCache) open(owner sessionOwner, byID bool, now time.Time) *session {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -172,7 +143,7 @@ func (c *sessionCache) open(owner sessionOwner, byID bool, now time.Time) *sessi
 			return nil
 		}
 	}
-	s := &session{owner: owner, epoch: 1, byID: byID, parts: map[partitionKey]*list.Element{}, lastUsed: now}
+	s := &session{owner: owner, epoch: 1, byID: byID, busy: true, partitions: fetchSet{byKey: map[partitionKey]*fetchEntry{}}, lastUsed: now}
 	for {
 		s.id = rand.Int32N(1<<31-2) + 1
 		if _, taken := c.byID[s.id]; !taken {
@@ -231,16 +202,13 @@ func (c *sessionCache) resize(s *session, n int64) bool {
 	if c.byID[s.id] != s { // already closed
 		return true
 	}
-	if n < s.counted {
-		c.usedBytes.Release(s.owner.user, s.counted-n)
-	}
 	for n > s.counted && c.usedBytes.Take(s.owner.user, n-s.counted, c.maxBytes) != fair.Granted {
 		if !c.evictIdle(s.lastUsed) {
 			c.remove(s)
 			return false
 		}
 	}
-	s.counted = n
+	s.counted = max(s.counted, n) // its map and lists do not shrink
 	return true
 }
 
@@ -250,6 +218,10 @@ func (c *sessionCache) remove(s *session) {
 	c.usedSlots.Release(s.owner.user, 1)
 	c.usedBytes.Release(s.owner.user, s.counted)
 	s.counted = 0
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.closed = true
+	s.disarmIfUnused()
 }
 
 func (c *sessionCache) len() int {

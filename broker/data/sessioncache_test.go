@@ -53,11 +53,9 @@ func TestSessionsTogetherRememberABoundedNumberOfPartitions(t *testing.T) {
 }
 
 func TestAnIncrementalAnswerLeavesOutWhatDidNotChange(t *testing.T) {
-	x := newSessionCache(1, 0).open(sessionOwner{}, false, time.Now())
-	k := partitionKey{name: "t", index: 3}
-	x.set(k, sessionPartition{name: "t", index: 3, fetchOffset: 5, maxBytes: 100})
-	e := &fetchEntry{key: k, highWatermark: 5, logStart: 0, preferred: -1}
-	e.diverging.Epoch = -1
+	op := &fetchOp{fetchSet: setOf("t", 5, -1)}
+	e := op.entries[0]
+	e.highWatermark, e.preferred, e.diverging.Epoch = 5, -1, -1
 	for _, step := range []struct {
 		what   string
 		change func()
@@ -75,35 +73,17 @@ func TestAnIncrementalAnswerLeavesOutWhatDidNotChange(t *testing.T) {
 		{"quiet again", func() {}, false},
 	} {
 		step.change()
-		if got := x.changed(e); got != step.want {
+		op.omitUnchanged()
+		if got := !e.omitted; got != step.want {
 			t.Errorf("%s: told %v, want %v", step.what, got, step.want)
 		}
-	}
-	x.forget(k)
-	if x.changed(e) || len(x.parts) != 0 || x.order.Len() != 0 {
-		t.Error("a forgotten partition is still told")
-	}
-}
-
-func TestPartitionsThatGotDataAreServedLast(t *testing.T) {
-	x := newSessionCache(1, 0).open(sessionOwner{}, false, time.Now())
-	keys := []partitionKey{{name: "a"}, {name: "b"}, {name: "c"}}
-	for _, k := range keys {
-		x.set(k, sessionPartition{name: k.name})
-	}
-	x.moveToBack(keys[0])
-	var order string
-	for e := x.order.Front(); e != nil; e = e.Next() {
-		order += e.Value.(*sessionPartition).name
-	}
-	if order != "bca" {
-		t.Fatalf("order %q after a was served, want bca", order)
 	}
 }
 
 // Other fetches wait for the memory that this fetch holds, and the earlier fetch of its session may wait for a long time.
 func TestAFetchOfManyPartitionsDoesNotWaitForItsSession(t *testing.T) {
 	x := newSessionCache(1, 0).open(sessionOwner{}, false, time.Now())
+	x.leave()
 	if !x.enter(new(fetchOp)) {
 		t.Fatal("the first one waits")
 	}

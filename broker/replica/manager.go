@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 
 	"millrace/broker/meta"
 	"millrace/replication"
@@ -60,6 +61,8 @@ type Manager struct {
 	faults    *faultReporter
 	queues    map[*segment.Dir]*dirQueue // the map never changes
 	listeners listeners
+
+	generation atomic.Uint64 // see Generation
 
 	// mu serializes changes to topics and replica states, and guards the fields below.
 	mu      sync.Mutex
@@ -177,8 +180,15 @@ func (m *Manager) Changed() <-chan struct{} {
 	return m.changed
 }
 
+// Generation increases after each change that Changed reports. It does not block.
+func (m *Manager) Generation() uint64 { return m.generation.Load() }
+
+// Standing reports whether the broker's metadata is known to be current. It does not block.
+func (m *Manager) Standing() isr.Standing { return m.cluster.Standing() }
+
 // notifyChanged wakes the callers of Changed. The caller holds m.mu.
 func (m *Manager) notifyChanged() {
+	m.generation.Add(1)
 	if m.changed != nil {
 		close(m.changed)
 		m.changed = nil
