@@ -45,8 +45,13 @@
 // A share session holds the partitions that a member fetches from this broker. It ends with a request in the final
 // epoch or with its connection, and the member's locks are then released. Only the principal that opened a session can
 // use it. A user gets a share of the number of sessions, and of the memory for sessions and share partitions.
-// The partitions of a session take turns in being read first (rotation.go). A session ends if it gets a third fetch while
-// two are in progress.
+// The fetches of a session run one after another. A session ends if it gets a third fetch while two are in progress.
+//
+// A session has a watch for each partition, and a fetch visits only those that are pending, the least recently served first
+// (watch.go). A watch stays pending until a fetch finds nothing to acquire and enlists it with the share partition. When that has
+// records again, for whatever reason, it marks all its watches as pending and wakes the oldest waiting fetch (waiter.go). A session
+// between two fetches is only marked, so it holds up no other. A change of the metadata or of the session's partitions makes the
+// next fetch visit all of them.
 //
 // The requests of package extension/sessionless have no session (sessionless.go). Their locks belong to a hash of the
 // principal and a token, and they keep a share partition loaded for a minute.
@@ -59,5 +64,5 @@
 // the same records.
 //
 // Event loops and log writers call partition.Advanced, and log writers end small writes, so partition.mu is never held across I/O. The lock order is
-// Service.scans, a decompression slot, partition.mu, Service.mu.
+// Service.scans, a decompression slot, partition.mu, and then Service.mu or watchSet.mu.
 package share

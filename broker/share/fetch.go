@@ -1,7 +1,6 @@
 package share
 
 import (
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -30,7 +29,7 @@ const loadWait = time.Second
 // goroutineBytes is the memory of a fetch that waits, apart from what its session accounts for.
 const goroutineBytes = 8 << 10
 
-// maxSessionFetches is how many fetches of a session may be in progress. Each has an entry for every partition of the
+// maxSessionFetches is how many fetches of a session may be in progress. Each can hold a list of all partitions of the
 // session, however small its request. Clients send one at a time.
 const maxSessionFetches = 2
 
@@ -40,9 +39,9 @@ type fetch struct {
 	r        *server.Request
 	client   server.Client
 	session  *session
-	counted  bool         // in session.fetches
-	entries  []fetchEntry // sorted, if the request fetches
-	rotation *rotation    // of the sorted entries; nil unless the request fetches
+	ids      *[]election.PartitionID              // the session's partitions; nil unless the request fetches
+	added    map[election.PartitionID]bool        // to the session by this request
+	entries  map[election.PartitionID]*fetchEntry // the partitions that the request has acknowledged or visited
 	deadline time.Time
 	waiter   waiter
 	slot     decompress.Slot // shared by the scanners, one at a time, so that the client is charged for their sum
@@ -57,7 +56,7 @@ type fetch struct {
 // fetchEntry is the state of one partition in a fetch.
 type fetchEntry struct {
 	id        election.PartitionID
-	fetched   bool       // the partition is in the session
+	watch     *watch     // nil until the fetch has resolved the partition
 	added     bool       // by this request
 	acked     bool       // the request has acknowledgements for the partition
 	ready     bool       // a fetch without a session has seen that there may be records
@@ -72,24 +71,31 @@ func (s *Service) ShareFetch(r *server.Request, req *kmsg.ShareFetchRequest) {
 	f := &fetch{
 		s: s, r: r, client: r.Client(), deadline: r.Arrived.Add(r.MaxWait(time.Duration(req.MaxWaitMillis) * time.Millisecond)),
 		maxBytes: min(int(max(min(req.MaxBytes, s.opts.Image().Config.FetchMaxBytes), 0)), r.MaxRecordBytes()),
+		entries:  map[election.PartitionID]*fetchEntry{},
 		want: window.Request{
 			MaxRecords: int64(req.MaxRecords), Exact: req.ShareAcquireMode == recordLimitMode, RangeRecords: int64(req.BatchSize),
 		},
 	}
 	f.slot = s.opts.Slots.For(f.client.Context(), f.client)
 	f.minBytes = min(int(req.MinBytes), f.maxBytes)
-	f.waiter = waiter{wake: make(chan struct{}, 1), selective: f.minBytes > 1}
+	f.waiter = waiter{wake: make(chan struct{}, 1), since: r.Arrived, selective: f.minBytes > 1, passOn: map[*partition]bool{}}
 	refusal := f.begin(req)
 	held := goroutineBytes
 	// A session accounts for one fetch, and only until another session replaces it.
 	if x := f.session; x != nil && (x.sessionless || x.fetches.Load() > 1 || req.ShareSessionEpoch == initialEpoch) {
-		held += int(f.session.size(len(f.entries)))
+		partitions := len(f.entries)
+		if f.ids != nil {
+			partitions += len(*f.ids)
+		}
+		held += int(x.size(partitions))
 	}
 	r.Hold(held)
-	switch refusal.code {
-	case 0:
+	switch {
+	case refusal.code == 0 && f.ids != nil:
+		f.session.inTurn(f.run)
+	case refusal.code == 0:
 		go f.run()
-	case kerr.ShareSessionLimitReached.Code: // as in Kafka, the wait keeps the client from retrying at once
+	case refusal.code == kerr.ShareSessionLimitReached.Code: // as in Kafka, the wait keeps the client from retrying at once
 		go func() {
 			f.sleep()
 			f.refuse(refusal)
@@ -126,22 +132,20 @@ func (f *fetch) begin(req *kmsg.ShareFetchRequest) failure {
 		f.s.endSession(f.session)
 		return failure{}
 	}
-	all, added, refusal := f.s.updateSession(f.session, req)
+	before := f.session.partitions.Load()
+	added, refusal := f.s.updateSession(f.session, req)
 	if refusal.code != 0 {
 		f.session = nil // it has ended, which would cut short the wait before the refusal
 		return refusal
 	}
-	if !req.IsRenewAck && len(all.ids) > 0 {
+	// Every change takes a turn, which releases the watches that the session is no longer charged for.
+	if ids := f.session.partitions.Load(); ids != before || !req.IsRenewAck && len(*ids) > 0 {
 		if f.session.fetches.Add(1) > maxSessionFetches {
 			f.s.endSession(f.session)
 			f.session = nil
 			return newFailure(kerr.InvalidShareSessionEpoch, "the session has ended, because too many of its fetches were in progress")
 		}
-		f.counted = true
-		f.entries, f.rotation = make([]fetchEntry, len(all.ids)), all
-		for i, id := range all.ids {
-			f.entries[i] = fetchEntry{id: id, fetched: true, added: added[id]}
-		}
+		f.ids, f.added = ids, added
 	}
 	f.acknowledge(req)
 	return failure{}
@@ -171,24 +175,27 @@ func (s *Service) checkFetch(req *kmsg.ShareFetchRequest) failure {
 	return failure{}
 }
 
-// acknowledge applies the acknowledgements of req. A partition that is not fetched gets an entry after the sorted ones.
+// entry returns the entry of a partition, which it adds if necessary.
+func (f *fetch) entry(id election.PartitionID) *fetchEntry {
+	if f.entries[id] == nil {
+		f.entries[id] = &fetchEntry{id: id}
+	}
+	return f.entries[id]
+}
+
+// acknowledge applies the acknowledgements of req.
 func (f *fetch) acknowledge(req *kmsg.ShareFetchRequest) {
-	sorted := len(f.entries)
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			if len(p.AcknowledgementBatches) == 0 {
 				continue
 			}
-			id := election.PartitionID{Topic: t.TopicID, Index: p.Partition}
-			i, found := slices.BinarySearchFunc(f.entries[:sorted], id, func(e fetchEntry, id election.PartitionID) int { return e.id.Compare(id) })
-			if !found {
-				i, f.entries = len(f.entries), append(f.entries, fetchEntry{id: id})
-			}
+			e := f.entry(election.PartitionID{Topic: t.TopicID, Index: p.Partition})
 			batches := make([]ackBatch, len(p.AcknowledgementBatches))
 			for j, b := range p.AcknowledgementBatches {
 				batches[j] = ackBatch(b)
 			}
-			f.entries[i].acked, f.entries[i].ack = true, f.s.acknowledge(f.client, f.session, id, batches, req.IsRenewAck)
+			e.acked, e.ack = true, f.s.acknowledge(f.client, f.session, e.id, batches, req.IsRenewAck)
 		}
 	}
 }
@@ -196,66 +203,75 @@ func (f *fetch) acknowledge(req *kmsg.ShareFetchRequest) {
 // run completes the request. It acquires records only when the acknowledgements are durable, so that a member that
 // waits for the coordinator takes no room in the window from the others.
 func (f *fetch) run() {
-	for i := range f.entries {
-		if e := &f.entries[i]; e.acked {
-			f.s.await(&e.ack)
+	for _, e := range f.entries {
+		f.s.await(&e.ack)
+	}
+	if f.ids != nil {
+		f.refresh()
+		f.session.watches.setWaiter(&f.waiter)
+		if f.session.sessionless {
+			f.pollWithoutSession()
+		} else {
+			f.poll()
+			f.session.fetches.Add(-1)
 		}
-	}
-	switch found := f.findPartitions(); {
-	case f.session.sessionless:
-		f.pollWithoutSession()
-	case found && !f.want.Done():
-		f.poll()
-		f.rotate()
-	}
-	for i := range f.entries {
-		if p := f.entries[i].partition; p != nil {
-			p.leave(&f.waiter)
-		}
-	}
-	if f.counted {
-		f.session.fetches.Add(-1)
+		f.endWait()
 	}
 	f.respond()
 }
 
-// findPartitions finds or starts to load the share partitions. It reports whether the request fetches any.
-func (f *fetch) findPartitions() (found bool) {
-	for i := range f.entries {
-		e := &f.entries[i]
-		if !e.fetched {
-			continue
-		}
-		found = true
-		if err := f.s.authorize(f.client, e.id); err != nil {
-			f.fail(e, err)
-			continue
-		}
-		p, err := f.s.find(f.session, e.id, true)
-		e.partition = p
-		if err != nil {
-			f.fail(e, err)
-		} else if e.added {
-			p.verify()
-		} else if p != nil && p.ofCopy.Load() {
-			p.verifyIfIdle()
-		}
+// refresh resolves and marks all partitions if they or the metadata have changed. The metadata includes configs and ACLs.
+func (f *fetch) refresh() {
+	set, im := &f.session.watches, f.s.opts.Image()
+	if set.ids != f.ids {
+		set.reset(f.ids)
+	}
+	if set.image == im {
+		return
+	}
+	set.image = im
+	for i := range set.all {
+		set.all[i].mark()
+		f.resolve(&set.all[i])
 	}
 	deadline := time.Now().Add(loadWait)
-	for i := range f.entries {
-		if e := &f.entries[i]; e.added && e.partition != nil {
+	for _, e := range f.entries {
+		if e.added && e.partition != nil {
 			e.partition.awaitReady(deadline)
 		}
 	}
-	return found
+	f.added = nil // not charged while the fetch waits
 }
 
-// fail takes a partition out of the fetch.
-func (f *fetch) fail(e *fetchEntry, err error) {
-	if e.partition != nil {
-		e.partition.leave(&f.waiter)
-		e.partition = nil
+// resolve returns the entry for w. Once in a fetch, it authorizes the client, and finds or starts to load the share partition.
+func (f *fetch) resolve(w *watch) *fetchEntry {
+	e := f.entry(w.id)
+	if e.watch != nil {
+		return e
 	}
+	e.watch, e.added = w, f.added[w.id]
+	err := f.s.authorize(f.client, e.id)
+	if err == nil {
+		e.partition, err = f.s.find(f.session, e.id, true)
+	}
+	if w.enlisted.Load() != e.partition {
+		w.leave() // an earlier share partition may still be closing
+	}
+	switch {
+	case err != nil:
+		f.fail(e, err)
+	case e.added:
+		e.partition.verify()
+	case e.partition.ofCopy.Load():
+		e.partition.verifyIfIdle()
+	}
+	return e
+}
+
+// fail takes a partition out of the fetch. Its watch stays pending, so the next fetch tries again.
+func (f *fetch) fail(e *fetchEntry, err error) {
+	e.watch.leave()
+	e.partition = nil
 	if f.session.sessionless {
 		e.failure, f.failed = f.s.failureWithoutSession(f.session.group, e.id, err), true
 	} else if err != kerr.CoordinatorNotAvailable { // clients do not expect this error here; their next fetch tries again
@@ -265,12 +281,15 @@ func (f *fetch) fail(e *fetchEntry, err error) {
 
 // poll acquires records, and waits for them if there are none.
 func (f *fetch) poll() {
+	if f.want.Done() || len(*f.ids) == 0 {
+		return
+	}
 	for last := false; ; last = !f.sleep() {
 		// A member that is over its quota acquires nothing, so that other members can have the records.
 		if f.session.ended() || f.r.Conn.Closed() || f.r.MaxRecordBytes() == 0 {
 			return
 		}
-		if last || f.failed || f.hasMinBytes() {
+		if last || f.hasMinBytes() || f.failed {
 			f.acquire()
 		}
 		if last || f.failed || f.bytes > 0 {
@@ -288,9 +307,9 @@ func (f *fetch) hasMinBytes() bool {
 	if missing <= 1 {
 		return true
 	}
-	for i := range f.entries {
-		if e := &f.entries[i]; e.partition != nil {
-			n, err := e.partition.readableBytes(f, missing)
+	for w := range f.session.watches.pass {
+		if e := f.resolve(w); e.partition != nil {
+			n, err := e.partition.readableBytes(w, missing)
 			if missing -= n; missing <= 0 || err != nil {
 				return true
 			}
@@ -299,23 +318,27 @@ func (f *fetch) hasMinBytes() bool {
 	return false
 }
 
-// acquire makes one pass over the partitions.
+// acquire makes one pass over the partitions that may have records.
 func (f *fetch) acquire() {
 	withheld := false
-	for _, i := range f.rotation.order {
-		e := &f.entries[i]
+	var served []*watch
+	for w := range f.session.watches.pass {
 		if f.want.Done() || f.bytes > 0 && f.bytes >= f.maxBytes || f.files >= f.s.opts.FilesPerFetch {
 			break
 		}
+		e := f.resolve(w)
 		if e.partition == nil {
 			continue
 		}
 		var err error
 		f.want.Withheld = false
-		if e.records, err = e.partition.acquire(f); err != nil {
+		if e.records, err = e.partition.acquire(f, w); err != nil {
 			f.fail(e, err)
 		}
 		withheld = withheld || f.want.Withheld
+		if e.bytes > 0 {
+			served = append(served, w)
+		}
 		f.bytes += e.bytes
 		for _, r := range e.ranges {
 			if r.Mem == nil {
@@ -324,13 +347,7 @@ func (f *fetch) acquire() {
 		}
 	}
 	f.want.Withheld = withheld
-}
-
-// rotate sets the order of the session's next fetch, unless another request has changed it meanwhile.
-func (f *fetch) rotate() {
-	if f.bytes > 0 {
-		f.session.partitions.CompareAndSwap(f.rotation, f.rotation.after(func(i int) bool { return f.entries[i].bytes > 0 }))
-	}
+	f.session.watches.rotate(served)
 }
 
 // sleep waits for a wake-up. It reports false if the response is due instead.

@@ -1,6 +1,9 @@
 package share
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/valyala/bytebufferpool"
 
@@ -10,7 +13,7 @@ import (
 
 // refuse responds with a top-level error.
 func (f *fetch) refuse(refusal failure) {
-	f.send(&kmsg.ShareFetchResponse{ErrorCode: refusal.code, ErrorMessage: refusal.message}, nil)
+	f.send(&kmsg.ShareFetchResponse{ErrorCode: refusal.code, ErrorMessage: refusal.message}, nil, nil)
 }
 
 // respond sends the partitions about which the member has something to learn.
@@ -18,8 +21,8 @@ func (f *fetch) respond() {
 	resp := &kmsg.ShareFetchResponse{AcquisitionLockTimeoutMillis: f.s.lockDurationMs(f.session.group)}
 	hints := leaderHints{leaders: f.s.opts.Leaders, listener: f.r.Conn.Listener()}
 	var sizes []int
-	for i := range f.entries {
-		e := &f.entries[i]
+	entries := slices.SortedFunc(maps.Values(f.entries), func(a, b *fetchEntry) int { return a.id.Compare(b.id) })
+	for _, e := range entries {
 		if !e.added && !e.acked && !e.ready && e.bytes == 0 && e.failure.code == 0 {
 			continue
 		}
@@ -42,7 +45,7 @@ func (f *fetch) respond() {
 	}
 	f.s.counters.acquired.Add(f.want.Records)
 	f.s.counters.fetchedBytes.Add(int64(f.bytes))
-	f.send(resp, sizes)
+	f.send(resp, entries, sizes)
 }
 
 func (e *fetchEntry) response(hints *leaderHints) kmsg.ShareFetchResponseTopicPartition {
@@ -60,8 +63,8 @@ func (e *fetchEntry) response(hints *leaderHints) kmsg.ShareFetchResponseTopicPa
 }
 
 // send hands the response to the connection: pieces of a pooled buffer, with the ranges of the log between them. sizes
-// has the record bytes of each partition of resp.
-func (f *fetch) send(resp *kmsg.ShareFetchResponse, sizes []int) {
+// has the record bytes of each partition of resp, and entries is in the same order.
+func (f *fetch) send(resp *kmsg.ShareFetchResponse, entries []*fetchEntry, sizes []int) {
 	f.r.CountErrors(resp)
 	f.r.ChargeRecordBytes(f.bytes)
 	resp.ThrottleMillis = f.r.ThrottleMs(true)
@@ -70,8 +73,8 @@ func (f *fetch) send(resp *kmsg.ShareFetchResponse, sizes []int) {
 	buf.B, splits = wire.AppendShareFetchResponse(buf.B, f.r.Header.CorrelationID, resp, sizes)
 	var parts []server.Part
 	at := 0
-	for i := range f.entries {
-		if e := &f.entries[i]; e.bytes > 0 {
+	for _, e := range entries {
+		if e.bytes > 0 {
 			parts = append(parts, server.Part{Bytes: buf.B[at:splits[0].At]})
 			at, splits = splits[0].At, splits[1:]
 			for _, r := range e.ranges {

@@ -2,7 +2,6 @@ package share
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,7 +12,6 @@ import (
 	"millrace/broker/share/sharestate"
 	"millrace/broker/share/window"
 	"millrace/net/fair"
-	"millrace/net/wait"
 	"millrace/replication"
 	"millrace/replication/election"
 )
@@ -55,7 +53,7 @@ type partition struct {
 	windows  *window.Set   // nil until the state has been read
 	image    *meta.Image   // whose configs windows and plan have
 	plan     readPlan
-	waiters  []*waiter // fetches that found no records, oldest first
+	watches  []*watch // of the sessions that found no records
 	expiry   *time.Timer
 	expiryAt time.Time // when expiry fires, or zero
 	store    storeState
@@ -75,15 +73,6 @@ type readPlan struct {
 	isolation replication.Isolation
 	rules     recordRules
 }
-
-// waiter is a fetch that waits for records.
-type waiter struct {
-	wake chan struct{} // has a buffer of one
-	// selective means that the fetch may leave the records that it finds, because it wants a minimum of bytes.
-	selective bool
-}
-
-func (w *waiter) signal() { wait.Wake(w.wake) }
 
 func newPartition(s *Service, group string, id election.PartitionID, replica *replication.Partition, leaderEpoch int32) *partition {
 	p := &partition{
@@ -220,45 +209,6 @@ func (p *partition) bound() int64 {
 	return offsets.HighWatermark
 }
 
-// wakeWaiter wakes the oldest waiting fetch if there are records to acquire. That fetch wakes the next one when it
-// ends, so that one new record does not wake all members. partition.mu must be held.
-func (p *partition) wakeWaiter() {
-	if len(p.waiters) == 0 {
-		return
-	}
-	if _, ok := p.nextOffset(); !ok {
-		return
-	}
-	woken := 0
-	for _, w := range p.waiters {
-		w.signal()
-		woken++
-		if !w.selective {
-			break
-		}
-	}
-	p.waiters = slices.Delete(p.waiters, 0, woken)
-}
-
-// enlist makes w wait for records. partition.mu must be held.
-func (p *partition) enlist(w *waiter) {
-	if p.phase == closed {
-		w.signal()
-	} else if !slices.Contains(p.waiters, w) {
-		p.waiters = append(p.waiters, w)
-	}
-}
-
-// leave ends the wait of w, and passes a wake-up that w has not used on to the next fetch.
-func (p *partition) leave(w *waiter) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if i := slices.Index(p.waiters, w); i >= 0 {
-		p.waiters = slices.Delete(p.waiters, i, i+1)
-	}
-	p.wakeWaiter()
-}
-
 // Advanced implements replication.Watcher.
 func (p *partition) Advanced(*replication.Partition) {
 	if p.replica.CheckLeaderEpoch(p.leaderEpoch) != nil {
@@ -324,10 +274,7 @@ func (p *partition) closeLocked(cause error) {
 	if p.lingering != nil {
 		p.lingering.Stop()
 	}
-	for _, w := range p.waiters {
-		w.signal()
-	}
-	p.waiters = nil
+	p.markWatches()
 	if len(p.store.callbacks) > 0 {
 		go p.runStoreCallbacks()
 	}

@@ -35,33 +35,33 @@ type records struct {
 }
 
 // acquire acquires records for f. If there are none, f is woken when there may be some.
-func (p *partition) acquire(f *fetch) (records, error) {
+func (p *partition) acquire(f *fetch, w *watch) (records, error) {
 	defer func(before int64) { p.note(Delivered, f.want.Records-before) }(f.want.Records)
-	if _, _, ok := p.position(f, false); !ok {
+	if _, _, ok := p.position(w, false); !ok {
 		return records{}, p.err()
 	}
 	if !p.awaitTurn() {
-		p.position(f, true)
+		p.position(w, true)
 		return records{}, nil
 	}
 	defer func() { <-p.reader.turn }()
-	offset, plan, ok := p.position(f, false)
+	offset, plan, ok := p.position(w, false)
 	if !ok {
 		return records{}, p.err()
 	}
 	if !plan.rules.HeadersSuffice() || f.session.sessionless {
-		return p.acquireByScan(f, plan)
+		return p.acquireByScan(f, w, plan)
 	}
 	ranges, err := p.read(offset, p.reader.readBytes(f), plan.isolation)
 	if len(ranges) == 0 {
-		p.position(f, true)
+		p.position(w, true)
 		return records{}, err
 	}
 	var got records
 	from := 0
-	p.update(func(w *window.Set) {
+	p.update(func(set *window.Set) {
 		if p.phase == active && p.plan == plan && !f.session.ended() { // the end of a session releases only the locks taken before it
-			got.deliveries, from, got.bytes = offer(w.Single(), f, offset, p.reader.batches)
+			got.deliveries, from, got.bytes = offer(set.Single(), f, offset, p.reader.batches)
 		}
 	})
 	got.ranges = segment.Trim(ranges, from, from+got.bytes)
@@ -71,18 +71,26 @@ func (p *partition) acquire(f *fetch) (records, error) {
 	return got, nil
 }
 
-// position returns where and how to read. If there is nothing to read, or if wait is set, it enlists the fetch.
-func (p *partition) position(f *fetch, wait bool) (offset int64, plan readPlan, ok bool) {
+// position returns where and how to read. If there is nothing to read, or if wait is set, it enlists w.
+func (p *partition) position(w *watch, wait bool) (offset int64, plan readPlan, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.s.counters.visits.Add(1)
 	p.configure()
 	if offset, ok = p.nextOffset(); !ok || wait {
-		p.enlist(&f.waiter)
+		p.enlist(w)
 	}
 	if !ok && p.phase == active {
 		p.windows.Idle()
 	}
+	w.idle = !ok && !p.needsPolling()
 	return offset, p.plan, ok
+}
+
+// needsPolling reports whether records can become available without an event. Retention and free memory can make room for records
+// that are held back, and a failback can replace the state of a copy. partition.mu must be held.
+func (p *partition) needsPolling() bool {
+	return p.ofCopy.Load() || p.phase == active && (p.windows.Full() || p.windows.Count(window.Blocked) > 0)
 }
 
 func (p *partition) awaitTurn() bool {
@@ -178,9 +186,9 @@ func offer(w *window.Window, f *fetch, offset int64, batches []batchHeader) (del
 	return deliveries, from, bytes
 }
 
-// readableBytes returns the size of the batches from the next record to acquire on, up to about limit. It enlists f.
-func (p *partition) readableBytes(f *fetch, limit int) (n int, err error) {
-	offset, plan, ok := p.position(f, true)
+// readableBytes returns the size of the batches from the next record to acquire on, up to about limit. It enlists w.
+func (p *partition) readableBytes(w *watch, limit int) (n int, err error) {
+	offset, plan, ok := p.position(w, true)
 	if !ok {
 		return 0, p.err()
 	}

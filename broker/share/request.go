@@ -55,7 +55,7 @@ func (s *Service) checkRequest(groupID, member *string) failure {
 	return failure{}
 }
 
-// authorize checks for Read on the topic of a partition. Every request checks all partitions of its session, so a revoked
+// authorize checks for Read on the topic of a partition. Every request checks each partition that it uses, so a revoked
 // ACL takes effect.
 func (s *Service) authorize(c server.Client, id election.PartitionID) error {
 	if s.opts.MayConsume == nil {

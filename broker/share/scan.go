@@ -55,7 +55,7 @@ type scan struct {
 
 // acquireByScan is acquire for a group or topic with queue features, and for a fetch without a session. The caller
 // must have the turn.
-func (p *partition) acquireByScan(f *fetch, plan readPlan) (got records, err error) {
+func (p *partition) acquireByScan(f *fetch, w *watch, plan readPlan) (got records, err error) {
 	if p.s.opts.Copies.Room(f.r.Conn) <= 0 {
 		f.want.Withheld = true // until the client has read its earlier responses
 		return records{}, nil
@@ -93,7 +93,7 @@ func (p *partition) acquireByScan(f *fetch, plan readPlan) (got records, err err
 	case got.bytes > 0:
 		return got, nil // the next fetch meets the error again
 	case !readable:
-		p.position(f, true)
+		p.position(w, true)
 	case !f.want.Withheld && f.bytes == 0:
 		f.waiter.signal()
 	}

@@ -30,7 +30,7 @@ const maxUnknownPartitions = 1000
 // Estimates of memory, in bytes.
 const (
 	sessionBytes          = 1024
-	sessionPartitionBytes = 192  // includes the partition's entry in a fetch that waits
+	sessionPartitionBytes = 384  // includes the partition's watch, and its entry in a fetch that waits
 	partitionBytes        = 2048 // a share partition with few records in flight
 	windowStepBytes       = 1024 // the unit in which larger windows are charged
 )
@@ -51,8 +51,10 @@ type session struct {
 	waits        bool          // that request is a fetch in Service.waiting
 	lockDuration time.Duration // of that request's renewals, or 0 for the group's
 
-	partitions atomic.Pointer[rotation]
-	fetches    atomic.Int32 // in progress, with entries for the partitions
+	partitions atomic.Pointer[[]election.PartitionID] // sorted and immutable
+	fetches    atomic.Int32                           // that have or await their turn
+	lastTurn   atomic.Pointer[chan struct{}]          // closed when the latest function given to inTurn has returned
+	watches    watchSet
 
 	// Guarded by Service.mu.
 	epoch       int32 // of the next request
@@ -62,12 +64,25 @@ type session struct {
 
 func (x *session) ended() bool { return wait.IsClosed(x.done) }
 
+// inTurn calls f on a new goroutine, when the functions of all earlier calls have returned. f may use x.watches.
+func (x *session) inTurn(f func()) {
+	done := make(chan struct{})
+	previous := x.lastTurn.Swap(&done)
+	go func() {
+		defer close(done)
+		if previous != nil {
+			<-*previous
+		}
+		f()
+	}()
+}
+
 // openSession starts a session that ends with conn. It replaces an earlier session of the member.
 func (s *Service) openSession(groupID, member string, conn *server.Conn) (*session, failure) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	x := &session{group: groupID, key: sessionKey{conn.Principal().Name, member}, user: conn.User(), done: make(chan struct{}), epoch: 1}
-	x.partitions.Store(&rotation{})
+	x.partitions.Store(new([]election.PartitionID))
 	if old := s.session(groupID, x.key); old != nil {
 		x.owner, x.user = old.owner, old.user
 		x.slot, x.bytes, old.slot, old.bytes = old.slot, old.bytes, x.slot, x.bytes
@@ -106,13 +121,13 @@ func (x *session) size(partitions int) int64 {
 }
 
 // setPartitions replaces the partitions of a session, unless its user's share has no room for them.
-func (s *Service) setPartitions(x *session, all *rotation) error {
+func (s *Service) setPartitions(x *session, ids []election.PartitionID) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if x.ended() {
 		return nil
 	}
-	size := x.size(len(all.ids))
+	size := x.size(len(ids))
 	if size > x.bytes.Amount {
 		err := s.bytes.Grow(&x.bytes, x.user, size-x.bytes.Amount, 0)
 		if err != nil {
@@ -120,7 +135,7 @@ func (s *Service) setPartitions(x *session, all *rotation) error {
 		}
 	}
 	s.bytes.Set(&x.bytes, fair.Holding{User: x.user, Amount: size})
-	x.partitions.Store(all)
+	x.partitions.Store(&ids)
 	return nil
 }
 
@@ -159,6 +174,7 @@ func (s *Service) detach(x *session) {
 	s.sessions--
 	x.cancelClose()
 	close(x.done)
+	x.inTurn(x.watches.release) // a later fetch sees that the session has ended, and enlists nothing
 }
 
 // endSession ends a session and releases its locks, unless it has ended or was replaced.
@@ -179,20 +195,20 @@ func (s *Service) endSession(x *session) {
 }
 
 // updateSession adds the partitions that req names to the session and removes those that it forgets. It returns the
-// session's partitions, and those among them that are new.
-func (s *Service) updateSession(x *session, req *kmsg.ShareFetchRequest) (all *rotation, added map[election.PartitionID]bool, refusal failure) {
-	all = x.partitions.Load()
+// partitions that are new.
+func (s *Service) updateSession(x *session, req *kmsg.ShareFetchRequest) (added map[election.PartitionID]bool, refusal failure) {
+	all := *x.partitions.Load()
 	added = map[election.PartitionID]bool{}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			added[election.PartitionID{Topic: t.TopicID, Index: p.Partition}] = true
+			id := election.PartitionID{Topic: t.TopicID, Index: p.Partition}
+			if _, found := slices.BinarySearchFunc(all, id, election.PartitionID.Compare); !found {
+				added[id] = true
+			}
 		}
 	}
-	for _, id := range all.ids {
-		delete(added, id)
-	}
 	if len(added) == 0 && len(req.ForgottenTopicsData) == 0 {
-		return all, nil, failure{}
+		return nil, failure{}
 	}
 	forgotten := map[election.PartitionID]bool{}
 	for _, t := range req.ForgottenTopicsData {
@@ -200,21 +216,20 @@ func (s *Service) updateSession(x *session, req *kmsg.ShareFetchRequest) (all *r
 			forgotten[election.PartitionID{Topic: t.TopicID, Index: index}] = true
 		}
 	}
-	ids := slices.AppendSeq(slices.Clone(all.ids), maps.Keys(added))
+	ids := slices.AppendSeq(slices.Clone(all), maps.Keys(added))
 	ids = slices.DeleteFunc(ids, func(id election.PartitionID) bool { return forgotten[id] })
 	slices.SortFunc(ids, election.PartitionID.Compare)
 	if len(added) > 0 && s.countUnknown(ids) > maxUnknownPartitions {
 		s.endSession(x)
-		return nil, nil, failureOf(kerr.InvalidRequest)
+		return nil, failureOf(kerr.InvalidRequest)
 	}
-	all = newRotation(ids)
-	err := s.setPartitions(x, all)
+	err := s.setPartitions(x, ids)
 	if err != nil {
 		s.endSession(x)
 		s.counters.refusedSessions.Add(1)
-		return nil, nil, newFailure(kerr.ShareSessionLimitReached, err.Error())
+		return nil, newFailure(kerr.ShareSessionLimitReached, err.Error())
 	}
-	return all, added, failure{}
+	return added, failure{}
 }
 
 func (s *Service) countUnknown(ids []election.PartitionID) (n int) {

@@ -107,10 +107,7 @@ func (f *fetch) setPartitions(x *session, req *kmsg.ShareFetchRequest) failure {
 	if len(ids) == 0 || f.s.countUnknown(ids) > maxUnknownPartitions {
 		return newFailure(kerr.InvalidRequest, "the request names no partition, or too many that do not exist")
 	}
-	f.session, f.rotation, f.entries = x, newRotation(ids), make([]fetchEntry, len(ids))
-	for i, id := range ids {
-		f.entries[i] = fetchEntry{id: id, fetched: true}
-	}
+	f.session, f.ids = x, &ids
 	f.want = window.Request{Owner: x.owner, MaxRecords: min(f.want.MaxRecords, sessionless.MaxRecords), Exact: true}
 	f.waiter.selective = false
 	if latest := f.r.Arrived.Add(sessionless.MaxWait); f.deadline.After(latest) {
@@ -122,8 +119,9 @@ func (f *fetch) setPartitions(x *session, req *kmsg.ShareFetchRequest) failure {
 // pollWithoutSession waits for records if the fetch wants none, and otherwise acquires those that are there.
 func (f *fetch) pollWithoutSession() {
 	defer f.endWithoutSession(f.session)
-	for i := range f.entries {
-		if p := f.entries[i].partition; p != nil {
+	defer f.session.watches.release()
+	for _, e := range f.entries {
+		if p := e.partition; p != nil {
 			p.verifyIfIdle()
 		}
 	}
@@ -133,8 +131,8 @@ func (f *fetch) pollWithoutSession() {
 		return
 	}
 	// A partition whose coordinator is slow delays only the first fetches, unless the others have no records.
-	for i := range f.entries {
-		if p := f.entries[i].partition; p != nil && time.Since(p.created) < loadWait {
+	for _, e := range f.entries {
+		if p := e.partition; p != nil && time.Since(p.created) < loadWait {
 			p.awaitReady(p.created.Add(loadWait))
 		}
 	}
@@ -146,12 +144,11 @@ func (f *fetch) pollWithoutSession() {
 
 // findReady marks the partitions that may have records to acquire, and reports whether there are any.
 func (f *fetch) findReady() (found bool) {
-	for i := range f.entries {
-		e := &f.entries[i]
+	for _, e := range f.entries {
 		if e.partition == nil {
 			continue
 		}
-		_, _, e.ready = e.partition.position(f, false)
+		_, _, e.ready = e.partition.position(e.watch, false)
 		found = found || e.ready
 		if err := e.partition.err(); err != nil {
 			f.fail(e, err)
@@ -182,8 +179,8 @@ func (f *fetch) search() {
 // whether a partition is left that may have records.
 func (f *fetch) awaitLoads() bool {
 	deadline := time.Now().Add(loadWait)
-	for i := range f.entries {
-		if e := &f.entries[i]; e.partition != nil && !e.partition.awaitReady(deadline) && e.partition.err() == nil {
+	for _, e := range f.entries {
+		if e.partition != nil && !e.partition.awaitReady(deadline) && e.partition.err() == nil {
 			f.fail(e, kerr.CoordinatorLoadInProgress)
 		}
 	}

@@ -14,7 +14,7 @@ type counters struct {
 	loads, writes, storeFailures                atomic.Int64
 	decoded, filtered, pastTTL, mixedResponses  atomic.Int64
 	dropped                                     [outcome.Count]atomic.Int64
-	refusedSessions, waiting                    atomic.Int64
+	refusedSessions, waiting, visits            atomic.Int64
 }
 
 // Stats is a snapshot of a Service's counts.
@@ -37,6 +37,8 @@ type Stats struct {
 	Dropped [outcome.Count]int64
 	// These count bytes or events from the start of the process.
 	FetchedBytes, FailedAcks, RefusedSessions, Loads, Writes, StoreFailures, DeadLetterRetries, MixedResponses int64
+	// Visits counts how often fetches have looked for records in a share partition.
+	Visits int64
 }
 
 // Stats returns the current counts. It visits every share partition.
@@ -48,7 +50,7 @@ func (s *Service) Stats() Stats {
 		Rejected: c.acknowledged[window.Reject].Load(), Renewed: c.acknowledged[window.Renew].Load(),
 		FetchedBytes: c.fetchedBytes.Load(), FailedAcks: c.failedAcks.Load(), RefusedSessions: c.refusedSessions.Load(),
 		Decoded: c.decoded.Load(), Filtered: c.filtered.Load(), PastTTL: c.pastTTL.Load(), MixedResponses: c.mixedResponses.Load(),
-		Loads: c.loads.Load(), Writes: c.writes.Load(), StoreFailures: c.storeFailures.Load(),
+		Loads: c.loads.Load(), Writes: c.writes.Load(), StoreFailures: c.storeFailures.Load(), Visits: c.visits.Load(),
 	}
 	st.DeadLetters, st.DeadLetterRetries = s.opts.DeadLetters.Counts()
 	for o := range st.Dropped {

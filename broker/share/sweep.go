@@ -28,7 +28,8 @@ func (s *Service) Sweep(ctx context.Context, group string, replica *replication.
 	if err != nil {
 		return err
 	}
-	w := &waiter{wake: make(chan struct{}, 1), selective: true}
+	w, wake := &watch{set: &watchSet{}}, make(chan struct{}, 1)
+	w.set.setWaiter(&waiter{wake: wake, selective: true})
 	defer p.unpin(w)
 	p.verifyIfIdle()
 	p.awaitReady(time.Now().Add(loadWait))
@@ -38,7 +39,7 @@ func (s *Service) Sweep(ctx context.Context, group string, replica *replication.
 			return cmp.Or(err, p.err())
 		}
 		select {
-		case <-w.wake:
+		case <-wake:
 		case <-time.After(time.Until(deadline)):
 			return nil
 		case <-ctx.Done():
@@ -75,16 +76,16 @@ func (s *Service) pin(id string, replica *replication.Partition) (*partition, er
 	return p, nil
 }
 
-func (p *partition) unpin(w *waiter) {
-	p.leave(w)
+func (p *partition) unpin(w *watch) {
 	p.mu.Lock()
+	p.delist(w)
 	p.sweeps--
 	p.mu.Unlock()
 	p.update(func(*window.Set) {})
 }
 
 // sweep makes one pass. If more is set, w is woken when another pass can continue it.
-func (p *partition) sweep(ctx context.Context, w *waiter, nowMs int64) (more bool, err error) {
+func (p *partition) sweep(ctx context.Context, w *watch, nowMs int64) (more bool, err error) {
 	if err := p.s.scans.Acquire(ctx, sweeper, 1); err != nil {
 		return false, err
 	}
