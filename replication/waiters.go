@@ -124,14 +124,15 @@ func (p *Partition) unlock() {
 
 // deliver makes the calls and returns n to the pool.
 func (n *notifications) deliver(p *Partition) {
+	// Watchers come first, so that a share fetch that follows the response to a produce finds its partition marked.
+	for _, x := range n.watchers {
+		x.Advanced(p)
+	}
 	for _, o := range n.outcomes {
 		o.ack.Appended(o.token, o.err)
 	}
 	for _, f := range n.calls {
 		f()
-	}
-	for _, x := range n.watchers {
-		x.Advanced(p)
 	}
 	clear(n.outcomes)
 	clear(n.calls)
