@@ -245,8 +245,6 @@ bench.cache = go run ./tools/test cache $(ARGS)
 bench.conns = go run ./tools/test conns $(ARGS)
 ##   partitions: measure startup time, memory and open files with 100,000 mostly empty and with 4,096 written partitions
 bench.partitions = go run ./tools/test partitions $(ARGS)
-##   wakeups: count thread wake-ups for each small request and on idle nodes, with one node and with three
-bench.wakeups = go run ./tools/test wakeups $(ARGS)
 ##   metadata: simulate 100 brokers with 10,000 to a million partitions; measure failover, snapshots and memory
 bench.metadata = go run ./tools/test metadata $(ARGS)
 ##   many-topics: check that a GB to 1,024 topics takes at most twice the CPU time of a GB to one

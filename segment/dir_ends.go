@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"millrace/net/syswait"
 	"millrace/net/wait"
 	"millrace/segment/endfile"
 	"millrace/segment/space"
@@ -71,7 +70,6 @@ func (e *durableEnds) markChanged(l *Log) {
 func (e *durableEnds) run() {
 	defer close(e.done)
 	var logs []*Log
-	var waiter syswait.Waiter
 	for e.notifier.wait(e.quit) {
 		begun := time.Now()
 		e.mu.Lock()
@@ -85,11 +83,7 @@ func (e *durableEnds) run() {
 		if e.dir.Err() == nil && e.dir.damage.Write() == nil {
 			_ = e.Update() // housekeeping tries again, and reports a failure
 		}
-		pause := min(endsPauseFactor*time.Since(begun), maxEndsPause)
-		waiter.Sleep(minEndsPause) // under a steady load, a timer would add a wake-up to every other small request
-		if pause > minEndsPause {
-			wait.Sleep(e.quit, pause-minEndsPause)
-		}
+		wait.Sleep(e.quit, min(max(endsPauseFactor*time.Since(begun), minEndsPause), maxEndsPause))
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/net/latency"
-	"millrace/net/syswait"
+	"millrace/net/wait"
 )
 
 // Reasons for which a connection wakes its loop.
@@ -35,10 +35,10 @@ type loop struct {
 	pollerErr    error
 
 	// awake is locked except while the loop's goroutine sleeps. A goroutine that locks it then is the loop until it unlocks it.
-	awake  sync.Mutex
-	items  atomic.Int32   // answers and tasks since the last pass began
-	waiter syswait.Waiter // belongs to the loop's own goroutine, as does events
-	events [1]unix.PollFd
+	awake   sync.Mutex
+	items   atomic.Int32 // answers and tasks since the last pass began
+	yielder wait.Yielder // belongs to the loop's own goroutine, as does events
+	events  [1]unix.PollFd
 
 	wakeupSocket     *os.File // our end of the wakeup socket pair
 	wakeupConn       gnet.Conn

@@ -2,6 +2,7 @@ package server
 
 import (
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -9,7 +10,7 @@ import (
 )
 
 // A loop without events sleeps at the end of gnet's callback, and returns to gnet when its epoll has an event. gnet's own wait
-// would wake a second thread each time (see package syswait). And while gnet is stopped in the callback, another goroutine
+// would wake a second thread each time. And while gnet is stopped in the callback, another goroutine
 // can safely run a pass in the loop's place, which saves waking the loop for one small reply.
 
 const (
@@ -24,13 +25,14 @@ func (l *loop) endCallback(scope *handoff.Scope) {
 	// gnet may already have taken the event that announces its tasks, and runs them only after the callback.
 	if atomic.LoadInt32(l.gnetHasTasks) != 0 || l.socketsReady() {
 		scope.Wake()
-		l.waiter.Yield()
+		l.yielder.Yield(l.now)
 		return
 	}
 	l.awake.Unlock()
 	scope.Run()
 	l.events[0] = unix.PollFd{Fd: int32(l.epoll), Events: unix.POLLIN}
-	_ = l.waiter.Poll(l.events[:]) // after an error gnet waits instead
+	l.yielder.Yield(time.Now())
+	_, _ = unix.Poll(l.events[:], -1) // after an error gnet waits instead
 	l.awake.Lock()
 }
 

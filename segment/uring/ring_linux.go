@@ -8,12 +8,13 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
+	"time"
 	"unsafe"
 
 	"github.com/pawelgaczynski/giouring"
 	"golang.org/x/sys/unix"
 
-	"millrace/net/syswait"
+	"millrace/net/wait"
 )
 
 // Each of these rules avoids a giouring bug that was reproduced:
@@ -37,7 +38,8 @@ type ring struct {
 	r        *giouring.Ring
 	inFlight []*Op
 	free     []int32
-	waiter   syswait.Waiter
+	locked   bool // to its thread
+	yielder  wait.Yielder
 	poll     [2]unix.PollFd // the eventfd and the ring
 }
 
@@ -141,7 +143,11 @@ func (g *ring) Wait(done []*Op) ([]*Op, error) {
 				return done, fmt.Errorf("io_uring_enter: %w", err)
 			}
 		}
-		err := g.waiter.Poll(g.poll[:])
+		g.yielder.Yield(time.Now())
+		_, err := unix.Poll(g.poll[:], -1)
+		if errors.Is(err, unix.EINTR) {
+			continue
+		}
 		if err != nil {
 			return done, fmt.Errorf("poll: %w", err)
 		}
@@ -163,12 +169,12 @@ func (g *ring) Wait(done []*Op) ([]*Op, error) {
 // Without operations the goroutine is not locked, which makes it cheaper to yield.
 func (g *ring) lockThreadWhileInFlight() {
 	switch inFlight := len(g.free) < g.depth; {
-	case inFlight && !g.waiter.Locked:
+	case inFlight && !g.locked:
 		runtime.LockOSThread()
-		g.waiter.Locked = true
-	case !inFlight && g.waiter.Locked:
+		g.locked = true
+	case !inFlight && g.locked:
 		runtime.UnlockOSThread()
-		g.waiter.Locked = false
+		g.locked = false
 	}
 }
 

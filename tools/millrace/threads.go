@@ -7,7 +7,6 @@ import (
 
 	"millrace/broker/config"
 	"millrace/net/server"
-	"millrace/net/syswait"
 	"millrace/segment"
 )
 
@@ -24,6 +23,5 @@ func raiseMaxProcs(cfg *config.Broker) (cores int) {
 	}
 	loops := cmp.Or(cfg.EventLoops, cores)
 	runtime.GOMAXPROCS(cores + loops + segment.WriterThreads(cfg.LogEngine)*len(cfg.LogDirs) + server.DefaultReaders)
-	syswait.SpareProcessor()
 	return cores
 }

@@ -30,7 +30,6 @@ import (
 	"millrace/tools/test/scale/metadata"
 	"millrace/tools/test/scale/nodes"
 	"millrace/tools/test/scale/partitions"
-	"millrace/tools/test/scale/wakeups"
 	"millrace/tools/test/schemas"
 	"millrace/tools/test/siteloss"
 	"millrace/tools/test/soak"
@@ -42,7 +41,7 @@ var suites = map[string]func(){
 	"cluster": cluster.Main, "grow": grow.Main, "hostile": hostile.Main, "monitoring": monitoring.Main,
 	"clients": matrix.Main, "conformance": conformance.Main, "ecosystem": ecosystem.Main,
 	"cache":      cache.Main,
-	"compaction": compaction.Main, "conns": conns.Main, "partitions": partitions.Main, "wakeups": wakeups.Main,
+	"compaction": compaction.Main, "conns": conns.Main, "partitions": partitions.Main,
 	"metadata": metadata.Main, "nodes": nodes.Main,
 	"many-topics": manytopics.Main,
 	"site-loss":   siteloss.Main,
