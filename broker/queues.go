@@ -96,7 +96,6 @@ func (b *Broker) prepareShareState(cfg *config.Broker) {
 	})
 	b.shareState = sharestate.NewClient(sharestate.ClientOptions{
 		Topics: topics, Listener: cfg.Cluster.InterBrokerListener, Caller: b.calls, Logger: b.log, CountLag: b.countClient().ShareLag,
-		CallDirect: b.calls.CallDirect,
 		Find: func(k sharestate.Key) (int32, bool) {
 			node, ok := b.shareCoordinator.Find(k, cfg.Cluster.InterBrokerListener)
 			return node.ID, ok

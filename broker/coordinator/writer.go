@@ -65,9 +65,8 @@ type write struct {
 	marker   *Marker   // set for a marker, which has no records
 	err      error     // error of the first batch that failed
 	done     func(error)
-	tryDone  func() bool // if not nil, it may take the place of done(nil); see shortpath.go
-	noOp     *Record     // for Confirm: the record to write if the batch has no other
-	partly   bool        // an earlier batch of this write was committed
+	noOp     *Record // for Confirm: the record to write if the batch has no other
+	partly   bool    // an earlier batch of this write was committed
 }
 
 func (x *write) isPlain() bool { return x.producer == nil && x.marker == nil }
@@ -145,7 +144,10 @@ func (w *Writer) next() {
 			return
 		}
 		if len(w.queue) == 0 {
-			w.becomeIdle()
+			w.busy = false
+			if cap(w.buf) > keepBufferBytes {
+				w.buf, w.builder = nil, batch.NewBuilder()
+			}
 			w.mu.Unlock()
 			return
 		}
@@ -155,14 +157,6 @@ func (w *Writer) next() {
 			return
 		}
 		w.finish()
-	}
-}
-
-// becomeIdle clears busy. The caller must have set it, and must hold mu.
-func (w *Writer) becomeIdle() {
-	w.busy = false
-	if cap(w.buf) > keepBufferBytes {
-		w.buf, w.builder = nil, batch.NewBuilder()
 	}
 }
 
@@ -192,8 +186,6 @@ func (w *Writer) submit() bool {
 		}
 		if marker != nil {
 			w.part.AppendMarker(b, marker.BumpsEpoch, done)
-		} else if p := w.shortPath(); p != nil {
-			p.AppendShort(b, w.tryFinish, done)
 		} else {
 			w.part.Append(b, done)
 		}
@@ -301,10 +293,6 @@ func (w *Writer) finish() {
 		}
 		writes = writes[rb.writes:]
 	}
-	w.clearRound()
-}
-
-func (w *Writer) clearRound() {
 	clear(w.taken)
 	clear(w.records)
 	w.round, w.taken, w.records = w.round[:0], w.taken[:0], w.records[:0]

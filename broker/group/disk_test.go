@@ -4,7 +4,6 @@ import (
 	"errors"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"millrace/broker/coordinator"
 	"millrace/replication/isr"
@@ -20,8 +19,6 @@ type disk struct {
 	hold       bool              // appends wait for release
 	fail       error             // what appends get
 	opening    map[int32]bool    // partitions that are not open yet
-
-	shortCommits atomic.Int32 // appends that the short path has reported
 
 	replicated bool  // the partitions have replicas on other brokers
 	elsewhere  bool  // another broker leads the partitions
@@ -149,16 +146,6 @@ func (l leadership) Append(b batch.Batch, done func(int64, error)) {
 		return
 	}
 	l.memPartition.Append(b, done)
-}
-
-func (l leadership) AppendShort(b batch.Batch, try func() bool, done func(int64, error)) {
-	l.Append(b, func(base int64, err error) {
-		if err == nil && try() {
-			l.disk.shortCommits.Add(1)
-		} else {
-			done(base, err)
-		}
-	})
 }
 
 func (l leadership) AppendMarker(b batch.Batch, _ bool, done func(int64, error)) { l.Append(b, done) }

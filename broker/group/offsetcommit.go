@@ -258,12 +258,9 @@ func (sh *shard) writeCommit(g *group, c *commit) {
 			g.removeIfUnused()
 		}
 	}
-	switch {
-	case c.producer != nil:
+	if c.producer != nil {
 		sh.AppendTransactional(*c.producer, records, written)
-	case c.small:
-		sh.AppendShort(records, func() bool { return g.onlyRepliesAfter(c) }, written)
-	default:
+	} else {
 		sh.Append(records, written)
 	}
 }

@@ -46,11 +46,6 @@ func (s *Service) TryOffsetCommit(client server.Client, req *kmsg.OffsetCommitRe
 	return true
 }
 
-// onlyRepliesAfter reports whether the end of c's write causes no work but storing its offsets and replying.
-func (g *group) onlyRepliesAfter(c *commit) bool {
-	return len(c.afterReply) == 0 && len(g.idleWaiters) == 0 && g.sh.svc.deletions.Load() == c.deletions
-}
-
 // TryHeartbeat is Heartbeat for a classic group, if it starts no rebalance.
 func (s *Service) TryHeartbeat(_ server.Client, req *kmsg.HeartbeatRequest, reply func(*kmsg.HeartbeatResponse)) bool {
 	base := s.tryLockGroup(req.Group)

@@ -29,9 +29,6 @@ func TestShortCommitIsVisibleOnlyOnceWritten(t *testing.T) {
 	}
 	b.settle()
 	wantCode(t, "OffsetCommit", f.get().Topics[0].Partitions[0].ErrorCode, 0)
-	if n := b.disk.shortCommits.Load(); n != 1 {
-		t.Errorf("%d commits have ended on the short path, want 1", n)
-	}
 	b.restart()
 	if got := b.committed("g", "t1", 0); got != 2 {
 		t.Errorf("the offset is %d after a restart, want 2", got)
@@ -56,7 +53,7 @@ func TestShortPathDeclinesWhatMayWait(t *testing.T) {
 	}
 }
 
-func TestShortCommitEndsOnTheUsualPathIfMoreThanItsReplyIsDue(t *testing.T) {
+func TestShortCommitIsAnsweredWhateverHappensDuringItsWrite(t *testing.T) {
 	for name, c := range map[string]struct {
 		meanwhile func(*bench)
 		want      int16
@@ -76,9 +73,6 @@ func TestShortCommitEndsOnTheUsualPathIfMoreThanItsReplyIsDue(t *testing.T) {
 		c.meanwhile(b)
 		b.settle()
 		wantCode(t, name, f.get().Topics[0].Partitions[0].ErrorCode, c.want)
-		if b.disk.shortCommits.Load() != 0 {
-			t.Errorf("%s: the commit has ended on the short path", name)
-		}
 	}
 }
 

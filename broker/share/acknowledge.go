@@ -2,7 +2,6 @@ package share
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -37,28 +36,10 @@ func (s *Service) ShareAcknowledge(c server.Client, req *kmsg.ShareAcknowledgeRe
 	if req.ShareSessionEpoch == finalEpoch {
 		s.endSession(x)
 	}
-	finish := func() {
+	go func() {
 		s.completeAcknowledge(resp, results, c.Listener)
 		reply(resp)
-	}
-	if max(len(results), len(req.Topics)) > maxShortPartitions || slices.ContainsFunc(results, func(r ackResult) bool { return len(r.notHeld) > 0 }) {
-		go finish()
-	} else {
-		afterStores(results, finish)
-	}
-}
-
-// maxShortPartitions is the largest request that waits for the coordinator without a goroutine of its own.
-const maxShortPartitions = 8
-
-// afterStores calls f when await would not block for any of the results.
-func afterStores(results []ackResult, f func()) {
-	for i, r := range results {
-		if r.stored != nil && r.partition.afterStore(r.stored, func() { afterStores(results[i+1:], f) }) {
-			return
-		}
-	}
-	f()
+	}()
 }
 
 // beginAcknowledge checks a request, and returns its session.

@@ -59,10 +59,9 @@
 // # Goroutines and locks
 //
 // A request updates its session and applies its acknowledgements on the connection's goroutine, in order of arrival.
-// It then waits for the coordinator, the disk and new records on a goroutine of its own. A small ShareAcknowledge needs none:
-// the goroutine that learns of the commit replies. One fetch at a time reads for a share partition, because others would find
-// the same records.
+// It then waits for the coordinator, the disk and new records on a goroutine of its own. One fetch at a time reads for
+// a share partition, because others would find the same records.
 //
-// Event loops and log writers call partition.Advanced, and log writers end small writes, so partition.mu is never held across I/O. The lock order is
+// Event loops and log writers call partition.Advanced, so partition.mu is never held across I/O. The lock order is
 // Service.scans, a decompression slot, partition.mu, and then Service.mu or watchSet.mu.
 package share

@@ -275,7 +275,4 @@ func (p *partition) closeLocked(cause error) {
 		p.lingering.Stop()
 	}
 	p.markWatches()
-	if len(p.store.callbacks) > 0 {
-		go p.runStoreCallbacks()
-	}
 }

@@ -3,13 +3,11 @@ package share
 import (
 	"context"
 	"log/slog"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/share/window"
-	"millrace/net/wait"
 )
 
 // storeState is a share partition's progress in storing its window.
@@ -22,13 +20,6 @@ type storeState struct {
 	// These channels are closed when a write has succeeded. writing belongs to the write in flight. next belongs to the
 	// write after it, and is nil unless a request waits for that.
 	writing, next chan struct{}
-	callbacks     []storeCallback
-}
-
-// storeCallback is a function that waits for one of the channels of a storeState.
-type storeCallback struct {
-	stored <-chan struct{}
-	call   func()
 }
 
 func (s *storeState) idle() bool { return s.writing == nil }
@@ -44,41 +35,6 @@ func (p *partition) stored() <-chan struct{} {
 		p.store.next = make(chan struct{})
 	}
 	return p.store.next
-}
-
-// afterStore arranges for f to be called, without a lock, when a channel from stored or the partition is closed. If that has
-// happened already, it returns false instead. f must be short, because it may run on the writer of a log dir.
-func (p *partition) afterStore(stored <-chan struct{}, f func()) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.phase == closed || wait.IsClosed(stored) {
-		return false
-	}
-	p.store.callbacks = append(p.store.callbacks, storeCallback{stored, f})
-	return true
-}
-
-// runStoreCallbacks calls the callbacks that are due. Several get a goroutine.
-func (p *partition) runStoreCallbacks() {
-	var due []func()
-	p.mu.Lock()
-	p.store.callbacks = slices.DeleteFunc(p.store.callbacks, func(c storeCallback) bool {
-		isDue := p.phase == closed || wait.IsClosed(c.stored)
-		if isDue {
-			due = append(due, c.call)
-		}
-		return isDue
-	})
-	p.mu.Unlock()
-	if len(due) == 1 {
-		due[0]()
-	} else if len(due) > 1 {
-		go func() {
-			for _, f := range due {
-				f()
-			}
-		}()
-	}
 }
 
 // startWrite sends the window's changes to the coordinator, unless a write is in flight. partition.mu must be held.
@@ -100,7 +56,6 @@ func (p *partition) startWrite() {
 			return
 		}
 		p.update(func(*window.Set) { p.written(state.StartOffset, updates) })
-		p.runStoreCallbacks()
 	})
 }
 

@@ -215,20 +215,3 @@ func TestTheServerClosesAConnectionWithABadFrame(t *testing.T) {
 		})
 	}
 }
-
-func TestADirectCallEndsOnceEvenIfItTimesOut(t *testing.T) {
-	forBothNodes(t, func(t *testing.T, p *pair, node int32) {
-		ended := make(chan result, 2)
-		start := func() (reply func()) {
-			p.CallDirect(node, &kmsg.DeleteGroupsRequest{Version: 2, Groups: []string{"g"}}, func(_ kmsg.Response, err error) { ended <- result{err: err} })
-			return <-p.held
-		}
-		start()()
-		expect(t, ended, "", nil)
-		late := start()
-		time.Sleep(timeout)
-		synctest.Wait()
-		late()
-		expect(t, ended, "", ErrTimeout)
-	})
-}

@@ -57,18 +57,8 @@ func NewClient(o ClientOptions) *Client {
 // Call sends req, in the version that it has, to a broker and returns at once. It calls done with the response or an
 // error. The caller must never modify req afterwards: a handler on this node may read it even after a time-out.
 func (c *Client) Call(node int32, req kmsg.Request, done func(kmsg.Response, error)) {
-	c.call(node, req, false, done)
-}
-
-// CallDirect is Call with two goroutines fewer if node is this one. The handler then runs on the caller's goroutine, which
-// must hold no lock, and done may run on the goroutine that replies, so it must not block.
-func (c *Client) CallDirect(node int32, req kmsg.Request, done func(kmsg.Response, error)) {
-	c.call(node, req, true, done)
-}
-
-func (c *Client) call(node int32, req kmsg.Request, direct bool, done func(kmsg.Response, error)) {
 	c.sent.Add(1)
-	c.linkTo(node).send(req, direct, func(resp kmsg.Response, err error) {
+	c.linkTo(node).send(req, func(resp kmsg.Response, err error) {
 		if err != nil {
 			c.failed.Add(1)
 			err = fmt.Errorf("send %s to broker %d: %w", kmsg.NameForKey(req.Key()), node, err)

@@ -19,7 +19,7 @@
 // # Invariants
 //
 //   - The callback of a call runs exactly once, on a goroutine of its own. It may therefore take a lock that the
-//     caller or the handler holds. Client.CallDirect does not promise that goroutine, nor one for the handler.
+//     caller or the handler holds.
 //   - Frame sizes, queued bytes and the calls in progress are bounded for each broker.
 //
 // # Goroutines

@@ -46,14 +46,14 @@ func newLink(ctx context.Context, node int32, timeout time.Duration, window int)
 	return l
 }
 
-func (l *link) send(req kmsg.Request, direct bool, done func(kmsg.Response, error)) {
+func (l *link) send(req kmsg.Request, done func(kmsg.Response, error)) {
 	id, err := l.begin(req, done)
 	if err != nil {
 		go done(nil, err)
 		return
 	}
 	if l.local != nil {
-		err = l.startHandler(id, req, direct)
+		err = l.startHandler(id, req)
 	} else {
 		err = l.out.add(id, req)
 	}
@@ -62,20 +62,12 @@ func (l *link) send(req kmsg.Request, direct bool, done func(kmsg.Response, erro
 	}
 }
 
-func (l *link) startHandler(id uint64, req kmsg.Request, direct bool) error {
+func (l *link) startHandler(id uint64, req kmsg.Request) error {
 	handle := l.local(req.Key(), req.GetVersion())
 	if handle == nil {
 		return ErrUnsupported
 	}
-	if !direct {
-		go handle(l.node, req, func(resp kmsg.Response) { l.finish(id, resp, nil) })
-		return nil
-	}
-	handle(l.node, req, func(resp kmsg.Response) {
-		if p, ok := l.take(id); ok {
-			p.done(resp, nil)
-		}
-	})
+	go handle(l.node, req, func(resp kmsg.Response) { l.finish(id, resp, nil) })
 	return nil
 }
 

@@ -36,11 +36,3 @@ func (p coordinatedPartition) Append(b batch.Batch, done func(baseOffset int64, 
 	}
 	p.internalPartition.Append(b, done)
 }
-
-func (p coordinatedPartition) AppendShort(b batch.Batch, try func() bool, done func(baseOffset int64, err error)) {
-	if p.replaced() {
-		go done(-1, isr.ErrNotLeader)
-		return
-	}
-	p.internalPartition.AppendShort(b, try, done)
-}

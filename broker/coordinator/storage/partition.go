@@ -11,7 +11,6 @@ import (
 
 	"millrace/broker/coordinator"
 	"millrace/broker/memory"
-	"millrace/net/handoff"
 	"millrace/replication"
 	"millrace/segment"
 	"millrace/segment/batch"
@@ -94,20 +93,15 @@ const commitTimeout = 30 * time.Second
 // Append appends one batch in the leadership's epoch, after the batches of earlier calls. It calls done, on another
 // goroutine, when the batch is committed, has failed or has timed out.
 func (p internalPartition) Append(b batch.Batch, done func(baseOffset int64, err error)) {
-	p.append(b, segment.TxnRules{FromCoordinator: true}, nil, done)
-}
-
-// AppendShort implements coordinator.ShortPartition.
-func (p internalPartition) AppendShort(b batch.Batch, try func() bool, done func(baseOffset int64, err error)) {
-	p.append(b, segment.TxnRules{FromCoordinator: true}, try, done)
+	p.append(b, segment.TxnRules{FromCoordinator: true}, done)
 }
 
 // AppendMarker is Append for a marker.
 func (p internalPartition) AppendMarker(b batch.Batch, bumpsEpoch bool, done func(baseOffset int64, err error)) {
-	p.append(b, segment.TxnRules{BumpsEpoch: bumpsEpoch}, nil, done)
+	p.append(b, segment.TxnRules{BumpsEpoch: bumpsEpoch}, done)
 }
 
-func (p internalPartition) append(b batch.Batch, rules segment.TxnRules, try func() bool, done func(int64, error)) {
+func (p internalPartition) append(b batch.Batch, rules segment.TxnRules, done func(int64, error)) {
 	until := time.Now().Add(appendTimeout)
 	o := replication.AppendOptions{Rules: rules, InEpoch: true, Epoch: p.epoch, Backlog: p.backlog, CommitTimeout: commitTimeout}
 	o.Await = func(blocked error) error {
@@ -120,25 +114,8 @@ func (p internalPartition) append(b batch.Batch, rules segment.TxnRules, try fun
 		}
 		return nil
 	}
-	p.AppendAndWait(b, o, func(baseOffset int64, err error) {
-		if try != nil && err == nil {
-			handoff.Notify(&committed{try, done, baseOffset})
-		} else {
-			p.report(done, baseOffset, err)
-		}
-	})
+	p.AppendAndWait(b, o, func(baseOffset int64, err error) { p.report(done, baseOffset, err) })
 }
-
-// committed is the handoff.Target that reports the commit of a batch from AppendShort.
-type committed struct {
-	try        func() bool
-	done       func(int64, error)
-	baseOffset int64
-}
-
-func (c *committed) TryRun() bool { return c.try() }
-
-func (c *committed) Wake() { go c.done(c.baseOffset, nil) }
 
 // report passes the result of an append to done. done runs on a new goroutine, because it takes the coordinator's lock,
 // sends responses and appends the next batch. The caller may hold that lock, or be the log dir's writer.

@@ -31,16 +31,14 @@ type Caller interface {
 	Call(node int32, req kmsg.Request, done func(kmsg.Response, error))
 }
 
-// ClientOptions configures a Client. All fields but CallDirect and CountLag are required.
+// ClientOptions configures a Client. All fields but CountLag are required.
 type ClientOptions struct {
 	// Find returns the broker that coordinates a key, and reports false if there is none at present.
 	Find     func(Key) (node int32, ok bool)
 	Topics   coordinator.Topics
 	Listener string // the listener on which brokers reach each other
 	Caller   Caller
-	// CallDirect is Caller.Call, except that it may run the handler on the caller's goroutine, and done on the handler's.
-	CallDirect func(node int32, req kmsg.Request, done func(kmsg.Response, error))
-	Logger     *slog.Logger
+	Logger   *slog.Logger
 	// CountLag asks the partitions' leaders for the unfinished records that are not hidden, and waits. A lag is -1 if unknown.
 	CountLag func([]Key) []int64
 }
@@ -136,14 +134,9 @@ func (c *Client) sendQueued() {
 			c.retry(op, kerr.CoordinatorNotAvailable)
 		}
 	}
-	call := c.opts.Caller.Call
-	// A lone write delays no other operation while it waits for its coordinator's lock, and its callback is short.
-	if len(queue) == 1 && queue[0].api == &writeAPI && c.opts.CallDirect != nil {
-		call = c.opts.CallDirect
-	}
 	for d, all := range requests {
 		for ops := range slices.Chunk(all, maxOperationsPerRequest) {
-			call(d.node, d.api.request(ops), func(resp kmsg.Response, err error) { c.answered(ops, resp, err) })
+			c.opts.Caller.Call(d.node, d.api.request(ops), func(resp kmsg.Response, err error) { c.answered(ops, resp, err) })
 		}
 	}
 }

@@ -118,21 +118,15 @@ func (sh *shard) storeSnapshot(k Key, p *sharePartition, done func(*kerr.Error))
 	})
 }
 
-// storeUpdate appends a change that has been applied to p. If short is set, done may run on the writer of the log dir.
-func (sh *shard) storeUpdate(k Key, p *sharePartition, change State, short bool, done func(*kerr.Error)) {
+// storeUpdate appends a change that has been applied to p.
+func (sh *shard) storeUpdate(k Key, p *sharePartition, change State, done func(*kerr.Error)) {
 	p.updates++
 	change.StartOffset, change.DeliveryCompleteCount = p.StartOffset, p.DeliveryCompleteCount // Kafka's replay takes both as they are
-	records := []coordinator.Record{encodeRecord(updateType, k, &value{State: change, snapshotEpoch: p.snapshotEpoch})}
-	stored := func(err *kerr.Error) {
+	r := encodeRecord(updateType, k, &value{State: change, snapshotEpoch: p.snapshotEpoch})
+	sh.append([]coordinator.Record{r}, func(err *kerr.Error) {
 		p.ahead = p.ahead || err != nil
 		done(err)
-	}
-	if short {
-		sh.AppendShort(records, func() bool { return true }, stored)
-	} else {
-		sh.Append(records, stored)
-	}
-	sh.countWritten(recordBytes(records))
+	})
 }
 
 func (sh *shard) append(records []coordinator.Record, done func(*kerr.Error)) {

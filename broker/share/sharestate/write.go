@@ -54,7 +54,6 @@ func (s *Service) WriteShareGroupState(_ server.Client, req *kmsg.WriteShareGrou
 	resp := req.ResponseKind().(*kmsg.WriteShareGroupStateResponse)
 	r := s.newResponse(func() { reply(resp) })
 	defer r.release()
-	lone := len(req.Topics) == 1 && len(req.Topics[0].Partitions) == 1
 	for _, t := range req.Topics {
 		results := make([]kmsg.WriteShareGroupStateResponseTopicPartition, len(t.Partitions))
 		resp.Topics = append(resp.Topics, kmsg.WriteShareGroupStateResponseTopic{TopicID: t.TopicID, Partitions: results})
@@ -72,7 +71,7 @@ func (s *Service) WriteShareGroupState(_ server.Client, req *kmsg.WriteShareGrou
 					return badLevels
 				}
 				change.Outcomes = outcomesOf(&p.UnknownTags)
-				return sh.write(k, change, lone, done)
+				return sh.write(k, change, done)
 			})
 		}
 	}
@@ -82,9 +81,6 @@ func (s *Service) WriteShareGroupState(_ server.Client, req *kmsg.WriteShareGrou
 // limits of package window need.
 const maxBatches = 48_000
 
-// maxShortBatches is the largest change whose commit the writer of the log dir reports itself, without a new goroutine.
-const maxShortBatches = 16
-
 var (
 	writeUninitialized = &refusal{kerr.InvalidRequest, "Write operation on uninitialized share partition not allowed."}
 	badBatch           = &refusal{kerr.InvalidRequest, "A state batch has an invalid range of offsets."}
@@ -92,8 +88,7 @@ var (
 	tooManyBatches     = &refusal{kerr.InvalidRequest, "The share partition would have too many state batches."}
 )
 
-// write stores a change. lone means that it is the only one in its request.
-func (sh *shard) write(k Key, change State, lone bool, done func(*kerr.Error)) *refusal {
+func (sh *shard) write(k Key, change State, done func(*kerr.Error)) *refusal {
 	p := sh.partitions[k]
 	switch {
 	case change.LeaderEpoch < 0:
@@ -140,7 +135,7 @@ func (sh *shard) write(k Key, change State, lone bool, done func(*kerr.Error)) *
 	if p.ahead || p.updates >= sh.svc.opts.Config.UpdatesPerSnapshot {
 		sh.storeSnapshot(k, p, done)
 	} else {
-		sh.storeUpdate(k, p, change, lone && change.batchCount() <= maxShortBatches, done)
+		sh.storeUpdate(k, p, change, done)
 	}
 	return nil
 }
