@@ -96,9 +96,6 @@ func (w *writer) wakeFor(n int) {
 // Wake implements handoff.Target.
 func (w *writer) Wake() { w.engine.Wake() }
 
-// TryRun implements handoff.Target. Only the writer's goroutine may use the engine.
-func (w *writer) TryRun() bool { return false }
-
 // close waits until the goroutine has finished all queued work and exited.
 func (w *writer) close() {
 	w.mu.Lock()
@@ -180,13 +177,11 @@ func (w *writer) notifyPendingAcks() {
 	w.pendingAcks = w.pendingAcks[:0]
 }
 
-// takeDone handles the completed operations. If they were small, it also sends the replies and the reports to leaders that
-// they have caused, instead of waking other threads for that.
+// takeDone handles the completed operations.
 func (w *writer) takeDone() {
-	scope, bytes := handoff.Begin(), 0
+	scope := handoff.Begin()
 	for i, op := range w.done {
 		w.inFlight--
-		bytes += op.Bytes
 		switch owner := op.Owner.(type) {
 		case *writeOp:
 			w.complete(owner)
@@ -196,14 +191,7 @@ func (w *writer) takeDone() {
 		w.done[i] = nil
 	}
 	w.dir.memoryWaiters.wakeIfAvailable(w.dir.memoryFull)
-	switch {
-	case bytes >= directBytes:
-		scope.Wake()
-	case w.inFlight == 0 && w.groups.empty() && w.segments.empty() && !w.mustNotSleep(false):
-		scope.Run()
-	default:
-		scope.RunFirst()
-	}
+	scope.Wake()
 	if after := w.dir.opts.AfterCompletions; after != nil {
 		after()
 	}

@@ -14,7 +14,6 @@ import (
 type fetchWait struct {
 	conn         *server.Conn
 	op           *fetchOp // used only on the event loop; nil when the wait is over
-	short        bool
 	posted       atomic.Bool
 	delay        delay
 	cancelClose  func()
@@ -38,16 +37,6 @@ func (w *fetchWait) Run() {
 	}
 }
 
-// Short implements server.ShortTask.
-func (w *fetchWait) Short() bool { return w.short }
-
-// A request is short if it has at most maxShortPartitions, and a fetch also waits for at most maxShortMinBytes, which it
-// reads again at each wake-up.
-const (
-	maxShortPartitions = 16
-	maxShortMinBytes   = 64 << 10
-)
-
 // park makes the fetch wait for data until its deadline. It returns false if the deadline has passed or the broker is
 // shutting down.
 func (op *fetchOp) park() bool {
@@ -57,7 +46,7 @@ func (op *fetchOp) park() bool {
 	}
 	op.release()
 	op.r.EnterAt(server.PhaseIdle, op.deadline.Sub(op.r.Arrived)-left)
-	w := &fetchWait{conn: op.r.Conn, op: op, short: len(op.entries) <= maxShortPartitions && op.minBytes() <= maxShortMinBytes}
+	w := &fetchWait{conn: op.r.Conn, op: op}
 	op.wait, op.hiding.hasParked = w, true
 	op.watchAll()
 	if op.scanned.awaitsSchema {

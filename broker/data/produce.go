@@ -367,6 +367,9 @@ func (op *produceOp) checkWritable(t *replica.Topic) error {
 	return nil
 }
 
+// maxShortReplyPartitions is the size of the largest response that need not take turns with the tasks of other users.
+const maxShortReplyPartitions = 16
+
 // Appended implements replication.Acker. Its caller is usually the writer of a log dir or the reader of a replication
 // stream, through which the acknowledgements of all connections pass. The response is therefore left to the event loop.
 func (op *produceOp) Appended(slot int, err error) {
@@ -375,17 +378,16 @@ func (op *produceOp) Appended(slot int, err error) {
 	}
 	if op.pending.Add(-1) == 0 {
 		op.endedAt = time.Since(op.r.Arrived)
-		op.r.Conn.PostReply(op)
+		if max(len(op.results), len(op.req.Topics)) <= maxShortReplyPartitions {
+			op.r.Conn.PostShort(op)
+		} else {
+			op.r.Conn.Post(op)
+		}
 	}
 }
 
 // Run implements server.Task.
 func (op *produceOp) Run() { op.finish() }
-
-// Short implements server.ShortTask.
-func (op *produceOp) Short() bool {
-	return max(len(op.results), len(op.req.Topics)) <= maxShortPartitions
-}
 
 // Stored implements replication.StoreObserver.
 func (op *produceOp) Stored(slot int) { op.results[slot].storedAt = time.Since(op.r.Arrived) }

@@ -1,13 +1,11 @@
-// Package handoff saves the thread wake-ups between the stages of a request.
+// Package handoff wakes each goroutine once, after the caller has released its locks.
 //
-// A small produce request passes an event loop, the writers of two replication streams, the log dir's writer and the event
-// loop again. Waking the next thread costs more than most of these stages do. So a goroutine opens a [Scope] around its work,
-// and [Notify] only records the goroutines that get work meanwhile. When the scope ends, its owner holds no lock and knows
-// whether it has more to do. If it has, it wakes each of them once. Otherwise it does their work itself, and they stay asleep.
+// A woken thread often takes the core of the thread that woke it. So a goroutine opens a [Scope] around its work, and [Notify]
+// only records the goroutines that get work meanwhile. They are woken when the scope ends.
 //
 // # Invariants
 //
-//   - Each Notify leads to a later Wake, or to a TryRun that has returned true.
+//   - Each Notify leads to a later Wake.
 //   - A goroutine does not wait for I/O or for another goroutine while its scope is open, because that one may be waiting
 //     for the wake-up. It may take locks.
 //
@@ -28,13 +26,7 @@ import (
 type Target interface {
 	// Wake wakes the goroutine. It must not block.
 	Wake()
-	// TryRun does the pending work on the calling goroutine, which holds no lock. It returns false, and is then followed by
-	// Wake, if the target is awake or has work left. It must not block, and leaves large work to the target.
-	TryRun() bool
 }
-
-// maxRuns is how many targets one scope runs. Further ones are woken first, and so work in parallel.
-const maxRuns = 4
 
 // Scope collects the targets that one goroutine notifies. The nil Scope is valid and collects nothing.
 type Scope struct {
@@ -51,7 +43,7 @@ func scopeOfCaller() (s *Scope, thread int32) {
 	return &scopes[int(thread)%len(scopes)], thread
 }
 
-// Begin opens a scope, which the caller must end with Wake or Run. It returns nil if the caller has a scope already, or, rarely,
+// Begin opens a scope, which the caller must end with Wake. It returns nil if the caller has a scope already, or, rarely,
 // if another thread uses its place.
 func Begin() *Scope {
 	runtime.LockOSThread()
@@ -79,29 +71,12 @@ func Notify(t Target) {
 }
 
 // Wake ends the scope and wakes its targets.
-func (s *Scope) Wake() { s.end(0) }
-
-// Run ends the scope and does the work of its targets, as far as they allow. The caller must hold no lock.
-func (s *Scope) Run() { s.end(maxRuns) }
-
-// RunFirst is Run for a caller that has more work of its own. It does only the work of the first target, which takes about as
-// long as waking it.
-func (s *Scope) RunFirst() { s.end(1) }
-
-func (s *Scope) end(runs int) {
+func (s *Scope) Wake() {
 	if s == nil {
 		return
 	}
-	for next := 0; next < len(s.targets); next++ { // a run may notify further targets
-		for len(s.targets) > runs {
-			last := len(s.targets) - 1
-			t := s.targets[last]
-			s.targets[last], s.targets = nil, s.targets[:last]
-			t.Wake()
-		}
-		if next < len(s.targets) && !s.targets[next].TryRun() {
-			s.targets[next].Wake()
-		}
+	for i := 0; i < len(s.targets); i++ { // a Wake may notify further targets
+		s.targets[i].Wake()
 	}
 	clear(s.targets)
 	s.targets = s.targets[:0]

@@ -13,15 +13,7 @@ const taskTime = 2 * time.Millisecond
 // postedTask is a Task and the connection that it works for, which is nil for the loop's own tasks.
 type postedTask struct {
 	Task
-	conn  *Conn
-	short bool // see ShortTask
-}
-
-// ShortTask is a Task that may be short enough for a goroutine other than the loop's, such as the writer of a log dir.
-type ShortTask interface {
-	Task
-	// Short reports whether Run takes no longer than a few system calls, whatever the client has asked for.
-	Short() bool
+	conn *Conn
 }
 
 // TaskMeter is told how long the tasks of a connection take. It must not block.

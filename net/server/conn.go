@@ -132,15 +132,9 @@ func (c *Conn) Context() context.Context { return c.ctx }
 // does not allocate, so waking a long poll is cheap.
 func (c *Conn) Post(t Task) { c.out.postFor(c, t) }
 
-// PostReply is Post for a task that only completes a reply. If it is short, it does not take turns with the tasks of other
-// users, which may be long.
-func (c *Conn) PostReply(t ShortTask) {
-	if t.Short() {
-		c.out.postFor(nil, t)
-	} else {
-		c.Post(t)
-	}
-}
+// PostShort is Post for a task that only completes a small reply. It does not take turns with the tasks of other users, which
+// may be long.
+func (c *Conn) PostShort(t Task) { c.out.postFor(nil, t) }
 
 // SetSoftware records the client's software name and version (ApiVersions v3+).
 func (c *Conn) SetSoftware(name, version string) {

@@ -43,7 +43,6 @@
 // Another goroutine hands work to a loop by pushing it on one of the loop's lists (inbox.go) and writing a byte to the
 // loop's wakeup socket, which gnet polls like any other connection. The loop then runs a pass over its lists. At most
 // one wakeup is pending per loop, and a goroutine that answers many requests wakes each loop once (package handoff).
-// If the loop sleeps and there is little to do, that goroutine runs the pass itself instead (sleep_linux.go).
 // When the tasks of connections take long, users take turns (backlog.go). Connections do so when their pipelined requests
 // take long to begin (input.go).
 //

@@ -25,7 +25,6 @@ func (e *events) OnOpen(g gnet.Conn) ([]byte, gnet.Action) {
 	switch c := g.Context().(type) {
 	case *loop:
 		c.ev, c.wakeupConn = g.EventLoop(), g
-		c.epoll, c.gnetHasTasks, c.pollerErr = pollerOf(g)
 	case *Conn:
 		l := e.s.loopOf(g.EventLoop())
 		if l == nil {
@@ -57,10 +56,9 @@ func (e *events) OnTraffic(g gnet.Conn) gnet.Action {
 			return gnet.Close
 		}
 		scope := handoff.Begin()
-		if !c.pass() {
-			c.notify()
-		}
-		c.endCallback(scope)
+		c.pass()
+		scope.Wake()
+		c.yielder.Yield(c.now)
 	case *canary:
 		if _, err := g.Discard(-1); err != nil {
 			return gnet.Close
@@ -68,14 +66,10 @@ func (e *events) OnTraffic(g gnet.Conn) gnet.Action {
 		c.read <- struct{}{}
 	case *Conn:
 		scope := handoff.Begin()
-		if action := c.loop.traffic(c); action != gnet.None {
-			scope.Wake()
-			return action
-		}
-		c.loop.endCallback(scope)
-		if c.closed.Load() { // by a pass during the sleep
-			return gnet.Close
-		}
+		action := c.loop.traffic(c)
+		scope.Wake()
+		c.loop.yielder.Yield(c.loop.now)
+		return action
 	}
 	return gnet.None
 }

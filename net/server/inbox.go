@@ -1,10 +1,6 @@
 package server
 
-import (
-	"slices"
-
-	"millrace/net/handoff"
-)
+import "millrace/net/handoff"
 
 // Other goroutines hand work to a loop by pushing it on one of the loop's lists and calling notify.
 
@@ -16,7 +12,6 @@ func (l *loop) answered(r *Request) {
 		l.reply(r)
 		return
 	}
-	l.items.Add(1)
 	for {
 		head := l.answers.Load()
 		r.nextReady = head
@@ -51,11 +46,8 @@ func (l *loop) post(t Task) { l.postFor(nil, t) }
 
 // postFor is post for a task that works for c, and so takes turns with those of other users.
 func (l *loop) postFor(c *Conn, t Task) {
-	s, short := t.(ShortTask)
-	short = short && s.Short()
-	l.items.Add(1)
 	l.mu.Lock()
-	l.posted = append(l.posted, postedTask{t, c, short})
+	l.posted = append(l.posted, postedTask{t, c})
 	l.mu.Unlock()
 	l.notify()
 }
@@ -72,6 +64,19 @@ func (l *loop) notify() {
 	}
 	if l.wakeupPending.CompareAndSwap(false, true) {
 		handoff.Notify(l)
+	}
+}
+
+// Wake implements handoff.Target.
+func (l *loop) Wake() {
+	if l.stopped.Load() {
+		l.runAfterStop()
+		return
+	}
+	// At most one byte is written between two passes, and the loop reads them when it wakes, so the socket pair has room.
+	// While gnet stops, it may close its end early; stopAll then does the remaining work.
+	if _, err := l.wakeupSocket.Write([]byte{1}); err != nil && !l.s.stopping.Load() {
+		l.s.log.Error("failed to wake an event loop", "loop", l.index, "err", err)
 	}
 }
 
@@ -111,10 +116,6 @@ func (l *loop) takeWakes() {
 func (l *loop) runPosted() {
 	l.mu.Lock()
 	posted := l.posted
-	if l.lent && (l.backlogged || slices.ContainsFunc(posted, func(t postedTask) bool { return !t.short })) {
-		l.mu.Unlock()
-		return // the pass ends with work left, so the loop is woken
-	}
 	l.posted, l.sparePosted = l.sparePosted[:0], nil
 	l.mu.Unlock()
 	l.runTasks(posted)

@@ -24,21 +24,12 @@ const (
 )
 
 // loop is the state of one gnet event loop. Other goroutines hand it work through the lists in the first half
-// (inbox.go). Only the goroutine that holds awake touches the fields under "Loop only".
+// (inbox.go). Only the loop's own goroutine touches the fields under "Loop only".
 type loop struct {
 	s     *Server
 	index int
 	ev    gnet.EventLoop
-	// The result of pollerOf; see pause_linux.go.
-	epoll        int
-	gnetHasTasks *int32
-	pollerErr    error
-
-	// awake is locked except while the loop's goroutine sleeps. A goroutine that locks it then is the loop until it unlocks it.
-	awake   sync.Mutex
-	items   atomic.Int32 // answers and tasks since the last pass began
-	yielder wait.Yielder // belongs to the loop's own goroutine, as does events
-	events  [1]unix.PollFd
+	epoll int // gnet's epoll for this loop; see pause_linux.go
 
 	wakeupSocket     *os.File // our end of the wakeup socket pair
 	wakeupConn       gnet.Conn
@@ -80,8 +71,10 @@ type loop struct {
 	scratch       *tlsScratch // nil until the first TLS connection
 	poll          [1]unix.PollFd
 	zeroTimeout   unix.Timespec
-	lent          bool // another goroutine runs the pass; see sleep_linux.go
+	yielder       wait.Yielder
 }
+
+func thread() int32 { return int32(unix.Gettid()) }
 
 // inPass reports whether the caller is running inside this loop's pass.
 func (l *loop) inPass() bool {
@@ -89,11 +82,9 @@ func (l *loop) inPass() bool {
 	return t != 0 && t == thread()
 }
 
-// pass does all the work queued for the loop, in one or more rounds. It runs when the wakeup socket is readable, and
-// reports false if work is left.
-func (l *loop) pass() (done bool) {
+// pass does all the work queued for the loop, in one or more rounds. It runs when the wakeup socket is readable.
+func (l *loop) pass() {
 	l.wakeupPending.Store(false)
-	l.items.Store(0)
 	l.now = time.Now()
 	runtime.LockOSThread()
 	l.passThread.Store(thread())
@@ -103,7 +94,9 @@ func (l *loop) pass() (done bool) {
 	}
 	l.passThread.Store(0)
 	runtime.UnlockOSThread()
-	return len(l.requeued) == 0 && !l.hasPendingWork()
+	if len(l.requeued) > 0 || l.hasPendingWork() {
+		l.notify()
+	}
 }
 
 const (
@@ -119,7 +112,7 @@ func (l *loop) needsAnotherRound(i int) bool {
 	if l.hasPendingWork() {
 		return i < ownRounds
 	}
-	return len(l.requeued) > 0 && i < quietRounds && !l.lent && !l.ticked.Load() && !l.socketsReady()
+	return len(l.requeued) > 0 && i < quietRounds && !l.ticked.Load() && !l.socketsReady()
 }
 
 // hasPendingWork reports whether work was queued too late for the last round. No wakeup is sent for work that the pass
@@ -194,7 +187,7 @@ func (l *loop) requeue(c *Conn) {
 // serveInPass serves c, or requeues it if this round has already sent passBytes. Without that limit a thousand busy
 // connections would keep the loop from its sockets.
 func (l *loop) serveInPass(c *Conn) {
-	if l.passSent >= passBytes || l.lent && !c.hasLittleToDo() {
+	if l.passSent >= passBytes {
 		l.requeue(c)
 		return
 	}

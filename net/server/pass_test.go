@@ -105,3 +105,21 @@ func TestAFloodOfPipelinedRequestsTakesTurnsWithAnotherConnection(t *testing.T) 
 		t.Errorf("the request has waited for %d of another connection", n)
 	}
 }
+
+type taskMeter chan time.Duration
+
+func (m taskMeter) Worked(start, end time.Time) { m <- end.Sub(start) }
+
+func TestAConnectionPaysForItsTasks(t *testing.T) {
+	meter := make(taskMeter, 1)
+	s := startServer(t, Options{Handler: handlerFunc(func(r *Request) {
+		r.Conn.TaskMeter = meter
+		r.Conn.Post(taskFunc(func() { respond(r, nil) }))
+	})})
+	c := dial(t, s)
+	c.send(requestFrame(0, 1, nil))
+	c.want(1, nil)
+	if len(meter) != 1 {
+		t.Error("the task was not charged")
+	}
+}

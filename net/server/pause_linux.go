@@ -25,23 +25,23 @@ const (
 	eventsRead = unix.EPOLLIN | unix.EPOLLPRI // as gnet registers connections
 )
 
-// pollerOf finds the epoll descriptor of the loop that owns g, and the flag that gnet sets while tasks wait for that loop.
-func pollerOf(g gnet.Conn) (epoll int, hasTasks *int32, _ error) {
+// epollOf finds the epoll descriptor of the loop that owns g.
+func epollOf(g gnet.Conn) (int, error) {
 	v := reflect.ValueOf(g)
 	for _, name := range []string{"loop", "poller"} {
 		if v.Kind() != reflect.Pointer || v.Elem().Kind() != reflect.Struct {
-			return 0, nil, fmt.Errorf("gnet connection has no field %s", name)
+			return 0, fmt.Errorf("gnet connection has no field %s", name)
 		}
 		v = v.Elem().FieldByName(name)
 	}
 	if v.Kind() != reflect.Pointer || v.Elem().Kind() != reflect.Struct {
-		return 0, nil, errors.New("gnet connection has no poller")
+		return 0, errors.New("gnet connection has no poller")
 	}
-	fd, flag := v.Elem().FieldByName("fd"), v.Elem().FieldByName("wakeupCall")
-	if fd.Kind() != reflect.Int || flag.Kind() != reflect.Int32 {
-		return 0, nil, errors.New("gnet poller has no file descriptor or no wakeup flag")
+	v = v.Elem().FieldByName("fd")
+	if v.Kind() != reflect.Int {
+		return 0, errors.New("gnet poller has no file descriptor")
 	}
-	return int(fd.Int()), (*int32)(flag.Addr().UnsafePointer()), nil
+	return int(v.Int()), nil
 }
 
 func (l *loop) setInterest(fd int, events uint32) error {
@@ -93,8 +93,9 @@ var errLoopStuck = errors.New("the event loop is not responding")
 // socket must stay unread while the loop keeps reading a second connection, the canary. With the interest restored, the
 // byte must be read.
 func (l *loop) checkPause() error {
-	if l.pollerErr != nil {
-		return l.pollerErr
+	var err error
+	if l.epoll, err = epollOf(l.wakeupConn); err != nil {
+		return err
 	}
 	w, err := l.enrollCanary()
 	if err != nil {

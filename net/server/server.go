@@ -107,7 +107,6 @@ func (s *Server) startLoops() error {
 	s.gnet = client
 	for i := range s.o.Loops {
 		l := &loop{s: s, index: i}
-		l.awake.Lock()
 		ours, theirs, err := socketPair()
 		if err != nil {
 			return err

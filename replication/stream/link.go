@@ -33,8 +33,6 @@ func (s *writerSignal) notify() {
 
 func (s *writerSignal) Wake() { s.raise() }
 
-func (s *writerSignal) TryRun() bool { return false }
-
 // runWriter calls write after each signal, until ctx ends or write fails.
 func (l *link) runWriter(ctx context.Context, write func() error) error {
 	for l.wake.await(ctx) {
