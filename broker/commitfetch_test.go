@@ -40,7 +40,6 @@ func TestOffsetFetchSentWithACommitSeesIt(t *testing.T) {
 	}
 }
 
-// Small commits run on the event loop if their shard is free, and large ones on the connection's goroutine.
 func TestPipelinedCommitsOfMixedSizesKeepTheirOrder(t *testing.T) {
 	n := brokertest.Start(t, map[string]string{"offsets.topic.num.partitions": "1"})
 	first := n.Dial(t)

@@ -8,7 +8,7 @@
 // A coordinator supplies a [StateMachine]. A [Runtime] keeps one machine and one [Shard] for each partition. A request
 // handler locks the shard, checks Shard.Ready, and changes the machine's state with Shard.Append.
 //
-// Shard.LockFor makes users take turns at a shard. An event loop uses Shard.TryLock (shortpath.go).
+// Shard.LockFor makes users take turns at a shard.
 //
 // # States of a shard
 //

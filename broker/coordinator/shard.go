@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,8 +16,8 @@ import (
 	"millrace/segment/batch"
 )
 
-// Shard is the life cycle, the lock and the writer of one partition's StateMachine. All methods except Lock, LockFor and
-// TryLock require the lock.
+// Shard is the life cycle, the lock and the writer of one partition's StateMachine. All methods except Lock and LockFor
+// require the lock.
 type Shard struct {
 	Index      int32 // the partition
 	Partitions int32 // of the topic
@@ -27,9 +26,7 @@ type Shard struct {
 	machine StateMachine
 
 	turn     *fair.Semaphore // held by the one request that waits for mu; see LockFor
-	waiting  atomic.Int32    // calls of LockFor in progress
 	mu       sync.Mutex
-	tried    bool     // the holder of mu has used TryLock
 	deferred []func() // run by Unlock after it has released the lock
 	state    State
 	part     Partition // nil exactly in the state NotLeader
@@ -56,8 +53,6 @@ func (sh *Shard) Lock() { sh.mu.Lock() }
 
 // LockFor is Lock for a request of u. Users take turns, so a request does not wait for the backlog of another user.
 func (sh *Shard) LockFor(u fair.User) {
-	sh.waiting.Add(1)
-	defer sh.waiting.Add(-1)
 	_ = sh.turn.Acquire(context.Background(), u, 1) // fails only if the context ends
 	sh.mu.Lock()
 	sh.turn.Release(u, 1)
@@ -67,7 +62,7 @@ func (sh *Shard) LockFor(u fair.User) {
 // call back into the coordinator, none of which may happen under the lock.
 func (sh *Shard) Unlock() {
 	effects := sh.deferred
-	sh.deferred, sh.tried = nil, false
+	sh.deferred = nil
 	sh.mu.Unlock()
 	for _, f := range effects {
 		f()
@@ -249,11 +244,7 @@ func (sh *Shard) write(x *write, done func(*kerr.Error)) {
 	}
 	x.done = sh.written(done)
 	sh.writer.push(x)
-	if sh.tried {
-		sh.AfterUnlock(sh.writer.flushShort)
-	} else {
-		sh.AfterUnlock(sh.writer.Flush)
-	}
+	sh.AfterUnlock(sh.writer.Flush)
 }
 
 // written returns the Writer's callback for a write of the current incarnation.

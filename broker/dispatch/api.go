@@ -37,9 +37,6 @@ type API struct {
 	// later from any goroutine.
 	Control func(r *server.Request, req kmsg.Request, reply func(kmsg.Response))
 
-	// try, if not nil, is offered a small request on the event loop. If it returns false, Control gets the request.
-	try func(server.Client, kmsg.Request, func(kmsg.Response)) bool
-
 	// async is the handler of a row that Async or Sync has made, or the one for brokers of a hot row. Unlike
 	// Control, it needs no client connection.
 	async func(server.Client, kmsg.Request, func(kmsg.Response))
@@ -65,15 +62,6 @@ func Async[Req kmsg.Request, Resp kmsg.Response](key kmsg.Key, min, max int16, r
 		async(clientOf(r), req, reply)
 	})
 	a.async = async
-	return a
-}
-
-// OnLoop gives a row a second handler, which saves small requests the connection's goroutine. It runs on the event loop and
-// must not block. It either does what Control would do, with a small response, or returns false without any effect.
-func OnLoop[Req kmsg.Request, Resp kmsg.Response](a *API, try func(server.Client, Req, func(Resp)) bool) *API {
-	a.try = func(c server.Client, req kmsg.Request, reply func(kmsg.Response)) bool {
-		return try(c, req.(Req), func(resp Resp) { reply(resp) })
-	}
 	return a
 }
 
@@ -140,7 +128,6 @@ func (d *Dispatcher) GuardUnenforcedACLs(table []*API, settings config.Authoriza
 	onlySuperUsers := access.NewGuard(auth.New(settings, d.Audit), image) // its authorizer never loads the ACLs
 	for _, a := range table {
 		handle := a.Control
-		a.try = nil // it would bypass the check
 		a.Control = func(r *server.Request, req kmsg.Request, reply func(kmsg.Response)) {
 			c := r.Client() // a refusal recycles r
 			if image().EnforcesACLs() {

@@ -18,11 +18,6 @@ func (d *Dispatcher) admit(a *API, r *server.Request) (kmsg.Request, *cost.Ticke
 		d.malformed(r, err)
 		return nil, nil
 	}
-	return d.admitMeasured(a, r, size)
-}
-
-// admitMeasured is admit for a request of the given size.
-func (d *Dispatcher) admitMeasured(a *API, r *server.Request, size cost.Size) (kmsg.Request, *cost.Ticket) {
 	req := d.NewRequest(a.Key)
 	req.SetVersion(r.Header.APIVersion)
 	excess := a.Bound.Check(size)

@@ -75,9 +75,6 @@ func (d *Dispatcher) Serve(table []*API, acceptPeer func(*server.Request)) {
 		if !a.Bound.Declared() {
 			panic(fmt.Sprintf("the row of %s lacks its cost bound", kmsg.NameForKey(a.Key)))
 		}
-		if a.try != nil && audit.Covers(a.Key) {
-			panic(fmt.Sprintf("%s is audited, and so cannot run on an event loop", kmsg.NameForKey(a.Key)))
-		}
 		d.apis[a.Key] = a
 	}
 }
@@ -94,7 +91,7 @@ func (d *Dispatcher) api(key int16) *API {
 func (d *Dispatcher) Open() { close(d.opened) }
 
 // Begin starts one request on its connection's event loop. Produce and Fetch start right here; all other requests,
-// called control requests, are decoded and run on the connection's serial queue, unless tryOnLoop takes them.
+// called control requests, are decoded and run on the connection's serial queue.
 func (d *Dispatcher) Begin(r *server.Request) {
 	h := r.Header
 	if h.APIKey == peer.APIKey {
@@ -127,9 +124,6 @@ func (d *Dispatcher) Begin(r *server.Request) {
 		})
 		return
 	}
-	if d.tryOnLoop(a, r, c, account) {
-		return
-	}
 	c.control.push(func() {
 		done, admitted := d.awaitAudit(r)
 		if !admitted {
@@ -140,34 +134,6 @@ func (d *Dispatcher) Begin(r *server.Request) {
 		defer startWork(account).stop()
 		d.run(a, r)
 	})
-}
-
-// maxOnLoopBytes is the size of the largest control request that may run on an event loop. It holds a commit of about a
-// hundred partitions.
-const maxOnLoopBytes = 2 << 10
-
-// tryOnLoop is run for a small request of a row that OnLoop has extended. If it returns false, it has done nothing.
-func (d *Dispatcher) tryOnLoop(a *API, r *server.Request, c *connection, account *quota.Account) bool {
-	if a.try == nil || len(r.Body) > maxOnLoopBytes || !c.control.idle() {
-		return false
-	}
-	size, err := cost.Measure(a.Key, r.Header.APIVersion, r.Body)
-	if err != nil || !a.Bound.IsFree(size) {
-		return false
-	}
-	req, ticket := d.admitMeasured(a, r, size) // the ticket holds no memory
-	if req == nil {
-		return true
-	}
-	client := r.Client()
-	answer := d.Guard.Admit(a.Rule, client, req, d.responder(a, r, req, ticket))
-	if answer != nil && !a.try(client, req, answer) {
-		c.control.push(func() {
-			defer startWork(account).stop()
-			a.Control(r, req, answer)
-		})
-	}
-	return true
 }
 
 // connection returns the state of conn, which it creates for the first request.

@@ -10,8 +10,7 @@
 //
 // The requests of other nodes (nodes.go) pass none of these, because their connections are authorized once.
 //
-// Produce and Fetch start on the connection's event loop and must not block there. So do small offset commits and
-// heartbeats, if they need not wait (OnLoop). Every other request runs on a goroutine of its connection, in arrival order
-// (serial.go), and no request overtakes those. A panic while decoding a request closes that connection; any
-// other panic ends the process.
+// Produce and Fetch start on the connection's event loop and must not block there. Every other request runs on a
+// goroutine of its connection, in arrival order (serial.go). A panic while decoding a request closes that connection;
+// any other panic ends the process.
 package dispatch

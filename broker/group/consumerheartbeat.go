@@ -16,7 +16,8 @@ import (
 // chooses its member ID and may subscribe with a regular expression). It calls reply once, when all that the response
 // tells is written. It retains the request's strings.
 func (s *Service) ConsumerGroupHeartbeat(c server.Client, req *kmsg.ConsumerGroupHeartbeatRequest, reply func(*kmsg.ConsumerGroupHeartbeatResponse)) {
-	h := consumerHeartbeatOf(c, req)
+	h := &heartbeat{client: c, group: req.Group, memberID: req.MemberID, epoch: req.MemberEpoch,
+		instance: req.InstanceID, rack: req.RackID, rebalanceMs: req.RebalanceTimeoutMillis}
 	if req.Version == 0 && h.memberID == "" && h.epoch == joinEpoch {
 		h.memberID = meta.NewID().String()
 	}
@@ -39,11 +40,6 @@ func (s *Service) ConsumerGroupHeartbeat(c server.Client, req *kmsg.ConsumerGrou
 		req.SubscribedTopicNames = sortedSet(req.SubscribedTopicNames)
 		return g.heartbeat(h, req, resp)
 	}, done)
-}
-
-func consumerHeartbeatOf(c server.Client, req *kmsg.ConsumerGroupHeartbeatRequest) *heartbeat {
-	return &heartbeat{client: c, group: req.Group, memberID: req.MemberID, epoch: req.MemberEpoch,
-		instance: req.InstanceID, rack: req.RackID, rebalanceMs: req.RebalanceTimeoutMillis}
 }
 
 // checkConsumerProtocol refuses the requests of the consumer protocol while it is turned off.

@@ -107,7 +107,6 @@
 // # Goroutines
 //
 // Any goroutine may call the request handlers, which do not block. Handlers that have to wait take a reply function.
-// They may wait for a shard's lock, so an event loop calls only those of shortpath.go.
 // One goroutine expires offsets, and the coordinator.Runtime has its own. A consumer group starts one to match its
 // regular expressions. Close stops them all.
 package group

@@ -91,19 +91,11 @@ func (g *classicGroup) restoreStandby(m *member) {
 
 // followExclusiveConfig starts a rebalance if the generation does not fit the group's config. Each heartbeat calls it.
 func (g *classicGroup) followExclusiveConfig() {
-	if reason := g.exclusiveMismatch(); reason != "" {
-		g.prepareRebalance(reason)
-	}
-}
-
-// exclusiveMismatch returns why followExclusiveConfig has to start a rebalance, or "".
-func (g *classicGroup) exclusiveMismatch() string {
 	switch {
 	case g.state != Stable || len(g.unsynced) > 0:
 	case g.sharing == heldByNone:
-		return "the members have given up their partitions for the exclusive consumer"
+		g.prepareRebalance("the members have given up their partitions for the exclusive consumer")
 	case g.needsStandbys() != (g.sharing == heldByOldest):
-		return "the group config exclusive has changed"
+		g.prepareRebalance("the group config exclusive has changed")
 	}
-	return ""
 }

@@ -175,14 +175,10 @@ func (g *heartbeatGroup[M]) update(m M, h *heartbeat) (changed bool) {
 	if h.rebalanceMs >= 0 && h.rebalanceMs != b.rebalanceMs {
 		b.rebalanceMs, changed = h.rebalanceMs, true
 	}
-	if b.clientDiffers(h) {
+	if b.clientID != h.client.ID || b.clientHost == "" || b.clientHost[1:] != h.client.Host || b.classicSession != h.classicSession {
 		b.clientID, b.clientHost, b.classicSession, changed = h.client.ID, "/"+h.client.Host, h.classicSession, true
 	}
 	return changed
-}
-
-func (m *heartbeatMember) clientDiffers(h *heartbeat) bool {
-	return m.clientID != h.client.ID || m.clientHost == "" || m.clientHost[1:] != h.client.Host || m.classicSession != h.classicSession
 }
 
 // differs reports whether a nullable field of a heartbeat changes the stored value.

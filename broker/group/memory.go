@@ -18,9 +18,6 @@ const (
 	measureDelay = time.Second
 	// maxQueuedBytes bounds the commits, offset deletions and classic groups that wait to be written.
 	maxQueuedBytes = 32 << 20
-	// shardQueuedBytes is how much each shard may queue besides, for the commits of the short path. They then need not take the
-	// lock that all shards share.
-	shardQueuedBytes = 16 << 10
 	// maxWriteBytes bounds the records of one request. It is enough for the offsets of 100,000 partitions.
 	maxWriteBytes = maxQueuedBytes / 2
 	// maxPendingCommits bounds the open transactions with an offset for one partition of one group.
@@ -133,15 +130,13 @@ func (g *group) reserveCommit(c *commit) *kerr.Error {
 	for i := range c.offsets {
 		records += offsetRecordBytes(g.id, c.offsets[i].topicPartition.topic) + int64(len(c.offsets[i].metadata))
 	}
-	if c.small && g.sh.queuedBytes+records <= shardQueuedBytes {
-		c.queuedInShard = records
-		g.sh.queuedBytes += records
-	} else if err := g.sh.svc.enqueue(&c.queued, c.user, records); err != nil {
+	err := g.sh.svc.enqueue(&c.queued, c.user, records)
+	if err != nil {
 		return err
 	}
 	growth, ok := g.commitGrowth(c)
 	if !ok || g.grow(c.user, growth, 0) != nil {
-		g.releaseCommit(c)
+		g.sh.svc.queued.Release(&c.queued)
 		return kerr.InvalidCommitOffsetSize
 	}
 	c.growth = growth
@@ -150,7 +145,6 @@ func (g *group) reserveCommit(c *commit) *kerr.Error {
 }
 
 func (g *group) releaseCommit(c *commit) {
-	g.sh.queuedBytes -= c.queuedInShard
 	g.sh.svc.queued.Release(&c.queued)
 	if c.growth > 0 {
 		g.usage.inFlight -= c.growth

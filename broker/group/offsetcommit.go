@@ -30,7 +30,9 @@ func (s *Service) OffsetCommit(client server.Client, req *kmsg.OffsetCommitReque
 // beginCommit resolves the topics of c, starts its timeout and returns its shard, locked. It returns nil if it has
 // answered c instead.
 func (s *Service) beginCommit(c *commit) *shard {
-	c.resolve(s)
+	c.resp = c.req.ResponseKind().(*kmsg.OffsetCommitResponse)
+	c.deletions = s.deletions.Load()
+	c.resolve(s.opts.Topics)
 	if c.producer != nil && c.req.Group == "" {
 		c.fail(kerr.InvalidGroupID)
 		c.offsets = nil
@@ -85,7 +87,6 @@ type commit struct {
 	producer   *coordinator.Producer // nil outside a transaction
 	raises     bool                  // see NewRaiseRequest
 	copy       *Copy                 // nil unless it comes from a mirror
-	small      bool                  // it comes from TryOffsetCommit
 	offsets    []commitOffset
 	deadline   time.Duration
 	answered   bool
@@ -94,9 +95,8 @@ type commit struct {
 	// the commit is written, the topics are looked up again.
 	deletions uint64
 
-	queued        fair.Holding // of Service.queued
-	queuedInShard int64        // of shard.queuedBytes, instead
-	growth        int64        // added to the group for the offsets
+	queued fair.Holding // of Service.queued
+	growth int64        // added to the group for the offsets
 }
 
 // commitOffset is one partition of a commit that has not failed so far.
@@ -107,10 +107,7 @@ type commitOffset struct {
 }
 
 // resolve builds the response and collects the partitions that exist.
-func (c *commit) resolve(s *Service) {
-	c.resp = c.req.ResponseKind().(*kmsg.OffsetCommitResponse)
-	c.deletions = s.deletions.Load()
-	topics := s.opts.Topics
+func (c *commit) resolve(topics coordinator.Topics) {
 	for _, t := range c.req.Topics {
 		if len(t.Partitions) == 0 {
 			continue // Kafka also leaves such a topic out of the response

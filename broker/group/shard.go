@@ -28,8 +28,6 @@ type shard struct {
 	measuring    coordinator.Timer
 
 	commits commitQueue // offset commits that have not been answered
-	// queuedBytes is the used part of shardQueuedBytes. It outlasts an unload, as the writes do.
-	queuedBytes int64
 
 	// transactions holds, by producer ID, the keys of the pending offsets. A producer stays until its marker arrives.
 	transactions map[int64]map[groupPartition]struct{}

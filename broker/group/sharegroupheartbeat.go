@@ -25,7 +25,7 @@ func (s *Service) ShareGroupHeartbeat(c server.Client, req *kmsg.ShareGroupHeart
 		}
 		reply(resp)
 	}
-	h := shareHeartbeatOf(c, req)
+	h := &heartbeat{client: c, group: req.GroupID, memberID: req.MemberID, epoch: req.MemberEpoch, rack: req.RackID, rebalanceMs: -1}
 	if r := s.checkShareHeartbeat(h, req.SubscribedTopicNames); r != nil {
 		done(r)
 		return
@@ -33,10 +33,6 @@ func (s *Service) ShareGroupHeartbeat(c server.Client, req *kmsg.ShareGroupHeart
 	topics := sortedSet(req.SubscribedTopicNames)
 	resp.MemberID, resp.MemberEpoch = &req.MemberID, req.MemberEpoch
 	serveHeartbeat(s, ShareType, h, func(g *shareGroup) *refusal { return g.heartbeat(h, topics, resp) }, done)
-}
-
-func shareHeartbeatOf(c server.Client, req *kmsg.ShareGroupHeartbeatRequest) *heartbeat {
-	return &heartbeat{client: c, group: req.GroupID, memberID: req.MemberID, epoch: req.MemberEpoch, rack: req.RackID, rebalanceMs: -1}
 }
 
 func (s *Service) checkShareHeartbeat(h *heartbeat, topics []string) *refusal {

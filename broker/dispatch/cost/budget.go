@@ -69,11 +69,6 @@ func (b *Budget) Admit(ctx context.Context, u fair.User, bound Bound, s Size, re
 	return t, nil
 }
 
-// IsFree reports whether a request is within b, and so small that it is not charged and never waits for memory.
-func (b Bound) IsFree(s Size) bool {
-	return b.Check(s) == nil && b.Work != Lists && max(s.memory(), b.MinCharge) <= SmallBytes
-}
-
 // Ticket is the memory that one request holds.
 //
 // Reserve, Expect, Add and AddShared are for the handler. They may block, so they must be called on the handler's own
