@@ -105,7 +105,6 @@ func serve(ctx context.Context, cfg *config.Broker, file *startFile, log *slog.L
 			cancel()
 		}()
 	})
-	startGridAlarm()
 	b, err := broker.Start(starting, broker.Options{
 		Config: cfg, Logger: log, Version: versionString(), Cores: raiseMaxProcs(cfg), Memory: memory.Limit(),
 		Starting:  systemd.Starting,
