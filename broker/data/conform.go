@@ -55,7 +55,7 @@ func (c *BatchChecker) fromClient(
 	if slot == nil && (checksHeaders || schemas.Decodes() || needsCodec(cfg, records)) {
 		return nil, nil, segment.ErrWouldBlock
 	}
-	err := batch.Validate(records, batch.Limits{MaxBytes: maxBytes(cfg), CRC32C: r.CRC32C})
+	err := batch.Validate(records, batch.Limits{MaxBytes: maxBytes(cfg)})
 	if err != nil && !errors.Is(err, batch.ErrUnsupportedCodec) {
 		return nil, nil, err
 	}

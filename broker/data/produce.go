@@ -50,8 +50,8 @@ type produceOp struct {
 	endedAt time.Duration // the request's age when pending reached zero
 }
 
-// checkedBatch is a batch that passed validation but could not be appended on the event loop. It must not be validated
-// again: check may have changed its timestamps, and the CRC computed on arrival would no longer match.
+// checkedBatch is a batch that passed validation but could not be appended on the event loop. It is not validated
+// again, because check may have changed it.
 type checkedBatch struct {
 	slot  int // index in results
 	batch batch.Batch

@@ -17,10 +17,8 @@ const (
 
 // buffer is pooled memory for a frame or a part of one.
 type buffer struct {
-	b     []byte   // its length is the size of the class
-	class int      // -1 for buffers above pooledMax
-	sums  []uint32 // checksums of the leading blocks of the current frame; see checksum.go
-	parts int      // how many parts of the current frame were checksummed
+	b     []byte // its length is the size of the class
+	class int    // -1 for buffers above pooledMax
 }
 
 var bufferPools [4*(18-minClassBits) + 1]sync.Pool
@@ -53,7 +51,6 @@ func (b *buffer) free() {
 	if b == nil {
 		return
 	}
-	b.sums, b.parts = b.sums[:0], 0
 	if b.class < 0 {
 		large.put(b)
 		return

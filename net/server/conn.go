@@ -41,8 +41,6 @@ type Conn struct {
 	mute      mute
 	admission admission
 
-	smallParts atomic.Bool // the last large Produce request had small batches; see checksum.go
-
 	outBytes      atomic.Int64 // bytes of memory in unsent responses
 	outputBlocked atomic.Bool  // outputWaiter is set, and no new requests begin
 

@@ -32,7 +32,7 @@ const (
 	directRead = 16 << 10
 	// readTurn is how many bytes one connection may read directly before the loop serves others.
 	readTurn = 2 << 20
-	// readPiece is the size of one direct read, small enough to be checksummed from the CPU cache.
+	// readPiece is the size of one direct read. It bounds by how much a turn can exceed readTurn.
 	readPiece = 256 << 10
 )
 
@@ -255,7 +255,6 @@ func (l *loop) growFrame(c *Conn, size int) error {
 	bigger := getBuffer(want)
 	if in.frame != nil {
 		copy(bigger.b, in.frame.b[:in.fill])
-		bigger.sums = append(bigger.sums, in.frame.sums...)
 		in.frame.free()
 	}
 	in.frame = bigger
@@ -318,9 +317,6 @@ func (l *loop) frameFilled(c *Conn, n int) error {
 	in := &c.in
 	before := in.fill
 	in.fill += n
-	if isProduce(in.frame.b) && !c.smallParts.Load() {
-		in.frame.sum(in.fill)
-	}
 	return l.advance(c, before)
 }
 

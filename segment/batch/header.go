@@ -8,15 +8,7 @@ import (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // ComputeCRC returns the CRC-32C of the bytes that the crc field covers.
-func (b Batch) ComputeCRC() uint32 { return b.computeCRC(nil) }
-
-func (b Batch) computeCRC(crc32c func([]byte) uint32) uint32 {
-	covered := b[posAttributes:b.Size()]
-	if crc32c != nil {
-		return crc32c(covered)
-	}
-	return crc32.Checksum(covered, castagnoli)
-}
+func (b Batch) ComputeCRC() uint32 { return crc32.Checksum(b[posAttributes:b.Size()], castagnoli) }
 
 // CRCStart is the position in a batch of the first byte that its CRC covers.
 const CRCStart = posAttributes

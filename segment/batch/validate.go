@@ -13,9 +13,6 @@ const knownAttributes = codecMask | attrLogAppendTime | attrTransactional
 type Limits struct {
 	// MaxBytes is max.message.bytes, which bounds the batch as received. 0 means no limit.
 	MaxBytes int
-	// CRC32C, if not nil, computes the checksum of a part of the batch. It lets the caller reuse a checksum that was
-	// computed while the bytes arrived.
-	CRC32C func(part []byte) uint32
 }
 
 // Validate checks that b, the record set that a producer sent for one partition, is exactly one batch with a valid
@@ -34,7 +31,7 @@ func Validate(b []byte, lim Limits) error {
 	if lim.MaxBytes > 0 && len(b) > lim.MaxBytes {
 		return fmt.Errorf("%w: %d bytes, limit is %d", ErrTooLarge, len(b), lim.MaxBytes)
 	}
-	crc := h.computeCRC(lim.CRC32C)
+	crc := h.ComputeCRC()
 	if h.CRC() != crc {
 		return fmt.Errorf("%w: stored CRC is %#08x, computed CRC is %#08x", ErrCorrupt, h.CRC(), crc)
 	}
