@@ -97,7 +97,8 @@ func (c *Consumer) Run(ctx context.Context) {
 				return
 			}
 			first, last := p.Records[0], p.Records[len(p.Records)-1]
-			if wentBack := c.commits.Give(p.Partition, first.Offset); first.Offset != next[p.Partition] {
+			wentBack := c.commits.Give(p.Partition, first.Offset)
+			if first.Offset != next[p.Partition] {
 				c.found.Add(wentBack...)
 			}
 			c.found.Add(c.h.Show(p.Partition, values(p.Records))...)
