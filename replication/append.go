@@ -8,7 +8,6 @@ import (
 	"millrace/replication/isr"
 	"millrace/segment"
 	"millrace/segment/batch"
-	"millrace/segment/prefetch"
 )
 
 // AppendAsLeader appends one validated batch in the current leader epoch. The batch is copied, and the copy gets the
@@ -27,7 +26,6 @@ func (p *Partition) AppendAsLeader(b batch.Batch, acks isr.Acks, ack Acker, toke
 func (p *Partition) AppendInTxn(b batch.Batch, rules segment.TxnRules, acks isr.Acks, ack Acker, token int) (segment.AppendInfo, error) {
 	p.mu.Lock()
 	defer p.unlock()
-	prefetch.Object(p.replica)
 	if p.Role() == isr.BecomingLeader {
 		return segment.AppendInfo{}, segment.ErrWouldBlock
 	}

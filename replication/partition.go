@@ -10,7 +10,6 @@ import (
 	"millrace/replication/isr"
 	"millrace/segment"
 	"millrace/segment/invariant"
-	"millrace/segment/prefetch"
 )
 
 // Partition is this broker's replica of one partition.
@@ -98,12 +97,6 @@ func (p *Partition) ID() election.PartitionID {
 // Log returns the partition's current log, for queries that do not depend on the role: timestamps, epochs, sizes and
 // producers. A Swap may replace the log at any time; the old one returns segment.ErrClosed soon afterwards.
 func (p *Partition) Log() *segment.Log { return p.log.Load().Log }
-
-// Prefetch starts to load the partition's state into the CPU cache, for a caller that is about to append to many.
-func (p *Partition) Prefetch() {
-	prefetch.Object(p)
-	p.Log().Prefetch()
-}
 
 // Err returns the reason why the partition can no longer be written, or nil.
 func (p *Partition) Err() error {

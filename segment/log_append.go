@@ -40,7 +40,6 @@ func (l *Log) TryAppendInTxn(b batch.Batch, leaderEpoch int32, rules TxnRules) (
 		return AppendInfo{}, ErrInvalidBatch
 	}
 	l.mu.Lock()
-	l.prefetchEnd()
 	info, next, err := l.append(b, leaderEpoch, rules)
 	l.mu.Unlock()
 	if next.wakeWriter {

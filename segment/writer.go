@@ -383,8 +383,6 @@ func (q *queue[T]) push(v T) { q.items = append(q.items, v) }
 
 func (q *queue[T]) first() T { return q.items[q.head] }
 
-func (q *queue[T]) at(i int) T { return q.items[q.head+i] }
-
 func (q *queue[T]) pop() T {
 	var zero T
 	v := q.items[q.head]

@@ -7,7 +7,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/segment/journal"
-	"millrace/segment/prefetch"
 	"millrace/segment/uring"
 )
 
@@ -110,10 +109,6 @@ func (w *writer) fillGroup() {
 	for w.groups.waiting.len() > 0 {
 		l := w.groups.waiting.first()
 		l.mu.Lock()
-		l.prefetchEnd()
-		if w.groups.waiting.len() > 1 {
-			w.groups.waiting.at(1).Prefetch()
-		}
 		path := w.commitPathFor(l)
 		full := path == viaJournal && !w.groups.add(l)
 		if !full {
@@ -236,11 +231,6 @@ func (w *writer) finishGroup(t *journalWrite, outcome func(*groupMember) (durabl
 	for i := range t.members {
 		l := t.members[i].log
 		l.mu.Lock()
-		l.prefetchEnd()
-		if i+1 < len(t.members) {
-			t.members[i+1].log.Prefetch()
-			prefetch.Object(t.members[i+1].upTo.seg)
-		}
 		l.write.commit.set(opIdle)
 		durable := outcome(&t.members[i])
 		w.enqueue(l)

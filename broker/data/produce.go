@@ -179,9 +179,6 @@ func (op *produceOp) appendAll() bool {
 		requested := &op.req.Topics[i]
 		for j := range requested.Partitions {
 			if slot == op.appended {
-				if slot%prefetchWindow == 0 && len(op.results) > 1 {
-					op.prefetch(i, j)
-				}
 				if !op.appendOne(requested, &requested.Partitions[j], slot) {
 					return false
 				}
