@@ -148,8 +148,8 @@ func TestFollowersAdoptTheLogStartOffset(t *testing.T) {
 	behind.log.await(t, `level=INFO msg="discarded the log`)
 }
 
-func TestAFollowerCatchesUpOnRecordsThatAreOnlyInTheJournal(t *testing.T) {
-	c := newCluster(t, isr.Flush, func(_ int32, o *segment.DirOptions) { o.Commit, o.AlwaysDeferWriteback = "journal", true })
+func TestAFollowerCatchesUpOnJournaledRecords(t *testing.T) {
+	c := newCluster(t, isr.Flush, func(_ int32, o *segment.DirOptions) { o.Commit = "journal" })
 	behind := c.stop(3)
 	c.fence(behind)
 	for range 40 {

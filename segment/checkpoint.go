@@ -2,9 +2,9 @@ package segment
 
 import (
 	"errors"
-	"math"
 	"os"
 	"path/filepath"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -73,32 +73,20 @@ type checkpoint struct {
 	epochs   int    // version of the leader epoch file to flush; 0 for none
 }
 
-// checkpointScope says what a checkpoint covers.
-type checkpointScope int8
-
-const (
-	scopeAll          checkpointScope = iota // everything appended so far
-	scopeAllAndRotate                        // the same, and the current journal file is recycled too
-	scopeOldestFile                          // only the data in the oldest journal file
-)
-
-// runCheckpoint takes one checkpoint of all logs. It reports whether the full journal files in scope were recycled.
-func (d *Dir) runCheckpoint(x checkpointScope) (freed bool) {
-	defer func() { d.backpressure.CheckpointEnded(freed) }()
-	generation, upTo := d.journal.Rotate(x == scopeAllAndRotate), uint64(math.MaxUint64)
-	if x == scopeOldestFile {
-		generation = d.journal.Oldest()
-		upTo = generation
-	}
+// runCheckpoint takes one checkpoint of all logs. It reports whether the journal files that were full at its start were recycled.
+// With rotate, the current file counts as full.
+func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
+	d.pacer.checkpointStarted(time.Now())
+	defer func() { d.pacer.checkpointEnded(time.Now()) }()
+	generation := d.journal.Rotate(rotate)
 	recyclable := true
 	var points []*checkpoint
 	for _, l := range d.all() {
-		c, ok := l.beginCheckpoint(upTo)
+		c, ok := l.beginCheckpoint()
 		recyclable = recyclable && ok
 		if c != nil {
 			c.log.writeCheckpointSnapshot(c) // one at a time: all snapshots together may not fit in memory
 			points = append(points, c)
-			d.backpressure.CheckpointStep()
 		}
 	}
 	written := points[:0]
@@ -108,7 +96,6 @@ func (d *Dir) runCheckpoint(x checkpointScope) (freed bool) {
 		} else if c.log.needsJournal() {
 			recyclable = false
 		}
-		d.backpressure.CheckpointStep()
 	}
 	points = written
 	d.fileWorker.Drain() // a recovery point must not pass a rolled segment that is not sealed
@@ -160,9 +147,9 @@ func (d *Dir) runCheckpoint(x checkpointScope) (freed bool) {
 	return true
 }
 
-// beginCheckpoint starts the write-back of the log's data: up to journal generation upTo if that boundary is known,
-// otherwise all of it. c is nil if there is nothing to do. ok is false if the journal must be kept for this log.
-func (l *Log) beginCheckpoint(upTo uint64) (c *checkpoint, ok bool) {
+// beginCheckpoint starts the write-back of the log's data. c is nil if there is nothing to do.
+// ok is false if the journal must be kept for this log.
+func (l *Log) beginCheckpoint() (c *checkpoint, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.lifecycle.closed() {
@@ -176,17 +163,6 @@ func (l *Log) beginCheckpoint(upTo uint64) (c *checkpoint, ok bool) {
 		return nil, true
 	}
 	c = &checkpoint{log: l, offset: end}
-	if part, ok := l.journalOnlyUpTo(upTo); ok {
-		if l.first(func(s *segment) bool {
-			return s.flushed < s.written || s.writtenOffset < part && s.written < s.durablePos
-		}) == nil {
-			return nil, true
-		}
-		c.offset = part
-		l.checkpoint.pending = c
-		l.submit()
-		return c, true
-	}
 	if unnamed := l.first(func(s *segment) bool { return !s.named }); unnamed != nil {
 		// Nothing in this segment is committed until its file has its final name, which can take long on a full disk.
 		if unnamed.baseOffset <= l.checkpoint.recoveryPoint {
@@ -291,14 +267,12 @@ func (d *Dir) flushWritten(points []*checkpoint) error {
 	for _, t := range times {
 		paths = append(paths, t.seg.path+timeSuffix)
 	}
-	d.backpressure.CheckpointIOStarted()
 	err := d.flushAll(len(files)+len(paths), func(i int) error {
 		if i < len(files) {
 			return files[i].out.flush(files[i].log, files[i].seg.path)
 		}
 		return flushIfThere(d.disk, paths[i-len(files)])
 	})
-	d.backpressure.CheckpointIOEnded()
 	for _, f := range files {
 		f.out.Release()
 		if err == nil {

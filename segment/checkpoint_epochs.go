@@ -26,13 +26,11 @@ func (d *Dir) replaceStaleEpochFiles(logs []*Log) {
 	for _, l := range logs {
 		if s, ok := l.stageEpochs(); ok {
 			staged = append(staged, s)
-			d.backpressure.CheckpointStep()
 		}
 	}
 	if len(staged) == 0 {
 		return
 	}
-	d.backpressure.CheckpointIOStarted()
 	err := d.flushAll(len(staged), func(i int) error {
 		err := vfs.SyncFile(d.disk, filepath.Join(staged[i].log.path, stagedEpochFile))
 		if errors.Is(err, fs.ErrNotExist) {
@@ -40,7 +38,6 @@ func (d *Dir) replaceStaleEpochFiles(logs []*Log) {
 		}
 		return err
 	})
-	d.backpressure.CheckpointIOEnded()
 	if err != nil && !IsTransient(err) {
 		d.failSoon(fmt.Errorf("flush leader epochs: %w", err))
 	}

@@ -12,7 +12,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/segment/backpressure"
 	"millrace/segment/batch"
 	"millrace/segment/checkpointfile"
 	"millrace/segment/deleter"
@@ -69,17 +68,15 @@ type Dir struct {
 	metadataDir string // the log dir that holds the metadata log, if it is another one
 
 	// The write path.
-	pool               *slab.Pool
-	memoryWaiters      memoryWaiters
-	writer             *writer
-	asyncCoalescer     asyncCoalescer
-	journal            *journal.Journal
-	preallocator       *journalPreallocator
-	journalReader      journalReader
-	backpressure       *backpressure.Policy
-	checkpointer       *checkpointer
-	hasJournalOnlyData atomic.Bool  // slabs were released before their write-back since the last full checkpoint
-	uncheckpointed     atomic.Int64 // bytes appended to all logs since the last checkpoint
+	pool           *slab.Pool
+	memoryWaiters  memoryWaiters
+	writer         *writer
+	asyncCoalescer asyncCoalescer
+	journal        *journal.Journal
+	preallocator   *journalPreallocator
+	pacer          pacer
+	checkpointer   *checkpointer
+	uncheckpointed atomic.Int64 // bytes appended to all logs since the last checkpoint
 
 	// Files and disk space.
 	space          *space.Manager
@@ -182,7 +179,6 @@ func (d *Dir) open() (err error) {
 	if err := d.openJournal(); err != nil {
 		return err
 	}
-	d.backpressure = backpressure.New(time.Now())
 	if d.opts.Commit == commitJournal {
 		d.preallocator.allocate()
 	}
@@ -199,7 +195,6 @@ func (d *Dir) open() (err error) {
 	d.truncationSlots = make(chan struct{}, maxFileOps)
 	d.recoverySlots = make(chan struct{}, d.opts.RecoveryThreads)
 	d.segmentCreator.dir = d
-	d.journalReader.dir = d
 	if d.writer, err = newWriter(d, d.disk.Engine(engine)); err != nil {
 		return err
 	}

@@ -26,9 +26,6 @@ func (d *Dir) Close() error {
 	d.deleter.Close()
 	d.segmentCreator.close()
 	var errs []error
-	if d.hasJournalOnlyData.Load() && d.Err() == nil {
-		d.checkpointer.recycle() // faster than a write-back for each log
-	}
 	logs := d.all()
 	for _, l := range logs {
 		l.beginClose()
@@ -42,7 +39,6 @@ func (d *Dir) Close() error {
 	d.ends.stop()
 	d.checkpointer.close()
 	d.preallocator.close()
-	d.journalReader.close()
 	d.fileWorker.Drain()
 	if d.Err() == nil {
 		d.saveDamage() // before new recovery points replace those that showed it

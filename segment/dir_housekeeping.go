@@ -15,7 +15,7 @@ const (
 	slabIdleTimeout = 10 * time.Second
 	// hotTailTimeout is how long written slabs stay within the slab budget, if the memory is not needed earlier.
 	hotTailTimeout = time.Minute
-	// checkpointInterval is how long appended bytes wait for a checkpoint, unless write-back is deferred.
+	// checkpointInterval is how long appended bytes wait for a checkpoint.
 	checkpointInterval = 5 * time.Second
 	// diskFullRetentionInterval is how often retention runs while the disk is full, whatever is configured.
 	diskFullRetentionInterval = 3 * time.Second
@@ -102,7 +102,7 @@ func (h *housekeeping) tick(now time.Time) {
 	}
 	for _, l := range logs {
 		if l.maintain(expire, diskFull) && checkpoint {
-			h.dir.checkpointer.suggest()
+			h.dir.checkpointer.request()
 		}
 	}
 	if retain {
@@ -188,7 +188,7 @@ func (l *Log) maintain(expire, diskFull bool) (hasNewData bool) {
 	}
 	if elapsedMs(&l.rollover.lastAppendMs, now) > idle.Milliseconds() {
 		if l.checkpoint.recoveryPoint < l.end.Load() {
-			l.dir.checkpointer.suggest() // so that a start after a crash need not read it
+			l.dir.checkpointer.request() // so that a start after a crash need not read it
 		} else {
 			l.closeIdle()
 		}

@@ -176,7 +176,7 @@ func TestALogIsDeletedFromAFullDiskWhosePathLooksLikeAPattern(t *testing.T) {
 }
 
 func TestTheJournalIsKeptWhileTheDiskOfALinkedPartitionIsMissing(t *testing.T) {
-	h := newHarness(t, combination{"auto", "auto", late}, t.TempDir())
+	h := newHarness(t, combination{"auto", "auto", "journal"}, t.TempDir())
 	l := h.log(h.open(), "t")
 	l.append(build(t, 1, 100, h.nowMs()))
 	l.settle()

@@ -56,8 +56,13 @@
 //	| on disk   | in the file | in the      | appended, not  | zeros     |
 //	|           |             | journal     | yet durable    |           |
 //
-// While the disk is saturated, write-back is deferred so that commits get the bandwidth (package backpressure). Slabs
-// may then be released although their bytes are only in the journal. A read of such bytes waits for their write-back.
+// Bytes stay in their slab until they are in the segment's file, so a read never waits for write-back.
+//
+// Under overload the writer delays commit groups, which slows producers down to what the disk sustains:
+//
+//   - When memory gets short, groups advance no faster than write-back (yieldsToWriteback).
+//   - During a checkpoint, groups are spaced so that the journal's room lasts until its end (writer_pacer.go).
+//   - If the journal is full anyway, logs wait briefly for room, or write to their segments (writer_stall.go).
 //
 // With direct I/O, writes start and end at multiples of 4 KiB. The last, partial block is padded with zeros and written
 // again by the next write. Its acknowledged bytes do not change, so a torn write cannot lose them.
@@ -125,7 +130,6 @@
 //	checkpointer          takes checkpoints
 //	end recorder          stores the durable offsets in .millrace_ends
 //	journal preallocator  creates journal files before they are needed
-//	journal readers       copy data that is only in the journal to its segments
 //	file worker           creates, names, extends and seals segment files
 //	locator               finds the position of the log start offset in logs that have an AppendLimit
 //	housekeeping          starts periodic work: time-based rolls, retention, closing idle logs, offset checkpoints

@@ -81,16 +81,9 @@ type harness struct {
 
 var quiet = slog.New(slog.NewTextHandler(io.Discard, nil))
 
-// late is the journal, with segments written as late as may be.
-const late = "late"
-
 func options(path string, c combination) segment.DirOptions {
-	putsOff := c.commit == late
-	if putsOff {
-		c.commit = "journal"
-	}
 	return segment.DirOptions{
-		AlwaysDeferWriteback: putsOff, Path: path, NodeID: 1, ClusterID: "cluster", Engine: c.engine, IO: c.io, Commit: c.commit, SlabBytes: 16 << 20,
+		Path: path, NodeID: 1, ClusterID: "cluster", Engine: c.engine, IO: c.io, Commit: c.commit, SlabBytes: 16 << 20,
 		JournalBytes: 256 << 10,
 		Logger:       quiet, RetentionCheckInterval: -1,
 	}

@@ -77,13 +77,21 @@ func TestTheCommitPathDependsOnTheSize(t *testing.T) {
 func TestTwoGroupsAreInFlightOnABusyDisk(t *testing.T) {
 	h := newHarness(t, combination{"auto", "direct", "journal"}, t.TempDir()) // in the page cache there is one
 	disk := segmenttest.NewDisk()
-	h.opts.Disk, h.opts.AlwaysDeferWriteback = disk, true
+	h.opts.Disk, h.opts.JournalBytes = disk, 8<<20
 	d := h.open()
+	filler := h.log(d, "filler")
+	for d.Stats().JournalBytes <= 2<<20 { // the first files are too small
+		filler.append(build(t, 1, 200_000, h.nowMs()))
+		filler.settle()
+	}
+	if err := filler.Delete(); err != nil { // ends its write-back
+		t.Fatal(err)
+	}
 	logs := h.settledLogs(d, 3)
 	disk.Hold()
 	begun := disk.Operations()
 	for i, l := range logs[:2] {
-		l.append(build(t, 1, 100, h.nowMs()))
+		l.append(build(t, 1, 1<<20, h.nowMs())) // a smaller group would wait
 		waitFor(t, func() bool { return disk.Operations() == begun+i+1 })
 	}
 	logs[2].append(build(t, 1, 100, h.nowMs()))
@@ -125,6 +133,45 @@ func TestJournalIsReplayed(t *testing.T) {
 			h.crash()
 		}
 	})
+}
+
+// Version 1.0.0 left up to 16 files, larger than today's, with records that it had never written back.
+func TestAJournalBeyondTheCurrentLimitsIsReplayed(t *testing.T) {
+	const files, batchesPerFile = 16, 5
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	h := onOne(t)
+	e := journal.Entry{Name: "t0-0", TopicID: topicID, Position: h.settledLogs(h.open(), 1)[0].Size(), End: 1}
+	h.crash()
+	disk, b := segment.RealDisk{}, build(t, 1, 100_000, h.nowMs())
+	old := journal.New(disk, filepath.Join(h.path, ".journal"), 2*h.opts.JournalBytes, files, false, nil)
+	group, err := journal.NewGroup(1 << 20)
+	must(err)
+	defer group.Free()
+	b.SetLeaderEpoch(0)
+	for range files {
+		must(old.Prepare(func(int64) bool { return true }, func(time.Duration) bool { return false }))
+		group.Reset()
+		for range batchesPerFile {
+			b.SetBaseOffset(e.End)
+			e.End++
+			group.Add(&e, len(b))
+			group.Fill(b)
+			e.Position += int64(len(b))
+		}
+		old.Claim()
+		p := old.Place(group)
+		must(disk.WriteAt(p.Fd, p.Bytes, p.Offset))
+		old.Done(p)
+	}
+	must(old.Close(true))
+	if l := h.log(h.open(), "t0"); len(l.contents()) != 1+files*batchesPerFile || l.Damaged() {
+		t.Errorf("the log ends at %d; damaged: %v", l.LogEndOffset(), l.Damaged())
+	}
 }
 
 // A log in the journal is truncated: what was cut does not come back from there.

@@ -35,7 +35,6 @@ const killedLogs = 4
 // appendForEver appends numbered batches to all logs and prints each log's number with its durable offsets.
 func appendForEver(path, engine string) {
 	o := options(path, combination{engine, "auto", "journal"})
-	o.AlwaysDeferWriteback = rand.IntN(2) == 0 // and turns of the journal overlap
 	d, err := segment.OpenDir(o)
 	if err != nil {
 		fmt.Println("error", err)

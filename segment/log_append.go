@@ -217,7 +217,7 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 	}
 	l.allocateAhead(seg)
 	if l.dir.checkpointDue(len(b)) || l.checkpoint.due(l.dir.opts.CheckpointBytes) {
-		l.dir.checkpointer.suggest()
+		l.dir.checkpointer.request()
 	}
 	l.dir.stats.appendedBatches.Add(1)
 	l.dir.stats.appendedBytes.Add(int64(len(b)))

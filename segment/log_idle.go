@@ -187,7 +187,7 @@ func (d *Dir) evictIdle() {
 		}
 		a.log.mu.Unlock()
 	}
-	d.checkpointer.request() // a log with data that is only in the journal cannot be closed
+	d.checkpointer.request() // a log cannot be closed until its segment is flushed
 }
 
 // busy reports whether the log has work in progress, or data that is not on disk in its own files. Log.mu must be held.
@@ -247,7 +247,7 @@ func (l *Log) deactivate(seg *segment) error {
 	seg.handle.Close()
 	seg.allocated = seg.size
 	l.tail.parkAll()
-	l.write.marks, l.write.points, seg.journalOnly = markRing{}, pointRing{}, journalExtents{}
+	l.write.marks, l.write.points = markRing{}, pointRing{}
 	l.dir.openLogs.remove(l)
 	l.dir.stats.idleCloses.Add(1)
 	return nil

@@ -199,13 +199,6 @@ func (l *Log) walkHeaders(walk headerWalk, done func(batchLocation) bool) (batch
 		more, written := 0, seg.written
 		if n := l.tail.copyOut(seg, pos, w.b[:headerSize]); n == headerSize {
 			h, have = w.b[:headerSize], 0
-		} else if seg.hasJournalOnlyData() && pos+headerSize > written {
-			err := l.restoreFromJournal(seg, block)
-			l.mu.Unlock()
-			if err != nil {
-				return batchLocation{}, false, err
-			}
-			continue
 		} else {
 			// The header begins in a slab that was evicted. The file has the part that was in that slab; any rest is in
 			// the next slab.

@@ -241,17 +241,6 @@ func (l *Log) collect(dst []Range, at batchLocation, limit mark, budget int64, b
 			l.dir.stats.slabReadBytes.Add(n)
 		}
 		written := seg.written
-		if !ok && seg.hasJournalOnlyData() {
-			if pos >= written {
-				err := l.restoreFromJournal(seg, block)
-				l.mu.Unlock()
-				if err != nil {
-					return dst, err
-				}
-				continue
-			}
-			until = min(until, written)
-		}
 		l.mu.Unlock()
 		if !ok {
 			n = min(n, until-pos)

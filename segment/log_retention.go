@@ -209,7 +209,7 @@ func (l *Log) rollExpired(s *segment, now int64) error {
 	if s.idle() || l.closeIdle() {
 		err = l.rollIdle(s, now)
 	} else if err = l.rollActive(now); errors.Is(err, ErrNoSpace) {
-		l.dir.checkpointer.request() // journal-only data keeps the log from becoming idle
+		l.dir.checkpointer.request() // an unflushed segment keeps the log from becoming idle
 	}
 	if err == nil {
 		l.dir.fileWorker.Submit(l.retentionJob) // runs after the segment is sealed

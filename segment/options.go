@@ -30,7 +30,7 @@ type DirOptions struct {
 	IO           string // "auto", "direct" or "buffered"
 	Commit       string // how appended bytes become durable: "auto", "direct" or "journal" (auto)
 	SlabBytes    int64  // memory for write buffers and the hot tail (256 MiB)
-	JournalBytes int64  // size of the largest journal file (256 MiB, less on a small file system)
+	JournalBytes int64  // size of the largest journal file (128 MiB, less on a small file system)
 	// CheckpointBytes is how many bytes one log may get between checkpoints (64 MiB). All logs together may get at
 	// least twice as many.
 	CheckpointBytes int64
@@ -73,9 +73,8 @@ type DirOptions struct {
 	OnOffline func(error)
 
 	// For tests.
-	Disk                 Disk   // (the real file system)
-	AfterCompletions     func() // called by the writer before it starts further operations
-	AlwaysDeferWriteback bool   // behave as if the disk were saturated and memory short
+	Disk             Disk   // (the real file system)
+	AfterCompletions func() // called by the writer before it starts further operations
 }
 
 func (o DirOptions) withDefaults() DirOptions {

@@ -102,21 +102,15 @@ func (d *Dir) createJournalDir() error {
 }
 
 const (
-	defaultJournalBytes = 256 << 20
+	// defaultJournalBytes is the size of a file. Recovery reads each file that is in use completely.
+	defaultJournalBytes = 128 << 20
 	minJournalBytes     = 1 << 20
-	// journalFiles is the most files that the journal may have. It bounds recovery time: replaying 3 GB took 20 to 34
-	// s.
-	journalFiles = 16
+	// journalFiles is the most files that the journal may have. Only thousands of busy logs need them all, because their checkpoints
+	// are expensive and therefore rare (checkpointShare). Recovery accepts any number and size of files.
+	journalFiles = 8
+	// replayWriteBytes is the size up to which adjacent entries are joined for replay.
+	replayWriteBytes = 1 << 20
 )
-
-// LoadBytes returns the most memory, besides its slabs, that a log dir uses while it writes journal-only data back to
-// the segments. With a small slab budget it uses none, or little on a small file system.
-func LoadBytes(slabs int64) int64 {
-	if slabs < defaultJournalBytes {
-		return 0
-	}
-	return defaultJournalBytes
-}
 
 // journalSize returns the size of the largest journal file and the most files. Together they take a sixteenth of the
 // file system, unless that is below the minimum.
@@ -193,13 +187,13 @@ func (d *Dir) replayLog(name string, entries []journal.Entry, flush func(fd int)
 	return nil
 }
 
-// replaySegment replays the entries of one segment.
+// replaySegment replays the entries of one segment. It overwrites the slice.
 func (d *Dir) replaySegment(dir string, id [16]byte, recovered int64, entries []journal.Entry, flush func(fd int) error) error {
 	fd, end := -1, int64(0)
-	for _, e := range entries {
-		if e.TopicID != id || e.End <= recovered {
-			continue
-		}
+	entries = slices.DeleteFunc(entries, func(e journal.Entry) bool { return e.TopicID != id || e.End <= recovered })
+	for len(entries) > 0 {
+		var e journal.Entry
+		e, entries = joinAdjacent(entries)
 		if fd < 0 {
 			file := filepath.Join(dir, baseName(e.Segment)+logSuffix)
 			if _, err := os.Stat(file); errors.Is(err, fs.ErrNotExist) {
@@ -236,6 +230,23 @@ func (d *Dir) replaySegment(dir string, id [16]byte, recovered int64, entries []
 	// Drop the cached pages: recovery and later writes use direct I/O.
 	_ = unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED)
 	return nil
+}
+
+// joinAdjacent returns the first entry, extended by the intact entries that continue it. Entries are often smaller than a page, and
+// a write of part of a page waits until the kernel has read the rest.
+func joinAdjacent(entries []journal.Entry) (joined journal.Entry, rest []journal.Entry) {
+	joined = entries[0]
+	parts, size := [][]byte{joined.Data}, int64(len(joined.Data))
+	for _, e := range entries[1:] {
+		if joined.Suspect || e.Suspect || e.Position != joined.Position+size || size+int64(len(e.Data)) > replayWriteBytes {
+			break
+		}
+		parts, size, joined.End = append(parts, e.Data), size+int64(len(e.Data)), e.End
+	}
+	if len(parts) > 1 {
+		joined.Data = bytes.Join(parts, nil)
+	}
+	return joined, entries[len(parts):]
 }
 
 // containsBatch reports whether the segment already has batch b at pos. The CRC covers neither the base offset nor the

@@ -74,7 +74,7 @@ func replicate(t *testing.T, leader, follower *watched, maxBytes int) {
 }
 
 func TestAFollowerGetsTheSameBatchesWhateverTheSizeOfTheReads(t *testing.T) {
-	for _, commit := range []string{"direct", late} {
+	for _, commit := range []string{"direct", "journal"} {
 		t.Run(commit, func(t *testing.T) {
 			h := newHarness(t, combination{"auto", "auto", commit}, t.TempDir())
 			h.cfg.SegmentBytes, h.cfg.IndexIntervalBytes = 100_000, 1000

@@ -53,7 +53,6 @@ type segment struct {
 	// writebackTarget is the batch boundary that a write-back in several pieces is heading for. The pieces end
 	// anywhere, so writtenOffset advances only when they reach it.
 	writebackTarget mark
-	journalOnly     journalExtents
 	journaled       uint64 // generation of the last journal file that holds data of the segment; 0 if none does
 
 	firstTimestamp int64 // largest timestamp of the first batch, or -1

@@ -48,7 +48,6 @@ func (l *Log) seal(seg *segment) {
 	}
 	seg.setState(segmentSealed)
 	seg.allocated, seg.durablePos, seg.flushed = seg.size, seg.size, seg.size
-	seg.journalOnly = journalExtents{}
 	seg.pendingEntries = nil // if they still found no space, the index is sparser at its end
 	seg.closeOut()
 	if l.durable.Load() < seg.nextOffset {

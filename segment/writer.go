@@ -223,18 +223,13 @@ func (w *writer) enqueue(l *Log) {
 	w.queueWriteback(l)
 }
 
-// queueWriteback queues the log's write-back if it is due. Journal-only data goes to the journalReader. Log.mu must be
-// held.
+// queueWriteback queues the log's write-back if it is due. Log.mu must be held.
 func (w *writer) queueWriteback(l *Log) {
 	if l.write.writeback != opIdle || !l.writebackDue() {
 		return
 	}
 	l.write.writeback.set(opQueued)
-	if l.firstAwaitingWriteback().hasJournalOnlyData() {
-		w.dir.journalReader.push(l)
-	} else {
-		w.segments.writebacks.push(l)
-	}
+	w.segments.writebacks.push(l)
 }
 
 // startReady starts as many queued operations as may be in flight. Commits come first, because a direct commit also
@@ -246,13 +241,13 @@ func (w *writer) startReady() {
 			w.startCommit(s.commits.pop())
 		}
 		w.fillGroup() // may queue direct commits
-		if again = w.submitGroup() && w.groups.waiting.len() > 0 || s.canStartCommit(); again {
+		if again = w.submitGroup() || s.canStartCommit(); again {
 			continue
 		}
 		for s.canStartWriteback(w.dir.pool) {
 			w.startWriteback(s.writebacks.pop())
+			again = true // a commit or a group may have waited for the queue to shrink
 		}
-		again = s.canStartCommit() // a write-back that was no longer due has freed its reserved writeOp
 	}
 }
 
@@ -288,12 +283,6 @@ func (w *writer) startWriteback(l *Log) {
 	f := w.segments.next()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if seg := l.firstAwaitingWriteback(); seg != nil && seg.hasJournalOnlyData() {
-		// The slabs were released while the log was queued.
-		l.write.writeback.set(opIdle)
-		w.queueWriteback(l)
-		return
-	}
 	if !l.writebackDue() || !f.prepareWriteback(l) {
 		l.write.writeback.set(opIdle)
 		l.changed.Broadcast()

@@ -8,7 +8,7 @@ import "millrace/segment/journal"
 //
 //	below flushed           in the file and on disk
 //	flushed to written      in the file, maybe not on disk; also in the journal, unless the log is Async
-//	written to durablePos   committed in the journal; in slabs too, unless it is journal-only data
+//	written to durablePos   committed in the journal, and still in slabs
 //	durablePos to size      appended to slabs, not committed
 //
 // A commit advances durablePos, either through the journal or by a direct write to the segment, which also advances
@@ -76,12 +76,11 @@ func (w *writer) commitPathFor(l *Log) commitPath {
 	}
 	pending, mode := seg.size-seg.durablePos, w.dir.opts.Commit
 	// A direct write must wait until earlier segments are written back: this segment may be sealed as soon as it is
-	// written, and nothing before a sealed segment is examined again. It must also wait for journal-only data, and for
-	// more journaled data than one write should carry.
+	// written, and nothing before a sealed segment is examined again. It must also wait for more journaled data than
+	// one write should carry.
 	before := l.firstAwaitingWriteback()
-	backlog := before != nil &&
-		(before != seg || seg.hasJournalOnlyData() || seg.durablePos-seg.written > maxWritebackBytes)
-	if mode == commitJournal || mode == commitAuto && (pending < directBytes || backlog && l.deferWriteback(before)) {
+	backlog := before != nil && (before != seg || seg.durablePos-seg.written > maxWritebackBytes)
+	if mode == commitJournal || mode == commitAuto && pending < directBytes {
 		if w.groupAccepts(l, pending) {
 			return viaJournal
 		}
@@ -89,12 +88,10 @@ func (w *writer) commitPathFor(l *Log) commitPath {
 		w.dir.checkpointer.notifier.wake()
 		// The journal is full. If few logs are pending, write them directly. If many are, wait: their writes would
 		// delay the next journal file. The exception is a log that the checkpoint itself is waiting for.
-		stall := w.dir.backpressure.ShouldStall(backlog && (before.hasJournalOnlyData() || l.deferWriteback(before)),
-			w.segments.commits.len() >= writeDepth && l.checkpoint.pending == nil)
+		stall := w.segments.commits.len() >= writeDepth && l.checkpoint.pending == nil && !w.stalled.timedOut()
 		if n := pending + journal.Overhead(l.name()); stall && n <= maxGroupBytes &&
 			w.dir.journal.ExpectsRoom(n+journal.Block, w.dir.preallocator.canAllocate()) {
 			w.stalled.add(l, n)
-			w.dir.backpressure.LogStalled()
 			return noCommit
 		}
 	}
@@ -141,12 +138,23 @@ func (l *Log) writebackDue() bool {
 		l.checkpoint.waitsFor(seg.writtenOffset) {
 		return true
 	}
-	if l.deferWriteback(seg) {
-		return false
-	}
 	// Thousands of logs with little data each can fill the memory, so the threshold drops as memory pressure rises.
 	unwritten := seg.durablePos - seg.written
 	return unwritten >= writebackBytes>>l.dir.pool.Pressure() || unwritten >= l.tail.firstFull(seg)
+}
+
+// awaitWriteback waits until everything committed so far is in the segment files, or the log is closed or offline.
+// Log.mu must be held and is released while waiting.
+func (l *Log) awaitWriteback() {
+	end := l.durable.Load()
+	l.write.requestWriteback(end)
+	l.submit()
+	for !l.lifecycle.closed() && l.dir.offline() == nil {
+		if seg := l.firstAwaitingWriteback(); seg == nil || seg.writtenOffset >= end {
+			return
+		}
+		l.changed.Wait()
+	}
 }
 
 // first returns the oldest unsealed segment that satisfies has, or nil. Log.mu must be held.

@@ -85,8 +85,6 @@ type journalWrite struct {
 // groupMember is one log's entry in a commit group.
 type groupMember struct {
 	log  *Log
-	from int64 // position of the data in the segment
-	at   int64 // position of the data in the group
 	upTo mark
 }
 
@@ -125,14 +123,21 @@ func (w *writer) fillGroup() {
 	}
 }
 
+// yieldsToWriteback reports whether the next group must wait for writes to segments. The journal is faster than write-back, so under
+// overload unwritten data would fill the memory, and all appends would stop. When memory gets short, each group therefore waits until
+// as many bytes have reached the segments as the previous group had.
+func (w *writer) yieldsToWriteback() bool {
+	return w.segments.owedBytes > 0 && w.segments.writebacks.len() > 0 && w.dir.pool.Pressure() > 0
+}
+
 // submitGroup writes the filled group, unless it is empty or must wait. It reports whether a new group can be filled.
 func (w *writer) submitGroup() bool {
 	t := w.groups.filling
-	small := t.content.Size() < minParallelGroupBytes && !w.dir.opts.AlwaysDeferWriteback
-	if t.content.Empty() || w.groups.inFlight == journal.Depth || w.groups.inFlight > 0 && small {
+	small := t.content.Size() < minParallelGroupBytes
+	if t.content.Empty() || w.groups.inFlight == journal.Depth || w.groups.inFlight > 0 && small || w.yieldsToWriteback() {
 		return false
 	}
-	if wait := w.dir.backpressure.Pace(time.Now()); wait > 0 {
+	if wait := w.dir.pacer.delay(time.Now()); wait > 0 {
 		w.groups.wakeAfter(wait, w.engine)
 		return false
 	}
@@ -142,7 +147,7 @@ func (w *writer) submitGroup() bool {
 			return false // try again when the groups in flight have completed
 		}
 		// The room is gone since the group was filled. Queue its logs again.
-		w.finishGroup(t, func(*groupMember) (durable int64) { return -1 })
+		w.finishGroup(t, false)
 		return true
 	}
 	t.place = w.dir.journal.Place(t.content)
@@ -151,7 +156,8 @@ func (w *writer) submitGroup() bool {
 	t.op.Iov, t.op.Bytes, t.op.Durable = t.iov[:], len(t.place.Bytes), true
 	t.begun = time.Now()
 	remaining := w.dir.journal.Remaining(w.dir.preallocator.canAllocate())
-	w.dir.backpressure.GroupSubmitted(t.begun, t.content.Size(), remaining)
+	w.dir.pacer.charge(t.begun, t.content.Size(), remaining)
+	w.segments.owedBytes = t.content.Size()
 	w.groups.inFlight++
 	w.groups.startNext()
 	w.launch(&t.op, t.begun)
@@ -168,14 +174,13 @@ func (g *commitGroups) add(l *Log) bool {
 	if !t.content.Fits(l.name(), n, g.room) {
 		return false
 	}
-	at := t.content.Add(&journal.Entry{
+	t.content.Add(&journal.Entry{
 		Name: l.name(), TopicID: l.opts.TopicID, Segment: seg.baseOffset, Position: seg.durablePos, End: upTo.offset,
 	}, n)
 	for part := range l.tail.uncommitted(seg) {
 		t.content.Fill(part)
 	}
-	l.write.countCommit(n)
-	t.members = append(t.members, groupMember{l, seg.durablePos, at, upTo})
+	t.members = append(t.members, groupMember{l, upTo})
 	l.write.beginCommit(viaJournal)
 	return true
 }
@@ -200,46 +205,27 @@ func (w *writer) completeGroup(t *journalWrite) {
 	}
 	w.groups.inFlight--
 	w.groups.free = append(w.groups.free, t)
-	ok := t.op.Err == nil && w.dir.offline() == nil
-	w.dir.backpressure.GroupCompleted(time.Now(), t.content.Size())
-	release, all := !w.dir.pool.LowUsage(), w.dir.pool.HighUsage()
-	if w.dir.opts.AlwaysDeferWriteback {
-		release, all = true, true
-	}
-	w.finishGroup(t, func(p *groupMember) (durable int64) {
-		if !ok {
-			return -1
-		}
-		l, seg, at := p.log, p.upTo.seg, &t.place
-		l.committedTo(p.upTo)
-		l.write.journalGeneration, seg.journaled = at.Generation, at.Generation
-		seg.addJournalExtent(journalExtent{p.from, p.upTo.offset, at.File, at.Offset + p.at, at.Generation}, p.upTo.pos)
-		// Bytes that follow journal-only data are released even when write-back is no longer deferred. They cannot
-		// be written before that data, and would fill the memory.
-		if release && !l.write.writingSegment() && (seg.hasJournalOnlyData() || l.deferWriteback(seg)) &&
-			l.tail.releaseJournaled(all) {
-			w.dir.hasJournalOnlyData.Store(true)
-		}
-		return p.upTo.offset
-	})
+	w.finishGroup(t, t.op.Err == nil && w.dir.offline() == nil)
 }
 
-// finishGroup ends the commit of each member and empties the group. outcome is called with Log.mu held, and returns the
-// member's new durable offset or -1.
-func (w *writer) finishGroup(t *journalWrite, outcome func(*groupMember) (durable int64)) {
+// finishGroup ends the commit of each member and empties the group. Unless the group is durable, its bytes stay uncommitted.
+func (w *writer) finishGroup(t *journalWrite, durable bool) {
 	t.content.Reset()
-	for i := range t.members {
-		l := t.members[i].log
+	for _, m := range t.members {
+		l := m.log
 		l.mu.Lock()
 		l.write.commit.set(opIdle)
-		durable := outcome(&t.members[i])
+		if durable {
+			l.committedTo(m.upTo)
+			l.write.journalGeneration, m.upTo.seg.journaled = t.place.Generation, t.place.Generation
+		}
 		w.enqueue(l)
 		l.changed.Broadcast()
 		l.mu.Unlock()
-		if durable >= 0 {
-			l.notifyDurable(durable)
+		if durable {
+			l.notifyDurable(m.upTo.offset)
 		}
-		t.members[i] = groupMember{}
 	}
+	clear(t.members)
 	t.members = t.members[:0]
 }

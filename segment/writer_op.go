@@ -30,6 +30,8 @@ type segmentWrites struct {
 	writebacks         queue[*Log] // logs that wait for a write-back
 	free               []*writeOp
 	writebacksInFlight int
+	// owedBytes is the size of the last commit group, less what has been written to segments since. See yieldsToWriteback.
+	owedBytes int
 }
 
 func (s *segmentWrites) init(depth int) error {
@@ -82,6 +84,7 @@ func (s *segmentWrites) release(f *writeOp) {
 	if f.path == writeback {
 		s.writebacksInFlight--
 	}
+	s.owedBytes = max(s.owedBytes-int(f.upTo.pos-f.from), 0)
 	f.out.Release()
 	f.log, f.seg, f.out, f.upTo = nil, nil, nil, mark{}
 	s.free = append(s.free, f)
@@ -119,7 +122,6 @@ func (f *writeOp) prepareCommit(l *Log) bool {
 		return false
 	}
 	f.upTo = l.write.marks.upTo(seg, max(seg.written+maxWrite, seg.durablePos+1))
-	l.write.countCommit(int(f.upTo.pos - seg.durablePos))
 	f.gather(l)
 	f.op.Durable = true
 	return true
@@ -215,8 +217,6 @@ func (l *Log) wrote(m mark) {
 		m.seg.writtenOffset = max(m.offset, g.offset)
 		*g = mark{}
 	}
-	m.seg.journalOnly.edge = nil
-	m.seg.dropWrittenExtents()
 	l.tail.park()
 	if l.dir.pool.HighUsage() {
 		l.tail.releaseIdle(0)

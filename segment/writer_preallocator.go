@@ -44,7 +44,7 @@ func (s *journalPreallocator) canAllocate() bool {
 func (s *journalPreallocator) allocate() {
 	d := s.dir
 	for d.opts.Commit != commitDirect && d.journal.NeedsFile() && s.canAllocate() {
-		urgent := func() bool { return d.deferWriteback() || d.backpressure.Stalled() }
+		urgent := func() bool { return d.writer != nil && d.writer.stalled.waiting.Load() }
 		yield := func(t time.Duration) bool { return !urgent() && wait.Sleep(s.quit, t) && !urgent() }
 		err := d.createJournalDir()
 		if err == nil {

@@ -1,15 +1,29 @@
 package segment
 
-import "millrace/segment/backpressure"
+import (
+	"sync/atomic"
+	"time"
+)
 
-// stalledLogs are the logs that wait for room in the journal. Only the writer uses it.
+// maxStall is how long logs wait for room in the journal. They then write to their segments until the journal has room again.
+const maxStall = time.Second
+
+// stalledLogs are the logs that wait for room in the journal. Only the writer changes it.
 type stalledLogs struct {
 	logs    []*Log
-	largest int64 // the most room that one of them needs, in bytes
+	waiting atomic.Bool // logs is not empty; any goroutine may read it
+	largest int64       // the most room that one of them needs, in bytes
+	since   time.Time   // when the write stall began; zero if there is none
 }
+
+func (s *stalledLogs) timedOut() bool { return !s.since.IsZero() && time.Since(s.since) >= maxStall }
 
 // add enters a log that needs n bytes of room, unless it is there already. Log.mu must be held.
 func (s *stalledLogs) add(l *Log, n int64) {
+	if s.since.IsZero() {
+		s.since = time.Now()
+	}
+	s.waiting.Store(true)
 	s.largest = max(s.largest, n)
 	if !l.write.stalled {
 		l.write.stalled = true
@@ -22,28 +36,29 @@ func (w *writer) resumeBytes() int64 {
 	return min(maxGroupBytes, max(w.stalled.largest, w.dir.journal.FileBytes()/2))
 }
 
-// canResume reports whether resumeStalled would queue the stalled logs because of room or a higher stall level.
+// canResume reports whether logs are stalled although the journal has room.
 func (w *writer) canResume() bool {
-	return len(w.stalled.logs) > 0 && (w.dir.backpressure.LevelRaised() || w.dir.journal.Room() >= w.resumeBytes())
+	return len(w.stalled.logs) > 0 && w.dir.journal.Room() >= w.resumeBytes()
 }
 
-// resumeStalled queues the stalled logs again if the backpressure policy says so.
+// resumeStalled queues the stalled logs again if the journal has room, the stall has timed out, or no room is expected.
 func (w *writer) resumeStalled() {
-	d := w.dir
-	if !d.backpressure.StallActive() {
+	d, s := w.dir, &w.stalled
+	if s.since.IsZero() {
 		return
 	}
-	room := backpressure.NoRoom
-	if n := w.resumeBytes(); d.journal.Room() >= n {
-		room = backpressure.RoomAvailable
-	} else if d.journal.ExpectsRoom(n, d.preallocator.canAllocate()) {
-		room = backpressure.RoomExpected
-	}
-	if !d.backpressure.Resume(room) {
+	switch n := w.resumeBytes(); {
+	case d.journal.Room() >= n:
+		s.since = time.Time{}
+	case s.timedOut():
+	case len(s.logs) == 0:
+		s.since = time.Time{}
+	case d.journal.ExpectsRoom(n, d.preallocator.canAllocate()):
 		return
 	}
-	logs := w.stalled.logs
-	w.stalled = stalledLogs{}
+	logs := s.logs
+	s.logs, s.largest = nil, 0
+	s.waiting.Store(false)
 	for _, l := range logs {
 		l.mu.Lock()
 		l.write.stalled = false
@@ -54,12 +69,10 @@ func (w *writer) resumeStalled() {
 
 // checkStall is called on each housekeeping tick, so that a write stall cannot last forever.
 func (d *Dir) checkStall() {
-	if d.backpressure.Stalled() {
+	if d.writer.stalled.waiting.Load() {
 		// The last wakeup may have come before there was anything to do.
 		d.preallocator.notifier.wake()
 		d.checkpointer.notifier.wake()
-	}
-	if d.backpressure.Tick() {
 		d.writer.wake()
 	}
 }

@@ -37,9 +37,8 @@ func TestStalledLogsDoNotBlockJournalRecycling(t *testing.T) {
 // Stalled logs wait only briefly if the checkpoint itself is blocked, here by the file worker.
 func TestStalledLogsDoNotWaitForAStuckCheckpoint(t *testing.T) {
 	for name, opts := range map[string]DirOptions{
-		"in memory":           {JournalBytes: 8 << 20},
-		"journal-only":        {JournalBytes: 8 << 20, AlwaysDeferWriteback: true},
-		"files below a group": {JournalBytes: 2 << 20, AlwaysDeferWriteback: true},
+		"files above a group": {JournalBytes: 8 << 20},
+		"files below a group": {JournalBytes: 2 << 20},
 	} {
 		t.Run(name, func(t *testing.T) {
 			opts.SlabBytes, opts.Disk = 256<<20, slowWrites{durable: true}

@@ -7,7 +7,7 @@ type opState uint8
 
 const (
 	opIdle     opState = iota
-	opQueued           // the log is in exactly one queue of the writer or the journalReader
+	opQueued           // the log is in exactly one queue of the writer
 	opInFlight         // the data is being written, or is in a commit group
 )
 
@@ -30,7 +30,6 @@ type writeState struct {
 	coalescing bool // in the asyncCoalescer
 	stalled    bool // in stalledLogs
 
-	meanCommitBytes   int    // moving average of the size of commits
 	writebackTo       int64  // a caller waits until everything committed below this offset is in the segment files
 	journalGeneration uint64 // of the last journal file that holds data of the log; 0 if none does
 	marks             markRing
@@ -43,10 +42,7 @@ func (s *writeState) beginCommit(path commitPath) {
 	s.path = path
 }
 
-// countCommit adds a commit of n bytes to the moving average.
-func (s *writeState) countCommit(n int) { s.meanCommitBytes += (n - s.meanCommitBytes) / 8 }
-
-// requestWriteback asks that everything committed below offset be written back, even if write-back is deferred.
+// requestWriteback asks that everything committed below offset be written back, however little it is.
 func (s *writeState) requestWriteback(offset int64) { s.writebackTo = max(s.writebackTo, offset) }
 
 // idle reports whether no commit or write-back is queued or in flight.

@@ -52,7 +52,7 @@ var logTable = []Option{
 	{Name: "log.commit", Type: String, Default: "auto", Bounds: oneOf("auto", "direct", "journal"),
 		Doc: "How appends become durable: direct writes each partition's segment; journal writes all partitions of a log dir to its write-ahead journal in one group commit; auto uses the journal for small appends. Millrace only."},
 	{Name: "log.journal.file.bytes", Type: Long, Default: "0", Bounds: between(0, 1<<40),
-		Doc: "The maximum size of a journal file; a log dir has up to four. 0 selects 256 MiB, or less on a small file system, and allows up to 16 files (at most a sixteenth of the file system) while the disk is saturated. Millrace only."},
+		Doc: "The maximum size of a journal file; a log dir has up to four. 0 selects up to eight files of 128 MiB, within a sixteenth of the file system. Millrace only."},
 	{Name: "log.slab.bytes", Type: Long, Default: "268435456", Bounds: atLeast(8 << 20),
 		Doc: "The memory per log dir that buffers writes and holds the newest records for consumers and followers. Millrace only."},
 	{Name: "log.cache.bytes", Type: Long, Default: "-1", Bounds: atLeast(-1),

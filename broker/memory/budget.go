@@ -13,7 +13,6 @@ import (
 	"millrace/net/server"
 	"millrace/replication"
 	"millrace/replication/stream"
-	"millrace/segment"
 	"millrace/segment/slab"
 )
 
@@ -188,10 +187,10 @@ const programBytes = 24 << 20
 
 // LimitHeap sets Go's soft memory limit, so that garbage is collected before the process reaches limit and not only
 // when the heap has doubled. It leaves space for memory outside the Go heap: slabs and their overdraft, the part of
-// the cache that readers hold, one file of each journal, the executable, thread stacks and kernel memory.
+// the cache that readers hold, the executable, thread stacks and kernel memory.
 func (m *Budget) LimitHeap(limit int64, dirs int) {
 	server.MaxFreeBufferBytes = min(server.MaxFreeBufferBytes, int(limit/32))
-	others := (m.Slabs/4*5+slab.LendableBytes(m.Cache)+segment.LoadBytes(m.Slabs))*int64(dirs) + programBytes + limit/8
+	others := (m.Slabs/4*5+slab.LendableBytes(m.Cache))*int64(dirs) + programBytes + limit/8
 	debug.SetMemoryLimit(max(limit-others, limit/4))
 }
 

@@ -64,7 +64,7 @@ func Storage(dirs []*segment.Dir, lost []string) []Metric {
 		row("direct_commits_total", "Commits written directly to a segment, bypassing the journal.", Counter, func(s segment.DirStats) int64 { return s.DirectCommits }),
 		row("writebacks_total", "Background writes to segments, of journaled data or with durability=async.", Counter, func(s segment.DirStats) int64 { return s.Writebacks }),
 		row("writeback_bytes_total", "Bytes of background writes to segments.", Counter, func(s segment.DirStats) int64 { return s.WritebackBytes }),
-		row("journal_read_bytes_total", "Bytes read back from the journal for write-back to segments.", Counter, func(s segment.DirStats) int64 { return s.JournalReadBytes }),
+		row("journal_read_bytes_total", "Deprecated: always 0.", Counter, func(segment.DirStats) int64 { return 0 }),
 		row("checkpoints_total", "Checkpoints of the log dir.", Counter, func(s segment.DirStats) int64 { return s.Checkpoints }),
 		row("replayed_bytes_total", "Bytes replayed from the journal at startup.", Counter, func(s segment.DirStats) int64 { return s.ReplayedBytes }),
 		row("recovered_bytes_total", "Bytes read by log recovery at startup.", Counter, func(s segment.DirStats) int64 { return s.RecoveredBytes }),

@@ -142,8 +142,8 @@ func scarcity(t *testing.T, rnd *rand.Rand, round int) {
 	disk := &scarceDisk{Disk: segmenttest.NewDisk()}
 	h.opts.Disk, h.opts.Engine, h.opts.JournalBytes, h.opts.CheckpointBytes = disk, "auto", 256<<10, 64<<10
 	h.opts.RetentionCheckInterval = 100 * time.Millisecond
-	h.opts.Commit = []string{"auto", "direct", "journal", "journal"}[round%4]
-	h.opts.AlwaysDeferWriteback, h.opts.MaxOpenLogs = round%4 == 3, 3*rnd.IntN(2)
+	h.opts.Commit = []string{"auto", "direct", "journal"}[round%3]
+	h.opts.MaxOpenLogs = 3 * rnd.IntN(2)
 	d, err := segment.OpenDir(h.opts)
 	if err != nil {
 		t.Fatal(err)

@@ -47,14 +47,10 @@ func sum(b batch.Batch) uint64 {
 }
 
 func dirOptions(path string, disk segment.Disk, commit string) segment.DirOptions {
-	deferred := commit == deferredCommit
-	if deferred {
-		commit = "journal"
-	}
 	return segment.DirOptions{
 		Path: path, NodeID: 1, ClusterID: "cluster", Engine: "pwritev2", IO: "buffered", SlabBytes: 1 << 20,
 		Logger: slog.New(slog.DiscardHandler), RetentionCheckInterval: -1, RecoveryThreads: 1, Disk: disk,
-		CheckpointBytes: 6000, Commit: commit, AlwaysDeferWriteback: deferred, JournalBytes: 16 << 10,
+		CheckpointBytes: 6000, Commit: commit, JournalBytes: 16 << 10,
 		Now: func() time.Time { return time.UnixMilli(1_700_000_000_000) },
 	}
 }

@@ -192,7 +192,7 @@ func compaction(w *world) {
 
 // journal makes small writes to many logs, so that commit groups span several logs and journal files are reused.
 func journal(w *world) {
-	w.facts.Commit = []string{"journal", deferredCommit}[w.rnd.IntN(2)]
+	w.facts.Commit = "journal"
 	w.open()
 	var logs []*liveLog
 	for _, name := range []string{"a", "b", "c", "d", "e"} {

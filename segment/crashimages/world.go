@@ -49,11 +49,8 @@ func (w *world) must(err error, what string) {
 	}
 }
 
-// commitModes lists the ways in which the log can commit; runs rotate through them. deferredCommit is "journal" with
-// write-back deferred as long as possible.
-var commitModes = []string{"journal", "direct", "auto", deferredCommit}
-
-const deferredCommit = "late"
+// commitModes lists the ways in which the log can commit; runs rotate through them.
+var commitModes = []string{"journal", "direct", "auto"}
 
 func newWorld(path string, seed uint64) (*world, error) {
 	rec, err := segmenttest.NewRecorder(path)

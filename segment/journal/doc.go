@@ -6,8 +6,7 @@
 // A durable write costs a flush, whatever its size. When many logs have a little to write each, the log dir's writer
 // collects their new bytes in one commit group. The group takes one write and one flush, into a file whose blocks are
 // already allocated. The bytes are written back to the segment files later, in large writes, and a checkpoint then
-// recycles the journal file. Write-back usually reads from memory. After a long period of disk saturation the journal
-// may hold the only copy, and write-back uses File.Read.
+// recycles the journal file. Write-back reads from memory, so the journal is read only after a crash.
 //
 // # Format
 //
@@ -41,6 +40,6 @@
 // # Concurrency
 //
 // Only the writer calls Claim, Unclaim, Place and Done. A Group belongs to the goroutine that fills it. One other
-// goroutine calls Rotate, Load, Unload and Recycle, and a third calls Prepare; these block. Any goroutine may read a
-// File between Hold and Release. Scan is for startup, before a Journal exists.
+// goroutine calls Rotate and Recycle, and a third calls Prepare; these block.
+// Scan is for startup, before a Journal exists.
 package journal

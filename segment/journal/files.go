@@ -1,12 +1,9 @@
 package journal
 
 import (
-	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
-	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -30,91 +27,6 @@ type File struct {
 	used    int64
 	written int64 // blocks below this have been written, in this incarnation or an earlier one
 	incarnation
-
-	readers sync.RWMutex // read-locked by Hold; write-locked to change loaded and before recycling
-	loaded  []byte       // the file's content after Load; guarded by readers
-}
-
-// Hold keeps the file from being recycled until Release, which must follow soon. If it returns false, the caller should
-// retry shortly. It may be called only while the file holds data that is not in a segment file.
-func (f *File) Hold() bool { return f.readers.TryRLock() }
-
-// Release ends a Hold.
-func (f *File) Release() { f.readers.RUnlock() }
-
-// Read returns n bytes at off, which are valid until Release. It may use scratch, which must be page-aligned and two
-// blocks larger than n. Read blocks, and must be called between Hold and Release.
-func (f *File) Read(scratch []byte, off int64, n int) ([]byte, error) {
-	if f.loaded != nil {
-		return f.loaded[off:][:n], nil
-	}
-	from := off - off%Block
-	b := scratch[:padded(int(off-from)+n)]
-	if err := f.readFull(b, from); err != nil {
-		return nil, err
-	}
-	return b[off-from:][:n], nil
-}
-
-func (f *File) readFull(b []byte, off int64) error {
-	for len(b) > 0 {
-		n, err := unix.Pread(f.fd, b, off)
-		if errors.Is(err, unix.EINTR) {
-			continue
-		}
-		if n == 0 && err == nil {
-			err = io.ErrUnexpectedEOF
-		}
-		if err != nil {
-			return fmt.Errorf("read %s at %d: %w", f.path, off, err)
-		}
-		b, off = b[n:], off+int64(n)
-	}
-	return nil
-}
-
-// loadChunkBytes is the size of Load's reads. Commits can reach the disk between them.
-const loadChunkBytes = 1 << 20
-
-// Load reads the full file of a generation into mem, which must be page-aligned and FileBytes long. Read is then served
-// from mem until Unload or Recycle. This pays off because a disk may take as long to read 16 KiB as 256 KiB.
-func (j *Journal) Load(generation uint64, mem []byte) error {
-	f := j.fullFile(generation)
-	if f == nil || f.used > int64(len(mem)) {
-		return nil
-	}
-	mem = mem[:f.used]
-	for at := int64(0); at < f.used; at += loadChunkBytes {
-		if err := f.readFull(mem[at:min(at+loadChunkBytes, f.used)], at); err != nil {
-			return err
-		}
-	}
-	f.load(mem)
-	return nil
-}
-
-// Unload stops using the memory that was passed to Load.
-func (j *Journal) Unload(generation uint64) {
-	if f := j.fullFile(generation); f != nil {
-		f.load(nil)
-	}
-}
-
-func (f *File) load(mem []byte) {
-	f.readers.Lock()
-	defer f.readers.Unlock()
-	f.loaded = mem
-}
-
-func (j *Journal) fullFile(generation uint64) *File {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	for _, f := range j.full {
-		if f.generation == generation {
-			return f
-		}
-	}
-	return nil
 }
 
 // create durably creates a journal file that reads as zeros.

@@ -80,9 +80,8 @@ func (g *Group) Fits(name string, n int, limit int64) bool {
 	return end <= len(g.mem) && padded(end) <= limit && len(name) <= maxName
 }
 
-// Add adds an entry of n bytes that Fits. The caller must then pass exactly n bytes to Fill. Add returns their position
-// in the group. e.Data is ignored.
-func (g *Group) Add(e *Entry, n int) (at int64) {
+// Add adds an entry of n bytes that Fits. The caller must then pass exactly n bytes to Fill. e.Data is ignored.
+func (g *Group) Add(e *Entry, n int) {
 	g.checkFilled()
 	h := g.mem[g.n:][:entryHeader]
 	binary.LittleEndian.PutUint32(h, uint32(n))
@@ -97,7 +96,6 @@ func (g *Group) Add(e *Entry, n int) (at int64) {
 	g.sums.Add(h[:entryHeader+len(e.Name)])
 	g.missing = n
 	g.entries++
-	return int64(g.n)
 }
 
 // Fill copies the next part of the last entry's data into the group, and checksums it.

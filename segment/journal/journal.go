@@ -56,7 +56,6 @@ type Journal struct {
 
 // Place says where to write a group.
 type Place struct {
-	File       *File
 	Fd         int
 	Offset     int64
 	Bytes      []byte // what to write
@@ -149,7 +148,7 @@ func (j *Journal) Place(t *Group) Place {
 	f := j.current
 	j.sequence++
 	concurrent := j.done != j.sequence-1
-	p := Place{f, f.fd, f.used, t.seal(f.incarnation, j.sequence, concurrent), f.generation, j.sequence}
+	p := Place{f.fd, f.used, t.seal(f.incarnation, j.sequence, concurrent), f.generation, j.sequence}
 	f.used += n
 	if f.used > f.written {
 		f.written = f.used
@@ -263,16 +262,6 @@ func (j *Journal) ExpectsRoom(n int64, mayGrow bool) bool {
 	return j.unused(mayGrow) <= j.maxFiles/4 && slices.ContainsFunc(j.full, func(f *File) bool { return n <= f.size && f.size >= j.largest() })
 }
 
-// Oldest returns the generation of the oldest full file, or 0 if there is none.
-func (j *Journal) Oldest() uint64 {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if len(j.full) == 0 {
-		return 0
-	}
-	return j.full[0].generation
-}
-
 // Rotate ends the current file if it is three quarters full or force is set, and waits for the groups in flight. It
 // returns the highest generation that takes no more groups, or 0. That generation may be recycled once everything
 // committed so far is on disk in segment files.
@@ -294,7 +283,7 @@ func (j *Journal) Rotate(force bool) (generation uint64) {
 	return generation
 }
 
-// Recycle durably invalidates the files up to generation, and keeps them as spares or removes them.
+// Recycle durably invalidates the files up to generation, and keeps them as spares unless the journal has outgrown them.
 func (j *Journal) Recycle(generation uint64) error {
 	for {
 		j.mu.Lock()
@@ -304,14 +293,13 @@ func (j *Journal) Recycle(generation uint64) error {
 		}
 		f := j.full[0]
 		j.mu.Unlock()
-		f.load(nil) // waits for readers; no new ones come, because the data is in segment files
 		if err := j.invalidate(f.fd); err != nil {
 			return fmt.Errorf("recycle %s: %w", f.path, err)
 		}
 		j.mu.Lock()
 		j.full = j.full[1:]
 		f.used, f.incarnation = 0, incarnation{}
-		if f.size < j.largest() || len(j.spare) >= MinFiles-1 {
+		if f.size < j.largest() {
 			j.files--
 			j.mu.Unlock()
 			j.drop(f)

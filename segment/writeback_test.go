@@ -6,9 +6,9 @@ import (
 	"millrace/segment"
 )
 
-// Data that stays in the journal because the disk is busy must survive reads, a stop and recovery, even if there is far more
+// Journaled data must survive reads, a stop and recovery, even if there is far more
 // of it than fits into memory or into the journal.
-func TestDeferredWritebackLosesNothing(t *testing.T) {
+func TestWritebackLosesNothing(t *testing.T) {
 	for _, x := range []struct {
 		name    string
 		journal int64 // bytes of a file
@@ -16,7 +16,7 @@ func TestDeferredWritebackLosesNothing(t *testing.T) {
 	}{{"all of it in the journal", 8 << 20, 1 << 30}, {"more than the journal holds, and than a segment", 512 << 10, 300_000}} {
 		for _, io := range []string{"direct", "buffered"} {
 			t.Run(x.name+", "+io, func(t *testing.T) {
-				h := newHarness(t, combination{"auto", "auto", late}, t.TempDir())
+				h := newHarness(t, combination{"auto", "auto", "journal"}, t.TempDir())
 				h.opts.SlabBytes, h.opts.JournalBytes, h.opts.IO = 4<<20, x.journal, io
 				h.cfg.SegmentBytes = x.segment
 				const logs, batches = 20, 35
@@ -44,13 +44,7 @@ func TestDeferredWritebackLosesNothing(t *testing.T) {
 						}
 					}
 				}
-				if s := d.Stats(); x.journal > 1<<20 && s.JournalReadBytes > s.AppendedBytes/2 {
-					t.Errorf("%d of %d bytes read from the journal before they were needed", s.JournalReadBytes, s.AppendedBytes)
-				}
 				check(all[:logs/2])
-				if s := d.Stats(); s.JournalReadBytes == 0 {
-					t.Error("all of it was in memory")
-				}
 				h.crash()
 				d, all = open()
 				check(all)
@@ -72,8 +66,8 @@ type sparse struct{ segment.RealDisk }
 func (sparse) Fallocate(int, int64, int64) error { return nil }
 
 // Only a part of the file's last block has been written.
-func TestDeferredWritebackResumesInsideABlock(t *testing.T) {
-	h := newHarness(t, combination{"auto", "auto", late}, t.TempDir())
+func TestWritebackResumesInsideABlock(t *testing.T) {
+	h := newHarness(t, combination{"auto", "auto", "journal"}, t.TempDir())
 	h.opts.Disk = sparse{}
 	for i := range 3 {
 		d := h.open()

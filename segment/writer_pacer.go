@@ -1,0 +1,56 @@
+package segment
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// minPace is the shortest delay that is worth a timer. Small commit groups therefore do not wait.
+	minPace = time.Millisecond
+	// maxPace is the longest that one commit group delays the next.
+	maxPace = 100 * time.Millisecond
+)
+
+// pacer spaces commit groups so that the journal's room lasts until the checkpoint in progress frees more. With thousands of logs
+// that takes seconds. Producers would otherwise use up the room at full speed, and then all wait. A load that fits is not delayed.
+type pacer struct {
+	running      atomic.Pointer[checkpointTiming] // nil between checkpoints
+	lastDuration time.Duration                    // of the previous checkpoint; used by the checkpointer only
+	next         time.Time                        // the earliest time for the next group; used by the writer only
+}
+
+// checkpointTiming is when a checkpoint began, and how long it should take.
+type checkpointTiming struct {
+	begun    time.Time
+	expected time.Duration
+}
+
+func (p *pacer) checkpointStarted(now time.Time) {
+	p.running.Store(&checkpointTiming{now, p.lastDuration})
+}
+
+func (p *pacer) checkpointEnded(now time.Time) { p.lastDuration = now.Sub(p.running.Swap(nil).begun) }
+
+// charge records a group that has left room bytes in the journal. The group's share of the room is its share of the remaining time.
+func (p *pacer) charge(now time.Time, bytes int, room int64) {
+	c := p.running.Load()
+	if c == nil {
+		return
+	}
+	if p.next.Before(now) {
+		p.next = now
+	}
+	elapsed := now.Sub(c.begun)
+	remaining := max(c.expected-elapsed, elapsed/2) // keeps some room for a checkpoint that is late
+	share := float64(bytes) / float64(room+int64(bytes))
+	p.next = p.next.Add(min(time.Duration(share*float64(remaining)), maxPace))
+}
+
+// delay returns how long the next group must wait, or 0.
+func (p *pacer) delay(now time.Time) time.Duration {
+	if wait := p.next.Sub(now); p.running.Load() != nil && wait >= minPace {
+		return wait
+	}
+	return 0
+}

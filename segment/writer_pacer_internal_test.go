@@ -1,0 +1,58 @@
+package segment
+
+import (
+	"testing"
+	"time"
+)
+
+// Producers write as fast as the pacer allows.
+func TestTheJournalsRoomLastsUntilTheCheckpointEnds(t *testing.T) {
+	const initialRoom, takes = 3 * defaultJournalBytes, 3 * time.Second
+	for _, previous := range []time.Duration{takes * 2 / 3, takes, takes * 3 / 2} {
+		p, now, room := pacer{lastDuration: previous}, time.Now(), int64(initialRoom)
+		p.checkpointStarted(now)
+		for end := now.Add(takes); now.Before(end) && room > 0; now = now.Add(p.delay(now)) {
+			room -= maxGroupBytes
+			p.charge(now, maxGroupBytes, room)
+		}
+		if room <= 0 || room > initialRoom/2 {
+			t.Errorf("after a checkpoint of %v: %d MiB are left", previous, room>>20)
+		}
+	}
+}
+
+func TestOnlyLargeGroupsDuringACheckpointAreDelayed(t *testing.T) {
+	p, now := pacer{lastDuration: time.Second}, time.Now()
+	expect := func(bytes int, room int64, want time.Duration) {
+		t.Helper()
+		p.charge(now, bytes, room)
+		if got := p.delay(now); got != want {
+			t.Errorf("%d bytes with room for %d: delay %v, want %v", bytes, room, got, want)
+		}
+	}
+	expect(4<<20, 0, 0)
+	p.checkpointStarted(now)
+	expect(4<<10, 128<<20, 0)
+	now = now.Add(time.Minute)
+	expect(4<<20, 128<<20, maxPace)
+	p.checkpointEnded(now)
+	expect(4<<20, 0, 0)
+}
+
+// Only the pacing timer wakes the writer here.
+func TestAPacedGroupIsWritten(t *testing.T) {
+	d := openDir(t, DirOptions{Commit: commitJournal})
+	l := openLog(t, d, "t", unlimited)
+	d.pacer.running.Store(&checkpointTiming{time.Now(), 1000 * time.Hour})
+	began := time.Now()
+	const more = 3
+	for d.stats.journalWrites.Load() <= more {
+		if _, err := l.Append(oneRecord(t, 10_000), 0); err != nil {
+			t.Fatal(err)
+		}
+		awaitDurable(t, l)
+	}
+	if took := time.Since(began); took < more*(maxPace-minPace) {
+		t.Errorf("%d groups after the first took %v: they were not paced", more, took)
+	}
+}
