@@ -123,10 +123,11 @@ func (d *Dir) reclaimMemory() {
 	}
 	d.fileWorker.SubmitUrgent(func() {
 		d.memoryWaiters.reclaimPending.Store(false)
+		pressure := d.pool.Pressure()
 		for _, l := range d.openLogs.list() {
 			l.mu.Lock()
 			l.tail.releaseIdle(0)
-			if l.writebackDue() { // the threshold falls as memory gets short
+			if l.writebackDue(pressure) { // the threshold falls as memory gets short
 				l.submit()
 			}
 			l.mu.Unlock()

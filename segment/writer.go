@@ -46,12 +46,21 @@ type writer struct {
 
 	// Used by the writer's goroutine only.
 	taken       []*Log // the previous pending list, reused
+	pass        passState
 	segments    segmentWrites
 	groups      commitGroups
 	stalled     stalledLogs
 	inFlight    int // operations in the engine
 	done        []*uring.Op
 	pendingAcks []*Log // Async logs whose flush was done by a checkpoint, and whose owners must be notified
+}
+
+// passState is what the writer reads once in a pass of its loop, instead of locking the journal and the slab pool for each log.
+type passState struct {
+	// journalRoom is the size of the largest group that fits. It is read again after each group. A checkpoint can take the room away
+	// meanwhile, so submitGroup checks it.
+	journalRoom int64
+	pressure    int // see slab.Pool.Pressure
 }
 
 func newWriter(d *Dir, e Engine) (*writer, error) {
@@ -69,7 +78,7 @@ func (w *writer) unmap() {
 }
 
 // push adds a log to the pending list. The caller holds Log.mu, has set the log's commit to opQueued, and calls wake
-// afterwards.
+// afterwards unless it is the writer.
 func (w *writer) push(l *Log) {
 	w.mu.Lock()
 	w.pending = append(w.pending, l)
@@ -105,24 +114,35 @@ func (w *writer) close() {
 	<-w.stopped
 }
 
-// take moves pending and resumed logs to their queues. It reports whether close was called.
+// take begins a pass, and dispatches the pending and resumed logs. It reports whether close was called.
 func (w *writer) take() (closing bool) {
+	w.resumeStalled()
 	w.mu.Lock()
 	w.pending, w.taken = w.taken[:0], w.pending
 	closing = w.closing
 	w.mu.Unlock()
-	w.resumeStalled()
-	for i, l := range w.taken {
-		l.mu.Lock()
-		l.write.commit.set(opIdle)
-		w.enqueue(l)
-		l.mu.Unlock()
-		w.taken[i] = nil
+	w.pass = passState{w.dir.journal.Room(), w.dir.pool.Pressure()}
+	for _, l := range w.taken {
+		if isNext := w.groups.waiting.len() == 0; !w.dispatch(l, isNext) {
+			w.groups.waiting.push(l)
+		}
 	}
+	clear(w.taken)
 	return closing
 }
 
-// run is the writer's main loop.
+// run is the writer's main loop. One pass has four steps:
+//
+//  1. take chooses the commit path of each pending log. A small commit is copied into the next commit group at once.
+//  2. startReady submits direct commits, then the group, then write-backs, as far as each may be in flight.
+//  3. The writer sleeps in the engine until an operation completes or a log becomes pending.
+//  4. takeDone advances the logs of the completed operations and notifies their owners. A log that was appended to meanwhile
+//     becomes pending again.
+//
+// A small commit thus takes Log.mu twice, in steps 1 and 4. Only a log that had to queue for a place in a group or for a direct
+// write is examined again, because it may have grown or been closed since.
+//
+// No wake-up is lost: the writer sets sleeping before its last look at the pending list, and an append reads sleeping after its push.
 func (w *writer) run(started chan<- error) {
 	defer close(w.stopped)
 	if err := w.engine.Start(); err != nil {
@@ -204,28 +224,39 @@ func (w *writer) mustNotSleep(closing bool) bool {
 	return len(w.pending) > 0 || w.closing != closing || w.canResume() || w.pinged.Load()
 }
 
-// enqueue queues the log's next commit and write-back, if they are due. It does nothing if a commit is queued already,
-// because the log is considered again when that is dequeued. Log.mu must be held.
-func (w *writer) enqueue(l *Log) {
-	if l.write.commit == opQueued {
-		return
-	}
+// dispatch chooses the path of a log whose commit is opQueued, and passes the log on. It returns false if the log must wait for a
+// place in a commit group: the group is full, or isNext is false because other logs have waited longer.
+func (w *writer) dispatch(l *Log, isNext bool) (done bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	done = true
 	switch w.commitPathFor(l) {
 	case viaJournal:
-		l.write.commit.set(opQueued)
-		w.groups.waiting.push(l)
+		done = isNext && w.groups.add(l, w.pass.journalRoom)
 	case viaSegment, flushOnly:
-		l.write.commit.set(opQueued)
 		w.segments.commits.push(l)
 	case noCommit:
+		l.write.commit.set(opIdle)
 		l.changed.Broadcast()
 	}
 	w.queueWriteback(l)
+	return done
+}
+
+// requeue queues the work that remains after an operation of the log has ended. Log.mu must be held.
+func (w *writer) requeue(l *Log) {
+	if l.durable.Load() < l.end.Load() {
+		l.enqueue()
+	}
+	if l.write.commit != opQueued { // otherwise the commit goes first, because a direct one includes the write-back
+		w.queueWriteback(l)
+	}
+	l.changed.Broadcast()
 }
 
 // queueWriteback queues the log's write-back if it is due. Log.mu must be held.
 func (w *writer) queueWriteback(l *Log) {
-	if l.write.writeback != opIdle || !l.writebackDue() {
+	if l.write.writeback != opIdle || !l.writebackDue(w.pass.pressure) {
 		return
 	}
 	l.write.writeback.set(opQueued)
@@ -241,7 +272,11 @@ func (w *writer) startReady() {
 			w.startCommit(s.commits.pop())
 		}
 		w.fillGroup() // may queue direct commits
-		if again = w.submitGroup() || s.canStartCommit(); again {
+		if w.submitGroup() {
+			w.pass.journalRoom = w.dir.journal.Room()
+			continue
+		}
+		if again = s.canStartCommit(); again {
 			continue
 		}
 		for s.canStartWriteback(w.dir.pool) {
@@ -263,9 +298,7 @@ func (w *writer) startCommit(l *Log) {
 	case flushOnly:
 		ok = f.prepareFlush(l)
 	default:
-		// The log's state changed while it was queued.
-		l.write.commit.set(opIdle)
-		w.enqueue(l)
+		w.push(l) // the log's state changed while it was queued
 		return
 	}
 	if !ok {
@@ -283,7 +316,7 @@ func (w *writer) startWriteback(l *Log) {
 	f := w.segments.next()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.writebackDue() || !f.prepareWriteback(l) {
+	if !l.writebackDue(w.pass.pressure) || !f.prepareWriteback(l) {
 		l.write.writeback.set(opIdle)
 		l.changed.Broadcast()
 		return
@@ -323,8 +356,7 @@ func (w *writer) complete(f *writeOp) {
 	if f.op.Err == nil && w.dir.offline() == nil {
 		durable = f.completed()
 	}
-	w.enqueue(l)
-	l.changed.Broadcast()
+	w.requeue(l)
 	l.mu.Unlock()
 	w.segments.release(f)
 	if durable >= 0 {

@@ -47,7 +47,7 @@ const (
 // commitPathFor chooses how to commit the next bytes of the log. It returns noCommit if there are none or if the commit
 // must wait. Only the writer may call it, with Log.mu held.
 func (w *writer) commitPathFor(l *Log) commitPath {
-	if !l.canModify() || l.write.commit == opInFlight || w.dir.offline() != nil {
+	if !l.canModify() || w.dir.offline() != nil {
 		return noCommit
 	}
 	if l.cfg.Durability == Async {
@@ -74,34 +74,34 @@ func (w *writer) commitPathFor(l *Log) commitPath {
 	if seg == nil || !seg.named {
 		return noCommit
 	}
-	pending, mode := seg.size-seg.durablePos, w.dir.opts.Commit
-	// A direct write must wait until earlier segments are written back: this segment may be sealed as soon as it is
-	// written, and nothing before a sealed segment is examined again. It must also wait for more journaled data than
-	// one write should carry.
-	before := l.firstAwaitingWriteback()
-	backlog := before != nil && (before != seg || seg.durablePos-seg.written > maxWritebackBytes)
-	if mode == commitJournal || mode == commitAuto && pending < directBytes {
-		if w.groupAccepts(l, pending) {
+	bytes, mode := seg.size-seg.durablePos, w.dir.opts.Commit
+	small := bytes < directBytes
+	if mode == commitJournal || mode == commitAuto && small {
+		groupBytes := bytes + journal.Overhead(l.name())
+		if groupBytes <= min(w.pass.journalRoom, maxGroupBytes) {
 			return viaJournal
 		}
-		w.dir.preallocator.notifier.wake()
-		w.dir.checkpointer.notifier.wake()
-		// The journal is full. If few logs are pending, write them directly. If many are, wait: their writes would
-		// delay the next journal file. The exception is a log that the checkpoint itself is waiting for.
-		stall := w.segments.commits.len() >= writeDepth && l.checkpoint.pending == nil && !w.stalled.timedOut()
-		if n := pending + journal.Overhead(l.name()); stall && n <= maxGroupBytes &&
-			w.dir.journal.ExpectsRoom(n+journal.Block, w.dir.preallocator.canAllocate()) {
-			w.stalled.add(l, n)
+		if w.stall(l, groupBytes) {
 			return noCommit
 		}
 	}
-	if backlog {
-		l.write.requestWriteback(before.durableOffset)
+	return l.directPath(seg)
+}
+
+// directPath returns viaSegment, or noCommit if a direct write to seg must wait for another operation. The end of that operation
+// queues the log again. Log.mu must be held.
+func (l *Log) directPath(seg *segment) commitPath {
+	if oldest := l.firstAwaitingWriteback(); oldest != nil {
+		// seg may be sealed as soon as it is written, and nothing before a sealed segment is examined again.
+		earlierSegment := oldest != seg
+		tooLarge := seg.durablePos-seg.written > maxWritebackBytes // the write would include these journaled bytes
+		if earlierSegment || tooLarge {
+			l.write.requestWriteback(oldest.durableOffset)
+			return noCommit
+		}
 	}
-	if backlog || l.write.writingSegment() {
-		return noCommit // the log is queued again after the write-back
-	}
-	if w.dir.buffered() && !seg.writerMayFlush() {
+	beingFlushed := l.dir.buffered() && !seg.writerMayFlush()
+	if l.write.writingSegment() || beingFlushed {
 		return noCommit
 	}
 	return viaSegment
@@ -125,7 +125,7 @@ func (l *Log) commitAsync() {
 }
 
 // writebackDue reports whether committed bytes should be written to their segment now. Log.mu must be held.
-func (l *Log) writebackDue() bool {
+func (l *Log) writebackDue(pressure int) bool {
 	if l.lifecycle.closed() || l.write.writingSegment() || l.truncation == truncationCutting || l.dir.offline() != nil {
 		return false
 	}
@@ -140,7 +140,7 @@ func (l *Log) writebackDue() bool {
 	}
 	// Thousands of logs with little data each can fill the memory, so the threshold drops as memory pressure rises.
 	unwritten := seg.durablePos - seg.written
-	return unwritten >= writebackBytes>>l.dir.pool.Pressure() || unwritten >= l.tail.firstFull(seg)
+	return unwritten >= writebackBytes>>pressure || unwritten >= l.tail.firstFull(seg)
 }
 
 // awaitWriteback waits until everything committed so far is in the segment files, or the log is closed or offline.

@@ -16,8 +16,6 @@ const (
 	// minParallelGroupBytes is the size from which a group is submitted while another is in flight, to keep the disk
 	// busy. A smaller group waits and collects more logs.
 	minParallelGroupBytes = 1 << 20
-	// roomUnknown is commitGroups.room outside of fillGroup.
-	roomUnknown = -1
 )
 
 // commitGroups holds the writer's group commits to the journal. While up to journal.Depth groups are in flight, the
@@ -27,12 +25,10 @@ type commitGroups struct {
 	filling   *journalWrite
 	free      []*journalWrite
 	inFlight  int
-	room      int64       // the journal's room in bytes, fixed for the duration of fillGroup
 	paceTimer *time.Timer // wakes the writer when a paced group is due; nil until first used
 }
 
 func (g *commitGroups) init() error {
-	g.room = roomUnknown
 	for range journal.Depth + 1 {
 		content, err := journal.NewGroup(maxGroupBytes)
 		if err != nil {
@@ -88,38 +84,10 @@ type groupMember struct {
 	upTo mark
 }
 
-// groupAccepts reports whether the journal has room for a group that holds only n bytes of the log.
-func (w *writer) groupAccepts(l *Log, n int64) bool {
-	room := w.groups.room
-	if room == roomUnknown {
-		room = w.dir.journal.Room()
-	}
-	return n+journal.Overhead(l.name()) <= min(room, maxGroupBytes)
-}
-
 // fillGroup adds waiting logs to the next commit group until it is full.
 func (w *writer) fillGroup() {
-	if w.groups.waiting.len() == 0 {
-		return
-	}
-	w.groups.room = w.dir.journal.Room()
-	defer func() { w.groups.room = roomUnknown }()
-	for w.groups.waiting.len() > 0 {
-		l := w.groups.waiting.first()
-		l.mu.Lock()
-		path := w.commitPathFor(l)
-		full := path == viaJournal && !w.groups.add(l)
-		if !full {
-			w.groups.waiting.pop()
-		}
-		if path != viaJournal {
-			l.write.commit.set(opIdle)
-			w.enqueue(l)
-		}
-		l.mu.Unlock()
-		if full {
-			return
-		}
+	for q := &w.groups.waiting; q.len() > 0 && w.dispatch(q.first(), true); {
+		q.pop()
 	}
 }
 
@@ -127,7 +95,7 @@ func (w *writer) fillGroup() {
 // overload unwritten data would fill the memory, and all appends would stop. When memory gets short, each group therefore waits until
 // as many bytes have reached the segments as the previous group had.
 func (w *writer) yieldsToWriteback() bool {
-	return w.segments.owedBytes > 0 && w.segments.writebacks.len() > 0 && w.dir.pool.Pressure() > 0
+	return w.segments.owedBytes > 0 && w.segments.writebacks.len() > 0 && w.pass.pressure > 0
 }
 
 // submitGroup writes the filled group, unless it is empty or must wait. It reports whether a new group can be filled.
@@ -166,12 +134,12 @@ func (w *writer) submitGroup() bool {
 
 // add copies the log's uncommitted bytes into the group being filled, and reports whether they fit. Log.mu must be
 // held.
-func (g *commitGroups) add(l *Log) bool {
+func (g *commitGroups) add(l *Log, room int64) bool {
 	t := g.filling
 	seg := l.firstUncommitted()
 	upTo := mark{seg, seg.size, seg.nextOffset}
 	n := int(upTo.pos - seg.durablePos)
-	if !t.content.Fits(l.name(), n, g.room) {
+	if !t.content.Fits(l.name(), n, room) {
 		return false
 	}
 	t.content.Add(&journal.Entry{
@@ -219,8 +187,7 @@ func (w *writer) finishGroup(t *journalWrite, durable bool) {
 			l.committedTo(m.upTo)
 			l.write.journalGeneration, m.upTo.seg.journaled = t.place.Generation, t.place.Generation
 		}
-		w.enqueue(l)
-		l.changed.Broadcast()
+		w.requeue(l)
 		l.mu.Unlock()
 		if durable {
 			l.notifyDurable(m.upTo.offset)

@@ -3,6 +3,8 @@ package segment
 import (
 	"sync/atomic"
 	"time"
+
+	"millrace/segment/journal"
 )
 
 // maxStall is how long logs wait for room in the journal. They then write to their segments until the journal has room again.
@@ -29,6 +31,22 @@ func (s *stalledLogs) add(l *Log, n int64) {
 		l.write.stalled = true
 		s.logs = append(s.logs, l)
 	}
+}
+
+// stall asks for more room, because the journal cannot take n bytes of the log. It reports whether the log now waits for that room,
+// instead of writing to its segment. Log.mu must be held.
+func (w *writer) stall(l *Log, n int64) bool {
+	d := w.dir
+	d.preallocator.notifier.wake()
+	d.checkpointer.notifier.wake()
+	fewWrites := w.segments.commits.len() < writeDepth // many would delay the next journal file
+	blocksCheckpoint := l.checkpoint.pending != nil
+	fitsSoon := n <= maxGroupBytes && d.journal.ExpectsRoom(n+journal.Block, d.preallocator.canAllocate())
+	if fewWrites || blocksCheckpoint || !fitsSoon || w.stalled.timedOut() {
+		return false
+	}
+	w.stalled.add(l, n)
+	return true
 }
 
 // resumeBytes returns the room that ends a stall. Small journal files never have room for the largest commit group.
@@ -62,7 +80,7 @@ func (w *writer) resumeStalled() {
 	for _, l := range logs {
 		l.mu.Lock()
 		l.write.stalled = false
-		w.enqueue(l)
+		l.enqueue()
 		l.mu.Unlock()
 	}
 }
