@@ -26,7 +26,7 @@ var testTopicID = [16]byte{1}
 func logConfig(d isr.Durability) segment.LogConfig {
 	return segment.LogConfig{
 		SegmentBytes: 16 << 20, SegmentMs: 1 << 40, SegmentIndexBytes: 1 << 16, IndexIntervalBytes: 4096,
-		RetentionMs: -1, RetentionBytes: -1, ProducerExpirationMs: 1 << 40, FlushMs: 1 << 40, Durability: segment.Durability(d),
+		RetentionMs: -1, RetentionBytes: -1, ProducerExpirationMs: 1 << 40, Durability: segment.Durability(d),
 	}
 }
 

@@ -237,11 +237,10 @@ func (l *Log) needsJournal() bool {
 
 // unflushed is a segment file with written bytes that may not be on disk.
 type unflushed struct {
-	log    *Log
-	seg    *segment
-	out    *file
-	pos    int64
-	offset int64
+	log *Log
+	seg *segment
+	out *file
+	pos int64
 }
 
 // flushWritten flushes the segment files, time indexes, producer snapshots and leader epoch files of a checkpoint.
@@ -356,28 +355,21 @@ func (l *Log) unflushedFiles(files []unflushed) []unflushed {
 			continue
 		}
 		if out := s.retainOut(); out != nil {
-			files = append(files, unflushed{l, s, out, s.written, s.writtenOffset})
+			files = append(files, unflushed{l, s, out, s.written})
 		}
 	}
 	return files
 }
 
-// flushed records that the file is on disk, and acknowledges the records of an Async log that waited for that.
+// flushed records that the file is on disk.
 func (f *unflushed) flushed() {
 	l := f.log
 	l.mu.Lock()
-	if l.lifecycle.closed() || f.seg.dropped {
-		l.mu.Unlock()
-		return
+	defer l.mu.Unlock()
+	if !l.lifecycle.closed() && !f.seg.dropped {
+		f.seg.flushed = max(f.seg.flushed, f.pos)
+		l.changed.Broadcast()
 	}
-	f.seg.flushed = max(f.seg.flushed, f.pos)
-	acknowledged := int64(-1)
-	if oldest := l.firstUnflushed(); l.cfg.Durability == Async && (oldest == nil || oldest == f.seg) && f.offset > l.durable.Load() {
-		acknowledged = l.flushedTo(f.offset)
-	}
-	l.changed.Broadcast()
-	l.mu.Unlock()
-	l.notifyDurable(acknowledged)
 }
 
 // endCheckpoint advances the recovery point to c.offset. The data below it must be on disk.

@@ -27,7 +27,7 @@ import (
 
 var unlimited = LogConfig{
 	SegmentBytes: 1 << 30, SegmentMs: 1 << 40, SegmentIndexBytes: 10 << 20, IndexIntervalBytes: 4096,
-	RetentionMs: -1, RetentionBytes: -1, FlushMessages: 1 << 60, FlushMs: 1 << 60, ProducerExpirationMs: 1 << 40,
+	RetentionMs: -1, RetentionBytes: -1, FlushMessages: 1 << 60, ProducerExpirationMs: 1 << 40,
 }
 
 func openDir(t *testing.T, o DirOptions) *Dir {
@@ -223,7 +223,7 @@ type slowEngine struct {
 }
 
 func (e *slowEngine) Queue(op *uring.Op) {
-	if op.Durable != e.durable || op.Kind != uring.Write || op.Durable && op.Bytes < 64<<10 {
+	if op.Durable != e.durable || op.Durable && op.Bytes < 64<<10 {
 		e.Engine.Queue(op)
 		return
 	}
@@ -291,7 +291,7 @@ func TestLargeCommitsDoNotBlockTheJournal(t *testing.T) {
 	wg.Wait()
 }
 
-// Logs that bypass the journal may take all memory. Logs that use the journal must still make progress.
+// Producers that do not wait for the disk may take all memory. Internal logs must still make progress.
 func TestAsyncLogsDoNotBlockTheJournal(t *testing.T) {
 	d := openDir(t, DirOptions{SlabBytes: 16 << 20, Commit: commitJournal, JournalBytes: 1 << 20, Disk: slowWrites{}})
 	urgent := unlimited

@@ -71,7 +71,6 @@ type Dir struct {
 	pool           *slab.Pool
 	memoryWaiters  memoryWaiters
 	writer         *writer
-	asyncCoalescer asyncCoalescer
 	journal        *journal.Journal
 	preallocator   *journalPreallocator
 	pacer          pacer

@@ -82,9 +82,9 @@
 // # Durability
 //
 // The topic config "durability" selects a [Durability]. With Flush, the default, a record counts as written when it is
-// on disk. With Async it counts as written when it has been appended, and is flushed according to flush.messages and
-// flush.ms, and by checkpoints. A Replicated log is written like a Flush log; package replication decides whether to
-// acknowledge a record before it is on disk. DurableOffset always means on disk.
+// on disk. With Async it counts as written when it has been appended (log_async.go). With Replicated, package replication
+// decides whether to acknowledge a record before it is on disk. All logs are written in the same way, and DurableOffset always
+// means on disk.
 //
 // # Replication
 //

@@ -98,7 +98,7 @@ func newHarness(t testing.TB, c combination, path string) *harness {
 	}
 	h.cfg = segment.LogConfig{
 		SegmentBytes: 1 << 30, SegmentMs: 1 << 40, SegmentIndexBytes: 10 << 20, IndexIntervalBytes: 4096,
-		RetentionMs: -1, RetentionBytes: -1, DeleteByRetention: true, FlushMessages: 1 << 60, FlushMs: 1 << 60,
+		RetentionMs: -1, RetentionBytes: -1, DeleteByRetention: true, FlushMessages: 1 << 60,
 		ProducerExpirationMs: 1 << 40,
 	}
 	return h

@@ -454,7 +454,7 @@ func TestNoRecoveryPointPassesASegmentThatCouldNotBeFlushed(t *testing.T) {
 	}
 }
 
-// toldLate is a disk on which a flush by the writer fails, but returns only when the test releases it. As on Linux, another
+// toldLate is a disk on which a large durable write fails, but returns only when the test releases it. As on Linux, another
 // flush of the same file succeeds meanwhile.
 type toldLate struct {
 	segment.RealDisk
@@ -480,7 +480,7 @@ func (d *toldLate) letGo() {
 }
 
 func (e *toldLateEngine) Queue(op *uring.Op) {
-	if op.Kind != uring.Datasync || e.held != nil {
+	if !op.Durable || op.Bytes < 300_000 || e.held != nil {
 		e.Engine.Queue(op)
 		return
 	}
@@ -498,18 +498,15 @@ func (e *toldLateEngine) Wait(done []*uring.Op) ([]*uring.Op, error) {
 // Records that were acknowledged from the journal stay there if their segment cannot be flushed. Here the writer gets the
 // error while sealing or a checkpoint is about to flush the same file.
 func TestAFailedFlushInTheWriterFailsOtherFlushesOfTheFile(t *testing.T) {
-	h := onJournal(t)
+	h := newHarness(t, combination{"auto", "buffered", "journal"}, t.TempDir())
 	disk := &toldLate{reached: make(chan struct{})}
 	h.opts.Disk = disk
-	h.cfg.SegmentBytes = 2000
+	h.cfg.SegmentBytes = 301_500
 	d := h.open()
 	l := h.log(d, "t")
 	l.append(build(t, 1, 500, h.nowMs()))
 	l.settle()
-	c := h.cfg
-	c.Durability, c.FlushMessages = segment.Async, 1
-	l.SetConfig(c)
-	l.append(build(t, 1, 500, h.nowMs()))
+	l.append(build(t, 1, 300_000, h.nowMs())) // more than the journal takes
 	<-disk.reached
 	l.append(build(t, 1, 1500, h.nowMs())) // the next segment
 	passed := func() bool {
@@ -555,7 +552,7 @@ func TestNoWriteIsAcknowledgedWhileAFlushOfItsFileMayFail(t *testing.T) {
 // A topic's durability is changed during appends. Nothing may hang, and every waiter must be answered.
 func TestDurabilityChangesDuringAppends(t *testing.T) {
 	onEach(t, func(t *testing.T, h *harness) {
-		h.cfg.FlushMessages, h.cfg.FlushMs = 3, 1
+		h.cfg.FlushMessages = 3
 		flush := h.cfg
 		h.cfg.Durability = segment.Async // tells the harness that calls of OnDurable may overtake each other
 		d := h.open()

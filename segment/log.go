@@ -60,7 +60,7 @@ type Log struct {
 
 	fileOp     fileOpState
 	write      writeState
-	async      asyncState
+	earlyAcks  earlyAcks
 	rollover   rolloverState
 	checkpoint checkpointState
 	recovery   recoveryState
@@ -101,26 +101,13 @@ func (l *Log) sizeLocked() (n int64) {
 // within a second, unless the log dir has retention disabled.
 func (l *Log) SetConfig(c LogConfig) {
 	l.mu.Lock()
-	was, is := l.cfg.Durability, c.Durability
-	if was == Async && is != Async {
-		l.commitAsync()
-		l.async.beginFlush(l.end.Load(), true)
-		l.submit()
-	}
-	if l.async.unflushedRecords > 0 && c.FlushMs < l.cfg.FlushMs {
-		l.flushIn(0) // the new flush.ms may already have passed
-	}
+	defer l.mu.Unlock()
 	if c.RetentionMs != l.cfg.RetentionMs || c.RetentionBytes != l.cfg.RetentionBytes || c.DeleteByRetention != l.cfg.DeleteByRetention {
 		l.dir.housekeeping.rechecks.add(l, time.Now())
 	}
 	l.cfg = c
 	l.keepHeadroom()
 	l.producers.SetExpiration(c.ProducerExpirationMs)
-	end := l.end.Load()
-	l.mu.Unlock()
-	if was != Async && is == Async {
-		l.notifyDurable(end) // no later write would acknowledge these records
-	}
 }
 
 // LargestProducerID returns the largest producer ID that the log knows, or -1.

@@ -114,7 +114,7 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 	if b.IsControl() {
 		l.producers.Revoke(b, rules.BumpsEpoch)
 	}
-	next = l.scheduleWrite(seg)
+	next = l.scheduleWrite()
 	info = AppendInfo{BaseOffset: base, LastOffset: last, LogStartOffset: l.start.Load(), AppendTimeMs: -1}
 	if b.IsLogAppendTime() {
 		info.AppendTimeMs = b.MaxTimestamp()
@@ -212,9 +212,7 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 	l.checkOffsets()
 	l.rollover.lastAppendMs = now
 	l.checkpoint.countAppend(len(b))
-	if l.cfg.Durability == Async {
-		l.countUnflushed(b)
-	}
+	l.earlyAcks.countAppend(b, last+1, l.cfg.FlushMessages)
 	l.allocateAhead(seg)
 	if l.dir.checkpointDue(len(b)) || l.checkpoint.due(l.dir.opts.CheckpointBytes) {
 		l.dir.checkpointer.request()
@@ -224,14 +222,8 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 }
 
 // scheduleWrite arranges for the appended bytes to be written.
-func (l *Log) scheduleWrite(seg *segment) afterAppend {
-	next := afterAppend{durable: l.cfg.Durability == Async && !l.acksBlocked()}
-	if l.canCoalesce(seg) {
-		l.dir.asyncCoalescer.add(l)
-	} else {
-		next.wakeWriter = l.enqueue()
-	}
-	return next
+func (l *Log) scheduleWrite() afterAppend {
+	return afterAppend{wakeWriter: l.enqueue(), durable: l.acksEarly()}
 }
 
 // enqueue adds the log to the writer's queue, and reports whether the caller must wake the writer. A log with a commit

@@ -132,6 +132,24 @@ func TestACorruptBatchCostsAnAsyncLogWithoutARecoveryPointNoLaterSegment(t *test
 	}
 }
 
+// Version 1.0.0 did not flush the writes of an Async log, so a power loss could drop one and keep later ones.
+func TestAnAsyncLogEndsAtItsFirstMissingWrite(t *testing.T) {
+	h := onOne(t)
+	batchBytes := stoppedLog(t, h)
+	h.cfg.Durability = segment.Async
+	remove(t, filepath.Join(h.path, ".kafka_cleanshutdown"))
+	first := h.logFile("t", 0, ".log")
+	err := errors.Join(os.Truncate(first, batchBytes), os.Truncate(first, 2*batchBytes),
+		os.WriteFile(filepath.Join(h.path, "recovery-point-offset-checkpoint"), []byte("0\n1\nt 0 1\n"), 0o644),
+		os.WriteFile(filepath.Join(h.path, "replication-offset-checkpoint"), []byte("0\n1\nt 0 1\n"), 0o644))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if l := h.log(h.open(), "t"); len(l.contents()) != 1 || l.Damaged() {
+		t.Errorf("the log ends at %d; damaged: %v", l.LogEndOffset(), l.Damaged())
+	}
+}
+
 func TestAProducerSnapshotThatCannotBeOpenedIsKept(t *testing.T) {
 	h := onOne(t)
 	stoppedLog(t, h)

@@ -108,7 +108,6 @@ func (l *Log) beginDelete() error {
 		return ErrClosed
 	}
 	l.setLifecycle(logClosed)
-	l.async.stopTimer()
 	l.changed.Broadcast()
 	return nil
 }

@@ -216,7 +216,7 @@ func (l *Log) appendAt(b batch.Batch, following bool) (next afterAppend, err err
 	if b.IsControl() {
 		l.producers.Revoke(b, false) // the batch does not tell its transaction version
 	}
-	return l.scheduleWrite(seg), nil
+	return l.scheduleWrite(), nil
 }
 
 // checkContinues checks that a batch with the given offsets may follow the log. Log.mu must be held.

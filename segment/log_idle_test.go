@@ -128,7 +128,6 @@ func TestTimersFireAfterTheClockIsSetBack(t *testing.T) {
 		change func(*segment.LogConfig)
 		done   func(*segment.Dir, *watched) bool
 	}{
-		"a flush":   {func(c *segment.LogConfig) { c.Durability, c.FlushMs = segment.Async, 1000 }, func(_ *segment.Dir, l *watched) bool { return l.DurableOffset() == 1 }},
 		"a segment": {func(c *segment.LogConfig) { c.SegmentMs = 1000 }, func(d *segment.Dir, _ *watched) bool { return d.Stats().SegmentsCreated == 2 }},
 		"rest":      {func(*segment.LogConfig) {}, func(d *segment.Dir, _ *watched) bool { return d.Stats().IdleCloses == 1 }},
 	} {
@@ -144,24 +143,5 @@ func TestTimersFireAfterTheClockIsSetBack(t *testing.T) {
 				return c.done(d, l)
 			})
 		})
-	}
-}
-
-// Each record is flushed for its own sake, and not by a checkpoint or by housekeeping, whose clock stands still here.
-func TestFlushMsBelowASecond(t *testing.T) {
-	h := inMemory(t)
-	h.cfg.Durability = segment.Async
-	d := h.open()
-	l := h.log(d, "t")
-	l.append(build(t, 1, 100, h.nowMs()))
-	h.cfg.FlushMs = 5
-	l.SetConfig(h.cfg)
-	const records = 5
-	for range records {
-		l.append(build(t, 1, 100, h.nowMs()))
-		waitFor(t, func() bool { return l.DurableOffset() == l.LogEndOffset() })
-	}
-	if n := d.Stats().Checkpoints; n >= records-1 {
-		t.Errorf("it took %d checkpoints", n)
 	}
 }

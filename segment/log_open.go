@@ -156,9 +156,6 @@ func (l *Log) beginClose() {
 	defer l.mu.Unlock()
 	if !l.lifecycle.closed() {
 		l.setLifecycle(logClosing)
-		if l.cfg.Durability == Async {
-			l.async.flushTarget = l.end.Load()
-		}
 		l.submit()
 	}
 	l.awaitFileOp()
@@ -192,7 +189,6 @@ func (l *Log) close() error {
 		return nil
 	}
 	l.setLifecycle(logClosed)
-	l.async.stopTimer()
 	if l.dir.offline() == nil {
 		if !l.directory.absent() {
 			errs = append(errs, l.closeCleanly())

@@ -99,7 +99,7 @@ func (l *Log) restart(offset int64, producers *producer.State) error {
 	l.epochFile.removed()
 	l.setProducers(producers)
 	l.aborts.end.Store(abortsUnknown)
-	l.async.beginFlush(offset, false)
+	l.earlyAcks = earlyAcks{}
 	l.checkpoint, l.recovery = checkpointState{recoveryPoint: offset}, recoveryState{}
 	l.compaction.gapsBelow, l.compaction.validBelow = 0, 0
 	l.trim.deletedTo = offset

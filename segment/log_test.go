@@ -3,9 +3,7 @@ package segment_test
 import (
 	"errors"
 	"fmt"
-	"os"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -381,11 +379,13 @@ func TestReadThatWouldWaitSaysSo(t *testing.T) {
 	}
 }
 
-func TestAsyncLogReportsAtOnceAndFlushesOnRequest(t *testing.T) {
+func TestAsyncLogReportsAtOnceAndFlushesWithoutARequest(t *testing.T) {
 	onEach(t, func(t *testing.T, h *harness) {
-		h.cfg.Durability, h.cfg.FlushMessages = segment.Async, 10
+		disk := segmenttest.NewDisk()
+		h.opts.Disk, h.cfg.Durability = disk, segment.Async
 		d := h.open()
 		l := h.log(d, "t")
+		disk.Hold()
 		for i := range 9 {
 			info := l.append(build(t, 1, 10, h.nowMs()))
 			if got := l.durableSeen(); got != info.LastOffset+1 {
@@ -395,8 +395,12 @@ func TestAsyncLogReportsAtOnceAndFlushesOnRequest(t *testing.T) {
 		if l.DurableOffset() != 0 {
 			t.Errorf("on disk up to %d", l.DurableOffset())
 		}
+		disk.Resume()
 		l.append(build(t, 1, 10, h.nowMs()))
 		waitFor(t, func() bool { return l.DurableOffset() == 10 })
+		if s := d.Stats(); s.JournalWrites+s.DirectCommits == 0 {
+			t.Error("the records waited for a checkpoint")
+		}
 		l.append(build(t, 1, 10, h.nowMs()))
 		if err := d.Close(); err != nil {
 			t.Fatal(err)
@@ -436,48 +440,6 @@ func TestFlushMessagesHoldsBackAcknowledgements(t *testing.T) {
 			l.append(build(t, 1, 10, h.nowMs())) // the second since: it waits again
 			l.settle()
 		}
-	})
-}
-
-// A flush waiter is also notified if the segment was sealed before the writer reached it.
-func TestSealingASegmentCompletesPendingFlushes(t *testing.T) {
-	h := onOne(t)
-	b, holding := newGate(), new(atomic.Bool)
-	h.opts.AfterCompletions = func() {
-		if holding.Load() {
-			b.hold()
-		}
-	}
-	h.cfg.Durability, h.cfg.FlushMessages, h.cfg.SegmentBytes = segment.Async, 2, 9000
-	d := h.open()
-	l := h.log(d, "t")
-	l.append(build(t, 1, 3000, h.nowMs()))
-	waitFor(t, func() bool { return d.Stats().WritebackBytes == l.Size() })
-	holding.Store(true)
-	l.append(build(t, 1, 3000, h.nowMs())) // asks for the flush
-	<-b.reached
-	first := l.Size()
-	l.append(build(t, 1, 4000, h.nowMs())) // in the next segment
-	waitFor(t, func() bool {
-		fi, err := os.Stat(h.logFile("t", 0, ".log"))
-		return err == nil && fi.Size() == first && l.DurableOffset() >= 2
-	})
-	close(b.pass)
-	l.settle()
-}
-
-func TestAsyncDataIsWrittenBackWithoutAFlush(t *testing.T) {
-	onEach(t, func(t *testing.T, h *harness) {
-		h.cfg.Durability = segment.Async
-		d := h.open()
-		l := h.log(d, "t")
-		for range 20 {
-			l.append(build(t, 1, 10, h.nowMs()))
-		}
-		waitFor(t, func() bool { return d.Stats().WritebackBytes == l.Size() })
-		// Later ones as well: the timer runs again.
-		l.append(build(t, 1, 10, h.nowMs()))
-		waitFor(t, func() bool { return d.Stats().WritebackBytes == l.Size() })
 	})
 }
 

@@ -76,9 +76,6 @@ func (l *Log) awaitDrained(removes func() bool) error {
 		case !removes() || l.durable.Load() >= end:
 			return nil
 		}
-		if l.cfg.Durability == Async {
-			l.async.flushTarget = end
-		}
 		l.submit()
 	}
 }
@@ -414,7 +411,7 @@ func (t *truncation) install(r *logRecovery) {
 	l.durable.Store(end)
 	l.end.Store(end)
 	l.checkOffsets()
-	l.async.flushTarget = min(l.async.flushTarget, end)
+	l.earlyAcks = earlyAcks{}
 	l.epochs.TruncateFromEnd(end)
 	l.setProducers(recovered.producers)
 	l.producers.SetExpiration(l.cfg.ProducerExpirationMs)

@@ -16,7 +16,7 @@ type Durability int8
 const (
 	Flush      Durability = iota // on disk (default)
 	Replicated                   // written like Flush; replication may acknowledge a batch before that, from memory
-	Async                        // in the leader's memory
+	Async                        // written like Flush, but acknowledged from the leader's memory
 )
 
 // DirOptions configures one log dir. A zero value selects the default that is given in parentheses.
@@ -141,7 +141,6 @@ type LogConfig struct {
 	DeleteRetentionMs    int64
 	CompressionLevels    [5]int // by codec, for recompression; see batch.DefaultLevel
 	FlushMessages        int64
-	FlushMs              int64
 	FileDeleteDelayMs    int64
 	Preallocate          bool           // preallocate whole segments instead of steps
 	SpacePriority        space.Priority // how much of the disk space reserve the log may use on a full disk
@@ -177,7 +176,7 @@ type LogOptions struct {
 	Config  LogConfig
 	// OnDurable reports that every record below offset counts as written. It is called after every advance of
 	// DurableOffset, usually on the writer goroutine. For an Async log, whose records count as written before they are
-	// on disk, it is also called by the appender and by SetConfig.
+	// on disk, it is also called by the appender.
 	//
 	// Calls may be concurrent, and may repeat an offset or arrive out of order. One may even arrive after Truncate or
 	// Restart has removed the records, so an owner that calls those must rely on DurableOffset instead of the argument.

@@ -278,6 +278,7 @@ func (r *logRecovery) recoverSegment(i int, rp int64) error {
 
 // mayLackOldWrites reports whether a crash may have left gaps above the recovery point, so that the log ends at the first invalid data
 // there. That needs a recovery point: if it was lost, or the log was brought here by hand, one corrupt batch would cost all later ones.
+// Only version 1.0.0 leaves such gaps, because it wrote Async logs without flushing them.
 func (r *logRecovery) mayLackOldWrites() bool {
 	l := r.log
 	_, known := r.dir.recoveryPoints.Get(l.topic, l.partition)

@@ -53,7 +53,7 @@ func stopUncleanly(t *testing.T, d *Dir) (path string) {
 
 var redoConfig = LogConfig{
 	SegmentBytes: 8 << 20, SegmentMs: 1 << 60, SegmentIndexBytes: 1 << 20, IndexIntervalBytes: 4096, RetentionMs: -1, RetentionBytes: -1,
-	FlushMessages: 1 << 60, FlushMs: 1 << 60,
+	FlushMessages: 1 << 60,
 }
 
 func TestRecoveryRewritesOnlyWhatMayBeUnflushed(t *testing.T) {

@@ -24,8 +24,8 @@ type segmentRecovery struct {
 	recoveryPoint int64 // everything below it was on disk, so missing or invalid data there is corruption
 	next          int64 // base offset of the next segment if any later segment has batches; otherwise -1
 	read          int64 // bytes scanned
-	// async is set for an Async log. Above the recovery point writes of any age may be missing, and the log ends at the
-	// first of them.
+	// async is set for an Async log, which version 1.0.0 may have written. Above the recovery point writes of any age may be
+	// missing, and the log ends at the first of them.
 	async bool
 
 	scan  *scan.Scanner

@@ -349,7 +349,6 @@ func TestOnDurableReportsTheFlushOfAnAsyncLog(t *testing.T) {
 	h.cfg.Durability = segment.Async
 	l := h.log(h.open(), "t")
 	l.append(build(t, 1, 100, h.nowMs()))
-	l.RequestFlush()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for l.calls < 2 { // the append, and the flush

@@ -35,8 +35,6 @@ func (l *Log) seal(seg *segment) {
 	}
 	err := l.dir.retryOnEMFILE(func() error { return l.sealFiles(seg, out) })
 	derivedSynced := l.syncDerivedState()
-	acknowledged := int64(-1)
-	defer func() { l.notifyDurable(acknowledged) }() // runs after the unlock
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.canModify() || seg.dropped || l.dir.offline() != nil { // an earlier segment may have failed
@@ -50,10 +48,6 @@ func (l *Log) seal(seg *segment) {
 	seg.allocated, seg.durablePos, seg.flushed = seg.size, seg.size, seg.size
 	seg.pendingEntries = nil // if they still found no space, the index is sparser at its end
 	seg.closeOut()
-	if l.durable.Load() < seg.nextOffset {
-		acknowledged = l.flushedTo(seg.nextOffset) // nothing else has flushed this part of an Async log
-		l.changed.Broadcast()
-	}
 	if derivedSynced {
 		l.advanceRecoveryPoint(seg.nextOffset)
 	}

@@ -45,14 +45,13 @@ type writer struct {
 	awaitsDisk atomic.Bool   // the goroutine is in the engine, with operations in flight
 
 	// Used by the writer's goroutine only.
-	taken       []*Log // the previous pending list, reused
-	pass        passState
-	segments    segmentWrites
-	groups      commitGroups
-	stalled     stalledLogs
-	inFlight    int // operations in the engine
-	done        []*uring.Op
-	pendingAcks []*Log // Async logs whose flush was done by a checkpoint, and whose owners must be notified
+	taken    []*Log // the previous pending list, reused
+	pass     passState
+	segments segmentWrites
+	groups   commitGroups
+	stalled  stalledLogs
+	inFlight int // operations in the engine
+	done     []*uring.Op
 }
 
 // passState is what the writer reads once in a pass of its loop, instead of locking the journal and the slab pool for each log.
@@ -156,7 +155,6 @@ func (w *writer) run(started chan<- error) {
 		}
 		closing := w.take()
 		w.startReady()
-		w.notifyPendingAcks()
 		if w.inFlight == 0 && closing && w.groups.empty() && w.segments.empty() {
 			break
 		}
@@ -183,18 +181,6 @@ func (w *writer) run(started chan<- error) {
 	}
 	w.engine.Close()
 	w.unmap()
-}
-
-// notifyPendingAcks calls OnDurable for the logs in pendingAcks. No lock may be held.
-func (w *writer) notifyPendingAcks() {
-	for i, l := range w.pendingAcks {
-		l.mu.Lock()
-		upTo := l.acknowledgeable()
-		l.mu.Unlock()
-		l.notifyDurable(upTo)
-		w.pendingAcks[i] = nil
-	}
-	w.pendingAcks = w.pendingAcks[:0]
 }
 
 // takeDone handles the completed operations.
@@ -233,7 +219,7 @@ func (w *writer) dispatch(l *Log, isNext bool) (done bool) {
 	switch w.commitPathFor(l) {
 	case viaJournal:
 		done = isNext && w.groups.add(l, w.pass.journalRoom)
-	case viaSegment, flushOnly:
+	case viaSegment:
 		w.segments.commits.push(l)
 	case noCommit:
 		l.write.commit.set(opIdle)
@@ -286,28 +272,22 @@ func (w *writer) startReady() {
 	}
 }
 
-// startCommit starts a direct write or a flush of the log, if one is still needed.
+// startCommit starts a direct write of the log, if one is still needed.
 func (w *writer) startCommit(l *Log) {
 	f := w.segments.next()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	ok := false
-	switch w.commitPathFor(l) {
-	case viaSegment:
-		ok = f.prepareCommit(l)
-	case flushOnly:
-		ok = f.prepareFlush(l)
-	default:
+	if w.commitPathFor(l) != viaSegment {
 		w.push(l) // the log's state changed while it was queued
 		return
 	}
-	if !ok {
+	if !f.prepareCommit(l) {
 		l.write.commit.set(opIdle)
 		l.changed.Broadcast()
 		return
 	}
 	l.write.beginCommit(f.path)
-	f.out.writerHas = f.path == flushOnly || w.dir.buffered()
+	f.out.writerHas = w.dir.buffered()
 	w.submit(f)
 }
 
@@ -342,8 +322,8 @@ func (w *writer) complete(f *writeOp) {
 	l, seg := f.log, f.seg
 	w.account(&f.op, f.begun)
 	if f.op.Err != nil {
-		// A failed write or flush is final. A retry could succeed although the kernel has dropped the data.
-		w.dir.fail(fmt.Errorf("%s %s at %d: %w", opName(f.op.Kind), seg.path+logSuffix, f.op.Off, f.op.Err))
+		// A failed write is final. A retry could succeed although the kernel has dropped the data.
+		w.dir.fail(fmt.Errorf("write %s at %d: %w", seg.path+logSuffix, f.op.Off, f.op.Err))
 	}
 	l.mu.Lock()
 	if f.path == writeback {
@@ -374,22 +354,11 @@ func (w *writer) account(op *uring.Op, begun time.Time) {
 	now := time.Now()
 	s.latency.Record(now.Sub(begun), firstLatencyBound)
 	w.dir.stalls.pauses.completed(begun, now, w.dir.opts.StallTimeout)
-	if op.Kind == uring.Datasync {
-		s.flushes.Add(1)
-		return
-	}
 	s.writes.Add(1)
 	s.writtenBytes.Add(int64(op.Bytes))
 	if op.Durable {
 		s.flushes.Add(1)
 	}
-}
-
-func opName(k uring.Kind) string {
-	if k == uring.Datasync {
-		return "flush"
-	}
-	return "write"
 }
 
 // queue is a FIFO queue. It does not allocate once it has grown to its working size.

@@ -7,13 +7,12 @@ import "millrace/segment/journal"
 //	0 <= flushed <= written <= durablePos <= size
 //
 //	below flushed           in the file and on disk
-//	flushed to written      in the file, maybe not on disk; also in the journal, unless the log is Async
+//	flushed to written      in the file, maybe not on disk; also in the journal
 //	written to durablePos   committed in the journal, and still in slabs
 //	durablePos to size      appended to slabs, not committed
 //
 // A commit advances durablePos, either through the journal or by a direct write to the segment, which also advances
-// written. A write-back advances written to durablePos. A checkpoint (checkpoint.go) advances flushed to written. The
-// bytes of an Async log count as committed without any write.
+// written. A write-back advances written to durablePos. A checkpoint (checkpoint.go) advances flushed to written.
 
 // commitPath is the kind of operation that the writer performs for a log.
 type commitPath int8
@@ -22,7 +21,6 @@ const (
 	noCommit   commitPath = iota
 	viaSegment            // a direct commit: one durable write to the segment
 	viaJournal            // an entry in a commit group
-	flushOnly             // a flush of an Async log
 	writeback             // a non-durable write of committed bytes to the segment
 )
 
@@ -49,26 +47,6 @@ const (
 func (w *writer) commitPathFor(l *Log) commitPath {
 	if !l.canModify() || w.dir.offline() != nil {
 		return noCommit
-	}
-	if l.cfg.Durability == Async {
-		l.commitAsync()
-		l.checkFlushMessages() // for records appended during the last flush
-	}
-	if l.async.flushing(l.durable.Load()) {
-		if seg := l.firstAwaitingWriteback(); seg != nil && seg.writtenOffset < l.async.flushTarget {
-			return noCommit // write back first
-		}
-		if seg := l.first(func(s *segment) bool { return s.flushed < s.written }); seg != nil {
-			if !seg.writerMayFlush() {
-				return noCommit
-			}
-			return flushOnly
-		}
-		l.durable.Store(l.async.flushTarget) // a checkpoint has already flushed it
-		w.pendingAcks = append(w.pendingAcks, l)
-		if l.cfg.Durability == Async && l.async.reached(l.cfg.FlushMessages) {
-			return w.commitPathFor(l) // records appended since then need a flush too
-		}
 	}
 	seg := l.firstUncommitted()
 	if seg == nil || !seg.named {
@@ -115,15 +93,6 @@ func (s *segment) writerMayFlush() bool { return s.out == nil || !s.out.flushWan
 // writes to the file, as a flush does. With direct I/O it receives only its own.
 func (d *Dir) buffered() bool { return d.directFlag == 0 }
 
-// commitAsync counts everything appended as committed. Log.mu must be held.
-func (l *Log) commitAsync() {
-	for i := len(l.segments) - 1; i >= 0 && !l.segments[i].sealed(); i-- {
-		s := l.segments[i]
-		s.durablePos, s.durableOffset = s.size, s.nextOffset
-	}
-	l.write.marks.reset()
-}
-
 // writebackDue reports whether committed bytes should be written to their segment now. Log.mu must be held.
 func (l *Log) writebackDue(pressure int) bool {
 	if l.lifecycle.closed() || l.write.writingSegment() || l.truncation == truncationCutting || l.dir.offline() != nil {
@@ -133,9 +102,9 @@ func (l *Log) writebackDue(pressure int) bool {
 	if seg == nil || !seg.named {
 		return false
 	}
-	if seg.rolled() || l.lifecycle == logClosing || l.truncation == truncationDraining || l.cfg.Durability == Async ||
-		l.write.writebackTo > seg.writtenOffset || l.async.flushing(max(l.durable.Load(), seg.writtenOffset)) ||
-		l.checkpoint.waitsFor(seg.writtenOffset) {
+	draining := seg.rolled() || l.lifecycle == logClosing || l.truncation == truncationDraining
+	awaited := l.write.writebackTo > seg.writtenOffset || l.checkpoint.waitsFor(seg.writtenOffset)
+	if draining || awaited {
 		return true
 	}
 	// Thousands of logs with little data each can fill the memory, so the threshold drops as memory pressure rises.
@@ -189,9 +158,7 @@ func (l *Log) firstUnflushed() *segment {
 
 // committedTo records that the log is durable up to the batch boundary m. Log.mu must be held.
 func (l *Log) committedTo(m mark) {
-	if m.pos > m.seg.durablePos { // unless the log became Async meanwhile
-		m.seg.durablePos, m.seg.durableOffset = m.pos, m.offset
-	}
+	m.seg.durablePos, m.seg.durableOffset = m.pos, m.offset
 	l.write.marks.written(m)
 	l.write.points.add(m)
 	l.durable.Store(m.offset)

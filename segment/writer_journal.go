@@ -120,7 +120,7 @@ func (w *writer) submitGroup() bool {
 	}
 	t.place = w.dir.journal.Place(t.content)
 	t.iov[0] = uring.Iovec(t.place.Bytes)
-	t.op.Kind, t.op.Fd, t.op.Off = uring.Write, t.place.Fd, t.place.Offset
+	t.op.Fd, t.op.Off = t.place.Fd, t.place.Offset
 	t.op.Iov, t.op.Bytes, t.op.Durable = t.iov[:], len(t.place.Bytes), true
 	t.begun = time.Now()
 	remaining := w.dir.journal.Remaining(w.dir.preallocator.canAllocate())

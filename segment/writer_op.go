@@ -26,7 +26,7 @@ const (
 
 // segmentWrites shares a fixed set of writeOps between direct commits and write-backs. Only the writer uses it.
 type segmentWrites struct {
-	commits            queue[*Log] // logs that wait for a direct write or a flush
+	commits            queue[*Log] // logs that wait for a direct write
 	writebacks         queue[*Log] // logs that wait for a write-back
 	free               []*writeOp
 	writebacksInFlight int
@@ -90,7 +90,7 @@ func (s *segmentWrites) release(f *writeOp) {
 	s.free = append(s.free, f)
 }
 
-// writeOp is one write or flush of a segment file. Its methods require Log.mu.
+// writeOp is one write to a segment file. Its methods require Log.mu.
 type writeOp struct {
 	op     uring.Op
 	iov    []unix.Iovec
@@ -151,17 +151,6 @@ func (s *segment) setWritebackTarget() {
 	}
 }
 
-// prepareFlush prepares a flush of the oldest segment with unflushed bytes.
-func (f *writeOp) prepareFlush(l *Log) bool {
-	seg := l.first(func(s *segment) bool { return s.flushed < s.written })
-	if !f.begin(l, seg, flushOnly) {
-		return false
-	}
-	f.upTo = mark{seg, seg.written, seg.writtenOffset}
-	f.op.Kind, f.op.Durable = uring.Datasync, false
-	return true
-}
-
 // gather builds the iovecs for bytes [seg.written, upTo.pos), widened to whole blocks with direct I/O.
 func (f *writeOp) gather(l *Log) {
 	from := f.seg.written - f.seg.written%l.dir.align
@@ -182,16 +171,12 @@ func (f *writeOp) gather(l *Log) {
 		f.iov = append(f.iov, uring.Iovec(f.bounce))
 		bytes += blockSize
 	}
-	f.op.Kind, f.op.Off, f.op.Iov, f.op.Bytes = uring.Write, from, f.iov, int(bytes)
+	f.op.Off, f.op.Iov, f.op.Bytes = from, f.iov, int(bytes)
 }
 
 // completed applies the finished operation to the log. It returns the offset to acknowledge, or -1 for none.
 func (f *writeOp) completed() (durable int64) {
 	l, seg := f.log, f.seg
-	if f.path == flushOnly {
-		seg.flushed = max(seg.flushed, f.upTo.pos)
-		return l.flushedTo(f.upTo.offset)
-	}
 	l.wrote(f.upTo)
 	durable = -1
 	if f.path == viaSegment {

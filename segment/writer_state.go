@@ -25,10 +25,8 @@ type writeState struct {
 	path      commitPath // of the commit in flight
 	writeback opState
 
-	// These record membership of two lists. They are independent of the states above: a log stays in a list until
-	// the whole list is drained, even if it commits in the meantime.
-	coalescing bool // in the asyncCoalescer
-	stalled    bool // in stalledLogs
+	// stalled is set while the log is in stalledLogs. It stays there until the whole list is drained, even if it commits meanwhile.
+	stalled bool
 
 	writebackTo       int64  // a caller waits until everything committed below this offset is in the segment files
 	journalGeneration uint64 // of the last journal file that holds data of the log; 0 if none does

@@ -30,7 +30,6 @@ var topicRisks = map[string]Risk{
 	"unclean.leader.election.enable": {Later: failureLoses, Endangers: true, worse: becomes(true)},
 	"min.insync.replicas":            {Later: failureLoses, worse: lowerLimit},
 	"durability":                     {Later: failureLoses, worse: func(old, next any) bool { return old == "flush" || next == "async" }},
-	"flush.ms":                       {Later: failureLoses, worse: higherLimit, when: is("durability", "async")},
 	"flush.messages":                 {Later: failureLoses, worse: higherLimit, when: is("durability", "async")},
 	"max.message.bytes":              {Later: "large dead letters may not fit", worse: lowerLimit, when: is("errors.deadletterqueue.group.enable", true)},
 	"message.timestamp.type":         {Later: "a producer's clock may expire records early", worse: becomes("CreateTime"), when: hasItem(FeaturesConfig, "ttl")},
@@ -39,7 +38,7 @@ var topicRisks = map[string]Risk{
 // The configs of segments and of compaction's schedule only decide when a record goes that the retention has already given up. Local
 // retention deletes only uploaded records. Limits on writes refuse records, and jobs wait while their dead letters are refused.
 var harmlessTopicConfigs = strings.Fields(`
-	compression.type compression.gzip.level compression.lz4.level compression.zstd.level preallocate index.interval.bytes
+	compression.type compression.gzip.level compression.lz4.level compression.zstd.level preallocate index.interval.bytes flush.ms
 	segment.bytes segment.index.bytes segment.jitter.ms segment.ms file.delete.delay.ms max.compaction.lag.ms min.cleanable.dirty.ratio
 	local.retention.bytes local.retention.ms remote.copy.lag.bytes remote.copy.lag.ms remote.log.copy.disable
 	max.decompressed.message.bytes message.timestamp.after.max.ms message.timestamp.before.max.ms schema.validation.key schema.validation.value

@@ -20,7 +20,7 @@ func TestRangesOfALogAreFilesToTheServer(t *testing.T) {
 		}
 		l, err := d.OpenLog("t", 0, segment.LogOptions{TopicID: [16]byte{1}, Config: segment.LogConfig{
 			SegmentBytes: 1 << 20, SegmentMs: 1 << 40, SegmentIndexBytes: 1 << 20, IndexIntervalBytes: 4096,
-			RetentionMs: -1, RetentionBytes: -1, FlushMessages: 1 << 60, FlushMs: 1 << 60, ProducerExpirationMs: 1 << 40}})
+			RetentionMs: -1, RetentionBytes: -1, FlushMessages: 1 << 60, ProducerExpirationMs: 1 << 40}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -62,7 +62,7 @@ func Storage(dirs []*segment.Dir, lost []string) []Metric {
 		row("journal_logs_total", "Logs included in journal writes, summed over all writes.", Counter, func(s segment.DirStats) int64 { return s.JournalLogs }),
 		row("journal_bytes_total", "Bytes written to the journal.", Counter, func(s segment.DirStats) int64 { return s.JournalBytes }),
 		row("direct_commits_total", "Commits written directly to a segment, bypassing the journal.", Counter, func(s segment.DirStats) int64 { return s.DirectCommits }),
-		row("writebacks_total", "Background writes to segments, of journaled data or with durability=async.", Counter, func(s segment.DirStats) int64 { return s.Writebacks }),
+		row("writebacks_total", "Background writes of journaled data to segments.", Counter, func(s segment.DirStats) int64 { return s.Writebacks }),
 		row("writeback_bytes_total", "Bytes of background writes to segments.", Counter, func(s segment.DirStats) int64 { return s.WritebackBytes }),
 		row("journal_read_bytes_total", "Deprecated: always 0.", Counter, func(segment.DirStats) int64 { return 0 }),
 		row("checkpoints_total", "Checkpoints of the log dir.", Counter, func(s segment.DirStats) int64 { return s.Checkpoints }),

@@ -70,7 +70,6 @@ func logConfig(t *config.Topic, b *config.Broker) segment.LogConfig {
 		DeleteRetentionMs:    t.DeleteRetentionMs,
 		CompressionLevels:    [5]int{batch.Gzip: t.GzipLevel, batch.LZ4: t.LZ4Level, batch.Zstd: t.ZstdLevel},
 		FlushMessages:        t.FlushMessages,
-		FlushMs:              t.FlushMs,
 		FileDeleteDelayMs:    t.FileDeleteDelayMs,
 		Preallocate:          t.Preallocate,
 		DelayedMessages:      t.DelayUsed,

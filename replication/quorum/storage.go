@@ -43,7 +43,6 @@ var logConfig = segment.LogConfig{
 	RetentionMs:          -1,
 	RetentionBytes:       -1,
 	FlushMessages:        math.MaxInt64,
-	FlushMs:              math.MaxInt64,
 	Durability:           segment.Flush,
 	ProducerExpirationMs: math.MaxInt64,
 	SpacePriority:        space.Metadata,

@@ -51,7 +51,7 @@ func newHarness(t testing.TB, io, path string) *harness {
 	}
 	h.cfg = segment.LogConfig{
 		SegmentBytes: 1 << 20, SegmentMs: 1 << 40, SegmentIndexBytes: 10 << 20, IndexIntervalBytes: 100,
-		RetentionMs: -1, RetentionBytes: -1, FlushMessages: 1 << 60, FlushMs: 1 << 60, ProducerExpirationMs: 1 << 40,
+		RetentionMs: -1, RetentionBytes: -1, FlushMessages: 1 << 60, ProducerExpirationMs: 1 << 40,
 		Compact: true, MaxCompactionLagMs: math.MaxInt64, DeleteRetentionMs: day.Milliseconds(),
 	}
 	h.use = Config{Threads: 1, DedupeBufferBytes: 1 << 20, LoadFactor: 0.9, IOBufferBytes: 16 << 10, MaxBytesPerSecond: math.MaxFloat64}

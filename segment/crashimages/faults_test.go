@@ -89,7 +89,7 @@ func TestCrashKeepsTheFirstEpoch(t *testing.T) {
 	})
 }
 
-// Segments of a log that is not flushed reach the disk in any order. It then ends where the first write is missing.
+// Appends to an Async log run ahead of the disk by several segments. After a crash it ends where the first write is missing.
 func TestCrashOfAsyncLogIsNotReportedAsCorruption(t *testing.T) {
 	sample(t, func(w *world) {
 		w.facts.Commit = "direct"

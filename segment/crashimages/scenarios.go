@@ -26,7 +26,7 @@ var scenarios = []struct {
 func config(segmentBytes int32) segment.LogConfig {
 	return segment.LogConfig{
 		SegmentBytes: segmentBytes, SegmentMs: 1 << 40, SegmentIndexBytes: 1 << 20, IndexIntervalBytes: 400,
-		RetentionMs: -1, RetentionBytes: -1, DeleteByRetention: true, FlushMessages: 1 << 60, FlushMs: 1 << 60,
+		RetentionMs: -1, RetentionBytes: -1, DeleteByRetention: true, FlushMessages: 1 << 60,
 		ProducerExpirationMs: 1 << 40,
 	}
 }

@@ -84,7 +84,7 @@ func (rec *Recording) syncs(at int) (synced map[int]int, all int) {
 		switch e := &rec.Events[i]; {
 		case e.Kind == evSyncfs:
 			all = i
-		case e.Kind == evSync || e.Kind == evSyncDir || e.Kind == evFlushBegin && e.Done < at:
+		case e.Kind == evSync || e.Kind == evSyncDir:
 			synced[e.Node] = i
 		}
 	}

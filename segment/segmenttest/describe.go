@@ -6,7 +6,7 @@ import (
 )
 
 var kindNames = [...]string{
-	"write", "write begun", "truncate", "allocate", "fsync", "fdatasync begun", "create", "rename", "remove", "sync directory",
+	"write", "write begun", "truncate", "allocate", "fsync", "create", "rename", "remove", "sync directory",
 	"syncfs", "done", "fsync failed", "syncfs failed",
 }
 

@@ -12,13 +12,12 @@ import (
 type kind uint8
 
 const (
-	evWrite      kind = iota // bytes through the page cache
-	evBegin                  // a write of the engine is handed to the kernel
-	evTruncate               // the size becomes Off
-	evAllocate               // the size grows to Off if it is smaller
-	evSync                   // of a file
-	evFlushBegin             // fdatasync is handed to the kernel
-	evName                   // an entry for a new node
+	evWrite    kind = iota // bytes through the page cache
+	evBegin                // a write of the engine is handed to the kernel
+	evTruncate             // the size becomes Off
+	evAllocate             // the size grows to Off if it is smaller
+	evSync                 // of a file
+	evName                 // an entry for a new node
 	evRename
 	evRemove
 	evSyncDir

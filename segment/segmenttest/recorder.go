@@ -90,7 +90,7 @@ func (r *Recorder) Position() int {
 func (r *Recorder) record(e event) int {
 	i := len(r.events)
 	e.Done = i
-	if e.Kind == evBegin || e.Kind == evFlushBegin {
+	if e.Kind == evBegin {
 		e.Done = never
 	}
 	r.tree.apply(&e)
@@ -340,12 +340,9 @@ func (e *recordingEngine) Queue(op *uring.Op) {
 	r := e.r
 	r.mu.Lock()
 	if n := r.fileOf(op.Fd); n != nil {
-		ev := event{Kind: evFlushBegin, Node: n.id}
-		if op.Kind == uring.Write {
-			ev.Kind, ev.Off, ev.Durable = evBegin, op.Off, op.Durable
-			for _, v := range op.Iov {
-				ev.Data = append(ev.Data, unsafe.Slice(v.Base, v.Len)...)
-			}
+		ev := event{Kind: evBegin, Node: n.id, Off: op.Off, Durable: op.Durable}
+		for _, v := range op.Iov {
+			ev.Data = append(ev.Data, unsafe.Slice(v.Base, v.Len)...)
 		}
 		e.begun[op] = r.record(ev)
 	}

@@ -6,24 +6,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Kind is the type of an operation.
-type Kind int8
-
-const (
-	// Write writes the iovecs at Off.
-	Write Kind = iota
-	// Datasync is fdatasync of the file.
-	Datasync
-)
-
 // MaxIovecs is the most iovecs an Op may have (the kernel's limit).
 const MaxIovecs = 1024
 
-// Op is one operation on a file.
+// Op is one write to a file.
 type Op struct {
-	Kind Kind
-	Fd   int
-	Off  int64 // byte position in the file
+	Fd  int
+	Off int64 // byte position in the file
 	// Iov is the data to write. The engine may modify it when it continues a short write.
 	Iov []unix.Iovec
 	// Bytes is the sum of the lengths in Iov.

@@ -64,7 +64,7 @@ func tempFile(t *testing.T) *os.File {
 	return f
 }
 
-// Many more operations than the ring has entries, so that it wraps, of mixed kinds: nothing of one operation must stay
+// Many more operations than the ring has entries, so that it wraps, durable or not: nothing of one operation must stay
 // behind for the next.
 func TestWritesReachTheFileWhileTheRingWraps(t *testing.T) {
 	engines(t, func(t *testing.T, e Engine) {
@@ -81,18 +81,14 @@ func TestWritesReachTheFileWhileTheRingWraps(t *testing.T) {
 					op := free[0]
 					free = free[1:]
 					*op = Op{Fd: int(f.Fd()), Off: int64(i) * 4096, Durable: r.IntN(2) == 0}
-					if r.IntN(5) == 0 {
-						op.Kind = Datasync
-					} else {
-						block := want[i*4096 : (i+1)*4096]
-						for j := range block {
-							block[j] = byte(r.Uint32())
-						}
-						at := 1 + r.IntN(4094)
-						op.Iov = []unix.Iovec{Iovec(block[:at]), Iovec(block[at:])}
-						op.Bytes = 4096
-						i++
+					block := want[i*4096 : (i+1)*4096]
+					for j := range block {
+						block[j] = byte(r.Uint32())
 					}
+					at := 1 + r.IntN(4094)
+					op.Iov = []unix.Iovec{Iovec(block[:at]), Iovec(block[at:])}
+					op.Bytes = 4096
+					i++
 					e.Queue(op)
 				}
 				for _, op := range collect(t, e, 1) {

@@ -72,10 +72,6 @@ func (p *pwrite) Close() { close(p.work) }
 
 // run executes the operation on the calling goroutine.
 func (op *Op) run() {
-	if op.Kind == Datasync {
-		op.Err = ignoringEINTR(func() error { return unix.Fdatasync(op.Fd) })
-		return
-	}
 	for {
 		n, err := op.pwritev2()
 		if errors.Is(err, unix.EINTR) {
@@ -105,12 +101,4 @@ func (op *Op) pwritev2() (int, error) {
 		return 0, errno
 	}
 	return int(n), nil
-}
-
-func ignoringEINTR(f func() error) error {
-	for {
-		if err := f(); !errors.Is(err, unix.EINTR) {
-			return err
-		}
-	}
 }

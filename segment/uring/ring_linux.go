@@ -124,13 +124,9 @@ func (g *ring) Queue(op *Op) {
 
 func (g *ring) prepare(op *Op) {
 	sqe := g.entry()
-	if op.Kind == Datasync {
-		sqe.PrepareFsync(op.Fd, giouring.FsyncDatasync)
-	} else {
-		sqe.PrepareWritev(op.Fd, uintptr(unsafe.Pointer(&op.Iov[0])), uint32(len(op.Iov)), uint64(op.Off))
-		if op.Durable {
-			sqe.OpcodeFlags = unix.RWF_DSYNC
-		}
+	sqe.PrepareWritev(op.Fd, uintptr(unsafe.Pointer(&op.Iov[0])), uint32(len(op.Iov)), uint64(op.Off))
+	if op.Durable {
+		sqe.OpcodeFlags = unix.RWF_DSYNC
 	}
 	sqe.UserData = uint64(op.slot)
 }
@@ -207,7 +203,7 @@ func (g *ring) finish(op *Op, res int32) bool {
 		op.Err = errno
 		return true
 	}
-	if op.Kind == Datasync || op.advance(int(res)) {
+	if op.advance(int(res)) {
 		return true
 	}
 	g.prepare(op)

@@ -76,7 +76,6 @@ func (p internalPartition) Sync() error {
 		if time.Now().After(deadline) {
 			return fmt.Errorf("flush %s-%d: timed out after %v", p.Topic, p.Index, appendTimeout)
 		}
-		p.Log().RequestFlush()
 		time.Sleep(5 * time.Millisecond)
 	}
 	return nil

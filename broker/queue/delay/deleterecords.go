@@ -80,7 +80,6 @@ func (p *partition) raiseHold(ctx context.Context) error {
 		return err
 	}
 	for t.log.DurableOffset() < h.end {
-		t.log.RequestFlush()
 		if !wait.Sleep(ctx.Done(), flushPollInterval) {
 			return ctx.Err()
 		}

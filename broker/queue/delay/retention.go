@@ -76,8 +76,6 @@ func (p *partition) serveRetention(w *worker) error {
 		if h.offset > held {
 			p.service.opts.HoldRaised(p.replica)
 		}
-	} else if h.offset > held {
-		log.RequestFlush()
 	}
 	below := worthCarrying(x, log.LogStartOffset(), wanted)
 	if below == 0 {
