@@ -158,6 +158,7 @@ func TestATombstoneIsKeptUntilEveryReplicaHasIt(t *testing.T) {
 	leader := c.Node(1)
 	leader.produce("t", "x")
 	leader.produce("in-sync", "x")
+	c.wantValues("t", 0, "x") // a follower that knows of no committed record would copy the log again anyway
 	c.Stop(c.Node(3))
 	client := c.Client()
 	for _, topic := range []string{"t", "in-sync"} {
@@ -178,6 +179,9 @@ func TestATombstoneIsKeptUntilEveryReplicaHasIt(t *testing.T) {
 	c.Start(c.Node(3))
 	c.AwaitISR("t", 0, 1, 2, 3).produce("t", largeValues(3, "def")...)
 	awaitKeyGone("t", c.Brokers...)
+	if c.Node(3).Logged("partition=t-0", "copy of a compacted partition must start again") {
+		t.Error("the follower has discarded its log, so it did not need the tombstone")
+	}
 }
 
 // Broker 1 still has a record and its tombstone, and broker 2 has neither. A copy of the start of one log and the end of

@@ -301,6 +301,7 @@ func TestACompactedReplicaThatWasRemovedAndAddedWhileItsBrokerWasDownIsCopiedAga
 	c := Start(t, Options{Controllers: 1})
 	c.CreateTopic("t", onAll, "cleanup.policy", "compact")
 	c.Node(1).produce("t", "a")
+	c.wantValues("t", 0, "a") // a follower that knows of no committed record would copy the log again anyway
 	c.Stop(c.Node(3))
 	c.reassign("t", 0, 1, 2)
 	c.reassign("t", 0, 1, 2, 3)
