@@ -271,6 +271,7 @@ func (f *fetch) resolve(w *watch) *fetchEntry {
 // fail takes a partition out of the fetch. Its watch stays pending, so the next fetch tries again.
 func (f *fetch) fail(e *fetchEntry, err error) {
 	e.watch.leave()
+	e.watch.mark() // the visit may have found it idle after a failed read
 	e.partition = nil
 	if f.session.sessionless {
 		e.failure, f.failed = f.s.failureWithoutSession(f.session.group, e.id, err), true

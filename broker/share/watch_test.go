@@ -3,6 +3,8 @@ package share
 import (
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"millrace/replication/election"
 )
 
@@ -24,5 +26,20 @@ func TestWatchesKeepNeitherEndedSessionsNorClosedPartitionsInMemory(t *testing.T
 	<-*x.lastTurn.Load()
 	if len(open.watches) > 0 {
 		t.Error("the ended session is still enlisted")
+	}
+}
+
+func TestAPartitionThatFailsWhileItIsIdleIsVisitedAgain(t *testing.T) {
+	f := &fetch{s: New(Options{}), session: &session{}}
+	set := &f.session.watches
+	set.reset(&[]election.PartitionID{{}})
+	set.all[0].mark()
+	for w := range set.pass {
+		p := newPartition(f.s, "g", w.id, nil, 0)
+		p.position(w, true) // as after a failed read, during which the partition has stopped being active
+		f.fail(&fetchEntry{watch: w, partition: p}, kerr.CoordinatorNotAvailable)
+	}
+	if !set.all[0].pending.Load() {
+		t.Error("the watch is neither enlisted nor pending")
 	}
 }
