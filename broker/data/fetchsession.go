@@ -43,6 +43,7 @@ func (op *fetchOp) openSession() int16 {
 	}
 	op.fetchSet = &x.partitions
 	op.eachRequested(op.request)
+	size := op.sessionSize(x) // the map and the lists keep the room of the entries that are forgotten next
 	op.eachForgotten(op.forget)
 	op.takeChanged()
 	op.entries = slices.DeleteFunc(op.entries, func(e *fetchEntry) bool { return e.forgotten })
@@ -50,7 +51,7 @@ func (op *fetchOp) openSession() int16 {
 		e.hasRole = false
 	}
 	x.epoch = nextEpoch(x.epoch)
-	if !op.s.sessions.resize(x, op.sessionSize(x)) {
+	if !op.s.sessions.resize(x, size) {
 		return kerr.FetchSessionIDNotFound.Code
 	}
 	if len(op.byKey) == 0 {
@@ -139,7 +140,7 @@ func (op *fetchOp) sessionOwner() sessionOwner {
 	return sessionOwner{op.r.Conn.Principal().Name, op.r.Conn.User()}
 }
 
-// sessionSize returns the memory of x once the request has been applied to it.
+// sessionSize returns the memory of x once the partitions of the request have been added to it.
 func (op *fetchOp) sessionSize(x *session) int64 {
 	unknown := func(t wire.FetchTopic) bool { return op.s.replicas.Topic(t.Name) == nil }
 	if !x.byID && slices.ContainsFunc(op.req.Topics, unknown) {

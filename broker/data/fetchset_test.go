@@ -337,3 +337,22 @@ func TestPartitionsThatGotDataAreServedLast(t *testing.T) {
 		}
 	}
 }
+
+func TestASessionIsChargedForPartitionsThatOneRequestAddsAndForgets(t *testing.T) {
+	const partitions = 100
+	f := newFetchServer(t, 1)
+	c := f.newClient(initialEpoch)
+	c.fetch()
+	added, forgotten := kmsg.FetchRequestTopic{Topic: "t0"}, kmsg.FetchRequestForgottenTopic{Topic: "t0"}
+	for i := range int32(partitions) {
+		added.Partitions = append(added.Partitions, kmsg.FetchRequestTopicPartition{Partition: 1 + i})
+		forgotten.Partitions = append(forgotten.Partitions, 1+i)
+	}
+	c.req.Topics, c.req.ForgottenTopics = []kmsg.FetchRequestTopic{added}, []kmsg.FetchRequestForgottenTopic{forgotten}
+	c.fetch()
+	f.sessions.mu.Lock()
+	defer f.sessions.mu.Unlock()
+	if n := f.sessions.usedBytes.Total(); n < partitions*sessionPartitionBytes {
+		t.Errorf("%d bytes are charged", n)
+	}
+}
