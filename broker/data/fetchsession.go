@@ -91,7 +91,7 @@ func (op *fetchOp) leaveSession() {
 			e.fetch.fetchOffset -= e.skippedBy
 			e.fetchResult = fetchResult{}
 		}
-		x.leave()
+		op.s.sessions.leave(x)
 	}
 	op.serving, op.fetchSet = nil, nil
 }

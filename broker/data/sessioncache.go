@@ -72,12 +72,17 @@ func (s *session) enter(op *fetchOp) bool {
 }
 
 // leave ends the current fetch and starts the next waiting one.
-func (s *session) leave() {
+func (c *sessionCache) leave(s *session) {
 	s.mu.Lock()
 	if len(s.waiting) == 0 {
 		s.busy, s.waiting = false, nil
-		s.disarmIfUnused()
+		closed := s.closed
 		s.mu.Unlock()
+		if closed {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.remove(s)
+		}
 		return
 	}
 	next := s.waiting[0]
@@ -85,17 +90,6 @@ func (s *session) leave() {
 	s.waiting = s.waiting[1:]
 	s.mu.Unlock()
 	next.r.Conn.Post(resumeSessionTask{next}) // runs the task on this goroutine if the event loops have stopped
-}
-
-// disarmIfUnused ends the watches of a closed session after its last fetch. The caller holds s.mu.
-func (s *session) disarmIfUnused() {
-	if !s.closed || s.busy {
-		return
-	}
-	for _, e := range s.partitions.byKey {
-		e.trigger.Disarm()
-	}
-	s.conditions = fetchConditions{} // a fetch that has found the session just before it was closed must read all entries
 }
 
 // nextEpoch wraps from 2^31-1 to 1: 0 opens a session and -1 closes it.
@@ -199,12 +193,10 @@ func (c *sessionCache) close(owner sessionOwner, id int32) {
 func (c *sessionCache) resize(s *session, n int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.byID[s.id] != s { // already closed
-		return true
-	}
 	for n > s.counted && c.usedBytes.Take(s.owner.user, n-s.counted, c.maxBytes) != fair.Granted {
 		if !c.evictIdle(s.lastUsed) {
 			c.remove(s)
+			s.epoch = finalEpoch // so that the fetches that wait for the session cannot add to it
 			return false
 		}
 	}
@@ -212,16 +204,26 @@ func (c *sessionCache) resize(s *session, n int64) bool {
 	return true
 }
 
+// remove closes a session, and may be called again. A fetch can wait for long, so the session's memory stays counted until its
+// last fetch has left. The caller holds c.mu.
 func (c *sessionCache) remove(s *session) {
-	delete(c.byID, s.id)
-	c.lru.Remove(s.lruEntry)
-	c.usedSlots.Release(s.owner.user, 1)
-	c.usedBytes.Release(s.owner.user, s.counted)
-	s.counted = 0
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.closed = true
-	s.disarmIfUnused()
+	if !s.closed {
+		s.closed = true
+		delete(c.byID, s.id)
+		c.lru.Remove(s.lruEntry)
+		c.usedSlots.Release(s.owner.user, 1)
+	}
+	if s.busy {
+		return
+	}
+	c.usedBytes.Release(s.owner.user, s.counted)
+	s.counted = 0
+	for _, e := range s.partitions.byKey {
+		e.trigger.Disarm()
+	}
+	s.conditions = fetchConditions{} // a fetch that has found the session just before it was closed must read all entries
 }
 
 func (c *sessionCache) len() int {

@@ -43,12 +43,26 @@ func TestSessionsTogetherRememberABoundedNumberOfPartitions(t *testing.T) {
 	if c.resize(b, 2) || c.use(sessionOwner{}, b.id, at) != nil {
 		t.Fatal("a session that grew past the bound was kept")
 	}
-	if !c.resize(b, 5) {
-		t.Fatal("a closed session is not counted")
+	if c.resize(b, 5) {
+		t.Fatal("a closed session grew past the bound")
 	}
+	c.leave(a)
+	c.leave(b)
 	c.close(sessionOwner{}, a.id)
 	if d := c.open(sessionOwner{}, false, at); !c.resize(d, maxBytes) {
 		t.Fatal("closed sessions still count")
+	}
+}
+
+func TestAClosedSessionIsCountedUntilItsFetchEnds(t *testing.T) {
+	c := newSessionCache(1, 0)
+	x := c.open(sessionOwner{}, false, time.Now())
+	c.resize(x, 100)
+	c.close(sessionOwner{}, x.id)
+	during := c.usedBytes.Total()
+	c.leave(x)
+	if after := c.usedBytes.Total(); during != 100 || after != 0 {
+		t.Errorf("%d bytes are counted during the fetch and %d after it, want 100 and 0", during, after)
 	}
 }
 
@@ -82,8 +96,9 @@ func TestAnIncrementalAnswerLeavesOutWhatDidNotChange(t *testing.T) {
 
 // Other fetches wait for the memory that this fetch holds, and the earlier fetch of its session may wait for a long time.
 func TestAFetchOfManyPartitionsDoesNotWaitForItsSession(t *testing.T) {
-	x := newSessionCache(1, 0).open(sessionOwner{}, false, time.Now())
-	x.leave()
+	c := newSessionCache(1, 0)
+	x := c.open(sessionOwner{}, false, time.Now())
+	c.leave(x)
 	if !x.enter(new(fetchOp)) {
 		t.Fatal("the first one waits")
 	}
