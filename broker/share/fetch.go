@@ -80,16 +80,7 @@ func (s *Service) ShareFetch(r *server.Request, req *kmsg.ShareFetchRequest) {
 	f.minBytes = min(int(req.MinBytes), f.maxBytes)
 	f.waiter = waiter{wake: make(chan struct{}, 1), since: r.Arrived, selective: f.minBytes > 1, passOn: map[*partition]bool{}}
 	refusal := f.begin(req)
-	held := goroutineBytes
-	// A session accounts for one fetch, and only until another session replaces it.
-	if x := f.session; x != nil && (x.sessionless || x.fetches.Load() > 1 || req.ShareSessionEpoch == initialEpoch) {
-		partitions := len(f.entries)
-		if f.ids != nil {
-			partitions += len(*f.ids)
-		}
-		held += int(x.size(partitions))
-	}
-	r.Hold(held)
+	r.Hold(f.heldBytes(req.ShareSessionEpoch))
 	switch {
 	case refusal.code == 0 && f.ids != nil:
 		f.session.inTurn(f.run)
@@ -103,6 +94,16 @@ func (s *Service) ShareFetch(r *server.Request, req *kmsg.ShareFetchRequest) {
 	default:
 		f.refuse(refusal)
 	}
+}
+
+// heldBytes returns the memory of a fetch that has begun, apart from what its session accounts for.
+func (f *fetch) heldBytes(epoch int32) int {
+	held := goroutineBytes + len(f.entries)*sessionPartitionBytes // acknowledged partitions need not be in the session
+	// A session accounts for one fetch, and only until another session replaces it.
+	if x := f.session; f.ids != nil && (x.sessionless || x.fetches.Load() > 1 || epoch == initialEpoch) {
+		held += int(x.size(len(*f.ids)))
+	}
+	return held
 }
 
 // begin updates the session and applies the acknowledgements.

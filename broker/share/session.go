@@ -128,6 +128,9 @@ func (s *Service) setPartitions(x *session, ids []election.PartitionID) error {
 		return nil
 	}
 	size := x.size(len(ids))
+	if x.fetches.Load() > 0 { // that fetch still has the earlier partitions
+		size = max(size, x.bytes.Amount)
+	}
 	if size > x.bytes.Amount {
 		err := s.bytes.Grow(&x.bytes, x.user, size-x.bytes.Amount, 0)
 		if err != nil {
@@ -223,7 +226,7 @@ func (s *Service) updateSession(x *session, req *kmsg.ShareFetchRequest) (added 
 		s.endSession(x)
 		return nil, failureOf(kerr.InvalidRequest)
 	}
-	err := s.setPartitions(x, ids)
+	err := s.setPartitions(x, slices.Clone(ids)) // without the capacity of the forgotten ones
 	if err != nil {
 		s.endSession(x)
 		s.counters.refusedSessions.Add(1)
