@@ -22,15 +22,11 @@ type event struct {
 var eventPool = sync.Pool{New: func() any { return new(event) }}
 
 // newEvent begins an event, which the caller must pass to act. p.mu must be held.
-func (p *Partition) newEvent() *event { return p.newEventAt(p.now()) }
-
-// now returns the time for any event but Update. A single replica does not use it, which saves a reading of the clock
-// for each append. p.mu must be held.
-func (p *Partition) now() time.Duration {
-	if p.replica.LeadsAlone() {
-		return p.lastTime
+func (p *Partition) newEvent() *event {
+	if p.replica.LeadsAlone() { // it uses the time only in Update, which saves a reading of the clock for each commit
+		return p.newEventAt(p.lastTime)
 	}
-	return p.node.clock.now()
+	return p.newEventAt(p.node.clock.now())
 }
 
 func (p *Partition) newEventAt(now time.Duration) *event {

@@ -242,7 +242,7 @@ func (s *stallDetector) run(d *Dir) {
 	samples := 0 // in a row without progress
 	for range wait.Ticks(s.quit, interval) {
 		s.reviewPauses(d)
-		ended, writes := s.ended.Load(), d.stats.writes.Load()+d.stats.flushes.Load()
+		ended, writes := s.ended.Load(), d.stats.writes.Load()
 		running, writing := s.begun.Load()-ended, d.stats.inFlight.Load()
 		// Not every job needs the disk, so jobs that end say nothing about writes that do not.
 		progress := writes != lastWrites || writing == 0 && (running == 0 || ended != lastEnded)

@@ -258,7 +258,9 @@ func (t *tail) releaseIdle(idle time.Duration) {
 	if last.end() > last.seg.written {
 		return
 	}
-	t.keepPartial()
+	if part := last.end() % t.align; part != 0 {
+		t.partial = append([]byte(nil), last.mem[last.used-int(part):last.used]...)
+	}
 	t.class, t.sparse = slab.Small, last.used < len(last.mem)/4
 	t.current = false
 	t.park()
@@ -271,14 +273,6 @@ func (t *tail) parkAll() {
 	t.park()
 	t.partial = nil
 	t.prune()
-}
-
-// keepPartial copies the last, partial block before the current slab is parked.
-func (t *tail) keepPartial() {
-	last := &t.slabs[len(t.slabs)-1]
-	if part := last.end() % t.align; part != 0 {
-		t.partial = append([]byte(nil), last.mem[last.used-int(part):last.used]...)
-	}
 }
 
 // drop releases all slabs when the log is deleted, truncated or closed. No write may be in flight.

@@ -72,9 +72,7 @@ type DirOptions struct {
 	// any goroutine.
 	OnOffline func(error)
 
-	// For tests.
-	Disk             Disk   // (the real file system)
-	AfterCompletions func() // called by the writer before it starts further operations
+	Disk Disk // for tests (the real file system)
 }
 
 func (o DirOptions) withDefaults() DirOptions {

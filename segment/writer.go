@@ -198,9 +198,6 @@ func (w *writer) takeDone() {
 	}
 	w.dir.memoryWaiters.wakeIfAvailable(w.dir.memoryFull)
 	scope.Wake()
-	if after := w.dir.opts.AfterCompletions; after != nil {
-		after()
-	}
 }
 
 // mustNotSleep reports whether work arrived before sleeping was set, in which case no wakeup will follow.

@@ -136,19 +136,13 @@ func (f *writeOp) prepareWriteback(l *Log) bool {
 	f.upTo = mark{seg, seg.durablePos, seg.durableOffset}
 	if f.upTo.pos-seg.written > maxWritebackBytes {
 		f.upTo = mark{seg, alignUp(seg.written, blockSize) + maxWritebackBytes - blockSize, seg.writtenOffset}
-		seg.setWritebackTarget()
+		if seg.writebackTarget.pos <= seg.written {
+			seg.writebackTarget = mark{seg, seg.durablePos, seg.durableOffset}
+		}
 	}
 	f.gather(l)
 	f.op.Durable = false
 	return true
-}
-
-// setWritebackTarget records the batch boundary that a write-back in several parts is heading for. The parts can end in
-// the middle of a batch, so writtenOffset advances only when they reach this boundary.
-func (s *segment) setWritebackTarget() {
-	if s.writebackTarget.pos <= s.written {
-		s.writebackTarget = mark{s, s.durablePos, s.durableOffset}
-	}
 }
 
 // gather builds the iovecs for bytes [seg.written, upTo.pos), widened to whole blocks with direct I/O.
