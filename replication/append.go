@@ -84,7 +84,8 @@ func (p *Partition) append(
 	return info, err
 }
 
-// endAppend tells the replica of an append, unless it needs only the log's later report. p.mu must be held.
+// endAppend tells the replica of an append. If the replica needs only the log's later report, only the senders are told.
+// p.mu must be held.
 func (p *Partition) endAppend() {
 	if p.appending.end() || p.replica.CountsUnflushed() {
 		e := p.newEvent()

@@ -43,7 +43,7 @@ func (t *Trigger) Arm(p *Partition, seen uint64, target TriggerTarget) bool {
 	return true
 }
 
-// Disarm takes constant time. When it returns, no call of the target is in progress.
+// Disarm cancels the trigger in constant time. When it returns, no call of the target is in progress.
 func (t *Trigger) Disarm() {
 	p := t.partition.Load()
 	if p == nil {

@@ -173,7 +173,7 @@ func (p *Partition) Unwatch(x Watcher) {
 	}
 }
 
-// Watched returns the number of watchers and armed triggers, for metrics and tests.
+// Watched returns the number of watchers and armed triggers, for tests.
 func (p *Partition) Watched() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()

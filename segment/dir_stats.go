@@ -41,9 +41,9 @@ type DirStats struct {
 	AppendedBytes   int64
 	Writes          int64 // write operations; AppendedBatches/Writes measures group commit
 	WrittenBytes    int64 // including rewrites of partial blocks
-	Flushes         int64 // durable writes and flushes
+	Flushes         int64 // durable writes
 	QueuedLogs      int64 // logs waiting for the writer now
-	InFlight        int64 // writes and flushes in flight
+	InFlight        int64 // writes in flight
 	SegmentsCreated int64
 	SegmentRolls    int64
 	SegmentsDeleted int64

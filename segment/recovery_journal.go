@@ -102,7 +102,7 @@ func (d *Dir) createJournalDir() error {
 }
 
 const (
-	// defaultJournalBytes is the size of a file. Recovery reads each file that is in use completely.
+	// defaultJournalBytes is the size of the largest journal file. Recovery reads each file that is in use completely.
 	defaultJournalBytes = 128 << 20
 	minJournalBytes     = 1 << 20
 	// journalFiles is the most files that the journal may have. Only thousands of busy logs need them all, because their checkpoints

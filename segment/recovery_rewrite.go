@@ -24,7 +24,7 @@ func (r *segmentRecovery) mustRewrite() bool {
 }
 
 // markForRewrite adds the positions of the next batch above the recovery point. This applies whatever the log's
-// durability is now, because the failed flush may have been the one that ended its time as an Async log.
+// durability is now, because version 1.0.0 may have failed in the flush that ended its time as an Async log.
 func (r *segmentRecovery) markForRewrite(from, to int64) {
 	if r.rewriteTo == 0 {
 		r.rewriteFrom = from

@@ -207,8 +207,8 @@ func (w *writer) mustNotSleep(closing bool) bool {
 	return len(w.pending) > 0 || w.closing != closing || w.canResume() || w.pinged.Load()
 }
 
-// dispatch chooses the path of a log whose commit is opQueued, and passes the log on. It returns false if the log must wait for a
-// place in a commit group: the group is full, or isNext is false because other logs have waited longer.
+// dispatch chooses the path of a log whose commit is opQueued, and adds it to the group or a queue. It returns false if the log must
+// wait for a place in a commit group: the group is full, or isNext is false because other logs have waited longer.
 func (w *writer) dispatch(l *Log, isNext bool) (done bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

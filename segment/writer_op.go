@@ -30,7 +30,7 @@ type segmentWrites struct {
 	writebacks         queue[*Log] // logs that wait for a write-back
 	free               []*writeOp
 	writebacksInFlight int
-	// owedBytes is the size of the last commit group, less what has been written to segments since. See yieldsToWriteback.
+	// owedBytes is the size of the last commit group, minus what has been written to segments since. See yieldsToWriteback.
 	owedBytes int
 }
 

@@ -38,7 +38,7 @@ type fetchOp struct {
 	budget   int64     // bytes taken from Service.fetchBudget
 	holder   fair.User // of budget, and of cold-read slots
 
-	*fetchSet // that of serving, or own
+	*fetchSet // points to serving.partitions or to own
 	own       fetchSet
 	start     int // the entry that is read first
 	ranges    []segment.Range

@@ -79,7 +79,7 @@ func (op *fetchOp) finish() {
 func (op *fetchOp) omitUnchanged() {
 	op.rotateSession()
 	for _, e := range op.entries {
-		e.omitted, e.sent = !op.full && !e.hasNews(), e.state()
+		e.omitted, e.sent = !op.full && !e.mustReport(), e.state()
 	}
 }
 

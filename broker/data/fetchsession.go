@@ -99,7 +99,7 @@ func (op *fetchOp) leaveSession() {
 // fetchConditions, with session.roles and session.nearby, is all that can change the result of an idle entry without firing its trigger.
 type fetchConditions struct {
 	image     int64  // the version of the metadata, which includes the ACLs
-	replicas  uint64 // they follow the metadata later
+	replicas  uint64 // the generation of the replica manager, which applies the metadata later
 	standing  isr.Standing
 	conn      uint64 // stands for the client's address and listener
 	version   int16
@@ -195,5 +195,5 @@ type sentState struct {
 
 func (e *fetchEntry) state() sentState { return sentState{e.highWatermark, e.logStart, e.err != 0} }
 
-// hasNews reports whether an incremental response must include the partition.
-func (e *fetchEntry) hasNews() bool { return e.bytes > 0 || e.endsFetch() || e.sent != e.state() }
+// mustReport reports whether an incremental response must include the partition.
+func (e *fetchEntry) mustReport() bool { return e.bytes > 0 || e.endsFetch() || e.sent != e.state() }

@@ -125,7 +125,7 @@ func (op *fetchOp) resume() {
 // and a complete pass each time would monopolize the event loop.
 func (op *fetchOp) mayComplete(changed []*fetchEntry) bool {
 	otherCause := len(changed) == 0 || op.scanned.awaitsSchema
-	if otherCause || 2*len(changed) >= len(op.entries) { // or a complete pass costs little more
+	if otherCause || 2*len(changed) >= len(op.entries) { // with so many changes, a complete pass costs little more
 		return true
 	}
 	defer op.release()

@@ -38,9 +38,9 @@ type session struct {
 	epoch      int32 // the epoch the next request must carry
 	nameBytes  int64 // 0 or unknownNameBytes
 	partitions fetchSet
-	conditions fetchConditions // under which the idle entries were read, like roles and nearby
-	roles      []string
-	nearby     []int32
+	conditions fetchConditions // under which the idle entries were read
+	roles      []string        // of the principal, at that time
+	nearby     []int32         // the brokers near the client, at that time
 
 	mu      sync.Mutex
 	busy    bool

@@ -48,9 +48,9 @@
 // The fetches of a session run one after another. A session ends if it gets a third fetch while two are in progress.
 //
 // A session has a watch for each partition, and a fetch visits only those that are pending, the least recently served first
-// (watch.go). A watch stays pending until a fetch finds nothing to acquire and enlists it with the share partition. When that has
-// records again, for whatever reason, it marks all its watches as pending and wakes the oldest waiting fetch (waiter.go). A session
-// between two fetches is only marked, so it holds up no other. A change of the metadata or of the session's partitions makes the
+// (watch.go). A watch stays pending until a fetch finds nothing to acquire and enlists it with the share partition. When the partition
+// has records again, it marks all its watches as pending and wakes the oldest waiting fetch (waiter.go). A session
+// between two fetches is only marked, so it delays no other session. A change of the metadata or of the session's partitions makes the
 // next fetch visit all of them.
 //
 // The requests of package extension/sessionless have no session (sessionless.go). Their locks belong to a hash of the

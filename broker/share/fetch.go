@@ -139,7 +139,7 @@ func (f *fetch) begin(req *kmsg.ShareFetchRequest) failure {
 		f.session = nil // it has ended, which would cut short the wait before the refusal
 		return refusal
 	}
-	// Every change takes a turn, which releases the watches that the session is no longer charged for.
+	// A request that changes the partitions always runs as a fetch, to release the watches that are no longer charged.
 	if ids := f.session.partitions.Load(); ids != before || !req.IsRenewAck && len(*ids) > 0 {
 		if f.session.fetches.Add(1) > maxSessionFetches {
 			f.s.endSession(f.session)

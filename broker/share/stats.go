@@ -37,7 +37,7 @@ type Stats struct {
 	Dropped [outcome.Count]int64
 	// These count bytes or events from the start of the process.
 	FetchedBytes, FailedAcks, RefusedSessions, Loads, Writes, StoreFailures, DeadLetterRetries, MixedResponses int64
-	// Visits counts how often fetches have looked for records in a share partition.
+	// Visits counts how often fetches have looked for records in a share partition, for tests.
 	Visits int64
 }
 

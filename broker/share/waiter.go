@@ -107,7 +107,7 @@ func (w *watch) leave() {
 	}
 }
 
-// endWait passes the wake-ups that the fetch has not used on. Others may also have waited for its turn to read.
+// endWait passes unused wake-ups on to other fetches. It also wakes those that could not read while this fetch was reading.
 func (f *fetch) endWait() {
 	f.session.watches.setWaiter(nil)
 	for _, e := range f.entries {

@@ -45,7 +45,7 @@ func (p *pacer) sending(bytes int) {
 	}
 }
 
-// reset lets the next writes go at once.
+// reset lets the next writes start at once.
 func (p *pacer) reset() {
 	if p.unanswered.Swap(0) >= maxUnanswered {
 		p.answer.raise()
