@@ -18,7 +18,7 @@
 //
 // A system call and the wake-up of its reader cost far more than a frame. So one write carries the frames of all partitions that
 // have new batches. The follower appends those that arrive together before it wakes the log dir's writer, and one write carries
-// the reports of a whole commit group. After two small writes without a report, the leader waits up to 2 ms for a report (pacer.go).
+// the reports of a whole commit group.
 //
 // Every frame has the high watermark. One that no batch has carried is sent within 50 ms, or at once if consumers
 // read from the partition's followers. A new log start offset is sent at once, because DeleteRecords waits for the followers.

@@ -33,7 +33,6 @@ type leaderLink struct {
 	stream     *leaderStream
 	queue      *sendQueue
 	compressor compressor
-	pacer      pacer
 
 	// writeMu serializes the writers of the catch-up connection. It is held from the commit of a frame to the end of
 	// its write, so frames are written in the order of their credit.
@@ -45,7 +44,6 @@ type leaderLink struct {
 func newLeaderLink(s *leaderStream, sock *socket, queue *sendQueue, hello *record) *leaderLink {
 	l := &leaderLink{link: link{socket: sock, wake: newWriterSignal()}, stream: s, queue: queue}
 	queue.wake, queue.window = l.wake, hello.bytes
-	l.pacer.answer, l.pacer.timer = newSignal(), time.NewTimer(0)
 	l.compressor.init(hello.codec)
 	l.compressor.memory = s.transport.memory.compressed
 	return l
@@ -64,7 +62,6 @@ func (l *leaderLink) read() error {
 		if err := l.socket.input.readRecord(&r); err != nil {
 			return err
 		}
-		l.pacer.reset()
 		if err := l.handleBuffered(&r); err != nil {
 			return err
 		}
@@ -103,10 +100,8 @@ func (l *leaderLink) write() error { return l.runWriter(l.stream.ctx, l.writeDue
 // writeDue sends what is due in one write.
 func (l *leaderLink) writeDue() error {
 	if l.isTail() {
-		l.pacer.wait(l.stream.transport.limits.paceDelay)
 		l.stream.addRefusals(&l.out)
 		l.addTailFrames()
-		l.pacer.sending(l.out.payload)
 	} else {
 		l.startCatchUpFrames()
 	}
@@ -139,7 +134,6 @@ func (l *leaderLink) addTailFrames() {
 		}
 		l.ranges = release(f.batches)
 	}
-	l.pacer.reset() // the write is full
 	l.wake.raise()
 }
 

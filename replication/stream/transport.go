@@ -85,13 +85,9 @@ type limits struct {
 	tailWindow, catchUpWindow int64 // bytes of credit for each lane
 	tick                      time.Duration
 	announceDelay             time.Duration // the longest that a new high watermark waits for batches to travel with
-	paceDelay                 time.Duration // the longest that a pacer delays a write
 }
 
-var defaultLimits = limits{
-	tailWindow: 32 << 20, catchUpWindow: 16 << 20,
-	tick: 250 * time.Millisecond, announceDelay: 50 * time.Millisecond, paceDelay: 2 * time.Millisecond,
-}
+var defaultLimits = limits{tailWindow: 32 << 20, catchUpWindow: 16 << 20, tick: 250 * time.Millisecond, announceDelay: 50 * time.Millisecond}
 
 var errClosed = errors.New("the broker is shutting down")
 

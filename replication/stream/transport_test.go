@@ -4,7 +4,6 @@ import (
 	"errors"
 	"log/slog"
 	"math/rand/v2"
-	"runtime"
 	"runtime/debug"
 	"slices"
 	"sync"
@@ -119,32 +118,6 @@ func TestARequestTakesOneFrameForEachBatchAndOneWriteEachWay(t *testing.T) {
 	t.Logf("%d requests took %d writes of the leader and %d of the follower", requests, sent, reported)
 	if max(sent, reported) > requests*3/2 {
 		t.Error("too many writes")
-	}
-}
-
-func TestBatchesShareAFrameWhileTheFollowerIsBusy(t *testing.T) {
-	p := newPair(t, "none")
-	p.leader.limits.tick, p.follower.limits.tick, p.leader.limits.paceDelay = time.Hour, time.Hour, time.Minute
-	l, f := p.add(0)
-	disk := make(chan struct{})
-	f.onAppend = func(b []byte) { <-disk; f.keep(b) }
-	f.subscribe()
-	p.awaitCopy(l, f)
-	f.frames.Store(0)
-	for i := range int64(50) {
-		l.append(noise(100))
-		wait.Until(t, time.Minute, "the first batches are sent", func() bool {
-			return p.leader.Stats().PayloadBytesSent >= 100*min(i+1, maxUnanswered)
-		})
-		runtime.Gosched()
-	}
-	if sent := p.leader.Stats().PayloadBytesSent; sent != 100*maxUnanswered {
-		t.Errorf("%d bytes were sent without a report", sent)
-	}
-	close(disk)
-	p.awaitCopy(l, f)
-	if n := f.frames.Load(); n != maxUnanswered+1 {
-		t.Errorf("50 batches took %d frames", n)
 	}
 }
 
