@@ -7,8 +7,6 @@ import (
 	"math/bits"
 
 	"golang.org/x/sys/unix"
-
-	"millrace/segment/crccopy"
 )
 
 const (
@@ -48,8 +46,16 @@ type Group struct {
 	mem     []byte // mapped
 	n       int
 	entries uint32
-	missing int          // bytes of the last entry that Fill has yet to add
-	sums    crccopy.Sums // of the entries
+	missing int       // bytes of the last entry that Fill has yet to add
+	sums    checksums // of the entries
+}
+
+// checksums are two CRCs of the same bytes. They are computed entry by entry, while the bytes are in the CPU cache.
+type checksums struct{ castagnoli, ieee uint32 }
+
+func (s *checksums) add(p []byte) {
+	s.castagnoli = crc32.Update(s.castagnoli, castagnoli, p)
+	s.ieee = crc32.Update(s.ieee, crc32.IEEETable, p)
 }
 
 // NewGroup returns an empty group with a capacity of size bytes, which must be a multiple of Block.
@@ -93,14 +99,15 @@ func (g *Group) Add(e *Entry, n int) {
 	g.n += entryHeader
 	g.n += copy(g.mem[g.n:], e.Name)
 	binary.LittleEndian.PutUint16(h[6:], checkEntry(h[:entryHeader+len(e.Name)]))
-	g.sums.Add(h[:entryHeader+len(e.Name)])
+	g.sums.add(h[:entryHeader+len(e.Name)])
 	g.missing = n
 	g.entries++
 }
 
 // Fill copies the next part of the last entry's data into the group, and checksums it.
 func (g *Group) Fill(data []byte) {
-	g.sums.Copy(g.mem[g.n:], data)
+	copy(g.mem[g.n:g.n+len(data)], data)
+	g.sums.add(data)
 	g.n += len(data)
 	g.missing -= len(data)
 }
@@ -128,8 +135,8 @@ func (g *Group) seal(u incarnation, sequence uint64, concurrent bool) []byte {
 	binary.LittleEndian.PutUint64(h[24:], sequence)
 	binary.LittleEndian.PutUint32(h[32:], entries)
 	g.checkFilled()
-	binary.LittleEndian.PutUint32(g.mem[g.n:], g.sums.IEEE)
-	binary.LittleEndian.PutUint32(h[36:], crc32.Update(g.sums.Castagnoli, castagnoli, g.mem[g.n:end]))
+	binary.LittleEndian.PutUint32(g.mem[g.n:], g.sums.ieee)
+	binary.LittleEndian.PutUint32(h[36:], crc32.Update(g.sums.castagnoli, castagnoli, g.mem[g.n:end]))
 	binary.LittleEndian.PutUint64(h[40:], u.salt)
 	binary.LittleEndian.PutUint32(h[8:], crc32.Checksum(h[12:], castagnoli))
 	out := g.mem[:padded(end)]
@@ -146,7 +153,7 @@ func (g *Group) zeroFill(n int64) []byte {
 
 // Reset empties the group.
 func (g *Group) Reset() {
-	g.n, g.entries, g.missing, g.sums = groupHeader, 0, 0, crccopy.Sums{}
+	g.n, g.entries, g.missing, g.sums = groupHeader, 0, 0, checksums{}
 }
 
 func padded(n int) int64 { return (int64(n) + Block - 1) / Block * Block }
