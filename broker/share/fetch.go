@@ -284,6 +284,9 @@ func (f *fetch) fail(e *fetchEntry, err error) {
 // poll acquires records, and waits for them if there are none.
 func (f *fetch) poll() {
 	if f.want.Done() || len(*f.ids) == 0 {
+		for w := range f.session.watches.pass {
+			f.resolve(w) // as in Kafka, a fetch that wants no records still gets the errors
+		}
 		return
 	}
 	for last := false; ; last = !f.sleep() {
