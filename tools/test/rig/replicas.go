@@ -5,10 +5,16 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"millrace/segment/batch"
+	"millrace/segment/checkpointfile"
+	"millrace/segment/dirname"
+	"millrace/segment/vfs"
 )
 
 // CompareReplicas checks that the log dirs of stopped nodes hold the same bytes for each partition of a Workload and
@@ -51,8 +57,9 @@ func compareReplicas(logDirs, moreTopics []string, tiered bool) (total int64, er
 // comparePartition returns the number of bytes that it has compared. With onlyTails those are as many as the shortest log has.
 func comparePartition(logDirs []string, name string, onlyTails bool) (int64, error) {
 	var sizes []int64
+	end := comparedEnd(logDirs, name)
 	for _, dir := range logDirs {
-		size, err := copyLog(io.Discard, filepath.Join(dir, name), 0)
+		size, err := copyLog(io.Discard, filepath.Join(dir, name), 0, end)
 		if err != nil {
 			return 0, err
 		}
@@ -62,7 +69,7 @@ func comparePartition(logDirs []string, name string, onlyTails bool) (int64, err
 	var want []byte
 	for i, dir := range logDirs {
 		h := sha256.New()
-		if _, err := copyLog(h, filepath.Join(dir, name), sizes[i]-shortest); err != nil {
+		if _, err := copyLog(h, filepath.Join(dir, name), sizes[i]-shortest, end); err != nil {
 			return 0, err
 		}
 		if i == 0 {
@@ -75,8 +82,24 @@ func comparePartition(logDirs []string, name string, onlyTails bool) (int64, err
 	return shortest, nil
 }
 
-// copyLog writes the segment files of a partition to w in offset order, without the first skip bytes. It returns their whole size.
-func copyLog(w io.Writer, dir string, skip int64) (size int64, _ error) {
+// comparedEnd returns the offset below which the replicas must be equal. A node that becomes a group coordinator while the cluster
+// stops writes a record that may never be committed, so for that topic it is the highest known high watermark.
+func comparedEnd(logDirs []string, name string) (end int64) {
+	topic, partition, _ := dirname.ParsePartition(name)
+	for _, dir := range logDirs {
+		if f, err := checkpointfile.Load(vfs.OS{}, filepath.Join(dir, "replication-offset-checkpoint")); err == nil {
+			committed, _ := f.Get(topic, partition)
+			end = max(end, committed)
+		}
+	}
+	if topic != "__consumer_offsets" || end == 0 {
+		return math.MaxInt64
+	}
+	return end
+}
+
+// copyLog writes a partition's batches below offset end to w, without the first skip bytes. It returns their whole size.
+func copyLog(w io.Writer, dir string, skip, end int64) (size int64, _ error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return 0, err
@@ -86,6 +109,7 @@ func copyLog(w io.Writer, dir string, skip int64) (size int64, _ error) {
 			continue
 		}
 		content, err := os.ReadFile(filepath.Join(dir, e.Name()))
+		content = batchesBelow(content, end)
 		if err == nil {
 			_, err = w.Write(content[min(max(skip-size, 0), int64(len(content))):])
 		}
@@ -95,4 +119,16 @@ func copyLog(w io.Writer, dir string, skip int64) (size int64, _ error) {
 		size += int64(len(content))
 	}
 	return size, nil
+}
+
+// batchesBelow cuts the content of a segment before the first batch from offset end on.
+func batchesBelow(content []byte, end int64) []byte {
+	for at := 0; at+batch.HeaderSize <= len(content); {
+		b := batch.Batch(content[at:])
+		if b.BaseOffset() >= end {
+			return content[:at]
+		}
+		at += max(b.Size(), batch.HeaderSize)
+	}
+	return content
 }
