@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -20,6 +21,8 @@ import (
 
 // finishStore starts the stopped nodes, whose caches are then empty. It reads the tiered topics and the backups, and deletes both.
 func (t *trial) finishStore(ctx context.Context) error {
+	// Disks that were mounted again may have new device numbers. If all brokers' have, they only read the store for 70 s after a start.
+	t.cluster.patience += 70 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, 3*t.cluster.patience)
 	defer cancel()
 	c, w := t.cluster, t.tiered
