@@ -27,7 +27,7 @@ func TestWritebackLosesNothing(t *testing.T) {
 					}
 					return d, all
 				}
-				d, all := open()
+				_, all := open()
 				for n := range batches {
 					for _, l := range all {
 						l.append(build(t, 1, 1000+400*n, h.nowMs()))
@@ -46,7 +46,7 @@ func TestWritebackLosesNothing(t *testing.T) {
 				}
 				check(all[:logs/2])
 				h.crash()
-				d, all = open()
+				d, all := open()
 				check(all)
 				all[0].append(build(t, 2, 1000, h.nowMs()))
 				all[0].settle()
