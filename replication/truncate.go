@@ -64,8 +64,8 @@ func (p *Partition) restartAsFollower(c cut, epoch isr.LeaderEpoch) {
 	})
 }
 
-// makeRoomForProducers discards the old records, which take the space that the producers need. The replica then restarts its empty log
-// again. It lacks its producers until then, so an eligible replica only gives up its eligibility, and makes room at its next attempt.
+// makeRoomForProducers discards the old records if the leader's producer snapshot does not fit on the disk. The next attempt stores
+// the snapshot. The replica must not be elected in between, so a member of the ISR or ELR first only asks to be removed from them.
 func (p *Partition) makeRoomForProducers(c cut) {
 	p.mu.Lock()
 	eligible := p.replica.Eligible()

@@ -82,8 +82,8 @@ func comparePartition(logDirs []string, name string, onlyTails bool) (int64, err
 	return shortest, nil
 }
 
-// comparedEnd returns the offset below which the replicas must be equal. A node that becomes a group coordinator while the cluster
-// stops writes a record that may never be committed, so for that topic it is the highest known high watermark.
+// comparedEnd returns the offset below which the replicas must be equal. Only __consumer_offsets has a limit, its highest known high
+// watermark: a node that becomes a group coordinator while the cluster stops writes a record that may never be committed.
 func comparedEnd(logDirs []string, name string) (end int64) {
 	topic, partition, _ := dirname.ParsePartition(name)
 	for _, dir := range logDirs {
