@@ -59,8 +59,6 @@ type Dir struct {
 	engineName  string
 	ioName      string
 	clean       bool // the last process shut down cleanly
-	// recoveryPointsLost is set if their checkpoint file was corrupt at the start.
-	recoveryPointsLost bool
 
 	// From meta.properties.
 	id          string // directory.id
@@ -225,7 +223,6 @@ func (d *Dir) loadState() (err error) {
 		if !errors.Is(err, checkpointfile.ErrCorrupt) {
 			return err
 		}
-		d.recoveryPointsLost = true
 		d.log.Warn("recovery point checkpoint is corrupt; recovery will read all logs from their start", "err", err)
 	}
 	if d.startOffsets, err = checkpointfile.Load(d.disk, filepath.Join(d.opts.Path, startOffsetFile)); err != nil {

@@ -103,11 +103,11 @@ func TestDamageEndsWhenItsRecordsAreDeletedOrItIsCleared(t *testing.T) {
 	}
 }
 
-func TestACorruptBatchCostsAnAsyncLogWithoutARecoveryPointNoLaterSegment(t *testing.T) {
+func TestACorruptBatchCostsAnAsyncLogNoLaterSegment(t *testing.T) {
 	for name, tc := range map[string]struct {
 		checkpoint string
 		crashed    bool
-	}{"moved by hand": {"0\n0\n", false}, "corrupt checkpoint": {"garbage", true}} {
+	}{"moved by hand": {"0\n0\n", false}, "corrupt checkpoint": {"garbage", true}, "old checkpoint": {"0\n1\nt 0 1\n", true}} {
 		t.Run(name, func(t *testing.T) {
 			h := onOne(t)
 			batchBytes := stoppedLog(t, h)
@@ -133,7 +133,7 @@ func TestACorruptBatchCostsAnAsyncLogWithoutARecoveryPointNoLaterSegment(t *test
 }
 
 // Version 1.0.0 did not flush the writes of an Async log, so a power loss could drop one and keep later ones.
-func TestAnAsyncLogEndsAtItsFirstMissingWrite(t *testing.T) {
+func TestAMissingWriteOfAnAsyncLogIsReportedAndLaterOnesStay(t *testing.T) {
 	h := onOne(t)
 	batchBytes := stoppedLog(t, h)
 	h.cfg.Durability = segment.Async
@@ -145,7 +145,7 @@ func TestAnAsyncLogEndsAtItsFirstMissingWrite(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if l := h.log(h.open(), "t"); len(l.contents()) != 1 || l.Damaged() {
+	if l := h.log(h.open(), "t"); l.LogEndOffset() != 6 || !l.Damaged() {
 		t.Errorf("the log ends at %d; damaged: %v", l.LogEndOffset(), l.Damaged())
 	}
 }

@@ -242,7 +242,7 @@ func (r *logRecovery) recoverSegment(i int, rp int64) error {
 	if begun || !last && r.replayedTo > l.segments[i+1].baseOffset { // even if its first batch is corrupt
 		next = l.segments[i+1].baseOffset
 	}
-	sr := &segmentRecovery{logRecovery: r, seg: seg, recoveryPoint: rp, next: next, async: r.mayLackOldWrites()}
+	sr := &segmentRecovery{logRecovery: r, seg: seg, recoveryPoint: rp, next: next}
 	if err := sr.run(fi.Size()); err != nil {
 		return fmt.Errorf("recover %s: %w", seg.path+logSuffix, err)
 	}
@@ -257,11 +257,6 @@ func (r *logRecovery) recoverSegment(i int, rp int64) error {
 			next = -1 // the next file was created, but the log continued without it
 		}
 	}
-	if next >= 0 && !sr.hasSuccessor() {
-		r.dir.log.Warn("segment was not completely flushed before the crash; removing the later segments",
-			"file", seg.path+logSuffix, "end_offset", seg.nextOffset, "next_base_offset", next)
-		next = -1
-	}
 	if next < 0 {
 		if err := r.dropSegmentsAfter(i); err != nil {
 			return err
@@ -274,16 +269,6 @@ func (r *logRecovery) recoverSegment(i int, rp int64) error {
 		seg.setState(segmentIdle) // the next append continues it
 	}
 	return nil
-}
-
-// mayLackOldWrites reports whether a crash may have left gaps above the recovery point, so that the log ends at the first invalid data
-// there. That needs a recovery point: if it was lost, or the log was brought here by hand, one corrupt batch would cost all later ones.
-// Only version 1.0.0 leaves such gaps, because it wrote Async logs without flushing them.
-func (r *logRecovery) mayLackOldWrites() bool {
-	l := r.log
-	_, known := r.dir.recoveryPoints.Get(l.topic, l.partition)
-	lost := !known && l.lifecycle == logRecovering && (r.dir.clean || r.dir.recoveryPointsLost)
-	return l.cfg.Durability == Async && !lost
 }
 
 // dropEmptySegment removes segment i, an empty file in the middle of the log, and recovers the segment that takes its

@@ -24,9 +24,6 @@ type segmentRecovery struct {
 	recoveryPoint int64 // everything below it was on disk, so missing or invalid data there is corruption
 	next          int64 // base offset of the next segment if any later segment has batches; otherwise -1
 	read          int64 // bytes scanned
-	// async is set for an Async log, which version 1.0.0 may have written. Above the recovery point writes of any age may be
-	// missing, and the log ends at the first of them.
-	async bool
 
 	scan  *scan.Scanner
 	file  *filecache.File
@@ -70,7 +67,7 @@ func (r *segmentRecovery) run(fileSize int64) (err error) {
 		return err
 	}
 	if r.x == nil {
-		if r.hasSuccessor() {
+		if r.next >= 0 {
 			seg.pendingEntries = nil // the first lookup that finds disk space rebuilds the indexes
 		}
 		return nil
@@ -316,10 +313,7 @@ func (r *segmentRecovery) hasFlippedOffset(b batch.Batch, least int64) bool {
 
 // requiredEnd returns the offset that this segment is known to have reached.
 func (r *segmentRecovery) requiredEnd() int64 {
-	switch {
-	case r.async:
-		return r.recoveryPoint
-	case r.next >= 0:
+	if r.next >= 0 {
 		return r.next
 	}
 	return max(r.recoveryPoint, r.replayedTo)
@@ -329,11 +323,6 @@ func (r *segmentRecovery) requiredEnd() int64 {
 // an Async log may never have written them.
 func (r *segmentRecovery) endsEarly(least int64) bool {
 	return least < r.requiredEnd() && r.log.start.Load() < r.requiredEnd()
-}
-
-// hasSuccessor reports whether the log continues in a later segment. It is valid once the end of this segment is known.
-func (r *segmentRecovery) hasSuccessor() bool {
-	return r.next >= 0 && (!r.async || r.seg.nextOffset >= r.next)
 }
 
 // classifyInvalid decides whether invalid data at pos is corruption or a torn write. If found is true, the data had
@@ -360,12 +349,12 @@ func (r *segmentRecovery) classifyInvalid(pos, least, fileSize int64) (to, offse
 		far := at-pos > maxWrite+blockSize
 		// The batch with the log start offset may begin below the recovery point and yet have been written after it.
 		wasOnDisk := r.endsEarly(least) || least < r.requiredEnd() && offset <= r.log.start.Load()
-		if !far && !r.async && !wasOnDisk {
+		if !far && !wasOnDisk {
 			if _, far, _, err = r.scan.Next(pos+maxWrite+blockSize, offset, r.epoch); err != nil {
 				return 0, 0, false, err
 			}
 		}
-		if wasOnDisk || far && !r.async {
+		if wasOnDisk || far {
 			return at, offset, true, nil
 		}
 		_, found, err = r.wasComplete(pos, least)
@@ -390,7 +379,7 @@ func (r *segmentRecovery) wasComplete(pos, least int64) (next int64, complete bo
 		return 0, false, err
 	case cause == scan.FlippedBit && next > least:
 		return next, true, nil
-	case cause == scan.Changed && !r.async:
+	case cause == scan.Changed:
 		r.dir.log.Error("truncating a corrupt batch at the end of the log; its records and later ones may have been acknowledged",
 			"file", r.seg.path+logSuffix, "position", pos, "offset", least)
 		r.log.noteDamage(max(least, r.log.start.Load()))
