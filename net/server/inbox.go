@@ -5,13 +5,8 @@ import "millrace/net/handoff"
 // Other goroutines hand work to a loop by pushing it on one of the loop's lists and calling notify.
 
 // answered hands an answered request to the loop, from any goroutine. Only a push on an empty list sends a wakeup, and
-// the resulting pass takes the whole list. Requests answered by the pass itself, mostly fetches that waited for data,
-// are handled directly.
+// the resulting pass takes the whole list.
 func (l *loop) answered(r *Request) {
-	if l.inPass() {
-		l.reply(r)
-		return
-	}
 	for {
 		head := l.answers.Load()
 		r.nextReady = head
@@ -52,14 +47,10 @@ func (l *loop) postFor(c *Conn, t Task) {
 	l.notify()
 }
 
-// notify arranges for a pass, unless one is already pending, or the caller is the loop's own pass, which checks for work
-// before it ends.
+// notify arranges for a pass, unless one is pending or running. A pass checks for work before it ends.
 func (l *loop) notify() {
 	if l.stopped.Load() {
 		l.runAfterStop()
-		return
-	}
-	if l.inPass() {
 		return
 	}
 	if l.wakeupPending.CompareAndSwap(false, true) {

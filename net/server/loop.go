@@ -2,7 +2,6 @@ package server
 
 import (
 	"os"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -33,14 +32,13 @@ type loop struct {
 
 	wakeupSocket     *os.File // our end of the wakeup socket pair
 	wakeupConn       gnet.Conn
-	wakeupPending    atomic.Bool             // a wakeup byte has been sent or deferred
+	wakeupPending    atomic.Bool             // a wakeup byte has been sent or deferred, and its pass has not ended
 	answers          atomic.Pointer[Request] // answered requests, newest first
 	wakes            atomic.Pointer[Conn]    // connections with wakeReasons set, newest first
 	mu               sync.Mutex
 	posted           []postedTask // guarded by mu
 	sparePosted      []postedTask // guarded by mu; reused as the next posted
 	backlogged       bool         // guarded by mu; backlog is not empty
-	passThread       atomic.Int32 // ID of the thread running a pass, or 0
 	ticked           atomic.Bool
 	hasConns         atomic.Bool               // conns is not empty
 	pinged           atomic.Bool               // Server.Ping awaits an answer
@@ -74,26 +72,14 @@ type loop struct {
 	yielder       wait.Yielder
 }
 
-func thread() int32 { return int32(unix.Gettid()) }
-
-// inPass reports whether the caller is running inside this loop's pass.
-func (l *loop) inPass() bool {
-	t := l.passThread.Load()
-	return t != 0 && t == thread()
-}
-
 // pass does all the work queued for the loop, in one or more rounds. It runs when the wakeup socket is readable.
 func (l *loop) pass() {
-	l.wakeupPending.Store(false)
 	l.now = time.Now()
-	runtime.LockOSThread()
-	l.passThread.Store(thread())
 	l.round()
 	for i := 0; l.needsAnotherRound(i); i++ {
 		l.round()
 	}
-	l.passThread.Store(0)
-	runtime.UnlockOSThread()
+	l.wakeupPending.Store(false) // before the last look for work, so that no wakeup is lost
 	if len(l.requeued) > 0 || l.hasPendingWork() {
 		l.notify()
 	}
@@ -112,20 +98,20 @@ func (l *loop) needsAnotherRound(i int) bool {
 	if l.hasPendingWork() {
 		return i < ownRounds
 	}
-	return len(l.requeued) > 0 && i < quietRounds && !l.ticked.Load() && !l.socketsReady()
+	return len(l.requeued) > 0 && i < quietRounds && !l.socketsReady()
 }
 
-// hasPendingWork reports whether work was queued too late for the last round. No wakeup is sent for work that the pass
-// queues itself.
+// hasPendingWork reports whether work was queued too late for the last round. No wakeup is sent during a pass, so this must
+// cover every reason for notify except requeue.
 func (l *loop) hasPendingWork() bool {
-	return len(l.dirty) > 0 || l.sockets.due || l.canResumeWaiters() || !l.empty()
+	return len(l.dirty) > 0 || l.sockets.due || l.ticked.Load() || l.canResumeWaiters() || !l.empty()
 }
 
 // round takes the work from each list once.
 func (l *loop) round() {
 	l.passSent = 0
-	l.takeAnswers()
 	l.runPosted()
+	l.takeAnswers() // most come from the posted tasks
 	l.takeWakes()
 	ticked := l.ticked.Swap(false)
 	if ticked {
