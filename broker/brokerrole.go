@@ -241,6 +241,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 		TicketOf:         groupTicket,
 		MayMatch:         b.guard.MayMatch,
 		ShareState:       b.shareState,
+		HighWatermark:    b.inSyncHighWatermark,
 		Call:             b.calls.Call,
 	})
 	b.markers = &txn.MarkerHandler{Replicas: b.replicas, WriteData: b.data.WriteMarker, WriteOffsets: b.groups.WriteMarker}
@@ -422,6 +423,15 @@ func groupTicket(c server.Client) group.Ticket {
 		return nil
 	}
 	return t
+}
+
+// inSyncHighWatermark is group.Options.HighWatermark. Any other replica may have records that an unclean election has given up.
+func (b *Broker) inSyncHighWatermark(t *meta.Topic, partition int32) int64 {
+	p, err := b.replicas.Lookup(t.Name, partition)
+	if err != nil || p.TopicID != t.ID || p.CheckFollowerRead(t.Partitions[partition].LeaderEpoch) != nil {
+		return 0
+	}
+	return p.HighWatermark()
 }
 
 // watchLeaderships tells the coordinators from now on when the leadership of one of their partitions changes.

@@ -60,7 +60,7 @@
 //
 // The leader of a topic that names groups in retention.consumed.groups asks which of them have moved (moves.go), and moves
 // them past records that nobody can receive (queueleader.go). These are Kafka's requests with a tagged field, which counts
-// only if a node has sent it. Clients cannot move such a group past records by accident (queueguard.go).
+// only if a node has sent it. Clients cannot move such a group past records by accident (queueguard.go, logend.go).
 //
 // # Mirrors
 //
@@ -106,7 +106,8 @@
 //
 // # Goroutines
 //
-// Any goroutine may call the request handlers, which do not block. Handlers that have to wait take a reply function.
+// Any goroutine may call the request handlers. Those that wait for a write take a reply function. A client's request
+// about a queue can block, without a lock, while the partition's leader is asked.
 // One goroutine expires offsets, and the coordinator.Runtime has its own. A consumer group starts one to match its
 // regular expressions. Close stops them all.
 package group

@@ -64,7 +64,7 @@ func newBench(t testing.TB, change ...func(*Config)) *bench {
 func (b *bench) start() {
 	b.s = New(Options{Topics: b.disk, Config: b.cfg, NodeID: 7, AddToTransaction: b.txn.AddToTransaction,
 		Logger: slog.New(slog.NewTextHandler(io.Discard, nil)), Now: func() time.Time { return b.clock },
-		Image: func() *meta.Image { return b.image }})
+		Image: func() *meta.Image { return b.image }, HighWatermark: func(*meta.Topic, int32) int64 { return 1 << 62 }})
 	b.s.spawn = func(f func()) { b.spawned = append(b.spawned, f) }
 	if _, err := b.disk.EnsureInternal(OffsetsTopic, b.cfg.OffsetsTopicPartitions, nil); err != nil {
 		b.t.Fatal(err)

@@ -28,7 +28,7 @@ func (s *Service) OffsetCommit(client server.Client, req *kmsg.OffsetCommitReque
 }
 
 // beginCommit resolves the topics of c, starts its timeout and returns its shard, locked. It returns nil if it has
-// answered c instead.
+// answered c instead. It may block; see compareWithLogEnds.
 func (s *Service) beginCommit(c *commit) *shard {
 	c.resp = c.req.ResponseKind().(*kmsg.OffsetCommitResponse)
 	c.deletions = s.deletions.Load()
@@ -41,6 +41,7 @@ func (s *Service) beginCommit(c *commit) *shard {
 		c.reply(c.resp) // nothing to commit, so do not create the group
 		return nil
 	}
+	s.compareWithLogEnds(c)
 	sh, err := s.lockShardFor(c.user, c.req.Group)
 	if err != nil {
 		c.fail(err)
@@ -104,6 +105,7 @@ type commitOffset struct {
 	topicPartition
 	offset
 	topic, part int // indexes of the partition in the response
+	placement   placement
 }
 
 // resolve builds the response and collects the partitions that exist.

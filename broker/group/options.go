@@ -48,6 +48,8 @@ type Options struct {
 	// MayMatch reports whether a client's regular expression may match a topic. If nil, it may match all.
 	MayMatch   func(c server.Client, topic string) bool
 	ShareState ShareState
+	// HighWatermark returns that of this broker's replica, or 0 unless it is in sync in the leader epoch that t has.
+	HighWatermark func(t *meta.Topic, partition int32) int64
 	// Call sends a request to a broker. It must not block, and calls done once.
 	Call   func(node int32, req kmsg.Request, done func(kmsg.Response, error))
 	Config Config

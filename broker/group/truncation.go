@@ -9,8 +9,8 @@ package group
 //
 // A leader epoch in a commit proves nothing by itself. Clients that check epochs (KIP-320) also skip records, when they start or reset.
 //
-// A consumer that continues from an offset beyond the log end skips records too. The leader gives such an offset NoLogEpoch, which
-// lasts until one of the same two events.
+// A consumer that continues from an offset beyond the log end skips records too. Such an offset gets NoLogEpoch, which lasts until one
+// of the same two events. It gets it when it is committed (logend.go), or from the leader if the group was not named then.
 
 import (
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -62,30 +62,39 @@ func AskForLogEpochs(g *kmsg.OffsetFetchRequestGroup) { g.UnknownTags.Set(logEpo
 // LogEpoch returns the log epoch in the tagged fields of an offset, or 0.
 func LogEpoch(tags *kmsg.Tags) int32 { return lineageOf(tags).logEpoch }
 
-// setLineages completes the offsets of a commit, except those of a leader, which checkRaise completes.
+// setLineages completes the offsets of a commit, except those of a leader, which checkRaise completes. It fails the offsets that would
+// have records deleted, and that could not be compared with their logs.
 func (g *group) setLineages(c *commit) {
 	if c.raises || g.sh.svc.opts.Image == nil {
 		return
 	}
-	im := g.sh.svc.opts.Image()
-	for i := range c.offsets {
-		o := &c.offsets[i]
-		t := im.Topic(o.topicPartition.topic)
-		if t == nil || int(o.partition) >= len(t.Partitions) {
-			continue
-		}
-		switch p := &t.Partitions[o.partition]; {
+	im, kept := g.sh.svc.opts.Image(), c.offsets[:0]
+	for _, o := range c.offsets {
+		switch t := im.Topic(o.topicPartition.topic); {
+		case t == nil || !hasPartition(t, o.partition):
 		case t.KeepsFor(g.id):
-			o.lineage = g.nextLineage(c, o, p)
+			var known bool
+			if o.lineage, known = g.nextLineage(c, &o, &t.Partitions[o.partition]); !known {
+				c.setError(o, kerr.CoordinatorLoadInProgress) // clients retry, and keep their coordinator
+				continue
+			}
 			o.expireMs = -1 // it would not apply, and a record with it has no tagged fields
-		case p.UncleanEpoch > 0:
-			o.logEpoch = p.LeaderEpoch // the topic may name the group later
+		case t.Partitions[o.partition].UncleanEpoch > 0:
+			o.logEpoch = t.Partitions[o.partition].LeaderEpoch // the topic may name the group later
 		}
+		kept = append(kept, o)
 	}
+	c.offsets = kept
 }
 
-func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next lineage) {
+// nextLineage reports false if the lineage depends on a placement that o lacks.
+func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next lineage, known bool) {
 	stored, exists := g.committed(o.topicPartition.topic, o.topicID, o.partition)
+	for _, pending := range g.pendingOffsets[o.topicPartition] {
+		if pending.logEpoch == NoLogEpoch { // o may continue from there
+			stored, exists = pending.offset, true
+		}
+	}
 	member := c.req.Generation >= 0
 	if !member {
 		next.origin = fromNonMember
@@ -93,14 +102,21 @@ func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next
 	checked := c.isChecked() && p.UncleanEpoch <= o.leaderEpoch && o.leaderEpoch <= p.LeaderEpoch
 	switch {
 	case stored.logEpoch >= p.UncleanEpoch, checked, c.copy != nil, member && stored.rewoundIn >= p.UncleanEpoch:
+		unchanged := stored.offset == o.offset.offset && stored.logEpoch >= p.UncleanEpoch
+		if o.placement == notCompared && !unchanged && c.copy == nil {
+			return next, false
+		}
 		next.logEpoch = max(stored.logEpoch, p.LeaderEpoch)
+		if o.placement == beyondLog {
+			next.logEpoch, next.rewoundIn = NoLogEpoch, NoLogEpoch
+		}
 	case !exists:
 		next.origin = firstAfterElection
 	default:
 		next.logEpoch, next.origin = stored.logEpoch, max(next.origin, stored.origin)
 		next.rewoundIn = min(stored.logEpoch, 0) // 0 would confirm the next commit if there has been no unclean election
 	}
-	return next
+	return next, true
 }
 
 // Rewind moves a group back to the first record that it may have skipped.

@@ -26,7 +26,7 @@ type Work int
 const (
 	// Computes is a handler that soon returns, and then needs the request no more. It may reply later.
 	Computes Work = iota
-	// Defers is a handler that returns at once, keeps the request during a write, and then always replies.
+	// Defers is a handler that soon returns, keeps the request during a write, and then always replies.
 	Defers
 	// Waits is a handler that blocks on a disk, a timer or another node. It delays only other handlers of this kind.
 	Waits

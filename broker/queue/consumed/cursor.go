@@ -33,9 +33,10 @@ const (
 
 // cursor follows the position of one group in one partition during one leader epoch.
 //
-// A coordinator accepts any offset. One beyond the log end looks plausible once the log has grown past it, although no consumer
-// has seen the records below it. A cursor therefore judges a position when it first sees it, and keeps the verdict until the
-// group commits another position. The verdict beyondEnd lasts until the group is moved back; see check.moveToStart.
+// A coordinator compares an offset with the log only while the topic names the group, and in version 1.0.0 never. One beyond the
+// log end looks plausible once the log has grown past it, although no consumer has seen the records below it. A cursor therefore
+// judges a position when it first sees it, and keeps the verdict until the group commits another position. The verdict beyondEnd
+// lasts until the group is moved back; see check.moveToStart.
 type cursor struct {
 	position
 	verdict verdict

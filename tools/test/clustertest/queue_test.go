@@ -178,6 +178,36 @@ func TestAnOffsetBeyondTheLogEndAcknowledgesNothing(t *testing.T) {
 	c.awaitLogStart(2)
 }
 
+func TestAnOffsetThatTheLogPassesAtOnceAcknowledgesNothing(t *testing.T) {
+	c := startQueue(t, "g")
+	for _, leader := range c.Brokers { // one is the coordinator
+		topic := fmt.Sprint("on", leader.ID)
+		c.CreateTopic(topic, [][]int32{{leader.ID}}, "retention.consumed.groups", "g")
+		leader.produce(topic, "a")
+		c.commit("g", topic, 1, -1)
+		c.Await("the record is deleted", func() bool { return leader.listOffset(topic, earliest).Offset == 1 })
+		c.commit("g", topic, 3, -1)
+		leader.produce(topic, "b", "c", "d")
+		c.awaitChecks(leader, "g")
+		if start := leader.listOffset(topic, earliest).Offset; start != 1 {
+			t.Errorf("%s starts at %d, want 1", topic, start)
+		}
+	}
+}
+
+func TestAConsumerGroupThatIsListedWhileBeyondTheLogEndIsMovedBack(t *testing.T) {
+	c := startQueue(t, "other")
+	c.Node(1).produce("t", "a")
+	c.commit("g", "t", 3, -1)
+	_, err := c.admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "retention.consumed.groups", Value: new("g")}}, "t")
+	must(t, err)
+	c.Await("the group goes back", func() bool { return c.Node(1).Logged("moved a group back", "was beyond the log end") })
+	c.Node(1).produce("t", "b", "c", "d")
+	c.commit("g", "t", 4, 0)
+	c.awaitChecks(c.Node(1), "g")
+	c.awaitLogStart(0)
+}
+
 func TestARecreatedQueueDoesNotInheritAcknowledgements(t *testing.T) {
 	c := startQueue(t, "g")
 	c.Node(1).produce("t", "a", "b")
