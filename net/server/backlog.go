@@ -6,7 +6,7 @@ import (
 	"millrace/net/fair"
 )
 
-// taskTime is how long one round runs the tasks of connections. The rest waits in the backlog. A task may read thousands
+// taskTime is how long one pass runs the tasks of connections. The rest waits in the backlog. A task may read thousands
 // of partitions, and one user may post a task for each of its connections.
 const taskTime = 2 * time.Millisecond
 
@@ -31,7 +31,7 @@ func (t postedTask) run() {
 	meter.Worked(start, time.Now())
 }
 
-// backlog holds the tasks for which a round had no time. Users take turns, and the tasks of one user keep their order.
+// backlog holds the tasks for which a pass had no time. Users take turns, and the tasks of one user keep their order.
 // It is loop only.
 type backlog struct {
 	tasks map[fair.User][]postedTask

@@ -99,7 +99,7 @@ type beginTurn struct {
 	began    time.Time
 }
 
-// endsBefore reports whether the frame that next starts must wait for the next round. Produce requests need not, because they
+// endsBefore reports whether the frame that next starts must wait for the next pass. Produce requests need not, because they
 // take little time for their bytes.
 func (t *beginTurn) endsBefore(next []byte) bool {
 	if !isSmallControl(next) {

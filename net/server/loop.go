@@ -57,9 +57,9 @@ type loop struct {
 	closedTraffic closedTraffic
 	backlog       backlog
 	dirty         []*Conn // to be flushed by this pass
-	requeued      []*Conn // to be served by the next round
+	requeued      []*Conn // to be served by the next pass
 	spareRequeued []*Conn // reused as the next requeued
-	passSent      int     // bytes sent since the round began
+	passSent      int     // bytes sent since the pass began
 	sweepAt       int     // index in conns of the next connection to sweep
 	draining      bool    // shutting down: no new frames begin
 	gather        gather
@@ -68,47 +68,13 @@ type loop struct {
 	prober        prober
 	scratch       *tlsScratch // nil until the first TLS connection
 	poll          [1]unix.PollFd
-	zeroTimeout   unix.Timespec
 	yielder       wait.Yielder
 }
 
-// pass does all the work queued for the loop, in one or more rounds. It runs when the wakeup socket is readable.
+// pass takes the work from each list once. It runs when the wakeup socket is readable. Work that arrives too late is left for
+// another pass, so that the sockets are served in between.
 func (l *loop) pass() {
 	l.now = time.Now()
-	l.round()
-	for i := 0; l.needsAnotherRound(i); i++ {
-		l.round()
-	}
-	l.wakeupPending.Store(false) // before the last look for work, so that no wakeup is lost
-	if len(l.requeued) > 0 || l.hasPendingWork() {
-		l.notify()
-	}
-}
-
-const (
-	// quietRounds bounds the extra rounds for requeued connections while no socket has an event.
-	quietRounds = 16
-	// ownRounds bounds the extra rounds for work that arrived during the pass.
-	ownRounds = 2
-)
-
-// needsAnotherRound reports whether the pass should continue after i extra rounds. That is cheaper than a wakeup, which
-// costs two system calls and an iteration of gnet's loop, but sockets are only served between passes.
-func (l *loop) needsAnotherRound(i int) bool {
-	if l.hasPendingWork() {
-		return i < ownRounds
-	}
-	return len(l.requeued) > 0 && i < quietRounds && !l.socketsReady()
-}
-
-// hasPendingWork reports whether work was queued too late for the last round. No wakeup is sent during a pass, so this must
-// cover every reason for notify except requeue.
-func (l *loop) hasPendingWork() bool {
-	return len(l.dirty) > 0 || l.sockets.due || l.ticked.Load() || l.canResumeWaiters() || !l.empty()
-}
-
-// round takes the work from each list once.
-func (l *loop) round() {
 	l.passSent = 0
 	l.runPosted()
 	l.takeAnswers() // most come from the posted tasks
@@ -130,7 +96,7 @@ func (l *loop) round() {
 	}
 	clear(l.dirty)
 	l.dirty = l.dirty[:0]
-	// Connections requeued from here on wait for the next round.
+	// Connections requeued from here on wait for the next pass.
 	again := l.requeued
 	l.requeued = l.spareRequeued[:0]
 	for _, c := range again {
@@ -139,6 +105,16 @@ func (l *loop) round() {
 	}
 	clear(again)
 	l.spareRequeued = again
+
+	l.wakeupPending.Store(false) // before the last look for work, so that no wakeup is lost
+	if l.hasPendingWork() {
+		l.notify()
+	}
+}
+
+// hasPendingWork reports whether another pass is needed. No wakeup is sent during a pass, so this must cover every reason for notify.
+func (l *loop) hasPendingWork() bool {
+	return len(l.requeued) > 0 || len(l.dirty) > 0 || l.sockets.due || l.ticked.Load() || l.canResumeWaiters() || !l.empty()
 }
 
 // runAfterStop does, on the caller's goroutine, the work handed to a loop that has exited. All connections are closed
@@ -161,7 +137,7 @@ func (l *loop) markDirty(c *Conn) {
 	}
 }
 
-// requeue schedules c for the next round.
+// requeue schedules c for the next pass.
 func (l *loop) requeue(c *Conn) {
 	if !c.requeued && !c.closed.Load() {
 		c.requeued = true
@@ -170,7 +146,7 @@ func (l *loop) requeue(c *Conn) {
 	}
 }
 
-// serveInPass serves c, or requeues it if this round has already sent passBytes. Without that limit a thousand busy
+// serveInPass serves c, or requeues it if this pass has already sent passBytes. Without that limit a thousand busy
 // connections would keep the loop from its sockets.
 func (l *loop) serveInPass(c *Conn) {
 	if l.passSent >= passBytes {

@@ -12,7 +12,7 @@ const (
 	// turnBytes is how much one connection may send before the loop serves others: the 1 MiB that a consumer typically
 	// fetches, plus headers.
 	turnBytes = 1<<20 + 64<<10
-	// passBytes is how much one round of a pass may send before the loop polls its sockets again.
+	// passBytes is how much one pass may send before the loop polls its sockets again.
 	passBytes = 4 << 20
 	// gatherParts is the maximum number of iovecs in one sendmsg.
 	gatherParts = 128

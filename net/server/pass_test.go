@@ -26,8 +26,8 @@ func atOnce(t *testing.T, do func()) {
 	}
 }
 
-// A resumed connection is served at the end of a round. Its request may complete a response of another connection that has
-// already had its turn in that round.
+// A resumed connection is served at the end of a pass. Its request may complete a response of another connection that has
+// already had its turn in that pass.
 func TestResponsesCompletedByAResumedConnectionAreSent(t *testing.T) {
 	const answerKey = 1 // such a request answers the one that other is for
 	p, other := newParked(), make(chan *Request, 1)

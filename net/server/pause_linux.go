@@ -8,7 +8,6 @@ import (
 	"reflect"
 	"sync"
 	"time"
-	"unsafe"
 
 	"github.com/panjf2000/gnet/v2"
 	"github.com/panjf2000/gnet/v2/pkg/pool/goroutine"
@@ -127,13 +126,6 @@ func (l *loop) checkPause() error {
 	case <-time.After(checkTimeout):
 		return errors.New("a connection was not read after its read interest was restored")
 	}
-}
-
-// socketsReady reports whether any socket of the loop has a pending event. The event is left for gnet.
-func (l *loop) socketsReady() bool {
-	l.poll[0] = unix.PollFd{Fd: int32(l.epoll), Events: unix.POLLIN}
-	n, _, errno := unix.RawSyscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&l.poll[0])), 1, uintptr(unsafe.Pointer(&l.zeroTimeout)), 0, 0, 0)
-	return errno != 0 || n > 0
 }
 
 // canary is a connection that proves that its loop has called epoll_wait. A task in gnet's queue would not prove it,

@@ -36,7 +36,7 @@ type socketMemory struct {
 // socketWatch is a loop's part in keeping Options.MaxSocketBytes. Loop only.
 type socketWatch struct {
 	sent  int64 // since all sockets were measured
-	due   bool  // the next round measures
+	due   bool  // the next pass measures
 	short bool  // sockets are restricted before they are written to
 }
 
