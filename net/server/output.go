@@ -9,9 +9,8 @@ import (
 )
 
 const (
-	// turnBytes is how much one connection may send before the loop serves others: the 1 MiB that a consumer typically
-	// fetches, plus headers.
-	turnBytes = 1<<20 + 64<<10
+	// turnBytes is how much one connection may send before the loop serves others.
+	turnBytes = 1 << 20
 	// passBytes is how much one pass may send before the loop polls its sockets again.
 	passBytes = 4 << 20
 	// gatherParts is the maximum number of iovecs in one sendmsg.
