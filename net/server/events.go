@@ -58,7 +58,6 @@ func (e *events) OnTraffic(g gnet.Conn) gnet.Action {
 		scope := handoff.Begin()
 		c.pass()
 		scope.Wake()
-		c.yielder.Yield(c.now)
 	case *canary:
 		if _, err := g.Discard(-1); err != nil {
 			return gnet.Close
@@ -68,7 +67,6 @@ func (e *events) OnTraffic(g gnet.Conn) gnet.Action {
 		scope := handoff.Begin()
 		action := c.loop.traffic(c)
 		scope.Wake()
-		c.loop.yielder.Yield(c.loop.now)
 		return action
 	}
 	return gnet.None

@@ -10,7 +10,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/net/latency"
-	"millrace/net/wait"
 )
 
 // Reasons for which a connection wakes its loop.
@@ -68,7 +67,6 @@ type loop struct {
 	prober        prober
 	scratch       *tlsScratch // nil until the first TLS connection
 	poll          [1]unix.PollFd
-	yielder       wait.Yielder
 }
 
 // pass takes the work from each list once. It runs when the wakeup socket is readable. Work that arrives too late is left for

@@ -8,13 +8,10 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
-	"time"
 	"unsafe"
 
 	"github.com/pawelgaczynski/giouring"
 	"golang.org/x/sys/unix"
-
-	"millrace/net/wait"
 )
 
 // Each of these rules avoids a giouring bug that was reproduced:
@@ -38,8 +35,7 @@ type ring struct {
 	r        *giouring.Ring
 	inFlight []*Op
 	free     []int32
-	locked   bool // to its thread
-	yielder  wait.Yielder
+	locked   bool           // to its thread
 	poll     [2]unix.PollFd // the eventfd and the ring
 }
 
@@ -139,7 +135,6 @@ func (g *ring) Wait(done []*Op) ([]*Op, error) {
 				return done, fmt.Errorf("io_uring_enter: %w", err)
 			}
 		}
-		g.yielder.Yield(time.Now())
 		_, err := unix.Poll(g.poll[:], -1)
 		if errors.Is(err, unix.EINTR) {
 			continue
@@ -162,7 +157,6 @@ func (g *ring) Wait(done []*Op) ([]*Op, error) {
 
 // lockThreadWhileInFlight keeps the goroutine on the thread that has submitted the operations in flight. The kernel completes
 // them on that thread, so another goroutine could otherwise hold them up by using it to wait for a different, hung disk.
-// Without operations the goroutine is not locked, which makes it cheaper to yield.
 func (g *ring) lockThreadWhileInFlight() {
 	switch inFlight := len(g.free) < g.depth; {
 	case inFlight && !g.locked:
