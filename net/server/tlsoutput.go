@@ -98,12 +98,13 @@ func (t *tlsSession) seal(g *gather, scratch *tlsScratch) error {
 	m.sealing, m.control = true, 0
 	defer func() { m.sealing = false }()
 	t.sealed = g.bytes
+	scratch.plainOut.Reset(t.conn)
 	for _, iov := range g.iov[:g.n] {
-		if err := scratch.joiner.Write(t.conn, unsafe.Slice(iov.Base, iov.Len)); err != nil {
+		if _, err := scratch.plainOut.Write(unsafe.Slice(iov.Base, iov.Len)); err != nil {
 			return err
 		}
 	}
-	return scratch.joiner.Flush(t.conn)
+	return scratch.plainOut.Flush()
 }
 
 // transmit writes the unsent ciphertext, and moves what the socket does not accept out of the loop's scratch memory. more

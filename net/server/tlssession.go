@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bufio"
 	"crypto/tls"
 	"errors"
 	"net"
@@ -46,13 +47,13 @@ type tlsSession struct {
 // tlsScratch is the memory that the TLS connections of one loop use in turn.
 type tlsScratch struct {
 	cipherIn, plainIn [readBuffer]byte
-	joiner            tlsconf.Joiner
+	plainOut          *bufio.Writer                            // lets small parts share a TLS record
 	cipherOut         [maxSealBytes + tlsconf.RecordBytes]byte // with room for the headers and tags of the records
 }
 
 func (l *loop) tlsScratch() *tlsScratch {
 	if l.scratch == nil {
-		l.scratch = new(tlsScratch)
+		l.scratch = &tlsScratch{plainOut: bufio.NewWriterSize(nil, tlsconf.RecordBytes)}
 	}
 	return l.scratch
 }

@@ -27,7 +27,7 @@
 //
 // # Established connections
 //
-// Socket lets a session change its transport, and Joiner writes scattered memory to a session with few copies.
+// Socket lets a session change its transport.
 //
 // A Context is safe for concurrent use. Load and Reload read files, so event loops must not call them. No error
 // contains a password or key material.

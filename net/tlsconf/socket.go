@@ -5,6 +5,9 @@ import (
 	"net"
 )
 
+// RecordBytes is the most plaintext in one TLS record.
+const RecordBytes = 16 << 10
+
 // MaxHandshakeBytes bounds what a client may send during a handshake. A chain of ten certificates is far smaller.
 const MaxHandshakeBytes = 128 << 10
 

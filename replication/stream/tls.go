@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
 	"net"
@@ -30,8 +31,8 @@ type tlsLayer struct {
 	net.Conn
 	socket *socket
 	// Owned by the writing goroutine.
-	joiner   tlsconf.Joiner
-	fromFile []byte // the current piece of a file range
+	plain    *bufio.Writer // lets small ranges share a TLS record
+	fromFile []byte        // the current piece of a file range
 	sending  [1]segment.Range
 
 	// mu guards ciphertext, to which crypto/tls also adds on the reading goroutine: alerts, and answers to key updates.
@@ -41,7 +42,7 @@ type tlsLayer struct {
 }
 
 func newTLSLayer(s *socket) *tlsLayer {
-	t := &tlsLayer{Conn: s.conn.TCP, socket: s}
+	t := &tlsLayer{Conn: s.conn.TCP, socket: s, plain: bufio.NewWriterSize(s.conn, tlsconf.RecordBytes)}
 	s.conn.Intercept(t)
 	return t
 }
@@ -74,14 +75,13 @@ func (t *tlsLayer) send(minBytes int) error {
 
 // encrypt sends ranges through TLS.
 func (t *tlsLayer) encrypt(ranges []segment.Range) error {
-	conn := t.socket.conn
 	for _, r := range ranges {
 		for done := 0; done < r.Len; {
 			piece, err := t.piece(r, done)
 			if err != nil {
 				return err
 			}
-			if err := t.joiner.Write(conn, piece); err != nil {
+			if _, err := t.plain.Write(piece); err != nil {
 				return err
 			}
 			if err := t.send(tlsSendBytes); err != nil {
@@ -90,7 +90,7 @@ func (t *tlsLayer) encrypt(ranges []segment.Range) error {
 			done += len(piece)
 		}
 	}
-	if err := t.joiner.Flush(conn); err != nil {
+	if err := t.plain.Flush(); err != nil {
 		return err
 	}
 	return t.send(1)
