@@ -34,7 +34,7 @@
 //	    nor Write blocks. A goroutine per connection would need its own framing, budgets and deadlines.
 //	  - Input (tlsinput.go). Everything read from the socket is decrypted at once, so that epoll remains the only source
 //	    of readiness.
-//	  - Output (tlsoutput.go). Responses are encrypted in pieces of up to 256 KiB, as the socket has room. File ranges are
+//	  - Output (tlsoutput.go). Responses are encrypted in pieces of up to 64 KiB, or 32 KiB for a restricted socket. File ranges are
 //	    read from the page cache, and loaded by the same readers as for sendfile. Ciphertext that the socket does not accept
 //	    counts as memory of the socket.
 //

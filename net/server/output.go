@@ -18,10 +18,8 @@ const (
 	// smallRange is the size up to which a file range is copied into the sendmsg
 	// that carries its header, rather than sent by a sendfile of its own.
 	smallRange = 8 << 10
-	// smallRangesBytes is how much of such ranges one sendmsg carries.
-	smallRangesBytes = 64 << 10
-	// scratchSize also has room for a piece of a large range, which a TLS connection copies.
-	scratchSize = 256 << 10
+	// scratchSize is how much of such ranges one sendmsg carries. A TLS connection also copies pieces of large ranges.
+	scratchSize = 64 << 10
 )
 
 // gather collects the memory pieces, from one or more responses, for one sendmsg. Each loop has one, which is empty
@@ -181,7 +179,7 @@ func (l *loop) collectRange(c *Conn, r *Request, i, sent int) (ok bool, err erro
 	if c.warm.reading && c.warm.part == p {
 		return false, nil // the part's file must not be released while a reader goroutine uses it
 	}
-	if n > smallRangesBytes-g.used {
+	if n > scratchSize-g.used {
 		return false, nil
 	}
 	into := g.space(n)

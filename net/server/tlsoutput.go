@@ -5,8 +5,6 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
-
-	"millrace/net/tlsconf"
 )
 
 // sendEncrypted is sendSome for a TLS connection. It encrypts the next piece of the responses, unless the socket has yet
@@ -44,13 +42,10 @@ func (l *loop) sendEncrypted(c *Conn, left int) (n int, wait bool, err error) {
 
 // sealBytes returns the size of the next piece of c's responses.
 func (c *Conn) sealBytes() int {
-	if c.socket.restricted || !c.head.unsentExceeds(minSealBytes) {
+	if c.socket.restricted {
 		return minSealBytes
 	}
-	info := socketMemoryInfo(c.fd)
-	room := int(info[unix.SK_MEMINFO_SNDBUF]) - int(info[unix.SK_MEMINFO_WMEM_QUEUED])
-	room -= room / 8 // the kernel also counts its own structures
-	return min(max(room-room%tlsconf.RecordBytes, minSealBytes), maxSealBytes)
+	return maxSealBytes
 }
 
 // collectPiece copies the next bytes of a large file range from the page cache into the gather, because TLS cannot use

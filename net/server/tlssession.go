@@ -14,9 +14,8 @@ import (
 const (
 	// recordHandshake is the first byte of a TLS record that holds handshake messages.
 	recordHandshake = 0x16
-	// Responses are encrypted in pieces, one for each system call, of about the size that the socket has room for. Larger
-	// pieces would leave the CPU cache before they are sent. What the socket does not accept stays in memory, so
-	// minSealBytes is the usual cost of a client that does not read.
+	// Responses are encrypted in pieces, one for each system call. What the socket does not accept stays in memory, so a
+	// restricted socket gets the smaller size.
 	minSealBytes = 2 * tlsconf.RecordBytes
 	maxSealBytes = scratchSize
 	// maxControlOutput bounds the alerts and the answers to key updates that wait to be sent with the next piece.
