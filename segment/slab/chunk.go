@@ -58,9 +58,6 @@ type chunk struct {
 // mapChunk adds a chunk to the budget and carves it into free slabs of kind k. It reports whether there was memory.
 func (p *Pool) mapChunk(k kind) bool {
 	m, ok := p.cache.takeSurplus()
-	if !ok && p.cache.bytes() > 0 && p.mapped >= p.budget-2*ChunkSize {
-		m, ok = p.takePrefaulted()
-	}
 	if !ok {
 		m, ok = newMapping(p.throughput.high)
 	}

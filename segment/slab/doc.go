@@ -38,9 +38,7 @@
 // its data is dropped, after 15 minutes, or when the cache is full. So that slow readers cannot keep it from shrinking, a small
 // read gets a copy, and all readers together hold at most LendableBytes (read.go).
 //
-// # Goroutines
-//
-// While the cache grows, one goroutine maps memory ahead of its use (prefault.go).
+// # Concurrency
 //
 // All methods may be called from any goroutine. The pool's mutex is last in the lock order.
 package slab

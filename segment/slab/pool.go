@@ -56,7 +56,6 @@ type Pool struct {
 	closed      bool
 	throughput  throughput
 	cache       cache
-	prefaulter  prefaulter
 
 	minFree      int64 // lowest amount of free mapped memory since minFreeSince
 	minFreeSince time.Time
@@ -343,11 +342,7 @@ func (p *Pool) trim(now time.Time, idle time.Duration) {
 	p.mu.Lock()
 	p.trimParked(now, idle)
 	p.trimFree(now, idle)
-	unused := p.prefaulter.trim()
 	p.mu.Unlock()
-	for _, m := range unused {
-		m.unmap()
-	}
 	p.trimCache(now)
 }
 
@@ -402,7 +397,7 @@ func (p *Pool) unmapFree(bytes int64) {
 func (p *Pool) Close() {
 	p.mu.Lock()
 	p.closed = true
-	p.cache.limit, p.prefaulter.used = 0, false
+	p.cache.limit = 0
 	for s := p.oldest.first(); s != nil; s = p.oldest.first() {
 		p.unpark(s)
 		p.dropLocked(s)
