@@ -148,7 +148,6 @@ func (t *tail) get(c slab.Class, urgent, cacheable bool) *slab.Slab {
 
 // write copies p to pos, which is the end of seg. The caller has called reserve.
 func (t *tail) write(seg *segment, pos int64, p []byte) {
-	t.pool.Filled(len(p))
 	for len(p) > 0 {
 		if t.current && t.slabs[len(t.slabs)-1].seg != seg {
 			t.close()

@@ -7,19 +7,17 @@ import (
 )
 
 // mapping is ChunkSize bytes of anonymous memory.
-type mapping struct {
-	mem  []byte
-	huge bool // a huge page was requested (pages.go)
-}
+type mapping struct{ mem []byte }
 
-func newMapping(huge bool) (m mapping, ok bool) {
+// newMapping asks for a huge page, which saves CPU time for copying data in and writing it out: there are fewer TLB
+// misses, and the kernel pins one page instead of 512.
+func newMapping() (m mapping, ok bool) {
 	mem, err := unix.Mmap(-1, 0, ChunkSize, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err != nil {
 		return m, false
 	}
-	m.mem = mem
-	m.advise(huge)
-	return m, true
+	_ = unix.Madvise(mem, unix.MADV_HUGEPAGE) // fails if the kernel has no huge pages
+	return mapping{mem}, true
 }
 
 func (m mapping) unmap() {
@@ -59,7 +57,7 @@ type chunk struct {
 func (p *Pool) mapChunk(k kind) bool {
 	m, ok := p.cache.takeSurplus()
 	if !ok {
-		m, ok = newMapping(p.throughput.high)
+		m, ok = newMapping()
 	}
 	if ok {
 		p.carve(m, k)

@@ -25,8 +25,7 @@
 //  4. Use a free slab of another size.
 //  5. Exceed the budget by a quarter of the memory for unwritten data, or by one chunk if that is more.
 //
-// If all of these fail, Get returns nil and the caller rejects or retries the append. No method blocks, except that Get
-// waits for the kernel once per chunk when the chunk is converted to a huge page (pages.go).
+// If all of these fail, Get returns nil and the caller rejects or retries the append. No method blocks.
 //
 // # The cache
 //

@@ -54,7 +54,6 @@ type Pool struct {
 	evictions   int64
 	refused     int64
 	closed      bool
-	throughput  throughput
 	cache       cache
 
 	minFree      int64 // lowest amount of free mapped memory since minFreeSince
@@ -90,23 +89,10 @@ func (p *Pool) GetUrgent(c Class) *Slab { return p.get(kindOf(c, false), p.limit
 // urgentBytes is how far GetUrgent may exceed the limit.
 const urgentBytes = 4 * ChunkSize
 
+// get allocates a slab while keeping at most limit bytes mapped.
 func (p *Pool) get(k kind, limit int64) *Slab {
 	p.mu.Lock()
-	p.throughput.update()
-	s := p.find(k, limit)
-	needsHugePage := s != nil && p.throughput.high && !s.chunk.huge
-	if needsHugePage {
-		s.chunk.advise(true)
-	}
-	p.mu.Unlock()
-	if needsHugePage {
-		s.chunk.collapse() // the slab's reference keeps it mapped
-	}
-	return s
-}
-
-// find allocates a slab while keeping at most limit bytes mapped. p.mu must be held.
-func (p *Pool) find(k kind, limit int64) *Slab {
+	defer p.mu.Unlock()
 	if p.closed {
 		return nil
 	}
