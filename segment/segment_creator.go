@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -29,37 +28,10 @@ type pendingSegment struct {
 type segmentCreator struct {
 	dir *Dir
 
-	mu         sync.Mutex
-	waiting    []pendingSegment
-	noSpace    []pendingSegment // segments that wait for disk space
-	closing    bool             // Dir.Close has begun, and cannot wait for space
-	lastCount  int              // len(waiting) at the last poll
-	batchBegan time.Time        // time of the first poll
-}
-
-const (
-	// minBatchGrowth is how many segments must arrive between two polls for the batch to stay open. Syncing new
-	// directory entries blocks everybody who is creating more, so one large batch beats several small ones.
-	minBatchGrowth = 8
-	// batchPollInterval is the time between polls.
-	batchPollInterval = 5 * time.Millisecond
-	// maxBatchWindow is how long a batch stays open at most.
-	maxBatchWindow = 200 * time.Millisecond
-)
-
-// keepBatching reports whether segments are still arriving quickly, and then schedules another run. mu must be held.
-func (n *segmentCreator) keepBatching() bool {
-	now, more := time.Now(), len(n.waiting)-n.lastCount
-	if n.lastCount == 0 {
-		n.batchBegan = now
-	}
-	if more < minBatchGrowth || n.closing || now.Sub(n.batchBegan) > maxBatchWindow {
-		n.lastCount = 0
-		return false
-	}
-	n.lastCount = len(n.waiting)
-	time.AfterFunc(batchPollInterval, func() { n.dir.fileWorker.SubmitUrgent(n.run) })
-	return true
+	mu      sync.Mutex
+	waiting []pendingSegment
+	noSpace []pendingSegment // segments that wait for disk space
+	closing bool             // Dir.Close has begun, and cannot wait for space
 }
 
 // add queues a new segment. The writer begins with it once it is named. Log.mu must be held.
@@ -77,10 +49,6 @@ func (n *segmentCreator) add(c pendingSegment) {
 // would begin there, after offsets that consumers have yet to read.
 func (n *segmentCreator) run() {
 	n.mu.Lock()
-	if n.keepBatching() {
-		n.mu.Unlock()
-		return
-	}
 	batch := n.waiting
 	n.waiting = nil
 	n.mu.Unlock()
