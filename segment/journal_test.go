@@ -154,7 +154,7 @@ func TestAJournalBeyondTheCurrentLimitsIsReplayed(t *testing.T) {
 	defer group.Free()
 	b.SetLeaderEpoch(0)
 	for range files {
-		must(old.Prepare(func(int64) bool { return true }, func(time.Duration) bool { return false }))
+		must(old.Prepare(func(int64) bool { return true }))
 		group.Reset()
 		for range batchesPerFile {
 			b.SetBaseOffset(e.End)

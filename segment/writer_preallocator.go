@@ -3,11 +3,10 @@ package segment
 import (
 	"time"
 
-	"millrace/net/wait"
 	"millrace/segment/moment"
 )
 
-// journalPreallocator is the goroutine that creates and zero-fills journal files before they are needed.
+// journalPreallocator is the goroutine that creates journal files before they are needed.
 type journalPreallocator struct {
 	dir      *Dir
 	notifier notifier
@@ -44,11 +43,9 @@ func (s *journalPreallocator) canAllocate() bool {
 func (s *journalPreallocator) allocate() {
 	d := s.dir
 	for d.opts.Commit != commitDirect && d.journal.NeedsFile() && s.canAllocate() {
-		urgent := func() bool { return d.writer != nil && d.writer.stalled.waiting.Load() }
-		yield := func(t time.Duration) bool { return !urgent() && wait.Sleep(s.quit, t) && !urgent() }
 		err := d.createJournalDir()
 		if err == nil {
-			err = d.journal.Prepare(d.space.HasRoom, yield) // the last free space is left to the logs
+			err = d.journal.Prepare(d.space.HasRoom) // the last free space is left to the logs
 		}
 		if err != nil {
 			if !s.warned {

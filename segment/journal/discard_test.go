@@ -4,7 +4,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"millrace/segment/journal"
 )
@@ -22,7 +21,7 @@ func (w watchedFiles) Fsync(fd int) error       { defer w.flushed(); return w.fi
 func TestAnInterruptedDiscardLeavesNoGap(t *testing.T) {
 	x := newTester(t, t.TempDir(), 64<<10)
 	for range 3 {
-		if err := x.j.Prepare(func(int64) bool { return true }, func(time.Duration) bool { return true }); err != nil {
+		if err := x.j.Prepare(func(int64) bool { return true }); err != nil {
 			t.Fatal(err)
 		}
 		x.add("t-0", 100)

@@ -11,8 +11,7 @@ import (
 
 const (
 	// firstBytes is the size of a journal's first file. Each further file is growth times larger, up to the maximum
-	// size or until half a file lasts for targetFillTime. A lightly loaded broker thus keeps a small journal, and its
-	// commits do not compete with the zero-filling of large files.
+	// size or until half a file lasts for targetFillTime. A lightly loaded broker thus keeps a small journal.
 	firstBytes = 1 << 20
 	growth     = 8
 	// targetFillTime is roughly the time between checkpoints. With two files that last so long, one is recycled before
@@ -48,9 +47,8 @@ func (j *Journal) nextBytes() int64 {
 // ErrNoRoom means that the disk has too little free space for another journal file.
 var ErrNoRoom = errors.New("not enough disk space for a journal file")
 
-// Prepare creates a file if one is needed and hasRoom allows its size. It blocks while it fills the file with zeros.
-// Between chunks it calls yield, which should sleep for the given time, or return false if the file is needed at once.
-func (j *Journal) Prepare(hasRoom func(size int64) bool, yield func(time.Duration) bool) error {
+// Prepare creates a file if one is needed and hasRoom allows its size. It blocks until the file is durable.
+func (j *Journal) Prepare(hasRoom func(size int64) bool) error {
 	j.mu.Lock()
 	if !j.needsFile() {
 		j.mu.Unlock()
@@ -66,7 +64,7 @@ func (j *Journal) Prepare(hasRoom func(size int64) bool, yield func(time.Duratio
 	path := filepath.Join(j.dir, fmt.Sprintf("%08d", j.names))
 	j.files++
 	j.mu.Unlock()
-	f, err := j.create(path, size, yield)
+	f, err := j.create(path, size)
 	if err == nil && j.OnCreated != nil {
 		if err = j.OnCreated(path, size); err != nil {
 			j.drop(f)

@@ -16,7 +16,7 @@ func TestAJournalGrowsWithItsLoadAndNotWithItsAge(t *testing.T) {
 		note := func(size int64) bool { largest = max(largest, size); return true }
 		write := func(groups int, every time.Duration) {
 			for range groups {
-				if err := x.j.Prepare(note, noRest); err != nil {
+				if err := x.j.Prepare(note); err != nil {
 					t.Fatal(err)
 				}
 				x.add("topic-0", 30_000)
@@ -49,20 +49,15 @@ func TestAFileRecycledWhileALargerOneIsCreatedIsRemoved(t *testing.T) {
 		x := newTester(t, t.TempDir(), 8<<20)
 		defer x.j.Close(false)
 		for range 2 {
-			if err := x.j.Prepare(anySize, noRest); err != nil {
+			if err := x.j.Prepare(anySize); err != nil {
 				t.Fatal(err)
 			}
 			x.add("topic-0", 600_000)
 			x.write(t)
 			time.Sleep(time.Minute)
 		}
-		checkpoint := func(time.Duration) bool {
-			if err := x.j.Recycle(x.j.Rotate(false)); err != nil {
-				t.Error(err)
-			}
-			return false
-		}
-		if err := x.j.Prepare(anySize, checkpoint); err != nil {
+		x.j.OnCreated = func(string, int64) error { return x.j.Recycle(x.j.Rotate(false)) }
+		if err := x.j.Prepare(anySize); err != nil {
 			t.Fatal(err)
 		}
 		if files, err := os.ReadDir(x.dir); len(files) != 2 || x.j.Room() != 8<<20 {

@@ -227,25 +227,19 @@ func (j *Journal) unused(mayGrow bool) int {
 
 // Remaining returns how many bytes the journal can take before a file must be recycled. If mayGrow is set, this
 // includes the files that can still be created.
-func (j *Journal) Remaining(mayGrow bool) int64 {
+func (j *Journal) Remaining(mayGrow bool) (left int64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	left := j.unwritten()
+	if j.current != nil {
+		left = j.current.size - j.current.used
+	}
+	for _, f := range j.spare {
+		left += f.size
+	}
 	if mayGrow {
 		left += int64(j.maxFiles-j.files) * j.maxFileBytes
 	}
 	return left
-}
-
-// unwritten returns the free bytes in the existing files. j.mu must be held.
-func (j *Journal) unwritten() (room int64) {
-	if j.current != nil {
-		room = j.current.size - j.current.used
-	}
-	for _, f := range j.spare {
-		room += f.size
-	}
-	return room
 }
 
 // FileBytes returns the maximum size of a file.

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 	"pgregory.net/rapid"
@@ -136,7 +135,7 @@ func TestEntriesComeBackUntilTheyAreRecycled(t *testing.T) {
 				}
 			},
 			"prepare": func(rt *rapid.T) {
-				if err := x.j.Prepare(anySize, noRest); err != nil {
+				if err := x.j.Prepare(anySize); err != nil {
 					rt.Fatal(err)
 				}
 			},
@@ -169,7 +168,7 @@ func TestEntriesComeBackUntilTheyAreRecycled(t *testing.T) {
 // A loss of power while a file is made free again may leave any of the sectors as they were. That is not corruption.
 func TestRecyclingAFileIsAtomic(t *testing.T) {
 	x := newTester(t, t.TempDir(), 64<<10)
-	if err := x.j.Prepare(anySize, noRest); err != nil {
+	if err := x.j.Prepare(anySize); err != nil {
 		t.Fatal(err)
 	}
 	want := []journal.Entry{x.add("t-0", 3000), x.add("u-0", 5000)}
@@ -213,7 +212,7 @@ func TestRecyclingAFileIsAtomic(t *testing.T) {
 func TestTornGroups(t *testing.T) {
 	dir := t.TempDir()
 	x := newTester(t, dir, 64<<10)
-	if err := x.j.Prepare(anySize, noRest); err != nil {
+	if err := x.j.Prepare(anySize); err != nil {
 		t.Fatal(err)
 	}
 	first := x.add("topic-0", 100)
@@ -249,7 +248,7 @@ func corrupt(e journal.Entry, data []byte) journal.Entry {
 func TestCorruptionBeforeAnotherGroupIsReported(t *testing.T) {
 	dir := t.TempDir()
 	x := newTester(t, dir, 64<<10)
-	if err := x.j.Prepare(anySize, noRest); err != nil {
+	if err := x.j.Prepare(anySize); err != nil {
 		t.Fatal(err)
 	}
 	a := x.add("topic-0", 100)
@@ -284,7 +283,7 @@ func TestCorruptionBeforeAnotherGroupIsReported(t *testing.T) {
 func TestACorruptFirstHeaderLosesNoOtherGroup(t *testing.T) {
 	dir := t.TempDir()
 	x := newTester(t, dir, 64<<10)
-	if err := x.j.Prepare(anySize, noRest); err != nil {
+	if err := x.j.Prepare(anySize); err != nil {
 		t.Fatal(err)
 	}
 	a := x.add("topic-0", 100)
@@ -311,7 +310,7 @@ func TestACorruptFirstHeaderLosesNoOtherGroup(t *testing.T) {
 // placed both were written.
 func TestTheSecondOfTwoConcurrentGroupsMayExistAlone(t *testing.T) {
 	x := newTester(t, t.TempDir(), 64<<10)
-	if err := x.j.Prepare(anySize, noRest); err != nil {
+	if err := x.j.Prepare(anySize); err != nil {
 		t.Fatal(err)
 	}
 	place := func(name string) (journal.Entry, journal.Place) {
@@ -357,7 +356,7 @@ func TestTheSecondOfTwoConcurrentGroupsMayExistAlone(t *testing.T) {
 // The node was killed with the next group partly written. The bytes after that part are left from an earlier use of the file.
 func TestATornGroupIsNotMistakenForACorruptOne(t *testing.T) {
 	x := newTester(t, t.TempDir(), 64<<10)
-	if err := x.j.Prepare(anySize, noRest); err != nil {
+	if err := x.j.Prepare(anySize); err != nil {
 		t.Fatal(err)
 	}
 	a := x.add("topic-0", 100)
@@ -391,7 +390,7 @@ func TestATornGroupIsNotMistakenForACorruptOne(t *testing.T) {
 func TestAFlippedBitIsRepaired(t *testing.T) {
 	for groups := 1; groups <= 2; groups++ {
 		x := newTester(t, t.TempDir(), 16<<10)
-		if err := x.j.Prepare(anySize, noRest); err != nil {
+		if err := x.j.Prepare(anySize); err != nil {
 			t.Fatal(err)
 		}
 		var want []journal.Entry
@@ -435,7 +434,7 @@ func TestAFlippedBitInAnUnusedFileIsHarmless(t *testing.T) {
 // A file that ends inside a group has been truncated.
 func TestATruncatedFileIsCorrupt(t *testing.T) {
 	x := newTester(t, t.TempDir(), 64<<10)
-	if err := x.j.Prepare(anySize, noRest); err != nil {
+	if err := x.j.Prepare(anySize); err != nil {
 		t.Fatal(err)
 	}
 	a := x.add("topic-0", 100)
@@ -454,7 +453,7 @@ func TestATruncatedFileIsCorrupt(t *testing.T) {
 // in flight where the zeros go. When the file is used again all its blocks have been written.
 func TestSmallGroupsZeroFillTheFollowingBlocks(t *testing.T) {
 	x := newTester(t, t.TempDir(), 1<<20)
-	if err := x.j.Prepare(anySize, noRest); err != nil { // the first file of a journal: there is no time to write it before
+	if err := x.j.Prepare(anySize); err != nil {
 		t.Fatal(err)
 	}
 	fill := func() (groups, stretched int) {
@@ -507,7 +506,7 @@ func TestScanOfAnEmptyOrMissingDirFindsNoEntries(t *testing.T) {
 func TestAFileOfAnotherVersionIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	x := newTester(t, dir, 64<<10)
-	if err := x.j.Prepare(anySize, noRest); err != nil {
+	if err := x.j.Prepare(anySize); err != nil {
 		t.Fatal(err)
 	}
 	x.add("topic-0", 100)
@@ -529,7 +528,7 @@ func TestAFileOfAnotherVersionIsRefused(t *testing.T) {
 func FuzzScan(f *testing.F) {
 	dir := f.TempDir()
 	x := newTester(f, dir, 64<<10)
-	if err := x.j.Prepare(anySize, noRest); err != nil {
+	if err := x.j.Prepare(anySize); err != nil {
 		f.Fatal(err)
 	}
 	x.add("topic-0", 100)
@@ -564,11 +563,11 @@ func FuzzScan(f *testing.F) {
 func TestRecordsThatLookLikeAGroup(t *testing.T) {
 	dir := t.TempDir()
 	x := newTester(t, dir, 64<<10)
-	if err := x.j.Prepare(anySize, noRest); err != nil {
+	if err := x.j.Prepare(anySize); err != nil {
 		t.Fatal(err)
 	}
 	forger := newTester(t, t.TempDir(), 64<<10)
-	if err := forger.j.Prepare(anySize, noRest); err != nil {
+	if err := forger.j.Prepare(anySize); err != nil {
 		t.Fatal(err)
 	}
 	a := x.add("topic-0", 100)
@@ -585,15 +584,13 @@ func TestRecordsThatLookLikeAGroup(t *testing.T) {
 	}
 }
 
-func noRest(time.Duration) bool { return true }
-
 func anySize(int64) bool { return true }
 
 // On a nearly full disk, the logs need the remaining space more than the journal does.
 func TestNoFileIsCreatedWithoutDiskSpace(t *testing.T) {
 	x := newTester(t, t.TempDir(), 8<<20)
 	asked := int64(0)
-	if err := x.j.Prepare(func(size int64) bool { asked = size; return false }, noRest); !errors.Is(err, journal.ErrNoRoom) || x.j.Room() != 0 {
+	if err := x.j.Prepare(func(size int64) bool { asked = size; return false }); !errors.Is(err, journal.ErrNoRoom) || x.j.Room() != 0 {
 		t.Errorf("%v, and room for %d bytes", err, x.j.Room())
 	}
 	if asked > 1<<20 {
