@@ -13,6 +13,7 @@ type Files interface {
 	Open(path string, flags int) (fd int, err error)
 	WriteAt(fd int, b []byte, off int64) error
 	Fallocate(fd int, off, size int64) error
+	Truncate(fd int, size int64) error
 	Fsync(fd int) error
 	Remove(path string) error
 }
@@ -34,6 +35,9 @@ func (j *Journal) create(path string, size int64) (*File, error) {
 		return nil, err
 	}
 	err = j.disk.Fallocate(fd, 0, size)
+	if err == nil {
+		err = j.disk.Truncate(fd, size) // Fallocate may do nothing, and recovery takes a short file for a lost one
+	}
 	if err == nil {
 		err = j.disk.Fsync(fd)
 	}

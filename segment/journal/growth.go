@@ -38,7 +38,7 @@ func (j *Journal) needsFile() bool {
 // nextBytes returns the size of the next file. j.mu must be held.
 func (j *Journal) nextBytes() int64 {
 	size := j.largest()
-	if j.files == 1 && float64(j.total-j.totalAtRotation)/float64(size/2) <= float64(time.Since(j.currentSince))/float64(targetFillTime) {
+	if j.files == 1 && float64(j.placed)/float64(size/2) <= float64(time.Since(j.currentSince))/float64(targetFillTime) {
 		return size
 	}
 	return min(max(size*growth, firstBytes), j.maxFileBytes)

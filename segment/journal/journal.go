@@ -34,24 +34,23 @@ type Journal struct {
 	// OnCreated, if not nil, is called when a new file is durable. After an error the file is not used.
 	OnCreated func(path string, size int64) error
 
-	mu              sync.Mutex
-	changed         sync.Cond // broadcast when a claim ends, a group completes, or Abort is called
-	current         *File
-	currentSince    time.Time // when the latest file was put into use
-	totalAtRotation int64     // total at that time
-	full            []*File   // oldest generation first; to be recycled
-	spare           []*File   // the largest comes last
-	files           int
-	names           int // the number in the name of the newest file
-	generation      uint64
-	sequence        uint64 // of the last group placed
-	first           uint64 // sequence of the first group in the current file
-	lastZeroFill    uint64 // sequence of the last group that was followed by zeros
-	done            uint64 // all groups up to this sequence are on disk
-	doneOutOfOrder  bool   // group done+2 is on disk too
-	total           int64  // bytes of all groups placed
-	claimed         bool   // between Claim and Place or Unclaim
-	aborted         bool
+	mu             sync.Mutex
+	changed        sync.Cond // broadcast when a claim ends, a group completes, or Abort is called
+	current        *File
+	currentSince   time.Time // when the latest file was put into use
+	placed         int64     // bytes of the groups since then
+	full           []*File   // oldest generation first; to be recycled
+	spare          []*File   // the largest comes last
+	files          int
+	names          int // the number in the name of the newest file
+	generation     uint64
+	sequence       uint64 // of the last group placed
+	first          uint64 // sequence of the first group in the current file
+	lastZeroFill   uint64 // sequence of the last group that was followed by zeros
+	done           uint64 // all groups up to this sequence are on disk
+	doneOutOfOrder bool   // group done+2 is on disk too
+	claimed        bool   // between Claim and Place or Unclaim
+	aborted        bool
 }
 
 // Place says where to write a group.
@@ -139,7 +138,7 @@ func (j *Journal) Place(t *Group) Place {
 			panic(fmt.Sprintf("journal: no room for a group of %d bytes", n))
 		}
 		j.retire()
-		j.current, j.currentSince, j.totalAtRotation = j.spare[last], time.Now(), j.total
+		j.current, j.currentSince, j.placed = j.spare[last], time.Now(), 0
 		j.spare = j.spare[:last]
 		j.generation++
 		j.current.incarnation = incarnation{j.generation, rand.Uint64()}
@@ -158,7 +157,7 @@ func (j *Journal) Place(t *Group) Place {
 			j.lastZeroFill = j.sequence
 		}
 	}
-	j.total += n
+	j.placed += n
 	j.changed.Broadcast()
 	return p
 }

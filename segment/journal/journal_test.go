@@ -22,6 +22,7 @@ func (files) Open(path string, flags int) (int, error) {
 	return unix.Open(path, flags&^unix.O_DIRECT, 0o644) // tests write from any memory
 }
 func (files) Fallocate(fd int, off, size int64) error { return unix.Fallocate(fd, 0, off, size) }
+func (files) Truncate(fd int, size int64) error       { return unix.Ftruncate(fd, size) }
 func (files) Fsync(fd int) error                      { return unix.Fsync(fd) }
 func (files) Remove(path string) error                { return os.Remove(path) }
 func (files) WriteAt(fd int, b []byte, off int64) (err error) {
@@ -595,5 +596,23 @@ func TestNoFileIsCreatedWithoutDiskSpace(t *testing.T) {
 	}
 	if asked > 1<<20 {
 		t.Errorf("the first file would take %d bytes", asked)
+	}
+}
+
+type filesWithoutFallocate struct{ files }
+
+func (filesWithoutFallocate) Fallocate(int, int64, int64) error { return nil }
+
+func TestANewFileHasItsListedSizeWithoutFallocate(t *testing.T) {
+	j := journal.New(filesWithoutFallocate{}, t.TempDir(), 1<<20, journal.MinFiles, false, nil)
+	j.OnCreated = func(path string, size int64) error {
+		info, err := os.Stat(path)
+		if err == nil && info.Size() != size {
+			t.Errorf("the file has %d of %d bytes", info.Size(), size)
+		}
+		return err
+	}
+	if err := j.Prepare(func(int64) bool { return true }); err != nil || j.Room() == 0 {
+		t.Errorf("room for %d bytes, %v", j.Room(), err)
 	}
 }
