@@ -75,7 +75,7 @@ func (r *checkpointer) run() {
 			if r.needed() && r.dir.offline() == nil {
 				r.notifier.wake()
 			}
-			r.dir.writer.wake() // logs may be stalled on a full journal
+			r.dir.writer.wake() // a paced group need not wait any longer
 		}
 		if ok {
 			next()

@@ -86,7 +86,6 @@ func (h *housekeeping) tick(now time.Time) {
 	h.dir.space.Restore()
 	h.dir.checkSpaceAgain()
 	h.dir.pool.Trim(hotTailTimeout)
-	h.dir.checkStall()
 	checkpoint := due(&h.lastCheckpoint, now, checkpointInterval)
 	expire := due(&h.lastExpiry, now, producerExpiryInterval)
 	interval := h.dir.opts.RetentionCheckInterval

@@ -62,7 +62,7 @@
 //
 //   - When memory gets short, groups advance no faster than write-back (yieldsToWriteback).
 //   - During a checkpoint, groups are spaced so that the journal's room lasts until its end (writer_pacer.go).
-//   - If the journal is full anyway, logs wait briefly for room, or write to their segments (writer_stall.go).
+//   - If the journal is full anyway, logs write to their segments.
 //
 // With direct I/O, writes start and end at multiples of 4 KiB. The last, partial block is padded with zeros and written
 // again by the next write. Its acknowledged bytes do not change, so a torn write cannot lose them.

@@ -49,7 +49,6 @@ type writer struct {
 	pass     passState
 	segments segmentWrites
 	groups   commitGroups
-	stalled  stalledLogs
 	inFlight int // operations in the engine
 	done     []*uring.Op
 }
@@ -113,9 +112,8 @@ func (w *writer) close() {
 	<-w.stopped
 }
 
-// take begins a pass, and dispatches the pending and resumed logs. It reports whether close was called.
+// take begins a pass, and dispatches the pending logs. It reports whether close was called.
 func (w *writer) take() (closing bool) {
-	w.resumeStalled()
 	w.mu.Lock()
 	w.pending, w.taken = w.taken[:0], w.pending
 	closing = w.closing
@@ -204,7 +202,7 @@ func (w *writer) takeDone() {
 func (w *writer) mustNotSleep(closing bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return len(w.pending) > 0 || w.closing != closing || w.canResume() || w.pinged.Load()
+	return len(w.pending) > 0 || w.closing != closing || w.pinged.Load()
 }
 
 // dispatch chooses the path of a log whose commit is opQueued, and adds it to the group or a queue. It returns false if the log must

@@ -59,9 +59,9 @@ func (w *writer) commitPathFor(l *Log) commitPath {
 		if groupBytes <= min(w.pass.journalRoom, maxGroupBytes) {
 			return viaJournal
 		}
-		if w.stall(l, groupBytes) {
-			return noCommit
-		}
+		// Until these have made room, the log writes to its segment.
+		w.dir.preallocator.notifier.wake()
+		w.dir.checkpointer.notifier.wake()
 	}
 	return l.directPath(seg)
 }

@@ -55,9 +55,6 @@ func (s *journalPreallocator) allocate() {
 			s.failed.Mark()
 		}
 		s.warned = err != nil
-		if d.writer != nil {
-			d.writer.wake() // logs may wait for the file
-		}
 	}
 	if d.journal.NeedsFile() {
 		d.checkpointer.notifier.wake() // recycle the existing files instead

@@ -25,9 +25,6 @@ type writeState struct {
 	path      commitPath // of the commit in flight
 	writeback opState
 
-	// stalled is set while the log is in stalledLogs. It stays there until the whole list is drained, even if it commits meanwhile.
-	stalled bool
-
 	writebackTo       int64  // a caller waits until everything committed below this offset is in the segment files
 	journalGeneration uint64 // of the last journal file that holds data of the log; 0 if none does
 	marks             markRing

@@ -241,20 +241,6 @@ func (j *Journal) Remaining(mayGrow bool) (left int64) {
 	return left
 }
 
-// FileBytes returns the maximum size of a file.
-func (j *Journal) FileBytes() int64 { return j.maxFileBytes }
-
-// ExpectsRoom reports whether a group of n bytes will fit soon, because a large enough file is due to be recycled or,
-// if mayGrow is set, created.
-func (j *Journal) ExpectsRoom(n int64, mayGrow bool) bool {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if mayGrow && j.needsFile() {
-		return n <= j.maxFileBytes
-	}
-	return j.unused(mayGrow) <= j.maxFiles/4 && slices.ContainsFunc(j.full, func(f *File) bool { return n <= f.size && f.size >= j.largest() })
-}
-
 // Rotate ends the current file if it is three quarters full or force is set, and waits for the groups in flight. It
 // returns the highest generation that takes no more groups, or 0. That generation may be recycled once everything
 // committed so far is on disk in segment files.

@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// Logs that wait for room in the journal must not block the checkpoint that recycles it.
-func TestStalledLogsDoNotBlockJournalRecycling(t *testing.T) {
+func TestManyLogsCommitThroughASmallJournal(t *testing.T) {
 	d := openDir(t, DirOptions{SlabBytes: 256 << 20, JournalBytes: 4 << 20})
 	b, ended := oneRecord(t, 30_000), make(chan struct{}, 300)
 	for i := range cap(ended) {
@@ -34,8 +33,7 @@ func TestStalledLogsDoNotBlockJournalRecycling(t *testing.T) {
 	}
 }
 
-// Stalled logs wait only briefly if the checkpoint itself is blocked, here by the file worker.
-func TestStalledLogsDoNotWaitForAStuckCheckpoint(t *testing.T) {
+func TestCommitsDoNotWaitForAStuckCheckpoint(t *testing.T) {
 	for name, opts := range map[string]DirOptions{
 		"files above a group": {JournalBytes: 8 << 20},
 		"files below a group": {JournalBytes: 2 << 20},
