@@ -145,8 +145,10 @@ func TestAMissingWriteOfAnAsyncLogIsReportedAndLaterOnesStay(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if l := h.log(h.open(), "t"); l.LogEndOffset() != 6 || !l.Damaged() {
-		t.Errorf("the log ends at %d; damaged: %v", l.LogEndOffset(), l.Damaged())
+	l, read := h.log(h.open(), "t"), 0
+	err = l.Batches(segment.BatchOptions{Offset: 2, UpTo: 6}, func(batch.Batch) error { read++; return nil })
+	if err != nil || read != 4 || !l.Damaged() {
+		t.Errorf("read %d of the 4 later batches, %v; damaged: %v", read, err, l.Damaged())
 	}
 }
 

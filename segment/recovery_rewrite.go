@@ -23,8 +23,7 @@ func (r *segmentRecovery) mustRewrite() bool {
 	return r.log.lifecycle == logRecovering && !r.dir.clean
 }
 
-// markForRewrite adds the positions of the next batch above the recovery point. This applies whatever the log's
-// durability is now, because version 1.0.0 may have failed in the flush that ended its time as an Async log.
+// markForRewrite adds the positions of the next batch above the recovery point.
 func (r *segmentRecovery) markForRewrite(from, to int64) {
 	if r.rewriteTo == 0 {
 		r.rewriteFrom = from

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/panjf2000/gnet/v2"
-	"golang.org/x/sys/unix"
 
 	"millrace/net/latency"
 )
@@ -66,7 +65,6 @@ type loop struct {
 	memoryWaiters map[*account][]*Conn // paused for the process's input budget
 	prober        prober
 	scratch       *tlsScratch // nil until the first TLS connection
-	poll          [1]unix.PollFd
 }
 
 // pass takes the work from each list once. It runs when the wakeup socket is readable. Work that arrives too late is left for

@@ -18,7 +18,7 @@ const (
 	// smallRange is the size up to which a file range is copied into the sendmsg
 	// that carries its header, rather than sent by a sendfile of its own.
 	smallRange = 8 << 10
-	// scratchSize is how much of such ranges one sendmsg carries. A TLS connection also copies pieces of large ranges.
+	// scratchSize is how many bytes of small ranges one sendmsg carries, and the largest piece that a TLS connection encrypts.
 	scratchSize = 64 << 10
 )
 

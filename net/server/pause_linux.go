@@ -77,8 +77,7 @@ func (l *loop) resume(c *Conn) error {
 
 // peerClosed reports whether the client has closed its side. The loop's epoll does not tell while c is paused.
 func (l *loop) peerClosed(c *Conn) bool {
-	l.poll[0] = unix.PollFd{Fd: int32(c.fd), Events: unix.POLLRDHUP}
-	n, err := unix.Poll(l.poll[:], 0)
+	n, err := unix.Poll([]unix.PollFd{{Fd: int32(c.fd), Events: unix.POLLRDHUP}}, 0)
 	return err == nil && n > 0
 }
 

@@ -111,10 +111,10 @@ func stallOverTLS(t *testing.T, level, option, value int) (held, charged int) {
 }
 
 func TestLittleIsEncryptedForAFullSocketOverTLS(t *testing.T) {
-	if held, _ := stallOverTLS(t, unix.SOL_SOCKET, unix.SO_SNDBUF, 16<<10); held == 0 || held > maxSealBytes*5/4 {
+	if held, _ := stallOverTLS(t, unix.SOL_SOCKET, unix.SO_SNDBUF, 16<<10); held == 0 || held > 80<<10 {
 		t.Errorf("%d bytes of ciphertext are held", held)
 	}
-	if c := (&Conn{socket: socketMemory{restricted: true}}); c.sealBytes() > minSealBytes {
+	if c := (&Conn{socket: socketMemory{restricted: true}}); c.sealBytes() > restrictedSealBytes {
 		t.Errorf("a restricted socket gets pieces of %d bytes", c.sealBytes())
 	}
 }

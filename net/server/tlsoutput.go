@@ -43,7 +43,7 @@ func (l *loop) sendEncrypted(c *Conn, left int) (n int, wait bool, err error) {
 // sealBytes returns the size of the next piece of c's responses.
 func (c *Conn) sealBytes() int {
 	if c.socket.restricted {
-		return minSealBytes
+		return restrictedSealBytes
 	}
 	return maxSealBytes
 }

@@ -16,8 +16,8 @@ const (
 	recordHandshake = 0x16
 	// Responses are encrypted in pieces, one for each system call. What the socket does not accept stays in memory, so a
 	// restricted socket gets the smaller size.
-	minSealBytes = 2 * tlsconf.RecordBytes
-	maxSealBytes = scratchSize
+	restrictedSealBytes = 2 * tlsconf.RecordBytes
+	maxSealBytes        = scratchSize
 	// maxControlOutput bounds the alerts and the answers to key updates that wait to be sent with the next piece.
 	maxControlOutput = 4 << 10
 	// maxWithoutData is more than the largest record. crypto/tls would keep 256 KiB of an unfinished handshake message.

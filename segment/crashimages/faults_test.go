@@ -89,7 +89,7 @@ func TestCrashKeepsTheFirstEpoch(t *testing.T) {
 	})
 }
 
-// Appends to an Async log run ahead of the disk by several segments. After a crash it ends where the first write is missing.
+// Appends to an Async log run ahead of the disk by several segments. They are written in order, so a crash leaves no gap.
 func TestCrashOfAsyncLogIsNotReportedAsCorruption(t *testing.T) {
 	sample(t, func(w *world) {
 		w.facts.Commit = "direct"
