@@ -17,6 +17,8 @@ type group struct {
 	writing      []*commit
 	latestCommit *commit  // the latest of those commits, or nil
 	idleWaiters  []func() // run when writing becomes empty
+	// writingMarked counts the offsets in writing that have NoLogEpoch. It is usually nil.
+	writingMarked map[topicPartition]int
 
 	// persisted is set once the log has a commit or another record of the group. As in Kafka, the group then exists,
 	// even without members and offsets, until it is deleted or expires.

@@ -47,8 +47,43 @@ func TestACommitBeyondTheEndOfATruncatedLogKeepsItsLogEpoch(t *testing.T) {
 	b.commit(commitRequest("g", "", -1, "t1", 0, 5))
 	b.beginEpoch("t1", true)
 	b.setLogEnds(map[int32]int64{1: 2})
+	req := commitRequest("g", "", -1, "t1", 0, 6)
+	req.Topics[0].Partitions[0].LeaderEpoch = before
+	b.commit(req)
+	b.wantPosition("t1", 6, before)
 	b.commit(commitRequest("g", "", -1, "t1", 0, 6))
 	b.wantPosition("t1", 6, before)
+}
+
+func TestACommitWithoutEvidenceOfTheOldLogIsComparedWithTheNewOne(t *testing.T) {
+	for _, name := range []string{"first", "later"} {
+		t.Run(name, func(t *testing.T) {
+			b := newQueueBench(t)
+			if name == "later" {
+				b.commit(commitRequest("g", "", -1, "t1", 0, 1))
+			}
+			b.beginEpoch("t1", true)
+			req := commitRequest("g", "", -1, "t1", 0, 1_000_000)
+			req.Topics[0].Partitions[0].LeaderEpoch = -1
+			b.setLogEnds(nil)
+			wantCode(t, "with a silent leader", b.commit(req), kerr.CoordinatorLoadInProgress.Code)
+			b.setLogEnds(map[int32]int64{1: 5})
+			b.commit(req)
+			b.wantPosition("t1", 1_000_000, NoLogEpoch)
+		})
+	}
+}
+
+func TestAPipelinedCommitThatContinuesFromBeyondTheLogEndIsNotConfirmed(t *testing.T) {
+	b := newQueueBench(t)
+	b.disk.hold = true
+	b.setLogEnds(map[int32]int64{1: 5})
+	b.commitAsync(commitRequest("g", "", -1, "t1", 0, 6))
+	b.setLogEnds(map[int32]int64{1: 9})
+	b.commitAsync(commitRequest("g", "", -1, "t1", 0, 9))
+	b.disk.hold = false
+	b.settle()
+	b.wantPosition("t1", 9, NoLogEpoch)
 }
 
 func TestASilentLeaderFailsOnlyTheChangedOffsetsOfItsPartitions(t *testing.T) {

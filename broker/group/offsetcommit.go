@@ -237,6 +237,7 @@ func (sh *shard) writeCommit(g *group, c *commit) {
 	}
 	g.latestCommit = c
 	g.writing = append(g.writing, c)
+	g.countMarked(c, 1)
 	written := func(err *kerr.Error) {
 		g.endWriting(c)
 		g.releaseCommit(c)
@@ -266,10 +267,11 @@ func (sh *shard) writeCommit(g *group, c *commit) {
 
 // endWriting removes c from g.writing, of which it is usually the first.
 func (g *group) endWriting(c *commit) {
+	g.countMarked(c, -1)
 	i := slices.Index(g.writing, c)
 	g.writing[i], g.writing[0] = g.writing[0], nil
 	if g.writing = g.writing[1:]; len(g.writing) == 0 {
-		g.writing = nil
+		g.writing, g.writingMarked = nil, nil
 	}
 }
 

@@ -11,6 +11,7 @@ package group
 //
 // A consumer that continues from an offset beyond the log end skips records too. Such an offset gets NoLogEpoch, which lasts until one
 // of the same two events. It gets it when it is committed (logend.go), or from the leader if the group was not named then.
+// The exception is a group with a position from before an unclean election, if its commit shows that it has read the lost records.
 
 import (
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -87,6 +88,18 @@ func (g *group) setLineages(c *commit) {
 	c.offsets = kept
 }
 
+// countMarked updates g.writingMarked when the write of c begins or ends.
+func (g *group) countMarked(c *commit, delta int) {
+	for i := range c.offsets {
+		if o := &c.offsets[i]; o.logEpoch == NoLogEpoch {
+			if g.writingMarked == nil {
+				g.writingMarked = map[topicPartition]int{}
+			}
+			g.writingMarked[o.topicPartition] += delta
+		}
+	}
+}
+
 // nextLineage reports false if the lineage depends on a placement that o lacks.
 func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next lineage, known bool) {
 	stored, exists := g.committed(o.topicPartition.topic, o.topicID, o.partition)
@@ -94,6 +107,9 @@ func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next
 		if pending.logEpoch == NoLogEpoch { // o may continue from there
 			stored, exists = pending.offset, true
 		}
+	}
+	if g.writingMarked[o.topicPartition] > 0 {
+		stored.logEpoch, stored.rewoundIn, exists = NoLogEpoch, NoLogEpoch, true
 	}
 	member := c.req.Generation >= 0
 	if !member {
@@ -103,20 +119,22 @@ func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next
 	switch {
 	case stored.logEpoch >= p.UncleanEpoch, checked, c.copy != nil, member && stored.rewoundIn >= p.UncleanEpoch:
 		unchanged := stored.offset == o.offset.offset && stored.logEpoch >= p.UncleanEpoch
-		if o.placement == notCompared && !unchanged && c.copy == nil {
-			return next, false
-		}
+		known = unchanged || c.copy != nil
 		next.logEpoch = max(stored.logEpoch, p.LeaderEpoch)
-		if o.placement == beyondLog {
-			next.logEpoch, next.rewoundIn = NoLogEpoch, NoLogEpoch
-		}
 	case !exists:
 		next.origin = firstAfterElection
 	default:
 		next.logEpoch, next.origin = stored.logEpoch, max(next.origin, stored.origin)
 		next.rewoundIn = min(stored.logEpoch, 0) // 0 would confirm the next commit if there has been no unclean election
+		fromOldLog := o.offset.offset <= stored.offset || 0 <= o.leaderEpoch && o.leaderEpoch < p.UncleanEpoch
+		if fromOldLog || stored.logEpoch == NoLogEpoch {
+			return next, true
+		}
 	}
-	return next, true
+	if o.placement == beyondLog {
+		next.logEpoch, next.rewoundIn = NoLogEpoch, NoLogEpoch
+	}
+	return next, known || o.placement != notCompared
 }
 
 // Rewind moves a group back to the first record that it may have skipped.
