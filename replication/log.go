@@ -50,8 +50,8 @@ func (s *appendState) end() bool { return s.state.Swap(notAppending) == reportDe
 
 // deferReport reports whether an appender will look at the log's offsets after this call.
 func (s *appendState) deferReport() bool {
-	state := s.state.Load()
-	return state == reportDeferred || state == appending && s.state.CompareAndSwap(appending, reportDeferred)
+	// The writer and the appender can both be here. The swap fails for the later one, whose report is deferred all the same.
+	return s.state.CompareAndSwap(appending, reportDeferred) || s.state.Load() == reportDeferred
 }
 
 func (p *Partition) onDurable(l *partitionLog, offset int64) {
