@@ -266,8 +266,12 @@ func (a *attempt) report(problem string) {
 // describeTopic returns a topic without its partitions.
 func describeTopic(im *meta.Image, t *meta.Topic) state.SavedTopic {
 	saved := state.SavedTopic{Name: t.Name, ID: t.ID.String(), Overrides: t.Overrides, Inherited: map[string]string{}}
-	for _, p := range t.Partitions {
+	saved.UncleanEpochs = map[int32]int32{}
+	for i, p := range t.Partitions {
 		saved.Replicas, saved.LeaderEpoch = max(saved.Replicas, int16(len(p.Target()))), max(saved.LeaderEpoch, p.LeaderEpoch)
+		if p.UncleanEpoch > 0 {
+			saved.UncleanEpochs[int32(i)] = p.UncleanEpoch
+		}
 	}
 	for _, e := range config.TopicEntries(im.Config, t.Overrides) {
 		if _, set := t.Overrides[e.Name]; !set && e.Value != nil && *e.Value != config.TopicOption(e.Name).Default && !t.IsView() {

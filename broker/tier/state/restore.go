@@ -34,6 +34,8 @@ type SavedTopic struct {
 	Replicas    int16             `json:"replicas,omitempty"`
 	LeaderEpoch int32             `json:"leader_epoch,omitempty"` // the highest of its partitions
 	Partitions  []Pointer         `json:"partitions,omitempty"`
+	// UncleanEpochs has the partitions that have had an unclean election. A group's position from before one must delete nothing.
+	UncleanEpochs map[int32]int32 `json:"unclean_epochs,omitempty"`
 }
 
 // SavedUser is a SCRAM credential.

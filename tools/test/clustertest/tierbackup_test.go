@@ -230,3 +230,26 @@ func TestUploadBackupRestoreAndDeletionSurviveACrashAtEachStep(t *testing.T) {
 		})
 	}
 }
+
+func TestARestoreKeepsTheRecordsThatAGroupHasSkippedAfterAnUncleanElection(t *testing.T) {
+	old := startTiered(t, Options{Controllers: 1})
+	old.CreateTopic("t", [][]int32{{1, 2}}, "retention.consumed.groups", "g", "unclean.leader.election.enable", "true", "min.insync.replicas", "1")
+	lossy := truncationCluster{&queueCluster{Cluster: old.Cluster, admin: kadm.NewClient(old.Client())}}
+	old.Node(1).produce("t", "finished")
+	lossy.commit("g", "t", 1, -1)
+	lossy.produceToLose("lost")
+	lossy.commit("g", "t", 2, -1)
+	lossy.loseLog()
+	old.Node(2).produce("t", "skipped", "read")
+	old.Await("the group goes back", func() bool { return old.Node(2).Logged("moved a group back", "offset=1") })
+	lossy.commit("g", "t", 3, -1)
+	lossy.awaitKept(old.Node(2))
+	old.backUp()
+
+	c := startOn(t, old.store, Options{Controllers: 1})
+	c.restore(tiers.Command{})
+	c.Await("the leader keeps the records", func() bool {
+		return slices.ContainsFunc(c.Brokers, func(n *Node) bool { return n.Logged("keeping records that a group may have skipped") })
+	})
+	wantValues(t, "the topic", c.readFrom(t, "t", 1, 2), []string{"skipped", "read"})
+}
