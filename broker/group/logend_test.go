@@ -41,18 +41,18 @@ func TestACommitBeyondTheLogEndIsStoredWithoutALogEpoch(t *testing.T) {
 	}
 }
 
-func TestACommitBeyondTheEndOfATruncatedLogKeepsItsLogEpoch(t *testing.T) {
+func TestOnlyAnOffsetThatHasNotRisenKeepsItsLogEpochBeyondTheEndOfATruncatedLog(t *testing.T) {
 	b := newQueueBench(t)
 	before := b.beginEpoch("t1", false)
 	b.commit(commitRequest("g", "", -1, "t1", 0, 5))
 	b.beginEpoch("t1", true)
 	b.setLogEnds(map[int32]int64{1: 2})
+	b.commit(commitRequest("g", "", -1, "t1", 0, 5))
+	b.wantPosition("t1", 5, before)
 	req := commitRequest("g", "", -1, "t1", 0, 6)
 	req.Topics[0].Partitions[0].LeaderEpoch = before
 	b.commit(req)
-	b.wantPosition("t1", 6, before)
-	b.commit(commitRequest("g", "", -1, "t1", 0, 6))
-	b.wantPosition("t1", 6, before)
+	b.wantPosition("t1", 6, NoLogEpoch)
 }
 
 func TestACommitWithoutEvidenceOfTheOldLogIsComparedWithTheNewOne(t *testing.T) {

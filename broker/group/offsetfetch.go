@@ -182,7 +182,6 @@ func (s *Service) fetchGroup(whole *kmsg.OffsetFetchRequest, req kmsg.OffsetFetc
 	}
 	if req.Topics == nil {
 		out.Topics = g.allOffsets(byID, unstable)
-		return out
 	}
 	left, withLogEpochs := g.offsetCount()+maxRepeats, wire.TaggedField(&req.UnknownTags, logEpochTag) != nil
 	for _, t := range req.Topics {
@@ -217,6 +216,9 @@ func (s *Service) fetchGroup(whole *kmsg.OffsetFetchRequest, req kmsg.OffsetFetc
 			}
 		}
 		out.Topics = append(out.Topics, x)
+	}
+	if wire.TaggedField(&req.UnknownTags, confirmedTag) != nil {
+		g.hideUnconfirmed(s.opts.Image(), &out)
 	}
 	return out
 }

@@ -11,9 +11,10 @@ package group
 //
 // A consumer that continues from an offset beyond the log end skips records too. Such an offset gets NoLogEpoch, which lasts until one
 // of the same two events. It gets it when it is committed (logend.go), or from the leader if the group was not named then.
-// The exception is a group with a position from before an unclean election, if its commit shows that it has read the lost records.
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,6 +25,9 @@ import (
 
 // logEpochTag holds a lineage in an offset's record and in a partition of an OffsetFetch response. In a group of the request, it asks for those.
 const logEpochTag = 10102
+
+// confirmedTag is the tagged field of AskForConfirmedOffsets.
+const confirmedTag = 10104
 
 // NoLogEpoch is the log epoch of a position that was beyond the log end. It is below the UncleanEpoch of every partition.
 const NoLogEpoch = -1
@@ -62,6 +66,28 @@ func AskForLogEpochs(g *kmsg.OffsetFetchRequestGroup) { g.UnknownTags.Set(logEpo
 
 // LogEpoch returns the log epoch in the tagged fields of an offset, or 0.
 func LogEpoch(tags *kmsg.Tags) int32 { return lineageOf(tags).logEpoch }
+
+// AskForConfirmedOffsets makes the response have the log start offset in place of an offset by which its topic deletes nothing. A copy
+// of that offset would have no lineage, and so would delete records. Kafka ignores the question.
+func AskForConfirmedOffsets(g *kmsg.OffsetFetchRequestGroup) {
+	g.UnknownTags.Set(confirmedTag, []byte{1})
+}
+
+// hideUnconfirmed removes such offsets from a response, for addLogStarts to replace. g may be nil.
+func (g *group) hideUnconfirmed(im *meta.Image, out *kmsg.OffsetFetchResponseGroup) {
+	for _, listed := range out.Topics {
+		t := cmp.Or(im.Topic(listed.Topic), im.TopicByID(listed.TopicID))
+		if !t.KeepsFor(out.Group) {
+			continue
+		}
+		for i, p := range listed.Partitions {
+			o, exists := g.committed(t.Name, t.ID, p.Partition)
+			if exists && hasPartition(t, p.Partition) && o.logEpoch < t.Partitions[p.Partition].UncleanEpoch {
+				listed.Partitions[i] = notFetched(p.Partition, p.ErrorCode)
+			}
+		}
+	}
+}
 
 // setLineages completes the offsets of a commit, except those of a leader, which checkRaise completes. It fails the offsets that would
 // have records deleted, and that could not be compared with their logs.
@@ -126,8 +152,7 @@ func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next
 	default:
 		next.logEpoch, next.origin = stored.logEpoch, max(next.origin, stored.origin)
 		next.rewoundIn = min(stored.logEpoch, 0) // 0 would confirm the next commit if there has been no unclean election
-		fromOldLog := o.offset.offset <= stored.offset || 0 <= o.leaderEpoch && o.leaderEpoch < p.UncleanEpoch
-		if fromOldLog || stored.logEpoch == NoLogEpoch {
+		if o.offset.offset <= stored.offset || stored.logEpoch == NoLogEpoch {
 			return next, true
 		}
 	}

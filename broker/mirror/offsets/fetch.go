@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/group"
 	"millrace/broker/mirror/source"
 )
 
@@ -183,8 +184,9 @@ func (a *attempt) fetchOffsets(broker int32, groups []kmsg.OffsetFetchRequestGro
 	}
 	err = a.Source.With(a.ctx, broker, func(conn *source.Conn) error {
 		all = answers{}
-		for _, g := range groups {
+		for i, g := range groups {
 			all[g.Group] = newAnswer()
+			group.AskForConfirmedOffsets(&groups[i])
 		}
 		if conn.Version(kmsg.OffsetFetch) < 8 {
 			return a.fetchSingly(conn, groups, all)

@@ -266,3 +266,20 @@ func TestAShareConsumerThatRunsDuringAFailbackGetsTheNewRecords(t *testing.T) {
 	}
 	wantValues(t, "the share consumer", got, later)
 }
+
+func TestAPromotedGroupReadsTheRecordsBelowACommitThatWasBeyondTheLogEnd(t *testing.T) {
+	a, b := startTwoSites(t)
+	a.CreateTopic("t", onFirst, "retention.consumed.groups", "g")
+	a.Node(1).produce("t", "finished")
+	a.commitWith("g", 1, -1, "")
+	a.awaitStart(1)
+	a.commitWith("g", 3, -1, "")
+	a.Await("the group is moved back", func() bool { return a.Node(1).Logged("moved a group back") })
+	a.Node(1).produce("t", "skipped", "skipped", "read")
+	a.commitWith("g", 4, -1, "")
+	b.copyFrom(a)
+	b.awaitRounds(a)
+	b.wantCommittedIn("g", 1)
+	b.mirror(mirrors.Command{Verb: mirrors.Promote})
+	b.wantCommittedIn("g", 1)
+}
