@@ -107,18 +107,12 @@ func (l *largeBuffers) remove(i int) {
 	l.free = slices.Delete(l.free, i, i+1)
 }
 
-// A frame's buffer grows in proportion to the bytes received, not to the length that the client claims. Up to
-// eagerBytes, which fits a typical produce request with 1 MiB of records, the factor is eagerFactor, so that after a
-// first read of 64 KiB the rest of such a request is read into its final place. Beyond that the factor is lateFactor.
+// A frame's buffer grows in proportion to the bytes received, not to the length that the client claims. Each step copies those
+// bytes. After a first read of 64 KiB, the rest of a typical produce request with 1 MiB of records is read into its final place.
 const (
-	firstBytes  = 4 << 10
-	eagerBytes  = 1<<20 + 64<<10
-	eagerFactor = 20
-	lateFactor  = 4
+	firstBytes   = 4 << 10
+	growthFactor = 20
 )
 
 // frameCapacity returns the buffer size for a frame of need bytes, of which have bytes have arrived.
-func frameCapacity(need, have int) int {
-	want := min(max(firstBytes, eagerFactor*have), eagerBytes)
-	return min(need, max(want, lateFactor*have))
-}
+func frameCapacity(need, have int) int { return min(need, max(firstBytes, growthFactor*have)) }

@@ -116,7 +116,9 @@ func (l *loop) awaitsEarlierRequest(c *Conn, next []byte) bool {
 	if c.mayWait == 0 {
 		return false
 	}
-	return c.account.Load().input.Load() >= l.s.o.MaxInputBytes/2 || len(next) >= prefixBytes && binary.BigEndian.Uint32(next) > eagerBytes
+	const typicalProduceBytes = 1<<20 + 64<<10
+	veryLarge := len(next) >= prefixBytes && binary.BigEndian.Uint32(next) > typicalProduceBytes
+	return veryLarge || c.account.Load().input.Load() >= l.s.o.MaxInputBytes/2
 }
 
 // resumable reports whether the paused connection c may read again. Resuming at half of each budget keeps it from

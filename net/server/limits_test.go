@@ -134,7 +134,7 @@ func TestFrameMemoryFollowsWhatArrived(t *testing.T) {
 			if n > need || n < min(need, have) {
 				t.Fatalf("capacity %d for %d of %d", n, have, need)
 			}
-			if n > max(firstBytes, eagerFactor*have) {
+			if n > max(firstBytes, growthFactor*have) {
 				t.Fatalf("capacity %d when %d bytes have arrived", n, have)
 			}
 			if n == need {
