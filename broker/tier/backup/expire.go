@@ -102,11 +102,15 @@ func (s *Service) checkNotExpiring(ctx context.Context, name string) error {
 // drop deletes a backup, unless a restore has pinned it. A crash may leave it marked; see finishDrops.
 func (s *Service) drop(ctx context.Context, name string) (pins []string, err error) {
 	objects := s.Bucket.Store
+	wasUnmarked := s.checkNotExpiring(ctx, name) == nil // otherwise an earlier attempt may have dropped it
 	if err = objects.Put(ctx, expiryMark(name), []byte("\n")); err == nil {
 		pins, err = objects.List(ctx, pinsDir(clusterOf(name)))
 	}
 	if err != nil {
-		return nil, errors.Join(err, objects.Delete(ctx, expiryMark(name)))
+		if wasUnmarked {
+			err = errors.Join(err, objects.Delete(ctx, expiryMark(name)))
+		}
+		return nil, err
 	}
 	pins = slices.DeleteFunc(pins, func(pin string) bool {
 		return !strings.HasPrefix(pin, pinPrefix(name)) || strings.HasPrefix(pin, expiryMark(name))
@@ -145,7 +149,11 @@ func (s *Service) Expire(ctx context.Context) error {
 	}
 	s.pinned.Store(blocking)
 	if now.Sub(e.listedAt) > 10*time.Minute {
-		if err := errors.Join(s.dropUnlisted(ctx, im), s.finishDrops(ctx, im), s.dropAbandonedPins(ctx)); err != nil {
+		err := s.dropUnlisted(ctx, im)
+		if err == nil { // a mark must refuse restores for as long as its dropped backup is in the store
+			err = s.finishDrops(ctx, im)
+		}
+		if err := errors.Join(err, s.dropAbandonedPins(ctx)); err != nil {
 			return err
 		}
 		e.listedAt = now

@@ -132,3 +132,43 @@ func TestARestoreDuringAnExpiryIsRefusedOrKeepsItsBackup(t *testing.T) {
 		}
 	}
 }
+
+// Once a backup has left the metadata, its records are deleted whatever pins it has.
+func TestADroppedBackupCannotBePinnedAfterFailuresOfTheStore(t *testing.T) {
+	const operations = 10
+	im := metatest.Image(t, nil)
+	for pair := range operations * operations {
+		failing, n := []int{pair / operations, pair % operations}, -1
+		owner, restorer, name := withExpiredBackup(t, im, func() error {
+			n++
+			if slices.Contains(failing, n) {
+				return context.DeadlineExceeded
+			}
+			return nil
+		})
+		_, _ = owner.Expire(t.Context()), owner.Expire(t.Context()) // both may fail
+		if _, err := restorer.pin(t.Context(), name); err == nil && state.Backups(owner.Image())[0].Name != name {
+			t.Errorf("after failures of the operations %v, a restore has pinned the dropped backup", failing)
+		}
+	}
+}
+
+func TestAFailedDeletionKeepsTheMarkOfAnEarlierOneWithAnUnknownOutcome(t *testing.T) {
+	for failing := range 3 {
+		untilFailure := -1
+		owner, restorer, name := withExpiredBackup(t, metatest.Image(t, nil), func() error {
+			untilFailure--
+			if untilFailure == 0 {
+				return context.DeadlineExceeded
+			}
+			return nil
+		})
+		owner.Change = func(context.Context, state.Change) error { return context.DeadlineExceeded }
+		_ = owner.Expire(t.Context())
+		untilFailure = failing + 1
+		_ = owner.Expire(t.Context())
+		if _, err := restorer.pin(t.Context(), name); err == nil {
+			t.Errorf("after a failure of operation %d, a restore has pinned a backup that may be dropped", failing)
+		}
+	}
+}
