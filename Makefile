@@ -15,7 +15,7 @@ PREFIX    ?= /usr/local
 CONTAINER ?= docker
 DATA_DIR  ?= data
 FUZZTIME  ?= 10s
-# The commit that the suites upgrade and queues compare with.
+# The commit that the suite upgrade compares with.
 FROM      ?= $(shell git describe --tags --abbrev=0 2>/dev/null)
 
 SOURCES     := bench broker docs index net replication segment tools
@@ -199,46 +199,17 @@ conformance.secure = --secure $(ARGS) kgo
 ##   tiered: the franz-go test suite with tiered storage for every topic, and almost no local retention
 conformance.tiered = --tiered $(ARGS) kgo
 
-## bench: compare with Apache Kafka and the minimal broker in bench/floor (ARGS=--quick is a smoke test)
+## bench: compare throughput, latency, keyed producers and catching up with a warm Apache Kafka (ARGS=--quick is a smoke test)
 bench: build
 	$(call suite,$(bench-run))
 
 bench-run = go run ./bench/run $(SUITE) $(ARGS)
 ##   topics: spread a fixed load over 1 to 10,000 topics; compare with Kafka and RocketMQ
 bench.topics = $(bench-run)
-##   produce: compare produce workloads with Kafka, with and without fsync (ARGS=--full for every combination)
-bench.produce = $(bench-run)
-##   consume: measure tail reads, reads from disk and their effect on producers
-bench.consume = $(bench-run)
-##   latency: compare end-to-end latency at 1,000 and 20,000 records/s with Kafka, NATS and RabbitMQ
-bench.latency = $(bench-run)
-##   cluster: compare three nodes with three Kafka nodes: replicated produce, latency, retention, failover and 10,000 partitions
-bench.cluster = $(bench-run)
-##   transactions: compare transaction rate, commit latency, read_committed and coordinator load time with Kafka
-bench.transactions = $(bench-run)
-##   groups: compare share groups with Kafka and RabbitMQ, and rebalances, commits and coordinator load time with Kafka
-bench.groups = $(bench-run)
-##   queues: compare delays and filters with RocketMQ, priorities with RabbitMQ, and other topics with the build FROM=COMMIT
-define bench.queues
-$(if $(FROM),$(build-from),@rm -f bin/millrace-old; echo "there is no tag to compare with; the scenario ordinary needs FROM=COMMIT")
-$(bench-run)
-endef
-##   work-queues: compare order by key with RocketMQ, latency and 5,000 idle queues with RabbitMQ, and HTTP with Kafka workers
-bench.work-queues = $(bench-run)
-##   security: compare TLS throughput, the cost of 50,000 ACLs, quotas and stalled TLS handshakes with Kafka
-bench.security = $(bench-run)
-##   console: measure the cost of the console and of scrapes, pages with 10,000 topics, HTTP produce, start time, idle memory and binary size
-bench.console = $(bench-run)
-##   mirror: compare a mirror's first copy with MirrorMaker 2; measure its lag, promotion, memory and rate over a long link
-bench.mirror = $(bench-run)
-##   tier: measure produce, reads, moves, restores and memory with tiered storage on SeaweedFS, also with 30 ms added
-bench.tier = $(bench-run)
-##   schemas: measure the cost of validation, look-ups and the load time of the registry; compare a search by a field with kcat and jq
-bench.schemas = $(bench-run)
-##   workloads: compare consuming, latency, keyed producers, offset commits and TLS with a warm Kafka, on one node and on three
-bench.workloads = $(bench-run)
-##   plot: measure throughput and latency as workloads does, and draw docs/images/benchmark.svg; needs an idle machine
-bench.plot = $(bench-run)
+##   failover: compare how long a producer waits after kill -9, SIGSTOP and a rolling restart with three Kafka nodes
+bench.failover = $(bench-run)
+##   queues: compare delayed delivery with RocketMQ, and the latency and rate of a work queue with RabbitMQ
+bench.queues = $(bench-run)
 ##   cache: check that a consumer 2 GB behind causes no disk read, also after a scan, and that the cache yields to pressure
 bench.cache = go run ./tools/test cache $(ARGS)
 ##   conns: open 10,000 idle and 200 busy connections; check that none is refused and memory stays within its limit

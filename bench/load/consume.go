@@ -11,11 +11,7 @@ import (
 )
 
 func (o *Options) consumerOptions() []kgo.Opt {
-	opts := append(o.clientOptions(), kgo.FetchMaxWait(o.FetchWait))
-	if o.ReadCommitted {
-		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-	}
-	return opts
+	return append(o.clientOptions(), kgo.FetchMaxWait(o.FetchWait))
 }
 
 // consume reads every partition from the beginning until it has the requested number of records. The measured time

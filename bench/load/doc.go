@@ -5,11 +5,9 @@
 // set and the client is late, when it was due. Produce latency ends at the acknowledgement, and end-to-end latency when
 // the consumer receives the record. At full speed, produce latency is mostly time spent in the client's queue.
 //
-// In the transact phase, produce latency is that of EndTxn, and end-to-end latency that of a whole transaction.
+// In the share and job modes, each of the Consumers is a member of a share group.
 //
-// The share, commit and settle phases measure groups. Each of the Consumers is a worker, a connection or a member.
-//
-// The delay, lateness, priority and filter modes measure Millrace's queue features on a new topic, which must have the
+// The delay and lateness modes measure Millrace's delayed delivery on a new topic, which must have that
 // feature turned on. Their records are numbered, so that a missing, repeated or unexpected record fails the phase. In
 // the release and lateness phases, latency runs from when a record is due until the consumer receives it.
 //

@@ -18,7 +18,7 @@ import (
 func (o *Options) job(ctx context.Context, emit func(Result) error) error {
 	ctx, cancel := context.WithTimeout(ctx, o.MaxTime)
 	defer cancel()
-	g, err := o.newShareGroup(ctx, nil)
+	g, err := o.newShareGroup(ctx)
 	defer g.close()
 	if err != nil {
 		return err

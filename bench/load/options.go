@@ -15,7 +15,7 @@ import (
 // the errors of Check name those flags.
 type Options struct {
 	Seeds []string
-	// Login holds further options for every client, such as TLS and SASL. The modes that use plain sockets ignore it.
+	// Login holds further options for every client, such as TLS and SASL. Raw ignores it.
 	Login []kgo.Opt
 	Mode  string
 
@@ -30,7 +30,6 @@ type Options struct {
 	Producers int
 	Consumers int
 	Keys      int
-	Groups    int
 	InARow    int
 
 	Size    int
@@ -55,10 +54,6 @@ type Options struct {
 	Payload     string
 	Verify      bool
 
-	TransactionRecords int
-	AbortEvery         int
-	ReadCommitted      bool
-
 	Backoff        time.Duration
 	RequestTimeout time.Duration
 
@@ -78,10 +73,10 @@ type Options struct {
 func Defaults() Options {
 	return Options{
 		Mode: "both", Topic: "load", Topics: 1, Partitions: 1, Replicas: 1, Create: true,
-		Producers: 1, Consumers: 1, Groups: 1, InARow: 1,
+		Producers: 1, Consumers: 1, InARow: 1,
 		Size: 1024, Records: 1_000_000, MaxTime: 2 * time.Minute, Acks: "all", Compression: "none", Idempotent: true,
 		BatchBytes: 1_000_012, Buffer: 10_000, Inflight: 5, Payload: "text",
-		TransactionRecords: 100, BatchRecords: 16, RequestBytes: 1 << 20, FetchWait: 500 * time.Millisecond,
+		BatchRecords: 16, RequestBytes: 1 << 20, FetchWait: 500 * time.Millisecond,
 	}
 }
 
@@ -102,26 +97,14 @@ func (o *Options) Check() error {
 	if o.Producers < 1 || o.Consumers < 1 || o.InARow < 1 || o.Keys < 0 || o.Inflight < 1 {
 		return errors.New("--producers, --consumers, --in-a-row and --inflight must be positive, and --keys must not be negative")
 	}
-	if o.Mode == "transact" && (o.Topics != 1 || o.TransactionRecords < 1 || o.TransactionRecords > o.Buffer) {
-		return errors.New("--mode transact needs a single topic, and --transaction-records between 1 and --buffer")
-	}
-	if (o.Mode == "share" || o.Mode == "priority" || o.Mode == "ordered" || o.Mode == "stuck" || o.Mode == "job") && o.Topics*o.Partitions != 1 {
+	if (o.Mode == "share" || o.Mode == "job") && o.Topics*o.Partitions != 1 {
 		return fmt.Errorf("--mode %s needs a single topic with one partition", o.Mode)
-	}
-	if (o.Mode == "ordered" || o.Mode == "stuck") && (o.Keys < 2 || o.Producers != 1) {
-		return fmt.Errorf("--mode %s needs a single producer and at least two --keys", o.Mode)
 	}
 	if o.Mode == "job" && (o.Producers != 1 || o.Consumers != 1) {
 		return errors.New("--mode job needs a single producer and consumer")
 	}
 	if (o.Mode == "delay" || o.Mode == "lateness") && min(o.Length, o.WarmUp) < time.Millisecond {
 		return fmt.Errorf("--mode %s needs --length and --warm-up", o.Mode)
-	}
-	if o.Mode == "filter" && (o.Topics != 1 || o.Records%amounts != 0) {
-		return fmt.Errorf("--mode filter needs a single topic, and a multiple of %d as --records", amounts)
-	}
-	if (o.Mode == "commit" || o.Mode == "settle") && (len(o.Seeds) != 1 || o.Topics != 1 || o.Groups < 1) {
-		return fmt.Errorf("--mode %s needs a single broker and topic, and positive --groups", o.Mode)
 	}
 	if o.Raw {
 		if len(o.Seeds) != 1 || o.Rate > 0 || o.Keys > 0 || o.Compression != "none" || o.Verify {

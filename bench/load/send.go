@@ -25,8 +25,6 @@ type sender struct {
 	stamp   bool     // values begin with the time they were sent
 	ph      *measure.Stretch
 	publish *histogram.Histogram
-	// keyOf has the index in keys for each record. If it is nil, the keys take turns.
-	keyOf []int
 	// headers returns those of record i. If it is set, values begin with i.
 	headers func(i int64) []kgo.RecordHeader
 
@@ -76,9 +74,7 @@ func (s *sender) produce(sending, ctx context.Context, cl *kgo.Client) {
 		if s.headers != nil {
 			r.Value, r.Headers = payload.Numbered(r.Value, i), s.headers(i)
 		}
-		if s.keyOf != nil {
-			r.Key = s.keys[s.keyOf[i]]
-		} else if n := int64(len(s.keys)); n > 0 {
+		if n := int64(len(s.keys)); n > 0 {
 			r.Key = s.keys[i*keyStep%n]
 		}
 		s.pending.Add(1)

@@ -22,12 +22,12 @@ import (
 func (o *Options) share(ctx context.Context, emit func(Result) error) error {
 	ctx, cancel := context.WithTimeout(ctx, o.MaxTime)
 	defer cancel()
-	g, err := o.newShareGroup(ctx, nil)
+	g, err := o.newShareGroup(ctx)
 	defer g.close()
 	if err != nil {
 		return err
 	}
-	if err := o.fill(ctx, o.drawKeys()); err != nil {
+	if err := o.fill(ctx); err != nil {
 		return err
 	}
 	seen := make(receipts, o.Records) // by offset; a record that is delivered twice counts once
@@ -38,8 +38,8 @@ func (o *Options) share(ctx context.Context, emit func(Result) error) error {
 	return o.end(emit, ph, "share", nil, nil)
 }
 
-// fill sends the records of a phase that measures only their consumption. keyOf is the result of drawKeys.
-func (o *Options) fill(ctx context.Context, keyOf []int) error {
+// fill sends the records of a phase that measures only their consumption.
+func (o *Options) fill(ctx context.Context) error {
 	producers, err := o.newProducers(ctx)
 	if err != nil {
 		return err
@@ -49,7 +49,7 @@ func (o *Options) fill(ctx context.Context, keyOf []int) error {
 	if err != nil {
 		return err
 	}
-	s := sender{o: o, values: values, keys: makeKeys(o.Keys), keyOf: keyOf, ph: new(measure.Stretch), publish: new(histogram.Histogram)}
+	s := sender{o: o, values: values, keys: makeKeys(o.Keys), ph: new(measure.Stretch), publish: new(histogram.Histogram)}
 	s.run(ctx, ctx, producers)
 	if err := s.ph.Err(); err != nil {
 		return fmt.Errorf("produce: %w", err)
@@ -66,9 +66,9 @@ type shareGroup struct {
 }
 
 // newShareGroup returns when all members have their assignment. The caller must close them even after an error.
-func (o *Options) newShareGroup(ctx context.Context, configs map[string]string) (*shareGroup, error) {
+func (o *Options) newShareGroup(ctx context.Context) (*shareGroup, error) {
 	g := &shareGroup{o: o, refused: make(chan error, 1)}
-	if err := o.configureGroup(ctx, configs); err != nil {
+	if err := o.configureGroup(ctx); err != nil {
 		return g, err
 	}
 	opts := o.consumerOptions()
@@ -105,7 +105,7 @@ func (g *shareGroup) acknowledged(_ *kgo.Client, results kgo.ShareAckResults) {
 	}
 }
 
-func (o *Options) configureGroup(ctx context.Context, configs map[string]string) error {
+func (o *Options) configureGroup(ctx context.Context) error {
 	cl, err := kgo.NewClient(o.clientOptions()...)
 	if err != nil {
 		return err
@@ -115,9 +115,6 @@ func (o *Options) configureGroup(ctx context.Context, configs map[string]string)
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: o.Topic,
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset", Value: new("earliest")}},
 	}}}
-	for name, value := range configs {
-		req.Resources[0].Configs = append(req.Resources[0].Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: &value})
-	}
 	resp, err := req.RequestWith(ctx, cl)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.Resources[0].ErrorCode)

@@ -15,13 +15,12 @@ import (
 func parseOptions(args []string) (*load.Options, error) {
 	o := load.Defaults()
 	var untilEOF bool
-	var seeds, config, pids, ca, user, password string
+	var seeds, config, pids string
 	f := flag.NewFlagSet("loadgen", flag.ContinueOnError)
 	f.StringVar(&seeds, "brokers", "127.0.0.1:29092", "comma-separated seed brokers")
-	f.StringVar(&ca, "ca", "", "use TLS, and trust the authority in this PEM file; not for --raw, commit or settle")
-	f.StringVar(&user, "user", "", "log in with SASL PLAIN as this user; not for --raw, commit or settle")
-	f.StringVar(&password, "password", "", "password of --user")
-	f.StringVar(&o.Mode, "mode", o.Mode, "produce | consume | both (produce, then consume) | e2e (produce and consume concurrently) | transact (produce in transactions) | share (produce, then accept in a share group) | delay (accept and release delayed records) | lateness (of delayed records behind a backlog) | priority (share, with priorities) | ordered (share, in the order of --keys) | stuck (ordered, while one key waits) | job (e2e with a share consumer) | filter (scan through a view and a share group) | commit (commit offsets) | settle (join a consumer group) | create | delete (topics only) | ping (wait until the broker responds)")
+	f.StringVar(&o.Mode, "mode", o.Mode, "produce | consume | both (produce, then consume) | e2e (produce and consume concurrently) | "+
+		"share (produce, then accept in a share group) | job (e2e with a share consumer) | delay (accept and release delayed records) | "+
+		"lateness (of delayed records behind a backlog) | create | delete (topics only) | ping (wait until the broker responds)")
 	f.StringVar(&o.Topic, "topic", o.Topic, "topic name, or name prefix if --topics is above 1")
 	f.IntVar(&o.Topics, "topics", o.Topics, "number of topics")
 	f.IntVar(&o.Partitions, "partitions", o.Partitions, "partitions of each topic")
@@ -31,7 +30,6 @@ func parseOptions(args []string) (*load.Options, error) {
 	f.BoolVar(&o.Delete, "delete", o.Delete, "delete the topics at the end")
 	f.IntVar(&o.Producers, "producers", o.Producers, "number of concurrent producers, each with its own connection and buffer")
 	f.IntVar(&o.Consumers, "consumers", o.Consumers, "number of concurrent consumers, which divide the partitions among them")
-	f.IntVar(&o.Groups, "groups", o.Groups, "number of groups that commit offsets")
 	f.IntVar(&o.Keys, "keys", o.Keys, "number of distinct keys, which determine the partition; 0 sends no keys")
 	f.IntVar(&o.InARow, "in-a-row", o.InARow, "number of consecutive records to send to the same topic")
 	f.IntVar(&o.Size, "size", o.Size, "value size in bytes (at least 16)")
@@ -50,11 +48,8 @@ func parseOptions(args []string) (*load.Options, error) {
 	f.IntVar(&o.BufferBytes, "buffer-bytes", o.BufferBytes, "maximum unacknowledged bytes across all producers; 0 applies only --buffer")
 	f.IntVar(&o.Inflight, "inflight", o.Inflight, "produce requests in flight per broker (an idempotent producer always has 5)")
 	f.Float64Var(&o.Rate, "rate", o.Rate, "records per second over all topics; 0 is as fast as possible")
-	f.StringVar(&o.Payload, "payload", o.Payload, "text (compresses about 4:1) | logs (lines of an access log) | avro (orders with schema ID 1) | json (orders) | random | zero")
+	f.StringVar(&o.Payload, "payload", o.Payload, "text (compresses about 4:1) | logs (lines of an access log) | random | zero")
 	f.BoolVar(&o.Verify, "verify", o.Verify, "after producing to empty topics, check that every acknowledged record can be read at its offset, and report the longest gap between acknowledgements")
-	f.IntVar(&o.TransactionRecords, "transaction-records", o.TransactionRecords, "records in each transaction, spread evenly over the partitions")
-	f.IntVar(&o.AbortEvery, "abort-every", o.AbortEvery, "abort one in this many transactions; 0 commits all")
-	f.BoolVar(&o.ReadCommitted, "read-committed", o.ReadCommitted, "consume with the isolation level read_committed")
 	f.DurationVar(&o.Backoff, "backoff", o.Backoff, "wait before a retry or a metadata refresh; 0 keeps the client's exponential back-off")
 	f.DurationVar(&o.RequestTimeout, "request-timeout", o.RequestTimeout, "time after which the client gives up on a produce request; 0 keeps the client's default")
 	f.BoolVar(&o.Raw, "raw", o.Raw, "use plain sockets: produce pre-encoded batches on --producers connections with --inflight requests each (not idempotent, one partition per topic), and consume without decoding")
@@ -65,10 +60,6 @@ func parseOptions(args []string) (*load.Options, error) {
 	f.StringVar(&pids, "broker-pid", "", "comma-separated PIDs of the broker, for measuring its CPU time and memory")
 	f.StringVar(&o.Label, "label", o.Label, "label to include in the output")
 	if err := f.Parse(args); err != nil {
-		return nil, err
-	}
-	var err error
-	if o.Login, err = loginOptions(ca, user, password); err != nil {
 		return nil, err
 	}
 	o.Seeds = strings.Split(seeds, ",")

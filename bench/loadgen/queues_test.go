@@ -10,21 +10,17 @@ import (
 
 func TestQueueModesFailWithoutTheirFeature(t *testing.T) {
 	node := brokertest.Start(t, map[string]string{"group.share.min.heartbeat.interval.ms": "100", "group.share.heartbeat.interval.ms": "100"})
-	const delayed, prioritized = " --topic-config queue.features=delay", " --topic-config queue.features=priority"
+	const delayed = " --topic-config queue.features=delay"
 	for name, tc := range map[string]struct {
 		args string
 		// records is the count of the last phase, and failure a part of its error.
 		records int64
 		failure string
 	}{
-		"lateness":    {"--mode lateness --records 30000 --length 300ms --warm-up 500ms" + delayed, 300, ""},
-		"no-delay":    {"--mode delay --records 100 --length 1s --warm-up 1s", 100, "early"},
-		"priority":    {"--mode priority --records 20000" + prioritized, 20000, ""},
-		"no-priority": {"--mode priority --records 20000", 20000, "by priority"},
-		"ordered":     {"--mode ordered --keys 1000 --records 5000", 5000, ""},
-		"stuck":       {"--mode stuck --keys 1000 --records 5000", 4997, ""}, // without those of the first key
-		"job":         {"--mode job --rate 1000 --records 20 --fetch-records 1", 20, ""},
-		"filter":      {"--mode filter --records 5000", 5000, ""},
+		"lateness": {"--mode lateness --records 30000 --length 300ms --warm-up 500ms" + delayed, 300, ""},
+		"no-delay": {"--mode delay --records 100 --length 1s --warm-up 1s", 100, "early"},
+		"job":      {"--mode job --rate 1000 --records 20 --fetch-records 1", 20, ""},
+		"share":    {"--mode share --records 5000", 5000, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -1,9 +1,7 @@
-// Command mqload measures the end-to-end latency of NATS JetStream and RabbitMQ (classic queues and streams) with their
-// own clients, using one producer and one consumer at a given rate. It prints the same JSON as bench/loadgen and accepts a
-// subset of its flags. With --mode share it measures how fast workers empty a RabbitMQ quorum queue. With
-// --mode priority it measures how fast a classic queue with ten priorities is filled and emptied. --mode job measures the
-// latency of a quorum queue, and --mode create leaves many idle quorum queues behind.
+// Command mqload drives a quorum queue of RabbitMQ. --mode job measures the latency from one producer to one worker at a
+// given rate, and --mode share how fast workers empty the queue. It prints the same JSON as bench/loadgen and accepts a
+// subset of its flags.
 //
-// Messages are persistent, and the broker confirms each one. What a confirmation guarantees depends on the broker and
-// its settings. mqload is a separate module so that Millrace does not depend on these clients.
+// Messages are persistent, and the broker confirms each one. mqload is a separate module so that Millrace does not depend
+// on RabbitMQ's client.
 package main

@@ -17,7 +17,7 @@ import (
 	"millrace/bench/load/result"
 )
 
-// queue is a newly created queue or stream with one producer and one consumer.
+// queue is a newly created queue with one producer and one consumer.
 type queue interface {
 	// publish sends a message without waiting for its confirmation.
 	publish(ctx context.Context, value []byte) error
@@ -33,38 +33,25 @@ type handlers struct {
 	confirmed func(err error)
 }
 
-// kinds maps each --kind to the function that opens its queue.
-var kinds = map[string]func(ctx context.Context, o *options, h handlers) (queue, error){
-	"nats":            openNATS,
-	"rabbitmq":        openRabbit,
-	"rabbitmq-stream": openStream,
-}
-
 const (
 	// arrival is how long the consumer may take for the remaining messages after the last is sent.
 	arrival = 5 * time.Second
 	// startTime is how long a broker that has just been started may take to answer.
 	startTime = time.Minute
-	// grace is how long to wait for outstanding confirmations after a phase is stopped early.
-	grace = time.Minute
 )
 
 // endToEnd sends at the configured rate and measures when each message is confirmed and consumed.
 func (o *options) endToEnd(ctx context.Context, w io.Writer) error {
-	limit := o.maxTime
-	if o.cut {
-		limit += grace
-	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, o.maxTime)
 	defer cancel()
 	values, err := payload.Values("text", o.size)
 	if err != nil {
 		return err
 	}
 	l := newLoad(o, values)
-	q, err := retry(ctx, func() (queue, error) { return kinds[o.kind](ctx, o, handlers{got: l.got, confirmed: l.confirmed}) })
+	q, err := retry(ctx, func() (queue, error) { return openRabbit(o, handlers{got: l.got, confirmed: l.confirmed}) })
 	if err != nil {
-		return fmt.Errorf("open %s queue at %s: %w", o.kind, o.broker, err)
+		return fmt.Errorf("open a queue at %s: %w", o.broker, err)
 	}
 	x, err := l.run(ctx, q)
 	closed := q.close()
@@ -127,7 +114,7 @@ func (l *load) got(value []byte) {
 	sent := payload.SentAt(value)
 	l.arrivalTime.Add(time.Since(sent))
 	// Send times grow only if the pace leaves more than a millisecond between two messages, as that of jobs does.
-	if l.o.oneAtATime() && !sent.After(l.lastSent) {
+	if l.o.rate > 0 && l.o.rate < 1000 && !sent.After(l.lastSent) {
 		l.ph.Fail(errors.New("a message arrived twice or out of order"))
 	}
 	l.lastSent = sent

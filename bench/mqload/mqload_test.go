@@ -83,12 +83,12 @@ func TestAPhaseAtItsTimeLimitWaitsForMessagesInFlight(t *testing.T) {
 }
 
 func TestOptionsThatCannotWorkAreRefused(t *testing.T) {
-	for _, args := range [][]string{{"--kind", "pigeon"}, {"--mode", "produce"}, {"--size", "8"}, {"--broker-pid", "x"}} {
+	for _, args := range [][]string{{"--consumers", "0"}, {"--mode", "produce"}, {"--size", "8"}, {"--broker-pid", "x"}} {
 		if _, err := parseOptions(args); err == nil {
 			t.Errorf("%v is accepted", args)
 		}
 	}
-	o, err := parseOptions([]string{"--kind", "rabbitmq", "--broker-pid", "7,8", "--brokers", "127.0.0.1:1"})
+	o, err := parseOptions([]string{"--broker-pid", "7,8", "--brokers", "127.0.0.1:1"})
 	if err != nil || len(o.pids) != 2 || o.broker != "127.0.0.1:1" {
 		t.Errorf("%+v, %v", o, err)
 	}

@@ -7,7 +7,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 )
 
-// rabbitQueue is a durable classic queue, or a quorum queue in the job mode.
+// rabbitQueue is a quorum queue.
 type rabbitQueue struct {
 	o          *options
 	prod, cons *amqp.Connection
@@ -24,7 +24,7 @@ func (o *options) dialRabbit() (*amqp.Connection, error) {
 	return amqp.Dial("amqp://guest:guest@" + o.broker + "/")
 }
 
-func openRabbit(_ context.Context, o *options, h handlers) (queue, error) {
+func openRabbit(o *options, h handlers) (queue, error) {
 	q := &rabbitQueue{o: o}
 	var err error
 	for _, c := range []**amqp.Connection{&q.prod, &q.cons} {
@@ -42,11 +42,7 @@ func (q *rabbitQueue) open(h handlers) (err error) {
 	if q.ch, err = q.prod.Channel(); err != nil {
 		return err
 	}
-	var kind amqp.Table
-	if q.o.oneAtATime() {
-		kind = quorum
-	}
-	if _, err := q.ch.QueueDeclare(q.o.name, true, false, false, false, kind); err != nil {
+	if _, err := q.ch.QueueDeclare(q.o.name, true, false, false, false, quorum); err != nil {
 		return err
 	}
 	if err := q.ch.Confirm(false); err != nil {
@@ -66,23 +62,8 @@ func (q *rabbitQueue) open(h handlers) (err error) {
 	if err != nil {
 		return err
 	}
-	if q.o.oneAtATime() {
-		return q.workOneAtATime(reading, h)
-	}
-	// Use auto-ack, because the consumers of the other brokers send no acknowledgements either.
-	messages, err := reading.Consume(q.o.name, "", true, false, false, false, nil)
-	if err != nil {
-		return err
-	}
-	go func() {
-		for m := range messages {
-			h.got(m.Body)
-		}
-	}()
-	return nil
+	return q.workOneAtATime(reading, h)
 }
-
-func (o *options) oneAtATime() bool { return o.mode == "job" }
 
 // workOneAtATime starts a consumer that gets a message only when it has acknowledged the previous one.
 func (q *rabbitQueue) workOneAtATime(ch *amqp.Channel, h handlers) error {

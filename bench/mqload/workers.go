@@ -11,7 +11,6 @@ import (
 
 	"millrace/bench/load/measure"
 	"millrace/bench/load/payload"
-	"millrace/bench/load/priority"
 	"millrace/bench/load/result"
 )
 
@@ -41,7 +40,7 @@ func (o *options) share(ctx context.Context, w io.Writer) error {
 		}
 	}
 	admin, workers := channels[0], channels[1:]
-	if err := o.fill(ctx, w, admin); err != nil {
+	if err := o.fill(ctx, admin); err != nil {
 		return fmt.Errorf("fill queue %s: %w", o.name, err)
 	}
 	ph, err := measure.Begin(o.pids)
@@ -51,14 +50,10 @@ func (o *options) share(ctx context.Context, w io.Writer) error {
 	reading, done := context.WithCancel(ctx)
 	defer done()
 	ended := make(chan error)
-	var order priority.Order
 	for _, ch := range workers {
 		go func() {
 			defer done()
-			ended <- o.work(reading, ch, func(m *amqp.Delivery) bool {
-				order.Add(int(m.Priority))
-				return ph.Done.Add(1) == o.records
-			})
+			ended <- o.work(reading, ch, func() bool { return ph.Done.Add(1) == o.records })
 		}()
 	}
 	for range workers {
@@ -71,53 +66,39 @@ func (o *options) share(ctx context.Context, w io.Writer) error {
 	if left.Messages > 0 {
 		ph.Fail(fmt.Errorf("%d messages are left in the queue", left.Messages))
 	}
-	if err := order.Check(); err != nil && o.prioritized() {
-		ph.Fail(err)
-	}
-	if err := o.report(w, ph, "share"); err != nil {
+	if err := o.report(w, ph); err != nil {
 		return err
 	}
 	_, err = admin.QueueDelete(o.name, false, false, false)
 	return err
 }
 
-func (o *options) prioritized() bool { return o.mode == "priority" }
-
-func (o *options) report(w io.Writer, ph *measure.Stretch, name string) error {
-	x, err := ph.End(result.Phase{Phase: name, Topics: 1, Partitions: 1, Consumers: o.consumers, Size: o.size, Acks: "confirmed", Compression: "none"}, o.records, nil, nil)
+func (o *options) report(w io.Writer, ph *measure.Stretch) error {
+	x, err := ph.End(result.Phase{
+		Phase: "share", Topics: 1, Partitions: 1, Consumers: o.consumers, Size: o.size, Acks: "confirmed", Compression: "none",
+	}, o.records, nil, nil)
 	if err != nil {
 		return err
 	}
 	return json.NewEncoder(w).Encode(x)
 }
 
-// fill declares and fills the queue. Only the filling of a priority queue is reported.
-func (o *options) fill(ctx context.Context, w io.Writer, ch *amqp.Channel) error {
+// fill declares and fills the queue.
+func (o *options) fill(ctx context.Context, ch *amqp.Channel) error {
 	values, err := payload.Values("text", o.size)
 	if err != nil {
 		return err
 	}
-	kind := quorum
-	if o.prioritized() { // a quorum queue of RabbitMQ 4.2 has only two priorities
-		kind = amqp.Table{amqp.QueueTypeArg: amqp.QueueTypeClassic, "x-max-priority": int32(priority.Levels - 1)}
-	}
-	if _, err := ch.QueueDeclare(o.name, true, false, false, false, kind); err != nil {
+	if _, err := ch.QueueDeclare(o.name, true, false, false, false, quorum); err != nil {
 		return err
 	}
 	if err := ch.Confirm(false); err != nil {
 		return err
 	}
 	confirmations := ch.NotifyPublish(make(chan amqp.Confirmation, unconfirmedLimit))
-	ph, err := measure.Begin(o.pids)
-	if err != nil {
-		return err
-	}
 	for sent, confirmed := int64(0), int64(0); confirmed < o.records; confirmed++ {
 		for ; sent < min(o.records, confirmed+unconfirmedLimit); sent++ {
 			message := amqp.Publishing{DeliveryMode: amqp.Persistent, Body: values[sent%int64(len(values))]}
-			if o.prioritized() {
-				message.Priority = uint8(priority.Of(sent))
-			}
 			if err := ch.PublishWithContext(ctx, "", o.name, false, false, message); err != nil {
 				return err
 			}
@@ -131,16 +112,12 @@ func (o *options) fill(ctx context.Context, w io.Writer, ch *amqp.Channel) error
 			return ctx.Err()
 		}
 	}
-	if !o.prioritized() {
-		return nil
-	}
-	ph.Done.Store(o.records)
-	return o.report(w, ph, "produce")
+	return nil
 }
 
 // work acknowledges messages in batches until reading ends or count reports the last message. It then closes the channel,
 // which would put any unacknowledged message back.
-func (o *options) work(reading context.Context, ch *amqp.Channel, count func(*amqp.Delivery) (last bool)) error {
+func (o *options) work(reading context.Context, ch *amqp.Channel, count func() (last bool)) error {
 	if err := ch.Qos(prefetch, 0, false); err != nil {
 		return err
 	}
@@ -155,7 +132,7 @@ func (o *options) work(reading context.Context, ch *amqp.Channel, count func(*am
 			if !open {
 				return amqp.ErrClosed
 			}
-			if tag, last = m.DeliveryTag, count(&m); tag%acknowledgeEvery == 0 {
+			if tag, last = m.DeliveryTag, count(); tag%acknowledgeEvery == 0 {
 				err = ch.Ack(tag, true)
 			}
 		case <-reading.Done():

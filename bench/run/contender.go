@@ -11,19 +11,11 @@ import (
 // Names of the contenders.
 const (
 	ours         = "millrace"
-	oursAsync    = "millrace-async"
-	oursPlain    = "millrace-uncompressed"
 	oursBefore   = "millrace-before"
 	rival        = "kafka"
 	rivalFlushed = "kafka-flushed"
-	floor        = "floor"
-	floorAsync   = "floor-async"
-	clientLimit  = "client-limit"
 	rocketmq     = "rocketmq"
-	nats         = "nats"
-	natsAlways   = "nats-always"
 	rabbit       = "rabbitmq"
-	rabbitStream = "rabbitmq-stream"
 )
 
 // contender is a broker with its settings.
@@ -31,10 +23,8 @@ type contender struct {
 	name    string   // in rows and tables
 	program string   // name in bench/peers; defaults to name
 	sets    []string // settings, KEY=VALUE
-	// singleNodeSets are further settings that do not apply to a cluster.
-	singleNodeSets []string
-	flags          []string // further arguments of bench/peers
-	client         client   // the load client that drives it
+	flags   []string // further arguments of bench/peers
+	client  client   // the load client that drives it
 	// renewed contenders restart empty for each measurement, because they do not free the data of deleted topics.
 	renewed bool
 	// onRequest contenders take part only if --peers names them.
@@ -47,9 +37,7 @@ type client string
 const (
 	kafkaClient  client = ""         // bench/loadgen
 	rocketClient client = "rocketmq" // RocketLoad
-	natsClient   client = "nats"     // bench/mqload, like the following ones
-	rabbitClient client = "rabbitmq"
-	streamClient client = "rabbitmq-stream"
+	rabbitClient client = "rabbitmq" // bench/mqload
 )
 
 // soonDeleted makes Kafka and Millrace delete files after one second instead of sixty.
@@ -60,20 +48,12 @@ const earlyTasks = "log.initial.task.delay.ms=1000"
 
 // known lists all contenders.
 var known = []contender{
-	{name: clientLimit, program: "floor", sets: []string{"io=nothing"}},
 	{name: rival, sets: []string{soonDeleted, earlyTasks}},
 	{name: rivalFlushed, program: "kafka", sets: []string{soonDeleted, earlyTasks, "log.flush.interval.messages=1"}},
 	{name: ours, sets: []string{soonDeleted}},
-	{name: oursAsync, program: "millrace", sets: []string{soonDeleted, "log.durability=async"}},
-	{name: oursPlain, program: "millrace", sets: []string{soonDeleted, "replica.fetch.compression=none"}},
 	{name: oursBefore, program: "millrace", sets: []string{soonDeleted}},
-	{name: floor},
-	{name: floorAsync, program: "floor", sets: []string{"io=slabs"}},
 	{name: rocketmq, client: rocketClient, renewed: true},
-	{name: nats, client: natsClient},
-	{name: natsAlways, program: "nats", client: natsClient, sets: []string{"sync_interval=always"}},
 	{name: rabbit, client: rabbitClient},
-	{name: rabbitStream, program: "rabbitmq", client: streamClient},
 }
 
 // the returns the known contenders with the given names, in that order.

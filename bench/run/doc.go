@@ -1,23 +1,22 @@
-// Command run benchmarks Millrace against other brokers and the floor (bench/floor), and prints tables of results and a
-// comparison with reference targets. Its first argument selects a suite: overview (the default), topics, produce,
-// consume, latency, cluster, transactions, groups, queues, work-queues, security, console, mirror, tier, schemas, workloads or plot.
+// Command run benchmarks Millrace against other brokers, and prints tables of results and a comparison with reference
+// targets. Its first argument selects a suite: workloads (the default), topics, failover or queues.
 // `make bench` and `make bench SUITE=NAME` run it with the flags in ARGS.
 //
-// In the overview and the suites topics, produce, consume, latency, workloads and plot, all brokers run side by side. After a
-// warm-up, each round measures them in turn (A B A B) with the same amount of data on new topics. The topics are then
-// deleted, and the next measurement waits until their files are gone. On many virtual machines fresh page cache costs
-// ten times as much as recently used page cache, so the second broker would otherwise pay for the first.
+// In the suites workloads and topics, all brokers run side by side. After a warm-up, each round measures them in turn
+// (A B A B) with the same amount of data on new topics. The topics are then deleted, and the next measurement waits until
+// their files are gone. On many virtual machines fresh page cache costs ten times as much as recently used page cache, so
+// the second broker would otherwise pay for the first.
 //
 // Every result of a load client is saved as a row of JSON. Tables show medians with the minimum and maximum. They also
 // show the broker's own CPU time per 10^9 bytes of record values, because MB/s alone says little when client and broker
 // share a machine.
 //
 // Kafka runs with its defaults, except that it deletes files after one second instead of sixty. It acknowledges records
-// before they are on disk, whereas Millrace and the floor flush first. contender.go lists all brokers and their
+// before they are on disk, whereas Millrace flushes first. contender.go lists all brokers and their
 // settings.
 //
 // The workloads suite also runs clusters side by side (turns.go), and repeats each warm-up until Kafka stops getting
-// faster (warmup.go). The plot suite measures four of its scenarios, or draws the rows that either suite has saved.
+// faster (warmup.go). With --plot it draws four of its scenarios (plot.go).
 //
 // The other suites run one contender at a time, because the idle nodes of one would disturb the other. nodes.go starts
 // and controls those nodes.

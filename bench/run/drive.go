@@ -24,7 +24,7 @@ func (o *options) buildClients(ctx context.Context) error {
 		return err
 	}
 	for _, c := range o.peers {
-		if c.client == natsClient || c.client == rabbitClient || c.client == streamClient {
+		if c.client == rabbitClient {
 			return command(ctx, "go", "-C", "bench/mqload", "build", "-o", o.program("mqload"), ".")
 		}
 	}
@@ -84,11 +84,11 @@ func (o *options) loadCommand(ctx context.Context, p *peer, topic string, w work
 		cmd.Env = append(os.Environ(), "ROCKETMQ_CLIENT_HOME="+p.dir)
 		return cmd
 	}
-	args := slices.Concat([]string{"--brokers", p.addr, "--broker-pid", p.pidList()}, p.loginFlags, w.loadArgs(topic))
+	args := slices.Concat([]string{"--brokers", p.addr, "--broker-pid", p.pidList()}, w.loadArgs(topic))
 	if p.client == kafkaClient {
 		return exec.CommandContext(ctx, o.program("loadgen"), args...)
 	}
-	return exec.CommandContext(ctx, o.program("mqload"), append([]string{"--kind", string(p.client)}, args...)...)
+	return exec.CommandContext(ctx, o.program("mqload"), args...)
 }
 
 // parsePhases parses the output of a load client. It ignores lines that are not JSON, which libraries may print.

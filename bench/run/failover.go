@@ -2,12 +2,35 @@ package main
 
 import (
 	"context"
+	"flag"
 	"fmt"
+	"io"
 	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
+
+// failoverSuite measures how long a producer waits when the leader of its partition fails, in a cluster of three nodes.
+type failoverSuite struct{}
+
+func (s *failoverSuite) flags(f *flag.FlagSet, o *options) {
+	o.scenarios = []scenario{
+		{"pause", warmCluster, []string{ours, rival}, s.measurePause},
+		{"rolling", warmCluster, []string{ours, rival}, s.measureRollingRestart},
+		{"kill", warmCluster, []string{ours, rival}, s.measureKill},
+	}
+	f.IntVar(&o.rounds, "rounds", 3, "rounds of each case; a slow failover gets fewer")
+}
+
+func (s *failoverSuite) check(o *options, quick bool) error {
+	if quick {
+		o.warmGB = 0.005
+	}
+	return nil
+}
+
+func (s *failoverSuite) contenders() []contender { return the(ours, rival) }
 
 // Settings of the failover cases: the role of the partition's leader.
 const (
@@ -40,17 +63,17 @@ func (n *nodes) signaler(s syscall.Signal) func(context.Context, int32) error {
 	return func(_ context.Context, id int32) error { return n.signal(id, s) }
 }
 
-func (s *clusterSuite) measureKill(ctx context.Context, n *nodes) error {
+func (s *failoverSuite) measureKill(ctx context.Context, n *nodes) error {
 	f := fault{scenario: "kill", inject: n.signaler(syscall.SIGKILL), repair: n.startAgain}
 	return s.measureFault(ctx, n, f, leaderOnly, leaderAndController)
 }
 
-func (s *clusterSuite) measurePause(ctx context.Context, n *nodes) error {
+func (s *failoverSuite) measurePause(ctx context.Context, n *nodes) error {
 	f := fault{scenario: "pause", requestTimeout: pausedTimeout, inject: n.signaler(syscall.SIGSTOP), repair: n.signaler(syscall.SIGCONT)}
 	return s.measureFault(ctx, n, f, leaderOnly, leaderAndController)
 }
 
-func (s *clusterSuite) measureRollingRestart(ctx context.Context, n *nodes) error {
+func (s *failoverSuite) measureRollingRestart(ctx context.Context, n *nodes) error {
 	f := fault{scenario: "rolling", inject: n.restartInTurn, repair: func(context.Context, int32) error { return nil }}
 	return s.measureFault(ctx, n, f, leaderOnly)
 }
@@ -72,7 +95,7 @@ func (n *nodes) restartInTurn(ctx context.Context, id int32) error {
 	return nil
 }
 
-func (s *clusterSuite) measureFault(ctx context.Context, n *nodes, f fault, roles ...string) error {
+func (s *failoverSuite) measureFault(ctx context.Context, n *nodes, f fault, roles ...string) error {
 	for _, role := range roles {
 		began := time.Now()
 		for round := 1; round <= n.o.rounds && time.Since(began) < faultCaseTime; round++ {
@@ -85,7 +108,7 @@ func (s *clusterSuite) measureFault(ctx context.Context, n *nodes, f fault, role
 }
 
 // faultRound injects the fault once while a producer writes to a new partition, and leaves a healthy cluster.
-func (s *clusterSuite) faultRound(ctx context.Context, n *nodes, f fault, role string, round int) error {
+func (s *failoverSuite) faultRound(ctx context.Context, n *nodes, f fault, role string, round int) error {
 	controller, err := n.controller(ctx)
 	if err != nil {
 		return err
@@ -139,4 +162,30 @@ func (n *nodes) awaitRoles(ctx context.Context, topic string, leader, controller
 	return checkPartitions(ctx, n.addrOf(controller, 0), nodeCount, func(p kmsg.MetadataResponseTopicPartition) bool {
 		return p.Leader == leader && len(p.ISR) == nodeCount
 	})
+}
+
+// replicated returns work on three replicas whose records are read back afterwards.
+func replicated(mode string, partitions int, records int64) work {
+	return work{
+		mode: mode, partitions: partitions, records: records, size: recordBytes,
+		replicas: nodeCount, verify: true, maxTime: scenarioTime,
+	}
+}
+
+func (s *failoverSuite) print(w io.Writer, _ *rows) {
+	fmt.Fprint(w, "Three nodes, RF 3, acks=all, min.insync.replicas=2. Millrace flushes on every replica, and Kafka does not.\n\n")
+}
+
+func (s *failoverSuite) tables(*rows) []table {
+	longestGap := figure{of: func(x row) float64 { return x.LongestGapMs }}
+	gap := func(name, scenario, role string, factor float64) target {
+		return target{"longest gap, " + name + ", ms", cellOf(scenario, "produce", 1).in(role), longestGap, atMost(factor, rival)}
+	}
+	return []table{{beside: rival, targets: []target{
+		gap("kill -9 of the leader", "kill", leaderOnly, 0.1),
+		gap("kill -9 of the leader and controller", "kill", leaderAndController, 0.1),
+		gap("SIGSTOP of the leader", "pause", leaderOnly, 1.0/3),
+		gap("SIGSTOP of the leader and controller", "pause", leaderAndController, 1.0/3),
+		gap("rolling restart", "rolling", leaderOnly, 1),
+	}}}
 }

@@ -10,9 +10,6 @@ import (
 	"millrace/bench/load/launch"
 )
 
-// httpClient keeps a connection open for each concurrent request.
-var httpClient = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 1024}}
-
 // url returns the address of a path on the HTTP port of the first node.
 func (n *nodes) url(path string) string { return "http://" + n.addrOf(1, launch.HTTPOffset) + path }
 
@@ -27,7 +24,7 @@ func call(ctx context.Context, method, url string, body []byte) ([]byte, error) 
 	if body != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}
-	resp, err := httpClient.Do(req)
+	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return nil, err
 	}

@@ -16,16 +16,15 @@ import (
 	"millrace/bench/load/result"
 )
 
-// describeMachine returns a one-line description of the machine and of the disk that holds dir, and that disk's
-// speed. It takes about five seconds.
-func describeMachine(dir string) (text string, diskMBPerS float64) {
+// describeMachine returns a one-line description of the machine and of the disk that holds dir. It takes about five seconds.
+func describeMachine(dir string) string {
 	s := proc.DescribeMachine() + ", " + runtime.Version()
 	diskMBPerS, ms, err := probeDisk(dir, 1<<30)
 	if err != nil {
-		return s + fmt.Sprintf("; failed to measure the disk: %v", err), 0
+		return s + fmt.Sprintf("; failed to measure the disk: %v", err)
 	}
 	return s + fmt.Sprintf("; sequential durable writes: %.0f MB/s with 4 MiB writes; 4 KiB writes at 1,000/s take p50 %.2f ms, p99 %.2f, p99.9 %.2f",
-		diskMBPerS, ms["p50"], ms["p99"], ms["p99.9"]), diskMBPerS
+		diskMBPerS, ms["p50"], ms["p99"], ms["p99.9"])
 }
 
 // bareWrite is the contender in the rows of durable writes without a broker.

@@ -45,7 +45,7 @@ func (o *options) run(ctx context.Context, w io.Writer) error {
 			}
 		}
 	}()
-	rows.machine, rows.diskMBPerS = describeMachine(o.dir)
+	rows.machine = describeMachine(o.dir)
 	err = b.run(ctx)
 	fmt.Fprintf(w, "\n%s; raw rows in %s\n\n", rows.machine, rows.file.Name())
 	return o.report(w, rows, err)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -18,7 +17,7 @@ type trial struct {
 	scenario string
 	setting  string // distinguishes cases of the scenario that have the same partition count
 	phases   []phase
-	// warm is the warm-up before the first round.
+	// warm is one pass of warmUntilSteady.
 	warm []phase
 	// rewarm is the warm-up for contenders that restart before each measurement. It may be nil.
 	rewarm *work
@@ -52,20 +51,12 @@ func phasesOf(w work, modes ...string) (phases []phase) {
 	return phases
 }
 
-// rounds warms the peers up and measures them in turn, n times: A B A B.
+// rounds measures the peers in turn, n times: A B A B.
 func (b *bench) rounds(ctx context.Context, n int, peers []*peer, t trial) error {
-	if err := b.warmUp(ctx, peers, t.warm...); err != nil {
-		return err
-	}
 	for round := 1; round <= n; round++ {
 		for _, p := range peers {
 			b.awaitIdle(ctx)
-			err := b.measure(ctx, p, t, b.keep(t, p, round))
-			if err != nil && ctx.Err() == nil && b.rows.mayFail(p.name) {
-				b.rows.note("%s, %s, round %d: failed to measure %s: %v", t.scenario, caseText(1, t.setting), round, p.name, err)
-				err = nil
-			}
-			if err != nil {
+			if err := b.measure(ctx, p, t, b.keep(t, p, round)); err != nil {
 				return err
 			}
 		}
@@ -96,14 +87,6 @@ func (b *bench) warmUp(ctx context.Context, peers []*peer, phases ...phase) erro
 	return nil
 }
 
-// repeatFor calls f until d has passed, so that a JVM has compiled the code that f needs.
-func repeatFor(d time.Duration, f func() error) (err error) {
-	for began := time.Now(); err == nil && time.Since(began) < d; {
-		err = f()
-	}
-	return err
-}
-
 // keep returns a function that records the results of one round of a trial as rows.
 func (b *bench) keep(t trial, p *peer, round int) func(result.Phase) error {
 	return func(x result.Phase) error {
@@ -114,19 +97,6 @@ func (b *bench) keep(t trial, p *peer, round int) func(result.Phase) error {
 			Rising: t.rising, Machine: b.rows.machine, Broker: p.product, Phase: x,
 		})
 	}
-}
-
-// keepIdle records the present resource usage of a broker as a phase.
-func (b *bench) keepIdle(scenario, phase string, p *peer) error {
-	u, err := p.usage()
-	if err != nil {
-		return err
-	}
-	x := result.Phase{Phase: phase, BrokerRSSMiB: u.RSSMiB}
-	if b.o.sideBySide() { // for printMemory
-		x.BrokerPeakMiB, x.BrokerCPUS = u.PeakMiB, u.CPUSeconds()
-	}
-	return b.rows.add(row{Scenario: scenario, Peer: p.name, Round: 1, Time: time.Now(), Phase: x})
 }
 
 // measure runs the phases of a trial on new topics and passes their results to each. It returns when the topics have
@@ -217,7 +187,7 @@ func brief(x result.Phase) string {
 	if ms := x.LatencyMs; ms != nil && x.E2EMs == nil && x.Rate > 0 {
 		text = fmt.Sprintf("%s p50 %.2f ms, p99 %.2f, p99.9 %.2f", x.Phase, ms["p50"], ms["p99"], ms["p99.9"])
 	}
-	if slices.Contains([]string{"share", "commit", "settle", "release", "view"}, x.Phase) {
+	if x.Phase == "share" || x.Phase == "release" {
 		text = fmt.Sprintf("%s %d in %.2f s, %.2f broker CPU s", x.Phase, x.Records, x.Seconds, x.BrokerCPUS)
 	}
 	if x.Phase == "lateness" {

@@ -14,11 +14,7 @@ import (
 	"millrace/bench/load/proc"
 )
 
-const (
-	nodeCount = 3
-	// proxyOffset is the offset of the port of a node's limited link from its Kafka port.
-	proxyOffset = 60
-)
+const nodeCount = 3
 
 // nodes is a cluster whose nodes are both brokers and controllers. Node i has the process pids[i-1].
 type nodes struct {
@@ -28,33 +24,19 @@ type nodes struct {
 	setup setup
 	// position selects the ports, among clusters that run at the same time.
 	position int
-	// warm is set once the nodes have carried a warm-up.
-	warm  bool
-	links []*limitedLink
 }
 
 // start starts an empty cluster. The caller must call discard even after an error.
 func (n *nodes) start(ctx context.Context, c contender, s setup) (err error) {
-	n.peer, n.setup, n.warm = n.o.newPeer(n.position, c), s, false
-	if s == singleNode || s == emptyNode || s == nodesInTurn {
-		n.sets = append(n.sets, c.singleNodeSets...)
+	n.peer, n.setup = n.o.newPeer(n.position, c), s
+	if s == uncachedNodesInTurn && n.program == ours {
+		n.sets = append(n.sets, "log.cache.bytes=0")
+	}
+	if s == singleNode || s == nodesInTurn || s == uncachedNodesInTurn {
 		return n.o.start(ctx, n.peer)
 	}
 	n.addr = strings.Join(n.addrsWithout(0), ",")
 	flags := append([]string{"--nodes", strconv.Itoa(nodeCount)}, c.flags...)
-	if s == expiringCluster {
-		n.sets = append(n.sets, frequentRetentionChecks)
-	}
-	if s == limitedCluster {
-		flags = append(flags, "--proxy-port", strconv.Itoa(n.port+proxyOffset))
-		for id := int32(1); id <= nodeCount; id++ {
-			l, err := newLimitedLink(n.addrOf(id, proxyOffset), n.addrOf(id, launch.ReplicationOffset), linkMbitPerS*1e6/8)
-			if err != nil {
-				return err
-			}
-			n.links = append(n.links, l)
-		}
-	}
 	if n.pids, err = launch.Start(ctx, n.program, n.dir, n.port, n.sets, flags...); err != nil {
 		return err
 	}
@@ -70,10 +52,7 @@ func (n *nodes) discard() {
 		return
 	}
 	n.kill()
-	for _, l := range n.links {
-		l.close()
-	}
-	n.peer, n.links = nil, nil
+	n.peer = nil
 }
 
 // addrOf returns the address of a node's port with the given offset from its Kafka port.
@@ -122,7 +101,7 @@ func (n *nodes) startAgain(ctx context.Context, id int32) error {
 }
 
 func (n *nodes) warmWith(ctx context.Context, w work) error {
-	w.verify, n.warm = false, true
+	w.verify = false
 	return n.warmUp(ctx, []*peer{n.peer}, phase{work: w})
 }
 

@@ -34,7 +34,7 @@ type options struct {
 
 // parseOptions parses the optional suite name and the flags that follow it.
 func parseOptions(args []string) (*options, error) {
-	o := &options{name: "overview", sets: map[string][]string{}}
+	o := &options{name: "workloads", sets: map[string][]string{}}
 	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
 		o.name, args = args[0], args[1:]
 	}

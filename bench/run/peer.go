@@ -32,8 +32,6 @@ type peer struct {
 	pids []int
 	// product is the name and version that the broker reports, if it was asked.
 	product string
-	// loginFlags tell a load client how to log in at addr.
-	loginFlags []string
 }
 
 // newPeer gives contender i its directory, port and settings.
@@ -85,9 +83,6 @@ func (p *peer) kill() {
 	}
 	p.pids = nil
 }
-
-// usage returns the broker's resource usage so far.
-func (p *peer) usage() (proc.Usage, error) { return proc.Of(p.pids...) }
 
 // goneTime bounds the wait for the files of deleted topics to disappear. With 10,000 topics that takes minutes.
 const goneTime = 5 * time.Minute

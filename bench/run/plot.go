@@ -1,8 +1,6 @@
 package main
 
 import (
-	"cmp"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,39 +11,22 @@ import (
 	"millrace/bench/run/svg"
 )
 
-// plotSuite measures the workloads that the plot of the README shows, and draws it.
-type plotSuite struct {
-	workloadsSuite
-	to string
-}
-
 var plotted = []string{singleBulk, singleLatency, replicatedBulk, replicatedLatency}
 
-func (s *plotSuite) flags(f *flag.FlagSet, o *options) {
-	s.workloadsSuite.flags(f, o)
-	o.scenarios = slices.DeleteFunc(o.scenarios, func(sc scenario) bool { return !slices.Contains(plotted, sc.name) })
-	f.StringVar(&s.to, "to", "", "file to write (default docs/images/benchmark.svg, or benchmark.svg in --results with --quick)")
-}
-
-func (s *plotSuite) check(o *options, quick bool) error {
-	dir := "docs/images"
-	if quick {
-		dir = o.results
+// draw writes the plot of the README, if --plot is set.
+func (s *workloadsSuite) draw(r *rows) error {
+	if s.plot == "" {
+		return nil
 	}
-	s.to = cmp.Or(s.to, filepath.Join(dir, "benchmark.svg"))
-	return s.workloadsSuite.check(o, quick)
-}
-
-func (s *plotSuite) draw(r *rows) error {
 	figure, err := plotOf(r)
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(filepath.Dir(s.to), 0o755); err != nil {
+	if err := os.MkdirAll(filepath.Dir(s.plot), 0o755); err != nil {
 		return err
 	}
-	fmt.Fprintln(os.Stderr, "writing", s.to)
-	return os.WriteFile(s.to, figure.Draw(), 0o644)
+	fmt.Fprintln(os.Stderr, "writing", s.plot)
+	return os.WriteFile(s.plot, figure.Draw(), 0o644)
 }
 
 // plotPanel is a figure of one phase, in the scenarios with one replica and with three.

@@ -58,14 +58,3 @@ func TestThePlotShowsTheMediansVerdictsAndConditionsOfSavedFiles(t *testing.T) {
 		}
 	}
 }
-
-func TestAPageMayTakeTwiceTheMetadataRequestPlus100Ms(t *testing.T) {
-	s := new(consoleSuite)
-	var r rows
-	for i, seconds := range []float64{0.050, 0.199, 0.201} {
-		r.all = append(r.all, row{Scenario: "pages", Peer: ours, Phase: result.Phase{Phase: pageRequests[i], Seconds: seconds}})
-	}
-	if v := judge(s, &r); len(v) != 2 || !v[0].met || v[1].met {
-		t.Errorf("verdicts are %+v", v)
-	}
-}

@@ -39,10 +39,8 @@ type rows struct {
 	// result.
 	lenient bool
 	// notes describe the measurements that failed.
-	notes []string
-	// diskMBPerS is the speed of large durable writes without a broker, or 0 if it is unknown.
-	diskMBPerS float64
-	machine    string
+	notes   []string
+	machine string
 }
 
 // newRows creates the file of raw rows for a new run.
@@ -94,7 +92,7 @@ func (r *rows) add(x row) error {
 
 // mayFail reports whether the run continues after a failure of the given contender.
 func (r *rows) mayFail(peer string) bool {
-	return r.lenient && !slices.Contains([]string{ours, oursAsync, clientLimit, floor, floorAsync}, peer)
+	return r.lenient && peer != ours
 }
 
 // note records a failed measurement and prints it immediately.

@@ -29,78 +29,52 @@ func TestSpread(t *testing.T) {
 	}
 }
 
-// measured makes rows in which Kafka and the floor have figures of 100 and 10, and ours
-// is as given.
-func measured(scenario, phase string, ours result.Phase) *rows {
+// measured makes rows of a read in which the other broker has figures of 100 and 10, and Millrace's are as given.
+func measured(other string, own result.Phase) *rows {
 	r := &rows{}
-	for peer, x := range map[string]result.Phase{
-		"kafka": {MBPerS: 100, BrokerCPUGB: 10, E2EMs: map[string]float64{"p50": 1, "p99": 10}}, "floor": {MBPerS: 1000, BrokerCPUGB: 1}, "millrace": ours,
-	} {
-		x.Phase, x.Partitions, x.Records, x.Size, x.BrokerPeakMiB = phase, 1, 1000, 1000, 10
-		r.all = append(r.all, row{Scenario: scenario, Peer: peer, Round: 1, Phase: x})
+	for peer, x := range map[string]result.Phase{other: {MBPerS: 100, BrokerCPUGB: 10}, ours: own} {
+		x.Phase, x.Partitions = firstPass, bulkPartitions
+		r.all = append(r.all, row{Scenario: singleBulk, Peer: peer, Round: 1, Phase: x})
 	}
 	return r
 }
 
 func TestVerdicts(t *testing.T) {
-	latency := func(p50, p99 float64) result.Phase {
-		return result.Phase{E2EMs: map[string]float64{"p50": p50, "p99": p99}}
-	}
 	for name, tc := range map[string]struct {
-		rows   *rows
-		missed int
+		rows           *rows
+		judged, missed int
 	}{
-		"short produce on the bound":       {measured("short", "produce", result.Phase{MBPerS: 120, BrokerCPUGB: 5}), 0},
-		"short produce too slow":           {measured("short", "produce", result.Phase{MBPerS: 119, BrokerCPUGB: 5}), 1},
-		"short produce slow and costly":    {measured("short", "produce", result.Phase{MBPerS: 119, BrokerCPUGB: 5.1}), 2},
-		"sustained met":                    {measured("sustained", "produce", result.Phase{MBPerS: 250, BrokerCPUGB: 2.5}), 0},
-		"sustained too slow":               {measured("sustained", "produce", result.Phase{MBPerS: 249, BrokerCPUGB: 2.5}), 1},
-		"consume against Kafka and floor":  {measured("short", "consume", result.Phase{MBPerS: 100, BrokerCPUGB: 1.25}), 0},
-		"consume costlier than the floor":  {measured("short", "consume", result.Phase{MBPerS: 100, BrokerCPUGB: 1.26}), 1},
-		"consume slower than Kafka":        {measured("short", "consume again", result.Phase{MBPerS: 99, BrokerCPUGB: 1}), 1},
-		"latency met":                      {measured("latency", "e2e", latency(1, 5)), 0},
-		"latency tail more than half":      {measured("latency", "e2e", latency(1, 5.1)), 1},
-		"latency p50 above Kafka's":        {measured("latency", "e2e", latency(1.1, 5)), 1},
-		"nothing to compare is not missed": {measured("other", "produce", result.Phase{}), 0},
+		"on the bound":       {measured(rival, result.Phase{MBPerS: 100, BrokerCPUGB: 10}), 2, 0},
+		"too slow":           {measured(rival, result.Phase{MBPerS: 99, BrokerCPUGB: 10}), 2, 1},
+		"slow and costly":    {measured(rival, result.Phase{MBPerS: 99, BrokerCPUGB: 10.1}), 2, 2},
+		"with errors":        {measured(rival, result.Phase{MBPerS: 100, Errors: 1}), 0, 0},
+		"nothing to compare": {measured(rabbit, result.Phase{}), 0, 0},
 	} {
 		var out bytes.Buffer
-		if got := printVerdicts(&out, judge(new(overview), tc.rows)); got != tc.missed {
-			t.Errorf("%s: %d missed, want %d:\n%s", name, got, tc.missed, out.String())
+		verdicts := judge(new(workloadsSuite), tc.rows)
+		if got := printVerdicts(&out, verdicts); got != tc.missed || len(verdicts) != tc.judged {
+			t.Errorf("%s: %d of %d missed, want %d of %d:\n%s", name, got, len(verdicts), tc.missed, tc.judged, &out)
 		}
 	}
 }
 
-func TestMemoryVerdicts(t *testing.T) {
-	for name, tc := range map[string]struct {
-		idle, peak float64
-		missed     int
-	}{
-		"both met": {50, 390, 0}, "idle too much": {58, 390, 1}, "peak too much": {50, 410, 1},
-	} {
-		r := &rows{all: []row{
-			{Scenario: "idle", Peer: "millrace", Phase: result.Phase{Phase: "idle", BrokerRSSMiB: tc.idle}},
-			{Scenario: "short", Peer: "millrace", Phase: result.Phase{Phase: "produce", Partitions: 1, BrokerPeakMiB: tc.peak}},
-		}}
-		var out bytes.Buffer
-		if got := printVerdicts(&out, judge(&overview{slabMiB: 256}, r)); got != tc.missed {
-			t.Errorf("%s: %d missed, want %d:\n%s", name, got, tc.missed, out.String())
+func TestTablesShowTheRatioToEveryOtherBroker(t *testing.T) {
+	for other, args := range map[string][]string{rival: nil, rivalFlushed: nil, oursBefore: {"--before", os.Args[0]}} {
+		o, err := parseOptions(args)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-}
-
-func TestTablesShowEveryBrokerWithItsShareOfTheFloor(t *testing.T) {
-	r := measured("short", "produce", result.Phase{MBPerS: 500, BrokerCPUGB: 2})
-	var out bytes.Buffer
-	new(overview).print(&out, r)
-	for _, want := range []string{"kafka", "floor", "millrace", "0.50", "2.00"} {
-		if !strings.Contains(out.String(), want) {
-			t.Errorf("%q is missing in\n%s", want, out.String())
+		var out bytes.Buffer
+		o.print(&out, measured(other, result.Phase{MBPerS: 250}))
+		text := strings.Join(strings.Fields(out.String()), " ")
+		if !strings.Contains(text, "millrace "+other+" ratio") || !strings.Contains(text, "MB/s 250 100 2.50") {
+			t.Errorf("the ratio to %s is missing in\n%s", other, &out)
 		}
 	}
 }
 
 func TestRowsWithErrorsEndTheRunAndAreKept(t *testing.T) {
-	r, err := newRows(t.TempDir(), "overview")
+	r, err := newRows(t.TempDir(), "workloads")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -114,20 +88,20 @@ func TestRowsWithErrorsEndTheRunAndAreKept(t *testing.T) {
 }
 
 func TestOptions(t *testing.T) {
-	o, err := parseOptions([]string{"--partitions", "4", "--set", "kafka:a=b", "--scenarios", "idle"})
+	o, err := parseOptions([]string{"--rates", "4", "--set", "kafka:a=b", "--scenarios", "rates"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := o.suite.(*overview)
-	if len(s.partitions) != 1 || s.partitions[0] != 4 || !slices.Equal(o.sets["kafka"], []string{"a=b"}) || len(o.scenarios[1:]) != 1 {
+	s := o.suite.(*workloadsSuite)
+	if len(s.rates) != 1 || s.rates[0] != 4 || !slices.Equal(o.sets["kafka"], []string{"a=b"}) || len(o.scenarios) != 1 {
 		t.Errorf("options are %+v of %+v", s, o)
 	}
 	if n := recordsOf(2, 1024); n != 1953125 {
 		t.Errorf("2 GB are %d records", n)
 	}
 	for _, args := range [][]string{
-		{"--scenarios", "all"}, {"--partitions", "0"}, {"--set", "kafka"}, {"--set", "nobody:a=b"}, {"--peers", "kafka,nobody"},
-		{"everything"}, {"topics", "--counts", "1,x"}, {"produce", "rest"}, {"latency", "--rounds", "0"},
+		{"--scenarios", "all"}, {"--rates", "0"}, {"--set", "kafka"}, {"--set", "nobody:a=b"}, {"--peers", "kafka,nobody"},
+		{"everything"}, {"topics", "--counts", "1,x"}, {"queues", "rest"}, {"workloads", "--rounds", "0"},
 	} {
 		if _, err := parseOptions(args); err == nil {
 			t.Errorf("%v is accepted", args)
@@ -145,15 +119,15 @@ func TestEverySuiteHasOneShortRoundWhenQuick(t *testing.T) {
 }
 
 func TestOptionalContendersDoNotTakePartByDefault(t *testing.T) {
-	o, err := parseOptions([]string{"latency"})
+	o, err := parseOptions([]string{"workloads"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	names := namesOf(o.peers, false)
-	if slices.Contains(names, rivalFlushed) || !slices.Contains(names, natsAlways) {
+	if slices.Contains(names, rivalFlushed) || !slices.Contains(names, rival) {
 		t.Errorf("those who take part are %v", names)
 	}
-	if o, err = parseOptions([]string{"latency", "--peers", "kafka-flushed,millrace"}); err != nil || len(o.peers) != 2 || o.peers[0].program != "kafka" {
+	if o, err = parseOptions([]string{"--peers", "kafka-flushed,millrace"}); err != nil || len(o.peers) != 2 || o.peers[0].program != "kafka" {
 		t.Errorf("those who take part are %+v, %v", o.peers, err)
 	}
 }

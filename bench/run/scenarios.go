@@ -4,7 +4,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 )
+
+// scenarioTime bounds one scenario, with its warm-ups.
+const scenarioTime = 20 * time.Minute
 
 // scenario is one step of a suite. One without a name always runs.
 type scenario struct {
@@ -19,16 +23,12 @@ type scenario struct {
 type setup int
 
 const (
-	sideBySide      setup = iota // all contenders run until the benchmark ends; a suite has no other setup beside this one
-	warmCluster                  // has carried load, so that the JVM has compiled its hot code
-	limitedCluster               // replicates through limited links
-	expiringCluster              // checks retention often
-	emptyCluster                 // has done nothing, so that its memory use does not depend on earlier scenarios
+	sideBySide  setup = iota // all contenders run until the benchmark ends; a suite has no other setup beside this one
+	warmCluster              // has carried load, so that the JVM has compiled its hot code
 	singleNode
-	emptyNode // a single node that has done nothing
-	noCluster
-	nodesInTurn    // a single node of each contender; a suite has no other setups beside this one and the next
-	clustersInTurn // a cluster of each contender
+	nodesInTurn         // a single node of each contender; a suite has no other setups beside this one and the following
+	uncachedNodesInTurn // the same without Millrace's cache of recent data, which evict cannot empty
+	clustersInTurn      // a cluster of each contender
 )
 
 // bench is the state of one run.
@@ -40,18 +40,8 @@ type bench struct {
 	topics int
 }
 
-// running returns the peers with the given names, in measurement order.
-func (b *bench) running(names ...string) []*peer {
-	return slices.DeleteFunc(slices.Clone(b.peers), func(p *peer) bool { return !slices.Contains(names, p.name) })
-}
-
 // run measures the scenarios for all contenders at once, or for one contender at a time.
 func (b *bench) run(ctx context.Context) error {
-	if p, ok := b.o.suite.(preparer); ok {
-		if err := p.prepare(b.o); err != nil {
-			return err
-		}
-	}
 	if b.o.sideBySide() {
 		for i, c := range b.o.peers {
 			p := b.o.newPeer(i, c)
@@ -107,9 +97,7 @@ func (b *bench) runScenarios(ctx context.Context, c contender) error {
 func (n *nodes) runScenario(ctx context.Context, c contender, sc scenario) error {
 	ctx, cancel := context.WithTimeout(ctx, scenarioTime)
 	defer cancel()
-	if sc.setup == noCluster {
-		n.discard()
-	} else if n.peer == nil || n.setup != sc.setup {
+	if n.peer == nil || n.setup != sc.setup {
 		n.discard()
 		if err := n.start(ctx, c, sc.setup); err != nil {
 			return err
@@ -121,10 +109,4 @@ func (n *nodes) runScenario(ctx context.Context, c contender, sc scenario) error
 		}
 	}
 	return sc.measure(ctx, n)
-}
-
-// measureCase runs the rounds of one case.
-func (n *nodes) measureCase(ctx context.Context, rounds int, scenario, setting string, w work) error {
-	defer n.profile(ctx, scenario, caseText(w.partitions, ""), setting)()
-	return n.rounds(ctx, rounds, []*peer{n.peer}, trial{scenario: scenario, setting: setting, phases: phasesOf(w, w.mode)})
 }

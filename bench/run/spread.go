@@ -49,7 +49,6 @@ var (
 	throughput = figure{mbPerS, 0, "MB/s"}
 	cpuCost    = figure{cpuPerGB, 2, "broker CPU s/GB"}
 	recordRate = figure{of: func(x row) float64 { return x.RecordsPerS }}
-	duration   = figure{of: func(x row) float64 { return x.Seconds }, places: 2}
 	memory     = figure{of: rssMiB}
 	publishP99 = figure{publishMs("p99"), 2, "ms"}
 )
@@ -59,13 +58,11 @@ func endToEnd(q string) figure { return figure{endToEndMs(q), 2, "ms"} }
 // to returns the figure with another number of decimal places.
 func (f figure) to(places int) figure { f.places = places; return f }
 
-func mbPerS(x row) float64     { return x.MBPerS }
-func cpuPerGB(x row) float64   { return x.BrokerCPUGB }
-func cpuSeconds(x row) float64 { return x.BrokerCPUS }
-func userPerGB(x row) float64  { return x.BrokerUserS / max(x.GB(), 1e-9) }
-func sysPerGB(x row) float64   { return x.BrokerSysS / max(x.GB(), 1e-9) }
-func rssMiB(x row) float64     { return x.BrokerRSSMiB }
-func peakMiB(x row) float64    { return x.BrokerPeakMiB }
+func mbPerS(x row) float64    { return x.MBPerS }
+func cpuPerGB(x row) float64  { return x.BrokerCPUGB }
+func userPerGB(x row) float64 { return x.BrokerUserS / max(x.GB(), 1e-9) }
+func sysPerGB(x row) float64  { return x.BrokerSysS / max(x.GB(), 1e-9) }
+func rssMiB(x row) float64    { return x.BrokerRSSMiB }
 
 func publishMs(q string) func(row) float64  { return func(x row) float64 { return x.LatencyMs[q] } }
 func endToEndMs(q string) func(row) float64 { return func(x row) float64 { return x.E2EMs[q] } }

@@ -14,8 +14,6 @@ type table struct {
 	// of its phase, or to those with its setting, and gets a line of text for each.
 	beside  string
 	targets []target
-	// extra are the verdicts on figures that are not the median of a cell.
-	extra []verdict
 }
 
 // target is a figure of one case, and the goal for its median. A cell without a contender means Millrace.
@@ -34,8 +32,6 @@ type goal struct {
 	than    string
 	// against has the phase or setting of the case to compare with, if that is not the target's own.
 	against cell
-	// or returns a second bound that also meets the goal, and its description if it applies. other is the median of than.
-	or func(r *rows, t target, other float64) (bound float64, text string)
 }
 
 // fixedBound is the value of than in a goal whose factor is the bound itself.
@@ -70,11 +66,6 @@ type verdict struct {
 	judged, met bool
 }
 
-// limit returns the verdict on a figure with a fixed upper bound, which no other contender has.
-func limit(name string, have, most float64) verdict {
-	return verdict{name, fmt.Sprintf("%.2f", have), "-", atMost(most, fixedBound).String(), "-", true, have <= most}
-}
-
 func (v verdict) word() string {
 	switch {
 	case !v.judged:
@@ -92,7 +83,7 @@ func (t target) reference() cell {
 	return c
 }
 
-// judge returns the medians that a target compares, and a verdict whose target describes the second bound, if any.
+// judge returns the medians that a target compares, and a verdict whose target describes t.plus, if it is set.
 func (t target) judge(r *rows) (v verdict, own, other spread) {
 	own, haveOwn := r.spread(t.cell, t.of)
 	if t.than == fixedBound {
@@ -102,11 +93,6 @@ func (t target) judge(r *rows) (v verdict, own, other spread) {
 	v = verdict{judged: haveOwn && haveOther, met: t.met(own.median, t.factor*other.median+t.plus)}
 	if t.plus != 0 {
 		v.target = fmt.Sprintf(" plus %.2f", t.plus)
-	}
-	if t.or != nil {
-		if bound, text := t.or(r, t, other.median); text != "" {
-			v.target, v.met = text, v.met || t.met(own.median, bound)
-		}
 	}
 	return v, own, other
 }
@@ -120,16 +106,19 @@ func (t target) inColumns(r *rows, beside string) verdict {
 		return "-"
 	}
 	v, own, other := t.judge(r)
-	second := v.target
+	plus := v.target
 	v.name, v.own, v.other, v.have, v.target = t.name, text(ours), text(beside), "-", t.goal.String()
 	switch {
 	case t.factor == 0:
 		v.target = "-"
+		if v.own != "-" {
+			v.have = r.share(t.cell, t.cell.with(beside), t.of)
+		}
 	case v.judged && t.than != fixedBound:
 		if t.than != rival {
-			v.target += fmt.Sprintf(" of %s (%s)", cmp.Or(t.against.setting, t.than), other.format(t.places))
+			v.target += fmt.Sprintf(" of %s (%s)", cmp.Or(t.against.setting, t.against.phase, t.than), other.format(t.places))
 		}
-		v.have, v.target = fmt.Sprintf("%.2f", own.median/max(other.median, 1e-9)), v.target+second
+		v.have, v.target = fmt.Sprintf("%.2f", own.median/max(other.median, 1e-9)), v.target+plus
 	}
 	return v
 }
@@ -171,7 +160,7 @@ func (tb table) verdicts(r *rows) (out []verdict) {
 			out = append(out, t.inWords(r))
 		}
 	}
-	return append(out, tb.extra...)
+	return out
 }
 
 // judge returns the verdicts on those targets of a suite that have figures.
@@ -187,7 +176,7 @@ func (o *options) print(w io.Writer, r *rows) {
 	o.suite.print(w, r)
 	for _, tb := range o.suite.tables(r) {
 		tb.targets = slices.DeleteFunc(tb.targets, func(t target) bool { return !o.has(t.cell.scenario) })
-		if tb.beside == "" || len(tb.targets)+len(tb.extra) == 0 {
+		if tb.beside == "" || len(tb.targets) == 0 {
 			continue
 		}
 		t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)

@@ -56,91 +56,28 @@ func TestTopicsAreComparedWithOneTopicByMedians(t *testing.T) {
 	}
 }
 
-func TestThroughputAtTheClientsLimitMeetsTheTarget(t *testing.T) {
-	for name, tc := range map[string]struct {
-		ours, floor float64
-		missed      bool
-	}{
-		"1.2 x Kafka's":                                         {120, 1000, false},
-		"less, at the client's limit":                           {105, 107, false},
-		"less, and the client could more":                       {105, 120, true},
-		"less than Kafka, whose client got more than the limit": {70, 71, true},
-	} {
-		r := &rows{}
-		for peer, mb := range map[string]float64{rival: 100, ours: tc.ours, floor: tc.floor} {
-			r.all = append(r.all, rowsOf("catch-up", "cold", "1 consumer", peer, mb)...)
-		}
-		if got := missedTargets(t, judge(new(consumeSuite), r)); (got != "") != tc.missed {
-			t.Errorf("%s: missed %q", name, got)
-		}
-	}
-}
-
 func TestProduceLatencyDuringADisturbanceIsComparedWithTheBaseline(t *testing.T) {
 	for during, missed := range map[float64]bool{1.9: false, 2.1: true} {
 		r := &rows{all: []row{
 			{Scenario: "disturbance", Peer: ours, Phase: result.Phase{Phase: "produce before", Partitions: 1, LatencyMs: map[string]float64{"p99": 1}}},
 			{Scenario: "disturbance", Peer: ours, Together: true, Phase: result.Phase{Phase: "produce during", Partitions: 1, LatencyMs: map[string]float64{"p99": during}}},
 		}}
-		if got := missedTargets(t, judge(new(consumeSuite), r)); (got != "") != missed {
+		if got := missedTargets(t, judge(new(workloadsSuite), r)); (got != "") != missed {
 			t.Errorf("p99 %v times as before: missed %q", during, got)
 		}
 	}
 }
 
-func TestLatencyTargets(t *testing.T) {
-	ms := func(peer, setting string, p50, p99, p999 float64) row {
-		return row{Scenario: "latency", Setting: setting, Peer: peer, Phase: result.Phase{
-			Phase: "e2e", Partitions: 1, Rate: 1000, E2EMs: map[string]float64{"p50": p50, "p99": p99, "p99.9": p999},
-		}}
+func TestMedianLatencyIsComparedWithABareWrite(t *testing.T) {
+	ms := func(peer string, p50 float64) row {
+		x := result.Phase{Phase: "e2e", Partitions: 1, E2EMs: map[string]float64{"p50": p50}}
+		return row{Scenario: singleLatency, Peer: peer, Phase: x}
 	}
-	slow, fast := rateText(1000), rateText(20000)
-	r := &rows{all: []row{
-		ms(bareWrite, slow, 0.04, 0.1, 1), ms(ours, slow, 0.2, 0.5, 1), ms(rival, slow, 0.3, 4, 10), ms(natsAlways, slow, 0.4, 0.9, 9),
-		ms(oursAsync, slow, 0.1, 0.3, 1), ms(nats, slow, 0.15, 0.4, 1), ms(rabbit, slow, 0.2, 0.4, 1),
-		ms(ours, fast, 0.3, 0.5, 3), ms(rival, fast, 0.6, 5, 10), ms(natsAlways, fast, 0.01, 0.01, 0.01),
-	}}
-	verdicts := judge(new(latencySuite), r)
-	if len(verdicts) != 5+2+4 {
-		t.Errorf("%d verdicts: %+v", len(verdicts), verdicts)
-	}
-	got := missedTargets(t, verdicts)
-	if strings.Count(got, "MISSED") != 2 || !strings.Contains(got, "p50, 1,000 records/s: at most 1.00 x bare-write's ms (0.04) plus 0.15") || !strings.Contains(got, "p99.9, 20,000 records/s: at most 0.25 x kafka's") {
-		t.Errorf("missed are\n%s", got)
-	}
-}
-
-func TestProduceTargets(t *testing.T) {
-	c := usualCases[1].setting()
-	r := &rows{}
-	for peer, mb := range map[string]float64{rival: 100, ours: 150, floor: 160, rivalFlushed: 31, oursAsync: 79, floorAsync: 100} {
-		for _, x := range rowsOf("short", "produce", c, peer, mb) {
-			x.Partitions, x.BrokerCPUGB = 16, 1
-			r.all = append(r.all, x)
+	for p50, met := range map[float64]bool{0.18: true, 0.2: false} {
+		v := judge(new(workloadsSuite), &rows{all: []row{ms(bareWrite, 0.04), ms(ours, p50)}})
+		if len(v) != 1 || v[0].met != met || v[0].target != "at most 1.00 of bare-write (0.04) plus 0.15" {
+			t.Errorf("p50 of %v ms: verdicts are %+v", p50, v)
 		}
-	}
-	got := missedTargets(t, judge(new(produceSuite), r))
-	for _, want := range []string{"broker CPU s/GB", "kafka-flushed's MB/s", "floor-async's MB/s"} {
-		if !strings.Contains(got, want) {
-			t.Errorf("%q is not among the missed:\n%s", want, got)
-		}
-	}
-	if strings.Count(got, "MISSED") != 3 {
-		t.Errorf("missed are\n%s", got)
-	}
-}
-
-func TestCasesHaveDifferentNames(t *testing.T) {
-	seen := map[string]bool{}
-	for _, c := range allCases() {
-		name := caseText(c.partitions, c.setting())
-		if seen[name] {
-			t.Errorf("%q is there twice", name)
-		}
-		seen[name] = true
-	}
-	if len(seen) != 72 {
-		t.Errorf("there are %d cases, want 72", len(seen))
 	}
 }
 

@@ -50,7 +50,7 @@ func (s *topicsSuite) check(o *options, quick bool) (err error) {
 	return err
 }
 
-func (s *topicsSuite) contenders() []contender { return the(clientLimit, rival, ours, rocketmq) }
+func (s *topicsSuite) contenders() []contender { return the(rival, ours, rocketmq) }
 
 func (s *topicsSuite) measure(ctx context.Context, b *nodes) error {
 	b.rows.lenient = true
@@ -109,7 +109,8 @@ func topicsText(n int) string {
 func (s *topicsSuite) print(w io.Writer, r *rows) {
 	fmt.Fprintf(w, "%d connections with five requests of %.1f MB in flight each, acks=all, records of %d bytes; a request to many topics has a batch of at least %d records for each of up to %d topics.\n",
 		topicsProducers, float64(rawBytes)/1e6, s.recordBytes, rawRecords, max(rawBytes/s.recordBytes/rawRecords, 1))
-	fmt.Fprint(w, "RocketMQ uses its own client, with the same number and size of batches in flight, or fewer if it refuses some. First: newly created topics. Client-limit: a server that discards all data.\n\n")
+	fmt.Fprint(w, "RocketMQ uses its own client, with the same number and size of batches in flight, or fewer if it refuses some.\n"+
+		"First: newly created topics.\n\n")
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "topics\tphase\tbroker\tMB/s\tof 1 topic\tbroker CPU s/GB\tuser\tsys\tp50 ms\tp99\tclient CPU s\tRSS MiB")
 	for _, c := range r.cells(inScenarios("topics")) {

@@ -13,7 +13,9 @@ import (
 )
 
 // inTurn reports whether the contenders of a scenario run at the same time, and take turns in each round.
-func (s setup) inTurn() bool { return s == nodesInTurn || s == clustersInTurn }
+func (s setup) inTurn() bool {
+	return s == nodesInTurn || s == uncachedNodesInTurn || s == clustersInTurn
+}
 
 // runInTurn measures each scenario with all contenders as b.peers. After a failure it continues on new brokers.
 func (b *bench) runInTurn(ctx context.Context) {

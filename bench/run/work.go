@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"strconv"
@@ -19,10 +18,7 @@ type work struct {
 	producers  int
 	consumers  int
 	keys       int
-	groups     int
 	batchBytes int
-	acks       string
-	payload    string
 	// replicas is the replication factor. Above 1, min.insync.replicas is 2.
 	replicas int
 	// verify reads the acknowledged records back after the phase.
@@ -31,13 +27,8 @@ type work struct {
 	fetchWait               time.Duration
 	// fetchRecords, if positive, is the most records that a share consumer takes at once.
 	fetchRecords int
-	// transactionRecords is the size of a transaction. Every abortEvery-th one aborts.
-	transactionRecords, abortEvery int
-	readCommitted                  bool
 	// raw selects the client that uses plain sockets and pre-encoded batches.
 	raw bool
-	// lockstep, if positive, is the number of records in a raw request. A producer then has one request in flight.
-	lockstep int
 	// maxTime limits the phase. If cut is set, reaching it yields a partial result instead of an error.
 	maxTime time.Duration
 	cut     bool
@@ -45,8 +36,6 @@ type work struct {
 	warmUp time.Duration
 	// features is the queue.features of the topics.
 	features string
-	// topicConfig has configs of the topics as KEY=VALUE, separated by commas. It excludes replicas and features.
-	topicConfig string
 	// length is the sending time of the delay mode, and the measured time of the lateness mode.
 	length time.Duration
 	// rounds is how often RocketLoad repeats the work of a queue mode.
@@ -85,22 +74,13 @@ func (w work) loadArgs(topic string) []string {
 	number("producers", w.producers)
 	number("consumers", w.consumers)
 	number("keys", w.keys)
-	number("groups", w.groups)
 	number("fetch-records", w.fetchRecords)
 	number("batch-bytes", w.batchBytes)
-	number("transaction-records", w.transactionRecords)
-	number("abort-every", w.abortEvery)
-	if w.readCommitted {
-		args = append(args, "--read-committed")
-	}
 	if w.records > 0 {
 		args = append(args, "--records", strconv.FormatInt(w.records, 10))
 	}
 	if w.rate > 0 {
 		args = append(args, "--rate", strconv.FormatFloat(w.rate, 'f', -1, 64))
-	}
-	if w.acks != "" {
-		args = append(args, "--acks", w.acks)
 	}
 	if w.producers > 1 {
 		number("buffer-bytes", bufferBytes)
@@ -108,20 +88,13 @@ func (w work) loadArgs(topic string) []string {
 	if w.raw {
 		args = append(args, "--raw")
 		number("batch-records", rawRecords)
-		number("request-bytes", cmp.Or(w.lockstep*w.size, rawBytes))
-		number("inflight", min(w.lockstep, 1))
-	}
-	if w.payload != "" {
-		args = append(args, "--payload", w.payload)
+		number("request-bytes", rawBytes)
 	}
 	if w.replicas > 1 {
 		args = append(args, "--rf", strconv.Itoa(w.replicas), "--topic-config", "min.insync.replicas=2")
 	}
 	if w.features != "" {
 		args = append(args, "--topic-config", "queue.features="+w.features)
-	}
-	if w.topicConfig != "" {
-		args = append(args, "--topic-config", w.topicConfig)
 	}
 	if w.verify {
 		args = append(args, "--verify")
@@ -147,9 +120,6 @@ func (w work) rocketArgs(topic string) []string {
 	args := []string{
 		"mode=" + w.mode, "topic=" + topic, fmt.Sprint("size=", w.size), fmt.Sprint("records=", w.records),
 		fmt.Sprint("maxtime=", int(math.Ceil(w.maxTime.Seconds()))),
-	}
-	if w.mode == "ordered" { // an orderly consumer has one busy thread for each queue
-		w.partitions, args = w.consumers, append(args, fmt.Sprint("keys=", w.keys))
 	}
 	if w.mode != "produce" {
 		return append(args, fmt.Sprint("queues=", w.partitions), fmt.Sprint("rounds=", w.rounds), fmt.Sprint("inflight=", rocketTimerMessages),

@@ -18,22 +18,11 @@ const Script = "bench/peers/peers"
 // HTTPOffset is the offset of Millrace's HTTP port from its Kafka port.
 const HTTPOffset = 5
 
-// ControllerOffset is the offset of a node's controller port from its Kafka port.
-const ControllerOffset = 100
-
-// ReplicationOffset is the offset of a Millrace node's replication port from its Kafka port, if --proxy-port is given.
-const ReplicationOffset = 50
-
 // Start starts the named broker with no data and the given KEY=VALUE settings, waits until its port is open, and
 // returns its PIDs. flags are further arguments for the script. The caller must call Stop even after an error, because
 // processes may have started.
 func Start(ctx context.Context, name, dir string, port int, sets []string, flags ...string) (pids []int, err error) {
-	return StartAgain(ctx, name, dir, port, sets, append([]string{"--fresh"}, flags...)...)
-}
-
-// StartAgain is like Start, but keeps the data of a broker that was stopped.
-func StartAgain(ctx context.Context, name, dir string, port int, sets []string, flags ...string) (pids []int, err error) {
-	args := append([]string{"start", name, "--dir", dir, "--port", strconv.Itoa(port)}, flags...)
+	args := append([]string{"start", name, "--fresh", "--dir", dir, "--port", strconv.Itoa(port)}, flags...)
 	for _, s := range sets {
 		args = append(args, "--set", s)
 	}

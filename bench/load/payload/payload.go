@@ -23,9 +23,6 @@ var words = strings.Fields("order status created shipped customer amount currenc
 
 // Values returns values of the given kind and size. The result is deterministic.
 func Values(kind string, size int) ([][]byte, error) {
-	if (kind == "avro" || kind == "json") && size < 2*minOrderBytes {
-		return nil, fmt.Errorf("the payload %q needs at least %d bytes", kind, 2*minOrderBytes)
-	}
 	rng := rand.New(rand.NewPCG(1, 1))
 	out := make([][]byte, distinctValues)
 	if kind == "logs" {
@@ -50,10 +47,6 @@ func Values(kind string, size int) ([][]byte, error) {
 				clock = clock.Add(time.Duration(rng.IntN(5000)) * time.Microsecond)
 				b = appendLogLine(b, rng, clock)
 			}
-		case "avro":
-			b = appendAvroOrder(b, rng, i, size)
-		case "json":
-			b = appendJSONOrder(b, rng, i, size)
 		default:
 			return nil, fmt.Errorf("unknown payload %q", kind)
 		}

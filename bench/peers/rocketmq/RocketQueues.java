@@ -4,25 +4,17 @@ import java.util.*;
 import java.util.concurrent.atomic.*;
 import java.util.function.*;
 import org.apache.rocketmq.client.consumer.*;
-import org.apache.rocketmq.client.consumer.listener.*;
-import org.apache.rocketmq.client.exception.MQBrokerException;
 import org.apache.rocketmq.client.producer.DefaultMQProducer;
-import org.apache.rocketmq.common.consumer.ConsumeFromWhere;
 import org.apache.rocketmq.common.message.*;
 
 /**
- * The modes delay, lateness, filter and ordered of RocketLoad. They do what the modes of the same names in bench/load do.
- * In the first three, each queue has a thread that pulls, because a push consumer takes seconds to find its queues.
+ * The modes delay and lateness of RocketLoad. They do what the modes of the same names in bench/load do.
+ * Each queue has a thread that pulls, because a push consumer takes seconds to find its queues.
  */
 @SuppressWarnings("deprecation")
 class RocketQueues {
     static final long SCATTER_STEP = Integer.MAX_VALUE, COLD_MS = 8000;
-    static final String SELECTOR = "region = 'eu' AND amount > 95";
-    static final String[] REGIONS = {"eu", "us", "apac", "latam"};
-    static final int AMOUNTS = 100, KEPT_AMOUNT = 96;
-    static final int PULL_MESSAGES = 1024, FILL_BATCH = 100, FILL_IN_FLIGHT = 32;
-    /** WORKER_BATCH equals the records in one fetch of a share consumer. MAX_CACHED is the highest pullThresholdForQueue. */
-    static final int WORKER_BATCH = 500, MAX_CACHED = 65535;
+    static final int PULL_MESSAGES = 1024;
 
     final int records = RocketLoad.i("records"), queues = RocketLoad.i("queues"), rounds = RocketLoad.i("rounds");
     final long lengthMs = RocketLoad.i("lengthms"), warmUpMs = RocketLoad.i("warmupms"), maxMs = RocketLoad.i("maxtime") * 1000L;
@@ -43,8 +35,6 @@ class RocketQueues {
                 for (int round = 0; round < rounds; round++) delay(create(round));
             }
             case "lateness" -> lateness(create(0));
-            case "ordered" -> ordered(create(0));
-            default -> filter(create(0));
         }
     }
 
@@ -83,115 +73,6 @@ class RocketQueues {
         sendAll(topic, 1, RocketLoad.i("inflight"), (m, i) -> m.setDeliverTimeMs(due.applyAsLong(i)));
         from.set(System.currentTimeMillis() + warmUpMs);
         received.await("lateness", from.get(), lengthMs, start + maxMs);
-    }
-
-    /** RocketMQ has one kind of filter. It is measured once for each of Millrace's two. */
-    void filter(String topic) throws Exception {
-        sendAll(topic, FILL_BATCH, FILL_IN_FLIGHT, (m, i) -> {
-            m.putUserProperty("region", REGIONS[(int) (i % REGIONS.length)]);
-            m.putUserProperty("amount", Long.toString(i % AMOUNTS));
-        });
-        awaitQueued(topic);
-        for (int round = 0; round < rounds; round++) {
-            scan(topic, "view");
-            scan(topic, "share");
-        }
-    }
-
-    /** Fills a topic once, with each key in one queue. Each round reads it with a new group. */
-    void ordered(String topic) throws Exception {
-        int[] keyOf = new Random(1).ints(records, 0, RocketLoad.i("keys")).toArray();
-        List<MessageQueue> targets = producer.fetchPublishMessageQueues(topic);
-        byte[] body = new byte[RocketLoad.i("size")];
-        new Random(1).nextBytes(body);
-        for (int q = 0; q < queues; q++) {
-            List<Message> batch = new ArrayList<>();
-            for (int i = 0; i < records; i++) {
-                if (keyOf[i] % queues == q) batch.add(new Message(topic, ByteBuffer.wrap(body.clone()).putLong(i).array()));
-                if (batch.size() < WORKER_BATCH && (i < records - 1 || batch.isEmpty())) continue;
-                sendInOrder(batch, targets.get(q));
-                batch = new ArrayList<>();
-            }
-        }
-        awaitQueued(topic);
-        int[] previous = new int[records], afterLast = new int[RocketLoad.i("keys")];
-        for (int i = 0; i < records; i++) {
-            previous[i] = afterLast[keyOf[i]] - 1;
-            afterLast[keyOf[i]] = i + 1;
-        }
-        for (int round = 0; round < rounds; round++) consumeOrderly(topic, topic + "-group-" + round, previous);
-    }
-
-    /** Returns when the batch is acknowledged, so that the next one cannot overtake it. */
-    void sendInOrder(List<Message> batch, MessageQueue queue) throws Exception {
-        for (int tries = 0; ; tries++) {
-            try {
-                producer.send(batch, queue);
-                return;
-            } catch (MQBrokerException e) {
-                if (tries == 100 || !String.valueOf(e.getMessage()).contains("busy")) throw e;
-                Thread.sleep(100);
-            }
-        }
-    }
-
-    /**
-     * previous has, for each message, the last earlier one with its key, or -1. The clock starts at the first delivery,
-     * because a push consumer takes seconds to find its queues. A message that is delivered twice counts once.
-     */
-    void consumeOrderly(String topic, String group, int[] previous) throws Exception {
-        AtomicIntegerArray seen = new AtomicIntegerArray(records);
-        AtomicLong received = new AtomicLong(), began = new AtomicLong(), ended = new AtomicLong();
-        DefaultMQPushConsumer workers = new DefaultMQPushConsumer(group);
-        workers.setNamesrvAddr(RocketLoad.o.get("ns"));
-        workers.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
-        workers.setConsumeThreadMin(queues);
-        workers.setConsumeThreadMax(queues);
-        workers.setConsumeMessageBatchMaxSize(WORKER_BATCH);
-        workers.setPullBatchSize(PULL_MESSAGES);
-        workers.setPullBatchSizeInBytes(1 << 20);
-        workers.setPullThresholdForQueue(MAX_CACHED); // the default would pause a queue for 50 ms after each pull
-        workers.subscribe(topic, "*");
-        workers.registerMessageListener((MessageListenerOrderly) (messages, context) -> {
-            began.compareAndSet(0, System.nanoTime());
-            int fresh = 0;
-            for (MessageExt m : messages) {
-                int i = (int) ByteBuffer.wrap(m.getBody()).getLong();
-                if (previous[i] >= 0 && seen.get(previous[i]) == 0) RocketLoad.fail(errors, new Exception("message " + i + " overtook " + previous[i]));
-                if (seen.getAndSet(i, 1) == 0) fresh++;
-            }
-            if (received.addAndGet(fresh) == records) ended.compareAndSet(0, System.nanoTime());
-            return ConsumeOrderlyStatus.SUCCESS;
-        });
-        double[] before = RocketLoad.cpu();
-        workers.start();
-        for (long end = System.currentTimeMillis() + maxMs; ended.get() == 0 && System.currentTimeMillis() < end; ) Thread.sleep(10);
-        if (ended.get() == 0) throw new Exception("received " + received + " of " + records + " messages");
-        RocketLoad.report("share", records, (ended.get() - began.get()) / 1e9, null, 0, before, records, errors.get());
-        workers.shutdown();
-    }
-
-    /** Acknowledged messages reach the consume queues in the background. */
-    void awaitQueued(String topic) throws Exception {
-        for (long end = System.currentTimeMillis() + maxMs; queued(topic) < records && System.currentTimeMillis() < end; ) Thread.sleep(100);
-    }
-
-    long queued(String topic) throws Exception {
-        long sum = 0;
-        for (MessageQueue q : consumer.fetchSubscribeMessageQueues(topic)) sum += consumer.maxOffset(q);
-        return sum;
-    }
-
-    void scan(String topic, String phase) throws Exception {
-        AtomicLong kept = new AtomicLong();
-        double[] before = RocketLoad.cpu();
-        long began = System.nanoTime();
-        Pulling pulling = new Pulling(topic, (q, offset) -> consumer.pull(q, MessageSelector.bySql(SELECTOR), offset, PULL_MESSAGES), (i, nowUs) -> {
-            if (i % AMOUNTS != KEPT_AMOUNT) RocketLoad.fail(errors, new Exception("message " + i + " does not match the filter"));
-            kept.incrementAndGet();
-        });
-        pulling.await(kept, records / AMOUNTS, System.currentTimeMillis() + maxMs);
-        RocketLoad.report(phase, kept.get() * AMOUNTS, (System.nanoTime() - began) / 1e9, null, 0, before, records, errors.get());
     }
 
     void sendAll(String topic, int batch, int inFlight, ObjLongConsumer<Message> describe) throws Exception {

@@ -1,3 +1,3 @@
 // Package balancetest makes up clusters, and measures plans independently of the planner. Its tests are the property
-// tests of package balance and a simulation of its Executor. make bench SUITE=cluster uses the same clusters and measures.
+// tests of package balance and a simulation of its Executor.
 package balancetest

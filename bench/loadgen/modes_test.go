@@ -5,43 +5,17 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net"
-	"os/exec"
-	"path/filepath"
+	"os"
 	"strconv"
 	"testing"
 	"time"
 
 	"millrace/bench/load/result"
+	"millrace/broker/brokertest"
 )
 
-// startFloor runs bench/floor, the smallest server there is to drive.
-func startFloor(t *testing.T) (addr string, pid int) {
-	t.Helper()
-	program := filepath.Join(t.TempDir(), "floor")
-	if out, err := exec.Command("go", "build", "-o", program, "millrace/bench/floor").CombinedOutput(); err != nil {
-		t.Fatalf("build floor: %v\n%s", err, out)
-	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr = l.Addr().String()
-	l.Close()
-	// With the default extent, 200 topics would take 50 GiB.
-	cmd := exec.Command(program, "--dir", t.TempDir(), "--listen", addr, "--extent", "131072")
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-	})
-	return addr, cmd.Process.Pid
-}
-
 func TestEveryModeAgainstAServer(t *testing.T) {
-	addr, pid := startFloor(t)
+	addr, pid := brokertest.Start(t, nil).Addr, os.Getpid()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	run := func(args ...string) []result.Phase {
