@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,7 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"millrace/bench/load/seaweed"
 	"millrace/broker/tier/store/storetest"
 	"millrace/tools/test/rig"
 )
@@ -53,12 +51,12 @@ func parseOptions(args []string) (o options, err error) {
 
 func run(ctx context.Context, o options) error {
 	return o.InDir(func(dir string) (failed error) {
-		server, err := startServer(ctx, filepath.Join(dir, "seaweedfs"))
+		server, err := startSeaweed(ctx, filepath.Join(dir, "seaweedfs"))
 		if err != nil {
 			return err
 		}
-		defer server.Kill()
-		s := suite{o, dir, "http://" + server.Addr}
+		defer server.kill()
+		s := suite{o, dir, "http://" + server.addr}
 		tests := map[string]func(context.Context) error{"access": s.testAccess, "restore": s.testRestore, "go": s.runGoTests}
 		for name := range strings.SplitSeq(o.only, ",") {
 			began, verdict := time.Now(), "ok"
@@ -69,18 +67,6 @@ func run(ctx context.Context, o options) error {
 		}
 		return failed
 	})
-}
-
-func startServer(ctx context.Context, dir string) (*seaweed.Server, error) {
-	o := seaweed.Options{Dir: dir, Bucket: storetest.Bucket, Key: storetest.Key}
-	for i := range o.Ports {
-		var addr string
-		if err := rig.FindPorts(&addr); err != nil {
-			return nil, err
-		}
-		o.Ports[i] = int(netip.MustParseAddrPort(addr).Port())
-	}
-	return seaweed.Start(ctx, o)
 }
 
 func (s suite) storeURL(bucket, prefix string) string {

@@ -5,7 +5,7 @@ set -euo pipefail
 version=4.18
 command -v weed && exit
 # shellcheck source=tools/test/cache.sh
-. "$(dirname "$0")/../../../tools/test/cache.sh" seaweedfs
+. "$(dirname "$0")/../cache.sh" seaweedfs
 if [ ! -e "$cache/$version.stamp" ]; then
 	installer=$(command -v micromamba || command -v mamba || command -v conda) || { say "please install micromamba, or SeaweedFS $version"; exit 1; }
 	say "$installer create seaweedfs=$version"
