@@ -8,7 +8,8 @@ export GOFLAGS := $(strip $(GOFLAGS) -trimpath -tags=uring -ldflags=-checklinkna
 export CGO_ENABLED ?= 0
 NO_URING   := GOFLAGS=-trimpath
 INVARIANTS := -tags=uring,invariants
-# lint runs go vet with the same tags.
+# Tests that need other programs have the tag external. lint runs go vet with all tags, so the tests need not.
+ALL_TAGS   := $(INVARIANTS),external
 GO_TEST    := go test -count=1 -vet=off $(INVARIANTS)
 
 PREFIX    ?= /usr/local
@@ -23,8 +24,9 @@ STATICCHECK := $(NO_URING) go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
 # The steps of `make test` and `make check`, each as the arguments of make. The limits of 10 s are for a busy machine; the
 # suites' own limits need an idle one.
-TEST_STEPS := build 'test SUITE=go' 'test SUITE=crash ARGS="--rounds 6 --big-log-limit 10s"' 'test SUITE=diskfull ARGS="--rounds 5"'
-CHECK_STEPS := lint $(TEST_STEPS) 'test SUITE=clients' 'test SUITE=hostile ARGS="--short 15s --patience 10s"' \
+TEST_STEPS := build 'test SUITE=go' 'test SUITE=crash ARGS="--rounds 6 --big-log-limit 10s"'
+CHECK_STEPS := lint $(TEST_STEPS) 'test SUITE=external' 'test SUITE=diskfull ARGS="--rounds 5"' \
+	'test SUITE=clients' 'test SUITE=hostile ARGS="--short 15s --patience 10s"' \
 	'test SUITE=cluster ARGS="--seed 1003 --schedules 1"' 'race SUITE=server'
 
 # steps runs the steps in $1 until one fails, and prints how long each took.
@@ -36,6 +38,11 @@ steps = @times=; for step in $1; do \
 
 # suite is the recipe in the variable TARGET.SUITE, or $1 if SUITE is not set.
 suite = $(if $(SUITE),$(or $($@.$(SUITE)),$(error make $@ has no suite $(SUITE); `make` lists the suites)),$1)
+
+# need puts the programs $1 in the PATH of the commands that follow it on the line.
+need = PATH=$$(tools/test/programs.sh $1)
+need-external = $(call need,kerberos systemd-analyze curl jq)
+need-clients  = $(call need,kerberos kcat) && tools/test/clients/install.sh
 
 # build-from builds the commit FROM as bin/millrace-old.
 build-from = set -o pipefail; source=$$(mktemp -d) && trap 'rm -rf $$source' EXIT && git archive $(FROM) | tar -x -C $$source && \
@@ -81,22 +88,23 @@ image: build
 	$(image-files)
 	BUILDAH_FORMAT=docker $(CONTAINER) build -f Containerfile -t millrace .
 
-## check: run what CI runs: lint, test, clients, short forms of hostile and cluster, and race SUITE=server
+## check: run what CI runs: lint, test, external, clients, short forms of diskfull, hostile and cluster, and race SUITE=server
 check:
 	$(call steps,$(CHECK_STEPS))
 
-## test: run the suite go, and short forms of crash and diskfull
+## test: run the suite go and a short form of crash; needs only Go and make
 test: $(if $(SUITE),build)
 	$(call suite,$(call steps,$(TEST_STEPS)))
 
 ##   go: the Go tests, with the invariant checks, on the io_uring and pwritev2 engines
 # The longest package starts first. The long packages mostly wait, so one more runs than there are processors.
 define test.go
-tools/test/deps/install
 $(GO_TEST) -timeout 20m -p $$(($$(nproc) + 1)) ./tools/test/clustertest ./... $(ARGS)
 $(NO_URING) go test -C bench/mqload ./...
 $(NO_URING) go test -count=1 ./segment/uring ./segment/vfs
 endef
+##   external: the Go tests that need a Kerberos KDC, systemd-analyze, curl or jq
+test.external = $(need-external) && tests=$$(tools/test/external.sh) && $(GO_TEST) $(ALL_TAGS) $$tests $(ARGS)
 ##   no-uring: the storage and broker tests in a build without io_uring
 # The crash image tests use the same engine in both builds.
 test.no-uring = $(NO_URING) go test $$(go list ./segment/... | grep -v /crashimages) ./broker ./tools/millrace $(ARGS)
@@ -104,7 +112,7 @@ test.no-uring = $(NO_URING) go test $$(go list ./segment/... | grep -v /crashima
 test.crash = go run ./tools/test crash $(ARGS)
 ##   crash-images: simulate 100,000 power failures and the failure of every flush (fewer: ARGS="-images 1000 -seed 2")
 test.crash-images = go test ./segment/crashimages -count=1 -v -timeout 3h -run 'TestCrashImages$$|TestAFlushThatFailsOnce' -images 100000 -seed 1 -flush-stride 1 $(ARGS)
-##   diskfull: fill and free a 64 MB disk 20 times, with restarts in between
+##   diskfull: fill and free a 64 MB disk 20 times, with restarts in between; needs root or user namespaces
 test.diskfull = go run ./tools/test diskfull $(ARGS)
 ##   simulate: run the replication protocol through 10,000 fault schedules (trace one: ARGS="-seed 42 -seeds 1")
 test.simulate = $(GO_TEST) ./replication/replicationtest -v -timeout 3h -run 'TestSimulation$$' -seeds 10000 -seed 1 $(ARGS)
@@ -113,13 +121,13 @@ test.explore = $(GO_TEST) ./replication/replicationtest -v -timeout 3h -run 'Tes
 ##   queue-model: compare queues with a model in 2,000 random histories, then find three planted bugs (replay one: ARGS="-seed N -histories 1")
 test.queue-model = $(GO_TEST) ./tools/test/queuemodel -v -timeout 3h -histories 2000 $(if $(ARGS),$(ARGS),-plant all)
 ##   cluster: run clusters under load through 20 random schedules of faults, a minute each (replay one: ARGS="--seed N")
-test.cluster = tools/test/deps/install && tools/test/clients/install.sh && go run ./tools/test cluster $(ARGS)
-##   everything: run three secured nodes with all features under faults for two hours; check for loss and leaks (shorter: ARGS="--duration 10m")
-test.everything = tools/test/deps/install && go run ./tools/test cluster --everything $(ARGS)
+test.cluster = $(call need,faults) && $(need-clients) && go run ./tools/test cluster $(ARGS)
+##   everything: run three secured nodes with all features under faults for two hours; check for loss and leaks; needs root (shorter: ARGS="--duration 10m")
+test.everything = $(call need,faults kerberos) && go run ./tools/test cluster --everything $(ARGS)
 ##   upgrade: upgrade three nodes under load from FROM=COMMIT (default: the latest tag) or OLD_BIN=PATH, and roll back
 define test.upgrade
 $(if $(OLD_BIN),,$(if $(FROM),$(build-from),$(error there is no tag to upgrade from; set FROM=COMMIT or OLD_BIN=PATH)))
-go run ./tools/test cluster --bin bin/millrace --upgrade-from $(or $(OLD_BIN),bin/millrace-old) $(ARGS)
+$(call need,faults) && go run ./tools/test cluster --bin bin/millrace --upgrade-from $(or $(OLD_BIN),bin/millrace-old) $(ARGS)
 endef
 ##   grow: grow and shrink a cluster under load with the README's commands; then again with kills during the moves
 test.grow = go run ./tools/test grow $(ARGS)
@@ -128,9 +136,9 @@ test.site-loss = go run ./tools/test site-loss $(ARGS)
 ##   tier: run the tests of tiered storage on SeaweedFS, then destroy three nodes under load and restore them (one part: ARGS="--only restore")
 test.tier = go run ./tools/test tier $(ARGS)
 ##   ordering: check that Java and confluent-kafka share consumers get each key in order while nodes are killed 20 times
-test.ordering = tools/test/deps/install && tools/test/clients/install.sh && go run ./tools/test ordering $(ARGS)
+test.ordering = $(need-clients) && go run ./tools/test ordering $(ARGS)
 ##   hostile: send the costliest requests of every API to three nodes of 1 GiB, beside a quiet user (some: ARGS="--only Fetch")
-test.hostile = go run ./tools/test hostile $(ARGS)
+test.hostile = $(call need,kerberos) && go run ./tools/test hostile $(ARGS)
 ##   nodes: run 30 nodes under load, kill a broker and the controller, and verify; report what an idle node uses
 test.nodes = go run ./tools/test nodes $(ARGS)
 ##   soak: run a mixed workload with restarts for an hour; check for data loss and leaks (shorter: ARGS="--minutes 2")
@@ -140,7 +148,7 @@ define test.clients
 $(client-matrix) $(ARGS)
 $(client-matrix) --security tls,mtls,scram,oauth,kerberos --only confluent-kafka --phases write,read,access
 endef
-client-matrix = tools/test/deps/install && tools/test/clients/install.sh && go run ./tools/test clients
+client-matrix = $(need-clients) && go run ./tools/test clients
 ##   clients-cluster: the clients against three nodes, and Apache Kafka's admin tools through each node
 test.clients-cluster = $(client-matrix) --nodes 3 $(ARGS)
 ##   clients-secure: the clients over TLS, mutual TLS, SCRAM and OAUTHBEARER with ACLs, and Apache Kafka's security tools
@@ -152,19 +160,19 @@ test.schemas = go run ./tools/test schemas $(ARGS)
 ##   ecosystem: run Kafka Streams, Connect, Flink and other applications against three nodes (one: ARGS="--only flink")
 test.ecosystem = go run ./tools/test ecosystem $(ARGS)
 ##   mirror: copy three Kafka nodes through kills, and move applications by the guide (one scenario: ARGS="--only copy")
-test.mirror = tools/test/deps/install && tools/test/clients/install.sh && go run ./tools/test mirror $(ARGS)
+test.mirror = $(need-clients) && go run ./tools/test mirror $(ARGS)
 ##   authorization: compare the authorization of every API with Apache Kafka's recorded answers (ARGS=-record renews them)
 test.authorization = $(GO_TEST) ./tools/test/authorization -run TestEveryAPIIsAuthorizedAsInKafka $(ARGS)
-##   console: use the web console in headless Chromium against three nodes (installs Debian's chromium)
+##   console: use the web console in headless Chromium against three nodes
 # The suite is a module of its own, and is linted here, because compiling it takes minutes.
 define test.console
-tools/test/deps/install chromium && go run -C tools/test/browser . --binary $(CURDIR)/bin/millrace $(ARGS)
+$(call need,chromium) && go run -C tools/test/browser . --binary $(CURDIR)/bin/millrace $(ARGS)
 cd tools/test/browser && go vet . && $(STATICCHECK) .
 endef
 ##   http-api: test the HTTP API against its OpenAPI description with schemathesis (longer: ARGS="--max-examples 500")
 test.http-api = tools/test/httpapi/run.sh $(ARGS)
 ##   monitoring: check the alerts and the dashboard with a real Prometheus that scrapes three nodes (ARGS=--hold keeps them)
-test.monitoring = dir=$$(tools/test/monitoring/install.sh) && PATH=$$PATH:$$dir go run ./tools/test monitoring $(ARGS)
+test.monitoring = $(call need,prometheus) && go run ./tools/test monitoring $(ARGS)
 ##   bench: run a light millrace bench against Millrace and Apache Kafka, and open its report in Chromium
 test.bench = tools/test/bench/run.sh
 ##   helm: check the Helm chart, and run its pods as processes through an upgrade, failures and scaling; needs root
@@ -174,7 +182,7 @@ test.packages = CLIENTS= tools/release/packages/dist.sh && $(image-files) && too
 
 ## race: run the Go tests with the race detector and the invariant checks
 race:
-	CGO_ENABLED=1 $(GO_TEST) -race -timeout 60m $(call suite,./...) $(ARGS)
+	$(call need,cc) && $(need-external) && CGO_ENABLED=1 $(GO_TEST) $(ALL_TAGS) -race -timeout 60m $(call suite,./...) $(ARGS)
 
 ##   server: only the packages of the server and the console that start goroutines, without the longest ones
 race.server = $$(tools/test/goroutine-packages.sh)
@@ -227,13 +235,13 @@ bench.compaction = go run ./tools/test compaction $(ARGS)
 lint:
 	@unformatted=$$(gofmt -l $(SOURCES)); test -z "$$unformatted" || { echo "$$unformatted"; echo "run make fmt"; exit 1; }
 	$(GO_TEST) ./tools/test/deps
-	go vet $(INVARIANTS) ./...
+	go vet $(ALL_TAGS) ./...
 	$(NO_URING) go vet -tags=invariants ./segment/uring ./tools/millrace
 	$(NO_URING) go vet ./segment/invariant ./broker/cluster/clock
 	$(NO_URING) go vet -C bench/mqload ./...
-	$(STATICCHECK) $(INVARIANTS) ./...
+	$(STATICCHECK) $(ALL_TAGS) ./...
 	$(STATICCHECK) ./segment/invariant ./broker/cluster/clock
-	@if command -v golangci-lint >/dev/null; then golangci-lint run --build-tags uring ./...; fi
+	@if command -v golangci-lint >/dev/null; then golangci-lint run --build-tags uring,external ./...; fi
 
 ## fmt: format all Go files
 fmt:

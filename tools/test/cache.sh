@@ -14,7 +14,7 @@ stamp() { cat "$@" | sha256sum | cut -d' ' -f1; }
 fresh() { [ "$(cat "$cache/$1.stamp" 2>/dev/null)" = "$(stamp "${@:2}")" ]; }
 installed() { stamp "${@:2}" >"$cache/$1.stamp"; }
 
-# apt_install PACKAGES... installs Debian packages as root or with sudo.
+# apt_install PACKAGES... installs Debian packages as root or with sudo. Prefer tools/test/programs.sh, which only unpacks them.
 apt_install() {
 	if [ $# -eq 0 ]; then return; fi
 	local sudo=""
@@ -23,7 +23,7 @@ apt_install() {
 		say "please install: $*"
 		exit 1
 	fi
-	say "apt-get install $*"
+	say "this needs root: apt-get install $*"
 	$sudo apt-get update -qq 9>&-
 	$sudo env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "$@" </dev/null >&2 9>&-
 }

@@ -96,7 +96,7 @@ func (k *KDC) command(program string, args ...string) *exec.Cmd {
 func (k *KDC) run(program string, args ...string) error {
 	cmd := k.command(program, args...)
 	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("%s (from tools/test/deps/install): %w: %s", program, err, out)
+		return fmt.Errorf("%s (from tools/test/programs.sh): %w: %s", program, err, out)
 	}
 	return nil
 }

@@ -14,7 +14,7 @@ stop() {
 	rm -rf "$dir/chromium"
 }
 
-tools/test/deps/install chromium
+PATH=$(tools/test/programs.sh chromium)
 mkdir -p "$dir"
 rm -f "$dir"/report.*
 trap stop EXIT

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Installs the clients of the client matrix; prints nothing if they are already installed.
+# Installs the clients of the client matrix; prints nothing if they are already installed. tools/test/programs.sh provides kcat.
 #   tools/test/clients/install.sh
-# Installs into ${MILLRACE_CACHE:-${XDG_CACHE_HOME:-~/.cache}/millrace}/clients, except kcat, a JDK, Maven, Python's venv and
+# Installs into ${MILLRACE_CACHE:-${XDG_CACHE_HOME:-~/.cache}/millrace}/clients, except a JDK, Maven, Python's venv and
 # npm, which come from apt-get (root or sudo) where missing, and Apache Kafka's jars, which bench/peers keeps.
 # The versions are in python/requirements.txt, js/package-lock.json, go/go.mod and bench/peers/kafka/pom.xml.
 set -euo pipefail
@@ -11,8 +11,6 @@ root=$(cd "$here/../../.." && pwd)
 
 # ---- Debian packages -----------------------------------------------------------------------
 debian=()
-command -v kcat >/dev/null || debian+=(kcat)
-compgen -G '/usr/lib*/*/sasl2/libgssapiv2.so*' >/dev/null || debian+=(libsasl2-modules-gssapi-mit) # Kerberos for kcat
 command -v javac >/dev/null || debian+=(default-jdk-headless)
 command -v mvn >/dev/null || debian+=(maven)
 command -v npm >/dev/null || debian+=(npm)

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Installs one application of the ecosystem tests, unless it is up to date, and prints the directory that holds it.
 #   tools/test/ecosystem/install.sh APPLICATION
-# The versions are in the pom.xml and requirements.txt files beside this script. A JDK, Maven, Python's venv and
-# PostgreSQL come from apt-get (root or sudo) where missing.
+# The versions are in the pom.xml and requirements.txt files beside this script. A JDK, Maven and Python's venv come from
+# apt-get (root or sudo) where missing. PostgreSQL is left to the user, because its package enables a service.
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 app=${1:?usage: install.sh APPLICATION}
@@ -47,7 +47,7 @@ install_mirrormaker() { jars connect; }
 
 install_debezium() {
 	jars debezium
-	compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null || apt_install postgresql
+	compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null || { say "please install postgresql"; exit 1; }
 	ln -sfn "$(printf '%s\n' /usr/lib/postgresql/*/bin/postgres | sort -V | tail -1 | xargs dirname)" "$cache/postgresql"
 }
 

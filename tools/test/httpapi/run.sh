@@ -6,7 +6,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 here=$PWD/tools/test/httpapi dir=$PWD/.cache/test-http-api millrace=${MILLRACE_BIN:-bin/millrace}
 api=http://127.0.0.1:17461/v1
 
-tools/test/deps/install
+PATH=$(tools/test/programs.sh curl jq)
 # shellcheck source=tools/test/cache.sh
 . tools/test/cache.sh httpapi
 python_packages schemathesis "$here/requirements.txt"
