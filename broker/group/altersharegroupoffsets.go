@@ -1,6 +1,8 @@
 package group
 
 import (
+	"slices"
+
 	"millrace/broker/meta"
 	"millrace/net/server"
 
@@ -80,11 +82,11 @@ func (g *shareGroup) alterOffsets(req *kmsg.AlterShareGroupOffsetsRequest, resp 
 type alteredSharePartition = kmsg.AlterShareGroupOffsetsResponseTopicPartition
 
 // planAlteration adds an entry for each partition to resp. It returns the calls to make, and the call that decides the
-// result of each entry.
+// result of each entry that it has not refused.
 func (g *shareGroup) planAlteration(req *kmsg.AlterShareGroupOffsetsRequest, resp *kmsg.AlterShareGroupOffsetsResponse) (topics []*topicCalls, results map[*alteredSharePartition]*stateCall) {
 	im := g.image()
 	room := g.stored.room(im)
-	results = map[*alteredSharePartition]*stateCall{}
+	results, resp.Topics = map[*alteredSharePartition]*stateCall{}, slices.Grow(resp.Topics, len(req.Topics))
 	for _, asked := range req.Topics {
 		out := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: asked.Topic, Partitions: make([]alteredSharePartition, len(asked.Partitions))}
 		t := &topicCalls{topic: im.Topic(asked.Topic)}
@@ -93,14 +95,15 @@ func (g *shareGroup) planAlteration(req *kmsg.AlterShareGroupOffsetsRequest, res
 		}
 		fits := t.topic != nil && g.stored.reserve(t.topic, &room)
 		for i, p := range asked.Partitions {
-			out.Partitions[i].Partition = p.Partition
+			entry := &out.Partitions[i]
+			entry.Partition = p.Partition
 			switch {
 			case !hasPartition(t.topic, p.Partition):
-				results[&out.Partitions[i]] = &stateCall{err: kerr.UnknownTopicOrPartition}
+				entry.ErrorCode, entry.ErrorMessage = kerr.UnknownTopicOrPartition.Code, &kerr.UnknownTopicOrPartition.Description
 			case !fits:
-				results[&out.Partitions[i]] = &stateCall{err: kerr.PolicyViolation}
+				entry.ErrorCode, entry.ErrorMessage = kerr.PolicyViolation.Code, &kerr.PolicyViolation.Description
 			default:
-				results[&out.Partitions[i]] = t.add(g.id, p.Partition, p.StartOffset)
+				results[entry] = t.add(g.id, p.Partition, p.StartOffset)
 			}
 		}
 		if len(t.calls) > 0 {
