@@ -67,13 +67,13 @@ func AskForLogEpochs(g *kmsg.OffsetFetchRequestGroup) { g.UnknownTags.Set(logEpo
 // LogEpoch returns the log epoch in the tagged fields of an offset, or 0.
 func LogEpoch(tags *kmsg.Tags) int32 { return lineageOf(tags).logEpoch }
 
-// AskForConfirmedOffsets makes the response have the log start offset in place of an offset by which its topic deletes nothing. A copy
-// of that offset would have no lineage, and so would delete records. Kafka ignores the question.
+// AskForConfirmedOffsets asks for the log start offset in place of each unconfirmed offset, below which the group may have skipped
+// records. A copy of such an offset would have no lineage, and so would delete those records. Kafka ignores the field.
 func AskForConfirmedOffsets(g *kmsg.OffsetFetchRequestGroup) {
 	g.UnknownTags.Set(confirmedTag, []byte{1})
 }
 
-// hideUnconfirmed removes such offsets from a response, for addLogStarts to replace. g may be nil.
+// hideUnconfirmed removes the unconfirmed offsets from a response, for addLogStarts to replace. g may be nil.
 func (g *group) hideUnconfirmed(im *meta.Image, out *kmsg.OffsetFetchResponseGroup) {
 	for _, listed := range out.Topics {
 		t := cmp.Or(im.Topic(listed.Topic), im.TopicByID(listed.TopicID))
