@@ -72,7 +72,7 @@ func (p *restorePlanner) Restore(saved state.SavedTopic, earlier []meta.Change) 
 	for _, c := range t.partitionRecords {
 		if r, ok := c.(*meta.PartitionRecord); ok && !isView {
 			r.LeaderEpoch = saved.LeaderEpoch + restoredEpochMargin
-			r.UncleanEpoch = saved.UncleanEpochs[r.Partition]
+			r.UncleanEpoch = saved.UncleanEpoch(r.Partition)
 		}
 	}
 	return t.id, t.records(), nil

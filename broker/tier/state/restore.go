@@ -10,6 +10,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"millrace/broker/config"
 	"millrace/broker/meta"
 )
 
@@ -35,7 +36,16 @@ type SavedTopic struct {
 	LeaderEpoch int32             `json:"leader_epoch,omitempty"` // the highest of its partitions
 	Partitions  []Pointer         `json:"partitions,omitempty"`
 	// UncleanEpochs has the partitions that have had an unclean election. A group's position from before one must delete nothing.
-	UncleanEpochs map[int32]int32 `json:"unclean_epochs,omitempty"`
+	UncleanEpochs map[int32]int32 `json:"unclean_epochs,omitzero"`
+}
+
+// UncleanEpoch returns the leader epoch of a partition's latest unclean election, or 0. A backup of version 1.0.0 does not say, so
+// every election counts as unclean if the positions of groups delete the topic's records.
+func (t *SavedTopic) UncleanEpoch(partition int32) int32 {
+	if t.UncleanEpochs == nil && t.Overrides[config.ConsumedGroups] != "" {
+		return t.LeaderEpoch
+	}
+	return t.UncleanEpochs[partition]
 }
 
 // SavedUser is a SCRAM credential.
