@@ -6,7 +6,9 @@ import (
 
 	"millrace/broker/share/sharestate"
 	"millrace/net/server"
+	"millrace/net/wire"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -22,7 +24,8 @@ type (
 func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeShareGroupOffsetsRequest, reply func(*kmsg.DescribeShareGroupOffsetsResponse)) {
 	resp := req.ResponseKind().(*kmsg.DescribeShareGroupOffsetsResponse)
 	var keys []sharestate.Key
-	var slots []*describedSharePartition // for each key
+	var slots []*describedSharePartition                  // for each key
+	uncleanEpochs := map[*describedSharePartition]int32{} // of the partitions whose position must be confirmed
 	described, ticket := map[string]bool{}, s.ticketOf(c)
 	for _, asked := range req.Groups {
 		if asked.Topics == nil && described[asked.GroupID] { // a short request must not cause a huge response
@@ -38,11 +41,17 @@ func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeS
 			reply(resp)
 			return
 		}
+		onlyConfirmed := wire.TaggedField(&asked.UnknownTags, confirmedTag) != nil
 		for _, t := range out.Topics {
+			topic := s.opts.Image().TopicByID(t.TopicID)
 			for i, p := range t.Partitions {
-				if hasPartition(s.opts.Image().TopicByID(t.TopicID), p.Partition) {
-					keys = append(keys, sharestate.Key{Group: asked.GroupID, TopicID: t.TopicID, Partition: p.Partition})
-					slots = append(slots, &t.Partitions[i])
+				if !hasPartition(topic, p.Partition) {
+					continue
+				}
+				key := sharestate.Key{Group: asked.GroupID, TopicID: t.TopicID, Partition: p.Partition}
+				keys, slots = append(keys, key), append(slots, &t.Partitions[i])
+				if onlyConfirmed && topic.KeepsFor(asked.GroupID) {
+					uncleanEpochs[&t.Partitions[i]] = topic.Partitions[p.Partition].UncleanEpoch
 				}
 			}
 		}
@@ -51,6 +60,9 @@ func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeS
 	s.opts.ShareState.Positions(keys, req.Version >= 1, func(positions []sharestate.Position) {
 		for i, p := range positions {
 			out := slots[i]
+			if p.StartOffset > 0 && max(p.LeaderEpoch, 0) < uncleanEpochs[out] {
+				p = sharestate.Position{StartOffset: sharestate.NoOffset, Lag: -1, Err: kerr.CoordinatorLoadInProgress}
+			}
 			out.StartOffset, out.LeaderEpoch, out.Lag = p.StartOffset, p.LeaderEpoch, p.Lag
 			if p.Err != nil {
 				out.ErrorCode, out.ErrorMessage = p.Err.Code, &p.Err.Description

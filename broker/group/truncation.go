@@ -67,11 +67,10 @@ func AskForLogEpochs(g *kmsg.OffsetFetchRequestGroup) { g.UnknownTags.Set(logEpo
 // LogEpoch returns the log epoch in the tagged fields of an offset, or 0.
 func LogEpoch(tags *kmsg.Tags) int32 { return lineageOf(tags).logEpoch }
 
-// AskForConfirmedOffsets asks for the log start offset in place of each unconfirmed offset, below which the group may have skipped
-// records. A copy of such an offset would have no lineage, and so would delete those records. Kafka ignores the field.
-func AskForConfirmedOffsets(g *kmsg.OffsetFetchRequestGroup) {
-	g.UnknownTags.Set(confirmedTag, []byte{1})
-}
+// AskForConfirmedOffsets takes the tagged fields of a group in a request, and asks to withhold each offset below which the group may
+// have skipped records. A copy of such an offset would have no lineage, and so would delete those records. OffsetFetch returns the log
+// start offset in its place. DescribeShareGroupOffsets fails until the leader has moved the group back. Kafka ignores the field.
+func AskForConfirmedOffsets(tags *kmsg.Tags) { tags.Set(confirmedTag, []byte{1}) }
 
 // hideUnconfirmed removes the unconfirmed offsets from a response, for addLogStarts to replace. g may be nil.
 func (g *group) hideUnconfirmed(im *meta.Image, out *kmsg.OffsetFetchResponseGroup) {

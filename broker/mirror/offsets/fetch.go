@@ -186,7 +186,7 @@ func (a *attempt) fetchOffsets(broker int32, groups []kmsg.OffsetFetchRequestGro
 		all = answers{}
 		for i, g := range groups {
 			all[g.Group] = newAnswer()
-			group.AskForConfirmedOffsets(&groups[i])
+			group.AskForConfirmedOffsets(&groups[i].UnknownTags)
 		}
 		if conn.Version(kmsg.OffsetFetch) < 8 {
 			return a.fetchSingly(conn, groups, all)
@@ -240,7 +240,9 @@ func (a *attempt) fetchSingly(conn *source.Conn, groups []kmsg.OffsetFetchReques
 func (a *attempt) fetchStarts(broker int32, ids []string) (answers, error) {
 	all, req := answers{}, kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	for _, id := range ids {
-		all[id], req.Groups = newAnswer(), append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: id})
+		asked := kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: id}
+		group.AskForConfirmedOffsets(&asked.UnknownTags)
+		all[id], req.Groups = newAnswer(), append(req.Groups, asked)
 	}
 	resp, err := source.Do[*kmsg.DescribeShareGroupOffsetsResponse](a.ctx, a.Source, broker, req)
 	if err != nil {
