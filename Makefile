@@ -139,8 +139,6 @@ test.tier = go run ./tools/test tier $(ARGS)
 test.ordering = $(need-clients) && go run ./tools/test ordering $(ARGS)
 ##   hostile: send the costliest requests of every API to three nodes of 1 GiB, beside a quiet user (some: ARGS="--only Fetch")
 test.hostile = $(call need,kerberos) && go run ./tools/test hostile $(ARGS)
-##   nodes: run 30 nodes under load, kill a broker and the controller, and verify; report what an idle node uses
-test.nodes = go run ./tools/test nodes $(ARGS)
 ##   soak: run a mixed workload with restarts for an hour; check for data loss and leaks (shorter: ARGS="--minutes 2")
 test.soak = go run ./tools/test soak $(ARGS)
 ##   clients: check that kcat and the Java, Python, Node and Go clients can read each other's records
@@ -218,18 +216,8 @@ bench.topics = $(bench-run)
 bench.failover = $(bench-run)
 ##   queues: compare delayed delivery with RocketMQ, and the latency and rate of a work queue with RabbitMQ
 bench.queues = $(bench-run)
-##   cache: check that a consumer 2 GB behind causes no disk read, also after a scan, and that the cache yields to pressure
-bench.cache = go run ./tools/test cache $(ARGS)
-##   conns: open 10,000 idle and 200 busy connections; check that none is refused and memory stays within its limit
-bench.conns = go run ./tools/test conns $(ARGS)
-##   partitions: measure startup time, memory and open files with 100,000 mostly empty and with 4,096 written partitions
-bench.partitions = go run ./tools/test partitions $(ARGS)
-##   metadata: simulate 100 brokers with 10,000 to a million partitions; measure failover, snapshots and memory
-bench.metadata = go run ./tools/test metadata $(ARGS)
-##   many-topics: check that a GB to 1,024 topics takes at most twice the CPU time of a GB to one
-bench.many-topics = go run ./tools/test many-topics $(ARGS)
-##   compaction: compact 50 million records (5 GB) in 1 GB of memory and verify them (ARGS="--records N --gb X")
-bench.compaction = go run ./tools/test compaction $(ARGS)
+##   scale: check the cache, 10,000 connections, 200,000 partitions, 30 nodes and a large compaction; the cache needs root (one: ARGS="--only nodes")
+bench.scale = go run ./tools/test scale $(ARGS)
 
 ## lint: run gofmt, the rules for imports, style and documents, go vet, staticcheck, and golangci-lint if it is installed
 lint:

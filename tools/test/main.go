@@ -23,13 +23,7 @@ import (
 	"millrace/tools/test/mirror"
 	"millrace/tools/test/monitoring"
 	"millrace/tools/test/ordering"
-	"millrace/tools/test/scale/cache"
-	"millrace/tools/test/scale/compaction"
-	"millrace/tools/test/scale/conns"
-	"millrace/tools/test/scale/manytopics"
-	"millrace/tools/test/scale/metadata"
-	"millrace/tools/test/scale/nodes"
-	"millrace/tools/test/scale/partitions"
+	"millrace/tools/test/scale"
 	"millrace/tools/test/schemas"
 	"millrace/tools/test/siteloss"
 	"millrace/tools/test/soak"
@@ -40,14 +34,11 @@ var suites = map[string]func(){
 	"crash": crash.Main, "diskfull": diskfull.Main, "soak": soak.Main, "ordering": ordering.Main,
 	"cluster": cluster.Main, "grow": grow.Main, "hostile": hostile.Main, "monitoring": monitoring.Main,
 	"clients": matrix.Main, "conformance": conformance.Main, "ecosystem": ecosystem.Main,
-	"cache":      cache.Main,
-	"compaction": compaction.Main, "conns": conns.Main, "partitions": partitions.Main,
-	"metadata": metadata.Main, "nodes": nodes.Main,
-	"many-topics": manytopics.Main,
-	"site-loss":   siteloss.Main,
-	"mirror":      mirror.Main,
-	"schemas":     schemas.Main,
-	"tier":        tier.Main,
+	"scale":     scale.Main,
+	"site-loss": siteloss.Main,
+	"mirror":    mirror.Main,
+	"schemas":   schemas.Main,
+	"tier":      tier.Main,
 }
 
 func main() {

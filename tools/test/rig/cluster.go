@@ -18,8 +18,10 @@ type Cluster struct {
 	binary, dir string
 }
 
-// NewCluster prepares nodes on free ports, each a broker and a controller, with their data and output in dir. sets are
-// KEY=VALUE settings for all nodes.
+// mostVoters is the number of a Cluster's brokers that are also controllers.
+const mostVoters = 3
+
+// NewCluster prepares nodes on free ports, with their data and output in dir. sets are KEY=VALUE settings for all nodes.
 func NewCluster(binary, dir string, nodes int, sets []string) (*Cluster, error) {
 	addrs := make([]struct{ client, http, controller string }, nodes)
 	var unset []*string
@@ -30,15 +32,19 @@ func NewCluster(binary, dir string, nodes int, sets []string) (*Cluster, error) 
 		return nil, err
 	}
 	var voters []string
-	for i, a := range addrs {
+	for i, a := range addrs[:min(nodes, mostVoters)] {
 		voters = append(voters, fmt.Sprintf("%d@%s", i+1, a.controller))
 	}
 	c := &Cluster{binary: binary, dir: dir}
-	for _, a := range addrs {
+	for i, a := range addrs {
 		listeners, quorum := "listeners=PLAINTEXT://"+a.client, []string(nil)
 		if nodes > 1 {
-			listeners += ",CONTROLLER://" + a.controller
 			quorum = []string{"controller.listener.names=CONTROLLER", "controller.quorum.voters=" + strings.Join(voters, ",")}
+		}
+		if i >= mostVoters {
+			quorum = append(quorum, "process.roles=broker")
+		} else if nodes > 1 {
+			listeners += ",CONTROLLER://" + a.controller
 		}
 		c.Add(a.client, a.http, slices.Concat([]string{listeners}, quorum, sets)...).Controller = a.controller
 	}

@@ -2,10 +2,8 @@ package rig
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 )
@@ -26,24 +24,8 @@ func (c *Cluster) TierAllTopics() error {
 }
 
 // TierReads returns how many reads the running nodes have served from the store since their start.
-func (c *Cluster) TierReads(ctx context.Context) (total int64, _ error) {
-	for _, n := range c.Running() {
-		var page []byte
-		err := Eventually(ctx, c, func(ctx context.Context) (err error) { // a node answers Kafka clients before it listens for HTTP
-			page, err = Get(ctx, "http://"+n.HTTP+"/metrics")
-			return err
-		})
-		if err != nil {
-			return 0, err
-		}
-		_, sample, _ := strings.Cut(string(page), "\nmillrace_tier_reads_total ")
-		var reads float64
-		if _, err := fmt.Sscan(sample, &reads); err != nil {
-			return 0, fmt.Errorf("millrace_tier_reads_total of node %d: %w", n.ID, err)
-		}
-		total += int64(reads)
-	}
-	return total, nil
+func (c *Cluster) TierReads(ctx context.Context) (int64, error) {
+	return c.Metric(ctx, "millrace_tier_reads_total")
 }
 
 // LocalStartOffsets returns the first offset of each partition that its leader does not read from the store.
