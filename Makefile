@@ -135,12 +135,8 @@ test.grow = go run ./tools/test grow $(ARGS)
 test.site-loss = go run ./tools/test site-loss $(ARGS)
 ##   tier: run the tests of tiered storage on SeaweedFS, then destroy three nodes under load and restore them (one part: ARGS="--only restore")
 test.tier = go run ./tools/test tier $(ARGS)
-##   ordering: check that Java and confluent-kafka share consumers get each key in order while nodes are killed 20 times
-test.ordering = $(need-clients) && go run ./tools/test ordering $(ARGS)
 ##   hostile: send the costliest requests of every API to three nodes of 1 GiB, beside a quiet user (some: ARGS="--only Fetch")
 test.hostile = $(call need,kerberos) && go run ./tools/test hostile $(ARGS)
-##   soak: run a mixed workload with restarts for an hour; check for data loss and leaks (shorter: ARGS="--minutes 2")
-test.soak = go run ./tools/test soak $(ARGS)
 ##   clients: check that kcat and the Java, Python, Node and Go clients can read each other's records
 define test.clients
 $(client-matrix) $(ARGS)

@@ -22,16 +22,14 @@ import (
 	"millrace/tools/test/hostile"
 	"millrace/tools/test/mirror"
 	"millrace/tools/test/monitoring"
-	"millrace/tools/test/ordering"
 	"millrace/tools/test/scale"
 	"millrace/tools/test/schemas"
 	"millrace/tools/test/siteloss"
-	"millrace/tools/test/soak"
 	"millrace/tools/test/tier"
 )
 
 var suites = map[string]func(){
-	"crash": crash.Main, "diskfull": diskfull.Main, "soak": soak.Main, "ordering": ordering.Main,
+	"crash": crash.Main, "diskfull": diskfull.Main,
 	"cluster": cluster.Main, "grow": grow.Main, "hostile": hostile.Main, "monitoring": monitoring.Main,
 	"clients": matrix.Main, "conformance": conformance.Main, "ecosystem": ecosystem.Main,
 	"scale":     scale.Main,

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math/rand/v2"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -30,24 +29,18 @@ var cacheSettings = []string{"log.slab.bytes=16777216", "log.cache.bytes=1677721
 // cache or the files of different leaders, and must get the same every time.
 type cachedClients struct {
 	*topicClients
-	stopReading context.CancelFunc
-	reading     sync.WaitGroup
-	reread      atomic.Int64
-	failure     atomic.Pointer[error]
+	reading background
+	reread  atomic.Int64
+	found   rig.Findings
 }
 
 func startCachedClients(ctx context.Context, c *cluster, seed uint64) (*cachedClients, error) {
-	writers, err := startTopicClients(ctx, c, cachedTopic, cachedValueBytes, seed)
+	writers, err := startTopicClients(ctx, c, cachedTopic, nil, cachedValueBytes, seed)
 	if err != nil {
 		return nil, err
 	}
 	w := &cachedClients{topicClients: writers}
-	ctx, w.stopReading = context.WithCancel(ctx)
-	w.reading.Go(func() {
-		if err := w.read(ctx, rand.New(rand.NewPCG(seed, 0))); err != nil {
-			w.failure.Store(&err)
-		}
-	})
+	w.reading.start(ctx, func(ctx context.Context) { w.found.Fail(w.read(ctx, rand.New(rand.NewPCG(seed, 0)))) })
 	return w, nil
 }
 
@@ -81,15 +74,11 @@ func (w *cachedClients) read(ctx context.Context, rng *rand.Rand) error {
 }
 
 func (w *cachedClients) Failures() error {
-	if err := w.failure.Load(); err != nil {
-		return *err
-	}
-	return w.topicClients.Failures()
+	return errors.Join(w.found.Err(), w.producer.Failure())
 }
 
 func (w *cachedClients) Finish(ctx context.Context) error {
-	w.stopReading()
-	w.reading.Wait()
+	w.reading.stop()
 	return errors.Join(w.Failures(), w.topicClients.Finish(ctx))
 }
 

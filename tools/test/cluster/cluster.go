@@ -78,11 +78,8 @@ func (c *cluster) prepare(j job, s schedule, secure bool) (err error) {
 	if err != nil {
 		return err
 	}
-	if slices.Contains(s.workloads, cachedRecords) {
-		c.settings = slices.Concat(cacheSettings, c.settings)
-	}
-	if slices.Contains(s.workloads, schemaRegistry) {
-		c.settings = slices.Concat(c.settings, registrySettings)
+	for _, name := range s.workloads {
+		c.settings = slices.Concat(workloadSettings[name], c.settings)
 	}
 	if c.store != nil {
 		c.settings = slices.Concat(c.store.settings, c.settings)

@@ -40,6 +40,9 @@
 //   - topicclients.go in this package: a topic with two replicas and the default min.insync.replicas loses no acknowledged
 //     record, and accepts records after each round. Its schedules damage no files.
 //   - cachedrecords.go in this package: a consumer that is behind gets the same records from slabs, the cache and files.
+//   - compaction.go, retention.go and churn.go in this package: compaction, retention.bytes and DeleteRecords delete no more than
+//     they may, nothing deleted returns, and a deleted topic leaves no directory.
+//   - tools/test/ordering, only with --workloads ordered-keys: Java's and confluent-kafka's share consumers get each key in order.
 //   - schemas.go in this package: all brokers register schemas at once. No ID is given twice, no acknowledged version is lost, and a
 //     topic with validation accepts every acknowledged ID.
 //   - mirror.go in this package, with rig/mirrored: the cluster is the target or the source of a mirror, whose other end is a node

@@ -53,7 +53,7 @@ type generator struct {
 // draw returns the schedule of a seed. It has one long round, and one or two short ones. Of five consecutive seeds, two
 // found their cluster from bootstrap servers unless it is grown, two have a topic with two replicas, and two have work queues.
 // Of four consecutive seeds, one has the target of a mirror and one its source. Of seven, three have a remote store.
-// Of three, one has a schema registry.
+// Of three, one has a schema registry, and one the workloads that delete records and topics.
 func draw(seed uint64, c choices) schedule {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), choices: c}
 	g.schedule = schedule{seed: seed, topology: oneOf(g, c.topologies...), metadataDisk: g.oneIn(3), consumerProtocol: g.oneIn(2)}
@@ -112,6 +112,9 @@ func (g *generator) drawWorkloads() {
 	}
 	if g.schedule.seed%3 == 2 {
 		g.schedule.workloads = append(g.schedule.workloads, schemaRegistry)
+	}
+	if g.schedule.seed%3 == 0 {
+		g.schedule.workloads = append(g.schedule.workloads, compaction, retention, topicChurn)
 	}
 	if len(g.choices.workloads) > 0 {
 		g.schedule.workloads = g.choices.workloads

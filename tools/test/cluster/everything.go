@@ -25,7 +25,10 @@ const (
 	calmTime = 15 * time.Second
 )
 
-var everythingWorkloads = []string{franzGo, exactlyOnce, shareGroup, delayedMessages, workQueue, mirrorTarget, mirrorSource, schemaRegistry}
+var everythingWorkloads = []string{
+	franzGo, exactlyOnce, shareGroup, delayedMessages, workQueue, mirrorTarget, mirrorSource, schemaRegistry,
+	compaction, retention, topicChurn,
+}
 
 // everythingSettings make whatever is bounded reach its bound within the warm-up. With the defaults, that takes days.
 var everythingSettings = []string{

@@ -33,6 +33,7 @@ type options struct {
 	secure       bool
 	plant        string
 	keepOldEpoch bool
+	unordered    bool
 	busy         bool
 	busyDuration time.Duration
 	everything   bool
@@ -69,6 +70,7 @@ func parseOptions(args []string) (o options, err error) {
 	bugs := strings.Join(slices.Sorted(maps.Keys(plantedBugs)), ", ")
 	f.StringVar(&o.plant, "plant", "", "build the program with a bug, and succeed only if the bug is found: "+bugs)
 	f.BoolVar(&o.keepOldEpoch, "keep-old-epoch", false, "expose the old transaction protocol to delayed requests that it cannot handle; the run should fail")
+	f.BoolVar(&o.unordered, "unordered", false, "leave share.ordered out of the workload ordered-keys; the run should fail")
 	f.StringVar(&o.oldBinary, "upgrade-from", "", "instead of injecting faults, test a rolling upgrade from this program")
 	f.BoolVar(&o.busy, "busy", false, "instead of injecting faults, check that busy processors and short disk stalls disturb no client")
 	f.DurationVar(&o.busyDuration, "busy-duration", 10*time.Minute, "how long --busy runs")
@@ -119,6 +121,8 @@ func (o options) validate() error {
 		return errors.New("--faults must be among " + strings.Join(kindNames(), ", "))
 	case slices.ContainsFunc(o.workloads, func(name string) bool { return !slices.Contains(workloadNames, name) }):
 		return errors.New("--workloads must be among " + strings.Join(workloadNames, ", "))
+	case o.secure && slices.Contains(o.workloads, orderedKeys):
+		return errors.New("the workload ordered-keys cannot be combined with --secure or --everything")
 	case o.everything && (o.busy || o.oldBinary != ""):
 		return errors.New("--everything cannot be combined with --busy or --upgrade-from")
 	case o.duration < shortestRun || o.duration > longestRun:

@@ -29,6 +29,7 @@ type sample struct {
 	rssBytes, files, maps     int64
 	goroutines, heapGoalBytes int64
 	diskBytes, entries        int64 // below the log dir
+	corruptRanges             int64 // that the process has found
 }
 
 const sampleHeader = "second\tnode\tuptime_seconds\trss_bytes\theap_goal_bytes\tgoroutines\topen_files\tmaps\tdisk_bytes\tdir_entries"
@@ -93,13 +94,9 @@ func (n *node) measure(ctx context.Context) (s sample, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, shortRequestTimeout)
 	defer cancel()
 	host, _, _ := strings.Cut(n.addr, ":")
-	page, err := rig.Get(ctx, fmt.Sprintf("http://%s:%d/metrics", host, httpPort))
-	for name, value := range map[string]*int64{"go_goroutines": &s.goroutines, "go_memstats_next_gc_bytes": &s.heapGoalBytes} {
-		_, text, _ := strings.Cut(string(page), "\n"+name+" ")
-		var number float64
-		_, scanErr := fmt.Sscan(text, &number)
-		*value, err = int64(number), errors.Join(err, scanErr)
-	}
+	const goroutines, heapGoal, corrupt = "go_goroutines", "go_memstats_next_gc_bytes", "millrace_log_corrupt_ranges_total"
+	m, err := rig.Metrics(ctx, fmt.Sprint(host, ":", httpPort), goroutines, heapGoal, corrupt)
+	s.goroutines, s.heapGoalBytes, s.corruptRanges = int64(m[goroutines]), int64(m[heapGoal]), int64(m[corrupt])
 	s.diskBytes, s.entries = diskUse(n.disks[0].logDir())
 	return s, err
 }
@@ -159,6 +156,9 @@ func (s *sampler) judge(since time.Time, out io.Writer) (err error) {
 		first, last := judged[0], judged[len(judged)-1]
 		fmt.Fprintf(out, "node %d, up for %v: %d samples from %v to %v of the run\n", n.id, last.uptime(), len(judged),
 			first.at.Sub(s.began).Round(time.Second), last.at.Sub(s.began).Round(time.Second))
+		if last.corruptRanges > 0 { // no fault has damaged a file since the restart
+			err = errors.Join(err, fmt.Errorf("node %d has found %d corrupt ranges", n.id, last.corruptRanges))
+		}
 		for _, f := range figures {
 			early, late, grown := f.Check(f.Values(samples))
 			fmt.Fprintf(out, "  %-24s median of the first third %10d, of the last %10d, limit %10d\n", f.Name, early, late, f.Most(early))

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -31,24 +30,29 @@ func replicasOf(topic string) int {
 // topicClients write to one topic, which need not be available until all faults of a round are repaired. No acknowledged
 // record may be lost, duplicated or reordered.
 type topicClients struct {
-	cluster   *cluster
-	topic     string
-	history   *history.History
-	producer  *rig.Producer
-	stop      context.CancelFunc
-	producing sync.WaitGroup
+	background
+	cluster  *cluster
+	topic    string
+	history  *history.History
+	producer *rig.Producer
 }
 
-func startTopicClients(ctx context.Context, c *cluster, topic string, valueBytes int, seed uint64) (*topicClients, error) {
-	err := c.eventually(ctx, func(ctx context.Context) error {
+func (c *cluster) createTopic(ctx context.Context, topic string, config map[string]*string) error {
+	return c.eventually(ctx, func(ctx context.Context) error {
 		return rig.WithAdmin(c.bootstrap(), func(admin *kadm.Client) error {
-			_, err := admin.CreateTopic(ctx, topicPartitions, int16(replicasOf(topic)), nil, topic)
+			_, err := admin.CreateTopic(ctx, topicPartitions, int16(replicasOf(topic)), config, topic)
 			if errors.Is(err, kerr.TopicAlreadyExists) { // an earlier attempt has timed out
 				return nil
 			}
 			return err
 		})
 	})
+}
+
+func startTopicClients(
+	ctx context.Context, c *cluster, topic string, config map[string]*string, valueBytes int, seed uint64,
+) (*topicClients, error) {
+	err := c.createTopic(ctx, topic, config)
 	if err != nil {
 		return nil, err
 	}
@@ -56,15 +60,10 @@ func startTopicClients(ctx context.Context, c *cluster, topic string, valueBytes
 	if w.producer, err = rig.NewProducer(c.bootstrap(), topic, 0, seed, w.history, rig.ShortTimeouts...); err != nil {
 		return nil, err
 	}
-	w.producer.Pace = rig.Pace{Every: recordsTick, Burst: 10, ValueBytes: valueBytes}
-	running, stop := context.WithCancel(ctx)
-	w.stop = stop
-	w.producing.Go(func() { w.producer.Run(running, topicPartitions) })
+	w.producer.Pace = rig.Pace{Every: rig.Paced(recordsTick), Burst: 10, ValueBytes: valueBytes}
+	w.start(ctx, func(ctx context.Context) { w.producer.Run(ctx, topicPartitions) })
 	return w, w.Check(ctx)
 }
-
-// Progress has no counters, because nothing is promised during a fault.
-func (w *topicClients) Progress() map[string]int64 { return nil }
 
 func (w *topicClients) Failures() error { return w.producer.Failure() }
 
@@ -83,7 +82,6 @@ func (w *topicClients) Check(ctx context.Context) error {
 // Finish stops the producer and compares the whole topic with the history.
 func (w *topicClients) Finish(ctx context.Context) error {
 	w.stop()
-	w.producing.Wait()
 	if err := w.producer.Flush(ctx); err != nil {
 		return err
 	}

@@ -7,11 +7,13 @@ import (
 	"path/filepath"
 	"time"
 
+	"millrace/tools/test/ordering"
 	"millrace/tools/test/rig"
 	"millrace/tools/test/rig/defaults"
 	"millrace/tools/test/rig/delay"
 	"millrace/tools/test/rig/exactlyonce"
 	"millrace/tools/test/rig/membership"
+	"millrace/tools/test/rig/mirrored"
 	"millrace/tools/test/rig/queue"
 	"millrace/tools/test/rig/workqueue"
 )
@@ -31,11 +33,24 @@ const (
 	mirrorTarget    = "mirror-target"
 	mirrorSource    = "mirror-source"
 	schemaRegistry  = "schemas"
+	compaction      = "compaction"
+	retention       = "retention"
+	topicChurn      = "topic-churn"
+	orderedKeys     = "ordered-keys" // only on request
 )
 
 var workloadNames = []string{
 	franzGo, librdkafka, exactlyOnce, shareGroup, groupMembers, delayedMessages, twoReplicas, workQueue, cachedRecords, mirrorTarget, mirrorSource,
-	schemaRegistry, emptyQueue,
+	schemaRegistry, emptyQueue, compaction, retention, topicChurn, orderedKeys,
+}
+
+// workloadSettings are those that the nodes get only in a schedule with the workload.
+var workloadSettings = map[string][]string{
+	cachedRecords:  cacheSettings,
+	schemaRegistry: registrySettings,
+	compaction:     mirrored.CleanerSettings,
+	topicChurn:     {"log.segment.delete.delay.ms=1000"},
+	orderedKeys:    ordering.BrokerSettings,
 }
 
 const (
@@ -124,10 +139,19 @@ func (t *trial) startWorkload(ctx context.Context, name string) (w workload, err
 	case emptyQueue:
 		w.clients, err = startEmptyQueueClients(ctx, c)
 	case twoReplicas:
-		w.clients, err = startTopicClients(ctx, c, twoReplicaTopic, rig.DefaultPace.ValueBytes, seed)
+		w.clients, err = startTopicClients(ctx, c, twoReplicaTopic, nil, rig.DefaultPace.ValueBytes, seed)
 	case cachedRecords:
 		w.comparableTopics = []string{cachedTopic}
 		w.clients, err = startCachedClients(ctx, c, seed)
+	case compaction:
+		w.clients, err = startCompactionClients(ctx, c, seed)
+	case retention:
+		w.clients, err = startRetentionClients(ctx, c, seed)
+	case topicChurn:
+		w.clients, err = startChurnClients(ctx, c)
+	case orderedKeys:
+		w.requestTimeout = defaults.Librdkafka.RequestTimeout
+		w.clients, err = ordering.Start(ctx, bootstrap, c, ordering.Options{Dir: t.job.Dir, Seed: seed, Unordered: t.options.unordered})
 	case schemaRegistry:
 		w.requestTimeout, w.comparableTopics = registryTimeout, []string{validatedTopic}
 		w.clients, err = startSchemaClients(ctx, c)

@@ -17,7 +17,7 @@ import (
 var clients = []string{"java", "confluent-kafka"}
 
 // startWorkers starts one process for each client, with a thread and a share consumer for each worker.
-func (t *trial) startWorkers(dir, journal string) error {
+func (w *Workload) startWorkers(ctx context.Context, bootstrap, dir, journal string) error {
 	cache, err := rig.ClientsDir()
 	if err != nil {
 		return err
@@ -30,25 +30,19 @@ func (t *trial) startWorkers(dir, journal string) error {
 		{filepath.Join(cache, "python/bin/python"), "tools/test/ordering/workers.py"},
 	}
 	for i, client := range clients {
-		command := append(programs[i], t.cluster.Bootstrap(), topic, group, strconv.Itoa(workersPerClient), journal)
+		command := append(programs[i], bootstrap, topic, group, strconv.Itoa(workersPerClient), journal)
 		p := rig.NewProcess(client, filepath.Join(dir, client+".log"), command...)
 		if err := p.Start(); err != nil {
 			return err
 		}
-		t.workers = append(t.workers, p)
+		w.workers = append(w.workers, p)
 	}
-	return nil
-}
-
-// awaitMembers waits until all workers have joined. A JVM starts slowly if it competes with jobs for the processors.
-func (t *trial) awaitMembers(ctx context.Context) error {
-	return rig.WithAdmin(t.cluster.Bootstrap(), func(adm *kadm.Client) error {
-		return rig.Eventually(ctx, t, func(ctx context.Context) error {
-			groups, err := adm.DescribeShareGroups(ctx, group)
-			if n := len(groups[group].Members); err == nil && n < len(clients)*workersPerClient {
-				err = fmt.Errorf("only %d workers have joined", n)
-			}
-			return errors.Join(err, rig.Sleep(ctx, 200*time.Millisecond))
-		})
+	// No job is sent before all have joined, because a JVM starts slowly if it competes for the processors.
+	return rig.EventuallyWithin(ctx, w.nodes, rig.Patience, 200*time.Millisecond, func(ctx context.Context) error {
+		groups, err := kadm.NewClient(w.client).DescribeShareGroups(ctx, group)
+		if n := len(groups[group].Members); err == nil && n < len(clients)*workersPerClient {
+			err = errors.Join(fmt.Errorf("only %d workers have joined", n), w.Failures())
+		}
+		return err
 	})
 }
