@@ -124,7 +124,7 @@ func (s *failoverSuite) faultRound(ctx context.Context, n *nodes, f fault, role 
 	w := replicated("produce", 1, int64(pacedRate*scenarioTime.Seconds()))
 	w.rate, w.cut, w.backoff, w.requestTimeout = pacedRate, true, clientBackoff, f.requestTimeout
 	unwatched := *n.peer
-	unwatched.pids = nil // the client cannot measure processes that end
+	unwatched.processes = nil // the client cannot measure processes that end
 	awaitProfile := func() {}
 	defer func() { awaitProfile() }()
 	disturb := func() error {

@@ -4,19 +4,17 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
+	"time"
 
 	"millrace/bench/load/launch"
-	"millrace/bench/load/proc"
 )
 
 const nodeCount = 3
 
-// nodes is a cluster whose nodes are both brokers and controllers. Node i has the process pids[i-1].
+// nodes is a cluster whose nodes are both brokers and controllers. Node i is processes[i-1].
 type nodes struct {
 	*bench
 	// peer is nil while no cluster runs.
@@ -36,12 +34,8 @@ func (n *nodes) start(ctx context.Context, c contender, s setup) (err error) {
 		return n.o.start(ctx, n.peer)
 	}
 	n.addr = strings.Join(n.addrsWithout(0), ",")
-	flags := append([]string{"--nodes", strconv.Itoa(nodeCount)}, c.flags...)
-	if n.pids, err = launch.Start(ctx, n.program, n.dir, n.port, n.sets, flags...); err != nil {
+	if err := n.launch(ctx, nodeCount); err != nil {
 		return err
-	}
-	if len(n.pids) != nodeCount {
-		return fmt.Errorf("only %d nodes are running", len(n.pids))
 	}
 	return n.awaitInSync(ctx)
 }
@@ -74,7 +68,7 @@ func (n *nodes) addrsWithout(omit int32) (addrs []string) {
 func nextNode(id int32) int32 { return id%nodeCount + 1 }
 
 func (n *nodes) signal(id int32, s syscall.Signal) error {
-	if err := syscall.Kill(n.pids[id-1], s); err != nil {
+	if err := n.processes[id-1].Signal(s); err != nil {
 		return fmt.Errorf("signal node %d: %w", id, err)
 	}
 	return nil
@@ -82,22 +76,18 @@ func (n *nodes) signal(id int32, s syscall.Signal) error {
 
 // startAgain waits until a node that was told to end has exited, and starts it with its data.
 func (n *nodes) startAgain(ctx context.Context, id int32) error {
-	pid := n.pids[id-1]
-	err := eventually(ctx, func(context.Context) error {
-		// The process keeps its ports and locks until its last thread has exited.
-		if threads, _ := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid)); proc.Alive(pid) || len(threads) > 1 {
-			return fmt.Errorf("node %d has not exited", id)
-		}
-		return nil
-	})
-	if err != nil {
+	p := n.processes[id-1]
+	select {
+	case <-p.Ended():
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-time.After(2 * time.Minute):
+		return fmt.Errorf("node %d has not exited", id)
+	}
+	if err := p.Start(); err != nil {
 		return err
 	}
-	if pid, err = launch.StartNode(ctx, n.program, n.dir, int(id)); err != nil {
-		return err
-	}
-	n.pids[id-1] = pid
-	return nil
+	return launch.AwaitPeer(ctx, p)
 }
 
 func (n *nodes) warmWith(ctx context.Context, w work) error {
@@ -116,14 +106,10 @@ func (n *nodes) saveLogs(scenario string) string {
 	if n.peer == nil {
 		return "none"
 	}
-	logs, _ := filepath.Glob(filepath.Join(n.dir, "node*", "server.log*")) // the pattern is valid
-	if len(logs) == 0 {                                                    // a single Millrace node
-		logs = []string{filepath.Join(n.dir, "server.log")}
-	}
 	var all []byte
-	for _, log := range logs {
-		text, _ := os.ReadFile(log) // the other logs are still useful
-		all = fmt.Appendf(all, "==> %s <==\n%s", log, text)
+	for _, p := range n.processes {
+		text, _ := os.ReadFile(p.Log) // the other logs are still useful
+		all = fmt.Appendf(all, "==> %s <==\n%s", p.Log, text)
 	}
 	path := n.resultFile(scenario + ".log")
 	if err := os.WriteFile(path, all, 0o644); err != nil {
@@ -136,7 +122,7 @@ func (n *nodes) saveLogs(scenario string) string {
 // profiles are saved. A node that is killed meanwhile leaves no profile.
 func (n *nodes) profile(ctx context.Context, words ...string) (wait func()) {
 	var saving sync.WaitGroup
-	for id := int32(1); int(id) <= len(n.pids) && n.o.profile > 0 && n.program == ours; id++ {
+	for id := int32(1); int(id) <= len(n.processes) && n.o.profile > 0 && n.program == ours; id++ {
 		url := fmt.Sprintf("http://%s/debug/pprof/profile?seconds=%.0f", n.addrOf(id, launch.HTTPOffset), max(n.o.profile.Seconds(), 1))
 		path := fmt.Sprintf("%s-node%d.pprof", n.resultFile(words...), id)
 		saving.Go(func() {

@@ -9,13 +9,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"millrace/bench/load/launch"
-	"millrace/bench/load/proc"
 	"millrace/net/wait"
 )
 
@@ -26,10 +25,10 @@ const portsPerPeer = 12
 // peer is a running contender.
 type peer struct {
 	contender
-	dir  string
-	port int
-	addr string
-	pids []int
+	dir       string
+	port      int
+	addr      string
+	processes []*launch.Process
 	// product is the name and version that the broker reports, if it was asked.
 	product string
 }
@@ -44,14 +43,22 @@ func (o *options) newPeer(i int, c contender) *peer {
 
 // start starts a broker with no data and waits until it responds. The caller must stop it even after an error.
 func (o *options) start(ctx context.Context, p *peer) error {
-	var err error
-	if p.pids, err = launch.Start(ctx, p.program, p.dir, p.port, p.sets, p.flags...); err != nil {
+	if err := p.launch(ctx, 1); err != nil {
 		return err
 	}
 	if p.client != kafkaClient {
 		return nil
 	}
 	return o.load(ctx, p, "", work{mode: "ping", maxTime: time.Minute}, nil)
+}
+
+func (p *peer) launch(ctx context.Context, nodes int) (err error) {
+	flags := slices.Clone(p.flags)
+	for _, s := range p.sets {
+		flags = append(flags, "--set", s)
+	}
+	p.processes, err = launch.StartPeer(ctx, p.program, p.dir, p.port, nodes, flags...)
+	return err
 }
 
 // restart kills a broker and starts it again with no data.
@@ -61,27 +68,27 @@ func (o *options) restart(ctx context.Context, p *peer) error {
 }
 
 func (p *peer) pidList() string {
-	text := make([]string, len(p.pids))
-	for i, pid := range p.pids {
-		text[i] = strconv.Itoa(pid)
+	var text []string
+	for _, process := range p.processes {
+		text = append(text, strconv.Itoa(process.PID()))
 	}
 	return strings.Join(text, ",")
 }
 
-// stop stops the broker, even if the run was canceled.
-func (p *peer) stop() error { return launch.Stop(p.program, p.dir) }
-
-// kill kills the broker and deletes its data. A clean shutdown of a cluster or of many topics can take minutes.
-func (p *peer) kill() {
-	for _, pid := range p.pids {
-		if proc.Alive(pid) {
-			_ = syscall.Kill(pid, syscall.SIGKILL) // stop waits for the exit
-		}
+// stop kills the broker. A clean shutdown of a cluster or of many topics can take minutes.
+func (p *peer) stop() (err error) {
+	for _, process := range p.processes {
+		err = errors.Join(err, process.Kill())
 	}
+	p.processes = nil
+	return err
+}
+
+// kill also deletes the broker's data.
+func (p *peer) kill() {
 	if err := errors.Join(p.stop(), os.RemoveAll(p.dir)); err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 	}
-	p.pids = nil
 }
 
 // goneTime bounds the wait for the files of deleted topics to disappear. With 10,000 topics that takes minutes.

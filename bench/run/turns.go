@@ -83,7 +83,9 @@ func (b *bench) awaitIdle(ctx context.Context) {
 	const interval, attempts, idleCores = 300 * time.Millisecond, 10, 0.15
 	var pids []int
 	for _, p := range b.peers {
-		pids = append(pids, p.pids...)
+		for _, process := range p.processes {
+			pids = append(pids, process.PID())
+		}
 	}
 	for i := 0; i < attempts && len(b.peers) > 1; i++ {
 		before, _ := proc.Of(pids...) // the measurement reports a broker that has exited

@@ -121,13 +121,3 @@ func parseMachine(stat string) (Machine, error) {
 	}
 	return Machine{BusySeconds: (user + nice + system + irq + softirq) / ticksPerSecond, StolenSeconds: steal / ticksPerSecond}, nil
 }
-
-// Alive reports whether the process exists and has not exited.
-func Alive(pid int) bool {
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		return false
-	}
-	_, rest, ok := bytes.Cut(stat[max(bytes.LastIndexByte(stat, ')'), 0):], []byte(" "))
-	return ok && len(rest) > 0 && rest[0] != 'Z'
-}

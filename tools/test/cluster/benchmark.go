@@ -13,15 +13,12 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"millrace/bench/load/launch"
 	"millrace/tools/test/rig/defaults"
 )
 
-const (
-	// peersScript installs and runs Kafka.
-	peersScript = "bench/peers/peers"
-	// gapTarget is the time within which every client of Millrace is to go on.
-	gapTarget = 10 * time.Second
-)
+// gapTarget is the time within which every client of Millrace is to go on.
+const gapTarget = 10 * time.Second
 
 // The products that the benchmark measures.
 const (
@@ -87,7 +84,7 @@ func prepareBenchmark(ctx context.Context, o options, dir string) (kafkaClusterI
 	case !slices.Contains(o.benchmark.products, kafka):
 		return "", nil
 	}
-	cmd := exec.CommandContext(ctx, peersScript, "kafka-tool", "kafka-storage", "random-uuid")
+	cmd := exec.CommandContext(ctx, launch.Script, "kafka-tool", "kafka-storage", "random-uuid")
 	cmd.Stderr = os.Stderr
 	output, err := cmd.Output()
 	words := strings.Fields(string(output))

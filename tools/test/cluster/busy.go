@@ -8,6 +8,7 @@ import (
 	"os"
 	"time"
 
+	"millrace/bench/load/launch"
 	"millrace/tools/test/rig"
 	"millrace/tools/test/rig/defaults"
 )
@@ -59,7 +60,7 @@ func (t *trial) runBusy(ctx context.Context) error {
 // keepBusy runs the busy processes and stalls the disks, for the duration of --busy-duration.
 func (t *trial) keepBusy(ctx context.Context) error {
 	for range busyProcesses {
-		p := rig.NewProcess("busy process", os.DevNull, "sh", "-c", "while :; do :; done")
+		p := launch.NewProcess("busy process", os.DevNull, "sh", "-c", "while :; do :; done")
 		if err := p.Start(); err != nil {
 			return err
 		}

@@ -79,7 +79,7 @@ func (n *node) awaitAgreement(ctx context.Context) error {
 	defer cancel()
 	for rig.Sleep(ctx, time.Millisecond) == nil {
 		n.mu.Lock()
-		output := n.output()
+		output := n.process.Output()
 		n.mu.Unlock()
 		if strings.Contains(output, agreementMark) {
 			return nil

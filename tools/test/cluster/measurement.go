@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"millrace/bench/load/launch"
 	"millrace/tools/test/rig"
 	"millrace/tools/test/rig/defaults"
 )
@@ -106,7 +107,7 @@ func (m *measurement) configure(n *node) error {
 	file, program := n.base+".properties", n.cluster.program
 	n.flags = []string{"--config", file}
 	if m.Product == kafka {
-		program, n.flags = peersScript, []string{kafka, file, m.KafkaClusterID}
+		program, n.flags = launch.Script, []string{kafka, file, m.KafkaClusterID}
 	}
 	return errors.Join(n.install(program), os.WriteFile(file, []byte(strings.Join(lines, "\n")+"\n"), 0o644))
 }

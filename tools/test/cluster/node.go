@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/bench/load/launch"
 	"millrace/net/wait"
 	"millrace/tools/test/rig"
 )
@@ -42,13 +43,11 @@ type node struct {
 	processInUse, disksInUse sync.Mutex
 
 	mu      sync.Mutex
-	process *rig.Process
+	process *launch.Process
 	started time.Time // of the current process
 	// flags are those of `millrace serve`. Advice adds to them.
-	flags []string
-	// outputStart is the size of the log before the current process.
-	outputStart int64
-	remedies    int
+	flags    []string
+	remedies int
 	// failure is the first exit that nothing excuses.
 	failure error
 }
@@ -95,18 +94,9 @@ func (n *node) start() error {
 func (n *node) startLocked() error {
 	command := slices.Concat(n.cluster.network.commandPrefix(n.id), []string{"env"}, n.cluster.environment,
 		[]string{clockOffsetVariable + "=" + n.base + ".clock", "XDG_STATE_HOME=" + n.base + ".state", n.base + ".bin", "serve"}, n.flags)
-	n.process = rig.NewProcess(fmt.Sprint("node ", n.id), n.base+".log", command...)
+	n.process = launch.NewProcess(fmt.Sprint("node ", n.id), n.base+".log", command...)
 	n.started = time.Now()
-	if info, err := os.Stat(n.process.Log); err == nil {
-		n.outputStart = info.Size()
-	}
 	return errors.Join(n.cluster.network.setRunning(n.id, true), n.process.Start())
-}
-
-// output returns what the current process has written. mu is held.
-func (n *node) output() string {
-	all, _ := os.ReadFile(n.base + ".log") // an empty output excuses nothing
-	return string(all[min(n.outputStart, int64(len(all))):])
 }
 
 // awaitReady waits until the node has said that it is ready.
@@ -114,7 +104,7 @@ func (n *node) awaitReady(ctx context.Context) error {
 	return n.cluster.eventually(ctx, func(context.Context) error {
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		if !strings.Contains(n.output(), fmt.Sprintf(", node %d, ready in ", n.id)) {
+		if !strings.Contains(n.process.Output(), fmt.Sprintf(", node %d, ready in ", n.id)) {
 			return fmt.Errorf("node %d is not ready", n.id)
 		}
 		return nil
@@ -152,7 +142,7 @@ func (n *node) reap() error {
 // remedy does what an operator does after the process has exited by itself. It returns an error for a crash, for an exit
 // without advice, and for advice to a node whose files the test has not damaged. mu is held.
 func (n *node) remedy() error {
-	output := n.output()
+	output := n.process.Output()
 	if crash := markedLine(output, crashMarks); crash != "" {
 		return fmt.Errorf("node %d has crashed: %s", n.id, crash)
 	}

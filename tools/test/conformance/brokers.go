@@ -1,38 +1,13 @@
 package conformance
 
 import (
-	"context"
 	"fmt"
 	"net"
-	"os"
-	"os/exec"
 	"slices"
 	"strconv"
 
 	"millrace/tools/test/rig"
 )
-
-// runningBroker is a broker that this command started.
-type runningBroker struct {
-	addr string
-	stop func()
-}
-
-// startKafka starts one Kafka node by the launcher, which waits until it serves.
-func startKafka(ctx context.Context, launcher, dir string) (*runningBroker, error) {
-	port, err := freePort(100) // the controller listens 100 above
-	if err != nil {
-		return nil, err
-	}
-	start := exec.CommandContext(ctx, launcher, "start", "kafka", "--port", strconv.Itoa(port), "--dir", dir, "--fresh")
-	start.Env = append(os.Environ(), "KAFKA_HEAP_OPTS=-Xmx512m")
-	stop := func() { _ = exec.Command(launcher, "stop", "kafka", "--dir", dir).Run() }
-	if out, err := start.CombinedOutput(); err != nil {
-		stop()
-		return nil, fmt.Errorf("start kafka: %w\n%s", err, out)
-	}
-	return &runningBroker{net.JoinHostPort("127.0.0.1", strconv.Itoa(port)), stop}, nil
-}
 
 // launcherSettings are the settings that the launcher writes to Kafka's server.properties. Millrace gets them too,
 // because DescribeConfigs reports a different source for an explicit setting than for an equal default.

@@ -13,17 +13,17 @@ import (
 	"strconv"
 	"time"
 
+	"millrace/bench/load/launch"
 	"millrace/tools/test/conformance/kgosuite"
 	"millrace/tools/test/conformance/oracle"
-	"millrace/tools/test/rig/logins"
-
 	"millrace/tools/test/rig"
+	"millrace/tools/test/rig/logins"
 )
 
 // options are the flags.
 type options struct {
 	kafka, millrace string // addresses of brokers that run; empty to start one
-	peers, program  string // the launcher of Kafka, the program under test
+	program         string // under test
 	dir             string // this command's files
 	run             string // probes or tests by name
 	parallel        int    // probes at a time
@@ -44,7 +44,6 @@ func parseOptions(args []string) (o options, err error) {
 	f := flag.NewFlagSet("conformance", flag.ContinueOnError)
 	f.StringVar(&o.kafka, "kafka", "", "HOST:PORT of a running Kafka 4.4 (default: start one)")
 	f.StringVar(&o.millrace, "millrace", "", "HOST:PORT of a running Millrace (default: start one)")
-	f.StringVar(&o.peers, "peers", "bench/peers/peers", "script that starts Kafka")
 	f.StringVar(&o.program, "bin", rig.BuiltBinary, "the program under test")
 	f.StringVar(&o.program, "program", rig.BuiltBinary, "the same as --bin")
 	f.StringVar(&o.dir, "dir", "tools/test/conformance", "directory containing differences.txt and kgo-allow.txt")
@@ -159,12 +158,16 @@ func compare(ctx context.Context, o options, scratch string) (bool, error) {
 		return false, err
 	}
 	if o.kafka == "" {
-		b, err := startKafka(ctx, o.peers, filepath.Join(scratch, "kafka"))
+		port, err := freePort(100) // the controller listens 100 above
 		if err != nil {
 			return false, err
 		}
-		defer b.stop()
-		o.kafka = b.addr
+		kafka, err := launch.StartPeer(ctx, "kafka", filepath.Join(scratch, "kafka"), port, 1)
+		defer rig.Together(kafka, (*launch.Process).Kill)
+		if err != nil {
+			return false, err
+		}
+		o.kafka = fmt.Sprint("127.0.0.1:", port)
 	}
 	return oracle.Compare(os.Stdout, oracle.Options{
 		Kafka: o.kafka, Millrace: o.millrace, Only: only, Declared: declared,

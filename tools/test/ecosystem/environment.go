@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/bench/load/launch"
 	"millrace/tools/test/rig"
 )
 
@@ -25,7 +26,7 @@ type environment struct {
 	begin     time.Time
 
 	cluster   *cluster
-	processes []*rig.Process // including the brokers
+	processes []*launch.Process // including the brokers
 	clients   []*kgo.Client
 }
 
@@ -37,8 +38,8 @@ func (e *environment) logf(format string, args ...any) {
 func (e *environment) path(name string) string { return filepath.Join(e.dir, name) }
 
 // start starts a process whose output goes to NAME.log. Any later wait fails if the process exits by itself.
-func (e *environment) start(name string, command ...string) (*rig.Process, error) {
-	p := rig.NewProcess(name+" process", e.path(name+".log"), command...)
+func (e *environment) start(name string, command ...string) (*launch.Process, error) {
+	p := launch.NewProcess(name+" process", e.path(name+".log"), command...)
 	if err := p.Start(); err != nil {
 		return nil, err
 	}

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"millrace/bench/load/launch"
 	"millrace/net/wait"
-	"millrace/tools/test/rig"
 )
 
 // inputInterval is the pause between two steps of input. It is far below the applications' commit intervals, so that a
@@ -17,7 +17,9 @@ const inputInterval = 100 * time.Millisecond
 // runWithKills calls input with 0, 1, 2 and so on, while it kills each broker in turn and then the application. Killing
 // every broker includes the leaders of all partitions and both coordinators. Each kill comes while a transaction is
 // open in out. It returns the number of calls of input, which runs on another goroutine.
-func (e *environment) runWithKills(ctx context.Context, app *rig.Process, out *output, input func(step int) error) (steps int, err error) {
+func (e *environment) runWithKills(
+	ctx context.Context, app *launch.Process, out *output, input func(step int) error,
+) (steps int, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stop, stopped := make(chan struct{}), make(chan struct{})
@@ -43,7 +45,7 @@ func (e *environment) runWithKills(ctx context.Context, app *rig.Process, out *o
 	return steps, err
 }
 
-func (e *environment) killEach(ctx context.Context, app *rig.Process, out *output) error {
+func (e *environment) killEach(ctx context.Context, app *launch.Process, out *output) error {
 	if err := out.awaitProgress(ctx); err != nil {
 		return err
 	}
@@ -64,7 +66,7 @@ func (e *environment) killEach(ctx context.Context, app *rig.Process, out *outpu
 
 // killUntilAbort kills and restarts the application until that has aborted a transaction. A transaction that looks open
 // may already be committing, and then the kill leaves no records that readers must skip.
-func (e *environment) killUntilAbort(ctx context.Context, app *rig.Process, out *output) error {
+func (e *environment) killUntilAbort(ctx context.Context, app *launch.Process, out *output) error {
 	const attempts = 10
 	before := out.aborts
 	for range attempts {
@@ -82,7 +84,7 @@ func (e *environment) killUntilAbort(ctx context.Context, app *rig.Process, out 
 	return fmt.Errorf("%d kills of the application aborted no transaction", attempts)
 }
 
-func (e *environment) killInTransaction(ctx context.Context, p *rig.Process, out *output) error {
+func (e *environment) killInTransaction(ctx context.Context, p *launch.Process, out *output) error {
 	err := e.await(ctx, "an open transaction in "+out.topic, func(ctx context.Context) error {
 		if open, err := out.inTransaction(ctx); err != nil || open {
 			return err

@@ -9,12 +9,13 @@ import (
 	"os/exec"
 	"path/filepath"
 
+	"millrace/bench/load/launch"
 	"millrace/tools/test/rig"
 )
 
 // postgres is a PostgreSQL server with logical replication. The user postgres needs no password.
 type postgres struct {
-	*rig.Process
+	*launch.Process
 	programs   string
 	host, port string
 }

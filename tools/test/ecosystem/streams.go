@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"millrace/tools/test/rig"
+	"millrace/bench/load/launch"
 )
 
 const (
@@ -29,7 +29,7 @@ func testStreams(ctx context.Context, e *environment) error {
 // countAndJoin is a running instance of streams/CountAndJoin.java, with the application's input and output.
 type countAndJoin struct {
 	env            *environment
-	app            *rig.Process
+	app            *launch.Process
 	counts, joined *output
 	steps          int // of input so far
 }
@@ -52,7 +52,7 @@ func (e *environment) runCountAndJoin(ctx context.Context, name string, settings
 	return s, s.checkOutput(ctx)
 }
 
-func (e *environment) startCountAndJoin(name string, settings ...string) (*rig.Process, error) {
+func (e *environment) startCountAndJoin(name string, settings ...string) (*launch.Process, error) {
 	command := e.java("CountAndJoin", e.cluster.Bootstrap(), e.path(name+"-state"), fmt.Sprint(windowMs))
 	return e.start(name, append(command, settings...)...)
 }

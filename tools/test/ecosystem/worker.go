@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"millrace/bench/load/launch"
 	"millrace/tools/test/rig"
 )
 
@@ -25,7 +26,7 @@ var workerSettings = []string{
 
 // A worker is a Kafka Connect worker in distributed mode.
 type worker struct {
-	*rig.Process
+	*launch.Process
 	env  *environment
 	rest string // HOST:PORT
 }
@@ -48,7 +49,7 @@ func (e *environment) startWorker(settings ...string) (w *worker, err error) {
 }
 
 // startWithProperties starts a main class whose argument is a file with the settings.
-func (e *environment) startWithProperties(name, class string, settings []string) (*rig.Process, error) {
+func (e *environment) startWithProperties(name, class string, settings []string) (*launch.Process, error) {
 	file := e.path(name + ".properties")
 	if err := os.WriteFile(file, []byte(strings.Join(settings, "\n")+"\n"), 0o644); err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/bench/load/launch"
 	"millrace/net/wait"
 	"millrace/tools/test/rig"
 )
@@ -23,7 +24,7 @@ type memoryLimit struct {
 }
 
 // limitMemory applies the limit to each start of p.
-func limitMemory(p *rig.Process, index int, bytes int64) *memoryLimit {
+func limitMemory(p *launch.Process, index int, bytes int64) *memoryLimit {
 	l := &memoryLimit{
 		cgroup:  rig.NewMemoryCgroup(fmt.Sprintf("millrace-hostile-%d-%d", os.Getpid(), index), bytes),
 		bytes:   bytes,

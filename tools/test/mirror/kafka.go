@@ -88,7 +88,8 @@ func newKafka(ctx context.Context, dir, version string, secured bool) (*kafka, e
 		if err := os.WriteFile(n.Data+".properties", []byte(strings.Join(append(own, settings...), "\n")+"\n"), 0o644); err != nil {
 			return nil, err
 		}
-		n.Process = rig.NewProcess(fmt.Sprint("Kafka node ", n.ID), n.Data+".log", slices.Concat(script, []string{"serve", "kafka", n.Data + ".properties", kafkaClusterID})...)
+		n.Process = launch.NewProcess(fmt.Sprint("Kafka node ", n.ID), n.Data+".log",
+			slices.Concat(script, []string{"serve", "kafka", n.Data + ".properties", kafkaClusterID})...)
 		k.Nodes = append(k.Nodes, n)
 	}
 	return k, k.connect()

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"millrace/bench/load/launch"
 	"millrace/tools/test/rig"
 )
 
@@ -31,7 +32,7 @@ type moveTrial struct {
 	*trial
 	clients                     string // the directory in which they are installed
 	on                          *cluster
-	producer, consumer, streams *rig.Process
+	producer, consumer, streams *launch.Process
 }
 
 // testMove follows the guide. The readers stop before the producer, so that they have records left to read after the move.
@@ -66,14 +67,14 @@ func (m *moveTrial) startOn(c *cluster) func(context.Context) error {
 			"-Dlog4j2.configurationFile=bench/peers/kafka/log4j2-server.properties",
 			"-cp", m.clients + "/java:" + m.clients + "/kafka-lib/*", "MovedApplications", c.Bootstrap(), m.dir,
 		})
-		process := func(name string, command ...string) *rig.Process {
-			return rig.NewProcess(name, m.path(name+"-"+c.name+".log"), command...)
+		process := func(name string, command ...string) *launch.Process {
+			return launch.NewProcess(name, m.path(name+"-"+c.name+".log"), command...)
 		}
 		m.on = c
 		m.producer = process("producer", filepath.Join(m.clients, "python/bin/python"), "-B", "tools/test/mirror/producer.py", c.Bootstrap(), m.dir)
 		m.consumer = process("consumer", slices.Concat(java, []string{"consumer"})...)
 		m.streams = process("streams", slices.Concat(java, []string{"streams"})...)
-		m.applications = []*rig.Process{m.producer, m.consumer, m.streams}
+		m.applications = []*launch.Process{m.producer, m.consumer, m.streams}
 		return errors.Join(m.producer.Start(), m.consumer.Start(), m.streams.Start())
 	}
 }
@@ -122,7 +123,7 @@ func (m *moveTrial) checkRefusal(ctx context.Context) error {
 	return nil
 }
 
-func stopApplication(ctx context.Context, p *rig.Process) error {
+func stopApplication(ctx context.Context, p *launch.Process) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	return p.Stop(ctx)

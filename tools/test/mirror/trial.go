@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/bench/load/launch"
 	"millrace/broker/extension"
 	"millrace/broker/extension/mirrors"
 	"millrace/tools/test/rig"
@@ -32,7 +33,7 @@ type trial struct {
 	kills             int
 	source            *kafka
 	target            cluster
-	applications      []*rig.Process
+	applications      []*launch.Process
 	printed           strings.Builder // by all commands
 }
 
@@ -52,7 +53,7 @@ func (t *trial) start(ctx context.Context) (err error) {
 }
 
 func (t *trial) close() error {
-	err := rig.Together(t.applications, (*rig.Process).Kill)
+	err := rig.Together(t.applications, (*launch.Process).Kill)
 	if t.target.Cluster == nil {
 		return err
 	}

@@ -13,12 +13,13 @@ import (
 	"regexp"
 	"strings"
 
+	"millrace/bench/load/launch"
 	"millrace/tools/test/rig"
 )
 
 // prometheus is a running Prometheus server.
 type prometheus struct {
-	*rig.Process
+	*launch.Process
 	addr string
 }
 
@@ -39,7 +40,7 @@ func startPrometheus(dir string, all []*rig.Broker) (*prometheus, error) {
 	if err := os.WriteFile(path, config, 0o644); err != nil {
 		return nil, err
 	}
-	p.Process = rig.NewProcess("prometheus", dir+".log",
+	p.Process = launch.NewProcess("prometheus", dir+".log",
 		"prometheus", "--config.file", path, "--storage.tsdb.path", filepath.Join(dir, "data"), "--web.listen-address", p.addr)
 	return p, p.Start()
 }

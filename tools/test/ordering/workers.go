@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"millrace/bench/load/launch"
 	"millrace/tools/test/rig"
 )
 
@@ -31,7 +32,7 @@ func (w *Workload) startWorkers(ctx context.Context, bootstrap, dir, journal str
 	}
 	for i, client := range clients {
 		command := append(programs[i], bootstrap, topic, group, strconv.Itoa(workersPerClient), journal)
-		p := rig.NewProcess(client, filepath.Join(dir, client+".log"), command...)
+		p := launch.NewProcess(client, filepath.Join(dir, client+".log"), command...)
 		if err := p.Start(); err != nil {
 			return err
 		}

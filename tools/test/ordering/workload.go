@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/bench/load/launch"
 	"millrace/net/wait"
 	"millrace/tools/test/rig"
 )
@@ -44,7 +45,7 @@ type Options struct {
 type Workload struct {
 	nodes    rig.Nodes
 	client   *kgo.Client
-	workers  []*rig.Process
+	workers  []*launch.Process
 	findings rig.Findings
 
 	stop      context.CancelFunc
@@ -110,7 +111,7 @@ func (w *Workload) Progress() map[string]int64 {
 // Failures returns everything that has gone wrong so far. It sends no request.
 func (w *Workload) Failures() error {
 	w.Progress() // reads the journal
-	return errors.Join(w.findings.Err(), rig.Together(w.workers, (*rig.Process).CheckRunning))
+	return errors.Join(w.findings.Err(), rig.Together(w.workers, (*launch.Process).CheckRunning))
 }
 
 // Finish stops the producer, and waits until the workers have accepted every job and the group has stored that.
@@ -134,7 +135,7 @@ func (w *Workload) Finish(ctx context.Context) error {
 		}
 		return err
 	})
-	return errors.Join(err, w.Failures(), rig.Together(w.workers, (*rig.Process).Kill))
+	return errors.Join(err, w.Failures(), rig.Together(w.workers, (*launch.Process).Kill))
 }
 
 // Summary says what the run has covered.

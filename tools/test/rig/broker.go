@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"millrace/bench/load/launch"
 )
 
 // startLimit is how long a restart may take before it counts as failed.
@@ -12,7 +14,7 @@ const startLimit = time.Minute
 
 // Broker is the process under test. Call its methods from one goroutine; any goroutine may read Addr and HTTP.
 type Broker struct {
-	*Process
+	*launch.Process
 	Addr string // HOST:PORT of the listener
 	HTTP string // HOST:PORT of metrics and profiles; empty if disabled
 
@@ -24,7 +26,8 @@ type Broker struct {
 
 // NewBroker prepares a Millrace process with the given data dir and output file. sets are KEY=VALUE settings.
 func NewBroker(binary, data, log, addr, http string, sets []string) *Broker {
-	b := &Broker{Addr: addr, HTTP: http, Process: NewProcess("broker", log, binary, "serve", "--data-dir", data, "--listen", addr, "--http", http)}
+	b := &Broker{Addr: addr, HTTP: http}
+	b.Process = launch.NewProcess("broker", log, binary, "serve", "--data-dir", data, "--listen", addr, "--http", http)
 	b.Set(sets...)
 	return b
 }
@@ -32,13 +35,13 @@ func NewBroker(binary, data, log, addr, http string, sets []string) *Broker {
 // Set adds KEY=VALUE settings, from the next start on. The last value of a key applies.
 func (b *Broker) Set(sets ...string) {
 	for _, s := range sets {
-		b.command = append(b.command, "--set", s)
+		b.Command = append(b.Command, "--set", s)
 	}
 }
 
 // NewCommand prepares any Kafka-compatible broker from its command line, which is split at spaces.
 func NewCommand(command, log, addr string) *Broker {
-	return &Broker{Addr: addr, Process: NewProcess("broker", log, strings.Fields(command)...)}
+	return &Broker{Addr: addr, Process: launch.NewProcess("broker", log, strings.Fields(command)...)}
 }
 
 // StartServing starts the process and returns the time until it answered ListOffsets for every partition of the topic.
@@ -55,7 +58,7 @@ func (b *Broker) StartServing(ctx context.Context, topic string, partitions int)
 	select {
 	case err := <-served:
 		return time.Since(begin), b.Explain(err)
-	case <-b.ended:
-		return 0, b.Explain(fmt.Errorf("broker exited during startup: %v", b.result))
+	case <-b.Ended():
+		return 0, fmt.Errorf("during startup: %w", b.CheckRunning())
 	}
 }

@@ -31,8 +31,3 @@ func NewMemoryCgroup(name string, limitBytes int64) string {
 	}
 	return ""
 }
-
-// WritePIDTo makes each start of the process write its ID to a file first. Writing to cgroup.procs joins that cgroup.
-func (p *Process) WritePIDTo(path string) {
-	p.RunUnder("sh", "-c", `echo $$ >"$0" && exec "$@"`, path)
-}

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/bench/load/launch"
 )
 
 // Cluster is Millrace nodes on loopback ports. Call its methods from one goroutine.
@@ -54,7 +56,7 @@ func NewCluster(binary, dir string, nodes int, sets []string) (*Cluster, error) 
 // Add prepares a node with the next ID. Its KEY=VALUE settings must have a listener at addr.
 func (c *Cluster) Add(addr, http string, sets ...string) *Broker {
 	n := &Broker{ID: int32(len(c.Nodes) + 1), Addr: addr, HTTP: http, Data: c.Data(len(c.Nodes))}
-	n.Process = NewProcess(fmt.Sprint("node ", n.ID), n.Data+".log", c.binary, "serve", "--data-dir", n.Data, "--http", http)
+	n.Process = launch.NewProcess(fmt.Sprint("node ", n.ID), n.Data+".log", c.binary, "serve", "--data-dir", n.Data, "--http", http)
 	n.Set(append([]string{fmt.Sprint("node.id=", n.ID)}, sets...)...)
 	c.Nodes = append(c.Nodes, n)
 	return n

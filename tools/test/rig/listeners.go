@@ -20,8 +20,8 @@ func (c *Cluster) AddListener(name string) (bootstrap string, err error) {
 		if err := FindPorts(&addrs[i]); err != nil {
 			return "", err
 		}
-		listeners := slices.IndexFunc(n.command, func(arg string) bool { return strings.HasPrefix(arg, "listeners=") })
-		n.command[listeners] += "," + name + "://" + addrs[i]
+		listeners := slices.IndexFunc(n.Command, func(arg string) bool { return strings.HasPrefix(arg, "listeners=") })
+		n.Command[listeners] += "," + name + "://" + addrs[i]
 	}
 	return strings.Join(addrs, ","), nil
 }

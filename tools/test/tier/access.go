@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"millrace/bench/load/launch"
 	"millrace/broker/tier/store/storetest"
 	"millrace/tools/test/rig"
 )
@@ -37,7 +38,8 @@ func (s suite) testMistake(ctx context.Context, m mistake) error {
 	defer c.Kill()
 	node, withSecret := c.Nodes[0], []string{"env", "AWS_SECRET_ACCESS_KEY=" + m.secret}
 	node.RunUnder(withSecret...)
-	check := rig.NewProcess("check", filepath.Join(dir, "check.log"), s.Binary, "serve", "--check", "--data-dir", node.Data, "--listen", node.Addr,
+	check := launch.NewProcess("check", filepath.Join(dir, "check.log"),
+		s.Binary, "serve", "--check", "--data-dir", node.Data, "--listen", node.Addr,
 		"--http", node.HTTP, "--set", url)
 	check.RunUnder(withSecret...)
 	if err := check.Start(); err != nil {
@@ -63,7 +65,7 @@ func (s suite) testMistake(ctx context.Context, m mistake) error {
 }
 
 // findIn returns an error unless the output of a process has the error code, and lacks the secret key.
-func (m mistake) findIn(p *rig.Process) error {
+func (m mistake) findIn(p *launch.Process) error {
 	output, err := os.ReadFile(p.Log)
 	switch {
 	case err != nil:

@@ -14,6 +14,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"millrace/bench/load/launch"
 	"millrace/broker/tier/store/storetest"
 	"millrace/net/wait"
 	"millrace/tools/test/rig"
@@ -29,7 +30,7 @@ const (
 // seaweed is a running SeaweedFS.
 type seaweed struct {
 	addr    string // HOST:PORT of the S3 API
-	process *rig.Process
+	process *launch.Process
 	// sockets are the files that the server creates outside its directory.
 	sockets []string
 }
@@ -65,7 +66,7 @@ func startSeaweed(ctx context.Context, dir string) (*seaweed, error) {
 		s.sockets = append(s.sockets, fmt.Sprintf("/tmp/seaweedfs-%s-grpc-%d.sock", part, grpcPort))
 		args = append(args, fmt.Sprintf("-%s.port=%d", part, port), fmt.Sprintf("-%s.port.grpc=%d", part, grpcPort))
 	}
-	s.process = rig.NewProcess("S3 server", filepath.Join(dir, "server.log"), args...)
+	s.process = launch.NewProcess("S3 server", filepath.Join(dir, "server.log"), args...)
 	if err := s.process.Start(); err != nil {
 		return nil, err
 	}

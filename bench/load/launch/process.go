@@ -1,4 +1,4 @@
-package rig
+package launch
 
 import (
 	"bytes"
@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"strings"
@@ -17,23 +18,30 @@ import (
 
 // Process is a program that a test starts, kills and starts again. Call its methods from one goroutine.
 type Process struct {
-	Log string // file that receives the process's output
+	Log     string   // file that receives the process's output
+	Command []string // of the next start
 
-	name    string // for error messages
-	command []string
-	cmd     *exec.Cmd
+	name string // for error messages
+	cmd  *exec.Cmd
 	// ended is closed when the process has exited; result then holds the error from Wait.
 	ended  chan struct{}
 	result error
+	// outputStart is the size of Log before the latest start.
+	outputStart int64
 }
 
 // NewProcess prepares a process. Errors refer to it by name.
 func NewProcess(name, log string, command ...string) *Process {
-	return &Process{Log: log, name: name, command: command}
+	return &Process{Log: log, name: name, Command: command}
 }
 
 // RunUnder makes the process start as the last arguments of another command, which must exec it.
-func (p *Process) RunUnder(command ...string) { p.command = append(command, p.command...) }
+func (p *Process) RunUnder(command ...string) { p.Command = append(command, p.Command...) }
+
+// WritePIDTo makes each start of the process write its ID to a file first. Writing to cgroup.procs joins that cgroup.
+func (p *Process) WritePIDTo(path string) {
+	p.RunUnder("sh", "-c", `echo $$ >"$0" && exec "$@"`, path)
+}
 
 // Start starts the process without waiting for it to serve requests.
 func (p *Process) Start() error {
@@ -42,7 +50,8 @@ func (p *Process) Start() error {
 		return err
 	}
 	defer out.Close()
-	p.cmd = exec.Command(p.command[0], p.command[1:]...)
+	p.outputStart, _ = out.Seek(0, io.SeekEnd) // a log that cannot seek cannot be read either
+	p.cmd = exec.Command(p.Command[0], p.Command[1:]...)
 	p.cmd.Stdout, p.cmd.Stderr = out, out
 	// The process must not outlive a tester that is itself killed.
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -81,6 +90,14 @@ func (p *Process) CheckRunning() error {
 
 func (p *Process) unexpectedExit() error {
 	return p.Explain(fmt.Errorf("%s exited unexpectedly: %v", p.name, p.result))
+}
+
+// Signal sends a signal to the running process.
+func (p *Process) Signal(s syscall.Signal) error {
+	if p.cmd == nil {
+		return os.ErrProcessDone
+	}
+	return p.cmd.Process.Signal(s)
 }
 
 // Kill sends SIGKILL and waits for the process to exit.
@@ -137,6 +154,12 @@ func (p *Process) Resources() (rssBytes, files, maps int64, err error) {
 	var kib int64
 	_, err = fmt.Sscan(rss, &kib)
 	return kib << 10, int64(len(open)), int64(bytes.Count(mapped, []byte("\n"))), cmp.Or(statusErr, filesErr, mapsErr, err)
+}
+
+// Output returns what the process has written since its latest start, or "" if that cannot be read.
+func (p *Process) Output() string {
+	all, _ := os.ReadFile(p.Log)
+	return string(all[min(p.outputStart, int64(len(all))):])
 }
 
 // Explain adds the end of the process's output to an error.
