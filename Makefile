@@ -105,9 +105,6 @@ $(NO_URING) go test -count=1 ./segment/uring ./segment/vfs
 endef
 ##   external: the Go tests that need a Kerberos KDC, systemd-analyze, curl or jq
 test.external = $(need-external) && tests=$$(tools/test/external.sh) && $(GO_TEST) $(ALL_TAGS) $$tests $(ARGS)
-##   no-uring: the storage and broker tests in a build without io_uring
-# The crash image tests use the same engine in both builds.
-test.no-uring = $(NO_URING) go test $$(go list ./segment/... | grep -v /crashimages) ./broker ./tools/millrace $(ARGS)
 ##   crash: kill -9 the broker under load 100 times; check for lost, duplicate or reordered records
 test.crash = go run ./tools/test crash $(ARGS)
 ##   crash-images: simulate 100,000 power failures and the failure of every flush (fewer: ARGS="-images 1000 -seed 2")
@@ -137,18 +134,12 @@ test.site-loss = go run ./tools/test site-loss $(ARGS)
 test.tier = go run ./tools/test tier $(ARGS)
 ##   hostile: send the costliest requests of every API to three nodes of 1 GiB, beside a quiet user (some: ARGS="--only Fetch")
 test.hostile = $(call need,kerberos) && go run ./tools/test hostile $(ARGS)
-##   clients: check that kcat and the Java, Python, Node and Go clients can read each other's records
+##   clients: check that kcat and the Java, Python, Node and Go clients can read each other's records (variants: ARGS="--nodes 3", --tiered, "--security tls,mtls,scram,oauth")
 define test.clients
 $(client-matrix) $(ARGS)
-$(client-matrix) --security tls,mtls,scram,oauth,kerberos --only confluent-kafka --phases write,read,access
+$(if $(ARGS),,$(client-matrix) --security tls,mtls,scram,oauth,kerberos --only confluent-kafka --phases write,read,access)
 endef
 client-matrix = $(need-clients) && go run ./tools/test clients
-##   clients-cluster: the clients against three nodes, and Apache Kafka's admin tools through each node
-test.clients-cluster = $(client-matrix) --nodes 3 $(ARGS)
-##   clients-secure: the clients over TLS, mutual TLS, SCRAM and OAUTHBEARER with ACLs, and Apache Kafka's security tools
-test.clients-secure = $(client-matrix) --security tls,mtls,scram,oauth $(ARGS)
-##   clients-tiered: the clients with tiered storage for every topic, and almost no local retention
-test.clients-tiered = $(client-matrix) --tiered $(ARGS)
 ##   schemas: use the schema registry with Confluent's Python serializers and franz-go, against one node and three (one: ARGS="--nodes 3")
 test.schemas = go run ./tools/test schemas $(ARGS)
 ##   ecosystem: run Kafka Streams, Connect, Flink and other applications against three nodes (one: ARGS="--only flink")
@@ -190,16 +181,9 @@ fuzz:
 		done; \
 	done
 
-## conformance: run the franz-go test suite and compare responses with Apache Kafka's
+## conformance: run the franz-go test suite and compare responses with Apache Kafka's (variants: ARGS="--nodes 3 kgo", "--secure kgo", "--tiered kgo")
 conformance: build
 	go run ./tools/test conformance $(call suite,$(ARGS))
-
-##   cluster: the franz-go test suite against three nodes with replication factor 3
-conformance.cluster = --nodes 3 $(ARGS) kgo
-##   secure: the franz-go test suite with TLS, SCRAM and an authorizer
-conformance.secure = --secure $(ARGS) kgo
-##   tiered: the franz-go test suite with tiered storage for every topic, and almost no local retention
-conformance.tiered = --tiered $(ARGS) kgo
 
 ## bench: compare throughput, latency, keyed producers and catching up with a warm Apache Kafka (ARGS=--quick is a smoke test)
 bench: build
