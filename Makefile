@@ -42,7 +42,18 @@ suite = $(if $(SUITE),$(or $($@.$(SUITE)),$(error make $@ has no suite $(SUITE);
 # need puts the programs $1 in the PATH of the commands that follow it on the line.
 need = PATH=$$(tools/test/programs.sh $1)
 need-external = $(call need,kerberos systemd-analyze curl jq)
-need-clients  = $(call need,kerberos kcat) && tools/test/clients/install.sh
+need-clients  = $(call need,kerberos kcat java) && tools/test/clients/install.sh
+
+# Privileges are checked while make reads this file, so that nothing is built or fetched in vain.
+NEED_ROOT := everything helm packages $(addprefix cluster,--everything --secure --busy --benchmark)
+ifneq ($(shell id -u),0)
+ifneq ($(filter $(NEED_ROOT),$(SUITE) $(addprefix $(SUITE),$(ARGS))),)
+$(error the suite $(strip $(SUITE) $(ARGS)) needs root)
+endif
+ifneq ($(filter check diskfull,$(MAKECMDGOALS) $(SUITE)),)
+$(if $(shell unshare --map-root-user --mount echo yes),,$(error the suite diskfull needs root or user namespaces))
+endif
+endif
 
 # build-from builds the commit FROM as bin/millrace-old.
 build-from = set -o pipefail; source=$$(mktemp -d) && trap 'rm -rf $$source' EXIT && git archive $(FROM) | tar -x -C $$source && \
@@ -143,7 +154,7 @@ client-matrix = $(need-clients) && go run ./tools/test clients
 ##   schemas: use the schema registry with Confluent's Python serializers and franz-go, against one node and three (one: ARGS="--nodes 3")
 test.schemas = go run ./tools/test schemas $(ARGS)
 ##   ecosystem: run Kafka Streams, Connect, Flink and other applications against three nodes (one: ARGS="--only flink")
-test.ecosystem = go run ./tools/test ecosystem $(ARGS)
+test.ecosystem = $(call need,java) && go run ./tools/test ecosystem $(ARGS)
 ##   mirror: copy three Kafka nodes through kills, and move applications by the guide (one scenario: ARGS="--only copy")
 test.mirror = $(need-clients) && go run ./tools/test mirror $(ARGS)
 ##   authorization: compare the authorization of every API with Apache Kafka's recorded answers (ARGS=-record renews them)

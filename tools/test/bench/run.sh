@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs a light `millrace bench` against Millrace and Apache Kafka. It checks the results, that Chromium draws the
-# report's plots, and that no topic is left. The report stays in .cache/test-bench. Kafka needs Java 17 and Maven.
+# report's plots, and that no topic is left. The report stays in .cache/test-bench.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 dir=$PWD/.cache/test-bench millrace=${MILLRACE_BIN:-bin/millrace} ours=127.0.0.1:17400 kafka=127.0.0.1:17420

@@ -1,21 +1,13 @@
 #!/usr/bin/env bash
 # Installs the clients of the client matrix; prints nothing if they are already installed. tools/test/programs.sh provides kcat.
 #   tools/test/clients/install.sh
-# Installs into ${MILLRACE_CACHE:-${XDG_CACHE_HOME:-~/.cache}/millrace}/clients, except a JDK, Maven, Python's venv and
-# npm, which come from apt-get (root or sudo) where missing, and Apache Kafka's jars, which bench/peers keeps.
+# Installs into ${MILLRACE_CACHE:-${XDG_CACHE_HOME:-~/.cache}/millrace}/clients, except Apache Kafka's jars, which bench/peers keeps.
 # The versions are in python/requirements.txt, js/package-lock.json, go/go.mod and bench/peers/kafka/pom.xml.
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 root=$(cd "$here/../../.." && pwd)
+PATH=$("$root/tools/test/programs.sh" java npm)
 . "$root/tools/test/cache.sh" clients
-
-# ---- Debian packages -----------------------------------------------------------------------
-debian=()
-command -v javac >/dev/null || debian+=(default-jdk-headless)
-command -v mvn >/dev/null || debian+=(maven)
-command -v npm >/dev/null || debian+=(npm)
-python3 -c 'import ensurepip, venv' 2>/dev/null || debian+=(python3 python3-venv)
-apt_install "${debian[@]}"
 
 # ---- Python --------------------------------------------------------------------------------
 python_packages python "$here/python/requirements.txt" --only-binary :all:

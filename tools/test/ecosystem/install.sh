@@ -1,8 +1,7 @@
 #!/usr/bin/env bash
 # Installs one application of the ecosystem tests, unless it is up to date, and prints the directory that holds it.
 #   tools/test/ecosystem/install.sh APPLICATION
-# The versions are in the pom.xml and requirements.txt files beside this script. A JDK, Maven and Python's venv come from
-# apt-get (root or sudo) where missing. PostgreSQL is left to the user, because its package enables a service.
+# The versions are in the pom.xml and requirements.txt files beside this script.
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 app=${1:?usage: install.sh APPLICATION}
@@ -10,8 +9,7 @@ app=${1:?usage: install.sh APPLICATION}
 
 # jars DIR copies the dependencies of DIR/pom.xml to $cache/lib.
 jars() {
-	command -v javac >/dev/null || apt_install default-jdk-headless
-	command -v mvn >/dev/null || apt_install maven
+	PATH=$("$here/../programs.sh" java mvn)
 	if fresh lib "$here/$1/pom.xml" && [ -d "$cache/lib" ]; then return; fi
 	say "the dependencies of $1/pom.xml"
 	rm -rf "$cache/lib" "$cache"/*.stamp
@@ -29,10 +27,7 @@ classes() {
 }
 
 # venv DIR installs DIR/requirements.txt into the virtual environment $cache/python.
-venv() {
-	python3 -c 'import ensurepip, venv' 2>/dev/null || apt_install python3 python3-venv
-	python_packages python "$here/$1/requirements.txt"
-}
+venv() { python_packages python "$here/$1/requirements.txt"; }
 
 install_streams() {
 	jars streams
@@ -47,8 +42,13 @@ install_mirrormaker() { jars connect; }
 
 install_debezium() {
 	jars debezium
-	compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null || { say "please install postgresql"; exit 1; }
-	ln -sfn "$(printf '%s\n' /usr/lib/postgresql/*/bin/postgres | sort -V | tail -1 | xargs dirname)" "$cache/postgresql"
+	local postgres
+	PATH=$("$here/../programs.sh" postgresql)
+	postgres=$(realpath "$(type -P postgres)")
+	if [ "$(id -u)" -eq 0 ] && ! setpriv --reuid=65534 --regid=65534 --clear-groups test -x "$postgres"; then
+		die "PostgreSQL refuses root, and the user nobody cannot run $postgres; run the suite without root, or set MILLRACE_CACHE"
+	fi
+	ln -sfn "${postgres%/*}" "$cache/postgresql"
 }
 
 install_flink() {

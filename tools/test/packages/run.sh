@@ -10,11 +10,11 @@ if [ "$(id -u)" -ne 0 ]; then
 fi
 
 . tools/test/cache.sh packages
-missing=()
-for package in systemd libnss-systemd dbus rpm binutils man-db curl iproute2 podman crun catatonit netavark aardvark-dns iptables python3-venv; do
-	dpkg-query -W -f '${Status}' $package 2>/dev/null | grep -q 'ok installed' || missing+=("$package")
-done
-apt_install "${missing[@]}"
+if ! fresh debs tools/test/packages/run.sh /var/lib/dpkg/status; then
+	download "$cache/debs" --no-upgrade systemd libnss-systemd dbus rpm binutils man-db curl iproute2 \
+		podman crun catatonit netavark aardvark-dns iptables
+	installed debs tools/test/packages/run.sh /var/lib/dpkg/status
+fi
 # The podman-compose of Debian 12 cannot use the host's network.
 python_packages compose tools/test/packages/requirements.txt
 if [ $# -eq 0 ]; then set -- archives deb migration containers testcontainers; fi
@@ -23,6 +23,6 @@ exec 9>&-
 
 for scenario; do
 	echo "== $scenario"
-	tools/test/packages/sandbox.sh "tools/test/packages/$scenario.sh" "$cache"
+	tools/test/packages/sandbox.sh "$cache/debs" "tools/test/packages/$scenario.sh" "$cache"
 done
 echo "all passed"

@@ -1,11 +1,8 @@
 # shellcheck shell=bash
 # Installs the examples in docs/examples/testcontainers into $cache/testcontainers, because the sandbox has no network. For run.sh.
 examples=docs/examples/testcontainers
-debian=()
-command -v javac >/dev/null || debian+=(default-jdk-headless)
-command -v mvn >/dev/null || debian+=(maven)
-command -v npm >/dev/null || debian+=(npm)
-apt_install "${debian[@]}"
+PATH=$(tools/test/programs.sh java mvn npm)
+ln -sfn "$(type -P java)" "$cache/java" # the sandbox has its own PATH
 
 python_packages testcontainers/python $examples/python/requirements.txt
 if ! fresh testcontainers/others $examples/{java,node,go}/*; then

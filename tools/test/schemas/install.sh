@@ -4,6 +4,5 @@ set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # shellcheck source=tools/test/cache.sh
 . "$here/../cache.sh" schemas
-python3 -c 'import ensurepip, venv' 2>/dev/null || apt_install python3 python3-venv
 python_packages python "$here/requirements.txt" --only-binary :all:
 echo "$cache/python/bin/python"
