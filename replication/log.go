@@ -10,7 +10,7 @@ import (
 
 // partitionLog is the partition's log in one log dir.
 type partitionLog struct {
-	*segment.Log
+	Log      *segment.Log // not embedded: every importer would compile a wrapper for each of its methods
 	reported atomic.Int64 // the highest offset passed to OnDurable; a truncation lowers it
 }
 
@@ -102,7 +102,7 @@ func (c currentLog) DurableStartOffset() int64 {
 
 func (c currentLog) AsyncOffset() int64 {
 	l := c.p.log.Load()
-	return min(max(l.reported.Load(), l.DurableOffset()), l.LogEndOffset())
+	return min(max(l.reported.Load(), l.Log.DurableOffset()), l.Log.LogEndOffset())
 }
 
 func (c currentLog) EndOffsetForEpoch(epoch int32) (int32, int64) {

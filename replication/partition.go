@@ -75,9 +75,9 @@ func (p *Partition) start(l *partitionLog, subscriptions uint64) {
 	defer p.unlock()
 	p.log.Store(l)
 	p.keptFrom.Store(isr.KeepNothing)
-	p.replica = isr.New(&p.node.config, currentLog{p}, l.CheckpointedHighWatermark())
+	p.replica = isr.New(&p.node.config, currentLog{p}, l.Log.CheckpointedHighWatermark())
 	p.replica.NumberSubscriptionsAfter(subscriptions)
-	if l.Damaged() {
+	if l.Log.Damaged() {
 		p.replica.MarkDamaged()
 	}
 	p.setHighWatermark(p.replica.HighWatermark())

@@ -109,9 +109,9 @@ func (s *Swap) Finish(dir *segment.Dir, cfg segment.LogConfig) (old *segment.Log
 	p := s.p
 	old = p.Log()
 	next, err := p.openLog(dir, cfg)
-	if err == nil && next.LogEndOffset() != old.LogEndOffset() {
+	if err == nil && next.Log.LogEndOffset() != old.LogEndOffset() {
 		err = fmt.Errorf("log of %s in %s ends at offset %d, but the log that it replaces ends at %d",
-			p, dir.Path(), next.LogEndOffset(), old.LogEndOffset())
+			p, dir.Path(), next.Log.LogEndOffset(), old.LogEndOffset())
 	}
 	if err != nil {
 		s.Fail(err)
@@ -119,11 +119,11 @@ func (s *Swap) Finish(dir *segment.Dir, cfg segment.LogConfig) (old *segment.Log
 	}
 	p.mu.Lock()
 	defer s.end()
-	next.SetHighWatermark(p.highWatermark.Load()) // first, so that the last stable offset does not go back
+	next.Log.SetHighWatermark(p.highWatermark.Load()) // first, so that the last stable offset does not go back
 	p.log.Store(next)
 	p.limitRetention()
-	next.SetReplicated(len(p.replica.State().Replicas) > 1)
-	if start := old.LogStartOffset(); start > next.LogStartOffset() {
+	next.Log.SetReplicated(len(p.replica.State().Replicas) > 1)
+	if start := old.LogStartOffset(); start > next.Log.LogStartOffset() {
 		p.followLogStart(start) // raised after the copy was sealed
 	}
 	if p.replica.Role() == isr.Leader {

@@ -86,7 +86,8 @@ func (p *Partition) cutLog(c cut) (err error) {
 	if p.Role() == isr.Stopped {
 		return isr.ErrNotLeader
 	}
-	log := p.log.Load()
+	current := p.log.Load()
+	log := current.Log
 	start, end := log.LogStartOffset(), log.LogEndOffset()
 	if c.kind == isr.Truncate && (c.lost > 0 || c.ordered) && log.MayBeCompactedFrom(c.offset) {
 		c.kind, c.offset = isr.Restart, 0 // the rest of the log may lack the records that the removed ones had replaced
@@ -100,8 +101,8 @@ func (p *Partition) cutLog(c cut) (err error) {
 	default:
 		err = log.Truncate(c.offset)
 	}
-	if now := log.LogEndOffset(); log.reported.Load() > now {
-		log.reported.Store(now)
+	if now := log.LogEndOffset(); current.reported.Load() > now {
+		current.reported.Store(now)
 	}
 	if c.kind == isr.Truncate && c.offset >= end && err == nil {
 		return nil // no record was removed

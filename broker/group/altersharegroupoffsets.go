@@ -41,7 +41,7 @@ func (s *Service) AlterShareGroupOffsets(c server.Client, req *kmsg.AlterShareGr
 
 func (s *Service) alterShareGroup(c server.Client, req *kmsg.AlterShareGroupOffsetsRequest, resp *kmsg.AlterShareGroupOffsetsResponse,
 	done func(*refusal)) {
-	s.administerShareGroup(c.User(), req.GroupID, true, func(g *shareGroup, end func(*kerr.Error)) {
+	administerShareGroup(s, c.User(), req.GroupID, true, func(g *shareGroup, end func(*kerr.Error)) {
 		var growth int64
 		for _, t := range req.Topics {
 			if topic := g.image().Topic(t.Topic); topic != nil {

@@ -15,7 +15,7 @@ func (s *Service) DeleteShareGroupOffsets(c server.Client, req *kmsg.DeleteShare
 	for _, t := range req.Topics {
 		names = append(names, t.Topic)
 	}
-	s.administerShareGroup(c.User(), req.GroupID, false, func(g *shareGroup, end func(*kerr.Error)) {
+	administerShareGroup(s, c.User(), req.GroupID, false, func(g *shareGroup, end func(*kerr.Error)) {
 		g.deleteShareOffsets(unique(names), resp, end)
 	}, func(r *refusal) {
 		if r != nil {

@@ -279,7 +279,9 @@ func (g *shareGroup) administer(op func(end func(*kerr.Error)), done func(*refus
 }
 
 // administerShareGroup is shareGroup.administer for the group that a request names. With create, the group need not exist.
-func (s *Service) administerShareGroup(u fair.User, id string, create bool, op func(g *shareGroup, end func(*kerr.Error)), done func(*refusal)) {
+//
+// As a method, it would make every package that uses a Service compile the generic heartbeatGroup again.
+func administerShareGroup(s *Service, u fair.User, id string, create bool, op func(g *shareGroup, end func(*kerr.Error)), done func(*refusal)) {
 	r := s.checkShareGroups()
 	if r == nil && id == "" {
 		r = refusalOf(kerr.InvalidGroupID)

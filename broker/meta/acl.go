@@ -140,7 +140,7 @@ type aclEdit struct {
 func (d *draft) acls() *aclEdit {
 	if d.security.acls == nil {
 		s := d.base.ACLs()
-		d.security.acls = &aclEdit{s.byID.edit(), s.byGrant.edit(), s.patterns.edit(), s.roles.edit(), map[int]int{}}
+		d.security.acls = &aclEdit{editOf(&s.byID), editOf(&s.byGrant), editOf(&s.patterns), editOf(&s.roles), map[int]int{}}
 		maps.Copy(d.security.acls.prefixCounts, s.prefixCounts)
 	}
 	return d.security.acls

@@ -32,7 +32,7 @@ func (d *draft) indexConfigs(next *Image) {
 	if len(d.configs) == 0 {
 		return
 	}
-	edit := next.configs.edit()
+	edit := editOf(&next.configs)
 	for r, overrides := range d.configs {
 		if len(overrides) == 0 {
 			edit.remove(r.hash(), r)
@@ -110,7 +110,7 @@ func (d *draft) indexTopics(next *Image) {
 	if len(d.names) == 0 {
 		return
 	}
-	byName, byID, byUnified := next.byName.edit(), next.byID.edit(), next.byUnified.edit()
+	byName, byID, byUnified := editOf(&next.byName), editOf(&next.byID), editOf(&next.byUnified)
 	for name, dt := range d.names {
 		old := d.base.Topic(name)
 		if old != nil {

@@ -68,9 +68,10 @@ func (im *Image) ScramCredential(user string, mechanism int8) *UserScramCredenti
 
 // ScramCredentials returns all credentials, sorted by user and mechanism. The caller must not modify them.
 func (im *Image) ScramCredentials() []*UserScramCredentialRecord {
-	return im.security.scram.sortedValues(func(a, b *UserScramCredentialRecord) int {
+	return sortedValues(&im.security.scram, func(a, b *UserScramCredentialRecord) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Mechanism, b.Mechanism))
 	})
+
 }
 
 func (r *UserScramCredentialRecord) apply(d *draft) error {

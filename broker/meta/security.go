@@ -27,7 +27,7 @@ type securityDraft struct {
 // editOnce returns *edit, after starting it from base if it is nil.
 func editOnce[K comparable, V any](edit **shardEdit[K, V], base *shards[K, V]) *shardEdit[K, V] {
 	if *edit == nil {
-		*edit = base.edit()
+		*edit = editOf(base)
 	}
 	return *edit
 }
@@ -56,7 +56,7 @@ func IsSecretConfig(of ResourceType, key string) bool {
 
 func (im *Image) eachSecurityRecord(f func(Change)) {
 	byID := func(a, b *AccessControlEntryRecord) int { return bytes.Compare(a.ID[:], b.ID[:]) }
-	for _, r := range im.ACLs().byID.sortedValues(byID) {
+	for _, r := range sortedValues(&im.ACLs().byID, byID) {
 		f(r)
 	}
 	for _, r := range im.ScramCredentials() {

@@ -24,8 +24,10 @@ func hashID(id ID) uint64 {
 	return binary.LittleEndian.Uint64(id[:8]) ^ binary.LittleEndian.Uint64(id[8:])
 }
 
-// shards is a copy-on-write map. edit returns a copy that shares each shard until that shard is written. The zero value
+// shards is a copy-on-write map. editOf returns a copy that shares each shard until that shard is written. The zero value
 // is an empty map. Callers supply the hash of the key.
+//
+// Its methods are compiled again for every package that uses an Image, so the larger operations are functions.
 type shards[K comparable, V any] struct {
 	table *[shardCount]*shard[K, V]
 	size  int
@@ -73,8 +75,8 @@ type shardEdit[K comparable, V any] struct {
 	began bool
 }
 
-// edit starts a change of s, which itself is not modified.
-func (s *shards[K, V]) edit() *shardEdit[K, V] { return &shardEdit[K, V]{next: *s} }
+// editOf starts a change of s, which itself is not modified.
+func editOf[K comparable, V any](s *shards[K, V]) *shardEdit[K, V] { return &shardEdit[K, V]{next: *s} }
 
 // writable returns the shard for hash, after copying it if it is still shared.
 func (e *shardEdit[K, V]) writable(hash uint64) map[K]V {
@@ -132,7 +134,7 @@ func removeFromList[K, V comparable](e *shardEdit[K, []V], hash uint64, key K, v
 }
 
 // sortedValues returns the values of s in the order of compare.
-func (s *shards[K, V]) sortedValues(compare func(a, b V) int) []V {
+func sortedValues[K comparable, V any](s *shards[K, V], compare func(a, b V) int) []V {
 	values := make([]V, 0, s.size)
 	s.each(func(_ K, v V) { values = append(values, v) })
 	slices.SortFunc(values, compare)

@@ -33,7 +33,7 @@ func (im *Image) DelegationToken(id string) *DelegationTokenRecord {
 
 // DelegationTokens returns all tokens, sorted by ID. The caller must not modify them.
 func (im *Image) DelegationTokens() []*DelegationTokenRecord {
-	return im.security.tokens.sortedValues(func(a, b *DelegationTokenRecord) int { return cmp.Compare(a.TokenID, b.TokenID) })
+	return sortedValues(&im.security.tokens, func(a, b *DelegationTokenRecord) int { return cmp.Compare(a.TokenID, b.TokenID) })
 }
 
 func (r *DelegationTokenRecord) apply(d *draft) error {
