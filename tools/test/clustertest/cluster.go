@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"millrace/broker/brokertest"
 	"millrace/broker/config"
 	"millrace/net/wait"
 )
@@ -31,8 +32,6 @@ type Options struct {
 	Single       bool
 	Props        map[string]string // for all nodes
 	FeatureLevel int16             // 0: the highest
-	// ManyPartitions sets LazyIndexes on the disks.
-	ManyPartitions bool
 }
 
 // Cluster is a cluster under test.
@@ -46,7 +45,6 @@ type Cluster struct {
 	featureLevel int16
 	host, root   string // of all nodes' addresses and log dirs
 	props        map[string]string
-	lazyIndexes  bool
 }
 
 // The first ports of each kind. A node adds its ID. They are below the range from which the system picks ports.
@@ -66,9 +64,10 @@ func Start(t testing.TB, o Options) *Cluster {
 	return c
 }
 
-// New is like Start, but leaves the nodes stopped.
+// New is like Start, but leaves the nodes stopped. Both skip the test under -short.
 func New(t testing.TB, o Options) *Cluster {
-	c := &Cluster{t: t, featureLevel: o.FeatureLevel, network: newNetwork(), root: tempDir(t), props: o.Props, lazyIndexes: o.ManyPartitions}
+	brokertest.SkipIfShort(t)
+	c := &Cluster{t: t, featureLevel: o.FeatureLevel, network: newNetwork(), root: tempDir(t), props: o.Props}
 	c.host = fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(254), rand.IntN(256), 1+rand.IntN(254))
 	if o.Single {
 		c.Controllers = append(c.Controllers, c.addBroker())

@@ -31,7 +31,11 @@ func newDisk(dir string) (*Disk, error) {
 		return nil, err
 	}
 	r, err := segmenttest.NewRecorder(dir)
-	return &Disk{Recorder: r, Faults: segmenttest.NewDisk(), dir: dir}, err
+	if err != nil {
+		return nil, err
+	}
+	r.LazyIndexes = true // restore keeps no pending change
+	return &Disk{Recorder: r, Faults: segmenttest.NewDisk(), dir: dir}, nil
 }
 
 // Engine implements segment.Disk.

@@ -56,7 +56,7 @@ func (n *Node) TryStart(ctx context.Context) error {
 		if n.Disks[i], err = newDisk(dir); err != nil {
 			return err
 		}
-		n.Disks[i].LazyIndexes, n.Disks[i].onOpen, n.Disks[i].onWrite = n.cluster.lazyIndexes, n.OnOpen, n.OnWrite
+		n.Disks[i].onOpen, n.Disks[i].onWrite = n.OnOpen, n.OnWrite
 		n.Disks[i].Full.Store(n.StartsFull)
 	}
 	for public, bound := range n.proxies {
