@@ -7,10 +7,14 @@ SHELL := /bin/bash
 export GOFLAGS := $(strip $(GOFLAGS) -trimpath -tags=uring -ldflags=-checklinkname=0)
 export CGO_ENABLED ?= 0
 NO_URING   := GOFLAGS=-trimpath
-INVARIANTS := -tags=uring,invariants
+# Compiling is half of the work of `make test`. Builds for tests omit debug information, and inlining in the tools, and the
+# compiler collects its garbage less often. They all use these flags, so that they share compiled packages.
+TEST_FLAGS := GOFLAGS="$(GOFLAGS) -tags=uring,invariants '-toolexec=env GOGC=400' \
+	-gcflags=millrace/...=-dwarf=false '-gcflags=millrace/tools/...=-dwarf=false -l'"
 # Tests that need other programs have the tag external. lint runs go vet with all tags, so the tests need not.
-ALL_TAGS   := $(INVARIANTS),external
-GO_TEST    := go test -count=1 -vet=off $(INVARIANTS)
+ALL_TAGS   := -tags=uring,invariants,external
+GO_TEST    := $(TEST_FLAGS) go test -count=1 -vet=off
+RUN_SUITE  := $(TEST_FLAGS) go run ./tools/test
 
 PREFIX    ?= /usr/local
 CONTAINER ?= docker
@@ -20,12 +24,13 @@ FUZZTIME  ?= 10s
 FROM      ?= $(shell git describe --tags --abbrev=0 2>/dev/null)
 
 SOURCES     := bench broker docs index net replication segment tools
-STATICCHECK := $(NO_URING) go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
+STATICCHECK := go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
 # The steps of `make test` and `make check`, each as the arguments of make. The limits of 10 s are for a busy machine; the
 # suites' own limits need an idle one.
-TEST_STEPS := build 'test SUITE=go' 'test SUITE=crash ARGS="--rounds 6 --big-log-limit 10s"'
-CHECK_STEPS := lint $(TEST_STEPS) 'test SUITE=external' 'test SUITE=diskfull ARGS="--rounds 5"' \
+TEST_STEPS := bin/millrace-test 'test SUITE=go' 'test SUITE=crash BIN=bin/millrace-test ARGS="--rounds 4 --big-log-gb 0"'
+CHECK_STEPS := lint test 'test SUITE=long' 'test SUITE=external' \
+	'test SUITE=crash ARGS="--rounds 2 --big-log-limit 10s"' 'test SUITE=diskfull ARGS="--rounds 5"' \
 	'test SUITE=clients' 'test SUITE=hostile ARGS="--short 15s --patience 10s"' \
 	'test SUITE=cluster ARGS="--seed 1003 --schedules 1"' 'race SUITE=server'
 
@@ -62,7 +67,7 @@ build-from = set -o pipefail; source=$$(mktemp -d) && trap 'rm -rf $$source' EXI
 image-files = tools/release/packages/notices.sh >bin/THIRD-PARTY-NOTICES && tools/release/packages/imageroot.sh bin/image-root
 
 .DEFAULT_GOAL := help
-.PHONY: help build run cluster install dist image test check race fuzz conformance bench lint fmt clean
+.PHONY: help build bin/millrace-test run cluster install dist image test check race fuzz conformance bench lint fmt clean
 
 ## help: list the targets and suites; ARGS="..." passes flags to a suite, and for most ARGS=--help lists them
 help:
@@ -72,6 +77,10 @@ help:
 build:
 	@mkdir -p bin
 	go build -o bin/millrace ./tools/millrace
+
+# The program with the invariant checks, from the packages that the tests compile anyway.
+bin/millrace-test:
+	$(TEST_FLAGS) go build -ldflags='-checklinkname=0 -w' -o $@ ./tools/millrace
 
 ## run: start a broker on 127.0.0.1:9092, data in ./data, console on port 9644, schemas on 8081 (ARGS="--set key=value" adds flags)
 run: build
@@ -99,29 +108,35 @@ image: build
 	$(image-files)
 	BUILDAH_FORMAT=docker $(CONTAINER) build -f Containerfile -t millrace .
 
-## check: run what CI runs: lint, test, external, clients, short forms of diskfull, hostile and cluster, and race SUITE=server
+## check: run what CI runs: lint, test, long, external, clients, short forms of crash, diskfull, hostile and cluster, and race SUITE=server
 check:
 	$(call steps,$(CHECK_STEPS))
 
+# These suites are Go tests, and need no program.
+GO_SUITES := go long external crash-images simulate explore queue-model authorization
+
 ## test: run the suite go and a short form of crash; needs only Go and make
-test: $(if $(SUITE),build)
+test: $(or $(BIN),$(if $(filter-out $(GO_SUITES),$(SUITE)),build))
 	$(call suite,$(call steps,$(TEST_STEPS)))
 
 ##   go: the Go tests, with the invariant checks, on the io_uring and pwritev2 engines
 # The longest package starts first. The long packages mostly wait, so one more runs than there are processors.
 define test.go
-$(GO_TEST) -timeout 20m -p $$(($$(nproc) + 1)) ./tools/test/clustertest ./... $(ARGS)
+$(GO_TEST) -timeout 20m -p $$(($$(nproc) + 1)) -skip '_Long$$' ./tools/test/clustertest ./... $(ARGS)
 $(NO_URING) go test -C bench/mqload ./...
 $(NO_URING) go test -count=1 ./segment/uring ./segment/vfs
 endef
+##   long: the Go tests whose names end in _Long: long random runs, exhaustive searches and large sizes
+test.long = $(GO_TEST) -timeout 20m -p $$(($$(nproc) + 1)) -run '_Long$$' \
+	$$(grep -rlE --include='*_test.go' '^func Test\w+_Long\(' $(SOURCES:%=./%) | xargs dirname | sort -ur) $(ARGS)
 ##   external: the Go tests that need a Kerberos KDC, systemd-analyze, curl or jq
 test.external = $(need-external) && tests=$$(tools/test/external.sh) && $(GO_TEST) $(ALL_TAGS) $$tests $(ARGS)
 ##   crash: kill -9 the broker under load 100 times; check for lost, duplicate or reordered records
-test.crash = go run ./tools/test crash $(ARGS)
+test.crash = $(RUN_SUITE) crash $(BIN:%=--bin %) $(ARGS)
 ##   crash-images: simulate 100,000 power failures and the failure of every flush (fewer: ARGS="-images 1000 -seed 2")
 test.crash-images = go test ./segment/crashimages -count=1 -v -timeout 3h -run 'TestCrashImages$$|TestAFlushThatFailsOnce' -images 100000 -seed 1 -flush-stride 1 $(ARGS)
 ##   diskfull: fill and free a 64 MB disk 20 times, with restarts in between; needs root or user namespaces
-test.diskfull = go run ./tools/test diskfull $(ARGS)
+test.diskfull = $(RUN_SUITE) diskfull $(ARGS)
 ##   simulate: run the replication protocol through 10,000 fault schedules (trace one: ARGS="-seed 42 -seeds 1")
 test.simulate = $(GO_TEST) ./replication/replicationtest -v -timeout 3h -run 'TestSimulation$$' -seeds 10000 -seed 1 $(ARGS)
 ##   explore: visit every state of the replication protocol in small scopes, also those that are too long for CI
@@ -129,34 +144,34 @@ test.explore = $(GO_TEST) ./replication/replicationtest -v -timeout 3h -run 'Tes
 ##   queue-model: compare queues with a model in 2,000 random histories, then find three planted bugs (replay one: ARGS="-seed N -histories 1")
 test.queue-model = $(GO_TEST) ./tools/test/queuemodel -v -timeout 3h -histories 2000 $(if $(ARGS),$(ARGS),-plant all)
 ##   cluster: run clusters under load through 20 random schedules of faults, a minute each (replay one: ARGS="--seed N")
-test.cluster = $(call need,faults) && $(need-clients) && go run ./tools/test cluster $(ARGS)
+test.cluster = $(call need,faults) && $(need-clients) && $(RUN_SUITE) cluster $(ARGS)
 ##   everything: run three secured nodes with all features under faults for two hours; check for loss and leaks; needs root (shorter: ARGS="--duration 10m")
-test.everything = $(call need,faults kerberos) && go run ./tools/test cluster --everything $(ARGS)
+test.everything = $(call need,faults kerberos) && $(RUN_SUITE) cluster --everything $(ARGS)
 ##   upgrade: upgrade three nodes under load from FROM=COMMIT (default: the latest tag) or OLD_BIN=PATH, and roll back
 define test.upgrade
 $(if $(OLD_BIN),,$(if $(FROM),$(build-from),$(error there is no tag to upgrade from; set FROM=COMMIT or OLD_BIN=PATH)))
-$(call need,faults) && go run ./tools/test cluster --bin bin/millrace --upgrade-from $(or $(OLD_BIN),bin/millrace-old) $(ARGS)
+$(call need,faults) && $(RUN_SUITE) cluster --bin bin/millrace --upgrade-from $(or $(OLD_BIN),bin/millrace-old) $(ARGS)
 endef
 ##   grow: grow and shrink a cluster under load with the README's commands; then again with kills during the moves
-test.grow = go run ./tools/test grow $(ARGS)
+test.grow = $(RUN_SUITE) grow $(ARGS)
 ##   site-loss: kill one of two mirrored clusters under load, fail over and fail back, with kills meanwhile (replay: ARGS="--seed N")
-test.site-loss = go run ./tools/test site-loss $(ARGS)
+test.site-loss = $(RUN_SUITE) site-loss $(ARGS)
 ##   tier: run the tests of tiered storage on SeaweedFS, then destroy three nodes under load and restore them (one part: ARGS="--only restore")
-test.tier = go run ./tools/test tier $(ARGS)
+test.tier = $(RUN_SUITE) tier $(ARGS)
 ##   hostile: send the costliest requests of every API to three nodes of 1 GiB, beside a quiet user (some: ARGS="--only Fetch")
-test.hostile = $(call need,kerberos) && go run ./tools/test hostile $(ARGS)
+test.hostile = $(call need,kerberos) && $(RUN_SUITE) hostile $(ARGS)
 ##   clients: check that kcat and the Java, Python, Node and Go clients can read each other's records (variants: ARGS="--nodes 3", --tiered, "--security tls,mtls,scram,oauth")
 define test.clients
 $(client-matrix) $(ARGS)
 $(if $(ARGS),,$(client-matrix) --security tls,mtls,scram,oauth,kerberos --only confluent-kafka --phases write,read,access)
 endef
-client-matrix = $(need-clients) && go run ./tools/test clients
+client-matrix = $(need-clients) && $(RUN_SUITE) clients
 ##   schemas: use the schema registry with Confluent's Python serializers and franz-go, against one node and three (one: ARGS="--nodes 3")
-test.schemas = go run ./tools/test schemas $(ARGS)
+test.schemas = $(RUN_SUITE) schemas $(ARGS)
 ##   ecosystem: run Kafka Streams, Connect, Flink and other applications against three nodes (one: ARGS="--only flink")
-test.ecosystem = $(call need,java) && go run ./tools/test ecosystem $(ARGS)
+test.ecosystem = $(call need,java) && $(RUN_SUITE) ecosystem $(ARGS)
 ##   mirror: copy three Kafka nodes through kills, and move applications by the guide (one scenario: ARGS="--only copy")
-test.mirror = $(need-clients) && go run ./tools/test mirror $(ARGS)
+test.mirror = $(need-clients) && $(RUN_SUITE) mirror $(ARGS)
 ##   authorization: compare the authorization of every API with Apache Kafka's recorded answers (ARGS=-record renews them)
 test.authorization = $(GO_TEST) ./tools/test/authorization -run TestEveryAPIIsAuthorizedAsInKafka $(ARGS)
 ##   console: use the web console in headless Chromium against three nodes
@@ -168,7 +183,7 @@ endef
 ##   http-api: test the HTTP API against its OpenAPI description with schemathesis (longer: ARGS="--max-examples 500")
 test.http-api = tools/test/httpapi/run.sh $(ARGS)
 ##   monitoring: check the alerts and the dashboard with a real Prometheus that scrapes three nodes (ARGS=--hold keeps them)
-test.monitoring = $(call need,prometheus) && go run ./tools/test monitoring $(ARGS)
+test.monitoring = $(call need,prometheus) && $(RUN_SUITE) monitoring $(ARGS)
 ##   bench: run a light millrace bench against Millrace and Apache Kafka, and open its report in Chromium
 test.bench = tools/test/bench/run.sh
 ##   helm: check the Helm chart, and run its pods as processes through an upgrade, failures and scaling; needs root
@@ -194,7 +209,7 @@ fuzz:
 
 ## conformance: run the franz-go test suite and compare responses with Apache Kafka's (variants: ARGS="--nodes 3 kgo", "--secure kgo", "--tiered kgo")
 conformance: build
-	go run ./tools/test conformance $(call suite,$(ARGS))
+	$(RUN_SUITE) conformance $(call suite,$(ARGS))
 
 ## bench: compare throughput, latency, keyed producers and catching up with a warm Apache Kafka (ARGS=--quick is a smoke test)
 bench: build
@@ -214,12 +229,12 @@ bench.scale = go run ./tools/test scale $(ARGS)
 lint:
 	@unformatted=$$(gofmt -l $(SOURCES)); test -z "$$unformatted" || { echo "$$unformatted"; echo "run make fmt"; exit 1; }
 	$(GO_TEST) ./tools/test/deps
-	go vet $(ALL_TAGS) ./...
-	$(NO_URING) go vet -tags=invariants ./segment/uring ./tools/millrace
+	$(TEST_FLAGS) go vet $(ALL_TAGS) ./...
+	$(TEST_FLAGS) go vet -tags=invariants ./segment/uring ./tools/millrace
 	$(NO_URING) go vet ./segment/invariant ./broker/cluster/clock
 	$(NO_URING) go vet -C bench/mqload ./...
-	$(STATICCHECK) $(ALL_TAGS) ./...
-	$(STATICCHECK) ./segment/invariant ./broker/cluster/clock
+	$(TEST_FLAGS) $(STATICCHECK) $(ALL_TAGS) ./...
+	$(NO_URING) $(STATICCHECK) ./segment/invariant ./broker/cluster/clock
 	@if command -v golangci-lint >/dev/null; then golangci-lint run --build-tags uring,external ./...; fi
 
 ## fmt: format all Go files
