@@ -1,10 +1,6 @@
 package isr
 
-import (
-	"testing"
-
-	"millrace/segment/invariant"
-)
+import "testing"
 
 // leaderCycle is all that a leader does for one batch: the append, its flush, two frames and two reports.
 func leaderCycle(f *fixture) {
@@ -42,7 +38,7 @@ func TestTheHotPathDoesNotAllocate(t *testing.T) {
 		leaderCycle(leader)
 		followerCycle(follower)
 	})
-	if allocations > 0 && !invariant.Enabled { // the arguments of assertions escape
+	if allocations > 0 {
 		t.Errorf("%v allocations", allocations)
 	}
 }

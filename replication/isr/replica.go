@@ -269,8 +269,9 @@ func (r *Replica) finish() []Action {
 		r.advanceFollower()
 	}
 	if invariant.Enabled && r.operation == noOperation && r.role != Stopped {
-		end := r.log.LogEndOffset()
-		invariant.Check(r.highWatermark <= end, "high watermark %d passed log end offset %d", r.highWatermark, end)
+		if end := r.log.LogEndOffset(); r.highWatermark > end { // compared here, because passing the offsets to Check allocates
+			invariant.Check(false, "high watermark %d passed log end offset %d", r.highWatermark, end)
+		}
 	}
 	out := r.out
 	r.out = nil
