@@ -166,6 +166,7 @@ func (r *rig) settle() {
 }
 
 func TestThreeNodesKeepTheirCommitsThroughFailoverAndRestart(t *testing.T) {
+	skipIfShort(t)
 	r := newRig(t, 3)
 	r.snapshotBytes = 1000
 	r.start(2, 1, 0)
@@ -189,6 +190,7 @@ func TestThreeNodesKeepTheirCommitsThroughFailoverAndRestart(t *testing.T) {
 }
 
 func TestANodeWhoseMetadataLogWasRemovedRejoins(t *testing.T) {
+	skipIfShort(t)
 	r := newRig(t, 3)
 	r.start(0, 1, 2)
 	r.settle()
@@ -203,6 +205,7 @@ func TestANodeWhoseMetadataLogWasRemovedRejoins(t *testing.T) {
 }
 
 func TestALeaderWhoseLogDirFailsStopsAndAnotherCommits(t *testing.T) {
+	skipIfShort(t)
 	r := newRig(t, 3)
 	r.start(0, 1, 2)
 	r.settle()

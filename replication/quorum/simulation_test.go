@@ -9,7 +9,7 @@ import (
 )
 
 var (
-	seedCount = flag.Uint64("quorum.seeds", 12, "number of seeds that TestSimulation runs")
+	seedCount = flag.Uint64("quorum.seeds", 3, "number of seeds that TestSimulation runs")
 	firstSeed = flag.Uint64("quorum.seed", 1, "first seed that TestSimulation runs")
 )
 
@@ -17,7 +17,16 @@ var errDiskFailed = errors.New("injected disk failure")
 
 // TestSimulation runs random faults. To repeat a failure, pass -quorum.seed=SEED -quorum.seeds=1.
 func TestSimulation(t *testing.T) {
-	for seed := *firstSeed; seed < *firstSeed+*seedCount; seed++ {
+	simulateSeeds(t, *seedCount)
+}
+
+func TestSimulation_Long(t *testing.T) {
+	skipIfShort(t)
+	simulateSeeds(t, 12)
+}
+
+func simulateSeeds(t *testing.T, seeds uint64) {
+	for seed := *firstSeed; seed < *firstSeed+seeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { simulate(t, seed) })
 	}
 }
@@ -145,5 +154,12 @@ func (c *cluster) otherFault(n *simNode) {
 		for _, n := range c.nodes {
 			n.diskFrozen, n.tasksFrozen = n.expectedStop != nil, false
 		}
+	}
+}
+
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("too slow for -short")
 	}
 }

@@ -111,6 +111,7 @@ func TestStorageHoldsWhatTheSimulatedDiskHolds(t *testing.T) {
 }
 
 func TestAPowerLossLeavesEveryCompletedWriteAndAtMostOneMore(t *testing.T) {
+	skipIfShort(t)
 	root := t.TempDir()
 	recorder, err := segmenttest.NewRecorder(root)
 	if err != nil {

@@ -146,7 +146,17 @@ func TestAnAddedVoterThatIsWipedBecomesAVoterAgain(t *testing.T) {
 
 // The harness checks after every event that each epoch has one leader, and that all nodes apply the same batches.
 func TestVotersChangeDuringFaults(t *testing.T) {
-	for seed := *firstSeed; seed < *firstSeed+*seedCount; seed++ {
+	skipIfShort(t)
+	changeVotersDuringFaults(t, *seedCount)
+}
+
+func TestVotersChangeDuringFaults_Long(t *testing.T) {
+	skipIfShort(t)
+	changeVotersDuringFaults(t, 12)
+}
+
+func changeVotersDuringFaults(t *testing.T, seeds uint64) {
+	for seed := *firstSeed; seed < *firstSeed+seeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			c := addressedCluster(t, seed, 3, 2)
 			c.load, c.network.loss, c.network.maxDelay, c.slowness = true, 0.05, 2, 0.5

@@ -17,12 +17,14 @@ func (l unflushedLog) DurableOffset() int64 { return l.LogEndOffset() }
 // dataLoss lists the violations that harm clients.
 var dataLoss = []error{ErrAcknowledgedLost, ErrReadVanished, ErrOffsetWentBack, ErrDiverged}
 
-// Each bug is planted by changing the input or output of the unmodified state machines.
-var plantedBugs = []struct {
+// plantedBug is planted by changing the input or output of the unmodified state machines.
+type plantedBug struct {
 	name  string
 	hooks hooks
 	want  []error
-}{
+}
+
+var plantedBugs = []plantedBug{
 	// A follower keeps its diverging records. The leader never accepts it, so the ISR stays small.
 	{"no truncation", hooks{action: func(a *isr.Action) {
 		if a.Kind == isr.Truncate {
@@ -51,19 +53,33 @@ var plantedBugs = []struct {
 	{"a replica that has crashed is trusted", hooks{
 		clientChecksOnly: true, record: func(c *election.PartitionChange) { c.Unverified = nil },
 	}, dataLoss},
+	{"a broker is current as long as it runs", hooks{standing: func(s *isr.Standing) { *s = isr.Current }}, []error{ErrReplacedLeaderServes}},
+}
+
+// rareBugs take about a hundred seeds to find.
+var rareBugs = []plantedBug{
 	{"an elected replica ignores the store", hooks{state: func(s *isr.PartitionState) {
 		if s.Tier != nil {
 			s.Tier = &isr.Tier{End: s.Tier.End, KeepFrom: s.Tier.KeepFrom}
 		}
 	}}, []error{ErrStoreDiffers}},
-	{"a broker is current as long as it runs", hooks{standing: func(s *isr.Standing) { *s = isr.Current }}, []error{ErrReplacedLeaderServes}},
 	{"metadata lag is not reported", hooks{condition: func(c *election.Condition) { c.MetadataLag = 0 }}, []error{ErrUnavailable}},
 	{"cut links are not reported", hooks{condition: func(c *election.Condition) { c.Unreachable = nil }}, []error{ErrUnavailable}},
 }
 
 func TestPlantedBugsAreFound(t *testing.T) {
+	skipIfShort(t)
+	findBugs(t, plantedBugs)
+}
+
+func TestPlantedBugsAreFound_Long(t *testing.T) {
+	skipIfShort(t)
+	findBugs(t, rareBugs)
+}
+
+func findBugs(t *testing.T, bugs []plantedBug) {
 	const limit = 1000
-	for _, bug := range plantedBugs {
+	for _, bug := range bugs {
 		t.Run(bug.name, func(t *testing.T) {
 			for seed := range uint64(limit) {
 				err := run(*first+seed, new(Stats), nil, bug.hooks)

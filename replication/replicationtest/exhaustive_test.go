@@ -16,11 +16,19 @@ var long = flag.Bool("long", false, "explore the long scopes too")
 // scope bounds an exploration of three replicas.
 type scope struct {
 	budget
-	minISR int // 0 means 2
-	long   bool
+	minISR int  // 0 means 2
+	quick  bool // takes less than a second
+	long   bool // takes too long for CI
 }
 
 var scopes = map[string]scope{
+	"quick: unclean election": {quick: true, budget: budget{records: 1, crashes: 2, uncleanElections: 1}},
+	"quick: lost disk":        {quick: true, budget: budget{records: 1, crashes: 1, lostDisks: 1, trims: 1}},
+	"quick: compaction":       {quick: true, budget: budget{records: 2, isolations: 1, compactions: 1}, minISR: 1},
+	"quick: full disk":        {quick: true, budget: budget{records: 2, trims: 1, fullDisks: 1}},
+	"quick: cut link":         {quick: true, budget: budget{records: 2, cutLinks: 1}},
+	"quick: any order":        {quick: true, budget: budget{records: 1, reorderings: anyOrder}},
+
 	"unclean election": {budget: budget{records: 2, crashes: 3, trims: 1, uncleanElections: 1}},
 	"lost disk":        {budget: budget{records: 1, crashes: 2, lostDisks: 1, trims: 1, cleanElections: 1}},
 	"compaction":       {budget: budget{records: 3, crashes: 1, isolations: 1, compactions: 1, cleanElections: 1}, minISR: 1},
@@ -52,9 +60,20 @@ func (s scope) explore(h hooks) (states int, err error) {
 }
 
 func TestEveryStateOfASmallScope(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
+	exploreScopes(t, true)
+}
+
+func TestEveryStateOfASmallScope_Long(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	exploreScopes(t, false)
+}
+
+func exploreScopes(t *testing.T, quick bool) {
 	for name, s := range scopes {
-		if s.long && !*long {
+		if s.quick != quick || s.long && !*long {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
@@ -69,21 +88,27 @@ func TestEveryStateOfASmallScope(t *testing.T) {
 	}
 }
 
-// The rules of version 1.0 are restored by changing the input or output of the unmodified state machines. The exploration is told
-// only a scope.
-var formerRules = []struct {
+// formerRule restores a rule of version 1.0 by changing the input or output of the unmodified state machines. The exploration is
+// told only a scope.
+type formerRule struct {
 	name, scope string
 	hooks       hooks
 	want        []error
-}{
-	{"an empty log is accepted at any offset", "unclean election", hooks{message: acceptEmptyLog}, []error{ErrUnsafeCandidate}},
+}
+
+var formerRules = []formerRule{
 	{"a restarted log has no producers", "lost disk", hooks{message: acceptEmptyLog, omitProducers: true}, []error{ErrRetryStoredTwice}},
-	{"a follower takes the epochs from the batches", "compaction", hooks{omitEpochs: true, clientChecksOnly: true}, dataLoss},
 	{"a follower deletes records only after an append", "full disks", hooks{message: func(r *replica, m *isr.Message) {
 		if m.Kind == isr.Frame && m.EndOffset > m.Offset && r.diskFull() {
 			m.LogStartOffset = r.log.start
 		}
 	}}, []error{ErrNoProgress}},
+}
+
+// rarelyWrongRules fail only after thousands of states.
+var rarelyWrongRules = []formerRule{
+	{"an empty log is accepted at any offset", "unclean election", hooks{message: acceptEmptyLog}, []error{ErrUnsafeCandidate}},
+	{"a follower takes the epochs from the batches", "compaction", hooks{omitEpochs: true, clientChecksOnly: true}, dataLoss},
 }
 
 func acceptEmptyLog(r *replica, m *isr.Message) {
@@ -94,7 +119,17 @@ func acceptEmptyLog(r *replica, m *isr.Message) {
 
 func TestTheExplorationFindsTheFaultsOfFormerRules(t *testing.T) {
 	t.Parallel()
-	for _, rule := range formerRules {
+	exploreFormerRules(t, formerRules)
+}
+
+func TestTheExplorationFindsTheFaultsOfFormerRules_Long(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	exploreFormerRules(t, rarelyWrongRules)
+}
+
+func exploreFormerRules(t *testing.T, rules []formerRule) {
+	for _, rule := range rules {
 		t.Run(rule.name, func(t *testing.T) {
 			t.Parallel()
 			states, err := scopes[rule.scope].explore(rule.hooks)

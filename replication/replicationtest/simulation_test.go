@@ -8,35 +8,54 @@ import (
 )
 
 var (
-	seeds = flag.Uint64("seeds", 300, "number of seeds to simulate")
+	seeds = flag.Uint64("seeds", 40, "number of seeds to simulate")
 	first = flag.Uint64("seed", 1, "first seed; with -seeds 1 and -v the run is traced")
 )
 
 func TestSimulation(t *testing.T) {
+	skipIfShort(t)
+	simulate(t, *seeds)
+}
+
+func TestSimulation_Long(t *testing.T) {
+	skipIfShort(t)
+	simulate(t, 300)
+}
+
+func simulate(t *testing.T, seeds uint64) {
 	var stats Stats
-	if *seeds == 1 {
+	if seeds == 1 {
 		if err := Run(*first, &stats, t.Output()); err != nil {
 			t.Fatal(err)
 		}
 		return
 	}
 	failures := 0
-	for seed := *first; seed < *first+*seeds && failures < 5; seed++ {
+	for seed := *first; seed < *first+seeds && failures < 5; seed++ {
 		if err := Run(seed, &stats, nil); err != nil {
 			failures++
 			t.Errorf("%v\nto replay: make test SUITE=simulate ARGS='-seed %d -seeds 1'", err, seed)
 		}
 	}
-	t.Logf("%d seeds: %+v", *seeds, stats)
+	t.Logf("%d seeds: %+v", seeds, stats)
 	for field, count := range reflect.ValueOf(stats).Fields() {
-		if count.Int() == 0 && *seeds >= 100 {
+		if count.Int() == 0 && seeds >= 100 {
 			t.Errorf("the runs had no %s", field.Name)
 		}
 	}
 }
 
 func TestASeedReplaysExactly(t *testing.T) {
-	for seed := range uint64(10) {
+	replaySeeds(t, 3)
+}
+
+func TestASeedReplaysExactly_Long(t *testing.T) {
+	skipIfShort(t)
+	replaySeeds(t, 10)
+}
+
+func replaySeeds(t *testing.T, seeds uint64) {
+	for seed := range seeds {
 		var traces [2]bytes.Buffer
 		var stats [2]Stats
 		for i := range traces {
@@ -47,5 +66,12 @@ func TestASeedReplaysExactly(t *testing.T) {
 		if stats[0] != stats[1] || !bytes.Equal(traces[0].Bytes(), traces[1].Bytes()) {
 			t.Errorf("two runs of seed %d differ", seed)
 		}
+	}
+}
+
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("too slow for -short")
 	}
 }

@@ -32,6 +32,7 @@ func TestCopyContinuesAfterCutConnections(t *testing.T) {
 }
 
 func TestSilenceInOneDirectionIsLostOnBothSides(t *testing.T) {
+	skipIfShort(t)
 	for _, direction := range []string{"to leader", "to follower", "to leader with TLS"} {
 		t.Run(direction, func(t *testing.T) {
 			p := newPair(t, "none")
@@ -76,6 +77,7 @@ func TestPauseOfThisProcessIsOneTick(t *testing.T) {
 }
 
 func TestDialingStopsWithoutSubscriptions(t *testing.T) {
+	skipIfShort(t)
 	p := newPair(t, "none")
 	p.dialAddr = listen(t, func(c net.Conn) { c.Close() })
 	_, f := p.add(0)
@@ -147,6 +149,7 @@ func TestNewStreamReplacesTheOldOne(t *testing.T) {
 }
 
 func TestFollowerThatDoesNotReadCannotHoldMemory(t *testing.T) {
+	skipIfShort(t)
 	p := newPair(t, "none")
 	p.shortenTicks()
 	l, _ := p.add(0)

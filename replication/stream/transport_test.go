@@ -146,6 +146,7 @@ func TestMessagesForUnknownPartitionsAreDropped(t *testing.T) {
 }
 
 func TestHungLogDirUsesOnlyItsOwnCredit(t *testing.T) {
+	skipIfShort(t)
 	const window = 1 << 20
 	p := newPair(t, "none")
 	p.shortenTicks()
@@ -180,6 +181,7 @@ func awaitKeepAlives(p *pair, n int64) {
 }
 
 func TestHungReadDelaysNoOtherPartition(t *testing.T) {
+	skipIfShort(t)
 	p := newPair(t, "none")
 	p.shortenTicks()
 	hung, hungFollower := p.add(0)
@@ -247,6 +249,7 @@ func TestFailedReadIsRetried(t *testing.T) {
 }
 
 func TestBatchLargerThanEveryLimit(t *testing.T) {
+	skipIfShort(t)
 	p := newPair(t, "s2")
 	p.follower.limits.tailWindow, p.follower.limits.catchUpWindow = 1000, 1000
 	l, f := p.add(0)
@@ -262,6 +265,7 @@ func TestBatchLargerThanEveryLimit(t *testing.T) {
 }
 
 func TestRealLogIsCopiedFromFilesAndSlabs(t *testing.T) {
+	skipIfShort(t)
 	t.Run("plaintext", func(t *testing.T) { copyRealLog(t, false) })
 	t.Run("TLS", func(t *testing.T) { copyRealLog(t, true) })
 }
@@ -302,6 +306,7 @@ func copyRealLog(t *testing.T, encrypted bool) {
 }
 
 func TestTenThousandSubscriptions(t *testing.T) {
+	skipIfShort(t)
 	p := newPair(t, "auto")
 	leaders, followers := make([]*testLeader, 10_000), make([]*testFollower, 10_000)
 	for i := range leaders {
@@ -403,5 +408,12 @@ func TestFramesDoNotAllocate(t *testing.T) {
 	}
 	if n := testing.AllocsPerRun(200, newRoundTrip(t, 1000)); n > allowed {
 		t.Fatalf("%v allocations for 16 frames", n)
+	}
+}
+
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("too slow for -short")
 	}
 }
