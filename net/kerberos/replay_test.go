@@ -7,6 +7,9 @@ import (
 )
 
 func TestAFloodCannotMakeTheCacheAcceptAReplay(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	for name, flooder := range map[string]func(i int) string{
 		"of the same client": func(int) string { return "alice" },
 		"of another client":  func(int) string { return "eve" },

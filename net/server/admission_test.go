@@ -54,6 +54,7 @@ func forBothTransports(t *testing.T, name string, test func(*testing.T)) {
 }
 
 func TestNodesHaveAReserveThatClientsCannotHold(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	const reserve = 40
 	for name, o := range map[string]Options{

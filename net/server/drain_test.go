@@ -51,6 +51,7 @@ func TestOnlyAnIdleConnectionIsClosedAtOnce(t *testing.T) {
 }
 
 func TestAClientThatKeepsSendingCannotDelayAShutdown(t *testing.T) {
+	skipIfShort(t)
 	s := startServer(t, Options{Handler: echo})
 	c := dial(t, s)
 	c.send(requestFrame(0, 1, nil))
@@ -115,6 +116,7 @@ func TestNoRequestStartsDuringAShutdown(t *testing.T) {
 
 // The client has more responses than fit into the socket, and reads none.
 func TestAClientThatReadsNothingCannotDelayAShutdown(t *testing.T) {
+	skipIfShort(t)
 	s := startServer(t, Options{Handler: handlerFunc(func(r *Request) { respond(r, make([]byte, len(r.Body)*(20<<20))) })})
 	c := dial(t, s)
 	c.send(requestFrame(0, 1, nil))

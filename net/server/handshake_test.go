@@ -108,12 +108,21 @@ func memoryInUse() int {
 }
 
 func TestStalledHandshakesTakeBoundedMemoryAndLockNobodyOut(t *testing.T) {
-	const stalled, budget = 5000, 32 << 20
+	skipIfShort(t)
+	stallHandshakes(t, 1250, 8<<20)
+}
+
+func TestStalledHandshakesTakeBoundedMemoryAndLockNobodyOut_Long(t *testing.T) {
+	skipIfShort(t)
+	stallHandshakes(t, 5000, 32<<20)
+}
+
+func stallHandshakes(t *testing.T, stalled, budget int64) {
 	ca := certstest.New(t)
 	s := startTLS(t, serverContext(t, ca, "none"), Options{MaxLoginMemory: budget, LoginTimeout: time.Hour})
 	hello := clientHello()
 	before := memoryInUse()
-	for i := range stalled {
+	for i := range int(stalled) {
 		// Stop before the hello, inside it, or after it.
 		_, _ = dial(t, s).Write(hello[:i%3*len(hello)/2])
 		if i%500 == 499 {
@@ -123,8 +132,8 @@ func TestStalledHandshakesTakeBoundedMemoryAndLockNobodyOut(t *testing.T) {
 		}
 	}
 	wait.Until(t, 10*time.Second, "all are accepted", func() bool { st := s.Stats(); return st.Handshakes+st.HandshakesFailed == stalled })
-	const clientMemory = stalled << 10
-	grown := memoryInUse() - before - clientMemory
+	clientMemory := stalled << 10
+	grown := int64(memoryInUse()-before) - clientMemory
 	t.Logf("%d handshakes take %d KiB; the estimate is %d KiB", s.Stats().Handshakes, grown>>10, s.Stats().LoginBytes>>10)
 	if grown > budget*3/2 {
 		t.Errorf("memory grew by %d bytes; the budget is %d", grown, budget)

@@ -93,7 +93,18 @@ func settled(t *testing.T, s *Server) int64 {
 
 // All requests have begun before the first answer is there.
 func TestResponsesAreBuiltOnlyAsFastAsTheClientReads(t *testing.T) {
-	const size, n, queued = 300 << 10, 500, 2 << 20
+	readQueuedResponses(t, 100)
+}
+
+func TestResponsesAreBuiltOnlyAsFastAsTheClientReads_Long(t *testing.T) {
+	skipIfShort(t)
+	for _, name := range []string{"Plaintext", "OverTLS"} {
+		t.Run(name, func(t *testing.T) { readQueuedResponses(t, 500) })
+	}
+}
+
+func readQueuedResponses(t *testing.T, n int) {
+	const size, queued = 300 << 10, 2 << 20
 	s := startServer(t, Options{Handler: queueHandler{size}, MaxConnQueued: queued})
 	c := dial(t, s)
 	c.ask(0, n)
@@ -120,6 +131,7 @@ func TestAnOutputBudgetWaiterRunsWhenTheConnectionCloses(t *testing.T) {
 
 // Clients that do not read share a budget, and are closed when they exceed it. A client that reads gets all its responses.
 func TestClientsThatDoNotReadMayNotTakeAllMemory(t *testing.T) {
+	skipIfShort(t)
 	const size, conns, budget = 300 << 10, 20, 8 << 20
 	s := startServer(t, Options{Handler: queueHandler{size}, MaxOutputBytes: budget, SlowReaderTimeout: time.Second,
 		MemoryPressure: func() bool { return false }})

@@ -13,6 +13,7 @@ import (
 
 // queuedOnPort returns the bytes in the kernel's queues of the sockets of a listener, including those that it has closed.
 func queuedOnPort(t *testing.T, addr string) (total int64) {
+	time.Sleep(50 * time.Millisecond) // callers poll, and each read of the table scans all sockets of the machine
 	table, err := os.ReadFile("/proc/net/tcp")
 	if err != nil {
 		t.Fatal(err)
@@ -29,12 +30,22 @@ func queuedOnPort(t *testing.T, addr string) (total int64) {
 }
 
 func TestClientsThatDoNotReadHoldLittleKernelMemory(t *testing.T) {
-	const limit, clients, responses, size = 8 << 20, 60, 4, 1 << 20
+	skipIfShort(t)
+	askWithoutReading(t, 20)
+}
+
+func TestClientsThatDoNotReadHoldLittleKernelMemory_Long(t *testing.T) {
+	skipIfShort(t)
+	askWithoutReading(t, 60)
+}
+
+func askWithoutReading(t *testing.T, clients int64) {
+	const limit, responses, size = 8 << 20, 4, 1 << 20
 	for name, halfClosed := range map[string]bool{"open": false, "closed by the server": true} {
 		t.Run(name, func(t *testing.T) {
 			s := startServer(t, Options{Handler: queueHandler{size}, MaxSocketBytes: limit, MaxOutputBytes: 1 << 30})
 			var addr string
-			for i := range int64(clients) {
+			for i := range clients {
 				c := dial(t, s)
 				addr = c.RemoteAddr().String()
 				sent := s.Stats().BytesOut
@@ -56,6 +67,7 @@ func TestClientsThatDoNotReadHoldLittleKernelMemory(t *testing.T) {
 }
 
 func TestSlowReadersAreNotClosedForSocketMemory(t *testing.T) {
+	skipIfShort(t)
 	const limit, clients, size = 32 << 20, 60, 1 << 20
 	s := startServer(t, Options{Handler: queueHandler{size}, MaxSocketBytes: limit, MaxOutputBytes: 1 << 30})
 	var all []*client
@@ -71,6 +83,7 @@ func TestSlowReadersAreNotClosedForSocketMemory(t *testing.T) {
 }
 
 func TestPausedClientsHoldLittleKernelMemory(t *testing.T) {
+	skipIfShort(t)
 	const limit, clients = 1 << 20, 40
 	s := startServer(t, Options{Handler: handlerFunc(func(*Request) {}), MaxSocketBytes: limit, MaxConnRequests: 1})
 	var addr string

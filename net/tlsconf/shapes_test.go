@@ -35,6 +35,9 @@ func connectShape(keys, trust, more, clientKeys string) (principal string, err e
 }
 
 func TestStoresWorkInTheShapesThatKeytoolAndOpenSSLMake(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	for line := range strings.Lines(read(t, "testdata/shapes/shapes.tsv")) {
 		if strings.HasPrefix(line, "#") {
 			continue
