@@ -134,7 +134,7 @@ test.external = $(need-external) && tests=$$(tools/test/external.sh) && $(GO_TES
 ##   crash: kill -9 the broker under load 100 times; check for lost, duplicate or reordered records
 test.crash = $(RUN_SUITE) crash $(BIN:%=--bin %) $(ARGS)
 ##   crash-images: simulate 100,000 power failures and the failure of every flush (fewer: ARGS="-images 1000 -seed 2")
-test.crash-images = go test ./segment/crashimages -count=1 -v -timeout 3h -run 'TestCrashImages$$|TestAFlushThatFailsOnce' -images 100000 -seed 1 -flush-stride 1 $(ARGS)
+test.crash-images = go test ./segment/crashimages -count=1 -v -timeout 3h -run 'TestCrashImages$$|TestAFlushThatFailsOnceLosesNothing$$' -images 100000 -seed 1 -flush-stride 1 $(ARGS)
 ##   diskfull: fill and free a 64 MB disk 20 times, with restarts in between; needs root or user namespaces
 test.diskfull = $(RUN_SUITE) diskfull $(ARGS)
 ##   simulate: run the replication protocol through 10,000 fault schedules (trace one: ARGS="-seed 42 -seeds 1")

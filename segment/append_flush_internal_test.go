@@ -9,6 +9,7 @@ import (
 
 // Regression: appends that arrived while the indexes of the last segment were rebuilt all got the same offsets.
 func TestAppendsWaitForAnIndexBeforeTheyTakeTheirOffsets(t *testing.T) {
+	t.Parallel()
 	d := openDir(t, DirOptions{})
 	appendDurably(t, openLog(t, d, "t", unlimited), 0)
 	if err := d.Close(); err != nil {
@@ -83,6 +84,7 @@ func TestTheEndOfABurstIsFlushed(t *testing.T) {
 
 // flush.messages holds though producers are faster than the disk: so much is then unwritten that no write ends at a batch.
 func TestAnAsyncLogIsFlushedWhileProducersOutrunTheDisk(t *testing.T) {
+	t.Parallel()
 	c := unlimited
 	c.Durability, c.FlushMessages = Async, 10
 	l := openLog(t, openDir(t, DirOptions{Disk: laggingDisk{}, CheckpointBytes: 1 << 40}), "t", c)

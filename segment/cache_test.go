@@ -57,6 +57,8 @@ func (w *watched) appendMiB(n int) {
 }
 
 func TestAConsumerThatIsBehindIsServedFromTheCacheUntilTruncation(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	h := onOne(t)
 	d, cached := withCache(h)
 	l := h.log(d, "t")
@@ -77,6 +79,7 @@ func TestAConsumerThatIsBehindIsServedFromTheCacheUntilTruncation(t *testing.T) 
 }
 
 func TestALogWhoseFilesWereClosedKeepsItsCachedData(t *testing.T) {
+	t.Parallel()
 	h := onOne(t)
 	d, cached := withCache(h)
 	l := h.log(d, "t")
@@ -92,6 +95,8 @@ func TestALogWhoseFilesWereClosedKeepsItsCachedData(t *testing.T) {
 }
 
 func TestAFollowerCachesOnlyWhileItHasConsumers(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	h := onOne(t)
 	d, cached := withCache(h)
 	l := h.log(d, "t")

@@ -83,6 +83,7 @@ func appendDurably(t *testing.T, l *Log, epoch int32) {
 
 // A write has at most 1,024 pieces. One that had more was refused by the kernel, which took the dir offline.
 func TestABatchThatWouldSpanTooManySlabsIsRefused(t *testing.T) {
+	t.Parallel()
 	d := openDir(t, DirOptions{SlabBytes: 64 << 20})
 	perChunk := slab.ChunkSize / slab.Small.Bytes()
 	var all []*slab.Slab
@@ -111,6 +112,7 @@ func TestABatchThatWouldSpanTooManySlabsIsRefused(t *testing.T) {
 
 // Regression: the producer of such a batch got a retriable error forever.
 func TestABatchLargerThanAllSlabsIsRefused(t *testing.T) {
+	t.Parallel()
 	const all = 8 << 20
 	d := openDir(t, DirOptions{SlabBytes: all})
 	l := openLog(t, d, "t", unlimited)
@@ -257,6 +259,7 @@ func (e *slowEngine) Wait(done []*uring.Op) ([]*uring.Op, error) {
 
 // Regression: large commits left no slot for write-back from the journal, so the journal stayed full forever.
 func TestLargeCommitsDoNotBlockTheJournal(t *testing.T) {
+	t.Parallel()
 	d := openDir(t, DirOptions{SlabBytes: 64 << 20, JournalBytes: 1 << 20, Disk: slowWrites{durable: true}})
 	small := openLog(t, d, "small", unlimited)
 	busy, b := unlimited, oneRecord(t, 128<<10)
@@ -293,6 +296,7 @@ func TestLargeCommitsDoNotBlockTheJournal(t *testing.T) {
 
 // Producers that do not wait for the disk may take all memory. Internal logs must still make progress.
 func TestAsyncLogsDoNotBlockTheJournal(t *testing.T) {
+	t.Parallel()
 	d := openDir(t, DirOptions{SlabBytes: 16 << 20, Commit: commitJournal, JournalBytes: 1 << 20, Disk: slowWrites{}})
 	urgent := unlimited
 	urgent.SpacePriority = space.Internal

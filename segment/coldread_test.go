@@ -20,7 +20,18 @@ type coldFile interface {
 
 // Data that is in neither the slabs nor the page cache is read back correctly while appends continue.
 func TestColdRangesAreReadWhileTheLogIsWritten(t *testing.T) {
-	onEach(t, func(t *testing.T, h *harness) {
+	skipIfShort(t)
+	t.Parallel()
+	readColdRangesWhileWriting(t, onTwo)
+}
+
+func TestColdRangesAreReadWhileTheLogIsWritten_Long(t *testing.T) {
+	skipIfShort(t)
+	readColdRangesWhileWriting(t, onEach)
+}
+
+func readColdRangesWhileWriting(t *testing.T, on runner) {
+	on(t, func(t *testing.T, h *harness) {
 		d := h.open()
 		l := h.log(d, "t")
 		big := build(t, 1, 300_000, h.nowMs())
@@ -63,7 +74,18 @@ func TestColdRangesAreReadWhileTheLogIsWritten(t *testing.T) {
 
 // A log that was truncated and appended to does not return the old records.
 func TestColdRangesFollowATruncation(t *testing.T) {
-	onEach(t, func(t *testing.T, h *harness) {
+	skipIfShort(t)
+	t.Parallel()
+	readColdRangesAfterTruncation(t, onTwo)
+}
+
+func TestColdRangesFollowATruncation_Long(t *testing.T) {
+	skipIfShort(t)
+	readColdRangesAfterTruncation(t, onEach)
+}
+
+func readColdRangesAfterTruncation(t *testing.T, on runner) {
+	on(t, func(t *testing.T, h *harness) {
 		d := h.open()
 		l := h.log(d, "t")
 		read := func(at int64) (out []byte) {

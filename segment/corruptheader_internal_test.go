@@ -26,6 +26,7 @@ func damageHeader(t *testing.T, l *ticking, seg *segment, offset int64) {
 
 // A look-up that meets the damage takes the index for a bad one and has it rebuilt.
 func TestBatchesAfterACorruptHeaderStayIndexed(t *testing.T) {
+	t.Parallel()
 	l := openTicking(t, openDir(t, DirOptions{}), ticks)
 	first := l.roll()
 	damageHeader(t, l, first, 1000)
@@ -43,6 +44,7 @@ func TestBatchesAfterACorruptHeaderStayIndexed(t *testing.T) {
 }
 
 func TestCorruptionInALaterSegmentDoesNotAffectTimestampLookups(t *testing.T) {
+	t.Parallel()
 	l := openTicking(t, openDir(t, DirOptions{}), ticks)
 	l.roll()
 	second := l.roll()

@@ -45,6 +45,7 @@ func onlyInTheJournal(t *testing.T) *harness {
 // A wrong digit makes a recovery point too high. Records that are only in the journal must still be replayed, and offsets
 // that never existed must not be reported as lost.
 func TestCorruptRecoveryPointIsNotTrusted(t *testing.T) {
+	t.Parallel()
 	for _, wrong := range []string{"t 0 9\n", "t 0 13\n", "t 0 93\n"} {
 		h := onlyInTheJournal(t)
 		replaceIn(t, filepath.Join(h.path, "recovery-point-offset-checkpoint"), "t 0 3\n", wrong)
@@ -82,6 +83,7 @@ func TestATopicIDOfZeroBytesIsWrittenAgain(t *testing.T) {
 
 // A wrong character in partition.metadata keeps the log from opening. After the file is repaired, no record is missing.
 func TestCorruptTopicIDLosesNoRecords(t *testing.T) {
+	t.Parallel()
 	h := onlyInTheJournal(t)
 	meta := filepath.Join(h.path, "t-0", "partition.metadata")
 	replaceIn(t, meta, "topic_id: A", "topic_id: B")
@@ -98,6 +100,7 @@ func TestCorruptTopicIDLosesNoRecords(t *testing.T) {
 // A group of the journal is corrupt, and the recovery that finds it is killed before it finishes. The next start must still
 // serve the records that were acknowledged after the corrupt group.
 func TestCrashWhileRecoveringACorruptJournalKeepsLaterRecords(t *testing.T) {
+	t.Parallel()
 	for name, reach := range map[string]func(h *harness){
 		"before the log is opened":        func(h *harness) { h.open() },
 		"before what it found is settled": func(h *harness) { h.log(h.open(), "t") },
@@ -119,6 +122,7 @@ func TestCrashWhileRecoveringACorruptJournalKeepsLaterRecords(t *testing.T) {
 
 // The end offset that a log must reach after journal damage is deleted with the log. It does not apply to a recreated log.
 func TestARecreatedLogIgnoresJournalDamageOfTheDeletedOne(t *testing.T) {
+	t.Parallel()
 	h := onlyInTheJournal(t)
 	corruptAt(t, filepath.Join(h.path, ".journal", "00000001"), 4*journal.Block, 4*journal.Block+8)
 	d := h.open()

@@ -100,6 +100,16 @@ func TestSegmentsWithoutAbortsAreNotSearchedForThem(t *testing.T) {
 // The file has more than 16 epochs, one without batches in the middle, and one at the end.
 func TestAnyWrongDigitInTheLeaderEpochsIsDetected(t *testing.T) {
 	t.Parallel()
+	damageLeaderEpochs(t, 7)
+}
+
+func TestAnyWrongDigitInTheLeaderEpochsIsDetected_Long(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	damageLeaderEpochs(t, 1)
+}
+
+func damageLeaderEpochs(t *testing.T, stride int) {
 	h := inMemory(t)
 	d := h.open()
 	l := h.log(d, "t")
@@ -120,7 +130,7 @@ func TestAnyWrongDigitInTheLeaderEpochsIsDetected(t *testing.T) {
 	if err := d.Close(); err != nil {
 		t.Fatal(err)
 	}
-	for i := range len(content) {
+	for i := 0; i < len(content); i += stride {
 		for _, wrong := range []string{string(content[i] ^ 1), "9" + content[i:i+1], ""} {
 			damaged := content[:i] + wrong + content[i+1:]
 			remove(t, filepath.Join(h.path, ".millrace_stopped"))

@@ -13,6 +13,10 @@ import (
 
 // Producers were refused for a minute on a disk that was full of the space that other logs had preallocated.
 func TestOnAFullDiskIdleLogsGiveBackWhatTheyPreallocated(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
+	t.Parallel()
 	disk := &fullDisk{}
 	d := openDir(t, DirOptions{Disk: disk})
 	b, idle, refused := oneRecord(t, 100), openLog(t, d, "idle", unlimited), openLog(t, d, "refused", unlimited)

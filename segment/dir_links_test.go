@@ -56,6 +56,7 @@ func orphans(t *testing.T, d *segment.Dir, known, deleted bool) []string {
 }
 
 func TestDeletingALinkedPartitionRemovesItsFiles(t *testing.T) {
+	t.Parallel()
 	for name, del := range map[string]func(*testing.T, *harness, *segment.Dir) error{
 		"open log":          func(_ *testing.T, h *harness, d *segment.Dir) error { return h.log(d, "t").Delete() },
 		"moved replica":     func(_ *testing.T, _ *harness, d *segment.Dir) error { return d.Discard("t-0") },
@@ -141,6 +142,8 @@ func (d *syncfsRecorder) Syncfs(fd int) error {
 
 // Many logs are made durable by one sync of the file system, which does not reach a partition on another disk.
 func TestSyncingManyLogsCoversTheDiskOfALinkedPartition(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	h, disk, target := inMemory(t), &syncfsRecorder{}, t.TempDir()
 	var st unix.Stat_t
 	if err := errors.Join(unix.Stat(target, &st), os.Symlink(target, filepath.Join(h.path, "t0-0"))); err != nil {

@@ -8,6 +8,7 @@ import (
 )
 
 func TestAWriterAnswersPingsUnlessItIsBlocked(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		d := h.open()
 		awaitAnswer := func() {

@@ -16,6 +16,7 @@ import (
 
 // A failed write is never retried: the dir goes offline, and nothing that was not acknowledged before is later.
 func TestFailedWriteTakesTheDirOffline(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		disk := segmenttest.NewDisk()
 		h.opts.Disk = disk
@@ -88,6 +89,7 @@ func TestWritesUnderWayAtAFailureAreNotAcknowledged(t *testing.T) {
 }
 
 func TestAppendsDuringAWriteShareTheNext(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		disk := segmenttest.NewDisk()
 		h.opts.Disk = disk
@@ -113,6 +115,7 @@ func TestAppendsDuringAWriteShareTheNext(t *testing.T) {
 }
 
 func TestFullDiskRefusesAppendsAndRecovers(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		disk := segmenttest.NewDisk()
 		h.opts.Disk = disk
@@ -156,6 +159,7 @@ func TestFullDiskRefusesAppendsAndRecovers(t *testing.T) {
 
 // When all buffers wait for the disk, an append is refused, not blocked. A caller can wait until a retry would succeed.
 func TestExhaustedBuffersRefuseAppends(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		disk := segmenttest.NewDisk()
 		h.opts.Disk, h.opts.SlabBytes = disk, 4<<20
@@ -206,6 +210,7 @@ func (w *watched) fill(b batch.Batch) (n int64) {
 // Many logs with a little each take not much more memory than they have bytes, even if their batches are a little larger than the
 // smallest piece of it.
 func TestManyLogsShareTheBuffers(t *testing.T) {
+	t.Parallel()
 	h := onOne(t)
 	disk := segmenttest.NewDisk()
 	h.opts.Disk, h.opts.SlabBytes = disk, 12<<20
@@ -222,6 +227,8 @@ func TestManyLogsShareTheBuffers(t *testing.T) {
 }
 
 func TestDirRefusesASecondOpenAndForeignIDs(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	h := onOne(t)
 	d := h.open()
 	if _, err := segment.OpenDir(h.opts); err == nil {

@@ -118,13 +118,24 @@ func (m *writtenLog) checkOffset(l *watched, offset int64) error {
 }
 
 func TestOneDamagedFileNeverYieldsWrongRecords(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
+	damageFilesOfEachSeed(t, 8)
+}
+
+func TestOneDamagedFileNeverYieldsWrongRecords_Long(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	damageFilesOfEachSeed(t, 60)
+}
+
+func damageFilesOfEachSeed(t *testing.T, faults int) {
 	for seed := range uint64(*fileFaultSeeds) {
-		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { damageFiles(t, seed) })
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { damageFiles(t, seed, faults) })
 	}
 }
 
-func damageFiles(t *testing.T, seed uint64) {
+func damageFiles(t *testing.T, seed uint64, faults int) {
 	rnd, h := rand.New(rand.NewPCG(seed, 0)), inMemory(t)
 	h.opts.Commit = []string{"direct", "journal"}[seed%2]
 	h.cfg.SegmentBytes, h.cfg.IndexIntervalBytes = 5000, 500
@@ -153,7 +164,7 @@ func damageFiles(t *testing.T, seed uint64) {
 		t.Fatal(err)
 	}
 	stopped := h.path
-	for range 60 {
+	for range faults {
 		h.crash()
 		fault, err := segmenttest.DamageRandomFile(rnd, h.path, old, func(string) bool { return true })
 		if err == nil {

@@ -43,11 +43,44 @@ func combinations(t testing.TB, dir string) (out []combination) {
 	return out
 }
 
-// onEach runs a test on each combination.
+// probed caches the combinations, because the probe costs more than most tests.
+var probed struct {
+	once sync.Once
+	all  []combination
+}
+
+func probedCombinations(t *testing.T) []combination {
+	probed.once.Do(func() { probed.all = combinations(t, t.TempDir()) })
+	if len(probed.all) == 0 {
+		t.Fatal("no combination works")
+	}
+	return probed.all
+}
+
+// runner is onEach or onTwo.
+type runner func(t *testing.T, f func(t *testing.T, h *harness))
+
+// onEach runs a test on each combination; with -short, on two.
 func onEach(t *testing.T, f func(t *testing.T, h *harness)) {
-	t.Helper()
-	for _, c := range combinations(t, t.TempDir()) {
-		t.Run(c.String(), func(t *testing.T) { f(t, newHarness(t, c, t.TempDir())) })
+	if testing.Short() {
+		onTwo(t, f)
+		return
+	}
+	onCombinations(t, f, probedCombinations(t)...)
+}
+
+// onTwo runs a test on the first and the last combination, which differ most.
+func onTwo(t *testing.T, f func(t *testing.T, h *harness)) {
+	all := probedCombinations(t)
+	onCombinations(t, f, all[0], all[len(all)-1])
+}
+
+func onCombinations(t *testing.T, f func(t *testing.T, h *harness), some ...combination) {
+	for _, c := range some {
+		t.Run(c.String(), func(t *testing.T) {
+			t.Parallel()
+			f(t, newHarness(t, c, t.TempDir()))
+		})
 	}
 }
 
@@ -59,7 +92,10 @@ func onOne(t *testing.T) *harness {
 // inMemory runs a test with buffered I/O, in memory if the machine has such a file system: for many small cases.
 func inMemory(t *testing.T) *harness {
 	dir := t.TempDir()
-	if shm, err := os.MkdirTemp("/dev/shm", "segment"); err == nil {
+	var st unix.Statfs_t
+	if unix.Statfs("/dev/shm", &st) != nil || int64(st.Bavail)*st.Bsize < 512<<20 {
+		t.Log("/dev/shm is missing, or too small for parallel tests") // a container has 64 MB by default
+	} else if shm, err := os.MkdirTemp("/dev/shm", "segment"); err == nil {
 		t.Cleanup(func() { os.RemoveAll(shm) })
 		dir = shm
 	}
@@ -425,4 +461,11 @@ func (g *gate) hold() {
 // byTime searches l with a slot of its log dir.
 func byTime(l *segment.Log) segment.TimeSearch {
 	return segment.TimeSearch{Log: l, Slot: l.Dir().NewSlot()}
+}
+
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 }

@@ -90,6 +90,7 @@ func asFollower(l *watched) func(batch.Batch) error {
 }
 
 func TestProducersLeaveHeadroomForTheBrokersWritesToQueues(t *testing.T) {
+	t.Parallel()
 	for _, kind := range []string{"dead letters", "delayed messages"} {
 		for _, role := range []string{"leader", "follower"} {
 			t.Run(kind+" on a "+role, func(t *testing.T) {
@@ -135,6 +136,7 @@ func TestAFollowerTakesHalfOfTheHeadroomForRecordsOfProducers(t *testing.T) {
 }
 
 func TestALogDirWithoutQueuesKeepsNoHeadroom(t *testing.T) {
+	t.Parallel()
 	h, d, disk := onSmallDisk(t)
 	fillWith(t, build(t, 1, headroomTestBatch, h.nowMs()), asLeader(h.log(d, "t"), segment.TxnRules{}))
 	if free := disk.free.Load(); free > 2*headroomTestBatch {

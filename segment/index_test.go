@@ -13,6 +13,7 @@ import (
 )
 
 func TestCorruptIndexesAreRebuilt(t *testing.T) {
+	t.Parallel()
 	indexFiles := func(h *harness) (paths []string) {
 		for _, suffix := range []string{"*.index", "*.timeindex"} {
 			names, err := filepath.Glob(filepath.Join(h.path, "t-0", suffix))

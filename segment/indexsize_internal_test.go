@@ -96,6 +96,7 @@ var ticks = func() LogConfig {
 }()
 
 func TestAnIndexThatIsCreatedLateGetsAllPendingEntries(t *testing.T) {
+	t.Parallel()
 	d := openDir(t, DirOptions{})
 	l := openTicking(t, d, ticks)
 	busy := make(chan struct{})
@@ -112,6 +113,7 @@ func TestAnIndexThatIsCreatedLateGetsAllPendingEntries(t *testing.T) {
 }
 
 func TestAnIndexThatCouldNotGrowGrowsLater(t *testing.T) {
+	t.Parallel()
 	for _, when := range []string{"with more entries", "when it is sealed", "after a restart"} {
 		d := openDir(t, DirOptions{})
 		l := openTicking(t, d, ticks)
@@ -149,6 +151,7 @@ func TestAnIndexThatCouldNotGrowGrowsLater(t *testing.T) {
 
 // Each idle close adds an entry to the time index. With a record every other minute, the index was full within three days.
 func TestLogThatIsOftenClosedAsIdleKeepsItsTimeIndex(t *testing.T) {
+	t.Parallel()
 	c := unlimited
 	c.SegmentBytes, c.SegmentIndexBytes = 20_000, 80
 	l := openTicking(t, openDir(t, DirOptions{}), c)
@@ -202,6 +205,7 @@ func withoutIndexSpace(t *testing.T, d *Dir, none bool) *ticking {
 }
 
 func TestIdleCloseKeepsTheTimeIndexAfterAnIndexRanOutOfSpace(t *testing.T) {
+	t.Parallel()
 	for _, none := range []bool{false, true} {
 		l := withoutIndexSpace(t, openDir(t, DirOptions{}), none)
 		checkFirstSegment(t, l, ticks)
@@ -229,6 +233,7 @@ func (d *fullDisk) Fallocate(fd int, off, size int64) error {
 }
 
 func TestRetentionFreesAFullDiskOfALogWhoseIndexFoundNoSpace(t *testing.T) {
+	t.Parallel()
 	for _, none := range []bool{false, true} {
 		disk := &fullDisk{}
 		l := withoutIndexSpace(t, openDir(t, DirOptions{Disk: disk}), none)

@@ -28,6 +28,7 @@ func onJournal(t *testing.T) *harness {
 
 // Logs that have something to write at the same time share one durable write.
 func TestLogsShareACommitGroup(t *testing.T) {
+	t.Parallel()
 	h := onJournal(t)
 	disk := segmenttest.NewDisk()
 	h.opts.Disk = disk
@@ -75,6 +76,7 @@ func TestTheCommitPathDependsOnTheSize(t *testing.T) {
 
 // A busy disk has the next group at hand when it is done with one, and each is acknowledged by itself.
 func TestTwoGroupsAreInFlightOnABusyDisk(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t, combination{"auto", "direct", "journal"}, t.TempDir()) // in the page cache there is one
 	disk := segmenttest.NewDisk()
 	h.opts.Disk, h.opts.JournalBytes = disk, 8<<20
@@ -108,6 +110,7 @@ func TestTwoGroupsAreInFlightOnABusyDisk(t *testing.T) {
 
 // What only the journal has survives a crash, also one during the start after it, whose replay is repeated.
 func TestJournalIsReplayed(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		h.opts.Commit = "journal"
 		d := h.open()
@@ -137,6 +140,7 @@ func TestJournalIsReplayed(t *testing.T) {
 
 // Version 1.0.0 left up to 16 files, larger than today's, with records that it had never written back.
 func TestAJournalBeyondTheCurrentLimitsIsReplayed(t *testing.T) {
+	t.Parallel()
 	const files, batchesPerFile = 16, 5
 	must := func(err error) {
 		t.Helper()
@@ -176,6 +180,7 @@ func TestAJournalBeyondTheCurrentLimitsIsReplayed(t *testing.T) {
 
 // A log in the journal is truncated: what was cut does not come back from there.
 func TestTruncatedRecordsAreNotReplayed(t *testing.T) {
+	t.Parallel()
 	h := onJournal(t)
 	d := h.open()
 	l, other := h.log(d, "t"), h.log(d, "other")
@@ -228,6 +233,8 @@ func afterSuccessor(t *testing.T, h *harness, d *segment.Dir, l *watched) *watch
 
 // The journal's files are used again and again, and recovery reads no more than they hold.
 func TestJournalFilesAreRecycled(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	h := onJournal(t)
 	h.opts.JournalBytes = 64 << 10
 	d := h.open()
@@ -266,6 +273,7 @@ func TestJournalFilesAreRecycled(t *testing.T) {
 
 // A group that fails is acknowledged to none of its logs.
 func TestAFailedJournalWriteTakesTheDirOffline(t *testing.T) {
+	t.Parallel()
 	h := onJournal(t)
 	disk := segmenttest.NewDisk()
 	h.opts.Disk = disk
@@ -338,6 +346,7 @@ var _ segment.Disk = full{}
 
 // A directory that has lost its topic ID keeps its acknowledged records, and does not keep other logs from starting.
 func TestReplayToADirectoryWithoutATopicID(t *testing.T) {
+	t.Parallel()
 	h := onJournal(t)
 	d := h.open()
 	l, other := h.log(d, "t"), h.log(d, "other")
@@ -498,6 +507,7 @@ func (e *toldLateEngine) Wait(done []*uring.Op) ([]*uring.Op, error) {
 // Records that were acknowledged from the journal stay there if their segment cannot be flushed. Here the writer gets the
 // error while sealing or a checkpoint is about to flush the same file.
 func TestAFailedFlushInTheWriterFailsOtherFlushesOfTheFile(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t, combination{"auto", "buffered", "journal"}, t.TempDir())
 	disk := &toldLate{reached: make(chan struct{})}
 	h.opts.Disk = disk
@@ -528,6 +538,7 @@ func TestAFailedFlushInTheWriterFailsOtherFlushesOfTheFile(t *testing.T) {
 // With buffered I/O, a durable write may report success because a concurrent checkpoint has received the error. The write
 // must not be acknowledged on that result.
 func TestNoWriteIsAcknowledgedWhileAFlushOfItsFileMayFail(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t, combination{"auto", "buffered", "journal"}, t.TempDir())
 	disk := &unflushable{reached: make(chan struct{}), fail: make(chan struct{})}
 	h.opts.Disk, h.opts.CheckpointBytes = disk, 1000
@@ -551,6 +562,7 @@ func TestNoWriteIsAcknowledgedWhileAFlushOfItsFileMayFail(t *testing.T) {
 
 // A topic's durability is changed during appends. Nothing may hang, and every waiter must be answered.
 func TestDurabilityChangesDuringAppends(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		h.cfg.FlushMessages = 3
 		flush := h.cfg
@@ -583,6 +595,7 @@ const inGroup = 48 + 48 + int64(len("t-0")) + batch.HeaderSize
 
 // The last group of a log is corrupt, and others follow. Its offsets are not given out again, and it is all there if only headers are hit.
 func TestACorruptLastGroupDoesNotShortenTheLog(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name string
 		at   int64
@@ -627,6 +640,7 @@ func TestACorruptLastGroupDoesNotShortenTheLog(t *testing.T) {
 // A group of the journal is corrupt, and what it held is in no segment yet: its records answer an error, and those that were
 // acknowledged after them are served, at their offsets.
 func TestACorruptGroupLosesOnlyItsOwnRecords(t *testing.T) {
+	t.Parallel()
 	const all = 20
 	for _, c := range []struct {
 		name    string

@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"testing"
 	"time"
 
@@ -25,7 +24,9 @@ func TestMain(m *testing.M) {
 		return
 	}
 	// A property test opens and kills dirs many times; the command line may ask for more.
-	flag.Set("rapid.checks", "30")
+	flag.Set("rapid.checks", "10")
+	// The tests mostly wait for the disk or for housekeeping, so the number of processors is the wrong limit.
+	flag.Set("test.parallel", "8")
 	os.Exit(m.Run())
 }
 
@@ -82,16 +83,26 @@ func appendNumbered(l *segment.Log) error {
 			return err
 		}
 		for l.LogEndOffset()-l.DurableOffset() > 50 {
-			runtime.Gosched()
+			time.Sleep(time.Millisecond)
 		}
 	}
 }
 
 // A process killed at random has lost nothing that it said was durable, and goes on where it was.
 func TestKilledProcessLosesNothingDurable(t *testing.T) {
+	skipIfShort(t)
+	killAndRecover(t, 2, 300)
+}
+
+func TestKilledProcessLosesNothingDurable_Long(t *testing.T) {
+	skipIfShort(t)
+	killAndRecover(t, 6, 80)
+}
+
+func killAndRecover(t *testing.T, rounds, minLines int) {
 	h := onOne(t)
-	for round := range 6 {
-		acked := killAppender(t, h.path, []string{"auto", "pwritev2"}[round%2], 80+rand.IntN(600))
+	for round := range rounds {
+		acked := killAppender(t, h.path, []string{"auto", "pwritev2"}[round%2], minLines+rand.IntN(600))
 		d := h.open()
 		for i, acked := range acked {
 			l, err := d.OpenLog(fmt.Sprint("t", i), 0, segment.LogOptions{Config: h.cfg})

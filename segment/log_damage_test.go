@@ -104,6 +104,7 @@ func TestDamageEndsWhenItsRecordsAreDeletedOrItIsCleared(t *testing.T) {
 }
 
 func TestACorruptBatchCostsAnAsyncLogNoLaterSegment(t *testing.T) {
+	t.Parallel()
 	for name, tc := range map[string]struct {
 		checkpoint string
 		crashed    bool

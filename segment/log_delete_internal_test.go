@@ -11,6 +11,7 @@ import (
 
 // A reader of a deleted log that is between two steps while the topic is made anew does not touch the new log's files.
 func TestAReaderOfADeletedLogDoesNotTouchTheRecreatedLog(t *testing.T) {
+	t.Parallel()
 	d := openDir(t, DirOptions{})
 	written := func(records int64) *Log {
 		c := unlimited

@@ -4,6 +4,7 @@ import "testing"
 
 // After an unclean election, the records that follow the deleted ones may be of an older epoch.
 func TestALowerEpochAfterDeletedRecordsSurvivesACrash(t *testing.T) {
+	t.Parallel()
 	for _, between := range []string{"nothing", "crash", "shutdown", "truncation and shutdown"} {
 		t.Run(between, func(t *testing.T) {
 			h := inMemory(t)

@@ -9,6 +9,7 @@ import (
 
 // Regression: a consumer at the end of the copy's first segment got only errors.
 func TestACopyOfALogWithWideGapsCanBeReadFromAnyOffset(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		f := h.log(h.open(), "f")
 		bases := []int64{0, 1 << 30, 1<<31 + 10}
@@ -42,6 +43,8 @@ func wantNext(t *testing.T, l *watched, from, base int64) {
 }
 
 func TestACopyCanBeReadThroughAGapOfBillionsOfOffsets(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		const far = 5 << 31
 		f := h.log(h.open(), "f")

@@ -29,6 +29,7 @@ func copyTo(t *testing.T, from *watched, to *segment.Log) {
 }
 
 func TestAFollowerKeepsOffsetsEpochsAndBytes(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		d := h.open()
 		l, f := h.log(d, "t"), h.log(d, "f")
@@ -88,9 +89,21 @@ func TestAFollowerKeepsOffsetsEpochsAndBytes(t *testing.T) {
 // A sealed future log equals its source in batches, producers, epochs and start offset. That holds after a crash before or
 // after its promotion, and whatever state the log dir has of an earlier log with that name.
 func TestAFutureLogTakesThePlaceOfTheLog(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	promoteFutureLog(t, onTwo)
+}
+
+func TestAFutureLogTakesThePlaceOfTheLog_Long(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	promoteFutureLog(t, onEach)
+}
+
+func promoteFutureLog(t *testing.T, on runner) {
 	for _, crash := range []string{"", "after sealing", "after promotion"} {
 		t.Run("crash "+crash, func(t *testing.T) {
-			onEach(t, func(t *testing.T, h *harness) {
+			on(t, func(t *testing.T, h *harness) {
 				h.cfg.SegmentBytes = 20_000
 				source := newHarness(t, combination{"auto", "auto", "auto"}, t.TempDir())
 				source.cfg = h.cfg
@@ -167,6 +180,7 @@ func TestAFutureLogTakesThePlaceOfTheLog(t *testing.T) {
 }
 
 func TestAFutureLogOfALogWithoutRecordsKeepsItsOffsets(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		source := newHarness(t, combination{"auto", "auto", "auto"}, t.TempDir())
 		l := source.log(source.open(), "t")
@@ -229,6 +243,7 @@ func (m *snapshotMeeting) Rename(from, to string) error {
 
 // A checkpoint writes the snapshot that sealing writes as well, at the same end.
 func TestSealingWaitsForACheckpoint(t *testing.T) {
+	t.Parallel()
 	h := onOne(t)
 	disk := &snapshotMeeting{first: make(chan struct{}), second: make(chan struct{}), landed: make(chan struct{})}
 	source := newHarness(t, combination{"auto", "auto", "auto"}, t.TempDir())
@@ -294,6 +309,7 @@ func TestAFutureLogWithoutItsAbortedTransactionsIsNotSealed(t *testing.T) {
 // Consumers may be between the start offset of a compacted log and its first record. If the copy raised the start offset,
 // they would be out of range and reset to the end.
 func TestACopyKeepsTheLogStartOffsetOfACompactedLog(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		source := newHarness(t, combination{"auto", "auto", "auto"}, t.TempDir())
 		l := source.log(source.open(), "t")

@@ -11,6 +11,8 @@ import (
 )
 
 func TestAnIdleLogReleasesItsFilesAndPreallocatedSpace(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		d := h.open()
 		l := h.log(d, "t")
@@ -56,6 +58,7 @@ func (d heldTruncate) Truncate(fd int, size int64) error {
 
 // While the files of an idle log are truncated to size, an event loop can read, and is told that an append would block.
 func TestClosingAnIdleLogBlocksNoEventLoop(t *testing.T) {
+	t.Parallel()
 	h := inMemory(t)
 	disk := heldTruncate{gate: newGate()}
 	h.opts.Disk = disk
@@ -89,7 +92,18 @@ func TestClosingAnIdleLogBlocksNoEventLoop(t *testing.T) {
 }
 
 func TestLowFileLimitClosesLogsToOpenOthers(t *testing.T) {
-	onEach(t, func(t *testing.T, h *harness) {
+	skipIfShort(t)
+	t.Parallel()
+	appendWithLowFileLimit(t, onTwo)
+}
+
+func TestLowFileLimitClosesLogsToOpenOthers_Long(t *testing.T) {
+	skipIfShort(t)
+	appendWithLowFileLimit(t, onEach)
+}
+
+func appendWithLowFileLimit(t *testing.T, on runner) {
+	on(t, func(t *testing.T, h *harness) {
 		h.opts.MaxOpenLogs = 10
 		d := h.open()
 		var logs []*watched
@@ -124,6 +138,8 @@ func TestLowFileLimitClosesLogsToOpenOthers(t *testing.T) {
 
 // Setting the clock back must not delay periodic work by the size of the jump.
 func TestTimersFireAfterTheClockIsSetBack(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	for name, c := range map[string]struct {
 		change func(*segment.LogConfig)
 		done   func(*segment.Dir, *watched) bool

@@ -51,6 +51,7 @@ func TestALogWithoutRecordsHasNoDirectory(t *testing.T) {
 }
 
 func TestRecoveredLogsAreSyncedOnce(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		d := h.open()
 		for _, name := range []string{"a", "b"} {

@@ -30,6 +30,7 @@ func (w *watched) awaitCorruptRange() segment.CorruptRange {
 
 // The base offset, the length and the leader epoch are not covered by the CRC.
 func TestAReplicatedLogServesNoFlippedBitAndIsPatched(t *testing.T) {
+	t.Parallel()
 	for name, flip := range map[string]struct {
 		pos int64
 		bit uint

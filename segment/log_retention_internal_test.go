@@ -58,6 +58,7 @@ func (d *noRecoveryPoints) Rename(from, to string) error {
 
 // Without that segment, a restart would reuse offsets if the next segment had no directory entry yet.
 func TestTheLastNamedSegmentIsKeptUntilARecoveryPointIsWritten(t *testing.T) {
+	t.Parallel()
 	disk := &noRecoveryPoints{}
 	d := openDir(t, DirOptions{Disk: disk})
 	l := openTicking(t, d, ticks)

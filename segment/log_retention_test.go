@@ -48,6 +48,7 @@ func retainUntil(t *testing.T, l *watched, start int64) {
 }
 
 func TestRetention(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name   string
 		change func(*segment.LogConfig)
@@ -226,6 +227,7 @@ func TestModificationTimesAreConvertedToTheClockOfTheLogDir(t *testing.T) {
 
 // Deleting all records, perhaps because the disk is full, must also free the space of the active segment.
 func TestDeletingAllRecordsFreesTheirSpace(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		d := h.open()
 		l := h.log(d, "t")
@@ -337,6 +339,7 @@ func TestRecordsDeletedAtTheSecondAttemptStayDeleted(t *testing.T) {
 }
 
 func TestATimeIndexWithoutItsEndDeletesNothingEarly(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		old   int // batches before the young one
 		stuck bool
@@ -417,6 +420,7 @@ func TestCorruptStartOffsetsDeleteNothing(t *testing.T) {
 }
 
 func TestTruncate(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		h.cfg.SegmentBytes = 11_000
 		d := h.open()
@@ -462,6 +466,7 @@ func TestTruncate(t *testing.T) {
 }
 
 func TestDeletedLogCanBeRecreated(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		d := h.open()
 		for i := range 10 {
@@ -562,6 +567,7 @@ func TestCheckpointsForgetLogsThatAreGone(t *testing.T) {
 }
 
 func TestLookUpByTime(t *testing.T) {
+	t.Parallel()
 	h := inMemory(t)
 	h.cfg.SegmentBytes, h.cfg.IndexIntervalBytes = 4_000, 300
 	d := h.open()

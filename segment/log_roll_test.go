@@ -13,6 +13,7 @@ import (
 )
 
 func TestSegmentsRollBySizeTimeAndOffsets(t *testing.T) {
+	t.Parallel()
 	segments := func(h *harness) int {
 		names, err := filepath.Glob(filepath.Join(h.path, "t-0", "*.log"))
 		if err != nil {

@@ -14,6 +14,7 @@ import (
 )
 
 func TestAppendedBatchesAreReadBack(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		h.cfg.SegmentBytes = 300_000
 		d := h.open()
@@ -62,6 +63,7 @@ func TestAppendedBatchesAreReadBack(t *testing.T) {
 }
 
 func TestEachOffsetIsFoundInMemoryAndInFiles(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		h.cfg.SegmentBytes = 100_000
 		d := h.open()
@@ -103,6 +105,7 @@ func TestEachOffsetIsFoundInMemoryAndInFiles(t *testing.T) {
 }
 
 func TestABatchLargerThanTheLimitComesWholeOrNotAtAll(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		d := h.open()
 		l := h.log(d, "t")
@@ -184,6 +187,7 @@ func TestReadEndsBeforeUpTo(t *testing.T) {
 
 // A reference keeps the bytes of a read whatever happens to the log.
 func TestRangesOutliveEvictionTruncationAndDeletion(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		h.opts.SlabBytes = 4 << 20
 		d := h.open()
@@ -240,6 +244,7 @@ func TestRangesOutliveEvictionTruncationAndDeletion(t *testing.T) {
 }
 
 func TestManyAppendersShareWrites(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		d := h.open()
 		const logs, appenders, each = 5, 4, 50
@@ -275,7 +280,19 @@ func TestManyAppendersShareWrites(t *testing.T) {
 }
 
 func TestBatchesLargerThanASlabAndAWrite(t *testing.T) {
-	onEach(t, func(t *testing.T, h *harness) {
+	skipIfShort(t)
+	t.Parallel()
+	appendLargeBatches(t, onTwo)
+}
+
+func TestBatchesLargerThanASlabAndAWrite_Long(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	appendLargeBatches(t, onEach)
+}
+
+func appendLargeBatches(t *testing.T, on runner) {
+	on(t, func(t *testing.T, h *harness) {
 		h.opts.SlabBytes = 64 << 20
 		l := h.log(h.open(), "t")
 		var sent []batch.Batch
@@ -294,6 +311,7 @@ func TestBatchesLargerThanASlabAndAWrite(t *testing.T) {
 }
 
 func TestIdempotentRetryIsRecognisedAlsoAfterRestart(t *testing.T) {
+	t.Parallel()
 	for _, clean := range []bool{true, false} {
 		t.Run(fmt.Sprintf("clean=%v", clean), func(t *testing.T) {
 			h := onOne(t)
@@ -380,6 +398,7 @@ func TestReadThatWouldWaitSaysSo(t *testing.T) {
 }
 
 func TestAsyncLogReportsAtOnceAndFlushesWithoutARequest(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		disk := segmenttest.NewDisk()
 		h.opts.Disk, h.cfg.Durability = disk, segment.Async
@@ -413,6 +432,7 @@ func TestAsyncLogReportsAtOnceAndFlushesWithoutARequest(t *testing.T) {
 
 // flush.messages is Kafka's: the append that reaches it is acknowledged when everything is on the disk, and so are those behind it.
 func TestFlushMessagesHoldsBackAcknowledgements(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		disk := segmenttest.NewDisk()
 		h.opts.Disk = disk

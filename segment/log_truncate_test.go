@@ -43,6 +43,7 @@ func TestALeaderDeposedBeforeItsFirstWriteCanFollow(t *testing.T) {
 
 // A new replica of an old partition may crash before its leader-epoch-checkpoint is flushed.
 func TestRecoveryKeepsALastBatchOfAMuchLaterEpoch(t *testing.T) {
+	t.Parallel()
 	for _, onDisk := range []string{"", "0\n0\n", "0\n1\n3 0\n"} {
 		h := onOne(t)
 		l := h.log(h.open(), "t")
@@ -100,6 +101,7 @@ func logOnHookedDisk(t *testing.T) (*harness, *hookedDisk, *watched) {
 }
 
 func TestATruncationThatCannotBeginLeavesTheLogUsable(t *testing.T) {
+	t.Parallel()
 	for file, failure := range map[string]error{".log": unix.EMFILE, "recovery-point": unix.ENOSPC} {
 		t.Run(failure.Error(), func(t *testing.T) {
 			h, disk, l := logOnHookedDisk(t)

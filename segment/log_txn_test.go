@@ -77,6 +77,7 @@ func TestAnAbortRecordsTheLastStableOffset(t *testing.T) {
 }
 
 func TestATruncatedAbortDoesNotHideTheRecordsThatReplaceIt(t *testing.T) {
+	t.Parallel()
 	for _, segmentBytes := range []int32{1 << 20, 1000} { // the abort is in the active segment, or in a sealed one
 		h := onOne(t)
 		h.cfg.SegmentBytes = segmentBytes
@@ -100,6 +101,7 @@ func TestATruncatedAbortDoesNotHideTheRecordsThatReplaceIt(t *testing.T) {
 }
 
 func TestRecoveryRebuildsTheTransactionIndex(t *testing.T) {
+	t.Parallel()
 	for name, damage := range map[string]func(path string) error{
 		"lost":  os.RemoveAll,
 		"torn":  func(path string) error { return os.WriteFile(path, make([]byte, 20), 0o644) },
@@ -148,6 +150,7 @@ func TestRecoveryFindsAbortsBelowTheNewestSnapshot(t *testing.T) {
 }
 
 func TestAbortsSurviveCleanRestartsBetweenThem(t *testing.T) {
+	t.Parallel()
 	h := onOne(t)
 	d := h.open()
 	l := h.log(d, "t")
@@ -162,6 +165,7 @@ func TestAbortsSurviveCleanRestartsBetweenThem(t *testing.T) {
 }
 
 func TestAnAbortIsNotLostWhenItsIndexCannotBeWritten(t *testing.T) {
+	t.Parallel()
 	h := onOne(t)
 	h.cfg.SegmentBytes = 1000
 	d := h.open()

@@ -68,6 +68,7 @@ func (w *watched) readOn(next int64) (int64, error) {
 }
 
 func TestReadsDoNotSkipTheRecordsOfALostFile(t *testing.T) {
+	t.Parallel()
 	for name, lose := range map[string]func(path string) error{
 		"removed": os.Remove,
 		"emptied": func(path string) error { return os.Truncate(path, 0) },

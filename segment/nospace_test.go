@@ -56,6 +56,7 @@ func onBlocklessDisk(t *testing.T) (*harness, *blocklessDisk) {
 }
 
 func TestANewSegmentWaitsForSpaceForItsDirectoryEntry(t *testing.T) {
+	t.Parallel()
 	h, disk := onBlocklessDisk(t)
 	d := h.open()
 	l := h.log(d, "t")
@@ -140,6 +141,7 @@ func TestRetentionFreesAFullDiskThoughTheActiveSegmentIsOldToo(t *testing.T) {
 
 // If each log has one segment, only active segments can be deleted, and there is no space for their successors.
 func TestRetentionFreesAFullDiskOfLogsWithOneSegment(t *testing.T) {
+	t.Parallel()
 	h, disk := onBlocklessDisk(t)
 	d := h.open()
 	h.settledLogs(d, 3)
@@ -199,6 +201,7 @@ func TestRetentionFreesAFullDiskWhenNoLogIsIdle(t *testing.T) {
 }
 
 func TestDeletedFilesAreUnlinkedAtOnceOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	h, disk := onBlocklessDisk(t)
 	d := h.open()
 	victim, user := h.log(d, "victim"), h.log(d, "user")
@@ -312,6 +315,7 @@ func (d namelessDisk) Rename(from, to string) error {
 
 // Regression: the file of a segment that waited for its name was reused for the next segment, which took the log dir offline.
 func TestASegmentThatWaitsForItsDirectoryEntryKeepsItsFile(t *testing.T) {
+	t.Parallel()
 	h := onOne(t)
 	disk := namelessDisk{full: new(atomic.Bool)}
 	h.opts.Disk = disk
@@ -339,6 +343,8 @@ func TestASegmentThatWaitsForItsDirectoryEntryKeepsItsFile(t *testing.T) {
 // If there is no space for a segment's directory entry, later segments must not get theirs. After a crash the log would
 // otherwise begin with one of them, beyond the consumers' offsets.
 func TestSegmentsGetTheirDirectoryEntriesInOrder(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	h := onOne(t)
 	disk := &refusingDisk{suffix: "/00000000000000000001.log"}
 	h.opts.Disk = disk

@@ -29,6 +29,7 @@ type model struct {
 // compares with a list in memory. The clock is moved, the disk is full at times, and files that can be done without are lost or
 // damaged before a start.
 func TestLogBehavesLikeAList(t *testing.T) {
+	t.Parallel()
 	root := inMemory(t).path
 	runs := 0
 	rapid.Check(t, func(rt *rapid.T) {
@@ -70,6 +71,13 @@ func TestLogBehavesLikeAList(t *testing.T) {
 		})
 		s.readAll()
 	})
+}
+
+func TestLogBehavesLikeAList_Long(t *testing.T) {
+	skipIfShort(t)
+	for range 3 { // each run has new seeds
+		t.Run("run", TestLogBehavesLikeAList)
+	}
 }
 
 type listTest struct {

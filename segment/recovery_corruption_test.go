@@ -34,6 +34,7 @@ func killedWithTwoLogs(t *testing.T) (h *harness, journalFile string) {
 }
 
 func TestCorruptionInTheJournalDamagesOnlyTheLogsThatItMayHaveHit(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		at, bytes        int64
@@ -65,6 +66,7 @@ func TestCorruptionInTheJournalDamagesOnlyTheLogsThatItMayHaveHit(t *testing.T) 
 }
 
 func TestNoFlippedBitInTheLastBatchesPassesForATornWrite(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	h := inMemory(t)
 	h.cfg.SegmentBytes = 8000

@@ -55,6 +55,7 @@ func changeUntilLater(t *testing.T, path string, change func() error) {
 }
 
 func TestAfterACleanStopNoFileOfALogIsNeededToOpenIt(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		payload := stoppedWithoutFiles(t, h)
 		d := h.open()
@@ -180,6 +181,7 @@ func TestARecreatedTopicDoesNotResumeTheDeletedLog(t *testing.T) {
 
 // Fetches below PlainFrom read every batch header.
 func TestPlainFromOutlastsACleanStop(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		d := h.open()
 		l := h.log(d, "t")

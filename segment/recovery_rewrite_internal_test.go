@@ -57,6 +57,7 @@ var redoConfig = LogConfig{
 }
 
 func TestRecoveryRewritesOnlyWhatMayBeUnflushed(t *testing.T) {
+	t.Parallel()
 	const batches, recoveryPoint = 28, 5 // in two segments
 	b := oneRecord(t, 512<<10)
 	for _, c := range []struct {
@@ -101,6 +102,7 @@ type oldKernel struct{ Disk }
 func (oldKernel) SyncfsReportsErrors() bool { return false }
 
 func TestIdleLogsShareAFlushAfterACrashOnOldKernelsToo(t *testing.T) {
+	t.Parallel()
 	const logs = vfs.MaxSingleSyncs + 1
 	d := openDir(t, DirOptions{})
 	for i := range logs {

@@ -10,6 +10,7 @@ import (
 
 // An unreadable sector must not keep the partition from opening if it is read only for a timestamp.
 func TestAStartNeedsNothingBelowTheRecoveryPoint(t *testing.T) {
+	t.Parallel()
 	l := openLog(t, openDir(t, DirOptions{}), "t", unlimited)
 	for range 200 {
 		appendDurably(t, l, 0)

@@ -21,6 +21,17 @@ import (
 // The tail is torn at each byte of the last three batches: cut off, zeroed, or overwritten with garbage. Complete batches
 // stay, the rest is truncated, and appends continue.
 func TestTornTailAtEachByteIsTruncated(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	tearTail(t, 7)
+}
+
+func TestTornTailAtEachByteIsTruncated_Long(t *testing.T) {
+	skipIfShort(t)
+	tearTail(t, 1)
+}
+
+func tearTail(t *testing.T, stride int64) {
 	h := inMemory(t)
 	d := h.open()
 	l := h.log(d, "whole")
@@ -60,7 +71,7 @@ func TestTornTailAtEachByteIsTruncated(t *testing.T) {
 		}},
 	}
 	remove(t, filepath.Join(h.path, ".kafka_cleanshutdown"))
-	for cut := ends[2]; cut <= ends[5]; cut++ {
+	for cut := ends[2]; cut <= ends[5]; cut += stride {
 		for _, way := range ways {
 			name := fmt.Sprintf("%s%d", way.name, cut)
 			dir := filepath.Join(h.path, name+"-0")
@@ -72,7 +83,7 @@ func TestTornTailAtEachByteIsTruncated(t *testing.T) {
 		}
 	}
 	d = h.open()
-	for cut := ends[2]; cut <= ends[5]; cut++ {
+	for cut := ends[2]; cut <= ends[5]; cut += stride {
 		for _, way := range ways {
 			// Zeros behind the cut may happen to be what was there.
 			image, err := os.ReadFile(h.logFile(fmt.Sprintf("%s%d", way.name, cut), 0, ".log"))
@@ -104,6 +115,7 @@ func TestTornTailAtEachByteIsTruncated(t *testing.T) {
 
 // Blocks of one write may reach the disk in any order: an earlier one may be missing while a later one is there.
 func TestReorderedBlocksOfTheLastWriteAreTruncated(t *testing.T) {
+	t.Parallel()
 	h := onOne(t)
 	d := h.open()
 	l := h.log(d, "t")
@@ -215,6 +227,7 @@ func readable(l *watched, from, to int64) (n int, err error) {
 }
 
 func TestFilesLeftByACrashDoNotDisturbRecovery(t *testing.T) {
+	t.Parallel()
 	cases := map[string]func(t *testing.T, h *harness){
 		"empty segment": func(t *testing.T, h *harness) {
 			os.WriteFile(h.logFile("t", 10, ".log"), nil, 0o644)
@@ -275,6 +288,7 @@ func TestFilesLeftByACrashDoNotDisturbRecovery(t *testing.T) {
 
 // After kill -9 only what lies past the recovery point is read.
 func TestRecoveryReadsOnlyTheTail(t *testing.T) {
+	t.Parallel()
 	h := onOne(t)
 	h.cfg.SegmentBytes = 4 << 20
 	d := h.open()
@@ -306,15 +320,27 @@ func TestRecoveryReadsOnlyTheTail(t *testing.T) {
 
 // No single log has enough data for a checkpoint, but all of them together do.
 func TestRecoveryOfManyLogsReadsABoundedPart(t *testing.T) {
+	skipIfShort(t)
+	recoverManyLogs(t, 4<<20, 16)
+}
+
+func TestRecoveryOfManyLogsReadsABoundedPart_Long(t *testing.T) {
+	skipIfShort(t)
+	recoverManyLogs(t, 0, 1)
+}
+
+// recoverManyLogs writes 200 MB/divisor. A checkpointBytes of 0 is the default of 64 MiB.
+func recoverManyLogs(t *testing.T, checkpointBytes int64, divisor int) {
 	h := onOne(t)
+	h.opts.CheckpointBytes = checkpointBytes
 	d := h.open()
 	const logs = 8
 	var all []*watched
 	for i := range logs {
 		all = append(all, h.log(d, fmt.Sprintf("t%d", i)))
 	}
-	big := build(t, 1, 1_000_000, h.nowMs())
-	for range 25 { // 200 MB
+	big := build(t, 1, 1_000_000/divisor, h.nowMs())
+	for range 25 {
 		for _, l := range all {
 			l.append(big)
 			l.settle()
@@ -336,12 +362,13 @@ func TestRecoveryOfManyLogsReadsABoundedPart(t *testing.T) {
 			t.Fatalf("log %d has %d batches", i, n)
 		}
 	}
-	if s := d.Stats(); s.RecoveredBytes > 150<<20 {
+	if s := d.Stats(); s.RecoveredBytes > 150<<20/int64(divisor) {
 		t.Errorf("%d bytes read", s.RecoveredBytes)
 	}
 }
 
 func TestLogsAreOpenedInParallel(t *testing.T) {
+	t.Parallel()
 	h := inMemory(t)
 	d := h.open()
 	for i := range 20 {
@@ -369,6 +396,7 @@ func TestLogsAreOpenedInParallel(t *testing.T) {
 // Retention deletes batches of a producer, a crash precedes the snapshot that covers them, and the rest is truncated. An
 // older snapshot must not make the producer's next batch look out of order.
 func TestASnapshotFromBeforeDeletedBatchesIsNotUsed(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		h.cfg.SegmentBytes = 2000
 		of := func(sequence int32) func(*batch.Builder) {
@@ -421,6 +449,7 @@ func TestASnapshotFromBeforeDeletedBatchesIsNotUsed(t *testing.T) {
 // A log that a crash left and that nobody appends to before the next clean stop has a whole time index after it: nothing has to
 // rebuild it.
 func TestRecoveredIndexesOutliveACleanStop(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		l := h.log(h.open(), "t")
 		l.append(build(t, 3, 100, h.nowMs()))
@@ -453,6 +482,7 @@ func (d *flushedFiles) Fsync(fd int) error {
 // Recovery rewrites indexes. A later power loss must not drop the end of an index that is trusted by then, or look-ups by
 // time would miss the segment's last records and retention would delete it too early.
 func TestRecoveredIndexesOutliveALossOfPower(t *testing.T) {
+	t.Parallel()
 	h := onOne(t)
 	h.cfg.SegmentMs = 1000
 	l := h.log(h.open(), "t")
@@ -513,6 +543,8 @@ func (d flushes) Fsync(fd int) error {
 // Regression: recovery trusted a time index that had reached the disk later than the offset index, and retention deleted
 // today's records together with the old ones around them.
 func TestTheLargestTimestampSurvivesAPowerFailure(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	for _, c := range []struct {
 		name   string
 		behind int  // bytes of old records behind the one of today
@@ -592,6 +624,7 @@ func TestAStartThatOpensNoLogWritesNoCleanShutdownMarker(t *testing.T) {
 
 // The CRC does not cover a batch's offset. Below the recovery point a wrong one must not end the log.
 func TestAWrongOffsetBelowTheRecoveryPointLosesNoOtherBatch(t *testing.T) {
+	t.Parallel()
 	h := onOne(t)
 	h.opts.CheckpointBytes = 64 << 10
 	l := h.log(h.open(), "t")
@@ -619,6 +652,8 @@ func TestAWrongOffsetBelowTheRecoveryPointLosesNoOtherBatch(t *testing.T) {
 
 // Recovery after a kill relies on the batch headers, and the CRC does not cover all of their fields.
 func TestOneFlippedBitAfterAKillLosesOneBatch(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	const n = 80
 	for _, c := range []struct {
 		name string

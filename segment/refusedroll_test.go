@@ -29,6 +29,7 @@ func (d keepingDisk) Remove(path string) error {
 // A batch that needs a new segment is refused on a full disk, and smaller ones still fit into the old segment. The file that
 // was created for the new segment must not count as the next segment.
 func TestTheFileOfARefusedRollIsIgnoredAfterACrash(t *testing.T) {
+	t.Parallel()
 	for _, left := range []string{"as it is", "by the name of the next segment"} {
 		t.Run(left, func(t *testing.T) {
 			h := onJournal(t)
@@ -82,6 +83,8 @@ func (d *rolllessDisk) Open(path string, flags int) (int, error) {
 // On a full disk the last segment cannot be rolled, so it cannot be scrubbed. Once there is space it is scrubbed, and the
 // records after the damage can be read.
 func TestCorruptionOnAFullDiskIsScrubbedOnceSpaceIsFreed(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	h, disk := onOne(t), &rolllessDisk{}
 	h.opts.Disk = disk
 	size := tenBatches(t, h)

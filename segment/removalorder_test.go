@@ -70,6 +70,7 @@ func fourSealed(t *testing.T, disk segment.Disk) (*segment.Dir, *watched) {
 
 // Of two changes of a directory without a flush between them the later alone may reach the disk, which would leave a hole in the log.
 func TestSegmentsAreRemovedDurablyInOrder(t *testing.T) {
+	t.Parallel()
 	for name, remove := range map[string]func(*testing.T, *watched){
 		"retention":  func(t *testing.T, l *watched) { retainUntil(t, l, 40) },
 		"truncation": func(_ *testing.T, l *watched) { l.truncate(5) },
@@ -102,6 +103,7 @@ func TestFailedFlushOfRetentionIsFinal(t *testing.T) {
 
 // The goroutine that deletes old segments also links new ones, and records are not acknowledged until their segment is linked.
 func TestDeletingManySegmentsDelaysNoOtherLog(t *testing.T) {
+	t.Parallel()
 	const segments = 20
 	h := onOne(t)
 	h.cfg.SegmentBytes = 11_000

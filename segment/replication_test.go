@@ -74,14 +74,25 @@ func replicate(t *testing.T, leader, follower *watched, maxBytes int) {
 }
 
 func TestAFollowerGetsTheSameBatchesWhateverTheSizeOfTheReads(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	replicateInReadsOfEachSize(t, 40, 14, 15_000)
+}
+
+func TestAFollowerGetsTheSameBatchesWhateverTheSizeOfTheReads_Long(t *testing.T) {
+	skipIfShort(t)
+	replicateInReadsOfEachSize(t, 200, 70, 100_000)
+}
+
+func replicateInReadsOfEachSize(t *testing.T, batches, perEpoch int, segmentBytes int32) {
 	for _, commit := range []string{"direct", "journal"} {
 		t.Run(commit, func(t *testing.T) {
 			h := newHarness(t, combination{"auto", "auto", commit}, t.TempDir())
-			h.cfg.SegmentBytes, h.cfg.IndexIntervalBytes = 100_000, 1000
+			h.cfg.SegmentBytes, h.cfg.IndexIntervalBytes = segmentBytes, 1000
 			d := h.open()
 			leader := h.log(d, "leader")
-			for i := range 200 {
-				if _, err := leader.Append(build(t, 1+i%3, 10+i*i%3000, h.nowMs()), int32(i/70)); err != nil {
+			for i := range batches {
+				if _, err := leader.Append(build(t, 1+i%3, 10+i*i%3000, h.nowMs()), int32(i/perEpoch)); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -233,6 +244,7 @@ func TestEpochsWithoutRecordsCostNoIO(t *testing.T) {
 }
 
 func TestConcurrentTruncationsShareCheckpoints(t *testing.T) {
+	t.Parallel()
 	h := inMemory(t)
 	h.opts.Commit = "journal"
 	d := h.open()
@@ -280,6 +292,7 @@ func TestARangeNeverShowsRecordsThatReplacedItsOwn(t *testing.T) {
 }
 
 func TestRestartMovesALogInEitherDirection(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		l := h.log(h.open(), "t")
 		for _, offset := range []int64{100, 0, 50, 50} {
@@ -318,6 +331,7 @@ func TestRetentionStopsAtTheHighWatermark(t *testing.T) {
 }
 
 func TestHighWatermarksAndStartOffsetsAreCheckpointed(t *testing.T) {
+	t.Parallel()
 	h := inMemory(t)
 	h.opts.HighWatermarkCheckpointInterval = 1
 	d := h.open()
@@ -361,6 +375,7 @@ func TestOnDurableReportsTheFlushOfAnAsyncLog(t *testing.T) {
 
 // Such a batch begins below the recovery point, although it was never on disk.
 func TestATornBatchAroundTheStartOffsetIsNoDamage(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t, combination{"auto", "auto", "direct"}, t.TempDir())
 	l := h.log(h.open(), "t")
 	l.restart(51)

@@ -29,6 +29,7 @@ func (d reserveDisk) Remove(path string) error {
 }
 
 func TestOnAFullDiskTheReserveIsForMetadataAndOffsetsOnly(t *testing.T) {
+	t.Parallel()
 	h := onOne(t)
 	disk := reserveDisk{segmenttest.NewDisk()}
 	h.opts.Disk = disk
@@ -71,6 +72,7 @@ func TestOnAFullDiskTheReserveIsForMetadataAndOffsetsOnly(t *testing.T) {
 
 // Preallocation would use up the reserve after a few commits.
 func TestTheReserveLastsForManyLogs(t *testing.T) {
+	t.Parallel()
 	h := onOne(t)
 	disk := reserveDisk{segmenttest.NewDisk()}
 	h.opts.Disk = disk
@@ -100,6 +102,7 @@ func (d noLongNames) Rename(from, to string) error {
 }
 
 func TestALogDeletedOnAFullDiskFreesItsSpaceAndItsName(t *testing.T) {
+	t.Parallel()
 	h := onOne(t)
 	disk := noLongNames{segmenttest.NewDisk(), new(atomic.Bool)}
 	h.opts.Disk = disk
@@ -142,6 +145,7 @@ func blocksBelow(t *testing.T, dir string) (n int64) {
 
 // Regression: with thousands of partitions, small indexes and snapshots used up the reserve, and no topic could be deleted.
 func TestIndexesAndSnapshotsDoNotUseTheReserve(t *testing.T) {
+	t.Parallel()
 	h := onOne(t)
 	disk := reserveDisk{segmenttest.NewDisk()}
 	h.opts.Disk = disk
@@ -227,6 +231,7 @@ func TestSmallHiddenBatchesOfTheBrokerFitOnAFullDisk(t *testing.T) {
 }
 
 func TestATransactionCanEndOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	for state, segmentBytes := range map[string]int32{"segment is full": 1100, "segment is closed": 1 << 20} {
 		t.Run(state, func(t *testing.T) {
 			h := onOne(t)

@@ -10,6 +10,7 @@ import (
 // log was idle when the point was taken, and the next append rolled. The zeros behind the predecessor's last batch
 // must not be taken for a part of it.
 func TestRecoveryPointAtTheEndOfAnUnsealedSegment(t *testing.T) {
+	t.Parallel()
 	h := onOne(t)
 	d := h.open()
 	l := h.log(d, "t")
@@ -43,6 +44,7 @@ func TestRecoveryPointAtTheEndOfAnUnsealedSegment(t *testing.T) {
 // The first append after a start may roll at once. The segment that was the active one is then sealed like any
 // other, so that retention can take it and all that come after it.
 func TestSegmentRolledByTheFirstAppendAfterAStartIsSealed(t *testing.T) {
+	t.Parallel()
 	h := onOne(t)
 	d := h.open()
 	l := h.log(d, "t")
@@ -69,6 +71,7 @@ func TestSegmentRolledByTheFirstAppendAfterAStartIsSealed(t *testing.T) {
 // A topic that is made again under the name of one that is gone begins at offset 0, also if the process is killed
 // before anything but its first records was written.
 func TestRecoveryPointOfADeletedLogIsForgotten(t *testing.T) {
+	t.Parallel()
 	h := onOne(t)
 	d := h.open()
 	l := h.log(d, "t")
@@ -99,6 +102,7 @@ func TestRecoveryPointOfADeletedLogIsForgotten(t *testing.T) {
 
 // Segments that were to be sealed when a truncation began are sealed after it.
 func TestTruncationDoesNotKeepSegmentsFromBeingSealed(t *testing.T) {
+	t.Parallel()
 	h := onOne(t)
 	h.cfg.SegmentBytes, h.cfg.RetentionBytes = 2000, 2000
 	l := h.log(h.open(), "t")
@@ -119,6 +123,7 @@ func TestTruncationDoesNotKeepSegmentsFromBeingSealed(t *testing.T) {
 // A segment that ends damaged is not appended to again, so retention may take the last one there is. The log is then
 // empty: what can be read begins at its end.
 func TestRetentionMayDeleteTheLastSegment(t *testing.T) {
+	t.Parallel()
 	h := onOne(t)
 	d := h.open()
 	l := h.log(d, "t")

@@ -10,6 +10,8 @@ import (
 
 // The end of a segment is written back from the journal before later segments are sealed, however fast they roll.
 func TestRolledSegmentIsWrittenBeforeLaterOnesAreSealed(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		disk := segmenttest.NewDisk()
 		h.opts.Disk = disk

@@ -69,6 +69,7 @@ func readAt(t *testing.T, l *watched, offset int64) ([]byte, error) {
 }
 
 func TestScrubbingFindsCorruptionAndIntactBatchesAreServed(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name  string
 		batch func(n int) int // of n
@@ -216,6 +217,7 @@ func TestCorruptRangeDoesNotEndAtABatchInsideARecord(t *testing.T) {
 }
 
 func TestCorruptionFoundByALookupIsScrubbedAtOnce(t *testing.T) {
+	t.Parallel()
 	h := scrubbing(onOne(t))
 	h.opts.ScrubInterval = time.Hour
 	d := h.open()
@@ -236,6 +238,7 @@ func TestCorruptionFoundByALookupIsScrubbedAtOnce(t *testing.T) {
 }
 
 func TestCorruptionFoundWhileSendingIsScrubbedSoon(t *testing.T) {
+	t.Parallel()
 	h := scrubbing(onOne(t))
 	h.opts.ScrubInterval = time.Hour
 	d := h.open()
@@ -294,6 +297,7 @@ func tenBatches(t *testing.T, h *harness) (size int) {
 
 // An idle log never rolls, so a consumer would be stuck at the damage. The other segments need no scrub for this.
 func TestCorruptionInTheLastSegmentIsScrubbed(t *testing.T) {
+	t.Parallel()
 	h := onOne(t)
 	size := tenBatches(t, h)
 	corruptAt(t, h.logFile("t", 0, ".log"), int64(size)+100, int64(size)+101)
@@ -308,6 +312,7 @@ func TestCorruptionInTheLastSegmentIsScrubbed(t *testing.T) {
 }
 
 func TestScrubbingKeepsToItsRateAndOutOfThePageCache(t *testing.T) {
+	t.Parallel()
 	h := onOne(t)
 	d := h.open()
 	sealedLog(t, h, d)
@@ -353,6 +358,8 @@ func TestScrubbingKeepsToItsRateAndOutOfThePageCache(t *testing.T) {
 
 // Scrubbing reads what others append to, truncate and delete, and must not take that for damage.
 func TestScrubbingDoesNotReportConcurrentChangesAsCorruption(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	h := scrubbing(onOne(t))
 	d := h.open()
 	h.cfg.SegmentBytes, h.cfg.RetentionBytes = 32<<10, 128<<10

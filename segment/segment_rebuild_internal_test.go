@@ -12,6 +12,7 @@ import (
 
 // An index that ends early makes a segment look older than it is, and retention would delete it.
 func TestAnIndexIsRebuiltToItsEndOrNotAtAll(t *testing.T) {
+	t.Parallel()
 	l := openTicking(t, openDir(t, DirOptions{}), ticks)
 	seg := l.roll()
 	const middle = 400 << 10
@@ -67,6 +68,7 @@ func (d *lateFullDisk) Fsync(fd int) error {
 }
 
 func TestTimeLookupsAndRetentionWorkWithoutSpaceForAnIndex(t *testing.T) {
+	t.Parallel()
 	d := openDir(t, DirOptions{})
 	l := openTicking(t, d, ticks)
 	first := l.roll()

@@ -9,7 +9,18 @@ import (
 // Slow readers that hold far more data than there is buffer memory must not block appends. They are served from the file
 // when memory is short.
 func TestSlowReadersDoNotTakeTheWritersMemory(t *testing.T) {
-	onEach(t, func(t *testing.T, h *harness) {
+	skipIfShort(t)
+	t.Parallel()
+	appendBesideSlowReaders(t, onTwo)
+}
+
+func TestSlowReadersDoNotTakeTheWritersMemory_Long(t *testing.T) {
+	skipIfShort(t)
+	appendBesideSlowReaders(t, onEach)
+}
+
+func appendBesideSlowReaders(t *testing.T, on runner) {
+	on(t, func(t *testing.T, h *harness) {
 		l := h.log(h.open(), "t")
 		big := build(t, 1, 300_000, h.nowMs())
 		var held []segment.Range

@@ -43,6 +43,7 @@ func loseWhileRunning(t *testing.T, h *harness, lose func(path string) error) (*
 func ignoreBatch(batch.Batch) error { return nil }
 
 func TestEveryReaderReportsASegmentThatIsLostWhileRunning(t *testing.T) {
+	t.Parallel()
 	readers := map[string]func(l *watched) error{
 		"consumer": func(l *watched) error {
 			_, _, err := l.Read(nil, segment.ReadOptions{Offset: 2, UpTo: 6, MaxBytes: 1 << 20, MinOne: true, Block: true, Mode: segment.ForConsumer})
@@ -84,6 +85,7 @@ func TestEveryReaderReportsASegmentThatIsLostWhileRunning(t *testing.T) {
 }
 
 func TestASegmentThatIsLostWhileRunningIsSkippedAndDiscarded(t *testing.T) {
+	t.Parallel()
 	for loss, lose := range fileLosses {
 		t.Run(loss, func(t *testing.T) {
 			h := inMemory(t)
@@ -115,6 +117,7 @@ func TestATruncationIntoALostSegmentSucceedsWhenItIsRepeated(t *testing.T) {
 
 // A loop of symbolic links stands in for missing permissions, which do not stop root.
 func TestASegmentThatCannotBeOpenedIsServedAgainOnceItCan(t *testing.T) {
+	t.Parallel()
 	h := inMemory(t)
 	path, aside := h.logFile("t", 2, ".log"), filepath.Join(h.path, "aside")
 	l, _ := loseWhileRunning(t, h, func(string) error { return errors.Join(os.Rename(path, aside), os.Symlink(path, path)) })
@@ -136,6 +139,7 @@ func TestASegmentThatCannotBeOpenedIsServedAgainOnceItCan(t *testing.T) {
 }
 
 func TestAnIndexThatIsLostWhileRunningIsRebuilt(t *testing.T) {
+	t.Parallel()
 	for _, suffix := range []string{".index", ".timeindex"} {
 		for _, loss := range []string{"removed", "directory"} {
 			h := inMemory(t)

@@ -51,6 +51,9 @@ func TestSkipCorruptSeesDataBeforeItsWriteback(t *testing.T) {
 
 // The journal is much faster than write-back here. No append is refused, and each record is read from memory.
 func TestProducersAreSlowedToTheRateOfWriteback(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	d := openDir(t, DirOptions{Commit: commitJournal, SlabBytes: 16 << 20, Disk: slowWrites{}})
 	var logs []*Log
 	for i := range 200 {

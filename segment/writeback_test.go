@@ -9,6 +9,8 @@ import (
 // Journaled data must survive reads, a stop and recovery, even if there is far more
 // of it than fits into memory or into the journal.
 func TestWritebackLosesNothing(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	for _, x := range []struct {
 		name    string
 		journal int64 // bytes of a file
@@ -67,6 +69,7 @@ func (sparse) Fallocate(int, int64, int64) error { return nil }
 
 // Only a part of the file's last block has been written.
 func TestWritebackResumesInsideABlock(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t, combination{"auto", "auto", "journal"}, t.TempDir())
 	h.opts.Disk = sparse{}
 	for i := range 3 {

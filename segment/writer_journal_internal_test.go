@@ -7,6 +7,9 @@ import (
 )
 
 func TestManyLogsCommitThroughASmallJournal(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	d := openDir(t, DirOptions{SlabBytes: 256 << 20, JournalBytes: 4 << 20})
 	b, ended := oneRecord(t, 30_000), make(chan struct{}, 300)
 	for i := range cap(ended) {
@@ -34,6 +37,10 @@ func TestManyLogsCommitThroughASmallJournal(t *testing.T) {
 }
 
 func TestCommitsDoNotWaitForAStuckCheckpoint(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
+	t.Parallel()
 	for name, opts := range map[string]DirOptions{
 		"files above a group": {JournalBytes: 8 << 20},
 		"files below a group": {JournalBytes: 2 << 20},

@@ -41,6 +41,7 @@ func TestOnlyLargeGroupsDuringACheckpointAreDelayed(t *testing.T) {
 
 // Only the pacing timer wakes the writer here.
 func TestAPacedGroupIsWritten(t *testing.T) {
+	t.Parallel()
 	d := openDir(t, DirOptions{Commit: commitJournal})
 	l := openLog(t, d, "t", unlimited)
 	d.pacer.running.Store(&checkpointTiming{time.Now(), 1000 * time.Hour})

@@ -110,6 +110,9 @@ func TestDecompressionDoesNotDependOnTheBuffer(t *testing.T) {
 
 // Streaming encoders, such as those of Java and librdkafka, do not put the content size in the frame.
 func TestZstdStreamsOfManyBlocksAtEveryRatio(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	json := uncompressedRecords(t, realisticBatches(t, "java", Gzip)[0])
 	random := rand.NewChaCha8([32]byte{})
 	for _, ratio := range []int{1, 3, 5, 17, 70, 300, 1000} {

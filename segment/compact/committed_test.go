@@ -19,6 +19,7 @@ import (
 // TestCommittedReadsFollowTheirModel interleaves transactions with everything that changes a log. The last stable offset
 // and what a read_committed consumer sees must follow from the list of appended batches.
 func TestCommittedReadsFollowTheirModel(t *testing.T) {
+	skipIfShort(t)
 	root, runs := t.TempDir(), 0
 	rapid.Check(t, func(rt *rapid.T) {
 		runs++

@@ -74,6 +74,17 @@ func (d *tracingDisk) Fallocate(fd int, off, size int64) error {
 // A process that is killed between any two steps of a pass, and again between any two steps of the recovery after it,
 // leaves a log with nothing missing and nothing brought back.
 func TestKilledAtEachStepOfASwap(t *testing.T) {
+	skipIfShort(t)
+	killDuringSwap(t, 3, 29)
+}
+
+func TestKilledAtEachStepOfASwap_Long(t *testing.T) {
+	skipIfShort(t)
+	killDuringSwap(t, 1, 1)
+}
+
+// killDuringSwap kills at one in passStride steps of the pass, and at one in recoveryStride steps of the recoveries.
+func killDuringSwap(t *testing.T, passStride, recoveryStride int) {
 	root := memoryDir(t)
 	h := newHarness(t, "auto", filepath.Join(root, "log"))
 	disk := &tracingDisk{}
@@ -102,8 +113,13 @@ func TestKilledAtEachStepOfASwap(t *testing.T) {
 	if images < 30 {
 		t.Fatalf("%d steps", images)
 	}
-	for i := range images {
-		reopenAtEachStep(t, filepath.Join(root, fmt.Sprint(i+1)), want)
+	recoverySteps := 0
+	killAgain := func() bool {
+		recoverySteps++
+		return recoverySteps%recoveryStride == 0
+	}
+	for i := 0; i < images; i += passStride {
+		reopenAtEachStep(t, filepath.Join(root, fmt.Sprint(i+1)), want, killAgain)
 	}
 }
 
@@ -116,8 +132,8 @@ func memoryDir(t *testing.T) string {
 	return t.TempDir()
 }
 
-// reopenAtEachStep opens an image, and images of each step of that.
-func reopenAtEachStep(t *testing.T, path string, want []string) {
+// reopenAtEachStep opens an image, and images of each step of that for which killAgain returns true.
+func reopenAtEachStep(t *testing.T, path string, want []string, killAgain func() bool) {
 	t.Helper()
 	again := 0
 	check := func(path string, before func(n int)) {
@@ -147,7 +163,7 @@ func reopenAtEachStep(t *testing.T, path string, want []string) {
 		t.Fatal(err)
 	}
 	check(path, func(int) {
-		if len(swaps) > 0 { // else recovery is what it always is
+		if len(swaps) > 0 && killAgain() { // without a swap, recovery is what it always is
 			again++
 			image(t, path, fmt.Sprintf("%s.%d", path, again))
 		}
@@ -259,6 +275,7 @@ func TestFailuresLeaveTheLogAsItIs(t *testing.T) {
 
 // A committed swap cannot be undone. Its renames may need a block on a full disk, so the swap waits for space.
 func TestASwapWaitsForSpace(t *testing.T) {
+	skipIfShort(t)
 	h := newHarness(t, "direct", t.TempDir())
 	disk, tried := &tracingDisk{}, map[string]int{}
 	h.opts.Disk = disk

@@ -17,13 +17,22 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	flag.Set("rapid.checks", "10") // the command line may ask for more
+	flag.Set("rapid.checks", "3") // the command line may ask for more
 	os.Exit(m.Run())
+}
+
+func TestLogsMatchTheirModels_Long(t *testing.T) {
+	skipIfShort(t)
+	for range 4 { // each run has new seeds
+		t.Run("compaction", TestCompactedLogMatchesItsModel)
+		t.Run("committed reads", TestCommittedReadsFollowTheirModel)
+	}
 }
 
 // TestCompactedLogMatchesItsModel appends records, tombstones and transactions, compacts with tiny offset maps, restarts and
 // kills in random order, and compares with a list and a map in memory.
 func TestCompactedLogMatchesItsModel(t *testing.T) {
+	skipIfShort(t)
 	for _, mode := range []string{"direct", "buffered"} {
 		t.Run(mode, func(t *testing.T) {
 			root, runs := t.TempDir(), 0

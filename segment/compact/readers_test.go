@@ -18,12 +18,22 @@ import (
 // Readers that go through the log again and again while it is compacted under them meet no error, see offsets rise, and
 // reach the end with the newest value of each key. So do look-ups by time.
 func TestReadersDoNotNoticeCompaction(t *testing.T) {
+	skipIfShort(t)
+	readDuringCompaction(t, 2)
+}
+
+func TestReadersDoNotNoticeCompaction_Long(t *testing.T) {
+	skipIfShort(t)
+	readDuringCompaction(t, 4)
+}
+
+func readDuringCompaction(t *testing.T, rounds int) {
 	onBothModes(t, func(t *testing.T, h *harness) {
 		h.cfg.SegmentBytes, h.cfg.FileDeleteDelayMs = 2000, 0
 		h.log.SetConfig(h.cfg)
 		const keys = 20
 		newest := make([]int, keys)
-		for round := range 4 {
+		for round := range rounds {
 			for i := range 60 {
 				k := rand.IntN(keys)
 				newest[k] = round*60 + i

@@ -131,7 +131,17 @@ func (l *scarceLog) check(t *testing.T, from *segment.Log, end int64) {
 
 // Acknowledged records survive ENOSPC in any operation and a kill at any point. Work resumes when there is space.
 func TestNothingIsLostOnADiskThatIsFullNowAndThen(t *testing.T) {
-	for round := range 4 {
+	skipIfShort(t)
+	scarcityRounds(t, 1)
+}
+
+func TestNothingIsLostOnADiskThatIsFullNowAndThen_Long(t *testing.T) {
+	skipIfShort(t)
+	scarcityRounds(t, 4)
+}
+
+func scarcityRounds(t *testing.T, rounds int) {
+	for round := range rounds {
 		seed := rand.Uint64()
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) { scarcity(t, rand.New(rand.NewPCG(seed, 0)), round) })
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 var (
-	images      = flag.Int("images", 1000, "how many crash images")
+	images      = flag.Int("images", len(scenarios)*minPerRecording, "how many crash images")
 	seed        = flag.Uint64("seed", 1, "of the first run")
 	scenario    = flag.String("scenario", "", "only this one")
 	independent = flag.Bool("independent", true, "let changes of directories be lost out of order")
@@ -39,9 +39,19 @@ func TestCrashImages(t *testing.T) {
 		}
 		return
 	}
+	skipIfShort(t)
+	checkImages(t, *images)
+}
+
+func TestCrashImages_Long(t *testing.T) {
+	skipIfShort(t)
+	checkImages(t, 1000)
+}
+
+func checkImages(t *testing.T, images int) {
 	begun := time.Now()
 	counts, err := Run(Options{
-		Images: *images, Seed: *seed, Dir: tempDir(t), Workers: runtime.GOMAXPROCS(0), Scenario: *scenario, Independent: *independent,
+		Images: images, Seed: *seed, Dir: tempDir(t), Workers: runtime.GOMAXPROCS(0), Scenario: *scenario, Independent: *independent,
 	})
 	total := 0
 	for _, name := range slices.Sorted(maps.Keys(counts)) {
@@ -55,12 +65,19 @@ func TestCrashImages(t *testing.T) {
 		if err := v.Save(file); err != nil {
 			t.Error(err)
 		}
-		t.Fatalf("%v\nagain: go test ./segment/crashimages -run TestCrashImages -v -replay %s", v, file)
+		t.Fatalf("%v\nagain: go test ./segment/crashimages -run 'TestCrashImages$' -v -replay %s", v, file)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	if total < *images {
-		t.Errorf("%d images, want %d", total, *images)
+	if total < images {
+		t.Errorf("%d images, want %d", total, images)
+	}
+}
+
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("too slow for -short")
 	}
 }

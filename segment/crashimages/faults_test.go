@@ -3,12 +3,30 @@ package crashimages
 import (
 	"os"
 	"path/filepath"
+	"reflect"
+	"runtime"
+	"strings"
 	"testing"
 
 	"millrace/segment"
 )
 
-// sample checks many images of a short run.
+func TestManyImagesOfEachShortRun_Long(t *testing.T) {
+	skipIfShort(t)
+	for _, test := range []func(*testing.T){
+		TestCrashInTruncationLeavesNoCorruption,
+		TestARecreatedTopicHasNoOldRecordsAfterACrash,
+		TestCrashAfterTruncationKeepsEpochsOfBatches,
+		TestCrashKeepsTheFirstEpoch,
+		TestCrashOfAsyncLogIsNotReportedAsCorruption,
+		TestCrashAfterCrashBeforeTheFirstRecord,
+	} {
+		_, name, _ := strings.Cut(runtime.FuncForPC(reflect.ValueOf(test).Pointer()).Name(), ".Test")
+		t.Run(name, test)
+	}
+}
+
+// sample checks images of a short run: a few, or many as a part of TestManyImagesOfEachShortRun_Long.
 func sample(t *testing.T, script func(w *world)) {
 	t.Helper()
 	sampleAfter(t, nil, script)
@@ -17,7 +35,11 @@ func sample(t *testing.T, script func(w *world)) {
 func sampleAfter(t *testing.T, before func(path string), script func(w *world)) {
 	t.Helper()
 	c := &checker{scenario: t.Name(), seed: 1, dir: tempDir(t), customScript: script, prepare: before, seen: map[uint64]bool{}}
-	if err := c.run(1000); err != nil {
+	limit := nestedEvery // enough for one crash during a recovery
+	if strings.Contains(t.Name(), "_Long/") {
+		limit = 1000
+	}
+	if err := c.run(limit); err != nil {
 		t.Fatal(err)
 	}
 	t.Logf("%d images", c.count.Images)

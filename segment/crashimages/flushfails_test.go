@@ -1,6 +1,7 @@
 package crashimages
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -17,9 +18,12 @@ import (
 )
 
 var (
-	flushStride = flag.Int("flush-stride", 16, "TestAFlushThatFailsOnceLosesNothing tries one in this many flushes")
+	flushStride = flag.Int("flush-stride", 0, "fail one in this many flushes (default: one early flush of each scenario)")
 	flushPhase  = flag.Int("flush-phase", rand.IntN(1000), "selects those flushes (default: at random)")
 )
+
+// earlyFlushes is the number of flushes among which a stride of 0 chooses.
+const earlyFlushes = 40
 
 // failingFlush makes one flush fail as on Linux: the data does not reach the disk, and a second flush of the same file
 // reports success.
@@ -74,13 +78,23 @@ func (d *failingFlush) Syncfs(fd int) error {
 //
 // It tries a sample of the flushes, and `make test SUITE=crash-images` all of them.
 func TestAFlushThatFailsOnceLosesNothing(t *testing.T) {
-	t.Logf("again: -flush-stride %d -flush-phase %d", *flushStride, *flushPhase)
+	skipIfShort(t)
+	failFlushes(t, *flushStride)
+}
+
+func TestAFlushThatFailsOnceLosesNothing_Long(t *testing.T) {
+	skipIfShort(t)
+	failFlushes(t, 16)
+}
+
+func failFlushes(t *testing.T, stride int) {
+	t.Logf("again: -flush-stride %d -flush-phase %d", stride, *flushPhase)
 	for i, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
 			dir := tempDir(t)
 			total, failed := 0, 0
-			for n := 1 + (*flushPhase+i)%*flushStride; ; n += *flushStride {
+			for n := 1 + (*flushPhase+i)%cmp.Or(stride, earlyFlushes); ; n += stride {
 				c := &checker{scenario: s.name, seed: *seed - 1 + uint64(i+n), dir: filepath.Join(dir, fmt.Sprint(n)), seen: map[uint64]bool{}, syncsRecovered: true}
 				disk, err := c.runWithFailure(n)
 				if v := (*Violation)(nil); errors.As(err, &v) {
@@ -88,7 +102,7 @@ func TestAFlushThatFailsOnceLosesNothing(t *testing.T) {
 					if err := v.Save(file); err != nil {
 						t.Error(err)
 					}
-					t.Fatalf("flush %d, of %s, failed: %v\nagain: go test ./segment/crashimages -run TestCrashImages -v -replay %s",
+					t.Fatalf("flush %d, of %s, failed: %v\nagain: go test ./segment/crashimages -run 'TestCrashImages$' -v -replay %s",
 						n, disk.failed, v, file)
 				}
 				if err != nil {
@@ -99,6 +113,9 @@ func TestAFlushThatFailsOnceLosesNothing(t *testing.T) {
 					t.Logf("%d flushes failed, %d images", failed, total)
 					return
 				}
+				if stride == 0 {
+					return
+				}
 				failed++
 			}
 		})
@@ -107,6 +124,17 @@ func TestAFlushThatFailsOnceLosesNothing(t *testing.T) {
 
 // Data that a failed flush has left only in the page cache must reach the disk before the next start relies on it.
 func TestStartupRewritesDataAfterAFailedFlush(t *testing.T) {
+	skipIfShort(t)
+	restartAfterFailedFlushes(t, 10)
+}
+
+func TestStartupRewritesDataAfterAFailedFlush_Long(t *testing.T) {
+	skipIfShort(t)
+	restartAfterFailedFlushes(t, 1)
+}
+
+func restartAfterFailedFlushes(t *testing.T, stride int) {
+	t.Logf("again: -flush-phase %d", *flushPhase)
 	async := config(4000)
 	async.Durability = segment.Async
 	for name, script := range map[string]func(w *world){
@@ -129,7 +157,7 @@ func TestStartupRewritesDataAfterAFailedFlush(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for n := 1; ; n++ {
+			for n := 1 + *flushPhase%stride; ; n += stride {
 				c := &checker{scenario: name, seed: 8, dir: tempDir(t), seen: map[uint64]bool{}, syncsRecovered: true, customScript: func(w *world) {
 					w.open()
 					script(w)

@@ -28,6 +28,9 @@ type Options struct {
 // perRecording is the most images that are taken from one run. More runs find more bugs than more images of one run.
 const perRecording = 1000
 
+// minPerRecording keeps a small sample from spending its time on runs, each of which costs about as much as 20 images.
+const minPerRecording = 10
+
 // For one image in nestedEvery, the recovery is recorded too, and nestedImages images are taken from that recording.
 const (
 	nestedEvery  = 40
@@ -143,7 +146,7 @@ func (r *runner) one(n int) {
 	seed := r.o.Seed + uint64(n)
 	dir := filepath.Join(r.o.Dir, fmt.Sprintf("run-%d", n))
 	c := &checker{scenario: name, seed: seed, dir: dir, independent: r.o.Independent, seen: map[uint64]bool{}}
-	limit := min(perRecording, max(r.o.Images/(len(r.chosen)*3), 1))
+	limit := min(perRecording, max(r.o.Images/(len(r.chosen)*3), minPerRecording))
 	err := c.run(limit)
 	os.RemoveAll(dir)
 	r.mu.Lock()

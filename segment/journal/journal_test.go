@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"reflect"
+	"slices"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -88,19 +90,18 @@ func (x *tester) scan(t interface {
 }
 
 func equal(a, b []journal.Entry) bool {
-	if len(a) != len(b) {
-		return false
-	}
-	for i := range a {
-		if fmt.Sprint(a[i]) != fmt.Sprint(b[i]) {
-			return false
-		}
-	}
-	return true
+	return slices.EqualFunc(a, b, func(x, y journal.Entry) bool {
+		sameData := bytes.Equal(x.Data, y.Data)
+		x.Data, y.Data = nil, nil
+		return sameData && reflect.DeepEqual(x, y)
+	})
 }
 
 // Whatever is written comes back, in order, until it is recycled; what was recycled never does.
 func TestEntriesComeBackUntilTheyAreRecycled(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	root := t.TempDir()
 	runs := 0
 	rapid.Check(t, func(rt *rapid.T) {
@@ -389,6 +390,9 @@ func TestATornGroupIsNotMistakenForACorruptOne(t *testing.T) {
 
 // Any flipped bit in a group is reported and repaired, and no entry is lost.
 func TestAFlippedBitIsRepaired(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	for groups := 1; groups <= 2; groups++ {
 		x := newTester(t, t.TempDir(), 16<<10)
 		if err := x.j.Prepare(anySize); err != nil {

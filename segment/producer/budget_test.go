@@ -61,7 +61,17 @@ func TestInventedProducersOfManyLogsStayWithinTheBudget(t *testing.T) {
 }
 
 func TestLogsThatAreFilledOneAfterAnotherStayWithinTheBudget(t *testing.T) {
-	const size, logs = 100_000, 500
+	fillLogsInTurn(t, 20_000, 100)
+}
+
+func TestLogsThatAreFilledOneAfterAnotherStayWithinTheBudget_Long(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
+	fillLogsInTurn(t, 100_000, 500)
+}
+
+func fillLogsInTurn(t *testing.T, size, logs int64) {
 	for _, follower := range []bool{false, true} {
 		budget := NewBudget(size * producerBytes)
 		for range logs {
@@ -75,7 +85,7 @@ func TestLogsThatAreFilledOneAfterAnotherStayWithinTheBudget(t *testing.T) {
 				s.Update(b, id, 0)
 			}
 		}
-		limit := int64(refuseFactor*size + logs*minShare)
+		limit := int64(refuseFactor*float64(size)) + logs*minShare
 		if follower {
 			limit = hardFactor*size + logs*minShare
 		}

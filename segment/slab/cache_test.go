@@ -207,10 +207,21 @@ func TestTheMemoryOfDroppedDataIsReturnedSoon(t *testing.T) {
 }
 
 func TestDataBesideTheSlabOfAnIdleLogIsKept(t *testing.T) {
+	storeBesideIdleSlab(t, 8)
+}
+
+func TestDataBesideTheSlabOfAnIdleLogIsKept_Long(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
+	storeBesideIdleSlab(t, 64)
+}
+
+func storeBesideIdleSlab(t *testing.T, cacheChunks int) {
 	for c := range classes {
-		p := NewWithCache(16*ChunkSize, 64*ChunkSize)
+		p := NewWithCache(16*ChunkSize, int64(cacheChunks)*ChunkSize)
 		idle := p.GetCacheable(c)
-		all := store(t, p, c, 64*ChunkSize)
+		all := store(t, p, c, cacheChunks*ChunkSize)
 		wantReadable(t, p, all)
 		idle.Release()
 		p.Close()

@@ -82,7 +82,21 @@ func writeUntilKilled(dir string) error {
 // The kernel completes the writes of a killed process. They must end before the next process gets the lock, or they would
 // overwrite its data.
 func TestTheLockOfAKilledProcessIsFreeAfterItsWrites(t *testing.T) {
-	for range 5 {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
+	killWriters(t, 1)
+}
+
+func TestTheLockOfAKilledProcessIsFreeAfterItsWrites_Long(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
+	killWriters(t, 5)
+}
+
+func killWriters(t *testing.T, kills int) {
+	for range kills {
 		dir := t.TempDir()
 		cmd := exec.Command(os.Args[0])
 		cmd.Env = append(os.Environ(), writerDir+"="+dir)
