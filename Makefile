@@ -122,7 +122,7 @@ test: $(or $(BIN),$(if $(filter-out $(GO_SUITES),$(SUITE)),build))
 ##   go: the Go tests, with the invariant checks, on the io_uring and pwritev2 engines
 # The longest package starts first. The long packages mostly wait, so one more runs than there are processors.
 define test.go
-$(GO_TEST) -timeout 20m -p $$(($$(nproc) + 1)) -skip '_Long$$' ./tools/test/clustertest ./... $(ARGS)
+$(GO_TEST) -timeout 20m -p $$(($$(nproc) + 1)) -skip '_Long$$' ./tools/test/clustertest/... ./... $(ARGS)
 $(NO_URING) go test -C bench/mqload ./...
 $(NO_URING) go test -count=1 ./segment/uring ./segment/vfs
 endef

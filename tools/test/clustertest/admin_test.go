@@ -20,7 +20,7 @@ func TestAChangeIsVisibleOnTheBrokerThatAnswers(t *testing.T) {
 		created := n.Do(&kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 15_000, Topics: []kmsg.CreateTopicsRequestTopic{
 			{Topic: topic, NumPartitions: 1, ReplicationFactor: 3},
 		}}).(*kmsg.CreateTopicsResponse)
-		wantCode(t, "CreateTopics", created.Topics[0].ErrorCode, nil)
+		WantCode(t, "CreateTopics", created.Topics[0].ErrorCode, nil)
 		if len(n.Partition(topic, 0).Replicas) != 3 {
 			t.Fatalf("node %d does not know the topic that it has created", n.ID)
 		}
@@ -29,7 +29,7 @@ func TestAChangeIsVisibleOnTheBrokerThatAnswers(t *testing.T) {
 			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic,
 			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.ms", Value: new("12345")}},
 		}}}).(*kmsg.IncrementalAlterConfigsResponse)
-		wantCode(t, "IncrementalAlterConfigs", altered.Resources[0].ErrorCode, nil)
+		WantCode(t, "IncrementalAlterConfigs", altered.Resources[0].ErrorCode, nil)
 		described := n.Do(&kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{
 			{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{"retention.ms"}},
 		}}).(*kmsg.DescribeConfigsResponse)
@@ -38,7 +38,7 @@ func TestAChangeIsVisibleOnTheBrokerThatAnswers(t *testing.T) {
 		}
 
 		deleted := n.Do(&kmsg.DeleteTopicsRequest{Version: 5, TimeoutMillis: 15_000, TopicNames: []string{topic}}).(*kmsg.DeleteTopicsResponse)
-		wantCode(t, "DeleteTopics", deleted.Topics[0].ErrorCode, nil)
+		WantCode(t, "DeleteTopics", deleted.Topics[0].ErrorCode, nil)
 		if len(n.Partition(topic, 0).Replicas) != 0 {
 			t.Fatalf("node %d still knows the topic that it has deleted", n.ID)
 		}
@@ -48,8 +48,8 @@ func TestAChangeIsVisibleOnTheBrokerThatAnswers(t *testing.T) {
 func TestAnUnregisteredBrokerIsForgottenAndMayRegisterAgain(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 1})
-	c.CreateTopic("t", onAll)
-	c.Node(1).produce("t", "a")
+	c.CreateTopic("t", OnAll)
+	c.Node(1).Produce("t", "a")
 	c.Stop(c.Node(1))
 	registered := func() int {
 		req := &kmsg.DescribeClusterRequest{Version: 2, EndpointType: 1, IncludeFencedBrokers: true}
@@ -59,15 +59,15 @@ func TestAnUnregisteredBrokerIsForgottenAndMayRegisterAgain(t *testing.T) {
 		return c.Node(2).Do(&kmsg.UnregisterBrokerRequest{BrokerID: 1}).(*kmsg.UnregisterBrokerResponse).ErrorCode
 	}
 	before := registered()
-	wantCode(t, "UnregisterBroker", unregister(), nil)
+	WantCode(t, "UnregisterBroker", unregister(), nil)
 	if after := registered(); before != 3 || after != 2 {
 		t.Errorf("%d brokers before and %d after, want 3 and 2", before, after)
 	}
-	wantCode(t, "second UnregisterBroker", unregister(), kerr.BrokerIDNotRegistered)
+	WantCode(t, "second UnregisterBroker", unregister(), kerr.BrokerIDNotRegistered)
 
-	c.AwaitISR("t", 0, 2, 3).produce("t", "b")
+	c.AwaitISR("t", 0, 2, 3).Produce("t", "b")
 	c.Start(c.Node(1))
-	c.wantValues("t", 0, "a", "b")
+	c.WantValues("t", 0, "a", "b")
 }
 
 func TestAControllerWhoseDiskStallsOrFailsIsReplaced(t *testing.T) {
@@ -77,13 +77,13 @@ func TestAControllerWhoseDiskStallsOrFailsIsReplaced(t *testing.T) {
 		"stalled": (*segmenttest.Disk).Hold,
 		"failed":  func(d *segmenttest.Disk) { d.FailNext(unix.EIO) },
 	} {
-		sick := c.activeController()
+		sick := c.ActiveController()
 		fault(sick.Disks[0].Faults)
-		c.CreateTopic(topic, onAll)
+		c.CreateTopic(topic, OnAll)
 		c.Await("another controller is active", func() bool {
 			return slices.ContainsFunc(c.Controllers, func(n *Node) bool { return n != sick && n.Metric("controller_active") == 1 })
 		})
-		c.Node(1).produce(topic, "a")
+		c.Node(1).Produce(topic, "a")
 		c.Crash(sick)
 		c.Start(sick)
 	}
@@ -108,10 +108,10 @@ func TestTheNextControllerKnowsEveryTopicAndProducerID(t *testing.T) {
 			given[resp.ProducerID] = true
 			return true
 		})
-		active := c.activeController()
-		wantCode(t, "CreateTopics", n.Do(req).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode, nil)
+		active := c.ActiveController()
+		WantCode(t, "CreateTopics", n.Do(req).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode, nil)
 		c.Crash(active)
-		wantCode(t, "CreateTopics again", n.Do(req).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode, kerr.TopicAlreadyExists)
+		WantCode(t, "CreateTopics again", n.Do(req).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode, kerr.TopicAlreadyExists)
 		c.Start(active)
 	}
 }

@@ -79,7 +79,7 @@ func (c *Cluster) fillEvenly(topic string, partitions int32) {
 	for p := range partitions {
 		records = append(records, &kgo.Record{Topic: topic, Partition: p, Value: make([]byte, 10_000)})
 	}
-	must(c.t, c.Client().ProduceSync(c.t.Context(), records...).FirstErr())
+	Must(c.t, c.Client().ProduceSync(c.t.Context(), records...).FirstErr())
 }
 
 func TestADrainSurvivesAControllerFailover(t *testing.T) {
@@ -91,7 +91,7 @@ func TestADrainSurvivesAControllerFailover(t *testing.T) {
 
 	c.Node(2).Disks[0].Faults.Hold() // no move to broker 2 can end, and the others there have to wait
 	c.mustSetGoal(config.DrainingBrokers, "3")
-	first := c.activeController()
+	first := c.ActiveController()
 	c.Await("moves are waiting", func() bool { return first.Metric("controller_queued_moves") > 0 })
 	c.Crash(first)
 	c.Node(2).Disks[0].Faults.Resume()
@@ -124,7 +124,7 @@ func TestADeadBrokerCanBeDrained(t *testing.T) {
 	c.awaitGoalReached(config.DrainingBrokers)
 	c.awaitShares("t", [4]int{0, 2, 2, 0}, [4]int{0, 1, 1, 0})
 	for p := range int32(2) {
-		if n := len(c.awaitIdentical("t", p, 0).records); n != 1 {
+		if n := len(c.AwaitIdentical("t", p, 0).Records); n != 1 {
 			t.Errorf("partition %d has %d records", p, n)
 		}
 	}
@@ -145,7 +145,7 @@ func TestADrainingBrokerGetsNothingUntilTheDrainIsCancelled(t *testing.T) {
 	resp := c.Node(1).Do(&kmsg.AlterPartitionAssignmentsRequest{Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{
 		{Topic: "new", Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: []int32{3}}}},
 	}}).(*kmsg.AlterPartitionAssignmentsResponse)
-	wantCode(t, "a move to the draining broker", resp.Topics[0].Partitions[0].ErrorCode, kerr.InvalidReplicaAssignment)
+	WantCode(t, "a move to the draining broker", resp.Topics[0].Partitions[0].ErrorCode, kerr.InvalidReplicaAssignment)
 
 	c.mustSetGoal(config.DrainingBrokers, "")
 	c.Node(2).Disks[0].Faults.Resume()
@@ -168,29 +168,29 @@ func TestTheControllerRefusesImpossibleDrains(t *testing.T) {
 func TestABrokerInMaintenanceLeadsOnlyWhatNoOtherCan(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Props: map[string]string{"leader.imbalance.check.interval.seconds": "1"}})
-	c.CreateTopic("t", onAll)
+	c.CreateTopic("t", OnAll)
 	c.CreateTopic("single", [][]int32{{1}})
 	c.CreateTopic("pair", [][]int32{{2, 1}}, "min.insync.replicas", "1")
 	c.mustSetGoal(config.MaintenanceBrokers, "1")
-	c.awaitLeader("t", 2)
-	c.CreateTopic("new", onAll)
-	c.awaitLeader("new", 2)
+	c.AwaitLeader("t", 2)
+	c.CreateTopic("new", OnAll)
+	c.AwaitLeader("new", 2)
 
 	c.Stop(c.Node(1))
 	c.Start(c.Node(1))
 	c.AwaitISR("t", 0, 1, 2, 3)
 	c.AwaitISR("pair", 0, 1, 2)
-	c.awaitLeader("single", 1)
-	wantCode(t, "a preferred election", c.Node(2).elect(kadm.ElectPreferredReplica, "t"), kerr.PreferredLeaderNotAvailable)
+	c.AwaitLeader("single", 1)
+	WantCode(t, "a preferred election", c.Node(2).Elect(kadm.ElectPreferredReplica, "t"), kerr.PreferredLeaderNotAvailable)
 
 	c.Stop(c.Node(2))
-	c.awaitLeader("t", 3)
-	c.awaitLeader("pair", 1)
+	c.AwaitLeader("t", 3)
+	c.AwaitLeader("pair", 1)
 	c.Start(c.Node(2))
-	c.awaitLeader("pair", 2)
+	c.AwaitLeader("pair", 2)
 
 	c.mustSetGoal(config.MaintenanceBrokers, "")
-	c.awaitLeader("t", 1)
+	c.AwaitLeader("t", 1)
 }
 
 func TestABalanceEvensOutBrokersAndDisks(t *testing.T) {

@@ -83,7 +83,7 @@ func TestSafetySettingsOfAStandbyControllerApply(t *testing.T) {
 	}
 	c.Start(c.Nodes...)
 	c.CreateTopic("t", [][]int32{{1, 2, 3}})
-	standby := c.Controllers[slices.IndexFunc(c.Controllers, func(n *Node) bool { return n != c.activeController() })]
+	standby := c.Controllers[slices.IndexFunc(c.Controllers, func(n *Node) bool { return n != c.ActiveController() })]
 	c.Stop(standby)
 	delete(standby.Props, "unclean.leader.election.enable")
 	standby.Props["delete.topic.enable"], standby.Props["default.replication.factor"], standby.Props["min.insync.replicas"] = "false", "2", "3"
@@ -116,7 +116,7 @@ func TestACordonedBrokerGetsNoNewReplicas(t *testing.T) {
 	}
 	workDir, _ := os.Getwd()
 	relative, err := filepath.Rel(workDir, c.Node(2).Dirs[0])
-	must(t, err)
+	Must(t, err)
 	if err := c.Node(1).setBrokerConfig("2", "cordoned.log.dirs", relative); err != nil {
 		t.Fatal(err)
 	}

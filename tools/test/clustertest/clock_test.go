@@ -15,8 +15,6 @@ import (
 	"millrace/broker/queue/header"
 )
 
-const tenDays = 240 * time.Hour
-
 func frequentExpiry() map[string]string {
 	return map[string]string{"log.retention.check.interval.ms": "100", "offsets.retention.check.interval.ms": "100"}
 }
@@ -27,10 +25,10 @@ func (c *Cluster) awaitRetention(replicas []int32) {
 	c.t.Helper()
 	leader := c.Node(replicas[0])
 	for range 2 {
-		leader.produce("brief", "x")
-		end := leader.listOffset("brief", latest).Offset
+		leader.Produce("brief", "x")
+		end := leader.ListOffset("brief", Latest).Offset
 		c.Await("every replica has deleted the expired record", func() bool {
-			return !slices.ContainsFunc(replicas, func(id int32) bool { return c.Node(id).logStart("brief", end) != end })
+			return !slices.ContainsFunc(replicas, func(id int32) bool { return c.Node(id).LogStart("brief", end) != end })
 		})
 	}
 }
@@ -39,25 +37,25 @@ func TestAReplacedMachineWithAWrongClockDeletesNothing(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 1, Props: frequentExpiry()})
 	replaced := c.Node(1)
-	c.CreateTopic("t", onAll)
-	c.CreateTopic("brief", onAll, "retention.ms", "1")
-	replaced.produce("t", "a", "b", "c")
+	c.CreateTopic("t", OnAll)
+	c.CreateTopic("brief", OnAll, "retention.ms", "1")
+	replaced.Produce("t", "a", "b", "c")
 	c.Stop(replaced)
-	must(t, os.RemoveAll(replaced.Dirs[0]))
-	replaced.SetClockOffset(tenDays)
+	Must(t, os.RemoveAll(replaced.Dirs[0]))
+	replaced.SetClockOffset(TenDays)
 	c.Start(replaced)
 	for _, topic := range []string{"t", "brief"} {
 		c.AwaitISR(topic, 0, 1, 2, 3)
-		replaced.elect(kadm.ElectPreferredReplica, topic)
-		c.awaitLeader(topic, 1)
+		replaced.Elect(kadm.ElectPreferredReplica, topic)
+		c.AwaitLeader(topic, 1)
 	}
-	c.awaitRetention(onAll[0])
-	if start := replaced.listOffset("t", earliest).Offset; start != 0 {
+	c.awaitRetention(OnAll[0])
+	if start := replaced.ListOffset("t", Earliest).Offset; start != 0 {
 		t.Fatalf("the log starts at %d", start)
 	}
-	c.wantValues("t", 0, "a", "b", "c")
+	c.WantValues("t", 0, "a", "b", "c")
 
-	if offset := replaced.Metric("clock_offset_seconds"); offset < tenDays.Seconds()-5 || offset > tenDays.Seconds()+5 {
+	if offset := replaced.Metric("clock_offset_seconds"); offset < TenDays.Seconds()-5 || offset > TenDays.Seconds()+5 {
 		t.Errorf("the clock is reported as %v s ahead", offset)
 	}
 	for _, n := range c.Nodes {
@@ -86,7 +84,7 @@ func TestOneWrongClockDeletesAndReleasesNothing(t *testing.T) {
 		{name: "the first of two jumps", options: Options{Single: true}, joins: true, wrong: 1, jumps: true},
 		{name: "a single node jumps", options: Options{Single: true}, wrong: 1, jumps: true},
 	} {
-		for _, offset := range []time.Duration{tenDays, -tenDays} {
+		for _, offset := range []time.Duration{TenDays, -TenDays} {
 			t.Run(fmt.Sprint(k.name, " by ", offset), func(t *testing.T) {
 				t.Parallel()
 				k.run(t, offset)
@@ -109,7 +107,7 @@ func (k clockCase) start(t *testing.T, offset time.Duration) (c *Cluster, wrong 
 	c.Start(founders...)
 	c.Start(c.Nodes[len(founders):]...)
 	if k.wrong == 0 {
-		wrong = c.activeController()
+		wrong = c.ActiveController()
 	} else {
 		wrong = c.Node(k.wrong)
 	}
@@ -123,20 +121,20 @@ func (k clockCase) start(t *testing.T, offset time.Duration) (c *Cluster, wrong 
 
 func (k clockCase) run(t *testing.T, offset time.Duration) {
 	cluster, wrong, replicas := k.start(t, offset)
-	c, began := &delayCluster{Cluster: cluster, client: cluster.Client()}, time.Now()
-	leader, admin := c.Node(replicas[0]), kadm.NewClient(c.client)
+	c, began := &DelayCluster{Cluster: cluster, SharedClient: cluster.Client()}, time.Now()
+	leader, admin := c.Node(replicas[0]), kadm.NewClient(c.SharedClient)
 	c.CreateTopic("t", [][]int32{replicas}, "queue.features", "delay")
 	c.CreateTopic("stamped", [][]int32{replicas}, "message.timestamp.type", "LogAppendTime", "queue.features", "ttl", "message.ttl.ms", "86400000")
 	c.CreateTopic("brief", [][]int32{replicas}, "retention.ms", "1")
 	var groups, plain, delayed []string
 	write := func(name string) {
-		c.send(delayedBy(time.Hour, name), &kgo.Record{Topic: "stamped", Value: []byte(name)})
+		c.Send(DelayedBy(time.Hour, name), &kgo.Record{Topic: "stamped", Value: []byte(name)})
 		plain, delayed = append(plain, name), append(delayed, name)
 		for i := range 8 { // so that every broker coordinates one
 			var offsets kadm.Offsets
 			offsets.AddOffset("stamped", 0, 1, -1)
 			groups = append(groups, fmt.Sprint(name, i))
-			must(t, admin.CommitAllOffsets(t.Context(), groups[len(groups)-1], offsets))
+			Must(t, admin.CommitAllOffsets(t.Context(), groups[len(groups)-1], offsets))
 		}
 	}
 	check := func(retains bool) {
@@ -146,10 +144,10 @@ func (k clockCase) run(t *testing.T, offset time.Duration) {
 		if retains {
 			c.awaitRetention(replicas)
 		}
-		c.wantWaiting(append([]string{"tick"}, delayed...)...)
-		content, err := leader.read("stamped", 0, 0)
-		if err != nil || !slices.Equal(content.values(), plain) {
-			t.Fatalf("read %q, %v; want %q", content.values(), err, plain)
+		c.WantWaiting(append([]string{"tick"}, delayed...)...)
+		content, err := leader.Read("stamped", 0, 0)
+		if err != nil || !slices.Equal(content.Values(), plain) {
+			t.Fatalf("read %q, %v; want %q", content.Values(), err, plain)
 		}
 		consumer := c.Client(kgo.ConsumeTopics("stamped"))
 		for n := 0; n < len(plain); {
@@ -167,7 +165,7 @@ func (k clockCase) run(t *testing.T, offset time.Duration) {
 			}
 		}
 	}
-	c.send(delayRecord("tick", header.Cron, "@every 1s"))
+	c.Send(DelayRecord("tick", header.Cron, "@every 1s"))
 	write("before")
 	wrong.SetClockOffset(offset)
 	write("during")
@@ -188,68 +186,19 @@ func (k clockCase) run(t *testing.T, offset time.Duration) {
 	check(true)
 }
 
-func TestASingleNodeNoticesAJumpWhileItWasStopped(t *testing.T) {
-	c := startDelay(t, true)
-	n := c.Node(1)
-	c.send(delayedBy(time.Hour, "late"))
-	c.Stop(n)
-	n.SetClockOffset(12 * time.Hour)
-	c.Start(n)
-	c.wantDelivered(time.Now())
-	c.wantWaiting("late")
-	if !n.Logged("WARN", "the system clock has jumped") {
-		t.Error("no warning")
-	}
-}
-
-// The node cannot know whether the jump was a correction, so it accepts producers with either time.
-func TestAJumpOnASingleNodeRefusesNoProducer(t *testing.T) {
-	c := startDelay(t, true, "message.timestamp.before.max.ms", "60000")
-	for _, offset := range []time.Duration{tenDays, -tenDays} {
-		c.Node(1).SetClockOffset(offset)
-		for _, at := range []time.Time{time.Now(), time.Now().Add(offset)} {
-			c.send(&kgo.Record{Topic: "t", Timestamp: at})
-		}
-	}
-}
-
-func TestAScheduleContinuesAfterAllClocksAreSetBack(t *testing.T) {
-	t.Parallel()
-	cluster := New(t, Options{})
-	setClocks := func(offset time.Duration) {
-		for _, n := range cluster.Nodes {
-			n.SetClockOffset(offset)
-		}
-	}
-	setClocks(tenDays)
-	cluster.Start(cluster.Nodes...)
-	c, leader := &delayCluster{Cluster: cluster, client: cluster.Client()}, cluster.Node(1)
-	c.CreateTopic("t", onAll, "queue.features", "delay")
-	c.send(delayRecord("tick", header.Cron, "@every 1s"), delayRecord("hourly", header.Cron, "@every 1h"))
-	c.send(delayRecord("postponed", header.Cron, "@every 1s", header.DelayMs, "7200000"))
-	c.Await("an occurrence is released", func() bool { return leader.Metric("delay_released_total") >= 1 })
-	setClocks(0)
-	c.Await("the schedules are corrected", func() bool { return leader.Logged("rescheduled recurring messages") })
-	released := leader.Metric("delay_released_total")
-	c.Await("the schedule goes on", func() bool { return leader.Metric("delay_released_total") >= released+2 })
-	if hourly := c.wantWaiting("tick", "hourly", "postponed")[1]; time.Until(time.UnixMilli(hourly.DueMs)).Round(10*time.Minute) != time.Hour {
-		t.Errorf("the hourly message is due at %d", hourly.DueMs)
-	}
-}
-
 func TestANodeThatIsCutOffDoesNotApplyItsOldRetention(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 1, Props: frequentExpiry()})
 	const retention = time.Hour
 	cutOff, other := c.Node(1), c.Node(2)
-	c.CreateTopic("t", onAll, "retention.ms", fmt.Sprint(retention.Milliseconds()))
+	c.CreateTopic("t", OnAll, "retention.ms", fmt.Sprint(retention.Milliseconds()))
 	c.CreateTopic("brief", [][]int32{{2}}, "retention.ms", "1")
 	admin := kadm.NewClient(c.Client(kgo.SeedBrokers(other.Addr)))
 	expires := time.Now().Add(8 * time.Second)
-	must(t, c.Client().ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("a"), Timestamp: expires.Add(-retention)}).FirstErr())
+	Must(t, c.Client().ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("a"), Timestamp: expires.Add(-retention)}).FirstErr())
 	c.Cut(cutOff, c.Nodes...)
 	_, err := admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "retention.ms", Value: new("-1")}}, "t")
-	must(t, err)
+	Must(t, err)
 	c.Await("the old retention has passed", func() bool { return time.Now().After(expires) })
 	c.awaitRetention([]int32{2}) // the node that is cut off has had as many passes
 
@@ -257,5 +206,5 @@ func TestANodeThatIsCutOffDoesNotApplyItsOldRetention(t *testing.T) {
 	c.Heal()
 	c.Start(cutOff)
 	c.AwaitISR("t", 0, 1, 2, 3)
-	c.wantValues("t", 0, "a")
+	c.WantValues("t", 0, "a")
 }

@@ -101,13 +101,13 @@ func TestListingAndClosingConnectionsNeedRights(t *testing.T) {
 	c.CreateTopic("salaries", [][]int32{{1}})
 	root, etl := c.Client(), c.Client(kgo.ClientID("etl"), kgo.ConsumeTopics("salaries"))
 	alice, err := pool.CallerOf(brokertest.CallerContext(t, c.Node(1).Broker, "User:alice")).Client()
-	must(t, err)
+	Must(t, err)
 	allow := func(acls *kadm.ACLBuilder) {
 		_, err := kadm.NewClient(root).CreateACLs(t.Context(), acls.Allow("User:alice").Clusters().ResourcePatternType(kadm.ACLPatternLiteral))
-		must(t, err)
+		Must(t, err)
 	}
-	must(t, etl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}, &kgo.Record{Topic: "salaries"}).FirstErr())
-	must(t, etl.PollFetches(t.Context()).Err())
+	Must(t, etl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}, &kgo.Record{Topic: "salaries"}).FirstErr())
+	Must(t, etl.PollFetches(t.Context()).Err())
 	secret := awaitConnections(c, root, connections.Query{Topic: "salaries"}, hasConnections(2)).Connections
 	if !slices.ContainsFunc(secret, func(x connections.Connection) bool { return len(x.Fetched) == 1 && x.Produced == nil }) {
 		t.Errorf("no consumer among %+v", secret)

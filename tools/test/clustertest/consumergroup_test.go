@@ -11,16 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func quickConsumerGroups() map[string]string {
-	return map[string]string{
-		"offsets.topic.num.partitions":             "1",
-		"group.initial.rebalance.delay.ms":         "0",
-		"group.consumer.heartbeat.interval.ms":     "100",
-		"group.consumer.min.heartbeat.interval.ms": "100",
-		"group.consumer.assignment.interval.ms":    "100",
-	}
-}
-
 // deliveries counts how often the members of the group g have received each value.
 type deliveries struct {
 	c      *Cluster
@@ -84,7 +74,7 @@ func (c *Cluster) awaitStableGroup(groupType string) {
 
 func TestRollingMigrationBetweenGroupProtocolsDeliversEachRecordOnce(t *testing.T) {
 	t.Parallel()
-	c := Start(t, Options{Props: quickConsumerGroups()})
+	c := Start(t, Options{Props: QuickConsumerGroups()})
 	c.CreateTopic("t", [][]int32{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}})
 	load, d := c.startLoad("t", 3), &deliveries{c: c, counts: map[string]int{}}
 	classic := []kgo.Opt{kgo.ConsumeTopics("t")}
@@ -119,7 +109,7 @@ func TestRollingMigrationBetweenGroupProtocolsDeliversEachRecordOnce(t *testing.
 
 func TestRegularExpressionOfAConsumerGroupMatchesANewTopic(t *testing.T) {
 	t.Parallel()
-	c := Start(t, Options{Single: true, Props: quickConsumerGroups()})
+	c := Start(t, Options{Single: true, Props: QuickConsumerGroups()})
 	d, producer := &deliveries{c: c, counts: map[string]int{}}, c.Client()
 	create := func(topic string) {
 		c.CreateTopic(topic, [][]int32{{1}})

@@ -1,10 +1,7 @@
 package clustertest
 
 import (
-	"bytes"
 	"context"
-	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -12,44 +9,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// segmentWith returns the path of a segment of partition 0 that contains value, or "".
-func (n *Node) segmentWith(topic, value string) string {
-	paths, err := filepath.Glob(filepath.Join(n.Dirs[0], topic+"-0", "*.log"))
-	must(n.cluster.t, err)
-	for _, path := range paths {
-		if data, _ := os.ReadFile(path); bytes.Contains(data, []byte(value)) { // a running node may remove the file
-			return path
-		}
-	}
-	return ""
-}
-
-// flipBit changes one bit of a value in the node's segments.
-func (n *Node) flipBit(topic, value string) {
-	path := n.segmentWith(topic, value)
-	data, err := os.ReadFile(path)
-	must(n.cluster.t, err)
-	f, err := os.OpenFile(path, os.O_WRONLY, 0)
-	must(n.cluster.t, err)
-	defer f.Close()
-	_, err = f.WriteAt([]byte{value[0] ^ 1}, int64(bytes.Index(data, []byte(value))))
-	must(n.cluster.t, err)
-}
-
 // The lost part may have had tombstones that the leader has removed since.
 func TestADamagedReplicaOfACompactedTopicIsCopiedFromItsStart(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 1, Props: map[string]string{"log.commit": "direct"}})
-	c.CreateTopic("t", onAll, "cleanup.policy", "compact")
+	c.CreateTopic("t", OnAll, "cleanup.policy", "compact")
 	values := []string{"first", "the damaged record", "last"}
 	for _, v := range values {
-		c.Node(1).produce("t", v)
+		c.Node(1).Produce("t", v)
 	}
 	damaged := c.Node(2)
 	c.Crash(damaged)
-	damaged.flipBit("t", values[1])
+	damaged.FlipBit("t", values[1])
 	c.Start(damaged)
-	c.wantValues("t", 0, values...)
+	c.WantValues("t", 0, values...)
 	if !damaged.Logged("partition=t-0 offset=0", "the log is damaged") {
 		t.Error("the replica has kept the start of its log")
 	}
@@ -61,21 +34,21 @@ func TestACorruptReplicaIsRepairedAfterACrash(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := Start(t, Options{Controllers: 1, Props: map[string]string{"log.commit": "direct"}})
-			c.CreateTopic("t", onAll, "min.insync.replicas", "1")
+			c.CreateTopic("t", OnAll, "min.insync.replicas", "1")
 			values := []string{"first", "the damaged record", "last"}
-			c.Node(1).produce("t", values...)
+			c.Node(1).Produce("t", values...)
 			damaged := c.Node(id)
 			c.Crash(damaged)
-			damaged.flipBit("t", values[1])
+			damaged.FlipBit("t", values[1])
 			c.Start(damaged)
-			c.wantValues("t", 0, values...)
+			c.WantValues("t", 0, values...)
 
 			for _, n := range c.Brokers {
 				if n != damaged {
 					c.Stop(n)
 				}
 			}
-			c.wantValues("t", 0, values...)
+			c.WantValues("t", 0, values...)
 		})
 	}
 }
@@ -83,18 +56,18 @@ func TestACorruptReplicaIsRepairedAfterACrash(t *testing.T) {
 func TestALeaderWhoseDiskIsFullHandsOver(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 1})
-	c.CreateTopic("t", onAll)
+	c.CreateTopic("t", OnAll)
 	load := c.startLoad("t", 1)
 	load.awaitProgress(5)
 
-	c.CreateTopic("large", onAll)
+	c.CreateTopic("large", OnAll)
 	disk := c.Node(1).Disks[0]
 	disk.Full.Store(true)
 	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
 	defer cancel()
 	client := c.Client()
 	for range 4 { // more than a new segment has preallocated
-		must(t, client.ProduceSync(ctx, &kgo.Record{Topic: "large", Value: make([]byte, 900<<10)}).FirstErr())
+		Must(t, client.ProduceSync(ctx, &kgo.Record{Topic: "large", Value: make([]byte, 900<<10)}).FirstErr())
 	}
 	c.AwaitISR("large", 0, 2, 3)
 	load.awaitProgress(5)
@@ -107,7 +80,7 @@ func TestALeaderWhoseDiskIsFullHandsOver(t *testing.T) {
 func TestALogDirThatKeepsPausingGivesUpItsLeaderships(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 1, Props: map[string]string{"log.stall.timeout.ms": "2s"}})
-	c.CreateTopic("t", onAll)
+	c.CreateTopic("t", OnAll)
 	load := c.startLoad("t", 1)
 	load.awaitProgress(5)
 
@@ -136,7 +109,7 @@ func TestAFailedOrStalledLogDirGivesUpItsLeaderships(t *testing.T) {
 			sick.Dirs = append(sick.Dirs, sick.Dirs[0]+"-second")
 			sick.Props["cordoned.log.dirs"] = sick.Dirs[0]
 			c.Start(c.Nodes...)
-			c.CreateTopic("t", onAll)
+			c.CreateTopic("t", OnAll)
 			load := c.startLoad("t", 1)
 			load.awaitProgress(5)
 

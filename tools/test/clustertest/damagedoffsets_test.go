@@ -12,7 +12,7 @@ func TestACoordinatorOnADamagedReplicaReturnsNoOlderOffset(t *testing.T) {
 	t.Parallel()
 	const offsetsTopic = "__consumer_offsets"
 	c := Start(t, Options{Controllers: 1, Props: map[string]string{"offsets.topic.num.partitions": "1"}})
-	c.CreateTopic("t", onAll)
+	c.CreateTopic("t", OnAll)
 	admin := kadm.NewClient(c.Client())
 	for i, group := range []string{"g", "g", "other"} { // in the last batch, the damage would pass for a torn write
 		var offsets kadm.Offsets
@@ -23,7 +23,7 @@ func TestACoordinatorOnADamagedReplicaReturnsNoOlderOffset(t *testing.T) {
 	replicas := first.Partition(offsetsTopic, 0).Replicas
 	damaged := c.Node(replicas[1])
 	c.Stop(damaged)
-	damaged.flipBit(offsetsTopic, "<commit 1>")
+	damaged.FlipBit(offsetsTopic, "<commit 1>")
 	c.Start(damaged) // a clean start reads no records
 	c.AwaitISR(offsetsTopic, 0, 1, 2, 3)
 
@@ -47,7 +47,7 @@ func TestACoordinatorOnTheLastRunningReplicaWaitsForAnIntactOne(t *testing.T) {
 	t.Parallel()
 	const offsetsTopic = "__consumer_offsets"
 	c := Start(t, Options{Controllers: 1, Props: map[string]string{"offsets.topic.num.partitions": "1"}})
-	c.CreateTopic("t", onAll)
+	c.CreateTopic("t", OnAll)
 	admin := kadm.NewClient(c.Client())
 	for i, group := range []string{"g", "g", "other"} {
 		var offsets kadm.Offsets
@@ -59,7 +59,7 @@ func TestACoordinatorOnTheLastRunningReplicaWaitsForAnIntactOne(t *testing.T) {
 	c.Stop(c.Node(1))
 	c.Stop(c.Node(2))
 	c.Stop(damaged)
-	damaged.flipBit(offsetsTopic, "<commit 1>")
+	damaged.FlipBit(offsetsTopic, "<commit 1>")
 	c.Start(damaged)
 	c.Await("the coordinator has met the damage", func() bool {
 		return damaged.Logged("failed to load a partition") || damaged.Logged("internal topic is corrupt")
@@ -69,7 +69,7 @@ func TestACoordinatorOnTheLastRunningReplicaWaitsForAnIntactOne(t *testing.T) {
 		t.Fatalf("the damaged replica has answered %+v", resp.Topics)
 	}
 	c.Start(c.Node(1), c.Node(2))
-	resp := askCoordinator(c, 0, "g", fetch, func(r *kmsg.OffsetFetchResponse) int16 { return r.ErrorCode })
+	resp := AskCoordinator(c, 0, "g", fetch, func(r *kmsg.OffsetFetchResponse) int16 { return r.ErrorCode })
 	if got := resp.Topics[0].Partitions[0].Offset; got != 1 {
 		t.Errorf("the committed offset is %d, want 1", got)
 	}

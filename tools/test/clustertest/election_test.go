@@ -17,31 +17,31 @@ func TestRequestsWithAnotherLeaderEpochAreRefusedAndNameTheLeader(t *testing.T) 
 	t.Parallel()
 	c := Start(t, Options{})
 	former := c.Node(1)
-	c.CreateTopic("t", onAll)
-	former.produce("t", "a")
+	c.CreateTopic("t", OnAll)
+	former.Produce("t", "a")
 	c.Stop(former)
 	c.Start(former)
 	leader := c.AwaitISR("t", 0, 1, 2, 3)
-	c.wantValues("t", 0, "a")
+	c.WantValues("t", 0, "a")
 	epoch := leader.Partition("t", 0).LeaderEpoch
 	metadata := leader.Do(&kmsg.MetadataRequest{Version: 12}).(*kmsg.MetadataResponse)
 
 	for _, n := range c.Brokers {
 		for asked, want := range map[int32]error{epoch - 1: kerr.FencedLeaderEpoch, epoch: nil, epoch + 1: kerr.UnknownLeaderEpoch} {
-			req := fetchRequest("t", 0)
+			req := FetchRequest("t", 0)
 			req.Version, req.Topics[0].TopicID = 16, metadata.Topics[0].TopicID
 			req.Topics[0].Partitions[0].CurrentLeaderEpoch = asked
-			p := n.fetch(req)
-			wantCode(t, fmt.Sprintf("fetch from node %d with epoch %d in epoch %d", n.ID, asked, epoch), p.ErrorCode, want)
+			p := n.Fetch(req)
+			WantCode(t, fmt.Sprintf("fetch from node %d with epoch %d in epoch %d", n.ID, asked, epoch), p.ErrorCode, want)
 			if hint := p.CurrentLeader; asked < epoch && (hint.LeaderID != leader.ID || hint.LeaderEpoch != epoch) {
 				t.Errorf("node %d names leader %d in epoch %d, want %d in %d", n.ID, hint.LeaderID, hint.LeaderEpoch, leader.ID, epoch)
 			}
 		}
 	}
 
-	resp := former.Do(produceRequest("t", acksAll, Timeout, "b")).(*kmsg.ProduceResponse)
+	resp := former.Do(ProduceRequest("t", AcksAll, Timeout, "b")).(*kmsg.ProduceResponse)
 	p := resp.Topics[0].Partitions[0]
-	wantCode(t, "produce to the former leader", p.ErrorCode, kerr.NotLeaderForPartition)
+	WantCode(t, "produce to the former leader", p.ErrorCode, kerr.NotLeaderForPartition)
 	if p.CurrentLeader.LeaderID != leader.ID || p.CurrentLeader.LeaderEpoch != epoch ||
 		len(resp.Brokers) != 1 || fmt.Sprintf("%s:%d", resp.Brokers[0].Host, resp.Brokers[0].Port) != leader.Addr {
 		t.Errorf("the response names %+v at %+v, want node %d in epoch %d at %s", p.CurrentLeader, resp.Brokers, leader.ID, epoch, leader.Addr)
@@ -52,25 +52,25 @@ func TestRequestsWithAnotherLeaderEpochAreRefusedAndNameTheLeader(t *testing.T) 
 func TestReplicasDoNotDivergeWhenEachLeaderCrashesAfterOneRecord(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 1})
-	c.CreateTopic("t", onAll, "min.insync.replicas", "1")
+	c.CreateTopic("t", OnAll, "min.insync.replicas", "1")
 	var acked []string
 	for round := range 100 {
 		var leader *Node
 		c.Await("a broker leads", func() bool {
-			i := slices.IndexFunc(c.Brokers, func(n *Node) bool { return n.listOffset("t", earliest).ErrorCode == 0 })
+			i := slices.IndexFunc(c.Brokers, func(n *Node) bool { return n.ListOffset("t", Earliest).ErrorCode == 0 })
 			leader = c.Brokers[max(i, 0)]
 			return i >= 0
 		})
-		if value := fmt.Sprint("committed ", round); round%2 == 0 && leader.tryProduce("t", acksAll, Timeout, value) == 0 {
+		if value := fmt.Sprint("committed ", round); round%2 == 0 && leader.TryProduce("t", AcksAll, Timeout, value) == 0 {
 			acked = append(acked, value)
 		}
 		c.Cut(leader, c.Brokers...)
-		leader.tryProduce("t", 1, Timeout, fmt.Sprint("uncommitted ", round))
+		leader.TryProduce("t", 1, Timeout, fmt.Sprint("uncommitted ", round))
 		c.Crash(leader)
 		c.Heal()
 		c.Start(leader)
 	}
-	stored := c.awaitIdentical("t", 0, 0).values()
+	stored := c.AwaitIdentical("t", 0, 0).Values()
 	if kept := slices.DeleteFunc(stored, func(v string) bool { return !slices.Contains(acked, v) }); len(acked) == 0 || !slices.Equal(kept, acked) {
 		t.Errorf("the log has %q of the acknowledged records %q", kept, acked)
 	}
@@ -80,11 +80,11 @@ func TestReplicasDoNotDivergeWhenEachLeaderCrashesAfterOneRecord(t *testing.T) {
 func loseISR(c *Cluster, topics ...string) {
 	c.t.Helper()
 	for _, topic := range topics {
-		c.Node(1).produce(topic, "kept")
+		c.Node(1).Produce(topic, "kept")
 	}
 	c.Stop(c.Node(2))
 	for _, topic := range topics {
-		c.AwaitISR(topic, 0, 1, 3).produce(topic, "lost")
+		c.AwaitISR(topic, 0, 1, 3).Produce(topic, "lost")
 	}
 	c.Crash(c.Node(1), c.Node(3))
 	c.Start(c.Node(2))
@@ -95,60 +95,60 @@ func TestUncleanElectionsHappenOnlyOnRequestAndAreLogged(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 1, Props: map[string]string{"auto.leader.rebalance.enable": "false", "leader.imbalance.check.interval.seconds": "1"}})
 	controller := c.Controllers[0]
-	c.CreateTopic("enabled", onAll, "unclean.leader.election.enable", "true")
-	c.CreateTopic("requested", onAll)
-	c.CreateTopic("clean", onAll)
+	c.CreateTopic("enabled", OnAll, "unclean.leader.election.enable", "true")
+	c.CreateTopic("requested", OnAll)
+	c.CreateTopic("clean", OnAll)
 	loseISR(c, "enabled", "requested", "clean")
 
-	c.awaitLeader("enabled", 2)
-	c.awaitLeader("requested", -1)
-	wantCode(t, "unclean election", c.Node(2).elect(kadm.ElectLiveReplica, "requested"), nil)
-	c.awaitLeader("requested", 2)
-	c.awaitLeader("clean", -1)
+	c.AwaitLeader("enabled", 2)
+	c.AwaitLeader("requested", -1)
+	WantCode(t, "unclean election", c.Node(2).Elect(kadm.ElectLiveReplica, "requested"), nil)
+	c.AwaitLeader("requested", 2)
+	c.AwaitLeader("clean", -1)
 	if offline, unclean := controller.Metric("controller_offline_partitions"), controller.Metric("controller_unclean_elections_total"); offline != 1 || unclean != 2 {
 		t.Errorf("%v offline partitions and %v unclean elections, want 1 and 2", offline, unclean)
 	}
 
 	c.Start(c.Node(1), c.Node(3))
-	c.wantValues("clean", 0, "kept", "lost")
+	c.WantValues("clean", 0, "kept", "lost")
 	for _, topic := range []string{"enabled", "requested"} {
-		c.wantValues(topic, 0, "kept")
+		c.WantValues(topic, 0, "kept")
 		if !controller.Logged("level=WARN", "unclean leader election", topic) {
 			t.Errorf("the controller has not warned of the election for %s", topic)
 		}
 	}
 
-	c.awaitLeader("enabled", 2)
-	wantCode(t, "preferred election", c.Node(3).elect(kadm.ElectPreferredReplica, "enabled"), nil)
+	c.AwaitLeader("enabled", 2)
+	WantCode(t, "preferred election", c.Node(3).Elect(kadm.ElectPreferredReplica, "enabled"), nil)
 	if leader := c.Node(3).Partition("enabled", 0).Leader; leader != 1 {
 		t.Errorf("the leader is %d after a preferred election, want 1", leader)
 	}
-	wantCode(t, "second preferred election", c.Node(3).elect(kadm.ElectPreferredReplica, "enabled"), kerr.ElectionNotNeeded)
+	WantCode(t, "second preferred election", c.Node(3).Elect(kadm.ElectPreferredReplica, "enabled"), kerr.ElectionNotNeeded)
 }
 
 func TestPreferredLeadersAreRestoredButNeverUncleanly(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 1, Props: map[string]string{"leader.imbalance.check.interval.seconds": "1"}})
-	c.CreateTopic("t", onAll)
-	c.Node(1).produce("t", "a")
+	c.CreateTopic("t", OnAll)
+	c.Node(1).Produce("t", "a")
 	c.Stop(c.Node(1), c.Node(2))
 	c.Start(c.Node(2))
-	c.AwaitISR("t", 0, 2, 3).produce("t", "b")
+	c.AwaitISR("t", 0, 2, 3).Produce("t", "b")
 	c.Crash(c.Node(2), c.Node(3))
 	c.Start(c.Node(1))
-	c.awaitLeader("t", -1)
+	c.AwaitLeader("t", -1)
 	time.Sleep(1500 * time.Millisecond) // one check for imbalance
-	c.awaitLeader("t", -1)
+	c.AwaitLeader("t", -1)
 
 	c.Start(c.Node(2), c.Node(3))
-	c.awaitLeader("t", 1)
-	c.wantValues("t", 0, "a", "b")
+	c.AwaitLeader("t", 1)
+	c.WantValues("t", 0, "a", "b")
 }
 
 func TestTheLatestOffsetNeverDecreasesAcrossElections(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 1})
-	c.CreateTopic("t", onAll)
+	c.CreateTopic("t", OnAll)
 	load := c.startLoad("t", 1)
 	load.awaitProgress(1)
 
@@ -161,7 +161,7 @@ func TestTheLatestOffsetNeverDecreasesAcrossElections(t *testing.T) {
 		var highest int64
 		for i := 0; ctx.Err() == nil; i++ {
 			time.Sleep(time.Millisecond)
-			resp, err := listOffsetsRequest("t", latest).RequestWith(ctx, client.SeedBrokers()[i%3])
+			resp, err := ListOffsetsRequest("t", Latest).RequestWith(ctx, client.SeedBrokers()[i%3])
 			if err != nil {
 				continue
 			}
@@ -185,7 +185,7 @@ func TestTheLatestOffsetNeverDecreasesAcrossElections(t *testing.T) {
 		}
 		c.Start(c.Node(1))
 		c.AwaitISR("t", 0, 1, 2, 3)
-		wantCode(t, "preferred election", c.Node(1).elect(kadm.ElectPreferredReplica, "t"), nil)
+		WantCode(t, "preferred election", c.Node(1).Elect(kadm.ElectPreferredReplica, "t"), nil)
 		load.awaitProgress(1)
 	}
 	stop()

@@ -13,7 +13,7 @@ import (
 func (n *Node) snapshot() (rollBack func()) {
 	d := n.Disks[0]
 	position := d.Position()
-	return func() { must(n.cluster.t, d.restore(n.Dirs[0], position)) }
+	return func() { Must(n.cluster.t, d.restore(n.Dirs[0], position)) }
 }
 
 // hideRollbacks restarts the controllers, which would otherwise recognize a disk that was rolled back by its metadata log.
@@ -22,27 +22,22 @@ func (c *Cluster) hideRollbacks() {
 	c.Start(c.Controllers...)
 }
 
-func (c *Cluster) awaitLogged(n *Node, parts ...string) {
-	c.t.Helper()
-	c.Await(fmt.Sprintf("node %d logs %q", n.ID, parts), func() bool { return n.Logged(parts...) })
-}
-
 // Broker 2 leaves an ISR that stays large enough, so only brokers 1 and 3 are eligible. Broker 3 comes back last.
 func TestRolledBackReplicaIsNotElectedWhileAnotherEligibleOneIsDown(t *testing.T) {
 	for name, witnessHasAll := range map[string]bool{"a running replica has more": true, "no running replica has more": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := Start(t, Options{Controllers: 1})
-			c.CreateTopic("t", onAll)
+			c.CreateTopic("t", OnAll)
 			rolledBack, witness, last := c.Node(1), c.Node(2), c.Node(3)
-			rolledBack.produce("t", "a")
+			rolledBack.Produce("t", "a")
 			rollBack := rolledBack.snapshot()
 			if witnessHasAll {
-				rolledBack.produce("t", "b", "c")
+				rolledBack.Produce("t", "b", "c")
 			}
 			c.Stop(witness)
 			if !witnessHasAll {
-				c.AwaitISR("t", 0, 1, 3).produce("t", "b", "c")
+				c.AwaitISR("t", 0, 1, 3).Produce("t", "b", "c")
 			}
 			c.Crash(rolledBack, last)
 			rollBack()
@@ -54,7 +49,7 @@ func TestRolledBackReplicaIsNotElectedWhileAnotherEligibleOneIsDown(t *testing.T
 				return witness.Partition("t", 0).Leader >= 0 || controller.Logged("no leader is safe", "t-0", "start brokers [3]")
 			})
 			c.Start(last)
-			c.wantValues("t", 0, "a", "b", "c")
+			c.WantValues("t", 0, "a", "b", "c")
 		})
 	}
 }
@@ -64,22 +59,22 @@ func TestAnyTwoNodesResumeWithEveryRecordAfterAllCrashAndOneIsRolledBack(t *test
 		t.Run(fmt.Sprint("without node ", down+1), func(t *testing.T) {
 			t.Parallel()
 			c := Start(t, Options{})
-			c.CreateTopic("t", onAll)
+			c.CreateTopic("t", OnAll)
 			up := slices.Delete(slices.Clone(c.Nodes), down, down+1)
-			c.Node(1).produce("t", "a")
+			c.Node(1).Produce("t", "a")
 			want := []string{"a"}
 			var rollBack func()
 			c.Await("the rollback spans no change of the metadata, after which the voters would wait", func() bool {
 				applied := up[0].Metric("quorum_applied_offset")
 				rollBack = up[0].snapshot()
-				c.Node(1).produce("t", "b", "c")
+				c.Node(1).Produce("t", "b", "c")
 				want = append(want, "b", "c")
 				return up[0].Metric("quorum_log_end_offset") == applied
 			})
 			c.Crash(c.Nodes...)
 			rollBack()
 			c.Start(up...)
-			c.wantValues("t", 0, want...)
+			c.WantValues("t", 0, want...)
 		})
 	}
 }
@@ -90,10 +85,10 @@ func TestFollowerKeepsCommittedRecordsUntilAnUncleanElection(t *testing.T) {
 	c := Start(t, Options{Controllers: 1})
 	c.CreateTopic("t", [][]int32{{1, 2}}, "min.insync.replicas", "1")
 	rolledBack, keeper := c.Node(1), c.Node(2)
-	rolledBack.produce("t", "a")
+	rolledBack.Produce("t", "a")
 	rollBack := rolledBack.snapshot()
-	rolledBack.produce("t", "b")
-	c.Await("the follower knows that b is committed", func() bool { return keeper.fetch(fetchRequest("t", 0)).HighWatermark == 2 })
+	rolledBack.Produce("t", "b")
+	c.Await("the follower knows that b is committed", func() bool { return keeper.Fetch(FetchRequest("t", 0)).HighWatermark == 2 })
 	c.Stop(c.Node(3), keeper)
 	c.Crash(rolledBack)
 	rollBack()
@@ -106,8 +101,8 @@ func TestFollowerKeepsCommittedRecordsUntilAnUncleanElection(t *testing.T) {
 		return keeper.Logged("level=ERROR", "the leader lacks committed records", "t-0") || keeper.Logged("truncated the log", "t-0")
 	})
 	c.Stop(rolledBack)
-	must(t, os.RemoveAll(rolledBack.Dirs[0]))
+	Must(t, os.RemoveAll(rolledBack.Dirs[0]))
 	c.Start(rolledBack)
-	wantCode(t, "unclean election", keeper.elect(kadm.ElectLiveReplica, "t"), nil)
-	c.wantValues("t", 0, "a", "b")
+	WantCode(t, "unclean election", keeper.Elect(kadm.ElectLiveReplica, "t"), nil)
+	c.WantValues("t", 0, "a", "b")
 }

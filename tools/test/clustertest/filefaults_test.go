@@ -14,7 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -30,12 +29,12 @@ func (n *Node) changeJournal(value string, at, size int) {
 	paths, _ := filepath.Glob(filepath.Join(n.Dirs[0], ".journal", "*"))
 	for _, path := range paths {
 		data, err := os.ReadFile(path)
-		must(n.cluster.t, err)
+		Must(n.cluster.t, err)
 		if i := bytes.Index(data, []byte(value)); i >= 0 {
 			for j := range size {
 				data[i+at+j] ^= 1
 			}
-			must(n.cluster.t, os.WriteFile(path, data, 0o644))
+			Must(n.cluster.t, os.WriteFile(path, data, 0o644))
 			return
 		}
 	}
@@ -46,13 +45,13 @@ func crashWithRecordsInTheJournal(t *testing.T, values []string) (*Cluster, *Nod
 	t.Parallel()
 	c := Start(t, Options{Single: true, Props: map[string]string{"log.commit": "journal"}})
 	c.CreateTopic("t", [][]int32{{1}})
-	c.Node(1).produce("t", values...)
+	c.Node(1).Produce("t", values...)
 	c.Crash(c.Node(1))
 	return c, c.Node(1)
 }
 
 func TestAFlippedBitInTheJournalCostsNoRecord(t *testing.T) {
-	values := numberedValues(5)
+	values := NumberedValues(5)
 	c, n := crashWithRecordsInTheJournal(t, values)
 	n.changeJournal(values[1], 0, 1)
 	n.changeJournal(values[4], 0, 1)
@@ -61,87 +60,39 @@ func TestAFlippedBitInTheJournalCostsNoRecord(t *testing.T) {
 }
 
 func TestACorruptRecordInTheJournalDoesNotKeepTheNodeFromStarting(t *testing.T) {
-	values := numberedValues(5)
+	values := NumberedValues(5)
 	c, n := crashWithRecordsInTheJournal(t, values)
 	n.changeJournal(values[1], 0, 8)
 	c.Start(n)
-	c.awaitLeader("t", 1)
-	wantCode(t, "fetch", n.fetch(fetchRequest("t", 1)).ErrorCode, kerr.CorruptMessage)
-	c.Await("the later records are served", func() bool { return bytes.Contains(n.fetch(fetchRequest("t", 4)).RecordBatches, []byte(values[4])) })
+	c.AwaitLeader("t", 1)
+	WantCode(t, "fetch", n.Fetch(FetchRequest("t", 1)).ErrorCode, kerr.CorruptMessage)
+	c.Await("the later records are served", func() bool { return bytes.Contains(n.Fetch(FetchRequest("t", 4)).RecordBatches, []byte(values[4])) })
 }
 
 func TestANodeThatCannotTellWhoseRecordsAreLostNamesAWayToStart(t *testing.T) {
-	values := numberedValues(5)
+	values := NumberedValues(5)
 	c, n := crashWithRecordsInTheJournal(t, values)
 	n.changeJournal(values[1], -90, 8) // in the header of its entry
 	file := filepath.Join(n.Dirs[0], ".millrace_damaged")
 	if err := n.TryStart(t.Context()); err == nil || !strings.Contains(err.Error(), "remove "+file) {
 		t.Fatalf("the start returns %v", err)
 	}
-	must(t, os.Remove(file))
+	Must(t, os.Remove(file))
 	c.Start(n)
-	c.awaitLeader("t", 1)
-	c.Await("the later records are served", func() bool { return bytes.Contains(n.fetch(fetchRequest("t", 4)).RecordBatches, []byte(values[4])) })
+	c.AwaitLeader("t", 1)
+	c.Await("the later records are served", func() bool { return bytes.Contains(n.Fetch(FetchRequest("t", 4)).RecordBatches, []byte(values[4])) })
 }
 
 func TestASingleNodeReportsThatItsJournalWasRemoved(t *testing.T) {
 	c, n := crashWithRecordsInTheJournal(t, nil)
 	c.Start(n)
 	c.Await("the metadata is in its segment", func() bool { return n.Metric("log_checkpoints_total") > 0 })
-	n.produce("t", numberedValues(5)...)
+	n.Produce("t", NumberedValues(5)...)
 	c.Crash(n)
-	must(t, os.RemoveAll(filepath.Join(n.Dirs[0], ".journal")))
+	Must(t, os.RemoveAll(filepath.Join(n.Dirs[0], ".journal")))
 	c.Start(n)
-	c.awaitLogged(n, "ERROR", "files of the commit journal are missing")
-	n.awaitHealth(func(h *health.Report) []string { return slices.Concat(h.Problems, h.Warnings) }, "t-0")
-}
-
-// awaitReleased waits until the log has a released copy of each value from an offset on.
-func (c *delayCluster) awaitReleased(n *Node, offset int64, want ...string) {
-	c.t.Helper()
-	c.Await(fmt.Sprintf("%q are released", want), func() bool {
-		content, _ := n.read("t", 0, offset)
-		return slices.Equal(content.values(), want)
-	})
-}
-
-func TestACorruptRecordKeepsNoLaterDelayedMessageFromBeingIndexed(t *testing.T) {
-	c := startDelay(t, true)
-	n := c.Node(1)
-	c.send(delayedBy(time.Hour, "<before>"))
-	c.send(delayRecord("<corrupt>"))
-	c.send(delayedBy(time.Hour, "<after>"))
-	c.Stop(n)
-	n.flipBit("t", "<corrupt>")
-	c.Start(n)
-	c.send(delayedBy(time.Millisecond, "<due>"))
-	c.awaitReleased(n, 3, "<due>")
-	c.wantWaiting("<before>", "<after>")
-}
-
-// Retention has the leader read the waiting messages, as a release does.
-func TestRetentionKeepsACorruptDelayedMessageUntilItIsTrimmed(t *testing.T) {
-	c := startDelay(t, true, "segment.bytes", fmt.Sprint(1<<20))
-	n := c.Node(1)
-	c.send(delayedBy(time.Hour, "<corrupt>"))
-	c.send(delayedBy(time.Hour, "<intact>"))
-	for range 25 {
-		c.send(delayRecord(strings.Repeat("x", 100<<10)))
-	}
-	c.Stop(n)
-	c.Start(n)
-	c.wantWaiting("<corrupt>", "<intact>")
-	n.flipBit("t", "<corrupt>")
-	_, err := kadm.NewClient(c.client).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "retention.bytes", Value: new("1")}}, "t")
-	must(t, err)
-	c.Await("the intact message is carried forward", func() bool { return n.Metric("delay_carried_total") > 0 })
-	c.wantWaiting("<intact>")
-	if start := n.listOffset("t", -2).Offset; start != 0 {
-		t.Fatalf("the log starts at %d", start)
-	}
-	deleteRecords(t, c.Cluster, "t", 0, 1)
-	c.Await("the first segment is deleted", func() bool { return n.listOffset("t", -2).Offset > 1 })
-	c.wantWaiting("<intact>")
+	c.AwaitLogged(n, "ERROR", "files of the commit journal are missing")
+	n.AwaitHealth(func(h *health.Report) []string { return slices.Concat(h.Problems, h.Warnings) }, "t-0")
 }
 
 // faultTopics has the configs of topics that together have every kind of derived file.
@@ -166,14 +117,14 @@ func (w *faultWorkload) write(transactions int) {
 		commit := w.rnd.IntN(2) == 0
 		key := fmt.Sprint("k", w.rnd.IntN(4))
 		value := fmt.Sprintf("%s %x %s", key, w.rnd.Uint64(), strings.Repeat("x", 300<<10))
-		records := []*kgo.Record{delayedBy(time.Hour, value[:12])}
+		records := []*kgo.Record{DelayedBy(time.Hour, value[:12])}
 		records[0].Topic = "queue"
 		for topic := range faultTopics {
 			records = append(records, &kgo.Record{Topic: topic, Key: []byte(key), Value: []byte(value)})
 		}
-		must(w.t, client.BeginTransaction())
-		must(w.t, client.ProduceSync(w.t.Context(), records...).FirstErr())
-		must(w.t, client.EndTransaction(w.t.Context(), kgo.TransactionEndTry(commit)))
+		Must(w.t, client.BeginTransaction())
+		Must(w.t, client.ProduceSync(w.t.Context(), records...).FirstErr())
+		Must(w.t, client.EndTransaction(w.t.Context(), kgo.TransactionEndTry(commit)))
 		if commit {
 			w.committed, w.waiting = append(w.committed, value[:12]), append(w.waiting, value[:12])
 		}
@@ -255,7 +206,7 @@ func damageFiles(t *testing.T, rnd *rand.Rand, crash bool) {
 		client := c.Client()
 		defer client.Close()
 		for topic := range faultTopics {
-			must(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Key: []byte(key), Value: []byte(value)}).FirstErr())
+			Must(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Key: []byte(key), Value: []byte(value)}).FirstErr())
 		}
 	}
 	for topic, configs := range faultTopics {
@@ -265,9 +216,9 @@ func damageFiles(t *testing.T, rnd *rand.Rand, crash bool) {
 	w.write(8)
 	c.Stop(n)
 	dir, old, stopped := n.Dirs[0], filepath.Join(tempDir(t), "old"), filepath.Join(tempDir(t), "stopped")
-	must(t, os.CopyFS(old, os.DirFS(dir)))
+	Must(t, os.CopyFS(old, os.DirFS(dir)))
 	// An index that has to be rebuilt is saved at once.
-	must(t, os.WriteFile(filepath.Join(dir, "queue-0", "delay.checkpoint"), nil, 0o644))
+	Must(t, os.WriteFile(filepath.Join(dir, "queue-0", "delay.checkpoint"), nil, 0o644))
 	c.Start(n)
 	w.write(8)
 	sendToAll("end", "end")
@@ -275,26 +226,26 @@ func damageFiles(t *testing.T, rnd *rand.Rand, crash bool) {
 		files, _ := filepath.Glob(filepath.Join(dir, "queue-0", "*.lookup"))
 		return len(files) > 0
 	})
-	must(t, w.check("queue"))
+	Must(t, w.check("queue"))
 	if crash {
 		c.Crash(n)
 	} else {
 		c.Stop(n)
 	}
-	must(t, os.CopyFS(stopped, os.DirFS(dir)))
+	Must(t, os.CopyFS(stopped, os.DirFS(dir)))
 	derived := func(name string) bool {
 		return !strings.Contains(name, ".log") && !strings.HasPrefix(name, ".journal") && !strings.HasPrefix(name, "__cluster_metadata") &&
 			name != "meta.properties" && filepath.Base(name) != "partition.metadata"
 	}
 	for range *fileFaults {
 		fault, err := segmenttest.DamageRandomFile(rnd, dir, old, derived)
-		must(t, err)
+		Must(t, err)
 		t.Log(fault)
 		c.Start(n)
 		for topic := range faultTopics {
-			must(t, w.check(topic))
+			Must(t, w.check(topic))
 		}
 		c.Stop(n)
-		must(t, errors.Join(os.RemoveAll(dir), os.CopyFS(dir, os.DirFS(stopped))))
+		Must(t, errors.Join(os.RemoveAll(dir), os.CopyFS(dir, os.DirFS(stopped))))
 	}
 }

@@ -88,23 +88,14 @@ func (c *Cluster) wantOneCluster(voters ...int32) (id string) {
 	return id
 }
 
-func (c *Cluster) wipe(nodes ...*Node) {
-	c.Crash(nodes...)
-	for _, n := range nodes {
-		if err := os.RemoveAll(n.Dirs[0]); err != nil {
-			c.t.Fatal(err)
-		}
-	}
-}
-
 const formattedID = "q1Sh-9_ISia_zwGINzRvyQ"
 
 // format does what `kafka-storage format` does with --initial-controllers, or without voters with --no-initial-controllers.
 func (c *Cluster) format(n *Node, voters ...*Node) {
 	log := filepath.Join(n.Dirs[0], "__cluster_metadata-0")
 	content := fmt.Sprintf("version=1\nnode.id=%d\ncluster.id=%s\ndirectory.id=%s\n", n.ID, formattedID, meta.NewID())
-	must(c.t, os.MkdirAll(n.Dirs[0], 0o755))
-	must(c.t, os.WriteFile(filepath.Join(n.Dirs[0], "meta.properties"), []byte(content), 0o644))
+	Must(c.t, os.MkdirAll(n.Dirs[0], 0o755))
+	Must(c.t, os.WriteFile(filepath.Join(n.Dirs[0], "meta.properties"), []byte(content), 0o644))
 	if len(voters) == 0 {
 		return
 	}
@@ -119,8 +110,8 @@ func (c *Cluster) format(n *Node, voters ...*Node) {
 	b := (&kmsg.RecordBatch{Magic: 2, Attributes: 0x20, NumRecords: 1, Records: record.AppendTo(nil)}).AppendTo(nil)
 	binary.BigEndian.PutUint32(b[8:], uint32(len(b)-12))
 	binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[21:], crc32.MakeTable(crc32.Castagnoli)))
-	must(c.t, os.MkdirAll(log, 0o755))
-	must(c.t, os.WriteFile(filepath.Join(log, "00000000000000000000-0000000000.checkpoint"), b, 0o644))
+	Must(c.t, os.MkdirAll(log, 0o755))
+	Must(c.t, os.WriteFile(filepath.Join(log, "00000000000000000000-0000000000.checkpoint"), b, 0o644))
 }
 
 func TestFormattedVotersFoundTheClusterWhateverTheListSays(t *testing.T) {
@@ -137,14 +128,14 @@ func TestFormattedVotersFoundTheClusterWhateverTheListSays(t *testing.T) {
 	c.Crash(c.Nodes...)
 	c.Start(c.Nodes...)
 	c.CreateTopic("t", [][]int32{{1, 2, 3}})
-	c.AwaitISR("t", 0, 1, 2, 3).produce("t", "kept")
+	c.AwaitISR("t", 0, 1, 2, 3).Produce("t", "kept")
 
 	// A container formats its empty volume at each start.
-	c.wipe(third)
+	c.Wipe(third)
 	c.format(third, third)
 	c.Start(third)
 	c.wantOneCluster(1, 2)
-	c.wantValues("t", 0, "kept")
+	c.WantValues("t", 0, "kept")
 }
 
 func TestEmptyNodesWithBootstrapServersFormOneCluster(t *testing.T) {
@@ -153,14 +144,14 @@ func TestEmptyNodesWithBootstrapServersFormOneCluster(t *testing.T) {
 	first, third := c.Nodes[:2], c.Node(3)
 	c.Node(1).Props[config.JoinKey] += "," + c.addr(c.Node(2), boundControllerPorts) // a second name of node 2
 	await, _ := c.startWaiting(first...)
-	c.awaitLogged(c.Node(1), "waiting to found or join", "do not answer: "+c.addr(third, controllerPorts), "start those nodes")
+	c.AwaitLogged(c.Node(1), "waiting to found or join", "do not answer: "+c.addr(third, controllerPorts), "start those nodes")
 	c.Start(third)
 	await()
 	id := c.wantOneCluster(1, 2, 3)
 
 	c.Crash(c.Nodes...)
 	c.Start(c.Nodes...)
-	c.wipe(c.Node(1))
+	c.Wipe(c.Node(1))
 	c.Start(c.Node(1))
 	if again := c.wantOneCluster(1, 2, 3); again != id {
 		t.Fatalf("the cluster ID was %s, and is %s", id, again)
@@ -246,9 +237,9 @@ func TestWipedFoundersDoNotFoundASecondCluster(t *testing.T) {
 	}
 
 	c.Crash(successor)
-	c.wipe(founders...)
+	c.Wipe(founders...)
 	_, abort := c.startWaiting(founders...)
-	c.awaitLogged(c.Node(1), "has had further members", c.addr(successor, controllerPorts), "membership_record=")
+	c.AwaitLogged(c.Node(1), "has had further members", c.addr(successor, controllerPorts), "membership_record=")
 	abort()
 
 	// On new machines they have no record, and only the cluster's claims lead them to it.
@@ -282,8 +273,8 @@ func TestFoundersThatRefuseEachOtherAllNameTheLoginAndTheKey(t *testing.T) {
 	if err := third.TryStart(ctx); !errors.Is(err, peer.ErrAuthentication) || !strings.Contains(err.Error(), key) {
 		t.Errorf("the start of a node that all refuse has returned %v", err)
 	}
-	c.awaitLogged(first, "cannot log in at "+c.addr(second, controllerPorts), "credentials are not valid", key)
-	c.awaitLogged(second, "cannot log in at "+c.addr(first, controllerPorts), "credentials are not valid", key)
+	c.AwaitLogged(first, "cannot log in at "+c.addr(second, controllerPorts), "credentials are not valid", key)
+	c.AwaitLogged(second, "cannot log in at "+c.addr(first, controllerPorts), "credentials are not valid", key)
 	abortFirst()
-	c.awaitLogged(second, "cannot log in at "+c.addr(first, controllerPorts), "since then", key)
+	c.AwaitLogged(second, "cannot log in at "+c.addr(first, controllerPorts), "since then", key)
 }

@@ -12,17 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"millrace/broker/brokertest"
-	"millrace/tools/web/pool"
 )
-
-// httpCaller returns the client with which the node serves the HTTP requests of a principal.
-func (n *Node) httpCaller(principal string, opts ...kgo.Opt) *kgo.Client {
-	client, err := pool.CallerOf(brokertest.CallerContext(n.cluster.t, n.Broker, principal)).NewClient(opts...)
-	must(n.cluster.t, err)
-	return client
-}
 
 func TestTheGatewayOfAnyNodeReachesEveryBroker(t *testing.T) {
 	c := Start(t, Options{Controllers: 1})
@@ -30,13 +20,13 @@ func TestTheGatewayOfAnyNodeReachesEveryBroker(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
 	defer cancel()
 	for i, n := range []*Node{c.Brokers[0], c.Controllers[0]} {
-		client := n.httpCaller("User:ANONYMOUS", kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ConsumeTopics("t"))
+		client := n.HTTPCaller("User:ANONYMOUS", kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ConsumeTopics("t"))
 		for p := range int32(3) {
-			must(t, client.ProduceSync(ctx, &kgo.Record{Topic: "t", Partition: p}).FirstErr())
+			Must(t, client.ProduceSync(ctx, &kgo.Record{Topic: "t", Partition: p}).FirstErr())
 		}
 		for read := 0; read < 3*(i+1); {
 			fetches := client.PollFetches(ctx)
-			must(t, fetches.Err())
+			Must(t, fetches.Err())
 			read += fetches.NumRecords()
 		}
 		client.Close()
@@ -48,14 +38,14 @@ func TestTheGatewayOfAnyNodeReachesEveryBroker(t *testing.T) {
 
 func TestACLsQuotasAndTheAuditLogApplyToTheHTTPCallersOfOtherNodes(t *testing.T) {
 	auditLog := filepath.Join(t.TempDir(), "audit")
-	c := startWithUsers(t, Options{Props: map[string]string{"quota.burst.ms": "10", "audit.log.file": auditLog}})
+	c := StartWithUsers(t, Options{Props: map[string]string{"quota.burst.ms": "10", "audit.log.file": auditLog}})
 	c.CreateTopic("t", [][]int32{{3}})
 	entry, leader := c.Node(1), c.Node(3)
-	fromElsewhere := writeACL(kmsg.ACLPermissionTypeAllow, "User:bob", "t")
+	fromElsewhere := WriteACL(kmsg.ACLPermissionTypeAllow, "User:bob", "t")
 	fromElsewhere.Host = "192.0.2.1"
-	leader.createACLs(writeACL(kmsg.ACLPermissionTypeAllow, "User:alice", "t"), fromElsewhere)
-	alice, bob := entry.httpCaller("User:alice").Broker(3), entry.httpCaller("User:bob").Broker(3)
-	must(t, writeError(t.Context(), alice, "t"))
+	leader.CreateACLs(WriteACL(kmsg.ACLPermissionTypeAllow, "User:alice", "t"), fromElsewhere)
+	alice, bob := entry.HTTPCaller("User:alice").Broker(3), entry.HTTPCaller("User:bob").Broker(3)
+	Must(t, writeError(t.Context(), alice, "t"))
 	if err := writeError(t.Context(), bob, "t"); !errors.Is(err, kerr.TopicAuthorizationFailed) {
 		t.Errorf("bob may write only from another address, and got %v", err)
 	}
@@ -67,9 +57,9 @@ func TestACLsQuotasAndTheAuditLogApplyToTheHTTPCallersOfOtherNodes(t *testing.T)
 	_, err := kadm.NewClient(c.Client()).AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{
 		Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new("alice")}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 200}},
 	}})
-	must(t, err)
+	Must(t, err)
 	c.Await("alice is throttled", func() bool {
-		must(t, writeError(t.Context(), alice, "t"))
+		Must(t, writeError(t.Context(), alice, "t"))
 		return leader.Metric("quota_throttles_total") > 0
 	})
 }

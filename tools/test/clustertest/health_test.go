@@ -16,29 +16,9 @@ import (
 	"millrace/tools/client/health"
 )
 
-// awaitHealth checks the cluster through one broker until a line of the chosen list has all the parts.
-func (n *Node) awaitHealth(list func(*health.Report) []string, parts ...string) (h *health.Report) {
-	c := n.cluster
-	c.t.Helper()
-	client := c.Client(kgo.SeedBrokers(n.Addr))
-	defer func() {
-		if c.t.Failed() {
-			c.t.Logf("the last report: %+v", h)
-		}
-	}()
-	c.Await(fmt.Sprintf("node %d reports %q", n.ID, parts), func() bool {
-		var err error
-		h, err = health.Check(c.t.Context(), client)
-		return err == nil && slices.ContainsFunc(list(h), func(line string) bool {
-			return !slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(line, part) })
-		})
-	})
-	return h
-}
-
 func problems(h *health.Report) []string { return h.Problems }
-func warnings(h *health.Report) []string { return h.Warnings }
-func waits(h *health.Report) []string    { return h.Waits }
+
+func waits(h *health.Report) []string { return h.Waits }
 
 func TestEveryBrokerNamesAFaultyDisk(t *testing.T) {
 	t.Parallel()
@@ -61,7 +41,7 @@ func TestEveryBrokerNamesAFaultyDisk(t *testing.T) {
 				client.Produce(t.Context(), &kgo.Record{Topic: "t", Partition: p, Value: make([]byte, 500_000)}, nil)
 			}
 			for _, n := range c.Brokers {
-				h := n.awaitHealth(problems, "broker 3", sick.Dirs[1]+" is "+state)
+				h := n.AwaitHealth(problems, "broker 3", sick.Dirs[1]+" is "+state)
 				i := slices.IndexFunc(h.Disks, func(d health.Disk) bool { return d.Path == sick.Dirs[1] })
 				if h.Healthy || i < 0 || h.Disks[i].State != state {
 					t.Errorf("node %d reports %+v", n.ID, h)
@@ -80,8 +60,8 @@ func TestAStalledDiskOfANodeThatIsOnlyAControllerIsReported(t *testing.T) {
 	c := Start(t, Options{Controllers: 3})
 	sick := c.Node(4 + health.Quorum(t.Context(), c.Client()).LeaderID%3)
 	sick.Disks[0].Faults.Hold()
-	c.CreateTopic("t", onAll)
-	c.Node(1).awaitHealth(problems, fmt.Sprint("node ", sick.ID), sick.Dirs[0]+" is stalled")
+	c.CreateTopic("t", OnAll)
+	c.Node(1).AwaitHealth(problems, fmt.Sprint("node ", sick.ID), sick.Dirs[0]+" is stalled")
 }
 
 func TestABrokerWithOldMetadataIsReportedAndItsViewIgnored(t *testing.T) {
@@ -92,7 +72,7 @@ func TestABrokerWithOldMetadataIsReportedAndItsViewIgnored(t *testing.T) {
 	c.Node(1).Do(&kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{{
 		Topic: "t", NumPartitions: -1, ReplicationFactor: -1, ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1, 2}}},
 	}}})
-	h := stale.awaitHealth(problems, "broker 3 acts on old metadata")
+	h := stale.AwaitHealth(problems, "broker 3 acts on old metadata")
 	if h.Topics != 1 {
 		t.Errorf("the report has %d topics, want 1", h.Topics)
 	}
@@ -108,14 +88,14 @@ func TestACutLinkIsNamed(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 1})
 	c.Cut(c.Node(1), c.Node(2))
-	c.Node(3).awaitHealth(problems, "broker 1: broker 2 cannot be reached")
+	c.Node(3).AwaitHealth(problems, "broker 1: broker 2 cannot be reached")
 }
 
 func TestAHealthCheckOutlastsASeedThatHangs(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Single: true})
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
+	Must(t, err)
 	defer silent.Close()
 	client := c.Client(kgo.SeedBrokers(silent.Addr().String(), c.Node(1).Addr))
 	h, err := health.Check(t.Context(), client)
@@ -130,11 +110,11 @@ func TestATransactionThatCannotEndIsAProblem(t *testing.T) {
 	c.CreateTopic("t", [][]int32{{3}})
 	c.CreateTopic("__transaction_state", [][]int32{{1, 2}})
 	client := c.Client(kgo.TransactionalID("tx"), kgo.TransactionTimeout(time.Minute))
-	must(t, client.BeginTransaction())
-	must(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
+	Must(t, client.BeginTransaction())
+	Must(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
 	c.Stop(c.Node(3))
-	must(t, client.EndTransaction(t.Context(), kgo.TryCommit))
-	c.Node(2).awaitHealth(problems, "broker 1: 1 transaction cannot end")
+	Must(t, client.EndTransaction(t.Context(), kgo.TryCommit))
+	c.Node(2).AwaitHealth(problems, "broker 1: 1 transaction cannot end")
 }
 
 func TestAMoveThatWaitsSaysWhy(t *testing.T) {
@@ -150,7 +130,7 @@ func TestAMoveThatWaitsSaysWhy(t *testing.T) {
 		"ISR too small": {[]int32{1, 3}, []int32{2, 3}, func(c *Cluster) { c.Stop(c.Node(3)) }, "too few in-sync replicas"},
 		"no intact copy": {[]int32{3}, []int32{1}, func(c *Cluster) {
 			c.Stop(c.Node(3))
-			c.Node(3).flipBit("t", "the damaged record")
+			c.Node(3).FlipBit("t", "the damaged record")
 			c.Start(c.Node(3))
 		}, "offsets 1 to 1 of t-0 are corrupt"},
 	} {
@@ -158,12 +138,12 @@ func TestAMoveThatWaitsSaysWhy(t *testing.T) {
 			t.Parallel()
 			c := Start(t, Options{Controllers: 1})
 			c.CreateTopic("t", [][]int32{test.from}, "min.insync.replicas", "2")
-			c.Node(test.from[0]).produce("t", "first", "the damaged record", "last")
+			c.Node(test.from[0]).Produce("t", "first", "the damaged record", "last")
 			test.fault(c)
 			moves, err := kadm.NewClient(c.Client()).AlterPartitionAssignments(t.Context(), kadm.AlterPartitionAssignmentsReq{"t": {0: test.to}})
-			must(t, err)
-			must(t, moves.Error())
-			c.Node(2).awaitHealth(waits, "the move of t-0 is waiting", test.reason)
+			Must(t, err)
+			Must(t, moves.Error())
+			c.Node(2).AwaitHealth(waits, "the move of t-0 is waiting", test.reason)
 		})
 	}
 }
@@ -183,7 +163,7 @@ func TestAnUnreachableBrokerIsNotNamedAsTheController(t *testing.T) {
 	c.Cut(c.Node(1), c.Brokers...)
 	awaitController(2)
 	_, err := kadm.NewClient(c.Client(kgo.SeedBrokers(c.Node(3).Addr))).CreateTopic(t.Context(), 1, 1, nil, "t")
-	must(t, err)
+	Must(t, err)
 	c.Heal()
 	awaitController(1)
 }
@@ -196,10 +176,10 @@ func TestAFailureToCreateAnInternalTopicEndsWhenTheTopicExists(t *testing.T) {
 	n := c.Node(1)
 	for keyType, topic := range []string{"__consumer_offsets", "__transaction_state"} {
 		n.Do(&kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: "a", CoordinatorType: int8(keyType)})
-		n.awaitHealth(problems, topic+" could not be created")
+		n.AwaitHealth(problems, topic+" could not be created")
 		c.CreateTopic(topic, [][]int32{{2, 3}})
 		h, err := health.Check(t.Context(), c.Client())
-		must(t, err)
+		Must(t, err)
 		if slices.ContainsFunc(h.Problems, func(p string) bool { return strings.Contains(p, "could not be created") }) {
 			t.Errorf("%s exists, but the problems are %q", topic, h.Problems)
 		}
@@ -212,6 +192,6 @@ func TestDisputedClocksAreReportedWithTheirOffsets(t *testing.T) {
 	c.Node(1).SetClockOffset(-time.Hour)
 	c.Node(3).SetClockOffset(2 * time.Hour)
 	c.Start(c.Nodes...)
-	c.Node(2).awaitHealth(warnings, "broker 1", "no majority", "-1h0m0s")
-	c.Node(2).awaitHealth(warnings, "broker 3", "no majority", " 2h0m0s")
+	c.Node(2).AwaitHealth(Warnings, "broker 1", "no majority", "-1h0m0s")
+	c.Node(2).AwaitHealth(Warnings, "broker 3", "no majority", " 2h0m0s")
 }

@@ -59,11 +59,11 @@ func TestNodesLogInAtEachOtherWithTheirKeytabs(t *testing.T) {
 // recordLogin logs in on the internal listener, and returns the client's messages, or nil if the login is refused.
 func (n *Node) recordLogin(m *kerberos.Initiator) (messages [][]byte) {
 	session, first, err := m.Authenticate(n.cluster.t.Context(), n.cluster.addr(n, internalPorts))
-	must(n.cluster.t, err)
+	Must(n.cluster.t, err)
 	messages = [][]byte{first}
 	accepted := n.sendLogin(first, func(offer []byte) []byte {
 		_, choice, err := session.Challenge(offer)
-		must(n.cluster.t, err)
+		Must(n.cluster.t, err)
 		messages = append(messages, choice)
 		return choice
 	})
@@ -76,11 +76,11 @@ func (n *Node) recordLogin(m *kerberos.Initiator) (messages [][]byte) {
 // sendLogin reports whether the internal listener accepts a login without mutual authentication.
 func (n *Node) sendLogin(first []byte, choose func(offer []byte) []byte) bool {
 	conn, err := net.Dial("tcp", n.cluster.addr(n, internalPorts))
-	must(n.cluster.t, err)
+	Must(n.cluster.t, err)
 	defer conn.Close()
 	send := func(req kmsg.Request) ([]byte, error) {
 		_, err := conn.Write(new(kmsg.RequestFormatter).AppendRequest(nil, req, 1))
-		must(n.cluster.t, err)
+		Must(n.cluster.t, err)
 		return peer.ReadFrame(conn, nil, 1<<16)
 	}
 	var resp kmsg.SASLAuthenticateResponse
@@ -89,7 +89,7 @@ func (n *Node) sendLogin(first []byte, choose func(offer []byte) []byte) bool {
 		return err == nil && resp.ReadFrom(frame[4:]) == nil && resp.ErrorCode == 0
 	}
 	_, err = send(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "GSSAPI"})
-	must(n.cluster.t, err)
+	Must(n.cluster.t, err)
 	return step(first) && step(choose(resp.SASLAuthBytes))
 }
 
@@ -97,7 +97,7 @@ func TestARecordedKerberosLoginIsRefusedAfterARestartAndAtOtherNodes(t *testing.
 	t.Parallel()
 	c, ca, kdc := New(t, Options{}), certstest.New(t), kdctest.New(t)
 	service := "kafka/" + c.host
-	must(t, kdc.Add(service, "alice"))
+	Must(t, kdc.Add(service, "alice"))
 	for _, n := range c.Nodes {
 		c.secure(n, ca, config.SASLPlaintext, "GSSAPI")
 		n.Props["listener.name.internal.gssapi.sasl.jaas.config"] = kdc.JAAS(service)
@@ -107,7 +107,7 @@ func TestARecordedKerberosLoginIsRefusedAfterARestartAndAtOtherNodes(t *testing.
 	c.Start(c.Nodes...)
 	id := kerberos.Identity{Principal: "alice", Keytab: kdc.Keytab("alice"), ConfigFile: kdc.ConfigFile}
 	alice, err := kerberos.NewInitiator(kerberos.InitiatorOptions{Identity: id, Service: "kafka", OneWay: true})
-	must(t, err)
+	Must(t, err)
 	record := func(n *Node) (messages [][]byte) {
 		c.Await("alice logs in", func() bool {
 			messages = n.recordLogin(alice)

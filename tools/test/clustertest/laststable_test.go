@@ -18,31 +18,31 @@ func startForTransactions(t *testing.T, change func(*Node)) *Cluster {
 		change(n)
 	}
 	c.Start(c.Nodes...)
-	c.CreateTopic("t", onAll)
+	c.CreateTopic("t", OnAll)
 	return c
 }
 
 // beginWith begins a transaction and writes one record to t.
 func (c *Cluster) beginWith(client *kgo.Client, value string) {
 	c.t.Helper()
-	must(c.t, client.BeginTransaction())
-	must(c.t, client.ProduceSync(c.t.Context(), &kgo.Record{Topic: "t", Value: []byte(value)}).FirstErr())
+	Must(c.t, client.BeginTransaction())
+	Must(c.t, client.ProduceSync(c.t.Context(), &kgo.Record{Topic: "t", Value: []byte(value)}).FirstErr())
 }
 
 // awaitCommitted waits until each running broker has the last stable offset, and checks what it serves to a
 // read_committed consumer.
 func (c *Cluster) awaitCommitted(lastStable int64, want ...string) {
 	c.t.Helper()
-	req := fetchRequest("t", 0)
+	req := FetchRequest("t", 0)
 	req.IsolationLevel = 1
 	for _, n := range c.Running() {
 		var p kmsg.FetchResponseTopicPartition
 		c.Await(fmt.Sprintf("node %d has the last stable offset %d", n.ID, lastStable), func() bool {
-			p = n.fetch(req)
+			p = n.Fetch(req)
 			return p.LastStableOffset >= lastStable
 		})
 		parsed, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{IsolationLevel: kgo.ReadCommitted()}, &p, kgo.DefaultDecompressor(), nil)
-		if got := (replicaContent{records: parsed.Records}).values(); p.LastStableOffset != lastStable || !slices.Equal(got, want) {
+		if got := (ReplicaContent{Records: parsed.Records}).Values(); p.LastStableOffset != lastStable || !slices.Equal(got, want) {
 			c.t.Fatalf("node %d: last stable offset %d, values %q; want %d, %q", n.ID, p.LastStableOffset, got, lastStable, want)
 		}
 	}
@@ -52,11 +52,11 @@ func TestAnOpenTransactionSurvivesAMoveAndAFailover(t *testing.T) {
 	c := startForTransactions(t, func(n *Node) { n.Dirs = append(n.Dirs, t.TempDir()) })
 	client := c.Client(kgo.TransactionalID("w"))
 	c.beginWith(client, "aborted")
-	must(t, client.EndTransaction(t.Context(), kgo.TryAbort))
+	Must(t, client.EndTransaction(t.Context(), kgo.TryAbort))
 	c.awaitCommitted(2)
 	c.beginWith(client, "committed")
-	c.Node(1).produce("t", "plain")
-	c.awaitIdentical("t", 0, 0)
+	c.Node(1).Produce("t", "plain")
+	c.AwaitIdentical("t", 0, 0)
 	c.awaitCommitted(2)
 
 	for _, n := range c.Nodes[:2] { // the leader and a follower
@@ -67,19 +67,19 @@ func TestAnOpenTransactionSurvivesAMoveAndAFailover(t *testing.T) {
 		resp := n.Do(&kmsg.AlterReplicaLogDirsRequest{Version: 2, Dirs: []kmsg.AlterReplicaLogDirsRequestDir{
 			{Dir: n.Dirs[to], Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: "t", Partitions: []int32{0}}}},
 		}}).(*kmsg.AlterReplicaLogDirsResponse)
-		wantCode(t, "AlterReplicaLogDirs", resp.Topics[0].Partitions[0].ErrorCode, nil)
-		n.awaitDirectory(1-to, "t-0", false)
+		WantCode(t, "AlterReplicaLogDirs", resp.Topics[0].Partitions[0].ErrorCode, nil)
+		n.AwaitDirectory(1-to, "t-0", false)
 	}
 	c.awaitCommitted(2)
 
 	c.Crash(c.Node(1))
 	c.AwaitISR("t", 0, 2, 3)
 	c.awaitCommitted(2)
-	must(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("later")}).FirstErr())
+	Must(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("later")}).FirstErr())
 	c.Start(c.Node(1))
-	c.awaitIdentical("t", 0, 0)
+	c.AwaitIdentical("t", 0, 0)
 	c.awaitCommitted(2)
-	must(t, client.EndTransaction(t.Context(), kgo.TryCommit))
+	Must(t, client.EndTransaction(t.Context(), kgo.TryCommit))
 	c.awaitCommitted(6, "committed", "plain", "later")
 }
 
@@ -88,8 +88,8 @@ func TestAMarkerCountsOnlyWhenItIsReplicated(t *testing.T) {
 	client := c.Client(kgo.TransactionalID("w"))
 	c.beginWith(client, "open")
 	id, epoch, err := client.ProducerID(t.Context())
-	must(t, err)
-	c.awaitIdentical("t", 0, 0)
+	Must(t, err)
+	c.AwaitIdentical("t", 0, 0)
 
 	leader := c.Node(1)
 	c.Cut(leader, c.Node(2), c.Node(3))
@@ -98,18 +98,18 @@ func TestAMarkerCountsOnlyWhenItIsReplicated(t *testing.T) {
 	conn.Send(&kmsg.WriteTxnMarkersRequest{Version: 1, Markers: []kmsg.WriteTxnMarkersRequestMarker{{
 		ProducerID: id, ProducerEpoch: epoch, Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "t", Partitions: []int32{0}}},
 	}}})
-	logEnd := listOffsetsRequest("t", latest)
+	logEnd := ListOffsetsRequest("t", Latest)
 	logEnd.ReplicaID = -2
 	c.Await("the abort marker is appended", func() bool {
 		return leader.Do(logEnd).(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0].Offset == 2
 	})
-	if p := leader.fetch(fetchRequest("t", 0)); p.LastStableOffset > 0 {
+	if p := leader.Fetch(FetchRequest("t", 0)); p.LastStableOffset > 0 {
 		t.Fatalf("last stable offset %d, high watermark %d", p.LastStableOffset, p.HighWatermark)
 	}
 	c.Await("another broker leads", func() bool { return c.Node(2).Partition("t", 0).Leader > 1 })
 	c.Heal()
-	c.awaitIdentical("t", 0, 0) // the marker has been truncated
+	c.AwaitIdentical("t", 0, 0) // the marker has been truncated
 	c.awaitCommitted(0)
-	must(t, client.EndTransaction(t.Context(), kgo.TryCommit))
+	Must(t, client.EndTransaction(t.Context(), kgo.TryCommit))
 	c.awaitCommitted(2, "open")
 }

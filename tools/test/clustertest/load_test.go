@@ -67,7 +67,7 @@ func (l *load) verify() {
 	t.Helper()
 	l.stop()
 	for p, acked := range l.acked {
-		stored := l.cluster.awaitIdentical(l.topic, int32(p), 0).values()
+		stored := l.cluster.AwaitIdentical(l.topic, int32(p), 0).Values()
 		for _, r := range acked {
 			if r.Offset >= int64(len(stored)) || stored[r.Offset] != string(r.Value) {
 				t.Fatalf("%s-%d has lost %q at offset %d; it has %d records", l.topic, p, r.Value, r.Offset, len(stored))
@@ -78,3 +78,6 @@ func (l *load) verify() {
 		}
 	}
 }
+
+// spread places three partitions on all brokers, each with another preferred leader.
+var spread = [][]int32{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}}

@@ -14,25 +14,25 @@ import (
 
 func TestALeaderRepairsASegmentThatIsRemovedWhileItRuns(t *testing.T) {
 	t.Parallel()
-	values := largeValues(7, "k")
+	values := LargeValues(7, "k")
 	c := Start(t, Options{Controllers: 1})
-	c.CreateTopic("t", onAll, "segment.bytes", smallestSegmentBytes)
+	c.CreateTopic("t", OnAll, "segment.bytes", smallestSegmentBytes)
 	leader := c.Node(1)
-	leader.produce("t", values...)
+	leader.Produce("t", values...)
 	for _, n := range c.Brokers { // closes the files, and returns the leadership to node 1
 		c.Stop(n)
 		c.Start(n)
 		c.AwaitISR("t", 0, 1, 2, 3)
 	}
-	c.awaitLeader("t", 1)
-	must(t, os.Remove(leader.segmentWith("t", values[3])))
+	c.AwaitLeader("t", 1)
+	Must(t, os.Remove(leader.segmentWith("t", values[3])))
 	if !slices.Equal(c.consume(len(values)), values) {
 		t.Fatal("the consumer got other records")
 	}
-	c.awaitLogged(leader, "ERROR", "failed to open a segment file")
+	c.AwaitLogged(leader, "ERROR", "failed to open a segment file")
 	leader.awaitRepaired(values[3])
 	c.AwaitISR("t", 0, 1, 2, 3)
-	c.wantValues("t", 0, values...)
+	c.WantValues("t", 0, values...)
 }
 
 func TestASingleNodeReportsASegmentThatIsLostWhileItRuns(t *testing.T) {
@@ -43,27 +43,27 @@ func TestASingleNodeReportsASegmentThatIsLostWhileItRuns(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			values := largeValues(7, "k")
+			values := LargeValues(7, "k")
 			c := Start(t, Options{Single: true, Props: map[string]string{"log.scrub.bytes.per.second": "0"}})
 			c.CreateTopic("t", [][]int32{{1}}, "segment.bytes", smallestSegmentBytes)
 			n := c.Node(1)
-			n.produce("t", values...)
+			n.Produce("t", values...)
 			c.Stop(n)
 			c.Start(n)
-			c.awaitLeader("t", 1)
+			c.AwaitLeader("t", 1)
 			path := n.segmentWith("t", values[3])
 			info, err := os.Stat(path)
-			must(t, err)
-			must(t, lose(path, info.Size()))
+			Must(t, err)
+			Must(t, lose(path, info.Size()))
 			client := c.Client(kgo.ConsumeTopics("t"))
 			defer client.Close()
 			go func() {
 				for !client.PollFetches(t.Context()).IsClientClosed() && t.Context().Err() == nil {
 				}
 			}()
-			n.awaitHealth(func(h *health.Report) []string { return h.Problems }, "t-0 are corrupt")
-			wantCode(t, "fetch", n.fetch(fetchRequest("t", 3)).ErrorCode, kerr.CorruptMessage)
-			if !bytes.Contains(n.fetch(fetchRequest("t", 6)).RecordBatches, []byte(values[6])) {
+			n.AwaitHealth(func(h *health.Report) []string { return h.Problems }, "t-0 are corrupt")
+			WantCode(t, "fetch", n.Fetch(FetchRequest("t", 3)).ErrorCode, kerr.CorruptMessage)
+			if !bytes.Contains(n.Fetch(FetchRequest("t", 6)).RecordBatches, []byte(values[6])) {
 				t.Error("the last record is not served")
 			}
 		})
@@ -72,23 +72,23 @@ func TestASingleNodeReportsASegmentThatIsLostWhileItRuns(t *testing.T) {
 
 func TestALookupByTimeInALostSegmentIsRetriable(t *testing.T) {
 	t.Parallel()
-	values := largeValues(3, "k")
+	values := LargeValues(3, "k")
 	c := Start(t, Options{Controllers: 1})
 	c.CreateTopic("t", [][]int32{{1, 2}}, "min.insync.replicas", "1", "segment.bytes", smallestSegmentBytes)
 	leader := c.Node(1)
-	leader.produce("t", values...)
+	leader.Produce("t", values...)
 	c.Stop(c.Node(2))
 	c.Stop(leader)
 	c.Start(leader)
-	c.Await("lookups are served", func() bool { return leader.listOffset("t", latest).ErrorCode == 0 })
-	must(t, os.Remove(leader.segmentWith("t", values[0])))
-	wantCode(t, "lookup", leader.listOffset("t", 0).ErrorCode, kerr.KafkaStorageError)
-	c.awaitLogged(leader, "ERROR", "failed to open a segment file")
+	c.Await("lookups are served", func() bool { return leader.ListOffset("t", Latest).ErrorCode == 0 })
+	Must(t, os.Remove(leader.segmentWith("t", values[0])))
+	WantCode(t, "lookup", leader.ListOffset("t", 0).ErrorCode, kerr.KafkaStorageError)
+	c.AwaitLogged(leader, "ERROR", "failed to open a segment file")
 	c.Start(c.Node(2))
 	leader.awaitRepaired(values[0])
 	c.Await("the lookup succeeds", func() bool { // a damaged leader may have handed over
 		return slices.ContainsFunc([]*Node{leader, c.Node(2)}, func(n *Node) bool {
-			found := n.listOffset("t", 0)
+			found := n.ListOffset("t", 0)
 			return found.ErrorCode == 0 && found.Offset == 0
 		})
 	})

@@ -8,11 +8,6 @@ import (
 	"time"
 )
 
-func (n *Node) awaitMetric(name string, want float64) {
-	n.cluster.t.Helper()
-	n.cluster.Await(fmt.Sprintf("%s is %v on node %d", name, want, n.ID), func() bool { return n.Metric(name) == want })
-}
-
 func (n *Node) awaitReadiness(want int) {
 	n.cluster.t.Helper()
 	n.cluster.Await(fmt.Sprintf("/readyz answers %d on node %d", want, n.ID), func() bool {
@@ -25,28 +20,28 @@ func TestMetricsAndReadinessFollowABrokerThatIsCutOff(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 1})
 	controller, cutOff, next := c.Controllers[0], c.Node(1), c.Node(2)
-	c.CreateTopic("t", onAll)
+	c.CreateTopic("t", OnAll)
 	for _, n := range c.Nodes {
 		n.awaitReadiness(http.StatusOK)
-		n.awaitMetric("quorum_leader", float64(controller.ID))
+		n.AwaitMetric("quorum_leader", float64(controller.ID))
 	}
-	cutOff.awaitMetric("replication_leaders", 1)
-	next.awaitMetric("replication_followers", 1)
+	cutOff.AwaitMetric("replication_leaders", 1)
+	next.AwaitMetric("replication_followers", 1)
 
 	c.Cut(cutOff, c.Nodes...)
 	cutOff.awaitReadiness(http.StatusServiceUnavailable)
-	controller.awaitMetric("controller_fenced_brokers", 1)
-	controller.awaitMetric("controller_preferred_leader_imbalance", 1)
-	next.awaitMetric("replication_under_replicated_partitions", 1)
-	next.awaitMetric("replication_at_min_isr_partitions", 1)
+	controller.AwaitMetric("controller_fenced_brokers", 1)
+	controller.AwaitMetric("controller_preferred_leader_imbalance", 1)
+	next.AwaitMetric("replication_under_replicated_partitions", 1)
+	next.AwaitMetric("replication_at_min_isr_partitions", 1)
 	if controller.Metric("controller_elections_total") == 0 {
 		t.Error("the controller has counted no election")
 	}
 
 	c.Heal()
 	cutOff.awaitReadiness(http.StatusOK)
-	controller.awaitMetric("controller_active_brokers", 3)
-	next.awaitMetric("replication_under_replicated_partitions", 0)
+	controller.AwaitMetric("controller_active_brokers", 3)
+	next.AwaitMetric("replication_under_replicated_partitions", 0)
 	if next.Metric("replication_isr_expands_total") == 0 {
 		t.Error("the leader has counted no expansion of the ISR")
 	}
@@ -57,7 +52,7 @@ func TestIdlePartitionsCostNoReplicationTraffic(t *testing.T) {
 	c := Start(t, Options{})
 	const partitions = 60
 	c.CreateTopic("t", slices.Repeat(spread, partitions/len(spread)))
-	c.Node(1).produce("t", "a")
+	c.Node(1).Produce("t", "a")
 	sent := func() (bytes float64) {
 		for _, n := range c.Brokers {
 			bytes += n.Metric("replication_wire_sent_bytes_total")

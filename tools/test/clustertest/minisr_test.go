@@ -15,28 +15,28 @@ func TestMinISRDecidesWhetherTheLastReplicaAcceptsWrites(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 3})
 	survivor := c.Node(3)
-	c.CreateTopic("one", onAll, "min.insync.replicas", "1")
-	c.CreateTopic("two", onAll, "min.insync.replicas", "2")
-	c.Node(1).produce("one", "before")
-	c.Node(1).produce("two", "before")
+	c.CreateTopic("one", OnAll, "min.insync.replicas", "1")
+	c.CreateTopic("two", OnAll, "min.insync.replicas", "2")
+	c.Node(1).Produce("one", "before")
+	c.Node(1).Produce("two", "before")
 
 	c.Crash(c.Node(1))
-	c.AwaitISR("two", 0, 2, 3).produce("two", "with two")
-	c.wantValues("two", 0, "before", "with two")
+	c.AwaitISR("two", 0, 2, 3).Produce("two", "with two")
+	c.WantValues("two", 0, "before", "with two")
 	c.Crash(c.Node(2))
 	c.AwaitISR("one", 0, 3)
 	c.AwaitISR("two", 0, 3)
 
-	survivor.produce("one", "alone")
-	c.wantValues("one", 0, "before", "alone")
+	survivor.Produce("one", "alone")
+	c.WantValues("one", 0, "before", "alone")
 	c.Await("the survivor is below the minimum", func() bool { return survivor.Metric("replication_under_min_isr_partitions") == 1 })
-	wantCode(t, "acks=all", survivor.tryProduce("two", acksAll, Timeout, "refused"), kerr.NotEnoughReplicas)
-	c.wantValues("two", 0, "before", "with two")
+	WantCode(t, "acks=all", survivor.TryProduce("two", AcksAll, Timeout, "refused"), kerr.NotEnoughReplicas)
+	c.WantValues("two", 0, "before", "with two")
 
 	c.Start(c.Node(1), c.Node(2))
-	c.AwaitISR("two", 0, 1, 2, 3).produce("two", "after")
-	c.wantValues("one", 0, "before", "alone")
-	c.wantValues("two", 0, "before", "with two", "after")
+	c.AwaitISR("two", 0, 1, 2, 3).Produce("two", "after")
+	c.WantValues("one", 0, "before", "alone")
+	c.WantValues("two", 0, "before", "with two", "after")
 }
 
 func TestDefaultsAreThreeReplicasAndTwoInSyncButOneReplicaStaysWritable(t *testing.T) {
@@ -44,30 +44,30 @@ func TestDefaultsAreThreeReplicasAndTwoInSyncButOneReplicaStaysWritable(t *testi
 	c := Start(t, Options{})
 	admin := kadm.NewClient(c.Client())
 	created, err := admin.CreateTopic(t.Context(), -1, -1, nil, "default")
-	must(t, err)
+	Must(t, err)
 	if minISR := created.Configs["min.insync.replicas"]; created.ReplicationFactor != 3 || minISR.MaybeValue() != "2" {
 		t.Errorf("replication factor %d and min.insync.replicas %s, want 3 and 2", created.ReplicationFactor, minISR.MaybeValue())
 	}
 	c.CreateTopic("single", [][]int32{{2}})
-	c.Node(2).produce("single", "a")
+	c.Node(2).Produce("single", "a")
 }
 
 func TestAProduceTimesOutWhileTheISRCannotConfirmIt(t *testing.T) {
 	t.Parallel()
-	c := Start(t, Options{Controllers: 1, Props: map[string]string{sessionTimeout: outlastsCuts}})
+	c := Start(t, Options{Controllers: 1, Props: map[string]string{SessionTimeout: OutlastsCuts}})
 	leader := c.Node(1)
-	c.CreateTopic("t", onAll)
-	leader.produce("t", "committed")
+	c.CreateTopic("t", OnAll)
+	leader.Produce("t", "committed")
 
 	c.Cut(leader, c.Brokers...)
-	wantCode(t, "acks=all", leader.tryProduce("t", acksAll, 100*time.Millisecond, "timed out"), kerr.RequestTimedOut)
-	wantCode(t, "acks=1", leader.tryProduce("t", 1, Timeout, "leader only"), nil)
-	if r, err := leader.read("t", 0, 0); err != nil || len(r.records) != 1 {
-		t.Fatalf("consumers see %q (%v), want only the committed record", r.values(), err)
+	WantCode(t, "acks=all", leader.TryProduce("t", AcksAll, 100*time.Millisecond, "timed out"), kerr.RequestTimedOut)
+	WantCode(t, "acks=1", leader.TryProduce("t", 1, Timeout, "leader only"), nil)
+	if r, err := leader.Read("t", 0, 0); err != nil || len(r.Records) != 1 {
+		t.Fatalf("consumers see %q (%v), want only the committed record", r.Values(), err)
 	}
 	c.Heal()
-	c.AwaitISR("t", 0, 1, 2, 3).produce("t", "healed")
-	c.wantValues("t", 0, "committed", "timed out", "leader only", "healed")
+	c.AwaitISR("t", 0, 1, 2, 3).Produce("t", "healed")
+	c.WantValues("t", 0, "committed", "timed out", "leader only", "healed")
 }
 
 // A partition accepts any sequence from a producer that it does not know. If it took the second batch, the retry of the
@@ -81,29 +81,29 @@ func TestANewProducersSecondBatchCannotOvertakeARefusedFirstOne(t *testing.T) {
 		builder.ProducerID, builder.ProducerEpoch, builder.BaseSequence = 7, 0, sequence
 		builder.Add(time.Now().UnixMilli(), nil, []byte("value"))
 		records, err := builder.Build(nil)
-		must(t, err)
-		req := produceRequest(topic, acksAll, Timeout, "replaced")
+		Must(t, err)
+		req := ProduceRequest(topic, AcksAll, Timeout, "replaced")
 		req.Topics[0].Partitions[0].Records = records
 		return n.Do(req).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode
 	}
-	c.CreateTopic("followed", onAll)
+	c.CreateTopic("followed", OnAll)
 	c.CreateTopic("led", [][]int32{{2, 1}}, "min.insync.replicas", "2")
-	c.Node(1).produce("followed", "before")
-	n.produce("led", "before")
+	c.Node(1).Produce("followed", "before")
+	n.Produce("led", "before")
 
-	wantCode(t, "first batch to a follower", send("followed", 0), kerr.NotLeaderForPartition)
+	WantCode(t, "first batch to a follower", send("followed", 0), kerr.NotLeaderForPartition)
 	c.Stop(c.Node(1))
 	c.Await("the leader is below the minimum", func() bool { return n.Metric("replication_under_min_isr_partitions") == 1 })
-	wantCode(t, "first batch below the minimum", send("led", 0), kerr.NotEnoughReplicas)
+	WantCode(t, "first batch below the minimum", send("led", 0), kerr.NotEnoughReplicas)
 	c.Start(c.Node(1))
 	c.Await("the leader has enough replicas", func() bool { return n.Metric("replication_under_min_isr_partitions") == 0 })
 
 	for topic, refusal := range map[string]*kerr.Error{"followed": kerr.NotLeaderForPartition, "led": kerr.NotEnoughReplicas} {
-		n.produce(topic, "after")
+		n.Produce(topic, "after")
 		if code := send(topic, 1); code != refusal.Code { // which is repeated for two seconds
-			wantCode(t, "second batch to "+topic, code, kerr.OutOfOrderSequenceNumber)
+			WantCode(t, "second batch to "+topic, code, kerr.OutOfOrderSequenceNumber)
 		}
-		wantCode(t, "retry of the first", send(topic, 0), nil)
-		wantCode(t, "retry of the second", send(topic, 1), nil)
+		WantCode(t, "retry of the first", send(topic, 0), nil)
+		WantCode(t, "retry of the second", send(topic, 1), nil)
 	}
 }

@@ -122,11 +122,11 @@ func TestABrokerAuthenticatesTheCallerBehindARelay(t *testing.T) {
 	for _, ports := range []int32{controllerPorts, internalPorts} {
 		connect := func(credentials peer.Credentials) (net.Conn, error) {
 			conn, err := peer.Dialer{node}.Dial(t.Context(), c.addr(relay, ports), self, relay.ID, peer.Relay)
-			must(t, err)
+			Must(t, err)
 			_, err = conn.Write(binary.BigEndian.AppendUint32(nil, uint32(target.ID)))
-			must(t, err)
+			Must(t, err)
 			_, err = io.ReadFull(conn, make([]byte, 1))
-			must(t, err)
+			Must(t, err)
 			return peer.Dialer{credentials}.DialOver(t.Context(), conn.TCP, c.addr(target, internalPorts), self, target.ID, peer.Call)
 		}
 		for name, credentials := range map[string]peer.Credentials{"no TLS": {}, "no login": {TLS: node.TLS}, "a client's login": stranger} {
@@ -135,12 +135,12 @@ func TestABrokerAuthenticatesTheCallerBehindARelay(t *testing.T) {
 			}
 		}
 		conn, err := connect(node)
-		must(t, err)
+		Must(t, err)
 		dial := func(context.Context, int32) (net.Conn, error) { return conn, nil }
 		calls := call.NewClient(call.ClientOptions{NodeID: self.NodeID, Dial: dial, Timeout: Timeout, Logger: slog.New(slog.DiscardHandler)})
 		answered := make(chan error)
 		calls.Call(target.ID, &kmsg.ListOffsetsRequest{Version: 7}, func(_ kmsg.Response, err error) { answered <- err })
-		must(t, <-answered)
+		Must(t, <-answered)
 		calls.Close()
 	}
 }
@@ -173,7 +173,7 @@ func TestAClientCertificateDoesNotMakeANode(t *testing.T) {
 	t.Parallel()
 	c, ca := startSecured(t, Options{}, config.SSL, "")
 	c.CreateTopic("t", [][]int32{{1, 2, 3}})
-	must(t, c.pose(peer.Credentials{TLS: withTLS(ca, ca.Client("node2"))}, internalPorts, peer.Repair))
+	Must(t, c.pose(peer.Credentials{TLS: withTLS(ca, ca.Client("node2"))}, internalPorts, peer.Repair))
 	c.wantRefused("a client of the same authority", peer.Credentials{TLS: withTLS(ca, ca.Client("alice"))})
 	c.wantRefused("a node of another authority", peer.Credentials{TLS: withTLS(ca, certstest.New(t).Client("node2"))})
 	c.wantRefused("TLS without a certificate", peer.Credentials{TLS: withTLS(ca)})
@@ -199,13 +199,13 @@ func TestALoginMakesANodeOnlyWithClusterAction(t *testing.T) {
 	if c.pose(peer.Credentials{Login: alice.Login, User: "node"}, internalPorts, peer.Repair) == nil {
 		t.Error("a user was accepted under the node's name")
 	}
-	must(t, c.pose(plainLogin("root", "root-secret"), controllerPorts, peer.Identify))
+	Must(t, c.pose(plainLogin("root", "root-secret"), controllerPorts, peer.Identify))
 
 	c.Node(1).Do(&kmsg.CreateACLsRequest{Version: 3, Creations: []kmsg.CreateACLsRequestCreation{{
 		ResourceType: kmsg.ACLResourceTypeCluster, ResourceName: "kafka-cluster", ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
 		Principal: "User:alice", Host: "*", Operation: kmsg.ACLOperationClusterAction, PermissionType: kmsg.ACLPermissionTypeAllow,
 	}}})
-	must(t, c.pose(alice, internalPorts, peer.Repair))
+	Must(t, c.pose(alice, internalPorts, peer.Repair))
 }
 
 func TestNodesJoinASecuredNodeOnlyWithItsLogin(t *testing.T) {
@@ -285,7 +285,7 @@ func TestOnlyANodeCanTellASecuredNodeThatItBelongsToAnotherCluster(t *testing.T)
 			}
 		}
 	}
-	must(t, claim(peer.Credentials{TLS: withTLS(ca, ca.Client("node2"))}, internalPorts))
+	Must(t, claim(peer.Credentials{TLS: withTLS(ca, ca.Client("node2"))}, internalPorts))
 	if len(n.Done()) == 0 {
 		t.Error("a node's claim was ignored")
 	}
@@ -303,7 +303,7 @@ func TestWipedFirstNodeOfASecuredClusterRejoins(t *testing.T) {
 		return second.Do(&kmsg.RemoveRaftVoterRequest{VoterID: 1}).(*kmsg.RemoveRaftVoterResponse).ErrorCode == kerr.VoterNotFound.Code
 	})
 	c.Crash(first)
-	must(t, os.RemoveAll(first.Dirs[0]))
+	Must(t, os.RemoveAll(first.Dirs[0]))
 	first.ClaimWait = Timeout / 2
 	c.Start(first)
 	if !first.Logged("joining that cluster") {
@@ -322,7 +322,7 @@ func TestAnACLDoesNotMakeAnonymousVotersRefuseEachOther(t *testing.T) {
 	c.CreateTopic("before", [][]int32{{1, 2, 3}})
 	acl := kadm.NewACLs().Allow("User:admin").Clusters().Operations(kadm.OpAll)
 	_, err := kadm.NewClient(c.Client()).CreateACLs(t.Context(), acl)
-	must(t, err)
+	Must(t, err)
 	c.Crash(c.Nodes...)
 	c.Start(c.Nodes...)
 	c.CreateTopic("after", [][]int32{{1}})

@@ -19,7 +19,7 @@ func TestOnlyARegisteredBrokerCanHoldAReplicationStream(t *testing.T) {
 	for _, purpose := range []peer.Purpose{peer.ReplicaTail, peer.ReplicaCatchUp} {
 		var err error
 		conn, err = peer.Dial(t.Context(), n.Addr, self, n.ID, purpose)
-		must(t, err)
+		Must(t, err)
 		defer conn.Close()
 		_, _ = conn.Write(hello) // the broker may have closed the connection already
 	}

@@ -22,7 +22,7 @@ func TestPowerLossOnAllNodesLosesNoAcknowledgedRecord(t *testing.T) {
 			const rounds = 4
 			for round := range rounds {
 				load.awaitProgress(10)
-				c.CreateTopic(fmt.Sprint("round", round), onAll) // the newest entry of the metadata log
+				c.CreateTopic(fmt.Sprint("round", round), OnAll) // the newest entry of the metadata log
 				// Some disks stand still first, so that the replicas differ and each has writes to lose.
 				for _, n := range c.Nodes[round:] {
 					n.Disks[0].Faults.Hold()
@@ -43,7 +43,7 @@ func TestPowerLossOnAllNodesLosesNoAcknowledgedRecord(t *testing.T) {
 func TestPowerLossWhileAcknowledgedRecordsAreOnlyInTheJournal(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Props: map[string]string{"log.commit": "journal"}})
-	c.CreateTopic("t", onAll)
+	c.CreateTopic("t", OnAll)
 	var values []string
 	// The journal is written back in the background, so a round may come too late.
 	for onlyInJournal := false; !onlyInJournal; {
@@ -52,21 +52,21 @@ func TestPowerLossWhileAcknowledgedRecordsAreOnlyInTheJournal(t *testing.T) {
 		}
 		last := fmt.Sprint("acknowledged record ", len(values))
 		values = append(values, last)
-		c.AwaitISR("t", 0, 1, 2, 3).produce("t", last)
+		c.AwaitISR("t", 0, 1, 2, 3).Produce("t", last)
 		c.Crash(c.Nodes...)
 		onlyInJournal = !slices.ContainsFunc(c.Nodes, func(n *Node) bool { return n.segmentWith("t", last) != "" })
 		c.Start(c.Nodes...)
-		c.wantValues("t", 0, values...)
+		c.WantValues("t", 0, values...)
 	}
 }
 
 func TestCommittedOffsetsSurviveAPowerLossOnAllNodes(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{})
-	c.CreateTopic("t", onAll)
+	c.CreateTopic("t", OnAll)
 	var offsets kadm.Offsets
 	offsets.AddOffset("t", 0, 42, -1)
-	must(t, kadm.NewClient(c.Client()).CommitAllOffsets(t.Context(), "g", offsets))
+	Must(t, kadm.NewClient(c.Client()).CommitAllOffsets(t.Context(), "g", offsets))
 	c.Crash(c.Nodes...)
 	c.Start(c.Nodes...)
 	admin := kadm.NewClient(c.Client())
@@ -105,45 +105,45 @@ func TestTopicsAndRecordsSurviveCrashesInQuickSuccession(t *testing.T) {
 
 func TestEachDurabilityWaitsForWhatItPromises(t *testing.T) {
 	t.Parallel()
-	c := Start(t, Options{Controllers: 1, Props: map[string]string{"log.stall.timeout.ms": "10m", sessionTimeout: outlastsCuts}})
+	c := Start(t, Options{Controllers: 1, Props: map[string]string{"log.stall.timeout.ms": "10m", SessionTimeout: OutlastsCuts}})
 	leader := c.Node(1)
 	for _, durability := range []string{"flush", "replicated", "async"} {
-		c.CreateTopic(durability, onAll, "durability", durability, "min.insync.replicas", "3")
-		leader.produce(durability, "first")
+		c.CreateTopic(durability, OnAll, "durability", durability, "min.insync.replicas", "3")
+		leader.Produce(durability, "first")
 		// With async, the acknowledgement comes before the record can be read.
-		c.Await("the record is readable", func() bool { return len(c.awaitIdentical(durability, 0, 0).values()) > 0 })
-		c.wantValues(durability, 0, "first")
+		c.Await("the record is readable", func() bool { return len(c.AwaitIdentical(durability, 0, 0).Values()) > 0 })
+		c.WantValues(durability, 0, "first")
 	}
 	const short = 200 * time.Millisecond
 
 	for _, n := range c.Brokers {
 		n.Disks[0].Faults.Hold()
 	}
-	wantCode(t, "flush without disks", leader.tryProduce("flush", acksAll, short, "x"), kerr.RequestTimedOut)
-	leader.produce("replicated", "without disks")
-	leader.produce("async", "without disks")
+	WantCode(t, "flush without disks", leader.TryProduce("flush", AcksAll, short, "x"), kerr.RequestTimedOut)
+	leader.Produce("replicated", "without disks")
+	leader.Produce("async", "without disks")
 	leader.Disks[0].Faults.Resume()
 	c.Node(2).Disks[0].Faults.Resume()
-	wantCode(t, "flush without one follower's disk", leader.tryProduce("flush", acksAll, short, "x"), kerr.RequestTimedOut)
+	WantCode(t, "flush without one follower's disk", leader.TryProduce("flush", AcksAll, short, "x"), kerr.RequestTimedOut)
 	c.Node(3).Disks[0].Faults.Resume()
 
 	c.Cut(leader, c.Brokers...)
-	leader.produce("async", "without followers")
-	wantCode(t, "replicated without followers", leader.tryProduce("replicated", acksAll, short, "x"), kerr.RequestTimedOut)
+	leader.Produce("async", "without followers")
+	WantCode(t, "replicated without followers", leader.TryProduce("replicated", AcksAll, short, "x"), kerr.RequestTimedOut)
 }
 
 // Without flushes no replica can prove that it has every acknowledged record, so an operator has to accept the loss.
 func TestAfterAPowerLossAnUnflushedTopicWaitsForAnUncleanElection(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{})
-	c.CreateTopic("t", onAll, "durability", "replicated")
-	c.CreateTopic("flushed", onAll)
-	c.Node(1).produce("t", "a")
+	c.CreateTopic("t", OnAll, "durability", "replicated")
+	c.CreateTopic("flushed", OnAll)
+	c.Node(1).Produce("t", "a")
 	c.Crash(c.Nodes...)
 	c.Start(c.Nodes...)
 	c.AwaitISR("flushed", 0, 1, 2, 3)
-	c.awaitLeader("t", -1)
-	wantCode(t, "unclean election", c.Node(2).elect(kadm.ElectLiveReplica, "t"), nil)
-	c.AwaitISR("t", 0, 1, 2, 3).produce("t", "b")
-	c.awaitIdentical("t", 0, 0)
+	c.AwaitLeader("t", -1)
+	WantCode(t, "unclean election", c.Node(2).Elect(kadm.ElectLiveReplica, "t"), nil)
+	c.AwaitISR("t", 0, 1, 2, 3).Produce("t", "b")
+	c.AwaitIdentical("t", 0, 0)
 }

@@ -18,18 +18,18 @@ func TestReplicasSpanRacksAndConsumersReadInTheirOwn(t *testing.T) {
 	}
 	c.Start(c.Nodes...)
 	_, err := kadm.NewClient(c.Client()).CreateTopic(t.Context(), 6, 2, nil, "placed")
-	must(t, err)
-	c.CreateTopic("t", onAll)
+	Must(t, err)
+	c.CreateTopic("t", OnAll)
 	for p := range int32(6) {
 		if replicas := c.Node(1).Partition("placed", p).Replicas; len(replicas) != 2 || !slices.Contains(replicas, 3) {
 			t.Errorf("partition %d is on %v, want one replica in each rack", p, replicas)
 		}
 	}
 
-	c.Node(1).produce("t", "a")
-	req := fetchRequest("t", 0)
+	c.Node(1).Produce("t", "a")
+	req := FetchRequest("t", 0)
 	req.Rack = "b"
-	c.Await("the leader refers to broker 3", func() bool { return c.Node(1).fetch(req).PreferredReadReplica == 3 })
+	c.Await("the leader refers to broker 3", func() bool { return c.Node(1).Fetch(req).PreferredReadReplica == 3 })
 	// The client leaves a follower that has stopped only when it asks the leader again.
 	consumer := c.Client(kgo.ConsumeTopics("t"), kgo.Rack("b"), kgo.RecheckPreferredReplicaInterval(time.Second))
 	poll := func(want string) {
@@ -41,13 +41,13 @@ func TestReplicasSpanRacksAndConsumersReadInTheirOwn(t *testing.T) {
 		}
 	}
 	poll("a")
-	c.Node(1).produce("t", "b")
+	c.Node(1).Produce("t", "b")
 	poll("b")
 	if leader, near := c.Node(1).Metric("fetched_bytes_total"), c.Node(3).Metric("fetched_bytes_total"); leader != 0 || near == 0 {
 		t.Errorf("the consumer read %v bytes from the leader and %v from its own rack", leader, near)
 	}
 
 	c.Stop(c.Node(3))
-	c.Node(1).produce("t", "c")
+	c.Node(1).Produce("t", "c")
 	poll("c")
 }

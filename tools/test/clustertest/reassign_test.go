@@ -1,9 +1,7 @@
 package clustertest
 
 import (
-	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -21,70 +19,7 @@ var movesHeld = map[string]string{"reassignment.throttled.rate": "0"}
 // backlog is more than one frame, which a follower would get at once.
 var backlog = slices.Repeat([]string{strings.Repeat("x", 300<<10)}, 4)
 
-// tryReassign cancels the reassignment if there is no target.
-func (c *Cluster) tryReassign(topic string, partition int32, target ...int32) int16 {
-	c.t.Helper()
-	var resp *kmsg.AlterPartitionAssignmentsResponse
-	c.Await("the controller answers", func() bool {
-		resp = c.Running()[0].Do(&kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: 15_000, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{
-			{Topic: topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: partition, Replicas: target}}},
-		}}).(*kmsg.AlterPartitionAssignmentsResponse)
-		return resp.ErrorCode == 0
-	})
-	return resp.Topics[0].Partitions[0].ErrorCode
-}
-
-func (c *Cluster) reassign(topic string, partition int32, target ...int32) {
-	c.t.Helper()
-	wantCode(c.t, "AlterPartitionReassignments", c.tryReassign(topic, partition, target...), nil)
-}
-
-// awaitReassignments waits until exactly the given reassignments are in progress.
-func (c *Cluster) awaitReassignments(want ...string) {
-	c.t.Helper()
-	c.Await(fmt.Sprintf("the reassignments are %q", want), func() bool {
-		resp := c.Running()[0].Do(&kmsg.ListPartitionReassignmentsRequest{TimeoutMillis: 15_000}).(*kmsg.ListPartitionReassignmentsResponse)
-		var got []string
-		for _, t := range resp.Topics {
-			for _, p := range t.Partitions {
-				got = append(got, fmt.Sprintf("%s-%d %v +%v -%v", t.Topic, p.Partition, p.Replicas, p.AddingReplicas, p.RemovingReplicas))
-			}
-		}
-		return resp.ErrorCode == 0 && slices.Equal(got, want)
-	})
-}
-
-// setConfig sets a config of a topic, or of all brokers if topic is empty.
-func (c *Cluster) setConfig(topic, key, value string) {
-	c.t.Helper()
-	r := kmsg.IncrementalAlterConfigsRequestResource{
-		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: &value}},
-	}
-	if topic == "" {
-		r.ResourceType = kmsg.ConfigResourceTypeBroker
-	}
-	c.Await(key+" is set", func() bool {
-		resp := c.Running()[0].Do(&kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{r}})
-		return resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode == 0
-	})
-}
-
-func (c *Cluster) releaseMoves() { c.setConfig("", "reassignment.throttled.rate", "-1") }
-
-func (n *Node) topicConfig(topic, key string) string {
-	return *n.Do(&kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{key}},
-	}}).(*kmsg.DescribeConfigsResponse).Resources[0].Configs[0].Value
-}
-
-func (n *Node) awaitDirectory(dir int, name string, exists bool) {
-	n.cluster.t.Helper()
-	n.cluster.Await(fmt.Sprintf("%s exists on node %d: %t", name, n.ID, exists), func() bool {
-		_, err := os.Stat(filepath.Join(n.Dirs[dir], name))
-		return (err == nil) == exists
-	})
-}
+func (c *Cluster) releaseMoves() { c.SetConfig("", "reassignment.throttled.rate", "-1") }
 
 func TestReplicasMoveUnderLoadWithoutALeaderlessMoment(t *testing.T) {
 	t.Parallel()
@@ -93,10 +28,10 @@ func TestReplicasMoveUnderLoadWithoutALeaderlessMoment(t *testing.T) {
 	load := c.startLoad("t", 1)
 	for _, target := range [][]int32{{2}, {1, 3}, {3, 2}, {1}, {1, 2, 3}} {
 		load.awaitProgress(10)
-		c.reassign("t", 0, target...)
+		c.Reassign("t", 0, target...)
 		c.AwaitISR("t", 0, target...)
 		for _, n := range c.Brokers {
-			n.awaitDirectory(0, "t-0", slices.Contains(target, n.ID))
+			n.AwaitDirectory(0, "t-0", slices.Contains(target, n.ID))
 		}
 	}
 	load.awaitProgress(10)
@@ -114,34 +49,34 @@ func TestASingleReplicaStaysWritableAndHealthyWhileItIsCopied(t *testing.T) {
 	c.CreateTopic("t", [][]int32{{1}}, "min.insync.replicas", "2")
 	c.CreateTopic("deleted", [][]int32{{1}})
 	for _, topic := range []string{"t", "deleted"} {
-		c.Node(1).produce(topic, backlog...)
-		c.reassign(topic, 0, 1, 2, 3)
+		c.Node(1).Produce(topic, backlog...)
+		c.Reassign(topic, 0, 1, 2, 3)
 	}
-	c.Node(1).produce("t", "a")
-	c.activeController().awaitMetric("controller_reassigning_partitions", 2)
+	c.Node(1).Produce("t", "a")
+	c.ActiveController().AwaitMetric("controller_reassigning_partitions", 2)
 	if n := c.Node(1).Metric("replication_under_replicated_partitions"); n != 0 {
 		t.Errorf("%v partitions count as under-replicated", n)
 	}
 
 	admin := kadm.NewClient(c.Client())
 	_, err := admin.DeleteTopic(t.Context(), "deleted")
-	must(t, err)
-	c.Node(1).awaitDirectory(0, "deleted-0", false)
+	Must(t, err)
+	c.Node(1).AwaitDirectory(0, "deleted-0", false)
 	c.Stop(c.Nodes...)
 	c.Start(c.Nodes...)
-	c.awaitReassignments("t-0 [1 2 3] +[2 3] -[]")
+	c.AwaitReassignments("t-0 [1 2 3] +[2 3] -[]")
 	c.releaseMoves()
-	c.wantValues("t", 0, append(slices.Clone(backlog), "a")...)
+	c.WantValues("t", 0, append(slices.Clone(backlog), "a")...)
 }
 
 func TestPartitionsCreatedDuringAMoveGetTheTargetReplicationFactor(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Props: movesHeld})
 	c.CreateTopic("t", [][]int32{{1, 2}})
-	c.Node(1).produce("t", backlog...)
-	c.reassign("t", 0, 2, 3)
+	c.Node(1).Produce("t", backlog...)
+	c.Reassign("t", 0, 2, 3)
 	resp := c.Node(1).Do(&kmsg.CreatePartitionsRequest{TimeoutMillis: 15_000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 2}}})
-	wantCode(t, "CreatePartitions", resp.(*kmsg.CreatePartitionsResponse).Topics[0].ErrorCode, nil)
+	WantCode(t, "CreatePartitions", resp.(*kmsg.CreatePartitionsResponse).Topics[0].ErrorCode, nil)
 	if got := c.Node(1).Partition("t", 1).Replicas; len(got) != 2 {
 		t.Errorf("the new partition has the replicas %v", got)
 	}
@@ -152,50 +87,50 @@ func TestAnAddingReplicaThatLeadsSurvivesCancellingAndReplacing(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 1})
 	c.CreateTopic("t", [][]int32{{1}}, "min.insync.replicas", "1")
-	c.Node(1).produce("t", "a")
+	c.Node(1).Produce("t", "a")
 	c.Stop(c.Node(3))
-	c.reassign("t", 0, 2, 3)
+	c.Reassign("t", 0, 2, 3)
 	c.AwaitISR("t", 0, 1, 2)
 	c.Stop(c.Node(1))
-	c.AwaitISR("t", 0, 2).produce("t", "b")
+	c.AwaitISR("t", 0, 2).Produce("t", "b")
 
-	wantCode(t, "cancel", c.tryReassign("t", 0), kerr.InvalidReplicaAssignment)
-	c.reassign("t", 0, 1, 3)
-	c.awaitReassignments("t-0 [1 3 2] +[2 3] -[2]")
-	c.Node(2).produce("t", "c")
+	WantCode(t, "cancel", c.tryReassign("t", 0), kerr.InvalidReplicaAssignment)
+	c.Reassign("t", 0, 1, 3)
+	c.AwaitReassignments("t-0 [1 3 2] +[2 3] -[2]")
+	c.Node(2).Produce("t", "c")
 	c.Start(c.Node(1))
 	c.AwaitISR("t", 0, 1, 2)
-	c.reassign("t", 0)
-	c.AwaitISR("t", 0, 1).produce("t", "d")
-	c.Node(2).awaitDirectory(0, "t-0", false)
+	c.Reassign("t", 0)
+	c.AwaitISR("t", 0, 1).Produce("t", "d")
+	c.Node(2).AwaitDirectory(0, "t-0", false)
 
 	c.Start(c.Node(3))
-	c.reassign("t", 0, 1, 2, 3)
-	c.wantValues("t", 0, "a", "b", "c", "d")
+	c.Reassign("t", 0, 1, 2, 3)
+	c.WantValues("t", 0, "a", "b", "c", "d")
 }
 
 func TestAReassignmentWaitsForADeadReplicaOnlyIfTheISRWouldShrink(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 1})
 	c.CreateTopic("swap", [][]int32{{1, 3}}, "min.insync.replicas", "1")
-	c.CreateTopic("shrink", onAll, "min.insync.replicas", "1")
-	c.CreateTopic("drop", onAll)
-	c.Node(1).produce("drop", "a")
-	c.Node(3).awaitDirectory(0, "drop-0", true)
+	c.CreateTopic("shrink", OnAll, "min.insync.replicas", "1")
+	c.CreateTopic("drop", OnAll)
+	c.Node(1).Produce("drop", "a")
+	c.Node(3).AwaitDirectory(0, "drop-0", true)
 	c.Stop(c.Node(3))
 
-	c.reassign("swap", 0, 2, 3)
-	c.reassign("shrink", 0, 2, 3)
-	c.reassign("drop", 0, 1, 2)
+	c.Reassign("swap", 0, 2, 3)
+	c.Reassign("shrink", 0, 2, 3)
+	c.Reassign("drop", 0, 1, 2)
 	c.AwaitISR("swap", 0, 2)
-	c.awaitReassignments("shrink-0 [2 3 1] +[] -[1]")
-	c.reassign("shrink", 0)
-	c.awaitReassignments()
-	wantCode(t, "second cancel", c.tryReassign("shrink", 0), kerr.NoReassignmentInProgress)
+	c.AwaitReassignments("shrink-0 [2 3 1] +[] -[1]")
+	c.Reassign("shrink", 0)
+	c.AwaitReassignments()
+	WantCode(t, "second cancel", c.tryReassign("shrink", 0), kerr.NoReassignmentInProgress)
 
 	c.Start(c.Node(3))
 	c.AwaitISR("shrink", 0, 1, 2, 3)
-	c.Node(3).awaitDirectory(0, "drop-0", false)
+	c.Node(3).AwaitDirectory(0, "drop-0", false)
 }
 
 func TestOnlyListedReplicasAreThrottledAndOnlyUntilTheirMoveEnds(t *testing.T) {
@@ -209,22 +144,22 @@ func TestOnlyListedReplicasAreThrottledAndOnlyUntilTheirMoveEnds(t *testing.T) {
 			key, listed, left := list[0], list[1], list[2]
 			c := Start(t, Options{Controllers: 1})
 			c.CreateTopic("moved", [][]int32{{1, 2}, {1, 2}}, key, listed)
-			c.CreateTopic("other", onAll)
-			c.Node(1).produce("moved", backlog...)
-			c.Node(1).produce("other", backlog...)
-			c.setConfig("", rate, "0")
-			c.reassign("moved", 0, 1, 2, 3)
+			c.CreateTopic("other", OnAll)
+			c.Node(1).Produce("moved", backlog...)
+			c.Node(1).Produce("other", backlog...)
+			c.SetConfig("", rate, "0")
+			c.Reassign("moved", 0, 1, 2, 3)
 
 			c.Stop(c.Node(3))
-			must(t, os.RemoveAll(c.Node(3).Dirs[0]))
+			Must(t, os.RemoveAll(c.Node(3).Dirs[0]))
 			c.Start(c.Node(3))
-			c.wantValues("other", 0, backlog...)
-			c.Node(1).produce("moved", backlog...) // needs the in-sync follower
-			c.awaitReassignments("moved-0 [1 2 3] +[3] -[]")
+			c.WantValues("other", 0, backlog...)
+			c.Node(1).Produce("moved", backlog...) // needs the in-sync follower
+			c.AwaitReassignments("moved-0 [1 2 3] +[3] -[]")
 
-			c.setConfig("", rate, "50000000")
-			c.wantValues("moved", 0, slices.Concat(backlog, backlog)...)
-			if got := c.Node(1).topicConfig("moved", key); got != left {
+			c.SetConfig("", rate, "50000000")
+			c.WantValues("moved", 0, slices.Concat(backlog, backlog)...)
+			if got := c.Node(1).TopicConfig("moved", key); got != left {
 				t.Errorf("%s is %q after the move, want %q", key, got, left)
 			}
 		})
@@ -239,8 +174,8 @@ func TestPreferredLeadersReturnDuringALongReassignment(t *testing.T) {
 	}})
 	c.CreateTopic("t", spread)
 	c.CreateTopic("moved", [][]int32{{1, 2}}, "min.insync.replicas", "1")
-	c.Node(1).produce("moved", backlog...)
-	c.reassign("moved", 0, 1, 3)
+	c.Node(1).Produce("moved", backlog...)
+	c.Reassign("moved", 0, 1, 3)
 	for _, n := range c.Brokers {
 		c.Stop(n)
 		c.Start(n)
@@ -249,21 +184,21 @@ func TestPreferredLeadersReturnDuringALongReassignment(t *testing.T) {
 	for i, replicas := range spread {
 		c.Await("the preferred leader is back", func() bool { return c.Node(1).Partition("t", int32(i)).Leader == replicas[0] })
 	}
-	c.awaitLeader("moved", 1)
-	c.awaitReassignments("moved-0 [1 3 2] +[3] -[2]")
+	c.AwaitLeader("moved", 1)
+	c.AwaitReassignments("moved-0 [1 3 2] +[3] -[2]")
 }
 
 func TestGroupsMoveWithTheirOffsetsPartitions(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Props: map[string]string{"offsets.topic.replication.factor": "1", "offsets.topic.num.partitions": "1"}})
-	c.CreateTopic("t", onAll)
+	c.CreateTopic("t", OnAll)
 	admin := kadm.NewClient(c.Client())
 	for committed := range int64(3) {
 		var offsets kadm.Offsets
 		offsets.AddOffset("t", 0, committed, -1)
 		c.Await("the offset is committed", func() bool { return admin.CommitAllOffsets(t.Context(), "g", offsets) == nil })
 		next := c.Node(1).Partition("__consumer_offsets", 0).Leader%3 + 1
-		c.reassign("__consumer_offsets", 0, next)
+		c.Reassign("__consumer_offsets", 0, next)
 		c.AwaitISR("__consumer_offsets", 0, next)
 		var fetched kadm.OffsetResponses
 		c.Await("the new coordinator answers", func() bool {
@@ -286,28 +221,28 @@ func TestANewReplicaGoesToTheLogDirThatWasAskedFor(t *testing.T) {
 	for dir, topic := range []string{"a", "b"} {
 		dir = 1 - dir
 		c.CreateTopic(topic, [][]int32{{1}})
-		c.Node(1).produce(topic, "a")
+		c.Node(1).Produce(topic, "a")
 		resp := target.Do(&kmsg.AlterReplicaLogDirsRequest{Version: 2, Dirs: []kmsg.AlterReplicaLogDirsRequestDir{
 			{Dir: target.Dirs[dir], Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: topic, Partitions: []int32{0}}}},
 		}}).(*kmsg.AlterReplicaLogDirsResponse)
-		wantCode(t, "AlterReplicaLogDirs", resp.Topics[0].Partitions[0].ErrorCode, kerr.ReplicaNotAvailable)
-		c.reassign(topic, 0, 2)
-		target.awaitDirectory(dir, topic+"-0", true)
+		WantCode(t, "AlterReplicaLogDirs", resp.Topics[0].Partitions[0].ErrorCode, kerr.ReplicaNotAvailable)
+		c.Reassign(topic, 0, 2)
+		target.AwaitDirectory(dir, topic+"-0", true)
 	}
 }
 
 func TestACompactedReplicaThatWasRemovedAndAddedWhileItsBrokerWasDownIsCopiedAgain(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 1})
-	c.CreateTopic("t", onAll, "cleanup.policy", "compact")
-	c.Node(1).produce("t", "a")
-	c.wantValues("t", 0, "a") // a follower that knows of no committed record would copy the log again anyway
+	c.CreateTopic("t", OnAll, "cleanup.policy", "compact")
+	c.Node(1).Produce("t", "a")
+	c.WantValues("t", 0, "a") // a follower that knows of no committed record would copy the log again anyway
 	c.Stop(c.Node(3))
-	c.reassign("t", 0, 1, 2)
-	c.reassign("t", 0, 1, 2, 3)
-	c.Node(1).produce("t", "b")
+	c.Reassign("t", 0, 1, 2)
+	c.Reassign("t", 0, 1, 2, 3)
+	c.Node(1).Produce("t", "b")
 	c.Start(c.Node(3))
-	c.wantValues("t", 0, "a", "b")
+	c.WantValues("t", 0, "a", "b")
 	if !c.Node(3).Logged("copy of a compacted partition must start again") {
 		t.Error("the old log was kept")
 	}

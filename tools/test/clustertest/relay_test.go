@@ -39,7 +39,7 @@ func linkProps(brokers, replicas int) map[string]string {
 	for _, topic := range []string{"offsets.topic", "transaction.state.log", "share.coordinator.state.topic"} {
 		props[topic+".num.partitions"], props[topic+".replication.factor"] = fmt.Sprint(brokers), fmt.Sprint(replicas)
 	}
-	return withRegistry(Options{Props: props}).Props
+	return WithRegistry(Options{Props: props}).Props
 }
 
 func (w *linkWorkload) createTopics() {
@@ -50,7 +50,7 @@ func (w *linkWorkload) createTopics() {
 	w.CreateTopic("t", oneEach)
 	w.CreateTopic("jobs", oneEach, "retention.consumed.groups", "g")
 	w.CreateTopic("dlq.g", oneEach[:1], "errors.deadletterqueue.group.enable", "true")
-	w.setGroupConfigs("errors.deadletterqueue.topic.name", "dlq.g", "errors.deadletterqueue.copy.record.enable", "true")
+	w.ConfigureGroup("g", "errors.deadletterqueue.topic.name", "dlq.g", "errors.deadletterqueue.copy.record.enable", "true")
 }
 
 func (w *linkWorkload) recordForEachBroker(topic string) (records []*kgo.Record) {
@@ -136,7 +136,7 @@ func (w *linkWorkload) consume(ctx context.Context, topic string, want int) erro
 	return nil
 }
 
-// workQueue rejects a job on each broker. The jobs must become dead letters, and be deleted.
+// WorkQueue rejects a job on each broker. The jobs must become dead letters, and be deleted.
 func (w *linkWorkload) workQueue(ctx context.Context) error {
 	worker := w.Client(kgo.ShareGroup("g"), kgo.ConsumeTopics("jobs"))
 	defer worker.Close()
@@ -175,9 +175,9 @@ func (w *linkWorkload) workQueue(ctx context.Context) error {
 
 func (w *linkWorkload) registerSchemas(ctx context.Context) error {
 	for _, n := range w.Brokers {
-		name, registry := fmt.Sprintf("r%d_%d", w.round, n.ID), registryOf(w.t.(*testing.T), n)
+		name, registry := fmt.Sprintf("r%d_%d", w.round, n.ID), RegistryOf(w.t.(*testing.T), n)
 		var err error
-		if !until(ctx, func() bool { _, err = registry.tryRegister(name, avroRecord(name, "")); return err == nil }) {
+		if !until(ctx, func() bool { _, err = registry.TryRegister(name, AvroRecord(name, "")); return err == nil }) {
 			return fmt.Errorf("through broker %d: %w", n.ID, err)
 		}
 	}
@@ -186,7 +186,7 @@ func (w *linkWorkload) registerSchemas(ctx context.Context) error {
 
 func (w *linkWorkload) askAsHTTPCallers(ctx context.Context) error {
 	for _, n := range w.Brokers {
-		admin := kadm.NewClient(n.httpCaller("User:ANONYMOUS"))
+		admin := kadm.NewClient(n.HTTPCaller("User:ANONYMOUS"))
 		if !until(ctx, func() bool {
 			ends, err := admin.ListEndOffsets(ctx, "t")
 			return err == nil && ends.Error() == nil

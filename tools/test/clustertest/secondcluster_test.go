@@ -25,7 +25,7 @@ const oldRecord, newRecord = "written to the old cluster", "written to the new c
 func (c *Cluster) wantStored(n *Node, value string) {
 	c.t.Helper()
 	found := false
-	must(c.t, filepath.WalkDir(n.Dirs[0], func(path string, _ fs.DirEntry, err error) error {
+	Must(c.t, filepath.WalkDir(n.Dirs[0], func(path string, _ fs.DirEntry, err error) error {
 		if err == nil && strings.HasSuffix(path, ".log") {
 			content, _ := os.ReadFile(path)
 			found = found || bytes.Contains(content, []byte(value))
@@ -40,12 +40,12 @@ func (c *Cluster) wantStored(n *Node, value string) {
 // foundAgain stops all nodes, and starts the founders on new machines. Both clusters get a topic "t" with one record.
 func (c *Cluster) foundAgain(founders []*Node, survivor *Node) {
 	c.CreateTopic("t", [][]int32{{survivor.ID}})
-	c.AwaitISR("t", 0, survivor.ID).produce("t", oldRecord)
+	c.AwaitISR("t", 0, survivor.ID).Produce("t", oldRecord)
 	c.Crash(survivor)
-	c.wipe(founders...)
+	c.Wipe(founders...)
 	c.Start(founders...)
 	c.CreateTopic("t", [][]int32{{1, 2, 3}})
-	c.AwaitISR("t", 0, 1, 2, 3).produce("t", newRecord)
+	c.AwaitISR("t", 0, 1, 2, 3).Produce("t", newRecord)
 }
 
 func TestAnOldBrokerNeitherStopsNorJoinsASecondClusterAndIsRecovered(t *testing.T) {
@@ -65,8 +65,8 @@ func TestAnOldBrokerNeitherStopsNorJoinsASecondClusterAndIsRecovered(t *testing.
 			if err := old.TryStart(ctx); err == nil || !strings.Contains(err.Error(), "lost their disks") || !strings.Contains(err.Error(), "millrace recover-quorum") {
 				t.Fatalf("the start of the old broker has returned %v", err)
 			}
-			c.AwaitISR("t", 0, 1, 2, 3).produce("t", "later")
-			c.wantValues("t", 0, newRecord, "later")
+			c.AwaitISR("t", 0, 1, 2, 3).Produce("t", "later")
+			c.WantValues("t", 0, newRecord, "later")
 			for _, n := range founders {
 				if len(n.Done()) > 0 {
 					t.Fatalf("the old broker has stopped node %d: %v", n.ID, <-n.Done())
@@ -75,11 +75,11 @@ func TestAnOldBrokerNeitherStopsNorJoinsASecondClusterAndIsRecovered(t *testing.
 
 			c.Stop(founders...)
 			cfg, _, err := config.Load(old.Props)
-			must(t, err)
+			Must(t, err)
 			_, err = broker.RecoverQuorum(ctx, broker.Options{Config: cfg, Logger: slog.New(slog.DiscardHandler)}, true)
-			must(t, err)
+			Must(t, err)
 			c.Start(old)
-			c.wantValues("t", 0, oldRecord)
+			c.WantValues("t", 0, oldRecord)
 		})
 	}
 }
@@ -92,11 +92,11 @@ func TestAnOldBrokerWithoutItsMetadataKeepsItsRecordsInASecondCluster(t *testing
 	old := c.Join(c.Node(1))
 	c.Start(old)
 	c.foundAgain(founders, old)
-	must(t, os.RemoveAll(filepath.Join(old.Dirs[0], "__cluster_metadata-0")))
+	Must(t, os.RemoveAll(filepath.Join(old.Dirs[0], "__cluster_metadata-0")))
 	c.Start(old)
 	c.Stop(old)
 	c.wantStored(old, oldRecord)
-	c.wantValues("t", 0, newRecord)
+	c.WantValues("t", 0, newRecord)
 }
 
 func TestASecondClusterStopsWithItsRecordsWhenTheOldOneHasAController(t *testing.T) {
@@ -124,7 +124,7 @@ func TestASecondClusterStopsWithItsRecordsWhenTheOldOneHasAController(t *testing
 		}
 		c.wantStored(n, newRecord)
 	}
-	c.wantValues("t", 0, oldRecord)
+	c.WantValues("t", 0, oldRecord)
 }
 
 // addStaticBroker adds a stopped node that is only a broker, and lists the voters.
@@ -155,9 +155,9 @@ func TestEmptyVotersDoNotServeWhileABrokerOfTheirClusterRuns(t *testing.T) {
 			voters, survivor := c.Controllers, c.addStaticBroker()
 			c.Start(c.Nodes...)
 			c.CreateTopic("t", [][]int32{{survivor.ID}})
-			c.AwaitISR("t", 0, survivor.ID).produce("t", oldRecord)
+			c.AwaitISR("t", 0, survivor.ID).Produce("t", oldRecord)
 
-			c.wipe(voters...)
+			c.Wipe(voters...)
 			ctx, cancel := context.WithTimeout(t.Context(), Timeout)
 			defer cancel()
 			results := make(chan error, len(voters))
@@ -194,17 +194,17 @@ func TestEmptyVotersDoNotServeWhileABrokerOfTheirClusterRuns(t *testing.T) {
 			delete(survivor.Props, "controller.quorum.voters")
 			delete(survivor.Props, "controller.listener.names")
 			cfg, _, err := config.Load(survivor.Props)
-			must(t, err)
+			Must(t, err)
 			_, err = broker.RecoverQuorum(t.Context(), broker.Options{Config: cfg, Logger: slog.New(slog.DiscardHandler)}, true)
-			must(t, err)
+			Must(t, err)
 			c.Start(survivor)
-			c.wipe(voters...)
+			c.Wipe(voters...)
 			for _, n := range voters {
 				n.Props[config.JoinKey] = survivor.Addr
 			}
 			c.Start(voters...)
 			c.wantOneCluster(survivor.ID)
-			if end := c.AwaitISR("t", 0, survivor.ID).listOffset("t", latest).Offset; end != 1 {
+			if end := c.AwaitISR("t", 0, survivor.ID).ListOffset("t", Latest).Offset; end != 1 {
 				t.Errorf("the topic ends at offset %d, want 1", end)
 			}
 		})

@@ -32,7 +32,7 @@ func TestAnUnauthenticatedNodeNamesNoPrincipalDuringAMigration(t *testing.T) {
 	}
 	c.Start(c.Nodes...)
 	client, err := pool.CallerOf(brokertest.CallerContext(t, migrated.Broker, "User:admin")).Client()
-	must(t, err)
+	Must(t, err)
 	c.Await("the ACL exists", func() bool {
 		acl := kadm.NewACLs().Allow(server.Anonymous.Name).Clusters().Operations(kadm.OpClusterAction)
 		results, err := kadm.NewClient(client).CreateACLs(t.Context(), acl)
@@ -44,7 +44,7 @@ func TestAnUnauthenticatedNodeNamesNoPrincipalDuringAMigration(t *testing.T) {
 
 	self := peer.Identity{ClusterID: *old.Do(&kmsg.MetadataRequest{Version: 12}).(*kmsg.MetadataResponse).ClusterID, NodeID: old.ID}
 	conn, err := peer.Dial(t.Context(), c.addr(migrated, clientPorts), self, migrated.ID, peer.Gateway)
-	must(t, err)
+	Must(t, err)
 	defer conn.Close()
 	superUser := gateway.Identity{Principal: server.Principal{Name: "User:admin", Mechanism: "PLAIN"}, Host: netip.MustParseAddr("127.0.0.1")}
 	if gateway.Introduce(conn, superUser) == nil {
@@ -52,6 +52,6 @@ func TestAnUnauthenticatedNodeNamesNoPrincipalDuringAMigration(t *testing.T) {
 	}
 
 	create := &kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "t", NumPartitions: 1, ReplicationFactor: 1}}}
-	wantCode(t, "through an unauthenticated node", old.Do(create).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode, kerr.ClusterAuthorizationFailed)
-	must(t, kerr.ErrorForCode(migrated.Do(create).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode))
+	WantCode(t, "through an unauthenticated node", old.Do(create).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode, kerr.ClusterAuthorizationFailed)
+	Must(t, kerr.ErrorForCode(migrated.Do(create).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode))
 }

@@ -31,28 +31,9 @@ func startShareGroup(t *testing.T, props map[string]string) shareGroup {
 	return shareGroup{c, c.Node(2).Do(req).(*kmsg.MetadataResponse).Topics[0].TopicID}
 }
 
-// askCoordinator sends req to the coordinator of a key until code finds no retriable error in the response.
-func askCoordinator[Resp kmsg.Response](c *Cluster, keyType int8, key string, req kmsg.Request, code func(Resp) int16) (resp Resp) {
-	c.t.Helper()
-	c.Await("the coordinator answers "+kmsg.NameForKey(req.Key()), func() bool {
-		for _, n := range c.Running() {
-			if n.ID > 3 {
-				continue // the controller
-			}
-			find := &kmsg.FindCoordinatorRequest{Version: 6, CoordinatorType: keyType, CoordinatorKeys: []string{key}}
-			if n.Do(find).(*kmsg.FindCoordinatorResponse).Coordinators[0].NodeID == n.ID {
-				resp = n.Do(req).(Resp)
-				return !kerr.IsRetriable(kerr.ErrorForCode(code(resp)))
-			}
-		}
-		return false
-	})
-	return resp
-}
-
 func (g shareGroup) heartbeat(member string, epoch int32, topics ...string) *kmsg.ShareGroupHeartbeatResponse {
 	req := &kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: "g", MemberID: member, MemberEpoch: epoch, SubscribedTopicNames: topics}
-	return askCoordinator(g.c, 0, "g", req, func(r *kmsg.ShareGroupHeartbeatResponse) int16 { return r.ErrorCode })
+	return AskCoordinator(g.c, 0, "g", req, func(r *kmsg.ShareGroupHeartbeatResponse) int16 { return r.ErrorCode })
 }
 
 // awaitAssignment sends heartbeats until the member has the given partitions of "t", and returns its epoch.
@@ -78,7 +59,7 @@ func (g shareGroup) read() kmsg.ReadShareGroupStateResponseTopicPartition {
 		{TopicID: g.topicID, Partitions: []kmsg.ReadShareGroupStateRequestTopicPartition{{}}},
 	}}
 	code := func(r *kmsg.ReadShareGroupStateResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode }
-	return askCoordinator(g.c, 2, g.key(), req, code).Topics[0].Partitions[0]
+	return AskCoordinator(g.c, 2, g.key(), req, code).Topics[0].Partitions[0]
 }
 
 // accept stores a start offset and an accepted record of partition 0.
@@ -90,7 +71,7 @@ func (g shareGroup) accept(stateEpoch int32, startOffset, offset int64) error {
 		}}},
 	}}
 	code := func(r *kmsg.WriteShareGroupStateResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode }
-	return kerr.ErrorForCode(code(askCoordinator(g.c, 2, g.key(), req, code)))
+	return kerr.ErrorForCode(code(AskCoordinator(g.c, 2, g.key(), req, code)))
 }
 
 // wantPositions checks the start offset and the lag of each partition.
@@ -98,7 +79,7 @@ func (g shareGroup) wantPositions(want ...[2]int64) {
 	g.c.t.Helper()
 	var got [][2]int64
 	req := &kmsg.DescribeShareGroupOffsetsRequest{Version: 1, Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: "g"}}}
-	askCoordinator(g.c, 0, "g", req, func(r *kmsg.DescribeShareGroupOffsetsResponse) int16 {
+	AskCoordinator(g.c, 0, "g", req, func(r *kmsg.DescribeShareGroupOffsetsResponse) int16 {
 		code := r.Groups[0].ErrorCode
 		got = nil
 		for _, t := range r.Groups[0].Topics {
@@ -179,7 +160,7 @@ func TestShareGroupOffsetsCanBeResetAndDeleted(t *testing.T) {
 			{Topic: "t", Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: offset}}},
 		}}
 		code := func(r *kmsg.AlterShareGroupOffsetsResponse) int16 { return r.ErrorCode }
-		return kerr.ErrorForCode(code(askCoordinator(c, 0, "g", req, code)))
+		return kerr.ErrorForCode(code(AskCoordinator(c, 0, "g", req, code)))
 	}
 	want := func(got, want error) {
 		t.Helper()
@@ -200,13 +181,13 @@ func TestShareGroupOffsetsCanBeResetAndDeleted(t *testing.T) {
 	g.heartbeat("a", -1)
 
 	deleteOffsets := &kmsg.DeleteShareGroupOffsetsRequest{GroupID: "g", Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: "t"}}}
-	askCoordinator(c, 0, "g", deleteOffsets, func(r *kmsg.DeleteShareGroupOffsetsResponse) int16 { return r.ErrorCode })
+	AskCoordinator(c, 0, "g", deleteOffsets, func(r *kmsg.DeleteShareGroupOffsetsResponse) int16 { return r.ErrorCode })
 	g.wantPositions()
 	want(kerr.ErrorForCode(g.read().ErrorCode), kerr.InvalidRequest)
 
 	want(alter(3), nil)
 	code := func(r *kmsg.DeleteGroupsResponse) int16 { return r.Groups[0].ErrorCode }
-	want(kerr.ErrorForCode(code(askCoordinator(c, 0, "g", &kmsg.DeleteGroupsRequest{Groups: []string{"g"}}, code))), nil)
+	want(kerr.ErrorForCode(code(AskCoordinator(c, 0, "g", &kmsg.DeleteGroupsRequest{Groups: []string{"g"}}, code))), nil)
 	if n := g.storedPartitions(); n != 0 {
 		t.Errorf("%v share partitions are left of the deleted group", n)
 	}

@@ -24,12 +24,12 @@ const patience = 18 * time.Second
 func (n *Node) wantSentAway(topic string, end int64) {
 	t := n.cluster.t
 	t.Helper()
-	fetch := fetchRequest(topic, end)
+	fetch := FetchRequest(topic, end)
 	fetch.MinBytes, fetch.MaxWaitMillis = 1, int32(patience.Milliseconds())
 	consumer := n.Dial()
 	consumer.Send(fetch)
-	wantCode(t, "the waiting produce", n.tryProduce(topic, acksAll, patience, "waits"), kerr.NotLeaderForPartition)
-	wantCode(t, "the waiting fetch", consumer.Receive(fetch).(*kmsg.FetchResponse).Topics[0].Partitions[0].ErrorCode, kerr.NotLeaderForPartition)
+	WantCode(t, "the waiting produce", n.TryProduce(topic, AcksAll, patience, "waits"), kerr.NotLeaderForPartition)
+	WantCode(t, "the waiting fetch", consumer.Receive(fetch).(*kmsg.FetchResponse).Topics[0].Partitions[0].ErrorCode, kerr.NotLeaderForPartition)
 	if leader := n.Partition(topic, 0).Leader; leader == n.ID {
 		t.Errorf("node %d still names itself as the leader", n.ID)
 	}
@@ -42,7 +42,7 @@ func (c *Cluster) wantWrites(topic, value string) {
 	c.Client().Produce(c.t.Context(), &kgo.Record{Topic: topic, Value: []byte(value)}, func(_ *kgo.Record, err error) { written <- err })
 	select {
 	case err := <-written:
-		must(c.t, err)
+		Must(c.t, err)
 	case <-time.After(patience): // no context ends the wait for a record that has been sent
 		c.t.Fatalf("%s has accepted no record for %v", topic, patience)
 	}
@@ -50,7 +50,7 @@ func (c *Cluster) wantWrites(topic, value string) {
 
 // notController returns the brokers that are not the active controller.
 func (c *Cluster) notController() []*Node {
-	controller := c.activeController()
+	controller := c.ActiveController()
 	return slices.DeleteFunc(slices.Clone(c.Brokers), func(n *Node) bool { return n == controller })
 }
 
@@ -62,7 +62,7 @@ func TestBrokerWithAFrozenDiskRedirectsItsClients(t *testing.T) {
 	c := Start(t, Options{})
 	frozen := c.notController()[0]
 	c.CreateTopic("t", ledBy(frozen))
-	frozen.produce("t", "a")
+	frozen.Produce("t", "a")
 	loyal := frozen.Dial()
 	loyal.Do(&kmsg.MetadataRequest{Version: 12})
 
@@ -83,13 +83,13 @@ func TestBrokerThatNoLongerAppliesMetadataLosesItsLeaderships(t *testing.T) {
 	stuck.Dirs = append(stuck.Dirs, stuck.Dirs[0]+"-metadata")
 	stuck.Props["metadata.log.dir"] = stuck.Dirs[1]
 	c.Start(c.Nodes...)
-	c.CreateTopic("t", onAll, "min.insync.replicas", "1")
-	stuck.produce("t", "a")
+	c.CreateTopic("t", OnAll, "min.insync.replicas", "1")
+	stuck.Produce("t", "a")
 
 	stuck.Disks[1].Faults.Hold()
 	c.Stop(c.Node(3))
 	c.wantWrites("t", "b")
-	c.awaitLogged(c.Controllers[0], "broker=1", "to=fenced", "does not apply the metadata")
+	c.AwaitLogged(c.Controllers[0], "broker=1", "to=fenced", "does not apply the metadata")
 
 	stuck.Disks[1].Faults.Resume()
 	c.AwaitISR("t", 0, 1, 2)
@@ -102,17 +102,17 @@ func TestDeposedLeaderThatStillReachesItsFollowersStopsServingAndCoordinating(t 
 	join := kmsg.NewPtrJoinGroupRequest()
 	join.Version, join.Group, join.ProtocolType, join.Protocols = 3, "g", "consumer", []kmsg.JoinGroupRequestProtocol{{Name: "range"}}
 	join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = 120_000, 120_000
-	member := askCoordinator(c, 0, "g", join, func(r *kmsg.JoinGroupResponse) int16 { return r.ErrorCode })
+	member := AskCoordinator(c, 0, "g", join, func(r *kmsg.JoinGroupResponse) int16 { return r.ErrorCode })
 	deposed := c.AwaitISR(meta.ConsumerOffsets, 0, 1, 2, 3)
 	sync := &kmsg.SyncGroupRequest{Version: 3, Group: "g", Generation: member.Generation, MemberID: member.MemberID}
-	wantCode(t, "SyncGroup", deposed.Do(sync).(*kmsg.SyncGroupResponse).ErrorCode, nil)
+	WantCode(t, "SyncGroup", deposed.Do(sync).(*kmsg.SyncGroupResponse).ErrorCode, nil)
 	c.CreateTopic("t", ledBy(deposed))
-	deposed.produce("t", "a")
+	deposed.Produce("t", "a")
 
 	c.Cut(deposed, c.Controllers...)
-	fetch := fetchRequest("t", 1)
+	fetch := FetchRequest("t", 1)
 	fetch.MinBytes, fetch.MaxWaitMillis = 1, int32(patience.Milliseconds())
-	wantCode(t, "the waiting fetch", deposed.fetch(fetch).ErrorCode, kerr.NotLeaderForPartition)
+	WantCode(t, "the waiting fetch", deposed.Fetch(fetch).ErrorCode, kerr.NotLeaderForPartition)
 	heartbeat := &kmsg.HeartbeatRequest{Version: 3, Group: "g", Generation: member.Generation, MemberID: member.MemberID}
 	c.Await("the old coordinator refuses the member", func() bool {
 		return deposed.Do(heartbeat).(*kmsg.HeartbeatResponse).ErrorCode == kerr.NotCoordinator.Code
@@ -124,12 +124,12 @@ func TestIsolatedLeaderFailsTheRequestsThatWait(t *testing.T) {
 	c := Start(t, Options{})
 	isolated := c.notController()[0]
 	c.CreateTopic("t", ledBy(isolated))
-	isolated.produce("t", "a")
+	isolated.Produce("t", "a")
 	c.Cut(isolated, c.Nodes...)
 	isolated.wantSentAway("t", 1)
 	c.wantWrites("t", "b")
 	c.Heal()
-	c.wantValues("t", 0, "a", "b")
+	c.WantValues("t", 0, "a", "b")
 }
 
 // A consumer that gets OFFSET_OUT_OF_RANGE, or no end for its epoch, gives up its position.
@@ -139,9 +139,9 @@ func TestReplacedLeaderDoesNotDenyTheRecordsOfItsSuccessor(t *testing.T) {
 	others := c.notController()
 	replaced := others[0]
 	c.CreateTopic("t", ledBy(replaced))
-	replaced.produce("t", "a")
-	ahead := fetchRequest("t", 2)
-	c.Await("the leader denies an offset that does not exist", func() bool { return replaced.fetch(ahead).ErrorCode == kerr.OffsetOutOfRange.Code })
+	replaced.Produce("t", "a")
+	ahead := FetchRequest("t", 2)
+	c.Await("the leader denies an offset that does not exist", func() bool { return replaced.Fetch(ahead).ErrorCode == kerr.OffsetOutOfRange.Code })
 
 	c.Cut(replaced, c.Nodes...)
 	var p kmsg.MetadataResponseTopicPartition
@@ -149,17 +149,17 @@ func TestReplacedLeaderDoesNotDenyTheRecordsOfItsSuccessor(t *testing.T) {
 		p = others[1].Partition("t", 0)
 		return p.Leader >= 0 && p.Leader != replaced.ID
 	})
-	wantCode(t, "fetch", replaced.fetch(ahead).ErrorCode, kerr.NotLeaderForPartition)
+	WantCode(t, "fetch", replaced.Fetch(ahead).ErrorCode, kerr.NotLeaderForPartition)
 	ask := &kmsg.OffsetForLeaderEpochRequest{Version: 3, ReplicaID: -1, Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{
 		Topic: "t", Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{CurrentLeaderEpoch: -1, LeaderEpoch: p.LeaderEpoch}},
 	}}}
-	wantCode(t, "end of the epoch", replaced.Do(ask).(*kmsg.OffsetForLeaderEpochResponse).Topics[0].Partitions[0].ErrorCode, kerr.NotLeaderForPartition)
+	WantCode(t, "end of the epoch", replaced.Do(ask).(*kmsg.OffsetForLeaderEpochResponse).Topics[0].Partitions[0].ErrorCode, kerr.NotLeaderForPartition)
 }
 
 func TestLastRunningBrokerKeepsItsClientsAndNamesTheOtherBrokersInTurn(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{})
-	c.CreateTopic("t", onAll)
+	c.CreateTopic("t", OnAll)
 	last := c.Node(1)
 	conn := last.Dial()
 	conn.Do(&kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "librdkafka", ClientSoftwareVersion: "2.16.1"})
@@ -179,67 +179,67 @@ func TestIsolatedLeaderAnswersATransactionalProducerWithNotLeader(t *testing.T) 
 	t.Parallel()
 	c := Start(t, Options{Controllers: 1, Props: oneStatePartition})
 	id, epoch, err := c.Client(kgo.TransactionalID("a")).ProducerID(t.Context())
-	must(t, err)
+	Must(t, err)
 	isolated := c.Node(c.AwaitISR(meta.TransactionState, 0, 1, 2, 3).ID%3 + 1)
 	c.CreateTopic("t", ledBy(isolated))
-	isolated.produce("t", "a")
+	isolated.Produce("t", "a")
 	c.Cut(isolated, c.Nodes...)
-	c.Await("the leader is suspended", func() bool { return isolated.listOffset("t", latest).ErrorCode != 0 })
+	c.Await("the leader is suspended", func() bool { return isolated.ListOffset("t", Latest).ErrorCode != 0 })
 
-	req := produceRequest("t", acksAll, patience, "b")
+	req := ProduceRequest("t", AcksAll, patience, "b")
 	req.TransactionID = new("a")
 	records := req.Topics[0].Partitions[0].Records
 	var b kmsg.RecordBatch
-	must(t, b.ReadFrom(records))
+	Must(t, b.ReadFrom(records))
 	b.ProducerID, b.ProducerEpoch, b.FirstSequence, b.Attributes = id, epoch, 0, 0x10
 	const crcEnd = 21
 	b.CRC = int32(crc32.Checksum(b.AppendTo(nil)[crcEnd:], crc32.MakeTable(crc32.Castagnoli)))
 	req.Topics[0].Partitions[0].Records = b.AppendTo(nil)
-	wantCode(t, "produce", isolated.Do(req).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode, kerr.NotLeaderForPartition)
+	WantCode(t, "produce", isolated.Do(req).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode, kerr.NotLeaderForPartition)
 }
 
 func TestPartitionWithItsWholeISRServesWithoutAController(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 1})
-	c.CreateTopic("t", onAll)
+	c.CreateTopic("t", OnAll)
 	leader := c.Node(1)
-	leader.produce("t", "a")
+	leader.Produce("t", "a")
 	c.Crash(c.Controllers...)
-	c.awaitLogged(leader, "cannot confirm its metadata")
-	leader.produce("t", "b")
-	c.wantValues("t", 0, "a", "b")
+	c.AwaitLogged(leader, "cannot confirm its metadata")
+	leader.Produce("t", "b")
+	c.WantValues("t", 0, "a", "b")
 }
 
 func TestFollowerThatIsCutOffSendsItsConsumersBackToTheLeader(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 1})
-	c.CreateTopic("t", onAll)
-	c.Node(1).produce("t", "a")
+	c.CreateTopic("t", OnAll)
+	c.Node(1).Produce("t", "a")
 	follower := c.Node(2)
 	c.Cut(follower, c.Nodes...)
-	c.Await("the follower refuses", func() bool { return follower.fetch(fetchRequest("t", 0)).ErrorCode == kerr.NotLeaderForPartition.Code })
+	c.Await("the follower refuses", func() bool { return follower.Fetch(FetchRequest("t", 0)).ErrorCode == kerr.NotLeaderForPartition.Code })
 }
 
 func TestLeaderThatNoFollowerReachesIsReplacedWhileThatLasts(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 1, Props: map[string]string{"leader.imbalance.check.interval.seconds": "1"}})
-	c.CreateTopic("t", onAll)
+	c.CreateTopic("t", OnAll)
 	cutOff := c.Node(1)
-	cutOff.produce("t", "a")
+	cutOff.Produce("t", "a")
 	c.Cut(cutOff, c.Brokers...)
 	c.wantWrites("t", "b")
-	wantCode(t, "preferred election", cutOff.elect(kadm.ElectPreferredReplica, "t"), kerr.PreferredLeaderNotAvailable)
+	WantCode(t, "preferred election", cutOff.Elect(kadm.ElectPreferredReplica, "t"), kerr.PreferredLeaderNotAvailable)
 	c.Heal()
-	c.awaitLeader("t", 1)
-	c.wantValues("t", 0, "a", "b")
+	c.AwaitLeader("t", 1)
+	c.WantValues("t", 0, "a", "b")
 }
 
 // Small packets pass, so the brokers can connect to each other, but no batch arrives.
 func TestLeaderWhoseLinksDropLargePacketsIsReplaced(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 1})
-	c.CreateTopic("t", onAll)
-	c.Node(1).produce("t", "a")
+	c.CreateTopic("t", OnAll)
+	c.Node(1).Produce("t", "a")
 	c.DropLargerThan(1500, c.Node(1), c.Brokers...)
 	c.Await("another broker leads", func() bool { return c.Node(2).Partition("t", 0).Leader > 1 })
 	c.wantWrites("t", "b")
@@ -253,34 +253,34 @@ func TestTransactionsContinueWhileALinkBetweenBrokersIsCut(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
 		defer cancel()
 		client := c.Client(kgo.TransactionalID(id))
-		must(t, client.BeginTransaction())
+		Must(t, client.BeginTransaction())
 		if err := client.ProduceSync(ctx, &kgo.Record{Topic: "t"}, &kgo.Record{Topic: "t", Partition: 1}, &kgo.Record{Topic: "t", Partition: 2}).FirstErr(); err != nil {
 			return err
 		}
 		return client.EndTransaction(ctx, kgo.TryCommit)
 	}
-	must(t, transact("first"))
+	Must(t, transact("first"))
 	ends := c.notController()
 	c.Cut(ends[0], ends[1])
 	for _, id := range []string{"a", "b", "c"} { // one for each coordinator
-		must(t, transact(id))
+		Must(t, transact(id))
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	reader := c.Client(kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	for read := 0; read < 12; read += reader.PollFetches(ctx).NumRecords() {
-		must(t, ctx.Err())
+		Must(t, ctx.Err())
 	}
 }
 
 func TestControllerThatReachesNoBrokerHandsOverToAVoterThatDoes(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 3})
-	c.CreateTopic("t", onAll)
-	c.Node(1).produce("t", "a")
-	first := c.activeController()
+	c.CreateTopic("t", OnAll)
+	c.Node(1).Produce("t", "a")
+	first := c.ActiveController()
 	c.Cut(first, c.Brokers...)
-	c.Await(fmt.Sprintf("node %d is no longer the controller", first.ID), func() bool { return c.activeController() != first })
+	c.Await(fmt.Sprintf("node %d is no longer the controller", first.ID), func() bool { return c.ActiveController() != first })
 	c.wantWrites("t", "b")
-	c.wantValues("t", 0, "a", "b")
+	c.WantValues("t", 0, "a", "b")
 }

@@ -20,7 +20,7 @@ func TestStreamsGroupGetsItsInternalTopicAndSurvivesItsCoordinator(t *testing.T)
 	}
 	// The member never reports a task, so each response repeats its assignment.
 	hasBothTasks := func() bool {
-		resp := askCoordinator(c, 0, "g", req, func(r *kmsg.StreamsGroupHeartbeatResponse) int16 { return r.ErrorCode })
+		resp := AskCoordinator(c, 0, "g", req, func(r *kmsg.StreamsGroupHeartbeatResponse) int16 { return r.ErrorCode })
 		if resp.ErrorCode != 0 {
 			t.Fatalf("the heartbeat got error code %d", resp.ErrorCode)
 		}

@@ -31,15 +31,6 @@ func (c *Cluster) beginTransaction(client *kgo.Client, value string) {
 	}
 }
 
-func (c *Cluster) commitTransaction(client *kgo.Client) {
-	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), Timeout)
-	defer cancel()
-	if err := client.EndTransaction(ctx, kgo.TryCommit); err != nil {
-		c.t.Fatalf("commit: %v", err)
-	}
-}
-
 // wantCommittedValues checks that the partitions 0 and 1 of the topic "t" both begin with the given committed values.
 func (c *Cluster) wantCommittedValues(want ...string) {
 	c.t.Helper()
@@ -69,7 +60,7 @@ func TestNextCoordinatorWritesTheMarkersOfAPreparedTransaction(t *testing.T) {
 	c.beginTransaction(producer, "prepared")
 
 	c.Stop(other) // so that no marker can be written
-	c.commitTransaction(producer)
+	EndTransaction(t, producer, kgo.TryCommit)
 	if open := coordinator.Metric("txn_open"); open != 1 {
 		t.Errorf("%v transactions are open, want 1", open)
 	}
@@ -78,7 +69,7 @@ func TestNextCoordinatorWritesTheMarkersOfAPreparedTransaction(t *testing.T) {
 	c.wantCommittedValues("prepared")
 
 	c.beginTransaction(producer, "next")
-	c.commitTransaction(producer)
+	EndTransaction(t, producer, kgo.TryCommit)
 	c.wantCommittedValues("prepared", "next")
 }
 
@@ -98,7 +89,7 @@ func TestZombiesAndLateRequestsChangeNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.commitTransaction(producer)
+	EndTransaction(t, producer, kgo.TryCommit)
 	c.beginTransaction(producer, "second")
 	for _, commit := range []bool{true, false} {
 		late := &kmsg.EndTxnRequest{Version: 5, TransactionalID: "a", ProducerID: id, ProducerEpoch: epoch, Commit: commit}
@@ -106,7 +97,7 @@ func TestZombiesAndLateRequestsChangeNothing(t *testing.T) {
 			t.Errorf("a late EndTxn got %v", kerr.ErrorForCode(code))
 		}
 	}
-	c.commitTransaction(producer)
+	EndTransaction(t, producer, kgo.TryCommit)
 	c.wantCommittedValues("first", "second")
 }
 
@@ -127,7 +118,7 @@ func TestAbandonedTransactionTimesOutAfterACrashAndTheClusterThenGrows(t *testin
 
 	producer := c.Client(kgo.TransactionalID("a"))
 	c.beginTransaction(producer, "later")
-	c.commitTransaction(producer)
+	EndTransaction(t, producer, kgo.TryCommit)
 	c.wantCommittedValues("later")
 	if !c.Node(1).Logged("aborting a transaction that has timed out", "transactional_id=gone") {
 		t.Error("the timeout was not logged")

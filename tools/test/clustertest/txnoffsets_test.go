@@ -7,63 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
-
-// offsetCommitter is a transactional producer that only commits offsets of the topic t for the group g.
-type offsetCommitter struct {
-	c          *Cluster
-	client     *kgo.Client
-	id         string
-	producerID int64
-	epoch      int16
-}
-
-func (c *Cluster) newOffsetCommitter(id string, timeout time.Duration) *offsetCommitter {
-	c.t.Helper()
-	p := &offsetCommitter{c: c, client: c.Client(), id: id}
-	req := kmsg.NewPtrInitProducerIDRequest()
-	req.TransactionalID, req.TransactionTimeoutMillis = &id, int32(timeout.Milliseconds())
-	c.Await(id+" has a producer ID", func() bool {
-		resp, err := req.RequestWith(c.t.Context(), p.client)
-		if err != nil {
-			return false
-		}
-		p.producerID, p.epoch = resp.ProducerID, resp.ProducerEpoch
-		return resp.ErrorCode == 0
-	})
-	return p
-}
-
-func (p *offsetCommitter) commitOffset(partition int32, offset int64) {
-	p.c.t.Helper()
-	topics, err := kadm.NewClient(p.client).ListTopics(p.c.t.Context(), "t")
-	if err != nil {
-		p.c.t.Fatal(err)
-	}
-	req := kmsg.NewPtrTxnOffsetCommitRequest()
-	req.TransactionalID, req.Group, req.ProducerID, req.ProducerEpoch = p.id, "g", p.producerID, p.epoch
-	req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", TopicID: topics["t"].ID,
-		Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: partition, Offset: offset, LeaderEpoch: -1}}}}
-	p.c.Await(p.id+" has sent its offset", func() bool {
-		resp, err := req.RequestWith(p.c.t.Context(), p.client)
-		return err == nil && resp.Topics[0].Partitions[0].ErrorCode == 0
-	})
-}
-
-func (p *offsetCommitter) end(commit bool) {
-	p.c.t.Helper()
-	req := &kmsg.EndTxnRequest{TransactionalID: p.id, ProducerID: p.producerID, ProducerEpoch: p.epoch, Commit: commit}
-	p.c.Await(p.id+" has ended its transaction", func() bool {
-		resp, err := req.RequestWith(p.c.t.Context(), p.client)
-		if err != nil {
-			return false
-		}
-		p.producerID, p.epoch = resp.ProducerID, resp.ProducerEpoch
-		return resp.ErrorCode == 0
-	})
-}
 
 // stableOffsets returns what the coordinator of g answers for the first n partitions of t with RequireStable.
 func (c *Cluster) stableOffsets(n int32) string {
@@ -121,18 +66,18 @@ func TestPendingOffsetsSurviveAFailoverOfTheGroupCoordinator(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Props: oneCoordinatorPartition()})
 	c.CreateTopic("t", [][]int32{{1}, {1}, {1}})
-	committing, aborting := c.newOffsetCommitter("committing", Timeout), c.newOffsetCommitter("aborting", Timeout)
+	committing, aborting := c.NewOffsetCommitter("committing", Timeout), c.NewOffsetCommitter("aborting", Timeout)
 	c.commitPlainOffset(1, 5)
-	committing.commitOffset(0, 10)
-	aborting.commitOffset(1, 11)
-	committing.commitOffset(2, 12)
+	committing.CommitOffset(0, 10)
+	aborting.CommitOffset(1, 11)
+	committing.CommitOffset(2, 12)
 	c.commitPlainOffset(2, 13) // later in the log, so it wins
 
 	first := c.AwaitISR("__consumer_offsets", 0, 1, 2, 3)
 	c.Crash(first)
 	c.wantStableOffsets(3, "[unstable unstable unstable]")
-	committing.end(true)
-	aborting.end(false)
+	committing.End(true)
+	aborting.End(false)
 	c.awaitStableOffsets(3, "[10 5 13]")
 
 	c.Start(first)
@@ -150,11 +95,11 @@ func TestOffsetsOfAnAbandonedTransactionBecomeStable(t *testing.T) {
 	c := Start(t, Options{Single: true, Props: props})
 	c.CreateTopic("t", [][]int32{{1}})
 	c.commitPlainOffset(0, 5)
-	c.newOffsetCommitter("times-out", 2*time.Second).commitOffset(0, 10)
+	c.NewOffsetCommitter("times-out", 2*time.Second).CommitOffset(0, 10)
 	c.awaitStableOffsets(1, "[5]")
 
 	// An operator need not wait for the timeout.
-	c.newOffsetCommitter("abandoned", 15*time.Minute).commitOffset(0, 11)
+	c.NewOffsetCommitter("abandoned", 15*time.Minute).CommitOffset(0, 11)
 	c.wantStableOffsets(1, "[unstable]")
 	admin := kadm.NewClient(c.Client())
 	listed, err := admin.ListTransactions(t.Context(), nil, []string{"Ongoing"})
@@ -171,7 +116,7 @@ func TestOffsetsOfAnAbandonedTransactionBecomeStable(t *testing.T) {
 		ProducerID: open.ProducerID, ProducerEpoch: open.ProducerEpoch, CoordinatorEpoch: open.CoordinatorEpoch,
 		Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "__consumer_offsets", Partitions: []int32{0}}},
 	}}}).(*kmsg.WriteTxnMarkersResponse)
-	wantCode(t, "WriteTxnMarkers", resp.Markers[0].Topics[0].Partitions[0].ErrorCode, nil)
+	WantCode(t, "WriteTxnMarkers", resp.Markers[0].Topics[0].Partitions[0].ErrorCode, nil)
 	c.wantStableOffsets(1, "[5]")
 }
 
@@ -180,17 +125,17 @@ func TestLateMarkerDoesNotCommitTheNextTransactionsOffsets(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Single: true, Props: oneCoordinatorPartition()})
 	c.CreateTopic("t", [][]int32{{1}})
-	p := c.newOffsetCommitter("tx", Timeout)
-	p.commitOffset(0, 10)
-	p.end(true)
-	p.commitOffset(0, 11)
+	p := c.NewOffsetCommitter("tx", Timeout)
+	p.CommitOffset(0, 10)
+	p.End(true)
+	p.CommitOffset(0, 11)
 	resp := c.Node(1).Do(&kmsg.WriteTxnMarkersRequest{Version: 2, Markers: []kmsg.WriteTxnMarkersRequestMarker{{
 		ProducerID: p.producerID, ProducerEpoch: p.epoch, Committed: true, TransactionVersion: 2,
 		CoordinatorEpoch: c.Node(1).Partition("__transaction_state", 0).LeaderEpoch,
 		Topics:           []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "__consumer_offsets", Partitions: []int32{0}}},
 	}}}).(*kmsg.WriteTxnMarkersResponse)
-	wantCode(t, "WriteTxnMarkers", resp.Markers[0].Topics[0].Partitions[0].ErrorCode, kerr.InvalidProducerEpoch)
-	p.end(false)
+	WantCode(t, "WriteTxnMarkers", resp.Markers[0].Topics[0].Partitions[0].ErrorCode, kerr.InvalidProducerEpoch)
+	p.End(false)
 	c.awaitStableOffsets(1, "[10]")
 }
 
@@ -200,27 +145,27 @@ func TestCompactionKeepsCommittedAndPendingOffsets(t *testing.T) {
 	props["log.cleaner.backoff.ms"] = "50"
 	c := Start(t, Options{Single: true, Props: props})
 	c.CreateTopic("t", [][]int32{{1}, {1}, {1}, {1}})
-	p := c.newOffsetCommitter("tx", Timeout)
+	p := c.NewOffsetCommitter("tx", Timeout)
 	c.commitPlainOffset(0, 4)
 	c.commitPlainOffset(0, 5)
-	p.commitOffset(0, 10) // the last record of its key, but aborted
-	p.end(false)
+	p.CommitOffset(0, 10) // the last record of its key, but aborted
+	p.End(false)
 	c.commitPlainOffset(1, 6)
-	p.commitOffset(1, 11)
-	p.end(true)
+	p.CommitOffset(1, 11)
+	p.End(true)
 	c.commitPlainOffset(2, 7)
-	c.setConfig("__consumer_offsets", "segment.ms", "1")
+	c.SetConfig("__consumer_offsets", "segment.ms", "1")
 	c.commitPlainOffset(3, 8)
-	p.commitOffset(2, 12)
+	p.CommitOffset(2, 12)
 	c.commitPlainOffset(3, 8)
-	c.setConfig("__consumer_offsets", "min.cleanable.dirty.ratio", "0")
+	c.SetConfig("__consumer_offsets", "min.cleanable.dirty.ratio", "0")
 	c.Await("the first commit is compacted away", func() bool {
-		content, err := c.Node(1).read("__consumer_offsets", 0, 0)
-		return err == nil && content.records[0].Offset > 0
+		content, err := c.Node(1).Read("__consumer_offsets", 0, 0)
+		return err == nil && content.Records[0].Offset > 0
 	})
 	c.Stop(c.Node(1))
 	c.Start(c.Node(1))
 	c.wantStableOffsets(4, "[5 11 unstable 8]")
-	p.end(false)
+	p.End(false)
 	c.awaitStableOffsets(4, "[5 11 7 8]")
 }

@@ -26,7 +26,7 @@ func TestOpenTransactionCanBeAbortedAfterACrashWithAsyncDurability(t *testing.T)
 
 	producer := c.Client(kgo.TransactionalID("a"))
 	c.beginTransaction(producer, "later")
-	c.commitTransaction(producer)
+	EndTransaction(t, producer, kgo.TryCommit)
 	c.wantCommittedValues("later")
 }
 
@@ -65,63 +65,53 @@ func TestReplacedCoordinatorCannotReopenATransaction(t *testing.T) {
 func TestMarkersWaitForTheDisksWithReplicatedDurability(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 1, Props: map[string]string{"log.stall.timeout.ms": "10m"}})
-	c.CreateTopic("t", onAll, "durability", "replicated", "min.insync.replicas", "3")
+	c.CreateTopic("t", OnAll, "durability", "replicated", "min.insync.replicas", "3")
 	leader := c.Node(1)
-	leader.produce("t", "first")
+	leader.Produce("t", "first")
 	for i, n := range c.Brokers {
 		n.Disks[0].Faults.Hold()
 		defer n.Disks[0].Faults.Resume()
-		leader.produce("t", "in memory")
-		end := leader.listOffset("t", latest).Offset
+		leader.Produce("t", "in memory")
+		end := leader.ListOffset("t", Latest).Offset
 		req := &kmsg.WriteTxnMarkersRequest{Version: 1, Markers: []kmsg.WriteTxnMarkersRequestMarker{{
 			ProducerID: int64(i), Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "t", Partitions: []int32{0}}},
 		}}}
 		conn := leader.Dial()
 		conn.Send(req)
-		c.Await("the marker is in the log", func() bool { return leader.hasProducer("t", int64(i)) })
-		wantCode(t, "a record after the marker", leader.tryProduce("t", acksAll, 200*time.Millisecond, "x"), kerr.RequestTimedOut)
-		if got := leader.listOffset("t", latest).Offset; got != end {
+		c.Await("the marker is in the log", func() bool { return leader.HasProducer("t", int64(i)) })
+		WantCode(t, "a record after the marker", leader.TryProduce("t", AcksAll, 200*time.Millisecond, "x"), kerr.RequestTimedOut)
+		if got := leader.ListOffset("t", Latest).Offset; got != end {
 			t.Fatalf("the marker at %d is committed although node %d has not flushed it", end, n.ID)
 		}
 		n.Disks[0].Faults.Resume()
-		wantCode(t, "marker", conn.Receive(req).(*kmsg.WriteTxnMarkersResponse).Markers[0].Topics[0].Partitions[0].ErrorCode, nil)
-		c.Await("all nodes have flushed the marker", func() bool { return leader.listOffset("t", latest).Offset == end+2 })
+		WantCode(t, "marker", conn.Receive(req).(*kmsg.WriteTxnMarkersResponse).Markers[0].Topics[0].Partitions[0].ErrorCode, nil)
+		c.Await("all nodes have flushed the marker", func() bool { return leader.ListOffset("t", Latest).Offset == end+2 })
 	}
-}
-
-func (n *Node) hasProducer(topic string, id int64) bool {
-	req := &kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: topic, Partitions: []int32{0}}}}
-	for _, p := range n.Do(req).(*kmsg.DescribeProducersResponse).Topics[0].Partitions[0].ActiveProducers {
-		if p.ProducerID == id {
-			return true
-		}
-	}
-	return false
 }
 
 // The coordinator still takes itself for the leader of t, and would write the marker to the deleted topic.
 func TestTransactionEndsInATopicThatWasRecreatedWhileTheCoordinatorLagged(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 1, Props: oneStatePartition})
-	p := c.newOffsetCommitter("a", 10*time.Minute)
+	p := c.NewOffsetCommitter("a", 10*time.Minute)
 	coordinator := c.AwaitISR(meta.TransactionState, 0, 1, 2, 3)
 	leader := c.Node(coordinator.ID%3 + 1)
 	c.CreateTopic("t", [][]int32{{coordinator.ID}})
 	c.Cut(coordinator, c.Controllers...)
 	deleted := leader.Do(&kmsg.DeleteTopicsRequest{Version: 5, TimeoutMillis: 10_000, TopicNames: []string{"t"}})
-	wantCode(t, "DeleteTopics", deleted.(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode, nil)
+	WantCode(t, "DeleteTopics", deleted.(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode, nil)
 	created := leader.Do(&kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 10_000, Topics: []kmsg.CreateTopicsRequestTopic{{
 		Topic: "t", NumPartitions: -1, ReplicationFactor: -1,
 		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{leader.ID}}},
 	}}})
-	wantCode(t, "CreateTopics", created.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode, nil)
-	leader.produce("t", "plain")
+	WantCode(t, "CreateTopics", created.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode, nil)
+	leader.Produce("t", "plain")
 
 	b := batch.NewBuilder()
 	b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.Transactional = p.producerID, p.epoch, 0, true
 	b.Add(1, nil, []byte("transactional"))
 	records, err := b.Build(nil)
-	must(t, err)
+	Must(t, err)
 	c.Await("the record is accepted", func() bool {
 		resp := leader.Do(&kmsg.ProduceRequest{
 			Version: 12, TransactionID: &p.id, Acks: -1, TimeoutMillis: 10_000,
@@ -133,7 +123,7 @@ func TestTransactionEndsInATopicThatWasRecreatedWhileTheCoordinatorLagged(t *tes
 		}
 		return err == nil
 	})
-	p.end(true)
+	p.End(true)
 	c.Await("the transaction is complete", func() bool { return coordinator.Metric("txn_open") == 0 })
 	c.Heal()
 	c.Await("the transaction has its marker", func() bool {
@@ -150,7 +140,7 @@ func TestDelayedCopyOfAMarkerDoesNotEndTheNextTransactionOfTheOldProtocol(t *tes
 	producer := c.Client(kgo.TransactionalID("a"), kgo.MaxVersions(kversion.V3_6_0()))
 	c.beginTransaction(producer, "first")
 	id, epoch, err := producer.ProducerID(t.Context())
-	must(t, err)
+	Must(t, err)
 	topic := kmsg.WriteTxnMarkersRequestMarkerTopic{Topic: "t", Partitions: []int32{0}}
 	senderAndSequence := bytes.Repeat([]byte{1}, 16)
 	topic.UnknownTags.Set(10001, binary.BigEndian.AppendUint32(senderAndSequence, uint32(c.Node(1).Partition("t", 0).LeaderEpoch)))
@@ -159,12 +149,12 @@ func TestDelayedCopyOfAMarkerDoesNotEndTheNextTransactionOfTheOldProtocol(t *tes
 		CoordinatorEpoch: c.Node(1).Partition(meta.TransactionState, 0).LeaderEpoch,
 	}}}
 	c.Node(1).Do(commit)
-	c.commitTransaction(producer)
+	EndTransaction(t, producer, kgo.TryCommit)
 
 	c.beginTransaction(producer, "aborted")
 	c.Node(1).Do(commit)
-	must(t, producer.EndTransaction(t.Context(), kgo.TryAbort))
+	Must(t, producer.EndTransaction(t.Context(), kgo.TryAbort))
 	c.beginTransaction(producer, "last")
-	c.commitTransaction(producer)
+	EndTransaction(t, producer, kgo.TryCommit)
 	c.wantCommittedValues("first", "last")
 }

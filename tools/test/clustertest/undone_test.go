@@ -29,8 +29,8 @@ func TestVotersWaitWhileABrokerHasMetadataThatTheyHaveLost(t *testing.T) {
 	complete, rolledBack, behind := c.Node(4), c.Node(5), c.Node(6)
 	c.Crash(behind)
 	rollBack := rolledBack.snapshot()
-	c.CreateTopic("t", onAll)
-	c.Node(1).produce("t", "a")
+	c.CreateTopic("t", OnAll)
+	c.Node(1).Produce("t", "a")
 	c.Crash(complete, rolledBack)
 	rollBack()
 
@@ -44,9 +44,9 @@ func TestVotersWaitWhileABrokerHasMetadataThatTheyHaveLost(t *testing.T) {
 		return len(started) > 0 || behind.Logged("WARN", "start the absent voters", "recover-quorum", "absent=[4]")
 	})
 	c.Start(complete)
-	must(t, <-started)
-	must(t, <-started)
-	c.wantValues("t", 0, "a")
+	Must(t, <-started)
+	Must(t, <-started)
+	c.WantValues("t", 0, "a")
 }
 
 // Node 2 is rolled back to the moment of node 3's crash, so the two cannot tell that from a power loss.
@@ -54,26 +54,26 @@ func TestRecordsCommittedUnderUndoneMetadataAreKept(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{})
 	complete, rolledBack, behind := c.Node(1), c.Node(2), c.Node(3)
-	c.CreateTopic("t", onAll)
+	c.CreateTopic("t", OnAll)
 	c.CreateTopic("moved", [][]int32{{2}}, "min.insync.replicas", "1")
-	complete.produce("t", "a")
+	complete.Produce("t", "a")
 	c.Cut(behind, c.Nodes...)
 	rollBack := rolledBack.snapshot()
 	c.Crash(behind)
 	c.Heal()
 
-	c.AwaitISR("t", 0, 1, 2).produce("t", "<in t>")
-	c.reassign("moved", 0, 1)
-	c.awaitReassignments()
-	c.AwaitISR("moved", 0, 1).produce("moved", "<in moved>")
+	c.AwaitISR("t", 0, 1, 2).Produce("t", "<in t>")
+	c.Reassign("moved", 0, 1)
+	c.AwaitReassignments()
+	c.AwaitISR("moved", 0, 1).Produce("moved", "<in moved>")
 	metadataLog := filepath.Join(complete.Dirs[0], meta.ClusterMetadata+"-0")
 	c.CreateTopic("created", [][]int32{{1, 2}})
-	complete.produce("created", "<in created>")
+	complete.Produce("created", "<in created>")
 	c.Crash(complete, rolledBack)
 	rollBack()
 
 	c.Start(rolledBack, behind)
-	c.AwaitISR("t", 0, 2, 3).produce("t", "b", "c")
+	c.AwaitISR("t", 0, 2, 3).Produce("t", "b", "c")
 	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
 	defer cancel()
 	err := complete.TryStart(ctx)
@@ -81,7 +81,7 @@ func TestRecordsCommittedUnderUndoneMetadataAreKept(t *testing.T) {
 		t.Fatalf("the start returned %v", err)
 	}
 
-	must(t, os.RemoveAll(metadataLog))
+	Must(t, os.RemoveAll(metadataLog))
 	c.Start(complete)
 	c.AwaitISR("t", 0, 1, 2, 3)
 	for _, topic := range []string{"t", "moved", "created"} {
@@ -89,7 +89,7 @@ func TestRecordsCommittedUnderUndoneMetadataAreKept(t *testing.T) {
 			t.Errorf("the record in %s was not kept and reported", topic)
 		}
 	}
-	complete.elect(kadm.ElectPreferredReplica, "t")
-	c.awaitLeader("t", 1)
-	c.wantValues("t", 0, "a", "b", "c")
+	complete.Elect(kadm.ElectPreferredReplica, "t")
+	c.AwaitLeader("t", 1)
+	c.WantValues("t", 0, "a", "b", "c")
 }

@@ -19,7 +19,7 @@ func TestUsersAndTokensReachEveryBroker(t *testing.T) {
 	}}, config.SASLPlaintext, "SCRAM-SHA-512")
 	connect := func(n *Node, auth scram.Auth) *kgo.Client {
 		client, err := kgo.NewClient(kgo.SeedBrokers(c.addr(n, internalPorts)), kgo.SASL(auth.AsSha512Mechanism()))
-		must(t, err)
+		Must(t, err)
 		t.Cleanup(client.Close)
 		return client
 	}
@@ -34,8 +34,8 @@ func TestUsersAndTokensReachEveryBroker(t *testing.T) {
 		t.Fatalf("got a token of %v, and %v", token.Owner, err)
 	}
 	altered, err := admin.AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{{User: "admin", Mechanism: kadm.ScramSha512, Iterations: 4096, Password: "second"}})
-	must(t, err)
-	must(t, altered.Error())
+	Must(t, err)
+	Must(t, altered.Error())
 	for _, n := range c.Brokers {
 		c.Await("the new password works", func() bool { return logsIn(n, scram.Auth{User: "admin", Pass: "second"}) })
 		if !logsIn(n, scram.Auth{User: token.TokenID, Pass: base64.StdEncoding.EncodeToString(token.HMAC), IsToken: true}) || logsIn(n, first) {

@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -73,30 +72,12 @@ func (s suite) storeURL(bucket, prefix string) string {
 	return fmt.Sprintf("s3://%s/%s?endpoint=%s", bucket, prefix, s.endpoint)
 }
 
-var testFunction = regexp.MustCompile(`(?m)^func (Test\w+)\(`)
-
 func (s suite) runGoTests(ctx context.Context) error {
-	const clusterTests = "./tools/test/clustertest"
-	files, _ := filepath.Glob(clusterTests + "/tier*_test.go") // the pattern is valid
-	var names []string
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			return err
-		}
-		for _, m := range testFunction.FindAllSubmatch(text, -1) {
-			names = append(names, string(m[1]))
-		}
-	}
-	if len(names) == 0 {
-		return errors.New("found no tests of tiered storage in " + clusterTests)
-	}
-	fmt.Printf("running the tests of the store, and %d tests of clusters\n", len(names))
-	return errors.Join(s.goTest(ctx, "./broker/tier/store/..."), s.goTest(ctx, clusterTests, "-run", "^("+strings.Join(names, "|")+")$"))
+	return errors.Join(s.goTest(ctx, "./broker/tier/store/..."), s.goTest(ctx, "./tools/test/clustertest/tier"))
 }
 
-func (s suite) goTest(ctx context.Context, pattern string, flags ...string) error {
-	cmd := exec.CommandContext(ctx, "go", append([]string{"test", "-count=1", "-vet=off", "-tags=uring,invariants", "-timeout=20m", pattern}, flags...)...)
+func (s suite) goTest(ctx context.Context, pattern string) error {
+	cmd := exec.CommandContext(ctx, "go", "test", "-count=1", "-vet=off", "-tags=uring,invariants", "-timeout=20m", pattern)
 	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), storetest.EndpointVariable+"="+s.endpoint), os.Stdout, os.Stderr
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("go test %s: %w", pattern, err)

@@ -1,0 +1,9 @@
+package mirror
+
+import (
+	"testing"
+
+	ct "millrace/tools/test/clustertest"
+)
+
+func TestMain(m *testing.M) { ct.Main(m) }

@@ -1,0 +1,81 @@
+package schema
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/meta"
+	"millrace/broker/schema"
+	ct "millrace/tools/test/clustertest"
+)
+
+func TestFiltersOnFieldsWaitForTheFeatureLevel(t *testing.T) {
+	t.Parallel()
+	c := ct.Start(t, ct.Options{FeatureLevel: meta.SchemaLevel - 1})
+	c.CreateTopic("t", ct.OnAll)
+	client, filter := c.Client(), "value.status = 'FAILED'"
+	ct.Must(t, ct.CreateView(t.Context(), client, "v", "t", `"value.status" = 'FAILED'`))
+	if err := ct.CreateView(t.Context(), client, "w", "t", filter); err == nil {
+		t.Error("the view was created")
+	}
+	resp, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "v",
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "view.filter", Value: &filter}}},
+		{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "g",
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.filter", Value: &filter}}},
+	}}).RequestWith(t.Context(), client)
+	ct.Must(t, err)
+	for _, r := range resp.Resources {
+		if r.ErrorMessage == nil || !strings.Contains(*r.ErrorMessage, fmt.Sprint("needs feature level ", meta.SchemaLevel)) {
+			t.Errorf("%s: error code %d", r.ResourceName, r.ErrorCode)
+		}
+	}
+}
+
+func TestFiltersOnFieldsSkipNothingWhileTheRegistryHasNoLeader(t *testing.T) {
+	t.Parallel()
+	c := ct.Start(t, ct.WithRegistry(ct.Options{Props: ct.WorkerProps()}))
+	c.CreateTopic(meta.Schemas, ct.OnFirst, "cleanup.policy", "compact", "min.insync.replicas", "1")
+	c.CreateTopic("t", [][]int32{{2, 3}}, "min.insync.replicas", "1")
+	ct.Must(t, ct.CreateView(t.Context(), c.Client(), "large", "t", "value.id > 100"))
+	c.ConfigureGroup("g", "share.filter", "value.id > 100", "share.auto.offset.reset", "earliest")
+	r := ct.RegistryOf(t, c.Node(3))
+	first, second := r.Register("a", ct.AvroRecord("A", "")), r.Register("b", ct.AvroRecord("B", ""))
+	order := func(schemaID int32, id int64) *kgo.Record {
+		return &kgo.Record{Topic: "t", Value: binary.AppendVarint(schema.AppendID(nil, schemaID), id)}
+	}
+	viewer, worker := c.Client(kgo.ConsumeTopics("large")), c.Client(kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))
+	seen := map[*kgo.Client][]int64{}
+	wantSoFar := func(want ...int64) {
+		t.Helper()
+		ctx, cancel := context.WithTimeout(t.Context(), ct.Timeout)
+		defer cancel()
+		for _, client := range []*kgo.Client{viewer, worker} {
+			for len(seen[client]) < len(want) && ctx.Err() == nil {
+				client.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
+					if !slices.Contains(seen[client], r.Offset) { // a share group may deliver again when its coordinator moves
+						seen[client] = append(seen[client], r.Offset)
+					}
+				})
+			}
+			if !slices.Equal(seen[client], want) {
+				t.Fatalf("polled %v, want %v (the view: %v)", seen[client], want, client == viewer)
+			}
+		}
+	}
+	c.Send(order(first, 1), order(first, 101))
+	wantSoFar(1)
+
+	c.Crash(c.Node(1))
+	c.Send(order(first, 102), order(second, 103), order(second, 2), order(first, 104))
+	wantSoFar(1, 2)
+	c.Start(c.Node(1))
+	wantSoFar(1, 2, 3, 5)
+}

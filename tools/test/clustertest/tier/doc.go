@@ -1,0 +1,2 @@
+// Package tier tests tiered storage, backups and restores on the clusters of package clustertest.
+package tier
