@@ -73,7 +73,7 @@ func TestASingleNodeReportsASegmentThatIsLostWhileItRuns(t *testing.T) {
 func TestALookupByTimeInALostSegmentIsRetriable(t *testing.T) {
 	t.Parallel()
 	values := LargeValues(3, "k")
-	c := Start(t, Options{Controllers: 1})
+	c := Start(t, Options{Controllers: 1, Props: map[string]string{"log.scrub.bytes.per.second": "0"}}) // only the lookup finds the loss
 	c.CreateTopic("t", [][]int32{{1, 2}}, "min.insync.replicas", "1", "segment.bytes", smallestSegmentBytes)
 	leader := c.Node(1)
 	leader.Produce("t", values...)
