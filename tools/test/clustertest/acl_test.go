@@ -39,6 +39,7 @@ func (atMostVersion12) MaxVersion() int16 { return 12 }
 
 // The rights are swapped while the broker is down, so its own copy of the metadata would give both wrong answers.
 func TestARestartingBrokerAnswersOnlyWithTheCurrentACLs(t *testing.T) {
+	t.Parallel()
 	c := StartWithUsers(t, Options{})
 	c.CreateTopic("t", [][]int32{{3}})
 	admin, restarting := c.Node(1), c.Node(3)
@@ -46,7 +47,8 @@ func TestARestartingBrokerAnswersOnlyWithTheCurrentACLs(t *testing.T) {
 	Must(t, writeError(t.Context(), restarting.As("bob", "bob"), "t"))
 	c.Stop(restarting)
 	var acls []kmsg.CreateACLsRequestCreation
-	for i := range 49_999 {
+	total := Size(t, 2000, 50_000)
+	for i := range total - 1 {
 		acls = append(acls, WriteACL(kmsg.ACLPermissionTypeAllow, fmt.Sprint("User:", i), "t"))
 	}
 	admin.CreateACLs(append(acls, WriteACL(kmsg.ACLPermissionTypeAllow, "User:alice", "t"))...)
@@ -75,14 +77,19 @@ func TestARestartingBrokerAnswersOnlyWithTheCurrentACLs(t *testing.T) {
 		written.Store(0)
 		denied.Store(0)
 		c.Await("both users have answers", func() bool { return written.Load() > 3 && denied.Load() > 3 })
-		if n := restarting.Metric("acls"); n != 50_000 {
+		if n := restarting.Metric("acls"); n != float64(total) {
 			t.Errorf("the broker has %v ACLs", n)
 		}
 		c.Stop(restarting)
 	}
 }
 
+func TestARestartingBrokerAnswersOnlyWithTheCurrentACLs_Long(t *testing.T) {
+	TestARestartingBrokerAnswersOnlyWithTheCurrentACLs(t)
+}
+
 func TestAMembershipTakesEffectOnOpenConnections(t *testing.T) {
+	t.Parallel()
 	c := StartWithUsers(t, Options{Single: true})
 	c.CreateTopic("t", [][]int32{{1}})
 	n := c.Node(1)
@@ -134,6 +141,7 @@ func summary(t *testing.T, text []byte) string {
 }
 
 func TestTheAuditFileIsCompleteAfterAShutdown(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "audit.log")
 	c := StartWithUsers(t, Options{Single: true, Props: map[string]string{"audit.log.file": path}})
 	want := c.Node(1).causeAuditEvents()
@@ -155,6 +163,7 @@ func TestTheAuditFileIsCompleteAfterAShutdown(t *testing.T) {
 }
 
 func TestOnlyBrokersWriteTheAuditTopic(t *testing.T) {
+	t.Parallel()
 	c := StartWithUsers(t, Options{Props: map[string]string{"audit.log.topic.enable": "true"}})
 	n := c.Node(1)
 	created := n.Do(&kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: meta.AuditLog, NumPartitions: 1, ReplicationFactor: 1}}})

@@ -1,4 +1,4 @@
-package clustertest_test
+package clustertest
 
 import (
 	"context"
@@ -19,7 +19,6 @@ import (
 	"millrace/broker"
 	"millrace/broker/config"
 	"millrace/net/peer"
-	"millrace/tools/test/clustertest"
 )
 
 // startAndStop runs a node that is not part of the test's cluster, and returns the error of its start.
@@ -32,7 +31,7 @@ func startAndStop(t *testing.T, dir string, props map[string]string) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), clustertest.Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
 	defer cancel()
 	b, err := broker.Start(ctx, broker.Options{Config: cfg, Cores: 1, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
@@ -90,9 +89,9 @@ func wantRefusal(t *testing.T, what string, err error, parts ...string) {
 }
 
 // writeValue writes one record to a partition of the topic "t".
-func writeValue(t *testing.T, c *clustertest.Cluster, partition int32, value string) {
+func writeValue(t *testing.T, c *Cluster, partition int32, value string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), clustertest.Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
 	defer cancel()
 	client := c.Client()
 	defer client.Close()
@@ -102,9 +101,9 @@ func writeValue(t *testing.T, c *clustertest.Cluster, partition int32, value str
 }
 
 // wantValues checks the first records in a partition of the topic "t".
-func wantValues(t *testing.T, c *clustertest.Cluster, partition int32, want ...string) {
+func wantValues(t *testing.T, c *Cluster, partition int32, want ...string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), clustertest.Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
 	defer cancel()
 	client := c.Client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {partition: kgo.NewOffset().AtStart()}}))
 	defer client.Close()
@@ -118,7 +117,7 @@ func wantValues(t *testing.T, c *clustertest.Cluster, partition int32, want ...s
 }
 
 // wantUnharmed checks that the cluster has its own nodes and no others, and that "t" accepts a second record.
-func wantUnharmed(t *testing.T, c *clustertest.Cluster) {
+func wantUnharmed(t *testing.T, c *Cluster) {
 	t.Helper()
 	c.AwaitISR("t", 0, 1, 2, 3)
 	writeValue(t, c, 0, "after")
@@ -146,7 +145,7 @@ func wantUnharmed(t *testing.T, c *clustertest.Cluster) {
 
 func TestNodesThatDoNotBelongAreRefusedAndDoNoHarm(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{Controllers: 3})
+	c := Start(t, Options{Controllers: 3})
 	c.CreateTopic("t", [][]int32{{1, 2, 3}})
 	writeValue(t, c, 0, "before")
 	c.Stop(c.Node(3), c.Node(6))
@@ -187,7 +186,7 @@ func TestNodesThatDoNotBelongAreRefusedAndDoNoHarm(t *testing.T) {
 // The log dir makes the node the only voter of its own quorum, so it would need no other node to start.
 func TestStandaloneLogDirCannotTakeAVotersPlace(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{})
+	c := Start(t, Options{})
 	c.CreateTopic("t", [][]int32{{1, 2, 3}})
 	writeValue(t, c, 0, "before")
 	n := c.Node(1)
@@ -201,7 +200,7 @@ func TestStandaloneLogDirCannotTakeAVotersPlace(t *testing.T) {
 
 func TestStandaloneNodeGrowsIntoACluster(t *testing.T) {
 	t.Parallel()
-	c := clustertest.New(t, clustertest.Options{})
+	c := New(t, Options{})
 	first := c.Node(2)
 	replaceDir(t, first.Dirs[0], standaloneDir(t, first.ID))
 	c.Start(first)
@@ -215,7 +214,7 @@ func TestStandaloneNodeGrowsIntoACluster(t *testing.T) {
 
 func TestGarbageAndSilenceOnTheClusterPortsDoNoHarm(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{})
+	c := Start(t, Options{})
 	c.CreateTopic("t", [][]int32{{1, 2, 3}})
 	writeValue(t, c, 0, "before")
 	self := peer.Identity{ClusterID: *c.Node(1).Do(&kmsg.MetadataRequest{Version: 12}).(*kmsg.MetadataResponse).ClusterID, NodeID: 100}
@@ -261,7 +260,7 @@ func TestGarbageAndSilenceOnTheClusterPortsDoNoHarm(t *testing.T) {
 
 func TestControllerOnlyNodeReportsItsState(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{Controllers: 1})
+	c := Start(t, Options{Controllers: 1})
 	n := c.Node(4)
 	for _, path := range []string{"/healthz", "/readyz"} {
 		if status, body := n.Get(path); status != 200 {
@@ -282,7 +281,7 @@ func TestNodeOfAClusterStartsWithoutTheDefaultHTTPPort(t *testing.T) {
 	if taken, err := net.Listen("tcp", defaultAddress); err == nil { // otherwise another process has taken it
 		defer taken.Close()
 	}
-	c := clustertest.New(t, clustertest.Options{Controllers: 1})
+	c := New(t, Options{Controllers: 1})
 	n := c.Node(4)
 	n.Props["http.listen"] = defaultAddress
 	wantRefusal(t, "with the port configured", n.TryStart(t.Context()), "address already in use")

@@ -85,12 +85,16 @@ func TestOneWrongClockDeletesAndReleasesNothing(t *testing.T) {
 		{name: "a single node jumps", options: Options{Single: true}, wrong: 1, jumps: true},
 	} {
 		for _, offset := range []time.Duration{TenDays, -TenDays} {
-			t.Run(fmt.Sprint(k.name, " by ", offset), func(t *testing.T) {
+			Variant(t, k.wrong == 0 && offset > 0, fmt.Sprint(k.name, " by ", offset), func(t *testing.T) {
 				t.Parallel()
 				k.run(t, offset)
 			})
 		}
 	}
+}
+
+func TestOneWrongClockDeletesAndReleasesNothing_Long(t *testing.T) {
+	TestOneWrongClockDeletesAndReleasesNothing(t)
 }
 
 // start returns the cluster, the node whose clock is or will be wrong, and the brokers with that node first.
@@ -186,7 +190,7 @@ func (k clockCase) run(t *testing.T, offset time.Duration) {
 	check(true)
 }
 
-func TestANodeThatIsCutOffDoesNotApplyItsOldRetention(t *testing.T) {
+func TestANodeThatIsCutOffDoesNotApplyItsOldRetention_Long(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 1, Props: frequentExpiry()})
 	const retention = time.Hour

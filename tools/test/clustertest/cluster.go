@@ -17,7 +17,6 @@ import (
 
 	"millrace/broker/brokertest"
 	"millrace/broker/config"
-	"millrace/net/wait"
 )
 
 // Timeout bounds every wait. It is far longer than any of them should take, so that a busy machine fails no test.
@@ -248,7 +247,12 @@ func (c *Cluster) each(verb string, nodes []*Node, f func(*Node) error) {
 // Await calls done until it returns true. what describes the condition.
 func (c *Cluster) Await(what string, done func() bool) {
 	c.t.Helper()
-	if !wait.ForTrue(Timeout, 20*time.Millisecond, done) {
-		c.t.Fatalf("timed out waiting until %s", what)
+	for began := time.Now(); !done(); {
+		waited := time.Since(began)
+		if waited > Timeout {
+			c.t.Fatalf("timed out waiting until %s", what)
+		}
+		// Most conditions open connections or read all metrics, so a long wait asks less often.
+		time.Sleep(min(max(waited/8, 20*time.Millisecond), 100*time.Millisecond))
 	}
 }

@@ -1,17 +1,16 @@
-package clustertest_test
+package clustertest
 
 import (
 	"testing"
 
 	"millrace/broker/config"
-	"millrace/tools/test/clustertest"
 )
 
 const chosenID = "not a UUID"
 
 func TestAClusterIsFoundedWithTheChosenIDAndRefusesNodesWithAnother(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{Props: map[string]string{config.ClusterIDKey: chosenID}})
+	c := Start(t, Options{Props: map[string]string{config.ClusterIDKey: chosenID}})
 	for _, n := range c.Nodes {
 		if id := clusterID(n); id != chosenID {
 			t.Errorf("node %d is in the cluster %q", n.ID, id)
@@ -30,7 +29,7 @@ func TestAClusterIsFoundedWithTheChosenIDAndRefusesNodesWithAnother(t *testing.T
 // A cluster that is founded again gets the same ID, so the ID cannot show that there are two.
 func TestWipedOnlyControllerFoundsNoSecondClusterWithTheChosenID(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{Controllers: 1, Props: map[string]string{config.ClusterIDKey: chosenID}})
+	c := Start(t, Options{Controllers: 1, Props: map[string]string{config.ClusterIDKey: chosenID}})
 	n := c.Node(4)
 	c.Crash(n)
 	wipe(t, n)
@@ -39,7 +38,7 @@ func TestWipedOnlyControllerFoundsNoSecondClusterWithTheChosenID(t *testing.T) {
 
 func TestWipedFirstNodeRejoinsTheClusterWithTheChosenID(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{Single: true, Props: map[string]string{config.ClusterIDKey: chosenID}})
+	c := Start(t, Options{Single: true, Props: map[string]string{config.ClusterIDKey: chosenID}})
 	grow(t, c)
 	n := c.Node(1)
 	c.Crash(n)

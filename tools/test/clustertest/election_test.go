@@ -54,7 +54,7 @@ func TestReplicasDoNotDivergeWhenEachLeaderCrashesAfterOneRecord(t *testing.T) {
 	c := Start(t, Options{Controllers: 1})
 	c.CreateTopic("t", OnAll, "min.insync.replicas", "1")
 	var acked []string
-	for round := range 100 {
+	for round := range Size(t, 6, 100) {
 		var leader *Node
 		c.Await("a broker leads", func() bool {
 			i := slices.IndexFunc(c.Brokers, func(n *Node) bool { return n.ListOffset("t", Earliest).ErrorCode == 0 })
@@ -74,6 +74,10 @@ func TestReplicasDoNotDivergeWhenEachLeaderCrashesAfterOneRecord(t *testing.T) {
 	if kept := slices.DeleteFunc(stored, func(v string) bool { return !slices.Contains(acked, v) }); len(acked) == 0 || !slices.Equal(kept, acked) {
 		t.Errorf("the log has %q of the acknowledged records %q", kept, acked)
 	}
+}
+
+func TestReplicasDoNotDivergeWhenEachLeaderCrashesAfterOneRecord_Long(t *testing.T) {
+	TestReplicasDoNotDivergeWhenEachLeaderCrashesAfterOneRecord(t)
 }
 
 // loseISR leaves only broker 2 running. It has missed the last committed record of each topic.
@@ -177,7 +181,7 @@ func TestTheLatestOffsetNeverDecreasesAcrossElections(t *testing.T) {
 			}
 		}
 	})
-	for round := range 50 { // two elections each
+	for round := range Size(t, 4, 50) { // two elections each
 		if round%2 == 0 {
 			c.Crash(c.Node(1))
 		} else {
@@ -194,4 +198,8 @@ func TestTheLatestOffsetNeverDecreasesAcrossElections(t *testing.T) {
 		t.Error("ListOffsets never succeeded")
 	}
 	load.verify()
+}
+
+func TestTheLatestOffsetNeverDecreasesAcrossElections_Long(t *testing.T) {
+	TestTheLatestOffsetNeverDecreasesAcrossElections(t)
 }

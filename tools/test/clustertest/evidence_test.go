@@ -24,6 +24,7 @@ func (c *Cluster) hideRollbacks() {
 
 // Broker 2 leaves an ISR that stays large enough, so only brokers 1 and 3 are eligible. Broker 3 comes back last.
 func TestRolledBackReplicaIsNotElectedWhileAnotherEligibleOneIsDown(t *testing.T) {
+	t.Parallel()
 	for name, witnessHasAll := range map[string]bool{"a running replica has more": true, "no running replica has more": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -55,8 +56,9 @@ func TestRolledBackReplicaIsNotElectedWhileAnotherEligibleOneIsDown(t *testing.T
 }
 
 func TestAnyTwoNodesResumeWithEveryRecordAfterAllCrashAndOneIsRolledBack(t *testing.T) {
+	t.Parallel()
 	for down := range 3 {
-		t.Run(fmt.Sprint("without node ", down+1), func(t *testing.T) {
+		Variant(t, down == 0, fmt.Sprint("without node ", down+1), func(t *testing.T) {
 			t.Parallel()
 			c := Start(t, Options{})
 			c.CreateTopic("t", OnAll)
@@ -77,6 +79,10 @@ func TestAnyTwoNodesResumeWithEveryRecordAfterAllCrashAndOneIsRolledBack(t *test
 			c.WantValues("t", 0, want...)
 		})
 	}
+}
+
+func TestAnyTwoNodesResumeWithEveryRecordAfterAllCrashAndOneIsRolledBack_Long(t *testing.T) {
+	TestAnyTwoNodesResumeWithEveryRecordAfterAllCrashAndOneIsRolledBack(t)
 }
 
 // With min.insync.replicas=1 the rolled-back broker is the only eligible one, and nothing speaks against it.

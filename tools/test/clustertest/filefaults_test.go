@@ -22,7 +22,7 @@ import (
 	"millrace/tools/client/queues"
 )
 
-var fileFaults = flag.Int("file-faults", 4, "how many faults TestANodeWithOneDamagedFileServesNoWrongRecord tries after each kind of stop")
+var fileFaults = flag.Int("file-faults", 4, "how many faults TestANodeWithOneDamagedFileServesNoWrongRecord_Long tries after each kind of stop")
 
 // changeJournal changes some bytes of a value in the journal of a node that has crashed. at counts from the value.
 func (n *Node) changeJournal(value string, at, size int) {
@@ -197,6 +197,10 @@ func TestANodeWithOneDamagedFileServesNoWrongRecord(t *testing.T) {
 	}
 }
 
+func TestANodeWithOneDamagedFileServesNoWrongRecord_Long(t *testing.T) {
+	TestANodeWithOneDamagedFileServesNoWrongRecord(t)
+}
+
 func damageFiles(t *testing.T, rnd *rand.Rand, crash bool) {
 	c := Start(t, Options{Single: true, Props: map[string]string{
 		"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1", "log.cleaner.backoff.ms": "50",
@@ -237,7 +241,7 @@ func damageFiles(t *testing.T, rnd *rand.Rand, crash bool) {
 		return !strings.Contains(name, ".log") && !strings.HasPrefix(name, ".journal") && !strings.HasPrefix(name, "__cluster_metadata") &&
 			name != "meta.properties" && filepath.Base(name) != "partition.metadata"
 	}
-	for range *fileFaults {
+	for range Size(t, 1, *fileFaults) {
 		fault, err := segmenttest.DamageRandomFile(rnd, dir, old, derived)
 		Must(t, err)
 		t.Log(fault)

@@ -15,6 +15,7 @@ import (
 )
 
 func TestTheGatewayOfAnyNodeReachesEveryBroker(t *testing.T) {
+	t.Parallel()
 	c := Start(t, Options{Controllers: 1})
 	c.CreateTopic("t", [][]int32{{1}, {2}, {3}})
 	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
@@ -37,6 +38,7 @@ func TestTheGatewayOfAnyNodeReachesEveryBroker(t *testing.T) {
 }
 
 func TestACLsQuotasAndTheAuditLogApplyToTheHTTPCallersOfOtherNodes(t *testing.T) {
+	t.Parallel()
 	auditLog := filepath.Join(t.TempDir(), "audit")
 	c := StartWithUsers(t, Options{Props: map[string]string{"quota.burst.ms": "10", "audit.log.file": auditLog}})
 	c.CreateTopic("t", [][]int32{{3}})

@@ -1,4 +1,4 @@
-package clustertest_test
+package clustertest
 
 import (
 	"context"
@@ -19,24 +19,23 @@ import (
 	"millrace/broker/cluster/membership"
 	"millrace/broker/config"
 	"millrace/broker/meta"
-	"millrace/tools/test/clustertest"
 )
 
-func describeQuorum(n *clustertest.Node) *kmsg.DescribeQuorumResponse {
+func describeQuorum(n *Node) *kmsg.DescribeQuorumResponse {
 	topic := kmsg.DescribeQuorumRequestTopic{Topic: meta.ClusterMetadata, Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}
 	return n.Do(&kmsg.DescribeQuorumRequest{Version: 2, Topics: []kmsg.DescribeQuorumRequestTopic{topic}}).(*kmsg.DescribeQuorumResponse)
 }
 
-func addVoter(via *clustertest.Node, id int32) error {
+func addVoter(via *Node, id int32) error {
 	return kerr.ErrorForCode(via.Do(&kmsg.AddRaftVoterRequest{Version: 1, VoterID: id, TimeoutMillis: 10_000}).(*kmsg.AddRaftVoterResponse).ErrorCode)
 }
 
-func removeVoter(via *clustertest.Node, id int32) error {
+func removeVoter(via *Node, id int32) error {
 	return kerr.ErrorForCode(via.Do(&kmsg.RemoveRaftVoterRequest{VoterID: id}).(*kmsg.RemoveRaftVoterResponse).ErrorCode)
 }
 
 // changeVoters repeats each change until it is made, because a busy machine can cause an election at any time.
-func changeVoters(c *clustertest.Cluster, change func(*clustertest.Node, int32) error, via *clustertest.Node, ids ...int32) {
+func changeVoters(c *Cluster, change func(*Node, int32) error, via *Node, ids ...int32) {
 	for _, id := range ids {
 		c.Await(fmt.Sprint("the voters change for node ", id), func() bool {
 			err := change(via, id)
@@ -45,7 +44,7 @@ func changeVoters(c *clustertest.Cluster, change func(*clustertest.Node, int32) 
 	}
 }
 
-func awaitVoters(c *clustertest.Cluster, want ...int32) {
+func awaitVoters(c *Cluster, want ...int32) {
 	c.Await(fmt.Sprint("the voters are ", want), func() bool {
 		var got []int32
 		for _, topic := range describeQuorum(c.Running()[0]).Topics {
@@ -58,8 +57,8 @@ func awaitVoters(c *clustertest.Cluster, want ...int32) {
 }
 
 // grownCluster returns three voters, of which the first began alone.
-func grownCluster(t *testing.T) *clustertest.Cluster {
-	c := clustertest.Start(t, clustertest.Options{Single: true})
+func grownCluster(t *testing.T) *Cluster {
+	c := Start(t, Options{Single: true})
 	c.Start(c.Join(c.Node(1)))
 	c.Start(c.Join(c.Node(2)))
 	changeVoters(c, addVoter, c.Node(3), 2, 3)
@@ -68,7 +67,7 @@ func grownCluster(t *testing.T) *clustertest.Cluster {
 
 func TestRunningSingleNodeGrowsIntoAClusterThatRestartsWithoutJoin(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{Single: true})
+	c := Start(t, Options{Single: true})
 	c.CreateTopic("old", [][]int32{{1}})
 	c.Start(c.Join(c.Node(1)))
 	c.Start(c.Join(c.Node(2)))
@@ -95,8 +94,8 @@ func TestRunningSingleNodeGrowsIntoAClusterThatRestartsWithoutJoin(t *testing.T)
 
 func TestNodesThatJoinAtOnceGetDifferentIDs(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{Single: true})
-	joining := []*clustertest.Node{c.Join(c.Node(1)), c.Join(c.Node(1)), c.Join(c.Node(1))}
+	c := Start(t, Options{Single: true})
+	joining := []*Node{c.Join(c.Node(1)), c.Join(c.Node(1)), c.Join(c.Node(1))}
 	c.Start(joining...)
 	var ids []int32
 	for _, n := range joining {
@@ -135,7 +134,7 @@ func TestJoinsThatCannotWorkAreRefused(t *testing.T) {
 
 func TestAnEmptyNodeJoinsAlthoughItsConfigListsItAsTheOnlyVoter(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{Single: true})
+	c := Start(t, Options{Single: true})
 	c.CreateTopic("t", [][]int32{{1}})
 	n := c.Join(c.Node(1))
 	n.Props["node.id"], n.Props["controller.quorum.voters"] = "2", "2@"+n.Addr
@@ -152,7 +151,7 @@ func TestAnEmptyNodeJoinsAlthoughItsConfigListsItAsTheOnlyVoter(t *testing.T) {
 
 func TestAJoinWithTheIDOfARunningBrokerLeavesTheLogDirFree(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{Controllers: 1})
+	c := Start(t, Options{Controllers: 1})
 	n := c.Join(c.Node(1))
 	n.Props["node.id"] = "2"
 	wantRefusal(t, "duplicate", n.TryStart(t.Context()), "its own node.id")
@@ -163,9 +162,9 @@ func TestAJoinWithTheIDOfARunningBrokerLeavesTheLogDirFree(t *testing.T) {
 	}
 }
 
-func TestAllStaticVotersAreReplaced(t *testing.T) {
+func TestAllStaticVotersAreReplaced_Long(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{})
+	c := Start(t, Options{})
 	c.CreateTopic("t", [][]int32{{1, 2, 3}})
 	writeValue(t, c, 0, "before")
 	fourth := c.Join(c.Node(1))
@@ -191,7 +190,7 @@ func TestAllStaticVotersAreReplaced(t *testing.T) {
 
 func TestDeadVoterIsReplaced(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{Controllers: 3})
+	c := Start(t, Options{Controllers: 3})
 	via := c.Node(1)
 	c.Crash(c.Node(6))
 	c.Await("node 6 counts as down", func() bool {
@@ -225,7 +224,7 @@ func TestDeadVoterIsReplaced(t *testing.T) {
 	awaitVoters(c, 4, 5, 7)
 }
 
-func recoverQuorum(ctx context.Context, n *clustertest.Node, commit bool) (membership.Survivor, error) {
+func recoverQuorum(ctx context.Context, n *Node, commit bool) (membership.Survivor, error) {
 	cfg, _, err := config.Load(n.Props)
 	if err != nil {
 		return membership.Survivor{}, err
@@ -233,7 +232,7 @@ func recoverQuorum(ctx context.Context, n *clustertest.Node, commit bool) (membe
 	return broker.RecoverQuorum(ctx, broker.Options{Config: cfg, Logger: slog.New(slog.DiscardHandler)}, commit)
 }
 
-func newProducerID(c *clustertest.Cluster, n *clustertest.Node) (id int64) {
+func newProducerID(c *Cluster, n *Node) (id int64) {
 	c.Await("a producer ID is allocated", func() bool {
 		resp := n.Do(&kmsg.InitProducerIDRequest{Version: 4, ProducerID: -1, ProducerEpoch: -1}).(*kmsg.InitProducerIDResponse)
 		id = resp.ProducerID
@@ -245,7 +244,7 @@ func newProducerID(c *clustertest.Cluster, n *clustertest.Node) (id int64) {
 // The quorum is recovered from a voter that has missed an election and the records after it.
 func TestLostMajorityIsRecoveredFromOldMetadataWithoutLosingRecords(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{})
+	c := Start(t, Options{})
 	stale, other := c.Node(3), c.Join(c.Node(1))
 	c.Start(other)
 	c.CreateTopic("t", [][]int32{{3, 4, 1}})

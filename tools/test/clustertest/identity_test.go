@@ -1,4 +1,4 @@
-package clustertest_test
+package clustertest
 
 import (
 	"context"
@@ -15,10 +15,9 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/meta"
-	"millrace/tools/test/clustertest"
 )
 
-func metadataLog(n *clustertest.Node) string {
+func metadataLog(n *Node) string {
 	return filepath.Join(n.Dirs[0], meta.ClusterMetadata+"-0")
 }
 
@@ -32,7 +31,7 @@ func removeAll(t *testing.T, paths ...string) {
 }
 
 // snapshotDisk returns a directory with what is durable in the first log dir of a running node.
-func snapshotDisk(t *testing.T, n *clustertest.Node) string {
+func snapshotDisk(t *testing.T, n *Node) string {
 	t.Helper()
 	dir, disk := t.TempDir(), n.Disks[0]
 	position := disk.Position()
@@ -42,39 +41,39 @@ func snapshotDisk(t *testing.T, n *clustertest.Node) string {
 	return dir
 }
 
-func tryStart(t *testing.T, n *clustertest.Node) error {
-	ctx, cancel := context.WithTimeout(t.Context(), clustertest.Timeout)
+func tryStart(t *testing.T, n *Node) error {
+	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
 	defer cancel()
 	return n.TryStart(ctx)
 }
 
 // awaitExit returns the error with which a running node asks to be shut down, and shuts it down.
-func awaitExit(t *testing.T, c *clustertest.Cluster, n *clustertest.Node) error {
+func awaitExit(t *testing.T, c *Cluster, n *Node) error {
 	t.Helper()
 	select {
 	case err := <-n.Done():
 		c.Crash(n)
 		return err
-	case <-time.After(clustertest.Timeout):
+	case <-time.After(Timeout):
 		t.Fatalf("node %d is still running", n.ID)
 		return nil
 	}
 }
 
 // wipe empties the log dirs of a stopped node. The node then listens long enough to be found on a busy machine.
-func wipe(t *testing.T, n *clustertest.Node) {
+func wipe(t *testing.T, n *Node) {
 	t.Helper()
 	removeAll(t, n.Dirs...)
-	n.ClaimWait = clustertest.Timeout
+	n.ClaimWait = Timeout
 }
 
-func clusterID(n *clustertest.Node) string {
+func clusterID(n *Node) string {
 	return *n.Do(&kmsg.MetadataRequest{Version: 12}).(*kmsg.MetadataResponse).ClusterID
 }
 
 // grow lets two nodes join node 1 and makes them voters. The topic "t" has a record on all three. It returns snapshots
 // of node 1 as a single node, as the only voter, and as one of three voters.
-func grow(t *testing.T, c *clustertest.Cluster) (snapshots []string) {
+func grow(t *testing.T, c *Cluster) (snapshots []string) {
 	first := c.Node(1)
 	snapshots = append(snapshots, snapshotDisk(t, first))
 	c.Start(c.Join(first))
@@ -88,7 +87,7 @@ func grow(t *testing.T, c *clustertest.Cluster) (snapshots []string) {
 }
 
 // wantMember checks that a running node is in the same cluster as a witness, under its own ID.
-func wantMember(t *testing.T, n, witness *clustertest.Node) {
+func wantMember(t *testing.T, n, witness *Node) {
 	t.Helper()
 	if got, want := clusterID(n), clusterID(witness); got != want || n.Config().NodeID != n.ID {
 		t.Fatalf("node %d of cluster %s serves as node %d of cluster %s", n.ID, want, n.Config().NodeID, got)
@@ -99,8 +98,9 @@ func wantMember(t *testing.T, n, witness *clustertest.Node) {
 }
 
 func TestFirstNodeThatHasLostStateRejoinsOrExitsWithTheRemedy(t *testing.T) {
+	t.Parallel()
 	type node struct {
-		*clustertest.Node
+		*Node
 		snapshots []string // of the log dir, at each stage of growth
 	}
 	empty := func(t *testing.T, n node) { wipe(t, n.Node) }
@@ -130,9 +130,9 @@ func TestFirstNodeThatHasLostStateRejoinsOrExitsWithTheRemedy(t *testing.T) {
 		"copy of the only voter":                  {lose: restore(1), refusal: "empty the log dirs", remedy: empty},
 		"copy of one of three voters":             {lose: restore(2)},
 	} {
-		t.Run(name, func(t *testing.T) {
+		Variant(t, name == "wiped" || name == "copy of the only voter", name, func(t *testing.T) {
 			t.Parallel()
-			c := clustertest.New(t, clustertest.Options{Single: true})
+			c := New(t, Options{Single: true})
 			n := node{Node: c.Node(1)}
 			if tc.twoDirs {
 				n.Dirs = append(n.Dirs, n.Dirs[0]+"-second")
@@ -161,9 +161,13 @@ func TestFirstNodeThatHasLostStateRejoinsOrExitsWithTheRemedy(t *testing.T) {
 	}
 }
 
+func TestFirstNodeThatHasLostStateRejoinsOrExitsWithTheRemedy_Long(t *testing.T) {
+	TestFirstNodeThatHasLostStateRejoinsOrExitsWithTheRemedy(t)
+}
+
 func TestFirstNodeThatLostItsMetadataWaitsForNodesThatAreDown(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{Single: true})
+	c := Start(t, Options{Single: true})
 	c.Start(c.Join(c.Node(1)))
 	c.Start(c.Join(c.Node(1)))
 	changeVoters(c, addVoter, c.Node(3), 2, 3)
@@ -183,9 +187,9 @@ func TestFirstNodeThatLostItsMetadataWaitsForNodesThatAreDown(t *testing.T) {
 	wantMember(t, n, c.Node(2))
 }
 
-func TestFirstNodeThatWasWipedWhileTheOthersWereDownStopsWhenOneReturns(t *testing.T) {
+func TestFirstNodeThatWasWipedWhileTheOthersWereDownStopsWhenOneReturns_Long(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{Single: true})
+	c := Start(t, Options{Single: true})
 	grow(t, c)
 	c.Crash(c.Nodes...)
 	n := c.Node(1)
@@ -207,14 +211,14 @@ func TestFirstNodeThatWasWipedWhileTheOthersWereDownStopsWhenOneReturns(t *testi
 }
 
 // stateFiles returns the files in a node's state directory.
-func stateFiles(n *clustertest.Node) []string {
+func stateFiles(n *Node) []string {
 	files, _ := filepath.Glob(filepath.Join(n.StateDir, "*.properties"))
 	return files
 }
 
 func TestTheStateDirRevealsAWipedOrRestoredNodeWhileNoOtherNodeRuns(t *testing.T) {
 	t.Parallel()
-	c := clustertest.New(t, clustertest.Options{Single: true})
+	c := New(t, Options{Single: true})
 	first, second := c.Node(1), c.Join(c.Node(1))
 	first.StateDir, second.StateDir = t.TempDir(), t.TempDir()
 	c.Start(first)
@@ -229,7 +233,7 @@ func TestTheStateDirRevealsAWipedOrRestoredNodeWhileNoOtherNodeRuns(t *testing.T
 	replaceDir(t, first.Dirs[0], single)
 	wantRefusal(t, "restored", tryStart(t, first), "old copy", "--join "+second.Addr)
 	delete(second.Props, config.JoinKey)
-	for n, other := range map[*clustertest.Node]*clustertest.Node{first: second, second: first} {
+	for n, other := range map[*Node]*Node{first: second, second: first} {
 		removeAll(t, n.Dirs...)
 		for range 2 {
 			wantRefusal(t, "wiped", tryStart(t, n), fmt.Sprintf("--join %s --set node.id=%d", other.Addr, n.ID), "remove "+stateFiles(n)[0])
@@ -242,7 +246,7 @@ func TestTheStateDirRevealsAWipedOrRestoredNodeWhileNoOtherNodeRuns(t *testing.T
 
 func TestWipedFirstNodeRejoinsByItsStateDirAndClearsItWhenDrained(t *testing.T) {
 	t.Parallel()
-	c := clustertest.New(t, clustertest.Options{Single: true})
+	c := New(t, Options{Single: true})
 	first, second := c.Node(1), c.Join(c.Node(1))
 	first.StateDir = t.TempDir()
 	c.Start(first)
@@ -264,7 +268,7 @@ func TestWipedFirstNodeRejoinsByItsStateDirAndClearsItWhenDrained(t *testing.T) 
 	}
 }
 
-func drain(through *clustertest.Node, brokers string) {
+func drain(through *Node, brokers string) {
 	through.Do(&kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeBroker,
 		Configs:      []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: config.DrainingBrokers, Value: &brokers}},
@@ -273,7 +277,7 @@ func drain(through *clustertest.Node, brokers string) {
 
 func TestJoinedNodeThatWasWipedKeepsItsID(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{Single: true})
+	c := Start(t, Options{Single: true})
 	grow(t, c)
 	n := c.Node(2)
 	for _, member := range []string{c.Node(1).Addr, ""} {
@@ -289,7 +293,7 @@ func TestJoinedNodeThatWasWipedKeepsItsID(t *testing.T) {
 
 func TestOnlyVoterThatHasLostItsMetadataExitsAndTheQuorumIsRecovered(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{Single: true})
+	c := Start(t, Options{Single: true})
 	first, second := c.Node(1), c.Join(c.Node(1))
 	c.Start(second)
 	c.CreateTopic("t", [][]int32{{2}})
@@ -320,7 +324,7 @@ func TestOnlyVoterThatHasLostItsMetadataExitsAndTheQuorumIsRecovered(t *testing.
 
 func TestWipedOnlyControllerFoundsNoSecondCluster(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{Controllers: 1})
+	c := Start(t, Options{Controllers: 1})
 	n := c.Node(4)
 	c.Crash(n)
 	wipe(t, n)
@@ -330,7 +334,7 @@ func TestWipedOnlyControllerFoundsNoSecondCluster(t *testing.T) {
 // The metadata log shows that the disk was rolled back. The partitions on it may then lack records too.
 func TestBrokerThatIsRolledBackWithinOneRunCannotLead(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{Controllers: 1})
+	c := Start(t, Options{Controllers: 1})
 	c.CreateTopic("t", [][]int32{{1, 2}}, "min.insync.replicas", "1")
 	writeValue(t, c, 0, "before")
 	n := c.Node(1)
@@ -348,7 +352,7 @@ func TestBrokerThatIsRolledBackWithinOneRunCannotLead(t *testing.T) {
 // The other replicas may have compacted away tombstones and abort markers that the copy lacks.
 func TestBrokerThatIsRolledBackCopiesCompactedPartitionsAgain(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{Controllers: 1})
+	c := Start(t, Options{Controllers: 1})
 	c.CreateTopic("compacted", [][]int32{{2, 1, 3}}, "cleanup.policy", "compact")
 	client := c.Client()
 	write := func(value []byte) {
@@ -372,7 +376,7 @@ func TestBrokerThatIsRolledBackCopiesCompactedPartitionsAgain(t *testing.T) {
 
 func TestOldVotersThatReturnAfterARecoveryFormNoSecondCluster(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{})
+	c := Start(t, Options{})
 	survivor := c.Join(c.Node(1))
 	c.Start(survivor)
 	c.CreateTopic("t", [][]int32{{4}})
@@ -405,7 +409,7 @@ func TestOldVotersThatReturnAfterARecoveryFormNoSecondCluster(t *testing.T) {
 // The recovered cluster has forgotten the address of a node that was only a controller, so that node has to ask.
 func TestOldControllerAsksTheBrokersBeforeItServes(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{Controllers: 1})
+	c := Start(t, Options{Controllers: 1})
 	survivor := c.Join(c.Node(1))
 	c.Start(survivor)
 	c.Crash(c.Nodes...)
@@ -418,7 +422,7 @@ func TestOldControllerAsksTheBrokersBeforeItServes(t *testing.T) {
 
 func TestRecoveryIsRefusedWhileAJoinedControllerRuns(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{Single: true})
+	c := Start(t, Options{Single: true})
 	first, controller := c.Node(1), c.Join(c.Node(1))
 	controller.Props["process.roles"], controller.Props["controller.listener.names"] = "controller", "CONTROLLER"
 	for _, key := range []string{"listeners", "advertised.listeners"} {
@@ -434,7 +438,7 @@ func TestRecoveryIsRefusedWhileAJoinedControllerRuns(t *testing.T) {
 
 func TestDrainedFirstNodeSaysSoAtItsNextStart(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{Single: true})
+	c := Start(t, Options{Single: true})
 	first, second := c.Node(1), c.Join(c.Node(1))
 	c.Start(second)
 	changeVoters(c, addVoter, second, 2)
@@ -454,7 +458,7 @@ func TestDrainedFirstNodeSaysSoAtItsNextStart(t *testing.T) {
 func TestNodeWarnsOfALogDirThatHasBecomeEmpty(t *testing.T) {
 	t.Parallel()
 	const warning = "check that the disks are mounted"
-	c := clustertest.Start(t, clustertest.Options{Controllers: 1})
+	c := Start(t, Options{Controllers: 1})
 	c.CreateTopic("t", [][]int32{{1, 2, 3}})
 	wiped, extended := c.Node(2), c.Node(3)
 	c.Stop(wiped, extended)

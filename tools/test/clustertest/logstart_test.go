@@ -18,7 +18,7 @@ const smallestSegmentBytes = "1048576"
 func TestAFollowerBehindTheLogStartBeginsThereAndCanLead(t *testing.T) {
 	t.Parallel()
 	for _, start := range []int64{3, 4} {
-		t.Run(fmt.Sprint(4-start, " records left"), func(t *testing.T) {
+		Variant(t, start == 3, fmt.Sprint(4-start, " records left"), func(t *testing.T) {
 			t.Parallel()
 			c := Start(t, Options{})
 			behind, values := c.Node(1), []string{"a", "b", "c", "d"}
@@ -44,6 +44,10 @@ func TestAFollowerBehindTheLogStartBeginsThereAndCanLead(t *testing.T) {
 			c.WantValues("t", start, append(values[start:], "e")...)
 		})
 	}
+}
+
+func TestAFollowerBehindTheLogStartBeginsThereAndCanLead_Long(t *testing.T) {
+	TestAFollowerBehindTheLogStartBeginsThereAndCanLead(t)
 }
 
 func TestDeletedRecordsStayDeletedAfterAFailover(t *testing.T) {
@@ -120,7 +124,7 @@ func TestEveryReplicaIsCompactedAndAFollowerCopiesACompactedLog(t *testing.T) {
 }
 
 // Kafka's followers used to get stuck at a batch above replica.fetch.max.bytes.
-func TestABatchAboveEveryFetchLimitIsReplicatedAndConsumed(t *testing.T) {
+func TestABatchAboveEveryFetchLimitIsReplicatedAndConsumed_Long(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Props: map[string]string{"replica.fetch.max.bytes": "1MiB", "replica.fetch.response.max.bytes": "1MiB"}})
 	c.CreateTopic("t", OnAll, "max.message.bytes", "10485760")
@@ -172,7 +176,7 @@ func TestATombstoneIsKeptUntilEveryReplicaHasIt(t *testing.T) {
 func TestACopyOfACompactedPartitionIsNotContinuedFromAnotherLeader(t *testing.T) {
 	t.Parallel()
 	for _, restarts := range []bool{false, true} {
-		t.Run(fmt.Sprint("restarts=", restarts), func(t *testing.T) {
+		Variant(t, !restarts, fmt.Sprint("restarts=", restarts), func(t *testing.T) {
 			t.Parallel()
 			c := New(t, Options{Controllers: 1, Props: map[string]string{"log.cleaner.backoff.ms": "50", "log.cleaner.dedupe.buffer.size": "2MiB"}})
 			leader, compacted, wiped := c.Node(1), c.Node(2), c.Node(3)
@@ -216,6 +220,10 @@ func TestACopyOfACompactedPartitionIsNotContinuedFromAnotherLeader(t *testing.T)
 			}
 		})
 	}
+}
+
+func TestACopyOfACompactedPartitionIsNotContinuedFromAnotherLeader_Long(t *testing.T) {
+	TestACopyOfACompactedPartitionIsNotContinuedFromAnotherLeader(t)
 }
 
 func TestAnAcknowledgedDeletionSurvivesAPowerLossWithoutItsLeader(t *testing.T) {

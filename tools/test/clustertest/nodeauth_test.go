@@ -235,7 +235,7 @@ func TestNodesJoinASecuredNodeOnlyWithItsLogin(t *testing.T) {
 	c.CreateTopic("t", [][]int32{{1, 2}})
 }
 
-func TestARunningPlaintextClusterIsSecuredInTwoRounds(t *testing.T) {
+func TestARunningPlaintextClusterIsSecuredInTwoRounds_Long(t *testing.T) {
 	t.Parallel()
 	c, ca := Start(t, Options{}), certstest.New(t)
 	c.CreateTopic("t", [][]int32{{1, 2, 3}}, "min.insync.replicas", "2")

@@ -19,7 +19,7 @@ func TestPowerLossOnAllNodesLosesNoAcknowledgedRecord(t *testing.T) {
 			c := Start(t, Options{Props: map[string]string{"log.commit": commit}})
 			c.CreateTopic("t", spread)
 			load := c.startLoad("t", len(spread))
-			const rounds = 4
+			rounds := Size(t, 2, 4)
 			for round := range rounds {
 				load.awaitProgress(10)
 				c.CreateTopic(fmt.Sprint("round", round), OnAll) // the newest entry of the metadata log
@@ -38,6 +38,10 @@ func TestPowerLossOnAllNodesLosesNoAcknowledgedRecord(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestPowerLossOnAllNodesLosesNoAcknowledgedRecord_Long(t *testing.T) {
+	TestPowerLossOnAllNodesLosesNoAcknowledgedRecord(t)
 }
 
 func TestPowerLossWhileAcknowledgedRecordsAreOnlyInTheJournal(t *testing.T) {
@@ -86,7 +90,7 @@ func TestTopicsAndRecordsSurviveCrashesInQuickSuccession(t *testing.T) {
 	c.CreateTopic("t", spread)
 	load := c.startLoad("t", len(spread))
 	load.awaitProgress(1)
-	for round := range 50 {
+	for round := range Size(t, 4, 50) {
 		victims := []*Node{c.Nodes[rand.IntN(3)]}
 		if other := c.Nodes[rand.IntN(3)]; round%5 == 0 && other != victims[0] {
 			victims = append(victims, other)
@@ -101,6 +105,10 @@ func TestTopicsAndRecordsSurviveCrashesInQuickSuccession(t *testing.T) {
 	}
 	load.awaitProgress(1)
 	load.verify()
+}
+
+func TestTopicsAndRecordsSurviveCrashesInQuickSuccession_Long(t *testing.T) {
+	TestTopicsAndRecordsSurviveCrashesInQuickSuccession(t)
 }
 
 func TestEachDurabilityWaitsForWhatItPromises(t *testing.T) {

@@ -36,6 +36,7 @@ func TestTheMutationQuotaHoldsAcrossBrokers(t *testing.T) {
 }
 
 func TestNodesAreExemptFromQuotas(t *testing.T) {
+	t.Parallel()
 	c := Start(t, Options{Props: map[string]string{"quota.window.num": "1"}})
 	c.CreateTopic("t", [][]int32{{1, 2, 3}})
 	c.Stop(c.Node(3))

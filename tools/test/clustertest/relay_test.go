@@ -233,7 +233,7 @@ func TestTransactionsAndQueuesContinueWhileLinksBetweenBrokersAreCut(t *testing.
 
 		"large packets": {controllers: 1, cut: func(c *Cluster) { c.DropLargerThan(1500, c.Node(1), c.Brokers...) }},
 	} {
-		t.Run(name, func(t *testing.T) {
+		Variant(t, name == "one link of three nodes", name, func(t *testing.T) {
 			t.Parallel()
 			w := linkWorkload{replicas: 1 + tc.moreReplicas}
 			w.Cluster = New(t, Options{Controllers: tc.controllers, Props: linkProps(3+tc.moreBrokers, w.replicas)})
@@ -252,4 +252,8 @@ func TestTransactionsAndQueuesContinueWhileLinksBetweenBrokersAreCut(t *testing.
 			w.run()
 		})
 	}
+}
+
+func TestTransactionsAndQueuesContinueWhileLinksBetweenBrokersAreCut_Long(t *testing.T) {
+	TestTransactionsAndQueuesContinueWhileLinksBetweenBrokersAreCut(t)
 }

@@ -1,4 +1,4 @@
-package clustertest_test
+package clustertest
 
 import (
 	"net"
@@ -8,14 +8,12 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"millrace/tools/test/clustertest"
 )
 
 // The restored broker is the last member of the ISR. It would be elected, and the others would truncate their logs.
 func TestRestoredBrokerIsRefusedAndCannotLead(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{Controllers: 1})
+	c := Start(t, Options{Controllers: 1})
 	c.CreateTopic("t", [][]int32{{1, 2}}, "min.insync.replicas", "1")
 	writeValue(t, c, 0, "before")
 	n := c.Node(1)
@@ -39,16 +37,17 @@ func TestRestoredBrokerIsRefusedAndCannotLead(t *testing.T) {
 	if p := n.Partition("t", 0); p.Leader >= 0 {
 		t.Fatalf("broker %d was elected without a request", p.Leader)
 	}
-	n.Do(&kmsg.ElectLeadersRequest{Version: 2, ElectionType: 1, TimeoutMillis: int32(clustertest.Timeout.Milliseconds())})
+	n.Do(&kmsg.ElectLeadersRequest{Version: 2, ElectionType: 1, TimeoutMillis: int32(Timeout.Milliseconds())})
 	c.AwaitISR("t", 0, 1, 2)
 	wantValues(t, c, 0, "before", "after")
 }
 
 func TestRestoredLogDirsOfAVoterAreRefusedAndRebuiltWhenEmptied(t *testing.T) {
+	t.Parallel()
 	for name, restored := range map[string][]int{"with the metadata": {0}, "without the metadata": {1}, "both": {0, 1}} {
-		t.Run(name, func(t *testing.T) {
+		Variant(t, name == "both", name, func(t *testing.T) {
 			t.Parallel()
-			c := clustertest.New(t, clustertest.Options{})
+			c := New(t, Options{})
 			n := c.Node(1)
 			n.Dirs = append(n.Dirs, n.Dirs[0]+"-second")
 			c.Start(c.Nodes...)
@@ -72,10 +71,14 @@ func TestRestoredLogDirsOfAVoterAreRefusedAndRebuiltWhenEmptied(t *testing.T) {
 	}
 }
 
+func TestRestoredLogDirsOfAVoterAreRefusedAndRebuiltWhenEmptied_Long(t *testing.T) {
+	TestRestoredLogDirsOfAVoterAreRefusedAndRebuiltWhenEmptied(t)
+}
+
 // A crash between counting a start and registering leaves the log dir ahead of the metadata.
 func TestStartThatDidNotRegisterIsNotMistakenForARestore(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{})
+	c := Start(t, Options{})
 	n := c.Node(1)
 	c.Stop(n)
 	listener, _, _ := strings.Cut(strings.TrimPrefix(n.Props["listeners"], "PLAINTEXT://"), ",")

@@ -51,7 +51,7 @@ func (c *Cluster) foundAgain(founders []*Node, survivor *Node) {
 func TestAnOldBrokerNeitherStopsNorJoinsASecondClusterAndIsRecovered(t *testing.T) {
 	t.Parallel()
 	for name, id := range map[string]string{"another cluster ID": "", "the same cluster ID": formattedID} {
-		t.Run(name, func(t *testing.T) {
+		Variant(t, id == "", name, func(t *testing.T) {
 			t.Parallel()
 			c := newDynamic(t, Options{Props: map[string]string{config.ClusterIDKey: id}})
 			founders := slices.Clone(c.Nodes)
@@ -84,6 +84,10 @@ func TestAnOldBrokerNeitherStopsNorJoinsASecondClusterAndIsRecovered(t *testing.
 	}
 }
 
+func TestAnOldBrokerNeitherStopsNorJoinsASecondClusterAndIsRecovered_Long(t *testing.T) {
+	TestAnOldBrokerNeitherStopsNorJoinsASecondClusterAndIsRecovered(t)
+}
+
 func TestAnOldBrokerWithoutItsMetadataKeepsItsRecordsInASecondCluster(t *testing.T) {
 	t.Parallel()
 	c := newDynamic(t, Options{Props: map[string]string{config.ClusterIDKey: formattedID}})
@@ -99,7 +103,7 @@ func TestAnOldBrokerWithoutItsMetadataKeepsItsRecordsInASecondCluster(t *testing
 	c.WantValues("t", 0, newRecord)
 }
 
-func TestASecondClusterStopsWithItsRecordsWhenTheOldOneHasAController(t *testing.T) {
+func TestASecondClusterStopsWithItsRecordsWhenTheOldOneHasAController_Long(t *testing.T) {
 	t.Parallel()
 	c := newDynamic(t, Options{Props: map[string]string{config.ClusterIDKey: formattedID}})
 	founders := slices.Clone(c.Nodes)
@@ -149,7 +153,7 @@ func TestEmptyVotersDoNotServeWhileABrokerOfTheirClusterRuns(t *testing.T) {
 		"the same cluster ID":     {clusterID: formattedID},
 		"formatted log dirs":      {clusterID: formattedID, formatted: true},
 	} {
-		t.Run(name, func(t *testing.T) {
+		Variant(t, name == "voters that are brokers", name, func(t *testing.T) {
 			t.Parallel()
 			c := New(t, Options{Controllers: tc.controllers, Props: map[string]string{config.ClusterIDKey: tc.clusterID}})
 			voters, survivor := c.Controllers, c.addStaticBroker()
@@ -209,4 +213,8 @@ func TestEmptyVotersDoNotServeWhileABrokerOfTheirClusterRuns(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestEmptyVotersDoNotServeWhileABrokerOfTheirClusterRuns_Long(t *testing.T) {
+	TestEmptyVotersDoNotServeWhileABrokerOfTheirClusterRuns(t)
 }

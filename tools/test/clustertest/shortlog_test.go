@@ -108,7 +108,7 @@ func TestEveryReplicaRecognizesTheRetryOfADeletedRecord(t *testing.T) {
 		},
 	} {
 		for _, start := range []int64{2, 3} { // inside the last batch, and at the end
-			t.Run(fmt.Sprint(name, ", start ", start), func(t *testing.T) {
+			Variant(t, name == "it was down", fmt.Sprint(name, ", start ", start), func(t *testing.T) {
 				t.Parallel()
 				c := New(t, Options{Controllers: 1})
 				n := c.Node(1)
@@ -132,6 +132,10 @@ func TestEveryReplicaRecognizesTheRetryOfADeletedRecord(t *testing.T) {
 	}
 }
 
+func TestEveryReplicaRecognizesTheRetryOfADeletedRecord_Long(t *testing.T) {
+	TestEveryReplicaRecognizesTheRetryOfADeletedRecord(t)
+}
+
 // All logs are empty at the same offset, so the election cannot tell by comparing them.
 func TestAReplicaThatHasLostADeletedRecordDoesNotLeadWithoutItsProducer(t *testing.T) {
 	t.Parallel()
@@ -139,7 +143,7 @@ func TestAReplicaThatHasLostADeletedRecordDoesNotLeadWithoutItsProducer(t *testi
 		"corrupt": func(n *Node) { n.FlipBit("t", "the job") },
 		"missing": func(n *Node) { Must(n.cluster.t, os.Truncate(n.segmentWith("t", "the job"), 0)) },
 	} {
-		t.Run(name, func(t *testing.T) {
+		Variant(t, name == "corrupt", name, func(t *testing.T) {
 			t.Parallel()
 			c := Start(t, Options{Props: map[string]string{"log.commit": "direct"}})
 			n := c.Node(1)
@@ -158,10 +162,14 @@ func TestAReplicaThatHasLostADeletedRecordDoesNotLeadWithoutItsProducer(t *testi
 	}
 }
 
+func TestAReplicaThatHasLostADeletedRecordDoesNotLeadWithoutItsProducer_Long(t *testing.T) {
+	TestAReplicaThatHasLostADeletedRecordDoesNotLeadWithoutItsProducer(t)
+}
+
 func TestAReplicaWithRecordsDoesNotLeadWithoutTheProducersOfDeletedOnes(t *testing.T) {
 	t.Parallel()
 	for _, corrupt := range []string{"batch", "snapshot"} {
-		t.Run(corrupt, func(t *testing.T) {
+		Variant(t, corrupt == "snapshot", corrupt, func(t *testing.T) {
 			t.Parallel()
 			c := Start(t, Options{Controllers: 1, Props: map[string]string{"log.commit": "direct"}})
 			n := c.Node(1)
@@ -193,6 +201,10 @@ func TestAReplicaWithRecordsDoesNotLeadWithoutTheProducersOfDeletedOnes(t *testi
 			c.wantConsumed([]string{"kept"})
 		})
 	}
+}
+
+func TestAReplicaWithRecordsDoesNotLeadWithoutTheProducersOfDeletedOnes_Long(t *testing.T) {
+	TestAReplicaWithRecordsDoesNotLeadWithoutTheProducersOfDeletedOnes(t)
 }
 
 // electPreferred repeats the election, because the controller avoids a broker for some time after its links were cut.
@@ -264,7 +276,7 @@ func TestATombstoneThatWasNeverCommittedErasesNoKey(t *testing.T) {
 func TestADeletionReachesFollowersWhoseDisksAreFull(t *testing.T) {
 	t.Parallel()
 	for name, smaller := range map[string]int64{"equal followers": 0, "different followers": 1 << 20} {
-		t.Run(name, func(t *testing.T) {
+		Variant(t, smaller == 0, name, func(t *testing.T) {
 			t.Parallel()
 			c := Start(t, Options{Controllers: 1, Props: map[string]string{"file.delete.delay.ms": "0"}})
 			c.CreateTopic("t", OnAll)
@@ -277,6 +289,10 @@ func TestADeletionReachesFollowersWhoseDisksAreFull(t *testing.T) {
 			c.AwaitWritable()
 		})
 	}
+}
+
+func TestADeletionReachesFollowersWhoseDisksAreFull_Long(t *testing.T) {
+	TestADeletionReachesFollowersWhoseDisksAreFull(t)
 }
 
 func TestAFullFollowerThatEndsAtTheLeadersStartMakesRoomForTheProducers(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 )
 
 func TestStreamsGroupGetsItsInternalTopicAndSurvivesItsCoordinator(t *testing.T) {
+	t.Parallel()
 	c := Start(t, Options{Controllers: 1, Props: map[string]string{
 		"offsets.topic.num.partitions": "1", "group.streams.initial.rebalance.delay.ms": "0",
 	}})

@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"flag"
+	"strings"
 	"testing"
 )
 
@@ -12,6 +13,26 @@ func Main(m *testing.M) {
 		panic(err)
 	}
 	m.Run()
+}
+
+// Size returns long in a test whose name ends in _Long, and otherwise small.
+func Size(t testing.TB, small, long int) int {
+	if isLong(t) {
+		return long
+	}
+	return small
+}
+
+// Variant is like t.Run for a test that has a _Long form. That form runs the variants that are not basic, and the test runs the rest.
+func Variant(t *testing.T, basic bool, name string, f func(*testing.T)) {
+	if basic != isLong(t) {
+		t.Run(name, f)
+	}
+}
+
+func isLong(t testing.TB) bool {
+	name, _, _ := strings.Cut(t.Name(), "/")
+	return strings.HasSuffix(name, "_Long")
 }
 
 // T returns the test that owns the cluster.

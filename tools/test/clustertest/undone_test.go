@@ -50,7 +50,7 @@ func TestVotersWaitWhileABrokerHasMetadataThatTheyHaveLost(t *testing.T) {
 }
 
 // Node 2 is rolled back to the moment of node 3's crash, so the two cannot tell that from a power loss.
-func TestRecordsCommittedUnderUndoneMetadataAreKept(t *testing.T) {
+func TestRecordsCommittedUnderUndoneMetadataAreKept_Long(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{})
 	complete, rolledBack, behind := c.Node(1), c.Node(2), c.Node(3)

@@ -66,7 +66,7 @@ func startSourceAt(t *testing.T, offset int64) *ct.Cluster {
 	return c
 }
 
-func TestACopyWithGapsSurvivesPowerFailuresAndMoves(t *testing.T) {
+func TestACopyWithGapsSurvivesPowerFailuresAndMoves_Long(t *testing.T) {
 	t.Parallel()
 	for _, first := range []int64{1_000_000, 5 << 32} {
 		t.Run(fmt.Sprint("from offset ", first), func(t *testing.T) {
@@ -208,7 +208,7 @@ func TestADivergedSourceStopsTheMirrorAndAFailbackKeepsBothHistories(t *testing.
 				a.Start(a.Nodes...)
 			}},
 	} {
-		t.Run(name, func(t *testing.T) {
+		ct.Variant(t, name == "power failure", name, func(t *testing.T) {
 			t.Parallel()
 			a, b := ct.Start(t, x.options), ct.Start(t, ct.Options{Single: true})
 			a.CreateTopic("t", x.replicas, x.configs...)
@@ -230,6 +230,10 @@ func TestADivergedSourceStopsTheMirrorAndAFailbackKeepsBothHistories(t *testing.
 			ct.WantValues(t, "the saved cut", a.CommittedValues(a.MirrorStatus().Topics[0].CutTopic, 0), other)
 		})
 	}
+}
+
+func TestADivergedSourceStopsTheMirrorAndAFailbackKeepsBothHistories_Long(t *testing.T) {
+	TestADivergedSourceStopsTheMirrorAndAFailbackKeepsBothHistories(t)
 }
 
 func TestAMirrorTakesNothingFromAnotherTopicOrClusterAtTheSameAddress(t *testing.T) {
@@ -328,7 +332,7 @@ func TestAReplicaThatCopiesACompactedLogForgetsTheProducersOfTheSource(t *testin
 func TestAFailbackRestoresTheRecordsThatTheCutHadReplaced(t *testing.T) {
 	t.Parallel()
 	for _, inTransaction := range []bool{false, true} {
-		t.Run(fmt.Sprint("transaction ", inTransaction), func(t *testing.T) {
+		ct.Variant(t, !inTransaction, fmt.Sprint("transaction ", inTransaction), func(t *testing.T) {
 			t.Parallel()
 			a, b := ct.Start(t, ct.Options{Props: ct.FrequentCleaning}), ct.Start(t, ct.Options{Single: true})
 			a.CreateTopic("t", ct.OnAll, ct.EagerlyCompacted...)
@@ -364,6 +368,10 @@ func TestAFailbackRestoresTheRecordsThatTheCutHadReplaced(t *testing.T) {
 	}
 }
 
+func TestAFailbackRestoresTheRecordsThatTheCutHadReplaced_Long(t *testing.T) {
+	TestAFailbackRestoresTheRecordsThatTheCutHadReplaced(t)
+}
+
 func TestAMirrorObeysItsThrottle(t *testing.T) {
 	t.Parallel()
 	const batches, batchBytes, perSecond = 30, 20 << 10, 200 << 10
@@ -386,7 +394,7 @@ func TestANewLeaderCompletesAPromotion(t *testing.T) {
 		"without the markers": func(c *ct.Cluster, leader, follower *ct.Node) { c.Cut(leader, follower) },
 		"with the markers":    func(_ *ct.Cluster, _, follower *ct.Node) { follower.Disks[0].Faults.Hold() },
 	} {
-		t.Run(name, func(t *testing.T) {
+		ct.Variant(t, name == "without the markers", name, func(t *testing.T) {
 			t.Parallel()
 			patient := map[string]string{"log.stall.timeout.ms": "10m", ct.SessionTimeout: ct.OutlastsCuts}
 			old, c := ct.Start(t, ct.Options{Single: true}), ct.Start(t, ct.Options{Controllers: 1, Props: patient})
@@ -423,6 +431,10 @@ func TestANewLeaderCompletesAPromotion(t *testing.T) {
 			c.AwaitIdentical("t", 0, 0)
 		})
 	}
+}
+
+func TestANewLeaderCompletesAPromotion_Long(t *testing.T) {
+	TestANewLeaderCompletesAPromotion(t)
 }
 
 func TestAPromotionWaitsForRecordsThatTheSourceHasNotCommitted(t *testing.T) {

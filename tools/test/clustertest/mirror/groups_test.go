@@ -169,7 +169,7 @@ func TestAPromotionCopiesAllOffsetsAndMembersOfEachTypeGoOnFromThem(t *testing.T
 	}
 }
 
-func TestCopiedOffsetsFollowTheSourceButNeverLowerALocalCommit(t *testing.T) {
+func TestCopiedOffsetsFollowTheSourceButNeverLowerALocalCommit_Long(t *testing.T) {
 	a, b := ct.StartTwoSites(t)
 	a.CreateTopic("t", ct.OnFirst)
 	ct.SendValues(t, a.Client(), "t", 0, "v", 10)

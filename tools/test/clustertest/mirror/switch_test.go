@@ -97,7 +97,7 @@ func TestAFailbackCopiesAgainWhatOnlyTheOldClusterHasDeleted(t *testing.T) {
 		retentionMs  string // of the new cluster
 		wantStart    int64
 	}{"some": {5, "-1", 0}, "all": {10, "86400000", 0}, "expired anyway": {5, "86400000", 5}} {
-		t.Run(name, func(t *testing.T) {
+		ct.Variant(t, name == "some", name, func(t *testing.T) {
 			t.Parallel()
 			a, b := ct.Start(t, ct.Options{}), ct.Start(t, ct.Options{Single: true})
 			a.CreateTopic("t", ct.OnAll)
@@ -116,6 +116,10 @@ func TestAFailbackCopiesAgainWhatOnlyTheOldClusterHasDeleted(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAFailbackCopiesAgainWhatOnlyTheOldClusterHasDeleted_Long(t *testing.T) {
+	TestAFailbackCopiesAgainWhatOnlyTheOldClusterHasDeleted(t)
 }
 
 // restoreSource copies the values lost, and pauses. It then restores the source to before those values, and writes the others.
@@ -151,7 +155,7 @@ func TestASourceThatWasRestoredFromABackupStopsTheMirror(t *testing.T) {
 	ct.WantValues(t, "the saved cut", a.CommittedValues(a.MirrorStatus().Topics[0].CutTopic, 0), []string{"kept", "else"})
 }
 
-func TestATopicThatIsCreatedDuringOrAfterAPromotionIsReported(t *testing.T) {
+func TestATopicThatIsCreatedDuringOrAfterAPromotionIsReported_Long(t *testing.T) {
 	a, b := ct.StartTwoSites(t)
 	a.CreateTopic("t", ct.OnFirst)
 	txn := a.Client(ct.LongTransactions...)
@@ -205,7 +209,7 @@ func TestACopyOfACopyIsNotPromoted(t *testing.T) {
 	wantNoteWith(t, promotionObstacles(c), "itself a copy")
 }
 
-func TestAFailbackSavesBatchesThatItsHeadersWouldMakeTooLarge(t *testing.T) {
+func TestAFailbackSavesBatchesThatItsHeadersWouldMakeTooLarge_Long(t *testing.T) {
 	a, b := ct.StartTwoSites(t)
 	a.CreateTopic("t", ct.OnFirst)
 	a.Node(1).Produce("t", "first")
@@ -427,7 +431,7 @@ func TestAPromotionAfterAFailbackRefusesRightsThatMayHaveBeenRevoked(t *testing.
 	a.Mirror(mirrors.Command{Verb: mirrors.Promote, KeepACLs: true})
 }
 
-func TestTheSourceAddsNoGroupACLsOnceThisClusterHasTopicsOfItsOwn(t *testing.T) {
+func TestTheSourceAddsNoGroupACLsOnceThisClusterHasTopicsOfItsOwn_Long(t *testing.T) {
 	t.Parallel()
 	a, b := ct.StartWithUsers(t, ct.Options{Single: true}), ct.StartWithUsers(t, ct.Options{Single: true})
 	a.CreateTopic("t", ct.OnFirst)
@@ -446,7 +450,7 @@ func TestTheSourceAddsNoGroupACLsOnceThisClusterHasTopicsOfItsOwn(t *testing.T) 
 	ct.WantValues(t, "the ACLs", describeACLs(b), []string{"User:alice app."})
 }
 
-func TestACopyIsNotPromotedIfTheSourceHasCompactedItsNextRecordsUnobserved(t *testing.T) {
+func TestACopyIsNotPromotedIfTheSourceHasCompactedItsNextRecordsUnobserved_Long(t *testing.T) {
 	t.Parallel()
 	a, b := ct.Start(t, ct.Options{Single: true, Props: ct.FrequentCleaning}), ct.Start(t, ct.Options{Single: true})
 	a.CreateTopic("t", ct.OnFirst, ct.EagerlyCompacted...)
@@ -467,7 +471,7 @@ func TestACopyIsNotPromotedIfTheSourceHasCompactedItsNextRecordsUnobserved(t *te
 	b.Mirror(mirrors.Command{Verb: mirrors.Promote})
 }
 
-func TestAFailbackGoesOnUnderANewLeaderAlthoughTheOffsetsAfterItsCutAreCompacted(t *testing.T) {
+func TestAFailbackGoesOnUnderANewLeaderAlthoughTheOffsetsAfterItsCutAreCompacted_Long(t *testing.T) {
 	t.Parallel()
 	a, b := ct.Start(t, ct.Options{}), ct.Start(t, ct.Options{Single: true, Props: ct.FrequentCleaning})
 	a.CreateTopic("t", ct.OnAll, ct.EagerlyCompacted...)

@@ -100,7 +100,7 @@ func TestADeadLetterAndItsCopyAreListedCountedAndSentOnce(t *testing.T) {
 	ct.WantValues(t, "the queue", c.CommittedValues("t", 0), []string{"c", "a", "d"})
 }
 
-func TestTheRangesOfSingleDeadLettersAreBounded(t *testing.T) {
+func TestTheRangesOfSingleDeadLettersAreBounded_Long(t *testing.T) {
 	c := startLetters(t)
 	c.write(c.client, ct.NumberedValues(1500)...)
 	var offsets []int64

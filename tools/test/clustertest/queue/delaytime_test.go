@@ -13,6 +13,7 @@ import (
 )
 
 func TestDelaysAndSchedulesCountFromAcceptanceWhateverTheTimestamps(t *testing.T) {
+	t.Parallel()
 	for _, timestampType := range []string{"CreateTime", "LogAppendTime"} {
 		t.Run(timestampType, func(t *testing.T) {
 			c := startDelay(t, false, "message.timestamp.type", timestampType)

@@ -21,6 +21,7 @@ func wantTrimmedTo(c *ct.DelayCluster, offset, want int64) {
 }
 
 func TestDeleteRecordsCarriesWaitingMessagesForward(t *testing.T) {
+	t.Parallel()
 	for _, durability := range []string{"flush", "async"} {
 		t.Run(durability, func(t *testing.T) {
 			single := durability == "async"

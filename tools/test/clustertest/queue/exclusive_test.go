@@ -203,7 +203,7 @@ func TestExclusiveConsumerFailsOverToTheOldestStandby(t *testing.T) {
 	}
 }
 
-func TestExclusiveConfigChangesALiveGroup(t *testing.T) {
+func TestExclusiveConfigChangesALiveGroup_Long(t *testing.T) {
 	t.Parallel()
 	c, groups := startExclusiveGroups(t)
 	shared := map[string]int{"first": 1, "second": 1, "third": 1}

@@ -111,7 +111,7 @@ func TestFetchAgreesWithAModelOfHiding(t *testing.T) {
 		return p.LastStableOffset == end
 	})
 
-	for range 60 {
+	for range ct.Size(t, 12, 60) {
 		topic, software := []string{"t", "v"}[rng.IntN(2)], []string{"kgo", "kafka-go"}[rng.IntN(2)]
 		req := ct.FetchRequest(topic, rng.Int64N(end))
 		req.IsolationLevel = int8(rng.IntN(2))
@@ -139,6 +139,10 @@ func TestFetchAgreesWithAModelOfHiding(t *testing.T) {
 			t.Fatalf("%s: got %d records, want %d:\n%.12q\n%.12q", what, len(got), len(want), got, want)
 		}
 	}
+}
+
+func TestFetchAgreesWithAModelOfHiding_Long(t *testing.T) {
+	TestFetchAgreesWithAModelOfHiding(t)
 }
 
 // takeBatches checks the form of a response, returns all its records and advances the fetch offset. A client that does not

@@ -46,6 +46,7 @@ func TestWaitingMessagesSurviveAPromotionAndOnlyOneSideReleasesThem(t *testing.T
 }
 
 func TestAFailbackRestoresTheWaitingMessagesOfTheOtherCluster(t *testing.T) {
+	t.Parallel()
 	for _, carried := range []bool{false, true} {
 		t.Run(fmt.Sprint("carried=", carried), func(t *testing.T) {
 			first, second := ct.StartTwoSites(t)

@@ -168,6 +168,7 @@ func startAdoptedQueue(t *testing.T, s queues.Settings) (*ct.Cluster, *kgo.Clien
 }
 
 func TestPurgedJobsAreNeitherDeliveredNorDeadLettersNorLost(t *testing.T) {
+	t.Parallel()
 	for name, settings := range map[string]queues.Settings{"plain": {}, "priorities": {Priorities: true}, "ordered": {Ordered: true}} {
 		t.Run(name, func(t *testing.T) {
 			c, client := startAdoptedQueue(t, settings)

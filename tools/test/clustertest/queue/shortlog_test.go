@@ -26,7 +26,7 @@ func startQueueOnSmallDisks(t *testing.T) *queueCluster {
 	return c
 }
 
-func TestAQueueWithADelayedJobAtItsHeadFreesTheDisksOfItsFollowers(t *testing.T) {
+func TestAQueueWithADelayedJobAtItsHeadFreesTheDisksOfItsFollowers_Long(t *testing.T) {
 	c := startQueueOnSmallDisks(t)
 	leader := c.Node(1)
 	end := 1 + leader.Fill()
@@ -36,7 +36,7 @@ func TestAQueueWithADelayedJobAtItsHeadFreesTheDisksOfItsFollowers(t *testing.T)
 	ct.WithDelay(c.Cluster).WantWaiting("late")
 }
 
-func TestAPurgeFreesFollowersThatCannotAppend(t *testing.T) {
+func TestAPurgeFreesFollowersThatCannotAppend_Long(t *testing.T) {
 	c := startQueueOnSmallDisks(t)
 	leader := c.Node(1)
 	leader.Produce("t", ct.LargeValues(40, "k")...)

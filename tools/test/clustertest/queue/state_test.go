@@ -16,6 +16,7 @@ import (
 )
 
 func TestAQueueDeliversItsJobsAfterACoordinatorHasLostItsState(t *testing.T) {
+	t.Parallel()
 	for _, lost := range []string{meta.ShareGroupState, meta.ConsumerOffsets} {
 		t.Run(lost, func(t *testing.T) {
 			cluster := ct.StartForShareFetchWith(t, map[string]string{"group.share.assignment.interval.ms": "0"})

@@ -187,7 +187,7 @@ func TestConcurrentRegistrationsSurviveCrashesOfTheLeader(t *testing.T) {
 		before := count()
 		c.Await("more schemas are registered", func() bool { return count() >= before+20 })
 	}
-	for range 3 {
+	for range ct.Size(t, 1, 3) {
 		progress()
 		leader := c.AwaitISR(meta.Schemas, 0, 1, 2, 3)
 		c.Crash(leader)
@@ -200,6 +200,10 @@ func TestConcurrentRegistrationsSurviveCrashesOfTheLeader(t *testing.T) {
 	for id, text := range acknowledged {
 		transports[id%3].Load().Want("GET", fmt.Sprintf("/schemas/ids/%d/schema", id), nil, text)
 	}
+}
+
+func TestConcurrentRegistrationsSurviveCrashesOfTheLeader_Long(t *testing.T) {
+	TestConcurrentRegistrationsSurviveCrashesOfTheLeader(t)
 }
 
 func TestALeaderThatIsCutOffOnlyFindsSchemasByTheirIDs(t *testing.T) {

@@ -74,7 +74,7 @@ func TestAClusterIsRestoredFromItsStoreAndThenNeedsTheOldOneNoMore(t *testing.T)
 	}
 }
 
-func TestADeletedTopicIsRestoredAtAnEarlierTimeUntilItsBackupsExpire(t *testing.T) {
+func TestADeletedTopicIsRestoredAtAnEarlierTimeUntilItsBackupsExpire_Long(t *testing.T) {
 	c := startTiered(t, ct.Options{Single: true})
 	c.CreateTopic("t", ct.OnFirst, hardlyLocal...)
 	first := c.send("t", "a", "b")
@@ -176,7 +176,7 @@ func TestADrillDoesNotHarmTheClusterThatItRestoresNorIsHarmedByIt(t *testing.T) 
 }
 
 // The power fails at the first request to the store, then at the second one after the restart, and so on until the work is done.
-func TestUploadBackupRestoreAndDeletionSurviveACrashAtEachStep(t *testing.T) {
+func TestUploadBackupRestoreAndDeletionSurviveACrashAtEachStep_Long(t *testing.T) {
 	t.Parallel()
 	for name, fault := range map[string]storetest.Fault{"before": storetest.Fail, "after": storetest.LoseAnswer} {
 		t.Run(name, func(t *testing.T) {
@@ -233,7 +233,7 @@ func TestUploadBackupRestoreAndDeletionSurviveACrashAtEachStep(t *testing.T) {
 	}
 }
 
-func TestARestoreKeepsTheRecordsThatAGroupHasSkippedAfterAnUncleanElection(t *testing.T) {
+func TestARestoreKeepsTheRecordsThatAGroupHasSkippedAfterAnUncleanElection_Long(t *testing.T) {
 	old := startTiered(t, ct.Options{Controllers: 1})
 	old.CreateTopic("t", [][]int32{{1, 2}}, "retention.consumed.groups", "g", "unclean.leader.election.enable", "true", "min.insync.replicas", "1")
 	client := old.Client()

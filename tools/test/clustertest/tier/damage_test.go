@@ -33,6 +33,7 @@ func (c tierCluster) awaitProblem(part string) {
 }
 
 func TestALostObjectIsLeftOutOfARestoreAndUploadedAgainForTheNextBackup(t *testing.T) {
+	t.Parallel()
 	for name, configs := range map[string][]string{"plain": nil, "tiered": {"remote.storage.enable", "true"}} {
 		t.Run(name, func(t *testing.T) {
 			c := startTiered(t, ct.Options{Single: true})
@@ -158,7 +159,7 @@ func TestNoRecordIsTieredToTheMountPointOfAStoreThatIsAway(t *testing.T) {
 	ct.WantValues(t, "the records", c.CommittedValues("t", 0), values)
 }
 
-func TestACopyOfTheDisksThatStartsAtOnceDoesNotTakeTheStoreOver(t *testing.T) {
+func TestACopyOfTheDisksThatStartsAtOnceDoesNotTakeTheStoreOver_Long(t *testing.T) {
 	c := startTiered(t, ct.Options{Single: true})
 	c.CreateTopic("t", ct.OnFirst, hardlyLocal...)
 	values := c.send("t", "a")

@@ -48,7 +48,7 @@ func TestAQueueDeliversTieredJobsAndDeletesTheirObjects(t *testing.T) {
 	c.awaitNoObjects()
 }
 
-func TestTieredRecordsAreMirroredAndAFailbackGivesUpThoseThatItCuts(t *testing.T) {
+func TestTieredRecordsAreMirroredAndAFailbackGivesUpThoseThatItCuts_Long(t *testing.T) {
 	t.Parallel()
 	s := newStore(t)
 	a, b := startOn(t, s, ct.Options{Props: allTiered}), startOn(t, s, ct.Options{Single: true, Props: allTiered})
@@ -70,7 +70,7 @@ func TestTieredRecordsAreMirroredAndAFailbackGivesUpThoseThatItCuts(t *testing.T
 	ct.WantValues(t, "the final log", a.CommittedValues("t", 0), copied, later, back)
 }
 
-func TestLeadersWithOtherSegmentsContinueEachOthersObjectsAndKnowTheirEpochs(t *testing.T) {
+func TestLeadersWithOtherSegmentsContinueEachOthersObjectsAndKnowTheirEpochs_Long(t *testing.T) {
 	c := startTiered(t, ct.Options{})
 	c.CreateTopic("t", ct.OnAll, tiered("segment.bytes", "1048576", "segment.ms", "700", "segment.jitter.ms", "600")...)
 	var values []string

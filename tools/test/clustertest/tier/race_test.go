@@ -76,7 +76,7 @@ func (c tierCluster) duringEveryUpload(topic string, f func()) {
 	})
 }
 
-func TestABackupHasEveryKeyAlthoughCompactionOvertakesItsUploads(t *testing.T) {
+func TestABackupHasEveryKeyAlthoughCompactionOvertakesItsUploads_Long(t *testing.T) {
 	c := startTiered(t, ct.Options{Single: true, Props: ct.FrequentCleaning})
 	c.CreateTopic("t", ct.OnFirst, "cleanup.policy", "compact", "min.cleanable.dirty.ratio", "0")
 	const keys = 80 // more than one object
@@ -122,6 +122,7 @@ func TestABackupHasAJobThatMovesToItsDeadLetterTopicMeanwhile(t *testing.T) {
 }
 
 func TestABackupHasAWaitingMessageThatIsCarriedForwardMeanwhile(t *testing.T) {
+	t.Parallel()
 	for name, configs := range map[string][]string{"plain": nil, "tiered": {"remote.storage.enable", "true"}} {
 		t.Run(name, func(t *testing.T) {
 			c := startTiered(t, ct.Options{Single: true})
@@ -144,8 +145,9 @@ func TestABackupHasAWaitingMessageThatIsCarriedForwardMeanwhile(t *testing.T) {
 	}
 }
 
-func TestABackupHasAWaitingMessageAlthoughADeletionOvertakesEveryUpload(t *testing.T) {
-	c := startTiered(t, ct.Options{Single: true})
+func TestABackupHasAWaitingMessageAlthoughADeletionOvertakesEveryUpload_Long(t *testing.T) {
+	// Not parallel: one wait covers the writing of 300 MB, which can time out beside other clusters.
+	c := startOn(t, newStore(t), ct.Options{Single: true})
 	c.CreateTopic("t", ct.OnFirst, "queue.features", "delay")
 	ct.WithDelay(c.Cluster).Send(ct.DelayedBy(time.Hour, "waiting"))
 	client := c.Client(kgo.ProducerBatchCompression(kgo.NoCompression()))

@@ -53,7 +53,7 @@ func wantServed(n *ct.Node, topic string, end int64, want ...string) {
 	}
 }
 
-func TestAPromotedTopicAndItsCopyServeOnlyTheRecordsThatWereWritten(t *testing.T) {
+func TestAPromotedTopicAndItsCopyServeOnlyTheRecordsThatWereWritten_Long(t *testing.T) {
 	t.Parallel()
 	old, downstream := ct.Start(t, ct.Options{Single: true}), ct.Start(t, ct.Options{Single: true})
 	c := startOn(t, newStore(t), ct.Options{})

@@ -35,7 +35,7 @@ func specialOffset(n *ct.Node, timestamp int64) int64 {
 func TestATieredTopicIsReadAndSearchedAcrossTheSeamAndLeavesNothingBehind(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"s3", "file"} {
-		t.Run(kind, func(t *testing.T) {
+		ct.Variant(t, kind == "s3", kind, func(t *testing.T) {
 			t.Parallel()
 			s := newStore(t)
 			if kind == "file" {
@@ -75,6 +75,10 @@ func TestATieredTopicIsReadAndSearchedAcrossTheSeamAndLeavesNothingBehind(t *tes
 			c.awaitNoObjects()
 		})
 	}
+}
+
+func TestATieredTopicIsReadAndSearchedAcrossTheSeamAndLeavesNothingBehind_Long(t *testing.T) {
+	TestATieredTopicIsReadAndSearchedAcrossTheSeamAndLeavesNothingBehind(t)
 }
 
 func TestRetentionCountsEachOffsetOnceAndEmptiesTheStore(t *testing.T) {
@@ -135,7 +139,7 @@ func TestNoAbortedRecordIsDeliveredFromAnyOffset(t *testing.T) {
 	ct.Must(t, c.Client().ProduceSync(t.Context(), last).FirstErr())
 	slices.SortFunc(committed, func(a, b *kgo.Record) int { return int(a.Offset - b.Offset) })
 	committed = append(committed, last)
-	for offset := range last.Offset {
+	for offset := int64(0); offset < last.Offset; offset += int64(ct.Size(t, 12, 1)) {
 		var want []string
 		for _, r := range committed {
 			if r.Offset >= offset {
@@ -144,6 +148,10 @@ func TestNoAbortedRecordIsDeliveredFromAnyOffset(t *testing.T) {
 		}
 		ct.WantValues(t, fmt.Sprint("from offset ", offset), c.readFrom(t, "t", offset, len(want)), want)
 	}
+}
+
+func TestNoAbortedRecordIsDeliveredFromAnyOffset_Long(t *testing.T) {
+	TestNoAbortedRecordIsDeliveredFromAnyOffset(t)
 }
 
 // moveTo reassigns partition 0, and waits until that is done.
@@ -227,7 +235,7 @@ func TestAStoreThatHangsDelaysNothingLocalAndLosesNothing(t *testing.T) {
 	c.awaitOnlyRemote("t")
 }
 
-func TestALostObjectConcernsOnlyItsOwnOffsets(t *testing.T) {
+func TestALostObjectConcernsOnlyItsOwnOffsets_Long(t *testing.T) {
 	c := startTiered(t, ct.Options{Single: true})
 	c.CreateTopic("t", ct.OnFirst, hardlyLocal...)
 	for _, v := range []string{"missing", "corrupt", "intact"} {
@@ -294,7 +302,7 @@ func TestTieringNeedsAStoreAndItsFeatureLevel(t *testing.T) {
 	}
 }
 
-func TestNothingIsUploadedToADirectoryThatIsNotShared(t *testing.T) {
+func TestNothingIsUploadedToADirectoryThatIsNotShared_Long(t *testing.T) {
 	t.Parallel()
 	c := newOn(t, newStore(t), ct.Options{})
 	for _, n := range c.Nodes {
@@ -336,7 +344,7 @@ func TestACopyOfTheDisksCannotHarmTheOriginal(t *testing.T) {
 	ct.WantValues(t, "the original", c.CommittedValues("t", 0), values)
 }
 
-func TestARotatedKeyReplacesTheOldOneInAllObjects(t *testing.T) {
+func TestARotatedKeyReplacesTheOldOneInAllObjects_Long(t *testing.T) {
 	t.Parallel()
 	file, first, second := filepath.Join(t.TempDir(), "keys"), strings.Repeat("A", 43)+"=\n", strings.Repeat("Q", 43)+"=\n"
 	setKeys := func(text string) {
