@@ -105,6 +105,28 @@ func TestAnOrderedQueueWithDeadLettersGetsNoPartitions(t *testing.T) {
 	n.must(n.alter(grow))
 }
 
+// The coordinator answers EndTxn before the transaction's offsets take effect, so a listing can also meet them after a redrive.
+func TestAListingWaitsForTheTransactionOfTheFirstRedrive(t *testing.T) {
+	n := startQueueNode(t)
+	n.create("jobs", DefaultSettings(), Created)
+	n.fail(kgo.StringRecord("a"))
+	topic, err := records.LookUp(t.Context(), n.client, "dlq.jobs", 0)
+	n.must(err)
+	w, err := newWriter(t.Context(), func(opts ...kgo.Opt) (*kgo.Client, error) { return n.newClient(opts...), nil }, topic)
+	n.must(err)
+	n.must(w.commitInTransaction(t.Context(), map[int32]progress{0: {next: 1}}))
+
+	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+	defer cancel()
+	if page, err := DeadLetters(ctx, n.client, DeadLetterQuery{Topic: topic.Name}); err == nil {
+		t.Errorf("%d dead letters were listed during the transaction", len(page.Letters))
+	}
+	n.must(w.endWithoutRecords(t.Context()))
+	if got := n.letters(); got != nil {
+		t.Errorf("the dead letters are %v", got)
+	}
+}
+
 func TestADeadLetterThatItsTopicRefusesIsKeptAndTheOthersAreSentOnce(t *testing.T) {
 	for name, req := range map[string]RedriveRequest{
 		"all": {}, "selected": {Selection: Source{"jobs", "jobs"}}, "named": {Letters: []Place{{0, 0}, {0, 1}, {0, 2}, {0, 3}, {0, 4}}},
