@@ -1,8 +1,6 @@
 package deps
 
 import (
-	"bufio"
-	"bytes"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -162,8 +160,10 @@ func TestDocumentsLinkToFilesAndHeadingsThatExist(t *testing.T) {
 // anchors returns the link targets that GitHub creates for the headings of a document.
 func anchors(document string) (out []string) {
 	punctuation := regexp.MustCompile(`[^a-z0-9 _-]`)
-	for _, m := range regexp.MustCompile(`(?m)^#+ (.*)`).FindAllStringSubmatch(document, -1) {
-		out = append(out, strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-"))
+	for line := range strings.Lines(document) {
+		if heading, ok := strings.CutPrefix(strings.TrimLeft(line, "#"), " "); ok && line[0] == '#' {
+			out = append(out, strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(heading), ""), " ", "-"))
+		}
 	}
 	return out
 }
@@ -192,9 +192,10 @@ func TestDocumentsQuoteLogMessagesThatExist(t *testing.T) {
 	}
 }
 
-// Unfinished work belongs in an issue, not in a comment, and every package has a doc comment.
+// Unfinished work belongs in an issue, not in a comment, and every package has a doc comment. Only -short may skip a test.
 func TestTheSourceHasNoUnfinishedWorkOrUndocumentedPackage(t *testing.T) {
 	unfinished := regexp.MustCompile(`\b(` + "TO" + `DO|FIX` + `ME|X` + `XX)\b|t\.Skip(f|Now)?\(|panic\("(stub|not implemented|unimplemented)`)
+	hints := []string{"TO" + "DO", "FIX" + "ME", "X" + "XX", "t.Skip", `panic("`} // much faster to find than the pattern
 	documented := map[string]bool{}
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -213,9 +214,15 @@ func TestTheSourceHasNoUnfinishedWorkOrUndocumentedPackage(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		for s, n := bufio.NewScanner(bytes.NewReader(b)), 1; s.Scan(); n++ {
-			if m := unfinished.FindString(s.Text()); m != "" && !strings.HasSuffix(path, "documents_test.go") {
-				t.Errorf("%s:%d: %s", path, n, m)
+		lines := strings.Split(string(b), "\n")
+		for i, line := range lines {
+			if !slices.ContainsFunc(hints, func(hint string) bool { return strings.Contains(line, hint) }) {
+				continue
+			}
+			m := unfinished.FindString(line)
+			onlyIfShort := strings.HasPrefix(m, "t.Skip") && i > 0 && strings.Contains(lines[i-1], "if testing.Short() ")
+			if m != "" && !onlyIfShort && !strings.HasSuffix(path, "documents_test.go") {
+				t.Errorf("%s:%d: %s", path, i+1, m)
 			}
 		}
 		f, err := parser.ParseFile(token.NewFileSet(), path, b, parser.ParseComments|parser.PackageClauseOnly)
@@ -238,7 +245,7 @@ func TestTheSourceHasNoUnfinishedWorkOrUndocumentedPackage(t *testing.T) {
 
 var (
 	testName        = regexp.MustCompile("`(Test[A-Z]\\w*)`")
-	testDeclaration = regexp.MustCompile(`(?m)^func (Test\w+)\(`)
+	testDeclaration = regexp.MustCompile(`\nfunc (Test\w+)\(`)
 )
 
 func TestEveryDocumentedFaultHasATest(t *testing.T) {

@@ -27,6 +27,9 @@ func level(path string) int {
 
 // imports returns the packages of the module, each with the imports that the given fields of go list name.
 func imports(t *testing.T, fields ...string) map[string][]string {
+	if testing.Short() {
+		t.Skip("runs go list")
+	}
 	format := "{{.ImportPath}}"
 	for _, field := range fields {
 		format += ` {{join .` + field + ` " "}}`

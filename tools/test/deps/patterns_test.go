@@ -28,7 +28,11 @@ func TestOnlyPackagePatternCompilesThePatternsOfClients(t *testing.T) {
 			slices.Contains(mayCompilePatterns, strings.TrimPrefix(path, root)) {
 			return err
 		}
-		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+		source := readDocument(t, strings.TrimPrefix(path, root))
+		if !strings.Contains(source, `"regexp`) {
+			return nil
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), path, source, parser.SkipObjectResolution)
 		if err != nil {
 			return err
 		}

@@ -13,6 +13,9 @@ var linuxOnly = []string{"millrace/net/server", "millrace/segment", "millrace/br
 
 // A compilation would find more, but takes minutes. `make dist` does that.
 func TestTheClientCommandsImportNothingThatNeedsLinux(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs go list")
+	}
 	list := exec.Command("go", "list", "-e", "-deps", "-f", `{{.ImportPath}} {{join .Imports " "}}`, "millrace/tools/millrace/portable")
 	list.Env = append(os.Environ(), "GOOS=windows", "GOARCH=amd64")
 	out, err := list.CombinedOutput()

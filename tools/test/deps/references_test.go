@@ -82,7 +82,7 @@ var (
 func TestEveryPathThatIsNamedExists(t *testing.T) {
 	for _, name := range sources(t) {
 		for line := range strings.Lines(readDocument(t, name)) {
-			if !strings.Contains(line, "/") {
+			if !slices.ContainsFunc(folders, func(folder string) bool { return strings.Contains(line, folder+"/") }) {
 				continue
 			}
 			for _, m := range repositoryPath.FindAllStringSubmatch(line, -1) {
