@@ -43,7 +43,8 @@ func contend(stop <-chan struct{}) {
 	}
 }
 
-func TestGoToolsOpenTheProfiles(t *testing.T) {
+// profiledNode starts a broker and writes its bundle to DIR/node.tar.gz.
+func profiledNode(t *testing.T) (*transcript, *brokertest.Node) {
 	n := brokertest.Start(t, map[string]string{"http.listen": "127.0.0.1:0"})
 	tr := newTranscript(t, n.Addr)
 	tr.dir = t.TempDir()
@@ -57,26 +58,49 @@ func TestGoToolsOpenTheProfiles(t *testing.T) {
 	if rate := runtime.SetMutexProfileFraction(-1); rate != 0 {
 		t.Errorf("locks are still sampled at the rate %d", rate)
 	}
-	for command, want := range map[string]string{
+	return tr, n
+}
+
+func TestABundleHasTheProfilesAndTheStateOfTheNode(t *testing.T) {
+	tr, n := profiledNode(t)
+	tr.wantInBundle(map[string]string{
+		"gzip -dc <cpu.pprof":       "nanoseconds",
+		"gzip -dc <heap.pprof":      "inuse_space",
+		"gzip -dc <goroutine.pprof": "cli.contend",
+		"gzip -dc <mutex.pprof":     "cli.contend",
+		"gzip -dc <block.pprof":     "cli.contend",
+		"cat trace.out":             "cli.contend",
+		"cat goroutines.txt":        "cli.contend",
+		"cat README.txt":            "perf.data",
+		"cat configs.json":          "log.dirs",
+		"cat metrics.txt":           "millrace_build_info",
+		"cat log.txt":               "level=INFO",
+		"cat doctor.txt":            n.Dir,
+		"cat health.json":           `"healthy": true`,
+		"cat status.json":           "uptime_seconds",
+	})
+}
+
+// Go compiles these tools at their first use, which takes minutes.
+func TestGoToolsOpenTheProfiles_Long(t *testing.T) {
+	tr, _ := profiledNode(t)
+	tr.wantInBundle(map[string]string{
 		"go tool pprof -top -nodefraction 0 cpu.pprof":   "cli.contend",
 		"go tool pprof -top heap.pprof":                  "inuse_space",
 		"go tool pprof -top goroutine.pprof":             "cli.contend",
 		"go tool pprof -top mutex.pprof":                 "cli.contend",
 		"go tool pprof -top -nodefraction 0 block.pprof": "cli.contend",
 		"go tool trace -d parsed trace.out":              "cli.contend",
-		"cat goroutines.txt":                             "cli.contend",
-		"cat README.txt":                                 "perf.data",
-		"cat configs.json":                               "log.dirs",
-		"cat metrics.txt":                                "millrace_build_info",
-		"cat log.txt":                                    "level=INFO",
-		"cat doctor.txt":                                 n.Dir,
-		"cat health.json":                                `"healthy": true`,
-		"cat status.json":                                "uptime_seconds",
-	} {
+	})
+}
+
+// wantInBundle runs each command in the unpacked bundle, and expects a text in its output.
+func (tr *transcript) wantInBundle(outputs map[string]string) {
+	for command, want := range outputs {
 		cmd := exec.Command("sh", "-c", "tar xzf node.tar.gz && cd node && "+command)
 		cmd.Dir = tr.dir
 		if output, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(output), want) {
-			t.Errorf("%s: %v; no %s in:\n%.2000s", command, err, want, output)
+			tr.t.Errorf("%s: %v; no %s in:\n%.2000s", command, err, want, output)
 		}
 	}
 }
