@@ -142,7 +142,7 @@ test.simulate = $(GO_TEST) ./replication/replicationtest -v -timeout 3h -run 'Te
 ##   explore: visit every state of the replication protocol in small scopes, also those that are too long for CI
 test.explore = $(GO_TEST) ./replication/replicationtest -v -timeout 3h -run 'TestEveryStateOfASmallScope' -long $(ARGS)
 ##   queue-model: compare queues with a model in 2,000 random histories, then find three planted bugs (replay one: ARGS="-seed N -histories 1")
-test.queue-model = $(GO_TEST) ./tools/test/queuemodel -v -timeout 3h -histories 2000 $(if $(ARGS),$(ARGS),-plant all)
+test.queue-model = $(GO_TEST) ./tools/test/queuemodel -v -timeout 3h -run '_Long$$|Planted' -histories 2000 $(if $(ARGS),$(ARGS),-plant all)
 ##   cluster: run clusters under load through 20 random schedules of faults, a minute each (replay one: ARGS="--seed N")
 test.cluster = $(call need,faults) && $(need-clients) && $(RUN_SUITE) cluster $(ARGS)
 ##   everything: run three secured nodes with all features under faults for two hours; check for loss and leaks; needs root (shorter: ARGS="--duration 10m")

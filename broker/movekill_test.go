@@ -138,6 +138,9 @@ type process struct {
 
 func startProcess(t *testing.T, dirs []string, killAt int64) *process {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("starts a broker")
+	}
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), killEnv+"="+strings.Join(dirs, ","), killAtEnv+"="+strconv.FormatInt(killAt, 10))
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -206,13 +209,24 @@ func awaitOne(t *testing.T, dirs []string) {
 // After a kill at any step of a move, the replica is in exactly one log dir and has every acknowledged record once. The move
 // either completes or had not begun.
 func TestAKillAtAnyStepOfAMoveLosesNothing(t *testing.T) {
+	killAtStepsOfAMove(t, 20)
+}
+
+func TestAKillAtAnyStepOfAMoveLosesNothing_Long(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
+	killAtStepsOfAMove(t, 1)
+}
+
+func killAtStepsOfAMove(t *testing.T, minStride int64) {
 	dirs := []string{t.TempDir(), t.TempDir()}
 	p := startProcess(t, dirs, 0)
 	c := p.node.Dial(t)
 	c.CreateTopic("t", 1, "segment.bytes", "1048576")
 	p.kill()
 	acked := &writers{acked: map[string]int64{}}
-	for killAt := int64(1); ; killAt += 1 + rand.Int64N(8) {
+	for killAt := int64(1); ; killAt += minStride + rand.Int64N(8) {
 		p = startProcess(t, dirs, killAt)
 		c = p.node.Dial(t)
 		at := dirOf(t, c, p.node, "t-0")
@@ -269,12 +283,23 @@ func TestAKillAtAnyStepOfAMoveLosesNothing(t *testing.T) {
 
 // The same, with kills at any time while much is copied.
 func TestAKillWhileMuchIsCopiedLosesNothing(t *testing.T) {
+	killWhileMuchIsCopied(t, 2)
+}
+
+func TestAKillWhileMuchIsCopiedLosesNothing_Long(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
+	killWhileMuchIsCopied(t, 8)
+}
+
+func killWhileMuchIsCopied(t *testing.T, rounds int) {
 	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
 	p := startProcess(t, dirs, 0)
 	c := p.node.Dial(t)
 	c.CreateTopic("t", 1, "segment.bytes", "1048576")
 	acked := &writers{acked: map[string]int64{}}
-	for round := range 8 {
+	for round := range rounds {
 		w := startWriters(t, p.node.Addr, fmt.Sprint("round ", round), 3, 200)
 		await(t, "records", func() bool { return w.count() > 2000 })
 		p.ask(c, dirs[rand.IntN(3)])

@@ -204,18 +204,29 @@ func TestManyLeadersMoveInOneCommit(t *testing.T) {
 }
 
 func TestSingleNodeRestartsQuietlyWithManyPartitions(t *testing.T) {
+	restartSingleNode(t, 1)
+}
+
+func TestSingleNodeRestartsQuietlyWithManyPartitions_Long(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
+	restartSingleNode(t, 10)
+}
+
+func restartSingleNode(t *testing.T, topics int) {
 	c := openCluster(t, 1, nil)
 	if output := c.output.take(); output != "" {
 		t.Errorf("the first start logged\n%s", output)
 	}
-	for _, name := range strings.Split("abcdefghij", "") {
+	for _, name := range strings.Split("abcdefghij"[:topics], "") {
 		c.mustCreate(topic(name, 10_000, 1))
 	}
 	c.output.take()
 	began := time.Now()
 	c.start(1)
 	t.Logf("registered and elected in %v", time.Since(began))
-	if s := c.Stats(); s.OfflinePartitions != 0 || s.UncleanElections != 0 || s.Elections != 100_000 {
+	if s := c.Stats(); s.OfflinePartitions != 0 || s.UncleanElections != 0 || int(s.Elections) != topics*10_000 {
 		t.Errorf("stats are %+v", s)
 	}
 	c.send(election.Heartbeat{ID: 1, WantShutdown: true})

@@ -267,7 +267,18 @@ func (f *fetchServer) changePartition(r *rand.Rand, topic string) (apply func())
 
 // What a client knows from the responses of its session must be what a fetch without a session tells it.
 func TestASessionAnswersLikeAFetchWithoutOne(t *testing.T) {
-	for seed := range uint64(6) {
+	compareRandomSessions(t, 1)
+}
+
+func TestASessionAnswersLikeAFetchWithoutOne_Long(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
+	compareRandomSessions(t, 6)
+}
+
+func compareRandomSessions(t *testing.T, seeds uint64) {
+	for seed := range seeds {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			f, r := newFetchServer(t, 5), rand.New(rand.NewPCG(seed, 0))
 			f.commit(t, &meta.TopicRecord{Name: "v", ID: meta.NewID()},

@@ -3,6 +3,7 @@ package tier
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"log/slog"
 	"os"
@@ -259,6 +260,20 @@ func (n *node) objects() []string {
 }
 
 func TestEveryKeptBackupIsIntactAfterEverySweep(t *testing.T) {
+	checks := flag.Lookup("rapid.checks").Value
+	defer checks.Set(checks.String())
+	checks.Set("15")
+	checkBackupsAndSweeps(t)
+}
+
+func TestEveryKeptBackupIsIntactAfterEverySweep_Long(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
+	checkBackupsAndSweeps(t)
+}
+
+func checkBackupsAndSweeps(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n, closeNode := newNode(t, rapid.IntRange(0, 3).Draw(t, "untiered") < 3)
 		defer closeNode()

@@ -253,9 +253,19 @@ func (m *model) check() (commits int) {
 }
 
 func TestRandomFaultsLeaveEveryTransactionWholeAndEnded(t *testing.T) {
+	runRandomFaults(t, 30)
+}
+
+func TestRandomFaultsLeaveEveryTransactionWholeAndEnded_Long(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
+	runRandomFaults(t, 200)
+}
+
+func runRandomFaults(t *testing.T, seeds uint64) {
 	commits := 0
-	const seeds = 200
-	for seed := range uint64(seeds) {
+	for seed := range seeds {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			m := &model{world: newWorld(t, 1+int16(seed%2)), rng: rand.New(rand.NewPCG(seed, 0)), bumps: seed%2 == 1}
 			old := inState(empty, lastUsableEpoch-int16(m.rng.IntN(6)), -1)

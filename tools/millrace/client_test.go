@@ -25,6 +25,9 @@ type shell struct {
 }
 
 func newShell(t *testing.T) *shell {
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
 	program, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

@@ -58,7 +58,10 @@ func TestANodeStaysWithinItsMemoryLimit(t *testing.T) {
 
 // A fetch needs an entry for each partition that it names, even if that does not exist. These name nearly as many as the
 // memory limit allows.
-func TestFetchesOfManyPartitionsShareTheMemory(t *testing.T) {
+func TestFetchesOfManyPartitionsShareTheMemory_Long(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
 	const limitMB, partitions = 128, 23_000
 	clients := 40
 	if raceDetector() {
@@ -121,7 +124,10 @@ func raceDetector() bool {
 }
 
 // Small requests may have to be decompressed to many times their size, to be compressed again as the topic wants it.
-func TestFewBatchesAreDecompressedAtATimeWhereMemoryIsShort(t *testing.T) {
+func TestFewBatchesAreDecompressedAtATimeWhereMemoryIsShort_Long(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
 	const limitMB, size = 256, 15 << 20 // a batch may decompress to 1/16 of the limit
 	clients := 40
 	if raceDetector() {

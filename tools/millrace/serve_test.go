@@ -60,6 +60,9 @@ type node struct {
 // startNode runs serve on a free port and returns when it has printed where it listens.
 func startNode(t *testing.T, env []string, args ...string) *node {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("starts a broker")
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	t.Cleanup(cancel)
 	args = append([]string{"serve", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0", "--set", "log.slab.bytes=16777216"}, args...)

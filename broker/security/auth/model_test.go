@@ -124,9 +124,20 @@ func (m *model) compare(t *testing.T, r *rand.Rand, f *fixture) {
 	}
 }
 
-// Each of 10,000 histories has ten commits, and each commit gives another set of ACLs.
-func TestTheAuthorizerAgreesWithAModelOn100000Sets(t *testing.T) {
-	for seed := range uint64(10_000) {
+// Each history has ten commits, and each commit gives another set of ACLs.
+func TestTheAuthorizerAgreesWithAModel(t *testing.T) {
+	compareHistories(t, 300)
+}
+
+func TestTheAuthorizerAgreesWithAModel_Long(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
+	compareHistories(t, 10_000)
+}
+
+func compareHistories(t *testing.T, histories uint64) {
+	for seed := range histories {
 		r := rand.New(rand.NewPCG(seed, 0))
 		m := &model{allowIfNoACL: r.IntN(3) == 0}
 		f := newFixture(t, m.allowIfNoACL)

@@ -117,9 +117,20 @@ func generate(seed uint64) (m model) {
 }
 
 func TestGeneratedFilesSurviveTheRoundTrip(t *testing.T) {
+	exportGeneratedFiles(t, 2)
+}
+
+func TestGeneratedFilesSurviveTheRoundTrip_Long(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
+	exportGeneratedFiles(t, 5)
+}
+
+func exportGeneratedFiles(t *testing.T, files uint64) {
 	t.Parallel()
 	first, second := startCluster(t), startCluster(t)
-	for seed := range uint64(5) {
+	for seed := range files {
 		m := generate(seed)
 		first.apply(m.text, Options{Prune: true})
 		exported := first.export()

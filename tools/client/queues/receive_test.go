@@ -57,13 +57,24 @@ func (n *queueNode) drain(name string, count int) (unreadable int) {
 }
 
 func TestJobsOfABatchThatIsTooLargeToDecompressAreReceived(t *testing.T) {
+	receiveFromALargeBatch(t, "jobs")
+}
+
+func TestJobsOfABatchThatIsTooLargeToDecompressAreReceived_Long(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
+	receiveFromALargeBatch(t, "ordered", "urgent", "plain")
+}
+
+func receiveFromALargeBatch(t *testing.T, topics ...string) {
 	n := startQueueNode(t)
 	n.create("jobs", DefaultSettings(), Created)
 	n.create("ordered", settingsWith(func(s *Settings) { s.Ordered = true }), Created)
 	n.create("urgent", settingsWith(func(s *Settings) { s.Priorities = true }), Created)
 	n.createTopic("plain", consumedConfig+"=plain")
 	sizes := slices.Repeat([]int{900_000, 10}, 20)
-	for _, name := range []string{"jobs", "ordered", "urgent", "plain"} {
+	for _, name := range topics {
 		n.sendBatch(name, sizes...)
 		if unreadable := n.drain(name, len(sizes)); unreadable > 0 {
 			t.Errorf("queue %s: %d jobs were unreadable", name, unreadable)

@@ -16,9 +16,20 @@ var (
 )
 
 func TestRandomHistoriesAgreeWithTheModel(t *testing.T) {
+	checkHistories(t, 0, 4)
+}
+
+func TestRandomHistoriesAgreeWithTheModel_Long(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
+	checkHistories(t, *firstSeed, *count)
+}
+
+func checkHistories(t *testing.T, first, n uint64) {
 	total, passed := tally{}, 0
 	defer func() { t.Logf("%d histories have passed\n%v", passed, total) }()
-	for histories := range rounds(*firstSeed, *count) {
+	for histories := range rounds(first, n) {
 		for i, o := range runRound(t, histories, *patience) {
 			if o.failure == nil {
 				total.add(o.tally)

@@ -113,6 +113,17 @@ func TestBalanceIsSafeDeterministicAndFinal(t *testing.T) {
 }
 
 func TestBalanceReachesTheGoalWithFewBytes(t *testing.T) {
+	balanceEachShape(t, 2)
+}
+
+func TestBalanceReachesTheGoalWithFewBytes_Long(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
+	balanceEachShape(t, 10)
+}
+
+func balanceEachShape(t *testing.T, seeds int) {
 	for _, s := range []Shape{
 		{Brokers: 5, Empty: 2, Partitions: 60, Replicas: 3},
 		{Brokers: 5, Empty: 2, Partitions: 200, Replicas: 3, SizeSpread: 1},
@@ -122,7 +133,7 @@ func TestBalanceReachesTheGoalWithFewBytes(t *testing.T) {
 		{Brokers: 12, Empty: 4, Racks: 4, Partitions: 2000, Replicas: 2, SizeSpread: 1.5},
 		{Brokers: 30, Empty: 6, Racks: 3, Partitions: 10_000, Replicas: 3, SizeSpread: 1.5},
 	} {
-		for seed := range 10 {
+		for seed := range seeds {
 			c := s.New(random(seed))
 			plan := Balance(c, Requested)
 			spread, cost := SpreadOf(checkSafe(t, c, plan)), float64(plan.Bytes())/LeastBytes(c)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -113,7 +114,7 @@ func TestListSearchesAndPages(t *testing.T) {
 	var producer sync.WaitGroup
 	t.Cleanup(producer.Wait)
 	producer.Go(func() {
-		for t.Context().Err() == nil {
+		for ; t.Context().Err() == nil; time.Sleep(20 * time.Millisecond) {
 			n.client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"})
 		}
 	})
