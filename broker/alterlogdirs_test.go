@@ -205,6 +205,7 @@ func expectHistory(t testing.TB, c *brokertest.Conn, topic string, w *writers) {
 }
 
 func TestAReplicaMovesWhileItIsWrittenAndRead(t *testing.T) {
+	t.Parallel()
 	for _, durability := range []string{"flush", "async"} {
 		t.Run(durability, func(t *testing.T) {
 			n := onDirs(t, 3, map[string]string{"log.slab.bytes": "16777216"})
@@ -326,6 +327,7 @@ func TestAMoveIsDescribedAndEndsWhenTheReplicaIsSentBack(t *testing.T) {
 }
 
 func TestAMoveContinuesWhenTheCopiedRecordsAreDeleted(t *testing.T) {
+	t.Parallel()
 	n := onDirs(t, 2, nil)
 	c := n.Dial(t)
 	c.CreateTopic("t", 1)
@@ -481,6 +483,7 @@ func TestAnInterruptedMoveDoesNotRestoreRecordsLostInACrash(t *testing.T) {
 }
 
 func TestAMoveIsThrottled(t *testing.T) {
+	t.Parallel()
 	n := onDirs(t, 2, map[string]string{"replica.alter.log.dirs.io.max.bytes.per.second": "1000000"})
 	c := n.Dial(t)
 	c.CreateTopic("t", 1)
@@ -600,6 +603,7 @@ func (d *slowDeletion) Rename(from, to string) error {
 // The last step of a move deletes the source log. A topic that is recreated during that step must still be able to open its
 // log in the same place, and the deleted log must no longer be described.
 func TestATopicIsRecreatedAsItsMoveEnds(t *testing.T) {
+	t.Parallel()
 	n := brokertest.New(t, []string{t.TempDir(), t.TempDir()}, nil)
 	disk := &slowDeletion{begun: make(chan struct{}), goneOn: make(chan struct{})}
 	putDisk(n, n.Dirs[0], disk)

@@ -12,6 +12,7 @@ import (
 // A batch that becomes a thousand times its size is refused where it would have to be decompressed, though the topic's
 // default allows 2 GiB.
 func TestDecompressionBombsAreRefused(t *testing.T) {
+	t.Parallel()
 	c := brokertest.Start(t, nil).Dial(t)
 	c.CreateTopic("t", 1, "cleanup.policy", "compact")
 	for codec := batch.Gzip; codec <= batch.Zstd; codec++ {

@@ -84,6 +84,7 @@ func TestMillionsOfEmptyItemsAreNotDecoded(t *testing.T) {
 
 // Kafka's kafka-topics --describe asks for the configs of all topics in one request.
 func TestTheConfigsOfManyTopicsFitInOneResponse(t *testing.T) {
+	t.Parallel()
 	output, code := inChild(t, func() { // the memory limit applies to the whole process
 		n := brokertest.New(t, []string{t.TempDir()}, nil)
 		n.Options.Memory = 512 << 20
@@ -121,6 +122,7 @@ func TestTheConfigsOfManyTopicsFitInOneResponse(t *testing.T) {
 }
 
 func TestAResponseOverItsLimitIsNotBuilt(t *testing.T) {
+	t.Parallel()
 	output, code := inChild(t, func() { // the memory limit applies to the whole process
 		n := brokertest.New(t, []string{t.TempDir()}, nil)
 		n.Options.Memory = 512 << 20

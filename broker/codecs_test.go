@@ -61,6 +61,7 @@ func produceAll(t *testing.T, c *brokertest.Conn, topic string, batches []batch.
 }
 
 func TestRecordsOfRealProducersAreAcceptedAndFoundByTime(t *testing.T) {
+	t.Parallel()
 	n := brokertest.Start(t, nil)
 	forEachCapturedLog(t, func(t *testing.T, name string, batches []batch.Batch) {
 		c := n.Dial(t)
@@ -79,6 +80,7 @@ func TestRecordsOfRealProducersAreAcceptedAndFoundByTime(t *testing.T) {
 }
 
 func TestRecordsOfRealProducersAreCompacted(t *testing.T) {
+	t.Parallel()
 	n := brokertest.Start(t, map[string]string{"log.cleaner.backoff.ms": "20"})
 	c := n.Dial(t)
 	var topics []string

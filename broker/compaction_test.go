@@ -49,6 +49,7 @@ func readToEnd(ctx context.Context, addr, topic string) (out []*kgo.Record, err 
 
 // A compacted topic becomes the newest record of each key, while it is written and read from its start again and again.
 func TestACompactedTopicConverges(t *testing.T) {
+	t.Parallel()
 	n := brokertest.Start(t, map[string]string{"log.cleaner.backoff.ms": "20", "log.cleaner.dedupe.buffer.size": "6000"})
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -132,6 +133,7 @@ func TestACompactedTopicConverges(t *testing.T) {
 
 // What groups commit is compacted, and a deleted group leaves only tombstones, which an internal topic keeps for a while.
 func TestCommittedOffsetsAreCompacted(t *testing.T) {
+	t.Parallel()
 	n := brokertest.Start(t, map[string]string{
 		"log.cleaner.backoff.ms": "20", "log.cleaner.min.cleanable.ratio": "0",
 		"offsets.topic.num.partitions": "1", "offsets.topic.segment.bytes": "1048576", "log.segment.delete.delay.ms": "0",

@@ -38,6 +38,7 @@ func produceToAll(t *testing.T, c *brokertest.Conn, topic string, n int32, recs 
 }
 
 func TestTopicsOfManyPartitionsAreDeletedAndRecreatedAtOnce(t *testing.T) {
+	t.Parallel()
 	const partitions = 100
 	n := onDirs(t, 2, nil)
 	c := n.Dial(t)

@@ -27,6 +27,7 @@ func setTopicID(t *testing.T, n *brokertest.Node, partition, id string) {
 func idText(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
 func TestDirectoryWithCorruptOrForeignTopicIDIsRefusedAndKept(t *testing.T) {
+	t.Parallel()
 	n := brokertest.Start(t, nil)
 	c := n.Dial(t)
 	id, other := c.CreateTopic("t", 1), c.CreateTopic("other", 1)

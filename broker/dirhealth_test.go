@@ -165,6 +165,7 @@ func produceUntilRefused(t *testing.T, n *brokertest.Node, partition int32) (end
 }
 
 func TestALogDirThatIsRemovedOrRenamedGoesOffline(t *testing.T) {
+	t.Parallel()
 	for name, lose := range map[string]func(dir string) error{
 		"removed": os.RemoveAll,
 		"renamed": func(dir string) error { return os.Rename(dir, filepath.Join(t.TempDir(), "elsewhere")) },
@@ -201,6 +202,7 @@ func TestALogDirGoesOfflineWhenAnIdlePartitionIsFoundRemoved(t *testing.T) {
 }
 
 func TestOffsetsOfARemovedPartitionDirectoryAreNotAssignedAgain(t *testing.T) {
+	t.Parallel()
 	n, second := twoFilled(t, nil)
 	dir := filepath.Join(n.Dirs[1], fmt.Sprintf("t-%d", second))
 	await(t, "the directory is gone", func() bool { return os.RemoveAll(dir) == nil })

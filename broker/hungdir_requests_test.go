@@ -99,6 +99,7 @@ func assignDir(c *brokertest.Conn, topic, dir string) {
 }
 
 func TestAProduceThatWaitsTooLongTimesOutForThatPartitionOnly(t *testing.T) {
+	t.Parallel()
 	for name, block := range map[string]func(*testing.T, *twoDirNode) (release func()){
 		"for the high watermark": func(_ *testing.T, n *twoDirNode) func() {
 			n.disk.Hold()
@@ -152,6 +153,7 @@ func TestAProduceThatWaitsTooLongTimesOutForThatPartitionOnly(t *testing.T) {
 
 // Without shedding, the waiting requests would hold all request memory for a minute, and the server would stop reading.
 func TestRequestsForAHungLogDirLeaveMemoryForTheOtherDir(t *testing.T) {
+	t.Parallel()
 	n := startTwoDirNode(t, map[string]string{
 		"log.slab.bytes": fmt.Sprint(16 << 20), "socket.request.max.bytes": fmt.Sprint(2 << 20), "log.stall.timeout.ms": "500",
 	})
@@ -180,6 +182,7 @@ func TestRequestsForAHungLogDirLeaveMemoryForTheOtherDir(t *testing.T) {
 }
 
 func TestAHungLogDirDoesNotBlockMetadataChanges(t *testing.T) {
+	t.Parallel()
 	n := startTwoDirNode(t, map[string]string{"log.stall.timeout.ms": "500"})
 	c := n.Dial(t)
 	n.disk.hang()
@@ -197,6 +200,7 @@ func TestAHungLogDirDoesNotBlockMetadataChanges(t *testing.T) {
 }
 
 func TestAPartitionInAHungLogDirOpensAfterTheDiskRecovers(t *testing.T) {
+	t.Parallel()
 	n := startTwoDirNode(t, nil)
 	c := n.Dial(t)
 	assignDir(c, "late", n.badDir)
@@ -231,6 +235,7 @@ func (d sealHangs) Rename(from, to string) error {
 }
 
 func TestAMoveToADiskThatHangsBlocksNeitherThePartitionNorMetadataChanges(t *testing.T) {
+	t.Parallel()
 	g := &gate{reached: make(chan struct{}), pass: make(chan struct{})}
 	from, to := t.TempDir(), t.TempDir()
 	n := brokertest.New(t, []string{from, to}, nil)

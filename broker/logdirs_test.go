@@ -233,6 +233,7 @@ func TestALogDirThatLooksLikeAPartitionOfAnotherIsRefused(t *testing.T) {
 }
 
 func TestALogDirOfAnotherClusterNodeOrProcessIsRefused(t *testing.T) {
+	t.Parallel()
 	mine, other := t.TempDir(), t.TempDir()
 	for _, dir := range []string{mine, other} {
 		n := brokertest.New(t, []string{dir}, nil)

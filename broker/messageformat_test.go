@@ -96,6 +96,7 @@ func filesIn(t *testing.T, dir string) map[string]string {
 }
 
 func TestALogInAnOldMessageFormatRefusesTheStartAndStaysUntouched(t *testing.T) {
+	t.Parallel()
 	v := []byte("v")
 	everyone := []string{"Kafka stopped", "Kafka crashed", "Millrace stopped", "Millrace crashed"}
 	for _, c := range []struct {

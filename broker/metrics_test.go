@@ -50,6 +50,7 @@ func TestMetricsReportRequestsAndGroupLag(t *testing.T) {
 }
 
 func TestMetricsThatAClientPushesAreExported(t *testing.T) {
+	t.Parallel()
 	n := brokertest.Start(t, map[string]string{"http.listen": "127.0.0.1:0"})
 	n.Dial(t).Do(&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeClientMetrics, ResourceName: "all",

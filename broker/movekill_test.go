@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -38,6 +39,7 @@ func TestMain(m *testing.M) {
 		serveUntilKilled(dirs)
 		return
 	}
+	brokertest.SetParallelism()
 	os.Exit(m.Run())
 }
 
@@ -141,6 +143,9 @@ func startProcess(t *testing.T, dirs []string, killAt int64) *process {
 	if testing.Short() {
 		t.Skip("starts a broker")
 	}
+	// Pdeathsig is sent when the thread that has started the process ends, and the brokers of parallel tests end threads.
+	runtime.LockOSThread()
+	t.Cleanup(runtime.UnlockOSThread)
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), killEnv+"="+strings.Join(dirs, ","), killAtEnv+"="+strconv.FormatInt(killAt, 10))
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -209,10 +214,12 @@ func awaitOne(t *testing.T, dirs []string) {
 // After a kill at any step of a move, the replica is in exactly one log dir and has every acknowledged record once. The move
 // either completes or had not begun.
 func TestAKillAtAnyStepOfAMoveLosesNothing(t *testing.T) {
+	t.Parallel()
 	killAtStepsOfAMove(t, 20)
 }
 
 func TestAKillAtAnyStepOfAMoveLosesNothing_Long(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("long")
 	}
@@ -283,10 +290,12 @@ func killAtStepsOfAMove(t *testing.T, minStride int64) {
 
 // The same, with kills at any time while much is copied.
 func TestAKillWhileMuchIsCopiedLosesNothing(t *testing.T) {
+	t.Parallel()
 	killWhileMuchIsCopied(t, 2)
 }
 
 func TestAKillWhileMuchIsCopiedLosesNothing_Long(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("long")
 	}

@@ -41,6 +41,7 @@ func fetchAll(t *testing.T, c *brokertest.Conn, topic string, maxBytes int32) (o
 
 // kafka-go panics on several empty batches in a row. kafka-go and kafkajs never get past a response that holds only one.
 func TestConsumersOfACompactedTopicSeeNoEmptyBatches(t *testing.T) {
+	t.Parallel()
 	for _, x := range []struct {
 		name       string
 		keys       string // one batch for each

@@ -122,6 +122,7 @@ func TestProduceRefusesInvalidBatches(t *testing.T) {
 
 // A request with several times the bytes that there is memory for is not refused: it waits.
 func TestLargeRequestWaitsForMemory(t *testing.T) {
+	t.Parallel()
 	const partitions, size = 30, 900_000
 	c := brokertest.Start(t, map[string]string{"log.slab.bytes": "8388608"}).Dial(t)
 	for topic, config := range map[string][]string{"created": nil, "appended": {"message.timestamp.type", "LogAppendTime"}} {

@@ -59,6 +59,7 @@ func (e *edgeValues) fill(v reflect.Value) {
 
 // A panic in a handler ends the process, so no well-formed request may cause one. The seed is fixed.
 func TestRequestsWithBoundaryValuesDoNotCrashTheBroker(t *testing.T) {
+	t.Parallel()
 	n := brokertest.Start(t, nil)
 	control := n.Dial(t)
 	e := &edgeValues{

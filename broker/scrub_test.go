@@ -22,6 +22,7 @@ import (
 
 // A flipped byte in a closed segment is found and named, and a client gets everything but the batch it is in.
 func TestCorruptionOnDiskIsFoundAndIntactBatchesAreServed(t *testing.T) {
+	t.Parallel()
 	n := brokertest.Start(t, map[string]string{
 		"log.scrub.interval.ms": "1000", "log.scrub.bytes.per.second": "1000000000", "http.listen": "127.0.0.1:0",
 	})

@@ -66,6 +66,7 @@ func (d *slowDisk) Syncfs(fd int) error {
 // A slow disk does not delay requests that do not need it, although all share one event loop. Requests that need the disk,
 // and a shutdown, complete correctly when the disk responds.
 func TestASlowDiskDelaysOnlyRequestsThatNeedIt(t *testing.T) {
+	t.Parallel()
 	for _, x := range []struct {
 		name string
 		dir  int

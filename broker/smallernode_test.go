@@ -24,6 +24,7 @@ func (q *shareQueue) restartWithMemory(limit int64) {
 }
 
 func TestABatchThatIsTooLargeForTheNodeWaitsAndIsNotSkipped(t *testing.T) {
+	t.Parallel()
 	output, code := inChild(t, func() {
 		q := newShareQueue(t, nil, "queue.features", "delay")
 		q.initialize(0, 0)
@@ -58,6 +59,7 @@ func TestABatchThatIsTooLargeForTheNodeWaitsAndIsNotSkipped(t *testing.T) {
 }
 
 func TestADelayedMessageInABatchThatIsTooLargeForTheNodeIsNotForgotten(t *testing.T) {
+	t.Parallel()
 	output, code := inChild(t, func() {
 		q := newShareQueue(t, nil, "queue.features", "delay")
 		b := batch.NewBuilder()
@@ -80,6 +82,7 @@ func TestADelayedMessageInABatchThatIsTooLargeForTheNodeIsNotForgotten(t *testin
 }
 
 func TestStoredGroupsThatDoNotFitInMemoryAreNotLoaded(t *testing.T) {
+	t.Parallel()
 	output, code := inChild(t, func() {
 		const groups, partitions = 10, 200
 		q := newShareQueue(t, map[string]string{"offset.metadata.max.bytes": "30000"})

@@ -18,6 +18,7 @@ import (
 )
 
 func TestACertificateIsReplacedUnderLoad(t *testing.T) {
+	t.Parallel()
 	ca := certstest.New(t)
 	first, second := ca.Node("first"), ca.Node("second")
 	n := brokertest.Start(t, map[string]string{

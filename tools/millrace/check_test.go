@@ -109,6 +109,7 @@ func TestCheckIsSafeBesideARunningNode(t *testing.T) {
 }
 
 func TestCheckComparesTheStoreAndTheKeysWithTheMetadata(t *testing.T) {
+	t.Parallel()
 	dir, keys := t.TempDir(), t.TempDir()
 	for _, letter := range []string{"A", "E", "!"} {
 		if err := os.WriteFile(filepath.Join(keys, letter), []byte(strings.Repeat(letter, 43)+"=\n"), 0o600); err != nil {

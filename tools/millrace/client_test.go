@@ -99,6 +99,7 @@ func codeBlocks(t *testing.T, path, heading, language string) (blocks []string) 
 }
 
 func TestTheQuickStartOfTheReadmeWorks(t *testing.T) {
+	t.Parallel()
 	sh := newShell(t)
 	makefile, err := filepath.Abs("../../Makefile")
 	if err != nil {
@@ -129,6 +130,7 @@ func TestTheQuickStartOfTheReadmeWorks(t *testing.T) {
 }
 
 func TestTheExamplesOfTheCommandLineDocumentWork(t *testing.T) {
+	t.Parallel()
 	sh := shellWithBroker(t)
 	all := codeBlocks(t, "docs/cli.md", "# The command line", "sh")
 	secured := codeBlocks(t, "docs/cli.md", "## Manage users, rights and quotas", "sh") // run with the README's secure set-up
@@ -138,6 +140,7 @@ func TestTheExamplesOfTheCommandLineDocumentWork(t *testing.T) {
 }
 
 func TestTheExamplesOfTheConsumingDocumentWork(t *testing.T) {
+	t.Parallel()
 	sh := shellWithBroker(t)
 	for _, script := range codeBlocks(t, "docs/consuming.md", "# Consuming", "sh") {
 		sh.run(script)
@@ -145,6 +148,7 @@ func TestTheExamplesOfTheConsumingDocumentWork(t *testing.T) {
 }
 
 func TestTheExamplesOfTheQuotaDocumentWork(t *testing.T) {
+	t.Parallel()
 	sh := shellWithBroker(t)
 	for _, script := range codeBlocks(t, "docs/quotas.md", "# Quotas", "sh") {
 		sh.run(script)
@@ -152,6 +156,7 @@ func TestTheExamplesOfTheQuotaDocumentWork(t *testing.T) {
 }
 
 func TestConsumeEndsQuietlyWhenItsPipeIsClosed(t *testing.T) {
+	t.Parallel()
 	sh := shellWithBroker(t)
 	sh.run("millrace topic create events; seq 200000 | millrace produce events")
 	if got := sh.run("millrace consume events --follow --group readers | head -1"); got != "1\n" {
@@ -163,6 +168,7 @@ func TestConsumeEndsQuietlyWhenItsPipeIsClosed(t *testing.T) {
 }
 
 func TestCtrlCLosesNoCompleteLineAndCommitsWhatWasPrinted(t *testing.T) {
+	t.Parallel()
 	sh := shellWithBroker(t)
 	sh.run("millrace topic create events")
 	producer, consumer := sh.command("exec millrace produce events"), sh.command("exec millrace consume events --follow --group readers")

@@ -16,6 +16,7 @@ import (
 
 // A producer that writes to more partitions than there are file descriptors must leave some for later consumers.
 func TestWritingLeavesFilesForReaders(t *testing.T) {
+	t.Parallel()
 	const topics, partitions, each, limit = 100, 4, 3, 256
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Second)
 	defer cancel()
@@ -67,6 +68,7 @@ func TestWritingLeavesFilesForReaders(t *testing.T) {
 
 // Idle clients and logs each stay within their own limit, and together they must leave descriptors for everybody else.
 func TestIdleClientsAndLogsLeaveFilesForOthers(t *testing.T) {
+	t.Parallel()
 	const partitions, limit = 200, 256
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()

@@ -24,6 +24,7 @@ func TestTheQueueTutorialIsShort(t *testing.T) {
 
 // The suite clients runs the rest of the guide, whose examples need Java and Python.
 func TestTheCommandsOfTheQueueGuideAndReferenceWork(t *testing.T) {
+	t.Parallel()
 	sh := shellWithBroker(t)
 	guide := codeBlocks(t, "docs/queues.md", "# Queues", "sh")
 	examples := codeBlocks(t, "docs/queues.md", "## Run the examples", "sh")

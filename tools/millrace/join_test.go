@@ -52,6 +52,7 @@ func TestAWaitingNodeSaysForWhomExtendsItsStartAndStopsCleanly(t *testing.T) {
 }
 
 func TestNodeJoinsAndBecomesTheOnlyVoterByRecovery(t *testing.T) {
+	t.Parallel()
 	first, dir := startNode(t, nil, "--data-dir", t.TempDir()), t.TempDir()
 	second := startNode(t, nil, "--data-dir", dir, "--join", first.addr)
 	if second.stop(t) != 0 || !strings.Contains(second.stderr.String(), "node.id=2") {
@@ -80,6 +81,7 @@ func TestNodeJoinsAndBecomesTheOnlyVoterByRecovery(t *testing.T) {
 
 // A service manager would restart a node that fails, and the node would join again.
 func TestADrainedNodeExitsWithStatusZero(t *testing.T) {
+	t.Parallel()
 	first := startNode(t, nil, "--data-dir", t.TempDir())
 	defer first.stop(t)
 	second := startNode(t, nil, "--data-dir", t.TempDir(), "--join", first.addr)

@@ -42,6 +42,7 @@ func awaitLine(t *testing.T, lines *bufio.Scanner, text string) {
 }
 
 func TestAWorkerWhoseOutputIsClosedStopsWithoutUsingAttempts(t *testing.T) {
+	t.Parallel()
 	for _, stderrToo := range []bool{false, true} {
 		t.Run(fmt.Sprint("stderr=", stderrToo), func(t *testing.T) {
 			sh, cmd := workerOf(t, "echo started; read x <proceed; echo done")
@@ -71,6 +72,7 @@ func TestAWorkerWhoseOutputIsClosedStopsWithoutUsingAttempts(t *testing.T) {
 }
 
 func TestSignalsEndAWorkerWhoseStandardErrorIsBlocked(t *testing.T) {
+	t.Parallel()
 	sh, cmd := workerOf(t, "echo started; exec sleep 600")
 	_, w := newPipe(t)
 	size, err := unix.FcntlInt(w.Fd(), unix.F_GETPIPE_SZ, 0)
@@ -99,6 +101,7 @@ func TestSignalsEndAWorkerWhoseStandardErrorIsBlocked(t *testing.T) {
 }
 
 func TestAWorkerRefusesToBeSuspended(t *testing.T) {
+	t.Parallel()
 	sh, cmd := workerOf(t, `[ $(cat) = b ] || { echo started; read x <proceed; }`)
 	r, w := newPipe(t)
 	cmd.Stdout, cmd.Stderr = w, w
@@ -118,6 +121,7 @@ func TestAWorkerRefusesToBeSuspended(t *testing.T) {
 }
 
 func TestTheCommandOfAWorkerCannotOpenItsTerminal(t *testing.T) {
+	t.Parallel()
 	_, cmd := workerOf(t, "! cat /dev/tty")
 	_, terminal := openTerminal(t)
 	defer terminal.Close()

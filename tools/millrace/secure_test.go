@@ -97,6 +97,7 @@ func (c *secureCluster) checkConsole() {
 }
 
 func TestTheSecureSetUpOfTheReadmeWorks(t *testing.T) {
+	t.Parallel()
 	c := &secureCluster{shell: newShell(t), network: fmt.Sprintf("127.%d.%d.", 1+rand.N(250), rand.N(250))}
 	c.env = append(c.env, "XDG_CONFIG_HOME="+t.TempDir())
 	steps := c.steps("README.md", "## Run it securely on three machines")

@@ -246,6 +246,7 @@ func TestServeTellsSystemd(t *testing.T) {
 }
 
 func TestServeSaysWhyItDoesNotStart(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	file := filepath.Join(dir, "server.properties")
 	if err := os.WriteFile(file, []byte("num.partitions=none\nlog.dirs="+dir+"\n"), 0o666); err != nil {
@@ -359,6 +360,7 @@ func TestANodeStopsCleanlyWhenItsTerminalIsClosed(t *testing.T) {
 }
 
 func TestASecondSignalEndsAStartThatHangs(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	hangs := filepath.Join(dir, "meta.properties")
 	if err := syscall.Mkfifo(hangs, 0o600); err != nil {

@@ -11,6 +11,7 @@ import (
 )
 
 func TestSignalsDrainAWorkerAndThenKillItsCommands(t *testing.T) {
+	t.Parallel()
 	sh := shellWithBroker(t)
 	sh.run("millrace topic create jobs --partitions 1 --set retention.consumed.groups=jobs; seq 2 | millrace produce jobs")
 	expect := func(lines *bufio.Scanner, want string) {

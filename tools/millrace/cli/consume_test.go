@@ -15,6 +15,7 @@ import (
 )
 
 func TestConsume(t *testing.T) {
+	t.Parallel()
 	tr := singleNode(t, "topic create empty").withOrders()
 	tr.run("consume orders")
 	tr.run("consume empty")
@@ -101,6 +102,7 @@ func (d *fullDisk) Write(b []byte) (int, error) {
 }
 
 func TestAGroupContinuesAfterTheLastRecordThatWasWrittenOut(t *testing.T) {
+	t.Parallel()
 	tr := singleNode(t, "topic create numbers")
 	input := numberedLines(writeBytes / 2)
 	tr.must(input, "produce numbers")

@@ -56,6 +56,7 @@ func (tr *transcript) await(line, want string) {
 }
 
 func TestGroupList(t *testing.T) {
+	t.Parallel()
 	tr := singleNode(t).withOrders()
 	tr.run("group list --json")
 	tr.must("", "consume orders --group audit --count 1")
@@ -73,6 +74,7 @@ func TestACellListsOnlyTheFirstTopics(t *testing.T) {
 }
 
 func TestGroupDescribe(t *testing.T) {
+	t.Parallel()
 	tr := singleNode(t).withOrders()
 	tr.mask(`millrace-[\w-]+`, "MEMBER-ID")
 	tr.must("", "consume orders --group billing --count 1")
@@ -84,6 +86,7 @@ func TestGroupDescribe(t *testing.T) {
 }
 
 func TestGroupSeek(t *testing.T) {
+	t.Parallel()
 	tr := singleNode(t).withOrders()
 	stop := tr.withMember()
 	tr.run("group seek billing --to start")
@@ -123,6 +126,7 @@ func TestOffsetsBeyondTheEndAreFlagged(t *testing.T) {
 }
 
 func TestGroupDelete(t *testing.T) {
+	t.Parallel()
 	tr := singleNode(t).withOrders()
 	stop := tr.withMember()
 	tr.run("group delete billing --yes")

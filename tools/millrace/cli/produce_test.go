@@ -50,6 +50,7 @@ func TestKeysGoToThePartitionsOfTheJavaClient(t *testing.T) {
 }
 
 func TestLongAndBinaryLinesSurviveACopyThroughJSON(t *testing.T) {
+	t.Parallel()
 	tr := singleNode(t, "topic create original", "topic create copy --set max.message.bytes=6MiB")
 	random := rand.NewChaCha8([32]byte{})
 	var input strings.Builder
@@ -84,6 +85,7 @@ func numberedLines(n int) string {
 }
 
 func TestMoreRecordsThanTheBlocksHoldArriveInOrder(t *testing.T) {
+	t.Parallel()
 	tr := singleNode(t, "topic create numbers")
 	input := numberedLines(2 * blockCount * blockRecords)
 	tr.must(input, "produce numbers")
@@ -93,6 +95,7 @@ func TestMoreRecordsThanTheBlocksHoldArriveInOrder(t *testing.T) {
 }
 
 func TestProduceReportsTheRecordsThatAStoppedBrokerDidNotAcknowledge(t *testing.T) {
+	t.Parallel()
 	n := brokertest.Start(t, nil)
 	tr := newTranscript(t, n.Addr)
 	tr.must("", "topic create orders")

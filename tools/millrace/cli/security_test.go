@@ -54,6 +54,7 @@ func securedNode(t *testing.T, setup ...string) *transcript {
 	for _, key := range []string{"log.dirs", "ssl.keystore.location", "ssl.truststore.location"} {
 		props[key] = filepath.Join(tr.dir, "node1", props[key])
 	}
+	props["broker.heartbeat.interval.ms"] = "100" // the start waits for the heartbeats that compare the clock
 	brokertest.Start(t, props)
 	tr.write("plaintext.properties", "bootstrap.servers="+address)
 	t.Setenv(brokersVariable, "")

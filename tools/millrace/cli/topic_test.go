@@ -114,6 +114,7 @@ func TestTopicAddPartitions(t *testing.T) {
 }
 
 func TestTopicTrim(t *testing.T) {
+	t.Parallel()
 	tr := singleNode(t, "topic create latest --set cleanup.policy=compact").withOrders()
 	tr.run("topic trim orders --before '1d ago' --dry-run")
 	tr.run("topic trim orders --before 1")
