@@ -9,36 +9,42 @@ import (
 	"github.com/spf13/pflag"
 )
 
+// topLevelVerbs has the constructor of each top-level verb.
+var topLevelVerbs = []func() *cobra.Command{
+	topicCommand,
+	produceCommand,
+	consumeCommand,
+	schemaCommand,
+	queueCommand,
+	traceCommand,
+	groupCommand,
+	txnCommand,
+	clientCommand,
+	configCommand,
+	exportCommand,
+	applyCommand,
+	clusterCommand,
+	mirrorCommand,
+	tierCommand,
+	backupCommand,
+	restoreCommand,
+	topCommand,
+	profileCommand,
+	userCommand,
+	aclCommand,
+	roleCommand,
+	quotaCommand,
+	connectionCommand,
+	securityCommand,
+	benchCommand,
+}
+
 // Commands returns the top-level verbs.
-func Commands() []*cobra.Command {
-	return []*cobra.Command{
-		topicCommand(),
-		produceCommand(),
-		consumeCommand(),
-		schemaCommand(),
-		queueCommand(),
-		traceCommand(),
-		groupCommand(),
-		txnCommand(),
-		clientCommand(),
-		configCommand(),
-		exportCommand(),
-		applyCommand(),
-		clusterCommand(),
-		mirrorCommand(),
-		tierCommand(),
-		backupCommand(),
-		restoreCommand(),
-		topCommand(),
-		profileCommand(),
-		userCommand(),
-		aclCommand(),
-		roleCommand(),
-		quotaCommand(),
-		connectionCommand(),
-		securityCommand(),
-		benchCommand(),
+func Commands() (commands []*cobra.Command) {
+	for _, build := range topLevelVerbs {
+		commands = append(commands, build())
 	}
+	return commands
 }
 
 // parent returns a command that only groups verbs.

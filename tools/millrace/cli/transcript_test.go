@@ -83,7 +83,7 @@ func (tr *transcript) execute(ctx context.Context, in io.Reader, out, errOut io.
 		args = append(args, strings.Replace(strings.Trim(word, "'"), "DIR", tr.dir, 1))
 	}
 	root := &cobra.Command{Use: "millrace", SilenceErrors: true, SilenceUsage: true}
-	root.AddCommand(Commands()...)
+	root.AddCommand(commandsFor(args)...)
 	root.AddCommand(WithClusterFlag(&cobra.Command{Use: "verify"}), WithStoreCheck(&cobra.Command{Use: "doctor"}))
 	ExplainMistakes(root)
 	tr.setBrokers(root)
@@ -97,6 +97,19 @@ func (tr *transcript) execute(ctx context.Context, in io.Reader, out, errOut io.
 	}
 	PrintError(errOut, err)
 	return 1
+}
+
+// knownVerbs is in the order of topLevelVerbs. It is only read.
+var knownVerbs = Commands()
+
+// commandsFor builds only the verb that args name, if there is one. To build all costs more than most verbs do.
+func commandsFor(args []string) []*cobra.Command {
+	for i, known := range knownVerbs {
+		if len(args) > 0 && args[0] == known.Name() {
+			return []*cobra.Command{topLevelVerbs[i]()}
+		}
+	}
+	return Commands()
 }
 
 // setBrokers sets a default that, unlike the environment, is not shared with parallel tests.
@@ -137,12 +150,14 @@ func (tr *transcript) compare() {
 	}
 }
 
+var timingColumns = regexp.MustCompile(`  +BEHIND +LAST-COMMIT +CATCH-UP *`)
+
 // withoutTiming removes the figures that a coordinator measures in the background, from tables and from JSON.
 func withoutTiming(output string) string {
 	lines := strings.Split(regexp.MustCompile(`(?s) *"timing": \{.*?\},\n`).ReplaceAllString(output, ""), "\n")
 	from, to := -1, -1
 	for i, line := range lines {
-		if column := regexp.MustCompile(`  +BEHIND +LAST-COMMIT +CATCH-UP *`).FindString(line); column != "" {
+		if column := timingColumns.FindString(line); column != "" {
 			from, to = strings.Index(line, "BEHIND"), strings.Index(line, column)+len(column)
 			if to == len(line) {
 				to = math.MaxInt
