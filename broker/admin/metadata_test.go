@@ -168,6 +168,9 @@ func TestAuthorizedOperationsOnlyWhenAsked(t *testing.T) {
 }
 
 func TestMissingTopicsAreCreatedOnlyIfBothWantIt(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	allow := func(req *kmsg.MetadataRequest) { req.AllowAutoTopicCreation = true }
 	for _, c := range []struct {
 		name    string

@@ -155,6 +155,9 @@ func TestCatchUpDoesNotTrustAControllerWithoutAMajority(t *testing.T) {
 }
 
 func TestWipedFounderCatchesUp(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	c := newTestCluster(t, 3, nil)
 	c.start(1, 2, 3)
 	c.create(c.nodes[2], "orders", 1, 2, 3)
@@ -169,6 +172,9 @@ func TestWipedFounderCatchesUp(t *testing.T) {
 }
 
 func TestStartOfAMisconfiguredNodeFails(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	c := newTestCluster(t, 3, nil)
 	c.start(1, 2, 3)
 	if err := c.open(c.prepare(4, t.TempDir(), meta.NewID().String())).CatchUp(c.ctx); !errors.Is(err, peer.ErrOtherCluster) {

@@ -71,6 +71,9 @@ func TestControlledShutdownHandsOverLeadership(t *testing.T) {
 }
 
 func TestControlledShutdownGivesUpWithoutAQuorum(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	c := newTestCluster(t, 1, map[string]string{"broker.heartbeat.interval.ms": "50", "broker.session.timeout.ms": "500"})
 	c.start(1, 2)
 	c.nodes[1].stop()

@@ -38,6 +38,9 @@ func TestLeaderFailsOverAndRejoins(t *testing.T) {
 }
 
 func TestPreferredLeadersAreRestored(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	c := openCluster(t, 3, map[string]string{"leader.imbalance.check.interval.seconds": "1"})
 	const partitions = 3600 // a third of them is more than one commit restores
 	c.mustCreate(topic("t", partitions, 3))
@@ -98,6 +101,9 @@ func TestLowerMinISRClearsTheELRInTheSameCommit(t *testing.T) {
 }
 
 func TestEnablingUncleanElectionElectsAndWarns(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	c := openCluster(t, 3, map[string]string{"auto.leader.rebalance.enable": "false"})
 	c.createOn("t", []int32{2, 3}, "min.insync.replicas", "1")
 	c.kill(2, 3)

@@ -127,6 +127,9 @@ func TestNextControllerContinuesAnElection(t *testing.T) {
 }
 
 func TestADeposedControllerLogsTheChangeThatMayStillTakeEffect(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	for { // until the proposal comes before the controller misses the other voters
 		nodes := openQuorum(t)
 		c := awaitController(nodes)

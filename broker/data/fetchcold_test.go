@@ -12,6 +12,9 @@ import (
 
 // After a restart no segment is open, so reading a partition needs its disk.
 func TestAFetchSkipsALogDirWhoseColdReadsAllHang(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	f := newFixture(t, nil)
 	f.publish(t, "t", 1)()
 	appendAt(t, f.replicas.Partition("t", 0), 1)

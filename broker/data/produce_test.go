@@ -61,6 +61,9 @@ func waitsForCreation(t *testing.T, f *fixture) {
 
 // A batch of a few bytes can have a hundred records with an error each.
 func TestTheErrorsOfARequestAreBounded(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	w := batch.NewBuilder()
 	for range 100 {
 		w.Add(time.Now().Add(2*time.Hour).UnixMilli(), nil, nil)

@@ -129,6 +129,9 @@ func TestDeleteGroupsAlsoDeletesCommitsInFlight(t *testing.T) {
 }
 
 func TestNamesOfVeryManyGroupsToDelete(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	names := make([]string, 500_000)
 	for i := range names {
 		names[i] = fmt.Sprintf("group-%06d", i)

@@ -56,6 +56,9 @@ func TestOnlyAnOffsetThatHasNotRisenKeepsItsLogEpochBeyondTheEndOfATruncatedLog(
 }
 
 func TestACommitWithoutEvidenceOfTheOldLogIsComparedWithTheNewOne(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	for _, name := range []string{"first", "later"} {
 		t.Run(name, func(t *testing.T) {
 			b := newQueueBench(t)

@@ -98,6 +98,9 @@ func heapBytes() int64 {
 }
 
 func TestOneUserGetsOnlyAShareOfTheGroupsMemory(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	for what, grow := range waysToGrow {
 		t.Run(what, func(t *testing.T) {
 			b, next := newLimitedBench(t), 0

@@ -137,6 +137,9 @@ func (v *voters) converged(leader int32) map[int32]*meta.Image {
 }
 
 func TestThreeStoresConvergeThroughALeaderChange(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	v := newVoters(t)
 	v.start(1, 2, 3)
 	old := v.create("gone")
@@ -160,6 +163,9 @@ func TestThreeStoresConvergeThroughALeaderChange(t *testing.T) {
 }
 
 func TestCommitEndsWhenTheQuorumIsLost(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	v := newVoters(t)
 	v.start(1, 2, 3)
 	leader := v.create("a")

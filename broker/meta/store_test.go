@@ -254,6 +254,9 @@ func TestAnOldImageStaysAsItWas(t *testing.T) {
 }
 
 func TestFailedCommitLeavesTheImage(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	failure := errors.New("no space")
 	for _, c := range []struct {
 		name      string

@@ -225,6 +225,9 @@ func setTo[T any](field *T, s schema.Schema) (ok bool) {
 }
 
 func TestAFilterGivesOneAnswerForOnePayloadOrTheVersionIsRefused(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	for language, generate := range map[schema.Type]func(*generator) pair{
 		schema.Avro:     func(g *generator) pair { return g.avroRecord(2) },
 		schema.Protobuf: (*generator).protobufSchema,

@@ -30,6 +30,9 @@ func (b *testBroker) awaitReport(damaged bool) faultReport {
 }
 
 func TestDamageFoundByARetryIsReportedBeforeTheReplicaTakesARole(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	c := newCluster(t, 2, 1)
 	c.createT(1, 2)
 	leader, b := c.brokers[1], c.brokers[2]

@@ -14,6 +14,9 @@ import (
 )
 
 func TestParallelBrokersKeepTheirSchemasAndLeaveNothingBehind(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts brokers")
+	}
 	temp := t.TempDir()
 	t.Setenv("TMPDIR", temp)
 	t.Setenv("HOME", temp)

@@ -230,6 +230,9 @@ func TestNodesWithTheSameListFormOneClusterDespiteCrashesAndCutLinks(t *testing.
 
 // Each list has a majority of the machines, so any two overlap. Lists without a common node describe two clusters.
 func TestOverlappingListsNeverFormTwoClusters(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	founded := 0
 	for seed := range uint64(600) {
 		w := newWorld(t, seed, 3+int(seed%3))

@@ -71,6 +71,9 @@ func TestCostlySchemasAreRefused(t *testing.T) {
 }
 
 func TestComparisonsAreBounded(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	event := `{'type':'object','required':['kind'],'properties':{'kind':{'const':@},'at':{'type':'integer'}}}`
 	unions := `{'allOf':[` + series(40, `{'anyOf':[{'required':['a@']},{'required':['b@']}]}`)
 	for name, c := range map[string]struct{ reader, writer, rule string }{

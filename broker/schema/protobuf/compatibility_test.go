@@ -239,6 +239,9 @@ func sameValue(written, read any) bool {
 
 // The package dynamic has its own reader and writer of the wire format, and the broker does not use it.
 func TestAnotherLibraryReadsTheDataOfCompatibleSchemas(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	compatible := 0
 	for n := range uint64(*pairs) {
 		r := rand.New(rand.NewPCG(*seed+n, 0))

@@ -82,6 +82,9 @@ func TestLocksAreBoundedWhateverTheSizeOfABatch(t *testing.T) {
 
 // The window is far larger than any config allows, so that quadratic work would take many minutes.
 func TestWorkInAFragmentedWindowIsLinear(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	const records = 600_000
 	w := New(0)
 	w.Limits = testLimits

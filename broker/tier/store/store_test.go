@@ -84,6 +84,9 @@ func TestNothingIsWrittenToAnEmptyMountPoint(t *testing.T) {
 }
 
 func TestAnObjectOfAnySizeIsReadWhole(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	s, ctx := must(store.Open("file://"+t.TempDir())), t.Context()
 	data := bytes.Repeat([]byte("0123456789"), store.MaxWholeBytes/10+1)
 	for _, size := range []int{store.MaxWholeBytes, len(data)} {

@@ -22,6 +22,9 @@ func TestScheduleDependsOnlyOnItsSeed(t *testing.T) {
 }
 
 func TestSchedulesDamageOneCopyAtATime(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	for seed := range uint64(testSeeds) {
 		s, latent := draw(seed, allChoices()), false
 		for _, r := range s.rounds {
@@ -69,6 +72,9 @@ func TestSchedulesCoverEveryKindAndHoldAFault(t *testing.T) {
 }
 
 func TestAStoreGetsEveryFaultAndChangesNoRound(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	with, without := allChoices(), allChoices()
 	with.store, without.store = allSchedules, noSchedules
 	kinds := map[storeFaultKind]int{}

@@ -14,6 +14,9 @@ import (
 
 // After a power loss at any moment the index is one that was saved, or it is known to need a rebuild.
 func TestEveryCrashImageIsASavedIndexOrIsRefused(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	root := t.TempDir()
 	disk, err := segmenttest.NewRecorder(root)
 	must(t, err)

@@ -192,6 +192,9 @@ func (w *world) check() {
 }
 
 func TestAnIndexAgreesWithItsModelAcrossSavesAndRestarts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	for seed := range uint64(10) {
 		t.Log("seed", seed)
 		empty := model{waiting: map[int64]Entry{}, uncommitted: map[int64]int64{}}
@@ -218,6 +221,9 @@ func fill(t testing.TB, x *Index, dir vfs.Dir, n int64) {
 }
 
 func TestSavedMessagesTakeLessThanAByteOfMemoryAndFewFiles(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	const n = 500_000
 	heap := func() int64 {
 		var m runtime.MemStats
