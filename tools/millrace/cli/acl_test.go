@@ -51,7 +51,7 @@ func TestRoles(t *testing.T) {
 }
 
 func TestADenialThatMatchesNothingIsRefusedOrMarked(t *testing.T) {
-	tr := securedNode(t, "acl deny bob write --topic 'orders*'", "acl allow bob read --topic t")
+	tr := parallelSecuredNode(t, "acl deny bob write --topic 'orders*'", "acl allow bob read --topic t")
 	tr.wantOutput("", "acl deny Group:staff read --topic t", 1, "no client has the principal")
 	tr.write("f.yaml", "acls:\n- {principal: 'User:bob', deny: write, topic: 'orders*', pattern: literal}\n"+
 		"- {principal: 'user:bob', allow: write, topic: t, pattern: literal}")

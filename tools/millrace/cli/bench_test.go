@@ -96,7 +96,7 @@ func TestBenchDeletesItsTopicAfterAnInterruptOrAnError(t *testing.T) {
 }
 
 func TestBenchNamesTheRightsThatItNeeds(t *testing.T) {
-	tr := securedNode(t, "user create alice --save DIR/alice.properties")
+	tr := parallelSecuredNode(t, "user create alice --save DIR/alice.properties")
 	const asAlice = lightBench + "--profile DIR/alice.properties"
 	denied := func() (output, suggestion string) {
 		t.Helper()

@@ -138,7 +138,7 @@ func TestVerbsNameTheMissingControllerAsTheCause(t *testing.T) {
 }
 
 func TestClusterStatusWarnsOfACertificateThatEndsSoon(t *testing.T) {
-	tr := securedNode(t, "security renew DIR/node1/node.pem --dir DIR --valid 5d")
+	tr := parallelSecuredNode(t, "security renew DIR/node1/node.pem --dir DIR --valid 5d")
 	tr.await("cluster status", "the certificate of listener")
 	tr.wantOutput("", "cluster status", 0, "millrace security renew", "The cluster is healthy")
 }

@@ -3,7 +3,7 @@ package cli
 import "testing"
 
 func TestProfilesAndPasswordFilesMayHaveAByteOrderMark(t *testing.T) {
-	tr := securedNode(t)
+	tr := parallelSecuredNode(t)
 	tr.write("marked.properties", "\ufeffsecurity.protocol=SSL\u200b\n")
 	tr.wantOutput("", "topic list --profile DIR/marked.properties", 1, "security.protocol")
 	tr.write("marked", "\ufeffa-long-password\rsecond line")

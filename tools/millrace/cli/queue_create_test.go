@@ -67,7 +67,7 @@ func TestQueuePurgeAndDelete(t *testing.T) {
 }
 
 func TestAProducerAndAWorkerOfAQueueNeedOneGrantEach(t *testing.T) {
-	tr := securedNode(t, "user create shop --save DIR/shop.properties", "user create resizer --save DIR/resizer.properties", "queue create jobs")
+	tr := parallelSecuredNode(t, "user create shop --save DIR/shop.properties", "user create resizer --save DIR/resizer.properties", "queue create jobs")
 	tr.run("acl allow shop produce --queue jobs")
 	tr.run("acl allow resizer consume --queue jobs")
 	tr.run("acl allow resizer alter --queue jobs")
@@ -93,7 +93,7 @@ func TestAnOrderedQueueGetsPartitionsOnlyWhileItIsEmpty(t *testing.T) {
 }
 
 func TestTheDocumentedRightsDeleteAQueueAndLesserOnesSayWhatStays(t *testing.T) {
-	tr := securedNode(t, "user create ops --save DIR/ops.properties", "queue create secret")
+	tr := parallelSecuredNode(t, "user create ops --save DIR/ops.properties", "queue create secret")
 	const asOps = " --profile DIR/ops.properties"
 	tr.wantOutput("", "queue list"+asOps, 0, "no queues that you may describe")
 	tr.wantOutput("", "queue work secret --count 1"+asOps+" -- true", 1, "acl allow ops consume --queue secret`")

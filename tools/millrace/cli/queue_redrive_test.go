@@ -79,7 +79,7 @@ func TestRedriveOfAQueueKeepsForeignDeadLetters(t *testing.T) {
 }
 
 func TestRedriveUsesOnlyTheCallersRights(t *testing.T) {
-	tr := securedNode(t, "user create alice --save DIR/alice.properties", "topic create jobs", "topic create dlq.all")
+	tr := parallelSecuredNode(t, "user create alice --save DIR/alice.properties", "topic create jobs", "topic create dlq.all")
 	tr.must("job", "produce jobs")
 	tr.must(deadLetter("jobs", 0, "null"), "produce dlq.all --format json")
 	suggestion := regexp.MustCompile("permission denied.*`millrace (acl allow .*)`")

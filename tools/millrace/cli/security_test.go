@@ -20,8 +20,13 @@ import (
 
 // inDirectory gives the transcript a directory, which command lines and output call DIR. It also holds the saved profiles.
 func (tr *transcript) inDirectory() *transcript {
+	tr.t.Setenv("XDG_CONFIG_HOME", tr.withFiles().dir)
+	return tr
+}
+
+// withFiles is inDirectory without saved profiles.
+func (tr *transcript) withFiles() *transcript {
 	tr.dir = tr.t.TempDir()
-	tr.t.Setenv("XDG_CONFIG_HOME", tr.dir)
 	tr.mask(regexp.QuoteMeta(tr.dir), "DIR")
 	tr.mask(`20\d\d-\d\d-\d\d(T[\d:]+Z)?`, "DATE")
 	return tr
@@ -45,6 +50,22 @@ func (tr *transcript) read(name string) []byte {
 // another profile. The profiles DIR/client.properties and DIR/plaintext.properties have no login.
 func securedNode(t *testing.T, setup ...string) *transcript {
 	tr := newTranscript(t, "").inDirectory()
+	t.Setenv(brokersVariable, "")
+	t.Setenv(passwordVariable, "")
+	t.Setenv(profileVariable, filepath.Join(tr.dir, adminProfile))
+	return tr.startSecured(setup)
+}
+
+// parallelSecuredNode is securedNode for a test that needs no environment variables, and names its profiles only by their paths.
+func parallelSecuredNode(t *testing.T, setup ...string) *transcript {
+	t.Parallel()
+	tr := newTranscript(t, "").withFiles()
+	tr.profile = filepath.Join(tr.dir, adminProfile)
+	return tr.startSecured(setup)
+}
+
+func (tr *transcript) startSecured(setup []string) *transcript {
+	t := tr.t
 	address := fmt.Sprintf("127.%d.%d.1:29092", 1+rand.N(250), rand.N(250))
 	tr.must("", "security init --dir DIR "+address)
 	props, err := config.ReadProperties(filepath.Join(tr.dir, "node1", "server.properties"))
@@ -54,12 +75,8 @@ func securedNode(t *testing.T, setup ...string) *transcript {
 	for _, key := range []string{"log.dirs", "ssl.keystore.location", "ssl.truststore.location"} {
 		props[key] = filepath.Join(tr.dir, "node1", props[key])
 	}
-	props["broker.heartbeat.interval.ms"] = "100" // the start waits for the heartbeats that compare the clock
 	brokertest.Start(t, props)
 	tr.write("plaintext.properties", "bootstrap.servers="+address)
-	t.Setenv(brokersVariable, "")
-	t.Setenv(passwordVariable, "")
-	t.Setenv(profileVariable, filepath.Join(tr.dir, adminProfile))
 	for _, line := range setup {
 		tr.must("", line)
 	}
@@ -210,7 +227,7 @@ func TestAProducerOfLargeRecordsLearnsWhichRightItLacks(t *testing.T) {
 
 // Each verb must succeed once the administrator has run the commands that its denials name.
 func TestADenialNamesTheCommandThatAllowsTheVerb(t *testing.T) {
-	tr := securedNode(t, "user create alice --save DIR/alice.properties", "topic create jobs --features delay").withOrders()
+	tr := parallelSecuredNode(t, "user create alice --save DIR/alice.properties", "topic create jobs --features delay").withOrders()
 	suggestion := regexp.MustCompile("permission denied.*`millrace (acl allow .*)`")
 	for _, line := range []string{
 		"produce orders", "consume orders --count 1", "consume orders --group billing", "consume orders --share workers --count 1",

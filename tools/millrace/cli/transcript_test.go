@@ -24,6 +24,7 @@ var update = flag.Bool("update", false, "rewrite the transcripts in testdata")
 type transcript struct {
 	t       *testing.T
 	brokers string
+	profile string // the default of --profile
 	dir     string // replaces DIR in command lines
 	masks   []mask
 	text    strings.Builder
@@ -86,7 +87,7 @@ func (tr *transcript) execute(ctx context.Context, in io.Reader, out, errOut io.
 	root.AddCommand(commandsFor(args)...)
 	root.AddCommand(WithClusterFlag(&cobra.Command{Use: "verify"}), WithStoreCheck(&cobra.Command{Use: "doctor"}))
 	ExplainMistakes(root)
-	tr.setBrokers(root)
+	tr.setDefaults(root)
 	root.SetArgs(args)
 	root.SetIn(in)
 	root.SetOut(out)
@@ -112,13 +113,16 @@ func commandsFor(args []string) []*cobra.Command {
 	return Commands()
 }
 
-// setBrokers sets a default that, unlike the environment, is not shared with parallel tests.
-func (tr *transcript) setBrokers(cmd *cobra.Command) {
+// setDefaults sets defaults that, unlike the environment, are not shared with parallel tests.
+func (tr *transcript) setDefaults(cmd *cobra.Command) {
 	if f := cmd.Flags().Lookup("brokers"); f != nil {
 		f.Value.Set(tr.brokers)
 	}
+	if f := cmd.Flags().Lookup("profile"); f != nil {
+		f.Value.Set(tr.profile)
+	}
 	for _, child := range cmd.Commands() {
-		tr.setBrokers(child)
+		tr.setDefaults(child)
 	}
 }
 
