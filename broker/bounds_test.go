@@ -83,7 +83,10 @@ func TestMillionsOfEmptyItemsAreNotDecoded(t *testing.T) {
 }
 
 // Kafka's kafka-topics --describe asks for the configs of all topics in one request.
-func TestTheConfigsOfManyTopicsFitInOneResponse(t *testing.T) {
+func TestTheConfigsOfManyTopicsFitInOneResponse_Long(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
 	t.Parallel()
 	output, code := inChild(t, func() { // the memory limit applies to the whole process
 		n := brokertest.New(t, []string{t.TempDir()}, nil)

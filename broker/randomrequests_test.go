@@ -59,6 +59,17 @@ func (e *edgeValues) fill(v reflect.Value) {
 
 // A panic in a handler ends the process, so no well-formed request may cause one. The seed is fixed.
 func TestRequestsWithBoundaryValuesDoNotCrashTheBroker(t *testing.T) {
+	sendBoundaryValues(t, 8)
+}
+
+func TestRequestsWithBoundaryValuesDoNotCrashTheBroker_Long(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
+	sendBoundaryValues(t, 40)
+}
+
+func sendBoundaryValues(t *testing.T, rounds int) {
 	t.Parallel()
 	n := brokertest.Start(t, nil)
 	control := n.Dial(t)
@@ -70,7 +81,6 @@ func TestRequestsWithBoundaryValuesDoNotCrashTheBroker(t *testing.T) {
 	}
 	produce(control, "orders", records(t, 3, nil))
 	apis := control.Do(kmsg.NewPtrApiVersionsRequest()).(*kmsg.ApiVersionsResponse).ApiKeys
-	const rounds = 40
 	for round := range rounds {
 		for _, api := range apis {
 			if api.ApiKey == kmsg.DeleteTopics.Int16() && round < rounds*3/4 {

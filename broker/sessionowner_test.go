@@ -81,7 +81,10 @@ func TestAUserAtItsShareIsAConditionOfTheNode(t *testing.T) {
 	}
 }
 
-func TestOneUserGetsOnlyAShareOfTheMemoryForDelegationTokens(t *testing.T) {
+func TestOneUserGetsOnlyAShareOfTheMemoryForDelegationTokens_Long(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
 	t.Parallel()
 	n := startSASL(t, "delegation.token.secret.key", "secret")
 	alice, bob := dialAs(t, n, plainAs("alice")), dialAs(t, n, plainAs("bob"))
