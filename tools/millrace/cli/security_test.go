@@ -226,7 +226,10 @@ func TestAProducerOfLargeRecordsLearnsWhichRightItLacks(t *testing.T) {
 }
 
 // Each verb must succeed once the administrator has run the commands that its denials name.
-func TestADenialNamesTheCommandThatAllowsTheVerb(t *testing.T) {
+func TestADenialNamesTheCommandThatAllowsTheVerb_Long(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
 	tr := parallelSecuredNode(t, "user create alice --save DIR/alice.properties", "topic create jobs --features delay").withOrders()
 	suggestion := regexp.MustCompile("permission denied.*`millrace (acl allow .*)`")
 	for _, line := range []string{
