@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"millrace/broker/meta"
 	"millrace/broker/share/sharestate"
 	"millrace/net/server"
 	"millrace/net/wire"
@@ -24,8 +25,8 @@ type (
 func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeShareGroupOffsetsRequest, reply func(*kmsg.DescribeShareGroupOffsetsResponse)) {
 	resp := req.ResponseKind().(*kmsg.DescribeShareGroupOffsetsResponse)
 	var keys []sharestate.Key
-	var slots []*describedSharePartition                  // for each key
-	uncleanEpochs := map[*describedSharePartition]int32{} // of the partitions whose position must be confirmed
+	var slots []*describedSharePartition // for each key
+	mustBeConfirmed := map[*describedSharePartition]bool{}
 	described, ticket := map[string]bool{}, s.ticketOf(c)
 	for _, asked := range req.Groups {
 		if asked.Topics == nil && described[asked.GroupID] { // a short request must not cause a huge response
@@ -50,8 +51,8 @@ func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeS
 				}
 				key := sharestate.Key{Group: asked.GroupID, TopicID: t.TopicID, Partition: p.Partition}
 				keys, slots = append(keys, key), append(slots, &t.Partitions[i])
-				if onlyConfirmed && topic.KeepsFor(asked.GroupID) {
-					uncleanEpochs[&t.Partitions[i]] = topic.Partitions[p.Partition].UncleanEpoch
+				if onlyConfirmed {
+					mustBeConfirmed[&t.Partitions[i]] = true
 				}
 			}
 		}
@@ -60,7 +61,7 @@ func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeS
 	s.opts.ShareState.Positions(keys, req.Version >= 1, func(positions []sharestate.Position) {
 		for i, p := range positions {
 			out := slots[i]
-			if p.StartOffset > 0 && max(p.LeaderEpoch, 0) < uncleanEpochs[out] {
+			if mustBeConfirmed[out] && awaitsMoveBack(s.opts.Image(), keys[i], p) {
 				p = sharestate.Position{StartOffset: sharestate.NoOffset, Lag: -1, Err: kerr.CoordinatorLoadInProgress}
 			}
 			out.StartOffset, out.LeaderEpoch, out.Lag = p.StartOffset, p.LeaderEpoch, p.Lag
@@ -70,6 +71,12 @@ func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeS
 		}
 		reply(resp)
 	})
+}
+
+// awaitsMoveBack reports whether p would delete records, and dates from before an unclean election.
+func awaitsMoveBack(im *meta.Image, k sharestate.Key, p sharestate.Position) bool {
+	t := im.TopicByID(k.TopicID)
+	return t.KeepsFor(k.Group) && p.StartOffset > 0 && max(p.LeaderEpoch, 0) < t.Partitions[k.Partition].UncleanEpoch
 }
 
 // shareTopicsToDescribe returns the entries of a group's response, without their positions.
