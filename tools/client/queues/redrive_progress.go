@@ -8,11 +8,12 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta/naming"
+	"millrace/tools/client/admin"
 	"millrace/tools/client/records"
 )
 
@@ -227,32 +228,21 @@ func parseProgress(offset int64, metadata string) progress {
 	return p.joined()
 }
 
-// readProgress waits for the open transactions that have offsets of the group. It names the partitions, because a request for all
-// offsets leaves out a partition whose first offset is in such a transaction.
+// readProgress waits for the open transactions that have offsets of the group.
 func readProgress(ctx context.Context, client *kgo.Client, t records.Topic) (map[int32]progress, error) {
-	all := map[int32]progress{}
-	err := records.Retry(ctx, func() error {
-		req := kmsg.NewPtrOffsetFetchRequest()
-		req.Group, req.RequireStable = RedriveGroup(t.Name), true
-		req.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: t.Name, Partitions: t.Partitions()}}
-		resp, err := req.RequestWith(ctx, client)
-		if err != nil {
-			return err
-		}
-		clear(all)
-		err = kerr.ErrorForCode(resp.ErrorCode)
-		for _, topic := range resp.Topics {
-			for _, p := range topic.Partitions {
-				err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
-				if p.Offset >= 0 {
-					all[p.Partition] = parseProgress(p.Offset, *cmp.Or(p.Metadata, new("")))
-				}
-			}
-		}
+	var partitions kadm.TopicsSet
+	partitions.Add(t.Name, t.Partitions()...)
+	var fetched kadm.Offsets
+	err := records.Retry(ctx, func() (err error) {
+		fetched, err = admin.FetchOffsets(ctx, client, RedriveGroup(t.Name), partitions, true)
 		return err
 	})
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, fmt.Errorf("read the offsets of group %s: %w", RedriveGroup(t.Name), err)
+	}
+	all := map[int32]progress{}
+	for partition, o := range fetched[t.Name] {
+		all[partition] = parseProgress(o.At, o.Metadata)
 	}
 	return all, forgetLost(ctx, client, t, all)
 }
