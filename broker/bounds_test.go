@@ -14,6 +14,7 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/brokertest"
+	"millrace/net/runtest"
 )
 
 func TestARequestOverALimitIsRefusedWithoutEffect(t *testing.T) {
@@ -84,9 +85,7 @@ func TestMillionsOfEmptyItemsAreNotDecoded(t *testing.T) {
 
 // Kafka's kafka-topics --describe asks for the configs of all topics in one request.
 func TestTheConfigsOfManyTopicsFitInOneResponse_Long(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long")
-	}
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	output, code := inChild(t, func() { // the memory limit applies to the whole process
 		n := brokertest.New(t, []string{t.TempDir()}, nil)

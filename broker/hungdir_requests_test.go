@@ -155,7 +155,7 @@ func TestAProduceThatWaitsTooLongTimesOutForThatPartitionOnly(t *testing.T) {
 func TestRequestsForAHungLogDirLeaveMemoryForTheOtherDir(t *testing.T) {
 	t.Parallel()
 	n := startTwoDirNode(t, map[string]string{
-		"log.slab.bytes": fmt.Sprint(16 << 20), "socket.request.max.bytes": fmt.Sprint(2 << 20), "log.stall.timeout.ms": "500",
+		"log.slab.bytes": fmt.Sprint(16 << 20), "socket.request.max.bytes": fmt.Sprint(2 << 20), "log.stall.timeout.ms": "2000",
 	})
 	large := batch.NewBuilder()
 	large.Add(time.Now().UnixMilli(), nil, make([]byte, 600_000))
@@ -183,7 +183,7 @@ func TestRequestsForAHungLogDirLeaveMemoryForTheOtherDir(t *testing.T) {
 
 func TestAHungLogDirDoesNotBlockMetadataChanges(t *testing.T) {
 	t.Parallel()
-	n := startTwoDirNode(t, map[string]string{"log.stall.timeout.ms": "500"})
+	n := startTwoDirNode(t, map[string]string{"log.stall.timeout.ms": "2000"})
 	c := n.Dial(t)
 	n.disk.hang()
 	del := kmsg.NewPtrDeleteTopicsRequest()

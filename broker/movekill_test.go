@@ -22,6 +22,7 @@ import (
 	"millrace/broker"
 	"millrace/broker/brokertest"
 	"millrace/broker/config"
+	"millrace/net/runtest"
 	"millrace/segment"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -39,7 +40,7 @@ func TestMain(m *testing.M) {
 		serveUntilKilled(dirs)
 		return
 	}
-	brokertest.SetParallelism()
+	runtest.SetParallelism(6)
 	os.Exit(m.Run())
 }
 
@@ -140,9 +141,7 @@ type process struct {
 
 func startProcess(t *testing.T, dirs []string, killAt int64) *process {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts a broker")
-	}
+	runtest.SkipIfShort(t)
 	// Pdeathsig is sent when the thread that has started the process ends, and the brokers of parallel tests end threads.
 	runtime.LockOSThread()
 	t.Cleanup(runtime.UnlockOSThread)
@@ -220,9 +219,7 @@ func TestAKillAtAnyStepOfAMoveLosesNothing(t *testing.T) {
 
 func TestAKillAtAnyStepOfAMoveLosesNothing_Long(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("long")
-	}
+	runtest.SkipIfShort(t)
 	killAtStepsOfAMove(t, 1)
 }
 
@@ -296,9 +293,7 @@ func TestAKillWhileMuchIsCopiedLosesNothing(t *testing.T) {
 
 func TestAKillWhileMuchIsCopiedLosesNothing_Long(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("long")
-	}
+	runtest.SkipIfShort(t)
 	killWhileMuchIsCopied(t, 8)
 }
 

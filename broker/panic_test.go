@@ -14,6 +14,7 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/brokertest"
+	"millrace/net/runtest"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -23,9 +24,7 @@ const childEnv = "BROKER_TEST_CHILD"
 // inChild runs f in a child process, as the body of the calling test, and returns the child's output and exit code.
 func inChild(t *testing.T, f func()) (output string, exitCode int) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts a broker")
-	}
+	runtest.SkipIfShort(t)
 	if os.Getenv(childEnv) != "" {
 		f()
 		os.Exit(0) // without cleanups: a broker with a locked mutex would never shut down

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"millrace/broker/brokertest"
+	"millrace/net/runtest"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -63,9 +64,7 @@ func TestRequestsWithBoundaryValuesDoNotCrashTheBroker(t *testing.T) {
 }
 
 func TestRequestsWithBoundaryValuesDoNotCrashTheBroker_Long(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long")
-	}
+	runtest.SkipIfShort(t)
 	sendBoundaryValues(t, 40)
 }
 

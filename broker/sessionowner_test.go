@@ -11,6 +11,7 @@ import (
 
 	"millrace/broker/brokertest"
 	"millrace/broker/metrics/condition"
+	"millrace/net/runtest"
 )
 
 func TestAFetchSessionServesOnlyItsPrincipalAndUsesItsShare(t *testing.T) {
@@ -82,9 +83,7 @@ func TestAUserAtItsShareIsAConditionOfTheNode(t *testing.T) {
 }
 
 func TestOneUserGetsOnlyAShareOfTheMemoryForDelegationTokens_Long(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long")
-	}
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	n := startSASL(t, "delegation.token.secret.key", "secret")
 	alice, bob := dialAs(t, n, plainAs("alice")), dialAs(t, n, plainAs("bob"))

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/net/runtest"
 	"millrace/segment"
 	"millrace/segment/batch"
 	"millrace/segment/pagecache"
@@ -57,7 +58,7 @@ func (w *watched) appendMiB(n int) {
 }
 
 func TestAConsumerThatIsBehindIsServedFromTheCacheUntilTruncation(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	h := onOne(t)
 	d, cached := withCache(h)
@@ -95,7 +96,7 @@ func TestALogWhoseFilesWereClosedKeepsItsCachedData(t *testing.T) {
 }
 
 func TestAFollowerCachesOnlyWhileItHasConsumers(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	h := onOne(t)
 	d, cached := withCache(h)

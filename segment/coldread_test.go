@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/net/runtest"
 	"millrace/segment"
 )
 
@@ -20,13 +21,13 @@ type coldFile interface {
 
 // Data that is in neither the slabs nor the page cache is read back correctly while appends continue.
 func TestColdRangesAreReadWhileTheLogIsWritten(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	readColdRangesWhileWriting(t, onTwo)
 }
 
 func TestColdRangesAreReadWhileTheLogIsWritten_Long(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	readColdRangesWhileWriting(t, onEach)
 }
 
@@ -74,13 +75,13 @@ func readColdRangesWhileWriting(t *testing.T, on runner) {
 
 // A log that was truncated and appended to does not return the old records.
 func TestColdRangesFollowATruncation(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	readColdRangesAfterTruncation(t, onTwo)
 }
 
 func TestColdRangesFollowATruncation_Long(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	readColdRangesAfterTruncation(t, onEach)
 }
 

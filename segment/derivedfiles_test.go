@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"millrace/net/runtest"
 	"millrace/segment"
 )
 
@@ -104,7 +105,7 @@ func TestAnyWrongDigitInTheLeaderEpochsIsDetected(t *testing.T) {
 }
 
 func TestAnyWrongDigitInTheLeaderEpochsIsDetected_Long(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	damageLeaderEpochs(t, 1)
 }

@@ -8,14 +8,13 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/net/runtest"
 	"millrace/segment/space"
 )
 
 // Producers were refused for a minute on a disk that was full of the space that other logs had preallocated.
 func TestOnAFullDiskIdleLogsGiveBackWhatTheyPreallocated(t *testing.T) {
-	if testing.Short() {
-		t.Skip("too slow for -short")
-	}
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	disk := &fullDisk{}
 	d := openDir(t, DirOptions{Disk: disk})

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/net/runtest"
 	"millrace/segment"
 	"millrace/segment/vfs"
 )
@@ -142,7 +143,7 @@ func (d *syncfsRecorder) Syncfs(fd int) error {
 
 // Many logs are made durable by one sync of the file system, which does not reach a partition on another disk.
 func TestSyncingManyLogsCoversTheDiskOfALinkedPartition(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	h, disk, target := inMemory(t), &syncfsRecorder{}, t.TempDir()
 	var st unix.Stat_t

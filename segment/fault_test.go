@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/net/runtest"
 	"millrace/segment"
 	"millrace/segment/batch"
 	"millrace/segment/segmenttest"
@@ -227,7 +228,7 @@ func TestManyLogsShareTheBuffers(t *testing.T) {
 }
 
 func TestDirRefusesASecondOpenAndForeignIDs(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	h := onOne(t)
 	d := h.open()

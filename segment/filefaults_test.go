@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"millrace/net/runtest"
 	"millrace/segment"
 	"millrace/segment/batch"
 	"millrace/segment/segmenttest"
@@ -118,13 +119,13 @@ func (m *writtenLog) checkOffset(l *watched, offset int64) error {
 }
 
 func TestOneDamagedFileNeverYieldsWrongRecords(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	damageFilesOfEachSeed(t, 8)
 }
 
 func TestOneDamagedFileNeverYieldsWrongRecords_Long(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	damageFilesOfEachSeed(t, 60)
 }

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/net/runtest"
 	"millrace/segment"
 	"millrace/segment/batch"
 )
@@ -91,15 +92,7 @@ func onOne(t *testing.T) *harness {
 
 // inMemory runs a test with buffered I/O, in memory if the machine has such a file system: for many small cases.
 func inMemory(t *testing.T) *harness {
-	dir := t.TempDir()
-	var st unix.Statfs_t
-	if unix.Statfs("/dev/shm", &st) != nil || int64(st.Bavail)*st.Bsize < 512<<20 {
-		t.Log("/dev/shm is missing, or too small for parallel tests") // a container has 64 MB by default
-	} else if shm, err := os.MkdirTemp("/dev/shm", "segment"); err == nil {
-		t.Cleanup(func() { os.RemoveAll(shm) })
-		dir = shm
-	}
-	return newHarness(t, combination{"pwritev2", "buffered", "direct"}, dir)
+	return newHarness(t, combination{"pwritev2", "buffered", "direct"}, runtest.MemoryDir(t))
 }
 
 // harness opens dirs and logs of one test.
@@ -461,11 +454,4 @@ func (g *gate) hold() {
 // byTime searches l with a slot of its log dir.
 func byTime(l *segment.Log) segment.TimeSearch {
 	return segment.TimeSearch{Log: l, Slot: l.Dir().NewSlot()}
-}
-
-func skipIfShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("too slow for -short")
-	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/net/runtest"
 	"millrace/segment"
 	"millrace/segment/batch"
 	"millrace/segment/journal"
@@ -233,7 +234,7 @@ func afterSuccessor(t *testing.T, h *harness, d *segment.Dir, l *watched) *watch
 
 // The journal's files are used again and again, and recovery reads no more than they hold.
 func TestJournalFilesAreRecycled(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	h := onJournal(t)
 	h.opts.JournalBytes = 64 << 10

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/net/runtest"
 	"millrace/segment"
 	"millrace/segment/batch"
 )
@@ -25,8 +26,7 @@ func TestMain(m *testing.M) {
 	}
 	// A property test opens and kills dirs many times; the command line may ask for more.
 	flag.Set("rapid.checks", "10")
-	// The tests mostly wait for the disk or for housekeeping, so the number of processors is the wrong limit.
-	flag.Set("test.parallel", "8")
+	runtest.SetParallelism(8)
 	os.Exit(m.Run())
 }
 
@@ -90,12 +90,12 @@ func appendNumbered(l *segment.Log) error {
 
 // A process killed at random has lost nothing that it said was durable, and goes on where it was.
 func TestKilledProcessLosesNothingDurable(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	killAndRecover(t, 2, 300)
 }
 
 func TestKilledProcessLosesNothingDurable_Long(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	killAndRecover(t, 6, 80)
 }
 

@@ -3,6 +3,7 @@ package segment_test
 import (
 	"testing"
 
+	"millrace/net/runtest"
 	"millrace/segment"
 	"millrace/segment/batch"
 )
@@ -43,7 +44,7 @@ func wantNext(t *testing.T, l *watched, from, base int64) {
 }
 
 func TestACopyCanBeReadThroughAGapOfBillionsOfOffsets(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		const far = 5 << 31

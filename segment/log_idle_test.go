@@ -7,11 +7,12 @@ import (
 	"testing"
 	"time"
 
+	"millrace/net/runtest"
 	"millrace/segment"
 )
 
 func TestAnIdleLogReleasesItsFilesAndPreallocatedSpace(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		d := h.open()
@@ -92,13 +93,13 @@ func TestClosingAnIdleLogBlocksNoEventLoop(t *testing.T) {
 }
 
 func TestLowFileLimitClosesLogsToOpenOthers(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	appendWithLowFileLimit(t, onTwo)
 }
 
 func TestLowFileLimitClosesLogsToOpenOthers_Long(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	appendWithLowFileLimit(t, onEach)
 }
 
@@ -138,7 +139,7 @@ func appendWithLowFileLimit(t *testing.T, on runner) {
 
 // Setting the clock back must not delay periodic work by the size of the jump.
 func TestTimersFireAfterTheClockIsSetBack(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		change func(*segment.LogConfig)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/net/runtest"
 	"millrace/net/wait"
 	"millrace/segment"
 	"millrace/segment/batch"
@@ -280,13 +281,13 @@ func TestManyAppendersShareWrites(t *testing.T) {
 }
 
 func TestBatchesLargerThanASlabAndAWrite(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	appendLargeBatches(t, onTwo)
 }
 
 func TestBatchesLargerThanASlabAndAWrite_Long(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	appendLargeBatches(t, onEach)
 }

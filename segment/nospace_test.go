@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/net/runtest"
 	"millrace/segment"
 	"millrace/segment/segmenttest"
 )
@@ -343,7 +344,7 @@ func TestASegmentThatWaitsForItsDirectoryEntryKeepsItsFile(t *testing.T) {
 // If there is no space for a segment's directory entry, later segments must not get theirs. After a crash the log would
 // otherwise begin with one of them, beyond the consumers' offsets.
 func TestSegmentsGetTheirDirectoryEntriesInOrder(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	h := onOne(t)
 	disk := &refusingDisk{suffix: "/00000000000000000001.log"}

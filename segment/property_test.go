@@ -11,6 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"millrace/net/runtest"
 	"millrace/segment"
 	"millrace/segment/batch"
 	"millrace/segment/segmenttest"
@@ -74,7 +75,7 @@ func TestLogBehavesLikeAList(t *testing.T) {
 }
 
 func TestLogBehavesLikeAList_Long(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	for range 3 { // each run has new seeds
 		t.Run("run", TestLogBehavesLikeAList)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/net/runtest"
 	"millrace/segment"
 	"millrace/segment/batch"
 	"millrace/segment/journal"
@@ -34,7 +35,7 @@ func killedWithTwoLogs(t *testing.T) (h *harness, journalFile string) {
 }
 
 func TestCorruptionInTheJournalDamagesOnlyTheLogsThatItMayHaveHit(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		at, bytes        int64
@@ -66,7 +67,7 @@ func TestCorruptionInTheJournalDamagesOnlyTheLogsThatItMayHaveHit(t *testing.T) 
 }
 
 func TestNoFlippedBitInTheLastBatchesPassesForATornWrite(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	h := inMemory(t)
 	h.cfg.SegmentBytes = 8000

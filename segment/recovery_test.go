@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/net/runtest"
 	"millrace/segment"
 	"millrace/segment/batch"
 )
@@ -21,13 +22,13 @@ import (
 // The tail is torn at each byte of the last three batches: cut off, zeroed, or overwritten with garbage. Complete batches
 // stay, the rest is truncated, and appends continue.
 func TestTornTailAtEachByteIsTruncated(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	tearTail(t, 7)
 }
 
 func TestTornTailAtEachByteIsTruncated_Long(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	tearTail(t, 1)
 }
 
@@ -320,12 +321,12 @@ func TestRecoveryReadsOnlyTheTail(t *testing.T) {
 
 // No single log has enough data for a checkpoint, but all of them together do.
 func TestRecoveryOfManyLogsReadsABoundedPart(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	recoverManyLogs(t, 4<<20, 16)
 }
 
 func TestRecoveryOfManyLogsReadsABoundedPart_Long(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	recoverManyLogs(t, 0, 1)
 }
 
@@ -543,7 +544,7 @@ func (d flushes) Fsync(fd int) error {
 // Regression: recovery trusted a time index that had reached the disk later than the offset index, and retention deleted
 // today's records together with the old ones around them.
 func TestTheLargestTimestampSurvivesAPowerFailure(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	for _, c := range []struct {
 		name   string
@@ -652,7 +653,7 @@ func TestAWrongOffsetBelowTheRecoveryPointLosesNoOtherBatch(t *testing.T) {
 
 // Recovery after a kill relies on the batch headers, and the CRC does not cover all of their fields.
 func TestOneFlippedBitAfterAKillLosesOneBatch(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	const n = 80
 	for _, c := range []struct {

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 
+	"millrace/net/runtest"
 	"millrace/segment"
 	"millrace/segment/batch"
 	"millrace/segment/segmenttest"
@@ -74,13 +75,13 @@ func replicate(t *testing.T, leader, follower *watched, maxBytes int) {
 }
 
 func TestAFollowerGetsTheSameBatchesWhateverTheSizeOfTheReads(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	replicateInReadsOfEachSize(t, 40, 14, 15_000)
 }
 
 func TestAFollowerGetsTheSameBatchesWhateverTheSizeOfTheReads_Long(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	replicateInReadsOfEachSize(t, 200, 70, 100_000)
 }
 

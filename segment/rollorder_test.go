@@ -5,12 +5,13 @@ import (
 	"testing"
 	"time"
 
+	"millrace/net/runtest"
 	"millrace/segment/segmenttest"
 )
 
 // The end of a segment is written back from the journal before later segments are sealed, however fast they roll.
 func TestRolledSegmentIsWrittenBeforeLaterOnesAreSealed(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	onEach(t, func(t *testing.T, h *harness) {
 		disk := segmenttest.NewDisk()

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/net/runtest"
 	"millrace/segment"
 	"millrace/segment/batch"
 )
@@ -358,7 +359,7 @@ func TestScrubbingKeepsToItsRateAndOutOfThePageCache(t *testing.T) {
 
 // Scrubbing reads what others append to, truncate and delete, and must not take that for damage.
 func TestScrubbingDoesNotReportConcurrentChangesAsCorruption(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	h := scrubbing(onOne(t))
 	d := h.open()

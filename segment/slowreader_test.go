@@ -3,19 +3,20 @@ package segment_test
 import (
 	"testing"
 
+	"millrace/net/runtest"
 	"millrace/segment"
 )
 
 // Slow readers that hold far more data than there is buffer memory must not block appends. They are served from the file
 // when memory is short.
 func TestSlowReadersDoNotTakeTheWritersMemory(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	appendBesideSlowReaders(t, onTwo)
 }
 
 func TestSlowReadersDoNotTakeTheWritersMemory_Long(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	appendBesideSlowReaders(t, onEach)
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"millrace/net/runtest"
 	"millrace/segment/batch"
 )
 
@@ -51,9 +52,7 @@ func TestSkipCorruptSeesDataBeforeItsWriteback(t *testing.T) {
 
 // The journal is much faster than write-back here. No append is refused, and each record is read from memory.
 func TestProducersAreSlowedToTheRateOfWriteback(t *testing.T) {
-	if testing.Short() {
-		t.Skip("too slow for -short")
-	}
+	runtest.SkipIfShort(t)
 	d := openDir(t, DirOptions{Commit: commitJournal, SlabBytes: 16 << 20, Disk: slowWrites{}})
 	var logs []*Log
 	for i := range 200 {

@@ -3,13 +3,14 @@ package segment_test
 import (
 	"testing"
 
+	"millrace/net/runtest"
 	"millrace/segment"
 )
 
 // Journaled data must survive reads, a stop and recovery, even if there is far more
 // of it than fits into memory or into the journal.
 func TestWritebackLosesNothing(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	for _, x := range []struct {
 		name    string

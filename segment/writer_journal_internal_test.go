@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"millrace/net/runtest"
 )
 
 func TestManyLogsCommitThroughASmallJournal(t *testing.T) {
-	if testing.Short() {
-		t.Skip("too slow for -short")
-	}
+	runtest.SkipIfShort(t)
 	d := openDir(t, DirOptions{SlabBytes: 256 << 20, JournalBytes: 4 << 20})
 	b, ended := oneRecord(t, 30_000), make(chan struct{}, 300)
 	for i := range cap(ended) {
@@ -37,9 +37,7 @@ func TestManyLogsCommitThroughASmallJournal(t *testing.T) {
 }
 
 func TestCommitsDoNotWaitForAStuckCheckpoint(t *testing.T) {
-	if testing.Short() {
-		t.Skip("too slow for -short")
-	}
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	for name, opts := range map[string]DirOptions{
 		"files above a group": {JournalBytes: 8 << 20},

@@ -11,6 +11,7 @@ import (
 	"millrace/broker/admin"
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
+	"millrace/net/runtest"
 )
 
 func (b *bench) metadata(version int16, change func(*kmsg.MetadataRequest), topics ...any) *kmsg.MetadataResponse {
@@ -168,9 +169,7 @@ func TestAuthorizedOperationsOnlyWhenAsked(t *testing.T) {
 }
 
 func TestMissingTopicsAreCreatedOnlyIfBothWantIt(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	runtest.SkipIfShort(t)
 	allow := func(req *kmsg.MetadataRequest) { req.AllowAutoTopicCreation = true }
 	for _, c := range []struct {
 		name    string

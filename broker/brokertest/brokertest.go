@@ -17,6 +17,7 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/config"
+	"millrace/net/runtest"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -60,7 +61,7 @@ func StartWeb(t testing.TB, web broker.Web, props map[string]string) *Node {
 // shut down when the test ends.
 func New(t testing.TB, dirs []string, props map[string]string) *Node {
 	t.Helper()
-	SkipIfShort(t)
+	runtest.SkipIfShort(t)
 	n := &Node{Dir: dirs[0], Dirs: dirs, props: map[string]string{
 		"node.id":                          "1",
 		"listeners":                        "PLAINTEXT://127.0.0.1:0",
@@ -75,13 +76,6 @@ func New(t testing.TB, dirs []string, props map[string]string) *Node {
 	t.Cleanup(n.log.detach)
 	t.Cleanup(func() { n.Stop(t) })
 	return n
-}
-
-// SkipIfShort skips a test that starts a broker, if the flag -short is set.
-func SkipIfShort(t testing.TB) {
-	if testing.Short() {
-		t.Skip("starts a broker")
-	}
 }
 
 // Set changes a static property. The change takes effect at the next start.

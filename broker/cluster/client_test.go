@@ -15,6 +15,7 @@ import (
 	"millrace/broker/cluster/transport"
 	"millrace/broker/meta"
 	"millrace/net/peer"
+	"millrace/net/runtest"
 	"millrace/net/server"
 	"millrace/replication/election"
 	"millrace/replication/isr"
@@ -155,9 +156,7 @@ func TestCatchUpDoesNotTrustAControllerWithoutAMajority(t *testing.T) {
 }
 
 func TestWipedFounderCatchesUp(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	runtest.SkipIfShort(t)
 	c := newTestCluster(t, 3, nil)
 	c.start(1, 2, 3)
 	c.create(c.nodes[2], "orders", 1, 2, 3)
@@ -172,9 +171,7 @@ func TestWipedFounderCatchesUp(t *testing.T) {
 }
 
 func TestStartOfAMisconfiguredNodeFails(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	runtest.SkipIfShort(t)
 	c := newTestCluster(t, 3, nil)
 	c.start(1, 2, 3)
 	if err := c.open(c.prepare(4, t.TempDir(), meta.NewID().String())).CatchUp(c.ctx); !errors.Is(err, peer.ErrOtherCluster) {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
+	"millrace/net/runtest"
 	"millrace/net/server"
 	"millrace/replication/election"
 	"millrace/replication/isr"
@@ -71,9 +72,7 @@ func TestControlledShutdownHandsOverLeadership(t *testing.T) {
 }
 
 func TestControlledShutdownGivesUpWithoutAQuorum(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	runtest.SkipIfShort(t)
 	c := newTestCluster(t, 1, map[string]string{"broker.heartbeat.interval.ms": "50", "broker.session.timeout.ms": "500"})
 	c.start(1, 2)
 	c.nodes[1].stop()

@@ -11,6 +11,7 @@ import (
 	"millrace/broker/controller"
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
+	"millrace/net/runtest"
 	"millrace/replication/election"
 	"millrace/replication/isr"
 )
@@ -38,9 +39,7 @@ func TestLeaderFailsOverAndRejoins(t *testing.T) {
 }
 
 func TestPreferredLeadersAreRestored(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	runtest.SkipIfShort(t)
 	c := openCluster(t, 3, map[string]string{"leader.imbalance.check.interval.seconds": "1"})
 	const partitions = 3600 // a third of them is more than one commit restores
 	c.mustCreate(topic("t", partitions, 3))
@@ -101,9 +100,7 @@ func TestLowerMinISRClearsTheELRInTheSameCommit(t *testing.T) {
 }
 
 func TestEnablingUncleanElectionElectsAndWarns(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	runtest.SkipIfShort(t)
 	c := openCluster(t, 3, map[string]string{"auto.leader.rebalance.enable": "false"})
 	c.createOn("t", []int32{2, 3}, "min.insync.replicas", "1")
 	c.kill(2, 3)
@@ -214,9 +211,7 @@ func TestSingleNodeRestartsQuietlyWithManyPartitions(t *testing.T) {
 }
 
 func TestSingleNodeRestartsQuietlyWithManyPartitions_Long(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long")
-	}
+	runtest.SkipIfShort(t)
 	restartSingleNode(t, 10)
 }
 

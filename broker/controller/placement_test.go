@@ -12,6 +12,7 @@ import (
 	"millrace/broker/controller"
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
+	"millrace/net/runtest"
 )
 
 // checkSpread checks that each of n brokers has a count, and that the counts differ by at most tolerance.
@@ -24,9 +25,7 @@ func checkSpread(t *testing.T, what string, counts map[int32]int, n, tolerance i
 }
 
 func TestPlacementIsBalancedAndRackAware(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	runtest.SkipIfShort(t)
 	for _, racks := range []string{"aaa", "aaaaa", "aaaaaa", "abc", "aabb", "aabbcc", "abcabcabc"} {
 		for _, replication := range []int16{2, 3} {
 			for _, perTopic := range []int32{1, 3, 180} {

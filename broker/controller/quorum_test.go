@@ -11,6 +11,7 @@ import (
 	"millrace/broker/controller"
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
+	"millrace/net/runtest"
 	"millrace/net/server"
 	"millrace/replication/election"
 	"millrace/replication/quorum"
@@ -127,9 +128,7 @@ func TestNextControllerContinuesAnElection(t *testing.T) {
 }
 
 func TestADeposedControllerLogsTheChangeThatMayStillTakeEffect(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	runtest.SkipIfShort(t)
 	for { // until the proposal comes before the controller misses the other voters
 		nodes := openQuorum(t)
 		c := awaitController(nodes)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"millrace/net/fair"
+	"millrace/net/runtest"
 	"millrace/net/server"
 	"millrace/net/wire"
 	"millrace/segment"
@@ -12,9 +13,7 @@ import (
 
 // After a restart no segment is open, so reading a partition needs its disk.
 func TestAFetchSkipsALogDirWhoseColdReadsAllHang(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	runtest.SkipIfShort(t)
 	f := newFixture(t, nil)
 	f.publish(t, "t", 1)()
 	appendAt(t, f.replicas.Partition("t", 0), 1)

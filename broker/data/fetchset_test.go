@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
+	"millrace/net/runtest"
 	"millrace/net/server"
 	"millrace/net/wire"
 	"millrace/net/wire/rawconn"
@@ -271,9 +272,7 @@ func TestASessionAnswersLikeAFetchWithoutOne(t *testing.T) {
 }
 
 func TestASessionAnswersLikeAFetchWithoutOne_Long(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long")
-	}
+	runtest.SkipIfShort(t)
 	compareRandomSessions(t, 6)
 }
 

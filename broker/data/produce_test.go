@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/net/runtest"
 	"millrace/net/server"
 	"millrace/net/wire"
 	"millrace/segment"
@@ -61,9 +62,7 @@ func waitsForCreation(t *testing.T, f *fixture) {
 
 // A batch of a few bytes can have a hundred records with an error each.
 func TestTheErrorsOfARequestAreBounded(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	runtest.SkipIfShort(t)
 	w := batch.NewBuilder()
 	for range 100 {
 		w.Add(time.Now().Add(2*time.Hour).UnixMilli(), nil, nil)

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/net/runtest"
 )
 
 func TestDescribeUnknownGroup(t *testing.T) {
@@ -129,9 +131,7 @@ func TestDeleteGroupsAlsoDeletesCommitsInFlight(t *testing.T) {
 }
 
 func TestNamesOfVeryManyGroupsToDelete(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	runtest.SkipIfShort(t)
 	names := make([]string, 500_000)
 	for i := range names {
 		names[i] = fmt.Sprintf("group-%06d", i)

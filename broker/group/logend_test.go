@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
+	"millrace/net/runtest"
 )
 
 // setLogEnds removes the local replicas. Each broker answers with its entry of ends, or never.
@@ -56,9 +57,7 @@ func TestOnlyAnOffsetThatHasNotRisenKeepsItsLogEpochBeyondTheEndOfATruncatedLog(
 }
 
 func TestACommitWithoutEvidenceOfTheOldLogIsComparedWithTheNewOne(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	runtest.SkipIfShort(t)
 	for _, name := range []string{"first", "later"} {
 		t.Run(name, func(t *testing.T) {
 			b := newQueueBench(t)

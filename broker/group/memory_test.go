@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/net/runtest"
 )
 
 const testMaxBytes = 2 << 20
@@ -98,9 +100,7 @@ func heapBytes() int64 {
 }
 
 func TestOneUserGetsOnlyAShareOfTheGroupsMemory(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	runtest.SkipIfShort(t)
 	for what, grow := range waysToGrow {
 		t.Run(what, func(t *testing.T) {
 			b, next := newLimitedBench(t), 0

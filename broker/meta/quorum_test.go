@@ -12,6 +12,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
+	"millrace/net/runtest"
 	"millrace/net/wait"
 	"millrace/replication/quorum"
 	"millrace/segment/segmenttest"
@@ -137,9 +138,7 @@ func (v *voters) converged(leader int32) map[int32]*meta.Image {
 }
 
 func TestThreeStoresConvergeThroughALeaderChange(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	runtest.SkipIfShort(t)
 	v := newVoters(t)
 	v.start(1, 2, 3)
 	old := v.create("gone")
@@ -163,9 +162,7 @@ func TestThreeStoresConvergeThroughALeaderChange(t *testing.T) {
 }
 
 func TestCommitEndsWhenTheQuorumIsLost(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	runtest.SkipIfShort(t)
 	v := newVoters(t)
 	v.start(1, 2, 3)
 	leader := v.create("a")

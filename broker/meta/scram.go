@@ -71,7 +71,6 @@ func (im *Image) ScramCredentials() []*UserScramCredentialRecord {
 	return sortedValues(&im.security.scram, func(a, b *UserScramCredentialRecord) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Mechanism, b.Mechanism))
 	})
-
 }
 
 func (r *UserScramCredentialRecord) apply(d *draft) error {

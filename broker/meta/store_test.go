@@ -10,6 +10,7 @@ import (
 
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
+	"millrace/net/runtest"
 	"millrace/replication/quorum"
 )
 
@@ -254,9 +255,7 @@ func TestAnOldImageStaysAsItWas(t *testing.T) {
 }
 
 func TestFailedCommitLeavesTheImage(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	runtest.SkipIfShort(t)
 	failure := errors.New("no space")
 	for _, c := range []struct {
 		name      string

@@ -17,6 +17,7 @@ import (
 	"millrace/broker/schema"
 	"millrace/broker/schema/formats"
 	"millrace/broker/selector"
+	"millrace/net/runtest"
 	"millrace/segment/batch"
 )
 
@@ -225,9 +226,7 @@ func setTo[T any](field *T, s schema.Schema) (ok bool) {
 }
 
 func TestAFilterGivesOneAnswerForOnePayloadOrTheVersionIsRefused(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	runtest.SkipIfShort(t)
 	for language, generate := range map[schema.Type]func(*generator) pair{
 		schema.Avro:     func(g *generator) pair { return g.avroRecord(2) },
 		schema.Protobuf: (*generator).protobufSchema,

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/net/runtest"
 	"millrace/replication/election"
 	"millrace/replication/isr"
 )
@@ -30,9 +31,7 @@ func (b *testBroker) awaitReport(damaged bool) faultReport {
 }
 
 func TestDamageFoundByARetryIsReportedBeforeTheReplicaTakesARole(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	runtest.SkipIfShort(t)
 	c := newCluster(t, 2, 1)
 	c.createT(1, 2)
 	leader, b := c.brokers[1], c.brokers[2]

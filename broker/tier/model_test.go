@@ -25,6 +25,7 @@ import (
 	"millrace/broker/tier/format"
 	"millrace/broker/tier/state"
 	"millrace/broker/tier/store"
+	"millrace/net/runtest"
 	"millrace/replication"
 	"millrace/replication/election"
 	"millrace/replication/isr"
@@ -267,9 +268,7 @@ func TestEveryKeptBackupIsIntactAfterEverySweep(t *testing.T) {
 }
 
 func TestEveryKeptBackupIsIntactAfterEverySweep_Long(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long")
-	}
+	runtest.SkipIfShort(t)
 	checkBackupsAndSweeps(t)
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
+	"millrace/net/runtest"
 	"millrace/replication/isr"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -257,9 +258,7 @@ func TestRandomFaultsLeaveEveryTransactionWholeAndEnded(t *testing.T) {
 }
 
 func TestRandomFaultsLeaveEveryTransactionWholeAndEnded_Long(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long")
-	}
+	runtest.SkipIfShort(t)
 	runRandomFaults(t, 200)
 }
 

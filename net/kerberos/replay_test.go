@@ -4,12 +4,12 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"millrace/net/runtest"
 )
 
 func TestAFloodCannotMakeTheCacheAcceptAReplay(t *testing.T) {
-	if testing.Short() {
-		t.Skip("too slow for -short")
-	}
+	runtest.SkipIfShort(t)
 	for name, flooder := range map[string]func(i int) string{
 		"of the same client": func(int) string { return "alice" },
 		"of another client":  func(int) string { return "eve" },

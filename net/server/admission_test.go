@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"millrace/net/certs/certstest"
+	"millrace/net/runtest"
 	"millrace/net/wait"
 )
 
@@ -54,7 +55,7 @@ func forBothTransports(t *testing.T, name string, test func(*testing.T)) {
 }
 
 func TestNodesHaveAReserveThatClientsCannotHold(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	const reserve = 40
 	for name, o := range map[string]Options{

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/net/runtest"
 	"millrace/net/wait"
 )
 
@@ -51,7 +52,7 @@ func TestOnlyAnIdleConnectionIsClosedAtOnce(t *testing.T) {
 }
 
 func TestAClientThatKeepsSendingCannotDelayAShutdown(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	s := startServer(t, Options{Handler: echo})
 	c := dial(t, s)
 	c.send(requestFrame(0, 1, nil))
@@ -116,7 +117,7 @@ func TestNoRequestStartsDuringAShutdown(t *testing.T) {
 
 // The client has more responses than fit into the socket, and reads none.
 func TestAClientThatReadsNothingCannotDelayAShutdown(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	s := startServer(t, Options{Handler: handlerFunc(func(r *Request) { respond(r, make([]byte, len(r.Body)*(20<<20))) })})
 	c := dial(t, s)
 	c.send(requestFrame(0, 1, nil))

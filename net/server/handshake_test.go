@@ -15,6 +15,7 @@ import (
 
 	"millrace/net/certs"
 	"millrace/net/certs/certstest"
+	"millrace/net/runtest"
 	"millrace/net/tlsconf"
 	"millrace/net/wait"
 )
@@ -108,12 +109,12 @@ func memoryInUse() int {
 }
 
 func TestStalledHandshakesTakeBoundedMemoryAndLockNobodyOut(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	stallHandshakes(t, 1250, 8<<20)
 }
 
 func TestStalledHandshakesTakeBoundedMemoryAndLockNobodyOut_Long(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	stallHandshakes(t, 5000, 32<<20)
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/net/runtest"
 	"millrace/net/wait"
 )
 
@@ -22,7 +23,7 @@ import (
 // stop in mid-response and reset. Whole responses must be right to the byte, every
 // reference must come back once, and nothing may stay behind.
 func TestHostileClients(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	const size = 8 << 20
 	h := &rangeServer{f: patternFile(t, size), mem: make([]byte, size), sndbuf: 64 << 10}
 	for i := range h.mem {

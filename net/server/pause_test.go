@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/net/runtest"
 	"millrace/net/wait"
 )
 
@@ -154,7 +155,7 @@ func (s *shortage) short() bool {
 
 // A consumer that is busy for minutes with what it has read leaves the next response in the socket meanwhile.
 func TestAStalledReaderIsKeptUntilItsMemoryIsNeeded(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	const size = 64 << 20
 	var memory shortage
 	p := newParked()

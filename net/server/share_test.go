@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/net/runtest"
 	"millrace/net/wait"
 	"millrace/net/wire"
 )
@@ -46,7 +47,7 @@ func awaitQuiet(t *testing.T, s *Server) {
 }
 
 func TestTwoUsersCannotTakeTheRequestMemoryOfAThird(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	const budget = 32 << 20
 	large, small := requestFrame(0, neverAnswered, make([]byte, 4<<20)), requestFrame(12, neverAnswered, make([]byte, 60<<10))
 	for name, tc := range map[string]struct {

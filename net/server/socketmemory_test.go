@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/net/runtest"
 	"millrace/net/wait"
 )
 
@@ -30,12 +31,12 @@ func queuedOnPort(t *testing.T, addr string) (total int64) {
 }
 
 func TestClientsThatDoNotReadHoldLittleKernelMemory(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	askWithoutReading(t, 20)
 }
 
 func TestClientsThatDoNotReadHoldLittleKernelMemory_Long(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	askWithoutReading(t, 60)
 }
 
@@ -67,7 +68,7 @@ func askWithoutReading(t *testing.T, clients int64) {
 }
 
 func TestSlowReadersAreNotClosedForSocketMemory(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	const limit, clients, size = 32 << 20, 60, 1 << 20
 	s := startServer(t, Options{Handler: queueHandler{size}, MaxSocketBytes: limit, MaxOutputBytes: 1 << 30})
 	var all []*client
@@ -83,7 +84,7 @@ func TestSlowReadersAreNotClosedForSocketMemory(t *testing.T) {
 }
 
 func TestPausedClientsHoldLittleKernelMemory(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	const limit, clients = 1 << 20, 40
 	s := startServer(t, Options{Handler: handlerFunc(func(*Request) {}), MaxSocketBytes: limit, MaxConnRequests: 1})
 	var addr string

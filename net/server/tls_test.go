@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/net/certs/certstest"
+	"millrace/net/runtest"
 	"millrace/net/tlsconf"
 	"millrace/net/wait"
 )
@@ -34,7 +35,7 @@ func serverContext(t testing.TB, ca *certstest.Authority, clientAuth string) *tl
 
 // Framing, reply order, budgets, deadlines, cold reads and shutdown must not depend on the transport.
 func TestTheSameBehaviourOverTLS(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	for _, test := range []func(*testing.T){
 		TestEchoesFramesOfEachSize, TestFramesInPiecesOfAnySize, TestLargeMemoryResponses,
 		TestRepliesGoOutInRequestOrder, TestRepliesBeforeAFailureAreSent, TestRepliesBeforeARefusedFrameAreSent,

@@ -4,6 +4,8 @@ import (
 	"crypto/tls"
 	"strings"
 	"testing"
+
+	"millrace/net/runtest"
 )
 
 // loadShape loads stores of testdata/shapes, with more settings as shapes.tsv writes them.
@@ -35,9 +37,7 @@ func connectShape(keys, trust, more, clientKeys string) (principal string, err e
 }
 
 func TestStoresWorkInTheShapesThatKeytoolAndOpenSSLMake(t *testing.T) {
-	if testing.Short() {
-		t.Skip("too slow for -short")
-	}
+	runtest.SkipIfShort(t)
 	for line := range strings.Lines(read(t, "testdata/shapes/shapes.tsv")) {
 		if strings.HasPrefix(line, "#") {
 			continue

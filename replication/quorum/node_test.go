@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/net/runtest"
 	"millrace/segment"
 	"millrace/segment/segmenttest"
 )
@@ -166,7 +167,7 @@ func (r *rig) settle() {
 }
 
 func TestThreeNodesKeepTheirCommitsThroughFailoverAndRestart(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	r := newRig(t, 3)
 	r.snapshotBytes = 1000
 	r.start(2, 1, 0)
@@ -190,7 +191,7 @@ func TestThreeNodesKeepTheirCommitsThroughFailoverAndRestart(t *testing.T) {
 }
 
 func TestANodeWhoseMetadataLogWasRemovedRejoins(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	r := newRig(t, 3)
 	r.start(0, 1, 2)
 	r.settle()
@@ -205,7 +206,7 @@ func TestANodeWhoseMetadataLogWasRemovedRejoins(t *testing.T) {
 }
 
 func TestALeaderWhoseLogDirFailsStopsAndAnotherCommits(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	r := newRig(t, 3)
 	r.start(0, 1, 2)
 	r.settle()

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"millrace/net/runtest"
 )
 
 var (
@@ -21,7 +23,7 @@ func TestSimulation(t *testing.T) {
 }
 
 func TestSimulation_Long(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	simulateSeeds(t, 12)
 }
 
@@ -154,12 +156,5 @@ func (c *cluster) otherFault(n *simNode) {
 		for _, n := range c.nodes {
 			n.diskFrozen, n.tasksFrozen = n.expectedStop != nil, false
 		}
-	}
-}
-
-func skipIfShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("too slow for -short")
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"millrace/net/runtest"
 	"millrace/segment"
 	"millrace/segment/batch"
 	"millrace/segment/dirmeta"
@@ -111,7 +112,7 @@ func TestStorageHoldsWhatTheSimulatedDiskHolds(t *testing.T) {
 }
 
 func TestAPowerLossLeavesEveryCompletedWriteAndAtMostOneMore(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	root := t.TempDir()
 	recorder, err := segmenttest.NewRecorder(root)
 	if err != nil {

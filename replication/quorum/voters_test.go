@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"millrace/net/runtest"
 )
 
 // ask makes a change of the voters as a controller would: on the current leader, until it is accepted or refused.
@@ -146,12 +148,12 @@ func TestAnAddedVoterThatIsWipedBecomesAVoterAgain(t *testing.T) {
 
 // The harness checks after every event that each epoch has one leader, and that all nodes apply the same batches.
 func TestVotersChangeDuringFaults(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	changeVotersDuringFaults(t, *seedCount)
 }
 
 func TestVotersChangeDuringFaults_Long(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	changeVotersDuringFaults(t, 12)
 }
 

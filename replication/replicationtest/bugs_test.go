@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"millrace/net/runtest"
 	"millrace/replication/election"
 	"millrace/replication/isr"
 )
@@ -68,12 +69,12 @@ var rareBugs = []plantedBug{
 }
 
 func TestPlantedBugsAreFound(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	findBugs(t, plantedBugs)
 }
 
 func TestPlantedBugsAreFound_Long(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	findBugs(t, rareBugs)
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/net/runtest"
 	"millrace/replication/isr"
 )
 
@@ -60,13 +61,13 @@ func (s scope) explore(h hooks) (states int, err error) {
 }
 
 func TestEveryStateOfASmallScope(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	exploreScopes(t, true)
 }
 
 func TestEveryStateOfASmallScope_Long(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	exploreScopes(t, false)
 }
@@ -123,7 +124,7 @@ func TestTheExplorationFindsTheFaultsOfFormerRules(t *testing.T) {
 }
 
 func TestTheExplorationFindsTheFaultsOfFormerRules_Long(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	exploreFormerRules(t, rarelyWrongRules)
 }

@@ -5,6 +5,8 @@ import (
 	"flag"
 	"reflect"
 	"testing"
+
+	"millrace/net/runtest"
 )
 
 var (
@@ -13,12 +15,12 @@ var (
 )
 
 func TestSimulation(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	simulate(t, *seeds)
 }
 
 func TestSimulation_Long(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	simulate(t, 300)
 }
 
@@ -50,7 +52,7 @@ func TestASeedReplaysExactly(t *testing.T) {
 }
 
 func TestASeedReplaysExactly_Long(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	replaySeeds(t, 10)
 }
 
@@ -66,12 +68,5 @@ func replaySeeds(t *testing.T, seeds uint64) {
 		if stats[0] != stats[1] || !bytes.Equal(traces[0].Bytes(), traces[1].Bytes()) {
 			t.Errorf("two runs of seed %d differ", seed)
 		}
-	}
-}
-
-func skipIfShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("too slow for -short")
 	}
 }

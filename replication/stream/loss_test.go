@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"millrace/net/peer"
+	"millrace/net/runtest"
 	"millrace/net/wait"
 	"millrace/replication/isr"
 )
@@ -32,7 +33,7 @@ func TestCopyContinuesAfterCutConnections(t *testing.T) {
 }
 
 func TestSilenceInOneDirectionIsLostOnBothSides(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	for _, direction := range []string{"to leader", "to follower", "to leader with TLS"} {
 		t.Run(direction, func(t *testing.T) {
 			p := newPair(t, "none")
@@ -77,7 +78,7 @@ func TestPauseOfThisProcessIsOneTick(t *testing.T) {
 }
 
 func TestDialingStopsWithoutSubscriptions(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	p := newPair(t, "none")
 	p.dialAddr = listen(t, func(c net.Conn) { c.Close() })
 	_, f := p.add(0)
@@ -149,7 +150,7 @@ func TestNewStreamReplacesTheOldOne(t *testing.T) {
 }
 
 func TestFollowerThatDoesNotReadCannotHoldMemory(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	p := newPair(t, "none")
 	p.shortenTicks()
 	l, _ := p.add(0)

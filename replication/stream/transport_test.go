@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"millrace/net/handoff"
+	"millrace/net/runtest"
 	"millrace/net/wait"
 	"millrace/replication/isr"
 	"millrace/segment"
@@ -146,7 +147,7 @@ func TestMessagesForUnknownPartitionsAreDropped(t *testing.T) {
 }
 
 func TestHungLogDirUsesOnlyItsOwnCredit(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	const window = 1 << 20
 	p := newPair(t, "none")
 	p.shortenTicks()
@@ -181,7 +182,7 @@ func awaitKeepAlives(p *pair, n int64) {
 }
 
 func TestHungReadDelaysNoOtherPartition(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	p := newPair(t, "none")
 	p.shortenTicks()
 	hung, hungFollower := p.add(0)
@@ -249,7 +250,7 @@ func TestFailedReadIsRetried(t *testing.T) {
 }
 
 func TestBatchLargerThanEveryLimit(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	p := newPair(t, "s2")
 	p.follower.limits.tailWindow, p.follower.limits.catchUpWindow = 1000, 1000
 	l, f := p.add(0)
@@ -265,7 +266,7 @@ func TestBatchLargerThanEveryLimit(t *testing.T) {
 }
 
 func TestRealLogIsCopiedFromFilesAndSlabs(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	t.Run("plaintext", func(t *testing.T) { copyRealLog(t, false) })
 	t.Run("TLS", func(t *testing.T) { copyRealLog(t, true) })
 }
@@ -306,7 +307,7 @@ func copyRealLog(t *testing.T, encrypted bool) {
 }
 
 func TestTenThousandSubscriptions(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	p := newPair(t, "auto")
 	leaders, followers := make([]*testLeader, 10_000), make([]*testFollower, 10_000)
 	for i := range leaders {
@@ -408,12 +409,5 @@ func TestFramesDoNotAllocate(t *testing.T) {
 	}
 	if n := testing.AllocsPerRun(200, newRoundTrip(t, 1000)); n > allowed {
 		t.Fatalf("%v allocations for 16 frames", n)
-	}
-}
-
-func skipIfShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("too slow for -short")
 	}
 }

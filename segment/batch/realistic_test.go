@@ -12,6 +12,8 @@ import (
 
 	"github.com/klauspost/compress/s2"
 	"github.com/klauspost/compress/zstd"
+
+	"millrace/net/runtest"
 )
 
 // The logs in testdata/realistic were fetched from Apache Kafka 4.4 after librdkafka 2.16, the Java producer and
@@ -110,9 +112,7 @@ func TestDecompressionDoesNotDependOnTheBuffer(t *testing.T) {
 
 // Streaming encoders, such as those of Java and librdkafka, do not put the content size in the frame.
 func TestZstdStreamsOfManyBlocksAtEveryRatio(t *testing.T) {
-	if testing.Short() {
-		t.Skip("too slow for -short")
-	}
+	runtest.SkipIfShort(t)
 	json := uncompressedRecords(t, realisticBatches(t, "java", Gzip)[0])
 	random := rand.NewChaCha8([32]byte{})
 	for _, ratio := range []int{1, 3, 5, 17, 70, 300, 1000} {

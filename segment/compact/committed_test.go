@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 	"pgregory.net/rapid"
 
+	"millrace/net/runtest"
 	"millrace/segment"
 	"millrace/segment/batch"
 )
@@ -19,7 +20,7 @@ import (
 // TestCommittedReadsFollowTheirModel interleaves transactions with everything that changes a log. The last stable offset
 // and what a read_committed consumer sees must follow from the list of appended batches.
 func TestCommittedReadsFollowTheirModel(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	root, runs := t.TempDir(), 0
 	rapid.Check(t, func(rt *rapid.T) {
 		runs++

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/net/runtest"
 	"millrace/segment"
 )
 
@@ -74,18 +75,18 @@ func (d *tracingDisk) Fallocate(fd int, off, size int64) error {
 // A process that is killed between any two steps of a pass, and again between any two steps of the recovery after it,
 // leaves a log with nothing missing and nothing brought back.
 func TestKilledAtEachStepOfASwap(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	killDuringSwap(t, 3, 29)
 }
 
 func TestKilledAtEachStepOfASwap_Long(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	killDuringSwap(t, 1, 1)
 }
 
 // killDuringSwap kills at one in passStride steps of the pass, and at one in recoveryStride steps of the recoveries.
 func killDuringSwap(t *testing.T, passStride, recoveryStride int) {
-	root := memoryDir(t)
+	root := runtest.MemoryDir(t)
 	h := newHarness(t, "auto", filepath.Join(root, "log"))
 	disk := &tracingDisk{}
 	h.opts.Disk = disk
@@ -121,15 +122,6 @@ func killDuringSwap(t *testing.T, passStride, recoveryStride int) {
 	for i := 0; i < images; i += passStride {
 		reopenAtEachStep(t, filepath.Join(root, fmt.Sprint(i+1)), want, killAgain)
 	}
-}
-
-// memoryDir is a directory in memory if the machine has a file system there.
-func memoryDir(t *testing.T) string {
-	if dir, err := os.MkdirTemp("/dev/shm", "compact"); err == nil {
-		t.Cleanup(func() { os.RemoveAll(dir) })
-		return dir
-	}
-	return t.TempDir()
 }
 
 // reopenAtEachStep opens an image, and images of each step of that for which killAgain returns true.
@@ -275,7 +267,7 @@ func TestFailuresLeaveTheLogAsItIs(t *testing.T) {
 
 // A committed swap cannot be undone. Its renames may need a block on a full disk, so the swap waits for space.
 func TestASwapWaitsForSpace(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	h := newHarness(t, "direct", t.TempDir())
 	disk, tried := &tracingDisk{}, map[string]int{}
 	h.opts.Disk = disk

@@ -333,10 +333,3 @@ func (h *harness) files(suffix string) (names []string) {
 func byTime(l *segment.Log) segment.TimeSearch {
 	return segment.TimeSearch{Log: l, Slot: l.Dir().NewSlot()}
 }
-
-func skipIfShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("too slow for -short")
-	}
-}

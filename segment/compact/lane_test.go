@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"millrace/net/runtest"
 	"millrace/segment"
 	"millrace/segment/batch"
 )
@@ -26,7 +27,7 @@ func (s slowSlot) Do(b batch.Batch, f func(int) error) error {
 }
 
 func TestAHighlyCompressedLogDoesNotBlockOtherLogs(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	const valueBytes, bombs = 8 << 20, 36
 	h := newHarness(t, "buffered", t.TempDir())
 	ctx, resume := context.WithCancel(t.Context())

@@ -12,6 +12,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"millrace/net/runtest"
 	"millrace/segment"
 	"millrace/segment/batch"
 )
@@ -22,7 +23,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestLogsMatchTheirModels_Long(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	for range 4 { // each run has new seeds
 		t.Run("compaction", TestCompactedLogMatchesItsModel)
 		t.Run("committed reads", TestCommittedReadsFollowTheirModel)
@@ -32,7 +33,7 @@ func TestLogsMatchTheirModels_Long(t *testing.T) {
 // TestCompactedLogMatchesItsModel appends records, tombstones and transactions, compacts with tiny offset maps, restarts and
 // kills in random order, and compares with a list and a map in memory.
 func TestCompactedLogMatchesItsModel(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	for _, mode := range []string{"direct", "buffered"} {
 		t.Run(mode, func(t *testing.T) {
 			root, runs := t.TempDir(), 0

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/net/runtest"
 	"millrace/segment"
 	"millrace/segment/batch"
 )
@@ -18,12 +19,12 @@ import (
 // Readers that go through the log again and again while it is compacted under them meet no error, see offsets rise, and
 // reach the end with the newest value of each key. So do look-ups by time.
 func TestReadersDoNotNoticeCompaction(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	readDuringCompaction(t, 2)
 }
 
 func TestReadersDoNotNoticeCompaction_Long(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	readDuringCompaction(t, 4)
 }
 

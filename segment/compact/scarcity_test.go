@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/net/runtest"
 	"millrace/segment"
 	"millrace/segment/batch"
 	"millrace/segment/segmenttest"
@@ -131,12 +132,12 @@ func (l *scarceLog) check(t *testing.T, from *segment.Log, end int64) {
 
 // Acknowledged records survive ENOSPC in any operation and a kill at any point. Work resumes when there is space.
 func TestNothingIsLostOnADiskThatIsFullNowAndThen(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	scarcityRounds(t, 1)
 }
 
 func TestNothingIsLostOnADiskThatIsFullNowAndThen_Long(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	scarcityRounds(t, 4)
 }
 
@@ -148,7 +149,7 @@ func scarcityRounds(t *testing.T, rounds int) {
 }
 
 func scarcity(t *testing.T, rnd *rand.Rand, round int) {
-	h := newHarness(t, []string{"auto", "buffered"}[rnd.IntN(2)], filepath.Join(memoryDir(t), "log"))
+	h := newHarness(t, []string{"auto", "buffered"}[rnd.IntN(2)], filepath.Join(runtest.MemoryDir(t), "log"))
 	disk := &scarceDisk{Disk: segmenttest.NewDisk()}
 	h.opts.Disk, h.opts.Engine, h.opts.JournalBytes, h.opts.CheckpointBytes = disk, "auto", 256<<10, 64<<10
 	h.opts.RetentionCheckInterval = 100 * time.Millisecond
@@ -234,7 +235,7 @@ func scarcity(t *testing.T, rnd *rand.Rand, round int) {
 	}
 	disk.Halt()
 	disk.changes.Lock()
-	killed := filepath.Join(memoryDir(t), "killed")
+	killed := filepath.Join(runtest.MemoryDir(t), "killed")
 	image(t, h.opts.Path, killed)
 	disk.changes.Unlock()
 	disk.Resume()

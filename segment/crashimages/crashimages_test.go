@@ -10,6 +10,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"millrace/net/runtest"
 )
 
 var (
@@ -20,38 +22,29 @@ var (
 	replay      = flag.String("replay", "", "check the image in this file, left by a failure, again")
 )
 
-// tempDir is in memory if the machine has such a file system.
-func tempDir(t *testing.T) string {
-	if dir, err := os.MkdirTemp("/dev/shm", "crashimages"); err == nil {
-		t.Cleanup(func() { os.RemoveAll(dir) })
-		return dir
-	}
-	return t.TempDir()
-}
-
 // No crash loses what was acknowledged, brings back what was deleted, or keeps a log from opening.
 func TestCrashImages(t *testing.T) {
 	if *replay != "" {
-		events, err := Replay(*replay, tempDir(t))
+		events, err := Replay(*replay, runtest.MemoryDir(t))
 		t.Logf("\n%s", events)
 		if err != nil {
 			t.Error(err)
 		}
 		return
 	}
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	checkImages(t, *images)
 }
 
 func TestCrashImages_Long(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	checkImages(t, 1000)
 }
 
 func checkImages(t *testing.T, images int) {
 	begun := time.Now()
 	counts, err := Run(Options{
-		Images: images, Seed: *seed, Dir: tempDir(t), Workers: runtime.GOMAXPROCS(0), Scenario: *scenario, Independent: *independent,
+		Images: images, Seed: *seed, Dir: runtest.MemoryDir(t), Workers: runtime.GOMAXPROCS(0), Scenario: *scenario, Independent: *independent,
 	})
 	total := 0
 	for _, name := range slices.Sorted(maps.Keys(counts)) {
@@ -72,12 +65,5 @@ func checkImages(t *testing.T, images int) {
 	}
 	if total < images {
 		t.Errorf("%d images, want %d", total, images)
-	}
-}
-
-func skipIfShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("too slow for -short")
 	}
 }

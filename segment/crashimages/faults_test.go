@@ -8,11 +8,12 @@ import (
 	"strings"
 	"testing"
 
+	"millrace/net/runtest"
 	"millrace/segment"
 )
 
 func TestManyImagesOfEachShortRun_Long(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	for _, test := range []func(*testing.T){
 		TestCrashInTruncationLeavesNoCorruption,
 		TestARecreatedTopicHasNoOldRecordsAfterACrash,
@@ -34,7 +35,7 @@ func sample(t *testing.T, script func(w *world)) {
 
 func sampleAfter(t *testing.T, before func(path string), script func(w *world)) {
 	t.Helper()
-	c := &checker{scenario: t.Name(), seed: 1, dir: tempDir(t), customScript: script, prepare: before, seen: map[uint64]bool{}}
+	c := &checker{scenario: t.Name(), seed: 1, dir: runtest.MemoryDir(t), customScript: script, prepare: before, seen: map[uint64]bool{}}
 	limit := nestedEvery // enough for one crash during a recovery
 	if strings.Contains(t.Name(), "_Long/") {
 		limit = 1000

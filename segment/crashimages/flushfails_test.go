@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/net/runtest"
 	"millrace/segment"
 	"millrace/segment/segmenttest"
 )
@@ -78,12 +79,12 @@ func (d *failingFlush) Syncfs(fd int) error {
 //
 // It tries a sample of the flushes, and `make test SUITE=crash-images` all of them.
 func TestAFlushThatFailsOnceLosesNothing(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	failFlushes(t, *flushStride)
 }
 
 func TestAFlushThatFailsOnceLosesNothing_Long(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	failFlushes(t, 16)
 }
 
@@ -92,7 +93,7 @@ func failFlushes(t *testing.T, stride int) {
 	for i, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
-			dir := tempDir(t)
+			dir := runtest.MemoryDir(t)
 			total, failed := 0, 0
 			for n := 1 + (*flushPhase+i)%cmp.Or(stride, earlyFlushes); ; n += stride {
 				c := &checker{scenario: s.name, seed: *seed - 1 + uint64(i+n), dir: filepath.Join(dir, fmt.Sprint(n)), seen: map[uint64]bool{}, syncsRecovered: true}
@@ -124,12 +125,12 @@ func failFlushes(t *testing.T, stride int) {
 
 // Data that a failed flush has left only in the page cache must reach the disk before the next start relies on it.
 func TestStartupRewritesDataAfterAFailedFlush(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	restartAfterFailedFlushes(t, 10)
 }
 
 func TestStartupRewritesDataAfterAFailedFlush_Long(t *testing.T) {
-	skipIfShort(t)
+	runtest.SkipIfShort(t)
 	restartAfterFailedFlushes(t, 1)
 }
 
@@ -158,7 +159,7 @@ func restartAfterFailedFlushes(t *testing.T, stride int) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for n := 1 + *flushPhase%stride; ; n += stride {
-				c := &checker{scenario: name, seed: 8, dir: tempDir(t), seen: map[uint64]bool{}, syncsRecovered: true, customScript: func(w *world) {
+				c := &checker{scenario: name, seed: 8, dir: runtest.MemoryDir(t), seen: map[uint64]bool{}, syncsRecovered: true, customScript: func(w *world) {
 					w.open()
 					script(w)
 					w.closeCleanly()

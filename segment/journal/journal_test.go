@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 	"pgregory.net/rapid"
 
+	"millrace/net/runtest"
 	"millrace/segment/journal"
 )
 
@@ -99,9 +100,7 @@ func equal(a, b []journal.Entry) bool {
 
 // Whatever is written comes back, in order, until it is recycled; what was recycled never does.
 func TestEntriesComeBackUntilTheyAreRecycled(t *testing.T) {
-	if testing.Short() {
-		t.Skip("too slow for -short")
-	}
+	runtest.SkipIfShort(t)
 	root := t.TempDir()
 	runs := 0
 	rapid.Check(t, func(rt *rapid.T) {
@@ -390,9 +389,7 @@ func TestATornGroupIsNotMistakenForACorruptOne(t *testing.T) {
 
 // Any flipped bit in a group is reported and repaired, and no entry is lost.
 func TestAFlippedBitIsRepaired(t *testing.T) {
-	if testing.Short() {
-		t.Skip("too slow for -short")
-	}
+	runtest.SkipIfShort(t)
 	for groups := 1; groups <= 2; groups++ {
 		x := newTester(t, t.TempDir(), 16<<10)
 		if err := x.j.Prepare(anySize); err != nil {

@@ -3,6 +3,8 @@ package producer
 import (
 	"errors"
 	"testing"
+
+	"millrace/net/runtest"
 )
 
 func TestInventedProducersOfManyLogsStayWithinTheBudget(t *testing.T) {
@@ -65,9 +67,7 @@ func TestLogsThatAreFilledOneAfterAnotherStayWithinTheBudget(t *testing.T) {
 }
 
 func TestLogsThatAreFilledOneAfterAnotherStayWithinTheBudget_Long(t *testing.T) {
-	if testing.Short() {
-		t.Skip("too slow for -short")
-	}
+	runtest.SkipIfShort(t)
 	fillLogsInTurn(t, 100_000, 500)
 }
 

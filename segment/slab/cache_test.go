@@ -6,6 +6,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"millrace/net/runtest"
 )
 
 // stored is a parked slab with known content.
@@ -211,9 +213,7 @@ func TestDataBesideTheSlabOfAnIdleLogIsKept(t *testing.T) {
 }
 
 func TestDataBesideTheSlabOfAnIdleLogIsKept_Long(t *testing.T) {
-	if testing.Short() {
-		t.Skip("too slow for -short")
-	}
+	runtest.SkipIfShort(t)
 	storeBesideIdleSlab(t, 64)
 }
 

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/net/runtest"
 )
 
 // writerDir has the tests' program write there until it is killed.
@@ -42,6 +44,9 @@ func writeUntilKilled(dir string) error {
 		return err
 	}
 	fd, err := unix.Open(filepath.Join(dir, "f"), unix.O_RDWR|unix.O_CREAT|unix.O_DIRECT, 0o644)
+	if err == unix.EINVAL { // tmpfs before Linux 6.6
+		fd, err = unix.Open(filepath.Join(dir, "f"), unix.O_RDWR|unix.O_CREAT, 0o644)
+	}
 	if err != nil {
 		return err
 	}
@@ -82,16 +87,12 @@ func writeUntilKilled(dir string) error {
 // The kernel completes the writes of a killed process. They must end before the next process gets the lock, or they would
 // overwrite its data.
 func TestTheLockOfAKilledProcessIsFreeAfterItsWrites(t *testing.T) {
-	if testing.Short() {
-		t.Skip("too slow for -short")
-	}
+	runtest.SkipIfShort(t)
 	killWriters(t, 1)
 }
 
 func TestTheLockOfAKilledProcessIsFreeAfterItsWrites_Long(t *testing.T) {
-	if testing.Short() {
-		t.Skip("too slow for -short")
-	}
+	runtest.SkipIfShort(t)
 	killWriters(t, 5)
 }
 
@@ -158,6 +159,9 @@ func TestAClosedEngineHasReleasedTheLock(t *testing.T) {
 func sum(t *testing.T, path string) (s [sha256.Size]byte) {
 	t.Helper()
 	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_DIRECT, 0)
+	if errors.Is(err, unix.EINVAL) {
+		f, err = os.Open(path)
+	}
 	if err != nil {
 		t.Fatal(err)
 	}

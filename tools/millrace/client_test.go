@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"millrace/broker/brokertest"
+	"millrace/net/runtest"
 )
 
 // shell runs scripts in a directory in which bin/millrace, which is also in PATH, is the program under test.
@@ -25,9 +26,7 @@ type shell struct {
 }
 
 func newShell(t *testing.T) *shell {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
+	runtest.SkipIfShort(t)
 	program, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"millrace/net/runtest"
 )
 
 // Slabs of the default size and requests of 4 MB from many clients at once would take more than there is. GOMEMLIMIT does for
@@ -59,9 +61,7 @@ func TestANodeStaysWithinItsMemoryLimit(t *testing.T) {
 // A fetch needs an entry for each partition that it names, even if that does not exist. These name nearly as many as the
 // memory limit allows.
 func TestFetchesOfManyPartitionsShareTheMemory_Long(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long")
-	}
+	runtest.SkipIfShort(t)
 	const limitMB, partitions = 128, 23_000
 	clients := 40
 	if raceDetector() {
@@ -125,9 +125,7 @@ func raceDetector() bool {
 
 // Small requests may have to be decompressed to many times their size, to be compressed again as the topic wants it.
 func TestFewBatchesAreDecompressedAtATimeWhereMemoryIsShort_Long(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long")
-	}
+	runtest.SkipIfShort(t)
 	const limitMB, size = 256, 15 << 20 // a batch may decompress to 1/16 of the limit
 	clients := 40
 	if raceDetector() {

@@ -25,12 +25,23 @@ import (
 	"millrace/tools/millrace/inspect"
 )
 
+// unusedAddress leaves a closed connection on the port, so that the system gives the port to no other test for a minute.
 func unusedAddress(t *testing.T) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
+	client, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	server, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	server.Close()
 	return l.Addr().String()
 }
 

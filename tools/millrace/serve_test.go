@@ -21,6 +21,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/net/runtest"
 )
 
 // TestMain is the program itself when the tests start it, so that they run the real thing in a process of its own.
@@ -44,6 +46,7 @@ func runWithOwnStateDir(m *testing.M) int {
 		panic(err)
 	}
 	defer os.RemoveAll(dir)
+	runtest.ClearEnvironment()
 	os.Setenv("STATE_DIRECTORY", dir)
 	return m.Run()
 }
@@ -60,9 +63,7 @@ type node struct {
 // startNode runs serve on a free port and returns when it has printed where it listens.
 func startNode(t *testing.T, env []string, args ...string) *node {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts a broker")
-	}
+	runtest.SkipIfShort(t)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	t.Cleanup(cancel)
 	args = append([]string{"serve", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0", "--set", "log.slab.bytes=16777216"}, args...)

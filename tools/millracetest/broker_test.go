@@ -10,13 +10,12 @@ import (
 	"testing"
 	"time"
 
+	"millrace/net/runtest"
 	"millrace/net/wait"
 )
 
 func TestParallelBrokersKeepTheirSchemasAndLeaveNothingBehind(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts brokers")
-	}
+	runtest.SkipIfShort(t)
 	temp := t.TempDir()
 	t.Setenv("TMPDIR", temp)
 	t.Setenv("HOME", temp)

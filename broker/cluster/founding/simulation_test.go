@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"millrace/broker/config"
+	"millrace/net/runtest"
 )
 
 // machine is a simulated controller. It is reached as NAME and as NAME-alias, and as "localhost" by itself.
@@ -230,9 +231,7 @@ func TestNodesWithTheSameListFormOneClusterDespiteCrashesAndCutLinks(t *testing.
 
 // Each list has a majority of the machines, so any two overlap. Lists without a common node describe two clusters.
 func TestOverlappingListsNeverFormTwoClusters(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	runtest.SkipIfShort(t)
 	founded := 0
 	for seed := range uint64(600) {
 		w := newWorld(t, seed, 3+int(seed%3))

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"millrace/broker/schema"
+	"millrace/net/runtest"
 )
 
 // series joins n copies of a text with commas. In each, @ stands for its number and ~ for the next.
@@ -71,9 +72,7 @@ func TestCostlySchemasAreRefused(t *testing.T) {
 }
 
 func TestComparisonsAreBounded(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	runtest.SkipIfShort(t)
 	event := `{'type':'object','required':['kind'],'properties':{'kind':{'const':@},'at':{'type':'integer'}}}`
 	unions := `{'allOf':[` + series(40, `{'anyOf':[{'required':['a@']},{'required':['b@']}]}`)
 	for name, c := range map[string]struct{ reader, writer, rule string }{

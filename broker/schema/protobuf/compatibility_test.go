@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 
 	"millrace/broker/schema"
+	"millrace/net/runtest"
 )
 
 var (
@@ -239,9 +240,7 @@ func sameValue(written, read any) bool {
 
 // The package dynamic has its own reader and writer of the wire format, and the broker does not use it.
 func TestAnotherLibraryReadsTheDataOfCompatibleSchemas(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	runtest.SkipIfShort(t)
 	compatible := 0
 	for n := range uint64(*pairs) {
 		r := rand.New(rand.NewPCG(*seed+n, 0))

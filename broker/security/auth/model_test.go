@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
+	"millrace/net/runtest"
 	"millrace/net/server"
 )
 
@@ -130,9 +131,7 @@ func TestTheAuthorizerAgreesWithAModel(t *testing.T) {
 }
 
 func TestTheAuthorizerAgreesWithAModel_Long(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long")
-	}
+	runtest.SkipIfShort(t)
 	compareHistories(t, 10_000)
 }
 

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"millrace/net/runtest"
 )
 
 var testLimits = Limits{MaxUnfinished: 2000, DeliveryLimit: 5, LockDuration: time.Minute}
@@ -82,9 +84,7 @@ func TestLocksAreBoundedWhateverTheSizeOfABatch(t *testing.T) {
 
 // The window is far larger than any config allows, so that quadratic work would take many minutes.
 func TestWorkInAFragmentedWindowIsLinear(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	runtest.SkipIfShort(t)
 	const records = 600_000
 	w := New(0)
 	w.Limits = testLimits

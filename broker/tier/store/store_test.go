@@ -12,6 +12,7 @@ import (
 
 	"millrace/broker/tier/store"
 	"millrace/broker/tier/store/storetest"
+	"millrace/net/runtest"
 )
 
 func must[T any](v T, err error) T {
@@ -84,9 +85,7 @@ func TestNothingIsWrittenToAnEmptyMountPoint(t *testing.T) {
 }
 
 func TestAnObjectOfAnySizeIsReadWhole(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	runtest.SkipIfShort(t)
 	s, ctx := must(store.Open("file://"+t.TempDir())), t.Context()
 	data := bytes.Repeat([]byte("0123456789"), store.MaxWholeBytes/10+1)
 	for _, size := range []int{store.MaxWholeBytes, len(data)} {

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"millrace/net/runtest"
 )
 
 // model is a generated file, with the facts that a cluster must have after it.
@@ -121,9 +123,7 @@ func TestGeneratedFilesSurviveTheRoundTrip(t *testing.T) {
 }
 
 func TestGeneratedFilesSurviveTheRoundTrip_Long(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long")
-	}
+	runtest.SkipIfShort(t)
 	exportGeneratedFiles(t, 5)
 }
 

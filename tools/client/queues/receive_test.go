@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/net/runtest"
 	"millrace/tools/client/records"
 )
 
@@ -61,9 +62,7 @@ func TestJobsOfABatchThatIsTooLargeToDecompressAreReceived(t *testing.T) {
 }
 
 func TestJobsOfABatchThatIsTooLargeToDecompressAreReceived_Long(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long")
-	}
+	runtest.SkipIfShort(t)
 	receiveFromALargeBatch(t, "ordered", "urgent", "plain")
 }
 

@@ -3,10 +3,11 @@ package cli
 import (
 	"testing"
 
-	"millrace/broker/brokertest"
+	"millrace/net/runtest"
 )
 
 func TestMain(m *testing.M) {
-	brokertest.SetParallelism()
+	runtest.SetParallelism(6)
+	runtest.ClearEnvironment()
 	m.Run()
 }

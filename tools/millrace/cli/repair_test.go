@@ -245,9 +245,22 @@ func TestVerbsDoNotWaitForAnOfflinePartition(t *testing.T) {
 }
 
 func TestOffsetsAreNotCopiedOrDeletedDuringATransaction(t *testing.T) {
+	changeOffsetsDuringATransaction(t, 0)
+}
+
+func TestOffsetsAreNotCopiedOrDeletedWhileATransactionHasTheFirstOfAPartition(t *testing.T) {
+	changeOffsetsDuringATransaction(t, 1)
+}
+
+// changeOffsetsDuringATransaction commits to one partition, and then to partition 0 in a transaction that stays open.
+func changeOffsetsDuringATransaction(t *testing.T, committed int32) {
 	t.Parallel()
 	tr := singleNode(t).withOrders()
-	tr.must("", "group seek billing --to 1 --topic orders --yes")
+	var offsets kadm.Offsets
+	offsets.AddOffset("orders", committed, 0, -1)
+	if err := kadm.NewClient(tr.client()).CommitAllOffsets(t.Context(), "billing", offsets); err != nil {
+		t.Fatal(err)
+	}
 	tr.must("", "group seek audit --to 1 --topic orders --yes")
 	client := tr.client(kgo.TransactionalID("app"))
 	id, epoch, err := client.ProducerID(t.Context())

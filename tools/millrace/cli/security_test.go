@@ -16,6 +16,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/security/clientlogin"
 	"millrace/net/certs"
+	"millrace/net/runtest"
 )
 
 // inDirectory gives the transcript a directory, which command lines and output call DIR. It also holds the saved profiles.
@@ -227,9 +228,7 @@ func TestAProducerOfLargeRecordsLearnsWhichRightItLacks(t *testing.T) {
 
 // Each verb must succeed once the administrator has run the commands that its denials name.
 func TestADenialNamesTheCommandThatAllowsTheVerb_Long(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long")
-	}
+	runtest.SkipIfShort(t)
 	tr := parallelSecuredNode(t, "user create alice --save DIR/alice.properties", "topic create jobs --features delay").withOrders()
 	suggestion := regexp.MustCompile("permission denied.*`millrace (acl allow .*)`")
 	for _, line := range []string{

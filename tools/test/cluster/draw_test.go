@@ -4,6 +4,8 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+
+	"millrace/net/runtest"
 )
 
 const testSeeds = 3000
@@ -22,9 +24,7 @@ func TestScheduleDependsOnlyOnItsSeed(t *testing.T) {
 }
 
 func TestSchedulesDamageOneCopyAtATime(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	runtest.SkipIfShort(t)
 	for seed := range uint64(testSeeds) {
 		s, latent := draw(seed, allChoices()), false
 		for _, r := range s.rounds {
@@ -72,9 +72,7 @@ func TestSchedulesCoverEveryKindAndHoldAFault(t *testing.T) {
 }
 
 func TestAStoreGetsEveryFaultAndChangesNoRound(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	runtest.SkipIfShort(t)
 	with, without := allChoices(), allChoices()
 	with.store, without.store = allSchedules, noSchedules
 	kinds := map[storeFaultKind]int{}

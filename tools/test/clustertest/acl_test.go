@@ -20,6 +20,7 @@ import (
 
 	"millrace/broker/meta"
 	"millrace/broker/security/audit"
+	"millrace/net/runtest"
 )
 
 // writeError returns the error of one attempt to write to a topic.
@@ -47,7 +48,7 @@ func TestARestartingBrokerAnswersOnlyWithTheCurrentACLs(t *testing.T) {
 	Must(t, writeError(t.Context(), restarting.As("bob", "bob"), "t"))
 	c.Stop(restarting)
 	var acls []kmsg.CreateACLsRequestCreation
-	total := Size(t, 2000, 50_000)
+	total := runtest.Size(t, 2000, 50_000)
 	for i := range total - 1 {
 		acls = append(acls, WriteACL(kmsg.ACLPermissionTypeAllow, fmt.Sprint("User:", i), "t"))
 	}

@@ -13,6 +13,7 @@ import (
 
 	"millrace/broker/cluster/clock"
 	"millrace/broker/queue/header"
+	"millrace/net/runtest"
 )
 
 func frequentExpiry() map[string]string {
@@ -85,7 +86,7 @@ func TestOneWrongClockDeletesAndReleasesNothing(t *testing.T) {
 		{name: "a single node jumps", options: Options{Single: true}, wrong: 1, jumps: true},
 	} {
 		for _, offset := range []time.Duration{TenDays, -TenDays} {
-			Variant(t, k.wrong == 0 && offset > 0, fmt.Sprint(k.name, " by ", offset), func(t *testing.T) {
+			runtest.Variant(t, k.wrong == 0 && offset > 0, fmt.Sprint(k.name, " by ", offset), func(t *testing.T) {
 				t.Parallel()
 				k.run(t, offset)
 			})

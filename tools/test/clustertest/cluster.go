@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,8 +14,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"millrace/broker/brokertest"
 	"millrace/broker/config"
+	"millrace/net/runtest"
 )
 
 // Timeout bounds every wait. It is far longer than any of them should take, so that a busy machine fails no test.
@@ -65,8 +64,8 @@ func Start(t testing.TB, o Options) *Cluster {
 
 // New is like Start, but leaves the nodes stopped. Both skip the test under -short.
 func New(t testing.TB, o Options) *Cluster {
-	brokertest.SkipIfShort(t)
-	c := &Cluster{t: t, featureLevel: o.FeatureLevel, network: newNetwork(), root: tempDir(t), props: o.Props}
+	runtest.SkipIfShort(t)
+	c := &Cluster{t: t, featureLevel: o.FeatureLevel, network: newNetwork(), root: runtest.MemoryDir(t), props: o.Props}
 	c.host = fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(254), rand.IntN(256), 1+rand.IntN(254))
 	if o.Single {
 		c.Controllers = append(c.Controllers, c.addBroker())
@@ -144,16 +143,6 @@ func (c *Cluster) addStaticNodes(controllers int) {
 	for _, n := range c.Nodes {
 		n.Props["controller.quorum.voters"] = strings.Join(voters, ",")
 	}
-}
-
-// tempDir is in memory if the machine has such a file system.
-func tempDir(t testing.TB) string {
-	dir, err := os.MkdirTemp("/dev/shm", "clustertest")
-	if err != nil {
-		return t.TempDir()
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
-	return dir
 }
 
 // printLogs prints the last lines of all nodes in the order of their times.

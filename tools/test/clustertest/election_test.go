@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/net/runtest"
 )
 
 func TestRequestsWithAnotherLeaderEpochAreRefusedAndNameTheLeader(t *testing.T) {
@@ -54,7 +56,7 @@ func TestReplicasDoNotDivergeWhenEachLeaderCrashesAfterOneRecord(t *testing.T) {
 	c := Start(t, Options{Controllers: 1})
 	c.CreateTopic("t", OnAll, "min.insync.replicas", "1")
 	var acked []string
-	for round := range Size(t, 6, 100) {
+	for round := range runtest.Size(t, 6, 100) {
 		var leader *Node
 		c.Await("a broker leads", func() bool {
 			i := slices.IndexFunc(c.Brokers, func(n *Node) bool { return n.ListOffset("t", Earliest).ErrorCode == 0 })
@@ -181,7 +183,7 @@ func TestTheLatestOffsetNeverDecreasesAcrossElections(t *testing.T) {
 			}
 		}
 	})
-	for round := range Size(t, 4, 50) { // two elections each
+	for round := range runtest.Size(t, 4, 50) { // two elections each
 		if round%2 == 0 {
 			c.Crash(c.Node(1))
 		} else {

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"millrace/net/runtest"
 )
 
 // snapshot returns a function that rolls the node's log dir back to what is durable now. The node must then be down.
@@ -58,7 +60,7 @@ func TestRolledBackReplicaIsNotElectedWhileAnotherEligibleOneIsDown(t *testing.T
 func TestAnyTwoNodesResumeWithEveryRecordAfterAllCrashAndOneIsRolledBack(t *testing.T) {
 	t.Parallel()
 	for down := range 3 {
-		Variant(t, down == 0, fmt.Sprint("without node ", down+1), func(t *testing.T) {
+		runtest.Variant(t, down == 0, fmt.Sprint("without node ", down+1), func(t *testing.T) {
 			t.Parallel()
 			c := Start(t, Options{})
 			c.CreateTopic("t", OnAll)

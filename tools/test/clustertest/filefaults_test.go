@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/net/runtest"
 	"millrace/segment/segmenttest"
 	"millrace/tools/client/health"
 	"millrace/tools/client/queues"
@@ -219,7 +220,7 @@ func damageFiles(t *testing.T, rnd *rand.Rand, crash bool) {
 	sendToAll("first", "first record")
 	w.write(8)
 	c.Stop(n)
-	dir, old, stopped := n.Dirs[0], filepath.Join(tempDir(t), "old"), filepath.Join(tempDir(t), "stopped")
+	dir, old, stopped := n.Dirs[0], filepath.Join(runtest.MemoryDir(t), "old"), filepath.Join(runtest.MemoryDir(t), "stopped")
 	Must(t, os.CopyFS(old, os.DirFS(dir)))
 	// An index that has to be rebuilt is saved at once.
 	Must(t, os.WriteFile(filepath.Join(dir, "queue-0", "delay.checkpoint"), nil, 0o644))
@@ -241,7 +242,7 @@ func damageFiles(t *testing.T, rnd *rand.Rand, crash bool) {
 		return !strings.Contains(name, ".log") && !strings.HasPrefix(name, ".journal") && !strings.HasPrefix(name, "__cluster_metadata") &&
 			name != "meta.properties" && filepath.Base(name) != "partition.metadata"
 	}
-	for range Size(t, 1, *fileFaults) {
+	for range runtest.Size(t, 1, *fileFaults) {
 		fault, err := segmenttest.DamageRandomFile(rnd, dir, old, derived)
 		Must(t, err)
 		t.Log(fault)

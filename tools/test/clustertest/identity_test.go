@@ -15,6 +15,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/meta"
+	"millrace/net/runtest"
 )
 
 func metadataLog(n *Node) string {
@@ -130,7 +131,7 @@ func TestFirstNodeThatHasLostStateRejoinsOrExitsWithTheRemedy(t *testing.T) {
 		"copy of the only voter":                  {lose: restore(1), refusal: "empty the log dirs", remedy: empty},
 		"copy of one of three voters":             {lose: restore(2)},
 	} {
-		Variant(t, name == "wiped" || name == "copy of the only voter", name, func(t *testing.T) {
+		runtest.Variant(t, name == "wiped" || name == "copy of the only voter", name, func(t *testing.T) {
 			t.Parallel()
 			c := New(t, Options{Single: true})
 			n := node{Node: c.Node(1)}

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/net/runtest"
 )
 
 const smallestSegmentBytes = "1048576"
@@ -18,7 +20,7 @@ const smallestSegmentBytes = "1048576"
 func TestAFollowerBehindTheLogStartBeginsThereAndCanLead(t *testing.T) {
 	t.Parallel()
 	for _, start := range []int64{3, 4} {
-		Variant(t, start == 3, fmt.Sprint(4-start, " records left"), func(t *testing.T) {
+		runtest.Variant(t, start == 3, fmt.Sprint(4-start, " records left"), func(t *testing.T) {
 			t.Parallel()
 			c := Start(t, Options{})
 			behind, values := c.Node(1), []string{"a", "b", "c", "d"}
@@ -176,7 +178,7 @@ func TestATombstoneIsKeptUntilEveryReplicaHasIt(t *testing.T) {
 func TestACopyOfACompactedPartitionIsNotContinuedFromAnotherLeader(t *testing.T) {
 	t.Parallel()
 	for _, restarts := range []bool{false, true} {
-		Variant(t, !restarts, fmt.Sprint("restarts=", restarts), func(t *testing.T) {
+		runtest.Variant(t, !restarts, fmt.Sprint("restarts=", restarts), func(t *testing.T) {
 			t.Parallel()
 			c := New(t, Options{Controllers: 1, Props: map[string]string{"log.cleaner.backoff.ms": "50", "log.cleaner.dedupe.buffer.size": "2MiB"}})
 			leader, compacted, wiped := c.Node(1), c.Node(2), c.Node(3)

@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/net/runtest"
 )
 
 func TestPowerLossOnAllNodesLosesNoAcknowledgedRecord(t *testing.T) {
@@ -19,7 +21,7 @@ func TestPowerLossOnAllNodesLosesNoAcknowledgedRecord(t *testing.T) {
 			c := Start(t, Options{Props: map[string]string{"log.commit": commit}})
 			c.CreateTopic("t", spread)
 			load := c.startLoad("t", len(spread))
-			rounds := Size(t, 2, 4)
+			rounds := runtest.Size(t, 2, 4)
 			for round := range rounds {
 				load.awaitProgress(10)
 				c.CreateTopic(fmt.Sprint("round", round), OnAll) // the newest entry of the metadata log
@@ -90,7 +92,7 @@ func TestTopicsAndRecordsSurviveCrashesInQuickSuccession(t *testing.T) {
 	c.CreateTopic("t", spread)
 	load := c.startLoad("t", len(spread))
 	load.awaitProgress(1)
-	for round := range Size(t, 4, 50) {
+	for round := range runtest.Size(t, 4, 50) {
 		victims := []*Node{c.Nodes[rand.IntN(3)]}
 		if other := c.Nodes[rand.IntN(3)]; round%5 == 0 && other != victims[0] {
 			victims = append(victims, other)

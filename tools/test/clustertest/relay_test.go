@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/net/runtest"
 	"millrace/net/wait"
 )
 
@@ -233,7 +234,7 @@ func TestTransactionsAndQueuesContinueWhileLinksBetweenBrokersAreCut(t *testing.
 
 		"large packets": {controllers: 1, cut: func(c *Cluster) { c.DropLargerThan(1500, c.Node(1), c.Brokers...) }},
 	} {
-		Variant(t, name == "one link of three nodes", name, func(t *testing.T) {
+		runtest.Variant(t, name == "one link of three nodes", name, func(t *testing.T) {
 			t.Parallel()
 			w := linkWorkload{replicas: 1 + tc.moreReplicas}
 			w.Cluster = New(t, Options{Controllers: tc.controllers, Props: linkProps(3+tc.moreBrokers, w.replicas)})

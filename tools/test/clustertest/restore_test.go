@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/net/runtest"
 )
 
 // The restored broker is the last member of the ISR. It would be elected, and the others would truncate their logs.
@@ -45,7 +47,7 @@ func TestRestoredBrokerIsRefusedAndCannotLead(t *testing.T) {
 func TestRestoredLogDirsOfAVoterAreRefusedAndRebuiltWhenEmptied(t *testing.T) {
 	t.Parallel()
 	for name, restored := range map[string][]int{"with the metadata": {0}, "without the metadata": {1}, "both": {0, 1}} {
-		Variant(t, name == "both", name, func(t *testing.T) {
+		runtest.Variant(t, name == "both", name, func(t *testing.T) {
 			t.Parallel()
 			c := New(t, Options{})
 			n := c.Node(1)

@@ -16,6 +16,7 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/config"
+	"millrace/net/runtest"
 	"millrace/net/wait"
 )
 
@@ -51,7 +52,7 @@ func (c *Cluster) foundAgain(founders []*Node, survivor *Node) {
 func TestAnOldBrokerNeitherStopsNorJoinsASecondClusterAndIsRecovered(t *testing.T) {
 	t.Parallel()
 	for name, id := range map[string]string{"another cluster ID": "", "the same cluster ID": formattedID} {
-		Variant(t, id == "", name, func(t *testing.T) {
+		runtest.Variant(t, id == "", name, func(t *testing.T) {
 			t.Parallel()
 			c := newDynamic(t, Options{Props: map[string]string{config.ClusterIDKey: id}})
 			founders := slices.Clone(c.Nodes)
@@ -153,7 +154,7 @@ func TestEmptyVotersDoNotServeWhileABrokerOfTheirClusterRuns(t *testing.T) {
 		"the same cluster ID":     {clusterID: formattedID},
 		"formatted log dirs":      {clusterID: formattedID, formatted: true},
 	} {
-		Variant(t, name == "voters that are brokers", name, func(t *testing.T) {
+		runtest.Variant(t, name == "voters that are brokers", name, func(t *testing.T) {
 			t.Parallel()
 			c := New(t, Options{Controllers: tc.controllers, Props: map[string]string{config.ClusterIDKey: tc.clusterID}})
 			voters, survivor := c.Controllers, c.addStaticBroker()

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/net/runtest"
 	"millrace/segment/batch"
 )
 
@@ -108,7 +109,7 @@ func TestEveryReplicaRecognizesTheRetryOfADeletedRecord(t *testing.T) {
 		},
 	} {
 		for _, start := range []int64{2, 3} { // inside the last batch, and at the end
-			Variant(t, name == "it was down", fmt.Sprint(name, ", start ", start), func(t *testing.T) {
+			runtest.Variant(t, name == "it was down", fmt.Sprint(name, ", start ", start), func(t *testing.T) {
 				t.Parallel()
 				c := New(t, Options{Controllers: 1})
 				n := c.Node(1)
@@ -143,7 +144,7 @@ func TestAReplicaThatHasLostADeletedRecordDoesNotLeadWithoutItsProducer(t *testi
 		"corrupt": func(n *Node) { n.FlipBit("t", "the job") },
 		"missing": func(n *Node) { Must(n.cluster.t, os.Truncate(n.segmentWith("t", "the job"), 0)) },
 	} {
-		Variant(t, name == "corrupt", name, func(t *testing.T) {
+		runtest.Variant(t, name == "corrupt", name, func(t *testing.T) {
 			t.Parallel()
 			c := Start(t, Options{Props: map[string]string{"log.commit": "direct"}})
 			n := c.Node(1)
@@ -169,7 +170,7 @@ func TestAReplicaThatHasLostADeletedRecordDoesNotLeadWithoutItsProducer_Long(t *
 func TestAReplicaWithRecordsDoesNotLeadWithoutTheProducersOfDeletedOnes(t *testing.T) {
 	t.Parallel()
 	for _, corrupt := range []string{"batch", "snapshot"} {
-		Variant(t, corrupt == "snapshot", corrupt, func(t *testing.T) {
+		runtest.Variant(t, corrupt == "snapshot", corrupt, func(t *testing.T) {
 			t.Parallel()
 			c := Start(t, Options{Controllers: 1, Props: map[string]string{"log.commit": "direct"}})
 			n := c.Node(1)
@@ -276,7 +277,7 @@ func TestATombstoneThatWasNeverCommittedErasesNoKey(t *testing.T) {
 func TestADeletionReachesFollowersWhoseDisksAreFull(t *testing.T) {
 	t.Parallel()
 	for name, smaller := range map[string]int64{"equal followers": 0, "different followers": 1 << 20} {
-		Variant(t, smaller == 0, name, func(t *testing.T) {
+		runtest.Variant(t, smaller == 0, name, func(t *testing.T) {
 			t.Parallel()
 			c := Start(t, Options{Controllers: 1, Props: map[string]string{"file.delete.delay.ms": "0"}})
 			c.CreateTopic("t", OnAll)

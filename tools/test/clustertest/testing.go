@@ -1,38 +1,15 @@
 package clustertest
 
 import (
-	"flag"
-	"strings"
 	"testing"
+
+	"millrace/net/runtest"
 )
 
-// Main runs the tests of a package. They mostly wait, so more of them can run at once than there are cores. The flag -parallel
-// still takes effect.
+// Main runs the tests of a package, several clusters at a time.
 func Main(m *testing.M) {
-	if err := flag.Set("test.parallel", parallelTests); err != nil {
-		panic(err)
-	}
+	runtest.SetParallelism(8)
 	m.Run()
-}
-
-// Size returns long in a test whose name ends in _Long, and otherwise small.
-func Size(t testing.TB, small, long int) int {
-	if isLong(t) {
-		return long
-	}
-	return small
-}
-
-// Variant is like t.Run for a test that has a _Long form. That form runs the variants that are not basic, and the test runs the rest.
-func Variant(t *testing.T, basic bool, name string, f func(*testing.T)) {
-	if basic != isLong(t) {
-		t.Run(name, f)
-	}
-}
-
-func isLong(t testing.TB) bool {
-	name, _, _ := strings.Cut(t.Name(), "/")
-	return strings.HasSuffix(name, "_Long")
 }
 
 // T returns the test that owns the cluster.

@@ -220,7 +220,7 @@ func TestTheSourceHasNoUnfinishedWorkOrUndocumentedPackage(t *testing.T) {
 				continue
 			}
 			m := unfinished.FindString(line)
-			onlyIfShort := strings.HasPrefix(m, "t.Skip") && i > 0 && strings.Contains(lines[i-1], "if testing.Short() ")
+			onlyIfShort := strings.HasPrefix(m, "t.Skip") && filepath.Base(path) == "runtest.go"
 			if m != "" && !onlyIfShort && !strings.HasSuffix(path, "documents_test.go") {
 				t.Errorf("%s:%d: %s", path, i+1, m)
 			}

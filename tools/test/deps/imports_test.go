@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"millrace/net/runtest"
 )
 
 // folders lists the top-level folders from the bottom up.
@@ -27,9 +29,7 @@ func level(path string) int {
 
 // imports returns the packages of the module, each with the imports that the given fields of go list name.
 func imports(t *testing.T, fields ...string) map[string][]string {
-	if testing.Short() {
-		t.Skip("runs go list")
-	}
+	runtest.SkipIfShort(t)
 	format := "{{.ImportPath}}"
 	for _, field := range fields {
 		format += ` {{join .` + field + ` " "}}`

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"millrace/net/runtest"
 )
 
 // linuxOnly lists what does not compile on other systems. Nearly all of the server imports one of these.
@@ -13,9 +15,7 @@ var linuxOnly = []string{"millrace/net/server", "millrace/segment", "millrace/br
 
 // A compilation would find more, but takes minutes. `make dist` does that.
 func TestTheClientCommandsImportNothingThatNeedsLinux(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs go list")
-	}
+	runtest.SkipIfShort(t)
 	list := exec.Command("go", "list", "-e", "-deps", "-f", `{{.ImportPath}} {{join .Imports " "}}`, "millrace/tools/millrace/portable")
 	list.Env = append(os.Environ(), "GOOS=windows", "GOARCH=amd64")
 	out, err := list.CombinedOutput()

@@ -10,13 +10,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"millrace/net/runtest"
 )
 
 // A reader takes the first clause of an if for the source of its condition, and overlooks other work there.
 func TestAnIfInitializerAssignsWhatItsConditionTests(t *testing.T) {
-	if testing.Short() {
-		t.Skip("parses all files")
-	}
+	runtest.SkipIfShort(t)
 	files := token.NewFileSet()
 	visit := func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".go") || strings.Contains(path, "/node_modules/") {

@@ -6,11 +6,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"millrace/net/runtest"
 )
 
 var (
 	firstSeed = flag.Uint64("seed", 0, "the seed of the first history")
-	count     = flag.Uint64("histories", 16, "the number of histories; a single one runs on several queues at once")
+	count     = flag.Uint64("histories", 16, "the number of histories of the _Long test; a single one runs on several queues at once")
 	patience  = flag.Duration("patience", 2*time.Minute, "the limit on what must happen eventually")
 	keepGoing = flag.Bool("keep-going", false, "report every failure, and shrink none")
 )
@@ -20,9 +22,7 @@ func TestRandomHistoriesAgreeWithTheModel(t *testing.T) {
 }
 
 func TestRandomHistoriesAgreeWithTheModel_Long(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long")
-	}
+	runtest.SkipIfShort(t)
 	checkHistories(t, *firstSeed, *count)
 }
 

@@ -8,15 +8,14 @@ import (
 	"slices"
 	"testing"
 
+	"millrace/net/runtest"
 	"millrace/segment/segmenttest"
 	"millrace/segment/vfs"
 )
 
 // After a power loss at any moment the index is one that was saved, or it is known to need a rebuild.
 func TestEveryCrashImageIsASavedIndexOrIsRefused(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	runtest.SkipIfShort(t)
 	root := t.TempDir()
 	disk, err := segmenttest.NewRecorder(root)
 	must(t, err)

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"testing"
 
+	"millrace/net/runtest"
 	"millrace/segment/vfs"
 )
 
@@ -192,9 +193,7 @@ func (w *world) check() {
 }
 
 func TestAnIndexAgreesWithItsModelAcrossSavesAndRestarts(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	runtest.SkipIfShort(t)
 	for seed := range uint64(10) {
 		t.Log("seed", seed)
 		empty := model{waiting: map[int64]Entry{}, uncommitted: map[int64]int64{}}
@@ -221,9 +220,7 @@ func fill(t testing.TB, x *Index, dir vfs.Dir, n int64) {
 }
 
 func TestSavedMessagesTakeLessThanAByteOfMemoryAndFewFiles(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	runtest.SkipIfShort(t)
 	const n = 500_000
 	heap := func() int64 {
 		var m runtime.MemStats

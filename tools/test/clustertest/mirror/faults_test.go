@@ -15,6 +15,7 @@ import (
 
 	"millrace/broker/extension"
 	"millrace/broker/extension/mirrors"
+	"millrace/net/runtest"
 	"millrace/segment/batch"
 	ct "millrace/tools/test/clustertest"
 )
@@ -208,7 +209,7 @@ func TestADivergedSourceStopsTheMirrorAndAFailbackKeepsBothHistories(t *testing.
 				a.Start(a.Nodes...)
 			}},
 	} {
-		ct.Variant(t, name == "power failure", name, func(t *testing.T) {
+		runtest.Variant(t, name == "power failure", name, func(t *testing.T) {
 			t.Parallel()
 			a, b := ct.Start(t, x.options), ct.Start(t, ct.Options{Single: true})
 			a.CreateTopic("t", x.replicas, x.configs...)
@@ -332,7 +333,7 @@ func TestAReplicaThatCopiesACompactedLogForgetsTheProducersOfTheSource(t *testin
 func TestAFailbackRestoresTheRecordsThatTheCutHadReplaced(t *testing.T) {
 	t.Parallel()
 	for _, inTransaction := range []bool{false, true} {
-		ct.Variant(t, !inTransaction, fmt.Sprint("transaction ", inTransaction), func(t *testing.T) {
+		runtest.Variant(t, !inTransaction, fmt.Sprint("transaction ", inTransaction), func(t *testing.T) {
 			t.Parallel()
 			a, b := ct.Start(t, ct.Options{Props: ct.FrequentCleaning}), ct.Start(t, ct.Options{Single: true})
 			a.CreateTopic("t", ct.OnAll, ct.EagerlyCompacted...)
@@ -394,7 +395,7 @@ func TestANewLeaderCompletesAPromotion(t *testing.T) {
 		"without the markers": func(c *ct.Cluster, leader, follower *ct.Node) { c.Cut(leader, follower) },
 		"with the markers":    func(_ *ct.Cluster, _, follower *ct.Node) { follower.Disks[0].Faults.Hold() },
 	} {
-		ct.Variant(t, name == "without the markers", name, func(t *testing.T) {
+		runtest.Variant(t, name == "without the markers", name, func(t *testing.T) {
 			t.Parallel()
 			patient := map[string]string{"log.stall.timeout.ms": "10m", ct.SessionTimeout: ct.OutlastsCuts}
 			old, c := ct.Start(t, ct.Options{Single: true}), ct.Start(t, ct.Options{Controllers: 1, Props: patient})

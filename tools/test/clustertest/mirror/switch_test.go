@@ -18,6 +18,7 @@ import (
 	"millrace/broker/decompress"
 	"millrace/broker/extension"
 	"millrace/broker/extension/mirrors"
+	"millrace/net/runtest"
 	"millrace/segment/batch"
 	ct "millrace/tools/test/clustertest"
 )
@@ -97,7 +98,7 @@ func TestAFailbackCopiesAgainWhatOnlyTheOldClusterHasDeleted(t *testing.T) {
 		retentionMs  string // of the new cluster
 		wantStart    int64
 	}{"some": {5, "-1", 0}, "all": {10, "86400000", 0}, "expired anyway": {5, "86400000", 5}} {
-		ct.Variant(t, name == "some", name, func(t *testing.T) {
+		runtest.Variant(t, name == "some", name, func(t *testing.T) {
 			t.Parallel()
 			a, b := ct.Start(t, ct.Options{}), ct.Start(t, ct.Options{Single: true})
 			a.CreateTopic("t", ct.OnAll)

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/queue/header"
+	"millrace/net/runtest"
 	"millrace/segment/batch"
 	ct "millrace/tools/test/clustertest"
 )
@@ -111,7 +112,7 @@ func TestFetchAgreesWithAModelOfHiding(t *testing.T) {
 		return p.LastStableOffset == end
 	})
 
-	for range ct.Size(t, 12, 60) {
+	for range runtest.Size(t, 12, 60) {
 		topic, software := []string{"t", "v"}[rng.IntN(2)], []string{"kgo", "kafka-go"}[rng.IntN(2)]
 		req := ct.FetchRequest(topic, rng.Int64N(end))
 		req.IsolationLevel = int8(rng.IntN(2))

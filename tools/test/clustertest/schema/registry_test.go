@@ -21,6 +21,7 @@ import (
 	"millrace/broker/extension/schemas"
 	"millrace/broker/meta"
 	"millrace/broker/schema"
+	"millrace/net/runtest"
 	"millrace/net/wait"
 	"millrace/tools/client/registry"
 	ct "millrace/tools/test/clustertest"
@@ -187,7 +188,7 @@ func TestConcurrentRegistrationsSurviveCrashesOfTheLeader(t *testing.T) {
 		before := count()
 		c.Await("more schemas are registered", func() bool { return count() >= before+20 })
 	}
-	for range ct.Size(t, 1, 3) {
+	for range runtest.Size(t, 1, 3) {
 		progress()
 		leader := c.AwaitISR(meta.Schemas, 0, 1, 2, 3)
 		c.Crash(leader)

@@ -20,6 +20,7 @@ import (
 	"millrace/broker/meta"
 	"millrace/broker/tier/store"
 	"millrace/broker/tier/store/storetest"
+	"millrace/net/runtest"
 	"millrace/segment/batch"
 	ct "millrace/tools/test/clustertest"
 )
@@ -35,7 +36,7 @@ func specialOffset(n *ct.Node, timestamp int64) int64 {
 func TestATieredTopicIsReadAndSearchedAcrossTheSeamAndLeavesNothingBehind(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"s3", "file"} {
-		ct.Variant(t, kind == "s3", kind, func(t *testing.T) {
+		runtest.Variant(t, kind == "s3", kind, func(t *testing.T) {
 			t.Parallel()
 			s := newStore(t)
 			if kind == "file" {
@@ -139,7 +140,7 @@ func TestNoAbortedRecordIsDeliveredFromAnyOffset(t *testing.T) {
 	ct.Must(t, c.Client().ProduceSync(t.Context(), last).FirstErr())
 	slices.SortFunc(committed, func(a, b *kgo.Record) int { return int(a.Offset - b.Offset) })
 	committed = append(committed, last)
-	for offset := int64(0); offset < last.Offset; offset += int64(ct.Size(t, 12, 1)) {
+	for offset := int64(0); offset < last.Offset; offset += int64(runtest.Size(t, 12, 1)) {
 		var want []string
 		for _, r := range committed {
 			if r.Offset >= offset {

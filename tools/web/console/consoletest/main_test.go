@@ -3,10 +3,10 @@ package consoletest_test
 import (
 	"testing"
 
-	"millrace/broker/brokertest"
+	"millrace/net/runtest"
 )
 
 func TestMain(m *testing.M) {
-	brokertest.SetParallelism()
+	runtest.SetParallelism(6)
 	m.Run()
 }

@@ -1,4 +1,4 @@
-package balancetest
+package balance_test
 
 import (
 	"errors"

@@ -1,4 +1,4 @@
-package balancetest
+package balance_test
 
 import (
 	"errors"
@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	. "millrace/broker/controller/balance"
+	"millrace/net/runtest"
 )
 
 func random(seed int) *rand.Rand { return rand.New(rand.NewPCG(uint64(seed), 0)) }
@@ -117,9 +118,7 @@ func TestBalanceReachesTheGoalWithFewBytes(t *testing.T) {
 }
 
 func TestBalanceReachesTheGoalWithFewBytes_Long(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long")
-	}
+	runtest.SkipIfShort(t)
 	balanceEachShape(t, 10)
 }
 
