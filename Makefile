@@ -4,12 +4,13 @@ SHELL := /bin/bash
 
 # The io_uring engine is behind a build tag, and its library needs the linker flag -checklinkname=0. The caller's
 # GOFLAGS are kept. Every go command gets -trimpath, so that the program and the tests share compiled packages.
+NO_URING := GOFLAGS="$(filter-out -tags=uring,$(GOFLAGS)) -trimpath"
 export GOFLAGS := $(strip $(GOFLAGS) -trimpath -tags=uring -ldflags=-checklinkname=0)
 export CGO_ENABLED ?= 0
-NO_URING   := GOFLAGS=-trimpath
-# Compiling is half of the work of `make test`. Builds for tests omit debug information, and inlining in the tools, and the
-# compiler collects its garbage less often. They all use these flags, so that they share compiled packages.
-TEST_FLAGS := GOFLAGS="$(GOFLAGS) -tags=uring,invariants '-toolexec=env GOGC=400' \
+# Compiling and linking are most of the work of `make test`. Builds for tests therefore omit debug information, and inlining in the
+# tools. Each compiler keeps its garbage and uses one processor, since several run at once. All builds for tests use these flags, so
+# that they share compiled packages.
+TEST_FLAGS := GOFLAGS="$$GOFLAGS -tags=uring,invariants '-toolexec=env GOGC=off GOMEMLIMIT=1GiB GOMAXPROCS=1' \
 	-gcflags=millrace/...=-dwarf=false '-gcflags=millrace/tools/...=-dwarf=false -l'"
 # Tests that need other programs have the tag external. lint runs go vet with all tags, so the tests need not.
 ALL_TAGS   := -tags=uring,invariants,external
@@ -20,6 +21,8 @@ PREFIX    ?= /usr/local
 CONTAINER ?= docker
 DATA_DIR  ?= data
 FUZZTIME  ?= 10s
+# The program that the suite crash runs in place of bin/millrace.
+BIN       :=
 # The commit that the suite upgrade compares with.
 FROM      ?= $(shell git describe --tags --abbrev=0 2>/dev/null)
 
@@ -28,9 +31,9 @@ STATICCHECK := go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
 # The steps of `make test` and `make check`, each as the arguments of make. The limits of 10 s are for a busy machine; the
 # suites' own limits need an idle one.
-TEST_STEPS := bin/millrace-test 'test SUITE=go' 'test SUITE=crash BIN=bin/millrace-test ARGS="--rounds 4 --big-log-gb 0"'
+TEST_STEPS := 'test SUITE=go' 'test SUITE=crash BIN=bin/millrace-test ARGS="--rounds 4 --big-log-gb 0"'
 CHECK_STEPS := lint test 'test SUITE=long' 'test SUITE=external' \
-	'test SUITE=crash ARGS="--rounds 2 --big-log-limit 10s"' 'test SUITE=diskfull ARGS="--rounds 5"' \
+	'test SUITE=crash ARGS="--rounds 5 --big-log-limit 10s"' 'test SUITE=diskfull ARGS="--rounds 5"' \
 	'test SUITE=clients' 'test SUITE=hostile ARGS="--short 15s --patience 10s"' \
 	'test SUITE=cluster ARGS="--seed 1003 --schedules 1"' 'race SUITE=server'
 
@@ -112,6 +115,9 @@ image: build
 check:
 	$(call steps,$(CHECK_STEPS))
 
+# The long packages mostly wait, so more run than there are processors. The limit bounds the memory.
+packages-at-once = -p $$(($$(nproc) < 7 ? $$(nproc) + 1 : 8))
+
 # These suites are Go tests, and need no program.
 GO_SUITES := go long external crash-images simulate explore queue-model authorization
 
@@ -120,15 +126,17 @@ test: $(or $(BIN),$(if $(filter-out $(GO_SUITES),$(SUITE)),build))
 	$(call suite,$(call steps,$(TEST_STEPS)))
 
 ##   go: the Go tests, with the invariant checks, on the io_uring and pwritev2 engines
-# The longest package starts first. The long packages mostly wait, so one more runs than there are processors.
+# The longest packages start first.
 define test.go
-$(GO_TEST) -timeout 20m -p $$(($$(nproc) + 1)) -skip '_Long$$' ./tools/test/clustertest/... ./... $(ARGS)
-$(NO_URING) go test -C bench/mqload ./...
+$(GO_TEST) -timeout 20m $(packages-at-once) -skip '_Long$$' ./tools/test/clustertest/... ./broker ./segment ./tools/... ./... $(ARGS)
+cd bench/mqload && $(GO_TEST) ./...
+endef
+##   long: the Go tests whose names end in _Long: long random runs, exhaustive searches and large sizes; also a build without io_uring
+define test.long
+$(GO_TEST) -timeout 20m $(packages-at-once) -run '_Long$$' \
+	$$(grep -rlE --include='*_test.go' '^func Test\w+_Long\(' $(SOURCES:%=./%) | xargs dirname | sort -ur) $(ARGS)
 $(NO_URING) go test -count=1 ./segment/uring ./segment/vfs
 endef
-##   long: the Go tests whose names end in _Long: long random runs, exhaustive searches and large sizes
-test.long = $(GO_TEST) -timeout 20m -p $$(($$(nproc) + 1)) -run '_Long$$' \
-	$$(grep -rlE --include='*_test.go' '^func Test\w+_Long\(' $(SOURCES:%=./%) | xargs dirname | sort -ur) $(ARGS)
 ##   external: the Go tests that need a Kerberos KDC, systemd-analyze, curl or jq
 test.external = $(need-external) && tests=$$(tools/test/external.sh) && $(GO_TEST) $(ALL_TAGS) $$tests $(ARGS)
 ##   crash: kill -9 the broker under load 100 times; check for lost, duplicate or reordered records
@@ -196,7 +204,7 @@ race:
 	$(call need,cc) && $(need-external) && CGO_ENABLED=1 $(GO_TEST) $(ALL_TAGS) -race -timeout 60m $(call suite,./...) $(ARGS)
 
 ##   server: only the packages of the server and the console that start goroutines, without the longest ones
-race.server = $$(tools/test/goroutine-packages.sh)
+race.server = -skip '_Long$$' $$(tools/test/goroutine-packages.sh)
 
 ## fuzz: run each fuzz target for FUZZTIME (10s)
 fuzz:
