@@ -24,31 +24,49 @@ func (g *Group) Offsets(ctx context.Context, client *kgo.Client, topics []string
 		}
 		return offsets, nil
 	}
-	details, err := kadm.NewClient(client).ListTopicsWithInternal(ctx, topics...)
-	if err != nil {
-		return nil, err
+	if stable {
+		err = g.checkFirstOffsets(ctx, client, topics)
+		ctx = kadm.RequireStable(ctx)
 	}
-	var partitions kadm.TopicsSet
-	for _, topic := range topics {
-		switch t := details[topic]; {
-		case t.Err == nil:
-			partitions.Add(topic, t.Partitions.Numbers()...)
-		case !errors.Is(t.Err, kerr.UnknownTopicOrPartition):
-			return nil, fmt.Errorf("topic %s: %w", topic, t.Err)
+	fetched, fetchErr := kadm.NewClient(client).FetchOffsets(ctx, g.Group)
+	err = cmp.Or(err, fetchErr)
+	fetched.Each(func(o kadm.OffsetResponse) {
+		if !slices.Contains(topics, o.Topic) {
+			return
 		}
-	}
-	offsets, err = FetchOffsets(ctx, client, g.Group, partitions, stable)
+		err = cmp.Or(err, o.Err)
+		if o.At >= 0 {
+			offsets.Add(o.Offset)
+		}
+	})
 	if errors.Is(err, kerr.UnstableOffsetCommit) {
 		return nil, WithMessage(err, fmt.Sprintf("an open transaction has offsets of group %s; wait for its end, or see `millrace txn list`", g.Group))
 	}
 	return offsets, err
 }
 
-// FetchOffsets returns the committed offsets of a group in some partitions. It names them, because a request for all offsets leaves
-// out a partition whose first offset is in an open transaction, even with stable.
-func FetchOffsets(ctx context.Context, client *kgo.Client, group string, in kadm.TopicsSet, stable bool) (offsets kadm.Offsets, err error) {
+// checkFirstOffsets fails while an open transaction has the group's first offset in a partition with a leader.
+func (g *Group) checkFirstOffsets(ctx context.Context, client *kgo.Client, topics []string) error {
+	details, err := kadm.NewClient(client).ListTopicsWithInternal(ctx, topics...)
+	if err != nil {
+		return err
+	}
+	var online kadm.TopicsSet
+	details.EachPartition(func(p kadm.PartitionDetail) {
+		if p.Leader >= 0 && slices.Contains(topics, p.Topic) {
+			online.Add(p.Topic, p.Partition)
+		}
+	})
+	_, err = StableOffsets(ctx, client, g.Group, online)
+	return err
+}
+
+// StableOffsets returns the offsets of a group in some partitions, or UNSTABLE_OFFSET_COMMIT. It names the partitions, because a request
+// for all offsets leaves out one whose first offset is in an open transaction. A group in retention.consumed.groups that has no offset
+// gets the log start offset, which needs a leader.
+func StableOffsets(ctx context.Context, client *kgo.Client, group string, in kadm.TopicsSet) (offsets kadm.Offsets, err error) {
 	req := kmsg.NewPtrOffsetFetchRequest()
-	req.Group, req.RequireStable = group, stable
+	req.Group, req.RequireStable = group, true
 	for _, t := range in.Sorted() {
 		req.Topics = append(req.Topics, kmsg.OffsetFetchRequestTopic{Topic: t.Topic, Partitions: t.Partitions})
 	}

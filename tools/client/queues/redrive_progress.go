@@ -234,7 +234,7 @@ func readProgress(ctx context.Context, client *kgo.Client, t records.Topic) (map
 	partitions.Add(t.Name, t.Partitions()...)
 	var fetched kadm.Offsets
 	err := records.Retry(ctx, func() (err error) {
-		fetched, err = admin.FetchOffsets(ctx, client, RedriveGroup(t.Name), partitions, true)
+		fetched, err = admin.StableOffsets(ctx, client, RedriveGroup(t.Name), partitions)
 		return err
 	})
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {

@@ -256,11 +256,7 @@ func TestOffsetsAreNotCopiedOrDeletedWhileATransactionHasTheFirstOfAPartition(t 
 func changeOffsetsDuringATransaction(t *testing.T, committed int32) {
 	t.Parallel()
 	tr := singleNode(t).withOrders()
-	var offsets kadm.Offsets
-	offsets.AddOffset("orders", committed, 0, -1)
-	if err := kadm.NewClient(tr.client()).CommitAllOffsets(t.Context(), "billing", offsets); err != nil {
-		t.Fatal(err)
-	}
+	tr.commitOneOfOrders("billing", committed)
 	tr.must("", "group seek audit --to 1 --topic orders --yes")
 	client := tr.client(kgo.TransactionalID("app"))
 	id, epoch, err := client.ProducerID(t.Context())
@@ -289,4 +285,24 @@ func changeOffsetsDuringATransaction(t *testing.T, committed int32) {
 		})
 	}
 	verbs.Wait()
+}
+
+// commitOneOfOrders commits the offset 0 in one partition.
+func (tr *transcript) commitOneOfOrders(group string, partition int32) {
+	var offsets kadm.Offsets
+	offsets.AddOffset("orders", partition, 0, -1)
+	if err := kadm.NewClient(tr.client()).CommitAllOffsets(tr.t.Context(), group, offsets); err != nil {
+		tr.t.Fatal(err)
+	}
+}
+
+func TestOnlyTheCommittedOffsetsOfAListedGroupAreCopied(t *testing.T) {
+	t.Parallel()
+	tr := singleNode(t).withOrders()
+	tr.commitOneOfOrders("billing", 0)
+	tr.must("", "topic alter orders --set retention.consumed.groups=billing --yes")
+	tr.must("", "group copy-offsets billing audit --yes")
+	if copied, err := kadm.NewClient(tr.client()).FetchOffsets(t.Context(), "audit"); err != nil || len(copied["orders"]) != 1 {
+		t.Errorf("got %v, %v; want only the offset of partition 0", copied, err)
+	}
 }
