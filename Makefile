@@ -125,7 +125,7 @@ GO_SUITES := go long external crash-images simulate explore queue-model authoriz
 test: $(or $(BIN),$(if $(filter-out $(GO_SUITES),$(SUITE)),build))
 	$(call suite,$(call steps,$(TEST_STEPS)))
 
-##   go: the Go tests, with the invariant checks, on the io_uring and pwritev2 engines
+##   go: the Go tests except the long ones, with the invariant checks, on the io_uring and pwritev2 engines
 # The longest packages start first.
 define test.go
 $(GO_TEST) -timeout 20m $(packages-at-once) -skip '_Long$$' ./tools/test/clustertest/... ./broker ./segment ./tools/... ./... $(ARGS)
@@ -152,7 +152,7 @@ test.explore = $(GO_TEST) ./replication/replicationtest -v -timeout 3h -run 'Tes
 ##   queue-model: compare queues with a model in 2,000 random histories, then find three planted bugs (replay one: ARGS="-seed N -histories 1")
 test.queue-model = $(GO_TEST) ./tools/test/queuemodel -v -timeout 3h -run '_Long$$|Planted' -histories 2000 $(if $(ARGS),$(ARGS),-plant all)
 ##   cluster: run clusters under load through 20 random schedules of faults, a minute each (replay one: ARGS="--seed N")
-test.cluster = $(call need,faults) && $(need-clients) && $(RUN_SUITE) cluster $(ARGS)
+test.cluster = $(call need,faults) && $(need-clients) && $(if $(filter --benchmark,$(ARGS)),go run ./tools/test,$(RUN_SUITE)) cluster $(ARGS)
 ##   everything: run three secured nodes with all features under faults for two hours; check for loss and leaks; needs root (shorter: ARGS="--duration 10m")
 test.everything = $(call need,faults kerberos) && $(RUN_SUITE) cluster --everything $(ARGS)
 ##   upgrade: upgrade three nodes under load from FROM=COMMIT (default: the latest tag) or OLD_BIN=PATH, and roll back

@@ -56,6 +56,7 @@ func SetParallelism(tests int) {
 func MemoryDir(t testing.TB) string {
 	var st unix.Statfs_t
 	if unix.Statfs("/dev/shm", &st) != nil || int64(st.Bavail)*st.Bsize < 2<<30 {
+		t.Log("using the disk, because /dev/shm has less than 2 GiB free")
 		return t.TempDir()
 	}
 	dir, err := os.MkdirTemp("/dev/shm", "millrace-test")
@@ -69,7 +70,8 @@ func MemoryDir(t testing.TB) string {
 // ClearEnvironment removes the variables that configure brokers and commands. They could point a test at the user's own cluster.
 func ClearEnvironment() {
 	for _, variable := range os.Environ() {
-		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "MILLRACE_") || strings.HasPrefix(name, "KAFKA_") {
+		name, _, _ := strings.Cut(variable, "=")
+		if strings.HasPrefix(name, "KAFKA_") || strings.HasPrefix(name, "MILLRACE_") && name != "MILLRACE_CACHE" {
 			os.Unsetenv(name)
 		}
 	}

@@ -105,7 +105,7 @@ func TestTheQuickStartOfTheReadmeWorks(t *testing.T) {
 		t.Fatal(err)
 	}
 	// make uses the existing binary, and the broker takes free ports. MAKEFLAGS would have the ARGS of `make test`.
-	sh.env = append(sh.env, "MAKEFLAGS=", "ARGS=--listen 127.0.0.1:0 --http 127.0.0.1:0")
+	sh.env = append(sh.env, "MAKEFLAGS=", "ARGS=--listen 127.0.0.1:0 --http 127.0.0.1:0 --set schema.registry.listener=127.0.0.2:0")
 	broker := sh.command(fmt.Sprintf("make() { exec make -f %q -o build \"$@\"; }\n%s", makefile, codeBlocks(t, "README.md", "## Run it", "sh")[0]))
 	banner, addr := sh.start(broker), ""
 	defer broker.Wait()

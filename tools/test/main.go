@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"millrace/net/runtest"
 	"millrace/tools/test/clients/matrix"
 	"millrace/tools/test/cluster"
 	"millrace/tools/test/conformance"
@@ -44,5 +45,6 @@ func main() {
 		fmt.Fprintln(os.Stderr, "usage: go run ./tools/test SUITE [FLAGS]\nsuites:", strings.Join(slices.Sorted(maps.Keys(suites)), ", "))
 		os.Exit(2)
 	}
+	runtest.ClearEnvironment()
 	suites[os.Args[1]]()
 }

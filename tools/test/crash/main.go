@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"millrace/net/runtest"
 	"millrace/tools/test/rig"
 )
 
@@ -18,9 +17,6 @@ func Main() { rig.Main(parseOptions, run) }
 // run performs the selected checks. It fails if acknowledged data was lost or a restart took too long. The data of a
 // failed run is kept for inspection.
 func run(ctx context.Context, o *options) error {
-	if o.command == "" {
-		runtest.ClearEnvironment()
-	}
 	return o.InDir(func(dir string) error {
 		fmt.Printf("seed %d, data in %s\n", o.Seed, dir)
 		return errors.Join(runKills(ctx, o, filepath.Join(dir, "rounds")), runBigLogs(ctx, o, dir))

@@ -70,6 +70,10 @@ func parse(args []string) (options, error) {
 	if o.divisor < 1 || o.divisor > 100 || slices.ContainsFunc(o.only, func(name string) bool { return !slices.Contains(names, name) }) {
 		return o, fmt.Errorf("--divide must be from 1 to 100, and --only among %v", names)
 	}
+	needsRoot := func(s scenario) bool { return s.memory > 0 && slices.Contains(o.only, s.name) }
+	if os.Geteuid() != 0 && slices.ContainsFunc(scenarios, needsRoot) {
+		return o, fmt.Errorf("the scenarios of the cache need root; choose others with --only among %v", names)
+	}
 	return o, nil
 }
 
