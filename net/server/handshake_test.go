@@ -110,20 +110,12 @@ func memoryInUse() int {
 
 func TestStalledHandshakesTakeBoundedMemoryAndLockNobodyOut(t *testing.T) {
 	runtest.SkipIfShort(t)
-	stallHandshakes(t, 1250, 8<<20)
-}
-
-func TestStalledHandshakesTakeBoundedMemoryAndLockNobodyOut_Long(t *testing.T) {
-	runtest.SkipIfShort(t)
-	stallHandshakes(t, 5000, 32<<20)
-}
-
-func stallHandshakes(t *testing.T, stalled, budget int64) {
+	const stalled, budget = 5000, 32 << 20
 	ca := certstest.New(t)
 	s := startTLS(t, serverContext(t, ca, "none"), Options{MaxLoginMemory: budget, LoginTimeout: time.Hour})
 	hello := clientHello()
 	before := memoryInUse()
-	for i := range int(stalled) {
+	for i := range stalled {
 		// Stop before the hello, inside it, or after it.
 		_, _ = dial(t, s).Write(hello[:i%3*len(hello)/2])
 		if i%500 == 499 {
@@ -133,8 +125,8 @@ func stallHandshakes(t *testing.T, stalled, budget int64) {
 		}
 	}
 	wait.Until(t, 10*time.Second, "all are accepted", func() bool { st := s.Stats(); return st.Handshakes+st.HandshakesFailed == stalled })
-	clientMemory := stalled << 10
-	grown := int64(memoryInUse()-before) - clientMemory
+	const clientMemory = stalled << 10
+	grown := memoryInUse() - before - clientMemory
 	t.Logf("%d handshakes take %d KiB; the estimate is %d KiB", s.Stats().Handshakes, grown>>10, s.Stats().LoginBytes>>10)
 	if grown > budget*3/2 {
 		t.Errorf("memory grew by %d bytes; the budget is %d", grown, budget)
