@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/net/runtest"
 	"millrace/segment/batch"
 	"millrace/segment/slab"
 	"millrace/segment/space"
@@ -259,6 +260,7 @@ func (e *slowEngine) Wait(done []*uring.Op) ([]*uring.Op, error) {
 
 // Regression: large commits left no slot for write-back from the journal, so the journal stayed full forever.
 func TestLargeCommitsDoNotBlockTheJournal(t *testing.T) {
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	d := openDir(t, DirOptions{SlabBytes: 64 << 20, JournalBytes: 1 << 20, Disk: slowWrites{durable: true}})
 	small := openLog(t, d, "small", unlimited)

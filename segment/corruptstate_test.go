@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"millrace/net/runtest"
 	"millrace/segment/journal"
 )
 
@@ -45,6 +46,7 @@ func onlyInTheJournal(t *testing.T) *harness {
 // A wrong digit makes a recovery point too high. Records that are only in the journal must still be replayed, and offsets
 // that never existed must not be reported as lost.
 func TestCorruptRecoveryPointIsNotTrusted(t *testing.T) {
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	for _, wrong := range []string{"t 0 9\n", "t 0 13\n", "t 0 93\n"} {
 		h := onlyInTheJournal(t)

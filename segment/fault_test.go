@@ -211,6 +211,7 @@ func (w *watched) fill(b batch.Batch) (n int64) {
 // Many logs with a little each take not much more memory than they have bytes, even if their batches are a little larger than the
 // smallest piece of it.
 func TestManyLogsShareTheBuffers(t *testing.T) {
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	h := onOne(t)
 	disk := segmenttest.NewDisk()

@@ -641,6 +641,7 @@ func TestACorruptLastGroupDoesNotShortenTheLog(t *testing.T) {
 // A group of the journal is corrupt, and what it held is in no segment yet: its records answer an error, and those that were
 // acknowledged after them are served, at their offsets.
 func TestACorruptGroupLosesOnlyItsOwnRecords(t *testing.T) {
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	const all = 20
 	for _, c := range []struct {

@@ -30,6 +30,7 @@ type model struct {
 // compares with a list in memory. The clock is moved, the disk is full at times, and files that can be done without are lost or
 // damaged before a start.
 func TestLogBehavesLikeAList(t *testing.T) {
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	root := inMemory(t).path
 	runs := 0

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/net/runtest"
 	"millrace/segment/vfs"
 )
 
@@ -57,6 +58,7 @@ var redoConfig = LogConfig{
 }
 
 func TestRecoveryRewritesOnlyWhatMayBeUnflushed(t *testing.T) {
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	const batches, recoveryPoint = 28, 5 // in two segments
 	b := oneRecord(t, 512<<10)
@@ -102,6 +104,7 @@ type oldKernel struct{ Disk }
 func (oldKernel) SyncfsReportsErrors() bool { return false }
 
 func TestIdleLogsShareAFlushAfterACrashOnOldKernelsToo(t *testing.T) {
+	runtest.SkipIfShort(t)
 	t.Parallel()
 	const logs = vfs.MaxSingleSyncs + 1
 	d := openDir(t, DirOptions{})

@@ -22,6 +22,7 @@ import (
 )
 
 func TestChangesAreVisibleOnTheBrokerThatMadeThem(t *testing.T) {
+	runtest.SkipIfShort(t)
 	c := newTestCluster(t, 3, nil)
 	c.start(1, 2, 3, 4)
 	leader, follower := c.roles()
@@ -71,6 +72,7 @@ func TestProposalReachesTheController(t *testing.T) {
 }
 
 func TestForwardingThroughAFailover(t *testing.T) {
+	runtest.SkipIfShort(t)
 	c := newTestCluster(t, 3, nil)
 	c.start(1, 2, 3)
 	leader, follower := c.roles()
@@ -104,6 +106,7 @@ func TestForwardingThroughAFailover(t *testing.T) {
 }
 
 func TestOneUserCannotUseUpTheCallsToTheController(t *testing.T) {
+	runtest.SkipIfShort(t)
 	c := newTestCluster(t, 3, nil)
 	c.start(1, 2, 3)
 	_, follower := c.roles()
@@ -144,6 +147,7 @@ func TestOneUserCannotUseUpTheCallsToTheController(t *testing.T) {
 }
 
 func TestCatchUpDoesNotTrustAControllerWithoutAMajority(t *testing.T) {
+	runtest.SkipIfShort(t)
 	c := newTestCluster(t, 3, nil)
 	c.start(1, 2, 3)
 	leader, _ := c.roles()

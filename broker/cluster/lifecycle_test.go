@@ -83,6 +83,7 @@ func TestControlledShutdownGivesUpWithoutAQuorum(t *testing.T) {
 }
 
 func TestKilledControllerIsFencedByItsSuccessor(t *testing.T) {
+	runtest.SkipIfShort(t)
 	c := newTestCluster(t, 3, nil)
 	c.start(1, 2, 3)
 	leader, follower := c.roles()

@@ -150,6 +150,7 @@ func TestAssignDirectories(t *testing.T) {
 }
 
 func TestSilentBrokerIsFenced(t *testing.T) {
+	runtest.SkipIfShort(t)
 	c := openCluster(t, 2, map[string]string{"broker.session.timeout.ms": "1000"})
 	c.createOn("t", []int32{2, 1})
 	c.await("a new leader", leads("t", 1), func() { c.heartbeat(1) })
@@ -167,6 +168,7 @@ func TestOnlyBrokerIsNotFencedForSilence(t *testing.T) {
 }
 
 func TestLongCommitNeitherDelaysHeartbeatsNorExpiresSessions(t *testing.T) {
+	runtest.SkipIfShort(t)
 	entered, release := make(chan struct{}), make(chan struct{})
 	c := openClusterWith(t, make([]string, 3), map[string]string{"broker.session.timeout.ms": "1000"}, controller.Options{
 		Capacity: func(*meta.Image) (int, string) {

@@ -92,6 +92,7 @@ func awaitController(nodes map[int32]*cluster) (active *cluster) {
 }
 
 func TestThreeVotersNeverDefaultToOneReplica(t *testing.T) {
+	runtest.SkipIfShort(t)
 	c := awaitController(openQuorum(t))
 	c.expectDefaults("2", "flush")
 	c.start(1)
@@ -105,6 +106,7 @@ func TestThreeVotersNeverDefaultToOneReplica(t *testing.T) {
 }
 
 func TestNextControllerContinuesAnElection(t *testing.T) {
+	runtest.SkipIfShort(t)
 	nodes := openQuorum(t)
 	first := awaitController(nodes)
 	first.start(1, 2, 3)
@@ -151,6 +153,7 @@ func TestADeposedControllerLogsTheChangeThatMayStillTakeEffect(t *testing.T) {
 }
 
 func TestUnregisteringAStoppedLearnerRemovesItFromTheQuorum(t *testing.T) {
+	runtest.SkipIfShort(t)
 	nodes := openQuorum(t)
 	c := awaitController(nodes)
 	c.start(4)

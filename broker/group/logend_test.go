@@ -89,6 +89,7 @@ func TestAPipelinedCommitThatContinuesFromBeyondTheLogEndIsNotConfirmed(t *testi
 }
 
 func TestASilentLeaderFailsOnlyTheChangedOffsetsOfItsPartitions(t *testing.T) {
+	runtest.SkipIfShort(t)
 	b := newQueueBench(t)
 	b.commit(commitRequest("g", "", -1, "t1", 0, 4))
 	b.commit(commitRequest("g", "", -1, "t1", 2, 5))

@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/net/runtest"
 )
 
 func TestCommitMetadataComesBackAndIsBounded(t *testing.T) {
@@ -316,6 +318,7 @@ func TestOffsetsOfADeletedTopicAreGone(t *testing.T) {
 
 // The metadata log takes no other change meanwhile.
 func TestVeryManyTopicsAreForgottenQuickly(t *testing.T) {
+	runtest.SkipIfShort(t)
 	b := newBench(t)
 	for i := range 20_000 {
 		b.commit(commitRequest(fmt.Sprint("g", i), "", -1, "t1", 0, 5))

@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/net/runtest"
 )
 
 func TestOffsetsArePendingUntilTheMarkerIsWritten(t *testing.T) {
@@ -51,6 +53,7 @@ type modelRecord struct {
 }
 
 func TestLaterRecordWinsLiveAndAfterALoad(t *testing.T) {
+	runtest.SkipIfShort(t)
 	for seed := range uint64(30) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			b, random := newBench(t), rand.New(rand.NewPCG(seed, 0))

@@ -179,6 +179,7 @@ func TestCommitEndsWhenTheQuorumIsLost(t *testing.T) {
 }
 
 func TestAConfigThatDoesNotFitANodeDoesNotStopIt(t *testing.T) {
+	runtest.SkipIfShort(t)
 	v := newVoters(t)
 	v.start(1, 2, 3)
 	odd := v.create("a")%3 + 1

@@ -401,6 +401,7 @@ func TestBrokerConfigsChangeThoughATopicHasAnOldOverride(t *testing.T) {
 }
 
 func TestLargeCommitIsAtomic(t *testing.T) {
+	runtest.SkipIfShort(t)
 	s, log := metatest.Open(t, nil)
 	create(t, s, "large", 20_000)
 	s = metatest.Reopen(t, log, nil)
@@ -450,6 +451,7 @@ func TestProducerIDsAreNeverGivenTwice(t *testing.T) {
 }
 
 func TestTopicsCreatedOneByOneAreAllThereInOrder(t *testing.T) {
+	runtest.SkipIfShort(t)
 	const n = 1000
 	s, log := metatest.Open(t, nil)
 	for i := range n {
