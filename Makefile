@@ -7,11 +7,12 @@ SHELL := /bin/bash
 NO_URING := GOFLAGS="$(filter-out -tags=uring,$(GOFLAGS)) -trimpath"
 export GOFLAGS := $(strip $(GOFLAGS) -trimpath -tags=uring -ldflags=-checklinkname=0)
 export CGO_ENABLED ?= 0
-# Compiling and linking are most of the work of `make test`. Builds for tests therefore omit debug information, and inlining in the
-# tools. Each compiler keeps its garbage and uses one processor, since several run at once. All builds for tests use these flags, so
-# that they share compiled packages.
+# Compiling and linking are most of the work of `make test`. Builds for tests therefore omit debug information. They also omit inlining
+# in tools/ and broker/, except where it prevents allocations that a test counts. Each compiler keeps its garbage and uses one processor,
+# since several run at once. All builds for tests use these flags, so that they share compiled packages.
 TEST_FLAGS := GOFLAGS="$$GOFLAGS -tags=uring,invariants '-toolexec=env GOGC=off GOMEMLIMIT=1GiB GOMAXPROCS=1' \
-	-gcflags=millrace/...=-dwarf=false '-gcflags=millrace/tools/...=-dwarf=false -l'"
+	-gcflags=millrace/...=-dwarf=false $(foreach p,tools broker,'-gcflags=millrace/$p/...=-dwarf=false -l') \
+	$(foreach p,broker/data broker/queue/header broker/queue/visible,-gcflags=millrace/$p=-dwarf=false)"
 # Tests that need other programs have the tag external. lint runs go vet with all tags, so the tests need not.
 ALL_TAGS   := -tags=uring,invariants,external
 GO_TEST    := $(TEST_FLAGS) go test -count=1 -vet=off
@@ -116,7 +117,7 @@ check:
 	$(call steps,$(CHECK_STEPS))
 
 # The long packages mostly wait, so more run than there are processors. The limit bounds the memory.
-packages-at-once = -p $$(($$(nproc) < 7 ? $$(nproc) + 1 : 8))
+packages-at-once = -p $$(($$(nproc) < 7 ? $$(nproc) + 2 : 8))
 
 # These suites are Go tests, and need no program.
 GO_SUITES := go long external crash-images simulate explore queue-model authorization
