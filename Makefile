@@ -33,13 +33,13 @@ STATICCHECK := go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 # The steps of `make test` and `make check`, each as the arguments of make. The limits of 10 s are for a busy machine; the
 # suites' own limits need an idle one.
 TEST_STEPS := 'test SUITE=go' 'test SUITE=crash BIN=bin/millrace-test ARGS="--rounds 4 --big-log-gb 0"'
-CHECK_STEPS := lint test 'test SUITE=long' 'test SUITE=external' \
+CHECK_STEPS := test 'test SUITE=long' 'test SUITE=external' \
 	'test SUITE=crash ARGS="--rounds 5 --big-log-limit 10s"' 'test SUITE=diskfull ARGS="--rounds 5"' \
 	'test SUITE=clients' 'test SUITE=hostile ARGS="--short 15s --patience 10s"' \
 	'test SUITE=cluster ARGS="--seed 1003 --schedules 1"' 'race SUITE=server'
 
 # steps runs the steps in $1 until one fails, and prints how long each took.
-steps = @times=; for step in $1; do \
+steps = times=; for step in $1; do \
 		start=$$SECONDS; eval "$(MAKE) --no-print-directory $$step"; status=$$?; \
 		times+=$$(printf '\n%5d s  make %s' $$((SECONDS - start)) "$$step"); \
 		test $$status = 0 || { times+=' FAILED'; break; }; \
@@ -113,8 +113,11 @@ image: build
 	BUILDAH_FORMAT=docker $(CONTAINER) build -f Containerfile -t millrace .
 
 ## check: run what CI runs: lint, test, long, external, clients, short forms of crash, diskfull, hostile and cluster, and race SUITE=server
+# The suites often wait, so lint runs beside them in the idle time.
 check:
-	$(call steps,$(CHECK_STEPS))
+	@mkdir -p bin; nice -n 19 $(MAKE) --no-print-directory lint >bin/lint.log 2>&1 & \
+		($(call steps,$(CHECK_STEPS))); status=$$?; \
+		wait $$! || { cat bin/lint.log; exit 1; }; printf '%5d s  with make lint\n' $$SECONDS; exit $$status
 
 # The long packages mostly wait, so more run than there are processors. The limit bounds the memory.
 packages-at-once = -p $$(($$(nproc) < 7 ? $$(nproc) + 2 : 8))
@@ -124,7 +127,7 @@ GO_SUITES := go long external crash-images simulate explore queue-model authoriz
 
 ## test: run the suite go and a short form of crash; needs only Go and make
 test: $(or $(BIN),$(if $(filter-out $(GO_SUITES),$(SUITE)),build))
-	$(call suite,$(call steps,$(TEST_STEPS)))
+	$(call suite,@$(call steps,$(TEST_STEPS)))
 
 ##   go: the Go tests except the long ones, with the invariant checks, on the io_uring and pwritev2 engines
 # The longest packages start first.
@@ -202,7 +205,7 @@ test.packages = CLIENTS= tools/release/packages/dist.sh && $(image-files) && too
 
 ## race: run the Go tests with the race detector and the invariant checks
 race:
-	$(call need,cc) && $(need-external) && CGO_ENABLED=1 $(GO_TEST) $(ALL_TAGS) -race -timeout 60m $(call suite,./...) $(ARGS)
+	$(call need,cc) && $(need-external) && CGO_ENABLED=1 $(GO_TEST) $(ALL_TAGS) -race -timeout 60m -p $$(($$(nproc) + 1)) $(call suite,./...) $(ARGS)
 
 ##   server: only the packages of the server and the console that start goroutines, without the longest ones
 race.server = -skip '_Long$$' $$(tools/test/goroutine-packages.sh)
