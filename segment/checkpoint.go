@@ -85,6 +85,7 @@ func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
 		c, ok := l.beginCheckpoint()
 		recyclable = recyclable && ok
 		if c != nil {
+			defer l.abandonCheckpoint(c)
 			c.log.writeCheckpointSnapshot(c) // one at a time: all snapshots together may not fit in memory
 			points = append(points, c)
 		}
@@ -393,6 +394,16 @@ func (l *Log) endCheckpoint(c *checkpoint) {
 	}
 	if c.obsolete == c.path {
 		c.obsolete = ""
+	}
+}
+
+// abandonCheckpoint forgets c unless it has ended. A log with a checkpoint in progress cannot become idle, which retention needs on a
+// full disk.
+func (l *Log) abandonCheckpoint(c *checkpoint) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.checkpoint.pending == c {
+		l.checkpoint.pending = nil
 	}
 }
 

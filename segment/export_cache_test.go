@@ -7,3 +7,6 @@ func (l *Log) CloseIdle() bool {
 	defer l.mu.Unlock()
 	return l.closeIdle()
 }
+
+// Checkpoint waits for a checkpoint, whether it succeeds or not.
+func (d *Dir) Checkpoint() { d.checkpointer.recycle() }

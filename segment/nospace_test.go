@@ -201,6 +201,28 @@ func TestRetentionFreesAFullDiskWhenNoLogIsIdle(t *testing.T) {
 	}
 }
 
+// No checkpoint of the log can succeed then.
+func TestRetentionFreesADiskThatIsTooFullForANewLeaderEpoch(t *testing.T) {
+	h, disk := onBlocklessDisk(t)
+	h.cfg.SegmentBytes = 1 << 30
+	h.cfg.RetentionMs = 1000
+	d := h.open()
+	l := h.settledLogs(d, 1)[0]
+	disk.full.Store(true)
+	if _, err := l.Append(build(t, 1, 100, h.nowMs()), 1); err != nil {
+		t.Fatal(err)
+	}
+	l.settle()
+	d.Checkpoint()
+	h.advance(5 * time.Second)
+	waitFor(t, func() bool { _, _ = l.ApplyRetention(); return l.LogStartOffset() == 2 })
+	disk.full.Store(false)
+	h.crash()
+	if l = h.log(h.open(), "t0"); l.LogEndOffset() != 2 {
+		t.Errorf("the log ends at %d after a crash, want 2", l.LogEndOffset())
+	}
+}
+
 func TestDeletedFilesAreUnlinkedAtOnceOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	h, disk := onBlocklessDisk(t)
