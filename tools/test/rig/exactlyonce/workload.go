@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/tools/test/rig"
@@ -235,7 +236,9 @@ func (w *Workload) settle(ctx context.Context) (s settled, err error) {
 	s.committed = map[history.Source]int64{}
 	for _, p := range w.protocols {
 		offsets, err := admin.FetchOffsets(kadm.RequireStable(ctx), p.group)
-		if err = errors.Join(err, offsets.Error()); err != nil {
+		if err = errors.Join(err, offsets.Error()); errors.Is(err, kerr.UnstableOffsetCommit) {
+			return s, fmt.Errorf("%w: group %s has pending offsets, but no transaction is open", rig.ErrAnomaly, p.group)
+		} else if err != nil {
 			return s, fmt.Errorf("fetch the stable offsets of group %s: %w", p.group, err)
 		}
 		offsets.Each(func(o kadm.OffsetResponse) {
