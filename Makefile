@@ -245,6 +245,7 @@ lint:
 	$(TEST_FLAGS) go vet -tags=invariants ./segment/uring ./tools/millrace
 	$(NO_URING) go vet ./segment/invariant ./broker/cluster/clock
 	$(NO_URING) go vet -C bench/mqload ./...
+	go list -C tools/test/browser -deps . >/dev/null
 	$(TEST_FLAGS) $(STATICCHECK) $(ALL_TAGS) ./...
 	$(NO_URING) $(STATICCHECK) ./segment/invariant ./broker/cluster/clock
 	@if command -v golangci-lint >/dev/null; then golangci-lint run --build-tags uring,external ./...; fi
