@@ -3,13 +3,13 @@ package broker_test
 import (
 	"bytes"
 	"context"
-	"errors"
 	"io"
 	"net"
 	"testing"
 	"time"
 
 	"millrace/broker/brokertest"
+	"millrace/net/peer"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -54,30 +54,27 @@ func TestAShutdownLosesNoAcknowledgement(t *testing.T) {
 		}
 		_ = probe.Close()
 	}
-	var answers int64
-	for {
-		b, err := c.ReadFrame()
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			t.Errorf("after %d answers: %v, want the end of the stream", answers, err)
-			break
-		}
-		if len(b) < 4 {
-			t.Fatalf("answer of %d bytes", len(b))
-		}
-		answers++
+	// The broker waits only a second for the client, so the answers are counted afterwards.
+	_ = c.SetReadDeadline(time.Now().Add(time.Minute))
+	received, err := io.ReadAll(c)
+	if err != nil {
+		t.Errorf("after %d bytes: %v, want the end of the stream", len(received), err)
 	}
 	select {
 	case err := <-wrote: // many clients give up here, with answers unread
-		t.Errorf("after %d answers: %v", answers, err)
+		t.Errorf("after %d bytes: %v", len(received), err)
 	default:
 		_ = c.Close()
 		<-wrote
 	}
 	if err := <-down; err != nil {
 		t.Error(err)
+	}
+	var answers int64
+	for r := bytes.NewReader(received); r.Len() > 0; answers++ {
+		if b, err := peer.ReadFrame(r, nil, 1<<10); err != nil || len(b) < 4 {
+			t.Fatalf("answer %d has %d bytes: %v", answers, len(b), err)
+		}
 	}
 	n.Restart(t)
 	if end := listOffsets(n.Dial(t), 7, "t", -1).Offset; end != answers {

@@ -48,6 +48,11 @@ func crashWithRecordsInTheJournal(t *testing.T, values []string) (*Cluster, *Nod
 	c.CreateTopic("t", [][]int32{{1}})
 	c.Node(1).Produce("t", values...)
 	c.Crash(c.Node(1))
+	// In a slow run, write-back has begun. A power loss would undo it.
+	segments, _ := filepath.Glob(filepath.Join(c.Node(1).Dirs[0], "t-0", "*.log"))
+	for _, path := range segments {
+		Must(t, os.Truncate(path, 0))
+	}
 	return c, c.Node(1)
 }
 
