@@ -130,9 +130,11 @@ test: $(or $(BIN),$(if $(filter-out $(GO_SUITES),$(SUITE)),build))
 	$(call suite,@$(call steps,$(TEST_STEPS)))
 
 ##   go: the Go tests except the long ones, with the invariant checks, on the io_uring and pwritev2 engines
-# The longest packages start first.
+# The longest packages start first. Those with clusters are spread out, because together they starve each other's heartbeats.
+test-order = $(subst CLUSTER,./tools/test/clustertest,CLUSTER ./broker ./segment ./tools/millrace/... ./tools/client/... ./tools/web/... \
+	CLUSTER/queue ./net/... ./replication/... ./segment/... CLUSTER/mirror ./broker/... CLUSTER/tier ./tools/... ./...)
 define test.go
-$(GO_TEST) -timeout 20m $(packages-at-once) -skip '_Long$$' ./tools/test/clustertest/... ./broker ./segment ./tools/... ./... $(ARGS)
+$(GO_TEST) -timeout 20m $(packages-at-once) -skip '_Long$$' $(test-order) $(ARGS)
 cd bench/mqload && $(GO_TEST) ./...
 endef
 ##   long: the Go tests whose names end in _Long: long random runs, exhaustive searches and large sizes; also a build without io_uring

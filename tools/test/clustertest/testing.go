@@ -6,9 +6,9 @@ import (
 	"millrace/net/runtest"
 )
 
-// Main runs the tests of a package, several clusters at a time.
+// Main runs the tests of a package, several clusters at a time. With more of them, nodes miss heartbeats on a busy machine.
 func Main(m *testing.M) {
-	runtest.SetParallelism(8)
+	runtest.SetParallelism(5)
 	m.Run()
 }
 
