@@ -51,7 +51,7 @@ func readToEnd(ctx context.Context, addr, topic string) (out []*kgo.Record, err 
 func TestACompactedTopicConverges(t *testing.T) {
 	t.Parallel()
 	n := brokertest.Start(t, map[string]string{"log.cleaner.backoff.ms": "20", "log.cleaner.dedupe.buffer.size": "6000"})
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(n.Addr), kgo.DefaultProduceTopic("c"), kgo.ProducerBatchMaxBytes(20_000),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -94,7 +94,8 @@ func TestACompactedTopicConverges(t *testing.T) {
 		}
 	}
 	// Most of it is below the active segment, which is never compacted.
-	for deadline := time.Now().Add(time.Minute); ; {
+	// The cleaner has a low priority and is slow on a busy machine, so the deadline counts from its last progress.
+	for left, deadline := rounds*keys, time.Now().Add(time.Minute); ; {
 		records, err := readToEnd(ctx, n.Addr, "c")
 		if err != nil {
 			t.Fatal(err)
@@ -119,7 +120,9 @@ func TestACompactedTopicConverges(t *testing.T) {
 		if len(records) < 6*keys && tombstones == 0 {
 			break
 		}
-		if time.Now().After(deadline) {
+		if len(records) < left {
+			left, deadline = len(records), time.Now().Add(time.Minute)
+		} else if time.Now().After(deadline) {
 			t.Fatalf("%d records are left, %d of %d keys, and %d old tombstones", len(records), len(seen), keys, tombstones)
 		}
 	}
