@@ -65,6 +65,7 @@ func Start(t testing.TB, o Options) *Cluster {
 // New is like Start, but leaves the nodes stopped. Both skip the test under -short.
 func New(t testing.TB, o Options) *Cluster {
 	runtest.SkipIfShort(t)
+	awaitProcessor(t)
 	c := &Cluster{t: t, featureLevel: o.FeatureLevel, network: newNetwork(), root: runtest.MemoryDir(t), props: o.Props}
 	c.host = fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(254), rand.IntN(256), 1+rand.IntN(254))
 	if o.Single {

@@ -13,17 +13,22 @@ import (
 func TestADamagedReplicaOfACompactedTopicIsCopiedFromItsStart(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 1, Props: map[string]string{"log.commit": "direct"}})
-	c.CreateTopic("t", OnAll, "cleanup.policy", "compact")
 	values := []string{"first", "the damaged record", "last"}
-	for _, v := range values {
-		c.Node(1).Produce("t", v)
-	}
-	damaged := c.Node(2)
-	c.Crash(damaged)
-	damaged.FlipBit("t", values[1])
-	c.Start(damaged)
-	c.WantValues("t", 0, values...)
-	if !damaged.Logged("partition=t-0 offset=0", "the log is damaged") {
+	damaged, topic := c.Node(2), ""
+	// Recovery does not read what a periodic checkpoint has covered. Such damage is repaired in place later, and nothing is cut.
+	c.Await("the node crashes before a checkpoint", func() bool {
+		topic += "t"
+		c.CreateTopic(topic, OnAll, "cleanup.policy", "compact")
+		for _, v := range values {
+			c.Node(1).Produce(topic, v)
+		}
+		c.Crash(damaged)
+		damaged.FlipBit(topic, values[1])
+		c.Start(damaged)
+		c.WantValues(topic, 0, values...)
+		return !damaged.Logged("a read hit a corrupt range", "/"+topic+"-0/")
+	})
+	if !damaged.Logged("partition="+topic+"-0 offset=0", "the log is damaged") {
 		t.Error("the replica has kept the start of its log")
 	}
 }

@@ -1,7 +1,10 @@
 package clustertest
 
 import (
+	"runtime"
+	"sync"
 	"testing"
+	"time"
 
 	"millrace/net/runtest"
 )
@@ -10,6 +13,28 @@ import (
 func Main(m *testing.M) {
 	runtest.SetParallelism(5)
 	m.Run()
+}
+
+// admission lets one test at a time wait in awaitProcessor.
+var admission sync.Mutex
+
+// awaitProcessor delays a new cluster while the goroutines of this process wait long for a processor. Even idle nodes use some CPU,
+// so on a busy machine another cluster would make all of them miss heartbeats.
+func awaitProcessor(t testing.TB) {
+	const samples, maxDelay = 10, 15 * time.Millisecond
+	admission.Lock()
+	defer admission.Unlock()
+	for deadline := time.Now().Add(Timeout); time.Now().Before(deadline); time.Sleep(250 * time.Millisecond) {
+		began := time.Now()
+		for range samples {
+			runtime.Gosched() // resumes after the goroutines that are ready to run
+			time.Sleep(time.Millisecond)
+		}
+		if time.Since(began) < samples*maxDelay {
+			return
+		}
+	}
+	t.Log("the machine is overloaded")
 }
 
 // T returns the test that owns the cluster.
