@@ -33,7 +33,8 @@ var ErrSelections = errors.New("the progress of so many different selections can
 type RedriveRequest struct {
 	Topic     string // of the dead letters
 	Selection Source
-	// Queue, if not empty, makes the selected dead letters that did not come from this queue Unusable.
+	// Queue, if not empty, makes the selected dead letters that did not come from this queue Unusable. Unless the user has
+	// named a queue or selected a topic, so are those whose origin the cluster does not confirm.
 	Queue  string
 	Count  int64 // the most records to send; 0 for no limit
 	Skip   bool  // Unusable dead letters are no error
@@ -167,7 +168,7 @@ func (r *redrive) start(ctx context.Context, newClient NewClient) (_ records.Ran
 		return records.Range{}, err
 	}
 	r.sources = sources{
-		client: r.client, deadLetters: r.Topic,
+		client: r.client, deadLetters: r.Topic, named: cmp.Or(r.Queue, r.Selection.Topic), origins: map[Source]error{},
 		writable: map[string]records.Topic{}, unwritable: map[string]error{}, unreadable: map[string]error{},
 		filters: map[string]*selector.Selector{},
 	}

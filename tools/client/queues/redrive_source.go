@@ -9,11 +9,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/selector"
+	"millrace/net/wire"
 	"millrace/tools/client/content"
 	"millrace/tools/client/records"
 )
@@ -22,6 +24,8 @@ import (
 type sources struct {
 	client      *kgo.Client
 	deadLetters string
+	named       string           // the topic that the user has named as the origin, if any
+	origins     map[Source]error // the results of verifyOrigin; at most maxListed
 	writable    map[string]records.Topic
 	unwritable  map[string]error // at most maxListed
 	unreadable  map[string]error
@@ -79,7 +83,50 @@ func (s *sources) checkDestination(ctx context.Context, o Origin) error {
 	if !t.Has(o.Partition) {
 		return obstaclef("its topic %s has no partition %d", o.Topic, o.Partition)
 	}
-	return nil
+	if err, known := s.origins[o.Source]; known || o.Topic == s.named {
+		return err
+	}
+	err = records.Retry(ctx, func() error { return s.verifyOrigin(ctx, o.Source) })
+	if len(s.origins) < maxListed && len(o.Group) <= 1<<10 { // a header can have megabytes
+		s.origins[o.Source] = err
+	}
+	return err
+}
+
+// verifyOrigin returns an obstacle unless the group reads the topic, and has this dead-letter topic. Whoever may write to that
+// can choose the headers, and would otherwise write anywhere with the caller's rights.
+func (s *sources) verifyOrigin(ctx context.Context, o Source) error {
+	forged := obstaclef("it may be forged, because group %.250q sends no dead letters of topic %s here (to trust it, select that topic)",
+		o.Group, o.Topic)
+	if o.Group == "" || len(o.Group) > wire.MaxNameBytes {
+		return forged
+	}
+	found, refused, err := readConfigs(ctx, s.client, ofGroup(o.Group, letterTopicConfig), ofTopic(o.Topic, consumedConfig))
+	switch {
+	case err != nil:
+		return err
+	case errors.Is(refused[0], kerr.GroupAuthorizationFailed):
+		return unknownFilter(o.Group)
+	case found[0].text(letterTopicConfig) != s.deadLetters:
+		return forged
+	case slices.Contains(found[1].list(consumedConfig), o.Group):
+		return nil
+	}
+	described, err := kadm.NewClient(s.client).DescribeShareGroupOffsets(ctx, o.Group)
+	err = cmp.Or(err, described[o.Group].Err)
+	for _, p := range described[o.Group].Offsets[o.Topic] {
+		if p.Err == nil && p.StartOffset >= 0 { // a mere subscription needs no right to read
+			return nil
+		}
+		err = cmp.Or(err, p.Err)
+	}
+	switch {
+	case errors.Is(err, kerr.GroupAuthorizationFailed):
+		return obstacle{asDenial(err, "describe", "group", o.Group)}
+	case err == nil || errors.Is(err, kerr.GroupIDNotFound):
+		return forged
+	}
+	return err
 }
 
 // lookUp returns a topic that the caller may write.

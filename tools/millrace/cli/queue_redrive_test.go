@@ -18,6 +18,12 @@ func withDeadLetters(t *testing.T, groups ...string) *transcript {
 	return tr
 }
 
+// asOrigins makes topics the origins that the results of deadLetter claim.
+func (tr *transcript) asOrigins(topics string) {
+	tr.must("", "config set errors.deadletterqueue.topic.name=dlq.all --group workers")
+	tr.must("", "group seek workers --share --to start --topic "+topics)
+}
+
 // deadLetter returns a line for `produce --format json`.
 func deadLetter(topic string, offset int, value string) string {
 	return fmt.Sprintf(`{"value": %s, "headers": [{"key": "__dlq.errors.topic", "value": %q}, {"key": "__dlq.errors.partition", "value": "0"}, `+
@@ -53,6 +59,7 @@ func TestRedrive(t *testing.T) {
 func TestRedriveOfUnusableDeadLetters(t *testing.T) {
 	t.Parallel()
 	tr := withDeadLetters(t)
+	tr.asOrigins("jobs")
 	tr.must("deleted\nanother\n", "produce jobs --partition 0 --header of=another")
 	tr.must("", "topic trim jobs --before 1 --partition 0 --yes")
 	tr.must(deadLetter("jobs", 0, `"first"`)+deadLetter("jobs", 0, "null")+`{"value": "no headers"}`+"\n"+deadLetter("gone", 0, `"x"`)+
@@ -61,6 +68,7 @@ func TestRedriveOfUnusableDeadLetters(t *testing.T) {
 	tr.run("queue redrive dlq.all --skip")
 	tr.run(`consume jobs --format '%v %h{%k=%v }\n'`)
 	tr.must("", "topic create gone")
+	tr.asOrigins("gone")
 	tr.must("", "queue discard dlq.all 0:1 0:2 0:4 0:5 --yes")
 	tr.run("queue redrive dlq.all")
 }
@@ -76,15 +84,17 @@ func TestRedriveOfAQueueKeepsForeignDeadLetters(t *testing.T) {
 	tr.run("queue redrive jobs --skip")
 	tr.run("queue dead jobs")
 	tr.run("queue redrive dlq.jobs")
+	tr.run("queue redrive dlq.jobs --topic other")
 }
 
 func TestRedriveUsesOnlyTheCallersRights(t *testing.T) {
-	tr := parallelSecuredNode(t, "user create alice --save DIR/alice.properties", "topic create jobs", "topic create dlq.all")
+	tr := parallelSecuredNode(t, "user create alice --save DIR/alice.properties", "topic create jobs", "topic create dlq.all --dead-letters")
+	tr.asOrigins("jobs")
 	tr.must("job", "produce jobs")
 	tr.must(deadLetter("jobs", 0, "null"), "produce dlq.all --format json")
 	suggestion := regexp.MustCompile("permission denied.*`millrace (acl allow .*)`")
 	tr.must("", "acl allow alice describe --topic dlq.all")
-	for range 5 {
+	for range 6 {
 		m := suggestion.FindStringSubmatch(tr.run("queue redrive dlq.all --profile DIR/alice.properties"))
 		if got := tr.must("", "consume jobs --uncommitted"); m == nil || got != "job\n" {
 			t.Fatalf("the topic has %q after:\n%s", got, &tr.text)
@@ -100,6 +110,7 @@ func TestRedrivesThatOverlapOrFailSendEachRecordOnce(t *testing.T) {
 	t.Parallel()
 	tr := withDeadLetters(t)
 	tr.must("", "topic create small --set max.message.bytes=100")
+	tr.asOrigins("jobs,small")
 	var letters strings.Builder
 	var want []string
 	for i := range 5000 {

@@ -53,7 +53,7 @@ func (t *test) redrive(b *tab) error {
 	if err := t.client.ProduceSync(b.ctx, letter).FirstErr(); err != nil {
 		return err
 	}
-	b.open(t.url(2, "/topics/"+deadLetters+"/redrive"))
+	b.open(t.url(2, "/topics/"+deadLetters+"/redrive?source="+queue))
 	b.submit("#preview", 200)
 	b.click("#send")
 	b.submit("#confirm-yes", 200)

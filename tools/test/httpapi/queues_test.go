@@ -51,8 +51,10 @@ func TestWaitingMessagesAreListedCancelledAndTraced(t *testing.T) {
 }
 
 func TestARedriveThatKeepsADeadLetterSaysWhatItHasSent(t *testing.T) {
-	c, _ := start(t, `{"name": "jobs"}`, `{"name": "dlq.jobs"}`)
+	c, _ := start(t)
+	c.do("PUT", "/queues/jobs", nil).want(t, 201, "")
 	c.post("/topics/dlq.jobs/records", `{"records": [{"value": "again", "headers": [{"key": "__dlq.errors.topic", "value": "jobs"},
+		{"key": "__dlq.errors.group", "value": "jobs"},
 		{"key": "__dlq.errors.partition", "value": "0"}, {"key": "__dlq.errors.offset", "value": "0"}]}, {"value": "stray"}]}`).want(t, 200, "")
 	c.post("/topics/dlq.jobs/redrive", `{"count": 0}`).want(t, 400, "BAD_REQUEST")
 	c.post("/topics/dlq.jobs/redrive", `{}`).want(t, 422, "UNUSABLE_DEAD_LETTER").wantText(t, `"sent":1`)

@@ -32,14 +32,14 @@ func (c letterCluster) write(client *kgo.Client, values ...string) {
 	var letters []*kgo.Record
 	for i, value := range values {
 		r := ct.DelayRecord(value, "own", "", "__dlq.errors.topic", "t", "__dlq.errors.partition", "0", "__dlq.errors.offset", "0",
-			"__dlq.errors.copy.of", "id:0", "__dlq.errors.message", fmt.Sprint(i))
+			"__dlq.errors.group", "t", "__dlq.errors.copy.of", "id:0", "__dlq.errors.message", fmt.Sprint(i))
 		r.Topic, letters = "dlq.t", append(letters, r)
 	}
 	ct.Must(c.T(), client.ProduceSync(c.T().Context(), letters...).FirstErr())
 }
 
 func (c letterCluster) redrive(req queues.RedriveRequest, offsets ...int64) error {
-	req.Topic, req.Timeout = "dlq.t", ct.Timeout
+	req.Topic, req.Queue, req.Timeout = "dlq.t", "t", ct.Timeout
 	for _, offset := range offsets {
 		req.Letters = append(req.Letters, queues.Place{Offset: offset})
 	}

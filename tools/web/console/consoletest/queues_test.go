@@ -1,12 +1,15 @@
 package consoletest_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/tools/client/admin"
+	"millrace/tools/client/queues"
 	"millrace/tools/web/console/consoletest"
 )
 
@@ -85,6 +88,8 @@ func TestATopicNamesTheGroupThatStopsItsDeletion(t *testing.T) {
 func TestSendBackOneDeadLetterAndDiscardAnother(t *testing.T) {
 	n := start(t)
 	n.Post("/topics/~new", "topic", "dlq.orders", "dead_letters", "on").Want(200)
+	n.configureGroup("<b>", "errors.deadletterqueue.topic.name=dlq.orders")
+	n.must(admin.SetStartOffsets(t.Context(), n.client, "<b>", kadm.Offsets{"orders": {0: {Topic: "orders"}}}))
 	for _, value := range []string{"<b>first", "second"} {
 		n.Post("/topics/dlq.orders/produce", "value", value, "partition", "0",
 			"headers", "__dlq.errors.topic=orders\n__dlq.errors.partition=1\n__dlq.errors.offset=5\n__dlq.errors.group=<b>").Want(200)
@@ -95,4 +100,19 @@ func TestSendBackOneDeadLetterAndDiscardAnother(t *testing.T) {
 	n.Post("/topics/dlq.orders/dead-letters/0/1/redrive").Want(404, "sent back or discarded already")
 	n.Post("/topics/dlq.orders/dead-letters/0/0/discard").Want(200, "No dead letters")
 	n.Await("/topics/orders/records/1/0", "second")
+}
+
+func TestAForgedDeadLetterIsNotSentToAForeignTopic(t *testing.T) {
+	n := start(t)
+	n.Post("/queues/~new", "name", "jobs").Want(200)
+	n.must(admin.SetStartOffsets(t.Context(), n.client, "readers", kadm.Offsets{"orders": {0: {Topic: "orders"}}}))
+	n.must(queues.EnsureGroup(t.Context(), n.client, "orders", "jobs")) // only subscribes
+	for i, group := range []string{"jobs", "readers", "unknown"} {
+		n.Post("/topics/dlq.jobs/produce", "value", "payload", "partition", "0",
+			"headers", "__dlq.errors.topic=orders\n__dlq.errors.partition=1\n__dlq.errors.offset=5\n__dlq.errors.group="+group).Want(200)
+		n.Post(fmt.Sprintf("/topics/dlq.jobs/dead-letters/0/%d/redrive", i)).Want(422, "may be forged")
+	}
+	n.Post("/topics/dlq.jobs/redrive").Want(422, "may be forged")
+	n.Post("/topics/dlq.jobs/redrive", "group", "jobs").Want(422, "may be forged")
+	n.Get("/topics/orders").Want(200).Without("payload")
 }
