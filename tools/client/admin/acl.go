@@ -151,7 +151,7 @@ func FullPrincipal(name string) string {
 
 // ACLs returns the ACLs of a principal, or all if principal is nil. They include the memberships of roles.
 func (c *Client) ACLs(ctx context.Context, principal *string) ([]ACL, error) {
-	return describeACLs(ctx, c.seed(), principal)
+	return describeACLs(ctx, Seed(c.kafka), principal)
 }
 
 func describeACLs(ctx context.Context, broker kmsg.Requestor, principal *string) (acls []ACL, err error) {
@@ -173,8 +173,21 @@ func describeACLs(ctx context.Context, broker kmsg.Requestor, principal *string)
 	return acls, nil
 }
 
+// CheckNewACLs refuses all ACLs if one is invalid. The brokers would create the others, such as a right without its exception.
+func CheckNewACLs(acls []ACL) error {
+	for _, a := range acls {
+		if err := cmp.Or(a.Check(), a.CheckNew()); err != nil {
+			return refuse("invalid ACL of %.300s: %v", a.Principal, err)
+		}
+	}
+	return nil
+}
+
 // CreateACLs adds at least one ACL.
 func (c *Client) CreateACLs(ctx context.Context, acls []ACL) error {
+	if err := CheckNewACLs(acls); err != nil {
+		return err
+	}
 	req := kmsg.NewPtrCreateACLsRequest()
 	for _, a := range acls {
 		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{Principal: a.Principal, PermissionType: a.Permission,

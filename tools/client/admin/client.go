@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -42,33 +41,38 @@ func NewAtController(kafka *kgo.Client, timeout time.Duration) *Client {
 }
 
 // Retry is records.Retry for at most the client's timeout. The timeout does not interrupt a request.
-func (c *Client) Retry(ctx context.Context, request func() error) (last error) {
-	retrying, cancel := context.WithTimeout(ctx, c.timeout)
-	defer cancel()
-	_ = records.Retry(retrying, func() error { last = request(); return last })
-	if records.IsTemporary(last) {
-		return cmp.Or(ctx.Err(), last)
-	}
-	return last
+func (c *Client) Retry(ctx context.Context, request func() error) error {
+	return records.RetryWhile(ctx, c.timeout, records.IsTemporary, request)
 }
 
-// seed returns the broker that answers the requests that any broker can answer. franz-go would send some of them to the
-// controller, which may be down.
-func (c *Client) seed() kmsg.Requestor { return c.kafka.SeedBrokers()[0] }
+// atCoordinator retries with a new client for each repetition; see the package's comment.
+func (c *Client) atCoordinator(ctx context.Context, read func(*kgo.Client) error) error {
+	first := true
+	return c.Retry(ctx, func() error {
+		if first {
+			first = false
+			return read(c.kafka)
+		}
+		client, err := kgo.NewClient(append(slices.Clone(c.kafka.Opts()), kgo.ProducerBatchCompression())...) // franz-go changes that list
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		return read(client)
+	})
+}
 
-// brokerIDs returns the IDs of the live brokers in ascending order. kadm's ListBrokers would also fetch every topic.
-func (c *Client) brokerIDs(ctx context.Context) ([]int32, error) {
-	req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
-	resp, err := req.RequestWith(ctx, c.kafka)
-	if err != nil {
-		return nil, err
-	}
-	var ids []int32
-	for _, broker := range resp.Brokers {
-		ids = append(ids, broker.NodeID)
-	}
-	slices.Sort(ids)
-	return ids, nil
+// Seed returns the broker for the requests that any broker can answer. franz-go would choose the controller or any other, which
+// may be down.
+func Seed(client *kgo.Client) kmsg.Requestor { return client.SeedBrokers()[0] }
+
+// RetryingSeed is Seed with franz-go's retries after a failure of the connection.
+func RetryingSeed(client *kgo.Client) kmsg.Requestor { return retrying{client.SeedBrokers()[0]} }
+
+type retrying struct{ *kgo.Broker }
+
+func (r retrying) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return r.RetriableRequest(ctx, req)
 }
 
 // awaitBrokers waits until applied reports that each broker knows a change. The change is committed, so an error only
@@ -76,7 +80,7 @@ func (c *Client) brokerIDs(ctx context.Context) ([]int32, error) {
 func (c *Client) awaitBrokers(ctx context.Context, applied func(ctx context.Context, broker kmsg.Requestor) (bool, error)) {
 	ctx, cancel := context.WithTimeout(ctx, min(propagationTimeout, c.timeout))
 	defer cancel()
-	ids, _ := c.brokerIDs(ctx)
+	ids, _ := BrokerIDs(ctx, c.kafka)
 	var wg sync.WaitGroup
 	for _, id := range ids {
 		wg.Go(func() {

@@ -182,7 +182,7 @@ func (c *Client) Configs(ctx context.Context, scope Scope) (configs []Config, er
 
 func (c *Client) configRequestor() kmsg.Requestor {
 	if c.atController {
-		return c.seed()
+		return Seed(c.kafka)
 	}
 	return c.kafka
 }
@@ -203,7 +203,7 @@ func describeConfigs(ctx context.Context, to kmsg.Requestor, scope Scope, names 
 
 // liveBroker returns wanted if that broker is live, or the lowest live ID if wanted is empty.
 func (c *Client) liveBroker(ctx context.Context, wanted string) (string, error) {
-	live, err := c.brokerIDs(ctx)
+	live, err := BrokerIDs(ctx, c.kafka)
 	if err != nil {
 		return "", fmt.Errorf("list brokers: %w", err)
 	}

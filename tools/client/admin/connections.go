@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,20 +83,14 @@ func CloseConnection(ctx context.Context, client *kgo.Client, id string) (closed
 func findBrokers(ctx context.Context, client *kgo.Client, only *int32) ([]describedBroker, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	req := kmsg.NewPtrDescribeClusterRequest()
-	req.IncludeFencedBrokers = true
-	described, err := req.RequestWith(ctx, client.SeedBrokers()[0])
-	if err == nil {
-		err = kerr.ErrorForCode(described.ErrorCode)
-	}
+	described, err := DescribeCluster(ctx, Seed(client))
 	if err != nil {
-		return nil, fmt.Errorf("list the brokers: %w", err)
+		return nil, err
 	}
 	brokers := slices.DeleteFunc(described.Brokers, func(b describedBroker) bool { return only != nil && b.NodeID != *only })
 	if only != nil && len(brokers) == 0 {
 		return nil, WithMessage(kerr.ResourceNotFound, fmt.Sprintf("the cluster has no broker %d", *only))
 	}
-	slices.SortFunc(brokers, func(a, b describedBroker) int { return cmp.Compare(a.NodeID, b.NodeID) })
 	return brokers, nil
 }
 
@@ -107,9 +100,5 @@ func askBroker(ctx context.Context, client *kgo.Client, b describedBroker, kind 
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	resp, err := extension.NewRequest(kind, "", query).RequestWith(ctx, client.Broker(int(b.NodeID)))
-	if err != nil {
-		return err
-	}
-	return extension.ReadAnswer(resp, answer)
+	return Ask(ctx, client.Broker(int(b.NodeID)), kind, "", query, answer)
 }

@@ -14,6 +14,6 @@
 //
 // [DescribeGroups] reads groups of every type with their members and lag.
 //
-// For the requests that read groups, franz-go keeps using a coordinator that it can no longer connect to. A caller that
-// must survive the failure of a broker therefore uses a new client for each attempt.
+// For the requests that read groups, franz-go keeps using a coordinator that it can no longer connect to. [Client]
+// therefore repeats those with a new client.
 package admin

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -41,4 +42,11 @@ func Concise(err error) error {
 		text = strings.Replace(text, code.Error(), concise, 1)
 	}
 	return &wire.Error{Code: err, Message: text}
+}
+
+// ErrRefused is wrapped by the error for a change that this package does not send to the brokers.
+var ErrRefused = errors.New("refused")
+
+func refuse(format string, args ...any) error {
+	return WithMessage(ErrRefused, fmt.Sprintf(format, args...))
 }

@@ -13,6 +13,15 @@ import (
 	"millrace/tools/client/records"
 )
 
+// Ask sends a request of package extension to one broker, once.
+func Ask(ctx context.Context, broker kmsg.Requestor, kind kmsg.ConfigResourceType, name string, query, answer any) error {
+	resp, err := extension.NewRequest(kind, name, query).RequestWith(ctx, broker)
+	if err != nil {
+		return err
+	}
+	return extension.ReadAnswer(resp, answer)
+}
+
 // Query sends a request of package extension that any broker answers, and retries until ctx ends. It asks the first seed, which
 // has seen the changes of Command, and the others only if that fails.
 func Query(ctx context.Context, client *kgo.Client, kind kmsg.ConfigResourceType, name string, query, answer any) error {
@@ -20,11 +29,7 @@ func Query(ctx context.Context, client *kgo.Client, kind kmsg.ConfigResourceType
 	return records.Retry(ctx, func() error {
 		seed := seeds[attempts%len(seeds)]
 		attempts++
-		resp, err := extension.NewRequest(kind, name, query).RequestWith(ctx, seed)
-		if err != nil {
-			return err
-		}
-		return extension.ReadAnswer(resp, answer)
+		return Ask(ctx, seed, kind, name, query, answer)
 	})
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -92,13 +91,6 @@ func (g *Group) RedriveNote() string {
 		"Use `millrace queue redrive` or `millrace queue discard`.", display.Visible(topic))
 }
 
-// ListGroups lists the groups of applications, which leaves out those of redrives. With an error, it returns those that it has found.
-func ListGroups(ctx context.Context, client *kgo.Client) (kadm.ListedGroups, error) {
-	listed, err := kadm.NewClient(client).ListGroups(ctx)
-	maps.DeleteFunc(listed, func(name string, _ kadm.ListedGroup) bool { return strings.HasPrefix(name, naming.RedrivePrefix) })
-	return listed, err
-}
-
 // HasOffsets reports whether the group has an offset in any partition of a topic.
 func (g *Group) HasOffsets(topic string) bool { return len(g.positions[topic]) > 0 }
 
@@ -127,4 +119,28 @@ func ShortID(group string) string { return wire.Identifier(group) }
 func (m GroupMember) Label() string {
 	id := []rune(m.ID)
 	return fmt.Sprintf("%s at %s (%s)", string(id[max(len(id)-8, 0):]), strings.TrimPrefix(m.Host, "/"), cmp.Or(m.Client, "no client ID"))
+}
+
+// Group is FindPartition with retries.
+func (c *Client) Group(ctx context.Context, name string) (g *Group, exists bool, err error) {
+	err = c.atCoordinator(ctx, func(client *kgo.Client) (err error) {
+		g, exists, err = FindPartition(ctx, client, name)
+		return err
+	})
+	if err != nil {
+		return g, false, fmt.Errorf("describe group %s: %w", name, err)
+	}
+	return g, exists, nil
+}
+
+// DeleteGroup deletes a group without members, with its offsets.
+func (c *Client) DeleteGroup(ctx context.Context, name string) error {
+	err := c.atCoordinator(ctx, func(client *kgo.Client) error {
+		responses, err := kadm.NewClient(client).DeleteGroups(ctx, name)
+		return cmp.Or(err, WithMessage(responses[name].Err, responses[name].ErrMessage))
+	})
+	if err != nil {
+		return fmt.Errorf("delete group %s: %w", name, err)
+	}
+	return nil
 }

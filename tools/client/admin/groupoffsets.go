@@ -11,7 +11,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/tools/client/records"
 )
+
+// Committed is records.Committed with retries.
+func (c *Client) Committed(ctx context.Context, group, topic string) (committed records.Offsets, err error) {
+	err = c.atCoordinator(ctx, func(client *kgo.Client) (err error) {
+		committed, err = records.Committed(ctx, client, group, topic)
+		return err
+	})
+	return committed, err
+}
+
+// GroupOffsets is Group.Offsets with retries, so that it waits for transactions.
+func (c *Client) GroupOffsets(ctx context.Context, g *Group, topics []string, stable bool) (found kadm.Offsets, err error) {
+	err = c.atCoordinator(ctx, func(client *kgo.Client) (err error) {
+		found, err = g.Offsets(ctx, client, topics, stable)
+		return err
+	})
+	return found, err
+}
 
 // Offsets returns the group's offsets in the given topics with their metadata, or the start offsets of a share group. With
 // stable, it fails with UNSTABLE_OFFSET_COMMIT while an open transaction has committed one of them.

@@ -70,8 +70,7 @@ func AddTiming(ctx context.Context, client *kgo.Client, groups iter.Seq[*Group])
 		asking.Go(func() {
 			for _, q := range timingQueries(named) {
 				var answer []lagtime.Group
-				resp, err := extension.NewRequest(extension.LagTimeResourceType, "", q).RequestWith(ctx, client.Broker(int(id)))
-				if err != nil || extension.ReadAnswer(resp, &answer) != nil {
+				if Ask(ctx, client.Broker(int(id)), extension.LagTimeResourceType, "", q, &answer) != nil {
 					return
 				}
 				for _, measured := range answer {

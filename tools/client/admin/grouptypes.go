@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -104,21 +105,39 @@ func describeClassicGroups(ctx context.Context, client *kgo.Client, names []stri
 		for _, d := range resp.Groups {
 			g := newGroup(d.Group, d.State, coordinator, kerr.ErrorForCode(d.ErrorCode))
 			for _, m := range d.Members {
-				var subscription kmsg.ConsumerMemberMetadata
-				var assignment kmsg.ConsumerMemberAssignment
-				if d.ProtocolType == "consumer" { // what precedes an error is used, because some clients send too few fields
-					_, _ = subscription.ReadFrom(m.ProtocolMetadata), assignment.ReadFrom(m.MemberAssignment)
+				if d.ProtocolType != "consumer" {
+					m.ProtocolMetadata, m.MemberAssignment = nil, nil
 				}
-				assigned := kadm.TopicsSet{}
-				for _, t := range assignment.Topics {
-					assigned.Add(t.Topic, t.Partitions...)
-				}
-				g.addMember(m.MemberID, m.ClientID, m.ClientHost, subscription.Topics, assigned)
+				g.addMember(m.MemberID, m.ClientID, m.ClientHost, readMemberTopics(m.ProtocolMetadata, false).Topics(),
+					readMemberTopics(m.MemberAssignment, true))
 			}
 			groups = append(groups, g)
 		}
 	})
 	return groups, err
+}
+
+// readMemberTopics reads a subscription or an assignment up to its first error, because some clients send too few fields. Package
+// kmsg would first allocate as many items as the member claims, which takes up to 40 times the size of the data.
+func readMemberTopics(data []byte, isAssignment bool) kadm.TopicsSet {
+	topics, r := kadm.TopicsSet{}, kbin.Reader{Src: data}
+	r.Int16() // the version
+	for range r.ArrayLen() {
+		topic := r.String()
+		if !r.Ok() {
+			break
+		}
+		topics.Add(topic)
+		if isAssignment {
+			for range r.ArrayLen() {
+				partition := r.Int32()
+				if r.Ok() {
+					topics.Add(topic, partition)
+				}
+			}
+		}
+	}
+	return topics
 }
 
 func describeConsumerGroups(ctx context.Context, client *kgo.Client, names []string) (groups []*Group, err error) {

@@ -2,13 +2,11 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/config"
 	"millrace/broker/meta/naming"
@@ -72,32 +70,7 @@ func (c *Client) withoutCopies(ctx context.Context, open []kadm.DescribedProduce
 // mirrorsOf returns the mirror of each topic that is a copy. Only a broker without mirrors denies the question to a client that
 // may describe the topic.
 func (c *Client) mirrorsOf(ctx context.Context, topics []string) (map[string]string, error) {
-	mirrors := map[string]string{}
-	if len(topics) == 0 {
-		return mirrors, nil
-	}
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	for _, topic := range topics {
-		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
-			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{config.MirrorName},
-		})
-	}
-	var resp *kmsg.DescribeConfigsResponse
-	err := c.Retry(ctx, func() (err error) {
-		resp, err = req.RequestWith(ctx, c.seed())
-		return err
-	})
-	if err != nil {
-		return nil, fmt.Errorf("ask which topics are copies: %w", err)
-	}
-	for _, r := range resp.Resources {
-		for _, entry := range r.Configs {
-			if entry.Name == config.MirrorName && entry.Value != nil {
-				mirrors[r.ResourceName] = *entry.Value
-			}
-		}
-	}
-	return mirrors, nil
+	return TopicConfig(ctx, RetryingSeed(c.kafka), config.MirrorName, topics)
 }
 
 // writeAbortMarker uses the epochs that the partition has seen, so it is refused if the producer or its coordinator has
@@ -153,17 +126,13 @@ func (c *Client) withoutCoordinator(ctx context.Context, open []kadm.DescribedPr
 
 // checkTransactionCoordinators fails if some transactional IDs have no coordinator. A listing silently leaves those out.
 func (c *Client) checkTransactionCoordinators(ctx context.Context) error {
-	topics, err := c.admin.ListTopicsWithInternal(ctx, naming.TransactionState)
-	if err != nil {
+	t, err := FindTopic(ctx, c.kafka, naming.TransactionState)
+	if err != nil && !IsMissingTopic(err) {
 		return err
 	}
-	t := topics[naming.TransactionState]
-	if t.Err != nil && !errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
-		return t.Err
-	}
-	for _, p := range t.Partitions.Sorted() {
+	for _, p := range t.Partitions {
 		if p.Leader < 0 {
-			return fmt.Errorf("%s-%d: %w", t.Topic, p.Partition, kerr.LeaderNotAvailable)
+			return fmt.Errorf("%s-%d: %w", t.Name, p.Partition, kerr.LeaderNotAvailable)
 		}
 	}
 	return nil

@@ -3,15 +3,11 @@ package admin
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/extension/counts"
 	"millrace/tools/client/display"
@@ -26,15 +22,9 @@ type position struct {
 // DescribeGroups returns those of the named groups that exist. A group that could not be read has an error, and does not affect
 // the others. It lists no partitions, because a subscription of a few bytes can cover very many.
 func DescribeGroups(ctx context.Context, client *kgo.Client, names ...string) (map[string]*Group, error) {
-	versions, err := Versions(ctx, client)
+	groups, err := readGroups(ctx, client, names, true)
 	if err != nil {
 		return nil, err
-	}
-	groups := map[string]*Group{}
-	for some := range nameChunks(names) {
-		if err := readGroups(ctx, client, versions, some, groups); err != nil {
-			return nil, err
-		}
 	}
 	topics, err := readTopics(ctx, client, groups)
 	if err != nil {
@@ -49,37 +39,28 @@ func DescribeGroups(ctx context.Context, client *kgo.Client, names ...string) (m
 	return groups, nil
 }
 
-// readGroups adds the named groups to all. If a response is too large or a group is denied, it asks for each half separately.
-func readGroups(ctx context.Context, client *kgo.Client, versions *kmsg.ApiVersionsResponse, names []string, all map[string]*Group) error {
-	groups, err := describeByType(ctx, client, versions, names)
-	if err == nil {
-		err = addPositions(ctx, client, groups)
+// readGroups returns groups with their members. With an error, it returns those that it has read.
+func readGroups(ctx context.Context, client *kgo.Client, names []string, withPositions bool) (map[string]*Group, error) {
+	versions, err := Versions(ctx, client)
+	if err != nil {
+		return nil, err
 	}
-	if err != nil && !tooLarge(err) && !errors.Is(err, kerr.GroupAuthorizationFailed) {
-		return err
-	}
-	split := err != nil
-	for _, g := range groups {
-		split = split || tooLarge(g.Err)
-	}
-	switch half := len(names) / 2; {
-	case split && half > 0:
-		if err := readGroups(ctx, client, versions, names[:half], all); err != nil {
-			return err
+	all := map[string]*Group{}
+	return all, askInParts(names, itself, func(some []string) error {
+		groups, err := describeByType(ctx, client, versions, some)
+		if err == nil && withPositions {
+			err = addPositions(ctx, client, groups)
 		}
-		return readGroups(ctx, client, versions, names[half:], all)
-	case err != nil:
-		all[names[0]] = newGroup(names[0], "", -1, err)
-	default:
-		maps.Copy(all, groups)
-	}
-	return nil
-}
-
-// tooLarge reports whether the broker or the client has refused a response for its size. franz-go does not export its error.
-func tooLarge(err error) bool {
-	return errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.PolicyViolation) || errors.Is(err, kerr.InvalidRequest) ||
-		err != nil && strings.Contains(err.Error(), "invalid large response size")
+		for _, g := range groups {
+			if len(some) > 1 && tooLarge(g.Err) {
+				return g.Err
+			}
+		}
+		if err == nil {
+			maps.Copy(all, groups)
+		}
+		return err
+	}, func(name string, err error) { all[name] = newGroup(name, "", -1, err) })
 }
 
 func addPositions(ctx context.Context, client *kgo.Client, groups map[string]*Group) error {

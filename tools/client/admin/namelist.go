@@ -1,6 +1,13 @@
 package admin
 
-import "iter"
+import (
+	"errors"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
 
 const (
 	maxChunkNames = 1000
@@ -9,12 +16,12 @@ const (
 
 // nameChunks yields consecutive parts of names, each small enough for one request. Other users choose how many names
 // a listing has and how long they are, so one request for all of them could exceed a broker's limits.
-func nameChunks(names []string) iter.Seq[[]string] {
-	return func(yield func([]string) bool) {
+func nameChunks[T any](names []T, nameOf func(T) string) iter.Seq[[]T] {
+	return func(yield func([]T) bool) {
 		for rest := names; len(rest) > 0; {
-			n, bytes := 1, len(rest[0])
-			for ; n < min(len(rest), maxChunkNames) && bytes+len(rest[n]) <= maxChunkBytes; n++ {
-				bytes += len(rest[n])
+			n, bytes := 1, len(nameOf(rest[0]))
+			for ; n < min(len(rest), maxChunkNames) && bytes+len(nameOf(rest[n])) <= maxChunkBytes; n++ {
+				bytes += len(nameOf(rest[n]))
 			}
 			if !yield(rest[:n:n]) {
 				return
@@ -22,4 +29,33 @@ func nameChunks(names []string) iter.Seq[[]string] {
 			rest = rest[n:]
 		}
 	}
+}
+
+func itself(name string) string { return name }
+
+// askInParts calls ask for each chunk of items. Other users also choose the size of the answers, so it asks for each half of a
+// chunk that is too large or denied. It passes a single such item to failed, and goes on with the others.
+func askInParts[T any](items []T, nameOf func(T) string, ask func([]T) error, failed func(T, error)) error {
+	for some := range nameChunks(items, nameOf) {
+		switch err := ask(some); {
+		case err == nil:
+		case !tooLarge(err) && !errors.Is(err, kerr.GroupAuthorizationFailed):
+			return err
+		case len(some) == 1:
+			failed(some[0], err)
+		default:
+			for half := range slices.Chunk(some, (len(some)+1)/2) {
+				if err := askInParts(half, nameOf, ask, failed); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// tooLarge reports whether the broker or the client has refused a response for its size. franz-go does not export its error.
+func tooLarge(err error) bool {
+	return errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.PolicyViolation) || errors.Is(err, kerr.InvalidRequest) ||
+		err != nil && strings.Contains(err.Error(), "invalid large response size")
 }

@@ -16,7 +16,7 @@ func TestChunksHaveEveryNameOnceAndFitARequest(t *testing.T) {
 			names = append(names, slices.Repeat([]string{long[:size]}, rapid.IntRange(1, 2*maxChunkNames).Draw(t, "count"))...)
 		}
 		var all []string
-		for chunk := range nameChunks(names) {
+		for chunk := range nameChunks(names, itself) {
 			bytes := 0
 			for _, name := range chunk {
 				bytes += len(name)

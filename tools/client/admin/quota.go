@@ -113,7 +113,9 @@ type Quota struct {
 }
 
 // Quotas returns all quotas, sorted by entity.
-func (c *Client) Quotas(ctx context.Context) ([]Quota, error) { return describeQuotas(ctx, c.seed()) }
+func (c *Client) Quotas(ctx context.Context) ([]Quota, error) {
+	return describeQuotas(ctx, Seed(c.kafka))
+}
 
 func describeQuotas(ctx context.Context, broker kmsg.Requestor) ([]Quota, error) {
 	resp, err := kmsg.NewPtrDescribeClientQuotasRequest().RequestWith(ctx, broker)
@@ -140,7 +142,7 @@ func describeQuotas(ctx context.Context, broker kmsg.Requestor) ([]Quota, error)
 
 // Quota returns a quota without limits if the entity has none.
 func (c *Client) Quota(ctx context.Context, entity Entity) (Quota, error) {
-	return describeQuota(ctx, c.seed(), entity)
+	return describeQuota(ctx, Seed(c.kafka), entity)
 }
 
 func describeQuota(ctx context.Context, broker kmsg.Requestor, entity Entity) (Quota, error) {

@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -86,6 +87,21 @@ func (c *Client) DeleteTopics(ctx context.Context, topics ...string) error {
 	return nil
 }
 
+// DeleteTopicIfExists is DeleteTopics with retries.
+func (c *Client) DeleteTopicIfExists(ctx context.Context, topic string) error {
+	return c.Retry(ctx, func() error {
+		if err := c.DeleteTopics(ctx, topic); !errors.Is(err, kerr.UnknownTopicOrPartition) {
+			return err
+		}
+		return nil
+	})
+}
+
+// DeleteRecords deletes the records before the given offsets.
+func (c *Client) DeleteRecords(ctx context.Context, before kadm.Offsets) (kadm.DeleteRecordsResponses, error) {
+	return c.admin.DeleteRecords(ctx, before)
+}
+
 // DeleteTopicsByID deletes topics whose names the caller need not know.
 func (c *Client) DeleteTopicsByID(ctx context.Context, ids ...string) error {
 	req := kmsg.NewPtrDeleteTopicsRequest()
@@ -111,10 +127,8 @@ func (c *Client) DeleteTopicsByID(ctx context.Context, ids ...string) error {
 // awaitPartitions waits until applied accepts the number of partitions that each broker knows of a topic.
 func (c *Client) awaitPartitions(ctx context.Context, topic string, applied func(partitions int) bool) {
 	c.awaitBrokers(ctx, func(ctx context.Context, broker kmsg.Requestor) (bool, error) {
-		req := kmsg.NewPtrMetadataRequest()
-		req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
-		resp, err := req.RequestWith(ctx, broker)
-		return err != nil || len(resp.Topics) != 1 || applied(len(resp.Topics[0].Partitions)), err
+		found, err := Topics(ctx, broker, topic)
+		return len(found) != 1 || applied(len(found[0].Partitions)), err
 	})
 }
 
@@ -124,7 +138,7 @@ type Sizes map[string]map[int32]int64
 // Sizes returns the size of the largest replica of each given partition. A nil set means all partitions. With an error,
 // it returns the sizes at the brokers that did answer.
 func (c *Client) Sizes(ctx context.Context, partitions kadm.TopicsSet) (Sizes, error) {
-	dirs, err := c.admin.DescribeAllLogDirs(ctx, partitions)
+	dirs, err := c.LogDirs(ctx, partitions)
 	sizes := Sizes{}
 	dirs.Each(func(d kadm.DescribedLogDir) {
 		d.Topics.Each(func(p kadm.DescribedLogDirPartition) {
@@ -135,4 +149,9 @@ func (c *Client) Sizes(ctx context.Context, partitions kadm.TopicsSet) (Sizes, e
 		})
 	})
 	return sizes, err
+}
+
+// LogDirs is like Sizes, but returns each replica.
+func (c *Client) LogDirs(ctx context.Context, partitions kadm.TopicsSet) (kadm.DescribedAllLogDirs, error) {
+	return c.admin.DescribeAllLogDirs(ctx, partitions)
 }

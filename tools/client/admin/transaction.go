@@ -1,15 +1,17 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/tools/client/display"
 )
 
 // Ongoing is the state of a transaction whose outcome is not decided.
@@ -43,12 +45,18 @@ func (c *Client) Transactions(ctx context.Context, states []string) (found []kad
 			return err
 		}
 		described := kadm.DescribedTransactions{}
-		for ids := range nameChunks(listed.TransactionalIDs()) {
+		err = askInParts(listed.TransactionalIDs(), itself, func(ids []string) error {
 			some, err := c.admin.DescribeTransactions(ctx, ids...)
-			if err != nil {
-				return err
+			for id, d := range some {
+				described[id] = d
+				if tooLarge(d.Err) {
+					return d.Err
+				}
 			}
-			maps.Copy(described, some)
+			return err
+		}, func(id string, err error) { described[id] = kadm.DescribedTransaction{TxnID: id, Err: err} })
+		if err != nil {
+			return err
 		}
 		for _, d := range described.Sorted() {
 			switch {
@@ -94,8 +102,55 @@ func (c *Client) OpenInPartitions(ctx context.Context, partitions kadm.TopicsSet
 	return open, nil
 }
 
-// FenceProducer starts a new producer of the transactional ID, and returns when the open transaction has ended.
-func (c *Client) FenceProducer(ctx context.Context, txn kadm.DescribedTransaction) error {
+// TxnPartition is a partition of a transaction.
+type TxnPartition struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	// FirstOffset is unknown before the transaction's first record in the partition, and after its marker.
+	FirstOffset display.Optional `json:"first_offset"`
+}
+
+// TxnPartitions returns the partitions of a transaction. With an error, it returns them without offsets, because a partition
+// without a leader is a common reason to look at a transaction.
+func (c *Client) TxnPartitions(ctx context.Context, txn kadm.DescribedTransaction) ([]TxnPartition, error) {
+	all := []TxnPartition{}
+	if len(txn.Topics) == 0 {
+		return all, nil
+	}
+	open, err := c.OpenInPartitions(ctx, txn.Topics)
+	var starts kadm.Offsets
+	for _, o := range open {
+		if o.ProducerID == txn.ProducerID {
+			starts.AddOffset(o.Topic, o.Partition, o.CurrentTxnStartOffset, -1)
+		}
+	}
+	for _, t := range txn.Topics.Sorted() {
+		for _, index := range t.Partitions {
+			p := TxnPartition{t.Topic, index, display.None}
+			if start, ok := starts.Lookup(t.Topic, index); ok {
+				p.FirstOffset = display.Optional(start.At)
+			}
+			all = append(all, p)
+		}
+	}
+	return all, err
+}
+
+// TransactionalIDs is for suggestions, so it does not retry, and returns nothing after an error.
+func (c *Client) TransactionalIDs(ctx context.Context) []string {
+	listed, _ := c.admin.ListTransactions(ctx, nil, nil)
+	return listed.TransactionalIDs()
+}
+
+// ErrTxnEnded means that a producer has moved on since the user saw its transaction, and must not be fenced.
+var ErrTxnEnded = errors.New("that transaction has ended meanwhile; nothing was changed")
+
+// FenceProducer starts a new producer of a transactional ID, and returns when the transaction that began at startMs has ended.
+func (c *Client) FenceProducer(ctx context.Context, id string, startMs int64) error {
+	txn, err := c.Transaction(ctx, id)
+	if err != nil || txn.State != Ongoing || txn.StartTimestamp != startMs {
+		return cmp.Or(err, ErrTxnEnded)
+	}
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &txn.TxnID, txn.TimeoutMillis
 	return c.Retry(ctx, func() error {

@@ -15,14 +15,24 @@ import (
 // ScramIterations is Kafka's default, which every client accepts.
 const ScramIterations = 4096
 
+const maxPasswordBytes = 4096
+
 // Users maps each user to the mechanisms for which the user has a credential.
 type Users map[string][]kadm.ScramMechanism
 
 // Names returns the sorted names.
 func (u Users) Names() []string { return slices.Sorted(maps.Keys(u)) }
 
+// Mechanisms returns the names of a user's mechanisms.
+func (u Users) Mechanisms(user string) (names []string) {
+	for _, m := range u[user] {
+		names = append(names, m.String())
+	}
+	return names
+}
+
 // Users returns the users that have a SCRAM password.
-func (c *Client) Users(ctx context.Context) (Users, error) { return describeUsers(ctx, c.seed()) }
+func (c *Client) Users(ctx context.Context) (Users, error) { return describeUsers(ctx, Seed(c.kafka)) }
 
 func describeUsers(ctx context.Context, broker kmsg.Requestor) (Users, error) {
 	resp, err := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest().RequestWith(ctx, broker)
@@ -45,6 +55,12 @@ func describeUsers(ctx context.Context, broker kmsg.Requestor) (Users, error) {
 // SetPassword creates a user or changes the password, for both SCRAM mechanisms. Only a new user is awaited at every
 // broker, because brokers do not show which password they have.
 func (c *Client) SetPassword(ctx context.Context, user, password string) error {
+	if password == "" || len(password) > maxPasswordBytes {
+		return refuse("the password must have 1 to %d bytes", maxPasswordBytes)
+	}
+	if _, err := c.Users(ctx); err != nil { // the hashing takes a while, so only for a caller who has a right on the cluster
+		return err
+	}
 	mechanisms := []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512}
 	for _, mechanism := range mechanisms {
 		err := c.alterCredential(ctx, nil, []kadm.UpsertSCRAM{{User: user, Mechanism: mechanism, Iterations: ScramIterations, Password: password}})
@@ -56,9 +72,22 @@ func (c *Client) SetPassword(ctx context.Context, user, password string) error {
 	return nil
 }
 
-// DeleteUser deletes a user's credentials of the given mechanisms, which must be all that the user has.
-func (c *Client) DeleteUser(ctx context.Context, user string, mechanisms []kadm.ScramMechanism) error {
-	for _, mechanism := range mechanisms {
+// DeleteUser deletes all credentials of a user other than the caller, or fails with kerr.ResourceNotFound. confirm may be nil.
+func (c *Client) DeleteUser(ctx context.Context, user, caller string, confirm func() error) error {
+	all, err := c.Users(ctx)
+	switch {
+	case err != nil:
+	case all[user] == nil:
+		err = WithMessage(kerr.ResourceNotFound, "there is no such user")
+	case user == caller:
+		err = refuse("you are logged in as %s, and could lock yourself out; log in as another administrator", user)
+	case confirm != nil:
+		err = confirm()
+	}
+	if err != nil {
+		return err
+	}
+	for _, mechanism := range all[user] {
 		if err := c.alterCredential(ctx, []kadm.DeleteSCRAM{{User: user, Mechanism: mechanism}}, nil); err != nil {
 			return fmt.Errorf("delete user %s: %w", user, err)
 		}

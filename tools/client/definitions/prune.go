@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/config"
@@ -104,14 +103,7 @@ func (p *planner) pruneTopic(name string) {
 		c.phase, c.Losses = phaseDeletions, []string{recordsText(p.count(name, records.Latest))}
 	}
 	p.needOnTopic(c.Line, name, kmsg.ACLOperationDelete)
-	c.apply = func(ctx context.Context) error {
-		return p.manage.Retry(ctx, func() error {
-			if err := p.manage.DeleteTopics(ctx, name); !errors.Is(err, kerr.UnknownTopicOrPartition) {
-				return err
-			}
-			return nil
-		})
-	}
+	c.apply = func(ctx context.Context) error { return p.manage.DeleteTopicIfExists(ctx, name) }
 	p.add(c)
 }
 

@@ -17,6 +17,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/controller/balance"
 	"millrace/broker/metrics/condition"
+	"millrace/tools/client/admin"
 )
 
 // timeout bounds a check. A report is needed most while a broker hangs, so it shows what it has instead of waiting.
@@ -93,9 +94,9 @@ func (o *observation) askController(s *survey, via source) {
 		defer cancel()
 	}
 	_ = s.with(ctx, via.address, func(broker kmsg.Requestor) error {
-		o.quorum = describeQuorum(ctx, broker)
+		o.quorum, _, _ = admin.DescribeQuorum(ctx, broker)
 		if o.quorum != nil {
-			o.moves = observeReassignments(ctx, broker)
+			o.moves, _ = Reassignments(ctx, broker) // after an error, new replicas count as out of sync
 		}
 		return nil
 	})
@@ -167,24 +168,15 @@ func (o *observation) dropViewPartitions(ctx context.Context, broker kmsg.Reques
 
 // Quorum returns the state of the metadata quorum, or nil if no controller answers.
 func Quorum(ctx context.Context, client *kgo.Client) *kmsg.DescribeQuorumResponseTopicPartition {
-	return describeQuorum(ctx, client.SeedBrokers()[0])
+	quorum, _, _ := admin.DescribeQuorum(ctx, admin.Seed(client))
+	return quorum
 }
 
-func describeQuorum(ctx context.Context, broker kmsg.Requestor) *kmsg.DescribeQuorumResponseTopicPartition {
-	req := kmsg.NewPtrDescribeQuorumRequest()
-	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}
-	resp, err := req.RequestWith(ctx, broker)
-	if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 || resp.Topics[0].Partitions[0].ErrorCode != 0 {
-		return nil
-	}
-	return &resp.Topics[0].Partitions[0]
-}
-
-// observeReassignments returns nothing after an error, so new replicas then count as out of sync.
-func observeReassignments(ctx context.Context, broker kmsg.Requestor) map[balance.PartitionID]reassignment {
+// Reassignments returns the partitions whose replicas are changing.
+func Reassignments(ctx context.Context, broker kmsg.Requestor) (map[balance.PartitionID]reassignment, error) {
 	resp, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(ctx, broker)
 	if err != nil {
-		return nil
+		return nil, err
 	}
 	moves := map[balance.PartitionID]reassignment{}
 	for _, t := range resp.Topics {
@@ -192,28 +184,21 @@ func observeReassignments(ctx context.Context, broker kmsg.Requestor) map[balanc
 			moves[balance.PartitionID{Topic: t.Topic, Index: p.Partition}] = p
 		}
 	}
-	return moves
+	return moves, admin.ResponseError(resp.ErrorCode, resp.ErrorMessage)
 }
 
 // observeMinISR returns nothing after an error, so partitions are then reported as only under-replicated.
 func observeMinISR(ctx context.Context, broker kmsg.Requestor, m *kmsg.MetadataResponse) map[string]int {
-	req := kmsg.NewPtrDescribeConfigsRequest()
+	var topics []string
 	for _, t := range m.Topics {
-		if slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return len(p.ISR) < len(p.Replicas) }) {
-			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
-				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: *t.Topic, ConfigNames: []string{"min.insync.replicas"},
-			})
+		if slices.ContainsFunc(t.Partitions, func(p admin.Partition) bool { return len(p.ISR) < len(p.Replicas) }) {
+			topics = append(topics, *t.Topic)
 		}
 	}
-	resp, err := req.RequestWith(ctx, broker)
-	if err != nil {
-		return nil
-	}
+	values, _ := admin.TopicConfig(ctx, broker, "min.insync.replicas", topics)
 	minISR := map[string]int{}
-	for _, r := range resp.Resources {
-		if len(r.Configs) == 1 && r.Configs[0].Value != nil {
-			minISR[r.ResourceName], _ = strconv.Atoi(*r.Configs[0].Value)
-		}
+	for topic, value := range values {
+		minISR[topic], _ = strconv.Atoi(value)
 	}
 	return minISR
 }
@@ -221,13 +206,11 @@ func observeMinISR(ctx context.Context, broker kmsg.Requestor, m *kmsg.MetadataR
 // observeUnauthenticated returns the listeners of a broker that other machines can use without credentials. It returns
 // nothing if the broker does not say, as for a user without DescribeConfigs on the cluster.
 func observeUnauthenticated(ctx context.Context, broker kmsg.Requestor, id int32) []string {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources = []kmsg.DescribeConfigsRequestResource{{
+	answers, err := admin.ReadConfigs(ctx, broker, admin.ConfigQuery{
 		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: fmt.Sprint(id), ConfigNames: []string{config.UnauthenticatedKey},
-	}}
-	resp, err := req.RequestWith(ctx, broker)
-	if err != nil || len(resp.Resources) != 1 || len(resp.Resources[0].Configs) != 1 || resp.Resources[0].Configs[0].Value == nil {
+	})
+	if err != nil {
 		return nil
 	}
-	return strings.FieldsFunc(*resp.Resources[0].Configs[0].Value, func(r rune) bool { return r == ',' })
+	return strings.FieldsFunc(answers[0].Value(config.UnauthenticatedKey), func(r rune) bool { return r == ',' })
 }

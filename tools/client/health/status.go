@@ -1,13 +1,10 @@
 package health
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net"
-	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -18,6 +15,7 @@ import (
 
 	"millrace/broker/extension"
 	"millrace/broker/metrics/status"
+	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 )
 
@@ -29,11 +27,13 @@ var errNoStatus = errors.New("this broker's version reports no status")
 // FetchStatus asks the client's first seed broker for the list of brokers, and then each of them for its status. A broker that is
 // down, slow or too old has only an Error. Fetch fails if the seed broker does, or if the caller may not describe the cluster.
 func FetchStatus(ctx context.Context, client *kgo.Client, q status.Query) (*status.Cluster, error) {
-	described, err := describeCluster(ctx, client.SeedBrokers()[0])
+	listing, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	described, err := admin.DescribeCluster(listing, admin.Seed(client))
 	if err != nil {
-		return nil, fmt.Errorf("list the brokers: %w", err)
+		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	ctx, cancel = context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	c := &status.Cluster{ID: described.ClusterID, Nodes: make([]status.Node, len(described.Brokers))}
 	errs := make([]error, len(c.Nodes))
@@ -54,20 +54,7 @@ func FetchStatus(ctx context.Context, client *kgo.Client, q status.Query) (*stat
 	if errors.Is(errors.Join(errs...), kerr.ClusterAuthorizationFailed) {
 		return nil, kerr.ClusterAuthorizationFailed
 	}
-	slices.SortFunc(c.Nodes, func(a, b status.Node) int { return cmp.Compare(a.ID, b.ID) })
 	return c, nil
-}
-
-func describeCluster(ctx context.Context, seed kmsg.Requestor) (*kmsg.DescribeClusterResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
-	defer cancel()
-	req := kmsg.NewPtrDescribeClusterRequest()
-	req.IncludeFencedBrokers = true
-	resp, err := req.RequestWith(ctx, seed)
-	if err != nil {
-		return nil, err
-	}
-	return resp, kerr.ErrorForCode(resp.ErrorCode)
 }
 
 // FetchNodeStatus returns the status of one broker, without its Address.

@@ -10,6 +10,7 @@ import (
 
 	"millrace/broker/extension"
 	"millrace/broker/metrics/status"
+	"millrace/tools/client/admin"
 )
 
 // TopicTraffic is the traffic of a topic over all brokers.
@@ -26,11 +27,7 @@ func FetchTopicTraffic(ctx context.Context, client *kgo.Client, brokers []int32,
 	var asking sync.WaitGroup
 	for i, id := range brokers {
 		asking.Go(func() {
-			resp, err := extension.NewRequest(extension.TopicTrafficResourceType, topic, q).RequestWith(ctx, client.Broker(int(id)))
-			if err == nil {
-				err = extension.ReadAnswer(resp, &histories[i])
-			}
-			errs[i] = err
+			errs[i] = admin.Ask(ctx, client.Broker(int(id)), extension.TopicTrafficResourceType, topic, q, &histories[i])
 		})
 	}
 	asking.Wait()

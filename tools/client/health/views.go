@@ -2,10 +2,13 @@ package health
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/config"
+	"millrace/tools/client/admin"
 )
 
 // Views returns which of the topics are views. Metadata lists a view with the replicas of its source, which must neither be
@@ -18,24 +21,11 @@ func Views(ctx context.Context, broker kmsg.Requestor, topics map[string]bool, d
 			stored[t.Topic] = true
 		}
 	}
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	for name := range topics {
-		if !stored[name] {
-			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
-				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: []string{config.ViewSource},
-			})
-		}
-	}
-	if len(req.Resources) == 0 {
-		return nil
-	}
-	resp, err := req.RequestWith(ctx, broker)
-	if err != nil {
-		return nil
-	}
+	unstored := slices.DeleteFunc(slices.Collect(maps.Keys(topics)), func(name string) bool { return stored[name] })
+	sources, _ := admin.TopicConfig(ctx, broker, config.ViewSource, unstored)
 	views := map[string]bool{}
-	for _, r := range resp.Resources {
-		views[r.ResourceName] = len(r.Configs) == 1 && r.Configs[0].Value != nil && *r.Configs[0].Value != ""
+	for name, source := range sources {
+		views[name] = source != ""
 	}
 	return views
 }

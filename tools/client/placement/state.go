@@ -1,7 +1,6 @@
 package placement
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -32,14 +31,9 @@ type State struct {
 
 // Read asks the controller and every running broker.
 func Read(ctx context.Context, client *kgo.Client) (*State, error) {
-	describe := kmsg.NewPtrDescribeClusterRequest()
-	describe.IncludeFencedBrokers = true
-	brokers, err := describe.RequestWith(ctx, client)
-	if err == nil {
-		err = admin.ResponseError(brokers.ErrorCode, brokers.ErrorMessage)
-	}
+	brokers, err := admin.DescribeCluster(ctx, client)
 	if err != nil {
-		return nil, fmt.Errorf("list the brokers: %w", err)
+		return nil, err
 	}
 	p := &State{Cluster: &balance.Cluster{}}
 	for _, b := range brokers.Brokers {
@@ -52,7 +46,6 @@ func Read(ctx context.Context, client *kgo.Client) (*State, error) {
 		}
 		p.Brokers = append(p.Brokers, broker)
 	}
-	slices.SortFunc(p.Brokers, func(a, b balance.Broker) int { return cmp.Compare(a.ID, b.ID) })
 	if p.Partitions, err = readPartitions(ctx, client); err != nil {
 		return nil, err
 	}
@@ -60,27 +53,14 @@ func Read(ctx context.Context, client *kgo.Client) (*State, error) {
 }
 
 func readPartitions(ctx context.Context, client *kgo.Client) (partitions []balance.Partition, err error) {
-	list := kmsg.NewPtrListPartitionReassignmentsRequest()
-	listed, err := list.RequestWith(ctx, client)
-	if err == nil {
-		err = admin.ResponseError(listed.ErrorCode, listed.ErrorMessage)
-	}
+	moving, err := health.Reassignments(ctx, client)
 	if err != nil {
 		return nil, fmt.Errorf("list the reassignments: %w", err)
 	}
-	moving := map[balance.PartitionID]kmsg.ListPartitionReassignmentsResponseTopicPartition{}
-	for _, t := range listed.Topics {
+	topics, err := admin.Topics(ctx, client)
+	for _, t := range topics {
 		for _, p := range t.Partitions {
-			moving[balance.PartitionID{Topic: t.Topic, Index: p.Partition}] = p
-		}
-	}
-	metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, client)
-	if err != nil {
-		return nil, fmt.Errorf("list the partitions: %w", err)
-	}
-	for _, t := range metadata.Topics {
-		for _, p := range t.Partitions {
-			id := balance.PartitionID{Topic: *t.Topic, Index: p.Partition}
+			id := balance.PartitionID{Topic: t.Name, Index: p.Partition}
 			move, ok := moving[id]
 			if !ok {
 				move.Replicas = p.Replicas
@@ -88,10 +68,7 @@ func readPartitions(ctx context.Context, client *kgo.Client) (partitions []balan
 			partitions = append(partitions, balance.NewPartition(id, p.Leader, move.Replicas, p.ISR, move.AddingReplicas, move.RemovingReplicas))
 		}
 	}
-	slices.SortFunc(partitions, func(a, b balance.Partition) int {
-		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Index, b.Index))
-	})
-	return partitions, nil
+	return partitions, err
 }
 
 // askBrokers adds the log dirs and the goals. A broker that does not answer counts as down.

@@ -3,6 +3,7 @@ package queues
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -72,6 +73,29 @@ func Alter(ctx context.Context, client *kgo.Client, name string, change func(*Se
 		result.Changes = append(result.Changes, Difference{"lock", FieldNamed("lock").Text(old), "the cluster's default"})
 	}
 	return result, err
+}
+
+// AlterConfigs changes the configs of any scope after the reviews that Alter has. o.Review must not be nil.
+func AlterConfigs(ctx context.Context, client *kgo.Client, manage *admin.Client, a admin.Alteration, o AlterOptions) error {
+	if err := o.Approve.AskForChanges(ctx, client, a.Scope, a.Changes); err != nil {
+		return err
+	}
+	if err := o.Review(a); err != nil {
+		return err
+	}
+	return manage.AlterScopes(ctx, o.DryRun, a)
+}
+
+// GrowTopic adds partitions to a topic. It refuses a queue, because the order of its keys and its group need the care of Alter.
+func GrowTopic(ctx context.Context, client *kgo.Client, topic string, total int, dryRun bool) error {
+	settings, err := DescribeTopics(ctx, client, topic)
+	if err != nil {
+		return err
+	}
+	if settings[topic].Queue {
+		return refuse(QueueConflict, "topic %s is a queue", topic).advise("use", fmt.Sprint("queue alter ", topic, " --partitions ", total))
+	}
+	return admin.New(client, retryFor).GrowTopic(ctx, topic, total, dryRun)
 }
 
 // FieldNamed returns the element of Fields with the given name, which must exist.

@@ -51,15 +51,14 @@ func countJobs(ctx context.Context, client *kgo.Client, subscriptions []Subscrip
 	for i := range pending {
 		pending[i] = i
 	}
-	for deadline := time.Now().Add(retryLimit); ; {
-		var err error
-		if pending, err = countOnce(ctx, client, subscriptions, pending, all); err != nil {
-			return nil, err
-		}
-		if len(pending) == 0 || time.Now().After(deadline) || records.Pause(ctx) != nil {
-			return all, nil
-		}
+	err := records.RetryWhile(ctx, retryLimit, func(error) bool { return len(pending) > 0 }, func() (err error) {
+		pending, err = countOnce(ctx, client, subscriptions, pending, all)
+		return err
+	})
+	if err != nil {
+		return nil, err
 	}
+	return all, nil
 }
 
 // countOnce sets the jobs of the subscriptions with the given indexes, and returns those that have a temporary error.

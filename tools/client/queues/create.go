@@ -56,12 +56,12 @@ func Create(ctx context.Context, client *kgo.Client, name string, s Settings, o 
 		return "", invalidSetting("name", "names that begin with %s are for the groups that send dead letters back", naming.RedrivePrefix)
 	}
 	// Of several calls, only one can create a topic. The others start again, and compare their settings with its result.
-	for deadline := time.Now().Add(retryFor); ; {
-		result, err := createOnce(ctx, client, name, s, o)
-		if !errors.Is(err, kerr.TopicAlreadyExists) || time.Now().After(deadline) || records.Pause(ctx) != nil {
-			return result, err
-		}
-	}
+	var result Creation
+	err := records.RetryWhile(ctx, retryFor, func(err error) bool { return errors.Is(err, kerr.TopicAlreadyExists) }, func() (err error) {
+		result, err = createOnce(ctx, client, name, s, o)
+		return err
+	})
+	return result, err
 }
 
 func createOnce(ctx context.Context, client *kgo.Client, name string, s Settings, o CreateOptions) (Creation, error) {

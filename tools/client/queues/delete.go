@@ -1,15 +1,12 @@
 package queues
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -266,29 +263,19 @@ func (r deletionRun) deleteLetters(ctx context.Context) error {
 }
 
 func (r deletionRun) removeTopic(ctx context.Context, topic string) error {
-	err := r.manage.Retry(ctx, func() error {
-		if err := r.manage.DeleteTopics(ctx, topic); !errors.Is(err, kerr.UnknownTopicOrPartition) {
-			return err
-		}
-		return nil
-	})
-	return asDenial(err, "delete", "topic", topic)
+	return asDenial(r.manage.DeleteTopicIfExists(ctx, topic), "delete", "topic", topic)
 }
 
 // removeGroup waits briefly for a group to become empty, because EnsureGroup is a member for a moment.
 func (r deletionRun) removeGroup(ctx context.Context, group string) error {
-	for deadline := time.Now().Add(leaveTimeout); ; {
-		err := r.manage.Retry(ctx, func() error {
-			responses, err := kadm.NewClient(r.client).DeleteGroups(ctx, group)
-			return cmp.Or(err, responses[group].Err)
-		})
-		switch {
-		case err == nil || errors.Is(err, kerr.GroupIDNotFound):
-			return nil
-		case !errors.Is(err, kerr.NonEmptyGroup):
-			return asDenial(fmt.Errorf("delete group %s: %w", group, err), "delete", "group", group)
-		case time.Now().After(deadline) || records.Pause(ctx) != nil:
-			return refuse(QueueConflict, "the jobs are deleted, but group %s has new members", group).advise("stop them, and repeat", "queue delete "+r.name)
-		}
+	hasMembers := func(err error) bool { return errors.Is(err, kerr.NonEmptyGroup) }
+	err := records.RetryWhile(ctx, leaveTimeout, hasMembers, func() error { return r.manage.DeleteGroup(ctx, group) })
+	switch {
+	case errors.Is(err, kerr.GroupIDNotFound):
+		return nil
+	case hasMembers(err):
+		return refuse(QueueConflict, "the jobs are deleted, but group %s has new members", group).
+			advise("stop them, and repeat", "queue delete "+r.name)
 	}
+	return asDenial(err, "delete", "group", group)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/extension"
+	"millrace/tools/client/admin"
 	"millrace/tools/client/records"
 )
 
@@ -76,11 +76,13 @@ func (t *Leaders) Ask(ctx context.Context, partition int32, kind kmsg.ConfigReso
 	if err := topic.Check(partition); err != nil {
 		return err
 	}
-	req := extension.NewRequest(kind, topic.Name, query)
 	ctx, cancel := context.WithTimeout(ctx, retryFor)
 	defer cancel()
 	err := records.Retry(ctx, func() error {
-		err := t.askOnce(ctx, partition, req, answer)
+		var err error = kerr.LeaderNotAvailable
+		if now := t.known.Load(); now.Has(partition) && now.Leaders[partition] >= 0 {
+			err = admin.Ask(ctx, t.client.Broker(int(now.Leaders[partition])), kind, topic.Name, query, answer)
+		}
 		if records.IsTemporary(err) {
 			_ = t.refresh(ctx, topic.Name) // after a failure the next attempt uses the old leader
 		}
@@ -90,16 +92,4 @@ func (t *Leaders) Ask(ctx context.Context, partition int32, kind kmsg.ConfigReso
 		return fmt.Errorf("%s-%d: %w", topic.Name, partition, err)
 	}
 	return nil
-}
-
-func (t *Leaders) askOnce(ctx context.Context, partition int32, req *kmsg.DescribeConfigsRequest, answer any) error {
-	topic := t.known.Load()
-	if !topic.Has(partition) || topic.Leaders[partition] < 0 {
-		return kerr.LeaderNotAvailable
-	}
-	resp, err := req.RequestWith(ctx, t.client.Broker(int(topic.Leaders[partition])))
-	if err != nil {
-		return err
-	}
-	return extension.ReadAnswer(resp, answer)
 }

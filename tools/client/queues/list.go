@@ -2,14 +2,13 @@ package queues
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 )
 
@@ -29,25 +28,13 @@ type Summary struct {
 
 // Names returns the sorted names of the queues whose topic's configs the caller may read.
 func Names(ctx context.Context, client *kgo.Client) ([]string, error) {
-	resp, err := client.SeedBrokers()[0].RetriableRequest(ctx, &kmsg.MetadataRequest{})
+	topics, err := admin.Topics(ctx, admin.RetryingSeed(client))
 	if err != nil {
-		return nil, fmt.Errorf("list topics: %w", err)
+		return nil, err
 	}
-	var topics []configResource
-	for _, t := range resp.(*kmsg.MetadataResponse).Topics {
-		if t.Topic != nil && !t.IsInternal {
-			topics = append(topics, ofTopic(*t.Topic, consumedConfig))
-		}
-	}
-	configs, _, err := readConfigs(ctx, client, topics...)
-	var names []string
-	for i, c := range configs {
-		if name := topics[i].ResourceName; slices.Contains(c.list(consumedConfig), name) {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	return names, err
+	names := admin.TopicNames(topics)
+	groups, err := admin.TopicConfig(ctx, admin.RetryingSeed(client), consumedConfig, names)
+	return slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(splitList(groups[name]), name) }), err
 }
 
 // List returns the figures of queues that Names has returned. Those that cannot be read before ctx ends are unknown.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -71,7 +70,7 @@ func (c storedConfigs) changesTo(w wanted) (changes []admin.ConfigChange) {
 	return changes
 }
 
-type configResource = kmsg.DescribeConfigsRequestResource
+type configResource = admin.ConfigQuery
 
 func ofTopic(name string, configs ...string) configResource {
 	return configResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: configs}
@@ -84,28 +83,10 @@ func ofGroup(name string, configs ...string) configResource {
 // readConfigs returns the configs of each resource, or the error that the broker has for it. Resources that fit into one
 // request are read at the same instant.
 func readConfigs(ctx context.Context, client *kgo.Client, resources ...configResource) ([]storedConfigs, []error, error) {
-	type key struct {
-		kind kmsg.ConfigResourceType
-		name string
-	}
-	answers := map[key]kmsg.DescribeConfigsResponseResource{}
-	for some := range slices.Chunk(resources, topicsPerRequest) {
-		// The client would choose any broker, even one that is down.
-		resp, err := client.SeedBrokers()[0].RetriableRequest(ctx, &kmsg.DescribeConfigsRequest{Resources: some})
-		if err != nil {
-			return nil, nil, fmt.Errorf("read configs: %w", err)
-		}
-		for _, r := range resp.(*kmsg.DescribeConfigsResponse).Resources {
-			answers[key{r.ResourceType, r.ResourceName}] = r
-		}
-	}
-	all, refused := make([]storedConfigs, len(resources)), make([]error, len(resources))
-	for i, asked := range resources {
-		r, answered := answers[key{asked.ResourceType, asked.ResourceName}]
-		if !answered {
-			return nil, nil, fmt.Errorf("read configs: the broker's response lacks %s", asked.ResourceName)
-		}
-		if refused[i] = admin.ResponseError(r.ErrorCode, r.ErrorMessage); refused[i] != nil {
+	answers, err := admin.ReadConfigs(ctx, admin.RetryingSeed(client), resources...)
+	all, refused := make([]storedConfigs, len(answers)), make([]error, len(answers))
+	for i, r := range answers {
+		if refused[i] = r.Err; refused[i] != nil {
 			continue
 		}
 		all[i] = storedConfigs{}
@@ -114,7 +95,7 @@ func readConfigs(ctx context.Context, client *kgo.Client, resources ...configRes
 			all[i][c.Name] = storedConfig{*cmp.Or(c.Value, new("")), own}
 		}
 	}
-	return all, refused, nil
+	return all, refused, err
 }
 
 // parts holds the configs of a queue's topic, group and dead-letter topic, as far as they exist.
@@ -196,7 +177,7 @@ func readParts(ctx context.Context, client *kgo.Client, name string) (*parts, er
 		return nil, err
 	}
 	p.letters = found[0]
-	if !errors.Is(refused[0], kerr.UnknownTopicOrPartition) && !errors.Is(refused[0], kerr.InvalidTopicException) {
+	if !admin.IsMissingTopic(refused[0]) {
 		p.lettersRefused = asDenial(refused[0], "describe,describe-configs", "topic", p.letterTopic)
 	}
 	return p, nil
@@ -215,19 +196,11 @@ func readQueue(ctx context.Context, client *kgo.Client, name string) (*parts, er
 }
 
 func (p *parts) readSize(ctx context.Context, client *kgo.Client) error {
-	resp, err := client.SeedBrokers()[0].RetriableRequest(ctx, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &p.name}}})
-	if err != nil {
-		return fmt.Errorf("look up topic %s: %w", p.name, err)
+	t, err := admin.FindTopic(ctx, admin.RetryingSeed(client), p.name)
+	if err != nil && !admin.IsMissingTopic(err) {
+		return asDenial(err, "describe", "topic", p.name)
 	}
-	for _, t := range resp.(*kmsg.MetadataResponse).Topics {
-		if t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
-			return asDenial(kerr.TopicAuthorizationFailed, "describe", "topic", p.name)
-		}
-		for _, partition := range t.Partitions { // one that is being moved has more replicas than the others
-			n := int64(len(partition.Replicas))
-			p.partitions, p.replicas = p.partitions+1, min(cmp.Or(p.replicas, n), n)
-		}
-	}
+	p.partitions, p.replicas = int64(len(t.Partitions)), int64(t.Replicas())
 	if p.partitions == 0 { // it has just been deleted
 		p.topic = nil
 	}
@@ -249,17 +222,11 @@ func deadLetterPrefix(ctx context.Context, client *kgo.Client) string {
 
 // findGroup returns a group of any type, or nil if there is none.
 func findGroup(ctx context.Context, client *kgo.Client, name string) (g *admin.Group, err error) {
-	err = admin.New(client, retryFor).Retry(ctx, func() error {
-		groups, err := admin.DescribeGroups(ctx, client, name)
-		if g = groups[name]; err == nil && g != nil {
-			return g.Err
-		}
-		return err
-	})
-	if err != nil {
-		return nil, asDenial(fmt.Errorf("describe group %s: %w", name, err), "describe", "group", name)
+	g, exists, err := admin.New(client, retryFor).Group(ctx, name)
+	if !exists {
+		g = nil
 	}
-	return g, nil
+	return g, asDenial(err, "describe", "group", name)
 }
 
 // otherTopics returns the topics besides its queue that a group reads. g may be nil.

@@ -144,14 +144,8 @@ func runSteps(ctx context.Context, steps []planStep) error {
 
 // requireDeadLetters fails if the cluster would ignore the group's dead-letter topic.
 func requireDeadLetters(ctx context.Context, client *kgo.Client) error {
-	resp, err := admin.Versions(ctx, client)
-	if err != nil {
-		return fmt.Errorf("read the cluster's features: %w", err)
-	}
-	for _, f := range resp.FinalizedFeatures {
-		if f.Name == naming.ShareFeature && f.MaxVersionLevel >= 2 {
-			return nil
-		}
+	if level, err := admin.FeatureLevel(ctx, client, naming.ShareFeature); err != nil || level >= 2 {
+		return err
 	}
 	return refuse(QueueConflict, "a queue needs share groups with dead letters, but the cluster's feature %s is below 2", naming.ShareFeature)
 }

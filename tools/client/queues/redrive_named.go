@@ -126,16 +126,12 @@ func (r *redrive) findAllNamed(ctx context.Context, bounds records.Range) (all [
 func (r *redrive) checkLevel(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
-	resp, err := admin.Versions(ctx, r.client)
-	if err != nil {
-		return fmt.Errorf("read the cluster's features: %w", err)
+	level, err := admin.FeatureLevel(ctx, r.client, naming.LevelFeature)
+	if level == 0 || level >= naming.QueueLevel {
+		return err
 	}
-	for _, f := range resp.FinalizedFeatures {
-		if f.Name == naming.LevelFeature && f.MaxVersionLevel < naming.QueueLevel {
-			return fmt.Errorf("%w: single dead letters need level %d; upgrade all nodes, and then run `millrace cluster upgrade`", ErrLevel, naming.QueueLevel)
-		}
-	}
-	return nil
+	return fmt.Errorf("%w: single dead letters need level %d; upgrade all nodes, and then run `millrace cluster upgrade`",
+		ErrLevel, naming.QueueLevel)
 }
 
 // readNamed returns the dead letter at a place, unless it is finished or outside the selection.

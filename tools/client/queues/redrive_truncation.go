@@ -53,19 +53,15 @@ func noteLogVersions(ctx context.Context, client *kgo.Client, t records.Topic, a
 
 // forgetLost removes from the progress the offsets that the log no longer has in the progress's leader epoch.
 func forgetLost(ctx context.Context, client *kgo.Client, t records.Topic, all map[int32]progress) error {
-	var req kadm.OffsetForLeaderEpochRequest
+	epochs := map[int32]int32{}
 	for partition, p := range all {
 		if p.log == versionOf(t, p.log.LeaderEpoch) {
-			req.Add(t.Name, partition, p.log.LeaderEpoch)
+			epochs[partition] = p.log.LeaderEpoch
 		}
 	}
-	if len(req) == 0 {
-		return nil
-	}
 	return records.Retry(ctx, func() error {
-		ends, err := kadm.NewClient(client).OffsetForLeaderEpoch(ctx, req)
-		for partition, end := range ends[t.Name] {
-			err = cmp.Or(err, end.Err)
+		ends, err := records.EpochEnds(ctx, client, t.Name, epochs)
+		for partition, end := range ends {
 			if end.Err == nil && end.EndOffset >= 0 {
 				all[partition] = all[partition].below(end.EndOffset)
 			}

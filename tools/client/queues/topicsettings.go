@@ -1,7 +1,6 @@
 package queues
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -9,12 +8,11 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/config"
 	"millrace/broker/meta/naming"
+	"millrace/tools/client/admin"
 	"millrace/tools/client/records"
 )
 
@@ -121,41 +119,22 @@ func (s TopicSettings) Configs() (configs []string) {
 	return configs
 }
 
-func (s *TopicSettings) set(name, value string) {
-	switch name {
-	case config.FeaturesConfig:
-		s.Features = strings.Fields(strings.ReplaceAll(value, ",", " "))
-	case consumedConfig:
-		s.consumedBy = splitList(value)
-	case config.DelayUsedConfig:
-		s.delayUsed = value == "true"
-	case indexHeaderConfig:
-		s.IndexHeader = value
-	case config.ViewSource:
-		s.ViewOf = value
-	case config.ViewFilter:
-		s.Filter = value
-	case config.MirrorName:
-		s.Mirror = value
-	case config.ReadOnlyTopic:
-		s.ReadOnly = s.ReadOnly || value == "true"
-	case config.ReadOnlyBy:
-		s.ReadOnly = s.ReadOnly || value != ""
-	case config.KeyValidation:
-		s.validatesKeys = value == "id" || value == "full"
-	case config.ValueValidation:
-		s.validatesValues = value == "id" || value == "full"
-	case config.TierEnable:
-		s.Tiered = value == "true"
-	case cleanupPolicyConfig:
-		s.compacted, s.deletes = strings.Contains(value, "compact"), strings.Contains(value, "delete")
-	case "retention.ms":
-		s.retentionMs = value
-	case "retention.bytes":
-		s.retentionBytes = value
-	case deadLettersConfig:
-		s.DeadLetters = value == "true"
+func settingsOfTopic(topic string, c storedConfigs) TopicSettings {
+	validates := func(name string) bool { return c.text(name) == "id" || c.text(name) == "full" }
+	policy := c.list(cleanupPolicyConfig)
+	s := TopicSettings{
+		Features: c.list(config.FeaturesConfig), IndexHeader: c[indexHeaderConfig].value, delayUsed: c.isTrue(config.DelayUsedConfig),
+		ViewOf: c.text(config.ViewSource), Filter: c[config.ViewFilter].value,
+		DeadLetters: c.isTrue(deadLettersConfig), consumedBy: c.list(consumedConfig),
+		Mirror: c.text(config.MirrorName), ReadOnly: c.isTrue(config.ReadOnlyTopic) || c.text(config.ReadOnlyBy) != "",
+		compacted: slices.Contains(policy, "compact"), deletes: slices.Contains(policy, "delete"),
+		retentionMs: c.text("retention.ms"), retentionBytes: c.text("retention.bytes"),
+		validatesKeys: validates(config.KeyValidation), validatesValues: validates(config.ValueValidation),
 	}
+	s.Queue = s.KeepsRecordsFor(topic)
+	// These topics show the cluster's default, but ignore it.
+	s.Tiered = c.isTrue(config.TierEnable) && !s.compacted && s.ViewOf == "" && (!naming.IsInternal(topic) || topic == naming.AuditLog)
+	return s
 }
 
 // disclosed lists the configs that a broker tells to a client that may only describe the topic.
@@ -174,44 +153,17 @@ func DescribeTopics(ctx context.Context, client *kgo.Client, topics ...string) (
 	return all, err
 }
 
-// topicsPerRequest keeps a request and its response within the limits of a broker.
-const topicsPerRequest = 2000
-
 func describe(ctx context.Context, client *kgo.Client, topics []string, into map[string]TopicSettings, names ...string) (refused map[string]error, _ error) {
 	refused = map[string]error{}
-	for some := range slices.Chunk(topics, topicsPerRequest) {
-		if err := describeSome(ctx, client, some, into, refused, names); err != nil {
-			return nil, err
+	found, refusals, err := readConfigs(ctx, client, admin.TopicQueries(topics, names...)...)
+	for i, c := range found {
+		if refusals[i] != nil {
+			refused[topics[i]] = refusals[i]
+		} else {
+			into[topics[i]] = settingsOfTopic(topics[i], c)
 		}
 	}
-	return refused, nil
-}
-
-func describeSome(ctx context.Context, client *kgo.Client, topics []string, into map[string]TopicSettings, refused map[string]error, names []string) error {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	for _, topic := range topics {
-		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: names})
-	}
-	// The client would choose any broker, even one that is down.
-	resp, err := client.SeedBrokers()[0].RetriableRequest(ctx, req)
-	if err != nil {
-		return fmt.Errorf("read the queue features: %w", err)
-	}
-	for _, r := range resp.(*kmsg.DescribeConfigsResponse).Resources {
-		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-			refused[r.ResourceName] = err
-			continue
-		}
-		var s TopicSettings
-		for _, c := range r.Configs {
-			s.set(c.Name, *cmp.Or(c.Value, new("")))
-		}
-		s.Queue = s.KeepsRecordsFor(r.ResourceName)
-		// These topics show the cluster's default, but ignore it.
-		s.Tiered = s.Tiered && !s.compacted && s.ViewOf == "" && (!naming.IsInternal(r.ResourceName) || r.ResourceName == naming.AuditLog)
-		into[r.ResourceName] = s
-	}
-	return nil
+	return refused, err
 }
 
 // Views returns the names of a topic's views, sorted.

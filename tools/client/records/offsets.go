@@ -16,8 +16,9 @@ import (
 
 // The special timestamps of a ListOffsets request.
 const (
-	Latest   = -1
-	Earliest = -2
+	Latest        = -1
+	Earliest      = -2
+	EarliestLocal = -4 // without the tiered records
 )
 
 // Offsets has an offset for each of some partitions of one topic.
@@ -104,3 +105,15 @@ func Committed(ctx context.Context, client *kgo.Client, group, topic string) (Of
 
 // Partitions returns the partitions in ascending order.
 func (o Offsets) Partitions() []int32 { return slices.Sorted(maps.Keys(o)) }
+
+// EpochEnds returns where a leader epoch ends in each of some partitions of a topic, with one attempt.
+func EpochEnds(ctx context.Context, client *kgo.Client, topic string, epochs map[int32]int32) (map[int32]kadm.OffsetForLeaderEpoch, error) {
+	if len(epochs) == 0 {
+		return nil, nil
+	}
+	ends, err := kadm.NewClient(client).OffsetForLeaderEpoch(ctx, kadm.OffsetForLeaderEpochRequest{topic: epochs})
+	for _, end := range ends[topic] {
+		err = cmp.Or(err, end.Err)
+	}
+	return ends[topic], err
+}

@@ -3,6 +3,7 @@ package records
 import (
 	"context"
 	"errors"
+	"math"
 	"net"
 	"strings"
 	"time"
@@ -27,16 +28,21 @@ func isUnknownBroker(err error) bool {
 	return err != nil && strings.HasSuffix(err.Error(), "unknown broker")
 }
 
-// Retry repeats a request while its error is temporary. At the deadline of ctx it returns the last such error, which
-// says more than the context's.
+// Retry repeats a request while its error is temporary, until ctx ends.
 func Retry(ctx context.Context, request func() error) error {
+	return RetryWhile(ctx, math.MaxInt64, IsTemporary, request)
+}
+
+// RetryWhile repeats a request while again accepts its error, for at most limit, which does not interrupt a request. Then, and
+// at the deadline of ctx, it returns the last such error, which says more than the context's.
+func RetryWhile(ctx context.Context, limit time.Duration, again func(error) bool, request func() error) error {
 	var last error
-	for {
+	for began := time.Now(); ; {
 		err := request()
 		if last != nil && errors.Is(err, context.DeadlineExceeded) {
 			return last
 		}
-		if !IsTemporary(err) {
+		if !again(err) || time.Since(began) >= limit {
 			return err
 		}
 		last = err

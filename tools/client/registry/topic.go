@@ -9,6 +9,7 @@ import (
 
 	"millrace/broker/extension/schemas"
 	"millrace/broker/meta/naming"
+	"millrace/tools/client/admin"
 )
 
 // storageTimeout keeps a registry without a leader from holding up a list of topics.
@@ -25,4 +26,11 @@ func IsStorage(ctx context.Context, client *kgo.Client, topic string) bool {
 	_, err := get[[]string](ctx, Client{OverKafka(client)}, "/schemas/types")
 	refusal, refused := errors.AsType[*schemas.Error](err)
 	return !refused || refusal.Code != schemas.Disabled
+}
+
+// MarkStorage makes the topic for which IsStorage holds an internal one.
+func MarkStorage(ctx context.Context, client *kgo.Client, topics []admin.Topic) {
+	for i, t := range topics {
+		topics[i].Internal = t.Internal || IsStorage(ctx, client, t.Name)
+	}
 }

@@ -61,7 +61,7 @@ func aclAddCommand(permission kmsg.ACLPermissionType, cmd *cobra.Command) *cobra
 		if errors.Is(err, admin.ErrNoResource) {
 			return fmt.Errorf("%w; give --topic, --group, --queue, --transactional-id or --cluster", err)
 		}
-		if err == nil && !dryRun {
+		if err = cmp.Or(err, admin.CheckNewACLs(acls)); err == nil && !dryRun {
 			err = s.manage.CreateACLs(s.ctx, acls)
 		}
 		if err != nil {

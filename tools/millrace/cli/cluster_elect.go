@@ -282,7 +282,7 @@ func (s *session) checkLogsUnchanged(shown []placement.Offline) (*placement.Stat
 
 // forceLeaders holds unclean elections. It repeats those that a change of the controller has cancelled, or whose replica is new.
 func (s *session) forceLeaders(partitions []*balance.Partition) error {
-	return s.retry(func() error {
+	return s.manage.Retry(s.ctx, func() error {
 		failed, err := placement.Elect(s.ctx, s.client, kadm.ElectLiveReplica, partitions)
 		for _, q := range partitions {
 			if refusal := failed[q.PartitionID]; refusal != nil && !errors.Is(refusal, kerr.UnknownTopicOrPartition) {

@@ -7,7 +7,6 @@ import (
 	"strconv"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/controller/balance"
 	"millrace/tools/client/admin"
@@ -28,7 +27,7 @@ type replacement struct {
 	Drain        []int32             `json:"drain"`
 	Offline      []placement.Offline `json:"offline_partitions"` // they have a replica on a dead node
 
-	members map[int32]quorumMember
+	members map[int32]admin.QuorumMember
 }
 
 func clusterReplaceCommand() *cobra.Command {
@@ -65,7 +64,7 @@ func (v *clusterReplace) run(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	r := &replacement{AddVoters: []int32{}, RemoveVoters: []int32{}, Drain: []int32{}, members: map[int32]quorumMember{}}
+	r := &replacement{AddVoters: []int32{}, RemoveVoters: []int32{}, Drain: []int32{}, members: map[int32]admin.QuorumMember{}}
 	if err := v.plan(s, p, r, dead); err != nil {
 		return fmt.Errorf("cannot replace %s: %w", nodes, err)
 	}
@@ -110,7 +109,7 @@ func (v *clusterReplace) run(s *session, args []string) error {
 
 // plan checks everything that it can before the first change.
 func (v *clusterReplace) plan(s *session, p *placement.State, r *replacement, dead []int32) error {
-	members, err := s.quorumMembers()
+	members, err := s.manage.QuorumMembers(s.ctx)
 	if err != nil {
 		return err
 	}
@@ -154,7 +153,7 @@ func (v *clusterReplace) plan(s *session, p *placement.State, r *replacement, de
 }
 
 // checkDead fails if a node runs. m is the zero value unless the node is a member of the quorum.
-func checkDead(p *placement.State, id int32, m quorumMember) error {
+func checkDead(p *placement.State, id int32, m admin.QuorumMember) error {
 	if b := p.Broker(id); b != nil && b.Status == balance.Up || b == nil && m.Up || m.Role == "leader" {
 		return fmt.Errorf("node %d is running; remove a running node with `millrace cluster voter remove` and `millrace cluster drain`", id)
 	}
@@ -167,11 +166,11 @@ func checkStillDead(s *session, dead []int32) error {
 	if err != nil {
 		return err
 	}
-	members, err := s.quorumMembers()
+	members, err := s.manage.QuorumMembers(s.ctx)
 	if err != nil {
 		return err
 	}
-	byID := map[int32]quorumMember{}
+	byID := map[int32]admin.QuorumMember{}
 	for _, m := range members {
 		byID[m.Node] = m
 	}
@@ -240,7 +239,7 @@ func (r *replacement) start(s *session, p *placement.State, dead []int32) error 
 		}
 	}
 	for _, id := range r.AddVoters {
-		if err := s.addVoter(r.members[id]); err != nil {
+		if err := s.manage.AddVoter(s.ctx, r.members[id]); err != nil {
 			return fmt.Errorf("add voter %d: %w", id, err)
 		}
 	}
@@ -248,9 +247,9 @@ func (r *replacement) start(s *session, p *placement.State, dead []int32) error 
 		var err error
 		m := r.members[id]
 		if slices.Contains(r.RemoveVoters, id) {
-			err = s.removeVoter(m)
+			err = s.removeVoter(s.ctx, m)
 		} else if m.Role != "" && !slices.Contains(r.Drain, id) {
-			err = s.unregisterController(id)
+			err = s.manage.UnregisterController(s.ctx, id)
 		}
 		if err != nil {
 			return fmt.Errorf("remove node %d from the quorum: %w", id, err)
@@ -261,11 +260,7 @@ func (r *replacement) start(s *session, p *placement.State, dead []int32) error 
 	}
 	var failures []error
 	for _, id := range r.Drain { // Apache Kafka's brokers, which are empty
-		resp, err := (&kmsg.UnregisterBrokerRequest{BrokerID: id}).RequestWith(s.ctx, s.client)
-		if err == nil {
-			err = admin.ResponseError(resp.ErrorCode, resp.ErrorMessage)
-		}
-		failures = append(failures, err)
+		failures = append(failures, s.manage.UnregisterBroker(s.ctx, id))
 	}
 	return errors.Join(failures...)
 }

@@ -1,17 +1,13 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta/naming"
-	"millrace/net/wire"
-
 	"millrace/tools/client/admin"
 )
 
@@ -50,27 +46,19 @@ func changeFeature(s *session, assignment string, dryRun bool) error {
 	if err != nil {
 		return fmt.Errorf("%q has no level; write NAME=LEVEL, such as share.version=2", assignment)
 	}
-	from, err := s.featureLevel(name)
+	from, err := admin.FeatureLevel(s.ctx, s.client, name)
 	if err != nil {
 		return err
 	}
 	result := levelChange{from, int16(to), dryRun}
-	if err := s.setFeatureLevel(name, result, true); err != nil {
+	if err := result.apply(s, name, fmt.Sprintf("change %s from %d to %d", name, from, to)); err != nil {
 		return err
-	}
-	if !dryRun {
-		if err := s.confirm(fmt.Sprintf("change %s from %d to %d", name, from, to)); err != nil {
-			return err
-		}
-		if err := s.setFeatureLevel(name, result, false); err != nil {
-			return err
-		}
 	}
 	return s.show(result, func() { s.printf("%s %s from %d to %d.", tense(dryRun, "Changed", "change"), name, from, to) })
 }
 
 func upgradeCluster(s *session, dryRun bool) error {
-	from, err := s.featureLevel(naming.LevelFeature)
+	from, err := admin.FeatureLevel(s.ctx, s.client, naming.LevelFeature)
 	if err != nil {
 		return err
 	}
@@ -78,59 +66,22 @@ func upgradeCluster(s *session, dryRun bool) error {
 	if result.To == from {
 		return s.show(result, func() { s.printf("The cluster is already at feature level %d.", from) })
 	}
-	if err := s.setFeatureLevel(naming.LevelFeature, result, true); err != nil {
+	action := fmt.Sprintf("raise the feature level from %d to %d, which older versions cannot run", from, result.To)
+	if err := result.apply(s, naming.LevelFeature, action); err != nil {
 		return err
-	}
-	if !dryRun {
-		if err := s.confirm(fmt.Sprintf("raise the feature level from %d to %d, which older versions cannot run", from, result.To)); err != nil {
-			return err
-		}
-		if err := s.setFeatureLevel(naming.LevelFeature, result, false); err != nil {
-			return err
-		}
 	}
 	return s.show(result, func() {
 		s.printf("%s the feature level from %d to %d.", tense(dryRun, "Raised", "raise"), from, result.To)
 	})
 }
 
-// featureLevel returns the level that one broker knows, or 0 if the broker lacks the feature.
-func (s *session) featureLevel(name string) (int16, error) {
-	resp, err := admin.Versions(s.ctx, s.client)
-	if err == nil {
-		err = admin.ResponseError(resp.ErrorCode, nil)
+// apply validates the change before it asks the user.
+func (c levelChange) apply(s *session, feature, action string) error {
+	if err := s.manage.SetFeatureLevel(s.ctx, feature, c.From, c.To, true); err != nil || c.DryRun {
+		return err
 	}
-	if err != nil {
-		return 0, fmt.Errorf("read the feature level: %w", err)
+	if err := s.confirm(action); err != nil {
+		return err
 	}
-	for _, f := range resp.FinalizedFeatures {
-		if f.Name == name {
-			return f.MaxVersionLevel, nil
-		}
-	}
-	return 0, nil
-}
-
-func (s *session) setFeatureLevel(name string, change levelChange, validateOnly bool) error {
-	const upgrade, safeDowngrade = 1, 2
-	verb, kind := "raise", int8(upgrade)
-	if change.To < change.From {
-		verb, kind = "lower", safeDowngrade
-	}
-	req := kmsg.NewPtrUpdateFeaturesRequest()
-	req.TimeoutMillis, req.ValidateOnly = int32(s.timeout.Milliseconds()), validateOnly
-	req.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: name, MaxVersionLevel: change.To, UpgradeType: kind}}
-	resp, err := req.RequestWith(s.ctx, s.client)
-	if err == nil {
-		err = admin.ResponseError(resp.ErrorCode, resp.ErrorMessage)
-	}
-	if refusal, ok := errors.AsType[*wire.Error](err); ok { // Kafka's wording begins with two sentences that say nothing new
-		if _, reason, found := strings.Cut(refusal.Message, name+". "); found {
-			refusal.Message = reason
-		}
-	}
-	if err != nil {
-		return fmt.Errorf("cannot %s the feature level to %d: %w", verb, change.To, err)
-	}
-	return nil
+	return s.manage.SetFeatureLevel(s.ctx, feature, c.From, c.To, false)
 }

@@ -2,22 +2,15 @@ package cli
 
 import (
 	"cmp"
-	"encoding/base64"
-	"errors"
+	"context"
 	"fmt"
-	"net"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/tools/client/admin"
 )
-
-// silentMember is how long a member may have been silent before it is shown as down.
-const silentMember = 3 * time.Second
 
 func clusterVoterCommand() *cobra.Command {
 	add := online(&cobra.Command{
@@ -27,7 +20,7 @@ func clusterVoterCommand() *cobra.Command {
 			"five tolerate two. Two voters tolerate none.",
 		Example: "  millrace cluster voter add 2 3",
 		Args:    arguments(1, unlimited),
-	}, func(s *session, args []string) error { return s.changeVoters(args, s.addVoter) })
+	}, func(s *session, args []string) error { return s.changeVoters(args, s.manage.AddVoter) })
 	remove := online(&cobra.Command{
 		Use:   "remove NODE...",
 		Short: "Remove nodes from the voters",
@@ -48,65 +41,8 @@ func clusterVoterCommand() *cobra.Command {
 	return parent("voter", "List and change the voters of the metadata quorum", "  millrace cluster voter add 2 3", list, add, remove)
 }
 
-// quorumMember is a voter or an observer.
-type quorumMember struct {
-	Node        int32  `json:"node"`
-	Role        string `json:"role"` // leader, voter or observer
-	Up          bool   `json:"up"`
-	Lag         int64  `json:"lag"` // in records
-	Address     string `json:"address,omitempty"`
-	DirectoryID string `json:"directory_id"`
-
-	directory [16]byte
-}
-
-// quorumMembers returns the members in the order of their IDs.
-func (s *session) quorumMembers() (members []quorumMember, err error) {
-	req := kmsg.NewPtrDescribeQuorumRequest()
-	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}
-	resp, err := req.RequestWith(s.ctx, s.client.SeedBrokers()[0])
-	if err == nil {
-		err = admin.ResponseError(resp.ErrorCode, resp.ErrorMessage)
-	}
-	if err != nil {
-		return nil, err
-	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, errors.New("the broker did not describe the metadata quorum")
-	}
-	p := resp.Topics[0].Partitions[0]
-	if err := admin.ResponseError(p.ErrorCode, p.ErrorMessage); err != nil {
-		return nil, err
-	}
-	replicas := slices.Concat(p.CurrentVoters, p.Observers)
-	var now int64 // by the leader's clock
-	for _, r := range replicas {
-		now = max(now, r.LastFetchTimestamp)
-	}
-	for i, r := range replicas {
-		m := quorumMember{
-			Node: r.ReplicaID, Role: "voter", Up: now-r.LastFetchTimestamp < silentMember.Milliseconds(),
-			Lag: max(0, p.HighWatermark-max(0, r.LogEndOffset)), directory: r.ReplicaDirectoryID,
-			DirectoryID: base64.RawURLEncoding.EncodeToString(r.ReplicaDirectoryID[:]),
-		}
-		if i >= len(p.CurrentVoters) {
-			m.Role = "observer"
-		} else if m.Node == p.LeaderID {
-			m.Role = "leader"
-		}
-		for _, n := range resp.Nodes {
-			if n.NodeID == m.Node && len(n.Listeners) > 0 {
-				m.Address = net.JoinHostPort(n.Listeners[0].Host, strconv.Itoa(int(n.Listeners[0].Port)))
-			}
-		}
-		members = append(members, m)
-	}
-	slices.SortFunc(members, func(a, b quorumMember) int { return cmp.Compare(a.Node, b.Node) })
-	return members, nil
-}
-
 func (s *session) listVoters() error {
-	members, err := s.quorumMembers()
+	members, err := s.manage.QuorumMembers(s.ctx)
 	if err != nil {
 		return err
 	}
@@ -124,29 +60,29 @@ func (s *session) listVoters() error {
 }
 
 // changeVoters calls change for each node in args, and prints the resulting voters.
-func (s *session) changeVoters(args []string, change func(quorumMember) error) error {
-	members, err := s.quorumMembers()
+func (s *session) changeVoters(args []string, change func(context.Context, admin.QuorumMember) error) error {
+	members, err := s.manage.QuorumMembers(s.ctx)
 	if err != nil {
 		return err
 	}
-	var chosen []quorumMember
+	var chosen []admin.QuorumMember
 	for _, arg := range args {
 		id, err := strconv.ParseInt(arg, 10, 32)
 		if err != nil || id < 0 {
 			return fmt.Errorf("%q is not a node ID; see `millrace cluster voter list`", arg)
 		}
-		m := quorumMember{Node: int32(id)} // the controller explains what is wrong with an unknown node
-		if i := slices.IndexFunc(members, func(m quorumMember) bool { return m.Node == int32(id) }); i >= 0 {
+		m := admin.QuorumMember{Node: int32(id)} // the controller explains what is wrong with an unknown node
+		if i := slices.IndexFunc(members, func(m admin.QuorumMember) bool { return m.Node == int32(id) }); i >= 0 {
 			m = members[i]
 		}
 		chosen = append(chosen, m)
 	}
 	for _, m := range chosen {
-		if err := change(m); err != nil {
+		if err := change(s.ctx, m); err != nil {
 			return err
 		}
 	}
-	if members, err = s.quorumMembers(); err != nil {
+	if members, err = s.manage.QuorumMembers(s.ctx); err != nil {
 		return err
 	}
 	var voters []int32
@@ -160,38 +96,13 @@ func (s *session) changeVoters(args []string, change func(quorumMember) error) e
 	})
 }
 
-func (s *session) addVoter(m quorumMember) error {
-	req := kmsg.NewPtrAddRaftVoterRequest()
-	req.VoterID, req.VoterDirectoryID = m.Node, m.directory
-	req.TimeoutMillis = int32(min(s.timeout, time.Hour).Milliseconds())
-	resp, err := req.RequestWith(s.ctx, s.client.SeedBrokers()[0])
-	if err != nil {
-		return err
-	}
-	return admin.ResponseError(resp.ErrorCode, resp.ErrorMessage)
-}
-
 // removeVoter also has the quorum forget a voter that is down, unless it is still a registered broker.
-func (s *session) removeVoter(m quorumMember) error {
-	req := kmsg.NewPtrRemoveRaftVoterRequest()
-	req.VoterID, req.VoterDirectoryID = m.Node, m.directory
-	resp, err := req.RequestWith(s.ctx, s.client.SeedBrokers()[0])
-	if err == nil {
-		err = admin.ResponseError(resp.ErrorCode, resp.ErrorMessage)
-	}
-	if err != nil || m.Up || m.Role == "" {
+func (s *session) removeVoter(ctx context.Context, m admin.QuorumMember) error {
+	if err := s.manage.RemoveVoter(ctx, m); err != nil || m.Up || m.Role == "" {
 		return err
 	}
-	if err := s.unregisterController(m.Node); err != nil {
+	if err := s.manage.UnregisterController(s.ctx, m.Node); err != nil {
 		s.notef("Node %d is no longer a voter, but could not be unregistered: %v.", m.Node, err)
 	}
 	return nil
-}
-
-func (s *session) unregisterController(node int32) error {
-	resp, err := (&kmsg.UnregisterControllerRequest{ControllerID: node}).RequestWith(s.ctx, s.client.SeedBrokers()[0])
-	if err != nil {
-		return err
-	}
-	return admin.ResponseError(resp.ErrorCode, resp.ErrorMessage)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/tools/client/admin"
+	"millrace/tools/client/queues"
 )
 
 type alteredConfigs struct {
@@ -76,13 +77,9 @@ func alterConfigs(s *session, scope admin.Scope, set, unset []string, force, dry
 		}
 		result.Changes = append(result.Changes, change)
 	}
-	if err := s.approveFilter(force, dryRun).AskForChanges(s.ctx, s.client, scope, changes); err != nil {
-		return err
-	}
-	if err := s.approveLosses(dryRun, admin.Alteration{Scope: scope, Changes: changes}); err != nil {
-		return err
-	}
-	if err := s.manage.AlterConfigs(s.ctx, scope, changes, dryRun); err != nil {
+	o := queues.AlterOptions{DryRun: dryRun, Approve: s.approveFilter(force, dryRun)}
+	o.Review = func(all ...admin.Alteration) error { return s.approveLosses(dryRun, all...) }
+	if err := queues.AlterConfigs(s.ctx, s.client, s.manage, admin.Alteration{Scope: scope, Changes: changes}, o); err != nil {
 		return err
 	}
 	if scope.Topic != "" && !dryRun {

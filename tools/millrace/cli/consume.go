@@ -223,7 +223,7 @@ func (v *consume) plan(s *session, topic string, c *consumer) error {
 	if v.group == "" {
 		return nil
 	}
-	committed, err := s.committedOffsets(v.group, topic)
+	committed, err := s.manage.Committed(s.ctx, v.group, topic)
 	if len(committed) > 0 && v.from.Kind != records.NoPosition {
 		s.notef("Group %s continues at its committed offsets. To move them, use `millrace group seek`.", v.group)
 	}

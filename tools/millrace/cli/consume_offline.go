@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/tools/client/admin"
 	"millrace/tools/client/records"
 )
 
@@ -17,13 +17,13 @@ const leaderWait = 2 * time.Second
 
 // splitOffline divides the partitions into those that can be read and those that stay without a leader. If none can be read,
 // there is nothing to do but wait, and so all count as online.
-func (s *session) splitOffline(t kadm.TopicDetail, partitions []int32) (online, offline []int32) {
+func (s *session) splitOffline(t admin.Topic, partitions []int32) (online, offline []int32) {
 	isOffline := func(p int32) bool { return t.Partitions[p].Leader < 0 }
 	ctx, cancel := context.WithTimeout(s.ctx, min(leaderWait, s.timeout))
 	defer cancel()
 	for slices.ContainsFunc(partitions, isOffline) && records.Pause(ctx) == nil {
-		if topics, err := s.admin.ListTopicsWithInternal(ctx, t.Topic); err == nil && len(topics[t.Topic].Partitions) > 0 {
-			t = topics[t.Topic]
+		if now, _ := admin.FindTopic(ctx, s.client, t.Name); len(now.Partitions) >= len(t.Partitions) {
+			t = now
 		}
 	}
 	for _, p := range partitions {

@@ -315,7 +315,7 @@ func (c *consumer) addNewPartitions() {
 	s, cancel := c.s.briefly()
 	defer cancel()
 	t, _ := s.topic(c.topic) // the next call tries again
-	for p := range t.Partitions {
+	for _, p := range t.Indexes() {
 		if _, known := c.next[p]; !known && !slices.Contains(c.offline, p) {
 			c.next[p] = 0
 			c.client.AddConsumePartitions(map[string]map[int32]kgo.Offset{c.topic: {p: kgo.NewOffset().AtStart()}})
@@ -330,7 +330,7 @@ func (c *consumer) finishExhausted() (err error) {
 	defer cancel()
 	var committed offsets
 	if c.group != "" {
-		if committed, err = s.committedOffsets(c.group, c.topic); err != nil {
+		if committed, err = s.manage.Committed(s.ctx, c.group, c.topic); err != nil {
 			return err
 		}
 	}

@@ -5,8 +5,6 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/tools/client/admin"
 )
@@ -27,11 +25,10 @@ func (s *session) dialController(address string) (err error) {
 	if s.client, err = s.newClient(); err != nil {
 		return err
 	}
-	s.admin, s.manage = kadm.NewClient(s.client), admin.NewAtController(s.client, s.timeout)
+	s.manage = admin.NewAtController(s.client, s.timeout)
 	ctx, cancel := context.WithTimeout(s.ctx, min(connectTimeout, s.timeout))
 	defer cancel()
-	req := &kmsg.ApiVersionsRequest{ClientSoftwareName: "millrace", ClientSoftwareVersion: "1"}
-	if _, err := req.RequestWith(ctx, s.client.SeedBrokers()[0]); err != nil {
+	if _, err := admin.Versions(ctx, admin.Seed(s.client)); err != nil {
 		s.client.Close()
 		s.client = nil
 		return fmt.Errorf("cannot use the controller at %s: %s; check that it runs, and the TLS and login settings", address, err.Error())

@@ -13,9 +13,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/security/clientlogin"
+	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 )
 
@@ -109,18 +109,13 @@ func (c connection) findMismatch(ctx context.Context, broker string) error {
 	return nil
 }
 
-// offeredMechanisms asks for a mechanism without a name. The refusal lists the listener's mechanisms.
 func offeredMechanisms(ctx context.Context, broker string, transport []kgo.Opt) ([]string, error) {
 	client, err := probeClient(ctx, broker, transport)
 	if err != nil {
 		return nil, err
 	}
 	defer client.Close()
-	resp, err := kmsg.NewPtrSASLHandshakeRequest().RequestWith(ctx, client.SeedBrokers()[0])
-	if err != nil {
-		return nil, err
-	}
-	return slices.Sorted(slices.Values(resp.SupportedMechanisms)), nil
+	return admin.Mechanisms(ctx, admin.Seed(client))
 }
 
 // speaksTLS reports whether a server presents any certificate.

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -54,14 +53,14 @@ func (v *groupCopyOffsets) run(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	target, exists, err := s.findGroup(args[1])
+	target, exists, err := s.manage.Group(s.ctx, args[1])
 	switch {
 	case err != nil:
 	case exists && v.share && target.Type != admin.ShareGroup:
 		err = fmt.Errorf("group %s is a %s group; leave out --share", target.Group, target.Type)
 	case exists:
 		if err = requireNoMembers(target); err == nil {
-			_, err = s.groupOffsets(target, topics, true) // a transaction that ends later would overwrite the copy
+			_, err = s.manage.GroupOffsets(s.ctx, target, topics, true) // a transaction that ends later would overwrite the copy
 		}
 	case v.share || source.Type == admin.ShareGroup:
 		target.Type = admin.ShareGroup
@@ -69,7 +68,7 @@ func (v *groupCopyOffsets) run(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	copied, err := s.groupOffsets(source, topics, len(source.Members) == 0)
+	copied, err := s.manage.GroupOffsets(s.ctx, source, topics, len(source.Members) == 0)
 	if err != nil {
 		return err
 	}
@@ -97,7 +96,7 @@ func (v *groupCopyOffsets) run(s *session, args []string) error {
 		}
 	}
 	if !v.dryRun {
-		if err := s.retry(func() error { return target.SetOffsets(s.ctx, s.client, copied) }); err != nil {
+		if err := s.manage.Retry(s.ctx, func() error { return target.SetOffsets(s.ctx, s.client, copied) }); err != nil {
 			return fmt.Errorf("set the offsets of group %s: %w", target.Group, err)
 		}
 	}
@@ -186,28 +185,22 @@ func clampOffsets(s *session, topic string, copied map[int32]kadm.Offset) (logs 
 // rewindLostOffsets moves each offset that is beyond the end of its leader epoch back to that end (KIP-320). The log may have grown
 // past such an offset again, and the target may be a share group or have a client that checks no epochs.
 func rewindLostOffsets(s *session, topic string, partitions []int32, copied map[int32]kadm.Offset) error {
-	var req kadm.OffsetForLeaderEpochRequest
+	epochs := map[int32]int32{}
 	for _, p := range partitions {
 		if epoch := copied[p].LeaderEpoch; epoch >= 0 {
-			req.Add(topic, p, epoch)
+			epochs[p] = epoch
 		}
 	}
-	if len(req) == 0 {
-		return nil
-	}
-	var ends kadm.OffsetsForLeaderEpochs
-	err := s.retry(func() (err error) {
-		ends, err = s.admin.OffsetForLeaderEpoch(s.ctx, req)
-		for _, end := range ends[topic] {
-			err = cmp.Or(err, end.Err)
-		}
+	var ends map[int32]kadm.OffsetForLeaderEpoch
+	err := s.manage.Retry(s.ctx, func() (err error) {
+		ends, err = records.EpochEnds(s.ctx, s.client, topic, epochs)
 		return err
 	})
 	if err != nil {
 		return fmt.Errorf("check the leader epochs of the offsets in topic %s: %w", topic, err)
 	}
-	for _, p := range slices.Sorted(maps.Keys(ends[topic])) {
-		if o, end := copied[p], ends[topic][p]; 0 <= end.EndOffset && end.EndOffset < o.At {
+	for _, p := range slices.Sorted(maps.Keys(ends)) {
+		if o, end := copied[p], ends[p]; 0 <= end.EndOffset && end.EndOffset < o.At {
 			s.notef("Offset %d of %s-%d follows records that the log has lost, so the copy is %d, where new records begin.", o.At, topic, p, end.EndOffset)
 			o.At, o.LeaderEpoch, o.Metadata = end.EndOffset, end.LeaderEpoch, "" // the metadata may describe the lost records
 			copied[p] = o
@@ -231,13 +224,4 @@ func topicsWithOffsets(g *admin.Group, wanted []string) ([]string, error) {
 		topics = slices.Compact(slices.Sorted(slices.Values(wanted)))
 	}
 	return topics, nil
-}
-
-// groupOffsets with stable waits for the transactions that have committed offsets of the group.
-func (s *session) groupOffsets(g *admin.Group, topics []string, stable bool) (found kadm.Offsets, err error) {
-	err = s.retryAtCoordinator(func(s *session) (err error) {
-		found, err = g.Offsets(s.ctx, s.client, topics, stable)
-		return err
-	})
-	return found, err
 }

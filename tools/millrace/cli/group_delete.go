@@ -1,12 +1,9 @@
 package cli
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
-
-	"millrace/tools/client/admin"
 )
 
 func groupDeleteCommand() *cobra.Command {
@@ -43,13 +40,9 @@ func deleteGroups(s *session, names []string, dryRun bool) error {
 		if err := s.confirm("delete " + what + " with all offsets"); err != nil {
 			return err
 		}
-		responses, err := s.admin.DeleteGroups(s.ctx, names...)
-		if err != nil {
-			return fmt.Errorf("delete %s: %w", what, err)
-		}
-		for _, r := range responses.Sorted() {
-			if r.Err != nil {
-				return fmt.Errorf("delete group %s: %w", r.Group, admin.WithMessage(r.Err, r.ErrMessage))
+		for _, name := range names {
+			if err := s.manage.DeleteGroup(s.ctx, name); err != nil {
+				return err
 			}
 		}
 	}

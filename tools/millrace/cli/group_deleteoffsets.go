@@ -96,6 +96,6 @@ func checkOffsetsUnneeded(s *session, g *admin.Group, topics []string) error {
 				"or first remove the group from the topic's retention.consumed.groups", topic, g.Group)
 		}
 	}
-	_, err = s.groupOffsets(g, topics, true)
+	_, err = s.manage.GroupOffsets(s.ctx, g, topics, true)
 	return err
 }

@@ -34,7 +34,7 @@ func groupDescribeCommand() *cobra.Command {
 		}
 		return s.describeEach("group", args, func() ([]string, error) {
 			groups, err := s.listedGroups()
-			return groups.Groups(), err
+			return admin.GroupNames(groups), err
 		}, describeGroup)
 	})
 }

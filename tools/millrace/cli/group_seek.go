@@ -57,7 +57,7 @@ func (v *groupSeek) run(s *session, args []string) error {
 		return errors.New(`--to is missing; for example, --to start or --to "1h ago"`)
 	}
 	name := args[0]
-	g, exists, err := s.findGroup(name)
+	g, exists, err := s.manage.Group(s.ctx, name)
 	if err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (v *groupSeek) run(s *session, args []string) error {
 		}
 	}
 	if !v.dryRun {
-		if err := s.retry(func() error { return g.Seek(s.ctx, s.client, result.Offsets) }); err != nil {
+		if err := s.manage.Retry(s.ctx, func() error { return g.Seek(s.ctx, s.client, result.Offsets) }); err != nil {
 			return fmt.Errorf("move the offsets of group %s: %w", name, err)
 		}
 	}

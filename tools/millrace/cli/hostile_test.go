@@ -229,6 +229,18 @@ func TestOneUsersGroupsNeitherFailNorBloatAListing(t *testing.T) {
 			t.Errorf("%s lacks the other user's group", path)
 		}
 	}
+	tr.beginTransaction(hostileText, "open")
+	tr.beginTransaction(long[:16_000], "open")
+	tr.must("", "topic create view --view-of orders --filter a=1")
+	for _, line := range []string{
+		"group describe --all --json", "topic list", "topic describe *", "queue list", "txn list", "txn list --hanging", "client list",
+		"cluster moves", "trace orders 0:0",
+	} {
+		tr.must("", line)
+	}
+	for _, path := range []string{"/", "/topics", "/queues", "/transactions", "/transactions/hanging", "/v1/status", "/v1/health"} {
+		get(path)
+	}
 	var page struct {
 		Groups []json.RawMessage
 		Next   string

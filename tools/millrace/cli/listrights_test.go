@@ -29,7 +29,8 @@ func TestListsWorkForAUserWhoMayDescribeNoGroup(t *testing.T) {
 	as("admin", "acl allow viewer describe,describe-configs --cluster --topic *")
 	for _, addGroup := range []string{"queue create hidden-jobs --partitions 1", "group seek hidden-audit --to start --topic orders --yes"} {
 		as("admin", addGroup)
-		for _, line := range []string{"group list", "topic list", "queue list", "txn list", "client list", "topic describe orders"} {
+		for _, line := range []string{"group list", "topic list", "queue list", "txn list", "client list", "topic describe orders",
+			"group describe --all"} {
 			as("viewer", line)
 		}
 		for _, path := range []string{"/v1/groups", "/v1/groups?limit=1", "/v1/topics", "/v1/queues", "/v1/connections", "/v1/status",

@@ -1,57 +1,50 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/tools/client/admin"
+	"millrace/tools/client/records"
 )
 
 // retryInterval is the pause before a verb repeats a request.
 const retryInterval = 50 * time.Millisecond
 
 // topic returns the metadata of an existing topic.
-func (s *session) topic(name string) (kadm.TopicDetail, error) { return s.topicAs("topic", name) }
+func (s *session) topic(name string) (admin.Topic, error) { return s.topicAs("topic", name) }
 
 // topicAs is topic for a verb that calls the topic by another noun, which must have the verbs list and create.
-func (s *session) topicAs(noun, name string) (kadm.TopicDetail, error) {
-	var topics kadm.TopicDetails
-	err := s.retry(func() (err error) {
-		topics, err = s.admin.ListTopicsWithInternal(s.ctx, name)
+func (s *session) topicAs(noun, name string) (admin.Topic, error) {
+	var t admin.Topic
+	unanswered := func(err error) bool { return records.IsTemporary(err) && !admin.IsMissingTopic(err) }
+	err := records.RetryWhile(s.ctx, s.timeout, unanswered, func() (err error) {
+		t, err = admin.FindTopic(s.ctx, s.client, name)
 		return err
 	})
-	if err != nil {
-		return kadm.TopicDetail{}, fmt.Errorf("look up topic %s: %w", name, err)
-	}
-	t := topics[name]
-	if errors.Is(t.Err, kerr.UnknownTopicOrPartition) || errors.Is(t.Err, kerr.InvalidTopicException) {
+	if admin.IsMissingTopic(err) {
 		advice := fmt.Sprintf("list the %ss with `millrace %[1]s list`, or create it with `millrace %[1]s create %s`", noun, name)
 		return t, unknown(noun, name, s.topicNames(), advice)
 	}
-	if t.Err != nil {
-		return t, fmt.Errorf("look up topic %s: %w", name, t.Err)
-	}
-	if slices.ContainsFunc(t.Partitions.Sorted(), func(p kadm.PartitionDetail) bool { return p.Leader < 0 }) {
+	if slices.ContainsFunc(t.Partitions, func(p admin.Partition) bool { return p.Leader < 0 }) {
 		s.noteOffline()
 	}
-	return t, nil
+	return t, err
 }
 
 // topicNames is for suggestions, so it returns nothing after an error.
 func (s *session) topicNames() []string {
-	topics, _ := s.admin.ListTopicsWithInternal(s.ctx)
-	// The client's cache also lists a topic that was just looked up in vain.
-	return slices.DeleteFunc(topics.Names(), func(name string) bool { return errors.Is(topics[name].Err, kerr.UnknownTopicOrPartition) })
+	topics, _ := admin.Topics(s.ctx, s.client)
+	return admin.TopicNames(topics)
 }
 
 // groupNames is for suggestions, so it returns nothing after an error.
 func (s *session) groupNames() []string {
-	groups, _ := s.admin.ListGroups(s.ctx)
-	return groups.Groups()
+	groups, _ := admin.ListGroups(s.ctx, s.client)
+	return admin.GroupNames(groups)
 }
 
 func addPartitionFlag(cmd *cobra.Command, partitions *[]int32) {
@@ -60,13 +53,13 @@ func addPartitionFlag(cmd *cobra.Command, partitions *[]int32) {
 }
 
 // selectPartitions returns the wanted partitions of a topic in ascending order, or all if none is wanted.
-func selectPartitions(t kadm.TopicDetail, wanted []int32) ([]int32, error) {
+func selectPartitions(t admin.Topic, wanted []int32) ([]int32, error) {
 	if len(wanted) == 0 {
-		return slices.Sorted(slices.Values(t.Partitions.Numbers())), nil
+		return t.Indexes(), nil
 	}
 	for _, p := range wanted {
-		if _, ok := t.Partitions[p]; !ok {
-			return nil, fmt.Errorf("topic %s has no partition %d; use 0 to %d", t.Topic, p, len(t.Partitions)-1)
+		if p < 0 || int(p) >= len(t.Partitions) {
+			return nil, fmt.Errorf("topic %s has no partition %d; use 0 to %d", t.Name, p, len(t.Partitions)-1)
 		}
 	}
 	return slices.Compact(slices.Sorted(slices.Values(wanted))), nil

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/metrics/condition"
+	"millrace/tools/client/admin"
 	"millrace/tools/client/health"
 	"millrace/tools/millrace/platform"
 )
@@ -62,7 +63,7 @@ func newConcern(cmd *cobra.Command, args []string) *concern {
 func (s *session) readiness() (unready string, anyFenced bool) {
 	ctx, cancel := context.WithTimeout(s.ctx, 2*outageWait)
 	defer cancel()
-	seed := s.client.SeedBrokers()[0]
+	seed := admin.Seed(s.client)
 	a, err := condition.Ask(ctx, seed, condition.Readiness)
 	if err != nil {
 		return "", false
@@ -81,7 +82,7 @@ func (s *session) readiness() (unready string, anyFenced bool) {
 func (s *session) offlinePartitions() string {
 	ctx, cancel := context.WithTimeout(s.ctx, 2*outageWait)
 	defer cancel()
-	offline := health.FindOffline(ctx, s.client.SeedBrokers()[0])
+	offline := health.FindOffline(ctx, admin.Seed(s.client))
 	if s.concern != nil && s.concern.topics != nil {
 		offline = offline.Affecting(s.concern.topics...)
 	}

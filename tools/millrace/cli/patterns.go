@@ -2,11 +2,16 @@ package cli
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
+
+	"millrace/tools/client/admin"
+	"millrace/tools/client/records"
 )
 
 const patternHelp = "In a name, * stands for any text; quote it for the shell."
@@ -62,10 +67,15 @@ func (s *session) describeEach(noun string, args []string, list func() ([]string
 		} else if i > 0 {
 			s.printf("")
 		}
-		if err := describe(&one, []string{name}); err != nil {
+		switch err := describe(&one, []string{name}); {
+		case err == nil:
+			described = append(described, encoded.Bytes())
+		case slices.Contains(args, name) || s.ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded),
+			records.IsTemporary(err) && !admin.IsMissingTopic(err):
 			return err
+		default: // its owner may have deleted it meanwhile, or made it too large
+			s.notef("Left out: %.1000v", admin.Concise(err))
 		}
-		described = append(described, encoded.Bytes())
 	}
 	return s.show(described, func() {})
 }

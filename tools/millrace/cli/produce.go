@@ -163,7 +163,7 @@ func (v *produce) addDeliveryHeaders() error {
 
 // requireFeatures keeps a record that asks for a delay from being delivered at once.
 func (s *session) requireFeatures(topic string, needed records.Features) error {
-	err := s.retry(func() error { return queues.Require(s.ctx, s.client, topic, needed) })
+	err := s.manage.Retry(s.ctx, func() error { return queues.Require(s.ctx, s.client, topic, needed) })
 	if missing, ok := errors.AsType[*queues.MissingFeature](err); ok {
 		return fmt.Errorf("%w; turn it on with `%s`", err, missing.Command)
 	}

@@ -12,11 +12,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"millrace/broker/metrics/status"
 	"millrace/broker/security/clientlogin"
 	"millrace/net/textfile"
+	"millrace/tools/client/admin"
 	"millrace/tools/client/health"
 	"millrace/tools/millrace/profile"
 )
@@ -28,7 +27,7 @@ func (s *session) findNode(id int32) (*profile.Node, error) {
 		return nil, err
 	}
 	if id < 0 {
-		seed, err := health.FetchNodeStatus(s.ctx, s.client.SeedBrokers()[0], status.Query{})
+		seed, err := health.FetchNodeStatus(s.ctx, admin.Seed(s.client), status.Query{})
 		if err != nil {
 			return nil, fmt.Errorf("broker %s: %w", s.brokers[0], err)
 		}
@@ -111,7 +110,7 @@ func httpAuthorization(l clientlogin.Login) (string, error) {
 
 // checkSameCluster keeps a bundle from describing another cluster than that of its node.
 func (s *session) checkSameCluster(node *profile.Node) error {
-	resp, err := kmsg.NewPtrDescribeClusterRequest().RequestWith(s.ctx, s.client.SeedBrokers()[0])
+	resp, err := admin.DescribeCluster(s.ctx, admin.Seed(s.client))
 	if err == nil && resp.ClusterID != node.ClusterID {
 		return fmt.Errorf("broker %s belongs to another cluster; name one of the node's cluster with --brokers", s.brokers[0])
 	}

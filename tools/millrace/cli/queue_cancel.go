@@ -46,7 +46,7 @@ func cancelMessages(s *session, args []string) (err error) {
 	missed := 0
 	for i := range results {
 		r := &results[i]
-		err := queues.Cancel(s.ctx, s.client, t.Topic, r.Partition, r.Offset)
+		err := queues.Cancel(s.ctx, s.client, t.Name, r.Partition, r.Offset)
 		if _, ok := errors.AsType[*queues.NotCancelled](err); ok {
 			r.Reason, missed = err.Error(), missed+1
 			s.notef("Not cancelled: %v.", err)
@@ -55,12 +55,12 @@ func cancelMessages(s *session, args []string) (err error) {
 		} else {
 			r.Cancelled = true
 			if !s.json {
-				s.printf("Cancelled job %s of topic %s.", r.place, t.Topic)
+				s.printf("Cancelled job %s of topic %s.", r.place, t.Name)
 			}
 		}
 	}
 	if err := s.show(results, func() {}); err != nil || missed == 0 {
 		return err
 	}
-	return fmt.Errorf("%s could not be cancelled; see `millrace queue list %s`", plural(missed, "job"), t.Topic)
+	return fmt.Errorf("%s could not be cancelled; see `millrace queue list %s`", plural(missed, "job"), t.Name)
 }

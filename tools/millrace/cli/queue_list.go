@@ -93,7 +93,7 @@ func (v *queueList) run(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	q := queues.WaitingQuery{Topic: t.Topic}
+	q := queues.WaitingQuery{Topic: t.Name}
 	if q.Partitions, err = selectPartitions(t, v.partitions); err != nil {
 		return err
 	}
@@ -119,8 +119,8 @@ func (v *queueList) run(s *session, args []string) error {
 		if q.Cursor != "" {
 			s.notef("These are the first %d of %d. --count shows more.", len(all.Messages), all.Total)
 		}
-		if s.queueSettings([]string{t.Topic})[t.Topic].Queue {
-			s.notef("This lists only the delayed jobs. `millrace queue describe %s` counts all jobs.", t.Topic)
+		if s.queueSettings([]string{t.Name})[t.Name].Queue {
+			s.notef("This lists only the delayed jobs. `millrace queue describe %s` counts all jobs.", t.Name)
 		}
 	})
 }

@@ -95,7 +95,7 @@ func (w *queueWorker) run(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	if w.queue, err = queues.LeadersOf(s.ctx, s.client, t.Topic); err != nil {
+	if w.queue, err = queues.LeadersOf(s.ctx, s.client, t.Name); err != nil {
 		return err
 	}
 	if w.decode {

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/security/clientlogin"
@@ -49,7 +48,6 @@ type session struct {
 	concern  *concern // nil if the verb does not warn of offline partitions
 
 	client *kgo.Client
-	admin  *kadm.Client
 	manage *admin.Client
 }
 
@@ -188,8 +186,7 @@ func (s *session) open() (err error) {
 	if s.client, err = s.newClient(); err != nil {
 		return err
 	}
-	s.admin, s.manage = kadm.NewClient(s.client), admin.New(s.client, s.timeout)
-	s.admin.SetTimeoutMillis(int32(min(s.timeout, time.Hour).Milliseconds()))
+	s.manage = admin.New(s.client, s.timeout)
 	return nil
 }
 
@@ -237,9 +234,4 @@ func (s *session) poll(interval time.Duration, done func() (bool, error)) error 
 			return s.ctx.Err()
 		}
 	}
-}
-
-// retry repeats a request while its error is temporary, as it is during an election or a coordinator's start.
-func (s *session) retry(request func() error) error {
-	return s.manage.Retry(s.ctx, request)
 }

@@ -49,11 +49,13 @@ func (s *session) unansweringBrokers(err error, partitions kadm.TopicsSet) (ids 
 	if slices.Contains(ids, -1) { // franz-go leaves out the ID of a broker that the metadata does not list
 		s, cancel := s.briefly()
 		defer cancel()
-		m, _ := s.admin.Metadata(s.ctx, partitions.Topics()...) // empty after an error
-		listed := m.Brokers.NodeIDs()
-		m.Topics.EachPartition(func(p kadm.PartitionDetail) {
-			ids = append(ids, slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return slices.Contains(listed, id) })...)
-		})
+		live, _ := admin.BrokerIDs(s.ctx, s.client)
+		topics, _ := admin.Topics(s.ctx, s.client, partitions.Topics()...) // empty after an error
+		for _, t := range topics {
+			for _, p := range t.Partitions {
+				ids = append(ids, slices.DeleteFunc(p.Replicas, func(id int32) bool { return slices.Contains(live, id) })...)
+			}
+		}
 	}
 	return slices.DeleteFunc(slices.Compact(sortedIDs(ids)), func(id int32) bool { return id < 0 })
 }

@@ -5,6 +5,8 @@ import (
 	"strconv"
 
 	"github.com/spf13/cobra"
+
+	"millrace/tools/client/queues"
 )
 
 type addedPartitions struct {
@@ -39,10 +41,7 @@ func addPartitions(s *session, name, countText string, dryRun bool) error {
 		return err
 	}
 	result := addedPartitions{name, len(t.Partitions), len(t.Partitions) + int(count), !dryRun}
-	if s.queueSettings([]string{name})[name].Queue { // the order of its keys and its group need care
-		return fmt.Errorf("topic %s is a queue; use `millrace queue alter %[1]s --partitions %d`", name, result.After)
-	}
-	if err := s.manage.GrowTopic(s.ctx, name, result.After, dryRun); err != nil {
+	if err := queues.GrowTopic(s.ctx, s.client, name, result.After, dryRun); err != nil {
 		return err
 	}
 	return s.show(result, func() {

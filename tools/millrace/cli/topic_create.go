@@ -80,7 +80,7 @@ func (v *topicCreate) run(s *session, args []string) error {
 		if err != nil {
 			return err
 		}
-		existing := createdTopic{name, int32(len(t.Partitions)), int16(t.Partitions.NumReplicas()), false}
+		existing := createdTopic{name, int32(len(t.Partitions)), int16(t.Replicas()), false}
 		return s.show(existing, func() { s.printf("Topic %s already exists.", name) })
 	case exists:
 		return fmt.Errorf("topic %s already exists; see `millrace topic describe %s`, or add --if-not-exists", name, name)

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta/naming"
 	"millrace/tools/client/admin"
@@ -53,20 +52,13 @@ func topicDeleteCommand() *cobra.Command {
 
 // topicsWithIDs returns the names of the topics that have one of the IDs, and that the caller may describe.
 func (s *session) topicsWithIDs(ids []string) (names []string, err error) {
-	resp, err := s.client.SeedBrokers()[0].RetriableRequest(s.ctx, kmsg.NewPtrMetadataRequest())
-	if err != nil {
-		return nil, fmt.Errorf("look up topics: %w", err)
-	}
-	for _, t := range resp.(*kmsg.MetadataResponse).Topics {
-		if t.Topic != nil && slices.ContainsFunc(ids, func(text string) bool {
+	topics, err := admin.Topics(s.ctx, admin.RetryingSeed(s.client))
+	return admin.TopicNames(slices.DeleteFunc(topics, func(t admin.Topic) bool {
+		return !slices.ContainsFunc(ids, func(text string) bool {
 			id, ok := naming.ParseID(text)
-			return ok && id == t.TopicID
-		}) {
-			names = append(names, *t.Topic)
-		}
-	}
-	slices.Sort(names)
-	return names, nil
+			return ok && id == t.ID
+		})
+	})), err
 }
 
 // reviewDeletion refuses internal topics, and warns of those that queues need.
@@ -76,7 +68,7 @@ func (s *session) reviewDeletion(names []string) error {
 		if err != nil {
 			return err
 		}
-		if t.IsInternal {
+		if t.Internal {
 			return fmt.Errorf("topic %s is internal, and the brokers need it; see `millrace group` and `millrace txn` to change what it holds", name)
 		}
 	}
@@ -99,15 +91,10 @@ func (s *session) warnOfLetterUsers(topics []string) {
 		if groups := users[topic]; len(groups) > 0 {
 			s.notef("WARNING: topic %s takes the dead letters of %s. Until you create it again or unset errors.deadletterqueue.topic.name there, "+
 				"failed jobs cannot become dead letters, and a new cluster refuses the file of `millrace export`.", topic, named("group", slices.Sorted(slices.Values(groups))))
-		} else if err != nil && s.takesLetters(topic) {
+		} else if err != nil && s.settingsOf(topic).DeadLetters {
 			s.notef("WARNING: topic %s takes dead letters, and a group may still use it. That could not be checked: %v", topic, admin.Concise(err))
 		}
 	}
-}
-
-func (s *session) takesLetters(topic string) bool {
-	values, _ := s.manage.Configs(s.ctx, admin.Scope{Topic: topic}) // the caller may lack the right to look
-	return slices.ContainsFunc(values, func(c admin.Config) bool { return c.Name == "errors.deadletterqueue.group.enable" && c.Text == "true" })
 }
 
 func confirmDeletion(s *session, names []string, dryRun bool, remove func(context.Context, ...string) error) error {

@@ -11,6 +11,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/extension/tiers"
+	"millrace/broker/meta/naming"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 	"millrace/tools/client/queues"
@@ -50,8 +51,8 @@ func topicDescribeCommand() *cobra.Command {
 		ValidArgsFunction: complete(unlimited, (*session).topicNames),
 	}, func(s *session, args []string) error {
 		return s.describeEach("topic", args, func() ([]string, error) {
-			topics, err := s.admin.ListTopics(s.ctx)
-			return topics.Names(), err
+			topics, err := admin.Topics(s.ctx, s.client)
+			return slices.DeleteFunc(admin.TopicNames(topics), naming.IsInternal), err
 		}, describeTopic)
 	})
 }
@@ -61,11 +62,11 @@ func describeTopic(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	configs, err := s.configs(admin.Scope{Topic: t.Topic})
+	configs, err := s.configs(admin.Scope{Topic: t.Name})
 	if err != nil {
 		return err
 	}
-	d := describedTopic{Topic: t.Topic, Replicas: t.Partitions.NumReplicas(), Partitions: describePartitions(s, t)}
+	d := describedTopic{Topic: t.Name, Replicas: t.Replicas(), Partitions: describePartitions(s, t)}
 	if slices.ContainsFunc(configs, enablesTier) {
 		d.addTier(s)
 	}
@@ -73,12 +74,12 @@ func describeTopic(s *session, args []string) error {
 	settings := s.queueSettings(s.topicNames())
 	brief, cancel := s.briefly()
 	defer cancel()
-	d.topicQueue, d.Views = brief.topicQueue(t.Topic, settings[t.Topic]), queues.Views(settings, t.Topic)
-	if d.AbsentGroups, err = d.TopicSettings.AbsentGroups(brief.ctx, s.client, t.Topic); err != nil {
+	d.topicQueue, d.Views = brief.topicQueue(t.Name, settings[t.Name]), queues.Views(settings, t.Name)
+	if d.AbsentGroups, err = d.TopicSettings.AbsentGroups(brief.ctx, s.client, t.Name); err != nil {
 		s.notef("The groups in retention.consumed.groups were not checked: %v", admin.Concise(err))
 	}
 	d.sumSizes()
-	d.Schemas = s.schemasOfTopic(cmp.Or(d.ViewOf, t.Topic))
+	d.Schemas = s.schemasOfTopic(cmp.Or(d.ViewOf, t.Name))
 	return s.show(d, func() {
 		total := totalSize(d.Size)
 		if d.Tiered {
@@ -165,16 +166,12 @@ func (d *describedTopic) sumSizes() {
 	}
 }
 
-func describePartitions(s *session, t kadm.TopicDetail) (described []describedPartition) {
-	var states []admin.PartitionState
-	for _, p := range t.Partitions {
-		states = append(states, admin.PartitionState{Partition: p.Partition, Leader: optional(p.Leader), Replicas: p.Replicas, InSync: sortedIDs(p.ISR)})
-	}
-	s.manage.AddOffsets(s.ctx, t.Topic, states, min(reportTimeout, s.timeout))
+func describePartitions(s *session, t admin.Topic) (described []describedPartition) {
+	states := s.manage.PartitionStates(s.ctx, t, min(reportTimeout, s.timeout))
 	var answering kadm.TopicsSet
 	for _, p := range states {
 		if p.Start >= 0 {
-			answering.Add(t.Topic, p.Partition)
+			answering.Add(t.Name, p.Partition)
 		}
 	}
 	var sizes admin.Sizes
@@ -182,7 +179,7 @@ func describePartitions(s *session, t kadm.TopicDetail) (described []describedPa
 		sizes = s.partitionSizes(answering)
 	}
 	for _, p := range states {
-		described = append(described, describedPartition{PartitionState: p, Size: sizeOf(sizes, t.Topic, p.Partition)})
+		described = append(described, describedPartition{PartitionState: p, Size: sizeOf(sizes, t.Name, p.Partition)})
 	}
 	return described
 }

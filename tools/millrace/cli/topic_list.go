@@ -2,15 +2,13 @@ package cli
 
 import (
 	"cmp"
-	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 
-	"millrace/broker/meta/naming"
+	"millrace/tools/client/admin"
+	"millrace/tools/client/registry"
 )
 
 type listedTopic struct {
@@ -46,26 +44,20 @@ func topicListCommand() *cobra.Command {
 }
 
 func listTopics(s *session, all bool, patterns []string) error {
-	topics, err := s.admin.ListTopicsWithInternal(s.ctx)
+	topics, err := admin.Topics(s.ctx, s.client)
 	if err != nil {
-		return fmt.Errorf("list topics: %w", err)
+		return err
 	}
+	registry.MarkStorage(s.ctx, s.client, topics)
 	matches := matcher(patterns...)
-	maps.DeleteFunc(topics, func(name string, _ kadm.TopicDetail) bool { return !matches(name) })
-	if t, ok := topics[naming.Schemas]; ok {
-		t.IsInternal = s.isRegistryStorage(t.Topic)
-		topics[t.Topic] = t
-	}
-	if !all {
-		topics.FilterInternal()
-	}
+	topics = slices.DeleteFunc(topics, func(t admin.Topic) bool { return !matches(t.Name) || t.Internal && !all })
 	sizes, listed := s.partitionSizes(nil), []listedTopic{}
-	settings := s.queueSettings(topics.Names())
+	settings := s.queueSettings(admin.TopicNames(topics))
 	brief, cancel := s.briefly()
 	defer cancel()
-	for _, t := range topics.Sorted() {
-		l := listedTopic{Topic: t.Topic, Partitions: len(t.Partitions), Replicas: t.Partitions.NumReplicas(), Internal: t.IsInternal}
-		l.Size, l.topicQueue = sizeOf(sizes, t.Topic, t.Partitions.Numbers()...), brief.topicQueue(t.Topic, settings[t.Topic])
+	for _, t := range topics {
+		l := listedTopic{Topic: t.Name, Partitions: len(t.Partitions), Replicas: t.Replicas(), Internal: t.Internal}
+		l.Size, l.topicQueue = sizeOf(sizes, t.Name, t.Indexes()...), brief.topicQueue(t.Name, settings[t.Name])
 		if l.ViewOf != "" {
 			l.Size = 0 // its records are those of its source
 		}

@@ -107,7 +107,7 @@ func (t *trimmedTopic) noteLowWatermarks(responses kadm.DeleteRecordsResponses) 
 }
 
 func deleteRecords(s *session, before kadm.Offsets) (kadm.DeleteRecordsResponses, error) {
-	responses, err := s.admin.DeleteRecords(s.ctx, before)
+	responses, err := s.manage.DeleteRecords(s.ctx, before)
 	if err != nil {
 		return nil, fmt.Errorf("delete records: %w", err)
 	}

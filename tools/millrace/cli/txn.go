@@ -66,8 +66,4 @@ func (s *session) transaction(id string) (kadm.DescribedTransaction, error) {
 	return d, err
 }
 
-// transactionalIDs is for suggestions, so it returns nothing after an error.
-func (s *session) transactionalIDs() []string {
-	listed, _ := s.admin.ListTransactions(s.ctx, nil, nil)
-	return listed.TransactionalIDs()
-}
+func (s *session) transactionalIDs() []string { return s.manage.TransactionalIDs(s.ctx) }

@@ -50,7 +50,7 @@ func abortTransaction(s *session, id string, dryRun bool) error {
 		if err := s.confirm("fence the producer of " + id + " and abort its transaction"); err != nil {
 			return err
 		}
-		if err := s.manage.FenceProducer(s.ctx, txn); err != nil {
+		if err := s.manage.FenceProducer(s.ctx, id, txn.StartTimestamp); err != nil {
 			return fmt.Errorf("fence the producer of %s: %w", id, err)
 		}
 	}

@@ -2,21 +2,13 @@ package cli
 
 import (
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"millrace/tools/client/admin"
 )
 
 type describedTxn struct {
 	listedTxn
-	Partitions []txnPartition `json:"partitions"`
-}
-
-type txnPartition struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	// FirstOffset is unknown before the transaction's first record in the partition, and after its marker.
-	FirstOffset optional `json:"first_offset"`
+	Partitions []admin.TxnPartition `json:"partitions"`
 }
 
 func txnDescribeCommand() *cobra.Command {
@@ -34,25 +26,11 @@ func describeTransaction(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	var open []kadm.DescribedProducer
-	if len(txn.Topics) > 0 {
-		// A partition without a leader is a common reason to look at a transaction.
-		if open, err = s.manage.OpenInPartitions(s.ctx, txn.Topics); err != nil {
-			s.notef("The first offsets are unknown: %v.", admin.Concise(err))
-		}
+	partitions, err := s.manage.TxnPartitions(s.ctx, txn)
+	if err != nil {
+		s.notef("The first offsets are unknown: %v.", admin.Concise(err))
 	}
-	d := describedTxn{newListedTxn(txn), []txnPartition{}}
-	for _, t := range txn.Topics.Sorted() {
-		for _, partition := range t.Partitions {
-			p := txnPartition{t.Topic, partition, none}
-			for _, o := range open {
-				if o.Topic == t.Topic && o.Partition == partition && o.ProducerID == txn.ProducerID {
-					p.FirstOffset = optional(o.CurrentTxnStartOffset)
-				}
-			}
-			d.Partitions = append(d.Partitions, p)
-		}
-	}
+	d := describedTxn{newListedTxn(txn), partitions}
 	return s.show(d, func() { d.print(s) })
 }
 

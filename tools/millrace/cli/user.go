@@ -4,8 +4,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-
-	"millrace/tools/client/admin"
 )
 
 func userCommand() *cobra.Command {
@@ -20,11 +18,8 @@ func userCommand() *cobra.Command {
 		userCreateCommand(), userPasswordCommand(), list, userDeleteCommand())
 }
 
-func checkUserExists(u admin.Users, name string) error {
-	if u[name] == nil {
-		return unknown("user", name, u.Names(), "list the users with `millrace user list`")
-	}
-	return nil
+func (s *session) unknownUser(name string) error {
+	return unknown("user", name, s.userNames(), "list the users with `millrace user list`")
 }
 
 // userNames is for suggestions, so it returns nothing after an error.
@@ -45,11 +40,7 @@ func listUsers(s *session, _ []string) error {
 	}
 	listed := []listedUser{}
 	for _, name := range all.Names() {
-		l := listedUser{User: name}
-		for _, m := range all[name] {
-			l.Mechanisms = append(l.Mechanisms, m.String())
-		}
-		listed = append(listed, l)
+		listed = append(listed, listedUser{name, all.Mechanisms(name)})
 	}
 	return s.show(listed, func() {
 		t := s.table("USER", "MECHANISMS")

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"millrace/broker/security/clientlogin"
+	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 )
 
@@ -69,7 +70,7 @@ func (v *setPassword) run(s *session, args []string) error {
 		return err
 	}
 	if err := s.manage.SetPassword(s.ctx, user, password); err != nil {
-		if isDenial(err) && path != "" {
+		if (isDenial(err) || errors.Is(err, admin.ErrRefused)) && path != "" {
 			os.Remove(path)
 		}
 		return err
@@ -91,9 +92,9 @@ func (v *setPassword) checkUser(s *session, user string) error {
 	switch {
 	case err != nil:
 		return err
-	case !v.create:
-		return checkUserExists(all, user)
-	case all[user] != nil:
+	case !v.create && all[user] == nil:
+		return s.unknownUser(user)
+	case v.create && all[user] != nil:
 		return fmt.Errorf("user %s exists; to change the password, use `millrace user password %s`", user, display.ShellWord(user))
 	}
 	return nil

@@ -1,9 +1,10 @@
 package cli
 
 import (
-	"fmt"
+	"errors"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/tools/client/display"
 )
@@ -25,20 +26,10 @@ func userDeleteCommand() *cobra.Command {
 
 func deleteUser(s *session, args []string) error {
 	user := args[0]
-	all, err := s.manage.Users(s.ctx)
-	if err == nil {
-		err = checkUserExists(all, user)
-	}
-	if err != nil {
-		return err
-	}
-	if user == s.connection.login.User {
-		return fmt.Errorf("you are logged in as %s, and could lock yourself out; log in as another administrator", user)
-	}
-	if err := s.confirm("delete user " + user); err != nil {
-		return err
-	}
-	if err := s.manage.DeleteUser(s.ctx, user, all[user]); err != nil {
+	err := s.manage.DeleteUser(s.ctx, user, s.connection.login.User, func() error { return s.confirm("delete user " + user) })
+	if errors.Is(err, kerr.ResourceNotFound) {
+		return s.unknownUser(user)
+	} else if err != nil {
 		return err
 	}
 	if acls, _ := s.manage.ACLs(s.ctx, new("User:"+user)); len(acls) > 0 { // a cluster without an authorizer returns an error

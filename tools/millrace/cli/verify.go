@@ -12,11 +12,13 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
 	"millrace/broker/config"
 	"millrace/net/wait"
 	"millrace/segment/batch"
+	"millrace/tools/client/admin"
 )
 
 // partitionsVerifiedAtOnce keeps the load on the brokers like that of a few consumers.
@@ -115,7 +117,7 @@ func (s *session) verifyPartition(p verifiedPartition) ([]*replicaReader, []diff
 	if len(doubtful) == 0 || !wait.Sleep(s.ctx.Done(), deletionWait) {
 		return replicas, found
 	}
-	ends, _ := s.admin.ListEndOffsets(s.ctx, p.Topic) // without an answer the old end stays
+	_, ends := s.manage.Bounds(s.ctx, p.Topic) // without an answer the old end stays
 	if end, ok := ends.Lookup(p.Topic, p.Partition); ok && end.Err == nil {
 		p.end = end.Offset
 	}
@@ -143,7 +145,8 @@ func (s *session) printVerification(v verification) {
 
 // verifiedPartition is a partition whose replicas are compared.
 type verifiedPartition struct {
-	kadm.PartitionDetail
+	kmsg.MetadataResponseTopicPartition
+	Topic     string
 	topicID   kadm.TopicID
 	compacted bool
 	end       int64 // the high watermark when the comparison began, or -1 if there is no leader
@@ -161,47 +164,40 @@ func (p verifiedPartition) mayHaveExpired(b batch.Batch) bool {
 func (p verifiedPartition) String() string { return fmt.Sprintf("%s-%d", p.Topic, p.Partition) }
 
 func (s *session) partitionsToVerify(names []string) (partitions []verifiedPartition, err error) {
-	topics, err := s.admin.ListTopicsWithInternal(s.ctx)
-	if err != nil {
-		return nil, err
-	}
+	var topics []admin.Topic
 	for _, name := range names {
-		if !topics.Has(name) {
-			if topics[name], err = s.topic(name); err != nil { // tells a missing topic from one that the user may not see
-				return nil, err
-			}
-		}
-	}
-	if len(names) == 0 {
-		names = topics.Names()
-	}
-	if len(names) == 0 {
-		return nil, nil
-	}
-	var configs kadm.ResourceConfigs
-	for some := range slices.Chunk(names, 1000) { // a broker limits the size of a response
-		described, err := s.admin.DescribeTopicConfigs(s.ctx, some...)
+		t, err := s.topic(name)
 		if err != nil {
 			return nil, err
 		}
-		configs = append(configs, described...)
+		topics = append(topics, t)
 	}
-	ends, _ := s.admin.ListEndOffsets(s.ctx, names...) // a partition without an answer is reported by itself
-	for _, c := range configs {
-		values := map[string]string{}
-		for _, entry := range c.Configs {
-			values[entry.Key] = entry.MaybeValue()
+	if len(names) == 0 {
+		if topics, err = admin.Topics(s.ctx, s.client); err != nil || len(topics) == 0 {
+			return nil, err
 		}
-		if values[config.ViewSource] != "" {
+		names = admin.TopicNames(topics)
+	}
+	queries := admin.TopicQueries(names, config.ViewSource, "cleanup.policy", "retention.ms", "retention.bytes")
+	configs, err := admin.ReadConfigs(s.ctx, s.client, queries...)
+	if err != nil {
+		return nil, err
+	}
+	_, ends := s.manage.Bounds(s.ctx, names...) // a partition without an answer is reported by itself
+	for i, c := range configs {
+		if isDenial(c.Err) {
+			return nil, c.Err
+		}
+		if c.Value(config.ViewSource) != "" {
 			continue // a view has no replicas of its own
 		}
-		p := verifiedPartition{topicID: topics[c.Name].ID, compacted: strings.Contains(values["cleanup.policy"], "compact")}
+		p := verifiedPartition{Topic: names[i], topicID: topics[i].ID, compacted: strings.Contains(c.Value("cleanup.policy"), "compact")}
 		p.retentionMs, p.retentionBytes = -1, -1
-		if strings.Contains(values["cleanup.policy"], "delete") { // the broker has checked the numbers
-			p.retentionMs, _ = strconv.ParseInt(values["retention.ms"], 10, 64)
-			p.retentionBytes, _ = strconv.ParseInt(values["retention.bytes"], 10, 64)
+		if strings.Contains(c.Value("cleanup.policy"), "delete") { // the broker has checked the numbers
+			p.retentionMs, _ = strconv.ParseInt(c.Value("retention.ms"), 10, 64)
+			p.retentionBytes, _ = strconv.ParseInt(c.Value("retention.bytes"), 10, 64)
 		}
-		for _, p.PartitionDetail = range topics[c.Name].Partitions.Sorted() {
+		for _, p.MetadataResponseTopicPartition = range topics[i].Partitions {
 			p.end = -1
 			if end, ok := ends.Lookup(p.Topic, p.Partition); ok && end.Err == nil {
 				p.end = end.Offset

@@ -5,9 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"millrace/net/wire"
+	"millrace/tools/client/records"
 )
 
 // compareEpochs compares where the leader epochs end, from the newest one back. A replica that is wrong about that would, as a
@@ -19,8 +17,8 @@ func (s *session) compareEpochs(p verifiedPartition, replicas []*replicaReader) 
 			continue
 		}
 		for epoch, above := p.LeaderEpoch-1, int64(math.MaxInt64); epoch >= 0; {
-			want, ok := s.endOfEpoch(p, leader.broker, epoch)
-			got, alsoOK := s.endOfEpoch(p, r.broker, want.LeaderEpoch)
+			want, ok := s.replica(p, leader.broker).EndOfEpoch(s.ctx, epoch)
+			got, alsoOK := s.replica(p, r.broker).EndOfEpoch(s.ctx, want.LeaderEpoch)
 			if !ok || !alsoOK || want.EndOffset >= above { // all epochs before the first one end where that begins
 				break
 			}
@@ -30,8 +28,8 @@ func (s *session) compareEpochs(p verifiedPartition, replicas []*replicaReader) 
 				continue
 			}
 			// A log forgets the epochs of deleted records, so this must follow the answers.
-			leaderStart, _ := s.logStart(s.ctx, p, leader.broker, earliestLocal)
-			start, _ := s.logStart(s.ctx, p, r.broker, earliestLocal)
+			leaderStart, _ := s.replica(p, leader.broker).ListOffset(s.ctx, records.EarliestLocal)
+			start, _ := s.replica(p, r.broker).ListOffset(s.ctx, records.EarliestLocal)
 			if first = max(first, leaderStart, start); first < end {
 				problem := fmt.Sprintf("in another leader epoch than on broker %d", leader.broker)
 				found = append(found, difference{p.Topic, p.Partition, r.broker, first, end - 1, problem})
@@ -40,18 +38,4 @@ func (s *session) compareEpochs(p verifiedPartition, replicas []*replicaReader) 
 		}
 	}
 	return found
-}
-
-// endOfEpoch reports false if the replica does not know, as one without records, or does not tell, as a follower of version 1.0.
-func (s *session) endOfEpoch(p verifiedPartition, broker, epoch int32) (answer kmsg.OffsetForLeaderEpochResponseTopicPartition, ok bool) {
-	partition := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
-	partition.Partition, partition.LeaderEpoch = p.Partition, epoch
-	req := &kmsg.OffsetForLeaderEpochRequest{ReplicaID: wire.VerifyingReplica}
-	req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: p.Topic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{partition}}}
-	resp, err := req.RequestWith(s.ctx, s.client.Broker(int(broker)))
-	if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return answer, false
-	}
-	answer = resp.Topics[0].Partitions[0]
-	return answer, answer.ErrorCode == 0 && answer.EndOffset >= 0
 }

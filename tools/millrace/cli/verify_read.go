@@ -4,21 +4,16 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/net/wait"
 	"millrace/segment/batch"
+	"millrace/tools/client/records"
 )
 
-const (
-	// debuggingReplica is the replica ID with which a client may read from any replica.
-	debuggingReplica  = -2
-	replicaFetchBytes = 1 << 20
-)
+const replicaFetchBytes = 1 << 20
 
 // replicaReader yields the batches of one replica.
 type replicaReader struct {
@@ -120,34 +115,18 @@ func (s *session) fetchReplica(p verifiedPartition, r *replicaReader) ([]byte, e
 
 // fetchOnce reads as a read_committed consumer up to the last stable offset, to see the aborted transactions too.
 func (s *session) fetchOnce(ctx context.Context, p verifiedPartition, r *replicaReader) ([]byte, error) {
-	batches, err := s.fetchAs(ctx, p, r, readCommitted)
+	batches, err := s.fetchAs(ctx, p, r, true)
 	if errors.Is(err, errBehind) {
-		return s.fetchAs(ctx, p, r, readUncommitted)
+		return s.fetchAs(ctx, p, r, false)
 	}
 	return batches, err
 }
 
-// The isolation levels of a fetch.
-const (
-	readUncommitted int8 = 0
-	readCommitted   int8 = 1
-)
-
-func (s *session) fetchAs(ctx context.Context, p verifiedPartition, r *replicaReader, isolation int8) ([]byte, error) {
-	partition := kmsg.NewFetchRequestTopicPartition()
-	partition.Partition, partition.FetchOffset, partition.PartitionMaxBytes = p.Partition, r.offset, replicaFetchBytes
-	req := kmsg.NewPtrFetchRequest()
-	req.ReplicaID, req.ReplicaState.ID = debuggingReplica, debuggingReplica
-	req.IsolationLevel = isolation
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: p.Topic, TopicID: p.topicID, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
-	resp, err := req.RequestWith(ctx, s.client.Broker(int(r.broker)))
+func (s *session) fetchAs(ctx context.Context, p verifiedPartition, r *replicaReader, readCommitted bool) ([]byte, error) {
+	answer, err := s.replica(p, r.broker).Fetch(ctx, r.offset, replicaFetchBytes, readCommitted, 0)
 	if err != nil {
 		return nil, err
 	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, fmt.Errorf("the response lacks the partition (error code %d)", resp.ErrorCode)
-	}
-	answer := resp.Topics[0].Partitions[0]
 	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
 		return nil, err
 	}
@@ -157,7 +136,7 @@ func (s *session) fetchAs(ctx context.Context, p verifiedPartition, r *replicaRe
 	if !slices.Contains(p.ISR, r.broker) {
 		r.end = min(r.end, answer.HighWatermark)
 	}
-	if isolation == readCommitted {
+	if readCommitted {
 		r.stable = answer.LastStableOffset
 		r.aborts.beginResponse(answer.AbortedTransactions)
 	} else {
@@ -168,7 +147,7 @@ func (s *session) fetchAs(ctx context.Context, p verifiedPartition, r *replicaRe
 
 // findLogStart moves r forward to its log start offset. It returns errBehind if r is already there.
 func (s *session) findLogStart(ctx context.Context, p verifiedPartition, r *replicaReader) error {
-	start, err := s.logStart(ctx, p, r.broker, earliestAnywhere)
+	start, err := s.replica(p, r.broker).ListOffset(ctx, records.Earliest)
 	if err != nil || start <= r.offset {
 		return cmp.Or(err, errBehind)
 	}
@@ -176,22 +155,6 @@ func (s *session) findLogStart(ctx context.Context, p verifiedPartition, r *repl
 	return nil
 }
 
-// The timestamps with which ListOffsets asks for the start of a log, with and without its tiered records.
-const (
-	earliestAnywhere = -2
-	earliestLocal    = -4
-)
-
-func (s *session) logStart(ctx context.Context, p verifiedPartition, broker int32, timestamp int64) (int64, error) {
-	partition := kmsg.NewListOffsetsRequestTopicPartition()
-	partition.Partition, partition.Timestamp = p.Partition, timestamp
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.ReplicaID = debuggingReplica
-	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: p.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{partition}}}
-	resp, err := req.RequestWith(ctx, s.client.Broker(int(broker)))
-	if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return 0, cmp.Or(err, errBehind)
-	}
-	answer := resp.Topics[0].Partitions[0]
-	return answer.Offset, kerr.ErrorForCode(answer.ErrorCode)
+func (s *session) replica(p verifiedPartition, broker int32) records.Replica {
+	return records.Replica{Broker: s.client.Broker(int(broker)), Topic: p.Topic, TopicID: p.topicID, Partition: p.Partition}
 }

@@ -48,7 +48,7 @@ func (w *worker) start(settings queues.TopicSettings, from offsets, explicit boo
 	if source := settings.ViewOf; source != "" {
 		return fmt.Errorf("a share group cannot read the view %s; read topic %s, and set the group's config share.filter", w.topic, source)
 	}
-	g, exists, err := w.s.findGroup(w.group)
+	g, exists, err := w.s.manage.Group(w.s.ctx, w.group)
 	if err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func (w *worker) start(settings queues.TopicSettings, from offsets, explicit boo
 			w.group, w.topic)
 		return nil
 	}
-	err = w.s.retry(func() error { return admin.SetStartOffsets(w.s.ctx, w.s.client, w.group, starts) })
+	err = w.s.manage.Retry(w.s.ctx, func() error { return admin.SetStartOffsets(w.s.ctx, w.s.client, w.group, starts) })
 	if errors.Is(err, kerr.NonEmptyGroup) { // another worker was faster
 		return nil
 	}

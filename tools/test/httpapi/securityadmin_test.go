@@ -15,6 +15,8 @@ func TestUsersACLsAndQuotasAreManaged(t *testing.T) {
 	c.get("/users").want(t, 200, "").wantText(t, `"users":["alice"]`)
 	c.do("DELETE", "/users/alice", nil).want(t, 204, "")
 	c.do("DELETE", "/users/alice", nil).want(t, 404, "RESOURCE_NOT_FOUND")
+	send("PUT", "/users/ANONYMOUS", `{"password": "secret"}`).want(t, 204, "")
+	c.do("DELETE", "/users/ANONYMOUS", nil).want(t, 400, "BAD_REQUEST").wantText(t, "lock yourself out")
 
 	const acl = `{"principal":"User:alice","permission":"allow","operation":"describe-configs","resource":"topic","name":"a","prefix":true,"host":"*"}`
 	c.post("/acls", `{"acls": [`+acl+`, {"principal": "User:bob"}]}`).want(t, 400, "BAD_REQUEST")

@@ -155,12 +155,23 @@ func (a *api) serve(route route, w http.ResponseWriter, hr *http.Request) {
 	}
 }
 
-// sharedClient returns the client that the caller's requests share.
-func (r *request) sharedClient() (*kgo.Client, error) { return pool.CallerOf(r.ctx).Client() }
+// sharedClient returns the client that the caller's requests share. Like ownClient, it fails with the first mistake of the
+// request, so that no handler can act on one.
+func (r *request) sharedClient() (*kgo.Client, error) {
+	if r.invalid != nil {
+		return nil, r.invalid
+	}
+	return pool.CallerOf(r.ctx).Client()
+}
 
 // ownClient returns a client for requests that wait, and for those to a coordinator, which a client remembers even after
 // its failure.
-func (r *request) ownClient() (*kgo.Client, error) { return pool.CallerOf(r.ctx).NewClient() }
+func (r *request) ownClient() (*kgo.Client, error) {
+	if r.invalid != nil {
+		return nil, r.invalid
+	}
+	return pool.CallerOf(r.ctx).NewClient()
+}
 
 func (a *api) describe(r *request) (any, error) {
 	const server = "servers:\n  - url: "
@@ -196,23 +207,27 @@ func (r *request) listing() listing {
 	return listing{r.text("search"), r.text("after"), r.integer("limit", 100, 1, 1000)}
 }
 
-// page returns the selected names in ascending order, and the value of "after" for the next page if there is one. It
+// page returns the selected items in ascending order, and the value of "after" for the next page if there is one. It
 // compares abbreviated names, because a client must be able to send that value back.
-func (l listing) page(names []string) (page []string, next string) {
-	keys := make(map[string]string, len(names))
-	for _, name := range names {
-		keys[name] = admin.ShortID(name)
+func page[T any](l listing, items []T, nameOf func(T) string) (_ []T, next string) {
+	keys := make(map[string]string, len(items))
+	for _, item := range items {
+		keys[nameOf(item)] = admin.ShortID(nameOf(item))
 	}
-	names = slices.DeleteFunc(names, func(name string) bool {
-		return l.after != "" && keys[name] <= l.after || !strings.Contains(name, l.search)
+	items = slices.DeleteFunc(items, func(item T) bool {
+		return l.after != "" && keys[nameOf(item)] <= l.after || !strings.Contains(nameOf(item), l.search)
 	})
-	slices.SortFunc(names, func(a, b string) int { return strings.Compare(keys[a], keys[b]) })
+	slices.SortFunc(items, func(a, b T) int { return strings.Compare(keys[nameOf(a)], keys[nameOf(b)]) })
 	limit := l.limit
-	if len(names) > limit && names[limit-1] == "" { // an empty value would end the listing
+	if len(items) > limit && nameOf(items[limit-1]) == "" { // an empty value would end the listing
 		limit++
 	}
-	if len(names) > limit {
-		return names[:limit], keys[names[limit-1]]
+	if len(items) > limit {
+		return items[:limit], keys[nameOf(items[limit-1])]
 	}
-	return names, ""
+	return items, ""
+}
+
+func (l listing) page(names []string) (_ []string, next string) {
+	return page(l, names, func(name string) string { return name })
 }

@@ -3,13 +3,12 @@ package api
 import (
 	"cmp"
 	"net"
-	"slices"
 	"strconv"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"millrace/tools/web/api/brokers"
+	"millrace/broker/metrics/status"
+	"millrace/tools/client/admin"
+	"millrace/tools/client/health"
 	"millrace/tools/web/pool"
 )
 
@@ -25,39 +24,49 @@ type brokerInfo struct {
 }
 
 func (a *api) cluster(r *request) (any, error) {
-	resp, err := r.metadata([]kmsg.MetadataRequestTopic{})
+	client, err := r.sharedClient()
 	if err != nil {
 		return nil, err
 	}
-	c := clusterInfo{ID: *cmp.Or(resp.ClusterID, new("")), Brokers: []brokerInfo{}}
+	id, live, err := admin.LiveBrokers(r.ctx, admin.Seed(client))
+	c := clusterInfo{id, []brokerInfo{}}
 	address := pool.CallerOf(r.ctx).ClientAddresses()
-	for _, b := range resp.Brokers {
+	for _, b := range live {
 		c.Brokers = append(c.Brokers, brokerInfo{b.NodeID, cmp.Or(address(b.NodeID), net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))), b.Rack})
 	}
-	slices.SortFunc(c.Brokers, func(a, b brokerInfo) int { return cmp.Compare(a.ID, b.ID) })
-	return c, nil
+	return c, err
 }
 
-// metadata asks this node about some topics, or about all if topics is nil.
-func (r *request) metadata(topics []kmsg.MetadataRequestTopic) (*kmsg.MetadataResponse, error) {
+// health, like cluster and status, replaces the addresses of the gateway's internal listener with those that clients use.
+func (a *api) health(r *request) (any, error) {
 	client, err := r.sharedClient()
-	if err := cmp.Or(r.invalid, err); err != nil {
+	if err != nil {
 		return nil, err
 	}
-	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = topics
-	return req.RequestWith(r.ctx, client.SeedBrokers()[0])
+	report, err := health.Check(r.ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	report.SetAddresses(pool.CallerOf(r.ctx).ClientAddresses())
+	return report, nil
 }
-
-func (a *api) health(r *request) (any, error) { return brokers.Health(r.ctx) }
 
 func (a *api) status(r *request) (any, error) {
 	seconds := func(name string) time.Duration {
-		return time.Duration(r.integer(name, 0, 0, int(brokers.MaxHistory/time.Second))) * time.Second
+		return time.Duration(r.integer(name, 0, 0, int(status.Retention/time.Second))) * time.Second
 	}
-	history, step, group := seconds("history"), seconds("step"), r.text("group")
-	if r.invalid != nil {
-		return nil, r.invalid
+	q := status.Query{History: seconds("history"), Step: seconds("step"), Group: r.text("group")}
+	client, err := r.sharedClient()
+	if err != nil {
+		return nil, err
 	}
-	return brokers.Status(r.ctx, history, step, group)
+	c, err := health.FetchStatus(r.ctx, client, q)
+	if err != nil {
+		return nil, err
+	}
+	address := pool.CallerOf(r.ctx).ClientAddresses()
+	for i, n := range c.Nodes {
+		c.Nodes[i].Address = cmp.Or(address(n.ID), n.Address)
+	}
+	return c, nil
 }

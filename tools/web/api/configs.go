@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"millrace/tools/client/admin"
+	"millrace/tools/client/queues"
 	"millrace/tools/client/records"
 )
 
@@ -24,7 +25,7 @@ func (r *request) configOwner() (*admin.Client, admin.Scope, error) {
 		scope.Group = r.name("group")
 	}
 	client, err := r.sharedClient()
-	if err = cmp.Or(r.invalid, err); err == nil && scope.Topic != "" {
+	if err == nil && scope.Topic != "" {
 		_, err = records.LookUp(r.ctx, client, scope.Topic, 0) // the client would retry for an unknown topic
 	}
 	if err != nil {
@@ -70,17 +71,11 @@ func (a *api) alterConfigs(r *request) (any, error) {
 		return nil, badRequest("%v", err)
 	}
 	own, err := r.ownClient() // the reviews read records, and wait for leaders
-	if err == nil {
-		err = body.approveFilter().AskForChanges(r.ctx, own, scope, changes)
-	}
 	var notes []string
 	if err == nil {
-		notes, err = body.approveLosses(r.ctx, own, admin.Alteration{Scope: scope, Changes: changes})
+		err = queues.AlterConfigs(r.ctx, own, client, admin.Alteration{Scope: scope, Changes: changes}, body.reviews(r.ctx, own, &notes))
 	}
 	if err != nil {
-		return nil, err
-	}
-	if err := client.AlterConfigs(r.ctx, scope, changes, false); err != nil {
 		return nil, err
 	}
 	configs, err := client.Configs(r.ctx, scope)

@@ -2,32 +2,31 @@ package api
 
 import (
 	"math"
-	"net/http"
 
-	"millrace/tools/web/api/brokers"
+	"millrace/broker/extension/connections"
+	"millrace/tools/client/admin"
 )
 
 func (a *api) listConnections(r *request) (any, error) {
-	q := brokers.ConnectionQuery{
+	q := connections.Query{
 		User: r.text("user"), ClientID: r.text("client_id"), IP: r.text("ip"), Topic: r.text("topic"), Limit: r.integer("limit", 100, 1, 1000),
 	}
 	if node := r.integer("node", -1, 0, math.MaxInt32); node >= 0 {
 		q.Node = new(int32(node))
 	}
-	if r.invalid != nil {
-		return nil, r.invalid
+	client, err := r.sharedClient()
+	if err != nil {
+		return nil, err
 	}
-	return brokers.Connections(r.ctx, q)
+	return admin.ListConnections(r.ctx, client, q)
 }
 
 func (a *api) closeConnection(r *request) (any, error) {
 	id := r.name("connection")
-	if r.invalid != nil {
-		return nil, r.invalid
-	}
-	if err := brokers.CloseConnection(r.ctx, id); err != nil {
+	client, err := r.sharedClient()
+	if err != nil {
 		return nil, err
 	}
-	r.w.WriteHeader(http.StatusNoContent)
-	return nil, nil
+	_, err = admin.CloseConnection(r.ctx, client, id)
+	return r.noContent(err)
 }

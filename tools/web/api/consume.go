@@ -9,6 +9,7 @@ import (
 
 	"millrace/broker/http/limits"
 	"millrace/broker/selector"
+	"millrace/tools/client/admin"
 	"millrace/tools/client/content"
 	"millrace/tools/client/records"
 	"millrace/tools/client/registry"
@@ -76,19 +77,12 @@ func (r *recordReader) appendJSON(b []byte, record *kgo.Record) []byte {
 
 // open returns a reader that the caller must close.
 func (r *request) open(q reading) (*recordReader, error) {
-	if r.invalid != nil {
-		return nil, r.invalid
-	}
 	client, err := r.ownClient()
 	if err != nil {
 		return nil, err
 	}
 	if q.group != "" && q.Cursor == "" {
-		err := records.Retry(r.ctx, func() (err error) {
-			q.Committed, err = records.Committed(r.ctx, client, q.group, q.Topic)
-			return err
-		})
-		if err != nil {
+		if q.Committed, err = admin.New(client, timeout).Committed(r.ctx, q.group, q.Topic); err != nil {
 			return nil, err
 		}
 	}

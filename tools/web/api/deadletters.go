@@ -2,7 +2,6 @@ package api
 
 import (
 	"cmp"
-	"net/http"
 	"time"
 
 	"millrace/tools/client/queues"
@@ -16,7 +15,7 @@ const redriveTime = timeout / 2
 func (r *request) lettersOfQueue() (queues.LetterLocation, error) {
 	name := r.name("name")
 	client, err := r.sharedClient()
-	if err := cmp.Or(r.invalid, err); err != nil {
+	if err != nil {
 		return queues.LetterLocation{}, err
 	}
 	return queues.LettersOfQueue(r.ctx, client, name)
@@ -51,11 +50,7 @@ func (a *api) discardDeadLetter(r *request) (any, error) {
 	_, err = queues.Redrive(r.ctx, pool.CallerOf(r.ctx).NewClient, queues.RedriveRequest{
 		Topic: at.Topic, Selection: at.Selection, Letters: []queues.Place{{Partition: letter.Partition, Offset: letter.Offset}}, Discard: true, Timeout: timeout,
 	})
-	if err != nil {
-		return nil, err
-	}
-	r.w.WriteHeader(http.StatusNoContent)
-	return nil, nil
+	return r.noContent(err)
 }
 
 // redriveBody has the fields that both routes of a redrive take.

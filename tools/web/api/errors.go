@@ -103,6 +103,8 @@ func problemOf(err error) *problem {
 		return &problem{statusOf(code), code.Message, message}
 	}
 	switch {
+	case errors.Is(err, admin.ErrRefused):
+		return badRequest("%s", message)
 	case errors.Is(err, records.ErrCursor):
 		return &problem{http.StatusBadRequest, "INVALID_CURSOR", message}
 	case errors.Is(err, records.ErrUnreadable):

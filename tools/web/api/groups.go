@@ -1,10 +1,8 @@
 package api
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"slices"
 
@@ -12,20 +10,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/tools/client/admin"
-	"millrace/tools/client/display"
 	"millrace/tools/client/records"
 )
 
 type groupSummary struct {
-	Group   string           `json:"group"`
-	Type    string           `json:"type"`
-	State   string           `json:"state"`
-	Members int              `json:"members"`
-	Lag     display.Optional `json:"lag"`
-	Timing  *admin.Timing    `json:"timing,omitempty"`
-	Error   *problem         `json:"error,omitempty"` // why the other fields are incomplete
-
-	BeyondEnd int `json:"offsets_beyond_end,omitzero"`
+	admin.ListedGroup
+	Error *problem `json:"error,omitempty"` // why the other fields are incomplete
 }
 
 type groupList struct {
@@ -36,26 +26,22 @@ type groupList struct {
 func (a *api) listGroups(r *request) (any, error) {
 	listing := r.listing()
 	client, err := r.ownClient()
-	if err := cmp.Or(r.invalid, err); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	listed, err := admin.ListGroups(r.ctx, client)
 	if err != nil {
 		return nil, fmt.Errorf("list the groups: %w", err)
 	}
-	names, next := listing.page(listed.Groups())
+	listed, next := page(listing, listed, func(g admin.ListedGroup) string { return g.Name })
 	list := groupList{Groups: []groupSummary{}, Next: next}
-	if len(names) == 0 {
-		return list, nil
-	}
-	groups, err := admin.DescribeGroups(r.ctx, client, names...)
-	if err != nil {
+	if err := admin.AddDetails(r.ctx, client, listed); err != nil {
 		return nil, err
 	}
-	admin.AddTiming(r.ctx, client, maps.Values(groups))
-	for _, name := range names {
-		if g := groups[name]; g != nil && !errors.Is(g.Err, kerr.GroupAuthorizationFailed) { // Describe on the cluster lists all names
-			summary := groupSummary{Group: name, Type: g.Type, State: g.State, Members: len(g.Members), Lag: g.Lag, Timing: g.Timing, BeyondEnd: g.BeyondEnd}
+	for _, g := range listed {
+		if g.Err != kerr.GroupIDNotFound && !errors.Is(g.Err, kerr.GroupAuthorizationFailed) { // Describe on the cluster lists all names
+			g.Members, g.Topics = max(g.Members, 0), nil
+			summary := groupSummary{ListedGroup: g}
 			if g.Err != nil {
 				summary.Error = problemOf(g.Err)
 			}
@@ -68,7 +54,7 @@ func (a *api) listGroups(r *request) (any, error) {
 func (a *api) group(r *request) (any, error) {
 	name := r.name("group")
 	client, err := r.ownClient()
-	if err := cmp.Or(r.invalid, err); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	g, exists, err := admin.FindPartition(r.ctx, client, name)
@@ -94,7 +80,7 @@ func (a *api) commit(r *request) (any, error) {
 	}
 	group, topic := r.name("group"), r.checkText("topic", body.Topic)
 	client, err := r.ownClient()
-	if err := cmp.Or(r.invalid, err); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	t, err := records.LookUp(r.ctx, client, topic, 0)
@@ -109,7 +95,7 @@ func (a *api) commit(r *request) (any, error) {
 	for partition, offset := range cursor.Next {
 		offsets.AddOffset(topic, partition, offset, -1)
 	}
-	err = records.Retry(r.ctx, func() error { return kadm.NewClient(client).CommitAllOffsets(r.ctx, group, offsets) })
+	err = records.Retry(r.ctx, func() error { return (&admin.Group{Group: group}).SetOffsets(r.ctx, client, offsets) })
 	if errors.Is(err, kerr.UnknownMemberID) {
 		return nil, admin.WithMessage(err, "group "+group+" has members, which commit its offsets themselves")
 	} else if err != nil {

@@ -33,14 +33,17 @@ func (c consent) approveFilter() queues.FilterApproval {
 	}
 }
 
-// approveLosses returns notes on what the alterations can lose later, unless the loss is accepted.
-func (c consent) approveLosses(ctx context.Context, client *kgo.Client, alterations ...admin.Alteration) (notes []string, _ error) {
-	if c.AcceptLoss {
-		return nil, nil
-	}
-	losses, err := definitions.Losses(ctx, client, admin.New(client, timeout), alterations...)
-	if err != nil || !definitions.AtRisk(losses) {
-		return definitions.Texts(losses), err
-	}
-	return nil, lossNotAccepted("This can lose data: " + strings.Join(definitions.Texts(losses), "; ") + ".")
+// reviews returns the reviews of a change. Unless the loss is accepted, they set notes on what the change can lose later.
+func (c consent) reviews(ctx context.Context, client *kgo.Client, notes *[]string) queues.AlterOptions {
+	return queues.AlterOptions{Approve: c.approveFilter(), Review: func(all ...admin.Alteration) error {
+		if c.AcceptLoss {
+			return nil
+		}
+		losses, err := definitions.Losses(ctx, client, admin.New(client, timeout), all...)
+		*notes = definitions.Texts(losses)
+		if err != nil || !definitions.AtRisk(losses) {
+			return err
+		}
+		return lossNotAccepted("This can lose data: " + strings.Join(*notes, "; ") + ".")
+	}}
 }

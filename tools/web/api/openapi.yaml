@@ -892,7 +892,7 @@ paths:
       operationId: deleteUser
       tags: [security]
       summary: Delete a user
-      description: Needs Alter on the cluster. The user's ACLs and quotas stay.
+      description: Needs Alter on the cluster. The user's ACLs and quotas stay. Callers cannot delete themselves.
       responses:
         "204": {description: The user is deleted.}
         default: {$ref: "#/components/responses/Error"}

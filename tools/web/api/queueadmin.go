@@ -1,12 +1,10 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"net/http"
 
-	"millrace/tools/client/admin"
 	"millrace/tools/client/queues"
 )
 
@@ -21,7 +19,7 @@ type queueList struct {
 func (a *api) listQueues(r *request) (any, error) {
 	listing := r.listing()
 	client, err := r.ownClient()
-	if err := cmp.Or(r.invalid, err); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	names, err := queues.Names(r.ctx, client)
@@ -37,7 +35,7 @@ func (a *api) listQueues(r *request) (any, error) {
 func (a *api) describeQueue(r *request) (any, error) {
 	name := r.name("name")
 	client, err := r.ownClient()
-	if err := cmp.Or(r.invalid, err); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	return queues.Describe(r.ctx, client, name)
@@ -62,7 +60,7 @@ func (a *api) createQueue(r *request) (any, error) {
 	}
 	name := r.name("name")
 	client, err := r.ownClient()
-	if err := cmp.Or(r.invalid, err); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	result, err := queues.Create(r.ctx, client, name, body.Settings, queues.CreateOptions{Adopt: body.Adopt, Approve: body.approveFilter()})
@@ -94,16 +92,13 @@ func (a *api) alterQueue(r *request) (any, error) {
 	}
 	name := r.name("name")
 	client, err := r.ownClient()
-	if err := cmp.Or(r.invalid, err); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	change := func(s *queues.Settings) error { return json.Unmarshal(text, s) }
-	o := queues.AlterOptions{Repair: body.Repair, Approve: body.approveFilter()}
 	var notes []string
-	o.Review = func(all ...admin.Alteration) (err error) {
-		notes, err = body.approveLosses(r.ctx, client, all...)
-		return err
-	}
+	o := body.reviews(r.ctx, client, &notes)
+	o.Repair = body.Repair
 	if _, err := queues.Alter(r.ctx, client, name, change, o); err != nil {
 		return nil, err
 	}
@@ -117,7 +112,7 @@ func (a *api) alterQueue(r *request) (any, error) {
 func (a *api) deleteQueue(r *request) (any, error) {
 	name := r.name("name")
 	client, err := r.ownClient()
-	if err := cmp.Or(r.invalid, err); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	return queues.Delete(r.ctx, client, name, nil)
@@ -132,7 +127,7 @@ func (a *api) purgeQueue(r *request) (any, error) {
 	}
 	name := r.name("name")
 	client, err := r.ownClient()
-	if err := cmp.Or(r.invalid, err); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	plan, err := queues.PlanPurge(r.ctx, client, name, body.DeadLetters)

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"errors"
 	"math"
 	"net/http"
@@ -18,7 +17,7 @@ func (a *api) listWaiting(r *request) (any, error) {
 	q := queues.WaitingQuery{Topic: r.name("topic"), Partitions: r.partitions(), Cursor: r.text("cursor"), Limit: r.integer("limit", 100, 1, queues.MaxWaitingPage)}
 	form := r.recordForm()
 	client, err := r.ownClient()
-	if err := cmp.Or(r.invalid, err); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	page, err := queues.ListWaiting(r.ctx, client, q)
@@ -42,14 +41,10 @@ func (r *request) place() kgo.Record {
 func (a *api) cancelWaiting(r *request) (any, error) {
 	at := r.place()
 	client, err := r.ownClient()
-	if err := cmp.Or(r.invalid, err); err != nil {
+	if err != nil {
 		return nil, err
 	}
-	if err := queues.Cancel(r.ctx, client, at.Topic, at.Partition, at.Offset); err != nil {
-		return nil, err
-	}
-	r.w.WriteHeader(http.StatusNoContent)
-	return nil, nil
+	return r.noContent(queues.Cancel(r.ctx, client, at.Topic, at.Partition, at.Offset))
 }
 
 // setDelivery gives a record the delivery fields of the query, and returns the features that they need.
@@ -76,7 +71,7 @@ func (a *api) lookUp(r *request) (any, error) {
 	}
 	form := r.recordForm()
 	client, err := r.ownClient()
-	if err := cmp.Or(r.invalid, err); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	page, err := queues.Find(r.ctx, client, q)
@@ -91,7 +86,7 @@ func (a *api) lookUp(r *request) (any, error) {
 func (a *api) trace(r *request) (any, error) {
 	at, form := r.place(), r.recordForm()
 	client, err := r.ownClient()
-	if err := cmp.Or(r.invalid, err); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	story, err := queues.Trace(r.ctx, client, at.Topic, at.Partition, at.Offset)

@@ -5,24 +5,20 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/tools/client/admin"
+	"millrace/tools/web/pool"
 )
 
-const (
-	// maxListed bounds a list of ACLs or quotas.
-	maxListed        = 10_000
-	maxPasswordBytes = 4096
-)
+// maxListed bounds a list of ACLs or quotas.
+const maxListed = 10_000
 
 // manage returns the caller's client, or the first mistake of the request.
 func (r *request) manage() (*admin.Client, error) {
-	if r.invalid != nil {
-		return nil, r.invalid
-	}
 	client, err := r.sharedClient()
 	if err != nil {
 		return nil, err
@@ -59,14 +55,8 @@ func (a *api) setPassword(r *request) (any, error) {
 	if err := a.readDocument(r, &body); err != nil {
 		return nil, err
 	}
-	if body.Password == "" || len(body.Password) > maxPasswordBytes {
-		r.refuse("the password must have 1 to %d bytes", maxPasswordBytes)
-	}
 	user := r.name("user")
 	client, err := r.manage()
-	if err == nil { // the hashing takes a while, so only for a caller who has a right on the cluster
-		_, err = client.Users(r.ctx)
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -83,14 +73,8 @@ func (a *api) deleteUser(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	users, err := client.Users(r.ctx)
-	if err != nil {
-		return nil, err
-	}
-	if users[user] == nil {
-		return nil, admin.WithMessage(kerr.ResourceNotFound, "there is no such user")
-	}
-	return r.noContent(client.DeleteUser(r.ctx, user, users[user]))
+	caller := strings.TrimPrefix(pool.CallerOf(r.ctx).Principal.Name, "User:")
+	return r.noContent(client.DeleteUser(r.ctx, user, caller, nil))
 }
 
 func (a *api) listACLs(r *request) (any, error) {
@@ -137,14 +121,6 @@ func (a *api) createACLs(r *request) (any, error) {
 	client, acls, err := a.readACLs(r)
 	if err != nil {
 		return nil, err
-	}
-	for i, acl := range acls { // the brokers would create the others
-		if err := acl.CheckNew(); err != nil {
-			r.refuse("ACL %d: %v", i, err)
-		}
-	}
-	if r.invalid != nil {
-		return nil, r.invalid
 	}
 	return r.noContent(client.CreateACLs(r.ctx, acls))
 }

@@ -2,17 +2,12 @@ package api
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"net/http"
+	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"millrace/broker/meta"
 	"millrace/tools/client/admin"
-	"millrace/tools/client/display"
 	"millrace/tools/client/queues"
 	"millrace/tools/client/records"
 	"millrace/tools/client/registry"
@@ -35,36 +30,19 @@ type topicList struct {
 
 func (a *api) listTopics(r *request) (any, error) {
 	listing, internal := r.listing(), r.choice("internal", "false", "true") == 1
-	resp, err := r.metadata(nil)
+	client, err := r.sharedClient()
 	if err != nil {
 		return nil, err
 	}
-	var names []string
-	byName := map[string]*kmsg.MetadataResponseTopic{}
-	for i, t := range resp.Topics {
-		if t.Topic == nil || len(t.Partitions) == 0 {
-			continue
-		}
-		if resp.Topics[i].IsInternal = r.isInternal(t); internal || !resp.Topics[i].IsInternal {
-			names, byName[*t.Topic] = append(names, *t.Topic), &resp.Topics[i]
-		}
+	topics, err := admin.Topics(r.ctx, admin.Seed(client))
+	registry.MarkStorage(r.ctx, client, topics)
+	topics = slices.DeleteFunc(topics, func(t admin.Topic) bool { return len(t.Partitions) == 0 || t.Internal && !internal })
+	topics, next := page(listing, topics, func(t admin.Topic) string { return t.Name })
+	list := topicList{[]topicSummary{}, next}
+	for _, t := range topics {
+		list.Topics = append(list.Topics, topicSummary{t.Name, len(t.Partitions), t.Replicas(), t.Internal})
 	}
-	list := topicList{Topics: []topicSummary{}}
-	names, list.Next = listing.page(names)
-	for _, name := range names {
-		t := byName[name]
-		list.Topics = append(list.Topics, topicSummary{name, len(t.Partitions), len(t.Partitions[0].Replicas), t.IsInternal})
-	}
-	return list, nil
-}
-
-// isInternal also holds for the topic of the schema registry. The topic must have a name.
-func (r *request) isInternal(t kmsg.MetadataResponseTopic) bool {
-	if *t.Topic != meta.Schemas {
-		return t.IsInternal
-	}
-	client, err := r.sharedClient()
-	return err == nil && registry.IsStorage(r.ctx, client, *t.Topic)
+	return list, err
 }
 
 type topicInfo struct {
@@ -76,31 +54,17 @@ type topicInfo struct {
 
 func (a *api) topic(r *request) (any, error) {
 	name := r.name("topic")
-	resp, err := r.metadata([]kmsg.MetadataRequestTopic{{Topic: &name}})
-	if err != nil {
-		return nil, err
-	}
-	t := resp.Topics[0]
-	if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
-		return nil, fmt.Errorf("look up topic %s: %w", name, err)
-	}
 	client, err := r.sharedClient()
 	if err != nil {
 		return nil, err
 	}
-	info := topicInfo{Name: name, Internal: r.isInternal(t)}
-	for _, p := range t.Partitions {
-		info.Partitions = append(info.Partitions, admin.PartitionState{
-			Partition: p.Partition, Leader: display.Optional(p.Leader), Replicas: p.Replicas, InSync: append([]int32{}, p.ISR...),
-		})
-	}
-	admin.New(client, timeout).AddOffsets(r.ctx, name, info.Partitions, offsetsTime)
-	settings, err := queues.DescribeTopics(r.ctx, client, name)
+	t, err := admin.FindTopic(r.ctx, admin.Seed(client), name)
 	if err != nil {
 		return nil, err
 	}
-	info.TopicSettings = settings[name]
-	return info, nil
+	partitions := admin.New(client, timeout).PartitionStates(r.ctx, t, offsetsTime)
+	settings, err := queues.DescribeTopics(r.ctx, client, name)
+	return topicInfo{name, t.Internal || registry.IsStorage(r.ctx, client, name), settings[name], partitions}, err
 }
 
 type newTopic struct {
@@ -132,7 +96,7 @@ func (a *api) createTopic(r *request) (any, error) {
 		r.refuse("%v", err)
 	}
 	client, err := r.sharedClient()
-	if err := cmp.Or(r.invalid, err); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	partitions, replicas, err := admin.New(client, timeout).CreateTopic(r.ctx, t, false)
@@ -147,16 +111,12 @@ func (a *api) createTopic(r *request) (any, error) {
 func (a *api) deleteTopic(r *request) (any, error) {
 	name := r.name("topic")
 	client, err := r.sharedClient()
-	if err := cmp.Or(r.invalid, err); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	// The client would retry the deletion of an unknown topic for seconds.
 	if _, err := records.LookUp(r.ctx, client, name, 0); err != nil {
 		return nil, err
 	}
-	if err := admin.New(client, timeout).DeleteTopics(r.ctx, name); err != nil {
-		return nil, err
-	}
-	r.w.WriteHeader(http.StatusNoContent)
-	return nil, nil
+	return r.noContent(admin.New(client, timeout).DeleteTopics(r.ctx, name))
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"millrace/tools/client/admin"
 	"millrace/tools/client/health"
 )
 
@@ -21,5 +22,5 @@ func (c *Caller) Offline(ctx context.Context) health.Offline {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), offlineTimeout)
 	defer cancel()
-	return health.FindOffline(ctx, client.SeedBrokers()[0])
+	return health.FindOffline(ctx, admin.Seed(client))
 }

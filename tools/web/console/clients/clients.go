@@ -120,7 +120,7 @@ func list(r *ui.Request) (ui.Response, error) {
 }
 
 // load lists the connections that the form selects, or records a mistake in the form.
-func (p *listPage) load(r *ui.Request) error {
+func (p *listPage) load(r *ui.Request) (err error) {
 	f := p.Form
 	q := connections.Query{User: f.Get("user"), ClientID: f.Get("client-id"), IP: f.Get("ip"), Topic: f.Get("topic"), Limit: listedConnections}
 	if r.URL.Query().Has("sort") { // the first rows in another order need not be among the busiest
@@ -133,13 +133,9 @@ func (p *listPage) load(r *ui.Request) error {
 		f.Fail("node", "Enter a number.")
 		return nil
 	}
-	client, err := r.Client()
-	if err != nil {
-		return err
-	}
 	ctx, cancel := r.Briefly()
 	defer cancel()
-	p.Listing, err = admin.ListConnections(ctx, client, q)
+	p.Listing, err = admin.ListConnections(ctx, r.Client(), q)
 	if errors.Is(err, kerr.ResourceNotFound) {
 		f.Fail("node", "No such broker.")
 		return nil
@@ -151,12 +147,8 @@ func (p *listPage) load(r *ui.Request) error {
 }
 
 func closeConnection(r *ui.Request) (ui.Response, error) {
-	client, err := r.Client()
-	if err != nil {
-		return nil, err
-	}
 	back := "/clients?" + filters(r).Encode()
-	c, err := admin.CloseConnection(r.Context(), client, r.FormValue("id"))
+	c, err := admin.CloseConnection(r.Context(), r.Client(), r.FormValue("id"))
 	if errors.Is(err, kerr.ResourceNotFound) {
 		return ui.Redirect{URL: back, Flash: "That connection has closed meanwhile. Nothing was changed."}, nil
 	}

@@ -58,11 +58,7 @@ func historyQuery(r *ui.Request) status.Query {
 }
 
 func clusterPlots(r *ui.Request) (ui.Response, error) {
-	client, err := r.Client()
-	if err != nil {
-		return nil, err
-	}
-	nodes, err := health.FetchStatus(r.Context(), client, historyQuery(r))
+	nodes, err := health.FetchStatus(r.Context(), r.Client(), historyQuery(r))
 	if err != nil {
 		return nil, err
 	}
@@ -87,13 +83,9 @@ func brokerPlots(r *ui.Request) (ui.Response, error) {
 	if err != nil {
 		return nil, unknownBroker(r.PathValue("id"))
 	}
-	client, err := r.Client()
-	if err != nil {
-		return nil, err
-	}
 	ctx, cancel := r.Briefly()
 	defer cancel()
-	node, err := health.FetchNodeStatus(ctx, client.Broker(int(id)), historyQuery(r))
+	node, err := health.FetchNodeStatus(ctx, r.Client().Broker(int(id)), historyQuery(r))
 	if err != nil {
 		return nil, err
 	}

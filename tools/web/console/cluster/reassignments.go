@@ -2,12 +2,13 @@ package cluster
 
 import (
 	"cmp"
+	"context"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/tools/client/admin"
 	"millrace/tools/client/health"
 	"millrace/tools/web/console/ui"
 )
@@ -46,23 +47,16 @@ var reassignmentTable = ui.Table[reassignment]{
 }
 
 func (c *reportCache) listReassignments(r *ui.Request) (ui.Response, error) {
-	client, err := r.Client()
-	if err != nil {
-		return nil, err
-	}
 	ctx, cancel := r.Briefly()
 	defer cancel()
-	listed, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(ctx, client.SeedBrokers()[0])
-	if err == nil {
-		err = kerr.ErrorForCode(listed.ErrorCode)
-	}
+	all, err := readReassignments(ctx, r.Client())
 	if err != nil {
 		return nil, err
 	}
 	var l reassignmentList
 	table := reassignmentTable
-	table.Load = func(rows []reassignment) { addProgress(r, kadm.NewClient(client), rows) }
-	l.Rows, l.List = table.Page(r, reassignmentsOf(listed))
+	table.Load = func(rows []reassignment) { addProgress(r, rows) }
+	l.Rows, l.List = table.Page(r, all)
 	s, err := c.snapshot(r)
 	if err == nil { // the page is useful without the reasons
 		l.explain(s.Report)
@@ -70,14 +64,14 @@ func (c *reportCache) listReassignments(r *ui.Request) (ui.Response, error) {
 	return ui.Page{Title: "Reassignments", View: views.View("reassignments.html"), Data: l, Live: l.List.Live("results")}, nil
 }
 
-func addProgress(r *ui.Request, client *kadm.Client, rows []reassignment) {
+func addProgress(r *ui.Request, rows []reassignment) {
 	var moving kadm.TopicsSet
 	for _, m := range rows {
 		moving.Add(m.Topic, m.Partition)
 	}
 	ctx, cancel := r.Briefly()
 	defer cancel()
-	dirs, _ := client.DescribeAllLogDirs(ctx, moving) // a broker that does not answer only leaves its replicas out of the progress
+	dirs, _ := r.Manage().LogDirs(ctx, moving) // a broker that does not answer only leaves its replicas out of the progress
 	for i := range rows {
 		rows[i].measure(dirs)
 	}
@@ -94,22 +88,21 @@ func (l *reassignmentList) explain(report *health.Report) {
 	}
 }
 
-func reassignmentsOf(listed *kmsg.ListPartitionReassignmentsResponse) (all []reassignment) {
+func readReassignments(ctx context.Context, client *kgo.Client) (all []reassignment, _ error) {
 	without := func(replicas, omitted []int32) []int32 {
 		return slices.DeleteFunc(slices.Clone(replicas), func(id int32) bool { return slices.Contains(omitted, id) })
 	}
-	for _, t := range listed.Topics {
-		for _, p := range t.Partitions {
-			all = append(all, reassignment{
-				Topic: t.Topic, Partition: p.Partition, Adding: p.AddingReplicas,
-				From: without(p.Replicas, p.AddingReplicas), To: without(p.Replicas, p.RemovingReplicas),
-			})
-		}
+	listed, err := health.Reassignments(ctx, admin.Seed(client))
+	for id, p := range listed {
+		all = append(all, reassignment{
+			Topic: id.Topic, Partition: p.Partition, Adding: p.AddingReplicas,
+			From: without(p.Replicas, p.AddingReplicas), To: without(p.Replicas, p.RemovingReplicas),
+		})
 	}
 	slices.SortFunc(all, func(a, b reassignment) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
-	return all
+	return all, err
 }
 
 // measure compares the new replicas with the largest of the old ones.

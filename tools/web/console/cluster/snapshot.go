@@ -116,10 +116,7 @@ func (c *reportCache) handle(page func(*ui.Request, *snapshot) (ui.Response, err
 }
 
 func (c *reportCache) snapshot(r *ui.Request) (*snapshot, error) {
-	client, err := r.Client()
-	if err != nil {
-		return nil, err
-	}
+	client := r.Client()
 	nodes, err := health.FetchStatus(r.Context(), client, status.Query{}) // also checks that the caller may still see a report
 	if err != nil {
 		return nil, err

@@ -47,16 +47,12 @@ func show(r *ui.Request) (ui.Response, error) {
 }
 
 func (p *configsPage) addBrokers(r *ui.Request) error {
-	client, err := r.Admin()
-	if err != nil {
-		return err
-	}
-	cluster, err := client.BrokerMetadata(r.Context()) // ListBrokers would fetch all topics too
+	live, err := admin.BrokerIDs(r.Context(), r.Client())
 	if err != nil {
 		return err
 	}
 	wanted := r.URL.Query().Get("broker")
-	for _, nodeID := range cluster.Brokers.NodeIDs() {
+	for _, nodeID := range live {
 		id := strconv.Itoa(int(nodeID))
 		p.Tabs = append(p.Tabs, ui.Link{Label: "Broker " + id, URL: "/configs?broker=" + id})
 		if id == wanted {

@@ -15,6 +15,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/tools/client/admin"
+	"millrace/tools/client/queues"
 	"millrace/tools/web/console/ui"
 )
 
@@ -47,18 +48,13 @@ var configTable = ui.Table[row]{
 // Edit answers both the GET and the POST of a page that consists of a scope's configs. page puts their table into its
 // surroundings. The query parameter edit names the row that is shown as a form.
 func Edit(r *ui.Request, scope admin.Scope, page func(table template.HTML) ui.Page) (ui.Response, error) {
-	client, err := r.Manage()
-	if err != nil {
-		return nil, err
-	}
+	client := r.Manage()
 	query := r.URL.Query()
 	editing := query.Get("edit")
 	query.Del("edit")
 	t := table{Form: ui.NewForm(), URL: withQuery(r, query)}
 	if r.Method == http.MethodPost {
-		if t.Form, err = r.Submitted(); err != nil {
-			return nil, err
-		}
+		t.Form = r.Submitted()
 		if flash := change(r, client, scope, t.Form); flash != "" {
 			return ui.Redirect{URL: t.URL, Flash: flash}, nil
 		}
@@ -104,19 +100,14 @@ func change(r *ui.Request, client *admin.Client, scope admin.Scope, form *ui.For
 		}
 		done = "Set " + name + " to " + cmp.Or(scope.WithUnit(name, *changes[0].Value), "the empty text") + "."
 	}
-	kafka, err := r.Client()
-	if err == nil && name == config.ShareFilter {
-		kafka, err = r.Caller().NewClient() // the review reads records
-	}
-	if err == nil {
-		err = ApproveFilter(form, "value").AskForChanges(r.Context(), kafka, scope, changes)
-	}
 	var note string
+	kafka, err := r.Caller().NewClient() // the reviews read records
+	o := queues.AlterOptions{Approve: ApproveFilter(form, "value"), Review: func(all ...admin.Alteration) (err error) {
+		note, err = ApproveLosses(r.Context(), kafka, client, form, all...)
+		return err
+	}}
 	if err == nil {
-		note, err = ApproveLosses(r.Context(), kafka, client, form, admin.Alteration{Scope: scope, Changes: changes})
-	}
-	if err == nil {
-		err = client.AlterConfigs(r.Context(), scope, changes, false)
+		err = queues.AlterConfigs(r.Context(), kafka, client, admin.Alteration{Scope: scope, Changes: changes}, o)
 	}
 	switch {
 	case err == nil:

@@ -20,13 +20,9 @@ type delivery struct {
 
 // readDelivery returns nil if the group uses no queue feature, or the caller may not read its configs.
 func readDelivery(r *ui.Request, g *admin.Group) *delivery {
-	manage, err := r.Manage()
-	if err != nil {
-		return nil
-	}
 	ctx, cancel := r.Briefly()
 	defer cancel()
-	configs, _ := manage.Configs(ctx, admin.Scope{Group: g.Group})
+	configs, _ := r.Manage().Configs(ctx, admin.Scope{Group: g.Group})
 	set := map[string]string{}
 	for _, c := range configs {
 		if c.Value != nil && *c.Value != "0" {
@@ -40,8 +36,8 @@ func readDelivery(r *ui.Request, g *admin.Group) *delivery {
 	if !d.Exclusive && d.Filter == "" && d.Backoff == "" && d.DeadLetterTopic == "" {
 		return nil
 	}
-	if client, err := r.Client(); err == nil && d.DeadLetterTopic != "" {
-		d.WaitingLetters = queues.FindWaitingDeadLetters(ctx, client, g)
+	if d.DeadLetterTopic != "" {
+		d.WaitingLetters = queues.FindWaitingDeadLetters(ctx, r.Client(), g)
 	}
 	valueOf := func(name string) string { // a broker lists these only once they are set
 		scope := admin.Scope{Group: g.Group}

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -108,12 +107,8 @@ func (groupPage) Assignment(m admin.GroupMember) (lines []string) {
 }
 
 func plots(r *ui.Request) (ui.Response, error) {
-	client, err := r.Client()
-	if err != nil {
-		return nil, err
-	}
 	name, period := r.FormValue("group"), r.Period()
-	nodes, err := health.FetchStatus(r.Context(), client, status.Query{History: period.Length, Step: period.Step, Group: name})
+	nodes, err := health.FetchStatus(r.Context(), r.Client(), status.Query{History: period.Length, Step: period.Step, Group: name})
 	if err != nil {
 		return nil, err
 	}
@@ -133,12 +128,8 @@ func plots(r *ui.Request) (ui.Response, error) {
 }
 
 func remove(r *ui.Request) (ui.Response, error) {
-	client, err := r.Caller().NewClient()
-	if err != nil {
-		return nil, err
-	}
 	name := r.FormValue("group")
-	_, err = kadm.NewClient(client).DeleteGroup(r.Context(), name)
+	err := r.Manage().DeleteGroup(r.Context(), name)
 	switch {
 	case errors.Is(err, kerr.NonEmptyGroup):
 		return nil, stillActive(name, "only an empty group can be deleted")

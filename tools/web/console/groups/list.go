@@ -1,16 +1,14 @@
 package groups
 
 import (
+	"cmp"
 	"errors"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/tools/client/admin"
-	"millrace/tools/client/display"
 	"millrace/tools/web/console/ui"
 )
 
@@ -26,18 +24,12 @@ type groupList struct {
 	Tabs       []ui.Link
 	Tab        string
 	Rows       []listedGroup
+	MoreTopics map[string]int // by group, the number of topics that its row leaves out
 	List       ui.List
 	Incomplete *ui.Problem
 }
 
-type listedGroup struct {
-	Name, Type, State string
-	Topics            []string         // the first ones
-	MoreTopics        int              // the number of the others
-	Members, Lag      display.Optional // unknown if the group could not be read
-	Timing            *admin.Timing
-	BeyondEnd         int
-}
+type listedGroup = admin.ListedGroup
 
 // listedTopics is the number of topics that a row names.
 const listedTopics = 3
@@ -71,10 +63,7 @@ func list(r *ui.Request) (ui.Response, error) {
 	if shards, ok := errors.AsType[*kadm.ShardErrors](err); err != nil && (!ok || shards.AllFailed) {
 		return nil, err
 	}
-	l := groupList{Tabs: typeTabs, Tab: typeTabs[0].Label, Incomplete: r.Explain(err)}
-	for _, g := range listed.Sorted() {
-		l.Rows = append(l.Rows, listedGroup{Name: g.Group, Type: strings.ToLower(g.GroupType), State: g.State, Members: display.None, Lag: display.None})
-	}
+	l := groupList{Tabs: typeTabs, Tab: typeTabs[0].Label, Rows: listed, MoreTopics: map[string]int{}, Incomplete: r.Explain(err)}
 	for _, tab := range typeTabs[1:] {
 		if wanted := strings.ToLower(tab.Label); wanted == r.FormValue("type") {
 			l.Tab, l.Rows = tab.Label, slices.DeleteFunc(l.Rows, func(g listedGroup) bool { return g.Type != wanted })
@@ -82,30 +71,14 @@ func list(r *ui.Request) (ui.Response, error) {
 	}
 	table := groupTable
 	table.Load = func(rows []listedGroup) {
-		if err := addDetails(r, client, rows); err != nil {
-			l.Incomplete = r.Explain(err)
+		ctx, cancel := r.Briefly()
+		defer cancel()
+		l.Incomplete = cmp.Or(r.Explain(admin.AddDetails(ctx, client, rows)), l.Incomplete)
+		for i, g := range rows {
+			rows[i].Topics = slices.Clone(g.Topics[:min(len(g.Topics), listedTopics)])
+			l.MoreTopics[g.Name] = len(g.Topics) - len(rows[i].Topics)
 		}
 	}
 	l.Rows, l.List = table.Page(r, l.Rows)
 	return ui.Page{Title: "Groups", View: views.View("list.html"), Data: l, Live: l.List.Live("results")}, nil
-}
-
-func addDetails(r *ui.Request, client *kgo.Client, rows []listedGroup) error {
-	var names []string
-	for _, g := range rows {
-		names = append(names, g.Name)
-	}
-	ctx, cancel := r.Briefly()
-	defer cancel()
-	described, err := admin.DescribeGroups(ctx, client, names...)
-	admin.AddTiming(ctx, client, maps.Values(described))
-	for i := range rows {
-		if g := described[rows[i].Name]; g != nil && g.Err == nil {
-			row, topics := &rows[i], g.Topics()
-			row.Topics = slices.Clone(topics[:min(len(topics), listedTopics)])
-			row.MoreTopics, row.Members, row.Lag = len(topics)-len(row.Topics), display.Optional(len(g.Members)), g.Lag
-			row.Timing, row.BeyondEnd = g.Timing, g.BeyondEnd
-		}
-	}
-	return err
 }

@@ -54,11 +54,8 @@ func (resetPage) Fields() []string {
 }
 
 // reset shows the form and a preview for GET, and applies the same form for POST.
-func reset(r *ui.Request, client *kgo.Client, g *admin.Group) (ui.Response, error) {
-	form, err := r.Submitted()
-	if err != nil {
-		return nil, err
-	}
+func reset(r *ui.Request, client *kgo.Client, g *admin.Group) (_ ui.Response, err error) {
+	form := r.Submitted()
 	ctx, cancel := context.WithTimeout(r.Context(), resetTimeout)
 	defer cancel()
 	var moves []admin.OffsetMove

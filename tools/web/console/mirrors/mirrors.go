@@ -88,13 +88,9 @@ var topicTable = ui.Table[mirrors.Topic]{
 }
 
 func list(r *ui.Request) (ui.Response, error) {
-	client, err := r.Client()
-	if err != nil {
-		return nil, err
-	}
 	ctx, cancel := context.WithTimeout(r.Context(), statusTimeout)
 	defer cancel()
-	all, err := mirroring.List(ctx, client, mirrors.WithProgress)
+	all, err := mirroring.List(ctx, r.Client(), mirrors.WithProgress)
 	if err != nil {
 		return nil, err
 	}
@@ -119,14 +115,10 @@ type notice struct {
 const maxLines = 20
 
 func show(r *ui.Request) (ui.Response, error) {
-	client, err := r.Client()
-	if err != nil {
-		return nil, err
-	}
 	ctx, cancel := context.WithTimeout(r.Context(), statusTimeout)
 	defer cancel()
 	name := r.PathValue("mirror")
-	m, err := mirroring.Describe(ctx, client, name, mirrors.WithPartitions)
+	m, err := mirroring.Describe(ctx, r.Client(), name, mirrors.WithPartitions)
 	if errors.Is(err, kerr.ResourceNotFound) || errors.Is(err, kerr.InvalidRequest) {
 		return nil, ui.NotFound("Mirror not found", "There is no mirror "+name+". It may have been deleted.")
 	}

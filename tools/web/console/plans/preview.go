@@ -103,13 +103,7 @@ var moveTable = ui.Table[placement.PlannedMove]{
 func serve(r *ui.Request, planning chan struct{}, propose func(call) (*proposal, error)) (_ ui.Response, err error) {
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
-	c := call{Request: r, ctx: ctx}
-	if c.form, err = r.Submitted(); err != nil {
-		return nil, err
-	}
-	if c.client, err = r.Client(); err != nil {
-		return nil, err
-	}
+	c := call{Request: r, ctx: ctx, form: r.Submitted(), client: r.Client()}
 	if c.state, err = placement.Read(ctx, c.client); err != nil {
 		return nil, err
 	}

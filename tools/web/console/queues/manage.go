@@ -14,10 +14,7 @@ func managePage(q queue, form *ui.Form) ui.Page {
 func showManage(_ *ui.Request, q queue) (ui.Response, error) { return managePage(q, ui.NewForm()), nil }
 
 func purge(r *ui.Request, q queue) (ui.Response, error) {
-	form, err := r.Submitted()
-	if err != nil {
-		return nil, err
-	}
+	form := r.Submitted()
 	plan, err := queues.PlanPurge(q.ctx, q.client, q.Name, form.Get("dead_letters") != "")
 	if err == nil {
 		err = plan.Apply(q.ctx, q.client)
@@ -30,10 +27,7 @@ func purge(r *ui.Request, q queue) (ui.Response, error) {
 }
 
 func remove(r *ui.Request, q queue) (ui.Response, error) {
-	form, err := r.Submitted()
-	if err != nil {
-		return nil, err
-	}
+	form := r.Submitted()
 	if form.Get("confirm") != q.Name {
 		form.Fail("confirm", "This is not the name of the queue.")
 		return managePage(q, form), nil

@@ -73,12 +73,6 @@ func ofQueue(handle func(*ui.Request, queue) (ui.Response, error)) func(*ui.Requ
 
 // explain is Request.Explain with the errors of package queues. err is not nil.
 func explain(r *ui.Request, err error) *ui.Problem {
-	if denial, ok := errors.AsType[*queues.Denial](err); ok {
-		return &ui.Problem{
-			Status: http.StatusForbidden, Title: "Permission denied", Command: denial.Command(r.User()),
-			Text: ui.Sentence(denial) + " An administrator can grant it with this command.",
-		}
-	}
 	refusal, ok := errors.AsType[*queues.Refusal](err)
 	if !ok {
 		return r.Explain(err)

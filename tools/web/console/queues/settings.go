@@ -101,10 +101,7 @@ func showCreate(*ui.Request) (ui.Response, error) {
 }
 
 func create(r *ui.Request) (ui.Response, error) {
-	form, err := r.Submitted()
-	if err != nil {
-		return nil, err
-	}
+	form := r.Submitted()
 	name, settings, adopt := strings.TrimSpace(form.Get("name")), queues.DefaultSettings(), form.Get("adopt") != ""
 	if name == "" {
 		form.Fail("name", "Enter a name.")
@@ -141,11 +138,7 @@ func showSettings(_ *ui.Request, q queue) (ui.Response, error) {
 }
 
 func alter(r *ui.Request, q queue) (ui.Response, error) {
-	form, err := r.Submitted()
-	if err != nil {
-		return nil, err
-	}
-	return submitSettings(r, q, form)
+	return submitSettings(r, q, r.Submitted())
 }
 
 // repair shows the settings if it needs a confirmation. Their form then repeats the request.
@@ -156,14 +149,10 @@ func repair(r *ui.Request, q queue) (ui.Response, error) {
 }
 
 func submitSettings(r *ui.Request, q queue, form *ui.Form) (ui.Response, error) {
-	manage, err := r.Manage()
-	if err != nil {
-		return nil, err
-	}
 	var filterNote, lossNote string
 	o := queues.AlterOptions{Repair: form.Get("repair") != "", Approve: approveFilter(form, &filterNote)}
 	o.Review = func(all ...admin.Alteration) (err error) {
-		lossNote, err = configs.ApproveLosses(q.ctx, q.client, manage, form, all...)
+		lossNote, err = configs.ApproveLosses(q.ctx, q.client, r.Manage(), form, all...)
 		return err
 	}
 	result, err := queues.Alter(q.ctx, q.client, q.Name, func(s *queues.Settings) error { return readForm(form, s) }, o)

@@ -38,11 +38,8 @@ func setLevel(c call) (ui.Response, error) {
 }
 
 // remove deletes the version in the field version, or else all.
-func remove(c call, s subject) (ui.Response, error) {
-	form, err := c.Submitted()
-	if err != nil {
-		return nil, err
-	}
+func remove(c call, s subject) (_ ui.Response, err error) {
+	form := c.Submitted()
 	var version int32
 	permanent, done := form.Values.Has("permanent"), ui.Redirect{URL: "/schemas", Flash: "Deleted subject " + s.Name + "."}
 	if form.Get("version") != "" {

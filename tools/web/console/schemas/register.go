@@ -58,11 +58,8 @@ func (p registerPage) show(c call) (ui.Response, error) {
 }
 
 // register only tests the schema if the form has the field check. The field subject names a new subject.
-func register(c call) (ui.Response, error) {
-	form, err := c.Submitted()
-	if err != nil {
-		return nil, err
-	}
+func register(c call) (_ ui.Response, err error) {
+	form := c.Submitted()
 	p, name := registerPage{Form: form}, form.Get("name")
 	if name == "" {
 		name = strings.TrimSpace(form.Get("subject"))

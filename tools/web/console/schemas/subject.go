@@ -5,9 +5,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"millrace/broker/extension/schemas"
+	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 	"millrace/tools/client/registry"
 	"millrace/tools/web/console/ui"
@@ -45,12 +44,8 @@ func (c call) subject() (s subject, err error) {
 }
 
 func (c call) hasTopic(name string) bool {
-	client, err := c.Client()
-	if err != nil {
-		return false
-	}
-	resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}).RequestWith(c.ctx, client.SeedBrokers()[0])
-	return err == nil && len(resp.Topics) == 1 && resp.Topics[0].ErrorCode == 0
+	_, err := admin.FindTopic(c.ctx, admin.Seed(c.Client()), name)
+	return err == nil
 }
 
 // ofSubject calls handle with the existing subject that the request names.

@@ -51,21 +51,9 @@ type call struct {
 	form   *ui.Form
 }
 
-func newCall(r *ui.Request) (c *call, err error) {
-	c = &call{Request: r}
-	if c.form, err = r.Submitted(); err == nil {
-		c.client, err = r.Manage()
-	}
-	return c, err
-}
+func newCall(r *ui.Request) *call { return &call{r, r.Manage(), r.Submitted()} }
 
-func (p page) show(r *ui.Request) (ui.Response, error) {
-	c, err := newCall(r)
-	if err != nil {
-		return nil, err
-	}
-	return p.render(c)
-}
+func (p page) show(r *ui.Request) (ui.Response, error) { return p.render(newCall(r)) }
 
 func (p page) render(c *call) (ui.Response, error) {
 	data, err := p.read(c)
@@ -78,10 +66,7 @@ func (p page) render(c *call) (ui.Response, error) {
 // after returns the handler of a change. The action returns what it has done, unless it has failed a field of the form.
 func (p page) after(action func(*call) (string, error)) func(*ui.Request) (ui.Response, error) {
 	return func(r *ui.Request) (ui.Response, error) {
-		c, err := newCall(r)
-		if err != nil {
-			return nil, err
-		}
+		c := newCall(r)
 		done, err := action(c)
 		if err == nil && c.form.Valid() {
 			return ui.Redirect{URL: p.path, Flash: done}, nil

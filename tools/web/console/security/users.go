@@ -1,7 +1,10 @@
 package security
 
 import (
+	"errors"
 	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/tools/web/console/ui"
 )
@@ -39,11 +42,7 @@ func readUsers(c *call) (any, error) {
 	}
 	var rows []user
 	for _, name := range all.Names() {
-		u := user{Name: name, Roles: rolesOf["User:"+name], Self: name == c.User()}
-		for _, m := range all[name] {
-			u.Mechanisms = append(u.Mechanisms, m.String())
-		}
-		rows = append(rows, u)
+		rows = append(rows, user{name, all.Mechanisms(name), rolesOf["User:"+name], name == c.User()})
 	}
 	return newTable(c, rows, userTable), nil
 }
@@ -85,14 +84,9 @@ func noSuchUser(name string) error {
 
 func deleteUser(c *call) (string, error) {
 	name := c.form.Get("user")
-	all, err := c.client.Users(c.Context())
-	switch {
-	case err != nil:
-		return "", err
-	case all[name] == nil:
-		return "", noSuchUser(name)
-	case name == c.User():
-		return "", ui.Invalid("You are logged in as " + name + ", and could lock yourself out. Log in as another administrator.")
+	err := c.client.DeleteUser(c.Context(), name, c.User(), nil)
+	if errors.Is(err, kerr.ResourceNotFound) {
+		err = noSuchUser(name)
 	}
-	return "Deleted user " + name + ".", c.client.DeleteUser(c.Context(), name, all[name])
+	return "Deleted user " + name + ".", err
 }

@@ -68,13 +68,9 @@ var backupTable = ui.Table[tiers.Backup]{
 }
 
 func show(r *ui.Request) (ui.Response, error) {
-	client, err := r.Client()
-	if err != nil {
-		return nil, err
-	}
 	ctx, cancel := context.WithTimeout(r.Context(), statusTimeout)
 	defer cancel()
-	s, err := tiering.Status(ctx, client, tiers.Query{})
+	s, err := tiering.Status(ctx, r.Client(), tiers.Query{})
 	if err != nil {
 		return nil, err
 	}

@@ -53,10 +53,7 @@ func (p browsePage) Percent() int64 {
 }
 
 func browse(r *ui.Request, t topic) (ui.Response, error) {
-	form, err := r.Submitted()
-	if err != nil {
-		return nil, err
-	}
+	form := r.Submitted()
 	p := browsePage{Form: form, Filter: parseFilter(form), Columns: parseColumns(form), Found: counter(form, "found"), Scanned: counter(form, "scanned")}
 	decoder := newDecoder(r)
 	defer decoder.Close()

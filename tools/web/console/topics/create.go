@@ -30,10 +30,7 @@ var refusedFields = map[error]string{
 }
 
 func create(r *ui.Request) (ui.Response, error) {
-	form, err := r.Submitted()
-	if err != nil {
-		return nil, err
-	}
+	form := r.Submitted()
 	t := admin.NewTopic{
 		Name:       strings.TrimSpace(form.Get("topic")),
 		Partitions: int32(positive(form, "partitions", 31, admin.BrokerDefault)),
@@ -48,11 +45,7 @@ func create(r *ui.Request) (ui.Response, error) {
 	if !form.Valid() {
 		return createPage(form), nil
 	}
-	client, err := r.Manage()
-	if err != nil {
-		return nil, err
-	}
-	partitions, replicas, err := client.CreateTopic(r.Context(), t, false)
+	partitions, replicas, err := r.Manage().CreateTopic(r.Context(), t, false)
 	if code, ok := errors.AsType[*kerr.Error](err); ok && refusedFields[code] != "" && (code != kerr.InvalidConfig || parseSettings(form).Configs() == nil) {
 		form.Fail(refusedFields[code], ui.Sentence(errors.Unwrap(err)))
 	} else {

@@ -78,10 +78,7 @@ func showEdit(r *ui.Request, t topic) (ui.Response, error) {
 }
 
 func sendEdited(r *ui.Request, t topic) (ui.Response, error) {
-	form, err := r.Submitted()
-	if err != nil {
-		return nil, err
-	}
+	form := r.Submitted()
 	e, err := findEdited(r, t)
 	if err != nil { // the user's text stays, in the form for a new record
 		form.Refusal = r.Explain(err)

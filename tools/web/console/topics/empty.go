@@ -38,11 +38,7 @@ func countWaiting(r *ui.Request, t topic) int64 {
 	}
 	ctx, cancel := r.Briefly()
 	defer cancel()
-	listed, err := queues.ListWaiting(ctx, client, queues.WaitingQuery{Topic: t.Name, Limit: 1})
-	if err != nil {
-		return unknown
-	}
-	return listed.Total
+	return int64(queues.CountWaiting(ctx, client, t.Name))
 }
 
 // EmptyRefusal returns why the brokers would not empty the topic, or nil.
@@ -68,10 +64,7 @@ func (t topic) EmptyRefusal() *ui.Problem {
 
 // emptyTopic purges the topic, because DeleteRecords would stop at the first waiting message.
 func emptyTopic(r *ui.Request, t topic) (ui.Response, error) {
-	form, err := r.Submitted()
-	if err != nil {
-		return nil, err
-	}
+	form := r.Submitted()
 	if refusal := t.EmptyRefusal(); refusal != nil {
 		return nil, refusal
 	}

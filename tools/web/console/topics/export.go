@@ -40,11 +40,8 @@ type exporter struct {
 }
 
 // export takes the fields of the browser, and limit, which is a number of records.
-func export(r *ui.Request, t topic) (ui.Response, error) {
-	form, err := r.Submitted()
-	if err != nil {
-		return nil, err
-	}
+func export(r *ui.Request, t topic) (_ ui.Response, err error) {
+	form := r.Submitted()
 	e := exporter{decoder: newDecoder(r), left: positive(form, "limit", 31, math.MaxInt32)}
 	q := parseFilter(form).query(t.Name, e.decoder)
 	q.Partitions, q.From, q.Cursor = parsePartitions(form, t), parseStart(form), form.Get("cursor")

@@ -32,17 +32,14 @@ func addOnline(set *kadm.TopicsSet, topic string, partitions []partition) {
 
 // readFigures ignores errors, because a page is useful without its figures.
 func readFigures(r *ui.Request, partitions kadm.TopicsSet) (f figures) {
-	client, err := r.Admin()
-	if err != nil || len(partitions) == 0 { // an empty set would mean all topics
+	if len(partitions) == 0 { // an empty set would mean all topics
 		return f
 	}
-	manage, _ := r.Manage() // it has the same client
 	ctx, cancel := r.Briefly()
 	defer cancel()
 	var wg sync.WaitGroup
-	wg.Go(func() { f.starts, _ = client.ListStartOffsets(ctx, partitions.Topics()...) })
-	wg.Go(func() { f.ends, _ = client.ListEndOffsets(ctx, partitions.Topics()...) })
-	wg.Go(func() { f.sizes, _ = manage.Sizes(ctx, partitions) })
+	wg.Go(func() { f.starts, f.ends = r.Manage().Bounds(ctx, partitions.Topics()...) })
+	f.sizes, _ = r.Manage().Sizes(ctx, partitions)
 	wg.Wait()
 	return f
 }
@@ -52,13 +49,9 @@ const tierTimeout = 5 * time.Second
 
 // readTier ignores errors, as readFigures does.
 func readTier(r *ui.Request, topic string) (t tiers.Topic) {
-	client, err := r.Client()
-	if err != nil {
-		return t
-	}
 	ctx, cancel := context.WithTimeout(r.Context(), tierTimeout)
 	defer cancel()
-	t, _ = tiering.Topic(ctx, client, topic)
+	t, _ = tiering.Topic(ctx, r.Client(), topic)
 	return t
 }
 

@@ -43,11 +43,9 @@ func showGroups(r *ui.Request, t topic) (ui.Response, error) {
 		return nil, err
 	}
 	data := groupsPage{Incomplete: err != nil}
-	var groups map[string]*admin.Group
-	if len(listed) > 0 {
-		if groups, err = admin.DescribeGroups(r.Context(), client, listed.Groups()...); err != nil {
-			return nil, err
-		}
+	groups, err := admin.DescribeGroups(r.Context(), client, admin.GroupNames(listed)...)
+	if err != nil {
+		return nil, err
 	}
 	for _, name := range slices.Sorted(maps.Keys(groups)) {
 		row := groupRow{Group: groups[name]}

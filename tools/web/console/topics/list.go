@@ -1,13 +1,12 @@
 package topics
 
 import (
-	"slices"
-	"strings"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"millrace/broker/metrics/status"
+	"millrace/tools/client/admin"
 	"millrace/tools/web/console/ui"
 )
 
@@ -44,7 +43,7 @@ var topicTable = ui.Table[listedTopic]{
 
 // list takes the parameter show, which is empty, internal or unhealthy.
 func list(r *ui.Request) (ui.Response, error) {
-	all, err := metadata(r)
+	all, err := admin.Topics(r.Context(), admin.RetryingSeed(r.Client()))
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +58,6 @@ func list(r *ui.Request) (ui.Response, error) {
 	if outdated {
 		p.Unhealthy = unknown
 	}
-	slices.SortFunc(selected, func(a, b listedTopic) int { return strings.Compare(a.Name, b.Name) })
 	table := topicTable
 	traffic := sync.OnceValue(func() map[string]status.Topic { return readBusiest(r) })
 	table.Load = func(rows []listedTopic) { addFigures(r, rows, traffic) }

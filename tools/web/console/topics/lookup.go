@@ -37,10 +37,7 @@ func showFound(r *ui.Request, found ...queues.Found) (rows []foundRow) {
 }
 
 func lookUp(r *ui.Request, t topic) (ui.Response, error) {
-	form, err := r.Submitted()
-	if err != nil {
-		return nil, err
-	}
+	form := r.Submitted()
 	p, q := lookupPage{Form: form}, queues.FindQuery{Topic: t.Name}
 	if key := form.Get("key"); key != "" {
 		q.Key = []byte(key)

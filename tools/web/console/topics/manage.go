@@ -1,6 +1,7 @@
 package topics
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -35,46 +36,33 @@ func managePage(r *ui.Request, t topic, form *ui.Form) ui.Page {
 }
 
 func letterUsers(r *ui.Request, t topic) []string {
-	client, err := r.Client()
-	if err != nil {
-		return nil
-	}
 	ctx, cancel := r.Briefly()
 	defer cancel()
-	users, _ := queues.LetterUsers(ctx, client) // the page also warns without their names
+	users, _ := queues.LetterUsers(ctx, r.Client()) // the page also warns without their names
 	return slices.Sorted(slices.Values(users[t.Name]))
 }
 
 // addPartitions takes the new total, so that a form that is sent twice adds only once.
 func addPartitions(r *ui.Request, t topic) (ui.Response, error) {
-	form, err := r.Submitted()
-	if err != nil {
-		return nil, err
-	}
+	form := r.Submitted()
 	total := positive(form, "partitions", 31, 0)
 	if total <= len(t.Partitions) {
 		form.Fail("partitions", fmt.Sprintf("Enter a number above %d.", len(t.Partitions)))
 		return managePage(r, t, form), nil
 	}
-	if t.Queue { // the order of its keys and its group need care
+	err := queues.GrowTopic(r.Context(), r.Client(), t.Name, total, false)
+	if _, isQueue := errors.AsType[*queues.Refusal](err); isQueue {
 		form.Fail("partitions", "This topic is a queue. Add partitions in its settings, under Queues.")
 		return managePage(r, t, form), nil
 	}
-	client, err := r.Manage()
-	if err != nil {
-		return nil, err
-	}
-	if form.Refusal = r.Explain(client.GrowTopic(r.Context(), t.Name, total, false)); form.Refusal != nil {
+	if form.Refusal = r.Explain(err); form.Refusal != nil {
 		return managePage(r, t, form), nil
 	}
 	return ui.Redirect{URL: t.URL() + "/partitions", Flash: fmt.Sprintf("Topic %s now has %d partitions.", t.Name, total)}, nil
 }
 
 func deleteTopic(r *ui.Request, t topic) (ui.Response, error) {
-	form, err := r.Submitted()
-	if err != nil {
-		return nil, err
-	}
+	form := r.Submitted()
 	if t.Internal {
 		return nil, ui.Invalid("Topic " + t.Name + " is internal, and the brokers need it.")
 	}
@@ -82,11 +70,7 @@ func deleteTopic(r *ui.Request, t topic) (ui.Response, error) {
 		form.Fail("confirm", "This is not the name of the topic.")
 		return managePage(r, t, form), nil
 	}
-	client, err := r.Manage()
-	if err != nil {
-		return nil, err
-	}
-	if form.Refusal = r.Explain(client.DeleteTopics(r.Context(), t.Name)); form.Refusal != nil {
+	if form.Refusal = r.Explain(r.Manage().DeleteTopics(r.Context(), t.Name)); form.Refusal != nil {
 		return managePage(r, t, form), nil
 	}
 	return ui.Redirect{URL: "/topics", Flash: "Deleted topic " + t.Name + "."}, nil

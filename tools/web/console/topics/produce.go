@@ -40,14 +40,12 @@ func (f produceForm) Action() string {
 }
 
 func (f produceForm) page(r *ui.Request) ui.Page {
-	if client, err := r.Client(); err == nil {
-		ctx, cancel := r.Briefly()
-		defer cancel()
-		d := content.NewDecoder(ctx, registry.OverKafka(client))
-		defer d.Close()
-		for _, p := range content.Parts {
-			f.lacksSubject[p] = f.Form.Get(formatFields[p]) != inSubject && d.LacksSubject(f.subject(p))
-		}
+	ctx, cancel := r.Briefly()
+	defer cancel()
+	d := content.NewDecoder(ctx, registry.OverKafka(r.Client()))
+	defer d.Close()
+	for _, p := range content.Parts {
+		f.lacksSubject[p] = f.Form.Get(formatFields[p]) != inSubject && d.LacksSubject(f.subject(p))
 	}
 	if f.topic.DeadLetters {
 		f.Notes = append(f.Notes, "This form writes to the dead-letter topic "+f.topic.Name+", and not to a queue.")
@@ -77,13 +75,9 @@ func showProduce(r *ui.Request, t topic) (ui.Response, error) {
 }
 
 func produceRecord(r *ui.Request, t topic) (ui.Response, error) {
-	form, err := r.Submitted()
-	if err != nil {
-		return nil, err
-	}
 	decoder := newDecoder(r)
 	defer decoder.Close()
-	return produceForm{Form: form, topic: t}.send(r, decoder), nil
+	return produceForm{Form: r.Submitted(), topic: t}.send(r, decoder), nil
 }
 
 func (f produceForm) send(r *ui.Request, d *content.Decoder) ui.Response {
@@ -150,13 +144,10 @@ func parseDelivery(form *ui.Form, record *kgo.Record) (needed records.Features) 
 
 // write sets the record's partition and offset.
 func write(r *ui.Request, record *kgo.Record, needed records.Features) error {
-	client, err := r.Client()
-	if err != nil {
-		return err
-	}
+	client := r.Client()
 	ctx, cancel := context.WithTimeout(r.Context(), produceTimeout)
 	defer cancel()
-	err = queues.Require(ctx, client, record.Topic, needed)
+	err := queues.Require(ctx, client, record.Topic, needed)
 	if missing, ok := errors.AsType[*queues.MissingFeature](err); ok {
 		return &ui.Problem{Status: http.StatusConflict, Title: "The topic lacks a queue feature", Text: ui.Sentence(err), Command: missing.Command}
 	} else if err != nil {

@@ -40,10 +40,7 @@ func (redrivePage) Fields() []string { return []string{"source", "group", "count
 
 // redrive previews for a GET with the field preview, and sends for a POST.
 func redrive(r *ui.Request, t topic) (ui.Response, error) {
-	form, err := r.Submitted()
-	if err != nil {
-		return nil, err
-	}
+	form := r.Submitted()
 	p := redrivePage{Form: form, Group: queues.RedriveGroup(t.Name)}
 	req := queues.RedriveRequest{
 		Topic: t.Name, Selection: queues.Source{Topic: strings.TrimSpace(form.Get("source")), Group: form.Get("group")},
@@ -61,9 +58,8 @@ func redrive(r *ui.Request, t topic) (ui.Response, error) {
 }
 
 func explainRedrive(r *ui.Request, err error) *ui.Problem {
-	if denial, ok := errors.AsType[*queues.Denial](err); ok {
-		text := ui.Sentence(err) + " An administrator can grant it with this command."
-		return &ui.Problem{Status: http.StatusForbidden, Title: "Permission denied", Text: text, Command: denial.Command(r.User())}
+	if _, denied := errors.AsType[*queues.Denial](err); denied {
+		return r.Explain(err)
 	}
 	if _, ok := errors.AsType[queues.Unusable](err); ok {
 		text := ui.Sentence(err) + " Correct the cause, or discard it."

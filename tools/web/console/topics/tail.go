@@ -18,10 +18,7 @@ type tailPage struct {
 }
 
 func showTail(r *ui.Request, t topic) (ui.Response, error) {
-	form, err := r.Submitted()
-	if err != nil {
-		return nil, err
-	}
+	form := r.Submitted()
 	p := tailPage{Form: form, Filter: parseFilter(form)}
 	partitions := parsePartitions(form, t)
 	if form.Valid() {
@@ -32,10 +29,7 @@ func showTail(r *ui.Request, t topic) (ui.Response, error) {
 
 // pollTail reports an error inside its answer, which also keeps the cursor, so that the tail resumes after a failover.
 func pollTail(r *ui.Request) (ui.Response, error) {
-	form, err := r.Submitted()
-	if err != nil {
-		return nil, err
-	}
+	form := r.Submitted()
 	p := tailPage{Form: form, Filter: parseFilter(form), Cursor: form.Get("cursor")}
 	if !form.Valid() {
 		return nil, ui.Invalid("The search or the filter is not valid.")

@@ -3,13 +3,8 @@ package topics
 import (
 	"context"
 	"embed"
-	"errors"
 	"html/template"
-	"slices"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
 	"millrace/tools/client/admin"
@@ -65,43 +60,29 @@ func Routes() []ui.Route {
 
 // topic is the metadata of a topic.
 type topic struct {
-	Name       string
-	Internal   bool
-	Partitions []partition // in ascending order, once ofTopic has sorted them
+	admin.Topic
 	queues.TopicSettings
 	Absent   []queues.AbsentGroup // set by withAbsentGroups
 	outdated bool                 // this node is not ready, so the leaders and the ISRs may have changed
 }
 
-type partition = kmsg.MetadataResponseTopicPartition
+type partition = admin.Partition
 
-func newTopic(r *ui.Request, t kmsg.MetadataResponseTopic, outdated bool) topic {
-	return topic{Name: *t.Topic, Internal: t.IsInternal || *t.Topic == meta.Schemas && hasRegistry(r), Partitions: t.Partitions, outdated: outdated}
-}
-
-func hasRegistry(r *ui.Request) bool {
-	if isOutdated(r) { // the question would hold up the page's other requests to this node
-		return true
-	}
-	client, err := r.Client()
-	ctx, cancel := r.Briefly()
-	defer cancel()
-	return err == nil && registry.IsStorage(ctx, client, meta.Schemas)
+func newTopic(r *ui.Request, t admin.Topic, outdated bool) topic {
+	// On a node that is not ready, the question would hold up the page's other requests.
+	t.Internal = t.Internal || t.Name == meta.Schemas && (outdated || registry.IsStorage(r.Context(), r.Client(), t.Name))
+	return topic{Topic: t, outdated: outdated}
 }
 
 func isOutdated(r *ui.Request) bool { return len(r.Caller().Unready()) > 0 }
 
 // addSettings ignores errors, because a page is useful without its badges.
 func addSettings(r *ui.Request, topics []topic) {
-	client, err := r.Client()
-	if err != nil {
-		return
-	}
 	var names []string
 	for _, t := range topics {
 		names = append(names, t.Name)
 	}
-	all, _ := queues.DescribeTopics(r.Context(), client, names...)
+	all, _ := queues.DescribeTopics(r.Context(), r.Client(), names...)
 	for i := range topics {
 		topics[i].TopicSettings = all[topics[i].Name]
 	}
@@ -127,20 +108,6 @@ func withAbsentGroups(handle func(*ui.Request, topic) (ui.Response, error)) func
 	}
 }
 
-// metadata asks this node about the wanted topics, or about all that the caller may see. It avoids kadm and the client's
-// cache, which would both copy the partitions of every topic.
-func metadata(r *ui.Request, wanted ...kmsg.MetadataRequestTopic) ([]kmsg.MetadataResponseTopic, error) {
-	client, err := r.Client()
-	if err != nil {
-		return nil, err
-	}
-	resp, err := client.SeedBrokers()[0].RetriableRequest(r.Context(), &kmsg.MetadataRequest{Topics: wanted})
-	if err != nil {
-		return nil, err
-	}
-	return resp.(*kmsg.MetadataResponse).Topics, nil
-}
-
 // ofTopic calls handle with the existing topic that the path names.
 func ofTopic(handle func(*ui.Request, topic) (ui.Response, error)) func(*ui.Request) (ui.Response, error) {
 	return func(r *ui.Request) (ui.Response, error) {
@@ -153,33 +120,20 @@ func ofTopic(handle func(*ui.Request, topic) (ui.Response, error)) func(*ui.Requ
 }
 
 func findTopic(r *ui.Request, name string) (topic, error) {
-	found, err := metadata(r, kmsg.MetadataRequestTopic{Topic: &name})
-	if err == nil && len(found) == 1 {
-		err = kerr.ErrorForCode(found[0].ErrorCode)
-	}
-	if err == nil && len(found) != 1 || errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.InvalidTopicException) {
+	found, err := admin.FindTopic(r.Context(), admin.RetryingSeed(r.Client()), name)
+	if admin.IsMissingTopic(err) {
 		return topic{}, ui.NotFound("Topic not found", "There is no topic "+name+". It may have been deleted.")
 	}
 	if err != nil {
 		return topic{}, err
 	}
-	topics := []topic{newTopic(r, found[0], isOutdated(r))}
+	topics := []topic{newTopic(r, found, isOutdated(r))}
 	addSettings(r, topics)
-	t := topics[0]
-	slices.SortFunc(t.Partitions, func(a, b partition) int { return int(a.Partition - b.Partition) })
-	return t, nil
+	return topics[0], nil
 }
 
 // URL returns the path of the topic's first page.
 func (t topic) URL() string { return "/topics/" + t.Name }
-
-// Replicas returns the replication factor. A partition that is being moved has more replicas than the others.
-func (t topic) Replicas() int {
-	if len(t.Partitions) == 0 {
-		return 0
-	}
-	return len(slices.MinFunc(t.Partitions, func(a, b partition) int { return len(a.Replicas) - len(b.Replicas) }).Replicas)
-}
 
 // health is the argument of a badge.
 type health struct{ Tone, Text string }

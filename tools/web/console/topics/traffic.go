@@ -6,9 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"millrace/broker/metrics/status"
+	"millrace/tools/client/admin"
 	clusterhealth "millrace/tools/client/health"
 	"millrace/tools/web/console/ui"
 )
@@ -21,19 +20,11 @@ type trafficPage struct {
 
 // readTraffic asks every broker, because one that no longer has a replica of the topic still has its history.
 func readTraffic(r *ui.Request, t topic, q status.TopicQuery) (points []status.TopicPoint, missing string, err error) {
-	client, err := r.Client()
+	brokers, err := admin.BrokerIDs(r.Context(), admin.RetryingSeed(r.Client()))
 	if err != nil {
 		return nil, "", err
 	}
-	resp, err := client.SeedBrokers()[0].RetriableRequest(r.Context(), &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
-	if err != nil {
-		return nil, "", err
-	}
-	var brokers []int32
-	for _, b := range resp.(*kmsg.MetadataResponse).Brokers {
-		brokers = append(brokers, b.NodeID)
-	}
-	traffic, err := clusterhealth.FetchTopicTraffic(r.Context(), client, brokers, t.Name, q)
+	traffic, err := clusterhealth.FetchTopicTraffic(r.Context(), r.Client(), brokers, t.Name, q)
 	for _, p := range t.Partitions {
 		for _, id := range p.Replicas {
 			if !slices.Contains(brokers, id) { // it is down
@@ -51,11 +42,7 @@ func readTraffic(r *ui.Request, t topic, q status.TopicQuery) (points []status.T
 
 // readBusiest returns the present traffic of each broker's busiest topics. It ignores errors, as readFigures does.
 func readBusiest(r *ui.Request) map[string]status.Topic {
-	client, err := r.Client()
-	if err != nil {
-		return nil
-	}
-	nodes, err := clusterhealth.FetchStatus(r.Context(), client, status.Query{})
+	nodes, err := clusterhealth.FetchStatus(r.Context(), r.Client(), status.Query{})
 	if err != nil {
 		return nil
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"millrace/tools/client/admin"
 	"millrace/tools/web/console/ui"
 )
 
@@ -36,11 +37,7 @@ var hangingTable = ui.Table[hanging]{
 }
 
 // listHanging looks in one topic, or in all. The latter needs the right to read each topic that the caller can see.
-func listHanging(r *ui.Request) (ui.Response, error) {
-	client, err := r.Manage()
-	if err != nil {
-		return nil, err
-	}
+func listHanging(r *ui.Request) (_ ui.Response, err error) {
 	p := hangingPage{Tabs: tabs, Tab: "Hanging", Form: ui.NewForm("topic", r.FormValue("topic"))}
 	var partitions kadm.TopicsSet
 	if name := p.Form.Get("topic"); name != "" {
@@ -48,7 +45,7 @@ func listHanging(r *ui.Request) (ui.Response, error) {
 	}
 	var found []kadm.DescribedProducer
 	if err == nil {
-		found, err = client.Hanging(r.Context(), partitions)
+		found, err = r.Manage().Hanging(r.Context(), partitions)
 	}
 	p.Form.Refusal = r.Explain(err)
 	for _, producer := range found {
@@ -59,12 +56,10 @@ func listHanging(r *ui.Request) (ui.Response, error) {
 }
 
 func partitionsOf(r *ui.Request, topic string) (kadm.TopicsSet, error) {
-	client, err := r.Admin()
-	if err != nil {
-		return nil, err
-	}
-	topics, err := client.ListTopicsWithInternal(r.Context(), topic)
-	return topics.TopicsSet(), cmp.Or(err, topics.Error())
+	t, err := admin.FindTopic(r.Context(), r.Client(), topic)
+	var all kadm.TopicsSet
+	all.Add(topic, t.Indexes()...)
+	return all, err
 }
 
 func abortHanging(r *ui.Request) (ui.Response, error) {
@@ -73,12 +68,8 @@ func abortHanging(r *ui.Request) (ui.Response, error) {
 	if cmp.Or(partitionErr, offsetErr) != nil {
 		return nil, ui.Invalid("The request names no partition or offset.")
 	}
-	client, err := r.Manage()
-	if err != nil {
-		return nil, err
-	}
 	chosen := kadm.DescribedProducer{Topic: r.FormValue("topic"), Partition: int32(partition), CurrentTxnStartOffset: offset}
-	aborted, err := client.AbortHanging(r.Context(), []kadm.DescribedProducer{chosen})
+	aborted, err := r.Manage().AbortHanging(r.Context(), []kadm.DescribedProducer{chosen})
 	if err != nil {
 		return nil, err
 	}

@@ -101,15 +101,11 @@ var transactionTable = ui.Table[transaction]{
 }
 
 func list(r *ui.Request) (ui.Response, error) {
-	client, err := r.Manage()
-	if err != nil {
-		return nil, err
-	}
 	p, states := listPage{Tabs: tabs, Tab: tabs[0].Label}, admin.OpenStates
 	if r.FormValue("show") == "all" {
 		p.Tab, states = tabs[1].Label, nil
 	}
-	found, err := client.Transactions(r.Context(), states)
+	found, err := r.Manage().Transactions(r.Context(), states)
 	if err != nil {
 		return nil, err
 	}
@@ -121,20 +117,16 @@ func list(r *ui.Request) (ui.Response, error) {
 }
 
 // find returns the transactional ID that the request names.
-func find(r *ui.Request) (*admin.Client, transaction, error) {
-	client, err := r.Manage()
-	if err != nil {
-		return nil, transaction{}, err
-	}
+func find(r *ui.Request) (transaction, error) {
 	id := r.FormValue("transactional-id")
 	if id == "" {
-		return nil, transaction{}, ui.Invalid("The request names no transactional ID.")
+		return transaction{}, ui.Invalid("The request names no transactional ID.")
 	}
-	d, err := client.Transaction(r.Context(), id)
+	d, err := r.Manage().Transaction(r.Context(), id)
 	if errors.Is(err, kerr.TransactionalIDNotFound) {
 		err = ui.NotFound("Transactional ID not found", "No coordinator knows "+id+". An ID that is not used expires.")
 	}
-	return client, transaction{d}, err
+	return transaction{d}, err
 }
 
 type transactionPage struct {
@@ -144,11 +136,7 @@ type transactionPage struct {
 	Unknown    *ui.Problem // why the first offsets are unknown
 }
 
-type partition struct {
-	Topic       string
-	Partition   int32
-	FirstOffset int64 // negative before the first record and after the marker
-}
+type partition = admin.TxnPartition
 
 var partitionTable = ui.Table[partition]{
 	Order: "topic",
@@ -160,47 +148,27 @@ var partitionTable = ui.Table[partition]{
 }
 
 func show(r *ui.Request) (ui.Response, error) {
-	client, t, err := find(r)
+	t, err := find(r)
 	if err != nil {
 		return nil, err
 	}
-	p := transactionPage{transaction: t}
-	starts := map[partition]int64{}
-	if len(t.Topics) > 0 {
-		ctx, cancel := r.Briefly()
-		defer cancel()
-		open, err := client.OpenInPartitions(ctx, t.Topics)
-		p.Unknown = r.Explain(err)
-		for _, o := range open {
-			if o.ProducerID == t.ProducerID {
-				starts[partition{o.Topic, o.Partition, -1}] = o.CurrentTxnStartOffset
-			}
-		}
-	}
-	for _, topic := range t.Topics.Sorted() {
-		for _, index := range topic.Partitions {
-			row := partition{topic.Topic, index, -1}
-			if start, ok := starts[row]; ok {
-				row.FirstOffset = start
-			}
-			p.Partitions = append(p.Partitions, row)
-		}
-	}
+	ctx, cancel := r.Briefly()
+	defer cancel()
+	partitions, err := r.Manage().TxnPartitions(ctx, t.DescribedTransaction)
+	p := transactionPage{transaction: t, Partitions: partitions, Unknown: r.Explain(err)}
 	p.Partitions, p.List = partitionTable.Page(r, p.Partitions)
 	return ui.Page{Title: "Transaction", Breadcrumbs: []ui.Link{{Label: "Transactions", URL: "/transactions"}}, View: views.View("transaction.html"), Data: p}, nil
 }
 
 func abort(r *ui.Request) (ui.Response, error) {
-	client, t, err := find(r)
+	t, err := find(r)
 	if err != nil {
 		return nil, err
 	}
-	// The producer may have moved on since the page was shown, and must then not be fenced.
-	if !t.Abortable() || r.FormValue("started") != strconv.FormatInt(t.StartTimestamp, 10) {
+	started, _ := strconv.ParseInt(r.FormValue("started"), 10, 64) // no transaction has begun at 0
+	err = r.Manage().FenceProducer(r.Context(), t.TxnID, started)
+	if errors.Is(err, admin.ErrTxnEnded) {
 		return ui.Redirect{URL: t.URL(), Flash: "That transaction has ended meanwhile. Nothing was changed."}, nil
 	}
-	if err := client.FenceProducer(r.Context(), t.DescribedTransaction); err != nil {
-		return nil, err
-	}
-	return ui.Redirect{URL: t.URL(), Flash: "Fenced the producer, and aborted its transaction."}, nil
+	return ui.Redirect{URL: t.URL(), Flash: "Fenced the producer, and aborted its transaction."}, err
 }

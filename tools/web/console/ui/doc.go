@@ -1,7 +1,7 @@
 // Package ui renders the web console: the layout, the style, the components, and the pages that report an error.
 //
 // A section of the console is a package that embeds its templates ([NewViews]) and exports a list of [Route]. A route's
-// handler reads the cluster as its caller ([Request.Admin]) and returns a [Response] or an error. [Site] turns the error
+// handler reads the cluster as its caller ([Request.Client]) and returns a [Response] or an error. [Site] turns the error
 // into a page that says what to do next.
 //
 // The content security policy forbids inline scripts and styles, so a template uses only these:

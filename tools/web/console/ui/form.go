@@ -25,12 +25,7 @@ func NewForm(pairs ...string) *Form {
 }
 
 // Submitted returns the fields of the request's query and body.
-func (r *Request) Submitted() (*Form, error) {
-	if err := r.ParseForm(); err != nil {
-		return nil, Invalid("The form could not be read: " + err.Error() + ".")
-	}
-	return &Form{Values: r.Form, Errors: map[string]string{}}, nil
-}
+func (r *Request) Submitted() *Form { return &Form{Values: r.Form, Errors: map[string]string{}} }
 
 // Get returns a field as it was entered.
 func (f *Form) Get(name string) string { return f.Values.Get(name) }

@@ -8,14 +8,15 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"millrace/broker/http/gateway"
 	"millrace/net/fair"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
+	"millrace/tools/client/queues"
 	"millrace/tools/client/records"
-
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // Problem is an error as a user sees it. It is a whole page when a handler returns it, or part of one through the
@@ -54,6 +55,10 @@ func (r *Request) Explain(err error) *Problem {
 	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(shards.Errs) > 0 {
 		err = shards.Errs[0].Err
 	}
+	if denial, ok := errors.AsType[*queues.Denial](err); ok {
+		text := Sentence(err) + " An administrator can grant it with this command."
+		return &Problem{http.StatusForbidden, "Permission denied", text, denial.Command(r.User())}
+	}
 	_, ofBroker := errors.AsType[*kerr.Error](err)
 	text := Sentence(err)
 	switch {
@@ -82,6 +87,8 @@ func (r *Request) Explain(err error) *Problem {
 			return &Problem{http.StatusServiceUnavailable, "No answer from the cluster", text + " " + sentence(offline.String()), "millrace cluster status"}
 		}
 		return &Problem{http.StatusServiceUnavailable, "Broker unreachable", text + " If a broker has failed, others take over within seconds.", "millrace cluster status"}
+	case errors.Is(err, admin.ErrRefused):
+		return r.Explain(Invalid(text))
 	case ofBroker:
 		return &Problem{Status: http.StatusUnprocessableEntity, Title: "The cluster refused the request", Text: text}
 	}

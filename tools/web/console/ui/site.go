@@ -7,12 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"millrace/broker/metrics/condition"
-	"millrace/tools/client/admin"
-
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/metrics/condition"
+	"millrace/tools/client/admin"
 	"millrace/tools/web/pool"
 )
 
@@ -74,8 +72,17 @@ func (s *Site) serve(route Route) http.HandlerFunc {
 
 // handle calls the handler of a route. Without a controller, a page does not wait long for brokers that nobody can replace. The
 // limit does not apply to the writing of a Stream.
-func (r *Request) handle(route Route) (Response, error) {
-	if r.Method != http.MethodGet || r.Caller() == nil || !r.Caller().Unready().Has(condition.NoController) {
+func (r *Request) handle(route Route) (_ Response, err error) {
+	if err := r.ParseForm(); err != nil { // comes first, so that a slow sender holds no client
+		return nil, Invalid("The form could not be read: " + err.Error() + ".")
+	}
+	if r.Caller() == nil {
+		return route.Handle(r)
+	}
+	if r.client, err = r.Caller().Client(); err != nil {
+		return nil, err
+	}
+	if r.Method != http.MethodGet || !r.Caller().Unready().Has(condition.NoController) {
 		return route.Handle(r)
 	}
 	ctx, cancel := context.WithCancel(r.Context())
@@ -98,8 +105,9 @@ func (s *Site) section(path string) string {
 // Request is a request to a route.
 type Request struct {
 	*http.Request
-	site  *Site
-	needs Needs
+	site   *Site
+	needs  Needs
+	client *kgo.Client
 }
 
 // Caller returns the user who sent the request.
@@ -109,25 +117,10 @@ func (r *Request) Caller() *pool.Caller { return pool.CallerOf(r.Context()) }
 func (r *Request) User() string { return strings.TrimPrefix(r.Caller().Principal.Name, "User:") }
 
 // Client returns a client that acts as the caller. It is shared, and must not be closed.
-func (r *Request) Client() (*kgo.Client, error) { return r.Caller().Client() }
-
-// Admin is Client for kadm.
-func (r *Request) Admin() (*kadm.Client, error) {
-	client, err := r.Client()
-	if err != nil {
-		return nil, err
-	}
-	return kadm.NewClient(client), nil
-}
+func (r *Request) Client() *kgo.Client { return r.client }
 
 // Manage is Client for the changes and listings that the command line makes too.
-func (r *Request) Manage() (*admin.Client, error) {
-	client, err := r.Client()
-	if err != nil {
-		return nil, err
-	}
-	return admin.New(client, retryTimeout), nil
-}
+func (r *Request) Manage() *admin.Client { return admin.New(r.client, retryTimeout) }
 
 // Briefly returns a context for reading from every broker. Pages are needed most while a broker is down, so they show
 // what they have when it ends.

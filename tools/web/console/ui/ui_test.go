@@ -23,7 +23,11 @@ import (
 
 // get requests a path as alice from a site with one route.
 func get(t *testing.T, route Route, path string, cookies ...*http.Cookie) *httptest.ResponseRecorder {
-	ctx, end := gateway.New(gateway.Options{NewClients: func() gateway.Clients { return pool.New() }}).Begin(t.Context(), gateway.Identity{Principal: server.Principal{Name: "User:alice", Mechanism: "PLAIN"}}, true)
+	clients := pool.New()
+	defer clients.Close()
+	options := gateway.Options{NewClients: func() gateway.Clients { return clients }, Seed: func() string { return "127.0.0.1:1" }}
+	alice := gateway.Identity{Principal: server.Principal{Name: "User:alice", Mechanism: "PLAIN"}}
+	ctx, end := gateway.New(options).Begin(t.Context(), alice, true)
 	defer end()
 	r := httptest.NewRequestWithContext(ctx, http.MethodGet, path, nil)
 	for _, c := range cookies {
