@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -93,11 +92,12 @@ func (s *sources) checkDestination(ctx context.Context, o Origin) error {
 	return err
 }
 
-// verifyOrigin returns an obstacle unless the group reads the topic, and has this dead-letter topic. Whoever may write to that
-// can choose the headers, and would otherwise write anywhere with the caller's rights.
+// verifyOrigin returns an obstacle unless the topic lists the group, and the group has this dead-letter topic. Whoever may write to
+// that can choose the headers, and would otherwise write anywhere with the caller's rights. That the group reads the topic is not
+// enough, because then the right to read would give the right to write.
 func (s *sources) verifyOrigin(ctx context.Context, o Source) error {
-	forged := obstaclef("it may be forged, because group %.250q sends no dead letters of topic %s here (to trust it, select that topic)",
-		o.Group, o.Topic)
+	forged := obstaclef("it may be forged, because topic %s lists no group %.250q with this dead-letter topic (to trust it, select that topic)",
+		o.Topic, o.Group)
 	if o.Group == "" || len(o.Group) > wire.MaxNameBytes {
 		return forged
 	}
@@ -107,26 +107,12 @@ func (s *sources) verifyOrigin(ctx context.Context, o Source) error {
 		return err
 	case errors.Is(refused[0], kerr.GroupAuthorizationFailed):
 		return unknownFilter(o.Group)
-	case found[0].text(letterTopicConfig) != s.deadLetters:
-		return forged
-	case slices.Contains(found[1].list(consumedConfig), o.Group):
-		return nil
-	}
-	described, err := kadm.NewClient(s.client).DescribeShareGroupOffsets(ctx, o.Group)
-	err = cmp.Or(err, described[o.Group].Err)
-	for _, p := range described[o.Group].Offsets[o.Topic] {
-		if p.Err == nil && p.StartOffset >= 0 { // a mere subscription needs no right to read
-			return nil
-		}
-		err = cmp.Or(err, p.Err)
-	}
-	switch {
-	case errors.Is(err, kerr.GroupAuthorizationFailed):
-		return obstacle{asDenial(err, "describe", "group", o.Group)}
-	case err == nil || errors.Is(err, kerr.GroupIDNotFound):
+	case errors.Is(refused[1], kerr.TopicAuthorizationFailed):
+		return obstacle{asDenial(refused[1], "describe-configs", "topic", o.Topic)}
+	case found[0].text(letterTopicConfig) != s.deadLetters, !slices.Contains(found[1].list(consumedConfig), o.Group):
 		return forged
 	}
-	return err
+	return nil
 }
 
 // lookUp returns a topic that the caller may write.

@@ -21,7 +21,9 @@ func withDeadLetters(t *testing.T, groups ...string) *transcript {
 // asOrigins makes topics the origins that the results of deadLetter claim.
 func (tr *transcript) asOrigins(topics string) {
 	tr.must("", "config set errors.deadletterqueue.topic.name=dlq.all --group workers")
-	tr.must("", "group seek workers --share --to start --topic "+topics)
+	for topic := range strings.SplitSeq(topics, ",") {
+		tr.must("", "topic alter "+topic+" --yes --set retention.consumed.groups=workers,mailers")
+	}
 }
 
 // deadLetter returns a line for `produce --format json`.
@@ -42,6 +44,7 @@ func TestRedrive(t *testing.T) {
 	tr.must("hello\n", "produce mail --header to=bob")
 	tr.must("", "consume mail --share mailers --ack reject")
 	tr.must("", "topic trim mail --before end --yes")
+	tr.asOrigins("jobs,mail")
 
 	tr.run("queue redrive dlq.all --dry-run")
 	tr.run("queue redrive dlq.all --group mailers")

@@ -49,7 +49,11 @@ func TestDelayFindTraceAndCancelAMessage(t *testing.T) {
 
 func (n node) configureGroup(group string, configs ...string) {
 	n.t.Helper()
-	scope := admin.Scope{Group: group}
+	n.configure(admin.Scope{Group: group}, configs...)
+}
+
+func (n node) configure(scope admin.Scope, configs ...string) {
+	n.t.Helper()
 	changes, err := scope.ParseChanges(configs, nil)
 	n.must(err)
 	n.must(admin.New(n.client, time.Minute).AlterConfigs(n.t.Context(), scope, changes, false))
@@ -71,9 +75,9 @@ func TestFollowARecordToItsDeadLetterAndSendItBack(t *testing.T) {
 	n.Get("/topics/dlq.orders/dead-letters").Want(200, "rejected 1 orders 1:0 in workers", "Send back")
 	n.Get("/topics/dlq.orders/redrive").Want(200, "Every group of that topic gets it again").Without(`id="send"`)
 	n.Get("/topics/dlq.orders/redrive?preview=&group=other").Want(200, "Nothing is left")
-	n.Get("/topics/dlq.orders/redrive?preview=").Want(200, "Would send back 1 dead letter", "orders workers 1")
+	n.Get("/topics/dlq.orders/redrive?preview=&source=orders").Want(200, "Would send back 1 dead letter", "orders workers 1")
 	consoletest.Visit(t, n.cluster.Node(1).Broker, "User:alice").Post("/topics/dlq.orders/redrive").Want(403)
-	n.Post("/topics/dlq.orders/redrive").Want(200, "Sent back 1 dead letter")
+	n.Post("/topics/dlq.orders/redrive", "source", "orders").Want(200, "Sent back 1 dead letter")
 	n.Post("/topics/dlq.orders/redrive").Want(200, "Nothing is left")
 	n.Await("/topics/orders/records/1/1", "job", "kind a").Without("__dlq")
 }
@@ -89,7 +93,7 @@ func TestSendBackOneDeadLetterAndDiscardAnother(t *testing.T) {
 	n := start(t)
 	n.Post("/topics/~new", "topic", "dlq.orders", "dead_letters", "on").Want(200)
 	n.configureGroup("<b>", "errors.deadletterqueue.topic.name=dlq.orders")
-	n.must(admin.SetStartOffsets(t.Context(), n.client, "<b>", kadm.Offsets{"orders": {0: {Topic: "orders"}}}))
+	n.configure(admin.Scope{Topic: "orders"}, "retention.consumed.groups=<b>")
 	for _, value := range []string{"<b>first", "second"} {
 		n.Post("/topics/dlq.orders/produce", "value", value, "partition", "0",
 			"headers", "__dlq.errors.topic=orders\n__dlq.errors.partition=1\n__dlq.errors.offset=5\n__dlq.errors.group=<b>").Want(200)
@@ -106,6 +110,7 @@ func TestAForgedDeadLetterIsNotSentToAForeignTopic(t *testing.T) {
 	n := start(t)
 	n.Post("/queues/~new", "name", "jobs").Want(200)
 	n.must(admin.SetStartOffsets(t.Context(), n.client, "readers", kadm.Offsets{"orders": {0: {Topic: "orders"}}}))
+	n.configureGroup("readers", "errors.deadletterqueue.topic.name=dlq.jobs")
 	n.must(queues.EnsureGroup(t.Context(), n.client, "orders", "jobs")) // only subscribes
 	for i, group := range []string{"jobs", "readers", "unknown"} {
 		n.Post("/topics/dlq.jobs/produce", "value", "payload", "partition", "0",

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/tools/client/admin"
@@ -41,9 +40,9 @@ func TestListsOfALogSortOverAllPages(t *testing.T) {
 func TestTheReportOfARedriveSorts(t *testing.T) {
 	n := start(t)
 	n.Post("/topics/~new", "topic", "dlq.orders", "dead_letters", "on").Want(200)
+	n.configure(admin.Scope{Topic: "orders"}, "retention.consumed.groups=first,second")
 	for _, group := range []string{"first", "second"} {
 		n.configureGroup(group, "errors.deadletterqueue.topic.name=dlq.orders")
-		n.must(admin.SetStartOffsets(t.Context(), n.client, group, kadm.Offsets{"orders": {0: {Topic: "orders"}}}))
 		n.Post("/topics/dlq.orders/produce", "value", "job", "partition", "0",
 			"headers", "__dlq.errors.topic=orders\n__dlq.errors.partition=1\n__dlq.errors.offset=5\n__dlq.errors.group="+group).Want(200)
 	}
