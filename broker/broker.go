@@ -159,7 +159,7 @@ func newBroker(o *Options) *Broker {
 	b.httpRouter = &gateway.Router{Budget: gateway.NewBudget(httpConnections())}
 	b.gateway = gateway.New(gateway.Options{
 		Seed: b.httpRouter.Seed, Dial: b.httpRouter.Dial, NewClients: o.Web.NewClients,
-		Unready: b.unready, AnyOffline: b.httpRouter.AnyOffline, Listeners: b.httpRouter.ClientListeners, RegistryURL: b.registryURL,
+		Unready: b.unreadyFor, AnyOffline: b.httpRouter.AnyOffline, Listeners: b.httpRouter.ClientListeners, RegistryURL: b.registryURL,
 	})
 	b.clock = clock.New(clock.Options{Dirs: o.Config.LogDirs, Offset: o.ClockOffset, Logger: o.Logger})
 	b.memory = memory.NewBudget(o.Config, o.Memory)
@@ -292,8 +292,10 @@ func (b *Broker) startSecurity(ctx context.Context) (err error) {
 	b.logins, err = security.NewLogins(b.config, b.clock, b.audit, b.badRequests, b.log)
 	earlier = errors.Join(earlier, err)
 	b.nodes, err = nodeauth.New(b.running, nodeauth.Options{
-		Config: b.config, TLS: b.tls.Of, SASL: b.logins.Authenticator, Authorizer: b.authorizer, Audit: b.audit, Logger: b.log,
+		Config: b.config, TLS: b.tls.Of, SASL: b.logins.Authenticator, Limiter: b.logins.Limiter,
+		Authorizer: b.authorizer, Audit: b.audit, Logger: b.log,
 	})
+	b.logins.IsOwnUser = b.nodes.IsOwnUser
 	return errors.Join(earlier, err)
 }
 

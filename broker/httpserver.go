@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/tls"
 	"errors"
@@ -10,12 +11,14 @@ import (
 	"syscall"
 	"time"
 
+	"millrace/broker/admin"
 	"millrace/broker/config"
 	"millrace/broker/http"
 	"millrace/broker/http/gateway"
 	"millrace/broker/http/login"
 	"millrace/broker/http/proxy"
 	"millrace/broker/metrics"
+	"millrace/broker/metrics/condition"
 	"millrace/broker/security"
 	"millrace/net/server"
 )
@@ -48,6 +51,7 @@ func (b *Broker) openHTTP() (secure *tls.Config, err error) {
 	b.http, err = http.Start(http.Options{
 		Addr: b.config.HTTPAddr, Remote: !b.config.HTTPLoopback(), TLS: secure, MaxConnections: httpConnections(), Logger: b.log,
 		RequiresLogin: b.config.HTTPRequiresLogin(), Starting: b.startup.Describe, Proxy: b.httpProxy(),
+		Logins: login.Options{Report: b.logins.ReportHTTP},
 	})
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return secure, nil // serveHTTP tries again; if this node already runs, an earlier step says so more clearly
@@ -60,13 +64,15 @@ func (b *Broker) serveHTTP(version string, web Web, secure *tls.Config) error {
 	if b.config.HTTPAddr == "" && b.config.Registry().Listener == "" {
 		return nil
 	}
-	callers := security.HTTP{Config: b.config, TLS: b.tls, Logins: b.logins, Authorizer: b.authorizer, IsOwnUser: b.nodes.IsOwnUser}
+	callers := security.HTTP{Config: b.config, TLS: b.tls, Logins: b.logins, Authorizer: b.authorizer}
+	callers.EnforcesACLs = func() bool { return b.meta.Image().EnforcesACLs() }
 	o := http.Options{
 		TLS:            secure,
 		Logger:         b.log,
 		Gateway:        b.gateway,
 		RequiresLogin:  b.config.HTTPRequiresLogin(),
 		Logins:         callers.LoginOptions(),
+		Proxy:          b.httpProxy(),
 		KnownHost:      callers.KnownHost,
 		MaxConnections: httpConnections(),
 	}
@@ -78,7 +84,6 @@ func (b *Broker) serveHTTP(version string, web Web, secure *tls.Config) error {
 	o.Live, o.Ready, o.InSync = b.dirs.Live, b.checkReady, b.checkInSync
 	o.Node, o.RecentLog = b.identity(version), b.recentLog.Lines
 	o.MayAdminister, o.WriteLogin = callers.MayAdminister, web.WriteLogin
-	o.Proxy = b.httpProxy()
 	o.Logins.Cluster = &login.Cluster{Metadata: b.meta, Change: b.client.ChangeHTTPSession, Credential: callers.Credentials(), Running: b.running, Logger: b.log}
 	provider, err := callers.Provider(http.CallbackPath)
 	if err != nil {
@@ -86,7 +91,7 @@ func (b *Broker) serveHTTP(version string, web Web, secure *tls.Config) error {
 	}
 	o.Provider = provider
 	if b.config.HTTPAdmitsVisitors() {
-		o.VisitorPassword, o.VisitorRefused = rand.Text(), callers.VisitorRefused
+		o.VisitorPassword = rand.Text()
 	}
 	node := WebNode{Logger: b.log, Version: version, ID: b.config.NodeID, ClusterID: b.clusterID}
 	if b.config.HTTPServesAPI() && web.API != nil {
@@ -113,6 +118,15 @@ func (b *Broker) serveHTTP(version string, web Web, secure *tls.Config) error {
 
 func (b *Broker) httpProxy() proxy.Options {
 	return proxy.Options{URL: b.config.HTTPPublicURL(), Trusted: b.config.HTTPTrustedProxies()}
+}
+
+// unreadyFor tells an HTTP caller what DescribeCluster would. A message that the caller may not see is replaced with its kind.
+func (b *Broker) unreadyFor(id gateway.Identity) condition.List {
+	l := admin.VisibleReport(b.conditionReport, condition.Readiness, b.authorizer.Describable(id.Client())).Conditions
+	for i, c := range l {
+		l[i].Message = cmp.Or(c.Message, "its condition is "+string(c.Kind))
+	}
+	return l
 }
 
 func (b *Broker) gatewayMetrics() []metrics.Metric {

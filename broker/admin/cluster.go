@@ -71,13 +71,14 @@ func (a *Admin) DescribeClusterWithConditions(
 	return func(c server.Client, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
 		resp := a.DescribeCluster(c, req)
 		if scope, asked := condition.Asked(req); asked {
-			condition.Attach(resp, visibleReport(report, scope, authorizer.Describable(c)))
+			condition.Attach(resp, VisibleReport(report, scope, authorizer.Describable(c)))
 		}
 		return resp
 	}
 }
 
-func visibleReport(report func(condition.Scope) condition.Report, scope condition.Scope, mayDescribe func(kmsg.ACLResourceType, string) bool) condition.Report {
+// VisibleReport returns the part of a report that a client may see.
+func VisibleReport(report func(condition.Scope) condition.Report, scope condition.Scope, mayDescribe func(kmsg.ACLResourceType, string) bool) condition.Report {
 	if !mayDescribe(kmsg.ACLResourceTypeCluster, auth.ClusterName) {
 		r := report(condition.Readiness)
 		for i, x := range r.Conditions {

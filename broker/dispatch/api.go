@@ -124,8 +124,7 @@ func (a *API) ForBrokers(other *API) *API {
 // forward, so a cluster can enforce ACLs although its controllers have no authorizer. The controller listener would then be
 // a way around the ACLs.
 func (d *Dispatcher) GuardUnenforcedACLs(table []*API, settings config.Authorization, image func() *meta.Image, log *slog.Logger) {
-	settings.Enabled = true
-	onlySuperUsers := access.NewGuard(auth.New(settings, d.Audit), image) // its authorizer never loads the ACLs
+	onlySuperUsers := access.NewGuard(auth.OnlySuperUsers(settings, d.Audit), image)
 	for _, a := range table {
 		handle := a.Control
 		a.Control = func(r *server.Request, req kmsg.Request, reply func(kmsg.Response)) {

@@ -98,7 +98,7 @@ func (g *loginGate) verify(r *server.Request) {
 		}
 		message = req.(*kmsg.SASLAuthenticateRequest).SASLAuthBytes
 	}
-	ctx, cancel := context.WithCancel(sasl.WithSource(context.Background(), r.Client().Host))
+	ctx, cancel := context.WithCancel(sasl.FromClient(context.Background(), r.Conn.RemoteAddr().Addr()))
 	forget := r.Conn.OnClose(cancel)
 	go func() {
 		outcome := g.session.Verify(ctx, message)

@@ -44,13 +44,13 @@ type application struct {
 
 // mountApplications adds the API and the console to mux, unless they are switched off. It returns the classes of their requests.
 func mountApplications(mux *http.ServeMux, o *Options, metrics *requestMetrics) (classes []*limits.Class) {
-	mount := func(a *application, patterns ...string) {
+	mount := func(a *application) {
 		a.opts, a.metrics = o, metrics
 		metrics.watch(a.name, a.class)
 		if !a.public {
 			classes = append(classes, a.class)
 		}
-		for _, p := range patterns {
+		for _, p := range Paths[a.name] {
 			mux.Handle(p, a)
 		}
 	}
@@ -58,20 +58,19 @@ func mountApplications(mux *http.ServeMux, o *Options, metrics *requestMetrics) 
 		mux.Handle("/v1/", http.NotFoundHandler())
 	} else {
 		class := limits.NewClass(32, 64, 16<<20).WithPolls(maxPolls(o.MaxConnections))
-		mount(&application{name: "api", handler: sync.OnceValue(o.API), class: class, refuse: refuseAsJSON}, "/v1/")
+		mount(&application{name: "api", handler: sync.OnceValue(o.API), class: class, refuse: refuseAsJSON})
 	}
 	if o.Console == nil {
 		return classes
 	}
 	console := sync.OnceValue(o.Console)
-	mount(&application{name: "console", handler: console, class: limits.NewClass(16, 32, 2<<20), refuse: refuseAsPage}, "/")
+	mount(&application{name: "console", handler: console, class: limits.NewClass(16, 32, 2<<20), refuse: refuseAsPage})
 	// Anybody can request these, so they have limits of their own.
 	public := sync.OnceValue(func() http.Handler { return loginForm{o}.routes(console()) })
-	mount(&application{name: "public", handler: public, class: limits.NewClass(16, 0, 64<<10), refuse: refuseAsText, public: true},
-		"/static/", loginPath, logoutPath)
+	mount(&application{name: "public", handler: public, class: limits.NewClass(16, 0, 64<<10), refuse: refuseAsText, public: true})
 	if o.Provider != nil { // with limits of their own too, so that a slow provider does not hold up the form
 		routes := sync.OnceValue(loginForm{o}.providerRoutes)
-		mount(&application{name: "oidc", handler: routes, class: limits.NewClass(16, 0, 0), refuse: refuseAsText, public: true}, providerPath, CallbackPath)
+		mount(&application{name: "oidc", handler: routes, class: limits.NewClass(16, 0, 0), refuse: refuseAsText, public: true})
 	}
 	return classes
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"millrace/broker/http/gateway"
+	"millrace/net/sasl"
 )
 
 // withApplications completes o with an API and a console that both are h.
@@ -21,7 +22,7 @@ func withApplications(o Options, h http.HandlerFunc) Options {
 		http.Error(w, page.Error, status)
 	}
 	if o.Logins.Check == nil {
-		o.Logins = testLogins
+		o.Logins = testLogins()
 	}
 	return o
 }
@@ -97,9 +98,13 @@ func TestWithoutAuthenticationOnlyThisMachineIsServed(t *testing.T) {
 
 func TestOtherMachinesLogInWithTheGeneratedPassword(t *testing.T) {
 	var refused []string
-	s := newSite(t, Options{Remote: true, VisitorPassword: "generated", VisitorRefused: func(from netip.Addr, user string) {
-		refused = append(refused, user+" at "+from.String())
-	}})
+	logins := testLogins()
+	logins.Report = func(from netip.Addr, _ string, err error) {
+		if err != nil {
+			refused = append(refused, err.(*sasl.Failure).User+" at "+from.String())
+		}
+	}
+	s := newSite(t, Options{Remote: true, VisitorPassword: "generated", Logins: logins})
 	login := s.do(elsewhere, "POST http://localhost/login username=admin&password=generated")
 	session := "Cookie: " + strings.Split(login.Header().Get("Set-Cookie"), ";")[0]
 	s.check(t, []exchange{

@@ -2,13 +2,15 @@ package http
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
+	"net"
 	"net/http"
-	"net/netip"
 
 	"millrace/broker/http/gateway"
 	"millrace/broker/http/login"
 	"millrace/broker/http/proxy"
+	"millrace/net/server"
 )
 
 var (
@@ -21,11 +23,20 @@ var (
 // newLogins returns a login.Service whose checks end the process if they panic.
 func newLogins(o login.Options) *login.Service {
 	check := o.Check
-	o.Check = func(ctx context.Context, from netip.Addr, secret login.Secret) (l login.Login, err error) {
-		runUnrecovered(func() { l, err = check(ctx, from, secret) })
+	o.Check = func(ctx context.Context, secret login.Secret) (l login.Login, err error) {
+		runUnrecovered(func() { l, err = check(ctx, secret) })
 		return l, err
 	}
 	return login.New(o)
+}
+
+// reportBadCertificate implements http.Server.ConnState. net/http only logs a failed handshake.
+func (o Options) reportBadCertificate(nc net.Conn, state http.ConnState) {
+	if secure, ok := nc.(*tls.Conn); ok && state == http.StateClosed {
+		if err, bad := errors.AsType[*tls.CertificateVerificationError](secure.Handshake()); bad { // it repeats its first result
+			o.Logins.Report(nc.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap(), server.MutualTLS, err)
+		}
+	}
 }
 
 // administrative restricts a handler to the clients that Options.MayAdminister accepts. If trustLocal is set, clients on

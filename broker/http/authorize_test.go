@@ -14,19 +14,24 @@ import (
 	"millrace/broker/http/gateway"
 	"millrace/broker/http/login"
 	"millrace/broker/http/proxy"
+	"millrace/net/sasl"
 	"millrace/net/server"
 )
 
 // testLogins accepts the password "right" of any user, and the token "valid" as admin.
-var testLogins = login.Options{Check: func(_ context.Context, _ netip.Addr, s login.Secret) (login.Login, error) {
+func testLogins() login.Options {
+	return login.Options{Check: checkTestLogin, Limiter: sasl.NewLimiter(), Report: func(netip.Addr, string, error) {}}
+}
+
+func checkTestLogin(_ context.Context, s login.Secret) (login.Login, error) {
 	if s.Password != "right" && s.Token != "valid" {
 		return login.Login{}, errors.New("wrong")
 	}
 	return login.Login{Principal: server.Principal{Name: server.UserType + cmp.Or(s.User, "admin"), Mechanism: "PLAIN"}}, nil
-}}
+}
 
 func TestProfilesNeedCredentialsFromAnotherMachine(t *testing.T) {
-	h, err := handler(Options{Remote: true, Logins: testLogins, MayAdminister: func(id gateway.Identity) bool { return id.Principal.User() == "admin" }})
+	h, err := handler(Options{Remote: true, Logins: testLogins(), MayAdminister: func(id gateway.Identity) bool { return id.Principal.User() == "admin" }})
 	if err != nil {
 		t.Fatal(err)
 	}

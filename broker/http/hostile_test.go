@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"net/netip"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -42,7 +41,7 @@ func waitingSite(t *testing.T, logins login.Options) site {
 
 func TestOneUserCannotTakeAllRequestsAndStreams(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, started := waitingSite(t, testLogins), time.Now()
+		s, started := waitingSite(t, testLogins()), time.Now()
 		var all sync.WaitGroup
 		flood := func(request string) {
 			for range 100 {
@@ -72,9 +71,11 @@ func TestOneUserCannotTakeAllRequestsAndStreams(t *testing.T) {
 func TestAStreamEndsWithItsLogin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var revoked atomic.Bool
-		s := waitingSite(t, login.Options{Check: func(context.Context, netip.Addr, login.Secret) (login.Login, error) {
+		logins := testLogins()
+		logins.Check = func(context.Context, login.Secret) (login.Login, error) {
 			return login.Login{Revoked: revoked.Load}, nil
-		}})
+		}
+		s := waitingSite(t, logins)
 		started := time.Now()
 		time.AfterFunc(time.Minute, func() { revoked.Store(true) })
 		s.do(here, "GET http://alice:right@localhost/v1/stream")

@@ -18,7 +18,8 @@ func registryRouter(o *Options, metrics *requestMetrics) *router {
 	if o.Remote {
 		o.KnownHost = func(string) bool { return true }
 	}
-	return &router{Handler: a, classes: []*limits.Class{a.class}}
+	o.Proxy.URL = nil // it is the console's
+	return &router{Handler: o.Proxy.Handler(a), classes: []*limits.Class{a.class}}
 }
 
 func refuseAsRegistry(w http.ResponseWriter, _ *http.Request, err error) {

@@ -75,10 +75,9 @@ type Options struct {
 	// RequiresLogin makes the API and the console serve any client with a login, instead of any client on this machine.
 	RequiresLogin bool
 	// VisitorPassword, if not empty, lets other machines log in as VisitorUser at a node without authentication, also
-	// without TLS. They get the rights of an anonymous client. It replaces Logins.
+	// without TLS. They get the rights of an anonymous client. It replaces the checks of Logins.
 	VisitorPassword string
-	VisitorRefused  func(from netip.Addr, user string) // reports a failed login; required with VisitorPassword
-	KnownHost       func(name string) bool             // reports whether a DNS name is one of this node's; may be nil
+	KnownHost       func(name string) bool // reports whether a DNS name is one of this node's; may be nil
 
 	logins *login.Service
 }
@@ -121,6 +120,7 @@ func Start(o Options) (*Server, error) {
 		Handler:           http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.router.Load().ServeHTTP(w, r) }),
 		BaseContext:       func(net.Listener) context.Context { return ctx },
 		ConnContext:       withConn,
+		ConnState:         o.reportBadCertificate,
 		ReadHeaderTimeout: readTimeout,
 		ReadTimeout:       readTimeout,
 		IdleTimeout:       idleTimeout,
@@ -208,6 +208,16 @@ func isLoopback(host string) bool {
 	return host == "localhost" || err == nil && a.Unmap().IsLoopback()
 }
 
+// Paths lists all patterns of the port, by the handler that decides who may use them.
+var Paths = map[string][]string{
+	"api":     {"/v1/"},
+	"console": {"/"},
+	"public":  {"/static/", loginPath, logoutPath},
+	"oidc":    {providerPath, CallbackPath},
+	"node":    {"/metrics", "/metrics/", "/debug/"},
+	"health":  {"/healthz", "/readyz", "/readyz/in-sync"},
+}
+
 // router serves all paths.
 type router struct {
 	http.Handler
@@ -239,10 +249,10 @@ func handler(o Options) (*router, error) {
 	mountDebug(mux, o)
 	root := http.NewServeMux()
 	// Each path has a limit of its own, so that slow readers of one cannot fail the health checks.
-	for _, path := range []string{"/metrics", "/metrics/", "/debug/"} {
+	for _, path := range Paths["node"] {
 		root.Handle(path, notPublic(guard(keepingOpen(mux), o.Remote)))
 	}
-	for _, path := range []string{"/healthz", "/readyz", "/readyz/in-sync"} {
+	for _, path := range Paths["health"] {
 		root.Handle(path, guard(keepingOpen(mux), o.Remote))
 	}
 	return &router{o.Proxy.Handler(root), mountApplications(root, &o, newRequestMetrics(reg))}, nil

@@ -3,10 +3,9 @@ package http
 import (
 	"context"
 	"crypto/subtle"
-	"crypto/tls"
-	"net/netip"
 
 	"millrace/broker/http/login"
+	"millrace/net/sasl"
 	"millrace/net/server"
 )
 
@@ -16,12 +15,10 @@ const VisitorUser = "admin"
 // visitorLogins accepts only VisitorUser with Options.VisitorPassword.
 func visitorLogins(o Options) login.Options {
 	return login.Options{
-		FailureDelay: o.Logins.FailureDelay, AllowsPlaintext: true,
-		Certificate: func(tls.ConnectionState) (server.Principal, bool) { return server.Principal{}, false },
-		Check: func(_ context.Context, from netip.Addr, s login.Secret) (login.Login, error) {
+		Limiter: o.Logins.Limiter, Report: o.Logins.Report, FailureDelay: o.Logins.FailureDelay, SessionChanged: o.Logins.SessionChanged,
+		Check: func(_ context.Context, s login.Secret) (login.Login, error) {
 			if s.User != VisitorUser || subtle.ConstantTimeCompare([]byte(s.Password), []byte(o.VisitorPassword)) != 1 {
-				o.VisitorRefused(from, s.User)
-				return login.Login{}, login.ErrInvalid
+				return login.Login{}, &sasl.Failure{User: s.User, Reason: "not the user and password that the node has printed at its start"}
 			}
 			return login.Login{Principal: server.Anonymous}, nil
 		},

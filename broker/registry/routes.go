@@ -112,6 +112,14 @@ var routes = []route{
 	on("GET /v1/metadata/version", unchecked, "", func(r *request) (any, error) { return map[string]string{"version": r.opts.Version}, nil }),
 }
 
+// Routes returns the method and the path of each operation, for tests that must cover all of them.
+func Routes() (patterns []string) {
+	for _, x := range routes {
+		patterns = append(patterns, x.method+" /"+strings.Join(x.path, "/"))
+	}
+	return patterns
+}
+
 func (x *route) matches(path []string) bool {
 	if len(path) != len(x.path) {
 		return false

@@ -15,6 +15,9 @@
 //     lock. It reports denials to the audit log.
 //  4. A connection from another node is authenticated in the handshake of net/peer, and authorized once by nodeauth.
 //
+// Each kind of credential becomes a principal in one function, whichever way it arrives: a password or a token in package
+// sasl, and a certificate in server.CertifiedPrincipal. TestEveryWayIn of tools/web compares the ways, and fails if one is missing.
+//
 // Users, ACLs, roles, delegation tokens and quotas are records in the metadata log.
 //
 // # Start and goroutines

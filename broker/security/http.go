@@ -2,7 +2,6 @@ package security
 
 import (
 	"context"
-	"crypto/tls"
 	"net/netip"
 	"slices"
 	"strings"
@@ -23,48 +22,52 @@ type HTTP struct {
 	TLS        *TLS
 	Logins     *Logins
 	Authorizer *auth.Authorizer // may be nil
-	// IsOwnUser reports whether this node has a user name at other nodes.
-	IsOwnUser func(user string) bool
+	// EnforcesACLs reports whether the cluster does, even if this node has no Authorizer.
+	EnforcesACLs func() bool
 }
 
 // LoginOptions returns how the HTTP server checks credentials.
 func (h HTTP) LoginOptions() login.Options {
 	return login.Options{
-		Check: h.logIn, FailureDelay: h.Config.FailedLoginDelay(), SessionChanged: h.auditSession,
-		Certificate: func(state tls.ConnectionState) (server.Principal, bool) {
-			name, err := h.TLS.Of(config.HTTPListener).Principal(state)
-			return server.Principal{Name: server.UserType + name, Mechanism: server.MutualTLS}, err == nil && name != ""
-		},
+		Check: h.logIn, Limiter: h.Logins.Limiter, TLS: h.TLS.Of(config.HTTPListener),
+		Report: h.Logins.ReportHTTP, FailureDelay: h.Logins.FailureDelay, SessionChanged: h.auditSession,
 	}
 }
 
-func httpClient(id gateway.Identity) server.Client {
-	return server.Client{Host: id.Host.String(), Listener: &server.Listener{Name: config.HTTPListener}, Principal: id.Principal}
+// ReportHTTP reports a login at the HTTP port or the registry's. err is nil if it has succeeded.
+func (l *Logins) ReportHTTP(from netip.Addr, mechanism string, err error) {
+	if err == nil {
+		l.count(config.HTTPListener, mechanism, loginSucceeded)
+		return
+	}
+	l.Failed(gateway.Identity{Principal: server.Anonymous, Host: from}.Client(), mechanism, err)
 }
 
 // MayAdminister reports whether a caller may use the administrative endpoints, which needs Alter on the cluster.
 func (h HTTP) MayAdminister(id gateway.Identity) bool {
-	return h.Authorizer.Allowed(httpClient(id), kmsg.ACLOperationAlter, kmsg.ACLResourceTypeCluster, auth.ClusterName)
+	authorizer := h.Authorizer
+	if !authorizer.Enabled() && !h.Config.Cluster.IsBroker && h.EnforcesACLs() {
+		authorizer = auth.OnlySuperUsers(h.Config.Authorization, h.Logins.audit)
+	}
+	return authorizer.Allowed(id.Client(), kmsg.ACLOperationAlter, kmsg.ACLResourceTypeCluster, auth.ClusterName)
 }
 
-func (h HTTP) logIn(ctx context.Context, from netip.Addr, secret login.Secret) (login.Login, error) {
-	mechanism, revoked := sasl.OAuthBearer, func() bool { return false }
+func (h HTTP) logIn(ctx context.Context, secret login.Secret) (login.Login, error) {
+	var revoked func() bool
 	if secret.Token == "" {
-		mechanism, revoked = sasl.Plain, h.Logins.credentials.watch(secret.User) // before the check, so that no change is missed
+		revoked = h.Logins.credentials.watch(secret.User) // before the check, so that no change is missed
 	}
 	l, err := h.check(ctx, secret)
 	if err != nil {
-		h.Logins.Failed(httpClient(gateway.Identity{Principal: server.Anonymous, Host: from}), mechanism, err)
 		return login.Login{}, err
 	}
-	h.Logins.count(config.HTTPListener, mechanism, loginSucceeded)
 	return login.Login{Principal: l.Principal, Expires: l.Expires, Revoked: revoked}, nil
 }
 
 // check accepts the passwords and tokens that a listener for clients accepts. Unsigned tokens are the exception,
 // because their listener may be protected only by its address.
 func (h HTTP) check(ctx context.Context, secret login.Secret) (l *sasl.Login, err error) {
-	ofNode, borrowed := h.refuseNode(secret.User), h.Logins.http.borrowed
+	ofNode, borrowed := h.Logins.refuseNode(secret.User), h.Logins.http.borrowed
 	err = &sasl.Failure{User: secret.User, Reason: "no listener has SASL"}
 	for _, name := range h.Logins.http.listeners {
 		switch a := h.Logins.Authenticator(name); {
@@ -81,20 +84,11 @@ func (h HTTP) check(ctx context.Context, secret login.Secret) (l *sasl.Login, er
 			break
 		}
 	}
-	if err == nil && borrowed {
-		err = h.refuseNode(l.Principal.User()) // that of a token
-	}
 	return l, err
 }
 
 func usesPassword(mechanism string) bool {
 	return mechanism == sasl.Plain || mechanism == sasl.ScramSHA256 || mechanism == sasl.ScramSHA512
-}
-
-// VisitorRefused logs, counts and audits a failed login with the generated password like any other.
-func (h HTTP) VisitorRefused(from netip.Addr, user string) {
-	failure := &sasl.Failure{User: user, Reason: "not the user and password that the node has printed at its start"}
-	h.Logins.Failed(httpClient(gateway.Identity{Principal: server.Anonymous, Host: from}), sasl.Plain, failure)
 }
 
 // KnownHost reports whether a DNS name is one of this node's.

@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"slices"
 
-	"millrace/broker/config"
 	"millrace/broker/http/gateway"
 	"millrace/broker/http/oidc"
 	"millrace/broker/security/audit"
@@ -46,7 +45,7 @@ func (h HTTP) Credentials() func(server.Principal) string {
 }
 
 func (h HTTP) auditSession(p server.Principal, from netip.Addr, operation, session string) {
-	client := httpClient(gateway.Identity{Principal: p, Host: from})
+	client := gateway.Identity{Principal: p, Host: from}.Client()
 	h.Logins.audit.Changed(client, operation, []audit.Resource{{Type: "session", Name: session, Outcome: audit.Success}})
 }
 
@@ -56,15 +55,9 @@ func (h HTTP) Provider(callbackPath string) (*oidc.Provider, error) {
 		return nil, nil
 	}
 	c := h.Config.OIDC()
+	c.Token.CheckUser = h.Logins.refuseNode
 	return oidc.New(oidc.Options{
 		ClientID: c.ClientID, ClientSecret: c.ClientSecret, Scopes: c.Scopes, Token: c.Token, Logger: h.Logins.log,
-		RedirectURL: h.Config.HTTPPublicURL().String() + callbackPath, CheckUser: h.refuseNode,
-		Checked: func(from netip.Addr, err error) {
-			if err == nil {
-				h.Logins.count(config.HTTPListener, oidc.Mechanism, loginSucceeded)
-			} else {
-				h.Logins.Failed(httpClient(gateway.Identity{Principal: server.Anonymous, Host: from}), oidc.Mechanism, err)
-			}
-		},
+		RedirectURL: h.Config.HTTPPublicURL().String() + callbackPath, Report: h.Logins.ReportHTTP,
 	})
 }

@@ -38,8 +38,8 @@ func newHTTPUsers(cfg *config.Broker) httpUsers {
 }
 
 // refuseNode returns a *sasl.Failure if a name is one that nodes have. Nodes that do not log in are anonymous.
-func (h HTTP) refuseNode(user string) error {
-	if h.IsOwnUser(user) || h.Logins.http.ofNodes[user] || server.UserType+user == server.Anonymous.Name {
+func (l *Logins) refuseNode(user string) error {
+	if l.IsOwnUser(user) || l.http.ofNodes[user] || server.UserType+user == server.Anonymous.Name {
 		return &sasl.Failure{User: user, Reason: "the name is reserved for the cluster's nodes"}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
+	"strings"
 	"time"
 
 	"millrace/net/fair"
@@ -32,6 +33,7 @@ type Options struct {
 	Credentials CredentialStore          // for SCRAM and PLAIN; nil means that there are none
 	OAuth       *OAuthOptions            // required for OAUTHBEARER
 	Kerberos    *KerberosOptions         // required for GSSAPI
+	Limiter     *Limiter                 // nil means that the Authenticator has its own
 	MaxSession  map[string]time.Duration // by mechanism; 0 means that a session lasts as long as its credential
 }
 
@@ -48,6 +50,9 @@ type Authenticator struct {
 func NewAuthenticator(o Options) (*Authenticator, error) {
 	if o.Credentials == nil {
 		o.Credentials = NewUserList(nil)
+	}
+	if o.Limiter == nil {
+		o.Limiter = NewLimiter()
 	}
 	a := &Authenticator{o: o, slots: newCPUSlots(int64(max(1, runtime.GOMAXPROCS(0)/4)))}
 	for _, m := range o.Mechanisms {
@@ -117,6 +122,14 @@ type Failure struct {
 
 func (f *Failure) Error() string { return f.Reason }
 
+// Retriable reports whether a failed login may have had valid credentials. Kafka clients give up if they are told of a
+// failure, so such a connection is closed without an answer, as in Kafka. A replay cache that is full, new or
+// out of reach may refuse an honest client, and so may the Limiter.
+func Retriable(err error) bool {
+	f, ok := errors.AsType[*Failure](err)
+	return ok && (f.Reason == reasonThrottled || f.Reason == reasonCanceled || strings.HasPrefix(f.Reason, kerberos.ErrReplay.Error()))
+}
+
 // The reasons that several mechanisms share.
 const (
 	reasonMalformed     = "malformed message"
@@ -124,6 +137,7 @@ const (
 	reasonWrongPassword = "wrong password"
 	reasonOtherIdentity = "the authorization ID differs from the user"
 	reasonCanceled      = "the login was canceled"
+	reasonThrottled     = "too many logins from this address have failed; the password was not checked"
 )
 
 // cpuSlots has one unit for each expensive computation in progress.
@@ -131,18 +145,10 @@ type cpuSlots struct{ *fair.Semaphore }
 
 func newCPUSlots(n int64) cpuSlots { return cpuSlots{fair.NewSemaphore(n, n)} }
 
-type sourceKey struct{}
-
-// WithSource returns a context for the logins that come from source, such as an address. The sources take turns on the
-// processors, so a flood of logins delays only its own source.
-func WithSource(ctx context.Context, source string) context.Context {
-	return context.WithValue(ctx, sourceKey{}, source)
-}
-
 // run calls f when a slot is free. It returns false, without calling f, if ctx ends first.
 func (s cpuSlots) run(ctx context.Context, f func()) bool {
-	source, _ := ctx.Value(sourceKey{}).(string)
-	user := fair.User{Name: source}
+	from, _ := ctx.Value(sourceKey{}).(source)
+	user := from.user()
 	if s.Acquire(ctx, user, 1) != nil {
 		return false
 	}

@@ -2,7 +2,8 @@
 //
 // An Authenticator holds the mechanisms and credentials of one listener, and is safe for concurrent use. An Exchange is
 // one run of a mechanism. Its steps may derive keys or fetch an identity provider's keys, so event loops must not call
-// them. The expensive steps of one listener use at most a quarter of the cores.
+// them. The expensive steps of one listener use at most a quarter of the cores. Every password passes a Limiter,
+// and every OAuth token passes CheckBearer, also those that arrive over HTTP.
 //
 // A Session is the state machine of one connection, without I/O or clock:
 //

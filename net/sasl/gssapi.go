@@ -2,8 +2,6 @@ package sasl
 
 import (
 	"context"
-	"errors"
-	"strings"
 
 	"millrace/net/kerberos"
 )
@@ -39,11 +37,3 @@ func (x gssapiExchange) Step(ctx context.Context, message []byte) (challenge []b
 
 // Kerberos returns the acceptor of GSSAPI, or nil if that is not enabled.
 func (a *Authenticator) Kerberos() *kerberos.Acceptor { return a.kerberos }
-
-// Retriable reports whether a failed login is likely to succeed on a new connection. Clients give up if they are told
-// of a failure, so such a connection is closed without an answer, as in Kafka. A replay cache that is full, new or
-// out of reach may refuse an honest client.
-func Retriable(err error) bool {
-	f, ok := errors.AsType[*Failure](err)
-	return ok && strings.HasPrefix(f.Reason, kerberos.ErrReplay.Error())
-}

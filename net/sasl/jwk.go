@@ -76,7 +76,7 @@ func decodeMember(text string) []byte {
 func decodeNumber(text string) *big.Int { return new(big.Int).SetBytes(decodeMember(text)) }
 
 func (k jwk) rsaKey() (*rsa.PublicKey, error) {
-	const minBits, maxBits = 1024, 16384
+	const minBits, maxBits = 2048, 16384 // RFC 7518, section 3.3, sets the minimum
 	n, e := decodeNumber(k.N), decodeNumber(k.E)
 	switch {
 	case n.BitLen() < minBits || n.BitLen() > maxBits:

@@ -42,11 +42,11 @@ func withKeys(t *testing.T, keys string) (*Authenticator, *bytes.Buffer) {
 
 func TestKeysAndTokensWorkAsProvidersPublishThem(t *testing.T) {
 	url64 := base64.RawURLEncoding.EncodeToString
-	key, _ := rsa.GenerateKey(rand.Reader, 1024)
+	key, _ := rsa.GenerateKey(rand.Reader, 2048)
 	ec, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	point, _ := ec.PublicKey.Bytes()
 	plain := fmt.Sprintf(`"kty":"RSA","e":"AQAB","n":%q`, url64(key.N.Bytes()))
-	another := fmt.Sprintf(`"kty":"RSA","e":"AQAB","n":%q`, url64(bytes.Repeat([]byte{0xff}, 128)))
+	another := fmt.Sprintf(`"kty":"RSA","e":"AQAB","n":%q`, url64(bytes.Repeat([]byte{0xff}, 256)))
 	signWith := func(method jwt.SigningMethod, key any, header map[string]any) string {
 		token := jwt.NewWithClaims(method, jwt.MapClaims{
 			"sub": "alice", "aud": []string{"account", "kafka"}, "scope": []string{"a", "b"}, "exp": float64(time.Now().Unix()) + 3600.5,

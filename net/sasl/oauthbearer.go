@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -28,6 +30,8 @@ type OAuthOptions struct {
 	RolesClaim   string   // "" means that tokens carry no roles
 	ClockSkew    time.Duration
 	Logger       *slog.Logger // nil means slog.Default
+	// CheckUser, if not nil, returns a *Failure for a name that no user of the provider may have.
+	CheckUser func(user string) error
 }
 
 // maxTokenBytes bounds a token, whose JSON is decoded before its signature is checked.
@@ -97,6 +101,7 @@ type tokenValidator struct {
 }
 
 func newTokenValidator(o OAuthOptions, slots cpuSlots) (v *tokenValidator, err error) {
+	o.SubjectClaim = cmp.Or(o.SubjectClaim, "sub")
 	v = &tokenValidator{o: o, slots: slots}
 	v.algorithms = []string{jwt.SigningMethodNone.Alg()}
 	if !o.Unsigned {
@@ -115,7 +120,7 @@ func (v *tokenValidator) validate(ctx context.Context, token string) (*Login, er
 	if v.keys != nil && (errors.Is(err, errNoKey) || errors.Is(err, jwt.ErrTokenSignatureInvalid)) { // the provider may have a new key
 		claims, err = v.verify(ctx, token, true)
 	}
-	subject, _ := claim(claims, cmp.Or(v.o.SubjectClaim, "sub")).(string)
+	subject, _ := claim(claims, v.o.SubjectClaim).(string)
 	if err != nil {
 		return nil, &Failure{subject, tokenRefusal(err)}
 	}
@@ -123,12 +128,31 @@ func (v *tokenValidator) validate(ctx context.Context, token string) (*Login, er
 	if strings.TrimSpace(subject) == "" || expires == nil {
 		return nil, &Failure{Reason: "the token has no subject"}
 	}
+	if err := v.checkName(claims, subject); err != nil {
+		return nil, err
+	}
 	login := userLogin(subject, OAuthBearer)
 	login.Expires = expires.Time
 	if v.o.RolesClaim != "" {
 		login.Principal.Roles = roleNames(claim(claims, v.o.RolesClaim))
 	}
 	return login, nil
+}
+
+// checkName refuses a name that its holder may have chosen freely, such as an email address with email_verified=false, or that
+// the provider must not give. Many providers omit that flag, and some copy the address into a claim such as user_email.
+func (v *tokenValidator) checkName(claims jwt.MapClaims, name string) error {
+	verified := claim(claims, v.o.SubjectClaim+"_verified")
+	if verified == nil && strings.HasSuffix(strings.ToLower(v.o.SubjectClaim), "mail") {
+		verified = claims["email_verified"]
+	}
+	if isTrue, _ := strconv.ParseBool(fmt.Sprint(verified)); verified != nil && !isTrue {
+		return &Failure{name, "the provider has not verified the claim " + v.o.SubjectClaim}
+	}
+	if v.o.CheckUser == nil || v.o.Unsigned {
+		return nil
+	}
+	return v.o.CheckUser(name)
 }
 
 // verify returns the claims of a token, which are not to be trusted if there is an error.

@@ -36,7 +36,11 @@ func (x *scramExchange) Step(ctx context.Context, message []byte) ([]byte, *Logi
 		err := x.first(ctx, string(message))
 		return []byte(x.serverFirst), nil, err
 	}
-	serverFinal, err := x.final(string(message))
+	var serverFinal string
+	err := x.a.o.Limiter.Attempt(ctx, x.conversation.Username(), func() (err error) {
+		serverFinal, err = x.final(string(message))
+		return err
+	})
 	if err != nil {
 		return nil, nil, err
 	}

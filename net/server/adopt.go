@@ -38,6 +38,7 @@ func (s *Server) Adopt(ln *Listener, a Accepted) error {
 	c := newConn(ln, unmapped(nc.RemoteAddr().(*net.TCPAddr).AddrPort()))
 	if isTLS {
 		if err := c.beginTLSSession(encrypted, a.HandshakeBytes); err != nil {
+			s.reportRefusedHandshake(c, err)
 			return err
 		}
 		c.tls.unread = a.FirstInput

@@ -108,12 +108,12 @@ func (h *handshake) run(c *Conn) error {
 // certificate provides it.
 func (c *Conn) beginTLSSession(conn *tls.Conn, handshakeBytes int) error {
 	if ln := c.listener; !ln.requiresLogin { // otherwise the login decides who the client is
-		name, err := ln.tls.Principal(conn.ConnectionState())
+		principal, err := CertifiedPrincipal(ln.tls, conn.ConnectionState())
 		if err != nil {
 			return err
 		}
-		if name != "" {
-			c.principal.Store(&Principal{Name: UserType + name, Mechanism: MutualTLS})
+		if principal.Authenticated() {
+			c.principal.Store(&principal)
 		}
 	}
 	c.tls = &tlsSession{conn: conn, socket: conn.NetConn().(*tlsconf.Socket), handshakeBytes: handshakeBytes, received: handshakeBytes}
@@ -188,8 +188,8 @@ func (h *handshake) report(c *Conn, err error) {
 	if errors.Is(err, errLoginTimeout) {
 		s.loginTimeouts.Add(1)
 	}
-	if h.sawHello && !interrupted && s.o.HandshakeRefused != nil {
-		s.o.HandshakeRefused(Client{Host: c.host, Port: c.remote.Port(), Listener: c.listener, ConnID: c.id, Principal: Anonymous}, err)
+	if h.sawHello && !interrupted {
+		s.reportRefusedHandshake(c, err)
 	}
 	attrs := []any{"remote", c.remote, "listener", c.listener.Name, "err", err}
 	if len(h.first) > 0 && h.first[0] != recordHandshake {
@@ -199,6 +199,12 @@ func (h *handshake) report(c *Conn, err error) {
 		s.log.Warn("TLS handshake failed", attrs...)
 	} else {
 		s.log.Debug("TLS handshake failed", attrs...)
+	}
+}
+
+func (s *Server) reportRefusedHandshake(c *Conn, err error) {
+	if s.o.HandshakeRefused != nil {
+		s.o.HandshakeRefused(Client{Host: c.host, Port: c.remote.Port(), Listener: c.listener, ConnID: c.id, Principal: Anonymous}, err)
 	}
 }
 

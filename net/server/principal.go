@@ -1,8 +1,11 @@
 package server
 
 import (
+	"crypto/tls"
+
 	"millrace/net/fair"
 	"millrace/net/identity"
+	"millrace/net/tlsconf"
 )
 
 // Principal is the authenticated identity of a client.
@@ -16,6 +19,16 @@ const UserType = identity.UserType
 
 // Anonymous is the principal of a client that has not authenticated.
 var Anonymous = Principal{Name: UserType + "ANONYMOUS"}
+
+// CertifiedPrincipal returns the identity that a completed TLS handshake has proved, or else Anonymous. It fails if no mapping
+// rule gives the client's certificate a name.
+func CertifiedPrincipal(listener *tlsconf.Context, state tls.ConnectionState) (Principal, error) {
+	name, err := listener.Principal(state)
+	if err != nil || name == "" {
+		return Anonymous, err
+	}
+	return Principal{Name: UserType + name, Mechanism: MutualTLS}, nil
+}
 
 // Principal returns the client's identity, which is Anonymous until SetPrincipal. It may be called from any goroutine
 // and does not allocate.

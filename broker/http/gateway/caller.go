@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 
+	"millrace/broker/config"
 	"millrace/net/fair"
 	"millrace/net/server"
 )
@@ -20,8 +21,11 @@ type Identity struct {
 func (id Identity) Key() string { return fmt.Sprintf("%#v %v", id.Principal, id.Host) }
 
 // User returns the party whose share of the node's resources the identity uses.
-func (id Identity) User() fair.User {
-	return server.Client{Principal: id.Principal, Host: id.Host.String()}.User()
+func (id Identity) User() fair.User { return id.Client().User() }
+
+// Client returns the identity as ACLs and the audit log see it.
+func (id Identity) Client() server.Client {
+	return server.Client{Principal: id.Principal, Host: id.Host.String(), Listener: &server.Listener{Name: config.HTTPListener}}
 }
 
 // Caller is the sender of one HTTP request.

@@ -22,7 +22,7 @@ type Options struct {
 	// Dial connects as id to the broker with the given address.
 	Dial func(ctx context.Context, address string, id Identity) (net.Conn, error)
 	// Unready, AnyOffline, Listeners and RegistryURL answer the methods of Caller with those names. They must not block, and may be nil.
-	Unready     func() condition.List
+	Unready     func(Identity) condition.List
 	AnyOffline  func() bool
 	Listeners   func() []ClientListener
 	RegistryURL func() string

@@ -12,13 +12,12 @@ type ClientListener struct {
 	Addresses      map[int32]string // by broker
 }
 
-// Unready returns why the node that has received the request is not ready. It needs no rights, because /readyz tells
-// anybody the same.
+// Unready returns why the node that has received the request is not ready, with the details that the caller may see.
 func (c *Caller) Unready() condition.List {
 	if c.gateway.opts.Unready == nil {
 		return nil
 	}
-	return c.gateway.opts.Unready()
+	return c.gateway.opts.Unready(c.Identity)
 }
 
 // Listeners returns the listeners of the brokers. The one between nodes comes last.

@@ -5,8 +5,7 @@
 //  3. a client certificate.
 //
 // The broker checks passwords and tokens. This package remembers a successful check for a short time, because deriving a
-// key from a password is slow on purpose, and limits the rate of failures. It stores neither passwords nor cookies, only
-// hashes of them.
+// key from a password is slow on purpose. It stores neither passwords nor cookies, only hashes of them.
 //
 // A session is an entry of the metadata log (shared.go), so it is valid on every node and no key has to be distributed. Each
 // request compares the entry with the user's current credential. If the cluster cannot store a session, as without a quorum,

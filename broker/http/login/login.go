@@ -5,7 +5,6 @@ import (
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/http"
@@ -14,7 +13,10 @@ import (
 	"time"
 
 	"millrace/broker/http/proxy"
+	"millrace/net/fair"
+	"millrace/net/sasl"
 	"millrace/net/server"
+	"millrace/net/tlsconf"
 )
 
 const (
@@ -55,13 +57,13 @@ func (l Login) Valid() bool {
 
 // Options configures a Service.
 type Options struct {
-	// Check verifies a secret, and reports a failure to the operator. It may block.
-	Check func(context.Context, netip.Addr, Secret) (Login, error)
-	// Certificate returns the principal of a connection's client certificate, if it has one.
-	Certificate  func(tls.ConnectionState) (server.Principal, bool)
+	// Check verifies a secret. It may block.
+	Check   func(context.Context, Secret) (Login, error)
+	Limiter *sasl.Limiter
+	TLS     *tlsconf.Context // names the holders of client certificates; nil if those do not log in
+	// Report tells the operator of a login. err is nil if it has succeeded.
+	Report       func(from netip.Addr, mechanism string, err error)
 	FailureDelay time.Duration
-	// AllowsPlaintext accepts secrets that others may have read on the network.
-	AllowsPlaintext bool
 	// Cluster, if not nil, makes sessions valid on every node.
 	Cluster *Cluster
 	// SessionChanged, if not nil, reports a login or a logout. session names the session, and is no secret.
@@ -73,13 +75,18 @@ type Service struct {
 	opts                 Options
 	key                  []byte // of the hashes
 	remembered, sessions store
-	shared               *sharedSessions // nil without Options.Cluster
-	throttle             *throttle
+	shared               *sharedSessions         // nil without Options.Cluster
+	starts               fair.Rate[string]       // of a user's sessions, each of which is a commit to the metadata log
+	badCodes             fair.Rate[netip.Prefix] // each is a request to the identity provider
 }
 
 // New returns a Service.
 func New(o Options) *Service {
-	s := &Service{opts: o, key: []byte(rand.Text()), throttle: newThrottle()}
+	s := &Service{
+		opts: o, key: []byte(rand.Text()),
+		starts:   fair.Rate[string]{Burst: 30, Interval: 2 * time.Second},
+		badCodes: fair.Rate[netip.Prefix]{Burst: 100, Interval: time.Second},
+	}
 	if o.Cluster != nil {
 		s.shared = &sharedSessions{Cluster: *o.Cluster}
 	}
@@ -92,11 +99,8 @@ func Address(r *http.Request) netip.Addr { return proxy.Of(r).Client }
 // Confidential reports whether a request cannot have been read on a network.
 func Confidential(r *http.Request) bool { return proxy.Of(r).Confidential }
 
-// Identify returns the login of a request's sender, or one of this package's errors.
+// Identify returns the login of a request's sender, or one of this package's errors. The caller checks Confidential.
 func (s *Service) Identify(r *http.Request) (Login, error) {
-	if !Confidential(r) && !s.opts.AllowsPlaintext {
-		return Login{}, ErrPlaintext
-	}
 	if user, password, ok := r.BasicAuth(); ok {
 		return s.verify(r, Secret{User: user, Password: password})
 	}
@@ -106,37 +110,48 @@ func (s *Service) Identify(r *http.Request) (Login, error) {
 	if l, ok := s.session(r); ok {
 		return l, nil
 	}
-	if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 && !proxy.Of(r).SharedConnection {
-		principal, ok := s.opts.Certificate(*r.TLS)
-		if l := (Login{Principal: principal, Expires: r.TLS.PeerCertificates[0].NotAfter}); ok && l.Valid() {
+	if s.opts.TLS != nil && r.TLS != nil && len(r.TLS.PeerCertificates) > 0 && !proxy.Of(r).SharedConnection {
+		principal, err := server.CertifiedPrincipal(s.opts.TLS, *r.TLS)
+		if err != nil {
+			s.opts.Report(Address(r), server.MutualTLS, err)
+		}
+		if l := (Login{Principal: principal, Expires: r.TLS.PeerCertificates[0].NotAfter}); principal.Authenticated() && l.Valid() {
 			return l, nil
 		}
 	}
 	return Login{}, ErrMissing
 }
 
-func (s *Service) verify(r *http.Request, secret Secret) (Login, error) {
-	ctx, cancel := context.WithTimeout(r.Context(), checkTimeout)
+func (s *Service) verify(r *http.Request, secret Secret) (l Login, err error) {
+	from, mechanism, key := Address(r), sasl.Plain, s.hash(secret.User, secret.Token, secret.Password)
+	ctx, cancel := context.WithTimeout(sasl.FromClient(r.Context(), from), checkTimeout)
 	defer cancel()
-	from := Address(r)
-	var l Login
-	// The remembered logins are throttled too, or they would answer any number of guesses.
-	err := s.throttle.attempt(ctx, from, s.hash(secret.User, secret.Token), func() (ok bool) {
-		key := s.hash(secret.User, secret.Token, secret.Password)
+	check := func() (err error) {
+		var ok bool
 		if l, ok = s.remembered.get(key, 0); ok {
-			return true
+			return nil
 		}
-		var err error
-		if l, err = s.opts.Check(ctx, from, secret); err == nil {
+		if l, err = s.opts.Check(ctx, secret); err == nil {
 			s.remembered.put(key, l, rememberFor)
+			s.opts.Report(from, mechanism, nil)
 		}
-		return err == nil
-	})
-	if err != nil {
-		time.Sleep(s.opts.FailureDelay)
-		return Login{}, err
+		return err
 	}
-	return l, nil
+	if secret.Token == "" { // the remembered passwords are limited too, or they would answer any number of guesses
+		err = s.opts.Limiter.Attempt(ctx, secret.User, check)
+	} else {
+		mechanism = sasl.OAuthBearer
+		err = check()
+	}
+	if err == nil {
+		return l, nil
+	}
+	s.opts.Report(from, mechanism, err)
+	time.Sleep(s.opts.FailureDelay)
+	if sasl.Retriable(err) {
+		return Login{}, ErrThrottled
+	}
+	return Login{}, ErrInvalid
 }
 
 // digest is a keyed hash.

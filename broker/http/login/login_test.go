@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"millrace/net/sasl"
 	"millrace/net/server"
 )
 
@@ -24,7 +25,8 @@ type checker struct {
 
 func newChecker() *checker {
 	c := &checker{}
-	c.Service = New(Options{Check: func(_ context.Context, _ netip.Addr, s Secret) (Login, error) {
+	ignore := func(netip.Addr, string, error) {}
+	c.Service = New(Options{Limiter: sasl.NewLimiter(), Report: ignore, Check: func(_ context.Context, s Secret) (Login, error) {
 		c.checks++
 		if s.Password != "right" {
 			return Login{}, errors.New("wrong password")
@@ -90,16 +92,17 @@ func TestGuessingIsThrottled(t *testing.T) {
 			guesses.Go(func() { _ = c.basic(fmt.Sprintf("[2001:db8::%x]", i), "alice", fmt.Sprint(i)) })
 		}
 		guesses.Wait()
-		if c.checks != 1+userRate.burst {
+		if c.checks != 1+10 {
 			t.Errorf("%d checks", c.checks)
 		}
 		expect("[2001:db8::1]", "alice", ErrThrottled) // although the login is remembered
 		expect("[2001:db8::1]", "bob", nil)
 		expect("192.0.2.1", "alice", nil)
-		for i := range addressRate.burst {
+		for i := range 100 {
 			_ = c.basic("192.0.2.1", fmt.Sprint("user", i), "guess")
 		}
 		expect("192.0.2.1", "bob", ErrThrottled)
+		expect("192.0.2.1", "alice", nil) // who has logged in from there before
 		time.Sleep(time.Minute)
 		expect("192.0.2.1", "bob", nil)
 		expect("[2001:db8::1]", "alice", nil)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"millrace/broker/http/proxy"
+	"millrace/net/fair"
 )
 
 const (
@@ -18,9 +19,6 @@ const (
 
 // StartSession verifies a secret and sets the cookie of a new session, which replaces that of the request.
 func (s *Service) StartSession(w http.ResponseWriter, r *http.Request, secret Secret) error {
-	if !Confidential(r) && !s.opts.AllowsPlaintext {
-		return ErrPlaintext
-	}
 	l, err := s.verify(r, secret)
 	if err != nil {
 		return err
@@ -31,13 +29,13 @@ func (s *Service) StartSession(w http.ResponseWriter, r *http.Request, secret Se
 // StartProviderSession is StartSession for a login that check obtains from an identity provider. Only ErrInvalid counts as a
 // failure. Unlike those of passwords, the checks of one address run at the same time, because the provider may be slow.
 func (s *Service) StartProviderSession(w http.ResponseWriter, r *http.Request, check func() (Login, error)) error {
-	failures := account{networkOf(Address(r)), s.hash("provider")}
-	if s.throttle.exceeded(failures, addressRate) {
+	from := fair.Network(Address(r))
+	if s.badCodes.Exhausted(from) {
 		return ErrThrottled
 	}
 	l, err := check()
 	if err == ErrInvalid {
-		s.throttle.fail(failures, addressRate)
+		s.badCodes.Count(from)
 	}
 	if err != nil {
 		return err
@@ -51,11 +49,10 @@ func (s *Service) begin(w http.ResponseWriter, r *http.Request, l Login) error {
 	}
 	c := sessionCookie(r)
 	if s.shared != nil {
-		starts := account{user: s.hash("starts", l.Principal.Name)}
-		if s.throttle.exceeded(starts, startRate) {
+		if s.starts.Exhausted(l.Principal.Name) {
 			return ErrThrottled
 		}
-		s.throttle.fail(starts, startRate)
+		s.starts.Count(l.Principal.Name)
 		var err error
 		if c.Value, err = s.shared.start(r.Context(), l); err != nil {
 			return err

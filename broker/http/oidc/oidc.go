@@ -39,13 +39,11 @@ type Options struct {
 	ClientID, ClientSecret string // a public client has no secret
 	RedirectURL            string
 	Scopes                 []string
-	// Token has the issuer, the names of the claims, the clock skew and the trust store.
+	// Token has the issuer, the rules for names, the clock skew and the trust store.
 	Token sasl.OAuthOptions
-	// CheckUser returns a *sasl.Failure for a name that no user of the provider may have.
-	CheckUser func(user string) error
-	// Checked reports a finished login. err is nil, or a *sasl.Failure. Of those without a usable code, it gets one in a second.
-	Checked func(from netip.Addr, err error)
-	Logger  *slog.Logger
+	// Report reports a finished login. err is nil, or a *sasl.Failure. Of those without a usable code, it gets one in a second.
+	Report func(from netip.Addr, mechanism string, err error)
+	Logger *slog.Logger
 }
 
 // Provider is an OpenID Connect provider, as one node sees it.
@@ -91,15 +89,15 @@ func (p *Provider) Begin(ctx context.Context, secret string) (string, error) {
 func (p *Provider) Finish(ctx context.Context, from netip.Addr, secret string, query url.Values) (login.Login, error) {
 	if err := p.checkQuery(secret, query); err != nil {
 		if second := time.Now().Unix(); p.reportedIn.Swap(second) != second { // no throttle limits these requests
-			p.o.Checked(from, err)
+			p.o.Report(from, Mechanism, err)
 		}
 		return login.Login{}, login.ErrMissing
 	}
-	l, err := p.finish(sasl.WithSource(ctx, from.String()), secret, query)
+	l, err := p.finish(sasl.FromClient(ctx, from), secret, query)
 	if err == ErrUnavailable {
 		return l, err
 	}
-	p.o.Checked(from, err)
+	p.o.Report(from, Mechanism, err)
 	if err != nil {
 		return l, login.ErrInvalid
 	}
@@ -141,7 +139,7 @@ func (p *Provider) finish(ctx context.Context, secret string, query url.Values) 
 	return p.verify(ctx, e, token, derive(secret, "nonce"))
 }
 
-// verify checks an ID token. Package sasl checks the signature, the issuer, the audience and the times.
+// verify checks an ID token. Package sasl checks the signature, the issuer, the audience, the times and the name.
 func (p *Provider) verify(ctx context.Context, e *endpoints, token, nonce string) (l login.Login, err error) {
 	bearer, err := e.tokens.CheckBearer(ctx, token)
 	if err != nil {
@@ -155,11 +153,6 @@ func (p *Provider) verify(ctx context.Context, e *endpoints, token, nonce string
 		return l, &sasl.Failure{User: user, Reason: "the token belongs to another login"}
 	case cmp.Or(party, p.o.ClientID) != p.o.ClientID:
 		return l, &sasl.Failure{User: user, Reason: "the token was issued to another client"}
-	case p.o.Token.SubjectClaim == "email" && (claims["email_verified"] == false || claims["email_verified"] == "false"):
-		return l, &sasl.Failure{User: user, Reason: "the provider has not verified the email address"}
-	}
-	if err := p.o.CheckUser(user); err != nil {
-		return l, err
 	}
 	l.Principal, l.Expires = bearer.Principal, time.Now().Add(max(time.Until(bearer.Expires), minSession))
 	l.Principal.Mechanism = Mechanism

@@ -37,6 +37,11 @@ func New(c config.Authorization, log *audit.Log) *Authorizer {
 	return &Authorizer{config: c, audit: log}
 }
 
+// OnlySuperUsers returns the authorizer of a controller that has none configured, in a cluster that enforces ACLs.
+func OnlySuperUsers(c config.Authorization, log *audit.Log) *Authorizer {
+	return &Authorizer{config: c, audit: log}
+}
+
 // Load puts the ACLs of m into effect. Its image must be up to date, because an old one may lack a DENY.
 func (a *Authorizer) Load(m Metadata) {
 	if a != nil {

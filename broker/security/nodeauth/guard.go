@@ -83,7 +83,11 @@ func (p *Policy) deny(client server.Client, reason string) error {
 // reportFailure audits invalid or missing credentials and delays the answer. It ignores a connection that has ended.
 func (p *Policy) reportFailure(client server.Client, a peer.Applicant, err error) {
 	_, refused := errors.AsType[peer.Refusal](err)
-	if _, failed := errors.AsType[*sasl.Failure](err); refused || failed {
+	failure, failed := errors.AsType[*sasl.Failure](err)
+	if failed {
+		a.User = cmp.Or(failure.User, a.User) // the hello may announce another name than the login tries
+	}
+	if refused || failed {
 		p.opts.Audit.AuthenticationFailed(client, a.Mechanism, a.User, err.Error())
 		time.Sleep(p.opts.Config.FailedLoginDelay())
 	}
@@ -103,12 +107,10 @@ func (p *Policy) authenticate(listener string, a peer.Applicant) (principal serv
 	case !cfg.CanAuthenticate(listener):
 		return server.Anonymous, false, nil
 	}
-	name, err := p.opts.TLS(listener).Principal(*a.TLS)
-	if err != nil || name == "" {
+	if principal, err = server.CertifiedPrincipal(p.opts.TLS(listener), *a.TLS); !principal.Authenticated() {
 		return principal, false, errors.Join(peer.Refusal("a node needs a client certificate that has a principal"), err)
 	}
-	isNode := p.hasCertificateOf(name) || p.certifiesMemberHost(a.TLS.VerifiedChains[0][0])
-	return server.Principal{Name: server.UserType + name, Mechanism: server.MutualTLS}, isNode, nil
+	return principal, p.hasCertificateOf(principal.User()) || p.certifiesMemberHost(a.TLS.VerifiedChains[0][0]), nil
 }
 
 // ownLogin returns the authenticator of this node's own login, if the applicant claims to have that login.
@@ -152,7 +154,7 @@ func (p *Policy) logIn(authenticator *sasl.Authenticator, a peer.Applicant) (ser
 func (p *Policy) step(exchange sasl.Exchange, message []byte, from net.Addr) ([]byte, *sasl.Login, error) {
 	tcp, _ := from.(*net.TCPAddr)
 	source := fair.User{Name: "node at " + tcp.AddrPort().Addr().String()}
-	ctx, cancel := context.WithCancel(sasl.WithSource(p.ctx, source.Name))
+	ctx, cancel := context.WithCancel(sasl.FromNode(p.ctx, tcp.AddrPort().Addr()))
 	defer cancel()
 	p.stepsMu.Lock()
 	verdict := p.steps.Take(source, 1, peer.MaxHandshakes)

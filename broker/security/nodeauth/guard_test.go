@@ -27,6 +27,9 @@ func TestAFloodOfWrongPasswordsDoesNotQueueUp(t *testing.T) {
 		})
 		return err
 	}
+	if err := logIn("right"); err != nil { // from now on, wrong passwords from the node's address do not lock it out
+		t.Fatal(err)
+	}
 	const flood = 8 * peer.MaxHandshakes
 	failures := make(chan error, flood)
 	for range flood {

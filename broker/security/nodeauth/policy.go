@@ -27,6 +27,7 @@ type Options struct {
 	Config     *config.Broker
 	TLS        func(listener string) *tlsconf.Context    // returns nil for a listener without TLS
 	SASL       func(listener string) *sasl.Authenticator // returns nil for a listener without SASL
+	Limiter    *sasl.Limiter                             // that of those authenticators
 	Authorizer *auth.Authorizer                          // may be nil
 	Audit      *audit.Log                                // may be nil
 	Logger     *slog.Logger                              // may be nil
@@ -76,7 +77,7 @@ func (p *Policy) newRoute(listener string, controller bool) (*route, error) {
 	}
 	login, err := cfg.NodeLogin(listener, controller)
 	if err == nil {
-		err = r.setLogin(login, p.opts.Logger)
+		err = r.setLogin(login, p.opts)
 	}
 	if err != nil && !cfg.Cluster.Standalone() && !cfg.IsAloneWithOAuth(listener, controller) {
 		return nil, fmt.Errorf("log in to other nodes on listener %s: %w", listener, err)
@@ -84,12 +85,12 @@ func (p *Policy) newRoute(listener string, controller bool) (*route, error) {
 	return r, nil
 }
 
-func (r *route) setLogin(l config.NodeLogin, log *slog.Logger) (err error) {
+func (r *route) setLogin(l config.NodeLogin, o Options) (err error) {
 	if l.Kerberos != nil {
-		l.Kerberos.Logger = log
+		l.Kerberos.Logger = o.Logger
 		return r.setKerberosLogin(*l.Kerberos)
 	}
-	own := sasl.Options{Mechanisms: []string{l.Mechanism}}
+	own := sasl.Options{Mechanisms: []string{l.Mechanism}, Limiter: o.Limiter}
 	switch l.Mechanism {
 	case sasl.Plain:
 		r.credentials.Login = plain.Auth{User: l.User, Pass: l.Password}.AsMechanism()

@@ -1,0 +1,104 @@
+package sasl
+
+import (
+	"context"
+	"hash/maphash"
+	"maps"
+	"math"
+	"net/netip"
+	"sync"
+	"time"
+
+	"millrace/net/fair"
+)
+
+// source is where a login comes from. The sources take turns on the processors, so a flood of logins delays only its own source.
+type source struct {
+	network netip.Prefix
+	asNode  bool
+}
+
+type sourceKey struct{}
+
+// FromClient returns a context for the logins of a client.
+func FromClient(ctx context.Context, from netip.Addr) context.Context {
+	return context.WithValue(ctx, sourceKey{}, source{network: fair.Network(from)})
+}
+
+// FromNode is FromClient for the handshake between nodes. The failures of clients at the same address do not count there.
+func FromNode(ctx context.Context, from netip.Addr) context.Context {
+	return context.WithValue(ctx, sourceKey{}, source{fair.Network(from), true})
+}
+
+func (s source) user() fair.User {
+	if s.asNode {
+		return fair.User{Name: "node at " + s.network.String()}
+	}
+	return fair.User{Name: s.network.String()}
+}
+
+// account is one user at one source.
+type account struct {
+	source
+	userHash uint64
+}
+
+// maxProven bounds the memory of Limiter.proven.
+const maxProven = 65536
+
+// Limiter limits the rate of wrong passwords. All ways into a node share one. Signed tokens and tickets cannot be guessed, so
+// they are not limited. A user has no limit across sources, which anybody could use up.
+type Limiter struct {
+	seed      maphash.Seed
+	turns     *fair.Semaphore // one unit for each source with a check in progress
+	ofAccount fair.Rate[account]
+	// ofSource has a higher limit, so that a script with an old password does not lock out the other users of its machine.
+	ofSource fair.Rate[source]
+
+	mu sync.Mutex
+	// proven holds the accounts that have logged in. ofSource spares them, because all clients may share the address of a
+	// load balancer. A proven node has no limit, or any process on its machine could cut it off from the cluster.
+	proven map[account]bool
+}
+
+// NewLimiter returns a Limiter.
+func NewLimiter() *Limiter {
+	return &Limiter{
+		seed: maphash.MakeSeed(), turns: fair.NewSemaphore(math.MaxInt32, 1), proven: map[account]bool{},
+		ofAccount: fair.Rate[account]{Burst: 10, Interval: 6 * time.Second},
+		ofSource:  fair.Rate[source]{Burst: 100, Interval: time.Second},
+	}
+}
+
+// Attempt returns the result of check, or a Retriable failure if too many checks from the source of ctx have failed. The
+// checks of a source run one at a time, so that concurrent ones cannot pass the limit before they have failed. check must
+// therefore not wait for the network.
+func (l *Limiter) Attempt(ctx context.Context, user string, check func() error) error {
+	from, _ := ctx.Value(sourceKey{}).(source)
+	a := account{from, maphash.String(l.seed, user)}
+	l.mu.Lock()
+	proven := l.proven[a]
+	l.mu.Unlock()
+	if proven && from.asNode {
+		return check()
+	}
+	if l.turns.Acquire(ctx, from.user(), 1) != nil {
+		return &Failure{user, reasonCanceled}
+	}
+	defer l.turns.Release(from.user(), 1)
+	if l.ofAccount.Exhausted(a) || !proven && l.ofSource.Exhausted(from) {
+		return &Failure{user, reasonThrottled}
+	}
+	if err := check(); err != nil {
+		l.ofAccount.Count(a)
+		l.ofSource.Count(from)
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.proven) >= maxProven {
+		maps.DeleteFunc(l.proven, func(account, bool) bool { return len(l.proven) > maxProven*3/4 })
+	}
+	l.proven[a] = true
+	return nil
+}
