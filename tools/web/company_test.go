@@ -81,7 +81,6 @@ type browser struct {
 func (c *company) newBrowser(t *testing.T) *browser {
 	jar, _ := cookiejar.New(nil)
 	root, _ := url.Parse(c.proxy.URL + prefix + "/")
-	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return &browser{t, &http.Client{Transport: c.proxy.Client().Transport, Jar: jar, CheckRedirect: stay}, root}
 }
 

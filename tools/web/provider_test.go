@@ -3,6 +3,7 @@ package web_test
 import (
 	"crypto/ed25519"
 	"crypto/rand"
+	"crypto/rsa"
 	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
@@ -27,11 +28,13 @@ type provider struct {
 	*httptest.Server
 	authority string // a file
 	key       ed25519.PrivateKey
+	weakKey   *rsa.PrivateKey // is in keySet too
+	keySet    []byte
 
 	mu      sync.Mutex
 	codes   map[string]url.Values // the request for each unused code
 	claims  jwt.MapClaims         // replace those of the ID token
-	forged  bool                  // another key signs the ID token
+	signer  signer                // of the ID token
 	hanging chan struct{}         // if not nil, a request for a token sends to it, and then waits for it to be closed
 }
 
@@ -42,9 +45,12 @@ func startProvider(t *testing.T) *provider {
 		root := "https://" + r.Host
 		writeJSON(w, map[string]string{"issuer": root, "authorization_endpoint": root + "/auth", "token_endpoint": root + "/token", "jwks_uri": root + "/keys"})
 	})
-	mux.HandleFunc("/keys", func(w http.ResponseWriter, _ *http.Request) {
-		writeJSON(w, map[string]any{"keys": []map[string]string{{"kty": "OKP", "crv": "Ed25519", "x": base64.RawURLEncoding.EncodeToString(public)}}})
-	})
+	p.weakKey, _ = rsa.GenerateKey(rand.Reader, 1024)
+	p.keySet, _ = json.Marshal(map[string]any{"keys": []map[string]string{
+		{"kty": "OKP", "crv": "Ed25519", "x": base64.RawURLEncoding.EncodeToString(public)},
+		{"kty": "RSA", "e": "AQAB", "n": base64.RawURLEncoding.EncodeToString(p.weakKey.N.Bytes())},
+	}})
+	mux.HandleFunc("/keys", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(p.keySet) })
 	mux.HandleFunc("/auth", func(w http.ResponseWriter, r *http.Request) {
 		code := rand.Text()
 		p.change(func() { p.codes[code] = r.URL.Query() })
@@ -70,7 +76,7 @@ func (p *provider) change(f func()) {
 
 func (p *provider) issueToken(w http.ResponseWriter, r *http.Request) {
 	p.mu.Lock()
-	request, replaced, forged, hanging := p.codes[r.FormValue("code")], p.claims, p.forged, p.hanging
+	request, replaced, signer, hanging := p.codes[r.FormValue("code")], p.claims, p.signer, p.hanging
 	delete(p.codes, r.FormValue("code"))
 	p.mu.Unlock()
 	if hanging != nil {
@@ -83,14 +89,25 @@ func (p *provider) issueToken(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusBadRequest)
 		return
 	}
-	key, claims := p.key, jwt.MapClaims{
-		"iss": "https://" + r.Host, "aud": "console", "sub": "1", "email": "carol@example.com", "groups": []string{"readers"},
-		"nonce": request.Get("nonce"), "exp": time.Now().Add(time.Minute).Unix(),
+	token := p.token(request.Get("nonce"), replaced, signer)
+	writeJSON(w, map[string]string{"access_token": "unused", "token_type": "Bearer", "id_token": token})
+}
+
+// signer signs tokens. The zero signer stands for the provider's key.
+type signer struct {
+	method jwt.SigningMethod
+	key    any
+}
+
+func (p *provider) token(nonce string, replaced jwt.MapClaims, s signer) string {
+	claims := jwt.MapClaims{
+		"iss": "https://" + p.Listener.Addr().String(), "aud": "console", "sub": "1", "email": "carol@example.com", "groups": []string{"readers"},
+		"nonce": nonce, "exp": time.Now().Add(10 * time.Minute).Unix(),
 	}
 	maps.Copy(claims, replaced)
-	if forged {
-		_, key, _ = ed25519.GenerateKey(nil)
+	if s.method == nil {
+		s = signer{jwt.SigningMethodEdDSA, p.key}
 	}
-	token, _ := jwt.NewWithClaims(jwt.SigningMethodEdDSA, claims).SignedString(key)
-	writeJSON(w, map[string]string{"access_token": "unused", "token_type": "Bearer", "id_token": token})
+	token, _ := jwt.NewWithClaims(s.method, claims).SignedString(s.key)
+	return token
 }
