@@ -3,7 +3,6 @@ package protobuf
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
@@ -61,11 +60,11 @@ func (c *comparison) add(rule, path, format string, args ...any) {
 }
 
 // localName returns the name of a message without the schema's package, so that a changed package is only one reason.
-func (p *parsed) localName(m *message) string {
+func (m *message) localName() string {
 	if m.indexes == nil {
 		return m.name
 	}
-	return strings.TrimPrefix(m.name, p.packageName+".")
+	return m.inPackage
 }
 
 func (c *comparison) matchMessages(list []*message) {
@@ -73,7 +72,7 @@ func (c *comparison) matchMessages(list []*message) {
 		if w.indexes == nil {
 			continue
 		}
-		name := c.writer.localName(w)
+		name := w.localName()
 		r := c.reader.messages[join(c.reader.packageName, name)]
 		if r == nil {
 			c.add("MESSAGE_REMOVED", name, "the reader lacks this message of the writer")
@@ -118,10 +117,10 @@ func (c *comparison) compareTypes(r, w *field, path string) {
 	case r.isMap:
 		c.compareTypes(&r.message.fields[0], &w.message.fields[0], path+".key")
 		c.compareTypes(&r.message.fields[1], &w.message.fields[1], path+".value")
-	case r.message != nil && r.message.name != w.message.name && c.reader.localName(r.message) != c.writer.localName(w.message):
+	case r.message != nil && r.message.name != w.message.name && r.message.inPackage != w.message.inPackage:
 		differ("FIELD_NAMED_TYPE_CHANGED")
 	case r.message != nil:
-		c.enqueue(r.message, w.message, c.reader.localName(r.message))
+		c.enqueue(r.message, w.message, r.message.localName())
 	case encodingOf(r.kind) != encodingOf(w.kind):
 		differ("FIELD_SCALAR_KIND_CHANGED")
 	case r.repeated != w.repeated && r.isNumeric():

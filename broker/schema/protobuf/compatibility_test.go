@@ -113,6 +113,21 @@ func TestAChangeInAnImportIsFoundAndReasonsAreBounded(t *testing.T) {
 	}
 }
 
+func TestAMessageMayMoveToAnotherPackage(t *testing.T) {
+	in := func(name, kind string) schema.Schema {
+		return mustParse(t, proto3+`import "m"; message M { `+name+`.Money price = 1; }`,
+			schema.Import{Name: "m", Text: proto3 + "package " + name + "; message Money { " + kind + " cents = 1; }"})
+	}
+	old, own := in("a", "int64"), mustParse(t, proto3+"message M { Money price = 1; } message Money { int64 cents = 1; }")
+	for moved, want := range map[schema.Schema]string{
+		in("b", "int64"): "", own: "", in("b", "string"): "FIELD_SCALAR_KIND_CHANGED b.Money.cents",
+	} {
+		if got := rulesOf(moved, old); got != want {
+			t.Errorf("got %q, want %q for %s", got, want, moved.Text())
+		}
+	}
+}
+
 // randomField is a field of a random schema. Its label may also be "map" or the name of a oneof.
 type randomField struct{ label, kind string }
 

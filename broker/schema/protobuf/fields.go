@@ -38,6 +38,9 @@ func (d describer) message(m *message, at schema.Form, names []string) {
 			}
 		}
 	case len(names) > 0:
+		if m.form != ordinary { // a message with the same fields in another package is decoded differently
+			at.Place += " in " + m.name
+		}
 		if f := m.byName[names[0]]; f != nil && f.name == names[0] { // Decode does not write JSON names
 			d.field(f, at, names[1:])
 		}

@@ -15,6 +15,7 @@ import (
 // message is what reading and writing records needs of a message type.
 type message struct {
 	name      string
+	inPackage string     // name without the package
 	indexes   []int32    // as the text counts them; nil if it is imported or a map entry
 	nested    []*message // by their index in the text, unless it is imported
 	described []*message // likewise, with all map entries in their places, as in the descriptor that protoc makes
@@ -137,6 +138,7 @@ func (b *messageBuilder) message(d protoreflect.MessageDescriptor) *message {
 	m := b.messages[string(d.FullName())]
 	if m == nil {
 		m = &message{name: string(d.FullName()), form: formOf(d)}
+		m.inPackage = strings.TrimPrefix(m.name, string(d.ParentFile().Package())+".")
 		b.messages[m.name], b.queue = m, append(b.queue, d)
 		b.memoryBytes += int(unsafe.Sizeof(*m)) + len(m.name) + 400
 	}
