@@ -16,10 +16,9 @@ const maxMetadataBytes = 64 << 10
 
 // candidate is the schema in the body of a request, together with its subject as that was when the request looked at it.
 type candidate struct {
-	catalog.Content // after parse, with the text that would be stored
-	wantedID        int32
-	wantedVersion   int32
-	wantedGUID      string
+	catalog.Content                  // after parse, with the text that would be stored
+	wanted          *schemas.Version // as it was posted
+	merged          catalog.Content  // the metadata and the rules that a new version would get
 	parsed          schema.Schema
 	invalid         error               // why parsed is nil; such a candidate can only be looked up by its text
 	referred        []*catalog.Version  // directly
@@ -36,28 +35,23 @@ func revisionsOf(c *catalog.Catalog, subject string) [2]int64 {
 	return [2]int64{c.Revision(subject), c.Revision(catalog.Global)}
 }
 
-// readCandidate decodes the body, and resolves and parses the schema. It must be called in a slot.
+// readCandidate resolves and parses the posted schema. It must be called in a slot.
 func (r *request) readCandidate() (*candidate, error) {
-	var body schemas.Version
-	if err := r.decodeBody(&body); err != nil {
-		return nil, err
-	}
-	x := &candidate{wantedID: body.ID, wantedVersion: body.Version, wantedGUID: body.GUID}
-	x.Content = catalog.Content{Definition: body.Definition, Metadata: body.Metadata, RuleSet: body.RuleSet}.Tidy()
+	x := &candidate{wanted: r.posted}
+	x.Content = catalog.Content{Definition: r.posted.Definition, Metadata: r.posted.Metadata, RuleSet: r.posted.RuleSet}.Tidy()
+	x.References = slices.Clone(x.References) // the next attempt may find another latest version
 	switch {
 	case strings.TrimSpace(x.Text) == "":
 		return nil, &schema.SyntaxError{Message: "the schema is empty"}
 	case len(x.Text) > schema.MaxBytes || len(x.Metadata)+len(x.RuleSet) > maxMetadataBytes:
 		return nil, errSchemaTooLarge
-	case len(x.References) > schema.MaxImports:
-		return nil, &schema.SyntaxError{Message: fmt.Sprintf("the schema has more than %d references", schema.MaxImports)}
 	}
 	var imports []schema.Import
+	var config catalog.Settings
 	err := r.term.read(func(c *catalog.Catalog) (err error) {
 		x.versions, x.revisions = slices.Clone(c.Versions(r.subject)), revisionsOf(c, r.subject)
-		x.level, x.mode = levelOf(c, r.subject), modeOf(c, r.subject)
-		x.normalizes = r.flag("normalize") || string(configOf(c, r.subject)["normalize"]) == "true"
-		if err = r.fixReferences(c, x); err == nil {
+		config, x.level, x.mode = configOf(c, r.subject), levelOf(c, r.subject), modeOf(c, r.subject)
+		if err = x.fixReferences(c); err == nil {
 			imports, err = resolve(c, x.Definition)
 		}
 		return err
@@ -65,6 +59,7 @@ func (r *request) readCandidate() (*candidate, error) {
 	if err != nil {
 		return nil, err
 	}
+	x.merged, x.normalizes = x.mergeWith(config), r.flag("normalize") || string(config["normalize"]) == "true"
 	if x.parsed, x.invalid = formats.Parse(x.Definition, imports); x.invalid != nil {
 		// Another registry may have stored it, and serializers need its ID.
 		if slices.ContainsFunc(x.versions, func(v *catalog.Version) bool { return v.Text == x.Text }) {
@@ -86,14 +81,10 @@ var errSchemaTooLarge = refuse(schemas.SchemaTooLarge, "The schema is too large.
 	schema.MaxBytes, maxMetadataBytes)
 
 // fixReferences checks the direct references, and gives a number to those that name the latest version.
-func (r *request) fixReferences(c *catalog.Catalog, x *candidate) error {
+func (x *candidate) fixReferences(c *catalog.Catalog) error {
 	for i := range x.References {
 		ref := &x.References[i]
-		n := catalog.Name{Subject: strings.TrimPrefix(ref.Subject, defaultContext), Number: ref.Version}
-		if err := r.needVersion(c, n); err != nil {
-			return err
-		}
-		v := find(c, n, n.Number != latest)
+		v := find(c, catalog.Name{Subject: ref.Subject, Number: ref.Version}, ref.Version != latest)
 		if v == nil || ref.Name == "" || len(ref.Name) > maxSubjectBytes {
 			return missingReference(*ref)
 		}
@@ -149,14 +140,16 @@ func (r *request) importsOf(d schema.Definition) (imports []schema.Import, _ err
 
 func digestOf(d schema.Definition) catalog.Digest { return catalog.Content{Definition: d}.Digest() }
 
-// findSame returns the latest version of the subject that is the candidate, or nil. Metadata and rules count only if the candidate
-// has them. It must be called in a slot.
+// findSame returns the latest version of the subject that is the candidate, or nil. The ID, the number, metadata and rules count
+// only if the candidate has them. It must be called in a slot.
 func (r *request) findSame(x *candidate, alsoDeleted bool) (*catalog.Version, error) {
 	var others []*catalog.Version
 	for _, v := range slices.Backward(x.versions) {
 		switch {
 		case v.Deleted && !alsoDeleted, v.Type != x.Type:
-		case x.Metadata != nil && !bytes.Equal(x.Metadata, v.Metadata), x.RuleSet != nil && !bytes.Equal(x.RuleSet, v.RuleSet):
+		case x.wanted.ID > 0 && x.wanted.ID != v.ID, x.wanted.Version > 0 && x.wanted.Version != v.Number:
+		case isGiven(x.wanted.Metadata) && !bytes.Equal(x.Metadata, v.Metadata) && !bytes.Equal(x.merged.Metadata, v.Metadata):
+		case isGiven(x.wanted.RuleSet) && !bytes.Equal(x.RuleSet, v.RuleSet) && !bytes.Equal(x.merged.RuleSet, v.RuleSet):
 		case v.Text == x.Text && slices.Equal(v.References, x.References):
 			return v, nil
 		case x.normalizes || !v.IsCanonical():

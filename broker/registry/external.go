@@ -3,6 +3,7 @@ package registry
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/extension/schemas"
 	"millrace/broker/registry/catalog"
+	"millrace/broker/schema"
 )
 
 // askExternal passes a read on to the external registry. That sees only the broker's login, so the ACLs are checked here.
@@ -22,20 +24,19 @@ func (s *Service) askExternal(ctx context.Context, from *caller, q schemas.Reque
 	case r.route.change != "":
 		return nil, refuse(schemas.NotPermitted, "The cluster only reads from its external registry (%s). Send changes to that directly.", config.RegistryURL)
 	}
-	if err := r.checkExternalRights(); err != nil {
+	switch err := r.authorize(externalRelations{r}); {
+	case err != nil:
 		return nil, err
-	}
-	var answer json.RawMessage
-	q.Target = r.externalTarget(r.route.path)
-	if slices.Contains(r.route.path, "schema") {
+	case isListing(q) && r.subject == catalog.Global && !r.mayDoAll():
+		return r.listExternal()
+	case slices.Contains(r.route.path, "schema"):
 		var v schemas.Version // the text by itself need not be JSON
-		err = r.callExternal(schemas.Request{Method: q.Method, Target: r.externalTarget(r.route.path[:len(r.route.path)-1])}, &v)
+		err = r.callExternal(r.route.path[:len(r.route.path)-1], &v)
 		return plainText(v.Text), err
 	}
-	if err := r.callExternal(q, &answer); err != nil || r.mayDoAll() {
-		return answer, err
-	}
-	return r.withoutHidden(answer), nil
+	var answer json.RawMessage
+	err = r.callExternal(r.route.path, &answer)
+	return answer, err
 }
 
 // externalTarget builds a target from the parts that were checked, so that the other registry cannot read it differently.
@@ -48,18 +49,16 @@ func (r *request) externalTarget(path []string) string {
 		}
 		target.WriteString("/" + part)
 	}
-	if len(r.query) > 0 {
-		target.WriteString("?" + r.query.Encode())
-	}
-	return target.String()
+	return target.String() + "?" + r.query.Encode()
 }
 
-func (r *request) callExternal(q schemas.Request, answer any) error {
+// callExternal also encodes the body anew, for the reason of externalTarget.
+func (r *request) callExternal(path []string, answer any) error {
 	var body any
-	if q.Method == http.MethodPost {
-		body = json.RawMessage(q.Body)
+	if r.posted != nil {
+		body = r.posted
 	}
-	return externalError(r.external.Call(r.ctx, q.Method, q.Target, body, answer))
+	return externalError(r.external.Call(r.ctx, r.route.method, strings.TrimSuffix(r.externalTarget(path), "?"), body, answer))
 }
 
 // externalError keeps the refusals that concern the request, and not the broker's login.
@@ -70,41 +69,59 @@ func externalError(err error) error {
 	return refuse(schemas.ForwardingFailed, "the external registry has failed: %.500s", err.Error())
 }
 
-func (r *request) checkExternalRights() error {
-	switch {
-	case r.mayDoAll():
-		return nil
-	case strings.Trim(r.subject, ".") == "" && r.subject != catalog.Global, r.query.Has("subject") && catalog.InOtherContext(r.query.Get("subject")):
-		return refuse(schemas.InvalidSubject, "The subject is not valid")
-	case r.subject != catalog.Global && !r.mayDecode(r.subject):
-		return r.need(describe)
-	case r.id == "":
-		return nil
+// listExternal answers with subjects, or with objects that have one. The offset and the limit count only those that the caller may see.
+func (r *request) listExternal() (any, error) {
+	p := r.newPage()
+	for _, name := range []string{"offset", "limit", schemas.After} {
+		r.query.Del(name)
 	}
-	id, valid := r.schemaID()
-	if !valid {
-		return refuse(schemas.SchemaNotFound, "Schema %.40s not found", r.id)
+	for item, err := range schemas.List[json.RawMessage](r.ctx, r.external, r.externalTarget(r.route.path)) {
+		if err != nil {
+			return nil, externalError(err)
+		}
+		var named subjectVersion
+		if (json.Unmarshal(item, &named.Subject) == nil || json.Unmarshal(item, &named) == nil) && r.maySee(named.Subject) && !p.add(item) {
+			break
+		}
 	}
-	subjects, err := r.external.SubjectsOf(r.ctx, id, url.Values{"deleted": {"true"}})
-	err = externalError(err)
-	if err != nil || slices.ContainsFunc(subjects, r.mayDecode) {
-		return err
-	}
-	return r.denySchema(append(subjects, "*")[0])
+	return p.answer()
 }
 
-// withoutHidden removes from a list the subjects, or the objects with a subject, that the caller may not see.
-func (r *request) withoutHidden(answer json.RawMessage) any {
-	var items []json.RawMessage
-	last := ""
-	if n := len(r.route.path); n > 0 {
-		last = r.route.path[n-1]
+type externalRelations struct{ *request }
+
+func (r externalRelations) uses(id schema.ID) versionNames {
+	return func(yield func(catalog.Name, error) bool) {
+		number, err := r.external.NumberOf(r.ctx, id)
+		if err != nil {
+			yield(catalog.Name{}, externalError(err))
+			return
+		}
+		for v, err := range schemas.List[subjectVersion](r.ctx, r.external, fmt.Sprintf("/schemas/ids/%d/versions?deleted=true", number)) {
+			if !yield(catalog.Name{Subject: v.Subject, Number: v.Version}, externalError(err)) {
+				return
+			}
+		}
 	}
-	if r.subject != catalog.Global || last != "subjects" && last != "versions" && last != "schemas" || json.Unmarshal(answer, &items) != nil {
-		return answer
+}
+
+func (r externalRelations) referrers(n catalog.Name) versionNames {
+	return func(yield func(catalog.Name, error) bool) {
+		if n.Number <= 0 { // the latest version may be another one when it is read
+			return
+		}
+		target := fmt.Sprintf("%s/versions/%d/referencedby?deleted=true", schemas.SubjectPath(n.Subject), n.Number)
+		for id, err := range schemas.List[int32](r.ctx, r.external, target) {
+			if refusal, ok := err.(*schemas.Error); ok && refusal.Status() == http.StatusNotFound { // the caller must not learn that
+				return
+			} else if err != nil {
+				yield(n, externalError(err))
+				return
+			}
+			for referrer, err := range r.uses(schema.ID{Number: id}) {
+				if !yield(referrer, err) {
+					return
+				}
+			}
+		}
 	}
-	return slices.DeleteFunc(items, func(item json.RawMessage) bool {
-		var named subjectVersion
-		return json.Unmarshal(item, &named.Subject) != nil && json.Unmarshal(item, &named) != nil || !r.maySee(named.Subject)
-	})
 }

@@ -3,7 +3,6 @@ package registry
 import (
 	"cmp"
 	"encoding/json"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,9 +12,6 @@ import (
 	"millrace/broker/schema"
 	"millrace/broker/schema/formats"
 )
-
-// maxListedSchemas is the most versions with their texts in one response, as in Confluent's registry.
-const maxListedSchemas = 1000
 
 // latest is the number that stands for the highest version of a subject.
 const latest = -1
@@ -47,11 +43,8 @@ func (r *request) withSchema(f func(*catalog.Catalog, *catalog.Schema)) error {
 		if s == nil || !valid {
 			return r.schemaNotFound(c.HighestID())
 		}
-		err := r.needSchema(c, s)
-		if err == nil {
-			f(c, s)
-		}
-		return err
+		f(c, s)
+		return nil
 	})
 }
 
@@ -155,16 +148,22 @@ func (r *request) lists(v *catalog.Version) bool {
 
 func (r *request) getVersionsOfSchema() (any, error) {
 	uses, err := r.usesOfSchema()
-	return page(r, uses, math.MaxInt), err
+	if err != nil {
+		return nil, err
+	}
+	return page(r, uses)
 }
 
 func (r *request) getSubjectsOfSchema() (any, error) {
 	uses, err := r.usesOfSchema()
+	if err != nil {
+		return nil, err
+	}
 	var names []string
 	for _, u := range uses {
 		names = append(names, u.Subject)
 	}
-	return page(r, slices.Compact(names), math.MaxInt), err
+	return page(r, slices.Compact(names))
 }
 
 func (r *request) getIDsOfSchema() (answer any, _ error) {
@@ -175,7 +174,10 @@ func (r *request) getIDsOfSchema() (answer any, _ error) {
 // subjects returns the subjects with the request's prefix that have a version to list and that the caller may see, in order.
 func (r *request) subjects() (names []string) {
 	prefix := strings.TrimPrefix(strings.TrimPrefix(r.query.Get("subjectPrefix"), anyContext), defaultContext)
-	onlyDeleted := r.flag("deletedOnly")
+	onlyDeleted, after := r.flag("deletedOnly"), r.query.Get(schemas.After)
+	if after != "" {
+		r.query.Del("offset")
+	}
 	_ = r.term.read(func(c *catalog.Catalog) error {
 		for name := range c.Subjects() {
 			if versions := c.Versions(name); strings.HasPrefix(name, prefix) && slices.ContainsFunc(versions, r.lists) && !(onlyDeleted && hasLive(versions)) {
@@ -184,7 +186,7 @@ func (r *request) subjects() (names []string) {
 		}
 		return nil
 	})
-	names = slices.DeleteFunc(names, func(name string) bool { return !r.maySee(name) })
+	names = slices.DeleteFunc(names, func(name string) bool { return name <= after || !r.maySee(name) })
 	slices.Sort(names)
 	return names
 }
@@ -198,9 +200,9 @@ func filter(versions []*catalog.Version, fits func(*catalog.Version) bool) []*ca
 }
 
 func (r *request) listSubjects() (names any, _ error) {
-	err := r.inSlot(func() error {
-		names = page(r, r.subjects(), math.MaxInt)
-		return nil
+	err := r.inSlot(func() (err error) {
+		names, err = page(r, r.subjects())
+		return err
 	})
 	return names, err
 }
@@ -220,15 +222,16 @@ func (r *request) listSchemas() (any, error) {
 			return nil
 		})
 	})
-	answer, size := []schemas.Version{}, int64(0)
-	for _, v := range page(r, all, maxListedSchemas) {
-		size += v.Bytes(v.Subject)
-		if size > schemas.MaxResponseBytes {
-			return nil, errResponseTooLarge
-		}
-		answer = append(answer, describeVersion(v))
+	if err != nil {
+		return nil, err
 	}
-	return answer, err
+	p := r.newPage()
+	for _, v := range all {
+		if !p.add(describeVersion(v)) {
+			break
+		}
+	}
+	return p.answer()
 }
 
 func (r *request) subjectNotFound() error {
@@ -255,13 +258,16 @@ func numbersOf(versions []*catalog.Version) (numbers []int32) {
 
 func (r *request) listVersions() (any, error) {
 	versions, err := r.listedVersions()
+	if err != nil {
+		return nil, err
+	}
 	numbers := numbersOf(versions)
 	for i, v := range versions {
 		if v.Deleted && r.flag("deletedAsNegative") {
 			numbers[i] = -v.Number
 		}
 	}
-	return page(r, numbers, math.MaxInt), err
+	return page(r, numbers)
 }
 
 // versionName returns the version that the path names. Its number may be latest.
@@ -296,9 +302,6 @@ func find(c *catalog.Catalog, n catalog.Name, alsoDeleted bool) *catalog.Version
 // findVersion returns the version that the path names.
 func (r *request) findVersion(c *catalog.Catalog, alsoDeleted bool) (*catalog.Version, error) {
 	n, err := r.versionName()
-	if err == nil {
-		err = r.needVersion(c, n)
-	}
 	v := find(c, n, alsoDeleted)
 	switch {
 	case err != nil:
@@ -340,14 +343,17 @@ func (r *request) listReferrers() (any, error) {
 			return err
 		}
 		for referrer := range c.Referrers(v.Name) {
-			if !referrer.Deleted {
+			if r.lists(referrer) {
 				ids = append(ids, referrer.ID)
 			}
 		}
 		return nil
 	})
+	if err != nil {
+		return nil, err
+	}
 	slices.Sort(ids)
-	return page(r, slices.Compact(ids), math.MaxInt), err
+	return page(r, slices.Compact(ids))
 }
 
 // getByMetadata returns the latest version whose metadata has the properties in the parameters key and value.

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -52,11 +53,9 @@ func (r *request) tryRegister() (answer registered, _ error) {
 		if x, err = r.readCandidate(); err != nil {
 			return err
 		}
-		same, err = r.findSame(x, false)
-		if err != nil || same != nil && x.isSatisfiedBy(same) {
+		if same, err = r.findSame(x, false); err != nil || same != nil {
 			return err
 		}
-		same = nil
 		if x.invalid != nil {
 			return x.invalid
 		}
@@ -76,9 +75,12 @@ func (r *request) tryRegister() (answer registered, _ error) {
 		if name, answer.ID, err = r.place(t, x); err != nil {
 			return nil, err
 		}
-		guid := x.guid(t.catalog, answer.ID)
+		guid, err := x.guid(t.catalog, answer.ID)
+		if err != nil {
+			return nil, err
+		}
 		r.audited = fmt.Sprintf("version=%d id=%d", name.Number, answer.ID)
-		return r.owned(t.catalog.Add(name, answer.ID, guid, x.Content, r.store.origin(t), r.opts.NowMs())), nil
+		return r.owned(t.catalog.Add(name, answer.ID, guid, x.Content, r.store.origin(t), cmp.Or(x.wanted.TimeMs, r.opts.NowMs()))), nil
 	})
 	answer.Version = name.Number
 	_ = r.term.read(func(c *catalog.Catalog) error {
@@ -90,16 +92,21 @@ func (r *request) tryRegister() (answer registered, _ error) {
 	return answer, err
 }
 
-// guid returns the GUID for a new schema. An import keeps the one that it had, unless that is in use.
-func (x *candidate) guid(c *catalog.Catalog, id int32) [16]byte {
-	had, named := schema.ParseGUID(x.wantedGUID)
+// guid returns the GUID for a new schema. An import keeps the one that it had, unless an equal schema has that.
+func (x *candidate) guid(c *catalog.Catalog, id int32) ([16]byte, error) {
+	had, named := schema.ParseGUID(x.wanted.GUID)
 	if !named {
 		had.GUID = x.ForeignGUID()
 	}
-	if x.mode == importMode && c.Schema(had) == nil {
-		return had.GUID
+	holder := c.Schema(had)
+	usable := holder == nil && c.Schema(schema.ID{Number: id}) == nil || holder != nil && holder.Digest() == x.Digest()
+	switch {
+	case x.wanted.GUID != "" && !(named && usable):
+		return had.GUID, refuse(schemas.NotPermitted, "The GUID %.40q is malformed or in use, or the ID has another one", x.wanted.GUID)
+	case x.mode == importMode && holder == nil:
+		return had.GUID, nil
 	}
-	return x.NewGUID(id)
+	return x.NewGUID(id), nil
 }
 
 // owned makes records count against the caller's share.
@@ -108,10 +115,6 @@ func (r *request) owned(records []catalog.Record) []catalog.Record {
 		records[i].Owner = r.from.user()
 	}
 	return records
-}
-
-func (x *candidate) isSatisfiedBy(v *catalog.Version) bool {
-	return (x.wantedID <= 0 || x.wantedID == v.ID) && (x.wantedVersion <= 0 || x.wantedVersion == v.Number)
 }
 
 func (x *candidate) isCurrent(c *catalog.Catalog, subject string) bool {
@@ -124,7 +127,7 @@ func (r *request) checkNew(x *candidate) error {
 		return err
 	}
 	if x.mode == importMode {
-		if x.wantedID <= 0 {
+		if x.wanted.ID <= 0 {
 			return refuse(schemas.NotPermitted, "Subject %s is in import mode, so the request needs an id", r.subject)
 		}
 		return r.needOnCluster(alterConfigs) // an ID concerns all subjects
@@ -132,13 +135,14 @@ func (r *request) checkNew(x *candidate) error {
 	switch deleted := slices.IndexFunc(x.referred, func(v *catalog.Version) bool { return v.Deleted }); {
 	case x.mode != readWrite:
 		return r.readOnly()
-	case x.wantedID > 0:
-		return refuse(schemas.NotPermitted, "Subject %s is not in import mode", r.subject)
+	case x.wanted.ID > 0 || x.wanted.GUID != "" || x.wanted.TimeMs != 0:
+		return refuse(schemas.NotPermitted, "Subject %s is not in import mode, which id, guid and ts need", r.subject)
 	case deleted >= 0:
 		return &schema.SyntaxError{Message: fmt.Sprintf("it refers to version %d of subject %q, which is deleted", x.referred[deleted].Number, x.referred[deleted].Subject)}
 	}
-	if live := filter(x.versions, isLive); len(live) > 0 && x.Metadata == nil && x.RuleSet == nil { // as in Confluent's registry
-		x.Metadata, x.RuleSet = live[len(live)-1].Metadata, live[len(live)-1].RuleSet
+	x.Metadata, x.RuleSet = x.merged.Metadata, x.merged.RuleSet
+	if len(x.Metadata)+len(x.RuleSet) > maxMetadataBytes {
+		return errSchemaTooLarge
 	}
 	messages, err := r.conflicts(x, x.priors())
 	if len(messages) > 0 {
@@ -155,14 +159,14 @@ func (r *request) place(t *term, x *candidate) (n catalog.Name, id int32, _ erro
 		last = x.versions[len(x.versions)-1].Number
 	}
 	n = catalog.Name{Subject: r.subject, Number: last + 1}
-	if x.mode == importMode && x.wantedVersion > 0 {
-		n.Number = x.wantedVersion
+	if x.mode == importMode && x.wanted.Version > 0 {
+		n.Number = x.wanted.Version
 	}
 	switch {
 	case len(x.versions) >= maxVersions || last == math.MaxInt32:
 		return n, 0, refuse(schemas.NotPermitted, "Subject %s has too many versions. The limit is %d; delete some permanently.", r.subject, maxVersions)
-	case x.wantedVersion > 0 && x.wantedVersion != n.Number:
-		return n, 0, &schema.SyntaxError{Message: fmt.Sprintf("version %d is not the next one, which is %d", x.wantedVersion, n.Number)}
+	case x.wanted.Version > 0 && x.wanted.Version != n.Number:
+		return n, 0, &schema.SyntaxError{Message: fmt.Sprintf("version %d is not the next one, which is %d", x.wanted.Version, n.Number)}
 	case c.Version(n) != nil:
 		return n, 0, refuse(schemas.NotPermitted, "Subject %s already has a version %d", r.subject, n.Number)
 	}
@@ -171,13 +175,14 @@ func (r *request) place(t *term, x *candidate) (n catalog.Name, id int32, _ erro
 	}
 	digest := x.Digest()
 	if x.mode == importMode {
-		if s := c.Schema(schema.ID{Number: x.wantedID}); s != nil && s.Digest() != digest {
-			return n, 0, refuse(schemas.NotPermitted, "Overwrite new schema with id %d is not permitted.", x.wantedID)
+		if s := c.Schema(schema.ID{Number: x.wanted.ID}); s != nil && s.Digest() != digest {
+			return n, 0, refuse(schemas.NotPermitted, "Overwrite new schema with id %d is not permitted.", x.wanted.ID)
 		}
-		if c.Schema(schema.ID{Number: x.wantedID}) == nil && c.WasOther(x.wantedID, x.forms...) {
-			return n, 0, refuse(schemas.NotPermitted, "The ID %d belonged to another schema, which was deleted permanently. Records and caches may still use it.", x.wantedID)
+		if c.Schema(schema.ID{Number: x.wanted.ID}) == nil && c.WasOther(x.wanted.ID, x.forms...) {
+			return n, 0, refuse(schemas.NotPermitted,
+				"The ID %d belonged to another schema, which was deleted permanently. Records and caches may still use it.", x.wanted.ID)
 		}
-		return n, x.wantedID, nil
+		return n, x.wanted.ID, nil
 	}
 	if s := c.SchemaWith(digest); s != nil {
 		return n, s.ID, nil

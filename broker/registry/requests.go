@@ -74,15 +74,15 @@ func (s *Service) AnswerClient(c server.Client, req *kmsg.DescribeConfigsRequest
 	return resp
 }
 
-// serve answers a client. The request counts as in progress until send has returned.
-func (s *Service) serve(ctx context.Context, from *caller, q schemas.Request, send func(schemas.Response)) {
+// serve answers a client. The request counts as in progress until encode has returned, which must not wait for the client.
+func (s *Service) serve(ctx context.Context, from *caller, q schemas.Request, encode func(schemas.Response)) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	s.received.run(ctx, from, q, func(refusal error) {
 		if refusal != nil {
-			send(respond(nil, refusal))
+			encode(respond(nil, refusal))
 		} else {
-			send(s.answer(ctx, from, q))
+			encode(s.answer(ctx, from, q))
 		}
 	})
 }

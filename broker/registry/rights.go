@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -9,6 +10,7 @@ import (
 
 	"millrace/broker/extension/schemas"
 	"millrace/broker/registry/catalog"
+	"millrace/broker/schema"
 	"millrace/broker/security/auth"
 )
 
@@ -80,58 +82,119 @@ func (s *Service) viewsOf(topic string) []string {
 	})
 }
 
+// versionNames yields versions, the deleted ones included, and ends with the first error.
+type versionNames = iter.Seq2[catalog.Name, error]
+
+// relations is what authorize needs to know of a registry, whether that is built in or external.
+type relations interface {
+	uses(schema.ID) versionNames
+	referrers(catalog.Name) versionNames
+}
+
+// authorize returns an error unless the caller may read each schema that the path or the body names. Together with the right of the
+// route, and with maySee for the items of lists, it decides all reads.
+func (r *request) authorize(in relations) error {
+	if r.mayDoAll() {
+		return nil
+	}
+	if r.id != "" {
+		return r.needSchema(in)
+	}
+	var named []catalog.Name
+	if r.subject != catalog.Global {
+		n, _ := r.versionName() // without a valid number, only the rights on the subject count
+		named = append(named, catalog.Name{Subject: r.subject, Number: n.Number})
+	}
+	if r.posted != nil {
+		for _, ref := range r.posted.References {
+			named = append(named, catalog.Name{Subject: ref.Subject, Number: ref.Version})
+		}
+	}
+	for _, n := range named {
+		if err := r.needVersion(in, n); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // maxVisited bounds the search for a schema that lets the caller read another.
 const maxVisited = 10_000
 
 // mayRead reports whether the caller may decode records with one of some versions, or with a schema that refers to one of them.
-// It appends to its argument.
-func (r *request) mayRead(c *catalog.Catalog, names []catalog.Name) bool {
+// Otherwise it returns the versions that it has tried.
+func (r *request) mayRead(in relations, versions versionNames) (allowed bool, tried []catalog.Name, _ error) {
 	seen := map[catalog.Name]bool{}
-	for i := 0; i < len(names); i++ {
-		if r.mayDecode(names[i].Subject) {
-			return true
-		}
-		for v := range c.Referrers(names[i]) {
-			if len(seen) == maxVisited {
-				break
+	for i := 0; ; i++ {
+		for n, err := range versions {
+			if err != nil || !seen[n] && r.mayDecode(n.Subject) {
+				return err == nil, nil, err
 			}
-			if !seen[v.Name] {
-				seen[v.Name] = true
-				names = append(names, v.Name)
+			if !seen[n] && len(seen) < maxVisited {
+				seen[n], tried = true, append(tried, n)
 			}
 		}
+		if i == len(tried) || i > 0 && len(seen) == maxVisited {
+			return false, tried, nil
+		}
+		versions = in.referrers(tried[i])
 	}
-	return false
 }
 
 // needVersion returns an error unless mayRead allows a version, which need not exist.
-func (r *request) needVersion(c *catalog.Catalog, n catalog.Name) error {
-	if r.mayDoAll() || r.mayRead(c, []catalog.Name{n}) {
-		return nil
+func (r *request) needVersion(in relations, n catalog.Name) error {
+	qualified := catalog.InOtherContext(n.Subject) || strings.HasPrefix(n.Subject, anyContext)
+	if r.external != nil && (qualified || strings.Trim(n.Subject, ".") == "") { // it may take such a name for another subject
+		return refuse(schemas.InvalidSubject, "The subject %.200q is not valid", n.Subject)
+	}
+	if allowed, _, err := r.mayRead(in, func(yield func(catalog.Name, error) bool) { yield(n, nil) }); allowed || err != nil {
+		return err
 	}
 	return r.needOn(n.Subject, describe)
 }
 
-// needSchema returns an error unless mayRead allows one of the versions with a schema.
-func (r *request) needSchema(c *catalog.Catalog, s *catalog.Schema) error {
-	if r.mayDoAll() {
-		return nil
+// needSchema returns an error unless mayRead allows one of the versions with the schema in the path.
+func (r *request) needSchema(in relations) error {
+	id, valid := r.schemaID()
+	if !valid {
+		return refuse(schemas.SchemaNotFound, "Schema %.40s not found", r.id)
 	}
-	var names []catalog.Name
-	for v := range c.Uses(s) {
-		if r.maySee(v.Subject) {
-			return nil
-		}
-		names = append(names, v.Name)
+	allowed, tried, err := r.mayRead(in, in.uses(id))
+	if allowed || err != nil {
+		return err
 	}
-	if r.mayRead(c, names) {
-		return nil
+	if len(tried) > 0 {
+		_ = r.needOn(tried[0].Subject, describe) // records the denial; the caller must not learn the subject
 	}
-	return r.denySchema(names[0].Subject)
+	return refuse(schemas.Forbidden, "User is denied access to schema %.40s, which needs Describe on the topic of one of its subjects", r.id)
 }
 
-// denySchema records the denial, but does not tell the caller the subject.
-func (r *request) denySchema(subject string) error {
-	_ = r.needOn(subject, describe)
-	return refuse(schemas.Forbidden, "User is denied access to schema %.40s, which needs Describe on the topic of one of its subjects", r.id)
+func (r *request) authorizeByCatalog() error {
+	check := func() error {
+		return r.term.read(func(c *catalog.Catalog) error { return r.authorize(catalogRelations{r, c}) })
+	}
+	if r.posted != nil && len(r.posted.References) > 0 { // each may need a search
+		return r.inSlot(check)
+	}
+	return check()
+}
+
+type catalogRelations struct {
+	*request
+	*catalog.Catalog
+}
+
+func (c catalogRelations) uses(id schema.ID) versionNames {
+	if s := c.Schema(id); s != nil {
+		return namesOf(c.Uses(s))
+	}
+	return func(yield func(catalog.Name, error) bool) { yield(catalog.Name{}, c.schemaNotFound(c.HighestID())) }
+}
+
+func (c catalogRelations) referrers(n catalog.Name) versionNames { return namesOf(c.Referrers(n)) }
+
+func namesOf(versions iter.Seq[*catalog.Version]) versionNames {
+	return func(yield func(catalog.Name, error) bool) {
+		versions(func(v *catalog.Version) bool { return yield(v.Name, nil) })
+	}
 }

@@ -1,12 +1,9 @@
 package registry
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
-	"math"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -36,6 +33,7 @@ type request struct {
 	id      string
 	query   url.Values
 	body    []byte
+	posted  *schemas.Version // the body, if that is a schema
 
 	audited string // what a change has done or tried, for the audit log
 }
@@ -44,7 +42,7 @@ type request struct {
 type route struct {
 	method string
 	path   []string
-	// needs is the operation on the subject's topic, or on the cluster if the path has no subject. With unchecked the handler decides.
+	// needs is the operation on the subject's topic, or on the cluster if the path has no subject. See also authorize.
 	needs kmsg.ACLOperation
 	// change is the operation in the audit log, or empty if the route changes nothing.
 	change string
@@ -105,7 +103,7 @@ var routes = []route{
 
 	on("GET /", unchecked, "", constant(struct{}{})),
 	on("POST /", unchecked, "", constant(struct{}{})),
-	on("GET /contexts", unchecked, "", constant([]string{"."})),
+	on("GET /contexts", unchecked, "", func(r *request) (any, error) { return page(r, []string{"."}) }),
 	on("GET /v1/metadata/id", unchecked, "", func(r *request) (any, error) {
 		return map[string]any{"scope": map[string]any{"path": []string{}, "clusters": map[string]string{"kafka-cluster": r.opts.ClusterID}}}, nil
 	}),
@@ -132,7 +130,7 @@ func (x *route) matches(path []string) bool {
 	return true
 }
 
-// newRequest finds the route, and checks the right that it names.
+// newRequest finds the route, checks the right that it names, and reads the parameters and a posted schema.
 func (s *Service) newRequest(ctx context.Context, from *caller, q schemas.Request) (*request, error) {
 	path, query := splitTarget(q.Target)
 	r := &request{Service: s, ctx: ctx, from: from, body: q.Body}
@@ -146,9 +144,6 @@ func (s *Service) newRequest(ctx context.Context, from *caller, q schemas.Reques
 	}
 	if r.route == nil {
 		return nil, refuse(status, "HTTP %d %s", status, http.StatusText(status))
-	}
-	if query != "" {
-		r.query, _ = url.ParseQuery(query) // keeps the parameters that are well-formed
 	}
 	for i, part := range r.route.path {
 		value, err := url.PathUnescape(path[i])
@@ -167,7 +162,11 @@ func (s *Service) newRequest(ctx context.Context, from *caller, q schemas.Reques
 			}
 		}
 	}
-	return r, r.need(r.route.needs)
+	err := cmp.Or(r.need(r.route.needs), r.readQuery(query))
+	if err == nil && q.Method == http.MethodPost && r.subject != catalog.Global {
+		err = r.readPosted()
+	}
+	return r, err
 }
 
 const (
@@ -197,7 +196,9 @@ func (s *Service) answerAsLeader(ctx context.Context, from *caller, q schemas.Re
 	}
 	var answer any
 	if r.term, err = s.store.open(ctx); err == nil {
-		answer, err = r.route.handle(r)
+		if err = r.authorizeByCatalog(); err == nil {
+			answer, err = r.route.handle(r)
+		}
 		if r.mayBeOutdated(err) {
 			if doubt := s.store.confirm(ctx, r.term, began); doubt != nil {
 				err = doubt
@@ -251,51 +252,17 @@ func respond(answer any, err error) schemas.Response {
 	if text, ok := answer.(plainText); ok && err == nil {
 		return schemas.Response{Status: http.StatusOK, Body: []byte(text)}
 	}
-	var b bytes.Buffer
+	var body []byte
 	if err == nil {
-		e := json.NewEncoder(&b)
-		e.SetEscapeHTML(false)
-		err = e.Encode(answer)
+		body, err = schemas.Marshal(answer)
 	}
 	switch {
 	case err != nil:
 		return refuse(schemas.StoreError, "%v", err).Response()
-	case b.Len() > schemas.MaxResponseBytes:
-		return errResponseTooLarge.Response()
+	case len(body) > schemas.MaxResponseBytes:
+		return schemas.ErrResponseTooLarge.Response()
 	}
-	return schemas.Response{Status: http.StatusOK, Body: bytes.TrimSuffix(b.Bytes(), []byte("\n"))}
-}
-
-var errResponseTooLarge = refuse(http.StatusUnprocessableEntity, "The response would have more than %d bytes; use offset and limit", schemas.MaxResponseBytes)
-
-// flag returns a boolean parameter.
-func (r *request) flag(name string) bool { return strings.EqualFold(r.query.Get(name), "true") }
-
-// page applies the parameters offset and limit. Its result is not nil, so that it becomes a JSON array.
-func page[T any](r *request, all []T, maxLimit int) []T {
-	offset, _ := strconv.Atoi(r.query.Get("offset"))
-	limit, _ := strconv.Atoi(r.query.Get("limit"))
-	if limit <= 0 {
-		limit = math.MaxInt
-	}
-	all = all[min(max(offset, 0), len(all)):]
-	return append([]T{}, all[:min(len(all), limit, maxLimit)]...)
-}
-
-// decodeBody decodes the request's JSON.
-func (r *request) decodeBody(into any) error {
-	if len(bytes.TrimSpace(r.body)) == 0 {
-		return refuse(http.StatusUnprocessableEntity, "The request needs a body in JSON")
-	}
-	err := json.Unmarshal(r.body, into)
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		field := wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:]
-		return refuse(http.StatusBadRequest, "%s must not be a JSON %.50s", cmp.Or(field, "The body"), wrong.Value)
-	}
-	if err != nil {
-		return refuse(http.StatusBadRequest, "The body is not the expected JSON: %.300s", err.Error())
-	}
-	return nil
+	return schemas.Response{Status: http.StatusOK, Body: body}
 }
 
 var errBusy = refuse(schemas.Timeout, "the registry is busy")

@@ -51,6 +51,7 @@ type Service struct {
 
 	// received bounds the requests of this broker's clients, and passedOn those of other brokers' clients.
 	received, passedOn admission
+	transfers          transfers
 	// work bounds the requests that parse schemas or build lists.
 	work     *fair.Semaphore
 	views    atomic.Pointer[viewIndex]

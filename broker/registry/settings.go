@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"maps"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -28,13 +27,10 @@ const (
 	readOnlyOverride = "READONLY_OVERRIDE"
 )
 
-// storedSettings are kept and returned. Apart from normalize they have no effect here, but clients apply them.
-var storedSettings = []string{
-	"normalize", "validateFields", "validateRules", "compatibilityPolicy", "defaultMetadata", "overrideMetadata", "defaultRuleSet", "overrideRuleSet",
+// hasNoEffect reports whether setConfig would refuse a setting. Another registry or an earlier version may have stored it.
+func hasNoEffect(name string, value json.RawMessage) bool {
+	return configFields.check(name, string(value)) != nil
 }
-
-// unsupportedSettings would change which schema a client gets, so they are refused instead of ignored.
-var unsupportedSettings = []string{"alias", "compatibilityGroup"}
 
 func quoted(word string) json.RawMessage { return strconv.AppendQuote(nil, word) }
 
@@ -43,6 +39,7 @@ func configOf(c *catalog.Catalog, subject string) catalog.Settings {
 	merged := catalog.Settings{levelSetting: quoted(levels[0].name)}
 	maps.Copy(merged, c.Settings(catalog.Config, catalog.Global))
 	maps.Copy(merged, c.Settings(catalog.Config, subject))
+	maps.DeleteFunc(merged, hasNoEffect)
 	return merged
 }
 
@@ -82,18 +79,14 @@ func (r *request) getMode() (any, error) {
 }
 
 // readSettings decodes the body of a request that changes settings.
-func (r *request) readSettings() (asked catalog.Settings, err error) {
-	if r.subject != catalog.Global {
-		err = checkSubject(r.subject)
+func (r *request) readSettings(known inputs) (catalog.Settings, error) {
+	if err := checkSubject(r.subject); err != nil && r.subject != catalog.Global {
+		return nil, err
 	}
 	if len(r.body) > maxMetadataBytes {
-		err = errSchemaTooLarge
+		return nil, errSchemaTooLarge
 	}
-	if err == nil {
-		err = r.decodeBody(&asked)
-	}
-	maps.DeleteFunc(asked, func(_ string, value json.RawMessage) bool { return string(value) == "null" })
-	return asked, err
+	return r.readFields(known)
 }
 
 // set returns the records that give the subject new settings.
@@ -112,20 +105,18 @@ func (r *request) set(c *catalog.Catalog, kind catalog.Kind, values catalog.Sett
 	return records, nil
 }
 
+// setConfig removes a setting whose value is null.
 func (r *request) setConfig() (any, error) {
-	asked, err := r.readSettings()
+	answer, err := r.readSettings(configFields)
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range unsupportedSettings {
-		if asked.Text(name) != "" {
-			return nil, refuse(schemas.NotPermitted, "This registry does not support the setting %s", name)
-		}
+	changes, name := maps.Clone(answer), strings.ToUpper(cmp.Or(answer.Text(levelParameter), answer.Text(levelSetting)))
+	if level, given := changes[levelParameter]; given {
+		changes[levelSetting] = level
+		delete(changes, levelParameter)
 	}
-	changes := maps.Clone(asked)
-	maps.DeleteFunc(changes, func(name string, _ json.RawMessage) bool { return !slices.Contains(storedSettings, name) })
-	answer, name := maps.Clone(changes), strings.ToUpper(asked.Text(levelParameter))
-	if asked[levelParameter] != nil || len(changes) == 0 {
+	if level := changes[levelSetting]; name != "" || level != nil && string(level) != "null" || len(changes) == 0 {
 		if levelIndex(name) < 0 {
 			return nil, refuse(schemas.InvalidLevel, "Invalid compatibility level. Valid values are none, backward, forward, full, "+
 				"backward_transitive, forward_transitive, and full_transitive")
@@ -136,7 +127,18 @@ func (r *request) setConfig() (any, error) {
 		r.audited = "level=" + cmp.Or(name, "unchanged")
 		values := catalog.Settings{}
 		maps.Copy(values, c.Settings(catalog.Config, r.subject))
-		maps.Copy(values, changes)
+		for name, value := range changes {
+			values[name] = value
+			if string(value) == "null" || configFields[name] == nil { // the second has an empty value
+				delete(values, name)
+			}
+		}
+		if changes[levelSetting] != nil && name == "" {
+			r.audited = "level=default"
+		}
+		if len(values) == 0 {
+			return c.Set(catalog.Config, r.subject, nil), nil
+		}
 		return r.set(c, catalog.Config, values)
 	})
 }
@@ -155,7 +157,7 @@ func (r *request) deleteConfig() (any, error) {
 }
 
 func (r *request) setMode() (any, error) {
-	asked, err := r.readSettings()
+	asked, err := r.readSettings(modeFields)
 	if err != nil {
 		return nil, err
 	}

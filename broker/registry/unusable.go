@@ -3,6 +3,7 @@ package registry
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"millrace/broker/meta"
@@ -17,6 +18,7 @@ import (
 func (s *Service) Watch(ctx context.Context) {
 	var results map[catalog.Digest]error
 	var checked logPosition
+	var ignored int
 	for range wait.Ticks(ctx.Done(), time.Second) {
 		at := s.leaderPosition()
 		if at == checked {
@@ -26,11 +28,32 @@ func (s *Service) Watch(ctx context.Context) {
 		var found condition.List
 		if t, err := s.store.open(ctx); err == nil { // any other error is reported to each request
 			found, results = (&request{Service: s, ctx: ctx, term: t}).findUnusable(results)
+			ignored = s.logIgnoredSettings(t, ignored)
 		} else if errors.Is(err, errNotLeader) {
 			checked = logPosition{}
 		}
 		s.unusable.Store(&found)
 	}
+}
+
+// logIgnoredSettings counts the stored settings that have no effect, and names some if there are more than before.
+func (s *Service) logIgnoredSettings(t *term, before int) (count int) {
+	const maxNamed = 20
+	var named []string
+	_ = t.read(func(c *catalog.Catalog) error {
+		for subject := range c.Subjects() {
+			for name, value := range c.Settings(catalog.Config, subject) {
+				if hasNoEffect(name, value) {
+					count, named = count+1, append(named[:min(count, maxNamed-1)], fmt.Sprintf("%.50s in /config/%.250s", name, subject))
+				}
+			}
+		}
+		return nil
+	})
+	if count > before {
+		s.opts.Logger.Warn("ignoring unsupported settings of the schema registry", "count", count, "examples", named)
+	}
+	return count
 }
 
 type logPosition struct {

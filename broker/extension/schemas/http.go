@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"net/url"
@@ -43,7 +42,7 @@ func OverHTTP(address string) (Transport, error) {
 		defer resp.Body.Close()
 		body, err := io.ReadAll(io.LimitReader(resp.Body, MaxResponseBytes+1))
 		if len(body) > MaxResponseBytes {
-			err = fmt.Errorf("the response of %s has more than %d bytes", prefix, MaxResponseBytes)
+			return ErrResponseTooLarge.Response(), nil
 		}
 		return Response{Status: resp.StatusCode, Body: body}, err
 	}, nil

@@ -5,9 +5,12 @@
 package schemas
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"iter"
 	"net/http"
 	"net/url"
 
@@ -46,7 +49,7 @@ type Transport func(context.Context, Request) (Response, error)
 func (t Transport) Call(ctx context.Context, method, target string, body, answer any) (err error) {
 	q := Request{Method: method, Target: target}
 	if body != nil {
-		if q.Body, err = json.Marshal(body); err != nil {
+		if q.Body, err = Marshal(body); err != nil {
 			return err
 		}
 	}
@@ -64,19 +67,76 @@ func (t Transport) Call(ctx context.Context, method, target string, body, answer
 	return refusal
 }
 
+// Marshal returns a body. Unlike json.Marshal it leaves the characters of HTML, whose escapes could make a schema six times as large.
+func Marshal(body any) ([]byte, error) {
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	err := e.Encode(body)
+	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), err
+}
+
+// ErrResponseTooLarge refuses a response with more than MaxResponseBytes.
+var ErrResponseTooLarge = &Error{
+	Code:    http.StatusUnprocessableEntity,
+	Message: fmt.Sprintf("The response would have more than %d bytes; use offset and limit", MaxResponseBytes),
+}
+
+// After is a parameter that Millrace adds to the list of subjects. It has the last name of the previous page, and replaces the offset,
+// with which a concurrent deletion would make the next page skip a subject.
+const After = "after"
+
+// List yields the items of a listing, which it reads in pages, and ends with the first error. The target must have a question mark.
+func List[Item any](ctx context.Context, t Transport, target string) iter.Seq2[Item, error] {
+	const maxLimit = 10_000
+	return func(yield func(Item, error) bool) {
+		var previous json.RawMessage
+		for offset, limit, after := 0, maxLimit, ""; ; {
+			var page []json.RawMessage
+			err := t.Call(ctx, http.MethodGet, fmt.Sprintf("%s&offset=%d&limit=%d%s", target, offset, limit, after), nil, &page)
+			switch refusal, refused := errors.AsType[*Error](err); {
+			case refused && refusal.Code == ErrResponseTooLarge.Code && limit > 1:
+				limit = max(limit/10, 1)
+				continue
+			case err != nil:
+				yield(*new(Item), err)
+				return
+			case len(page) == 0 || bytes.Equal(page[0], previous): // a registry that ignores the offset repeats its first page
+				return
+			}
+			for _, text := range page {
+				var item Item
+				if err := json.Unmarshal(text, &item); !yield(item, err) || err != nil {
+					return
+				}
+			}
+			if last := ""; json.Unmarshal(page[len(page)-1], &last) == nil {
+				after = "&" + After + "=" + url.QueryEscape(last)
+			}
+			offset, limit, previous = offset+len(page), min(2*limit, maxLimit), page[0]
+		}
+	}
+}
+
 // OnlySubject is a parameter that Millrace adds to the request for a schema's subjects. Any user can make their full list very long.
 const OnlySubject = "onlySubject"
 
-// SubjectsOf returns the subjects that have a schema.
-func (t Transport) SubjectsOf(ctx context.Context, id schema.ID, query url.Values) (subjects []string, err error) {
-	if id.Number == 0 {
-		var ids []struct{ ID int32 }
-		if err := t.Call(ctx, http.MethodGet, IDPath(id)+"/ids", nil, &ids); err != nil || len(ids) == 0 {
-			return nil, err
-		}
-		id = schema.ID{Number: ids[0].ID}
+// NumberOf returns the number of a schema that may be named by its GUID.
+func (t Transport) NumberOf(ctx context.Context, id schema.ID) (int32, error) {
+	if id.Number != 0 {
+		return id.Number, nil
 	}
-	err = t.Call(ctx, http.MethodGet, IDPath(id)+"/subjects?"+query.Encode(), nil, &subjects)
+	var first [1]struct{ ID int32 } // no schema has the number 0
+	err := t.Call(ctx, http.MethodGet, IDPath(id)+"/ids", nil, &first)
+	return first[0].ID, err
+}
+
+// SubjectsOf returns the subjects that have a schema.
+func (t Transport) SubjectsOf(ctx context.Context, id schema.ID, query url.Values) (subjects []string, _ error) {
+	number, err := t.NumberOf(ctx, id)
+	if number != 0 {
+		err = t.Call(ctx, http.MethodGet, fmt.Sprintf("/schemas/ids/%d/subjects?%s", number, query.Encode()), nil, &subjects)
+	}
 	return subjects, err
 }
 
@@ -98,7 +158,7 @@ type Version struct {
 	ID      int32  `json:"id,omitempty"`
 	GUID    string `json:"guid,omitempty"`
 	schema.Definition
-	// Metadata and RuleSet are stored and returned, and have no effect.
+	// Metadata and RuleSet are stored for the serializers, which run the rules.
 	Metadata json.RawMessage `json:"metadata,omitempty"`
 	RuleSet  json.RawMessage `json:"ruleSet,omitempty"`
 	TimeMs   int64           `json:"ts,omitempty"`

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -32,6 +31,18 @@ func get[Answer any](ctx context.Context, c Client, target string) (answer Answe
 	return answer, err
 }
 
+// getAll is get for a list that may need several responses.
+func getAll[Item any](ctx context.Context, c Client, target string) ([]Item, error) {
+	all := []Item{}
+	for item, err := range schemas.List[Item](ctx, c.Transport, target) {
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, item)
+	}
+	return all, nil
+}
+
 func versionPath(subject string, version int32) string {
 	if version == Latest {
 		return schemas.SubjectPath(subject) + "/versions/latest"
@@ -51,7 +62,7 @@ func TopicOf(subject string) string {
 
 // Subjects returns the names of the subjects, with those that are soft-deleted if deleted is set.
 func (c Client) Subjects(ctx context.Context, deleted bool) ([]string, error) {
-	return get[[]string](ctx, c, fmt.Sprint("/subjects?deleted=", deleted))
+	return getAll[string](ctx, c, fmt.Sprint("/subjects?deleted=", deleted))
 }
 
 // Versions returns the numbers of a subject's versions in ascending order, with the soft-deleted ones if deleted is set.
@@ -75,23 +86,14 @@ type Listing struct {
 // List calls each for the selected versions, without their texts, also for those that it has read before an error.
 func (c Client) List(ctx context.Context, l Listing, each func(schemas.Version)) error {
 	query := url.Values{"subjectPrefix": {l.Prefix}, "latestOnly": {strconv.FormatBool(l.LatestOnly)}, "deleted": {strconv.FormatBool(l.Deleted)}}
-	var previous schemas.Version
-	for offset, limit := 0, 1000; ; {
-		page, err := get[[]schemas.Version](ctx, c, fmt.Sprintf("/schemas?%s&offset=%d&limit=%d", query.Encode(), offset, limit))
-		if _, unreachable := errors.AsType[net.Error](err); err != nil && !unreachable && limit > 10 && ctx.Err() == nil { // the response may have been too large
-			limit /= 10
-			continue
-		}
-		// A registry that ignores the offset repeats its first page.
-		if err != nil || len(page) == 0 || page[0].Subject == previous.Subject && page[0].Version == previous.Version {
+	for v, err := range schemas.List[schemas.Version](ctx, c.Transport, "/schemas?"+query.Encode()) {
+		if err != nil {
 			return err
 		}
-		for _, v := range page {
-			v.Text, v.Type, v.Metadata, v.RuleSet = "", v.Language(), nil, nil
-			each(v)
-		}
-		offset, previous = offset+len(page), page[0]
+		v.Text, v.Type, v.Metadata, v.RuleSet = "", v.Language(), nil, nil
+		each(v)
 	}
+	return nil
 }
 
 // Schema returns the schema with an ID, which is a number or a GUID.
@@ -112,7 +114,7 @@ type Place struct {
 
 // Places returns the versions that have the schema with an ID, with the soft-deleted ones if deleted is set.
 func (c Client) Places(ctx context.Context, id int32, deleted bool) ([]Place, error) {
-	return get[[]Place](ctx, c, fmt.Sprintf("/schemas/ids/%d/versions?deleted=%t", id, deleted))
+	return getAll[Place](ctx, c, fmt.Sprintf("/schemas/ids/%d/versions?deleted=%t", id, deleted))
 }
 
 // maxReferrers bounds the result of Referrers, which takes a request for each schema.
@@ -120,13 +122,13 @@ const maxReferrers = 20
 
 // Referrers returns the first versions that refer to a version, and whether there may be more.
 func (c Client) Referrers(ctx context.Context, subject string, version int32) (all []Place, more bool, _ error) {
-	ids, err := get[[]int32](ctx, c, versionPath(subject, version)+"/referencedby")
+	ids, err := get[[]int32](ctx, c, fmt.Sprint(versionPath(subject, version), "/referencedby?limit=", maxReferrers+1))
 	for i, id := range ids {
 		if i == maxReferrers || len(all) >= maxReferrers {
 			more = true
 			break
 		}
-		places, err := c.Places(ctx, id, false)
+		places, err := get[[]Place](ctx, c, fmt.Sprintf("/schemas/ids/%d/versions?limit=%d", id, maxReferrers+1))
 		if err != nil && !Refused(err, schemas.SchemaNotFound, schemas.Forbidden) {
 			return nil, false, err
 		}

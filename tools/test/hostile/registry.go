@@ -167,7 +167,7 @@ func costlyRequests(largeID int32) []registryRequest {
 		{"register large schemas", post, versionsOf(newSubject), largeAvro("R" + fresh), inTurn},
 		{"register schemas with large references", post, versionsOf(newSubject), withImports, inTurn},
 		{"register a schema that is too deep", post, versionsOf(newSubject), schema.Definition{Text: strings.Repeat("[", schema.MaxBytes)}, inTurn},
-		{"configure new subjects", http.MethodPut, "/config/" + newSubject, map[string]string{"defaultMetadata": strings.Repeat("a", 60_000)}, inTurn},
+		{"configure new subjects", http.MethodPut, "/config/" + newSubject, json.RawMessage(`{"defaultMetadata":{"a":"` + strings.Repeat("a", 60_000) + `"}}`), inTurn},
 		{"look up a schema among large ones", post, schemas.SubjectPath(manyVersions) + "?normalize=true", smallSchema(fresh), inTurn},
 		{"list subjects", get, "/subjects?deleted=true", nil, inTurn},
 		{"list large schemas", get, "/schemas?limit=12&subjectPrefix=" + manyVersions, nil, inTurn},

@@ -1,8 +1,11 @@
 package schema
 
 import (
+	"cmp"
 	"fmt"
+	"io"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -17,6 +20,18 @@ import (
 	"millrace/tools/client/registry"
 	ct "millrace/tools/test/clustertest"
 )
+
+// serveAs returns the URL of a registry that answers everybody with the rights of r.
+func serveAs(t *testing.T, r ct.RegistryAt) string {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		body, _ := io.ReadAll(req.Body)
+		response, _ := r.Transport(req.Context(), schemas.Request{Method: req.Method, Target: req.RequestURI, Body: body})
+		w.WriteHeader(cmp.Or(response.Status, http.StatusBadGateway))
+		_, _ = w.Write(response.Body)
+	}))
+	t.Cleanup(server.Close)
+	return server.URL
+}
 
 func TestSubjectsFollowTheACLsOfTheirTopicsOnEveryWay(t *testing.T) {
 	t.Parallel()
@@ -41,25 +56,37 @@ func TestSubjectsFollowTheACLsOfTheirTopicsOnEveryWay(t *testing.T) {
 	overHTTP("alice:wrong").Want("GET", "/subjects", nil, "!401")
 	overKafka := c.Client(kgo.SeedBrokers(n.UsersAddr()), kgo.SASL(plain.Auth{User: "bob", Pass: "bob"}.AsMechanism()))
 	alice, bob := overHTTP("alice:alice"), ct.RegistryAt{T: t, Transport: registry.OverKafka(overKafka)}
+	front := ct.StartWithUsers(t, ct.Options{Single: true, Props: map[string]string{"schema.registry.url": serveAs(t, admin)}})
+	front.Node(1).CreateACLs(read)
+	toFront := front.Client(kgo.SeedBrokers(front.Node(1).UsersAddr()), kgo.SASL(plain.Auth{User: "bob", Pass: "bob"}.AsMechanism()))
+	external := ct.RegistryAt{T: t, Transport: registry.OverKafka(toFront)}
 	next, borrowing := order, ct.AvroRecord("Order", "")
 	next.Text = strings.Replace(order.Text, "]}", optionalNote+"]}", 1)
 	borrowing.References = []schema.Reference{{Name: "Secret", Subject: "secret-value", Version: 1}}
-	for _, r := range []ct.RegistryAt{alice, bob} {
+	for _, r := range []ct.RegistryAt{alice, bob, external} {
+		r.Want("GET", "/subjects?limit=1", nil, `["orders-value"]`)
+		r.Want("GET", "/schemas/ids/2", nil, "")
+		r.Want("GET", "/schemas/ids/9", nil, "!40403")
 		r.Want("GET", "/subjects", nil, `["orders-value"]`)
 		r.Want("GET", "/schemas?subjectPrefix=secret", nil, `[]`)
 		r.Want("GET", "/schemas/ids/3", nil, "")
 		r.Want("GET", "/subjects/common/versions/1", nil, "")
-		r.Want("POST", "/subjects/orders-value/versions", order, "")
+		r.Want("POST", "/subjects/orders-value", order, "")
+		r.Want("POST", "/subjects/orders-value", borrowing, "!40301")
+		r.Want("POST", "/compatibility/subjects/orders-value/versions/1?verbose=true", borrowing, "!40301")
 		r.Want("POST", "/compatibility/subjects/orders-value/versions", borrowing, "!40301")
 		for _, denied := range []string{
 			"GET /schemas/ids/1", "GET /schemas/ids/1/subjects", "GET /subjects/secret-value/versions/1", "GET /subjects/:.:secret-value/versions",
 			"GET /subjects/absent/versions/latest", "POST /subjects/secret-value", "POST /subjects/common/versions", "DELETE /subjects/orders-value",
 			"PUT /config", "PUT /config/:.:", "PUT /config/orders-value", "PUT /mode/orders-value", "DELETE /config",
+			"GET /subjects/absent/versions/1", "GET /subjects/common/versions/latest/schema",
 		} {
 			method, target, _ := strings.Cut(denied, " ")
 			r.Want(method, target, order, fmt.Sprint("!", schemas.Forbidden))
 		}
 	}
+	alice.Register("orders-value", order)
+	bob.Register("orders-value", order)
 	bob.Want(http.MethodPost, "/subjects/orders-value/versions", next, "!40301")
 	alice.Register("orders-value", next)
 	c.Await("the change is audited", func() bool { return c.Node(1).Logged("audit", "RegisterSchema", "User:alice", "orders-value") })

@@ -1,0 +1,82 @@
+package schema
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"millrace/broker/extension/schemas"
+	"millrace/broker/meta"
+	ct "millrace/tools/test/clustertest"
+)
+
+func TestEachInputOfTheRegistryHasAnEffectOrIsRefused(t *testing.T) {
+	t.Parallel()
+	c := ct.Start(t, ct.Options{Single: true})
+	c.CreateTopic(meta.Schemas, ct.OnFirst, "cleanup.policy", "compact")
+	produceConfluentRecords(t, c, [][2]string{{
+		`{"keytype":"CONFIG","subject":null,"magic":0}`,
+		`{"compatibilityLevel":"NONE","compatibilityPolicy":"LENIENT","defaultMetadata":"x"}`,
+	}})
+	n := c.Node(1)
+	c.Stop(n)
+	n.Props["schema.registry.listener"] = "127.0.0.1:0"
+	c.Start(n)
+	r := ct.RegistryOf(t, n)
+	r.Want("GET", "/config", nil, `{"compatibilityLevel":"NONE"}`)
+
+	const one, two = `{"domainRules":[{"name":"one"}]}`, `{"domainRules":[{"name":"two"}]}`
+	for i, x := range []struct{ name, config, fields, want string }{
+		{"own rules", "", `,"ruleSet":` + one, one},
+		{"new metadata keeps the rules", "", `,"metadata":{"properties":{"a":"1"}}`, `{"properties":{"a":"1"}}` + one},
+		{"new rules keep the metadata", "", `,"ruleSet":` + two, `{"properties":{"a":"1"}}` + two},
+		{"an empty object drops them", "", `,"ruleSet":{},"metadata":null`, `{"properties":{"a":"1"}}`},
+		{
+			"defaults and overrides", `{"defaultMetadata":{"properties":{"a":"0","b":"0"}},"overrideRuleSet":` + two + `}`,
+			`,"ruleSet":{"domainRules":[{"name":"two","disabled":true},{"name":"one"}]}`,
+			`{"properties":{"a":"1","b":"0"}}{"domainRules":[{"name":"one"},{"name":"two"}]}`,
+		},
+		{
+			"null removes a setting", `{"overrideRuleSet":null,"defaultRuleSet":` + one + `,"overrideMetadata":{"properties":{"a":"2"}}}`,
+			`,"ruleSet":{}`, `{"properties":{"a":"2","b":"0"}}` + one,
+		},
+	} {
+		if x.config != "" {
+			r.Want("PUT", "/config/s", json.RawMessage(x.config), "")
+		}
+		var v schemas.Version
+		body := json.RawMessage(fmt.Sprintf(`{"schema":%q%s}`, ct.AvroRecord(fmt.Sprint("R", i), "").Text, x.fields))
+		for _, target := range []string{"/subjects/s/versions", "/subjects/s/versions", "/subjects/s"} {
+			ct.Must(t, r.Call(t.Context(), "POST", target, body, &v))
+		}
+		if got := string(v.Metadata) + string(v.RuleSet); got != x.want || int(v.Version) != i+1 {
+			t.Errorf("%s: version %d has %s, want %s", x.name, v.Version, got, x.want)
+		}
+	}
+
+	const register = `POST /subjects/s/versions {"schema":"\"int\"",`
+	r.Want("PUT", "/mode/i", map[string]string{"mode": "IMPORT"}, "")
+	for want, requests := range map[string][]string{
+		"!42205": {
+			`PUT /config {"compatibilityPolicy":"LENIENT"}`, `PUT /config {"validateFields":true}`, `PUT /config {"validateRules":true}`,
+			`PUT /config/s {"alias":"t"}`, `PUT /config {"compatibility":"FULL","normalise":true}`, `PUT /config {"normalize":"yes"}`,
+			`PUT /config {"defaultRuleSet":[1]}`, `PUT /mode {"mode":"READWRITE","subject":"s"}`, `DELETE /mode?recursive=true {}`,
+			register + `"schemaTagsToAdd":[{}]}`, register + `"metadata":"x"}`, register + `"deleted":true}`, register + `"ts":1}`,
+			register + `"guid":"x"}`, `POST /subjects/i/versions {"schema":"\"int\"","id":5000000,"guid":"x"}`,
+			`DELETE /subjects/s?permanent=1 {}`, `GET /schemas?ruleType=CEL {}`, `GET /subjects?limit=ten {}`,
+			`GET /schemas/ids/1?subject=:.team:s {}`, `GET /subjects/s/versions/1?format=ignore_extensions {}`,
+		},
+		"!42208": {register + `"subject":"other"}`},
+		"": {
+			`PUT /config/s {"compatibilityPolicy":"STRICT","validateFields":false,"alias":"","compatibilityGroup":null}`,
+			`GET /schemas?aliases=false&ruleType=&deleted=False&limit=-1 {}`, register + `"schemaTagsToAdd":[],"id":-1,"subject":"s"}`,
+		},
+	} {
+		for _, request := range requests {
+			words := strings.Fields(request)
+			r.Want(words[0], words[1], json.RawMessage(words[2]), want)
+		}
+	}
+	c.Await("the stored setting is named", func() bool { return n.Logged("ignoring unsupported settings", "compatibilityPolicy") })
+}
