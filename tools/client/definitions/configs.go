@@ -113,7 +113,10 @@ func (p *planner) planGroup(name string, wanted configs, reserved map[string]str
 
 // preparesLetters reports whether the file makes a topic fit for dead letters.
 func (p *planner) preparesLetters(name string) bool {
-	return strings.HasPrefix(name, p.prefix) && (p.letters[name] || isTrue(p.file.topics[name].values[takesLetters]))
+	f := p.file
+	takes := cmp.Or(f.topics[name].values[takesLetters], f.queues[name].topic.values[takesLetters])
+	automatic := f.topics[name].line+f.queues[name].line == 0 && isTrue(f.cluster.values[createsLetters])
+	return strings.HasPrefix(name, p.prefix) && (p.letters[name] || isTrue(takes) || automatic)
 }
 
 // reviewFilter adds what a new filter excludes to the losses of c.

@@ -9,6 +9,8 @@
 //   - An export of one cluster, applied to an empty one, gives the same export.
 //   - Nothing is deleted without Options.Prune, and then only in the sections that the file has.
 //   - An export has no secret, and fails instead of leaving out what the caller may not see.
+//   - A topic, queue, group or subject that a file cannot hold, or that a new cluster would refuse, is named under the key omitted
+//     instead, and is not pruned.
 //
 // [Losses] is the check for lost data that a plan uses, for the commands, the console and the HTTP API.
 //

@@ -1,94 +1,56 @@
 package definitions
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.yaml.in/yaml/v3"
 
 	"millrace/broker/config"
+	"millrace/broker/meta/naming"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 	"millrace/tools/client/queues"
 )
 
-const header = "# For `millrace apply`. Users, secrets, mirrors and their topics, and the configs of single nodes are not exported.\n"
-
 // Export returns the file for the given sections of a cluster, and notes on what it lacks. A section for a feature that is off is left out.
 func Export(ctx context.Context, client *kgo.Client, manage *admin.Client, sections []string) (text []byte, notes []string, err error) {
-	wants := func(names ...string) bool {
-		return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(sections, name) })
-	}
-	s, found := newState(ctx, client, manage), map[string]*yaml.Node{}
-	if wants("cluster", "topics", "queues", "groups") {
-		if notes, err = s.exportConfigs(found, wants("topics", "queues", "groups")); err != nil {
-			return nil, nil, err
-		}
-		if wants("queues") && (!wants("topics") || !wants("groups")) {
-			notes = append(notes, s.irregularQueues()...)
-		}
-	}
-	if wants("schemas") {
-		if found["schemas"], err = s.exportSchemas(); err != nil {
+	return newState(ctx, client, manage).export(newOutput(sections, maxFileBytes))
+}
+
+func (s *state) export(out *output) (text []byte, notes []string, err error) {
+	if out.wants("cluster", "topics", "queues", "groups") {
+		if err := s.exportConfigs(out); err != nil {
 			return nil, nil, err
 		}
 	}
-	if wants("roles", "acls") {
-		if acls, err := manage.ACLs(ctx, nil); err == nil {
-			found["roles"], found["acls"] = exportACLs(acls)
-			if wants("acls") {
-				notes = append(notes, refusedACLs(acls)...)
+	if out.wants("schemas") {
+		if err := s.exportSchemas(out); err != nil {
+			return nil, nil, err
+		}
+	}
+	if out.wants("roles", "acls") {
+		if acls, err := s.manage.ACLs(s.ctx, nil); err == nil {
+			out.sections["roles"], out.sections["acls"] = exportACLs(acls)
+			if out.wants("acls") {
+				out.notes = append(out.notes, refusedACLs(acls)...)
 			}
 		} else if !errors.Is(err, kerr.SecurityDisabled) {
 			return nil, nil, err
 		}
 	}
-	if wants("quotas") {
-		if found["quotas"], err = s.exportQuotas(); err != nil {
+	if out.wants("quotas") {
+		if out.sections["quotas"], err = s.exportQuotas(); err != nil {
 			return nil, nil, err
 		}
 	}
-	root := newMapping()
-	root.add("version", valueNode("1"))
-	for _, section := range Sections {
-		if found[section] != nil && wants(section) {
-			root.add(section, found[section])
-		}
-	}
-	root.add("end", valueNode("true"))
-	out := bytes.NewBufferString(header)
-	encoder := yaml.NewEncoder(out)
-	encoder.SetIndent(2)
-	if err := cmp.Or(encoder.Encode(root.Node), encoder.Close()); err != nil {
-		return nil, nil, err
-	}
-	text = escapeHidden(out.String())
-	if _, err := Parse("export", bytes.NewReader(text)); err != nil {
-		return nil, nil, fmt.Errorf("this build could not apply the file that it would write: %v", err)
-	}
-	return text, notes, nil
-}
-
-// escapeHidden escapes the characters that the library leaves, although they can hide or reorder text. textNode has put them
-// between double quotes.
-func escapeHidden(text string) (out []byte) {
-	for _, r := range text {
-		if r == '\n' || r == '\t' || unicode.IsGraphic(r) {
-			out = utf8.AppendRune(out, r)
-		} else {
-			out = fmt.Appendf(out, `\U%08X`, r)
-		}
-	}
-	return out
+	text, err = out.finish()
+	return text, out.notes, err
 }
 
 func configsNode(scope admin.Scope, own map[string]string) *yaml.Node {
@@ -99,83 +61,117 @@ func configsNode(scope admin.Scope, own map[string]string) *yaml.Node {
 	return m.Node
 }
 
-func (s *state) exportConfigs(found map[string]*yaml.Node, withTopics bool) (notes []string, err error) {
+func (s *state) exportConfigs(out *output) error {
 	cluster, err := s.readCluster()
-	found["cluster"] = configsNode(admin.Scope{}, cluster.own)
-	if err != nil || !withTopics {
-		return nil, err
+	out.sections["cluster"] = configsNode(admin.Scope{}, cluster.own)
+	if err != nil || !out.wants("topics", "queues", "groups") {
+		return err
 	}
 	if err := cmp.Or(s.readAll(), s.denial()); err != nil {
-		return nil, err
+		return err
 	}
-	topics, queueList, groups := newMapping(), newMapping(), newMapping()
-	found["topics"], found["queues"], found["groups"] = topics.Node, queueList.Node, groups.Node
-	prefix := letterPrefix(cluster)
-	notes = s.unusableLetterTopics(cluster)
+	out.sections["topics"], out.sections["queues"], out.sections["groups"] = newMapping().Node, newMapping().Node, newMapping().Node
+	prefix, queueOf := letterPrefix(cluster), map[string]itemKey{}
+	itemOf := func(topic string) itemKey { return cmp.Or(queueOf[topic], itemKey{"topics", topic}) }
 	for _, name := range sorted(s.topics) {
 		if settings, ok := s.regularQueue(name, prefix); ok {
-			queueList.add(name, s.queueNode(name, prefix+name, settings))
-			delete(s.topics, name)
-			delete(s.topics, prefix+name)
+			queueOf[name], queueOf[prefix+name] = itemKey{"queues", name}, itemKey{"queues", name}
+			out.add(itemOf(name), s.queueNode(name, prefix+name, settings))
 			delete(s.groups, name)
 		}
 	}
 	copies := 0
 	for _, name := range sorted(s.topics) {
-		t, m := s.topics[name], newMapping()
-		if t.mirror() != "" {
+		switch t, fault := s.topics[name], s.topicFault(name); {
+		case t.mirror() != "":
 			copies++
-			continue
+		case fault != "":
+			out.omit(itemOf(name), fault)
+		case itemOf(name).section == "topics":
+			needed := itemOf(t.own[config.ViewSource])
+			if s.isQueue(name) { // without the configs of its group, it would treat jobs differently
+				needed = itemKey{"groups", name}
+			}
+			out.add(itemOf(name), t.node(name), needed)
+			if queues.IsQueue(name, t.own) && out.wants("queues") && (!out.wants("topics") || !out.wants("groups")) {
+				out.warn("the file lacks the queue %s, which has settings that the section queues cannot hold. "+
+					"Add topics and groups to --only", name)
+			}
 		}
-		if t.own[config.ViewSource] == "" {
-			m.add("partitions", valueNode(fmt.Sprint(t.partitions)))
-			m.add("replicas", valueNode(fmt.Sprint(t.replicas)))
-		}
-		m.addAny("configs", configsNode(admin.Scope{Topic: name}, t.own))
-		topics.add(name, m.Node)
 	}
 	for _, name := range sorted(s.groups) {
-		groups.addAny(name, configsNode(admin.Scope{Group: name}, s.groups[name].own))
+		if own, fault := s.groups[name].own, s.groupFault(name, cluster); fault != "" {
+			out.omit(itemKey{"groups", name}, fault)
+		} else if len(own) > 0 {
+			out.add(itemKey{"groups", name}, configsNode(admin.Scope{Group: name}, own), itemOf(own[letterTopicConfig]))
+		}
 	}
 	if copies > 0 {
-		notes = append(notes, "The file lacks "+display.Plural(copies, "topic")+" that mirrors write.")
+		out.notes = append(out.notes, "The file lacks "+display.Plural(copies, "topic")+" that mirrors write.")
 	}
-	return notes, nil
+	return nil
 }
 
-// irregularQueues names the queues that exportConfigs has left among the topics and groups.
-func (s *state) irregularQueues() (notes []string) {
-	for _, name := range sorted(s.topics) {
-		if t := s.topics[name]; t.mirror() == "" && queues.IsQueue(name, t.own) {
-			notes = append(notes, fmt.Sprintf("WARNING: the file lacks the queue %s, which has settings that the section queues cannot hold. "+
-				"Add topics and groups to --only.", name))
-		}
+func (t *storedTopic) node(name string) *yaml.Node {
+	m := newMapping()
+	if t.own[config.ViewSource] == "" {
+		m.add("partitions", valueNode(fmt.Sprint(t.partitions)))
+		m.add("replicas", valueNode(fmt.Sprint(t.replicas)))
 	}
-	return notes
+	m.addAny("configs", configsNode(admin.Scope{Topic: name}, t.own))
+	return m.Node
 }
 
-// unusableLetterTopics warns of each group whose dead-letter topic a new cluster would refuse.
-func (s *state) unusableLetterTopics(cluster stored) (notes []string) {
-	for _, group := range sorted(s.groups) {
-		name, fault := s.groups[group].own[letterTopicConfig], ""
-		switch t := s.topics[name]; {
-		case name == "":
-		case !strings.HasPrefix(name, letterPrefix(cluster)):
-			fault = "lacks the prefix " + letterPrefix(cluster)
-		case t == nil && isTrue(cluster.effective["errors.deadletterqueue.auto.create.topics.enable"]):
-		case t == nil:
-			fault = "does not exist"
-		case t.mirror() != "":
-			fault = "is written by a mirror"
-		case !isTrue(t.own[takesLetters]):
-			fault = "does not take dead letters"
-		}
-		if fault != "" {
-			notes = append(notes, fmt.Sprintf("WARNING: the dead-letter topic %s of group %s %s. A new cluster refuses this file, and `serve --apply` "+
-				"never gets ready with it. Correct the topic, or unset the group's %s, and export again.", name, group, fault, letterTopicConfig))
+// Limits of the controller, which clients cannot import.
+const (
+	maxNewPartitions   = 10_000
+	minDeadLetterBytes = 256
+)
+
+// topicFault returns why a new cluster would refuse a topic, or "". Later changes or an earlier version can lead to such a state.
+func (s *state) topicFault(name string) string {
+	t := s.topics[name]
+	switch source, lossy := s.topics[t.own[config.ViewSource]], config.LossyQueueConfigs(name, t.own); {
+	case len(lossy) > 0:
+		return "its " + sorted(lossy)[0] + " can lose jobs"
+	case t.partitions > maxNewPartitions:
+		return "it has more partitions than a new topic may have"
+	case t.own[config.ViewSource] == "":
+	case source == nil || source.mirror() != "":
+		return "its source is not exported"
+	case source.own["max.message.bytes"] == "0":
+		return "its source has max.message.bytes=0"
+	}
+	return ""
+}
+
+// groupFault is topicFault for the configs of a group.
+func (s *state) groupFault(group string, cluster stored) string {
+	name := s.groups[group].own[letterTopicConfig]
+	its := "its dead-letter topic " + name
+	switch t := s.topics[name]; {
+	case strings.HasPrefix(group, naming.RedrivePrefix):
+		return "the group of a redrive takes no configs"
+	case name == "":
+	case !strings.HasPrefix(name, letterPrefix(cluster)):
+		return its + " lacks the prefix " + letterPrefix(cluster)
+	case t == nil && isTrue(cluster.effective[createsLetters]):
+	case t == nil:
+		return its + " does not exist"
+	case t.mirror() != "":
+		return its + " is written by a mirror"
+	case !isTrue(t.own[takesLetters]):
+		return its + " does not take dead letters"
+	case t.isCompacted() && !isTrue(s.groups[group].own["errors.deadletterqueue.copy.record.enable"]):
+		return its + " is compacted"
+	case t.number("max.message.bytes") < minDeadLetterBytes:
+		return its + " has too small a max.message.bytes"
+	case s.isQueue(group) && isTrue(s.topics[group].own[takesLetters]): // such a topic is created before its group
+		if t.isCompacted() || t.number("retention.ms") >= 0 || t.number("retention.bytes") >= 0 {
+			return its + " would delete the dead letters of a queue"
 		}
 	}
-	return notes
+	return ""
 }
 
 func letterPrefix(cluster stored) string {

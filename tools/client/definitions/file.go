@@ -28,7 +28,8 @@ type File struct {
 	name     string
 	sections map[string]int // the line of each one that the file has
 	lastLine int
-	complete bool // it ends with the key end
+	complete bool             // it ends with the key end
+	omitted  map[itemKey]bool // never pruned; the empty name stands for a whole section
 
 	cluster configs
 	topics  map[string]topic
@@ -82,7 +83,7 @@ func Parse(name string, in io.Reader) (*File, error) {
 	if root == nil {
 		return nil, r.err()
 	}
-	top := r.fields(root, slices.Concat([]string{"version"}, Sections, []string{"end"})...)
+	top := r.fields(root, slices.Concat([]string{"version"}, Sections, []string{"omitted", "end"})...)
 	if n := top["version"]; n != nil && r.text(n) != "1" {
 		r.fail(n.Line, "this build reads only version 1")
 	}
@@ -103,6 +104,7 @@ func Parse(name string, in io.Reader) (*File, error) {
 	}
 	f.queues = r.queues(top["queues"], f)
 	f.schemas, f.users, f.quotas = r.schemas(top["schemas"]), r.users(top["users"]), r.quotas(top["quotas"])
+	f.omitted = r.omitted(top["omitted"])
 	r.roles(top["roles"], f.acls)
 	r.acls(top["acls"], f.acls)
 	if err := r.err(); err != nil {
@@ -113,6 +115,21 @@ func Parse(name string, in io.Reader) (*File, error) {
 
 func (f *File) has(sections ...string) bool {
 	return slices.ContainsFunc(sections, func(s string) bool { return f.sections[s] != 0 })
+}
+
+func (r *reader) omitted(n *yaml.Node) map[itemKey]bool {
+	all := map[itemKey]bool{}
+	for section, names := range r.fields(n, sorted(itemNouns)...) {
+		all[itemKey{section, ""}] = names.Kind == yaml.ScalarNode && names.Value == "all"
+		for _, name := range r.items(names) {
+			all[itemKey{section, r.text(name)}] = true
+		}
+	}
+	return all
+}
+
+func (f *File) omits(section, name string) bool {
+	return f.omitted[itemKey{section, name}] || f.omitted[itemKey{section, ""}]
 }
 
 // stateConfigs hold the state of the cluster's own work. They are neither exported nor changed.

@@ -13,7 +13,7 @@ import (
 	"millrace/tools/client/records"
 )
 
-// names returns the topics that the file defines, or needs for a view or for dead letters.
+// names returns the topics that the file defines, omits, or needs for a view or for dead letters.
 func (p *planner) names() map[string]bool {
 	named := map[string]bool{}
 	for name, t := range p.file.topics {
@@ -24,6 +24,15 @@ func (p *planner) names() map[string]bool {
 	}
 	for _, g := range p.file.groups {
 		named[g.values[letterTopicConfig]] = true
+	}
+	for name := range p.topics { // an internal one has been read if a subject has its name
+		named[name] = named[name] || isInternal(name) || p.file.omits("topics", name) || p.file.omits("queues", name)
+	}
+	for name, g := range p.groups {
+		if p.file.omits("groups", name) || p.file.omits("queues", name) {
+			named[g.own[letterTopicConfig]] = true
+			named[name] = named[name] || p.topics[name] == nil || p.isQueue(name) // the group would be deleted with its queue
+		}
 	}
 	return named
 }
@@ -65,7 +74,7 @@ func (p *planner) pruneTopics() error {
 		}
 	}
 	for _, name := range sorted(p.groups) {
-		_, listed := f.groups[name]
+		listed := f.groups[name].line != 0 || f.omits("groups", name) || f.omits("queues", name)
 		if ofQueue := f.queues[name].line != 0 || p.isQueue(name) && f.topics[name].line == 0; !listed && !ofQueue && !pruned[name] && f.has("groups") {
 			p.planGroup(name, configs{line: f.sections["groups"]}, nil, phaseDeletions)
 		}

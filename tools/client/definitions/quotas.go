@@ -82,9 +82,6 @@ func (s *state) exportQuotas() (*yaml.Node, error) {
 	for _, q := range quotas {
 		m := newMapping()
 		for _, kind := range admin.EntityTypes {
-			if name := q.Entity[kind]; name != nil && *name == "*" {
-				return nil, fmt.Errorf("a quota is for the %s whose name is *, which in the file means the default; delete that quota", kind)
-			}
 			m.addAny(kind, textNode(q.Entity.Name(kind)))
 		}
 		for _, kind := range admin.QuotaKinds {

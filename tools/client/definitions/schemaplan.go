@@ -87,14 +87,15 @@ func (s *schemaPlanner) visit(v *version) bool {
 	if len(earlier) > 0 && !s.visit(earlier[len(earlier)-1]) {
 		return false
 	}
-	for _, r := range v.References {
+	d, _ := v.load() // from the file
+	for _, r := range d.References {
 		used := s.resolve(v.line, r)
 		if used == nil {
 			return false
 		}
 		v.uses = append(v.uses, used)
 	}
-	if err := v.parse(); err != nil {
+	if _, err := v.parse(); err != nil {
 		s.fail(v.line, "invalid schema: %v", err)
 		return false
 	}
@@ -199,17 +200,16 @@ func (s *schemaPlanner) planSetting(name string, setting registry.Setting, when 
 	if name == "" {
 		c.Kind = "registry"
 	}
+	if next == "" && setting.Name == registry.Compatibility.Name && s.stored.subjects[name].hasMore {
+		c.Losses = []string{"any further settings, such as default rules, are removed with the level"}
+	}
 	s.need(c.Line, name, kmsg.ACLOperationAlterConfigs)
 	s.add(c)
 }
 
-// definition returns the version with the registry's numbers in its references. ok is false if one has none yet.
-func (v *version) definition() (d schema.Definition, ok bool) {
-	d = v.Definition
-	d.References = slices.Clone(d.References)
-	for i, used := range v.uses {
-		d.References[i].Version = used.number
-	}
+// numbered returns a version of the file with the registry's numbers in its references. ok is false if one has none yet.
+func (v *version) numbered() (d schema.Definition, ok bool) {
+	d, _ = v.definition(func(used *version) int32 { return used.number })
 	return d, !slices.ContainsFunc(v.uses, func(used *version) bool { return used.number == 0 })
 }
 
@@ -221,27 +221,35 @@ func (s *schemaPlanner) planVersion(v *version) {
 	}
 	level, client := s.level(name), s.stored.registry
 	unlocked := !s.locks(name) && (s.own(name, registry.Mode) != "" || s.stored.subjects[""].settings != nil && !s.locks(""))
+	d, hasNumbers := v.numbered()
 	valid := s.validate(v.line, func() error {
 		if mode := now.settings["effective mode"]; cmp.Or(mode, registry.Mode.Values[0]) != registry.Mode.Values[0] && !unlocked {
 			return fmt.Errorf("subject %s has the mode %s, so it takes no new version", name, mode)
 		}
-		reason := v.conflict(level, s.latest[name])
+		if v.unchecked {
+			return nil
+		}
+		reason, err := v.conflict(level, s.latest[name])
+		if err != nil {
+			return err
+		}
 		// The registry also knows the filters that the schema would break.
-		if d, ok := v.definition(); ok && reason == "" && !v.unchecked && len(s.latest[name]) == len(now.versions) && level == now.settings["effective compatibility"] {
+		if hasNumbers && reason == "" && len(s.latest[name]) == len(now.versions) && level == now.settings["effective compatibility"] {
 			verdict, err := client.Check(s.ctx, name, d, false)
 			reason = strings.Join(verdict.Messages, "; ")
 			if err != nil {
 				return err
 			}
 		}
-		if reason != "" && !v.unchecked {
+		if reason != "" {
 			return fmt.Errorf("the schema is not compatible with subject %s, whose level is %s: %s", name, level, reason)
 		}
 		return nil
 	})
 	s.latest[name], s.addsSchemas = append(s.latest[name], v), true
 	s.need(v.line, name, kmsg.ACLOperationWrite)
-	c := Change{Action: Create, Kind: "schema", Name: name, Line: v.line, phase: phaseSchemas, Details: []string{fmt.Sprintf("%s in line %d", v.Language(), v.line)}}
+	c := Change{Action: Create, Kind: "schema", Name: name, Line: v.line, phase: phaseSchemas,
+		Details: []string{fmt.Sprintf("%s in line %d", d.Language(), v.line)}}
 	if v.unchecked {
 		s.need(v.line, name, kmsg.ACLOperationAlterConfigs)
 		c.Details = append(c.Details, "without a check of its compatibility")
@@ -255,7 +263,7 @@ func (s *schemaPlanner) planVersion(v *version) {
 				return err
 			}
 		}
-		d, _ := v.definition()
+		d, _ := v.numbered()
 		registered, _, err := client.Register(ctx, name, d, false)
 		v.number = registered.Version
 		return err
@@ -271,6 +279,11 @@ func (s *schemaPlanner) prune() {
 	for name, sub := range s.stored.subjects {
 		remaining[name] = slices.Concat(sub.versions, s.latest[name])
 	}
+	kept := func(name string) bool { return s.wanted[name] != nil || s.file.omits("schemas", name) }
+	isReadOnly := func(name string) bool {
+		mode := s.stored.subjects[name].settings["mode"]
+		return strings.HasPrefix(mode, "READONLY") || mode == "" && s.locks("") && s.stored.subjects[""].settings["mode"] != ""
+	}
 	for progress := true; progress; {
 		used := map[string]bool{}
 		for name, versions := range remaining {
@@ -282,11 +295,8 @@ func (s *schemaPlanner) prune() {
 		}
 		progress = false
 		for _, name := range sorted(remaining) {
-			if s.wanted[name] != nil || used[name] {
+			if kept(name) || used[name] || isReadOnly(name) {
 				continue
-			}
-			if mode := s.stored.subjects[name].settings["mode"]; mode == "READONLY" || mode == "" && s.locks("") && s.stored.subjects[""].settings["mode"] != "" {
-				s.fail(line, "subject %s would be deleted, but it is read-only", name)
 			}
 			s.need(line, name, kmsg.ACLOperationDelete)
 			s.add(Change{Action: Delete, Kind: "subject", Name: name, Line: line, phase: phaseDeletions,
@@ -297,7 +307,11 @@ func (s *schemaPlanner) prune() {
 		}
 	}
 	for _, name := range sorted(remaining) {
-		if s.wanted[name] == nil {
+		switch {
+		case kept(name):
+		case isReadOnly(name):
+			s.note("subject %s stays, because it is read-only", name)
+		default:
 			s.note("subject %s stays, because another one refers to it", name)
 		}
 	}

@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -33,23 +36,32 @@ type subject struct {
 	line     int
 	settings map[string]string // those that it has itself, by name
 	versions []*version
+	hasMore  bool // it has metadata, rules or settings that a file cannot hold
 }
 
+// version keeps neither its parsed form nor a text of the registry, because a tenant can make both very large.
 type version struct {
-	schema.Definition
+	load      func() (schema.Definition, error)
 	subject   string
 	line      int
 	number    int32 // in the registry; 0 until it is registered
 	unchecked bool  // it need not be compatible with the earlier ones
 
-	uses   []*version // one for each reference
-	parsed schema.Schema
+	uses []*version // one for each reference
+	// digest is equal if the registry takes two versions for one schema. parse sets it, and the sizes.
+	digest             [sha256.Size]byte
+	bytes, importBytes int
+	hasMore            bool  // as in subject
+	invalid            error // why a version of the registry cannot be parsed
 }
 
 func (r *reader) schemas(section *yaml.Node) schemaSection {
 	read := func(n *yaml.Node, line int, list string) (*subject, *yaml.Node) {
 		f, s := r.fields(n, "compatibility", "mode", list), &subject{line: line, settings: map[string]string{}}
 		for _, setting := range registrySettings {
+			if list == "subjects" && setting.Name == registry.Mode.Name {
+				setting.Values = append(slices.Clip(setting.Values), "READONLY_OVERRIDE")
+			}
 			s.settings[setting.Name] = r.choice(f[setting.Name], setting.Values...)
 		}
 		return s, f[list]
@@ -75,7 +87,9 @@ func (r *reader) schemas(section *yaml.Node) schemaSection {
 func (r *reader) version(n *yaml.Node, subject string) *version {
 	f := r.fields(n, "type", "references", "unchecked", "schema")
 	v := &version{subject: subject, line: n.Line, unchecked: r.isTrue(f["unchecked"])}
-	v.Type, v.Text = schema.Type(r.choice(f["type"], string(schema.Avro), string(schema.Protobuf), string(schema.JSON))), r.text(f["schema"])
+	var d schema.Definition
+	v.load = func() (schema.Definition, error) { return d, nil }
+	d.Type, d.Text = schema.Type(r.choice(f["type"], string(schema.Avro), string(schema.Protobuf), string(schema.JSON))), r.text(f["schema"])
 	if f["type"] == nil || f["schema"] == nil {
 		r.fail(n.Line, "a version needs a type and a schema")
 	}
@@ -84,68 +98,110 @@ func (r *reader) version(n *yaml.Node, subject string) *version {
 		texts = append(texts, r.text(item))
 	}
 	var err error
-	if v.References, err = registry.ParseReferences(texts); err != nil {
+	if d.References, err = registry.ParseReferences(texts); err != nil {
 		r.fail(f["references"].Line, "%v", err)
 	}
 	return v
 }
 
-// parse needs v.uses, and those of the versions that v uses.
-func (v *version) parse() error {
-	if v.parsed != nil {
-		return nil
+// definition returns the version with other numbers in its references.
+func (v *version) definition(numberOf func(*version) int32) (schema.Definition, error) {
+	d, err := v.load()
+	if err = cmp.Or(v.invalid, err); err != nil {
+		return d, err
 	}
-	// A reference of the file and one of the registry may have the same number, so each version gets a number of its own.
+	d.References = slices.Clone(d.References)
+	for i, used := range v.uses {
+		d.References[i].Version = numberOf(used)
+	}
+	return d, nil
+}
+
+// sizeOf estimates the memory of a definition.
+func sizeOf(d schema.Definition) int {
+	const entryBytes = 256
+	n := entryBytes + len(d.Text)
+	for _, r := range d.References {
+		n += entryBytes + len(r.Name) + len(r.Subject)
+	}
+	return n
+}
+
+// parse needs v.uses, each of which has been parsed.
+func (v *version) parse() (schema.Schema, error) {
+	// A reference of the file and one of the registry may have the same number, so each gets a number of its own.
 	var seen []*version
-	renumbered := func(v *version) schema.Definition {
-		d := v.Definition
-		d.References = slices.Clone(d.References)
-		for i, used := range v.uses {
-			if !slices.Contains(seen, used) {
-				seen = append(seen, used)
-			}
-			d.References[i].Version = int32(slices.Index(seen, used) + 1)
-		}
-		return d
+	renumber := func(used *version) int32 {
+		seen = append(seen, used)
+		return int32(len(seen))
 	}
-	d := renumbered(v)
-	imports, err := formats.Resolve(d, func(r schema.Reference) (schema.Definition, error) { return renumbered(seen[r.Version-1]), nil })
-	if err == nil {
-		v.parsed, err = formats.Parse(d, imports)
+	d, err := v.definition(renumber)
+	if err != nil {
+		return nil, err
 	}
-	return err
+	v.bytes, v.importBytes = sizeOf(d), 0
+	imports, err := formats.Resolve(d, func(r schema.Reference) (schema.Definition, error) {
+		v.importBytes += seen[r.Version-1].bytes
+		return seen[r.Version-1].definition(renumber)
+	})
+	if err != nil {
+		return nil, err
+	}
+	parsed, err := formats.Parse(d, imports)
+	if err != nil {
+		return nil, err
+	}
+	identity := []byte(d.Language())
+	for i, r := range d.References {
+		identity = fmt.Appendf(identity, "%q%q%x", r.Name, r.Subject, v.uses[i].digest)
+	}
+	v.digest = sha256.Sum256(append(append(identity, '\n'), parsed.Text()...))
+	return parsed, nil
 }
 
-// same reports whether the registry takes two parsed versions for one schema.
-func (v *version) same(other *version) bool {
-	return v == other || v.Language() == other.Language() && v.parsed.Text() == other.parsed.Text() &&
-		slices.EqualFunc(v.References, other.References, func(a, b schema.Reference) bool { return a.Name == b.Name && a.Subject == b.Subject }) &&
-		slices.EqualFunc(v.uses, other.uses, (*version).same)
+func (v *version) same(other *version) bool { return v.digest == other.digest }
+
+// priors returns those of the earlier versions with which a compatibility level compares a new one.
+func priors(level string, earlier []*version) []*version {
+	switch {
+	case level == "NONE":
+		return nil
+	case strings.HasSuffix(level, "_TRANSITIVE"):
+		return earlier
+	}
+	return earlier[max(len(earlier)-1, 0):]
 }
 
-// conflict returns why a compatibility level forbids v after the earlier versions, or "". All of them are parsed.
-func (v *version) conflict(level string, earlier []*version) string {
-	if !strings.HasSuffix(level, "_TRANSITIVE") {
-		earlier = earlier[max(len(earlier)-1, 0):]
-	}
-	for _, old := range earlier {
+// conflict returns why a compatibility level forbids v after the earlier versions, or "".
+func (v *version) conflict(level string, earlier []*version) (string, error) {
+	parse := sync.OnceValues(v.parse)
+	for _, prior := range priors(level, earlier) {
+		next, err := parse()
+		old, oldErr := prior.parse()
 		var reasons []schema.Incompatibility
 		switch {
-		case level == "NONE":
-		case old.Language() != v.Language():
-			return fmt.Sprintf("an earlier version has the type %s", old.Language())
+		case err != nil || oldErr != nil:
+			return "", fmt.Errorf("compare with an earlier version: %w", cmp.Or(err, oldErr))
+		case old.Type() != next.Type():
+			return fmt.Sprintf("an earlier version has the type %s", old.Type()), nil
 		case strings.HasPrefix(level, "FULL"):
-			reasons = append(v.parsed.CanRead(old.parsed), old.parsed.CanRead(v.parsed)...)
+			reasons = append(next.CanRead(old), old.CanRead(next)...)
 		case strings.HasPrefix(level, "FORWARD"):
-			reasons = old.parsed.CanRead(v.parsed)
+			reasons = old.CanRead(next)
 		default:
-			reasons = v.parsed.CanRead(old.parsed)
+			reasons = next.CanRead(old)
 		}
 		if len(reasons) > 0 {
-			return fmt.Sprintf("at %s, %s", cmp.Or(reasons[0].Path, "/"), reasons[0].Description)
+			return fmt.Sprintf("at %s, %s", cmp.Or(reasons[0].Path, "/"), reasons[0].Description), nil
 		}
 	}
-	return ""
+	return "", nil
+}
+
+// concernsOneSubject reports whether an error means that a schema is invalid, or that its owner has just deleted it.
+func concernsOneSubject(err error) bool {
+	_, invalid := errors.AsType[*schema.SyntaxError](err)
+	return invalid || registry.Refused(err, schemas.SubjectNotFound, schemas.VersionNotFound, schemas.InvalidSubject, schemas.InvalidVersion)
 }
 
 // storedSchemas reads the subjects of a cluster on demand.
@@ -154,6 +210,27 @@ type storedSchemas struct {
 	registry registry.Client
 	subjects schemaSection
 	versions map[registry.Place]*version
+
+	recent      map[registry.Place]schemas.Version // the results of fetch
+	recentBytes int
+}
+
+const maxRecentBytes = 8 << 20
+
+func (s *storedSchemas) fetch(at registry.Place) (schemas.Version, error) {
+	if v, ok := s.recent[at]; ok {
+		return v, nil
+	}
+	v, err := s.registry.Version(s.ctx, at.Subject, at.Version)
+	if err != nil {
+		return v, fmt.Errorf("read subject %s: %w", at.Subject, err)
+	}
+	if s.recent == nil || s.recentBytes > maxRecentBytes {
+		s.recent, s.recentBytes = map[registry.Place]schemas.Version{}, 0
+	}
+	s.recent[at] = v
+	s.recentBytes += sizeOf(v.Definition) + len(v.Metadata) + len(v.RuleSet)
+	return v, nil
 }
 
 // openSchemas returns nil if the cluster has no registry.
@@ -163,8 +240,8 @@ func (s *state) openSchemas() (*storedSchemas, error) {
 		defer cancel()
 		return registry.OverKafka(s.client)(ctx, q)
 	}
-	r := &storedSchemas{s, registry.Client{Transport: bounded}, schemaSection{}, map[registry.Place]*version{}}
-	if _, err := r.registry.Subjects(s.ctx, false); registry.Refused(err, schemas.Disabled) {
+	r := &storedSchemas{s, registry.Client{Transport: bounded}, schemaSection{}, map[registry.Place]*version{}, nil, 0}
+	if err := r.registry.Call(s.ctx, http.MethodGet, "/subjects?limit=1", nil, new(any)); registry.Refused(err, schemas.Disabled) {
 		return nil, nil
 	} else if err != nil {
 		return nil, fmt.Errorf("list subjects: %w", err)
@@ -182,7 +259,7 @@ func (s *storedSchemas) subject(name string) (*subject, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read the %s of %s: %w", setting.Noun, cmp.Or(name, "the registry"), err)
 		}
-		found.settings["effective "+setting.Name] = value.Text
+		found.settings["effective "+setting.Name], found.hasMore = value.Text, found.hasMore || value.HasOthers
 		if !value.Inherited && (name != "" || value.Text != setting.Values[0]) {
 			found.settings[setting.Name] = value.Text
 		}
@@ -199,7 +276,8 @@ func (s *storedSchemas) subject(name string) (*subject, error) {
 		if err != nil {
 			return nil, err
 		}
-		if !slices.ContainsFunc(found.versions, v.same) { // versions may differ only in their metadata
+		found.hasMore = found.hasMore || v.hasMore
+		if v.invalid != nil || !slices.ContainsFunc(found.versions, v.same) { // versions may differ only in their metadata
 			found.versions = append(found.versions, v)
 		}
 	}
@@ -207,29 +285,34 @@ func (s *storedSchemas) subject(name string) (*subject, error) {
 	return found, nil
 }
 
-// version returns a parsed version.
+// version returns a version that is either parsed or invalid.
 func (s *storedSchemas) version(subject string, number int32) (*version, error) {
-	place := registry.Place{Subject: subject, Version: number}
-	if v := s.versions[place]; v != nil && v.parsed == nil {
-		return nil, fmt.Errorf("version %d of %s is invalid or refers to itself", number, subject)
-	} else if v != nil {
+	at := registry.Place{Subject: subject, Version: number}
+	if v := s.versions[at]; v != nil {
 		return v, nil
 	}
-	found, err := s.registry.Version(s.ctx, subject, number)
-	if err != nil {
-		return nil, fmt.Errorf("read subject %s: %w", subject, err)
-	}
-	v := &version{Definition: found.Definition, subject: subject, number: found.Version}
-	s.versions[place] = v
-	for _, r := range v.References {
-		used, err := s.version(r.Subject, r.Version)
-		if err != nil {
-			return nil, err
+	found, err := s.fetch(at)
+	id, references := found.ID, found.References
+	v := &version{subject: subject, number: cmp.Or(found.Version, number), hasMore: len(found.Metadata)+len(found.RuleSet) > 0}
+	v.load = func() (schema.Definition, error) {
+		again, err := s.fetch(registry.Place{Subject: subject, Version: v.number})
+		if err == nil && (again.ID != id || len(again.References) != len(v.uses)) {
+			err = &schema.SyntaxError{Message: "it has just been replaced"}
 		}
+		return again.Definition, err
+	}
+	s.versions[at], v.invalid = v, &schema.SyntaxError{Message: "it refers to itself"} // until its references have been read
+	for i := 0; i < len(references) && err == nil; i++ {
+		var used *version
+		used, err = s.version(references[i].Subject, references[i].Version)
 		v.uses = append(v.uses, used)
 	}
-	if err := v.parse(); err != nil {
-		return nil, fmt.Errorf("version %d of %s: %w", v.number, subject, err)
+	if v.invalid = err; v.invalid == nil {
+		_, v.invalid = v.parse()
+	}
+	if v.invalid != nil && !concernsOneSubject(v.invalid) {
+		delete(s.versions, at)
+		return nil, v.invalid
 	}
 	return v, nil
 }
@@ -266,55 +349,4 @@ func (s *storedSchemas) readAll() error {
 		}
 	}
 	return nil
-}
-
-// exportSchemas numbers the versions of each subject from 1, as an empty registry will. It returns nil without a registry.
-func (s *state) exportSchemas() (*yaml.Node, error) {
-	stored, err := s.openSchemas()
-	if stored == nil {
-		return nil, err
-	}
-	if err := stored.readAll(); err != nil {
-		return nil, err
-	}
-	settingsOf := func(name string) mapping {
-		m := newMapping()
-		for _, setting := range registrySettings {
-			m.addAny(setting.Name, textNode(stored.subjects[name].settings[setting.Name]))
-		}
-		return m
-	}
-	section, subjects := settingsOf(""), newMapping()
-	for _, name := range sorted(stored.subjects)[1:] {
-		m, list := settingsOf(name), &yaml.Node{Kind: yaml.SequenceNode}
-		for i := range stored.subjects[name].versions {
-			n, err := stored.versionNode(stored.subjects[name], i)
-			if err != nil {
-				return nil, err
-			}
-			list.Content = append(list.Content, n)
-		}
-		m.add("versions", list)
-		subjects.add(name, m.Node)
-	}
-	section.add("subjects", subjects.Node)
-	return section.Node, nil
-}
-
-func (s *storedSchemas) versionNode(of *subject, i int) (*yaml.Node, error) {
-	v, m := of.versions[i], newMapping()
-	var references []string
-	for j, r := range v.References {
-		if r.Version = int32(slices.IndexFunc(cmp.Or(s.subjects[r.Subject], &subject{}).versions, v.uses[j].same) + 1); r.Version == 0 {
-			return nil, fmt.Errorf("version %d of %s refers to a deleted version of %s, so no registry would accept it", v.number, v.subject, r.Subject)
-		}
-		references = append(references, registry.FormatReference(r))
-	}
-	m.add("type", textNode(strings.ToLower(string(v.Language()))))
-	m.addAny("references", listNode(references))
-	if v.conflict(of.settings["effective compatibility"], of.versions[:i]) != "" {
-		m.add("unchecked", valueNode("true"))
-	}
-	m.add("schema", textNode(v.Text))
-	return m.Node, nil
 }

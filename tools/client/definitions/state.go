@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -14,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/config"
+	"millrace/broker/meta/naming"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/queues"
 )
@@ -23,6 +25,7 @@ const (
 	takesLetters      = "errors.deadletterqueue.group.enable"
 	letterTopicConfig = "errors.deadletterqueue.topic.name"
 	prefixConfig      = "errors.deadletterqueue.topic.name.prefix"
+	createsLetters    = "errors.deadletterqueue.auto.create.topics.enable"
 
 	namesPerRequest = 200
 )
@@ -123,7 +126,8 @@ func (s *state) readTopics(names []string) error {
 	configs, err := s.describe(kmsg.ConfigResourceTypeTopic, kmsg.ConfigSourceDynamicTopicConfig, names)
 	for _, d := range described {
 		name := *cmp.Or(d.Topic, new(""))
-		if d.ErrorCode == kerr.UnknownTopicOrPartition.Code || d.ErrorCode == kerr.InvalidTopicException.Code {
+		justDeleted := errors.Is(configs[name].denied, kerr.UnknownTopicOrPartition)
+		if justDeleted || d.ErrorCode == kerr.UnknownTopicOrPartition.Code || d.ErrorCode == kerr.InvalidTopicException.Code {
 			continue
 		}
 		t := &storedTopic{stored: configs[name], partitions: int64(len(d.Partitions)), operations: d.AuthorizedOperations}
@@ -203,6 +207,15 @@ func isTrue(value string) bool { return strings.EqualFold(strings.TrimSpace(valu
 
 func (t *storedTopic) mirror() string { return t.effective[config.MirrorName] }
 
+func (t *storedTopic) isCompacted() bool {
+	return slices.Contains(items(t.effective["cleanup.policy"]), "compact")
+}
+
+func (t *storedTopic) number(name string) int64 {
+	n, _ := strconv.ParseInt(t.effective[name], 10, 64) // the broker has formatted it
+	return n
+}
+
 func (s *state) isQueue(name string) bool {
 	return s.topics[name] != nil && slices.Contains(items(s.topics[name].own[consumedConfig]), name)
 }
@@ -215,6 +228,11 @@ func (s *state) regularQueue(name, prefix string) (queues.Settings, bool) {
 	}
 	settings, ok := queues.SettingsOf(name, t.own, s.groups[name].own)
 	settings.Partitions, settings.Replicas = t.partitions, t.replicas
+	ok = ok && !strings.HasPrefix(name, "__") && !strings.HasPrefix(name, naming.RedrivePrefix)
+	for _, f := range queues.Fields { // the configs allow values that the flags cannot express
+		read := settings
+		ok = ok && f.Set(&read, f.Text(settings)) == nil && read == settings
+	}
 	has := func(own, wanted map[string]string) bool {
 		return !slices.ContainsFunc(sorted(wanted), func(key string) bool { return own[key] != wanted[key] })
 	}

@@ -9,8 +9,11 @@ import (
 	"millrace/broker/schema"
 )
 
-// FormatReference returns a reference as NAME=SUBJECT:VERSION.
+// FormatReference returns a reference as NAME=SUBJECT:VERSION. A name that could be misread is in double quotes.
 func FormatReference(r schema.Reference) string {
+	if quoted := strconv.Quote(r.Name); strings.ContainsAny(quoted, `= \`) {
+		r.Name = quoted
+	}
 	return fmt.Sprintf("%s=%s:%d", r.Name, r.Subject, r.Version)
 }
 
@@ -22,6 +25,10 @@ func ParseReferences(texts []string) (all []schema.Reference, _ error) {
 	for _, text := range texts {
 		r := schema.Reference{Version: Latest}
 		r.Name, r.Subject, _ = strings.Cut(text, "=")
+		if quoted, err := strconv.QuotedPrefix(text); err == nil && text[0] == '"' && strings.HasPrefix(text[len(quoted):], "=") {
+			r.Name, _ = strconv.Unquote(quoted)
+			r.Subject = text[len(quoted)+1:]
+		}
 		if colon := strings.LastIndexByte(r.Subject, ':'); colon >= 0 {
 			if number, err := strconv.ParseUint(r.Subject[colon+1:], 10, 31); err == nil {
 				r.Subject, r.Version = r.Subject[:colon], int32(number)

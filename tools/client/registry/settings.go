@@ -36,17 +36,23 @@ func (s Setting) pathOf(subject string) string {
 type Value struct {
 	Text      string
 	Inherited bool // the subject has none of its own
+	HasOthers bool // it comes with further settings, such as default rules
 }
 
 // Get returns the value that applies to a subject, or that of the registry if subject is empty.
 func (c Client) Get(ctx context.Context, s Setting, subject string) (Value, error) {
-	type answer struct{ CompatibilityLevel, Mode string }
-	a, err := get[answer](ctx, c, s.pathOf(subject))
-	inherited := subject != "" && (err == nil && a == answer{} || Refused(err, schemas.NoSubjectConfig, schemas.NoSubjectMode, schemas.SubjectNotFound))
-	if inherited { // a user may have rights only on the subject
-		a, err = get[answer](ctx, c, s.pathOf(subject)+"?defaultToGlobal=true")
+	a, err := get[map[string]any](ctx, c, s.pathOf(subject))
+	text := func() string {
+		level, _ := a["compatibilityLevel"].(string)
+		mode, _ := a["mode"].(string)
+		return cmp.Or(level, mode)
 	}
-	return Value{cmp.Or(a.CompatibilityLevel, a.Mode), inherited}, err
+	missing := err == nil && text() == "" || Refused(err, schemas.NoSubjectConfig, schemas.NoSubjectMode, schemas.SubjectNotFound)
+	inherited, hasOthers := subject != "" && missing, len(a) > 1
+	if inherited { // a user may have rights only on the subject
+		a, err = get[map[string]any](ctx, c, s.pathOf(subject)+"?defaultToGlobal=true")
+	}
+	return Value{text(), inherited, hasOthers}, err
 }
 
 // Set changes a setting of a subject, or of the registry if subject is empty. The empty value removes it. force allows the mode IMPORT

@@ -33,5 +33,5 @@ func TestChangesThatRiskStoredRecordsNeedConfirmation(t *testing.T) {
 		tr.wantOutput("", "topic delete --by-id -- "+naming.ID(topics[name].ID).String(), 1, warning)
 	}
 	tr.run("topic delete dlq.mail --yes")
-	tr.wantOutput("", "export", 0, "the dead-letter topic dlq.mail of group mail does not exist")
+	tr.wantOutput("", "export", 0, `lacks the group "mail": its dead-letter topic dlq.mail does not exist`)
 }

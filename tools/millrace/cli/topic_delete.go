@@ -90,7 +90,7 @@ func (s *session) warnOfLetterUsers(topics []string) {
 	for _, topic := range topics {
 		if groups := users[topic]; len(groups) > 0 {
 			s.notef("WARNING: topic %s takes the dead letters of %s. Until you create it again or unset errors.deadletterqueue.topic.name there, "+
-				"failed jobs cannot become dead letters, and a new cluster refuses the file of `millrace export`.", topic, named("group", slices.Sorted(slices.Values(groups))))
+				"failed jobs cannot become dead letters, and `millrace export` leaves out the group.", topic, named("group", slices.Sorted(slices.Values(groups))))
 		} else if err != nil && s.settingsOf(topic).DeadLetters {
 			s.notef("WARNING: topic %s takes dead letters, and a group may still use it. That could not be checked: %v", topic, admin.Concise(err))
 		}
