@@ -99,6 +99,8 @@ func (s *site) checkRegistry(t *testing.T, do func(t *testing.T, request, body s
 		request := fillPath(strings.Replace(route, "guids/{id}", "guids/"+s.schemaGUID, 1))
 		checkDenied(t, route, do(t, request, `{"schema": "\"int\""}`), openAtRegistry)
 	}
+	const borrowing = `{"schema": "\"int\"", "references": [{"name": "a", "subject": "payroll-value", "version": 1}]}`
+	checkDenied(t, "a reference", do(t, "POST /compatibility/subjects/own-value/versions/1?verbose=true", borrowing), nil)
 }
 
 const (
