@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -18,6 +19,8 @@ const (
 	restPerManifest = 20 * time.Second
 	// unreadablePause is the longest wait of a sweep that has met an unreadable backup or manifest.
 	unreadablePause = time.Minute
+	// busyPause is the wait after archive.ErrBusy.
+	busyPause = 10 * time.Second
 	// lateWriteTime is how long after a failed request its object may still appear.
 	lateWriteTime = time.Minute
 )
@@ -92,6 +95,10 @@ func (t *term) collect(v view) error {
 	remain := false
 	if err == nil {
 		remain, err = t.writer.Sweep(t.ctx, roots)
+	}
+	if errors.Is(err, archive.ErrBusy) {
+		t.upkeep.notBefore = time.Now().Add(busyPause)
+		return nil
 	}
 	// Any object may be needed once the unreadable one is put back. But a backup that has just expired is no reason to wait.
 	if archive.IsUnreadable(err) && slices.Equal(state.Backups(im), state.Backups(s.opts.Image())) {

@@ -58,10 +58,8 @@ func (s *memoryStore) Get(_ context.Context, name string, offset, length int64) 
 	if !found {
 		return nil, fmt.Errorf("%s: %w", name, store.ErrNotFound)
 	}
-	if length == 0 {
-		return slices.Clone(data.([]byte)), nil
-	}
-	return slices.Clone(data.([]byte)[offset : offset+length]), nil
+	rest := data.([]byte)[offset:]
+	return slices.Clone(rest[:min(int(length), len(rest))]), nil
 }
 
 func (s *memoryStore) List(_ context.Context, dir string) (names []string, _ error) {

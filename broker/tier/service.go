@@ -30,7 +30,7 @@ import (
 // Options configures a Service. All fields are required.
 type Options struct {
 	Config config.Store
-	// MemoryBytes is the size of the cache, and again the memory of uploads.
+	// MemoryBytes is the size of the cache, and again the memory of uploads. A backup may briefly take four times as much.
 	MemoryBytes int64
 	// Place is the same after a restart, but differs for a copy of the broker's disks. It may also differ after a reboot.
 	Place string
@@ -106,7 +106,7 @@ func New(o Options) (_ *Service, err error) {
 	}
 	s.owner.place, s.owner.started = o.Place, time.Now()
 	s.metered = &store.Metered{Store: s.bucket.Store}
-	s.bucket.Store = s.metered
+	s.bucket.Store, s.bucket.MaxBytes = s.metered, 4*o.MemoryBytes
 	s.cache = cache.New(s.bucket, o.MemoryBytes, o.Logger)
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.updates.send = func(u []state.Update) error { return s.change(s.ctx, state.Change{Updates: u}) }

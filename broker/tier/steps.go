@@ -51,7 +51,7 @@ func (t *term) take(s step, v view) (state.Pointer, error) {
 // withMemory calls f once an object of n bytes may be in memory.
 func (t *term) withMemory(n int64, f func() error) error {
 	s := t.service
-	n = min(n, s.opts.MemoryBytes)
+	n = min(max(n, 0), s.opts.MemoryBytes) // it may come from an unencrypted manifest
 	if err := s.memory.Acquire(t.ctx, n); err != nil {
 		return err
 	}

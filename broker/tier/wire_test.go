@@ -1,7 +1,11 @@
 package tier
 
 import (
+	"bytes"
+	"encoding/json"
 	"testing"
+
+	"github.com/klauspost/compress/zstd"
 
 	"millrace/broker/tier/format"
 	"millrace/broker/tier/state"
@@ -20,4 +24,19 @@ func TestMessagesMatchTheGoldenBytes(t *testing.T) {
 	wiretest.CheckJSON(g, "stored pin", wiretest.Filled[state.Pin]())
 	wiretest.CheckJSON(g, "manifest", wiretest.Filled[format.Manifest]())
 	wiretest.CheckJSON(g, "restoration", wiretest.Filled[state.Restoration]())
+}
+
+func TestABackupIsReadAsItWasWrittenAlsoByTheStandardDecoder(t *testing.T) {
+	want := wiretest.Filled[state.Restoration]()
+	text, _ := json.Marshal(want)
+	var r, standard state.Restoration
+	if err := format.DecodeJSON(bytes.NewReader(text), &r, 1<<20); err != nil {
+		t.Fatal(err)
+	}
+	decompressor, _ := zstd.NewReader(bytes.NewReader(state.Encode(&r)))
+	defer decompressor.Close()
+	err := json.NewDecoder(decompressor).Decode(&standard) // as version 1.0.0 does
+	if got, _ := json.Marshal(standard); err != nil || !bytes.Equal(got, text) {
+		t.Errorf("got %s, %v, want %s", got, err, text)
+	}
 }

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,7 +21,7 @@ type Writer struct {
 	Commit func(context.Context, state.Pointer) (state.Pointer, error)
 	// Wrote, if not nil, is given each manifest before its commit, so that readers need not load it.
 	Wrote func(name string, m *format.Manifest)
-	// PageObjects is the size of a page. 0 means 128.
+	// PageObjects is the size of a page. 0 means 128, or the number of pages if that is more, so that the manifest stays small.
 	PageObjects int
 
 	// Retired has the objects that committed pointers have ceased to list. MayHaveOrphans is set if an edit has failed, and may have
@@ -125,10 +126,8 @@ func (e *Edit) writePage(ctx context.Context, objects []format.Object) (format.P
 }
 
 func (e *Edit) writeManifest(ctx context.Context) error {
-	m, n := e.manifest, e.w.PageObjects
-	if n == 0 {
-		n = 128
-	}
+	m := e.manifest
+	n := cmp.Or(e.w.PageObjects, max(128, len(m.Pages)))
 	for len(m.Objects) >= n+n/4 { // the last ones may still be merged
 		p, err := e.writePage(ctx, m.Objects[:n])
 		if err != nil {

@@ -93,7 +93,7 @@ func (w *world) Get(_ context.Context, name string, offset, length int64) ([]byt
 		return nil, fmt.Errorf("%s: %w", name, store.ErrNotFound)
 	}
 	if length > 0 {
-		data = data[offset : offset+length]
+		data = data[offset:min(offset+length, int64(len(data)))]
 	}
 	return data, nil
 }
@@ -129,7 +129,7 @@ func (w *world) roots() Roots {
 func (w *world) elect() {
 	w.epoch++
 	l := &leader{roots: w.roots()}
-	l.Writer = Writer{Bucket: Bucket{w, w.keys}, Dir: "c/", Epoch: w.epoch, PageObjects: 4}
+	l.Writer = Writer{Bucket: Bucket{Store: w, Keys: w.keys}, Dir: "c/", Epoch: w.epoch, PageObjects: 4}
 	l.Commit = func(_ context.Context, next state.Pointer) (state.Pointer, error) {
 		err := w.request(func() {
 			if l.Epoch == w.epoch && next.Sequence == w.pointer.Sequence+1 {
@@ -153,7 +153,7 @@ func (w *world) read(p state.Pointer) error {
 		p.Tail = ""
 		return errors.Join(w.read(p), w.read(tail))
 	}
-	b, ctx, next := Bucket{w, w.keys}, context.Background(), p.Start
+	b, ctx, next := Bucket{Store: w, Keys: w.keys}, context.Background(), p.Start
 	m, err := b.ReadManifest(ctx, p.Manifest)
 	if err != nil {
 		return err

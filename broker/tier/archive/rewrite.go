@@ -107,7 +107,7 @@ func (e *Edit) uploadAgain(ctx context.Context, log Log, o format.Object) (forma
 	if err != nil {
 		return o, err
 	}
-	b := format.NewBuilder(sealer, o.Base, int(o.Bytes))
+	b := format.NewBuilder(sealer, o.Base, int(min(o.Bytes, e.w.maxRangeBytes())))
 	for b.Next() < o.Next {
 		before := b.Next()
 		if _, err := addChunk(b, Upload{Log: log, UpTo: o.Next}, max(before, e.Next.Start)); err != nil || b.Next() == before {
@@ -124,12 +124,11 @@ func (e *Edit) uploadAgain(ctx context.Context, log Log, o format.Object) (forma
 
 // copyObject returns the copy of an object in the Writer's directory and with its key, or after an error the object itself.
 func (e *Edit) copyObject(ctx context.Context, o format.Object) (format.Object, error) {
-	from, missing := e.w.Keys.For(o.Name)
 	to, err := e.w.Keys.For(e.newName(format.LogKind))
-	if err = errors.Join(missing, err); err != nil {
+	if err != nil {
 		return o, err
 	}
-	data, err := e.w.Store.Get(ctx, o.Name, 0, o.Bytes)
+	from, data, err := e.w.GetChunk(ctx, o.Name, format.Chunk{Extent: o.Extent})
 	if err != nil {
 		return o, err
 	}

@@ -2,6 +2,7 @@ package archive
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"hash/maphash"
 	"slices"
@@ -33,9 +34,23 @@ func FingerprintOf(name string) Fingerprint {
 	return Fingerprint(maphash.String(fingerprintSeed, name))
 }
 
+// ErrBusy means that a sweep must be tried again later, because another one has the memory.
+var ErrBusy = errors.New("another large sweep is in progress")
+
 // Sweep deletes the objects of the partition that neither its pointer nor any backup lists. It reports whether others remain that
 // the pointer does not list. It deletes nothing unless it can read all manifests.
-func (w *Writer) Sweep(ctx context.Context, r Roots) (remain bool, _ error) {
+func (w *Writer) Sweep(ctx context.Context, r Roots) (remain bool, err error) {
+	if remain, err = w.sweep(store.WithListLimit(ctx, smallBytes), r); !errors.Is(err, store.ErrTooLarge) {
+		return remain, err
+	}
+	if !largeSweep.TryAcquire(1) { // a wait would keep a worker from uploading
+		return true, ErrBusy
+	}
+	defer largeSweep.Release(1)
+	return w.sweep(store.WithListLimit(ctx, w.MaxBytes/3), r) // for the directory, the pointer and the backups
+}
+
+func (w *Writer) sweep(ctx context.Context, r Roots) (remain bool, _ error) {
 	names, err := w.Store.List(ctx, w.Dir)
 	if err != nil || len(names) == 0 {
 		return false, err

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -294,7 +295,11 @@ func describeCluster(im *meta.Image) *state.Snapshot {
 		s.Users = append(s.Users, state.SavedUser{Name: u.Name, Mechanism: u.Mechanism, Salt: u.Salt, StoredKey: u.StoredKey, ServerKey: u.ServerKey, Iterations: u.Iterations})
 	}
 	for _, entity := range im.Quotas().Entities() {
-		s.Quotas = append(s.Quotas, state.SavedQuota{Entity: entity, Values: im.Quotas().Of(entity)})
+		values := map[string]float64{}
+		for key, value := range im.Quotas().Of(entity) {
+			values[key] = min(value, math.MaxFloat64) // JSON has no infinity
+		}
+		s.Quotas = append(s.Quotas, state.SavedQuota{Entity: entity, Values: values})
 	}
 	return s
 }

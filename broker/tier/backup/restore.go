@@ -28,7 +28,11 @@ type plan struct {
 	im      *meta.Image
 	keys    *format.Keys
 	outcome tiers.Outcome
+
+	predatesKey bool
 }
+
+const predatesKeyWarning = "the backup is from before the encryption, so anybody with access to the store could have changed it"
 
 func (p *plan) warn(format string, args ...any) {
 	if len(p.outcome.Warnings) < maxProblems {
@@ -44,8 +48,11 @@ func (s *Service) restore(ctx context.Context, c tiers.Command) (tiers.Outcome, 
 	if err != nil {
 		return tiers.Outcome{}, err
 	}
-	p := &plan{Command: c, im: s.Image(), keys: s.Bucket.Keys}
+	p := &plan{Command: c, im: s.Image(), keys: s.Bucket.Keys, predatesKey: s.predatesKey(name)}
 	p.outcome.Backups = []tiers.Backup{Describe(name)}
+	if format.KeyOf(name) != format.Plain && state.OwnerOf(p.im).Key == format.Plain { // its manifests must not name encrypted objects
+		return p.outcome, refuse(kerr.InvalidConfig, "the backup is encrypted, but this cluster is not yet; give every node the same key file")
+	}
 	if err := p.adapt(snapshot); err != nil {
 		return p.outcome, err
 	}
@@ -112,36 +119,39 @@ const searchTime = 20 * time.Second
 
 // choose returns the newest backup that fits a command and has its topic. Unless the command names a backup or a time, it refuses a
 // name that two topics have had: clients often create a topic again just after it was deleted by mistake.
-func (s *Service) choose(ctx context.Context, c tiers.Command) (chosen string, content *state.Snapshot, _ error) {
+func (s *Service) choose(ctx context.Context, c tiers.Command) (chosen string, _ *state.Snapshot, _ error) {
 	names, err := s.candidates(ctx, c)
 	if err != nil {
 		return "", nil, err
 	}
-	var topic state.SavedTopic
+	var id string // of the topic in the chosen backup, which is read again so that only one is in memory
+	var offsets int64
 	deadline := time.Now().Add(searchTime)
 	for _, name := range names {
-		snapshot, err := s.readTrusted(ctx, name)
-		switch {
-		case chosen != "" && (err != nil || time.Now().After(deadline)):
-			return chosen, content, nil
-		case err != nil || c.Topic == "":
+		snapshot, err := s.readChosen(ctx, name)
+		if chosen != "" && (err != nil || time.Now().After(deadline)) {
+			break
+		}
+		if err != nil || c.Topic == "" {
 			return name, snapshot, err
 		}
 		switch i := slices.IndexFunc(snapshot.Topics, func(t state.SavedTopic) bool { return t.Name == c.Topic }); {
 		case i < 0:
-		case c.Number != 0 || c.UntilMs != 0:
+		case c.Number != 0 || c.UntilMs != 0 || len(names) == 1:
 			return name, snapshot, nil
 		case chosen == "":
-			chosen, content, topic = name, snapshot, snapshot.Topics[i]
-		case snapshot.Topics[i].ID != topic.ID:
-			return "", nil, refuse(kerr.InvalidRequest, "two topics have had the name %s: backup %d has the later one with %d offsets, and backup %d an "+
-				"earlier one with %d; choose with --number", c.Topic, Describe(chosen).Number, offsetsOf(topic), Describe(name).Number, offsetsOf(snapshot.Topics[i]))
+			chosen, id, offsets = name, snapshot.Topics[i].ID, offsetsOf(snapshot.Topics[i])
+		case snapshot.Topics[i].ID != id:
+			return "", nil, refuse(kerr.InvalidRequest, "two topics have had the name %s: backup %d has the later one with %d offsets, and "+
+				"backup %d an earlier one with %d; choose with --number",
+				c.Topic, Describe(chosen).Number, offsets, Describe(name).Number, offsetsOf(snapshot.Topics[i]))
 		}
 	}
 	if chosen == "" {
 		return "", nil, refuse(kerr.ResourceNotFound, "no backup of %s that fits has a topic %.249s; --cluster chooses another cluster", clusterOf(names[0]), c.Topic)
 	}
-	return chosen, content, nil
+	c.Selection = tiers.Selection{Cluster: clusterOf(chosen), Number: Describe(chosen).Number}
+	return s.choose(ctx, c)
 }
 
 func offsetsOf(t state.SavedTopic) (n int64) {
@@ -151,12 +161,12 @@ func offsetsOf(t state.SavedTopic) (n int64) {
 	return n
 }
 
-func (s *Service) readTrusted(ctx context.Context, name string) (*state.Snapshot, error) {
-	if format.KeyOf(name) == format.Plain && s.Bucket.Keys.Current() != format.Plain && clusterOf(name) != state.OwnerOf(s.Image()).Dir {
-		return nil, refuse(kerr.PolicyViolation, "backup %d is not encrypted, so anybody with access to the store could have made it; "+
-			"restore it on a cluster without remote.storage.key.file, and set that afterwards", Describe(name).Number)
-	}
+// readChosen is read with errors for an operator.
+func (s *Service) readChosen(ctx context.Context, name string) (*state.Snapshot, error) {
 	snapshot, err := s.read(ctx, name)
+	if err == errUntrusted {
+		return nil, refuse(kerr.PolicyViolation, "backup %d is refused: %v; otherwise delete %s", Describe(name).Number, err, name)
+	}
 	if errors.Is(err, format.ErrNoKey) {
 		return nil, refuse(kerr.InvalidConfig, "backup %d is encrypted with the key %s, which remote.storage.key.file lacks", Describe(name).Number, format.KeyOf(name))
 	}
@@ -190,6 +200,11 @@ func (p *plan) adapt(s *state.Snapshot) error {
 		}
 		return t.Name == meta.AuditLog || slices.ContainsFunc(p.Exclude, func(pattern string) bool { matches, _ := path.Match(pattern, t.Name); return matches })
 	})
+	if p.predatesKey {
+		p.warn("%s; its users, ACLs, quotas, views and configs of groups are left out", predatesKeyWarning)
+		showsOthers := func(t state.SavedTopic) bool { return t.Overrides[config.ViewSource] != "" }
+		*s = state.Snapshot{Topics: slices.DeleteFunc(s.Topics, showsOthers)}
+	}
 	if p.Topic == "" {
 		p.dropViewsWithoutSource(s)
 	}

@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"sort"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -44,6 +46,10 @@ type Service struct {
 	progress atomic.Pointer[tiers.Progress] // of the backup that Step is making
 	pinned   atomic.Value                   // see Pinned
 
+	// These bound the number of backups in memory.
+	commands *semaphore.Weighted // of 1
+	decoding sync.Mutex
+
 	loading *semaphore.Weighted        // of 1; guards loaded
 	loaded  map[string][]savedManifest // by the name of the backup
 
@@ -61,7 +67,7 @@ type pinnedBackup struct {
 
 // New returns a Service.
 func New(o Options) *Service {
-	s := &Service{Options: o, loading: semaphore.NewWeighted(1), loaded: map[string][]savedManifest{}}
+	s := &Service{Options: o, commands: semaphore.NewWeighted(1), loading: semaphore.NewWeighted(1), loaded: map[string][]savedManifest{}}
 	s.expiry.pinned = map[int64]pinnedBackup{}
 	return s
 }
@@ -72,6 +78,12 @@ func refuse(code *kerr.Error, format string, args ...any) error {
 
 // Run carries out a command other than Claim.
 func (s *Service) Run(ctx context.Context, c tiers.Command) (o tiers.Outcome, err error) {
+	if c.Verb == tiers.Verify || c.Verb == tiers.Restore {
+		if err := s.commands.Acquire(ctx, 1); err != nil {
+			return o, err
+		}
+		defer s.commands.Release(1)
+	}
 	switch c.Verb {
 	case tiers.Begin:
 		return s.begin(ctx, c.Full)
@@ -87,6 +99,9 @@ func (s *Service) Run(ctx context.Context, c tiers.Command) (o tiers.Outcome, er
 		names, err := s.list(ctx)
 		for _, name := range names {
 			o.Backups = append(o.Backups, Describe(name))
+		}
+		if trusts := s.trust(); slices.ContainsFunc(names, func(name string) bool { return !trusts(name) }) {
+			o.Warnings = []string{"the store has unencrypted backups that this cluster has not made; anybody could have, so it refuses them"}
 		}
 		return o, err
 	}
@@ -115,6 +130,7 @@ func (s *Service) list(ctx context.Context) (all []string, _ error) {
 		all = append(all, b.Name)
 	}
 	dirs, err := s.Bucket.Store.List(ctx, "")
+	size := 0
 	for _, dir := range dirs {
 		var names []string
 		if err == nil && strings.HasSuffix(dir, "/") {
@@ -124,7 +140,12 @@ func (s *Service) list(ctx context.Context) (all []string, _ error) {
 		if dir == state.OwnerOf(im).Dir+"/" {
 			known = state.RoundsOf(s.Image()).Last
 		}
-		all = append(all, slices.DeleteFunc(names, func(name string) bool { return Describe(name).Number <= known })...)
+		for _, name := range names {
+			if Describe(name).Number > known {
+				all, size = append(all, name), size+len(name)+store.NameBytes
+			}
+		}
+		err = cmp.Or(err, store.CheckListBytes(ctx, backupsDir("*"), size))
 	}
 	slices.Sort(all)
 	return all, err
@@ -171,19 +192,51 @@ func (s *Service) candidates(ctx context.Context, c tiers.Command) ([]string, er
 	return names, nil
 }
 
-func (s *Service) read(ctx context.Context, name string) (*state.Snapshot, error) {
-	sealer, err := s.Bucket.Keys.For(name)
+// encrypts reports whether the cluster or this broker has a key. Each may have one before the other.
+func (s *Service) encrypts() bool {
+	return s.Bucket.Keys.Current() != format.Plain || cmp.Or(state.OwnerOf(s.Image()).Key, format.Plain) != format.Plain
+}
+
+// trust returns a function that reports whether the named backup may be read.
+func (s *Service) trust() func(name string) bool {
+	encrypts, own := s.encrypts(), sync.OnceValue(func() []state.Backup { return state.Backups(s.Image()) })
+	return func(name string) bool {
+		return !encrypts || format.Trusts("", name, format.BackupKind) ||
+			slices.ContainsFunc(own(), func(b state.Backup) bool { return b.Name == name })
+	}
+}
+
+// predatesKey reports whether a trusted backup is from before the cluster began to encrypt. The metadata proves only its name.
+func (s *Service) predatesKey(name string) bool {
+	return format.KeyOf(name) == format.Plain && s.encrypts()
+}
+
+var errUntrusted = errors.New("it is not encrypted, so anybody with access to the store could have made it; if you know that it is " +
+	"genuine, restore it on a cluster without remote.storage.key.file, and set that afterwards")
+
+// read is the only way to the content of a backup.
+func (s *Service) read(ctx context.Context, name string) (snapshot *state.Snapshot, _ error) {
+	if !s.trust()(name) {
+		return nil, errUntrusted
+	}
+	err := s.Bucket.ReadWhole(ctx, name, s.Bucket.MaxBytes/2, func(sealer format.Sealer, data []byte) (err error) {
+		if data, err = sealer.Open(data, 0); err != nil {
+			return err
+		}
+		s.decoding.Lock()
+		defer s.decoding.Unlock()
+		snapshot, err = state.Decode[state.Snapshot](data, s.Bucket.MaxBytes)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
-	data, err := store.GetAll(ctx, s.Bucket.Store, name, state.MaxSnapshotBytes)
-	if err == nil {
-		data, err = sealer.Open(data, 0)
+	for _, x := range extentsOf(snapshot) {
+		if x.From < 0 || x.From > x.UpTo || x.manifest != "" && !format.Trusts(name, x.manifest, format.ManifestKind) {
+			return nil, fmt.Errorf("%s, at the topic %.249s: %w", name, x.topic, format.ErrCorrupt)
+		}
 	}
-	if err != nil {
-		return nil, err
-	}
-	return state.Decode[state.Snapshot](data)
+	return snapshot, nil
 }
 
 // RootsOf returns what a sweep of a partition must keep. It reads the backups that this broker has not read yet.

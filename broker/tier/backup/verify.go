@@ -77,6 +77,9 @@ func (s *Service) verify(ctx context.Context, c tiers.Command) (tiers.Outcome, e
 	}
 	err = cmp.Or(err, v.checks.Wait())
 	v.outcome.Backups, v.outcome.Next = []tiers.Backup{Describe(name)}, next
+	if s.predatesKey(name) {
+		v.outcome.Warnings = []string{predatesKeyWarning}
+	}
 	if err == nil && clusterOf(name) == state.OwnerOf(s.Image()).Dir {
 		var lost []state.Suspicion
 		for p, offsets := range v.lost {

@@ -9,7 +9,8 @@
 //
 // A name is never used twice. SEQUENCE is that of the first pointer that may refer to the object, and EPOCH the leader epoch of
 // its writer. KEY is the ID of the encryption key, or plain. Since the name states the key, and the metadata log states the name,
-// whoever controls the bucket can neither exchange objects nor replace an encrypted one.
+// whoever controls the bucket can neither exchange objects nor replace an encrypted one. [Trusts] decides about all other names.
+// Pins and owner objects are never read. A forged one can only keep a backup, refuse a restore or stop uploads.
 //
 // # Units
 //

@@ -1,6 +1,7 @@
 package format
 
 import (
+	"bytes"
 	"encoding/json"
 	"sort"
 
@@ -99,6 +100,9 @@ func (s Sealer) SealManifest(m *Manifest) []byte {
 	return s.Seal(text, 0)
 }
 
+// maxExpansion is above the memory of any manifest, as a multiple of its text.
+const maxExpansion = 3
+
 // OpenManifest checks a manifest or a page, and overwrites data. The error matches ErrCorrupt.
 func (s Sealer) OpenManifest(data []byte) (*Manifest, error) {
 	text, err := s.Open(data, 0)
@@ -106,12 +110,14 @@ func (s Sealer) OpenManifest(data []byte) (*Manifest, error) {
 		return nil, err
 	}
 	m := new(Manifest)
-	valid, next := json.Unmarshal(text, m) == nil, int64(0)
+	valid, next := DecodeJSON(bytes.NewReader(text), m, maxExpansion*int64(len(text))) == nil, int64(0)
 	for _, p := range m.Pages {
 		valid, next = valid && next <= p.Base && p.Base < p.Next && p.Count > 0, p.Next
+		valid = valid && Trusts(s.name, p.Name, PageKind) && !isKind(s.name, PageKind) // pages of pages could form a cycle
 	}
 	for _, o := range m.Objects {
 		valid, next = valid && next <= o.Base && o.Base < o.Next && 0 <= o.FooterBytes && o.FooterBytes < o.Bytes && o.Bytes <= maxObjectBytes, o.Next
+		valid = valid && Trusts(s.name, o.Name, LogKind)
 	}
 	if !valid {
 		return nil, s.corrupt(0)

@@ -199,6 +199,5 @@ func decode[T any](text string) (v T) {
 }
 
 func put(r meta.Resource, key string, v any) meta.Change {
-	text, _ := json.Marshal(v) // cannot fail for the types of this package
-	return &meta.ConfigRecord{Resource: r, Key: key, Value: new(string(text))}
+	return &meta.ConfigRecord{Resource: r, Key: key, Value: new(string(marshal(v)))}
 }

@@ -3,8 +3,9 @@ package state
 import (
 	"bytes"
 	"encoding/json"
-	"io"
+	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/klauspost/compress/zstd"
@@ -12,6 +13,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/meta"
+	"millrace/broker/tier/format"
 )
 
 // Snapshot is the content of a backup.
@@ -73,27 +75,47 @@ type Restoration struct {
 	DryRun    bool   `json:"dry_run,omitempty"` // commit nothing, but fail as the real one would
 }
 
-// MaxSnapshotBytes bounds the JSON of a Snapshot. It allows for a million partitions and the most configs that a cluster may have, with
-// every byte of them escaped.
-const MaxSnapshotBytes = 2<<30 - 1
-
-// Encode returns a Snapshot or a Restoration as compressed JSON.
+// Encode returns a Snapshot or a Restoration as compressed JSON. It encodes one topic or group at a time, because the JSON of a
+// tenant's configs can have six times their size.
 func Encode[T Snapshot | Restoration](v *T) []byte {
+	rest, isRestoration := any(*v).(Restoration)
+	if !isRestoration {
+		rest.Snapshot = any(*v).(Snapshot)
+	}
 	var out bytes.Buffer
 	w, _ := zstd.NewWriter(&out, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(1<<20)) // the options are valid
-	_, _ = json.NewEncoder(w).Encode(v), w.Close()                                           // neither the types nor the buffer can fail
+	comma := func(i int) string { return ","[:min(i, 1)] }
+	fmt.Fprint(w, `{"topics":[`)
+	for i, t := range rest.Topics {
+		fmt.Fprintf(w, "%s%s", comma(i), marshal(t))
+	}
+	fmt.Fprint(w, `],"groups":{`)
+	for i, name := range slices.Sorted(maps.Keys(rest.Groups)) {
+		fmt.Fprintf(w, "%s%s:%s", comma(i), marshal(name), marshal(rest.Groups[name]))
+	}
+	rest.Topics, rest.Groups = nil, nil
+	fmt.Fprintf(w, "}%s", bytes.TrimPrefix(marshal(rest), []byte(`{"topics":null`)))
+	_ = w.Close() // the buffer cannot fail
 	return out.Bytes()
 }
 
-// Decode undoes Encode.
-func Decode[T Snapshot | Restoration](data []byte) (*T, error) {
+func marshal(v any) []byte {
+	text, err := json.Marshal(v)
+	if err != nil {
+		panic(fmt.Sprintf("encode %T: %v", v, err))
+	}
+	return text
+}
+
+// Decode undoes Encode, within about maxBytes of memory.
+func Decode[T Snapshot | Restoration](data []byte, maxBytes int64) (*T, error) {
 	r, err := zstd.NewReader(bytes.NewReader(data), zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(1<<20))
 	if err != nil {
 		return nil, err
 	}
 	defer r.Close()
 	v := new(T)
-	return v, json.NewDecoder(io.LimitReader(r, MaxSnapshotBytes)).Decode(v)
+	return v, format.DecodeJSON(r, v, maxBytes)
 }
 
 // Planner validates the topics of one commit, and returns their records.
@@ -106,7 +128,7 @@ type Planner interface {
 const producerIDMargin = 1 << 32
 
 func restore(im *meta.Image, encoded []byte, planner Planner) (changes []meta.Change, _ error) {
-	r, err := Decode[Restoration](encoded)
+	r, err := Decode[Restoration](encoded, math.MaxInt64) // a broker has had it in memory
 	if err != nil {
 		return nil, refuse(kerr.InvalidRequest, "the restore is malformed: %v", err)
 	}

@@ -40,13 +40,13 @@ func newBucket(u *url.URL) (*bucket, error) {
 	if err != nil {
 		return nil, err
 	}
-	transport.MaxIdleConnsPerHost = 128
+	transport.MaxIdleConnsPerHost, transport.MaxResponseHeaderBytes = 128, 64<<10
 	core, err := minio.NewCore(endpoint.Host, &minio.Options{
 		Creds: credentials.NewChainCredentials([]credentials.Provider{
 			&credentials.EnvAWS{}, &credentials.EnvMinio{}, &credentials.FileAWSCredentials{},
 			&credentials.IAM{Client: &http.Client{Timeout: 2 * time.Second}},
 		}),
-		Secure: endpoint.Scheme == "https", Transport: transport, MaxRetries: 1, // the callers retry
+		Secure: endpoint.Scheme == "https", Transport: boundedPages{transport}, MaxRetries: 1, // the callers retry
 		Region: cmp.Or(query.Get("region"), os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), "us-east-1"),
 	})
 	if err != nil {
@@ -57,6 +57,27 @@ func newBucket(u *url.URL) (*bucket, error) {
 		b.prefix = prefix + "/"
 	}
 	return b, checkName(b.prefix)
+}
+
+// The limits of one page of a listing.
+const pageNames, maxPageBytes = 1000, 2 << 20
+
+// boundedPages refuses a page of a listing that is larger than requested. The client would decode one of any size.
+type boundedPages struct{ http.RoundTripper }
+
+func (t boundedPages) RoundTrip(req *http.Request) (*http.Response, error) {
+	resp, err := t.RoundTripper.RoundTrip(req)
+	if err != nil || !req.URL.Query().Has("list-type") {
+		return resp, err
+	}
+	defer resp.Body.Close()
+	page, err := io.ReadAll(io.LimitReader(resp.Body, maxPageBytes))
+	// Each element Contents becomes a large struct. The word is in two tags, and may be in the name.
+	if err != nil || len(page) == maxPageBytes || bytes.Count(page, []byte("Contents")) > 4*pageNames {
+		return nil, cmp.Or(err, errors.New("the server has sent more names than requested"))
+	}
+	resp.Body = io.NopCloser(bytes.NewReader(page))
+	return resp, nil
 }
 
 // describe adds the server's error code, which its message lacks.
@@ -97,20 +118,22 @@ func (b *bucket) Get(ctx context.Context, name string, offset, length int64) ([]
 	}
 	defer body.Close()
 	if info.Size < 0 {
-		data, err := io.ReadAll(io.LimitReader(body, cmp.Or(length, MaxWholeBytes)))
+		data, err := io.ReadAll(io.LimitReader(body, cmp.Or(length, maxWholeBytes)))
 		return data, describe("GET", name, err)
 	}
-	data := make([]byte, min(info.Size, cmp.Or(length, MaxWholeBytes)))
+	data := make([]byte, min(info.Size, cmp.Or(length, maxWholeBytes)))
 	_, err = io.ReadFull(body, data)
 	return data, describe("GET", name, err)
 }
 
 func (b *bucket) List(ctx context.Context, dir string) (names []string, _ error) {
-	for o := range b.core.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix + dir}) {
-		if o.Err != nil {
-			return nil, describe("LIST", b.prefix+dir, o.Err)
+	size := 0
+	for o := range b.core.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix + dir, MaxKeys: pageNames}) {
+		size += len(o.Key) + NameBytes
+		if err := cmp.Or(describe("LIST", b.prefix+dir, o.Err), CheckListBytes(ctx, dir, size)); err != nil {
+			return names, err
 		}
-		if name := strings.TrimPrefix(o.Key, b.prefix); len(name) > len(dir) && strings.HasPrefix(name, dir) {
+		if name := strings.TrimPrefix(o.Key, b.prefix); len(name) > len(dir) && strings.HasPrefix(name, dir) && checkName(name) == nil {
 			names = append(names, name)
 		}
 	}

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,15 +9,16 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"slices"
 	"strings"
-
-	"millrace/segment/vfs"
+	"syscall"
 )
 
 // maxBlockedCalls bounds the threads that a mount which hangs can hold.
 const maxBlockedCalls = 128
 
-// directory is a Store in a file system. It never creates its root, so that a missing mount is an error.
+// directory is a Store in a file system. It never creates its root, so that a missing mount is an error. It follows no
+// symbolic link that leaves the root, with which another user of the store could have the broker overwrite or delete its own files.
 type directory struct {
 	root  string
 	calls chan struct{} // a semaphore
@@ -27,7 +29,7 @@ func newDirectory(root string) *directory {
 }
 
 // call runs f on another goroutine, because a system call cannot be interrupted. f gets the path of the object.
-func call[T any](ctx context.Context, d *directory, name string, f func(file string) (T, error)) (none T, _ error) {
+func call[T any](ctx context.Context, d *directory, name string, f func(root *os.Root, file string) (T, error)) (none T, _ error) {
 	if err := checkName(name); err != nil {
 		return none, err
 	}
@@ -40,12 +42,18 @@ func call[T any](ctx context.Context, d *directory, name string, f func(file str
 	done := make(chan error, 1)
 	go func() {
 		defer func() { <-d.calls }()
-		var err error
-		value, err = f(path.Join(d.root, name))
+		root, err := os.OpenRoot(d.root)
+		if err == nil {
+			defer root.Close()
+			value, err = f(root, path.Clean(name))
+		}
 		done <- err
 	}()
 	select {
 	case err := <-done:
+		if err != nil {
+			err = fmt.Errorf("%s: %w", d.root, err)
+		}
 		return value, err
 	case <-ctx.Done():
 		return none, fmt.Errorf("%s does not respond: %w", d.root, ctx.Err())
@@ -53,136 +61,121 @@ func call[T any](ctx context.Context, d *directory, name string, f func(file str
 }
 
 func (d *directory) Put(ctx context.Context, name string, data []byte) error {
-	_, err := call(ctx, d, name, func(file string) (struct{}, error) {
-		err := writeFile(file, data)
+	_, err := call(ctx, d, name, func(root *os.Root, file string) (struct{}, error) {
+		err := writeFile(root, file, data)
 		for try := 0; try < 3 && errors.Is(err, fs.ErrNotExist); try++ { // a Delete may remove the new directory again
-			if err = d.makeDirs(path.Dir(file)); err == nil {
-				err = writeFile(file, data)
+			if err = checkTop(root, file); err == nil {
+				err = cmp.Or(root.MkdirAll(path.Dir(file), 0o750), writeFile(root, file, data))
 			}
 		}
-		for dir := path.Dir(file); err == nil && dir != d.root; dir = path.Dir(dir) { // another Put may have just created them
-			err = vfs.SyncDir(vfs.OS{}, path.Dir(dir))
+		for ; err == nil && file != "."; file = path.Dir(file) { // another Put may have just created the directories
+			err = withFile(root, path.Dir(file), os.O_RDONLY, (*os.File).Sync)
 		}
 		return struct{}{}, err
 	})
 	return err
 }
 
+// withFile opens a file for the duration of use. It does not wait for the other end of a named pipe.
+func withFile(root *os.Root, file string, flags int, use func(*os.File) error) error {
+	f, err := root.OpenFile(file, flags|syscall.O_NONBLOCK, 0o640)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(use(f), f.Close())
+}
+
 // TemporarySuffix ends the name of an object that is being written, or whose writer has crashed.
 const TemporarySuffix = ".tmp"
 
-func writeFile(file string, data []byte) error {
-	f, err := os.OpenFile(file+TemporarySuffix, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o640)
-	if err != nil {
-		return err
-	}
-	if _, err = f.Write(data); err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), file)
+func writeFile(root *os.Root, file string, data []byte) error {
+	err := withFile(root, file+TemporarySuffix, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, func(f *os.File) error {
+		_, err := f.Write(data)
+		return cmp.Or(err, f.Sync())
+	})
+	if err == nil {
+		err = root.Rename(file+TemporarySuffix, file)
 	}
 	if err != nil {
-		_ = os.Remove(f.Name()) // List shows what remains
-		return err
+		_ = root.Remove(file + TemporarySuffix) // List shows what remains
 	}
-	return vfs.SyncDir(vfs.OS{}, path.Dir(file))
-}
-
-func (d *directory) makeDirs(dir string) error {
-	if dir == d.root || path.Dir(dir) == d.root { // see Prepare
-		_, err := os.Stat(dir)
-		return err
-	}
-	if err := d.makeDirs(path.Dir(dir)); err != nil {
-		return err
-	}
-	return makeDir(dir)
-}
-
-func makeDir(dir string) error {
-	if err := os.Mkdir(dir, 0o750); !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	return nil
+	return err
 }
 
 func (d *directory) Prepare(ctx context.Context, dir string) error {
-	_, err := call(ctx, d, dir, func(file string) (struct{}, error) { return struct{}{}, makeDir(file) })
+	_, err := call(ctx, d, dir, func(root *os.Root, file string) (struct{}, error) { return struct{}{}, root.MkdirAll(file, 0o750) })
 	return err
 }
 
 // checkRoot returns the reason why the store has no file at all, or nil.
-func (d *directory) checkRoot() error {
-	root, err := os.Open(d.root)
-	if err != nil {
-		return err
-	}
-	defer root.Close()
-	if _, err = root.Readdirnames(1); err == io.EOF {
-		return fmt.Errorf("%s is empty, and may not be mounted: %w", d.root, fs.ErrNotExist)
+func checkRoot(root *os.File) error {
+	_, err := root.Readdirnames(1)
+	if err == io.EOF {
+		return fmt.Errorf("it is empty, and may not be mounted: %w", fs.ErrNotExist)
 	}
 	return err
 }
 
-// notFound returns the error for a file that does not exist. That says nothing about the object unless its top-level directory does.
-func (d *directory) notFound(name string) error {
-	top, _, _ := strings.Cut(path.Dir(name), "/")
-	if _, err := os.Stat(path.Join(d.root, top)); err != nil {
+// checkTop fails if the top-level directory of a file is missing. The absence of the file then says nothing; see Store.Prepare.
+func checkTop(root *os.Root, file string) error {
+	top, _, _ := strings.Cut(path.Dir(file), "/")
+	if _, err := root.Stat(top); err != nil {
 		return fmt.Errorf("%w; the store may not be mounted", err)
 	}
-	return fmt.Errorf("read %s: %w", name, ErrNotFound)
+	return nil
 }
 
 func (d *directory) Get(ctx context.Context, name string, offset, length int64) ([]byte, error) {
-	return call(ctx, d, name, func(file string) ([]byte, error) {
-		f, err := os.Open(file)
+	return call(ctx, d, name, func(root *os.Root, file string) (data []byte, err error) {
+		err = withFile(root, file, os.O_RDONLY, func(f *os.File) error {
+			info, err := f.Stat()
+			if err == nil {
+				data = make([]byte, max(min(info.Size()-offset, cmp.Or(length, maxWholeBytes)), 0))
+				_, err = f.ReadAt(data, offset)
+			}
+			return err
+		})
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil, d.notFound(name)
+			err = cmp.Or(checkTop(root, file), fmt.Errorf("read %s: %w", name, ErrNotFound))
 		}
-		if err != nil {
-			return nil, err
-		}
-		defer f.Close()
-		if length == 0 {
-			return io.ReadAll(io.LimitReader(f, MaxWholeBytes))
-		}
-		data := make([]byte, length)
-		n, err := f.ReadAt(data, offset)
-		if err == io.EOF {
-			err = nil
-		}
-		return data[:n], err
+		return data, err
 	})
 }
 
 func (d *directory) List(ctx context.Context, dir string) ([]string, error) {
-	return call(ctx, d, dir, func(file string) (names []string, _ error) {
-		entries, err := os.ReadDir(file)
-		if errors.Is(err, fs.ErrNotExist) {
-			_, err = os.Stat(d.root) // that of a new store is empty
-			return nil, err
-		}
-		for _, e := range entries {
-			switch {
-			case strings.HasPrefix(e.Name(), "."): // such as the files that NFS keeps while they are open
-			case e.IsDir():
-				names = append(names, dir+e.Name()+"/")
-			default:
-				names = append(names, dir+e.Name())
+	return call(ctx, d, dir, func(root *os.Root, file string) (names []string, err error) {
+		err = withFile(root, file, os.O_RDONLY, func(f *os.File) (err error) {
+			for size := 0; err == nil; err = cmp.Or(err, CheckListBytes(ctx, dir, size)) {
+				var entries []os.DirEntry
+				entries, err = f.ReadDir(pageNames)
+				for _, e := range entries {
+					size += len(dir) + len(e.Name()) + NameBytes
+					switch {
+					case strings.HasPrefix(e.Name(), "."): // such as the files that NFS keeps while they are open
+					case e.IsDir():
+						names = append(names, dir+e.Name()+"/")
+					default:
+						names = append(names, dir+e.Name())
+					}
+				}
 			}
+			return err
+		})
+		if err == io.EOF || errors.Is(err, fs.ErrNotExist) {
+			err = nil
 		}
+		slices.Sort(names)
 		return names, err
 	})
 }
 
 func (d *directory) Delete(ctx context.Context, name string) error {
-	_, err := call(ctx, d, name, func(file string) (struct{}, error) {
-		err := os.Remove(file)
+	_, err := call(ctx, d, name, func(root *os.Root, file string) (struct{}, error) {
+		err := root.Remove(file)
 		if errors.Is(err, fs.ErrNotExist) {
-			err = d.checkRoot()
+			err = withFile(root, ".", os.O_RDONLY, checkRoot)
 		}
-		for dir := path.Dir(file); err == nil && len(dir) > len(d.root) && os.Remove(dir) == nil; {
+		for dir := path.Dir(file); err == nil && dir != "." && root.Remove(dir) == nil; {
 			dir = path.Dir(dir)
 		}
 		return struct{}{}, err

@@ -5,6 +5,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,8 +17,11 @@ import (
 // ErrNotFound means that the store has answered, and has no such object.
 var ErrNotFound = errors.New("no such object")
 
-// MaxWholeBytes is the most that a Get without a length returns. GetAll reads larger objects.
-const MaxWholeBytes = 64 << 20
+// ErrTooLarge means that an object or a listing exceeds its limit. It may be intact.
+var ErrTooLarge = errors.New("it is too large for this broker's memory")
+
+// maxWholeBytes is the most that a Get without a length returns.
+const maxWholeBytes = 64 << 20
 
 // Store holds objects under names whose parts are separated by slashes. A call returns when its context ends.
 type Store interface {
@@ -27,6 +31,7 @@ type Store interface {
 	// Get returns length bytes from offset on, or fewer if the object ends before. A length of 0 selects the whole object.
 	Get(ctx context.Context, name string, offset, length int64) ([]byte, error)
 	// List returns the full names directly below dir, which is empty or ends with a slash. So do the names of directories.
+	// With ErrTooLarge it returns some of them; see WithListLimit.
 	List(ctx context.Context, dir string) ([]string, error)
 	// Delete succeeds if there is no such object.
 	Delete(ctx context.Context, name string) error
@@ -60,31 +65,42 @@ func checkName(name string) error {
 	return nil
 }
 
-// DeleteTree deletes all objects below dir, and returns how many there were.
+// maxDepth is the number of directories above a partition's objects, which are the deepest.
+const maxDepth = 4
+
+// DeleteTree deletes the objects below dir, and returns how many there were. After ErrTooLarge, the next call goes on.
 func DeleteTree(ctx context.Context, s Store, dir string) (n int, err error) {
-	names, err := s.List(ctx, dir)
+	names, incomplete := s.List(ctx, dir)
 	for i := 0; i < len(names) && err == nil; i++ {
-		below := 1
-		if strings.HasSuffix(names[i], "/") {
+		below := 0
+		if !strings.HasSuffix(names[i], "/") {
+			below, err = 1, s.Delete(ctx, names[i])
+		} else if strings.Count(names[i], "/") <= maxDepth {
 			below, err = DeleteTree(ctx, s, names[i])
-		} else {
-			err = s.Delete(ctx, names[i])
 		}
 		n += below
 	}
-	return n, err
+	return n, cmp.Or(err, incomplete)
 }
 
-// GetAll returns a whole object of up to maxBytes, in as many requests as that takes.
-func GetAll(ctx context.Context, s Store, name string, maxBytes int) ([]byte, error) {
-	data, err := s.Get(ctx, name, 0, 0)
-	for piece := data; err == nil && len(piece) == MaxWholeBytes; {
-		if len(data) > maxBytes {
-			return nil, fmt.Errorf("%s has more than %d bytes", name, maxBytes)
-		}
-		from := len(data) - 1 // S3 refuses a range that begins at the end
-		piece, err = s.Get(ctx, name, int64(from), MaxWholeBytes)
-		data = append(data[:from], piece...)
+const (
+	// DefaultListBytes allows for 50,000 backups.
+	DefaultListBytes = 8 << 20
+	// NameBytes is the memory of a name in a list, apart from its text.
+	NameBytes = 48
+)
+
+type listLimitKey struct{}
+
+// WithListLimit returns a context in which a listing may take maxBytes of memory, instead of DefaultListBytes.
+func WithListLimit(ctx context.Context, maxBytes int64) context.Context {
+	return context.WithValue(ctx, listLimitKey{}, maxBytes)
+}
+
+// CheckListBytes returns ErrTooLarge if the memory of the names in a directory or a manifest exceeds the limit of ctx.
+func CheckListBytes(ctx context.Context, what string, bytes int) error {
+	if limit, _ := ctx.Value(listLimitKey{}).(int64); int64(bytes) > cmp.Or(limit, DefaultListBytes) {
+		return fmt.Errorf("list %q: %w", what, ErrTooLarge)
 	}
-	return data, err
+	return nil
 }

@@ -4,15 +4,19 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
+	"net/http"
+	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"millrace/broker/tier/store"
 	"millrace/broker/tier/store/storetest"
-	"millrace/net/runtest"
 )
 
 func must[T any](v T, err error) T {
@@ -84,16 +88,46 @@ func TestNothingIsWrittenToAnEmptyMountPoint(t *testing.T) {
 	}
 }
 
-func TestAnObjectOfAnySizeIsReadWhole(t *testing.T) {
-	runtest.SkipIfShort(t)
-	s, ctx := must(store.Open("file://"+t.TempDir())), t.Context()
-	data := bytes.Repeat([]byte("0123456789"), store.MaxWholeBytes/10+1)
-	for _, size := range []int{store.MaxWholeBytes, len(data)} {
-		must(0, s.Put(ctx, "a", data[:size]))
-		if got := must(store.GetAll(ctx, s, "a", len(data))); !bytes.Equal(got, data[:size]) {
-			t.Errorf("an object of %d bytes is read as %d", size, len(got))
+func TestAnEndlessListingEnds(t *testing.T) {
+	t.Setenv("AWS_ACCESS_KEY_ID", storetest.Key)
+	t.Setenv("AWS_SECRET_ACCESS_KEY", storetest.Key)
+	const start = "<ListBucketResult><IsTruncated>true</IsTruncated><NextContinuationToken>t</NextContinuationToken>"
+	for _, c := range []struct{ page, want string }{
+		{strings.Repeat("<Contents><Key>a</Key></Contents>", 100), "too large"},
+		{strings.Repeat("<Contents/>", 10_000), "more names"},
+		{strings.Repeat(" ", 3<<20), "more names"},
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprint(w, start, c.page, "</ListBucketResult>")
+		}))
+		defer server.Close()
+		_, err := must(store.Open("s3://bucket?endpoint="+server.URL)).List(store.WithListLimit(t.Context(), 20_000), "")
+		if err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("pages of %.20q give %v", c.page, err)
 		}
 	}
+}
+
+func TestADirectoryThatIsTooLargeToListIsDeleted(t *testing.T) {
+	s, ctx := must(store.Open("file://"+t.TempDir())), store.WithListLimit(t.Context(), 1)
+	must(0, errors.Join(s.Prepare(ctx, "a"), s.Put(ctx, "a/b", nil)))
+	if n, err := store.DeleteTree(ctx, s, "a/"); n != 1 || !errors.Is(err, store.ErrTooLarge) {
+		t.Errorf("got %d, %v", n, err)
+	}
+}
+
+func TestLinksAndPipesInAStoreDoNoHarm(t *testing.T) {
+	root, outside := t.TempDir(), t.TempDir()
+	s, ctx := must(store.Open("file://"+root)), t.Context()
+	must(0, errors.Join(os.WriteFile(outside+"/log", []byte("records"), 0o600), syscall.Mkfifo(root+"/pipe", 0o600),
+		os.Symlink(outside, root+"/topic"), os.Symlink(outside+"/log", root+"/pin"+store.TemporarySuffix)))
+	read, _ := s.Get(ctx, "topic/log", 0, 0)
+	_ = s.Put(ctx, "pin", nil)
+	_, _ = store.DeleteTree(ctx, s, "topic/")
+	if data, err := os.ReadFile(outside + "/log"); string(data) != "records" || len(read) > 0 {
+		t.Fatalf("a file outside the store was read as %q, and now has %q, %v", read, data, err)
+	}
+	_, _ = s.Get(ctx, "pipe", 0, 0) // it must return
 }
 
 func TestABadURLIsRefusedWithoutShowingASecret(t *testing.T) {

@@ -28,6 +28,7 @@ func backupListCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		s.noteList("Warnings:", o.Warnings)
 		listed := []listedBackup{}
 		for _, b := range o.Backups {
 			listed = append(listed, listedBackup{b, b.Directory == status.Directory})

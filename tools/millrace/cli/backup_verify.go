@@ -14,6 +14,7 @@ type verifiedBackup struct {
 	Objects  int64        `json:"objects"`
 	Bytes    size         `json:"bytes"`
 	Problems []string     `json:"problems"`
+	Warnings []string     `json:"warnings,omitempty"`
 }
 
 func backupVerifyCommand() *cobra.Command {
@@ -42,6 +43,7 @@ func backupVerifyCommand() *cobra.Command {
 			} else if len(v.Problems) == 0 {
 				s.printf("No object is missing. --deep also reads all records.")
 			}
+			s.printList("Warnings:", v.Warnings)
 		})
 	})
 }
@@ -55,7 +57,7 @@ func (s *session) verifyBackup(c tiers.Command) (verifiedBackup, error) {
 		if err != nil {
 			return v, err
 		}
-		v.Backup, v.Problems = o.Backups[0], append(v.Problems, o.Problems...)
+		v.Backup, v.Problems, v.Warnings = o.Backups[0], append(v.Problems, o.Problems...), o.Warnings
 		v.Objects, v.Bytes = v.Objects+o.Objects, v.Bytes+size(o.Bytes)
 		if o.Next == nil {
 			return v, nil
