@@ -18,6 +18,7 @@ func (c *Controller) ChangeTier(ctx context.Context, change state.Change) (err e
 	err = errClientGone
 	c.inTurnWithClaim(ctx, fair.Node, func(cl *claim) *apiError {
 		var refusal error
+		cl.owner = fair.Node // a restore has the topics of all users, so no share applies
 		err = c.decide("change tiered storage", func(d *draft) error {
 			var changes []meta.Change
 			changes, refusal = state.Apply(d.im, change, &restorePlanner{mirrorPlanner: mirrorPlanner{c: c, im: d.im, claim: cl}}, c.nowMs())
@@ -36,6 +37,7 @@ func (c *Controller) ChangeTier(ctx context.Context, change state.Change) (err e
 type restorePlanner struct {
 	mirrorPlanner
 	hasSources bool // the plan's image has the topics that views may show
+	included   int  // the number of earlier changes in that image
 }
 
 // restoredEpochMargin is above the leader epochs that a partition has had since its last backup, and that clients may remember.
@@ -52,11 +54,11 @@ func (p *restorePlanner) Restore(saved state.SavedTopic, earlier []meta.Change) 
 	if isView {
 		t.partitions, t.replication = -1, -1
 	}
-	if isView && !p.hasSources {
-		if p.im, err = p.im.With(earlier); err != nil {
+	if isView && !p.hasSources || p.im.Topic(t.name) != nil {
+		if p.im, err = p.im.With(earlier[p.included:]); err != nil {
 			return meta.ID{}, nil, err
 		}
-		p.plan, p.hasSources = nil, true
+		p.plan, p.hasSources, p.included = nil, isView, len(earlier)
 	}
 	if id, ok := meta.ParseID(saved.ID); ok && !id.IsReserved() && p.im.TopicByID(id) == nil && !state.HasObjects(p.im, id) {
 		t.id = id

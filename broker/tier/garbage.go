@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"millrace/broker/meta"
 	"millrace/broker/tier/archive"
 	"millrace/broker/tier/state"
 )
@@ -34,6 +35,7 @@ type garbage struct {
 	// forBackups is set while sweepAt waits for backups to expire.
 	forBackups bool
 	restUntil  time.Time // see restPerManifest
+	request    int64     // the last state.SweepRequest that a sweep has served
 	unreadable error     // why the last sweep could not delete anything
 }
 
@@ -60,8 +62,17 @@ func (g *garbage) sweepBy(at time.Time) {
 	}
 }
 
+// sweepRequestOf returns state.SweepRequest, or 0 while a pending backup may keep objects from being swept.
+func sweepRequestOf(im *meta.Image) int64 {
+	if state.RoundsOf(im).Pending {
+		return 0
+	}
+	return state.SweepRequest(im)
+}
+
 func (g *garbage) sweepIsDue(v view) bool {
-	return !g.sweepAt.IsZero() && (v.now.After(g.sweepAt) && v.now.After(g.restUntil) || g.forBackups && !v.hasBackups)
+	urgent := !v.hasBackups || v.sweepRequest > g.request
+	return !g.sweepAt.IsZero() && (v.now.After(g.sweepAt) && (v.now.After(g.restUntil) || urgent) || g.forBackups && urgent)
 }
 
 func (g *garbage) isDue(v view) bool {
@@ -108,6 +119,7 @@ func (t *term) collect(v view) error {
 		return err
 	}
 	g.sweepAt, g.forBackups, g.unreadable = time.Time{}, remain && state.HasBackups(im), err
+	g.request = max(g.request, sweepRequestOf(im))
 	g.restUntil = time.Now().Add(time.Duration(min(int64(len(roots.Saved))*restPerManifest.Milliseconds(), quarterMs)) * time.Millisecond)
 	if remain {
 		g.sweepBy(time.Now().Add(interval))

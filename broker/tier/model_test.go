@@ -417,3 +417,24 @@ func TestLocalRecordsStayUntilTheirSuspectObjectsAreUploadedAgain(t *testing.T) 
 		t.Errorf("after the repair, the disk must keep the records from offset %d on", keepFrom)
 	}
 }
+
+func TestDeletingABackupErasesItsRecordsAtOnce(t *testing.T) {
+	n, closeNode := newNode(t, true)
+	defer closeNode()
+	n.write(1)
+	n.finish(n.flush())
+	erased := n.objects()
+	n.must(n.trim(1))
+	n.step()
+	n.write(1)
+	n.finish(n.flush())
+	n.sweep() // the next one is an hour away
+	_, err := n.backups.Run(n.ctx, tiers.Command{Verb: tiers.Delete, Selection: tiers.Selection{Number: 1}})
+	n.must(err)
+	n.now = time.Now().Add(time.Second - 100*time.Hour)
+	n.step()
+	if left := n.objects(); slices.ContainsFunc(left, func(name string) bool { return slices.Contains(erased, name) }) {
+		t.Errorf("of %q, some are left in %q", erased, left)
+	}
+	n.verifyBackups()
+}

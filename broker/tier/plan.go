@@ -32,12 +32,13 @@ type view struct {
 
 // sharedView is the part of a view that all partitions of a broker have in common.
 type sharedView struct {
-	now         time.Time
-	owner       state.Owner
-	writable    bool // the store is this cluster's
-	hasBackups  bool // or one is pending
-	expiryMs    int64
-	objectBytes int64
+	now          time.Time
+	owner        state.Owner
+	writable     bool  // the store is this cluster's
+	hasBackups   bool  // or one is pending
+	sweepRequest int64 // see sweepRequestOf
+	expiryMs     int64
+	objectBytes  int64
 }
 
 // step is something that a leader does with its pointer.

@@ -36,6 +36,8 @@ type nodeQuery struct {
 	Flush *backup.FlushRequest `json:"flush,omitempty"`
 	// Owner asks the broker to check the store, once it knows the owner with that number, and to name its first key and its place.
 	Owner int64 `json:"owner,omitempty"`
+	// Version asks the broker to answer once its metadata has that version.
+	Version int64 `json:"version,omitempty"`
 }
 
 type nodeAnswer struct {
@@ -95,6 +97,8 @@ func (s *Service) answerLocally(ctx context.Context, q nodeQuery) (a nodeAnswer,
 		if missing := lacksKey(s.opts.Image(), s.bucket.Keys); missing != nil && !hasNoObjects(s.opts.Image()) {
 			err = missing // a key that has replaced the cluster's must not be adopted
 		}
+	case q.Version > 0:
+		s.awaitImage(ctx, func(im *meta.Image) bool { return im.Version >= q.Version })
 	case q.Topic != "":
 		a.Partitions = s.describePartitions(q.Topic)
 	default:
@@ -248,6 +252,9 @@ func (s *Service) AnswerCommand(c server.Client, req *kmsg.DescribeConfigsReques
 			if err = s.awaitWritable(ctx); err == nil {
 				outcome, err = s.backups.Run(ctx, command)
 			}
+		}
+		if err == nil && !command.DryRun && command.Verb == tiers.Restore { // a broker that is behind would report it as complete
+			s.askBrokers(ctx, nodeQuery{Version: s.opts.Image().Version}, func(int32, nodeAnswer, error) {})
 		}
 		if err == nil && !command.DryRun {
 			s.opts.Logger.Info("backup command done", "command", command.Verb, "topics", len(outcome.Topics), "user", c.User().String())

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"millrace/broker/extension/tiers"
@@ -35,6 +36,9 @@ func describeCluster(im *meta.Image) tiers.Status {
 			status.Rekeying++
 		}
 	})
+	for _, pin := range state.Pins(im) {
+		status.NeedsOthers = status.NeedsOthers || !strings.HasPrefix(pin.Object, o.Dir+"/")
+	}
 	status.DeletedTopics = len(state.DeletedTopics(im))
 	for _, b := range state.Backups(im) {
 		status.Backups = append(status.Backups, backup.Describe(b.Name))

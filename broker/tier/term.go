@@ -121,6 +121,7 @@ func (s *Service) sharedView(im *meta.Image, now time.Time) sharedView {
 	return sharedView{
 		now: now, owner: state.OwnerOf(im), writable: s.owner.problem(im, s.bucket.Keys) == nil, hasBackups: state.HasBackups(im),
 		expiryMs: s.opts.ExpiryMs(), objectBytes: min(maxObjectBytes, max(s.opts.MemoryBytes/4, format.ChunkBytes)),
+		sweepRequest: sweepRequestOf(im),
 	}
 }
 

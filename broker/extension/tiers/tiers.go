@@ -22,6 +22,8 @@ type Status struct {
 	Restoring int `json:"restoring,omitempty"`
 	Borrowing int `json:"borrowing,omitempty"`
 	Rekeying  int `json:"rekeying,omitempty"`
+	// NeedsOthers means that this cluster still has a pin in the directory of another, for restored topics or for their backups.
+	NeedsOthers bool `json:"needs_others,omitempty"`
 	// DeletedTopics counts those whose objects are not gone yet.
 	DeletedTopics int `json:"deleted_topics,omitempty"`
 
@@ -101,7 +103,7 @@ type Verb string
 const (
 	Begin    Verb = "begin"     // Full; follow the backup in the Status
 	List     Verb = "list"      // the backups of all clusters in the store
-	Verify   Verb = "verify"    // Selection, Deep, Cursor
+	Verify   Verb = "verify"    // Selection, Topic, Exclude, Deep, Cursor
 	Restore  Verb = "restore"   // Selection, Topic, As, Exclude, Replicas, Configs, DryRun
 	SkipLost Verb = "skip-lost" // lets the restores in progress leave out the records of missing or corrupt objects
 	Delete   Verb = "delete"    // Number, or all backups of this cluster and the pending one if that is 0

@@ -26,7 +26,7 @@ func (a *attempt) flushPositions(ctx context.Context) (positions []*meta.Topic, 
 	for holdMs := int64(firstHoldMs); ; holdMs = min(2*holdMs, state.MaxHoldMs) {
 		a.id, a.flushed, a.total = rand.Text(), map[Partition]Flushed{}, a.Image().PartitionCount
 		untilMs, err := a.holdQueues(ctx, holdMs)
-		positions = topicsWhere(a.Image(), holdsPositions)
+		positions = topicsWhere(a.Image(), state.HoldsPositions)
 		if err == nil {
 			err = a.flush(ctx, positions)
 		}

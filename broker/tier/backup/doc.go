@@ -13,7 +13,7 @@
 //
 // # Restoring
 //
-// A restore is one commit, which creates the topics with pointers to the backup's objects. The leader of each partition then
+// A restore is one commit (but see split), which creates the topics with pointers to the backup's objects. Each leader then
 // loads what must be local (package replication), and later copies the tiered objects to the partition's own directory. Nothing
 // is written to the backup's directory but a pin, so its cluster may still be running.
 //

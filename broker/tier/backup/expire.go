@@ -249,5 +249,8 @@ func (s *Service) delete(ctx context.Context, c tiers.Command) (o tiers.Outcome,
 	if c.Number != 0 && !cancels && len(o.Backups)+len(o.Warnings) == 0 {
 		return o, refuse(kerr.ResourceNotFound, "this cluster has no backup %d", c.Number)
 	}
-	return o, nil
+	if c.DryRun {
+		return o, nil
+	}
+	return o, s.Change(ctx, state.Change{Sweep: true})
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -74,14 +75,10 @@ func (s *Service) Progress() *tiers.Progress { return s.progress.Load() }
 // Interval returns the time between continuous backups, or -1. They begin with the first topic. A cluster that awaits its restore
 // would otherwise make an empty backup, which the restore would then choose.
 func Interval(im *meta.Image) time.Duration {
-	if !state.HasBackups(im) && !hasTopics(im) {
+	if !state.HasBackups(im) && state.UserTopics(im) == 0 {
 		return -1
 	}
 	return im.Config.Store().BackupInterval
-}
-
-func hasTopics(im *meta.Image) bool {
-	return slices.ContainsFunc(im.Topics(), func(t *meta.Topic) bool { return t.Name != meta.AuditLog })
 }
 
 // Step begins a backup if one is due, and makes the one that is pending. It returns when that is complete or cancelled, however
@@ -120,10 +117,6 @@ type attempt struct {
 	flushed map[Partition]Flushed
 }
 
-func holdsPositions(t *meta.Topic) bool {
-	return t.Name == meta.ConsumerOffsets || t.Name == meta.ShareGroupState
-}
-
 func holdsSchemas(t *meta.Topic) bool { return t.Name == meta.Schemas }
 
 func deletesFinished(t *meta.Topic) bool { return len(t.Config.ConsumedGroups) > 0 }
@@ -143,7 +136,7 @@ func (a *attempt) run(ctx context.Context) error {
 	}
 	im := a.Image()
 	others := topicsWhere(im, func(t *meta.Topic) bool {
-		return !holdsPositions(t) && t.Name != meta.TransactionState && !holdsSchemas(t)
+		return !state.HoldsPositions(t) && t.Name != meta.TransactionState && !holdsSchemas(t)
 	})
 	a.total = 0
 	for _, t := range slices.Concat(positions, others) {
@@ -264,9 +257,18 @@ func (a *attempt) report(problem string) {
 	a.progress.Store(&tiers.Progress{Number: a.number, Partitions: a.total, Done: len(a.flushed), Problem: problem})
 }
 
+// asText returns configs as UTF-8. JSON would make three bytes of each invalid one, and the values could become too long to restore.
+func asText(configs map[string]string) map[string]string {
+	valid := maps.Clone(configs)
+	for key, value := range configs {
+		valid[key] = strings.ToValidUTF8(value, "?")
+	}
+	return valid
+}
+
 // describeTopic returns a topic without its partitions.
 func describeTopic(im *meta.Image, t *meta.Topic) state.SavedTopic {
-	saved := state.SavedTopic{Name: t.Name, ID: t.ID.String(), Overrides: t.Overrides, Inherited: map[string]string{}}
+	saved := state.SavedTopic{Name: t.Name, ID: t.ID.String(), Overrides: asText(t.Overrides), Inherited: map[string]string{}}
 	saved.UncleanEpochs = map[int32]int32{}
 	for i, p := range t.Partitions {
 		saved.Replicas, saved.LeaderEpoch = max(saved.Replicas, int16(len(p.Target()))), max(saved.LeaderEpoch, p.LeaderEpoch)
@@ -288,7 +290,7 @@ func describeCluster(im *meta.Image) *state.Snapshot {
 	s.BrokerConfigs = maps.Clone(im.Overrides(meta.Resource{Type: meta.BrokerResource}))
 	maps.DeleteFunc(s.BrokerConfigs, func(key, _ string) bool { return meta.IsSecretConfig(meta.BrokerResource, key) })
 	for _, name := range im.Resources(meta.GroupResource) {
-		s.Groups[name] = im.Overrides(meta.Resource{Type: meta.GroupResource, Name: name})
+		s.Groups[strings.ToValidUTF8(name, "?")] = asText(im.Overrides(meta.Resource{Type: meta.GroupResource, Name: name}))
 	}
 	im.ACLs().Each(func(r *meta.AccessControlEntryRecord) { s.ACLs = append(s.ACLs, r.ACL) })
 	for _, u := range im.ScramCredentials() {

@@ -30,25 +30,27 @@ type plan struct {
 	outcome tiers.Outcome
 
 	predatesKey bool
+	warned      map[string]int // by format
 }
 
 const predatesKeyWarning = "the backup is from before the encryption, so anybody with access to the store could have changed it"
 
+// maxWarnings bounds each kind of warning, so that one tenant's topics hide no other kind.
+const maxWarnings = 20
+
 func (p *plan) warn(format string, args ...any) {
-	if len(p.outcome.Warnings) < maxProblems {
+	p.warned[format]++
+	if p.warned[format] <= maxWarnings {
 		p.outcome.Warnings = append(p.outcome.Warnings, fmt.Sprintf(format, args...))
 	}
 }
-
-// maxGroupBytes bounds the configs of groups in one request to the controller.
-const maxGroupBytes = 4 << 20
 
 func (s *Service) restore(ctx context.Context, c tiers.Command) (tiers.Outcome, error) {
 	name, snapshot, err := s.choose(ctx, c)
 	if err != nil {
 		return tiers.Outcome{}, err
 	}
-	p := &plan{Command: c, im: s.Image(), keys: s.Bucket.Keys, predatesKey: s.predatesKey(name)}
+	p := &plan{Command: c, im: s.Image(), keys: s.Bucket.Keys, predatesKey: s.predatesKey(name), warned: map[string]int{}}
 	p.outcome.Backups = []tiers.Backup{Describe(name)}
 	if format.KeyOf(name) != format.Plain && state.OwnerOf(p.im).Key == format.Plain { // its manifests must not name encrypted objects
 		return p.outcome, refuse(kerr.InvalidConfig, "the backup is encrypted, but this cluster is not yet; give every node the same key file")
@@ -56,39 +58,44 @@ func (s *Service) restore(ctx context.Context, c tiers.Command) (tiers.Outcome, 
 	if err := p.adapt(snapshot); err != nil {
 		return p.outcome, err
 	}
-	groups := splitGroups(snapshot.Groups)
-	r := &state.Restoration{Snapshot: *snapshot, PinName: rand.Text()[:12], DryRun: true}
-	r.Groups = groups[0]
-	if err := s.commitRestore(ctx, r); err != nil || c.DryRun {
-		return p.outcome, cmp.Or(err, s.checkNotExpiring(ctx, name))
-	}
-	for _, more := range groups[1:] { // first, so that no topic is restored without them
-		if err := s.commitRestore(ctx, &state.Restoration{Snapshot: state.Snapshot{Groups: more}}); err != nil {
+	parts := split(*snapshot)
+	for _, r := range parts {
+		r.DryRun = true
+		if r.Earlier > 0 { // the sources of its views may not exist yet
+			r.Topics, r.Earlier = slices.DeleteFunc(slices.Clone(r.Topics), isView), 0
+		}
+		if err := s.commitRestore(ctx, &r); err != nil {
 			return p.outcome, err
 		}
 	}
-	if r.PinObject, err = s.pin(ctx, name); err != nil {
-		return p.outcome, err
+	if c.DryRun {
+		return p.outcome, s.checkNotExpiring(ctx, name)
 	}
-	r.DryRun = false
-	err = s.commitRestore(ctx, r)
-	if _, refused := errors.AsType[*wire.Error](err); refused {
-		_ = s.Bucket.Store.Delete(ctx, r.PinObject) // a pin that stays only keeps a backup, and `backup delete` names it
+	for i := 0; i < len(parts) && err == nil; i++ {
+		if err = s.commitPinned(ctx, name, &parts[i]); err != nil && parts[i].Earlier > 0 {
+			err = fmt.Errorf("only %d of the topics are known to be restored, so begin again on a new cluster: %v", parts[i].Earlier, err)
+		}
 	}
 	return p.outcome, err
 }
 
-// maxRestoreBytes keeps an encoded Restoration within the limit of a request to the controller.
-const maxRestoreBytes = 10 << 20
+func (s *Service) commitPinned(ctx context.Context, backup string, r *state.Restoration) (err error) {
+	if len(r.Topics) == 0 {
+		return s.commitRestore(ctx, r)
+	}
+	if r.PinObject, err = s.pin(ctx, backup); err != nil {
+		return err
+	}
+	r.PinName = rand.Text()[:12]
+	err = s.commitRestore(ctx, r)
+	if _, refused := errors.AsType[*wire.Error](err); refused {
+		_ = s.Bucket.Store.Delete(ctx, r.PinObject) // a pin that stays only keeps a backup, and `backup delete` names it
+	}
+	return err
+}
 
 func (s *Service) commitRestore(ctx context.Context, r *state.Restoration) error {
-	encoded := state.Encode(r)
-	if len(encoded) > maxRestoreBytes {
-		largest := slices.MaxFunc(append(r.Topics, state.SavedTopic{}), func(a, b state.SavedTopic) int { return sizeOf(a.Overrides) - sizeOf(b.Overrides) })
-		return refuse(kerr.PolicyViolation, "the topics are too many or their configs too large for one restore, above all those of %s; "+
-			"leave some out with --exclude, and restore them with --topic", largest.Name)
-	}
-	err := s.Change(ctx, state.Change{Restore: encoded})
+	err := s.Change(ctx, state.Change{Restore: state.Encode(r)})
 	if refusal, ok := errors.AsType[*wire.Error](err); ok && len(r.Topics) > 1 && refusal.Code != kerr.TopicAlreadyExists {
 		return &wire.Error{Code: refusal.Code, Message: refusal.Message + " To restore the other topics, leave it out with --exclude."}
 	}
@@ -102,16 +109,39 @@ func sizeOf(configs map[string]string) (n int) {
 	return n
 }
 
-// splitGroups returns at least one part.
-func splitGroups(all map[string]map[string]string) []map[string]map[string]string {
-	parts, size := []map[string]map[string]string{{}}, 0
-	for name, configs := range all {
-		if size > maxGroupBytes {
-			parts, size = append(parts, map[string]map[string]string{}), 0
+const (
+	// maxPartBytes keeps a compressed Restoration within the limit of a request to the controller.
+	maxPartBytes = 4 << 20
+	// compressedPointerBytes is about the size of a partition in it.
+	compressedPointerBytes = 40
+)
+
+// split returns the commits of a restore. There is only one unless the configs are very large. Otherwise the ACLs and the configs of
+// groups precede the topics. The positions follow them, because a coordinator deletes those of unknown topics.
+func split(s state.Snapshot) (parts []state.Restoration) {
+	r, size := state.Restoration{Snapshot: s}, 0
+	r.Topics, r.Groups = nil, map[string]map[string]string{}
+	reserve := func(bytes int) {
+		if size += bytes; size > maxPartBytes {
+			parts, size = append(parts, r), bytes
+			r = state.Restoration{Earlier: r.Earlier + len(r.Topics), Snapshot: state.Snapshot{Groups: map[string]map[string]string{}}}
 		}
-		parts[len(parts)-1][name], size = configs, size+len(name)*len(configs)+sizeOf(configs) // each record has the name
 	}
-	return parts
+	for name, configs := range s.Groups {
+		reserve(len(name)*len(configs) + sizeOf(configs)) // each record has the name
+		r.Groups[name] = configs
+	}
+	var positions []state.SavedTopic
+	for _, t := range s.Topics {
+		if meta.IsInternal(t.Name) {
+			positions = append(positions, t)
+			continue
+		}
+		reserve(len(t.Name) + sizeOf(t.Overrides) + len(t.Partitions)*compressedPointerBytes)
+		r.Topics = append(r.Topics, t)
+	}
+	r.Topics = append(positions, r.Topics...)
+	return append(parts, r)
 }
 
 // searchTime bounds the search of older backups for an earlier topic with the same name.
@@ -198,11 +228,14 @@ func (p *plan) adapt(s *state.Snapshot) error {
 		if t.Name == meta.AuditLog {
 			p.warn("the audit log is left out; restore it with --topic %s --as NAME", meta.AuditLog)
 		}
-		return t.Name == meta.AuditLog || slices.ContainsFunc(p.Exclude, func(pattern string) bool { matches, _ := path.Match(pattern, t.Name); return matches })
+		return t.Name == meta.AuditLog || excludes(p.Command, t.Name)
 	})
 	if p.predatesKey {
 		p.warn("%s; its users, ACLs, quotas, views and configs of groups are left out", predatesKeyWarning)
 		showsOthers := func(t state.SavedTopic) bool { return t.Overrides[config.ViewSource] != "" }
+		if p.Topic != "" && slices.ContainsFunc(s.Topics, showsOthers) {
+			return refuse(kerr.PolicyViolation, "%s; create the view again instead", predatesKeyWarning)
+		}
 		*s = state.Snapshot{Topics: slices.DeleteFunc(s.Topics, showsOthers)}
 	}
 	if p.Topic == "" {
@@ -220,6 +253,10 @@ func (p *plan) adapt(s *state.Snapshot) error {
 	}
 	p.describeOthers(s)
 	return nil
+}
+
+func excludes(c tiers.Command, topic string) bool {
+	return slices.ContainsFunc(c.Exclude, func(pattern string) bool { matches, _ := path.Match(pattern, topic); return matches })
 }
 
 func isSchemas(t state.SavedTopic) bool { return t.Name == meta.Schemas }
@@ -290,10 +327,15 @@ func (p *plan) adaptTopic(t *state.SavedTopic) error {
 	switch exists := p.im.Topic(t.Name) != nil; {
 	case exists && p.Topic != "":
 		return refuse(kerr.TopicAlreadyExists, "the topic %s exists, and a restore never overwrites; choose another name with --as", t.Name)
+	case state.Replaceable(p.im, *t, 0):
+	case exists && meta.IsInternal(t.Name):
+		return refuse(kerr.TopicAlreadyExists, "the topic %s may have positions in this cluster's topics, and a restore never overwrites; "+
+			"restore single topics with --topic, or use a new cluster without topics", t.Name)
 	case exists:
 		return refuse(kerr.TopicAlreadyExists, "the topic %s exists, and a restore never overwrites; restore single topics with --topic, or "+
 			"start the cluster with empty log dirs and keep its clients away until the restore is done", t.Name)
-	case int(t.Replicas) > len(p.im.Brokers) && !isView(*t):
+	}
+	if int(t.Replicas) > len(p.im.Brokers) && !isView(*t) {
 		return refuse(kerr.InvalidReplicationFactor, "%s needs %d brokers, but the cluster has %d; start the others, or use --replicas", t.Name, t.Replicas, len(p.im.Brokers))
 	}
 	if !isView(*t) {

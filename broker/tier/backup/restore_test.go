@@ -39,7 +39,7 @@ func TestARestoredTopicKeepsItsRetentionWhateverTheDefaultsOfTheCluster(t *testi
 		}
 		from = metatest.With(t, from, metatest.Topic("t", meta.NewID(), 1, overrides)...)
 		saved := describeTopic(from, from.Topic("t"))
-		(&plan{im: to}).adaptConfigs(&saved)
+		(&plan{im: to, warned: map[string]int{}}).adaptConfigs(&saved)
 		got, want := retention(to, saved.Overrides), retention(from, overrides)
 		if !maps.Equal(got, want) || saved.Overrides[config.MirrorName] != "" {
 			t.Fatalf("the overrides %v give %v, want a writable topic with %v", saved.Overrides, got, want)
@@ -67,13 +67,28 @@ func TestWhichTopicsARestoreCreates(t *testing.T) {
 		for _, name := range []string{"orders", "jobs", "taken", meta.AuditLog} {
 			s.Topics = append(s.Topics, state.SavedTopic{Name: name, Replicas: 1, Partitions: make([]state.Pointer, 1)})
 		}
-		err := (&plan{Command: c.command, im: im}).adapt(&s)
+		err := (&plan{Command: c.command, im: im, warned: map[string]int{}}).adapt(&s)
 		var got []string
 		for _, topic := range s.Topics {
 			got = append(got, topic.Name)
 		}
 		if (err != nil) != (c.want == "") || err == nil && strings.Join(got, " ") != c.want {
 			t.Errorf("%+v restores %v (%v), want %q", c.command, got, err, c.want)
+		}
+	}
+}
+
+func TestALookAtAGroupDoesNotBlockARestoreButPositionsDo(t *testing.T) {
+	for _, hasTopic := range []bool{false, true} {
+		c, id := newCluster(t, false), meta.NewID()
+		c.im = metatest.With(t, c.im, metatest.Topic(meta.ConsumerOffsets, id, 1, nil)...)
+		if hasTopic {
+			c.im = metatest.With(t, c.im, metatest.Topic("read", meta.NewID(), 1, nil)...)
+		}
+		c.putBackup("old", c.key, &state.Snapshot{Topics: []state.SavedTopic{{Name: meta.ConsumerOffsets, Partitions: make([]state.Pointer, 1)}}})
+		_, err := c.Run(t.Context(), tiers.Command{Verb: tiers.Restore})
+		if kept := c.im.TopicByID(id) != nil; kept != hasTopic || (err != nil) != hasTopic {
+			t.Errorf("with another topic: %t, the positions are kept: %t, %v", hasTopic, kept, err)
 		}
 	}
 }

@@ -161,8 +161,8 @@ func (s *Service) candidates(ctx context.Context, c tiers.Command) ([]string, er
 	others := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return clusterOf(name) == own })
 	switch {
 	case sel.Cluster != "":
-	case c.Verb == tiers.Restore && c.Topic == "" && len(others) > 0 && !hasTopics(s.Image()): // a new cluster may have made a backup before its restore
-		names = others
+	case c.Verb == tiers.Restore && c.Topic == "" && len(others) > 0 && state.UserTopics(s.Image()) == 0:
+		names = others // a new cluster may have made a backup before its restore
 	case len(others) < len(names):
 		sel.Cluster = own
 	}
@@ -226,7 +226,10 @@ func (s *Service) read(ctx context.Context, name string) (snapshot *state.Snapsh
 		s.decoding.Lock()
 		defer s.decoding.Unlock()
 		snapshot, err = state.Decode[state.Snapshot](data, s.Bucket.MaxBytes)
-		return err
+		if err != nil {
+			return fmt.Errorf("%s: %w, or is for a larger broker: %v", name, format.ErrCorrupt, err)
+		}
+		return nil
 	})
 	if err != nil {
 		return nil, err

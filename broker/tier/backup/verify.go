@@ -58,7 +58,6 @@ func extentsOf(s *state.Snapshot) (all []extent) {
 }
 
 func (s *Service) verify(ctx context.Context, c tiers.Command) (tiers.Outcome, error) {
-	c.Topic = ""
 	name, snapshot, err := s.choose(ctx, c)
 	if err == nil {
 		err = s.checkNotExpiring(ctx, name)
@@ -69,7 +68,7 @@ func (s *Service) verify(ctx context.Context, c tiers.Command) (tiers.Outcome, e
 	v := &verification{bucket: s.Bucket, deep: c.Deep, deadline: time.Now().Add(verifyTime), checks: new(errgroup.Group), lost: map[Partition]state.Offsets{}}
 	v.checks.SetLimit(8)
 	var next *tiers.Cursor
-	all := extentsOf(snapshot)
+	all := slices.DeleteFunc(extentsOf(snapshot), func(x extent) bool { return c.Topic != "" && x.topic != c.Topic || excludes(c, x.topic) })
 	for at, offset := max(c.Cursor.Partition, 0), c.Cursor.Offset; at < len(all) && next == nil && err == nil; at, offset = at+1, 0 {
 		if offset, err = v.extent(ctx, all[at], max(offset, all[at].From)); offset < all[at].UpTo {
 			next = &tiers.Cursor{Partition: at, Offset: offset}

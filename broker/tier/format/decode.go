@@ -10,8 +10,8 @@ import (
 	"sync"
 )
 
-// ErrExpands means that the decoded form of a text would exceed its limit.
-var ErrExpands = errors.New("it needs too much memory")
+// errExpands means that the decoded form of a text would exceed its limit.
+var errExpands = errors.New("it needs too much memory")
 
 const (
 	// maxValueBytes is above the JSON of any string, and of any struct without slices and maps.
@@ -22,7 +22,7 @@ const (
 	textPerByte = 16
 )
 
-// DecodeJSON is like json.Decoder.Decode, but fails with ErrExpands before v takes more than about maxBytes. The standard decoder
+// DecodeJSON is like json.Decoder.Decode, but fails before v takes more than about maxBytes. The standard decoder
 // keeps the whole text, and makes a struct of each two bytes in "[0,0,0]". Every field of v's structs must have a tag.
 func DecodeJSON(text io.Reader, v any, maxBytes int64) error {
 	d := &decoder{text: io.LimitedReader{R: text, N: maxValueBytes}, left: maxBytes}
@@ -41,7 +41,7 @@ func (d *decoder) charge(bytes int) error {
 	d.left -= int64(bytes) + (maxValueBytes-d.text.N)/textPerByte
 	d.text.N = maxValueBytes
 	if d.left < 0 {
-		return ErrExpands
+		return errExpands
 	}
 	return nil
 }

@@ -93,7 +93,8 @@ func FuzzOpen(f *testing.F) {
 	s, o, data := testObject(f, new(Keys), Plain)
 	f.Add(data[:(o.Bytes-o.FooterBytes)/2-Overhead])
 	f.Add(data[o.Bytes-o.FooterBytes : o.Bytes-Overhead])
-	f.Add([]byte(`{"pages":[{"name":"p.page.plain","base":0,"next":5,"count":1}],"objects":[{"name":"o.log.plain","base":5,"next":9,"bytes":99}]}`))
+	f.Add([]byte(`{"pages":[{"name":"p.page.plain","base":0,"next":5,"count":1}],` +
+		`"objects":[{"name":"o.log.plain","base":5,"next":9,"bytes":99}]}`))
 	f.Fuzz(func(t *testing.T, content []byte) {
 		if r, err := s.OpenChunk(Chunk{Extent: Extent{Base: 10, Next: 12}}, s.Seal(slices.Clone(content), 0)); err == nil {
 			if batches, next := r.Select(11, 12, 1, true); len(batches) == 0 || next != 12 {

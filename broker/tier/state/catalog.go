@@ -83,6 +83,10 @@ func Backups(im *meta.Image) (all []Backup) {
 // HasBackups reports whether a backup is kept or pending.
 func HasBackups(im *meta.Image) bool { return len(im.Overrides(backups)) > 0 || RoundsOf(im).Pending }
 
+// SweepRequest counts how often an operator has deleted backups. The leaders then sweep at once,
+// which would cost too much after each expiry.
+func SweepRequest(im *meta.Image) int64 { return decode[int64](im.Overrides(cluster)["sweep"]) }
+
 // Span is the backups that may refer to something: those from number Since on, and below Until once that is set.
 type Span struct {
 	Since int64 `json:"since,omitempty"`

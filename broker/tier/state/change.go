@@ -26,7 +26,8 @@ type Change struct {
 	Hold   *Hold   `json:"hold,omitempty"`
 	Finish *Backup `json:"finish,omitempty"`
 	Cancel int64   `json:"cancel,omitempty"`
-	Drop   []int64 `json:"drop,omitempty"` // backups
+	Drop   []int64 `json:"drop,omitempty"`  // backups
+	Sweep  bool    `json:"sweep,omitempty"` // see SweepRequest
 
 	// These end the spans of deleted topics and of pins, and remove those that are no longer needed.
 	EndTopics    []string `json:"end_topics,omitempty"`
@@ -83,6 +84,8 @@ func Apply(im *meta.Image, c Change, planner Planner, nowMs int64) ([]meta.Chang
 	case c.Hold != nil && c.Hold.Number == r.Last && r.Pending:
 		r.HoldUntilMs = c.Hold.UntilMs
 		return []meta.Change{put(cluster, "rounds", r)}, nil
+	case c.Sweep:
+		return []meta.Change{put(cluster, "sweep", SweepRequest(im)+1)}, nil
 	case c.SkipLost:
 		return skipLost(im), nil
 	case c.Suspect != nil:

@@ -9,6 +9,7 @@
 //	tier-pins             NAME        Pin
 //	tier                  owner       Owner
 //	tier                  rounds      Rounds
+//	tier                  sweep       see SweepRequest
 //
 // It grows with the number of partitions, and not with their data. Brokers send a [Change] to the controller, which passes it to
 // [Apply]. A Change may be repeated or arrive late. One that no longer fits is ignored, so its sender learns the result from the

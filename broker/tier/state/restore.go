@@ -66,13 +66,37 @@ type SavedQuota struct {
 	Values map[string]float64 `json:"values"`
 }
 
-// Restoration creates what a Snapshot has in one commit, so a restore is never half done. It fails if a topic exists, and leaves
-// out the users, quotas and configs that do. One without a pin has only configs of groups.
+// Restoration creates what a Snapshot has in one commit. It fails if a topic exists, unless that is [Replaceable], and leaves
+// out the users, quotas and configs that do. One without a pin has no topics.
 type Restoration struct {
 	Snapshot
 	PinName   string `json:"pin_name,omitempty"`
 	PinObject string `json:"pin_object,omitempty"`
 	DryRun    bool   `json:"dry_run,omitempty"` // commit nothing, but fail as the real one would
+	// Earlier is the number of topics that earlier commits of the same restore have created.
+	Earlier int `json:"earlier,omitempty"`
+}
+
+// UserTopics counts the topics that are not internal.
+func UserTopics(im *meta.Image) (n int) {
+	for _, t := range im.Topics() {
+		if !meta.IsInternal(t.Name) {
+			n++
+		}
+	}
+	return n
+}
+
+// Replaceable reports whether the cluster has a topic of positions that may give way to the saved one. Any question about a group
+// creates such a topic, and may write to it. But a cluster without topics of its own has no positions in them to lose.
+func Replaceable(im *meta.Image, saved SavedTopic, restoredEarlier int) bool {
+	t := im.Topic(saved.Name)
+	return t != nil && HoldsPositions(t) && t.ID.String() != saved.ID && UserTopics(im) == restoredEarlier
+}
+
+// HoldsPositions reports whether a topic stores the positions of groups.
+func HoldsPositions(t *meta.Topic) bool {
+	return t.Name == meta.ConsumerOffsets || t.Name == meta.ShareGroupState
 }
 
 // Encode returns a Snapshot or a Restoration as compressed JSON. It encodes one topic or group at a time, because the JSON of a
@@ -120,7 +144,8 @@ func Decode[T Snapshot | Restoration](data []byte, maxBytes int64) (*T, error) {
 
 // Planner validates the topics of one commit, and returns their records.
 type Planner interface {
-	// Restore creates a topic, with a new ID if t has none. A view comes after all other topics, and is planned on an image with those.
+	// Restore creates a topic, with a new ID if t has none. The earlier changes have the sources of all views, and the
+	// removal of a topic that t replaces.
 	Restore(t SavedTopic, earlier []meta.Change) (meta.ID, []meta.Change, error)
 }
 
@@ -139,6 +164,9 @@ func restore(im *meta.Image, encoded []byte, planner Planner) (changes []meta.Ch
 		changes = append(changes, put(pins, r.PinName, Pin{newSpan(im), r.PinObject}))
 	}
 	for _, t := range r.Topics {
+		if Replaceable(im, t, r.Earlier) {
+			changes = append(changes, &meta.RemoveTopicRecord{ID: im.Topic(t.Name).ID})
+		}
 		id, created, err := planner.Restore(t, changes)
 		if err != nil {
 			return nil, err

@@ -87,6 +87,9 @@ func Activities(s tiers.Status) (lines []string) {
 	}
 	add("Restoring %s", s.Restoring, "partition")
 	add("Copying the backup's objects for %s", s.Borrowing, "restored partition")
+	if s.NeedsOthers {
+		lines = append(lines, "Using another cluster's directory, until its objects are copied and the backups from before that are gone")
+	}
 	add("Changing the key of %s", s.Rekeying, "partition")
 	add("Deleting the objects of %s, once no backup needs them", s.DeletedTopics, "deleted topic")
 	return lines

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"millrace/broker/extension/tiers"
+	"millrace/broker/meta/naming"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/tiering"
 )
@@ -22,6 +23,7 @@ type restoreResult struct {
 	Users    int                   `json:"users"`
 	ACLs     int                   `json:"acls"`
 	Warnings []string              `json:"warnings,omitempty"`
+	Problems []string              `json:"problems,omitempty"`
 }
 
 func restoreCommand() *cobra.Command {
@@ -31,7 +33,8 @@ func restoreCommand() *cobra.Command {
 		Long: "Restore a whole cluster, or with --topic one topic. Records keep their offsets. A restore never overwrites, and is\n" +
 			"refused while a group has members that read the topic.\n\n" +
 			"For a whole cluster, start a new and empty one with the same remote.storage.url, and keep its clients away until this\n" +
-			"command ends. It waits until all partitions serve. If you interrupt it, the restore goes on.\n\n" +
+			"command ends. It waits until all partitions serve. If you interrupt it, the restore goes on. The exit status is 1 if\n" +
+			"an object is missing or corrupt, also in a dry run.\n\n" +
 			"A topic's retention applies at once. To keep records that are older, add --config retention.ms=-1.",
 		Example: "  millrace restore --dry-run\n  millrace restore\n  millrace restore --topic orders --as orders-before --time '2h ago'",
 		Args:    restoreArguments,
@@ -73,7 +76,7 @@ func restore(s *session, c tiers.Command) error {
 	if err = s.suggestOtherClusters(c, o, err); err != nil {
 		return err
 	}
-	r := restoreResult{o.Backups[0], c.DryRun, append([]tiers.RestoredTopic{}, o.Topics...), o.Users, o.ACLs, o.Warnings}
+	r := restoreResult{o.Backups[0], c.DryRun, append([]tiers.RestoredTopic{}, o.Topics...), o.Users, o.ACLs, o.Warnings, nil}
 	switch {
 	case running != "" && !c.DryRun:
 		return errors.New(running)
@@ -82,14 +85,19 @@ func restore(s *session, c tiers.Command) error {
 	case unchecked != nil:
 		r.Warnings = append(r.Warnings, fmt.Sprintf("could not check whether consumers still run (%v); stop any that do", admin.Concise(unchecked)))
 	}
-	if !c.DryRun {
-		if err := s.awaitRestore(); err != nil {
-			s.noteList("Warnings:", r.Warnings)
-			s.notef("The restore of %s goes on. `millrace tier status` shows its progress.", backupName(r.Backup))
-			return err
-		}
+	err = s.verifyRestored(c, &r)
+	if err == nil && !c.DryRun {
+		err = s.awaitRestore()
 	}
-	return s.show(r, func() {
+	if err != nil && !c.DryRun {
+		s.noteList("Warnings:", r.Warnings)
+		s.noteList("Problems:", r.Problems)
+		s.notef("The restore of %s goes on. `millrace tier status` shows its progress.", backupName(r.Backup))
+	}
+	if err != nil {
+		return err
+	}
+	return s.showWithProblems(r, r.Problems, func() {
 		t := s.table("TOPIC", "PARTITIONS", "OFFSETS", "SIZE", "TIERED")
 		for _, topic := range r.Topics {
 			t.row(topic.Name, topic.Partitions, topic.Offsets, size(topic.Bytes), topic.Tiered)
@@ -108,6 +116,34 @@ func restore(s *session, c tiers.Command) error {
 	})
 }
 
+// maxDeepBytes is the size up to which the check of a restore reads all records. More would delay the recovery too much.
+const maxDeepBytes = 1 << 30
+
+// verifyRestored checks the objects of the restored topics. A tiered partition serves without having read any.
+func (s *session) verifyRestored(c tiers.Command, r *restoreResult) error {
+	bytes, allLoaded := int64(0), !c.DryRun
+	for _, t := range r.Topics {
+		bytes, allLoaded = bytes+t.Bytes, allLoaded && !t.Tiered
+	}
+	if allLoaded {
+		return nil
+	}
+	c.Verb, c.Deep, c.Selection = tiers.Verify, bytes <= maxDeepBytes, tiers.Selection{Cluster: r.Backup.Directory, Number: r.Backup.Number}
+	if c.Topic == "" {
+		c.Exclude = append(c.Exclude, naming.AuditLog)
+	}
+	if !c.Deep {
+		r.Warnings = append(r.Warnings, "only the end of each object was checked; `millrace backup verify --deep` reads all records")
+	}
+	v, err := s.verifyBackup(c)
+	if r.Problems = v.Problems; len(r.Problems) > 0 {
+		r.Problems = append(r.Problems, "Consumers cannot read these offsets unless the objects are put back. "+skipTiered)
+	}
+	return err
+}
+
+const skipTiered = "In a tiered topic, move groups past lost offsets with `millrace group seek`."
+
 // runningConsumers returns a refusal if groups have members that read a topic, or any topic if the name is empty. Such a member keeps its
 // position in the lost log, which can be beyond the end of the restored one.
 func (s *session) runningConsumers(topic string) (refusal string, unchecked error) {
@@ -124,7 +160,8 @@ func (s *session) runningConsumers(topic string) (refusal string, unchecked erro
 func skipLostObjects(s *session) error {
 	status, err := s.storeStatus()
 	if err == nil && status.Restoring == 0 {
-		err = errors.New("no restore is in progress; --skip-lost continues one that has stopped at a missing or corrupt object")
+		err = errors.New("no restore is in progress; --skip-lost continues one that has stopped at a missing or corrupt object. " +
+			skipTiered)
 	}
 	if err == nil {
 		_, err = s.runTierCommand(tiers.Command{Verb: tiers.SkipLost})
@@ -135,7 +172,10 @@ func skipLostObjects(s *session) error {
 	if err != nil {
 		return err
 	}
-	return s.show(struct{}{}, func() { s.printf("The restore is complete. The brokers' logs name the offsets that were left out.") })
+	return s.show(struct{}{}, func() {
+		s.printf("All partitions serve. The brokers' logs name the offsets that were left out.")
+		s.printf("%s", skipTiered)
+	})
 }
 
 // lostObjectWait is how long a restore may wait for nothing but unreadable objects, before the command ends.

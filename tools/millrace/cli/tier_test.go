@@ -51,6 +51,7 @@ func TestTierBackupAndRestore(t *testing.T) {
 	tr.run("tier claim --yes")
 
 	tr.brokers = brokertest.Start(t, props).Addr
+	tr.try("", "group describe billing") // which creates __consumer_offsets
 	tr.run("restore --dry-run")
 	tr.run("restore")
 	tr.run("consume events")
@@ -77,6 +78,25 @@ func TestTierBackupAndRestore(t *testing.T) {
 	if output, status := tr.try("", "backup verify"); status != 1 || !strings.Contains(output, "orders-0, offsets 0 to 3: ") {
 		t.Errorf("the verification of corrupt objects has the exit status %d:\n%s", status, output)
 	}
+	tr.wantOutput("", "restore --topic orders --as lost --dry-run", 1, "orders-0, offsets 0 to 3: ")
+}
+
+func TestARestoreFailsIfTieredRecordsAreMissing(t *testing.T) {
+	t.Parallel()
+	store := t.TempDir()
+	props := map[string]string{"remote.storage.url": "file://" + store}
+	tr := newTranscript(t, brokertest.Start(t, props).Addr)
+	tr.must("", "topic create events --partitions 1 --set remote.storage.enable=true")
+	tr.must("first", "produce events")
+	tr.must("", "backup")
+	objects, _ := filepath.Glob(store + "/*/topics/*/0/*.log.plain")
+	if len(objects) != 1 || os.Remove(objects[0]) != nil {
+		t.Fatalf("cannot delete the only one of %q", objects)
+	}
+	tr.brokers = brokertest.Start(t, props).Addr
+	tr.wantOutput("", "restore --exclude events --dry-run", 0, "Would restore 0 topics")
+	tr.wantOutput("", "restore", 1, "events-0, offsets 0 to 0: ")
+	tr.await("tier status", "Using another cluster's directory")
 }
 
 func TestATopicIsNotRestoredWhileAGroupReadsIt(t *testing.T) {

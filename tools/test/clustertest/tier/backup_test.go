@@ -46,6 +46,7 @@ func TestAClusterIsRestoredFromItsStoreAndThenNeedsTheOldOneNoMore(t *testing.T)
 	old.Crash(old.Nodes...)
 
 	c := startOn(t, old.store, ct.Options{})
+	c.lookAtGroup("g")
 	if o := c.command(tiers.Command{Verb: tiers.Verify, Deep: true}); len(o.Problems) > 0 || o.Objects == 0 || o.Next != nil {
 		t.Errorf("the verification gives %+v", o)
 	}
@@ -255,4 +256,44 @@ func TestARestoreKeepsTheRecordsThatAGroupHasSkippedAfterAnUncleanElection_Long(
 		return slices.ContainsFunc(c.Brokers, func(n *ct.Node) bool { return n.Logged("keeping records that a group may have skipped") })
 	})
 	ct.WantValues(t, "the topic", c.readFrom(t, "t", 1, 2), []string{"skipped", "read"})
+}
+
+// lookAtGroup does what a lag monitor does, which creates __consumer_offsets.
+func (c tierCluster) lookAtGroup(name string) {
+	c.T().Helper()
+	admin := kadm.NewClient(c.Client())
+	c.Await("the coordinator answers", func() bool {
+		_, err := admin.FetchOffsets(c.T().Context(), name)
+		return err == nil
+	})
+}
+
+func TestATenantsConfigsDoNotFailARestore_Long(t *testing.T) {
+	old := startTiered(t, ct.Options{Single: true})
+	const topics = 500 // more than fit into one request to the controller
+	admin := kadm.NewClient(old.Client())
+	for i := range topics {
+		groups := randomText(32_000)
+		if i == 0 {
+			groups = strings.Repeat("\xff", 32_000) + ",\xfe,\xfd"
+		}
+		_, err := admin.CreateTopic(t.Context(), 1, 1, map[string]*string{"retention.consumed.groups": &groups}, fmt.Sprint("tenant", i))
+		ct.Must(t, err)
+	}
+	old.CreateTopic("t", ct.OnFirst)
+	ct.Must(t, ct.CreateView(t.Context(), old.Client(), "view", "t", "region IS NULL"))
+	values := old.send("t", "a", "b")
+	var offsets kadm.Offsets
+	offsets.AddOffset("view", 0, 1, -1)
+	ct.Must(t, admin.CommitAllOffsets(t.Context(), "g", offsets))
+	old.backUp()
+	old.Stop(old.Nodes...)
+
+	c := startOn(t, old.store, ct.Options{Single: true})
+	c.lookAtGroup("g")
+	c.restore(tiers.Command{})
+	if listed, err := kadm.NewClient(c.Client()).ListTopics(t.Context()); err != nil || len(listed) != topics+2 {
+		t.Errorf("%d topics are restored, %v", len(listed), err)
+	}
+	ct.WantValues(t, "the group", consume(t, c.Client(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("view")), 1), values[1:])
 }
