@@ -46,6 +46,9 @@ func (v *groupCopyOffsets) run(s *session, args []string) error {
 		return errors.New("name two different groups")
 	}
 	source, err := s.group(args[0])
+	if err == nil && len(source.Members) == 0 && source.Type != admin.ShareGroup {
+		source, err = s.settledGroup(source, v.topics)
+	}
 	if err != nil {
 		return err
 	}
@@ -103,6 +106,22 @@ func (v *groupCopyOffsets) run(s *session, args []string) error {
 	return s.show(movedGroup{target.Group, moves, !v.dryRun}, func() {
 		s.printf("%s %s to group %s.", tense(v.dryRun, "Copied", "copy"), plural(len(moves), "offset"), target.Group)
 	})
+}
+
+// settledGroup describes a group again once no transaction has its offsets in the topics, or in any if none is named. Until then
+// a description lacks the topics whose only offsets are pending.
+func (s *session) settledGroup(g *admin.Group, topics []string) (*admin.Group, error) {
+	if len(topics) == 0 {
+		all, err := admin.Topics(s.ctx, s.client)
+		if err != nil {
+			return nil, err
+		}
+		topics = admin.TopicNames(slices.DeleteFunc(all, func(t admin.Topic) bool { return t.Internal }))
+	}
+	if _, err := s.manage.GroupOffsets(s.ctx, g, topics, true); err != nil {
+		return nil, err
+	}
+	return s.group(g.Group)
 }
 
 // planCopy moves the copied offsets into their logs. It also returns what the user must confirm, if the target loses offsets, may

@@ -245,17 +245,23 @@ func TestVerbsDoNotWaitForAnOfflinePartition(t *testing.T) {
 }
 
 func TestOffsetsAreNotCopiedOrDeletedDuringATransaction(t *testing.T) {
-	changeOffsetsDuringATransaction(t, 0)
+	changeOffsetsDuringATransaction(t, "orders", 0, verbsOnOffsets...)
 }
 
 func TestOffsetsAreNotCopiedOrDeletedWhileATransactionHasTheFirstOfAPartition(t *testing.T) {
-	changeOffsetsDuringATransaction(t, 1)
+	changeOffsetsDuringATransaction(t, "orders", 1, verbsOnOffsets...)
 }
 
-// changeOffsetsDuringATransaction commits to one partition, and then to partition 0 in a transaction that stays open.
-func changeOffsetsDuringATransaction(t *testing.T, committed int32) {
+func TestOffsetsAreNotCopiedWhileATransactionHasTheOnlyOnesOfATopic(t *testing.T) {
+	changeOffsetsDuringATransaction(t, "refunds", 0, "copy-offsets billing audit")
+}
+
+var verbsOnOffsets = []string{"copy-offsets billing audit", "copy-offsets audit billing", "delete-offsets billing --topic orders"}
+
+// changeOffsetsDuringATransaction commits to one partition of orders, and then to partition 0 of topic in a transaction that stays open.
+func changeOffsetsDuringATransaction(t *testing.T, topic string, committed int32, lines ...string) {
 	t.Parallel()
-	tr := singleNode(t).withOrders()
+	tr := singleNode(t, "topic create refunds").withOrders()
 	tr.commitOneOfOrders("billing", committed)
 	tr.must("", "group seek audit --to 1 --topic orders --yes")
 	client := tr.client(kgo.TransactionalID("app"))
@@ -267,19 +273,19 @@ func changeOffsetsDuringATransaction(t *testing.T, committed int32) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	orders, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("orders")}}}).RequestWith(t.Context(), client)
+	found, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}).RequestWith(t.Context(), client)
 	if err != nil {
 		t.Fatal(err)
 	}
 	commit := &kmsg.TxnOffsetCommitRequest{TransactionalID: "app", ProducerID: id, ProducerEpoch: epoch, Group: "billing", Generation: -1}
 	commit.Topics = []kmsg.TxnOffsetCommitRequestTopic{
-		{Topic: "orders", TopicID: orders.Topics[0].TopicID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 3, LeaderEpoch: -1}}},
+		{Topic: topic, TopicID: found.Topics[0].TopicID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 3, LeaderEpoch: -1}}},
 	}
 	if resp, err := commit.RequestWith(t.Context(), client); err != nil || resp.Topics[0].Partitions[0].ErrorCode != 0 {
 		t.Fatal(resp, err)
 	}
 	var verbs sync.WaitGroup
-	for _, line := range []string{"copy-offsets billing audit", "copy-offsets audit billing", "delete-offsets billing --topic orders"} {
+	for _, line := range lines {
 		verbs.Go(func() {
 			tr.wantOutput("", "group "+line+" --yes --timeout 2s", 1, "an open transaction has offsets of group billing")
 		})
