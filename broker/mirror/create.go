@@ -3,6 +3,7 @@ package mirror
 import (
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -41,6 +42,7 @@ func (c *command) create() error {
 		c.warn("", "the source has no topic that matches and that the mirror's user may describe; later ones will be copied")
 	}
 	c.checkSchemas(found)
+	c.noteDifferences(src, found)
 	c.measure(src, found)
 	c.inspectOthers(src, found)
 	c.probeFromAllBrokers()
@@ -96,25 +98,51 @@ func (c *command) checkLoop(src *source.Cluster) {
 
 // measure lists the topics with their sizes, as far as the source tells them.
 func (c *command) measure(src *source.Cluster, found *survey) {
-	var topics []*source.Topic
+	var topics, tiered []*source.Topic
 	for _, t := range found.topics {
 		topics = append(topics, found.metadata.Topics[t.Name])
+		if found.tiered[t.Name] {
+			tiered = append(tiered, found.metadata.Topics[t.Name])
+		}
 	}
 	starts, _ := src.Offsets(c.ctx, topics, source.LogStart) // the missing ones make a count unknown
+	localStarts, _ := src.Offsets(c.ctx, tiered, source.LocalStart)
 	ends, _ := src.Offsets(c.ctx, topics, source.HighWatermark)
 	bytes := c.askSizes(src, topics)
-	for _, t := range topics {
-		planned := mirrors.PlannedTopic{Name: t.Name, Partitions: len(t.Leaders), Bytes: bytes[t.Name]}
-		for i := range int32(len(t.Leaders)) {
-			start, end := starts.Of(t.Name, i), ends.Of(t.Name, i)
-			if start < 0 || end < 0 {
-				planned.Records = -1
-				break
-			}
-			planned.Records += max(end-start, 0)
+	for _, t := range found.topics {
+		planned := mirrors.PlannedTopic{Name: t.Name, Partitions: int(t.Partitions), Bytes: bytes[t.Name]}
+		planned.Records = countOffsets(starts[t.Name], ends[t.Name])
+		if local := countOffsets(localStarts[t.Name], ends[t.Name]); found.tiered[t.Name] && local != planned.Records {
+			planned.Bytes = estimateBytes(planned.Bytes, local, planned.Records)
+			c.warn(t.Name, "the records in the source's tiered storage are copied too; their size is estimated from those on its disks")
+		}
+		if strings.Contains(t.Configs["cleanup.policy"], "compact") && planned.Records > 0 {
+			c.warn(t.Name, "the count of records includes those that compaction has removed")
 		}
 		c.outcome.Topics = append(c.outcome.Topics, planned)
 	}
+}
+
+// countOffsets returns the offsets in the partitions of a topic, or -1 if one of the bounds is. A missing start counts as 0.
+func countOffsets(starts, ends []int64) (n int64) {
+	if slices.Contains(starts, -1) || slices.Contains(ends, -1) {
+		return -1
+	}
+	for i, end := range ends {
+		if i < len(starts) {
+			end -= starts[i]
+		}
+		n += max(end, 0)
+	}
+	return n
+}
+
+// estimateBytes returns the size of all offsets, given that of some, or 0 if it is unknown.
+func estimateBytes(bytes, some, all int64) int64 {
+	if some <= 0 || all < 0 {
+		return 0
+	}
+	return int64(min(float64(bytes)*float64(all)/float64(some), 1<<56))
 }
 
 // askSizes returns the bytes that the leaders of each topic hold.
@@ -145,6 +173,7 @@ func (c *command) askSizes(src *source.Cluster, topics []*source.Topic) map[stri
 	})
 	if err != nil {
 		c.warn("", "the sizes of the topics are unknown: %v", err)
+		return nil // those of some partitions would pass for the whole
 	}
 	return bytes
 }

@@ -21,6 +21,8 @@
 // becomes of that broker. Before that commit, only a promotion changes anything: it makes the topics of a Millrace source
 // read-only, and undoes that if it gives up. If its broker fails, the supervisor does (freeze.go).
 //
+// A command that precedes a move also warns of what is not copied and differs here (differences.go).
+//
 // # Goroutines
 //
 // The service has one goroutine, which starts and stops the supervisors. A supervisor has one for each thing that it polls.

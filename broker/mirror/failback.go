@@ -58,6 +58,7 @@ func (c *command) failback() error {
 	c.askRetained(src, found.metadata, handovers)
 	c.countCuts(handovers)
 	found.topics = slices.DeleteFunc(found.topics, func(t link.SourceTopic) bool { return !c.link.Settings.Topics.Matches(t.Name) })
+	c.noteDifferences(src, found)
 	c.inspectOthers(src, found)
 	c.probeFromAllBrokers()
 	return c.commitFailback(src, handovers, cmp.Or(old.ID, c.link.ID), theirs.Exact)
@@ -211,33 +212,32 @@ func (c *command) countCuts(handovers []link.Handover) {
 			topics = append(topics, t)
 		}
 	}
-	ends := c.localEnds(topics)
+	starts, ends := c.localOffsets(topics, source.LogStart), c.localOffsets(topics, source.HighWatermark)
 	for _, h := range handovers {
-		planned := mirrors.PlannedTopic{Name: h.Topic.Name, Partitions: len(ends[h.Topic.Name])}
-		for i, end := range ends[h.Topic.Name] {
-			if end < 0 {
-				planned.Records = -1
-				break
-			}
-			if i < len(h.Partitions) {
-				end -= h.Partitions[i].End
-			}
-			planned.Records += max(end, 0)
+		name, local := h.Topic.Name, im.Topic(h.Topic.Name)
+		var copied []int64
+		inFull := false // the leaders decide that, in saveCut
+		for i, p := range h.Partitions {
+			copied, inFull = append(copied, p.End), inFull || i < len(h.Retained) && starts.Of(name, int32(i)) > h.Retained[i]
+		}
+		planned := mirrors.PlannedTopic{Name: name, Partitions: len(ends[name]), Records: countOffsets(copied, ends[name])}
+		if inFull || planned.Records != 0 && local != nil && (local.Config.Compact || local.Config.DelayUsed || local.Config.Tier.Enabled) {
+			c.warn(name, "the topic may have to be copied in full, and is incomplete here until then")
 		}
 		c.outcome.Topics = append(c.outcome.Topics, planned)
 	}
 }
 
-// localEnds returns the high watermarks of this cluster's topics.
-func (c *command) localEnds(topics []*meta.Topic) source.Offsets {
-	ends, requests := source.Offsets{}, map[int32]*kmsg.ListOffsetsRequest{}
+// localOffsets is source.Cluster.Offsets for this cluster's topics.
+func (c *command) localOffsets(topics []*meta.Topic, bound source.Bound) source.Offsets {
+	found, requests := source.Offsets{}, map[int32]*kmsg.ListOffsetsRequest{}
 	for _, t := range topics {
-		ends[t.Name] = slices.Repeat([]int64{-1}, len(t.Partitions))
+		found[t.Name] = slices.Repeat([]int64{-1}, len(t.Partitions))
 		for i, p := range t.Partitions {
 			if requests[p.Leader] == nil {
 				requests[p.Leader] = &kmsg.ListOffsetsRequest{Version: 7, ReplicaID: -1}
 			}
-			asked := []kmsg.ListOffsetsRequestTopicPartition{source.HighWatermark.Of(int32(i), -1)}
+			asked := []kmsg.ListOffsetsRequestTopicPartition{bound.Of(int32(i), -1)}
 			requests[p.Leader].Topics = append(requests[p.Leader].Topics, kmsg.ListOffsetsRequestTopic{Topic: t.Name, Partitions: asked})
 		}
 	}
@@ -245,8 +245,8 @@ func (c *command) localEnds(topics []*meta.Topic) source.Offsets {
 	for broker, req := range requests {
 		resp, err := wait.Result(c.ctx, func(done func(kmsg.Response, error)) { c.service.Call(broker, req, done) })
 		if err == nil {
-			_ = ends.Add(resp.(*kmsg.ListOffsetsResponse)) // the missing ones make a count unknown
+			_ = found.Add(resp.(*kmsg.ListOffsetsResponse)) // the missing ones make a count unknown
 		}
 	}
-	return ends
+	return found
 }

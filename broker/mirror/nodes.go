@@ -82,11 +82,7 @@ func (s *Service) probe(name string, p probe) error {
 	if err != nil {
 		return err
 	}
-	brokers := map[int32]bool{}
-	for _, id := range metadata.Brokers {
-		brokers[id] = true
-	}
-	return source.EachBroker(brokers, func(broker int32, _ bool) error {
+	return source.EachOf(metadata.Brokers, func(broker int32) error {
 		conn, err := src.Dial(ctx, broker)
 		if err != nil {
 			return fmt.Errorf("its broker %d, at the address that it advertises: %w", broker, err)

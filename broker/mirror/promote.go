@@ -62,6 +62,7 @@ func (c *command) promote() error {
 	}
 	var ends source.Offsets
 	for _, check := range []func(){
+		func() { p.noteDifferences(p.source, p.found) },
 		p.checkRights,
 		func() { p.checkGroups(offsets.Inspect) },
 		func() { ends = p.askOffsets(source.HighWatermark) },
@@ -69,6 +70,11 @@ func (c *command) promote() error {
 		p.freeze,
 		func() { ends = p.awaitQuiet() },
 		func() { p.awaitCopy(ends, p.beganMs) },
+		func() {
+			if !p.link.SourceIsMillrace {
+				p.checkWriters(p.service.gather(p.ctx, p.link.Name), ends)
+			}
+		},
 		p.copyOthers,
 		func() { p.checkUnchanged(ends) },
 	} {
@@ -170,6 +176,11 @@ func (c *command) selectTopics() ([]link.Topic, error) {
 // checkRights finds the obstacles that would last, before the source is made read-only.
 func (p *promotion) checkRights() {
 	plan := p.service.compareRights(p.ctx, p.link, p.source)
+	p.add(notes{Problems: plan.Problems})
+	p.outcome.Others.Users = plan.Users
+	if p.DryRun { // otherwise copyOthers adds them
+		p.add(notes{Warnings: plan.Warnings})
+	}
 	if plan.Withheld > 0 {
 		p.problem("", aclsWithheld, plan.Withheld)
 	}
@@ -180,7 +191,8 @@ func (p *promotion) checkRights() {
 
 func (p *promotion) checkGroups(mode offsets.Mode) {
 	s := p.service
-	limits := s.gather(p.ctx, p.link.Name).highWatermarks(s.Image(), p.onSource, 0)
+	g := s.gather(p.ctx, p.link.Name)
+	limits := g.highWatermarks(s.Image(), p.onSource, 0)
 	for topic, partitions := range limits {
 		if i := slices.Index(partitions, -1); i >= 0 && mode == offsets.Final {
 			p.problem(topic, "partition %d has no leader here", i)
@@ -188,6 +200,7 @@ func (p *promotion) checkGroups(mode offsets.Mode) {
 	}
 	r := s.newCopier().Copy(p.ctx, offsets.Round{
 		Link: p.link, Source: p.source, Mode: mode, Brokers: p.found.metadata.Brokers, Limits: limits, Views: p.found.sameViews(s.Image()),
+		Moved: g.Moved,
 	})
 	p.add(notes{Problems: r.Problems})
 	if mode == offsets.Final || p.DryRun {
@@ -200,13 +213,17 @@ func (p *promotion) checkGroups(mode offsets.Mode) {
 		p.problem("", "these groups have members here, and so lack their offsets from the source: %s; stop those, wait until the sessions of "+
 			"dead ones end, or use --ignore-groups", list(r.Behind))
 	}
-	if len(r.Ahead) > 0 && !p.IgnoreGroups {
-		p.problem("", groupsAhead+", or use --ignore-groups to keep their positions", list(r.Ahead))
+	if len(r.Diverged) > 0 && !p.IgnoreGroups {
+		p.problem("", groupsDiverged, list(r.Diverged))
+	}
+	if p.DryRun && !p.blocked() && p.Topics.IsZero() { // a dry run stores nothing, so only the supervisor knows what fails to be stored
+		p.add(notes{Problems: slices.DeleteFunc(g.Problems, func(n mirrors.Note) bool { return n.Topic != "" })})
 	}
 }
 
-// groupsAhead is about offsets.Report.Ahead. A look at the copy with an application's group would make it skip records.
-const groupsAhead = "a consumer here has moved these groups beyond their offsets on the source: %s; delete them here to get the source's offsets"
+// groupsDiverged is about offsets.Report.Diverged. A look at the copy with an application's group would make it skip records.
+const groupsDiverged = "these groups have committed on both clusters, and are here beyond their offsets on the source: %s; " +
+	"delete each on the cluster whose progress you do not want"
 
 func list(names []string) string {
 	if len(names) > maxNamed {

@@ -1,11 +1,19 @@
 package mirror
 
 import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
 
 	"millrace/broker/extension/mirrors"
+	"millrace/broker/meta"
+	"millrace/broker/mirror/leader"
+	"millrace/broker/mirror/link"
+	"millrace/broker/mirror/source"
 )
 
 func TestOnlyACompleteAndHealthyCopyIsReadyForPromotion(t *testing.T) {
@@ -36,4 +44,27 @@ func TestOnlyACompleteAndHealthyCopyIsReadyForPromotion(t *testing.T) {
 			t.Fatalf("got the lag %d and the problems %v, want %d and ready: %t", lag, n.Problems, lacking, ready)
 		}
 	})
+}
+
+func TestRecentWritesBlockAPromotionAndEarlierOnesAreNamed(t *testing.T) {
+	for seenMs, blocked := range map[int64]bool{4000: true, 11_000: false} {
+		p := &promotion{command: &command{}, topics: []link.Topic{{Name: "t"}}}
+		led := map[meta.TopicPartition]leader.Partition{{Topic: "t"}: {WrittenMs: 1000, QuietMs: 11_000, SeenMs: seenMs}}
+		p.checkWriters(&gathered{partitions: led}, source.Offsets{"t": {5}})
+		if p.blocked() != blocked || !blocked && !strings.Contains(fmt.Sprint(p.Warnings), "1970-01-01T00:00:01Z") {
+			t.Errorf("at %d ms, got %+v", seenMs, p.notes)
+		}
+	}
+}
+
+func TestOnlyBrokerConfigsThatClientsNoticeCountAsDifferences(t *testing.T) {
+	ours := brokerValues{"log.retention.hours": "168", "log.retention.ms": "3600000", "log.roll.hours": "168"}
+	theirs := brokerValues{
+		"log.retention.hours": "1", "node.id": "7", "group.coordinator.threads": "9", "group.of.a.vendor": "x", "num.partitions": "1",
+		"log.roll.hours": "1", "create.topic.policy.class.name": "Policy", "auto.create.topics.enable": "false", "message.max.bytes": "9",
+	}
+	want := []string{"auto.create.topics.enable", "create.topic.policy.class.name", "log.roll.ms", "message.max.bytes"}
+	if got := ours.differencesFrom(theirs); !slices.Equal(slices.Sorted(maps.Keys(got)), want) {
+		t.Errorf("got %q", got)
+	}
 }

@@ -34,6 +34,7 @@ var polls = []poll{
 	{time.Second, false, (*supervisor).pollOffsets},
 	{time.Second, true, (*supervisor).pollCuts},
 	{5 * time.Second, false, (*supervisor).pollRights},
+	{15 * time.Second, false, (*supervisor).pollBrokers},
 	{5 * time.Second, true, (*supervisor).pollEnds},
 	{time.Second, true, (*supervisor).pollFrozen},
 }
@@ -57,6 +58,7 @@ type findings struct {
 	Unseen int64 `json:"unseen,omitempty"`
 	// FailedBack has the promoted topics that the source has copied back, so that its growth is not left behind.
 	FailedBack map[string]bool `json:"failed_back_topics,omitempty"`
+	Moved      offsets.Moved   `json:"moved,omitempty"`
 }
 
 // supervisor polls the source of one version of a link.
@@ -212,10 +214,13 @@ func (v *supervisor) pollOffsets(ctx context.Context, n *notes) {
 	// The offsets in a topic that was created again, or in a partition that has diverged, are not about these records.
 	limits := s.gather(ctx, v.link.Name).highWatermarks(im, sourceTopics(metadata, topics), s.NowMs()-comparedWithinMs)
 	views, _ := v.views.Load().(map[string]bool)
-	r := v.copier.Copy(ctx, offsets.Round{Link: v.link, Source: src, Mode: offsets.Periodic, Brokers: metadata.Brokers, Limits: limits, Views: views})
+	r := v.copier.Copy(ctx, offsets.Round{
+		Link: v.link, Source: src, Mode: offsets.Periodic, Brokers: metadata.Brokers, Limits: limits, Views: views, Moved: v.report().Moved,
+	})
 	n.add(notes{r.Problems, r.Warnings})
-	if len(r.Ahead) > 0 {
-		n.warn("", groupsAhead, list(r.Ahead))
+	v.update(func(f *findings) { f.Moved = r.Moved })
+	if len(r.Diverged) > 0 {
+		n.warn("", groupsDiverged, list(r.Diverged))
 	}
 	if len(r.Problems) == 0 {
 		v.update(func(f *findings) { f.Others.Groups = r.Groups })

@@ -50,6 +50,9 @@ type survey struct {
 	topics, views []link.SourceTopic // sorted by name; they lack those with a problem
 	// The topics that have read.only=true on the source, and those that a mirror of the source writes.
 	readOnly, copies map[string]bool
+	tiered           map[string]bool
+	// uncopied has the names and values of the safetyConfigs that each topic sets.
+	uncopied map[string][][2]string
 	// contested is set if another mirror's promotion has made one of the topics read-only.
 	contested bool
 	holder    string // this mirror's entry in read.only.by
@@ -62,6 +65,7 @@ func surveySource(ctx context.Context, src *source.Cluster, l link.Link, only mi
 		return nil, err
 	}
 	s := &survey{metadata: metadata, readOnly: map[string]bool{}, copies: map[string]bool{}, holder: holderOf(l)}
+	s.tiered, s.uncopied = map[string]bool{}, map[string][][2]string{}
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(metadata.Topics)) {
 		t := metadata.Topics[name]
@@ -174,7 +178,10 @@ func (s *survey) addTopic(t *source.Topic, entries []kmsg.DescribeConfigsRespons
 		case e.Name == config.MirrorName && *e.Value != "":
 			s.copies[t.Name] = true
 		case e.Name == "remote.storage.enable" && *e.Value == "true":
+			s.tiered[t.Name] = true
 			s.warn(t.Name, "the topic uses tiered storage; the copy does only if this cluster has log.remote.storage.enable, or you set remote.storage.enable")
+		case own && slices.Contains(safetyConfigs, e.Name) && len(s.uncopied[t.Name]) < len(safetyConfigs):
+			s.uncopied[t.Name] = append(s.uncopied[t.Name], [2]string{e.Name, source.Quote(*e.Value)})
 		case link.IsLocalConfig(e.Name):
 		case own && config.TopicOption(e.Name) == nil:
 			unknown = append(unknown, e.Name)

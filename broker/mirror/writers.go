@@ -5,11 +5,39 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/meta"
 	"millrace/broker/mirror/source"
 )
+
+// checkWriters notes the recent writes to a source that cannot be made read-only. It goes by what the leaders have seen, so a command
+// that is repeated does not succeed in a producer's pause. It lowers ends where there were any, for explainWriters.
+func (p *promotion) checkWriters(g *gathered, ends source.Offsets) {
+	var lastTopic string
+	var lastMs int64
+	for _, t := range p.topics {
+		recent := false
+		for i := range ends[t.Name] {
+			led, known := g.partitions[meta.TopicPartition{Topic: t.Name, Partition: int32(i)}]
+			if !known || led.SeenMs == 0 || led.SeenMs < led.QuietMs {
+				recent, ends[t.Name][i] = true, 0
+			}
+			if led.WrittenMs > lastMs {
+				lastTopic, lastMs = t.Name, led.WrittenMs
+			}
+		}
+		if recent {
+			p.problem(t.Name, "the topic has not been without new records for long enough on the source; stop its producers, and wait")
+		}
+	}
+	if lastMs > 0 && !p.blocked() {
+		p.warn(lastTopic, "the source was last written at %s, and stays writable; `millrace mirror status` reports any later record",
+			time.UnixMilli(lastMs).UTC().Format(time.RFC3339))
+	}
+}
 
 // maxInspected bounds the partitions whose producers are described.
 const maxInspected = 100

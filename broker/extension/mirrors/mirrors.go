@@ -55,7 +55,7 @@ type Outcome struct {
 	// Topics are those that the command applies to, or would apply to.
 	Topics []PlannedTopic `json:"topics,omitempty"`
 
-	// Set by Create and Failback.
+	// Set by Create and Failback. Promote sets Others.Users.
 	SourceClusterID  string `json:"source_cluster_id,omitempty"`
 	SourceIsMillrace bool   `json:"source_is_millrace,omitempty"`
 	Others           Others `json:"others,omitzero"`

@@ -18,8 +18,8 @@
 //
 //   - Only records below the source's high watermark are appended.
 //   - A source epoch is in the metadata log before its first batch is appended.
-//   - A partition passes over offsets only if compaction has removed them, or an operator has allowed it, or the topic is a queue
-//     that deletes what its groups have finished. Otherwise it stops.
+//   - A partition passes over offsets only if compaction has removed them, or they are older than the copy, or an operator has
+//     allowed it, or the topic is a queue that deletes what its groups have finished. Otherwise it stops.
 //   - Nothing is appended from the source after the end of a promotion was read: both happen under term.writing, and an append
 //     first looks at the latest image.
 //   - A failback removes no record before it is committed to the topic that keeps the cut.

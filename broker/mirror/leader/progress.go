@@ -13,8 +13,39 @@ type progress struct {
 	reached observation // the last one whose records are all committed here
 	silence silence     // the last one
 	heardMs int64
+	writes  writes
 	// timestampMs is the highest timestamp that has been copied.
 	timestampMs int64
+}
+
+// writes follows when the source's partition grows.
+type writes struct {
+	lastMs int64 // 0 if it has not been seen to grow
+	// pauseMs is the longest recent pause after which the writes went on, at resumedMs.
+	pauseMs, resumedMs int64
+	quietMs            int64 // see Partition.QuietMs
+}
+
+const (
+	// quietMarginMs is how much longer than in its recent pauses a partition must rest for its producers to count as stopped.
+	quietMarginMs = 10_000
+	// maxPauseMs bounds those pauses, because the applications are down while a promotion waits.
+	maxPauseMs = 60_000
+)
+
+func (w *writes) see(before, now observation) {
+	switch pauseMs := now.atMs - w.lastMs; {
+	case before.end < 0 && now.end > 0: // the last record may have only just been written
+		w.quietMs = now.atMs + quietMarginMs
+	case before.end >= 0 && now.end > before.end:
+		if now.atMs-w.resumedMs > 2*maxPauseMs {
+			w.pauseMs = 0
+		}
+		if w.pauseMs <= pauseMs && pauseMs <= maxPauseMs {
+			w.pauseMs, w.resumedMs = pauseMs, now.atMs
+		}
+		w.lastMs, w.quietMs = now.atMs, now.atMs+w.pauseMs+quietMarginMs
+	}
 }
 
 // silence is a period without observations. The source has written the offsets below end before the period was over.
@@ -40,6 +71,7 @@ func newProgress() progress { return progress{latest: observation{end: -1}} }
 // see adds an observation.
 func (p *progress) see(s observation, highWatermark int64) {
 	p.advance(highWatermark)
+	p.writes.see(p.latest, s)
 	p.latest = s
 	if p.goal.atMs == 0 {
 		p.goal = s

@@ -1,6 +1,8 @@
 package leader
 
 import (
+	"cmp"
+
 	"millrace/broker/extension/mirrors"
 	"millrace/broker/meta"
 )
@@ -30,6 +32,10 @@ type Partition struct {
 	// SyncedMs is the last time of which the log is known to have all records of the source, and no others.
 	SyncedMs int64 `json:"synced_ms,omitempty"`
 	SeenMs   int64 `json:"seen_ms,omitempty"` // when the source last answered a fetch
+	// WrittenMs is when the source was last seen to grow, or else the highest timestamp that this leader has copied.
+	WrittenMs int64 `json:"written_ms,omitempty"`
+	// QuietMs is the SeenMs from which the source's producers count as stopped.
+	QuietMs int64 `json:"quiet_ms,omitempty"`
 	// State is Stopped or Failing if there is a Reason, and otherwise empty.
 	State  mirrors.State `json:"state,omitempty"`
 	Reason string        `json:"reason,omitempty"`
@@ -67,6 +73,7 @@ func (t *term) report(im *meta.Image, nowMs int64) Partition {
 		Index: t.replica.Index, Start: max(offsets.LogStart, state.First), HighWatermark: offsets.HighWatermark,
 		SourceEnd: t.progress.latest.end, LagMs: t.progress.lagMs(nowMs, t.beganMs),
 		SyncedMs: t.progress.reached.atMs, SeenMs: t.progress.latest.atMs,
+		WrittenMs: cmp.Or(t.progress.writes.lastMs, t.progress.timestampMs), QuietMs: t.progress.writes.quietMs,
 	}
 	switch {
 	case state.Stop != "":

@@ -101,7 +101,7 @@ func (v view) checkStart(sourceStart int64) (link.Partition, error) {
 		s.First = max(sourceStart, s.First)
 	case sourceStart <= position:
 		s.MaySkip = false // the partition had stopped for another reason
-	case s.MaySkip || v.skipsDeleted:
+	case s.MaySkip || v.skipsDeleted || sourceStart <= s.InitialEnd && !v.added:
 		s.First, s.Skipped, s.MaySkip = sourceStart, s.Skipped+sourceStart-position, false
 	default:
 		return s, stopf("the source has deleted the offsets %d to %d before they were copied; "+
@@ -175,7 +175,7 @@ func (v view) examine(records []byte, highWatermark int64) (step, error) {
 	s.batches, s.rest = records[:size], records[size:]
 	// A source that has no batches has a position too, from which records must not be skipped.
 	if s.state.CompleteMs == 0 && (size > 0 || highWatermark == s.end) {
-		s.state.CompleteMs = v.nowMs
+		s.state.CompleteMs, s.state.InitialEnd = v.nowMs, highWatermark
 	}
 	if size > 0 && !slices.Equal(epochs, epochsBelow(v.state.Epochs, s.end)) {
 		s.state.Epochs = epochs[max(had-keptEpochs, 0):]

@@ -259,3 +259,41 @@ func TestTheLagOfACopyThatNeverQuiteCatchesUp(t *testing.T) {
 		t.Errorf("once caught up the lag is %d ms, and after a minute of silence %d", now, later)
 	}
 }
+
+func TestAFirstCopyPassesOverDeletedRecordsOnlyIfTheyAreOlderThanItself(t *testing.T) {
+	first, err := view{nowMs: 1}.examine(testBatch(0, 0, 10, "v"), 100)
+	if err != nil {
+		t.Fatal(err)
+	}
+	v := view{state: first.state, end: 10}
+	if s, err := v.checkStart(100); err != nil || s.First != 100 || s.Skipped != 90 {
+		t.Errorf("after retention has deleted old records, got %+v and %v", s, err)
+	}
+	if _, err := v.checkStart(101); err == nil {
+		t.Error("a record that was written after the copy began is skipped")
+	}
+	v.added = true
+	if _, err := v.checkStart(100); err == nil {
+		t.Error("the records of a partition that is newer than the mirror are skipped")
+	}
+}
+
+func TestASourceIsNotQuietInThePausesOfItsProducer(t *testing.T) {
+	for _, period := range []int64{1, 3, 9, 25, 60} {
+		const beganMs, stopped = 1_000_000, 900
+		p, end := newProgress(), int64(1)
+		for second := int64(0); second <= stopped+period+10; second++ {
+			if second%period <= 1 && second <= stopped { // two writes, and then a pause
+				end++
+			}
+			p.see(observation{end: end, atMs: beganMs + second*1000}, end)
+			known := period < 10 || second >= period // a longer pause must have been seen once
+			if known && second <= stopped && p.latest.atMs >= p.writes.quietMs {
+				t.Fatalf("with writes every %d s, the source is quiet in second %d", period, second)
+			}
+		}
+		if p.latest.atMs < p.writes.quietMs || p.writes.lastMs != beganMs+stopped*1000 {
+			t.Errorf("after writes every %d s have stopped, got %+v", period, p.writes)
+		}
+	}
+}

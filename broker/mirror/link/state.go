@@ -76,6 +76,9 @@ type Partition struct {
 	Step    Step  `json:"step,omitempty"`
 	// First is the offset below which nothing has to be copied, because the source had deleted it.
 	First int64 `json:"first,omitempty"`
+	// InitialEnd is the source's high watermark when the copy began. The source may delete the offsets below it before they are
+	// copied: a topic at its retention limit does that at once, and a mirror that was created a little later would lack them too.
+	InitialEnd int64 `json:"initial_end,omitempty"`
 	// CompleteMs is a time at which the log lacked no tombstone or marker of the source. It is 0 until the copy has begun.
 	CompleteMs int64 `json:"complete_ms,omitempty"`
 	// DeleteRetentionMs is the lowest delete.retention.ms since then, or 0 if it is unknown.

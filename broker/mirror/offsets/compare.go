@@ -2,6 +2,7 @@ package offsets
 
 import (
 	"cmp"
+	"hash/fnv"
 	"maps"
 	"slices"
 	"strings"
@@ -61,9 +62,14 @@ func (a *attempt) copyGroup(g sourceGroup, read *answer) {
 		return cmp.Or(strings.Compare(x.topic, y.topic), cmp.Compare(x.partition, y.partition))
 	})
 	if len(order) > 0 {
+		found := foundGroup{g, order[0].topic, a.noteMoved(g, read), a.isBehind(g, read)}
 		a.mu.Lock()
-		a.found[g.id] = foundGroup{g, order[0].topic, a.isAhead(g, read), a.isBehind(g, read)}
+		a.found[g.id] = found
 		a.mu.Unlock()
+	}
+	if slices.ContainsFunc(order, func(tp topicPartition) bool { return read.positions[tp].finishedBeyond }) {
+		a.warn("share groups seem to have finished records beyond their start offsets, which will be delivered again; "+
+			"to avoid that, let them finish all records on the source", g.id)
 	}
 	if a.Mode == Inspect {
 		return
@@ -94,17 +100,41 @@ func (a *attempt) copyGroup(g sourceGroup, read *answer) {
 		group.Copy{Group: g.id, Action: group.DeletePosition, Positions: gone})
 }
 
-// isAhead reports whether a group belongs in Report.Ahead.
-func (a *attempt) isAhead(g sourceGroup, read *answer) bool {
-	local := a.local[g.id]
-	return !g.share && !local.Share && !local.HasMembers && slices.ContainsFunc(local.Positions, func(p group.StoredPosition) bool {
+// noteMoved adds a group to Report.Moved if it belongs there, and reports whether it belongs in Report.Diverged.
+func (a *attempt) noteMoved(g sourceGroup, read *answer) (diverged bool) {
+	local, sums := a.local[g.id], map[string]int64{}
+	for _, p := range local.Positions {
 		t := a.byID[p.Topic]
 		if t == nil || p.Copied || p.StoredMs < t.sinceMs(p.Partition, false) {
-			return false
+			continue
 		}
-		theirs, committed := read.positions[topicPartition{t.Name, p.Partition}]
-		return committed && p.Offset > theirs.offset
-	})
+		if theirs, committed := read.positions[topicPartition{t.Name, p.Partition}]; committed && p.Offset > theirs.offset {
+			sums[t.Name] = 0
+		}
+	}
+	if len(sums) == 0 || g.share || local.Share || read.err != nil {
+		return false
+	}
+	for tp, theirs := range read.positions {
+		if _, ahead := sums[tp.topic]; ahead {
+			sums[tp.topic] += theirs.offset
+		}
+	}
+	if !local.HasMembers {
+		a.warn("groups have read further here than on the source, and go on from their offsets here", g.id)
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for topic, sum := range sums {
+		key := fnv.New64a()
+		key.Write([]byte(topic + "/" + g.id))
+		if first, known := a.Moved[key.Sum64()]; known {
+			a.moved[key.Sum64()], diverged = first, diverged || sum != first
+		} else if len(a.Moved)+len(a.moved) < maxMoved {
+			a.moved[key.Sum64()] = sum
+		}
+	}
+	return diverged && !local.HasMembers
 }
 
 // isBehind reports whether a group belongs in Report.Behind.

@@ -2,7 +2,7 @@
 // offset, or the start offset of a share group.
 //
 // A round lists the local positions (local.go) and the source's groups (groups.go), reads the source's positions in batches
-// (fetch.go), and sends the differences to the local coordinators (compare.go). It remembers no positions, so any broker can run
+// (fetch.go), and sends the differences to the local coordinators (compare.go). It needs no earlier round, so any broker can run
 // the next round. The coordinators decide whether a position may change; see group.Copy. Group configs follow the positions
 // (configs.go). After a failback, the positions beyond the cut are moved back to it (rewind.go).
 //

@@ -25,6 +25,8 @@ type topicPartition struct {
 type position struct {
 	offset   int64
 	metadata string
+	// finishedBeyond is set if a share group's lag is less than the offsets from its start on. Markers can be the reason too.
+	finishedBeyond bool
 }
 
 // answer has what the source has said about one group, in the topics of the round.
@@ -199,7 +201,7 @@ func (a *attempt) fetchOffsets(broker int32, groups []kmsg.OffsetFetchRequestGro
 			g := all.begin(r.Group, r.ErrorCode)
 			for _, t := range r.Topics {
 				for _, p := range t.Partitions {
-					a.add(g, topicPartition{t.Topic, p.Partition}, position{p.Offset, orEmpty(p.Metadata)}, p.ErrorCode, 0)
+					a.add(g, topicPartition{t.Topic, p.Partition}, position{offset: p.Offset, metadata: orEmpty(p.Metadata)}, p.ErrorCode, 0)
 				}
 			}
 		}
@@ -229,7 +231,7 @@ func (a *attempt) fetchSingly(conn *source.Conn, groups []kmsg.OffsetFetchReques
 		g := all.begin(asked.Group, r.ErrorCode)
 		for _, t := range r.Topics {
 			for _, p := range t.Partitions {
-				a.add(g, topicPartition{t.Topic, p.Partition}, position{p.Offset, orEmpty(p.Metadata)}, p.ErrorCode, 0)
+				a.add(g, topicPartition{t.Topic, p.Partition}, position{offset: p.Offset, metadata: orEmpty(p.Metadata)}, p.ErrorCode, 0)
 				size += 64 + len(orEmpty(p.Metadata))
 			}
 		}
@@ -239,6 +241,9 @@ func (a *attempt) fetchSingly(conn *source.Conn, groups []kmsg.OffsetFetchReques
 
 func (a *attempt) fetchStarts(broker int32, ids []string) (answers, error) {
 	all, req := answers{}, kmsg.NewPtrDescribeShareGroupOffsetsRequest()
+	if a.Mode != Periodic {
+		req.Version = 1 // adds the lag, for which the source asks its leaders
+	}
 	for _, id := range ids {
 		asked := kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: id}
 		group.AskForConfirmedOffsets(&asked.UnknownTags)
@@ -252,7 +257,9 @@ func (a *attempt) fetchStarts(broker int32, ids []string) (answers, error) {
 		g := all.begin(r.GroupID, r.ErrorCode)
 		for _, t := range r.Topics {
 			for _, p := range t.Partitions {
-				a.add(g, topicPartition{t.Topic, p.Partition}, position{offset: max(p.StartOffset, -1)}, p.ErrorCode, -1)
+				start := position{offset: max(p.StartOffset, -1)}
+				start.finishedBeyond = start.offset >= 0 && p.Lag > 0 && p.Lag < a.Limits.Of(t.Topic, p.Partition)-start.offset
+				a.add(g, topicPartition{t.Topic, p.Partition}, start, p.ErrorCode, -1)
 			}
 		}
 	}

@@ -32,11 +32,8 @@ const deniedGroups = "the source denies access to groups; allow the mirror's use
 // offsets here, because a list leaves out without an error what the user may not describe.
 func (a *attempt) listSource() map[int32][]sourceGroup {
 	var mu sync.Mutex
-	groups, listed, brokers := map[int32][]sourceGroup{}, map[string]bool{}, map[int32]bool{}
-	for _, id := range a.Brokers {
-		brokers[id] = true
-	}
-	err := source.EachBroker(brokers, func(broker int32, _ bool) error {
+	groups, listed := map[int32][]sourceGroup{}, map[string]bool{}
+	err := source.EachOf(a.Brokers, func(broker int32) error {
 		resp, err := source.Do[*kmsg.ListGroupsResponse](a.ctx, a.Source, broker, kmsg.NewPtrListGroupsRequest())
 		if err != nil {
 			return err

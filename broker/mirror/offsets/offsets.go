@@ -68,18 +68,27 @@ type Round struct {
 	Mode   Mode
 	// Brokers are those of the source.
 	Brokers []int32
-	// Limits has the topics to consider, with the local high watermarks. A partition at -1 is left out. Inspect ignores the values.
+	// Limits has the topics to consider, with the local high watermarks. A partition at -1 is left out.
 	Limits source.Offsets
 	// Views are those that both clusters define alike. They are considered with the topics that they show.
 	Views map[string]bool
+	Moved Moved // from the last periodic round
 }
+
+// Moved has the groups that a local consumer has taken beyond the source's offsets. It maps the hash of a group and a topic to the sum
+// of the source's offsets when that was first seen, which tells whether the group has committed there since.
+type Moved map[uint64]int64
+
+// maxMoved bounds the entries, which brokers send to each other.
+const maxMoved = 10_000
 
 // Report is the result of Copy.
 type Report struct {
 	Groups int      // that have a position in the topics
 	Active []string // those of them that have members on the source
-	// Ahead are those without members here, in which a local consumer has moved a position beyond the source's. They keep it.
-	Ahead []string
+	Moved  Moved
+	// Diverged are those of Moved that have no members here, and have gone on committing on the source. They keep their positions.
+	Diverged []string
 	// Behind are those with members here, which therefore lack the source's positions. After a failback the members may be dead.
 	Behind []string
 	// Problems keep a promotion from being complete, and Warnings do not.
@@ -101,7 +110,7 @@ func (c *Copier) repeat(ctx context.Context, round Round, run func(*attempt)) Re
 	for deadline, failures := time.Now().Add(retryTimeout), 0; ; failures++ {
 		a := &attempt{
 			Copier: c, Round: round, ctx: ctx, im: c.opts.Image(), readMs: c.opts.NowMs(), sending: make(chan struct{}, maxSending),
-			found: map[string]foundGroup{}, missing: map[groupTopic]time.Time{}, lines: map[line][]string{},
+			found: map[string]foundGroup{}, missing: map[groupTopic]time.Time{}, lines: map[line][]string{}, moved: Moved{},
 		}
 		run(a)
 		if round.Mode == Periodic || !a.mayPass || time.Now().After(deadline) || !wait.Sleep(ctx.Done(), retryBackoff.Delay(failures)) {
@@ -128,6 +137,7 @@ type attempt struct {
 	mu      sync.Mutex
 	found   map[string]foundGroup // the groups that have a position in the topics
 	missing map[groupTopic]time.Time
+	moved   Moved
 	lines   map[line][]string // the groups that each line is about
 	notes   Report            // complete lines
 	mayPass bool              // another attempt may do better
@@ -137,12 +147,12 @@ type foundGroup struct {
 	sourceGroup
 	topic string // the first by name in which it has a position
 	// See Report.
-	ahead, behind bool
+	diverged, behind bool
 }
 
 func (a *attempt) copy() {
 	a.selectTopics()
-	if a.Mode != Inspect && !a.listLocal() {
+	if len(a.topics) > 0 && !a.listLocal() {
 		return
 	}
 	if a.Mode == Final {
@@ -203,8 +213,8 @@ func (a *attempt) report() Report {
 		if a.found[id].behind {
 			r.Behind = append(r.Behind, source.Quote(id))
 		}
-		if a.found[id].ahead {
-			r.Ahead = append(r.Ahead, source.Quote(id))
+		if a.found[id].diverged {
+			r.Diverged = append(r.Diverged, source.Quote(id))
 		}
 	}
 	for _, l := range slices.SortedFunc(maps.Keys(a.lines), func(x, y line) int { return strings.Compare(x.text, y.text) }) {
@@ -214,6 +224,10 @@ func (a *attempt) report() Report {
 		} else {
 			r.Problems = append(r.Problems, n)
 		}
+	}
+	r.Moved = a.moved
+	if len(r.Problems) > 0 && r.Moved != nil { // some groups may not have been read
+		maps.Copy(r.Moved, a.Moved)
 	}
 	return r
 }

@@ -210,12 +210,14 @@ func (c *Conn) Version(key kmsg.Key) int16 {
 	return -1
 }
 
-// Do sets the version of req and sends it. It must not be a Fetch.
+// Do sets the version of req and sends it. It must not be a Fetch. A request that has a higher version than usual keeps that, as
+// far as the source supports it.
 func (c *Conn) Do(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	version := c.Version(kmsg.Key(req.Key()))
 	if version < 0 {
 		return nil, fmt.Errorf("%w %s", ErrUnsupported, kmsg.NameForKey(req.Key()))
 	}
+	version = max(version, min(req.GetVersion(), c.supported[req.Key()][1]))
 	req.SetVersion(version)
 	resp := req.ResponseKind()
 	err := c.exchange(ctx, req, c.memory.maxResponseBytes(), func(body []byte) error {

@@ -28,6 +28,7 @@ type Topic struct {
 	Internal bool
 	Err      error
 	Leaders  []Leader // by partition
+	Replicas int      // of the partition with the most
 	// operations has a bit for each ACL operation that the mirror's user may perform, and is negative if that is unknown.
 	operations int32
 }
@@ -114,6 +115,7 @@ func readTopic(r *kmsg.MetadataResponseTopic, brokers map[int32]string) *Topic {
 			t.Err, t.Leaders = ErrMalformed, nil
 			break
 		}
+		t.Replicas = max(t.Replicas, len(p.Replicas))
 		if _, listed := brokers[p.Leader]; listed {
 			t.Leaders[p.Partition] = Leader{p.Leader, max(p.LeaderEpoch, -1)}
 		}
@@ -129,7 +131,8 @@ const (
 	LogStart Bound = iota
 	HighWatermark
 	LastStable
-	LogEnd // includes the records that are not committed yet
+	LogEnd     // includes the records that are not committed yet
+	LocalStart // the records below it are only in tiered storage
 )
 
 // MaxOffset bounds the offsets of a source. A gap takes a segment for every 2^31 offsets.
@@ -140,7 +143,7 @@ type Offsets map[string][]int64
 
 // Of returns the offset of a partition, or -1.
 func (o Offsets) Of(topic string, partition int32) int64 {
-	if int(partition) >= len(o[topic]) {
+	if partition < 0 || int(partition) >= len(o[topic]) {
 		return -1
 	}
 	return o[topic][partition]
@@ -182,6 +185,15 @@ func EachBroker[V any](work map[int32]V, f func(broker int32, v V) error) (failu
 	}
 	running.Wait()
 	return failure
+}
+
+// EachOf is EachBroker for a list.
+func EachOf(brokers []int32, f func(broker int32) error) error {
+	work := map[int32]bool{}
+	for _, id := range brokers {
+		work[id] = true
+	}
+	return EachBroker(work, func(broker int32, _ bool) error { return f(broker) })
 }
 
 // Offsets asks the leaders of the topics. The error is the reason for one of the offsets that are missing.
@@ -259,6 +271,8 @@ func NewListOffsets(b Bound) *kmsg.ListOffsetsRequest {
 	switch b {
 	case LastStable:
 		req.IsolationLevel = 1
+	case LocalStart:
+		req.Version = 8
 	case LogEnd:
 		req.ReplicaID = -2 // Kafka's debugging replica, which needs no further right
 	}
@@ -268,8 +282,11 @@ func NewListOffsets(b Bound) *kmsg.ListOffsetsRequest {
 // Of returns the entry of a partition in a request from NewListOffsets.
 func (b Bound) Of(partition, leaderEpoch int32) kmsg.ListOffsetsRequestTopicPartition {
 	p := kmsg.ListOffsetsRequestTopicPartition{Partition: partition, CurrentLeaderEpoch: leaderEpoch, Timestamp: -1}
-	if b == LogStart {
+	switch b {
+	case LogStart:
 		p.Timestamp = -2
+	case LocalStart:
+		p.Timestamp = -4
 	}
 	return p
 }

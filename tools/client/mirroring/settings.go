@@ -24,7 +24,7 @@ func SettingRows(s mirrors.Settings) []Setting {
 		{"source-config", cmp.Or(s.ConfigFile, "none")},
 		{"topics", list(s.Topics.Include, "*")},
 		{"exclude-topics", list(s.Topics.Exclude, "none")},
-		{"groups", list(s.Groups.Include, "*")},
+		{"groups", list(s.Groups.Include, "all (the default)")}, // only an explicit * lets ACLs reach this cluster's own groups
 		{"exclude-groups", list(s.Groups.Exclude, "none")},
 		{"throttle", throttle},
 		{"no-acls", strconv.FormatBool(s.NoACLs)},

@@ -22,7 +22,8 @@ func mirrorCreateCommand() *cobra.Command {
 		Short: "Begin to copy a Kafka or Millrace cluster into this one",
 		Long: "Copy the topics of another cluster at the same offsets, with their configs, the offsets of groups, ACLs and quotas. The\n" +
 			"brokers keep copying, including new topics, until the mirror is promoted. Until then the copies can be read, but not written.\n\n" +
-			sourceConfigHelp + "\n\nRun it with --dry-run first, to see what would be copied and which rights are missing.",
+			sourceConfigHelp + "\n\n" +
+			"Run it with --dry-run first, to see what would be copied, which rights are missing and which configs differ.",
 		Example: "  millrace mirror create move --source kafka-1:9092 --dry-run\n" +
 			"  millrace mirror create move --source kafka-1:9092,kafka-2:9092 --topics 'orders*' --throttle 50MiB\n" +
 			"  millrace mirror create dr --source east-1:9093 --source-config /etc/millrace/east.properties",
@@ -57,11 +58,12 @@ func (s *session) printCopyPlan(r mirrorResult, settings mirrors.Settings) {
 	s.printf("The source is the %s cluster %s.\n", mirroring.Product(r.SourceIsMillrace), r.SourceClusterID)
 	var partitions int
 	var bytes size
+	var atLeast string
 	t := s.table("TOPIC", "PARTITIONS", "RECORDS", "SIZE")
 	for _, topic := range r.Topics {
 		known := size(topic.Bytes)
 		if topic.Bytes == 0 && topic.Records != 0 {
-			known = -1
+			known, atLeast = -1, "at least "
 		}
 		t.row(topic.Name, topic.Partitions, countText(topic.Records), known)
 		partitions, bytes = partitions+topic.Partitions, bytes+size(topic.Bytes)
@@ -72,7 +74,7 @@ func (s *session) printCopyPlan(r mirrorResult, settings mirrors.Settings) {
 	}
 	amount := recordsText(r.Topics)
 	if bytes > 0 {
-		amount += fmt.Sprintf(" (%s for each replica)", bytes)
+		amount += fmt.Sprintf(" (%s%s for each replica)", atLeast, bytes)
 	}
 	s.printf("To copy: %s with %s and %s; %s.", plural(len(r.Topics), "topic"), plural(partitions, "partition"), amount, mirroring.Others(r.Others))
 	records, _ := plannedRecords(r.Topics)

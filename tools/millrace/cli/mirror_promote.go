@@ -25,7 +25,7 @@ func mirrorPromoteCommand() *cobra.Command {
 		Short: "Make the copies writable, without losing a record",
 		Long: "Make the copies writable once they have all that the source has. Stop the source's producers and consumers first. The\n" +
 			"command checks that the source has stopped growing and has no open transaction, and copies the offsets of the groups a\n" +
-			"last time. It makes the topics of a Millrace source read-only.\n\n" +
+			"last time. It makes the topics of a Millrace source read-only. Those of Kafka must get no record for 10 to 70 s.\n\n" +
 			"While there are obstacles, it shows them and tries again until --wait ends. If the source is lost, use `millrace mirror failover`.",
 		Example:           "  millrace mirror promote move --dry-run\n  millrace mirror promote move\n  millrace mirror promote move --topics 'orders*' --wait 10m",
 		Args:              arguments(1, 1),
@@ -102,6 +102,7 @@ func (s *session) printPromotion(r mirrorResult) {
 	if !r.DryRun {
 		s.printRestartAdvice()
 	}
+	s.printMissingUsers(r.Others.Users)
 }
 
 func (s *session) printRestartAdvice() {

@@ -96,6 +96,7 @@ func TestMirrorAlterChangesOnlyTheGivenSettings(t *testing.T) {
 	tr.run("mirror alter dr --throttle 2MiB --exclude-groups none")
 	tr.run("mirror alter dr --throttle 2MiB")
 	tr.run("mirror alter dr --topics ''")
+	tr.run("mirror alter dr --groups '*' --dry-run")
 
 	file := filepath.Join(t.TempDir(), "source.properties")
 	here, err := os.Getwd()
@@ -263,11 +264,34 @@ func TestMirrorReportsOfLargeCopiesAndUnknownLosses(t *testing.T) {
 	}}})
 	got := strings.Join(strings.Fields(out.String()), " ")
 	for _, want := range []string{
-		"orders 1 unknown -", "at least 5000 records (100GiB for each replica)", "such as --throttle 50MiB", "takes at least 17m4s",
+		"orders 1 unknown -", "at least 5000 records (at least 100GiB for each replica)", "such as --throttle 50MiB", "takes at least 17m4s",
 		"orders 0 7 unknown unknown unknown", "orders-0: producer 4, from offset 5 orders-0: 2 more",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in:\n%s", want, &out)
 		}
 	}
+}
+
+func TestTheDryRunsAndTheStatusNameTheConfigsThatStayBehind(t *testing.T) {
+	t.Parallel()
+	old := brokertest.Start(t, map[string]string{"transaction.max.timeout.ms": "3600000", "log.retention.hours": "-1"})
+	tr := singleNode(t, "topic create orders --set durability=async --brokers "+old.Addr)
+	for _, line := range []string{"create m --dry-run --source " + old.Addr, "create m --source " + old.Addr, "promote m --dry-run"} {
+		tr.wantOutput("", "mirror "+line, 0, `transaction.max.timeout.ms is "3600000" on the source, and "900000" here`,
+			`log.retention.ms is "-1" on the source, and "604800000" here`, `orders: the topic config durability is "async"`)
+	}
+	tr.await("mirror status m", "differ from the source's: log.retention.ms, transaction.max.timeout.ms;")
+}
+
+func TestARecordThatAFailbackHasSavedReturnsToItsPartition(t *testing.T) {
+	t.Parallel()
+	tr := singleNode(t, "topic create orders --partitions 2")
+	cutFrom := func(partition string) string {
+		return `{"key": "k", "value": "v` + partition + `", "headers": [{"key": "millrace-cut-partition", "value": "` + partition + `"}]}`
+	}
+	tr.must(cutFrom("0")+"\n"+cutFrom("1"), "produce orders --format json")
+	tr.wantOutput(cutFrom("2"), "produce orders --format json", 1, `partition "2", which the topic lacks`)
+	tr.must(cutFrom("2"), "produce orders --format json --partition 1")
+	tr.wantOutput("", "consume orders --format '%p=%v%h{ %k};'", 0, "0=v0;", "1=v1;", "1=v2 millrace-cut-partition;")
 }

@@ -38,12 +38,13 @@ type produce struct {
 	acks         string
 	delivery     map[string]*string // by the name of a records.DeliveryField
 
-	encoding  encoding
-	parser    records.Parser
-	refusals  refusals
-	headers   []kgo.RecordHeader
-	needed    records.Features // by the flags, and by the records so far
-	deniedFor string           // the principal, if it may not read the topic's size limit
+	partitions int // of the topic
+	encoding   encoding
+	parser     records.Parser
+	refusals   refusals
+	headers    []kgo.RecordHeader
+	needed     records.Features // by the flags, and by the records so far
+	deniedFor  string           // the principal, if it may not read the topic's size limit
 }
 
 type produced struct {
@@ -84,7 +85,7 @@ func produceCommand() *cobra.Command {
 			"  whole  the whole input is one record\n\n" +
 			"With --value-schema or --key-schema, that part is JSON, and is encoded as Avro, Protobuf or JSON Schema with the schema's ID\n" +
 			"before it. latest is the latest version of the subject TOPIC-value or TOPIC-key.\n\n" +
-			"A key selects the same partition as in Kafka's Java client.\n\n" +
+			"A key selects the same partition as in Kafka's Java client. A record that a failback has saved returns to its partition.\n\n" +
 			"--delay, --at, --cron, --ttl and --priority are refused unless the topic has their queue feature. In JSON they are the\n" +
 			"fields delay, deliver_at, cron, ttl and priority.",
 		Example: "  echo hello | millrace produce orders\n" +
@@ -256,6 +257,7 @@ func (v *produce) batchLimit(s *session, topic string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
+	v.partitions = len(t.Partitions)
 	if v.partition != -1 {
 		if _, err := selectPartitions(t, []int32{v.partition}); err != nil {
 			return 0, err
@@ -279,14 +281,10 @@ func (v *produce) batchLimit(s *session, topic string) (int, error) {
 }
 
 func (v *produce) options(topic string, limit int) []kgo.Opt {
-	const smallestBatchLimit = 512                                           // that franz-go accepts
-	partitioner := kgo.UniformBytesPartitioner(stickyBytes, true, true, nil) // hashes keys with murmur2, as Java does
-	if v.partition != -1 {
-		partitioner = kgo.ManualPartitioner()
-	}
+	const smallestBatchLimit = 512 // that franz-go accepts
 	opts := []kgo.Opt{
 		kgo.DefaultProduceTopic(topic),
-		kgo.RecordPartitioner(partitioner),
+		kgo.RecordPartitioner(partitioner{}),
 		kgo.ProducerBatchCompression(codecs[v.compression]),
 		kgo.ProducerBatchMaxBytes(int32(max(limit, smallestBatchLimit))),
 		kgo.ProducerLinger(linger),
@@ -343,6 +341,9 @@ func (v *produce) parse(s *session, topic string, r *kgo.Record) error {
 		needed, err := v.parser.Line(r)
 		if v.parser.IgnoredDecoded && !warned {
 			s.notef("Edits are ignored in value_decoded without --value-schema, and in key_decoded without --key-schema.")
+		}
+		if err == nil {
+			err = returnToPartition(r, v.partitions)
 		}
 		if err != nil || needed&^v.needed == 0 {
 			return err

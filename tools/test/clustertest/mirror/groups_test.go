@@ -194,6 +194,7 @@ func TestCopiedOffsetsFollowTheSourceButNeverLowerALocalCommit_Long(t *testing.T
 	b.Stop(b.Node(1)) // the coordinator must remember which positions are copies
 	b.Start(b.Node(1))
 	ct.WantPolled(t, b.Client(kgo.ConsumeTopics("t"), kgo.ConsumerGroup("joined"), kgo.DisableAutoCommit()), "v5", "v6", "v7", "v8", "v9")
+	awaitRounds(b, a)
 
 	commitWith(a, "reset", 2, -1, "")
 	commitWith(a, "local", 6, -1, "")

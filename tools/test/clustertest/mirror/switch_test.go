@@ -375,19 +375,47 @@ func TestATransactionThatAFailbackHasAbortedCannotCommit(t *testing.T) {
 	ct.WantValues(t, "the log", a.CommittedValues("t", 0), values)
 }
 
-func TestAPromotionNamesTheGroupsThatAreFurtherHere(t *testing.T) {
+func TestAGroupThatHasMovedFirstBlocksAPromotionOnlyIfItGoesOnCommittingOnTheSource(t *testing.T) {
 	a, b := ct.StartTwoSites(t)
 	a.CreateTopic("t", ct.OnFirst)
 	ct.SendValues(t, a.Client(), "t", 0, "v", 10)
 	commitWith(a, "app", 4, -1, "")
+	commitWith(a, "moved", 4, -1, "")
 	b.CopyFrom(a)
-	awaitCommittedIn(b, "app", 4)
-	commitWith(b, "app", 10, -1, "")
-	wantNoteWith(t, promotionObstacles(b), "beyond their offsets on the source: app")
+	for _, id := range []string{"app", "moved"} {
+		awaitCommittedIn(b, id, 4)
+		commitWith(b, id, 10, -1, "")
+	}
+	b.Await("the status names the groups", func() bool { return strings.Contains(fmt.Sprint(b.MirrorStatus().Warnings), "app, moved") })
+	commitWith(a, "app", 5, -1, "")
+	for _, dryRun := range []bool{true, false} {
+		wantObstacle(b, mirrors.Command{Verb: mirrors.Promote, DryRun: dryRun}, "beyond their offsets on the source: app;")
+	}
 	_, err := kadm.NewClient(b.Client()).DeleteGroup(t.Context(), "app")
 	ct.Must(t, err)
-	b.Mirror(mirrors.Command{Verb: mirrors.Promote})
-	wantCommittedIn(b, "app", 4)
+	wantNoteWith(t, b.Mirror(mirrors.Command{Verb: mirrors.Promote}).Warnings, "further here", "groups: moved")
+	wantCommittedIn(b, "app", 5)
+	wantCommittedIn(b, "moved", 10)
+}
+
+func TestAPromotionWarnsOfFinishedJobsThatWillBeDeliveredAgain(t *testing.T) {
+	a, b := ct.StartTwoSites(t)
+	a.CreateTopic("t", ct.OnFirst)
+	a.Node(1).Produce("t", "slow", "done")
+	a.SetShareStart("idle", 0)
+	a.SetShareStart("workers", 0)
+	worker := a.Client(kgo.ShareGroup("workers"), kgo.ConsumeTopics("t"))
+	jobs := worker.PollFetches(t.Context()).Records()
+	if len(jobs) != 2 {
+		t.Fatalf("the worker got %d jobs", len(jobs))
+	}
+	worker.MarkAcks(kgo.AckAccept, jobs[1])
+	ct.Must(t, worker.FlushAcks(t.Context()))
+	b.CopyFrom(a)
+	for _, dryRun := range []bool{true, false} {
+		o := b.Mirror(mirrors.Command{Verb: mirrors.Promote, IgnoreGroups: true, DryRun: dryRun})
+		wantNoteWith(t, o.Warnings, "delivered again", "(groups: workers)")
+	}
 }
 
 func TestARestoredSourceIsNoticedAlthoughCompactionHasRemovedTheLastBatch(t *testing.T) {

@@ -1,7 +1,9 @@
 package tier
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -55,12 +57,20 @@ func TestTieredRecordsAreMirroredAndAFailbackGivesUpThoseThatItCuts_Long(t *test
 	a.CreateTopic("t", ct.OnAll)
 	copied := a.send("t", "a", "b")
 	a.awaitOnlyRemote("t")
+	wantWarning := func(c, source *ct.Cluster, verb mirrors.Verb, text string) {
+		if o := c.Mirror(mirrors.Command{Verb: verb, Settings: source.AsSource(), DryRun: true}); !strings.Contains(fmt.Sprint(o), text) {
+			t.Errorf("the dry run of %s does not say %q: %+v", verb, text, o)
+		}
+	}
+	wantWarning(b.Cluster, a.Cluster, mirrors.Create, "tiered storage are copied too")
+	wantWarning(b.Cluster, a.Cluster, mirrors.Create, "replication factor is 3 on the source, and 1 here")
 	b.CopyFrom(a.Cluster)
 	b.awaitOnlyRemote("t")
 	b.Mirror(mirrors.Command{Verb: mirrors.Failover})
 	lost := a.send("t", "lost", "too")
 	a.awaitOnlyRemote("t")
 	later := b.send("t", "later")
+	wantWarning(a.Cluster, b.Cluster, mirrors.Failback, "copied in full")
 	a.FailBackFrom(b.Cluster)
 	ct.WantValues(t, "the saved cut", a.CommittedValues(a.MirrorStatus().Topics[0].CutTopic, 0), lost)
 	a.Mirror(mirrors.Command{Verb: mirrors.Promote})
