@@ -50,7 +50,7 @@ suite = $(if $(SUITE),$(or $($@.$(SUITE)),$(error make $@ has no suite $(SUITE);
 
 # need puts the programs $1 in the PATH of the commands that follow it on the line.
 need = PATH=$$(tools/test/programs.sh $1)
-need-external = $(call need,kerberos systemd-analyze curl jq)
+need-external = $(call need,kerberos systemd-analyze curl jq kcat java)
 need-clients  = $(call need,kerberos kcat java) && tools/test/clients/install.sh
 
 # Privileges are checked while make reads this file, so that nothing is built or fetched in vain.
@@ -143,7 +143,7 @@ $(GO_TEST) -timeout 20m $(packages-at-once) -run '_Long$$' \
 	$$(grep -rlE --include='*_test.go' '^func Test\w+_Long\(' $(SOURCES:%=./%) | xargs dirname | sort -ur) $(ARGS)
 $(NO_URING) go test -count=1 ./segment/uring ./segment/vfs
 endef
-##   external: the Go tests that need a Kerberos KDC, systemd-analyze, curl or jq
+##   external: the Go tests that need a Kerberos KDC, systemd-analyze, curl, jq, kcat or Kafka
 test.external = $(need-external) && tests=$$(tools/test/external.sh) && $(GO_TEST) $(ALL_TAGS) $$tests $(ARGS)
 ##   crash: kill -9 the broker under load 100 times; check for lost, duplicate or reordered records
 test.crash = $(RUN_SUITE) crash $(BIN:%=--bin %) $(ARGS)
