@@ -13,7 +13,7 @@ export CGO_ENABLED ?= 0
 TEST_FLAGS := GOFLAGS="$$GOFLAGS -tags=uring,invariants '-toolexec=env GOGC=off GOMEMLIMIT=1GiB GOMAXPROCS=1' \
 	-gcflags=millrace/...=-dwarf=false $(foreach p,tools broker,'-gcflags=millrace/$p/...=-dwarf=false -l') \
 	$(foreach p,broker/data broker/queue/header broker/queue/visible,-gcflags=millrace/$p=-dwarf=false)"
-# Tests that need other programs have the tag external. lint runs go vet with all tags, so the tests need not.
+# Tests that need other programs have the tag external, or kafka if CI leaves them out. lint runs go vet, so the tests need not.
 ALL_TAGS   := -tags=uring,invariants,external
 GO_TEST    := $(TEST_FLAGS) go test -count=1 -vet=off
 RUN_SUITE  := $(TEST_FLAGS) go run ./tools/test
@@ -50,7 +50,7 @@ suite = $(if $(SUITE),$(or $($@.$(SUITE)),$(error make $@ has no suite $(SUITE);
 
 # need puts the programs $1 in the PATH of the commands that follow it on the line.
 need = PATH=$$(tools/test/programs.sh $1)
-need-external = $(call need,kerberos systemd-analyze curl jq kcat java)
+need-external = $(call need,kerberos systemd-analyze curl jq)
 need-clients  = $(call need,kerberos kcat java) && tools/test/clients/install.sh
 
 # Privileges are checked while make reads this file, so that nothing is built or fetched in vain.
@@ -143,7 +143,7 @@ $(GO_TEST) -timeout 20m $(packages-at-once) -run '_Long$$' \
 	$$(grep -rlE --include='*_test.go' '^func Test\w+_Long\(' $(SOURCES:%=./%) | xargs dirname | sort -ur) $(ARGS)
 $(NO_URING) go test -count=1 ./segment/uring ./segment/vfs
 endef
-##   external: the Go tests that need a Kerberos KDC, systemd-analyze, curl, jq, kcat or Kafka
+##   external: the Go tests that need a Kerberos KDC, systemd-analyze, curl or jq
 test.external = $(need-external) && tests=$$(tools/test/external.sh) && $(GO_TEST) $(ALL_TAGS) $$tests $(ARGS)
 ##   crash: kill -9 the broker under load 100 times; check for lost, duplicate or reordered records
 test.crash = $(RUN_SUITE) crash $(BIN:%=--bin %) $(ARGS)
@@ -185,7 +185,10 @@ test.schemas = $(RUN_SUITE) schemas $(ARGS)
 ##   ecosystem: run Kafka Streams, Connect, Flink and other applications against three nodes (one: ARGS="--only flink")
 test.ecosystem = $(call need,java) && $(RUN_SUITE) ecosystem $(ARGS)
 ##   mirror: copy three Kafka nodes through kills, and move applications by the guide (one scenario: ARGS="--only copy")
-test.mirror = $(need-clients) && $(RUN_SUITE) mirror $(ARGS)
+define test.mirror
+$(if $(ARGS),,$(need-clients) && $(GO_TEST) $(ALL_TAGS),kafka ./tools/millrace -run 'TestTheGuide(Moves|Recovers)')
+$(need-clients) && $(RUN_SUITE) mirror $(ARGS)
+endef
 ##   authorization: compare the authorization of every API with Apache Kafka's recorded answers (ARGS=-record renews them)
 test.authorization = $(GO_TEST) ./tools/test/authorization -run TestEveryAPIIsAuthorizedAsInKafka $(ARGS)
 ##   console: use the web console in headless Chromium against three nodes
@@ -243,12 +246,12 @@ bench.scale = go run ./tools/test scale $(ARGS)
 lint:
 	@unformatted=$$(gofmt -l $(SOURCES)); test -z "$$unformatted" || { echo "$$unformatted"; echo "run make fmt"; exit 1; }
 	$(GO_TEST) ./tools/test/deps
-	$(TEST_FLAGS) go vet $(ALL_TAGS) ./...
+	$(TEST_FLAGS) go vet $(ALL_TAGS),kafka ./...
 	$(TEST_FLAGS) go vet -tags=invariants ./segment/uring ./tools/millrace
 	$(NO_URING) go vet ./segment/invariant ./broker/cluster/clock
 	$(NO_URING) go vet -C bench/mqload ./...
 	go list -C tools/test/browser -deps . >/dev/null
-	$(TEST_FLAGS) $(STATICCHECK) $(ALL_TAGS) ./...
+	$(TEST_FLAGS) $(STATICCHECK) $(ALL_TAGS),kafka ./...
 	$(NO_URING) $(STATICCHECK) ./segment/invariant ./broker/cluster/clock
 	@if command -v golangci-lint >/dev/null; then golangci-lint run --build-tags uring,external ./...; fi
 
