@@ -1,7 +1,9 @@
 package controller
 
 import (
+	"cmp"
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -12,7 +14,8 @@ import (
 )
 
 // AlterPartitionAssignments handles Kafka's AlterPartitionReassignments request (key 45, versions 0-1). It answers when
-// the reassignments have started.
+// the reassignments have started. As in Kafka, each entry is checked against the state before the request, and the last
+// entry that changes a partition counts.
 func (c *Controller) AlterPartitionAssignments(client server.Client, req *kmsg.AlterPartitionAssignmentsRequest) *kmsg.AlterPartitionAssignmentsResponse {
 	resp := req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
 	mayResize := req.Version == 0 || req.AllowReplicationFactorChange
@@ -21,32 +24,32 @@ func (c *Controller) AlterPartitionAssignments(client server.Client, req *kmsg.A
 		resp.ErrorCode, resp.ErrorMessage = r.result()
 		return resp
 	}
-	results := map[meta.TopicPartition]*apiError{}
 	err := c.decideFor(client, "reassign partitions", func(d *draft) error {
-		for _, t := range req.Topics {
-			for _, p := range t.Partitions {
-				id := meta.TopicPartition{Topic: t.Topic, Partition: p.Partition}
-				if _, done := results[id]; !done {
-					results[id] = d.alterAssignment(id, p.Replicas, mayResize)
+		resp.Topics = make([]kmsg.AlterPartitionAssignmentsResponseTopic, len(req.Topics))
+		changed := map[meta.TopicPartition]bool{}
+		for i, t := range slices.Backward(req.Topics) {
+			results := make([]kmsg.AlterPartitionAssignmentsResponseTopicPartition, len(t.Partitions))
+			resp.Topics[i].Topic, resp.Topics[i].Partitions = t.Topic, results
+			for j, p := range slices.Backward(t.Partitions) {
+				id, before := meta.TopicPartition{Topic: t.Topic, Partition: p.Partition}, len(d.changes)
+				r := checkReassignment(d.im, id, p.Replicas, mayResize)
+				if r == nil && !changed[id] {
+					r = d.reassign(d.im.Topic(t.Topic), p.Partition, p.Replicas)
+					changed[id] = len(d.changes) > before
 				}
+				results[j].Partition = p.Partition
+				results[j].ErrorCode, results[j].ErrorMessage = r.result()
 			}
 		}
+		// A partition that one entry leaves as it is and another moves keeps its throttles.
+		d.alreadyAssigned = slices.DeleteFunc(d.alreadyAssigned, func(id election.PartitionID) bool {
+			return changed[meta.TopicPartition{Topic: d.im.TopicByID(id.Topic).Name, Partition: id.Index}]
+		})
 		return nil
 	})
 	if err != nil {
+		resp.Topics = nil
 		resp.ErrorCode, resp.ErrorMessage = commitError(err).result()
-		return resp
-	}
-	for _, t := range req.Topics {
-		rt := kmsg.NewAlterPartitionAssignmentsResponseTopic()
-		rt.Topic = t.Topic
-		for _, p := range t.Partitions {
-			rp := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
-			rp.Partition = p.Partition
-			rp.ErrorCode, rp.ErrorMessage = results[meta.TopicPartition{Topic: t.Topic, Partition: p.Partition}].result()
-			rt.Partitions = append(rt.Partitions, rp)
-		}
-		resp.Topics = append(resp.Topics, rt)
 	}
 	return resp
 }
@@ -60,8 +63,8 @@ func reassignmentItems(req *kmsg.AlterPartitionAssignmentsRequest) (items int) {
 	return items
 }
 
-func (d *draft) alterAssignment(p meta.TopicPartition, target []int32, mayResize bool) *apiError {
-	t := d.im.Topic(p.Topic)
+func checkReassignment(im *meta.Image, p meta.TopicPartition, target []int32, mayResize bool) *apiError {
+	t := im.Topic(p.Topic)
 	switch {
 	case t == nil:
 		return errorf(kerr.UnknownTopicOrPartition, "Unable to find a topic named %s.", p.Topic)
@@ -69,11 +72,16 @@ func (d *draft) alterAssignment(p meta.TopicPartition, target []int32, mayResize
 		return partitionsOfViewError(t)
 	case p.Partition < 0 || int(p.Partition) >= len(t.Partitions):
 		return errorf(kerr.UnknownTopicOrPartition, "Unable to find partition %s:%d.", p.Topic, p.Partition)
+	case target == nil && !t.Partitions[p.Partition].Reassigning():
+		return codeOnlyError(kerr.NoReassignmentInProgress)
+	case target == nil:
+		return nil
 	}
-	if size := len(t.Partitions[p.Partition].Target()); !mayResize && len(target) != size && checkAssignment(d.im, target, 0) == nil {
+	r := checkAssignment(im, target, 0)
+	if size := len(t.Partitions[p.Partition].Target()); r == nil && !mayResize && len(target) != size {
 		return errorf(kerr.InvalidReplicationFactor, "The replication factor is changed from %d to %d", size, len(target))
 	}
-	return d.reassign(t, p.Partition, target)
+	return cmp.Or(r, checkTakesReplicas(im, target, t.Partitions[p.Partition].Replicas))
 }
 
 // reassign starts to move an existing partition to the target replicas, in place of any reassignment in progress. A nil
