@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"millrace/broker/brokertest"
+	"millrace/net/wire"
 	"millrace/segment/batch"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -158,15 +159,15 @@ func TestDescribeProducersExplainsAMissingTopic(t *testing.T) {
 	}
 }
 
-func TestDescribeProducersAnswersEachPartitionOnce(t *testing.T) {
+func TestDescribeProducersBoundsRepeatedPartitions(t *testing.T) {
 	c := brokertest.Start(t, nil).Dial(t)
 	c.CreateTopic("t", 2)
 	req := kmsg.NewPtrDescribeProducersRequest()
 	rt := kmsg.NewDescribeProducersRequestTopic()
-	rt.Topic, rt.Partitions = "t", []int32{0, 1, 0, 0, 1}
+	rt.Topic, rt.Partitions = "t", append(make([]int32, 10_000), 1)
 	req.Topics = append(req.Topics, rt, rt)
 	resp := c.Do(req).(*kmsg.DescribeProducersResponse)
-	if n := len(resp.Topics[0].Partitions) + len(resp.Topics[1].Partitions); n != 2 {
+	if n := len(resp.Topics[0].Partitions) + len(resp.Topics[1].Partitions); n != 2+wire.MaxRepeats {
 		t.Errorf("%d answers for two partitions", n)
 	}
 }

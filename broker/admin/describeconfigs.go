@@ -13,11 +13,8 @@ import (
 	"millrace/broker/dispatch/cost"
 	"millrace/broker/meta"
 	"millrace/net/server"
+	"millrace/net/wire"
 )
-
-// maxRepeats bounds how many duplicate resources of a request are answered. Kafka answers them all, but a duplicate of
-// a few bytes adds tens of KiB to the response.
-const maxRepeats = 100
 
 // fewResources is the most resources of a request that need not wait for the user's other large responses. All configs of
 // a resource are collected, even if the response has only one of them.
@@ -31,7 +28,7 @@ func (a *Admin) DescribeConfigs(c server.Client, req *kmsg.DescribeConfigsReques
 		kind kmsg.ConfigResourceType
 		name string
 	}
-	described, repeats := make(map[resource]bool), 0
+	mayDescribe := wire.LimitRepeats[resource]()
 	var recent recentConfigs
 	ticket := cost.TicketOf(c.Context())
 	if len(req.Resources) > fewResources && !ticket.Reserve() {
@@ -39,9 +36,7 @@ func (a *Admin) DescribeConfigs(c server.Client, req *kmsg.DescribeConfigsReques
 	}
 	for i := range req.Resources {
 		r := &req.Resources[i]
-		if x := (resource{r.ResourceType, r.ResourceName}); !described[x] {
-			described[x] = true
-		} else if repeats++; repeats > maxRepeats {
+		if !mayDescribe(resource{r.ResourceType, r.ResourceName}) {
 			continue
 		}
 		out := kmsg.NewDescribeConfigsResponseResource()

@@ -9,33 +9,29 @@ import (
 
 	"millrace/broker/meta"
 	"millrace/net/server"
+	"millrace/net/wire"
 )
 
 // CreatePartitions handles the CreatePartitions request (key 37, versions 0-3).
 func (c *Controller) CreatePartitions(client server.Client, req *kmsg.CreatePartitionsRequest) *kmsg.CreatePartitionsResponse {
 	resp := req.ResponseKind().(*kmsg.CreatePartitionsResponse)
 	seen := make(map[string]int)
-	var names []string
+	topics := wire.LastOfEach(req.Topics, func(t kmsg.CreatePartitionsRequestTopic) string { return t.Topic })
 	items := 0
 	for _, t := range req.Topics {
 		items += partitionItems(t.Topic, 1)
 		for _, a := range t.Assignment {
 			items += len(a.Replicas)
 		}
-		if seen[t.Topic]++; seen[t.Topic] == 1 {
-			names = append(names, t.Topic)
-		}
+		seen[t.Topic]++
 	}
 	results := make(map[string]*apiError)
 	m := c.mutationQuota(client, req.Version >= 3)
 	build := func(im *meta.Image, cl *claim) []meta.Change {
 		var changes []meta.Change
 		plan := c.planPartitions(im, m, cl)
-		for i := range req.Topics {
-			t := &req.Topics[i]
-			if _, done := results[t.Topic]; done {
-				continue
-			}
+		for i := range topics {
+			t := &topics[i]
 			if seen[t.Topic] > 1 {
 				results[t.Topic] = errorf(kerr.InvalidRequest, "Duplicate topic name.")
 				continue
@@ -63,10 +59,10 @@ func (c *Controller) CreatePartitions(client server.Client, req *kmsg.CreatePart
 		})
 	}
 	resp.ThrottleMillis = m.ThrottleMs(time.Now())
-	for _, name := range names {
+	for _, t := range topics {
 		out := kmsg.NewCreatePartitionsResponseTopic()
-		out.Topic = name
-		out.ErrorCode, out.ErrorMessage = cmp.Or(results[name], failed).result()
+		out.Topic = t.Topic
+		out.ErrorCode, out.ErrorMessage = cmp.Or(results[t.Topic], failed).result()
 		resp.Topics = append(resp.Topics, out)
 	}
 	return resp

@@ -11,6 +11,7 @@ import (
 	"millrace/broker/meta"
 	"millrace/broker/security/quota"
 	"millrace/net/server"
+	"millrace/net/wire"
 )
 
 // topicToDelete is a topic to delete, identified by name or ID, together with its result.
@@ -37,7 +38,7 @@ func (c *Controller) DeleteTopics(client server.Client, req *kmsg.DeleteTopicsRe
 		c.deleteTopics(client, topics, m)
 		resp.ThrottleMillis = m.ThrottleMs(time.Now())
 	}
-	for _, t := range topics {
+	for _, t := range wire.LastOfEach(topics, (*topicToDelete).key) { // a name and an ID may stand for the same topic
 		out := kmsg.NewDeleteTopicsResponseTopic()
 		out.Topic, out.TopicID = t.name, t.id
 		out.ErrorCode, out.ErrorMessage = t.err.result()
@@ -63,42 +64,32 @@ func topicsToDelete(req *kmsg.DeleteTopicsRequest) []*topicToDelete {
 // rejectAmbiguous sets an error on topics that have neither or both of a name and an ID. A topic that occurs more than
 // once is reduced to a single entry, with an error.
 func rejectAmbiguous(topics []*topicToDelete) []*topicToDelete {
-	names, ids := make(map[string]int), make(map[meta.ID]int)
+	mentions := map[topicKey]int{}
 	for _, t := range topics {
-		switch {
+		mentions[t.key()]++
+	}
+	for _, t := range topics {
+		switch repeated := mentions[t.key()] > 1; {
 		case t.name != nil && !t.id.IsZero():
 			t.err = errorf(kerr.InvalidRequest, "You may not specify both topic name and topic id.")
-		case t.name != nil:
-			names[*t.name]++
-		case t.id.IsZero():
+		case t.name == nil && t.id.IsZero():
 			t.err = errorf(kerr.InvalidRequest, "Neither topic name nor id were specified.")
-		default:
-			ids[t.id]++
+		case repeated && t.name != nil:
+			t.err = errorf(kerr.InvalidRequest, "Duplicate topic name.")
+		case repeated:
+			t.err = errorf(kerr.InvalidRequest, "Duplicate topic id.")
 		}
 	}
-	out := topics[:0]
-	for _, t := range topics {
-		if t.err == nil && t.name != nil {
-			switch n := names[*t.name]; {
-			case n == 0:
-				continue
-			case n > 1:
-				t.err = errorf(kerr.InvalidRequest, "Duplicate topic name.")
-				names[*t.name] = 0
-			}
-		} else if t.err == nil {
-			switch n := ids[t.id]; {
-			case n == 0:
-				continue
-			case n > 1:
-				t.err = errorf(kerr.InvalidRequest, "Duplicate topic id.")
-				ids[t.id] = 0
-			}
-		}
-		out = append(out, t)
-	}
-	return out
+	return wire.LastOfEach(topics, (*topicToDelete).key)
 }
+
+type topicKey struct {
+	name    string
+	id      meta.ID
+	refused bool // so that a refusal never replaces the answer to an entry that deleted the topic
+}
+
+func (t *topicToDelete) key() topicKey { return topicKey{*cmp.Or(t.name, new("")), t.id, t.err != nil} }
 
 func (c *Controller) deleteTopics(client server.Client, topics []*topicToDelete, m *quota.Mutations) {
 	build := func(im *meta.Image) []meta.Change {

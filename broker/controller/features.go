@@ -11,6 +11,7 @@ import (
 
 	"millrace/broker/meta"
 	"millrace/net/server"
+	"millrace/net/wire"
 )
 
 // The upgrade types of an UpdateFeatures request.
@@ -46,13 +47,13 @@ func (c *Controller) UpdateFeatures(client server.Client, req *kmsg.UpdateFeatur
 	return resp
 }
 
+// lastUpdates returns the update that counts for each feature.
+func lastUpdates(req *kmsg.UpdateFeaturesRequest) []kmsg.UpdateFeaturesRequestFeatureUpdate {
+	return wire.LastOfEach(req.FeatureUpdates, func(u kmsg.UpdateFeaturesRequestFeatureUpdate) string { return u.Feature })
+}
+
 func featureChanges(im *meta.Image, req *kmsg.UpdateFeaturesRequest, byVoters string) (changes []meta.Change, _ *apiError) {
-	seen := make(map[string]bool)
-	for _, u := range req.FeatureUpdates {
-		if seen[u.Feature] {
-			return nil, errorf(kerr.InvalidRequest, "Feature %.100s must appear at most once.", u.Feature)
-		}
-		seen[u.Feature] = true
+	for _, u := range lastUpdates(req) {
 		if req.Version == 0 {
 			u.UpgradeType = upgrade
 			if u.AllowDowngrade {

@@ -38,7 +38,7 @@ func (d *draft) admitLevel(broker int32, info meta.BrokerInfo) error {
 // checkVoterLevels returns why the voters keep req from raising the feature level, or "". It waits for the network.
 func (c *Controller) checkVoterLevels(req *kmsg.UpdateFeaturesRequest) string {
 	im, ask := c.store.Image(), c.askLevel.Load()
-	for _, u := range req.FeatureUpdates {
+	for _, u := range lastUpdates(req) {
 		if u.Feature != meta.LevelFeature || u.MaxVersionLevel <= im.Level() {
 			continue
 		}

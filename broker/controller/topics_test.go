@@ -66,6 +66,9 @@ func TestDeleteTopicsByID(t *testing.T) {
 	got := b.deleteTopics(6, nil, []kmsg.DeleteTopicsRequestTopic{
 		by(nil, a), by(nil, [16]byte{9}), by(nil, [16]byte{}), by(text("x"), a), by(text("b"), [16]byte{}), by(nil, bb),
 	})
+	if len(got) != 5 {
+		t.Fatalf("%d results, want one for both entries of b", len(got))
+	}
 	for i, want := range []struct {
 		code    int16
 		message string
@@ -74,7 +77,6 @@ func TestDeleteTopicsByID(t *testing.T) {
 		{100, "This server does not host this topic ID."},
 		{42, "Neither topic name nor id were specified."},
 		{42, "You may not specify both topic name and topic id."},
-		{42, "The provided topic name maps to an ID that was already supplied."},
 		{42, "The provided topic name maps to an ID that was already supplied."},
 	} {
 		b.check(fmt.Sprint("topic ", i), got[i].ErrorCode, got[i].ErrorMessage, want.code, want.message)

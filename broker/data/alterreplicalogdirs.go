@@ -3,6 +3,7 @@ package data
 import (
 	"millrace/broker/meta"
 	"millrace/net/server"
+	"millrace/net/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,35 +14,29 @@ import (
 func (s *Service) AlterReplicaLogDirs(_ server.Client, req *kmsg.AlterReplicaLogDirsRequest) *kmsg.AlterReplicaLogDirsResponse {
 	resp := req.ResponseKind().(*kmsg.AlterReplicaLogDirsResponse)
 	wanted := map[meta.TopicPartition]string{}
-	var order []meta.TopicPartition
+	var named []kmsg.AlterReplicaLogDirsRequestDirTopic
 	for _, d := range req.Dirs {
+		named = append(named, d.Topics...)
 		for _, t := range d.Topics {
 			for _, i := range t.Partitions {
-				tp := meta.TopicPartition{Topic: t.Topic, Partition: i}
-				if _, twice := wanted[tp]; !twice {
-					order = append(order, tp)
-				}
-				wanted[tp] = d.Dir // the last mention wins
+				wanted[meta.TopicPartition{Topic: t.Topic, Partition: i}] = d.Dir // the last mention wins
 			}
 		}
 	}
-	at := map[string]int{}
-	for _, tp := range order {
-		i, ok := at[tp.Topic]
-		if !ok {
-			rt := kmsg.NewAlterReplicaLogDirsResponseTopic()
-			rt.Topic = tp.Topic
-			i = len(resp.Topics)
-			at[tp.Topic], resp.Topics = i, append(resp.Topics, rt)
+	named = wire.MergeTopics(named,
+		func(t *kmsg.AlterReplicaLogDirsRequestDirTopic) (string, *[]int32) { return t.Topic, &t.Partitions },
+		func(p int32) int32 { return p })
+	for _, t := range named {
+		rt := kmsg.AlterReplicaLogDirsResponseTopic{Topic: t.Topic}
+		for _, i := range t.Partitions {
+			code := ErrorCode(s.replicas.AlterLogDir(t.Topic, i, wanted[meta.TopicPartition{Topic: t.Topic, Partition: i}]))
+			if code == kerr.NotLeaderForPartition.Code {
+				// The replica may be about to be reassigned to this broker. Tools retry after this code only.
+				code = kerr.ReplicaNotAvailable.Code
+			}
+			rt.Partitions = append(rt.Partitions, kmsg.AlterReplicaLogDirsResponseTopicPartition{Partition: i, ErrorCode: code})
 		}
-		rp := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
-		rp.Partition = tp.Partition
-		rp.ErrorCode = ErrorCode(s.replicas.AlterLogDir(tp.Topic, tp.Partition, wanted[tp]))
-		if rp.ErrorCode == kerr.NotLeaderForPartition.Code {
-			// The replica may be about to be reassigned to this broker. Tools retry after this code only.
-			rp.ErrorCode = kerr.ReplicaNotAvailable.Code
-		}
-		resp.Topics[i].Partitions = append(resp.Topics[i].Partitions, rp)
+		resp.Topics = append(resp.Topics, rt)
 	}
 	return resp
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"millrace/net/server"
+	"millrace/net/wire"
 	"millrace/replication"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -18,9 +19,13 @@ func (s *Service) DeleteRecords(c server.Client, req *kmsg.DeleteRecordsRequest)
 	ctx, cancel := context.WithTimeout(s.serving, time.Duration(req.TimeoutMillis)*time.Millisecond)
 	defer cancel()
 	resp := req.ResponseKind().(*kmsg.DeleteRecordsResponse)
+	type entry = kmsg.DeleteRecordsRequestTopicPartition
+	topics := wire.MergeTopics(req.Topics,
+		func(t *kmsg.DeleteRecordsRequestTopic) (string, *[]entry) { return t.Topic, &t.Partitions },
+		func(p entry) int32 { return p.Partition })
 	// All leaders go first, so that the followers of all partitions work at the same time.
 	advanced := map[*kmsg.DeleteRecordsResponseTopicPartition]*replication.Partition{}
-	for _, t := range req.Topics {
+	for _, t := range topics {
 		rt := kmsg.NewDeleteRecordsResponseTopic()
 		rt.Topic, rt.Partitions = t.Topic, make([]kmsg.DeleteRecordsResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {

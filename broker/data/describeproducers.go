@@ -3,6 +3,7 @@ package data
 import (
 	"millrace/broker/meta"
 	"millrace/net/server"
+	"millrace/net/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -11,18 +12,15 @@ import (
 // DescribeProducers lists the active producers of partitions (KIP-664).
 func (s *Service) DescribeProducers(c server.Client, req *kmsg.DescribeProducersRequest) *kmsg.DescribeProducersResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeProducersResponse)
-	described := make(map[meta.TopicPartition]bool)
+	mayDescribe := wire.LimitRepeats[meta.TopicPartition]()
 	for _, t := range req.Topics {
 		rt := kmsg.NewDescribeProducersResponseTopic()
 		rt.Topic = t.Topic
 		topicErr := s.checkDescribable(t.Topic)
 		for _, i := range t.Partitions {
-			// Each partition is described once: four bytes of the request can yield 100,000 producers.
-			tp := meta.TopicPartition{Topic: t.Topic, Partition: i}
-			if described[tp] {
+			if !mayDescribe(meta.TopicPartition{Topic: t.Topic, Partition: i}) {
 				continue
 			}
-			described[tp] = true
 			rp := kmsg.NewDescribeProducersResponseTopicPartition()
 			rp.Partition = i
 			if topicErr != nil { // as in Kafka, a missing topic gets an error message but a missing partition does not

@@ -9,6 +9,7 @@ import (
 	"millrace/broker/meta"
 	"millrace/net/server"
 	"millrace/net/wait"
+	"millrace/net/wire"
 	"millrace/replication"
 	"millrace/replication/election"
 	"millrace/replication/isr"
@@ -50,9 +51,13 @@ func (s *Service) ListOffsets(c server.Client, req *kmsg.ListOffsetsRequest) *km
 			mentions[meta.TopicPartition{Topic: t.Topic, Partition: p.Partition}]++
 		}
 	}
+	type entry = kmsg.ListOffsetsRequestTopicPartition
+	topics := wire.MergeTopics(req.Topics,
+		func(t *kmsg.ListOffsetsRequestTopic) (string, *[]entry) { return t.Topic, &t.Partitions },
+		func(p entry) int32 { return p.Partition })
 	var pending []func() (awaitsTier bool)
-	resp.Topics = make([]kmsg.ListOffsetsResponseTopic, len(req.Topics))
-	for i, t := range req.Topics {
+	resp.Topics = make([]kmsg.ListOffsetsResponseTopic, len(topics))
+	for i, t := range topics {
 		rt := &resp.Topics[i]
 		rt.Topic, rt.Partitions = t.Topic, make([]kmsg.ListOffsetsResponseTopicPartition, len(t.Partitions))
 		for j, p := range t.Partitions {

@@ -2,6 +2,7 @@ package data
 
 import (
 	"errors"
+	"slices"
 
 	"millrace/net/server"
 	"millrace/net/wire"
@@ -20,6 +21,7 @@ func (op *produceOp) encode() server.Part {
 	buf := bytebufferpool.Get()
 	var w wire.ProduceResponse
 	w.Reset(buf.B, op.r.Header.APIVersion, op.r.Header.CorrelationID)
+	op.req.Topics = slices.DeleteFunc(op.req.Topics, func(t wire.ProduceTopic) bool { return len(t.Partitions) == 0 }) // as in Kafka
 	w.BeginTopics(len(op.req.Topics))
 	var hints leaderHints
 	k := 0

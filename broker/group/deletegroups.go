@@ -5,6 +5,7 @@ import (
 
 	"millrace/broker/coordinator"
 	"millrace/net/server"
+	"millrace/net/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -36,18 +37,9 @@ func (s *Service) DeleteGroups(_ server.Client, req *kmsg.DeleteGroupsRequest, r
 	finish()
 }
 
-// unique returns names in order, without duplicates. It uses a map because a request to delete all groups can have
-// hundreds of thousands of names.
+// unique returns names in order, without duplicates.
 func unique(names []string) []string {
-	out := make([]string, 0, len(names))
-	seen := make(map[string]struct{}, len(names))
-	for _, n := range names {
-		if _, again := seen[n]; !again {
-			seen[n] = struct{}{}
-			out = append(out, n)
-		}
-	}
-	return out
+	return wire.LastOfEach(names, func(name string) string { return name })
 }
 
 // deleteGroup deletes one group. It calls done once, with no lock held.

@@ -2,6 +2,7 @@ package group
 
 import (
 	"millrace/net/server"
+	"millrace/net/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -11,20 +12,13 @@ import (
 // ALTER_CONFIGS 11.
 const allGroupOperations = 1<<3 | 1<<6 | 1<<8 | 1<<10 | 1<<11
 
-// maxRepeats bounds how many duplicate entries of a request are answered. Kafka answers them all, but a duplicate of a
-// few bytes can add the metadata of a whole group to the response.
-const maxRepeats = 100
-
 // limitRepeats returns the groups to describe. As in Kafka, a group that is named twice is described twice.
 func limitRepeats(names []string) (kept []string) {
-	seen, repeats := make(map[string]bool), 0
+	mayDescribe := wire.LimitRepeats[string]()
 	for _, name := range names {
-		if !seen[name] {
-			seen[name] = true
-		} else if repeats++; repeats > maxRepeats {
-			continue
+		if mayDescribe(name) {
+			kept = append(kept, name)
 		}
-		kept = append(kept, name)
 	}
 	return kept
 }

@@ -27,12 +27,11 @@ func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeS
 	var keys []sharestate.Key
 	var slots []*describedSharePartition // for each key
 	mustBeConfirmed := map[*describedSharePartition]bool{}
-	described, ticket := map[string]bool{}, s.ticketOf(c)
+	mayDescribe, ticket := wire.LimitRepeats[string](), s.ticketOf(c)
 	for _, asked := range req.Groups {
-		if asked.Topics == nil && described[asked.GroupID] { // a short request must not cause a huge response
+		if asked.Topics == nil && !mayDescribe(asked.GroupID) {
 			continue
 		}
-		described[asked.GroupID] = described[asked.GroupID] || asked.Topics == nil
 		out := describedShareGroup{GroupID: asked.GroupID}
 		var r *refusal
 		if out.Topics, r = s.shareTopicsToDescribe(asked); r != nil {
@@ -86,7 +85,12 @@ func (s *Service) shareTopicsToDescribe(asked kmsg.DescribeShareGroupOffsetsRequ
 	}
 	im := s.opts.Image()
 	if asked.Topics != nil {
-		for _, t := range asked.Topics {
+		named := wire.MergeTopics(asked.Topics,
+			func(t *kmsg.DescribeShareGroupOffsetsRequestGroupTopic) (string, *[]int32) {
+				return t.Topic, &t.Partitions
+			},
+			func(p int32) int32 { return p })
+		for _, t := range named {
 			out := describedShareTopic{Topic: t.Topic, Partitions: withoutPositions(t.Partitions)}
 			if topic := im.Topic(t.Topic); topic != nil {
 				out.TopicID = topic.ID

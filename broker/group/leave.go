@@ -1,6 +1,8 @@
 package group
 
 import (
+	"cmp"
+
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -55,6 +57,8 @@ func (s *Service) LeaveGroup(c server.Client, req *kmsg.LeaveGroupRequest, reply
 // leaveAll removes members and reports whether it removed any. g may be nil.
 func leaveAll(g classicServer, members []kmsg.LeaveGroupRequestMember) (results []kmsg.LeaveGroupResponseMember, left bool) {
 	results = make([]kmsg.LeaveGroupResponseMember, 0, len(members))
+	_, classic := g.(*classicGroup)
+	removed := map[[2]string]bool{}
 	for _, m := range members {
 		r := kmsg.NewLeaveGroupResponseMember()
 		r.MemberID, r.InstanceID = m.MemberID, m.InstanceID
@@ -62,13 +66,15 @@ func leaveAll(g classicServer, members []kmsg.LeaveGroupRequestMember) (results 
 		if g != nil {
 			err = g.leaveClassic(m.MemberID, m.InstanceID)
 		}
-		if err != nil {
+		ids := [2]string{m.MemberID, *cmp.Or(m.InstanceID, new(""))}
+		if err == nil {
+			removed[ids] = true
+		} else if classic || !removed[ids] { // as in Kafka, a consumer group confirms each repetition
 			r.ErrorCode = err.Code
 		}
-		left = left || err == nil
 		results = append(results, r)
 	}
-	return results, left
+	return results, len(removed) > 0
 }
 
 func (g *classicGroup) membersLeft() {

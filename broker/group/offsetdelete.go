@@ -86,7 +86,9 @@ func (g *group) fillOffsetDelete(resp *kmsg.OffsetDeleteResponse, req *kmsg.Offs
 			}
 			rt.Partitions = append(rt.Partitions, rp)
 		}
-		resp.Topics = append(resp.Topics, rt)
+		if len(rt.Partitions) > 0 {
+			resp.Topics = append(resp.Topics, rt)
+		}
 	}
 	return gone
 }

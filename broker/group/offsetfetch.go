@@ -91,15 +91,11 @@ func (s *Service) fetchOffsets(req *kmsg.OffsetFetchRequest, refused []*kerr.Err
 		return ticket.Add(out)
 	}
 	if req.Version >= 8 {
-		named := make(map[string]bool, len(req.Groups))
+		mayDescribe := wire.LimitRepeats[string]()
 		for i, g := range req.Groups {
-			if named[g.Group] { // each duplicate of a few bytes would add all the group's offsets
-				again := kmsg.NewOffsetFetchResponseGroup()
-				again.Group, again.ErrorCode = g.Group, kerr.InvalidRequest.Code
-				resp.Groups = append(resp.Groups, again)
-				continue
+			if !mayDescribe(g.Group) {
+				refused[i] = kerr.InvalidRequest
 			}
-			named[g.Group] = true
 			out := s.fetchGroup(req, g, refused[i])
 			if !add(&out) {
 				break
@@ -183,7 +179,7 @@ func (s *Service) fetchGroup(whole *kmsg.OffsetFetchRequest, req kmsg.OffsetFetc
 	if req.Topics == nil {
 		out.Topics = g.allOffsets(byID, unstable)
 	}
-	left, withLogEpochs := g.offsetCount()+maxRepeats, wire.TaggedField(&req.UnknownTags, logEpochTag) != nil
+	left, withLogEpochs := g.offsetCount()+wire.MaxRepeats, wire.TaggedField(&req.UnknownTags, logEpochTag) != nil
 	for _, t := range req.Topics {
 		name, id, missing := t.Topic, [16]byte{}, (*kerr.Error)(nil)
 		if byID {

@@ -10,6 +10,7 @@ import (
 	"millrace/broker/group/streams"
 	"millrace/broker/meta"
 	"millrace/net/server"
+	"millrace/net/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -82,6 +83,8 @@ func (h *streamsHeartbeat) validateStreams() *refusal {
 		return refuse(kerr.InvalidRequest, "A member must send its topology when it joins, and only then.")
 	case instanceBytes(req) > maxInstanceBytes:
 		return refuse(kerr.InvalidRequest, "ProcessId, UserEndpoint and ClientTags exceed %d bytes.", maxInstanceBytes)
+	case repeatsTask(req.TaskOffsets) || repeatsTask(req.TaskEndOffsets):
+		return refuse(kerr.InvalidRequest, "A list of offsets has a task more than once.")
 	case !joins:
 		return nil
 	case h.rebalanceMs < 0:
@@ -104,6 +107,11 @@ func (h *streamsHeartbeat) validateStreams() *refusal {
 		return refuse(kerr.StreamsInvalidTopology, "The topology is invalid: %v.", err)
 	}
 	return nil
+}
+
+func repeatsTask(offsets []kmsg.TaskOffset) bool {
+	task := func(o kmsg.TaskOffset) topicPartition { return topicPartition{o.SubtopologyID, o.Partition} }
+	return len(wire.LastOfEach(offsets, task)) < len(offsets)
 }
 
 func instanceBytes(req *kmsg.StreamsGroupHeartbeatRequest) (n int) {

@@ -7,6 +7,7 @@ import (
 
 	"millrace/broker/extension/sessionless"
 	"millrace/net/server"
+	"millrace/net/wire"
 	"millrace/replication/election"
 )
 
@@ -24,14 +25,23 @@ func (s *Service) ShareAcknowledge(c server.Client, req *kmsg.ShareAcknowledgeRe
 		return
 	}
 	resp.AcquisitionLockTimeoutMillis = cmp.Or(int32(x.lockDuration.Milliseconds()), s.lockDurationMs(x.group))
+	type entry = kmsg.ShareAcknowledgeRequestTopicPartition
+	topics := wire.MergeTopics(req.Topics,
+		func(t *kmsg.ShareAcknowledgeRequestTopic) ([16]byte, *[]entry) { return t.TopicID, &t.Partitions },
+		func(p entry) int32 { return p.Partition })
 	var results []ackResult
-	for _, t := range req.Topics {
+	batches := 0
+	for _, t := range topics {
 		out := kmsg.ShareAcknowledgeResponseTopic{TopicID: t.TopicID}
 		for _, p := range t.Partitions {
+			batches += len(p.AcknowledgementBatches)
 			results = append(results, s.acknowledge(c, x, election.PartitionID{Topic: t.TopicID, Index: p.Partition}, p.AcknowledgementBatches, req.IsRenewAck))
 			out.Partitions = append(out.Partitions, kmsg.ShareAcknowledgeResponseTopicPartition{Partition: p.Partition})
 		}
 		resp.Topics = append(resp.Topics, out)
+	}
+	if batches == 0 { // as in Kafka
+		resp.Topics = nil
 	}
 	if req.ShareSessionEpoch == finalEpoch {
 		s.endSession(x)
@@ -44,7 +54,7 @@ func (s *Service) ShareAcknowledge(c server.Client, req *kmsg.ShareAcknowledgeRe
 
 // beginAcknowledge checks a request, and returns its session.
 func (s *Service) beginAcknowledge(c server.Client, req *kmsg.ShareAcknowledgeRequest) (*session, failure) {
-	if f := s.checkAcknowledge(req); f.code != 0 {
+	if f := s.checkRequest(req.GroupID, req.MemberID); f.code != 0 {
 		return nil, f
 	}
 	if req.ShareSessionEpoch == sessionless.Epoch {
@@ -55,18 +65,6 @@ func (s *Service) beginAcknowledge(c server.Client, req *kmsg.ShareAcknowledgeRe
 		return nil, failureOf(err)
 	}
 	return x, failure{}
-}
-
-func (s *Service) checkAcknowledge(req *kmsg.ShareAcknowledgeRequest) failure {
-	acked := ackedPartitions{}
-	for _, t := range req.Topics {
-		for _, p := range t.Partitions {
-			if f := acked.add(election.PartitionID{Topic: t.TopicID, Index: p.Partition}, len(p.AcknowledgementBatches)); f.code != 0 {
-				return f
-			}
-		}
-	}
-	return s.checkRequest(req.GroupID, req.MemberID)
 }
 
 // completeAcknowledge waits for the results, which are in the order of the partitions of resp, and enters them.

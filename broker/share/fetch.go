@@ -1,6 +1,7 @@
 package share
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -10,6 +11,7 @@ import (
 	"millrace/broker/extension/sessionless"
 	"millrace/broker/share/window"
 	"millrace/net/server"
+	"millrace/net/wire"
 	"millrace/replication/election"
 )
 
@@ -58,7 +60,7 @@ type fetchEntry struct {
 	id        election.PartitionID
 	watch     *watch     // nil until the fetch has resolved the partition
 	added     bool       // by this request
-	acked     bool       // the request has acknowledgements for the partition
+	acked     bool       // a request with acknowledgements names the partition
 	ready     bool       // a fetch without a session has seen that there may be records
 	partition *partition // nil unless the fetch can acquire records from it
 	ack       ackResult
@@ -162,18 +164,15 @@ func (s *Service) checkFetch(req *kmsg.ShareFetchRequest) failure {
 	if req.IsRenewAck && (req.MaxBytes != 0 || req.MinBytes != 0 || req.MaxRecords != 0 || req.MaxWaitMillis != 0) {
 		return newFailure(kerr.InvalidRequest, "a request that renews locks must have 0 for MaxBytes, MinBytes, MaxRecords and MaxWaitMs")
 	}
-	acked := ackedPartitions{}
-	for _, t := range req.Topics {
-		for _, p := range t.Partitions {
-			if f := acked.add(election.PartitionID{Topic: t.TopicID, Index: p.Partition}, len(p.AcknowledgementBatches)); f.code != 0 {
-				return f
-			}
-			if req.ShareSessionEpoch == initialEpoch && len(p.AcknowledgementBatches) > 0 {
-				return newFailure(kerr.InvalidRequest, "a request that opens a session cannot acknowledge records")
-			}
-		}
+	if req.ShareSessionEpoch == initialEpoch && hasAcks(req.Topics) {
+		return newFailure(kerr.InvalidRequest, "a request that opens a session cannot acknowledge records")
 	}
 	return failure{}
+}
+
+func hasAcks(topics []kmsg.ShareFetchRequestTopic) bool {
+	acknowledges := func(p kmsg.ShareFetchRequestTopicPartition) bool { return len(p.AcknowledgementBatches) > 0 }
+	return slices.ContainsFunc(topics, func(t kmsg.ShareFetchRequestTopic) bool { return slices.ContainsFunc(t.Partitions, acknowledges) })
 }
 
 // entry returns the entry of a partition, which it adds if necessary.
@@ -186,17 +185,25 @@ func (f *fetch) entry(id election.PartitionID) *fetchEntry {
 
 // acknowledge applies the acknowledgements of req.
 func (f *fetch) acknowledge(req *kmsg.ShareFetchRequest) {
-	for _, t := range req.Topics {
+	type entry = kmsg.ShareFetchRequestTopicPartition
+	topics := wire.MergeTopics(req.Topics,
+		func(t *kmsg.ShareFetchRequestTopic) ([16]byte, *[]entry) { return t.TopicID, &t.Partitions },
+		func(p entry) int32 { return p.Partition })
+	if !hasAcks(topics) {
+		return
+	}
+	for _, t := range topics {
 		for _, p := range t.Partitions {
+			e := f.entry(election.PartitionID{Topic: t.TopicID, Index: p.Partition})
+			e.acked = true
 			if len(p.AcknowledgementBatches) == 0 {
 				continue
 			}
-			e := f.entry(election.PartitionID{Topic: t.TopicID, Index: p.Partition})
 			batches := make([]ackBatch, len(p.AcknowledgementBatches))
 			for j, b := range p.AcknowledgementBatches {
 				batches[j] = ackBatch(b)
 			}
-			e.acked, e.ack = true, f.s.acknowledge(f.client, f.session, e.id, batches, req.IsRenewAck)
+			e.ack = f.s.acknowledge(f.client, f.session, e.id, batches, req.IsRenewAck)
 		}
 	}
 }

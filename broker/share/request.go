@@ -77,21 +77,6 @@ func (s *Service) lockDurationMs(groupID string) int32 {
 // ackBatch is an acknowledgement batch of either request.
 type ackBatch = kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch
 
-// ackedPartitions finds a partition that a request acknowledges twice. Each time can cost a pass over its window.
-type ackedPartitions map[election.PartitionID]bool
-
-// add notes that the request has n acknowledgement batches for a partition.
-func (a ackedPartitions) add(id election.PartitionID, n int) failure {
-	if n == 0 {
-		return failure{}
-	}
-	if a[id] {
-		return newFailure(kerr.InvalidRequest, "the request has acknowledgements for one partition in two places")
-	}
-	a[id] = true
-	return failure{}
-}
-
 // parseAcks returns the acknowledgements of one partition as ranges of one type, or false if they are malformed.
 func parseAcks(batches []ackBatch, highest window.AckType) (acks []window.Ack, ok bool) {
 	previous := int64(-1)
@@ -128,7 +113,7 @@ type ackResult struct {
 
 // acknowledge applies the acknowledgements for one partition. They must not be confirmed before await has returned.
 func (s *Service) acknowledge(c server.Client, x *session, id election.PartitionID, batches []ackBatch, mayRenew bool) (result ackResult) {
-	if err := s.authorize(c, id); err != nil {
+	if err := s.authorize(c, id); err != nil || len(batches) == 0 {
 		return ackResult{failure: s.failure(err)}
 	}
 	acks, ok := parseAcks(batches, x.highestAck(mayRenew))

@@ -3,6 +3,7 @@ package txn
 import (
 	"millrace/broker/dispatch/cost"
 	"millrace/net/server"
+	"millrace/net/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -11,7 +12,7 @@ import (
 // DescribeTransactions handles the DescribeTransactions request (key 65, version 0).
 func (s *Service) DescribeTransactions(c server.Client, req *kmsg.DescribeTransactionsRequest) *kmsg.DescribeTransactionsResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeTransactionsResponse)
-	described, ticket := map[string]bool{}, cost.TicketOf(c.Context())
+	mayDescribe, ticket := wire.LimitRepeats[string](), cost.TicketOf(c.Context())
 	for _, id := range req.TransactionalIDs {
 		out := kmsg.NewDescribeTransactionsResponseTransactionState()
 		out.TransactionalID = id
@@ -20,10 +21,9 @@ func (s *Service) DescribeTransactions(c server.Client, req *kmsg.DescribeTransa
 			out.ErrorCode = err.Code
 		case m.state == dead:
 			out.ErrorCode = kerr.TransactionalIDNotFound.Code
-		case described[id] && len(m.partitions) > maxRepeatedPartitions:
+		case !mayDescribe(id):
 			continue
 		default:
-			described[id] = true
 			out.State, out.TimeoutMillis, out.StartTimestamp = m.state.String(), m.timeoutMs, m.startMs
 			out.ProducerID, out.ProducerEpoch = m.producerID, m.epoch
 			for topic, partitions := range m.partitions.byTopic() {
@@ -37,7 +37,3 @@ func (s *Service) DescribeTransactions(c server.Client, req *kmsg.DescribeTransa
 	}
 	return resp
 }
-
-// maxRepeatedPartitions is the size of the largest transaction that is described again if a request repeats its ID.
-// Kafka repeats any, so a small request can ask for a response of any size.
-const maxRepeatedPartitions = 4

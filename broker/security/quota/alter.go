@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
+	"millrace/net/wire"
 )
 
 // maxNameBytes is the longest name that version 0 of DescribeClientQuotas can return.
@@ -28,6 +29,7 @@ func Alter(set *meta.QuotaSet, entries []kmsg.AlterClientQuotasRequestEntry) []A
 	index := make(map[meta.QuotaEntity]int)
 	for _, entry := range entries {
 		var a Alteration
+		entry.Entity = wire.LastOfEach(entry.Entity, func(p kmsg.AlterClientQuotasRequestEntryEntity) string { return p.Type })
 		for _, part := range entry.Entity {
 			a.Entity = append(a.Entity, kmsg.AlterClientQuotasResponseEntryEntity(part))
 		}
@@ -54,8 +56,6 @@ func parseEntity(parts []kmsg.AlterClientQuotasRequestEntryEntity) (e meta.Quota
 		switch {
 		case part == nil:
 			return e, unknownType(p.Type)
-		case part.Kind != meta.QuotaAbsent:
-			return e, fmt.Errorf("the entity has the type %s more than once", p.Type)
 		case p.Name != nil && (*p.Name == "" || len(*p.Name) > maxNameBytes):
 			return e, fmt.Errorf("the name of a %s entity must have 1 to %d bytes", p.Type, maxNameBytes)
 		}
