@@ -11,6 +11,8 @@
 // Every remaining difference must be listed, with a reason, in the differences file. An unlisted difference fails the
 // run, and so does a listed one that no longer occurs.
 //
+// The tests of this package vary every list of every API, and compare with a recording of Kafka. See testdata/node.yaml.
+//
 // Probes run on a few goroutines. A probe that reads or changes broker-wide state is marked Alone and runs by itself. A
 // Run must be used from one goroutine.
 package oracle
