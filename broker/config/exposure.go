@@ -118,11 +118,26 @@ var isStraySecurityKey = regexp.MustCompile(`^(` + strings.Join([]string{
 // checkSecurityNames refuses an unknown security config, because a typo could leave a node open.
 func checkSecurityNames(props map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(props)) {
-		if isSecurityKey(name) && BrokerOption(name) == nil && !isStraySecurityKey(name) {
+		if BrokerOption(name) == nil && topicByName[name] == nil && !isStraySecurityKey(name) && seemsToProtect(name) {
 			return Refusal("unknown security config " + name + "; correct or remove it" + didYouMean(name, brokerRows))
 		}
 	}
 	return nil
+}
+
+// isOwnSecurityKey matches the families of the security configs that only Millrace has, and other words for them.
+var isOwnSecurityKey = regexp.MustCompile(`^(https?\.(ssl|tls|oidc|trusted|allowed)|remote\.storage\.(key|encrypt))`).MatchString
+
+// seemsToProtect reports whether an unknown name was probably meant as that of a config that protects something.
+func seemsToProtect(name string) bool {
+	if isSecurityKey(name) || isOwnSecurityKey(name) {
+		return true
+	}
+	if parts := strings.SplitN(name, ".", 4); len(parts) == 4 && editDistance(parts[0]+"."+parts[1]+".", listenerPrefix) <= maxTypos {
+		name = parts[3]
+	}
+	o := brokerByName[nearestName(name, brokerRows)]
+	return o != nil && (o.Protects || isSecurityKey(o.Name) && !o.Unused)
 }
 
 // CheckSecurityName returns the error that Load would return for the name of an unknown security config.

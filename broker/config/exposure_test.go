@@ -63,12 +63,16 @@ func TestNoSecurityConfigIsIgnored(t *testing.T) {
 }
 
 func TestAMistypedSecurityConfigStopsTheStart(t *testing.T) {
-	for _, key := range []string{"ssl.client.auht", "authorizer.class", "listener.name.a.ssl.clientauth", "listener.name.a.plain.sasl.jaas"} {
+	for _, key := range strings.Fields(`ssl.client.auht authorizer.class listener.name.a.ssl.clientauth listener.name.a.plain.sasl.jaas
+		remote.storage.keyfile remote.storage.key remote.storage.encryption.key.file remote.store.key.file backup.interval
+		http.ssl.enabled http.tls.enable http.oidc.issuer http.trusted.proxy http.api.enabled listener
+		authoriser.class.name superusers SSL_CLIENT_AUTH listner.name.a.ssl.client.auth listener.name.a.sll.client.auth`) {
 		if _, _, err := Load(map[string]string{key: "x"}); err == nil || !strings.Contains(err.Error(), key) {
 			t.Errorf("%s: %v", key, err)
 		}
 	}
 	mustLoad(t, map[string]string{"security.protocol": "SSL", "sasl.mechanism": "PLAIN"})
+	mustLoad(t, map[string]string{"remote.storage.enable": "true", "http.port": "1", "producer.ssl.keystore.type": "JKS", "num.partition": "1"})
 }
 
 // A client must not make a node open a file or a URL, or run code (CVE-2025-27817, CVE-2025-27818, CVE-2025-27819,

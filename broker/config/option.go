@@ -58,6 +58,9 @@ type Option struct {
 	Synonyms []Synonym
 	// Unused marks a Kafka config that is accepted, validated and described but has no effect.
 	Unused bool
+	// Protects marks a config without which data may be exposed or lost, although isSecurityKey does not match its name. An
+	// unknown name near it stops the start.
+	Protects bool
 	// StartupOnly marks a config that Kafka lets clients alter at run time but that Millrace reads only at startup.
 	StartupOnly bool
 	// Prefixable marks a config that a listener may override with the prefix listener.name.NAME.; see ListenerConfigs.

@@ -32,7 +32,7 @@ var saslTable = slices.Concat(staticListenerRows([]Option{
 		Doc: "The mechanism with which this node logs in at the inter-broker listener: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or GSSAPI."},
 	{Name: "sasl.mechanism.controller.protocol", Type: String, Default: "GSSAPI",
 		Doc: "The mechanism with which this node logs in at the controller listener: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or GSSAPI."},
-	{Name: "connections.max.reauth.ms", Type: Long, Default: "0",
+	{Name: "connections.max.reauth.ms", Type: Long, Default: "0", Protects: true,
 		Doc: "The time after which a client must log in again on its connection. With 0, only the expiry of a token ends a session."},
 	{Name: "sasl.server.callback.handler.class", Type: Class, Null: true, Bounds: serverCallbackHandler,
 		Doc: "Empty, or one of Kafka's own classes. OAuthBearerUnsecuredValidatorCallbackHandler accepts unsigned tokens, for development."},
