@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"time"
 
 	"millrace/broker/cluster/clock"
 	"millrace/replication/quorum"
@@ -33,7 +34,8 @@ func (s *service) compareClock(broker int32, text json.RawMessage) json.RawMessa
 		return nil
 	}
 	im := s.store.Image()
-	e := clock.Electorate{Self: im.NodeID, Size: len(im.Brokers), Single: s.store.Alone(), Session: im.Config.Cluster.SessionTimeout}
+	e := clock.Electorate{Self: im.NodeID, Size: len(im.Brokers), Session: im.Config.Cluster.SessionTimeout}
+	e.Single = s.store.Alone() || im.IsSingleNode()
 	if !im.HasBroker(im.NodeID) {
 		e.Size++
 	}
@@ -50,6 +52,9 @@ func (s *service) compareClock(broker int32, text json.RawMessage) json.RawMessa
 func (l *Lifecycle) AwaitClock(ctx context.Context) error {
 	ctx, cancel := l.client.whileStarting(ctx)
 	defer cancel(nil)
+	defer time.AfterFunc(time.Second, func() {
+		l.client.log.Info("waiting for the other brokers to report their clocks, for up to broker.session.timeout.ms")
+	}).Stop()
 	select {
 	case <-l.client.opts.Clock.Decided():
 		return nil
