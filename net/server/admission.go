@@ -36,7 +36,7 @@ var errOverLimit = errors.New("connection is over a limit")
 
 // Estimates of an idle connection's memory, including the kernel's. crypto/tls keeps an input buffer of up to two records.
 const (
-	plainConnBytes = 8 << 10
+	PlainConnBytes = 8 << 10
 	tlsConnBytes   = 48 << 10
 	// usualHandshakeBytes is the input of a handshake whose remains tlsConnBytes covers.
 	usualHandshakeBytes = 8 << 10
@@ -268,7 +268,7 @@ func (m *limits) release(c *Conn) {
 func (c *Conn) idleBytes() int64 {
 	switch {
 	case c.listener.tls == nil:
-		return plainConnBytes
+		return PlainConnBytes
 	case c.tls == nil || c.tls.handshakeBytes <= usualHandshakeBytes:
 		return tlsConnBytes
 	}

@@ -142,7 +142,7 @@ func TestConnectionsStayWithinTheirMemory(t *testing.T) {
 	t.Parallel()
 	forBothTransports(t, "Idle", func(t *testing.T) {
 		const memory = 10 * tlsConnBytes
-		s, each := startServer(t, Options{Handler: echo, MaxConnMemory: memory}), plainConnBytes
+		s, each := startServer(t, Options{Handler: echo, MaxConnMemory: memory}), PlainConnBytes
 		if overTLS(t) {
 			each = tlsConnBytes
 		}

@@ -91,7 +91,7 @@ func (l *loop) overdue(c *Conn) error {
 			l.n.slowSenders.Add(1)
 			return errBlocksOthers
 		}
-		if l.now.Sub(c.in.began) > o.FrameTimeout+duration(c.in.fill, o.MinByteRate) {
+		if l.now.Sub(c.in.began) > o.FrameTimeout+duration(c.in.fill+c.in.shortener.Dropped(), o.MinByteRate) {
 			l.n.slowSenders.Add(1)
 			return errSlowSender
 		}

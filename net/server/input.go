@@ -23,6 +23,8 @@ type input struct {
 	began   time.Time // when the first byte of the prefix arrived
 	rest    *buffer   // input held until the connection is resumed
 	restN   int
+	// shortener is nil unless the frame exceeds Options.MaxFrameBytes. need and fill exclude what it has dropped.
+	shortener *wire.ProduceShortener
 }
 
 const (
@@ -136,7 +138,7 @@ func (l *loop) refuse(c *Conn, err error) error {
 func (l *loop) frameLength(c *Conn, data []byte) error {
 	in := &c.in
 	n := int(int32(binary.BigEndian.Uint32(in.prefix[:])))
-	limit, config := l.s.o.MaxFrameBytes, "socket.request.max.bytes"
+	limit, config := max(l.s.o.MaxFrameBytes, l.s.o.MaxProduceBytes), "socket.request.max.bytes"
 	if c.restricted() && l.s.o.MaxLoginBytes < limit {
 		limit, config = l.s.o.MaxLoginBytes, "sasl.server.max.receive.size, before authentication"
 	}
@@ -146,7 +148,10 @@ func (l *loop) frameLength(c *Conn, data []byte) error {
 	case n > limit:
 		l.n.tooLarge.Add(1)
 	default:
-		in.need, in.fill, in.prefixN = n, 0, 0
+		in.need, in.fill, in.prefixN, in.shortener = n, 0, 0, nil
+		if n > l.s.o.MaxFrameBytes { // checkControlSize refuses it unless it is a Produce
+			in.shortener = &wire.ProduceShortener{Limit: l.s.o.MaxFrameBytes}
+		}
 		return nil
 	}
 	first := append(in.prefix[:], data[:min(len(data), 12)]...)
@@ -201,10 +206,20 @@ func (l *loop) advance(c *Conn, before int) error {
 			return err
 		}
 	}
+	if in.shortener != nil {
+		kept, err := in.shortener.Shorten(in.frame.b[:in.fill])
+		if err != nil {
+			l.n.tooLarge.Add(1)
+			l.s.logBadFrame(c, in.frame.b[:min(in.fill, 16)], "Produce request beyond socket.request.max.bytes: "+err.Error())
+			return errFrame
+		}
+		in.need, in.fill = in.need-in.fill+len(kept), len(kept)
+	}
 	if in.fill < in.need {
 		return nil
 	}
 	r := newRequest(c, l.now)
+	r.Shortened, in.shortener = in.shortener, nil
 	r.frame, r.charge = in.frame, max(in.charged, minRequestBytes)
 	l.s.charge(c, r.charge-in.charged)
 	frame := in.frame.b[:in.need]
@@ -240,6 +255,9 @@ func (l *loop) growFrame(c *Conn, size int) error {
 		return nil
 	}
 	want := max(size, frameCapacity(in.need, size))
+	if in.shortener != nil {
+		want = max(size, min(want, in.shortener.MaxBytes()+directRead))
+	}
 	more := want - in.charged
 	l.s.charge(c, more)
 	limit := frameShare
@@ -306,7 +324,11 @@ func (l *loop) readSocket(c *Conn, into []byte) (int, error) {
 // frameSpace returns the memory for the next piece of the current frame.
 func (l *loop) frameSpace(c *Conn) ([]byte, error) {
 	in := &c.in
-	if err := l.growFrame(c, in.fill+1); err != nil {
+	room := 1
+	if in.shortener != nil { // dropped bytes do not fill the buffer, so a small rest of it would serve all reads
+		room = directRead
+	}
+	if err := l.growFrame(c, in.fill+room); err != nil {
 		return nil, err
 	}
 	return in.frame.b[in.fill:min(len(in.frame.b), in.need, in.fill+readPiece)], nil

@@ -36,6 +36,7 @@ type Options struct {
 	Readers   int          // goroutines per disk that load file ranges into the page cache; default DefaultReaders
 
 	MaxFrameBytes   int // socket.request.max.bytes; default 100 MiB
+	MaxProduceBytes int // up to this size, a larger Produce request is shortened instead of closing its connection
 	MaxControlBytes int // the limit for requests other than Produce; default 16 MiB
 
 	MaxLoginBytes int // the limit for requests before a login; default 512 KiB

@@ -37,6 +37,8 @@ type Request struct {
 	Arrived time.Time // when the frame was complete
 	State   any       // reserved for the handler
 	Meter   Meter     // set by the handler if a quota limits the response
+	// Shortened is nil unless batches of a Produce request may have lost their records; see Options.MaxProduceBytes.
+	Shortened *wire.ProduceShortener
 
 	state    atomic.Uint32
 	refs     atomic.Int32 // one for the connection's queue and one for each Retain
@@ -238,7 +240,7 @@ func (r *Request) unref() {
 	}
 	r.Header, r.Body, r.Conn, r.State = wire.RequestHeader{}, nil, nil, nil
 	r.nextReady, r.next, r.frame, r.parts = nil, nil, nil, parts
-	r.account, r.connCharge = nil, 0
+	r.account, r.connCharge, r.Shortened = nil, 0, nil
 	r.charge, r.queued, r.output, r.part, r.sent = 0, 0, 0, 0, 0
 	r.ready, r.failed, r.last, r.reason = false, false, false, ""
 	r.Meter, r.delay, r.timer = nil, 0, phaseTimer{}
