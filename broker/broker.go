@@ -148,7 +148,9 @@ var logClock func() time.Time
 // newBroker fills in the defaults of o, and returns a node of which nothing is open yet.
 func newBroker(o *Options) *Broker {
 	*o = o.withDefaults()
-	b := &Broker{config: o.Config, startup: status.NewStartup(), failed: make(chan error, 1)}
+	budget := memory.NewBudget(o.Config, o.Memory)
+	o.Config = o.Config.WithCeilings(budget.Ceilings(o.Config, clientConnections()))
+	b := &Broker{config: o.Config, memory: budget, startup: status.NewStartup(), failed: make(chan error, 1)}
 	o.Logger = slog.New(slog.NewMultiHandler(o.Logger.Handler(), slog.NewTextHandler(&b.recentLog, nil), b.startup))
 	o.Logger = segment.LimitDiskFaults(o.Logger)
 	b.log, b.pending = o.Logger, o.Pending
@@ -162,7 +164,6 @@ func newBroker(o *Options) *Broker {
 		Unready: b.unreadyFor, AnyOffline: b.httpRouter.AnyOffline, Listeners: b.httpRouter.ClientListeners, RegistryURL: b.registryURL,
 	})
 	b.clock = clock.New(clock.Options{Dirs: o.Config.LogDirs, Offset: o.ClockOffset, Logger: o.Logger})
-	b.memory = memory.NewBudget(o.Config, o.Memory)
 	b.decompressionSlots = decompress.New(o.Memory, runtime.GOMAXPROCS(0), b.quotas.ChargeDecompression)
 	b.dirs = logdirs.New(logdirs.Options{
 		Files: o.files(), Memory: &b.memory, Clock: b.clock, Now: logClock, Slots: b.decompressionSlots, Fail: b.fail, Logger: b.log,

@@ -208,10 +208,8 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 		Now:              time.Now,
 		ClusterTime:      b.clock.Now,
 	})
-	transactions := cfg.Transactions
-	transactions.MaxIDBytes = b.memory.State.Transactions
 	b.transactions = txn.New(txn.Options{
-		Config:            transactions,
+		Config:            cfg.Transactions,
 		OffsetsPartitions: cfg.OffsetsTopicPartitions,
 		NodeID:            cfg.NodeID,
 		Listener:          cfg.Cluster.InterBrokerListener,
@@ -228,7 +226,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 	b.groups = group.New(group.Options{
 		Topics:   b.internalTopics().ForGroups(),
 		Image:    b.meta.Image,
-		Config:   groupConfig(cfg, b.memory.State.Groups),
+		Config:   groupConfig(cfg),
 		NodeID:   cfg.NodeID,
 		Logger:   b.log,
 		Now:      time.Now,
@@ -453,14 +451,14 @@ func (b *Broker) internalTopics() storage.Topics {
 }
 
 // groupConfig extracts the group coordinator's settings.
-func groupConfig(c *config.Broker, memory int64) group.Config {
+func groupConfig(c *config.Broker) group.Config {
 	return group.Config{
 		MinSessionTimeoutMs:      c.GroupMinSessionTimeoutMs,
 		MaxSessionTimeoutMs:      c.GroupMaxSessionTimeoutMs,
 		InitialRebalanceDelayMs:  c.GroupInitialRebalanceDelayMs,
 		MaxSize:                  c.GroupMaxSize,
 		MaxGroups:                c.GroupMaxGroups,
-		MaxBytes:                 memory,
+		MaxBytes:                 c.GroupCoordinatorMaxBytes,
 		OffsetsTopicPartitions:   c.OffsetsTopicPartitions,
 		OffsetsTopicSegmentBytes: c.OffsetsTopicSegmentBytes,
 		OffsetsRetentionMinutes:  c.OffsetsRetentionMinutes,

@@ -5,6 +5,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/logdirs"
+	"millrace/broker/meta"
 	"millrace/broker/meta/oldlevel"
 	"millrace/broker/preflight"
 	"millrace/broker/tier"
@@ -12,8 +13,8 @@ import (
 
 // Check runs the steps of Start that only read, and records the findings in r. It writes and locks nothing, and contacts
 // no other node, so it is safe beside a running one.
-func Check(ctx context.Context, cfg *config.Broker, r *preflight.Report) {
-	b := newBroker(&Options{Config: cfg, Logger: r.Logger()})
+func Check(ctx context.Context, cfg *config.Broker, memoryLimit int64, r *preflight.Report) {
+	b := newBroker(&Options{Config: cfg, Logger: r.Logger(), Memory: memoryLimit})
 	b.checkOnly = true
 	defer b.stop()
 	r.MustChange(oldlevel.CheckDirs(cfg.LogDirs))
@@ -29,4 +30,9 @@ func Check(ctx context.Context, cfg *config.Broker, r *preflight.Report) {
 	tier.CheckConfig(ctx, cfg, r)
 	inUse := logdirs.Check(b.config, r)
 	preflight.Listeners{Config: b.config, TLS: b.tls.Of, Authenticator: b.logins.Authenticator}.Check(r, inUse)
+	r.Works("cache: %s", b.memory.DescribeCache(cfg))
+	for _, w := range b.memory.Warnings(b.config) {
+		r.Logger().Warn(w)
+	}
+	r.MustChange(meta.NewImage(b.config, "").CheckBatchSizes())
 }

@@ -148,6 +148,7 @@ func (b *Broker) listenForGateways(o server.Options, interBroker *server.Listene
 		Handler: o.Handler, Logger: o.Logger, MemoryPressure: o.MemoryPressure,
 		Loops:           max(runtime.GOMAXPROCS(0)/4, 1),
 		MaxFrameBytes:   min(o.MaxFrameBytes, int(b.memory.Gateway)),
+		MaxProduceBytes: o.MaxProduceBytes,
 		MaxControlBytes: o.MaxControlBytes,
 		MaxConnRequests: o.MaxConnRequests,
 		MaxInputBytes:   min(o.MaxInputBytes, b.memory.Gateway),

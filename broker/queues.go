@@ -68,10 +68,9 @@ func (b *Broker) countClient() report.Client {
 
 // prepareShareState creates the share coordinator, and the client by which this broker reaches all share coordinators.
 func (b *Broker) prepareShareState(cfg *config.Broker) {
-	topics, stateConfig := b.internalTopics(), cfg.ShareState
-	stateConfig.MaxBytes = b.memory.State.ShareState
+	topics := b.internalTopics()
 	b.shareCoordinator = sharestate.New(sharestate.Options{
-		Config: stateConfig, NodeID: cfg.NodeID, Topics: topics, Logger: b.log, Now: time.Now, ClusterTime: b.clock.Now,
+		Config: cfg.ShareState, NodeID: cfg.NodeID, Topics: topics, Logger: b.log, Now: time.Now, ClusterTime: b.clock.Now,
 		Replica: func(partition int32) sharestate.Replica {
 			p, _ := topics.Partition(sharestate.StateTopic, partition).(sharestate.Replica) // nil unless this broker leads it
 			return p

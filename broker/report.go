@@ -30,8 +30,13 @@ type Report struct {
 
 // Report describes the running node.
 func (b *Broker) Report() Report {
-	r := Report{StartMs: b.startDuration.Milliseconds(), Durability: "flush", Limits: append(b.dirs.PartitionLimits(b.meta.Image()), b.memory.Warnings(b.config)...)}
-	if t, err := b.meta.Image().Config.ResolveTopic(nil); err == nil {
+	im := b.meta.Image()
+	r := Report{StartMs: b.startDuration.Milliseconds(), Durability: "flush"}
+	r.Limits = append(b.dirs.PartitionLimits(im), b.memory.Warnings(im.Config)...)
+	if err := im.CheckBatchSizes(); err != nil {
+		r.Limits = append(r.Limits, "memory: "+err.Error())
+	}
+	if t, err := im.Config.ResolveTopic(nil); err == nil {
 		r.Durability = t.Durability
 	}
 	if b.server != nil {

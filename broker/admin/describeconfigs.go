@@ -82,24 +82,21 @@ type recentConfigs []topicConfigs
 
 type topicConfigs struct {
 	overrides map[string]string
+	replicas  int
 	configs   []kmsg.DescribeConfigsResponseResourceConfig
 }
 
-// shareableTopic returns the topic that r names if the answer depends only on its overrides, or else nil.
+// shareableTopic returns the topic that r names if the answer depends only on its overrides and its replicas, or else nil.
 func shareableTopic(im *meta.Image, r *kmsg.DescribeConfigsRequestResource) *meta.Topic {
 	if r.ResourceType != kmsg.ConfigResourceTypeTopic || len(r.ConfigNames) > 0 || meta.Requirements(im.Config, r.ResourceName) != nil {
 		return nil
 	}
-	t := im.Topic(r.ResourceName)
-	if t != nil && t.MinISRIsLowered() {
-		return nil
-	}
-	return t
+	return im.Topic(r.ResourceName)
 }
 
 func (rc recentConfigs) find(t *meta.Topic) []kmsg.DescribeConfigsResponseResourceConfig {
 	for _, c := range rc {
-		if t != nil && maps.Equal(c.overrides, t.Overrides) {
+		if t != nil && maps.Equal(c.overrides, t.Overrides) && c.replicas == t.ReplicationFactor() {
 			return c.configs
 		}
 	}
@@ -113,7 +110,7 @@ func (rc *recentConfigs) add(t *meta.Topic, configs []kmsg.DescribeConfigsRespon
 	if len(*rc) == maxRecentConfigs {
 		*rc = slices.Delete(*rc, 0, 1)
 	}
-	*rc = append(*rc, topicConfigs{t.Overrides, configs})
+	*rc = append(*rc, topicConfigs{t.Overrides, t.ReplicationFactor(), configs})
 }
 
 // describe returns the configs of a resource, or an error and its message.
@@ -127,12 +124,7 @@ func describe(im *meta.Image, r *kmsg.DescribeConfigsRequestResource) ([]config.
 		if t == nil {
 			return nil, kerr.UnknownTopicOrPartition, ""
 		}
-		entries := config.TopicEntries(im.Config, meta.Requirements(im.Config, t.Name).Apply(im.Config, t.Overrides))
-		if t.MinISRIsLowered() {
-			i := slices.IndexFunc(entries, func(e config.Entry) bool { return e.Name == config.MinInSyncReplicas })
-			entries[i].Value, entries[i].Source, entries[i].Synonyms = new("1"), config.Default, nil
-		}
-		return entries, nil, ""
+		return im.TopicEntries(t.Name, t.Overrides, t.ReplicationFactor()), nil, ""
 	case meta.BrokerResource:
 		if r.ResourceName == "" {
 			return config.ClusterDefaultEntries(im.DynamicConfigs().ClusterDefault), nil, ""
@@ -140,7 +132,7 @@ func describe(im *meta.Image, r *kmsg.DescribeConfigsRequestResource) ([]config.
 		if message := notThisBroker(im, r.ResourceName, " or empty string,"); message != "" {
 			return nil, kerr.InvalidRequest, message
 		}
-		entries := withStored(im.Config.Entries(nil), im.DynamicConfigs().PerBroker)
+		entries := withStored(im.BrokerEntries(), im.DynamicConfigs().PerBroker)
 		if slices.Contains(r.ConfigNames, config.UnauthenticatedKey) {
 			entries = append(entries, im.Config.UnauthenticatedEntry())
 		}

@@ -95,6 +95,8 @@ func (f Forwarder) Create(c server.Client, req *kmsg.CreateTopicsRequest) (resp 
 // EnsureInternal creates an internal topic if it is missing, and returns its partition count.
 func (f Forwarder) EnsureInternal(topic string, partitions int32, overrides map[string]string) (int32, error) {
 	defer f.AwaitLogs(f.Running)
+	im := f.Client.opts.Store.Image()
+	partitions, overrides = im.StateTopic(im.NodeID, topic, partitions, overrides)
 	return f.Client.EnsureInternal(topic, partitions, overrides)
 }
 

@@ -30,9 +30,7 @@ type Broker struct {
 	TelemetryMaxBytes       int32
 	TelemetryMaxSeries      int32 // Millrace only
 
-	NumPartitions     int32
-	AutoCreateTopics  bool
-	DeleteTopicEnable bool
+	AutoCreateTopics bool
 
 	GroupMinSessionTimeoutMs     int32
 	GroupMaxSessionTimeoutMs     int32
@@ -92,6 +90,7 @@ type Broker struct {
 	clusterDefault map[string]string
 	perBroker      map[string]string
 	membership     membership
+	ceilings       map[string]int64 // see WithCeilings
 }
 
 // fill sets the typed fields from the layers, whose values have been checked.
@@ -128,7 +127,7 @@ func (b *Broker) fill() (warnings []Warning, err error) {
 	}
 
 	b.SocketRequestMaxBytes = int32(b.num("socket.request.max.bytes"))
-	b.MaxConnections = int32(b.num("max.connections"))
+	b.MaxConnections = int32(b.Configured(maxConnectionsKey)) // the server enforces the ceiling, and divides it among users
 	b.MaxConnectionsOn = b.listenerLimits(maxConnectionsKey)
 	b.MaxConnectionsPerIP = int32(b.num("max.connections.per.ip"))
 	if b.MaxConnectionsOf, err = b.connectionOverrides(); err != nil {
@@ -141,9 +140,7 @@ func (b *Broker) fill() (warnings []Warning, err error) {
 	b.TelemetryMaxBytes = int32(b.num("telemetry.max.bytes"))
 	b.TelemetryMaxSeries = int32(b.num("telemetry.max.series"))
 
-	b.NumPartitions = int32(b.num("num.partitions"))
 	b.AutoCreateTopics = b.boolean("auto.create.topics.enable")
-	b.DeleteTopicEnable = b.boolean("delete.topic.enable")
 
 	b.GroupMinSessionTimeoutMs = int32(b.num("group.min.session.timeout.ms"))
 	b.GroupMaxSessionTimeoutMs = int32(b.num("group.max.session.timeout.ms"))

@@ -83,13 +83,13 @@ func (b *Broker) fillCluster(controllerListener *Listener) (warnings []Warning, 
 	b.Cluster = Cluster{
 		IsBroker:                        b.hasRole("broker"),
 		IsController:                    b.hasRole("controller"),
-		HeartbeatInterval:               b.duration("broker.heartbeat.interval.ms", time.Millisecond),
+		HeartbeatInterval:               b.duration(heartbeatIntervalKey, time.Millisecond),
 		SessionTimeout:                  b.duration("broker.session.timeout.ms", time.Millisecond),
 		ReplicaLagTimeMax:               b.duration("replica.lag.time.max.ms", time.Millisecond),
 		LeaderImbalanceCheckInterval:    b.duration("leader.imbalance.check.interval.seconds", time.Second),
 		HighWatermarkCheckpointInterval: b.duration("replica.high.watermark.checkpoint.interval.ms", time.Millisecond),
 		Founding:                        b.membership.founder,
-		AutoJoin:                        b.boolean("controller.quorum.auto.join.enable"),
+		AutoJoin:                        b.boolean(autoJoinKey),
 		SecurityMigration:               b.boolean("node.security.migration"),
 		AutoLeaderRebalance:             b.boolean("auto.leader.rebalance.enable"),
 		ControlledShutdown:              b.boolean("controlled.shutdown.enable"),
@@ -103,8 +103,7 @@ func (b *Broker) fillCluster(controllerListener *Listener) (warnings []Warning, 
 	if !c.IsBroker && !c.IsController {
 		return nil, b.invalid("process.roles", "must be broker, controller or broker,controller")
 	}
-	if c.AutoJoin && !c.IsController {
-		c.AutoJoin = false
+	if c.AutoJoin != b.configured(autoJoinKey) {
 		warnings = append(warnings, warn("ignoring controller.quorum.auto.join.enable, because process.roles lacks controller"))
 	}
 	if c.Join, err = b.joinAddresses(); err != nil {
@@ -140,28 +139,32 @@ func (b *Broker) fillCluster(controllerListener *Listener) (warnings []Warning, 
 	if c.SecurityMigration && c.SharesListener() {
 		return nil, b.invalid("node.security.migration", "needs a controller listener; stop all nodes to secure a cluster that has none")
 	}
-	return append(warnings, b.limitHeartbeatInterval()...), nil
+	if ms := b.Configured(heartbeatIntervalKey); ms != b.num(heartbeatIntervalKey) && b.IsSet(heartbeatIntervalKey) {
+		warnings = append(warnings, warn("sending heartbeats more often than configured, so that the broker's session does not expire",
+			"key", heartbeatIntervalKey, "configured", ms, "used", b.num(heartbeatIntervalKey)))
+	}
+	return warnings, nil
 }
 
-// limitHeartbeatInterval shortens an interval with which the broker would lose its session. Files for Kafka have such
+const (
+	heartbeatIntervalKey = "broker.heartbeat.interval.ms"
+	sessionTimeoutKey    = "broker.session.timeout.ms"
+	autoJoinKey          = "controller.quorum.auto.join.enable"
+)
+
+// heartbeatIntervalMs shortens an interval with which the broker would lose its session. Files for Kafka have such
 // intervals, because its default session is six times as long. The session is the controller's setting, so a node that
 // is only a broker must expect the default, whatever its own file says.
-func (b *Broker) limitHeartbeatInterval() []Warning {
-	c, defaults := &b.Cluster, &Broker{}
-	session := c.SessionTimeout
-	if !c.IsController {
-		session = min(session, defaults.duration("broker.session.timeout.ms", time.Millisecond))
+func (b *Broker) heartbeatIntervalMs(configured int64) int64 {
+	session := b.num(sessionTimeoutKey)
+	if !b.hasRole("controller") {
+		session = min(session, new(Broker).num(sessionTimeoutKey))
 	}
-	if 2*c.HeartbeatInterval <= session {
-		return nil
+	if 2*configured <= session {
+		return configured
 	}
-	const key, heartbeatsPerSession = "broker.heartbeat.interval.ms", 6
-	c.HeartbeatInterval = max(session/heartbeatsPerSession, time.Millisecond)
-	if !b.IsSet(key) {
-		return nil
-	}
-	return []Warning{warn("sending heartbeats more often than configured, so that the broker's session does not expire",
-		"key", key, "configured", b.num(key), "used", c.HeartbeatInterval.Milliseconds())}
+	const heartbeatsPerSession = 6
+	return max(session/heartbeatsPerSession, 1)
 }
 
 func (b *Broker) hasRole(role string) bool { return slices.Contains(b.list("process.roles"), role) }

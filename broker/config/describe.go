@@ -172,6 +172,9 @@ func (b *Broker) chain(first string, names []string) (out []SynonymEntry) {
 
 func entry(o *Option, value string, ok bool, synonyms []SynonymEntry) Entry {
 	e := Entry{Name: o.Name, Type: o.Type, ReadOnly: o.Dynamic == ReadOnly, Sensitive: o.Sensitive(), Doc: o.Doc, Synonyms: synonyms}
+	if o.Unused {
+		e.Doc = "No effect in Millrace. " + e.Doc
+	}
 	if ok && !e.Sensitive {
 		e.Value = new(withoutCredentials(o.Name, value))
 	}

@@ -8,6 +8,8 @@
 //
 //	topic or group override > dynamic per broker > dynamic cluster-wide > static > default
 //
+// The node may then replace the value (adjust.go), and so may the cluster (ineffect.go in package meta).
+//
 // Values are stored as strings, as in Kafka. Load resolves provider placeholders (providers.go) and units (units.go)
 // in static values first; dynamic values are stored as the client sent them.
 //

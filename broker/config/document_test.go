@@ -50,7 +50,7 @@ func referenceTables() string {
 	for _, scope := range []struct {
 		name string
 		rows []*Option
-	}{{"Topic", topicRows}, {"Broker", brokerRows}} {
+	}{{"Topic", topicRows}, {"Group", groupRows}, {"Broker", brokerRows}} {
 		fmt.Fprintf(&w, "\n<details><summary>%s configs</summary>\n\n", scope.name)
 		for _, o := range sortedByName(scope.rows) {
 			if o.Unused {

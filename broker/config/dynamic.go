@@ -9,7 +9,8 @@ import (
 // WithDynamic returns a new Broker with b's static configuration and the given dynamic configs. It fails if a value is
 // not allowed.
 func (b *Broker) WithDynamic(perBroker, clusterDefault map[string]string) (*Broker, error) {
-	n := &Broker{static: b.static, membership: b.membership, perBroker: known(perBroker), clusterDefault: known(clusterDefault)}
+	n := &Broker{static: b.static, membership: b.membership, ceilings: b.ceilings}
+	n.perBroker, n.clusterDefault = known(perBroker), known(clusterDefault)
 	for _, layer := range []map[string]string{n.perBroker, n.clusterDefault} {
 		if err := check(layer); err != nil {
 			return nil, err

@@ -72,7 +72,8 @@ func TestAMistypedSecurityConfigStopsTheStart(t *testing.T) {
 		}
 	}
 	mustLoad(t, map[string]string{"security.protocol": "SSL", "sasl.mechanism": "PLAIN"})
-	mustLoad(t, map[string]string{"remote.storage.enable": "true", "http.port": "1", "producer.ssl.keystore.type": "JKS", "num.partition": "1"})
+	mustLoad(t, map[string]string{"remote.storage.enable": "true", "http.port": "1", "producer.ssl.keystore.type": "JKS"})
+	mustLoad(t, map[string]string{"num.partition": "1"})
 }
 
 // A client must not make a node open a file or a URL, or run code (CVE-2025-27817, CVE-2025-27818, CVE-2025-27819,

@@ -166,7 +166,7 @@ func (b *Broker) derive(static map[string]string, m membership) (*Broker, error)
 			m.defaultHost = "" // clients may still be on other machines
 		}
 	}
-	next := &Broker{static: static, membership: m}
+	next := &Broker{static: static, membership: m, ceilings: b.ceilings}
 	if _, err := next.fill(); err != nil {
 		return nil, err
 	}

@@ -13,6 +13,17 @@ func (b *Broker) Value(name string) (value string, source Source, ok bool) {
 }
 
 func (b *Broker) effective(o *Option) (string, Source, bool) {
+	text, source, ok := b.lookup(o)
+	if v, err := o.Parse(text); err == nil {
+		if adjusted := format(b.adjust(o.Name, v)); adjusted != format(v) {
+			text = adjusted
+		}
+	}
+	return text, source, ok
+}
+
+// lookup returns the text of a config in the first layer that has it.
+func (b *Broker) lookup(o *Option) (string, Source, bool) {
 	if v, ok := b.perBroker[o.Name]; ok {
 		return v, DynamicBroker, true
 	}
@@ -25,14 +36,17 @@ func (b *Broker) effective(o *Option) (string, Source, bool) {
 	return o.Default, Default, !o.Null
 }
 
-// parsed returns the effective value of a config, or nil if it has none. Every layer was validated when the Broker was
+// parsed returns the effective value of a config, or nil if it has none.
+func (b *Broker) parsed(name string) any { return b.adjust(name, b.configured(name)) }
+
+// configured is like parsed, without the node's adjustments. Every layer was validated when the Broker was
 // built, so an unknown name or an invalid value is a bug in this package.
-func (b *Broker) parsed(name string) any {
+func (b *Broker) configured(name string) any {
 	o := brokerByName[name]
 	if o == nil {
 		panic("config: no row for " + name)
 	}
-	text, _, ok := b.effective(o)
+	text, _, ok := b.lookup(o)
 	if !ok {
 		return nil
 	}

@@ -74,6 +74,9 @@ func (b *Broker) checkTogether() (warnings []Warning, problems []error) {
 	if b.Cluster.Standalone() {
 		warnings = append(warnings, b.replicationWarnings()...)
 	}
+	if size, most := b.num(MessageMaxBytes), b.num(RequestMaxBytes); size > most && b.IsSet(MessageMaxBytes) {
+		warnings = append(warnings, warn("message.max.bytes cannot be kept, because socket.request.max.bytes is lower", "limit", most))
+	}
 	_, cordonErr := b.cordonedDirs()
 	problems = []error{saslErr, listenerErr, cordonErr, b.checkVotersAdmitEachOther(), b.checkOwnQuorumEntry()}
 	problems = slices.DeleteFunc(problems, func(err error) bool { return err == nil })
@@ -93,6 +96,10 @@ func knownProperties(props map[string]string) (static map[string]string, warning
 	static = map[string]string{}
 	var unused []string
 	for _, name := range slices.Sorted(maps.Keys(props)) {
+		if slices.Contains([]string{BalanceRequested, DrainingBrokers, MaintenanceBrokers, FollowerThrottledRate}, name) {
+			warnings = append(warnings, warn("ignoring a config that can only be set at run time", "key", name))
+			continue
+		}
 		if o := BrokerOption(name); o != nil {
 			static[name] = props[name]
 			if o.Unused {

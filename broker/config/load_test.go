@@ -15,7 +15,8 @@ func TestNothingSetIsAWorkingNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if b.NodeID != 1 || b.NumPartitions != 1 || !b.AutoCreateTopics || b.HTTPAddr != "127.0.0.1:9644" || len(b.Listeners) != 1 || b.Listeners[0].Port != 9092 {
+	if b.NodeID != 1 || b.num("num.partitions") != 1 || !b.AutoCreateTopics || b.HTTPAddr != "127.0.0.1:9644" ||
+		len(b.Listeners) != 1 || b.Listeners[0].Port != 9092 {
 		t.Errorf("got %+v", b)
 	}
 	if len(warnings) != 1 || !strings.Contains(warnings[0].Message, "WITHOUT AUTHENTICATION") {

@@ -63,7 +63,7 @@ func TestProvidersResolvePlaceholders(t *testing.T) {
 		t.Fatal(err)
 	}
 	l := b.Listeners[0]
-	got := fmt.Sprintln(l.AdvertisedHost, l.AdvertisedPort, topic.RetentionMs, b.Rack, b.NumPartitions)
+	got := fmt.Sprintln(l.AdvertisedHost, l.AdvertisedPort, topic.RetentionMs, b.Rack, b.num("num.partitions"))
 	if want := "localhost 19092 7200000 eu-west-1a 12\n"; got != want {
 		t.Errorf("got %swant %s", got, want)
 	}

@@ -1,9 +1,6 @@
 package config
 
-import (
-	"strconv"
-	"time"
-)
+import "time"
 
 var shareStateTable = []Option{
 	{Name: "share.coordinator.state.topic.num.partitions", Type: Int, Default: "50", Bounds: atLeast(1),
@@ -32,9 +29,7 @@ var shareStateTable = []Option{
 
 // ShareState holds the configs of the share state coordinator.
 type ShareState struct {
-	TopicPartitions   int32
-	TopicSegmentBytes int32
-	TopicMinISR       int32 // 0 if it is not set
+	TopicPartitions int32
 
 	UpdatesPerSnapshot          int32
 	WriteTimeout, PruneInterval time.Duration
@@ -44,28 +39,19 @@ type ShareState struct {
 // TopicOverrides returns the topic configs with which __share_group_state is created. The topic is not compacted,
 // because all updates of a share partition have the same key. The coordinator deletes old records instead.
 func (s *ShareState) TopicOverrides() map[string]string {
-	overrides := map[string]string{
+	return map[string]string{
 		"cleanup.policy":   "delete",
 		"compression.type": "producer",
 		"retention.ms":     "-1",
-		"segment.bytes":    strconv.Itoa(int(s.TopicSegmentBytes)),
 	}
-	if s.TopicMinISR > 0 {
-		overrides["min.insync.replicas"] = strconv.Itoa(int(s.TopicMinISR))
-	}
-	return overrides
 }
 
 func (b *Broker) fillShareState() {
 	b.ShareState = ShareState{
 		TopicPartitions:    int32(b.num("share.coordinator.state.topic.num.partitions")),
-		TopicSegmentBytes:  int32(b.num("share.coordinator.state.topic.segment.bytes")),
 		UpdatesPerSnapshot: int32(b.num("share.coordinator.snapshot.update.records.per.snapshot")),
 		WriteTimeout:       b.duration("share.coordinator.write.timeout.ms", time.Millisecond),
 		PruneInterval:      b.duration("share.coordinator.state.topic.prune.interval.ms", time.Millisecond),
 		MaxBytes:           b.num("share.coordinator.state.max.bytes"),
-	}
-	if b.IsSet("share.coordinator.state.topic.min.isr") {
-		b.ShareState.TopicMinISR = int32(b.num("share.coordinator.state.topic.min.isr"))
 	}
 }

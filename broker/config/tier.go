@@ -20,8 +20,8 @@ var tierTable = []Option{
 		Doc: "A file with the keys that encrypt the store's objects, one on each line, as 32 bytes in base64. The first key encrypts, and all decrypt. Changes take effect without a restart. Millrace only."},
 	{Name: "log.remote.storage.enable", Type: Boolean, Default: "false", Dynamic: ClusterWide, Unlisted: true,
 		Doc: "The default of the topic config remote.storage.enable. Compacted topics do not inherit it. Millrace only."},
-	{Name: BackupIntervalMs, Type: Long, Default: "-1", Bounds: minusOneOr(1000, 1<<40), Dynamic: ClusterWide, Unlisted: true, Protects: true,
-		Doc: "The time between the starts of two backups. -1 means that only `millrace backup` makes one. Millrace only."},
+	{Name: BackupIntervalMs, Type: Long, Default: "-1", Bounds: minusOneOr(1000, 1<<40), Dynamic: ClusterWide, Unlisted: true,
+		Protects: true, Doc: "The time between the starts of two backups. -1 means that only `millrace backup` makes one. Millrace only."},
 	{Name: "backup.retention.ms", Type: Long, Default: "604800000", Bounds: atLeast(0), Dynamic: ClusterWide, Unlisted: true, Protects: true,
 		Doc: "How long backups are kept, and so how long deleted topics and records can be restored. The newest backup is always kept. Millrace only."},
 }

@@ -17,7 +17,6 @@ type Topic struct {
 	SegmentJitterMs        int64
 	SegmentIndexBytes      int32
 	FlushMessages          int64
-	FlushMs                int64
 	RetentionBytes         int64 // -1: no limit
 	RetentionMs            int64 // -1: no limit
 	MaxMessageBytes        int32
@@ -109,7 +108,6 @@ func (b *Broker) ResolveTopic(overrides map[string]string) (*Topic, error) {
 		SegmentJitterMs:        v["segment.jitter.ms"].(int64),
 		SegmentIndexBytes:      int32(v["segment.index.bytes"].(int64)),
 		FlushMessages:          v["flush.messages"].(int64),
-		FlushMs:                v["flush.ms"].(int64),
 		RetentionBytes:         v["retention.bytes"].(int64),
 		RetentionMs:            v["retention.ms"].(int64),
 		MaxMessageBytes:        int32(v["max.message.bytes"].(int64)),
@@ -184,7 +182,7 @@ func (b *Broker) topicValue(o *Option, overrides map[string]string) (any, error)
 // inheritedDefault returns the value of the first synonym that is set, converted to the topic config's unit.
 func (b *Broker) inheritedDefault(o *Option) (any, error) {
 	for _, s := range o.Synonyms {
-		v := b.parsed(s.Name)
+		v := b.configured(s.Name) // ceilings bind only producers, and backups must not record them
 		if v == nil {
 			continue
 		}

@@ -8,6 +8,8 @@ const (
 	maxInt      = "2147483647"
 	maxLong     = "9223372036854775807"
 	maxArray    = math.MaxInt32 - 8 // the maximum length of a Java array
+
+	minSegmentBytes = 1 << 20
 )
 
 func from(names ...string) []Synonym {
@@ -45,7 +47,7 @@ var topicTable = []Option{
 	{Name: "flush.messages", Type: Long, Default: maxLong, Bounds: atLeast(1), Synonyms: from("log.flush.interval.messages"),
 		Doc: "With durability=async, the number of records after which an acknowledgement waits for the disk."},
 	{Name: "flush.ms", Type: Long, Default: maxLong, Bounds: atLeast(0), Synonyms: from("log.flush.interval.ms", "log.flush.scheduler.interval.ms"),
-		Doc: "No effect, because every record is flushed without delay."},
+		Unused: true, Doc: "Every record is flushed without delay."},
 	{Name: "follower.replication.throttled.replicas", Type: List, Default: "", Bounds: throttledReplicas, Verbatim: true,
 		Doc: "The replicas that are throttled on the follower side, as partition:broker pairs or * for all."},
 	{Name: "index.interval.bytes", Type: Int, Default: "4096", Bounds: atLeast(0), Synonyms: from("log.index.interval.bytes"),
@@ -119,7 +121,7 @@ var topicTable = []Option{
 		Doc: "Like schema.validation.value, for keys and the subject TOPIC-key. Millrace only."},
 	{Name: ValueValidation, Type: String, Default: "none", Bounds: oneOf(validations...), Unlisted: true,
 		Doc: "What a produced value must have: with id, the ID of a schema of the subject TOPIC-value; with full, also a payload that fits the schema. Null values pass. Millrace only."},
-	{Name: "segment.bytes", Type: Int, Default: "1073741824", Bounds: atLeast(1 << 20), Synonyms: from("log.segment.bytes"),
+	{Name: "segment.bytes", Type: Int, Default: "1073741824", Bounds: atLeast(minSegmentBytes), Synonyms: from("log.segment.bytes"),
 		Doc: "The size at which the log rolls to a new segment."},
 	{Name: "segment.index.bytes", Type: Int, Default: "10485760", Bounds: atLeast(4), Synonyms: from("log.index.size.max.bytes"),
 		Doc: "The maximum size of a segment's offset index."},

@@ -167,7 +167,6 @@ func TestTopicDefaultsComeFromTheFirstSynonymSet(t *testing.T) {
 		{"roll hours", map[string]string{"log.roll.hours": "1"}, func(t *Topic) int64 { return t.SegmentMs }, hour},
 		{"roll ms", map[string]string{"log.roll.hours": "1", "log.roll.ms": "5"}, func(t *Topic) int64 { return t.SegmentMs }, 5},
 		{"jitter hours", map[string]string{"log.roll.jitter.hours": "1"}, func(t *Topic) int64 { return t.SegmentJitterMs }, hour},
-		{"flush scheduler", map[string]string{"log.flush.scheduler.interval.ms": "6"}, func(t *Topic) int64 { return t.FlushMs }, 6},
 		{"message.max.bytes", map[string]string{"message.max.bytes": "77"}, func(t *Topic) int64 { return int64(t.MaxMessageBytes) }, 77},
 	} {
 		topic, err := mustLoad(t, c.static).ResolveTopic(nil)

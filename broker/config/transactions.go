@@ -1,9 +1,6 @@
 package config
 
-import (
-	"strconv"
-	"time"
-)
+import "time"
 
 // TransactionalIDsMaxBytes is the config that bounds the number and size of transactional IDs.
 const TransactionalIDsMaxBytes = "transactional.ids.max.bytes"
@@ -37,9 +34,7 @@ var transactionTable = []Option{
 
 // Transactions holds the configs of the transaction coordinator.
 type Transactions struct {
-	TopicPartitions   int32
-	TopicSegmentBytes int32
-	TopicMinISR       int32 // 0 if it is not set
+	TopicPartitions int32
 
 	MaxTimeoutMs            int32
 	IDExpirationMs          int64
@@ -49,28 +44,19 @@ type Transactions struct {
 
 // TopicOverrides returns the topic configs with which __transaction_state is created.
 func (t *Transactions) TopicOverrides() map[string]string {
-	overrides := map[string]string{
+	return map[string]string{
 		"cleanup.policy":                 "compact",
 		"compression.type":               "uncompressed",
-		"segment.bytes":                  strconv.Itoa(int(t.TopicSegmentBytes)),
 		"unclean.leader.election.enable": "false",
 	}
-	if t.TopicMinISR > 0 {
-		overrides["min.insync.replicas"] = strconv.Itoa(int(t.TopicMinISR))
-	}
-	return overrides
 }
 
 func (b *Broker) fillTransactions() {
 	b.Transactions = Transactions{
 		TopicPartitions:         int32(b.num("transaction.state.log.num.partitions")),
-		TopicSegmentBytes:       int32(b.num("transaction.state.log.segment.bytes")),
 		MaxTimeoutMs:            int32(b.num("transaction.max.timeout.ms")),
 		IDExpirationMs:          b.num("transactional.id.expiration.ms"),
 		ExpirationCheckInterval: time.Duration(b.num("transaction.remove.expired.transaction.cleanup.interval.ms")) * time.Millisecond,
 		MaxIDBytes:              b.num(TransactionalIDsMaxBytes),
-	}
-	if b.IsSet("transaction.state.log.min.isr") {
-		b.Transactions.TopicMinISR = int32(b.num("transaction.state.log.min.isr"))
 	}
 }

@@ -170,7 +170,7 @@ func TestIncrementalAlterConfigsOfATopic(t *testing.T) {
 	step("delete", op{"cleanup.policy", set, text("delete")}, op{"retention.ms", set, text("7")})
 	step("", op{"cleanup.policy", remove, nil}, op{"segment.ms", remove, nil}, op{"no.such.key", remove, nil})
 	x := b.image().Topic("a")
-	if x.Config.RetentionMs != 7 || x.Config.FlushMs != 5 || x.Config.Compact {
+	if x.Config.RetentionMs != 7 || x.Overrides["flush.ms"] != "5" || x.Config.Compact {
 		t.Errorf("config is %+v", x.Config)
 	}
 	if again := metatest.Reopen(t, b.log, nil).Image().Topic("a"); again.Config.RetentionMs != 7 || len(again.Overrides) != 2 {

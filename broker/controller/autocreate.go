@@ -96,7 +96,7 @@ func (c *Controller) createMissing(origins map[string]int32) {
 		if im.Topic(name) != nil {
 			continue // created by the previous batch
 		}
-		count, _ := configuredNumber(im, origins[name], "num.partitions")
+		count := im.ForNewTopic(origins[name], "num.partitions")
 		t := &newTopic{name: name, partitions: int32(count), replication: -1, origin: origins[name]}
 		if meta.IsInternal(name) {
 			t = internalTopic(name, origins[name], im)

@@ -58,7 +58,7 @@ func (c *Controller) CreateTopics(client server.Client, req *kmsg.CreateTopicsRe
 // against.
 func (c *Controller) createTopics(ctx context.Context, user fair.User, topics []*newTopic, validateOnly bool, m *quota.Mutations) *meta.Image {
 	im := c.store.Image()
-	if r := cmp.Or(tooManyPartitions(topics, im.Config.NumPartitions), c.checkSize(user, topics)); r != nil {
+	if r := cmp.Or(tooManyPartitions(topics, im.ForNewTopic(noBroker, "num.partitions")), c.checkSize(user, topics)); r != nil {
 		for _, t := range topics {
 			t.err = r
 		}
@@ -127,7 +127,7 @@ func (t *newTopic) validateConfigs(im *meta.Image) {
 	if t.invalid != nil || t.byMirror || t.restored { // a copy has the configs that its original has
 		return
 	}
-	if err := im.Config.CheckQueueChange(t.name, nil, t.validOverrides); err != nil {
+	if err := checkClientsChange(im, t.name, nil, t.validOverrides); err != nil {
 		t.invalid = errorf(kerr.InvalidConfig, "%v", err)
 	}
 }
@@ -182,7 +182,7 @@ func readNewTopic(t *kmsg.CreateTopicsRequestTopic) *newTopic {
 }
 
 // tooManyPartitions checks a whole request against maxPartitionsPerRequest.
-func tooManyPartitions(topics []*newTopic, defaultPartitions int32) *apiError {
+func tooManyPartitions(topics []*newTopic, defaultPartitions int) *apiError {
 	total := 0
 	for _, t := range topics {
 		switch {
@@ -190,7 +190,7 @@ func tooManyPartitions(topics []*newTopic, defaultPartitions int32) *apiError {
 		case t.assignments != nil:
 			total += len(t.assignments)
 		case t.partitions == -1:
-			total += int(defaultPartitions)
+			total += defaultPartitions
 		case t.partitions > 0:
 			total += int(t.partitions)
 		}
@@ -275,7 +275,7 @@ func (t *newTopic) assign(p *partitionPlan) (r *apiError) {
 	}
 	partitions, replication := int(t.partitions), int(t.replication)
 	if partitions == -1 {
-		partitions = int(im.Config.NumPartitions)
+		partitions = im.ForNewTopic(t.origin, "num.partitions")
 	}
 	if replication == -1 {
 		if replication, r = defaultReplication(im, t.origin, cmp.Or(internalReplication[t.name], "default.replication.factor")); r != nil {
@@ -337,7 +337,7 @@ func (t *newTopic) response(im *meta.Image, version int16) kmsg.CreateTopicsResp
 	if version < 5 {
 		return out
 	}
-	entries := config.TopicEntries(im.Config, t.overrides)
+	entries := im.TopicEntries(t.name, t.overrides, len(t.replicas[0]))
 	slices.SortFunc(entries, func(a, b config.Entry) int { return strings.Compare(a.Name, b.Name) })
 	for _, e := range entries {
 		cfg := kmsg.NewCreateTopicsResponseTopicConfig()

@@ -12,11 +12,8 @@ import (
 	"millrace/replication/quorum"
 )
 
-// The defaults of a cluster that has, or is going to have, at least replicatedFactor brokers.
-const (
-	replicatedFactor = 3
-	replicatedMinISR = "2"
-)
+// replicatedMinISR is the default of a cluster that replicates by default.
+const replicatedMinISR = "2"
 
 const minISRConfig = config.MinInSyncReplicas
 
@@ -42,26 +39,10 @@ func isNode(im *meta.Image, id int32) bool {
 	return id == im.NodeID || im.HasBroker(id) || isVoter(im, id)
 }
 
-// replicatesByDefault counts voters too, so that a topic created in the first moments of a cluster does not end up with
-// one replica.
-func replicatesByDefault(im *meta.Image) bool {
-	return len(im.Brokers) >= replicatedFactor || len(im.Voters()) >= replicatedFactor
-}
-
 // defaultReplication returns the replication factor of a topic that has none of its own. key is the broker config that
 // applies to the topic, and origin the broker that creates it automatically, or noBroker.
 func defaultReplication(im *meta.Image, origin int32, key string) (int, *apiError) {
-	n, set := configuredNumber(im, origin, key)
-	_, setOnOrigin := numberOnBroker(im, origin, key)
-	if highest := highestOnVoters(im, key); highest > n && !setOnOrigin && !isDynamic(im, key) { // a standby can raise it, but not lower it
-		n, set = highest, set || highest > replicatedFactor
-	}
-	switch {
-	case !set && replicatesByDefault(im):
-		n = replicatedFactor
-	case !set || im.IsSingleNode(): // a single node's config file may come from a larger cluster
-		n = max(1, min(n, len(im.Brokers)))
-	}
+	n := im.ForNewTopic(origin, key)
 	if n > len(im.Brokers) {
 		return 0, errorf(kerr.InvalidReplicationFactor,
 			"The default replication factor is %d, but only %d broker(s) are registered. Start more brokers, or lower %s.",
@@ -102,7 +83,7 @@ func defaultMinISR(im *meta.Image) (value string, mark *meta.Resource) {
 	stored, recorded := im.Overrides(clusterDefaults)[minISRConfig]
 	own, source, _ := im.Config.Value(minISRConfig)
 	inFile, setInFile := im.Config.Static(minISRConfig)
-	onBrokers, setOnAll := highestOnBrokers(im, minISRConfig)
+	onBrokers, setOnAll := im.HighestInFiles(minISRConfig)
 	switch {
 	case recorded && im.Overrides(provisionalDefaults) == nil && !im.HasChosenMinISR():
 		return stored, nil
@@ -112,7 +93,7 @@ func defaultMinISR(im *meta.Image) (value string, mark *meta.Resource) {
 		return inFile, nil
 	case setOnAll || onBrokers > 1: // one broker can raise it, but not lower it
 		return strconv.Itoa(onBrokers), &provisionalDefaults
-	case !replicatesByDefault(im) && !im.HasChosenMinISR():
+	case !im.ReplicatesByDefault() && !im.HasChosenMinISR():
 		return "1", &provisionalDefaults
 	}
 	return replicatedMinISR, &meta.ChosenDefaults

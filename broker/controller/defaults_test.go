@@ -128,3 +128,24 @@ func TestPerBrokerConfigsInACluster(t *testing.T) {
 	code, message = c.alter(meta.BrokerResource, "9", "log.retention.ms", "5")
 	c.check("unknown broker", code, message, 102, "No node with id 9 found.")
 }
+
+func TestNoBatchSizeIsAcceptedThatTheSmallestBrokerCannotKeep(t *testing.T) {
+	c := openCluster(t, 3, nil)
+	c.create(topic("old", 1, 1, "max.message.bytes", "50000000"))
+	c.must(c.StoreSettings(3, map[string]string{"max.batch.bytes": "30000000"}))
+	const reason = "=40000000 cannot be kept: broker 3 takes batches of at most 30000000 bytes. That size needs a memory limit of 612 MiB, " +
+		"and must fit in log.slab.bytes and in 500 MiB"
+	r := c.create(topic("t", 1, 1, "max.message.bytes", "40000000"))[0]
+	c.check("a new topic", r.ErrorCode, r.ErrorMessage, 40, "max.message.bytes"+reason)
+	code, message := c.alter(meta.TopicResource, "old", "max.message.bytes", "40000000")
+	c.check("a topic", code, message, 40, "max.message.bytes"+reason)
+	code, message = c.alter(meta.BrokerResource, "", "message.max.bytes", "40000000")
+	c.check("the default", code, message, 40, "message.max.bytes"+reason)
+	if c.image().CheckBatchSizes() == nil {
+		t.Error("a start would not report the stored size")
+	}
+	for _, size := range []string{"50000000", "2147483647", "30000000"} { // unchanged, as large as possible, and exact
+		code, message = c.alter(meta.TopicResource, "old", "max.message.bytes", size, "retention.ms", "5")
+		c.check(size, code, message, 0, "")
+	}
+}

@@ -25,7 +25,7 @@ type topicToDelete struct {
 func (c *Controller) DeleteTopics(client server.Client, req *kmsg.DeleteTopicsRequest) *kmsg.DeleteTopicsResponse {
 	resp := req.ResponseKind().(*kmsg.DeleteTopicsResponse)
 	topics := topicsToDelete(req)
-	if !deletionEnabled(c.store.Image()) {
+	if !c.store.Image().DeletesTopics() {
 		r := standardError(kerr.TopicDeletionDisabled)
 		if req.Version < 3 {
 			r = errorf(kerr.InvalidRequest, "%s", kerr.TopicDeletionDisabled.Description)

@@ -3,8 +3,6 @@ package controller
 import (
 	"context"
 	"fmt"
-	"strconv"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -56,46 +54,19 @@ func withRequirements(im *meta.Image, topic string, overrides map[string]string)
 	return required.Apply(im.Config, overrides), nil
 }
 
-// intConfig returns the value of a numeric broker config, or otherwise if it has none.
-func intConfig(cfg *config.Broker, name string, otherwise int64) int64 {
-	text, _, ok := cfg.Value(name)
-	if !ok {
-		return otherwise
-	}
-	n, err := strconv.ParseInt(text, 10, 64)
-	if err != nil {
-		return otherwise
-	}
-	return n
-}
-
 // internalTopic returns the settings with which an internal topic is auto-created when a client asks for it first.
 func internalTopic(name string, origin int32, im *meta.Image) *newTopic {
-	t := &newTopic{name: name, replication: -1, origin: origin, overrides: map[string]string{
-		"cleanup.policy": "compact",
-	}}
+	t := &newTopic{name: name, replication: -1, origin: origin}
 	switch name {
 	case meta.ConsumerOffsets:
-		t.partitions = im.Config.OffsetsTopicPartitions
-		t.overrides["compression.type"] = "producer"
-		t.overrides["segment.bytes"] = strconv.Itoa(int(im.Config.OffsetsTopicSegmentBytes))
+		t.overrides = map[string]string{"cleanup.policy": "compact", "compression.type": "producer"}
 	case meta.TransactionState:
-		t.partitions, t.overrides = im.Config.Transactions.TopicPartitions, im.Config.Transactions.TopicOverrides()
+		t.overrides = im.Config.Transactions.TopicOverrides()
+	case meta.ShareGroupState:
+		t.overrides = im.Config.ShareState.TopicOverrides()
 	case meta.AuditLog:
 		t.partitions, t.overrides = 1, im.Config.Audit.TopicOverrides()
-	case meta.ShareGroupState:
-		t.partitions = int32(intConfig(im.Config, "share.coordinator.state.topic.num.partitions", 50))
-		t.overrides["cleanup.policy"] = "delete"
-		t.overrides["retention.ms"] = "-1"
 	}
-	prefix := strings.TrimSuffix(internalReplication[name], "replication.factor")
-	if n, set := numberOnBroker(im, origin, prefix+"num.partitions"); set && name != meta.AuditLog {
-		t.partitions = int32(n)
-	}
-	if n, set := numberOnBroker(im, origin, prefix+"min.isr"); set {
-		t.overrides[minISRConfig] = strconv.Itoa(n)
-	} else if n := highestOnVoters(im, prefix+"min.isr"); n > int(intConfig(im.Config, prefix+"min.isr", 0)) {
-		t.overrides[minISRConfig] = strconv.Itoa(n)
-	}
+	t.partitions, t.overrides = im.StateTopic(origin, name, t.partitions, t.overrides)
 	return t
 }

@@ -97,7 +97,7 @@ func (p *mirrorPlanner) replaceOverrides(r meta.Resource, overrides map[string]s
 }
 
 func (p *mirrorPlanner) Delete(t *meta.Topic) ([]meta.Change, error) {
-	if !deletionEnabled(p.im) {
+	if !p.im.DeletesTopics() {
 		return nil, standardError(kerr.TopicDeletionDisabled).asError()
 	}
 	if p.views == nil {

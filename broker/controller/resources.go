@@ -52,10 +52,19 @@ func (a *alteration) applyTopic(im *meta.Image) (map[string]string, *apiError) {
 	if im.Topic(a.resource.Name) == nil {
 		return nil, errorf(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", a.resource.Name)
 	}
-	if err := im.Config.CheckQueueChange(a.resource.Name, im.Overrides(a.resource), next); err != nil && !a.byMirror {
+	if err := checkClientsChange(im, a.resource.Name, im.Overrides(a.resource), next); err != nil && !a.byMirror {
 		return nil, errorf(kerr.InvalidConfig, "%v", err)
 	}
 	return next, nil
+}
+
+// checkClientsChange has the rules for a topic's overrides from which mirrors and restores are exempt. was is nil for a new topic.
+func checkClientsChange(im *meta.Image, topic string, was, next map[string]string) error {
+	const key = config.TopicMaxMessageBytes
+	if err := im.CheckBatchSize(key, next[key]); err != nil && next[key] != was[key] {
+		return err
+	}
+	return im.Config.CheckQueueChange(topic, was, next)
 }
 
 // validateTopicConfigs checks a topic's overrides.
@@ -152,6 +161,9 @@ func (a *alteration) applyBroker(im *meta.Image) (map[string]string, *apiError) 
 	}
 	if err := im.Config.ValidateDynamic(changed, perBroker); err != nil {
 		return nil, errorf(kerr.InvalidRequest, "%v", err)
+	}
+	if err := im.CheckBatchSize(config.MessageMaxBytes, changed[config.MessageMaxBytes]); err != nil {
+		return nil, errorf(kerr.InvalidConfig, "%v", err)
 	}
 	was := im.DynamicConfigs()
 	if perBroker {

@@ -70,7 +70,7 @@ func (d *Dispatcher) charge(c *connection, r *server.Request) *quota.Account {
 			r.DelayReply(a.ProduceDebt(now))
 		}
 		c.quotas.produced = true
-		r.Conn.Mute(a.Produced(now, len(r.Body)))
+		r.Conn.Mute(a.Produced(now, len(r.Body)+r.Shortened.Dropped()))
 	case kmsg.Fetch, kmsg.ShareFetch:
 		if a.LimitsFetches() {
 			r.Meter = a

@@ -40,11 +40,7 @@ func (s *Dirs) StartCleaner() *compact.Cleaner {
 			replicas := p.State()
 			return len(replicas.ISR) < len(replicas.Replicas) || state.RoundsOf(s.store.Image()).Pending // a backup reads like a new replica
 		},
-		Config: func() compact.Config {
-			c := cleanerConfig(s.store.Image().Config)
-			c.DedupeBufferBytes = min(c.DedupeBufferBytes, s.opts.Memory.Dedupe)
-			return c
-		},
+		Config:      func() compact.Config { return cleanerConfig(s.store.Image().Config) },
 		Now:         time.Now,
 		ClusterTime: s.opts.Clock.Now,
 		ExpiryMs:    s.ExpiryMs,
@@ -57,7 +53,7 @@ func cleanerConfig(c *config.Broker) compact.Config {
 	return compact.Config{
 		Threads:           int(c.CleanerThreads),
 		DedupeBufferBytes: c.CleanerDedupeBytes,
-		LoadFactor:        min(max(c.CleanerLoadFactor, 0.01), 1),
+		LoadFactor:        c.CleanerLoadFactor,
 		IOBufferBytes:     int(c.CleanerIOBufferBytes),
 		MaxBytesPerSecond: c.CleanerBytesPerSecond,
 		BackoffMs:         c.CleanerBackoffMs,

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"runtime/debug"
-	"strings"
 
 	"millrace/broker/config"
 	"millrace/broker/decompress"
@@ -98,7 +97,7 @@ func NewBudget(c *config.Broker, limit int64) Budget {
 		Schemas:      512 << 20,
 	}
 	if limit > 0 {
-		m.Slabs = min(m.Slabs, min(max(limit/6, limit-nonSlabBytes), limit/2)/dirs)
+		m.Slabs = min(m.Slabs, max(min(max(limit/6, limit-nonSlabBytes), limit/2)/dirs, 2*slab.ChunkSize))
 		m.Cache = cacheBytes(c.CacheBytes, limit, m.Slabs*dirs) / dirs
 		m.Dedupe = limit / 16
 		m.Output = min(m.Output, limit/16)
@@ -154,24 +153,6 @@ func (m *Budget) CallWindow(otherBrokers func() int) call.Window {
 		return nil
 	}
 	return func() int64 { return m.calls / 3 / int64(otherBrokers()) }
-}
-
-// Warnings describes the settings that were reduced to fit the memory limit.
-func (m *Budget) Warnings(c *config.Broker) []string {
-	var reduced []string
-	note := func(name string, bytes, configured int64) {
-		if bytes < configured {
-			reduced = append(reduced, fmt.Sprintf("%s to %d MiB", name, bytes>>20))
-		}
-	}
-	dirs := int64(max(len(c.LogDirs), 1))
-	note("log.slab.bytes", m.Slabs, c.SlabBytes)
-	note("log.cache.bytes", m.Cache*dirs, c.CacheBytes/dirs*dirs)
-	note("socket.request.max.bytes", m.Frame, int64(c.SocketRequestMaxBytes))
-	if len(reduced) == 0 {
-		return nil
-	}
-	return []string{"memory: the limit reduces " + strings.Join(reduced, ", ") + "; it is set by MemoryMax in the systemd unit, the container or GOMEMLIMIT"}
 }
 
 // DescribeCache tells an operator how much the resident memory may grow by the cache.

@@ -1,6 +1,7 @@
 package memory
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -57,11 +58,14 @@ func TestTheCacheTakesHalfOfTheMemoryBeyondOneGiB(t *testing.T) {
 	for _, c := range []struct{ configured, limit, want int64 }{
 		{-1, 0, 0}, {-1, gib, 0}, {-1, 9 * gib, 4 * gib}, {-1, 512 * gib, 32 * gib}, {0, 9 * gib, 0}, {64 * gib, 9 * gib, 6 * gib},
 	} {
-		b := NewBudget(&config.Broker{LogDirs: []string{"a"}, SlabBytes: 256 << 20, CacheBytes: c.configured}, c.limit)
+		cfg, _, _ := config.Load(map[string]string{
+			"log.cache.bytes": fmt.Sprint(c.configured), "log.slab.bytes": "128MiB", "socket.request.max.bytes": "8MiB",
+		})
+		b := NewBudget(cfg, c.limit)
 		if b.Cache != c.want {
 			t.Errorf("%+v: %d", c, b.Cache)
 		}
-		if w := b.Warnings(&config.Broker{LogDirs: []string{"a"}, CacheBytes: c.configured}); (len(w) > 0) != (c.configured > c.want) {
+		if w := b.Warnings(cfg.WithCeilings(b.Ceilings(cfg, 0))); (len(w) > 0) != (c.configured > c.want) {
 			t.Errorf("%+v: the warnings are %q", c, w)
 		}
 	}

@@ -69,9 +69,10 @@ func isOnlyCleanElections(storedKey string) bool {
 // Whether records may be lost must not depend on which controller is active.
 func (im *Image) OverrulesUncleanElection() bool {
 	value, source, _ := im.Config.Value(config.UncleanElection)
-	if source != config.StaticBroker || !strings.EqualFold(strings.TrimSpace(value), "true") {
-		return false
-	}
+	return source == config.StaticBroker && strings.EqualFold(strings.TrimSpace(value), "true") && im.hasOnlyCleanElections()
+}
+
+func (im *Image) hasOnlyCleanElections() bool {
 	return slices.ContainsFunc(slices.Collect(maps.Keys(im.Overrides(brokerSettings))), isOnlyCleanElections)
 }
 

@@ -48,6 +48,7 @@ type Image struct {
 	security security
 	opaque   []*opaqueRecord
 	quorum   *atomic.Pointer[quorum.Node] // nil in an image that no Store has built
+	current  *current                     // likewise
 }
 
 // Voters returns the voters of the metadata quorum. They are not part of the image, so the result is the latest that

@@ -1,10 +1,6 @@
 package meta
 
-import (
-	"slices"
-
-	"millrace/broker/config"
-)
+import "millrace/broker/config"
 
 // ChosenDefaults has the key config.MinInSyncReplicas while the cluster-wide value is 2 only because the controller has chosen
 // that for a cluster of three or more brokers. No client can read or alter it.
@@ -22,9 +18,16 @@ func (im *Image) resolveMinISR(c *config.Topic, overrides map[string]string) {
 	c.MinISRIsDefault = !own && im.HasChosenMinISR()
 }
 
-// MinISRIsLowered reports whether the topic needs only one replica in sync although it inherits a higher minimum. See
-// isr.PartitionState.EffectiveMinISR.
-func (t *Topic) MinISRIsLowered() bool {
-	return t.Config != nil && t.Config.MinISRIsDefault && len(t.Partitions) > 0 &&
-		!slices.ContainsFunc(t.Partitions, func(p Partition) bool { return len(p.Replicas)-len(p.Adding) != 2 })
+// LowersMinISR reports whether a topic with that many replicas needs only one in sync although it inherits a higher minimum. See
+// isr.PartitionState.EffectiveMinISR. A view has no replicas.
+func (im *Image) LowersMinISR(replicas int) bool {
+	return im.HasChosenMinISR() && replicas > 0 && replicas < replicatedFactor
+}
+
+// ReplicationFactor returns the highest one of the topic's partitions.
+func (t *Topic) ReplicationFactor() (n int) {
+	for i := range t.Partitions {
+		n = max(n, len(t.Partitions[i].Replicas)-len(t.Partitions[i].Adding))
+	}
+	return n
 }

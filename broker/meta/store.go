@@ -89,6 +89,7 @@ func Open(o Options) (*Store, error) {
 		qo.CheckEmpty = func() error { return CheckNoPartitions(o.Dir.Path()) }
 	}
 	s := &Store{current: &current{leadership: quorum.Leadership{Leader: quorum.NoNode}}}
+	empty.current = s.current
 	s.current.setImage(empty, false)
 	qo.StateMachine = newMachine(empty, s.current, o.Logger)
 	var err error

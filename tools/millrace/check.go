@@ -23,8 +23,7 @@ func (s *settings) check(ctx context.Context, environ []string, out io.Writer) e
 		r.Logger().Warn(w.Message, w.Attrs...)
 	}
 	if cfg != nil {
-		broker.Check(ctx, cfg, r)
-		checkMemory(cfg, r)
+		broker.Check(ctx, cfg, memory.Limit(), r)
 	} else {
 		r.Logger().Warn("stores, log dirs and addresses were not checked; check again after the change")
 	}
@@ -32,15 +31,6 @@ func (s *settings) check(ctx context.Context, environ []string, out io.Writer) e
 		return exitStatus(1)
 	}
 	return nil
-}
-
-// checkMemory reports what the memory limit of this process leaves of the settings.
-func checkMemory(cfg *config.Broker, r *preflight.Report) {
-	budget := memory.NewBudget(cfg, memory.Limit())
-	r.Works("cache: %s", budget.DescribeCache(cfg))
-	for _, w := range budget.Warnings(cfg) {
-		r.Logger().Warn(w)
-	}
 }
 
 // diagnose records the further problems of a configuration that load has refused. It returns the valid part, or nil.

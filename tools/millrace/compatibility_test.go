@@ -66,6 +66,19 @@ func textOf(t *testing.T, path string) string {
 
 // configNames returns lines such as "topic retention.ms".
 func configNames() (names []string) {
+	// The reference of 1.0 lists these. They have no effect, but must stay accepted.
+	for kind, rows := range map[string][]*config.Option{
+		"topic": {config.TopicOption("flush.ms")},
+		"group": {config.GroupOption("streams.num.warmup.replicas")},
+		"broker": {
+			config.BrokerOption("log.flush.interval.ms"), config.BrokerOption("log.flush.scheduler.interval.ms"),
+			config.BrokerOption("group.streams.num.warmup.replicas"), config.BrokerOption("group.streams.max.warmup.replicas"),
+		},
+	} {
+		for _, o := range rows {
+			names = append(names, kind+" "+o.Name)
+		}
+	}
 	for _, section := range config.Reference() {
 		for _, row := range section.Rows {
 			names = append(names, strings.ToLower(strings.Fields(section.Title)[0])+" "+row.Name)

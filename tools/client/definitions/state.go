@@ -166,7 +166,7 @@ func (s *state) readCluster() (stored, error) {
 func (s *state) describe(kind kmsg.ConfigResourceType, own kmsg.ConfigSource, names []string) (map[string]stored, error) {
 	all := map[string]stored{}
 	for some := range slices.Chunk(names, namesPerRequest) {
-		req := &kmsg.DescribeConfigsRequest{}
+		req := &kmsg.DescribeConfigsRequest{IncludeSynonyms: true}
 		for _, name := range some {
 			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kind, ResourceName: name})
 		}
@@ -182,6 +182,9 @@ func (s *state) describe(kind kmsg.ConfigResourceType, own kmsg.ConfigSource, na
 			for _, d := range r.Configs {
 				if d.Value == nil || d.IsSensitive {
 					continue
+				}
+				if set := d.ConfigSynonyms; d.Source == own && len(set) > 0 && set[0].Value != nil {
+					d.Value = set[0].Value // the brokers' memory may lower the value in effect
 				}
 				c.effective[d.Name] = *d.Value
 				reserved := d.Name == config.ViewSource && *d.Value == "" // the controller marks a topic that may become a view

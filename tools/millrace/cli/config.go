@@ -73,6 +73,13 @@ func findConfig(c admin.Scope, values []admin.Config, name string) (admin.Config
 	return admin.Config{}, unknown("broker config", name, configNames(values), "list them with `millrace config get --all`")
 }
 
+// warnIfUnused notes that a config is accepted only for compatibility with Kafka.
+func (s *session) warnIfUnused(scope admin.Scope, name string) {
+	if o := scope.Option(name); o != nil && o.Unused {
+		s.notef("WARNING: %s has no effect in Millrace.", name)
+	}
+}
+
 func configNames(values []admin.Config) (names []string) {
 	for _, v := range values {
 		names = append(names, v.Name)

@@ -41,6 +41,7 @@ func (v *configGet) run(s *session, names []string) error {
 		if err != nil {
 			return err
 		}
+		s.warnIfUnused(v.scope, name)
 		shown = append(shown, value)
 	}
 	if len(names) == 0 {

@@ -70,6 +70,7 @@ func alterConfigs(s *session, scope admin.Scope, set, unset []string, force, dry
 			change.Old, change.oldText = nil, "(unknown)"
 		}
 		if c.Value != nil {
+			s.warnIfUnused(scope, c.Name)
 			change.newText = scope.WithUnit(c.Name, *c.Value)
 		}
 		if change.newText == admin.Hidden {

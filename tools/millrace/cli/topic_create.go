@@ -89,6 +89,10 @@ func (v *topicCreate) run(s *session, args []string) error {
 	case err != nil:
 		return err
 	}
+	for _, assignment := range v.set {
+		key, _, _ := strings.Cut(assignment, "=")
+		s.warnIfUnused(admin.Scope{Topic: name}, key)
+	}
 	if !v.dryRun {
 		defer s.warnOfTierConfigs(name, v.set)
 	}

@@ -67,6 +67,10 @@ func TestASeparateControllerAppliesTheBrokersDefaults(t *testing.T) {
 	if created, err := admin.CreateTopic(t.Context(), -1, -1, nil, "asked"); err != nil || created.ReplicationFactor != 2 {
 		t.Errorf("CreateTopics with defaults: %d replicas, %v", created.ReplicationFactor, err)
 	}
+	wantNewTopicAsDescribed(t, c.Node(1).Dial(), "1")
+	if got := c.Node(1).TopicConfig("a", "unclean.leader.election.enable"); got != "false" {
+		t.Errorf("unclean elections, which the controller does not allow, are described as %s", got)
+	}
 	if _, err := admin.DeleteTopic(t.Context(), "a"); err == nil {
 		t.Error("a topic was deleted")
 	}
