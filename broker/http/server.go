@@ -25,6 +25,7 @@ import (
 	"millrace/broker/http/oidc"
 	"millrace/broker/http/proxy"
 	"millrace/broker/metrics"
+	"millrace/net/fair"
 	"millrace/net/tlsconf"
 )
 
@@ -294,7 +295,7 @@ func probeHandler(check func() error) http.HandlerFunc {
 // guard limits the number and duration of requests, and refuses those of other sites. Unless remote is set, it also rejects
 // Host headers that are DNS names, to keep a browser from reaching the loopback port through DNS rebinding.
 func guard(next http.Handler, remote bool) http.Handler {
-	slots := make(chan struct{}, maxRequests)
+	slots := fair.NewSemaphoreWithReserve(maxRequests)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !remote && !addressedDirectly(r.Host) {
 			http.Error(w, "forbidden host name: use localhost or an IP address", http.StatusForbidden)
@@ -309,13 +310,12 @@ func guard(next http.Handler, remote bool) http.Handler {
 			http.Error(w, "request bodies are not accepted", http.StatusRequestEntityTooLarge)
 			return
 		}
-		select {
-		case slots <- struct{}{}:
-			defer func() { <-slots }()
-		default:
+		host, _, _ := net.SplitHostPort(r.RemoteAddr)
+		if !slots.TryAcquire(fair.User{Name: host}, 1) {
 			http.Error(w, "too many concurrent requests", http.StatusServiceUnavailable)
 			return
 		}
+		defer slots.Release(fair.User{Name: host}, 1)
 		seconds := profileSec
 		if text := r.URL.Query().Get("seconds"); text != "" {
 			n, err := strconv.Atoi(text)

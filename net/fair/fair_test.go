@@ -126,3 +126,21 @@ func TestASemaphoreDoesNotAllocateUnlessItWaits(t *testing.T) {
 		t.Fatalf("%v allocations", allocs)
 	}
 }
+
+func TestTwoUsersWhoNeverReleaseLeaveTheReserveToAThird(t *testing.T) {
+	for _, size := range []int64{16, 64, 1000} {
+		s := NewSemaphoreWithReserve(size)
+		for _, u := range []User{alice, bob, alice} {
+			for n := size; n > 0; n-- {
+				s.TryAcquire(u, n)
+			}
+		}
+		go s.Acquire(t.Context(), bob, size/2)
+		for waiting := 0; waiting == 0; _, waiting = s.Usage() {
+			runtime.Gosched()
+		}
+		if !s.TryAcquire(near, size/16) || s.held[alice] != size*3/4 {
+			t.Errorf("of %d units, the users hold %v", size, s.held)
+		}
+	}
+}

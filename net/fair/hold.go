@@ -91,3 +91,11 @@ func NewHold(ctx context.Context) *Hold {
 	}
 	return h.s.NewHold(h.u)
 }
+
+// UserOf returns the user that WithMemory has given to ctx, or else Node.
+func UserOf(ctx context.Context) User {
+	if h, ok := ctx.Value(holderKey{}).(*Hold); ok {
+		return h.u
+	}
+	return Node
+}

@@ -9,11 +9,12 @@ import (
 // Semaphore is a weighted semaphore with a queue for each user. Freed units go to the waiting user who holds the least,
 // and among equals to the one who has waited longest since last being served. So a user waits for the work that is in
 // progress, but not for the backlog of another user. That helps only if each holder releases soon: a holder must not
-// wait for a client, a timer or another node.
+// wait for a client, a timer or another node, unless the semaphore is from NewSemaphoreWithReserve.
 //
 // Acquire and Release do not allocate unless they wait.
 type Semaphore struct {
 	size, perUser int64
+	reserve       int64 // the last units, which are only for users who need at most half as many
 
 	mu     sync.Mutex
 	taken  int64
@@ -35,6 +36,14 @@ type waiter struct {
 // lone user can use all of it.
 func NewSemaphore(size, perUser int64) *Semaphore {
 	return &Semaphore{size: size, perUser: min(perUser, size), held: map[User]int64{}}
+}
+
+// NewSemaphoreWithReserve returns a semaphore whose holders may wait for their clients. One user gets three quarters of it, and the last
+// eighth is kept for users who hold little. So two users who never release cannot keep out a third.
+func NewSemaphoreWithReserve(size int64) *Semaphore {
+	s := NewSemaphore(size, share(size))
+	s.reserve = size / 8
+	return s
 }
 
 // Acquire waits until u holds n more units. It returns ctx's error, without the units, if ctx ends while it waits. An n
@@ -107,7 +116,14 @@ func (s *Semaphore) Usage() (taken int64, waiting int) {
 }
 
 func (s *Semaphore) fits(u User, n int64) bool {
-	return s.taken+n <= s.size && s.held[u]+n <= s.perUser
+	return s.taken+n <= s.size && s.withinShare(u, n)
+}
+
+func (s *Semaphore) withinShare(u User, n int64) bool {
+	if s.reserve > 0 && s.taken+n > s.size-s.reserve {
+		return s.held[u]+n <= (s.reserve+1)/2
+	}
+	return s.held[u]+n <= s.perUser
 }
 
 func (s *Semaphore) take(u User, n int64) {
@@ -126,12 +142,11 @@ func (s *Semaphore) queueOf(u User) *queue {
 	return q
 }
 
-// next returns the index of the queue to serve next, or -1. It passes over users who would exceed perUser.
+// next returns the index of the queue to serve next, or -1. It passes over users who would exceed their share.
 func (s *Semaphore) next() int {
 	best := -1
 	for i, q := range s.queues {
-		held := s.held[q.user]
-		if held+q.waiters[0].n <= s.perUser && (best < 0 || held < s.held[s.queues[best].user]) {
+		if s.withinShare(q.user, q.waiters[0].n) && (best < 0 || s.held[q.user] < s.held[s.queues[best].user]) {
 			best = i
 		}
 	}

@@ -55,7 +55,7 @@ type Gateway struct {
 
 // New returns a Gateway.
 func New(o Options) *Gateway {
-	g := &Gateway{opts: o, clients: noClients{}, pages: fair.NewSemaphore(allPageBytes, allPageBytes*3/4)}
+	g := &Gateway{opts: o, clients: noClients{}, pages: fair.NewSemaphoreWithReserve(allPageBytes)}
 	if o.NewClients != nil {
 		g.clients = o.NewClients()
 	}

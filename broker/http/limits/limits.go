@@ -47,10 +47,7 @@ func (c *Class) WithPolls(n int) *Class {
 	return c
 }
 
-func newSlots(n int) *fair.Semaphore {
-	size := int64(max(n, 1))
-	return fair.NewSemaphore(size, size-size/4)
-}
+func newSlots(n int) *fair.Semaphore { return fair.NewSemaphoreWithReserve(int64(max(n, 1))) }
 
 // Streams returns the number of streams and polls in progress.
 func (c *Class) Streams() int {
@@ -123,15 +120,6 @@ func (a *admission) moveTo(next *fair.Semaphore) bool {
 
 // isLong reports whether the request is a stream or a poll. The caller must hold mu.
 func (a *admission) isLong() bool { return a.slot == a.class.streams || a.slot == a.class.polls }
-
-// User returns the user whose share the request with the context ctx uses.
-func User(ctx context.Context) fair.User {
-	a, ok := ctx.Value(admissionKey{}).(*admission)
-	if !ok {
-		return fair.Node
-	}
-	return a.user
-}
 
 type admissionKey struct{}
 

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/net/fair"
 	"millrace/segment/batch"
 )
 
@@ -27,8 +28,8 @@ const (
 var ErrUnreadable = errors.New("unreadable batch")
 
 // largeBatches is a semaphore for the batches above smallBatchBytes that the process has decompressed. Without it, a few
-// kilobytes in a topic would cost MaxBatchBytes for each of many Readers.
-var largeBatches = make(chan struct{}, 4)
+// kilobytes in a topic would cost MaxBatchBytes for each of many Readers. Two users leave one to the others.
+var largeBatches = fair.NewSemaphore(5, 2)
 
 // partitionData is the unread part of one partition in a Fetch response.
 type partitionData struct {
@@ -77,7 +78,8 @@ type decoder struct {
 	batch      batch.Batch
 	nextOffset int64             // of the batch
 	records    *batch.RecordIter // nil between batches
-	large      bool              // it holds an element of largeBatches
+	large      bool              // it holds a unit of largeBatches, as user
+	user       fair.User
 	headers    []batch.Header
 	record     kgo.Record
 }
@@ -91,10 +93,9 @@ func (d *decoder) start(ctx context.Context, topic string, partition int32, b ba
 		return d.fail(errors.New("wrong checksum"))
 	}
 	if d.records, err = batch.Records(b, smallBatchBytes); errors.Is(err, batch.ErrBomb) {
-		select {
-		case largeBatches <- struct{}{}:
-		case <-ctx.Done():
-			return ctx.Err()
+		d.user = fair.UserOf(ctx)
+		if err := largeBatches.Acquire(ctx, d.user, 1); err != nil {
+			return err
 		}
 		d.large = true
 		d.records, err = batch.Records(b, MaxBatchBytes)
@@ -155,7 +156,7 @@ func (d *decoder) close() {
 		d.records.Close()
 	}
 	if d.large {
-		<-largeBatches
+		largeBatches.Release(d.user, 1)
 	}
 	*d = decoder{nextOffset: d.nextOffset}
 }

@@ -45,7 +45,7 @@ func (a *api) readBody(r *request, limit int) (*body, error) {
 		return nil, unsupportedMedia("send the body without Content-Encoding")
 	}
 	b := bodyPool.Get().(*body)
-	b.user = limits.User(r.Context())
+	b.user = fair.UserOf(r.Context())
 	if err := a.fill(b, r, limit); err != nil {
 		a.release(b)
 		return nil, err

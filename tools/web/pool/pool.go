@@ -53,9 +53,9 @@ type pooledClient struct {
 
 // New returns a Pool. It starts nothing until a client is needed.
 func New() *Pool {
-	p := &Pool{dedicated: fair.NewSemaphore(maxDedicated, maxDedicated*3/4), clients: map[string]*pooledClient{}}
-	p.responses = fair.NewSemaphore(allResponseBytes, allResponseBytes*3/4)
-	p.watchers, p.waitLists = fair.NewSemaphore(maxWatchers, maxWatchers*3/4), map[waitKey]*waitList{}
+	p := &Pool{dedicated: fair.NewSemaphoreWithReserve(maxDedicated), clients: map[string]*pooledClient{}}
+	p.responses = fair.NewSemaphoreWithReserve(allResponseBytes)
+	p.watchers, p.waitLists = fair.NewSemaphoreWithReserve(maxWatchers), map[waitKey]*waitList{}
 	p.running, p.stop = context.WithCancel(context.Background())
 	return p
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/controller/balance"
+	"millrace/net/fair"
 	"millrace/tools/client/display"
 	"millrace/tools/client/placement"
 	"millrace/tools/web/console/ui"
@@ -34,7 +35,7 @@ const (
 
 // Routes returns the pages.
 func Routes() (routes []ui.Route) {
-	planning := make(chan struct{}, 1) // a plan for a large cluster keeps a core busy
+	planning := fair.NewSemaphore(1, 1) // a plan for a large cluster keeps a core busy
 	for _, page := range []struct {
 		path, rights string
 		propose      func(call) (*proposal, error)
@@ -100,7 +101,7 @@ var moveTable = ui.Table[placement.PlannedMove]{
 	},
 }
 
-func serve(r *ui.Request, planning chan struct{}, propose func(call) (*proposal, error)) (_ ui.Response, err error) {
+func serve(r *ui.Request, planning *fair.Semaphore, propose func(call) (*proposal, error)) (_ ui.Response, err error) {
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
 	c := call{Request: r, ctx: ctx, form: r.Submitted(), client: r.Client()}
@@ -140,13 +141,11 @@ func serve(r *ui.Request, planning chan struct{}, propose func(call) (*proposal,
 }
 
 // plan calls propose, which must send no request, when no other page does.
-func (c call) plan(planning chan struct{}, propose func(call) (*proposal, error)) (*proposal, error) {
-	select {
-	case planning <- struct{}{}:
-	case <-c.ctx.Done():
-		return nil, c.ctx.Err()
+func (c call) plan(planning *fair.Semaphore, propose func(call) (*proposal, error)) (*proposal, error) {
+	if err := planning.Acquire(c.ctx, fair.UserOf(c.ctx), 1); err != nil {
+		return nil, err
 	}
-	defer func() { <-planning }()
+	defer planning.Release(fair.UserOf(c.ctx), 1)
 	return propose(c)
 }
 
