@@ -91,7 +91,7 @@ func maxBytes(cfg *config.Topic) int { return max(int(cfg.MaxMessageBytes), 1) }
 func (c *BatchChecker) conform(
 	slot *decompress.Slot, cfg *config.Topic, b batch.Batch, checks recordChecks,
 ) (out batch.Batch, errs []batch.RecordError, err error) {
-	if !needsCodec(cfg, b) && !checks.schemas.Decodes() { // a slot bounds the use of processors too
+	if !needsCodec(cfg, b) && !checks.schemas.Decodes() { // a slot bounds the processors and the memory of validation too
 		return c.conformWithin(0, cfg, b, checks)
 	}
 	err = slot.Convert(b, func(limit int) (err error) {
@@ -107,7 +107,7 @@ func (c *BatchChecker) conform(
 // maxUncountedBytes is how much a conversion may add to the memory of a request. A batch that has grown more keeps its slot.
 const maxUncountedBytes = 1 << 20
 
-// conformWithin is conform for a batch that may decompress to limit bytes.
+// conformWithin is conform for a batch that may decompress to limit bytes. Validation may use as many again.
 func (c *BatchChecker) conformWithin(limit int, cfg *config.Topic, b batch.Batch, checks recordChecks) (batch.Batch, []batch.RecordError, error) {
 	nowMs, headers := c.Now().UnixMilli(), checks.headers
 	options := deepOptions(cfg, limit, nowMs)
@@ -118,6 +118,7 @@ func (c *BatchChecker) conformWithin(limit int, cfg *config.Topic, b batch.Batch
 		options.CheckHeaders = headers.Check
 	}
 	if checks.schemas != nil {
+		checks.schemas.LimitMemory(limit)
 		options.CheckContent = checks.schemas.Check
 	}
 	errs, err := batch.ValidateRecords(b, options)

@@ -3,6 +3,7 @@
 // Two kilobytes can decompress to 64 MiB, and nothing tells that in advance. So work on a batch begins in a small slot,
 // with a limit of SmallBytes. If the batch exceeds that, the work begins again in a large slot. A node has few large slots,
 // and ordinary batches never wait for one. A stored batch above SmallBytes needs a large slot even if it is not compressed.
+// So does a record that takes more than SmallBytes to be validated against its schema.
 //
 // # Invariants
 //

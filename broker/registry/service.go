@@ -64,7 +64,8 @@ var outcomes = []string{"ok", "refused", "failed"}
 
 // New returns a Service. It needs no Close.
 func New(o Options) (_ *Service, err error) {
-	slots := int64(max(runtime.GOMAXPROCS(0)/2, 2))
+	// Parsing one schema can take 100 MiB, so there is at most one slot for each 512 MiB of the node, of which MaxBytes is a sixteenth.
+	slots := max(min(int64(runtime.GOMAXPROCS(0)/2), o.MaxBytes/(32<<20)), 2)
 	s := &Service{opts: o, received: newAdmission(), passedOn: newAdmission(), work: fair.NewSemaphore(slots, slots/2)}
 	s.store = store{opts: &s.opts, turn: fair.NewSemaphore(1, 1), reading: make(chan struct{}, 1), confirming: make(chan struct{}, 1)}
 	s.sourceEnd.asking = make(chan struct{}, 1)

@@ -134,9 +134,33 @@ func (e *DataError) Error() string {
 // ErrTooCostly means that a Budget was used up.
 var ErrTooCostly = errors.New("the record takes too much work to decode")
 
-// Budget bounds the work on records. A step takes about 5 ns, as in package selector. Each byte of output takes at least one, so
-// a budget bounds memory too.
-type Budget struct{ Steps int }
+// ErrTooLarge is the ErrTooCostly of a record that needs more than Budget.MemoryBytes.
+var ErrTooLarge = fmt.Errorf("%w: it has too many values", ErrTooCostly)
+
+// Budget bounds the work on records. A step takes about 5 ns, as in package selector. Each byte of output or of working memory takes
+// about one, before it is allocated, so a budget bounds memory too.
+type Budget struct {
+	Steps int
+	// MemoryBytes, if not 0, bounds the memory of each call of Validate, for a caller that has less memory than steps.
+	MemoryBytes int
+}
+
+// FitsQuoted reports whether text takes at most n bytes in a JSON string that also escapes the bytes above lastPlain.
+func FitsQuoted(text []byte, lastPlain byte, n int) bool {
+	const longestEscape = len(`\u0000`)
+	if longestEscape*len(text) <= n {
+		return true
+	}
+	n -= len(text)
+	for i := 0; i < len(text) && n >= 0; i++ {
+		if c := text[i]; c == '"' || c == '\\' || c == '\n' || c == '\r' || c == '\t' {
+			n--
+		} else if c < ' ' || c > lastPlain {
+			n -= longestEscape - 1
+		}
+	}
+	return n >= 0
+}
 
 // StepsPerByte is more than an ordinary value takes.
 const StepsPerByte = 256

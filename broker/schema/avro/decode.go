@@ -41,8 +41,10 @@ func (d *decoder) spend(steps int) bool {
 	return d.steps >= 0
 }
 
-// fits reports whether the budget allows for more output. If it does not, it is used up.
-func (d *decoder) fits(size int) bool { return size <= d.steps || d.spend(size) }
+// fits reports whether the budget allows for a string. If it does not, it is used up.
+func (d *decoder) fits(text []byte, lastPlain byte) bool {
+	return schema.FitsQuoted(text, lastPlain, d.steps) || d.spend(d.steps+1)
+}
 
 func (d *decoder) value(n *node, depth int) bool {
 	if !d.spend(3) {
@@ -123,7 +125,7 @@ func (d *decoder) float(f float64, bits int) bool {
 }
 
 func (d *decoder) binary(n *node, b []byte) bool {
-	if !d.fits(len(b)) {
+	if !d.fits(b, '~') {
 		return false
 	}
 	switch {
@@ -140,7 +142,7 @@ func (d *decoder) binary(n *node, b []byte) bool {
 
 func (d *decoder) text() ([]byte, bool) {
 	text, ok := d.string()
-	if !ok || !d.fits(len(text)) {
+	if !ok || !d.fits(text, 0xff) {
 		return nil, false
 	}
 	d.out = appendString(d.out, text)

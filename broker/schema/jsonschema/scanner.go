@@ -18,7 +18,7 @@ const tokenSteps = 10
 type scanner struct {
 	document
 	budget *schema.Budget
-	// syntaxOnly leaves keys unsorted, and accepts duplicate keys and any exponent.
+	// syntaxOnly keeps no tokens, and accepts duplicate keys and any exponent.
 	syntaxOnly bool
 	offset     int
 	hasSpace   bool
@@ -96,7 +96,9 @@ func (s *scanner) value(depth int) (ok bool) {
 	default:
 		ok = s.number(t)
 	}
-	if ok {
+	if s.syntaxOnly {
+		s.tokens, s.unescaped = s.tokens[:index], s.unescaped[:0]
+	} else if ok {
 		s.tokens[index].next = int32(len(s.tokens))
 	}
 	return ok

@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	nodeSteps = 8
+	nodeSteps  = 8
+	valueBytes = 16
 	// maxNesting bounds the stack: the subschemas that are being applied at one time. Exceeding it uses up the budget.
 	maxNesting = 20 * schema.MaxDepth
 )
@@ -20,6 +21,7 @@ const (
 // validator applies nodes to values. It stops at the first failure, and builds no message until one is asked for.
 type validator struct {
 	budget  schema.Budget
+	memory  memory
 	finder  pattern.Finder
 	failure failure // why the last check returned false
 	// undecided says that the result is not known, because of the failure. Like a used-up budget, it ends the run.
@@ -269,6 +271,10 @@ func (v *validator) checkUnique(n *node, x value) bool {
 	if !n.uniqueItems || x.size() < 2 {
 		return true
 	}
+	if !v.reserve(valueBytes * x.size()) {
+		return false
+	}
+	defer v.free(valueBytes * x.size())
 	items := x.sortedItems(&v.budget)
 	for i := 1; i < len(items); i++ {
 		if compare(items[i-1], items[i], &v.budget) == 0 {
@@ -373,9 +379,10 @@ func (v *validator) try(n *node, x value, m marks) bool {
 	if m == nil {
 		return v.check(n, x, nil)
 	}
-	if !v.budget.Spend(8 + len(m)) {
+	if !v.budget.Spend(8+len(m)) || !v.reserve(len(m)) {
 		return false
 	}
+	defer v.free(len(m))
 	own := slices.Clone(m)
 	ok := v.check(n, x, own)
 	if ok {
@@ -430,9 +437,10 @@ func (v *validator) checkDynamic(ref *dynamicReference, x value, m marks) bool {
 
 // checkWithUnevaluated applies n to an array or an object, and then rest to what n has not evaluated.
 func (v *validator) checkWithUnevaluated(n, rest *node, x value, outer marks) bool {
-	if !v.budget.Spend(8 + 2*x.size()) {
+	if !v.budget.Spend(8+2*x.size()) || !v.reserve(x.size()) {
 		return false
 	}
+	defer v.free(x.size())
 	m := make(marks, x.size())
 	if !v.checkContent(n, x, m) || !v.checkApplicators(n, x, m) {
 		return false

@@ -64,6 +64,20 @@ func (d *decoder) spend(steps int) bool {
 	return d.budget.Spend(steps)
 }
 
+// fits reports whether the budget allows for a text, or else for bytes in base64. If it does not, it is used up.
+func (d *decoder) fits(b []byte, isText bool) bool {
+	left := d.budget.Steps
+	return isText && schema.FitsQuoted(b, 0xff, left) || !isText && len(b)/3*4 <= left || d.budget.Spend(left+1)
+}
+
+// push doubles a full stack. The parents keep the earlier arrays, which with the smaller steps of append would be four times as large.
+func (d *decoder) push(o occurrence) {
+	if len(d.stack) == cap(d.stack) {
+		d.stack = append(make([]occurrence, 0, max(2*len(d.stack), 16)), d.stack...)
+	}
+	d.stack = append(d.stack, o)
+}
+
 func (d *decoder) pop(length int) { d.used, d.stack = max(d.used, len(d.stack)), d.stack[:length] }
 
 // close ends an object or an array in which a comma follows each member.
@@ -81,7 +95,7 @@ func (p *parsed) Decode(dst []byte, data schema.Data, b *schema.Budget) ([]byte,
 		return dst, err
 	}
 	d := newDecoder(p, dst, b)
-	d.stack = append(d.stack, occurrence{item: item{bytes: payload}})
+	d.push(occurrence{item: item{bytes: payload}})
 	err = d.message(m, d.stack, 1)
 	if err == nil && !d.spend(0) {
 		err = schema.ErrTooCostly
@@ -122,7 +136,7 @@ func (d *decoder) collect(m *message, parts []occurrence, depth int) ([]occurren
 			if n < 0 {
 				return nil, m.malformed(&o.item)
 			}
-			if !d.budget.Spend(o.steps() + 40) { // for the memory
+			if !d.spend(o.steps() + 40) { // for the memory
 				return nil, schema.ErrTooCostly
 			}
 			previous := o.index
@@ -138,7 +152,8 @@ func (d *decoder) collect(m *message, parts []occurrence, depth int) ([]occurren
 				}
 			}
 			sorted = sorted && o.index >= previous
-			d.stack, data = append(d.stack, o), data[n:]
+			d.push(o)
+			data = data[n:]
 		}
 	}
 	found := d.stack[base:]
@@ -205,6 +220,9 @@ func (d *decoder) members(m *message, found []occurrence, depth int) error {
 	if len(found) > 0 {
 		var unknown []byte
 		for i := range found {
+			if !d.spend(len(found[i].bytes)) {
+				return schema.ErrTooCostly
+			}
 			unknown = append(unknown, found[i].bytes...)
 		}
 		d.out = appendBase64(append(d.out, `"`+unknownKey+`":`...), unknown)
@@ -243,7 +261,7 @@ func last(own []occurrence) (uint64, []byte) {
 }
 
 func (d *decoder) scalar(f *field, value uint64, bytes []byte) error {
-	if !d.spend(4 + len(bytes)/8) {
+	if !d.spend(4+len(bytes)/8) || !d.fits(bytes, f.kind == protoreflect.StringKind) {
 		return schema.ErrTooCostly
 	}
 	if f.kind == protoreflect.StringKind && !utf8.Valid(bytes) {
@@ -292,7 +310,7 @@ func (d *decoder) entries(entry *message, own []occurrence, depth int) error {
 		keys, _ := cut(found, 0)
 		number, text := last(keys)
 		d.pop(base + i)
-		d.stack = append(d.stack, occurrence{item: item{value: truncate(key.kind, number), bytes: text}, order: int32(i)})
+		d.push(occurrence{item: item{value: truncate(key.kind, number), bytes: text}, order: int32(i)})
 	}
 	keys := d.stack[base:]
 	compare := func(a, b *occurrence) int {

@@ -29,7 +29,8 @@ func (p *parsed) Encode(dst, value []byte, message string, b *schema.Budget) ([]
 	if err != nil {
 		return dst, err
 	}
-	if !b.Spend(32 * len(value)) { // for the time and memory of parsing
+	// This pays for the time and memory of parsing. An object of 5 bytes becomes a map of 400.
+	if objects := min(bytes.Count(value, []byte("{")), len(value)/5); !b.Spend(max(32*len(value), 400*objects)) {
 		return dst, schema.ErrTooCostly
 	}
 	if !utf8.Valid(value) {

@@ -72,7 +72,8 @@ func (d *decoder) collectPlausible(data []byte) ([]occurrence, bool) {
 			return nil, false
 		}
 		o.index = int32(o.number)
-		d.stack, data = append(d.stack, o), data[n:]
+		d.push(o)
+		data = data[n:]
 	}
 	found := d.stack[base:]
 	slices.SortFunc(found, byIndex)
@@ -96,7 +97,7 @@ func (d *decoder) guessValue(it *item, depth int) {
 		d.out = appendFloat(d.out, float, bits)
 	case it.wire != protowire.BytesType:
 		d.out = strconv.AppendUint(d.out, it.value, 10)
-	case d.guessMessage(it.bytes, depth+1):
+	case d.guessMessage(it.bytes, depth+1), !d.fits(it.bytes, false):
 	case isText(it.bytes):
 		d.out = appendString(d.out, it.bytes)
 	default:

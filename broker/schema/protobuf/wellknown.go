@@ -137,6 +137,9 @@ func (d *decoder) time(form form, seconds int64, nanos int32) bool {
 func (d *decoder) fieldMask(own []occurrence) bool {
 	paths := make([]string, len(own))
 	for i := range own {
+		if !d.spend(4 * len(own[i].bytes)) { // for the copies
+			return false
+		}
 		path := string(own[i].bytes)
 		paths[i] = camelCase(path)
 		if !protoreflect.FullName(path).IsValid() || snakeCase(paths[i]) != path {
@@ -165,6 +168,9 @@ func (p *parsed) messageAt(url string) *message {
 // expandAny writes the message in an Any. It is not done if the schema lacks the type, or if the bytes are not of that type.
 func (d *decoder) expandAny(urls, values []occurrence, depth int) (done bool, err error) {
 	_, url := last(urls)
+	if !d.fits(url, true) {
+		return false, schema.ErrTooCostly
+	}
 	m := d.schema.messageAt(string(url))
 	if m == nil || !utf8.Valid(url) {
 		return false, nil

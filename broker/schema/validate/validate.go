@@ -3,6 +3,9 @@
 // Checking never waits for the registry, because it runs on an event loop or holds a decompression slot. It returns ErrPending
 // instead. The caller then calls Await where it may block, and checks the batch again.
 //
+// The working memory of a check belongs to the caller's slot. Between checks, a Validator holds no large schema, so that waiting
+// batches keep nothing in memory that the cache has evicted.
+//
 // A Validator is for one batch, and belongs to one goroutine at a time.
 package validate
 
@@ -10,6 +13,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"millrace/broker/config"
@@ -23,6 +27,10 @@ const (
 	maxSchemas = 32
 	// maxBatchSteps bounds the work on one batch to a few seconds.
 	maxBatchSteps = 1 << 29
+	// maxKeptBytes bounds the schemas that a Validator keeps. It asks the cache for the others at each record.
+	maxKeptBytes = 128 << 10
+	// maxWaits ends the work on a batch whose schemas keep evicting each other.
+	maxWaits = 4 * maxSchemas
 )
 
 // ErrPending means that a schema is not in the cache.
@@ -38,6 +46,9 @@ type Validator struct {
 	// The records share their budget, so that many small ones cannot take as long as each could alone.
 	budget  schema.Budget
 	granted int
+	// passed counts the keys and values that need no second check when the batch is checked again.
+	passed           int
+	keptBytes, waits int
 
 	pending   *part
 	pendingID schema.ID
@@ -52,7 +63,7 @@ type part struct {
 
 type known struct {
 	id     schema.ID
-	schema schema.Schema
+	schema schema.Schema // nil if it is not kept
 	err    error
 }
 
@@ -61,7 +72,7 @@ func New(source *cache.Cache, topic string, cfg *config.Topic, since time.Time) 
 	if cfg.KeyValidation == config.ValidateNothing && cfg.ValueValidation == config.ValidateNothing {
 		return nil
 	}
-	return &Validator{source: source, since: since, parts: [2]part{
+	return &Validator{source: source, since: since, budget: schema.BudgetFor(0), parts: [2]part{
 		{name: "key", subject: topic + "-key", level: cfg.KeyValidation}, {name: "value", subject: topic + "-value", level: cfg.ValueValidation},
 	}}
 }
@@ -71,19 +82,19 @@ func (v *Validator) Decodes() bool {
 	return v != nil && (v.parts[0].level == config.ValidateFully || v.parts[1].level == config.ValidateFully)
 }
 
-// Check returns nil, ErrPending, or an *Error. It allocates nothing for a valid record with a
-// schema that it has met before.
+// LimitMemory sets the memory that Check may use for a record.
+func (v *Validator) LimitMemory(bytes int) { v.budget.MemoryBytes = bytes }
+
+// Check returns nil, ErrPending, an *Error, or batch.ErrBomb if it needs more memory. It must get the records in their order. It allocates
+// nothing for a small valid record with a schema that it has met before.
 func (v *Validator) Check(r batch.Record) error {
 	var headers [2][]byte
 	if r.HeaderCount > 0 {
 		r.HeaderValues(headerNames, headers[:])
 	}
-	if r.OffsetDelta == 0 {
-		v.budget, v.granted = schema.BudgetFor(0), 0
-	}
 	for i, content := range [2][]byte{r.Key, r.Value} {
-		p := &v.parts[i]
-		if p.level == config.ValidateNothing || content == nil {
+		p, place := &v.parts[i], 2*int(r.OffsetDelta)+i
+		if p.level == config.ValidateNothing || content == nil || place < v.passed {
 			continue
 		}
 		if r.HeaderCount > 1 && isRepeated(&r, headerNames[i]) { // consumers disagree on which one counts
@@ -91,10 +102,14 @@ func (v *Validator) Check(r batch.Record) error {
 		}
 		if err := v.checkPart(p, content, headers[i]); err == ErrPending {
 			return err
+		} else if err == schema.ErrTooLarge {
+			return fmt.Errorf("%w: the %s of record %d of the batch has too many values to be validated in %d MiB",
+				batch.ErrBomb, p.name, r.OffsetDelta, v.budget.MemoryBytes>>20)
 		} else if err != nil {
 			where := fmt.Sprintf("%v: the %s of record %d of the batch", batch.ErrInvalidRecord, p.name, r.OffsetDelta)
 			return &Error{fmt.Sprintf("%s %.1000s", where, err.Error()), fmt.Sprintf("%s %.1000s", where, redacted(err))}
 		}
+		v.passed = place + 1
 	}
 	return nil
 }
@@ -127,20 +142,28 @@ func (v *Validator) checkPart(p *part, content, header []byte) error {
 		return fmt.Errorf("has schema %s: %w", id, err)
 	}
 	more := min(schema.StepsPerByte*(len(content)+16), maxBatchSteps-v.granted)
-	v.granted, v.budget.Steps = v.granted+more, v.budget.Steps+more
-	if err := s.Validate(data, &v.budget); err != nil {
+	before := v.budget
+	v.budget.Steps += more
+	if err := s.Validate(data, &v.budget); err == schema.ErrTooLarge {
+		v.budget = before // for the attempt with more memory
+		return err
+	} else if err != nil {
 		return &misfit{id, s.Type(), err}
 	}
+	v.granted += more
 	return nil
 }
 
+func (p *part) indexOf(id schema.ID) int {
+	return slices.IndexFunc(p.known, func(k known) bool { return k.id == id })
+}
+
 func (v *Validator) find(p *part, id schema.ID) (schema.Schema, error) {
-	for i := range p.known {
-		if k := &p.known[i]; k.id == id {
+	if i := p.indexOf(id); i >= 0 {
+		if k := &p.known[i]; k.schema != nil || k.err != nil || p.level == config.ValidateID {
 			return k.schema, k.err
 		}
-	}
-	if len(p.known) == maxSchemas {
+	} else if len(p.known) == maxSchemas {
 		return nil, fmt.Errorf("a batch may use at most %d schemas", maxSchemas)
 	}
 	s, err := v.source.TryFindIn(p.subject, id, v.since)
@@ -148,17 +171,31 @@ func (v *Validator) find(p *part, id schema.ID) (schema.Schema, error) {
 		v.pending, v.pendingID = p, id
 		return nil, ErrPending
 	}
-	p.known = append(p.known, known{id, s, err})
+	v.remember(p, known{id, s, err})
 	return s, err
+}
+
+func (v *Validator) remember(p *part, k known) {
+	if p.indexOf(k.id) >= 0 {
+		return
+	}
+	if k.schema != nil && v.keptBytes+k.schema.MemoryBytes() <= maxKeptBytes {
+		v.keptBytes += k.schema.MemoryBytes()
+	} else {
+		k.schema = nil
+	}
+	p.known = append(p.known, k)
 }
 
 // Await waits for the schema for which Check has returned ErrPending. Its error matches schema.ErrUnavailable.
 func (v *Validator) Await(ctx context.Context) error {
-	p := v.pending
-	s, err := v.source.FindIn(ctx, p.subject, v.pendingID, v.since)
+	if v.waits++; v.waits > maxWaits {
+		return fmt.Errorf("%w: the schemas of the batch do not fit into the broker's cache together", schema.ErrUnavailable)
+	}
+	s, err := v.source.FindIn(ctx, v.pending.subject, v.pendingID, v.since)
 	if errors.Is(err, schema.ErrUnavailable) {
 		return err
 	}
-	p.known = append(p.known, known{v.pendingID, s, err})
+	v.remember(v.pending, known{v.pendingID, s, err})
 	return nil
 }

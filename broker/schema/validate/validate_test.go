@@ -1,12 +1,17 @@
 package validate
 
 import (
+	"context"
+	"encoding/json"
 	"errors"
+	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"millrace/broker/config"
+	"millrace/broker/extension/schemas"
 	"millrace/broker/schema"
 	"millrace/broker/schema/avro"
 	"millrace/broker/schema/cache"
@@ -53,6 +58,28 @@ func TestEachLevelRefusesItsRecordsAndLogsNothingOfThem(t *testing.T) {
 					t.Errorf("%s: the log quotes the record: %s", name, refusal.Redacted)
 				}
 			}
+		}
+	}
+}
+
+func TestABatchKeepsNoLargeSchemaAndPassesAlthoughTheyEvictEachOther(t *testing.T) {
+	large, _ := json.Marshal(schema.Definition{Text: `{"type":"boolean","doc":"","x":"` + strings.Repeat("a", maxKeptBytes) + `"}`})
+	registry := func(_ context.Context, q schemas.Request) (schemas.Response, error) {
+		if strings.Contains(q.Target, "/subjects") {
+			return schemas.Response{Status: http.StatusOK, Body: []byte(`["t-value"]`)}, nil
+		}
+		return schemas.Response{Status: http.StatusOK, Body: large}, nil
+	}
+	cfg := &config.Topic{KeyValidation: config.ValidateNothing, ValueValidation: config.ValidateFully}
+	v := New(cache.New(cache.Options{Transport: registry, MaxBytes: maxKeptBytes}), "t", cfg, time.Now())
+	for next := int32(0); next < 6; {
+		err := v.Check(batch.Record{OffsetDelta: next, Value: append(schema.AppendID(nil, next%4+1), 1)})
+		next++
+		if err == ErrPending {
+			next, err = 0, v.Await(t.Context())
+		}
+		if err != nil || slices.ContainsFunc(v.parts[1].known, func(k known) bool { return k.schema != nil }) {
+			t.Fatalf("a schema is kept, or: %v", err)
 		}
 	}
 }
