@@ -1,7 +1,6 @@
 package cache
 
 import (
-	"cmp"
 	"container/list"
 	"context"
 	"errors"
@@ -27,6 +26,8 @@ const (
 	// busyDelay is the pause of a caller that has found maxLoads in progress.
 	busyDelay  = 5 * time.Millisecond
 	entryBytes = 256
+	// freeBytes is what the cache of a request holds without a reservation.
+	freeBytes = 256 << 10
 )
 
 // ErrOtherSubject means that a schema is not a version of the subject that was named.
@@ -38,8 +39,6 @@ type Options struct {
 	MaxBytes  int64
 	// ForBroker makes a registry that refuses the login count as unavailable.
 	ForBroker bool
-	// Parsing bounds the parsing of several caches together. It may be nil.
-	Parsing *fair.Semaphore
 	// Logger is told of schemas that cannot be parsed. It may be nil.
 	Logger *slog.Logger
 }
@@ -47,15 +46,21 @@ type Options struct {
 // Cache implements schema.Source.
 type Cache struct {
 	opts Options
-	// parsing is held while a schema is parsed, which can take seconds and much memory. The users who have registered the schemas take
-	// turns at it, and have a share of the look-ups that wait for it.
+	ctx  context.Context // ends the look-ups
+	// parsing is held while a schema is parsed, which can take seconds and much memory. The owners take turns at it, and have a share of
+	// the look-ups that wait for it.
 	parsing, waiting *fair.Semaphore
+	// shared and memory are nil unless the cache serves one request in a node.
+	shared *Cache
+	memory *fair.Hold
 
 	mu      sync.Mutex
 	entries map[key]*entry
-	recent  list.List // of *entry, least recently used first
+	recent  map[fair.User]*list.List // of *entry, by owner, least recently used first
+	weights fair.Limit               // of the entries, by owner
 	bytes   int64
 	loads   int
+	closed  bool
 	// No schema had an ID above highest at some moment after highestAt.
 	highest   int32
 	highestAt time.Time
@@ -73,6 +78,8 @@ type answer struct {
 	found  schemas.Version
 	schema schema.Schema // nil for a key with a subject
 	err    error
+	// owner is the user who has registered the schema or, in a shared cache, who has asked for it.
+	owner fair.User
 }
 
 // lasts reports whether the answer holds also for records that are newer than it.
@@ -80,9 +87,11 @@ func (a answer) lasts() bool {
 	return !a.at.IsZero() && (a.err == nil || errors.Is(a.err, schema.ErrUnusable))
 }
 
-func (e *entry) memoryBytes() int64 {
-	a := e.answer
-	n := entryBytes + len(e.subject) + len(a.found.Text)
+func (a answer) memoryBytes(k key) int64 {
+	n := entryBytes + len(k.subject) + len(a.found.Text)
+	for _, ref := range a.found.References {
+		n += entryBytes/4 + len(ref.Name) + len(ref.Subject)
+	}
 	if a.schema != nil {
 		n += a.schema.MemoryBytes()
 	}
@@ -101,8 +110,28 @@ type entry struct {
 
 // New returns an empty cache. It has goroutines only during look-ups.
 func New(o Options) *Cache {
-	parsing := cmp.Or(o.Parsing, fair.NewSemaphore(2, 1))
-	return &Cache{opts: o, parsing: parsing, waiting: fair.NewSemaphore(maxLoads, maxLoadsOfOwner), entries: map[key]*entry{}}
+	return &Cache{
+		opts: o, ctx: context.Background(), parsing: fair.NewSemaphore(3, 1), waiting: fair.NewSemaphore(maxLoads, maxLoadsOfOwner),
+		entries: map[key]*entry{}, recent: map[fair.User]*list.List{},
+	}
+}
+
+// ForRequest returns a cache that asks a registry with one user's rights until ctx ends. If ctx is from fair.WithMemory, that cache
+// reserves its entries until Close, takes turns with the other users of c, and parses only the texts that c does not have.
+func (c *Cache) ForRequest(ctx context.Context, registry schemas.Transport) *Cache {
+	own := New(Options{Transport: registry, MaxBytes: c.opts.MaxBytes})
+	if own.ctx, own.memory = ctx, fair.NewHold(ctx); own.memory != nil {
+		own.shared = c
+	}
+	return own
+}
+
+// Close releases the reservation of a result of ForRequest.
+func (c *Cache) Close() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.closed = true
+	c.memory.Release()
 }
 
 // Bytes returns the memory of the entries.
@@ -171,7 +200,7 @@ func (c *Cache) try(k key, since time.Time) (_ schema.Schema, loading <-chan str
 		}
 		e = &entry{key: k}
 	} else if e.element != nil {
-		c.recent.MoveToBack(e.element)
+		c.recent[e.owner].MoveToBack(e.element)
 	}
 	if e.lasts() && time.Since(e.at) > maxAge {
 		c.load(e)
@@ -194,12 +223,11 @@ func (c *Cache) load(e *entry) {
 	c.loads++
 	c.entries[e.key], e.loading = e, make(chan struct{})
 	if e.element != nil { // so that it is not evicted meanwhile
-		c.recent.Remove(e.element)
-		e.element = nil
+		c.unlist(e)
 	}
 	before := e.answer
 	go func() {
-		ctx, cancel := context.WithTimeout(context.Background(), loadTimeout)
+		ctx, cancel := context.WithTimeout(c.ctx, loadTimeout)
 		defer cancel()
 		a, err := c.lookUp(ctx, e.key, before)
 		c.finishLoad(e, a, err)
@@ -211,19 +239,53 @@ func (c *Cache) finishLoad(e *entry, a answer, failure error) {
 	defer c.mu.Unlock()
 	c.loads--
 	close(e.loading)
+	if n := c.bytes - e.bytes + a.memoryBytes(e.key); failure == nil && n > freeBytes && (c.closed || !c.memory.TryGrow(n)) {
+		failure = fmt.Errorf("%w: %w", schema.ErrUnavailable, fair.ErrNoMemory)
+	}
 	e.loading, e.failure, e.failedAt = nil, failure, time.Now()
+	c.weights.Release(e.owner, c.weight(e))
 	if failure == nil {
 		e.answer = a
 	}
-	c.bytes += e.memoryBytes() - e.bytes
-	e.bytes = e.memoryBytes()
-	// The newest entries stay whatever their size, so that their callers find them.
-	for c.bytes > c.opts.MaxBytes && c.recent.Len() > 1 {
-		oldest := c.recent.Remove(c.recent.Front()).(*entry)
+	c.add(e)
+}
+
+// add makes room for e at the cost of the owners who have the most. c.mu must be held.
+func (c *Cache) add(e *entry) {
+	n := e.memoryBytes(e.key)
+	c.entries[e.key], c.bytes, e.bytes = e, c.bytes+n-e.bytes, n
+	c.weights.Add(e.owner, c.weight(e), c.opts.MaxBytes)
+	for c.weights.Total() > c.opts.MaxBytes && len(c.recent) > 0 {
+		oldest := c.victim()
+		c.unlist(oldest)
+		c.weights.Release(oldest.owner, c.weight(oldest))
 		delete(c.entries, oldest.key)
 		c.bytes -= oldest.bytes
 	}
-	e.element = c.recent.PushBack(e)
+	if c.recent[e.owner] == nil {
+		c.recent[e.owner] = list.New()
+	}
+	e.element = c.recent[e.owner].PushBack(e)
+}
+
+// weight is what e counts towards MaxBytes. The schemas of a key and a value fit whatever their size, and leave room for other owners.
+func (c *Cache) weight(e *entry) int64 { return min(e.bytes, c.opts.MaxBytes*3/8) }
+
+func (c *Cache) victim() (oldest *entry) {
+	for owner, entries := range c.recent {
+		if oldest == nil || c.weights.Held(owner) > c.weights.Held(oldest.owner) {
+			oldest = entries.Front().Value.(*entry)
+		}
+	}
+	return oldest
+}
+
+func (c *Cache) unlist(e *entry) {
+	c.recent[e.owner].Remove(e.element)
+	e.element = nil
+	if c.recent[e.owner].Len() == 0 {
+		delete(c.recent, e.owner)
+	}
 }
 
 func (c *Cache) noteHighest(id int32, at time.Time) {

@@ -2,6 +2,7 @@ package cache
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net/http"
@@ -17,9 +18,16 @@ import (
 
 // lookUp asks the registry. Its error wraps schema.ErrUnavailable.
 func (c *Cache) lookUp(ctx context.Context, k key, before answer) (_ answer, err error) {
+	if c.shared != nil { // the texts of a schema have a few megabytes
+		if err := c.shared.waiting.Acquire(ctx, fair.UserOf(ctx), 1); err != nil {
+			return answer{}, fmt.Errorf("%w: %v", schema.ErrUnavailable, err)
+		}
+		defer c.shared.waiting.Release(fair.UserOf(ctx), 1)
+	}
 	a, id := answer{at: time.Now()}, k.id
 	if k.subject == "" {
 		a.found, a.schema, err = c.getSchema(ctx, id, before)
+		a.owner = fair.User{Name: a.found.Owner}
 	} else {
 		err = c.checkSubject(ctx, k)
 	}
@@ -93,9 +101,48 @@ func (c *Cache) parse(ctx context.Context, d schema.Definition, owner fair.User)
 	if err != nil {
 		return nil, err
 	}
+	if c.shared != nil {
+		return c.shared.parseOnce(ctx, d, imports)
+	}
 	if err := c.parsing.Acquire(ctx, owner, 1); err != nil {
 		return nil, err
 	}
 	defer c.parsing.Release(owner, 1)
 	return formats.Parse(d, imports)
+}
+
+// parseOnce keeps its results under a digest of the texts, so it gives a user only what the registry has just let that user read.
+func (c *Cache) parseOnce(ctx context.Context, d schema.Definition, imports []schema.Import) (schema.Schema, error) {
+	digest := sha256.New()
+	for _, i := range append(imports, schema.Import{Name: string(d.Type), Text: d.Text}) {
+		fmt.Fprintf(digest, "%q%d:%s", i.Name, len(i.Text), i.Text)
+	}
+	k, user := key{subject: string(digest.Sum(nil))}, fair.UserOf(ctx)
+	if e := c.parsed(k, nil); e != nil {
+		return e.schema, e.err
+	}
+	if err := c.parsing.Acquire(ctx, user, 1); err != nil {
+		return nil, err
+	}
+	defer c.parsing.Release(user, 1)
+	e := c.parsed(k, nil) // by the request before this one
+	if e == nil {
+		s, err := formats.Parse(d, imports)
+		e = c.parsed(k, &entry{key: k, answer: answer{schema: s, err: err, owner: user}})
+	}
+	return e.schema, e.err
+}
+
+// parsed returns the entry of a digest. If there is none, it adds and returns otherwise, which may be nil.
+func (c *Cache) parsed(k key, otherwise *entry) *entry {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e := c.entries[k]; e != nil {
+		c.recent[e.owner].MoveToBack(e.element)
+		return e
+	}
+	if otherwise != nil {
+		c.add(otherwise)
+	}
+	return otherwise
 }

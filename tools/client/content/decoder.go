@@ -33,13 +33,16 @@ type Decoder struct {
 // ctx has ended. It is ready for the records that have been fetched so far; see Fetched.
 func NewDecoder(ctx context.Context, registry schemas.Transport) *Decoder {
 	d := &Decoder{memory: memory{hold: fair.NewHold(ctx)}, absentIDs: map[schema.ID]bool{}}
-	d.finder = newFinder(ctx, registry, &d.memory)
+	d.finder = finder{ctx: ctx, registry: registry, cache: parsed.ForRequest(ctx, registry), inNode: d.memory.hold != nil}
 	d.Fetched()
 	return d
 }
 
 // Close releases the Decoder's memory.
-func (d *Decoder) Close() { d.memory.hold.Release() }
+func (d *Decoder) Close() {
+	d.memory.hold.Release()
+	d.cache.Close()
+}
 
 // Fetched must be called between fetching records and decoding them, because their schemas may be new. In a node, Decode then waits for the
 // registry for a few seconds in all.

@@ -69,9 +69,6 @@ func (d *Decoder) NewEncoder(p Part, c Choice) (_ *Encoder, err error) {
 	}
 	d.Fetched()
 	s, err := d.find(c.ID, forResult)
-	if err == nil {
-		err = d.memory.set(ofSchemas, int(d.cache.Bytes()))
-	}
 	if err == nil && c.ID.Number == 0 { // the number goes before the data
 		var v schemas.Version
 		if err = d.get(schemas.IDPath(c.ID), &v); err == nil && v.ID <= 0 {

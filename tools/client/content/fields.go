@@ -22,6 +22,8 @@ const (
 	maxCheckedVersions = 100
 	// stepsPerVersion bounds the search for names in one version.
 	stepsPerVersion = 1 << 22
+	// treeBytesPerByte bounds what encoding/json makes of a text.
+	treeBytesPerByte = 80
 )
 
 // CheckNames compares a selector with the subjects TOPIC-key and TOPIC-value. It returns a message for each field that no version has
@@ -48,6 +50,9 @@ func (d *Decoder) CheckNames(topic string, where *selector.Selector) (mistakes [
 			e, err := d.NewEncoder(p, Choice{Subject: subject, Version: versions[i]})
 			if errors.Is(err, schema.ErrUnusable) && len(fields)+len(headers) == 0 { // a group delivers the records of such a version
 				continue
+			}
+			if err == nil && e.schema.Type() == schema.JSON {
+				err = d.memory.set(ofProperties, treeBytesPerByte*len(e.schema.Text()))
 			}
 			if err != nil {
 				return nil, false, err

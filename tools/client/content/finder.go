@@ -9,7 +9,6 @@ import (
 	"millrace/broker/extension/schemas"
 	"millrace/broker/schema"
 	"millrace/broker/schema/cache"
-	"millrace/net/fair"
 	"millrace/net/wait"
 )
 
@@ -22,8 +21,8 @@ const (
 	cacheBytes    = 16 << 20
 )
 
-// parsing bounds the schemas that all Decoders of the process parse at a time.
-var parsing = fair.NewSemaphore(2, 2)
+// parsed has the schemas that the Decoders of a node have parsed.
+var parsed = cache.New(cache.Options{MaxBytes: cacheBytes})
 
 // purpose says what to do while the registry is not available.
 type purpose int
@@ -38,7 +37,7 @@ type finder struct {
 	ctx      context.Context
 	registry schemas.Transport
 	cache    *cache.Cache
-	charged  *memory
+	inNode   bool
 
 	since    time.Time     // the records existed then
 	waitLeft time.Duration // for a listing
@@ -46,21 +45,7 @@ type finder struct {
 	outageAt time.Time
 }
 
-func newFinder(ctx context.Context, registry schemas.Transport, m *memory) finder {
-	// The cache looks up in the background, with a context of its own.
-	whileOpen := func(lookUp context.Context, q schemas.Request) (schemas.Response, error) {
-		lookUp, cancel := context.WithCancel(lookUp)
-		defer cancel()
-		defer context.AfterFunc(ctx, cancel)()
-		return registry(lookUp, q)
-	}
-	return finder{ctx: ctx, registry: registry, charged: m, cache: cache.New(cache.Options{Transport: whileOpen, MaxBytes: cacheBytes, Parsing: parsing})}
-}
-
 func (f *finder) find(id schema.ID, p purpose) (schema.Schema, error) {
-	if err := f.charged.set(ofSchemas, int(f.cache.Bytes())); err != nil {
-		return nil, err
-	}
 	s, err := f.cache.TryFind(id, f.since)
 	switch {
 	case !errors.Is(err, schema.ErrUnavailable):
@@ -74,7 +59,7 @@ func (f *finder) find(id schema.ID, p purpose) (schema.Schema, error) {
 	ctx, cancel := context.WithTimeout(f.ctx, f.waitLeft)
 	defer cancel()
 	s, err = f.cache.Find(ctx, id, f.since)
-	if f.charged.hold != nil { // a request must end, while the command line can wait for many schemas of a slow registry
+	if f.inNode { // a request must end, while the command line can wait for many schemas of a slow registry
 		f.waitLeft -= time.Since(began)
 	}
 	if errors.Is(err, schema.ErrUnavailable) {

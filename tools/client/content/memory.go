@@ -20,7 +20,7 @@ const (
 type use int
 
 const (
-	ofSchemas use = iota + 2
+	ofProperties use = iota + 2
 	ofSearch
 	ofHeaders
 	uses
