@@ -94,7 +94,7 @@ func (b *Broker) startBrokerRole(ctx context.Context, o Options, start logdirs.S
 	if b.registry, err = b.newRegistry(o.Version); err != nil {
 		return err
 	}
-	b.filterSchemas = visible.NewSchemas(cmp.Or[schema.Source](o.Schemas, b.registry.Source()))
+	b.filterSchemas = visible.NewSchemas(cmp.Or[schema.Source](o.Schemas, b.registry.Source()), o.Memory)
 	b.status = status.NewRecorder(b.config.NodeID, o.Version, statusSource{b})
 	b.dirs.WarnIfEmptied(image)
 	doubt := b.dirs.Doubt(b.meta.Quorum().Status())

@@ -64,7 +64,8 @@ func (p *partition) acquireByScan(f *fetch, w *watch, plan readPlan) (got record
 		return records{}, nil
 	}
 	defer p.s.scans.Release(f.client.User(), 1)
-	s := scan{scanner: newScanner(&f.slot, p.s.opts.Schemas.Decoder(p.replica)), p: p, f: f, plan: plan, readBytes: minScanReadBytes}
+	decoder := p.s.opts.Schemas.Decoder(p.replica, f.slot.User())
+	s := scan{scanner: newScanner(&f.slot, decoder), p: p, f: f, plan: plan, readBytes: minScanReadBytes}
 	s.response.unpacked = f.session.sessionless
 	p.mu.Lock()
 	s.round = p.windows.Begin(p.bound())

@@ -95,7 +95,7 @@ func (p *partition) sweep(ctx context.Context, w *watch, nowMs int64) (more bool
 	}
 	defer func() { <-p.reader.turn }()
 	slot := p.s.opts.Slots.ForNode(ctx)
-	x := sweep{scanner: newScanner(&slot, p.s.opts.Schemas.Decoder(p.replica)), p: p, nowMs: nowMs}
+	x := sweep{scanner: newScanner(&slot, p.s.opts.Schemas.Decoder(p.replica, slot.User())), p: p, nowMs: nowMs}
 	defer x.Finish()
 	began := false
 	p.update(func(set *window.Set) {

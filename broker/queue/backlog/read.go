@@ -50,7 +50,7 @@ func (c *count) read(wanted, limit int64) *visible.Lookup {
 	defer s.counter.reads.Release(s.user, 1)
 	r := readings.Get().(*reading)
 	r.count, r.wanted, r.limit, r.from, r.to = c, wanted, limit, c.next, c.next
-	r.decoder = s.counter.opts.Schemas.Decoder(c.src.Partition)
+	r.decoder = s.counter.opts.Schemas.Decoder(c.src.Partition, s.user)
 	headers := c.headersSuffice()
 	for size := minReadBytes; ; size = min(2*size, maxReadBytes) {
 		var err error

@@ -15,6 +15,7 @@ import (
 	"millrace/broker/group"
 	"millrace/broker/meta"
 	"millrace/broker/queue/backlog"
+	"millrace/net/fair"
 	"millrace/net/wait"
 	"millrace/replication"
 	"millrace/segment"
@@ -154,7 +155,7 @@ func (c *check) searchHead(h *head, v view, end int64) error {
 	ctx, cancel := context.WithTimeout(c.service.ctx, schemaWait)
 	defer cancel()
 	for {
-		slot, decoder := c.service.opts.Slots.ForNode(c.service.ctx), c.service.opts.Schemas.Decoder(c.Partition)
+		slot, decoder := c.service.opts.Slots.ForNode(c.service.ctx), c.service.opts.Schemas.Decoder(c.Partition, fair.Node)
 		err := c.service.read(c.Log(), func() error { return h.search(c.Partition, v, &slot, &decoder, end, c.nowMs) })
 		if err != nil || decoder.Awaited() == nil || !decoder.Awaited().Await(ctx) {
 			return err

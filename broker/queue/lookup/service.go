@@ -131,7 +131,7 @@ func (s *Service) open(c server.Client, topic string, partition int32) (*source,
 		return nil, kerr.NotLeaderForPartition
 	}
 	src := &source{Partition: p, topic: t, client: c, slot: s.opts.Slots.For(c.Context(), c), view: named != t, opened: time.Now()}
-	src.describer = describe.New(p, named, t, s.opts.Schemas, s.opts.NowMs())
+	src.describer = describe.New(p, named, t, s.opts.Schemas.Decoder(p, c.User()), s.opts.NowMs())
 	src.end, err = p.LatestOffset(-1)
 	return src, err
 }

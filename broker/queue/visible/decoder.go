@@ -1,17 +1,19 @@
 package visible
 
 import (
+	"context"
 	"sync"
 
 	"millrace/broker/schema"
 	"millrace/broker/selector"
+	"millrace/net/fair"
 	"millrace/segment/batch"
 )
 
 const (
 	// maxDecodeSteps bounds the work on one key or value, and so the size of its JSON.
 	maxDecodeSteps = 32 << 20
-	// smallDecodeSteps is the budget up to which a record needs no token of Schemas.large, and the size of a buffer that is kept.
+	// smallDecodeSteps is the budget up to which a record needs nothing of Schemas.large, and the size of a buffer that is kept.
 	smallDecodeSteps = 2 << 20
 	// findSteps is the cost of asking Schemas.
 	findSteps = 64
@@ -33,6 +35,7 @@ var jsonBuffers = sync.Pool{New: func() any { return new([parts][]byte) }}
 type Decoder struct {
 	schemas   *Schemas
 	partition Partition
+	user      fair.User
 	awaited   *Lookup
 
 	// batchSteps is the work on the batch at baseOffset since the last time that it postponed a record.
@@ -45,8 +48,10 @@ type Decoder struct {
 	}
 }
 
-// Decoder returns a Decoder for the records of p.
-func (s *Schemas) Decoder(p Partition) Decoder { return Decoder{schemas: s, partition: p} }
+// Decoder returns a Decoder for the records of p that a user reads.
+func (s *Schemas) Decoder(p Partition, u fair.User) Decoder {
+	return Decoder{schemas: s, partition: p, user: u}
+}
 
 // Awaited returns the schema for which the last record was postponed. It returns nil if the record was not postponed, or can be judged
 // at once by the next call.
@@ -119,8 +124,8 @@ func (d *Decoder) filterByFields(filter *selector.Selector, b batch.Batch, rec *
 		}
 	}
 	if budget > smallDecodeSteps {
-		d.schemas.large <- struct{}{}
-		defer func() { <-d.schemas.large }()
+		_ = d.schemas.large.Acquire(context.Background(), d.user, int64(budget)) // fails only if the context ends
+		defer d.schemas.large.Release(d.user, int64(budget))
 	}
 	v, work := decodeAndEvaluate(filter, b, rec, &contents)
 	return v, steps + work

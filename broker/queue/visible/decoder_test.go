@@ -6,6 +6,7 @@ import (
 
 	"millrace/broker/schema"
 	"millrace/broker/selector"
+	"millrace/net/fair"
 	"millrace/segment/batch"
 )
 
@@ -30,7 +31,7 @@ func TestACostlyBatchIsJudgedInParts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := (&Schemas{large: make(chan struct{}, 1)}).Decoder(nil)
+	d := NewSchemas(nil, 0).Decoder(nil, fair.Node)
 	d.last[valuePart].id, d.last[valuePart].schema = schema.ID{Number: 7}, costlySchema{}
 	var got []Verdict
 	err = batch.ForEach(b, batch.MaxDecompressedBytes, func(r *batch.Record) error {

@@ -88,7 +88,7 @@ func (x *Session) Read(dst []segment.Range, q Query) ([]segment.Range, Result, e
 	defer s.free()
 	s.Query, s.reader, s.slot, s.user, s.key = q, r, &x.slot, x.user, keyOf(q.Source)
 	s.next, s.hiddenFrom, s.maxCopyBytes = q.Offset, q.Offset, q.Room()
-	s.decoder, s.postponed = r.Schemas.Decoder(q.Partition), -1
+	s.decoder, s.postponed = r.Schemas.Decoder(q.Partition, x.user), -1
 	var err error
 	for size := minChunkBytes; err == nil; size = min(2*size, maxChunkBytes) {
 		if s.next = r.hidden.skip(s.key, s.next); s.next >= q.End {

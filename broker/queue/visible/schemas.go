@@ -10,6 +10,7 @@ import (
 	"weak"
 
 	"millrace/broker/schema"
+	"millrace/net/fair"
 	"millrace/net/wait"
 	"millrace/replication"
 	"millrace/segment"
@@ -31,9 +32,8 @@ type Partition interface {
 // Schemas finds the schemas of stored records for all Decoders of a node. A nil *Schemas has none. It is safe for concurrent use.
 type Schemas struct {
 	source schema.Source
-	// large has a token for each record that is being decoded with a large budget, which bounds the memory of the results. Its holders
-	// only compute.
-	large chan struct{}
+	// large counts the steps of the large budgets that are in use, and so bounds their memory. Its holders only compute.
+	large *fair.Semaphore
 
 	mu   sync.Mutex
 	logs map[weak.Pointer[segment.Log]]*history // an entry is removed when its log is collected
@@ -55,9 +55,14 @@ type history struct {
 	observations []observation
 }
 
-// NewSchemas returns the Schemas of a source.
-func NewSchemas(source schema.Source) *Schemas {
-	return &Schemas{source: source, large: make(chan struct{}, runtime.GOMAXPROCS(0)), logs: map[weak.Pointer[segment.Log]]*history{}}
+// NewSchemas returns the Schemas of a source. memory is the node's memory limit, or 0 if it has none.
+func NewSchemas(source schema.Source, memory int64) *Schemas {
+	steps := int64(runtime.GOMAXPROCS(0)) * 2 * maxDecodeSteps
+	if memory > 0 {
+		steps = min(steps, memory/8)
+	}
+	large := fair.NewSemaphore(steps, max(steps/2, parts*maxDecodeSteps))
+	return &Schemas{source: source, large: large, logs: map[weak.Pointer[segment.Log]]*history{}}
 }
 
 // find returns the schema of a record that has been read from p. It returns a Lookup if the answer is not known yet, and neither if there is

@@ -52,9 +52,9 @@ type Describer struct {
 }
 
 // New returns a Describer for a partition of the topic stored. The caller has asked for named, which is stored or a view of it.
-func New(p *replication.Partition, named, stored *meta.Topic, schemas *visible.Schemas, nowMs int64) Describer {
+func New(p *replication.Partition, named, stored *meta.Topic, decoder visible.Decoder, nowMs int64) Describer {
 	return Describer{
-		partition: p, view: named != stored, rules: visible.Of(stored.Config), filter: named.Config.ViewFilter, decoder: schemas.Decoder(p),
+		partition: p, view: named != stored, rules: visible.Of(stored.Config), filter: named.Config.ViewFilter, decoder: decoder,
 		nowMs: nowMs, stable: p.LastStableOffset(),
 	}
 }
