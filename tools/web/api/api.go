@@ -62,7 +62,7 @@ var routes = []route{
 	{"DELETE", "/v1/connections/{connection}", "", (*api).closeConnection},
 	{"GET", "/v1/topics", "search after limit internal", (*api).listTopics},
 	{"POST", "/v1/topics", "", (*api).createTopic},
-	{"GET", "/v1/topics/{topic}", "", (*api).topic},
+	{"GET", "/v1/topics/{topic}", "skip limit", (*api).topic},
 	{"DELETE", "/v1/topics/{topic}", "", (*api).deleteTopic},
 	{"GET", "/v1/topics/{topic}/configs", "", (*api).listConfigs},
 	{"PATCH", "/v1/topics/{topic}/configs", "", (*api).alterConfigs},
@@ -90,7 +90,7 @@ var routes = []route{
 	{"POST", "/v1/queues/{name}/reject", "receipt", (*api).rejectJobs},
 	{"POST", "/v1/queues/{name}/extend", "receipt duration", (*api).extendLocks},
 	{"GET", "/v1/groups", "search after limit", (*api).listGroups},
-	{"GET", "/v1/groups/{group}", "", (*api).group},
+	{"GET", "/v1/groups/{group}", "skip limit", (*api).group},
 	{"GET", "/v1/groups/{group}/configs", "", (*api).listConfigs},
 	{"PATCH", "/v1/groups/{group}/configs", "", (*api).alterConfigs},
 	{"POST", "/v1/groups/{group}/offsets", "", (*api).commit},
@@ -106,7 +106,7 @@ var routes = []route{
 
 // New returns the handler of the paths under /v1/.
 func New(o Options) http.Handler {
-	a := &api{log: o.Logger, bodyBytes: fair.NewSemaphore(allBodiesBytes, allBodiesBytes*3/4)}
+	a := &api{log: o.Logger, bodyBytes: fair.NewSemaphoreWithReserve(allBodiesBytes)}
 	mux := http.NewServeMux()
 	methods := map[string][]string{}
 	for _, route := range routes {
@@ -148,11 +148,29 @@ func (a *api) serve(route route, w http.ResponseWriter, hr *http.Request) {
 	if err == nil {
 		result, err = route.handle(a, r)
 	}
+	if err == nil && result != nil {
+		err = r.writeResult(result)
+	}
 	if err != nil {
 		a.explain(r, err).write(w)
-	} else if result != nil {
-		writeJSON(w, r.status, result)
 	}
+}
+
+// freeResultBytes is the size of a result that needs no reservation.
+const freeResultBytes = 256 << 10
+
+// writeResult counts a long listing as the user's memory until the client has read it. The result of a change is never refused.
+func (r *request) writeResult(result any) error {
+	body, err := json.Marshal(result)
+	memory := fair.NewHold(r.ctx)
+	defer memory.Release()
+	if err == nil && len(body) > freeResultBytes && r.Method == http.MethodGet {
+		err = memory.Set(r.Context(), int64(len(body)))
+	}
+	if err == nil {
+		write(r.w, r.status, jsonType, append(body, '\n'))
+	}
+	return err
 }
 
 // sharedClient returns the client that the caller's requests share. Like ownClient, it fails with the first mistake of the

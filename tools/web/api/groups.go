@@ -65,8 +65,8 @@ func (a *api) group(r *request) (any, error) {
 		return nil, fmt.Errorf("describe group %s: %w", name, err)
 	}
 	admin.AddTiming(r.ctx, client, slices.Values([]*admin.Group{g}))
-	g.Members, g.Partitions = append([]admin.GroupMember{}, g.Members...), append([]admin.GroupPartition{}, g.Partitions...) // not null
-	return g, nil
+	g.Members, g.Partitions = pageOf(&r.parameters, g.Members), pageOf(&r.parameters, g.Partitions)
+	return g, r.invalid
 }
 
 // commit stores the offsets of a cursor for a group that has no members.

@@ -428,6 +428,9 @@ paths:
       tags: [topics]
       summary: Describe the partitions of a topic
       description: Needs Describe on the topic. Of the queue settings, only the features are shown without DescribeConfigs.
+      parameters:
+        - $ref: "#/components/parameters/skip"
+        - $ref: "#/components/parameters/itemLimit"
       responses:
         "200":
           description: The topic.
@@ -563,6 +566,9 @@ paths:
       tags: [groups]
       summary: Describe the members and the lag of a group
       description: Needs Describe on the group.
+      parameters:
+        - $ref: "#/components/parameters/skip"
+        - $ref: "#/components/parameters/itemLimit"
       responses:
         "200":
           description: The group.
@@ -1047,6 +1053,10 @@ components:
       description: "From now, and between 1s and group.share.max.record.lock.duration.ms. The default is the queue's lock duration."}
     searchNames: {name: search, in: query, schema: {type: string}, description: Only names with this text.}
     after: {name: after, in: query, schema: {type: string}, description: The `next` of the previous page.}
+    skip: {name: skip, in: query, schema: {type: integer, minimum: 0, maximum: 2147483647, default: 0},
+      description: Leave out this many of the first partitions and members.}
+    itemLimit: {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 2147483647},
+      description: The most partitions and members. A shorter list is the last page.}
     nameLimit: {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
     internal: {name: internal, in: query, schema: {type: boolean, default: false}, description: Include internal topics.}
     history: {name: history, in: query, schema: {type: integer, minimum: 0, maximum: 3600, default: 0},

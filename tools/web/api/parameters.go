@@ -90,3 +90,13 @@ func (p *parameters) partitions() (partitions []int32) {
 
 // name returns a part of the path.
 func (r *request) name(part string) string { return r.checkText(part, r.PathValue(part)) }
+
+// pageOf returns the items that skip and limit select from a list inside a description. By default those are all.
+func pageOf[T any](p *parameters, items []T) []T {
+	skip, limit := p.integer("skip", 0, 0, math.MaxInt32), p.integer("limit", len(items), 1, math.MaxInt32)
+	if p.invalid != nil {
+		return nil
+	}
+	items = items[min(skip, len(items)):]
+	return append([]T{}, items[:min(limit, len(items))]...) // not null
+}

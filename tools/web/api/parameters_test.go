@@ -1,6 +1,7 @@
 package api
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -26,6 +27,15 @@ func TestAMistakeInAQueryIsRefusedInsteadOfIgnored(t *testing.T) {
 	} {
 		if read(query) == nil {
 			t.Errorf("%.40s is accepted", query)
+		}
+	}
+}
+
+func TestTheListsOfADescriptionArePaged(t *testing.T) {
+	for query, want := range map[string]string{"": "[1 2 3]", "limit=2": "[1 2]", "skip=2&limit=2": "[3]", "skip=9": "[]", "skip=-1": ""} {
+		p := parseParameters(query, "skip limit")
+		if got := pageOf(&p, []int{1, 2, 3}); (p.invalid != nil) != (want == "") || want != "" && fmt.Sprint(got) != want {
+			t.Errorf("%q gives %v, %v", query, got, p.invalid)
 		}
 	}
 }

@@ -62,9 +62,9 @@ func (a *api) topic(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	partitions := admin.New(client, timeout).PartitionStates(r.ctx, t, offsetsTime)
+	partitions := pageOf(&r.parameters, admin.New(client, timeout).PartitionStates(r.ctx, t, offsetsTime))
 	settings, err := queues.DescribeTopics(r.ctx, client, name)
-	return topicInfo{name, t.Internal || registry.IsStorage(r.ctx, client, name), settings[name], partitions}, err
+	return topicInfo{name, t.Internal || registry.IsStorage(r.ctx, client, name), settings[name], partitions}, cmp.Or(r.invalid, err)
 }
 
 type newTopic struct {

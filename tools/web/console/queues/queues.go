@@ -208,7 +208,9 @@ func showOverview(r *ui.Request, q queue) (ui.Response, error) {
 			next = append(next, delayedJob{m.Partition, m.Offset, time.Until(m.Timestamp), string(m.Key), string(m.Value)})
 		}
 	}
-	p := q.page("Overview", "overview.html", 0, overview{workerTable.Sort(r, q.Workers), delayedTable.Sort(r, next)})
+	o := overview{Delayed: delayedTable.Sort(r, next)}
+	o.Workers.Rows, o.Workers.List = workerTable.Page(r, q.Workers)
+	p := q.page("Overview", "overview.html", 0, o)
 	p.Live = []string{"overview"}
 	return p, nil
 }
