@@ -47,9 +47,10 @@ func startCluster(ctx context.Context, binary, dir string, memoryBytes int64, fu
 	users := "org.apache.kafka.common.security.plain.PlainLoginModule required " +
 		fmt.Sprintf("user_%s=%[4]q user_%[2]s=%[4]q user_%[3]s=%[4]q", tenant, nobody, quiet, password)
 	c := &cluster{}
-	if c.store, err = startStore(); err != nil {
+	if c.store, err = storetest.Start(); err != nil {
 		return nil, err
 	}
+	c.store.SetFaults(withLatency)
 	c.Cluster, err = rig.NewCluster(binary, dir, 3, []string{
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS;User:node",
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT,USERS:SASL_PLAINTEXT,KERBEROS:SASL_PLAINTEXT",

@@ -18,6 +18,8 @@ func joined(n int, format, separator string) string {
 	return strings.Join(parts, separator)
 }
 
+func zeros(n int) string { return "[" + strings.Repeat("0,", n-1) + "0]" }
+
 // largeAvro is close to the limit of a schema's size.
 func largeAvro(name string) schema.Definition {
 	return schema.Definition{Text: `{"type":"record","name":"` + name + `","fields":[` + joined(15_000, `{"name":"f%[1]d","type":"null"}`, ",") + `]}`}
@@ -44,7 +46,7 @@ type costlyPayload struct {
 	payload []byte
 }
 
-// costlyBytes is the size of the long payloads. Their batches still fit into a small decompression slot.
+// costlyBytes is the size of most long payloads. Their batches still fit into a small decompression slot.
 const costlyBytes = 7 << 20
 
 func costlyPayloads() []costlyPayload {
@@ -55,6 +57,8 @@ func costlyPayloads() []costlyPayload {
 	}
 	doublingJSON := `{"$ref":"#/definitions/d60","definitions":{"d0":{"minLength":1},` +
 		joined(60, `"d%[1]d":{"allOf":[{"$ref":"#/definitions/d%[2]d"},{"$ref":"#/definitions/d%[2]d"}]}`, ",") + `}}`
+	nestedMarks := `{"$schema":"https://json-schema.org/draft/2020-12/schema","unevaluatedItems":true,"$ref":"#/$defs/d900","$defs":{` +
+		joined(900, `"d%[1]d":{"anyOf":[{"$ref":"#/$defs/d%[2]d"}]}`, ",") + `,"d0":{}}}`
 	avro := func(text string) schema.Definition { return schema.Definition{Text: text} }
 	json := func(text string) schema.Definition { return schema.Definition{Type: schema.JSON, Text: text} }
 	protobuf := schema.Definition{Type: schema.Protobuf, Text: `syntax = "proto3"; message M { repeated M m = 5001;` + joined(5000, "int32 f%[1]d = %[1]d;", "") + "}"}
@@ -66,6 +70,11 @@ func costlyPayloads() []costlyPayload {
 		{"Protobuf messages with many absent fields", protobuf, append([]byte{0}, bytes.Repeat(emptyMessage, costlyBytes/len(emptyMessage))...)},
 		{"JSON for references that double", json(doublingJSON), longText},
 		{"JSON for a slow pattern", json(`{"pattern":"(a|aa){200}b"}`), longText},
+		{"JSON of 3 million values", json(`{"type":"array"}`), []byte(zeros(3_000_000))},
+		{"JSON of 30 million values", json(`{"type":"object"}`), []byte(zeros(30_000_000))},
+		{"JSON with nested marks", json(nestedMarks), []byte(zeros(300_000))},
+		{"a Protobuf string of escapes", schema.Definition{Type: schema.Protobuf, Text: `syntax = "proto3"; message M { string s = 1; }`},
+			append(binary.AppendUvarint([]byte{0, 1<<3 | 2}, 60<<20), make([]byte, 60<<20)...)},
 		{"JSON with unique items", json(`{"uniqueItems":true}`), []byte("[" + joined(200_000, `{"a":[%[1]d]}`, ",") + "]")},
 	}
 }

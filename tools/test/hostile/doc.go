@@ -17,6 +17,7 @@
 //   - tier.go reads and searches more tiered records than the cache holds, and causes many uploads and deletions.
 //   - registry.go uses up the tenant's share of the schema registry, and sends it the costliest requests over Kafka and HTTP.
 //     validation.go has the costliest records validated and filtered. Like Kerberos, these need --only in a run with --short.
+//   - commands.go exports the tenant's data, and runs the commands for backups against a store whose answers never end.
 //   - tenant.go stores costly records and state for those requests to meet, with every queue feature.
 //
 // The test fails if a node exits or exceeds its limit, if an operation of the quiet user fails or takes too long, if a

@@ -90,6 +90,9 @@ func (t *trial) run(ctx context.Context) error {
 			}
 		}
 	}
+	if err := t.administer(ctx); err != nil {
+		return err
+	}
 	mix := mixOf(attacks, t.Seed)
 	err = t.observe(ctx, "all attacks together", func() error { return t.attack(ctx, max(t.short, 20*t.round), mix) })
 	if err != nil {

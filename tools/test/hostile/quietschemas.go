@@ -2,8 +2,11 @@ package hostile
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -65,6 +68,15 @@ func (s *quietSchemas) register(ctx context.Context) error {
 func (q *quietUser) useSchemas(ctx context.Context, partition int32) {
 	if time.Since(q.schemas.registeredAt) > registrationInterval {
 		q.time(ctx, "registration of a schema", q.schemas.register)
+		q.time(ctx, "HTTP write with a schema", func(ctx context.Context) error {
+			write := route{http.MethodPost, "/v1/topics/" + quietInvoices + "/records", url.Values{"value_schema": {"latest"}}}
+			var answer strings.Builder
+			err := call(ctx, q.cluster.Nodes[partition].HTTP, quiet, write, strings.NewReader(`{"records":[{"value":{"paid":true}}]}`), &answer)
+			if err == nil && !strings.Contains(answer.String(), `"offset"`) {
+				err = errors.New(answer.String())
+			}
+			return err
+		})
 	}
 	record := &kgo.Record{Topic: quietInvoices, Partition: partition, Value: append(schema.AppendID(nil, q.schemas.id), 1)}
 	q.time(ctx, "produce with validation", func(ctx context.Context) error { return q.client.ProduceSync(ctx, record).FirstErr() })

@@ -12,6 +12,9 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/extension"
 	"millrace/broker/extension/schemas"
@@ -89,7 +92,7 @@ func schemaAttacks(ctx context.Context, c *cluster, d *tenantData) ([]attack, er
 	if c.registries == nil {
 		return nil, nil
 	}
-	client, err := c.client(tenant)
+	client, err := c.client(tenant, kgo.RequestTimeoutOverhead(time.Minute)) // its schemas take seconds to parse
 	if err != nil {
 		return nil, err
 	}

@@ -26,15 +26,9 @@ const (
 	tieredValueBytes = 50_000
 )
 
-func startStore() (*storetest.Server, error) {
-	s, err := storetest.Start()
-	if err == nil {
-		s.SetFaults(func(storetest.Request) storetest.Fault {
-			time.Sleep(storeLatency)
-			return storetest.None
-		})
-	}
-	return s, err
+func withLatency(storetest.Request) storetest.Fault {
+	time.Sleep(storeLatency)
+	return storetest.None
 }
 
 // tieredTopic is a topic whose records only the store has. Its partitions have the same offsets and timestamps.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"io"
 	"math"
 	"net/url"
@@ -46,7 +47,26 @@ func (s *tenantSchemas) storePayloadSchemas() (batches []namedBatch) {
 		value := append(schema.AppendID(nil, s.register(validatedTopic+"-value", p.schema)), p.payload...)
 		batches = append(batches, namedBatch{p.name, batchOf(1, record{value: value})})
 	}
-	return batches
+	inJSON := s.withImports(schema.JSON, `{"title":"%d","default":`+zeros(250_000)+"}")
+	inProtobuf := s.withImports(schema.Protobuf, `syntax = "proto3"; message M%d {`+joined(5000, "bool f%[1]d=%[1]d;", "")+"}")
+	inProtobuf.Text = `syntax = "proto3";` + joined(4, `import "i%[2]d";`, "") + "message M {}"
+	value := append(schema.AppendID(nil, s.register(validatedTopic+"-value", inProtobuf)), 0)
+	return append(batches, namedBatch{"Protobuf with large imports", batchOf(1, record{value: value})},
+		namedBatch{"many schemas with large imports", batchOfValues(schemasPerBatch, func(i int) []byte {
+			inJSON.Text = fmt.Sprintf(`{"title":"%d"}`, i)
+			return append(schema.AppendID(nil, s.register(validatedTopic+"-value", inJSON)), '0')
+		})})
+}
+
+// withImports registers four schemas, and returns one without a text that refers to them. That one is large only once parsed.
+func (s *tenantSchemas) withImports(language schema.Type, format string) schema.Definition {
+	d := schema.Definition{Type: language}
+	for i := range 4 {
+		subject := fmt.Sprint(tenant, "-import-", language, i)
+		s.register(subject, schema.Definition{Type: language, Text: fmt.Sprintf(format, i)})
+		d.References = append(d.References, schema.Reference{Name: fmt.Sprint("i", i), Subject: subject, Version: 1})
+	}
+	return d
 }
 
 // batchOfValues returns a zstd batch with the values that value returns for the numbers below n.
@@ -117,6 +137,11 @@ func filterAttacks(ctx context.Context, c *cluster, d *tenantData, client *kgo.C
 		fetch.Version, fetch.MinBytes, fetch.MaxWaitMillis = 12, 1, 500
 		fetch.Topics = []kmsg.FetchRequestTopic{{Topic: decodedView, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 		attacks = append(attacks, varying("schemas: filter "+b.name+" in a view", inTurn, func() kmsg.Request { return fetch }))
+		query := url.Values{"from": {fmt.Sprint(offset)}, "partition": {"0"}, "limit": {fmt.Sprint(min(batch.Batch(b.batch).Count(), 1000))}}
+		read := func(ctx context.Context, c *cluster, node int, user string) {
+			_ = call(ctx, c.Nodes[node].HTTP, user, route{"GET", "/v1/topics/" + decodedTopic + "/records", query}, nil, io.Discard)
+		}
+		attacks = append(attacks, repeating("schemas: decode "+b.name+" in the HTTP API", maxSends, read))
 		offset += batch.Batch(b.batch).NextOffset() // its base offset is 0
 	}
 	err := errors.Join(

@@ -41,6 +41,7 @@ const (
 	LoseAnswer       // it takes effect, and the connection is closed
 	Hang             // until the client gives up, or the faults change
 	Disconnect       // the connection is closed, without an effect
+	Endless          // an object or a listing goes on for as long as the client reads
 )
 
 // Request is what a function that chooses faults sees.
@@ -146,10 +147,26 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		panic(http.ErrAbortHandler)
 	case Disconnect:
 		panic(http.ErrAbortHandler)
+	case Endless:
+		serveEndless(w, r, q.Operation)
 	default:
 		w.WriteHeader(http.StatusServiceUnavailable)
 		fmt.Fprint(w, "<Error><Code>SlowDown</Code><Message>Please reduce your request rate.</Message></Error>")
 	}
+}
+
+func serveEndless(w http.ResponseWriter, r *http.Request, operation store.Operation) {
+	if operation != store.List {
+		w.Header().Set("Last-Modified", http.TimeFormat) // the client needs a date
+		_, _ = io.Copy(w, rand.Reader) // until the client leaves
+		return
+	}
+	token, prefix := rand.Text(), r.URL.Query().Get("prefix")
+	fmt.Fprintf(w, "<ListBucketResult><IsTruncated>true</IsTruncated><NextContinuationToken>%s</NextContinuationToken>", token)
+	for i := range 1000 {
+		fmt.Fprintf(w, "<Contents><Key>%s%s%0900d</Key></Contents>", prefix, token, i)
+	}
+	fmt.Fprint(w, "</ListBucketResult>")
 }
 
 // Names returns the names of all objects below a directory.
