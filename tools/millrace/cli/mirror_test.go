@@ -196,6 +196,8 @@ func TestMirrorStatusNamesStoppedPartitionsAndSkippedOffsets(t *testing.T) {
 	}
 	tr.run("mirror resume dr --topics orders --skip-deleted")
 	tr.await("mirror status dr", "Skipped")
+	tr.source.must("c", "produce orders --partition 0") // an empty copy shows 0% whenever its source is slow to answer
+	tr.await("consume orders --format 'value %v'", "value c")
 	tr.await("mirror status dr", "100%")
 	tr.run("mirror status dr --wait")
 }
