@@ -89,7 +89,10 @@ func (l *Limiter) Attempt(ctx context.Context, user string, check func() error) 
 	if l.ofAccount.Exhausted(a) || !proven && l.ofSource.Exhausted(from) {
 		return &Failure{user, reasonThrottled}
 	}
-	if err := check(); err != nil {
+	switch err := check(); {
+	case Retriable(err): // the password was not checked
+		return err
+	case err != nil:
 		l.ofAccount.Count(a)
 		l.ofSource.Count(from)
 		return err
