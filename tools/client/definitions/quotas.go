@@ -69,7 +69,7 @@ func limitText(kind admin.QuotaKind, limits map[string]float64) string {
 	if !ok {
 		return "none"
 	}
-	text := strconv.FormatFloat(value, 'f', -1, 64)
+	text := strconv.FormatFloat(min(value, math.MaxFloat64), 'f', -1, 64) // brokers accept infinity
 	if kind.Unit == "B/s" {
 		return config.TopicOption("retention.bytes").WithUnit(text)
 	}

@@ -163,39 +163,48 @@ func (s *state) readCluster() (stored, error) {
 	return c, err
 }
 
+// withSynonyms sends DescribeConfigs as ask does, and asks for the synonyms too.
+type withSynonyms struct{ *state }
+
+func (s withSynonyms) Request(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
+	req.(*kmsg.DescribeConfigsRequest).IncludeSynonyms = true
+	return ask[kmsg.Response](s.state, req)
+}
+
 func (s *state) describe(kind kmsg.ConfigResourceType, own kmsg.ConfigSource, names []string) (map[string]stored, error) {
 	all := map[string]stored{}
-	for some := range slices.Chunk(names, namesPerRequest) {
-		req := &kmsg.DescribeConfigsRequest{IncludeSynonyms: true}
+	for some := range slices.Chunk(names, namesPerRequest) { // the synonyms take much memory
+		var queries []admin.ConfigQuery
 		for _, name := range some {
-			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kind, ResourceName: name})
+			queries = append(queries, admin.ConfigQuery{ResourceType: kind, ResourceName: name})
 		}
-		resp, err := ask[*kmsg.DescribeConfigsResponse](s, req)
-		if err == nil && len(resp.Resources) != len(some) {
-			err = errors.New("the response is incomplete")
-		}
+		answers, err := admin.ReadConfigs(s.ctx, withSynonyms{s}, queries...)
 		if err != nil {
-			return nil, fmt.Errorf("read configs: %w", err)
+			return nil, err
 		}
-		for _, r := range resp.Resources {
-			c := stored{map[string]string{}, map[string]string{}, admin.ResponseError(r.ErrorCode, r.ErrorMessage)}
-			for _, d := range r.Configs {
-				if d.Value == nil || d.IsSensitive {
-					continue
-				}
-				if set := d.ConfigSynonyms; d.Source == own && len(set) > 0 && set[0].Value != nil {
-					d.Value = set[0].Value // the brokers' memory may lower the value in effect
-				}
-				c.effective[d.Name] = *d.Value
-				reserved := d.Name == config.ViewSource && *d.Value == "" // the controller marks a topic that may become a view
-				if d.Source == own && !reserved && !slices.Contains(stateConfigs, d.Name) {
-					c.own[d.Name] = *d.Value
-				}
-			}
-			all[r.ResourceName] = c
+		for i, a := range answers {
+			all[some[i]] = storedOf(a, own)
 		}
 	}
 	return all, nil
+}
+
+func storedOf(a admin.ConfigAnswer, own kmsg.ConfigSource) stored {
+	c := stored{map[string]string{}, map[string]string{}, a.Err}
+	for _, d := range a.Configs {
+		if d.Value == nil || d.IsSensitive {
+			continue
+		}
+		if set := d.ConfigSynonyms; d.Source == own && len(set) > 0 && set[0].Value != nil {
+			d.Value = set[0].Value // the brokers' memory may lower the value in effect
+		}
+		c.effective[d.Name] = *d.Value
+		reserved := d.Name == config.ViewSource && *d.Value == "" // the controller marks a topic that may become a view
+		if d.Source == own && !reserved && !slices.Contains(stateConfigs, d.Name) {
+			c.own[d.Name] = *d.Value
+		}
+	}
+	return c
 }
 
 func items(list string) []string {
