@@ -29,7 +29,7 @@ func (b *Broker) Ceiling(name string) (most int64, bounded bool) {
 func (b *Broker) Configured(name string) int64 { n, _ := b.configured(name).(int64); return n }
 
 // adjust returns the value that is in effect on this node if v is configured. The typed fields and DescribeConfigs both get
-// their values through it, so no other code may clamp or replace a broker config.
+// their values through it, so no other code may clamp a broker config. Package meta has the values that depend on the cluster.
 func (b *Broker) adjust(name string, v any) any {
 	switch most, bounded := b.ceilings[name]; {
 	case bounded && name == "log.cache.bytes": // -1 asks for the ceiling

@@ -8,9 +8,6 @@ import (
 	"millrace/broker/meta"
 )
 
-// noBroker is the origin of a topic that no broker creates automatically.
-const noBroker = meta.NoBroker
-
 // tokenLimits returns the config of delegation tokens, with the shortest times that any node's file sets.
 func tokenLimits(im *meta.Image) config.DelegationTokens {
 	cfg := im.Config.DelegationTokens()

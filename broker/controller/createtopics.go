@@ -25,7 +25,7 @@ type newTopic struct {
 	replication int16             // -1: the default
 	assignments map[int32][]int32 // by partition; nil: the controller places the replicas
 	overrides   map[string]string
-	origin      int32 // the broker that creates the topic automatically, or noBroker
+	origin      int32 // the broker that creates the topic automatically, or meta.NoBroker
 	byMirror    bool
 	restored    bool
 	hasRecords  bool // it comes from a backup, and may have had some
@@ -58,7 +58,7 @@ func (c *Controller) CreateTopics(client server.Client, req *kmsg.CreateTopicsRe
 // against.
 func (c *Controller) createTopics(ctx context.Context, user fair.User, topics []*newTopic, validateOnly bool, m *quota.Mutations) *meta.Image {
 	im := c.store.Image()
-	if r := cmp.Or(tooManyPartitions(topics, im.ForNewTopic(noBroker, "num.partitions")), c.checkSize(user, topics)); r != nil {
+	if r := cmp.Or(tooManyPartitions(topics, im.ForNewTopic(meta.NoBroker, "num.partitions")), c.checkSize(user, topics)); r != nil {
 		for _, t := range topics {
 			t.err = r
 		}
@@ -154,7 +154,7 @@ func newTopics(topics []kmsg.CreateTopicsRequestTopic) []*newTopic {
 }
 
 func readNewTopic(t *kmsg.CreateTopicsRequestTopic) *newTopic {
-	n := &newTopic{name: t.Topic, partitions: t.NumPartitions, replication: t.ReplicationFactor, origin: noBroker, overrides: make(map[string]string)}
+	n := &newTopic{name: t.Topic, partitions: t.NumPartitions, replication: t.ReplicationFactor, origin: meta.NoBroker, overrides: make(map[string]string)}
 	var nulls []string
 	for _, cfg := range t.Configs {
 		if cfg.Value == nil {

@@ -40,7 +40,7 @@ func isNode(im *meta.Image, id int32) bool {
 }
 
 // defaultReplication returns the replication factor of a topic that has none of its own. key is the broker config that
-// applies to the topic, and origin the broker that creates it automatically, or noBroker.
+// applies to the topic, and origin the broker that creates it automatically, or meta.NoBroker.
 func defaultReplication(im *meta.Image, origin int32, key string) (int, *apiError) {
 	n := im.ForNewTopic(origin, key)
 	if n > len(im.Brokers) {

@@ -27,7 +27,7 @@ func (c *Controller) EnsureInternal(topic string, partitions int32, overrides ma
 	if t := im.Topic(topic); t != nil {
 		return int32(len(t.Partitions)), nil
 	}
-	n := &newTopic{name: topic, partitions: partitions, overrides: overrides, replication: -1, origin: noBroker}
+	n := &newTopic{name: topic, partitions: partitions, overrides: overrides, replication: -1, origin: meta.NoBroker}
 	c.createTopics(context.Background(), fair.Node, []*newTopic{n}, false, nil)
 	if n.err == nil {
 		return int32(len(n.replicas)), nil

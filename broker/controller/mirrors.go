@@ -57,7 +57,7 @@ func (p *mirrorPlanner) Create(name string, partitions int32, overrides map[stri
 		return meta.ID{}, nil, errorf(kerr.InvalidTopicException, "The topic cannot be mirrored.").asError()
 	}
 	t := &newTopic{
-		name: name, partitions: min(partitions, maxPartitionsPerRequest), replication: -1, origin: noBroker, overrides: overrides,
+		name: name, partitions: min(partitions, maxPartitionsPerRequest), replication: -1, origin: meta.NoBroker, overrides: overrides,
 		configSize: configSize(name, overrides), byMirror: true,
 	}
 	t.validateConfigs(p.im)

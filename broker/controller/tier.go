@@ -44,7 +44,7 @@ type restorePlanner struct {
 const restoredEpochMargin = 1000
 
 func (p *restorePlanner) Restore(saved state.SavedTopic, earlier []meta.Change) (_ meta.ID, _ []meta.Change, err error) {
-	t := &newTopic{name: saved.Name, partitions: int32(len(saved.Partitions)), replication: saved.Replicas, origin: noBroker, overrides: saved.Overrides}
+	t := &newTopic{name: saved.Name, partitions: int32(len(saved.Partitions)), replication: saved.Replicas, origin: meta.NoBroker, overrides: saved.Overrides}
 	if t.overrides == nil {
 		t.overrides = map[string]string{}
 	}

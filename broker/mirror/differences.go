@@ -137,6 +137,9 @@ func (c *command) noteDifferences(src *source.Cluster, found *survey) {
 		if theirs := found.metadata.Topics[t.Name].Replicas; 0 < replicas && replicas < theirs {
 			c.warn(t.Name, "the replication factor is %d on the source, and %d here", theirs, replicas)
 		}
+		if err := c.service.Image().CheckBatchSize(config.TopicMaxMessageBytes, t.Configs[config.TopicMaxMessageBytes]); err != nil {
+			c.warn(t.Name, "%v", err)
+		}
 		for _, e := range found.uncopied[t.Name] {
 			o, theirs := config.TopicOption(e[0]), e[1]
 			if own := cmp.Or(overrides[o.Name], ours[o.Synonyms[0].Name], o.Default); own != theirs {

@@ -132,6 +132,8 @@ func (a *attempt) noteMoved(g sourceGroup, read *answer) (diverged bool) {
 			a.moved[key.Sum64()], diverged = first, diverged || sum != first
 		} else if len(a.Moved)+len(a.moved) < maxMoved {
 			a.moved[key.Sum64()] = sum
+		} else {
+			diverged = true // its later commits would go unnoticed
 		}
 	}
 	return diverged && !local.HasMembers

@@ -226,7 +226,7 @@ func (a *attempt) report() Report {
 		}
 	}
 	r.Moved = a.moved
-	if len(r.Problems) > 0 && r.Moved != nil { // some groups may not have been read
+	if len(r.Problems) > 0 { // some groups may not have been read
 		maps.Copy(r.Moved, a.Moved)
 	}
 	return r

@@ -341,6 +341,9 @@ func (p *plan) adaptTopic(t *state.SavedTopic) error {
 	if !isView(*t) {
 		p.adaptConfigs(t)
 	}
+	if err := p.im.CheckBatchSize(config.TopicMaxMessageBytes, t.Overrides[config.TopicMaxMessageBytes]); err != nil {
+		p.warn("in the topic %s, %v", t.Name, err)
+	}
 	restored := tiers.RestoredTopic{Name: t.Name, Partitions: len(t.Partitions), Offsets: offsetsOf(*t)}
 	for _, x := range t.Partitions {
 		if key := cmp.Or(x.Key, format.KeyOf(x.Manifest)); x.Manifest != "" && !p.keys.Has(key) {

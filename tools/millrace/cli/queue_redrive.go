@@ -18,7 +18,7 @@ func queueRedriveCommand() *cobra.Command {
 		Short: "Send dead letters back to where they came from",
 		Long: "Send the dead letters that a queue has now back to it, as new jobs. To send only some, name them as `millrace queue dead`\n" +
 			"shows them. Given a dead-letter topic instead, it writes each to the topic and partition that it came from, so every group\n" +
-			"of those topics gets it again.\n\n" +
+			"of those topics gets it again. Because an origin can be forged, a topic that is no queue usually needs --topic.\n\n" +
 			"The group millrace-redrive.DEAD-LETTER-TOPIC keeps the progress, so a second run sends only what is left. A dead letter\n" +
 			"that cannot be sent back is listed and kept, and the others are sent. The command then fails, unless --skip is given.",
 		Example: "  millrace queue redrive jobs --dry-run\n  millrace queue redrive jobs 0:7 0:9\n" +
