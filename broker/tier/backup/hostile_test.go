@@ -2,7 +2,9 @@ package backup
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
+	"log/slog"
 	"math"
 	"os"
 	"path/filepath"
@@ -205,5 +207,28 @@ func TestABackupWithAnInfiniteQuotaCanBeRead(t *testing.T) {
 	im := metatest.With(t, metatest.Image(t, nil), &meta.ClientQuotaRecord{Entity: entity, Key: "request_percentage", Value: math.Inf(1)})
 	if s, err := state.Decode[state.Snapshot](state.Encode(describeCluster(im)), 1<<20); err != nil || len(s.Quotas) != 1 {
 		t.Errorf("got %+v, %v", s, err)
+	}
+}
+
+func TestAVerificationEndsAtAPageThatLacksItsObjects(t *testing.T) {
+	c := newCluster(t, false)
+	page := format.Page{Name: c.put("own/", format.PageKind, c.key, []byte("{}"))}
+	page.Next, page.Count = 5, 1
+	manifest := c.put("own/", format.ManifestKind, c.key, must(json.Marshal(format.Manifest{Pages: []format.Page{page}})))
+	c.putBackup("old", c.key, topicWith(state.Pointer{Manifest: manifest, End: 5}))
+	if o := must(c.Run(t.Context(), tiers.Command{Verb: tiers.Verify})); o.Next != nil || len(o.Problems) != 1 {
+		t.Errorf("got the cursor %+v and the problems %q, want only one problem", o.Next, o.Problems)
+	}
+}
+
+func TestABackupThatWouldBeRefusedDoesNotComplete(t *testing.T) {
+	c := newCluster(t, false)
+	c.Logger = slog.New(slog.DiscardHandler)
+	must(0, c.Bucket.Store.Prepare(t.Context(), "own"))
+	must(0, c.Change(t.Context(), state.Change{Begin: 1}))
+	encrypted := topicWith(state.Pointer{Manifest: "own/1-0-R.manifest.0123abcd", End: 1})
+	err := (&attempt{Service: c.Service, number: 1}).finish(t.Context(), encrypted, 1)
+	if err == nil || !state.RoundsOf(c.im).Pending {
+		t.Errorf("an unencrypted backup with an encrypted manifest is complete: %v", err)
 	}
 }

@@ -179,7 +179,7 @@ func (a *attempt) finish(ctx context.Context, snapshot *state.Snapshot, recovery
 		b.LacksTopics = b.LacksTopics || t.Until == 0 || t.Until >= a.number
 	}
 	sealer, err := a.Bucket.Keys.For(b.Name)
-	if err != nil {
+	if err := cmp.Or(err, checkExtents(b.Name, snapshot)); err != nil { // a leader may have learned of the first key before this broker
 		return err
 	}
 	if err := a.Bucket.Store.Put(ctx, b.Name, sealer.Seal(state.Encode(snapshot), 0)); err != nil {

@@ -234,12 +234,17 @@ func (s *Service) read(ctx context.Context, name string) (snapshot *state.Snapsh
 	if err != nil {
 		return nil, err
 	}
+	return snapshot, checkExtents(name, snapshot)
+}
+
+// checkExtents returns an error unless the named backup may have the pointers of a snapshot.
+func checkExtents(name string, snapshot *state.Snapshot) error {
 	for _, x := range extentsOf(snapshot) {
 		if x.From < 0 || x.From > x.UpTo || x.manifest != "" && !format.Trusts(name, x.manifest, format.ManifestKind) {
-			return nil, fmt.Errorf("%s, at the topic %.249s: %w", name, x.topic, format.ErrCorrupt)
+			return fmt.Errorf("%s, at the topic %.249s: %w", name, x.topic, format.ErrCorrupt)
 		}
 	}
-	return snapshot, nil
+	return nil
 }
 
 // RootsOf returns what a sweep of a partition must keep. It reads the backups that this broker has not read yet.

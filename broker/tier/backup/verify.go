@@ -151,6 +151,9 @@ func (v *verification) extent(ctx context.Context, x extent, offset int64) (int6
 	}
 	for _, page := range m.PagesFrom(offset) {
 		listed, err := v.bucket.ReadManifest(ctx, page.Name)
+		if err == nil && listed.Summary().Next < page.Next { // the cursor would never pass it
+			err = fmt.Errorf("%s lacks objects: %w", page.Name, format.ErrCorrupt)
+		}
 		if err != nil {
 			if err = v.note(x, page.Base, page.Next, err); err != nil {
 				return offset, err
