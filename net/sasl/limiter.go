@@ -19,6 +19,7 @@ type source struct {
 }
 
 type sourceKey struct{}
+type nodeAddressKey struct{}
 
 // FromClient returns a context for the logins of a client.
 func FromClient(ctx context.Context, from netip.Addr) context.Context {
@@ -27,7 +28,7 @@ func FromClient(ctx context.Context, from netip.Addr) context.Context {
 
 // FromNode is FromClient for the handshake between nodes. The failures of clients at the same address do not count there.
 func FromNode(ctx context.Context, from netip.Addr) context.Context {
-	return context.WithValue(ctx, sourceKey{}, source{fair.Network(from), true})
+	return context.WithValue(context.WithValue(ctx, nodeAddressKey{}, from), sourceKey{}, source{fair.Network(from), true})
 }
 
 func (s source) user() fair.User {
@@ -76,8 +77,12 @@ func NewLimiter() *Limiter {
 func (l *Limiter) Attempt(ctx context.Context, user string, check func() error) error {
 	from, _ := ctx.Value(sourceKey{}).(source)
 	a := account{from, maphash.String(l.seed, user)}
+	exact := a
+	if node, ok := ctx.Value(nodeAddressKey{}).(netip.Addr); ok { // the other machines of its IPv6 subnet stay limited
+		exact.network = netip.PrefixFrom(node, node.BitLen())
+	}
 	l.mu.Lock()
-	proven := l.proven[a]
+	proven := l.proven[exact]
 	l.mu.Unlock()
 	if proven && from.asNode {
 		return check()
@@ -102,6 +107,6 @@ func (l *Limiter) Attempt(ctx context.Context, user string, check func() error) 
 	if len(l.proven) >= maxProven {
 		maps.DeleteFunc(l.proven, func(account, bool) bool { return len(l.proven) > maxProven*3/4 })
 	}
-	l.proven[a] = true
+	l.proven[exact] = true
 	return nil
 }
