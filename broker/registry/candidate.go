@@ -16,9 +16,9 @@ const maxMetadataBytes = 64 << 10
 
 // candidate is the schema in the body of a request, together with its subject as that was when the request looked at it.
 type candidate struct {
-	catalog.Content                  // after parse, with the text that would be stored
-	wanted          *schemas.Version // as it was posted
-	merged          catalog.Content  // the metadata and the rules that a new version would get
+	catalog.Content                 // after parse, with the text that would be stored
+	wanted          schemas.Version // as it was posted
+	merged          catalog.Content // the metadata and the rules that a new version would get
 	parsed          schema.Schema
 	invalid         error               // why parsed is nil; such a candidate can only be looked up by its text
 	referred        []*catalog.Version  // directly
@@ -37,7 +37,7 @@ func revisionsOf(c *catalog.Catalog, subject string) [2]int64 {
 
 // readCandidate resolves and parses the posted schema. It must be called in a slot.
 func (r *request) readCandidate() (*candidate, error) {
-	x := &candidate{wanted: r.posted}
+	x := &candidate{wanted: *r.posted}
 	x.Content = catalog.Content{Definition: r.posted.Definition, Metadata: r.posted.Metadata, RuleSet: r.posted.RuleSet}.Tidy()
 	x.References = slices.Clone(x.References) // the next attempt may find another latest version
 	switch {
@@ -69,6 +69,8 @@ func (r *request) readCandidate() (*candidate, error) {
 	}
 	if x.mode == importMode {
 		x.forms = []schema.Definition{x.Definition, formOf(x.Definition, x.parsed, false), formOf(x.Definition, x.parsed, true)}
+	} else {
+		x.wanted.GUID, x.wanted.TimeMs = "", 0 // every fetched schema has them, and only an import keeps them
 	}
 	x.Definition = formOf(x.Definition, x.parsed, x.normalizes)
 	if len(x.Text) > schema.MaxBytes {

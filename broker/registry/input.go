@@ -45,11 +45,14 @@ var (
 		"offset": isNumber, "limit": isNumber, schemas.After: anything, "subjectPrefix": anything, schemas.OnlySubject: anything,
 		"key": anything, "value": anything, "format": among("default", "serialized", "resolved"),
 		// Each answer already is what these ask for, because there are no aliases and no other contexts.
-		"aliases": isBoolean, "referenceFormat": among("qualified"), "subject": inDefaultContext,
+		"aliases": isBoolean, "referenceFormat": among("default", "qualified"), "subject": inDefaultContext,
+		"_": anything, // jQuery adds it to avoid caches
 	}
 	schemaFields = inputs{
 		"schema": anything, "schemaType": anything, "references": anything, "metadata": isObject, "ruleSet": isObject,
-		"subject": anything, "version": anything, "id": anything, "guid": anything, "ts": anything,
+		"version": anything, "id": anything, "guid": anything, "ts": anything,
+		// Clients post what they have fetched, also from another subject or registry. These describe that origin, and ask for nothing.
+		"subject": anything, "deleted": isBoolean, "maxId": isNumber, levelParameter: anything,
 	}
 	configFields = inputs{
 		levelParameter: anything, levelSetting: anything, "normalize": isBoolean, "compatibilityPolicy": among(`"STRICT"`),
@@ -99,7 +102,8 @@ func (r *request) readFields(known inputs) (fields catalog.Settings, _ error) {
 
 func (r *request) readPosted() error {
 	r.posted = &schemas.Version{}
-	if _, err := r.readFields(schemaFields); err != nil {
+	fields, err := r.readFields(schemaFields)
+	if err != nil {
 		return err
 	}
 	switch err := r.decodeBody(r.posted); {
@@ -107,8 +111,12 @@ func (r *request) readPosted() error {
 		return err
 	case len(r.posted.References) > schema.MaxImports:
 		return &schema.SyntaxError{Message: fmt.Sprintf("the schema has more than %d references", schema.MaxImports)}
-	case r.posted.Subject != "" && strings.TrimPrefix(r.posted.Subject, defaultContext) != r.subject:
-		return refuse(schemas.InvalidSubject, "The body names the subject %.200q, and the path %.200q", r.posted.Subject, r.subject)
+	case fields.Text(levelParameter) != "" && r.posted.Subject == "": // Karapace's versions have both
+		return refuse(schemas.NotPermitted, "A schema cannot set %s. Use PUT /config/SUBJECT.", levelParameter)
+	}
+	r.posted.Subject = "" // only the one in the path is authorized
+	if r.route.change == "" {
+		r.posted.ID, r.posted.Version = 0, 0 // a look-up asks which ones the schema has here
 	}
 	for i, ref := range r.posted.References {
 		r.posted.References[i].Subject = strings.TrimPrefix(ref.Subject, defaultContext)

@@ -135,8 +135,8 @@ func (r *request) checkNew(x *candidate) error {
 	switch deleted := slices.IndexFunc(x.referred, func(v *catalog.Version) bool { return v.Deleted }); {
 	case x.mode != readWrite:
 		return r.readOnly()
-	case x.wanted.ID > 0 || x.wanted.GUID != "" || x.wanted.TimeMs != 0:
-		return refuse(schemas.NotPermitted, "Subject %s is not in import mode, which id, guid and ts need", r.subject)
+	case x.wanted.ID > 0:
+		return refuse(schemas.NotPermitted, "Subject %s is not in import mode, which an id needs", r.subject)
 	case deleted >= 0:
 		return &schema.SyntaxError{Message: fmt.Sprintf("it refers to version %d of subject %q, which is deleted", x.referred[deleted].Number, x.referred[deleted].Subject)}
 	}

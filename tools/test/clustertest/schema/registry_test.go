@@ -430,3 +430,27 @@ func TestNoTwoSchemasHaveOneGUID(t *testing.T) {
 	r.Want("DELETE", "/subjects/b?permanent=true", nil, "")
 	register("b", schemas.Version{Definition: d, RuleSet: extra}) // its references could now be other schemas
 }
+
+func TestAFetchedVersionCanBePostedToAnotherSubject(t *testing.T) {
+	t.Parallel()
+	r := ct.RegistryOf(t, ct.Start(t, ct.WithRegistry(ct.Options{Single: true})).Node(1))
+	const guid = "11111111-1111-1111-1111-111111111111"
+	fetched := func(members string) json.RawMessage {
+		return json.RawMessage(`{"schema":"\"int\"","subject":"origin","guid":"` + guid + `","ts":5` + members + `}`)
+	}
+	r.Want("PUT", "/mode/imported", map[string]string{"mode": "IMPORT"}, "")
+	r.Want("POST", "/subjects/imported/versions", fetched(`,"id":7,"version":3,"deleted":true,"compatibility":"FULL"`),
+		`{"id":7,"version":3,"guid":"`+guid+`"}`)
+	r.Want("POST", "/subjects/copy/versions", fetched(`,"maxId":7`), "")
+	r.Want("POST", "/compatibility/subjects/copy/versions/latest", fetched(`,"id":7,"version":3`), `{"is_compatible":true}`)
+	var found schemas.Version
+	ct.Must(t, r.Call(t.Context(), "POST", "/subjects/copy", fetched(`,"id":99,"version":3`), &found))
+	if found.Subject != "copy" || found.ID != 7 || found.Version != 1 || found.TimeMs == 5 {
+		t.Errorf("the look-up gives %+v", found)
+	}
+	r.Want("POST", "/subjects/edited/versions", map[string]string{"schema": `"long"`, "guid": guid}, "")
+	r.Want("POST", "/subjects/copy/versions", fetched(`,"id":99`), "!42205")
+	r.Want("POST", "/subjects/copy/versions", map[string]string{"schema": `"int"`, "compatibility": "FULL"}, "!42205")
+	r.Want("GET", "/subjects?_=1", nil, `["copy","edited","imported"]`)
+	r.Want("GET", "/schemas/ids/7?referenceFormat=default", nil, "")
+}
