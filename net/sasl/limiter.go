@@ -2,6 +2,7 @@ package sasl
 
 import (
 	"context"
+	"fmt"
 	"hash/maphash"
 	"maps"
 	"math"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"millrace/net/fair"
+	"millrace/net/wait"
 )
 
 // source is where a login comes from. The sources take turns on the processors, so a flood of logins delays only its own source.
@@ -52,6 +54,7 @@ const maxProven = 65536
 type Limiter struct {
 	seed      maphash.Seed
 	turns     *fair.Semaphore // one unit for each source with a check in progress
+	queues    *fair.Semaphore // one unit for each account with a call of await
 	ofAccount fair.Rate[account]
 	// ofSource has a higher limit, so that a script with an old password does not lock out the other users of its machine.
 	ofSource fair.Rate[source]
@@ -66,6 +69,7 @@ type Limiter struct {
 func NewLimiter() *Limiter {
 	return &Limiter{
 		seed: maphash.MakeSeed(), turns: fair.NewSemaphore(math.MaxInt32, 1), proven: map[account]bool{},
+		queues:    fair.NewSemaphore(math.MaxInt32, 1),
 		ofAccount: fair.Rate[account]{Burst: 10, Interval: 6 * time.Second},
 		ofSource:  fair.Rate[source]{Burst: 100, Interval: time.Second},
 	}
@@ -109,4 +113,23 @@ func (l *Limiter) Attempt(ctx context.Context, user string, check func() error) 
 	}
 	l.proven[exact] = true
 	return nil
+}
+
+// await is Attempt for a Kafka client, which waits until its password may be checked, or ctx ends. The logins of an account are checked
+// in their order. Otherwise one client that retries an old password would take every allowed check from the others at its address.
+func (l *Limiter) await(ctx context.Context, user string, check func() error) error {
+	from, _ := ctx.Value(sourceKey{}).(source)
+	if from.asNode { // few handshakes between nodes may be in progress
+		return l.Attempt(ctx, user, check)
+	}
+	queue := fair.User{Name: fmt.Sprint(from.network, maphash.String(l.seed, user))}
+	if l.queues.Acquire(ctx, queue, 1) != nil {
+		return &Failure{user, reasonCanceled}
+	}
+	defer l.queues.Release(queue, 1)
+	for {
+		if err := l.Attempt(ctx, user, check); !Retriable(err) || !wait.Sleep(ctx.Done(), l.ofSource.Interval) {
+			return err
+		}
+	}
 }

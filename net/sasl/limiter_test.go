@@ -1,8 +1,11 @@
 package sasl
 
 import (
+	"context"
 	"net/netip"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 func TestOnlyANodesOwnAddressHasNoLimit(t *testing.T) {
@@ -20,4 +23,32 @@ func TestOnlyANodesOwnAddressHasNoLimit(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestAClientWithAnOldPasswordOnlyDelaysOthersAtItsAddress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, began := NewLimiter(), time.Now()
+		ctx := FromClient(t.Context(), netip.MustParseAddr("192.0.2.1"))
+		go func() {
+			for guesses := 0; ctx.Err() == nil; {
+				_ = l.await(ctx, "app", func() error { guesses++; return &Failure{Reason: reasonWrongPassword} })
+				if guesses > 10+int(time.Since(began).Seconds())/6 {
+					t.Errorf("%d guesses in %v", guesses, time.Since(began))
+					return
+				}
+			}
+		}()
+		admitted := 0
+		for range 20 {
+			synctest.Wait()
+			login, cancel := context.WithTimeout(ctx, 10*time.Second) // as the server's
+			if l.await(login, "app", func() error { return nil }) == nil {
+				admitted++
+			}
+			cancel()
+		}
+		if admitted < 10 {
+			t.Errorf("%d of 20 logins with the right password succeed", admitted)
+		}
+	})
 }

@@ -19,7 +19,7 @@ func (x plainExchange) Step(ctx context.Context, message []byte) (_ []byte, logi
 	if fields[0] != "" && fields[0] != fields[1] {
 		return nil, nil, &Failure{fields[1], reasonOtherIdentity}
 	}
-	err = x.a.o.Limiter.Attempt(ctx, fields[1], func() error {
+	err = x.a.o.Limiter.await(ctx, fields[1], func() error {
 		// A list of users is complete, as in Kafka. Otherwise a password that is taken out of it could live on as a SCRAM credential.
 		login, err = x.a.checkPassword(ctx, fields[1], fields[2], len(x.a.o.Passwords) == 0)
 		return err

@@ -37,7 +37,7 @@ func (x *scramExchange) Step(ctx context.Context, message []byte) ([]byte, *Logi
 		return []byte(x.serverFirst), nil, err
 	}
 	var serverFinal string
-	err := x.a.o.Limiter.Attempt(ctx, x.conversation.Username(), func() (err error) {
+	err := x.a.o.Limiter.await(ctx, x.conversation.Username(), func() (err error) {
 		serverFinal, err = x.final(string(message))
 		return err
 	})

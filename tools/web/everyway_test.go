@@ -8,7 +8,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"millrace/broker/brokertest"
 	"millrace/broker/config"
@@ -46,9 +48,6 @@ func TestEveryWayIn(t *testing.T) {
 				}
 				audited[from] = fmt.Sprint(name, " at ", w)
 			}
-			if w.kind == password || w.kind == delegationToken {
-				checkGuessingIsLimited(t, w)
-			}
 			switch v := w.enter(t, newAddress(), w.valid("mallory")); {
 			case (v == nil) != w.asNode:
 				t.Errorf("a user without rights is admitted: %v", v != nil)
@@ -57,6 +56,13 @@ func TestEveryWayIn(t *testing.T) {
 			}
 		})
 	}
+	var guessers sync.WaitGroup // each may wait for the next allowed guess
+	for _, w := range ways {
+		if !w.refusesAll && (w.kind == password || w.kind == delegationToken) {
+			guessers.Go(checkGuessingIsLimited(t, w))
+		}
+	}
+	guessers.Wait()
 	own.Stop(t)
 	external.Stop(t)
 	checkConditionsAreHidden(t, own)
@@ -70,7 +76,9 @@ func TestEveryWayIn(t *testing.T) {
 }
 
 // checkGuessingIsLimited makes the last allowed guess through w, and the others at the HTTP port. Only nodes count apart.
-func checkGuessingIsLimited(t *testing.T, w way) {
+// It returns the function that tries one more.
+func checkGuessingIsLimited(t *testing.T, w way) func() {
+	began := time.Now()
 	from, right, wrong := newAddress(), w.valid("admin"), w.valid("admin")
 	wrong.password = "guess"
 	elsewhere := w.newCaller(t, w.Report().HTTP, from, credential{user: right.user}, false)
@@ -80,7 +88,7 @@ func checkGuessingIsLimited(t *testing.T, w way) {
 	w.enter(t, from, wrong)
 	if w.asNode {
 		if w.enter(t, from, right) == nil {
-			t.Error("the clients at an address lock out its node")
+			t.Errorf("%v: the clients at an address lock out its node", w)
 		}
 		from = newAddress()
 		cheapest := w
@@ -90,11 +98,13 @@ func checkGuessingIsLimited(t *testing.T, w way) {
 		}
 		w.enter(t, from, wrong)
 	}
-	if w.enter(t, from, right) != nil {
-		t.Error("the eleventh guess is checked")
-	}
 	if w.enter(t, newAddress(), right) == nil {
-		t.Error("the guesses lock out another address")
+		t.Errorf("%v: the guesses lock out another address", w)
+	}
+	return func() {
+		if w.enter(t, from, right) != nil && time.Since(began) < 6*time.Second {
+			t.Errorf("%v: the eleventh guess is checked too soon", w)
+		}
 	}
 }
 
