@@ -13,9 +13,9 @@
 //
 // # Restoring
 //
-// A restore is one commit (but see split), which creates the topics with pointers to the backup's objects. Each leader then
-// loads what must be local (package replication), and later copies the tiered objects to the partition's own directory. Nothing
-// is written to the backup's directory but a pin, so its cluster may still be running.
+// A restore is one commit, which creates the topics with pointers to the backup's objects. Very large configs take several commits, and
+// if one of those fails, so does the command. Each leader then loads what must be local (package replication), and later copies the
+// tiered objects to the partition's own directory. Only a pin is written to the backup's directory, so its cluster may still be running.
 //
 // A pin keeps a backup from expiring. The restore writes CLUSTER/pins/NUMBER-TIME-RANDOM and then looks for NUMBER-expired, and the
 // expiry does the opposite, so at least one of them sees the other.

@@ -182,7 +182,11 @@ func (a *attempt) finish(ctx context.Context, snapshot *state.Snapshot, recovery
 	if err := cmp.Or(err, checkExtents(b.Name, snapshot)); err != nil { // a leader may have learned of the first key before this broker
 		return err
 	}
-	if err := a.Bucket.Store.Put(ctx, b.Name, sealer.Seal(state.Encode(snapshot), 0)); err != nil {
+	encoded := state.Encode(snapshot)
+	if _, err := a.decode(encoded); err != nil {
+		return fmt.Errorf("a broker with this one's memory could not restore the backup: %w", err)
+	}
+	if err := a.Bucket.Store.Put(ctx, b.Name, sealer.Seal(encoded, 0)); err != nil {
 		return err
 	}
 	if err := a.Change(ctx, state.Change{Finish: &b}); err != nil {

@@ -223,9 +223,7 @@ func (s *Service) read(ctx context.Context, name string) (snapshot *state.Snapsh
 		if data, err = sealer.Open(data, 0); err != nil {
 			return err
 		}
-		s.decoding.Lock()
-		defer s.decoding.Unlock()
-		snapshot, err = state.Decode[state.Snapshot](data, s.Bucket.MaxBytes)
+		snapshot, err = s.decode(data)
 		if err != nil {
 			return fmt.Errorf("%s: %w, or is for a larger broker: %v", name, format.ErrCorrupt, err)
 		}
@@ -235,6 +233,12 @@ func (s *Service) read(ctx context.Context, name string) (snapshot *state.Snapsh
 		return nil, err
 	}
 	return snapshot, checkExtents(name, snapshot)
+}
+
+func (s *Service) decode(data []byte) (*state.Snapshot, error) {
+	s.decoding.Lock()
+	defer s.decoding.Unlock()
+	return state.Decode[state.Snapshot](data, s.Bucket.MaxBytes)
 }
 
 // checkExtents returns an error unless the named backup may have the pointers of a snapshot.

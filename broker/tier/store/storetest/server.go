@@ -158,7 +158,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 func serveEndless(w http.ResponseWriter, r *http.Request, operation store.Operation) {
 	if operation != store.List {
 		w.Header().Set("Last-Modified", http.TimeFormat) // the client needs a date
-		_, _ = io.Copy(w, rand.Reader) // until the client leaves
+		_, _ = io.Copy(w, rand.Reader)                   // until the client leaves
 		return
 	}
 	token, prefix := rand.Text(), r.URL.Query().Get("prefix")
