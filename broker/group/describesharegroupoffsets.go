@@ -25,8 +25,13 @@ type (
 func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeShareGroupOffsetsRequest, reply func(*kmsg.DescribeShareGroupOffsetsResponse)) {
 	resp := req.ResponseKind().(*kmsg.DescribeShareGroupOffsetsResponse)
 	var keys []sharestate.Key
-	var slots []*describedSharePartition // for each key
-	mustBeConfirmed := map[*describedSharePartition]bool{}
+	indexes := map[sharestate.Key]int32{} // in keys; a look-up takes much more memory than the ticket counts for its answer
+	type slot struct {
+		out           *describedSharePartition
+		index         int32
+		onlyConfirmed bool
+	}
+	var slots []slot
 	mayDescribe, ticket := wire.LimitRepeats[string](), s.ticketOf(c)
 	for _, asked := range req.Groups {
 		if asked.Topics == nil && !mayDescribe(asked.GroupID) {
@@ -49,18 +54,18 @@ func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeS
 					continue
 				}
 				key := sharestate.Key{Group: asked.GroupID, TopicID: t.TopicID, Partition: p.Partition}
-				keys, slots = append(keys, key), append(slots, &t.Partitions[i])
-				if onlyConfirmed {
-					mustBeConfirmed[&t.Partitions[i]] = true
+				if _, repeated := indexes[key]; !repeated {
+					indexes[key], keys = int32(len(keys)), append(keys, key)
 				}
+				slots = append(slots, slot{&t.Partitions[i], indexes[key], onlyConfirmed})
 			}
 		}
 		resp.Groups = append(resp.Groups, out)
 	}
 	s.opts.ShareState.Positions(keys, req.Version >= 1, func(positions []sharestate.Position) {
-		for i, p := range positions {
-			out := slots[i]
-			if mustBeConfirmed[out] && awaitsMoveBack(s.opts.Image(), keys[i], p) {
+		for _, x := range slots {
+			out, p := x.out, positions[x.index]
+			if x.onlyConfirmed && awaitsMoveBack(s.opts.Image(), keys[x.index], p) {
 				p = sharestate.Position{StartOffset: sharestate.NoOffset, Lag: -1, Err: kerr.CoordinatorLoadInProgress}
 			}
 			out.StartOffset, out.LeaderEpoch, out.Lag = p.StartOffset, p.LeaderEpoch, p.Lag

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -50,5 +51,38 @@ func TestAMirrorGetsNoStartOffsetOfAListedGroupFromBeforeAnUncleanElection(t *te
 		if got.StartOffset != tt.want || (got.ErrorCode != 0) != (tt.want < 0) {
 			t.Errorf("%+v: got the start offset %d and the error %d", tt, got.StartOffset, got.ErrorCode)
 		}
+	}
+}
+
+// countedPositions gives each partition its index as the start offset.
+type countedPositions struct {
+	ShareState
+	asked int
+}
+
+func (s *countedPositions) Positions(keys []sharestate.Key, _ bool, done func([]sharestate.Position)) {
+	s.asked += len(keys)
+	var positions []sharestate.Position
+	for _, k := range keys {
+		positions = append(positions, sharestate.Position{StartOffset: int64(k.Partition)})
+	}
+	done(positions)
+}
+
+func TestARepeatedShareGroupIsLookedUpOnce(t *testing.T) {
+	im, state := metatest.With(t, metatest.Image(t, nil), metatest.Topic("t", sharedTopic, 2, nil)...), &countedPositions{}
+	s := &Service{opts: Options{Image: func() *meta.Image { return im }, ShareState: state}}
+	req := &kmsg.DescribeShareGroupOffsetsRequest{Groups: slices.Repeat([]kmsg.DescribeShareGroupOffsetsRequestGroup{
+		{GroupID: "g", Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{{Topic: "t", Partitions: []int32{1, 0}}}},
+	}, 100)}
+	s.DescribeShareGroupOffsets(server.Client{}, req, func(resp *kmsg.DescribeShareGroupOffsetsResponse) {
+		for i := range req.Groups {
+			if p := resp.Groups[i].Topics[0].Partitions; p[0].StartOffset != 1 || p[1].StartOffset != 0 {
+				t.Fatalf("repetition %d has %+v", i, p)
+			}
+		}
+	})
+	if state.asked != 2 {
+		t.Errorf("the share coordinator got %d questions about 2 partitions", state.asked)
 	}
 }
