@@ -215,7 +215,8 @@ func (g *classicGroup) reserveJoin(j *joinOp) *refusal {
 	if old == nil && req.InstanceID != nil {
 		old = g.members[g.static[*req.InstanceID]]
 	}
-	n := int64(len(j.client.ID)+len(req.ProtocolType)-len(g.protocolType)) + protocolsBytes(req.ProtocolType, protocolsOf(req.Protocols))
+	n := int64(len(j.client.ID)) + protocolsBytes(req.ProtocolType, protocolsOf(req.Protocols))
+	n += listedBytes(req.ProtocolType) - listedBytes(g.protocolType)
 	switch {
 	case old != nil:
 		n -= int64(len(old.clientID)) + protocolsBytes(g.protocolType, old.protocols)

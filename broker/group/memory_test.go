@@ -34,7 +34,7 @@ func manyNames(prefix string, n int) (names []string) {
 // waysToGrow holds, for each kind of state, a request that adds some. It returns the request's error code.
 var waysToGrow = map[string]func(b *shareBench, name string, i int) int16{
 	"group IDs": func(b *shareBench, name string, _ int) int16 {
-		return b.commit(commitRequest(name+strings.Repeat("x", 8000), "", -1, "t1", 0, 1))
+		return b.commit(commitRequest(name+strings.Repeat("x", 1000), "", -1, "t1", 0, 1))
 	},
 	"offset metadata": func(b *shareBench, _ string, i int) int16 {
 		r := commitRequest(b.user, "", -1, "wide", int32(i%1000), 1)
@@ -223,6 +223,26 @@ func TestAMemberIsChargedForTheTopicsOfAResolvedExpression(t *testing.T) {
 		b.runSpawned()
 		if 16*topics*i > testMaxBytes {
 			t.Fatalf("%d members of %d topics each were admitted", i, topics)
+		}
+	}
+}
+
+// The groups may have 1 GiB, but clients read responses of at most 100 MiB.
+func TestLongNamesCannotMakeTheListOfGroupsTooLarge(t *testing.T) {
+	long := strings.Repeat("x", 8000)
+	for what, names := range map[string][2]string{"IDs": {long, "consumer"}, "protocol types": {"g", long}} {
+		b := newLimitedBench(t)
+		b.user = "mallory"
+		for _, id := range manyNames(names[0], 1000) {
+			r := staticJoin(id, "i")
+			r.ProtocolType = names[1]
+			if b.join(r).ErrorCode != 0 {
+				break
+			}
+		}
+		resp := b.s.ListGroups(b.client(), &kmsg.ListGroupsRequest{Version: 5})
+		if n := len(resp.AppendTo(nil)); len(resp.Groups) == 0 || n > testMaxBytes*100/1024 {
+			t.Errorf("long %s: %d groups take %d bytes in the list, with a limit of %d on their memory", what, len(resp.Groups), n, testMaxBytes)
 		}
 	}
 }

@@ -28,7 +28,13 @@ const (
 	expansion = 16
 )
 
-func emptyGroupBytes(id string) int64 { return groupBytes + int64(len(id)) }
+func emptyGroupBytes(id string) int64 { return groupBytes + listedBytes(id) }
+
+// listedBytes returns the size of a name that ListGroups returns. A long one counts many times, because that response has no pages, and
+// must stay readable for an administrator when a user has filled the groups' memory.
+func listedBytes(name string) int64 {
+	return int64(len(name) + (expansion-1)*max(len(name)-nameBytes, 0))
+}
 
 func (g *group) offsetBytes(o *offset) int64 { return offsetBytes + int64(len(g.id)+len(o.metadata)) }
 
@@ -58,7 +64,7 @@ func (g *group) size() int64 {
 func (offsetsOnly) size() int64 { return 0 }
 
 func (g *classicGroup) size() int64 {
-	n := int64(len(g.protocolType)+len(g.pending)*pendingMemberBytes) + g.assignmentRoom
+	n := listedBytes(g.protocolType) + int64(len(g.pending)*pendingMemberBytes) + g.assignmentRoom
 	for _, m := range g.members {
 		n += memberBytes + int64(len(m.clientID)+len(orEmpty(m.instance))) + protocolsBytes(g.protocolType, m.protocols)
 	}
