@@ -210,7 +210,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 	})
 	b.transactions = txn.New(txn.Options{
 		Config:            cfg.Transactions,
-		OffsetsPartitions: cfg.OffsetsTopicPartitions,
+		OffsetsPartitions: func() int32 { return int32(b.meta.Image().ForNewTopic(cfg.NodeID, "offsets.topic.num.partitions")) },
 		NodeID:            cfg.NodeID,
 		Listener:          cfg.Cluster.InterBrokerListener,
 		Topics:            b.internalTopics(),

@@ -14,7 +14,7 @@ import (
 func (s *Service) AddOffsetsToTxn(c server.Client, req *kmsg.AddOffsetsToTxnRequest, reply func(*kmsg.AddOffsetsToTxnResponse)) {
 	n, ok := s.opts.Topics.PartitionCount(meta.ConsumerOffsets)
 	if !ok {
-		n = s.opts.OffsetsPartitions
+		n = s.opts.OffsetsPartitions()
 	}
 	partitions := partitionSet{{Topic: meta.ConsumerOffsets, Partition: coordinator.PartitionFor(req.Group, n)}}
 	s.add(c.User(), req.TransactionalID, producer{req.ProducerID, req.ProducerEpoch}, partitions, 0, func(err *kerr.Error) {

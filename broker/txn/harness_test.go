@@ -63,7 +63,7 @@ func newWorld(t testing.TB, version int16) *world {
 		Config: config.Transactions{
 			MaxTimeoutMs: 900_000, IDExpirationMs: 7 * 24 * 3600_000, ExpirationCheckInterval: time.Hour, MaxIDBytes: 1 << 28,
 		},
-		OffsetsPartitions: 50, Topics: w, Caller: w, ProducerIDs: &ProducerIDs{next: 100, end: math.MaxInt64},
+		OffsetsPartitions: func() int32 { return 50 }, Topics: w, Caller: w, ProducerIDs: &ProducerIDs{next: 100, end: math.MaxInt64},
 		Version: func() int16 { return version }, Logger: slog.New(slog.DiscardHandler),
 		Now: func() time.Time { return w.clock }, ExpiryMs: func() int64 { return w.clock.UnixMilli() },
 	})

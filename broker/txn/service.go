@@ -20,7 +20,7 @@ const StateTopic = meta.TransactionState
 // Options configures a Service. All fields are required.
 type Options struct {
 	Config            config.Transactions
-	OffsetsPartitions int32 // offsets.topic.num.partitions, which counts until __consumer_offsets exists
+	OffsetsPartitions func() int32 // returns the partition count with which __consumer_offsets would be created
 	NodeID            int32
 	Listener          string // the listener on which brokers reach each other
 	Topics            coordinator.Topics

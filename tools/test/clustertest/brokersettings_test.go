@@ -79,6 +79,34 @@ func TestASeparateControllerAppliesTheBrokersDefaults(t *testing.T) {
 	}
 }
 
+func TestTheFirstTransactionExpectsTheOffsetsTopicThatIsCreatedLater(t *testing.T) {
+	t.Parallel()
+	c := New(t, Options{Controllers: 1})
+	for _, n := range c.Brokers {
+		delete(n.Props, "offsets.topic.num.partitions")
+		n.Props["transaction.state.log.num.partitions"] = "1"
+	}
+	c.Controllers[0].Props["offsets.topic.num.partitions"] = "2"
+	c.Start(c.Nodes...)
+	client := c.Client()
+	var producer *kmsg.InitProducerIDResponse
+	c.Await("a producer ID", func() bool {
+		req := kmsg.InitProducerIDRequest{TransactionalID: new("x"), TransactionTimeoutMillis: 60_000, ProducerID: -1, ProducerEpoch: -1}
+		var err error
+		producer, err = req.RequestWith(t.Context(), client)
+		return err == nil && producer.ErrorCode == 0
+	})
+	add := kmsg.AddOffsetsToTxnRequest{TransactionalID: "x", ProducerID: producer.ProducerID, ProducerEpoch: producer.ProducerEpoch}
+	add.Group = "g" // in partition 1 of 2, or 3 of 50
+	_, err := add.RequestWith(t.Context(), client)
+	Must(t, err)
+	described, err := kadm.NewClient(client).DescribeTransactions(t.Context(), "x")
+	Must(t, err)
+	if n := len(c.Node(1).autoCreate(meta.ConsumerOffsets)); n != 2 || !described["x"].Topics.Lookup(meta.ConsumerOffsets, 1) {
+		t.Errorf("the topic has %d partitions, and the transaction has %v", n, described["x"].Topics)
+	}
+}
+
 func TestSafetySettingsOfAStandbyControllerApply(t *testing.T) {
 	t.Parallel()
 	c := New(t, Options{Controllers: 3})
