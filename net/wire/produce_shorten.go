@@ -17,7 +17,7 @@ const (
 type ProduceShortener struct {
 	Limit int // a batch is kept if it ends within this many bytes
 
-	dropped            int
+	kept, dropped      int
 	version            int16
 	at, drop           int // the frame is final before at; the next drop bytes from there are removed
 	topics, partitions int // not yet begun
@@ -36,8 +36,21 @@ func (s *ProduceShortener) Dropped() int {
 }
 
 // Shorten takes its previous result, followed by the bytes that have arrived since. It works in place.
-func (s *ProduceShortener) Shorten(frame []byte) ([]byte, error) {
-	received := len(frame)
+func (s *ProduceShortener) Shorten(frame []byte) (kept []byte, err error) {
+	kept = frame[:s.kept]
+	for rest := frame[s.kept:]; len(rest) > 0; {
+		// Each cut moves all that follows it, so the pieces are small where every batch is cut.
+		n := min(len(rest), max(s.Limit-len(kept), ProduceOverheadBytes))
+		if kept, err = s.cut(append(kept, rest[:n]...)); err != nil {
+			return nil, err
+		}
+		rest = rest[n:]
+	}
+	s.kept, s.dropped = len(kept), s.dropped+len(frame)-len(kept)
+	return kept, nil
+}
+
+func (s *ProduceShortener) cut(frame []byte) ([]byte, error) {
 	for s.at <= len(frame) {
 		n := min(s.drop, len(frame)-s.at)
 		frame, s.drop = slices.Delete(frame, s.at, s.at+n), s.drop-n
@@ -56,7 +69,6 @@ func (s *ProduceShortener) Shorten(frame []byte) ([]byte, error) {
 	if len(frame) >= s.MaxBytes() {
 		return nil, errors.New("the request is too large even without its records")
 	}
-	s.dropped += received - len(frame)
 	return frame, nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -43,6 +44,17 @@ func TestAShortenedProduceKeepsTheBatchesThatFit(t *testing.T) {
 					version, piece, len(got), s.Dropped(), len(want), err)
 			}
 		}
+	}
+}
+
+func TestShorteningManySmallBatchesTakesLinearTime(t *testing.T) {
+	const limit, batches = 8 << 20, 3000
+	frame := frameWithBatches(9, slices.Concat([]int{limit - 100}, slices.Repeat([]int{200}, batches), []int{16 << 20}))
+	began := time.Now()
+	kept, err := (&ProduceShortener{Limit: limit}).Shorten(frame)
+	// This takes milliseconds, unless each batch moves all that follows it.
+	if took := time.Since(began); err != nil || len(kept) > limit+70*batches || took > 2*time.Second {
+		t.Errorf("kept %d bytes after %v: %v", len(kept), took, err)
 	}
 }
 
