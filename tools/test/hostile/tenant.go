@@ -155,6 +155,11 @@ func (d *tenantData) store(ctx context.Context, c *cluster, client *kgo.Client, 
 	if err != nil {
 		return err
 	}
+	listed, err := kadm.NewClient(client).ListTopics(ctx, topic)
+	if err = errors.Join(err, listed.Error()); err != nil {
+		return err
+	}
+	d.ids[topic] = listed[topic].ID // the client's version of Produce has no names
 	for _, b := range batches {
 		_, err := client.Broker(int(leader)).RetriableRequest(ctx, d.produce(topic, b, 1))
 		if err != nil {

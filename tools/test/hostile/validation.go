@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -144,7 +145,11 @@ func filterAttacks(ctx context.Context, c *cluster, d *tenantData, client *kgo.C
 		attacks = append(attacks, repeating("schemas: decode "+b.name+" in the HTTP API", maxSends, read))
 		offset += batch.Batch(b.batch).NextOffset() // its base offset is 0
 	}
-	err := errors.Join(
+	ends, err := kadm.NewClient(client).ListEndOffsets(ctx, decodedTopic)
+	if end := ends[decodedTopic][0].Offset; end != offset {
+		return nil, errors.Join(err, fmt.Errorf("%s has %d of %d records", decodedTopic, end, offset))
+	}
+	err = errors.Join(
 		rig.CreateTopic(ctx, c.Bootstrap(), decodedView, -1, map[string]*string{"view.source": new(decodedTopic), "view.filter": &fieldFilter}),
 		rig.ConfigureGroup(ctx, c.Bootstrap(), c, decodedTopic, map[string]string{"share.auto.offset.reset": "earliest", "share.filter": fieldFilter}),
 		queues.EnsureGroup(ctx, client, decodedTopic, decodedTopic))
