@@ -32,7 +32,7 @@ type Decoder struct {
 // NewDecoder returns a Decoder that the caller must close. It asks the registry nothing until a record names a schema, and nothing after
 // ctx has ended. It is ready for the records that have been fetched so far; see Fetched.
 func NewDecoder(ctx context.Context, registry schemas.Transport) *Decoder {
-	d := &Decoder{memory: memory{hold: fair.NewHold(ctx)}, absentIDs: map[schema.ID]bool{}}
+	d := &Decoder{memory: memory{hold: fair.NewHold(ctx), user: fair.UserOf(ctx)}, absentIDs: map[schema.ID]bool{}}
 	d.finder = finder{ctx: ctx, registry: registry, cache: parsed.ForRequest(ctx, registry), inNode: d.memory.hold != nil}
 	d.Fetched()
 	return d

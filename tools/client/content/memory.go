@@ -1,7 +1,9 @@
 package content
 
 import (
+	"context"
 	"errors"
+	"runtime"
 
 	"millrace/broker/schema"
 	"millrace/net/fair"
@@ -16,6 +18,9 @@ const (
 	maxSteps, maxNodeSteps = 1 << 30, 32 << 20
 )
 
+// processors has a unit for each conversion in a node. A user gets half of them, however many requests it sends.
+var processors = fair.NewSemaphore(int64(max(runtime.GOMAXPROCS(0), 2)), int64(max(runtime.GOMAXPROCS(0)/2, 1)))
+
 // use is a purpose of memory. The first two are the buffers of the Parts.
 type use int
 
@@ -29,6 +34,7 @@ const (
 // memory reserves the most that a Decoder has needed for each use.
 type memory struct {
 	hold  *fair.Hold // nil outside a node
+	user  fair.User
 	bytes [uses]int
 	total int
 	// budget is a field because a local variable would be allocated for each record.
@@ -55,6 +61,8 @@ func (m *memory) spend(p Part, n int, convert func(*schema.Budget) ([]byte, erro
 	steps := most
 	if m.hold != nil {
 		most, steps = min(most, maxNodeSteps), max(firstSteps+firstStepsPerByte*n, m.bytes[p])
+		_ = processors.Acquire(context.Background(), m.user, 1) // the budgets bound the wait
+		defer processors.Release(m.user, 1)
 	}
 	for ; ; steps *= 4 {
 		if err := m.set(use(p), min(steps, most)); err != nil {
