@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/bench/load/proc"
 	"millrace/broker/tier/store"
 	"millrace/broker/tier/store/storetest"
 	"millrace/tools/test/rig"
@@ -32,11 +33,28 @@ func (t *trial) administer(ctx context.Context) (err error) {
 func (t *trial) command(ctx context.Context, n *rig.Broker, args ...string) error {
 	cmd := exec.CommandContext(ctx, t.Binary, append(args, "--brokers", n.Addr)...)
 	var messages strings.Builder
-	cmd.Stderr = &messages
+	peak := peakMemory{cmd: cmd}
+	cmd.Stdout, cmd.Stderr = &peak, &messages
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("%v: %w: %.1000s", args, err, &messages)
 	}
+	fmt.Printf("the command %s has used %.0f MiB\n", args[0], peak.mib)
+	if peak.mib > float64(t.memoryMiB) {
+		return fmt.Errorf("%v has used more memory than a node has", args)
+	}
 	return nil
+}
+
+// peakMemory measures a command while that prints. The usage at its exit would include the memory of this process.
+type peakMemory struct {
+	cmd *exec.Cmd
+	mib float64
+}
+
+func (p *peakMemory) Write(b []byte) (int, error) {
+	usage, _ := proc.Of(p.cmd.Process.Pid) // it may have ended
+	p.mib = max(p.mib, usage.PeakMiB)
+	return len(b), nil
 }
 
 // withEndless has every node read the backups several times at once, while the store's answers to one operation on them never end.
