@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"math/rand/v2"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -40,7 +41,6 @@ type Topic struct {
 type Broker struct {
 	t                 testing.TB
 	addr, registryURL string
-	dir               string
 	configs           map[string]string
 	log               *testLog
 	node              *broker.Broker // nil while the broker is stopped
@@ -77,8 +77,9 @@ func Start(t testing.TB, o Options) *Broker {
 			t.Fatalf("millracetest: %v", err)
 		}
 	}
-	b := &Broker{t: t, dir: t.TempDir(), configs: maps.Clone(defaults), log: &testLog{t: t}}
+	b := &Broker{t: t, configs: maps.Clone(defaults), log: &testLog{t: t}}
 	maps.Copy(b.configs, o.Configs)
+	b.configs["log.dirs"] = tempDir(t)
 	// On a loopback address of its own, no other broker or client takes the ports while this broker is stopped.
 	anyPort := fmt.Sprintf("127.%d.%d.%d:0", 1+rand.IntN(254), rand.IntN(256), 1+rand.IntN(254))
 	b.configs["listeners"], b.configs["http.listen"] = "PLAINTEXT://"+anyPort, ""
@@ -96,6 +97,20 @@ func Start(t testing.TB, o Options) *Broker {
 		t.Fatalf("millracetest: %v", err)
 	}
 	return b
+}
+
+// tempDir is like t.TempDir, whose path has the name of the test. A comma in that would divide the list of log dirs.
+func tempDir(t testing.TB) string {
+	t.Helper()
+	if strings.Contains(os.TempDir(), ",") {
+		t.Fatal("millracetest: TMPDIR must have no comma")
+	}
+	dir, err := os.MkdirTemp("", "millracetest")
+	if err != nil {
+		t.Fatalf("millracetest: %v", err)
+	}
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	return dir
 }
 
 // Addr returns the HOST:PORT for Kafka clients. It never changes.
@@ -128,13 +143,10 @@ func (b *Broker) Stop() {
 func (b *Broker) Restart() {
 	b.t.Helper()
 	b.Stop()
-	// The directory has the test's name, in which a comma would separate two log dirs.
-	b.configs["log.dirs"] = strings.ReplaceAll(b.dir, ",", "_")
 	cfg, _, err := config.Load(b.configs)
 	if err != nil {
 		b.t.Fatalf("millracetest: %v", err)
 	}
-	cfg.LogDirs = []string{b.dir}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	log := slog.New(slog.NewTextHandler(b.log, &slog.HandlerOptions{Level: slog.LevelWarn}))

@@ -7,7 +7,7 @@
 //	}
 //
 // example_test.go has a complete test. Each broker has its own address and data, so tests may run in parallel. A broker keeps its
-// files in t.TempDir, writes its warnings to the test's log, installs no signal handler, and stops when the test ends.
+// files in a temporary directory, writes its warnings to the test's log, installs no signal handler, and stops when the test ends.
 //
 // Addr and RegistryURL may be called from any goroutine. Stop and Restart may fail the test, so only its goroutine may call them.
 //
