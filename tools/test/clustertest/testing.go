@@ -12,6 +12,8 @@ import (
 // Main runs the tests of a package, several clusters at a time. With more of them, nodes miss heartbeats on a busy machine.
 func Main(m *testing.M) {
 	runtest.SetParallelism(5)
+	// The nodes of a real cluster do not wait for each other's threads. Here, two that the kernel has preempted would stop all nodes.
+	runtime.GOMAXPROCS(max(runtime.GOMAXPROCS(0), 8))
 	m.Run()
 }
 
