@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -105,7 +106,10 @@ func TestAMirrorWarnsThatItLeavesOutTheSchemas(t *testing.T) {
 		settings := old.AsSource()
 		settings.Topics.Exclude = []string{exclude}
 		o := c.Mirror(mirrors.Command{Verb: mirrors.Create, Settings: settings, DryRun: true})
-		if warned := slices.ContainsFunc(o.Warnings, func(n mirrors.Note) bool { return n.Topic == meta.Schemas }); warned != (exclude == meta.Schemas) {
+		leftOut := func(n mirrors.Note) bool {
+			return n.Topic == meta.Schemas && !strings.Contains(n.Message, "count of records")
+		}
+		if warned := slices.ContainsFunc(o.Warnings, leftOut); warned != (exclude == meta.Schemas) {
 			t.Errorf("without %s, the warnings are %v", exclude, o.Warnings)
 		}
 	}
