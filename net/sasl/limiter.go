@@ -98,10 +98,7 @@ func (l *Limiter) Attempt(ctx context.Context, user string, check func() error) 
 	if l.ofAccount.Exhausted(a) || !proven && l.ofSource.Exhausted(from) {
 		return &Failure{user, reasonThrottled}
 	}
-	switch err := check(); {
-	case Retriable(err): // the password was not checked
-		return err
-	case err != nil:
+	if err := check(); err != nil { // a check that was canceled counts too, because it may have compared the password by then
 		l.ofAccount.Count(a)
 		l.ofSource.Count(from)
 		return err

@@ -52,3 +52,15 @@ func TestAClientWithAnOldPasswordOnlyDelaysOthersAtItsAddress(t *testing.T) {
 		}
 	})
 }
+
+func TestAGuessCountsAlthoughItsSenderCancelsIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, guesses := NewLimiter(), 0
+		for range 20 {
+			_ = l.Attempt(t.Context(), "app", func() error { guesses++; return &Failure{Reason: reasonCanceled} })
+		}
+		if guesses != 10 {
+			t.Errorf("%d guesses are checked, want 10", guesses)
+		}
+	})
+}
