@@ -161,6 +161,12 @@ var errFollowersSlow = errors.New("the replicas have not stored the records that
 
 // append appends the batches of a step. t.writing must be held.
 func (t *term) append(v view, s step) error {
+	most := t.mirror.service.opts.Image().MaxBatchBytes() // a follower could never copy a larger one
+	for b := batch.Batch(s.batches); int64(len(b)) > most; b = b[b.Size():] {
+		if int64(b.Size()) > most {
+			return fmt.Errorf("a batch has %d bytes, but the memory or log.slab.bytes of a broker allows only %d", b.Size(), most)
+		}
+	}
 	if s.delayed {
 		if err := t.mirror.service.opts.AdmitDelayed(t.replica.Topic); err != nil {
 			return fmt.Errorf("%w; give the brokers as much memory as those of the source", err)

@@ -454,3 +454,16 @@ func TestAPromotionWaitsForRecordsThatTheSourceHasNotCommitted(t *testing.T) {
 	c.Mirror(mirrors.Command{Verb: mirrors.Promote})
 	c.WantValues("t", 0, "a", "b")
 }
+
+func TestAMirrorStoresNoBatchThatAFollowerCannotCopy(t *testing.T) {
+	t.Parallel()
+	source, c := ct.Start(t, ct.Options{Single: true}), ct.New(t, ct.Options{})
+	c.Node(3).Props["log.slab.bytes"] = "16MiB"
+	c.Start(c.Nodes...)
+	source.CreateTopic("t", ct.OnFirst, "max.message.bytes", "2147483647")
+	source.Node(1).Produce("t", "small")
+	startCopying(c, source)
+	source.Node(1).Produce("t", strings.Repeat("x", 17<<20))
+	awaitReason(c, mirrors.Failing, "log.slab.bytes of a broker")
+	c.AwaitISR("t", 0, 1, 2, 3)
+}
