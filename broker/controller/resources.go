@@ -61,7 +61,9 @@ func (a *alteration) applyTopic(im *meta.Image) (map[string]string, *apiError) {
 // checkClientsChange has the rules for a topic's overrides from which mirrors and restores are exempt. was is nil for a new topic.
 func checkClientsChange(im *meta.Image, topic string, was, next map[string]string) error {
 	const key = config.TopicMaxMessageBytes
-	if err := im.CheckBatchSize(key, next[key]); err != nil && next[key] != was[key] {
+	// Brokers choose the size for their own topics, and must be able to create them with little memory too.
+	chosenByClient := next[key] != was[key] && (was != nil || internalReplication[topic] == "")
+	if err := im.CheckBatchSize(key, next[key]); err != nil && chosenByClient {
 		return err
 	}
 	return im.Config.CheckQueueChange(topic, was, next)

@@ -44,7 +44,7 @@ func (im *Image) CheckBatchSize(key, value string) error {
 	// A request may take 1/16 of the memory, and the slabs of all log dirs 1/6.
 	neededMiB := size*int64(max(16, 6*dirs))>>20 + 2
 	return fmt.Errorf("%s=%d cannot be kept: broker %d takes batches of at most %d bytes. That size needs a memory limit of %d MiB, "+
-		"and must fit in log.slab.bytes and in 500 MiB", key, size, broker, most, neededMiB)
+		"and no batch may exceed log.slab.bytes or 500 MiB", key, size, broker, most, neededMiB)
 }
 
 // CheckBatchSizes applies CheckBatchSize to the highest limit of this node or of a topic.
