@@ -144,7 +144,11 @@ func (s *session) dial() (err error) {
 		return err
 	}
 	s.brokers = slices.Clone(s.connection.brokers)
-	ctx, cancel := context.WithTimeout(s.ctx, min(connectTimeout, s.timeout))
+	timeout := connectTimeout
+	if s.connection.login.Mechanism != "" { // after many wrong passwords, a login waits for its turn
+		timeout *= 2
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, min(timeout, s.timeout))
 	defer cancel()
 	type answer struct {
 		broker string
