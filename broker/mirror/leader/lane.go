@@ -321,7 +321,7 @@ func (e *entry) appendRecords() (*link.Partition, error) {
 			return nil, nil
 		}
 		if err := t.append(v, s); err != nil {
-			return nil, err
+			return &v.state, err
 		}
 		if len(s.rest) == 0 {
 			return nil, nil

@@ -164,7 +164,8 @@ func (t *term) append(v view, s step) error {
 	most := t.mirror.service.opts.Image().MaxBatchBytes() // a follower could never copy a larger one
 	for b := batch.Batch(s.batches); int64(len(b)) > most; b = b[b.Size():] {
 		if int64(b.Size()) > most {
-			return fmt.Errorf("a batch has %d bytes, but the memory or log.slab.bytes of a broker allows only %d", b.Size(), most)
+			return stopf("a batch has %d bytes, but the memory or log.slab.bytes of a broker allows only %d; raise that, and resume the mirror",
+				b.Size(), most)
 		}
 	}
 	if s.delayed {

@@ -464,6 +464,6 @@ func TestAMirrorStoresNoBatchThatAFollowerCannotCopy(t *testing.T) {
 	source.Node(1).Produce("t", "small")
 	startCopying(c, source)
 	source.Node(1).Produce("t", strings.Repeat("x", 17<<20))
-	awaitReason(c, mirrors.Failing, "log.slab.bytes of a broker")
+	awaitReason(c, mirrors.Stopped, "log.slab.bytes of a broker")
 	c.AwaitISR("t", 0, 1, 2, 3)
 }
