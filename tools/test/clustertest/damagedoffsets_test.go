@@ -55,7 +55,13 @@ func TestACoordinatorOnTheLastRunningReplicaWaitsForAnIntactOne(t *testing.T) {
 		c.Await("the offset is committed", func() bool { return admin.CommitAllOffsets(t.Context(), group, offsets) == nil })
 	}
 	c.AwaitISR(offsetsTopic, 0, 1, 2, 3)
-	damaged := c.Node(3)
+	damaged, fetch := c.Node(3), &kmsg.OffsetFetchRequest{Version: 7, Group: "g"}
+	// A follower may not have heard the last high watermark yet. Alone it could not advance it, and would load nothing.
+	c.Reassign(offsetsTopic, 0, 3, 1, 2)
+	c.Await("node 3 is the coordinator", func() bool {
+		damaged.Elect(kadm.ElectPreferredReplica, offsetsTopic)
+		return damaged.Do(fetch).(*kmsg.OffsetFetchResponse).ErrorCode == 0
+	})
 	c.Stop(c.Node(1))
 	c.Stop(c.Node(2))
 	c.Stop(damaged)
@@ -64,7 +70,6 @@ func TestACoordinatorOnTheLastRunningReplicaWaitsForAnIntactOne(t *testing.T) {
 	c.Await("the coordinator has met the damage", func() bool {
 		return damaged.Logged("failed to load a partition") || damaged.Logged("internal topic is corrupt")
 	})
-	fetch := &kmsg.OffsetFetchRequest{Version: 7, Group: "g"}
 	if resp := damaged.Do(fetch).(*kmsg.OffsetFetchResponse); resp.ErrorCode == 0 {
 		t.Fatalf("the damaged replica has answered %+v", resp.Topics)
 	}
