@@ -50,7 +50,7 @@ type account struct {
 const maxProven = 65536
 
 // Limiter limits the rate of wrong passwords. All ways into a node share one. Signed tokens and tickets cannot be guessed, so
-// they are not limited. A user has no limit across sources, which anybody could use up.
+// they are not limited. A user has no limit across sources, because an attacker could exhaust it and lock that user out.
 type Limiter struct {
 	seed      maphash.Seed
 	turns     *fair.Semaphore // one unit for each source with a check in progress
@@ -116,7 +116,7 @@ func (l *Limiter) Attempt(ctx context.Context, user string, check func() error) 
 // in their order. Otherwise one client that retries an old password would take every allowed check from the others at its address.
 func (l *Limiter) await(ctx context.Context, user string, check func() error) error {
 	from, _ := ctx.Value(sourceKey{}).(source)
-	if from.asNode { // few handshakes between nodes may be in progress
+	if from.asNode { // a waiting login would hold one of the few slots for handshakes between nodes
 		return l.Attempt(ctx, user, check)
 	}
 	queue := fair.User{Name: fmt.Sprint(from.network, maphash.String(l.seed, user))}

@@ -12,7 +12,7 @@ import (
 // Main runs the tests of a package, several clusters at a time. With more of them, nodes miss heartbeats on a busy machine.
 func Main(m *testing.M) {
 	runtest.SetParallelism(5)
-	// The nodes of a real cluster do not wait for each other's threads. Here, two that the kernel has preempted would stop all nodes.
+	// All nodes share this process. With GOMAXPROCS=2, they would all pause whenever the kernel preempts its two running threads.
 	runtime.GOMAXPROCS(max(runtime.GOMAXPROCS(0), 8))
 	m.Run()
 }
