@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"millrace/broker/meta"
 	"millrace/broker/mirror/link"
 	"millrace/broker/mirror/source"
 	"millrace/net/wait"
@@ -54,6 +55,7 @@ type entry struct {
 	// outOfRange is set if the last fetch was refused although the partition had been verified.
 	outOfRange bool
 	failures   int
+	failedAt   int64 // the log end offset at the last of those
 	retryAt    time.Time
 
 	offset  int64       // of the current fetch
@@ -235,7 +237,7 @@ func (l *lane) receive(asked []*entry, atMs int64) (advanced bool, _ error) {
 		if e.seen.end >= 0 && len(e.compareAt) == 0 {
 			e.term.see(observation{e.seen.start, e.seen.end, atMs})
 		}
-		if e.verified && e.seen.end >= 0 {
+		if e.verified && e.seen.end >= 0 && e.recovered(im) {
 			e.failures = 0
 			e.term.fail(nil)
 		}
@@ -265,7 +267,13 @@ func (l *lane) fail(e *entry, err error) {
 		e.term.fail(describeLocal(err))
 	}
 	e.verified, e.retryAt = false, time.Now().Add(retryBackoff.Delay(e.failures))
-	e.failures++
+	e.failures, e.failedAt = e.failures+1, e.term.replica.LogEndOffset()
+}
+
+// recovered reports whether the partition's own failures have ended. A good response does not show that, because it may have only
+// the batches that were to be compared.
+func (e *entry) recovered(im *meta.Image) bool {
+	return e.failures == 0 || e.term.replica.LogEndOffset() != e.failedAt || e.term.position(im) >= e.seen.end
 }
 
 // appendAll appends the records of the entries. Those that must first store their state, or read a config, do so together. An error

@@ -467,3 +467,15 @@ func TestAMirrorStoresNoBatchThatAFollowerCannotCopy(t *testing.T) {
 	awaitReason(c, mirrors.Stopped, "log.slab.bytes of a broker")
 	c.AwaitISR("t", 0, 1, 2, 3)
 }
+
+func TestAFailureShowsAlthoughEachRetryFirstFetchesOnlyOldBatches(t *testing.T) {
+	t.Parallel()
+	source, c := ct.Start(t, ct.Options{Single: true}), ct.Start(t, ct.Options{Single: true})
+	source.CreateTopic("t", ct.OnFirst, "max.message.bytes", "2147483647")
+	source.Node(1).Produce("t", "small")
+	startCopying(c, source)
+	c.Node(1).Disks[0].Full.Store(true)
+	source.Node(1).Produce("t", strings.Repeat("x", 17<<20)) // too large to share a response with the batch before
+	source.Node(1).Produce("t", strings.Repeat("y", 17<<20))
+	awaitReason(c, mirrors.Failing, "the disk is full")
+}
