@@ -152,6 +152,7 @@ func (b *Broker) loadReplicas(image *meta.Image, doubt logdirs.Doubt, starting f
 			ID: b.config.NodeID, Propose: b.client.Propose, Dial: b.client.DialBroker,
 			Compression: b.config.Cluster.ReplicaFetchCompression, Timeouts: timeouts, Logger: b.log,
 			Memory: b.memory.ForReplication(len(b.dirs.Opened), b.otherBrokers), Tier: b.tier.Reader(), CommitStart: b.tier.CommitStart,
+			MaxBatchBytes: func() int64 { return b.meta.Image().MaxBatchBytes() },
 		},
 		Logger:         b.log,
 		OnLoadProgress: starting,

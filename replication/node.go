@@ -43,6 +43,8 @@ type NodeOptions struct {
 	OnFault func()
 	// ReportFaults reports replicas to the controller, and returns when Update has been called with its decision.
 	ReportFaults func(context.Context, []election.ReplicaFault) error
+	// MaxBatchBytes returns the size of the largest batch that every broker can copy. A restore needs it.
+	MaxBatchBytes func() int64
 	// Tier and CommitStart are required if a partition has an isr.Tier. CommitStart raises its Start, unless the leader epoch has
 	// ended, and returns when Update has been called with the result.
 	Tier        TierReader

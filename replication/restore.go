@@ -64,6 +64,9 @@ func (p *Partition) download(ctx context.Context, t *isr.Tier) error {
 	for offset, lostAt := p.LogEndOffset(), int64(-1); offset < t.End; {
 		size := 0
 		next, err := p.tierBatches(t, segment.BatchOptions{Offset: offset, UpTo: t.End, Buffer: &buffer}, func(b batch.Batch) error {
+			if t.Restoring && int64(len(b)) > p.node.opts.MaxBatchBytes() {
+				return fmt.Errorf("a batch has %d bytes, more than the memory or log.slab.bytes of a broker allows; raise that", len(b))
+			}
 			size += len(b)
 			return nil
 		})

@@ -287,3 +287,20 @@ func TestAFullDiskKeepsTieredRecordsWhileTheStoreCannotConfirmThem(t *testing.T)
 	c.store.SetFaults(nil)
 	c.awaitPartition("t", "has freed space", func(p tiers.Partition) bool { return p.LocalStart > 0 })
 }
+
+func TestARestoreWaitsForBrokersThatCanCopyItsLargestBatch_Long(t *testing.T) {
+	c := startTiered(t, ct.Options{})
+	c.CreateTopic("t", ct.OnFirst, "max.message.bytes", "2147483647")
+	c.Node(1).Produce("t", strings.Repeat("x", 17<<20))
+	c.backUp()
+	setSlabs := func(size string) {
+		c.Stop(c.Node(3))
+		c.Node(3).Props["log.slab.bytes"] = size
+		c.Start(c.Node(3))
+	}
+	setSlabs("16MiB")
+	c.command(tiers.Command{Verb: tiers.Restore, Topic: "t", As: "copy"})
+	c.awaitProblem("log.slab.bytes of a broker")
+	setSlabs("64MiB")
+	c.Await("the partition is restored", func() bool { return c.tierStatus().Restoring == 0 })
+}
