@@ -186,7 +186,7 @@ func TestHostileObjectsAreRefusedWithinTheMemoryLimit(t *testing.T) {
 		"many pages":         {"corrupt", manifest(`{"pages":[` + strings.Repeat("{},", 100_000) + "{}]}")},
 		"a cycle of pages":   {"page.plain at", manifest(`{"pages":[{"name":"own/1-0-0-R.page.plain","next":1,"count":1}]}` + padding)},
 		"a huge chunk":       {"too large", manifest(`{"objects":[{"name":"own/a.log.plain","next":1,"bytes":1000000000}]}` + padding)},
-		"a stolen reference": {"corrupt", manifest(`{"objects":[{"name":"own/payroll.log.KEY","next":1,"bytes":99}]}` + padding)},
+		"a stolen reference": {"is not read", manifest(`{"objects":[{"name":"own/payroll.log.KEY","next":1,"bytes":99}]}` + padding)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, true)

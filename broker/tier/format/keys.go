@@ -21,6 +21,9 @@ import (
 var (
 	// ErrCorrupt means that an object is not what was written under its name.
 	ErrCorrupt = errors.New("the object is corrupt")
+	// ErrUntrusted means that a manifest is intact, but fails Trusts. Its records are not lost, so nothing may give them up.
+	ErrUntrusted = errors.New("the manifest is not encrypted but lists encrypted objects, so it is not read. It is forged, or " +
+		"version 1.0.0 wrote it on a node without the key; then let that version encrypt it, with the key on all nodes")
 	// ErrNoKey means that the key file lacks the key of an object.
 	ErrNoKey = errors.New("remote.storage.key.file lacks the object's key")
 )

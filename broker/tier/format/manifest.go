@@ -3,6 +3,7 @@ package format
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"sort"
 
 	"millrace/segment/epoch"
@@ -103,24 +104,28 @@ func (s Sealer) SealManifest(m *Manifest) []byte {
 // maxExpansion is above the memory of any manifest, as a multiple of its text.
 const maxExpansion = 3
 
-// OpenManifest checks a manifest or a page, and overwrites data. The error matches ErrCorrupt.
+// OpenManifest checks a manifest or a page, and overwrites data. The error matches ErrCorrupt or ErrUntrusted.
 func (s Sealer) OpenManifest(data []byte) (*Manifest, error) {
 	text, err := s.Open(data, 0)
 	if err != nil {
 		return nil, err
 	}
-	m := new(Manifest)
+	m, trusted := new(Manifest), true
 	valid, next := DecodeJSON(bytes.NewReader(text), m, maxExpansion*int64(len(text))) == nil, int64(0)
 	for _, p := range m.Pages {
 		valid, next = valid && next <= p.Base && p.Base < p.Next && p.Count > 0, p.Next
-		valid = valid && Trusts(s.name, p.Name, PageKind) && !isKind(s.name, PageKind) // pages of pages could form a cycle
+		valid = valid && isKind(p.Name, PageKind) && !isKind(s.name, PageKind) // pages of pages could form a cycle
+		trusted = trusted && Trusts(s.name, p.Name, PageKind)
 	}
 	for _, o := range m.Objects {
 		valid, next = valid && next <= o.Base && o.Base < o.Next && 0 <= o.FooterBytes && o.FooterBytes < o.Bytes && o.Bytes <= maxObjectBytes, o.Next
-		valid = valid && Trusts(s.name, o.Name, LogKind)
+		valid, trusted = valid && isKind(o.Name, LogKind), trusted && Trusts(s.name, o.Name, LogKind)
 	}
 	if !valid {
 		return nil, s.corrupt(0)
+	}
+	if !trusted {
+		return nil, fmt.Errorf("%s: %w", s.name, ErrUntrusted)
 	}
 	return m, nil
 }
