@@ -46,6 +46,10 @@ type account struct {
 	userHash uint64
 }
 
+// nodePause follows each wrong password from the address of a proven node. The pauses of all handshakes that may be in progress
+// must add up to less than the timeout of one, so that the node's own login still gets its turn.
+const nodePause = 15 * time.Millisecond
+
 // maxProven bounds the memory of Limiter.proven.
 const maxProven = 65536
 
@@ -61,7 +65,7 @@ type Limiter struct {
 
 	mu sync.Mutex
 	// proven holds the accounts that have logged in. ofSource spares them, because all clients may share the address of a
-	// load balancer. A proven node has no limit, or any process on its machine could cut it off from the cluster.
+	// load balancer. A proven node is never refused, or any process on its machine could cut it off from the cluster.
 	proven map[account]bool
 }
 
@@ -88,13 +92,17 @@ func (l *Limiter) Attempt(ctx context.Context, user string, check func() error) 
 	l.mu.Lock()
 	proven := l.proven[exact]
 	l.mu.Unlock()
-	if proven && from.asNode {
-		return check()
-	}
 	if l.turns.Acquire(ctx, from.user(), 1) != nil {
 		return &Failure{user, reasonCanceled}
 	}
 	defer l.turns.Release(from.user(), 1)
+	if proven && from.asNode {
+		err := check()
+		if err != nil {
+			time.Sleep(nodePause) // regardless of ctx, which the sender can end
+		}
+		return err
+	}
 	if l.ofAccount.Exhausted(a) || !proven && l.ofSource.Exhausted(from) {
 		return &Failure{user, reasonThrottled}
 	}

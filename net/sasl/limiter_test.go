@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestOnlyANodesOwnAddressHasNoLimit(t *testing.T) {
+func TestOnlyANodesOwnAddressIsNeverRefused(t *testing.T) {
 	l := NewLimiter()
 	try := func(from string, result error) error {
 		return l.Attempt(FromNode(t.Context(), netip.MustParseAddr(from)), "node", func() error { return result })
@@ -61,6 +61,22 @@ func TestAGuessCountsAlthoughItsSenderCancelsIt(t *testing.T) {
 		}
 		if guesses != 10 {
 			t.Errorf("%d guesses are checked, want 10", guesses)
+		}
+	})
+}
+
+func TestGuessesFromANodesAddressAreLimitedAndDoNotLockItOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, began := NewLimiter(), time.Now()
+		ctx := FromNode(t.Context(), netip.MustParseAddr("192.0.2.1"))
+		_ = l.Attempt(ctx, "node", func() error { return nil })
+		for range 255 {
+			go l.Attempt(ctx, "node", func() error { return &Failure{Reason: reasonWrongPassword} })
+		}
+		synctest.Wait()
+		err := l.Attempt(ctx, "node", func() error { return nil })
+		if took := time.Since(began); err != nil || took < 3*time.Second || took > 4*time.Second {
+			t.Errorf("after 255 guesses the node's login takes %v and gives %v", took, err)
 		}
 	})
 }
