@@ -197,6 +197,7 @@ func (c *Controller) tick(t *term) error {
 		if registered && len(d.im.Brokers) == 1 && (c.ownBrokerSeen.Load() || d.im.IsSingleNode()) {
 			t.election.Renew(d.state, d.now, election.Heartbeat{ID: self.ID, Epoch: self.Epoch})
 		}
+		t.election.HasOwnBroker = c.ownBrokerSeen.Load()
 		d.apply(t.election.Tick(d.state, d.now))
 		return nil
 	})

@@ -55,6 +55,9 @@ func DefaultTimeouts() Timeouts {
 // Its methods are events. Each takes the current metadata and the time on a monotonic clock. A Decision must be carried
 // out even if it comes with an error, and the answer to a request may be sent only after its records are committed.
 type Controller struct {
+	// HasOwnBroker is set by the caller if one of the brokers runs in its process.
+	HasOwnBroker bool
+
 	timeouts Timeouts
 	sessions map[isr.BrokerID]*session
 	lastTick time.Duration
@@ -92,11 +95,15 @@ func (c *Controller) Tick(st State, now time.Duration) Decision {
 	// A controller that was paused has not read the heartbeats that came meanwhile.
 	paused := now-c.lastTick > c.timeouts.Session/2
 	c.lastTick = now
+	timeout := c.timeouts.Session
+	if c.HasOwnBroker && d.allSilentSince(now-timeout/2) {
+		timeout *= allSilentFactor
+	}
 	for b := range st.Brokers() {
 		switch s := d.session(b.ID); {
 		case paused:
 			s.lastHeartbeat = now
-		case b.Status.running() && now-s.lastHeartbeat >= c.timeouts.Session:
+		case b.Status.running() && now-s.lastHeartbeat >= timeout:
 			s.presumeDead(now, reasonSessionExpired)
 		}
 	}
@@ -113,6 +120,25 @@ func (c *Controller) Tick(st State, now time.Duration) Decision {
 		d.reviewPending()
 	}
 	return d.finish()
+}
+
+// allSilentFactor extends the sessions while no broker is heard, not even the controller's own. The controller is then the likelier
+// cause: under load its timer may run while its handlers do not. And fencing every broker would give no partition a new leader.
+const allSilentFactor = 3
+
+// allSilentSince reports whether several brokers are running, and none has sent a heartbeat since the given time.
+func (d *draft) allSilentSince(since time.Duration) bool {
+	silent := 0
+	for b := range d.st.Brokers() {
+		if !b.Status.running() {
+			continue
+		}
+		if d.session(b.ID).lastHeartbeat >= since {
+			return false
+		}
+		silent++
+	}
+	return silent > 1
 }
 
 // Steady reports whether Tick and MoveLeaders can wait for a quarter of the session timeout, unless another event comes

@@ -171,6 +171,15 @@ func TestAPausedControllerFencesNobodyAtFirst(t *testing.T) {
 	f.want("leader=-1 isr=[] elr=[1 2 3]")
 }
 
+func TestAControllerThatDoesNotEvenHearItsOwnBrokerWaitsLongerBeforeItFencesAll(t *testing.T) {
+	f := newFixture(t, isr.Flush, 1, 2, 3)
+	f.HasOwnBroker = true
+	f.wait(4 * time.Second)
+	f.want("leader=1 isr=[1 2 3] elr=[]")
+	f.wait(time.Second)
+	f.want("leader=-1 isr=[] elr=[1 2 3]")
+}
+
 // withoutPartitions is a State whose partitions must not be listed.
 type withoutPartitions struct{ State }
 
