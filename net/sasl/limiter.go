@@ -22,6 +22,7 @@ type source struct {
 
 type sourceKey struct{}
 type nodeAddressKey struct{}
+type longPasswordKey struct{}
 
 // FromClient returns a context for the logins of a client.
 func FromClient(ctx context.Context, from netip.Addr) context.Context {
@@ -31,6 +32,11 @@ func FromClient(ctx context.Context, from netip.Addr) context.Context {
 // FromNode is FromClient for the handshake between nodes. The failures of clients at the same address do not count there.
 func FromNode(ctx context.Context, from netip.Addr) context.Context {
 	return context.WithValue(context.WithValue(ctx, nodeAddressKey{}, from), sourceKey{}, source{fair.Network(from), true})
+}
+
+// WithLongPassword says that the login of a node needs a password that is too long to be guessed. A proven node then has no limit.
+func WithLongPassword(ctx context.Context) context.Context {
+	return context.WithValue(ctx, longPasswordKey{}, true)
 }
 
 func (s source) user() fair.User {
@@ -46,8 +52,8 @@ type account struct {
 	userHash uint64
 }
 
-// nodePause follows each wrong password from the address of a proven node. The pauses of all handshakes that may be in progress
-// must add up to less than the timeout of one, so that the node's own login still gets its turn.
+// nodePause follows each wrong password from the address of a proven node with a short password. The node waits for its turn too,
+// so only a flood from its own machine keeps it out.
 const nodePause = 15 * time.Millisecond
 
 // maxProven bounds the memory of Limiter.proven.
@@ -65,7 +71,7 @@ type Limiter struct {
 
 	mu sync.Mutex
 	// proven holds the accounts that have logged in. ofSource spares them, because all clients may share the address of a
-	// load balancer. A proven node is never refused, or any process on its machine could cut it off from the cluster.
+	// load balancer. ofAccount spares a proven node too, or a few wrong passwords from its machine would cut it off.
 	proven map[account]bool
 }
 
@@ -92,6 +98,9 @@ func (l *Limiter) Attempt(ctx context.Context, user string, check func() error) 
 	l.mu.Lock()
 	proven := l.proven[exact]
 	l.mu.Unlock()
+	if proven && ctx.Value(longPasswordKey{}) != nil {
+		return check()
+	}
 	if l.turns.Acquire(ctx, from.user(), 1) != nil {
 		return &Failure{user, reasonCanceled}
 	}

@@ -20,7 +20,7 @@ func TestAFloodOfWrongPasswordsDoesNotQueueUp(t *testing.T) {
 	defer logins.Wait()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	p := &Policy{ctx: ctx}
+	p := &Policy{ctx: ctx, broker: &route{ownLogin: authenticator, longPassword: true}}
 	logIn := func(password string) error {
 		_, err := p.logIn(authenticator, peer.Applicant{
 			Mechanism: sasl.Plain, Challenge: func([]byte) ([]byte, error) { return []byte("\x00node\x00" + password), nil },

@@ -48,10 +48,14 @@ type Policy struct {
 
 // route is how this node connects to the listeners of one name.
 type route struct {
-	listener    string
-	credentials peer.Credentials
-	ownLogin    *sasl.Authenticator // accepts only the login of credentials; nil if that has no password
+	listener     string
+	credentials  peer.Credentials
+	ownLogin     *sasl.Authenticator // accepts only the login of credentials; nil if that has no password
+	longPassword bool
 }
+
+// longPasswordBytes is the length from which a node's password is taken to be random.
+const longPasswordBytes = 20
 
 // New returns the policy of a node. It fails if the node belongs to a cluster and lacks the credentials for it.
 func New(ctx context.Context, o Options) (p *Policy, err error) {
@@ -107,7 +111,7 @@ func (r *route) setLogin(l config.NodeLogin, o Options) (err error) {
 		}
 		own.Credentials = sasl.NewUserList([]sasl.User{{Name: l.User, Mechanism: l.Mechanism, Credential: credential}})
 	}
-	r.credentials.User = l.User
+	r.credentials.User, r.longPassword = l.User, len(l.Password) >= longPasswordBytes
 	r.ownLogin, err = sasl.NewAuthenticator(own)
 	return err
 }
