@@ -12,7 +12,7 @@ export CGO_ENABLED ?= 0
 # since several run at once. All builds for tests use these flags, so that they share compiled packages.
 TEST_FLAGS := GOFLAGS="$$GOFLAGS -tags=uring,invariants '-toolexec=env GOGC=off GOMEMLIMIT=1GiB GOMAXPROCS=1' \
 	-gcflags=millrace/...=-dwarf=false $(foreach p,tools broker,'-gcflags=millrace/$p/...=-dwarf=false -l') \
-	$(foreach p,broker/data broker/queue/header broker/queue/visible,-gcflags=millrace/$p=-dwarf=false)"
+	$(foreach p,broker/api/data broker/feature/queue/header broker/feature/queue/visible,-gcflags=millrace/$p=-dwarf=false)"
 # Tests that need other programs have the tag external, or kafka if CI leaves them out. lint runs go vet, so the tests need not.
 ALL_TAGS   := -tags=uring,invariants,external
 GO_TEST    := $(TEST_FLAGS) go test -count=1 -vet=off
@@ -248,11 +248,11 @@ lint:
 	$(GO_TEST) ./tools/test/deps
 	$(TEST_FLAGS) go vet $(ALL_TAGS),kafka ./...
 	$(TEST_FLAGS) go vet -tags=invariants ./segment/uring ./tools/millrace
-	$(NO_URING) go vet ./segment/invariant ./broker/cluster/clock
+	$(NO_URING) go vet ./segment/invariant ./broker/base/clock
 	$(NO_URING) go vet -C bench/mqload ./...
 	go list -C tools/test/browser -deps . >/dev/null
 	$(TEST_FLAGS) $(STATICCHECK) $(ALL_TAGS),kafka ./...
-	$(NO_URING) $(STATICCHECK) ./segment/invariant ./broker/cluster/clock
+	$(NO_URING) $(STATICCHECK) ./segment/invariant ./broker/base/clock
 	@if command -v golangci-lint >/dev/null; then golangci-lint run --build-tags uring,external ./...; fi
 
 ## fmt: format all Go files

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker"
+	"millrace/broker/base/cost"
 	"millrace/broker/brokertest"
-	"millrace/broker/dispatch/cost"
 	"millrace/net/wire"
 )
 

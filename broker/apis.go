@@ -3,11 +3,11 @@ package broker
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/api/directions"
+	"millrace/broker/api/dispatch"
+	"millrace/broker/base/config"
+	"millrace/broker/base/cost"
 	"millrace/broker/cluster"
-	"millrace/broker/cluster/directions"
-	"millrace/broker/config"
-	"millrace/broker/dispatch"
-	"millrace/broker/dispatch/cost"
 	"millrace/broker/meta"
 	"millrace/broker/security"
 	"millrace/broker/security/access"

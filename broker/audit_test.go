@@ -12,10 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/base/extension"
 	"millrace/broker/brokertest"
-	"millrace/broker/extension"
-	"millrace/broker/extension/purge"
-	"millrace/broker/extension/waiting"
+	"millrace/broker/feature/queue/purge"
+	"millrace/broker/feature/queue/waiting"
 	"millrace/broker/meta"
 	"millrace/broker/security/audit"
 )

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"millrace/broker/data"
+	"millrace/broker/api/data"
+	"millrace/broker/base/preflight"
 	"millrace/broker/meta"
-	"millrace/broker/preflight"
 	"millrace/broker/security/audit"
 	"millrace/broker/security/auth"
 	"millrace/segment/batch"

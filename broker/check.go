@@ -3,12 +3,12 @@ package broker
 import (
 	"context"
 
-	"millrace/broker/config"
-	"millrace/broker/logdirs"
+	"millrace/broker/base/config"
+	"millrace/broker/base/preflight"
+	"millrace/broker/feature/tier"
 	"millrace/broker/meta"
 	"millrace/broker/meta/oldlevel"
-	"millrace/broker/preflight"
-	"millrace/broker/tier"
+	"millrace/broker/node/logdirs"
 )
 
 // Check runs the steps of Start that only read, and records the findings in r. It writes and locks nothing, and contacts

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"time"
 
-	"millrace/broker/coordinator"
-	"millrace/broker/metrics"
-	"millrace/broker/metrics/condition"
+	"millrace/broker/api/coordinator"
+	"millrace/broker/base/metrics"
+	"millrace/broker/base/metrics/condition"
 )
 
 // readinessConditions returns the conditions of the node's disks, memory and membership. Only these checks may find a

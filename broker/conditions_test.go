@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/base/config"
+	"millrace/broker/base/metrics/condition"
 	"millrace/broker/brokertest"
-	"millrace/broker/config"
-	"millrace/broker/metrics/condition"
 )
 
 func conditionsSeenBy(t *testing.T, client *kgo.Client) condition.List {

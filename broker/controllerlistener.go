@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/admin"
-	"millrace/broker/dispatch"
-	"millrace/broker/dispatch/cost"
+	"millrace/broker/api/admin"
+	"millrace/broker/api/dispatch"
+	"millrace/broker/base/cost"
 	"millrace/broker/security/access"
 	"millrace/net/peer"
 	"millrace/net/server"

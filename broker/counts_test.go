@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/base/extension"
+	"millrace/broker/base/extension/counts"
 	"millrace/broker/brokertest"
-	"millrace/broker/extension"
-	"millrace/broker/extension/counts"
 	"millrace/segment/batch"
 
 	"github.com/twmb/franz-go/pkg/kerr"

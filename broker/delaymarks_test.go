@@ -7,11 +7,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/base/extension"
 	"millrace/broker/brokertest"
-	"millrace/broker/extension"
-	"millrace/broker/extension/waiting"
-	"millrace/broker/queue/header"
-	"millrace/broker/queue/mark"
+	"millrace/broker/feature/queue/header"
+	"millrace/broker/feature/queue/mark"
+	"millrace/broker/feature/queue/waiting"
 	"millrace/net/wait"
 	"millrace/segment"
 	"millrace/segment/batch"

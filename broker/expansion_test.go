@@ -20,11 +20,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/base/extension"
 	"millrace/broker/brokertest"
-	"millrace/broker/extension"
-	"millrace/broker/extension/trace"
-	"millrace/broker/extension/waiting"
-	"millrace/broker/queue/header"
+	"millrace/broker/feature/queue/header"
+	"millrace/broker/feature/queue/trace"
+	"millrace/broker/feature/queue/waiting"
 	"millrace/segment/batch"
 )
 

@@ -1,9 +1,9 @@
 package broker
 
 import (
-	"millrace/broker/data"
-	"millrace/broker/replica"
-	"millrace/broker/share"
+	"millrace/broker/api/data"
+	"millrace/broker/api/share"
+	"millrace/broker/node/replica"
 	"millrace/net/server"
 )
 

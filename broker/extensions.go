@@ -5,8 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/admin/connadmin"
-	"millrace/broker/extension"
+	"millrace/broker/api/admin/connadmin"
+	"millrace/broker/base/extension"
 	"millrace/net/server"
 )
 

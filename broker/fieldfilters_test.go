@@ -19,13 +19,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/base/extension"
+	"millrace/broker/base/extension/counts"
 	"millrace/broker/brokertest"
-	"millrace/broker/extension"
-	"millrace/broker/extension/counts"
-	"millrace/broker/extension/schemas"
-	"millrace/broker/extension/trace"
-	"millrace/broker/schema"
-	"millrace/broker/schema/cache"
+	"millrace/broker/feature/queue/trace"
+	"millrace/broker/feature/schema"
+	"millrace/broker/feature/schema/cache"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/segment/batch"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/cluster"
-	"millrace/broker/controller"
+	"millrace/broker/cluster/controller"
 )
 
 // The table itself refuses a row without an authorization rule, and a forwarded row without an error response.

@@ -11,14 +11,14 @@ import (
 	"syscall"
 	"time"
 
-	"millrace/broker/admin"
-	"millrace/broker/config"
+	"millrace/broker/api/admin"
+	"millrace/broker/base/config"
+	"millrace/broker/base/metrics"
+	"millrace/broker/base/metrics/condition"
 	"millrace/broker/http"
 	"millrace/broker/http/gateway"
 	"millrace/broker/http/login"
 	"millrace/broker/http/proxy"
-	"millrace/broker/metrics"
-	"millrace/broker/metrics/condition"
 	"millrace/broker/security"
 	"millrace/net/server"
 )

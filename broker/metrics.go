@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"millrace/broker/metrics"
-	"millrace/broker/metrics/status"
+	"millrace/broker/base/metrics"
+	"millrace/broker/base/metrics/status"
 	"millrace/net/wire"
 	"millrace/segment"
 )

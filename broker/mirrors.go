@@ -3,9 +3,9 @@ package broker
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/mirror"
-	"millrace/broker/mirror/leader"
-	"millrace/broker/mirror/source"
+	"millrace/broker/feature/mirror"
+	"millrace/broker/feature/mirror/leader"
+	"millrace/broker/feature/mirror/source"
 	"millrace/net/server"
 )
 

@@ -20,8 +20,8 @@ import (
 	"time"
 
 	"millrace/broker"
+	"millrace/broker/base/config"
 	"millrace/broker/brokertest"
-	"millrace/broker/config"
 	"millrace/net/runtest"
 	"millrace/segment"
 

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"time"
 
-	"millrace/broker/dispatch"
+	"millrace/broker/api/dispatch"
 	"millrace/broker/meta"
 	"millrace/net/call"
 	"millrace/net/peer"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"millrace/broker/brokertest"
-	"millrace/broker/queue/header"
+	"millrace/broker/feature/queue/header"
 	"millrace/segment/batch"
 
 	"github.com/twmb/franz-go/pkg/kerr"

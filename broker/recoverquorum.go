@@ -5,9 +5,9 @@ import (
 	"errors"
 	"slices"
 
-	"millrace/broker/cluster/membership"
 	"millrace/broker/meta"
 	"millrace/broker/meta/oldlevel"
+	"millrace/broker/node/membership"
 )
 
 // RecoverQuorum makes a stopped node the only voter of its cluster, after a majority of the voters has been lost for good.

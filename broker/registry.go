@@ -9,9 +9,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
+	"millrace/broker/feature/schema/registry"
 	"millrace/broker/http"
-	"millrace/broker/registry"
 	"millrace/replication"
 )
 

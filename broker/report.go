@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"strings"
 
-	"millrace/broker/cluster/clock"
-	"millrace/broker/config"
+	"millrace/broker/base/clock"
+	"millrace/broker/base/config"
 	"millrace/broker/http"
 	"millrace/net/server"
 	"millrace/segment"

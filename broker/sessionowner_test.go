@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/base/metrics/condition"
 	"millrace/broker/brokertest"
-	"millrace/broker/metrics/condition"
 	"millrace/net/runtest"
 )
 

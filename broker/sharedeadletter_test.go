@@ -11,11 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/api/share/outcome"
+	"millrace/broker/base/extension"
+	"millrace/broker/base/metrics/condition"
 	"millrace/broker/brokertest"
-	"millrace/broker/extension"
-	"millrace/broker/extension/purge"
-	"millrace/broker/metrics/condition"
-	"millrace/broker/share/outcome"
+	"millrace/broker/feature/queue/purge"
 	"millrace/segment/batch"
 )
 

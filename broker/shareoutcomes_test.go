@@ -8,11 +8,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"millrace/broker/api/share/outcome"
+	"millrace/broker/base/extension"
+	"millrace/broker/base/metrics/condition"
 	"millrace/broker/brokertest"
-	"millrace/broker/extension"
-	"millrace/broker/extension/trace"
-	"millrace/broker/metrics/condition"
-	"millrace/broker/share/outcome"
+	"millrace/broker/feature/queue/trace"
 	"millrace/segment/batch"
 )
 

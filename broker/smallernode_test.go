@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/decompress"
-	"millrace/broker/queue/header"
+	"millrace/broker/base/decompress"
+	"millrace/broker/feature/queue/header"
 	"millrace/segment/batch"
 )
 

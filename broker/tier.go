@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sys/unix"
 
-	"millrace/broker/cluster/clock"
-	"millrace/broker/tier"
+	"millrace/broker/base/clock"
+	"millrace/broker/feature/tier"
 	"millrace/segment"
 )
 

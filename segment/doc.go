@@ -28,9 +28,9 @@
 //	.reserve-emergency     disk space that is released in small steps if another program has taken the reserve
 //	.millrace_stopped      the state of all logs at the last clean shutdown, which lets a start skip recovery
 //	.millrace_join         written by package broker on a node that has joined a cluster: its ID and some addresses
-//	.millrace_members      likewise on a node that others have joined; see broker/cluster/membership and broker/logdirs for rarer files
+//	.millrace_members      likewise on a node that others have joined; see broker/node/membership and broker/node/logdirs for rarer files
 //	.millrace_starts       a start counter; a log dir restored from an old backup has a lower one than the node
-//	.millrace_clock        the node's time, to detect a jump across a restart; see package broker/cluster/clock
+//	.millrace_clock        the node's time, to detect a jump across a restart; see package broker/base/clock
 //	.millrace_kerberos     recent Kerberos logins, to refuse their replay; see package broker/security/replays
 //	.millrace_replayed     how far the journal had acknowledged each log; exists only while recovering a corrupt one
 //	.millrace_ends         how far each log is on disk, which shows after a crash that its end was lost (dir_ends.go)

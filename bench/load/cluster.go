@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"millrace/broker/meta/naming"
+	"millrace/broker/base/naming"
 )
 
 // diskQueryTime bounds the request for free space, which a run can do without.

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"millrace/broker"
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/net/runtest"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

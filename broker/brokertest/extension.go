@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/extension"
+	"millrace/broker/base/extension"
 )
 
 // Ask sends one of Millrace's own requests about a topic, once, and returns its answer.

@@ -15,12 +15,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/cluster/clock"
+	"millrace/broker/base/clock"
 	"millrace/broker/cluster/founding"
 	"millrace/broker/cluster/transport"
+	"millrace/broker/feature/mirror/link"
+	"millrace/broker/feature/tier/state"
 	"millrace/broker/meta"
-	"millrace/broker/mirror/link"
-	"millrace/broker/tier/state"
 	"millrace/net/peer"
 	"millrace/net/server"
 	"millrace/replication/election"

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"millrace/broker/cluster/clock"
+	"millrace/broker/base/clock"
 	"millrace/replication/quorum"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"millrace/broker/metrics/condition"
+	"millrace/broker/base/metrics/condition"
 )
 
 // conditionsRequest asks for a node's conditions. Like levelRequest, any voter answers it.

@@ -7,9 +7,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/dispatch/badrequest"
 	"millrace/broker/security/access"
 	"millrace/broker/security/audit"
+	"millrace/broker/security/badrequest"
 	"millrace/net/server"
 )
 

@@ -14,9 +14,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/base/config"
+	"millrace/broker/cluster/controller"
 	"millrace/broker/cluster/transport"
-	"millrace/broker/config"
-	"millrace/broker/controller"
 	"millrace/broker/meta"
 	"millrace/net/peer"
 	"millrace/net/server"

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 
-	"millrace/broker/mirror/link"
+	"millrace/broker/feature/mirror/link"
 )
 
 // mirrorRequest changes a mirror. Only a cluster at meta.MirrorLevel sends it.

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"millrace/broker/metrics/condition"
+	"millrace/broker/base/metrics/condition"
 	"millrace/net/peer"
 	"millrace/net/wait"
 	"millrace/replication/election"

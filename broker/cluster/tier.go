@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"millrace/broker/tier/state"
+	"millrace/broker/feature/tier/state"
 )
 
 // tierRequest changes the state of tiered storage. Only a cluster at meta.TierLevel sends it.

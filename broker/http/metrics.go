@@ -4,7 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
-	"millrace/broker/metrics"
+	"millrace/broker/base/metrics"
 )
 
 // table is a prometheus.Collector over rows.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/broker/metrics"
+	"millrace/broker/base/metrics"
 )
 
 // The callbacks take the broker's locks, so net/http and the Prometheus client must not recover their panics.

@@ -3,7 +3,7 @@ package http
 import (
 	"net/http"
 
-	"millrace/broker/extension/schemas"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/broker/http/limits"
 )
 

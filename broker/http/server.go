@@ -19,12 +19,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"millrace/broker/base/metrics"
 	"millrace/broker/http/gateway"
 	"millrace/broker/http/limits"
 	"millrace/broker/http/login"
 	"millrace/broker/http/oidc"
 	"millrace/broker/http/proxy"
-	"millrace/broker/metrics"
 	"millrace/net/fair"
 	"millrace/net/tlsconf"
 )

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/metrics"
+	"millrace/broker/base/metrics"
 )
 
 func start(t *testing.T, o Options) *Server {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/meta/naming"
+	"millrace/broker/base/naming"
 )
 
 const (

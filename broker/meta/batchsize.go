@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 // MaxBatchBytes returns the largest batch that the memory of every broker allows a producer. Any broker may have to copy it.

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 // brokerSettings holds BrokerInfo.Settings of the brokers and voters of a cluster, under the keys ID/CONFIG. Type 0 is Kafka's

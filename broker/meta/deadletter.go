@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 // DeadLetterEnableConfig is the topic config that allows share groups to write to a topic.

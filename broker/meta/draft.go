@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strconv"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 // draft collects the changes that turn the base image into the next one. It never modifies base. One goroutine uses a

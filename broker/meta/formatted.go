@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/segment/batch"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/net/sasl"
 )
 

@@ -1,6 +1,6 @@
 package meta
 
-import "millrace/broker/config"
+import "millrace/broker/base/config"
 
 // GroupConfig returns the configuration of a group, which need not exist. It resolves the overrides of a group once per
 // image, so callers need not keep the result.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/broker/meta"
 )
 

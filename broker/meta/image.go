@@ -8,7 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/replication/quorum"
 )
 

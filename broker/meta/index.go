@@ -3,7 +3,7 @@ package meta
 import (
 	"sync"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 // index builds the image that follows base. The caller must set Version, and must not use the draft afterwards. The cost

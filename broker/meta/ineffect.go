@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/replication/quorum"
 )
 

@@ -3,7 +3,7 @@ package meta
 import (
 	"testing"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 func TestOnlyAnEstablishedReplicaWithALeaderCountsAsCatchingUp(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"millrace/broker/meta/naming"
+	"millrace/broker/base/naming"
 	"millrace/replication/quorum"
 )
 

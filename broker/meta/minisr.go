@@ -1,6 +1,6 @@
 package meta
 
-import "millrace/broker/config"
+import "millrace/broker/base/config"
 
 // ChosenDefaults has the key config.MinInSyncReplicas while the cluster-wide value is 2 only because the controller has chosen
 // that for a cluster of three or more brokers. No client can read or alter it.

@@ -1,6 +1,6 @@
 package meta
 
-import "millrace/broker/meta/naming"
+import "millrace/broker/base/naming"
 
 // The names that package naming describes.
 const (

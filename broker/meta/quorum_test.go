@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
 	"millrace/net/runtest"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sort"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/replication/election"
 	"millrace/replication/isr"
 )

@@ -3,7 +3,7 @@ package meta
 import (
 	"slices"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 // HasRegistry reports whether a broker of the cluster serves the schema registry.

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 // security is the part of an image that says who may connect, what they may do, and how fast. The zero value is empty.

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/replication/quorum"
 	"millrace/segment"
 	"millrace/segment/vfs"

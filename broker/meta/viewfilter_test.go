@@ -4,8 +4,8 @@ import (
 	"log/slog"
 	"testing"
 
-	"millrace/broker/config"
-	"millrace/broker/selector"
+	"millrace/broker/base/config"
+	"millrace/broker/feature/queue/selector"
 	"millrace/segment/batch"
 )
 

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"millrace/broker/cluster/clock"
+	"millrace/broker/base/clock"
 	"millrace/broker/meta"
 	"millrace/net/sasl"
 )

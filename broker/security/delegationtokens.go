@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/config"
-	"millrace/broker/controller"
+	"millrace/broker/base/config"
+	"millrace/broker/cluster/controller"
 	"millrace/broker/meta"
 	"millrace/net/sasl"
 	"millrace/net/server"

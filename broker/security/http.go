@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/broker/http/gateway"
 	"millrace/broker/http/login"
 	"millrace/broker/security/auth"

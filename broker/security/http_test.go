@@ -3,7 +3,7 @@ package security
 import (
 	"testing"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/broker/http/gateway"
 	"millrace/net/server"
 )

@@ -3,7 +3,7 @@ package security
 import (
 	"maps"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/net/sasl"
 	"millrace/net/server"
 )

@@ -14,10 +14,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"millrace/broker/config"
-	"millrace/broker/metrics"
-	"millrace/broker/metrics/condition"
-	"millrace/broker/preflight"
+	"millrace/broker/base/config"
+	"millrace/broker/base/metrics"
+	"millrace/broker/base/metrics/condition"
+	"millrace/broker/base/preflight"
 	"millrace/net/tlsconf"
 	"millrace/net/wait"
 )

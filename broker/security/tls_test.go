@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"millrace/broker/metrics/condition"
+	"millrace/broker/base/metrics/condition"
 )
 
 func TestTheCertificateThatExpiresFirstDecidesTheCondition(t *testing.T) {

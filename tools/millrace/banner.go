@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"millrace/broker"
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/broker/http"
 	"millrace/tools/millrace/doctor"
 )

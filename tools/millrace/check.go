@@ -5,9 +5,9 @@ import (
 	"io"
 
 	"millrace/broker"
-	"millrace/broker/config"
-	"millrace/broker/memory"
-	"millrace/broker/preflight"
+	"millrace/broker/base/config"
+	"millrace/broker/base/memory"
+	"millrace/broker/base/preflight"
 )
 
 // check is serve --check. It returns exit status 1 if something must change.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/net/certs"
 	"millrace/net/certs/certstest"
 )

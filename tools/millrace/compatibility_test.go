@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"millrace/broker/base/config"
 	"millrace/broker/brokertest"
-	"millrace/broker/config"
 	"millrace/net/certs/certstest"
 	"millrace/tools/web"
 )
@@ -129,7 +129,7 @@ func routeNames(t *testing.T, n *brokertest.Node) (names []string) {
 			names = append(names, strings.ToUpper(m[2])+" "+path)
 		}
 	}
-	for _, m := range regexp.MustCompile(`\bon\("([A-Z]+ /[^"]*)"`).FindAllStringSubmatch(textOf(t, "../../broker/registry/routes.go"), -1) {
+	for _, m := range regexp.MustCompile(`\bon\("([A-Z]+ /[^"]*)"`).FindAllStringSubmatch(textOf(t, "../../broker/feature/schema/registry/routes.go"), -1) {
 		names = append(names, "registry "+m[1])
 	}
 	return names

@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"os"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/doctor"
 	"millrace/tools/millrace/environment"

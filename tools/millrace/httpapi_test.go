@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"millrace/broker/base/config"
 	"millrace/broker/brokertest"
-	"millrace/broker/config"
 	"millrace/net/certs/certstest"
 	"millrace/tools/web"
 )

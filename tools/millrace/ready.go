@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/net/tlsconf"
 	"millrace/tools/millrace/environment"
 

@@ -8,8 +8,8 @@ import (
 	"os"
 
 	"millrace/broker"
-	"millrace/broker/config"
-	"millrace/broker/memory"
+	"millrace/broker/base/config"
+	"millrace/broker/base/memory"
 
 	"github.com/spf13/cobra"
 )

@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 func TestRecoveryNamesTheInterBrokerListenerForJoin(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/net/certs/certstest"
 	"millrace/net/sasl"
 	"millrace/tools/millrace/inspect"

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"millrace/broker"
-	"millrace/broker/config"
-	"millrace/broker/memory"
+	"millrace/broker/base/config"
+	"millrace/broker/base/memory"
 	"millrace/tools/millrace/service"
 	"millrace/tools/web"
 

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/environment"
 

@@ -5,7 +5,7 @@ import (
 	"os"
 	"runtime"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/net/server"
 	"millrace/segment"
 )

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker"
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 // Options describes a broker. The zero value is a broker without topics, which creates them when clients ask it to.

@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/tools/test/clustertest"
 )
 

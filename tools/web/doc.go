@@ -7,5 +7,5 @@
 //  2. The handler of the console or the API gets a franz-go client from [pool.Caller.Client].
 //  3. Package broker/http/gateway connects that client to this node with a socket pair, and to another node with
 //     net/peer. Either way the connection has the caller's principal and address.
-//  4. From package broker/dispatch on, its requests take the same path as those of any client.
+//  4. From package broker/api/dispatch on, its requests take the same path as those of any client.
 package web

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/base/config"
 	"millrace/broker/brokertest"
-	"millrace/broker/config"
 	brokerhttp "millrace/broker/http"
 	"millrace/broker/http/gateway"
 	"millrace/net/sasl"

@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker"
-	"millrace/broker/extension"
-	"millrace/broker/extension/schemas"
-	"millrace/broker/registry"
+	"millrace/broker/base/extension"
+	"millrace/broker/feature/schema/registry"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/tools/web/console"
 )
 

@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/net/peer"
 	"millrace/net/sasl"
 	"millrace/net/wire/rawconn"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 // NoNodeID is the ID of a node that has no node.id.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 func TestAWaitingNodeSaysWhatIsMissing(t *testing.T) {

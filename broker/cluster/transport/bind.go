@@ -5,7 +5,7 @@ import (
 	"net"
 	"slices"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 // BindInterBrokerListener opens the port of the inter-broker listener, for Transport.Borrow.

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/net/peer"
 	"millrace/net/wait"
 	"millrace/replication/quorum"

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/net/peer"
 )
 

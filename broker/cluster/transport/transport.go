@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/net/peer"
 	"millrace/replication/quorum"
 )

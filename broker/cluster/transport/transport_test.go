@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/net/peer"
 	"millrace/replication/quorum"
 )

@@ -6,7 +6,7 @@ import (
 	"net"
 	"net/netip"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/net/fair"
 	"millrace/net/server"
 )

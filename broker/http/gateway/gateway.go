@@ -5,7 +5,7 @@ import (
 	"errors"
 	"net"
 
-	"millrace/broker/metrics/condition"
+	"millrace/broker/base/metrics/condition"
 	"millrace/net/fair"
 )
 

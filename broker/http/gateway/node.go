@@ -1,7 +1,7 @@
 package gateway
 
 import (
-	"millrace/broker/metrics/condition"
+	"millrace/broker/base/metrics/condition"
 )
 
 // ClientListener is one listener name of a cluster, as Kafka clients use it.

@@ -10,9 +10,9 @@ import (
 	"strconv"
 	"sync/atomic"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
+	"millrace/broker/base/metrics"
 	"millrace/broker/meta"
-	"millrace/broker/metrics"
 	"millrace/broker/security/auth"
 	"millrace/net/peer"
 	"millrace/net/sasl"

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/broker/meta"
 )
 

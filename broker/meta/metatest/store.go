@@ -8,9 +8,9 @@ import (
 	"maps"
 	"testing"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
+	"millrace/broker/base/naming"
 	"millrace/broker/meta"
-	"millrace/broker/meta/naming"
 	"millrace/replication/election"
 	"millrace/replication/isr"
 	"millrace/replication/quorum"

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/config"
-	"millrace/broker/extension"
+	"millrace/broker/base/config"
+	"millrace/broker/base/extension"
 	"millrace/broker/meta"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
+	"millrace/broker/feature/queue/selector"
 	"millrace/broker/meta"
-	"millrace/broker/selector"
 )
 
 // Some configs make the broker act on other resources with its own rights. A client that changes one needs the rights

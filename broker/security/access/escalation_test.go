@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
 	"millrace/broker/security/auth"

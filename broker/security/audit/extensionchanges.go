@@ -8,11 +8,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/extension"
-	"millrace/broker/extension/mirrors"
-	"millrace/broker/extension/purge"
-	"millrace/broker/extension/tiers"
-	"millrace/broker/extension/waiting"
+	"millrace/broker/base/extension"
+	"millrace/broker/feature/mirror/mirrors"
+	"millrace/broker/feature/queue/purge"
+	"millrace/broker/feature/queue/waiting"
+	"millrace/broker/feature/tier/tiers"
 )
 
 // extensionDescribers has a row for each request of package extension that changes a topic, a mirror or the backups.

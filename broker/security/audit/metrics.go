@@ -1,6 +1,6 @@
 package audit
 
-import "millrace/broker/metrics"
+import "millrace/broker/base/metrics"
 
 // Metrics returns the metrics of the audit log. They are zero if l is nil.
 func (l *Log) Metrics() []metrics.Metric {

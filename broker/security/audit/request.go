@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/extension"
+	"millrace/broker/base/extension"
 	"millrace/net/server"
 )
 

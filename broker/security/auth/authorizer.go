@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
+	"millrace/broker/base/naming"
 	"millrace/broker/meta"
-	"millrace/broker/meta/naming"
 	"millrace/broker/security/audit"
 	"millrace/net/server"
 )

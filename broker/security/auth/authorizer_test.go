@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/broker/meta"
 	"millrace/broker/security/audit"
 	"millrace/net/server"

@@ -1,8 +1,8 @@
 package auth
 
 import (
+	"millrace/broker/base/metrics"
 	"millrace/broker/meta"
-	"millrace/broker/metrics"
 )
 
 // Metrics returns the metrics of authorization. a may be nil.

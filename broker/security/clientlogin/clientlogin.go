@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/net/kerberos"
 	"millrace/net/textfile"
 	"millrace/net/tlsconf"

@@ -7,7 +7,7 @@ import (
 	"net"
 	"testing"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/broker/security/auth"
 	"millrace/net/certs"
 	"millrace/net/certs/certstest"

@@ -4,7 +4,7 @@ import (
 	"net"
 	"testing"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/broker/security/auth"
 	"millrace/net/peer"
 	"millrace/net/tlsconf"

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/broker/security/audit"
 	"millrace/broker/security/auth"
 	"millrace/net/fair"

@@ -3,7 +3,7 @@ package nodeauth
 import (
 	"testing"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/net/peer"
 	"millrace/net/tlsconf"
 )

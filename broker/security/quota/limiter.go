@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/broker/meta"
 )
 

@@ -1,6 +1,6 @@
 package quota
 
-import "millrace/broker/metrics"
+import "millrace/broker/base/metrics"
 
 // Metrics returns the metrics of quotas. Clients choose their IDs, so names appear in the log and not in labels.
 func (l *Limiter) Metrics() []metrics.Metric {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/meta/naming"
+	"millrace/broker/base/naming"
 )
 
 // Resource is the resources of one type that an ACL is about.

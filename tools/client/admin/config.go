@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 // Scope is the owner of configs: a topic, a group, one broker, or all brokers if no field is set. A group has configs

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/extension"
-	"millrace/broker/extension/connections"
+	"millrace/broker/base/extension"
+	"millrace/broker/base/extension/connections"
 	"millrace/tools/client/display"
 )
 

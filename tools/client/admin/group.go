@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/extension/counts"
-	"millrace/broker/extension/lagtime"
-	"millrace/broker/meta/naming"
+	"millrace/broker/base/extension/counts"
+	"millrace/broker/base/extension/lagtime"
+	"millrace/broker/base/naming"
 	"millrace/net/wire"
 	"millrace/tools/client/display"
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/meta/naming"
+	"millrace/broker/base/naming"
 	"millrace/tools/client/display"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/broker/extension/lagtime"
+	"millrace/broker/base/extension/lagtime"
 	"millrace/tools/client/display"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/extension"
-	"millrace/broker/extension/lagtime"
+	"millrace/broker/base/extension"
+	"millrace/broker/base/extension/lagtime"
 	"millrace/tools/client/display"
 )
 

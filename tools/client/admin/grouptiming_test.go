@@ -3,7 +3,7 @@ package admin
 import (
 	"testing"
 
-	"millrace/broker/extension/lagtime"
+	"millrace/broker/base/extension/lagtime"
 	"millrace/tools/client/display"
 )
 

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/config"
-	"millrace/broker/meta/naming"
+	"millrace/broker/base/config"
+	"millrace/broker/base/naming"
 )
 
 // Hanging returns the transactions that are open in a partition, but that no coordinator will ever end there. It looks

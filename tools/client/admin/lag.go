@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/extension/counts"
+	"millrace/broker/base/extension/counts"
 	"millrace/tools/client/display"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/meta/naming"
+	"millrace/broker/base/naming"
 )
 
 // RoleName returns the name of a role without the prefix of its principal.

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/meta/naming"
+	"millrace/broker/base/naming"
 )
 
 // BrokerDefault leaves the number of partitions or replicas to the broker.

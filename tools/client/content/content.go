@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/schema"
+	"millrace/broker/feature/schema"
 )
 
 // Part is the key or the value of a record.

@@ -18,9 +18,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/extension/schemas"
-	"millrace/broker/schema"
-	"millrace/broker/selector"
+	"millrace/broker/feature/queue/selector"
+	"millrace/broker/feature/schema"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/net/fair"
 	"millrace/tools/client/records"
 )

@@ -11,10 +11,10 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/broker/config"
-	"millrace/broker/extension/schemas"
-	"millrace/broker/schema"
-	"millrace/broker/selector"
+	"millrace/broker/base/config"
+	"millrace/broker/feature/queue/selector"
+	"millrace/broker/feature/schema"
+	"millrace/broker/feature/schema/schemas"
 )
 
 const (

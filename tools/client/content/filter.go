@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/schema"
-	"millrace/broker/selector"
+	"millrace/broker/feature/queue/selector"
+	"millrace/broker/feature/schema"
 	"millrace/segment/batch"
 )
 

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	"millrace/broker/extension/schemas"
-	"millrace/broker/schema"
-	"millrace/broker/schema/cache"
+	"millrace/broker/feature/schema"
+	"millrace/broker/feature/schema/cache"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/net/wait"
 )
 

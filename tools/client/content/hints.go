@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"millrace/broker/selector"
+	"millrace/broker/feature/queue/selector"
 )
 
 // HeaderHint explains why a selector that names a header may have matched nothing. It is empty for any other selector, and for nil.

@@ -1,10 +1,10 @@
 package content
 
 import (
-	"millrace/broker/group"
+	"millrace/broker/api/group"
+	"millrace/broker/api/share/sharestate"
+	"millrace/broker/api/txn"
 	"millrace/broker/meta"
-	"millrace/broker/share/sharestate"
-	"millrace/broker/txn"
 )
 
 // internalFields returns nil unless a topic is one of the coordinators'.

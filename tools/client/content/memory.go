@@ -5,7 +5,7 @@ import (
 	"errors"
 	"runtime"
 
-	"millrace/broker/schema"
+	"millrace/broker/feature/schema"
 	"millrace/net/fair"
 )
 

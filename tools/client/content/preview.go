@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/extension/waiting"
+	"millrace/broker/feature/queue/waiting"
 	"millrace/tools/client/records"
 )
 

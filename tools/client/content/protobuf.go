@@ -3,8 +3,8 @@ package content
 import (
 	"encoding/binary"
 
-	"millrace/broker/schema"
-	"millrace/broker/schema/protobuf"
+	"millrace/broker/feature/schema"
+	"millrace/broker/feature/schema/protobuf"
 )
 
 // guessProtobuf gives c the field numbers and values of payload, if that is a Protobuf message.

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.yaml.in/yaml/v3"
 
-	"millrace/broker/meta/naming"
+	"millrace/broker/base/naming"
 	"millrace/tools/client/admin"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.yaml.in/yaml/v3"
 
-	"millrace/broker/config"
-	"millrace/broker/meta/naming"
+	"millrace/broker/base/config"
+	"millrace/broker/base/naming"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 	"millrace/tools/client/queues"

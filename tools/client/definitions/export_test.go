@@ -13,9 +13,9 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/broker/config"
-	"millrace/broker/extension/schemas"
-	"millrace/broker/schema"
+	"millrace/broker/base/config"
+	"millrace/broker/feature/schema"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/queues"
 	"millrace/tools/client/registry"

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/config"
-	"millrace/broker/extension/tiers"
+	"millrace/broker/base/config"
+	"millrace/broker/feature/tier/tiers"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 	"millrace/tools/client/records"

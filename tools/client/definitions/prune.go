@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/tools/client/queues"
 	"millrace/tools/client/records"
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"go.yaml.in/yaml/v3"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/tools/client/admin"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/schema"
+	"millrace/broker/feature/schema"
 	"millrace/tools/client/display"
 	"millrace/tools/client/registry"
 )

@@ -17,9 +17,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.yaml.in/yaml/v3"
 
-	"millrace/broker/extension/schemas"
-	"millrace/broker/schema"
-	"millrace/broker/schema/formats"
+	"millrace/broker/feature/schema"
+	"millrace/broker/feature/schema/formats"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/tools/client/registry"
 )
 

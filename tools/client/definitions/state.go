@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/config"
-	"millrace/broker/meta/naming"
+	"millrace/broker/base/config"
+	"millrace/broker/base/naming"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/queues"
 )

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"maps"
 
-	"millrace/broker/config"
-	"millrace/broker/selector"
+	"millrace/broker/base/config"
+	"millrace/broker/feature/queue/selector"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/queues"
 	"millrace/tools/client/records"

@@ -17,7 +17,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/net/textfile"
 )
 

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"millrace/broker/metrics/condition"
+	"millrace/broker/base/metrics/condition"
 )
 
 // Size is a number of bytes. It has a unit in text, and is a plain number in JSON. A negative one is unknown, as for Optional.

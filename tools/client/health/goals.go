@@ -6,8 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/config"
-	"millrace/broker/controller/balance"
+	"millrace/broker/base/config"
+	"millrace/broker/cluster/controller/balance"
 )
 
 // Goals is what the controller's balancer has been asked to do with the whole cluster.

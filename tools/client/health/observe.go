@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/config"
-	"millrace/broker/controller/balance"
-	"millrace/broker/metrics/condition"
+	"millrace/broker/base/config"
+	"millrace/broker/base/metrics/condition"
+	"millrace/broker/cluster/controller/balance"
 	"millrace/tools/client/admin"
 )
 

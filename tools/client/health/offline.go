@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/metrics/condition"
+	"millrace/broker/base/metrics/condition"
 	"millrace/tools/client/display"
 )
 

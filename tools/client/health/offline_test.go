@@ -3,7 +3,7 @@ package health
 import (
 	"testing"
 
-	"millrace/broker/metrics/condition"
+	"millrace/broker/base/metrics/condition"
 )
 
 func TestOfflinePartitionsAreNamedWithTheirCause(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/extension"
-	"millrace/broker/metrics/status"
+	"millrace/broker/base/extension"
+	"millrace/broker/base/metrics/status"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 )

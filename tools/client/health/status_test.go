@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/base/config"
+	"millrace/broker/base/metrics/status"
 	"millrace/broker/brokertest"
-	"millrace/broker/config"
-	"millrace/broker/metrics/status"
 	"millrace/tools/client/health"
 	"millrace/tools/web"
 	"millrace/tools/web/pool"

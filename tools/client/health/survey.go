@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/metrics/condition"
+	"millrace/broker/base/metrics/condition"
 )
 
 const (

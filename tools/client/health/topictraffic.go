@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/extension"
-	"millrace/broker/metrics/status"
+	"millrace/broker/base/extension"
+	"millrace/broker/base/metrics/status"
 	"millrace/tools/client/admin"
 )
 

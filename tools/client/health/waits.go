@@ -6,8 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/controller/balance"
-	"millrace/broker/metrics/condition"
+	"millrace/broker/base/metrics/condition"
+	"millrace/broker/cluster/controller/balance"
 	"millrace/tools/client/display"
 )
 

@@ -3,7 +3,7 @@ package mirroring
 import (
 	"time"
 
-	"millrace/broker/extension/mirrors"
+	"millrace/broker/feature/mirror/mirrors"
 )
 
 // CatchUp decides from successive descriptions of one mirror whether it has caught up. Its zero value is ready for use.

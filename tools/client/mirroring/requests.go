@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/extension"
-	"millrace/broker/extension/mirrors"
+	"millrace/broker/base/extension"
+	"millrace/broker/feature/mirror/mirrors"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"millrace/broker/extension/mirrors"
+	"millrace/broker/feature/mirror/mirrors"
 )
 
 func TestACommandIsNotSentAgainAfterItsConnectionFails(t *testing.T) {

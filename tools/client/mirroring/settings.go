@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"millrace/broker/extension/mirrors"
+	"millrace/broker/feature/mirror/mirrors"
 	"millrace/tools/client/display"
 )
 

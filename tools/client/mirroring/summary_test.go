@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/extension/mirrors"
+	"millrace/broker/feature/mirror/mirrors"
 )
 
 func mirrorOf(partitions ...mirrors.Partition) mirrors.Mirror {

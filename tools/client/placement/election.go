@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/controller/balance"
+	"millrace/broker/cluster/controller/balance"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 )

@@ -3,7 +3,7 @@ package placement
 import (
 	"fmt"
 
-	"millrace/broker/controller/balance"
+	"millrace/broker/cluster/controller/balance"
 )
 
 // PlanBalance returns what the controller would do to balance the cluster.

@@ -3,7 +3,7 @@ package placement
 import (
 	"slices"
 
-	"millrace/broker/controller/balance"
+	"millrace/broker/cluster/controller/balance"
 	"millrace/tools/client/display"
 	"millrace/tools/client/health"
 )

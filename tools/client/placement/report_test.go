@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/broker/controller/balance"
+	"millrace/broker/cluster/controller/balance"
 )
 
 // movingState has four brokers, and a partition of 100 bytes that moves from 2,1 to 3,1.

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/config"
-	"millrace/broker/controller/balance"
+	"millrace/broker/base/config"
+	"millrace/broker/cluster/controller/balance"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/health"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/queue/header"
+	"millrace/broker/feature/queue/header"
 	"millrace/tools/client/records"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/config"
-	"millrace/broker/extension/counts"
+	"millrace/broker/base/config"
+	"millrace/broker/base/extension/counts"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 )

@@ -17,7 +17,7 @@
 //
 // # Workers
 //
-// [Receive] locks jobs without joining the queue's share group, with the requests of broker/extension/sessionless. Nobody
+// [Receive] locks jobs without joining the queue's share group, with the requests of broker/base/extension/sessionless. Nobody
 // keeps a receipt: it names the job and the token that owns the lock, so any client of the same principal can use it.
 //
 // Every lock uses up one of a job's attempts. Receive therefore waits without locking ([Watcher]), asks one leader at a

@@ -3,7 +3,7 @@ package queues
 import (
 	"testing"
 
-	"millrace/broker/extension/counts"
+	"millrace/broker/base/extension/counts"
 	"millrace/tools/client/display"
 )
 

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/config"
-	"millrace/broker/selector"
+	"millrace/broker/base/config"
+	"millrace/broker/feature/queue/selector"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/content"
 	"millrace/tools/client/display"

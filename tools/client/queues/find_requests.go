@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
-	"millrace/broker/extension"
-	"millrace/broker/extension/trace"
+	"millrace/broker/base/extension"
+	"millrace/broker/feature/queue/trace"
 )
 
 const (

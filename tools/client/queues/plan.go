@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/config"
-	"millrace/broker/meta/naming"
+	"millrace/broker/base/config"
+	"millrace/broker/base/naming"
 	"millrace/tools/client/admin"
 )
 

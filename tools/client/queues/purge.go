@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/extension"
-	"millrace/broker/extension/purge"
+	"millrace/broker/base/extension"
+	"millrace/broker/feature/queue/purge"
 )
 
 // Purged lists the partitions that have been purged, in ascending order.

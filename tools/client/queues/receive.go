@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/extension/sessionless"
+	"millrace/broker/base/extension/sessionless"
 	"millrace/net/fair"
 	"millrace/net/wait"
 	"millrace/tools/client/admin"

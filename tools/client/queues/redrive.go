@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/selector"
+	"millrace/broker/feature/queue/selector"
 	"millrace/tools/client/records"
 )
 

@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/config"
-	"millrace/broker/schema"
-	"millrace/broker/selector"
+	"millrace/broker/base/config"
+	"millrace/broker/feature/queue/selector"
+	"millrace/broker/feature/schema"
 	"millrace/tools/client/content"
 	"millrace/tools/client/records"
 	"millrace/tools/client/registry"

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"millrace/broker/extension/counts"
+	"millrace/broker/base/extension/counts"
 	"millrace/net/wait"
 	"millrace/tools/client/records"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/meta/naming"
+	"millrace/broker/base/naming"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/records"
 )

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/selector"
+	"millrace/broker/feature/queue/selector"
 	"millrace/net/wire"
 	"millrace/tools/client/content"
 	"millrace/tools/client/records"

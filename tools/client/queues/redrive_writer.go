@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/meta/naming"
+	"millrace/broker/base/naming"
 	"millrace/tools/client/records"
 )
 

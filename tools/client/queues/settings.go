@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 // Settings are the options of a queue. Begin with DefaultSettings. Fields describes each of them.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/extension/trace"
+	"millrace/broker/feature/queue/trace"
 	"millrace/tools/client/content"
 	"millrace/tools/client/display"
 )

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/extension"
-	"millrace/broker/extension/trace"
+	"millrace/broker/base/extension"
+	"millrace/broker/feature/queue/trace"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/extension/waiting"
+	"millrace/broker/feature/queue/waiting"
 	"millrace/tools/client/content"
 	"millrace/tools/client/display"
 	"millrace/tools/client/records"

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/extension"
-	"millrace/broker/extension/waiting"
+	"millrace/broker/base/extension"
+	"millrace/broker/feature/queue/waiting"
 )
 
 // WaitingOptions selects the messages of a Page.

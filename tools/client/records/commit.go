@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/meta/naming"
+	"millrace/broker/base/naming"
 )
 
 // CommitChecked commits offsets for a group without members, with naming.CheckedTag. It returns the first error of any partition.

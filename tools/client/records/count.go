@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/extension/counts"
+	"millrace/broker/base/extension/counts"
 )
 
 // maxNamedTopics is the number of names beyond which all topics are asked for instead.

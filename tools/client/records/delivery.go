@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/config"
-	"millrace/broker/queue/header"
+	"millrace/broker/base/config"
+	"millrace/broker/feature/queue/header"
 )
 
 // Features is a set of the queue features of a topic.

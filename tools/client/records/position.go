@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 // PositionKind says what the value of a Position means.

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"strings"
 
-	"millrace/broker/schema"
+	"millrace/broker/feature/schema"
 )
 
 // maxInlineBytes is the length of the longest object or array that Pretty keeps on one line.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/broker/schema"
+	"millrace/broker/feature/schema"
 )
 
 const order = `{"type":"record","name":"Order","fields":[{"name":"id","type":"long"},{"name":"a\"{,","type":["null","string"],"default":null}],"x":{}}`

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"millrace/broker/schema"
+	"millrace/broker/feature/schema"
 )
 
 // FormatReference returns a reference as NAME=SUBJECT:VERSION. A name that could be misread is in double quotes.

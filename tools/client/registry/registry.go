@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/extension"
-	"millrace/broker/extension/schemas"
+	"millrace/broker/base/extension"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/tools/client/admin"
 )
 

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"millrace/broker/extension/schemas"
+	"millrace/broker/feature/schema/schemas"
 )
 
 // Setting is a value that the registry has, and that a subject can override.

@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
-	"millrace/broker/extension/schemas"
-	"millrace/broker/schema"
+	"millrace/broker/feature/schema"
+	"millrace/broker/feature/schema/schemas"
 )
 
 // Client has the calls of the REST API that people use. A refusal is a *schemas.Error.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/extension/schemas"
-	"millrace/broker/meta/naming"
+	"millrace/broker/base/naming"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/tools/client/admin"
 )
 

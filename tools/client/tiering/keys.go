@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"millrace/broker/extension/tiers"
+	"millrace/broker/feature/tier/tiers"
 	"millrace/tools/client/display"
 )
 

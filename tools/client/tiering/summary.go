@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/broker/config"
-	"millrace/broker/extension/tiers"
+	"millrace/broker/base/config"
+	"millrace/broker/feature/tier/tiers"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 )

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/config"
-	"millrace/broker/extension/tiers"
+	"millrace/broker/base/config"
+	"millrace/broker/feature/tier/tiers"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/records"
 	"millrace/tools/client/tiering"

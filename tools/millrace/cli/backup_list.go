@@ -3,7 +3,7 @@ package cli
 import (
 	"github.com/spf13/cobra"
 
-	"millrace/broker/extension/tiers"
+	"millrace/broker/feature/tier/tiers"
 )
 
 type listedBackup struct {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/extension/tiers"
+	"millrace/broker/feature/tier/tiers"
 )
 
 type verifiedBackup struct {

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/extension/connections"
+	"millrace/broker/base/extension/connections"
 	"millrace/tools/client/admin"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/extension/connections"
+	"millrace/broker/base/extension/connections"
 	"millrace/tools/client/admin"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/controller/balance"
+	"millrace/broker/cluster/controller/balance"
 	"millrace/tools/client/placement"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/controller/balance"
-	"millrace/broker/meta/naming"
+	"millrace/broker/base/naming"
+	"millrace/broker/cluster/controller/balance"
 	"millrace/tools/client/placement"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/tools/client/admin"
 )
 

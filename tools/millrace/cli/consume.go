@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/selector"
+	"millrace/broker/feature/queue/selector"
 	"millrace/tools/client/content"
 	"millrace/tools/client/queues"
 	"millrace/tools/client/records"

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/extension/tiers"
+	"millrace/broker/feature/tier/tiers"
 	"millrace/tools/client/tiering"
 	"millrace/tools/millrace/doctor"
 )

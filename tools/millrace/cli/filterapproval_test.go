@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"millrace/broker/brokertest"
-	"millrace/broker/extension/schemas"
-	"millrace/broker/schema"
+	"millrace/broker/feature/schema"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/tools/client/registry"
 )
 

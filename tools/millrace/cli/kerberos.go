@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sasl"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/broker/security/clientlogin"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"millrace/broker/base/config"
 	"millrace/broker/brokertest"
-	"millrace/broker/config"
 	"millrace/tools/web"
 )
 

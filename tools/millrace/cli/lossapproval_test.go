@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/meta/naming"
+	"millrace/broker/base/naming"
 )
 
 func TestChangesThatRiskStoredRecordsNeedConfirmation(t *testing.T) {

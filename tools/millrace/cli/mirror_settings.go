@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/extension/mirrors"
+	"millrace/broker/feature/mirror/mirrors"
 )
 
 const sourceConfigHelp = "If the source needs TLS or a login, write them in a Kafka client's properties file, and put that file on EVERY broker of\n" +

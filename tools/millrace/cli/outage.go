@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/metrics/condition"
+	"millrace/broker/base/metrics/condition"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/health"
 	"millrace/tools/millrace/platform"

@@ -3,7 +3,7 @@ package cli
 import (
 	"github.com/spf13/cobra"
 
-	"millrace/broker/schema"
+	"millrace/broker/feature/schema"
 	"millrace/tools/client/content"
 	"millrace/tools/client/records"
 )

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/queue/header"
+	"millrace/broker/feature/queue/header"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/content"
 	"millrace/tools/client/display"

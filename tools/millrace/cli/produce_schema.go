@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/schema"
+	"millrace/broker/feature/schema"
 	"millrace/tools/client/content"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/metrics/status"
+	"millrace/broker/base/metrics/status"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 	"millrace/tools/client/health"

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/broker/metrics/status"
+	"millrace/broker/base/metrics/status"
 	"millrace/broker/security/clientlogin"
 	"millrace/net/textfile"
 	"millrace/tools/client/admin"

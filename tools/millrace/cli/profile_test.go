@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/base/config"
 	"millrace/broker/brokertest"
-	"millrace/broker/config"
 	"millrace/broker/security/clientlogin"
 	"millrace/net/certs/certstest"
 )

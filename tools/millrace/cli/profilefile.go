@@ -11,7 +11,7 @@ import (
 	"strings"
 	"unicode/utf16"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/broker/security/clientlogin"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"millrace/broker/schema"
+	"millrace/broker/feature/schema"
 	"millrace/net/wait"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/content"

@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/extension/tiers"
-	"millrace/broker/meta/naming"
+	"millrace/broker/base/naming"
+	"millrace/broker/feature/tier/tiers"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/tiering"
 )

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/extension/schemas"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/tools/client/registry"
 )
 

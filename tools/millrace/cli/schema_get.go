@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/extension/schemas"
-	"millrace/broker/schema"
+	"millrace/broker/feature/schema"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/tools/client/display"
 	"millrace/tools/client/registry"
 )

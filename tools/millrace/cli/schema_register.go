@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/extension/schemas"
-	"millrace/broker/schema"
+	"millrace/broker/feature/schema"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/net/textfile"
 	"millrace/tools/client/registry"
 )

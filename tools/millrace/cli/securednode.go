@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 const (

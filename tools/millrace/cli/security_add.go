@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 func securityAddNodeCommand() *cobra.Command {

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"millrace/broker/base/config"
 	"millrace/broker/brokertest"
-	"millrace/broker/config"
 	"millrace/broker/security/clientlogin"
 	"millrace/net/certs"
 	"millrace/net/runtest"

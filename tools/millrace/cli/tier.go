@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/config"
-	"millrace/broker/extension/tiers"
+	"millrace/broker/base/config"
+	"millrace/broker/feature/tier/tiers"
 	"millrace/tools/client/tiering"
 )
 

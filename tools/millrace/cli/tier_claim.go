@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/extension/tiers"
+	"millrace/broker/feature/tier/tiers"
 )
 
 type claimedDirectory struct {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/meta/naming"
+	"millrace/broker/base/naming"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/queues"
 )

@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"millrace/broker/config"
-	"millrace/broker/extension/tiers"
-	"millrace/broker/meta/naming"
+	"millrace/broker/base/config"
+	"millrace/broker/base/naming"
+	"millrace/broker/feature/tier/tiers"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 	"millrace/tools/client/queues"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"millrace/broker/controller/balance"
+	"millrace/broker/cluster/controller/balance"
 	"millrace/tools/client/placement"
 )
 

@@ -3,8 +3,8 @@ package cli
 import (
 	"slices"
 
-	"millrace/broker/config"
-	"millrace/broker/extension/tiers"
+	"millrace/broker/base/config"
+	"millrace/broker/feature/tier/tiers"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/tiering"
 )

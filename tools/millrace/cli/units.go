@@ -3,7 +3,7 @@ package cli
 import (
 	"time"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/tools/client/display"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/net/wait"
 	"millrace/segment/batch"
 	"millrace/tools/client/admin"

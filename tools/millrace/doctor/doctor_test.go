@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/broker/extension/tiers"
+	"millrace/broker/feature/tier/tiers"
 	"millrace/segment/pagecache"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"millrace/broker/extension/tiers"
+	"millrace/broker/feature/tier/tiers"
 	"millrace/tools/client/display"
 	"millrace/tools/client/tiering"
 )

@@ -3,7 +3,7 @@ package environment
 import (
 	"testing"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 func TestInvisibleCharactersHideNoConfig(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"path"
 	"strings"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/net/textfile"
 )
 

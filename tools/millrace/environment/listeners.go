@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 const votersKey = "controller.quorum.voters"

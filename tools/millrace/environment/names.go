@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 const (

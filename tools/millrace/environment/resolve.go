@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 // ImageVariable is "true" in Millrace's container image.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 // setup is an environment with what Resolve and config.Load must make of it.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 func TestTheSecretsDirectoryConfiguresTLS(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 const zooKeeperRemedy = "zookeeper.connect is set (KAFKA_ZOOKEEPER_CONNECT), but Millrace does not use ZooKeeper, and %s. " +

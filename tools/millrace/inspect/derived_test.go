@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/broker/queue/delay/due"
+	"millrace/broker/feature/queue/delay/due"
 	"millrace/index"
 	"millrace/segment/batch"
 	"millrace/segment/vfs"

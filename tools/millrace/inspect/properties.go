@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/tools/client/display"
 )
 

@@ -6,8 +6,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"millrace/broker/queue/delay/due"
-	"millrace/broker/queue/lookup/keyindex"
+	"millrace/broker/feature/queue/delay/due"
+	"millrace/broker/feature/queue/lookup/keyindex"
 	"millrace/segment/dirmeta"
 	"millrace/segment/vfs"
 )

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"millrace/broker/metrics/status"
+	"millrace/broker/base/metrics/status"
 )
 
 // Archive is the result of a collection.

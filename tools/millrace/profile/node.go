@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"millrace/broker/metrics/status"
+	"millrace/broker/base/metrics/status"
 )
 
 // answerTimeout is how long a node may take to send a file, beyond the time of the measurement.

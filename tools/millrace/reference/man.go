@@ -3,7 +3,7 @@ package reference
 import (
 	"strings"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 
 	"github.com/spf13/cobra"
 )

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"millrace/broker/metrics/status"
+	"millrace/broker/base/metrics/status"
 )
 
 // sections are the tables of the overview, the most important first. Each also has a page of its own. Their most important

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"testing"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 func TestTheUnitsLimits(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 // startWithAlice starts a broker with the topics a-topic and b-topic, and a user alice who has the given ACLs.

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/schema"
+	"millrace/broker/feature/schema"
 	"millrace/tools/test/rig"
 )
 

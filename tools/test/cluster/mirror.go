@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"millrace/bench/load/launch"
-	"millrace/broker/extension/mirrors"
+	"millrace/broker/feature/mirror/mirrors"
 	"millrace/net/wait"
 	"millrace/tools/test/rig"
 	"millrace/tools/test/rig/mirrored"

@@ -14,9 +14,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/config"
-	"millrace/broker/extension/schemas"
-	"millrace/broker/schema"
+	"millrace/broker/base/config"
+	"millrace/broker/feature/schema"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/net/wait"
 	"millrace/tools/client/registry"
 	"millrace/tools/test/rig"

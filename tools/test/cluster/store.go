@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"millrace/broker/tier/store/storetest"
+	"millrace/broker/feature/tier/store/storetest"
 	"millrace/tools/test/rig"
 )
 

@@ -10,12 +10,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"millrace/broker/config"
-	"millrace/broker/extension"
-	"millrace/broker/extension/mirrors"
-	"millrace/broker/extension/tiers"
+	"millrace/broker/base/config"
+	"millrace/broker/base/extension"
+	"millrace/broker/feature/mirror/mirrors"
+	"millrace/broker/feature/tier/store/storetest"
+	"millrace/broker/feature/tier/tiers"
 	"millrace/broker/meta"
-	"millrace/broker/tier/store/storetest"
 	"millrace/tools/test/rig"
 )
 

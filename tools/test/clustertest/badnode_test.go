@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker"
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/net/peer"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker"
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 // setGoal sets a cluster-wide config, or deletes it if the value is empty.

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/cluster/clock"
-	"millrace/broker/queue/header"
+	"millrace/broker/base/clock"
+	"millrace/broker/feature/queue/header"
 	"millrace/net/runtest"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/net/runtest"
 )
 

@@ -3,7 +3,7 @@ package clustertest
 import (
 	"testing"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 const chosenID = "not a UUID"

@@ -11,10 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/base/config"
+	"millrace/broker/base/extension"
+	"millrace/broker/base/extension/connections"
 	"millrace/broker/brokertest"
-	"millrace/broker/config"
-	"millrace/broker/extension"
-	"millrace/broker/extension/connections"
 	"millrace/tools/client/admin"
 	"millrace/tools/web/pool"
 )

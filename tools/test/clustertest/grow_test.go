@@ -16,9 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker"
-	"millrace/broker/cluster/membership"
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/broker/meta"
+	"millrace/broker/node/membership"
 )
 
 func describeQuorum(n *Node) *kmsg.DescribeQuorumResponse {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/net/certs/certstest"
 	"millrace/net/kerberos"
 	"millrace/net/kerberos/kdctest"

@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/extension"
-	"millrace/broker/extension/mirrors"
+	"millrace/broker/base/extension"
+	"millrace/broker/feature/mirror/mirrors"
 )
 
 // MirrorGroupProps returns settings with small internal topics, quick groups and frequent retention.

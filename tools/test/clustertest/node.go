@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"millrace/broker"
+	"millrace/broker/base/config"
 	"millrace/broker/brokertest"
-	"millrace/broker/config"
 	"millrace/segment"
 	"millrace/tools/web"
 )

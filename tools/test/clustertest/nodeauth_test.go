@@ -20,8 +20,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"millrace/broker/base/config"
 	"millrace/broker/cluster/transport"
-	"millrace/broker/config"
 	"millrace/net/call"
 	"millrace/net/certs/certstest"
 	"millrace/net/peer"

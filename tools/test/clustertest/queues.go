@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/extension/waiting"
-	"millrace/broker/queue/header"
+	"millrace/broker/feature/queue/header"
+	"millrace/broker/feature/queue/waiting"
 	"millrace/tools/client/queues"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 // Most tests here hold a reassignment back with a rate of 0, so that none depends on the speed of the machine.

@@ -8,8 +8,8 @@ import (
 	"net/http"
 	"testing"
 
-	"millrace/broker/extension/schemas"
-	"millrace/broker/schema"
+	"millrace/broker/feature/schema"
+	"millrace/broker/feature/schema/schemas"
 )
 
 // WithRegistry adds a listener of the schema registry to o.

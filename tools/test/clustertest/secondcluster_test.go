@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"millrace/broker"
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/net/runtest"
 	"millrace/net/wait"
 )

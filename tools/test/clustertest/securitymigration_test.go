@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/base/config"
 	"millrace/broker/brokertest"
-	"millrace/broker/config"
 	"millrace/broker/http/gateway"
 	"millrace/net/certs/certstest"
 	"millrace/net/peer"

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/api/share/sharestate"
 	"millrace/broker/meta"
-	"millrace/broker/share/sharestate"
 )
 
 // shareGroup sends the requests of the share group "g" to its present coordinators.

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 )
 
 func TestUsersAndTokensReachEveryBroker(t *testing.T) {

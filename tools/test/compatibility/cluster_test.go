@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/tools/millrace/cli"
 	"millrace/tools/test/clustertest"
 )

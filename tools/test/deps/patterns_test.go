@@ -13,9 +13,9 @@ import (
 
 // mayCompilePatterns lists the files of a node that compile a regular expression which is not a literal.
 var mayCompilePatterns = []string{
-	"broker/config/pattern/pattern.go",
-	"broker/config/providers.go",                   // from the config file
-	"broker/config/exposure.go",                    // from constants
+	"broker/base/config/pattern/pattern.go",
+	"broker/base/config/providers.go",              // from the config file
+	"broker/base/config/exposure.go",               // from constants
 	"net/javaregexp/regexp.go",                     // from the config file
 	"segment/dirname/dirname.go",                   // from constants
 	"tools/web/console/consoletest/consoletest.go", // from tests
@@ -38,7 +38,7 @@ func TestOnlyPackagePatternCompilesThePatternsOfClients(t *testing.T) {
 		}
 		for n := range ast.Preorder(file) {
 			if call, ok := n.(*ast.CallExpr); ok && compilesVariable(call) {
-				t.Errorf("%s compiles a regular expression that is not a literal; use package broker/config/pattern", path)
+				t.Errorf("%s compiles a regular expression that is not a literal; use package broker/base/config/pattern", path)
 			}
 		}
 		return nil

@@ -27,7 +27,7 @@ func TestTheClientCommandsImportNothingThatNeedsLinux(t *testing.T) {
 		paths := strings.Fields(line)
 		for _, imported := range paths[1:] {
 			if strings.HasPrefix(paths[0], "millrace/") && slices.Contains(linuxOnly, imported) {
-				t.Fatalf("the client commands for macOS and Windows need %s, which imports %s; use broker/meta/naming or "+
+				t.Fatalf("the client commands for macOS and Windows need %s, which imports %s; use broker/base/naming or "+
 					"tools/millrace/platform instead, or move the server's part to a file for Linux", paths[0], imported)
 			}
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"millrace/broker/tier/store/storetest"
+	"millrace/broker/feature/tier/store/storetest"
 	"millrace/tools/client/queues"
 	"millrace/tools/test/rig"
 )

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"millrace/bench/load/proc"
-	"millrace/broker/tier/store"
-	"millrace/broker/tier/store/storetest"
+	"millrace/broker/feature/tier/store"
+	"millrace/broker/feature/tier/store/storetest"
 	"millrace/tools/test/rig"
 )
 

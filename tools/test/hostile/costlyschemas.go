@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"millrace/broker/schema"
+	"millrace/broker/feature/schema"
 )
 
 // joined formats the numbers from 1 to n. The format may use the number before as its second argument.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/group"
+	"millrace/broker/api/group"
 )
 
 // nodeRequestAttacks returns the attacks that send the requests of a queue's leader. From a node, those create groups outside

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/share/window"
+	"millrace/broker/api/share/window"
 	"millrace/tools/test/rig"
 )
 

@@ -10,11 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/extension"
-	"millrace/broker/extension/counts"
-	"millrace/broker/extension/lagtime"
-	"millrace/broker/extension/purge"
-	"millrace/broker/metrics/status"
+	"millrace/broker/base/extension"
+	"millrace/broker/base/extension/counts"
+	"millrace/broker/base/extension/lagtime"
+	"millrace/broker/base/metrics/status"
+	"millrace/broker/feature/queue/purge"
 )
 
 // queueAttacks returns the attacks that need more than a filled request: those on the queue features, and those whose

@@ -11,9 +11,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/config"
-	"millrace/broker/extension/schemas"
-	"millrace/broker/schema"
+	"millrace/broker/base/config"
+	"millrace/broker/feature/schema"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/tools/client/registry"
 	"millrace/tools/test/rig"
 )

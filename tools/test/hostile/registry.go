@@ -16,9 +16,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/extension"
-	"millrace/broker/extension/schemas"
-	"millrace/broker/schema"
+	"millrace/broker/base/extension"
+	"millrace/broker/feature/schema"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/tools/client/registry"
 )
 

@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/extension"
-	"millrace/broker/extension/tiers"
-	"millrace/broker/extension/trace"
+	"millrace/broker/base/extension"
+	"millrace/broker/feature/queue/trace"
+	"millrace/broker/feature/tier/tiers"
 	"millrace/tools/client/queues"
 	"millrace/tools/test/rig"
 )

@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/extension"
-	"millrace/broker/extension/tiers"
-	"millrace/broker/tier/store/storetest"
+	"millrace/broker/base/extension"
+	"millrace/broker/feature/tier/store/storetest"
+	"millrace/broker/feature/tier/tiers"
 	"millrace/segment/batch"
 	"millrace/tools/test/rig"
 )

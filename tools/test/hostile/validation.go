@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/config"
-	"millrace/broker/schema"
+	"millrace/broker/base/config"
+	"millrace/broker/feature/schema"
 	"millrace/segment/batch"
 	"millrace/tools/client/queues"
 	"millrace/tools/test/rig"

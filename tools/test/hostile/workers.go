@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/extension/sessionless"
+	"millrace/broker/base/extension/sessionless"
 	"millrace/tools/client/queues"
 	"millrace/tools/test/rig"
 )

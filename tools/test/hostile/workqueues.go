@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/extension/counts"
+	"millrace/broker/base/extension/counts"
 	"millrace/segment/batch"
 	"millrace/tools/client/queues"
 	"millrace/tools/client/records"

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/extension/connections"
+	"millrace/broker/base/extension/connections"
 )
 
 func TestListAndCloseAConnection(t *testing.T) {

@@ -11,10 +11,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"millrace/broker/base/config"
 	"millrace/broker/brokertest"
-	"millrace/broker/config"
-	"millrace/broker/extension/schemas"
-	"millrace/broker/schema"
+	"millrace/broker/feature/schema"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/tools/client/registry"
 	"millrace/tools/web"
 	"millrace/tools/web/api"

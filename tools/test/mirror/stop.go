@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/extension/mirrors"
+	"millrace/broker/feature/mirror/mirrors"
 	"millrace/tools/test/rig"
 )
 

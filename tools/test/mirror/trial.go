@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/bench/load/launch"
-	"millrace/broker/extension"
-	"millrace/broker/extension/mirrors"
+	"millrace/broker/base/extension"
+	"millrace/broker/feature/mirror/mirrors"
 	"millrace/tools/test/rig"
 )
 

@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"millrace/broker/extension"
-	"millrace/broker/extension/trace"
+	"millrace/broker/base/extension"
+	"millrace/broker/feature/queue/trace"
 	"millrace/tools/client/queues"
 	"millrace/tools/client/records"
 )

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/extension/waiting"
+	"millrace/broker/feature/queue/waiting"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/queues"
 )

@@ -15,11 +15,11 @@ const root = "../../.."
 
 var plantedBugs = map[string]plant.Bug{
 	// A new leader restores only the start offset of a share partition.
-	"accepts-forgotten": {File: "broker/share/stored.go", Correct: "range state.Batches {", Wrong: "range state.Batches[:0] {"},
+	"accepts-forgotten": {File: "broker/api/share/stored.go", Correct: "range state.Batches {", Wrong: "range state.Batches[:0] {"},
 	// When a job ends, the group forgets that its key has further jobs, so a new job can overtake them.
-	"key-forgotten": {File: "broker/share/window/keys.go", Correct: "next := q.at(e.next)\n", Wrong: "next := q.at(e.next)\ndelete(q.tails, e.key)\n"},
+	"key-forgotten": {File: "broker/api/share/window/keys.go", Correct: "next := q.at(e.next)\n", Wrong: "next := q.at(e.next)\ndelete(q.tails, e.key)\n"},
 	// A back-off is taken for microseconds.
-	"retry-early": {File: "broker/share/window/acknowledge.go", Correct: "until: now.Add(wait)", Wrong: "until: now.Add(wait / 1000)"},
+	"retry-early": {File: "broker/api/share/window/acknowledge.go", Correct: "until: now.Add(wait)", Wrong: "until: now.Add(wait / 1000)"},
 }
 
 var (

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/tools/test/rig"
 )
 

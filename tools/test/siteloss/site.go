@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"millrace/broker/extension/mirrors"
+	"millrace/broker/feature/mirror/mirrors"
 	"millrace/tools/test/rig"
 	"millrace/tools/test/rig/mirrored"
 )

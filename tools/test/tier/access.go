@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"millrace/bench/load/launch"
-	"millrace/broker/tier/store/storetest"
+	"millrace/broker/feature/tier/store/storetest"
 	"millrace/tools/test/rig"
 )
 

@@ -1,7 +1,7 @@
 // Package tier tests tiered storage and backups against a real S3 server, SeaweedFS, which it installs and starts.
 // `make test SUITE=tier` runs it. It has three parts.
 //
-// The part go runs the tests of broker/tier/store and tools/test/clustertest/tier on that server.
+// The part go runs the tests of broker/feature/tier/store and tools/test/clustertest/tier on that server.
 //
 // The part access checks that a wrong secret key and a missing bucket are reported with the server's own error.
 //

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"millrace/broker/tier/store/storetest"
+	"millrace/broker/feature/tier/store/storetest"
 	"millrace/tools/test/rig"
 )
 
@@ -73,7 +73,7 @@ func (s suite) storeURL(bucket, prefix string) string {
 }
 
 func (s suite) runGoTests(ctx context.Context) error {
-	return errors.Join(s.goTest(ctx, "./broker/tier/store/..."), s.goTest(ctx, "./tools/test/clustertest/tier"))
+	return errors.Join(s.goTest(ctx, "./broker/feature/tier/store/..."), s.goTest(ctx, "./tools/test/clustertest/tier"))
 }
 
 func (s suite) goTest(ctx context.Context, pattern string) error {

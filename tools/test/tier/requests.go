@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/extension"
-	"millrace/broker/extension/tiers"
+	"millrace/broker/base/extension"
+	"millrace/broker/feature/tier/tiers"
 	"millrace/tools/test/rig"
 )
 

@@ -16,9 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/extension/tiers"
-	"millrace/broker/tier/store"
-	"millrace/broker/tier/store/storetest"
+	"millrace/broker/feature/tier/store"
+	"millrace/broker/feature/tier/store/storetest"
+	"millrace/broker/feature/tier/tiers"
 	"millrace/tools/test/rig"
 	"millrace/tools/test/rig/logins"
 	"millrace/tools/test/rig/mirrored"

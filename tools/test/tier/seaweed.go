@@ -15,7 +15,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"millrace/bench/load/launch"
-	"millrace/broker/tier/store/storetest"
+	"millrace/broker/feature/tier/store/storetest"
 	"millrace/net/wait"
 	"millrace/tools/test/rig"
 )

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"millrace/broker/metrics/status"
+	"millrace/broker/base/metrics/status"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/health"
 	"millrace/tools/web/pool"

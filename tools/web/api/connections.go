@@ -3,7 +3,7 @@ package api
 import (
 	"math"
 
-	"millrace/broker/extension/connections"
+	"millrace/broker/base/extension/connections"
 	"millrace/tools/client/admin"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/feature/queue/selector"
 	"millrace/broker/http/limits"
-	"millrace/broker/selector"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/content"
 	"millrace/tools/client/records"

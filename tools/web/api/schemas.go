@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/feature/schema"
 	"millrace/broker/http/limits"
-	"millrace/broker/schema"
 	"millrace/tools/client/content"
 	"millrace/tools/client/registry"
 )

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/extension"
-	"millrace/broker/extension/mirrors"
+	"millrace/broker/base/extension"
+	"millrace/broker/feature/mirror/mirrors"
 	"millrace/net/runtest"
 	"millrace/segment/batch"
 	ct "millrace/tools/test/clustertest"

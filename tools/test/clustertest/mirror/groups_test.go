@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/extension/mirrors"
-	"millrace/broker/group"
+	"millrace/broker/api/group"
+	"millrace/broker/feature/mirror/mirrors"
 	"millrace/broker/meta"
 	ct "millrace/tools/test/clustertest"
 )

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/extension/mirrors"
-	"millrace/broker/queue/header"
+	"millrace/broker/feature/mirror/mirrors"
+	"millrace/broker/feature/queue/header"
 	"millrace/tools/client/queues"
 	ct "millrace/tools/test/clustertest"
 )

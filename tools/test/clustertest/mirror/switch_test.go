@@ -15,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"millrace/broker/decompress"
-	"millrace/broker/extension"
-	"millrace/broker/extension/mirrors"
+	"millrace/broker/base/decompress"
+	"millrace/broker/base/extension"
+	"millrace/broker/feature/mirror/mirrors"
 	"millrace/net/runtest"
 	"millrace/segment/batch"
 	ct "millrace/tools/test/clustertest"

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/queue/header"
+	"millrace/broker/feature/queue/header"
 	ct "millrace/tools/test/clustertest"
 )
 

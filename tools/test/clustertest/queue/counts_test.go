@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"millrace/broker/extension/counts"
+	"millrace/broker/base/extension/counts"
 	"millrace/tools/client/queues"
 	"millrace/tools/client/records"
 	ct "millrace/tools/test/clustertest"

@@ -18,9 +18,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"millrace/broker/extension/waiting"
-	"millrace/broker/queue/header"
-	"millrace/broker/queue/mark"
+	"millrace/broker/feature/queue/header"
+	"millrace/broker/feature/queue/mark"
+	"millrace/broker/feature/queue/waiting"
 	"millrace/tools/client/queues"
 	ct "millrace/tools/test/clustertest"
 )

@@ -6,8 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/queue/header"
-	"millrace/broker/queue/mark"
+	"millrace/broker/feature/queue/header"
+	"millrace/broker/feature/queue/mark"
 	"millrace/tools/client/queues"
 	ct "millrace/tools/test/clustertest"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/queue/header"
+	"millrace/broker/feature/queue/header"
 	"millrace/net/runtest"
 	"millrace/segment/batch"
 	ct "millrace/tools/test/clustertest"

@@ -17,9 +17,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"millrace/broker/base/extension"
 	"millrace/broker/brokertest"
-	"millrace/broker/extension"
-	"millrace/broker/extension/trace"
+	"millrace/broker/feature/queue/trace"
 	"millrace/net/wait"
 	"millrace/tools/client/queues"
 	ct "millrace/tools/test/clustertest"

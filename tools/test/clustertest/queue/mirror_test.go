@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/extension/mirrors"
-	"millrace/broker/extension/waiting"
-	"millrace/broker/queue/header"
+	"millrace/broker/feature/mirror/mirrors"
+	"millrace/broker/feature/queue/header"
+	"millrace/broker/feature/queue/waiting"
 	"millrace/tools/client/queues"
 	ct "millrace/tools/test/clustertest"
 )

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/group"
+	"millrace/broker/api/group"
 	"millrace/broker/meta"
 	ct "millrace/tools/test/clustertest"
 )

@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"millrace/broker/feature/queue/header"
 	"millrace/broker/meta"
-	"millrace/broker/queue/header"
 	"millrace/tools/client/queues"
 	ct "millrace/tools/test/clustertest"
 )

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/queue/header"
+	"millrace/broker/feature/queue/header"
 	ct "millrace/tools/test/clustertest"
 )
 

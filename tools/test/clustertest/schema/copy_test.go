@@ -11,10 +11,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/extension/mirrors"
-	"millrace/broker/extension/schemas"
+	"millrace/broker/feature/mirror/mirrors"
+	"millrace/broker/feature/schema"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/broker/meta"
-	"millrace/broker/schema"
 	ct "millrace/tools/test/clustertest"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/feature/schema"
 	"millrace/broker/meta"
-	"millrace/broker/schema"
 	ct "millrace/tools/test/clustertest"
 )
 

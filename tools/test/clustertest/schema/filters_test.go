@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/schema"
+	"millrace/broker/feature/schema"
 	ct "millrace/tools/test/clustertest"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/broker/extension/schemas"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/broker/meta"
 	ct "millrace/tools/test/clustertest"
 )

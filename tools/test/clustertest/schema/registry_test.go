@@ -17,10 +17,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/extension/mirrors"
-	"millrace/broker/extension/schemas"
+	"millrace/broker/feature/mirror/mirrors"
+	"millrace/broker/feature/schema"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/broker/meta"
-	"millrace/broker/schema"
 	"millrace/net/runtest"
 	"millrace/net/wait"
 	"millrace/tools/client/registry"

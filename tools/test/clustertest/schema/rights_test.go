@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"millrace/broker/extension/schemas"
+	"millrace/broker/feature/schema"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/broker/meta"
-	"millrace/broker/schema"
 	"millrace/tools/client/registry"
 	ct "millrace/tools/test/clustertest"
 )

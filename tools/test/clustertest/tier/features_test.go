@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/extension/mirrors"
-	"millrace/broker/extension/tiers"
+	"millrace/broker/feature/mirror/mirrors"
+	"millrace/broker/feature/tier/tiers"
 	"millrace/tools/client/queues"
 	ct "millrace/tools/test/clustertest"
 )

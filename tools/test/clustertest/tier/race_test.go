@@ -11,10 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/extension/tiers"
+	"millrace/broker/feature/tier/store"
+	"millrace/broker/feature/tier/store/storetest"
+	"millrace/broker/feature/tier/tiers"
 	"millrace/broker/meta"
-	"millrace/broker/tier/store"
-	"millrace/broker/tier/store/storetest"
 	"millrace/net/wait"
 	"millrace/tools/client/queues"
 	ct "millrace/tools/test/clustertest"

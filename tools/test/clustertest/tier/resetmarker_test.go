@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/extension/mirrors"
-	"millrace/broker/extension/tiers"
+	"millrace/broker/feature/mirror/mirrors"
+	"millrace/broker/feature/tier/tiers"
 	"millrace/segment/batch"
 	ct "millrace/tools/test/clustertest"
 )

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/broker/extension/tiers"
+	"millrace/broker/feature/tier/tiers"
 	"millrace/broker/meta"
 	ct "millrace/tools/test/clustertest"
 )

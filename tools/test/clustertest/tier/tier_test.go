@@ -16,10 +16,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/extension/tiers"
+	"millrace/broker/feature/tier/store"
+	"millrace/broker/feature/tier/store/storetest"
+	"millrace/broker/feature/tier/tiers"
 	"millrace/broker/meta"
-	"millrace/broker/tier/store"
-	"millrace/broker/tier/store/storetest"
 	"millrace/net/runtest"
 	"millrace/segment/batch"
 	ct "millrace/tools/test/clustertest"

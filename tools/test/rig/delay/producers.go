@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/extension/waiting"
+	"millrace/broker/feature/queue/waiting"
 	"millrace/tools/client/queues"
 	"millrace/tools/test/rig"
 	"millrace/tools/test/rig/history"

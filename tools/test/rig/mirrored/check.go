@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/extension/mirrors"
+	"millrace/broker/feature/mirror/mirrors"
 	"millrace/tools/test/rig"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/extension/connections"
+	"millrace/broker/base/extension/connections"
 	"millrace/tools/client/admin"
 	"millrace/tools/web/console/ui"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/broker/http/gateway"
 	"millrace/tools/web/console/ui"
 )

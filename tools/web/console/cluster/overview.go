@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/metrics/status"
+	"millrace/broker/base/metrics/status"
 	"millrace/tools/client/display"
 	"millrace/tools/client/health"
 	"millrace/tools/web/console/ui"

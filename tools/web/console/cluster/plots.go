@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"millrace/broker/metrics/status"
+	"millrace/broker/base/metrics/status"
 	"millrace/tools/client/health"
 	"millrace/tools/web/console/ui"
 )

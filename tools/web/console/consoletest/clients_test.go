@@ -5,8 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/base/config"
 	"millrace/broker/brokertest"
-	"millrace/broker/config"
 	"millrace/tools/web"
 	"millrace/tools/web/console/consoletest"
 )

@@ -3,8 +3,8 @@ package consoletest_test
 import (
 	"testing"
 
+	"millrace/broker/base/config"
 	"millrace/broker/brokertest"
-	"millrace/broker/config"
 	"millrace/tools/web"
 	"millrace/tools/web/console/consoletest"
 )

@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/base/config"
 	"millrace/broker/brokertest"
-	"millrace/broker/config"
-	"millrace/broker/extension/mirrors"
+	"millrace/broker/feature/mirror/mirrors"
 	"millrace/tools/client/mirroring"
 	"millrace/tools/web"
 	"millrace/tools/web/console/consoletest"

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"millrace/broker/config"
-	"millrace/broker/schema"
+	"millrace/broker/base/config"
+	"millrace/broker/feature/schema"
 	"millrace/tools/client/registry"
 	"millrace/tools/test/clustertest"
 	"millrace/tools/web/console/consoletest"

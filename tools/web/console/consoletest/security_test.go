@@ -4,8 +4,8 @@ import (
 	"net/url"
 	"testing"
 
+	"millrace/broker/base/config"
 	"millrace/broker/brokertest"
-	"millrace/broker/config"
 	"millrace/tools/web"
 	"millrace/tools/web/console/consoletest"
 )

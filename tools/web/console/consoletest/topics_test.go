@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/config"
+	"millrace/broker/base/config"
 	"millrace/tools/client/admin"
 	"millrace/tools/test/clustertest"
 	"millrace/tools/web/console/consoletest"

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/metrics/status"
+	"millrace/broker/base/metrics/status"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 	"millrace/tools/client/health"

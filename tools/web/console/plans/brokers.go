@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"millrace/broker/controller/balance"
+	"millrace/broker/cluster/controller/balance"
 	"millrace/tools/client/display"
 	"millrace/tools/client/placement"
 	"millrace/tools/web/console/ui"

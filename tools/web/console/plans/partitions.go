@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"strconv"
 
-	"millrace/broker/controller/balance"
+	"millrace/broker/cluster/controller/balance"
 	"millrace/tools/client/display"
 	"millrace/tools/client/placement"
 	"millrace/tools/web/console/ui"

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"millrace/broker/extension/schemas"
-	"millrace/broker/schema"
+	"millrace/broker/feature/schema"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/tools/web/console/ui"
 )
 

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"sync"
 
-	"millrace/broker/extension/schemas"
-	"millrace/broker/schema"
+	"millrace/broker/feature/schema"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/tools/client/registry"
 	"millrace/tools/web/console/ui"
 )

@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"strings"
 
-	"millrace/broker/extension/schemas"
-	"millrace/broker/schema"
+	"millrace/broker/feature/schema"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/tools/client/registry"
 	"millrace/tools/web/console/ui"
 )

@@ -10,8 +10,8 @@ import (
 	"net/url"
 	"time"
 
-	"millrace/broker/extension/schemas"
-	"millrace/broker/schema"
+	"millrace/broker/feature/schema"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/tools/client/registry"
 	"millrace/tools/web/console/ui"
 )

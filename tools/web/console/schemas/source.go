@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"strings"
 
-	"millrace/broker/schema"
+	"millrace/broker/feature/schema"
 	"millrace/tools/client/registry"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"millrace/broker/extension/schemas"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 	"millrace/tools/client/registry"

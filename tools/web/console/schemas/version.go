@@ -3,7 +3,7 @@ package schemas
 import (
 	"slices"
 
-	"millrace/broker/extension/schemas"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/tools/client/registry"
 	"millrace/tools/web/console/ui"
 )

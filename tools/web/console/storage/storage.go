@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"millrace/broker/extension/tiers"
+	"millrace/broker/feature/tier/tiers"
 	"millrace/tools/client/tiering"
 	"millrace/tools/web/console/ui"
 )

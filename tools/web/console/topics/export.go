@@ -10,9 +10,9 @@ import (
 	"net/http"
 	"time"
 
+	"millrace/broker/feature/schema"
 	"millrace/broker/http/limits"
 	"millrace/broker/http/proxy"
-	"millrace/broker/schema"
 	"millrace/tools/client/content"
 	"millrace/tools/client/records"
 	"millrace/tools/web/console/ui"

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"millrace/broker/selector"
+	"millrace/broker/feature/queue/selector"
 	"millrace/tools/client/content"
 	"millrace/tools/client/display"
 	"millrace/tools/client/records"

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"millrace/broker/metrics/status"
+	"millrace/broker/base/metrics/status"
 	"millrace/tools/client/admin"
 	"millrace/tools/web/console/ui"
 )

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"millrace/broker/extension/tiers"
+	"millrace/broker/feature/tier/tiers"
 	"millrace/tools/client/tiering"
 	"millrace/tools/web/console/ui"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/queue/header"
+	"millrace/broker/feature/queue/header"
 	"millrace/tools/client/content"
 	"millrace/tools/client/queues"
 	"millrace/tools/client/records"

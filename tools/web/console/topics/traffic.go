@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/broker/metrics/status"
+	"millrace/broker/base/metrics/status"
 	"millrace/tools/client/admin"
 	clusterhealth "millrace/tools/client/health"
 	"millrace/tools/web/console/ui"

@@ -9,8 +9,8 @@ import (
 	"regexp"
 	"strings"
 
+	"millrace/broker/base/metrics/condition"
 	"millrace/broker/http/proxy"
-	"millrace/broker/metrics/condition"
 )
 
 // Response is a Page, a Fragment, a Redirect, JSON or a Stream.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/metrics/condition"
+	"millrace/broker/base/metrics/condition"
 	"millrace/tools/client/admin"
 	"millrace/tools/web/pool"
 )

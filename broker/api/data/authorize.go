@@ -1,0 +1,114 @@
+package data
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/broker/meta"
+	"millrace/broker/node/replica"
+	"millrace/net/server"
+	"millrace/net/wire"
+	"millrace/replication"
+)
+
+// Guard authorizes clients. Its methods do not block, and allocate only to report a denial.
+type Guard interface {
+	MayProduce(c server.Client, topic string) bool
+	MayProduceInTransaction(c server.Client, transactionalID []byte) bool
+	MayConsume(c server.Client, topic string) bool
+	MayReplicate(c server.Client) bool
+}
+
+// producedTopic remembers the lookup and the authorization of one topic of a request, for all its partitions.
+type producedTopic struct {
+	requested *wire.ProduceTopic
+	topic     *replica.Topic // nil if the replica manager does not have it
+	ifUnknown error
+	denied    error
+}
+
+// lookupAuthorized is lookup for a client that needs Write on the topic. Whether a denied name exists does not change the
+// result.
+func (op *produceOp) lookupAuthorized(requested *wire.ProduceTopic, index int32) (*replica.Topic, *replication.Partition, error) {
+	if op.current.requested != requested {
+		t, ifUnknown := op.findTopic(requested)
+		op.current = producedTopic{requested, t, ifUnknown, op.authorize(requested)}
+	}
+	if op.current.denied != nil {
+		return nil, nil, op.current.denied
+	}
+	return op.lookup(index)
+}
+
+func (op *produceOp) authorize(requested *wire.ProduceTopic) error {
+	if op.s.guard == nil {
+		return nil
+	}
+	name, ok := op.s.topicName(op.r.Header.APIVersion >= 13, requested.Name, requested.TopicID)
+	if !ok {
+		return kerr.UnknownTopicID
+	}
+	if !op.s.guard.MayProduce(op.r.Client(), name) {
+		return kerr.TopicAuthorizationFailed
+	}
+	return nil
+}
+
+// mayUseTransactionalID reports whether the request has a transactional ID that the client may write.
+func (op *produceOp) mayUseTransactionalID() bool {
+	id := op.req.TransactionalID
+	return id != nil && (op.s.guard == nil || op.s.guard.MayProduceInTransaction(op.r.Client(), id))
+}
+
+// topicName returns the name of a requested topic, or false for an unknown ID. It allocates only for an unknown name.
+func (s *Service) topicName(byID bool, name []byte, id meta.ID) (string, bool) {
+	im := s.metadata.Image()
+	if !byID {
+		if t := im.TopicBytes(name); t != nil {
+			return t.Name, true
+		}
+		return string(name), true
+	}
+	if t := im.TopicByID(id); t != nil {
+		return t.Name, true
+	}
+	return "", false
+}
+
+// topicVerdict remembers the authorization of one topic, whose partitions mostly follow each other in a fetch.
+type topicVerdict struct {
+	known bool
+	topic partitionKey // without an index
+	err   error
+}
+
+// authorize checks for Read on a topic, or for ClusterAction if the request has a replica ID. Every pass over the
+// partitions checks again, so a revoked ACL takes effect in a session and in a waiting fetch.
+func (op *fetchOp) authorize(k partitionKey) error {
+	if op.s.guard == nil {
+		return nil
+	}
+	k.index = 0
+	if !op.verdict.known || op.verdict.topic != k {
+		op.verdict = topicVerdict{true, k, op.decide(k)}
+	}
+	return op.verdict.err
+}
+
+func (op *fetchOp) decide(k partitionKey) error {
+	if op.req.ReplicaID >= 0 {
+		if op.s.guard.MayReplicate(op.r.Client()) {
+			return nil
+		}
+		return kerr.TopicAuthorizationFailed
+	}
+	if op.byID() {
+		var ok bool
+		if k.name, ok = op.s.topicName(true, nil, k.id); !ok {
+			return kerr.UnknownTopicID
+		}
+	}
+	if !op.s.guard.MayConsume(op.r.Client(), k.name) {
+		return kerr.TopicAuthorizationFailed
+	}
+	return nil
+}

@@ -1,0 +1,40 @@
+package data
+
+import (
+	"errors"
+
+	"millrace/broker/feature/schema/validate"
+	"millrace/broker/meta"
+	"millrace/broker/node/replica"
+	"millrace/net/server"
+	"millrace/net/wire"
+)
+
+// BadRequestLog is told about refused requests so that it can log them. Its methods are called before the reply, often
+// on an event loop, and must not block.
+type BadRequestLog interface {
+	// Malformed reports a request that could not be decoded.
+	Malformed(r *server.Request, err error)
+	// BatchRejected reports a produced batch that is answered with an error code. reason may be empty.
+	BatchRejected(r *server.Request, topic string, partition int32, code int16, reason string)
+}
+
+// logRejected reports a rejected batch. t is nil if the requested topic does not exist.
+func (op *produceOp) logRejected(t *replica.Topic, requested *wire.ProduceTopic, partition int32, res *produceResult) {
+	var name string
+	switch {
+	case t != nil:
+		name = t.Name()
+	case op.r.Header.APIVersion >= 13:
+		name = meta.ID(requested.TopicID).String()
+	default:
+		name = string(requested.Name)
+	}
+	reason := res.message
+	if invalid, ok := errors.AsType[*validate.Error](res.cause); ok {
+		reason = invalid.Redacted
+	} else if len(res.records) > 0 {
+		reason = res.records[0].Message
+	}
+	op.s.badRequests.BatchRejected(op.r, name, partition, res.err, reason)
+}

@@ -1,0 +1,205 @@
+package data
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"millrace/broker/base/config"
+	"millrace/broker/base/decompress"
+	"millrace/broker/feature/queue/header"
+	"millrace/broker/feature/schema/cache"
+	"millrace/broker/feature/schema/validate"
+	"millrace/net/server"
+	"millrace/segment"
+	"millrace/segment/batch"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// zstdSince is the first version of Produce that may carry zstd (KIP-110).
+const zstdSince = 7
+
+// BatchChecker validates a batch against the config of its topic, and turns it into the batch that the log stores: it
+// sets the timestamp type, converts the codec and marks delayed records. It is safe for concurrent use.
+type BatchChecker struct {
+	// Slots bound the batches that are being decompressed. nil means no limit.
+	Slots *decompress.Slots
+	// MaxDecompressedBytes, if not 0, lowers the limit on the decompressed size of a batch to what the node's memory allows.
+	MaxDecompressedBytes int
+	// AdmitDelayed, if not nil, returns an error if a topic may get no more delayed messages.
+	AdmitDelayed func(topic string) error
+	// Schemas is where validation finds them. It is required if a topic has validation.
+	Schemas *cache.Cache
+	// LevelRefusal is passed to header.Checker.
+	LevelRefusal func(action string) string
+	Now          func() time.Time
+	// Doubt, if not nil, returns how far the right time may be behind Now and ahead of it. A record is refused only if it
+	// is invalid at all those times.
+	Doubt func() (behindMs, aheadMs int64)
+}
+
+// recordChecks are the checks of a client's records that only some topics have. Each may be nil.
+type recordChecks struct {
+	headers *header.Checker
+	schemas *validate.Validator
+}
+
+func (c *BatchChecker) fromClient(
+	cfg *config.Topic, records []byte, r *server.Request, slot *decompress.Slot, schemas *validate.Validator,
+) (batch.Batch, []batch.RecordError, error) {
+	// Queue headers can be slow to check, because of cron expressions and their time zones.
+	checksHeaders := cfg.Features.Has(header.CheckedFeatures)
+	if slot == nil && (checksHeaders || schemas.Decodes() || needsCodec(cfg, records)) {
+		return nil, nil, segment.ErrWouldBlock
+	}
+	err := batch.Validate(records, batch.Limits{MaxBytes: maxBytes(cfg)})
+	if err != nil && !errors.Is(err, batch.ErrUnsupportedCodec) {
+		return nil, nil, err
+	}
+	b := batch.Batch(records)
+	switch {
+	case b.Codec() >= batch.Zstd && r.Header.APIVersion < zstdSince:
+		return nil, nil, kerr.UnsupportedCompressionType
+	case err != nil:
+		return nil, nil, err
+	case b.ProducerID() == batch.BrokerProducerID:
+		return nil, nil, fmt.Errorf("%w: producer ID %d is reserved for the broker", batch.ErrInvalidRecord, batch.BrokerProducerID)
+	case checksHeaders:
+		_, aheadMs := c.doubt()
+		headers := header.NewChecker(cfg, c.Now().UnixMilli()+aheadMs)
+		headers.LevelRefusal = c.LevelRefusal
+		return c.conform(slot, cfg, b, recordChecks{headers, schemas})
+	}
+	return c.conform(slot, cfg, b, recordChecks{schemas: schemas})
+}
+
+func (c *BatchChecker) doubt() (behindMs, aheadMs int64) {
+	if c.Doubt == nil {
+		return 0, 0
+	}
+	return c.Doubt()
+}
+
+// maxBytes returns the topic's limit for batch.Limits, where 0 would mean no limit. In Kafka it admits nothing.
+func maxBytes(cfg *config.Topic) int { return max(int(cfg.MaxMessageBytes), 1) }
+
+// conform validates the records of a well-formed batch, and gives it the timestamp type and codec of the topic. If
+// checks.headers is not nil, conform also checks the queue headers and marks a batch that has delayed records.
+func (c *BatchChecker) conform(
+	slot *decompress.Slot, cfg *config.Topic, b batch.Batch, checks recordChecks,
+) (out batch.Batch, errs []batch.RecordError, err error) {
+	if !needsCodec(cfg, b) && !checks.schemas.Decodes() { // a slot bounds the processors and the memory of validation too
+		return c.conformWithin(0, cfg, b, checks)
+	}
+	err = slot.Convert(b, func(limit int) (err error) {
+		out, errs, err = c.conformWithin(min(limit, c.maxDecompressed(len(b))), cfg, b, checks)
+		if len(out) > len(b)+maxUncountedBytes {
+			slot.Keep()
+		}
+		return err
+	})
+	return out, errs, err
+}
+
+// maxUncountedBytes is how much a conversion may add to the memory of a request. A batch that has grown more keeps its slot.
+const maxUncountedBytes = 1 << 20
+
+// conformWithin is conform for a batch that may decompress to limit bytes. Validation may use as many again.
+func (c *BatchChecker) conformWithin(limit int, cfg *config.Topic, b batch.Batch, checks recordChecks) (batch.Batch, []batch.RecordError, error) {
+	nowMs, headers := c.Now().UnixMilli(), checks.headers
+	options := deepOptions(cfg, limit, nowMs)
+	behindMs, aheadMs := c.doubt()
+	options.BeforeMaxMs += min(behindMs, math.MaxInt64-options.BeforeMaxMs)
+	options.AfterMaxMs += min(aheadMs, math.MaxInt64-options.AfterMaxMs)
+	if headers != nil {
+		options.CheckHeaders = headers.Check
+	}
+	if checks.schemas != nil {
+		checks.schemas.LimitMemory(limit)
+		options.CheckContent = checks.schemas.Check
+	}
+	errs, err := batch.ValidateRecords(b, options)
+	if err != nil {
+		return nil, errs, err
+	}
+	if to := targetCodec(cfg, b.Codec()); to != b.Codec() {
+		b, err = batch.Recompress(nil, b, to, levelOf(cfg, to), limit)
+		if err != nil {
+			return nil, nil, err
+		}
+		if len(b) > int(cfg.MaxMessageBytes) {
+			return nil, nil, fmt.Errorf("%w: %d bytes after conversion to %s, limit is %d",
+				batch.ErrTooLarge, len(b), cfg.CompressionType, cfg.MaxMessageBytes)
+		}
+	}
+	if cfg.LogAppendTime {
+		b.SetLogAppendTime(nowMs)
+	} else if b.IsLogAppendTime() { // only the broker may set this attribute
+		b.ClearLogAppendTime()
+	}
+	if headers != nil && headers.Delayed() {
+		b.SetHidden(nowMs)
+	}
+	return b, nil, nil
+}
+
+// maxCompressionRatio is allowed beyond batch.UsualDecompressedBytes. Kafka has no limit, because it holds only one record
+// in memory at a time.
+const maxCompressionRatio = 100
+
+// maxDecompressed returns the limit on the decompressed size of a batch of size bytes.
+func (c *BatchChecker) maxDecompressed(size int) int {
+	return min(max(batch.UsualDecompressedBytes, maxCompressionRatio*size), cmp.Or(c.MaxDecompressedBytes, batch.MaxDecompressedBytes))
+}
+
+func deepOptions(cfg *config.Topic, limit int, nowMs int64) batch.DeepOptions {
+	return batch.DeepOptions{
+		NowMs:                nowMs,
+		BeforeMaxMs:          cfg.TimestampBeforeMaxMs,
+		AfterMaxMs:           cfg.TimestampAfterMaxMs,
+		LogAppendTime:        cfg.LogAppendTime,
+		Compacted:            cfg.Compact,
+		MaxRecordBytes:       int(cfg.MaxDecompressedBytes),
+		MaxDecompressedBytes: limit,
+	}
+}
+
+// needsCodec reports whether conform has to decompress or compress records. The records need not have been validated.
+func needsCodec(cfg *config.Topic, records []byte) bool {
+	if len(records) < batch.HeaderSize {
+		return false
+	}
+	return batch.Batch(records).Codec() != batch.None || targetCodec(cfg, batch.None) != batch.None
+}
+
+// targetCodec returns the codec in which the topic stores a batch that was produced in codec c.
+func targetCodec(cfg *config.Topic, c batch.Codec) batch.Codec {
+	switch cfg.CompressionType {
+	case "uncompressed":
+		return batch.None
+	case "gzip":
+		return batch.Gzip
+	case "snappy":
+		return batch.Snappy
+	case "lz4":
+		return batch.LZ4
+	case "zstd":
+		return batch.Zstd
+	}
+	return c
+}
+
+func levelOf(cfg *config.Topic, c batch.Codec) int {
+	switch c {
+	case batch.Gzip:
+		return cfg.GzipLevel
+	case batch.LZ4:
+		return cfg.LZ4Level
+	case batch.Zstd:
+		return cfg.ZstdLevel
+	}
+	return 0
+}

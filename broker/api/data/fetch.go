@@ -1,0 +1,515 @@
+package data
+
+import (
+	"cmp"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+	"unsafe"
+
+	"millrace/broker/feature/queue/visible"
+	"millrace/broker/node/replica"
+	"millrace/net/fair"
+	"millrace/net/server"
+	"millrace/net/wire"
+	"millrace/replication"
+	"millrace/segment"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// fetchCounters are totals since startup.
+type fetchCounters struct {
+	requests, bytes, parked, cold atomic.Int64
+}
+
+// fetchOp is one Fetch request in progress. Only one goroutine works on it at a time: the connection's event loop, or
+// the goroutine of a cold read.
+type fetchOp struct {
+	s        *Service
+	r        *server.Request
+	req      wire.FetchRequest
+	maxBytes int
+	serving  *session // the session that this request opens or continues; its next fetch starts when this one is answered
+	session  *session // nil for a fetch without a session
+	full     bool     // the response lists every partition, not only those that changed
+	deadline time.Time
+	budget   int64     // bytes taken from Service.fetchBudget
+	holder   fair.User // of budget, and of cold-read slots
+
+	*fetchSet // points to serving.partitions or to own
+	own       fetchSet
+	start     int // the entry that is read first
+	ranges    []segment.Range
+	resp      wire.FetchResponse
+	parts     []server.Part
+	collected
+	nearby nearbyReplicas
+	hiding hiding
+
+	roleChanged bool         // a partition has changed its role since it was first read, so the response is due
+	wait        *fetchWait   // not nil while the fetch is parked
+	wasCold     bool         // a cold read has already returned the fetch to its event loop
+	skippedDir  *segment.Dir // the log dir for which the current cold read got no slot
+}
+
+// collected summarizes one pass over the partitions of a fetch.
+type collected struct {
+	bytes      int  // in ranges
+	files      int  // in ranges
+	failed     bool // a partition has an error or refers the client to another replica, so the response is due
+	limited    bool // a partition has more data that waiting would not add (see cutShort), so the response is due
+	awaitsTier bool // a partition has records that are being loaded from the remote store, which will wake the fetch
+	outOfFiles bool // a partition was skipped for lack of file descriptors, or because the fetch has used its share
+
+	scanned scanned
+	verdict topicVerdict // for the topic that was authorized last
+}
+
+// fetchEntry is one partition of a fetchSet.
+type fetchEntry struct {
+	set       *fetchSet
+	key       partitionKey
+	fetch     fetchPosition
+	sent      sentState
+	order     uint64 // an incremental fetch reads the lowest first
+	trigger   replication.Trigger
+	role      replicaRole // of the partition, when it was last read
+	hasRole   bool        // a different role ends the current fetch
+	active    bool        // in set.entries
+	changed   bool        // in set.changed; guarded by set.mu
+	forgotten bool
+	fetchResult
+}
+
+// fetchPosition is what the client has last requested of a partition.
+type fetchPosition struct {
+	fetchOffset        int64
+	maxBytes           int32
+	currentLeaderEpoch int32
+	lastFetchedEpoch   int32
+}
+
+// fetchResult is what one fetch has read of a partition. It is zero between fetches, so a session keeps no deleted partition in memory.
+type fetchResult struct {
+	partition      *replication.Partition
+	seenChanges    uint64 // partition.Changes before the read
+	skippedBy      int64  // how far the fetch offset was raised to reach the log start offset
+	err            int16
+	preferred      int32 // the replica that the client should read from instead, or -1
+	highWatermark  int64
+	lastStable     int64
+	logStart       int64
+	diverging      wire.DivergingEpoch // Epoch is -1 if the logs do not diverge
+	omitted        bool                // unchanged, and left out of an incremental response
+	hides          bool                // the topic may hide records
+	skipsDeleted   bool                // a fetch offset below the log start offset is no error
+	awaitsFollower bool                // a nearby follower may become preferred, which fires no trigger
+	scanned        bool                // some pass of the fetch has searched the partition for visible records
+	endsHidden     bool                // all records from the fetch offset on are hidden, and the client can be moved past them
+	first, n       int                 // the entry's data is ranges[first : first+n]
+	bytes          int
+	aborted        []segment.AbortedTxn // only for read_committed
+	awaited        *visible.Lookup      // the schema without which the entry's first visible record cannot be found, or nil
+}
+
+// replicaRole is the role of a replica in one leader epoch.
+type replicaRole struct {
+	role  replication.Role
+	epoch int32
+}
+
+func roleOf(p *replication.Partition) replicaRole { return replicaRole{p.Role(), p.LeaderEpoch()} }
+
+// endsFetch reports whether the entry's result is final, whatever data arrives.
+func (e *fetchEntry) endsFetch() bool {
+	return e.err != 0 || e.diverging.Epoch >= 0 || e.preferred >= 0
+}
+
+var fetchOps = sync.Pool{New: func() any { return new(fetchOp) }}
+
+// A partition takes about 30 bytes in a request and ten times as much in a fetchOp. Requests larger than
+// largeFetchBytes therefore share a budget. (Incremental fetches stay small, because they name only what changed.)
+// Because other fetches may be waiting for that budget, a large fetch waits for data no longer than Kafka's default
+// fetch.max.wait.ms, and much less if some are waiting already.
+const (
+	largeFetchBytes         = 16 << 10
+	largeFetchMaxWaitMs     = 500
+	contendedFetchMaxWaitMs = 50
+	// partitionRequestBytes is the size of a partition in a request from version compactFetchSince on. In earlier versions
+	// it may be half of that.
+	partitionRequestBytes = 33
+	compactFetchSince     = 12
+)
+
+// BeginFetch starts a Fetch request. Data in memory or in the page cache is returned at once. A fetch that finds too
+// little data is parked until more arrives or its time is up, and one that needs the disk becomes a cold read.
+//
+// With wait set to false, BeginFetch runs on the connection's event loop and returns false for a large fetch, which has
+// to wait for the fetch budget. With wait set to true it runs on another goroutine, and hands the fetch back to the
+// event loop.
+func (s *Service) BeginFetch(r *server.Request, wait bool) bool {
+	large := len(r.Body) > largeFetchBytes
+	switch {
+	case large && !wait:
+		return false
+	case large:
+		s.beginLargeFetch(r)
+	case wait:
+		r.Conn.Post(beginFetchTask{s, r, 0})
+	default:
+		s.beginFetch(r, 0)
+	}
+	return true
+}
+
+// beginLargeFetch waits for the fetch budget, and then hands the fetch to its event loop.
+func (s *Service) beginLargeFetch(r *server.Request) {
+	n := int64(len(r.Body))
+	if r.Header.APIVersion < compactFetchSince {
+		n *= 2
+	}
+	n = min(n, s.fetchBudgetShare)
+	err := s.fetchBudget.Acquire(r.Conn.Context(), r.Conn.User(), n)
+	if err != nil {
+		r.Fail("the client has gone")
+		return
+	}
+	r.Conn.Post(beginFetchTask{s, r, n})
+}
+
+func (s *Service) beginFetch(r *server.Request, budget int64) {
+	op := fetchOps.Get().(*fetchOp)
+	op.s, op.r, op.budget, op.holder = s, r, budget, r.Conn.User()
+	if err := wire.Guard(op.decode); err != nil {
+		s.badRequests.Malformed(r, err)
+		if _, overLimit := errors.AsType[*wire.LimitError](err); overLimit && r.Header.APIVersion >= 7 {
+			op.refuse(kerr.InvalidRequest.Code) // earlier versions have no error code at the top level
+			return
+		}
+		op.free()
+		r.Fail("malformed Fetch request: " + err.Error())
+		return
+	}
+	s.fetched.requests.Add(1)
+	op.maxBytes = min(int(min(op.req.MaxBytes, s.metadata.Image().Config.FetchMaxBytes)), r.MaxRecordBytes())
+	if op.continues() {
+		if x := s.sessions.use(op.sessionOwner(), op.req.SessionID, s.now()); x != nil && !x.enter(op) {
+			if op.serving == nil {
+				op.refuse(kerr.InvalidFetchSessionEpoch.Code)
+			} else {
+				r.Enter(server.PhaseIdle) // they may be long polls
+			}
+			return // the fetch starts when the earlier fetches of its session are answered
+		}
+	}
+	op.begin(r.Arrived)
+}
+
+// decode also refuses more partitions than one user's share of the fetch budget stands for. That is more than a node with
+// this budget can have.
+func (op *fetchOp) decode() error {
+	err := op.req.Decode(op.r.Header.APIVersion, op.r.Body)
+	if most := int(op.s.fetchBudgetShare / partitionRequestBytes); err == nil && op.budget > 0 && op.requestedPartitions() > most {
+		return &wire.LimitError{Limit: wire.ItemsLimit, Max: most}
+	}
+	return err
+}
+
+// begin reads the partitions for the first time. The wait for data is counted from now.
+func (op *fetchOp) begin(now time.Time) {
+	if op.budget > 0 {
+		op.req.MaxWaitMs = min(op.req.MaxWaitMs, op.s.largeFetchMaxWaitMs())
+	}
+	op.deadline = now.Add(op.r.MaxWait(time.Duration(op.req.MaxWaitMs) * time.Millisecond))
+	if code := op.openSession(); code != 0 {
+		op.refuse(code)
+		return
+	}
+	op.chooseStart()
+	op.findNearbyBrokers()
+	op.releaseRequest()
+	op.step()
+}
+
+func (s *Service) largeFetchMaxWaitMs() int32 {
+	_, waiting := s.fetchBudget.Usage()
+	if waiting > 0 {
+		return contendedFetchMaxWaitMs
+	}
+	return largeFetchMaxWaitMs
+}
+
+// releaseRequest gives back the frame, and the part of the fetch budget that was taken for padding. From here on the fetch
+// uses only its entries and the numbers in req.
+func (op *fetchOp) releaseRequest() {
+	switch {
+	case op.budget > 0:
+		needed := min(int64(len(op.entries)+1)*partitionRequestBytes, op.budget)
+		op.s.fetchBudget.Release(op.holder, op.budget-needed)
+		op.budget, op.req.Topics, op.req.Forgotten, op.req.RackID, op.req.ClusterID = needed, nil, nil, nil, nil
+		op.own.byKey = nil
+		op.r.Hold(int(needed))
+	case op.session != nil: // the session cache bounds its entries
+		op.r.Hold(0)
+	default:
+		op.r.Hold(len(op.entries) * int(unsafe.Sizeof(fetchEntry{})))
+	}
+}
+
+// beginFetchTask starts a fetch that has waited behind other requests of its connection, or for the fetch budget.
+type beginFetchTask struct {
+	s      *Service
+	r      *server.Request
+	budget int64
+}
+
+// Run implements server.Task.
+func (t beginFetchTask) Run() {
+	t.s.beginFetch(t.r, t.budget)
+}
+
+// resumeSessionTask starts a fetch that has waited for earlier fetches of its session.
+type resumeSessionTask struct{ op *fetchOp }
+
+// Run implements server.Task.
+func (t resumeSessionTask) Run() {
+	if t.op.r.Conn.Closed() {
+		t.op.abandon()
+		return
+	}
+	t.op.r.Enter(server.PhaseQueue)
+	t.op.begin(time.Now())
+}
+
+// step reads the active entries and then responds, parks, or starts a cold read.
+func (op *fetchOp) step() {
+	if err := op.collect(false); err != nil {
+		op.startColdRead()
+		return
+	}
+	if op.satisfied() || !op.park() {
+		op.finish()
+	}
+}
+
+// satisfied reports whether the response is due: there are enough bytes, there is an error, or waiting would not help
+// (KIP-74).
+func (op *fetchOp) satisfied() bool {
+	return op.failed || op.limited || op.roleChanged || op.bytes >= op.minBytes() ||
+		op.req.MaxWaitMs <= 0 || op.full && len(op.entries) == 0 || op.r.Conn.Closed()
+}
+
+// minBytes returns the number of bytes to wait for, which never exceeds the size limit of the response.
+func (op *fetchOp) minBytes() int { return min(int(op.req.MinBytes), op.maxBytes) }
+
+// tierWaitMs is how long a fetch waits for the remote store or for a schema although it has asked for less, like Kafka's
+// remote.fetch.max.wait.ms. Some clients take an empty response for the end of the partition.
+const tierWaitMs = 500
+
+// collect reads the active entries, from start on, into ranges. The only possible error is
+// segment.ErrWouldBlock, after which the caller must release the ranges.
+func (op *fetchOp) collect(block bool) error {
+	op.refresh()
+	op.collected = collected{}
+	op.ranges = op.ranges[:0]
+	for i := range op.entries {
+		e := op.entryAt(i)
+		if err := op.read(e, block); err != nil {
+			return err
+		}
+		op.failed = op.failed || e.endsFetch()
+		op.bytes += e.bytes
+	}
+	// Waiting for descriptors is pointless if this fetch holds some itself: they are released when the response is
+	// sent.
+	op.limited = op.limited || op.outOfFiles && op.bytes > 0
+	if (op.awaitsTier || op.scanned.awaitsSchema) && op.bytes == 0 && op.req.MaxWaitMs < tierWaitMs && !op.deadline.IsZero() {
+		op.deadline = op.deadline.Add(op.r.MaxWait(tierWaitMs * time.Millisecond))
+		op.req.MaxWaitMs, op.req.MinBytes = tierWaitMs, 1
+	}
+	return nil
+}
+
+// read reads one partition.
+func (op *fetchOp) read(e *fetchEntry, block bool) error {
+	e.first, e.n, e.bytes, e.err = len(op.ranges), 0, 0, 0
+	e.highWatermark, e.lastStable, e.logStart = -1, -1, -1
+	e.diverging = wire.DivergingEpoch{Epoch: -1, EndOffset: -1}
+	e.aborted, e.preferred, e.hides, e.endsHidden, e.awaitsFollower = nil, -1, false, false, false
+	if err := op.find(e); err != nil {
+		e.err, e.partition = ErrorCode(err), nil
+		return nil
+	}
+	offsets := e.partition.Offsets()
+	if err := cmp.Or(e.checkFollowerOffset(offsets), e.checkLeaderOffset(offsets)); err != nil {
+		e.err = ErrorCode(err)
+		return nil
+	}
+	e.highWatermark, e.lastStable, e.logStart = offsets.HighWatermark, offsets.LastStable, offsets.LogStart
+	if op.diverged(e) {
+		return nil
+	}
+	if e.preferred = op.preferredReplica(e, offsets); e.preferred >= 0 {
+		return nil
+	}
+	op.skipDeleted(e)
+	var err error
+	limit := min(int(e.fetch.maxBytes), op.maxBytes-op.bytes)
+	first := op.bytes == 0
+	if limit <= 0 && !first {
+		if e.fetch.fetchOffset < e.logStart || e.fetch.fetchOffset > offsets.LogEnd {
+			err = segment.ErrOffsetOutOfRange
+		}
+	} else if op.files >= op.s.filesPerFetch && e.fetch.fetchOffset < op.bound(e) {
+		op.outOfFiles = true
+		return nil
+	} else {
+		err = op.readLog(e, limit, first, block)
+	}
+	switch {
+	case err == nil:
+	case err == segment.ErrWouldBlock:
+		return err
+	case err == replication.ErrTierBusy || errors.Is(err, replication.ErrTierFailed):
+		op.drop(e.first)
+		op.awaitsTier = true
+		return nil
+	case e.skipsDeleted && errors.Is(err, segment.ErrOffsetOutOfRange) && e.partition.LogStartOffset() > e.logStart:
+		op.drop(e.first)
+		return op.read(e, block) // the records were deleted during the read
+	case segment.IsTransient(err):
+		op.drop(e.first)
+		op.outOfFiles = true
+		return nil
+	default:
+		op.drop(e.first)
+		e.err = ErrorCode(err)
+		e.highWatermark, e.lastStable, e.logStart = -1, -1, -1
+		return nil
+	}
+	e.n = len(op.ranges) - e.first
+	for _, x := range op.ranges[e.first:] {
+		e.bytes += x.Len
+		if x.Mem == nil {
+			op.files++
+		}
+	}
+	op.limited = op.limited || op.cutShort(e, first)
+	return nil
+}
+
+// cutShort reports whether the partition has more data that waiting would not add to the response: the entry reached
+// its own size limit, did not fit after the other entries, or ended with an older segment. Kafka does not wait in these
+// cases either.
+func (op *fetchOp) cutShort(e *fetchEntry, first bool) bool {
+	switch {
+	case e.bytes == 0:
+		return !first && e.fetch.fetchOffset < op.bound(e)
+	case e.bytes >= int(e.fetch.maxBytes), e.fetch.fetchOffset < e.partition.Log().LogStartOffset():
+		return true
+	}
+	return e.bytes < op.minBytes() && e.partition.Log().HasMoreAfter(e.fetch.fetchOffset, op.bound(e))
+}
+
+// bound returns the first offset of the entry's partition that this consumer may not see.
+func (op *fetchOp) bound(e *fetchEntry) int64 {
+	if replication.Isolation(op.req.Isolation) == replication.ReadCommitted {
+		return e.lastStable
+	}
+	return e.highWatermark
+}
+
+// find sets the partition of an entry and its role, and checks that the replica may serve the request.
+func (op *fetchOp) find(e *fetchEntry) error {
+	if err := op.authorize(e.key); err != nil {
+		return err
+	}
+	p, err := op.lookup(e)
+	if err != nil {
+		return err
+	}
+	e.seenChanges = p.Changes()
+	role := roleOf(p)
+	op.roleChanged = op.roleChanged || e.hasRole && role != e.role
+	e.partition, e.role, e.hasRole = p, role, true
+	switch {
+	case op.req.ReplicaID == debuggingReplica:
+		return p.CheckInspection(e.fetch.currentLeaderEpoch)
+	case op.r.Header.APIVersion >= followerReadSince && op.req.ReplicaID != wire.MirrorReplica:
+		return p.CheckFollowerRead(e.fetch.currentLeaderEpoch)
+	}
+	return p.CheckLeaderEpoch(e.fetch.currentLeaderEpoch)
+}
+
+// lookup returns the partition of an entry, by topic ID from version 13 on and by name before.
+func (op *fetchOp) lookup(e *fetchEntry) (*replication.Partition, error) {
+	if op.req.ReplicaID >= 0 { // followers do not use Fetch, but package replication/stream
+		return nil, kerr.NotLeaderForPartition
+	}
+	var t *replica.Topic
+	if op.r.Header.APIVersion >= 13 {
+		if t = op.s.replicas.TopicByID(e.key.id); t == nil {
+			return nil, kerr.UnknownTopicID
+		}
+	} else if t = op.s.replicas.Topic([]byte(e.key.name)); t == nil {
+		return nil, kerr.UnknownTopicOrPartition
+	}
+	c := t.Config()
+	if c.FiltersFetches {
+		return op.lookupHiding(t, e)
+	}
+	e.skipsDeleted = len(c.ConsumedGroups) > 0 && !op.readsStored()
+	return t.Lookup(e.key.index)
+}
+
+// diverged reports whether the client's last fetched epoch ended before its fetch offset. The client then has records
+// that this log does not have (KIP-595).
+func (op *fetchOp) diverged(e *fetchEntry) bool {
+	if e.fetch.lastFetchedEpoch < 0 {
+		return false
+	}
+	epoch, end := endOfEpoch(e.partition, e.fetch.lastFetchedEpoch)
+	if epoch < 0 { // the log never had this epoch, so the point of divergence is unknown
+		e.err = kerr.OffsetOutOfRange.Code
+		e.highWatermark, e.lastStable, e.logStart = -1, -1, -1
+		return true
+	}
+	if epoch == e.fetch.lastFetchedEpoch && end >= e.fetch.fetchOffset {
+		return false
+	}
+	e.diverging = wire.DivergingEpoch{Epoch: epoch, EndOffset: end}
+	return true
+}
+
+// drop releases the ranges from index first on.
+func (op *fetchOp) drop(first int) {
+	for i := first; i < len(op.ranges); i++ {
+		if x := op.ranges[i].Ref; x != nil {
+			x.Release()
+		}
+		op.ranges[i] = segment.Range{}
+	}
+	op.ranges = op.ranges[:first]
+}
+
+// release releases all ranges.
+func (op *fetchOp) release() { op.drop(0) }
+
+func (op *fetchOp) free() {
+	op.leaveSession()
+	op.own.reset()
+	if op.budget > 0 {
+		op.s.fetchBudget.Release(op.holder, op.budget)
+		*op = fetchOp{} // not pooled: ordinary fetches do not need such large buffers
+		return
+	}
+	clear(op.parts)
+	clear(op.ranges)
+	op.ranges, op.parts = op.ranges[:0], op.parts[:0]
+	op.s, op.r, op.session, op.wait = nil, nil, nil, nil
+	op.resp.B, op.hiding = nil, hiding{}
+	op.full, op.wasCold, op.roleChanged, op.start = false, false, false, 0
+	fetchOps.Put(op)
+}

@@ -1,0 +1,159 @@
+package data
+
+import (
+	"context"
+	"slices"
+
+	"millrace/broker/feature/queue/visible"
+	"millrace/broker/node/replica"
+	"millrace/replication"
+	"millrace/segment"
+	"millrace/segment/batch"
+)
+
+// The limits of the search for visible records.
+const (
+	// passScanBytes is shared by the partitions in one pass over a fetch. Each gets 1/scanShares of what is left, and at
+	// least minScanBytes until twice the amount has been used.
+	passScanBytes = 32 << 20
+	scanShares    = 8
+	minScanBytes  = 16 << 10
+	// maxScanPasses is the number of passes after which a fetch that has found nothing is answered. The client's next fetch
+	// continues where this one has stopped.
+	maxScanPasses = 16
+	// maxFetchScanBytes also ends the passes. A pass can exceed its limit by one batch, which may be much larger.
+	maxFetchScanBytes = 256 << 20
+)
+
+// hiding is the state of a fetch that concerns topics with hidden records.
+type hiding struct {
+	rules     visible.Rules // of the entry that is being read
+	passes    int           // that ended before they had found a record or the end
+	hasParked bool
+	bytes     int              // scanned in those passes
+	session   *visible.Session // nil until the first scan
+}
+
+// scanned summarizes the search for visible records in one pass over the partitions of a fetch.
+type scanned struct {
+	bytes        int
+	unfinished   bool // a partition has offsets that were not examined
+	endsHidden   bool // an entry has endsHidden set
+	awaitsSchema bool // an entry has awaited set
+}
+
+// lookupHiding is lookup for a view, or for a topic that may hide records.
+func (op *fetchOp) lookupHiding(t *replica.Topic, e *fetchEntry) (*replication.Partition, error) {
+	c := t.Config()
+	if c.ViewSource == "" && op.readsStored() {
+		return t.Lookup(e.key.index) // not for a view, whose readers may have no right to read the source
+	}
+	if t = op.s.replicas.Source(t); t == nil {
+		return nil, replica.ErrUnknownPartition
+	}
+	op.hiding.rules = visible.Of(t.Config()).WithFilter(c.ViewFilter)
+	e.hides, e.skipsDeleted = !op.hiding.rules.HidesNothing(), len(t.Config().ConsumedGroups) > 0
+	return t.Lookup(e.key.index)
+}
+
+// skipDeleted continues a fetch from a queue at the log start offset, as after a gap that compaction has left. Given
+// OFFSET_OUT_OF_RANGE, most clients would go to the end of the log and commit there, which deletes the records between.
+func (op *fetchOp) skipDeleted(e *fetchEntry) {
+	if e.skipsDeleted && 0 <= e.fetch.fetchOffset && e.fetch.fetchOffset < e.logStart {
+		e.fetch.fetchOffset, e.skippedBy = e.logStart, e.skippedBy+e.logStart-e.fetch.fetchOffset
+	}
+	if e.skippedBy > 0 && !e.hides { // the client would not drop the deleted records of the first batch
+		e.hides, op.hiding.rules = true, visible.Rules{}
+	}
+}
+
+// readVisible is readRanges for an entry that hides records. On the event loop it can only tell that all remaining
+// records are known to be hidden.
+func (op *fetchOp) readVisible(e *fetchEntry, limit int, minOne, block bool) error {
+	source := visible.Source{Partition: e.partition, Rules: op.hiding.rules, Isolation: replication.Isolation(op.req.Isolation)}
+	offset, end := e.fetch.fetchOffset, op.bound(e)
+	if e.awaited != nil && e.awaited.Pending() {
+		op.scanned.awaitsSchema = true
+		return nil
+	}
+	e.awaited = nil
+	switch {
+	case offset < e.logStart || offset > e.partition.LogEndOffset():
+		return segment.ErrOffsetOutOfRange
+	case offset == end && e.skippedBy > 0: // a client that reads up to the end would otherwise wait for the deleted records
+		op.noteHiddenEnd(e)
+		return nil
+	case offset >= end:
+		return nil
+	case op.s.visible.Skip(source, offset) >= end:
+		op.noteHiddenEnd(e)
+		return nil
+	case !block:
+		return segment.ErrWouldBlock
+	}
+	conn := op.r.Conn
+	room := op.s.copies.Room(conn)
+	if room <= 0 || op.scanned.bytes >= 2*passScanBytes {
+		op.scanned.unfinished = op.scanned.unfinished || room > 0
+		return nil
+	}
+	if op.hiding.session == nil {
+		op.hiding.session = op.s.visible.NewSession(conn.Context(), op.r.Client())
+	}
+	ranges, result, err := op.hiding.session.Read(op.ranges, visible.Query{
+		Source: source, Offset: offset, End: end, NowMs: op.s.clusterTime().UnixMilli(), MaxBytes: limit, MinOne: minOne,
+		MaxScanBytes: max((passScanBytes-op.scanned.bytes)/scanShares, minScanBytes),
+		Room:         func() int { return op.s.copies.Room(conn) },
+		Hold:         func(n int) interface{ Release() } { return op.s.copies.hold(conn, n) },
+	})
+	op.ranges, e.scanned = ranges, true
+	op.scanned.bytes += max(result.ScannedBytes, minScanBytes)
+	switch found := len(ranges) > e.first; {
+	case err != nil:
+	case result.Awaited != nil && !found:
+		e.awaited, op.scanned.awaitsSchema = result.Awaited, true
+	case result.Next < end:
+		op.scanned.unfinished = op.scanned.unfinished || result.Next > offset
+		op.limited = op.limited || found
+	case !found:
+		op.noteHiddenEnd(e)
+	}
+	return err
+}
+
+// watchSchema wakes a parked fetch when the first schema that it awaits has been found. The fetch then parks again for the next one.
+func (w *fetchWait) watchSchema(entries []*fetchEntry) {
+	i := slices.IndexFunc(entries, func(e *fetchEntry) bool { return e.awaited != nil })
+	if i < 0 {
+		return
+	}
+	lookup := entries[i].awaited
+	ctx, cancel := context.WithCancel(context.Background())
+	w.cancelLookup = cancel
+	go func() {
+		if lookup.Await(ctx) {
+			w.wake()
+		}
+	}()
+}
+
+// scansAgain reports whether a fetch that is not satisfied should make another pass. If it has made enough of them, the
+// response becomes due.
+func (op *fetchOp) scansAgain() bool {
+	if !op.scanned.unfinished || op.satisfied() {
+		return false
+	}
+	op.hiding.passes++
+	op.hiding.bytes += op.scanned.bytes
+	op.limited = op.bytes > 0 || op.hiding.passes >= maxScanPasses || op.hiding.bytes >= maxFetchScanBytes || op.r.Conn.Closed()
+	return !op.limited
+}
+
+// noteHiddenEnd notes that all records from the entry's offset on are hidden. A client that can be told so learns it at
+// once, but a waiting fetch is not ended by further hidden records.
+func (op *fetchOp) noteHiddenEnd(e *fetchEntry) {
+	if e.endsHidden = acceptsEmptyBatch(op.r.Conn); e.endsHidden {
+		op.scanned.endsHidden = true
+		op.limited = op.limited || !op.hiding.hasParked && op.minBytes() <= batch.HeaderSize
+	}
+}

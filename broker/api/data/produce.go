@@ -1,0 +1,451 @@
+package data
+
+import (
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"millrace/broker/base/config"
+	"millrace/broker/meta"
+	"millrace/broker/node/replica"
+	"millrace/net/server"
+	"millrace/net/wire"
+	"millrace/replication"
+	"millrace/segment"
+	"millrace/segment/batch"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// produceCounters are totals since startup.
+type produceCounters struct {
+	requests, batches, records, bytes, verifications atomic.Int64
+	rejected                                         rejectionCounts
+}
+
+// produceOp is one Produce request in progress. It is pooled, and belongs to the request until finish has encoded the
+// response.
+type produceOp struct {
+	s         *Service
+	r         *server.Request
+	req       wire.ProduceRequest
+	results   []produceResult // one for each partition of the request, in request order
+	appended  int             // the number of results whose batch has been appended or refused
+	explained int             // the number of per-record errors in results
+	checker   *checkSession   // stays with the op in the pool
+	checked   checkedBatch
+	current   producedTopic
+	names     []byte // backs the topic names after the frame has been freed
+
+	refusal       error          // why no batch of the request is appended, or nil
+	verifications []verification // indexed like results; nil until the transaction coordinator is asked
+
+	mayBlock    bool         // the op is running off the event loop
+	timedOutDir *segment.Dir // the log dir in which an append of this request last timed out
+	ackWait     ackWait
+
+	// pending counts the unacknowledged appends, plus one for each goroutine that is working on the op. The goroutine
+	// that brings it to zero sends the response, or leaves that to the event loop.
+	pending atomic.Int32
+	endedAt time.Duration // the request's age when pending reached zero
+}
+
+// checkedBatch is a batch that passed validation but could not be appended on the event loop. It is not validated
+// again, because check may have changed it.
+type checkedBatch struct {
+	slot  int // index in results
+	batch batch.Batch
+}
+
+// of returns the batch if it belongs to the slot, and otherwise nil.
+func (c *checkedBatch) of(slot int) batch.Batch {
+	if c.slot != slot {
+		return nil
+	}
+	return c.batch
+}
+
+// produceResult is the outcome for one partition. Appended writes ackErr, Stored writes storedAt, and appendAll writes
+// the other fields, possibly at the same time. produceOp.pending orders them all before finish.
+type produceResult struct {
+	err          int16
+	baseOffset   int64
+	appendTimeMs int64
+	logStart     int64
+	message      string
+	records      []batch.RecordError
+	partition    *replication.Partition // nil unless the batch was appended
+	ackErr       error                  // why the appended batch was not acknowledged
+	cause        error                  // why the batch was not appended, if its log was known
+	storedAt     time.Duration          // the request's age when the batch began to wait only for followers, or 0
+}
+
+// BeginProduce validates the batches of a Produce request and appends them to their logs. The response is sent later,
+// when every batch has been acknowledged or has timed out.
+//
+// With wait set to false, BeginProduce runs on the connection's event loop. It returns false when it reaches a batch
+// that must be decompressed, recompressed or checked for queue headers, or that has to wait for memory, its log or the
+// transaction coordinator. The caller must then call it again on another goroutine with wait set to true, and it
+// continues with that batch.
+func (s *Service) BeginProduce(r *server.Request, wait bool) bool {
+	op, begun := r.State.(*produceOp)
+	if !begun {
+		op = s.produceOps.Get().(*produceOp)
+		op.r = r
+		if err := wire.Guard(op.decode); err != nil {
+			s.badRequests.Malformed(r, err) // the op is not pooled again, because it may have grown
+			r.Fail("malformed Produce request: " + err.Error())
+			return true
+		}
+		op.begin()
+		r.State = op
+	}
+	op.mayBlock = wait
+	if wait {
+		op.chargeChecks()
+	}
+	if !op.appendAll() {
+		return false
+	}
+	op.keepNames()
+	r.FreeFrame()
+	if op.pending.Load() > 1 {
+		r.Enter(server.PhaseDisk)
+		s.ackWaits.add(op)
+	}
+	op.release()
+	return true
+}
+
+// maxUnknownPartitions is how many more partitions a Produce request may name than the cluster has. Each takes microseconds on
+// the event loop, and ten times the memory that it needs in the request.
+const maxUnknownPartitions = 4096
+
+func (op *produceOp) decode() error {
+	err := op.req.Decode(op.r.Header.APIVersion, op.r.Body)
+	if n := max(op.requestedPartitions(), len(op.req.Topics)); err == nil && n > maxUnknownPartitions {
+		if most := op.s.metadata.Image().PartitionCount + maxUnknownPartitions; n > most {
+			return &wire.LimitError{Limit: wire.ItemsLimit, Max: most}
+		}
+	}
+	return err
+}
+
+func (op *produceOp) requestedPartitions() (n int) {
+	for i := range op.req.Topics {
+		n += len(op.req.Topics[i].Partitions)
+	}
+	return n
+}
+
+// begin prepares the results.
+func (op *produceOp) begin() {
+	op.s.produced.requests.Add(1)
+	n := op.requestedPartitions()
+	if cap(op.results) < n {
+		op.results = make([]produceResult, n)
+	}
+	op.results, op.appended, op.explained = op.results[:n], 0, 0
+	op.pending.Store(1)
+	if op.refusal = op.checkTransactional(); op.refusal == nil && (op.req.Acks < -1 || op.req.Acks > 1) {
+		op.refusal = kerr.InvalidRequiredAcks
+	}
+}
+
+// keepNames copies the topic names, which the response repeats, and drops all other references to the frame.
+func (op *produceOp) keepNames() {
+	op.names = op.names[:0]
+	for i := range op.req.Topics {
+		op.names = append(op.names, op.req.Topics[i].Name...)
+	}
+	at := 0
+	for i := range op.req.Topics {
+		t := &op.req.Topics[i]
+		n := len(t.Name)
+		t.Name = op.names[at : at+n]
+		at += n
+		for j := range t.Partitions {
+			t.Partitions[j].Records = nil
+		}
+	}
+	op.req.TransactionalID = nil
+}
+
+// appendAll appends the remaining batches of the request in order and records their results. It returns false if the
+// next batch has to wait and the op may not block.
+func (op *produceOp) appendAll() bool {
+	slot := 0
+	for i := range op.req.Topics {
+		requested := &op.req.Topics[i]
+		for j := range requested.Partitions {
+			if slot == op.appended {
+				if !op.appendOne(requested, &requested.Partitions[j], slot) {
+					return false
+				}
+				op.appended++
+			}
+			slot++
+		}
+	}
+	return true
+}
+
+// appendOne records the result for one partition, or returns false if it has to wait and the op may not block.
+func (op *produceOp) appendOne(requested *wire.ProduceTopic, in *wire.ProducePartition, slot int) bool {
+	res := &op.results[slot]
+	*res = produceResult{baseOffset: -1, appendTimeMs: -1, logStart: -1}
+	t, p, err := op.lookupAuthorized(requested, in.Index)
+	if op.refusal != nil {
+		err = op.refusal
+	}
+	if err == kerr.InvalidProducerIDMapping {
+		res.message = "the transactional batches of one request must have the same producer ID and epoch"
+	}
+	if err == replica.ErrOpening {
+		// Waiting saves the producer a retry, in which its next batch could overtake this one.
+		if !op.mayBlock {
+			return false
+		}
+		t, p, err = op.awaitOpen(requested, in.Index)
+	}
+	if err == replica.ErrUnknownPartition && t.Config().ViewSource != "" {
+		err, res.message = kerr.InvalidTopicException, "the topic is a read-only view; produce to its source"
+	}
+	if err == nil {
+		err = op.checkWritable(t)
+	}
+	if err == replica.ErrMirror || err == replica.ErrPromoting || err == errRegistryTopic {
+		res.message = err.Error()
+	}
+	if err != nil {
+		res.err = ErrorCode(err)
+	} else if !op.checkAndAppend(t, p, in, slot) {
+		return false
+	}
+	if res.err != 0 && p != nil {
+		op.s.refusals.review(p.ID(), in.Records, res)
+	}
+	if res.err != 0 {
+		op.s.produced.rejected.add(res.err, res.cause)
+		op.logRejected(t, requested, in.Index, res)
+	}
+	if p != nil && (res.err == kerr.NotLeaderForPartition.Code || res.err == kerr.NotEnoughReplicas.Code) {
+		expectFirstBatch(p, in.Records)
+	}
+	return true
+}
+
+// expectFirstBatch keeps a new producer's later batches from overtaking its refused first one, should the replica begin
+// to accept appends between them. A higher sequence proves nothing: the batch before it may have gone to another broker.
+func expectFirstBatch(p *replication.Partition, b batch.Batch) {
+	if len(b) >= batch.HeaderSize && b.Magic() == 2 && b.BaseSequence() == 0 {
+		p.Log().ExpectRetry(b)
+	}
+}
+
+// lookup finds a partition of the current topic that this broker leads. It returns replica.ErrOpening for every partition
+// that the broker is about to open or to lead. The topic may be non-nil despite an error.
+func (op *produceOp) lookup(index int32) (t *replica.Topic, p *replication.Partition, err error) {
+	t, err = op.current.topic, op.current.ifUnknown
+	if t != nil {
+		p, err = t.Lookup(index)
+	}
+	if err == nil && p.IsLeader() {
+		return t, p, nil
+	}
+	// An image is published before the replica manager applies it, so the client may know more than the manager.
+	im := op.s.metadata.Image()
+	listed := op.partitionIn(im, op.current.requested, index)
+	switch {
+	case listed == nil:
+	case t == nil || err == replica.ErrUnknownPartition:
+		err = replica.ErrOpening
+	case err == nil && listed.Leader == im.NodeID && listed.LeaderEpoch > p.LeaderEpoch() && op.s.replicas.Applied() != im:
+		err = replica.ErrOpening
+	}
+	if err == replica.ErrOpening && listed != nil && listed.Leader != im.NodeID || err == nil && hasStoppedLeading(p) {
+		err = replication.ErrNotLeader // without the cost of waiting, or of validating the batch
+	}
+	return t, p, err
+}
+
+// findTopic returns the requested topic or nil, and the error for a topic that does not exist.
+func (op *produceOp) findTopic(requested *wire.ProduceTopic) (t *replica.Topic, ifUnknown error) {
+	if op.r.Header.APIVersion >= 13 {
+		return op.s.replicas.TopicByID(requested.TopicID), kerr.UnknownTopicID
+	}
+	return op.s.replicas.Topic(requested.Name), kerr.UnknownTopicOrPartition
+}
+
+// partitionIn returns the metadata of a requested partition, or nil.
+func (op *produceOp) partitionIn(im *meta.Image, requested *wire.ProduceTopic, index int32) *meta.Partition {
+	if op.r.Header.APIVersion >= 13 {
+		return partitionOf(im.TopicByID(requested.TopicID), index)
+	}
+	return partitionOf(im.TopicBytes(requested.Name), index)
+}
+
+// acks returns the acknowledgement that the request's batches wait for. A request with acks=0 also stays open until the
+// leader has stored its batches. That applies backpressure to a producer that is faster than the disk.
+func (op *produceOp) acks() replication.Acks {
+	if op.req.Acks == int16(replication.AcksAll) {
+		return replication.AcksAll
+	}
+	return replication.AcksLeader
+}
+
+// checkAndAppend validates and appends one batch, or returns false if that has to wait and the op may not block.
+func (op *produceOp) checkAndAppend(t *replica.Topic, p *replication.Partition, in *wire.ProducePartition, slot int) bool {
+	defer op.checker.Release()
+	res, b := &op.results[slot], op.checked.of(slot)
+	if b == nil {
+		var err error
+		if b, err = op.check(t, in, res); err == segment.ErrWouldBlock {
+			return false
+		} else if err != nil {
+			res.refuse(p, err)
+			return true
+		}
+	}
+	op.pending.Add(1)
+	info, err := op.append(p, b, slot)
+	if replication.MustWait(err) && op.mayBlock {
+		info, err = op.appendWhenPossible(p, b, slot, err)
+	}
+	if err != nil {
+		op.pending.Add(-1) // this goroutine's own count keeps it above zero
+		if replication.MustWait(err) && !op.mayBlock {
+			op.checked = checkedBatch{slot, b}
+			return false
+		}
+		res.refuse(p, err)
+		return true
+	}
+	res.partition, res.baseOffset, res.logStart = p, info.BaseOffset, info.LogStartOffset
+	if info.Duplicate {
+		res.appendTimeMs = info.AppendTimeMs
+		return true
+	}
+	if b.IsLogAppendTime() {
+		res.appendTimeMs = b.MaxTimestamp()
+	}
+	op.s.produced.batches.Add(1)
+	op.s.produced.records.Add(int64(b.Count()))
+	op.s.produced.bytes.Add(int64(len(b)))
+	op.s.traffic.Produced(p.Topic, &t.Produced, int(b.Count()), len(b))
+	op.r.NoteTopic(p.Topic)
+	return true
+}
+
+// append makes one attempt to append a validated batch.
+func (op *produceOp) append(p *replication.Partition, b batch.Batch, slot int) (segment.AppendInfo, error) {
+	if b.IsTransactional() {
+		return op.appendInTxn(p, b, slot)
+	}
+	return op.appendWithRules(p, b, segment.TxnRules{}, slot)
+}
+
+var errRegistryTopic = fmt.Errorf("%w: only the schema registry writes to it while a broker has %s", kerr.InvalidTopicException, config.RegistryListener)
+
+// checkWritable refuses writes to mirrors and internal topics. Kafka exempts the client ID __admin_client, which any client
+// can claim.
+func (op *produceOp) checkWritable(t *replica.Topic) error {
+	if c := t.Config(); c.Mirror != "" { // before the verification of a transaction, which would meet the source's producers
+		return replica.RefusalOf(c).Err
+	}
+	if name := t.Name(); name == meta.Schemas && op.s.metadata.Image().HasRegistry() {
+		return errRegistryTopic
+	}
+	if name := t.Name(); len(name) > 2 && name[:2] == "__" {
+		if m := op.s.metadata.Image().Topic(name); m != nil && m.Internal {
+			return kerr.InvalidTopicException
+		}
+	}
+	return nil
+}
+
+// maxShortReplyPartitions is the size of the largest response that need not take turns with the tasks of other users.
+const maxShortReplyPartitions = 16
+
+// Appended implements replication.Acker. Its caller is usually the writer of a log dir or the reader of a replication
+// stream, through which the acknowledgements of all connections pass. The response is therefore left to the event loop.
+func (op *produceOp) Appended(slot int, err error) {
+	if err != nil {
+		op.results[slot].ackErr = err
+	}
+	if op.pending.Add(-1) == 0 {
+		op.endedAt = time.Since(op.r.Arrived)
+		if max(len(op.results), len(op.req.Topics)) <= maxShortReplyPartitions {
+			op.r.Conn.PostShort(op)
+		} else {
+			op.r.Conn.Post(op)
+		}
+	}
+}
+
+// Run implements server.Task.
+func (op *produceOp) Run() { op.finish() }
+
+// Stored implements replication.StoreObserver.
+func (op *produceOp) Stored(slot int) { op.results[slot].storedAt = time.Since(op.r.Arrived) }
+
+// splitWait divides the wait for acknowledgements at the time when the last batch was stored here.
+func (op *produceOp) splitWait() {
+	var last time.Duration
+	for i := range op.results {
+		res := &op.results[i]
+		if res.ackErr != nil && res.storedAt == 0 {
+			return // the batch was never stored
+		}
+		last = max(last, res.storedAt)
+	}
+	if last > 0 {
+		op.r.EnterAt(server.PhaseReplication, last)
+	}
+}
+
+// release drops one count of pending. The op must not be used afterwards.
+func (op *produceOp) release() {
+	if op.pending.Add(-1) == 0 {
+		op.endedAt = time.Since(op.r.Arrived)
+		op.finish()
+	}
+}
+
+// finish sends the response. With acks=0 there is none, and closing the connection is the only way to report an error.
+func (op *produceOp) finish() {
+	op.s.ackWaits.remove(op)
+	op.splitWait()
+	op.r.EnterAt(server.PhaseQueue, op.endedAt)
+	r, failed := op.r, false
+	for i := range op.results {
+		res := &op.results[i]
+		// With acks=0 a slow acknowledgement is not an error: the batch is in the log, and nothing more was promised.
+		if err := res.ackErr; err != nil && (op.req.Acks != 0 || err != replication.ErrAckTimeout) {
+			*res = produceResult{err: ErrorCode(err), baseOffset: -1, appendTimeMs: -1, logStart: -1, message: err.Error()}
+		}
+		r.CountError(res.err)
+		failed = failed || res.err != 0
+	}
+	switch {
+	case op.req.Acks != 0:
+		part := op.encode()
+		op.free()
+		r.Reply(part)
+	case failed:
+		op.free()
+		r.Fail("produce with acks=0 failed")
+	default:
+		op.free()
+		r.ReplyNothing()
+	}
+}
+
+func (op *produceOp) free() {
+	clear(op.results)
+	op.results = op.results[:0]
+	op.r, op.checked, op.timedOutDir = nil, checkedBatch{}, nil
+	op.refusal, op.verifications, op.current = nil, nil, producedTopic{}
+	op.checker.Reset()
+	op.s.produceOps.Put(op)
+}

@@ -1,0 +1,235 @@
+package data
+
+import (
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"millrace/broker/node/replica"
+	"millrace/net/server"
+	"millrace/net/wait"
+	"millrace/net/wire"
+	"millrace/replication"
+	"millrace/segment"
+	"millrace/segment/batch"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// A Produce request can wait for a partition to be opened, for a log to accept appends, for slab memory, and for its
+// acknowledgement. Each wait ends with REQUEST_TIMED_OUT for that partition when the request's timeout_ms has passed.
+//
+// Waiting requests count against the server's request memory, which all log dirs share. When that memory runs short,
+// requests that wait for a stalled log dir are therefore timed out early (shouldShed).
+const (
+	// minWait is the time that a wait for a responsive log dir gets even if the timeout has passed. The request may
+	// have used up its time on another partition, or may have a timeout that is shorter than a flush.
+	minWait = time.Second
+	// maxMemoryWait limits the wait for slab memory, counted from the request's arrival. It is well below the 30 s
+	// after which clients give up on a connection and resend everything.
+	maxMemoryWait = 10 * time.Second
+	// checkInterval is how often waiting requests are checked.
+	checkInterval = 100 * time.Millisecond
+)
+
+// deadline returns the time at which the request's timeout_ms has passed.
+func (op *produceOp) deadline() time.Time {
+	return op.r.Arrived.Add(time.Duration(op.req.TimeoutMs) * time.Millisecond)
+}
+
+// memoryContended reports whether the memory of waiting requests is needed by requests for other log dirs.
+func (op *produceOp) memoryContended() bool { return op.s.logDirs > 1 && op.r.Conn.InputShort() }
+
+// shouldShed reports whether a wait for dir must end before the deadline.
+func (op *produceOp) shouldShed(dir *segment.Dir) bool { return dir.Stalled() && op.memoryContended() }
+
+// awaitOpen repeats lookup until the partition is no longer being opened, or the request times out.
+func (op *produceOp) awaitOpen(requested *wire.ProduceTopic, index int32) (*replica.Topic, *replication.Partition, error) {
+	for {
+		changed := op.s.replicas.Changed()
+		op.current.topic, _ = op.findTopic(requested)
+		t, p, err := op.lookup(index)
+		if err != replica.ErrOpening {
+			return t, p, err
+		}
+		if time.Since(op.r.Arrived) > minWait && (time.Now().After(op.deadline()) || op.memoryContended()) {
+			return t, nil, kerr.RequestTimedOut
+		}
+		wait.Sleep(changed, checkInterval)
+	}
+}
+
+// appendWhenPossible retries an append that failed with err until it no longer has to wait, or the request times out.
+func (op *produceOp) appendWhenPossible(p *replication.Partition, b batch.Batch, slot int, err error) (info segment.AppendInfo, _ error) {
+	began := time.Now()
+	op.r.Enter(server.PhaseDisk) // memory and files become free when the disk catches up
+	defer op.r.Enter(server.PhaseQueue)
+	for replication.MustWait(err) {
+		if !op.awaitLog(p, err, began) {
+			op.timedOutDir = p.Log().Dir()
+			p.Log().ExpectRetry(b)
+			break
+		}
+		if b.IsLogAppendTime() {
+			b.SetLogAppendTime(op.s.clusterTime().UnixMilli())
+		}
+		info, err = op.append(p, b, slot)
+	}
+	return info, err
+}
+
+// awaitLog waits until an append that failed with err is worth retrying. It returns false if the batch, which has been
+// waiting since began, has timed out.
+func (op *produceOp) awaitLog(p *replication.Partition, err error, began time.Time) bool {
+	for {
+		dir, left := p.Log().Dir(), time.Until(op.deadline())
+		switch {
+		case hasStoppedLeading(p):
+			return true // the next attempt says so
+		case op.shouldShed(dir):
+			return false
+		case errors.Is(err, segment.ErrBusy):
+			if op.r.Conn.Closed() {
+				return false
+			}
+			left = min(max(left, minWait-time.Since(op.r.Arrived)), maxMemoryWait-time.Since(op.r.Arrived))
+		case dir != op.timedOutDir && !dir.Stalled():
+			left = max(left, minWait-time.Since(began))
+		}
+		if left <= 0 {
+			return false
+		}
+		step, start := min(left, checkInterval), time.Now()
+		if p.Await(err, step) {
+			return true
+		}
+		if time.Since(start) < step { // the log dir has given up on waits for memory
+			return false
+		}
+	}
+}
+
+// hasStoppedLeading reports whether p is a working replica that neither leads nor is about to.
+func hasStoppedLeading(p *replication.Partition) bool {
+	role := p.Role()
+	return role == replication.Follower || role == replication.Inactive
+}
+
+// ackWaits is the set of Produce requests that wait for acknowledgements. One timer scans the set while it is not
+// empty, so a request costs two list operations and no timer or allocation of its own.
+type ackWaits struct {
+	// A request is in the list that the ID of its connection selects, so that event loops rarely wait for each other.
+	lists    [64]ackWaitList
+	scanning atomic.Bool // the timer is set
+}
+
+type ackWaitList struct {
+	mu    sync.Mutex
+	first *produceOp
+	_     [48]byte // fills the cache line
+}
+
+// ackWait is the entry of a produceOp in ackWaits.
+type ackWait struct {
+	list *ackWaitList // nil unless listed; written only by add and remove, which produceOp.pending orders
+
+	// Guarded by the list's lock.
+	prev, next *produceOp
+	firstSeen  time.Time // by scan; stands in for the start of the wait
+}
+
+// add starts the timeout of an op whose batches have all been appended or refused. The caller holds a count of pending.
+func (w *ackWaits) add(op *produceOp) {
+	l := &w.lists[op.r.Conn.ID()%uint64(len(w.lists))]
+	l.mu.Lock()
+	op.ackWait = ackWait{list: l, next: l.first}
+	if l.first != nil {
+		l.first.ackWait.prev = op
+	}
+	l.first = op
+	l.mu.Unlock()
+	w.schedule()
+}
+
+// schedule sets the timer, unless it is set.
+func (w *ackWaits) schedule() {
+	if !w.scanning.Load() && w.scanning.CompareAndSwap(false, true) {
+		time.AfterFunc(checkInterval, w.scan)
+	}
+}
+
+func (w *ackWaits) remove(op *produceOp) {
+	e := &op.ackWait
+	l := e.list
+	if l == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if e.prev != nil {
+		e.prev.ackWait.next = e.next
+	} else {
+		l.first = e.next
+	}
+	if e.next != nil {
+		e.next.ackWait.prev = e.prev
+	}
+	*e = ackWait{}
+}
+
+// scan times out the acknowledgements that are overdue, in the order of each connection's requests.
+func (w *ackWaits) scan() {
+	now := time.Now()
+	due := w.collect(now)
+	for i := len(due) - 1; i >= 0; i-- {
+		op := due[i].op
+		expired := now.After(op.deadline())
+		for slot := range op.results {
+			p := op.results[slot].partition
+			if p == nil {
+				continue
+			}
+			if dir := p.Log().Dir(); expired && (due[i].waited >= minWait || dir.Stalled()) || op.shouldShed(dir) {
+				p.TimeOutAck(op, slot)
+			}
+		}
+		op.release()
+	}
+}
+
+type dueOp struct {
+	op     *produceOp
+	waited time.Duration
+}
+
+// collect returns the ops that may have to be timed out, with a count of pending held for each. Those of one connection
+// are newest first.
+func (w *ackWaits) collect(now time.Time) (due []dueOp) {
+	w.scanning.Store(false) // first, so that an op that is added behind the scan sets the timer
+	for i := range w.lists {
+		l := &w.lists[i]
+		l.mu.Lock()
+		for op := l.first; op != nil; op = op.ackWait.next {
+			if op.ackWait.firstSeen.IsZero() {
+				op.ackWait.firstSeen = now
+			}
+			if (now.After(op.deadline()) || op.memoryContended()) && op.retain() {
+				due = append(due, dueOp{op, now.Sub(op.ackWait.firstSeen)})
+			}
+			w.schedule()
+		}
+		l.mu.Unlock()
+	}
+	return due
+}
+
+// retain adds a count to pending, and returns false if the op is already finishing.
+func (op *produceOp) retain() bool {
+	for n := op.pending.Load(); n > 0; n = op.pending.Load() {
+		if op.pending.CompareAndSwap(n, n+1) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,67 @@
+package data
+
+import (
+	"errors"
+	"iter"
+	"slices"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/broker/node/replica"
+	"millrace/segment"
+)
+
+// rejectionReason is a value of the label of rejected batches. A reason has either a cause or error codes. Causes tell
+// apart the failures that share a code but not a remedy.
+type rejectionReason struct {
+	name  string
+	cause error
+	codes []*kerr.Error
+}
+
+// rejectionReasons is searched in order. The last row takes what no other matches.
+var rejectionReasons = [...]rejectionReason{
+	{name: "disk full", cause: segment.ErrNoSpace},
+	{name: "queue full", cause: replica.ErrQueueFull},
+	{name: "memory full", cause: segment.ErrBusy},
+	{name: "storage error", codes: []*kerr.Error{kerr.KafkaStorageError}},
+	{name: "timed out", codes: []*kerr.Error{kerr.RequestTimedOut}},
+	{name: "not leader", codes: []*kerr.Error{kerr.NotLeaderForPartition}},
+	{name: "not enough replicas", codes: []*kerr.Error{kerr.NotEnoughReplicas}},
+	{name: "unknown partition", codes: []*kerr.Error{kerr.UnknownTopicOrPartition, kerr.UnknownTopicID}},
+	{name: "not authorized", codes: []*kerr.Error{kerr.TopicAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed, kerr.InvalidTopicException}},
+	{name: "too large", codes: []*kerr.Error{kerr.MessageTooLarge, kerr.RecordListTooLarge}},
+	{name: "corrupt", codes: []*kerr.Error{kerr.CorruptMessage}},
+	{name: "invalid record", codes: []*kerr.Error{kerr.InvalidRecord, kerr.UnsupportedCompressionType}},
+	{name: "invalid timestamp", codes: []*kerr.Error{kerr.InvalidTimestamp}},
+	{name: "out of order", codes: []*kerr.Error{kerr.OutOfOrderSequenceNumber}},
+	{name: "producer fenced", codes: []*kerr.Error{kerr.InvalidProducerEpoch, kerr.ProducerFenced}},
+	{name: "transaction", codes: []*kerr.Error{kerr.InvalidTxnState, kerr.InvalidProducerIDMapping, kerr.ConcurrentTransactions, kerr.TransactionAbortable}},
+	{name: "other"},
+}
+
+// rejectionCounts is indexed like rejectionReasons.
+type rejectionCounts [len(rejectionReasons)]atomic.Int64
+
+// add counts a batch that was refused with an error code. cause may be nil.
+func (c *rejectionCounts) add(code int16, cause error) {
+	i := slices.IndexFunc(rejectionReasons[:], func(r rejectionReason) bool {
+		return r.cause != nil && errors.Is(cause, r.cause) || slices.ContainsFunc(r.codes, func(e *kerr.Error) bool { return e.Code == code })
+	})
+	if i < 0 {
+		i = len(c) - 1
+	}
+	c[i].Add(1)
+}
+
+// Rejections yields each reason for which a produced batch can be rejected, with the number of such batches since startup.
+func (s *Service) Rejections() iter.Seq2[string, int64] {
+	return func(yield func(string, int64) bool) {
+		for i := range rejectionReasons {
+			if !yield(rejectionReasons[i].name, s.produced.rejected[i].Load()) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,146 @@
+package data
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"time"
+
+	"millrace/broker/base/metrics/status"
+	"millrace/broker/feature/queue/visible"
+	"millrace/broker/meta"
+	"millrace/broker/node/replica"
+	"millrace/net/fair"
+	"millrace/net/server"
+	"millrace/replication"
+	"millrace/segment"
+	"millrace/segment/batch"
+)
+
+// Service handles the data-plane requests of one broker.
+type Service struct {
+	replicas     *replica.Manager
+	metadata     Metadata
+	guard        Guard
+	checker      *BatchChecker
+	transactions Transactions
+	beginPurge   func(context.Context, *replication.Partition, int32) (int64, error)
+	raiseHold    func(context.Context, *replication.Partition, int64) error
+	traffic      Traffic
+
+	addToResponse func(server.Client, any) bool
+	badRequests   BadRequestLog
+	now           func() time.Time
+	clusterTime   func() time.Time
+	logDirs       int
+	// serving is canceled by EndWaits. It ends the waits for other replicas.
+	serving    context.Context
+	endServing context.CancelFunc
+
+	newSlot    func(server.Client) batch.Slot
+	produceOps sync.Pool
+	ackWaits   ackWaits
+	produced   produceCounters
+
+	newProducers producerAllowance
+
+	refusals recentRefusals
+
+	fetchBudget      *fair.Semaphore // limits the request bytes of large fetches in progress
+	fetchBudgetShare int64           // the part of it that one user may hold
+	resumePoints     resumePoints
+	// filesPerFetch is the number of open files after which a fetch reads no further partitions.
+	filesPerFetch int
+	sessions      *sessionCache
+	parked        purgatory
+	cold          coldReads
+	fetched       fetchCounters
+	visible       *visible.Reader
+	copies        CopyBudget
+}
+
+// Traffic counts bytes and records by topic. It is called on the event loops.
+type Traffic interface {
+	Produced(topic string, tally *status.Tally, records, bytes int)
+	Consumed(topic string, records, bytes int)
+}
+
+// Metadata provides the current cluster image.
+type Metadata interface {
+	Image() *meta.Image
+}
+
+// Options configure a Service.
+type Options struct {
+	Replicas     *replica.Manager
+	Metadata     Metadata
+	Guard        Guard // nil allows everything
+	Checker      *BatchChecker
+	Transactions Transactions
+	Traffic      Traffic
+	LogDirs      int   // number of log dirs, which share the process's file descriptors
+	SessionSlots int   // maximum number of fetch sessions
+	SessionBytes int64 // their memory; 0 means no limit
+	// RaiseHold, if not nil, raises the hold of a leader's log as far towards offset as it can. It blocks.
+	RaiseHold func(ctx context.Context, p *replication.Partition, offset int64) error
+	// BeginPurge ends the waits of delayed messages, and returns the offset below which a leader must purge its log. It blocks.
+	BeginPurge func(ctx context.Context, p *replication.Partition, epoch int32) (int64, error)
+	// AddToResponse, if not nil, counts a part of a response towards its limit, and reports whether it fits.
+	AddToResponse func(c server.Client, part any) bool
+	// NewSlot returns the slot within which one ListOffsets request of a client decompresses batches.
+	NewSlot func(server.Client) batch.Slot
+	// Visible reads the topics that hide records.
+	Visible *visible.Reader
+	// FetchBudgetBytes limits the total request size of the large fetches in progress. The default is 8 MiB.
+	FetchBudgetBytes int64
+	// CopyBudgetBytes limits the unsent batches that Fetch and ShareFetch have copied. The default is 64 MiB.
+	CopyBudgetBytes int64
+	BadRequests     BadRequestLog
+	Now             func() time.Time
+	// ClusterTime returns the time that is stored in batches, and by which TTLs end. If nil, Now is used.
+	ClusterTime func() time.Time
+}
+
+// New returns a Service that is ready for requests.
+func New(o Options) *Service {
+	if o.ClusterTime == nil {
+		o.ClusterTime = o.Now
+	}
+	s := &Service{
+		replicas:      o.Replicas,
+		metadata:      o.Metadata,
+		guard:         o.Guard,
+		checker:       o.Checker,
+		transactions:  o.Transactions,
+		raiseHold:     o.RaiseHold,
+		beginPurge:    o.BeginPurge,
+		traffic:       o.Traffic,
+		badRequests:   o.BadRequests,
+		logDirs:       o.LogDirs,
+		now:           o.Now,
+		clusterTime:   o.ClusterTime,
+		newSlot:       o.NewSlot,
+		visible:       o.Visible,
+		filesPerFetch: segment.MaxFilesPerReader(o.LogDirs),
+		sessions:      newSessionCache(o.SessionSlots, o.SessionBytes),
+		addToResponse: o.AddToResponse,
+	}
+	s.produceOps.New = func() any { return &produceOp{s: s, checker: s.newChecker()} }
+	s.copies = CopyBudget{limit: int(cmp.Or(o.CopyBudgetBytes, 64<<20)), byConn: map[*server.Conn]int{}}
+	s.serving, s.endServing = context.WithCancel(context.Background())
+	fetchBudgetBytes := cmp.Or(o.FetchBudgetBytes, 8<<20)
+	s.fetchBudgetShare = fetchBudgetBytes - fetchBudgetBytes/4
+	s.fetchBudget = fair.NewSemaphore(fetchBudgetBytes, s.fetchBudgetShare)
+	return s
+}
+
+// EndWaits answers all parked fetches with the data available, and stops later fetches from parking. It also ends
+// the waits of DeleteRecords, ListOffsets and verifications. Call it before draining connections: clients may be willing
+// to wait much longer than a shutdown may take.
+func (s *Service) EndWaits() {
+	s.parked.Close()
+	s.endServing()
+}
+
+// Close waits for cold reads to end. All requests must have been answered or dropped with their connections.
+func (s *Service) Close() { s.cold.running.Wait() }

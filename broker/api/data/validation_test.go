@@ -1,0 +1,54 @@
+package data
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"millrace/broker/base/config"
+	"millrace/broker/base/decompress"
+	"millrace/broker/feature/schema"
+	"millrace/broker/feature/schema/cache"
+	"millrace/broker/feature/schema/schemas"
+	"millrace/broker/feature/schema/validate"
+	"millrace/segment/batch"
+)
+
+func TestValidationTakesNoMoreMemoryThanItsSlot(t *testing.T) {
+	const memory = 256 << 20
+	source := cache.New(cache.Options{MaxBytes: 1 << 20, Transport: func(_ context.Context, q schemas.Request) (schemas.Response, error) {
+		if strings.Contains(q.Target, "/subjects") {
+			return schemas.Response{Status: http.StatusOK, Body: []byte(`["t-value"]`)}, nil
+		}
+		return schemas.Response{Status: http.StatusOK, Body: []byte(`{"schemaType":"JSON","schema":"{\"type\":\"array\"}"}`)}, nil
+	}})
+	if _, err := source.FindIn(t.Context(), "t-value", schema.ID{Number: 1}, time.Now()); err != nil {
+		t.Fatal(err)
+	}
+	c := &BatchChecker{Now: time.Now, Slots: decompress.New(memory, 1, nil), MaxDecompressedBytes: decompress.MaxBatchBytes(memory)}
+	cfg := &config.Topic{KeyValidation: config.ValidateNothing, ValueValidation: config.ValidateFully, LogAppendTime: true}
+	for _, x := range []struct {
+		items int
+		end   string
+		want  error
+	}{
+		{500_000, "0]", nil}, // in a large slot
+		{500_000, "0}", batch.ErrInvalidRecord},
+		{1_000_000, "0]", batch.ErrTooLarge},
+	} {
+		w := batch.NewBuilder()
+		w.Codec = batch.Gzip
+		w.Add(0, nil, append(schema.AppendID(nil, 1), "[]"...))
+		w.Add(0, nil, append(schema.AppendID(nil, 1), "["+strings.Repeat("0,", x.items)+x.end...))
+		b, err := w.Build(nil)
+		if err == nil {
+			_, _, err = c.conform(new(c.Slots.ForNode(t.Context())), cfg, b, recordChecks{schemas: validate.New(source, "t", cfg, time.Now())})
+		}
+		if !errors.Is(err, x.want) {
+			t.Errorf("%d items: got %v, want %v", x.items, err, x.want)
+		}
+	}
+}

@@ -1,0 +1,226 @@
+package group
+
+import (
+	"cmp"
+	"container/list"
+	"maps"
+	"slices"
+	"time"
+
+	"millrace/broker/api/coordinator"
+	"millrace/net/fair"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// classicGroup is the membership of a group whose members use JoinGroup and SyncGroup.
+type classicGroup struct {
+	*group
+	state State
+	// stateSinceMs is the wall-clock time of the last state change, or -1 if unknown. While the group is Empty, offset
+	// retention counts from this time.
+	stateSinceMs int64
+
+	generation   int32
+	protocolType string // "" if the group has never had a member
+	protocol     string // "" while none is chosen
+	leader       string // member id, "" if none
+	sharing      sharing
+
+	members map[string]*member
+	static  map[string]string // group.instance.id -> member id
+	pending map[string]*pendingMember
+	nextSeq uint64
+
+	supported    counts // protocol -> number of members that support it
+	awaitingJoin int    // number of members with a waiting JoinGroup
+
+	// inInitialDelay is set when PreparingRebalance was entered from Empty. That rebalance lasts for the initial
+	// rebalance delay, even if all members have joined.
+	inInitialDelay bool
+	// newMemberAdded is set when a member joins during the initial delay, which extends the delay.
+	newMemberAdded bool
+	initialLeft    time.Duration // how much further the initial delay can be extended
+	joinTimer      coordinator.Timer
+
+	// unsynced holds the members that have not sent SyncGroup in this generation.
+	unsynced  map[string]struct{}
+	syncTimer coordinator.Timer
+	// generationPending is set until the current generation is on disk. No member may learn of it before then.
+	generationPending bool
+	// writingGeneration is set while any generation is being written, even a superseded one. The next generation waits
+	// for that write. Otherwise every joining member would cause the whole group to be written again.
+	writingGeneration bool
+	// writingAssignment is set while the leader's assignment is being written.
+	writingAssignment bool
+
+	// assignmentRoom is the size of the latest assignment of all members. The group keeps it during a rebalance, so that
+	// it can always get an assignment of that size again.
+	assignmentRoom int64
+
+	// subscribed holds the topics that any member subscribes to. It is nil if the subscriptions cannot be decoded.
+	subscribed map[string]struct{}
+}
+
+// pendingMember is a client that was given a member ID and has not yet joined with it.
+type pendingMember struct {
+	id      string
+	user    fair.User
+	element *list.Element // in shard.pendingByAge
+	session coordinator.Timer
+}
+
+// consumerProtocol is the protocol type of consumers, the only one whose member metadata the coordinator decodes.
+const consumerProtocol = "consumer"
+
+func newClassicGroup(base *group) *classicGroup {
+	g := &classicGroup{
+		group: base, stateSinceMs: base.sh.svc.opts.ClusterTime().UnixMilli(),
+		members: map[string]*member{}, static: map[string]string{}, pending: map[string]*pendingMember{},
+		unsynced: map[string]struct{}{},
+	}
+	g.syncTimer = coordinator.Timer{Fire: g.expireSync}
+	return g
+}
+
+func (g *classicGroup) kind() Type { return ClassicType }
+
+func (g *classicGroup) summary() summary {
+	return summary{state: g.state, protocolType: g.protocolType, members: len(g.members), pending: len(g.pending)}
+}
+
+func (g *classicGroup) tombstones() []coordinator.Record {
+	return []coordinator.Record{groupTombstone(g.id)}
+}
+
+func (g *classicGroup) checkCommit(c *commit) *kerr.Error {
+	req, transactional := c.req, c.producer != nil
+	if req.Generation < 0 && g.state == Empty {
+		return nil // a non-member may commit when no member's progress can be overwritten
+	}
+	if c.isAnonymous() {
+		if transactional {
+			return nil // TxnOffsetCommit names no member before version 3
+		}
+		return kerr.UnknownMemberID
+	}
+	if err := g.validateMember(req.MemberID, req.InstanceID); err != nil {
+		return err
+	}
+	switch {
+	case req.Generation != g.generation, g.members[req.MemberID].standby:
+		return kerr.IllegalGeneration
+	case transactional:
+		return nil
+	case g.state == CompletingRebalance:
+		return kerr.RebalanceInProgress // the member may already have lost the partition
+	}
+	g.resetSession(g.members[req.MemberID])
+	return nil
+}
+
+func (g *classicGroup) checkFetch(*string, int32) *kerr.Error { return nil }
+
+func (g *classicGroup) checkOffsetDelete() *kerr.Error {
+	if g.state != Empty && g.protocolType != consumerProtocol {
+		return kerr.NonEmptyGroup // the subscriptions of its members are unknown
+	}
+	return nil
+}
+
+// retention lets offsets expire only while the group is empty or its subscriptions are known.
+func (g *classicGroup) retention() (fromMs int64, expires bool) {
+	switch {
+	case g.protocolType == "":
+		return -1, true
+	case g.state == Empty:
+		return g.stateSinceMs, true
+	}
+	return -1, g.state == Stable && g.subscribed != nil
+}
+
+// transitionTo changes the group's state.
+func (g *classicGroup) transitionTo(s State) {
+	g.state = s
+	g.stateSinceMs = g.sh.svc.opts.ClusterTime().UnixMilli()
+}
+
+// validateMember checks the member ID and instance ID of a request.
+func (g *classicGroup) validateMember(memberID string, instance *string) *kerr.Error {
+	if instance != nil {
+		current, ok := g.static[*instance]
+		if !ok {
+			return kerr.UnknownMemberID
+		}
+		if current != memberID {
+			return kerr.FencedInstanceID
+		}
+	}
+	if _, ok := g.members[memberID]; !ok {
+		return kerr.UnknownMemberID
+	}
+	return nil
+}
+
+// add adds m to the group. The first member becomes the leader.
+func (g *classicGroup) add(m *member) {
+	m.seq = g.nextSeq
+	g.nextSeq++
+	m.session = coordinator.Timer{Fire: func() { g.expireSession(m) }}
+	g.members[m.id] = m
+	g.resized()
+	g.countProtocols(m, 1)
+	if m.instance != nil {
+		g.static[*m.instance] = m.id
+	}
+	if len(g.members) == 1 {
+		g.leader = m.id
+	}
+}
+
+// remove removes m from the group. Its waiting requests get UNKNOWN_MEMBER_ID.
+func (g *classicGroup) remove(m *member) {
+	g.answerJoinError(m, kerr.UnknownMemberID)
+	g.answerSyncError(m, kerr.UnknownMemberID)
+	g.sh.Disarm(&m.session)
+	delete(g.members, m.id)
+	g.resized()
+	g.countProtocols(m, -1)
+	delete(g.unsynced, m.id)
+	if m.instance != nil && g.static[*m.instance] == m.id {
+		delete(g.static, *m.instance)
+	}
+	if g.leader == m.id {
+		g.leader = "" // elected once, with the next generation: thousands of members may leave before then
+	}
+}
+
+func (g *classicGroup) removePending(p *pendingMember) {
+	g.sh.Disarm(&p.session)
+	delete(g.pending, p.id)
+	g.resized()
+	g.sh.untrackPending(p)
+}
+
+// membersInJoinOrder returns the members in the order in which they joined.
+func (g *classicGroup) membersInJoinOrder() []*member {
+	all := slices.AppendSeq(make([]*member, 0, len(g.members)), maps.Values(g.members))
+	slices.SortFunc(all, func(a, b *member) int { return cmp.Compare(a.seq, b.seq) })
+	return all
+}
+
+// countProtocols adds n to the count of each protocol that m supports.
+func (g *classicGroup) countProtocols(m *member, n int) {
+	for _, p := range m.protocols {
+		g.supported.add(p.name, n)
+	}
+}
+
+// rebalanceTimeout returns the longest rebalance timeout of any member.
+func (g *classicGroup) rebalanceTimeout() time.Duration {
+	var longest int32
+	for _, m := range g.members {
+		longest = max(longest, m.rebalanceMs)
+	}
+	return ms(longest)
+}

@@ -1,0 +1,75 @@
+package group
+
+import (
+	"slices"
+
+	"millrace/broker/api/group/assign"
+	"millrace/broker/meta"
+	"millrace/net/server"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// ConsumerGroupDescribe handles the ConsumerGroupDescribe request (key 69, versions 0-1). A group of another type is
+// not found, and an admin client then tries DescribeGroups.
+func (s *Service) ConsumerGroupDescribe(c server.Client, req *kmsg.ConsumerGroupDescribeRequest) *kmsg.ConsumerGroupDescribeResponse {
+	resp := req.ResponseKind().(*kmsg.ConsumerGroupDescribeResponse)
+	ticket := s.ticketOf(c)
+	for _, name := range limitRepeats(req.Groups) {
+		out := kmsg.NewConsumerGroupDescribeResponseGroup()
+		out.Group = name
+		if r := s.describeConsumerGroup(&out); r != nil {
+			out.ErrorCode, out.ErrorMessage = r.err.Code, r.message
+		} else if req.IncludeAuthorizedOperations {
+			out.AuthorizedOperations = allGroupOperations
+		}
+		if !ticket.Add(&out) {
+			break
+		}
+		resp.Groups = append(resp.Groups, out)
+	}
+	return resp
+}
+
+func (s *Service) describeConsumerGroup(out *kmsg.ConsumerGroupDescribeResponseGroup) *refusal {
+	im := s.opts.Image()
+	if r := checkConsumerProtocol(im); r != nil {
+		return r
+	}
+	return describeAs(s, out.Group, ConsumerType, func(g *consumerGroup) {
+		out.State, out.Epoch, out.AssignmentEpoch, out.AssignorName = g.state().String(), g.epoch, g.assignmentEpoch, g.assignorName(im)
+		for _, m := range g.sortedMembers() {
+			out.Members = append(out.Members, m.describe(im))
+		}
+	})
+}
+
+// The member types of a ConsumerGroupDescribe response.
+const (
+	classicMemberType  = 0
+	consumerMemberType = 1
+)
+
+func (m *consumerMember) describe(im *meta.Image) kmsg.ConsumerGroupDescribeResponseGroupMember {
+	x := kmsg.NewConsumerGroupDescribeResponseGroupMember()
+	x.MemberID, x.InstanceID, x.RackID, x.MemberEpoch = m.id, m.instance, m.rack, m.epoch
+	x.ClientID, x.ClientHost = m.clientID, m.clientHost
+	x.SubscribedTopics, x.SubscribedTopicRegex = m.topics, kmsg.StringPtr(m.regex)
+	owned := slices.Concat(m.assigned, m.revoking).sorted() // the member consumes a partition until it has revoked it
+	x.Assignment, x.TargetAssignment = describeAssignment(im, owned.assignment()), describeAssignment(im, m.target)
+	x.MemberType = consumerMemberType
+	if m.isClassic() {
+		x.MemberType = classicMemberType
+	}
+	return x
+}
+
+// describeAssignment leaves out topics that were deleted.
+func describeAssignment(im *meta.Image, a assign.Assignment) (out kmsg.Assignment) {
+	for _, id := range topicIDs(a) {
+		if t := im.TopicByID(id); t != nil {
+			out.TopicPartitions = append(out.TopicPartitions, kmsg.AssignmentTopicPartition{TopicID: id, Topic: t.Name, Partitions: a[id]})
+		}
+	}
+	return out
+}

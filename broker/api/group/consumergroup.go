@@ -1,0 +1,216 @@
+package group
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/broker/api/coordinator"
+	"millrace/broker/api/group/assign"
+	"millrace/broker/base/config"
+	"millrace/broker/meta"
+	"millrace/replication/election"
+)
+
+// consumerGroup is the membership of a group that uses the consumer protocol (KIP-848). During a migration it also has
+// members that use the classic protocol (consumerclassic.go).
+type consumerGroup struct {
+	heartbeatGroup[*consumerMember]
+
+	// owners counts the members that hold or still revoke each partition. A count exceeds 1 only during a load, or if
+	// the assignor of a converted classic group gave a partition to several members.
+	owners    map[election.PartitionID]int32
+	assignors counts // the members that ask for each assignor
+	regexes   regexes
+
+	classicMembers   int
+	classicProtocols counts // the classic members that support each protocol
+}
+
+type consumerMember struct {
+	heartbeatMember
+	subscription
+
+	target   assign.Assignment
+	assigned holdings
+	revoking holdings
+}
+
+// subscription is what a member of a consumer group asks for.
+type subscription struct {
+	topics    []string // sorted
+	regex     string   // "" if none
+	assignor  *string
+	protocols []protocol // not empty exactly if the member uses the classic protocol
+}
+
+func newConsumerGroup(base *group) *consumerGroup {
+	g := &consumerGroup{owners: map[election.PartitionID]int32{}}
+	g.init(base, ConsumerType, g)
+	return g
+}
+
+func (g *consumerGroup) limits(im *meta.Image) (config.Heartbeats, int32) {
+	return im.GroupConfig(g.id).Consumer, im.Config.Groups.ConsumerMaxSize
+}
+
+func (g *consumerGroup) newMember() *consumerMember { return &consumerMember{} }
+
+func (g *consumerGroup) removed(m *consumerMember) {
+	g.countSubscription(m.subscription, -1)
+	g.hold(m, nil, nil)
+	if len(g.members) == 0 {
+		g.owners = map[election.PartitionID]int32{} // a map does not shrink
+	}
+}
+
+func (g *consumerGroup) countSubscription(s subscription, n int) {
+	g.watch(s.topics, n)
+	if s.regex != "" {
+		g.countRegex(s.regex, n)
+	}
+	if s.assignor != nil {
+		g.assignors.add(*s.assignor, n)
+	}
+	if len(s.protocols) > 0 {
+		g.classicMembers += n
+	}
+	for _, p := range s.protocols {
+		g.classicProtocols.add(p.name, n)
+	}
+}
+
+func (g *consumerGroup) setSubscription(m *consumerMember, s subscription) {
+	g.countSubscription(s, 1) // first, so that what both have is not dropped in between
+	g.countSubscription(m.subscription, -1)
+	m.subscription = s
+}
+
+// subscribe changes a member's subscription, and reports whether it may now cover other topics.
+func (g *consumerGroup) subscribe(m *consumerMember, s subscription) (topicsChanged bool) {
+	namesChanged, regexChanged := !slices.Equal(s.topics, m.topics), s.regex != m.regex
+	if !namesChanged && !regexChanged && !differs(s.assignor, m.assignor) && slices.EqualFunc(s.protocols, m.protocols, protocol.equal) {
+		return false
+	}
+	im := g.image()
+	assignor := g.assignorName(im)
+	g.setSubscription(m, s)
+	g.markMember(m, memberPart)
+	// The epoch for a new regular expression begins when its topics are known.
+	if namesChanged || regexChanged && (s.regex == "" || g.regexes.byText[s.regex].resolved) || assignor != g.assignorName(im) {
+		g.invalidate()
+	}
+	return namesChanged || regexChanged
+}
+
+// isSubscribed reports whether m subscribes to the topic, by name or by its regular expression.
+func (g *consumerGroup) isSubscribed(im *meta.Image, m *consumerMember, id assign.TopicID) bool {
+	t := im.TopicByID(id)
+	if t == nil {
+		return false
+	}
+	_, named := slices.BinarySearch(m.topics, t.Name)
+	_, matched := slices.BinarySearch(g.regexes.topics(m.regex), t.Name)
+	return named || matched
+}
+
+// assignorName returns the assignor that most members ask for. A tie goes to the first in group.consumer.assignors.
+func (g *consumerGroup) assignorName(im *meta.Image) string {
+	names := im.Config.Groups.ConsumerAssignors
+	best := names[0]
+	for _, name := range names {
+		if g.assignors[name] > g.assignors[best] {
+			best = name
+		}
+	}
+	return best
+}
+
+func (g *consumerGroup) computeTarget(im *meta.Image) {
+	members := make([]*consumerMember, 0, len(g.members))
+	specs := make([]assign.Member, 0, len(g.members))
+	var previous *consumerMember
+	var ids []assign.TopicID
+	racks, isStandby := false, g.chooseActive()
+	for _, m := range g.members {
+		if isStandby(m) {
+			g.setTarget(m, nil)
+			continue
+		}
+		if previous == nil || m.regex != previous.regex || !slices.Equal(m.topics, previous.topics) { // usually all are equal
+			ids = appendTopicIDs(nil, im, sortedSet(slices.Concat(m.topics, g.regexes.topics(m.regex))))
+		}
+		previous, racks = m, racks || m.rack != nil
+		members = append(members, m)
+		specs = append(specs, assign.Member{ID: m.id, InstanceID: orEmpty(m.instance), Rack: orEmpty(m.rack), Topics: ids, Current: m.target})
+	}
+	var topics []assign.Topic
+	for name := range g.topics {
+		if t := im.Topic(name); t != nil {
+			spec := assign.Topic{ID: t.ID, Partitions: int32(len(im.Source(t).Partitions))}
+			if racks {
+				spec.Racks = partitionRacks(im, t)
+			}
+			topics = append(topics, spec)
+		}
+	}
+	for i, target := range assign.ByName(g.assignorName(im))(specs, topics) {
+		g.setTarget(members[i], target)
+	}
+}
+
+func (g *consumerGroup) setTarget(m *consumerMember, target assign.Assignment) {
+	if !target.Equal(m.target) {
+		m.target = target
+		g.markMember(m, targetPart)
+	}
+}
+
+// appendTopicIDs appends the IDs of the topics that exist.
+func appendTopicIDs(ids []assign.TopicID, im *meta.Image, names []string) []assign.TopicID {
+	for _, name := range names {
+		if t := im.Topic(name); t != nil {
+			ids = append(ids, t.ID)
+		}
+	}
+	return ids
+}
+
+func orEmpty(s *string) string {
+	if s == nil {
+		return ""
+	}
+	return *s
+}
+
+func (g *consumerGroup) checkCommit(c *commit) *kerr.Error {
+	err := g.checkMemberCommit(c, func(m *consumerMember, o commitOffset) (int32, bool) {
+		id := election.PartitionID{Topic: o.topicID, Index: o.partition}
+		if since, ok := m.assigned.since(id); ok {
+			return since, true
+		}
+		return m.revoking.since(id)
+	})
+	// A deposed member that has rejoined has a valid epoch, but must not overwrite the offsets of its successor.
+	switch m := g.members[c.req.MemberID]; {
+	case err != nil || m == nil || len(m.assigned)+len(m.revoking) > 0 || !g.hasStandbys():
+		return err
+	case m.isClassic() || c.producer != nil:
+		return kerr.IllegalGeneration
+	}
+	return kerr.StaleMemberEpoch
+}
+
+func (g *consumerGroup) tombstones() (records []coordinator.Record) {
+	for text := range g.regexes.byText {
+		records = append(records, g.record(regexPart, text, nil))
+	}
+	return append(records, g.heartbeatGroup.tombstones()...)
+}
+
+func (g *consumerGroup) resume() {
+	g.heartbeatGroup.resume()
+	for text := range g.regexes.byText {
+		g.countRegex(text, 0) // drops it if a write that was cut short has left it without members
+	}
+}

@@ -1,0 +1,112 @@
+package group
+
+import (
+	"sync/atomic"
+
+	"millrace/broker/api/coordinator"
+	"millrace/net/server"
+	"millrace/net/wire"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// DeleteGroups handles the DeleteGroups request (key 42, versions 0-3). It calls reply once, when the deletion of every
+// group has been written or has failed.
+func (s *Service) DeleteGroups(_ server.Client, req *kmsg.DeleteGroupsRequest, reply func(*kmsg.DeleteGroupsResponse)) {
+	resp := req.ResponseKind().(*kmsg.DeleteGroupsResponse)
+	names := unique(req.Groups)
+	resp.Groups = make([]kmsg.DeleteGroupsResponseGroup, len(names))
+	var open atomic.Int64 // unfinished deletions, plus one for the loop below
+	open.Store(int64(len(names)) + 1)
+	finish := func() {
+		if open.Add(-1) == 0 {
+			reply(resp)
+		}
+	}
+	for i, name := range names {
+		resp.Groups[i] = kmsg.NewDeleteGroupsResponseGroup()
+		resp.Groups[i].Group = name
+		s.deleteGroup(name, func(err *kerr.Error) {
+			if err != nil {
+				resp.Groups[i].ErrorCode = err.Code
+			}
+			finish()
+		})
+	}
+	finish()
+}
+
+// unique returns names in order, without duplicates.
+func unique(names []string) []string {
+	return wire.LastOfEach(names, func(name string) string { return name })
+}
+
+// deleteGroup deletes one group. It calls done once, with no lock held.
+func (s *Service) deleteGroup(name string, done func(*kerr.Error)) {
+	sh, g, err := s.lockGroup(name)
+	if err != nil {
+		done(err)
+		return
+	}
+	defer sh.Unlock()
+	switch {
+	case g == nil:
+		err = kerr.GroupIDNotFound
+	case g.deleting:
+		err = kerr.CoordinatorNotAvailable
+	case s.isRedriveOfQueue(name):
+		err = kerr.PolicyViolation
+	case !g.isEmpty():
+		err = kerr.NonEmptyGroup
+	}
+	if err != nil {
+		sh.AfterUnlock(func() { done(err) })
+		return
+	}
+	if share, ok := g.membership.(*shareGroup); ok {
+		share.administer(share.deleteWithState, func(r *refusal) {
+			if r != nil {
+				err = r.err
+			}
+			done(err)
+		})
+		return
+	}
+	g.delete(func(err *kerr.Error) { sh.AfterUnlock(func() { done(err) }) })
+}
+
+// delete writes tombstones for an empty group and its committed and pending offsets, and then drops the group. It first
+// waits for commits in flight, so that their offsets are deleted too. done runs under the lock.
+func (g *group) delete(done func(*kerr.Error)) {
+	g.deleting = true
+	g.whenIdle(func() {
+		if g.dead {
+			done(kerr.NotCoordinator)
+			return
+		}
+		var records []coordinator.Record
+		for tp := range g.storedPartitions() {
+			records = append(records, offsetTombstone(g.id, tp.topic, tp.partition))
+		}
+		g.appendAfterChanges(append(records, g.membership.tombstones()...), func(err *kerr.Error) {
+			g.deleting = false
+			if err == nil {
+				g.drop()
+			}
+			done(err)
+		})
+	})
+}
+
+// drop removes an empty group from memory.
+func (g *group) drop() {
+	for _, partitions := range g.offsets {
+		g.sh.offsets -= len(partitions)
+	}
+	for tp := range g.pendingOffsets {
+		g.dropPendingOffsets(tp)
+	}
+	g.offsets, g.pendingOffsets = offsetTable{}, nil
+	g.discard()
+}

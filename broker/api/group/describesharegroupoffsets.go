@@ -1,0 +1,129 @@
+package group
+
+import (
+	"slices"
+	"strings"
+
+	"millrace/broker/api/share/sharestate"
+	"millrace/broker/meta"
+	"millrace/net/server"
+	"millrace/net/wire"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+type (
+	describedShareGroup     = kmsg.DescribeShareGroupOffsetsResponseGroup
+	describedShareTopic     = kmsg.DescribeShareGroupOffsetsResponseGroupTopic
+	describedSharePartition = kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition
+)
+
+// DescribeShareGroupOffsets handles the DescribeShareGroupOffsets request (key 90, versions 0-1; the lag from version 1).
+// A partition that the group has not consumed, or that does not exist, has the start offset -1. As in Kafka, only a
+// request for all topics has to go to the group's coordinator.
+func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeShareGroupOffsetsRequest, reply func(*kmsg.DescribeShareGroupOffsetsResponse)) {
+	resp := req.ResponseKind().(*kmsg.DescribeShareGroupOffsetsResponse)
+	var keys []sharestate.Key
+	indexes := map[sharestate.Key]int32{} // in keys; a look-up takes much more memory than the ticket counts for its answer
+	type slot struct {
+		out           *describedSharePartition
+		index         int32
+		onlyConfirmed bool
+	}
+	var slots []slot
+	mayDescribe, ticket := wire.LimitRepeats[string](), s.ticketOf(c)
+	for _, asked := range req.Groups {
+		if asked.Topics == nil && !mayDescribe(asked.GroupID) {
+			continue
+		}
+		out := describedShareGroup{GroupID: asked.GroupID}
+		var r *refusal
+		if out.Topics, r = s.shareTopicsToDescribe(asked); r != nil {
+			out.ErrorCode, out.ErrorMessage = r.err.Code, r.message
+		}
+		if !ticket.Add(&out) {
+			reply(resp)
+			return
+		}
+		onlyConfirmed := wire.TaggedField(&asked.UnknownTags, confirmedTag) != nil
+		for _, t := range out.Topics {
+			topic := s.opts.Image().TopicByID(t.TopicID)
+			for i, p := range t.Partitions {
+				if !hasPartition(topic, p.Partition) {
+					continue
+				}
+				key := sharestate.Key{Group: asked.GroupID, TopicID: t.TopicID, Partition: p.Partition}
+				if _, repeated := indexes[key]; !repeated {
+					indexes[key], keys = int32(len(keys)), append(keys, key)
+				}
+				slots = append(slots, slot{&t.Partitions[i], indexes[key], onlyConfirmed})
+			}
+		}
+		resp.Groups = append(resp.Groups, out)
+	}
+	s.opts.ShareState.Positions(keys, req.Version >= 1, func(positions []sharestate.Position) {
+		for _, x := range slots {
+			out, p := x.out, positions[x.index]
+			if x.onlyConfirmed && awaitsMoveBack(s.opts.Image(), keys[x.index], p) {
+				p = sharestate.Position{StartOffset: sharestate.NoOffset, Lag: -1, Err: kerr.CoordinatorLoadInProgress}
+			}
+			out.StartOffset, out.LeaderEpoch, out.Lag = p.StartOffset, p.LeaderEpoch, p.Lag
+			if p.Err != nil {
+				out.ErrorCode, out.ErrorMessage = p.Err.Code, &p.Err.Description
+			}
+		}
+		reply(resp)
+	})
+}
+
+// awaitsMoveBack reports whether p would delete records, and dates from before an unclean election.
+func awaitsMoveBack(im *meta.Image, k sharestate.Key, p sharestate.Position) bool {
+	t := im.TopicByID(k.TopicID)
+	return t.KeepsFor(k.Group) && p.StartOffset > 0 && max(p.LeaderEpoch, 0) < t.Partitions[k.Partition].UncleanEpoch
+}
+
+// shareTopicsToDescribe returns the entries of a group's response, without their positions.
+func (s *Service) shareTopicsToDescribe(asked kmsg.DescribeShareGroupOffsetsRequestGroup) (topics []describedShareTopic, _ *refusal) {
+	if r := s.checkShareGroups(); r != nil {
+		return nil, r
+	}
+	im := s.opts.Image()
+	if asked.Topics != nil {
+		named := wire.MergeTopics(asked.Topics,
+			func(t *kmsg.DescribeShareGroupOffsetsRequestGroupTopic) (string, *[]int32) {
+				return t.Topic, &t.Partitions
+			},
+			func(p int32) int32 { return p })
+		for _, t := range named {
+			out := describedShareTopic{Topic: t.Topic, Partitions: withoutPositions(t.Partitions)}
+			if topic := im.Topic(t.Topic); topic != nil {
+				out.TopicID = topic.ID
+			}
+			topics = append(topics, out)
+		}
+		return topics, nil
+	}
+	sh, base, err := s.lockGroup(asked.GroupID)
+	if err != nil {
+		return nil, refusalOf(err)
+	}
+	defer sh.Unlock()
+	if g, r := membershipAs[*shareGroup](base, asked.GroupID, ShareType); r == nil {
+		for id, t := range g.stored {
+			if len(t.initialized) > 0 && im.TopicByID(id) != nil {
+				topics = append(topics, describedShareTopic{Topic: t.name, TopicID: id, Partitions: withoutPositions(t.initialized)})
+			}
+		}
+	}
+	slices.SortFunc(topics, func(a, b describedShareTopic) int { return strings.Compare(a.Topic, b.Topic) })
+	return topics, nil
+}
+
+func withoutPositions(partitions []int32) []describedSharePartition {
+	out := make([]describedSharePartition, len(partitions))
+	for i, p := range partitions {
+		out[i] = describedSharePartition{Partition: p, StartOffset: sharestate.NoOffset, Lag: -1}
+	}
+	return out
+}

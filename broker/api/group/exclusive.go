@@ -1,0 +1,76 @@
+package group
+
+// This file makes a consumer group or a share group exclusive, and holds what exclusiveclassic.go shares with that.
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"millrace/broker/api/coordinator"
+)
+
+// isExclusive reports whether the group has the config exclusive.
+func (g *group) isExclusive() bool {
+	image := g.sh.svc.opts.Image
+	return image != nil && image().GroupConfig(g.id).Exclusive
+}
+
+// standbyPromoted reports that a standby has become the active member.
+func (g *group) standbyPromoted(member string) {
+	g.sh.svc.promotions.Add(1)
+	g.sh.svc.log.Info("standby became the exclusive consumer", "group", coordinator.TruncateForLog(g.id), "member", coordinator.TruncateForLog(member))
+}
+
+// exclusiveHash is added to the metadata hash of an exclusive group. A change of the config then raises the group epoch,
+// even if it happens during a failover.
+const exclusiveHash = 1
+
+// seniority is the position of a member in the order of joining.
+type seniority struct {
+	// rank is stored in the member's record. It is 0 until the member is part of an exclusive assignment, so that other
+	// groups write exactly Kafka's records.
+	rank int64
+	// seq orders the members without a rank. After a load it is the order of their first records.
+	seq int64
+}
+
+// compare orders the older member first.
+func (s seniority) compare(t seniority) int {
+	if (s.rank == 0) != (t.rank == 0) {
+		return cmp.Compare(t.rank, s.rank)
+	}
+	return cmp.Or(cmp.Compare(s.rank, t.rank), cmp.Compare(s.seq, t.seq))
+}
+
+// hasStandbys reports whether only the oldest member may consume.
+func (g *heartbeatGroup[M]) hasStandbys() bool { return g.groupType != StreamsType && g.isExclusive() }
+
+func (g *heartbeatGroup[M]) membersInJoinOrder() []M {
+	return slices.SortedFunc(maps.Values(g.members), func(a, b M) int { return a.base().seniority.compare(b.base().seniority) })
+}
+
+// chooseActive returns the function that reports whether a member is a standby in the next target assignment. In an
+// exclusive group it ranks the new members.
+func (g *heartbeatGroup[M]) chooseActive() (isStandby func(M) bool) {
+	if len(g.members) == 0 || !g.hasStandbys() {
+		g.activeRank = 0
+		return func(M) bool { return false }
+	}
+	members := g.membersInJoinOrder()
+	active := members[0].base()
+	if g.activeRank != 0 && active.rank > g.activeRank {
+		g.standbyPromoted(active.id)
+	}
+	var highest int64
+	for _, m := range members {
+		b := m.base()
+		if b.rank == 0 {
+			b.rank = highest + 1
+			g.markMember(m, memberPart)
+		}
+		highest = b.rank
+	}
+	g.activeRank = active.rank
+	return func(m M) bool { return m != members[0] }
+}

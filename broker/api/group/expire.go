@@ -1,0 +1,108 @@
+package group
+
+import (
+	"time"
+
+	"millrace/broker/api/coordinator"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// runExpiry is the goroutine that expires offsets every offsets.retention.check.interval.ms.
+func (s *Service) runExpiry() {
+	interval := time.Duration(s.opts.Config.RetentionCheckMs) * time.Millisecond
+	if interval <= 0 {
+		return
+	}
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			s.expireOffsets()
+		case <-s.stop:
+			return
+		}
+	}
+}
+
+// expireOffsets deletes offsets that are past retention (KIP-211), and groups that have neither members nor offsets.
+func (s *Service) expireOffsets() {
+	for _, sh := range s.runtime.Machines() {
+		sh.Lock()
+		if sh.State() == coordinator.Active {
+			for _, g := range sh.groups {
+				g.expire()
+			}
+		}
+		sh.Unlock()
+	}
+}
+
+// expire deletes the group's expired offsets, and the group too if it is empty and no offsets remain. It skips a group
+// with a commit in flight, because the tombstone would follow that commit in the log and delete it.
+func (g *group) expire() {
+	if len(g.writing) > 0 || g.deleting {
+		return
+	}
+	gone, all := g.expired(g.sh.svc.opts.ExpiryMs())
+	if all && g.isUnused() {
+		g.delete(func(err *kerr.Error) {
+			if err == nil {
+				g.sh.svc.log.Info("deleted expired group", "group", coordinator.TruncateForLog(g.id))
+			}
+		})
+		return
+	}
+	if len(gone) > 0 {
+		g.deleteOffsets(gone, func(*kerr.Error) {})
+	}
+}
+
+// expired returns the offsets that are past retention at nowMs, and whether those are all of the group's offsets.
+//
+// A group with members keeps its offsets, except that a stable consumer group loses those of topics it no longer
+// subscribes to. For an empty group, retention counts from when it became empty or from a later commit. Kafka ignores
+// the later commit, and so deletes offsets that an operator has just reset. For a group that never had members,
+// retention counts from each commit. An offset committed with its own retention time expires at that time.
+//
+// The offsets in a topic that names the group in retention.consumed.groups never expire. Depending on
+// auto.offset.reset, the group would otherwise repeat the records that are kept for other groups, or skip unread ones.
+// Neither does the progress of a redrive, because the next run would send all dead letters again.
+//
+// Nor does a copied offset while its topic is a copy. The mirror deletes it when the source does. If the source is unreachable, a
+// failover needs the offset.
+//
+// A partition with a pending offset does not expire, because the tombstone would delete the pending offset too.
+func (g *group) expired(nowMs int64) (gone []topicPartition, all bool) {
+	retention := int64(g.sh.svc.opts.Config.OffsetsRetentionMinutes) * 60_000
+	fromMs, expires := g.membership.retention()
+	if !expires {
+		return nil, false
+	}
+	all = len(g.pendingOffsets) == 0
+	for topic, partitions := range g.offsets {
+		if g.membership.subscribes(topic) || g.isNamedBy(topic) || isRedriveGroup(g.id) {
+			all = false
+			continue
+		}
+		for p, o := range partitions {
+			old := nowMs-max(fromMs, o.commitMs) >= retention
+			if o.expireMs >= 0 {
+				old = nowMs >= o.expireMs
+			}
+			if old && !g.pendingOffsets.has(topicPartition{topic, p}) && !(o.copied && g.sh.isMirrored(topic)) {
+				gone = append(gone, topicPartition{topic, p})
+			} else {
+				all = false
+			}
+		}
+	}
+	return gone, all
+}
+
+func (sh *shard) isMirrored(topic string) bool {
+	im := sh.svc.opts.Image()
+	t := im.Source(im.Topic(topic))
+	return t != nil && t.Config.Mirror != ""
+}

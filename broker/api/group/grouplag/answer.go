@@ -1,0 +1,89 @@
+package grouplag
+
+import (
+	"context"
+	"math"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/base/extension"
+	"millrace/broker/base/extension/lagtime"
+	"millrace/net/server"
+	"millrace/net/wire"
+)
+
+// The bounds of Monitor.answers.
+const maxAnswers, maxAnswersPerUser = 4, 1
+
+// Answer handles a request with a lagtime.Query from the result of the latest round.
+func (m *Monitor) Answer(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
+	var q lagtime.Query
+	if _, err := extension.Decode(req, &q); err != nil {
+		return extension.Respond(req, nil, kerr.InvalidRequest.Code, err.Error())
+	}
+	turn, cancel := context.WithTimeout(c.Context(), answerTimeout)
+	defer cancel()
+	if m.answers.Acquire(turn, c.User(), 1) != nil {
+		return extension.Respond(req, nil, kerr.RequestTimedOut.Code, "the broker is too busy to answer")
+	}
+	defer m.answers.Release(c.User(), 1)
+	may := func(op kmsg.ACLOperation, of kmsg.ACLResourceType, name string) bool {
+		return m.opts.Permits(c, op, of, name)
+	}
+	return extension.Respond(req, m.timings(q, may), 0, "")
+}
+
+func (m *Monitor) timings(q lagtime.Query, may func(kmsg.ACLOperation, kmsg.ACLResourceType, string) bool) (all []lagtime.Group) {
+	wanted, shown := map[string]bool{}, map[string]bool{}
+	for _, name := range q.Groups {
+		wanted[name] = true
+	}
+	shows := func(t *Topic) bool {
+		if _, known := shown[t.Name]; !known { // the position of a view's first record tells which records match
+			shown[t.Name] = may(kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, t.Name) &&
+				(t.offsets.source == nil || may(kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, t.Name))
+		}
+		return shown[t.Name]
+	}
+	room := lagtime.MaxPartitions
+	for _, g := range m.Groups() {
+		out, measured := lagtime.Group{Name: wire.Identifier(g.Name), Timing: lagtime.Empty}, false
+		if !wanted[out.Name] || !may(kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, g.Name) {
+			continue
+		}
+		var topics []*Topic
+		for i := range g.Topics {
+			if t := &g.Topics[i]; t.timed != nil && shows(t) {
+				out.Timing.Add(t.timing)
+				topics, measured = append(topics, t), measured || len(t.timed) > 0
+			}
+		}
+		if q.Partitions {
+			out.Partitions = stuckFirst(topics, room)
+			room -= len(out.Partitions)
+		}
+		if measured {
+			out.Timing.ReadRate = rounded(out.Timing.ReadRate)
+			all = append(all, out)
+		}
+	}
+	return all
+}
+
+// stuckFirst returns at most limit partitions.
+func stuckFirst(topics []*Topic, limit int) (partitions []lagtime.Partition) {
+	for _, stuck := range []bool{true, false} {
+		for _, t := range topics {
+			for _, p := range t.timed {
+				if (p.Stuck != nil) == stuck && len(partitions) < limit {
+					p.Timing.ReadRate = rounded(p.Timing.ReadRate)
+					partitions = append(partitions, p)
+				}
+			}
+		}
+	}
+	return partitions
+}
+
+func rounded(rate float64) float64 { return math.Round(rate*1000) / 1000 }

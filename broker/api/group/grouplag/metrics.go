@@ -1,0 +1,162 @@
+package grouplag
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strconv"
+
+	"millrace/broker/base/metrics"
+	"millrace/net/wire"
+)
+
+// maxLagSeries bounds the series of group lag on /metrics, whose number clients control.
+const maxLagSeries = 10_000
+
+// maxTimedSeries does the same for each of the four metrics in time.
+const maxTimedSeries = 2500
+
+// maxPartitionLagSeries does the same for /metrics/partitions. A subscription of a few bytes can cover very many partitions.
+const maxPartitionLagSeries = 250_000
+
+// Metrics returns the metrics of consumer lag on /metrics.
+func (m *Monitor) Metrics() []metrics.Metric {
+	return metrics.OncePerScrape(func() scrape {
+		groups := m.Groups()
+		return scrape{groups, largestLags(groups, maxLagSeries), longestLags(groups, maxTimedSeries)}
+	}, metricRows)
+}
+
+type scrape struct {
+	groups []Group
+	lags   []lagSeries
+	timed  []timedSeries
+}
+
+func metricRows(read func() scrape) []metrics.Metric {
+	timed := func(name, help string, value func(t *Topic) (v float64, known bool)) metrics.Metric {
+		return metrics.Metric{Name: name, Help: help, Kind: metrics.Gauge, Labels: []string{"group", "topic"}, Read: func(emit func(float64, ...string)) {
+			for _, s := range read().timed {
+				if v, known := value(s.Topic); known {
+					emit(v, s.group, s.Name)
+				}
+			}
+		}}
+	}
+	return []metrics.Metric{{
+		Name: "group_lag_records", Kind: metrics.Gauge, Labels: []string{"group", "topic"},
+		Help: "Records of a topic that could be delivered now, and that a group has yet to commit or acknowledge. Reported by the group's coordinator, " +
+			"for its 10,000 largest values. Absent while unknown.",
+		Read: func(emit func(float64, ...string)) {
+			for _, s := range read().lags {
+				emit(float64(s.lag), s.group, s.topic)
+			}
+		},
+	}, metrics.Value("groups_with_unknown_lag", "Groups whose lag is unknown, because a partition's leader or a share coordinator did not answer.",
+		metrics.Gauge, func() (n int64) {
+			for _, g := range read().groups {
+				n += metrics.OneIf(g.Lag == Unknown)
+			}
+			return n
+		}),
+		timed("group_lag_seconds", "How long the oldest record of a topic that a group has yet to finish has waited, or 0. "+
+			"A lower bound if the record is only in remote storage. Absent while unknown.",
+			func(t *Topic) (float64, bool) { return float64(t.timing.LagSeconds), t.complete }),
+		timed("group_last_commit_age_seconds", "Age of a group's newest commit in a topic. Absent for a share group.",
+			func(t *Topic) (float64, bool) {
+				return float64(t.timing.LastCommitSeconds), t.timing.LastCommitSeconds >= 0
+			}),
+		timed("group_catch_up_seconds", "When a group's lag in a topic will be 0 at its present trend: +Inf for never, and 0 without an estimate.",
+			func(t *Topic) (float64, bool) {
+				if t.timing.NotCatchingUp {
+					return math.Inf(1), true
+				}
+				return float64(t.timing.CatchUpSeconds), t.complete
+			}),
+		timed("group_stuck_partitions", "Partitions of a topic in which a running group has had records to finish, and made no progress for 2 minutes.",
+			func(t *Topic) (float64, bool) { return float64(t.timing.StuckPartitions), true }),
+	}
+}
+
+type lagSeries struct {
+	group, topic string
+	lag          int64
+}
+
+// largestLags returns at most limit of the known lags.
+func largestLags(groups []Group, limit int) (series []lagSeries) {
+	for _, g := range groups {
+		label := wire.Identifier(g.Name)
+		for _, t := range g.Topics {
+			if t.Lag != Unknown {
+				series = append(series, lagSeries{label, t.Name, t.Lag})
+			}
+		}
+	}
+	if len(series) <= limit {
+		return series
+	}
+	// Names break ties, so that the same series stay from one scrape to the next.
+	slices.SortFunc(series, func(a, b lagSeries) int {
+		return cmp.Or(cmp.Compare(b.lag, a.lag), cmp.Compare(a.group, b.group), cmp.Compare(a.topic, b.topic))
+	})
+	return series[:limit]
+}
+
+type timedSeries struct {
+	group string
+	*Topic
+}
+
+// longestLags returns at most limit of the timed topics. It prefers those that are stuck, and then those that are most behind.
+func longestLags(groups []Group, limit int) (series []timedSeries) {
+	for _, g := range groups {
+		label := wire.Identifier(g.Name)
+		for i := range g.Topics {
+			if len(g.Topics[i].timed) > 0 {
+				series = append(series, timedSeries{label, &g.Topics[i]})
+			}
+		}
+	}
+	if len(series) <= limit {
+		return series
+	}
+	slices.SortFunc(series, func(a, b timedSeries) int { // whole minutes and names keep the choice stable
+		return cmp.Or(cmp.Compare(min(b.timing.StuckPartitions, 1), min(a.timing.StuckPartitions, 1)),
+			cmp.Compare(b.timing.LagSeconds/60, a.timing.LagSeconds/60), cmp.Compare(a.group, b.group), cmp.Compare(a.Name, b.Name))
+	})
+	return series[:limit]
+}
+
+// smallestGroups returns as many groups as have at most limit partitions in all.
+func smallestGroups(groups []Group, limit int) []Group {
+	groups = slices.Clone(groups)
+	slices.SortFunc(groups, func(a, b Group) int {
+		return cmp.Or(cmp.Compare(a.Partitions, b.Partitions), cmp.Compare(a.Name, b.Name))
+	})
+	for i, g := range groups {
+		limit -= g.Partitions
+		if limit < 0 {
+			return groups[:i]
+		}
+	}
+	return groups
+}
+
+// PartitionMetric returns the metric of consumer lag on /metrics/partitions.
+func (m *Monitor) PartitionMetric() metrics.Metric {
+	return metrics.Metric{
+		Name: "group_partition_lag_records", Kind: metrics.Gauge, Labels: []string{"group", "topic", "partition"},
+		Help: "Records of a partition that a group has yet to commit or acknowledge. Reported by the group's coordinator. Absent while unknown.",
+		Read: func(emit func(float64, ...string)) {
+			for _, g := range smallestGroups(m.Groups(), maxPartitionLagSeries) {
+				label := wire.Identifier(g.Name)
+				for _, t := range g.Topics {
+					for partition, lag := range t.Partitions() {
+						emit(float64(lag), label, t.Name, strconv.Itoa(int(partition)))
+					}
+				}
+			}
+		},
+	}
+}

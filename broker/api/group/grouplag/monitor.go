@@ -1,0 +1,95 @@
+package grouplag
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/api/coordinator"
+	"millrace/broker/api/group"
+	"millrace/broker/api/share/sharestate"
+	"millrace/broker/base/extension/counts"
+	"millrace/broker/meta"
+	"millrace/net/fair"
+	"millrace/net/server"
+	"millrace/net/wait"
+)
+
+// The pause after a round grows with the round's work, so that measuring takes a small share of a processor at any size.
+const (
+	minPause         = 2 * time.Second
+	pausePerPosition = 50 * time.Microsecond // also for each topic of a group, and for each partition
+	// At that rate, thousands of idle groups would still take a few percent of a processor. A second term therefore grows
+	// faster, up to a typical scrape interval.
+	steepPausePerPosition, maxSteepPause = 500 * time.Microsecond, 10 * time.Second
+)
+
+// Options configures a Monitor. The functions that take done do not block, and call done once.
+type Options struct {
+	Image func() *meta.Image
+	// Progress returns the groups that this broker coordinates.
+	Progress func() []group.Progress
+	// Peek reads the state of a share partition.
+	Peek func(k sharestate.Key, done func(sharestate.State, *kerr.Error))
+	// Call sends a request to a broker, which may be this one.
+	Call func(node int32, req kmsg.Request, done func(kmsg.Response, error))
+	// Count asks the leaders for the records that could be delivered now, and waits.
+	Count func(context.Context, []counts.Question) []counts.Answer
+	// NowMs returns the cluster's time.
+	NowMs func() int64
+	// Permits reports whether a client has a right.
+	Permits func(c server.Client, op kmsg.ACLOperation, of kmsg.ACLResourceType, name string) bool
+}
+
+// Monitor measures the lag of groups in the background.
+type Monitor struct {
+	opts    Options
+	latest  atomic.Pointer[[]Group]
+	answers *fair.Semaphore
+	stop    context.CancelFunc
+	running sync.WaitGroup
+}
+
+// Start starts a Monitor.
+func Start(o Options) *Monitor {
+	ctx, stop := context.WithCancel(context.Background())
+	m := &Monitor{opts: o, stop: stop, answers: fair.NewSemaphore(maxAnswers, maxAnswersPerUser)}
+	m.latest.Store(new([]Group))
+	m.running.Go(func() { m.run(ctx) })
+	return m
+}
+
+// Close stops the Monitor.
+func (m *Monitor) Close() {
+	m.stop()
+	m.running.Wait()
+}
+
+// Groups returns the result of the latest round, in no particular order. It does not block.
+func (m *Monitor) Groups() []Group {
+	im := m.opts.Image()
+	offsets := im.Topic(meta.ConsumerOffsets)
+	return slices.DeleteFunc(slices.Clone(*m.latest.Load()), func(g Group) bool {
+		return offsets == nil || offsets.Partitions[coordinator.PartitionFor(g.Name, int32(len(offsets.Partitions)))].Leader != im.NodeID
+	})
+}
+
+func (m *Monitor) run(ctx context.Context) {
+	times := timer{started: time.Now()}
+	for pause := minPause; ; {
+		if !wait.Sleep(ctx.Done(), wait.RoundUp(pause)) {
+			return
+		}
+		r := newRound(m.opts)
+		r.measure(ctx)
+		times.measure(r)
+		groups := r.groups // not a pointer into r, which would keep the round's image alive
+		m.latest.Store(&groups)
+		pause = minPause + time.Duration(r.work)*pausePerPosition + min(time.Duration(r.work)*steepPausePerPosition, maxSteepPause)
+	}
+}

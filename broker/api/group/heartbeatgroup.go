@@ -1,0 +1,278 @@
+package group
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/broker/api/coordinator"
+	"millrace/broker/base/config"
+	"millrace/broker/meta"
+)
+
+// heartbeatGroup is what the consumer, share and streams protocols have in common. Each embeds it, supplies
+// heartbeatRules, and overrides the methods of membership in which it differs. M is a pointer to its member type.
+//
+// A change of members, subscriptions or topics raises the group epoch. A later heartbeat computes the target assignment
+// for that epoch. Each member then moves to its target in its own heartbeats, and takes on the assignment epoch.
+type heartbeatGroup[M protocolMember] struct {
+	*group
+	rules     heartbeatRules[M]
+	groupType Type
+
+	members    map[string]M
+	static     map[string]M // by instance ID; nil until there is one
+	lastSeq    int64        // seniority.seq of the newest member
+	activeRank int64        // rank of the member that has the target of an exclusive group, or else 0
+
+	// Invariant: member epoch <= assignmentEpoch <= epoch.
+	epoch           int32
+	assignmentEpoch int32
+	assignedAtMs    int64 // wall-clock time of the target assignment; 0 if the next one need not wait
+	emptySinceMs    int64 // -1 if the group has members, or has never had any
+	stale           bool  // the next refresh raises the epoch
+
+	topics       counts // the watched topics, each with the number of its subscriptions
+	metadataHash int64  // of the watched topics at the group epoch
+	hashedAt     int64  // version of the image for which metadataHash was last checked, or notHashed
+
+	assignmentBytes int64 // the part of the group's usage that is for its assignment
+
+	marked        recordPart // the group's own records that have changed
+	markedMembers []M
+}
+
+// heartbeatRules is what a protocol adds to a heartbeatGroup.
+type heartbeatRules[M protocolMember] interface {
+	// limits returns the group's timeouts and its maximum number of members.
+	limits(im *meta.Image) (timeouts config.Heartbeats, maxSize int32)
+	newMember() M
+	// computeTarget sets the target of each member, and marks the targetPart of those whose target has changed.
+	computeTarget(im *meta.Image)
+	// targetBytes returns the size of the assignment that computeTarget would make.
+	targetBytes(im *meta.Image) int64
+	// removed releases the subscriptions and the assignment of a member that is no longer in the table. It also runs
+	// during a load.
+	removed(m M)
+
+	// encode appends the value of a record, without its version. The part is groupPart, for which m is nil, memberPart,
+	// targetPart or currentPart.
+	encode(b []byte, part recordPart, m M) []byte
+	// decode applies a value that encode has written. For the tombstone of a targetPart or currentPart, r is nil. The
+	// bytes of r are valid only during the call.
+	decode(r *kbin.Reader, part recordPart, m M)
+}
+
+// initialEpoch is the group epoch and assignment epoch of a new group. It is above 0, with which members join.
+const initialEpoch = 1
+
+const notHashed = -2
+
+func (g *heartbeatGroup[M]) init(base *group, t Type, rules heartbeatRules[M]) {
+	*g = heartbeatGroup[M]{
+		group: base, rules: rules, groupType: t, members: map[string]M{},
+		epoch: initialEpoch, assignmentEpoch: initialEpoch, emptySinceMs: -1, hashedAt: notHashed,
+	}
+}
+
+func (g *heartbeatGroup[M]) image() *meta.Image { return g.sh.svc.opts.Image() }
+
+func (g *heartbeatGroup[M]) timeouts() config.Heartbeats {
+	timeouts, _ := g.rules.limits(g.image())
+	return timeouts
+}
+
+// heartbeatIntervalMs returns the interval for a response.
+func (g *heartbeatGroup[M]) heartbeatIntervalMs() int32 {
+	return int32(g.timeouts().HeartbeatInterval.Milliseconds())
+}
+
+// logInfo logs an event of the group.
+func (g *heartbeatGroup[M]) logInfo(message string, args ...any) {
+	g.sh.svc.log.Info(message, append([]any{"group", coordinator.TruncateForLog(g.id), "type", g.groupType.String()}, args...)...)
+}
+
+// watch adds n to the subscriptions of each topic. A change of a watched topic raises the group epoch.
+func (g *heartbeatGroup[M]) watch(topics []string, n int) {
+	for _, name := range topics {
+		before := len(g.topics)
+		g.topics.add(name, n)
+		if len(g.topics) != before {
+			g.hashedAt = notHashed
+		}
+	}
+}
+
+// invalidate makes the next refresh raise the group epoch.
+func (g *heartbeatGroup[M]) invalidate() { g.stale = true }
+
+// refresh brings the group epoch and the target assignment up to date. Call it in each heartbeat, after the member's
+// fields are applied and before it is reconciled.
+func (g *heartbeatGroup[M]) refresh() {
+	im := g.image()
+	g.refreshEpoch(im)
+	g.refreshTarget(im)
+}
+
+// refreshEpoch raises the group epoch if the group was invalidated or a watched topic has changed, and reports whether
+// it did.
+func (g *heartbeatGroup[M]) refreshEpoch(im *meta.Image) bool {
+	if g.hashedAt != im.Version {
+		hash := g.sh.topicHashes.sum(im, g.topics)
+		if g.hasStandbys() {
+			hash += exclusiveHash
+		}
+		g.stale = g.stale || hash != g.metadataHash
+		g.metadataHash, g.hashedAt = hash, im.Version
+	}
+	if !g.stale {
+		return false
+	}
+	g.raiseEpoch()
+	return true
+}
+
+func (g *heartbeatGroup[M]) raiseEpoch() {
+	g.stale = false
+	g.epoch++
+	g.mark(groupPart)
+}
+
+// refreshTarget computes the target assignment of the group epoch, at most once in the assignment interval. Members
+// that join together then cost a few assignments and not one each.
+func (g *heartbeatGroup[M]) refreshTarget(im *meta.Image) {
+	if g.assignmentEpoch >= g.epoch {
+		return
+	}
+	start := g.sh.svc.opts.ClusterTime()
+	// The age is negative if the clock was set back, or is behind that of the previous coordinator.
+	if age := start.UnixMilli() - g.assignedAtMs; age >= 0 && age < g.timeouts().AssignmentInterval.Milliseconds() {
+		return
+	}
+	size := g.rules.targetBytes(im)
+	if !g.growAsOwner(size - g.assignmentBytes) {
+		return // the members keep their assignments, and each heartbeat tries again
+	}
+	g.assignmentBytes = max(g.assignmentBytes, size)
+	g.rules.computeTarget(im)
+	end := g.sh.svc.opts.ClusterTime()
+	g.setAssignmentEpoch(end.UnixMilli())
+	g.sh.svc.assignments.Add(1)
+	g.logInfo("computed target assignment", "epoch", g.epoch, "members", len(g.members), "took", end.Sub(start))
+}
+
+func (g *heartbeatGroup[M]) setAssignmentEpoch(atMs int64) {
+	g.assignmentEpoch, g.assignedAtMs = g.epoch, atMs
+	g.mark(assignmentPart)
+}
+
+// sortedMembers returns the members in the order of their IDs.
+func (g *heartbeatGroup[M]) sortedMembers() []M {
+	all := make([]M, 0, len(g.members))
+	for _, id := range slices.Sorted(maps.Keys(g.members)) {
+		all = append(all, g.members[id])
+	}
+	return all
+}
+
+func (g *heartbeatGroup[M]) kind() Type { return g.groupType }
+
+func (g *heartbeatGroup[M]) summary() summary {
+	return summary{state: g.state(), protocolType: g.groupType.String(), members: len(g.members)}
+}
+
+func (g *heartbeatGroup[M]) state() State {
+	switch {
+	case len(g.members) == 0:
+		return Empty
+	case g.assignmentEpoch < g.epoch:
+		return Assigning
+	}
+	for _, m := range g.members {
+		if b := m.base(); b.state != memberStable || b.epoch != g.assignmentEpoch {
+			return Reconciling
+		}
+	}
+	return Stable
+}
+
+func (g *heartbeatGroup[M]) subscribes(topic string) bool { return g.topics[topic] > 0 }
+
+func (g *heartbeatGroup[M]) retention() (fromMs int64, expires bool) { return g.emptySinceMs, true }
+
+func (g *heartbeatGroup[M]) checkOffsetDelete() *kerr.Error { return nil }
+
+func (g *heartbeatGroup[M]) checkFetch(memberID *string, epoch int32) *kerr.Error {
+	if memberID == nil && epoch < 0 {
+		return nil // an administrator, or a version without these fields
+	}
+	if memberID == nil {
+		return kerr.UnknownMemberID
+	}
+	m, ok := g.members[*memberID]
+	if !ok {
+		return kerr.UnknownMemberID
+	}
+	if m.base().epoch != epoch {
+		return kerr.StaleMemberEpoch
+	}
+	return nil
+}
+
+// checkMemberCommit implements checkCommit. A member's epoch can rise while its commit is under way, so an older epoch
+// is accepted for partitions that the member has held since that epoch (KIP-1251). heldSince returns the epoch in which
+// the member got a partition that it still holds.
+func (g *heartbeatGroup[M]) checkMemberCommit(c *commit, heldSince func(M, commitOffset) (int32, bool)) *kerr.Error {
+	req, transactional := c.req, c.producer != nil
+	if req.Generation < 0 && len(g.members) == 0 || transactional && c.isAnonymous() {
+		return nil
+	}
+	m, ok := g.members[req.MemberID]
+	if !ok {
+		return kerr.UnknownMemberID
+	}
+	b, stale := m.base(), kerr.StaleMemberEpoch
+	switch {
+	case b.classicSession > 0, transactional && req.Version < 9:
+		stale = kerr.IllegalGeneration
+	case req.Version < 9:
+		return kerr.UnsupportedVersion
+	}
+	if req.Generation == b.epoch {
+		return nil
+	}
+	if req.Generation > b.epoch {
+		return stale
+	}
+	for _, o := range c.offsets {
+		if since, held := heldSince(m, o); !held || req.Generation < since {
+			return stale
+		}
+	}
+	return nil
+}
+
+// resume gives each member a full session timeout, because it could not send heartbeats during the load.
+func (g *heartbeatGroup[M]) resume() {
+	if len(g.members) == 0 { // without a stored time, the last member may have left just now
+		g.emptySinceMs, g.assignedAtMs = cmp.Or(g.assignedAtMs, g.sh.svc.opts.ClusterTime().UnixMilli()), 0
+	}
+	if len(g.members) > 0 && g.hasStandbys() {
+		g.activeRank = g.membersInJoinOrder()[0].base().rank
+	}
+	for _, m := range g.members {
+		g.resetSession(m)
+		if m.base().state == memberUnrevoked {
+			g.armRebalance(m)
+		}
+	}
+}
+
+func (g *heartbeatGroup[M]) stop(*kerr.Error) {
+	for _, m := range g.members {
+		g.disarm(m)
+	}
+}

@@ -1,0 +1,307 @@
+package group
+
+import (
+	"fmt"
+	"time"
+
+	"millrace/broker/api/coordinator"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// heartbeatMember is what the members of all heartbeat protocols have. Each protocol embeds it in its member type.
+type heartbeatMember struct {
+	id          string
+	instance    *string // group.instance.id of a static member
+	rack        *string
+	clientID    string
+	clientHost  string // with a leading slash
+	rebalanceMs int32  // -1 if the protocol has none
+	seniority
+
+	epoch int32
+	// previousEpoch is accepted besides epoch, because the response with the new epoch may have been lost.
+	previousEpoch int32
+	reportedEpoch int32 // of the latest heartbeat
+	state         memberState
+	marked        recordPart // the member's records that have changed
+
+	// classicSession is the session timeout of a member of a consumer group that uses the classic protocol, or else 0.
+	classicSession time.Duration
+	session        coordinator.Timer
+	rebalance      *coordinator.Timer // nil until it is needed
+}
+
+func (m *heartbeatMember) base() *heartbeatMember { return m }
+
+// protocolMember is a pointer to a struct that embeds heartbeatMember.
+type protocolMember interface {
+	comparable
+	base() *heartbeatMember
+}
+
+// memberState is the progress of a member towards its target. The values are those in the records of consumer groups
+// and share groups.
+type memberState int8
+
+const (
+	memberStable     memberState = iota
+	memberUnrevoked              // the member has to give up partitions before its epoch rises
+	memberUnreleased             // the member waits for partitions that others have yet to give up
+)
+
+// The member epochs with a special meaning in a heartbeat.
+const (
+	joinEpoch        = 0
+	leaveEpoch       = -1
+	staticLeaveEpoch = -2 // the member keeps its assignment for one session timeout, for its restart
+)
+
+// admit finds or adds the member that sent h, applies the fields of h and restarts the session timeout. changed reports
+// whether the member is new or those fields have changed. Nothing changes if admit refuses h, and the caller must not
+// refuse h afterwards.
+//
+// ownsOnlyAssigned reports whether the heartbeat claims nothing but the member's assignment. Only then is the previous
+// epoch accepted. It may be nil.
+func (g *heartbeatGroup[M]) admit(h *heartbeat, ownsOnlyAssigned func(M) bool) (m M, changed bool, r *refusal) {
+	if h.epoch == joinEpoch {
+		m, changed, r = g.join(h)
+	} else if m, r = g.find(h.memberID, h.instance); r == nil {
+		r = checkEpoch(m, h.epoch, ownsOnlyAssigned)
+	}
+	if r != nil {
+		return m, false, r
+	}
+	m.base().reportedEpoch = h.epoch
+	if changed = g.update(m, h) || changed; changed {
+		g.markMember(m, memberPart)
+	}
+	g.resetSession(m)
+	return m, changed, nil
+}
+
+// find returns the member that a request names.
+func (g *heartbeatGroup[M]) find(id string, instance *string) (M, *refusal) {
+	if instance == nil {
+		m, ok := g.members[id]
+		if !ok {
+			return m, refuse(kerr.UnknownMemberID, "Member %s is not a member of group %s.", id, g.id)
+		}
+		return m, nil
+	}
+	m, ok := g.static[*instance]
+	switch {
+	case !ok:
+		return m, refuse(kerr.UnknownMemberID, "Instance id %s is unknown.", *instance)
+	case m.base().id != id:
+		return m, refuse(kerr.FencedInstanceID, "Instance id %s belongs to member %s.", *instance, m.base().id)
+	}
+	return m, nil
+}
+
+func checkEpoch[M protocolMember](m M, epoch int32, ownsOnlyAssigned func(M) bool) *refusal {
+	b := m.base()
+	if epoch == b.epoch || epoch < b.epoch && epoch == b.previousEpoch && (ownsOnlyAssigned == nil || ownsOnlyAssigned(m)) {
+		return nil
+	}
+	return refuse(kerr.FencedMemberEpoch, "The member has epoch %d, and the coordinator expects %d. The member must give up its assignment and rejoin.", epoch, b.epoch)
+}
+
+// join returns the member for a heartbeat with joinEpoch. A static member takes over the member of its instance ID.
+func (g *heartbeatGroup[M]) join(h *heartbeat) (m M, isNew bool, r *refusal) {
+	if h.instance != nil {
+		if m, ok := g.static[*h.instance]; ok {
+			return m, false, g.replace(m, h)
+		}
+	}
+	if m, ok := g.members[h.memberID]; ok {
+		return m, false, nil
+	}
+	if _, maxSize := g.rules.limits(g.image()); len(g.members) >= int(maxSize) {
+		return m, false, g.refuseFull(maxSize)
+	}
+	g.emptySinceMs = -1
+	g.logInfo("member joined group", "member", coordinator.TruncateForLog(h.memberID), "client_host", h.client.Host)
+	return g.add(h.memberID), true, nil
+}
+
+func (g *heartbeatGroup[M]) refuseFull(maxSize int32) *refusal {
+	return refuse(kerr.GroupMaxSizeReached, "The %s group has reached its maximum capacity of %d members.", g.groupType, maxSize)
+}
+
+func (g *heartbeatGroup[M]) add(id string) M {
+	m := g.rules.newMember()
+	b := m.base()
+	b.id, b.rebalanceMs, b.previousEpoch = id, -1, -1
+	g.lastSeq++
+	b.seq = g.lastSeq
+	g.members[id] = m
+	return m
+}
+
+// replace gives a static member the member ID of h. It keeps its assignment, so the group does not rebalance.
+func (g *heartbeatGroup[M]) replace(m M, h *heartbeat) *refusal {
+	b := m.base()
+	if b.id != h.memberID {
+		_, taken := g.members[h.memberID]
+		// The classic protocol has no leave that keeps the assignment, so there the newer process always wins.
+		if released := b.epoch == staticLeaveEpoch || b.classicSession > 0 || h.classicSession > 0; taken || !released {
+			return refuse(kerr.UnreleasedInstanceID, "Instance id %s is still used by member %s.", *h.instance, b.id)
+		}
+		g.logInfo("replaced static group member", "instance", coordinator.TruncateForLog(*h.instance),
+			"old", coordinator.TruncateForLog(b.id), "new", coordinator.TruncateForLog(h.memberID))
+		g.write(g.memberTombstones(nil, b.id)...)
+		delete(g.members, b.id)
+		b.id = h.memberID
+		g.members[b.id] = m
+		g.markMember(m, memberPart|targetPart)
+	}
+	b.epoch, b.previousEpoch = joinEpoch, joinEpoch
+	g.markMember(m, currentPart)
+	return nil
+}
+
+// update applies the fields of h, and reports whether any has changed. A null field is unchanged.
+func (g *heartbeatGroup[M]) update(m M, h *heartbeat) (changed bool) {
+	b := m.base()
+	if differs(h.instance, b.instance) {
+		g.setInstance(m, h.instance)
+		changed = true
+	}
+	if differs(h.rack, b.rack) {
+		b.rack, changed = h.rack, true
+		g.stale = g.stale || hasRacks(g.image())
+	}
+	if h.rebalanceMs >= 0 && h.rebalanceMs != b.rebalanceMs {
+		b.rebalanceMs, changed = h.rebalanceMs, true
+	}
+	if b.clientID != h.client.ID || b.clientHost == "" || b.clientHost[1:] != h.client.Host || b.classicSession != h.classicSession {
+		b.clientID, b.clientHost, b.classicSession, changed = h.client.ID, "/"+h.client.Host, h.classicSession, true
+	}
+	return changed
+}
+
+// differs reports whether a nullable field of a heartbeat changes the stored value.
+func differs(sent, stored *string) bool { return sent != nil && (stored == nil || *sent != *stored) }
+
+func (g *heartbeatGroup[M]) setInstance(m M, instance *string) {
+	b := m.base()
+	if b.instance != nil && g.static[*b.instance] == m {
+		delete(g.static, *b.instance)
+	}
+	b.instance = instance
+	if instance == nil {
+		return
+	}
+	if g.static == nil {
+		g.static = map[string]M{}
+	}
+	g.static[*instance] = m
+}
+
+// advance records a step of a member's reconciliation, after the protocol has changed its assignment. A member that
+// has to revoke partitions gets one rebalance timeout for that.
+func (g *heartbeatGroup[M]) advance(m M, epoch int32, state memberState) {
+	b := m.base()
+	b.previousEpoch, b.epoch, b.state = b.reportedEpoch, epoch, state
+	g.markMember(m, currentPart)
+	g.sh.Disarm(b.rebalance)
+	if state == memberUnrevoked {
+		g.armRebalance(m)
+	}
+}
+
+func (g *heartbeatGroup[M]) resetSession(m M) {
+	b := m.base()
+	if b.session.Fire == nil {
+		b.session.Fire = func() { g.expel(m, "session timed out") }
+	}
+	timeout := b.classicSession
+	if timeout == 0 {
+		timeout = g.timeouts().SessionTimeout
+	}
+	g.sh.Arm(&b.session, timeout)
+}
+
+// armRebalance starts the member's rebalance timeout, unless it is running.
+func (g *heartbeatGroup[M]) armRebalance(m M) {
+	b := m.base()
+	if b.rebalance == nil {
+		b.rebalance = &coordinator.Timer{Fire: func() { g.expel(m, "rebalance timed out") }}
+	}
+	if !b.rebalance.Armed() {
+		g.sh.Arm(b.rebalance, ms(b.rebalanceMs))
+	}
+}
+
+func (g *heartbeatGroup[M]) disarm(m M) {
+	g.sh.Disarm(&m.base().session)
+	g.sh.Disarm(m.base().rebalance)
+}
+
+// leave handles a heartbeat with a negative epoch. If the member is static and leaves for a restart, leave calls
+// suspended, in which the protocol releases what the member was still revoking.
+func (g *heartbeatGroup[M]) leave(h *heartbeat, suspended func(M)) *refusal {
+	m, r := g.find(h.memberID, h.instance)
+	switch {
+	case r != nil:
+	case h.epoch == staticLeaveEpoch:
+		g.logInfo("static member left group for a restart", "member", coordinator.TruncateForLog(h.memberID))
+		suspended(m)
+		g.advance(m, staticLeaveEpoch, memberStable)
+	default:
+		g.expel(m, "left")
+	}
+	return r
+}
+
+// expel removes one member and starts a rebalance. Its cost does not depend on the size of the group, because
+// thousands of members may time out at once.
+func (g *heartbeatGroup[M]) expel(m M, reason string) {
+	g.remove(m, reason)
+	g.membership.(interface{ membersLeft() }).membersLeft() // the protocol may have overridden the method
+}
+
+// remove removes a member and queues its tombstones. membersLeft must follow.
+func (g *heartbeatGroup[M]) remove(m M, reason string) {
+	g.logInfo("removing group member", "member", coordinator.TruncateForLog(m.base().id), "reason", reason)
+	g.write(g.memberTombstones(nil, m.base().id)...)
+	g.forget(m)
+}
+
+func (g *heartbeatGroup[M]) forget(m M) {
+	g.disarm(m)
+	delete(g.members, m.base().id)
+	g.setInstance(m, nil)
+	m.base().marked = 0
+	g.rules.removed(m)
+}
+
+// membersLeft raises the group epoch after a removal, and writes the changes.
+func (g *heartbeatGroup[M]) membersLeft() {
+	g.raiseEpoch()
+	if len(g.members) == 0 {
+		g.members, g.static = map[string]M{}, nil // a map does not shrink
+		g.emptySinceMs = g.sh.svc.opts.ClusterTime().UnixMilli()
+		g.setAssignmentEpoch(0)
+	}
+	g.flush()
+}
+
+// refusal is the error code and message that reject a request.
+type refusal struct {
+	err     *kerr.Error
+	message *string
+}
+
+func refuse(err *kerr.Error, format string, args ...any) *refusal {
+	return &refusal{err, new(fmt.Sprintf(format, args...))}
+}
+
+// refusalOf returns a refusal without a message, or nil if err is nil.
+func refusalOf(err *kerr.Error) *refusal {
+	if err == nil {
+		return nil
+	}
+	return &refusal{err: err}
+}

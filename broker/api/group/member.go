@@ -1,0 +1,138 @@
+package group
+
+import (
+	"bytes"
+	"crypto/rand"
+	"encoding/hex"
+	"slices"
+	"strings"
+	"time"
+
+	"millrace/broker/api/coordinator"
+	"millrace/net/fair"
+	"millrace/net/server"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// protocol is one protocol that a member supports. A member lists them in order of preference.
+type protocol struct {
+	name     string
+	metadata []byte // immutable
+}
+
+// member is one member of a group. All fields are guarded by the shard's lock.
+type member struct {
+	id          string
+	instance    *string // group.instance.id of a static member
+	clientID    string
+	clientHost  string // with a leading slash, as Java prints an address and Kafka stores it
+	sessionMs   int32
+	rebalanceMs int32
+	protocols   []protocol
+	assignment  []byte // immutable
+	seq         uint64 // join order; breaks ties
+	standby     bool   // the member gets no partitions and may not commit, because the group is exclusive
+
+	// isNew is set until the first JoinGroup is answered. The client cannot send heartbeats until then, and the session
+	// can expire while the request waits.
+	isNew bool
+	// unknownToClient is set if the client joined without a member ID and has not been told its ID yet.
+	unknownToClient bool
+
+	join    *parkedJoin // the JoinGroup that waits, nil if none
+	sync    *parkedSync // the SyncGroup that waits, nil if none
+	session coordinator.Timer
+}
+
+// parkedJoin is a JoinGroup that waits for the rebalance.
+type parkedJoin struct {
+	resp  *kmsg.JoinGroupResponse
+	reply func(*kmsg.JoinGroupResponse)
+	conn  uint64
+}
+
+// parkedSync is a SyncGroup that waits for the leader's assignment.
+type parkedSync struct {
+	resp  *kmsg.SyncGroupResponse
+	reply func(*kmsg.SyncGroupResponse)
+	user  fair.User
+	conn  uint64
+}
+
+// metadata returns m's metadata for the protocol, or nil if m does not support it.
+func (m *member) metadata(name string) []byte {
+	for _, p := range m.protocols {
+		if p.name == name {
+			return p.metadata
+		}
+	}
+	return nil
+}
+
+// matches reports whether the protocols of a JoinGroup equal those that m already has.
+func (m *member) matches(ps []kmsg.JoinGroupRequestProtocol) bool {
+	return slices.EqualFunc(m.protocols, protocolsOf(ps), protocol.equal)
+}
+
+func (p protocol) equal(q protocol) bool {
+	return p.name == q.name && bytes.Equal(p.metadata, q.metadata)
+}
+
+// protocolsOf returns the protocols of a JoinGroup without duplicate names. The metadata aliases the request.
+func protocolsOf(ps []kmsg.JoinGroupRequestProtocol) []protocol {
+	out := make([]protocol, 0, len(ps))
+	for _, p := range ps {
+		if !slices.ContainsFunc(out, func(q protocol) bool { return q.name == p.Name }) {
+			out = append(out, protocol{p.Name, p.Metadata})
+		}
+	}
+	return out
+}
+
+// update sets m's fields from a JoinGroup.
+func (m *member) update(c server.Client, req *kmsg.JoinGroupRequest) {
+	m.clientID, m.clientHost = c.ID, "/"+c.Host
+	m.sessionMs, m.rebalanceMs = req.SessionTimeoutMillis, rebalanceTimeout(req)
+	m.protocols = cloneProtocols(req.Protocols)
+}
+
+// cloneProtocols is like protocolsOf, but copies the metadata, because the request's bytes belong to its frame.
+func cloneProtocols(ps []kmsg.JoinGroupRequestProtocol) []protocol {
+	out := protocolsOf(ps)
+	for i := range out {
+		out[i].metadata = bytes.Clone(out[i].metadata)
+	}
+	return out
+}
+
+// rebalanceTimeout returns the request's rebalance timeout. Version 0 has none and uses the session timeout.
+func rebalanceTimeout(req *kmsg.JoinGroupRequest) int32 {
+	if req.Version == 0 {
+		return req.SessionTimeoutMillis
+	}
+	return max(req.RebalanceTimeoutMillis, 0)
+}
+
+func ms(n int32) time.Duration { return time.Duration(n) * time.Millisecond }
+
+// maxIDPrefix bounds how many bytes of a client ID or instance ID become part of a member ID.
+const maxIDPrefix = 256
+
+// newMemberID returns a member ID in Kafka's format: the instance ID or client ID, followed by a random UUID.
+func newMemberID(clientID string, instance *string) string {
+	prefix := clientID
+	if instance != nil {
+		prefix = *instance
+	}
+	if len(prefix) > maxIDPrefix {
+		prefix = prefix[:maxIDPrefix]
+	}
+	prefix = strings.ToValidUTF8(prefix, "") // a client would send half a character back as a different one
+	var u [16]byte
+	rand.Read(u[:]) // never fails
+	u[6] = u[6]&0x0f | 0x40
+	u[8] = u[8]&0x3f | 0x80
+	h := hex.EncodeToString(u[:])
+	return prefix + "-" + h[:8] + "-" + h[8:12] + "-" + h[12:16] + "-" + h[16:20] + "-" + h[20:]
+}

@@ -1,0 +1,106 @@
+package group
+
+import (
+	"millrace/broker/api/coordinator"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Type is the protocol of a group. The names are Kafka's.
+type Type int8
+
+const (
+	ClassicType Type = iota
+	ConsumerType
+	ShareType
+	StreamsType
+)
+
+func (t Type) String() string { return [...]string{"classic", "consumer", "share", "streams"}[t] }
+
+// membership is the part of a group that depends on its protocol.
+type membership interface {
+	kind() Type
+	summary() summary
+
+	// size estimates the membership's memory in bytes.
+	size() int64
+	// checkCommit, checkFetch and checkOffsetDelete return the error that rejects a request for the group's offsets.
+	checkCommit(c *commit) *kerr.Error
+	checkFetch(memberID *string, epoch int32) *kerr.Error
+	checkOffsetDelete() *kerr.Error
+	// subscribes reports whether any member may be consuming the topic.
+	subscribes(topic string) bool
+	// retention reports whether the group and its offsets of unsubscribed topics can expire now. Their retention
+	// counts from fromMs or from their commit, whichever is later.
+	retention() (fromMs int64, expires bool)
+
+	// tombstones returns the records that delete the membership from the log.
+	tombstones() []coordinator.Record
+	// resume starts the timers after a load.
+	resume()
+	// stop stops all timers for good and answers the waiting requests with cause.
+	stop(cause *kerr.Error)
+}
+
+// summary is what ListGroups and the metrics report of a membership.
+type summary struct {
+	state            State
+	protocolType     string
+	members, pending int
+}
+
+// classicServer is a membership that serves members of the classic protocol.
+type classicServer interface {
+	joinClassic(j *joinOp)
+	// syncClassic answers y, now or later, unless it returns an error.
+	syncClassic(req *kmsg.SyncGroupRequest, y *parkedSync) *kerr.Error
+	heartbeatClassic(req *kmsg.HeartbeatRequest) *kerr.Error
+	// leaveClassic removes one member. An administrator identifies a static member by its instance ID alone.
+	// membersLeft follows the last removal of a request.
+	leaveClassic(memberID string, instance *string) *kerr.Error
+	membersLeft()
+}
+
+// heartbeatMembership is the membership of a heartbeat protocol.
+type heartbeatMembership interface {
+	membership
+	// replay applies one of its records. A nil value is a tombstone.
+	replay(k recordKey, value []byte) error
+}
+
+// newMembership returns an empty membership of a heartbeat protocol.
+func newMembership(g *group, t Type) heartbeatMembership {
+	switch t {
+	case ShareType:
+		return newShareGroup(g)
+	case StreamsType:
+		return newStreamsGroup(g)
+	}
+	return newConsumerGroup(g)
+}
+
+// offsetsOnly is the membership of a group that only commits offsets. Clients see an empty classic group.
+type offsetsOnly struct{ g *group }
+
+func (offsetsOnly) kind() Type                            { return ClassicType }
+func (offsetsOnly) summary() summary                      { return summary{state: Empty} }
+func (offsetsOnly) checkFetch(*string, int32) *kerr.Error { return nil }
+func (offsetsOnly) checkOffsetDelete() *kerr.Error        { return nil }
+func (offsetsOnly) subscribes(string) bool                { return false }
+func (offsetsOnly) retention() (int64, bool)              { return -1, true }
+func (offsetsOnly) resume()                               {}
+func (offsetsOnly) stop(*kerr.Error)                      {}
+
+func (offsetsOnly) checkCommit(c *commit) *kerr.Error {
+	if c.req.Generation >= 0 {
+		return kerr.UnknownMemberID
+	}
+	return nil
+}
+
+// tombstones deletes a record that was never written, because replaying the commits creates the group.
+func (o offsetsOnly) tombstones() []coordinator.Record {
+	return []coordinator.Record{groupTombstone(o.g.id)}
+}

@@ -1,0 +1,236 @@
+package group
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/broker/api/coordinator"
+	"millrace/net/fair"
+)
+
+// This file keeps the groups within the coordinator's limits. A request adds an estimate to its group's usage before it
+// changes anything. A little later the group is measured (size.go), which corrects the estimate and releases what has
+// been removed.
+
+const (
+	// measureDelay is how long after a change a group is measured. One measurement covers all changes until then.
+	measureDelay = time.Second
+	// maxQueuedBytes bounds the commits, offset deletions and classic groups that wait to be written.
+	maxQueuedBytes = 32 << 20
+	// maxWriteBytes bounds the records of one request. It is enough for the offsets of 100,000 partitions.
+	maxWriteBytes = maxQueuedBytes / 2
+	// maxPendingCommits bounds the open transactions with an offset for one partition of one group.
+	maxPendingCommits = 256
+)
+
+// usage is what a group holds of the service's limits. Its owner is the user who last made it grow.
+type usage struct {
+	count, bytes fair.Holding
+	inFlight     int64     // the part of bytes for state that is applied only when its write ends
+	storedOwner  fair.User // according to the log
+}
+
+func refuseOverLimit(err error) *refusal {
+	return refuse(kerr.GroupMaxSizeReached, "The coordinator is at a limit: %v.", err)
+}
+
+// admitGroup is ensureGroup for a request of u. It refuses a new group somewhat before u's share of the memory is used
+// up, so that u's existing groups can still replace members and commit further partitions.
+func (sh *shard) admitGroup(u fair.User, id string) (*group, *refusal) {
+	if g := sh.groups[id]; g != nil {
+		return g, nil
+	}
+	s, held := sh.svc, usage{}
+	err := s.groups.Grow(&held.count, u, 1, 0)
+	if err == nil {
+		err = s.bytes.Grow(&held.bytes, u, emptyGroupBytes(id), s.bytes.Held(u)/8)
+	}
+	if err != nil {
+		s.groups.Release(&held.count)
+		return nil, refuseOverLimit(err)
+	}
+	g := sh.ensureGroup(id)
+	g.usage = held
+	g.storeOwner()
+	return g, nil
+}
+
+// grow adds n bytes to the group, and makes u its owner. It refuses unless there is also room for the expected bytes,
+// which a later call will add.
+func (g *group) grow(u fair.User, n, expected int64) *refusal {
+	n = max(n, 0)
+	if n+expected == 0 {
+		return nil
+	}
+	s := g.sh.svc
+	err := s.bytes.Grow(&g.usage.bytes, u, n, expected)
+	if err != nil {
+		return refuseOverLimit(err)
+	}
+	s.groups.Set(&g.usage.count, fair.Holding{User: u, Amount: 1})
+	g.storeOwner()
+	g.resized()
+	return nil
+}
+
+// growAsOwner is grow for state that no request adds directly, such as an assignment. It reports whether there is room.
+func (g *group) growAsOwner(n int64) bool { return g.grow(g.usage.bytes.User, n, 0) == nil }
+
+// resized schedules a measurement of the group.
+func (g *group) resized() {
+	sh := g.sh
+	if g.dead || sh.State() != coordinator.Active {
+		return
+	}
+	sh.resized[g] = struct{}{}
+	if !sh.measuring.Armed() {
+		sh.Arm(&sh.measuring, measureDelay)
+	}
+}
+
+func (sh *shard) measureResized() {
+	for g := range sh.resized {
+		sh.svc.bytes.Set(&g.usage.bytes, fair.Holding{User: g.usage.bytes.User, Amount: g.size()})
+	}
+	sh.resized = map[*group]struct{}{}
+}
+
+// release gives back all that the group holds.
+func (g *group) release() {
+	g.sh.svc.groups.Release(&g.usage.count)
+	g.sh.svc.bytes.Release(&g.usage.bytes)
+	delete(g.sh.resized, g)
+}
+
+// discard removes the group from its shard, and its owner from the log.
+func (g *group) discard() {
+	g.abandon()
+	delete(g.sh.groups, g.id)
+	if g.usage.storedOwner != fair.Node {
+		g.writeOwner(fair.Node)
+	}
+}
+
+// enqueue takes room in the write queue for n bytes of records. The caller must release it when the write ends.
+func (s *Service) enqueue(held *fair.Holding, u fair.User, n int64) *kerr.Error {
+	if n > maxWriteBytes {
+		return kerr.InvalidCommitOffsetSize
+	}
+	err := s.queued.Grow(held, u, n, 0)
+	if err != nil {
+		return kerr.CoordinatorLoadInProgress // clients retry this without looking for another coordinator
+	}
+	return nil
+}
+
+// reserveCommit takes the memory that c needs while it is written and afterwards. releaseCommit must follow a success.
+func (g *group) reserveCommit(c *commit) *kerr.Error {
+	var records int64
+	for i := range c.offsets {
+		records += offsetRecordBytes(g.id, c.offsets[i].topicPartition.topic) + int64(len(c.offsets[i].metadata))
+	}
+	err := g.sh.svc.enqueue(&c.queued, c.user, records)
+	if err != nil {
+		return err
+	}
+	growth, ok := g.commitGrowth(c)
+	if !ok || g.grow(c.user, growth, 0) != nil {
+		g.sh.svc.queued.Release(&c.queued)
+		return kerr.InvalidCommitOffsetSize
+	}
+	c.growth = growth
+	g.usage.inFlight += growth
+	return nil
+}
+
+func (g *group) releaseCommit(c *commit) {
+	g.sh.svc.queued.Release(&c.queued)
+	if c.growth > 0 {
+		g.usage.inFlight -= c.growth
+		g.resized()
+	}
+}
+
+// commitGrowth returns the bytes that c adds, or false if it would exceed maxPendingCommits. The first pending offset of
+// a partition counts as replacing the committed one, so that a transactional application at its share goes on working.
+func (g *group) commitGrowth(c *commit) (n int64, ok bool) {
+	for i := range c.offsets {
+		o := &c.offsets[i]
+		topic, pending := g.offsets[o.topicPartition.topic], g.pendingOffsets[o.topicPartition]
+		switch old := topic[o.partition]; {
+		case c.producer != nil && len(pending) >= maxPendingCommits:
+			return 0, false
+		case old != nil && (c.producer == nil || len(pending) == 0):
+			n += max(int64(len(o.metadata)-len(old.metadata)), 0) // a later entry for the partition may undo a saving
+		case c.producer != nil:
+			n += g.offsetBytes(&o.offset) + pendingOffsetBytes
+		case topic == nil && (i == 0 || c.offsets[i-1].topic != o.topic):
+			n += g.offsetBytes(&o.offset) + offsetTopicBytes + int64(len(o.topicPartition.topic))
+		default:
+			n += g.offsetBytes(&o.offset)
+		}
+	}
+	return n, true
+}
+
+// reserve takes the memory for a heartbeat, before admit. growth returns by how much the fields of the protocol enlarge
+// the member, which is empty if it is new. There must also be room to assign the partitions of topics.
+func (g *heartbeatGroup[M]) reserve(h *heartbeat, topics []string, growth func(M) int64) *refusal {
+	m, known := g.members[h.memberID]
+	if !known && h.instance != nil {
+		m, known = g.static[*h.instance]
+	}
+	var n, expected int64
+	if !known {
+		if h.epoch != joinEpoch {
+			return nil // admit refuses it
+		}
+		m, n = g.rules.newMember(), g.emptyMemberBytes()
+	}
+	b := m.base()
+	n += growth(m) + stringGrowth(h.instance, b.instance) + stringGrowth(h.rack, b.rack)
+	n += int64(len(h.memberID) - len(b.id) + len(h.client.ID) - len(b.clientID))
+	im := g.image()
+	for _, name := range topics {
+		if g.topics[name] == 0 {
+			expected += partitionCount(im, name) * assignedPartitionBytes
+		}
+	}
+	return g.grow(h.client.User(), n, expected)
+}
+
+// stringGrowth returns by how much a nullable field of a heartbeat enlarges the stored value.
+func stringGrowth(sent, stored *string) int64 {
+	if sent == nil {
+		return 0
+	}
+	return int64(len(*sent) - len(orEmpty(stored)))
+}
+
+// reserveJoin takes the memory for a JoinGroup.
+func (g *classicGroup) reserveJoin(j *joinOp) *refusal {
+	req := j.req
+	old := g.members[req.MemberID]
+	if old == nil && req.InstanceID != nil {
+		old = g.members[g.static[*req.InstanceID]]
+	}
+	n := int64(len(j.client.ID)) + protocolsBytes(req.ProtocolType, protocolsOf(req.Protocols))
+	n += listedBytes(req.ProtocolType) - listedBytes(g.protocolType)
+	switch {
+	case old != nil:
+		n -= int64(len(old.clientID)) + protocolsBytes(g.protocolType, old.protocols)
+	case req.MemberID == "" && req.InstanceID == nil && req.Version >= 4:
+		return g.grow(j.client.User(), pendingMemberBytes, max(n, 0))
+	case req.MemberID == "" || g.pending[req.MemberID] != nil:
+		n += memberBytes + int64(len(orEmpty(req.InstanceID)))
+	default:
+		return nil // the member ID is unknown
+	}
+	return g.grow(j.client.User(), n, 0)
+}
+
+// Refusals returns the latest refusal at each limit on groups. It omits the write queue, whose refusals clients retry.
+func (s *Service) Refusals() []fair.Refusal {
+	return []fair.Refusal{s.groups.LastRefusal(), s.bytes.LastRefusal()}
+}

@@ -1,0 +1,301 @@
+package group
+
+import (
+	"slices"
+	"time"
+	"unicode/utf8"
+
+	"millrace/broker/api/coordinator"
+	"millrace/net/fair"
+	"millrace/net/server"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// OffsetCommit handles the OffsetCommit request (key 8, versions 2-10; version 10 uses topic IDs). It calls reply once,
+// when the offsets are written and visible or the commit has failed.
+func (s *Service) OffsetCommit(client server.Client, req *kmsg.OffsetCommitRequest, reply func(*kmsg.OffsetCommitResponse)) {
+	if field := mirrorField(client, &req.UnknownTags); field != nil {
+		s.serveCopy(req, field, reply)
+		return
+	}
+	c := &commit{user: client.User(), req: req, reply: reply, raises: nodeField(client, &req.UnknownTags) != nil}
+	if sh := s.beginCommit(c); sh != nil {
+		defer sh.Unlock()
+		sh.commit(c)
+	}
+}
+
+// beginCommit resolves the topics of c, starts its timeout and returns its shard, locked. It returns nil if it has
+// answered c instead. It may block; see compareWithLogEnds.
+func (s *Service) beginCommit(c *commit) *shard {
+	c.resp = c.req.ResponseKind().(*kmsg.OffsetCommitResponse)
+	c.deletions = s.deletions.Load()
+	c.resolve(s.opts.Topics)
+	if c.producer != nil && c.req.Group == "" {
+		c.fail(kerr.InvalidGroupID)
+		c.offsets = nil
+	}
+	if len(c.offsets) == 0 {
+		c.reply(c.resp) // nothing to commit, so do not create the group
+		return nil
+	}
+	s.compareWithLogEnds(c)
+	sh, err := s.lockShardFor(c.user, c.req.Group)
+	if err != nil {
+		c.fail(err)
+		c.reply(c.resp)
+		return nil
+	}
+	sh.commits.push(sh, c)
+	return sh
+}
+
+// commit checks c against the state of its group, and writes the offsets that pass.
+func (sh *shard) commit(c *commit) {
+	g, err := sh.checkCommit(c)
+	if err != nil {
+		c.fail(err)
+		sh.commits.answer(sh, c)
+		return
+	}
+	sh.commitChecked(g, c)
+}
+
+// commitChecked writes the offsets of a commit that its group accepts.
+func (sh *shard) commitChecked(g *group, c *commit) {
+	c.prepare(sh.svc)
+	g.setLineages(c)
+	err := g.reserveCommit(c)
+	if err != nil {
+		c.fail(err)
+	}
+	if err != nil || len(c.offsets) == 0 {
+		g.removeIfUnused()
+		sh.commits.answer(sh, c)
+		return
+	}
+	sh.writeCommit(g, c)
+}
+
+// commit is an OffsetCommit or TxnOffsetCommit request in progress.
+type commit struct {
+	user       fair.User
+	req        *kmsg.OffsetCommitRequest
+	resp       *kmsg.OffsetCommitResponse
+	reply      func(*kmsg.OffsetCommitResponse)
+	producer   *coordinator.Producer // nil outside a transaction
+	raises     bool                  // see NewRaiseRequest
+	copy       *Copy                 // nil unless it comes from a mirror
+	offsets    []commitOffset
+	deadline   time.Duration
+	answered   bool
+	afterReply []func() // run after the reply; not appended to once answered is set
+	// deletions is Service.deletions at the time when the topics were resolved. If the count has changed by the time
+	// the commit is written, the topics are looked up again.
+	deletions uint64
+
+	queued fair.Holding // of Service.queued
+	growth int64        // added to the group for the offsets
+}
+
+// commitOffset is one partition of a commit that has not failed so far.
+type commitOffset struct {
+	topicPartition
+	offset
+	topic, part int // indexes of the partition in the response
+	placement   placement
+}
+
+// resolve builds the response and collects the partitions that exist.
+func (c *commit) resolve(topics coordinator.Topics) {
+	for _, t := range c.req.Topics {
+		if len(t.Partitions) == 0 {
+			continue // Kafka also leaves such a topic out of the response
+		}
+		rt := kmsg.NewOffsetCommitResponseTopic()
+		rt.Topic, rt.TopicID = t.Topic, t.TopicID
+		rt.Partitions = make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
+		name, id, missing := resolveTopic(topics, c.req.Version >= 10, t.Topic, t.TopicID)
+		count, _ := topics.PartitionCount(name)
+		for pi, p := range t.Partitions {
+			rt.Partitions[pi].Partition = p.Partition
+			switch {
+			case missing != nil:
+				rt.Partitions[pi].ErrorCode = missing.Code
+				continue
+			case p.Partition < 0 || p.Partition >= count:
+				rt.Partitions[pi].ErrorCode = kerr.UnknownTopicOrPartition.Code
+				continue
+			}
+			o := commitOffset{topicPartition: topicPartition{name, p.Partition}, topic: len(c.resp.Topics), part: pi}
+			o.offset = offset{offset: p.Offset, leaderEpoch: -1, expireMs: -1, topicID: id}
+			if c.req.Version >= 6 {
+				o.leaderEpoch = p.LeaderEpoch
+			}
+			if p.Metadata != nil {
+				o.metadata = *p.Metadata
+			}
+			c.offsets = append(c.offsets, o)
+		}
+		c.resp.Topics = append(c.resp.Topics, rt)
+	}
+}
+
+// resolveTopic looks up a topic by ID or by name.
+func resolveTopic(topics coordinator.Topics, byID bool, name string, id [16]byte) (string, [16]byte, *kerr.Error) {
+	if byID {
+		name, ok := topics.TopicName(id)
+		if !ok || id == ([16]byte{}) {
+			return "", id, kerr.UnknownTopicID
+		}
+		return name, id, nil
+	}
+	id, ok := topics.TopicID(name)
+	if !ok {
+		return name, id, kerr.UnknownTopicOrPartition
+	}
+	return name, id, nil
+}
+
+func (c *commit) setError(o commitOffset, err *kerr.Error) {
+	c.resp.Topics[o.topic].Partitions[o.part].ErrorCode = err.Code
+}
+
+// fail sets err on every partition that has not failed yet.
+func (c *commit) fail(err *kerr.Error) {
+	for _, o := range c.offsets {
+		c.setError(o, err)
+	}
+}
+
+// checkCommit returns the group of a commit, or the error that rejects the whole commit.
+func (sh *shard) checkCommit(c *commit) (*group, *kerr.Error) {
+	switch g := sh.groups[c.req.Group]; {
+	case g != nil && g.deleting:
+		return nil, kerr.CoordinatorNotAvailable
+	case c.raises:
+		return g, g.checkRaise(c)
+	case sh.deletesUnread(g, c):
+		return nil, kerr.PolicyViolation
+	case g != nil:
+		return g, g.membership.checkCommit(c)
+	case c.req.Generation >= 0 && c.req.Version >= 9:
+		return nil, kerr.GroupIDNotFound
+	case c.req.Generation >= 0:
+		return nil, kerr.IllegalGeneration
+	}
+	g, r := sh.admitGroup(c.user, c.req.Group) // a consumer without membership, or an administrator
+	if r != nil {
+		return nil, r.err
+	}
+	return g, nil
+}
+
+// isAnonymous reports whether the commit names no member.
+func (c *commit) isAnonymous() bool {
+	return c.req.Generation < 0 && c.req.MemberID == "" && c.req.InstanceID == nil
+}
+
+// prepare sets the commit time of each offset and rejects offsets with too much metadata.
+func (c *commit) prepare(s *Service) {
+	now := s.opts.ClusterTime().UnixMilli()
+	kept := c.offsets[:0]
+	for _, o := range c.offsets {
+		if utf16Len(o.metadata) > int(s.opts.Config.MetadataMaxBytes) || len(o.metadata) > maxString {
+			c.setError(o, kerr.OffsetMetadataTooLarge)
+			continue
+		}
+		if c.copy == nil {
+			o.commitMs = now
+		}
+		if c.req.Version <= 4 && c.req.RetentionTimeMillis >= 0 {
+			o.expireMs = now + c.req.RetentionTimeMillis
+		}
+		kept = append(kept, o)
+	}
+	c.offsets = kept
+}
+
+// utf16Len returns the length of s as a Java string, which is how Kafka measures offset metadata.
+func utf16Len(s string) int {
+	n := utf8.RuneCountInString(s)
+	for _, r := range s {
+		if r > 0xffff {
+			n++
+		}
+	}
+	return n
+}
+
+// writeCommit writes the offsets of c. Once they are written, it applies them and replies.
+func (sh *shard) writeCommit(g *group, c *commit) {
+	records := make([]coordinator.Record, len(c.offsets))
+	for i, o := range c.offsets {
+		records[i] = offsetRecord(g.id, o.topicPartition.topic, o.partition, o.offset)
+	}
+	g.latestCommit = c
+	g.writing = append(g.writing, c)
+	g.countMarked(c, 1)
+	written := func(err *kerr.Error) {
+		g.endWriting(c)
+		g.releaseCommit(c)
+		switch {
+		case err == nil:
+			sh.applyCommit(g, c)
+		case !c.answered:
+			c.fail(err)
+		}
+		sh.commits.answer(sh, c)
+		if len(g.writing) == 0 {
+			g.latestCommit = nil
+			idle := g.idleWaiters
+			g.idleWaiters = nil
+			for _, f := range idle {
+				f()
+			}
+			g.removeIfUnused()
+		}
+	}
+	if c.producer != nil {
+		sh.AppendTransactional(*c.producer, records, written)
+	} else {
+		sh.Append(records, written)
+	}
+}
+
+// endWriting removes c from g.writing, of which it is usually the first.
+func (g *group) endWriting(c *commit) {
+	g.countMarked(c, -1)
+	i := slices.Index(g.writing, c)
+	g.writing[i], g.writing[0] = g.writing[0], nil
+	if g.writing = g.writing[1:]; len(g.writing) == 0 {
+		g.writing, g.writingMarked = nil, nil
+	}
+}
+
+// applyCommit makes written offsets visible, or pending if they belong to a transaction. If their topic was deleted
+// during the write, it deletes them again.
+func (sh *shard) applyCommit(g *group, c *commit) {
+	for _, o := range c.offsets {
+		if c.producer != nil {
+			g.addPendingOffset(o.topicPartition, pendingOffset{offset: o.offset, producerID: c.producer.ID})
+			continue
+		}
+		g.setOffset(o.topicPartition.topic, o.partition, o.offset)
+		g.pendingOffsets.supersede(o.topicPartition)
+	}
+	if sh.svc.deletions.Load() != c.deletions {
+		g.whenIdle(func() { g.deleteOrphanedOffsets(nil) })
+	}
+}
+
+// whenIdle runs f, under the lock, as soon as the group has no commit in flight.
+func (g *group) whenIdle(f func()) {
+	if len(g.writing) == 0 {
+		f()
+		return
+	}
+	g.idleWaiters = append(g.idleWaiters, f)
+}

@@ -1,0 +1,179 @@
+package group
+
+import (
+	"maps"
+	"slices"
+
+	"millrace/broker/api/coordinator"
+	"millrace/net/fair"
+	"millrace/net/server"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// OffsetDelete handles the OffsetDelete request (key 47, version 0). It calls reply once, when the tombstones are
+// written. Offsets of topics that members subscribe to are not deleted.
+func (s *Service) OffsetDelete(c server.Client, req *kmsg.OffsetDeleteRequest, reply func(*kmsg.OffsetDeleteResponse)) {
+	resp := req.ResponseKind().(*kmsg.OffsetDeleteResponse)
+	refuse := func(err *kerr.Error) {
+		resp.ErrorCode = err.Code
+		reply(resp)
+	}
+	if req.Group == "" {
+		refuse(kerr.InvalidGroupID)
+		return
+	}
+	sh, g, err := s.lockGroup(req.Group)
+	if err != nil {
+		refuse(err)
+		return
+	}
+	defer sh.Unlock()
+	switch {
+	case g == nil:
+		err = kerr.GroupIDNotFound
+	case g.deleting:
+		err = kerr.CoordinatorNotAvailable
+	case s.isRedriveOfQueue(req.Group):
+		err = kerr.PolicyViolation
+	default:
+		err = g.membership.checkOffsetDelete()
+	}
+	if err != nil {
+		sh.AfterUnlock(func() { refuse(err) })
+		return
+	}
+	gone := g.fillOffsetDelete(resp, req)
+	var size int64
+	for _, tp := range gone {
+		size += offsetRecordBytes(g.id, tp.topic)
+	}
+	var held fair.Holding
+	err = s.enqueue(&held, c.User(), size)
+	if err != nil {
+		sh.AfterUnlock(func() { refuse(err) })
+		return
+	}
+	g.deleteOffsets(gone, func(err *kerr.Error) {
+		s.queued.Release(&held)
+		if err != nil {
+			sh.AfterUnlock(func() { refuse(err) })
+			return
+		}
+		sh.AfterUnlock(func() { reply(resp) })
+	})
+}
+
+// fillOffsetDelete builds the response and returns the offsets to delete.
+func (g *group) fillOffsetDelete(resp *kmsg.OffsetDeleteResponse, req *kmsg.OffsetDeleteRequest) []topicPartition {
+	var gone []topicPartition
+	for _, t := range req.Topics {
+		rt := kmsg.NewOffsetDeleteResponseTopic()
+		rt.Topic = t.Topic
+		count, _ := g.sh.svc.opts.Topics.PartitionCount(t.Topic)
+		for _, p := range t.Partitions {
+			rp := kmsg.NewOffsetDeleteResponseTopicPartition()
+			rp.Partition = p.Partition
+			_, committed := g.offsets[t.Topic][p.Partition]
+			switch {
+			case p.Partition < 0 || p.Partition >= count:
+				rp.ErrorCode = kerr.UnknownTopicOrPartition.Code
+			case g.membership.subscribes(t.Topic):
+				rp.ErrorCode = kerr.GroupSubscribedToTopic.Code
+			case committed || g.pendingOffsets.has(topicPartition{t.Topic, p.Partition}) || len(g.writing) > 0:
+				gone = append(gone, topicPartition{t.Topic, p.Partition})
+			}
+			rt.Partitions = append(rt.Partitions, rp)
+		}
+		if len(rt.Partitions) > 0 {
+			resp.Topics = append(resp.Topics, rt)
+		}
+	}
+	return gone
+}
+
+// deleteOffsets writes tombstones for offsets. Once they are written, it removes the offsets from memory and calls
+// done. The caller must hold the lock. done runs later, also under the lock.
+func (g *group) deleteOffsets(gone []topicPartition, done func(*kerr.Error)) {
+	records := make([]coordinator.Record, len(gone))
+	for i, tp := range gone {
+		records[i] = offsetTombstone(g.id, tp.topic, tp.partition)
+	}
+	g.sh.Append(records, func(err *kerr.Error) {
+		if err == nil {
+			for _, tp := range gone {
+				g.dropOffset(tp.topic, tp.partition)
+			}
+		}
+		done(err)
+	})
+}
+
+// TopicsDeleted deletes the offsets committed for topics that were deleted. It does not wait for the tombstones to be
+// written. It makes one pass over the groups for all topics.
+func (s *Service) TopicsDeleted(names ...string) {
+	s.deletions.Add(1)
+	if slices.Contains(names, OffsetsTopic) { // all groups are gone; the next FindCoordinator recreates the topic
+		s.runtime.Refresh()
+	}
+	deleted := make(map[string]struct{}, len(names))
+	for _, name := range names {
+		deleted[name] = struct{}{}
+	}
+	for _, sh := range s.runtime.Machines() {
+		sh.Lock()
+		switch sh.State() {
+		case coordinator.NotLeader: // the next load finds the offsets
+		case coordinator.Active:
+			for _, g := range sh.groups {
+				g.deleteOrphanedOffsets(deleted)
+			}
+		default:
+			maps.Copy(sh.deleted, deleted)
+		}
+		sh.Unlock()
+	}
+}
+
+// deleteOrphanedOffsets deletes the group's offsets of topics that no longer exist. Otherwise a new topic of the same
+// name could be consumed from those offsets. deleted names the topics that are known to have been deleted lately.
+func (g *group) deleteOrphanedOffsets(deleted map[string]struct{}) {
+	remove := func(gone []topicPartition) {
+		if len(gone) > 0 && !g.deleting && !g.dead {
+			g.deleteOffsets(gone, func(*kerr.Error) {})
+		}
+	}
+	missing, replaced := g.orphanedOffsets(deleted)
+	remove(missing)
+	if len(replaced) > 0 {
+		g.whenIdle(func() { // a tombstone would also delete a commit in flight for the new topic
+			_, replaced := g.orphanedOffsets(deleted)
+			remove(replaced)
+		})
+	}
+}
+
+// orphanedOffsets returns the offsets whose topic is missing, and those whose topic was replaced by another of the same
+// name. The topic ID decides, because a deletion can be reported after commits for the new topic. An offset
+// without a topic ID counts as replaced if its topic is in deleted.
+//
+// A tombstone deletes the committed and the pending offsets of a partition, so all of them must be for a replaced topic.
+func (g *group) orphanedOffsets(deleted map[string]struct{}) (missing, replaced []topicPartition) {
+	for tp := range g.storedPartitions() {
+		id, exists := g.sh.svc.opts.Topics.TopicID(tp.topic)
+		if !exists {
+			missing = append(missing, tp)
+			continue
+		}
+		_, wasDeleted := deleted[tp.topic]
+		current := func(o offset) bool { return o.topicID == id || o.topicID == [16]byte{} && !wasDeleted }
+		if o, ok := g.offsets[tp.topic][tp.partition]; ok && current(*o) {
+			continue
+		}
+		if !slices.ContainsFunc(g.pendingOffsets[tp], func(p pendingOffset) bool { return current(p.offset) }) {
+			replaced = append(replaced, tp)
+		}
+	}
+	return missing, replaced
+}

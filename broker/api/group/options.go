@@ -1,0 +1,63 @@
+package group
+
+import (
+	"log/slog"
+	"time"
+
+	"millrace/broker/api/coordinator"
+	"millrace/broker/meta"
+	"millrace/net/server"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// OffsetsTopic is the internal topic that stores groups and their committed offsets.
+const OffsetsTopic = "__consumer_offsets"
+
+// Config holds the broker configs that apply to groups.
+type Config struct {
+	MinSessionTimeoutMs      int32 // group.min.session.timeout.ms
+	MaxSessionTimeoutMs      int32 // group.max.session.timeout.ms
+	InitialRebalanceDelayMs  int32 // group.initial.rebalance.delay.ms
+	MaxSize                  int32 // group.max.size, members
+	MaxGroups                int32 // group.max.groups
+	MaxBytes                 int64 // group.coordinator.max.bytes; 0 means no limit
+	OffsetsTopicPartitions   int32 // offsets.topic.num.partitions
+	OffsetsTopicSegmentBytes int32 // offsets.topic.segment.bytes
+	OffsetsRetentionMinutes  int32 // offsets.retention.minutes
+	RetentionCheckMs         int64 // offsets.retention.check.interval.ms
+	MetadataMaxBytes         int32 // offset.metadata.max.bytes
+	CommitTimeoutMs          int32 // offsets.commit.timeout.ms
+}
+
+// Options configures a Service.
+type Options struct {
+	Topics coordinator.Topics
+	// Image returns the current metadata, from which the heartbeat protocols take topics, configs and features. If
+	// it is nil, only classic groups can be served, and none is exclusive.
+	Image func() *meta.Image
+	// AddToTransaction asks a transaction's coordinator to add or to verify partitions. It must not block, and calls done
+	// once.
+	AddToTransaction func(t kmsg.AddPartitionsToTxnRequestTransaction, done func(kmsg.AddPartitionsToTxnResponseTransaction))
+	// CreateTopics creates the internal topics of a streams group in the name of a client. It may block.
+	CreateTopics func(server.Client, *kmsg.CreateTopicsRequest) *kmsg.CreateTopicsResponse
+	// MayCreate reports whether a client may create a topic. If nil, it may create all.
+	MayCreate func(c server.Client, topic string) bool
+	// TicketOf, if not nil, returns the Ticket of a client's request, or nil if its response has no limit.
+	TicketOf func(server.Client) Ticket
+	// MayMatch reports whether a client's regular expression may match a topic. If nil, it may match all.
+	MayMatch   func(c server.Client, topic string) bool
+	ShareState ShareState
+	// HighWatermark returns that of this broker's replica, or 0 unless it is in sync in the leader epoch that t has.
+	HighWatermark func(t *meta.Topic, partition int32) int64
+	// Call sends a request to a broker. It must not block, and calls done once.
+	Call   func(node int32, req kmsg.Request, done func(kmsg.Response, error))
+	Config Config
+	NodeID int32
+	Logger *slog.Logger     // nil: slog.Default()
+	Now    func() time.Time // nil: time.Now; needs a monotonic reading, or clock changes disturb timers
+	// ClusterTime returns the time that is stored in records. If nil, Now is used.
+	ClusterTime func() time.Time
+	// ExpiryMs returns the time, in Unix milliseconds, that is used to expire offsets. If nil, Now is used.
+	ExpiryMs func() int64
+}

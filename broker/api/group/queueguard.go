@@ -1,0 +1,167 @@
+package group
+
+// A topic deletes the records below the positions of the groups in its retention.consumed.groups. This file keeps such a position
+// from passing records that no consumer has received.
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/api/share/sharestate"
+	"millrace/broker/base/naming"
+	"millrace/broker/meta"
+	"millrace/net/fair"
+	"millrace/net/wire"
+)
+
+func isRedriveGroup(id string) bool { return strings.HasPrefix(id, naming.RedrivePrefix) }
+
+// isQueueGroup reports whether id is the name of a queue, and has the configs of its share group.
+func (s *Service) isQueueGroup(id string) bool {
+	return s.opts.Image != nil && s.opts.Image().Topic(id).KeepsFor(id) && s.opts.Image().GroupConfig(id).Share.DeadLetterTopic != ""
+}
+
+// isRedriveOfQueue reports whether a group stores the redrive progress of a queue that exists. Deleting its offsets would bring back
+// dead letters that have been sent or discarded.
+func (s *Service) isRedriveOfQueue(id string) bool {
+	if !isRedriveGroup(id) || s.opts.Image == nil {
+		return false
+	}
+	queue, ok := strings.CutPrefix(id, naming.RedrivePrefix+s.opts.Image().Config.Groups.DeadLetterPrefix)
+	return ok && s.isQueueGroup(queue)
+}
+
+// admitAs is admitGroup for a group that is to have members of the type t.
+func (sh *shard) admitAs(u fair.User, id string, t Type) (*group, *refusal) {
+	switch {
+	case isRedriveGroup(id):
+		return nil, refuse(kerr.InvalidGroupID, "The group stores the progress of a redrive, and cannot consume.")
+	case t != ShareType && sh.groups[id] == nil && sh.svc.isQueueGroup(id):
+		return nil, refuse(kerr.InvalidGroupID, "%s is the name of a queue, whose workers must be share consumers.", id)
+	}
+	return sh.admitGroup(u, id)
+}
+
+func (c *commit) isChecked() bool {
+	return wire.TaggedField(&c.req.UnknownTags, naming.CheckedTag) != nil
+}
+
+// deletesUnread reports whether c comes from a tool that does not know that it would have records deleted. g may be nil.
+//
+// Consumers that assign their partitions themselves commit as such a tool does, so only the offsets of members are protected.
+func (sh *shard) deletesUnread(g *group, c *commit) bool {
+	switch {
+	case g == nil && sh.svc.isQueueGroup(c.req.Group): // the new consumer group would also lock the workers out
+		return true
+	case c.isChecked():
+		return false
+	case isRedriveGroup(c.req.Group):
+		return true
+	case g == nil:
+		return false
+	}
+	if _, memberless := g.membership.(offsetsOnly); memberless || c.producer != nil || !c.isAnonymous() || !g.isUnused() {
+		return false
+	}
+	return slices.ContainsFunc(c.offsets, func(o commitOffset) bool {
+		topic := o.topicPartition.topic
+		stored, exists := g.committed(topic, o.topicID, o.partition)
+		return exists && stored.origin == fromMember && o.offset.offset > stored.offset && g.isNamedBy(topic)
+	})
+}
+
+// logStart asks the leader of a partition for its log start offset. It blocks.
+func (s *Service) logStart(t *meta.Topic, partition int32) (int64, *kerr.Error) {
+	const earliest = -2
+	leader := t.Partitions[partition].Leader
+	if leader < 0 || s.opts.Call == nil {
+		return 0, kerr.LeaderNotAvailable
+	}
+	req := &kmsg.ListOffsetsRequest{Version: 7, ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{
+		Topic: t.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: partition, CurrentLeaderEpoch: -1, Timestamp: earliest}},
+	}}}
+	answer := make(chan []kmsg.ListOffsetsResponseTopic, 1)
+	s.opts.Call(leader, req, func(resp kmsg.Response, err error) {
+		if err == nil {
+			answer <- resp.(*kmsg.ListOffsetsResponse).Topics
+		}
+		close(answer)
+	})
+	if topics := <-answer; len(topics) == 1 && len(topics[0].Partitions) == 1 && topics[0].Partitions[0].ErrorCode == 0 {
+		return topics[0].Partitions[0].Offset, nil
+	}
+	return 0, kerr.LeaderNotAvailable
+}
+
+// addLogStarts answers with the log start offset where a topic keeps its records for a group that has no offset. A consumer could
+// otherwise begin at the end, and its first commit would delete the whole backlog. So could one that gets a guess, because some
+// clients go to the end from an offset below the log start. Without an answer from a leader, the client therefore has to retry.
+// addLogStarts blocks.
+func (s *Service) addLogStarts(out *kmsg.OffsetFetchResponseGroup) {
+	im, starts := s.opts.Image(), map[topicPartition]int64{}
+	for _, asked := range out.Topics {
+		t := cmp.Or(im.Topic(asked.Topic), im.TopicByID(asked.TopicID))
+		if !t.KeepsFor(out.Group) {
+			continue
+		}
+		for i, p := range asked.Partitions {
+			if p.Offset >= 0 || p.ErrorCode != 0 || !hasPartition(t, p.Partition) {
+				continue
+			}
+			tp := topicPartition{t.Name, p.Partition}
+			if _, known := starts[tp]; !known {
+				start, err := s.logStart(t, p.Partition)
+				if err != nil {
+					out.Topics, out.ErrorCode = nil, kerr.CoordinatorLoadInProgress.Code
+					return
+				}
+				starts[tp] = start
+			}
+			asked.Partitions[i].Offset = starts[tp]
+		}
+	}
+}
+
+// keptTargets returns the highest start offset that req asks for in each partition that keeps its records for the group.
+func keptTargets(im *meta.Image, req *kmsg.AlterShareGroupOffsetsRequest) map[sharestate.Key]int64 {
+	targets := map[sharestate.Key]int64{}
+	for _, asked := range req.Topics {
+		t := im.Topic(asked.Topic)
+		if !t.KeepsFor(req.GroupID) {
+			continue
+		}
+		for _, p := range asked.Partitions {
+			k := sharestate.Key{Group: req.GroupID, TopicID: t.ID, Partition: p.Partition}
+			if p.StartOffset > targets[k] && hasPartition(t, p.Partition) {
+				targets[k] = p.StartOffset
+			}
+		}
+	}
+	return targets
+}
+
+// checkNoSkip refuses the targets of keptTargets if one lies beyond an unfinished record. It blocks.
+func (s *Service) checkNoSkip(im *meta.Image, targets map[sharestate.Key]int64) *refusal {
+	keys, found := slices.Collect(maps.Keys(targets)), make(chan []sharestate.Position, 1)
+	s.opts.ShareState.Positions(keys, false, func(all []sharestate.Position) { found <- all })
+	for i, position := range <-found {
+		k, t := keys[i], im.TopicByID(keys[i].TopicID)
+		if targets[k] <= position.StartOffset {
+			continue
+		}
+		start, err := s.logStart(t, k.Partition)
+		if err := cmp.Or(err, position.Err); err != nil {
+			return refusalOf(err)
+		}
+		if skipped := targets[k] - max(start, position.StartOffset); skipped > 0 {
+			return refuse(kerr.PolicyViolation, "This would delete up to %d unfinished record(s) of %s-%d, which has the group in "+
+				"retention.consumed.groups. To delete them, use `millrace queue purge` or `millrace topic trim`.", skipped, t.Name, k.Partition)
+		}
+	}
+	return nil
+}

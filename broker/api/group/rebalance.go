@@ -1,0 +1,265 @@
+package group
+
+import (
+	"time"
+
+	"millrace/broker/api/coordinator"
+	"millrace/net/fair"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// rebalance starts a rebalance. If the group is already in PreparingRebalance, it checks whether all members have
+// joined.
+func (g *classicGroup) rebalance(reason string) {
+	switch g.state {
+	case Empty, CompletingRebalance, Stable:
+		g.prepareRebalance(reason)
+	case PreparingRebalance:
+		g.completeJoinIfAll()
+	}
+}
+
+// prepareRebalance enters PreparingRebalance, in which all members must rejoin.
+func (g *classicGroup) prepareRebalance(reason string) {
+	if g.state == CompletingRebalance {
+		for _, m := range g.members {
+			g.answerSyncError(m, kerr.RebalanceInProgress)
+		}
+	}
+	g.sh.Disarm(&g.syncTimer)
+	g.generationPending, g.writingAssignment = false, false
+	clear(g.unsynced)
+	g.sh.svc.log.Info("preparing to rebalance group", "group", coordinator.TruncateForLog(g.id), "state", g.state.String(),
+		"generation", g.generation, "members", len(g.members), "reason", coordinator.TruncateForLog(reason))
+
+	g.inInitialDelay = g.state == Empty
+	g.transitionTo(PreparingRebalance)
+	if g.inInitialDelay {
+		// The group was empty, so more members are likely to follow. Each one extends the delay, up to the rebalance
+		// timeout.
+		g.newMemberAdded = false
+		delay := ms(g.sh.svc.opts.Config.InitialRebalanceDelayMs)
+		g.initialLeft = max(g.rebalanceTimeout()-delay, 0)
+		g.armJoin(delay, g.expireInitialDelay)
+		return
+	}
+	if g.allJoined() && !g.writingGeneration {
+		g.completeJoin()
+		return
+	}
+	g.armJoin(g.rebalanceTimeout(), g.completeJoin)
+}
+
+func (g *classicGroup) armJoin(d time.Duration, f func()) {
+	g.joinTimer.Fire = f
+	g.sh.Arm(&g.joinTimer, d)
+}
+
+// expireInitialDelay ends the initial delay, or extends it if members joined meanwhile.
+func (g *classicGroup) expireInitialDelay() {
+	if g.newMemberAdded && g.initialLeft > 0 {
+		g.newMemberAdded = false
+		delay := min(ms(g.sh.svc.opts.Config.InitialRebalanceDelayMs), g.initialLeft)
+		g.initialLeft -= delay
+		g.armJoin(delay, g.expireInitialDelay)
+		return
+	}
+	g.completeJoin()
+}
+
+// allJoined reports whether every member, including pending ones, has sent its JoinGroup.
+func (g *classicGroup) allJoined() bool {
+	return g.awaitingJoin == len(g.members) && len(g.pending) == 0
+}
+
+// completeJoinIfAll completes the join phase if all members have joined. Call it after a member joins, leaves or
+// expires.
+func (g *classicGroup) completeJoinIfAll() {
+	if g.state == PreparingRebalance && !g.inInitialDelay && !g.writingGeneration && g.allJoined() {
+		g.completeJoin()
+	}
+}
+
+// completeJoin ends the join phase. It removes the dynamic members that have not rejoined and starts the next
+// generation.
+func (g *classicGroup) completeJoin() {
+	g.sh.Disarm(&g.joinTimer)
+	for _, m := range g.membersInJoinOrder() {
+		if m.join == nil && m.instance == nil {
+			g.remove(m)
+		}
+	}
+	g.inInitialDelay = false
+	if len(g.members) > 0 && !g.electLeader() {
+		// Only static members are left, and none has rejoined yet. Their rebalance timeout may be 0.
+		g.armJoin(max(g.rebalanceTimeout(), time.Second), g.completeJoin)
+		return
+	}
+	g.generation++
+	if len(g.members) == 0 {
+		g.becomeEmpty()
+		return
+	}
+	g.protocol = g.selectProtocol()
+	g.chooseSharing()
+	g.updateSubscriptions()
+	g.transitionTo(CompletingRebalance)
+	for _, m := range g.members {
+		m.assignment = nil
+		if m.join != nil { // an absent static member keeps its full session timeout
+			g.unsynced[m.id] = struct{}{}
+		}
+	}
+	generation := g.generation
+	g.generationPending, g.writingGeneration = true, true
+	g.persist(nil, func(err *kerr.Error) {
+		g.writingGeneration = false
+		if g.state == CompletingRebalance && g.generation == generation {
+			g.generationPending = false
+			g.beginGeneration(err)
+			return
+		}
+		g.completeJoinIfAll()
+	})
+}
+
+// electLeader picks a leader among the members that have joined, preferring the current leader. It reports whether it
+// found one.
+func (g *classicGroup) electLeader() bool {
+	if m := g.members[g.leader]; m != nil && m.join != nil {
+		return true
+	}
+	for _, m := range g.membersInJoinOrder() {
+		if m.join != nil {
+			g.leader = m.id
+			return true
+		}
+	}
+	return false
+}
+
+// becomeEmpty moves a group that has lost its last member to Empty.
+func (g *classicGroup) becomeEmpty() {
+	g.protocol, g.leader, g.assignmentRoom = "", "", 0
+	g.updateSubscriptions()
+	g.transitionTo(Empty)
+	g.persist(nil, func(*kerr.Error) {}) // losing this record only brings expired members back
+}
+
+// persist writes the group's metadata record.
+func (g *classicGroup) persist(assignments map[string][]byte, done func(*kerr.Error)) {
+	g.persisted = true
+	g.resized()
+	svc, record := g.sh.svc, g.groupRecord(assignments)
+	var held fair.Holding
+	if len(g.members) > 0 { // the record of an empty group is small, and must not be lost
+		refused := svc.enqueue(&held, g.usage.bytes.User, min(int64(len(record.Key)+len(record.Value)), maxWriteBytes))
+		if refused != nil {
+			g.appendAfterChanges(nil, func(*kerr.Error) { done(refused) })
+			return
+		}
+	}
+	g.appendAfterChanges([]coordinator.Record{record}, func(err *kerr.Error) {
+		svc.queued.Release(&held)
+		done(err)
+	})
+}
+
+// beginGeneration answers the waiting JoinGroup requests once the write of the generation has completed. If the write
+// failed, the members must rejoin.
+func (g *classicGroup) beginGeneration(err *kerr.Error) {
+	if err != nil {
+		for _, m := range g.members {
+			g.answerJoinError(m, err)
+			m.isNew = false
+		}
+		g.prepareRebalance("failed to write the generation")
+		return
+	}
+	g.sh.svc.log.Info("stabilized group", "group", coordinator.TruncateForLog(g.id), "generation", g.generation,
+		"members", len(g.members), "protocol", coordinator.TruncateForLog(g.protocol))
+	for _, m := range g.members {
+		g.answerJoinGeneration(m)
+	}
+	g.sh.Arm(&g.syncTimer, g.rebalanceTimeout())
+}
+
+// answerJoinGeneration answers a waiting JoinGroup with the current generation.
+func (g *classicGroup) answerJoinGeneration(m *member) {
+	m.isNew, m.unknownToClient = false, false
+	g.answerJoin(m, func(r *kmsg.JoinGroupResponse) {
+		g.fillGeneration(r, m)
+		if g.leader == m.id {
+			r.Members = g.joinMembers()
+		}
+	})
+}
+
+// fillGeneration fills in the fields that all successful JoinGroup responses have.
+func (g *classicGroup) fillGeneration(r *kmsg.JoinGroupResponse, m *member) {
+	protocolType, chosen := g.protocolType, g.protocol
+	r.Generation, r.ProtocolType, r.Protocol = g.generation, &protocolType, &chosen
+	r.LeaderID, r.MemberID = g.leader, m.id
+}
+
+// joinMembers returns the member list for the leader's JoinGroup response.
+func (g *classicGroup) joinMembers() []kmsg.JoinGroupResponseMember {
+	out := make([]kmsg.JoinGroupResponseMember, 0, len(g.members))
+	for _, m := range g.assignable() {
+		x := kmsg.NewJoinGroupResponseMember()
+		x.MemberID, x.InstanceID, x.ProtocolMetadata = m.id, m.instance, m.metadata(g.protocol)
+		out = append(out, x)
+	}
+	return out
+}
+
+// expireSync removes the members that joined but did not send SyncGroup within the rebalance timeout.
+func (g *classicGroup) expireSync() {
+	if g.state != CompletingRebalance && g.state != Stable || len(g.unsynced) == 0 {
+		return
+	}
+	for id := range g.unsynced {
+		g.remove(g.members[id])
+	}
+	g.prepareRebalance("members did not sync in time")
+}
+
+// resetSession restarts a member's session timeout. A member that waits in its first JoinGroup cannot send heartbeats,
+// and gets newMemberJoinTimeout instead.
+func (g *classicGroup) resetSession(m *member) {
+	if m.isNew && m.join != nil {
+		g.sh.Arm(&m.session, newMemberJoinTimeout)
+		return
+	}
+	g.sh.Arm(&m.session, ms(m.sessionMs))
+}
+
+// expireSession removes a member whose session has timed out, unless the member is waiting for the coordinator's
+// response. A new member is removed even then, because its client may have abandoned it.
+func (g *classicGroup) expireSession(m *member) {
+	if g.members[m.id] != m {
+		return
+	}
+	if !m.isNew && (m.join != nil || m.sync != nil) {
+		return // the timer is armed again when the response is sent
+	}
+	g.sh.svc.log.Info("removing group member whose session timed out", "group", coordinator.TruncateForLog(g.id), "member", coordinator.TruncateForLog(m.id))
+	g.removeAndRebalance(m)
+}
+
+func (g *classicGroup) removeAndRebalance(m *member) {
+	g.remove(m)
+	g.rebalance("removing member " + m.id)
+}
+
+// expirePending discards a member ID that was never used to join.
+func (g *classicGroup) expirePending(p *pendingMember) {
+	if g.pending[p.id] != p {
+		return
+	}
+	g.removePending(p)
+	g.completeJoinIfAll()
+	g.removeIfUnused()
+}

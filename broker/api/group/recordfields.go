@@ -1,0 +1,118 @@
+package group
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+
+	"millrace/broker/api/coordinator"
+	"millrace/broker/meta"
+)
+
+// fields are those of a key or a value, by the names under which tools show them.
+type fields = map[string]any
+
+var partNames = map[recordPart]string{
+	groupPart: "group", assignmentPart: "assignment", memberPart: "member", targetPart: "target_assignment",
+	currentPart: "current_assignment", regexPart: "regex", extraPart: "topics",
+}
+
+// RecordFields returns the main fields of a record of __consumer_offsets, for display. The value's are nil for a tombstone. With an
+// error, the key's may still be known.
+func RecordFields(key, value []byte) (keyFields, valueFields map[string]any, err error) {
+	k, err := decodeKey(key)
+	if err == nil && k.kind == otherKind {
+		err = errors.New("unknown type of record")
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	keyFields = fields{"group": k.group}
+	var read func([]byte) (fields, error)
+	switch k.kind {
+	case offsetKind:
+		keyFields["type"], keyFields["topic"], keyFields["partition"], read = "offset", k.topic, k.partition, offsetFields
+	case groupKind:
+		keyFields["type"], read = "classic_group", classicFields
+	case ownerKind:
+		keyFields["type"], read = "owner", ownerFields
+	case heartbeatKind:
+		keyFields["type"], read = k.groupType.String()+"_"+partNames[k.part], k.heartbeatFields
+		if k.part == regexPart {
+			keyFields["regex"] = k.name
+		} else if k.part&namedParts != 0 {
+			keyFields["member"] = k.name
+		}
+	}
+	if value == nil {
+		return keyFields, nil, nil
+	}
+	if valueFields, err = read(value); err != nil {
+		return keyFields, nil, err
+	}
+	return keyFields, valueFields, nil
+}
+
+func offsetFields(value []byte) (fields, error) {
+	o, err := decodeOffset(value)
+	return fields{"offset": o.offset, "leader_epoch": o.leaderEpoch, "metadata": o.metadata, "commit_timestamp": o.commitMs}, err
+}
+
+func ownerFields(value []byte) (fields, error) {
+	return fields{"owner": coordinator.DecodeUser(value).Name}, nil
+}
+
+func classicFields(value []byte) (fields, error) {
+	v, err := decodeGroup(value)
+	if err != nil {
+		return nil, err
+	}
+	members := []fields{}
+	for _, m := range v.Members {
+		members = append(members, fields{
+			"member": m.MemberID, "instance": m.InstanceID, "client_id": m.ClientID, "client_host": m.ClientHost,
+			"session_timeout_ms": m.SessionTimeoutMillis, "rebalance_timeout_ms": m.RebalanceTimeoutMillis,
+			"subscription_base64": m.Subscription, "assignment_base64": m.Assignment,
+		})
+	}
+	return fields{
+		"protocol_type": v.ProtocolType, "protocol": v.Protocol, "generation": v.Generation, "leader": v.Leader,
+		"state_timestamp": v.CurrentStateTimestamp, "members": members,
+	}, nil
+}
+
+// heartbeatFields reads the fields with which a value begins. The decoders of the protocols cannot serve, because they change a group.
+func (k recordKey) heartbeatFields(value []byte) (f fields, err error) {
+	err = readValue(value, func(r *kbin.Reader) {
+		switch {
+		case k.part == groupPart, k.part == assignmentPart:
+			f = fields{"epoch": r.Int32()}
+		case k.groupType == StreamsType:
+		case k.part == memberPart:
+			f = fields{}
+			if k.groupType == ConsumerType {
+				f["instance"] = r.CompactNullableString()
+			}
+			f["rack"], f["client_id"], f["client_host"] = r.CompactNullableString(), r.CompactString(), r.CompactString()
+			f["topics"] = readArray(r, (*kbin.Reader).CompactString)
+		case k.part == targetPart:
+			f = fields{"partitions": assignmentFields(r)}
+		case k.part == currentPart:
+			f = fields{"epoch": r.Int32(), "previous_epoch": r.Int32(), "state": r.Int8(), "partitions": assignmentFields(r)}
+		}
+		r.Span(len(r.Src))
+	})
+	if err == nil && f == nil {
+		err = fmt.Errorf("the values of the type %s_%s are not decoded", k.groupType, partNames[k.part])
+	}
+	return f, err
+}
+
+func assignmentFields(r *kbin.Reader) map[string][]int32 {
+	byTopicID := map[string][]int32{}
+	for id, partitions := range readAssignment(r) {
+		byTopicID[meta.ID(id).String()] = partitions
+	}
+	return byTopicID
+}

@@ -1,0 +1,136 @@
+package group
+
+// This file encodes the field types of the record values of the heartbeat protocols. All those values have version 0
+// and use the flexible encoding, in which every struct ends with its tagged fields.
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+
+	"millrace/broker/api/group/assign"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+)
+
+// newValue returns the beginning of a value, which is its version.
+func newValue() []byte { return make([]byte, 2, 64) }
+
+// readValue checks the version of a value and has read decode the rest.
+func readValue(value []byte, read func(*kbin.Reader)) error {
+	r := &kbin.Reader{Src: value}
+	if version := r.Int16(); version != 0 {
+		return fmt.Errorf("decode group record: unsupported version %d", version)
+	}
+	read(r)
+	if err := r.Complete(); err != nil {
+		return fmt.Errorf("decode group record: %w", err)
+	}
+	return nil
+}
+
+// noTags is the encoding of a struct's tagged fields if it has none.
+const noTags = 0
+
+// appendTag appends tagged fields that consist of tag 0.
+func appendTag(b, field []byte) []byte {
+	return append(kbin.AppendUvarint(append(b, 1, 0), uint32(len(field))), field...)
+}
+
+// rankTag is the tagged field of a member record that holds seniority.rank. Kafka does not define it, and skips it.
+const rankTag = 10_000
+
+// appendMemberTags appends the tagged fields of a member record: tag 0 unless first is nil, and the rank unless it is 0.
+func appendMemberTags(b, first []byte, rank int64) []byte {
+	count := len(b)
+	if first != nil {
+		b = appendTag(b, first)
+	} else {
+		b = append(b, noTags)
+	}
+	if rank == 0 {
+		return b
+	}
+	b[count]++
+	return kbin.AppendInt64(append(kbin.AppendUvarint(b, rankTag), 8), rank)
+}
+
+// readTag reads tagged fields and returns that of tag 0, or nil. It skips the others.
+func readTag(r *kbin.Reader) (field *kbin.Reader) {
+	field, _ = readMemberTags(r)
+	return field
+}
+
+// readMemberTags is like readTag, but also returns the rank, or 0.
+func readMemberTags(r *kbin.Reader) (first *kbin.Reader, rank int64) {
+	for n := r.Uvarint(); n > 0 && r.Ok(); n-- {
+		switch tag, b := r.Uvarint(), r.Span(int(r.Uvarint())); tag {
+		case 0:
+			first = &kbin.Reader{Src: b}
+		case rankTag:
+			rank = (&kbin.Reader{Src: b}).Int64()
+		}
+	}
+	return first, rank
+}
+
+// appendInt64Tag appends tagged fields that consist of an integer with tag 0 and default 0.
+func appendInt64Tag(b []byte, v int64) []byte {
+	if v == 0 {
+		return append(b, noTags)
+	}
+	return appendTag(b, kbin.AppendInt64(nil, v))
+}
+
+func readInt64Tag(r *kbin.Reader) int64 {
+	if field := readTag(r); field != nil {
+		return field.Int64()
+	}
+	return 0
+}
+
+// appendArray appends an array, with one call of appendOne for each element.
+func appendArray[T any](b []byte, all []T, appendOne func([]byte, T) []byte) []byte {
+	b = kbin.AppendCompactArrayLen(b, len(all))
+	for _, x := range all {
+		b = appendOne(b, x)
+	}
+	return b
+}
+
+// readArray reads an array. An empty array is nil.
+func readArray[T any](r *kbin.Reader, readOne func(*kbin.Reader) T) (all []T) {
+	for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
+		all = append(all, readOne(r))
+	}
+	return all
+}
+
+// topicIDs returns the topics of an assignment in order.
+func topicIDs(a assign.Assignment) []assign.TopicID {
+	return slices.SortedFunc(maps.Keys(a), func(x, y assign.TopicID) int { return bytes.Compare(x[:], y[:]) })
+}
+
+// appendAssignment appends an array of topic IDs with their partitions.
+func appendAssignment(b []byte, a assign.Assignment) []byte {
+	return appendArray(b, topicIDs(a), func(b []byte, id assign.TopicID) []byte {
+		return append(appendArray(kbin.AppendUuid(b, id), a[id], kbin.AppendInt32), noTags)
+	})
+}
+
+func readAssignment(r *kbin.Reader) (a assign.Assignment) {
+	for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
+		id, partitions := r.Uuid(), readArray(r, (*kbin.Reader).Int32)
+		readTag(r)
+		if len(partitions) == 0 {
+			continue
+		}
+		if a == nil {
+			a = assign.Assignment{}
+		}
+		slices.Sort(partitions) // Kafka writes them in the order of a hash set
+		a[id] = slices.Compact(partitions)
+	}
+	return a
+}

@@ -1,0 +1,138 @@
+package group
+
+import (
+	"fmt"
+
+	"millrace/broker/api/coordinator"
+)
+
+// Replay applies one record. It skips records of unknown kinds. It logs and skips a record that cannot be
+// decoded, because failing the load would leave all groups of the partition without a coordinator for good.
+func (sh *shard) Replay(key, value []byte) error {
+	if err := sh.replay(key, value); err != nil {
+		sh.skipUnreadable(key, err)
+	}
+	return nil
+}
+
+// ReplayOpen restores the pending offsets.
+func (sh *shard) ReplayOpen(records []coordinator.OpenRecord) {
+	for _, r := range records {
+		if err := sh.replayPending(r); err != nil {
+			sh.skipUnreadable(r.Key, err)
+		}
+	}
+}
+
+func (sh *shard) skipUnreadable(key []byte, err error) {
+	if sh.unreadable++; sh.unreadable <= maxUnreadableLogged {
+		sh.svc.log.Error("skipping unreadable record in "+OffsetsTopic, "partition", sh.Index,
+			"key", string(key[:min(len(key), 100)]), "err", err)
+	}
+}
+
+// skipMisplaced warns, once for each load, of a record whose group sends its requests to another partition.
+func (sh *shard) skipMisplaced(group string) {
+	if sh.misplaced++; sh.misplaced == 1 {
+		sh.svc.log.Warn("ignoring groups that were stored before partitions were added to "+OffsetsTopic+"; their old offsets are not used",
+			"partition", sh.Index, "first_group", group)
+	}
+}
+
+// maxUnreadableLogged bounds how many unreadable records of one partition are logged.
+const maxUnreadableLogged = 10
+
+func (sh *shard) replay(key, value []byte) error {
+	k, err := decodeKey(key)
+	if err != nil {
+		return err
+	}
+	switch {
+	case k.kind == otherKind, k.kind == offsetKind && k.group == "" && k.topic == "" && value == nil: // the latter is the no-op record
+		return nil
+	case k.kind == ownerKind:
+		sh.replayOwner(k.group, value)
+		return nil
+	case coordinator.PartitionFor(k.group, sh.Partitions) != sh.Index:
+		sh.skipMisplaced(k.group)
+		return nil
+	case k.kind == heartbeatKind:
+		return sh.replayHeartbeat(k, value)
+	case k.kind == groupKind:
+		return sh.replayClassic(k.group, value)
+	}
+	return sh.replayOffset(k, value)
+}
+
+func (sh *shard) replayOffset(k recordKey, value []byte) error {
+	if value == nil {
+		if g := sh.groups[k.group]; g != nil {
+			g.dropOffset(k.topic, k.partition)
+			g.removeIfUnused()
+		}
+		return nil
+	}
+	o, err := decodeOffset(value)
+	if err != nil {
+		return err
+	}
+	sh.ensureGroup(k.group).setOffset(k.topic, k.partition, o)
+	return nil
+}
+
+func (sh *shard) replayPending(r coordinator.OpenRecord) error {
+	k, err := decodeKey(r.Key)
+	if err != nil || k.kind != offsetKind {
+		return err
+	}
+	if owner := coordinator.PartitionFor(k.group, sh.Partitions); owner != sh.Index {
+		return fmt.Errorf("offset of an open transaction belongs in partition %d and cannot be moved", owner)
+	}
+	o, err := decodeOffset(r.Value)
+	if err != nil {
+		return err
+	}
+	sh.ensureGroup(k.group).addPendingOffset(k.topicPartition, pendingOffset{o, r.ProducerID, r.Superseded})
+	return nil
+}
+
+func (sh *shard) replayClassic(id string, value []byte) error {
+	if value == nil {
+		if g := sh.groups[id]; g != nil && g.membership.kind() == ClassicType {
+			g.replayDeletion()
+		}
+		return nil
+	}
+	v, err := decodeGroup(value)
+	if err != nil {
+		return err
+	}
+	g := newClassicGroup(sh.ensureGroup(id))
+	g.install(v)
+	g.membership = g
+	return nil
+}
+
+// replayHeartbeat applies a record of a heartbeat protocol. The latest record that is not a tombstone decides the type
+// of a group. Compaction can remove any earlier record, so each one must be able to create its group and its member.
+func (sh *shard) replayHeartbeat(k recordKey, value []byte) error {
+	g := sh.groups[k.group]
+	if g == nil || g.membership.kind() != k.groupType {
+		if value == nil {
+			return nil
+		}
+		g = sh.ensureGroup(k.group)
+		g.membership, g.persisted = newMembership(g, k.groupType), true
+	}
+	if k.part == groupPart && value == nil {
+		g.replayDeletion()
+		return nil
+	}
+	return g.membership.(heartbeatMembership).replay(k, value)
+}
+
+// replayDeletion applies the tombstone of a group's own record. The offsets have separate tombstones.
+func (g *group) replayDeletion() {
+	g.membership, g.persisted = offsetsOnly{g}, false
+	g.removeIfUnused()
+}

@@ -1,0 +1,109 @@
+package group
+
+import (
+	"container/list"
+
+	"millrace/broker/api/coordinator"
+	"millrace/net/fair"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// shard holds the groups of one partition of __consumer_offsets. It is the coordinator.StateMachine of that partition,
+// and the embedded Shard's lock guards it.
+type shard struct {
+	*coordinator.Shard
+	svc *Service
+
+	groups     map[string]*group
+	offsets    int // number of committed offsets of all groups
+	unreadable int // number of records that the load could not decode
+	misplaced  int // number of loaded records that belong to another partition
+
+	// pendingByAge holds each user's pending members, oldest first.
+	pendingByAge map[fair.User]*list.List
+
+	loadedOwners map[string]fair.User // by group; empty once the shard is active
+	resized      map[*group]struct{}  // to be measured when measuring fires
+	measuring    coordinator.Timer
+
+	commits commitQueue // offset commits that have not been answered
+
+	// transactions holds, by producer ID, the keys of the pending offsets. A producer stays until its marker arrives.
+	transactions map[int64]map[groupPartition]struct{}
+	// verifying holds, by producer ID, the transactional commits that wait for the transaction coordinator, oldest first.
+	verifying map[int64][]*verification
+	// queuedMarkers counts, by producer ID, the markers of the old protocol that are being written. It outlasts an unload.
+	queuedMarkers map[int64]int
+
+	topicHashes topicHashes
+
+	// deleted holds the topics that were deleted while the shard was waiting to become active.
+	deleted map[string]struct{}
+}
+
+// maxPendingMembers bounds the pending members of one user in a shard. Beyond it the oldest is evicted. Its client then
+// joins with an unknown member ID and starts over.
+const maxPendingMembers = 2000
+
+func (s *Service) newShard(base *coordinator.Shard) *shard {
+	sh := &shard{Shard: base, svc: s, deleted: map[string]struct{}{}, queuedMarkers: map[int64]int{}}
+	sh.commits.timer.Fire = sh.expireCommits
+	sh.measuring.Fire = sh.measureResized
+	sh.reset()
+	return sh
+}
+
+// reset discards the shard's groups.
+func (sh *shard) reset() {
+	sh.groups = map[string]*group{}
+	sh.offsets, sh.unreadable, sh.misplaced = 0, 0, 0
+	sh.transactions, sh.verifying = map[int64]map[groupPartition]struct{}{}, map[int64][]*verification{}
+	sh.pendingByAge = map[fair.User]*list.List{}
+	sh.loadedOwners, sh.resized = map[string]fair.User{}, map[*group]struct{}{}
+}
+
+// Activated starts the timers of the loaded groups, and deletes their offsets of topics that no longer exist.
+func (sh *shard) Activated() {
+	sh.countLoaded()
+	deleted := sh.deleted
+	sh.deleted = map[string]struct{}{}
+	for _, g := range sh.groups {
+		g.membership.resume()
+		g.deleteOrphanedOffsets(deleted)
+	}
+}
+
+// Unload discards the shard's groups. Waiting commits get cause, and all other waiting requests NOT_COORDINATOR.
+func (sh *shard) Unload(cause *kerr.Error) {
+	for _, g := range sh.groups {
+		g.abandon()
+	}
+	sh.commits.failAll(sh, cause)
+	sh.Disarm(&sh.measuring)
+	sh.reset()
+	if sh.State() == coordinator.NotLeader {
+		clear(sh.deleted) // another leader may accept commits for new topics of these names
+	}
+}
+
+// trackPending counts a pending member towards maxPendingMembers. The caller must hold the lock.
+func (sh *shard) trackPending(p *pendingMember) {
+	own := sh.pendingByAge[p.user]
+	if own == nil {
+		own = list.New()
+		sh.pendingByAge[p.user] = own
+	}
+	p.element = own.PushBack(p)
+	if own.Len() > maxPendingMembers {
+		own.Front().Value.(*pendingMember).session.Fire()
+	}
+}
+
+func (sh *shard) untrackPending(p *pendingMember) {
+	own := sh.pendingByAge[p.user]
+	own.Remove(p.element)
+	if own.Len() == 0 {
+		delete(sh.pendingByAge, p.user)
+	}
+}

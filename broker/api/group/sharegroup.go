@@ -1,0 +1,120 @@
+package group
+
+import (
+	"slices"
+
+	"millrace/broker/api/group/assign"
+	"millrace/broker/base/config"
+	"millrace/broker/meta"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// shareGroup is the membership of a share group (KIP-932). Members may share a partition, so nothing is revoked and a
+// member takes its target at once. The group has no committed offsets: its positions are with the share coordinators,
+// and a partition is assigned only when its state has been created there.
+type shareGroup struct {
+	heartbeatGroup[*shareMember]
+
+	stored storedTopics
+
+	// One operation on the share state runs at a time. The others wait in queued, oldest first.
+	operation shareOperation
+	queued    []func()
+
+	// checkedEpoch is the group epoch at which the group last looked for partitions without state.
+	checkedEpoch int32
+	retryAtMs    int64 // when a failed initialization may be repeated
+}
+
+type shareMember struct {
+	heartbeatMember
+	topics           []string // the subscription, sorted
+	target, assigned assign.Assignment
+}
+
+func newShareGroup(base *group) *shareGroup {
+	g := &shareGroup{stored: storedTopics{}}
+	g.init(base, ShareType, g)
+	return g
+}
+
+func (g *shareGroup) limits(im *meta.Image) (config.Heartbeats, int32) {
+	return im.GroupConfig(g.id).Share.Heartbeats, im.Config.Groups.ShareMaxSize
+}
+
+func (g *shareGroup) newMember() *shareMember { return &shareMember{} }
+
+func (g *shareGroup) removed(m *shareMember) { g.watch(m.topics, -1) }
+
+func (g *shareGroup) subscribe(m *shareMember, topics []string) {
+	g.watch(topics, +1)
+	g.watch(m.topics, -1)
+	m.topics = topics
+}
+
+// computeTarget assigns the partitions that have state.
+func (g *shareGroup) computeTarget(im *meta.Image) {
+	var topics []assign.Topic
+	for name := range g.topics {
+		if t := im.Topic(name); t != nil {
+			if n := g.stored[t.ID].leadingInitialized(); n > 0 {
+				topics = append(topics, assign.Topic{ID: t.ID, Partitions: n})
+			}
+		}
+	}
+	members, isStandby := g.sortedMembers(), g.chooseActive()
+	input := make([]assign.Member, len(members))
+	for i, m := range members {
+		input[i] = assign.Member{ID: m.id, Current: m.target}
+		for _, name := range m.topics {
+			if t := im.Topic(name); t != nil && !isStandby(m) {
+				input[i].Topics = append(input[i].Topics, t.ID)
+			}
+		}
+	}
+	for i, target := range assign.Share(input, topics) {
+		if m := members[i]; !target.Equal(m.target) {
+			m.target = target
+			g.markMember(m, targetPart)
+		}
+	}
+}
+
+// reconcile gives a member its target, and reports whether its assignment has changed.
+func (g *shareGroup) reconcile(m *shareMember) (changed bool) {
+	if m.epoch == g.assignmentEpoch {
+		return false
+	}
+	changed, m.assigned = !m.assigned.Equal(m.target), m.target
+	g.advance(m, g.assignmentEpoch, memberStable)
+	return changed
+}
+
+// summary reports one of the two states that Kafka's share groups have.
+func (g *shareGroup) summary() summary {
+	sum := summary{state: Stable, protocolType: ShareType.String(), members: len(g.members)}
+	if len(g.members) == 0 {
+		sum.state = Empty
+	}
+	return sum
+}
+
+func (g *shareGroup) checkCommit(*commit) *kerr.Error       { return kerr.GroupIDNotFound }
+func (g *shareGroup) checkOffsetDelete() *kerr.Error        { return kerr.GroupIDNotFound }
+func (g *shareGroup) checkFetch(*string, int32) *kerr.Error { return nil }
+
+// retention lets only a group without share state expire. The state is the only record of what a queue has yet to
+// deliver, so it stays until the group or the topic is deleted.
+func (g *shareGroup) retention() (fromMs int64, expires bool) {
+	g.stored.dropDeleted(g.image())
+	return -1, len(g.stored) == 0 && g.operation == noOperation
+}
+
+func (g *shareGroup) stop(cause *kerr.Error) {
+	g.heartbeatGroup.stop(cause)
+	for _, start := range slices.Clone(g.queued) {
+		start() // finds the group dead
+	}
+	g.queued = nil
+}

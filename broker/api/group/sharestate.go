@@ -1,0 +1,352 @@
+package group
+
+import (
+	"cmp"
+	"iter"
+	"maps"
+	"sync/atomic"
+	"time"
+
+	"millrace/broker/api/coordinator"
+	"millrace/broker/api/share/sharestate"
+	"millrace/broker/meta"
+	"millrace/net/fair"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// ShareState reaches the share coordinators. It is implemented by sharestate.Client.
+type ShareState interface {
+	Initialize(k sharestate.Key, owner fair.User, stateEpoch int32, startOffset int64, done func(*kerr.Error))
+	Delete(k sharestate.Key, confirm func(done func(*kerr.Error)), done func(*kerr.Error))
+	Positions(keys []sharestate.Key, withLag bool, done func([]sharestate.Position))
+}
+
+// shareOperation is what a share group is doing to its share state.
+type shareOperation int8
+
+const (
+	noOperation   shareOperation = iota
+	initializing                 // creating the state of subscribed partitions
+	administering                // changing or deleting state; no member can join meanwhile
+)
+
+// initializeBackoff is how long a group waits after a failed initialization.
+const initializeBackoff = time.Second
+
+// stateCall is the part of an operation that concerns one partition.
+type stateCall struct {
+	key         sharestate.Key
+	startOffset int64
+	err         *kerr.Error
+}
+
+// topicCalls holds the calls for the partitions of one topic.
+type topicCalls struct {
+	topic *meta.Topic
+	calls []*stateCall
+}
+
+func (t *topicCalls) add(group string, partition int32, startOffset int64) *stateCall {
+	c := &stateCall{key: sharestate.Key{Group: group, TopicID: t.topic.ID, Partition: partition}, startOffset: startOffset}
+	t.calls = append(t.calls, c)
+	return c
+}
+
+// succeeded returns the partitions whose calls have not failed.
+func (t *topicCalls) succeeded() (partitions []int32) {
+	for _, c := range t.calls {
+		if c.err == nil {
+			partitions = append(partitions, c.key.Partition)
+		}
+	}
+	return partitions
+}
+
+// err returns the first error of the calls.
+func (t *topicCalls) err() (err *kerr.Error) {
+	for _, c := range t.calls {
+		err = cmp.Or(err, c.err)
+	}
+	return err
+}
+
+// callShareState writes the stored topics, and then makes the calls. The write also shows that this broker is still the
+// coordinator. done runs under the lock, and gets an error only if the write failed or the group is dead.
+func (g *shareGroup) callShareState(topics []*topicCalls, call func(*stateCall, func(*kerr.Error)), done func(*kerr.Error)) {
+	g.writeStored()
+	g.whenWritten(func(err *kerr.Error) {
+		if err != nil {
+			done(err)
+			return
+		}
+		var open atomic.Int64 // unfinished calls, plus one for the loop below
+		finish := func() {
+			if open.Add(-1) > 0 {
+				return
+			}
+			g.sh.Lock()
+			defer g.sh.Unlock()
+			if g.dead {
+				err = kerr.NotCoordinator
+			}
+			for _, t := range topics {
+				g.moved(t.topic.Name)
+			}
+			done(err)
+		}
+		open.Store(1)
+		g.sh.AfterUnlock(func() {
+			defer finish()
+			for _, t := range topics {
+				for _, c := range t.calls {
+					open.Add(1)
+					call(c, func(err *kerr.Error) { c.err = err; finish() })
+				}
+			}
+		})
+	})
+}
+
+// setState creates or replaces the state of partitions, with the group epoch as their state epoch. The caller completes
+// them in the stored topics.
+func (g *shareGroup) setState(topics []*topicCalls, done func(*kerr.Error)) {
+	for _, t := range topics {
+		g.stored.begin(t.topic, t.succeeded())
+		g.markLocal(t)
+	}
+	g.callInitialize(topics, done)
+}
+
+func (g *shareGroup) callInitialize(topics []*topicCalls, done func(*kerr.Error)) {
+	epoch, owner := g.epoch, g.usage.bytes.User
+	g.callShareState(topics, func(c *stateCall, done func(*kerr.Error)) {
+		g.sh.svc.opts.ShareState.Initialize(c.key, owner, epoch, c.startOffset, done)
+	}, done)
+}
+
+// deleteState deletes the state of all partitions of some stored topics. done gets the calls with
+// their errors. A topic with an error stays marked as deleting, so that the request can be repeated.
+func (g *shareGroup) deleteState(topics []*meta.Topic, done func([]*topicCalls, *kerr.Error)) {
+	var all []*topicCalls
+	for _, topic := range topics {
+		*g.stored[topic.ID] = storedTopic{name: topic.Name, deleting: true}
+		t := &topicCalls{topic: topic}
+		for p := range int32(len(topic.Partitions)) {
+			t.add(g.id, p, sharestate.NoOffset)
+		}
+		all = append(all, t)
+	}
+	g.callShareState(all, func(c *stateCall, done func(*kerr.Error)) {
+		g.sh.svc.opts.ShareState.Delete(c.key, g.confirmCoordinator, done)
+	}, func(err *kerr.Error) {
+		for _, t := range all {
+			if err == nil && t.err() == nil {
+				delete(g.stored, t.topic.ID)
+			}
+		}
+		done(all, err)
+	})
+}
+
+// confirmCoordinator calls done with nil if this broker still coordinates the group. It takes the lock, and done runs
+// without it.
+func (g *shareGroup) confirmCoordinator(done func(*kerr.Error)) {
+	g.sh.Lock()
+	defer g.sh.Unlock()
+	answer := func(err *kerr.Error) { g.sh.AfterUnlock(func() { done(err) }) }
+	if g.sh.Ready() != nil || g.dead {
+		answer(kerr.NotCoordinator)
+		return
+	}
+	g.sh.Confirm(ms(g.sh.svc.opts.Config.CommitTimeoutMs), answer)
+}
+
+// initializeSubscribed starts to create the state of the subscribed partitions that have none.
+func (g *shareGroup) initializeSubscribed() {
+	if g.checkedEpoch == g.epoch || g.operation != noOperation || g.sh.svc.now().UnixMilli() < g.retryAtMs {
+		return
+	}
+	g.checkedEpoch = g.epoch // a change of subscriptions or topics raises the epoch
+	if topics := g.uninitialized(maps.Keys(g.topics)); len(topics) > 0 {
+		g.operation = initializing
+		g.setState(topics, func(err *kerr.Error) { g.initialized(topics, err) })
+	}
+}
+
+// uninitialized returns the topics' partitions without state. As in Kafka, a partition that was added to a topic
+// starts at offset 0, whatever share.auto.offset.reset says, so that the group misses none of its records.
+func (g *shareGroup) uninitialized(names iter.Seq[string]) (topics []*topicCalls) {
+	im := g.image()
+	room := g.stored.room(im)
+	for name := range names {
+		topic := im.Topic(name)
+		if topic == nil {
+			continue
+		}
+		stored, startOffset := g.stored[topic.ID], int64(sharestate.NoOffset)
+		if stored != nil && len(stored.initialized) > 0 {
+			startOffset = 0
+		}
+		t := &topicCalls{topic: topic}
+		for p := range int32(len(topic.Partitions)) {
+			if !stored.has(p) {
+				t.add(g.id, p, startOffset)
+			}
+		}
+		switch {
+		case len(t.calls) == 0:
+		case !g.growAsOwner(g.newStatesBytes(topic)):
+			g.checkedEpoch, g.retryAtMs = 0, g.sh.svc.now().Add(initializeBackoff).UnixMilli()
+		case g.stored.reserve(topic, &room):
+			topics = append(topics, t)
+		default:
+			g.sh.svc.log.Warn("not assigning a topic because the share group has too many partitions", "group", coordinator.TruncateForLog(g.id), "topic", name)
+		}
+	}
+	return topics
+}
+
+// initialized ends an initialization. A topic is completed as a whole: the next attempt would otherwise take its
+// remaining partitions for added ones.
+func (g *shareGroup) initialized(topics []*topicCalls, err *kerr.Error) {
+	if g.dead {
+		return
+	}
+	defer g.endOperation()
+	partitions, failure := 0, err
+	for _, t := range topics {
+		for _, c := range t.calls {
+			if c.err == kerr.FencedStateEpoch { // a deleted group of this ID has left state, which is as good as new state
+				c.err = nil
+			}
+		}
+		failure = cmp.Or(failure, t.err())
+		if err == nil && t.err() == nil {
+			g.stored.complete(t.topic.ID, t.succeeded())
+			partitions += len(t.calls)
+		}
+	}
+	if failure != nil {
+		if g.retryAtMs == 0 { // once for each run of failures
+			g.sh.svc.log.Warn("failed to initialize share partitions; retrying", "group", coordinator.TruncateForLog(g.id), "err", failure)
+		}
+		g.checkedEpoch, g.retryAtMs = 0, g.sh.svc.now().Add(initializeBackoff).UnixMilli()
+	} else {
+		g.retryAtMs = 0
+	}
+	if partitions == 0 {
+		return
+	}
+	g.logInfo("initialized share partitions", "partitions", partitions)
+	g.writeStored()
+	if len(g.members) > 0 {
+		if g.assignmentEpoch == g.epoch { // otherwise the assignment that is due will include the partitions
+			g.raiseEpoch()
+		}
+		g.assignedAtMs = 0 // the members do not wait for the assignment interval
+	}
+	g.flush()
+}
+
+func (g *shareGroup) endOperation() {
+	g.operation = noOperation
+	for len(g.queued) > 0 && g.operation == noOperation {
+		start := g.queued[0]
+		g.queued = g.queued[1:]
+		start()
+	}
+}
+
+// administer runs op when no other operation is running, provided that the group has no members. op calls end once.
+// Everything runs under the lock, except done.
+func (g *shareGroup) administer(op func(end func(*kerr.Error)), done func(*refusal)) {
+	answer := func(r *refusal) { g.sh.AfterUnlock(func() { done(r) }) }
+	switch {
+	case g.dead || g.deleting:
+		answer(refusalOf(kerr.CoordinatorNotAvailable))
+	case len(g.members) > 0:
+		answer(refuse(kerr.NonEmptyGroup, "The group is not empty."))
+	case g.operation != noOperation:
+		g.queued = append(g.queued, func() { g.administer(op, done) })
+	default:
+		g.operation = administering
+		op(func(err *kerr.Error) {
+			answer(refusalOf(err))
+			g.endOperation()
+		})
+	}
+}
+
+// administerShareGroup is shareGroup.administer for the group that a request names. With create, the group need not exist.
+//
+// As a method, it would make every package that uses a Service compile the generic heartbeatGroup again.
+func administerShareGroup(s *Service, u fair.User, id string, create bool, op func(g *shareGroup, end func(*kerr.Error)), done func(*refusal)) {
+	r := s.checkShareGroups()
+	if r == nil && id == "" {
+		r = refusalOf(kerr.InvalidGroupID)
+	}
+	if r != nil {
+		done(r)
+		return
+	}
+	sh, base, err := s.lockGroup(id)
+	if err != nil {
+		done(refusalOf(err))
+		return
+	}
+	defer sh.Unlock()
+	if create && base == nil {
+		var r *refusal
+		if base, r = sh.admitAs(u, id, ShareType); r != nil {
+			sh.AfterUnlock(func() { done(r) })
+			return
+		}
+		defer base.removeIfUnused()
+		base.convert(newShareGroup(base))
+	}
+	g, r := membershipAs[*shareGroup](base, id, ShareType)
+	if r != nil {
+		sh.AfterUnlock(func() { done(r) })
+		return
+	}
+	g.administer(func(end func(*kerr.Error)) { op(g, end) }, done)
+}
+
+// endWhenStored ends an operation once the stored topics are written, or at once if it has failed.
+func (g *shareGroup) endWhenStored(err *kerr.Error, end func(*kerr.Error)) {
+	if err != nil {
+		end(err)
+		return
+	}
+	g.writeStored()
+	g.whenWritten(end)
+}
+
+// deleteWithState deletes the group's share state, and then the group.
+func (g *shareGroup) deleteWithState(end func(*kerr.Error)) {
+	im := g.image()
+	g.stored.dropDeleted(im)
+	var topics []*meta.Topic
+	for id := range g.stored {
+		topics = append(topics, im.TopicByID(id))
+	}
+	g.deleteState(topics, func(calls []*topicCalls, err *kerr.Error) {
+		for _, t := range calls {
+			err = cmp.Or(err, t.err())
+		}
+		if err != nil {
+			end(err)
+			return
+		}
+		g.delete(end)
+	})
+}
+
+// checkShareGroups refuses the requests of share groups if the cluster has not enabled them.
+func (s *Service) checkShareGroups() *refusal {
+	if s.opts.Image().ShareVersion() == 0 {
+		return refuse(kerr.UnsupportedVersion, "Share groups are not enabled, because share.version is 0.")
+	}
+	return nil
+}

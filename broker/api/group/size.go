@@ -1,0 +1,242 @@
+package group
+
+import (
+	"encoding/binary"
+
+	"millrace/broker/api/group/assign"
+	"millrace/broker/api/group/streams"
+	"millrace/broker/meta"
+)
+
+// This file estimates the memory of a group. Where each of many records repeats the group's ID, the ID counts each
+// time, because deleting the group builds all their tombstones at once.
+
+// The bytes of each thing apart from its strings, including its entries in maps.
+const (
+	groupBytes             = 1024
+	offsetBytes            = 96
+	offsetTopicBytes       = 256
+	pendingOffsetBytes     = 256 // in addition to offsetBytes
+	memberBytes            = 768
+	pendingMemberBytes     = 640
+	nameBytes              = 64 // a subscribed topic, a protocol, a client tag or a task offset
+	assignedPartitionBytes = 96
+	topicIDBytes           = 16
+	taskBytes              = 256
+	sharePartitionBytes    = 384
+	// expansion is how much larger than its encoding a topology or a classic assignment can become when it is decoded.
+	expansion = 16
+)
+
+func emptyGroupBytes(id string) int64 { return groupBytes + listedBytes(id) }
+
+// listedBytes returns the size of a name that ListGroups returns. A long one counts many times, because that response has no pages, and
+// must stay readable for an administrator when a user has filled the groups' memory.
+func listedBytes(name string) int64 {
+	return int64(len(name) + (expansion-1)*max(len(name)-nameBytes, 0))
+}
+
+func (g *group) offsetBytes(o *offset) int64 { return offsetBytes + int64(len(g.id)+len(o.metadata)) }
+
+// offsetRecordBytes returns the size of an offset's record without metadata.
+func offsetRecordBytes(group, topic string) int64 { return 64 + int64(len(group)+len(topic)) }
+
+// size visits all of the group's state.
+func (g *group) size() int64 {
+	n := emptyGroupBytes(g.id) + g.usage.inFlight + g.membership.size()
+	for topic, partitions := range g.offsets {
+		n += offsetTopicBytes + int64(len(topic))
+		for _, o := range partitions {
+			n += g.offsetBytes(o)
+		}
+	}
+	for _, entries := range g.pendingOffsets {
+		for i := range entries {
+			n += g.offsetBytes(&entries[i].offset) + pendingOffsetBytes
+		}
+	}
+	for _, r := range g.changes.records { // they accumulate while writes fail
+		n += nameBytes + int64(len(r.Key)+len(r.Value))
+	}
+	return n
+}
+
+func (offsetsOnly) size() int64 { return 0 }
+
+func (g *classicGroup) size() int64 {
+	n := listedBytes(g.protocolType) + int64(len(g.pending)*pendingMemberBytes) + g.assignmentRoom
+	for _, m := range g.members {
+		n += memberBytes + int64(len(m.clientID)+len(orEmpty(m.instance))) + protocolsBytes(g.protocolType, m.protocols)
+	}
+	return n
+}
+
+// protocolsBytes includes the topics that are decoded from a consumer's metadata.
+func protocolsBytes(protocolType string, protocols []protocol) int64 {
+	var n, topics int64
+	for _, p := range protocols {
+		n += nameBytes + int64(len(p.name)+len(p.metadata))
+		if protocolType == consumerProtocol && len(p.metadata) >= 6 {
+			topics = max(topics, min(int64(binary.BigEndian.Uint32(p.metadata[2:])), int64(len(p.metadata)/2)))
+		}
+	}
+	return n + topics*nameBytes
+}
+
+// upgradeBytes bounds what converting the group to the consumer protocol adds.
+func (g *classicGroup) upgradeBytes() (n int64) {
+	for _, m := range g.members {
+		n += 3*int64(len(g.id)) + expansion*int64(max(len(m.assignment), len(m.protocols[0].metadata)))
+	}
+	return n
+}
+
+func namesBytes(names []string) int64 {
+	n := nameBytes * len(names)
+	for _, name := range names {
+		n += len(name)
+	}
+	return int64(n)
+}
+
+// partitionCount returns 0 for a topic that does not exist.
+func partitionCount(im *meta.Image, topic string) int64 {
+	t := im.Topic(topic)
+	if t == nil {
+		return 0
+	}
+	return int64(len(im.Source(t).Partitions))
+}
+
+func countPartitions(a assign.Assignment) (n int64) {
+	for _, partitions := range a {
+		n += int64(len(partitions))
+	}
+	return n
+}
+
+func (g *heartbeatGroup[M]) emptyMemberBytes() int64 { return memberBytes + 3*int64(len(g.id)) }
+
+// membersBytes returns the size of what all protocols have. It sets assignmentBytes to that of the members' targets or
+// of their current assignments, whichever is larger, and includes it.
+func (g *heartbeatGroup[M]) membersBytes(sizes func(M) (own, target, current int64)) int64 {
+	var n, targets, currents int64
+	for _, m := range g.members {
+		b := m.base()
+		own, target, current := sizes(m)
+		n += g.emptyMemberBytes() + own + int64(len(b.id)+len(b.clientID)+len(orEmpty(b.instance))+len(orEmpty(b.rack)))
+		targets, currents = targets+target, currents+current
+	}
+	g.assignmentBytes = max(targets, currents)
+	return n + g.assignmentBytes
+}
+
+func (s subscription) size() int64 {
+	n := namesBytes(s.topics) + protocolsBytes("", s.protocols)
+	if s.regex != "" {
+		n += 2*nameBytes + int64(len(s.regex))
+	}
+	return n
+}
+
+// subscriptionBytes returns what a member with the subscription s adds to the group.
+func (g *consumerGroup) subscriptionBytes(s subscription) int64 {
+	return s.size() + topicIDBytes*int64(len(g.regexes.topics(s.regex)))
+}
+
+func (g *consumerGroup) size() int64 {
+	n := g.membersBytes(func(m *consumerMember) (own, target, current int64) {
+		return m.subscription.size(), countPartitions(m.target) * assignedPartitionBytes, int64(len(m.assigned)+len(m.revoking)) * assignedPartitionBytes
+	})
+	for _, r := range g.regexes.byText {
+		n += matchesBytes(r.topics, r.members)
+	}
+	return n
+}
+
+// matchesBytes returns the size of the topics that match a regular expression, which an assignor lists for each member.
+func matchesBytes(topics []string, members int) int64 {
+	return namesBytes(topics) + topicIDBytes*int64(len(topics)*members)
+}
+
+func (g *consumerGroup) targetBytes(im *meta.Image) (n int64) {
+	for name := range g.topics {
+		n += partitionCount(im, name) * assignedPartitionBytes
+	}
+	return n
+}
+
+func (g *shareGroup) size() int64 {
+	n := g.membersBytes(func(m *shareMember) (own, target, current int64) {
+		return namesBytes(m.topics), 4 * countPartitions(m.target), 4 * countPartitions(m.assigned)
+	})
+	for _, t := range g.stored {
+		n += g.statesBytes(len(t.initialized) + len(t.initializing))
+	}
+	return n
+}
+
+func (g *shareGroup) statesBytes(partitions int) int64 {
+	return int64(partitions) * int64(sharePartitionBytes+len(g.id))
+}
+
+// newStatesBytes returns the size of the share partitions of a topic that the group has yet to enter.
+func (g *shareGroup) newStatesBytes(topic *meta.Topic) int64 {
+	partitions := len(topic.Partitions)
+	if t := g.stored[topic.ID]; t != nil {
+		partitions -= len(t.initialized) + len(t.initializing)
+	}
+	return g.statesBytes(max(partitions, 0))
+}
+
+// targetBytes is 0, because only partitions with state are assigned, and their size includes that.
+func (g *shareGroup) targetBytes(*meta.Image) int64 { return 0 }
+
+// topologyBytes includes the maps in which the topology, its layout and its group list the topics. t may be nil.
+func topologyBytes(t *streams.Topology, encoded []byte) int64 {
+	if t == nil {
+		return 0
+	}
+	return int64(expansion*len(encoded) + 3*nameBytes*len(t.Topics()))
+}
+
+func instanceSize(in streams.Instance) int64 {
+	n := len(in.ProcessID)
+	if in.Endpoint != nil {
+		n += len(in.Endpoint.Host)
+	}
+	for key, value := range in.Tags {
+		n += nameBytes + len(key) + len(value)
+	}
+	return int64(n)
+}
+
+// growth returns by how much a heartbeat enlarges the member and its group.
+func (g *streamsGroup) growth(m *streamsMember, h *streamsHeartbeat) int64 {
+	n := instanceSize(m.Updated(h.req)) - instanceSize(m.Instance)
+	if h.req.TaskOffsets != nil {
+		n += nameBytes * int64(len(h.req.TaskOffsets)-len(m.Offsets))
+	}
+	if h.req.TaskEndOffsets != nil {
+		n += nameBytes * int64(len(h.req.TaskEndOffsets)-len(m.EndOffsets))
+	}
+	if g.topology == nil {
+		n += topologyBytes(h.topology, h.encoded)
+	}
+	return n
+}
+
+func (g *streamsGroup) size() int64 {
+	return g.topologyBytes + g.membersBytes(func(m *streamsMember) (own, target, current int64) {
+		own = instanceSize(m.Instance) + nameBytes*int64(len(m.Offsets)+len(m.EndOffsets))
+		if m.partitions != nil {
+			own += nameBytes * int64(len(m.partitions.ActivePartitions)+len(m.partitions.StandbyPartitions))
+		}
+		return own, taskBytes * int64(len(m.Target)), taskBytes * int64(len(m.Assigned())+len(m.Revoking()))
+	})
+}
+
+func (g *streamsGroup) targetBytes(im *meta.Image) int64 {
+	standbys := min(int(im.GroupConfig(g.id).Streams.StandbyReplicas), max(len(g.members)-1, 0))
+	return taskBytes * g.currentLayout(im).CountTasks(standbys)
+}

@@ -1,0 +1,97 @@
+package group
+
+import (
+	"millrace/broker/api/coordinator"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// replaceStatic handles a client that joins with the group.instance.id of a member but without its member ID, as a
+// restarted process does. The client replaces the member under a new ID, and the old ID is fenced. A stable group whose
+// protocol stays the same does not rebalance: the new ID is written and the client gets the current generation.
+func (j *joinOp) replaceStatic(g *classicGroup, old *member, id string) {
+	g.sh.svc.log.Info("replaced static group member", "group", coordinator.TruncateForLog(g.id), "instance", coordinator.TruncateForLog(*old.instance),
+		"old", coordinator.TruncateForLog(old.id), "new", coordinator.TruncateForLog(id), "state", g.state.String())
+	oldLeader := g.leader
+	m := g.swapStatic(old, id)
+	j.updateMember(g, m)
+	switch {
+	case g.state == Stable && g.selectProtocol() == g.protocol:
+		j.persistReplacement(g, old, m, oldLeader)
+	case g.state == Stable || g.state == CompletingRebalance:
+		// In CompletingRebalance the leader may be assigning partitions to the old ID.
+		g.prepareRebalance("static member " + id + " rejoined")
+	default:
+		g.completeJoinIfAll()
+	}
+}
+
+// swapStatic replaces old with a copy that has the given member ID.
+func (g *classicGroup) swapStatic(old *member, id string) *member {
+	g.answerJoinError(old, kerr.FencedInstanceID)
+	g.answerSyncError(old, kerr.FencedInstanceID)
+	leads := g.leader == old.id
+	m := &member{id: id, instance: old.instance, clientID: old.clientID, clientHost: old.clientHost,
+		sessionMs: old.sessionMs, rebalanceMs: old.rebalanceMs, protocols: old.protocols,
+		assignment: old.assignment, standby: old.standby, isNew: old.isNew, unknownToClient: true}
+	_, unsynced := g.unsynced[old.id]
+	seq, next := old.seq, g.nextSeq
+	g.remove(old)
+	g.add(m)
+	m.seq, g.nextSeq = seq, next
+	if unsynced {
+		g.unsynced[id] = struct{}{}
+	}
+	if leads {
+		g.leader = id
+	}
+	return m
+}
+
+// persistReplacement writes the group with the new member ID and then answers the request. If the write fails, the old
+// ID becomes valid again, because that is the ID in the log.
+func (j *joinOp) persistReplacement(g *classicGroup, old, m *member, oldLeader string) {
+	parked := m.join
+	assignments := map[string][]byte{}
+	for _, x := range g.members {
+		assignments[x.id] = x.assignment
+	}
+	g.persist(assignments, func(err *kerr.Error) {
+		if g.members[m.id] != m || m.join != parked {
+			return // already answered: the member was replaced again, removed or disconnected
+		}
+		if g.state != Stable {
+			return // a rebalance has started, and its end will answer the request
+		}
+		if err != nil {
+			g.answerJoinError(m, err)
+			g.restoreStatic(m, old)
+			return
+		}
+		m.isNew, m.unknownToClient = false, false
+		leads := g.leader == m.id
+		skips := j.req.Version >= 9
+		g.answerJoin(m, func(r *kmsg.JoinGroupResponse) {
+			g.fillGeneration(r, m)
+			switch {
+			case skips && leads:
+				// The leader gets the member list and is told to skip the assignment.
+				r.Members, r.SkipAssignment = g.joinMembers(), true
+			case !skips:
+				// A client that cannot skip the assignment must not see itself as the leader.
+				r.LeaderID = oldLeader
+			}
+		})
+	})
+}
+
+// restoreStatic restores the old member after a failed write.
+func (g *classicGroup) restoreStatic(m, old *member) {
+	back := g.swapStatic(m, old.id)
+	g.countProtocols(back, -1)
+	back.protocols, back.sessionMs, back.rebalanceMs = old.protocols, old.sessionMs, old.rebalanceMs
+	back.isNew, back.unknownToClient = old.isNew, old.unknownToClient
+	g.countProtocols(back, 1)
+	g.resetSession(back)
+}

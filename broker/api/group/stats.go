@@ -1,0 +1,70 @@
+package group
+
+import "millrace/broker/api/coordinator"
+
+// Stats is a snapshot of a Service's counts.
+type Stats struct {
+	Groups       map[State]int        // by state; every state but Dead has an entry
+	Types        [StreamsType + 1]int // groups by Type
+	Assignments  int64                // target assignments computed since the start
+	Bytes        int64                // memory of all groups, as group.coordinator.max.bytes counts it
+	Promotions   int64                // standbys that have become the exclusive consumer since the start
+	Members      int                  // members of all groups
+	Pending      int                  // member IDs that were handed out and not yet used to join
+	Offsets      int                  // committed offsets
+	Transactions int                  // open transactions with pending offsets, counted once for each partition of the offsets topic
+	Partitions   int                  // partitions of the offsets topic that are being served
+	Loading      int                  // partitions of the offsets topic that are being loaded
+}
+
+// Stats returns the current counts. It visits every group, so it is meant for metrics and not for requests.
+func (s *Service) Stats() Stats {
+	st := Stats{Groups: map[State]int{Empty: 0, PreparingRebalance: 0, CompletingRebalance: 0, Stable: 0, Assigning: 0, Reconciling: 0, NotReady: 0}}
+	st.Bytes = s.bytes.Total()
+	st.Assignments, st.Promotions = s.assignments.Load(), s.promotions.Load()
+	for _, sh := range s.runtime.Machines() {
+		sh.Lock()
+		switch state := sh.State(); {
+		case state.InProgress():
+			st.Loading++
+		case state == coordinator.Active:
+			st.Partitions++
+			st.Offsets += sh.offsets
+			st.Transactions += len(sh.transactions)
+			for _, g := range sh.groups {
+				sum := g.membership.summary()
+				st.Groups[sum.state]++
+				st.Types[g.membership.kind()]++
+				st.Members += sum.members
+				st.Pending += sum.pending
+			}
+		}
+		sh.Unlock()
+	}
+	return st
+}
+
+// EachOffset calls f with every committed offset of every group. No lock is held while f runs.
+func (s *Service) EachOffset(f func(group, topic string, partition int32, offset int64)) {
+	type row struct {
+		group     string
+		at        topicPartition
+		committed int64
+	}
+	var rows []row
+	for _, sh := range s.runtime.Machines() {
+		rows = rows[:0]
+		sh.Lock()
+		for _, g := range sh.groups {
+			for topic, partitions := range g.offsets {
+				for p, o := range partitions {
+					rows = append(rows, row{g.id, topicPartition{topic, p}, o.offset})
+				}
+			}
+		}
+		sh.Unlock()
+		for _, r := range rows {
+			f(r.group, r.at.topic, r.at.partition, r.committed)
+		}
+	}
+}

@@ -1,0 +1,71 @@
+package group
+
+import (
+	"maps"
+	"slices"
+
+	"millrace/broker/api/group/streams"
+	"millrace/net/server"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// descriptionNotStored is the status of a topology description that was asked for.
+const descriptionNotStored = 1
+
+// StreamsGroupDescribe handles the StreamsGroupDescribe request (key 89, versions 0-1).
+func (s *Service) StreamsGroupDescribe(c server.Client, req *kmsg.StreamsGroupDescribeRequest) *kmsg.StreamsGroupDescribeResponse {
+	resp := req.ResponseKind().(*kmsg.StreamsGroupDescribeResponse)
+	ticket := s.ticketOf(c)
+	for _, name := range limitRepeats(req.Groups) {
+		out := kmsg.NewStreamsGroupDescribeResponseGroup()
+		out.Group = name
+		if r := s.describeStreams(req, &out); r != nil {
+			out.ErrorCode, out.ErrorMessage = r.err.Code, r.message
+		}
+		if !ticket.Add(&out) {
+			break
+		}
+		resp.Groups = append(resp.Groups, out)
+	}
+	return resp
+}
+
+func (s *Service) describeStreams(req *kmsg.StreamsGroupDescribeRequest, out *kmsg.StreamsGroupDescribeResponseGroup) *refusal {
+	if r := checkStreamsProtocol(s.opts.Image()); r != nil {
+		return r
+	}
+	return describeAs(s, out.Group, StreamsType, func(g *streamsGroup) { g.describe(req, out) })
+}
+
+func (g *streamsGroup) describe(req *kmsg.StreamsGroupDescribeRequest, out *kmsg.StreamsGroupDescribeResponseGroup) {
+	out.State, out.Epoch, out.AssignmentEpoch = g.summary().state.String(), g.epoch, g.assignmentEpoch
+	out.AssignorName = new(streams.AssignorName)
+	if g.topology != nil {
+		out.Topology = g.currentLayout(g.image()).Describe()
+	}
+	if req.IncludeAuthorizedOperations {
+		out.AuthorizedOperations = allGroupOperations
+	}
+	if req.IncludeTopologyDescription {
+		out.TopologyDescriptionStatus = descriptionNotStored
+	}
+	for _, m := range g.sortedMembers() {
+		out.Members = append(out.Members, m.describe())
+	}
+}
+
+func (m *streamsMember) describe() kmsg.StreamsGroupDescribeResponseGroupMember {
+	out := kmsg.StreamsGroupDescribeResponseGroupMember{
+		MemberID: m.id, MemberEpoch: m.epoch, InstanceID: m.instance, RackID: m.rack, ClientID: m.clientID, ClientHost: m.clientHost,
+		TopologyEpoch: m.TopologyEpoch, ProcessID: m.ProcessID, TaskOffsets: m.Offsets.List(), TaskEndOffsets: m.EndOffsets.List(),
+		Assignment: m.Assigned().Describe(), TargetAssignment: m.Target.Describe(),
+	}
+	if e := m.Endpoint; e != nil {
+		out.UserEndpoint = &kmsg.StreamsGroupDescribeResponseGroupMemberUserEndpoint{Host: e.Host, Port: e.Port}
+	}
+	for _, key := range slices.Sorted(maps.Keys(m.Tags)) {
+		out.ClientTags = append(out.ClientTags, kmsg.StreamsGroupDescribeResponseGroupMemberClientTag{Key: key, Value: m.Tags[key]})
+	}
+	return out
+}

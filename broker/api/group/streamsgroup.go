@@ -1,0 +1,235 @@
+package group
+
+import (
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"time"
+
+	"millrace/broker/api/group/streams"
+	"millrace/broker/base/config"
+	"millrace/broker/meta"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// streamsGroup is the membership of a Kafka Streams application (KIP-1071). Its members are assigned tasks instead of
+// partitions. Package streams has the logic.
+type streamsGroup struct {
+	heartbeatGroup[*streamsMember]
+
+	topology      *streams.Topology // from the first member; it stays until the group is deleted
+	topologyBytes int64
+	layout        *streams.Layout // see currentLayout
+	layoutAt      int64           // version of the image for which layout was last checked
+	holders       streams.Holders
+	creation      topicCreation
+
+	// validatedEpoch is the topology's epoch if its topics were ready at the group epoch, and otherwise notValidated.
+	validatedEpoch int32
+	settings       assignorSettings // at the group epoch
+
+	// The remaining fields are not stored.
+	delayedUntil time.Time // end of the initial rebalance delay
+	shutdownBy   string    // the member that asked to shut down the application, until the group is empty
+	endpoints    endpointTable
+}
+
+const notValidated = -1
+
+// assignorSettings holds the group configs whose change starts a rebalance, in the form in which they are stored.
+type assignorSettings struct{ standbyReplicas, rackAwareTags string }
+
+func assignorSettingsOf(c *config.StreamsGroup) assignorSettings {
+	return assignorSettings{strconv.Itoa(int(c.StandbyReplicas)), strings.Join(c.RackAwareTags, ",")}
+}
+
+type streamsMember struct {
+	heartbeatMember
+	streams.Member
+	partitions *streams.EndpointPartitions // the member's entry in the endpointTable; nil if it has to be computed
+}
+
+// endpointTable tells the members which instance to ask in an interactive query. A member reports the epoch of the
+// table that it has, and gets the table again if that differs.
+type endpointTable struct {
+	epoch   int32
+	entries []streams.EndpointPartitions
+	stale   bool
+}
+
+func newStreamsGroup(base *group) *streamsGroup {
+	g := &streamsGroup{holders: streams.Holders{}, validatedEpoch: notValidated}
+	g.init(base, StreamsType, g)
+	return g
+}
+
+func (g *streamsGroup) limits(im *meta.Image) (config.Heartbeats, int32) {
+	return im.GroupConfig(g.id).Streams.Heartbeats, im.Config.Groups.StreamsMaxSize
+}
+
+func (g *streamsGroup) newMember() *streamsMember {
+	m := &streamsMember{}
+	m.TopologyEpoch = notValidated
+	return m
+}
+
+func (g *streamsGroup) setTopology(t *streams.Topology) {
+	if g.topology != nil {
+		g.watch(g.topology.Topics(), -1)
+	}
+	g.topologyBytes = 0
+	g.topology, g.layout = t, nil
+	if t != nil {
+		g.topologyBytes = topologyBytes(t, appendTopology(newValue(), t))
+		g.watch(t.Topics(), 1)
+	}
+}
+
+// currentLayout returns the topology applied to the topics of im. The group must have a topology.
+func (g *streamsGroup) currentLayout(im *meta.Image) *streams.Layout {
+	partitionCount := func(name string) (int32, bool) {
+		if t := im.Topic(name); t != nil {
+			return int32(len(im.Source(t).Partitions)), true
+		}
+		return 0, false
+	}
+	if g.layout == nil || g.layoutAt != im.Version && g.layout.Outdated(partitionCount) {
+		g.layout = g.topology.Configure(partitionCount)
+		if p := g.layout.Problem; p != nil {
+			g.logInfo("the topics of a streams group are not ready", "reason", p.StatusDetail)
+		}
+		for _, m := range g.members {
+			g.endpointChanged(m)
+		}
+	}
+	g.layoutAt = im.Version
+	return g.layout
+}
+
+// refreshStreams is refresh for a streams group. It returns the reason if the target assignment has to wait.
+func (g *streamsGroup) refreshStreams(im *meta.Image) *streams.Status {
+	validated, settings := int32(notValidated), assignorSettingsOf(&im.GroupConfig(g.id).Streams)
+	if g.currentLayout(im).Problem == nil {
+		validated = g.topology.Epoch
+	}
+	if validated != g.validatedEpoch || settings != g.settings {
+		g.validatedEpoch, g.settings = validated, settings
+		g.invalidate()
+	}
+	g.refreshEpoch(im)
+	if g.sh.svc.now().Before(g.delayedUntil) {
+		return streams.NewStatus(streams.AssignmentDelayed, "The assignment waits for the initial rebalance delay.")
+	}
+	g.refreshTarget(im)
+	if g.assignmentEpoch < g.epoch {
+		return streams.NewStatus(streams.AssignmentDelayed, "The assignment waits for the assignment interval.")
+	}
+	return nil
+}
+
+func (g *streamsGroup) computeTarget(im *meta.Image) {
+	sorted := g.sortedMembers()
+	members := make([]*streams.Member, len(sorted))
+	for i, m := range sorted {
+		members[i] = &m.Member
+	}
+	for i, target := range g.currentLayout(im).Assign(members, int(im.GroupConfig(g.id).Streams.StandbyReplicas)) {
+		if m := sorted[i]; m.Target == nil || !target.SameRoles(m.Target) {
+			m.Target = target
+			g.markMember(m, targetPart)
+		}
+	}
+}
+
+// reconcile takes a member one step towards its target, and reports whether its assigned tasks have changed.
+func (g *streamsGroup) reconcile(m *streamsMember, owned streams.Lists) (changed bool) {
+	if m.state == memberStable && m.epoch == g.assignmentEpoch {
+		return false
+	}
+	before := m.Assigned()
+	progress := g.holders.Reconcile(&m.Member, g.assignmentEpoch, owned)
+	if changed = !before.SameRoles(m.Assigned()); changed {
+		g.endpointChanged(m)
+	}
+	switch progress {
+	case streams.Revoking:
+		g.advance(m, m.epoch, memberUnrevoked)
+	case streams.Waiting:
+		if changed || m.state != memberUnreleased || m.epoch != g.assignmentEpoch {
+			g.advance(m, g.assignmentEpoch, memberUnreleased)
+		}
+	case streams.Reached:
+		g.advance(m, g.assignmentEpoch, memberStable)
+	}
+	return changed
+}
+
+// endpointChanged notes that the member's entry in the endpoint table, if it has one, is out of date.
+func (g *streamsGroup) endpointChanged(m *streamsMember) {
+	m.partitions = nil
+	g.endpoints.stale = g.endpoints.stale || m.Endpoint != nil
+}
+
+// refreshEndpoints brings the endpoint table up to date, and reports whether it was out of date.
+func (g *streamsGroup) refreshEndpoints() bool {
+	if !g.endpoints.stale {
+		return false
+	}
+	entries := []streams.EndpointPartitions{} // a new slice, because responses share the old one
+	for _, m := range g.sortedMembers() {
+		if m.Endpoint == nil {
+			continue
+		}
+		if m.partitions == nil {
+			m.partitions = new(g.layout.PartitionsAt(*m.Endpoint, m.Assigned()))
+		}
+		entries = append(entries, *m.partitions)
+	}
+	g.endpoints.entries, g.endpoints.stale = entries, false
+	return true
+}
+
+func (g *streamsGroup) removed(m *streamsMember) {
+	g.holders.Set(&m.Member, nil, nil)
+	g.endpointChanged(m)
+	if len(g.members) == 0 {
+		g.shutdownBy, g.holders = "", streams.Holders{}
+	}
+}
+
+func (g *streamsGroup) summary() summary {
+	sum := g.heartbeatGroup.summary()
+	if sum.state != Empty && g.validatedEpoch == notValidated {
+		sum.state = NotReady
+	}
+	return sum
+}
+
+func (g *streamsGroup) subscribes(topic string) bool {
+	_, reads := g.taskOf(topic, 0)
+	return reads && len(g.members) > 0
+}
+
+func (g *streamsGroup) taskOf(topic string, partition int32) (streams.Task, bool) {
+	if g.topology == nil {
+		return streams.Task{}, false
+	}
+	return g.topology.TaskOf(topic, partition)
+}
+
+func (g *streamsGroup) checkCommit(c *commit) *kerr.Error {
+	return g.checkMemberCommit(c, func(m *streamsMember, o commitOffset) (int32, bool) {
+		if task, ok := g.taskOf(o.topicPartition.topic, o.partition); ok {
+			return m.ActiveSince(task)
+		}
+		return 0, false
+	})
+}
+
+// resume starts the endpoint table at a random epoch. If it started at 0, it could reach the epoch of a table that a
+// member has from the previous coordinator, and that member would miss the changes.
+func (g *streamsGroup) resume() {
+	g.heartbeatGroup.resume()
+	g.endpoints.epoch = rand.Int32N(1 << 30)
+}

@@ -1,0 +1,243 @@
+package group
+
+// This file encodes the values of Kafka's records for streams groups: StreamsGroupMetadataValue,
+// StreamsGroupMemberMetadataValue, StreamsGroupTargetAssignmentMemberValue, StreamsGroupCurrentMemberAssignmentValue and
+// StreamsGroupTopologyValue.
+
+import (
+	"maps"
+	"slices"
+
+	"millrace/broker/api/group/streams"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// The tagged fields of the group's record, and the keys in the second.
+const (
+	validatedEpochTag = 0
+	settingsTag       = 1
+
+	standbyReplicasKey = "num.standby.replicas"
+	rackAwareTagsKey   = "rack.aware.assignment.tags"
+)
+
+// streamsStateShift is the difference between a memberState and its value in the records of streams groups.
+const streamsStateShift = 1
+
+func (g *streamsGroup) encode(b []byte, part recordPart, m *streamsMember) []byte {
+	switch part {
+	case groupPart:
+		return g.appendGroup(b)
+	case memberPart:
+		b = kbin.AppendCompactNullableString(kbin.AppendCompactNullableString(b, m.instance), m.rack)
+		b = kbin.AppendCompactString(kbin.AppendCompactString(b, m.clientID), m.clientHost)
+		b = appendInstance(kbin.AppendInt32(b, m.rebalanceMs), m.Instance)
+	case targetPart:
+		b = appendTasks(b, m.Target, false)
+	case currentPart:
+		b = kbin.AppendInt32(kbin.AppendInt32(b, m.epoch), m.previousEpoch)
+		b = kbin.AppendInt8(b, int8(m.state)+streamsStateShift)
+		b = appendTasks(appendTasks(b, m.Assigned(), true), m.Revoking(), true)
+	}
+	return append(b, noTags)
+}
+
+func (g *streamsGroup) decode(r *kbin.Reader, part recordPart, m *streamsMember) {
+	switch {
+	case part == groupPart:
+		g.readGroup(r)
+		return
+	case r == nil && part == targetPart:
+		m.Target = nil
+		return
+	case r == nil:
+		g.holders.Set(&m.Member, nil, nil)
+		return
+	case part == memberPart:
+		g.setInstance(m, r.CompactNullableString())
+		m.rack, m.clientID, m.clientHost, m.rebalanceMs = r.CompactNullableString(), r.CompactString(), r.CompactString(), r.Int32()
+		m.Instance = readInstance(r)
+	case part == targetPart:
+		m.Target = readTasks(r, 0)
+	case part == currentPart:
+		m.epoch, m.previousEpoch, m.state = r.Int32(), r.Int32(), memberState(r.Int8()-streamsStateShift)
+		g.holders.Set(&m.Member, readTasks(r, max(m.epoch, 0)), readTasks(r, max(m.epoch, 0)))
+	}
+	readTag(r)
+}
+
+func (g *streamsGroup) replay(k recordKey, value []byte) error {
+	if k.part != extraPart {
+		return g.heartbeatGroup.replay(k, value)
+	}
+	g.setTopology(nil)
+	if value == nil {
+		return nil
+	}
+	var t *streams.Topology
+	if err := readValue(value, func(r *kbin.Reader) { t = readTopology(r) }); err != nil {
+		return err
+	}
+	if err := t.Validate(); err != nil {
+		return err
+	}
+	g.setTopology(t)
+	return nil
+}
+
+func (g *streamsGroup) appendGroup(b []byte) []byte {
+	settings := map[string]string{standbyReplicasKey: g.settings.standbyReplicas}
+	if g.settings.rackAwareTags != "" {
+		settings[rackAwareTagsKey] = g.settings.rackAwareTags
+	}
+	field := appendStringMap(nil, settings)
+	b = kbin.AppendInt64(kbin.AppendInt32(b, g.epoch), g.metadataHash)
+	b = kbin.AppendInt32(append(b, 2, validatedEpochTag, 4), g.validatedEpoch) // two tagged fields, the first of 4 bytes
+	return append(kbin.AppendUvarint(append(b, settingsTag), uint32(len(field))), field...)
+}
+
+func (g *streamsGroup) readGroup(r *kbin.Reader) {
+	g.epoch, g.metadataHash = r.Int32(), r.Int64()
+	g.validatedEpoch, g.settings = notValidated, assignorSettings{}
+	for n := r.Uvarint(); n > 0 && r.Ok(); n-- {
+		switch tag, field := r.Uvarint(), (&kbin.Reader{Src: r.Span(int(r.Uvarint()))}); tag {
+		case validatedEpochTag:
+			g.validatedEpoch = field.Int32()
+		case settingsTag:
+			settings := readStringMap(field)
+			g.settings = assignorSettings{settings[standbyReplicasKey], settings[rackAwareTagsKey]}
+		}
+	}
+}
+
+func appendInstance(b []byte, in streams.Instance) []byte {
+	b = kbin.AppendCompactString(kbin.AppendInt32(b, in.TopologyEpoch), in.ProcessID)
+	if e := in.Endpoint; e == nil {
+		b = kbin.AppendInt8(b, -1)
+	} else {
+		b = append(kbin.AppendUint16(kbin.AppendCompactString(kbin.AppendInt8(b, 1), e.Host), e.Port), noTags)
+	}
+	return appendStringMap(b, in.Tags)
+}
+
+func readInstance(r *kbin.Reader) streams.Instance {
+	in := streams.Instance{TopologyEpoch: r.Int32(), ProcessID: r.CompactString()}
+	if r.Int8() >= 0 {
+		in.Endpoint = &kmsg.Endpoint{Host: r.CompactString(), Port: r.Uint16()}
+		readTag(r)
+	}
+	in.Tags = readStringMap(r)
+	return in
+}
+
+func appendKeyValue(b []byte, kv kmsg.TopicInfoConfig) []byte {
+	return append(kbin.AppendCompactString(kbin.AppendCompactString(b, kv.Key), kv.Value), noTags)
+}
+
+func readKeyValue(r *kbin.Reader) kmsg.TopicInfoConfig {
+	defer readTag(r)
+	return kmsg.TopicInfoConfig{Key: r.CompactString(), Value: r.CompactString()}
+}
+
+func appendStringMap(b []byte, m map[string]string) []byte {
+	return appendArray(b, slices.Sorted(maps.Keys(m)), func(b []byte, key string) []byte {
+		return appendKeyValue(b, kmsg.TopicInfoConfig{Key: key, Value: m[key]})
+	})
+}
+
+func readStringMap(r *kbin.Reader) map[string]string {
+	m := map[string]string{}
+	for _, kv := range readArray(r, readKeyValue) {
+		m[kv.Key] = kv.Value
+	}
+	return m
+}
+
+// appendTasks appends one array for each role.
+func appendTasks(b []byte, tasks streams.Tasks, withEpochs bool) []byte {
+	for role := range streams.NumRoles {
+		b = appendArray(b, tasks.List(role), func(b []byte, ids kmsg.TaskIDs) []byte {
+			b = appendArray(kbin.AppendCompactString(b, ids.SubtopologyID), ids.Partitions, kbin.AppendInt32)
+			if !withEpochs || role != streams.Active {
+				return append(b, noTags)
+			}
+			return appendTag(b, appendArray(nil, ids.Partitions, func(b []byte, p int32) []byte {
+				return kbin.AppendInt32(b, tasks[streams.Task{Subtopology: ids.SubtopologyID, Partition: p}].Epoch)
+			}))
+		})
+	}
+	return b
+}
+
+// readTasks reads what appendTasks has written. An active task without an epoch gets defaultEpoch.
+func readTasks(r *kbin.Reader, defaultEpoch int32) streams.Tasks {
+	tasks := streams.Tasks{}
+	for role := range streams.NumRoles {
+		for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
+			subtopology, partitions := r.CompactString(), readArray(r, (*kbin.Reader).Int32)
+			var epochs []int32
+			if field := readTag(r); field != nil {
+				epochs = readArray(field, (*kbin.Reader).Int32)
+			}
+			for i, p := range partitions {
+				grant := streams.Grant{Role: role}
+				if i < len(epochs) {
+					grant.Epoch = epochs[i]
+				} else if role == streams.Active {
+					grant.Epoch = defaultEpoch
+				}
+				tasks[streams.Task{Subtopology: subtopology, Partition: p}] = grant
+			}
+		}
+	}
+	return tasks
+}
+
+func appendTopology(b []byte, t *streams.Topology) []byte {
+	names := func(b []byte, names []string) []byte { return appendArray(b, names, kbin.AppendCompactString) }
+	b = appendArray(kbin.AppendInt32(b, t.Epoch), t.Subtopologies, func(b []byte, s streams.Subtopology) []byte {
+		b = names(names(kbin.AppendCompactString(b, s.SubtopologyID), s.SourceTopics), s.SourceTopicRegex)
+		b = names(appendArray(b, s.StateChangelogTopics, appendTopicInfo), s.RepartitionSinkTopics)
+		b = appendArray(b, s.RepartitionSourceTopics, appendTopicInfo)
+		return append(appendArray(b, s.CopartitionGroups, appendCopartitionGroup), noTags)
+	})
+	return append(b, noTags)
+}
+
+func readTopology(r *kbin.Reader) *streams.Topology {
+	defer readTag(r)
+	names := func() []string { return readArray(r, (*kbin.Reader).CompactString) }
+	return streams.NewTopology(r.Int32(), readArray(r, func(r *kbin.Reader) streams.Subtopology {
+		defer readTag(r)
+		return streams.Subtopology{
+			SubtopologyID: r.CompactString(), SourceTopics: names(), SourceTopicRegex: names(),
+			StateChangelogTopics: readArray(r, readTopicInfo), RepartitionSinkTopics: names(),
+			RepartitionSourceTopics: readArray(r, readTopicInfo), CopartitionGroups: readArray(r, readCopartitionGroup),
+		}
+	}))
+}
+
+func appendTopicInfo(b []byte, t kmsg.TopicInfo) []byte {
+	b = kbin.AppendInt16(kbin.AppendInt32(kbin.AppendCompactString(b, t.Topic), t.NumPartitions), t.ReplicationFactor)
+	return append(appendArray(b, t.Configs, appendKeyValue), noTags)
+}
+
+func readTopicInfo(r *kbin.Reader) kmsg.TopicInfo {
+	defer readTag(r)
+	return kmsg.TopicInfo{Topic: r.CompactString(), NumPartitions: r.Int32(), ReplicationFactor: r.Int16(), Configs: readArray(r, readKeyValue)}
+}
+
+func appendCopartitionGroup(b []byte, g streams.CopartitionGroup) []byte {
+	for _, indexes := range [][]int16{g.SourceTopics, g.SourceTopicRegex, g.RepartitionSourceTopics} {
+		b = appendArray(b, indexes, kbin.AppendInt16)
+	}
+	return append(b, noTags)
+}
+
+func readCopartitionGroup(r *kbin.Reader) streams.CopartitionGroup {
+	defer readTag(r)
+	indexes := func() []int16 { return readArray(r, (*kbin.Reader).Int16) }
+	return streams.CopartitionGroup{SourceTopics: indexes(), SourceTopicRegex: indexes(), RepartitionSourceTopics: indexes()}
+}

@@ -1,0 +1,72 @@
+package group
+
+import (
+	"cmp"
+	"time"
+
+	"millrace/broker/api/coordinator"
+	"millrace/broker/api/group/streams"
+	"millrace/net/server"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// topicCreation is the creation of a streams group's internal topics. A group has at most one request in flight.
+type topicCreation struct {
+	inFlight bool
+	retryAt  time.Time
+	failure  string // of the last attempt, or ""
+}
+
+// creationRetryDelay is the pause between two attempts.
+const creationRetryDelay = 5 * time.Second
+
+// topicProblem returns what is wrong with the group's topics, or nil. It starts to create missing internal topics, in
+// the name of the client.
+func (g *streamsGroup) topicProblem(c server.Client) *streams.Status {
+	problem, creation := g.layout.Problem, &g.creation
+	if len(g.layout.Missing) == 0 {
+		creation.failure, creation.retryAt = "", time.Time{}
+		return problem
+	}
+	// Only this member is told, and it does not delay the attempt of a member that has the right.
+	if denied := g.layout.Denied(func(topic string) bool { return g.sh.svc.mayCreate(c, topic) }); denied != nil {
+		return denied
+	}
+	if !creation.inFlight && !g.sh.svc.now().Before(creation.retryAt) {
+		g.createTopics(c, g.layout.Missing)
+	}
+	if creation.failure != "" {
+		return streams.NewStatus(problem.StatusCode, "%s; failed to create %s", problem.StatusDetail, creation.failure)
+	}
+	return problem
+}
+
+func (s *Service) mayCreate(c server.Client, topic string) bool {
+	return s.opts.MayCreate == nil || s.opts.MayCreate(c, topic)
+}
+
+func (g *streamsGroup) createTopics(c server.Client, topics []kmsg.CreateTopicsRequestTopic) {
+	svc, req := g.sh.svc, kmsg.NewPtrCreateTopicsRequest()
+	req.Version, req.Topics = req.MaxVersion(), topics
+	g.creation.inFlight = true
+	svc.spawn(func() {
+		failure := firstCreationFailure(svc.opts.CreateTopics(c, req))
+		g.sh.Lock()
+		defer g.sh.Unlock()
+		if failure != "" && failure != g.creation.failure {
+			svc.log.Warn("failed to create an internal topic of a streams group", "group", coordinator.TruncateForLog(g.id), "err", failure)
+		}
+		g.creation = topicCreation{retryAt: svc.now().Add(creationRetryDelay), failure: failure}
+	})
+}
+
+func firstCreationFailure(resp *kmsg.CreateTopicsResponse) string {
+	for _, t := range resp.Topics {
+		if err := kerr.TypedErrorForCode(t.ErrorCode); err != nil && err != kerr.TopicAlreadyExists {
+			return t.Topic + ": " + *cmp.Or(t.ErrorMessage, &err.Description)
+		}
+	}
+	return ""
+}

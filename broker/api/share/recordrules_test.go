@@ -1,0 +1,49 @@
+package share
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"millrace/broker/api/share/window"
+	"millrace/broker/base/config"
+	"millrace/broker/feature/queue/visible"
+	"millrace/broker/meta"
+	"millrace/broker/meta/metatest"
+	"millrace/segment/batch"
+)
+
+func TestAJobThatAllFiltersExcludeIsDeliveredOrGetsADeadLetter(t *testing.T) {
+	empty, b := metatest.Image(t, nil), batch.Marker{}.Batch(0) // only the timestamp of the batch matters
+	rapid.Check(t, func(t *rapid.T) {
+		groups := rapid.Permutation([]string{"jobs", "a", "b"}).Draw(t, "groups")
+		listed := groups[:rapid.IntRange(1, 3).Draw(t, "listed")]
+		configs := map[string]string{"retention.consumed.groups": strings.Join(listed, ",")}
+		im := metatest.With(t, empty, metatest.Topic("jobs", meta.NewID(), 1, configs)...)
+		verdicts := map[string]visible.Verdict{}
+		for _, g := range groups {
+			verdicts[g] = rapid.SampledFrom([]visible.Verdict{visible.Filtered, visible.Visible, visible.Undecided}).Draw(t, g)
+			if verdicts[g] != visible.Visible {
+				im = metatest.With(t, im, metatest.Configs(meta.GroupResource, g, map[string]string{config.ShareFilter: "n = 1"})...)
+			}
+		}
+		handled := false
+		for _, g := range groups {
+			var rules recordRules
+			if err := rules.Configure(im, im.Topic("jobs"), g); err != nil {
+				t.Fatal(err)
+			}
+			kind, shown := rules.kind(verdicts[g], b, &batch.Record{}, 0)
+			isListed := slices.Contains(listed, g)
+			if !shown || (kind == window.Deliverable) == (verdicts[g] == visible.Filtered) || kind == window.Excluded && !isListed {
+				t.Fatalf("to %s, the job is of the kind %v (shown: %t)", g, kind, shown)
+			}
+			handled = handled || isListed && (kind == window.Deliverable || kind == window.Excluded)
+		}
+		if !handled {
+			t.Fatal("every listed group passes over the job, so it is deleted")
+		}
+	})
+}

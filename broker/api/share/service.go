@@ -1,0 +1,223 @@
+package share
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/broker/api/share/outcome"
+	"millrace/broker/api/share/sharestate"
+	"millrace/broker/api/share/window"
+	"millrace/broker/base/decompress"
+	"millrace/broker/feature/queue/visible"
+	"millrace/broker/meta"
+	"millrace/net/fair"
+	"millrace/net/server"
+	"millrace/net/wait"
+	"millrace/net/wire"
+	"millrace/replication"
+	"millrace/replication/election"
+)
+
+// Leaders finds the leaders of partitions.
+type Leaders interface {
+	// Leader returns a partition that this broker leads.
+	Leader(topicID [16]byte, index int32) (*replication.Partition, error)
+	// CurrentLeader returns the leader of a partition as a client of the listener reaches it.
+	CurrentLeader(topicID [16]byte, index int32, l *server.Listener) (epoch int32, node wire.NodeEndpoint, ok bool)
+}
+
+// Store reaches the share coordinator. Its methods do not block, and call done once on another goroutine.
+type Store interface {
+	Read(k sharestate.Key, leaderEpoch int32, done func(sharestate.State, *kerr.Error))
+	ReadTruncated(k sharestate.Key, leaderEpoch int32, t sharestate.Truncation, done func(sharestate.State, *kerr.Error))
+	Summary(k sharestate.Key, done func(sharestate.State, *kerr.Error))
+	Inspect(k sharestate.Key, done func(sharestate.State, *kerr.Error))
+	Write(k sharestate.Key, s sharestate.State, done func(*kerr.Error))
+}
+
+// DeadLetters is implemented by deadletter.Writer.
+type DeadLetters interface {
+	// Write returns nil when it has reported each record as finished. It fails only if ctx ends first. See deadletter.Report.
+	Write(ctx context.Context, user fair.User, group string, source *replication.Partition, ranges []window.Stored,
+		report func(finished []outcome.Range, obstacle error) (further []window.Stored)) error
+	Counts() (written, retries int64)
+}
+
+// CopyBudget bounds the memory of copied batches that have not been sent. It is implemented by data.CopyBudget.
+type CopyBudget interface {
+	// Room returns how many more bytes may be copied for c. If that is positive, one batch of any size may be.
+	Room(c *server.Conn) int
+	// Add charges n bytes to c, or releases them if n is negative.
+	Add(c *server.Conn, n int)
+}
+
+// Options configures a Service. All fields but MayConsume and Schemas are required.
+type Options struct {
+	Image       func() *meta.Image
+	Leaders     Leaders
+	Store       Store
+	DeadLetters DeadLetters
+	Copies      CopyBudget
+	// MayConsume reports whether a client may read a topic. It is nil without an authorizer.
+	MayConsume func(c server.Client, topic string) bool
+	// Consumed counts the bytes of batches that are sent to a member.
+	Consumed func(topic string, records, bytes int)
+	// Recreate asks a group's coordinator to replace state that was lost, with the log start offset. It fails with
+	// GROUP_ID_NOT_FOUND if the group should have none. It does not block, and calls done once.
+	Recreate func(group string, p *replication.Partition, done func(error))
+	// Stored is called when a group's progress in a partition has been stored. It must not block.
+	Stored func(*replication.Partition)
+	// ErrorCode returns the protocol error code for an error of Leaders or of a partition.
+	ErrorCode func(error) int16
+	// Slots bound the batches that are being decompressed.
+	Slots *decompress.Slots
+	// Schemas decode records for filters on fields.
+	Schemas *visible.Schemas
+	// FilesPerFetch is the number of open files after which a fetch reads no further partitions.
+	FilesPerFetch int
+	// MaxBytes bounds the memory of the sessions and the share partitions.
+	MaxBytes int64
+	Now      func() time.Time // the cluster's time, by which TTLs end
+	Logger   *slog.Logger
+}
+
+// Service handles the share requests of one broker.
+type Service struct {
+	opts       Options
+	counters   counters
+	activities activities
+	stopping   chan struct{} // closed by Close
+
+	bytes fair.Ledger // see Options.MaxBytes
+	// slots counts the sessions. Its size is set under mu, from group.share.max.share.sessions.
+	slots fair.Ledger
+	scans *fair.Semaphore
+	// searches bounds the share partitions that look for their start offset by time. Each holds a batch of its log.
+	searches *fair.Semaphore
+
+	losses  recentLosses
+	waitLog fair.LogLimit[string]
+
+	mu        sync.Mutex
+	groups    map[string]*group
+	sessions  int // in all groups
+	lastOwner window.Owner
+	waiting   map[*server.Conn]bool // the connections on which a fetch without a session waits
+}
+
+// group is what this broker holds for one share group. It exists while it has a session or a share partition.
+type group struct {
+	sessions   map[sessionKey]*session
+	partitions map[election.PartitionID]*partition
+}
+
+// New returns a Service that is ready for requests.
+func New(o Options) *Service {
+	return &Service{
+		opts: o, stopping: make(chan struct{}), groups: map[string]*group{}, waiting: map[*server.Conn]bool{}, scans: newScanSlots(),
+		activities: activities{all: map[activityKey]*activity{}},
+		searches:   fair.NewSemaphore(maxSearches, maxSearchesPerUser),
+		bytes:      fair.Ledger{Name: "the memory for share sessions", Size: o.MaxBytes, Logger: o.Logger},
+		slots:      fair.Ledger{Name: "group.share.max.share.sessions", Logger: o.Logger},
+	}
+}
+
+// Close answers the requests that wait, and closes all share partitions. It must be called once.
+func (s *Service) Close() {
+	close(s.stopping)
+	for _, p := range s.allPartitions() {
+		p.close(kerr.NotLeaderForPartition)
+	}
+}
+
+func (s *Service) allPartitions() (all []*partition) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, g := range s.groups {
+		all = slices.AppendSeq(all, maps.Values(g.partitions))
+	}
+	return all
+}
+
+// find returns a share partition of a session's group. If there is none, find starts to load it if load is set, and
+// otherwise fails.
+func (s *Service) find(x *session, id election.PartitionID, load bool) (*partition, error) {
+	replica, err := s.opts.Leaders.Leader(id.Topic, id.Index)
+	if err != nil {
+		return nil, err
+	}
+	epoch := replica.LeaderEpoch()
+	s.mu.Lock()
+	g := s.groups[x.group]
+	var p *partition
+	if g != nil {
+		p = g.partitions[id]
+	}
+	load = load && p == nil && !x.ended() && !wait.IsClosed(s.stopping)
+	if load {
+		var held fair.Holding
+		err = s.bytes.Grow(&held, x.user, partitionBytes, 0)
+		if err != nil {
+			s.mu.Unlock()
+			return nil, kerr.CoordinatorNotAvailable // the fetch serves its other partitions, and the next one tries again
+		}
+		p = newPartition(s, x.group, id, replica, epoch)
+		p.held, p.user = held, x.user
+		s.ensureGroup(x.group).partitions[id] = p
+	}
+	s.mu.Unlock()
+	if p != nil && x.sessionless {
+		p.linger()
+	}
+	switch {
+	case load:
+		p.load()
+	case p == nil && x.sessionless && !wait.IsClosed(s.stopping):
+		return nil, errNotLoaded
+	case p == nil:
+		return nil, kerr.NotLeaderForPartition // the locks have ended with an earlier share partition
+	case p.replica != replica || p.leaderEpoch != epoch:
+		p.close(kerr.NotLeaderForPartition)
+	}
+	return p, nil
+}
+
+// remove forgets a share partition, and reports whether it did. With onlyIfUnused, it does so only if the group has no
+// session. partition.mu must be held.
+func (s *Service) remove(p *partition, onlyIfUnused bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	g := s.groups[p.key.Group]
+	if g == nil || g.partitions[p.id] != p || onlyIfUnused && len(g.sessions) > 0 {
+		return false
+	}
+	delete(g.partitions, p.id)
+	s.bytes.Release(&p.held)
+	s.removeIfEmpty(p.key.Group, g)
+	return true
+}
+
+// ensureGroup returns a group, to which the caller must add a session or a share partition. Service.mu must be held.
+func (s *Service) ensureGroup(id string) *group {
+	if s.groups[id] == nil {
+		s.groups[id] = &group{sessions: map[sessionKey]*session{}, partitions: map[election.PartitionID]*partition{}}
+	}
+	return s.groups[id]
+}
+
+func (s *Service) removeIfEmpty(id string, g *group) {
+	if len(g.sessions) == 0 && len(g.partitions) == 0 {
+		delete(s.groups, id)
+	}
+}
+
+// Refusals returns the latest refusal at each limit on share sessions.
+func (s *Service) Refusals() []fair.Refusal {
+	return []fair.Refusal{s.slots.LastRefusal(), s.bytes.LastRefusal()}
+}

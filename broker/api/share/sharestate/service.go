@@ -1,0 +1,226 @@
+package sharestate
+
+import (
+	"log/slog"
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/broker/api/coordinator"
+	"millrace/broker/base/config"
+	"millrace/broker/meta"
+	"millrace/net/fair"
+)
+
+// StateTopic is the internal topic that stores the state of share partitions.
+const StateTopic = meta.ShareGroupState
+
+// Options configures a Service. All fields but ClusterTime, Remind and Invalidate are required.
+type Options struct {
+	Config  config.ShareState
+	NodeID  int32
+	Topics  coordinator.Topics
+	Replica func(partition int32) Replica // returns a partition of StateTopic, or nil if this broker does not lead it
+	Logger  *slog.Logger
+	Now     func() time.Time // needs a monotonic reading, or clock changes disturb timers
+	// ClusterTime returns the time that is stored in records. If nil, Now is used.
+	ClusterTime func() time.Time
+	// LeaderEpoch, if set, returns the present leader epoch of a key's partition, or 0.
+	LeaderEpoch func(Key) int32
+	// Remind is called every remindInterval with the share partitions that have archiving records. It must not block.
+	Remind func([]Key)
+	// Invalidate is called with the share partitions whose state a request has replaced or deleted. The response waits for
+	// done. It must not block.
+	Invalidate func(keys []Key, done func())
+}
+
+// Service is the share coordinator of one broker. See the package documentation.
+type Service struct {
+	opts    Options
+	runtime *coordinator.Runtime[*shard]
+	pruning sync.WaitGroup // the goroutines that delete records
+
+	bytes fair.Ledger // the memory of the share partitions of all shards
+
+	writes, fenced, prunings atomic.Int64
+}
+
+// New returns a Service. It coordinates nothing until Start is called.
+func New(o Options) *Service {
+	if o.ClusterTime == nil {
+		o.ClusterTime = o.Now
+	}
+	s := &Service{opts: o, bytes: fair.Ledger{Name: "share.coordinator.state.max.bytes", Size: o.Config.MaxBytes, Logger: o.Logger}}
+	s.runtime = coordinator.NewRuntime(coordinator.Options{
+		Topic: StateTopic, Partitions: o.Config.TopicPartitions, Overrides: o.Config.TopicOverrides(),
+		NoOp:   tombstone(Key{}), // the empty group ID cannot exist
+		Topics: o.Topics, NodeID: o.NodeID, Logger: o.Logger, Now: o.Now, ClusterTime: o.ClusterTime,
+	}, s.newShard)
+	return s
+}
+
+// Start starts the service. The partitions of StateTopic that this broker leads are loaded in the background.
+func (s *Service) Start() { s.runtime.Start() }
+
+// Close stops the service. Waiting requests get NOT_COORDINATOR. Close can be called more than once.
+func (s *Service) Close() {
+	s.runtime.Close()
+	s.pruning.Wait()
+}
+
+// LeadershipChanged tells the service that this broker has gained or lost the leadership of a partition of StateTopic.
+// It takes no lock and does not block, and may be called before Start.
+func (s *Service) LeadershipChanged() { s.runtime.LeadershipChanged() }
+
+// Find returns the coordinator of a share partition with its address on the listener, and reports false if there is
+// none at present. If StateTopic does not exist, Find starts to create it.
+func (s *Service) Find(k Key, listener string) (coordinator.Node, bool) {
+	return s.runtime.Find(k.String(), listener)
+}
+
+// TopicsDeleted removes the state of the topics that no longer exist. A shard that is not active now does the same when
+// it is next pruned.
+func (s *Service) TopicsDeleted() {
+	for _, sh := range s.runtime.Machines() {
+		sh.Lock()
+		if sh.State() == coordinator.Active {
+			sh.removeDeletedTopics()
+		}
+		sh.Unlock()
+	}
+}
+
+// refusal is the reason why an operation was not started.
+type refusal struct {
+	code    *kerr.Error
+	message string // may be empty
+}
+
+var (
+	badGroup          = &refusal{kerr.InvalidRequest, "The group ID must have between 1 and 32767 bytes."}
+	negativePartition = &refusal{kerr.InvalidRequest, "The partition id cannot be a negative number."}
+	negativeLeader    = &refusal{kerr.InvalidRequest, "The leader epoch cannot be a negative number."}
+	negativeState     = &refusal{kerr.InvalidRequest, "The state epoch cannot be a negative number."}
+	unknownPartition  = &refusal{code: kerr.UnknownTopicOrPartition}
+	fencedLeader      = &refusal{code: kerr.FencedLeaderEpoch}
+	fencedState       = &refusal{code: kerr.FencedStateEpoch}
+)
+
+// countdown calls done when it has been released once, and once more for each add.
+type countdown struct {
+	done    func()
+	pending atomic.Int32
+}
+
+func newCountdown(done func()) *countdown {
+	c := &countdown{done: done}
+	c.pending.Store(1)
+	return c
+}
+
+func (c *countdown) add() { c.pending.Add(1) }
+
+func (c *countdown) release() {
+	if c.pending.Add(-1) == 0 {
+		c.done()
+	}
+}
+
+// response runs the operations of one request, which may belong to different shards, and replies when all have ended. The handler
+// must release it.
+type response struct {
+	*countdown
+	svc *Service
+}
+
+func (s *Service) newResponse(reply func()) response { return response{newCountdown(reply), s} }
+
+// invalidate calls Options.Invalidate if there is a need, and otherwise done.
+func (s *Service) invalidate(keys []Key, done func()) {
+	if len(keys) == 0 || s.opts.Invalidate == nil {
+		done()
+		return
+	}
+	s.opts.Invalidate(keys, done)
+}
+
+// run calls op under the lock of k's shard, and stores the outcome in code and message. op either returns a refusal or
+// has done called once, under the lock.
+func (r response) run(k Key, code *int16, message **string, op func(sh *shard, done func(*kerr.Error)) *refusal) {
+	sh, refused := r.svc.lockShard(k)
+	if refused == nil {
+		defer sh.Unlock()
+		r.add()
+		refused = op(sh, func(err *kerr.Error) {
+			if err != nil {
+				*code = err.Code
+			}
+			sh.AfterUnlock(r.release)
+		})
+		if refused == nil {
+			return
+		}
+		r.release()
+	}
+	*code, *message = refused.code.Code, &refused.code.Description
+	if refused.message != "" {
+		*message = &refused.message
+	}
+	if refused == fencedLeader || refused == fencedState {
+		r.svc.fenced.Add(1)
+	}
+}
+
+// lockShard locks and returns the shard of a key, unless it returns a refusal.
+func (s *Service) lockShard(k Key) (*shard, *refusal) {
+	all := s.runtime.Machines()
+	switch {
+	case k.Group == "" || len(k.Group) > math.MaxInt16:
+		return nil, badGroup
+	case k.Partition < 0:
+		return nil, negativePartition
+	case all == nil:
+		return nil, &refusal{code: kerr.NotCoordinator}
+	}
+	sh := all[coordinator.PartitionFor(k.String(), int32(len(all)))]
+	sh.Lock()
+	if err := sh.Ready(); err != nil {
+		sh.Unlock()
+		return nil, &refusal{code: err}
+	}
+	return sh, nil
+}
+
+// Stats is a snapshot of a Service's counts.
+type Stats struct {
+	Partitions int   // share partitions
+	Bytes      int64 // their memory, as share.coordinator.state.max.bytes counts it
+	Loading    int   // partitions of StateTopic that are being loaded
+
+	// These count from the start of the process.
+	Writes, Fenced, Prunings int64
+}
+
+// Stats returns the current counts.
+func (s *Service) Stats() Stats {
+	st := Stats{Bytes: s.bytes.Total(), Writes: s.writes.Load(), Fenced: s.fenced.Load(), Prunings: s.prunings.Load()}
+	for _, sh := range s.runtime.Machines() {
+		sh.Lock()
+		if sh.State().InProgress() {
+			st.Loading++
+		} else {
+			st.Partitions += len(sh.partitions)
+		}
+		sh.Unlock()
+	}
+	return st
+}
+
+// Refusals returns the latest refusal at the limit on share state.
+func (s *Service) Refusals() []fair.Refusal { return []fair.Refusal{s.bytes.LastRefusal()} }
+
+// Outages returns the partitions of StateTopic that this broker leads and does not serve.
+func (s *Service) Outages() []coordinator.Outage { return s.runtime.Outages() }

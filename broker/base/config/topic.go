@@ -1,0 +1,198 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"millrace/broker/feature/queue/selector"
+)
+
+// Topic is the resolved configuration of one topic. It is immutable.
+type Topic struct {
+	SegmentBytes           int32
+	SegmentMs              int64
+	SegmentJitterMs        int64
+	SegmentIndexBytes      int32
+	FlushMessages          int64
+	RetentionBytes         int64 // -1: no limit
+	RetentionMs            int64 // -1: no limit
+	MaxMessageBytes        int32
+	MaxDecompressedBytes   int32
+	IndexIntervalBytes     int32
+	DeleteRetentionMs      int64
+	MinCompactionLagMs     int64
+	MaxCompactionLagMs     int64
+	FileDeleteDelayMs      int64
+	MinCleanableDirtyRatio float64
+	Compact                bool // cleanup.policy has compact
+	Delete                 bool // cleanup.policy has delete
+	UncleanLeaderElection  bool
+	MinISRIsDefault        bool // no operator has chosen MinInSyncReplicas; set by package meta
+	MinInSyncReplicas      int32
+	CompressionType        string // producer | uncompressed | gzip | snappy | lz4 | zstd
+	GzipLevel              int    // -1: the codec's own default
+	LZ4Level               int
+	ZstdLevel              int
+	Preallocate            bool
+	LogAppendTime          bool
+	TimestampBeforeMaxMs   int64
+	TimestampAfterMaxMs    int64
+	Durability             string // flush | replicated | async (Millrace only)
+	LeaderThrottled        *ReplicaSet
+	FollowerThrottled      *ReplicaSet
+	DeadLetterEnabled      bool     // errors.deadletterqueue.group.enable
+	ConsumedGroups         []string // retention.consumed.groups (Millrace only)
+	QueueMaxBytes          int64    // -1: no limit (Millrace only)
+
+	// The queue features (Millrace only).
+	Features     Features
+	DelayUsed    bool               // the topic has or once had the delay feature, so its log may hold delayed records
+	MessageTTLMs int64              // -1: none
+	MaxDelayMs   int64              // queue.delay.max.ms
+	IndexHeader  string             // empty: only keys are indexed
+	ViewSource   string             // empty: the topic is not a view
+	ViewFilter   *selector.Selector // nil: none
+	// FiltersFetches is set if a Fetch cannot simply return the topic's log, because of delay, a TTL or a view.
+	FiltersFetches bool
+
+	Tier Tier
+
+	KeyValidation, ValueValidation Validation // Millrace only
+
+	// Why the topic takes no records from this cluster (Millrace only).
+	Mirror    string // the mirror that writes the topic, or empty
+	Promoting bool   // that mirror is about to make the topic writable
+	ReadOnly  bool
+}
+
+// The topic configs that keep clients from writing.
+const (
+	MirrorName      = "mirror.name"
+	MirrorPromoting = "mirror.promoting"
+	ReadOnlyTopic   = "read.only"
+	ReadOnlyBy      = "read.only.by" // a list, so that each promotion adds and removes only its own entry
+)
+
+// WriteConfigs lists them.
+var WriteConfigs = []string{MirrorName, MirrorPromoting, ReadOnlyTopic, ReadOnlyBy}
+
+// Writable reports whether producers and the broker's own features may append records.
+func (t *Topic) Writable() bool { return t.Mirror == "" && !t.ReadOnly }
+
+// ValidateTopic checks a topic's overrides. The error names the key and says what is allowed.
+func ValidateTopic(b *Broker, overrides map[string]string) error {
+	_, err := b.ResolveTopic(overrides)
+	return err
+}
+
+// ResolveTopic returns the typed configuration of a topic with the given overrides, using b for the defaults.
+func (b *Broker) ResolveTopic(overrides map[string]string) (*Topic, error) {
+	for _, name := range slices.Sorted(maps.Keys(overrides)) {
+		if topicByName[name] == nil {
+			return nil, Refusal("Unknown topic config name: " + name + didYouMean(name, topicRows))
+		}
+	}
+	v := make(map[string]any, len(topicRows))
+	for _, o := range topicRows {
+		var err error
+		if v[o.Name], err = b.topicValue(o, overrides); err != nil {
+			return nil, err
+		}
+	}
+	t := &Topic{
+		SegmentBytes:           int32(v["segment.bytes"].(int64)),
+		SegmentMs:              v["segment.ms"].(int64),
+		SegmentJitterMs:        v["segment.jitter.ms"].(int64),
+		SegmentIndexBytes:      int32(v["segment.index.bytes"].(int64)),
+		FlushMessages:          v["flush.messages"].(int64),
+		RetentionBytes:         v["retention.bytes"].(int64),
+		RetentionMs:            v["retention.ms"].(int64),
+		MaxMessageBytes:        int32(v["max.message.bytes"].(int64)),
+		MaxDecompressedBytes:   int32(v["max.decompressed.message.bytes"].(int64)),
+		IndexIntervalBytes:     int32(v["index.interval.bytes"].(int64)),
+		DeleteRetentionMs:      v["delete.retention.ms"].(int64),
+		MinCompactionLagMs:     v["min.compaction.lag.ms"].(int64),
+		MaxCompactionLagMs:     v["max.compaction.lag.ms"].(int64),
+		FileDeleteDelayMs:      v["file.delete.delay.ms"].(int64),
+		MinCleanableDirtyRatio: v["min.cleanable.dirty.ratio"].(float64),
+		Compact:                slices.Contains(v["cleanup.policy"].([]string), "compact"),
+		Delete:                 slices.Contains(v["cleanup.policy"].([]string), "delete"),
+		UncleanLeaderElection:  v["unclean.leader.election.enable"].(bool),
+		MinInSyncReplicas:      int32(v["min.insync.replicas"].(int64)),
+		CompressionType:        v["compression.type"].(string),
+		GzipLevel:              int(v["compression.gzip.level"].(int64)),
+		LZ4Level:               int(v["compression.lz4.level"].(int64)),
+		ZstdLevel:              int(v["compression.zstd.level"].(int64)),
+		Preallocate:            v["preallocate"].(bool),
+		LogAppendTime:          v["message.timestamp.type"].(string) == "LogAppendTime",
+		TimestampBeforeMaxMs:   v["message.timestamp.before.max.ms"].(int64),
+		TimestampAfterMaxMs:    v["message.timestamp.after.max.ms"].(int64),
+		Durability:             v["durability"].(string),
+		LeaderThrottled:        newReplicaSet(v[LeaderThrottledReplicas].([]string)),
+		FollowerThrottled:      newReplicaSet(v[FollowerThrottledReplicas].([]string)),
+		DeadLetterEnabled:      v["errors.deadletterqueue.group.enable"].(bool),
+		ConsumedGroups:         v["retention.consumed.groups"].([]string),
+		QueueMaxBytes:          v["queue.max.bytes"].(int64),
+		Features:               featuresOf(v["queue.features"].([]string)),
+		MessageTTLMs:           v["message.ttl.ms"].(int64),
+		MaxDelayMs:             v["queue.delay.max.ms"].(int64),
+		IndexHeader:            v["queue.index.header"].(string),
+		ViewSource:             strings.TrimSpace(v[ViewSource].(string)),
+		KeyValidation:          validationOf(v[KeyValidation]),
+		ValueValidation:        validationOf(v[ValueValidation]),
+		Mirror:                 v[MirrorName].(string),
+		Promoting:              v[MirrorPromoting].(bool),
+		ReadOnly:               v[ReadOnlyTopic].(bool) || len(v[ReadOnlyBy].([]string)) > 0,
+	}
+	if t.MinCompactionLagMs > t.MaxCompactionLagMs {
+		return nil, Refusal(fmt.Sprintf("conflict topic config setting min.compaction.lag.ms (%d) > max.compaction.lag.ms (%d)",
+			t.MinCompactionLagMs, t.MaxCompactionLagMs))
+	}
+	if t.Compact && len(t.ConsumedGroups) > 0 {
+		return nil, Refusal("retention.consumed.groups cannot be used with cleanup.policy=compact, which deletes unacknowledged records")
+	}
+	t.DelayUsed = t.Features.Has(FeatureDelay) || v[DelayUsedConfig].(bool)
+	t.FiltersFetches = t.DelayUsed || t.Features.Has(FeatureTTL) || t.ViewSource != ""
+	if text := v[ViewFilter].(string); strings.TrimSpace(text) != "" {
+		var err error
+		if t.ViewFilter, err = selector.Parse(text); err != nil {
+			return nil, Refusal(ViewFilter + ": " + err.Error())
+		}
+	}
+	if err := cmp.Or(t.checkFeatures(), t.resolveTier(v, overrides)); err != nil {
+		return nil, err
+	}
+	return t, nil
+}
+
+// topicValue returns the parsed override of a topic config, or the broker's default if there is no override.
+func (b *Broker) topicValue(o *Option, overrides map[string]string) (any, error) {
+	if text, ok := overrides[o.Name]; ok {
+		return o.Parse(text)
+	}
+	if v, ok := b.queueDefault(o, overrides); ok {
+		return v, nil
+	}
+	return b.inheritedDefault(o)
+}
+
+// inheritedDefault returns the value of the first synonym that is set, converted to the topic config's unit.
+func (b *Broker) inheritedDefault(o *Option) (any, error) {
+	for _, s := range o.Synonyms {
+		v := b.configured(s.Name) // ceilings bind only producers, and backups must not record them
+		if v == nil {
+			continue
+		}
+		if s.Unit > 0 {
+			v = v.(int64) * s.Unit
+		}
+		if n, ok := v.(int64); ok && o.Name == "retention.ms" && n < 0 {
+			v = int64(-1)
+		}
+		return v, nil
+	}
+	return o.Parse(o.Default)
+}

@@ -1,0 +1,126 @@
+package controller
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/broker/base/config"
+	"millrace/broker/meta"
+)
+
+// creator is the state of auto-creation. The worker goroutine runs only while names are pending.
+type creator struct {
+	mu            sync.Mutex
+	idle          sync.Cond
+	failureLogged time.Time // owned by the worker
+	pending       creationBatch
+	working       bool
+	closed        bool
+}
+
+// close drops the pending names and waits for the worker.
+func (a *creator) close() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.closed {
+		a.closed = true
+		clear(a.pending.names)
+		close(a.pending.done)
+	}
+	for a.working {
+		a.idle.Wait()
+	}
+}
+
+// creationBatch is a set of topics that the auto-creation worker creates in one commit.
+type creationBatch struct {
+	names map[string]int32 // with the broker that has asked for each
+	done  chan struct{}    // closed when the commit has succeeded or failed
+}
+
+func newCreationBatch() creationBatch {
+	return creationBatch{names: map[string]int32{}, done: make(chan struct{})}
+}
+
+// AutoCreate starts to create topics that a client of the broker origin asked for and that do not exist. It does not block.
+// The returned channel is closed when the attempt is over; the current image then shows which topics were created. Names beyond
+// maxPendingAutoCreate are dropped, and the client will ask for them again. Any goroutine may call AutoCreate.
+func (c *Controller) AutoCreate(origin int32, names []string) <-chan struct{} {
+	a := &c.creator
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.closed {
+		return a.pending.done // closed by Close
+	}
+	for _, name := range names {
+		if len(a.pending.names) >= maxPendingAutoCreate {
+			break
+		}
+		a.pending.names[name] = origin
+	}
+	if !a.working && len(a.pending.names) > 0 {
+		a.working = true
+		go c.autoCreate()
+	}
+	return a.pending.done
+}
+
+// autoCreate is the worker goroutine. It creates one batch after another until no names are pending.
+func (c *Controller) autoCreate() {
+	a := &c.creator
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for len(a.pending.names) > 0 {
+		batch := a.pending
+		a.pending = newCreationBatch()
+		a.mu.Unlock()
+		c.createMissing(batch.names)
+		close(batch.done)
+		a.mu.Lock()
+	}
+	a.working = false
+	a.idle.Broadcast()
+}
+
+// createMissing creates the named topics with the defaults of their origins. Topics that already exist are left alone.
+func (c *Controller) createMissing(origins map[string]int32) {
+	im := c.store.Image()
+	var topics []*newTopic
+	partitions := 0
+	for _, name := range slices.Sorted(maps.Keys(origins)) {
+		if im.Topic(name) != nil {
+			continue // created by the previous batch
+		}
+		count := im.ForNewTopic(origins[name], "num.partitions")
+		t := &newTopic{name: name, partitions: int32(count), replication: -1, origin: origins[name]}
+		if meta.IsInternal(name) {
+			t = internalTopic(name, origins[name], im)
+		} else if im.IsRegistryTopic(name) {
+			t.partitions, t.overrides = 1, config.RegistryTopicOverrides()
+		}
+		if partitions += int(t.partitions); partitions > maxPartitionsPerRequest && len(topics) > 0 {
+			break // clients will ask for the remaining topics again
+		}
+		topics = append(topics, t)
+	}
+	c.createTopics(context.Background(), autoCreation, topics, false, nil)
+	var example *newTopic
+	n := 0
+	for _, t := range topics {
+		if t.err != nil && t.err.code != kerr.TopicAlreadyExists.Code && t.err.code != kerr.NotController.Code {
+			example = t
+			n++
+		}
+	}
+	// Clients retry several times a second, so log at most once a minute.
+	if n > 0 && time.Since(c.creator.failureLogged) >= time.Minute {
+		c.creator.failureLogged = time.Now()
+		c.log.Warn("failed to auto-create topics; further failures are not logged for a minute",
+			"count", n, "example", example.name, "reason", *example.err.message)
+	}
+}

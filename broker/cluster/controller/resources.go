@@ -1,0 +1,248 @@
+package controller
+
+import (
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/broker/base/config"
+	"millrace/broker/base/naming"
+	"millrace/broker/meta"
+)
+
+func (a *alteration) applyTopic(im *meta.Image) (map[string]string, *apiError) {
+	next, r := a.merge(im.Overrides(a.resource), func(key string) (string, bool) {
+		return inheritedList(config.TopicOption(key), config.TopicEntries(im.Config, im.Overrides(a.resource)))
+	}, notListError)
+	if r != nil {
+		return nil, r
+	}
+	if a.resource.Name == "" {
+		return nil, errorf(kerr.InvalidRequest, "Default topic resources are not allowed.")
+	}
+	if err := meta.ValidateTopicName(a.resource.Name); err != nil {
+		return nil, errorf(kerr.InvalidTopicException, "%v", err)
+	}
+	if t := im.Topic(a.resource.Name); t != nil {
+		t.Config.KeepDelayUsed(next)
+		if _, named := next[config.ConsumedGroups]; a.replace && !a.byMirror && !named && len(t.Config.ConsumedGroups) > 0 {
+			return nil, errorf(kerr.InvalidConfig, "AlterConfigs would remove %s, which keeps the unfinished records. "+
+				"Repeat that config, or use IncrementalAlterConfigs.", config.ConsumedGroups)
+		}
+		// Such a topic would stop inheriting compaction, and retention would delete its records.
+		if _, explicit := next["cleanup.policy"]; t.Config.Compact && !explicit && config.UsesFeatures(next) {
+			return nil, errorf(kerr.InvalidConfig, "queue.features cannot be used on a compacted topic. To end compaction, set cleanup.policy=delete as well.")
+		}
+	}
+	if !a.byMirror {
+		if r := checkWriteConfigs(im, a.resource.Name, im.Overrides(a.resource), next); r != nil {
+			return nil, r
+		}
+	}
+	next, r = withRequirements(im, a.resource.Name, next)
+	if r != nil {
+		return nil, r
+	}
+	if r := validateTopicConfigs(im, a.resource.Name, next); r != nil {
+		return nil, r
+	}
+	if im.Topic(a.resource.Name) == nil {
+		return nil, errorf(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", a.resource.Name)
+	}
+	if err := checkClientsChange(im, a.resource.Name, im.Overrides(a.resource), next); err != nil && !a.byMirror {
+		return nil, errorf(kerr.InvalidConfig, "%v", err)
+	}
+	return next, nil
+}
+
+// checkClientsChange has the rules for a topic's overrides from which mirrors and restores are exempt. was is nil for a new topic.
+func checkClientsChange(im *meta.Image, topic string, was, next map[string]string) error {
+	const key = config.TopicMaxMessageBytes
+	// Brokers choose the size for their own topics, and must be able to create them with little memory too.
+	chosenByClient := next[key] != was[key] && (was != nil || internalReplication[topic] == "")
+	if err := im.CheckBatchSize(key, next[key]); err != nil && chosenByClient {
+		return err
+	}
+	return im.Config.CheckQueueChange(topic, was, next)
+}
+
+// validateTopicConfigs checks a topic's overrides.
+func validateTopicConfigs(im *meta.Image, topic string, overrides map[string]string) *apiError {
+	for _, name := range config.QueueFeatureConfigs {
+		if _, set := overrides[name]; set && meta.IsInternal(topic) {
+			return errorf(kerr.InvalidConfig, "%s cannot be set on the internal topic %s.", name, topic)
+		}
+	}
+	if err := config.ValidateTopic(im.Config, overrides); err != nil {
+		return errorf(kerr.InvalidConfig, "%v", err)
+	}
+	for _, name := range []string{config.KeyValidation, config.ValueValidation} {
+		if _, set := overrides[name]; set && meta.IsInternal(topic) {
+			return errorf(kerr.InvalidConfig, "%s cannot be set on the internal topic %s.", name, topic)
+		} else if set && im.Level() < meta.SchemaLevel {
+			return errorf(kerr.InvalidConfig, "%s", im.LevelRefusal(meta.SchemaLevel, name))
+		}
+	}
+	return checkTierConfigs(im, topic, overrides)
+}
+
+func listDefault(o *config.Option) (string, bool) {
+	if o == nil || o.Type != config.List {
+		return "", false
+	}
+	return o.Default, true
+}
+
+// inheritedList is listDefault with the value that the cluster or the config file gives. Kafka ignores these, so appending "compact"
+// to the cleanup.policy of a topic that inherits "compact" turns on deletion there.
+func inheritedList(o *config.Option, entries []config.Entry) (string, bool) {
+	value, isList := listDefault(o)
+	i := slices.IndexFunc(entries, func(e config.Entry) bool { return isList && e.Name == o.Name })
+	if i < 0 {
+		return value, isList
+	}
+	for _, s := range entries[i].Synonyms {
+		if s.Source != config.DynamicBroker && s.Value != nil { // this node's own override is not for others
+			return *s.Value, true
+		}
+	}
+	return value, true
+}
+
+// applyBroker alters broker configs. The resource with an empty name is the default for all brokers. Any other name
+// must be the ID of a node of the cluster.
+func (a *alteration) applyBroker(im *meta.Image) (map[string]string, *apiError) {
+	perBroker := a.resource.Name != ""
+	local, node := true, im.NodeID
+	if perBroker {
+		id, err := strconv.ParseInt(a.resource.Name, 10, 32)
+		if err != nil {
+			return nil, errorf(kerr.InvalidRequest, "Node id must be an integer, but it is: %s", a.resource.Name)
+		}
+		switch local = int32(id) == im.NodeID; {
+		case local || isNode(im, int32(id)):
+		case im.IsSingleNode():
+			return nil, errorf(kerr.InvalidRequest, "Unexpected broker id, expected %d, but received %s", im.NodeID, a.resource.Name)
+		default:
+			return nil, errorf(kerr.BrokerIDNotRegistered, "No node with id %d found.", id)
+		}
+		node, a.resource.Name = int32(id), strconv.Itoa(int(id)) // "+1" and "01" are the same broker
+	}
+	current := im.Overrides(a.resource)
+	next, r := a.merge(current, func(key string) (string, bool) {
+		if key == config.CordonedLogDirs && !local { // this node's config has other paths
+			return listDefault(config.BrokerOption(key))
+		}
+		return inheritedList(config.BrokerOption(key), im.Config.Entries([]string{key}))
+	}, brokerNotListError)
+	if r != nil {
+		return nil, r
+	}
+	// Validate only the keys that change. Existing keys that another version wrote are kept.
+	changed := make(map[string]string)
+	for key, value := range next {
+		if was, ok := current[key]; !ok || was != value {
+			changed[key] = value
+		}
+	}
+	if perBroker && !im.IsSingleNode() {
+		for _, key := range sharedConfigs {
+			if _, set := changed[key]; set {
+				return nil, errorf(kerr.InvalidConfig, "Broker-level %s cannot be altered, because all nodes must agree on it. Alter the cluster-wide default instead.", key)
+			}
+		}
+	}
+	if dirs, set := changed[config.CordonedLogDirs]; set && !local {
+		if r := checkCordonedDirs(im, node, dirs); r != nil {
+			return nil, r
+		}
+		delete(changed, config.CordonedLogDirs) // this node's config has other paths
+	}
+	if err := im.Config.ValidateDynamic(changed, perBroker); err != nil {
+		return nil, errorf(kerr.InvalidRequest, "%v", err)
+	}
+	if err := im.CheckBatchSize(config.MessageMaxBytes, changed[config.MessageMaxBytes]); err != nil {
+		return nil, errorf(kerr.InvalidConfig, "%v", err)
+	}
+	was := im.DynamicConfigs()
+	if perBroker {
+		was.PerBroker = current // this node's static config stands in for that of another
+	}
+	now := was
+	if perBroker {
+		now.PerBroker = next
+	} else {
+		now.ClusterDefault = next
+	}
+	altered, err := im.Config.WithAltered(now, was)
+	if err != nil {
+		return nil, errorf(kerr.InvalidRequest, "%v", err)
+	}
+	if r := checkTierDefaults(im, altered, current, next); r != nil {
+		return nil, r
+	}
+	return next, nil
+}
+
+func brokerNotListError(op configOp) *apiError {
+	if config.BrokerOption(op.key) == nil {
+		return errorf(kerr.InvalidConfig, "Unknown config name: %s", op.key)
+	}
+	verb := map[string]string{"APPEND": "append", "SUBTRACT": "subtract"}[op.op.String()]
+	return errorf(kerr.InvalidConfig, "Config value %s is not allowed for config key: %s", verb, op.key)
+}
+
+func (a *alteration) applyGroup(im *meta.Image) (map[string]string, *apiError) {
+	next, r := a.merge(im.Overrides(a.resource), func(key string) (string, bool) {
+		return listDefault(config.GroupOption(key))
+	}, notListError)
+	if r != nil {
+		return nil, r
+	}
+	if a.resource.Name == "" {
+		return nil, errorf(kerr.InvalidRequest, "Default group resources are not allowed.")
+	}
+	if len(next) > 0 && strings.HasPrefix(a.resource.Name, naming.RedrivePrefix) {
+		return nil, errorf(kerr.InvalidConfig, "A group that stores the progress of a redrive cannot have configs.")
+	}
+	if err := im.Config.ValidateGroup(next); err != nil {
+		return nil, errorf(kerr.InvalidConfig, "%v", err)
+	}
+	return next, nil
+}
+
+func (a *alteration) applyClientMetrics(im *meta.Image) (map[string]string, *apiError) {
+	next, r := a.merge(im.Overrides(a.resource), func(key string) (string, bool) {
+		return listDefault(config.ClientMetricsOption(key))
+	}, notListError)
+	if r != nil {
+		return nil, r
+	}
+	if a.resource.Name == "" {
+		return nil, errorf(kerr.InvalidRequest, "Subscription name can't be empty")
+	}
+	if _, err := config.ResolveClientMetrics(next); err != nil {
+		if errors.As(err, new(config.Refusal)) {
+			return nil, errorf(kerr.InvalidRequest, "%v", err)
+		}
+		return nil, errorf(kerr.InvalidConfig, "%v", err)
+	}
+	return next, nil
+}
+
+// alterLogger rejects any change of a BROKER_LOGGER resource: Millrace has no per-logger levels.
+func (a *alteration) alterLogger(im *meta.Image) *apiError {
+	if a.replace {
+		return errorf(kerr.InvalidRequest, "Unknown resource type %d", int8(a.resource.Type))
+	}
+	if id, err := strconv.ParseInt(a.resource.Name, 10, 32); err != nil || !isNode(im, int32(id)) {
+		return errorf(kerr.InvalidRequest, "Unexpected broker id, expected %d but received %s", im.NodeID, a.resource.Name)
+	}
+	if len(a.ops) == 0 {
+		return nil
+	}
+	return errorf(kerr.InvalidConfig, "Logger %s does not exist!", a.ops[0].key)
+}

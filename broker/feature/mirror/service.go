@@ -1,0 +1,168 @@
+package mirror
+
+import (
+	"context"
+	"hash/crc32"
+	"maps"
+	"sync"
+
+	"millrace/broker/feature/mirror/leader"
+	"millrace/broker/feature/mirror/link"
+	"millrace/broker/feature/mirror/offsets"
+	"millrace/broker/feature/mirror/source"
+	"millrace/broker/meta"
+	"millrace/net/fair"
+	"millrace/net/server"
+	"millrace/replication/election"
+)
+
+// Options configures a Service. All fields are required, except for Leaders.Source.
+type Options struct {
+	Leaders leader.Options
+	Memory  *source.Memory
+	// Coordinator is offsets.Options.Coordinator.
+	Coordinator func(group string) (broker int32, found bool)
+	MayDescribe func(c server.Client, topic string) bool
+}
+
+// Service runs the mirrors on one broker.
+type Service struct {
+	leader.Options
+	opts    Options
+	leaders *leader.Service
+	ctx     context.Context
+	stop    context.CancelFunc
+	running sync.WaitGroup
+	// commands and queries bound the requests in progress.
+	commands, queries *fair.Semaphore
+
+	mu          sync.Mutex
+	sources     map[string]*source.Cluster // by the link's name
+	supervisors map[string]*supervisor     // by the link's name; written only by the service's goroutine
+}
+
+// New returns a Service that copies nothing until Start.
+func New(o Options) *Service {
+	s := &Service{
+		Options: o.Leaders, opts: o, commands: fair.NewSemaphore(4, 4), queries: fair.NewSemaphore(4, 2),
+		sources: map[string]*source.Cluster{}, supervisors: map[string]*supervisor{},
+	}
+	s.Source = s.sourceOf
+	s.leaders = leader.New(s.Options)
+	s.ctx, s.stop = context.WithCancel(context.Background())
+	return s
+}
+
+// Start starts the service.
+func (s *Service) Start() {
+	s.leaders.Start()
+	s.running.Go(s.run)
+}
+
+// Close stops the service, ends the requests in progress, and waits for its goroutines.
+func (s *Service) Close() {
+	s.stop()
+	s.leaders.Close()
+	s.running.Wait()
+	s.closeSources(nil)
+}
+
+func (s *Service) run() {
+	var links []link.Link
+	var prev *meta.Image
+	for s.ctx.Err() == nil {
+		changed, im := s.Replicas.Changed(), s.Image()
+		if link.Changed(prev, im) {
+			links = link.All(im)
+			s.closeSources(im)
+		}
+		s.supervise(im, links)
+		prev = im
+		select {
+		case <-changed:
+		case <-s.ctx.Done():
+		}
+	}
+}
+
+// supervise starts and stops supervisors. One that is replaced begins with a poll, so a changed link takes effect at once.
+func (s *Service) supervise(im *meta.Image, links []link.Link) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	next := map[string]*supervisor{}
+	for _, l := range links {
+		if supervisorOf(im, l.Name) != im.NodeID {
+			continue
+		}
+		v := s.supervisors[l.Name]
+		if v == nil || !v.isFor(l) {
+			v = startSupervisor(s, l, v)
+		}
+		next[l.Name] = v
+	}
+	for name, v := range s.supervisors {
+		if next[name] != v {
+			v.stop()
+		}
+	}
+	s.supervisors = next
+}
+
+func activeBrokers(im *meta.Image) (ids []int32) {
+	for _, b := range im.Brokers {
+		if b.Status == election.Active {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids
+}
+
+// supervisorOf returns the broker that supervises a mirror, or -1.
+func supervisorOf(im *meta.Image, name string) int32 {
+	active := activeBrokers(im)
+	if len(active) == 0 {
+		return -1
+	}
+	return active[crc32.ChecksumIEEE([]byte(name))%uint32(len(active))]
+}
+
+func settingsOf(l link.Link) source.Settings {
+	return source.Settings{Mirror: l.Name, Bootstrap: l.Settings.Source, ConfigFile: l.Settings.ConfigFile, ClusterID: l.SourceClusterID}
+}
+
+// sourceOf returns the source of a link that exists, which this broker's users of that link share.
+func (s *Service) sourceOf(l link.Link) *source.Cluster {
+	if latest, ok := link.Get(s.Image(), l.Name); ok && latest.ID == l.ID {
+		l = latest // a caller with an older image must not replace the newer settings
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c := s.sources[l.Name]
+	if c == nil || !c.Is(settingsOf(l)) {
+		if c != nil {
+			c.Close()
+		}
+		c = source.New(settingsOf(l), s.opts.Memory)
+		s.sources[l.Name] = c
+	}
+	return c
+}
+
+// closeSources closes the sources of the links that an image lacks, or all if it is nil.
+func (s *Service) closeSources(im *meta.Image) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.sources, func(name string, c *source.Cluster) bool {
+		if im != nil {
+			if _, exists := link.Get(im, name); exists {
+				return false
+			}
+		}
+		c.Close()
+		return true
+	})
+}
+
+func (s *Service) newCopier() *offsets.Copier {
+	return offsets.New(offsets.Options{Image: s.Image, Call: s.Call, Change: s.Change, Coordinator: s.opts.Coordinator, NowMs: s.NowMs})
+}

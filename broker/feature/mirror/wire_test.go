@@ -1,0 +1,20 @@
+package mirror
+
+import (
+	"testing"
+
+	"millrace/broker/feature/mirror/link"
+	"millrace/net/wire/wiretest"
+)
+
+// The stored state is pinned too, because a later version must read it.
+func TestMessagesMatchTheGoldenBytes(t *testing.T) {
+	g := wiretest.Open(t)
+	wiretest.CheckJSON(g, "node query", wiretest.Filled[nodeQuery]())
+	wiretest.CheckJSON(g, "node answer", wiretest.Filled[nodeAnswer]())
+	wiretest.CheckJSON(g, "stored link", wiretest.Filled[link.Link]())
+	wiretest.CheckJSON(g, "stored topic", wiretest.Filled[link.Topic]())
+	wiretest.CheckJSON(g, "stored partition", wiretest.Filled[link.Partition]())
+	wiretest.CheckJSON(g, "stored lease", wiretest.Filled[link.Lease]())
+	wiretest.CheckJSON(g, "stored quota", wiretest.Filled[link.Quota]())
+}

@@ -1,0 +1,54 @@
+package consumed
+
+import (
+	"slices"
+
+	"millrace/broker/api/group"
+)
+
+// index finds the partitions to wake. The groups of a partition must not change while it is in the index.
+type index struct {
+	byMove  partitionSets[group.MoveKey]
+	byGroup partitionSets[string]
+	all     []*partition
+	turn    int // in all
+}
+
+func newIndex() index {
+	return index{byMove: partitionSets[group.MoveKey]{}, byGroup: partitionSets[string]{}}
+}
+
+func (x *index) add(p *partition) {
+	p.position, x.all = len(x.all), append(x.all, p)
+	for _, g := range p.settings.groups {
+		x.byMove.add(group.MoveKeyOf(g.name, p.Topic), p)
+		x.byGroup.add(g.name, p)
+	}
+}
+
+func (x *index) remove(p *partition) {
+	last := len(x.all) - 1
+	x.all[last].position, x.all[p.position] = p.position, x.all[last]
+	x.all = slices.Delete(x.all, last, last+1)
+	for _, g := range p.settings.groups {
+		x.byMove.remove(group.MoveKeyOf(g.name, p.Topic), p)
+		x.byGroup.remove(g.name, p)
+	}
+}
+
+// partitionSets has no entry for an empty set.
+type partitionSets[K comparable] map[K]map[*partition]bool
+
+func (s partitionSets[K]) add(key K, p *partition) {
+	if s[key] == nil {
+		s[key] = map[*partition]bool{}
+	}
+	s[key][p] = true
+}
+
+func (s partitionSets[K]) remove(key K, p *partition) {
+	delete(s[key], p)
+	if len(s[key]) == 0 {
+		delete(s, key)
+	}
+}

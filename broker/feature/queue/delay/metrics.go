@@ -1,0 +1,36 @@
+package delay
+
+import "millrace/broker/base/metrics"
+
+// Metrics returns the metrics of delayed messages.
+func (s *Service) Metrics() []metrics.Metric { return metrics.OncePerScrape(s.Stats, metricRows) }
+
+func metricRows(read func() Stats) []metrics.Metric {
+	row := metrics.Fields("delay_", read)
+	return []metrics.Metric{
+		row("waiting_messages", "Delayed messages that wait in the partitions that this broker leads.", metrics.Gauge, func(s Stats) int64 { return s.Waiting }),
+		row("overdue_seconds", "The longest time for which a delayed message has been due without being released.", metrics.Gauge,
+			func(s Stats) int64 { return s.OverdueMs / 1000 }),
+		row("released_total", "Delayed messages released.", metrics.Counter, func(s Stats) int64 { return s.Released }),
+		row("cancelled_total", "Delayed messages cancelled.", metrics.Counter, func(s Stats) int64 { return s.Cancelled }),
+		row("purged_total", "Waiting messages dropped by a purge.", metrics.Counter, func(s Stats) int64 { return s.Purged }),
+		row("carried_total", "Waiting messages copied to the end of their log, so that retention can go on.", metrics.Counter, func(s Stats) int64 { return s.Carried }),
+		row("index_rebuilds_total", "Indexes of delayed messages that were corrupt or out of date, and were rebuilt from the log.", metrics.Counter,
+			func(s Stats) int64 { return s.Rebuilds }),
+		row("unreadable_total", "Delayed messages and ranges of the log that were skipped because they are corrupt.", metrics.Counter,
+			func(s Stats) int64 { return s.Unreadable }),
+		{
+			Name: "delay_lateness_seconds", Help: "Time from when a delayed message was due until its release began.",
+			ReadHistogram: func(emit func(metrics.Histogram, ...string)) {
+				stats := read()
+				h := metrics.Histogram{Count: uint64(stats.Released), Sum: float64(stats.LatenessSumMs) / 1000, Buckets: map[float64]uint64{}}
+				var below int64
+				for i, boundMs := range LatenessBoundsMs {
+					below += stats.Lateness[i]
+					h.Buckets[float64(boundMs)/1000] = uint64(below)
+				}
+				emit(h)
+			},
+		},
+	}
+}

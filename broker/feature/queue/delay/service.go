@@ -1,0 +1,232 @@
+package delay
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"millrace/broker/base/decompress"
+	"millrace/broker/meta"
+	"millrace/broker/node/replica"
+	"millrace/net/fair"
+	"millrace/net/wait"
+	"millrace/replication"
+	"millrace/segment"
+)
+
+// tickInterval is how often followers update their indexes, and leaders check what retention wants to delete.
+const tickInterval = 250 * time.Millisecond
+
+// restingPerTick is the number of idle partitions that each tick visits. No event reports that retention wants to delete
+// records, or that the clock has been stepped.
+const restingPerTick = 256
+
+// Replicas is implemented by replica.Manager.
+type Replicas interface {
+	Track(wanted func(*meta.Topic) bool) *replica.Tracker
+	Lookup(topic string, index int32) (*replication.Partition, error)
+	Changed() <-chan struct{}
+}
+
+// Options configures a Service.
+type Options struct {
+	Image    func() *meta.Image
+	Replicas Replicas
+	NowMs    func() int64 // the cluster's time
+	Logger   *slog.Logger
+	Slots    *decompress.Slots
+	// IndexBytes is the memory for the offsets of waiting messages, of which each topic gets a share.
+	IndexBytes int64
+	// HoldPaused reports whether a leader must leave its hold where it is for now. It must not block, and may be nil.
+	HoldPaused func(*replication.Partition) bool
+	// HoldRaised is called when a leader may delete more of its log. It must not block.
+	HoldRaised func(*replication.Partition)
+	// ChargeRepeats charges n bytes of a topic's recurring messages to a quota, and returns the wait.
+	ChargeRepeats func(topic string, n int) time.Duration
+}
+
+// Service runs delayed delivery for the replicas of one broker.
+type Service struct {
+	opts    Options
+	ctx     context.Context
+	stop    context.CancelFunc
+	running sync.WaitGroup // the service's goroutine, and the partitions that have not stopped
+	stats   counters
+	leading atomic.Int64 // partitions with a term
+	unsaved atomic.Int64 // entries of all indexes that are only in memory
+
+	fullTopics      atomic.Pointer[map[string]bool] // see Admit
+	fullCopies      atomic.Pointer[map[string]bool] // see AdmitCopied
+	repeats         repeatBudget
+	postponedLogMs  atomic.Int64 // when a postponed repeat was last logged
+	unparsableLogMs atomic.Int64 // the same for a schedule that cannot be parsed
+
+	mu         sync.Mutex
+	partitions map[*replication.Partition]*partition
+	dirs       map[*segment.Dir]*dirLimits
+	recent     []*partition // for the next tick
+
+	// Owned by the service's goroutine.
+	followed *replica.Tracker // the topics that have had the feature
+	all      []*partition
+	turn     int // in all
+}
+
+// New returns a Service that does nothing until Start.
+func New(o Options) *Service {
+	s := &Service{opts: o, partitions: map[*replication.Partition]*partition{}, dirs: map[*segment.Dir]*dirLimits{}}
+	s.followed = o.Replicas.Track(func(t *meta.Topic) bool { return t.Config.DelayUsed })
+	s.ctx, s.stop = context.WithCancel(context.Background())
+	return s
+}
+
+// Start starts the service.
+func (s *Service) Start() { s.running.Go(s.run) }
+
+// Close stops the service and waits for its reads and writes.
+func (s *Service) Close() {
+	s.stop()
+	s.running.Wait()
+}
+
+func (s *Service) run() {
+	var tick <-chan time.Time
+	changed := s.refresh()
+	for {
+		if tick == nil && len(s.followed.Topics) > 0 {
+			tick = wait.NextTick(tickInterval)
+		}
+		select {
+		case <-changed:
+			changed = s.refresh()
+		case <-tick:
+			tick = nil
+			s.tick()
+		case <-s.ctx.Done():
+			for r := range s.current() {
+				s.remove(r)
+			}
+			return
+		}
+	}
+}
+
+// tick visits the partitions in which something has happened since the last tick, and some of the others in turn.
+func (s *Service) tick() {
+	s.repeats.tick()
+	s.mu.Lock()
+	recent := s.recent
+	s.recent = nil
+	s.mu.Unlock()
+	if len(recent) > 0 {
+		s.measureIndexes()
+	}
+	nowMs := s.opts.NowMs()
+	for _, p := range recent {
+		p.recent.Store(false)
+		p.tick(nowMs)
+	}
+	for range min(len(s.all), restingPerTick) {
+		s.turn = (s.turn + 1) % len(s.all)
+		s.all[s.turn].tick(nowMs)
+	}
+}
+
+// refresh starts and stops partitions to match the broker's replicas. It returns a channel that is closed when those change.
+func (s *Service) refresh() <-chan struct{} {
+	changed := s.opts.Replicas.Changed()
+	removed := false
+	s.followed.Advance(s.opts.Image(), func(r *replication.Partition) {
+		s.remove(r)
+		removed = true
+	}, s.add)
+	if removed {
+		s.measureIndexes()
+	}
+	return changed
+}
+
+// add starts the partition of a replica, unless it has one.
+func (s *Service) add(_ *meta.Topic, r *replication.Partition) {
+	if p := s.find(r); p != nil {
+		p.markRecent()
+		return
+	}
+	p := startPartition(s, r)
+	p.position, s.all = len(s.all), append(s.all, p)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.partitions[r] = p
+}
+
+// remove stops the partition of a replica.
+func (s *Service) remove(r *replication.Partition) {
+	p, last := s.find(r), len(s.all)-1
+	p.cancel()
+	p.wake()
+	s.all[last].position, s.all[p.position] = p.position, s.all[last]
+	s.all = slices.Delete(s.all, last, last+1)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.partitions, r)
+}
+
+// find returns the partition of a replica, or nil.
+func (s *Service) find(r *replication.Partition) *partition {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.partitions[r]
+}
+
+func (s *Service) partitionCount() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.partitions)
+}
+
+// current returns a copy of s.partitions.
+func (s *Service) current() map[*replication.Partition]*partition {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return maps.Clone(s.partitions)
+}
+
+// How many steps, saves and requests run at a time in one log dir, and how many of them for one topic or user.
+const (
+	stepsPerDir, stepsPerTopic      = 4, 3
+	savesPerDir                     = 2
+	requestsPerDir, requestsPerUser = 8, 2
+)
+
+// dirLimits are the semaphores of one log dir.
+type dirLimits struct{ steps, saves, requests semaphore }
+
+func (s *Service) limitsOf(l *segment.Log) *dirLimits {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	d := s.dirs[l.Dir()]
+	if d == nil {
+		d = &dirLimits{
+			steps:    semaphore{fair.NewSemaphore(stepsPerDir, stepsPerTopic)},
+			saves:    semaphore{fair.NewSemaphore(savesPerDir, savesPerDir)},
+			requests: semaphore{fair.NewSemaphore(requestsPerDir, requestsPerUser)},
+		}
+		s.dirs[l.Dir()] = d
+	}
+	return d
+}
+
+type semaphore struct{ *fair.Semaphore }
+
+// do calls f while u holds the semaphore.
+func (s semaphore) do(ctx context.Context, u fair.User, f func() error) error {
+	if err := s.Acquire(ctx, u, 1); err != nil {
+		return err
+	}
+	defer s.Release(u, 1)
+	return f()
+}

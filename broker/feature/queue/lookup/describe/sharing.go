@@ -1,0 +1,36 @@
+package describe
+
+import (
+	"cmp"
+
+	"millrace/broker/feature/queue/header"
+	"millrace/broker/feature/queue/selector"
+	"millrace/broker/feature/queue/visible"
+	"millrace/broker/meta"
+	"millrace/segment/batch"
+)
+
+// Sharing is what share groups need to know of a record. It is kept instead of the key and headers, which can be very large.
+type Sharing struct {
+	Priority int8
+	Filtered map[string]bool // by group: its filter does not match
+	Awaited  *visible.Lookup // not nil if Filtered lacks groups because of a schema
+}
+
+// SharingOf evaluates the filters of share groups for a record.
+func (d *Describer) SharingOf(im *meta.Image, b batch.Batch, r *batch.Record, groups []string) Sharing {
+	out := Sharing{Priority: header.Read(r).Priority, Filtered: map[string]bool{}}
+	for _, group := range groups {
+		text := im.GroupConfig(group).Share.Filter
+		if _, done := out.Filtered[group]; done || text == "" {
+			continue
+		}
+		filter, _ := selector.Parse(text) // nil after an error
+		verdict, _ := d.decoder.Filter(filter, b, r)
+		if verdict == visible.Postponed && d.decoder.Awaited() == nil { // the record has taken too much work
+			break
+		}
+		out.Filtered[group], out.Awaited = verdict == visible.Filtered, cmp.Or(out.Awaited, d.decoder.Awaited())
+	}
+	return out
+}

@@ -1,0 +1,214 @@
+package keyindex
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"millrace/broker/base/config"
+	"millrace/broker/base/decompress"
+	"millrace/broker/meta"
+	"millrace/broker/node/replica"
+	"millrace/net/wait"
+	"millrace/replication"
+	"millrace/segment"
+	"millrace/segment/batch"
+)
+
+const (
+	checkInterval = 500 * time.Millisecond
+	retryInterval = 10 * time.Second
+)
+
+// Options configures a Service.
+type Options struct {
+	Image     func() *meta.Image
+	Partition replica.Lookup
+	Slots     *decompress.Slots
+	Logger    *slog.Logger
+}
+
+// Stats are the gauges of a Service, and its counters since startup.
+type Stats struct {
+	Bytes            int64 // gauge: of all files
+	UnindexedOffsets int64 // gauge: committed offsets that no file covers
+	InvalidFiles     int64
+	Failures         int64
+}
+
+// Service keeps the indexes of this broker's replicas.
+type Service struct {
+	opts    Options
+	stop    context.CancelFunc
+	running sync.WaitGroup
+	stats   struct{ bytes, unindexed, invalid, failures atomic.Int64 }
+
+	mu      sync.Mutex
+	invalid map[Index]span // for each index, a file that a reader has refused
+
+	// Owned by the service's goroutine.
+	followed *replica.Followed
+	replicas map[*replication.Partition]*indexer
+}
+
+// indexer is the state of one replica's index.
+type indexer struct {
+	builder
+	loaded      bool
+	truncations uint64    // of the replica when the files were loaded
+	failedAt    time.Time // zero after a success
+}
+
+// Of returns the index of a replica of t. ok is false if t does not have the feature.
+func Of(t *meta.Topic, p *replication.Partition) (x Index, ok bool) {
+	return Index{p.Log(), t.ID, t.Config.IndexHeader}, isIndexed(t)
+}
+
+func isIndexed(t *meta.Topic) bool { return t.Config.Features.Has(config.FeatureIndex) }
+
+// Start starts a Service.
+func Start(o Options) *Service {
+	s := &Service{opts: o, invalid: map[Index]span{}, followed: replica.Follow(isIndexed)}
+	var ctx context.Context
+	ctx, s.stop = context.WithCancel(context.Background())
+	s.running.Go(func() {
+		tick := wait.NextTick(checkInterval)
+		for ctx.Err() == nil {
+			if behind := s.pass(ctx); !behind {
+				select {
+				case <-tick:
+					tick = wait.NextTick(checkInterval)
+				case <-ctx.Done():
+				}
+			}
+		}
+	})
+	return s
+}
+
+// Close stops the service and waits for the file in progress.
+func (s *Service) Close() {
+	s.stop()
+	s.running.Wait()
+}
+
+// Stats returns the current values.
+func (s *Service) Stats() Stats {
+	return Stats{s.stats.bytes.Load(), s.stats.unindexed.Load(), s.stats.invalid.Load(), s.stats.failures.Load()}
+}
+
+func (s *Service) reportInvalid(x Index, file span) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.invalid[x] = file
+}
+
+// pass makes at most one file for each replica, and reports whether any has more to index at once.
+func (s *Service) pass(ctx context.Context) (behind bool) {
+	s.refresh()
+	var bytes, unindexed int64
+	for p, r := range s.replicas {
+		if ctx.Err() == nil && time.Since(r.failedAt) > retryInterval && r.Log.Err() == nil && !r.Log.Dir().Stalled() {
+			more, err := r.step(p)
+			s.noteResult(p, r, err)
+			behind = behind || more
+		}
+		start := r.Log.LogStartOffset()
+		missing := p.HighWatermark() - start
+		for _, f := range r.files {
+			bytes += int64(headSize(f.count) + f.count*entryBytes)
+			missing -= max(f.next, start) - max(f.base, start)
+		}
+		unindexed += max(missing, 0)
+	}
+	s.stats.bytes.Store(bytes)
+	s.stats.unindexed.Store(unindexed)
+	return behind
+}
+
+func (s *Service) noteResult(p *replication.Partition, r *indexer, err error) {
+	r.loaded = r.loaded && err == nil
+	switch {
+	case err == nil:
+		r.failedAt = time.Time{}
+	case errors.Is(err, segment.ErrClosed), errors.Is(err, segment.ErrOffsetOutOfRange): // the log has moved, or retention was faster
+	default:
+		if r.failedAt.IsZero() {
+			s.opts.Logger.Warn("failed to update the look-up index; will retry", "partition", p.String(), "err", err)
+		}
+		s.stats.failures.Add(1)
+		r.failedAt = time.Now()
+	}
+}
+
+// refresh follows the metadata and the reports of readers.
+func (s *Service) refresh() {
+	s.followed.Update(s.opts.Image())
+	s.mu.Lock()
+	invalid := s.invalid
+	s.invalid = map[Index]span{}
+	s.mu.Unlock()
+
+	indexed := make(map[*replication.Partition]*indexer, len(s.replicas))
+	for t, p := range s.followed.Replicas(s.opts.Partition) {
+		x, _ := Of(t, p)
+		r := s.replicas[p]
+		if r == nil || r.Index != x {
+			r = &indexer{builder: builder{Index: x, slots: s.opts.Slots}}
+		} else if file, ok := invalid[x]; ok && !x.Log.Dir().Stalled() {
+			s.opts.Logger.Warn("rebuilding an invalid look-up file", "partition", p.String(), "file", file.fileName())
+			s.stats.invalid.Add(1)
+			s.noteResult(p, r, x.remove(file))
+			r.loaded = false
+		}
+		indexed[p] = r
+	}
+	for p, r := range s.replicas {
+		if indexed[p] == nil && s.followed.Topics[p.TopicID] == nil && !r.Log.Dir().Stalled() {
+			// The files that remain after a failure are removed when the log is next opened.
+			spans, overlapping, _ := listSpans(r.Log)
+			_ = r.remove(append(spans, overlapping...)...)
+		}
+	}
+	s.replicas = indexed
+}
+
+// partition is what step needs of a *replication.Partition.
+type partition interface {
+	Batches(segment.BatchOptions, func(batch.Batch) error) error
+	HighWatermark() int64
+	Truncations() uint64
+}
+
+// step removes obsolete files and makes at most one. more means that a limit has ended the file early.
+func (r *indexer) step(p partition) (more bool, err error) {
+	if truncations := p.Truncations(); !r.loaded || r.truncations != truncations {
+		if err := r.load(); err != nil {
+			return false, err
+		}
+		r.loaded, r.truncations = true, truncations
+	}
+	if err := r.dropDeleted(); err != nil {
+		return false, err
+	}
+	gap, position, ok := r.nextGap(min(p.HighWatermark(), r.Log.DurableOffset()))
+	if !ok {
+		return false, nil
+	}
+	d, err := r.read(p, gap)
+	if err == nil {
+		err = r.absorb(d, r.files[:position])
+	}
+	if err != nil {
+		return false, err
+	}
+	identity := r.identity(d.span)
+	if p.Truncations() != r.truncations { // the entries may be of other records than the identity
+		return false, nil
+	}
+	err = r.write(d, identity, position)
+	return err == nil && d.next < gap.next, err
+}

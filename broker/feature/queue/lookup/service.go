@@ -1,0 +1,168 @@
+package lookup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/api/data"
+	"millrace/broker/api/share"
+	"millrace/broker/base/decompress"
+	"millrace/broker/base/extension"
+	"millrace/broker/feature/queue/lookup/describe"
+	"millrace/broker/feature/queue/lookup/keyindex"
+	"millrace/broker/feature/queue/visible"
+	"millrace/broker/meta"
+	"millrace/broker/security/auth"
+	"millrace/broker/security/quota"
+	"millrace/net/fair"
+	"millrace/net/server"
+	"millrace/replication"
+)
+
+const (
+	maxSearches, maxUserSearches = 3, 2
+	searchTime                   = 500 * time.Millisecond
+	// requestTimeout bounds the waits for a search's turn and for the state of share groups.
+	requestTimeout = 5 * time.Second
+	// schemaWait is the time from the beginning of a request in which it waits for schemas.
+	schemaWait = 2 * time.Second
+	// maxThrottle bounds the wait after one look-up. The rest of the debt delays later look-ups and fetches.
+	maxThrottle = time.Minute
+)
+
+// Options configures a Service.
+type Options struct {
+	Image      func() *meta.Image
+	Replica    func(topic string, index int32) (*replication.Partition, error)
+	Indexes    *keyindex.Service
+	NowMs      func() int64 // the cluster's time
+	Shares     *share.Service
+	Slots      *decompress.Slots
+	Schemas    *visible.Schemas // may be nil
+	Quotas     *quota.Limiter
+	Authorizer *auth.Authorizer // may be nil
+}
+
+// Stats are the counters of a Service since startup.
+type Stats struct {
+	Finds, Traces int64
+	ScannedBytes  int64
+	TimedOut      int64 // searches that stopped at searchTime
+}
+
+// Service answers requests. It is safe for concurrent use.
+type Service struct {
+	opts     Options
+	searches *fair.Semaphore
+	stats    struct{ finds, traces, scannedBytes, timedOut atomic.Int64 }
+}
+
+// New returns a Service.
+func New(o Options) *Service {
+	return &Service{opts: o, searches: fair.NewSemaphore(maxSearches, maxUserSearches)}
+}
+
+// Stats returns the current values.
+func (s *Service) Stats() Stats {
+	return Stats{s.stats.finds.Load(), s.stats.traces.Load(), s.stats.scannedBytes.Load(), s.stats.timedOut.Load()}
+}
+
+// AnswerFind handles a request with a trace.FindQuery.
+func (s *Service) AnswerFind(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
+	return respond(s, c, req, s.Find)
+}
+
+// AnswerTrace handles a request with a trace.RecordQuery.
+func (s *Service) AnswerTrace(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
+	return respond(s, c, req, s.Trace)
+}
+
+func respond[Q, A any](s *Service, c server.Client, req *kmsg.DescribeConfigsRequest, lookUp func(server.Client, string, Q) (A, error)) *kmsg.DescribeConfigsResponse {
+	var q Q
+	var answer A
+	var message string
+	topic, err := extension.Decode(req, &q)
+	if err == nil {
+		answer, err = lookUp(c, topic, q)
+	}
+	if err != nil {
+		message = err.Error()
+	}
+	resp := extension.Respond(req, answer, data.ErrorCode(err), message)
+	resp.ThrottleMillis = int32(min(s.opts.Quotas.ChargeSearch(c, 0), maxThrottle).Milliseconds())
+	return resp
+}
+
+// source is a led partition as one request sees it.
+type source struct {
+	*replication.Partition
+	topic     *meta.Topic // that stores the records
+	client    server.Client
+	slot      decompress.Slot
+	view      bool
+	describer describe.Describer
+	end       int64 // the high watermark
+	opened    time.Time
+}
+
+// await reports whether a lookup has been answered in time.
+func (s *source) await(ctx context.Context, lookup *visible.Lookup) bool {
+	return lookup.AwaitFor(ctx, schemaWait-time.Since(s.opened))
+}
+
+func (s *Service) open(c server.Client, topic string, partition int32) (*source, error) {
+	im := s.opts.Image()
+	named := im.Topic(topic)
+	if named == nil {
+		return nil, kerr.UnknownTopicOrPartition
+	}
+	t := im.Source(named)
+	p, err := s.opts.Replica(t.Name, partition)
+	if err != nil {
+		return nil, err
+	}
+	if p.TopicID != t.ID {
+		return nil, kerr.NotLeaderForPartition
+	}
+	src := &source{Partition: p, topic: t, client: c, slot: s.opts.Slots.For(c.Context(), c), view: named != t, opened: time.Now()}
+	src.describer = describe.New(p, named, t, s.opts.Schemas.Decoder(p, c.User()), s.opts.NowMs())
+	src.end, err = p.LatestOffset(-1)
+	return src, err
+}
+
+// run runs a search, and continues it after each schema that it has lacked.
+func (s *Service) run(ctx context.Context, q *search) error {
+	for {
+		err := s.runInTurn(ctx, q)
+		missing, ok := errors.AsType[*describe.SchemaError](err)
+		if !ok {
+			return err
+		}
+		if !q.await(ctx, missing.Lookup) {
+			return fmt.Errorf("%w: %w", err, kerr.RequestTimedOut)
+		}
+	}
+}
+
+// runInTurn waits for its turn, and then runs a search.
+func (s *Service) runInTurn(ctx context.Context, q *search) error {
+	if err := s.searches.Acquire(ctx, q.client.User(), 1); err != nil {
+		return err
+	}
+	defer s.searches.Release(q.client.User(), 1)
+	before := q.scannedBytes
+	err := q.run(ctx, s.opts.Indexes, time.Now().Add(searchTime))
+	s.stats.scannedBytes.Add(q.scannedBytes - before)
+	s.opts.Quotas.ChargeSearch(q.client, q.scannedBytes-before)
+	if err == errOutOfTime {
+		s.stats.timedOut.Add(1)
+		return nil
+	}
+	return err
+}

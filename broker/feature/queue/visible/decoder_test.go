@@ -1,0 +1,48 @@
+package visible
+
+import (
+	"slices"
+	"testing"
+
+	"millrace/broker/feature/queue/selector"
+	"millrace/broker/feature/schema"
+	"millrace/net/fair"
+	"millrace/segment/batch"
+)
+
+// costlySchema decodes everything into the same object, and uses up its budget for that.
+type costlySchema struct{ schema.Schema }
+
+func (costlySchema) Decode(dst []byte, _ schema.Data, b *schema.Budget) ([]byte, error) {
+	b.Spend(b.Steps)
+	return append(dst, `{"id":1}`...), nil
+}
+
+func TestACostlyBatchIsJudgedInParts(t *testing.T) {
+	filter, err := selector.Parse("key.id = 1 AND value.id = 1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := batch.NewBuilder()
+	for range 3 {
+		w.Add(0, []byte(`{"id":1}`), append(schema.AppendID(nil, 7), make([]byte, 1<<20)...))
+	}
+	b, err := w.Build(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := NewSchemas(nil, 0).Decoder(nil, fair.Node)
+	d.last[valuePart].id, d.last[valuePart].schema = schema.ID{Number: 7}, costlySchema{}
+	var got []Verdict
+	err = batch.ForEach(b, batch.MaxDecompressedBytes, func(r *batch.Record) error {
+		for v, steps := Postponed, 0; v == Postponed && d.Awaited() == nil; got = append(got, v) {
+			if v, steps = d.Filter(filter, b, r); v == Visible && (steps < maxDecodeSteps || steps > maxDecodeSteps+selector.MaxSteps) {
+				t.Errorf("%d steps", steps)
+			}
+		}
+		return nil
+	})
+	if err != nil || !slices.Equal(got, []Verdict{Visible, Visible, Postponed, Visible}) {
+		t.Errorf("the verdicts are %v, %v", got, err)
+	}
+}

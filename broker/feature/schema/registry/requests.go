@@ -1,0 +1,186 @@
+package registry
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/base/config"
+	"millrace/broker/base/extension"
+	"millrace/broker/feature/schema/schemas"
+	"millrace/broker/meta"
+	"millrace/net/fair"
+	"millrace/net/server"
+	"millrace/net/wait"
+)
+
+const (
+	// requestTimeout is below the time for which Kafka clients and brokers wait for a response.
+	requestTimeout = 8 * time.Second
+	retryInterval  = 25 * time.Millisecond
+	maxTargetBytes = 4096
+)
+
+// caller is the sender of a request. nil stands for a broker, which may read everything.
+type caller struct {
+	Principal server.Principal `json:"principal"`
+	Host      string           `json:"host"`
+	Listener  string           `json:"listener"`
+	ClientID  string           `json:"client_id,omitempty"`
+}
+
+func callerOf(c server.Client) *caller {
+	x := &caller{Principal: c.Principal, Host: c.Host, ClientID: c.ID}
+	if c.Listener != nil {
+		x.Listener = c.Listener.Name
+	}
+	return x
+}
+
+func (c *caller) client() server.Client {
+	return server.Client{Principal: c.Principal, Host: c.Host, ID: c.ClientID, Listener: &server.Listener{Name: c.Listener}}
+}
+
+func (c *caller) user() fair.User {
+	if c == nil {
+		return fair.Node
+	}
+	return server.Client{Principal: c.Principal, Host: c.Host}.User()
+}
+
+// forwarded is what a broker sends to the leader.
+type forwarded struct {
+	schemas.Request
+	Caller *caller `json:"caller,omitempty"`
+}
+
+func refuse(code int, format string, args ...any) *schemas.Error {
+	return &schemas.Error{Code: code, Message: fmt.Sprintf(format, args...)}
+}
+
+// AnswerClient handles a schemas.Request inside a Kafka request.
+func (s *Service) AnswerClient(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
+	var q schemas.Request
+	if _, err := extension.Decode(req, &q); err != nil {
+		return extension.Respond(req, nil, kerr.InvalidRequest.Code, err.Error())
+	}
+	var resp *kmsg.DescribeConfigsResponse
+	s.serve(c.Context(), callerOf(c), q, func(r schemas.Response) { resp = extension.Respond(req, r, 0, "") })
+	return resp
+}
+
+// serve answers a client. The request counts as in progress until encode has returned, which must not wait for the client.
+func (s *Service) serve(ctx context.Context, from *caller, q schemas.Request, encode func(schemas.Response)) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	s.received.run(ctx, from, q, func(refusal error) {
+		if refusal != nil {
+			encode(respond(nil, refusal))
+		} else {
+			encode(s.answer(ctx, from, q))
+		}
+	})
+}
+
+// AnswerNode handles a request that another broker has passed on.
+func (s *Service) AnswerNode(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
+	var q forwarded
+	if _, err := extension.Decode(req, &q); err != nil || c.User() != fair.Node {
+		return extension.Respond(req, nil, kerr.ClusterAuthorizationFailed.Code, "")
+	}
+	ctx, cancel := context.WithTimeout(c.Context(), requestTimeout)
+	defer cancel()
+	var resp *kmsg.DescribeConfigsResponse
+	s.passedOn.run(ctx, q.Caller, q.Request, func(refusal error) {
+		r, err := schemas.Response{}, errNotLeader
+		if refusal != nil {
+			r, err = respond(nil, refusal), nil
+		} else if s.opts.Image().HasRegistry() {
+			r, err = s.answerAsLeader(ctx, q.Caller, q.Request)
+		}
+		if err != nil {
+			resp = extension.Respond(req, nil, kerr.NotLeaderForPartition.Code, err.Error())
+		} else {
+			resp = extension.Respond(req, r, 0, "")
+		}
+	})
+	return resp
+}
+
+// answer tries until ctx ends, which must have a deadline.
+func (s *Service) answer(ctx context.Context, from *caller, q schemas.Request) (r schemas.Response) {
+	im := s.opts.Image()
+	switch {
+	case len(q.Target) > maxTargetBytes:
+		r = refuse(http.StatusRequestURITooLong, "The URL has more than %d bytes", maxTargetBytes).Response()
+	case len(q.Body) > schemas.MaxBodyBytes:
+		r = errBodyTooLarge.Response()
+	case s.external != nil:
+		r = respond(s.askExternal(ctx, from, q))
+	case im.HasRegistry() && im.Level() < meta.SchemaLevel:
+		r = refuse(schemas.StoreError, "%s", im.LevelRefusal(meta.SchemaLevel, "The schema registry")).Response()
+	case im.HasRegistry():
+		r = s.askLeader(ctx, from, q)
+	case im.HasExternalRegistry():
+		r = refuse(schemas.StoreError, "other brokers have %s, but broker %d does not", config.RegistryURL, im.NodeID).Response()
+	case from == nil && im.Topic(meta.Schemas) != nil: // a filter must not skip records because the last broker with the listener has left
+		r = refuse(schemas.StoreError, "the cluster has a topic %s, but no broker has %s or %s", meta.Schemas, config.RegistryListener, config.RegistryURL).Response()
+	default:
+		if from == nil {
+			if err := s.checkNoCopyIsDue(ctx); err != nil {
+				return respond(nil, err)
+			}
+		}
+		return schemas.NoRegistry(fmt.Sprintf("the cluster has no schema registry; set %s=HOST:PORT on the brokers, or %s for an external one",
+			config.RegistryListener, config.RegistryURL))
+	}
+	s.requests[min(max(r.Status/100-3, 0), 2)].Add(1)
+	return r
+}
+
+var errBodyTooLarge = refuse(schemas.SchemaTooLarge, "The request has more than %d bytes", schemas.MaxBodyBytes)
+
+// askLeader tries again during an election. It does not repeat a deletion that may have taken effect.
+func (s *Service) askLeader(ctx context.Context, from *caller, q schemas.Request) schemas.Response {
+	for {
+		im, leader := s.opts.Image(), int32(-1)
+		topic := im.Topic(meta.Schemas)
+		if topic != nil && len(topic.Partitions) > 0 {
+			leader = topic.Partitions[0].Leader
+		}
+		r, err := schemas.Response{}, errNotLeader
+		if topic == nil || len(topic.Partitions) != 1 || leader == im.NodeID {
+			r, err = s.answerAsLeader(ctx, from, q)
+		} else if leader >= 0 {
+			s.store.release()
+			r, err = s.forward(ctx, leader, from, q)
+		}
+		switch {
+		case err == nil:
+			return r
+		case q.Method == http.MethodDelete && !errors.Is(err, errNotLeader):
+			return refuse(schemas.ForwardingFailed, "the deletion may or may not take effect: %v", err).Response()
+		case !wait.Sleep(ctx.Done(), retryInterval):
+			return refuse(schemas.UnknownLeader, "%v", err).Response()
+		}
+	}
+}
+
+func (s *Service) forward(ctx context.Context, leader int32, from *caller, q schemas.Request) (r schemas.Response, _ error) {
+	req := extension.NewRequest(extension.RegistryNodeResourceType, "", forwarded{q, from})
+	req.Version = 4
+	resp, err := wait.Result(ctx, func(done func(kmsg.Response, error)) { s.opts.Call(leader, req, done) })
+	if err != nil {
+		return r, fmt.Errorf("broker %d, which leads %s, has not answered: %w", leader, meta.Schemas, err)
+	}
+	err = extension.ReadAnswer(resp.(*kmsg.DescribeConfigsResponse), &r)
+	if errors.Is(err, kerr.NotLeaderForPartition) {
+		err = errNotLeader
+	}
+	return r, err
+}

@@ -1,0 +1,273 @@
+package tier
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/base/config"
+	"millrace/broker/base/extension"
+	"millrace/broker/feature/tier/backup"
+	"millrace/broker/feature/tier/format"
+	"millrace/broker/feature/tier/state"
+	"millrace/broker/feature/tier/store"
+	"millrace/broker/feature/tier/tiers"
+	"millrace/broker/meta"
+	"millrace/net/fair"
+	"millrace/net/server"
+	"millrace/net/wait"
+	"millrace/net/wire"
+)
+
+// nodeQuery is what one broker asks another. Without a field it asks for a summary.
+type nodeQuery struct {
+	Probe bool                 `json:"probe,omitempty"`
+	Topic string               `json:"topic,omitempty"`
+	Flush *backup.FlushRequest `json:"flush,omitempty"`
+	// Owner asks the broker to check the store, once it knows the owner with that number, and to name its first key and its place.
+	Owner int64 `json:"owner,omitempty"`
+	// Version asks the broker to answer once its metadata has that version.
+	Version int64 `json:"version,omitempty"`
+}
+
+type nodeAnswer struct {
+	Node       tiers.Node         `json:"node,omitzero"`
+	Pending    *tiers.Progress    `json:"pending,omitempty"` // only from the supervisor
+	Partitions []tiers.Partition  `json:"partitions,omitempty"`
+	Flush      backup.FlushAnswer `json:"flush,omitzero"`
+	Key        format.KeyID       `json:"key,omitempty"`
+	Place      string             `json:"place,omitempty"`
+}
+
+// askTimeout bounds the wait for a broker that hangs, and nodeTimeout that broker's wait for the store.
+const askTimeout, nodeTimeout = 4 * time.Second, 3 * time.Second
+
+func respond(req *kmsg.DescribeConfigsRequest, answer any, err error) *kmsg.DescribeConfigsResponse {
+	if err == nil {
+		return extension.Respond(req, answer, 0, "")
+	}
+	code, known := errors.AsType[*kerr.Error](err)
+	if !known {
+		code = kerr.KafkaStorageError
+	}
+	if refusal, ok := errors.AsType[*wire.Error](err); ok {
+		return extension.Respond(req, nil, code.Code, refusal.Message)
+	}
+	return extension.Respond(req, nil, code.Code, text(err))
+}
+
+// AnswerNode handles another broker's nodeQuery.
+func (s *Service) AnswerNode(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
+	var q nodeQuery
+	_, err := extension.Decode(req, &q)
+	if c.User() != fair.Node {
+		err = kerr.ClusterAuthorizationFailed
+	}
+	if err != nil {
+		return respond(req, nil, err)
+	}
+	a, err := s.answerLocally(s.ctx, q)
+	return respond(req, a, err)
+}
+
+func (s *Service) answerLocally(ctx context.Context, q nodeQuery) (a nodeAnswer, err error) {
+	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+	defer cancel()
+	switch {
+	case !s.started.Load():
+		err = kerr.BrokerNotAvailable
+	case q.Flush != nil && s.opts.Config.URL == "":
+		err = errNoStore
+	case q.Flush != nil:
+		a.Flush = s.answerFlush(ctx, *q.Flush)
+	case q.Owner > 0:
+		s.awaitImage(ctx, func(im *meta.Image) bool { return state.OwnerOf(im).Number >= q.Owner })
+		_, err = s.checkOwner(ctx)
+		a.Key, a.Place = s.bucket.Keys.Current(), s.opts.Place
+		if missing := lacksKey(s.opts.Image(), s.bucket.Keys); missing != nil && !hasNoObjects(s.opts.Image()) {
+			err = missing // a key that has replaced the cluster's must not be adopted
+		}
+	case q.Version > 0:
+		s.awaitImage(ctx, func(im *meta.Image) bool { return im.Version >= q.Version })
+	case q.Topic != "":
+		a.Partitions = s.describePartitions(q.Topic)
+	default:
+		a.Node, a.Pending = s.describeNode(), s.backups.Progress()
+		a.Node.NoStore = s.opts.Config.URL == ""
+		if o := state.OwnerOf(s.opts.Image()); q.Probe && a.Node.Problem == "" && o.Key == "" {
+			a.Node.Problem = text(s.awaitWritable(ctx))
+		}
+		if q.Probe && a.Node.Problem == "" {
+			a.Node.Problem = text(probe(ctx, s.bucket.Store, state.OwnerOf(s.opts.Image()).Dir+"/"))
+		}
+	}
+	return a, err
+}
+
+func text(err error) string {
+	if err == nil {
+		return ""
+	}
+	return strings.ReplaceAll(fmt.Sprintf("%.1000s", err), "\n", "; ") // of errors.Join
+}
+
+// probe writes, reads, lists and deletes an object in a directory of a store.
+func probe(ctx context.Context, s store.Store, dir string) error {
+	name := dir + "probe/" + rand.Text()
+	if err := s.Put(ctx, name, []byte(name)); err != nil {
+		return err
+	}
+	data, err := s.Get(ctx, name, 1, int64(len(name)-2))
+	if err == nil && !bytes.Equal(data, []byte(name[1:len(name)-1])) {
+		err = errors.New("a read of a range has returned other bytes than were written")
+	}
+	names, listErr := s.List(ctx, dir+"probe/")
+	if listErr == nil && !slices.Contains(names, name) {
+		listErr = errors.New("a listing lacks an object that was just written")
+	}
+	return cmp.Or(err, listErr, s.Delete(ctx, name))
+}
+
+func (s *Service) ask(ctx context.Context, broker int32, q nodeQuery) (a nodeAnswer, err error) {
+	if broker == s.opts.Image().NodeID {
+		return s.answerLocally(ctx, q)
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	req := extension.NewRequest(extension.TierNodeResourceType, "", q)
+	req.Version = 4
+	resp, err := wait.Result(ctx, func(done func(kmsg.Response, error)) { s.opts.Call(broker, req, done) })
+	if err != nil {
+		return a, fmt.Errorf("it has not answered: %w", err)
+	}
+	return a, extension.ReadAnswer(resp.(*kmsg.DescribeConfigsResponse), &a)
+}
+
+// askBrokers sends a query to each active broker, and calls answered with one result at a time.
+func (s *Service) askBrokers(ctx context.Context, q nodeQuery, answered func(broker int32, a nodeAnswer, err error)) {
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	for _, broker := range activeBrokers(s.opts.Image()) {
+		asking.Go(func() {
+			a, err := s.ask(ctx, broker, q)
+			mu.Lock()
+			defer mu.Unlock()
+			answered(broker, a, err)
+		})
+	}
+	asking.Wait()
+}
+
+func (s *Service) flushOn(ctx context.Context, broker int32, q backup.FlushRequest) (backup.FlushAnswer, error) {
+	a, err := s.ask(ctx, broker, nodeQuery{Flush: &q})
+	return a.Flush, err
+}
+
+// inTurn decodes a client's query, and answers it within the client's share of the requests in progress.
+func inTurn[Q any](s *Service, c server.Client, req *kmsg.DescribeConfigsRequest, answer func(name string, q Q) (any, error)) *kmsg.DescribeConfigsResponse {
+	var q Q
+	name, err := extension.Decode(req, &q)
+	if err == nil {
+		err = s.queries.Acquire(c.Context(), c.User(), 1)
+	}
+	if err != nil {
+		return respond(req, nil, err)
+	}
+	defer s.queries.Release(c.User(), 1)
+	result, err := answer(name, q)
+	return respond(req, result, err)
+}
+
+// AnswerStatus handles a request for a tiers.Status.
+func (s *Service) AnswerStatus(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
+	return inTurn(s, c, req, func(_ string, q tiers.Query) (any, error) {
+		im := s.opts.Image()
+		status := describeCluster(im)
+		status.Late = s.backupIsLate()
+		if status.URL == "" && status.Directory == "" || im.Level() < meta.TierLevel {
+			status.Nodes = []tiers.Node{s.describeNode()}
+			return status, nil
+		}
+		s.askBrokers(c.Context(), nodeQuery{Probe: q.Probe}, func(broker int32, a nodeAnswer, err error) {
+			a.Node.ID, a.Node.Problem = broker, cmp.Or(text(err), a.Node.Problem)
+			status.Nodes = append(status.Nodes, a.Node)
+			if a.Pending != nil && status.Pending != nil && a.Pending.Number == status.Pending.Number {
+				status.Pending.Partitions, status.Pending.Done, status.Pending.Problem = a.Pending.Partitions, a.Pending.Done, a.Pending.Problem
+			}
+		})
+		slices.SortFunc(status.Nodes, func(a, b tiers.Node) int { return cmp.Compare(a.ID, b.ID) })
+		return status, nil
+	})
+}
+
+// AnswerTopic handles a request for a tiers.Topic.
+func (s *Service) AnswerTopic(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
+	return inTurn(s, c, req, func(name string, _ tiers.Query) (any, error) {
+		im := s.opts.Image()
+		t := im.Topic(name)
+		if t == nil {
+			return nil, kerr.UnknownTopicOrPartition
+		}
+		described := tiers.Topic{Tiered: state.IsTiered(t), Partitions: []tiers.Partition{}}
+		if im.Level() < meta.TierLevel || !described.Tiered && !state.HasObjects(im, t.ID) {
+			return described, nil
+		}
+		s.askBrokers(c.Context(), nodeQuery{Topic: name}, func(_ int32, a nodeAnswer, _ error) { // its partitions are left out
+			described.Partitions = append(described.Partitions, a.Partitions...)
+		})
+		slices.SortFunc(described.Partitions, func(a, b tiers.Partition) int { return cmp.Compare(a.Index, b.Index) })
+		described.Partitions = slices.CompactFunc(described.Partitions, func(a, b tiers.Partition) bool { return a.Index == b.Index })
+		hasRemoteRecords := func(p tiers.Partition) bool { return p.LogStart < p.TieredEnd }
+		described.Tiered = described.Tiered || slices.ContainsFunc(described.Partitions, hasRemoteRecords) // the brokers' default may have changed
+		return described, nil
+	})
+}
+
+// AnswerCommand handles a request with a tiers.Command. A command that has begun goes on if its client leaves.
+func (s *Service) AnswerCommand(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
+	return inTurn(s, c, req, func(_ string, command tiers.Command) (_ any, err error) {
+		ctx, cancel := context.WithTimeout(s.ctx, tiers.CommandTimeoutMs*time.Millisecond)
+		defer cancel()
+		var outcome tiers.Outcome
+		switch refusal := s.opts.Image().LevelRefusal(meta.TierLevel, "A backup"); {
+		case s.opts.Config.URL == "":
+			return nil, &wire.Error{Code: kerr.InvalidConfig, Message: "the cluster has no store; set " + config.StoreURL + " on every node"}
+		case refusal != "":
+			return nil, &wire.Error{Code: kerr.UnsupportedVersion, Message: refusal}
+		case command.Verb == tiers.Claim:
+			err = s.claim(ctx)
+		case command.Verb == tiers.List || command.Verb == tiers.Verify:
+			return s.backups.Run(ctx, command)
+		default:
+			if err = s.awaitWritable(ctx); err == nil {
+				outcome, err = s.backups.Run(ctx, command)
+			}
+		}
+		if err == nil && !command.DryRun && command.Verb == tiers.Restore { // a broker that is behind would report it as complete
+			s.askBrokers(ctx, nodeQuery{Version: s.opts.Image().Version}, func(int32, nodeAnswer, error) {})
+		}
+		if err == nil && !command.DryRun {
+			s.opts.Logger.Info("backup command done", "command", command.Verb, "topics", len(outcome.Topics), "user", c.User().String())
+		}
+		return outcome, err
+	})
+}
+
+// awaitWritable gives a new cluster the time to confirm its store.
+func (s *Service) awaitWritable(ctx context.Context) error {
+	err := wait.ForSuccess(ctx, problemDelay+time.Second, 50*time.Millisecond, func(context.Context) error { return s.owner.problem(s.opts.Image(), s.bucket.Keys) })
+	if err != nil {
+		return cmp.Or(s.storeProblem(), err)
+	}
+	return nil
+}

@@ -1,0 +1,235 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/semaphore"
+
+	"millrace/broker/base/config"
+	"millrace/broker/feature/tier/archive"
+	"millrace/broker/feature/tier/backup"
+	"millrace/broker/feature/tier/cache"
+	"millrace/broker/feature/tier/format"
+	"millrace/broker/feature/tier/state"
+	"millrace/broker/feature/tier/store"
+	"millrace/broker/meta"
+	"millrace/broker/node/replica"
+	"millrace/net/fair"
+	"millrace/net/wait"
+	"millrace/replication"
+	"millrace/replication/isr"
+)
+
+// Options configures a Service. All fields are required.
+type Options struct {
+	Config config.Store
+	// MemoryBytes is the size of the cache, and again the memory of uploads. A backup may briefly take four times as much.
+	MemoryBytes int64
+	// Place is the same after a restart, but differs for a copy of the broker's disks. It may also differ after a reboot.
+	Place string
+	// Image returns the latest metadata. Change returns when the replicas have been given an image that shows the change.
+	Image  func() *meta.Image
+	Change func(context.Context, state.Change) error
+	Call   func(broker int32, req kmsg.Request, done func(kmsg.Response, error))
+	// Committing is txn.Service.Committing.
+	Committing func(index int32) ([]int64, bool)
+	NowMs      func() int64 // the cluster's time
+	// ExpiryMs is the time by which retention deletes, or 0 while it may not.
+	ExpiryMs func() int64
+	Logger   *slog.Logger
+}
+
+const (
+	maxWorkers = 16
+	// maxRewrites keeps the copying of old objects from delaying uploads.
+	maxRewrites = 2
+)
+
+// Service is tiered storage on one broker.
+type Service struct {
+	opts     Options
+	replicas *replica.Manager
+	metered  *store.Metered
+	bucket   archive.Bucket
+	cache    *cache.Cache
+	backups  *backup.Service
+	updates  updates
+	owner    ownership
+
+	ctx     context.Context
+	stop    context.CancelFunc
+	running sync.WaitGroup
+	woken   chan struct{}
+
+	workers, rewrites, memory *semaphore.Weighted
+	queries                   *fair.Semaphore // of clients
+	failureLog, diskLog       fair.LogLimit[string]
+	earlyDeletions            atomic.Int64
+	supervisorFailure         atomic.Pointer[lastingError] // of the renewal of the owner
+	started                   atomic.Bool
+	createdMs                 int64
+
+	mu sync.Mutex
+	// terms has the replicas that may use the store. The term is nil unless the replica leads. Only run begins and ends terms.
+	terms map[*replication.Partition]*term
+}
+
+// OpenBucket returns the store and the keys of a config that has a URL. It reads the key file, but does not contact the store.
+func OpenBucket(c config.Store) (b archive.Bucket, err error) {
+	if b.Store, err = store.Open(c.URL); err != nil {
+		return b, fmt.Errorf("%s is invalid: %w", config.StoreURL, err)
+	}
+	if b.Keys, err = format.LoadKeys(c.KeyFile); err != nil {
+		return b, fmt.Errorf("remote.storage.key.file cannot be used: %w", err)
+	}
+	return b, nil
+}
+
+// New returns a Service that reads, but does nothing else until Start. The caller must Close it.
+func New(o Options) (_ *Service, err error) {
+	s := &Service{
+		opts: o, bucket: archive.Bucket{Store: noStore{}, Keys: new(format.Keys)}, woken: make(chan struct{}, 1), terms: map[*replication.Partition]*term{},
+		workers: semaphore.NewWeighted(maxWorkers), rewrites: semaphore.NewWeighted(maxRewrites), memory: semaphore.NewWeighted(o.MemoryBytes),
+		queries: fair.NewSemaphore(8, 2), createdMs: o.NowMs(),
+	}
+	if o.Config.URL != "" {
+		if s.bucket, err = OpenBucket(o.Config); err != nil {
+			return nil, err
+		}
+	}
+	s.owner.place, s.owner.started = o.Place, time.Now()
+	s.metered = &store.Metered{Store: s.bucket.Store}
+	s.bucket.Store, s.bucket.MaxBytes = s.metered, 4*o.MemoryBytes
+	s.cache = cache.New(s.bucket, o.MemoryBytes, o.Logger)
+	s.ctx, s.stop = context.WithCancel(context.Background())
+	s.updates.send = func(u []state.Update) error { return s.change(s.ctx, state.Change{Updates: u}) }
+	s.backups = backup.New(backup.Options{
+		Bucket: s.bucket, Image: o.Image, Change: s.change, Flush: s.flushOn, FoundUnreadable: s.cache.NoteUnreadable,
+		NowMs: o.NowMs, ExpiryMs: o.ExpiryMs, Logger: o.Logger,
+	})
+	return s, nil
+}
+
+// errNoStore is the error of every request on a broker without a store.
+var errNoStore = errors.New(config.StoreURL + " is not set on this broker")
+
+type noStore struct{}
+
+func (noStore) Put(context.Context, string, []byte) error                 { return errNoStore }
+func (noStore) Get(context.Context, string, int64, int64) ([]byte, error) { return nil, errNoStore }
+func (noStore) List(context.Context, string) ([]string, error)            { return nil, errNoStore }
+func (noStore) Prepare(context.Context, string) error                     { return errNoStore }
+func (noStore) Delete(context.Context, string) error                      { return errNoStore }
+
+// Reader returns replication.NodeOptions.Tier.
+func (s *Service) Reader() replication.TierReader { return s.cache }
+
+// commitTimeout bounds the wait for the controller.
+const commitTimeout = 10 * time.Second
+
+func (s *Service) change(ctx context.Context, c state.Change) error {
+	if c.Restore == nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, commitTimeout)
+		defer cancel()
+	}
+	return s.opts.Change(ctx, c)
+}
+
+// CommitStart implements replication.NodeOptions.CommitStart.
+func (s *Service) CommitStart(p *replication.Partition, epoch int32, offset int64) error {
+	u := state.Update{TopicID: meta.ID(p.TopicID).String(), Index: p.Index, LeaderEpoch: epoch, Start: offset}
+	if err := s.updates.commit(s.ctx, u); err != nil {
+		return fmt.Errorf("store the log start offset of %s: %w: %v", p, context.DeadlineExceeded, err)
+	}
+	return nil
+}
+
+// Start starts the work on the replicas.
+func (s *Service) Start(replicas *replica.Manager) {
+	s.replicas = replicas
+	followed := replicas.Track(func(t *meta.Topic) bool { return !t.IsView() && (s.opts.Config.URL != "" || state.IsTiered(t)) })
+	replicas.OnLeadershipChange(func(replica.LeadershipChange) { wait.Wake(s.woken) })
+	s.started.Store(true)
+	s.running.Go(func() { s.run(followed) })
+	if s.opts.Config.URL != "" {
+		s.running.Go(s.freeShortDisks)
+		s.running.Go(s.watchOwner)
+		s.running.Go(s.supervise)
+	}
+}
+
+// Close stops the service, and waits for its goroutines.
+func (s *Service) Close() {
+	s.stop()
+	s.cache.Close()
+	s.running.Wait()
+}
+
+func (s *Service) run(followed *replica.Tracker) {
+	for s.ctx.Err() == nil {
+		changed, im := s.replicas.Changed(), s.replicas.Applied()
+		s.mu.Lock()
+		followed.Advance(im, func(r *replication.Partition) {
+			s.terms[r].close()
+			delete(s.terms, r)
+		}, func(t *meta.Topic, r *replication.Partition) {
+			if _, known := s.terms[r]; !known && (state.IsTiered(t) || state.HasObjects(im, t.ID)) {
+				s.terms[r] = nil
+			}
+		})
+		began, n := time.Now(), len(s.terms)
+		s.review(im, began)
+		s.mu.Unlock()
+		var tick <-chan time.Time
+		if n > 0 {
+			wait.Sleep(s.ctx.Done(), min(20*time.Since(began), time.Second)) // so that many partitions take a twentieth of a core
+			tick = wait.NextTick(wait.GridInterval)
+		}
+		select {
+		case <-changed:
+		case <-s.woken:
+		case <-tick:
+		case <-s.ctx.Done():
+		}
+	}
+}
+
+// review derives every term from the image and the roles of the replicas, and starts the work that is due. s.mu must be held.
+func (s *Service) review(im *meta.Image, now time.Time) {
+	shared := s.sharedView(im, now)
+	intact := s.owner.isIntact(im, s.bucket.Keys)
+	for r, t := range s.terms {
+		r.SetStoreIntact(intact)
+		topic := im.TopicByID(r.TopicID)
+		leads := topic != nil && int(r.Index) < len(topic.Partitions) && topic.Partitions[r.Index].CutTo == nil &&
+			r.IsLeader() && r.LeaderEpoch() == topic.Partitions[r.Index].LeaderEpoch
+		if t != nil && (!leads || t.epoch != r.LeaderEpoch()) {
+			t.close()
+			t, s.terms[r] = nil, nil
+		}
+		if r.Role() == isr.Stopped && s.replicas.Partition(r.Topic, r.Index) != r { // a backup has added it just too late
+			delete(s.terms, r)
+		}
+		if leads && t == nil {
+			t = s.newTerm(r, topic.Partitions[r.Index].LeaderEpoch, now)
+			s.terms[r] = t
+		}
+		if leads {
+			t.review(im, topic, shared)
+		}
+	}
+}
+
+// TimeBoundMs returns a time at or before which the first tiered record from an offset on was written, or 0 or less if it knows none.
+// It downloads nothing, and does not block.
+func (s *Service) TimeBoundMs(p *replication.Partition, offset int64) int64 {
+	return s.cache.TimeBoundMs(state.PointerOf(s.opts.Image(), p.TopicID, p.Index), offset)
+}
