@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"millrace/broker/base/clock"
 	"millrace/broker/base/config"
 	"millrace/broker/base/decompress"
@@ -79,6 +81,10 @@ type Broker struct {
 
 	authorizer *auth.Authorizer // nil: everything is allowed
 	audit      *audit.Log       // nil: no events are kept
+
+	features []feature
+	seams    seams
+	offers   offers
 
 	controlPlane
 	brokerRole
@@ -172,6 +178,8 @@ func newBroker(o *Options) *Broker {
 		Config: o.Config, Files: o.files(), StateDir: o.StateDir, ClaimWait: o.ClaimWait, InCluster: o.InCluster, Starting: o.Starting,
 		ControllerAcceptor: b.controllerAcceptor, Fail: b.fail, Logger: b.log,
 	})
+	b.features, b.offers = newFeatures(b), newOffers()
+	b.seams.requests = map[kmsg.ConfigResourceType]extensionHandler{}
 	if o.Memory > 0 {
 		b.memory.LimitHeap(o.Memory, len(o.Config.LogDirs))
 	}
@@ -348,7 +356,7 @@ func (b *Broker) close(ctx context.Context) error {
 	if b.meta != nil {
 		b.meta.StopPublishing()
 	}
-	b.brokerRole.close()
+	b.brokerRole.close(b.features)
 	b.controlPlane.close()
 	var errs []error
 	if b.meta != nil {

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -22,18 +21,8 @@ import (
 	"millrace/broker/base/cost"
 	"millrace/broker/base/metrics/status"
 	"millrace/broker/cluster"
-	"millrace/broker/feature/mirror"
 	"millrace/broker/feature/mirror/link"
-	"millrace/broker/feature/queue/backlog"
-	"millrace/broker/feature/queue/backlog/report"
-	"millrace/broker/feature/queue/consumed"
-	"millrace/broker/feature/queue/delay"
-	"millrace/broker/feature/queue/lookup"
-	"millrace/broker/feature/queue/lookup/keyindex"
 	"millrace/broker/feature/queue/visible"
-	"millrace/broker/feature/schema"
-	"millrace/broker/feature/schema/registry"
-	"millrace/broker/feature/tier"
 	"millrace/broker/meta"
 	"millrace/broker/node/logdirs"
 	"millrace/broker/node/replica"
@@ -66,16 +55,6 @@ type brokerRole struct {
 	registryCalls      *call.Client
 	registryCallServer *call.Server
 	router             *txn.Router
-	queues             *consumed.Service
-	delay              *delay.Service
-	indexes            *keyindex.Service
-	lookups            *lookup.Service
-	backlog            *backlog.Counter
-	counts             *report.Service
-	mirrors            *mirror.Service
-	tier               *tier.Service
-	registry           *registry.Service
-	filterSchemas      *visible.Schemas
 	markers            *txn.MarkerHandler
 	cleaner            *compact.Cleaner // nil if compaction is disabled
 	server             *server.Server
@@ -88,13 +67,11 @@ type brokerRole struct {
 // to date.
 func (b *Broker) startBrokerRole(ctx context.Context, o Options, start logdirs.Start) (err error) {
 	image := b.meta.Image()
-	if b.tier, err = b.newTierService(); err != nil {
-		return err
+	for _, f := range b.features {
+		if err := f.open(o); err != nil {
+			return err
+		}
 	}
-	if b.registry, err = b.newRegistry(o.Version); err != nil {
-		return err
-	}
-	b.filterSchemas = visible.NewSchemas(cmp.Or[schema.Source](o.Schemas, b.registry.Source()), o.Memory)
 	b.status = status.NewRecorder(b.config.NodeID, o.Version, statusSource{b})
 	b.dirs.WarnIfEmptied(image)
 	doubt := b.dirs.Doubt(b.meta.Quorum().Status())
@@ -124,18 +101,16 @@ func (b *Broker) startBrokerRole(ctx context.Context, o Options, start logdirs.S
 		return err
 	}
 	b.dirs.AllowDeletion(b.client)
-	b.startLookups()
 	b.cleaner = b.dirs.StartCleaner()
-	b.queues.Start()
-	b.delay.Start()
 	b.startAuditTopic()
 	b.watchLeaderships()
 	b.groups.Start()
 	b.transactions.Start()
 	b.shareCoordinator.Start()
 	b.startLagMonitor()
-	b.mirrors.Start()
-	b.tier.Start(b.replicas)
+	for _, f := range b.features {
+		f.start()
+	}
 	return nil
 }
 
@@ -151,7 +126,7 @@ func (b *Broker) loadReplicas(image *meta.Image, doubt logdirs.Doubt, starting f
 		Node: replication.NodeOptions{
 			ID: b.config.NodeID, Propose: b.client.Propose, Dial: b.client.DialBroker,
 			Compression: b.config.Cluster.ReplicaFetchCompression, Timeouts: timeouts, Logger: b.log,
-			Memory: b.memory.ForReplication(len(b.dirs.Opened), b.otherBrokers), Tier: b.tier.Reader(), CommitStart: b.tier.CommitStart,
+			Memory: b.memory.ForReplication(len(b.dirs.Opened), b.otherBrokers), Tier: b.seams.tier.Reader(), CommitStart: b.seams.tier.CommitStart,
 			MaxBatchBytes: func() int64 { return b.meta.Image().MaxBatchBytes() },
 		},
 		Logger:         b.log,
@@ -182,10 +157,10 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 	if b.guard != nil {
 		dataGuard = b.guard
 	}
-	b.delay = b.newDelayService()
+	b.seams.queue.newDelay()
 	checker := &data.BatchChecker{
 		Slots: b.decompressionSlots, MaxDecompressedBytes: b.memory.Decompressed,
-		AdmitDelayed: b.delay.Admit, Now: b.clock.Now, Doubt: b.clock.Doubt, Schemas: b.registry.Source(),
+		AdmitDelayed: b.seams.admitDelayed, Now: b.clock.Now, Doubt: b.clock.Doubt, Schemas: b.seams.registry.Source(),
 		LevelRefusal: func(action string) string { return b.meta.Image().LevelRefusal(meta.QueueLevel, action) },
 	}
 	b.data = data.New(data.Options{
@@ -193,8 +168,8 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 		Guard:            dataGuard,
 		Checker:          checker,
 		Transactions:     b.router,
-		BeginPurge:       b.delay.BeginPurge,
-		RaiseHold:        b.delay.RaiseHold,
+		BeginPurge:       b.seams.queue.delay.BeginPurge,
+		RaiseHold:        b.seams.queue.delay.RaiseHold,
 		Traffic:          &b.status.Traffic,
 		LogDirs:          len(b.dirs.Opened),
 		Metadata:         b.meta,
@@ -203,7 +178,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 		CopyBudgetBytes:  b.memory.Output,
 		BadRequests:      b.badRequests,
 		NewSlot:          func(c server.Client) batch.Slot { return new(b.decompressionSlots.For(c.Context(), c)) },
-		Visible:          &visible.Reader{Slots: b.decompressionSlots, Schemas: b.filterSchemas},
+		Visible:          &visible.Reader{Slots: b.decompressionSlots, Schemas: b.seams.filterSchemas},
 		AddToResponse:    addToResponse,
 		SessionBytes:     b.memory.State.FetchSessions,
 		Now:              time.Now,
@@ -245,13 +220,10 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 	})
 	b.markers = &txn.MarkerHandler{Replicas: b.replicas, WriteData: b.data.WriteMarker, WriteOffsets: b.groups.WriteMarker}
 	b.shares = b.newShareService()
-	b.backlog = backlog.NewCounter(backlog.CounterOptions{
-		NowMs: b.clock.NowMs, Slots: b.decompressionSlots, Schemas: b.filterSchemas, MaxBytes: b.memory.Backlog,
-	})
-	b.counts = b.newCountService()
 	b.connections = b.newConnectionAdmin()
-	b.queues = b.newQueueService()
-	b.mirrors = b.newMirrorService()
+	for _, f := range b.features {
+		f.connect()
+	}
 	d.Serve(b.table(d), func(r *server.Request) { b.acceptPeer(d, r) })
 	options := b.serverOptions(cfg, cores, d)
 	options.Admit, options.ServesNodes = d.Accept, servesNodes
@@ -334,11 +306,8 @@ func (b *Broker) reportTopicsToGroups(prev, next *meta.Image) {
 
 // stopServing answers the requests in flight until ctx is done, and closes the clients' connections.
 func (b *Broker) stopServing(ctx context.Context) {
-	if b.mirrors != nil {
-		b.mirrors.Close()
-	}
-	if b.tier != nil {
-		b.tier.Close()
+	for _, f := range slices.Backward(b.features) {
+		f.stop()
 	}
 	if b.lag != nil {
 		b.lag.Close()
@@ -373,7 +342,7 @@ func (b *Broker) stopServing(ctx context.Context) {
 }
 
 // close stops the components that were started. Nothing may pass them a new image any more.
-func (r *brokerRole) close() {
+func (r *brokerRole) close(features []feature) {
 	if r.calls != nil {
 		r.calls.Close()
 		r.registryCalls.Close()
@@ -381,14 +350,8 @@ func (r *brokerRole) close() {
 	if r.lifecycle != nil {
 		r.lifecycle.Close()
 	}
-	if r.queues != nil {
-		r.queues.Close()
-	}
-	if r.delay != nil {
-		r.delay.Close()
-	}
-	if r.indexes != nil {
-		r.indexes.Close()
+	for _, f := range slices.Backward(features) {
+		f.close()
 	}
 	if r.cleaner != nil {
 		r.cleaner.Close()

@@ -5,7 +5,6 @@ import (
 
 	"millrace/broker/base/config"
 	"millrace/broker/base/preflight"
-	"millrace/broker/feature/tier"
 	"millrace/broker/meta"
 	"millrace/broker/meta/oldlevel"
 	"millrace/broker/node/logdirs"
@@ -27,7 +26,9 @@ func Check(ctx context.Context, cfg *config.Broker, memoryLimit int64, r *prefli
 	r.MustChange(b.member.ReadAdmission())
 	b.config = b.member.Config()
 	r.MustChange(b.member.CheckAdvertisedHost(ctx))
-	tier.CheckConfig(ctx, cfg, r)
+	for _, f := range b.features {
+		f.check(ctx, r)
+	}
 	inUse := logdirs.Check(b.config, r)
 	preflight.Listeners{Config: b.config, TLS: b.tls.Of, Authenticator: b.logins.Authenticator}.Check(r, inUse)
 	r.Works("cache: %s", b.memory.DescribeCache(cfg))

@@ -47,12 +47,10 @@ func (b *Broker) conditions() condition.List {
 		coordinator.CheckOutages(&l, "share groups", b.shareCoordinator.Outages())
 		b.transactions.CheckOverdue(&l)
 		b.lag.Check(&l)
-		b.delay.Check(&l)
 		b.shares.Check(&l)
-		b.queues.Check(&l)
-		b.mirrors.Check(&l)
-		b.tier.Check(&l)
-		b.registry.Check(&l)
+		for _, f := range b.features {
+			f.checkHealth(&l)
+		}
 	}
 	return l
 }

@@ -18,34 +18,17 @@ func (b *Broker) describeConfigs() extensionHandler {
 		extension.StatusResourceType: func(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
 			return b.status.Answer(req, b.authorizer.Describable(c))
 		},
-		extension.FindResourceType: func(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
-			return b.lookups.AnswerFind(c, req) // b.lookups is created after the table
-		},
-		extension.TraceResourceType: func(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
-			return b.lookups.AnswerTrace(c, req)
-		},
 		extension.LagTimeResourceType: func(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
 			return b.lag.Answer(c, req)
 		},
 		extension.TopicTrafficResourceType: func(_ server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
 			return b.status.AnswerTopic(req)
 		},
-		extension.CountResourceType:           b.counts.Answer,
-		extension.ListWaitingResourceType:     b.delay.AnswerList,
-		extension.CancelWaitingResourceType:   b.delay.AnswerCancel,
 		extension.PurgeResourceType:           b.data.AnswerPurge,
 		extension.ListConnectionsResourceType: b.connections.Answer,
 		extension.CloseConnectionResourceType: b.connections.Answer,
-		extension.MirrorStatusResourceType:    b.mirrors.AnswerStatus,
-		extension.MirrorCommandResourceType:   b.mirrors.AnswerCommand,
-		extension.MirrorNodeResourceType:      b.mirrors.AnswerNode,
-		extension.TierStatusResourceType:      b.tier.AnswerStatus,
-		extension.TierTopicResourceType:       b.tier.AnswerTopic,
-		extension.BackupResourceType:          b.tier.AnswerCommand,
-		extension.RegistryResourceType:        b.registry.AnswerClient,
-		extension.RegistryNodeResourceType:    b.registry.AnswerNode,
-		extension.TierNodeResourceType:        b.tier.AnswerNode,
 	}
+	maps.Copy(handlers, b.seams.requests)
 	if !maps.EqualFunc(handlers, extension.Kinds, func(extensionHandler, extension.Kind) bool { return true }) {
 		panic("the handlers do not match the rows of extension.Kinds")
 	}

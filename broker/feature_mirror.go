@@ -1,20 +1,38 @@
 package broker
 
 import (
+	"context"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/base/extension"
+	"millrace/broker/base/metrics"
+	"millrace/broker/base/metrics/condition"
 	"millrace/broker/feature/mirror"
 	"millrace/broker/feature/mirror/leader"
 	"millrace/broker/feature/mirror/source"
 	"millrace/net/server"
 )
 
-func (b *Broker) newMirrorService() *mirror.Service {
-	return mirror.New(mirror.Options{
+// mirrorFeature wires the copies of other clusters.
+type mirrorFeature struct {
+	noSteps
+	b       *Broker
+	service *mirror.Service
+}
+
+func (f *mirrorFeature) open(Options) error {
+	f.b.offers.sourceSchemasEnd = func(ctx context.Context) (int64, error) { return f.service.SchemasEnd(ctx) }
+	return nil
+}
+
+func (f *mirrorFeature) connect() {
+	b := f.b
+	f.service = mirror.New(mirror.Options{
 		Leaders: leader.Options{
 			Image: b.meta.Image, Replicas: b.replicas, Change: b.client.ChangeMirror, Call: b.calls.Call,
 			Forward: func(req kmsg.Request) kmsg.Response { return b.forwarder.Forward(server.Client{}, req) },
-			Slots:   b.decompressionSlots, AdmitDelayed: b.delay.AdmitCopied, NowMs: b.clock.NowMs, Logger: b.log,
+			Slots:   b.decompressionSlots, AdmitDelayed: b.offers.admitDelayed, NowMs: b.clock.NowMs, Logger: b.log,
 		},
 		Memory: source.NewMemory(b.memory.Mirrors, b.memory.Frame),
 		Coordinator: func(group string) (int32, bool) {
@@ -25,4 +43,17 @@ func (b *Broker) newMirrorService() *mirror.Service {
 			return b.authorizer.Permits(c, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, topic)
 		},
 	})
+	b.seams.requests[extension.MirrorStatusResourceType] = f.service.AnswerStatus
+	b.seams.requests[extension.MirrorCommandResourceType] = f.service.AnswerCommand
+	b.seams.requests[extension.MirrorNodeResourceType] = f.service.AnswerNode
+}
+
+func (f *mirrorFeature) start()                        { f.service.Start() }
+func (f *mirrorFeature) metrics() []metrics.Metric     { return f.service.Metrics() }
+func (f *mirrorFeature) checkHealth(l *condition.List) { f.service.Check(l) }
+
+func (f *mirrorFeature) stop() {
+	if f.service != nil {
+		f.service.Close()
+	}
 }

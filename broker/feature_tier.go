@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"fmt"
 	"hash/fnv"
 	"strconv"
@@ -9,18 +10,57 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/broker/base/clock"
+	"millrace/broker/base/extension"
+	"millrace/broker/base/metrics"
+	"millrace/broker/base/metrics/condition"
+	"millrace/broker/base/preflight"
 	"millrace/broker/feature/tier"
+	"millrace/broker/feature/tier/state"
 	"millrace/segment"
 )
 
-// newTierService must precede the replicas, which read through it.
-func (b *Broker) newTierService() (*tier.Service, error) {
-	return tier.New(tier.Options{
+// tierFeature wires tiered storage and backups.
+type tierFeature struct {
+	noSteps
+	b       *Broker
+	service *tier.Service
+}
+
+func (f *tierFeature) check(ctx context.Context, r *preflight.Report) {
+	tier.CheckConfig(ctx, f.b.config, r)
+}
+
+func (f *tierFeature) open(Options) (err error) {
+	b := f.b
+	f.service, err = tier.New(tier.Options{
 		Config: b.config.Store(), MemoryBytes: b.memory.Tier, Place: placeOf(b.dirs.Opened), Image: b.meta.Image, Change: b.client.ChangeTier,
 		Call:       func(broker int32, req kmsg.Request, done func(kmsg.Response, error)) { b.calls.Call(broker, req, done) }, // created later
 		Committing: func(index int32) ([]int64, bool) { return b.transactions.Committing(index) },                             // likewise
 		NowMs:      b.clock.NowMs, ExpiryMs: b.dirs.ExpiryMs, Logger: b.log,
 	})
+	if err != nil {
+		return err
+	}
+	b.seams.tier = f.service
+
+	b.offers.deletionPaused = f.service.PausesDeletion
+	b.offers.acknowledgedHeld = func() bool { return state.HoldsQueues(b.meta.Image(), b.clock.NowMs()) }
+
+	b.seams.requests[extension.TierStatusResourceType] = f.service.AnswerStatus
+	b.seams.requests[extension.TierTopicResourceType] = f.service.AnswerTopic
+	b.seams.requests[extension.BackupResourceType] = f.service.AnswerCommand
+	b.seams.requests[extension.TierNodeResourceType] = f.service.AnswerNode
+	return nil
+}
+
+func (f *tierFeature) start()                        { f.service.Start(f.b.replicas) }
+func (f *tierFeature) metrics() []metrics.Metric     { return f.service.Metrics() }
+func (f *tierFeature) checkHealth(l *condition.List) { f.service.Check(l) }
+
+func (f *tierFeature) stop() {
+	if f.service != nil {
+		f.service.Close()
+	}
 }
 
 // placeOf identifies the log dirs and this boot of the machine.

@@ -43,6 +43,9 @@ func (b *Broker) metrics(version string) []metrics.Metric {
 	}
 	rows = append(rows, metrics.QueueFull(b.dirs.Opened), metrics.Value("offline_partitions", "Partitions that could not be opened because their log dir is offline or their files are corrupt.",
 		metrics.Gauge, func() int64 { return max(int64(b.meta.Image().HostedCount)-b.data.Stats().Partitions, 0) }))
+	for _, f := range b.features {
+		rows = append(rows, f.metrics()...)
+	}
 	return slices.Concat(rows,
 		metrics.Network(b.server.Stats),
 		metrics.Requests(b.server),
@@ -51,14 +54,6 @@ func (b *Broker) metrics(version string) []metrics.Metric {
 		metrics.Cleaner(b.cleaner),
 		b.data.Metrics(),
 		b.status.Metrics(),
-		b.indexes.Metrics(),
-		b.lookups.Metrics(),
-		b.queues.Metrics(),
-		b.counts.Metrics(),
-		b.delay.Metrics(),
-		b.mirrors.Metrics(),
-		b.tier.Metrics(),
-		b.registry.Metrics(),
 		b.telemetry.Metrics(),
 		b.transactions.Metrics(),
 		b.shares.Metrics(),

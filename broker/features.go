@@ -1,0 +1,102 @@
+package broker
+
+import (
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/base/metrics"
+	"millrace/broker/base/metrics/condition"
+	"millrace/broker/base/preflight"
+	"millrace/broker/feature/queue/visible"
+	"millrace/broker/feature/schema/registry"
+	"millrace/broker/feature/tier"
+	"millrace/replication"
+)
+
+// newFeatures returns the features of a node, in the order of their start. Each has its wiring in feature_NAME.go.
+func newFeatures(b *Broker) []feature {
+	return []feature{
+		&schemaFeature{b: b},
+		&tierFeature{b: b},
+		&queueFeature{b: b},
+		&mirrorFeature{b: b},
+	}
+}
+
+// A feature connects one folder of feature/ to the node. It embeds noSteps, and implements the steps that it needs.
+type feature interface {
+	// check takes part in Check, which calls none of the other steps.
+	check(context.Context, *preflight.Report)
+
+	// The remaining steps run only on a node with the broker role, in this order.
+
+	// open fills the feature's part of b.seams. The metadata is up to date, but no partition is open.
+	open(Options) error
+	// connect creates what needs the replicas, the coordinators or another feature. No request has arrived yet.
+	connect()
+	// start begins the background work. The broker leads its partitions and knows the cluster's time.
+	start()
+	metrics() []metrics.Metric
+	// checkHealth must not wait for a disk or for another node.
+	checkHealth(*condition.List)
+	// stop precedes the end of the coordinators and the listeners, and close follows it. Both also run after a failed start.
+	stop()
+	close()
+}
+
+type noSteps struct{}
+
+func (noSteps) check(context.Context, *preflight.Report) {}
+func (noSteps) open(Options) error                       { return nil }
+func (noSteps) connect()                                 {}
+func (noSteps) start()                                   {}
+func (noSteps) metrics() []metrics.Metric                { return nil }
+func (noSteps) checkHealth(*condition.List)              {}
+func (noSteps) stop()                                    {}
+func (noSteps) close()                                   {}
+
+// seams holds what the features give to the core. Each type is declared by the package that calls it.
+type seams struct {
+	// Check an append.
+	admitDelayed func(topic string) error
+
+	// Filter a read.
+	filterSchemas *visible.Schemas
+
+	// Read below the local start.
+	tier *tier.Service
+
+	// Hold back a deletion.
+	queue *queueFeature
+
+	// Answer a request.
+	requests map[kmsg.ConfigResourceType]extensionHandler
+
+	// Serve a port.
+	registry *registry.Service
+}
+
+// offers holds what the features give to each other, in types that belong to none of them. A feature sets its fields in open.
+// Until then, and without that feature, a field has the default of newOffers.
+type offers struct {
+	// admitDelayed returns an error if a topic may get no more copies of delayed records.
+	admitDelayed func(topic string) error
+
+	// deletionPaused and acknowledgedHeld report that a backup in progress needs records which a queue would delete.
+	deletionPaused   func(*replication.Partition) bool
+	acknowledgedHeld func() bool
+
+	// sourceSchemasEnd returns the end offset of the schemas in the cluster from which this one copies them.
+	sourceSchemasEnd func(context.Context) (int64, error)
+}
+
+func newOffers() offers {
+	return offers{
+		admitDelayed:     func(string) error { return nil },
+		deletionPaused:   func(*replication.Partition) bool { return false },
+		acknowledgedHeld: func() bool { return false },
+		sourceSchemasEnd: func(context.Context) (int64, error) { return 0, errors.ErrUnsupported },
+	}
+}

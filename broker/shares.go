@@ -1,0 +1,105 @@
+package broker
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/api/data"
+	"millrace/broker/api/group"
+	"millrace/broker/api/share"
+	"millrace/broker/api/share/deadletter"
+	"millrace/broker/api/share/sharestate"
+	"millrace/broker/base/config"
+	"millrace/broker/meta"
+	"millrace/net/server"
+	"millrace/replication"
+	"millrace/segment"
+)
+
+// prepareShareState creates the share coordinator, and the client by which this broker reaches all share coordinators.
+func (b *Broker) prepareShareState(cfg *config.Broker) {
+	topics := b.internalTopics()
+	b.shareCoordinator = sharestate.New(sharestate.Options{
+		Config: cfg.ShareState, NodeID: cfg.NodeID, Topics: topics, Logger: b.log, Now: time.Now, ClusterTime: b.clock.Now,
+		Replica: func(partition int32) sharestate.Replica {
+			p, _ := topics.Partition(sharestate.StateTopic, partition).(sharestate.Replica) // nil unless this broker leads it
+			return p
+		},
+		LeaderEpoch: func(k sharestate.Key) int32 {
+			if t := b.meta.Image().TopicByID(k.TopicID); t != nil && k.Partition >= 0 && int(k.Partition) < len(t.Partitions) {
+				return t.Partitions[k.Partition].LeaderEpoch
+			}
+			return 0
+		},
+		Remind: func(keys []sharestate.Key) {
+			if b.meta.Image().Level() >= meta.QueueLevel { // older brokers do not serve the request
+				b.shareState.Remind(keys)
+			}
+		},
+		Invalidate: func(keys []sharestate.Key, done func()) {
+			if b.meta.Image().Level() < meta.QueueLevel { // nor do they have workers without a session
+				keys = nil
+			}
+			b.shareState.Invalidate(keys, done)
+		},
+	})
+	b.shareState = sharestate.NewClient(sharestate.ClientOptions{
+		Topics: topics, Listener: cfg.Cluster.InterBrokerListener, Caller: b.calls, Logger: b.log, CountLag: b.countClient().ShareLag,
+		Find: func(k sharestate.Key) (int32, bool) {
+			node, ok := b.shareCoordinator.Find(k, cfg.Cluster.InterBrokerListener)
+			return node.ID, ok
+		},
+	})
+}
+
+// newShareService returns the service that delivers records to share groups.
+func (b *Broker) newShareService() *share.Service {
+	var mayConsume func(server.Client, string) bool
+	if b.guard != nil {
+		mayConsume = b.guard.MayConsume
+	}
+	return share.New(share.Options{
+		Consumed:   b.status.Traffic.Consumed,
+		Image:      b.meta.Image,
+		MayConsume: mayConsume,
+		MaxBytes:   b.memory.State.ShareSessions,
+		Copies:     b.data.Copies(),
+		Leaders:    b.data,
+		Store:      b.shareState,
+		Stored:     b.seams.queue.wake,
+		Recreate:   b.recreateShareState,
+		DeadLetters: deadletter.NewWriter(deadletter.Options{
+			Image:        b.meta.Image,
+			Call:         b.calls.Call,
+			Forward:      func(req kmsg.Request) kmsg.Response { return b.forwarder.Forward(server.Client{}, req) },
+			AwaitCurrent: b.client.AwaitCurrent,
+			MaxBytes:     b.memory.State.DeadLetters,
+			Slots:        b.decompressionSlots,
+			Now:          b.clock.Now,
+			Logger:       b.log,
+		}),
+		Slots:         b.decompressionSlots,
+		Schemas:       b.seams.filterSchemas,
+		ErrorCode:     data.ErrorCode,
+		FilesPerFetch: segment.MaxFilesPerReader(len(b.dirs.Opened)),
+		Now:           b.clock.Now,
+		Logger:        b.log,
+	})
+}
+
+// recreateShareState is share.Options.Recreate.
+func (b *Broker) recreateShareState(id string, p *replication.Partition, done func(error)) {
+	node, ok := b.groups.Find(id, b.config.Cluster.InterBrokerListener)
+	if !ok {
+		done(kerr.CoordinatorNotAvailable)
+		return
+	}
+	b.calls.Call(node.ID, group.NewRecreateRequest(id, p.Topic, p.Index, p.LogStartOffset()), func(resp kmsg.Response, err error) {
+		if err == nil {
+			err = kerr.ErrorForCode(resp.(*kmsg.AlterShareGroupOffsetsResponse).ErrorCode)
+		}
+		done(err)
+	})
+}
