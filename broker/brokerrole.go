@@ -161,7 +161,6 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 	checker := &data.BatchChecker{
 		Slots: b.decompressionSlots, MaxDecompressedBytes: b.memory.Decompressed,
 		AdmitDelayed: b.seams.admitDelayed, Now: b.clock.Now, Doubt: b.clock.Doubt, Schemas: b.seams.registry.Source(),
-		LevelRefusal: func(action string) string { return b.meta.Image().LevelRefusal(meta.QueueLevel, action) },
 	}
 	b.data = data.New(data.Options{
 		Replicas:         b.replicas,

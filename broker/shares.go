@@ -12,7 +12,6 @@ import (
 	"millrace/broker/api/share/deadletter"
 	"millrace/broker/api/share/sharestate"
 	"millrace/broker/base/config"
-	"millrace/broker/meta"
 	"millrace/net/server"
 	"millrace/replication"
 	"millrace/segment"
@@ -33,17 +32,8 @@ func (b *Broker) prepareShareState(cfg *config.Broker) {
 			}
 			return 0
 		},
-		Remind: func(keys []sharestate.Key) {
-			if b.meta.Image().Level() >= meta.QueueLevel { // older brokers do not serve the request
-				b.shareState.Remind(keys)
-			}
-		},
-		Invalidate: func(keys []sharestate.Key, done func()) {
-			if b.meta.Image().Level() < meta.QueueLevel { // nor do they have workers without a session
-				keys = nil
-			}
-			b.shareState.Invalidate(keys, done)
-		},
+		Remind:     func(keys []sharestate.Key) { b.shareState.Remind(keys) },
+		Invalidate: func(keys []sharestate.Key, done func()) { b.shareState.Invalidate(keys, done) },
 	})
 	b.shareState = sharestate.NewClient(sharestate.ClientOptions{
 		Topics: topics, Listener: cfg.Cluster.InterBrokerListener, Caller: b.calls, Logger: b.log, CountLag: b.countClient().ShareLag,

@@ -2,14 +2,13 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"millrace/broker/cluster/transport"
 	"millrace/broker/meta"
 )
 
-// httpSessionRequest starts, extends or ends a session of the console. Only a cluster at meta.SchemaLevel sends it.
+// httpSessionRequest starts, extends or ends a session of the console.
 type httpSessionRequest struct {
 	Session meta.HTTPSession `json:"session"`
 }
@@ -30,9 +29,6 @@ func (q *httpSessionRequest) serve(ctx context.Context, s *service, _ *reply) er
 // ChangeHTTPSession has the controller commit meta.Image.HTTPSessionChanges, and returns when this node's metadata shows
 // them. After an error they may still take effect.
 func (c *Client) ChangeHTTPSession(ctx context.Context, session meta.HTTPSession) error {
-	if refusal := c.opts.Store.Image().LevelRefusal(meta.SchemaLevel, "A session on every node"); refusal != "" {
-		return errors.New(refusal)
-	}
 	ctx, cancel := endWith(ctx, c.ctx)
 	defer cancel(nil)
 	_, err := c.callAndAwait(ctx, &httpSessionRequest{session}, c.opts.Store.AwaitApplied)

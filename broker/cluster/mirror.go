@@ -8,7 +8,7 @@ import (
 	"millrace/broker/feature/mirror/link"
 )
 
-// mirrorRequest changes a mirror. Only a cluster at meta.MirrorLevel sends it.
+// mirrorRequest changes a mirror.
 type mirrorRequest struct {
 	Change link.Change `json:"change"`
 }

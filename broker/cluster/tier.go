@@ -7,7 +7,7 @@ import (
 	"millrace/broker/feature/tier/state"
 )
 
-// tierRequest changes the state of tiered storage. Only a cluster at meta.TierLevel sends it.
+// tierRequest changes the state of tiered storage.
 type tierRequest struct {
 	Change state.Change `json:"change"`
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // httpSessions holds the sessions of the console, under their IDs, as "UNTIL OWNER LOGIN". Type 0 is Kafka's UNKNOWN, which
-// no client can read or alter. It needs SchemaLevel.
+// no client can read or alter.
 var httpSessions = Resource{Name: "http-sessions"}
 
 // The bounds of the sessions. At a total, the sessions that would end first make room.

@@ -22,10 +22,6 @@ const (
 	ShareFeature       = naming.ShareFeature
 	StreamsFeature     = naming.StreamsFeature
 	OldestLevel        = naming.OldestLevel
-	QueueLevel         = naming.QueueLevel
-	MirrorLevel        = naming.MirrorLevel
-	TierLevel          = naming.TierLevel
-	SchemaLevel        = naming.SchemaLevel
 )
 
 // ID is a topic ID or directory ID (a UUID). The zero ID means none.

@@ -36,7 +36,7 @@ type PartitionRecord struct {
 // Millrace's own tagged fields in the two records of a partition. Kafka ignores them.
 const (
 	uncleanTag = 10_000
-	cutTag     = 10_001 // needs MirrorLevel
+	cutTag     = 10_001
 )
 
 // NoCut, as the CutTo of a PartitionChangeRecord, removes that of the partition.

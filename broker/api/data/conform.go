@@ -33,9 +33,7 @@ type BatchChecker struct {
 	AdmitDelayed func(topic string) error
 	// Schemas is where validation finds them. It is required if a topic has validation.
 	Schemas *cache.Cache
-	// LevelRefusal is passed to header.Checker.
-	LevelRefusal func(action string) string
-	Now          func() time.Time
+	Now     func() time.Time
 	// Doubt, if not nil, returns how far the right time may be behind Now and ahead of it. A record is refused only if it
 	// is invalid at all those times.
 	Doubt func() (behindMs, aheadMs int64)
@@ -70,7 +68,6 @@ func (c *BatchChecker) fromClient(
 	case checksHeaders:
 		_, aheadMs := c.doubt()
 		headers := header.NewChecker(cfg, c.Now().UnixMilli()+aheadMs)
-		headers.LevelRefusal = c.LevelRefusal
 		return c.conform(slot, cfg, b, recordChecks{headers, schemas})
 	}
 	return c.conform(slot, cfg, b, recordChecks{schemas: schemas})

@@ -10,7 +10,6 @@ import (
 
 	"millrace/broker/base/extension"
 	"millrace/broker/feature/queue/purge"
-	"millrace/broker/meta"
 	"millrace/net/server"
 )
 
@@ -25,9 +24,6 @@ func (s *Service) AnswerPurge(c server.Client, req *kmsg.DescribeConfigsRequest)
 	topic, err := extension.Decode(req, &q)
 	if err != nil {
 		return extension.Respond(req, nil, ErrorCode(err), "")
-	}
-	if refusal := s.metadata.Image().LevelRefusal(meta.QueueLevel, "Purging a topic"); refusal != "" {
-		return extension.Respond(req, nil, kerr.UnsupportedVersion.Code, refusal)
 	}
 	if err := s.checkDeletable(topic); err != nil {
 		return extension.Respond(req, nil, ErrorCode(err), "views, mirrors, internal topics and compacted topics cannot be purged")

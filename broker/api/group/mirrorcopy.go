@@ -36,7 +36,7 @@ const (
 	RewindPosition
 )
 
-// Copy is a mirror's change to the positions of one group. It needs meta.MirrorLevel. A partition fails with
+// Copy is a mirror's change to the positions of one group. A partition fails with
 //
 //	INVALID_TOPIC_EXCEPTION      if the mirror no longer copies the topic
 //	NON_EMPTY_GROUP              if the group has members

@@ -11,7 +11,7 @@ import (
 	"millrace/net/wire"
 )
 
-// Listing asks a coordinator for the positions of its groups in a mirror's topics. It needs meta.MirrorLevel. The answer is not
+// Listing asks a coordinator for the positions of its groups in a mirror's topics. The answer is not
 // confirmed, so it may come from a coordinator that has just been replaced.
 type Listing struct {
 	Mirror string

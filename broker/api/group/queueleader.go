@@ -25,8 +25,8 @@ func nodeField(c server.Client, tags *kmsg.Tags) []byte {
 	return wire.TaggedField(tags, nodeTag)
 }
 
-// NewRaiseRequest returns a commit that moves a group's existing offset forward, even if the group has members. It needs
-// meta.QueueLevel. It fails with UNSTABLE_OFFSET_COMMIT if the group's own commit is, or may be, at least as high.
+// NewRaiseRequest returns a commit that moves a group's existing offset forward, even if the group has members.
+// It fails with UNSTABLE_OFFSET_COMMIT if the group's own commit is, or may be, at least as high.
 func NewRaiseRequest(group string, topic meta.ID, partition int32, offset int64, leaderEpoch int32) *kmsg.OffsetCommitRequest {
 	req := &kmsg.OffsetCommitRequest{Version: 10, Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
 		TopicID: topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: partition, Offset: offset, LeaderEpoch: leaderEpoch}},
@@ -67,7 +67,7 @@ func (g *group) isWriting(tp topicPartition) bool {
 }
 
 // NewStartRequest returns a request that gives a share group state in the partitions of a topic that have none, as a first
-// member would. It needs meta.QueueLevel. It fails with GROUP_ID_NOT_FOUND if the group has another type, or does not
+// member would. It fails with GROUP_ID_NOT_FOUND if the group has another type, or does not
 // exist and create is false.
 func NewStartRequest(group, topic string, create bool) *kmsg.AlterShareGroupOffsetsRequest {
 	req := &kmsg.AlterShareGroupOffsetsRequest{GroupID: group}

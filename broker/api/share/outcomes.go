@@ -11,7 +11,6 @@ import (
 	"millrace/broker/api/coordinator"
 	"millrace/broker/api/share/outcome"
 	"millrace/broker/base/metrics/condition"
-	"millrace/broker/meta"
 	"millrace/net/fair"
 )
 
@@ -47,13 +46,10 @@ func (p *partition) collectOutcomes() {
 	}
 }
 
-// takeOutcomes returns the outcomes for the next write. Below meta.QueueLevel a leader or a coordinator may ignore them, so
-// that a record which it has given up would count as accepted. partition.mu must be held.
+// takeOutcomes returns the outcomes for the next write. partition.mu must be held.
 func (p *partition) takeOutcomes() (h *outcome.History) {
 	p.collectOutcomes()
-	if p.outcomes.unstored != nil && p.s.opts.Image().Level() >= meta.QueueLevel {
-		h, p.outcomes.unstored = p.outcomes.unstored, nil
-	}
+	h, p.outcomes.unstored = p.outcomes.unstored, nil
 	return h
 }
 

@@ -13,7 +13,6 @@ import (
 
 	"millrace/broker/api/share/window"
 	"millrace/broker/base/extension/sessionless"
-	"millrace/broker/meta"
 	"millrace/net/server"
 	"millrace/replication/election"
 )
@@ -31,29 +30,23 @@ const (
 var ownerSeed = maphash.MakeSeed()
 
 // withoutSession returns a temporary session for one request of package sessionless. It is not added to its group.
-func (s *Service) withoutSession(c server.Client, group, token string) (*session, failure) {
-	if message := s.opts.Image().LevelRefusal(meta.QueueLevel, "Working on a queue without a share consumer"); message != "" {
-		return nil, newFailure(kerr.UnsupportedVersion, message)
-	}
+func withoutSession(c server.Client, group, token string) *session {
 	const aboveSessions = 1 << 63 // the owners of sessions count up from 1
 	key := sessionKey{c.Principal.Name, token}
 	owner := window.Owner(maphash.Comparable(ownerSeed, key) | aboveSessions)
-	return &session{group: group, key: key, user: c.User(), owner: owner, sessionless: true}, failure{}
+	return &session{group: group, key: key, user: c.User(), owner: owner, sessionless: true}
 }
 
 // beginWithoutSession is begin for a request that names all its partitions.
 func (f *fetch) beginWithoutSession(req *kmsg.ShareFetchRequest) failure {
-	x, refusal := f.s.withoutSession(f.client, *req.GroupID, *req.MemberID)
-	if refusal.code != 0 {
-		return refusal
-	}
+	x := withoutSession(f.client, *req.GroupID, *req.MemberID)
 	if f.s.opts.Image().GroupConfig(x.group).Exclusive {
 		return newFailure(kerr.PolicyViolation, "the group has exclusive=true, so only its active member may receive; use a Kafka share consumer")
 	}
 	if refusal := f.admitWithoutSession(x); refusal.code != 0 {
 		return refusal
 	}
-	refusal = f.setPartitions(x, req)
+	refusal := f.setPartitions(x, req)
 	if refusal.code != 0 {
 		f.endWithoutSession(x)
 	}
@@ -235,10 +228,7 @@ func (p *partition) verifyIfIdle() {
 
 // beginAcknowledgeWithoutSession checks a request, and returns its temporary session.
 func (s *Service) beginAcknowledgeWithoutSession(c server.Client, req *kmsg.ShareAcknowledgeRequest) (*session, failure) {
-	x, refusal := s.withoutSession(c, *req.GroupID, *req.MemberID)
-	if refusal.code != 0 {
-		return nil, refusal
-	}
+	x := withoutSession(c, *req.GroupID, *req.MemberID)
 	offsets := 0
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {

@@ -4,23 +4,11 @@ package naming
 // Nodes of different versions can form a cluster as long as each supports its level.
 const LevelFeature = "millrace.version"
 
-// OldestLevel is the lowest feature level that this version can run; see package oldlevel.
-const OldestLevel int16 = 8
-
-// QueueLevel is the feature level of the configs and the stored state that work queues have added, such as share.ordered.
-const QueueLevel int16 = 9
-
-// MirrorLevel is the feature level of mirrors and of read-only topics.
-const MirrorLevel int16 = 10
-
-// TierLevel is the feature level of tiered storage and backups.
-const TierLevel int16 = 11
-
-// SchemaLevel is the feature level of the schema registry, of validation, and of selectors that name fields.
-const SchemaLevel int16 = 12
+// OldestLevel is the lowest feature level that this version can run, and the highest of version 1.0; see package oldlevel.
+const OldestLevel int16 = 12
 
 // HighestLevel is the highest feature level that this version supports. Only package metatest assigns to it.
-var HighestLevel = SchemaLevel
+var HighestLevel = OldestLevel
 
 // Kafka's features that select protocols.
 const (

@@ -74,7 +74,7 @@ func (c *Controller) alter(client server.Client, alterations []*alteration, vali
 func (a *alteration) validate(im *meta.Image) {
 	a.next, a.invalid = a.apply(im)
 	if a.invalid == nil {
-		a.invalid = cmp.Or(checkLengths(a.resource.Name, a.next), checkFilterLevel(im, a.next))
+		a.invalid = checkLengths(a.resource.Name, a.next)
 	}
 	a.growth = configSize(a.resource.Name, a.next) - configSize(a.resource.Name, im.Overrides(a.resource))
 }

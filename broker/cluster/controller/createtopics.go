@@ -122,7 +122,7 @@ func (t *newTopic) validateConfigs(im *meta.Image) {
 		t.validOverrides, t.invalid = withRequirements(im, t.name, t.withRedriveGroup(im))
 	}
 	if t.invalid == nil {
-		t.invalid = cmp.Or(validateTopicConfigs(im, t.name, t.validOverrides), checkViewConfigs(t.validOverrides), checkFilterLevel(im, t.validOverrides))
+		t.invalid = cmp.Or(validateTopicConfigs(im, t.name, t.validOverrides), checkViewConfigs(t.validOverrides))
 	}
 	if t.invalid != nil || t.byMirror || t.restored { // a copy has the configs that its original has
 		return

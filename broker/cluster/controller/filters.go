@@ -7,23 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/base/config"
-	"millrace/broker/feature/queue/selector"
 	"millrace/broker/meta"
 )
-
-// checkFilterLevel refuses a filter that names fields while the cluster may have nodes that cannot parse it.
-func checkFilterLevel(im *meta.Image, overrides map[string]string) *apiError {
-	reason := im.LevelRefusal(meta.SchemaLevel, "A filter on fields of the key or the value")
-	if reason == "" {
-		return nil
-	}
-	for _, name := range []string{config.ViewFilter, config.ShareFilter} {
-		if filter, err := selector.Parse(overrides[name]); err == nil && filter.UsesFields() {
-			return errorf(kerr.InvalidConfig, "%s", reason)
-		}
-	}
-	return nil
-}
 
 // checkKeepsFilter refuses to remove the filter of a group that may have left records to another listed group. That group could then
 // get a filter, and leave the same records to this one. sharing returns the result of groupsThatShareATopic.

@@ -43,30 +43,30 @@ func TestASingleNodeThatHasBecomeAControllerRecordsALevelToo(t *testing.T) {
 }
 
 func TestTheLevelRisesOnlyWithAllBrokersAndNeverFalls(t *testing.T) {
-	metatest.SupportLevel(t, 8)
+	metatest.SupportLevel(t, 12)
 	c := openCluster(t, 2, nil)
-	metatest.SupportLevel(t, 9)
+	metatest.SupportLevel(t, 13)
 	register := func(id int32, highest int16) error {
 		_, err := c.RegisterBroker(c.registration(id), ofLevel(highest))
 		return err
 	}
-	c.must(register(1, 9))
-	c.updateFeature(meta.LevelFeature, 9, 1, false, "Broker 2 only supports versions up to 8. Install a newer Millrace on it, and start it.")
-	if reason := c.image().LevelRefusal(9, "This action"); !strings.Contains(reason, "millrace cluster upgrade") {
-		t.Errorf("the refusal of an action of level 9 is %q", reason)
+	c.must(register(1, 13))
+	c.updateFeature(meta.LevelFeature, 13, 1, false, "Broker 2 only supports versions up to 12. Install a newer Millrace on it, and start it.")
+	if reason := c.image().LevelRefusal(13, "This action"); !strings.Contains(reason, "millrace cluster upgrade") {
+		t.Errorf("the refusal of an action of level 13 is %q", reason)
 	}
 
-	c.must(register(2, 9))
-	c.updateFeature(meta.LevelFeature, 10, 1, false, "Local controller 1 only supports versions up to 9. Install a newer Millrace on it, and start it.")
-	c.updateFeature(meta.LevelFeature, 9, 1, false, "")
-	if reason := c.image().LevelRefusal(9, "This action"); reason != "" {
+	c.must(register(2, 13))
+	c.updateFeature(meta.LevelFeature, 14, 1, false, "Local controller 1 only supports versions up to 13. Install a newer Millrace on it, and start it.")
+	c.updateFeature(meta.LevelFeature, 13, 1, false, "")
+	if reason := c.image().LevelRefusal(13, "This action"); reason != "" {
 		t.Errorf("after the upgrade: %s", reason)
 	}
 	for _, downgrade := range []int8{2, 3} {
-		c.updateFeature(meta.LevelFeature, 8, downgrade, false,
+		c.updateFeature(meta.LevelFeature, 12, downgrade, false,
 			"The level cannot be lowered, because the metadata log may hold records that older versions cannot read.")
 	}
-	if err := register(3, 8); err == nil || !strings.Contains(err.Error(), tooOld) {
+	if err := register(3, 12); err == nil || !strings.Contains(err.Error(), tooOld) {
 		t.Errorf("registration of an old broker: %v", err)
 	}
 }

@@ -131,9 +131,6 @@ func checkWriteConfigs(im *meta.Image, topic string, current, next map[string]st
 		if meta.IsInternal(topic) {
 			return errorf(kerr.InvalidConfig, "%s cannot be set on the internal topic %s.", key, topic)
 		}
-		if refusal := im.LevelRefusal(meta.MirrorLevel, key); refusal != "" {
-			return errorf(kerr.InvalidConfig, "%s", refusal)
-		}
 	}
 	for _, key := range []string{config.KeyValidation, config.ValueValidation} {
 		if is := strings.TrimSpace(next[key]); is != current[key] && is != "" && is != "none" && !im.HasRegistry() && !im.HasExternalRegistry() {

@@ -71,9 +71,6 @@ func (p *orderPlan) checkGroup(group string) *apiError {
 	if p.isOrdered(group) {
 		return nil
 	}
-	if reason := p.im.LevelRefusal(meta.QueueLevel, "Order by key"); reason != "" {
-		return errorf(kerr.InvalidConfig, "%s", reason)
-	}
 	if topics := p.byPriority[group]; len(topics) > 0 {
 		return orderConflict(group, topics[0])
 	}

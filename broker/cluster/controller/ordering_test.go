@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
-	"millrace/broker/meta/metatest"
 	"millrace/net/server"
 )
 
@@ -35,13 +34,6 @@ func TestOrderAndPriorityAreRefusedTogether(t *testing.T) {
 		second := b.IncrementalAlterConfigs(server.Client{}, &kmsg.IncrementalAlterConfigsRequest{Version: 1, ValidateOnly: true, Resources: resources}).Resources[1]
 		wantRefusal(t, "one request", second.ErrorCode, second.ErrorMessage, kerr.InvalidConfig, conflict)
 	}
-}
-
-func TestOrderWaitsForItsFeatureLevel(t *testing.T) {
-	metatest.SupportLevel(t, meta.QueueLevel-1)
-	c := openCluster(t, 2, nil)
-	code, message := c.incremental(false, meta.GroupResource, "g", setting("share.ordered", "key")...)
-	wantRefusal(t, "an old cluster", code, message, kerr.InvalidConfig, "millrace cluster upgrade")
 }
 
 func TestOneRequestCanReplacePriorityByOrderAndBack(t *testing.T) {

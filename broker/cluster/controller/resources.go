@@ -82,8 +82,6 @@ func validateTopicConfigs(im *meta.Image, topic string, overrides map[string]str
 	for _, name := range []string{config.KeyValidation, config.ValueValidation} {
 		if _, set := overrides[name]; set && meta.IsInternal(topic) {
 			return errorf(kerr.InvalidConfig, "%s cannot be set on the internal topic %s.", name, topic)
-		} else if set && im.Level() < meta.SchemaLevel {
-			return errorf(kerr.InvalidConfig, "%s", im.LevelRefusal(meta.SchemaLevel, name))
 		}
 	}
 	return checkTierConfigs(im, topic, overrides)

@@ -94,8 +94,6 @@ func checkTierConfigs(im *meta.Image, topic string, next map[string]string) *api
 	case cfg.Tier.Enabled && !was && im.Config.Store().URL == "" && state.OwnerOf(im).Number == 0:
 		return errorf(kerr.InvalidConfig, "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage. "+
 			"Set %s on every node.", config.StoreURL)
-	case cfg.Tier.Enabled && !was && im.Level() < meta.TierLevel:
-		return errorf(kerr.InvalidConfig, "%s", im.LevelRefusal(meta.TierLevel, config.TierEnable))
 	case cfg.Tier.Enabled && !was && meta.IsInternal(topic) && topic != meta.AuditLog && next[config.TierEnable] != "":
 		return errorf(kerr.InvalidConfig, "%s cannot be set on the internal topic %s.", config.TierEnable, topic)
 	case t == nil || cfg.Tier.Enabled || cfg.Tier.DeleteOnDisable:

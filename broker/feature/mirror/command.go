@@ -11,7 +11,6 @@ import (
 	"millrace/broker/base/extension"
 	"millrace/broker/feature/mirror/link"
 	"millrace/broker/feature/mirror/mirrors"
-	"millrace/broker/meta"
 	"millrace/net/server"
 	"millrace/net/wire"
 )
@@ -69,9 +68,7 @@ func (c *command) run(name string) error {
 	im := c.service.Image()
 	verb, known := verbs[c.Verb]
 	l, exists := link.Get(im, name)
-	switch refusal := im.LevelRefusal(meta.MirrorLevel, "A mirror"); {
-	case refusal != "":
-		return &wire.Error{Code: kerr.UnsupportedVersion, Message: refusal}
+	switch {
 	case !known:
 		return invalid("unknown command %.20q", c.Verb)
 	case verb.existing && !exists:

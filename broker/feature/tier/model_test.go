@@ -141,7 +141,7 @@ func newNode(t rapid.TB, tiered bool) (_ *node, closeNode func()) {
 
 	only := []int32{1}
 	n.must(n.commit(
-		&meta.FeatureLevelRecord{Name: naming.LevelFeature, Level: meta.TierLevel}, &meta.TopicRecord{Name: "t", ID: topicID},
+		&meta.FeatureLevelRecord{Name: naming.LevelFeature, Level: meta.HighestLevel}, &meta.TopicRecord{Name: "t", ID: topicID},
 		&meta.PartitionRecord{TopicID: topicID, Replicas: only, ISR: only, Leader: 1},
 		topicConfig("durability", "async"),
 		topicConfig("retention.ms", "-1"), topicConfig("remote.log.delete.on.disable", "true"), topicConfig(config.TierEnable, tiered),

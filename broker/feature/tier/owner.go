@@ -188,13 +188,11 @@ func (s *Service) watchOwner() {
 // storeProblem returns what an operator should know about this broker's store, or nil.
 func (s *Service) storeProblem() error {
 	im := s.opts.Image()
-	switch refusal := im.LevelRefusal(meta.TierLevel, "Tiered storage"); {
+	switch {
 	case s.opts.Config.URL == "" && state.OwnerOf(im).Number > 0 && s.hasTerms():
 		return errNoStore
 	case s.opts.Config.URL == "":
 		return nil
-	case refusal != "":
-		return errors.New(refusal)
 	}
 	if err := lacksKey(im, s.bucket.Keys); err != nil {
 		return err

@@ -194,7 +194,7 @@ func (s *Service) AnswerStatus(c server.Client, req *kmsg.DescribeConfigsRequest
 		im := s.opts.Image()
 		status := describeCluster(im)
 		status.Late = s.backupIsLate()
-		if status.URL == "" && status.Directory == "" || im.Level() < meta.TierLevel {
+		if status.URL == "" && status.Directory == "" {
 			status.Nodes = []tiers.Node{s.describeNode()}
 			return status, nil
 		}
@@ -219,7 +219,7 @@ func (s *Service) AnswerTopic(c server.Client, req *kmsg.DescribeConfigsRequest)
 			return nil, kerr.UnknownTopicOrPartition
 		}
 		described := tiers.Topic{Tiered: state.IsTiered(t), Partitions: []tiers.Partition{}}
-		if im.Level() < meta.TierLevel || !described.Tiered && !state.HasObjects(im, t.ID) {
+		if !described.Tiered && !state.HasObjects(im, t.ID) {
 			return described, nil
 		}
 		s.askBrokers(c.Context(), nodeQuery{Topic: name}, func(_ int32, a nodeAnswer, _ error) { // its partitions are left out
@@ -239,11 +239,9 @@ func (s *Service) AnswerCommand(c server.Client, req *kmsg.DescribeConfigsReques
 		ctx, cancel := context.WithTimeout(s.ctx, tiers.CommandTimeoutMs*time.Millisecond)
 		defer cancel()
 		var outcome tiers.Outcome
-		switch refusal := s.opts.Image().LevelRefusal(meta.TierLevel, "A backup"); {
+		switch {
 		case s.opts.Config.URL == "":
 			return nil, &wire.Error{Code: kerr.InvalidConfig, Message: "the cluster has no store; set " + config.StoreURL + " on every node"}
-		case refusal != "":
-			return nil, &wire.Error{Code: kerr.UnsupportedVersion, Message: refusal}
 		case command.Verb == tiers.Claim:
 			err = s.claim(ctx)
 		case command.Verb == tiers.List || command.Verb == tiers.Verify:

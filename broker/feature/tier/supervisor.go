@@ -36,7 +36,7 @@ func sumOfEpochs(im *meta.Image) (sum int64) {
 
 func supervises(im *meta.Image) bool {
 	active := activeBrokers(im)
-	return len(active) > 0 && active[0] == im.NodeID && im.Level() >= meta.TierLevel
+	return len(active) > 0 && active[0] == im.NodeID
 }
 
 // lastingError is a failure that has been repeated since some time.

@@ -131,7 +131,7 @@ func (t *term) review(im *meta.Image, topic *meta.Topic, shared sharedView) {
 	if p := v.pointer; p.Serves && v.localStart < p.Start {
 		t.replica.DropTiered(p.Start)
 	}
-	if t.working.Load() || im.Level() < meta.TierLevel {
+	if t.working.Load() {
 		return
 	}
 	if p := v.pointer; p.Objects > 0 && p.Oldest.Next > v.held && v.beyondRetention(format.Summary{TimeMs: p.Oldest.TimeMs}, p.Bytes-p.Oldest.Bytes) {

@@ -56,9 +56,6 @@ func (m *Manager) Apply(prev, next *meta.Image) {
 		m.update(r)
 	}
 	m.updateReplicasOf(changedBrokers(prev, next))
-	if prev != nil && prev.Level() < meta.TierLevel && next.Level() >= meta.TierLevel { // see state.TierOf
-		m.updateReplicasOf([]int32{next.NodeID})
-	}
 	// Deletions are queued first, because a new partition may reuse the directory name of a deleted one.
 	m.queueDeletions(c.removed)
 	m.queueOpens(c.added, next)

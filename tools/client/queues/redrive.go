@@ -359,12 +359,6 @@ func (r *redrive) keep(ctx context.Context, at Place, reason error) error {
 	r.report.Kept++
 	r.passed[at.Partition] = at.Offset + 1
 	delete(r.refused, at)
-	if r.report.Kept > 1 {
-		return nil
-	}
-	if err := r.checkLevel(ctx); err != nil { // later dead letters are finished out of order
-		return stoppedRun{fmt.Errorf("%v; the run cannot go past it: %w", u, err)}
-	}
 	return nil
 }
 

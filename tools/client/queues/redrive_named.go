@@ -10,8 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/base/naming"
-	"millrace/tools/client/admin"
 	"millrace/tools/client/records"
 )
 
@@ -39,9 +37,6 @@ func (e NoDeadLetter) Error() string {
 // ErrRanges is the error for dead letters that are finished out of order, and whose progress cannot be stored.
 var ErrRanges = errors.New("the dead letters that were finished out of order would form too many separate ranges in one partition; " +
 	"send back or discard the oldest dead letters first")
-
-// ErrLevel is the error for naming dead letters while a node may run a version that would send them back again.
-var ErrLevel = errors.New("the cluster's feature level is too low")
 
 // Check returns an error if the fields contradict each other.
 func (r RedriveRequest) Check() error {
@@ -99,9 +94,6 @@ func (r *redrive) takeNamed(ctx context.Context, bounds records.Range) (err erro
 
 // findAllNamed returns the dead letters that the request names, sorted.
 func (r *redrive) findAllNamed(ctx context.Context, bounds records.Range) (all []*namedLetter, err error) {
-	if err := r.checkLevel(ctx); err != nil {
-		return nil, err
-	}
 	byPartition := map[int32][]int64{}
 	for _, at := range r.Letters {
 		byPartition[at.Partition] = append(byPartition[at.Partition], at.Offset)
@@ -120,18 +112,6 @@ func (r *redrive) findAllNamed(ctx context.Context, bounds records.Range) (all [
 		all = append(all, letters...)
 	}
 	return all, nil
-}
-
-// checkLevel allows a cluster that names no level, as a single node and Kafka do.
-func (r *redrive) checkLevel(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
-	defer cancel()
-	level, err := admin.FeatureLevel(ctx, r.client, naming.LevelFeature)
-	if level == 0 || level >= naming.QueueLevel {
-		return err
-	}
-	return fmt.Errorf("%w: single dead letters need level %d; upgrade all nodes, and then run `millrace cluster upgrade`",
-		ErrLevel, naming.QueueLevel)
 }
 
 // readNamed returns the dead letter at a place, unless it is finished or outside the selection.

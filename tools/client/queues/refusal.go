@@ -86,8 +86,6 @@ func blameSetting(err error) error {
 		return invalidSetting("replicas", "%s", refused.Message)
 	case errors.Is(err, kerr.InvalidTopicException):
 		return invalidSetting("name", "%s", refused.Message)
-	case strings.HasPrefix(refused.Message, "Order by key"): // the refusal for the feature level names no config
-		return invalidSetting("ordered", "%s", refused.Message)
 	}
 	for _, f := range Fields {
 		if f.config == "" || !errors.Is(err, kerr.InvalidConfig) || !strings.Contains(refused.Message, f.config) {

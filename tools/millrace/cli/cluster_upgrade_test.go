@@ -9,12 +9,11 @@ import (
 )
 
 func TestClusterUpgrade(t *testing.T) {
-	metatest.SupportLevel(t, meta.MirrorLevel)
+	metatest.SupportLevel(t, meta.OldestLevel+2)
 	c := clustertest.Start(t, clustertest.Options{Controllers: 3, FeatureLevel: meta.OldestLevel})
 	tr := newTranscript(t, c.Node(1).Addr)
 	tr.run("cluster upgrade --dry-run")
 	tr.run("cluster upgrade")
-	tr.run("mirror create dr --source 127.0.0.1:1")
 
 	voter := c.Controllers[0]
 	if voter.Metric("controller_active") == 1 {

@@ -16,7 +16,7 @@ func TestNodesRefuseAClusterOfALowerLevel(t *testing.T) {
 	for _, n := range c.Nodes {
 		go func() { results <- n.TryStart(ctx) }()
 	}
-	if err := <-results; err == nil || !strings.Contains(err.Error(), "the cluster is at feature level 7") {
+	if err := <-results; err == nil || !strings.Contains(err.Error(), "the cluster is at feature level 11") {
 		t.Errorf("the first start returned %v", err)
 	}
 	cancel() // the last node has no majority left to catch up with

@@ -140,8 +140,6 @@ func queueProblem(err error, message string) *problem {
 		return &problem{http.StatusServiceUnavailable, "QUEUE_FULL", message}
 	case errors.Is(err, queues.ErrRanges):
 		return &problem{http.StatusConflict, "TOO_MANY_RANGES", message}
-	case errors.Is(err, queues.ErrLevel):
-		return &problem{http.StatusConflict, "FEATURE_NOT_ENABLED", message}
 	case errors.Is(err, queues.ErrSelections), errors.Is(err, queues.ErrInvalidQuery):
 		return badRequest("%s", message)
 	}

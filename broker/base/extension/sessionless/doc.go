@@ -1,7 +1,7 @@
 // Package sessionless defines the forms of ShareFetch and ShareAcknowledge that need neither a share session nor a
-// member of the group. The HTTP API and `millrace queue work` use them. They need meta.QueueLevel.
+// member of the group. The HTTP API and `millrace queue work` use them.
 //
-// Such a request has the session epoch [Epoch], for which Kafka and earlier levels find no session and do nothing. Its
+// Such a request has the session epoch [Epoch], for which Kafka finds no session and does nothing. Its
 // member ID is a random token, which is new for each fetch. The locks belong to the token together with the principal.
 // They end with an acknowledgement or when their time is up, but not with a connection.
 //

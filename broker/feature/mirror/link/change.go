@@ -85,9 +85,6 @@ type edit struct {
 
 // Apply returns the records of a change. An error is a *wire.Error, and means that nothing may be committed.
 func Apply(im *meta.Image, c Change, planner TopicPlanner, nowMs int64) ([]meta.Change, Result, error) {
-	if refusal := im.LevelRefusal(meta.MirrorLevel, "A mirror"); refusal != "" {
-		return nil, Result{}, refuse(kerr.UnsupportedVersion, "%s", refusal)
-	}
 	l, exists := Get(im, c.Name)
 	e := &edit{im: im, link: l, planner: planner, nowMs: nowMs}
 	var err error

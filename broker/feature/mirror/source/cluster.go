@@ -215,7 +215,7 @@ func (c *Cluster) identify(conn *Conn) error {
 	if id := c.settings.ClusterID; id != "" && id != conn.clusterID {
 		return fmt.Errorf("%w: %s has the cluster ID %s instead of %s", ErrOtherCluster, conn.address, conn.clusterID, id)
 	}
-	c.settings.ClusterID, c.millrace = conn.clusterID, conn.level > 0
+	c.settings.ClusterID, c.millrace = conn.clusterID, conn.millrace
 	return nil
 }
 

@@ -84,7 +84,7 @@ type Conn struct {
 	memory      *Memory
 	user        fair.User
 	supported   map[int16][2]int16
-	level       int16 // the highest feature level of a Millrace broker, or 0
+	millrace    bool // the broker is not one of Apache Kafka
 	clusterID   string
 	correlation int32
 	request     []byte
@@ -145,7 +145,7 @@ func (c *Conn) askVersions(ctx context.Context) error {
 	}
 	for _, f := range resp.SupportedFeatures {
 		if f.Name == meta.LevelFeature {
-			c.level = f.MaxVersion
+			c.millrace = f.MaxVersion > 0
 		}
 	}
 	return err

@@ -37,13 +37,9 @@ func (c *Conn) Fetch(ctx context.Context, req *kmsg.FetchRequest, maxPartitions 
 	if req.Version < 0 {
 		return fmt.Errorf("%w Fetch in a version that a mirror can use", ErrUnsupported)
 	}
-	switch {
-	case c.level >= meta.MirrorLevel:
+	req.ReplicaID = -1
+	if c.millrace {
 		req.ReplicaID = wire.MirrorReplica
-	case c.level > 0:
-		req.ReplicaID = -2 // as a tool that compares replicas, which also gets the records that queue features hide
-	default:
-		req.ReplicaID = -1
 	}
 	return c.exchange(ctx, req, c.memory.maxFetchResponseBytes(), func(body []byte) error {
 		defer func() { clear(out.Partitions) }()

@@ -98,8 +98,6 @@ func (c *check) finishedBelow(i int) int64 {
 		return finished
 	case r.verdict == truncated:
 		return max(finished, c.moveBack(r))
-	case !c.term.settings.passExpired:
-		return finished
 	case r.verdict == beyondEnd:
 		c.moveToStart(r)
 		return finished
@@ -250,9 +248,6 @@ func (c *check) moveBack(r *reader) int64 {
 		reused, cause = c.LogStartOffset(), "a position beyond the log end"
 	}
 	to := min(r.offset, reused)
-	if !c.term.settings.passExpired { // the coordinator may lack the request
-		return to
-	}
 	// After a later election, running consumers have made progress that a clean failover must not undo.
 	force := r.rewind == notRewound && to < r.offset && (c.UncleanEpoch() == c.term.epoch || r.offset > c.LogEndOffset())
 	rewind := group.Rewind{From: r.offset, To: to, LeaderEpoch: c.Log().EpochForOffset(to - 1), LogEpoch: c.term.epoch, Force: force}

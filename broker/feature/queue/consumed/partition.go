@@ -69,9 +69,6 @@ type settings struct {
 	groups   []groupSettings
 	rules    visible.Rules
 	maxBytes int64
-	// passExpired means that the leader may move groups past records that they cannot receive. It needs a feature level
-	// at which every node continues a fetch after deleted records.
-	passExpired bool
 }
 
 // groupSettings apply only if the group is a share group.
@@ -86,7 +83,7 @@ type groupSettings struct {
 func (g groupSettings) affectRecords() bool { return g != groupSettings{name: g.name} }
 
 func settingsOf(im *meta.Image, t *meta.Topic) settings {
-	s := settings{rules: visible.Of(t.Config), maxBytes: t.Config.QueueMaxBytes, passExpired: im.Level() >= meta.QueueLevel}
+	s := settings{rules: visible.Of(t.Config), maxBytes: t.Config.QueueMaxBytes}
 	for _, name := range t.Config.ConsumedGroups {
 		c := &im.GroupConfig(name).Share
 		s.groups = append(s.groups, groupSettings{name, c.Filter, c.ReadCommitted, c.DeadLetterExpired && c.DeadLetterTopic != ""})
@@ -95,7 +92,7 @@ func settingsOf(im *meta.Image, t *meta.Topic) settings {
 }
 
 func (s settings) equal(o settings) bool {
-	return s.rules == o.rules && s.maxBytes == o.maxBytes && s.passExpired == o.passExpired && slices.Equal(s.groups, o.groups)
+	return s.rules == o.rules && s.maxBytes == o.maxBytes && slices.Equal(s.groups, o.groups)
 }
 
 // Advanced implements replication.Watcher.

@@ -187,7 +187,7 @@ func (s *Service) refresh() {
 		return
 	}
 	var affected []*partition
-	if im.Config != prev.Config || im.Level() != prev.Level() {
+	if im.Config != prev.Config {
 		affected = slices.Clone(s.index.all)
 	}
 	im.EachChangedOverrides(prev, func(r meta.Resource, _, _ map[string]string) {

@@ -19,10 +19,6 @@ const (
 
 // Checker checks the records of one produced batch. It ignores the headers of features that the topic lacks.
 type Checker struct {
-	// LevelRefusal, if not nil, is meta.Image.LevelRefusal for meta.QueueLevel. If an older leader cannot parse a schedule,
-	// it releases the message immediately and never repeats it.
-	LevelRefusal func(action string) string
-
 	checked    Set
 	maxDelayMs int64
 	nowMs      int64
@@ -92,11 +88,6 @@ func (c *Checker) checkCron(text []byte) error {
 	schedule, err := ParseCron(text)
 	if err != nil {
 		return fmt.Errorf("header %s is not a valid cron expression: %.200q", Cron, err.Error())
-	}
-	if schedule.lateSunday && c.LevelRefusal != nil {
-		if refusal := c.LevelRefusal("Sunday as 7 or at the end of a range"); refusal != "" {
-			return fmt.Errorf("header %s: %s", Cron, refusal)
-		}
 	}
 	switch next, ok := schedule.Next(c.nowMs); {
 	case !ok:

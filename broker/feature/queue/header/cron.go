@@ -19,8 +19,6 @@ type Schedule struct {
 	everyMs int64 // 0 unless it is an interval
 	fields  cronFields
 	zone    *time.Location
-	// lateSunday means that Sunday is written as 7 or ends a range. A node below meta.QueueLevel cannot parse that.
-	lateSunday bool
 }
 
 // ParseCron parses five cron fields, six fields that begin with the second, or a descriptor such as "@daily" or
@@ -41,7 +39,7 @@ func ParseCron(text []byte) (s Schedule, err error) {
 		return Schedule{everyMs: d.Milliseconds()}, nil
 	}
 	s.zone = zone
-	s.fields, s.lateSunday, err = parseFields(strings.Fields(cmp.Or(descriptors[spec], spec)))
+	s.fields, err = parseFields(strings.Fields(cmp.Or(descriptors[spec], spec)))
 	return s, err
 }
 

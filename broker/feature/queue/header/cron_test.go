@@ -73,17 +73,6 @@ func TestExpressionsThatUnixCronLacksAreRefused(t *testing.T) {
 	}
 }
 
-func TestSundayAtTheEndOfTheWeekWaitsForTheFeatureLevel(t *testing.T) {
-	for text, refused := range map[string]bool{"0 9 * * 7": true, "0 9 * * 1,6-0": true, "0 9 * * 0-6": false, "7 7 7 * SUN": false} {
-		_, r := recordWith(t, Cron, text)
-		c := NewChecker(allFeatures, nowMs)
-		c.LevelRefusal = func(action string) string { return action + " needs a higher level" }
-		if err := c.Check(r); (err != nil) != refused {
-			t.Errorf("%s: %v", text, err)
-		}
-	}
-}
-
 // cronField is the text of a field, and the values that it allows.
 type cronField struct {
 	text   string

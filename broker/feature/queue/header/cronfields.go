@@ -30,16 +30,16 @@ var descriptors = map[string]string{
 	"@monthly": "0 0 1 * *", "@yearly": "0 0 1 1 *", "@annually": "0 0 1 1 *",
 }
 
-// parseFields parses five or six fields. lateSunday reports whether they have Sunday at the end of the week.
-func parseFields(texts []string) (f cronFields, lateSunday bool, err error) {
+// parseFields parses five or six fields.
+func parseFields(texts []string) (f cronFields, err error) {
 	n := len(texts)
 	if n != 5 && n != 6 {
-		return f, false, errors.New("expected 5 or 6 fields, or a descriptor such as @daily")
+		return f, errors.New("expected 5 or 6 fields, or a descriptor such as @daily")
 	}
-	texts[n-1], lateSunday = moveSundays(texts[n-1])
+	texts[n-1] = moveSundays(texts[n-1])
 	parsed, err := cronParser.Parse(strings.Join(texts, " "))
 	if err != nil {
-		return f, false, err
+		return f, err
 	}
 	spec := parsed.(*cron.SpecSchedule)           // the parser has no descriptors
 	const values, allHours = 1<<60 - 1, 1<<24 - 1 // the library keeps a flag in the highest bit
@@ -48,18 +48,18 @@ func parseFields(texts []string) (f cronFields, lateSunday bool, err error) {
 		days: spec.Dom & values, months: spec.Month & values, weekdays: spec.Dow & values,
 	}
 	if f.seconds == 0 || f.minutes == 0 || f.hours == 0 {
-		return f, false, errors.New("a field has no value") // a search would try every minute of many years
+		return f, errors.New("a field has no value") // a search would try every minute of many years
 	}
 	// Unix cron looks only at the first character, so */2 counts like *.
 	star := func(fromEnd int) bool { return strings.ContainsAny(texts[n-fromEnd][:1], "*?") }
 	f.eitherDay = !star(3) && !star(1)
 	f.fixedTime = !star(5) && !star(4) && f.hours != allHours
-	return f, lateSunday, nil
+	return f, nil
 }
 
 // moveSundays rewrites the items of a day-of-week field that the library refuses because they end on Sunday, such as 7, 5-7
 // and SAT-SUN. It leaves malformed items for the library to report.
-func moveSundays(field string) (rewritten string, changed bool) {
+func moveSundays(field string) string {
 	const sunday = 7
 	items := strings.Split(field, ",")
 	for i, item := range items {
@@ -79,9 +79,9 @@ func moveSundays(field string) (rewritten string, changed bool) {
 		for day := from; day <= sunday; day += min(step, sunday+1) {
 			days = append(days, strconv.Itoa(day%sunday))
 		}
-		items[i], changed = strings.Join(days, ","), true
+		items[i] = strings.Join(days, ",")
 	}
-	return strings.Join(items, ","), changed
+	return strings.Join(items, ",")
 }
 
 // weekday returns 0 to 7, or -1 if text is no day of the week.

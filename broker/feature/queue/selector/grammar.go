@@ -14,7 +14,7 @@ import "slices"
 //	factor      = [ "+" | "-" ] ( number | string | name | field | "TRUE" | "FALSE" | "KEY" | "TIMESTAMP" | "(" disjunction ")" )
 //
 // A field is one token, without spaces. No selector without fields has "." or "[" directly after an operand, so a name alone, a quoted
-// "value.a" and KEY mean what they mean below meta.SchemaLevel.
+// "value.a" and KEY are not fields.
 //
 //	field       = ( "KEY" | "VALUE" ) step { step }
 //	step        = "." name | "[" digits "]"

@@ -122,8 +122,6 @@ func (s *Service) answer(ctx context.Context, from *caller, q schemas.Request) (
 		r = errBodyTooLarge.Response()
 	case s.external != nil:
 		r = respond(s.askExternal(ctx, from, q))
-	case im.HasRegistry() && im.Level() < meta.SchemaLevel:
-		r = refuse(schemas.StoreError, "%s", im.LevelRefusal(meta.SchemaLevel, "The schema registry")).Response()
 	case im.HasRegistry():
 		r = s.askLeader(ctx, from, q)
 	case im.HasExternalRegistry():

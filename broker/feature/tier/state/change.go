@@ -69,9 +69,6 @@ func refuse(code *kerr.Error, format string, args ...any) error {
 
 // Apply returns the records of a change. An error is a *wire.Error, and means that nothing may be committed.
 func Apply(im *meta.Image, c Change, planner Planner, nowMs int64) ([]meta.Change, error) {
-	if refusal := im.LevelRefusal(meta.TierLevel, "Tiered storage"); refusal != "" {
-		return nil, refuse(kerr.UnsupportedVersion, "%s", refusal)
-	}
 	r := RoundsOf(im)
 	ended := put(cluster, "rounds", Rounds{Last: r.Last, BeganMs: r.BeganMs, Full: r.Full})
 	switch {

@@ -158,7 +158,7 @@ func TierOf(im *meta.Image, t *meta.Topic, index int32) *isr.Tier {
 		return nil
 	}
 	p := PointerOf(im, t.ID, index)
-	if !p.Serves && !p.Restoring && (!IsTiered(t) || im.Level() < meta.TierLevel) {
+	if !p.Serves && !p.Restoring && !IsTiered(t) {
 		return nil
 	}
 	tier := &isr.Tier{

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/feature/mirror/mirrors"
-	"millrace/broker/meta"
 	ct "millrace/tools/test/clustertest"
 )
 
@@ -242,12 +241,6 @@ func TestACopyFollowsItsSourceAndNotItsClients(t *testing.T) {
 	if c.Node(1).Partition("orders", 0).Leader >= 0 {
 		t.Error("the copy has outlasted its mirror")
 	}
-}
-
-func TestMirrorsNeedTheirFeatureLevel(t *testing.T) {
-	t.Parallel()
-	c := ct.Start(t, ct.Options{FeatureLevel: meta.MirrorLevel - 1})
-	wantObstacle(c, mirrors.Command{Verb: mirrors.Create, Settings: c.AsSource()}, "millrace cluster upgrade")
 }
 
 func TestOnlyOnePromotionAtATimeMakesTheSourceReadOnly(t *testing.T) {

@@ -1,14 +1,11 @@
 package queue
 
 import (
-	"errors"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/meta"
 	"millrace/tools/client/queues"
 	ct "millrace/tools/test/clustertest"
 )
@@ -39,21 +36,4 @@ func TestAQueueCreationThatMeetsAControllerCrashCanBeRepeated(t *testing.T) {
 		q, err := queues.Describe(t.Context(), c.Client(), "jobs")
 		return err == nil && len(q.Warnings) == 0 && q.Ready == 1 && q.Settings.Attempts == 3 && q.Settings.Replicas == 3
 	})
-}
-
-func TestAnOrderedQueueIsRefusedAsAWholeBeforeTheUpgrade(t *testing.T) {
-	t.Parallel()
-	c := ct.Start(t, ct.Options{FeatureLevel: meta.QueueLevel - 1})
-	client, settings := c.Client(), queues.DefaultSettings()
-	settings.Ordered = true
-	_, err := queues.Create(t.Context(), client, "jobs", settings, queues.CreateOptions{})
-	if refusal, ok := errors.AsType[*queues.Refusal](err); !ok || refusal.Setting != "ordered" || !strings.Contains(refusal.Reason, "cluster upgrade") {
-		t.Fatalf("got the error %v", err)
-	}
-	if _, err := queues.PlanDeletion(t.Context(), client, "jobs"); err == nil || !strings.Contains(err.Error(), "no queue jobs") {
-		t.Fatalf("a part of the queue exists: %v", err)
-	}
-	if _, err := queues.Create(t.Context(), client, "jobs", queues.DefaultSettings(), queues.CreateOptions{}); err != nil {
-		t.Fatal(err)
-	}
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"millrace/broker/feature/queue/header"
-	"millrace/broker/meta"
 	"millrace/tools/client/queues"
 	ct "millrace/tools/test/clustertest"
 )
@@ -137,20 +136,6 @@ func TestAPurgeNeedsDeleteAndLeavesNoMarkInAPlainTopic(t *testing.T) {
 	}
 	if _, err := queues.Purge(t.Context(), c.Client(), "table"); !errors.Is(err, kerr.PolicyViolation) {
 		t.Errorf("a compacted topic: %v", err)
-	}
-}
-
-func TestWhatOlderNodesWouldMisreadWaitsForTheFeatureLevel(t *testing.T) {
-	t.Parallel()
-	c := ct.Start(t, ct.Options{FeatureLevel: meta.OldestLevel})
-	c.CreateTopic("t", ct.OnAll, "queue.features", "delay")
-	client := c.Client()
-	_, purgeErr := queues.Purge(t.Context(), client, "t")
-	_, discardErr := queues.Redrive(t.Context(), func(opts ...kgo.Opt) (*kgo.Client, error) { return c.Client(opts...), nil },
-		queues.RedriveRequest{Topic: "t", Letters: []queues.Place{{}}, Discard: true, Timeout: ct.Timeout})
-	cronErr := client.ProduceSync(t.Context(), ct.DelayRecord("", header.Cron, "0 9 * * 7")).FirstErr()
-	if !strings.Contains(fmt.Sprint(purgeErr), "needs feature level 9") || !errors.Is(discardErr, queues.ErrLevel) || !errors.Is(cronErr, kerr.InvalidRecord) {
-		t.Errorf("purge: %v; discard: %v; schedule: %v", purgeErr, discardErr, cronErr)
 	}
 }
 

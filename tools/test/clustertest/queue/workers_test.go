@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/meta"
 	"millrace/tools/client/queues"
 	ct "millrace/tools/test/clustertest"
 )
@@ -130,15 +129,6 @@ func TestOnlyTheUserWhoHasReceivedAJobCanUseItsReceipt(t *testing.T) {
 	allow("User:bob", kmsg.ACLResourceTypeGroup)
 	c.WantOutcome(queues.Accept(t.Context(), bob, job.Receipt), queues.ErrLockEnded)
 	c.WantOutcome(queues.Accept(t.Context(), alice, job.Receipt), nil)
-}
-
-func TestWorkersWithoutASessionNeedTheQueueLevel(t *testing.T) {
-	t.Parallel()
-	c := ct.Start(t, ct.Options{FeatureLevel: meta.QueueLevel - 1})
-	c.CreateTopic("t", [][]int32{{1}}, "retention.consumed.groups", "t")
-	if _, err := queues.Receive(t.Context(), c.WorkQueue(c.Client()), queues.ReceiveOptions{}); !errors.Is(err, kerr.UnsupportedVersion) {
-		t.Errorf("got %v", err)
-	}
 }
 
 func TestWorkersWithoutASessionFollowASeekAtOnce(t *testing.T) {

@@ -3,41 +3,15 @@ package schema
 import (
 	"context"
 	"encoding/binary"
-	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/feature/schema"
 	"millrace/broker/meta"
 	ct "millrace/tools/test/clustertest"
 )
-
-func TestFiltersOnFieldsWaitForTheFeatureLevel(t *testing.T) {
-	t.Parallel()
-	c := ct.Start(t, ct.Options{FeatureLevel: meta.SchemaLevel - 1})
-	c.CreateTopic("t", ct.OnAll)
-	client, filter := c.Client(), "value.status = 'FAILED'"
-	ct.Must(t, ct.CreateView(t.Context(), client, "v", "t", `"value.status" = 'FAILED'`))
-	if err := ct.CreateView(t.Context(), client, "w", "t", filter); err == nil {
-		t.Error("the view was created")
-	}
-	resp, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "v",
-			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "view.filter", Value: &filter}}},
-		{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "g",
-			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.filter", Value: &filter}}},
-	}}).RequestWith(t.Context(), client)
-	ct.Must(t, err)
-	for _, r := range resp.Resources {
-		if r.ErrorMessage == nil || !strings.Contains(*r.ErrorMessage, fmt.Sprint("needs feature level ", meta.SchemaLevel)) {
-			t.Errorf("%s: error code %d", r.ResourceName, r.ErrorCode)
-		}
-	}
-}
 
 func TestFiltersOnFieldsSkipNothingWhileTheRegistryHasNoLeader(t *testing.T) {
 	t.Parallel()

@@ -59,7 +59,7 @@ func newOn(t *testing.T, s *storetest.Server, o ct.Options) tierCluster {
 func startOn(t *testing.T, s *storetest.Server, o ct.Options) tierCluster {
 	c := newOn(t, s, o)
 	c.Start(c.Nodes...)
-	if !o.Single && o.FeatureLevel == 0 { // a broker that is stopped sooner would hold up the uploads of its partitions
+	if !o.Single { // a broker that is stopped sooner would hold up the uploads of its partitions
 		c.Await("all brokers have confirmed the store", func() bool {
 			return slices.ContainsFunc(c.Brokers, func(n *ct.Node) bool { return n.Logged("have confirmed remote storage", "[1 2 3]") })
 		})

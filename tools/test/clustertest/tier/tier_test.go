@@ -19,7 +19,6 @@ import (
 	"millrace/broker/feature/tier/store"
 	"millrace/broker/feature/tier/store/storetest"
 	"millrace/broker/feature/tier/tiers"
-	"millrace/broker/meta"
 	"millrace/net/runtest"
 	"millrace/segment/batch"
 	ct "millrace/tools/test/clustertest"
@@ -290,16 +289,12 @@ func TestTurningTheTierOffMustBeAskedToDeleteItsRecords(t *testing.T) {
 	ct.WantValues(t, "the records afterwards", c.CommittedValues("t", 0), []string{"c"})
 }
 
-func TestTieringNeedsAStoreAndItsFeatureLevel(t *testing.T) {
+func TestTieringNeedsAStore(t *testing.T) {
 	t.Parallel()
-	for part, c := range map[string]*ct.Cluster{
-		"remote.storage.url": ct.Start(t, ct.Options{Single: true}),
-		"feature level":      startOn(t, newStore(t), ct.Options{FeatureLevel: meta.TierLevel - 1}).Cluster,
-	} {
-		result, _ := kadm.NewClient(c.Client()).CreateTopic(t.Context(), 1, 1, map[string]*string{"remote.storage.enable": new("true")}, "t")
-		if !strings.Contains(result.ErrMessage, part) {
-			t.Errorf("got %q, want %q", result.ErrMessage, part)
-		}
+	c := ct.Start(t, ct.Options{Single: true})
+	result, _ := kadm.NewClient(c.Client()).CreateTopic(t.Context(), 1, 1, map[string]*string{"remote.storage.enable": new("true")}, "t")
+	if !strings.Contains(result.ErrMessage, "remote.storage.url") {
+		t.Errorf("got %q", result.ErrMessage)
 	}
 }
 

@@ -1,4 +1,4 @@
-// Package workqueue is a workload that checks the work queues of tools/client/queues. It needs meta.QueueLevel.
+// Package workqueue is a workload that checks the work queues of tools/client/queues.
 //
 // It has three queues with a size limit. Some of their jobs are delayed, and some have a TTL. Two queues keep expired jobs as
 // dead letters, which are sent back singly, and one of those two is ordered by key. The third drops expired jobs, and is

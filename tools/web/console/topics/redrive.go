@@ -71,7 +71,7 @@ func explainRedrive(r *ui.Request, err error) *ui.Problem {
 	if errors.Is(err, queues.ErrFull) {
 		return &ui.Problem{Status: http.StatusServiceUnavailable, Title: "The queue is full", Text: ui.Sentence(err)}
 	}
-	if errors.Is(err, queues.ErrRanges) || errors.Is(err, queues.ErrLevel) {
+	if errors.Is(err, queues.ErrRanges) {
 		return &ui.Problem{Status: http.StatusConflict, Title: "The progress cannot be stored", Text: ui.Sentence(err)}
 	}
 	return explainRead(r, err)

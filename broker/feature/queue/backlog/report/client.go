@@ -58,9 +58,6 @@ func (c Client) ShareLag(keys []sharestate.Key) []int64 {
 }
 
 func leaderOf(im *meta.Image, q counts.Question) (int32, *kerr.Error) {
-	if im.Level() < meta.QueueLevel { // an older broker would close the connection, with all other calls on it
-		return 0, kerr.UnsupportedVersion
-	}
 	t := im.Topic(q.Topic)
 	if t == nil {
 		return 0, kerr.UnknownTopicOrPartition
