@@ -180,6 +180,9 @@ func newBroker(o *Options) *Broker {
 	})
 	b.features, b.offers = newFeatures(b), newOffers()
 	b.seams.requests = map[kmsg.ConfigResourceType]extensionHandler{}
+	for _, f := range b.features {
+		f.declare()
+	}
 	if o.Memory > 0 {
 		b.memory.LimitHeap(o.Memory, len(o.Config.LogDirs))
 	}
@@ -273,7 +276,7 @@ func (b *Broker) openDirs(ctx context.Context, o Options) error {
 		return err
 	}
 	b.startup.Step("opening its log dirs and replaying their journals")
-	if err := b.dirs.Open(paths, b.config, b.clusterID); err != nil {
+	if err := b.dirs.Open(paths, b.config, b.clusterID, b.seams.sideFilePrefixes); err != nil {
 		return err
 	}
 	if b.memory.Cache > 0 {

@@ -101,7 +101,7 @@ func (b *Broker) startBrokerRole(ctx context.Context, o Options, start logdirs.S
 		return err
 	}
 	b.dirs.AllowDeletion(b.client)
-	b.cleaner = b.dirs.StartCleaner()
+	b.cleaner = b.dirs.StartCleaner(b.seams.holdsTombstones)
 	b.startAuditTopic()
 	b.watchLeaderships()
 	b.groups.Start()
@@ -123,10 +123,12 @@ func (b *Broker) loadReplicas(image *meta.Image, doubt logdirs.Doubt, starting f
 		LostDirs:   b.dirs.LostPaths(),
 		Metadata:   b.meta,
 		Controller: b.client,
+		Policies:   b.seams.logPolicies,
+		Remote:     b.seams.remoteLog,
 		Node: replication.NodeOptions{
 			ID: b.config.NodeID, Propose: b.client.Propose, Dial: b.client.DialBroker,
 			Compression: b.config.Cluster.ReplicaFetchCompression, Timeouts: timeouts, Logger: b.log,
-			Memory: b.memory.ForReplication(len(b.dirs.Opened), b.otherBrokers), Tier: b.seams.tier.Reader(), CommitStart: b.seams.tier.CommitStart,
+			Memory:        b.memory.ForReplication(len(b.dirs.Opened), b.otherBrokers),
 			MaxBatchBytes: func() int64 { return b.meta.Image().MaxBatchBytes() },
 		},
 		Logger:         b.log,
@@ -157,7 +159,6 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 	if b.guard != nil {
 		dataGuard = b.guard
 	}
-	b.seams.queue.newDelay()
 	checker := &data.BatchChecker{
 		Slots: b.decompressionSlots, MaxDecompressedBytes: b.memory.Decompressed,
 		AdmitDelayed: b.seams.admitDelayed, Now: b.clock.Now, Doubt: b.clock.Doubt, Schemas: b.seams.registry.Source(),
@@ -167,8 +168,8 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 		Guard:            dataGuard,
 		Checker:          checker,
 		Transactions:     b.router,
-		BeginPurge:       b.seams.queue.delay.BeginPurge,
-		RaiseHold:        b.seams.queue.delay.RaiseHold,
+		BeginPurge:       b.seams.beginPurge,
+		RaiseHold:        b.seams.raiseHold,
 		Traffic:          &b.status.Traffic,
 		LogDirs:          len(b.dirs.Opened),
 		Metadata:         b.meta,

@@ -22,6 +22,7 @@ type mirrorFeature struct {
 }
 
 func (f *mirrorFeature) open(Options) error {
+	f.b.seams.logPolicies = append(f.b.seams.logPolicies, mirror.LogPolicy)
 	f.b.offers.sourceSchemasEnd = func(ctx context.Context) (int64, error) { return f.service.SchemasEnd(ctx) }
 	return nil
 }

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"cmp"
+	"context"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,6 +14,7 @@ import (
 	"millrace/broker/feature/queue/backlog/report"
 	"millrace/broker/feature/queue/consumed"
 	"millrace/broker/feature/queue/delay"
+	"millrace/broker/feature/queue/delay/due"
 	"millrace/broker/feature/queue/lookup"
 	"millrace/broker/feature/queue/lookup/keyindex"
 	"millrace/broker/feature/queue/visible"
@@ -32,13 +34,24 @@ type queueFeature struct {
 	lookups  *lookup.Service
 }
 
+func (f *queueFeature) declare() {
+	f.b.seams.sideFilePrefixes = append(f.b.seams.sideFilePrefixes, due.FilePrefix)
+}
+
 func (f *queueFeature) open(o Options) error {
 	b := f.b
 	b.seams.admitDelayed = func(topic string) error { return f.delay.Admit(topic) }
 
 	b.seams.filterSchemas = visible.NewSchemas(cmp.Or[schema.Source](o.Schemas, b.seams.registry.Source()), o.Memory)
 
-	b.seams.queue = f
+	b.seams.logPolicies = append(b.seams.logPolicies, delay.LogPolicy, consumed.LogPolicy, keyindex.LogPolicy)
+	b.seams.raiseHold = func(ctx context.Context, p *replication.Partition, offset int64) error {
+		return f.delay.RaiseHold(ctx, p, offset)
+	}
+	b.seams.beginPurge = func(ctx context.Context, p *replication.Partition, epoch int32) (int64, error) {
+		return f.delay.BeginPurge(ctx, p, epoch)
+	}
+	b.seams.progressStored = f.wake
 
 	b.offers.admitDelayed = func(topic string) error { return f.delay.AdmitCopied(topic) }
 	return nil
@@ -47,23 +60,19 @@ func (f *queueFeature) open(o Options) error {
 // wake passes on a change in a partition. The services that call it are created before f.consumed.
 func (f *queueFeature) wake(p *replication.Partition) { f.consumed.Wake(p) }
 
-func (f *queueFeature) newDelay() {
+func (f *queueFeature) connect() {
 	b := f.b
 	f.delay = delay.New(delay.Options{
 		Image: b.meta.Image, Replicas: b.replicas, NowMs: b.clock.NowMs, Logger: b.log,
 		Slots: b.decompressionSlots, IndexBytes: b.memory.Waiting, ChargeRepeats: b.quotas.ChargeRepeats, HoldRaised: f.wake,
 		HoldPaused: b.offers.deletionPaused,
 	})
-}
-
-func (f *queueFeature) connect() {
-	b := f.b
 	counter := backlog.NewCounter(backlog.CounterOptions{
 		NowMs: b.clock.NowMs, Slots: b.decompressionSlots, Schemas: b.seams.filterSchemas, MaxBytes: b.memory.Backlog,
 	})
 	f.counts = report.New(report.Options{
 		Image: b.meta.Image, Replica: b.replicas.Lookup, NowMs: b.clock.NowMs, Counter: counter,
-		Shares: b.shares, Delay: f.delay, Quotas: b.quotas, Authorizer: b.authorizer, TieredTimeMs: b.seams.tier.TimeBoundMs,
+		Shares: b.shares, Delay: f.delay, Quotas: b.quotas, Authorizer: b.authorizer, TieredTimeMs: b.offers.remoteTimeMs,
 	})
 	f.consumed = consumed.New(consumed.Options{
 		Image: b.meta.Image, Replicas: b.replicas, MayDelete: b.dirs.MayDelete, Caller: b.calls, Logger: b.log,

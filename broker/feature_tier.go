@@ -41,8 +41,11 @@ func (f *tierFeature) open(Options) (err error) {
 	if err != nil {
 		return err
 	}
-	b.seams.tier = f.service
+	b.seams.remoteLog = f.service
+	b.seams.logPolicies = append(b.seams.logPolicies, tier.LogPolicy)
+	b.seams.holdsTombstones = func() bool { return state.RoundsOf(b.meta.Image()).Pending } // a backup reads like a new replica
 
+	b.offers.remoteTimeMs = f.service.TimeBoundMs
 	b.offers.deletionPaused = f.service.PausesDeletion
 	b.offers.acknowledgedHeld = func() bool { return state.HoldsQueues(b.meta.Image(), b.clock.NowMs()) }
 

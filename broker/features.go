@@ -11,7 +11,7 @@ import (
 	"millrace/broker/base/preflight"
 	"millrace/broker/feature/queue/visible"
 	"millrace/broker/feature/schema/registry"
-	"millrace/broker/feature/tier"
+	"millrace/broker/node/replica"
 	"millrace/replication"
 )
 
@@ -27,7 +27,9 @@ func newFeatures(b *Broker) []feature {
 
 // A feature connects one folder of feature/ to the node. It embeds noSteps, and implements the steps that it needs.
 type feature interface {
-	// check takes part in Check, which calls none of the other steps.
+	// declare fills the seams that are needed before anything is open. It runs first, on every node, and does no I/O.
+	declare()
+	// check takes part in Check, which calls none of the later steps.
 	check(context.Context, *preflight.Report)
 
 	// The remaining steps run only on a node with the broker role, in this order.
@@ -48,6 +50,7 @@ type feature interface {
 
 type noSteps struct{}
 
+func (noSteps) declare()                                 {}
 func (noSteps) check(context.Context, *preflight.Report) {}
 func (noSteps) open(Options) error                       { return nil }
 func (noSteps) connect()                                 {}
@@ -66,10 +69,15 @@ type seams struct {
 	filterSchemas *visible.Schemas
 
 	// Read below the local start.
-	tier *tier.Service
+	remoteLog replica.RemoteLog
 
 	// Hold back a deletion.
-	queue *queueFeature
+	logPolicies      []replica.LogPolicy
+	sideFilePrefixes []string                     // set in declare; see logdirs.Dirs.Open
+	holdsTombstones  func() bool                  // see logdirs.Dirs.StartCleaner
+	progressStored   func(*replication.Partition) // see share.Options.Stored
+	raiseHold        func(ctx context.Context, p *replication.Partition, offset int64) error
+	beginPurge       func(ctx context.Context, p *replication.Partition, epoch int32) (int64, error)
 
 	// Answer a request.
 	requests map[kmsg.ConfigResourceType]extensionHandler
@@ -87,6 +95,8 @@ type offers struct {
 	// deletionPaused and acknowledgedHeld report that a backup in progress needs records which a queue would delete.
 	deletionPaused   func(*replication.Partition) bool
 	acknowledgedHeld func() bool
+	// remoteTimeMs bounds the time of the first record from an offset on that only the remote log has. It is 0 or less if unknown.
+	remoteTimeMs func(p *replication.Partition, offset int64) int64
 
 	// sourceSchemasEnd returns the end offset of the schemas in the cluster from which this one copies them.
 	sourceSchemasEnd func(context.Context) (int64, error)
@@ -97,6 +107,7 @@ func newOffers() offers {
 		admitDelayed:     func(string) error { return nil },
 		deletionPaused:   func(*replication.Partition) bool { return false },
 		acknowledgedHeld: func() bool { return false },
+		remoteTimeMs:     func(*replication.Partition, int64) int64 { return 0 },
 		sourceSchemasEnd: func(context.Context) (int64, error) { return 0, errors.ErrUnsupported },
 	}
 }

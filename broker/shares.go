@@ -58,7 +58,7 @@ func (b *Broker) newShareService() *share.Service {
 		Copies:     b.data.Copies(),
 		Leaders:    b.data,
 		Store:      b.shareState,
-		Stored:     b.seams.queue.wake,
+		Stored:     b.seams.progressStored,
 		Recreate:   b.recreateShareState,
 		DeadLetters: deadletter.NewWriter(deadletter.Options{
 			Image:        b.meta.Image,

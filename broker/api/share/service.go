@@ -71,7 +71,7 @@ type Options struct {
 	// Recreate asks a group's coordinator to replace state that was lost, with the log start offset. It fails with
 	// GROUP_ID_NOT_FOUND if the group should have none. It does not block, and calls done once.
 	Recreate func(group string, p *replication.Partition, done func(error))
-	// Stored is called when a group's progress in a partition has been stored. It must not block.
+	// Stored, if not nil, is called when a group's progress in a partition has been stored. It must not block.
 	Stored func(*replication.Partition)
 	// ErrorCode returns the protocol error code for an error of Leaders or of a partition.
 	ErrorCode func(error) int16

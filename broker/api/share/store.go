@@ -68,7 +68,9 @@ func (p *partition) written(start int64, updates []window.Update) {
 		p.activate()
 	}
 	p.queueDeadLetters(archiving(updates))
-	p.s.opts.Stored(p.replica)
+	if p.s.opts.Stored != nil {
+		p.s.opts.Stored(p.replica)
+	}
 }
 
 // errStateFull is not POLICY_VIOLATION, because it also ends fetches, and clients do not expect that code from a fetch.

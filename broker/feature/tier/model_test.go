@@ -130,8 +130,8 @@ func newNode(t rapid.TB, tiered bool) (_ *node, closeNode func()) {
 	dir, err := segment.OpenDir(segment.DirOptions{Path: path, NodeID: 1, ClusterID: "c", RetentionCheckInterval: -1, Logger: log})
 	n.must(err)
 	n.replicas = replica.New(replica.Options{
-		Dirs: []*segment.Dir{dir}, Metadata: n, Controller: n, Logger: log,
-		Node: replication.NodeOptions{ID: 1, Logger: log, Propose: func(election.Proposal) {}, Tier: n.Reader(), CommitStart: n.CommitStart},
+		Dirs: []*segment.Dir{dir}, Metadata: n, Controller: n, Policies: []replica.LogPolicy{LogPolicy}, Remote: n.Service, Logger: log,
+		Node: replication.NodeOptions{ID: 1, Logger: log, Propose: func(election.Proposal) {}},
 	})
 	n.must(n.replicas.Load(n.Image(), nil))
 	n.replicas.Activate(2)

@@ -128,9 +128,6 @@ func (noStore) List(context.Context, string) ([]string, error)            { retu
 func (noStore) Prepare(context.Context, string) error                     { return errNoStore }
 func (noStore) Delete(context.Context, string) error                      { return errNoStore }
 
-// Reader returns replication.NodeOptions.Tier.
-func (s *Service) Reader() replication.TierReader { return s.cache }
-
 // commitTimeout bounds the wait for the controller.
 const commitTimeout = 10 * time.Second
 
@@ -141,15 +138,6 @@ func (s *Service) change(ctx context.Context, c state.Change) error {
 		defer cancel()
 	}
 	return s.opts.Change(ctx, c)
-}
-
-// CommitStart implements replication.NodeOptions.CommitStart.
-func (s *Service) CommitStart(p *replication.Partition, epoch int32, offset int64) error {
-	u := state.Update{TopicID: meta.ID(p.TopicID).String(), Index: p.Index, LeaderEpoch: epoch, Start: offset}
-	if err := s.updates.commit(s.ctx, u); err != nil {
-		return fmt.Errorf("store the log start offset of %s: %w: %v", p, context.DeadlineExceeded, err)
-	}
-	return nil
 }
 
 // Start starts the work on the replicas.
@@ -226,10 +214,4 @@ func (s *Service) review(im *meta.Image, now time.Time) {
 			t.review(im, topic, shared)
 		}
 	}
-}
-
-// TimeBoundMs returns a time at or before which the first tiered record from an offset on was written, or 0 or less if it knows none.
-// It downloads nothing, and does not block.
-func (s *Service) TimeBoundMs(p *replication.Partition, offset int64) int64 {
-	return s.cache.TimeBoundMs(state.PointerOf(s.opts.Image(), p.TopicID, p.Index), offset)
 }

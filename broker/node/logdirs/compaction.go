@@ -4,14 +4,13 @@ import (
 	"time"
 
 	"millrace/broker/base/config"
-	"millrace/broker/feature/tier/state"
 	"millrace/segment"
 	"millrace/segment/compact"
 )
 
 // StartCleaner starts log compaction, or returns nil if it is disabled. Interrupted replica moves must be resumed first, because
-// they exclude the logs that they copy from compaction.
-func (s *Dirs) StartCleaner() *compact.Cleaner {
+// they exclude the logs that they copy from compaction. holdsTombstones, if not nil, reports whether all logs must keep their tombstones.
+func (s *Dirs) StartCleaner(holdsTombstones func() bool) *compact.Cleaner {
 	if !s.config.CleanerEnable {
 		return nil
 	}
@@ -38,7 +37,7 @@ func (s *Dirs) StartCleaner() *compact.Cleaner {
 				return true
 			}
 			replicas := p.State()
-			return len(replicas.ISR) < len(replicas.Replicas) || state.RoundsOf(s.store.Image()).Pending // a backup reads like a new replica
+			return len(replicas.ISR) < len(replicas.Replicas) || holdsTombstones != nil && holdsTombstones()
 		},
 		Config:      func() compact.Config { return cleanerConfig(s.store.Image().Config) },
 		Now:         time.Now,

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"millrace/broker/base/config"
-	"millrace/broker/feature/queue/delay/due"
 	"millrace/broker/meta"
 	"millrace/segment"
 	"millrace/segment/batch"
@@ -21,8 +20,8 @@ import (
 // Open opens the log dirs under one cluster ID. paths is the result of distinctDirs: from here on a dir is known by its
 // absolute path, which clients see in DescribeLogDirs. As in Kafka, a dir on a failed disk is skipped: its partitions are
 // offline and the other dirs are served. A dir that belongs to another node or cluster is a configuration error and fails
-// the start.
-func (s *Dirs) Open(paths []string, cfg *config.Broker, clusterID string) error {
+// the start. sideFilePrefixes is as in segment.DirOptions.
+func (s *Dirs) Open(paths []string, cfg *config.Broker, clusterID string, sideFilePrefixes []string) error {
 	s.config, s.clusterID = cfg, clusterID
 	ids, now := map[string]string{}, s.opts.Clock.Now
 	if s.opts.Now != nil {
@@ -57,7 +56,7 @@ func (s *Dirs) Open(paths []string, cfg *config.Broker, clusterID string) error 
 			Disk:                            s.opts.Files.injectedDisk(path),
 			Dirs:                            len(paths),
 			EmergencyReserve:                true,
-			SideFilePrefixes:                []string{due.FilePrefix},
+			SideFilePrefixes:                sideFilePrefixes,
 			OnOffline:                       s.onOffline,
 			NewSlot:                         func() batch.Slot { return new(s.opts.Slots.ForNode(context.Background())) },
 		})

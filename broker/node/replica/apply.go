@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"millrace/broker/base/config"
-	"millrace/broker/feature/tier/state"
 	"millrace/broker/meta"
 	"millrace/replication/election"
 	"millrace/replication/isr"
@@ -47,11 +46,13 @@ func (m *Manager) Apply(prev, next *meta.Image) {
 			p.Stop()
 		}
 	}
-	state.EachChanged(prev, next, func(topic meta.ID, index int32) {
-		if r := m.topics.replica(election.PartitionID{Topic: topic, Index: index}); r != nil {
-			c.updated = append(c.updated, r)
-		}
-	})
+	if m.remote != nil {
+		m.remote.EachChanged(prev, next, func(topic meta.ID, index int32) {
+			if r := m.topics.replica(election.PartitionID{Topic: topic, Index: index}); r != nil {
+				c.updated = append(c.updated, r)
+			}
+		})
+	}
 	for _, r := range c.updated {
 		m.update(r)
 	}
@@ -103,7 +104,7 @@ func (m *Manager) updateTopic(c *imageChanges, now *meta.Topic, self int32, b *c
 	}
 	old, oldLogConfig := t.metadata, t.logConfig
 	t.config.Store(now.Config)
-	t.metadata, t.logConfig = now, logConfigOf(now, b)
+	t.metadata, t.logConfig = now, logConfig(now, b, m.policies)
 	t.logConfig.Recreated = t.recreated
 	for i, r := range replicas {
 		switch listed := slices.Contains(now.Partitions[i].Replicas, self); {
@@ -168,6 +169,8 @@ func (m *Manager) update(r *localReplica) {
 		m.mover.recordDir(p)
 	}
 	s := r.topic.metadata.PartitionState(r.index)
-	s.Tier = state.TierOf(im, r.topic.metadata, r.index)
+	if m.remote != nil {
+		s.Tier = m.remote.TierOf(im, r.topic.metadata, r.index)
+	}
 	p.Update(s)
 }

@@ -4,18 +4,16 @@ import (
 	"errors"
 
 	"millrace/broker/base/config"
-	"millrace/broker/feature/tier/state"
 	"millrace/broker/meta"
 	"millrace/segment"
 	"millrace/segment/batch"
 	"millrace/segment/space"
 )
 
-// DelayHold names the hold that keeps retention from deleting delayed messages that still wait.
-const DelayHold = "delay"
-
-// LookupSuffix ends the names of the side files of the look-up index.
-const LookupSuffix = ".lookup"
+// A LogPolicy adjusts the config of a topic's logs. It is the seam "hold back a deletion": a hold that it adds to c.Holds is in force
+// from the moment a log opens. It is called on any goroutine, also under Manager.mu. Its effect must depend neither on the order of
+// the policies, nor on other fields of t than Name, Internal and Config.
+type LogPolicy func(t *meta.Topic, c *segment.LogConfig)
 
 // ErrQueueFull means that a partition has reached queue.max.bytes. A retry succeeds once it has less left to do.
 var ErrQueueFull = errors.New("the queue is full")
@@ -41,8 +39,8 @@ func RefusalOf(t *config.Topic) segment.Refusal {
 }
 
 // logConfig returns the part of a topic's configuration that applies to its logs.
-func logConfig(t *config.Topic, b *config.Broker) segment.LogConfig {
-	d := segment.Flush
+func logConfig(m *meta.Topic, b *config.Broker, policies []LogPolicy) segment.LogConfig {
+	t, d := m.Config, segment.Flush
 	switch t.Durability {
 	case "replicated":
 		d = segment.Replicated
@@ -61,8 +59,7 @@ func logConfig(t *config.Topic, b *config.Broker) segment.LogConfig {
 		IndexIntervalBytes:   t.IndexIntervalBytes,
 		RetentionMs:          t.RetentionMs,
 		RetentionBytes:       t.RetentionBytes,
-		AppendLimit:          segment.AppendLimit{Bytes: t.QueueMaxBytes, Name: "queue.max.bytes", Err: ErrQueueFull},
-		DeleteByRetention:    t.Delete && t.Mirror == "", // a mirror follows the log start offset of its source
+		DeleteByRetention:    t.Delete,
 		Compact:              t.Compact,
 		MinDirtyRatio:        t.MinCleanableDirtyRatio,
 		MinCompactionLagMs:   t.MinCompactionLagMs,
@@ -72,30 +69,16 @@ func logConfig(t *config.Topic, b *config.Broker) segment.LogConfig {
 		FlushMessages:        t.FlushMessages,
 		FileDeleteDelayMs:    t.FileDeleteDelayMs,
 		Preallocate:          t.Preallocate,
-		DelayedMessages:      t.DelayUsed,
 		DeadLetters:          t.DeadLetterEnabled,
 		Durability:           d,
 		Refusal:              RefusalOf(t),
 		ProducerExpirationMs: b.ProducerIDExpirationMs,
 	}
-	if !t.Features.Has(config.FeatureIndex) {
-		c.UnusedSideFiles = LookupSuffix
-	}
-	if t.DelayUsed {
-		c.Holds = DelayHold
-	}
-	return c
-}
-
-// logConfigOf is like logConfig, but also applies the rules for internal topics.
-func logConfigOf(m *meta.Topic, b *config.Broker) segment.LogConfig {
-	c := logConfig(m.Config, b)
 	if m.Internal && m.Name != meta.AuditLog { // any client can make the audit log grow
 		c.SpacePriority = space.Internal
 	}
-	if state.Copies(m) { // package tier applies the retention of the whole partition
-		t := m.Config.Tier
-		c.RetentionMs, c.RetentionBytes, c.DeleteByRetention, c.AwaitsLimit = t.LocalRetentionMs, t.LocalRetentionBytes, true, true
+	for _, adjust := range policies {
+		adjust(m, &c)
 	}
 	return c
 }

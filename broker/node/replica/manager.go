@@ -37,7 +37,9 @@ type Options struct {
 	LostDirs   []string // paths of the log dirs that could not be opened; missing partitions may be in them
 	Metadata   Metadata
 	Controller Controller
-	// Node configures the replication.Node that New creates. The Manager sets Cluster, OnLeadership and Throttle.
+	Policies   []LogPolicy
+	Remote     RemoteLog // may be nil
+	// Node configures the replication.Node that New creates. The Manager sets Cluster, OnLeadership, Throttle, Tier and CommitStart.
 	Node   replication.NodeOptions
 	Logger *slog.Logger
 	// OnLoadProgress, if not nil, is called every few seconds during a long Load as long as partitions are being
@@ -49,6 +51,8 @@ type Options struct {
 type Manager struct {
 	dirs           []*segment.Dir
 	metadata       Metadata
+	policies       []LogPolicy
+	remote         RemoteLog // may be nil
 	node           *replication.Node
 	log            *slog.Logger
 	onLoadProgress func()
@@ -85,6 +89,8 @@ func New(o Options) *Manager {
 	m := &Manager{
 		dirs:           o.Dirs,
 		metadata:       o.Metadata,
+		policies:       o.Policies,
+		remote:         o.Remote,
 		log:            o.Logger,
 		onLoadProgress: o.OnLoadProgress,
 		cluster:        clusterView{controller: o.Controller},
@@ -98,9 +104,12 @@ func New(o Options) *Manager {
 	o.Node.Cluster, o.Node.OnLeadership = &m.cluster, m.leadershipChanged
 	o.Node.Throttle = newThrottles(&m.cluster).of
 	o.Node.OnFault, o.Node.ReportFaults = m.faults.wake, o.Controller.ReportFaults
+	if o.Remote != nil {
+		o.Node.Tier, o.Node.CommitStart = o.Remote.Reader(), o.Remote.CommitStart
+	}
 	m.node = replication.NewNode(o.Node)
 	m.placement.stalled = func(d *segment.Dir) bool { return m.queues[d].stalled() }
-	m.mover = newMover(o.Metadata, m.placement, m.assigner, o.Logger)
+	m.mover = newMover(o, m.placement, m.assigner)
 	m.mover.onSwapFailed = m.faults.wake
 	for _, d := range o.Dirs {
 		m.queues[d] = newDirQueue(d)

@@ -32,6 +32,7 @@ type mover struct {
 	onSwapFailed func() // called when a move has taken its replica offline
 
 	metadata  Metadata
+	policies  []LogPolicy
 	placement *placement
 	assigner  *assigner
 	log       *slog.Logger
@@ -45,9 +46,9 @@ type mover struct {
 	moves map[*replication.Partition]*move
 }
 
-func newMover(metadata Metadata, pl *placement, a *assigner, log *slog.Logger) *mover {
+func newMover(o Options, pl *placement, a *assigner) *mover {
 	return &mover{
-		metadata: metadata, placement: pl, assigner: a, log: log,
+		metadata: o.Metadata, policies: o.Policies, placement: pl, assigner: a, log: o.Logger,
 		copying: make(chan struct{}, maxConcurrentCopies),
 		moves:   map[*replication.Partition]*move{},
 	}
@@ -191,8 +192,8 @@ func isPrefix(copied, l *segment.Log) bool {
 
 // futureConfig returns the configuration of a future log: flushed, and exempt from retention and compaction.
 func (mr *mover) futureConfig(t *Topic) segment.LogConfig {
-	cfg := logConfig(t.Config(), mr.metadata.Image().Config)
-	cfg.Durability, cfg.Compact = segment.Flush, false
+	cfg := logConfig(&meta.Topic{Name: t.name, Config: t.Config()}, mr.metadata.Image().Config, mr.policies)
+	cfg.Durability, cfg.Compact, cfg.AwaitsLimit = segment.Flush, false, false
 	cfg.RetentionMs, cfg.RetentionBytes, cfg.DeleteByRetention, cfg.FileDeleteDelayMs = -1, -1, false, 0
 	return cfg
 }
@@ -201,9 +202,9 @@ func (mr *mover) futureConfig(t *Topic) segment.LogConfig {
 func (mr *mover) currentConfig(t *Topic) segment.LogConfig {
 	im := mr.metadata.Image()
 	if m := im.TopicByID(t.id); m != nil {
-		return logConfigOf(m, im.Config)
+		return logConfig(m, im.Config, mr.policies)
 	}
-	return logConfig(t.Config(), im.Config) // the topic has been deleted
+	return logConfig(&meta.Topic{Name: t.name, Config: t.Config()}, im.Config, mr.policies) // the topic has been deleted
 }
 
 // moveOf returns the move of a partition, or nil.

@@ -120,6 +120,11 @@ func isQueue(t *meta.Topic) bool {
 	return !t.Internal && t.Config.Mirror == "" && (len(t.Config.ConsumedGroups) > 0 || t.Config.QueueMaxBytes > 0 && t.Config.FiltersFetches)
 }
 
+// LogPolicy is a replica.LogPolicy that limits the size of a queue.
+func LogPolicy(t *meta.Topic, c *segment.LogConfig) {
+	c.AppendLimit = segment.AppendLimit{Bytes: t.Config.QueueMaxBytes, Name: "queue.max.bytes", Err: replica.ErrQueueFull}
+}
+
 // Start starts the service.
 func (s *Service) Start() { s.running.Go(s.run) }
 

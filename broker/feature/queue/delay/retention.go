@@ -1,15 +1,24 @@
 package delay
 
 import (
+	"strings"
+
 	"millrace/broker/feature/queue/delay/due"
 	"millrace/broker/feature/queue/mark"
-	"millrace/broker/node/replica"
+	"millrace/broker/meta"
 	"millrace/replication"
 	"millrace/segment"
 )
 
 // holdName is the name of this package's hold on the retention of a log.
-const holdName = replica.DelayHold
+const holdName = "delay"
+
+// LogPolicy is a replica.LogPolicy that keeps retention from deleting delayed messages that still wait.
+func LogPolicy(t *meta.Topic, c *segment.LogConfig) {
+	if t.Config.DelayUsed {
+		c.DelayedMessages, c.Holds = true, strings.TrimSpace(c.Holds+" "+holdName)
+	}
+}
 
 // carryRatio is how many offsets a carried message must free. It bounds the copies to a fraction of what is appended, so
 // that a log that consists of waiting messages is not rewritten again and again.

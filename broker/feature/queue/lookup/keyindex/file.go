@@ -12,7 +12,6 @@ import (
 	"slices"
 	"sort"
 
-	"millrace/broker/node/replica"
 	"millrace/segment"
 )
 
@@ -36,13 +35,13 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 type span struct{ base, next int64 }
 
 func (s span) fileName() string {
-	return fmt.Sprintf("%020d.%020d%s", s.base, s.next, replica.LookupSuffix)
+	return fmt.Sprintf("%020d.%020d%s", s.base, s.next, fileSuffix)
 }
 
 // listSpans returns the spans of a log's files in ascending order, and apart from them those that overlap an earlier or
 // larger one. A merge leaves such files for a moment, and for longer if the process dies.
 func listSpans(log *segment.Log) (spans, overlapping []span, err error) {
-	names, err := log.SideFiles().List("*" + replica.LookupSuffix)
+	names, err := log.SideFiles().List("*" + fileSuffix)
 	if errors.Is(err, fs.ErrNotExist) { // a log without records may have no directory yet
 		return nil, nil, nil
 	}

@@ -69,6 +69,16 @@ func Of(t *meta.Topic, p *replication.Partition) (x Index, ok bool) {
 
 func isIndexed(t *meta.Topic) bool { return t.Config.Features.Has(config.FeatureIndex) }
 
+// fileSuffix ends the names of the side files of an index.
+const fileSuffix = ".lookup"
+
+// LogPolicy is a replica.LogPolicy that has recovery remove the files of an index that was turned off.
+func LogPolicy(t *meta.Topic, c *segment.LogConfig) {
+	if !isIndexed(t) {
+		c.UnusedSideFiles = fileSuffix
+	}
+}
+
 // Start starts a Service.
 func Start(o Options) *Service {
 	s := &Service{opts: o, invalid: map[Index]span{}, followed: replica.Follow(isIndexed)}
