@@ -95,7 +95,7 @@ func (f *queueFeature) connect() {
 
 func (f *queueFeature) start() {
 	b := f.b
-	f.indexes = keyindex.Start(keyindex.Options{Image: b.meta.Image, Partition: b.replicas.Partition, Slots: b.decompressionSlots, Logger: b.log})
+	f.indexes = keyindex.Start(keyindex.Options{Image: b.meta.Image, Replicas: b.replicas, Slots: b.decompressionSlots, Logger: b.log})
 	f.lookups = lookup.New(lookup.Options{
 		Image: b.meta.Image, Replica: b.replicas.Lookup, Indexes: f.indexes, NowMs: b.clock.NowMs,
 		Shares: b.shares, Slots: b.decompressionSlots, Schemas: b.seams.filterSchemas, Quotas: b.quotas, Authorizer: b.authorizer,

@@ -35,7 +35,7 @@ func (s *Service) Reader() replication.TierReader { return s.cache }
 // CommitStart implements replica.RemoteLog.
 func (s *Service) CommitStart(p *replication.Partition, epoch int32, offset int64) error {
 	u := state.Update{TopicID: meta.ID(p.TopicID).String(), Index: p.Index, LeaderEpoch: epoch, Start: offset}
-	if err := s.updates.commit(s.ctx, u); err != nil {
+	if err := s.updates.Commit(s.ctx, u); err != nil {
 		return fmt.Errorf("store the log start offset of %s: %w: %v", p, context.DeadlineExceeded, err)
 	}
 	return nil

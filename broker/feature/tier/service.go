@@ -50,17 +50,20 @@ const (
 	maxWorkers = 16
 	// maxRewrites keeps the copying of old objects from delaying uploads.
 	maxRewrites = 2
+	// maxUpdatesPerCommit keeps a commit short.
+	maxUpdatesPerCommit = 1000
 )
 
 // Service is tiered storage on one broker.
 type Service struct {
 	opts     Options
 	replicas *replica.Manager
+	runner   *replica.Runner[*replication.Partition]
 	metered  *store.Metered
 	bucket   archive.Bucket
 	cache    *cache.Cache
 	backups  *backup.Service
-	updates  updates
+	updates  replica.Batcher[state.Update]
 	owner    ownership
 
 	ctx     context.Context
@@ -77,7 +80,7 @@ type Service struct {
 	createdMs                 int64
 
 	mu sync.Mutex
-	// terms has the replicas that may use the store. The term is nil unless the replica leads. Only run begins and ends terms.
+	// terms has the replicas that may use the store. The term is nil unless the replica leads. Only the runner begins and ends terms.
 	terms map[*replication.Partition]*term
 }
 
@@ -109,7 +112,8 @@ func New(o Options) (_ *Service, err error) {
 	s.bucket.Store, s.bucket.MaxBytes = s.metered, 4*o.MemoryBytes
 	s.cache = cache.New(s.bucket, o.MemoryBytes, o.Logger)
 	s.ctx, s.stop = context.WithCancel(context.Background())
-	s.updates.send = func(u []state.Update) error { return s.change(s.ctx, state.Change{Updates: u}) }
+	s.updates.Full, s.updates.Go = maxUpdatesPerCommit, func(f func()) { go f() } // requests may call CommitStart during Close
+	s.updates.Send = func(u []state.Update) error { return s.change(s.ctx, state.Change{Updates: u}) }
 	s.backups = backup.New(backup.Options{
 		Bucket: s.bucket, Image: o.Image, Change: s.change, Flush: s.flushOn, FoundUnreadable: s.cache.NoteUnreadable,
 		NowMs: o.NowMs, ExpiryMs: o.ExpiryMs, Logger: o.Logger,
@@ -143,10 +147,17 @@ func (s *Service) change(ctx context.Context, c state.Change) error {
 // Start starts the work on the replicas.
 func (s *Service) Start(replicas *replica.Manager) {
 	s.replicas = replicas
-	followed := replicas.Track(func(t *meta.Topic) bool { return !t.IsView() && (s.opts.Config.URL != "" || state.IsTiered(t)) })
+	s.runner = replica.NewRunner(replicas, replica.Tasks[*replication.Partition]{
+		Wanted: func(t *meta.Topic) bool { return !t.IsView() && (s.opts.Config.URL != "" || state.IsTiered(t)) },
+		Start: func(t *meta.Topic, r *replication.Partition) *replication.Partition {
+			s.addIfStored(t, r)
+			return r
+		},
+		Update: s.addIfStored, Stop: s.remove,
+	})
 	replicas.OnLeadershipChange(func(replica.LeadershipChange) { wait.Wake(s.woken) })
 	s.started.Store(true)
-	s.running.Go(func() { s.run(followed) })
+	s.running.Go(func() { s.runner.Run(s.ctx, replicas.Applied, s.woken, s.reviewAndRest) })
 	if s.opts.Config.URL != "" {
 		s.running.Go(s.freeShortDisks)
 		s.running.Go(s.watchOwner)
@@ -161,33 +172,32 @@ func (s *Service) Close() {
 	s.running.Wait()
 }
 
-func (s *Service) run(followed *replica.Tracker) {
-	for s.ctx.Err() == nil {
-		changed, im := s.replicas.Changed(), s.replicas.Applied()
-		s.mu.Lock()
-		followed.Advance(im, func(r *replication.Partition) {
-			s.terms[r].close()
-			delete(s.terms, r)
-		}, func(t *meta.Topic, r *replication.Partition) {
-			if _, known := s.terms[r]; !known && (state.IsTiered(t) || state.HasObjects(im, t.ID)) {
-				s.terms[r] = nil
-			}
-		})
-		began, n := time.Now(), len(s.terms)
-		s.review(im, began)
-		s.mu.Unlock()
-		var tick <-chan time.Time
-		if n > 0 {
-			wait.Sleep(s.ctx.Done(), min(20*time.Since(began), time.Second)) // so that many partitions take a twentieth of a core
-			tick = wait.NextTick(wait.GridInterval)
-		}
-		select {
-		case <-changed:
-		case <-s.woken:
-		case <-tick:
-		case <-s.ctx.Done():
-		}
+// addIfStored adds a replica to s.terms if its topic uses the store. A backup adds the others.
+func (s *Service) addIfStored(t *meta.Topic, r *replication.Partition) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, known := s.terms[r]; !known && (state.IsTiered(t) || state.HasObjects(s.runner.Image, t.ID)) {
+		s.terms[r] = nil
 	}
+}
+
+func (s *Service) remove(r *replication.Partition) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.terms[r].close()
+	delete(s.terms, r)
+}
+
+func (s *Service) reviewAndRest(bool) (tick time.Duration) {
+	s.mu.Lock()
+	began, n := time.Now(), len(s.terms)
+	s.review(s.runner.Image, began)
+	s.mu.Unlock()
+	if n == 0 {
+		return 0
+	}
+	wait.Sleep(s.ctx.Done(), min(20*time.Since(began), time.Second)) // so that many partitions take a twentieth of a core
+	return wait.GridInterval
 }
 
 // review derives every term from the image and the roles of the replicas, and starts the work that is due. s.mu must be held.

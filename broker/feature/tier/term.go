@@ -110,7 +110,8 @@ func (t *term) close() {
 
 func (t *term) commit(ctx context.Context, next state.Pointer) (state.Pointer, error) {
 	r := t.replica
-	err := t.service.updates.commit(ctx, state.Update{TopicID: meta.ID(r.TopicID).String(), Index: r.Index, LeaderEpoch: t.epoch, Next: &next})
+	u := state.Update{TopicID: meta.ID(r.TopicID).String(), Index: r.Index, LeaderEpoch: t.epoch, Next: &next}
+	err := t.service.updates.Commit(ctx, u)
 	return state.PointerOf(t.service.opts.Image(), r.TopicID, r.Index), err
 }
 

@@ -11,7 +11,7 @@
 // A reassignment adds and removes replicas like any other change to the metadata. The Manager also derives the
 // replication throttles from the configs; see throttle.go.
 //
-// A feature that keeps state for each replica of its topics learns of changes from a [Tracker].
+// Features have three seams here: [LogPolicy], [RemoteLog] and [Tasks].
 //
 // # Replica states
 //

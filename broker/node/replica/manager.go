@@ -77,8 +77,8 @@ type Manager struct {
 	// damageListed is set by Damaged. The registration does not cover the logs that are opened afterwards.
 	damageListed bool
 	// deletedNames holds the names of topics that were deleted, and have not been created again.
-	deletedNames map[string]bool
-	trackers     []*Tracker
+	deletedNames  map[string]bool
+	changedTopics []map[meta.ID]bool // Runner.changed of each Runner
 }
 
 // maxDeletedNames bounds Manager.deletedNames, which the next deletion empties when it is full.

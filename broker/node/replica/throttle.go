@@ -18,12 +18,12 @@ type throttles struct {
 	cluster *clusterView
 
 	mu      sync.Mutex
-	topics  *Followed        // those that can have throttled followers
+	topics  *TopicSet        // those that can have throttled followers
 	leaders map[receiver]int // in topics; filled on demand
 }
 
 func newThrottles(cluster *clusterView) *throttles {
-	return &throttles{cluster: cluster, topics: Follow(func(t *meta.Topic) bool {
+	return &throttles{cluster: cluster, topics: NewTopicSet(func(t *meta.Topic) bool {
 		return t.Config.FollowerThrottled != nil || slices.ContainsFunc(t.Partitions, func(p meta.Partition) bool { return len(p.Adding) > 0 })
 	})}
 }
@@ -78,7 +78,7 @@ func (ts *throttles) share(im *meta.Image, r receiver, rate int64) int64 {
 }
 
 // countLeaders returns the number of brokers, including this one, that have throttled records for r.
-func countLeaders(topics *Followed, r receiver) int {
+func countLeaders(topics *TopicSet, r receiver) int {
 	leaders := map[int32]bool{topics.Image.NodeID: true}
 	for _, t := range topics.Topics {
 		for i := range t.Partitions {

@@ -27,6 +27,6 @@
 // # Goroutines and locks
 //
 // The service's goroutine begins and ends terms. A mirror has a goroutine for its router, one that follows log start offsets,
-// one that sends updates to the controller, and one for each lane. A term has one while it is being promoted or cut. The lock
+// one while it sends updates to the controller, and one for each lane. A term has one while it is being promoted or cut. The lock
 // order is term.writing, then any one of Service.mu, mirror.mu and term.mu.
 package leader

@@ -392,7 +392,7 @@ func (l *lane) collect(c *stateChanges, e *entry, next *link.Partition, err erro
 
 // store returns the entries that can go on in their new state.
 func (l *lane) store(c stateChanges) (stored []*entry) {
-	err := l.mirror.store(l.ctx, c.updates...)
+	err := l.mirror.updates.Commit(l.ctx, c.updates...)
 	im := l.mirror.service.opts.Image()
 	for i, e := range c.entries {
 		switch sent, now := c.updates[i].State, e.term.state(im); {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -11,6 +12,7 @@ import (
 
 	"millrace/broker/feature/mirror/link"
 	"millrace/broker/meta"
+	"millrace/broker/node/replica"
 	"millrace/net/wait"
 	"millrace/replication"
 )
@@ -25,7 +27,7 @@ type mirror struct {
 	ctx     context.Context
 	stop    context.CancelFunc
 	reroute chan struct{} // wakes the router
-	updates updateQueue
+	updates replica.Batcher[link.PartitionUpdate]
 
 	throttleBytes atomic.Int64 // this broker's part of the mirror's throttle
 	// Totals since the mirror was started. sourceGrowth counts the offsets by which the source has grown.
@@ -42,10 +44,9 @@ type mirror struct {
 func startMirror(s *Service, l link.Link) *mirror {
 	m := &mirror{service: s, logger: s.opts.Logger.With("mirror", l.Name), reroute: make(chan struct{}, 1), terms: map[*term]struct{}{}}
 	m.link.Store(&l)
-	m.updates.ready = make(chan struct{}, 1)
+	m.updates.Send, m.updates.Go, m.updates.Full = m.send, s.running.Go, math.MaxInt // so that one failure drops all that have waited
 	m.ctx, m.stop = context.WithCancel(s.ctx)
 	s.running.Go(m.route)
-	s.running.Go(m.sendUpdates)
 	s.running.Go(m.keepUp)
 	return m
 }
@@ -153,7 +154,7 @@ func (m *mirror) keepUp() {
 			}
 		}
 		writes.Wait()
-		m.updates.add(updates)
+		m.updates.Add(updates...)
 		m.sample()
 	}
 }

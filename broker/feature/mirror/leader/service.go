@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -18,17 +19,10 @@ import (
 	"millrace/replication"
 )
 
-// Replicas is implemented by replica.Manager.
-type Replicas interface {
-	Track(wanted func(*meta.Topic) bool) *replica.Tracker
-	Changed() <-chan struct{}
-	OnLeadershipChange(func(replica.LeadershipChange))
-}
-
 // Options configures a Service. All fields are required.
 type Options struct {
 	Image    func() *meta.Image
-	Replicas Replicas
+	Replicas *replica.Manager
 	// Source returns the same Cluster for as long as the link's address and credentials stay the same.
 	Source func(link.Link) *source.Cluster
 	// Change returns when Image shows the change.
@@ -57,17 +51,24 @@ type Service struct {
 	mirrors map[string]*mirror // by name; written only by the service's goroutine
 
 	// Owned by the service's goroutine.
-	followed *replica.Tracker
-	terms    map[*replication.Partition]*term // nil for a replica that does not lead
-	linksOf  *meta.Image                      // the image that mirrors was made from
+	runner  *replica.Runner[*partition]
+	linksOf *meta.Image // the image that mirrors was made from
+}
+
+// partition is a replica of a mirrored topic.
+type partition struct {
+	replica *replication.Partition
+	term    *term // nil unless the replica leads
 }
 
 // New returns a Service that does nothing until Start.
 func New(o Options) *Service {
-	s := &Service{
-		opts: o, woken: make(chan struct{}, 1), saving: make(chan struct{}, maxSaving), mirrors: map[string]*mirror{},
-		terms: map[*replication.Partition]*term{}, followed: o.Replicas.Track(func(t *meta.Topic) bool { return t.Config.Mirror != "" }),
-	}
+	s := &Service{opts: o, woken: make(chan struct{}, 1), saving: make(chan struct{}, maxSaving), mirrors: map[string]*mirror{}}
+	s.runner = replica.NewRunner(o.Replicas, replica.Tasks[*partition]{
+		Wanted: func(t *meta.Topic) bool { return t.Config.Mirror != "" },
+		Start:  func(_ *meta.Topic, r *replication.Partition) *partition { return &partition{replica: r} },
+		Stop:   (*partition).endTerm,
+	})
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	return s
 }
@@ -75,17 +76,7 @@ func New(o Options) *Service {
 // Start starts the service.
 func (s *Service) Start() {
 	s.opts.Replicas.OnLeadershipChange(func(replica.LeadershipChange) { wait.Wake(s.woken) })
-	s.running.Go(func() {
-		for s.ctx.Err() == nil {
-			changed := s.opts.Replicas.Changed()
-			s.review(s.opts.Image())
-			select {
-			case <-changed:
-			case <-s.woken:
-			case <-s.ctx.Done():
-			}
-		}
-	})
+	s.running.Go(func() { s.runner.Run(s.ctx, s.opts.Image, s.woken, s.review) })
 }
 
 // Close stops the service and waits for its goroutines.
@@ -95,41 +86,32 @@ func (s *Service) Close() {
 }
 
 // review derives every term and its task from the image and the roles of the replicas, so that no order of events can miss one.
-func (s *Service) review(im *meta.Image) {
+func (s *Service) review(bool) (tick time.Duration) {
+	im := s.runner.Image
 	s.followLinks(im)
-	s.followed.Advance(im, func(r *replication.Partition) {
-		s.endTerm(r)
-		delete(s.terms, r)
-	}, func(_ *meta.Topic, r *replication.Partition) {
-		if _, known := s.terms[r]; !known {
-			s.terms[r] = nil
-		}
-	})
-	for r, t := range s.terms {
-		topic := s.followed.Topics[r.TopicID]
+	for _, p := range s.runner.All() {
+		r, topic := p.replica, s.runner.Topics[p.replica.TopicID]
 		m, epoch := s.mirrors[topic.Config.Mirror], topic.Partitions[r.Index].LeaderEpoch
-		leads := m != nil && r.CheckLeaderEpoch(epoch) == nil
-		if t != nil && (!leads || t.epoch != epoch || t.mirror != m) {
-			s.endTerm(r)
-			t = nil
+		if m == nil || r.CheckLeaderEpoch(epoch) != nil {
+			p.endTerm()
+			continue
 		}
-		if leads && t == nil {
-			t = m.beginTerm(im, r, epoch)
-			s.terms[r] = t
+		if p.term == nil || p.term.epoch != epoch || p.term.mirror != m {
+			p.endTerm()
+			p.term = m.beginTerm(im, r, epoch)
 		}
-		if leads {
-			s.assign(t, topic, t.state(im))
-		}
+		s.assign(p.term, topic, p.term.state(im))
 	}
 	for _, m := range s.mirrors {
-		m.divideThrottle(im, s.followed.Topics)
+		m.divideThrottle(im, s.runner.Topics)
 	}
+	return 0
 }
 
-func (s *Service) endTerm(r *replication.Partition) {
-	if t := s.terms[r]; t != nil {
-		t.mirror.endTerm(t)
-		s.terms[r] = nil
+func (p *partition) endTerm() {
+	if p.term != nil {
+		p.term.mirror.endTerm(p.term)
+		p.term = nil
 	}
 }
 

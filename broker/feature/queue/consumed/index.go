@@ -1,17 +1,11 @@
 package consumed
 
-import (
-	"slices"
-
-	"millrace/broker/api/group"
-)
+import "millrace/broker/api/group"
 
 // index finds the partitions to wake. The groups of a partition must not change while it is in the index.
 type index struct {
 	byMove  partitionSets[group.MoveKey]
 	byGroup partitionSets[string]
-	all     []*partition
-	turn    int // in all
 }
 
 func newIndex() index {
@@ -19,7 +13,6 @@ func newIndex() index {
 }
 
 func (x *index) add(p *partition) {
-	p.position, x.all = len(x.all), append(x.all, p)
 	for _, g := range p.settings.groups {
 		x.byMove.add(group.MoveKeyOf(g.name, p.Topic), p)
 		x.byGroup.add(g.name, p)
@@ -27,9 +20,6 @@ func (x *index) add(p *partition) {
 }
 
 func (x *index) remove(p *partition) {
-	last := len(x.all) - 1
-	x.all[last].position, x.all[p.position] = p.position, x.all[last]
-	x.all = slices.Delete(x.all, last, last+1)
 	for _, g := range p.settings.groups {
 		x.byMove.remove(group.MoveKeyOf(g.name, p.Topic), p)
 		x.byGroup.remove(g.name, p)

@@ -23,7 +23,6 @@ type partition struct {
 
 	// Owned by the service's goroutine.
 	settings  settings
-	position  int // in index.all
 	checking  bool
 	checkedAt time.Time
 	timer     *time.Timer // nil until a check has set a time for the next one

@@ -36,11 +36,6 @@ const (
 	readsPerDir = 2
 )
 
-// Replicas is implemented by replica.Manager.
-type Replicas interface {
-	Track(wanted func(*meta.Topic) bool) *replica.Tracker
-}
-
 // Shares is implemented by share.Service.
 type Shares interface {
 	Sweep(ctx context.Context, group string, p *replication.Partition, nowMs int64) error
@@ -58,7 +53,7 @@ type Delay interface {
 // Options configures a Service.
 type Options struct {
 	Image    func() *meta.Image
-	Replicas Replicas
+	Replicas *replica.Manager
 	// MayDelete reports whether Image is known to be current.
 	MayDelete func() bool
 	// Held, if set, reports whether a backup needs the finished records for a moment longer.
@@ -85,16 +80,16 @@ type Service struct {
 	running sync.WaitGroup
 	stats   struct{ checks, deletedRecords, expiredRecords, failedQueries atomic.Int64 }
 
-	mu         sync.Mutex
-	partitions map[*replication.Partition]*partition
-	woken      []*partition
-	reads      map[*segment.Dir]chan struct{} // semaphores
+	partitions *replica.Runner[*partition]
+
+	mu    sync.Mutex
+	woken []*partition
+	reads map[*segment.Dir]chan struct{} // semaphores
 
 	// Owned by the service's goroutine.
-	followed *replica.Tracker
-	index    index
-	moves    map[int32]*moveSource // by broker
-	failing  map[string]bool       // groups whose last query failed
+	index   index
+	moves   map[int32]*moveSource // by broker
+	failing map[string]bool       // groups whose last query failed
 }
 
 // moveSource is a broker that coordinates groups.
@@ -107,9 +102,9 @@ type moveSource struct {
 func New(o Options) *Service {
 	s := &Service{
 		opts: o, results: make(chan func()), reads: map[*segment.Dir]chan struct{}{},
-		partitions: map[*replication.Partition]*partition{}, index: newIndex(),
-		followed: o.Replicas.Track(isQueue), moves: map[int32]*moveSource{}, failing: map[string]bool{},
+		index: newIndex(), moves: map[int32]*moveSource{}, failing: map[string]bool{},
 	}
+	s.partitions = replica.NewRunner(o.Replicas, replica.Tasks[*partition]{Wanted: isQueue, Start: s.add, Update: s.update, Stop: s.remove})
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	return s
 }
@@ -136,23 +131,9 @@ func (s *Service) Close() {
 
 // Wake schedules a check of a partition, if it belongs to a queue. It does not block.
 func (s *Service) Wake(r *replication.Partition) {
-	if p := s.find(r); p != nil {
+	if p := s.partitions.Find(r); p != nil {
 		p.wake()
 	}
-}
-
-// find returns the partition of a replica, or nil.
-func (s *Service) find(r *replication.Partition) *partition {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.partitions[r]
-}
-
-// current returns a copy of s.partitions.
-func (s *Service) current() map[*replication.Partition]*partition {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return maps.Clone(s.partitions)
 }
 
 func (s *Service) run() {
@@ -168,7 +149,7 @@ func (s *Service) run() {
 		case result := <-s.results:
 			result()
 		case <-s.ctx.Done():
-			for _, p := range s.current() {
+			for _, p := range s.partitions.All() {
 				p.wakeAfter(0)
 			}
 			return
@@ -186,14 +167,14 @@ func (s *Service) report(result func()) {
 
 // refresh follows the metadata and the broker's replicas, and wakes the partitions whose settings have changed.
 func (s *Service) refresh() {
-	prev, im := s.followed.Image, s.opts.Image()
-	s.followed.Advance(im, s.remove, s.update)
+	prev, im := s.partitions.Image, s.opts.Image()
+	s.partitions.Advance(im)
 	if prev == nil {
 		return
 	}
 	var affected []*partition
 	if im.Config != prev.Config {
-		affected = slices.Clone(s.index.all)
+		affected = s.partitions.All()
 	}
 	im.EachChangedOverrides(prev, func(r meta.Resource, _, _ map[string]string) {
 		if r.Type == meta.GroupResource {
@@ -201,43 +182,37 @@ func (s *Service) refresh() {
 		}
 	})
 	for _, p := range affected {
-		s.update(s.followed.Topics[p.TopicID], p.Partition)
+		s.update(s.partitions.Topics[p.TopicID], p)
 	}
 }
 
-// update gives a replica of t a partition with the present settings.
-func (s *Service) update(t *meta.Topic, r *replication.Partition) {
-	p, now := s.find(r), settingsOf(s.followed.Image, t)
-	switch {
-	case p == nil:
-		p = &partition{Partition: r, service: s}
-		r.Watch(p)
-		s.mu.Lock()
-		s.partitions[r] = p
-		s.mu.Unlock()
-	case p.settings.equal(now):
-		return
-	default:
-		s.index.remove(p)
-	}
-	p.settings = now
+func (s *Service) add(t *meta.Topic, r *replication.Partition) *partition {
+	p := &partition{Partition: r, service: s, settings: settingsOf(s.partitions.Image, t)}
+	r.Watch(p)
 	s.index.add(p)
 	p.wake()
+	return p
 }
 
-func (s *Service) remove(r *replication.Partition) {
-	p := s.find(r)
+// update gives a partition of t the present settings.
+func (s *Service) update(t *meta.Topic, p *partition) {
+	if now := settingsOf(s.partitions.Image, t); !p.settings.equal(now) {
+		s.index.remove(p)
+		p.settings = now
+		s.index.add(p)
+		p.wake()
+	}
+}
+
+func (s *Service) remove(p *partition) {
 	s.index.remove(p)
-	s.mu.Lock()
-	delete(s.partitions, r)
-	s.mu.Unlock()
-	r.Unwatch(p)
+	p.Unwatch(p)
 	p.wake() // to end its term
 }
 
 // askForMoves asks each broker that coordinates groups which of them have moved.
 func (s *Service) askForMoves() {
-	offsets := s.followed.Image.Topic(meta.ConsumerOffsets)
+	offsets := s.partitions.Image.Topic(meta.ConsumerOffsets)
 	if offsets == nil || len(s.index.byMove) == 0 {
 		return
 	}
@@ -267,8 +242,10 @@ func (s *Service) wakeMoved(node int32, resp kmsg.Response, err error) {
 			p.wake()
 		}
 	}
-	for i := 0; all && i < len(s.index.all); i++ {
-		s.index.all[i].wake()
+	if all {
+		for _, p := range s.partitions.All() {
+			p.wake()
+		}
 	}
 	if len(moved) > 0 {
 		s.startChecks()
@@ -277,10 +254,9 @@ func (s *Service) wakeMoved(node int32, resp kmsg.Response, err error) {
 
 // wakeResting wakes a few idle partitions in turn, because some events are not reported, such as a step of the clock.
 func (s *Service) wakeResting() {
-	x, woken := &s.index, 0
-	for range min(restingExamined, len(x.all)) {
-		x.turn = (x.turn + 1) % len(x.all)
-		if p := x.all[x.turn]; p.IsLeader() && !p.isEmpty() && time.Since(p.checkedAt) >= restTime {
+	woken := 0
+	for range min(restingExamined, s.partitions.Len()) {
+		if p := s.partitions.Next(); p.IsLeader() && !p.isEmpty() && time.Since(p.checkedAt) >= restTime {
 			p.wake()
 			if woken++; woken == restingWoken {
 				return
@@ -303,7 +279,7 @@ func (s *Service) startChecks() {
 			continue
 		}
 		p.woken.Store(false)
-		if s.find(p.Partition) != p {
+		if s.partitions.Find(p.Partition) != p {
 			p.endTerm()
 			continue
 		}
@@ -311,7 +287,7 @@ func (s *Service) startChecks() {
 			continue
 		}
 		p.checking, p.checkedAt, started = true, now, started+1
-		c := &check{partition: p, image: s.followed.Image, topic: s.followed.Topics[p.TopicID], unanswered: len(p.settings.groups)}
+		c := &check{partition: p, image: s.partitions.Image, topic: s.partitions.Topics[p.TopicID], unanswered: len(p.settings.groups)}
 		for i, g := range p.settings.groups {
 			byGroup[g.name] = append(byGroup[g.name], readerOf{c, &p.term.readers[i]})
 		}
@@ -333,7 +309,7 @@ type readerOf struct {
 }
 
 func (s *Service) ask(name string, readers []readerOf) {
-	q := &query{caller: s.opts.Caller, image: s.followed.Image, group: name, topics: map[*meta.Topic][]int32{}}
+	q := &query{caller: s.opts.Caller, image: s.partitions.Image, group: name, topics: map[*meta.Topic][]int32{}}
 	for _, r := range readers {
 		q.topics[r.check.topic] = append(q.topics[r.check.topic], r.check.Index)
 	}

@@ -15,7 +15,7 @@ type Stats struct {
 func (s *Service) Stats() Stats {
 	c := &s.stats
 	out := Stats{Checks: c.checks.Load(), DeletedRecords: c.deletedRecords.Load(), ExpiredRecords: c.expiredRecords.Load(), FailedQueries: c.failedQueries.Load()}
-	for _, p := range s.current() {
+	for _, p := range s.partitions.All() {
 		if p.IsLeader() {
 			out.Partitions++
 		}
@@ -31,7 +31,7 @@ func (s *Service) Stats() Stats {
 
 // Check finds the partitions that keep too many finished records, or cannot tell which are finished.
 func (s *Service) Check(l *condition.List) {
-	for _, p := range s.current() {
+	for _, p := range s.partitions.All() {
 		if group := p.untrustedGroup.Load(); group != nil {
 			l.Add(condition.New(condition.Warning, condition.QueueRetains,
 				"%s keeps its records, because the position of group %q was beyond the log end or is from before an unclean election; "+

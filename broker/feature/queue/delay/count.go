@@ -9,7 +9,7 @@ import (
 // Waiting returns the number of messages that wait in a partition which this broker leads. If ctx ends before the index has
 // reached the high watermark, it returns an earlier number and false.
 func (s *Service) Waiting(ctx context.Context, replica *replication.Partition) (n int64, exact bool) {
-	if p := s.find(replica); p != nil && p.published.countedEnd.Load() >= replica.HighWatermark() {
+	if p := s.partitions.Find(replica); p != nil && p.published.countedEnd.Load() >= replica.HighWatermark() {
 		return p.published.waiting.Load(), true
 	}
 	counted := make(chan int64, 1)
@@ -32,6 +32,6 @@ func (s *Service) Waiting(ctx context.Context, replica *replication.Partition) (
 
 // LacksSpace reports whether a full disk keeps the leader from releasing or carrying the messages of a partition. It does not block.
 func (s *Service) LacksSpace(replica *replication.Partition) bool {
-	p := s.current()[replica]
+	p := s.partitions.Find(replica)
 	return p != nil && p.published.noSpace.Load()
 }

@@ -36,7 +36,7 @@ func (s *Service) admit(full *map[string]bool, topic string) error {
 // measureIndexes finds the topics that Admit refuses.
 func (s *Service) measureIndexes() {
 	byTopic := map[string]int64{}
-	for _, p := range s.all {
+	for _, p := range s.partitions.All() {
 		if n := p.published.indexBytes.Load(); n > 0 {
 			byTopic[p.replica.Topic] += n
 		}
@@ -65,5 +65,5 @@ func (s *store) mustSave() bool {
 	n := s.index.InMemory()
 	total := s.service.unsaved.Add(n - s.counted)
 	s.counted = n
-	return total >= nodeUnsavedEntries && n > nodeUnsavedEntries/int64(max(s.service.partitionCount(), 1))
+	return total >= nodeUnsavedEntries && n > nodeUnsavedEntries/int64(max(s.service.partitions.Len(), 1))
 }

@@ -41,8 +41,7 @@ type owner struct {
 // partition runs delayed delivery for one replica.
 type partition struct {
 	owner
-	cancel   context.CancelFunc // stops the partition at its next step
-	position int                // in Service.all; owned by the service's goroutine
+	cancel context.CancelFunc // stops the partition at its next step
 
 	mu       sync.Mutex
 	activity activity

@@ -69,7 +69,7 @@ func (s *Service) serve(ctx context.Context, replica *replication.Partition, f f
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
-	p, t := s.find(replica), s.opts.Image().TopicByID(replica.TopicID)
+	p, t := s.partitions.Find(replica), s.opts.Image().TopicByID(replica.TopicID)
 	if err := replica.CheckLeaderEpoch(-1); err != nil {
 		return err
 	}

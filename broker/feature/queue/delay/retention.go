@@ -42,7 +42,7 @@ type blockedHold struct {
 
 // ServeRetention asks a leader to raise its hold on retention. Call it when LimitToHolds has lowered an offset. It does not block.
 func (s *Service) ServeRetention(r *replication.Partition) {
-	if p := s.find(r); p != nil {
+	if p := s.partitions.Find(r); p != nil {
 		p.tick(s.opts.NowMs())
 	}
 }

@@ -3,8 +3,6 @@ package delay
 import (
 	"context"
 	"log/slog"
-	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,7 +11,6 @@ import (
 	"millrace/broker/meta"
 	"millrace/broker/node/replica"
 	"millrace/net/fair"
-	"millrace/net/wait"
 	"millrace/replication"
 	"millrace/segment"
 )
@@ -25,17 +22,10 @@ const tickInterval = 250 * time.Millisecond
 // records, or that the clock has been stepped.
 const restingPerTick = 256
 
-// Replicas is implemented by replica.Manager.
-type Replicas interface {
-	Track(wanted func(*meta.Topic) bool) *replica.Tracker
-	Lookup(topic string, index int32) (*replication.Partition, error)
-	Changed() <-chan struct{}
-}
-
 // Options configures a Service.
 type Options struct {
 	Image    func() *meta.Image
-	Replicas Replicas
+	Replicas *replica.Manager
 	NowMs    func() int64 // the cluster's time
 	Logger   *slog.Logger
 	Slots    *decompress.Slots
@@ -65,21 +55,27 @@ type Service struct {
 	postponedLogMs  atomic.Int64 // when a postponed repeat was last logged
 	unparsableLogMs atomic.Int64 // the same for a schedule that cannot be parsed
 
-	mu         sync.Mutex
-	partitions map[*replication.Partition]*partition
-	dirs       map[*segment.Dir]*dirLimits
-	recent     []*partition // for the next tick
+	mu     sync.Mutex
+	dirs   map[*segment.Dir]*dirLimits
+	recent []*partition // for the next tick
 
-	// Owned by the service's goroutine.
-	followed *replica.Tracker // the topics that have had the feature
-	all      []*partition
-	turn     int // in all
+	partitions *replica.Runner[*partition] // of the topics that have had the feature
+	removed    bool                        // a partition was stopped since the last step; owned by the service's goroutine
 }
 
 // New returns a Service that does nothing until Start.
 func New(o Options) *Service {
-	s := &Service{opts: o, partitions: map[*replication.Partition]*partition{}, dirs: map[*segment.Dir]*dirLimits{}}
-	s.followed = o.Replicas.Track(func(t *meta.Topic) bool { return t.Config.DelayUsed })
+	s := &Service{opts: o, dirs: map[*segment.Dir]*dirLimits{}}
+	s.partitions = replica.NewRunner(o.Replicas, replica.Tasks[*partition]{
+		Wanted: func(t *meta.Topic) bool { return t.Config.DelayUsed },
+		Start:  func(_ *meta.Topic, r *replication.Partition) *partition { return startPartition(s, r) },
+		Update: func(_ *meta.Topic, p *partition) { p.markRecent() },
+		Stop: func(p *partition) {
+			p.cancel()
+			p.wake()
+			s.removed = true
+		},
+	})
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	return s
 }
@@ -94,25 +90,22 @@ func (s *Service) Close() {
 }
 
 func (s *Service) run() {
-	var tick <-chan time.Time
-	changed := s.refresh()
-	for {
-		if tick == nil && len(s.followed.Topics) > 0 {
-			tick = wait.NextTick(tickInterval)
-		}
-		select {
-		case <-changed:
-			changed = s.refresh()
-		case <-tick:
-			tick = nil
-			s.tick()
-		case <-s.ctx.Done():
-			for r := range s.current() {
-				s.remove(r)
-			}
-			return
-		}
+	s.partitions.Run(s.ctx, s.opts.Image, nil, s.step)
+	s.partitions.StopAll()
+}
+
+func (s *Service) step(ticked bool) (tick time.Duration) {
+	if s.removed {
+		s.removed = false
+		s.measureIndexes()
 	}
+	if ticked {
+		s.tick()
+	}
+	if len(s.partitions.Topics) == 0 {
+		return 0
+	}
+	return tickInterval
 }
 
 // tick visits the partitions in which something has happened since the last tick, and some of the others in turn.
@@ -130,69 +123,9 @@ func (s *Service) tick() {
 		p.recent.Store(false)
 		p.tick(nowMs)
 	}
-	for range min(len(s.all), restingPerTick) {
-		s.turn = (s.turn + 1) % len(s.all)
-		s.all[s.turn].tick(nowMs)
+	for range min(s.partitions.Len(), restingPerTick) {
+		s.partitions.Next().tick(nowMs)
 	}
-}
-
-// refresh starts and stops partitions to match the broker's replicas. It returns a channel that is closed when those change.
-func (s *Service) refresh() <-chan struct{} {
-	changed := s.opts.Replicas.Changed()
-	removed := false
-	s.followed.Advance(s.opts.Image(), func(r *replication.Partition) {
-		s.remove(r)
-		removed = true
-	}, s.add)
-	if removed {
-		s.measureIndexes()
-	}
-	return changed
-}
-
-// add starts the partition of a replica, unless it has one.
-func (s *Service) add(_ *meta.Topic, r *replication.Partition) {
-	if p := s.find(r); p != nil {
-		p.markRecent()
-		return
-	}
-	p := startPartition(s, r)
-	p.position, s.all = len(s.all), append(s.all, p)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.partitions[r] = p
-}
-
-// remove stops the partition of a replica.
-func (s *Service) remove(r *replication.Partition) {
-	p, last := s.find(r), len(s.all)-1
-	p.cancel()
-	p.wake()
-	s.all[last].position, s.all[p.position] = p.position, s.all[last]
-	s.all = slices.Delete(s.all, last, last+1)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.partitions, r)
-}
-
-// find returns the partition of a replica, or nil.
-func (s *Service) find(r *replication.Partition) *partition {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.partitions[r]
-}
-
-func (s *Service) partitionCount() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.partitions)
-}
-
-// current returns a copy of s.partitions.
-func (s *Service) current() map[*replication.Partition]*partition {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return maps.Clone(s.partitions)
 }
 
 // How many steps, saves and requests run at a time in one log dir, and how many of them for one topic or user.

@@ -46,7 +46,7 @@ func (s *Service) Stats() Stats {
 		out.Released += out.Lateness[i]
 	}
 	nowMs := s.opts.NowMs()
-	for _, p := range s.current() {
+	for _, p := range s.partitions.All() {
 		out.Waiting += p.published.waiting.Load()
 		if p.published.failing.Load() {
 			out.Failing++

@@ -36,7 +36,7 @@ type measured struct {
 
 // queueMeasurement lets scrapes share the one measurement that may be in progress.
 type queueMeasurement struct {
-	followed *replica.Followed // owned by the goroutine that measures
+	followed *replica.TopicSet // owned by the goroutine that measures
 
 	mu     sync.Mutex
 	done   chan struct{} // nil unless a measurement is in progress

@@ -64,7 +64,10 @@ const maxQueries, maxQueriesPerUser = 12, 4
 
 // New returns a Service.
 func New(o Options) *Service {
-	return &Service{opts: o, queries: fair.NewSemaphore(maxQueries, maxQueriesPerUser), queues: queueMeasurement{followed: replica.Follow((*meta.Topic).IsQueue)}}
+	return &Service{
+		opts: o, queries: fair.NewSemaphore(maxQueries, maxQueriesPerUser),
+		queues: queueMeasurement{followed: replica.NewTopicSet((*meta.Topic).IsQueue)},
+	}
 }
 
 // Answer handles a request with a counts.Query.

@@ -25,10 +25,10 @@ const (
 
 // Options configures a Service.
 type Options struct {
-	Image     func() *meta.Image
-	Partition replica.Lookup
-	Slots     *decompress.Slots
-	Logger    *slog.Logger
+	Image    func() *meta.Image
+	Replicas *replica.Manager
+	Slots    *decompress.Slots
+	Logger   *slog.Logger
 }
 
 // Stats are the gauges of a Service, and its counters since startup.
@@ -49,14 +49,13 @@ type Service struct {
 	mu      sync.Mutex
 	invalid map[Index]span // for each index, a file that a reader has refused
 
-	// Owned by the service's goroutine.
-	followed *replica.Followed
-	replicas map[*replication.Partition]*indexer
+	indexers *replica.Runner[*indexer]
 }
 
 // indexer is the state of one replica's index.
 type indexer struct {
 	builder
+	replica     *replication.Partition
 	loaded      bool
 	truncations uint64    // of the replica when the files were loaded
 	failedAt    time.Time // zero after a success
@@ -81,7 +80,12 @@ func LogPolicy(t *meta.Topic, c *segment.LogConfig) {
 
 // Start starts a Service.
 func Start(o Options) *Service {
-	s := &Service{opts: o, invalid: map[Index]span{}, followed: replica.Follow(isIndexed)}
+	s := &Service{opts: o, invalid: map[Index]span{}}
+	s.indexers = replica.NewRunner(o.Replicas, replica.Tasks[*indexer]{
+		Wanted: isIndexed,
+		Start:  func(_ *meta.Topic, p *replication.Partition) *indexer { return &indexer{replica: p} }, // refresh gives it its Index
+		Stop:   s.removeUnwantedFiles,
+	})
 	var ctx context.Context
 	ctx, s.stop = context.WithCancel(context.Background())
 	s.running.Go(func() {
@@ -120,14 +124,14 @@ func (s *Service) reportInvalid(x Index, file span) {
 func (s *Service) pass(ctx context.Context) (behind bool) {
 	s.refresh()
 	var bytes, unindexed int64
-	for p, r := range s.replicas {
+	for _, r := range s.indexers.All() {
 		if ctx.Err() == nil && time.Since(r.failedAt) > retryInterval && r.Log.Err() == nil && !r.Log.Dir().Stalled() {
-			more, err := r.step(p)
-			s.noteResult(p, r, err)
+			more, err := r.step(r.replica)
+			s.noteResult(r, err)
 			behind = behind || more
 		}
 		start := r.Log.LogStartOffset()
-		missing := p.HighWatermark() - start
+		missing := r.replica.HighWatermark() - start
 		for _, f := range r.files {
 			bytes += int64(headSize(f.count) + f.count*entryBytes)
 			missing -= max(f.next, start) - max(f.base, start)
@@ -139,7 +143,7 @@ func (s *Service) pass(ctx context.Context) (behind bool) {
 	return behind
 }
 
-func (s *Service) noteResult(p *replication.Partition, r *indexer, err error) {
+func (s *Service) noteResult(r *indexer, err error) {
 	r.loaded = r.loaded && err == nil
 	switch {
 	case err == nil:
@@ -147,7 +151,7 @@ func (s *Service) noteResult(p *replication.Partition, r *indexer, err error) {
 	case errors.Is(err, segment.ErrClosed), errors.Is(err, segment.ErrOffsetOutOfRange): // the log has moved, or retention was faster
 	default:
 		if r.failedAt.IsZero() {
-			s.opts.Logger.Warn("failed to update the look-up index; will retry", "partition", p.String(), "err", err)
+			s.opts.Logger.Warn("failed to update the look-up index; will retry", "partition", r.replica.String(), "err", err)
 		}
 		s.stats.failures.Add(1)
 		r.failedAt = time.Now()
@@ -156,34 +160,30 @@ func (s *Service) noteResult(p *replication.Partition, r *indexer, err error) {
 
 // refresh follows the metadata and the reports of readers.
 func (s *Service) refresh() {
-	s.followed.Update(s.opts.Image())
+	s.indexers.Advance(s.opts.Image())
 	s.mu.Lock()
 	invalid := s.invalid
 	s.invalid = map[Index]span{}
 	s.mu.Unlock()
 
-	indexed := make(map[*replication.Partition]*indexer, len(s.replicas))
-	for t, p := range s.followed.Replicas(s.opts.Partition) {
-		x, _ := Of(t, p)
-		r := s.replicas[p]
-		if r == nil || r.Index != x {
-			r = &indexer{builder: builder{Index: x, slots: s.opts.Slots}}
+	for _, r := range s.indexers.All() {
+		if x, _ := Of(s.indexers.Topics[r.replica.TopicID], r.replica); r.Index != x {
+			*r = indexer{builder: builder{Index: x, slots: s.opts.Slots}, replica: r.replica}
 		} else if file, ok := invalid[x]; ok && !x.Log.Dir().Stalled() {
-			s.opts.Logger.Warn("rebuilding an invalid look-up file", "partition", p.String(), "file", file.fileName())
+			s.opts.Logger.Warn("rebuilding an invalid look-up file", "partition", r.replica.String(), "file", file.fileName())
 			s.stats.invalid.Add(1)
-			s.noteResult(p, r, x.remove(file))
+			s.noteResult(r, x.remove(file))
 			r.loaded = false
 		}
-		indexed[p] = r
 	}
-	for p, r := range s.replicas {
-		if indexed[p] == nil && s.followed.Topics[p.TopicID] == nil && !r.Log.Dir().Stalled() {
-			// The files that remain after a failure are removed when the log is next opened.
-			spans, overlapping, _ := listSpans(r.Log)
-			_ = r.remove(append(spans, overlapping...)...)
-		}
+}
+
+func (s *Service) removeUnwantedFiles(r *indexer) {
+	if s.indexers.Topics[r.replica.TopicID] == nil && !r.Log.Dir().Stalled() {
+		// The files that remain after a failure are removed when the log is next opened.
+		spans, overlapping, _ := listSpans(r.Log)
+		_ = r.remove(append(spans, overlapping...)...)
 	}
-	s.replicas = indexed
 }
 
 // partition is what step needs of a *replication.Partition.

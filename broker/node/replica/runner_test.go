@@ -9,17 +9,30 @@ import (
 	"millrace/replication"
 )
 
-func TestATrackerReportsOnlyTheTopicsThatHaveChanged(t *testing.T) {
+func TestARunnerReportsOnlyTheTopicsThatHaveChanged(t *testing.T) {
 	c := newCluster(t, 2, 1)
 	b := c.brokers[1]
-	tracker := b.Track(func(t *meta.Topic) bool { return t.Name != "unwanted" })
+	var got []string
+	note := func(event string, p *replication.Partition) *replication.Partition {
+		got = append(got, fmt.Sprint(event, p.TopicID[0]))
+		return p
+	}
+	runner := NewRunner(b.Manager, Tasks[*replication.Partition]{
+		Wanted: func(t *meta.Topic) bool { return t.Name != "unwanted" },
+		Start:  func(_ *meta.Topic, p *replication.Partition) *replication.Partition { return note("present ", p) },
+		Update: func(_ *meta.Topic, p *replication.Partition) { note("updated ", p) },
+		Stop:   func(p *replication.Partition) { note("gone ", p) },
+	})
 	expect := func(im *meta.Image, want ...string) {
 		t.Helper()
 		b.AwaitLogs(t.Context())
-		var got []string
-		tracker.Advance(im,
-			func(p *replication.Partition) { got = append(got, fmt.Sprint("gone ", p.TopicID[0])) },
-			func(_ *meta.Topic, p *replication.Partition) { got = append(got, fmt.Sprint("present ", p.TopicID[0])) })
+		got = nil
+		runner.Advance(im)
+		for _, p := range runner.All() {
+			if runner.Find(p) != p {
+				t.Fatalf("the task of %s is not found", p)
+			}
+		}
 		slices.Sort(got)
 		if !slices.Equal(got, want) {
 			t.Fatalf("got %q, want %q", got, want)
@@ -45,7 +58,7 @@ func TestATrackerReportsOnlyTheTopicsThatHaveChanged(t *testing.T) {
 	create("a", meta.ID{4}, &meta.RemoveTopicRecord{ID: meta.ID{1}})
 	expect(b.Image(), "gone 1", "present 4")
 
-	// The Tracker's image may also be ahead of the Manager's.
+	// The Runner's image may also be ahead of the Manager's.
 	records := topicRecords("c", meta.ID{5}, 1)
 	newer, err := b.Image().With(records)
 	c.check(err)
