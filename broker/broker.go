@@ -15,10 +15,10 @@ import (
 	"millrace/broker/base/clock"
 	"millrace/broker/base/config"
 	"millrace/broker/base/decompress"
+	"millrace/broker/base/framing"
 	"millrace/broker/base/memory"
 	"millrace/broker/base/metrics/status"
 	"millrace/broker/cluster"
-	"millrace/broker/feature/schema"
 	"millrace/broker/http"
 	"millrace/broker/http/gateway"
 	"millrace/broker/meta/oldlevel"
@@ -55,8 +55,8 @@ type Options struct {
 	ClaimWait time.Duration
 	// ClockOffset, if not nil, returns an error to add to the machine's wall clock. Tests set it.
 	ClockOffset func() time.Duration
-	// Schemas, if not nil, takes the place of the registry for filters on fields. Tests set it.
-	Schemas schema.Source
+	// Decoders, if not nil, takes the place of the registry for filters on fields. Tests set it.
+	Decoders framing.Decoders
 }
 
 // Broker is a running Millrace node. Depending on process.roles it is a broker, a controller or both.

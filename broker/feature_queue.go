@@ -18,7 +18,6 @@ import (
 	"millrace/broker/feature/queue/lookup"
 	"millrace/broker/feature/queue/lookup/keyindex"
 	"millrace/broker/feature/queue/visible"
-	"millrace/broker/feature/schema"
 	"millrace/net/server"
 	"millrace/replication"
 )
@@ -42,7 +41,9 @@ func (f *queueFeature) open(o Options) error {
 	b := f.b
 	b.seams.admitDelayed = func(topic string) error { return f.delay.Admit(topic) }
 
-	b.seams.filterSchemas = visible.NewSchemas(cmp.Or[schema.Source](o.Schemas, b.seams.registry.Source()), o.Memory)
+	if decoders := cmp.Or(o.Decoders, b.offers.decoders); decoders != nil { // the feature that offers them opens first
+		b.seams.filterSchemas = visible.NewSchemas(decoders, o.Memory)
+	}
 
 	b.seams.logPolicies = append(b.seams.logPolicies, delay.LogPolicy, consumed.LogPolicy, keyindex.LogPolicy)
 	b.seams.raiseHold = func(ctx context.Context, p *replication.Partition, offset int64) error {

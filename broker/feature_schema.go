@@ -13,6 +13,7 @@ import (
 	"millrace/broker/base/extension"
 	"millrace/broker/base/metrics"
 	"millrace/broker/base/metrics/condition"
+	"millrace/broker/feature/schema"
 	"millrace/broker/feature/schema/registry"
 	"millrace/broker/http"
 	"millrace/replication"
@@ -43,6 +44,8 @@ func (f *schemaFeature) open(o Options) (err error) {
 		return err
 	}
 	b.seams.registry = f.service
+
+	b.offers.decoders = schema.Decoders{Source: f.service.Source()}
 
 	b.seams.requests[extension.RegistryResourceType] = f.service.AnswerClient
 	b.seams.requests[extension.RegistryNodeResourceType] = f.service.AnswerNode

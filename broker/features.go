@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/base/framing"
 	"millrace/broker/base/metrics"
 	"millrace/broker/base/metrics/condition"
 	"millrace/broker/base/preflight"
@@ -97,6 +98,9 @@ type offers struct {
 	acknowledgedHeld func() bool
 	// remoteTimeMs bounds the time of the first record from an offset on that only the remote log has. It is 0 or less if unknown.
 	remoteTimeMs func(p *replication.Partition, offset int64) int64
+
+	// decoders turn the keys and values that have a schema ID into JSON. The default is nil.
+	decoders framing.Decoders
 
 	// sourceSchemasEnd returns the end offset of the schemas in the cluster from which this one copies them.
 	sourceSchemasEnd func(context.Context) (int64, error)

@@ -21,6 +21,7 @@ import (
 
 	"millrace/broker/base/extension"
 	"millrace/broker/base/extension/counts"
+	"millrace/broker/base/framing"
 	"millrace/broker/brokertest"
 	"millrace/broker/feature/queue/trace"
 	"millrace/broker/feature/schema"
@@ -67,7 +68,7 @@ type fieldQueue struct {
 func startFieldQueue(t *testing.T, topicConfigs ...string) *fieldQueue {
 	q := &fieldQueue{shareQueue: startShareQueue(t, nil, topicConfigs...)}
 	q.registry.highest.Store(2)
-	q.Options.Schemas = cache.New(cache.Options{Transport: q.registry.answer, MaxBytes: 1 << 20})
+	q.Options.Decoders = schema.Decoders{Source: cache.New(cache.Options{Transport: q.registry.answer, MaxBytes: 1 << 20})}
 	q.Restart(t)
 	q.admin = q.Dial(t)
 	q.admin.CreateTopic("v", 1, "view.source", "t", "view.filter", failedOrders)
@@ -85,7 +86,7 @@ func avroOrder(status string, total, gaps int64) []byte {
 }
 
 func orderWithID(id int32, status string) []byte {
-	return append(schema.AppendID(nil, id), avroOrder(status, 501, 0)...)
+	return append(framing.AppendID(nil, id), avroOrder(status, 501, 0)...)
 }
 
 // produceValues appends one batch.
@@ -147,7 +148,7 @@ func TestFiltersReadFieldsOfJSONAndOfAvro(t *testing.T) {
 		return err == nil
 	})
 	b := batch.NewBuilder()
-	b.Add(time.Now().UnixMilli(), nil, avroOrder("FAILED", 501, 0), batch.Header{Key: schema.ValueHeader, Value: schema.AppendID(nil, 1)})
+	b.Add(time.Now().UnixMilli(), nil, avroOrder("FAILED", 501, 0), batch.Header{Key: framing.ValueHeader, Value: framing.AppendID(nil, 1)})
 	q.append(b)
 	q.initialize(1, 0)
 	q.awaitCount(counts.Count{Ready: 6})
@@ -243,7 +244,7 @@ func TestBinaryRecordsThatLookLikeIDsTakeFewRequests(t *testing.T) {
 func TestLargeAndCostlyRecordsAreDecodedWithinLimits(t *testing.T) {
 	q := startFieldQueue(t, "max.message.bytes", "4000000")
 	order := func(status string, gaps int64) []byte {
-		return append(schema.AppendID(nil, 1), avroOrder(status, 501, gaps)...)
+		return append(framing.AppendID(nil, 1), avroOrder(status, 501, gaps)...)
 	}
 	values := slices.Repeat([][]byte{order("PAID", 0)}, 5000)
 	values[100], values[200], values[4999] = order(strings.Repeat("x", 1<<20), 0), order("FAILED", 1<<40), order("FAILED", 100)
@@ -254,8 +255,8 @@ func TestLargeAndCostlyRecordsAreDecodedWithinLimits(t *testing.T) {
 
 func TestARecordsVerdictDoesNotDependOnTheSizeOfItsBatch(t *testing.T) {
 	q := startFieldQueue(t, "max.message.bytes", "4000000")
-	values := slices.Repeat([][]byte{append(schema.AppendID(nil, 1), avroOrder("PAID", 501, 0)...)}, 20_000)
-	values[7] = append(schema.AppendID(nil, 1), avroOrder("FAILED", 501, 10_000)...) // more than its part of the batch's steps
+	values := slices.Repeat([][]byte{append(framing.AppendID(nil, 1), avroOrder("PAID", 501, 0)...)}, 20_000)
+	values[7] = append(framing.AppendID(nil, 1), avroOrder("FAILED", 501, 10_000)...) // more than its part of the batch's steps
 	q.produceValues(batch.None, values...)
 	q.wantPolled(q.client(kgo.ConsumeTopics("v")), 7)
 }

@@ -10,6 +10,7 @@ import (
 
 	"millrace/broker/base/config"
 	"millrace/broker/base/decompress"
+	"millrace/broker/base/framing"
 	"millrace/broker/feature/schema"
 	"millrace/broker/feature/schema/cache"
 	"millrace/broker/feature/schema/schemas"
@@ -41,8 +42,8 @@ func TestValidationTakesNoMoreMemoryThanItsSlot(t *testing.T) {
 	} {
 		w := batch.NewBuilder()
 		w.Codec = batch.Gzip
-		w.Add(0, nil, append(schema.AppendID(nil, 1), "[]"...))
-		w.Add(0, nil, append(schema.AppendID(nil, 1), "["+strings.Repeat("0,", x.items)+x.end...))
+		w.Add(0, nil, append(framing.AppendID(nil, 1), "[]"...))
+		w.Add(0, nil, append(framing.AppendID(nil, 1), "["+strings.Repeat("0,", x.items)+x.end...))
 		b, err := w.Build(nil)
 		if err == nil {
 			_, _, err = c.conform(new(c.Slots.ForNode(t.Context())), cfg, b, recordChecks{schemas: validate.New(source, "t", cfg, time.Now())})

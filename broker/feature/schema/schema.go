@@ -6,6 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+
+	"millrace/broker/base/framing"
+)
+
+// A Schema is also a framing.Decoder, so it has the same types.
+type (
+	ID     = framing.ID
+	Data   = framing.Data
+	Budget = framing.Budget
 )
 
 // Type is a schema language, by its name in the REST API.
@@ -137,14 +146,6 @@ var ErrTooCostly = errors.New("the record takes too much work to decode")
 // ErrTooLarge is the ErrTooCostly of a record that needs more than Budget.MemoryBytes.
 var ErrTooLarge = fmt.Errorf("%w: it has too many values", ErrTooCostly)
 
-// Budget bounds the work on records. A step takes about 5 ns, as in package selector. Each byte of output or of working memory takes
-// about one, before it is allocated, so a budget bounds memory too.
-type Budget struct {
-	Steps int
-	// MemoryBytes, if not 0, bounds the memory of each call of Validate, for a caller that has less memory than steps.
-	MemoryBytes int
-}
-
 // FitsQuoted reports whether text takes at most n bytes in a JSON string that also escapes the bytes above lastPlain.
 func FitsQuoted(text []byte, lastPlain byte, n int) bool {
 	const longestEscape = len(`\u0000`)
@@ -162,16 +163,5 @@ func FitsQuoted(text []byte, lastPlain byte, n int) bool {
 	return n >= 0
 }
 
-// StepsPerByte is more than an ordinary value takes.
-const StepsPerByte = 256
-
 // BudgetFor returns a budget that suffices for any ordinary value of n bytes.
-func BudgetFor(n int) Budget { return Budget{Steps: 1<<16 + StepsPerByte*n} }
-
-// Spend counts n steps, and reports whether they were left.
-func (b *Budget) Spend(n int) bool {
-	if b.Steps >= 0 {
-		b.Steps -= n
-	}
-	return b.Steps >= 0
-}
+func BudgetFor(n int) Budget { return Budget{Steps: 1<<16 + framing.StepsPerByte*n} }

@@ -2,8 +2,12 @@ package schema
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
+	"strings"
 	"time"
+
+	"millrace/broker/base/framing"
 )
 
 // The errors of a Source. They may be wrapped.
@@ -28,4 +32,29 @@ type Source interface {
 	// TryFind does not block. If it lacks the answer, it starts to look for it, and returns ErrUnavailable. The caller tries again
 	// later, with the same since.
 	TryFind(id ID, since time.Time) (Schema, error)
+}
+
+// ParseGUID reverses ID.String for a GUID.
+func ParseGUID(text string) (ID, bool) {
+	b, err := hex.DecodeString(strings.ReplaceAll(text, "-", ""))
+	if err != nil || len(b) != 16 {
+		return ID{}, false
+	}
+	return ID{GUID: [16]byte(b)}, true
+}
+
+// Decoders implements framing.Decoders.
+type Decoders struct{ Source Source }
+
+func (d Decoders) Find(ctx context.Context, id ID, since time.Time) (framing.Decoder, bool) {
+	return decoderOf(d.Source.Find(ctx, id, since))
+}
+
+func (d Decoders) TryFind(id ID, since time.Time) (framing.Decoder, bool) {
+	return decoderOf(d.Source.TryFind(id, since))
+}
+
+// decoderOf also reports whether a result of a Source decides how a record is read.
+func decoderOf(s Schema, err error) (_ framing.Decoder, known bool) {
+	return s, err == nil || errors.Is(err, ErrNotFound) || errors.Is(err, ErrUnusable)
 }

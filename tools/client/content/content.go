@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/base/framing"
 	"millrace/broker/feature/schema"
 )
 
@@ -34,9 +35,9 @@ func (p Part) Of(r *kgo.Record) []byte {
 }
 
 // Header returns the name of the header that may have the part's schema ID.
-func (p Part) Header() string { return [...]string{schema.KeyHeader, schema.ValueHeader}[p] }
+func (p Part) Header() string { return [...]string{framing.KeyHeader, framing.ValueHeader}[p] }
 
-// split is schema.Split for a part of a record.
+// split is framing.Split for a part of a record.
 func (p Part) split(r *kgo.Record) (schema.ID, schema.Data, bool) {
 	var header []byte
 	for i := range r.Headers {
@@ -44,7 +45,7 @@ func (p Part) split(r *kgo.Record) (schema.ID, schema.Data, bool) {
 			header = r.Headers[i].Value
 		}
 	}
-	return schema.Split(p.Of(r), header)
+	return framing.Split(p.Of(r), header)
 }
 
 // Format says how a key or a value has been read.

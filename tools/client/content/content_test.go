@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/base/framing"
 	"millrace/broker/feature/queue/selector"
 	"millrace/broker/feature/schema"
 	"millrace/broker/feature/schema/schemas"
@@ -77,7 +78,7 @@ func (f *fakeRegistry) serve(ctx context.Context, q schemas.Request) (schemas.Re
 	return schemas.Response{Status: http.StatusOK, Body: body}, err
 }
 
-func withID(id int32, payload string) []byte { return append(schema.AppendID(nil, id), payload...) }
+func withID(id int32, payload string) []byte { return append(framing.AppendID(nil, id), payload...) }
 
 func long(n int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(n)) }
 
@@ -124,7 +125,7 @@ func TestDecodeShowsWhatCanBeKnown(t *testing.T) {
 			t.Errorf("the %s %q is %q, want %q", c.part, c.bytes, got, c.want)
 		}
 	}
-	inHeader := &kgo.Record{Value: []byte(failedOrder), Headers: []kgo.RecordHeader{{Key: schema.ValueHeader, Value: withID(orderID, "")}}}
+	inHeader := &kgo.Record{Value: []byte(failedOrder), Headers: []kgo.RecordHeader{{Key: framing.ValueHeader, Value: withID(orderID, "")}}}
 	if got := d.Decode(inHeader, Value); got.Format != Avro {
 		t.Errorf("with the ID in a header: %s", got.summary())
 	}
@@ -276,7 +277,7 @@ func TestEncodingNamesTheFieldAndRemovesAnotherID(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &kgo.Record{Value: []byte(`{"status": "FAILED", "total": 21}`), Headers: []kgo.RecordHeader{{Key: schema.ValueHeader}}}
+	r := &kgo.Record{Value: []byte(`{"status": "FAILED", "total": 21}`), Headers: []kgo.RecordHeader{{Key: framing.ValueHeader}}}
 	if _, err := e.Replace(nil, r); err != nil || !bytes.Equal(r.Value, withID(orderID, failedOrder)) || len(r.Headers) > 0 {
 		t.Errorf("got %q, %v, %v", r.Value, r.Headers, err)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/base/framing"
 	"millrace/broker/feature/schema"
 	"millrace/broker/feature/schema/schemas"
 	"millrace/tools/client/records"
@@ -118,7 +119,7 @@ func (e *Encoder) ID() int32 { return e.id }
 // Encode appends the schema's ID and the encoding of a JSON value. The error is a *schema.DataError, which names the field,
 // schema.ErrTooCostly or fair.ErrNoMemory.
 func (e *Encoder) Encode(dst, value []byte) ([]byte, error) {
-	dst = schema.AppendID(dst, e.id)
+	dst = framing.AppendID(dst, e.id)
 	return e.decoder.memory.spend(e.part, len(value), func(b *schema.Budget) ([]byte, error) { return e.schema.Encode(dst, value, e.message, b) })
 }
 

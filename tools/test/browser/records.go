@@ -47,7 +47,7 @@ func orderOf(id int64) order {
 // record encodes the order without the broker's Avro code. A long in Avro is the varint of encoding/binary.
 func (o order) record(schemaID int32) *kgo.Record {
 	text := func(b []byte, s string) []byte { return append(binary.AppendVarint(b, int64(len(s))), s...) }
-	value := binary.AppendVarint(text(binary.AppendVarint(schema.AppendID(nil, schemaID), o.id), o.status), o.total)
+	value := binary.AppendVarint(text(binary.AppendVarint(framing.AppendID(nil, schemaID), o.id), o.status), o.total)
 	return &kgo.Record{
 		Topic: orderTopic, Partition: int32(o.id % partitions), Key: binary.BigEndian.AppendUint64(nil, uint64(o.id)),
 		Value: text(text(value, o.name), o.city), Headers: []kgo.RecordHeader{{Key: "source", Value: []byte("web")}},

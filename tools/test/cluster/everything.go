@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/feature/schema"
+	"millrace/broker/base/framing"
 	"millrace/tools/test/rig"
 )
 
@@ -209,7 +209,7 @@ func (r *longRun) checkRefusal(ctx context.Context, user, topic string, want err
 			return err
 		}
 		defer client.Close()
-		switch err := client.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: schema.AppendID(nil, 1<<30)}).FirstErr(); {
+		switch err := client.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: framing.AppendID(nil, 1<<30)}).FirstErr(); {
 		case err == nil:
 			return r.failOn(fmt.Errorf("%w: %s has accepted a record of user %s with an unknown schema", rig.ErrAnomaly, topic, user))
 		case !errors.Is(err, want):

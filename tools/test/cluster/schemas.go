@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/base/config"
-	"millrace/broker/feature/schema"
+	"millrace/broker/base/framing"
 	"millrace/broker/feature/schema/schemas"
 	"millrace/net/wait"
 	"millrace/tools/client/registry"
@@ -140,7 +140,7 @@ func (w *schemaClients) produce(ctx context.Context) {
 		}
 		w.sent++
 		for p := range int32(topicPartitions) {
-			record := &kgo.Record{Topic: validatedTopic, Partition: p, Key: key, Value: binary.AppendVarint(schema.AppendID(nil, id), offset)}
+			record := &kgo.Record{Topic: validatedTopic, Partition: p, Key: key, Value: binary.AppendVarint(framing.AppendID(nil, id), offset)}
 			w.producer.Produce(context.Background(), record, func(_ *kgo.Record, err error) { // Finish waits for it
 				if err != nil {
 					w.anomaly("record %d of %s-%d, with the acknowledged schema %d: %w", offset, validatedTopic, p, id, err)
@@ -219,7 +219,7 @@ func (w *schemaClients) Finish(ctx context.Context) error {
 	err := errors.Join(w.producer.Flush(ctx), w.Check(ctx))
 	for p := int32(0); p < topicPartitions && err == nil; p++ {
 		for r := range rig.ReadRecords(ctx, w.cluster.bootstrap(), validatedTopic, p, 0, w.sent, &err) {
-			_, data, _ := schema.Split(r.Value, nil)
+			_, data, _ := framing.Split(r.Value, nil)
 			if want, _ := binary.Varint(data.Payload); want != r.Offset {
 				w.anomaly("record %d of %s-%d is at offset %d", want, validatedTopic, p, r.Offset)
 			}

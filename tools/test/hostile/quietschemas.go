@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/base/config"
+	"millrace/broker/base/framing"
 	"millrace/broker/feature/schema"
 	"millrace/broker/feature/schema/schemas"
 	"millrace/tools/client/registry"
@@ -78,6 +79,6 @@ func (q *quietUser) useSchemas(ctx context.Context, partition int32) {
 			return err
 		})
 	}
-	record := &kgo.Record{Topic: quietInvoices, Partition: partition, Value: append(schema.AppendID(nil, q.schemas.id), 1)}
+	record := &kgo.Record{Topic: quietInvoices, Partition: partition, Value: append(framing.AppendID(nil, q.schemas.id), 1)}
 	q.time(ctx, "produce with validation", func(ctx context.Context) error { return q.client.ProduceSync(ctx, record).FirstErr() })
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/base/config"
+	"millrace/broker/base/framing"
 	"millrace/broker/feature/schema"
 	"millrace/segment/batch"
 	"millrace/tools/client/queues"
@@ -45,17 +46,17 @@ type namedBatch struct {
 func (s *tenantSchemas) storePayloadSchemas() (batches []namedBatch) {
 	s.setLevel(validatedTopic+"-value", "NONE")
 	for _, p := range costlyPayloads() {
-		value := append(schema.AppendID(nil, s.register(validatedTopic+"-value", p.schema)), p.payload...)
+		value := append(framing.AppendID(nil, s.register(validatedTopic+"-value", p.schema)), p.payload...)
 		batches = append(batches, namedBatch{p.name, batchOf(1, record{value: value})})
 	}
 	inJSON := s.withImports(schema.JSON, `{"title":"%d","default":`+zeros(250_000)+"}")
 	inProtobuf := s.withImports(schema.Protobuf, `syntax = "proto3"; message M%d {`+joined(5000, "bool f%[1]d=%[1]d;", "")+"}")
 	inProtobuf.Text = `syntax = "proto3";` + joined(4, `import "i%[2]d";`, "") + "message M {}"
-	value := append(schema.AppendID(nil, s.register(validatedTopic+"-value", inProtobuf)), 0)
+	value := append(framing.AppendID(nil, s.register(validatedTopic+"-value", inProtobuf)), 0)
 	return append(batches, namedBatch{"Protobuf with large imports", batchOf(1, record{value: value})},
 		namedBatch{"many schemas with large imports", batchOfValues(schemasPerBatch, func(i int) []byte {
 			inJSON.Text = fmt.Sprintf(`{"title":"%d"}`, i)
-			return append(schema.AppendID(nil, s.register(validatedTopic+"-value", inJSON)), '0')
+			return append(framing.AppendID(nil, s.register(validatedTopic+"-value", inJSON)), '0')
 		})})
 }
 
@@ -105,7 +106,7 @@ func recordAttacks(ctx context.Context, c *cluster, d *tenantData, client *kgo.C
 		a.rounds = 8
 		attacks = append(attacks, a)
 	}
-	largeID := func(i int) []byte { return schema.AppendID(nil, largeIDs[i%len(largeIDs)]) }
+	largeID := func(i int) []byte { return framing.AppendID(nil, largeIDs[i%len(largeIDs)]) }
 	first := 0
 	add("validate the IDs of many large schemas", func() kmsg.Request {
 		first += schemasPerBatch
@@ -114,7 +115,7 @@ func recordAttacks(ctx context.Context, c *cluster, d *tenantData, client *kgo.C
 	add("validate unknown IDs", func() kmsg.Request {
 		return d.produce(manySchemasTopic, batchOfValues(schemasPerBatch, unknownGUID), 1)
 	})
-	foreign := d.produce(validatedTopic, batchOf(1, record{value: schema.AppendID(nil, quietFirstSchema)}), 100)
+	foreign := d.produce(validatedTopic, batchOf(1, record{value: framing.AppendID(nil, quietFirstSchema)}), 100)
 	add("validate another user's ID", func() kmsg.Request { return foreign })
 
 	stored := append(payloads,

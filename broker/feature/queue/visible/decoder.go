@@ -4,8 +4,8 @@ import (
 	"context"
 	"sync"
 
+	"millrace/broker/base/framing"
 	"millrace/broker/feature/queue/selector"
-	"millrace/broker/feature/schema"
 	"millrace/net/fair"
 	"millrace/segment/batch"
 )
@@ -26,7 +26,7 @@ const (
 	parts
 )
 
-var idHeaders = []string{keyPart: schema.KeyHeader, valuePart: schema.ValueHeader}
+var idHeaders = []string{keyPart: framing.KeyHeader, valuePart: framing.ValueHeader}
 
 var jsonBuffers = sync.Pool{New: func() any { return new([parts][]byte) }}
 
@@ -43,8 +43,8 @@ type Decoder struct {
 	batchSteps int
 
 	last [parts]struct {
-		id     schema.ID
-		schema schema.Schema // nil if id has none; that may differ for the next record
+		id     framing.ID
+		schema framing.Decoder // nil if id has none; that may differ for the next record
 	}
 }
 
@@ -90,9 +90,9 @@ func evaluate(filter *selector.Selector, b batch.Batch, rec *batch.Record, json 
 // content is a key or a value.
 type content struct {
 	json   []byte
-	schema schema.Schema // not nil if data must be decoded into json
-	data   schema.Data
-	budget schema.Budget
+	schema framing.Decoder // not nil if data must be decoded into json
+	data   framing.Data
+	budget framing.Budget
 }
 
 func (d *Decoder) filterByFields(filter *selector.Selector, b batch.Batch, rec *batch.Record) (_ Verdict, steps int) {
@@ -105,7 +105,7 @@ func (d *Decoder) filterByFields(filter *selector.Selector, b batch.Batch, rec *
 		if !used[part] || stored[part] == nil {
 			continue
 		}
-		id, data, hasID := schema.Split(stored[part], headers[part])
+		id, data, hasID := framing.Split(stored[part], headers[part])
 		if !hasID {
 			contents[part].json = stored[part]
 			continue
@@ -132,8 +132,8 @@ func (d *Decoder) filterByFields(filter *selector.Selector, b batch.Batch, rec *
 }
 
 // decodeBudget returns the budget for n bytes.
-func decodeBudget(n int) schema.Budget {
-	return schema.Budget{Steps: min(selector.MaxSteps+schema.StepsPerByte*n, maxDecodeSteps)}
+func decodeBudget(n int) framing.Budget {
+	return framing.Budget{Steps: min(selector.MaxSteps+framing.StepsPerByte*n, maxDecodeSteps)}
 }
 
 func decodeAndEvaluate(filter *selector.Selector, b batch.Batch, rec *batch.Record, contents *[parts]content) (_ Verdict, steps int) {

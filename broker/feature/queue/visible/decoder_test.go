@@ -4,16 +4,16 @@ import (
 	"slices"
 	"testing"
 
+	"millrace/broker/base/framing"
 	"millrace/broker/feature/queue/selector"
-	"millrace/broker/feature/schema"
 	"millrace/net/fair"
 	"millrace/segment/batch"
 )
 
 // costlySchema decodes everything into the same object, and uses up its budget for that.
-type costlySchema struct{ schema.Schema }
+type costlySchema struct{}
 
-func (costlySchema) Decode(dst []byte, _ schema.Data, b *schema.Budget) ([]byte, error) {
+func (costlySchema) Decode(dst []byte, _ framing.Data, b *framing.Budget) ([]byte, error) {
 	b.Spend(b.Steps)
 	return append(dst, `{"id":1}`...), nil
 }
@@ -25,14 +25,14 @@ func TestACostlyBatchIsJudgedInParts(t *testing.T) {
 	}
 	w := batch.NewBuilder()
 	for range 3 {
-		w.Add(0, []byte(`{"id":1}`), append(schema.AppendID(nil, 7), make([]byte, 1<<20)...))
+		w.Add(0, []byte(`{"id":1}`), append(framing.AppendID(nil, 7), make([]byte, 1<<20)...))
 	}
 	b, err := w.Build(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	d := NewSchemas(nil, 0).Decoder(nil, fair.Node)
-	d.last[valuePart].id, d.last[valuePart].schema = schema.ID{Number: 7}, costlySchema{}
+	d.last[valuePart].id, d.last[valuePart].schema = framing.ID{Number: 7}, costlySchema{}
 	var got []Verdict
 	err = batch.ForEach(b, batch.MaxDecompressedBytes, func(r *batch.Record) error {
 		for v, steps := Postponed, 0; v == Postponed && d.Awaited() == nil; got = append(got, v) {

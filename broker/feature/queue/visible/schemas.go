@@ -2,14 +2,13 @@ package visible
 
 import (
 	"context"
-	"errors"
 	"runtime"
 	"slices"
 	"sync"
 	"time"
 	"weak"
 
-	"millrace/broker/feature/schema"
+	"millrace/broker/base/framing"
 	"millrace/net/fair"
 	"millrace/net/wait"
 	"millrace/replication"
@@ -31,7 +30,7 @@ type Partition interface {
 
 // Schemas finds the schemas of stored records for all Decoders of a node. A nil *Schemas has none. It is safe for concurrent use.
 type Schemas struct {
-	source schema.Source
+	source framing.Decoders
 	// large counts the steps of the large budgets that are in use, and so bounds their memory. Its holders only compute.
 	large *fair.Semaphore
 
@@ -56,7 +55,7 @@ type history struct {
 }
 
 // NewSchemas returns the Schemas of a source. memory is the node's memory limit, or 0 if it has none.
-func NewSchemas(source schema.Source, memory int64) *Schemas {
+func NewSchemas(source framing.Decoders, memory int64) *Schemas {
 	steps := int64(runtime.GOMAXPROCS(0)) * 2 * maxDecodeSteps
 	if memory > 0 {
 		steps = min(steps, memory/8)
@@ -67,7 +66,7 @@ func NewSchemas(source schema.Source, memory int64) *Schemas {
 
 // find returns the schema of a record that has been read from p. It returns a Lookup if the answer is not known yet, and neither if there is
 // no usable schema. It does not block.
-func (s *Schemas) find(p Partition, offset int64, id schema.ID) (schema.Schema, *Lookup) {
+func (s *Schemas) find(p Partition, offset int64, id framing.ID) (framing.Decoder, *Lookup) {
 	log := p.Log()
 	key, truncations := weak.Make(log), log.Truncations()
 	seen, known := s.earliest(key, truncations, offset)
@@ -75,19 +74,13 @@ func (s *Schemas) find(p Partition, offset int64, id schema.ID) (schema.Schema, 
 		seen.end = max(p.Offsets().HighWatermark, offset+1)
 		seen.at = time.Now()
 	}
-	found, err := s.source.TryFind(id, seen.at)
-	if isAnswer(err) {
+	if found, answered := s.source.TryFind(id, seen.at); answered {
 		return found, nil
 	}
 	if !known {
 		s.add(log, truncations, seen)
 	}
 	return nil, &Lookup{s.source, id, seen.at}
-}
-
-// isAnswer reports whether a result of a schema.Source decides how a record is read.
-func isAnswer(err error) bool {
-	return err == nil || errors.Is(err, schema.ErrNotFound) || errors.Is(err, schema.ErrUnusable)
 }
 
 // earliest returns the first observation that includes offset.
@@ -132,21 +125,21 @@ func (s *Schemas) forget(log weak.Pointer[segment.Log]) {
 
 // Lookup is the question for a schema that the registry had not answered when a record was read. Any goroutine may use it.
 type Lookup struct {
-	source schema.Source
-	id     schema.ID
+	source framing.Decoders
+	id     framing.ID
 	since  time.Time
 }
 
 // Pending reports whether the answer is still missing. It does not block.
 func (l *Lookup) Pending() bool {
-	_, err := l.source.TryFind(l.id, l.since)
-	return !isAnswer(err)
+	_, answered := l.source.TryFind(l.id, l.since)
+	return !answered
 }
 
 // Await reports whether the answer has come before ctx has ended. The caller must hold no decompression slot.
 func (l *Lookup) Await(ctx context.Context) bool {
 	for ctx.Err() == nil {
-		if _, err := l.source.Find(ctx, l.id, l.since); isAnswer(err) {
+		if _, answered := l.source.Find(ctx, l.id, l.since); answered {
 			return true
 		}
 		wait.Sleep(ctx.Done(), registryRetryInterval)

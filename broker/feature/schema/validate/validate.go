@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"millrace/broker/base/config"
+	"millrace/broker/base/framing"
 	"millrace/broker/feature/schema"
 	"millrace/broker/feature/schema/cache"
 	"millrace/segment/batch"
@@ -36,7 +37,7 @@ const (
 // ErrPending means that a schema is not in the cache.
 var ErrPending = fmt.Errorf("%w: a schema has not been looked up yet", schema.ErrUnavailable)
 
-var headerNames = []string{schema.KeyHeader, schema.ValueHeader}
+var headerNames = []string{framing.KeyHeader, framing.ValueHeader}
 
 // Validator checks the records of one batch.
 type Validator struct {
@@ -126,7 +127,7 @@ func isRepeated(r *batch.Record, header string) bool {
 
 // checkPart returns errors that continue a sentence about the key or the value.
 func (v *Validator) checkPart(p *part, content, header []byte) error {
-	id, data, ok := schema.Split(content, header)
+	id, data, ok := framing.Split(content, header)
 	if !ok {
 		return fmt.Errorf("has no schema ID; the topic needs a schema of the subject %s", p.subject)
 	}
@@ -141,7 +142,7 @@ func (v *Validator) checkPart(p *part, content, header []byte) error {
 	case err != nil:
 		return fmt.Errorf("has schema %s: %w", id, err)
 	}
-	more := min(schema.StepsPerByte*(len(content)+16), maxBatchSteps-v.granted)
+	more := min(framing.StepsPerByte*(len(content)+16), maxBatchSteps-v.granted)
 	before := v.budget
 	v.budget.Steps += more
 	if err := s.Validate(data, &v.budget); err == schema.ErrTooLarge {

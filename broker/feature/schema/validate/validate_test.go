@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"millrace/broker/base/config"
+	"millrace/broker/base/framing"
 	"millrace/broker/feature/schema"
 	"millrace/broker/feature/schema/avro"
 	"millrace/broker/feature/schema/cache"
@@ -73,7 +74,7 @@ func TestABatchKeepsNoLargeSchemaAndPassesAlthoughTheyEvictEachOther(t *testing.
 	cfg := &config.Topic{KeyValidation: config.ValidateNothing, ValueValidation: config.ValidateFully}
 	v := New(cache.New(cache.Options{Transport: registry, MaxBytes: maxKeptBytes}), "t", cfg, time.Now())
 	for next := int32(0); next < 6; {
-		err := v.Check(batch.Record{OffsetDelta: next, Value: append(schema.AppendID(nil, next%4+1), 1)})
+		err := v.Check(batch.Record{OffsetDelta: next, Value: append(framing.AppendID(nil, next%4+1), 1)})
 		next++
 		if err == ErrPending {
 			next, err = 0, v.Await(t.Context())

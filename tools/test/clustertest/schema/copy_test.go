@@ -11,8 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/base/framing"
 	"millrace/broker/feature/mirror/mirrors"
-	"millrace/broker/feature/schema"
 	"millrace/broker/feature/schema/schemas"
 	"millrace/broker/meta"
 	ct "millrace/tools/test/clustertest"
@@ -34,7 +34,7 @@ func TestAFilterWaitsForSchemasThatAMirrorHasNotCopiedAndForNoOthers(t *testing.
 		return offsets
 	}
 	record := func(id int32) *kgo.Record {
-		return &kgo.Record{Topic: "t", Value: binary.AppendVarint(schema.AppendID(nil, id), 1)}
+		return &kgo.Record{Topic: "t", Value: binary.AppendVarint(framing.AppendID(nil, id), 1)}
 	}
 	plain := func() *kgo.Record { return &kgo.Record{Topic: "t", Value: []byte(`{"id":1}`)} }
 	want := func(when string, offset int64) {
@@ -81,7 +81,7 @@ func TestAFilterAtTheEndOfAChainOfMirrorsWaitsForASchemaThatTheMiddleLacks(t *te
 	last.CreateTopic("t", ct.OnFirst)
 	ct.Must(t, ct.CreateView(t.Context(), last.Client(), "v", "t", "value.id = 1"))
 	id := r.Register("second", ct.AvroRecord("Second", ""))
-	last.Send(&kgo.Record{Topic: "t", Value: binary.AppendVarint(schema.AppendID(nil, id), 1)}, &kgo.Record{Topic: "t", Value: []byte(`{"id":1}`)})
+	last.Send(&kgo.Record{Topic: "t", Value: binary.AppendVarint(framing.AppendID(nil, id), 1)}, &kgo.Record{Topic: "t", Value: []byte(`{"id":1}`)})
 	viewer := last.Client(kgo.ConsumeTopics("v"))
 	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 	defer cancel()

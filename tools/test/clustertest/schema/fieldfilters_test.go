@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/feature/schema"
+	"millrace/broker/base/framing"
 	"millrace/broker/meta"
 	ct "millrace/tools/test/clustertest"
 )
@@ -23,7 +23,7 @@ func TestFiltersOnFieldsSkipNothingWhileTheRegistryHasNoLeader(t *testing.T) {
 	r := ct.RegistryOf(t, c.Node(3))
 	first, second := r.Register("a", ct.AvroRecord("A", "")), r.Register("b", ct.AvroRecord("B", ""))
 	order := func(schemaID int32, id int64) *kgo.Record {
-		return &kgo.Record{Topic: "t", Value: binary.AppendVarint(schema.AppendID(nil, schemaID), id)}
+		return &kgo.Record{Topic: "t", Value: binary.AppendVarint(framing.AppendID(nil, schemaID), id)}
 	}
 	viewer, worker := c.Client(kgo.ConsumeTopics("large")), c.Client(kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))
 	seen := map[*kgo.Client][]int64{}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/base/framing"
 	"millrace/broker/feature/mirror/mirrors"
 	"millrace/broker/feature/schema"
 	"millrace/broker/feature/schema/schemas"
@@ -99,7 +100,7 @@ func TestAJobThatAFilterMissesAfterAChangeOfItsSchemaIsADeadLetter(t *testing.T)
 	c, r := ct.Start(t, ct.Options{Single: true, Props: props}), ct.RegistryOf(t, external)
 	createFilteredQueue(c, "t", "value.f = 'eu'")
 	job := func(fields string) string {
-		value := append(schema.AppendID(nil, r.Register("t-value", protobufMessage(fields))), "\x00\x0a\x02eu"...)
+		value := append(framing.AppendID(nil, r.Register("t-value", protobufMessage(fields))), "\x00\x0a\x02eu"...)
 		c.Send(&kgo.Record{Topic: "t", Value: value})
 		return string(value)
 	}
@@ -179,7 +180,7 @@ func TestRecordsOfASchemaThatCannotBeParsedAreAcceptedByIDAndDelivered(t *testin
 	t.Parallel()
 	c := moveForeignSchemas(t)
 	createFilteredQueue(c, "s0", "value.mail = 'a'")
-	job := append(schema.AppendID(nil, 1), "\x00\x0a\x01a"...)
+	job := append(framing.AppendID(nil, 1), "\x00\x0a\x01a"...)
 	c.Send(&kgo.Record{Topic: "s0", Value: job})
 	t.Run("delivered", func(t *testing.T) {
 		ct.WantPolled(t, c.Client(kgo.ShareGroup("s0"), kgo.ConsumeTopics("s0")), string(job))
@@ -187,7 +188,7 @@ func TestRecordsOfASchemaThatCannotBeParsedAreAcceptedByIDAndDelivered(t *testin
 
 	c.SetConfig("s0", "schema.validation.value", "id")
 	ct.Must(t, c.Client().ProduceSync(t.Context(), &kgo.Record{Topic: "s0", Value: job}).FirstErr())
-	if c.Client().ProduceSync(t.Context(), &kgo.Record{Topic: "s0", Value: append(schema.AppendID(nil, 3), "{}"...)}).FirstErr() == nil {
+	if c.Client().ProduceSync(t.Context(), &kgo.Record{Topic: "s0", Value: append(framing.AppendID(nil, 3), "{}"...)}).FirstErr() == nil {
 		t.Error("the schema of another subject is accepted")
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/base/framing"
 	"millrace/broker/feature/mirror/mirrors"
 	"millrace/broker/feature/schema"
 	"millrace/broker/feature/schema/schemas"
@@ -297,7 +298,7 @@ func TestADeletedSchemaAndItsIDStayGoneAfterCompactionAndARestart(t *testing.T) 
 
 // avroOrder returns a value of AvroRecord with optionalNote.
 func avroOrder(id int32, note string) []byte {
-	return append(binary.AppendVarint(binary.AppendVarint(schema.AppendID(nil, id), 42), int64(len(note))), note...)
+	return append(binary.AppendVarint(binary.AppendVarint(framing.AppendID(nil, id), 42), int64(len(note))), note...)
 }
 
 func TestValidationRefusesAWholeBatchAndWaitsForTheRegistry(t *testing.T) {
@@ -325,13 +326,13 @@ func TestValidationRefusesAWholeBatchAndWaitsForTheRegistry(t *testing.T) {
 	var registered schemas.Version
 	ct.Must(t, r.Call(t.Context(), http.MethodGet, "/schemas/ids/1", nil, &registered))
 	guid, _ := schema.ParseGUID(registered.GUID)
-	header := []kgo.RecordHeader{{Key: schema.ValueHeader, Value: append([]byte{1}, guid.GUID[:]...)}}
+	header := []kgo.RecordHeader{{Key: framing.ValueHeader, Value: append([]byte{1}, guid.GUID[:]...)}}
 	for _, topic := range []string{"id", "full"} {
 		for _, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression()} {
 			good := avroOrder(id, strings.Repeat("compressible", 50))
 			ct.Must(t, produce(topic, codec, &kgo.Record{Value: good}, &kgo.Record{Key: []byte("tombstone")},
 				&kgo.Record{Value: good[5:], Headers: header}))
-			twice := []kgo.RecordHeader{{Key: schema.ValueHeader, Value: schema.AppendID(nil, other)}, {Key: schema.ValueHeader}}
+			twice := []kgo.RecordHeader{{Key: framing.ValueHeader, Value: framing.AppendID(nil, other)}, {Key: framing.ValueHeader}}
 			if err := produce(topic, codec, &kgo.Record{Value: good, Headers: twice}); !errors.Is(err, kerr.InvalidRecord) {
 				t.Errorf("two headers with IDs in the topic %s give %v", topic, err)
 			}
@@ -390,7 +391,7 @@ func TestAMirrorMovesARegistryWithItsIDs(t *testing.T) {
 	c.CreateTopic("t", ct.OnFirst, "schema.validation.value", "id")
 	wantForUnknown := func(want error) {
 		t.Helper()
-		for _, unknown := range [][]byte{schema.AppendID(nil, 10), append([]byte{1}, "sixteen bytes ID"...)} {
+		for _, unknown := range [][]byte{framing.AppendID(nil, 10), append([]byte{1}, "sixteen bytes ID"...)} {
 			client := c.Client(kgo.DisableIdempotentWrite(), kgo.RecordRetries(1))
 			if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: unknown}).FirstErr(); !errors.Is(err, want) {
 				t.Errorf("a record with the schema %q gives %v, want %v", unknown, err, want)

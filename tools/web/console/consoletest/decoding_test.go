@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/base/framing"
 	"millrace/broker/feature/schema"
 	"millrace/broker/feature/schema/schemas"
 	"millrace/tools/client/records"
@@ -87,7 +88,7 @@ func TestRecordsAreDecodedWhereverTheyAreShown(t *testing.T) {
 func TestEditsAreEncodedWithTheSchemaOfTheOriginal(t *testing.T) {
 	n := startWithSchemas(t)
 	withID := func(id, value string) *kgo.Record {
-		return &kgo.Record{Value: []byte(value), Headers: []kgo.RecordHeader{{Key: schema.ValueHeader, Value: []byte(id)}}}
+		return &kgo.Record{Value: []byte(value), Headers: []kgo.RecordHeader{{Key: framing.ValueHeader, Value: []byte(id)}}}
 	}
 	n.produce(keyed("k", schema1+paid7), keyed("k", schema2+"\x02\x02\x0a\x04PAID"), withID(schema1, paid7), withID(schema2+"\x02\x02", "\x0a\x04PAID"))
 	toSent8 := []string{"value", "PAID", "SENT", "value", `"total": 7`, `"total": 8`}
@@ -95,7 +96,7 @@ func TestEditsAreEncodedWithTheSchemaOfTheOriginal(t *testing.T) {
 	n.wantStored(n.edit(1, "value", "PAID", "SENT"), keyed("k", schema2+"\x02\x02\x0a\x04SENT"))
 	n.wantStored(n.edit(2, toSent8...), withID(schema1, sent8))
 	n.wantStored(n.edit(3, "value", "PAID", "SENT"), withID(schema2+"\x02\x02", "\x0a\x04SENT"))
-	n.wantStored(n.edit(2, "headers", `"`+schema.ValueHeader+`"="\x00\x00\x00\x00\x01"`, ""), withID(schema1, paid7))
+	n.wantStored(n.edit(2, "headers", `"`+framing.ValueHeader+`"="\x00\x00\x00\x00\x01"`, ""), withID(schema1, paid7))
 	n.wantStored(n.edit(2, "format", "schema", "subject"), &kgo.Record{Value: []byte(schema1 + paid7)})
 	n.wantStored(n.edit(3, "format", "schema", "text"), &kgo.Record{Value: []byte("{\n  \"status\": \"PAID\"\n}")})
 	n.edit(0, "value", "7", `"seven"`).Want(422, "does not fit schema ID 1: field total", "seven")

@@ -15,7 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/feature/schema"
+	"millrace/broker/base/framing"
 	"millrace/tools/client/content"
 )
 
@@ -122,8 +122,8 @@ func encode(d *content.Decoder, p content.Part, c content.Choice, text string) (
 
 // placeID takes data that begins with a schema ID, and moves the ID into a header if the original has it there.
 func (o originalPart) placeID(data []byte) (_, header []byte) {
-	_, encoded, _ := schema.Split(data, nil)
-	_, was, inHeader := schema.Split(nil, o.idHeader)
+	_, encoded, _ := framing.Split(data, nil)
+	_, was, inHeader := framing.Split(nil, o.idHeader)
 	payload, sameIndexes := bytes.CutPrefix(encoded.Payload, was.Indexes)
 	if !inHeader || !sameIndexes || o.content.Format == content.Protobuf && len(was.Indexes) == 0 {
 		return data, nil

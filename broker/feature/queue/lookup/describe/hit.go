@@ -8,7 +8,6 @@ import (
 	"millrace/broker/feature/queue/selector"
 	"millrace/broker/feature/queue/trace"
 	"millrace/broker/feature/queue/visible"
-	"millrace/broker/feature/schema"
 	"millrace/broker/meta"
 	"millrace/replication"
 	"millrace/segment"
@@ -62,7 +61,7 @@ func New(p *replication.Partition, named, stored *meta.Topic, decoder visible.De
 // SchemaError means that the filter of a view cannot be applied to a record before Lookup has its answer.
 type SchemaError struct{ Lookup *visible.Lookup }
 
-func (e *SchemaError) Error() string { return schema.ErrUnavailable.Error() }
+func (e *SchemaError) Error() string { return "the schema registry is not available" }
 
 // Shows reports whether the caller may learn of a record. It fails with a *SchemaError, or with the error of ctx if the batch takes long.
 func (d *Describer) Shows(ctx context.Context, b batch.Batch, r *batch.Record) (bool, error) {

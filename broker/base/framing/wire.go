@@ -1,11 +1,9 @@
-package schema
+package framing
 
 import (
 	"encoding/binary"
-	"encoding/hex"
 	"fmt"
 	"strconv"
-	"strings"
 )
 
 // The headers in which a serializer may put the schema's ID, instead of before the key or the value.
@@ -32,15 +30,6 @@ func (id ID) String() string {
 		return fmt.Sprintf("%x-%x-%x-%x-%x", g[:4], g[4:6], g[6:8], g[8:10], g[10:])
 	}
 	return strconv.Itoa(int(id.Number))
-}
-
-// ParseGUID reverses ID.String for a GUID.
-func ParseGUID(text string) (ID, bool) {
-	b, err := hex.DecodeString(strings.ReplaceAll(text, "-", ""))
-	if err != nil || len(b) != 16 {
-		return ID{}, false
-	}
-	return ID{GUID: [16]byte(b)}, true
 }
 
 // Data is a key or a value without its schema's ID. It refers to the record's memory.
@@ -73,7 +62,7 @@ func cutID(b []byte) (id ID, rest []byte, ok bool) {
 	return id, nil, false
 }
 
-// AppendID appends the bytes that come before the result of Schema.Encode.
+// AppendID appends the bytes that come before an encoded key or value.
 func AppendID(dst []byte, number int32) []byte {
 	return binary.BigEndian.AppendUint32(append(dst, numberMagic), uint32(number))
 }
