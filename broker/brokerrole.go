@@ -22,7 +22,6 @@ import (
 	"millrace/broker/base/metrics/status"
 	"millrace/broker/cluster"
 	"millrace/broker/feature/mirror/link"
-	"millrace/broker/feature/queue/visible"
 	"millrace/broker/meta"
 	"millrace/broker/node/logdirs"
 	"millrace/broker/node/replica"
@@ -32,7 +31,6 @@ import (
 	"millrace/replication"
 	"millrace/replication/election"
 	"millrace/replication/isr"
-	"millrace/segment/batch"
 	"millrace/segment/compact"
 )
 
@@ -177,8 +175,8 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 		FetchBudgetBytes: b.memory.Decode,
 		CopyBudgetBytes:  b.memory.Output,
 		BadRequests:      b.badRequests,
-		NewSlot:          func(c server.Client) batch.Slot { return new(b.decompressionSlots.For(c.Context(), c)) },
-		Visible:          &visible.Reader{Slots: b.decompressionSlots, Schemas: b.seams.filterSchemas},
+		Slots:            b.decompressionSlots,
+		Filter:           b.seams.fetchFilter,
 		AddToResponse:    addToResponse,
 		SessionBytes:     b.memory.State.FetchSessions,
 		Now:              time.Now,

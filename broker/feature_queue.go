@@ -15,6 +15,7 @@ import (
 	"millrace/broker/feature/queue/consumed"
 	"millrace/broker/feature/queue/delay"
 	"millrace/broker/feature/queue/delay/due"
+	"millrace/broker/feature/queue/header"
 	"millrace/broker/feature/queue/lookup"
 	"millrace/broker/feature/queue/lookup/keyindex"
 	"millrace/broker/feature/queue/visible"
@@ -31,6 +32,7 @@ type queueFeature struct {
 	counts   *report.Service
 	indexes  *keyindex.Service
 	lookups  *lookup.Service
+	schemas  *visible.Schemas // nil if no feature decodes records
 }
 
 func (f *queueFeature) declare() {
@@ -42,8 +44,10 @@ func (f *queueFeature) open(o Options) error {
 	b.seams.admitDelayed = func(topic string) error { return f.delay.Admit(topic) }
 
 	if decoders := cmp.Or(o.Decoders, b.offers.decoders); decoders != nil { // the feature that offers them opens first
-		b.seams.filterSchemas = visible.NewSchemas(decoders, o.Memory)
+		f.schemas = visible.NewSchemas(decoders, o.Memory)
 	}
+	filter := &visible.Filter{Image: b.meta.Image, Slots: b.decompressionSlots, Schemas: f.schemas}
+	b.seams.fetchFilter, b.seams.shareFilter, b.seams.renamedInDeadLetter = filter, filter, header.RenamedInDeadLetter
 
 	b.seams.logPolicies = append(b.seams.logPolicies, delay.LogPolicy, consumed.LogPolicy, keyindex.LogPolicy)
 	b.seams.raiseHold = func(ctx context.Context, p *replication.Partition, offset int64) error {
@@ -69,7 +73,7 @@ func (f *queueFeature) connect() {
 		HoldPaused: b.offers.deletionPaused,
 	})
 	counter := backlog.NewCounter(backlog.CounterOptions{
-		NowMs: b.clock.NowMs, Slots: b.decompressionSlots, Schemas: b.seams.filterSchemas, MaxBytes: b.memory.Backlog,
+		NowMs: b.clock.NowMs, Slots: b.decompressionSlots, Schemas: f.schemas, MaxBytes: b.memory.Backlog,
 	})
 	f.counts = report.New(report.Options{
 		Image: b.meta.Image, Replica: b.replicas.Lookup, NowMs: b.clock.NowMs, Counter: counter,
@@ -80,7 +84,7 @@ func (f *queueFeature) connect() {
 		ExpiryMs:           func() int64 { return min(b.clock.NowMs(), b.dirs.ExpiryMs()) },
 		Held:               b.offers.acknowledgedHeld,
 		CreateOffsetsTopic: func() { b.groups.Find("", b.config.Cluster.InterBrokerListener) },
-		Shares:             b.shares, Backlog: counter, Delay: f.delay, Slots: b.decompressionSlots, Schemas: b.seams.filterSchemas,
+		Shares:             b.shares, Backlog: counter, Delay: f.delay, Slots: b.decompressionSlots, Schemas: f.schemas,
 	})
 
 	b.seams.requests[extension.FindResourceType] = func(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
@@ -99,7 +103,7 @@ func (f *queueFeature) start() {
 	f.indexes = keyindex.Start(keyindex.Options{Image: b.meta.Image, Replicas: b.replicas, Slots: b.decompressionSlots, Logger: b.log})
 	f.lookups = lookup.New(lookup.Options{
 		Image: b.meta.Image, Replica: b.replicas.Lookup, Indexes: f.indexes, NowMs: b.clock.NowMs,
-		Shares: b.shares, Slots: b.decompressionSlots, Schemas: b.seams.filterSchemas, Quotas: b.quotas, Authorizer: b.authorizer,
+		Shares: b.shares, Slots: b.decompressionSlots, Schemas: f.schemas, Quotas: b.quotas, Authorizer: b.authorizer,
 	})
 	f.consumed.Start()
 	f.delay.Start()

@@ -6,11 +6,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/api/data"
+	"millrace/broker/api/share"
 	"millrace/broker/base/framing"
 	"millrace/broker/base/metrics"
 	"millrace/broker/base/metrics/condition"
 	"millrace/broker/base/preflight"
-	"millrace/broker/feature/queue/visible"
 	"millrace/broker/feature/schema/registry"
 	"millrace/broker/node/replica"
 	"millrace/replication"
@@ -67,7 +68,9 @@ type seams struct {
 	admitDelayed func(topic string) error
 
 	// Filter a read.
-	filterSchemas *visible.Schemas
+	fetchFilter         data.Filter
+	shareFilter         share.Filter
+	renamedInDeadLetter func(key, value []byte) bool
 
 	// Read below the local start.
 	remoteLog replica.RemoteLog

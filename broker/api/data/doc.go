@@ -27,7 +27,7 @@
 //
 // # Hidden records
 //
-// Fetch leaves out the records that delay, a TTL or the filter of a view hides (fetchvisible.go). It searches for the others
+// Fetch leaves out the records that a [Filter] hides (fetchvisible.go). It searches for the others
 // as a cold read. Fetch, ListOffsets and OffsetForLeaderEpoch answer for a view from the partitions of its source.
 // The same search leaves out the markers of promotions and restores, and for most clients empty batches (fetchempty.go).
 //

@@ -8,15 +8,15 @@ import (
 	"time"
 	"unsafe"
 
-	"millrace/broker/feature/queue/visible"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/broker/api/readfilter"
 	"millrace/broker/node/replica"
 	"millrace/net/fair"
 	"millrace/net/server"
 	"millrace/net/wire"
 	"millrace/replication"
 	"millrace/segment"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // fetchCounters are totals since startup.
@@ -111,7 +111,7 @@ type fetchResult struct {
 	first, n       int                 // the entry's data is ranges[first : first+n]
 	bytes          int
 	aborted        []segment.AbortedTxn // only for read_committed
-	awaited        *visible.Lookup      // the schema without which the entry's first visible record cannot be found, or nil
+	awaited        readfilter.Awaited   // the answer without which the entry's first visible record cannot be found, or nil
 }
 
 // replicaRole is the role of a replica in one leader epoch.
@@ -304,7 +304,7 @@ func (op *fetchOp) satisfied() bool {
 // minBytes returns the number of bytes to wait for, which never exceeds the size limit of the response.
 func (op *fetchOp) minBytes() int { return min(int(op.req.MinBytes), op.maxBytes) }
 
-// tierWaitMs is how long a fetch waits for the remote store or for a schema although it has asked for less, like Kafka's
+// tierWaitMs is how long a fetch waits for the remote store or for a verdict although it has asked for less, like Kafka's
 // remote.fetch.max.wait.ms. Some clients take an empty response for the end of the partition.
 const tierWaitMs = 500
 
@@ -325,7 +325,7 @@ func (op *fetchOp) collect(block bool) error {
 	// Waiting for descriptors is pointless if this fetch holds some itself: they are released when the response is
 	// sent.
 	op.limited = op.limited || op.outOfFiles && op.bytes > 0
-	if (op.awaitsTier || op.scanned.awaitsSchema) && op.bytes == 0 && op.req.MaxWaitMs < tierWaitMs && !op.deadline.IsZero() {
+	if (op.awaitsTier || op.scanned.awaitsVerdict) && op.bytes == 0 && op.req.MaxWaitMs < tierWaitMs && !op.deadline.IsZero() {
 		op.deadline = op.deadline.Add(op.r.MaxWait(tierWaitMs * time.Millisecond))
 		op.req.MaxWaitMs, op.req.MinBytes = tierWaitMs, 1
 	}
@@ -456,11 +456,10 @@ func (op *fetchOp) lookup(e *fetchEntry) (*replication.Partition, error) {
 	} else if t = op.s.replicas.Topic([]byte(e.key.name)); t == nil {
 		return nil, kerr.UnknownTopicOrPartition
 	}
-	c := t.Config()
-	if c.FiltersFetches {
+	if t.Config().FiltersFetches {
 		return op.lookupHiding(t, e)
 	}
-	e.skipsDeleted = len(c.ConsumedGroups) > 0 && !op.readsStored()
+	e.skipsDeleted = false
 	return t.Lookup(e.key.index)
 }
 

@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"millrace/broker/feature/queue/visible"
 	"millrace/net/fair"
 	"millrace/net/server"
 	"millrace/replication"
@@ -118,14 +117,14 @@ func (op *fetchOp) readRanges(e *fetchEntry, limit int, minOne, block bool) (err
 	op.ranges, e.aborted, err = e.partition.ReadFor(op.holder, op.ranges, replication.Isolation(op.req.Isolation), o)
 	// The tests follow the read, so that they cover every batch that was read.
 	if err == nil && !op.readsStored() {
-		e.hides = e.partition.Log().TookHidden() // a follower can get delayed records before it learns that their topic has the feature
+		e.hides = e.partition.Log().TookHidden() // a follower can get hidden records before it learns the config of their topic
 		if !e.hides {
 			e.hides, err = op.hasBatchToHide(e, block)
 		}
 	}
 	if e.hides {
 		op.drop(e.first)
-		e.aborted, op.hiding.rules = nil, visible.Rules{} // a Reader leaves all of these out under any rules
+		e.aborted, op.hiding.rules = nil, op.s.filter.DefaultRules()
 		return op.readVisible(e, limit, minOne, block)
 	}
 	if err == nil && op.r.Meter != nil {

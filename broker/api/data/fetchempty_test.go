@@ -43,7 +43,7 @@ func describeFetch(t *testing.T, f *fixture, software, topic string, offset int6
 
 func TestOnlyLibrdkafkaIsMovedPastHiddenRecordsWithAControlBatch(t *testing.T) {
 	f := newFixture(t, nil)
-	fillForView(t, f, 2, 5) // the view shows none of them
+	fillShards(t, f, true, 2, 5) // the filter shows none of them
 	for software, want := range map[string][]string{
 		"librdkafka":             {"last=9 records=0 control=true"},
 		"confluent-kafka-python": {"last=9 records=0 control=true"},
@@ -51,7 +51,7 @@ func TestOnlyLibrdkafkaIsMovedPastHiddenRecordsWithAControlBatch(t *testing.T) {
 		"kgo":                    {"last=9 records=0 control=false"},
 		"kafka-python":           nil,
 	} {
-		if got := describeFetch(t, f, software, "v", 0); !slices.Equal(got, want) {
+		if got := describeFetch(t, f, software, "t", 0); !slices.Equal(got, want) {
 			t.Errorf("%s got %q, want %q", software, got, want)
 		}
 	}

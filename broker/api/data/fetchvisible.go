@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"millrace/broker/feature/queue/visible"
+	"millrace/broker/api/readfilter"
 	"millrace/broker/node/replica"
 	"millrace/replication"
 	"millrace/segment"
@@ -27,53 +27,52 @@ const (
 
 // hiding is the state of a fetch that concerns topics with hidden records.
 type hiding struct {
-	rules     visible.Rules // of the entry that is being read
-	passes    int           // that ended before they had found a record or the end
+	rules     readfilter.Rules // of the entry that is being read
+	passes    int              // that ended before they had found a record or the end
 	hasParked bool
-	bytes     int              // scanned in those passes
-	session   *visible.Session // nil until the first scan
+	bytes     int                 // scanned in those passes
+	session   *readfilter.Session // nil until the first scan
 }
 
 // scanned summarizes the search for visible records in one pass over the partitions of a fetch.
 type scanned struct {
-	bytes        int
-	unfinished   bool // a partition has offsets that were not examined
-	endsHidden   bool // an entry has endsHidden set
-	awaitsSchema bool // an entry has awaited set
+	bytes         int
+	unfinished    bool // a partition has offsets that were not examined
+	endsHidden    bool // an entry has endsHidden set
+	awaitsVerdict bool // an entry has awaited set
 }
 
-// lookupHiding is lookup for a view, or for a topic that may hide records.
-func (op *fetchOp) lookupHiding(t *replica.Topic, e *fetchEntry) (*replication.Partition, error) {
-	c := t.Config()
-	if c.ViewSource == "" && op.readsStored() {
-		return t.Lookup(e.key.index) // not for a view, whose readers may have no right to read the source
-	}
-	if t = op.s.replicas.Source(t); t == nil {
+// lookupHiding is lookup for a topic that the Filter applies to.
+func (op *fetchOp) lookupHiding(named *replica.Topic, e *fetchEntry) (*replication.Partition, error) {
+	stored := op.s.replicas.Source(named)
+	if stored == nil {
 		return nil, replica.ErrUnknownPartition
 	}
-	op.hiding.rules = visible.Of(t.Config()).WithFilter(c.ViewFilter)
-	e.hides, e.skipsDeleted = !op.hiding.rules.HidesNothing(), len(t.Config().ConsumedGroups) > 0
-	return t.Lookup(e.key.index)
+	if stored != named || !op.readsStored() { // the readers of one topic may have no right to read all of another
+		op.hiding.rules, e.skipsDeleted = op.s.filter.FetchRules(named.Config(), stored.Config())
+		e.hides = op.hiding.rules != nil
+	}
+	return stored.Lookup(e.key.index)
 }
 
-// skipDeleted continues a fetch from a queue at the log start offset, as after a gap that compaction has left. Given
+// skipDeleted continues a fetch at the log start offset, as after a gap that compaction has left. Given
 // OFFSET_OUT_OF_RANGE, most clients would go to the end of the log and commit there, which deletes the records between.
 func (op *fetchOp) skipDeleted(e *fetchEntry) {
 	if e.skipsDeleted && 0 <= e.fetch.fetchOffset && e.fetch.fetchOffset < e.logStart {
 		e.fetch.fetchOffset, e.skippedBy = e.logStart, e.skippedBy+e.logStart-e.fetch.fetchOffset
 	}
 	if e.skippedBy > 0 && !e.hides { // the client would not drop the deleted records of the first batch
-		e.hides, op.hiding.rules = true, visible.Rules{}
+		e.hides, op.hiding.rules = true, op.s.filter.DefaultRules()
 	}
 }
 
 // readVisible is readRanges for an entry that hides records. On the event loop it can only tell that all remaining
 // records are known to be hidden.
 func (op *fetchOp) readVisible(e *fetchEntry, limit int, minOne, block bool) error {
-	source := visible.Source{Partition: e.partition, Rules: op.hiding.rules, Isolation: replication.Isolation(op.req.Isolation)}
+	source := readfilter.Source{Partition: e.partition, Rules: op.hiding.rules, Isolation: replication.Isolation(op.req.Isolation)}
 	offset, end := e.fetch.fetchOffset, op.bound(e)
 	if e.awaited != nil && e.awaited.Pending() {
-		op.scanned.awaitsSchema = true
+		op.scanned.awaitsVerdict = true
 		return nil
 	}
 	e.awaited = nil
@@ -100,7 +99,7 @@ func (op *fetchOp) readVisible(e *fetchEntry, limit int, minOne, block bool) err
 	if op.hiding.session == nil {
 		op.hiding.session = op.s.visible.NewSession(conn.Context(), op.r.Client())
 	}
-	ranges, result, err := op.hiding.session.Read(op.ranges, visible.Query{
+	ranges, result, err := op.hiding.session.Read(op.ranges, readfilter.Query{
 		Source: source, Offset: offset, End: end, NowMs: op.s.clusterTime().UnixMilli(), MaxBytes: limit, MinOne: minOne,
 		MaxScanBytes: max((passScanBytes-op.scanned.bytes)/scanShares, minScanBytes),
 		Room:         func() int { return op.s.copies.Room(conn) },
@@ -111,7 +110,7 @@ func (op *fetchOp) readVisible(e *fetchEntry, limit int, minOne, block bool) err
 	switch found := len(ranges) > e.first; {
 	case err != nil:
 	case result.Awaited != nil && !found:
-		e.awaited, op.scanned.awaitsSchema = result.Awaited, true
+		e.awaited, op.scanned.awaitsVerdict = result.Awaited, true
 	case result.Next < end:
 		op.scanned.unfinished = op.scanned.unfinished || result.Next > offset
 		op.limited = op.limited || found
@@ -121,17 +120,17 @@ func (op *fetchOp) readVisible(e *fetchEntry, limit int, minOne, block bool) err
 	return err
 }
 
-// watchSchema wakes a parked fetch when the first schema that it awaits has been found. The fetch then parks again for the next one.
-func (w *fetchWait) watchSchema(entries []*fetchEntry) {
+// watchAwaited wakes a parked fetch when the first answer that it awaits has come. The fetch then parks again for the next one.
+func (w *fetchWait) watchAwaited(entries []*fetchEntry) {
 	i := slices.IndexFunc(entries, func(e *fetchEntry) bool { return e.awaited != nil })
 	if i < 0 {
 		return
 	}
-	lookup := entries[i].awaited
+	awaited := entries[i].awaited
 	ctx, cancel := context.WithCancel(context.Background())
-	w.cancelLookup = cancel
+	w.cancelAwait = cancel
 	go func() {
-		if lookup.Await(ctx) {
+		if awaited.Await(ctx) {
 			w.wake()
 		}
 	}()

@@ -5,21 +5,41 @@ import (
 	"slices"
 	"testing"
 
-	"millrace/broker/meta"
+	"millrace/broker/api/readfilter"
+	"millrace/broker/base/config"
+	"millrace/net/fair"
 	"millrace/net/server"
 	"millrace/net/wire"
+	"millrace/replication"
 	"millrace/segment"
 	"millrace/segment/batch"
 )
 
-// fillForView gives t records of 100 bytes, of which the view v shows 1 %.
-func fillForView(tb testing.TB, f *fixture, batches, records int) {
-	tb.Helper()
-	config := func(key, value string) meta.Change {
-		return &meta.ConfigRecord{Resource: meta.Resource{Type: meta.TopicResource, Name: "v"}, Key: key, Value: &value}
+// shardFilter hides the records that have a header whose value is not 7.
+type shardFilter struct{ readfilter.ShowAll }
+
+func (f shardFilter) FetchRules(_, _ *config.Topic) (readfilter.Rules, bool)      { return f, false }
+func (f shardFilter) DefaultRules() readfilter.Rules                              { return f }
+func (f shardFilter) NewJudge(*replication.Partition, fair.User) readfilter.Judge { return f }
+func (shardFilter) Batch(batch.Batch, int64) (readfilter.Verdict, bool) {
+	return readfilter.Visible, false
+}
+
+func (shardFilter) Record(_ batch.Batch, r *batch.Record, _ int64) (readfilter.Verdict, int) {
+	for _, value := range r.AllHeaders() {
+		if string(value) != "7" {
+			return readfilter.Filtered, 0
+		}
 	}
-	f.publish(tb, "t", 1)()
-	f.commit(tb, &meta.TopicRecord{Name: "v", ID: meta.NewID()}, config("view.source", "t"), config("view.filter", "shard = 7"))()
+	return readfilter.Visible, 0
+}
+
+// fillShards gives t records of 100 bytes. If it is filtered, a fetch gets 1 % of them.
+func fillShards(tb testing.TB, f *fixture, filtered bool, batches, records int) {
+	tb.Helper()
+	apply := f.publish(tb, "t", 1)
+	f.Image().Topic("t").Config.FiltersFetches = filtered
+	apply()
 	for range batches {
 		w := batch.NewBuilder()
 		for i := range records {
@@ -56,7 +76,7 @@ func fetchFromStart(f *fixture, conn *server.Conn, topic string) *fetchOp {
 
 func TestReadingATopicWithoutFeaturesDoesNotAllocate(t *testing.T) {
 	f := newFixture(t, nil)
-	fillForView(t, f, 2, 100)
+	fillShards(t, f, false, 2, 100)
 	op := fetchFromStart(f, &server.Conn{}, "t")
 	allocs := testing.AllocsPerRun(100, func() {
 		if err := op.collect(false); err != nil || op.bytes == 0 {
@@ -64,8 +84,8 @@ func TestReadingATopicWithoutFeaturesDoesNotAllocate(t *testing.T) {
 		}
 		op.release()
 	})
-	if allocs > 0 || f.visible.Stats().ScannedBytes > 0 {
-		t.Errorf("%v allocations and %+v", allocs, f.visible.Stats())
+	if allocs > 0 || op.entries[0].scanned {
+		t.Errorf("%v allocations and %+v", allocs, op.scanned)
 	}
 }
 
@@ -103,9 +123,9 @@ func TestADelayedRecordIsHiddenBeforeTheBrokerKnowsOfTheFeature(t *testing.T) {
 func TestAClientThatDoesNotReadGetsNoFurtherCopiesButOthersDo(t *testing.T) {
 	f := newFixture(t, nil)
 	f.copies.limit = 1
-	fillForView(t, f, 2, 100)
+	fillShards(t, f, true, 2, 100)
 	read := func(conn *server.Conn) *fetchOp {
-		op := fetchFromStart(f, conn, "v")
+		op := fetchFromStart(f, conn, "t")
 		_ = op.collect(true)
 		return op
 	}
@@ -121,11 +141,11 @@ func TestAClientThatDoesNotReadGetsNoFurtherCopiesButOthersDo(t *testing.T) {
 	}
 }
 
-func BenchmarkViewThatKeepsOnePercent(b *testing.B) {
+func BenchmarkFilterThatKeepsOnePercent(b *testing.B) {
 	const batches, records = 100, 200
 	f := newFixture(b, nil)
-	fillForView(b, f, batches, records)
-	op := fetchFromStart(f, &server.Conn{}, "v")
+	fillShards(b, f, true, batches, records)
+	op := fetchFromStart(f, &server.Conn{}, "t")
 	b.ReportAllocs()
 	for b.Loop() {
 		_ = op.collect(true)

@@ -12,12 +12,12 @@ import (
 // goroutines, and wake posts the fetchWait to the connection's event loop. Each wait has a new fetchWait, so that a
 // late wake-up for an earlier wait does nothing.
 type fetchWait struct {
-	conn         *server.Conn
-	op           *fetchOp // used only on the event loop; nil when the wait is over
-	posted       atomic.Bool
-	delay        delay
-	cancelClose  func()
-	cancelLookup func() // nil unless the fetch awaits a schema
+	conn        *server.Conn
+	op          *fetchOp // used only on the event loop; nil when the wait is over
+	posted      atomic.Bool
+	delay       delay
+	cancelClose func()
+	cancelAwait func() // nil unless the fetch awaits a verdict
 }
 
 // Advanced implements replication.Watcher.
@@ -49,8 +49,8 @@ func (op *fetchOp) park() bool {
 	w := &fetchWait{conn: op.r.Conn, op: op}
 	op.wait, op.hiding.hasParked = w, true
 	op.watchAll()
-	if op.scanned.awaitsSchema {
-		w.watchSchema(op.entries)
+	if op.scanned.awaitsVerdict {
+		w.watchAwaited(op.entries)
 	}
 	op.s.fetched.parked.Add(1)
 	op.s.parked.Park(&w.delay, left, w.wake)
@@ -83,8 +83,8 @@ func (w *fetchWait) end() {
 	w.op.wait, w.op = nil, nil
 	w.delay.Leave()
 	w.cancelClose()
-	if w.cancelLookup != nil {
-		w.cancelLookup()
+	if w.cancelAwait != nil {
+		w.cancelAwait()
 	}
 }
 
@@ -124,7 +124,7 @@ func (op *fetchOp) resume() {
 // previous sizes of the others. A fetch of thousands of partitions with a large fetch.min.bytes is woken for every record,
 // and a complete pass each time would monopolize the event loop.
 func (op *fetchOp) mayComplete(changed []*fetchEntry) bool {
-	otherCause := len(changed) == 0 || op.scanned.awaitsSchema
+	otherCause := len(changed) == 0 || op.scanned.awaitsVerdict
 	if otherCause || 2*len(changed) >= len(op.entries) { // with so many changes, a complete pass costs little more
 		return true
 	}

@@ -44,7 +44,7 @@ var noOffset = segment.TimestampOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -
 // ListOffsets finds the offsets of records by timestamp. It may wait for the disk, and stops when the client has gone.
 func (s *Service) ListOffsets(c server.Client, req *kmsg.ListOffsetsRequest) *kmsg.ListOffsetsResponse {
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
-	var slot batch.Slot = replication.NonBlocking{Slot: s.newSlot(c)}
+	var slot batch.Slot = replication.NonBlocking{Slot: new(s.slots.For(c.Context(), c))}
 	mentions := map[meta.TopicPartition]int{}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {

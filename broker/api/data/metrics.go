@@ -1,10 +1,14 @@
 package data
 
-import "millrace/broker/base/metrics"
+import (
+	"slices"
+
+	"millrace/broker/base/metrics"
+)
 
 // Metrics returns the metrics of Produce and Fetch.
 func (s *Service) Metrics() []metrics.Metric {
-	return append(metrics.OncePerScrape(s.Stats, metricRows), metrics.Metric{
+	return append(slices.Concat(metrics.OncePerScrape(s.Stats, metricRows), s.visible.Metrics()), metrics.Metric{
 		Name: "rejected_batches_total", Kind: metrics.Counter, Labels: []string{"reason"},
 		Help: "Produced record batches that were not appended, by reason.",
 		Read: func(emit func(float64, ...string)) {
@@ -29,13 +33,5 @@ func metricRows(read func() Stats) []metrics.Metric {
 		row("parked_fetches", "Fetch requests waiting for data.", metrics.Gauge, func(s Stats) int64 { return s.Parked }),
 		row("cold_fetches_total", "Fetch requests that needed a disk read to locate their offset, or a search for visible records.", metrics.Counter, func(s Stats) int64 { return s.ColdFetches }),
 		row("fetch_sessions", "Cached fetch sessions.", metrics.Gauge, func(s Stats) int64 { return s.Sessions }),
-		row("fetch_scanned_bytes_total", "Bytes that Fetch has searched for visible records, after decompression.", metrics.Counter, func(s Stats) int64 { return s.Visible.ScannedBytes }),
-		row("fetch_rewritten_batches_total", "Batches that Fetch has rewritten to leave hidden records out.", metrics.Counter, func(s Stats) int64 { return s.Visible.RewrittenBatches }),
-		{Name: "fetch_scanned_records_total", Help: "Records that Fetch has examined in topics that hide records.", Kind: metrics.Counter, Labels: []string{"verdict"},
-			Read: func(emit func(float64, ...string)) {
-				for verdict, n := range read().Visible.RecordsByVerdict() {
-					emit(float64(n), verdict)
-				}
-			}},
 	}
 }

@@ -6,15 +6,15 @@ import (
 	"sync"
 	"time"
 
+	"millrace/broker/api/readfilter"
+	"millrace/broker/base/decompress"
 	"millrace/broker/base/metrics/status"
-	"millrace/broker/feature/queue/visible"
 	"millrace/broker/meta"
 	"millrace/broker/node/replica"
 	"millrace/net/fair"
 	"millrace/net/server"
 	"millrace/replication"
 	"millrace/segment"
-	"millrace/segment/batch"
 )
 
 // Service handles the data-plane requests of one broker.
@@ -37,7 +37,7 @@ type Service struct {
 	serving    context.Context
 	endServing context.CancelFunc
 
-	newSlot    func(server.Client) batch.Slot
+	slots      *decompress.Slots
 	produceOps sync.Pool
 	ackWaits   ackWaits
 	produced   produceCounters
@@ -55,7 +55,8 @@ type Service struct {
 	parked        purgatory
 	cold          coldReads
 	fetched       fetchCounters
-	visible       *visible.Reader
+	visible       readfilter.Reader
+	filter        Filter
 	copies        CopyBudget
 }
 
@@ -87,10 +88,9 @@ type Options struct {
 	BeginPurge func(ctx context.Context, p *replication.Partition, epoch int32) (int64, error)
 	// AddToResponse, if not nil, counts a part of a response towards its limit, and reports whether it fits.
 	AddToResponse func(c server.Client, part any) bool
-	// NewSlot returns the slot within which one ListOffsets request of a client decompresses batches.
-	NewSlot func(server.Client) batch.Slot
-	// Visible reads the topics that hide records.
-	Visible *visible.Reader
+	// Slots bound the batches that Fetch and ListOffsets decompress. nil means no limit.
+	Slots  *decompress.Slots
+	Filter Filter // nil hides nothing
 	// FetchBudgetBytes limits the total request size of the large fetches in progress. The default is 8 MiB.
 	FetchBudgetBytes int64
 	// CopyBudgetBytes limits the unsent batches that Fetch and ShareFetch have copied. The default is 64 MiB.
@@ -119,8 +119,9 @@ func New(o Options) *Service {
 		logDirs:       o.LogDirs,
 		now:           o.Now,
 		clusterTime:   o.ClusterTime,
-		newSlot:       o.NewSlot,
-		visible:       o.Visible,
+		slots:         o.Slots,
+		visible:       readfilter.Reader{Slots: o.Slots},
+		filter:        cmp.Or[Filter](o.Filter, noFilter{}),
 		filesPerFetch: segment.MaxFilesPerReader(o.LogDirs),
 		sessions:      newSessionCache(o.SessionSlots, o.SessionBytes),
 		addToResponse: o.AddToResponse,

@@ -11,7 +11,6 @@ import (
 
 	"millrace/broker/base/config"
 	"millrace/broker/base/metrics/status"
-	"millrace/broker/feature/queue/visible"
 	"millrace/broker/meta"
 	"millrace/broker/node/replica"
 	"millrace/net/peer"
@@ -20,7 +19,6 @@ import (
 	"millrace/replication/election"
 	"millrace/replication/isr"
 	"millrace/segment"
-	"millrace/segment/batch"
 	"millrace/segment/producer"
 )
 
@@ -100,8 +98,8 @@ func openFixture(t testing.TB, im *meta.Image, disk segment.Disk) *fixture {
 	}
 	checker := &BatchChecker{Now: time.Now}
 	f.Service = New(Options{
-		Checker: checker, NewSlot: func(server.Client) batch.Slot { return batch.Unlimited{} },
-		Visible: new(visible.Reader), Replicas: replicas, Metadata: f, BadRequests: f, Traffic: noTraffic{}, LogDirs: 1, Now: time.Now,
+		Checker: checker,
+		Filter:  shardFilter{}, Replicas: replicas, Metadata: f, BadRequests: f, Traffic: noTraffic{}, LogDirs: 1, Now: time.Now,
 	})
 	t.Cleanup(f.Close)
 

@@ -1,7 +1,5 @@
 package data
 
-import "millrace/broker/feature/queue/visible"
-
 // Stats are the counters and gauges of the data plane. Counters are totals since startup.
 type Stats struct {
 	Partitions      int64 // gauge: open partitions in log dirs that are not offline
@@ -16,7 +14,6 @@ type Stats struct {
 	Parked          int64 // gauge: fetches that wait for data
 	ColdFetches     int64
 	Sessions        int64 // gauge: fetch sessions
-	Visible         visible.Stats
 }
 
 // Stats returns the current values. They are read one at a time and are not a consistent snapshot.
@@ -33,7 +30,6 @@ func (s *Service) Stats() Stats {
 		Parked:          s.parked.Parked(),
 		ColdFetches:     s.fetched.cold.Load(),
 		Sessions:        int64(s.sessions.len()),
-		Visible:         s.visible.Stats(),
 	}
 	for _, n := range s.Rejections() {
 		st.Rejected += n

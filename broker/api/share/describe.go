@@ -53,7 +53,7 @@ func (s *Service) Describe(ctx context.Context, group string, replica *replicati
 	w, logStart := window.RestoreSet(storedWindows(state, false, 0)), replica.LogStartOffset()
 	outcomes := newOutcomeState(state.Outcomes, w.End()).all
 	if w.Start() < logStart { // finish the deleted records, as the next load will
-		s.findPurge(ctx, replica)
+		s.opts.Filter.FindPurge(ctx, replica)
 		w.Purge(replica.PurgedBelow())
 		w.SkipBelow(logStart)
 	}

@@ -12,20 +12,17 @@
 // After an unclean election new records get the offsets of lost ones. The first read of the state therefore discards what it says
 // about the offsets beyond the end of its leader epoch (truncation.go).
 //
-// # Queue features
+// # Filters
 //
-// If a delay, a TTL, a filter, priorities or order by key apply, a fetch decodes the records (scan.go, scanner.go), and sends
+// If the rules of a [Filter], priorities or order by key apply, a fetch decodes the records (scan.go, scanner.go), and sends
 // a copy of those that it acquires, within the CopyBudget. Otherwise it reads only the headers of the batches (read.go),
 // and sends them from the log without a copy.
 //
 // A scanner holds one read, one chunk and the response. A chunk ends after chunkBytes of records, or within a batch after
 // maxChunkRecords. It waits for decompression slots and for the disk, so an event loop must not use it.
 //
-// A chunk also ends before a record whose schema the filter needs and the registry has not given yet. Fetches then wait as if the
-// log ended there (schemawait.go).
-//
-// A filter must not be the only reason why a record is gone. So a record that is excluded by the group of a queue, or by the only group
-// in retention.consumed.groups, gets a dead letter (recordrules.go).
+// A chunk also ends before a record whose verdict needs an answer that has not come yet. Fetches then wait as if the
+// log ended there (verdictwait.go).
 //
 // If a topic deletes the records that a group has finished, a sweep can also load the share partition. It needs no session,
 // and finishes the records that the group can no longer receive (sweep.go).

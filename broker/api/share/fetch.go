@@ -52,7 +52,7 @@ type fetch struct {
 	minBytes, maxBytes int
 	bytes, files       int  // of the acquired records
 	failed             bool // a partition has an error, so the response is due
-	awaitsSchema       bool // a read has ended at a record whose schema is being looked for
+	awaitsVerdict      bool // a read has ended at a record whose verdict is awaited
 }
 
 // fetchEntry is the state of one partition in a fetch.

@@ -65,10 +65,10 @@ func (p *partition) restore(state sharestate.State) {
 		im := p.s.opts.Image()
 		t := im.TopicByID(p.id.Topic)
 		cfg := &im.GroupConfig(p.key.Group).Share
-		stored = storedWindows(state, t != nil && byPriority(t.Config, cfg), cfg.DeliveryCountLimit)
+		stored = storedWindows(state, t != nil && p.s.byPriority(t, cfg), cfg.DeliveryCountLimit)
 		w = window.RestoreSet(stored)
 		if w.Start() < p.replica.LogStartOffset() {
-			p.s.findPurge(p.life, p.replica)
+			p.s.opts.Filter.FindPurge(p.life, p.replica)
 		}
 	} else if start, err := p.initialOffset(); err == nil {
 		w = window.NewSet(start)

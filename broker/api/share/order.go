@@ -4,7 +4,6 @@ import (
 	"hash/maphash"
 
 	"millrace/broker/api/share/window"
-	"millrace/broker/base/config"
 	"millrace/broker/meta"
 )
 
@@ -26,14 +25,14 @@ type orderLog struct{ priority, stall bool }
 // load. The partition may grow by half of its user's free memory, minus a reserve for sessions and for other groups.
 // partition.mu must be held.
 func (p *partition) limitOrder() {
-	if p.plan.rules.Keys {
+	if p.plan.keys {
 		p.windows.LimitBytes(p.held.Amount + (p.s.bytes.Room(p.held.User)-p.s.opts.MaxBytes/8)/2)
 	}
 }
 
 // logIgnoredPriority reports a conflict that the controller cannot see. partition.mu must be held.
 func (p *partition) logIgnoredPriority(t *meta.Topic) {
-	if p.plan.rules.Keys && t.Config.Features.Has(config.FeaturePriority) && !p.logged.priority {
+	if p.plan.keys && p.s.opts.Filter.HasLevels(t.Config) && !p.logged.priority {
 		p.logged.priority = true
 		p.s.opts.Logger.Warn("ignoring the topic's priorities, because the share group has share.ordered=key",
 			"group", p.key.Group, "partition", p.replica)

@@ -10,6 +10,7 @@ import (
 
 	"millrace/broker/api/share/sharestate"
 	"millrace/broker/api/share/window"
+	"millrace/broker/base/config"
 	"millrace/broker/meta"
 	"millrace/net/fair"
 	"millrace/replication"
@@ -60,8 +61,8 @@ type partition struct {
 	logged   orderLog
 	letters  letterState
 	outcomes outcomeState
-	// schemaWait is nil unless a read has ended at a record whose schema is being looked for.
-	schemaWait *schemaWait
+	// verdictWait is nil unless a read has ended at a record whose verdict is awaited.
+	verdictWait *verdictWait
 
 	lingering   *time.Timer // nil unless requests without a session keep the partition loaded
 	lingerUntil time.Time
@@ -71,7 +72,19 @@ type partition struct {
 // readPlan is how the log is read. What was read under an earlier plan is discarded.
 type readPlan struct {
 	isolation replication.Isolation
-	rules     recordRules
+	rules     Rules // not nil in an active partition that has been configured
+	priority  bool  // the group is served by priority
+	keys      bool  // the group is ordered by key
+	levels    bool  // the priority of each record is needed
+	ttlEnds   bool  // records can expire during a back-off
+}
+
+// headersSuffice reports whether all records are alike to the group, so that no scanner is needed.
+func (r *readPlan) headersSuffice() bool { return !r.levels && !r.keys && r.rules.HidesNothing() }
+
+// byPriority reports whether the group consumes the topic by priority.
+func (s *Service) byPriority(t *meta.Topic, group *config.ShareGroup) bool {
+	return s.opts.Filter.HasLevels(t.Config) && !group.Ordered
 }
 
 func newPartition(s *Service, group string, id election.PartitionID, replica *replication.Partition, leaderEpoch int32) *partition {
@@ -111,13 +124,13 @@ func (p *partition) configure() {
 		p.image = im
 		if err := p.configureReads(im); err != nil {
 			p.closeLocked(err)
-		} else if !p.windows.Configure(limits(im, p.key.Group, im.TopicByID(p.id.Topic)), p.plan.rules.Priority) {
+		} else if !p.windows.Configure(limits(im, p.key.Group, im.TopicByID(p.id.Topic)), p.plan.priority) {
 			p.s.opts.Logger.Info("reloading share partition to deliver by priority; its unacknowledged records will be delivered again",
 				"group", p.key.Group, "partition", p.replica)
 			p.closeLocked(kerr.NotLeaderForPartition)
 		}
 	}
-	p.plan.rules.Levels = p.windows.Single() == nil
+	p.plan.levels = p.windows.Single() == nil
 	p.limitOrder()
 }
 
@@ -131,10 +144,13 @@ func (p *partition) configureReads(im *meta.Image) error {
 	if t == nil {
 		return kerr.NotLeaderForPartition
 	}
-	if err := p.plan.rules.Configure(im, t, p.key.Group); err != nil {
+	rules, err := p.s.opts.Filter.GroupRules(im, t, p.key.Group, p.plan.rules)
+	if err != nil {
 		p.s.opts.Logger.Error("failed to parse share.filter", "group", p.key.Group, "err", err)
 		return kerr.UnknownServerError
 	}
+	p.plan.rules, p.plan.priority, p.plan.keys = rules, p.s.byPriority(t, cfg), cfg.Ordered
+	p.plan.ttlEnds = rules.Expire() && cfg.RetryBackoff > 0
 	p.logIgnoredPriority(t)
 	return nil
 }
@@ -192,7 +208,7 @@ func (p *partition) nextOffset() (int64, bool) {
 		return 0, false
 	}
 	next, ok := p.windows.Next(p.bound())
-	return next.Offset, ok && !p.waitsForSchema(next.Offset)
+	return next.Offset, ok && !p.waitsForVerdict(next.Offset)
 }
 
 // bound returns the offset below which records may be delivered. It also finishes the records that have been deleted.
@@ -275,4 +291,11 @@ func (p *partition) closeLocked(cause error) {
 		p.lingering.Stop()
 	}
 	p.markWatches()
+}
+
+// skipPurged finishes the records that have been purged, even those that a member holds, and reports whether there were any.
+// It must come before anything else that could finish them. partition.mu must be held.
+func (p *partition) skipPurged() bool {
+	below := p.replica.PurgedBelow()
+	return below > 0 && p.phase == active && p.windows.Purge(below)
 }

@@ -49,7 +49,7 @@ func (p *partition) acquire(f *fetch, w *watch) (records, error) {
 	if !ok {
 		return records{}, p.err()
 	}
-	if !plan.rules.HeadersSuffice() || f.session.sessionless {
+	if !plan.headersSuffice() || f.session.sessionless {
 		return p.acquireByScan(f, w, plan)
 	}
 	ranges, err := p.read(offset, p.reader.readBytes(f), plan.isolation)

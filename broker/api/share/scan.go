@@ -46,14 +46,13 @@ type scan struct {
 	*scanner
 	p         *partition
 	f         *fetch
-	plan      readPlan
 	round     window.Round // guarded by partition.mu
 	readBytes int
 	charged   int  // bytes of Options.Copies
 	full      bool // the response has no room for the next record
 }
 
-// acquireByScan is acquire for a group or topic with queue features, and for a fetch without a session. The caller
+// acquireByScan is acquire for a plan that needs the records, and for a fetch without a session. The caller
 // must have the turn.
 func (p *partition) acquireByScan(f *fetch, w *watch, plan readPlan) (got records, err error) {
 	if p.s.opts.Copies.Room(f.r.Conn) <= 0 {
@@ -64,8 +63,7 @@ func (p *partition) acquireByScan(f *fetch, w *watch, plan readPlan) (got record
 		return records{}, nil
 	}
 	defer p.s.scans.Release(f.client.User(), 1)
-	decoder := p.s.opts.Schemas.Decoder(p.replica, f.slot.User())
-	s := scan{scanner: newScanner(&f.slot, decoder), p: p, f: f, plan: plan, readBytes: minScanReadBytes}
+	s := scan{scanner: newScanner(&f.slot, p.replica, plan), p: p, f: f, readBytes: minScanReadBytes}
 	s.response.unpacked = f.session.sessionless
 	p.mu.Lock()
 	s.round = p.windows.Begin(p.bound())
@@ -109,7 +107,7 @@ func (s *scan) run() (readable bool, err error) {
 		ok, freed := false, false
 		s.locked(func() {
 			offset, ok = s.round.Next()
-			ok = ok && !s.p.waitsForSchema(offset)
+			ok = ok && !s.p.waitsForVerdict(offset)
 			freed = s.round.Freed()
 		})
 		if !ok {
@@ -183,14 +181,14 @@ func (s *scan) offer(offset int64, maxBytes int) error {
 	var acquired []window.Delivery
 	s.charge(s.Bytes() + s.BatchBytes(offset)) // in advance, because Decode may wait
 	nowMs := s.p.s.opts.Now().UnixMilli()
-	chunk, err := s.Decode(offset, &s.plan.rules, nowMs, maxBytes)
-	switch lookup := s.decoder.Awaited(); {
+	chunk, err := s.Decode(offset, nowMs, maxBytes)
+	switch awaited := s.judge.Awaited(); {
 	case err != nil:
 	case chunk.First <= chunk.Last:
 		acquired = s.acquire(chunk, nowMs, maxBytes)
-	case lookup != nil:
-		s.locked(func() { s.p.awaitSchema(offset, lookup) })
-		s.f.awaitsSchema = true
+	case awaited != nil:
+		s.locked(func() { s.p.awaitVerdict(offset, awaited) })
+		s.f.awaitsVerdict = true
 	}
 	s.Take(acquired)
 	s.charge(s.Bytes())

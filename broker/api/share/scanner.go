@@ -7,10 +7,10 @@ import (
 	"sort"
 	"sync"
 
+	"millrace/broker/api/readfilter"
 	"millrace/broker/api/share/window"
 	"millrace/broker/base/decompress"
-	"millrace/broker/feature/queue/header"
-	"millrace/broker/feature/queue/visible"
+	"millrace/replication"
 	"millrace/segment"
 	"millrace/segment/batch"
 )
@@ -31,7 +31,9 @@ type scanner struct {
 	Work, Decoded int64
 
 	slot       *decompress.Slot
-	decoder    visible.Decoder
+	plan       readPlan
+	judge      readfilter.Judge
+	noRecord   batch.Record // stands for all records of a batch; a local one would be allocated
 	buf        []byte
 	readOffset int64
 	batches    []batch.Batch // of the last read, in buf
@@ -64,9 +66,9 @@ type record struct {
 var scanners = sync.Pool{New: func() any { return new(scanner) }}
 
 // newScanner returns a scanner, on which the caller must call Finish.
-func newScanner(slot *decompress.Slot, decoder visible.Decoder) *scanner {
+func newScanner(slot *decompress.Slot, p *replication.Partition, plan readPlan) *scanner {
 	s := scanners.Get().(*scanner)
-	s.slot, s.decoder = slot, decoder
+	s.slot, s.plan, s.judge = slot, plan, plan.rules.NewJudge(p, slot.User())
 	return s
 }
 
@@ -120,8 +122,8 @@ func (s *scanner) BatchBytes(offset int64) int { return len(s.batches[s.search(o
 
 // Decode describes the next chunk, which begins at offset. The last read must cover offset. The chunk has one batch, and
 // further ones within maxBytes. The caller must call Take, even after an error, which invalidates the result.
-// The chunk ends before a record that the decoder postpones, so it may be empty.
-func (s *scanner) Decode(offset int64, rules *recordRules, nowMs int64, maxBytes int) (window.Range, error) {
+// The chunk ends before a record that the judge postpones, so it may be empty.
+func (s *scanner) Decode(offset, nowMs int64, maxBytes int) (window.Range, error) {
 	c := &s.chunk
 	c.Range = window.Range{First: offset, Records: c.Records[:0], Keys: c.Keys[:0]}
 	c.ttlEnds = c.ttlEnds[:0]
@@ -135,18 +137,18 @@ func (s *scanner) Decode(offset int64, rules *recordRules, nowMs int64, maxBytes
 		if !deliverable(b, s.aborted) {
 			continue
 		}
-		v, whole := rules.topic.WithFilter(rules.filter).Batch(b, nowMs)
-		kind, shown := kindOf(v)
+		v, whole := s.plan.rules.Batch(b, nowMs)
+		kind, shown := s.plan.rules.Kind(v, b, &s.noRecord, nowMs)
 		switch {
 		case whole && !shown:
-		case whole && !rules.Levels && !rules.Keys && (!s.response.unpacked || kind == window.PastTTL):
+		case whole && !s.plan.levels && !s.plan.keys && (!s.response.unpacked || kind == window.PastTTL):
 			c.add(window.Records{First: max(offset, b.BaseOffset()), Last: c.Last, Kind: kind})
 			c.batches = append(c.batches, decodedBatch{Batch: b})
-			if rules.TTLEnds { // all its records expire together
-				c.ttlEnds.add(max(offset, b.BaseOffset()), c.Last, rules.topic.ExpiresMs(b, &batch.Record{}))
+			if s.plan.ttlEnds { // all its records expire together
+				c.ttlEnds.add(max(offset, b.BaseOffset()), c.Last, s.plan.rules.ExpiresMs(b, &s.noRecord))
 			}
 		default:
-			if err := s.decodeBatch(b, rules, nowMs); err != nil {
+			if err := s.decodeBatch(b, nowMs); err != nil {
 				return window.Range{}, err
 			}
 			if c.Last < b.LastOffset() {
@@ -158,10 +160,10 @@ func (s *scanner) Decode(offset int64, rules *recordRules, nowMs int64, maxBytes
 }
 
 // decodeBatch is decodeRecords within a slot, which is kept until Take.
-func (s *scanner) decodeBatch(b batch.Batch, rules *recordRules, nowMs int64) error {
+func (s *scanner) decodeBatch(b batch.Batch, nowMs int64) error {
 	return s.slot.Do(b, func(limit int) error {
 		s.slot.Keep()
-		if err := s.decodeRecords(b, limit, rules, nowMs); err != nil {
+		if err := s.decodeRecords(b, limit, nowMs); err != nil {
 			return fmt.Errorf("%w: decode the batch at offset %d: %w", segment.ErrCorrupt, b.BaseOffset(), err)
 		}
 		return nil
@@ -169,7 +171,7 @@ func (s *scanner) decodeBatch(b batch.Batch, rules *recordRules, nowMs int64) er
 }
 
 // decodeRecords adds the records of b to the chunk. It lowers the chunk's last offset if they are too many, or if one is postponed.
-func (s *scanner) decodeRecords(b batch.Batch, limit int, rules *recordRules, nowMs int64) error {
+func (s *scanner) decodeRecords(b batch.Batch, limit int, nowMs int64) error {
 	it, err := batch.Records(b, limit)
 	if err != nil {
 		return err
@@ -185,25 +187,25 @@ func (s *scanner) decodeRecords(b batch.Batch, limit int, rules *recordRules, no
 			continue
 		}
 		s.Decoded++
-		v, work := rules.judge(&s.decoder, b, rec, nowMs)
+		v, work := s.judge.Record(b, rec, nowMs)
 		s.Work += int64(work)
-		if v == visible.Postponed {
+		if v == readfilter.Postponed {
 			c.Last = offset - 1
 			break
 		}
-		kind, shown := rules.kind(v, b, rec, nowMs)
+		kind, shown := s.plan.rules.Kind(v, b, rec, nowMs)
 		if !shown {
 			continue
 		}
 		r := window.Records{First: offset, Last: offset, Kind: kind}
-		if rules.Levels {
-			r.Level = header.Read(rec).Priority
+		if s.plan.levels {
+			r.Level = s.plan.rules.Level(rec)
 		}
-		if rules.Keys {
+		if s.plan.keys {
 			c.Keys = append(c.Keys, keyOf(rec.Key))
 		}
-		if rules.TTLEnds {
-			c.ttlEnds.add(offset, offset, rules.topic.ExpiresMs(b, rec))
+		if s.plan.ttlEnds {
+			c.ttlEnds.add(offset, offset, s.plan.rules.ExpiresMs(b, rec))
 		}
 		c.add(r)
 		if c.records = append(c.records, record{offset, it.Raw()}); len(c.records) >= maxChunkRecords {
@@ -273,7 +275,7 @@ func (s *scanner) Finish() (batches []byte, free func()) {
 	s.response.unpacked = false
 	s.endRead()
 	s.Work, s.Decoded, s.batches, s.aborted, s.slot = 0, 0, s.batches[:0], nil, nil
-	s.decoder = visible.Decoder{}
+	s.plan, s.judge = readPlan{}, nil
 	scanners.Put(s)
 	return batches, free
 }

@@ -1,6 +1,7 @@
 package share
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -14,7 +15,6 @@ import (
 	"millrace/broker/api/share/sharestate"
 	"millrace/broker/api/share/window"
 	"millrace/broker/base/decompress"
-	"millrace/broker/feature/queue/visible"
 	"millrace/broker/meta"
 	"millrace/net/fair"
 	"millrace/net/server"
@@ -57,7 +57,7 @@ type CopyBudget interface {
 	Add(c *server.Conn, n int)
 }
 
-// Options configures a Service. All fields but MayConsume and Schemas are required.
+// Options configures a Service. All fields but MayConsume and Filter are required.
 type Options struct {
 	Image       func() *meta.Image
 	Leaders     Leaders
@@ -76,9 +76,8 @@ type Options struct {
 	// ErrorCode returns the protocol error code for an error of Leaders or of a partition.
 	ErrorCode func(error) int16
 	// Slots bound the batches that are being decompressed.
-	Slots *decompress.Slots
-	// Schemas decode records for filters on fields.
-	Schemas *visible.Schemas
+	Slots  *decompress.Slots
+	Filter Filter
 	// FilesPerFetch is the number of open files after which a fetch reads no further partitions.
 	FilesPerFetch int
 	// MaxBytes bounds the memory of the sessions and the share partitions.
@@ -119,6 +118,7 @@ type group struct {
 
 // New returns a Service that is ready for requests.
 func New(o Options) *Service {
+	o.Filter = cmp.Or[Filter](o.Filter, noFilter{})
 	return &Service{
 		opts: o, stopping: make(chan struct{}), groups: map[string]*group{}, waiting: map[*server.Conn]bool{}, scans: newScanSlots(),
 		activities: activities{all: map[activityKey]*activity{}},

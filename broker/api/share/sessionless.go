@@ -161,7 +161,7 @@ func (f *fetch) search() {
 		select {
 		case <-f.waiter.wake:
 		default:
-			if !f.awaitsSchema || !f.sleep() {
+			if !f.awaitsVerdict || !f.sleep() {
 				return
 			}
 		}
@@ -185,7 +185,7 @@ func (s *Service) failureWithoutSession(group string, id election.PartitionID, e
 	if err != errUninitialized {
 		return s.failure(err)
 	}
-	if t := s.opts.Image().TopicByID(id.Topic); t != nil && !slices.Contains(t.Config.ConsumedGroups, group) {
+	if t := s.opts.Image().TopicByID(id.Topic); t != nil && !t.KeepsFor(group) {
 		return newFailure(kerr.ResourceNotFound, "the topic is not a queue; see `millrace queue create`")
 	}
 	return newFailure(kerr.GroupIDNotFound, ErrNoState.Error())

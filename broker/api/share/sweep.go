@@ -94,16 +94,18 @@ func (p *partition) sweep(ctx context.Context, w *watch, nowMs int64) (more bool
 		return false, nil
 	}
 	defer func() { <-p.reader.turn }()
-	slot := p.s.opts.Slots.ForNode(ctx)
-	x := sweep{scanner: newScanner(&slot, p.s.opts.Schemas.Decoder(p.replica, slot.User())), p: p, nowMs: nowMs}
-	defer x.Finish()
+	x := sweep{p: p, nowMs: nowMs}
+	var plan readPlan
 	began := false
 	p.update(func(set *window.Set) {
-		x.plan, x.round, began = p.plan, set.Begin(p.bound()), p.phase == active
+		plan, x.round, began = p.plan, set.Begin(p.bound()), p.phase == active
 	})
 	if !began {
 		return false, nil
 	}
+	slot := p.s.opts.Slots.ForNode(ctx)
+	x.scanner = newScanner(&slot, p.replica, plan)
+	defer x.Finish()
 	err = x.run()
 	p.update(func(set *window.Set) {
 		x.round.End()
@@ -122,7 +124,6 @@ func (p *partition) sweep(ctx context.Context, w *watch, nowMs int64) (more bool
 type sweep struct {
 	*scanner
 	p     *partition
-	plan  readPlan
 	round window.Round // guarded by partition.mu
 	nowMs int64
 }
@@ -140,7 +141,7 @@ func (x *sweep) run() error {
 				return err
 			}
 		}
-		chunk, err := x.Decode(offset, &x.plan.rules, x.nowMs, maxScanReadBytes)
+		chunk, err := x.Decode(offset, x.nowMs, maxScanReadBytes)
 		postponed := chunk.First > chunk.Last
 		if err == nil && !postponed {
 			x.locked(func() { x.round.Sweep(chunk, time.Now()) })

@@ -55,7 +55,7 @@ type Topic struct {
 	IndexHeader  string             // empty: only keys are indexed
 	ViewSource   string             // empty: the topic is not a view
 	ViewFilter   *selector.Selector // nil: none
-	// FiltersFetches is set if a Fetch cannot simply return the topic's log, because of delay, a TTL or a view.
+	// FiltersFetches is set if a Fetch cannot simply return the topic's log, and must ask the data.Filter.
 	FiltersFetches bool
 
 	Tier Tier
@@ -155,7 +155,7 @@ func (b *Broker) ResolveTopic(overrides map[string]string) (*Topic, error) {
 		return nil, Refusal("retention.consumed.groups cannot be used with cleanup.policy=compact, which deletes unacknowledged records")
 	}
 	t.DelayUsed = t.Features.Has(FeatureDelay) || v[DelayUsedConfig].(bool)
-	t.FiltersFetches = t.DelayUsed || t.Features.Has(FeatureTTL) || t.ViewSource != ""
+	t.FiltersFetches = t.DelayUsed || t.Features.Has(FeatureTTL) || t.ViewSource != "" || len(t.ConsumedGroups) > 0
 	if text := v[ViewFilter].(string); strings.TrimSpace(text) != "" {
 		var err error
 		if t.ViewFilter, err = selector.Parse(text); err != nil {

@@ -11,7 +11,6 @@ import (
 	"millrace/broker/api/share/outcome"
 	"millrace/broker/api/share/window"
 	"millrace/broker/base/decompress"
-	"millrace/broker/feature/queue/header"
 	"millrace/broker/meta"
 	"millrace/segment"
 	"millrace/segment/batch"
@@ -231,9 +230,7 @@ func (b *builder) add(content *batch.Record, o outcome.Outcome, extra extraHeade
 	b.step(o, true)
 }
 
-// appendOwnHeaders copies the headers of a record. Renaming those of the queue features keeps them from delaying or
-// expiring a dead letter, and a malformed one from having it refused when it is sent on. A valid priority is harmless, and
-// is wanted if the record is sent back.
+// appendOwnHeaders copies the headers of a record.
 func (b *builder) appendOwnHeaders(content *batch.Record) {
 	r := &b.record
 	r.RawHeaders = slices.Grow(r.RawHeaders, len(content.RawHeaders)+errorHeaderBytes)
@@ -242,11 +239,9 @@ func (b *builder) appendOwnHeaders(content *batch.Record) {
 		if bytes.HasPrefix(key, []byte(errorPrefix)) {
 			continue
 		}
-		if bytes.HasPrefix(key, []byte(header.Prefix)) {
-			if _, valid := header.ParsePriority(value); string(key) != header.Priority || !valid {
-				renamed = append(append(renamed[:0], "__dlq."...), key...)
-				key = renamed
-			}
+		if renames := b.job.opts.Renames; renames != nil && renames(key, value) {
+			renamed = append(append(renamed[:0], "__dlq."...), key...)
+			key = renamed
 		}
 		r.RawHeaders = batch.AppendHeader(r.RawHeaders, key, value)
 		r.HeaderCount++

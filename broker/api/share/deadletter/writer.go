@@ -28,6 +28,8 @@ type Options struct {
 	Forward func(kmsg.Request) kmsg.Response
 	// AwaitCurrent returns nil when Image has everything that the controller had committed before the call.
 	AwaitCurrent func(context.Context) error
+	// Renames, if not nil, reports whether a copied header needs another name, because the broker would act on it.
+	Renames func(key, value []byte) bool
 	// MaxBytes bounds the batches that are being built or produced.
 	MaxBytes int64
 	// Slots bound the batches that are being decompressed.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"millrace/broker/api/readfilter"
 	"millrace/broker/feature/queue/header"
 	"millrace/broker/feature/queue/visible"
 	"millrace/replication"
@@ -141,7 +142,7 @@ func (r *reading) addRecords(b batch.Batch) error {
 	}
 	verdict, whole := r.src.Rules.WithFilter(r.src.Filter).Batch(b, 0)
 	switch {
-	case aborted || b.IsControl() || b.Count() <= 0 || whole && verdict != visible.Visible:
+	case aborted || b.IsControl() || b.Count() <= 0 || whole && verdict != readfilter.Visible:
 	case whole && !r.src.Rules.Expire() && !r.key.byLevel && !hasGaps(b):
 		r.addRun(run{first: b.BaseOffset(), timeMs: firstTimeMs(b), expiresMs: math.MaxInt64, records: b.Count(), bytes: int32(b.Size())})
 	default:
@@ -200,11 +201,11 @@ func (r *reading) decode(b batch.Batch, it *batch.RecordIter) error {
 		}
 		verdict, work := rules.Record(&r.decoder, b, rec, 0) // with the time 0 no record has expired; the run stores the expiry
 		r.charge(recordWork + int64(work))
-		if verdict == visible.Postponed {
+		if verdict == readfilter.Postponed {
 			return errStop
 		}
 		r.to = offset + 1
-		if verdict != visible.Visible && (verdict != visible.Undecided || !r.src.Undecided) {
+		if verdict != readfilter.Visible && (verdict != readfilter.Undecided || !r.src.Undecided) {
 			continue
 		}
 		x := run{first: offset, timeMs: visible.TimestampOf(b, rec), expiresMs: rules.ExpiresMs(b, rec), records: 1, bytes: int32(stored - before)}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 
+	"millrace/broker/api/readfilter"
 	"millrace/broker/base/decompress"
 	"millrace/broker/feature/queue/visible"
 	"millrace/replication"
@@ -86,11 +87,11 @@ func (s *search) pass(b batch.Batch) error {
 		return err
 	}
 	switch verdict, whole := s.rules.Batch(b, s.nowMs); {
-	case aborted || b.IsControl() || b.Count() == 0 || verdict == visible.Mark:
-	case whole && verdict == visible.Visible && !s.rules.Expire():
+	case aborted || b.IsControl() || b.Count() == 0 || verdict == readfilter.Mark:
+	case whole && verdict == readfilter.Visible && !s.rules.Expire():
 		s.found, s.expiresMs = true, math.MaxInt64
 		return errSearchEnded
-	case whole && verdict == visible.Expired:
+	case whole && verdict == readfilter.Expired:
 		s.expired += min(int64(b.Count()), b.NextOffset()-s.next)
 	default:
 		if err := s.slot.ForEach(b, func(r *batch.Record) error { return s.passRecord(b, r) }); err != nil {
@@ -118,13 +119,13 @@ func (s *search) passRecord(b batch.Batch, r *batch.Record) error {
 	s.work += work + len(r.Key) + len(r.Value) + len(r.RawHeaders)
 	expiresMs := s.rules.ExpiresMs(b, r)
 	switch {
-	case verdict == visible.Visible, verdict == visible.Undecided && s.nowMs <= expiresMs:
+	case verdict == readfilter.Visible, verdict == readfilter.Undecided && s.nowMs <= expiresMs:
 		s.next, s.found, s.expiresMs = offset, true, expiresMs
 		return errSearchEnded
-	case verdict == visible.Postponed:
+	case verdict == readfilter.Postponed:
 		s.next = offset
 		return errSearchEnded
-	case verdict == visible.Expired:
+	case verdict == readfilter.Expired:
 		s.expired++
 	}
 	s.next = offset + 1

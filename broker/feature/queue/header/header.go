@@ -1,6 +1,7 @@
 package header
 
 import (
+	"bytes"
 	"math"
 
 	"millrace/segment/batch"
@@ -115,11 +116,15 @@ func (v *Values) set(h Set, value []byte) bool {
 	return true
 }
 
-// ParsePriority returns the priority that a value of the Priority header stands for, or false if it is malformed.
-func ParsePriority(value []byte) (priority int8, ok bool) {
-	var v Values
-	ok = v.set(HasPriority, value)
-	return v.Priority, ok
+// RenamedInDeadLetter reports whether a dead letter must not have a header under its own name. That keeps the header from delaying or
+// expiring the dead letter, and a malformed one from having it refused when it is sent on. A valid priority is harmless, and
+// is wanted if the record is sent back.
+func RenamedInDeadLetter(key, value []byte) bool {
+	if string(key) == Priority {
+		var v Values
+		return !v.set(HasPriority, value)
+	}
+	return bytes.HasPrefix(key, []byte(Prefix))
 }
 
 // maxDigits keeps the sum of a value and a timestamp from overflowing.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"millrace/broker/api/readfilter"
 	"millrace/broker/base/framing"
 	"millrace/broker/feature/queue/selector"
 	"millrace/net/fair"
@@ -58,10 +59,10 @@ func (s *Schemas) Decoder(p Partition, u fair.User) Decoder {
 func (d *Decoder) Awaited() *Lookup { return d.awaited }
 
 // Filter returns Visible, Filtered, Undecided or Postponed for a record of b, and the steps that it took. filter may be nil.
-func (d *Decoder) Filter(filter *selector.Selector, b batch.Batch, rec *batch.Record) (v Verdict, steps int) {
+func (d *Decoder) Filter(filter *selector.Selector, b batch.Batch, rec *batch.Record) (v readfilter.Verdict, steps int) {
 	d.awaited = nil
 	if filter == nil {
-		return Visible, 0
+		return readfilter.Visible, 0
 	}
 	// The work on a batch is bounded by continuing it in another read.
 	if b.BaseOffset() != d.baseOffset {
@@ -69,7 +70,7 @@ func (d *Decoder) Filter(filter *selector.Selector, b batch.Batch, rec *batch.Re
 	}
 	if d.batchSteps > selector.MaxBatchSteps {
 		d.batchSteps = 0
-		return Postponed, 0
+		return readfilter.Postponed, 0
 	}
 	if filter.UsesFields() { // each record has the limits of a selector to itself, so that its verdict does not depend on its batch
 		v, steps = d.filterByFields(filter, b, rec)
@@ -80,9 +81,11 @@ func (d *Decoder) Filter(filter *selector.Selector, b batch.Batch, rec *batch.Re
 	return v, steps
 }
 
-var verdicts = [...]Verdict{selector.Match: Visible, selector.NoMatch: Filtered, selector.Undecided: Undecided}
+var verdicts = [...]readfilter.Verdict{
+	selector.Match: readfilter.Visible, selector.NoMatch: readfilter.Filtered, selector.Undecided: readfilter.Undecided,
+}
 
-func evaluate(filter *selector.Selector, b batch.Batch, rec *batch.Record, json selector.Decoded, sharedBy int) (Verdict, int) {
+func evaluate(filter *selector.Selector, b batch.Batch, rec *batch.Record, json selector.Decoded, sharedBy int) (readfilter.Verdict, int) {
 	outcome, steps := filter.EvaluateWith(rec, json, TimestampOf(b, rec), sharedBy)
 	return verdicts[outcome], steps
 }
@@ -95,7 +98,7 @@ type content struct {
 	budget framing.Budget
 }
 
-func (d *Decoder) filterByFields(filter *selector.Selector, b batch.Batch, rec *batch.Record) (_ Verdict, steps int) {
+func (d *Decoder) filterByFields(filter *selector.Selector, b batch.Batch, rec *batch.Record) (_ readfilter.Verdict, steps int) {
 	var headers [parts][]byte
 	rec.HeaderValues(idHeaders, headers[:])
 	var contents [parts]content
@@ -114,7 +117,7 @@ func (d *Decoder) filterByFields(filter *selector.Selector, b batch.Batch, rec *
 		if d.schemas != nil && (last.schema == nil || last.id != id) {
 			last.id, steps = id, steps+findSteps
 			if last.schema, d.awaited = d.schemas.find(d.partition, b.BaseOffset()+int64(rec.OffsetDelta), id); d.awaited != nil {
-				return Postponed, steps
+				return readfilter.Postponed, steps
 			}
 		}
 		contents[part] = content{json: selector.Unreadable, schema: last.schema, data: data}
@@ -136,9 +139,10 @@ func decodeBudget(n int) framing.Budget {
 	return framing.Budget{Steps: min(selector.MaxSteps+framing.StepsPerByte*n, maxDecodeSteps)}
 }
 
-func decodeAndEvaluate(filter *selector.Selector, b batch.Batch, rec *batch.Record, contents *[parts]content) (_ Verdict, steps int) {
+func decodeAndEvaluate(filter *selector.Selector, b batch.Batch, rec *batch.Record, contents *[parts]content) (readfilter.Verdict, int) {
 	buffers := jsonBuffers.Get().(*[parts][]byte)
 	defer jsonBuffers.Put(buffers)
+	steps := 0
 	for part := range parts {
 		c := &contents[part]
 		if c.schema == nil {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"millrace/broker/api/readfilter"
 	"millrace/broker/base/framing"
 	"millrace/broker/feature/queue/selector"
 	"millrace/net/fair"
@@ -33,16 +34,18 @@ func TestACostlyBatchIsJudgedInParts(t *testing.T) {
 	}
 	d := NewSchemas(nil, 0).Decoder(nil, fair.Node)
 	d.last[valuePart].id, d.last[valuePart].schema = framing.ID{Number: 7}, costlySchema{}
-	var got []Verdict
+	var got []readfilter.Verdict
 	err = batch.ForEach(b, batch.MaxDecompressedBytes, func(r *batch.Record) error {
-		for v, steps := Postponed, 0; v == Postponed && d.Awaited() == nil; got = append(got, v) {
-			if v, steps = d.Filter(filter, b, r); v == Visible && (steps < maxDecodeSteps || steps > maxDecodeSteps+selector.MaxSteps) {
+		for v, steps := readfilter.Postponed, 0; v == readfilter.Postponed && d.Awaited() == nil; got = append(got, v) {
+			v, steps = d.Filter(filter, b, r)
+			if v == readfilter.Visible && (steps < maxDecodeSteps || steps > maxDecodeSteps+selector.MaxSteps) {
 				t.Errorf("%d steps", steps)
 			}
 		}
 		return nil
 	})
-	if err != nil || !slices.Equal(got, []Verdict{Visible, Visible, Postponed, Visible}) {
+	want := []readfilter.Verdict{readfilter.Visible, readfilter.Visible, readfilter.Postponed, readfilter.Visible}
+	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("the verdicts are %v, %v", got, err)
 	}
 }

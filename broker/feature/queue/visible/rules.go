@@ -3,30 +3,12 @@ package visible
 import (
 	"math"
 
+	"millrace/broker/api/readfilter"
 	"millrace/broker/base/config"
 	"millrace/broker/feature/queue/header"
 	"millrace/broker/feature/queue/selector"
 	"millrace/segment/batch"
 )
-
-// Verdict says whether consumers may see a record, or why not. If several reasons apply, the first in this list counts.
-type Verdict uint8
-
-const (
-	Visible   Verdict = iota
-	Mark              // the broker wrote the record to keep track of delayed delivery
-	Waiting           // the original of a delayed record; consumers get a copy when it is due
-	Filtered          // the selector does not match
-	Undecided         // the selector cannot tell; a view hides the record, and a share group delivers it
-	Expired           // the TTL has passed
-	// Postponed means that the filter cannot be applied now. The caller must end its read before the record, and
-	// draw no conclusion about it. See Decoder.Awaited.
-	Postponed
-)
-
-func (v Verdict) String() string {
-	return [...]string{"visible", "mark", "waiting", "filtered", "undecided", "expired", "postponed"}[v]
-}
 
 // Rules decide which records are hidden. The zero value hides nothing. Equal Rules give equal verdicts.
 type Rules struct {
@@ -61,35 +43,35 @@ func (r Rules) HidesNothing() bool { return r == Rules{} }
 
 // Batch judges a batch by its header. If whole is set, v holds for all its records. Otherwise each needs a call of Record.
 // Control batches are visible.
-func (r Rules) Batch(b batch.Batch, nowMs int64) (v Verdict, whole bool) {
+func (r Rules) Batch(b batch.Batch, nowMs int64) (v readfilter.Verdict, whole bool) {
 	switch {
 	case b.IsControl():
-		return Visible, true
+		return readfilter.Visible, true
 	case isMarks(b):
-		return Mark, true
+		return readfilter.Mark, true
 	case b.HasHidden() || r.filter != nil:
-		return Visible, false
+		return readfilter.Visible, false
 	case expired(b.MaxTimestamp(), r.ttlMs, nowMs):
-		return Expired, true
+		return readfilter.Expired, true
 	}
 	// A batch header lacks the oldest timestamp, so it shows that no record has expired only if all have the same one.
-	return Visible, !r.ttlHeader && (r.ttlMs == 0 || b.IsLogAppendTime())
+	return readfilter.Visible, !r.ttlHeader && (r.ttlMs == 0 || b.IsLogAppendTime())
 }
 
 // Record judges one record of b. It allocates only to decode a record with a schema. work is the selector's cost, as the number of bytes
 // that take as long to scan. A caller that limits the bytes of a scan must add it.
-func (r Rules) Record(d *Decoder, b batch.Batch, rec *batch.Record, nowMs int64) (v Verdict, work int) {
+func (r Rules) Record(d *Decoder, b batch.Batch, rec *batch.Record, nowMs int64) (v readfilter.Verdict, work int) {
 	switch {
 	case b.IsControl():
-		return Visible, 0
+		return readfilter.Visible, 0
 	case isMarks(b):
-		return Mark, 0
+		return readfilter.Mark, 0
 	case b.HasHidden() && header.Read(rec).Delayed():
-		return Waiting, 0
+		return readfilter.Waiting, 0
 	}
 	v, steps := d.Filter(r.filter, b, rec)
-	if v == Visible && nowMs > r.ExpiresMs(b, rec) {
-		v = Expired
+	if v == readfilter.Visible && nowMs > r.ExpiresMs(b, rec) {
+		v = readfilter.Expired
 	}
 	return v, max(steps-freeSteps, 0)
 }

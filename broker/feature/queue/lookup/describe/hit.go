@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 
+	"millrace/broker/api/readfilter"
 	"millrace/broker/feature/queue/mark"
 	"millrace/broker/feature/queue/selector"
 	"millrace/broker/feature/queue/trace"
@@ -37,7 +38,9 @@ func IsMarkOf(b batch.Batch, r *batch.Record, original int64) bool {
 	return m.Kind != mark.None && m.Original == original
 }
 
-var states = [...]trace.State{visible.Visible: trace.Visible, visible.Mark: trace.Mark, visible.Waiting: trace.Delayed, visible.Expired: trace.Expired}
+var states = [...]trace.State{
+	readfilter.Visible: trace.Visible, readfilter.Mark: trace.Mark, readfilter.Waiting: trace.Delayed, readfilter.Expired: trace.Expired,
+}
 
 // Describer describes the records of one partition for one request.
 type Describer struct {
@@ -67,8 +70,8 @@ func (e *SchemaError) Error() string { return "the schema registry is not availa
 func (d *Describer) Shows(ctx context.Context, b batch.Batch, r *batch.Record) (bool, error) {
 	for d.view {
 		switch verdict, _ := d.rules.WithFilter(d.filter).Record(&d.decoder, b, r, d.nowMs); {
-		case verdict != visible.Postponed:
-			return verdict == visible.Visible, nil
+		case verdict != readfilter.Postponed:
+			return verdict == readfilter.Visible, nil
 		case d.decoder.Awaited() != nil:
 			return false, &SchemaError{d.decoder.Awaited()}
 		case ctx.Err() != nil:

@@ -3,6 +3,7 @@ package describe
 import (
 	"cmp"
 
+	"millrace/broker/api/readfilter"
 	"millrace/broker/feature/queue/header"
 	"millrace/broker/feature/queue/selector"
 	"millrace/broker/feature/queue/visible"
@@ -27,10 +28,10 @@ func (d *Describer) SharingOf(im *meta.Image, b batch.Batch, r *batch.Record, gr
 		}
 		filter, _ := selector.Parse(text) // nil after an error
 		verdict, _ := d.decoder.Filter(filter, b, r)
-		if verdict == visible.Postponed && d.decoder.Awaited() == nil { // the record has taken too much work
+		if verdict == readfilter.Postponed && d.decoder.Awaited() == nil { // the record has taken too much work
 			break
 		}
-		out.Filtered[group], out.Awaited = verdict == visible.Filtered, cmp.Or(out.Awaited, d.decoder.Awaited())
+		out.Filtered[group], out.Awaited = verdict == readfilter.Filtered, cmp.Or(out.Awaited, d.decoder.Awaited())
 	}
 	return out
 }

@@ -1,4 +1,4 @@
-package share
+package visible
 
 import (
 	"slices"
@@ -7,9 +7,9 @@ import (
 
 	"pgregory.net/rapid"
 
+	"millrace/broker/api/readfilter"
 	"millrace/broker/api/share/window"
 	"millrace/broker/base/config"
-	"millrace/broker/feature/queue/visible"
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
 	"millrace/segment/batch"
@@ -22,22 +22,22 @@ func TestAJobThatAllFiltersExcludeIsDeliveredOrGetsADeadLetter(t *testing.T) {
 		listed := groups[:rapid.IntRange(1, 3).Draw(t, "listed")]
 		configs := map[string]string{"retention.consumed.groups": strings.Join(listed, ",")}
 		im := metatest.With(t, empty, metatest.Topic("jobs", meta.NewID(), 1, configs)...)
-		verdicts := map[string]visible.Verdict{}
+		verdicts := map[string]readfilter.Verdict{}
 		for _, g := range groups {
-			verdicts[g] = rapid.SampledFrom([]visible.Verdict{visible.Filtered, visible.Visible, visible.Undecided}).Draw(t, g)
-			if verdicts[g] != visible.Visible {
+			verdicts[g] = rapid.SampledFrom([]readfilter.Verdict{readfilter.Filtered, readfilter.Visible, readfilter.Undecided}).Draw(t, g)
+			if verdicts[g] != readfilter.Visible {
 				im = metatest.With(t, im, metatest.Configs(meta.GroupResource, g, map[string]string{config.ShareFilter: "n = 1"})...)
 			}
 		}
 		handled := false
 		for _, g := range groups {
-			var rules recordRules
-			if err := rules.Configure(im, im.Topic("jobs"), g); err != nil {
+			rules, err := new(Filter).GroupRules(im, im.Topic("jobs"), g, nil)
+			if err != nil {
 				t.Fatal(err)
 			}
-			kind, shown := rules.kind(verdicts[g], b, &batch.Record{}, 0)
+			kind, shown := rules.Kind(verdicts[g], b, &batch.Record{}, 0)
 			isListed := slices.Contains(listed, g)
-			if !shown || (kind == window.Deliverable) == (verdicts[g] == visible.Filtered) || kind == window.Excluded && !isListed {
+			if !shown || (kind == window.Deliverable) == (verdicts[g] == readfilter.Filtered) || kind == window.Excluded && !isListed {
 				t.Fatalf("to %s, the job is of the kind %v (shown: %t)", g, kind, shown)
 			}
 			handled = handled || isListed && (kind == window.Deliverable || kind == window.Excluded)

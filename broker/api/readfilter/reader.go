@@ -1,4 +1,4 @@
-package visible
+package readfilter
 
 import (
 	"context"
@@ -27,8 +27,6 @@ const (
 type Reader struct {
 	// Slots bound the batches that are being decompressed. nil means no limit.
 	Slots *decompress.Slots
-	// Schemas decode records for filters on fields. It may be nil.
-	Schemas *Schemas
 
 	hidden hiddenRanges
 
@@ -62,7 +60,7 @@ type Query struct {
 type Result struct {
 	Next         int64 // the result has all visible records from Query.Offset up to here
 	ScannedBytes int
-	Awaited      *Lookup // if not nil, no read gets beyond Next until it has its answer
+	Awaited      Awaited // if not nil, no read gets beyond Next until it has its answer
 }
 
 // Skip returns the first offset from offset on that is not known to be hidden. It does not block.
@@ -88,7 +86,7 @@ func (x *Session) Read(dst []segment.Range, q Query) ([]segment.Range, Result, e
 	defer s.free()
 	s.Query, s.reader, s.slot, s.user, s.key = q, r, &x.slot, x.user, keyOf(q.Source)
 	s.next, s.hiddenFrom, s.maxCopyBytes = q.Offset, q.Offset, q.Room()
-	s.decoder, s.postponed = r.Schemas.Decoder(q.Partition, x.user), -1
+	s.judge, s.postponed = q.Rules.NewJudge(q.Partition, x.user), -1
 	var err error
 	for size := minChunkBytes; err == nil; size = min(2*size, maxChunkBytes) {
 		if s.next = r.hidden.skip(s.key, s.next); s.next >= q.End {
@@ -108,7 +106,7 @@ func (x *Session) Read(dst []segment.Range, q Query) ([]segment.Range, Result, e
 	r.count(s)
 	result := Result{Next: s.next, ScannedBytes: s.scannedBytes}
 	if s.postponed == s.next {
-		result.Awaited = s.decoder.Awaited()
+		result.Awaited = s.judge.Awaited()
 	}
 	return dst, result, err
 }
@@ -119,11 +117,11 @@ var errStop = errors.New("the read has reached a limit")
 // scan is one call of Read.
 type scan struct {
 	Query
-	reader  *Reader
-	slot    *decompress.Slot
-	user    fair.User
-	key     rangesKey
-	decoder Decoder
+	reader *Reader
+	slot   *decompress.Slot
+	user   fair.User
+	key    rangesKey
+	judge  Judge
 
 	next       int64 // the first offset that has not been examined
 	hiddenFrom int64 // no record from here up to next is visible
@@ -255,7 +253,7 @@ func (s *scan) retain(b batch.Batch, limit int) (batch.Batch, error) {
 			if int64(rec.OffsetDelta) < firstDelta || s.postponed >= 0 {
 				return false
 			}
-			v, work := s.Rules.Record(&s.decoder, b, rec, s.NowMs)
+			v, work := s.judge.Record(b, rec, s.NowMs)
 			s.scannedBytes += work
 			if v == Postponed {
 				s.postponed = b.BaseOffset() + int64(rec.OffsetDelta)
