@@ -3,13 +3,13 @@ package broker
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/api/admin"
 	"millrace/broker/api/directions"
 	"millrace/broker/api/dispatch"
 	"millrace/broker/base/config"
 	"millrace/broker/base/cost"
 	"millrace/broker/cluster"
 	"millrace/broker/meta"
-	"millrace/broker/security"
 	"millrace/broker/security/access"
 	"millrace/broker/security/quota"
 	"millrace/net/sasl"
@@ -24,7 +24,7 @@ func (b *Broker) table(d *dispatch.Dispatcher) []*dispatch.API {
 	}
 	deadLettersAndAudit := dispatch.Async(kmsg.Produce, 3, 13, access.InHandler, b.data.ProduceForBroker)
 	fromShareCoordinator := dispatch.Async(kmsg.ShareFetch, 1, 2, access.ShareFetch, b.shares.FromCoordinator)
-	tokens := security.Tokens{Config: b.config, Image: b.meta.Image, Forward: b.forwarder.Forward}
+	tokens := admin.Tokens{Config: b.config, Image: b.meta.Image, Forward: b.forwarder.Forward}
 	return []*dispatch.API{
 		dispatch.Hot(kmsg.Produce, 3, 13, b.data.BeginProduce).ForBrokers(deadLettersAndAudit).Costs(cost.Records),
 		dispatch.Hot(kmsg.Fetch, 4, 18, b.data.BeginFetch).Costs(cost.Partitions),

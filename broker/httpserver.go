@@ -2,6 +2,7 @@ package broker
 
 import (
 	"cmp"
+	"context"
 	"crypto/rand"
 	"crypto/tls"
 	"errors"
@@ -18,6 +19,7 @@ import (
 	"millrace/broker/http"
 	"millrace/broker/http/gateway"
 	"millrace/broker/http/login"
+	"millrace/broker/http/oidc"
 	"millrace/broker/http/proxy"
 	"millrace/broker/security"
 	"millrace/net/server"
@@ -71,7 +73,7 @@ func (b *Broker) serveHTTP(version string, web Web, secure *tls.Config) error {
 		Logger:         b.log,
 		Gateway:        b.gateway,
 		RequiresLogin:  b.config.HTTPRequiresLogin(),
-		Logins:         callers.LoginOptions(),
+		Logins:         b.httpLogins(callers),
 		Proxy:          b.httpProxy(),
 		KnownHost:      callers.KnownHost,
 		MaxConnections: httpConnections(),
@@ -83,9 +85,12 @@ func (b *Broker) serveHTTP(version string, web Web, secure *tls.Config) error {
 	o.Metrics, o.Partitions = append(b.metrics(version), b.gatewayMetrics()...), b.partitionMetrics()
 	o.Live, o.Ready, o.InSync = b.dirs.Live, b.checkReady, b.checkInSync
 	o.Node, o.RecentLog = b.identity(version), b.recentLog.Lines
-	o.MayAdminister, o.WriteLogin = callers.MayAdminister, web.WriteLogin
-	o.Logins.Cluster = &login.Cluster{Metadata: b.meta, Change: b.client.ChangeHTTPSession, Credential: callers.Credentials(), Running: b.running, Logger: b.log}
-	provider, err := callers.Provider(http.CallbackPath)
+	o.MayAdminister = func(id gateway.Identity) bool { return callers.MayAdminister(id.Client()) }
+	o.WriteLogin = web.WriteLogin
+	o.Logins.Cluster = &login.Cluster{
+		Metadata: b.meta, Change: b.client.ChangeHTTPSession, Credential: callers.Credentials(oidc.Mechanism), Running: b.running, Logger: b.log,
+	}
+	provider, err := b.loginProvider()
 	if err != nil {
 		return err
 	}
@@ -114,6 +119,34 @@ func (b *Broker) serveHTTP(version string, web Web, secure *tls.Config) error {
 	}
 	b.http = s
 	return nil
+}
+
+// httpLogins returns how the HTTP servers check credentials.
+func (b *Broker) httpLogins(callers security.HTTP) login.Options {
+	check := func(ctx context.Context, secret login.Secret) (login.Login, error) {
+		l, revoked, err := callers.LogIn(ctx, secret.User, secret.Password, secret.Token)
+		if err != nil {
+			return login.Login{}, err
+		}
+		return login.Login{Principal: l.Principal, Expires: l.Expires, Revoked: revoked}, nil
+	}
+	return login.Options{
+		Check: check, Limiter: b.logins.Limiter, TLS: b.tls.Of(config.HTTPListener),
+		Report: b.logins.ReportHTTP, FailureDelay: b.logins.FailureDelay, SessionChanged: callers.AuditSession,
+	}
+}
+
+// loginProvider returns the OpenID Connect provider, or nil if there is none.
+func (b *Broker) loginProvider() (*oidc.Provider, error) {
+	if !b.config.HTTPUsesOIDC() {
+		return nil, nil
+	}
+	c := b.config.OIDC()
+	c.Token.CheckUser = b.logins.RefuseNode
+	return oidc.New(oidc.Options{
+		ClientID: c.ClientID, ClientSecret: c.ClientSecret, Scopes: c.Scopes, Token: c.Token, Logger: b.log,
+		RedirectURL: b.config.HTTPPublicURL().String() + http.CallbackPath, Report: b.logins.ReportHTTP,
+	})
 }
 
 func (b *Broker) httpProxy() proxy.Options {

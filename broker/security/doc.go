@@ -1,6 +1,6 @@
 // Package security establishes who a client is. It owns the TLS material of a node's listeners (TLS), their SASL
-// authenticators and the credentials behind them (Logins), the logins on the HTTP port (HTTP), and the requests for
-// delegation tokens (Tokens). The protocols themselves are in net/tlsconf and net/sasl.
+// authenticators and the credentials behind them (Logins), and the logins on the HTTP port (HTTP).
+// The protocols themselves are in net/tlsconf and net/sasl.
 //
 // The subpackages decide what a client may do (auth, access, quota), record it (audit), authenticate other nodes
 // (nodeauth), and refuse replayed Kerberos tickets (replays).

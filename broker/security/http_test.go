@@ -1,10 +1,11 @@
 package security
 
 import (
+	"net/netip"
 	"testing"
 
 	"millrace/broker/base/config"
-	"millrace/broker/http/gateway"
+	"millrace/broker/security/auth"
 	"millrace/net/server"
 )
 
@@ -13,7 +14,7 @@ func TestAControllerWithoutAnAuthorizerGivesItsLogOnlyToSuperUsersIfBrokersEnfor
 	for _, enforced := range []bool{false, true} {
 		h := HTTP{Config: cfg, Logins: &Logins{}, EnforcesACLs: func() bool { return enforced }}
 		for name, want := range map[string]bool{"User:root": true, "User:alice": !enforced} {
-			if got := h.MayAdminister(gateway.Identity{Principal: server.Principal{Name: name}}); got != want {
+			if got := h.MayAdminister(auth.HTTPClient(server.Principal{Name: name}, netip.Addr{})); got != want {
 				t.Errorf("ACLs enforced %v: %s may administer: %v", enforced, name, got)
 			}
 		}

@@ -5,16 +5,15 @@ import (
 	"net/netip"
 	"slices"
 
-	"millrace/broker/http/gateway"
-	"millrace/broker/http/oidc"
 	"millrace/broker/security/audit"
+	"millrace/broker/security/auth"
 	"millrace/net/sasl"
 	"millrace/net/server"
 )
 
 // Credentials returns login.Cluster.Credential. Its result is the same on nodes that accept the same passwords and providers,
 // whatever their listeners are called. Sessions outlast a restart, so it also covers what only a restart can change.
-func (h HTTP) Credentials() func(server.Principal) string {
+func (h HTTP) Credentials(oidcMechanism string) func(server.Principal) string {
 	describe := func(o sasl.OAuthOptions) string {
 		return fmt.Sprintf("%q %q %q %q", o.Issuer, o.Audiences, o.SubjectClaim, o.RolesClaim)
 	}
@@ -31,7 +30,7 @@ func (h HTTP) Credentials() func(server.Principal) string {
 		}
 	}
 	if h.Config.HTTPUsesOIDC() {
-		providers[oidc.Mechanism] = []string{h.Config.OIDC().ClientID, describe(h.Config.OIDC().Token)}
+		providers[oidcMechanism] = []string{h.Config.OIDC().ClientID, describe(h.Config.OIDC().Token)}
 	}
 	distinct := func(texts []string) string {
 		return fmt.Sprintf("%q", slices.Compact(slices.Sorted(slices.Values(texts))))
@@ -44,20 +43,7 @@ func (h HTTP) Credentials() func(server.Principal) string {
 	}
 }
 
-func (h HTTP) auditSession(p server.Principal, from netip.Addr, operation, session string) {
-	client := gateway.Identity{Principal: p, Host: from}.Client()
-	h.Logins.audit.Changed(client, operation, []audit.Resource{{Type: "session", Name: session, Outcome: audit.Success}})
-}
-
-// Provider returns the OpenID Connect provider, or nil if there is none. It sends browsers back to callbackPath.
-func (h HTTP) Provider(callbackPath string) (*oidc.Provider, error) {
-	if !h.Config.HTTPUsesOIDC() {
-		return nil, nil
-	}
-	c := h.Config.OIDC()
-	c.Token.CheckUser = h.Logins.refuseNode
-	return oidc.New(oidc.Options{
-		ClientID: c.ClientID, ClientSecret: c.ClientSecret, Scopes: c.Scopes, Token: c.Token, Logger: h.Logins.log,
-		RedirectURL: h.Config.HTTPPublicURL().String() + callbackPath, Report: h.Logins.ReportHTTP,
-	})
+// AuditSession records the start or the end of a session.
+func (h HTTP) AuditSession(p server.Principal, from netip.Addr, operation, session string) {
+	h.Logins.audit.Changed(auth.HTTPClient(p, from), operation, []audit.Resource{{Type: "session", Name: session, Outcome: audit.Success}})
 }

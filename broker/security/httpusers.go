@@ -37,8 +37,8 @@ func newHTTPUsers(cfg *config.Broker) httpUsers {
 	return u
 }
 
-// refuseNode returns a *sasl.Failure if a name is one that nodes have. Nodes that do not log in are anonymous.
-func (l *Logins) refuseNode(user string) error {
+// RefuseNode returns a *sasl.Failure if a name is one that nodes have. Nodes that do not log in are anonymous.
+func (l *Logins) RefuseNode(user string) error {
 	if l.IsOwnUser(user) || l.http.ofNodes[user] || server.UserType+user == server.Anonymous.Name {
 		return &sasl.Failure{User: user, Reason: "the name is reserved for the cluster's nodes"}
 	}

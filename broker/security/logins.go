@@ -73,7 +73,7 @@ func NewLogins(cfg *config.Broker, clock *clock.Clock, auditLog *audit.Log, badR
 		}
 		o.Credentials, o.Limiter = l.credentials, l.Limiter
 		if o.OAuth != nil {
-			o.OAuth.CheckUser, o.OAuth.Logger = l.refuseNode, log.With(slog.String("listener", name))
+			o.OAuth.CheckUser, o.OAuth.Logger = l.RefuseNode, log.With(slog.String("listener", name))
 		}
 		if o.Kerberos != nil {
 			o.Kerberos.Replays, o.Kerberos.Confirm, o.Kerberos.Logger = &seen, l.Replays.Confirm, log.With(slog.String("listener", name))

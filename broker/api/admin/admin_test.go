@@ -8,6 +8,7 @@ import (
 	"millrace/broker/api/admin"
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
+	"millrace/broker/node/logdirs"
 	"millrace/net/server"
 )
 
@@ -17,7 +18,7 @@ type bench struct {
 	t       *testing.T
 	store   *meta.Store
 	created []string
-	dirs    []admin.LogDir
+	dirs    []logdirs.LogDir
 }
 
 // AutoCreate records the names and never finishes, like a controller whose disk hangs.
@@ -26,8 +27,8 @@ func (b *bench) AutoCreate(_ server.Client, names []string) <-chan struct{} {
 	return nil
 }
 
-func (b *bench) OnlineDirs() []meta.ID   { return nil }
-func (b *bench) LogDirs() []admin.LogDir { return b.dirs }
+func (b *bench) OnlineDirs() []meta.ID     { return nil }
+func (b *bench) LogDirs() []logdirs.LogDir { return b.dirs }
 
 // open has the topics a (3 partitions), b.b (1), __consumer_offsets (2).
 func open(t *testing.T, props map[string]string) *bench {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/api/admin"
 	"millrace/broker/meta"
+	"millrace/broker/node/logdirs"
 )
 
 func TestDescribeCluster(t *testing.T) {
@@ -52,8 +52,8 @@ func TestDescribeCluster(t *testing.T) {
 
 func TestDescribeLogDirs(t *testing.T) {
 	b := open(t, nil)
-	b.dirs = []admin.LogDir{
-		{Path: "/d1", TotalBytes: 100, UsableBytes: 40, Partitions: []admin.PartitionSize{
+	b.dirs = []logdirs.LogDir{
+		{Path: "/d1", TotalBytes: 100, UsableBytes: 40, Partitions: []logdirs.PartitionSize{
 			{Topic: "a", Partition: 2, Size: 20}, {Topic: "b.b", Size: 5}, {Topic: "a", Partition: 0, Size: 10, OffsetLag: 3},
 		}},
 		{Path: "/d2", Offline: true, TotalBytes: -1, UsableBytes: -1},

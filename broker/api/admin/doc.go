@@ -1,5 +1,5 @@
 // Package admin answers the requests that read the cluster's state: topics, nodes, configs, features, log dirs and
-// the metadata quorum.
+// the metadata quorum. Tokens describes delegation tokens, and forwards their changes to the controller.
 //
 // Each response is built from one meta.Image, so it never mixes two states. Only the health and sizes of log dirs,
 // the times at which brokers were fenced and the unreachable brokers come from elsewhere. The package takes no locks and

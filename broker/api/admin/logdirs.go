@@ -8,32 +8,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
+	"millrace/broker/node/logdirs"
 	"millrace/net/server"
 )
 
 // LogDirs provides the state of this node's log dirs.
 type LogDirs interface {
-	LogDirs() []LogDir     // all log dirs; may block on the disk
-	OnlineDirs() []meta.ID // the directory.id of each log dir that is online
-}
-
-// LogDir is one log dir.
-type LogDir struct {
-	Path        string
-	Offline     bool
-	Cordoned    bool  // gets no new partitions
-	TotalBytes  int64 // of the volume; -1: unknown
-	UsableBytes int64 // free on the volume; -1: unknown
-	Partitions  []PartitionSize
-}
-
-// PartitionSize is one partition's log in a log dir.
-type PartitionSize struct {
-	Topic     string
-	Partition int32
-	Size      int64 // bytes in segments
-	OffsetLag int64 // lag behind the high watermark; for a future replica, behind the current replica
-	Future    bool  // a future replica, which is being moved to this log dir
+	LogDirs() []logdirs.LogDir // all log dirs; may block on the disk
+	OnlineDirs() []meta.ID     // the directory.id of each log dir that is online
 }
 
 // DescribeLogDirs handles the DescribeLogDirs request (key 35, versions 1-5).
@@ -55,9 +37,9 @@ func (a *Admin) DescribeLogDirs(_ server.Client, req *kmsg.DescribeLogDirsReques
 }
 
 // wantedPartitions returns a function that reports whether the request asks for a partition.
-func wantedPartitions(req *kmsg.DescribeLogDirsRequest) func(PartitionSize) bool {
+func wantedPartitions(req *kmsg.DescribeLogDirsRequest) func(logdirs.PartitionSize) bool {
 	if req.Topics == nil {
-		return func(PartitionSize) bool { return true }
+		return func(logdirs.PartitionSize) bool { return true }
 	}
 	set := make(map[meta.TopicPartition]bool)
 	for _, t := range req.Topics {
@@ -65,12 +47,14 @@ func wantedPartitions(req *kmsg.DescribeLogDirsRequest) func(PartitionSize) bool
 			set[meta.TopicPartition{Topic: t.Topic, Partition: p}] = true
 		}
 	}
-	return func(p PartitionSize) bool { return set[meta.TopicPartition{Topic: p.Topic, Partition: p.Partition}] }
+	return func(p logdirs.PartitionSize) bool {
+		return set[meta.TopicPartition{Topic: p.Topic, Partition: p.Partition}]
+	}
 }
 
 // dirTopics returns the wanted partitions, sorted and grouped by topic.
-func dirTopics(partitions []PartitionSize, wanted func(PartitionSize) bool) []kmsg.DescribeLogDirsResponseDirTopic {
-	sorted := slices.SortedFunc(slices.Values(partitions), func(a, b PartitionSize) int {
+func dirTopics(partitions []logdirs.PartitionSize, wanted func(logdirs.PartitionSize) bool) []kmsg.DescribeLogDirsResponseDirTopic {
+	sorted := slices.SortedFunc(slices.Values(partitions), func(a, b logdirs.PartitionSize) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	var out []kmsg.DescribeLogDirsResponseDirTopic

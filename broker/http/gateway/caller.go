@@ -6,7 +6,7 @@ import (
 	"net"
 	"net/netip"
 
-	"millrace/broker/base/config"
+	"millrace/broker/security/auth"
 	"millrace/net/fair"
 	"millrace/net/server"
 )
@@ -24,9 +24,7 @@ func (id Identity) Key() string { return fmt.Sprintf("%#v %v", id.Principal, id.
 func (id Identity) User() fair.User { return id.Client().User() }
 
 // Client returns the identity as ACLs and the audit log see it.
-func (id Identity) Client() server.Client {
-	return server.Client{Principal: id.Principal, Host: id.Host.String(), Listener: &server.Listener{Name: config.HTTPListener}}
-}
+func (id Identity) Client() server.Client { return auth.HTTPClient(id.Principal, id.Host) }
 
 // Caller is the sender of one HTTP request.
 type Caller struct {

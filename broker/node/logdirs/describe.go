@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/broker/api/admin"
 	"millrace/broker/base/metrics/status"
 	"millrace/broker/meta"
 	"millrace/broker/node/replica"
@@ -22,18 +21,37 @@ func (s *Dirs) OnlineDirs() []meta.ID {
 	return ids
 }
 
+// LogDir is one log dir.
+type LogDir struct {
+	Path        string
+	Offline     bool
+	Cordoned    bool  // gets no new partitions
+	TotalBytes  int64 // of the volume; -1: unknown
+	UsableBytes int64 // free on the volume; -1: unknown
+	Partitions  []PartitionSize
+}
+
+// PartitionSize is one partition's log in a log dir.
+type PartitionSize struct {
+	Topic     string
+	Partition int32
+	Size      int64 // bytes in segments
+	OffsetLag int64 // lag behind the high watermark; for a future replica, behind the current replica
+	Future    bool  // a future replica, which is being moved to this log dir
+}
+
 // LogDirs returns each log dir with the sizes of its replicas, including future replicas being moved to it.
-func (s *Dirs) LogDirs() []admin.LogDir {
+func (s *Dirs) LogDirs() []LogDir {
 	cordoned := replica.CordonedDirs(s.store.Image())
-	out := make([]admin.LogDir, 0, len(s.Opened)+len(s.Lost))
+	out := make([]LogDir, 0, len(s.Opened)+len(s.Lost))
 	for _, d := range s.Opened {
-		x := admin.LogDir{Path: d.Path(), Offline: d.Err() != nil, TotalBytes: -1, UsableBytes: -1, Cordoned: slices.Contains(cordoned, d.Path())}
+		x := LogDir{Path: d.Path(), Offline: d.Err() != nil, TotalBytes: -1, UsableBytes: -1, Cordoned: slices.Contains(cordoned, d.Path())}
 		if !x.Offline {
 			if !d.Stalled() { // its file system may not answer
 				x.TotalBytes, x.UsableBytes = d.Usage()
 			}
 			for _, p := range s.replicas.PartitionsIn(d) {
-				x.Partitions = append(x.Partitions, admin.PartitionSize{
+				x.Partitions = append(x.Partitions, PartitionSize{
 					Topic:     p.Topic,
 					Partition: p.Index,
 					Size:      p.Log().Size(),
@@ -41,7 +59,7 @@ func (s *Dirs) LogDirs() []admin.LogDir {
 				})
 			}
 			for _, m := range s.replicas.MovesTo(d) {
-				x.Partitions = append(x.Partitions, admin.PartitionSize{
+				x.Partitions = append(x.Partitions, PartitionSize{
 					Topic: m.Topic, Partition: m.Partition, Size: m.Size, OffsetLag: m.OffsetLag, Future: true,
 				})
 			}
@@ -49,7 +67,7 @@ func (s *Dirs) LogDirs() []admin.LogDir {
 		out = append(out, x)
 	}
 	for _, d := range s.Lost {
-		out = append(out, admin.LogDir{Path: d.Path, Offline: true, TotalBytes: -1, UsableBytes: -1, Cordoned: slices.Contains(cordoned, d.Path)})
+		out = append(out, LogDir{Path: d.Path, Offline: true, TotalBytes: -1, UsableBytes: -1, Cordoned: slices.Contains(cordoned, d.Path)})
 	}
 	return out
 }

@@ -153,3 +153,8 @@ func (a *Authorizer) BelievesAnonymous(from netip.Addr) bool {
 	anonymous := server.Client{Host: from.String(), Principal: server.Anonymous}
 	return a.Permits(anonymous, kmsg.ACLOperationAlter, kmsg.ACLResourceTypeCluster, ClusterName)
 }
+
+// HTTPClient returns the sender of an HTTP request as ACLs and the audit log see it.
+func HTTPClient(p server.Principal, from netip.Addr) server.Client {
+	return server.Client{Principal: p, Host: from.String(), Listener: &server.Listener{Name: config.HTTPListener}}
+}
