@@ -30,6 +30,7 @@ import (
 	"millrace/broker/security/badrequest"
 	"millrace/broker/security/nodeauth"
 	"millrace/broker/security/quota"
+	"millrace/net/peer"
 	"millrace/segment"
 )
 
@@ -88,10 +89,10 @@ type Broker struct {
 
 	controlPlane
 	brokerRole
-	http         *http.Server
-	registryHTTP *http.Server
-	gateway      *gateway.Gateway
-	httpRouter   *gateway.Router
+	http       *http.Server
+	ports      map[string]openPort // by name; complete before the console is served
+	gateway    *gateway.Gateway
+	httpRouter *gateway.Router
 
 	pending  func() bool     // see Options.Pending
 	started  atomic.Bool     // the components of the node's roles exist
@@ -164,10 +165,11 @@ func newBroker(o *Options) *Broker {
 	b.badRequests = badrequest.NewLog(o.Logger, time.Now)
 	b.tls = security.NewTLS(b.running, o.Logger)
 	b.quotas = quota.NewLimiter(o.Config.Quotas, b.badRequests.Throttled)
+	b.callChannels = map[peer.Purpose]*callChannel{}
 	b.httpRouter = &gateway.Router{Budget: gateway.NewBudget(httpConnections())}
 	b.gateway = gateway.New(gateway.Options{
 		Seed: b.httpRouter.Seed, Dial: b.httpRouter.Dial, NewClients: o.Web.NewClients,
-		Unready: b.unreadyFor, AnyOffline: b.httpRouter.AnyOffline, Listeners: b.httpRouter.ClientListeners, RegistryURL: b.registryURL,
+		Unready: b.unreadyFor, AnyOffline: b.httpRouter.AnyOffline, Listeners: b.httpRouter.ClientListeners, PortURL: b.portURL,
 	})
 	b.clock = clock.New(clock.Options{Dirs: o.Config.LogDirs, Offset: o.ClockOffset, Logger: o.Logger})
 	b.decompressionSlots = decompress.New(o.Memory, runtime.GOMAXPROCS(0), b.quotas.ChargeDecompression)
@@ -345,8 +347,8 @@ func (b *Broker) close(ctx context.Context) error {
 	if b.http != nil {
 		b.http.Drain(ctx) // a write that is interrupted has an unknown outcome
 	}
-	if b.registryHTTP != nil {
-		b.registryHTTP.Drain(ctx)
+	for _, p := range b.ports {
+		p.Drain(ctx)
 	}
 	b.gateway.Close()
 	if b.meta == nil || !b.meta.Alone() {
@@ -368,8 +370,8 @@ func (b *Broker) close(ctx context.Context) error {
 	if b.http != nil {
 		errs = append(errs, b.http.Shutdown(ctx))
 	}
-	if b.registryHTTP != nil {
-		errs = append(errs, b.registryHTTP.Shutdown(ctx))
+	for _, p := range b.ports {
+		errs = append(errs, p.Shutdown(ctx))
 	}
 	b.clock.Close()
 	if b.logins != nil {

@@ -49,9 +49,7 @@ type brokerRole struct {
 	shareCoordinator   *sharestate.Service
 	shareState         *sharestate.Client
 	calls              *call.Client
-	callServer         *call.Server
-	registryCalls      *call.Client
-	registryCallServer *call.Server
+	callChannels       map[peer.Purpose]*callChannel // includes that of calls; immutable once the listeners are bound
 	router             *txn.Router
 	markers            *txn.MarkerHandler
 	cleaner            *compact.Cleaner // nil if compaction is disabled
@@ -342,8 +340,9 @@ func (b *Broker) stopServing(ctx context.Context) {
 // close stops the components that were started. Nothing may pass them a new image any more.
 func (r *brokerRole) close(features []feature) {
 	if r.calls != nil {
-		r.calls.Close()
-		r.registryCalls.Close()
+		for _, c := range r.callChannels {
+			c.client.Close()
+		}
 	}
 	if r.lifecycle != nil {
 		r.lifecycle.Close()

@@ -19,7 +19,7 @@ func Check(ctx context.Context, cfg *config.Broker, memoryLimit int64, r *prefli
 	r.MustChange(oldlevel.CheckDirs(cfg.LogDirs))
 	r.MustChange(b.member.CheckFiles(true))
 	r.MustChange(b.startSecurity(ctx))
-	if cfg.HTTPAddr != "" || cfg.Registry().Listener != "" {
+	if b.servesHTTP() {
 		_, err := b.tls.AddHTTP(b.config)
 		r.MustChange(err)
 	}

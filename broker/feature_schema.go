@@ -3,9 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
-	"net"
-	"net/netip"
-	"strconv"
+	nethttp "net/http"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -15,7 +13,9 @@ import (
 	"millrace/broker/base/metrics/condition"
 	"millrace/broker/feature/schema"
 	"millrace/broker/feature/schema/registry"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/broker/http"
+	"millrace/net/peer"
 	"millrace/replication"
 )
 
@@ -26,16 +26,34 @@ type schemaFeature struct {
 	service *registry.Service
 }
 
+func (f *schemaFeature) ports() []http.Port {
+	c := f.b.config.Registry()
+	if c.Listener == "" {
+		return nil
+	}
+	return []http.Port{{
+		Name: schemas.Port, Description: "the schema registry (set by " + config.RegistryListener + ")",
+		Addr: c.Listener, Remote: !c.Loopback(), MaxBodyBytes: schemas.MaxBodyBytes, WriteError: registry.WriteError,
+		Open: func() nethttp.Handler {
+			go f.service.Watch(f.b.running)
+			return f.service
+		},
+	}}
+}
+
 func (f *schemaFeature) open(o Options) (err error) {
 	b := f.b
 	c := b.config.Registry()
 	if c.Listener != "" && c.URL != "" {
 		return errors.New("set either " + config.RegistryListener + " or " + config.RegistryURL + ", not both")
 	}
+	// A client can make a request to the registry large and slow, and it would then fill the window of all other calls. The
+	// registry bounds its requests itself, to less than the largest window.
+	calls := b.addCallChannel(peer.RegistryCall, nil)
 	f.service, err = registry.New(registry.Options{
 		Config: c, ClusterID: b.clusterID, Version: o.Version, MaxBytes: b.memory.Schemas, Image: b.meta.Image,
 		Replica:      func(topic string, index int32) *replication.Partition { return b.replicas.Partition(topic, index) },
-		Call:         func(to int32, req kmsg.Request, done func(kmsg.Response, error)) { b.registryCalls.Call(to, req, done) },
+		Call:         func(to int32, req kmsg.Request, done func(kmsg.Response, error)) { calls.client.Call(to, req, done) },
 		SourceEnd:    func(ctx context.Context) (int64, error) { return b.offers.sourceSchemasEnd(ctx) },
 		AwaitCurrent: b.client.AwaitCurrent, CreateTopic: b.forwarder.EnsureInternal,
 		Authorizer: b.authorizer, Audit: b.audit, NowMs: b.clock.NowMs, Logger: b.log,
@@ -54,35 +72,3 @@ func (f *schemaFeature) open(o Options) (err error) {
 
 func (f *schemaFeature) metrics() []metrics.Metric     { return f.service.Metrics() }
 func (f *schemaFeature) checkHealth(l *condition.List) { f.service.Check(l) }
-
-// serveRegistry starts the registry's listener, if there is one, with the security of the HTTP server's options.
-func (b *Broker) serveRegistry(o http.Options) (err error) {
-	if c := b.config.Registry(); c.Listener != "" {
-		go b.seams.registry.Watch(b.running)
-		o.Addr, o.Remote, o.Registry = c.Listener, !c.Loopback(), b.seams.registry
-		b.registryHTTP, err = http.Start(o)
-	}
-	return err
-}
-
-// registryURL returns the address of the registry's listener, or "". One on all interfaces gets the host that Kafka clients are told.
-func (b *Broker) registryURL() string {
-	if b.registryHTTP == nil {
-		return ""
-	}
-	scheme := "http://"
-	if b.tls.Of(config.HTTPListener) != nil {
-		scheme = "https://"
-	}
-	bound, _ := netip.ParseAddrPort(b.registryHTTP.Addr())
-	host, _, _ := net.SplitHostPort(b.config.Registry().Listener)
-	if bound.Addr().IsUnspecified() {
-		for _, l := range b.httpRouter.ClientListeners() {
-			if advertised, _, err := net.SplitHostPort(l.Addresses[b.config.NodeID]); err == nil {
-				host = advertised
-				break
-			}
-		}
-	}
-	return scheme + net.JoinHostPort(host, strconv.Itoa(int(bound.Port())))
-}

@@ -13,6 +13,7 @@ import (
 	"millrace/broker/base/metrics/condition"
 	"millrace/broker/base/preflight"
 	"millrace/broker/feature/schema/registry"
+	"millrace/broker/http"
 	"millrace/broker/node/replica"
 	"millrace/replication"
 )
@@ -31,6 +32,8 @@ func newFeatures(b *Broker) []feature {
 type feature interface {
 	// declare fills the seams that are needed before anything is open. It runs first, on every node, and does no I/O.
 	declare()
+	// ports returns the HTTP listeners that the config asks for. It may be called before any step.
+	ports() []http.Port
 	// check takes part in Check, which calls none of the later steps.
 	check(context.Context, *preflight.Report)
 
@@ -53,6 +56,7 @@ type feature interface {
 type noSteps struct{}
 
 func (noSteps) declare()                                 {}
+func (noSteps) ports() []http.Port                       { return nil }
 func (noSteps) check(context.Context, *preflight.Report) {}
 func (noSteps) open(Options) error                       { return nil }
 func (noSteps) connect()                                 {}

@@ -42,9 +42,9 @@ type WebNode struct {
 }
 
 // openHTTP opens the HTTP port for the health checks and the status of the start. It returns the TLS config of that port and
-// of the schema registry's.
+// of the features' ports.
 func (b *Broker) openHTTP() (secure *tls.Config, err error) {
-	if b.config.HTTPAddr == "" && b.config.Registry().Listener == "" {
+	if !b.servesHTTP() {
 		return nil, nil
 	}
 	if secure, err = b.tls.AddHTTP(b.config); err != nil || b.config.HTTPAddr == "" {
@@ -61,9 +61,9 @@ func (b *Broker) openHTTP() (secure *tls.Config, err error) {
 	return secure, err
 }
 
-// serveHTTP serves all paths of the HTTP port and starts the schema registry's listener, if their addresses are configured.
+// serveHTTP serves all paths of the HTTP port and starts the features' ports, if their addresses are configured.
 func (b *Broker) serveHTTP(version string, web Web, secure *tls.Config) error {
-	if b.config.HTTPAddr == "" && b.config.Registry().Listener == "" {
+	if !b.servesHTTP() {
 		return nil
 	}
 	callers := security.HTTP{Config: b.config, TLS: b.tls, Logins: b.logins, Authorizer: b.authorizer}
@@ -78,7 +78,7 @@ func (b *Broker) serveHTTP(version string, web Web, secure *tls.Config) error {
 		KnownHost:      callers.KnownHost,
 		MaxConnections: httpConnections(),
 	}
-	if err := b.serveRegistry(o); err != nil || b.config.HTTPAddr == "" {
+	if err := b.servePorts(o); err != nil || b.config.HTTPAddr == "" {
 		return err
 	}
 	o.Addr, o.Remote = b.config.HTTPAddr, !b.config.HTTPLoopback() // package config has already warned about a remote address

@@ -69,10 +69,8 @@ func (b *Broker) acceptPeer(d *dispatch.Dispatcher, r *server.Request) {
 			c.Close()
 		case c.Purpose == peer.Probe:
 			b.client.AnswerProbes(c)
-		case c.Purpose == peer.Call:
-			b.callServer.Serve(b.running, c.Remote.NodeID, c)
-		case c.Purpose == peer.RegistryCall:
-			b.registryCallServer.Serve(b.running, c.Remote.NodeID, c)
+		case b.callChannels[c.Purpose] != nil:
+			b.callChannels[c.Purpose].server.Serve(b.running, c.Remote.NodeID, c)
 		default:
 			b.replicas.Node().Accept(c)
 		}
@@ -119,12 +117,26 @@ var (
 	errLinkChange = errors.New("the link to the broker was cut or restored")
 )
 
+// callChannel has both ends of the calls between brokers that share a connection and its window.
+type callChannel struct {
+	window call.Window
+	client *call.Client
+	server *call.Server
+}
+
+// addCallChannel returns a channel whose ends prepareCalls will create. A feature may call it in open.
+func (b *Broker) addCallChannel(purpose peer.Purpose, window call.Window) *callChannel {
+	b.callChannels[purpose] = &callChannel{window: window}
+	return b.callChannels[purpose]
+}
+
 // prepareCalls creates both ends of the calls between brokers. They serve the rows of d that are marked BetweenBrokers.
 func (b *Broker) prepareCalls(d *dispatch.Dispatcher) {
-	b.calls, b.callServer = b.newCalls(d, peer.Call, b.memory.CallWindow(b.otherBrokers))
-	// A client can make a request to the registry large and slow, and it would then fill the window of all other calls. The
-	// registry bounds its requests itself, to less than the largest window.
-	b.registryCalls, b.registryCallServer = b.newCalls(d, peer.RegistryCall, nil)
+	shared := b.addCallChannel(peer.Call, b.memory.CallWindow(b.otherBrokers))
+	for purpose, c := range b.callChannels {
+		c.client, c.server = b.newCalls(d, purpose, c.window)
+	}
+	b.calls = shared.client
 }
 
 func (b *Broker) newCalls(d *dispatch.Dispatcher, purpose peer.Purpose, window call.Window) (*call.Client, *call.Server) {
@@ -144,8 +156,9 @@ func (b *Broker) newCalls(d *dispatch.Dispatcher, purpose peer.Purpose, window c
 
 // failCalls ends the calls to a broker now, instead of at their time limit.
 func (b *Broker) failCalls(broker int32, cause error) {
-	b.calls.Disconnect(broker, cause)
-	b.registryCalls.Disconnect(broker, cause)
+	for _, c := range b.callChannels {
+		c.client.Disconnect(broker, cause)
+	}
 }
 
 // disconnectFenced fails the calls to brokers that were fenced between prev and next. Their partitions have new

@@ -18,7 +18,6 @@ type Report struct {
 	Listeners  []string // NAME://host:port as bound, plus the advertised address if it differs
 	HTTP       string   // address of the HTTP server; empty if it is disabled
 	Console    string   // URL of the web console; empty if it is disabled
-	Registry   string   // URL of the schema registry; empty if this node does not serve it
 	Password   string   // of the console, for other machines; empty unless the node has generated one
 	Engine     string   // the I/O engine in use, and why
 	IO         string   // direct or buffered writes, and why
@@ -26,12 +25,14 @@ type Report struct {
 	Durability string   // the default durability setting
 	StartMs    int64    // time from Start until the broker served requests
 	Limits     []string // resource limits that are too low, and how to raise them
+
+	Ports map[string]string // URLs of the features' HTTP ports, by name
 }
 
 // Report describes the running node.
 func (b *Broker) Report() Report {
 	im := b.meta.Image()
-	r := Report{StartMs: b.startDuration.Milliseconds(), Durability: "flush"}
+	r := Report{StartMs: b.startDuration.Milliseconds(), Durability: "flush", Ports: map[string]string{}}
 	r.Limits = append(b.dirs.PartitionLimits(im), b.memory.Warnings(im.Config)...)
 	if err := im.CheckBatchSizes(); err != nil {
 		r.Limits = append(r.Limits, "memory: "+err.Error())
@@ -54,8 +55,8 @@ func (b *Broker) Report() Report {
 			r.Console = http.ConsoleURL(r.HTTP, b.tls.Of(config.HTTPListener))
 		}
 	}
-	if b.registryHTTP != nil {
-		r.Registry = strings.TrimSuffix(http.ConsoleURL(b.registryHTTP.Addr(), b.tls.Of(config.HTTPListener)), "/")
+	for name, p := range b.ports {
+		r.Ports[name] = strings.TrimSuffix(http.ConsoleURL(p.Addr(), b.tls.Of(config.HTTPListener)), "/")
 	}
 	r.Cache = b.memory.DescribeCache(b.config)
 	r.Engine = b.dirs.Describe((*segment.Dir).Engine)

@@ -69,10 +69,8 @@ type Options struct {
 	// API and Console return the handlers of /v1/ and of all remaining paths. They are called at the first request. Nil
 	// switches one off.
 	API, Console func() http.Handler
-	// Registry, if not nil, makes this the listener of the schema registry, which serves nothing else.
-	Registry   http.Handler
-	WriteLogin func(w http.ResponseWriter, r *http.Request, status int, page LoginPage)
-	Gateway    *gateway.Gateway
+	WriteLogin   func(w http.ResponseWriter, r *http.Request, status int, page LoginPage)
+	Gateway      *gateway.Gateway
 	// RequiresLogin makes the API and the console serve any client with a login, instead of any client on this machine.
 	RequiresLogin bool
 	// VisitorPassword, if not empty, lets other machines log in as VisitorUser at a node without authentication, also
@@ -81,6 +79,7 @@ type Options struct {
 	KnownHost       func(name string) bool // reports whether a DNS name is one of this node's; may be nil
 
 	logins *login.Service
+	port   *Port // if not nil, the server serves nothing else
 }
 
 // Server answers HTTP until Shutdown.
@@ -99,8 +98,8 @@ func Start(o Options) (*Server, error) {
 		return nil, err
 	}
 	l, err := net.Listen("tcp", o.Addr)
-	if err != nil && o.Registry != nil {
-		return nil, fmt.Errorf("failed to listen for the schema registry (set by schema.registry.listener): %w", err)
+	if err != nil && o.port != nil {
+		return nil, fmt.Errorf("failed to listen for %s: %w", o.port.Description, err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("failed to listen for HTTP (set by http.listen or --http; \"off\" disables it): %w", err)
@@ -238,8 +237,8 @@ func handler(o Options) (*router, error) {
 		o.Logins = visitorLogins(o)
 	}
 	o.logins = newLogins(o.Logins)
-	if o.Registry != nil {
-		return registryRouter(&o, newRequestMetrics(reg)), nil
+	if o.port != nil {
+		return o.port.router(&o, newRequestMetrics(reg)), nil
 	}
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(reg, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: 4}))

@@ -8,6 +8,7 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/base/config"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/broker/http"
 	"millrace/tools/millrace/doctor"
 )
@@ -36,8 +37,8 @@ func printBanner(w io.Writer, cfg *config.Broker, r broker.Report) {
 	if r.Password != "" {
 		line("login", "from another machine or through a published port: user "+http.VisitorUser+", password "+r.Password)
 	}
-	if r.Registry != "" {
-		line("schemas", r.Registry)
+	if url := r.Ports[schemas.Port]; url != "" {
+		line("schemas", url)
 	}
 	if r.HTTP == "" {
 		line("http", "off")

@@ -18,6 +18,7 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/base/config"
+	"millrace/broker/feature/schema/schemas"
 )
 
 // Options describes a broker. The zero value is a broker without topics, which creates them when clients ask it to.
@@ -91,8 +92,8 @@ func Start(t testing.TB, o Options) *Broker {
 	b.Restart()
 
 	report := b.node.Report()
-	b.addr, b.registryURL = strings.TrimPrefix(report.Listeners[0], "PLAINTEXT://"), report.Registry
-	b.configs["listeners"], b.configs[config.RegistryListener] = report.Listeners[0], strings.TrimPrefix(report.Registry, "http://")
+	b.addr, b.registryURL = strings.TrimPrefix(report.Listeners[0], "PLAINTEXT://"), report.Ports[schemas.Port]
+	b.configs["listeners"], b.configs[config.RegistryListener] = report.Listeners[0], strings.TrimPrefix(b.registryURL, "http://")
 	if err := b.createTopics(o.Topics); err != nil {
 		t.Fatalf("millracetest: %v", err)
 	}

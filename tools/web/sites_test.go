@@ -23,6 +23,7 @@ import (
 
 	"millrace/broker/base/config"
 	"millrace/broker/brokertest"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/net/certs/certstest"
 	"millrace/net/sasl"
 	"millrace/tools/web"
@@ -130,7 +131,9 @@ func (s *site) fill(t *testing.T) {
 	}
 }
 
-func (s *site) registryAddress() string { return strings.TrimPrefix(s.Report().Registry, "https://") }
+func (s *site) registryAddress() string {
+	return strings.TrimPrefix(s.Report().Ports[schemas.Port], "https://")
+}
 
 func writeFile(t *testing.T, content []byte) string {
 	path := filepath.Join(t.TempDir(), "file")

@@ -21,11 +21,11 @@ type Options struct {
 	Seed func() string
 	// Dial connects as id to the broker with the given address.
 	Dial func(ctx context.Context, address string, id Identity) (net.Conn, error)
-	// Unready, AnyOffline, Listeners and RegistryURL answer the methods of Caller with those names. They must not block, and may be nil.
-	Unready     func(Identity) condition.List
-	AnyOffline  func() bool
-	Listeners   func() []ClientListener
-	RegistryURL func() string
+	// Unready, AnyOffline, Listeners and PortURL answer the methods of Caller with those names. They must not block, and may be nil.
+	Unready    func(Identity) condition.List
+	AnyOffline func() bool
+	Listeners  func() []ClientListener
+	PortURL    func(name string) string
 	// NewClients may be nil, for a node without the console and the HTTP API.
 	NewClients func() Clients
 }

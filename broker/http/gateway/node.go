@@ -28,12 +28,12 @@ func (c *Caller) Listeners() []ClientListener {
 	return c.gateway.opts.Listeners()
 }
 
-// RegistryURL returns the address of this node's schema registry for serializers, or "" if the node has no such listener.
-func (c *Caller) RegistryURL() string {
-	if c.gateway.opts.RegistryURL == nil {
+// PortURL returns the address of one of this node's further HTTP ports for clients, or "" if the node has no such listener.
+func (c *Caller) PortURL(name string) string {
+	if c.gateway.opts.PortURL == nil {
 		return ""
 	}
-	return c.gateway.opts.RegistryURL()
+	return c.gateway.opts.PortURL(name)
 }
 
 // ClientAddresses returns a function from a broker to the address for Kafka clients, or to "" for an unknown broker. The

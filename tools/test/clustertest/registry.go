@@ -29,7 +29,7 @@ type RegistryAt struct {
 // RegistryOf uses the listener of a running node.
 func RegistryOf(t *testing.T, n *Node) RegistryAt {
 	t.Helper()
-	transport, err := schemas.OverHTTP(n.Broker.Report().Registry)
+	transport, err := schemas.OverHTTP(n.Broker.Report().Ports[schemas.Port])
 	Must(t, err)
 	return RegistryAt{t, transport}
 }

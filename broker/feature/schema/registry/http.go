@@ -60,3 +60,10 @@ func (s *Service) answerHTTP(w http.ResponseWriter, r *http.Request, from *calle
 	s.serve(ctx, from, q, func(r schemas.Response) { response = r })
 	return response
 }
+
+// WriteError refuses a request in the format of the REST API.
+func WriteError(w http.ResponseWriter, status int, err error) {
+	w.Header().Set("Content-Type", schemas.ContentType)
+	w.WriteHeader(status)
+	_, _ = w.Write((&schemas.Error{Code: status, Message: err.Error()}).Response().Body) // the client has gone
+}

@@ -11,6 +11,9 @@ import (
 	"time"
 )
 
+// Port is the name of the registry's listener among the further HTTP ports of a node.
+const Port = "registry"
+
 // ContentType is that of the bodies over HTTP.
 const ContentType = "application/vnd.schemaregistry.v1+json"
 

@@ -96,7 +96,7 @@ func TestAJobThatAFilterMissesAfterAChangeOfItsSchemaIsADeadLetter(t *testing.T)
 	t.Parallel()
 	external := ct.Start(t, ct.WithRegistry(ct.Options{Single: true})).Node(1)
 	props := ct.WorkerProps()
-	props["schema.registry.url"] = external.Broker.Report().Registry
+	props["schema.registry.url"] = external.Broker.Report().Ports[schemas.Port]
 	c, r := ct.Start(t, ct.Options{Single: true, Props: props}), ct.RegistryOf(t, external)
 	createFilteredQueue(c, "t", "value.f = 'eu'")
 	job := func(fields string) string {

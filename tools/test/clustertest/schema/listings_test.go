@@ -27,7 +27,7 @@ func TestLongListingsArePagedAndUnreadOnesBlockNobody(t *testing.T) {
 		admin.Register(fmt.Sprint("s", i), schema.Definition{Text: `{"type":"int","note":"` + strings.Repeat("<", 520_000) + `"}`})
 	}
 	for _, login := range []string{"alice:alice", "bob:bob"} {
-		host := strings.TrimPrefix(n.Report().Registry, "http://")
+		host := strings.TrimPrefix(n.Report().Ports[schemas.Port], "http://")
 		conn, err := net.Dial("tcp", host)
 		ct.Must(t, err)
 		defer conn.Close()

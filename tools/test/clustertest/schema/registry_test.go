@@ -365,7 +365,7 @@ func TestABrokerValidatesWithAnExternalRegistryAndOnlyReadsFromIt(t *testing.T) 
 	t.Parallel()
 	external := ct.Start(t, ct.WithRegistry(ct.Options{Single: true})).Node(1)
 	id := ct.RegistryOf(t, external).Register("t.1-value", ct.AvroRecord("Order", optionalNote))
-	c := ct.Start(t, ct.Options{Single: true, Props: map[string]string{"schema.registry.url": external.Broker.Report().Registry}})
+	c := ct.Start(t, ct.Options{Single: true, Props: map[string]string{"schema.registry.url": external.Broker.Report().Ports[schemas.Port]}})
 	c.CreateTopic("t.1", ct.OnFirst, "schema.validation.value", "full")
 	ct.Must(t, c.Client().ProduceSync(t.Context(), &kgo.Record{Topic: "t.1", Value: avroOrder(id, "ok")}).FirstErr())
 	if err := c.Client().ProduceSync(t.Context(), &kgo.Record{Topic: "t.1", Value: avroOrder(id+1, "")}).FirstErr(); !errors.Is(err, kerr.InvalidRecord) {

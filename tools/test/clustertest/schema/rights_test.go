@@ -48,7 +48,7 @@ func TestSubjectsFollowTheACLsOfTheirTopicsOnEveryWay(t *testing.T) {
 	c.Node(1).CreateACLs(ct.WriteACL(kmsg.ACLPermissionTypeAllow, "User:alice", "orders"), read)
 
 	overHTTP := func(user string) ct.RegistryAt {
-		transport, err := schemas.OverHTTP(strings.Replace(n.Report().Registry, "//", "//"+user+"@", 1))
+		transport, err := schemas.OverHTTP(strings.Replace(n.Report().Ports[schemas.Port], "//", "//"+user+"@", 1))
 		ct.Must(t, err)
 		return ct.RegistryAt{T: t, Transport: transport}
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"millrace/broker/base/config"
+	"millrace/broker/feature/schema/schemas"
 	"millrace/broker/http/gateway"
 	"millrace/tools/web/console/ui"
 )
@@ -35,6 +36,6 @@ func showClientSettings(r *ui.Request) (ui.Response, error) {
 	data := struct {
 		Listeners   []clientSettings
 		RegistryURL string
-	}{all, r.Caller().RegistryURL()}
+	}{all, r.Caller().PortURL(schemas.Port)}
 	return ui.Page{Title: "Client settings", View: views.View("connect.html"), Data: data}, nil
 }

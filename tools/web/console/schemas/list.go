@@ -53,7 +53,7 @@ func list(c call) (ui.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := listPage{Levels: registry.Compatibility.Values, URL: c.Caller().RegistryURL()}
+	p := listPage{Levels: registry.Compatibility.Values, URL: c.Caller().PortURL(schemas.Port)}
 	p.Level, _ = c.registry.Get(c.ctx, registry.Compatibility, "")
 	p.Form = ui.NewForm("level", p.Level.Text)
 	slices.Sort(names)

@@ -1,0 +1,60 @@
+package broker
+
+import (
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+
+	"millrace/broker/base/config"
+	"millrace/broker/http"
+)
+
+// openPort is the server of a feature's http.Port.
+type openPort struct {
+	*http.Server
+	configuredAddr string
+}
+
+// servesHTTP reports whether the HTTP port or that of a feature is configured.
+func (b *Broker) servesHTTP() bool {
+	return b.config.HTTPAddr != "" || slices.ContainsFunc(b.features, func(f feature) bool { return len(f.ports()) > 0 })
+}
+
+// servePorts starts the features' ports, with the security of o.
+func (b *Broker) servePorts(o http.Options) error {
+	b.ports = map[string]openPort{}
+	for _, f := range b.features {
+		for _, p := range f.ports() {
+			s, err := p.Start(o)
+			if err != nil {
+				return err
+			}
+			b.ports[p.Name] = openPort{s, p.Addr}
+		}
+	}
+	return nil
+}
+
+// portURL returns the address of a feature's port, or "". One on all interfaces gets the host that Kafka clients are told.
+func (b *Broker) portURL(name string) string {
+	p, open := b.ports[name]
+	if !open {
+		return ""
+	}
+	scheme := "http://"
+	if b.tls.Of(config.HTTPListener) != nil {
+		scheme = "https://"
+	}
+	bound, _ := netip.ParseAddrPort(p.Addr())
+	host, _, _ := net.SplitHostPort(p.configuredAddr)
+	if bound.Addr().IsUnspecified() {
+		for _, l := range b.httpRouter.ClientListeners() {
+			if advertised, _, err := net.SplitHostPort(l.Addresses[b.config.NodeID]); err == nil {
+				host = advertised
+				break
+			}
+		}
+	}
+	return scheme + net.JoinHostPort(host, strconv.Itoa(int(bound.Port())))
+}
