@@ -84,6 +84,10 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	if err := b.dirs.FindMetadata(); err != nil {
 		return err
 	}
+	b.seams.changes = map[uint8]cluster.ChangeHandler{}
+	for _, f := range b.features {
+		f.extendController()
+	}
 	formattedUsers := b.formattedUsers() // opening the metadata log may replace their file
 	if b.meta, err = meta.Open(b.metaOptions(o)); err != nil {
 		return err
@@ -107,20 +111,18 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 		RecordAuthenticator: b.logins.Replays.Serve,
 	}
 	if b.config.Cluster.IsController {
-		options := controller.Options{FeatureLevel: o.FeatureLevel, FormattedUsers: formattedUsers, Logger: b.log}
+		options := controller.Options{FeatureLevel: o.FeatureLevel, FormattedUsers: formattedUsers, Rules: b.seams.rules, Logger: b.log}
 		if b.config.Cluster.IsBroker {
 			options.Capacity = b.dirs.PartitionCapacity
 		}
 		options.Quotas, options.MaxConfigBytes = b.quotas, b.memory.ForConfigs(controller.DefaultMaxConfigBytes)
 		options.NowMs, options.ExpiryMs = b.clock.NowMs, b.clock.ExpiryMs
 		b.controller = controller.New(b.meta, options)
-		link.Controller, link.ChangeMirror, link.ChangeTier = b.controller, b.controller.ChangeMirror, b.controller.ChangeTier
+		link.Controller, link.Changes = b.controller, b.seams.changes
 	}
 	b.client = b.member.Connect(link)
 	if b.controller != nil {
 		b.controller.SetAskLevel(b.client.AskLevel)
-	}
-	if b.controller != nil {
 		b.controller.StartBalancer(b.client.AskBroker)
 	}
 	caughtUp := make(chan error, 1)

@@ -8,8 +8,10 @@ import (
 	"millrace/broker/base/extension"
 	"millrace/broker/base/metrics"
 	"millrace/broker/base/metrics/condition"
+	"millrace/broker/cluster"
 	"millrace/broker/feature/mirror"
 	"millrace/broker/feature/mirror/leader"
+	"millrace/broker/feature/mirror/link"
 	"millrace/broker/feature/mirror/source"
 	"millrace/net/server"
 )
@@ -19,6 +21,14 @@ type mirrorFeature struct {
 	noSteps
 	b       *Broker
 	service *mirror.Service
+}
+
+func (f *mirrorFeature) extendController() {
+	b := f.b
+	mirror.AddRules(&b.seams.rules)
+	b.seams.changes[mirror.Operation] = cluster.HandleChange(func(ctx context.Context, c link.Change) (any, error) {
+		return mirror.Commit(ctx, b.controller, c, b.offers.discardRemote)
+	})
 }
 
 func (f *mirrorFeature) open(Options) error {
@@ -31,7 +41,7 @@ func (f *mirrorFeature) connect() {
 	b := f.b
 	f.service = mirror.New(mirror.Options{
 		Leaders: leader.Options{
-			Image: b.meta.Image, Replicas: b.replicas, Change: b.client.ChangeMirror, Call: b.calls.Call,
+			Image: b.meta.Image, Replicas: b.replicas, Change: mirror.Sender(b.client), Call: b.calls.Call,
 			Forward: func(req kmsg.Request) kmsg.Response { return b.forwarder.Forward(server.Client{}, req) },
 			Slots:   b.decompressionSlots, AdmitDelayed: b.offers.admitDelayed, NowMs: b.clock.NowMs, Logger: b.log,
 		},

@@ -18,6 +18,7 @@ import (
 	"millrace/broker/feature/queue/header"
 	"millrace/broker/feature/queue/lookup"
 	"millrace/broker/feature/queue/lookup/keyindex"
+	"millrace/broker/feature/queue/rules"
 	"millrace/broker/feature/queue/visible"
 	"millrace/net/server"
 	"millrace/replication"
@@ -38,6 +39,8 @@ type queueFeature struct {
 func (f *queueFeature) declare() {
 	f.b.seams.sideFilePrefixes = append(f.b.seams.sideFilePrefixes, due.FilePrefix)
 }
+
+func (f *queueFeature) extendController() { rules.Add(&f.b.seams.rules) }
 
 func (f *queueFeature) open(o Options) error {
 	b := f.b

@@ -41,6 +41,8 @@ func (f *schemaFeature) ports() []http.Port {
 	}}
 }
 
+func (f *schemaFeature) extendController() { registry.AddRules(&f.b.seams.rules) }
+
 func (f *schemaFeature) open(o Options) (err error) {
 	b := f.b
 	c := b.config.Registry()

@@ -14,6 +14,7 @@ import (
 	"millrace/broker/base/metrics"
 	"millrace/broker/base/metrics/condition"
 	"millrace/broker/base/preflight"
+	"millrace/broker/cluster"
 	"millrace/broker/feature/tier"
 	"millrace/broker/feature/tier/state"
 	"millrace/segment"
@@ -30,10 +31,20 @@ func (f *tierFeature) check(ctx context.Context, r *preflight.Report) {
 	tier.CheckConfig(ctx, f.b.config, r)
 }
 
+func (f *tierFeature) extendController() {
+	b := f.b
+	tier.AddRules(&b.seams.rules)
+	b.seams.changes[tier.Operation] = cluster.HandleChange(func(ctx context.Context, c state.Change) (any, error) {
+		return nil, tier.Commit(ctx, b.controller, c)
+	})
+	b.offers.discardRemote = state.Discard
+}
+
 func (f *tierFeature) open(Options) (err error) {
 	b := f.b
 	f.service, err = tier.New(tier.Options{
-		Config: b.config.Store(), MemoryBytes: b.memory.Tier, Place: placeOf(b.dirs.Opened), Image: b.meta.Image, Change: b.client.ChangeTier,
+		Config: b.config.Store(), MemoryBytes: b.memory.Tier, Place: placeOf(b.dirs.Opened), Image: b.meta.Image,
+		Change:     tier.Sender(b.client),
 		Call:       func(broker int32, req kmsg.Request, done func(kmsg.Response, error)) { b.calls.Call(broker, req, done) }, // created later
 		Committing: func(index int32) ([]int64, bool) { return b.transactions.Committing(index) },                             // likewise
 		NowMs:      b.clock.NowMs, ExpiryMs: b.dirs.ExpiryMs, Logger: b.log,

@@ -12,8 +12,11 @@ import (
 	"millrace/broker/base/metrics"
 	"millrace/broker/base/metrics/condition"
 	"millrace/broker/base/preflight"
+	"millrace/broker/cluster"
+	"millrace/broker/cluster/controller"
 	"millrace/broker/feature/schema/registry"
 	"millrace/broker/http"
+	"millrace/broker/meta"
 	"millrace/broker/node/replica"
 	"millrace/replication"
 )
@@ -37,6 +40,10 @@ type feature interface {
 	// check takes part in Check, which calls none of the later steps.
 	check(context.Context, *preflight.Report)
 
+	// extendController fills b.seams.rules and b.seams.changes, and the offers that they use. It runs on every node, before the
+	// node has metadata or a controller.
+	extendController()
+
 	// The remaining steps run only on a node with the broker role, in this order.
 
 	// open fills the feature's part of b.seams. The metadata is up to date, but no partition is open.
@@ -58,6 +65,7 @@ type noSteps struct{}
 func (noSteps) declare()                                 {}
 func (noSteps) ports() []http.Port                       { return nil }
 func (noSteps) check(context.Context, *preflight.Report) {}
+func (noSteps) extendController()                        {}
 func (noSteps) open(Options) error                       { return nil }
 func (noSteps) connect()                                 {}
 func (noSteps) start()                                   {}
@@ -87,6 +95,10 @@ type seams struct {
 	raiseHold        func(ctx context.Context, p *replication.Partition, offset int64) error
 	beginPurge       func(ctx context.Context, p *replication.Partition, epoch int32) (int64, error)
 
+	// Extend the controller.
+	rules   controller.Rules
+	changes map[uint8]cluster.ChangeHandler
+
 	// Answer a request.
 	requests map[kmsg.ConfigResourceType]extensionHandler
 
@@ -109,6 +121,9 @@ type offers struct {
 	// decoders turn the keys and values that have a schema ID into JSON. The default is nil.
 	decoders framing.Decoders
 
+	// discardRemote gives up what the remote store has of a partition whose log is cut at from. It is set in extendController.
+	discardRemote func(im *meta.Image, topic meta.ID, index int32, from int64) (changes []meta.Change, served bool)
+
 	// sourceSchemasEnd returns the end offset of the schemas in the cluster from which this one copies them.
 	sourceSchemasEnd func(context.Context) (int64, error)
 }
@@ -119,6 +134,7 @@ func newOffers() offers {
 		deletionPaused:   func(*replication.Partition) bool { return false },
 		acknowledgedHeld: func() bool { return false },
 		remoteTimeMs:     func(*replication.Partition, int64) int64 { return 0 },
+		discardRemote:    func(*meta.Image, meta.ID, int32, int64) ([]meta.Change, bool) { return nil, false },
 		sourceSchemasEnd: func(context.Context) (int64, error) { return 0, errors.ErrUnsupported },
 	}
 }

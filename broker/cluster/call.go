@@ -27,7 +27,7 @@ var (
 func (c *Client) call(ctx context.Context, req request) (reply, error) {
 	for n := 0; ; n++ {
 		if ctx.Err() != nil {
-			return reply{}, fmt.Errorf("%s: %w", req.operation(), context.Cause(ctx))
+			return reply{}, fmt.Errorf("%s: %w", nameOf(req), context.Cause(ctx))
 		}
 		leadership, changed := c.opts.Store.Leadership()
 		r, err := c.attemptWithClock(ctx, leadership, req)
@@ -39,7 +39,7 @@ func (c *Client) call(ctx context.Context, req request) (reply, error) {
 		case <-changed:
 			n = 0
 		case <-ctx.Done():
-			return reply{}, fmt.Errorf("%s: %w; the last attempt failed: %v", req.operation(), context.Cause(ctx), err)
+			return reply{}, fmt.Errorf("%s: %w; the last attempt failed: %v", nameOf(req), context.Cause(ctx), err)
 		}
 	}
 }
@@ -73,7 +73,7 @@ func (c *Client) callAndAwait(ctx context.Context, req request, await func(conte
 		} else if c.opts.Store.Quorum().Err() != nil {
 			err = fmt.Errorf("%w: %w", ErrQuorumStopped, err)
 		}
-		return reply{}, fmt.Errorf("%s: wait for metadata version %d: %w", req.operation(), r.Version, err)
+		return reply{}, fmt.Errorf("%s: wait for metadata version %d: %w", nameOf(req), r.Version, err)
 	}
 	return r, nil
 }

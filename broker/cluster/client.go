@@ -18,8 +18,6 @@ import (
 	"millrace/broker/base/clock"
 	"millrace/broker/cluster/founding"
 	"millrace/broker/cluster/transport"
-	"millrace/broker/feature/mirror/link"
-	"millrace/broker/feature/tier/state"
 	"millrace/broker/meta"
 	"millrace/net/peer"
 	"millrace/net/server"
@@ -68,10 +66,8 @@ type Options struct {
 	Conditions func() json.RawMessage
 	// RecordAuthenticator, if not nil, answers the other nodes' Client.RecordAuthenticator. It may block.
 	RecordAuthenticator func(context.Context, json.RawMessage) error
-	// ChangeMirror, if not nil, answers Client.ChangeMirror on the active controller.
-	ChangeMirror func(context.Context, link.Change) (link.Result, error)
-	// ChangeTier is like ChangeMirror.
-	ChangeTier func(context.Context, state.Change) error
+	// Changes answers SendChange, by the number of the operation.
+	Changes map[uint8]ChangeHandler
 	// Claimed, if not nil, is called when a node of another cluster counts this node's address as a member. It may block.
 	Claimed func(Claim)
 	// Statement, if not nil, is added to the answers to inquiries until this node has a quorum.

@@ -12,8 +12,6 @@ import (
 
 	"millrace/broker/base/clock"
 	"millrace/broker/cluster/transport"
-	"millrace/broker/feature/mirror/link"
-	"millrace/broker/feature/tier/state"
 	"millrace/broker/meta"
 	"millrace/net/server"
 	"millrace/replication/election"
@@ -41,8 +39,8 @@ const (
 	opConditions
 	opAuthenticator
 	opSettings
-	opMirror
-	opTier
+	opChange17 // this and the next belong to features; see SendChange
+	opChange18
 	opHTTPSession
 )
 
@@ -68,8 +66,8 @@ var operations = [...]struct {
 	opConditions:        {"ask for the conditions", transport.BrokerLane, func() request { return new(conditionsRequest) }},
 	opAuthenticator:     {"record a Kerberos authenticator", transport.AdminLane, func() request { return new(authenticatorRequest) }},
 	opSettings:          {"store the node's settings", transport.BrokerLane, func() request { return new(settingsRequest) }},
-	opMirror:            {"change a mirror", transport.AdminLane, func() request { return new(mirrorRequest) }},
-	opTier:              {"change tiered storage", transport.AdminLane, func() request { return new(tierRequest) }},
+	opChange17:          {"change 17", transport.AdminLane, func() request { return &changeRequest[json.RawMessage]{op: opChange17} }},
+	opChange18:          {"change 18", transport.AdminLane, func() request { return &changeRequest[json.RawMessage]{op: opChange18} }},
 	opHTTPSession:       {"change a console session", transport.AdminLane, func() request { return new(httpSessionRequest) }},
 }
 
@@ -83,6 +81,14 @@ type request interface {
 	mayComeFrom(node int32) bool
 	// serve runs on the active controller and fills in the reply.
 	serve(ctx context.Context, s *service, r *reply) error
+}
+
+// nameOf names a request in errors.
+func nameOf(req request) fmt.Stringer {
+	if named, ok := req.(fmt.Stringer); ok {
+		return named
+	}
+	return req.operation()
 }
 
 // reply is the answer to any request. Each request sets only its own fields.
@@ -100,7 +106,7 @@ type reply struct {
 	Connected       []int32         `json:"connected,omitempty"`
 	Conditions      json.RawMessage `json:"conditions,omitempty"`
 	Refusal         string          `json:"refusal,omitempty"`
-	Mirror          json.RawMessage `json:"mirror,omitempty"`
+	Result          json.RawMessage `json:"mirror,omitempty"` // of a ChangeHandler; older nodes expect this key
 
 	Clock json.RawMessage `json:"clock,omitempty"`
 
@@ -115,10 +121,9 @@ type service struct {
 	handle        func(server.Client, kmsg.Request) (kmsg.Response, error)
 	mayForward    func(netip.Addr) bool // may be nil
 	connected     func() []int32
-	conditions    func() json.RawMessage                                  // may be nil
-	authenticator func(context.Context, json.RawMessage) error            // may be nil
-	changeMirror  func(context.Context, link.Change) (link.Result, error) // may be nil
-	changeTier    func(context.Context, state.Change) error               // may be nil
+	conditions    func() json.RawMessage                       // may be nil
+	authenticator func(context.Context, json.RawMessage) error // may be nil
+	changes       map[uint8]ChangeHandler
 	// decoding holds, for each lane, the bytes of the large requests from all nodes that are being decoded or served. A
 	// decoded request can take many times the memory of its message.
 	decoding [transport.CallLanes]*semaphore.Weighted
@@ -129,7 +134,7 @@ const smallRequestBytes = 4 << 10
 
 func newService(o Options) *service {
 	s := &service{store: o.Store, clock: o.Clock, controller: o.Controller, handle: o.Handle, connected: o.Transport.Connected, conditions: o.Conditions}
-	s.mayForward, s.authenticator, s.changeMirror, s.changeTier = o.MayForward, o.RecordAuthenticator, o.ChangeMirror, o.ChangeTier
+	s.mayForward, s.authenticator, s.changes = o.MayForward, o.RecordAuthenticator, o.Changes
 	for lane := range s.decoding {
 		s.decoding[lane] = semaphore.NewWeighted(transport.MaxRequestBytes)
 	}

@@ -15,8 +15,6 @@ import (
 
 	"millrace/broker/base/config"
 	"millrace/broker/cluster/founding"
-	"millrace/broker/feature/mirror/link"
-	"millrace/broker/feature/tier/state"
 	"millrace/broker/meta"
 	"millrace/net/peer"
 	"millrace/net/server"
@@ -79,8 +77,8 @@ func goldenRequests() map[string]request {
 		"conditions":            &conditionsRequest{},
 		"authenticator":         &authenticatorRequest{json.RawMessage(`{"ClockSkew":72}`)},
 		"settings":              &settingsRequest{NodeID: 73, Settings: map[string]string{"key": "value"}},
-		"mirror":                &mirrorRequest{wiretest.Filled[link.Change]()},
-		"tier":                  &tierRequest{wiretest.Filled[state.Change]()},
+		"mirror":                &changeRequest[json.RawMessage]{op: 17, Change: json.RawMessage(`{"name":"","id":""}`)},
+		"tier":                  &changeRequest[json.RawMessage]{op: 18, Change: json.RawMessage(`{}`)},
 		"HTTP session":          &httpSessionRequest{wiretest.Filled[meta.HTTPSession]()},
 		"forward": &forwardRequest{
 			Key: int16(kmsg.DeleteTopics), Version: 3, ClientID: "admin", Host: "10.0.0.7", Listener: "CLIENTS", Principal: principal(goldenPrincipal),
@@ -105,7 +103,7 @@ func goldenReplies() map[string]reply {
 			Conditions: json.RawMessage(`{"node":57}`), Clock: json.RawMessage(`{"time_ms":58}`),
 		},
 		"zero":        {},
-		"mirror":      {Mirror: json.RawMessage(`{"refused":[{"topic":"orders","message":"message"}]}`)},
+		"mirror":      {Result: json.RawMessage(`{"refused":[{"topic":"orders","message":"message"}]}`)},
 		"refusal":     {Refusal: "refusal"},
 		"active":      {Status: election.Active},
 		"stopping":    {Status: election.Stopping},
@@ -158,7 +156,7 @@ func TestMessagesMatchTheGoldenBytes(t *testing.T) {
 	g := wiretest.Open(t)
 	requests, replies := goldenRequests(), goldenReplies()
 	for op, o := range operations {
-		if operation(op) != opForward { // it cannot be without a Kafka request
+		if !slices.Contains([]operation{opForward, opChange17, opChange18}, operation(op)) { // they are never sent without a body
 			wiretest.Check(g, "zero request: "+o.name, o.empty(), encodeRequest, decodeRequest)
 		}
 	}
@@ -198,7 +196,8 @@ func TestGoldenMessagesCoverEveryOperationAndField(t *testing.T) {
 			t.Errorf("no golden request to %s", op)
 		}
 	}
-	wiretest.RequireFieldsSet(t, goldenMessages(), "cluster.forwardRequest.client", "cluster.Description.ClusterID")
+	wiretest.RequireFieldsSet(t, goldenMessages(), "cluster.forwardRequest.client", "cluster.Description.ClusterID",
+		reflect.TypeFor[changeRequest[json.RawMessage]]().String()+".what")
 }
 
 func TestEveryFieldOfAMessageHasAnExplicitName(t *testing.T) {

@@ -18,6 +18,3 @@ func (im *Image) hasRegistry(kind string) bool {
 		return setting == kind && n.ID != im.NodeID
 	})
 }
-
-// IsRegistryTopic reports whether only the cluster's schema registry may change the named topic.
-func (im *Image) IsRegistryTopic(name string) bool { return name == Schemas && im.HasRegistry() }

@@ -6,7 +6,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,7 +20,7 @@ type alteration struct {
 	ops      []configOp
 	replace  bool // AlterConfigs: remove the overrides that ops does not name
 	recreate bool // the topic is replaced with a view
-	byMirror bool
+	cause    Cause
 	err      *apiError
 
 	// The result of validate.
@@ -48,13 +47,13 @@ func (c *Controller) alter(client server.Client, alterations []*alteration, vali
 	failed := c.inTurnWithClaim(client.Context(), client.User(), func(cl *claim) *apiError {
 		prepared, room := c.store.Image(), maxConfigBytesPerRequest
 		for _, a := range valid {
-			room -= a.size(prepared, room)
+			room -= a.size(c.rules, prepared, room)
 			if room < 0 {
 				return c.tooManyConfigs(cl.user)
 			}
 		}
 		for _, a := range valid {
-			a.validate(prepared)
+			a.validate(c.rules, prepared)
 		}
 		return commitError(c.decide("alter configs", func(d *draft) error {
 			changes := c.alterationChanges(cl, valid, prepared, d.im)
@@ -71,42 +70,48 @@ func (c *Controller) alter(client server.Client, alterations []*alteration, vali
 }
 
 // validate does the part of the validation that parses configs, which needs no lock.
-func (a *alteration) validate(im *meta.Image) {
-	a.next, a.invalid = a.apply(im)
+func (a *alteration) validate(rs *Rules, im *meta.Image) {
+	a.next, a.invalid = a.apply(rs, im)
 	if a.invalid == nil {
 		a.invalid = checkLengths(a.resource.Name, a.next)
 	}
-	a.growth = configSize(a.resource.Name, a.next) - configSize(a.resource.Name, im.Overrides(a.resource))
+	a.growth = rs.configSize(a.resource.Name, a.next) - rs.configSize(a.resource.Name, im.Overrides(a.resource))
+}
+
+func (a *alteration) change(im *meta.Image, next map[string]string) *ConfigChange {
+	return &ConfigChange{Resource: a.resource, Image: im, Was: im.Overrides(a.resource), Next: next, Cause: a.cause, Replace: a.replace}
 }
 
 // alterationChanges completes the validation of alterations that were validated against prepared, and returns the records
 // of the valid ones.
 func (c *Controller) alterationChanges(cl *claim, alterations []*alteration, prepared, im *meta.Image) (changes []meta.Change) {
 	views := viewPlan{im: im, claim: cl}
-	order := newOrderPlan(im)
-	sharing := sync.OnceValue(func() map[string]bool { return groupsThatShareATopic(im) })
+	reviews := c.rules.startReviews(im)
 	for _, a := range alterations {
 		if !validatesAlike(prepared, im, a.resource) {
-			a.validate(im)
+			a.validate(c.rules, im)
 		}
+		change := a.change(im, a.next)
 		a.err = a.invalid
 		if a.err == nil && a.resource.Type == meta.TopicResource {
-			a.err = a.completeView(&views, im.Topic(a.resource.Name), a.next)
+			a.err = a.completeView(c.rules, &views, im.Topic(a.resource.Name), a.next)
 		}
 		if a.err == nil {
-			a.err = cmp.Or(a.checkDeadLetters(im), a.checkKeepsFilter(im, sharing))
+			a.err = a.checkDeadLetters(im)
 		}
 		if a.err == nil {
 			a.err = c.checkGoals(im, a.resource, a.next)
 		}
 		if a.err == nil {
-			a.err = order.check(a.resource, a.next)
+			a.err = change.review(reviews)
 		}
 		if a.err == nil {
 			a.err = cl.takeConfigs(a.resource, a.growth)
 		}
 		if a.err == nil {
-			order.accept(a.resource, a.next)
+			for _, r := range reviews {
+				r.Accept(change)
+			}
 			changes = append(changes, a.records(im, a.next)...)
 			changes = append(changes, a.confirmDefault(im)...)
 		}
@@ -156,14 +161,14 @@ func (a *alteration) checkForm() *apiError {
 }
 
 // apply returns the validated overrides of the resource after the alteration.
-func (a *alteration) apply(im *meta.Image) (map[string]string, *apiError) {
+func (a *alteration) apply(rs *Rules, im *meta.Image) (map[string]string, *apiError) {
 	switch a.resource.Type {
 	case meta.TopicResource:
-		return a.applyTopic(im)
+		return a.applyTopic(rs, im)
 	case meta.BrokerResource:
-		return a.applyBroker(im)
+		return a.applyBroker(rs, im)
 	case meta.GroupResource:
-		return a.applyGroup(im)
+		return a.applyGroup(rs, im)
 	case meta.ClientMetricsResource:
 		return a.applyClientMetrics(im)
 	case meta.BrokerLoggerResource:

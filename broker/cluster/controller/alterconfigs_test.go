@@ -1,10 +1,12 @@
 package controller_test
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
@@ -288,4 +290,18 @@ func TestResourceTwiceInOneRequestIsRefused(t *testing.T) {
 	if b.image().Topic("a").Config.RetentionMs == 1 || b.image().Topic("b").Config.RetentionMs != 1 {
 		t.Error("the wrong topic was changed")
 	}
+}
+
+func wantRefusal(t *testing.T, path string, code int16, message *string, want *kerr.Error, text string) {
+	t.Helper()
+	if code != want.Code || message == nil || !strings.Contains(*message, text) {
+		t.Errorf("%s: error %d, %q; want %s with %q", path, code, *cmp.Or(message, new("")), want.Message, text)
+	}
+}
+
+func setting(pairs ...string) (ops []op) {
+	for i := 0; i < len(pairs); i += 2 {
+		ops = append(ops, op{pairs[i], set, &pairs[i+1]})
+	}
+	return ops
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/meta"
+	"millrace/net/wire"
 )
 
 // apiError is a protocol error code with an optional message for the client. A nil *apiError means success.
@@ -58,4 +59,16 @@ func (c *Controller) commit(what string, build func(im *meta.Image) []meta.Chang
 		d.add(build(d.im)...)
 		return nil
 	}))
+}
+
+// asError returns nil for success.
+func (r *apiError) asError() error {
+	if r == nil {
+		return nil
+	}
+	code := kerr.TypedErrorForCode(r.code)
+	if r.message == nil {
+		return &wire.Error{Code: code, Message: code.Description}
+	}
+	return &wire.Error{Code: code, Message: *r.message}
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/base/config"
 	"millrace/broker/meta"
 )
 
@@ -100,8 +99,8 @@ func (c *Controller) createMissing(origins map[string]int32) {
 		t := &newTopic{name: name, partitions: int32(count), replication: -1, origin: origins[name]}
 		if meta.IsInternal(name) {
 			t = internalTopic(name, origins[name], im)
-		} else if im.IsRegistryTopic(name) {
-			t.partitions, t.overrides = 1, config.RegistryTopicOverrides()
+		} else if owned := c.rules.owned(im, name); owned != nil {
+			t.partitions, t.overrides = 1, owned.Overrides()
 		}
 		if partitions += int(t.partitions); partitions > maxPartitionsPerRequest && len(topics) > 0 {
 			break // clients will ask for the remaining topics again

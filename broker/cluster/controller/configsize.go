@@ -3,7 +3,6 @@ package controller
 import (
 	"strings"
 
-	"millrace/broker/base/config"
 	"millrace/broker/meta"
 	"millrace/net/fair"
 )
@@ -23,39 +22,41 @@ const (
 	patternBytes        = 64 << 10
 )
 
-func entrySize(key, value string) int {
+func (rs *Rules) entrySize(key, value string) int {
 	size, commas := entryBytes+len(key)+len(value), strings.Count(value, ",")
-	switch key {
-	case config.ViewFilter, config.ShareFilter:
-		return size + config.SelectorBytes(value)
-	case "match":
+	for _, c := range rs.Compiled {
+		if c.Name == key {
+			return size + c.Bytes(value)
+		}
+	}
+	if key == "match" {
 		return size + (commas+1)*patternBytes
 	}
 	return size + commas*listItemBytes
 }
 
 // configSize returns the size of a resource's overrides.
-func configSize(name string, overrides map[string]string) int {
+func (rs *Rules) configSize(name string, overrides map[string]string) int {
 	if len(overrides) == 0 {
 		return 0
 	}
 	size := resourceBytes + len(name)
 	for key, value := range overrides {
-		size += entrySize(key, value)
+		size += rs.entrySize(key, value)
 	}
 	return size
 }
 
 // size returns the size of the configs that the alteration makes the controller parse, or any number above limit.
-func (a *alteration) size(im *meta.Image, limit int) int {
-	stored := min(configSize(a.resource.Name, im.Overrides(a.resource)), maxConfigBytesPerRequest/2) // so that any can be deleted
+func (a *alteration) size(rs *Rules, im *meta.Image, limit int) int {
+	stored := min(rs.configSize(a.resource.Name, im.Overrides(a.resource)), maxConfigBytesPerRequest/2) // so that any can be deleted
 	size := max(stored, resourceBytes+len(a.resource.Name))
 	if a.resource.Type == meta.BrokerResource {
 		size += brokerResourceBytes
 	}
 	for _, op := range a.ops {
 		if op.value != nil && size <= limit {
-			size += entrySize(op.key, *op.value)
+			size += rs.entrySize(op.key, *op.value)
 		}
 	}
 	return size

@@ -40,11 +40,13 @@ type Options struct {
 	NowMs, ExpiryMs func() int64
 	// FormattedUsers are stored if this controller founds the cluster; see meta.FormattedUsers.
 	FormattedUsers []*meta.UserScramCredentialRecord
+	Rules          Rules
 }
 
 // Controller serves the requests that change the cluster's state, while this node leads the metadata quorum.
 type Controller struct {
 	store          *meta.Store
+	rules          *Rules
 	log            *slog.Logger
 	maxPartitions  int
 	maxConfigBytes int
@@ -91,12 +93,12 @@ type Controller struct {
 func New(store *meta.Store, o Options) *Controller {
 	c := &Controller{
 		store: store, log: cmp.Or(o.Logger, slog.Default()), maxPartitions: cmp.Or(o.MaxPartitions, DefaultMaxPartitions),
-		capacity: o.Capacity, quotas: o.Quotas, formattedUsers: o.FormattedUsers,
+		capacity: o.Capacity, quotas: o.Quotas, formattedUsers: o.FormattedUsers, rules: &o.Rules,
 		foundingLevel:  cmp.Or(o.FeatureLevel, meta.HighestLevel),
 		start:          time.Now(),
 		unsteady:       make(chan struct{}, 1),
 		maxConfigBytes: cmp.Or(o.MaxConfigBytes, DefaultMaxConfigBytes), stallTimeout: cmp.Or(o.StallTimeout, defaultStallTimeout),
-		adminTurn: fair.NewSemaphore(1, 1), usage: usage{owners: map[meta.Resource][measures]*fair.User{}},
+		adminTurn: fair.NewSemaphore(1, 1), usage: usage{rules: &o.Rules, owners: map[meta.Resource][measures]*fair.User{}},
 	}
 	c.nowMs, c.expiryMs = o.NowMs, o.ExpiryMs
 	if c.nowMs == nil {

@@ -36,11 +36,10 @@ func (c *Controller) CreatePartitions(client server.Client, req *kmsg.CreatePart
 				results[t.Topic] = errorf(kerr.InvalidRequest, "Duplicate topic name.")
 				continue
 			}
-			if found := im.Topic(t.Topic); found != nil && found.Config.Mirror != "" {
-				results[t.Topic] = errorf(kerr.PolicyViolation, "%s is a copy in the mirror %s. Add partitions on its source.", t.Topic, found.Config.Mirror)
-				continue
+			if found := im.Topic(t.Topic); found != nil {
+				results[t.Topic] = firstRefusal(c.rules.Grow, func(rule GrowthRule) error { return rule(im, found, req) })
 			}
-			if results[t.Topic] = checkMovedKeys(im, im.Topic(t.Topic), req); results[t.Topic] != nil {
+			if results[t.Topic] != nil {
 				continue
 			}
 			more, r := addPartitions(plan, t)
@@ -79,7 +78,7 @@ func addPartitions(p *partitionPlan, t *kmsg.CreatePartitionsRequestTopic) ([]me
 	}
 	have := len(topic.Partitions)
 	more := int(t.Count) - have
-	switch {
+	switch owned := p.rules.owned(p.im, t.Topic); {
 	case more == 0:
 		return nil, errorf(kerr.InvalidPartitions, "Topic already has %d partition(s).", have)
 	case more < 0:
@@ -92,8 +91,8 @@ func addPartitions(p *partitionPlan, t *kmsg.CreatePartitionsRequestTopic) ([]me
 		return nil, errorf(kerr.InvalidPartitions, "The partition count of %s cannot be changed, because it determines where each transaction is stored.", t.Topic)
 	case t.Topic == meta.ShareGroupState:
 		return nil, errorf(kerr.InvalidPartitions, "The partition count of %s cannot be changed, because it determines where the state of each share partition is stored.", t.Topic)
-	case p.im.IsRegistryTopic(t.Topic):
-		return nil, errorf(kerr.InvalidPartitions, "%s is the topic of the schema registry, and must have one partition.", t.Topic)
+	case owned != nil:
+		return nil, owned.partitionsError()
 	case p.requested+more > maxPartitionsPerRequest:
 		return nil, errorf(kerr.PolicyViolation, "Excessively large number of additional partitions per request.")
 	}

@@ -26,9 +26,8 @@ type newTopic struct {
 	assignments map[int32][]int32 // by partition; nil: the controller places the replicas
 	overrides   map[string]string
 	origin      int32 // the broker that creates the topic automatically, or meta.NoBroker
-	byMirror    bool
-	restored    bool
-	hasRecords  bool // it comes from a backup, and may have had some
+	cause       Cause
+	hasRecords  bool // it is imported, and may have had some
 	err         *apiError
 
 	configSize int // of overrides
@@ -67,14 +66,14 @@ func (c *Controller) createTopics(ctx context.Context, user fair.User, topics []
 	failed := c.inTurnWithClaim(ctx, user, func(cl *claim) *apiError {
 		prepared := c.store.Image()
 		for _, t := range topics {
-			t.validateConfigs(prepared)
+			t.validateConfigs(c.rules, prepared)
 		}
 		return c.commit("create topics", func(current *meta.Image) (changes []meta.Change) {
 			im = current
 			plan := topicPlan{partitionPlan: c.planPartitions(im, m, cl), unified: make(map[string]string)}
 			for _, t := range topics {
 				if !validatesAlike(prepared, im, topicResource(t.name)) {
-					t.validateConfigs(im)
+					t.validateConfigs(c.rules, im)
 				}
 				if t.err == nil {
 					t.err = plan.add(t)
@@ -103,7 +102,7 @@ func (c *Controller) checkSize(user fair.User, topics []*newTopic) *apiError {
 		if t.err != nil {
 			continue
 		}
-		t.configSize = configSize(t.name, t.overrides)
+		t.configSize = c.rules.configSize(t.name, t.overrides)
 		room -= max(t.configSize, resourceBytes)
 		if room < 0 {
 			return c.tooManyConfigs(user)
@@ -113,23 +112,17 @@ func (c *Controller) checkSize(user fair.User, topics []*newTopic) *apiError {
 }
 
 // validateConfigs does the part of the validation that parses configs, which needs no lock.
-func (t *newTopic) validateConfigs(im *meta.Image) {
+func (t *newTopic) validateConfigs(rs *Rules, im *meta.Image) {
+	change := t.change(im)
 	t.invalid = cmp.Or(t.err, checkLengths(t.name, t.overrides))
-	if t.invalid == nil && !t.byMirror {
-		t.invalid = checkWriteConfigs(im, t.name, nil, t.overrides)
-	}
 	if t.invalid == nil {
-		t.validOverrides, t.invalid = withRequirements(im, t.name, t.withRedriveGroup(im))
+		t.invalid = rs.validateTopic(change)
 	}
-	if t.invalid == nil {
-		t.invalid = cmp.Or(validateTopicConfigs(im, t.name, t.validOverrides), checkViewConfigs(t.validOverrides))
-	}
-	if t.invalid != nil || t.byMirror || t.restored { // a copy has the configs that its original has
-		return
-	}
-	if err := checkClientsChange(im, t.name, nil, t.validOverrides); err != nil {
-		t.invalid = errorf(kerr.InvalidConfig, "%v", err)
-	}
+	t.validOverrides = change.Next
+}
+
+func (t *newTopic) change(im *meta.Image) *ConfigChange {
+	return &ConfigChange{Resource: topicResource(t.name), Image: im, Next: t.overrides, Cause: t.cause, New: true}
 }
 
 // newTopics reads the topics of a request. A name that occurs more than once gets a single entry, with an error.
@@ -215,7 +208,7 @@ func (p *topicPlan) add(t *newTopic) *apiError {
 		return errorf(kerr.TopicAlreadyExists, "Topic '%s' already exists.", t.name)
 	}
 	unified := strings.ReplaceAll(t.name, ".", "_")
-	reserved := meta.IsInternal(unified) || unified == meta.Schemas && p.im.HasRegistry()
+	reserved := meta.IsInternal(unified) || p.rules.owned(p.im, unified) != nil
 	if unified != t.name && reserved { // it would keep the internal topic from being created
 		return errorf(kerr.InvalidTopicException, "Topic '%s' collides with the internal topic %s", t.name, unified)
 	}
@@ -226,7 +219,7 @@ func (p *topicPlan) add(t *newTopic) *apiError {
 		return t.invalid
 	}
 	t.overrides = t.validOverrides
-	if r := newOrderPlan(p.im).check(topicResource(t.name), t.overrides); r != nil {
+	if r := t.change(p.im).review(p.rules.startReviews(p.im)); r != nil {
 		return r
 	}
 	if r := p.claim.takeConfigs(topicResource(t.name), t.configSize); r != nil {
@@ -248,11 +241,11 @@ func (p *topicPlan) addStored(t *newTopic) *apiError {
 	if r := t.assign(p.partitionPlan); r != nil {
 		return r
 	}
-	if p.im.IsRegistryTopic(t.name) && len(t.replicas) != 1 {
-		return errorf(kerr.InvalidPartitions, "%s is the topic of the schema registry, and must have one partition.", t.name)
+	if owned := p.rules.owned(p.im, t.name); owned != nil && len(t.replicas) != 1 {
+		return owned.partitionsError()
 	}
 	setReserved(t.overrides, !t.hasRecords)
-	id := cmp.Or(t.id, meta.NewID()) // a restore may have chosen it
+	id := cmp.Or(t.id, meta.NewID()) // an import may have chosen it
 	records, r := p.create(t.name, id, 0, t.replicas)
 	if r != nil {
 		return r
@@ -278,7 +271,8 @@ func (t *newTopic) assign(p *partitionPlan) (r *apiError) {
 		partitions = im.ForNewTopic(t.origin, "num.partitions")
 	}
 	if replication == -1 {
-		if replication, r = defaultReplication(im, t.origin, cmp.Or(internalReplication[t.name], "default.replication.factor")); r != nil {
+		key := cmp.Or(p.rules.replicationConfig(t.name), "default.replication.factor")
+		if replication, r = defaultReplication(im, t.origin, key); r != nil {
 			return r
 		}
 	}

@@ -1,15 +1,12 @@
 package controller
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/base/config"
-	"millrace/broker/base/naming"
 	"millrace/broker/meta"
 )
 
@@ -38,20 +35,6 @@ func (a *alteration) checkDeadLetters(im *meta.Image) *apiError {
 	if fault := im.CheckDeadLetterTopic(cfg); fault != nil {
 		return errorf(kerr.InvalidConfig, "The dead-letter topic %.255s %s. %.1000s", cfg.DeadLetterTopic, fault.Reason, fault.Remedy)
 	}
-	return a.checkKeepsLetters(im, im.Topic(cfg.DeadLetterTopic))
-}
-
-// checkKeepsLetters refuses to give a queue a dead-letter topic that would delete the only copies of failed jobs. letters may be nil.
-func (a *alteration) checkKeepsLetters(im *meta.Image, letters *meta.Topic) *apiError {
-	group := a.resource.Name
-	changes := letters != nil && im.GroupConfig(group).Share.DeadLetterTopic != letters.Name
-	if !changes || a.byMirror || !im.Topic(group).KeepsFor(group) {
-		return nil
-	}
-	if cfg := letters.Config; cfg.Compact || cfg.RetentionMs >= 0 || cfg.RetentionBytes >= 0 {
-		return errorf(kerr.InvalidConfig, "The topic %s would delete the dead letters of the queue. First run: millrace topic alter %[1]s "+
-			"--set retention.ms=-1 --set retention.bytes=-1 --set cleanup.policy=delete", letters.Name)
-	}
 	return nil
 }
 
@@ -68,16 +51,4 @@ func (a *alteration) setsDeadLetters(current map[string]string) bool {
 	return !a.replace && slices.ContainsFunc(a.ops, func(op configOp) bool {
 		return op.op == kmsg.IncrementalAlterConfigOpSet && strings.HasPrefix(op.key, deadLetterConfigs)
 	})
-}
-
-// withRedriveGroup returns the overrides of t. If t replaces the dead-letter topic of a queue, they list the group of its redrives
-// by default. The broker's retention would otherwise delete the only copies of failed jobs.
-func (t *newTopic) withRedriveGroup(im *meta.Image) map[string]string {
-	queue := strings.TrimPrefix(t.name, im.Config.Groups.DeadLetterPrefix)
-	if t.byMirror || t.restored || !im.Topic(queue).KeepsFor(queue) || im.GroupConfig(queue).Share.DeadLetterTopic != t.name {
-		return t.overrides
-	}
-	overrides := map[string]string{config.ConsumedGroups: naming.RedrivePrefix + t.name}
-	maps.Copy(overrides, t.overrides)
-	return overrides
 }

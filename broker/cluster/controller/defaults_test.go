@@ -130,12 +130,13 @@ func TestPerBrokerConfigsInACluster(t *testing.T) {
 }
 
 func TestNoBatchSizeIsAcceptedThatTheSmallestBrokerCannotKeep(t *testing.T) {
-	c := openCluster(t, 3, nil)
+	owned := controller.OwnedTopic{Name: "_owned", InUse: func(*meta.Image) bool { return false }}
+	c := openClusterWith(t, make([]string, 3), nil, controller.Options{Rules: controller.Rules{Topics: []controller.OwnedTopic{owned}}})
 	c.create(topic("old", 1, 1, "max.message.bytes", "50000000"))
 	c.must(c.StoreSettings(3, map[string]string{"max.batch.bytes": "30000000"}))
 	const reason = "=40000000 cannot be kept: broker 3 takes batches of at most 30000000 bytes. That size needs a memory limit of 612 MiB, " +
 		"and no batch may exceed log.slab.bytes or 500 MiB"
-	_, err := c.EnsureInternal(meta.Schemas, 1, map[string]string{"max.message.bytes": "40000000"})
+	_, err := c.EnsureInternal(owned.Name, 1, map[string]string{"max.message.bytes": "40000000"})
 	c.must(err)
 	r := c.create(topic("t", 1, 1, "max.message.bytes", "40000000"))[0]
 	c.check("a new topic", r.ErrorCode, r.ErrorMessage, 40, "max.message.bytes"+reason)

@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/base/config"
 	"millrace/broker/meta"
 	"millrace/broker/security/quota"
 	"millrace/net/server"
@@ -111,13 +110,12 @@ func (c *Controller) deleteTopics(client server.Client, topics []*topicToDelete,
 				t.err = errorf(kerr.InvalidRequest, "The provided topic name maps to an ID that was already supplied.")
 			case *t.name == meta.AuditLog:
 				t.err = errorf(kerr.InvalidTopicException, "%s cannot be deleted. Its records expire by retention.ms.", *t.name)
-			case im.IsRegistryTopic(*t.name) && im.TopicByID(t.id).Config.Mirror == "":
-				t.err = errorf(kerr.InvalidTopicException, "%s cannot be deleted while a broker has %s, because it holds the schemas.", *t.name, config.RegistryListener)
 			case meta.IsInternal(*t.name):
 				// Kafka allows this. Consumers then lose their positions, and open transactions never end.
 				t.err = errorf(kerr.InvalidTopicException, "%s cannot be deleted, because it holds the state of a coordinator.", *t.name)
 			default:
-				if t.err = checkNoViews(*t.name, views[*t.name], deleted); t.err == nil {
+				refusal := firstRefusal(c.rules.Delete, func(rule DeletionRule) error { return rule(im, im.TopicByID(t.id)) })
+				if t.err = cmp.Or(refusal, checkNoViews(*t.name, views[*t.name], deleted)); t.err == nil {
 					t.err = admitMutation(m, len(im.TopicByID(t.id).Partitions))
 				}
 				if t.err == nil {

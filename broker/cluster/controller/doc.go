@@ -37,6 +37,10 @@
 //
 // An authenticated user gets a share of the partitions, of the partitions of views, and of the memory for configs (usage.go).
 //
+// # Features
+//
+// A feature adds [Rules] to the validation of requests, and commits changes of its own with [Controller.Commit].
+//
 // # Sessions
 //
 // A heartbeat that changes nothing is answered from the committed image, without waiting for a commit. A session does

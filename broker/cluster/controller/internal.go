@@ -3,21 +3,25 @@ package controller
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/base/config"
 	"millrace/broker/meta"
 	"millrace/net/fair"
 )
 
-// internalReplication maps each internal topic to the broker config that sets its replication factor.
-var internalReplication = map[string]string{
-	meta.ConsumerOffsets:  "offsets.topic.replication.factor",
-	meta.TransactionState: "transaction.state.log.replication.factor",
-	meta.AuditLog:         "offsets.topic.replication.factor",
-	meta.Schemas:          "offsets.topic.replication.factor",
-	meta.ShareGroupState:  "share.coordinator.state.topic.replication.factor",
+// replicationConfig returns the broker config that sets the replication factor of an internal or owned topic, or "" for another.
+func (rs *Rules) replicationConfig(topic string) string {
+	switch owned := slices.ContainsFunc(rs.Topics, func(t OwnedTopic) bool { return t.Name == topic }); {
+	case topic == meta.ConsumerOffsets || topic == meta.AuditLog || owned:
+		return "offsets.topic.replication.factor"
+	case topic == meta.TransactionState:
+		return "transaction.state.log.replication.factor"
+	case topic == meta.ShareGroupState:
+		return "share.coordinator.state.topic.replication.factor"
+	}
+	return ""
 }
 
 // EnsureInternal creates an internal topic if it is missing. It returns the topic's actual partition count. If the
@@ -43,10 +47,10 @@ func (c *Controller) EnsureInternal(topic string, partitions int32, overrides ma
 
 // withRequirements refuses overrides with which an internal topic could lose records, and adds those that it needs. Each
 // node applies the requirements too, but Apache Kafka sees only what is stored.
-func withRequirements(im *meta.Image, topic string, overrides map[string]string) (map[string]string, *apiError) {
+func (rs *Rules) withRequirements(im *meta.Image, topic string, overrides map[string]string) (map[string]string, *apiError) {
 	required := meta.Requirements(im.Config, topic)
-	if im.IsRegistryTopic(topic) {
-		required = config.RegistryRequirements
+	if owned := rs.owned(im, topic); owned != nil {
+		required = owned.Requirements
 	}
 	if err := required.Check(im.Overrides(topicResource(topic)), overrides); err != nil {
 		return nil, errorf(kerr.InvalidConfig, "%v", err)

@@ -58,9 +58,6 @@ func TestRequestsAreSizedBeforeTheyAreDecided(t *testing.T) {
 	code, message := b.incremental(true, meta.TopicResource, "a", op{"cleanup.policy", appendTo, new(strings.Repeat("delete,", 5000) + "delete")})
 	wantRefusal(t, "a long list", code, message, kerr.InvalidConfig, "at most 32767")
 
-	views, _ := b.createAs(user("x"), numbered("v", 20, 1, "view.source", "a", "view.filter", strings.Repeat("1+", 2000)+"1>0")...)
-	wantRefusal(t, "long filters", views[0].ErrorCode, views[0].ErrorMessage, kerr.PolicyViolation, "16 MiB")
-
 	groups := &kmsg.AlterConfigsRequest{ValidateOnly: true}
 	for i := range 40_000 {
 		groups.Resources = append(groups.Resources, kmsg.AlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: fmt.Sprint(i)})

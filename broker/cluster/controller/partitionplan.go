@@ -21,6 +21,7 @@ type Placer interface {
 type partitionPlan struct {
 	im       *meta.Image
 	brokers  brokerPlan
+	rules    *Rules
 	views    viewPlan
 	claim    *claim
 	quota    *quota.Mutations
@@ -36,7 +37,7 @@ type partitionPlan struct {
 // planPartitions must be called with c.deciding held.
 func (c *Controller) planPartitions(im *meta.Image, m *quota.Mutations, cl *claim) *partitionPlan {
 	p := &partitionPlan{
-		im: im, brokers: brokerPlan{cluster: newLoad()}, quota: m, claim: cl, views: viewPlan{im: im, claim: cl},
+		im: im, brokers: brokerPlan{cluster: newLoad()}, quota: m, claim: cl, rules: c.rules, views: viewPlan{im: im, claim: cl},
 		maxPartitions: c.maxPartitions, localReplicas: im.PartitionCount, capacity: -1,
 	}
 	if len(im.Brokers) > 1 {

@@ -1,19 +1,18 @@
 package controller
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/base/config"
-	"millrace/broker/base/naming"
 	"millrace/broker/meta"
 )
 
-func (a *alteration) applyTopic(im *meta.Image) (map[string]string, *apiError) {
+func (a *alteration) applyTopic(rs *Rules, im *meta.Image) (map[string]string, *apiError) {
 	next, r := a.merge(im.Overrides(a.resource), func(key string) (string, bool) {
 		return inheritedList(config.TopicOption(key), config.TopicEntries(im.Config, im.Overrides(a.resource)))
 	}, notListError)
@@ -26,65 +25,50 @@ func (a *alteration) applyTopic(im *meta.Image) (map[string]string, *apiError) {
 	if err := meta.ValidateTopicName(a.resource.Name); err != nil {
 		return nil, errorf(kerr.InvalidTopicException, "%v", err)
 	}
-	if t := im.Topic(a.resource.Name); t != nil {
-		t.Config.KeepDelayUsed(next)
-		if _, named := next[config.ConsumedGroups]; a.replace && !a.byMirror && !named && len(t.Config.ConsumedGroups) > 0 {
-			return nil, errorf(kerr.InvalidConfig, "AlterConfigs would remove %s, which keeps the unfinished records. "+
-				"Repeat that config, or use IncrementalAlterConfigs.", config.ConsumedGroups)
-		}
-		// Such a topic would stop inheriting compaction, and retention would delete its records.
-		if _, explicit := next["cleanup.policy"]; t.Config.Compact && !explicit && config.UsesFeatures(next) {
-			return nil, errorf(kerr.InvalidConfig, "queue.features cannot be used on a compacted topic. To end compaction, set cleanup.policy=delete as well.")
-		}
-	}
-	if !a.byMirror {
-		if r := checkWriteConfigs(im, a.resource.Name, im.Overrides(a.resource), next); r != nil {
-			return nil, r
-		}
-	}
-	next, r = withRequirements(im, a.resource.Name, next)
-	if r != nil {
-		return nil, r
-	}
-	if r := validateTopicConfigs(im, a.resource.Name, next); r != nil {
-		return nil, r
-	}
-	if im.Topic(a.resource.Name) == nil {
-		return nil, errorf(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", a.resource.Name)
-	}
-	if err := checkClientsChange(im, a.resource.Name, im.Overrides(a.resource), next); err != nil && !a.byMirror {
-		return nil, errorf(kerr.InvalidConfig, "%v", err)
-	}
-	return next, nil
+	change := a.change(im, next)
+	r = rs.validateTopic(change)
+	return change.Next, r
 }
 
-// checkClientsChange has the rules for a topic's overrides from which mirrors and restores are exempt. was is nil for a new topic.
-func checkClientsChange(im *meta.Image, topic string, was, next map[string]string) error {
-	const key = config.TopicMaxMessageBytes
-	// Brokers choose the size for their own topics, and must be able to create them with little memory too.
-	chosenByClient := next[key] != was[key] && (was != nil || internalReplication[topic] == "")
-	if err := im.CheckBatchSize(key, next[key]); err != nil && chosenByClient {
-		return err
+// validateTopic completes and checks the overrides of a new or altered topic.
+func (rs *Rules) validateTopic(c *ConfigChange) (r *apiError) {
+	if r := cmp.Or(c.check(rs.Complete), c.check(rs.Permit)); r != nil {
+		return r
 	}
-	return im.Config.CheckQueueChange(topic, was, next)
-}
-
-// validateTopicConfigs checks a topic's overrides.
-func validateTopicConfigs(im *meta.Image, topic string, overrides map[string]string) *apiError {
-	for _, name := range config.QueueFeatureConfigs {
-		if _, set := overrides[name]; set && meta.IsInternal(topic) {
-			return errorf(kerr.InvalidConfig, "%s cannot be set on the internal topic %s.", name, topic)
+	if c.Next, r = rs.withRequirements(c.Image, c.Name, c.Next); r != nil {
+		return r
+	}
+	for _, name := range rs.NotInternal {
+		if _, set := c.Next[name]; set && meta.IsInternal(c.Name) {
+			return errorf(kerr.InvalidConfig, "%s cannot be set on the internal topic %s.", name, c.Name)
 		}
 	}
-	if err := config.ValidateTopic(im.Config, overrides); err != nil {
+	if err := config.ValidateTopic(c.Image.Config, c.Next); err != nil {
 		return errorf(kerr.InvalidConfig, "%v", err)
 	}
-	for _, name := range []string{config.KeyValidation, config.ValueValidation} {
-		if _, set := overrides[name]; set && meta.IsInternal(topic) {
-			return errorf(kerr.InvalidConfig, "%s cannot be set on the internal topic %s.", name, topic)
-		}
+	if r := c.check(rs.Validate); r != nil {
+		return r
 	}
-	return checkTierConfigs(im, topic, overrides)
+	if c.New {
+		r = rs.checkViewConfigs(c.Next) // completeView checks an alteration
+	} else if c.Image.Topic(c.Name) == nil {
+		r = errorf(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", c.Name)
+	}
+	if r := cmp.Or(r, rs.checkBatchSize(c)); r != nil {
+		return r
+	}
+	return c.check(rs.Confirm)
+}
+
+func (rs *Rules) checkBatchSize(c *ConfigChange) *apiError {
+	const key = config.TopicMaxMessageBytes
+	// Brokers choose the size for their own topics, and must be able to create them with little memory too.
+	chosenByBroker := c.Was == nil && rs.replicationConfig(c.Name) != ""
+	chosenByClient := c.Cause == Requested && c.Next[key] != c.Was[key] && !chosenByBroker
+	if err := c.Image.CheckBatchSize(key, c.Next[key]); err != nil && chosenByClient {
+		return errorf(kerr.InvalidConfig, "%v", err)
+	}
+	return nil
 }
 
 func listDefault(o *config.Option) (string, bool) {
@@ -112,7 +96,7 @@ func inheritedList(o *config.Option, entries []config.Entry) (string, bool) {
 
 // applyBroker alters broker configs. The resource with an empty name is the default for all brokers. Any other name
 // must be the ID of a node of the cluster.
-func (a *alteration) applyBroker(im *meta.Image) (map[string]string, *apiError) {
+func (a *alteration) applyBroker(rs *Rules, im *meta.Image) (map[string]string, *apiError) {
 	perBroker := a.resource.Name != ""
 	local, node := true, im.NodeID
 	if perBroker {
@@ -179,10 +163,7 @@ func (a *alteration) applyBroker(im *meta.Image) (map[string]string, *apiError) 
 	if err != nil {
 		return nil, errorf(kerr.InvalidRequest, "%v", err)
 	}
-	if r := checkTierDefaults(im, altered, current, next); r != nil {
-		return nil, r
-	}
-	return next, nil
+	return next, firstRefusal(rs.Broker, func(rule BrokerRule) error { return rule(a.change(im, next), altered) })
 }
 
 func brokerNotListError(op configOp) *apiError {
@@ -193,7 +174,7 @@ func brokerNotListError(op configOp) *apiError {
 	return errorf(kerr.InvalidConfig, "Config value %s is not allowed for config key: %s", verb, op.key)
 }
 
-func (a *alteration) applyGroup(im *meta.Image) (map[string]string, *apiError) {
+func (a *alteration) applyGroup(rs *Rules, im *meta.Image) (map[string]string, *apiError) {
 	next, r := a.merge(im.Overrides(a.resource), func(key string) (string, bool) {
 		return listDefault(config.GroupOption(key))
 	}, notListError)
@@ -203,8 +184,8 @@ func (a *alteration) applyGroup(im *meta.Image) (map[string]string, *apiError) {
 	if a.resource.Name == "" {
 		return nil, errorf(kerr.InvalidRequest, "Default group resources are not allowed.")
 	}
-	if len(next) > 0 && strings.HasPrefix(a.resource.Name, naming.RedrivePrefix) {
-		return nil, errorf(kerr.InvalidConfig, "A group that stores the progress of a redrive cannot have configs.")
+	if r := a.change(im, next).check(rs.Group); r != nil {
+		return nil, r
 	}
 	if err := im.Config.ValidateGroup(next); err != nil {
 		return nil, errorf(kerr.InvalidConfig, "%v", err)

@@ -25,6 +25,7 @@ type amounts [measures]int64
 // the user who last made it grow through this controller, and otherwise to fair.Node. After a failover a user can
 // therefore take a share of what is left.
 type usage struct {
+	rules  *Rules
 	im     *meta.Image
 	owners map[meta.Resource][measures]*fair.User
 	limits [measures]fair.Limit
@@ -34,20 +35,21 @@ type usage struct {
 func (u *usage) update(im *meta.Image, user *fair.User) {
 	im.EachChanged(u.im, func(old, now *meta.Topic) {
 		if old != nil && (now == nil || now.ID != old.ID) {
-			u.change(topicResource(old.Name), topicAmounts(im.NodeID, old, true), amounts{}, nil)
+			u.change(topicResource(old.Name), u.topicAmounts(im.NodeID, old, true), amounts{}, nil)
 			delete(u.owners, topicResource(old.Name))
 			old = nil
 		}
 		if now != nil {
 			configs := old == nil || old.Config != now.Config
-			u.change(topicResource(now.Name), topicAmounts(im.NodeID, old, configs), topicAmounts(im.NodeID, now, configs), user)
+			u.change(topicResource(now.Name), u.topicAmounts(im.NodeID, old, configs), u.topicAmounts(im.NodeID, now, configs), user)
 		}
 	})
 	im.EachChangedOverrides(u.im, func(r meta.Resource, old, now map[string]string) {
 		if r.Type != meta.GroupResource {
 			return
 		}
-		u.change(r, amounts{measureConfigBytes: int64(configSize(r.Name, old))}, amounts{measureConfigBytes: int64(configSize(r.Name, now))}, user)
+		before, after := u.rules.configSize(r.Name, old), u.rules.configSize(r.Name, now)
+		u.change(r, amounts{measureConfigBytes: int64(before)}, amounts{measureConfigBytes: int64(after)}, user)
 		if now == nil {
 			delete(u.owners, r)
 		}
@@ -55,7 +57,7 @@ func (u *usage) update(im *meta.Image, user *fair.User) {
 	u.im = im
 }
 
-func topicAmounts(node int32, t *meta.Topic, withConfigs bool) (a amounts) {
+func (u *usage) topicAmounts(node int32, t *meta.Topic, withConfigs bool) (a amounts) {
 	if t == nil {
 		return a
 	}
@@ -66,7 +68,7 @@ func topicAmounts(node int32, t *meta.Topic, withConfigs bool) (a amounts) {
 		}
 	}
 	if withConfigs {
-		a[measureConfigBytes] = int64(configSize(t.Name, t.Overrides))
+		a[measureConfigBytes] = int64(u.rules.configSize(t.Name, t.Overrides))
 	}
 	return a
 }

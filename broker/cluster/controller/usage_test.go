@@ -2,40 +2,13 @@ package controller_test
 
 import (
 	"context"
-	"fmt"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"millrace/broker/cluster/controller"
 	"millrace/broker/meta"
 )
-
-func TestOneUserGetsAShareOfTheMemoryForConfigs(t *testing.T) {
-	t.Parallel()
-	b := openWith(t, controller.Options{MaxConfigBytes: 1 << 20})
-	setFilter := func(name, group, filter string) kmsg.AlterConfigsResponseResource {
-		return b.AlterConfigs(user(name), &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{
-			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group,
-			Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: "share.filter", Value: &filter}},
-		}}}).Resources[0]
-	}
-	filter := strings.Repeat("1+", 200) + "1>0"
-	var last kmsg.AlterConfigsResponseResource
-	for i := range 10 {
-		last = setFilter("x", fmt.Sprint(i), filter)
-	}
-	wantRefusal(t, "a group", last.ErrorCode, last.ErrorMessage, kerr.PolicyViolation, "share of the cluster's limit of 1048576 bytes")
-	results, _ := b.createAs(user("x"), topic("t", 1, 1, "retention.consumed.groups", strings.Repeat("g,", 5000)+"g"))
-	wantRefusal(t, "a topic", results[0].ErrorCode, results[0].ErrorMessage, kerr.PolicyViolation, "share")
-	for _, r := range []kmsg.AlterConfigsResponseResource{setFilter("y", "y", filter), setFilter("x", "0", ""), setFilter("x", "1", ""), setFilter("x", "9", filter)} {
-		b.check(r.ResourceName, r.ErrorCode, r.ErrorMessage, 0, "")
-	}
-}
 
 func TestADecisionThatDoesNotEndIsReported(t *testing.T) {
 	t.Parallel()

@@ -81,18 +81,22 @@ func (p *viewPlan) add(name string, overrides map[string]string) (*meta.Topic, *
 	return source, p.take(len(source.Partitions))
 }
 
-func isViewConfig(key string) bool { return key == config.ViewSource || key == config.ViewFilter }
+func (rs *Rules) isViewConfig(key string) bool {
+	return key == config.ViewSource || slices.Contains(rs.ViewOnly, key)
+}
 
 // checkViewConfigs refuses overrides that would have no effect.
-func checkViewConfigs(overrides map[string]string) *apiError {
+func (rs *Rules) checkViewConfigs(overrides map[string]string) *apiError {
 	if sourceName(overrides) == "" {
-		if strings.TrimSpace(overrides[config.ViewFilter]) != "" {
-			return errorf(kerr.InvalidConfig, "view.filter has no effect without view.source.")
+		for _, key := range rs.ViewOnly {
+			if strings.TrimSpace(overrides[key]) != "" {
+				return errorf(kerr.InvalidConfig, "%s has no effect without view.source.", key)
+			}
 		}
 		return nil
 	}
 	for _, key := range slices.Sorted(maps.Keys(overrides)) {
-		if !isViewConfig(key) {
+		if !rs.isViewConfig(key) {
 			return errorf(kerr.InvalidConfig, "A view has no storage and no features of its own; set %s on its source.", key)
 		}
 	}
@@ -114,7 +118,7 @@ func setReserved(overrides map[string]string, empty bool) {
 }
 
 // completeView completes and checks the next overrides of t. If view.source changes, it sets a.recreate.
-func (a *alteration) completeView(p *viewPlan, t *meta.Topic, next map[string]string) *apiError {
+func (a *alteration) completeView(rs *Rules, p *viewPlan, t *meta.Topic, next map[string]string) *apiError {
 	switch source := sourceName(next); {
 	case source == "" && t.IsView():
 		return errorf(kerr.InvalidConfig, "view.source cannot be removed. Delete the view %s instead.", t.Name)
@@ -124,13 +128,13 @@ func (a *alteration) completeView(p *viewPlan, t *meta.Topic, next map[string]st
 		return errorf(kerr.InvalidConfig, "%s cannot become a view, because it may hold records. Set view.source when you create "+
 			"the view, or create it with max.message.bytes=0 and then set view.source.", t.Name)
 	case source != t.Config.ViewSource:
-		maps.DeleteFunc(next, func(key, value string) bool { return !isViewConfig(key) && t.Overrides[key] == value })
+		maps.DeleteFunc(next, func(key, value string) bool { return !rs.isViewConfig(key) && t.Overrides[key] == value })
 		if _, r := p.add(t.Name, next); r != nil {
 			return r
 		}
 		a.recreate = true
 	}
-	return checkViewConfigs(next)
+	return rs.checkViewConfigs(next)
 }
 
 // recreateAsView returns the records that replace a topic with a view. The new topic ID tells clients and coordinators
@@ -153,7 +157,7 @@ func (p *topicPlan) addView(t *newTopic) *apiError {
 	if r := admitMutation(p.quota, 1); r != nil {
 		return r
 	}
-	t.id = cmp.Or(t.id, meta.NewID()) // a restore may have chosen it, and the offsets of groups refer to it
+	t.id = cmp.Or(t.id, meta.NewID()) // an import may have chosen it, and the offsets of groups refer to it
 	for _, partition := range source.Partitions {
 		t.replicas = append(t.replicas, partition.Replicas)
 	}

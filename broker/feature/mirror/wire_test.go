@@ -10,6 +10,12 @@ import (
 // The stored state is pinned too, because a later version must read it.
 func TestMessagesMatchTheGoldenBytes(t *testing.T) {
 	g := wiretest.Open(t)
+	wiretest.RequireTags(t, link.Change{})
+	wiretest.CheckJSON(g, "zero change", link.Change{})
+	wiretest.CheckJSON(g, "change", wiretest.Filled[link.Change]())
+	if Operation != 17 {
+		t.Error("other nodes expect a change as operation 17")
+	}
 	wiretest.CheckJSON(g, "node query", wiretest.Filled[nodeQuery]())
 	wiretest.CheckJSON(g, "node answer", wiretest.Filled[nodeAnswer]())
 	wiretest.CheckJSON(g, "stored link", wiretest.Filled[link.Link]())

@@ -15,6 +15,12 @@ import (
 // What the metadata log and the store hold is pinned too, because a later version must read it.
 func TestMessagesMatchTheGoldenBytes(t *testing.T) {
 	g := wiretest.Open(t)
+	wiretest.RequireTags(t, state.Change{})
+	wiretest.CheckJSON(g, "zero change", state.Change{})
+	wiretest.CheckJSON(g, "change", wiretest.Filled[state.Change]())
+	if Operation != 18 {
+		t.Error("other nodes expect a change as operation 18")
+	}
 	wiretest.CheckJSON(g, "node query", wiretest.Filled[nodeQuery]())
 	wiretest.CheckJSON(g, "node answer", wiretest.Filled[nodeAnswer]())
 	wiretest.CheckJSON(g, "stored owner", wiretest.Filled[state.Owner]())

@@ -73,20 +73,25 @@ type TopicPlanner interface {
 	Delete(t *meta.Topic) ([]meta.Change, error)
 }
 
+// DiscardRemote returns the records that give up what a remote store has of a partition, if it has offsets at or above from. served
+// reports that the log may lack what is given up.
+type DiscardRemote func(im *meta.Image, topic meta.ID, index int32, from int64) (changes []meta.Change, served bool)
+
 // edit is one call of Apply.
 type edit struct {
 	im      *meta.Image
 	link    Link
 	planner TopicPlanner
+	discard DiscardRemote
 	nowMs   int64
 	changes []meta.Change
 	result  Result
 }
 
 // Apply returns the records of a change. An error is a *wire.Error, and means that nothing may be committed.
-func Apply(im *meta.Image, c Change, planner TopicPlanner, nowMs int64) ([]meta.Change, Result, error) {
+func Apply(im *meta.Image, c Change, planner TopicPlanner, discard DiscardRemote, nowMs int64) ([]meta.Change, Result, error) {
 	l, exists := Get(im, c.Name)
-	e := &edit{im: im, link: l, planner: planner, nowMs: nowMs}
+	e := &edit{im: im, link: l, planner: planner, discard: discard, nowMs: nowMs}
 	var err error
 	switch {
 	case c.Create != nil:

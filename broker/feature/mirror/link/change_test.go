@@ -10,7 +10,6 @@ import (
 	"pgregory.net/rapid"
 
 	"millrace/broker/feature/mirror/mirrors"
-	"millrace/broker/feature/tier/state"
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
 )
@@ -19,9 +18,10 @@ var mirror = Link{Name: "m", ID: "first", Settings: mirrors.Settings{Source: []s
 
 // cluster is a controller with a mirror, its copy "copy" of two partitions, and the local topic "local". It is its own TopicPlanner.
 type cluster struct {
-	t     *rapid.T
-	im    *meta.Image
-	nowMs int64
+	t       *rapid.T
+	im      *meta.Image
+	nowMs   int64
+	discard DiscardRemote
 }
 
 func check(t *testing.T, property func(*rapid.T, *cluster)) {
@@ -43,7 +43,7 @@ func (c *cluster) commit(changes ...meta.Change) { c.im = metatest.With(c.t, c.i
 func (c *cluster) try(change Change) error {
 	change.Name, change.ID = mirror.Name, mirror.ID
 	c.nowMs++
-	changes, _, err := Apply(c.im, change, c, c.nowMs)
+	changes, _, err := Apply(c.im, change, c, c.discard, c.nowMs)
 	c.commit(changes...)
 	return err
 }
@@ -235,26 +235,27 @@ func TestTheTopicOfACutHasTheACLsOfItsOriginal(t *testing.T) {
 
 func TestAFailbackLeavesNoCutRecordInTheLogOrTheStore(t *testing.T) {
 	check(t, func(t *rapid.T, c *cluster) {
-		id, offsets := c.im.Topic("local").ID, rapid.Int64Range(1, 4)
-		stored := state.Pointer{Sequence: 1, End: offsets.Draw(t, "uploaded"), Serves: rapid.Bool().Draw(t, "tiered")}
-		c.commit(metatest.Configs(meta.TopicResource, "local", map[string]string{"remote.storage.enable": "true"})...)
-		uploaded, err := state.Apply(c.im, state.Change{Updates: []state.Update{{TopicID: id.String(), Next: &stored}}}, nil, 0)
-		c.commit(uploaded...)
+		offsets := rapid.Int64Range(1, 4)
+		uploaded, serves := offsets.Draw(t, "uploaded"), rapid.Bool().Draw(t, "tiered")
+		c.discard = func(im *meta.Image, topic meta.ID, index int32, from int64) ([]meta.Change, bool) {
+			if topic != im.Topic("local").ID || index != 0 || uploaded <= from {
+				return nil, false
+			}
+			return metatest.Topic("discarded", meta.NewID(), 1, nil), serves
+		}
 		cutTo, aborted := offsets.Draw(t, "cut"), offsets.Draw(t, "aborted")
-		if err := errors.Join(err, c.failBack(mirrors.Promotion{Aborted: []mirrors.Transaction{{FirstOffset: aborted}}})); err != nil {
+		if err := c.failBack(mirrors.Promotion{Aborted: []mirrors.Transaction{{FirstOffset: aborted}}}); err != nil {
 			t.Fatal(err)
 		}
 		u := c.update("local", 0, Cut)
 		u.State.Cut = &mirrors.Cut{Offset: cutTo}
 		c.must(Change{Partitions: []PartitionUpdate{u}})
-		if stored.End > min(cutTo, aborted) {
-			stored.End = 0
-		}
-		if stored.End == 0 && stored.Serves { // the log may lack what the store had, so all is copied again
+		want := uploaded > min(cutTo, aborted)
+		if want && serves { // the log may lack what the store had, so all is copied again
 			cutTo = 0
 		}
-		if got, end := *c.im.Topic("local").Partitions[0].CutTo, state.PointerOf(c.im, id, 0).End; got != cutTo || end != stored.End {
-			t.Fatalf("the log is cut to %d and the store to %d, want %d and %d", got, end, cutTo, stored.End)
+		if got, discarded := *c.im.Topic("local").Partitions[0].CutTo, c.im.Topic("discarded") != nil; got != cutTo || discarded != want {
+			t.Fatalf("the log is cut to %d and the store is discarded: %t; want %d and %t", got, discarded, cutTo, want)
 		}
 		promote := Change{Promote: &Promotion{Topics: []string{"local"}, Failover: true}}
 		if c.try(promote) == nil {

@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/base/config"
-	"millrace/broker/feature/tier/state"
 	"millrace/broker/meta"
 )
 
@@ -99,15 +98,13 @@ func (e *edit) cutTier(t *meta.Topic, old Partition, u *PartitionUpdate) {
 	if old.Step == Cut || u.State.Step != Cut || u.State.Cut == nil {
 		return
 	}
-	from, p := u.State.Cut.Offset, state.PointerOf(e.im, t.ID, u.Index)
+	from := u.State.Cut.Offset
 	if old.Handover != nil && len(old.Handover.Aborted) > 0 {
 		from = min(from, old.Handover.Aborted[0].FirstOffset)
 	}
-	if p.End <= from {
-		return
-	}
-	e.add(state.Reset(e.im, t.ID, u.Index)...)
-	if p.Serves {
+	changes, served := e.discard(e.im, t.ID, u.Index, from)
+	e.add(changes...)
+	if served {
 		cut := *u.State.Cut
 		cut.Offset = 0
 		u.State.Cut = &cut

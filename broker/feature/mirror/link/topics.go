@@ -115,7 +115,12 @@ func (e *edit) lowerDeleteRetention(s SourceTopic) {
 }
 
 func (e *edit) createTopic(s SourceTopic) error {
-	id, changes, err := e.planner.Create(s.Name, s.Partitions, e.link.overrides(s, nil))
+	overrides := e.link.overrides(s, nil)
+	isView := strings.TrimSpace(overrides[config.ViewSource]) != ""
+	if meta.IsInternal(s.Name) || s.Name == meta.ClusterMetadata || s.Partitions <= 0 || isView {
+		return refuse(kerr.InvalidTopicException, "The topic cannot be mirrored.")
+	}
+	id, changes, err := e.planner.Create(s.Name, s.Partitions, overrides)
 	if err != nil {
 		return err
 	}

@@ -177,3 +177,20 @@ func TestARestoreOverwritesNothingAndCanBeRepeated(t *testing.T) {
 		}
 	})
 }
+
+func TestDiscardLeavesNoCutRecordInTheStore(t *testing.T) {
+	check(t, func(t *rapid.T, c *controller) {
+		offsets := rapid.Int64Range(1, 4)
+		stored := Pointer{Sequence: 1, End: offsets.Draw(t, "uploaded"), Serves: rapid.Bool().Draw(t, "tiered")}
+		from := offsets.Draw(t, "cut")
+		c.update(Update{Next: &stored})
+		changes, served := Discard(c.im, topicID, 0, from)
+		c.commit(changes...)
+		if stored.End > from {
+			stored.End = 0
+		}
+		if end := PointerOf(c.im, topicID, 0).End; end != stored.End || served != (end == 0 && stored.Serves) {
+			t.Fatalf("the store ends at %d and has served: %t; want %+v", end, served, stored)
+		}
+	})
+}

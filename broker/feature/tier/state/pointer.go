@@ -182,12 +182,14 @@ func TierOf(im *meta.Image, t *meta.Topic, index int32) *isr.Tier {
 	return tier
 }
 
-// Reset returns the records that give up what the store has of a partition, which must then be copied again from offset 0.
-func Reset(im *meta.Image, topic meta.ID, index int32) []meta.Change {
-	if !HasObjects(im, topic) {
-		return nil
+// Discard returns the records that give up all that the store has of a partition, if it has offsets at or above from. served reports
+// that the log may lack what is given up.
+func Discard(im *meta.Image, topic meta.ID, index int32, from int64) (changes []meta.Change, served bool) {
+	p := PointerOf(im, topic, index)
+	if p.End > from && HasObjects(im, topic) {
+		changes = []meta.Change{put(pointerResource(topic.String(), index), pointerKey, p.Empty(0))}
 	}
-	return []meta.Change{put(pointerResource(topic.String(), index), pointerKey, PointerOf(im, topic, index).Empty(0))}
+	return changes, p.End > from && p.Serves
 }
 
 // decode returns the zero value for an empty text.

@@ -1,4 +1,4 @@
-package controller_test
+package rules
 
 import (
 	"slices"
@@ -10,7 +10,10 @@ import (
 	"millrace/broker/meta"
 )
 
-const listedGroups = "retention.consumed.groups"
+const (
+	listedGroups = "retention.consumed.groups"
+	letterTopic  = "errors.deadletterqueue.topic.name"
+)
 
 func (b *bench) wantInvalidConfig(what string, code int16, message *string, named string) {
 	b.t.Helper()
@@ -20,7 +23,7 @@ func (b *bench) wantInvalidConfig(what string, code int16, message *string, name
 }
 
 func TestAQueueRefusesConfigsThatLoseJobs(t *testing.T) {
-	c := openCluster(t, 1, nil)
+	c := open(t, nil)
 	both := [][]string{
 		{"retention.ms", "1000"}, {"retention.bytes", "0"}, {"durability", "async"}, {"unclean.leader.election.enable", " TRUE"},
 	}
@@ -38,33 +41,36 @@ func TestAQueueRefusesConfigsThatLoseJobs(t *testing.T) {
 		}
 		c.mustCreate(topic(q.name, 1, 1, listedGroups, q.group))
 		for _, config := range append(lossy, []string{listedGroups, "other"}, []string{listedGroups, ""}) {
-			code, message := c.incremental(false, meta.TopicResource, q.name, setting(config...)...)
+			code, message := c.incremental(meta.TopicResource, q.name, config...)
 			c.wantInvalidConfig("set "+config[0], code, message, config[0])
 		}
-		code, message := c.incremental(false, meta.TopicResource, q.name, setting(listedGroups, "", "retention.ms", "1000")...)
-		c.check("end the queue and choose a retention", code, message, 0, "")
-		code, message = c.incremental(false, meta.TopicResource, q.name, setting(listedGroups, q.group)...)
+		code, message := c.incremental(meta.TopicResource, q.name, listedGroups, "", "retention.ms", "1000")
+		c.wantSuccess("end the queue and choose a retention", code, message)
+		code, message = c.incremental(meta.TopicResource, q.name, listedGroups, q.group)
 		c.wantInvalidConfig("become a queue with that retention", code, message, "retention.ms")
 	}
-	code, message := c.incremental(false, meta.GroupResource, "millrace-redrive.dlq.jobs", setting("share.filter", "FALSE")...)
+	code, message := c.incremental(meta.GroupResource, "millrace-redrive.dlq.jobs", "share.filter", "FALSE")
 	c.wantInvalidConfig("a filter for a redrive", code, message, "redrive")
 }
 
 func TestAQueueThatAlreadyHasALossyConfigCanBeAltered(t *testing.T) {
-	c := openCluster(t, 1, nil)
+	c := open(t, nil)
 	c.mustCreate(topic("jobs", 1, 1, listedGroups, "jobs"))
-	c.must(c.store.Commit(func(*meta.Image) ([]meta.Change, error) { // as version 1.0.0 did
+	err := c.store.Commit(func(*meta.Image) ([]meta.Change, error) { // as version 1.0.0 did
 		jobs := meta.Resource{Type: meta.TopicResource, Name: "jobs"}
 		return []meta.Change{&meta.ConfigRecord{Resource: jobs, Key: "retention.ms", Value: new("1000")}}, nil
-	}))
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, config := range [][]string{{"queue.max.bytes", "1000"}, {"retention.ms", "2000"}, {"retention.ms", "-1"}} {
-		code, message := c.incremental(false, meta.TopicResource, "jobs", setting(config...)...)
-		c.check("set "+config[0], code, message, 0, "")
+		code, message := c.incremental(meta.TopicResource, "jobs", config...)
+		c.wantSuccess("set "+config[0], code, message)
 	}
 }
 
 func TestAQueueDoesNotInheritDefaultsThatLoseJobs(t *testing.T) {
-	c := openCluster(t, 1, map[string]string{"log.durability": "async", "unclean.leader.election.enable": "true"})
+	c := open(t, map[string]string{"log.durability": "async", "unclean.leader.election.enable": "true"})
 	c.mustCreate(topic("jobs", 1, 1, listedGroups, "workers", "queue.features", "ttl"), topic("plain", 1, 1, "queue.features", "ttl"))
 	for name, safe := range map[string]bool{"jobs": true, "plain": false} {
 		got := c.store.Image().Topic(name).Config
@@ -76,28 +82,28 @@ func TestAQueueDoesNotInheritDefaultsThatLoseJobs(t *testing.T) {
 }
 
 func TestAQueueRefusesADeadLetterTopicThatDeletesRecords(t *testing.T) {
-	c := openCluster(t, 1, nil)
+	c := open(t, nil)
 	c.mustCreate(topic("jobs", 1, 1, listedGroups, "jobs"))
 	c.mustCreate(topic("dlq.week", 1, 1, meta.DeadLetterEnableConfig, "true"))
 	c.mustCreate(topic("dlq.kept", 1, 1, meta.DeadLetterEnableConfig, "true", "retention.ms", "-1"))
-	code, message := c.incremental(false, meta.GroupResource, "jobs", setting(letterTopic, "dlq.week")...)
+	code, message := c.incremental(meta.GroupResource, "jobs", letterTopic, "dlq.week")
 	c.wantInvalidConfig("a topic with retention", code, message, "retention.ms=-1")
-	code, message = c.incremental(false, meta.GroupResource, "jobs", setting(letterTopic, "dlq.kept")...)
-	c.check("a topic without retention", code, message, 0, "")
+	code, message = c.incremental(meta.GroupResource, "jobs", letterTopic, "dlq.kept")
+	c.wantSuccess("a topic without retention", code, message)
 }
 
 func TestAGroupThatSharesATopicCannotLoseItsFilter(t *testing.T) {
-	c := openCluster(t, 1, nil)
+	c := open(t, nil)
 	c.mustCreate(topic("shared", 1, 1, listedGroups, "g,h"))
 	c.mustCreate(topic("owned", 1, 1, listedGroups, "alone"))
 	c.mustCreate(topic("jobs", 1, 1, listedGroups, "jobs,audit"))
 	for _, group := range []string{"g", "alone", "jobs", "audit", "unlisted"} {
 		for _, filter := range []string{"a = 1", "", "TRUE", " "} {
-			code, message := c.incremental(false, meta.GroupResource, group, setting("share.filter", filter)...)
+			code, message := c.incremental(meta.GroupResource, group, "share.filter", filter)
 			if group == "g" && strings.TrimSpace(filter) == "" {
 				c.wantInvalidConfig("remove the filter", code, message, "share.filter=TRUE")
 			} else {
-				c.check("set the filter of "+group, code, message, 0, "")
+				c.wantSuccess("set the filter of "+group, code, message)
 			}
 		}
 	}

@@ -1,8 +1,6 @@
-package controller_test
+package rules
 
 import (
-	"cmp"
-	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -11,20 +9,6 @@ import (
 	"millrace/broker/meta"
 	"millrace/net/server"
 )
-
-func wantRefusal(t *testing.T, path string, code int16, message *string, want *kerr.Error, text string) {
-	t.Helper()
-	if code != want.Code || message == nil || !strings.Contains(*message, text) {
-		t.Errorf("%s: error %d, %q; want %s with %q", path, code, *cmp.Or(message, new("")), want.Message, text)
-	}
-}
-
-func setting(pairs ...string) (ops []op) {
-	for i := 0; i < len(pairs); i += 2 {
-		ops = append(ops, op{pairs[i], set, &pairs[i+1]})
-	}
-	return ops
-}
 
 func TestConflictingQueueConfigsAreRefusedOnEveryPath(t *testing.T) {
 	b := open(t, nil)
@@ -41,7 +25,7 @@ func TestConflictingQueueConfigsAreRefusedOnEveryPath(t *testing.T) {
 		wantRefusal(t, "CreateTopics", created.ErrorCode, created.ErrorMessage, kerr.InvalidConfig, want)
 		code, message := b.alter(meta.TopicResource, "a", cfg...)
 		wantRefusal(t, "AlterConfigs", code, message, kerr.InvalidConfig, want)
-		code, message = b.incremental(false, meta.TopicResource, "a", setting(cfg...)...)
+		code, message = b.incremental(meta.TopicResource, "a", cfg...)
 		wantRefusal(t, "IncrementalAlterConfigs", code, message, kerr.InvalidConfig, want)
 	}
 	for want, cfg := range map[string][]string{
@@ -49,26 +33,26 @@ func TestConflictingQueueConfigsAreRefusedOnEveryPath(t *testing.T) {
 		"must not exceed share.retry.backoff.max.ms":     {"share.retry.backoff.ms", "6", "share.retry.backoff.max.ms", "5"},
 		"must be between 1 and 100":                      {"share.retry.backoff.multiplier", "0.5"},
 	} {
-		code, message := b.incremental(false, meta.GroupResource, "g", setting(cfg...)...)
+		code, message := b.incremental(meta.GroupResource, "g", cfg...)
 		wantRefusal(t, "group", code, message, kerr.InvalidConfig, want)
 	}
 
 	if _, err := b.EnsureInternal(meta.AuditLog, 1, nil); err != nil {
 		t.Fatal(err)
 	}
-	code, message := b.incremental(false, meta.TopicResource, meta.AuditLog, setting("queue.features", "ttl")...)
+	code, message := b.incremental(meta.TopicResource, meta.AuditLog, "queue.features", "ttl")
 	wantRefusal(t, "internal topic", code, message, kerr.InvalidConfig, "internal topic")
 }
 
 func TestATopicWithQueueFeaturesDoesNotInheritCompaction(t *testing.T) {
 	b := open(t, nil)
 	b.mustCreate(topic("jobs", 1, 1, "queue.features", "ttl"), topic("table", 1, 1))
-	code, message := b.incremental(false, meta.BrokerResource, "", setting("log.cleanup.policy", "compact")...)
-	b.check("the default", code, message, 0, "")
+	code, message := b.incremental(meta.BrokerResource, "", "log.cleanup.policy", "compact")
+	b.wantSuccess("the default", code, message)
 	if cfg := b.image().Topic("jobs").Config; cfg.Compact || !cfg.Delete || cfg.Features == 0 {
 		t.Errorf("got %+v", cfg)
 	}
-	code, message = b.incremental(false, meta.TopicResource, "table", setting("queue.features", "ttl")...)
+	code, message = b.incremental(meta.TopicResource, "table", "queue.features", "ttl")
 	wantRefusal(t, "a topic that has inherited it", code, message, kerr.InvalidConfig, "compacted topic")
 }
 
@@ -77,7 +61,7 @@ func TestATopicRemembersThatItHadTheDelayFeature(t *testing.T) {
 	b.mustCreate(topic("a", 1, 1, "queue.features", "delay"))
 	for _, cfg := range [][]string{nil, {"queue.delay.used", "false"}, {"queue.features", "delay"}, {"queue.features", "ttl"}} {
 		code, message := b.alter(meta.TopicResource, "a", cfg...)
-		b.check("a", code, message, 0, "")
+		b.wantSuccess("a", code, message)
 		if !b.image().Topic("a").Config.DelayUsed {
 			t.Fatalf("forgotten after %v", cfg)
 		}

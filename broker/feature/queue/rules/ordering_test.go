@@ -1,4 +1,4 @@
-package controller_test
+package rules
 
 import (
 	"testing"
@@ -12,24 +12,24 @@ import (
 
 func TestOrderAndPriorityAreRefusedTogether(t *testing.T) {
 	const conflict = "cannot have share.ordered=key while its topic"
-	ordered := setting("share.ordered", "key")
+	ordered := []string{"share.ordered", "key"}
 	b := open(t, nil)
 	b.mustCreate(topic("urgent", 1, 1, "queue.features", "priority", "retention.consumed.groups", "urgent"),
 		topic("jobs", 1, 1, "retention.consumed.groups", "jobs"), topic("both", 1, 1, "retention.consumed.groups", "both"))
-	code, message := b.incremental(false, meta.GroupResource, "urgent", ordered...)
+	code, message := b.incremental(meta.GroupResource, "urgent", ordered...)
 	wantRefusal(t, "the group", code, message, kerr.InvalidConfig, conflict)
 
-	code, message = b.incremental(false, meta.GroupResource, "jobs", ordered...)
-	b.check("order alone", code, message, 0, "")
-	code, message = b.incremental(false, meta.TopicResource, "jobs", setting("queue.features", "priority")...)
+	code, message = b.incremental(meta.GroupResource, "jobs", ordered...)
+	b.wantSuccess("order alone", code, message)
+	code, message = b.incremental(meta.TopicResource, "jobs", "queue.features", "priority")
 	wantRefusal(t, "the features", code, message, kerr.InvalidConfig, conflict)
-	code, message = b.incremental(false, meta.TopicResource, "urgent", setting("retention.consumed.groups", "urgent,jobs")...)
+	code, message = b.incremental(meta.TopicResource, "urgent", "retention.consumed.groups", "urgent,jobs")
 	wantRefusal(t, "the topic's groups", code, message, kerr.InvalidConfig, conflict)
 	created := b.create(topic("new", 1, 1, "queue.features", "priority", "retention.consumed.groups", "jobs"))[0]
 	wantRefusal(t, "a new topic", created.ErrorCode, created.ErrorMessage, kerr.InvalidConfig, conflict)
 
 	group := incrementalResource(meta.GroupResource, "both", ordered...)
-	features := incrementalResource(meta.TopicResource, "both", setting("queue.features", "priority")...)
+	features := incrementalResource(meta.TopicResource, "both", "queue.features", "priority")
 	for _, resources := range [][]kmsg.IncrementalAlterConfigsRequestResource{{group, features}, {features, group}} {
 		second := b.IncrementalAlterConfigs(server.Client{}, &kmsg.IncrementalAlterConfigsRequest{Version: 1, ValidateOnly: true, Resources: resources}).Resources[1]
 		wantRefusal(t, "one request", second.ErrorCode, second.ErrorMessage, kerr.InvalidConfig, conflict)
@@ -41,9 +41,9 @@ func TestOneRequestCanReplacePriorityByOrderAndBack(t *testing.T) {
 	b.mustCreate(topic("jobs", 1, 1, "queue.features", "priority", "retention.consumed.groups", "jobs"))
 	type resource = kmsg.IncrementalAlterConfigsRequestResource
 	features := func(list string) resource {
-		return incrementalResource(meta.TopicResource, "jobs", setting("queue.features", list)...)
+		return incrementalResource(meta.TopicResource, "jobs", "queue.features", list)
 	}
-	ordered := incrementalResource(meta.GroupResource, "jobs", setting("share.ordered", "key")...)
+	ordered := incrementalResource(meta.GroupResource, "jobs", "share.ordered", "key")
 	unordered := incrementalResource(meta.GroupResource, "jobs")
 	unordered.Configs = []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.ordered", Op: kmsg.IncrementalAlterConfigOpDelete}}
 	second := func(resources ...resource) (int16, *string) {
@@ -53,18 +53,19 @@ func TestOneRequestCanReplacePriorityByOrderAndBack(t *testing.T) {
 	code, message := second(features("misspelled"), ordered)
 	wantRefusal(t, "after a refused change", code, message, kerr.InvalidConfig, "cannot have share.ordered=key")
 	code, message = second(features("ttl"), ordered)
-	b.check("to order", code, message, 0, "")
+	b.wantSuccess("to order", code, message)
 	code, message = second(unordered, features("priority"))
-	b.check("to priority", code, message, 0, "")
+	b.wantSuccess("to priority", code, message)
 }
 
 func TestAnOrderedQueueGetsNoUncheckedPartitions(t *testing.T) {
-	c := openCluster(t, 1, nil)
+	c := open(t, nil)
 	c.mustCreate(topic("payments", 1, 1, "retention.consumed.groups", "payments"), topic("mail", 1, 1, "retention.consumed.groups", "mail"))
-	code, message := c.incremental(false, meta.GroupResource, "payments", setting("share.ordered", "key")...)
-	c.check("order", code, message, 0, "")
+	code, message := c.incremental(meta.GroupResource, "payments", "share.ordered", "key")
+	c.wantSuccess("order", code, message)
 	for topic, want := range map[string]int16{"mail": 0, "payments": kerr.PolicyViolation.Code} {
-		if got := c.createPartitions(false, kmsg.CreatePartitionsRequestTopic{Topic: topic, Count: 2})[0].ErrorCode; got != want {
+		req := &kmsg.CreatePartitionsRequest{Version: 3, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: topic, Count: 2}}}
+		if got := c.CreatePartitions(server.Client{}, req).Topics[0].ErrorCode; got != want {
 			t.Errorf("%s: got the error code %d, want %d", topic, got, want)
 		}
 	}

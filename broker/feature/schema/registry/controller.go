@@ -1,0 +1,51 @@
+package registry
+
+import (
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/broker/base/config"
+	"millrace/broker/cluster/controller"
+	"millrace/broker/meta"
+)
+
+// AddRules makes the controller protect the registry's topic, and check the configs of validation.
+func AddRules(r *controller.Rules) {
+	r.Permit = append(r.Permit, checkHasRegistry)
+	r.Validate = append(r.Validate, checkMayValidate)
+	r.Delete = append(r.Delete, checkDeletion)
+	r.Topics = append(r.Topics, controller.OwnedTopic{
+		Name: meta.Schemas, Owner: "the schema registry", InUse: (*meta.Image).HasRegistry,
+		Requirements: config.RegistryRequirements, Overrides: config.RegistryTopicOverrides,
+	})
+}
+
+func checkHasRegistry(c *controller.ConfigChange) error {
+	for _, key := range []string{config.KeyValidation, config.ValueValidation} {
+		is := strings.TrimSpace(c.Next[key])
+		turnsOn := is != c.Was[key] && is != "" && is != "none"
+		if turnsOn && c.Cause != controller.Copied && !c.Image.HasRegistry() && !c.Image.HasExternalRegistry() {
+			return controller.InvalidConfig("%s needs a schema registry. Set %s or %s on the brokers.",
+				key, config.RegistryListener, config.RegistryURL)
+		}
+	}
+	return nil
+}
+
+func checkMayValidate(c *controller.ConfigChange) error {
+	for _, key := range []string{config.KeyValidation, config.ValueValidation} {
+		if _, set := c.Next[key]; set && meta.IsInternal(c.Name) {
+			return controller.InvalidConfig("%s cannot be set on the internal topic %s.", key, c.Name)
+		}
+	}
+	return nil
+}
+
+func checkDeletion(im *meta.Image, t *meta.Topic) error {
+	if t.Name == meta.Schemas && im.HasRegistry() && t.Config.Mirror == "" {
+		return controller.Refuse(kerr.InvalidTopicException, "%s cannot be deleted while a broker has %s, because it holds the schemas.",
+			t.Name, config.RegistryListener)
+	}
+	return nil
+}
