@@ -21,7 +21,6 @@ import (
 	"millrace/broker/base/cost"
 	"millrace/broker/base/metrics/status"
 	"millrace/broker/cluster"
-	"millrace/broker/feature/mirror/link"
 	"millrace/broker/meta"
 	"millrace/broker/node/logdirs"
 	"millrace/broker/node/replica"
@@ -193,7 +192,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 		Now:               time.Now,
 		ClusterTime:       b.clock.Now,
 		ExpiryMs:          b.dirs.ExpiryMs,
-		RewrittenMs:       func(topic string) int64 { return link.FailedBackMs(b.meta.Image(), topic) },
+		RewrittenMs:       b.seams.rewrittenMs,
 	})
 	b.groups = group.New(group.Options{
 		Topics:   b.internalTopics().ForGroups(),

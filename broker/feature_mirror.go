@@ -33,6 +33,7 @@ func (f *mirrorFeature) extendController() {
 
 func (f *mirrorFeature) open(Options) error {
 	f.b.seams.logPolicies = append(f.b.seams.logPolicies, mirror.LogPolicy)
+	f.b.seams.rewrittenMs = func(topic string) int64 { return link.FailedBackMs(f.b.meta.Image(), topic) }
 	f.b.offers.sourceSchemasEnd = func(ctx context.Context) (int64, error) { return f.service.SchemasEnd(ctx) }
 	return nil
 }
@@ -43,7 +44,8 @@ func (f *mirrorFeature) connect() {
 		Leaders: leader.Options{
 			Image: b.meta.Image, Replicas: b.replicas, Change: mirror.Sender(b.client), Call: b.calls.Call,
 			Forward: func(req kmsg.Request) kmsg.Response { return b.forwarder.Forward(server.Client{}, req) },
-			Slots:   b.decompressionSlots, AdmitDelayed: b.offers.admitDelayed, NowMs: b.clock.NowMs, Logger: b.log,
+			Slots:   b.decompressionSlots, NowMs: b.clock.NowMs, Logger: b.log,
+			AdmitDelayed: b.offers.admitDelayed, HasNoContent: b.offers.hasNoContent,
 		},
 		Memory: source.NewMemory(b.memory.Mirrors, b.memory.Frame),
 		Coordinator: func(group string) (int32, bool) {

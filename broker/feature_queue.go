@@ -18,7 +18,9 @@ import (
 	"millrace/broker/feature/queue/header"
 	"millrace/broker/feature/queue/lookup"
 	"millrace/broker/feature/queue/lookup/keyindex"
+	"millrace/broker/feature/queue/mark"
 	"millrace/broker/feature/queue/rules"
+	"millrace/broker/feature/queue/selector"
 	"millrace/broker/feature/queue/visible"
 	"millrace/net/server"
 	"millrace/replication"
@@ -61,6 +63,7 @@ func (f *queueFeature) open(o Options) error {
 	}
 	b.seams.progressStored = f.wake
 
+	b.offers.filterFields, b.offers.hasNoContent = selector.FieldsOf, mark.HasNoContent
 	b.offers.admitDelayed = func(topic string) error { return f.delay.AdmitCopied(topic) }
 	return nil
 }

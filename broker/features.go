@@ -19,6 +19,7 @@ import (
 	"millrace/broker/meta"
 	"millrace/broker/node/replica"
 	"millrace/replication"
+	"millrace/segment/batch"
 )
 
 // newFeatures returns the features of a node, in the order of their start. Each has its wiring in feature_NAME.go.
@@ -78,6 +79,7 @@ func (noSteps) close()                                   {}
 type seams struct {
 	// Check an append.
 	admitDelayed func(topic string) error
+	rewrittenMs  func(topic string) int64 // see txn.Options
 
 	// Filter a read.
 	fetchFilter         data.Filter
@@ -124,8 +126,19 @@ type offers struct {
 	// discardRemote gives up what the remote store has of a partition whose log is cut at from. It is set in extendController.
 	discardRemote func(im *meta.Image, topic meta.ID, index int32, from int64) (changes []meta.Change, served bool)
 
+	// filterFields returns the fields of keys and values that a filter names.
+	filterFields func(filter string) []filterField
+	// hasNoContent reports whether a broker has appended a record only for its own use.
+	hasNoContent func(batch.Batch, *batch.Record) bool
+
 	// sourceSchemasEnd returns the end offset of the schemas in the cluster from which this one copies them.
 	sourceSchemasEnd func(context.Context) (int64, error)
+}
+
+type filterField = interface {
+	InKey() bool
+	Names() []string
+	String() string
 }
 
 func newOffers() offers {
@@ -135,6 +148,8 @@ func newOffers() offers {
 		acknowledgedHeld: func() bool { return false },
 		remoteTimeMs:     func(*replication.Partition, int64) int64 { return 0 },
 		discardRemote:    func(*meta.Image, meta.ID, int32, int64) ([]meta.Change, bool) { return nil, false },
+		filterFields:     func(string) []filterField { return nil },
+		hasNoContent:     func(batch.Batch, *batch.Record) bool { return false },
 		sourceSchemasEnd: func(context.Context) (int64, error) { return 0, errors.ErrUnsupported },
 	}
 }

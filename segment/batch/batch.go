@@ -102,3 +102,11 @@ func IncrementSequence(seq, n int32) int32 {
 	}
 	return seq + n
 }
+
+// TimestampOf returns the timestamp that consumers see for a record of b.
+func (b Batch) TimestampOf(r *Record) int64 {
+	if b.IsLogAppendTime() {
+		return b.MaxTimestamp()
+	}
+	return b.BaseTimestamp() + r.TimestampDelta
+}

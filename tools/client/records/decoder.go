@@ -114,11 +114,7 @@ func (d *decoder) next(from int64, placeholders bool) (_ *kgo.Record, err error)
 		if out.Offset = d.batch.BaseOffset() + int64(in.OffsetDelta); out.Offset < from {
 			continue
 		}
-		timestamp := d.batch.BaseTimestamp() + in.TimestampDelta
-		if d.batch.IsLogAppendTime() {
-			timestamp = d.batch.MaxTimestamp()
-		}
-		out.Timestamp, out.Context = time.UnixMilli(timestamp), nil
+		out.Timestamp, out.Context = time.UnixMilli(d.batch.TimestampOf(in)), nil
 		if placeholders {
 			if cause := exceedsLimits(in); cause != nil {
 				out.Key, out.Value, out.Headers = nil, nil, appendLastHeaders(out.Headers[:0], in)

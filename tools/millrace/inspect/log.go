@@ -93,10 +93,7 @@ func timestampType(b batch.Batch) string {
 func dumpRecords(w io.Writer, topic string, b batch.Batch) error {
 	decode := decoderOf(topic)
 	return batch.ForEach(b, maxRecordsBytes, func(r *batch.Record) error {
-		timestamp := b.BaseTimestamp() + r.TimestampDelta
-		if b.IsLogAppendTime() {
-			timestamp = b.MaxTimestamp()
-		}
+		timestamp := b.TimestampOf(r)
 		sequence := batch.NoSequence
 		if b.BaseSequence() >= 0 {
 			sequence = batch.IncrementSequence(b.BaseSequence(), r.OffsetDelta)

@@ -16,8 +16,6 @@ import (
 	"millrace/broker/base/decompress"
 	"millrace/broker/feature/mirror/link"
 	"millrace/broker/feature/mirror/mirrors"
-	"millrace/broker/feature/queue/mark"
-	"millrace/broker/feature/queue/visible"
 	"millrace/broker/meta"
 	"millrace/net/wait"
 	"millrace/segment"
@@ -218,7 +216,7 @@ var errBatchFull = errors.New("the batch is full")
 
 // add does not flush while it holds a slot for decompression, because the leader of the cut's topic needs one too.
 func (w *cutWriter) add(b batch.Batch, transaction string) (err error) {
-	if mark.IsPurge(b) || b.NextOffset() <= w.next {
+	if b.NextOffset() <= w.next {
 		return nil
 	}
 	if w.builder.Size()+b.Size() > savedBatchBytes || w.builder.Codec != b.Codec() {
@@ -238,7 +236,7 @@ func (w *cutWriter) add(b batch.Batch, transaction string) (err error) {
 func (w *cutWriter) addRecord(b batch.Batch, r *batch.Record, transaction string) error {
 	offset, size := b.BaseOffset()+int64(r.OffsetDelta), len(r.Key)+len(r.Value)+len(r.RawHeaders)
 	switch {
-	case offset < w.next || mark.Read(b, r).Kind == mark.Cancelled:
+	case offset < w.next || w.term.mirror.service.opts.HasNoContent(b, r):
 		return nil
 	case w.builder.Len() > 0 && w.builder.Size()+size > maxSavedBytes:
 		return errBatchFull
@@ -256,7 +254,7 @@ func (w *cutWriter) addRecord(b batch.Batch, r *batch.Record, transaction string
 		}
 		saved.RawHeaders = w.headers
 	}
-	w.builder.AddRecord(visible.TimestampOf(b, r), &saved)
+	w.builder.AddRecord(b.TimestampOf(r), &saved)
 	w.next = offset + 1
 	return nil
 }

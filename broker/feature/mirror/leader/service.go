@@ -17,6 +17,7 @@ import (
 	"millrace/net/fair"
 	"millrace/net/wait"
 	"millrace/replication"
+	"millrace/segment/batch"
 )
 
 // Options configures a Service. All fields are required.
@@ -33,6 +34,8 @@ type Options struct {
 	Slots   *decompress.Slots
 	// AdmitDelayed returns an error if a topic may get no more delayed messages.
 	AdmitDelayed func(topic string) error
+	// HasNoContent reports whether a broker has appended a record only for its own use. A cut does not save it.
+	HasNoContent func(batch.Batch, *batch.Record) bool
 	NowMs        func() int64 // the cluster's time
 	Logger       *slog.Logger
 }

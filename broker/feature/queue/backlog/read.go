@@ -208,7 +208,7 @@ func (r *reading) decode(b batch.Batch, it *batch.RecordIter) error {
 		if verdict != readfilter.Visible && (verdict != readfilter.Undecided || !r.src.Undecided) {
 			continue
 		}
-		x := run{first: offset, timeMs: visible.TimestampOf(b, rec), expiresMs: rules.ExpiresMs(b, rec), records: 1, bytes: int32(stored - before)}
+		x := run{first: offset, timeMs: b.TimestampOf(rec), expiresMs: rules.ExpiresMs(b, rec), records: 1, bytes: int32(stored - before)}
 		if r.key.byLevel {
 			x.level = header.Read(rec).Priority
 		}

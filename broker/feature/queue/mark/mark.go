@@ -107,6 +107,11 @@ func Read(b batch.Batch, r *batch.Record) Mark {
 	return m
 }
 
+// HasNoContent reports whether record r of batch b only ends waits, and holds no message.
+func HasNoContent(b batch.Batch, r *batch.Record) bool {
+	return IsPurge(b) || Read(b, r).Kind == Cancelled
+}
+
 func number(text []byte) (n int64) {
 	for _, c := range text {
 		n = n*10 + int64(c-'0')

@@ -86,7 +86,7 @@ var verdicts = [...]readfilter.Verdict{
 }
 
 func evaluate(filter *selector.Selector, b batch.Batch, rec *batch.Record, json selector.Decoded, sharedBy int) (readfilter.Verdict, int) {
-	outcome, steps := filter.EvaluateWith(rec, json, TimestampOf(b, rec), sharedBy)
+	outcome, steps := filter.EvaluateWith(rec, json, b.TimestampOf(rec), sharedBy)
 	return verdicts[outcome], steps
 }
 

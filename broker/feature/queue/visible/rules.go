@@ -84,7 +84,7 @@ func (r Rules) ExpiresMs(b batch.Batch, rec *batch.Record) int64 {
 			ttlMs = own
 		}
 	}
-	timestampMs := TimestampOf(b, rec)
+	timestampMs := b.TimestampOf(rec)
 	if timestampMs < 0 { // so that the record expires with its batch
 		timestampMs = b.MaxTimestamp()
 	}
@@ -96,14 +96,6 @@ func (r Rules) ExpiresMs(b batch.Batch, rec *batch.Record) int64 {
 
 // freeSteps take about as long as decoding a record. Ordinary selectors need no more.
 const freeSteps = 32
-
-// TimestampOf returns the timestamp that consumers see for a record of b.
-func TimestampOf(b batch.Batch, rec *batch.Record) int64 {
-	if b.IsLogAppendTime() {
-		return b.MaxTimestamp()
-	}
-	return b.BaseTimestamp() + rec.TimestampDelta
-}
 
 // isMarks reports whether the broker wrote b to keep track of delayed delivery.
 func isMarks(b batch.Batch) bool { return b.HasHidden() && b.ProducerID() == batch.BrokerProducerID }

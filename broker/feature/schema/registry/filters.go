@@ -13,7 +13,6 @@ import (
 
 	"millrace/broker/api/coordinator"
 	"millrace/broker/base/config"
-	"millrace/broker/feature/queue/selector"
 	"millrace/broker/feature/schema"
 	"millrace/broker/feature/schema/schemas"
 	"millrace/broker/meta"
@@ -26,32 +25,35 @@ const (
 	coordinatorTimeout = 3 * time.Second
 )
 
-// fieldChange is a subject's step from one version to the next.
-type fieldChange struct {
-	old, next schema.FieldDescriber
-	inKey     bool
+// Field is a field of the key or the value that a filter names. Names has its members from the outside in.
+type Field = interface {
+	InKey() bool
+	Names() []string
+	String() string
 }
 
-// breaks says why a filter could give another answer for a payload with the next version, or returns "". A field must keep all its
+// FieldChange is a subject's step from one version to the next.
+type FieldChange struct {
+	Old, Next schema.FieldDescriber
+	InKey     bool
+}
+
+// Breaks says why a filter on fields could give another answer for a payload with the next version, or returns "". A field must keep all its
 // forms, and may not be new. The exception is a rename, in which one field of the filter loses the forms that another gains.
-func (c fieldChange) breaks(text string) string {
-	filter, err := selector.Parse(text)
-	if err != nil {
-		return ""
-	}
+func (c FieldChange) Breaks(fields []Field) string {
 	budget := schema.Budget{Steps: stepsPerFilter}
 	oldMessages := map[string]bool{} // no payload of the old version holds another one
-	for f := range schema.Describe(c.old, nil, false, &budget) {
+	for f := range schema.Describe(c.Old, nil, false, &budget) {
 		oldMessages[f.Message] = true
 	}
 	gained := map[schema.Form]int{} // how many more fields have a form than before
-	removed, added := map[schema.Form]selector.Path{}, map[schema.Form]selector.Path{}
-	for _, path := range filter.Fields() {
-		if path.InKey() != c.inKey {
+	removed, added := map[schema.Form]Field{}, map[schema.Form]Field{}
+	for _, path := range fields {
+		if path.InKey() != c.InKey {
 			continue
 		}
-		before := schema.Describe(c.old, path.Names(), true, &budget)
-		after := schema.Describe(c.next, path.Names(), true, &budget)
+		before := schema.Describe(c.Old, path.Names(), true, &budget)
+		after := schema.Describe(c.Next, path.Names(), true, &budget)
 		losses, gains := schema.Missing(before, after), schema.Missing(after, before)
 		switch {
 		case budget.Steps < 0:
@@ -86,13 +88,14 @@ func (c fieldChange) breaks(text string) string {
 // brokenFilters returns a message for each view and share group of the subject's topic whose filter the next version would break.
 // It must be called in a slot.
 func (r *request) brokenFilters(old, next schema.Schema) (messages []string, _ error) {
-	im, c := r.opts.Image(), fieldChange{inKey: strings.HasSuffix(r.subject, "-key")}
-	c.old, _ = old.(schema.FieldDescriber)
-	c.next, _ = next.(schema.FieldDescriber)
+	im, c := r.opts.Image(), FieldChange{InKey: strings.HasSuffix(r.subject, "-key")}
+	c.Old, _ = old.(schema.FieldDescriber)
+	c.Next, _ = next.(schema.FieldDescriber)
 	topic := im.Topic(topicOf(r.subject))
-	if c.old == nil || c.next == nil || topic == nil || topic.Name == r.subject {
+	if c.Old == nil || c.Next == nil || topic == nil || topic.Name == r.subject {
 		return nil, nil
 	}
+	breaks := func(filter string) string { return c.Breaks(r.opts.FilterFields(filter)) }
 	report := func(key, kind string, of kmsg.ACLResourceType, name, how string) {
 		owner := fmt.Sprintf("the %s %.250q", kind, name)
 		if !r.mayDoAll() && !r.opts.Authorizer.Permits(r.from.client(), describe, of, name) {
@@ -104,14 +107,14 @@ func (r *request) brokenFilters(old, next schema.Schema) (messages []string, _ e
 	}
 	for _, t := range im.Topics() {
 		if t.IsView() && t.Config.ViewSource == topic.Name && t.Config.ViewFilter.UsesFields() && r.ctx.Err() == nil {
-			report(config.ViewFilter, "view", kmsg.ACLResourceTypeTopic, t.Name, c.breaks(t.Config.ViewFilter.String()))
+			report(config.ViewFilter, "view", kmsg.ACLResourceTypeTopic, t.Name, breaks(t.Config.ViewFilter.String()))
 		}
 	}
 	var groups []string
 	hows := map[string]string{}
 	for _, group := range im.Resources(meta.GroupResource) {
 		if text := im.GroupConfig(group).Share.Filter; text != "" && r.ctx.Err() == nil {
-			if how := c.breaks(text); how != "" {
+			if how := breaks(text); how != "" {
 				groups, hows[group] = append(groups, group), how
 			}
 		}

@@ -85,7 +85,7 @@ func (d *Describer) Shows(ctx context.Context, b batch.Batch, r *batch.Record) (
 func (d *Describer) Describe(b batch.Batch, r *batch.Record) (h Hit, err error) {
 	verdict, _ := d.rules.Record(&d.decoder, b, r, d.nowMs)
 	h.Record = preview(r)
-	h.Partition, h.Offset, h.TimestampMs, h.State = d.partition.Index, b.BaseOffset()+int64(r.OffsetDelta), visible.TimestampOf(b, r), states[verdict]
+	h.Partition, h.Offset, h.TimestampMs, h.State = d.partition.Index, b.BaseOffset()+int64(r.OffsetDelta), b.TimestampOf(r), states[verdict]
 	switch aborted, err := d.isAborted(b); {
 	case err != nil:
 		return h, err

@@ -1,4 +1,4 @@
-package registry
+package schema
 
 import (
 	"encoding/binary"
@@ -17,6 +17,7 @@ import (
 	"millrace/broker/feature/queue/selector"
 	"millrace/broker/feature/schema"
 	"millrace/broker/feature/schema/formats"
+	"millrace/broker/feature/schema/registry"
 	"millrace/net/runtest"
 	"millrace/segment/batch"
 )
@@ -241,8 +242,8 @@ func TestAFilterGivesOneAnswerForOnePayloadOrTheVersionIsRefused(t *testing.T) {
 				if err != nil || nextErr != nil || p.text[0] == p.text[1] || len(next.CanRead(old)) > 0 {
 					continue // a random union may have a branch twice
 				}
-				var c fieldChange
-				checked := setTo(&c.old, old) && setTo(&c.next, next)
+				var c registry.FieldChange
+				checked := setTo(&c.Old, old) && setTo(&c.Next, next)
 				for range 3 {
 					payload := p.payload()
 					before, after := decoded(t, old, payload[0]), decoded(t, next, payload[1])
@@ -251,7 +252,7 @@ func TestAFilterGivesOneAnswerForOnePayloadOrTheVersionIsRefused(t *testing.T) {
 						filters = append(filters, conditionsOn("value", after)...)
 					}
 					for _, filter := range filters {
-						if checked && c.breaks(filter) != "" {
+						if checked && c.Breaks(selector.FieldsOf(filter)) != "" {
 							refused++
 							continue
 						}
