@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/net/wait"
 	"millrace/replication/election"
 	"millrace/replication/isr"
 	"millrace/segment"
@@ -19,7 +20,7 @@ type Partition struct {
 	Index   int32
 
 	node  *Node
-	timer timer
+	timer wait.Entry[Partition] // guarded by timers.mu
 
 	// Written under mu; read by any goroutine.
 	log           atomic.Pointer[partitionLog] // replaced by a Swap

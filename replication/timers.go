@@ -1,7 +1,6 @@
 package replication
 
 import (
-	"container/heap"
 	"sync"
 	"time"
 
@@ -16,13 +15,7 @@ type timers struct {
 	done  chan struct{}
 
 	mu   sync.Mutex
-	heap timerHeap
-}
-
-// timer is the timer of one partition. Guarded by timers.mu.
-type timer struct {
-	at       time.Duration
-	position int // in the heap, counted from 1; 0 if the timer is not set
+	heap wait.Heap[Partition]
 }
 
 func startTimers(c *clock) *timers {
@@ -40,26 +33,16 @@ func (t *timers) close() {
 func (t *timers) set(p *Partition, at time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	p.timer.at = at
-	if p.timer.position == 0 {
-		heap.Push(&t.heap, p)
-	} else {
-		heap.Fix(&t.heap, p.timer.position-1)
-	}
-	if t.heap[0] == p {
-		select {
-		case t.wake <- struct{}{}:
-		default:
-		}
+	t.heap.Set(&p.timer, p, at)
+	if p.timer.IsFirst() {
+		wait.Wake(t.wake)
 	}
 }
 
 func (t *timers) cancel(p *Partition) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if p.timer.position != 0 {
-		heap.Remove(&t.heap, p.timer.position-1)
-	}
+	t.heap.Remove(&p.timer)
 }
 
 func (t *timers) run() {
@@ -90,36 +73,5 @@ func (t *timers) run() {
 func (t *timers) next() (due *Partition, left time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if len(t.heap) == 0 {
-		return nil, 0
-	}
-	if left = t.heap[0].timer.at - t.clock.now(); left > 0 {
-		return nil, left
-	}
-	return heap.Pop(&t.heap).(*Partition), 0
-}
-
-// timerHeap implements heap.Interface.
-type timerHeap []*Partition
-
-func (h timerHeap) Len() int           { return len(h) }
-func (h timerHeap) Less(i, j int) bool { return h[i].timer.at < h[j].timer.at }
-
-func (h timerHeap) Swap(i, j int) {
-	h[i], h[j] = h[j], h[i]
-	h[i].timer.position, h[j].timer.position = i+1, j+1
-}
-
-func (h *timerHeap) Push(x any) {
-	p := x.(*Partition)
-	*h = append(*h, p)
-	p.timer.position = len(*h)
-}
-
-func (h *timerHeap) Pop() any {
-	last := len(*h) - 1
-	p := (*h)[last]
-	(*h)[last], *h = nil, (*h)[:last]
-	p.timer.position = 0
-	return p
+	return t.heap.PopDue(t.clock.now)
 }

@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"container/heap"
 	"log/slog"
 	"math"
 	"sync"
@@ -11,7 +10,7 @@ import (
 	"millrace/net/wait"
 )
 
-// Timer runs Fire under its shard's lock when it is due. All fields except at and index are guarded by that lock. A
+// Timer runs Fire under its shard's lock when it is due. All fields except entry are guarded by that lock. A
 // Timer belongs to the shard that first arms it.
 //
 // Heartbeats postpone a timer thousands of times for each time that one fires. Postponing therefore only records the
@@ -23,8 +22,7 @@ type Timer struct {
 	due   time.Duration // on the clock of Timers.Now
 	armed bool
 
-	at    time.Duration // heap key; at <= due while armed. Guarded by Timers.mu
-	index int           // heap index plus 1, or 0 if not in the heap. Guarded by Timers.mu
+	entry wait.Entry[Timer] // its time is at most due while armed. Guarded by Timers.mu
 }
 
 // Armed reports whether t is scheduled to fire. The caller must hold the shard's lock.
@@ -38,7 +36,7 @@ type Timers struct {
 	pausedNs atomic.Int64 // time for which the process was paused; see Now
 
 	mu   sync.Mutex
-	heap timerHeap
+	heap wait.Heap[Timer]
 	wake chan struct{} // signals that the earliest timer has changed
 	due  atomic.Int64  // when the timer goroutine should wake, on the clock of Now; or notSleeping
 }
@@ -65,15 +63,10 @@ func (sh *Shard) Arm(t *Timer, d time.Duration) {
 		return // without the lock that all shards share, and without waking the timer goroutine
 	}
 	ts.mu.Lock()
-	switch {
-	case t.index == 0:
-		t.at = t.due
-		heap.Push(&ts.heap, t)
-	case t.due < t.at:
-		t.at = t.due
-		heap.Fix(&ts.heap, t.index-1)
+	if !t.entry.DueBy(due) {
+		ts.heap.Set(&t.entry, t, due)
 	}
-	head := t.index == 1
+	head := t.entry.IsFirst()
 	ts.mu.Unlock()
 	if head {
 		wait.Wake(ts.wake)
@@ -88,9 +81,7 @@ func (sh *Shard) Disarm(t *Timer) {
 	t.armed = false
 	ts := sh.env.timers
 	ts.mu.Lock()
-	if t.index != 0 {
-		heap.Remove(&ts.heap, t.index-1)
-	}
+	ts.heap.Remove(&t.entry)
 	ts.mu.Unlock()
 }
 
@@ -99,13 +90,8 @@ func (sh *Shard) Disarm(t *Timer) {
 func (ts *Timers) pop(now time.Duration) (t *Timer, wait time.Duration, any bool) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
-	if len(ts.heap) == 0 {
-		return nil, 0, false
-	}
-	if head := ts.heap[0]; head.at > now {
-		return nil, head.at - now, true
-	}
-	return heap.Pop(&ts.heap).(*Timer), 0, true
+	t, wait = ts.heap.PopDue(func() time.Duration { return now })
+	return t, wait, t != nil || wait > 0
 }
 
 // Fire fires all due timers and returns the time until the next one. any reports whether there is a next one.
@@ -185,26 +171,4 @@ func (ts *Timers) Now() time.Duration {
 			ts.log.Warn("the process was paused; extending the timeouts of group members and transactions", "paused", late)
 		}
 	}
-}
-
-type timerHeap []*Timer
-
-func (h timerHeap) Len() int           { return len(h) }
-func (h timerHeap) Less(i, j int) bool { return h[i].at < h[j].at }
-func (h timerHeap) Swap(i, j int) {
-	h[i], h[j] = h[j], h[i]
-	h[i].index, h[j].index = i+1, j+1
-}
-func (h *timerHeap) Push(x any) {
-	t := x.(*Timer)
-	*h = append(*h, t)
-	t.index = len(*h)
-}
-func (h *timerHeap) Pop() any {
-	old := *h
-	t := old[len(old)-1]
-	old[len(old)-1] = nil
-	*h = old[:len(old)-1]
-	t.index = 0
-	return t
 }
