@@ -38,7 +38,7 @@ type FieldChange struct {
 	InKey     bool
 }
 
-// Breaks says why a filter on fields could give another answer for a payload with the next version, or returns "". A field must keep all its
+// Breaks says why a filter could give another answer for a payload with the next version, or returns "". A field must keep all its
 // forms, and may not be new. The exception is a rename, in which one field of the filter loses the forms that another gains.
 func (c FieldChange) Breaks(fields []Field) string {
 	budget := schema.Budget{Steps: stepsPerFilter}
