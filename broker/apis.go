@@ -54,7 +54,8 @@ func (b *Broker) table(d *dispatch.Dispatcher) []*dispatch.API {
 		dispatch.Sync(kmsg.DeleteACLs, 1, 3, access.DeleteACLs, b.forwarder.AlterACLs).Costs(cost.Entities.Collecting()),
 		dispatch.Async(kmsg.WriteTxnMarkers, 1, 2, access.WriteTxnMarkers, b.markers.WriteTxnMarkers).BetweenBrokers().Costs(cost.Partitions.That(cost.Defers)),
 		dispatch.Async(kmsg.TxnOffsetCommit, 0, 6, access.TxnOffsetCommit, b.groups.TxnOffsetCommit).Costs(cost.Topics.That(cost.Defers)),
-		dispatch.Sync(kmsg.DescribeConfigs, 1, 4, access.DescribeConfigs, b.describeConfigs()).ReadOnly().BetweenBrokers().Costs(cost.Partitions.That(cost.Waits)),
+		dispatch.Sync(kmsg.DescribeConfigs, 1, 4, access.DescribeConfigs(b.extensions), b.describeConfigs).
+			ReadOnly().BetweenBrokers().Costs(cost.Partitions.That(cost.Waits)),
 		b.forwardedAPI(kmsg.AlterConfigs, 0, 2, access.AlterConfigs).Costs(cost.Topics.That(cost.Waits)),
 		dispatch.Sync(kmsg.AlterReplicaLogDirs, 1, 2, access.AlterReplicaLogDirs, b.data.AlterReplicaLogDirs).Costs(cost.Partitions.That(cost.Waits)),
 		dispatch.Sync(kmsg.DescribeLogDirs, 1, 5, access.DescribeLogDirs, b.admin.DescribeLogDirs).ReadOnly().Costs(cost.Partitions.Collecting()),

@@ -12,9 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/base/extension"
 	"millrace/broker/brokertest"
-	"millrace/broker/feature/queue/purge"
 	"millrace/broker/feature/queue/waiting"
 	"millrace/broker/meta"
 	"millrace/broker/security/audit"
@@ -67,7 +65,7 @@ func TestChangesMadeThroughReadRequestsAreAudited(t *testing.T) {
 	if err := client.ProduceSync(t.Context(), delayed, &kgo.Record{Topic: "automatic"}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	outcomes, err := brokertest.Ask[[]waiting.Outcome](t.Context(), client.Broker(1), extension.CancelWaitingResourceType, "jobs",
+	outcomes, err := waiting.CancelCall.Ask(t.Context(), client.Broker(1), "jobs",
 		waiting.CancelQuery{Offsets: []int64{delayed.Offset}})
 	if err != nil || outcomes[0].State != waiting.Cancelled {
 		t.Fatal(outcomes, err)
@@ -77,7 +75,7 @@ func TestChangesMadeThroughReadRequestsAreAudited(t *testing.T) {
 		t.Fatal(err)
 	}
 	for id, want := range map[[16]byte]error{listed.Topics[0].TopicID: nil, {1}: kerr.InconsistentTopicID} {
-		_, err := brokertest.Ask[purge.Answer](t.Context(), client.Broker(1), extension.PurgeResourceType, "jobs", purge.Query{TopicID: id[:]})
+		_, err := waiting.PurgeCall.Ask(t.Context(), client.Broker(1), "jobs", waiting.PurgeQuery{TopicID: id[:]})
 		if !errors.Is(err, want) {
 			t.Fatalf("purge of topic ID %x: %v", id, err)
 		}

@@ -10,11 +10,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"millrace/broker/base/clock"
 	"millrace/broker/base/config"
 	"millrace/broker/base/decompress"
+	"millrace/broker/base/extension"
 	"millrace/broker/base/framing"
 	"millrace/broker/base/memory"
 	"millrace/broker/base/metrics/status"
@@ -101,6 +100,8 @@ type Broker struct {
 	failed   chan error
 	shutdown sync.Once
 	stopErr  error
+
+	extensions extension.Table
 }
 
 // Start opens and recovers the log dirs, joins the cluster and starts the listeners. It returns once the node answers
@@ -181,7 +182,7 @@ func newBroker(o *Options) *Broker {
 		ControllerAcceptor: b.controllerAcceptor, Fail: b.fail, Logger: b.log,
 	})
 	b.features, b.offers = newFeatures(b), newOffers()
-	b.seams.requests = map[kmsg.ConfigResourceType]extensionHandler{}
+	b.extensions = Extensions()
 	for _, f := range b.features {
 		f.declare()
 	}

@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"millrace/broker/api/admin/connadmin"
 	"millrace/broker/api/coordinator/storage"
 	"millrace/broker/api/data"
@@ -19,6 +21,7 @@ import (
 	"millrace/broker/api/txn"
 	"millrace/broker/base/config"
 	"millrace/broker/base/cost"
+	"millrace/broker/base/extension"
 	"millrace/broker/base/metrics/status"
 	"millrace/broker/cluster"
 	"millrace/broker/meta"
@@ -42,6 +45,7 @@ type brokerRole struct {
 	lag                *grouplag.Monitor
 	status             *status.Recorder
 	connections        *connadmin.Service
+	handlers           map[kmsg.ConfigResourceType]extension.Handler
 	telemetry          *telemetry.Service
 	transactions       *txn.Service
 	shares             *share.Service
@@ -163,7 +167,6 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 		Guard:            dataGuard,
 		Checker:          checker,
 		Transactions:     b.router,
-		BeginPurge:       b.seams.beginPurge,
 		RaiseHold:        b.seams.raiseHold,
 		Traffic:          &b.status.Traffic,
 		LogDirs:          len(b.dirs.Opened),
@@ -219,6 +222,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 	for _, f := range b.features {
 		f.connect()
 	}
+	b.collectHandlers()
 	d.Serve(b.table(d), func(r *server.Request) { b.acceptPeer(d, r) })
 	options := b.serverOptions(cfg, cores, d)
 	options.Admit, options.ServesNodes = d.Accept, servesNodes

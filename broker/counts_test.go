@@ -7,9 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/base/extension"
 	"millrace/broker/base/extension/counts"
-	"millrace/broker/brokertest"
 	"millrace/segment/batch"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -27,7 +25,7 @@ func (q *shareQueue) awaitCount(want counts.Count) (got counts.Count) {
 		}
 	}()
 	q.await("the jobs are counted", func() bool {
-		answer, err := brokertest.Ask[[]counts.Count](q.ctx, leader, extension.CountResourceType, "",
+		answer, err := counts.Call.Ask(q.ctx, leader, "",
 			counts.Query{Questions: []counts.Question{{Topic: "t", ShareGroup: "g"}}})
 		q.must(err)
 		got, numbers = answer[0], answer[0]
@@ -107,7 +105,7 @@ func TestManyQuestionsAreDividedAmongRequests(t *testing.T) {
 	leader := q.client().Broker(1)
 	route := counts.Route{
 		Leader: func(counts.Question) (int32, *kerr.Error) { return 1, nil },
-		Send: func(_ int32, req *kmsg.DescribeConfigsRequest) (*kmsg.DescribeConfigsResponse, error) {
+		Send: func(_ int32, req *kmsg.DescribeConfigsRequest) (kmsg.Response, error) {
 			return req.RequestWith(q.ctx, leader)
 		},
 	}
@@ -120,7 +118,7 @@ func TestManyQuestionsAreDividedAmongRequests(t *testing.T) {
 func TestQuestionsFailSeparately(t *testing.T) {
 	q := startShareQueue(t, nil)
 	q.produce(3)
-	got, err := brokertest.Ask[[]counts.Count](q.ctx, q.client().Broker(1), extension.CountResourceType, "", counts.Query{Questions: []counts.Question{
+	got, err := counts.Call.Ask(q.ctx, q.client().Broker(1), "", counts.Query{Questions: []counts.Question{
 		{Topic: "missing"}, {Topic: "t", Partition: -1}, {Topic: "t", Offset: -5}, {Topic: "t", Offset: 1 << 62},
 	}})
 	q.must(err)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/base/extension"
 	"millrace/broker/brokertest"
 	"millrace/broker/feature/queue/header"
 	"millrace/broker/feature/queue/mark"
@@ -46,7 +45,7 @@ func TestStoredMessagesKeepTheirDueTimesUntilAnInterruptedPurgeIsFinished(t *tes
 	defer client.Close()
 	list := func() (a waiting.ListAnswer) {
 		wait.Until(t, time.Minute, "a listing", func() bool {
-			a, err = brokertest.Ask[waiting.ListAnswer](t.Context(), client.Broker(1), extension.ListWaitingResourceType, "jobs", waiting.ListQuery{Limit: 1})
+			a, err = waiting.ListCall.Ask(t.Context(), client.Broker(1), "jobs", waiting.ListQuery{Limit: 1})
 			return err == nil
 		})
 		return a
@@ -89,7 +88,7 @@ func TestAScheduleThatTheLeaderCannotParseIsKeptAndHoldsUpNothing(t *testing.T) 
 		t.Fatalf("%d records are released, and the first is %q", len(released), released[0].Value)
 	}
 	q.await("only the schedule waits", func() bool {
-		a, err := brokertest.Ask[waiting.ListAnswer](q.ctx, reader.Broker(1), extension.ListWaitingResourceType, "t", waiting.ListQuery{Limit: 2})
+		a, err := waiting.ListCall.Ask(q.ctx, reader.Broker(1), "t", waiting.ListQuery{Limit: 2})
 		return err == nil && len(a.Messages) == 1 && a.Messages[0].Cron == cron && a.Messages[0].DueMs > nowMs+60_000
 	})
 	if end := p.LogEndOffset(); end != 5 {

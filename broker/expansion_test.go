@@ -20,8 +20,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/base/extension"
-	"millrace/broker/brokertest"
 	"millrace/broker/feature/queue/header"
 	"millrace/broker/feature/queue/trace"
 	"millrace/broker/feature/queue/waiting"
@@ -98,7 +96,7 @@ func (q *shareQueue) hasLogged(text string) bool {
 func (q *shareQueue) awaitWaiting(client *kgo.Client, n int64, limit int) (page waiting.ListAnswer) {
 	q.await(fmt.Sprint(n, " messages wait"), func() bool {
 		var err error
-		page, err = brokertest.Ask[waiting.ListAnswer](q.ctx, client.Broker(1), extension.ListWaitingResourceType, "t", waiting.ListQuery{Limit: limit + 1})
+		page, err = waiting.ListCall.Ask(q.ctx, client.Broker(1), "t", waiting.ListQuery{Limit: limit + 1})
 		return err == nil && page.Waiting == n
 	})
 	return page
@@ -299,7 +297,7 @@ func TestLookupsCountAgainstTheConsumerQuotaAfterDecompression(t *testing.T) {
 	client := q.client(kgo.WithHooks(throttles))
 	q.setDefaultUserQuota(kadm.NewClient(client), "consumer_byte_rate", 100_000)
 	q.await("a look-up is throttled", func() bool {
-		page, err := brokertest.Ask[trace.FindAnswer](q.ctx, client.Broker(1), extension.FindResourceType, "t",
+		page, err := trace.FindCall.Ask(q.ctx, client.Broker(1), "t",
 			trace.FindQuery{Key: []byte("bomb"), Before: trace.Newest, Limit: 20})
 		q.must(err)
 		if len(page.Records) != 1 || page.ScannedBytes < bombBytes {

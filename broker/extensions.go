@@ -3,41 +3,59 @@ package broker
 import (
 	"maps"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/api/admin/connadmin"
 	"millrace/broker/base/extension"
+	"millrace/broker/base/extension/connections"
+	"millrace/broker/base/extension/lagtime"
+	"millrace/broker/base/metrics/status"
 	"millrace/net/server"
 )
 
-type extensionHandler = func(server.Client, *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse
+// Extensions returns the requests that Millrace adds to Kafka's. A controller listener answers none, but authorizes and audits them.
+func Extensions() extension.Table {
+	t := extension.Table{}
+	t.Add(status.NodeRequest, status.TopicCall.Kind(), lagtime.Call.Kind(), connections.ListCall.Kind(), connections.CloseCall.Kind())
+	for _, f := range newFeatures(nil) {
+		t.Add(f.calls()...)
+	}
+	return t
+}
 
-// describeConfigs returns the handler of DescribeConfigs, which also carries the requests of package extension.
-func (b *Broker) describeConfigs() extensionHandler {
-	handlers := map[kmsg.ConfigResourceType]extensionHandler{
-		extension.StatusResourceType: func(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
-			return b.status.Answer(req, b.authorizer.Describable(c))
-		},
-		extension.LagTimeResourceType: func(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
-			return b.lag.Answer(c, req)
-		},
-		extension.TopicTrafficResourceType: func(_ server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
-			return b.status.AnswerTopic(req)
-		},
-		extension.PurgeResourceType:           b.data.AnswerPurge,
-		extension.ListConnectionsResourceType: b.connections.Answer,
-		extension.CloseConnectionResourceType: b.connections.Answer,
+// collectHandlers panics unless each request has exactly one handler. An undeclared one would be served with the wrong right.
+func (b *Broker) collectHandlers() {
+	answerStatus := func(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
+		return b.status.Answer(req, b.authorizer.Describable(c))
 	}
-	maps.Copy(handlers, b.seams.requests)
-	if !maps.EqualFunc(handlers, extension.Kinds, func(extensionHandler, extension.Kind) bool { return true }) {
-		panic("the handlers do not match the rows of extension.Kinds")
+	answerLag := func(r *extension.Request, q lagtime.Query) ([]lagtime.Group, error) { return b.lag.Answer(r, q) } // created later
+	all := append(b.connections.Handlers(),
+		extension.Handler{Type: status.NodeRequest.Type, Answer: answerStatus},
+		status.TopicCall.Serve(extension.CodeOr(kerr.InvalidRequest), b.status.AnswerTopic),
+		lagtime.Call.Serve(extension.CodeOr(kerr.InvalidRequest), answerLag),
+	)
+	for _, f := range b.features {
+		all = append(all, f.handlers()...)
 	}
-	return func(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
-		if len(req.Resources) == 1 && handlers[req.Resources[0].ResourceType] != nil {
-			return handlers[req.Resources[0].ResourceType](c, req)
+	b.handlers = map[kmsg.ConfigResourceType]extension.Handler{}
+	for _, h := range all {
+		b.handlers[h.Type] = h
+	}
+	sameTypes := maps.EqualFunc(b.handlers, b.extensions, func(extension.Handler, extension.Kind) bool { return true })
+	if !sameTypes || len(all) != len(b.handlers) {
+		panic("the handlers of the features do not match their calls")
+	}
+}
+
+// describeConfigs handles DescribeConfigs, which also carries the requests of package extension.
+func (b *Broker) describeConfigs(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
+	if len(req.Resources) == 1 {
+		if h, ok := b.handlers[req.Resources[0].ResourceType]; ok {
+			return h.Answer(c, req)
 		}
-		return b.admin.DescribeConfigs(c, req)
 	}
+	return b.admin.DescribeConfigs(c, req)
 }
 
 // newConnectionAdmin returns the service that lists and closes the connections of Kafka clients and of HTTP callers.

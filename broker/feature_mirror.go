@@ -12,6 +12,7 @@ import (
 	"millrace/broker/feature/mirror"
 	"millrace/broker/feature/mirror/leader"
 	"millrace/broker/feature/mirror/link"
+	"millrace/broker/feature/mirror/mirrors"
 	"millrace/broker/feature/mirror/source"
 	"millrace/net/server"
 )
@@ -56,11 +57,13 @@ func (f *mirrorFeature) connect() {
 			return b.authorizer.Permits(c, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, topic)
 		},
 	})
-	b.seams.requests[extension.MirrorStatusResourceType] = f.service.AnswerStatus
-	b.seams.requests[extension.MirrorCommandResourceType] = f.service.AnswerCommand
-	b.seams.requests[extension.MirrorNodeResourceType] = f.service.AnswerNode
 }
 
+func (*mirrorFeature) calls() []extension.Kind {
+	return []extension.Kind{mirrors.StatusCall.Kind(), mirrors.CommandCall.Kind(), mirror.NodeCall.Kind()}
+}
+
+func (f *mirrorFeature) handlers() []extension.Handler { return f.service.Handlers() }
 func (f *mirrorFeature) start()                        { f.service.Start() }
 func (f *mirrorFeature) metrics() []metrics.Metric     { return f.service.Metrics() }
 func (f *mirrorFeature) checkHealth(l *condition.List) { f.service.Check(l) }

@@ -5,9 +5,10 @@ import (
 	"context"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/base/extension"
+	"millrace/broker/base/extension/counts"
 	"millrace/broker/base/metrics"
 	"millrace/broker/base/metrics/condition"
 	"millrace/broker/feature/queue/backlog"
@@ -21,8 +22,9 @@ import (
 	"millrace/broker/feature/queue/mark"
 	"millrace/broker/feature/queue/rules"
 	"millrace/broker/feature/queue/selector"
+	"millrace/broker/feature/queue/trace"
 	"millrace/broker/feature/queue/visible"
-	"millrace/net/server"
+	"millrace/broker/feature/queue/waiting"
 	"millrace/replication"
 )
 
@@ -58,9 +60,6 @@ func (f *queueFeature) open(o Options) error {
 	b.seams.raiseHold = func(ctx context.Context, p *replication.Partition, offset int64) error {
 		return f.delay.RaiseHold(ctx, p, offset)
 	}
-	b.seams.beginPurge = func(ctx context.Context, p *replication.Partition, epoch int32) (int64, error) {
-		return f.delay.BeginPurge(ctx, p, epoch)
-	}
 	b.seams.progressStored = f.wake
 
 	b.offers.filterFields, b.offers.hasNoContent = selector.FieldsOf, mark.HasNoContent
@@ -92,16 +91,18 @@ func (f *queueFeature) connect() {
 		CreateOffsetsTopic: func() { b.groups.Find("", b.config.Cluster.InterBrokerListener) },
 		Shares:             b.shares, Backlog: counter, Delay: f.delay, Slots: b.decompressionSlots, Schemas: f.schemas,
 	})
+}
 
-	b.seams.requests[extension.FindResourceType] = func(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
-		return f.lookups.AnswerFind(c, req) // f.lookups is created after the table
+func (*queueFeature) calls() []extension.Kind {
+	return []extension.Kind{
+		trace.FindCall.Kind(), trace.RecordCall.Kind(), counts.Call.Kind(),
+		waiting.ListCall.Kind(), waiting.CancelCall.Kind(), waiting.PurgeCall.Kind(),
 	}
-	b.seams.requests[extension.TraceResourceType] = func(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
-		return f.lookups.AnswerTrace(c, req)
-	}
-	b.seams.requests[extension.CountResourceType] = f.counts.Answer
-	b.seams.requests[extension.ListWaitingResourceType] = f.delay.AnswerList
-	b.seams.requests[extension.CancelWaitingResourceType] = f.delay.AnswerCancel
+}
+
+func (f *queueFeature) handlers() []extension.Handler {
+	all := append(f.delay.Handlers(f.b.data), counts.Call.Serve(extension.CodeOr(kerr.InvalidRequest), f.counts.Answer))
+	return append(all, lookup.Handlers(func() *lookup.Service { return f.lookups })...)
 }
 
 func (f *queueFeature) start() {

@@ -68,10 +68,13 @@ func (f *schemaFeature) open(o Options) (err error) {
 
 	b.offers.decoders = schema.Decoders{Source: f.service.Source()}
 
-	b.seams.requests[extension.RegistryResourceType] = f.service.AnswerClient
-	b.seams.requests[extension.RegistryNodeResourceType] = f.service.AnswerNode
 	return nil
 }
 
+func (*schemaFeature) calls() []extension.Kind {
+	return []extension.Kind{schemas.Call.Kind(), registry.NodeCall.Kind()}
+}
+
+func (f *schemaFeature) handlers() []extension.Handler { return f.service.Handlers() }
 func (f *schemaFeature) metrics() []metrics.Metric     { return f.service.Metrics() }
 func (f *schemaFeature) checkHealth(l *condition.List) { f.service.Check(l) }

@@ -17,6 +17,7 @@ import (
 	"millrace/broker/cluster"
 	"millrace/broker/feature/tier"
 	"millrace/broker/feature/tier/state"
+	"millrace/broker/feature/tier/tiers"
 	"millrace/segment"
 )
 
@@ -59,14 +60,14 @@ func (f *tierFeature) open(Options) (err error) {
 	b.offers.remoteTimeMs = f.service.TimeBoundMs
 	b.offers.deletionPaused = f.service.PausesDeletion
 	b.offers.acknowledgedHeld = func() bool { return state.HoldsQueues(b.meta.Image(), b.clock.NowMs()) }
-
-	b.seams.requests[extension.TierStatusResourceType] = f.service.AnswerStatus
-	b.seams.requests[extension.TierTopicResourceType] = f.service.AnswerTopic
-	b.seams.requests[extension.BackupResourceType] = f.service.AnswerCommand
-	b.seams.requests[extension.TierNodeResourceType] = f.service.AnswerNode
 	return nil
 }
 
+func (*tierFeature) calls() []extension.Kind {
+	return []extension.Kind{tiers.StatusCall.Kind(), tiers.TopicCall.Kind(), tiers.CommandCall.Kind(), tier.NodeCall.Kind()}
+}
+
+func (f *tierFeature) handlers() []extension.Handler { return f.service.Handlers() }
 func (f *tierFeature) start()                        { f.service.Start(f.b.replicas) }
 func (f *tierFeature) metrics() []metrics.Metric     { return f.service.Metrics() }
 func (f *tierFeature) checkHealth(l *condition.List) { f.service.Check(l) }

@@ -4,10 +4,9 @@ import (
 	"context"
 	"errors"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"millrace/broker/api/data"
 	"millrace/broker/api/share"
+	"millrace/broker/base/extension"
 	"millrace/broker/base/framing"
 	"millrace/broker/base/metrics"
 	"millrace/broker/base/metrics/condition"
@@ -38,6 +37,8 @@ type feature interface {
 	declare()
 	// ports returns the HTTP listeners that the config asks for. It may be called before any step.
 	ports() []http.Port
+	// calls declares the feature's requests, on every node. It must not use the Broker.
+	calls() []extension.Kind
 	// check takes part in Check, which calls none of the later steps.
 	check(context.Context, *preflight.Report)
 
@@ -51,6 +52,8 @@ type feature interface {
 	open(Options) error
 	// connect creates what needs the replicas, the coordinators or another feature. No request has arrived yet.
 	connect()
+	// handlers returns one handler for each of the calls.
+	handlers() []extension.Handler
 	// start begins the background work. The broker leads its partitions and knows the cluster's time.
 	start()
 	metrics() []metrics.Metric
@@ -69,6 +72,8 @@ func (noSteps) check(context.Context, *preflight.Report) {}
 func (noSteps) extendController()                        {}
 func (noSteps) open(Options) error                       { return nil }
 func (noSteps) connect()                                 {}
+func (noSteps) calls() []extension.Kind                  { return nil }
+func (noSteps) handlers() []extension.Handler            { return nil }
 func (noSteps) start()                                   {}
 func (noSteps) metrics() []metrics.Metric                { return nil }
 func (noSteps) checkHealth(*condition.List)              {}
@@ -95,14 +100,10 @@ type seams struct {
 	holdsTombstones  func() bool                  // see logdirs.Dirs.StartCleaner
 	progressStored   func(*replication.Partition) // see share.Options.Stored
 	raiseHold        func(ctx context.Context, p *replication.Partition, offset int64) error
-	beginPurge       func(ctx context.Context, p *replication.Partition, epoch int32) (int64, error)
 
 	// Extend the controller.
 	rules   controller.Rules
 	changes map[uint8]cluster.ChangeHandler
-
-	// Answer a request.
-	requests map[kmsg.ConfigResourceType]extensionHandler
 
 	// Serve a port.
 	registry *registry.Service

@@ -19,10 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/base/extension"
 	"millrace/broker/base/extension/counts"
 	"millrace/broker/base/framing"
-	"millrace/broker/brokertest"
 	"millrace/broker/feature/queue/trace"
 	"millrace/broker/feature/schema"
 	"millrace/broker/feature/schema/cache"
@@ -127,7 +125,7 @@ func (q *fieldQueue) wantPolled(client *kgo.Client, want ...int64) {
 
 // findInView returns the offsets that a look-up finds, the newest first.
 func (q *fieldQueue) findInView() (offsets []int64, _ error) {
-	a, err := brokertest.Ask[trace.FindAnswer](q.ctx, q.client().SeedBrokers()[0], extension.FindResourceType, "v",
+	a, err := trace.FindCall.Ask(q.ctx, q.client().SeedBrokers()[0], "v",
 		trace.FindQuery{Key: []byte("k"), Before: trace.Newest, Limit: 10})
 	for _, r := range a.Records {
 		offsets = append(offsets, r.Offset)

@@ -12,10 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/api/share/outcome"
-	"millrace/broker/base/extension"
 	"millrace/broker/base/metrics/condition"
-	"millrace/broker/brokertest"
-	"millrace/broker/feature/queue/purge"
+	"millrace/broker/feature/queue/waiting"
 	"millrace/segment/batch"
 )
 
@@ -180,7 +178,7 @@ func TestPurgeEndsTheWaitForDeadLettersAndIsNoLoss(t *testing.T) {
 	q := startShareQueue(t, nil).initialize(1, -1)
 	q.rejectWithoutDeadLetterTopic(2)
 	q.produce(1)
-	_, err := brokertest.Ask[purge.Answer](q.ctx, q.client().SeedBrokers()[0], extension.PurgeResourceType, "t", purge.Query{TopicID: q.topicID[:]})
+	_, err := waiting.PurgeCall.Ask(q.ctx, q.client().SeedBrokers()[0], "t", waiting.PurgeQuery{TopicID: q.topicID[:]})
 	q.must(err)
 	q.awaitTraces("purged", "purged", "purged")
 	q.awaitStoredStart(3)
@@ -192,7 +190,7 @@ func TestPurgeEndsTheWaitForDeadLettersAndIsNoLoss(t *testing.T) {
 func TestTraceShowsAPurgeWhileTheGroupHasNoMember(t *testing.T) {
 	q := startShareQueue(t, nil, "queue.features", "delay").initialize(1, 0)
 	q.produce(2)
-	_, err := brokertest.Ask[purge.Answer](q.ctx, q.client().SeedBrokers()[0], extension.PurgeResourceType, "t", purge.Query{TopicID: q.topicID[:]})
+	_, err := waiting.PurgeCall.Ask(q.ctx, q.client().SeedBrokers()[0], "t", waiting.PurgeQuery{TopicID: q.topicID[:]})
 	q.must(err)
 	q.Restart(t)
 	q.awaitTraces("purged", "purged")

@@ -9,9 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"millrace/broker/api/share/outcome"
-	"millrace/broker/base/extension"
 	"millrace/broker/base/metrics/condition"
-	"millrace/broker/brokertest"
 	"millrace/broker/feature/queue/trace"
 	"millrace/segment/batch"
 )
@@ -28,7 +26,7 @@ func (q *shareQueue) awaitTraces(want ...string) {
 		got = nil
 		for offset := range int64(len(want)) {
 			query := trace.RecordQuery{Offset: offset, Before: trace.Newest, ShareGroups: []string{"g"}}
-			a, err := brokertest.Ask[trace.RecordAnswer](q.t.Context(), broker, extension.TraceResourceType, "t", query)
+			a, err := trace.RecordCall.Ask(q.t.Context(), broker, "t", query)
 			if err == nil {
 				got = append(got, strings.TrimSpace(a.Groups[0].State+" "+a.Groups[0].Reason))
 			}

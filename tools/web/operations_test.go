@@ -44,9 +44,9 @@ var authorizationFailed = regexp.MustCompile(`"ErrorCode":(29|30|31|53)\b`)
 
 func (k kafkaClient) checkEverythingIsDenied(t *testing.T, s *site) {
 	requests, ofController := slices.Clone(kafkaOperations), broker.ControllerAPIs()
-	for resourceType, kind := range extension.Kinds {
-		if kind.On != kmsg.ACLResourceTypeAny { // otherwise the answer is filtered
-			requests = append(requests, extensionRequest(resourceType, "payroll", struct{}{}))
+	for resourceType, kind := range broker.Extensions() {
+		if kind.Needs.On != kmsg.ACLResourceTypeAny { // otherwise the answer is filtered
+			requests = append(requests, extension.Call[any, any]{Type: resourceType}.Request("payroll", struct{}{}))
 		}
 	}
 	for _, req := range requests {
@@ -63,18 +63,12 @@ func (k kafkaClient) checkEverythingIsDenied(t *testing.T, s *site) {
 		return
 	}
 	s.checkRegistry(t, func(t *testing.T, request, body string) page {
-		q, resp, answer := schemas.Request{Body: []byte(body)}, &kmsg.DescribeConfigsResponse{}, schemas.Response{}
+		q, resp := schemas.Request{Body: []byte(body)}, &kmsg.DescribeConfigsResponse{}
 		q.Method, q.Target, _ = strings.Cut(request, " ")
-		must(t, k.Do(extensionRequest(extension.RegistryResourceType, "", q), resp))
-		must(t, extension.ReadAnswer(resp, &answer))
+		answer, err := schemas.Call.Read(resp, k.Do(schemas.Call.Request("", q), resp))
+		must(t, err)
 		return page{&http.Response{StatusCode: answer.Status}, string(answer.Body)}
 	})
-}
-
-func extensionRequest(resourceType kmsg.ConfigResourceType, name string, query any) kmsg.Request {
-	req := extension.NewRequest(resourceType, name, query)
-	req.Version = 4
-	return req
 }
 
 var fillPath = strings.NewReplacer("{topic}", "payroll", "{name}", "payroll", "{group}", "payroll", "{subject}", "payroll-value",

@@ -57,7 +57,7 @@ func (s *Service) deleteOnLeader(ctx context.Context, topic string, index int32,
 		err = p.CheckLeaderEpoch(-1)
 	}
 	if err == nil {
-		err = s.checkDeletable(topic)
+		err = s.CheckDeletable(topic)
 	}
 	if err == nil && p.Log().Dir().Stalled() {
 		err = kerr.RequestTimedOut
@@ -77,9 +77,9 @@ func (s *Service) deleteOnLeader(ctx context.Context, topic string, index int32,
 	return p, start, nil
 }
 
-// checkDeletable refuses the topics whose records Kafka does not let clients delete: internal topics, and those whose
+// CheckDeletable refuses the topics whose records Kafka does not let clients delete: internal topics, and those whose
 // cleanup policy is only compaction. It also refuses views and mirrors, whose records belong to their sources.
-func (s *Service) checkDeletable(name string) error {
+func (s *Service) CheckDeletable(name string) error {
 	if m := s.metadata.Image().Topic(name); m != nil && m.Internal {
 		return kerr.InvalidTopicException
 	}

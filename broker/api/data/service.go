@@ -24,7 +24,6 @@ type Service struct {
 	guard        Guard
 	checker      *BatchChecker
 	transactions Transactions
-	beginPurge   func(context.Context, *replication.Partition, int32) (int64, error)
 	raiseHold    func(context.Context, *replication.Partition, int64) error
 	traffic      Traffic
 
@@ -84,8 +83,6 @@ type Options struct {
 	SessionBytes int64 // their memory; 0 means no limit
 	// RaiseHold, if not nil, raises the hold of a leader's log as far towards offset as it can. It blocks.
 	RaiseHold func(ctx context.Context, p *replication.Partition, offset int64) error
-	// BeginPurge ends the waits of delayed messages, and returns the offset below which a leader must purge its log. It blocks.
-	BeginPurge func(ctx context.Context, p *replication.Partition, epoch int32) (int64, error)
 	// AddToResponse, if not nil, counts a part of a response towards its limit, and reports whether it fits.
 	AddToResponse func(c server.Client, part any) bool
 	// Slots bound the batches that Fetch and ListOffsets decompress. nil means no limit.
@@ -113,7 +110,6 @@ func New(o Options) *Service {
 		checker:       o.Checker,
 		transactions:  o.Transactions,
 		raiseHold:     o.RaiseHold,
-		beginPurge:    o.BeginPurge,
 		traffic:       o.Traffic,
 		badRequests:   o.BadRequests,
 		logDirs:       o.LogDirs,
@@ -142,6 +138,9 @@ func (s *Service) EndWaits() {
 	s.parked.Close()
 	s.endServing()
 }
+
+// Serving returns a context that EndWaits cancels.
+func (s *Service) Serving() context.Context { return s.serving }
 
 // Close waits for cold reads to end. All requests must have been answered or dropped with their connections.
 func (s *Service) Close() { s.cold.running.Wait() }

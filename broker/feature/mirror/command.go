@@ -6,12 +6,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/base/extension"
 	"millrace/broker/feature/mirror/link"
 	"millrace/broker/feature/mirror/mirrors"
-	"millrace/net/server"
 	"millrace/net/wire"
 )
 
@@ -40,28 +38,23 @@ var verbs = map[mirrors.Verb]struct {
 	mirrors.Failback: {(*command).failback, false},
 }
 
-// AnswerCommand handles a request with a mirrors.Command. A command that has begun goes on if its client leaves.
-func (s *Service) AnswerCommand(client server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
-	c := &command{service: s}
-	name, err := extension.Decode(req, &c.Command)
-	if err != nil {
-		return respond(req, nil, err)
+// answerCommand runs a command. One that has begun goes on if its client leaves.
+func (s *Service) answerCommand(r *extension.Request, asked mirrors.Command) (mirrors.Outcome, error) {
+	if !s.commands.TryAcquire(r.User(), 1) {
+		return mirrors.Outcome{}, &wire.Error{Code: kerr.OperationNotAttempted, Message: "other mirror commands are in progress; try again"}
 	}
-	if !s.commands.TryAcquire(client.User(), 1) {
-		return respond(req, nil, &wire.Error{Code: kerr.OperationNotAttempted, Message: "other mirror commands are in progress; try again"})
-	}
-	defer s.commands.Release(client.User(), 1)
+	defer s.commands.Release(r.User(), 1)
 	ctx, cancel := context.WithTimeout(s.ctx, mirrors.CommandTimeoutMs*time.Millisecond)
 	defer cancel()
-	c.ctx = ctx
-	if err := c.run(name); err != nil {
-		return respond(req, nil, err)
+	c := &command{Command: asked, service: s, ctx: ctx}
+	if err := c.run(r.Name); err != nil {
+		return mirrors.Outcome{}, err
 	}
 	c.outcome.Obstacles, c.outcome.Warnings = c.Problems, c.Warnings
 	if !c.DryRun && !c.blocked() {
-		s.Logger.Info("mirror changed", "mirror", name, "command", c.Verb, "topics", len(c.outcome.Topics), "user", client.User().String())
+		s.Logger.Info("mirror changed", "mirror", r.Name, "command", c.Verb, "topics", len(c.outcome.Topics), "user", r.User().String())
 	}
-	return respond(req, c.outcome, nil)
+	return c.outcome, nil
 }
 
 func (c *command) run(name string) error {

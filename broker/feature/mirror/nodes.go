@@ -17,10 +17,10 @@ import (
 	"millrace/broker/feature/mirror/mirrors"
 	"millrace/broker/feature/mirror/source"
 	"millrace/broker/meta"
-	"millrace/net/fair"
-	"millrace/net/server"
-	"millrace/net/wait"
 )
+
+// NodeCall is the request between brokers.
+var NodeCall = extension.Call[nodeQuery, nodeAnswer]{Type: 124, Needs: extension.OnlyBrokers}
 
 // nodeQuery is what one broker asks another about the named mirror.
 type nodeQuery struct {
@@ -46,19 +46,21 @@ const (
 	gatherTimeout = 3 * time.Second
 )
 
-// AnswerNode handles another broker's nodeQuery.
-func (s *Service) AnswerNode(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
-	var q nodeQuery
-	name, err := extension.Decode(req, &q)
-	switch {
-	case c.User() != fair.Node:
-		return respond(req, nil, kerr.ClusterAuthorizationFailed)
-	case err != nil:
-		return respond(req, nil, err)
-	case q.Probe != nil:
-		return respond(req, nodeAnswer{}, s.probe(name, *q.Probe))
+// Handlers returns the handlers of all requests about mirrors.
+func (s *Service) Handlers() []extension.Handler {
+	explain := extension.CodeOr(kerr.RequestTimedOut) // an error without a code is a failure that a repetition may overcome
+	return []extension.Handler{
+		mirrors.StatusCall.Serve(explain, s.answerStatus),
+		mirrors.CommandCall.Serve(explain, s.answerCommand),
+		NodeCall.Serve(explain, s.answerNode),
 	}
-	return respond(req, s.localAnswer(name), nil)
+}
+
+func (s *Service) answerNode(r *extension.Request, q nodeQuery) (nodeAnswer, error) {
+	if q.Probe != nil {
+		return nodeAnswer{}, s.probe(r.Name, *q.Probe)
+	}
+	return s.localAnswer(r.Name), nil
 }
 
 func (s *Service) localAnswer(name string) nodeAnswer {
@@ -107,7 +109,7 @@ func (s *Service) askBrokers(ctx context.Context, name string, q nodeQuery, answ
 			if broker == im.NodeID && q.Probe == nil {
 				a = s.localAnswer(name)
 			} else {
-				a, err = s.askBroker(ctx, broker, name, q)
+				a, _, err = NodeCall.AskPeer(ctx, s.Call, broker, name, q)
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -115,16 +117,6 @@ func (s *Service) askBrokers(ctx context.Context, name string, q nodeQuery, answ
 		})
 	}
 	asking.Wait()
-}
-
-func (s *Service) askBroker(ctx context.Context, broker int32, name string, q nodeQuery) (a nodeAnswer, err error) {
-	req := extension.NewRequest(extension.MirrorNodeResourceType, name, q)
-	req.Version = 4
-	resp, err := wait.Result(ctx, func(done func(kmsg.Response, error)) { s.Call(broker, req, done) })
-	if err != nil {
-		return a, err
-	}
-	return a, extension.ReadAnswer(resp.(*kmsg.DescribeConfigsResponse), &a)
 }
 
 // gathered is what all brokers know of a mirror.
@@ -205,16 +197,4 @@ func checkAnswerSize(resp *kmsg.DescribeConfigsResponse, detail mirrors.Detail) 
 		}
 	}
 	return nil
-}
-
-// respond returns the answer, or the error with its code. An error without one is a failure that a repetition may overcome.
-func respond(req *kmsg.DescribeConfigsRequest, answer any, err error) *kmsg.DescribeConfigsResponse {
-	if err == nil {
-		return extension.Respond(req, answer, 0, "")
-	}
-	code, ok := errors.AsType[*kerr.Error](err)
-	if !ok {
-		code = kerr.RequestTimedOut
-	}
-	return extension.Respond(req, nil, code.Code, err.Error())
 }

@@ -6,41 +6,29 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"millrace/broker/base/extension"
 	"millrace/broker/feature/mirror/link"
 	"millrace/broker/feature/mirror/mirrors"
 	"millrace/broker/meta"
-	"millrace/net/server"
-	"millrace/net/wire"
 )
 
-// AnswerStatus handles a request with a mirrors.Query.
-func (s *Service) AnswerStatus(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
-	var q mirrors.Query
-	name, err := extension.Decode(req, &q)
-	if err != nil {
-		return respond(req, nil, err)
+func (s *Service) answerStatus(r *extension.Request, q mirrors.Query) ([]mirrors.Mirror, error) {
+	if r.Name == "" && q.Detail >= mirrors.WithPartitions {
+		return nil, invalid("partitions can be listed for only one mirror at a time")
 	}
-	if name == "" && q.Detail >= mirrors.WithPartitions {
-		return respond(req, nil, &wire.Error{Code: kerr.InvalidRequest, Message: "partitions can be listed for only one mirror at a time"})
+	if err := r.AwaitTurn(r.Context(), s.queries); err != nil {
+		return nil, err
 	}
-	if err := s.queries.Acquire(c.Context(), c.User(), 1); err != nil {
-		return respond(req, nil, err)
-	}
-	defer s.queries.Release(c.User(), 1)
 	answer := []mirrors.Mirror{}
 	for _, l := range link.All(s.Image()) {
-		if name == "" || name == l.Name {
-			answer = append(answer, s.describe(c.Context(), l, q.Detail, func(topic string) bool { return s.opts.MayDescribe(c, topic) }))
+		if r.Name == "" || r.Name == l.Name {
+			answer = append(answer, s.describe(r.Context(), l, q.Detail, func(topic string) bool { return s.opts.MayDescribe(r.Client, topic) }))
 		}
 	}
-	if name != "" && len(answer) == 0 {
-		return respond(req, nil, link.NotFound(name))
+	if r.Name != "" && len(answer) == 0 {
+		return nil, link.NotFound(r.Name)
 	}
-	return respond(req, answer, nil)
+	return answer, nil
 }
 
 func (s *Service) describe(ctx context.Context, l link.Link, detail mirrors.Detail, visible func(topic string) bool) mirrors.Mirror {

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/base/extension"
 	"millrace/broker/feature/mirror/link"
 	"millrace/broker/feature/mirror/mirrors"
 	"millrace/broker/feature/mirror/offsets"
@@ -385,15 +384,12 @@ func askMirrors(ctx context.Context, src *source.Cluster, name string, detail mi
 	if _, millrace := src.Identity(); !millrace {
 		return nil, nil
 	}
-	req := extension.NewRequest(extension.MirrorStatusResourceType, name, mirrors.Query{Detail: detail})
+	req := mirrors.StatusCall.Request(name, mirrors.Query{Detail: detail})
 	resp, err := source.Do[*kmsg.DescribeConfigsResponse](ctx, src, source.AnyBroker, req)
 	if err != nil {
 		return nil, err
 	}
-	if err := checkAnswerSize(resp, detail); err != nil {
-		return nil, err
-	}
-	return found, extension.ReadAnswer(resp, &found)
+	return mirrors.StatusCall.Read(resp, checkAnswerSize(resp, detail))
 }
 
 // askUpstream returns the sorted IDs of the clusters from which a source copies.

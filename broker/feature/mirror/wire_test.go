@@ -3,7 +3,9 @@ package mirror
 import (
 	"testing"
 
+	"millrace/broker/base/extension/extensiontest"
 	"millrace/broker/feature/mirror/link"
+	"millrace/broker/feature/mirror/mirrors"
 	"millrace/net/wire/wiretest"
 )
 
@@ -23,4 +25,6 @@ func TestMessagesMatchTheGoldenBytes(t *testing.T) {
 	wiretest.CheckJSON(g, "stored partition", wiretest.Filled[link.Partition]())
 	wiretest.CheckJSON(g, "stored lease", wiretest.Filled[link.Lease]())
 	wiretest.CheckJSON(g, "stored quota", wiretest.Filled[link.Quota]())
+	extensiontest.Check(g, "mirror status", mirrors.StatusCall)
+	extensiontest.Check(g, "mirror command", mirrors.CommandCall)
 }

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/base/config"
 	"millrace/broker/base/extension"
@@ -23,11 +22,12 @@ import (
 	"millrace/broker/feature/tier/store"
 	"millrace/broker/feature/tier/tiers"
 	"millrace/broker/meta"
-	"millrace/net/fair"
-	"millrace/net/server"
 	"millrace/net/wait"
 	"millrace/net/wire"
 )
+
+// NodeCall is the request between brokers.
+var NodeCall = extension.Call[nodeQuery, nodeAnswer]{Type: 119, Needs: extension.OnlyBrokers}
 
 // nodeQuery is what one broker asks another. Without a field it asks for a summary.
 type nodeQuery struct {
@@ -52,32 +52,23 @@ type nodeAnswer struct {
 // askTimeout bounds the wait for a broker that hangs, and nodeTimeout that broker's wait for the store.
 const askTimeout, nodeTimeout = 4 * time.Second, 3 * time.Second
 
-func respond(req *kmsg.DescribeConfigsRequest, answer any, err error) *kmsg.DescribeConfigsResponse {
-	if err == nil {
-		return extension.Respond(req, answer, 0, "")
+func explain(err error) extension.Refusal {
+	refusal := extension.CodeOr(kerr.KafkaStorageError)(err)
+	refusal.Message = text(err)
+	if own, ok := errors.AsType[*wire.Error](err); ok {
+		refusal.Message = own.Message
 	}
-	code, known := errors.AsType[*kerr.Error](err)
-	if !known {
-		code = kerr.KafkaStorageError
-	}
-	if refusal, ok := errors.AsType[*wire.Error](err); ok {
-		return extension.Respond(req, nil, code.Code, refusal.Message)
-	}
-	return extension.Respond(req, nil, code.Code, text(err))
+	return refusal
 }
 
-// AnswerNode handles another broker's nodeQuery.
-func (s *Service) AnswerNode(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
-	var q nodeQuery
-	_, err := extension.Decode(req, &q)
-	if c.User() != fair.Node {
-		err = kerr.ClusterAuthorizationFailed
+// Handlers returns the handlers of all requests about tiered storage and backups.
+func (s *Service) Handlers() []extension.Handler {
+	return []extension.Handler{
+		inTurn(s, tiers.StatusCall, s.answerStatus),
+		inTurn(s, tiers.TopicCall, s.answerTopic),
+		inTurn(s, tiers.CommandCall, s.answerCommand),
+		NodeCall.Serve(explain, func(_ *extension.Request, q nodeQuery) (nodeAnswer, error) { return s.answerLocally(s.ctx, q) }),
 	}
-	if err != nil {
-		return respond(req, nil, err)
-	}
-	a, err := s.answerLocally(s.ctx, q)
-	return respond(req, a, err)
 }
 
 func (s *Service) answerLocally(ctx context.Context, q nodeQuery) (a nodeAnswer, err error) {
@@ -144,13 +135,11 @@ func (s *Service) ask(ctx context.Context, broker int32, q nodeQuery) (a nodeAns
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	req := extension.NewRequest(extension.TierNodeResourceType, "", q)
-	req.Version = 4
-	resp, err := wait.Result(ctx, func(done func(kmsg.Response, error)) { s.opts.Call(broker, req, done) })
-	if err != nil {
+	a, responded, err := NodeCall.AskPeer(ctx, s.opts.Call, broker, "", q)
+	if !responded {
 		return a, fmt.Errorf("it has not answered: %w", err)
 	}
-	return a, extension.ReadAnswer(resp.(*kmsg.DescribeConfigsResponse), &a)
+	return a, err
 }
 
 // askBrokers sends a query to each active broker, and calls answered with one result at a time.
@@ -173,92 +162,78 @@ func (s *Service) flushOn(ctx context.Context, broker int32, q backup.FlushReque
 	return a.Flush, err
 }
 
-// inTurn decodes a client's query, and answers it within the client's share of the requests in progress.
-func inTurn[Q any](s *Service, c server.Client, req *kmsg.DescribeConfigsRequest, answer func(name string, q Q) (any, error)) *kmsg.DescribeConfigsResponse {
-	var q Q
-	name, err := extension.Decode(req, &q)
-	if err == nil {
-		err = s.queries.Acquire(c.Context(), c.User(), 1)
-	}
-	if err != nil {
-		return respond(req, nil, err)
-	}
-	defer s.queries.Release(c.User(), 1)
-	result, err := answer(name, q)
-	return respond(req, result, err)
+// inTurn serves a client's call within the client's share of the requests in progress.
+func inTurn[Q, A any](s *Service, call extension.Call[Q, A], answer func(*extension.Request, Q) (A, error)) extension.Handler {
+	return call.Serve(explain, func(r *extension.Request, q Q) (none A, _ error) {
+		if err := r.AwaitTurn(r.Context(), s.queries); err != nil {
+			return none, err
+		}
+		return answer(r, q)
+	})
 }
 
-// AnswerStatus handles a request for a tiers.Status.
-func (s *Service) AnswerStatus(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
-	return inTurn(s, c, req, func(_ string, q tiers.Query) (any, error) {
-		im := s.opts.Image()
-		status := describeCluster(im)
-		status.Late = s.backupIsLate()
-		if status.URL == "" && status.Directory == "" {
-			status.Nodes = []tiers.Node{s.describeNode()}
-			return status, nil
-		}
-		s.askBrokers(c.Context(), nodeQuery{Probe: q.Probe}, func(broker int32, a nodeAnswer, err error) {
-			a.Node.ID, a.Node.Problem = broker, cmp.Or(text(err), a.Node.Problem)
-			status.Nodes = append(status.Nodes, a.Node)
-			if a.Pending != nil && status.Pending != nil && a.Pending.Number == status.Pending.Number {
-				status.Pending.Partitions, status.Pending.Done, status.Pending.Problem = a.Pending.Partitions, a.Pending.Done, a.Pending.Problem
-			}
-		})
-		slices.SortFunc(status.Nodes, func(a, b tiers.Node) int { return cmp.Compare(a.ID, b.ID) })
+func (s *Service) answerStatus(r *extension.Request, q tiers.Query) (tiers.Status, error) {
+	im := s.opts.Image()
+	status := describeCluster(im)
+	status.Late = s.backupIsLate()
+	if status.URL == "" && status.Directory == "" {
+		status.Nodes = []tiers.Node{s.describeNode()}
 		return status, nil
+	}
+	s.askBrokers(r.Context(), nodeQuery{Probe: q.Probe}, func(broker int32, a nodeAnswer, err error) {
+		a.Node.ID, a.Node.Problem = broker, cmp.Or(text(err), a.Node.Problem)
+		status.Nodes = append(status.Nodes, a.Node)
+		if a.Pending != nil && status.Pending != nil && a.Pending.Number == status.Pending.Number {
+			status.Pending.Partitions, status.Pending.Done, status.Pending.Problem = a.Pending.Partitions, a.Pending.Done, a.Pending.Problem
+		}
 	})
+	slices.SortFunc(status.Nodes, func(a, b tiers.Node) int { return cmp.Compare(a.ID, b.ID) })
+	return status, nil
 }
 
-// AnswerTopic handles a request for a tiers.Topic.
-func (s *Service) AnswerTopic(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
-	return inTurn(s, c, req, func(name string, _ tiers.Query) (any, error) {
-		im := s.opts.Image()
-		t := im.Topic(name)
-		if t == nil {
-			return nil, kerr.UnknownTopicOrPartition
-		}
-		described := tiers.Topic{Tiered: state.IsTiered(t), Partitions: []tiers.Partition{}}
-		if !described.Tiered && !state.HasObjects(im, t.ID) {
-			return described, nil
-		}
-		s.askBrokers(c.Context(), nodeQuery{Topic: name}, func(_ int32, a nodeAnswer, _ error) { // its partitions are left out
-			described.Partitions = append(described.Partitions, a.Partitions...)
-		})
-		slices.SortFunc(described.Partitions, func(a, b tiers.Partition) int { return cmp.Compare(a.Index, b.Index) })
-		described.Partitions = slices.CompactFunc(described.Partitions, func(a, b tiers.Partition) bool { return a.Index == b.Index })
-		hasRemoteRecords := func(p tiers.Partition) bool { return p.LogStart < p.TieredEnd }
-		described.Tiered = described.Tiered || slices.ContainsFunc(described.Partitions, hasRemoteRecords) // the brokers' default may have changed
+func (s *Service) answerTopic(r *extension.Request, _ tiers.Query) (tiers.Topic, error) {
+	im := s.opts.Image()
+	t := im.Topic(r.Name)
+	if t == nil {
+		return tiers.Topic{}, kerr.UnknownTopicOrPartition
+	}
+	described := tiers.Topic{Tiered: state.IsTiered(t), Partitions: []tiers.Partition{}}
+	if !described.Tiered && !state.HasObjects(im, t.ID) {
 		return described, nil
+	}
+	s.askBrokers(r.Context(), nodeQuery{Topic: r.Name}, func(_ int32, a nodeAnswer, _ error) { // its partitions are left out
+		described.Partitions = append(described.Partitions, a.Partitions...)
 	})
+	slices.SortFunc(described.Partitions, func(a, b tiers.Partition) int { return cmp.Compare(a.Index, b.Index) })
+	described.Partitions = slices.CompactFunc(described.Partitions, func(a, b tiers.Partition) bool { return a.Index == b.Index })
+	hasRemoteRecords := func(p tiers.Partition) bool { return p.LogStart < p.TieredEnd }
+	described.Tiered = described.Tiered || slices.ContainsFunc(described.Partitions, hasRemoteRecords) // the brokers' default may have changed
+	return described, nil
 }
 
-// AnswerCommand handles a request with a tiers.Command. A command that has begun goes on if its client leaves.
-func (s *Service) AnswerCommand(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
-	return inTurn(s, c, req, func(_ string, command tiers.Command) (_ any, err error) {
-		ctx, cancel := context.WithTimeout(s.ctx, tiers.CommandTimeoutMs*time.Millisecond)
-		defer cancel()
-		var outcome tiers.Outcome
-		switch {
-		case s.opts.Config.URL == "":
-			return nil, &wire.Error{Code: kerr.InvalidConfig, Message: "the cluster has no store; set " + config.StoreURL + " on every node"}
-		case command.Verb == tiers.Claim:
-			err = s.claim(ctx)
-		case command.Verb == tiers.List || command.Verb == tiers.Verify:
-			return s.backups.Run(ctx, command)
-		default:
-			if err = s.awaitWritable(ctx); err == nil {
-				outcome, err = s.backups.Run(ctx, command)
-			}
+// answerCommand runs a command. One that has begun goes on if its client leaves.
+func (s *Service) answerCommand(r *extension.Request, command tiers.Command) (outcome tiers.Outcome, err error) {
+	ctx, cancel := context.WithTimeout(s.ctx, tiers.CommandTimeoutMs*time.Millisecond)
+	defer cancel()
+	switch {
+	case s.opts.Config.URL == "":
+		return outcome, &wire.Error{Code: kerr.InvalidConfig, Message: "the cluster has no store; set " + config.StoreURL + " on every node"}
+	case command.Verb == tiers.Claim:
+		err = s.claim(ctx)
+	case command.Verb == tiers.List || command.Verb == tiers.Verify:
+		return s.backups.Run(ctx, command)
+	default:
+		if err = s.awaitWritable(ctx); err == nil {
+			outcome, err = s.backups.Run(ctx, command)
 		}
-		if err == nil && !command.DryRun && command.Verb == tiers.Restore { // a broker that is behind would report it as complete
-			s.askBrokers(ctx, nodeQuery{Version: s.opts.Image().Version}, func(int32, nodeAnswer, error) {})
-		}
-		if err == nil && !command.DryRun {
-			s.opts.Logger.Info("backup command done", "command", command.Verb, "topics", len(outcome.Topics), "user", c.User().String())
-		}
-		return outcome, err
-	})
+	}
+	if err == nil && !command.DryRun && command.Verb == tiers.Restore { // a broker that is behind would report it as complete
+		s.askBrokers(ctx, nodeQuery{Version: s.opts.Image().Version}, func(int32, nodeAnswer, error) {})
+	}
+	if err == nil && !command.DryRun {
+		s.opts.Logger.Info("backup command done", "command", command.Verb, "topics", len(outcome.Topics), "user", r.User().String())
+	}
+	return outcome, err
 }
 
 // awaitWritable gives a new cluster the time to confirm its store.

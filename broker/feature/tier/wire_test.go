@@ -7,8 +7,10 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"millrace/broker/base/extension/extensiontest"
 	"millrace/broker/feature/tier/format"
 	"millrace/broker/feature/tier/state"
+	"millrace/broker/feature/tier/tiers"
 	"millrace/net/wire/wiretest"
 )
 
@@ -30,6 +32,9 @@ func TestMessagesMatchTheGoldenBytes(t *testing.T) {
 	wiretest.CheckJSON(g, "stored pin", wiretest.Filled[state.Pin]())
 	wiretest.CheckJSON(g, "manifest", wiretest.Filled[format.Manifest]())
 	wiretest.CheckJSON(g, "restoration", wiretest.Filled[state.Restoration]())
+	extensiontest.Check(g, "tier status", tiers.StatusCall)
+	extensiontest.Check(g, "tier topic", tiers.TopicCall)
+	extensiontest.Check(g, "backup command", tiers.CommandCall)
 }
 
 func TestABackupIsReadAsItWasWrittenAlsoByTheStandardDecoder(t *testing.T) {

@@ -29,17 +29,21 @@ func configResource(t kmsg.ConfigResourceType, name string) meta.Resource {
 }
 
 // DescribeConfigs needs DescribeConfigs on each topic or group, and on the cluster for any other resource. Describe on a
-// topic is enough to ask for only the disclosed configs. Millrace's own requests need what extension.Kinds says.
-var DescribeConfigs = rule(func(c caller, req *kmsg.DescribeConfigsRequest) decision {
+// topic is enough to ask for only the disclosed configs. Millrace's own requests need what their rows say.
+func DescribeConfigs(extensions extension.Table) Rule {
+	return rule(func(c caller, req *kmsg.DescribeConfigsRequest) decision { return c.describeConfigs(req, extensions) })
+}
+
+func (c caller) describeConfigs(req *kmsg.DescribeConfigsRequest, extensions extension.Table) decision {
 	return eachItem(&req.Resources, func(r kmsg.DescribeConfigsRequestResource) *kerr.Error {
-		switch kind := extension.Kinds[r.ResourceType]; kind.On {
+		switch needs := extensions[r.ResourceType].Needs; needs.On {
 		case kmsg.ACLResourceTypeAny:
 			return nil
 		case kmsg.ACLResourceTypeCluster:
-			return c.need(kind.Needs, cluster)
+			return c.need(needs.Operation, cluster)
 		case kmsg.ACLResourceTypeTopic:
 			name, _, _ := strings.Cut(r.ResourceName, "/")
-			return c.need(kind.Needs, topic(name))
+			return c.need(needs.Operation, topic(name))
 		}
 		if r.ResourceType == kmsg.ConfigResourceTypeTopic && onlyDisclosed(r.ConfigNames) && c.may(describe, topic(r.ResourceName)) {
 			return nil
@@ -50,7 +54,7 @@ var DescribeConfigs = rule(func(c caller, req *kmsg.DescribeConfigsRequest) deci
 			ResourceType: r.ResourceType, ResourceName: r.ResourceName, ErrorCode: code, ErrorMessage: message(code),
 		})
 	})
-})
+}
 
 // disclosed lists the topic configs that need only Describe. A producer must be able to learn whether its delay would be ignored,
 // and why its records are refused.

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/broker/base/extension"
 	"millrace/net/fair"
 	"millrace/net/server"
 	"millrace/net/wait"
@@ -30,8 +31,9 @@ type Destination interface {
 
 // Log is a node's audit log. A nil *Log discards all events.
 type Log struct {
-	node int32
-	log  *slog.Logger
+	node       int32
+	extensions extension.Table
+	log        *slog.Logger
 
 	mu       sync.Mutex
 	backlog  backlog
@@ -51,8 +53,9 @@ type Log struct {
 type Stats struct{ Written, Dropped, WriteErrors int64 }
 
 // New returns a log that holds its events until Start is called.
-func New(node int32, logger *slog.Logger) *Log {
-	l := &Log{node: node, log: logger, backlog: newBacklog(), reported: make(chan struct{}, 1), closing: make(chan struct{})}
+func New(node int32, extensions extension.Table, logger *slog.Logger) *Log {
+	l := &Log{node: node, extensions: extensions, log: logger, backlog: newBacklog()}
+	l.reported, l.closing = make(chan struct{}, 1), make(chan struct{})
 	l.running, l.released = map[fair.User]int64{}, make(chan struct{})
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	return l

@@ -1,20 +1,20 @@
 package audit
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/base/extension"
 	"millrace/net/server"
 )
 
 // describer calls add with each resource that a request was to change, and its outcome.
 type describer func(req kmsg.Request, resp kmsg.Response, add func(Resource))
 
-// describers has a row for each request that makes administrative changes.
+// describers has a row for each of Kafka's requests that makes administrative changes.
 var describers = map[kmsg.Key]describer{
 	kmsg.CreateTopics:              describe(createTopics),
 	kmsg.DeleteTopics:              describe(deleteTopics),
@@ -24,7 +24,6 @@ var describers = map[kmsg.Key]describer{
 	kmsg.AlterPartitionAssignments: describe(alterAssignments),
 	kmsg.AlterReplicaLogDirs:       describe(alterLogDirs),
 	kmsg.WriteTxnMarkers:           describe(writeMarkers),
-	kmsg.DescribeConfigs:           describe(extensionChanges),
 
 	kmsg.AlterConfigs:            describe(alterConfigs),
 	kmsg.IncrementalAlterConfigs: describe(incrementalAlterConfigs),
@@ -54,18 +53,37 @@ func describe[Req kmsg.Request, Resp kmsg.Response](f func(Req, Resp, func(Resou
 }
 
 // Covers reports whether the requests with an API key can be administrative changes.
-func Covers(key int16) bool { return describers[kmsg.Key(key)] != nil }
+func Covers(key int16) bool {
+	return describers[kmsg.Key(key)] != nil || kmsg.Key(key) == kmsg.DescribeConfigs
+}
 
 // Answered reports the changes that a request has made or failed to make, if it is an administrative one.
 func (l *Log) Answered(c server.Client, req kmsg.Request, resp kmsg.Response) {
 	if l == nil || !Covers(req.Key()) || validatesOnly(req) {
 		return
 	}
-	report := l.newReport(c, kmsg.NameForKey(req.Key()))
 	if answer, ok := resp.(*kmsg.DescribeConfigsResponse); ok {
-		report.request = extension.Kinds[changeKind(answer)].AuditedAs
+		l.extensionAnswered(c, answer)
+		return
 	}
+	report := l.newReport(c, kmsg.NameForKey(req.Key()))
 	describers[kmsg.Key(req.Key())](req, resp, report.add)
+	report.flush()
+}
+
+// extensionAnswered reads the response, because authorization removes resources from the request.
+func (l *Log) extensionAnswered(c server.Client, resp *kmsg.DescribeConfigsResponse) {
+	report := l.newReport(c, "")
+	for _, r := range resp.Resources {
+		kind := l.extensions[r.ResourceType]
+		if kind.Audit == nil {
+			continue
+		}
+		report.request = cmp.Or(report.request, kind.AuditedAs) // only a request with one resource is served
+		if change := kind.Audit(r, tookEffect(r.ErrorCode)); change != nil {
+			report.add(Resource{change.Type, change.Name, change.Detail, outcome(change.Code)})
+		}
+	}
 	report.flush()
 }
 

@@ -73,7 +73,7 @@ func TestEveryAdministrativeRequestIsCovered(t *testing.T) {
 	for key := range int16(kmsg.MaxKey + 1) {
 		name, req := kmsg.NameForKey(key), kmsg.RequestForKey(key)
 		changes := slices.ContainsFunc([]string{"Create", "Delete", "Alter", "Unregister"}, func(verb string) bool { return strings.Contains(name, verb) })
-		if Covers(key) {
+		if describers[kmsg.Key(key)] != nil {
 			describers[kmsg.Key(key)](req, req.ResponseKind(), func(Resource) {}) // panics if the row has the types of another request
 		} else if changes && !slices.Contains(notFromAdministrators, kmsg.Key(key)) {
 			t.Errorf("%s is not audited", name)
@@ -96,7 +96,7 @@ func TestRepeatedItemsTakeLittleMemory(t *testing.T) {
 		}}},
 	} {
 		var before, after runtime.MemStats
-		l := New(1, slog.New(slog.DiscardHandler))
+		l := New(1, nil, slog.New(slog.DiscardHandler))
 		runtime.ReadMemStats(&before)
 		l.Answered(from("mallory", "10.0.0.1"), req, resp)
 		runtime.ReadMemStats(&after)

@@ -32,7 +32,7 @@ func ListConnections(ctx context.Context, client *kgo.Client, q connections.Quer
 	answers, errs := make([]connections.Listing, len(brokers)), make([]error, len(brokers))
 	var asking sync.WaitGroup
 	for i, b := range brokers {
-		asking.Go(func() { errs[i] = askBroker(ctx, client, b, extension.ListConnectionsResourceType, q, &answers[i]) })
+		asking.Go(func() { answers[i], errs[i] = askBroker(ctx, client, b, connections.ListCall, q) })
 	}
 	asking.Wait()
 	// A broker that does not know the request takes it for one about configs, and may deny it although the others answer.
@@ -75,8 +75,7 @@ func CloseConnection(ctx context.Context, client *kgo.Client, id string) (closed
 	if err != nil {
 		return closed, err
 	}
-	err = askBroker(ctx, client, brokers[0], extension.CloseConnectionResourceType, connections.CloseQuery{ID: id}, &closed)
-	return closed, err
+	return askBroker(ctx, client, brokers[0], connections.CloseCall, connections.CloseQuery{ID: id})
 }
 
 // findBrokers returns all registered brokers in the order of their IDs, or only one.
@@ -94,11 +93,11 @@ func findBrokers(ctx context.Context, client *kgo.Client, only *int32) ([]descri
 	return brokers, nil
 }
 
-func askBroker(ctx context.Context, client *kgo.Client, b describedBroker, kind kmsg.ConfigResourceType, query, answer any) error {
+func askBroker[Q, A any](ctx context.Context, client *kgo.Client, b describedBroker, call extension.Call[Q, A], q Q) (none A, _ error) {
 	if b.IsFenced {
-		return WithMessage(kerr.BrokerNotAvailable, "the broker is down or fenced")
+		return none, WithMessage(kerr.BrokerNotAvailable, "the broker is down or fenced")
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	return Ask(ctx, client.Broker(int(b.NodeID)), kind, "", query, answer)
+	return call.Ask(ctx, client.Broker(int(b.NodeID)), "", q)
 }

@@ -7,30 +7,21 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/base/extension"
 	"millrace/tools/client/records"
 )
 
-// Ask sends a request of package extension to one broker, once.
-func Ask(ctx context.Context, broker kmsg.Requestor, kind kmsg.ConfigResourceType, name string, query, answer any) error {
-	resp, err := extension.NewRequest(kind, name, query).RequestWith(ctx, broker)
-	if err != nil {
-		return err
-	}
-	return extension.ReadAnswer(resp, answer)
-}
-
 // Query sends a request of package extension that any broker answers, and retries until ctx ends. It asks the first seed, which
 // has seen the changes of Command, and the others only if that fails.
-func Query(ctx context.Context, client *kgo.Client, kind kmsg.ConfigResourceType, name string, query, answer any) error {
+func Query[Q, A any](ctx context.Context, client *kgo.Client, call extension.Call[Q, A], name string, query Q) (answer A, err error) {
 	seeds, attempts := client.SeedBrokers(), 0
-	return records.Retry(ctx, func() error {
-		seed := seeds[attempts%len(seeds)]
+	err = records.Retry(ctx, func() (err error) {
+		answer, err = call.Ask(ctx, seeds[attempts%len(seeds)], name, query)
 		attempts++
-		return Ask(ctx, seed, kind, name, query, answer)
+		return err
 	})
+	return answer, err
 }
 
 // CommandClient returns a client for Command. An ordinary one does not wait long enough for the answer. The caller closes it.
@@ -40,11 +31,9 @@ func CommandClient(options []kgo.Opt, timeout time.Duration) (*kgo.Client, error
 
 // Command sends a request of package extension to the first seed, once. If unknown is true, the broker may still carry it out
 // although there is an error.
-func Command(ctx context.Context, client *kgo.Client, kind kmsg.ConfigResourceType, name string, command, answer any) (unknown bool, err error) {
-	resp, err := extension.NewRequest(kind, name, command).RequestWith(ctx, client.SeedBrokers()[0])
-	if err == nil {
-		err = extension.ReadAnswer(resp, answer)
-	}
+func Command[Q, A any](ctx context.Context, client *kgo.Client, call extension.Call[Q, A], name string, q Q) (_ A, unknown bool, _ error) {
+	resp, err := call.Request(name, q).RequestWith(ctx, client.SeedBrokers()[0])
+	answer, err := call.Read(resp, err)
 	_, refused := errors.AsType[*kerr.Error](err)
-	return resp == nil && !refused || errors.Is(err, kerr.RequestTimedOut), err
+	return answer, resp == nil && !refused || errors.Is(err, kerr.RequestTimedOut), err
 }

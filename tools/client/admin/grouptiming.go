@@ -11,7 +11,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/base/extension"
 	"millrace/broker/base/extension/lagtime"
 	"millrace/tools/client/display"
 )
@@ -69,8 +68,8 @@ func AddTiming(ctx context.Context, client *kgo.Client, groups iter.Seq[*Group])
 	for id, named := range byCoordinator {
 		asking.Go(func() {
 			for _, q := range timingQueries(named) {
-				var answer []lagtime.Group
-				if Ask(ctx, client.Broker(int(id)), extension.LagTimeResourceType, "", q, &answer) != nil {
+				answer, err := lagtime.Call.Ask(ctx, client.Broker(int(id)), "", q)
+				if err != nil {
 					return
 				}
 				for _, measured := range answer {

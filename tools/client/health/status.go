@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/base/extension"
 	"millrace/broker/base/metrics/status"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
@@ -61,7 +60,7 @@ func FetchStatus(ctx context.Context, client *kgo.Client, q status.Query) (*stat
 func FetchNodeStatus(ctx context.Context, broker kmsg.Requestor, q status.Query) (n status.Node, err error) {
 	query, _ := json.Marshal(q) // numbers and strings cannot fail
 	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: extension.StatusResourceType, ResourceName: string(query)}}
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: status.NodeRequest.Type, ResourceName: string(query)}}
 	resp, err := req.RequestWith(ctx, broker)
 	switch {
 	case err != nil:

@@ -8,9 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/base/extension"
 	"millrace/broker/base/metrics/status"
-	"millrace/tools/client/admin"
 )
 
 // TopicTraffic is the traffic of a topic over all brokers.
@@ -26,9 +24,7 @@ func FetchTopicTraffic(ctx context.Context, client *kgo.Client, brokers []int32,
 	histories, errs := make([]status.TopicHistory, len(brokers)), make([]error, len(brokers))
 	var asking sync.WaitGroup
 	for i, id := range brokers {
-		asking.Go(func() {
-			errs[i] = admin.Ask(ctx, client.Broker(int(id)), extension.TopicTrafficResourceType, topic, q, &histories[i])
-		})
+		asking.Go(func() { histories[i], errs[i] = status.TopicCall.Ask(ctx, client.Broker(int(id)), topic, q) })
 	}
 	asking.Wait()
 	answered := false

@@ -36,7 +36,7 @@ func Describe(ctx context.Context, client *kgo.Client, name string, detail mirro
 }
 
 func query(ctx context.Context, client *kgo.Client, name string, detail mirrors.Detail) (found []mirrors.Mirror, err error) {
-	err = admin.Query(ctx, client, extension.MirrorStatusResourceType, name, mirrors.Query{Detail: detail}, &found)
+	found, err = admin.Query(ctx, client, mirrors.StatusCall, name, mirrors.Query{Detail: detail})
 	if errors.Is(err, extension.ErrUnsupported) || errors.Is(err, kerr.InvalidRequest) && name == "" {
 		return nil, ErrUnsupported
 	}
@@ -66,7 +66,7 @@ func Run(ctx context.Context, options []kgo.Opt, name string, c mirrors.Command)
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	unknown, err := admin.Command(ctx, client, extension.MirrorCommandResourceType, name, c, &o)
+	o, unknown, err := admin.Command(ctx, client, mirrors.CommandCall, name, c)
 	if unknown && !c.DryRun {
 		return o, fmt.Errorf("the result is unknown (%s), and the command may still take effect; see `millrace mirror status %s`",
 			display.NetworkCause(err), display.ShellWord(name))

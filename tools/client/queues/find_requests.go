@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
-	"millrace/broker/base/extension"
 	"millrace/broker/feature/queue/trace"
 )
 
@@ -70,8 +69,8 @@ func SearchRecords(ctx context.Context, client *kgo.Client, q Search) (SearchPag
 			if time.Now().After(deadline) {
 				return nil // the cursor keeps the partition
 			}
-			var a trace.FindAnswer
-			err := t.Ask(ctx, partition, extension.FindResourceType, trace.FindQuery{Partition: partition, Key: q.Key, Headers: q.Headers, Before: before, Limit: m.limit}, &a)
+			query := trace.FindQuery{Partition: partition, Key: q.Key, Headers: q.Headers, Before: before, Limit: m.limit}
+			a, err := AskLeader(ctx, t, partition, trace.FindCall, query)
 			if err == nil {
 				m.add(partition, a)
 			}

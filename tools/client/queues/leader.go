@@ -9,9 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/tools/client/admin"
+	"millrace/broker/base/extension"
 	"millrace/tools/client/records"
 )
 
@@ -70,18 +69,18 @@ func (t *Leaders) current(ctx context.Context, force bool) (*records.Topic, erro
 // Partitions returns the topic's partitions in ascending order.
 func (t *Leaders) Partitions() []int32 { return t.known.Load().Partitions() }
 
-// Ask sends a query to the leader of a partition and decodes the answer. It repeats the query after temporary errors.
-func (t *Leaders) Ask(ctx context.Context, partition int32, kind kmsg.ConfigResourceType, query, answer any) error {
+// AskLeader sends a query to the leader of a partition. It repeats the query after temporary errors.
+func AskLeader[Q, A any](ctx context.Context, t *Leaders, partition int32, call extension.Call[Q, A], query Q) (answer A, _ error) {
 	topic := t.known.Load()
 	if err := topic.Check(partition); err != nil {
-		return err
+		return answer, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, retryFor)
 	defer cancel()
 	err := records.Retry(ctx, func() error {
 		var err error = kerr.LeaderNotAvailable
 		if now := t.known.Load(); now.Has(partition) && now.Leaders[partition] >= 0 {
-			err = admin.Ask(ctx, t.client.Broker(int(now.Leaders[partition])), kind, topic.Name, query, answer)
+			answer, err = call.Ask(ctx, t.client.Broker(int(now.Leaders[partition])), topic.Name, query)
 		}
 		if records.IsTemporary(err) {
 			_ = t.refresh(ctx, topic.Name) // after a failure the next attempt uses the old leader
@@ -89,7 +88,7 @@ func (t *Leaders) Ask(ctx context.Context, partition int32, kind kmsg.ConfigReso
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("%s-%d: %w", topic.Name, partition, err)
+		return answer, fmt.Errorf("%s-%d: %w", topic.Name, partition, err)
 	}
-	return nil
+	return answer, nil
 }

@@ -8,27 +8,25 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/base/extension"
-	"millrace/broker/feature/queue/purge"
+	"millrace/broker/feature/queue/waiting"
 )
 
 // Purged lists the partitions that have been purged, in ascending order.
 type Purged struct {
-	Partitions []purge.Answer `json:"partitions"`
+	Partitions []waiting.PurgeAnswer `json:"partitions"`
 }
 
 // Purge drops every job that a topic has: ready, retrying, locked, waiting and recurring. Jobs that are sent after it has
 // returned are kept. It needs Delete on the topic. After an error some partitions may be purged; the call can be repeated.
 func Purge(ctx context.Context, client *kgo.Client, topic string) (Purged, error) {
-	done := Purged{Partitions: []purge.Answer{}}
+	done := Purged{Partitions: []waiting.PurgeAnswer{}}
 	t, err := LeadersOf(ctx, client, topic)
 	if err != nil {
 		return done, asDenial(err, "delete", "topic", topic)
 	}
 	id, partitions := t.known.Load().ID, t.Partitions()
 	for _, p := range partitions {
-		var a purge.Answer
-		err := t.Ask(ctx, p, extension.PurgeResourceType, purge.Query{Partition: p, TopicID: id[:]}, &a)
+		a, err := AskLeader(ctx, t, p, waiting.PurgeCall, waiting.PurgeQuery{Partition: p, TopicID: id[:]})
 		if errors.Is(err, kerr.TopicAuthorizationFailed) {
 			return done, asDenial(err, "delete", "topic", topic)
 		}

@@ -40,8 +40,7 @@ func AskFacts(ctx context.Context, client *kgo.Client, topic string, partition i
 	a := trace.RecordAnswer{Next: trace.Newest}
 	for deadline := time.Now().Add(searchFor); a.Next != trace.Done && time.Now().Before(deadline); {
 		q := trace.RecordQuery{Partition: partition, Offset: offset, Before: a.Next}
-		a = trace.RecordAnswer{}
-		if err := t.Ask(ctx, partition, extension.TraceResourceType, q, &a); err != nil {
+		if a, err = AskLeader(ctx, t, partition, trace.RecordCall, q); err != nil {
 			return nil, err
 		}
 	}
@@ -118,8 +117,7 @@ func (t tracer) askShareGroups(ctx context.Context, groups []trace.GroupState) [
 	for _, g := range groups {
 		q.ShareGroups = append(q.ShareGroups, g.Group)
 	}
-	var a trace.RecordAnswer
-	err := t.topic.Ask(ctx, q.Partition, extension.TraceResourceType, q, &a)
+	a, err := AskLeader(ctx, t.topic, q.Partition, trace.RecordCall, q)
 	if err == nil && len(a.Groups) != len(groups) {
 		err = extension.ErrUnsupported
 	}

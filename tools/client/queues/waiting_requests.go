@@ -44,8 +44,8 @@ func AskWaiting(ctx context.Context, client *kgo.Client, topic string, o Waiting
 	limit := min(max(cmp.Or(o.Limit, 100), 1), waiting.MaxListed-1)
 	page := WaitingMessages{Messages: []waiting.Message{}}
 	for _, p := range o.Partitions {
-		var a waiting.ListAnswer
-		if err := t.Ask(ctx, p, extension.ListWaitingResourceType, waitingQuery(o.From, p, limit+1), &a); err != nil {
+		a, err := AskLeader(ctx, t, p, waiting.ListCall, waitingQuery(o.From, p, limit+1))
+		if err != nil {
 			return WaitingMessages{}, err
 		}
 		page.Counts = append(page.Counts, WaitingCount{p, a.Waiting})
@@ -68,8 +68,8 @@ func CancelOffsets(ctx context.Context, client *kgo.Client, topic string, partit
 		return nil, err
 	}
 	for some := range slices.Chunk(offsets, waiting.MaxCancelled) {
-		var outcomes []waiting.Outcome
-		if err := t.Ask(ctx, partition, extension.CancelWaitingResourceType, waiting.CancelQuery{Partition: partition, Offsets: some}, &outcomes); err != nil {
+		outcomes, err := AskLeader(ctx, t, partition, waiting.CancelCall, waiting.CancelQuery{Partition: partition, Offsets: some})
+		if err != nil {
 			return nil, err
 		}
 		if len(outcomes) != len(some) {

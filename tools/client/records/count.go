@@ -74,7 +74,7 @@ func (all Topics) Count(ctx context.Context, client *kgo.Client, q counts.Query)
 			}
 			return t.Leaders[q.Partition], nil
 		},
-		Send: func(broker int32, req *kmsg.DescribeConfigsRequest) (*kmsg.DescribeConfigsResponse, error) {
+		Send: func(broker int32, req *kmsg.DescribeConfigsRequest) (kmsg.Response, error) {
 			return req.RequestWith(ctx, client.Broker(int(broker)))
 		},
 	}.Ask(q)

@@ -20,9 +20,9 @@ import (
 func OverKafka(client *kgo.Client) schemas.Transport {
 	return func(ctx context.Context, q schemas.Request) (r schemas.Response, err error) {
 		if q.Method == http.MethodGet {
-			err = admin.Query(ctx, client, extension.RegistryResourceType, "", q, &r)
+			r, err = admin.Query(ctx, client, schemas.Call, "", q)
 		} else {
-			_, err = admin.Command(ctx, client, extension.RegistryResourceType, "", q, &r)
+			r, _, err = admin.Command(ctx, client, schemas.Call, "", q)
 		}
 		if errors.Is(err, extension.ErrUnsupported) || errors.Is(err, kerr.InvalidRequest) {
 			return schemas.NoRegistry("this is Kafka, or a Millrace without a schema registry"), nil

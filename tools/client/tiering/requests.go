@@ -25,7 +25,7 @@ func isUnsupported(err error) bool {
 
 // Status describes the store and the backups. It retries until ctx ends.
 func Status(ctx context.Context, client *kgo.Client, q tiers.Query) (s tiers.Status, err error) {
-	if err = admin.Query(ctx, client, extension.TierStatusResourceType, "", q, &s); isUnsupported(err) {
+	if s, err = admin.Query(ctx, client, tiers.StatusCall, "", q); isUnsupported(err) {
 		err = ErrUnsupported
 	}
 	return s, err
@@ -33,7 +33,7 @@ func Status(ctx context.Context, client *kgo.Client, q tiers.Query) (s tiers.Sta
 
 // Topic describes where the records of a topic are. It retries until ctx ends, also for an unknown topic.
 func Topic(ctx context.Context, client *kgo.Client, name string) (t tiers.Topic, err error) {
-	if err = admin.Query(ctx, client, extension.TierTopicResourceType, name, tiers.Query{}, &t); isUnsupported(err) {
+	if t, err = admin.Query(ctx, client, tiers.TopicCall, name, tiers.Query{}); isUnsupported(err) {
 		err = ErrUnsupported
 	}
 	return t, err
@@ -51,7 +51,7 @@ func Run(ctx context.Context, options []kgo.Opt, c tiers.Command) (o tiers.Outco
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	unknown, err := admin.Command(ctx, client, extension.BackupResourceType, "", c, &o)
+	o, unknown, err := admin.Command(ctx, client, tiers.CommandCall, "", c)
 	if unknown && !c.DryRun && c.Verb != tiers.List && c.Verb != tiers.Verify {
 		return o, fmt.Errorf("the result is unknown (%s), and the command may still take effect; see `millrace tier status`", display.NetworkCause(err))
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"millrace/broker/base/config"
-	"millrace/broker/base/extension"
 	"millrace/broker/feature/mirror/mirrors"
 	"millrace/broker/feature/tier/store/storetest"
 	"millrace/broker/feature/tier/tiers"
@@ -58,13 +57,15 @@ func (t *trial) finishStore(ctx context.Context) error {
 }
 
 func (w *tieredReader) status(ctx context.Context) (s tiers.Status, _ error) {
-	err := w.ask(ctx, extension.TierStatusResourceType, "", tiers.Query{}, &s)
-	return s, err
+	return tiers.StatusCall.Ask(ctx, w.firstBroker(), "", tiers.Query{})
 }
 
 // command repeats a command until it succeeds.
 func (w *tieredReader) command(ctx context.Context, command tiers.Command) (o tiers.Outcome, _ error) {
-	err := w.cluster.eventually(ctx, func(ctx context.Context) error { return w.ask(ctx, extension.BackupResourceType, "", command, &o) })
+	err := w.cluster.eventually(ctx, func(ctx context.Context) (err error) {
+		o, err = tiers.CommandCall.Ask(ctx, w.firstBroker(), "", command)
+		return err
+	})
 	return o, err
 }
 
@@ -140,7 +141,7 @@ func (t *trial) deleteTopics(ctx context.Context) error {
 	}
 	if slices.Contains(t.schedule.workloads, mirrorTarget) {
 		command := mirrors.Command{Verb: mirrors.Delete, DeleteTopics: true}
-		_ = t.tiered.ask(ctx, extension.MirrorCommandResourceType, mirrorTarget, command, new(mirrors.Outcome)) // it may be gone already
+		_, _ = mirrors.CommandCall.Ask(ctx, t.tiered.firstBroker(), mirrorTarget, command) // it may be gone already
 	}
 	deleted, err := admin.DeleteTopics(ctx, topics.Names()...)
 	return errors.Join(fmt.Errorf("%v still exist", topics.Names()), err, deleted.Error())

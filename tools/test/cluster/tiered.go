@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/base/extension"
 	"millrace/broker/feature/tier/tiers"
 	"millrace/net/wait"
 	"millrace/net/wire"
@@ -90,8 +89,8 @@ func (w *tieredReader) prepareTopics(ctx context.Context) error {
 	}
 	w.topics = nil
 	for _, name := range all.Names() {
-		var described tiers.Topic
-		if err := w.ask(ctx, extension.TierTopicResourceType, name, tiers.Query{}, &described); err != nil {
+		described, err := tiers.TopicCall.Ask(ctx, w.firstBroker(), name, tiers.Query{})
+		if err != nil {
 			return err
 		}
 		if described.Tiered {
@@ -107,13 +106,8 @@ func (w *tieredReader) prepareTopics(ctx context.Context) error {
 	return errors.Join(err, forEach(results, func(r kadm.AlterConfigsResponse) error { return r.Err }))
 }
 
-// ask sends a request of package tiers to the first broker.
-func (w *tieredReader) ask(ctx context.Context, kind kmsg.ConfigResourceType, name string, query, answer any) error {
-	resp, err := extension.NewRequest(kind, name, query).RequestWith(ctx, w.client.Broker(int(w.cluster.topology.firstBroker)))
-	if err != nil {
-		return err
-	}
-	return extension.ReadAnswer(resp, answer)
+func (w *tieredReader) firstBroker() *kgo.Broker {
+	return w.client.Broker(int(w.cluster.topology.firstBroker))
 }
 
 // leader is a partition in one leader epoch, during which its offsets do not decrease.

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/base/config"
-	"millrace/broker/base/extension"
 	"millrace/broker/base/extension/connections"
 	"millrace/broker/brokertest"
 	"millrace/tools/client/admin"
@@ -73,7 +72,7 @@ func TestConnectionsOfAllBrokersAreListed(t *testing.T) {
 		t.Errorf("an ID from before the restart: %v", err)
 	}
 	closeItself := &kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: extension.CloseConnectionResourceType, ResourceName: `/{"id":"` + fresh.ID + `"}`},
+		{ResourceType: connections.CloseCall.Type, ResourceName: `/{"id":"` + fresh.ID + `"}`},
 	}}
 	if code := conn.Do(closeItself).(*kmsg.DescribeConfigsResponse).Resources[0].ErrorCode; code != kerr.InvalidRequest.Code {
 		t.Errorf("a connection that closes itself gets the error %d", code)

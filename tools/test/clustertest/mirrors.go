@@ -7,8 +7,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"millrace/broker/base/extension"
 	"millrace/broker/feature/mirror/mirrors"
 )
@@ -46,17 +44,16 @@ func (c *Cluster) PauseCopy() {
 // MirrorName is that of the mirror in all tests.
 const MirrorName = "dr"
 
-func (c *Cluster) askMirrors(kind kmsg.ConfigResourceType, query, answer any) error {
+// AskFirst sends a query to the first running node.
+func AskFirst[Q, A any](c *Cluster, call extension.Call[Q, A], name string, query Q) (A, error) {
 	c.t.Helper()
-	req := extension.NewRequest(kind, MirrorName, query)
-	req.Version = 4
-	return extension.ReadAnswer(c.Running()[0].Do(req).(*kmsg.DescribeConfigsResponse), answer)
+	return call.Read(c.Running()[0].Do(call.Request(name, query)), nil)
 }
 
 // TryMirror returns the outcome of a command, which may have obstacles.
 func (c *Cluster) TryMirror(cmd mirrors.Command) (o mirrors.Outcome, err error) {
 	c.t.Helper()
-	return o, c.askMirrors(extension.MirrorCommandResourceType, cmd, &o)
+	return AskFirst(c, mirrors.CommandCall, MirrorName, cmd)
 }
 
 // Mirror repeats a command until it has no obstacle.
@@ -86,8 +83,8 @@ func (c *Cluster) AsSource() (s mirrors.Settings) {
 // MirrorStatus returns the status of the mirror and its partitions.
 func (c *Cluster) MirrorStatus() mirrors.Mirror {
 	c.t.Helper()
-	var found []mirrors.Mirror
-	if err := c.askMirrors(extension.MirrorStatusResourceType, mirrors.Query{Detail: mirrors.WithPartitions}, &found); err != nil {
+	found, err := AskFirst(c, mirrors.StatusCall, MirrorName, mirrors.Query{Detail: mirrors.WithPartitions})
+	if err != nil {
 		c.t.Fatal(err)
 	}
 	return found[0]

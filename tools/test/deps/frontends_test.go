@@ -9,7 +9,7 @@ import (
 )
 
 // bypasses matches the ways to build or send a Kafka request, and to change configs or partitions without their checks.
-var bypasses = regexp.MustCompile(`kmsg\.\w*Request\w*|kadm\.(New\w*)?Client\b|extension\.NewRequest|` +
+var bypasses = regexp.MustCompile(`kmsg\.\w*Request\w*|kadm\.(New\w*)?Client\b|Call\.Ask\(|` +
 	`\.(Request|RequestWith|RequestSharded|RetriableRequest|RequestCachedMetadata)\(|\.(AlterScopes|AlterConfigs|GrowTopic)\(`)
 
 // checkedCalls are removed from the source before bypasses is applied.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/base/extension"
+	"millrace/broker/feature/mirror"
 	"millrace/broker/feature/mirror/mirrors"
 	"millrace/net/wire"
 	"millrace/tools/test/rig"
@@ -24,11 +24,8 @@ func mirrorAttacks(ctx context.Context, c *cluster, d *tenantData) (attacks []at
 	}
 	create := mirrors.Command{Verb: mirrors.Create, Settings: mirrors.Settings{Source: []string{c.source.listener.Addr().String()}}}
 	create.Settings.Groups.Include = []string{"*"}
-	resp, err := rig.Ask[*kmsg.DescribeConfigsResponse](ctx, c.Nodes[0].Addr, extension.NewRequest(extension.MirrorCommandResourceType, mirrorName, create))
-	var outcome mirrors.Outcome
-	if err == nil {
-		err = extension.ReadAnswer(resp, &outcome)
-	}
+	resp, err := rig.Ask[*kmsg.DescribeConfigsResponse](ctx, c.Nodes[0].Addr, mirrors.CommandCall.Request(mirrorName, create))
+	outcome, err := mirrors.CommandCall.Read(resp, err)
 	if err == nil && len(outcome.Obstacles) > 0 {
 		err = errors.New(outcome.Obstacles[0].Message)
 	}
@@ -39,15 +36,13 @@ func mirrorAttacks(ctx context.Context, c *cluster, d *tenantData) (attacks []at
 		attacks = append(attacks, sending("mirrors: "+name, h, func() []byte { return frameOf(req, 0) }))
 	}
 	ask := func(name string, kind kmsg.ConfigResourceType, query any) {
-		req := extension.NewRequest(kind, mirrorName, query)
-		req.Version = d.versions[req.Key()]
-		add(name, inTurn, req)
+		add(name, inTurn, untypedRequest(kind, mirrorName, query))
 	}
-	ask("ask for the status", extension.MirrorStatusResourceType, mirrors.Query{Detail: mirrors.WithPartitions})
-	ask("fail over", extension.MirrorCommandResourceType, mirrors.Command{Verb: mirrors.Failover})
-	ask("send the longest filter", extension.MirrorCommandResourceType,
+	ask("ask for the status", mirrors.StatusCall.Type, mirrors.Query{Detail: mirrors.WithPartitions})
+	ask("fail over", mirrors.CommandCall.Type, mirrors.Command{Verb: mirrors.Failover})
+	ask("send the longest filter", mirrors.CommandCall.Type,
 		mirrors.Command{Verb: mirrors.Promote, Topics: mirrors.Filter{Include: slices.Repeat([]string{"*"}, 8000)}})
-	ask("pose as a broker", extension.MirrorNodeResourceType, map[string]any{"probe": create.Settings})
+	ask("pose as a broker", mirror.NodeCall.Type, map[string]any{"probe": create.Settings})
 	add("produce to a copy", inTurn, d.produce(copiedTopic, d.bombs[manyRecords], 100))
 	fetch := kmsg.NewPtrFetchRequest()
 	fetch.Version, fetch.ReplicaID, fetch.MaxBytes = 12, wire.MirrorReplica, math.MaxInt32

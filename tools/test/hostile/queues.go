@@ -10,11 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/base/extension"
 	"millrace/broker/base/extension/counts"
 	"millrace/broker/base/extension/lagtime"
 	"millrace/broker/base/metrics/status"
-	"millrace/broker/feature/queue/purge"
+	"millrace/broker/feature/queue/waiting"
 )
 
 // queueAttacks returns the attacks that need more than a filled request: those on the queue features, and those whose
@@ -50,16 +49,14 @@ func queueAttacks(d *tenantData) (attacks []attack) {
 		add("count the records of "+name, inTurn, func() kmsg.Request { return countAtManyOffsets(q) })
 	}
 	add("ask for the lag in time of many groups", inTurn, func() kmsg.Request {
-		return d.extension(extension.LagTimeResourceType, "", lagtime.Query{Groups: slices.Repeat([]string{shareGroup}, 1000), Partitions: true})
+		return lagtime.Call.Request("", lagtime.Query{Groups: slices.Repeat([]string{shareGroup}, 1000), Partitions: true})
 	})
 	add("ask for the longest traffic history", inTurn, func() kmsg.Request {
-		return d.extension(extension.TopicTrafficResourceType, jobsTopic, status.TopicQuery{History: math.MaxInt64})
+		return status.TopicCall.Request(jobsTopic, status.TopicQuery{History: math.MaxInt64})
 	})
 	add("purge a topic again and again", inTurn, func() kmsg.Request {
 		id := d.ids[purgedTopic]
-		req := extension.NewRequest(extension.PurgeResourceType, purgedTopic, purge.Query{TopicID: id[:]})
-		req.Version = d.versions[req.Key()]
-		return req
+		return waiting.PurgeCall.Request(purgedTopic, waiting.PurgeQuery{TopicID: id[:]})
 	})
 	add("create views with costly filters", inTurn, func() kmsg.Request { return d.createViews() })
 	add("append many items to a config", inTurn, func() kmsg.Request { return d.appendToConfig() })
@@ -73,9 +70,7 @@ func countAtManyOffsets(q counts.Question) kmsg.Request {
 	for q.Offset = 0; len(query.Questions) < 300; q.Offset += 3000 {
 		query.Questions = append(query.Questions, q)
 	}
-	req := extension.NewRequest(extension.CountResourceType, "", query)
-	req.Version = req.MaxVersion()
-	return req
+	return counts.Call.Request("", query)
 }
 
 func (d *tenantData) wideFetch() kmsg.Request {

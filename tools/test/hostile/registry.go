@@ -16,8 +16,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/base/extension"
 	"millrace/broker/feature/schema"
+	registryserver "millrace/broker/feature/schema/registry"
 	"millrace/broker/feature/schema/schemas"
 	"millrace/tools/client/registry"
 )
@@ -114,7 +114,7 @@ func schemaAttacks(ctx context.Context, c *cluster, d *tenantData) ([]attack, er
 	if err := s.Call(ctx, http.MethodGet, "/subjects", nil, &listed); err != nil || slices.Contains(listed, quietSubject) {
 		return nil, errors.Join(err, fmt.Errorf("the tenant sees the subjects %v", listed))
 	}
-	asBroker := d.extension(extension.RegistryNodeResourceType, "", schemas.Request{Method: http.MethodGet, Target: "/schemas"})
+	asBroker := untypedRequest(registryserver.NodeCall.Type, "", schemas.Request{Method: http.MethodGet, Target: "/schemas"})
 	if err := checkDenied(ctx, c, asBroker); err != nil {
 		return nil, fmt.Errorf("pose as a broker: %w", err)
 	}
@@ -203,7 +203,7 @@ func (r registryRequest) encodedBody() (b []byte) {
 
 func (r registryRequest) overKafka(d *tenantData) attack {
 	a := sending("schemas: "+r.name, r.habit, func() []byte {
-		return frameOf(d.extension(extension.RegistryResourceType, "", schemas.Request{Method: r.method, Target: r.target, Body: r.encodedBody()}), 0)
+		return frameOf(schemas.Call.Request("", schemas.Request{Method: r.method, Target: r.target, Body: r.encodedBody()}), 0)
 	})
 	a.rounds = 4
 	return a

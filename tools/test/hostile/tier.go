@@ -13,6 +13,7 @@ import (
 
 	"millrace/broker/base/extension"
 	"millrace/broker/feature/queue/trace"
+	"millrace/broker/feature/tier"
 	"millrace/broker/feature/tier/tiers"
 	"millrace/tools/client/queues"
 	"millrace/tools/test/rig"
@@ -50,7 +51,7 @@ func tierAttacks(ctx context.Context, c *cluster, d *tenantData) (attacks []atta
 	add("search by time", inTurn, history.searchAll)
 	add("look up a missing key", inTurn, func() kmsg.Request {
 		query := trace.FindQuery{Partition: rand.Int32N(historyPartitions), Key: []byte("missing"), Before: history.anyOffset(), Limit: trace.MaxRecords}
-		return d.extension(extension.FindResourceType, historyTopic, query)
+		return trace.FindCall.Request(historyTopic, query)
 	})
 	add("lock jobs, and never read", neverRead, func() kmsg.Request {
 		req := d.fetchWithoutSession(historyTopic, math.MaxInt32)
@@ -60,7 +61,7 @@ func tierAttacks(ctx context.Context, c *cluster, d *tenantData) (attacks []atta
 	attacks = append(attacks, repeating("tier: receive and release jobs", 1, func(ctx context.Context, c *cluster, node int, user string) {
 		receiveAnd(ctx, c.Nodes[node].HTTP, user, historyTopic, "release")
 	}))
-	add("describe a wide topic", inTurn, func() kmsg.Request { return d.extension(extension.TierTopicResourceType, tinyTopic, tiers.Query{}) })
+	add("describe a wide topic", inTurn, func() kmsg.Request { return tiers.TopicCall.Request(tinyTopic, tiers.Query{}) })
 	produce := produceToAll(tinyTopic, tinyPartitions, plainBatch(1))
 	add("produce to tiny partitions", inTurn, func() kmsg.Request { return produce })
 	add("produce and delete records", inTurn, func() kmsg.Request { return []kmsg.Request{produce, deleteTinyRecords()}[rand.IntN(2)] })
@@ -69,10 +70,10 @@ func tierAttacks(ctx context.Context, c *cluster, d *tenantData) (attacks []atta
 		name string
 		req  *kmsg.DescribeConfigsRequest
 	}{
-		{"probe the store", d.extension(extension.TierStatusResourceType, "", tiers.Query{Probe: true})},
-		{"restore a topic", d.extension(extension.BackupResourceType, "", tiers.Command{Verb: tiers.Restore, Topic: quietArchive, As: tenant + "-stolen"})},
-		{"describe another user's topic", d.extension(extension.TierTopicResourceType, quietArchive, tiers.Query{})},
-		{"pose as a broker", d.extension(extension.TierNodeResourceType, "", map[string]any{"probe": true})},
+		{"probe the store", tiers.StatusCall.Request("", tiers.Query{Probe: true})},
+		{"restore a topic", tiers.CommandCall.Request("", tiers.Command{Verb: tiers.Restore, Topic: quietArchive, As: tenant + "-stolen"})},
+		{"describe another user's topic", tiers.TopicCall.Request(quietArchive, tiers.Query{})},
+		{"pose as a broker", untypedRequest(tier.NodeCall.Type, "", map[string]any{"probe": true})},
 	} {
 		if err := checkDenied(ctx, c, r.req); err != nil {
 			return nil, fmt.Errorf("%s: %w", r.name, err)
@@ -100,10 +101,8 @@ func prepareTierAttacks(ctx context.Context, c *cluster) error {
 	return queues.EnsureGroup(ctx, client, historyTopic, historyTopic)
 }
 
-func (d *tenantData) extension(kind kmsg.ConfigResourceType, name string, query any) *kmsg.DescribeConfigsRequest {
-	req := extension.NewRequest(kind, name, query)
-	req.Version = d.versions[req.Key()]
-	return req
+func untypedRequest(kind kmsg.ConfigResourceType, name string, query any) *kmsg.DescribeConfigsRequest {
+	return extension.Call[any, any]{Type: kind}.Request(name, query)
 }
 
 // checkDenied fails unless the tenant lacks the right for a request.

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/base/extension"
 	"millrace/broker/feature/tier/store/storetest"
 	"millrace/broker/feature/tier/tiers"
 	"millrace/segment/batch"
@@ -84,11 +83,7 @@ func storeTiered(ctx context.Context, c *cluster, name string, partitions int32,
 }
 
 func (t tieredTopic) checkOnlyRemote(ctx context.Context, client *kgo.Client) error {
-	var described tiers.Topic
-	resp, err := extension.NewRequest(extension.TierTopicResourceType, t.name, tiers.Query{}).RequestWith(ctx, client.SeedBrokers()[0])
-	if err == nil {
-		err = extension.ReadAnswer(resp, &described)
-	}
+	described, err := tiers.TopicCall.Ask(ctx, client.SeedBrokers()[0], t.name, tiers.Query{})
 	done := int32(0)
 	for _, p := range described.Partitions {
 		if p.LocalStart == t.end {

@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/bench/load/launch"
-	"millrace/broker/base/extension"
 	"millrace/broker/feature/mirror/mirrors"
 	"millrace/tools/test/rig"
 )
@@ -126,13 +125,9 @@ func (t *trial) createMirror(ctx context.Context) error {
 }
 
 func (t *trial) status(ctx context.Context) (mirrors.Mirror, error) {
-	req := extension.NewRequest(extension.MirrorStatusResourceType, mirrorName, mirrors.Query{Detail: mirrors.WithPartitions})
-	resp, err := rig.Ask[*kmsg.DescribeConfigsResponse](ctx, t.target.Running()[0].Addr, req)
+	req := mirrors.StatusCall.Request(mirrorName, mirrors.Query{Detail: mirrors.WithPartitions})
+	found, err := mirrors.StatusCall.Read(rig.Ask[*kmsg.DescribeConfigsResponse](ctx, t.target.Running()[0].Addr, req))
 	if err != nil {
-		return mirrors.Mirror{}, err
-	}
-	var found []mirrors.Mirror
-	if err := extension.ReadAnswer(resp, &found); err != nil {
 		return mirrors.Mirror{}, err
 	}
 	return found[0], nil

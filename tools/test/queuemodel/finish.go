@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"millrace/broker/base/extension"
 	"millrace/broker/feature/queue/trace"
 	"millrace/tools/client/queues"
 	"millrace/tools/client/records"
@@ -121,9 +120,9 @@ func (r *runner) traceJobs() {
 			continue
 		}
 		r.eventually(func() error {
-			var a trace.RecordAnswer
 			q := trace.RecordQuery{Partition: j.partition, Offset: j.offset, Before: trace.Newest, ShareGroups: []string{r.queue}}
-			if err := r.leaders.Ask(r.ctx, j.partition, extension.TraceResourceType, q, &a); err != nil {
+			a, err := queues.AskLeader(r.ctx, r.leaders, j.partition, trace.RecordCall, q)
+			if err != nil {
 				return err
 			}
 			g := a.Groups[0]

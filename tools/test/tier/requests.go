@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/base/extension"
 	"millrace/broker/feature/tier/tiers"
@@ -16,26 +15,22 @@ import (
 const pollInterval = 200 * time.Millisecond
 
 // ask sends a query to the first node, as a super user.
-func ask[Answer any](ctx context.Context, c *rig.Cluster, kind kmsg.ConfigResourceType, query any) (answer Answer, _ error) {
+func ask[Q, A any](ctx context.Context, c *rig.Cluster, call extension.Call[Q, A], query Q) (answer A, _ error) {
 	// The client's default time limit is shorter than that of a command.
 	client, err := kgo.NewClient(kgo.SeedBrokers(c.Nodes[0].Addr), kgo.RequestTimeoutOverhead(tiers.CommandTimeoutMs*time.Millisecond))
 	if err != nil {
 		return answer, err
 	}
 	defer client.Close()
-	resp, err := client.SeedBrokers()[0].Request(ctx, extension.NewRequest(kind, "", query))
-	if err == nil {
-		err = extension.ReadAnswer(resp.(*kmsg.DescribeConfigsResponse), &answer)
-	}
-	return answer, err
+	return call.Ask(ctx, client.SeedBrokers()[0], "", query)
 }
 
 func askStatus(ctx context.Context, c *rig.Cluster) (tiers.Status, error) {
-	return ask[tiers.Status](ctx, c, extension.TierStatusResourceType, tiers.Query{})
+	return ask(ctx, c, tiers.StatusCall, tiers.Query{})
 }
 
 func command(ctx context.Context, c *rig.Cluster, command tiers.Command) (tiers.Outcome, error) {
-	o, err := ask[tiers.Outcome](ctx, c, extension.BackupResourceType, command)
+	o, err := ask(ctx, c, tiers.CommandCall, command)
 	if err != nil {
 		return o, fmt.Errorf("%s: %w", command.Verb, err)
 	}

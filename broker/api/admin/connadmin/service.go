@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/base/extension"
 	"millrace/broker/base/extension/connections"
@@ -51,51 +50,37 @@ func New(o Options) *Service {
 }
 
 var (
-	errNotOpen       = errors.New("the connection is not open")
+	errNotOpen       = extension.Refusal{Code: kerr.ResourceNotFound.Code, Message: "the connection is not open"}
 	errOwnConnection = errors.New("the connection is the one that carries this request")
 )
 
-// Answer handles the requests of package connections.
-func (s *Service) Answer(caller server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
-	ctx, cancel := context.WithTimeout(caller.Context(), timeout)
-	defer cancel()
-	answer, err := s.answer(ctx, caller, req)
-	switch {
-	case err == nil:
-		return extension.Respond(req, answer, 0, "")
-	case errors.Is(err, errNotOpen):
-		return extension.Respond(req, nil, kerr.ResourceNotFound.Code, err.Error())
-	case errors.Is(err, ctx.Err()):
-		return extension.Respond(req, nil, kerr.RequestTimedOut.Code, "the broker is too busy to answer")
-	}
-	return extension.Respond(req, nil, kerr.InvalidRequest.Code, err.Error())
+// Handlers returns the handlers of the requests of package connections.
+func (s *Service) Handlers() []extension.Handler {
+	return []extension.Handler{inTime(connections.ListCall, s.list), inTime(connections.CloseCall, s.close)}
 }
 
-func (s *Service) answer(ctx context.Context, caller server.Client, req *kmsg.DescribeConfigsRequest) (any, error) {
-	if req.Resources[0].ResourceType == extension.ListConnectionsResourceType {
-		var q connections.Query
-		if _, err := extension.Decode(req, &q); err != nil {
-			return nil, err
+func inTime[Q, A any](call extension.Call[Q, A], answer func(context.Context, server.Client, Q) (A, error)) extension.Handler {
+	return call.Serve(extension.CodeOr(kerr.InvalidRequest), func(r *extension.Request, q Q) (A, error) {
+		ctx, cancel := context.WithTimeout(r.Context(), timeout)
+		defer cancel()
+		a, err := answer(ctx, r.Client, q)
+		if err != nil && errors.Is(err, ctx.Err()) {
+			err = extension.ErrBusy
 		}
-		return s.list(ctx, caller, q)
-	}
-	var q connections.CloseQuery
-	if _, err := extension.Decode(req, &q); err != nil {
-		return nil, err
-	}
-	return s.close(ctx, caller, q.ID)
+		return a, err
+	})
 }
 
 // close closes a connection, and returns it without its topics.
-func (s *Service) close(ctx context.Context, caller server.Client, text string) (*connections.Connection, error) {
-	id, err := connections.ParseID(text)
+func (s *Service) close(ctx context.Context, caller server.Client, q connections.CloseQuery) (none connections.Connection, _ error) {
+	id, err := connections.ParseID(q.ID)
 	switch {
 	case err != nil:
-		return nil, err
+		return none, err
 	case id.Node != s.opts.NodeID || id.Run != s.run:
-		return nil, errNotOpen
+		return none, errNotOpen
 	case id.Number == caller.ConnID:
-		return nil, errOwnConnection
+		return none, errOwnConnection
 	}
 	var closed connections.Connection
 	for _, srv := range s.opts.Servers() {
@@ -105,17 +90,17 @@ func (s *Service) close(ctx context.Context, caller server.Client, text string) 
 			s.reportClosed(caller, closed)
 		})
 		if err != nil {
-			return nil, err
+			return none, err
 		}
 		if wasOpen {
-			return &closed, nil
+			return closed, nil
 		}
 	}
-	return nil, errNotOpen
+	return none, errNotOpen
 }
 
 func (s *Service) reportClosed(caller server.Client, c connections.Connection) {
-	s.opts.Audit.Changed(caller, extension.Kinds[extension.CloseConnectionResourceType].AuditedAs, []audit.Resource{{
+	s.opts.Audit.Changed(caller, connections.CloseCall.AuditedAs, []audit.Resource{{
 		Type: "CONNECTION", Name: c.ID, Outcome: audit.Success,
 		Detail: fmt.Sprintf("user=%q address=%s listener=%s client_id=%q", c.User, c.Address(), c.Listener, c.ClientID),
 	}})

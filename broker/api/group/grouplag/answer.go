@@ -4,34 +4,27 @@ import (
 	"context"
 	"math"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/base/extension"
 	"millrace/broker/base/extension/lagtime"
-	"millrace/net/server"
 	"millrace/net/wire"
 )
 
 // The bounds of Monitor.answers.
 const maxAnswers, maxAnswersPerUser = 4, 1
 
-// Answer handles a request with a lagtime.Query from the result of the latest round.
-func (m *Monitor) Answer(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
-	var q lagtime.Query
-	if _, err := extension.Decode(req, &q); err != nil {
-		return extension.Respond(req, nil, kerr.InvalidRequest.Code, err.Error())
-	}
-	turn, cancel := context.WithTimeout(c.Context(), answerTimeout)
+// Answer serves lagtime.Call from the result of the latest round.
+func (m *Monitor) Answer(r *extension.Request, q lagtime.Query) ([]lagtime.Group, error) {
+	turn, cancel := context.WithTimeout(r.Context(), answerTimeout)
 	defer cancel()
-	if m.answers.Acquire(turn, c.User(), 1) != nil {
-		return extension.Respond(req, nil, kerr.RequestTimedOut.Code, "the broker is too busy to answer")
+	if r.AwaitTurn(turn, m.answers) != nil {
+		return nil, extension.ErrBusy
 	}
-	defer m.answers.Release(c.User(), 1)
 	may := func(op kmsg.ACLOperation, of kmsg.ACLResourceType, name string) bool {
-		return m.opts.Permits(c, op, of, name)
+		return m.opts.Permits(r.Client, op, of, name)
 	}
-	return extension.Respond(req, m.timings(q, may), 0, "")
+	return m.timings(q, may), nil
 }
 
 func (m *Monitor) timings(q lagtime.Query, may func(kmsg.ACLOperation, kmsg.ACLResourceType, string) bool) (all []lagtime.Group) {

@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"millrace/broker/base/extension"
 )
 
 // Limits of a Listing.
@@ -13,6 +15,12 @@ const (
 	MaxSummarized = 1000  // rows of the summary
 	MaxSources    = 3     // addresses in one row of the summary
 )
+
+// ListCall lists the connections of one broker.
+var ListCall = extension.Call[Query, Listing]{Type: 120, Needs: extension.DescribeCluster}
+
+// CloseCall closes a connection. Its handler reports to the audit log.
+var CloseCall = extension.Call[CloseQuery, Connection]{Type: 121, Needs: extension.AlterCluster, AuditedAs: "CloseConnection"}
 
 // Query selects connections. An empty field selects all. A text that ends with * is a prefix.
 type Query struct {

@@ -16,7 +16,7 @@ type Route struct {
 	// Leader returns the leader of a question's partition, or why there is none.
 	Leader func(Question) (int32, *kerr.Error)
 	// Send sends a request to a broker and waits for the response. It is called for several brokers at once.
-	Send func(broker int32, req *kmsg.DescribeConfigsRequest) (*kmsg.DescribeConfigsResponse, error)
+	Send func(broker int32, req *kmsg.DescribeConfigsRequest) (kmsg.Response, error)
 }
 
 // Answer is a Count, or why there is none.
@@ -82,14 +82,8 @@ func (r Route) askLeader(leader int32, q Query, indexes []int, answers []Answer)
 	for _, i := range indexes {
 		some.Questions = append(some.Questions, q.Questions[i])
 	}
-	req := extension.NewRequest(extension.CountResourceType, "", some)
-	req.Version = req.MaxVersion()
-	resp, err := r.Send(leader, req)
+	counted, err := Call.Read(r.Send(leader, Call.Request("", some)))
 	if err != nil {
-		return err
-	}
-	var counted []Count
-	if err := extension.ReadAnswer(resp, &counted); err != nil {
 		return err
 	}
 	if len(counted) != len(indexes) {

@@ -1,9 +1,16 @@
 package counts
 
-import "cmp"
+import (
+	"cmp"
+
+	"millrace/broker/base/extension"
+)
 
 // MaxQuestions is the largest number of questions in a Query.
 const MaxQuestions = 1000
+
+// Call goes to the leader of the partitions. The core only sends it; a feature answers it.
+var Call = extension.Call[Query, []Count]{Type: 107, Needs: extension.InHandler}
 
 // Query is answered with a Count for each question, in the same order.
 type Query struct {

@@ -5,7 +5,11 @@
 // The package has no state, so any goroutine may call it.
 package lagtime
 
-import "time"
+import (
+	"time"
+
+	"millrace/broker/base/extension"
+)
 
 // StuckAfter is how long a group must be present without progress until a partition is stuck. It is twice the longest commit
 // interval that common clients have by default.
@@ -16,6 +20,9 @@ const RecentCommit = time.Minute
 
 // MaxPartitions is the largest number of partitions in an answer.
 const MaxPartitions = 10_000
+
+// Call goes to the coordinator of the groups.
+var Call = extension.Call[Query, []Group]{Type: 108, Needs: extension.InHandler}
 
 // Query is answered with a Group for each name that the broker has measured, in no order.
 type Query struct {

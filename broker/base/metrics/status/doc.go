@@ -11,7 +11,7 @@
 //
 // # Protocol
 //
-// The request is DescribeConfigs for a resource of type [config.StatusResourceType], which Kafka does not have. Its name is
+// The request is DescribeConfigs for a resource of the type of [NodeRequest], which Kafka does not have. Its name is
 // a [Query] in JSON, and the value of the one config in the response is a [Node] in JSON. An API key of its own would have
 // to be announced in ApiVersions, because clients send no other keys, and Kafka's tools would list it as unknown.
 //

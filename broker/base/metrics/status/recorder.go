@@ -86,9 +86,9 @@ func (r *Recorder) sample() {
 // Answer responds to a request for the status. visible reports whether the client may describe a topic or a group.
 func (r *Recorder) Answer(req *kmsg.DescribeConfigsRequest, visible func(kmsg.ACLResourceType, string) bool) *kmsg.DescribeConfigsResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
-	resp.Resources = []kmsg.DescribeConfigsResponseResource{{ResourceType: extension.StatusResourceType, ResourceName: req.Resources[0].ResourceName}}
+	resp.Resources = []kmsg.DescribeConfigsResponseResource{{ResourceType: NodeRequest.Type, ResourceName: req.Resources[0].ResourceName}}
 	var q Query
-	if err := json.Unmarshal([]byte(req.Resources[0].ResourceName), &q); err != nil || req.Version < firstVersion {
+	if err := json.Unmarshal([]byte(req.Resources[0].ResourceName), &q); err != nil || req.Version < extension.FirstVersion {
 		resp.Resources[0].ErrorCode = kerr.InvalidRequest.Code
 		return resp
 	}
@@ -102,9 +102,6 @@ func (r *Recorder) Answer(req *kmsg.DescribeConfigsRequest, visible func(kmsg.AC
 	resp.Resources[0].Configs = []kmsg.DescribeConfigsResponseResourceConfig{{Name: "status", Value: new(string(value)), ReadOnly: true}}
 	return resp
 }
-
-// firstVersion is the first version of DescribeConfigs whose strings may be longer than 32 KiB.
-const firstVersion = 4
 
 func (r *Recorder) report(q Query) Node {
 	n := Node{ID: r.id, Disks: r.source.Disks()}

@@ -8,9 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"millrace/broker/base/extension"
 	"millrace/broker/base/metrics"
 )
@@ -109,17 +106,11 @@ func (h *topicHistories) report(topic string, q TopicQuery) (out TopicHistory) {
 	return out
 }
 
-// AnswerTopic handles a request with a TopicQuery. The caller has checked that the client may describe the topic.
-func (r *Recorder) AnswerTopic(req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
-	var q TopicQuery
-	topic, err := extension.Decode(req, &q)
-	if err != nil {
-		return extension.Respond(req, nil, kerr.InvalidRequest.Code, err.Error())
-	}
+// AnswerTopic serves TopicCall.
+func (r *Recorder) AnswerTopic(req *extension.Request, q TopicQuery) (TopicHistory, error) {
 	r.mu.Lock()
-	history := r.topics.report(topic, q)
-	r.mu.Unlock()
-	return extension.Respond(req, history, 0, "")
+	defer r.mu.Unlock()
+	return r.topics.report(req.Name, q), nil
 }
 
 type topicTotals struct {

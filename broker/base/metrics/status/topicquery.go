@@ -1,9 +1,19 @@
 package status
 
-import "time"
+import (
+	"time"
+
+	"millrace/broker/base/extension"
+)
 
 // TopicInterval is the time between two points of a topic's history.
 const TopicInterval = 10 * time.Second
+
+// NodeRequest declares the request for a Node. It is no extension.Call, because it is encoded differently.
+var NodeRequest = extension.Kind{Type: 101, Needs: extension.DescribeCluster}
+
+// TopicCall names a topic.
+var TopicCall = extension.Call[TopicQuery, TopicHistory]{Type: 109, Needs: extension.DescribeTopic}
 
 // TopicQuery asks one broker for its part of a topic's traffic. It is answered with a TopicHistory.
 type TopicQuery struct {

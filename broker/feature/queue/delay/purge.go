@@ -1,17 +1,62 @@
 package delay
 
 import (
+	"bytes"
 	"context"
 	"errors"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/broker/api/data"
+	"millrace/broker/base/extension"
 	"millrace/broker/feature/queue/mark"
+	"millrace/broker/feature/queue/waiting"
 	"millrace/replication"
 	"millrace/segment"
 )
 
-// BeginPurge returns a committed offset above all records that the leader's log had at the call. No message that waits below
+// answerPurge returns the new start offset. Unlike DeleteRecords it also drops the waiting messages, and share groups
+// count the records as purged instead of lost. After an error the purge may still take effect, but only for the records that
+// the partition had before the answer.
+func (s *Service) answerPurge(records *data.Service, r *extension.Request, q waiting.PurgeQuery) (int64, error) {
+	if code := data.ErrorCode(records.CheckDeletable(r.Name)); code != 0 {
+		return -1, extension.Refusal{Code: code, Message: "views, mirrors, internal topics and compacted topics cannot be purged"}
+	}
+	if t := s.opts.Image().Topic(r.Name); t != nil && t.Config.ReadOnly {
+		return -1, extension.Refusal{Code: kerr.PolicyViolation.Code, Message: "the topic is read-only"}
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
+	defer cancel()
+	defer context.AfterFunc(records.Serving(), cancel)()
+	return s.purge(ctx, r.Name, q)
+}
+
+func (s *Service) purge(ctx context.Context, topic string, q waiting.PurgeQuery) (start int64, err error) {
+	p, err := s.opts.Replicas.LookupSource(topic, q.Partition)
+	switch {
+	case err != nil:
+		return -1, err
+	case !bytes.Equal(p.TopicID[:], q.TopicID):
+		return -1, kerr.InconsistentTopicID
+	case p.Log().Dir().Stalled():
+		return -1, kerr.RequestTimedOut
+	}
+	epoch, committed := p.LeaderEpoch(), p.HighWatermark()
+	if start, err = s.beginPurge(ctx, p, epoch); err != nil {
+		// Followers with full disks can commit nothing until they have deleted something. The client's retry purges the rest.
+		_ = p.Purge(committed, epoch)
+		return -1, err
+	}
+	if err := p.Purge(start, epoch); err != nil {
+		return -1, err
+	}
+	_, err = p.AwaitLowWatermark(ctx, start)
+	return start, err
+}
+
+// beginPurge returns a committed offset above all records that the leader's log had at the call. No message that waits below
 // that offset is released at or above it. The caller must then purge the replica up to there.
-func (s *Service) BeginPurge(ctx context.Context, replica *replication.Partition, epoch int32) (offset int64, err error) {
+func (s *Service) beginPurge(ctx context.Context, replica *replication.Partition, epoch int32) (offset int64, err error) {
 	// Fetch would not hide a mark in a topic that has never had the feature. The end is read first, so that the topic cannot
 	// get the feature and a delayed message in between.
 	if offset, err = replica.LogEndOffsetInEpoch(epoch); err != nil {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/api/data"
 	"millrace/broker/base/extension"
@@ -35,33 +34,37 @@ type request struct {
 	done   chan error
 }
 
-// AnswerList handles a request with a waiting.ListQuery.
-func (s *Service) AnswerList(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
-	return respond(s, c, req, func(q waiting.ListQuery) int32 { return q.Partition }, s.List)
+// Handlers returns the handlers of the requests of package waiting.
+func (s *Service) Handlers(records *data.Service) []extension.Handler {
+	return []extension.Handler{
+		onReplica(s, waiting.ListCall, func(q waiting.ListQuery) int32 { return q.Partition }, s.List),
+		onReplica(s, waiting.CancelCall, func(q waiting.CancelQuery) int32 { return q.Partition }, s.Cancel),
+		waiting.PurgeCall.Serve(onlyCode, func(r *extension.Request, q waiting.PurgeQuery) (waiting.PurgeAnswer, error) {
+			start, err := s.answerPurge(records, r, q)
+			return waiting.PurgeAnswer{Partition: q.Partition, StartOffset: start}, err
+		}),
+	}
 }
 
-// AnswerCancel handles a request with a waiting.CancelQuery.
-func (s *Service) AnswerCancel(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
-	return respond(s, c, req, func(q waiting.CancelQuery) int32 { return q.Partition }, s.Cancel)
+func onlyCode(err error) extension.Refusal { return extension.Refusal{Code: data.ErrorCode(err)} }
+
+var errView = extension.Refusal{
+	Code: kerr.InvalidTopicException.Code, Message: "the topic is a view; its delayed messages wait in its source",
 }
 
-func respond[Q, A any](
-	s *Service, c server.Client, req *kmsg.DescribeConfigsRequest, index func(Q) int32, serve func(server.Client, *replication.Partition, Q) (A, error),
-) *kmsg.DescribeConfigsResponse {
-	var q Q
-	var answer A
-	topic, err := extension.Decode(req, &q)
-	if err != nil {
-		return extension.Respond(req, nil, data.ErrorCode(err), "")
-	}
-	if t := s.opts.Image().Topic(topic); t != nil && t.Config.ViewSource != "" {
-		return extension.Respond(req, nil, kerr.InvalidTopicException.Code, "the topic is a view; its delayed messages wait in its source")
-	}
-	replica, err := s.opts.Replicas.Lookup(topic, index(q))
-	if err == nil {
-		answer, err = serve(c, replica, q)
-	}
-	return extension.Respond(req, answer, data.ErrorCode(err), "")
+func onReplica[Q, A any](
+	s *Service, call extension.Call[Q, A], index func(Q) int32, answer func(server.Client, *replication.Partition, Q) (A, error),
+) extension.Handler {
+	return call.Serve(onlyCode, func(r *extension.Request, q Q) (none A, _ error) {
+		if t := s.opts.Image().Topic(r.Name); t != nil && t.Config.ViewSource != "" {
+			return none, errView
+		}
+		replica, err := s.opts.Replicas.Lookup(r.Name, index(q))
+		if err != nil {
+			return none, err
+		}
+		return answer(r.Client, replica, q)
+	})
 }
 
 // serve calls f with the partition of a replica that leads. The partition is nil if the topic has never had the feature.

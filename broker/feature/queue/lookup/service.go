@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/api/data"
 	"millrace/broker/api/share"
@@ -16,6 +15,7 @@ import (
 	"millrace/broker/base/extension"
 	"millrace/broker/feature/queue/lookup/describe"
 	"millrace/broker/feature/queue/lookup/keyindex"
+	"millrace/broker/feature/queue/trace"
 	"millrace/broker/feature/queue/visible"
 	"millrace/broker/meta"
 	"millrace/broker/security/auth"
@@ -73,30 +73,22 @@ func (s *Service) Stats() Stats {
 	return Stats{s.stats.finds.Load(), s.stats.traces.Load(), s.stats.scannedBytes.Load(), s.stats.timedOut.Load()}
 }
 
-// AnswerFind handles a request with a trace.FindQuery.
-func (s *Service) AnswerFind(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
-	return respond(s, c, req, s.Find)
+// Handlers returns the handlers of the requests of package trace. The service need not exist before the first request.
+func Handlers(service func() *Service) []extension.Handler {
+	return []extension.Handler{serve(service, trace.FindCall, (*Service).Find), serve(service, trace.RecordCall, (*Service).Trace)}
 }
 
-// AnswerTrace handles a request with a trace.RecordQuery.
-func (s *Service) AnswerTrace(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
-	return respond(s, c, req, s.Trace)
-}
-
-func respond[Q, A any](s *Service, c server.Client, req *kmsg.DescribeConfigsRequest, lookUp func(server.Client, string, Q) (A, error)) *kmsg.DescribeConfigsResponse {
-	var q Q
-	var answer A
-	var message string
-	topic, err := extension.Decode(req, &q)
-	if err == nil {
-		answer, err = lookUp(c, topic, q)
+func serve[Q, A any](
+	service func() *Service, call extension.Call[Q, A], lookUp func(*Service, server.Client, string, Q) (A, error),
+) extension.Handler {
+	explain := func(err error) extension.Refusal {
+		return extension.Refusal{Code: data.ErrorCode(err), Message: err.Error()}
 	}
-	if err != nil {
-		message = err.Error()
-	}
-	resp := extension.Respond(req, answer, data.ErrorCode(err), message)
-	resp.ThrottleMillis = int32(min(s.opts.Quotas.ChargeSearch(c, 0), maxThrottle).Milliseconds())
-	return resp
+	return call.Serve(explain, func(r *extension.Request, q Q) (A, error) {
+		answer, err := lookUp(service(), r.Client, r.Name, q)
+		r.Throttle = min(service().opts.Quotas.ChargeSearch(r.Client, 0), maxThrottle)
+		return answer, err
+	})
 }
 
 // source is a led partition as one request sees it.

@@ -2,6 +2,8 @@
 // Package lookup answers them.
 package trace
 
+import "millrace/broker/base/extension"
+
 // The limits of a request.
 const (
 	MaxRecords = 100
@@ -50,6 +52,9 @@ type Record struct {
 	Original *int64 `json:"original_offset,omitempty"`
 }
 
+// FindCall goes to the leader of a partition.
+var FindCall = extension.Call[FindQuery, FindAnswer]{Type: 104, Needs: extension.ReadTopic}
+
 // FindQuery asks a partition for its newest records below an offset that have the key, unless it is nil, and all the headers.
 type FindQuery struct {
 	Partition int32    `json:"partition"`
@@ -66,6 +71,9 @@ type FindAnswer struct {
 	Indexed      bool     `json:"indexed"`
 	ScannedBytes int64    `json:"scanned_bytes"`
 }
+
+// RecordCall goes to the leader of a partition.
+var RecordCall = extension.Call[RecordQuery, RecordAnswer]{Type: 105, Needs: extension.ReadTopic}
 
 // RecordQuery asks a partition about one record.
 type RecordQuery struct {

@@ -1,4 +1,4 @@
-// Package waiting defines the requests that list and cancel the delayed messages of a partition.
+// Package waiting defines the requests that list and cancel the delayed messages of a partition, and the one that purges it.
 package waiting
 
 // Limits of a request.
@@ -77,4 +77,17 @@ type Outcome struct {
 	Offset         int64 `json:"offset"`
 	State          State `json:"state"`
 	ReleasedOffset int64 `json:"released_offset,omitempty"` // of the released copy
+}
+
+// PurgeQuery names the partition that is to drop all records, including its waiting messages.
+type PurgeQuery struct {
+	Partition int32 `json:"partition"`
+	// TopicID keeps a repeated request from purging a new topic with the same name.
+	TopicID []byte `json:"topic_id"`
+}
+
+// PurgeAnswer says that all in-sync replicas have dropped the records below StartOffset.
+type PurgeAnswer struct {
+	Partition   int32 `json:"partition"`
+	StartOffset int64 `json:"start_offset"`
 }

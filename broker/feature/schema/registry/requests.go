@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/base/config"
 	"millrace/broker/base/extension"
@@ -53,6 +52,9 @@ func (c *caller) user() fair.User {
 	return server.Client{Principal: c.Principal, Host: c.Host}.User()
 }
 
+// NodeCall is the request between brokers.
+var NodeCall = extension.Call[forwarded, schemas.Response]{Type: 118, Needs: extension.OnlyBrokers}
+
 // forwarded is what a broker sends to the leader.
 type forwarded struct {
 	schemas.Request
@@ -63,15 +65,17 @@ func refuse(code int, format string, args ...any) *schemas.Error {
 	return &schemas.Error{Code: code, Message: fmt.Sprintf(format, args...)}
 }
 
-// AnswerClient handles a schemas.Request inside a Kafka request.
-func (s *Service) AnswerClient(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
-	var q schemas.Request
-	if _, err := extension.Decode(req, &q); err != nil {
-		return extension.Respond(req, nil, kerr.InvalidRequest.Code, err.Error())
+// Handlers returns the handlers of the requests that arrive inside Kafka requests.
+func (s *Service) Handlers() []extension.Handler {
+	deny := func(error) extension.Refusal { return extension.Refusal{Code: kerr.ClusterAuthorizationFailed.Code} }
+	return []extension.Handler{
+		schemas.Call.ServeWithReply(extension.CodeOr(kerr.InvalidRequest), s.answerClient),
+		NodeCall.ServeWithReply(deny, s.answerNode),
 	}
-	var resp *kmsg.DescribeConfigsResponse
-	s.serve(c.Context(), callerOf(c), q, func(r schemas.Response) { resp = extension.Respond(req, r, 0, "") })
-	return resp
+}
+
+func (s *Service) answerClient(req *extension.Request, q schemas.Request, reply func(schemas.Response, error)) {
+	s.serve(req.Context(), callerOf(req.Client), q, func(r schemas.Response) { reply(r, nil) })
 }
 
 // serve answers a client. The request counts as in progress until encode has returned, which must not wait for the client.
@@ -87,15 +91,10 @@ func (s *Service) serve(ctx context.Context, from *caller, q schemas.Request, en
 	})
 }
 
-// AnswerNode handles a request that another broker has passed on.
-func (s *Service) AnswerNode(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
-	var q forwarded
-	if _, err := extension.Decode(req, &q); err != nil || c.User() != fair.Node {
-		return extension.Respond(req, nil, kerr.ClusterAuthorizationFailed.Code, "")
-	}
-	ctx, cancel := context.WithTimeout(c.Context(), requestTimeout)
+// answerNode handles a request that another broker has passed on.
+func (s *Service) answerNode(req *extension.Request, q forwarded, reply func(schemas.Response, error)) {
+	ctx, cancel := context.WithTimeout(req.Context(), requestTimeout)
 	defer cancel()
-	var resp *kmsg.DescribeConfigsResponse
 	s.passedOn.run(ctx, q.Caller, q.Request, func(refusal error) {
 		r, err := schemas.Response{}, errNotLeader
 		if refusal != nil {
@@ -104,12 +103,10 @@ func (s *Service) AnswerNode(c server.Client, req *kmsg.DescribeConfigsRequest) 
 			r, err = s.answerAsLeader(ctx, q.Caller, q.Request)
 		}
 		if err != nil {
-			resp = extension.Respond(req, nil, kerr.NotLeaderForPartition.Code, err.Error())
-		} else {
-			resp = extension.Respond(req, r, 0, "")
+			err = extension.Refusal{Code: kerr.NotLeaderForPartition.Code, Message: err.Error()}
 		}
+		reply(r, err)
 	})
-	return resp
 }
 
 // answer tries until ctx ends, which must have a deadline.
@@ -170,13 +167,10 @@ func (s *Service) askLeader(ctx context.Context, from *caller, q schemas.Request
 }
 
 func (s *Service) forward(ctx context.Context, leader int32, from *caller, q schemas.Request) (r schemas.Response, _ error) {
-	req := extension.NewRequest(extension.RegistryNodeResourceType, "", forwarded{q, from})
-	req.Version = 4
-	resp, err := wait.Result(ctx, func(done func(kmsg.Response, error)) { s.opts.Call(leader, req, done) })
-	if err != nil {
+	r, responded, err := NodeCall.AskPeer(ctx, s.opts.Call, leader, "", forwarded{q, from})
+	if !responded {
 		return r, fmt.Errorf("broker %d, which leads %s, has not answered: %w", leader, meta.Schemas, err)
 	}
-	err = extension.ReadAnswer(resp.(*kmsg.DescribeConfigsResponse), &r)
 	if errors.Is(err, kerr.NotLeaderForPartition) {
 		err = errNotLeader
 	}

@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"net/url"
 
+	"millrace/broker/base/extension"
 	"millrace/broker/feature/schema"
 )
 
@@ -22,6 +23,9 @@ const MaxBodyBytes = 2*schema.MaxBytes + 256<<10
 
 // MaxResponseBytes bounds the body of a response.
 const MaxResponseBytes = 4 << 20
+
+// Call carries a Request to any broker. Its handler audits changes.
+var Call = extension.Call[Request, Response]{Type: 117, Needs: extension.InHandler}
 
 // Request is a request of the REST API.
 type Request struct {

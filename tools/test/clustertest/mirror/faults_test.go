@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/base/extension"
 	"millrace/broker/feature/mirror/mirrors"
 	"millrace/net/runtest"
 	"millrace/segment/batch"
@@ -410,7 +409,7 @@ func TestANewLeaderCompletesAPromotion(t *testing.T) {
 				}
 			}
 			via := c.Client().SeedBrokers()[leader.ID-1]
-			go via.Request(t.Context(), extension.NewRequest(extension.MirrorCommandResourceType, ct.MirrorName,
+			go via.Request(t.Context(), mirrors.CommandCall.Request(ct.MirrorName,
 				mirrors.Command{Verb: mirrors.Failover}))
 			c.Await("the leader has appended the markers", func() bool {
 				req := ct.ListOffsetsRequest("t", ct.Latest)

@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"millrace/broker/base/decompress"
-	"millrace/broker/base/extension"
 	"millrace/broker/feature/mirror/mirrors"
 	"millrace/net/runtest"
 	"millrace/segment/batch"
@@ -27,13 +26,10 @@ import (
 
 // startPromotion returns when a promotion has made the source read-only. An open transaction must keep it waiting.
 func startPromotion(c *ct.Cluster, source *ct.Cluster) <-chan mirrors.Outcome {
-	req := extension.NewRequest(extension.MirrorCommandResourceType, ct.MirrorName, mirrors.Command{Verb: mirrors.Promote})
+	req := mirrors.CommandCall.Request(ct.MirrorName, mirrors.Command{Verb: mirrors.Promote})
 	client, ended := c.Client(kgo.RequestTimeoutOverhead(ct.Timeout)), make(chan mirrors.Outcome, 1)
 	go func() {
-		var o mirrors.Outcome
-		if resp, err := client.SeedBrokers()[0].Request(c.T().Context(), req); err == nil {
-			_ = extension.ReadAnswer(resp.(*kmsg.DescribeConfigsResponse), &o) // an error leaves it empty
-		}
+		o, _ := mirrors.CommandCall.Read(client.SeedBrokers()[0].Request(c.T().Context(), req)) // an error leaves it empty
 		ended <- o
 	}()
 	source.Await("the source is read-only", func() bool { return source.Node(1).Logged("config changed", "read.only") })

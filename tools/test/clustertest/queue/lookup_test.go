@@ -17,7 +17,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"millrace/broker/base/extension"
 	"millrace/broker/brokertest"
 	"millrace/broker/feature/queue/trace"
 	"millrace/net/wait"
@@ -159,7 +158,7 @@ func TestLookUpAndTraceShowOnlyWhatTheCallerMayRead(t *testing.T) {
 	}
 	sharing, err := queues.LeadersOf(t.Context(), alice, "t")
 	ct.Must(t, err)
-	err = sharing.Ask(t.Context(), 0, extension.TraceResourceType, trace.RecordQuery{ShareGroups: []string{"secret"}}, &trace.RecordAnswer{})
+	_, err = queues.AskLeader(t.Context(), sharing, 0, trace.RecordCall, trace.RecordQuery{ShareGroups: []string{"secret"}})
 	if !errors.Is(err, kerr.GroupAuthorizationFailed) {
 		t.Errorf("asking the leader about a forbidden group: %v", err)
 	}

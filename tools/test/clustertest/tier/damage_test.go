@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/base/extension"
 	"millrace/broker/feature/tier/store"
 	"millrace/broker/feature/tier/store/storetest"
 	"millrace/broker/feature/tier/tiers"
@@ -241,8 +240,7 @@ func TestASearchOfManyPartitionsAsksTheStoreForAllBeforeItWaits(t *testing.T) {
 		req.Topics[0].Partitions[i].Partition = i
 	}
 	c.Await("the records are only in the store", func() bool {
-		var described tiers.Topic
-		err := c.ask(extension.TierTopicResourceType, "t", tiers.Query{}, &described)
+		described, err := ct.AskFirst(c.Cluster, tiers.TopicCall, "t", tiers.Query{})
 		return err == nil && len(described.Partitions) == partitions && !slices.ContainsFunc(described.Partitions, func(p tiers.Partition) bool { return p.LocalStart == 0 })
 	})
 	var asked atomic.Int64

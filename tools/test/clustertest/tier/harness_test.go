@@ -12,9 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/base/extension"
 	"millrace/broker/feature/tier/store/storetest"
 	"millrace/broker/feature/tier/tiers"
 	ct "millrace/tools/test/clustertest"
@@ -72,15 +70,10 @@ func startTiered(t *testing.T, o ct.Options) tierCluster {
 	return startOn(t, newStore(t), o)
 }
 
-func (c tierCluster) ask(kind kmsg.ConfigResourceType, name string, query, answer any) error {
-	req := extension.NewRequest(kind, name, query)
-	req.Version = 4
-	return extension.ReadAnswer(c.Running()[0].Do(req).(*kmsg.DescribeConfigsResponse), answer)
-}
-
 func (c tierCluster) tierStatus() (s tiers.Status) {
 	c.T().Helper()
-	ct.Must(c.T(), c.ask(extension.TierStatusResourceType, "", tiers.Query{}, &s))
+	s, err := ct.AskFirst(c.Cluster, tiers.StatusCall, "", tiers.Query{})
+	ct.Must(c.T(), err)
 	return s
 }
 
@@ -94,8 +87,8 @@ func (c tierCluster) awaitPartition(topic, what string, fits func(tiers.Partitio
 		}
 	}()
 	c.Await(topic+" "+what, func() bool {
-		var described tiers.Topic
-		if c.ask(extension.TierTopicResourceType, topic, tiers.Query{}, &described) != nil || len(described.Partitions) == 0 {
+		described, err := ct.AskFirst(c.Cluster, tiers.TopicCall, topic, tiers.Query{})
+		if err != nil || len(described.Partitions) == 0 {
 			return false
 		}
 		p = described.Partitions[0]
@@ -130,7 +123,7 @@ func (c tierCluster) deleteTopic(name string) {
 }
 
 func (c tierCluster) tryCommand(command tiers.Command) (o tiers.Outcome, err error) {
-	return o, c.ask(extension.BackupResourceType, "", command, &o)
+	return ct.AskFirst(c.Cluster, tiers.CommandCall, "", command)
 }
 
 func (c tierCluster) command(command tiers.Command) tiers.Outcome {

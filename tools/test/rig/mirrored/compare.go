@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/base/extension"
 	"millrace/broker/feature/mirror/mirrors"
 	"millrace/net/wire"
 	"millrace/segment/batch"
@@ -19,13 +18,9 @@ import (
 
 // Status asks one broker about a mirror and all its partitions.
 func Status(ctx context.Context, addr, name string) (m mirrors.Mirror, err error) {
-	req := extension.NewRequest(extension.MirrorStatusResourceType, name, mirrors.Query{Detail: mirrors.WithPartitions})
-	resp, err := rig.Ask[*kmsg.DescribeConfigsResponse](ctx, addr, req)
+	req := mirrors.StatusCall.Request(name, mirrors.Query{Detail: mirrors.WithPartitions})
+	found, err := mirrors.StatusCall.Read(rig.Ask[*kmsg.DescribeConfigsResponse](ctx, addr, req))
 	if err != nil {
-		return m, err
-	}
-	var found []mirrors.Mirror
-	if err := extension.ReadAnswer(resp, &found); err != nil {
 		return m, err
 	}
 	return found[0], nil

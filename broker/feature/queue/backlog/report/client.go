@@ -30,10 +30,8 @@ func (c Client) Count(ctx context.Context, questions []counts.Question) []counts
 	im := c.Image()
 	route := counts.Route{
 		Leader: func(q counts.Question) (int32, *kerr.Error) { return leaderOf(im, q) },
-		Send: func(node int32, req *kmsg.DescribeConfigsRequest) (*kmsg.DescribeConfigsResponse, error) {
-			resp, err := wait.Result(ctx, func(done func(kmsg.Response, error)) { c.Call(node, req, done) })
-			described, _ := resp.(*kmsg.DescribeConfigsResponse) // nil after an error
-			return described, err
+		Send: func(node int32, req *kmsg.DescribeConfigsRequest) (kmsg.Response, error) {
+			return wait.Result(ctx, func(done func(kmsg.Response, error)) { c.Call(node, req, done) })
 		},
 	}
 	return route.Ask(counts.Query{Questions: questions, LagOnly: true})

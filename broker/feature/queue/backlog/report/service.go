@@ -70,27 +70,21 @@ func New(o Options) *Service {
 	}
 }
 
-// Answer handles a request with a counts.Query.
-func (s *Service) Answer(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
-	var q counts.Query
-	if _, err := extension.Decode(req, &q); err != nil {
-		return extension.Respond(req, nil, kerr.InvalidRequest.Code, err.Error())
-	}
+// Answer serves counts.Call.
+func (s *Service) Answer(r *extension.Request, q counts.Query) ([]counts.Count, error) {
 	if len(q.Questions) > counts.MaxQuestions {
-		return extension.Respond(req, nil, kerr.InvalidRequest.Code, "the query has too many questions")
+		return nil, extension.Refusal{Code: kerr.InvalidRequest.Code, Message: "the query has too many questions"}
 	}
-	turn, cancel := context.WithTimeout(c.Context(), 5*waitTime)
+	turn, cancel := context.WithTimeout(r.Context(), 5*waitTime)
 	defer cancel()
-	if s.queries.Acquire(turn, c.User(), 1) != nil {
-		return extension.Respond(req, nil, kerr.RequestTimedOut.Code, "the broker is too busy to answer")
+	if r.AwaitTurn(turn, s.queries) != nil {
+		return nil, extension.ErrBusy
 	}
-	defer s.queries.Release(c.User(), 1)
-	counted, scannedBytes := s.count(c, q)
-	resp := extension.Respond(req, counted, 0, "")
-	if c.User() != fair.Node {
-		resp.ThrottleMillis = int32(min(s.opts.Quotas.ChargeSearch(c, scannedBytes), maxThrottle).Milliseconds())
+	counted, scannedBytes := s.count(r.Client, q)
+	if r.User() != fair.Node {
+		r.Throttle = min(s.opts.Quotas.ChargeSearch(r.Client, scannedBytes), maxThrottle)
 	}
-	return resp
+	return counted, nil
 }
 
 // subject holds the state of one question while it is counted.
