@@ -370,7 +370,7 @@ func (b *Broker) otherBrokers() int { return max(len(b.meta.Image().Brokers)-1, 
 
 func (b *Broker) startLagMonitor() {
 	b.lag = grouplag.Start(grouplag.Options{
-		Image: b.meta.Image, Progress: b.groups.Progress, Peek: b.shareState.Peek, Call: b.calls.Call, Count: b.countClient().Count,
+		Image: b.meta.Image, Progress: b.groups.Progress, Peek: b.shareState.Peek, Call: b.calls.Call, Count: b.seams.countLag,
 		NowMs: b.clock.NowMs, Permits: b.authorizer.Permits,
 	})
 }

@@ -139,7 +139,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	}
 	b.logins.Replays.Join(b.meta.Image, b.client.RecordAuthenticator)
 	b.loadACLs()
-	b.guard = access.NewGuard(b.authorizer, b.meta.Image)
+	b.guard = access.NewGuard(b.authorizer, b.meta.Image, b.seams.configRights...)
 	b.forwarder = cluster.Forwarder{Running: b.running, Client: b.client, Guard: b.guard, Audit: b.audit, BadRequests: b.badRequests, AwaitLogs: b.awaitLogs}
 	b.httpRouter.Cluster = gateway.Cluster{
 		Config: b.config, Image: b.meta.Image, Logins: b.logins.Authenticator, Authorizer: b.authorizer, DialBroker: b.client.ReachBroker,

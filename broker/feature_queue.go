@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/base/extension"
 	"millrace/broker/base/extension/counts"
@@ -20,6 +21,7 @@ import (
 	"millrace/broker/feature/queue/lookup"
 	"millrace/broker/feature/queue/lookup/keyindex"
 	"millrace/broker/feature/queue/mark"
+	"millrace/broker/feature/queue/rights"
 	"millrace/broker/feature/queue/rules"
 	"millrace/broker/feature/queue/selector"
 	"millrace/broker/feature/queue/trace"
@@ -42,6 +44,7 @@ type queueFeature struct {
 
 func (f *queueFeature) declare() {
 	f.b.seams.sideFilePrefixes = append(f.b.seams.sideFilePrefixes, due.FilePrefix)
+	f.b.seams.configRights = append(f.b.seams.configRights, rights.Rule)
 }
 
 func (f *queueFeature) extendController() { rules.Add(&f.b.seams.rules) }
@@ -61,6 +64,10 @@ func (f *queueFeature) open(o Options) error {
 		return f.delay.RaiseHold(ctx, p, offset)
 	}
 	b.seams.progressStored = f.wake
+
+	call := func(node int32, req kmsg.Request, done func(kmsg.Response, error)) { b.calls.Call(node, req, done) } // created later
+	leaders := report.Client{Image: b.meta.Image, Call: call}
+	b.seams.countLag, b.seams.countShareLag = leaders.Count, leaders.ShareLag
 
 	b.offers.filterFields, b.offers.hasNoContent = selector.FieldsOf, mark.HasNoContent
 	b.offers.admitDelayed = func(topic string) error { return f.delay.AdmitCopied(topic) }
@@ -133,8 +140,4 @@ func (f *queueFeature) close() {
 	if f.indexes != nil {
 		f.indexes.Close()
 	}
-}
-
-func (b *Broker) countClient() report.Client {
-	return report.Client{Image: b.meta.Image, Call: b.calls.Call}
 }

@@ -6,7 +6,9 @@ import (
 
 	"millrace/broker/api/data"
 	"millrace/broker/api/share"
+	"millrace/broker/api/share/sharestate"
 	"millrace/broker/base/extension"
+	"millrace/broker/base/extension/counts"
 	"millrace/broker/base/framing"
 	"millrace/broker/base/metrics"
 	"millrace/broker/base/metrics/condition"
@@ -17,6 +19,7 @@ import (
 	"millrace/broker/http"
 	"millrace/broker/meta"
 	"millrace/broker/node/replica"
+	"millrace/broker/security/access"
 	"millrace/replication"
 	"millrace/segment/batch"
 )
@@ -104,6 +107,11 @@ type seams struct {
 	// Extend the controller.
 	rules   controller.Rules
 	changes map[uint8]cluster.ChangeHandler
+
+	// Answer a request; see also the steps calls and handlers.
+	configRights  []access.ConfigRule // set in declare
+	countLag      func(context.Context, []counts.Question) []counts.Answer
+	countShareLag func([]sharestate.Key) []int64
 
 	// Serve a port.
 	registry *registry.Service

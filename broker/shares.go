@@ -36,7 +36,7 @@ func (b *Broker) prepareShareState(cfg *config.Broker) {
 		Invalidate: func(keys []sharestate.Key, done func()) { b.shareState.Invalidate(keys, done) },
 	})
 	b.shareState = sharestate.NewClient(sharestate.ClientOptions{
-		Topics: topics, Listener: cfg.Cluster.InterBrokerListener, Caller: b.calls, Logger: b.log, CountLag: b.countClient().ShareLag,
+		Topics: topics, Listener: cfg.Cluster.InterBrokerListener, Caller: b.calls, Logger: b.log, CountLag: b.seams.countShareLag,
 		Find: func(k sharestate.Key) (int32, bool) {
 			node, ok := b.shareCoordinator.Find(k, cfg.Cluster.InterBrokerListener)
 			return node.ID, ok

@@ -72,74 +72,74 @@ var ListConfigResources = onCluster(describeConfigs, func(_ *kmsg.ListConfigReso
 
 // AlterConfigs needs AlterConfigs on each topic or group, and on the cluster for any other resource.
 var AlterConfigs = rule(func(c caller, req *kmsg.AlterConfigsRequest) decision {
-	retained := c.retainedGroups()
+	checks := c.configChecks()
 	return eachItem(&req.Resources, func(r kmsg.AlterConfigsRequestResource) *kerr.Error {
 		target := configResource(r.ResourceType, r.ResourceName)
-		settings := convert(r.Configs, func(x kmsg.AlterConfigsRequestResourceConfig) setting { return setting{x.Name, x.Value} })
-		return c.needAlterConfigs(target, changesOf(c.image().Overrides(target), settings), retained)
+		settings := convert(r.Configs, func(x kmsg.AlterConfigsRequestResourceConfig) Setting { return Setting{x.Name, x.Value} })
+		return c.needAlterConfigs(target, changesOf(c.image().Overrides(target), settings), checks)
 	}, func(resp *kmsg.AlterConfigsResponse, r kmsg.AlterConfigsRequestResource, code int16) {
 		resp.Resources = append(resp.Resources, kmsg.AlterConfigsResponseResource{
-			ResourceType: r.ResourceType, ResourceName: r.ResourceName, ErrorCode: code, ErrorMessage: message(code),
+			ResourceType: r.ResourceType, ResourceName: r.ResourceName, ErrorCode: code, ErrorMessage: checks.message(code),
 		})
 	})
 })
 
 // IncrementalAlterConfigs needs the same as AlterConfigs.
 var IncrementalAlterConfigs = rule(func(c caller, req *kmsg.IncrementalAlterConfigsRequest) decision {
-	retained := c.retainedGroups()
+	checks := c.configChecks()
 	return eachItem(&req.Resources, func(r kmsg.IncrementalAlterConfigsRequestResource) *kerr.Error {
-		changes := convert(r.Configs, func(x kmsg.IncrementalAlterConfigsRequestResourceConfig) setting {
+		changes := convert(r.Configs, func(x kmsg.IncrementalAlterConfigsRequestResourceConfig) Setting {
 			if x.Op == kmsg.IncrementalAlterConfigOpDelete || x.Op == kmsg.IncrementalAlterConfigOpSubtract {
-				return setting{key: x.Name}
+				return Setting{Key: x.Name}
 			}
-			return setting{x.Name, x.Value}
+			return Setting{x.Name, x.Value}
 		})
-		return c.needAlterConfigs(configResource(r.ResourceType, r.ResourceName), changes, retained)
+		return c.needAlterConfigs(configResource(r.ResourceType, r.ResourceName), changes, checks)
 	}, func(resp *kmsg.IncrementalAlterConfigsResponse, r kmsg.IncrementalAlterConfigsRequestResource, code int16) {
 		resp.Resources = append(resp.Resources, kmsg.IncrementalAlterConfigsResponseResource{
-			ResourceType: r.ResourceType, ResourceName: r.ResourceName, ErrorCode: code, ErrorMessage: message(code),
+			ResourceType: r.ResourceType, ResourceName: r.ResourceName, ErrorCode: code, ErrorMessage: checks.message(code),
 		})
 	})
 })
 
-// setting is a change of one config. A nil value adds nothing, but may remove something.
-type setting struct {
-	key   string
-	value *string
+// Setting is a change of one config. A nil Value adds nothing, but may remove something.
+type Setting struct {
+	Key   string
+	Value *string
 }
 
+// Text returns the value, or "" for nil.
+func (s Setting) Text() string { return orEmpty(s.Value) }
+
 // changesOf returns the settings that differ from the current overrides which they replace, and the removed keys.
-func changesOf(current map[string]string, settings []setting) (changes []setting) {
+func changesOf(current map[string]string, settings []Setting) (changes []Setting) {
 	kept := map[string]bool{}
 	for _, s := range settings {
-		kept[s.key] = true
-		if was, ok := current[s.key]; !ok || s.value == nil || *s.value != was {
+		kept[s.Key] = true
+		if was, ok := current[s.Key]; !ok || s.Value == nil || *s.Value != was {
 			changes = append(changes, s)
 		}
 	}
 	for key := range current {
 		if !kept[key] {
-			changes = append(changes, setting{key: key})
+			changes = append(changes, Setting{Key: key})
 		}
 	}
 	return changes
 }
 
-func (c caller) needAlterConfigs(r meta.Resource, changes []setting, retained func() map[string][]string) *kerr.Error {
+func (c caller) needAlterConfigs(r meta.Resource, changes []Setting, checks configChecks) *kerr.Error {
 	if err := c.need(alterConfigs, owner(r)); err != nil {
 		return err
 	}
 	switch r.Type {
 	case meta.TopicResource:
-		return c.needForTopicConfigs(r.Name, c.image().Topic(r.Name), changes)
+		return checks.need(r, c.image().Topic(r.Name), changes)
 	case meta.GroupResource:
-		if err := c.needForDelivery(r.Name, changes, retained); err != nil {
+		if err := c.needForDiscarding(r.Name, changes); err != nil {
 			return err
 		}
-		if err := c.needForFields(config.ShareFilter, changes); err != nil {
-			return err
-		}
-		if err := c.needForFilteredLetters(r.Name, changes, retained); err != nil {
+		if err := checks.need(r, nil, changes); err != nil {
 			return err
 		}
 		return c.needForGroupConfigs(r, changes)

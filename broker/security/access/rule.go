@@ -37,16 +37,17 @@ func rule[Req kmsg.Request](decide func(caller, Req) decision) Rule {
 
 // Guard applies rules. A nil Guard, which a broker without an authorizer has, allows everything.
 type Guard struct {
-	authorizer *auth.Authorizer
-	image      func() *meta.Image
+	authorizer  *auth.Authorizer
+	image       func() *meta.Image
+	configRules []ConfigRule
 }
 
 // NewGuard returns a Guard that resolves topic IDs and configs in the current image, or nil without an authorizer.
-func NewGuard(a *auth.Authorizer, image func() *meta.Image) *Guard {
+func NewGuard(a *auth.Authorizer, image func() *meta.Image, configRules ...ConfigRule) *Guard {
 	if !a.Enabled() {
 		return nil
 	}
-	return &Guard{a, image}
+	return &Guard{a, image, configRules}
 }
 
 // Admit applies a rule to a request, from which it may remove items. If it returns nil, it has called reply with the
@@ -167,9 +168,4 @@ func convert[T, R any](items []T, f func(T) R) []R {
 }
 
 // message returns the text for an error code, as a nullable field.
-func message(code int16) *string {
-	if code == errFieldsDenied.Code { // no other rule has that code
-		return &errFieldsDenied.Description
-	}
-	return &kerr.TypedErrorForCode(code).Description
-}
+func message(code int16) *string { return &kerr.TypedErrorForCode(code).Description }

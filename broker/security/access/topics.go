@@ -20,14 +20,16 @@ func (c caller) needCreate(name string) *kerr.Error {
 // CreateTopics needs Create on the cluster or on each topic. The response has a topic's configs only with
 // DescribeConfigs on it.
 var CreateTopics = rule(func(c caller, req *kmsg.CreateTopicsRequest) decision {
+	checks := c.configChecks()
 	d := eachItem(&req.Topics, func(t kmsg.CreateTopicsRequestTopic) *kerr.Error {
 		if err := c.needCreate(t.Topic); err != nil {
 			return err
 		}
-		return c.needForTopicConfigs(t.Topic, nil, convert(t.Configs, func(x kmsg.CreateTopicsRequestTopicConfig) setting { return setting{x.Name, x.Value} }))
+		settings := convert(t.Configs, func(x kmsg.CreateTopicsRequestTopicConfig) Setting { return Setting{x.Name, x.Value} })
+		return checks.need(meta.Resource{Type: meta.TopicResource, Name: t.Topic}, nil, settings)
 	}, func(resp *kmsg.CreateTopicsResponse, t kmsg.CreateTopicsRequestTopic, code int16) {
 		out := kmsg.NewCreateTopicsResponseTopic()
-		out.Topic, out.ErrorCode, out.ErrorMessage = t.Topic, code, message(code)
+		out.Topic, out.ErrorCode, out.ErrorMessage = t.Topic, code, checks.message(code)
 		resp.Topics = append(resp.Topics, out)
 	})
 	return after(d, func(resp *kmsg.CreateTopicsResponse) {

@@ -7,8 +7,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 
+	"millrace/broker/base/config"
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
+	"millrace/broker/security/auth"
+	"millrace/net/server"
 )
 
 func TestADeletionReachesOnlyAllowedTopicsAndRevealsNoHiddenOnes(t *testing.T) {
@@ -60,4 +63,28 @@ func TestADeletionReachesOnlyAllowedTopicsAndRevealsNoHiddenOnes(t *testing.T) {
 			t.Fatalf("the response %+v lacks %+v", resp.Topics, want)
 		}
 	})
+}
+
+var ann = server.Client{Host: "10.0.0.1", Principal: server.Principal{Name: "User:ann"}}
+
+type right struct {
+	op operation
+	resource
+}
+
+type fixedImage struct{ im *meta.Image }
+
+func (f fixedImage) Image() *meta.Image { return f.im }
+
+// guardWith returns the Guard of a cluster in which ann has the given rights.
+func guardWith(t metatest.Failer, im *meta.Image, rights ...right) *Guard {
+	for _, r := range rights {
+		im = metatest.With(t, im, &meta.AccessControlEntryRecord{ID: meta.NewID(), ACL: meta.ACL{
+			Pattern:   meta.Pattern{ResourceType: r.kind, PatternType: kmsg.ACLResourcePatternTypeLiteral, ResourceName: r.name},
+			Principal: ann.Principal.Name, Host: "*", Operation: r.op, Permission: kmsg.ACLPermissionTypeAllow,
+		}})
+	}
+	a := auth.New(config.Authorization{Enabled: true}, nil)
+	a.Load(fixedImage{im})
+	return NewGuard(a, fixedImage{im}.Image)
 }

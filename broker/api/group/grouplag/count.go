@@ -39,7 +39,7 @@ func (r *round) subtractHidden(ctx context.Context) {
 			}
 		}
 	}
-	if len(questions) == 0 {
+	if len(questions) == 0 || r.opts.Count == nil {
 		return
 	}
 	r.work += len(questions)

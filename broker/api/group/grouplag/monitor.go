@@ -38,7 +38,8 @@ type Options struct {
 	Peek func(k sharestate.Key, done func(sharestate.State, *kerr.Error))
 	// Call sends a request to a broker, which may be this one.
 	Call func(node int32, req kmsg.Request, done func(kmsg.Response, error))
-	// Count asks the leaders for the records that could be delivered now, and waits.
+	// Count asks the leaders for the records that could be delivered now, and waits. If it is nil, lag is a difference of
+	// offsets, and a group that is behind has no lag in time.
 	Count func(context.Context, []counts.Question) []counts.Answer
 	// NowMs returns the cluster's time.
 	NowMs func() int64
