@@ -81,7 +81,7 @@ func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
 	generation := d.journal.Rotate(rotate)
 	recyclable := true
 	var points []*checkpoint
-	for _, l := range d.all() {
+	for _, l := range d.Logs() {
 		c, ok := l.beginCheckpoint()
 		recyclable = recyclable && ok
 		if c != nil {
@@ -340,10 +340,7 @@ func flushIfThere(disk Disk, path string) error {
 	if err == nil {
 		err = vfs.SyncDir(disk, filepath.Dir(path))
 	}
-	if errors.Is(err, unix.ENOENT) {
-		return nil
-	}
-	return err
+	return ignoreMissing(err)
 }
 
 // unflushedFiles appends the log's segment files that must be flushed to files, and takes a reference to each.

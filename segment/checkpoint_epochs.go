@@ -1,9 +1,7 @@
 package segment
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
 
 	"millrace/segment/vfs"
@@ -32,11 +30,7 @@ func (d *Dir) replaceStaleEpochFiles(logs []*Log) {
 		return
 	}
 	err := d.flushAll(len(staged), func(i int) error {
-		err := vfs.SyncFile(d.disk, filepath.Join(staged[i].log.path, stagedEpochFile))
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil // the log was deleted
-		}
-		return err
+		return syncFiles(d.disk, filepath.Join(staged[i].log.path, stagedEpochFile)) // missing if the log was deleted
 	})
 	if err != nil && !IsTransient(err) {
 		d.failSoon(fmt.Errorf("flush leader epochs: %w", err))

@@ -14,10 +14,8 @@ import (
 //  4. Advance the recovery points on disk.
 //  5. Recycle the full journal files.
 type checkpointer struct {
-	dir      *Dir
-	notifier notifier
-	quit     chan struct{}
-	done     chan struct{}
+	*worker
+	dir *Dir
 
 	due atomic.Bool // a checkpoint was requested
 
@@ -25,14 +23,10 @@ type checkpointer struct {
 	waiting []chan<- bool // callers of recycle, who receive its result
 }
 
-func newCheckpointer(d *Dir) *checkpointer {
-	return &checkpointer{dir: d, notifier: newNotifier(), quit: make(chan struct{}), done: make(chan struct{})}
-}
-
 // request asks for a checkpoint.
 func (r *checkpointer) request() {
 	if !r.due.Swap(true) {
-		r.notifier.wake()
+		r.wake()
 	}
 }
 
@@ -44,7 +38,7 @@ func (r *checkpointer) recycle() bool {
 	r.mu.Lock()
 	r.waiting = append(r.waiting, answer)
 	r.mu.Unlock()
-	r.notifier.wake()
+	r.wake()
 	select {
 	case ok := <-answer:
 		if !ok {
@@ -58,7 +52,7 @@ func (r *checkpointer) recycle() bool {
 
 func (r *checkpointer) run() {
 	defer close(r.done)
-	for r.notifier.wait(r.quit) {
+	for r.wait() {
 		r.mu.Lock()
 		waiting := r.waiting
 		r.waiting = nil
@@ -73,13 +67,13 @@ func (r *checkpointer) run() {
 		}
 		next := func() {
 			if r.needed() && r.dir.offline() == nil {
-				r.notifier.wake()
+				r.wake()
 			}
 			r.dir.writer.wake() // a paced group need not wait any longer
 		}
 		if ok {
 			next()
-			r.dir.preallocator.notifier.wake()
+			r.dir.preallocator.wake()
 		} else {
 			time.AfterFunc(checkpointRetryDelay, next)
 		}
@@ -92,34 +86,38 @@ func (r *checkpointer) needed() bool { return r.dir.journal.Full(r.dir.prealloca
 // checkpointRetryDelay is the pause after a checkpoint that could not recycle the journal.
 const checkpointRetryDelay = 50 * time.Millisecond
 
-func (r *checkpointer) close() {
-	close(r.quit)
-	<-r.done
+// worker wakes and stops a background goroutine, which loops over wait and closes done at its end. Wakeups that arrive before
+// it runs are merged.
+type worker struct {
+	pending    atomic.Bool
+	signal     chan struct{} // capacity 1
+	quit, done chan struct{}
 }
 
-// notifier wakes a background goroutine. Wakeups that arrive before it runs are merged.
-type notifier struct {
-	pending *atomic.Bool
-	signal  chan struct{} // capacity 1
+func newWorker() *worker {
+	return &worker{signal: make(chan struct{}, 1), quit: make(chan struct{}), done: make(chan struct{})}
 }
-
-func newNotifier() notifier { return notifier{new(atomic.Bool), make(chan struct{}, 1)} }
 
 // wake may be called from any goroutine, with any lock held.
-func (b notifier) wake() {
-	if b.pending.Load() || b.pending.Swap(true) {
-		return
+func (w *worker) wake() {
+	if !w.pending.Load() && !w.pending.Swap(true) {
+		w.signal <- struct{}{} // never blocks: pending allows one signal at a time
 	}
-	b.signal <- struct{}{} // never blocks: pending allows one signal at a time
 }
 
-// wait blocks until wake is called. It returns false if quit is closed.
-func (b notifier) wait(quit <-chan struct{}) bool {
+// wait blocks until wake is called. It returns false after stop.
+func (w *worker) wait() bool {
 	select {
-	case <-quit:
+	case <-w.quit:
 		return false
-	case <-b.signal:
-		b.pending.Store(false)
+	case <-w.signal:
+		w.pending.Store(false)
 		return true
 	}
+}
+
+// stop waits until the goroutine has ended.
+func (w *worker) stop() {
+	close(w.quit)
+	<-w.done
 }

@@ -46,18 +46,11 @@ type compactionState struct {
 }
 
 func (c *compactionState) load(d *Dir) (err error) {
-	read := func(name string) (*checkpointfile.File, error) {
-		x, err := checkpointfile.Load(d.disk, filepath.Join(d.opts.Path, name))
-		if errors.Is(err, checkpointfile.ErrCorrupt) {
-			d.log.Warn("compaction checkpoint is corrupt; logs will be compacted from their start", "err", err)
-			err = nil
-		}
-		return x, err
-	}
-	if c.firstDirty, err = read(firstDirtyFile); err != nil {
+	const corrupt = "compaction checkpoint is corrupt; logs will be compacted from their start"
+	if c.firstDirty, err = d.loadCheckpoint(firstDirtyFile, d.log.Warn, corrupt); err != nil {
 		return err
 	}
-	if c.horizons, err = read(horizonFile); err != nil {
+	if c.horizons, err = d.loadCheckpoint(horizonFile, d.log.Warn, corrupt); err != nil {
 		return err
 	}
 	_, statErr := os.Stat(filepath.Join(d.opts.Path, afterKafkaFile))

@@ -79,12 +79,7 @@ func (c *Cleaned) open(bufferBytes int) (err error) {
 		return err
 	}
 	c.seg.indexes.Store(c.x)
-	for _, suffix := range []string{txnSuffix, txnChecksumSuffix} {
-		if err := l.dir.disk.Remove(path + suffix + cleanedSuffix); err != nil && !errors.Is(err, os.ErrNotExist) {
-			return err
-		}
-	}
-	return nil
+	return removeFiles(l.dir.disk, path, txnSuffix+cleanedSuffix, txnChecksumSuffix+cleanedSuffix)
 }
 
 // wrapError adds the file name to err, and wraps ErrNoSpace if the disk is full.
@@ -199,9 +194,7 @@ func (c *Cleaned) finish() error {
 	if err := disk.Truncate(c.fd, seg.size); err != nil {
 		return fmt.Errorf("truncate to %d: %w", seg.size, err)
 	}
-	if seg.maxTimestamp >= 0 {
-		_ = c.x.times.Append(seg.maxTimestamp, seg.maxTimestampAt) // the index keeps a slot free for this entry
-	}
+	_ = c.x.addLargestTimestamp(seg) // the index keeps a slot free for this entry
 	if err := errors.Join(c.x.offsets.Seal(), c.x.times.Seal(), disk.Fsync(c.fd)); err != nil {
 		return err
 	}
@@ -241,9 +234,7 @@ func (c *Cleaned) close() {
 		c.buf = nil
 	}
 	if c.x != nil {
-		c.seg.indexes.Store(nil)
-		c.x.offsets.Forget() // they are either sealed or discarded
-		c.x.times.Forget()
+		c.seg.forgetIndexes() // they are either sealed or discarded
 		c.x = nil
 	}
 }

@@ -41,9 +41,6 @@ type AbortedTxn = index.AbortedTxn
 // LastRecord identifies the last batch of a producer.
 type LastRecord = producer.LastRecord
 
-// Logs returns the open logs of the log dir, in no particular order.
-func (d *Dir) Logs() []*Log { return d.all() }
-
 // Config returns the log's current configuration.
 func (l *Log) Config() LogConfig {
 	l.mu.Lock()
@@ -112,11 +109,10 @@ func (s Sealed) FirstTimestamp() (int64, error) {
 	if ts >= 0 {
 		return ts, nil
 	}
-	scan, f, err := s.log.scanFile(s.seg)
+	scan, err := s.log.dir.scanFile(s.seg)
 	if err != nil {
 		return 0, s.wrapIfGone(err)
 	}
-	defer f.Release()
 	defer scan.Close()
 	b, err := scan.BatchAt(0, s.BaseOffset, math.MinInt32, false)
 	if err != nil || b == nil {
@@ -150,11 +146,10 @@ func (s Sealed) scan(from int64, f func(batch.Batch) error) error {
 			return err
 		}
 	}
-	scan, file, err := l.scanFile(seg)
+	scan, err := l.dir.scanFile(seg)
 	if err != nil {
 		return err
 	}
-	defer file.Release()
 	defer scan.Close()
 	pos, least := seg.seek(scan, x, from)
 	for pos < s.Size {

@@ -10,8 +10,6 @@ import (
 	"strconv"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
 	"millrace/net/wait"
 	"millrace/segment/filecache"
 	"millrace/segment/vfs"
@@ -197,10 +195,7 @@ func (w *swap) install(ctx context.Context) error {
 		s.seg.openMu.Unlock()
 	}
 	for _, s := range w.group {
-		if x := s.seg.indexes.Swap(nil); x != nil {
-			x.offsets.Release()
-			x.times.Release()
-		}
+		s.seg.indexes.Swap(nil).release()
 		s.seg.handle.Close()
 	}
 	first, rest, err := w.renameFiles(ctx, keep)
@@ -317,10 +312,8 @@ func (r *logRecovery) redoSwap(path string, base int64, names []string) error {
 			}
 		}
 	}
-	for _, suffix := range []string{offsetSuffix, timeSuffix, txnSuffix, txnChecksumSuffix} {
-		if err := disk.Remove(path + suffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
+	if err := removeFiles(disk, path, offsetSuffix, timeSuffix, txnSuffix, txnChecksumSuffix); err != nil {
+		return err
 	}
 	if err := vfs.SyncDir(disk, r.log.path); err != nil {
 		return err
@@ -330,31 +323,18 @@ func (r *logRecovery) redoSwap(path string, base int64, names []string) error {
 
 // nextOffsetOfFile returns the offset after the last batch in a segment file.
 func (r *logRecovery) nextOffsetOfFile(path string, base int64) (int64, error) {
-	fd, err := vfs.Open(path, unix.O_RDONLY|r.dir.directFlag)
-	if err != nil {
-		return 0, err
-	}
-	defer unix.Close(fd)
-	var st unix.Stat_t
-	if err := unix.Fstat(fd, &st); err != nil {
-		return 0, fmt.Errorf("stat %s: %w", path, err)
-	}
-	s, err := newScanner(fd, st.Size)
+	s, err := r.dir.scanPath(path)
 	if err != nil {
 		return 0, err
 	}
 	defer s.Close()
-	for pos := int64(0); pos < st.Size; {
+	for pos := int64(0); ; {
 		b, err := s.BatchAt(pos, base, -1<<31, false)
-		if err != nil {
-			return 0, err
-		}
-		if b == nil {
-			break // recovery of the segment reports the corruption
+		if err != nil || b == nil { // the end of the file, or corruption, which recovery of the segment reports
+			return base, err
 		}
 		pos, base = pos+int64(b.Size()), b.NextOffset()
 	}
-	return base, nil
 }
 
 // Replacements returns a number that grows whenever compaction replaces segments.

@@ -172,7 +172,8 @@ func (d *Dir) open() (err error) {
 	if err := d.loadState(); err != nil {
 		return err
 	}
-	d.checkpointer, d.preallocator = newCheckpointer(d), newJournalPreallocator(d)
+	d.checkpointer = &checkpointer{worker: newWorker(), dir: d}
+	d.preallocator = &journalPreallocator{worker: newWorker(), dir: d}
 	if err := d.openJournal(); err != nil {
 		return err
 	}
@@ -219,23 +220,20 @@ func (d *Dir) open() (err error) {
 
 // loadState reads the checkpoint files, consumes the clean-shutdown marker and creates the reserve.
 func (d *Dir) loadState() (err error) {
-	if d.recoveryPoints, err = checkpointfile.Load(d.disk, filepath.Join(d.opts.Path, recoveryPointFile)); err != nil {
-		if !errors.Is(err, checkpointfile.ErrCorrupt) {
-			return err
-		}
-		d.log.Warn("recovery point checkpoint is corrupt; recovery will read all logs from their start", "err", err)
+	d.recoveryPoints, err = d.loadCheckpoint(recoveryPointFile, d.log.Warn,
+		"recovery point checkpoint is corrupt; recovery will read all logs from their start")
+	if err != nil {
+		return err
 	}
-	if d.startOffsets, err = checkpointfile.Load(d.disk, filepath.Join(d.opts.Path, startOffsetFile)); err != nil {
-		if !errors.Is(err, checkpointfile.ErrCorrupt) {
-			return err
-		}
-		d.log.Error("log start offset checkpoint is corrupt; deleted records may become visible again", "err", err)
+	d.startOffsets, err = d.loadCheckpoint(startOffsetFile, d.log.Error,
+		"log start offset checkpoint is corrupt; deleted records may become visible again")
+	if err != nil {
+		return err
 	}
-	if d.highWatermarks.File, err = checkpointfile.Load(d.disk, filepath.Join(d.opts.Path, highWatermarkFile)); err != nil {
-		if !errors.Is(err, checkpointfile.ErrCorrupt) {
-			return err
-		}
-		d.log.Warn("high watermark checkpoint is corrupt; high watermarks begin at the log start offsets", "err", err)
+	d.highWatermarks.File, err = d.loadCheckpoint(highWatermarkFile, d.log.Warn,
+		"high watermark checkpoint is corrupt; high watermarks begin at the log start offsets")
+	if err != nil {
+		return err
 	}
 	if err := d.loadDamage(); err != nil {
 		return err
@@ -254,6 +252,16 @@ func (d *Dir) loadState() (err error) {
 		d.space.KeepEmergencyReserve()
 	}
 	return nil
+}
+
+// loadCheckpoint reads a checkpoint file. One that is corrupt is reported with the message, and is no error.
+func (d *Dir) loadCheckpoint(name string, report func(string, ...any), message string) (*checkpointfile.File, error) {
+	f, err := checkpointfile.Load(d.disk, filepath.Join(d.opts.Path, name))
+	if errors.Is(err, checkpointfile.ErrCorrupt) {
+		report(message, "err", err)
+		return f, nil
+	}
+	return f, err
 }
 
 // OpenLog opens a partition's log, and recovers it if necessary. It blocks, and may be called from many goroutines at
@@ -352,8 +360,8 @@ func (d *Dir) noteDeletedInJournal(deleted []*deletion) {
 	}
 }
 
-// all returns the open logs.
-func (d *Dir) all() []*Log {
+// Logs returns the open logs of the log dir, in no particular order.
+func (d *Dir) Logs() []*Log {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	logs := make([]*Log, 0, len(d.logs))

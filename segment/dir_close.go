@@ -26,7 +26,7 @@ func (d *Dir) Close() error {
 	d.deleter.Close()
 	d.segmentCreator.close()
 	var errs []error
-	logs := d.all()
+	logs := d.Logs()
 	for _, l := range logs {
 		l.beginClose()
 	}
@@ -37,8 +37,8 @@ func (d *Dir) Close() error {
 		}
 	}
 	d.ends.stop()
-	d.checkpointer.close()
-	d.preallocator.close()
+	d.checkpointer.stop()
+	d.preallocator.stop()
 	d.fileWorker.Drain()
 	if d.Err() == nil {
 		d.saveDamage() // before new recovery points replace those that showed it
@@ -65,17 +65,13 @@ func (d *Dir) Close() error {
 	}
 	d.locator.Close()
 	d.fileWorker.Close()
-	if err := d.RetryWithReserve(d.startOffsets.Write); err != nil {
-		errs = append(errs, err)
-	}
+	errs = append(errs, d.RetryWithReserve(d.startOffsets.Write))
 	if err := d.RetryWithReserve(d.damage.Write); err != nil {
 		errs = append(errs, err)
 	} else if err := errors.Join(d.highWatermarks.Write(), d.ends.Write()); err != nil {
 		d.log.Warn("failed to write the high watermarks or the end offsets", "dir", d.opts.Path, "err", err)
 	}
-	if err := d.RetryWithReserve(d.compaction.write); err != nil {
-		errs = append(errs, err)
-	}
+	errs = append(errs, d.RetryWithReserve(d.compaction.write))
 	keepJournal := func() bool { return abandoned || errors.Join(errs...) != nil || d.Err() != nil }
 	if !keepJournal() {
 		errs = append(errs, d.unlistJournal())

@@ -2,7 +2,6 @@ package segment
 
 import (
 	"errors"
-	"io/fs"
 	"path/filepath"
 	"sync"
 	"time"
@@ -28,9 +27,8 @@ const (
 // exceeds the durable offset of its log, so a log that ends below its entry has lost records.
 type durableEnds struct {
 	*endfile.File
-	dir        *Dir
-	notifier   notifier
-	quit, done chan struct{}
+	*worker
+	dir *Dir
 
 	mu      sync.Mutex
 	changed []*Log // those with Log.endChanged set
@@ -38,7 +36,7 @@ type durableEnds struct {
 
 // load reads the file, unless the last shutdown was clean. The file is then older than the run of another version.
 func (e *durableEnds) load(d *Dir) (err error) {
-	e.dir, e.notifier, e.quit, e.done = d, newNotifier(), make(chan struct{}), make(chan struct{})
+	e.dir, e.worker = d, newWorker()
 	if d.clean {
 		if err := e.remove(); err != nil {
 			return err
@@ -49,11 +47,7 @@ func (e *durableEnds) load(d *Dir) (err error) {
 }
 
 func (e *durableEnds) remove() error {
-	err := e.dir.disk.Remove(filepath.Join(e.dir.opts.Path, endsFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
+	return ignoreMissing(e.dir.disk.Remove(filepath.Join(e.dir.opts.Path, endsFile)))
 }
 
 // markChanged is told that the durable offset of a log has advanced. It does not block.
@@ -64,13 +58,13 @@ func (e *durableEnds) markChanged(l *Log) {
 	e.mu.Lock()
 	e.changed = append(e.changed, l)
 	e.mu.Unlock()
-	e.notifier.wake()
+	e.wake()
 }
 
 func (e *durableEnds) run() {
 	defer close(e.done)
 	var logs []*Log
-	for e.notifier.wait(e.quit) {
+	for e.wait() {
 		begun := time.Now()
 		e.mu.Lock()
 		logs, e.changed = e.changed, logs[:0]
@@ -99,11 +93,6 @@ func (e *durableEnds) check(err error) error {
 		e.dir.failSoon(err)
 	}
 	return err
-}
-
-func (e *durableEnds) stop() {
-	close(e.quit)
-	<-e.done
 }
 
 // noteDurableEnd brings the log's entry up to date, in memory.

@@ -51,7 +51,7 @@ func (d *Dir) failSoon(err error) {
 func (d *Dir) notifyFailed(err error) {
 	d.log.Error("log dir is offline; its partitions are unavailable until the broker restarts",
 		"dir", d.opts.Path, "err", err)
-	for _, l := range d.all() {
+	for _, l := range d.Logs() {
 		l.mu.Lock()
 		l.changed.Broadcast()
 		l.mu.Unlock()

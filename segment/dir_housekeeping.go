@@ -96,7 +96,7 @@ func (h *housekeeping) tick(now time.Time) {
 	h.dir.evictIdle()
 	logs := h.dir.openLogs.list()
 	if expire || retain {
-		logs = h.dir.all()
+		logs = h.dir.Logs()
 		h.dir.segmentCount.recount(h.dir, logs)
 	}
 	for _, l := range logs {
@@ -167,14 +167,14 @@ func (l *Log) maintain(expire, diskFull bool) (hasNewData bool) {
 	l.tail.releaseIdle(slabIdleTimeout)
 	seg := l.active()
 	aged := seg != nil && seg.size > 0 && seg.out != nil && elapsedMs(&seg.createdMs, now) > l.rollover.maxAgeMs(&l.cfg)
+	var err error
 	if aged && l.mayRollEarly(seg, now) {
-		if err := l.rollActive(now); err != nil {
-			l.dir.log.Warn("failed to roll a segment", "topic", l.topic, "partition", l.partition, "err", err)
-		}
+		err = l.rollActive(now)
 	} else if seg != nil && !l.compaction.swapping && l.compactionOverdue(seg, now) && l.mayRollEarly(seg, now) {
-		if err := l.rollIdle(seg, now); err != nil {
-			l.dir.log.Warn("failed to roll a segment", "topic", l.topic, "partition", l.partition, "err", err)
-		}
+		err = l.rollIdle(seg, now)
+	}
+	if err != nil {
+		l.dir.log.Warn("failed to roll a segment", "topic", l.topic, "partition", l.partition, "err", err)
 	}
 	l.evictUnusedAborts(now)
 	if expire {

@@ -121,12 +121,7 @@ func (l *Log) LargestProducerID() int64 {
 func (l *Log) Producers() []ProducerInfo {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	infos := l.producers.Producers()
-	out := make([]ProducerInfo, len(infos))
-	for i, p := range infos {
-		out[i] = ProducerInfo(p)
-	}
-	return out
+	return l.producers.Producers()
 }
 
 // ProducersBelow returns what a log that begins at offset must know of the producers, for Restart. offset must not be above the

@@ -90,7 +90,7 @@ func (d *Dir) delete(list []*deletion) {
 	byDelay := map[time.Duration][]string{}
 	for _, x := range list {
 		*x.err = err
-		delay := x.log.deleteDelay()
+		delay := x.log.Config().deleteDelay()
 		if x.renamedTo != "" {
 			byDelay[delay] = append(byDelay[delay], x.renamedTo)
 		}
@@ -157,14 +157,8 @@ func (l *Log) releaseAndRename() (renamedTo string, err error) {
 	return l.dir.renameDeletedDir(l.path)
 }
 
-func (l *Log) deleteDelay() time.Duration {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.cfg.deleteDelay()
-}
-
 // deleteDelay returns file.delete.delay.ms, capped to the longest Duration.
-func (c *LogConfig) deleteDelay() time.Duration {
+func (c LogConfig) deleteDelay() time.Duration {
 	return time.Duration(min(c.FileDeleteDelayMs, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
 }
 

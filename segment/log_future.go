@@ -6,8 +6,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"golang.org/x/sys/unix"
-
 	"millrace/segment/dirmeta"
 	"millrace/segment/dirname"
 	"millrace/segment/vfs"
@@ -127,9 +125,7 @@ func (l *Log) sealFuture(start, end int64, producers, epochs []byte) error {
 	}
 	// Sync before closing, because the journal discards the data of a closed log.
 	for _, path := range unsynced {
-		if e := vfs.SyncFile(l.dir.disk, path+logSuffix); e != nil && !errors.Is(e, unix.ENOENT) {
-			err = errors.Join(err, e)
-		}
+		err = errors.Join(err, syncFiles(l.dir.disk, path+logSuffix))
 	}
 	err = errors.Join(err, l.close(), l.dir.offline())
 	if err != nil {
@@ -141,10 +137,8 @@ func (l *Log) sealFuture(start, end int64, producers, epochs []byte) error {
 	}
 	disk := l.dir.disk
 	for _, path := range unsynced {
-		for _, suffix := range []string{logSuffix, offsetSuffix, timeSuffix} {
-			if err := vfs.SyncFile(disk, path+suffix); err != nil && !errors.Is(err, unix.ENOENT) {
-				return err
-			}
+		if err := syncFiles(disk, path+logSuffix, path+offsetSuffix, path+timeSuffix); err != nil {
+			return err
 		}
 	}
 	if err := vfs.Replace(disk, filepath.Join(l.path, baseName(end)+snapshotSuffix), producers, true); err != nil {

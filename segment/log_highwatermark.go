@@ -100,7 +100,7 @@ func (d *Dir) saveOffsets(withHighWatermarks bool) error {
 		return err
 	}
 	if d.highWatermarks.changed.Swap(false) {
-		for _, l := range d.all() {
+		for _, l := range d.Logs() {
 			l.noteHighWatermark()
 		}
 	}

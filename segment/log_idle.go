@@ -217,9 +217,7 @@ func (l *Log) closeIdle() bool {
 func (l *Log) deactivate(seg *segment) error {
 	seg.setState(segmentIdle) // already now, so that a queued job does not enlarge the indexes
 	x, fd, size, prepared := seg.indexes.Load(), seg.out.Fd, seg.size, l.rollover.takePrepared()
-	if x != nil && seg.maxTimestamp >= 0 {
-		_ = x.times.Append(seg.maxTimestamp, seg.maxTimestampAt) // a full index merely lacks its last entry
-	}
+	_ = x.addLargestTimestamp(seg) // a full index merely lacks its last entry
 	sealed := false
 	err := l.withoutLock(func() error {
 		prepared.discard(l.dir.disk)

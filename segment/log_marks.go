@@ -68,11 +68,6 @@ func (r *markRing) written(m mark) {
 	}
 }
 
-func (r *markRing) reset() {
-	clear(r.buf)
-	r.head, r.n = 0, 0
-}
-
 // pointRing holds the batch boundaries of the most recent commits and reads for followers. The high watermark and readers at
 // the tail are usually at one of them, so most reads need no index lookup.
 type pointRing struct {
@@ -96,5 +91,3 @@ func (r *pointRing) find(offset int64) (mark, bool) {
 	}
 	return mark{}, false
 }
-
-func (r *pointRing) reset() { *r = pointRing{} }

@@ -215,10 +215,7 @@ func (l *Log) closeCleanly() error {
 		if err := l.dir.disk.Truncate(s.out.Fd, s.size); err != nil {
 			return fmt.Errorf("truncate %s to %d: %w", s.path+logSuffix, s.size, err)
 		}
-		if x := s.indexes.Load(); x != nil && s.maxTimestamp >= 0 {
-			// A full index merely lacks its last entry.
-			_ = x.times.Append(s.maxTimestamp, s.maxTimestampAt)
-		}
+		_ = s.indexes.Load().addLargestTimestamp(s) // a full index merely lacks its last entry
 	}
 	if l.epochFile.writeFailed() || l.epochFile.stale() {
 		write := func() error {

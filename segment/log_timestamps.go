@@ -282,11 +282,10 @@ func (l *Log) largestTimestamp(s *segment) (ts, at int64, err error) {
 
 // scanTimestamps finds the largest timestamp of a segment whose time index is wrong and could not be rebuilt.
 func (l *Log) scanTimestamps(seg *segment) error {
-	scan, f, err := l.scanFile(seg)
+	scan, err := l.dir.scanFile(seg)
 	if err != nil {
 		return err
 	}
-	defer f.Release()
 	defer scan.Close()
 	return l.loadTimestamps(seg, scan)
 }
@@ -299,11 +298,10 @@ func (l *Log) timeIndexMatches(seg *segment, x *indexes) (bool, error) {
 	if !ok {
 		return true, nil
 	}
-	scan, f, err := l.scanFile(seg)
+	scan, err := l.dir.scanFile(seg)
 	if err != nil {
 		return false, err
 	}
-	defer f.Release()
 	defer scan.Close()
 	pos, least := seg.seek(scan, x, at)
 	for {

@@ -220,11 +220,10 @@ func (l *Log) positionOf(seg *segment, offset int64) (pos, next int64, err error
 	if seg.openFailure.Load() != nil {
 		return 0, seg.baseOffset, nil
 	}
-	scan, f, err := l.scanFile(seg)
+	scan, err := l.dir.scanFile(seg)
 	if err != nil {
 		return 0, 0, err
 	}
-	defer f.Release()
 	defer scan.Close()
 	pos, next = seg.seek(scan, seg.indexes.Load(), offset-1)
 	for pos < seg.size {
@@ -299,8 +298,7 @@ func (l *Log) detachSegments(n int, kept *segment) {
 	var files []*file
 	l.mu.Lock()
 	l.tail.drop()
-	l.write.marks.reset()
-	l.write.points.reset()
+	l.write.marks, l.write.points = markRing{}, pointRing{}
 	prepared := l.rollover.takePrepared()
 	first := max(len(l.segments)-n, 0)
 	detached := slices.Clone(l.segments[first:])

@@ -3,7 +3,6 @@ package segment
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"math"
 	"path/filepath"
 	"sync"
@@ -106,10 +105,8 @@ func replaceTxnIndex(disk Disk, path string, txns index.Txns) error {
 		}
 		return vfs.WriteAtomic(disk, path+txnChecksumSuffix, txns.Checksum())
 	}
-	for _, suffix := range []string{txnSuffix, txnChecksumSuffix} {
-		if err := disk.Remove(path + suffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
+	if err := removeFiles(disk, path, txnSuffix, txnChecksumSuffix); err != nil {
+		return err
 	}
 	return vfs.SyncDir(disk, filepath.Dir(path))
 }

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"log/slog"
 	"runtime"
 	"time"
@@ -76,12 +77,8 @@ type DirOptions struct {
 }
 
 func (o DirOptions) withDefaults() DirOptions {
-	if o.SlabBytes == 0 {
-		o.SlabBytes = defaultSlabBytes
-	}
-	if o.CheckpointBytes == 0 {
-		o.CheckpointBytes = defaultCheckpointBytes
-	}
+	o.SlabBytes = cmp.Or(o.SlabBytes, defaultSlabBytes)
+	o.CheckpointBytes = cmp.Or(o.CheckpointBytes, defaultCheckpointBytes)
 	if o.Now == nil {
 		o.Now = time.Now
 	}
@@ -97,13 +94,8 @@ func (o DirOptions) withDefaults() DirOptions {
 	if o.RetentionScope == nil {
 		o.RetentionScope = func(*Log) RetentionScope { return RetentionBySizeAndAge }
 	}
-	if o.Logger == nil {
-		o.Logger = slog.Default()
-	}
-	o.Logger = LimitDiskFaults(o.Logger)
-	if o.RetentionCheckInterval == 0 {
-		o.RetentionCheckInterval = defaultRetentionCheck
-	}
+	o.Logger = LimitDiskFaults(cmp.Or(o.Logger, slog.Default()))
+	o.RetentionCheckInterval = cmp.Or(o.RetentionCheckInterval, defaultRetentionCheck)
 	if o.HighWatermarkCheckpointInterval <= 0 {
 		o.HighWatermarkCheckpointInterval = defaultHighWatermarkCheckpointInterval
 	}
@@ -113,9 +105,7 @@ func (o DirOptions) withDefaults() DirOptions {
 	if o.RecoveryThreads <= 0 {
 		o.RecoveryThreads = runtime.NumCPU()
 	}
-	if o.Commit == "" {
-		o.Commit = commitAuto
-	}
+	o.Commit = cmp.Or(o.Commit, commitAuto)
 	if o.Disk == nil {
 		o.Disk = RealDisk{}
 	}
@@ -216,11 +206,4 @@ type TimestampOffset struct {
 }
 
 // ProducerInfo describes one active producer, as DescribeProducers reports it.
-type ProducerInfo struct {
-	ProducerID            int64
-	ProducerEpoch         int32
-	LastSequence          int32
-	LastTimestamp         int64
-	CoordinatorEpoch      int32
-	CurrentTxnStartOffset int64
-}
+type ProducerInfo = producer.Info

@@ -2,9 +2,7 @@ package segment
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
-	"io/fs"
 	"math"
 	"os"
 	"path/filepath"
@@ -321,21 +319,15 @@ func (r *logRecovery) dropSegmentsAfter(i int) error {
 
 // removeSegmentFiles unlinks a segment's files.
 func removeSegmentFiles(disk Disk, path string) error {
-	for _, suffix := range []string{logSuffix, offsetSuffix, timeSuffix, txnSuffix, txnChecksumSuffix, corruptMarkerSuffix} {
-		if err := disk.Remove(path + suffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-	}
-	return nil
+	return removeFiles(disk, path, logSuffix, offsetSuffix, timeSuffix, txnSuffix, txnChecksumSuffix, corruptMarkerSuffix)
 }
 
 // beginsWithBatch reports whether a segment begins with a valid batch.
 func (r *logRecovery) beginsWithBatch(seg *segment) (bool, error) {
-	s, f, err := r.log.scanFile(seg)
+	s, err := r.dir.scanFile(seg)
 	if err != nil {
 		return false, err
 	}
-	defer f.Release()
 	defer s.Close()
 	b, err := s.BatchAt(0, seg.baseOffset, math.MinInt32, true)
 	if b == nil && err == nil {
@@ -347,14 +339,13 @@ func (r *logRecovery) beginsWithBatch(seg *segment) (bool, error) {
 // allUnwritten reports whether each of the segments is empty or begins with zeros.
 func (r *logRecovery) allUnwritten(segments []*segment) (bool, error) {
 	for _, seg := range segments {
-		s, f, err := r.log.scanFile(seg)
+		s, err := r.dir.scanFile(seg)
 		if err != nil {
 			return false, err
 		}
 		b, err := s.Bytes(0, headerSize)
 		blank := scan.AllZero(b)
 		s.Close()
-		f.Release()
 		if err != nil || !blank {
 			return false, err
 		}

@@ -43,11 +43,10 @@ func (r *logRecovery) checkEpochs() error {
 
 // epochsMatch reports whether the batches at some offsets of a segment have the log's epochs, as far as they can be read.
 func (r *logRecovery) epochsMatch(seg *segment, offsets []int64) (bool, error) {
-	s, file, err := r.log.scanFile(seg)
+	s, err := r.dir.scanFile(seg)
 	if err != nil {
 		return false, err
 	}
-	defer file.Release()
 	defer s.Close()
 	x := seg.indexes.Load()
 	if x == nil {

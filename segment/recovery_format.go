@@ -7,8 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"golang.org/x/sys/unix"
-
 	"millrace/segment/dirname"
 	"millrace/segment/scan"
 	"millrace/segment/vfs"
@@ -56,12 +54,7 @@ func (d *Dir) checkMessageFormat(dir string) error {
 }
 
 func (d *Dir) checkFirstMessage(path string) error {
-	fd, err := vfs.Open(path, unix.O_RDONLY|d.directFlag)
-	if err != nil {
-		return err
-	}
-	defer unix.Close(fd)
-	s, err := scanWhole(fd)
+	s, err := d.scanPath(path)
 	if err != nil {
 		return err
 	}

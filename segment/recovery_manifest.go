@@ -243,8 +243,7 @@ func (d *Dir) consumeCleanShutdown() (clean bool, err error) {
 		}
 	}
 	if removed {
-		err = vfs.SyncDir(d.disk, d.opts.Path)
-		return clean, err
+		return clean, vfs.SyncDir(d.disk, d.opts.Path)
 	}
 	return clean, nil
 }

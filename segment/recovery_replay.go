@@ -39,11 +39,10 @@ func (r *logRecovery) replayBatches(from int64, replay batchReplay) error {
 
 // replayBatchesOf replays a segment that takes no appends.
 func (l *Log) replayBatchesOf(seg *segment, from int64, r batchReplay) error {
-	s, file, err := l.scanFile(seg)
+	s, err := l.dir.scanFile(seg)
 	if err != nil {
 		return err
 	}
-	defer file.Release()
 	defer s.Close()
 	s.SkipUnreadableBlocks(func(int64) bool { return true }) // treat an unreadable sector as corruption
 	x := seg.indexes.Load()

@@ -3,7 +3,6 @@ package segment
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"time"
 
@@ -42,7 +41,7 @@ func (r *segmentRecovery) rewrite(size bool) error {
 		err = r.rewriteBatches()
 	}
 	if err == nil && size {
-		err = d.disk.Truncate(r.file.Fd, before.Size())
+		err = d.disk.Truncate(r.scan.Fd(), before.Size())
 	}
 	// Retention uses the modification time if the timestamps are unusable. A failure here only keeps the segment
 	// longer.
@@ -66,7 +65,7 @@ func (r *segmentRecovery) rewriteBatches() error {
 		if err != nil {
 			return err
 		}
-		if err := r.dir.disk.WriteAt(r.file.Fd, b, pos); err != nil {
+		if err := r.dir.disk.WriteAt(r.scan.Fd(), b, pos); err != nil {
 			return err
 		}
 	}
@@ -76,10 +75,8 @@ func (r *segmentRecovery) rewriteBatches() error {
 // rewriteFile writes the content of a small file again, if the file exists.
 func (d *Dir) rewriteFile(path string) error {
 	content, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	} else if err != nil {
-		return err
+	if err != nil {
+		return ignoreMissing(err)
 	}
 	fd, err := d.disk.Open(path, unix.O_WRONLY)
 	if err != nil {

@@ -9,7 +9,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/segment/batch"
-	"millrace/segment/filecache"
 	"millrace/segment/scan"
 )
 
@@ -26,7 +25,6 @@ type segmentRecovery struct {
 	read          int64 // bytes scanned
 
 	scan  *scan.Scanner
-	file  *filecache.File
 	x     *indexes // nil if there is no space for them
 	epoch int32
 	// The batches between these positions may be only in the page cache (recovery_rewrite.go).
@@ -34,10 +32,9 @@ type segmentRecovery struct {
 }
 
 func (r *segmentRecovery) run(fileSize int64) (err error) {
-	if r.scan, r.file, err = r.log.scanFile(r.seg); err != nil {
+	if r.scan, err = r.dir.scanFile(r.seg); err != nil {
 		return err
 	}
-	defer r.file.Release()
 	defer r.scan.Close()
 	if err := refuseOldMessage(r.scan, r.seg.path+logSuffix, 0); err != nil { // before the indexes are replaced
 		return err
@@ -73,10 +70,8 @@ func (r *segmentRecovery) run(fileSize int64) (err error) {
 		return nil
 	}
 	// The last segment needs this entry too, because nothing may be appended before the next clean shutdown.
-	if seg.maxTimestamp >= 0 {
-		if err := r.x.times.Append(seg.maxTimestamp, seg.maxTimestampAt); err != nil {
-			r.dir.log.Warn("failed to write the last time index entry", "file", seg.path, "err", err)
-		}
+	if err := r.x.addLargestTimestamp(seg); err != nil {
+		r.dir.log.Warn("failed to write the last time index entry", "file", seg.path, "err", err)
 	}
 	if err := r.log.sealIndexes(seg, r.x); err != nil {
 		return err
@@ -103,7 +98,7 @@ func (r *segmentRecovery) truncateFile(fileSize int64) error {
 		return nil
 	}
 	if end < fileSize {
-		if err := r.dir.disk.Truncate(r.file.Fd, end); err != nil {
+		if err := r.dir.disk.Truncate(r.scan.Fd(), end); err != nil {
 			return fmt.Errorf("truncate to %d: %w", end, err)
 		}
 	}
@@ -112,7 +107,7 @@ func (r *segmentRecovery) truncateFile(fileSize int64) error {
 		r.log.recovery.modified = r.log.recovery.modified || changed
 		return nil
 	}
-	if err := r.dir.disk.Fsync(r.file.Fd); err != nil {
+	if err := r.dir.disk.Fsync(r.scan.Fd()); err != nil {
 		return fmt.Errorf("fsync: %w", err)
 	}
 	return nil
@@ -139,12 +134,11 @@ func (r *segmentRecovery) openIndexes(fileSize int64) (pos, least int64, err err
 			r.x = x // the indexes of a small log are empty, so they cannot be wrong
 			return 0, seg.baseOffset, nil
 		}
-		x.offsets.Release()
-		x.times.Release()
+		x.release()
 	}
 	if r.dir.canRebuildIndexes(bytes) {
 		r.x, err = createIndexes(seg.path, "", seg.baseOffset, bytes)
-	} else if err = removeIndexes(r.dir.disk, seg.path); err == nil {
+	} else if err = removeFiles(r.dir.disk, seg.path, offsetSuffix, timeSuffix); err == nil {
 		err = unix.ENOSPC
 	}
 	if errors.Is(err, unix.ENOSPC) {
@@ -244,10 +238,7 @@ func (r *segmentRecovery) walk(pos, least, fileSize int64) (end, next int64, err
 		// Every batch in the file is valid, but the file is too short.
 		r.dir.log.Error("segment has lost records at its end; reads of these offsets will fail",
 			"file", r.seg.path+logSuffix, "position", pos, "from_offset", least, "to_offset", r.requiredEnd())
-		r.seg.bad = append(r.seg.bad, badRange{From: pos, To: pos + 1, FromOffset: least, ToOffset: r.requiredEnd()})
-		r.replayAbortsFrom(least)
-		r.seg.writeCorruptMarker(r.dir.disk)
-		r.dir.stats.corruptRanges.Add(1)
+		r.addBadRange(badRange{From: pos, To: pos + 1, FromOffset: least, ToOffset: r.requiredEnd()})
 		return pos + 1, r.requiredEnd(), nil
 	}
 	return pos, least, nil
@@ -256,6 +247,10 @@ func (r *segmentRecovery) walk(pos, least, fileSize int64) (end, next int64, err
 func (r *segmentRecovery) recordCorrupt(b badRange) {
 	r.dir.log.Error("segment has a corrupt range; reads of these offsets will fail", "file", r.seg.path+logSuffix,
 		"from", b.From, "to", b.To, "from_offset", b.FromOffset, "to_offset", b.ToOffset)
+	r.addBadRange(b)
+}
+
+func (r *segmentRecovery) addBadRange(b badRange) {
 	r.seg.bad = append(r.seg.bad, b)
 	r.replayAbortsFrom(b.FromOffset)
 	r.seg.writeCorruptMarker(r.dir.disk)

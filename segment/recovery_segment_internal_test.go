@@ -21,11 +21,10 @@ func TestAStartNeedsNothingBelowTheRecoveryPoint(t *testing.T) {
 	spilled(t, l, 100)
 	seg := l.active()
 	until(t, func() bool { return seg.indexes.Load() != nil })
-	scan, f, err := l.scanFile(seg)
+	scan, err := l.dir.scanFile(seg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer f.Release()
 	defer scan.Close()
 	_, at, _ := seg.indexes.Load().offsets.Last()
 	read := 0

@@ -1,9 +1,7 @@
 package segment
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -101,18 +99,10 @@ func (l *Log) flushRecovered() error {
 		}
 	}
 	l.mu.Unlock()
-	for _, path := range files {
-		if err := vfs.SyncFile(l.dir.disk, path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-	}
-	if len(files) == 0 {
-		return nil
-	}
-	if err := vfs.SyncDir(l.dir.disk, l.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := syncFiles(l.dir.disk, files...); err != nil || len(files) == 0 {
 		return err
 	}
-	return nil
+	return ignoreMissing(vfs.SyncDir(l.dir.disk, l.path))
 }
 
 // unsyncedRecoveredFiles returns the files of the segments that recovery extended or truncated. Their indexes, which
@@ -133,14 +123,7 @@ func (l *Log) syncBeforeAppend() error {
 		return nil
 	}
 	paths := l.unsyncedRecoveredFiles()
-	err := l.withoutLock(func() error {
-		for _, path := range paths {
-			if err := vfs.SyncFile(l.dir.disk, path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-				return err
-			}
-		}
-		return nil
-	})
+	err := l.withoutLock(func() error { return syncFiles(l.dir.disk, paths...) })
 	if err != nil {
 		if !outOfFiles(err) {
 			l.dir.failSoon(err)

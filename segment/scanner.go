@@ -6,8 +6,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/segment/filecache"
 	"millrace/segment/scan"
+	"millrace/segment/vfs"
 )
 
 // preadFile is how scanners read segment files. Tests replace it to inject read errors.
@@ -21,28 +21,42 @@ func newScanner(fd int, size int64) (*scan.Scanner, error) {
 	return s, err
 }
 
-// scanFile opens a segment for reading from front to back. The caller closes the scanner and releases the file.
-func (l *Log) scanFile(seg *segment) (*scan.Scanner, *filecache.File, error) {
-	fd, err := l.dir.disk.Open(seg.path+logSuffix, unix.O_RDWR|l.dir.directFlag)
+// scanFile opens a segment for reading from front to back. Closing the scanner closes the file.
+func (d *Dir) scanFile(seg *segment) (*scan.Scanner, error) {
+	fd, err := d.disk.Open(seg.path+logSuffix, unix.O_RDWR|d.directFlag)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	f := l.dir.files.Adopt(fd)
-	s, err := scanWhole(fd)
+	s, err := scanAndClose(fd, math.MaxInt64, d.files.Adopt(fd).Release)
 	if err != nil {
-		f.Release()
-		return nil, nil, fmt.Errorf("scan %s: %w", seg.path+logSuffix, err)
+		return nil, fmt.Errorf("scan %s: %w", seg.path+logSuffix, err)
 	}
-	return s, f, nil
+	return s, nil
 }
 
-// scanWhole returns a scanner over the whole file.
-func scanWhole(fd int) (*scan.Scanner, error) {
+// scanPath is scanFile for any file, which it opens read-only.
+func (d *Dir) scanPath(path string) (*scan.Scanner, error) {
+	fd, err := vfs.Open(path, unix.O_RDONLY|d.directFlag)
+	if err != nil {
+		return nil, err
+	}
+	return scanAndClose(fd, math.MaxInt64, func() { unix.Close(fd) })
+}
+
+// scanAndClose returns a scanner over at most limit bytes of a file. closeFile is called when the scanner is closed, or after an error.
+func scanAndClose(fd int, limit int64, closeFile func()) (*scan.Scanner, error) {
 	var st unix.Stat_t
 	if err := unix.Fstat(fd, &st); err != nil {
+		closeFile()
 		return nil, fmt.Errorf("stat: %w", err)
 	}
-	return newScanner(fd, st.Size)
+	s, err := newScanner(fd, min(st.Size, limit))
+	if err != nil {
+		closeFile()
+		return nil, err
+	}
+	s.OnClose = closeFile
+	return s, nil
 }
 
 // seek returns the position from which to look for offset, and the lowest offset that a batch there can have. It uses

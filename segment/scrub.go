@@ -118,7 +118,7 @@ func (s *scrubber) run() {
 // pass scrubs all sealed segments once, and returns false if the log dir is closing. It visits the logs in random
 // order, so that a node that restarts often still covers all of them eventually.
 func (s *scrubber) pass() bool {
-	logs := s.dir.all()
+	logs := s.dir.Logs()
 	rand.Shuffle(len(logs), func(i, j int) { logs[i], logs[j] = logs[j], logs[i] })
 	for _, l := range logs {
 		for _, seg := range l.sealedSegments() {
@@ -195,7 +195,7 @@ func (s *scrubber) scrub(l *Log, seg *segment) bool {
 		seg.allowScrubRetry()
 		return s.ctx.Err() == nil
 	}
-	defer pass.close()
+	defer pass.Scanner.Close()
 	err = pass.Run()
 	s.dir.stats.scrubbedBytes.Add(pass.ReadBytes)
 	if pass.Stopped {
@@ -212,7 +212,7 @@ func (s *scrubber) scrub(l *Log, seg *segment) bool {
 		seg.writeCorruptMarker(l.dir.disk)
 	}
 	if seg.suspect.Load() { // the corruption may be in the page cache only, which a direct read bypasses
-		_ = unix.Fadvise(pass.file.Fd, 0, 0, unix.FADV_DONTNEED)
+		_ = unix.Fadvise(pass.Scanner.Fd(), 0, 0, unix.FADV_DONTNEED)
 	}
 	published := pass.publish()
 	if err == nil && published && seg.suspect.Swap(false) && len(seg.badRanges()) == 0 {

@@ -28,7 +28,7 @@ func scrubWith(t *testing.T, segmentBytes int32, b batch.Batch, pread func(fd in
 	if opened, err := pass.open(func(int64) bool { return true }); err != nil || !opened {
 		t.Fatal(pass, err)
 	}
-	defer pass.close()
+	defer pass.Scanner.Close()
 	pass.Scanner.Pread = pread
 	return pass, pass.Run()
 }

@@ -1,12 +1,10 @@
 package segment
 
 import (
-	"fmt"
 	"slices"
 
 	"golang.org/x/sys/unix"
 
-	"millrace/segment/filecache"
 	"millrace/segment/scan"
 	"millrace/segment/vfs"
 )
@@ -18,7 +16,6 @@ type segmentScrub struct {
 	size int64 // of seg when the scrub began
 
 	*scan.Verifier
-	file *filecache.File
 }
 
 // open opens the segment for reading with direct I/O, if the log dir has it. It returns false if the segment is not
@@ -44,20 +41,14 @@ func (p *segmentScrub) open(wait func(int64) bool) (bool, error) {
 		}
 		return false, err
 	}
-	p.file = l.dir.files.Adopt(fd)
+	file := l.dir.files.Adopt(fd)
 	// If the path belongs to a newer segment by now, this one was removed from the log before that.
 	if !p.stillSealed() {
-		p.file.Release()
+		file.Release()
 		return false, nil
 	}
-	var st unix.Stat_t
-	if err := unix.Fstat(fd, &st); err != nil {
-		p.file.Release()
-		return false, fmt.Errorf("stat: %w", err)
-	}
-	sc, err := newScanner(fd, min(st.Size, p.size))
+	sc, err := scanAndClose(fd, p.size, file.Release)
 	if err != nil {
-		p.file.Release()
 		return false, err
 	}
 	p.Verifier = &scan.Verifier{Scanner: sc, Size: p.size, BaseOffset: seg.baseOffset, NextOffset: next, Known: seg.badRanges(), Pace: wait}
@@ -65,11 +56,6 @@ func (p *segmentScrub) open(wait func(int64) bool) (bool, error) {
 		p.Accept = l.hasOwnEpoch
 	}
 	return true, nil
-}
-
-func (p *segmentScrub) close() {
-	p.Scanner.Close()
-	p.file.Release()
 }
 
 // rollIfActive rolls the segment if it is the active one. It reports whether there is nothing more to wait for: the

@@ -65,7 +65,7 @@ func timeIndexBytes(offsetIndexBytes int) int { return (offsetIndexBytes/8 + 1) 
 func createIndexes(path, tempSuffix string, base int64, bytes int) (*indexes, error) {
 	if bytes <= inMemoryIndexBytes && tempSuffix == "" {
 		// Old files would pass for the new indexes until these are sealed.
-		if err := removeIndexes(vfs.OS{}, path); err != nil {
+		if err := removeFiles(vfs.OS{}, path, offsetSuffix, timeSuffix); err != nil {
 			return nil, err
 		}
 		return newInMemoryIndexes(path, base, bytes), nil
@@ -80,16 +80,6 @@ func createIndexes(path, tempSuffix string, base int64, bytes int) (*indexes, er
 		return nil, err
 	}
 	return &indexes{offsets, times}, nil
-}
-
-// removeIndexes removes the offset index and the time index of the segment at path, if they exist.
-func removeIndexes(disk Disk, path string) error {
-	for _, suffix := range []string{offsetSuffix, timeSuffix} {
-		if err := disk.Remove(path + suffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-	}
-	return nil
 }
 
 // openIndexes opens and checks the indexes of a segment for lookups. It truncates them to size only if the segment is
@@ -340,6 +330,14 @@ func (x *indexes) add(e indexEntry) {
 	if e.maxTs >= 0 {
 		_ = x.times.Append(e.maxTs, e.maxTsAt)
 	}
+}
+
+// addLargestTimestamp ends the time index with the largest timestamp of seg, if it has one. x may be nil.
+func (x *indexes) addLargestTimestamp(seg *segment) error {
+	if x == nil || seg.maxTimestamp < 0 {
+		return nil
+	}
+	return x.times.Append(seg.maxTimestamp, seg.maxTimestampAt)
 }
 
 // indexFull reports whether the segment must roll because its indexes are full at their maximum size.

@@ -19,11 +19,10 @@ const rebuiltSuffix = ".tmp"
 
 // rebuildIndexes rebuilds the indexes of a sealed or idle segment from its .log file. seg.openMu must be held.
 func (l *Log) rebuildIndexes(seg *segment) (*indexes, error) {
-	scan, f, err := l.scanFile(seg)
+	scan, err := l.dir.scanFile(seg)
 	if err != nil {
 		return nil, err
 	}
-	defer f.Release()
 	defer scan.Close()
 	err = l.replaceIndexes(seg, scan)
 	if vfs.IsNoSpace(err) {
@@ -64,9 +63,7 @@ func (l *Log) replaceIndexes(seg *segment, scan *scan.Scanner) (err error) {
 		scratch.countTimestamp(b)
 		scratch.addIndexEntry(b.LastOffset(), pos, b.Size(), interval)
 	})
-	if scratch.maxTimestamp >= 0 {
-		_ = x.times.Append(scratch.maxTimestamp, scratch.maxTimestampAt)
-	}
+	_ = x.addLargestTimestamp(scratch)
 	if err = errors.Join(err, x.offsets.Close(), x.times.Close()); err != nil {
 		return err
 	}
@@ -136,7 +133,7 @@ func (l *Log) readGood(offset, upTo int64, f func(batch.Batch) error) error {
 	segments := slices.Clone(l.segments[l.segmentIndex(offset):])
 	l.mu.Unlock()
 	for _, seg := range segments {
-		scan, file, err := l.scanFile(seg)
+		scan, err := l.dir.scanFile(seg)
 		if err != nil {
 			l.checkFilesAfter(err)
 			if failure := seg.openFailure.Load(); failure != nil && failure.lost() {
@@ -151,7 +148,6 @@ func (l *Log) readGood(offset, upTo int64, f func(batch.Batch) error) error {
 			}
 		})
 		scan.Close()
-		file.Release()
 		if err = errors.Join(err, failed); err != nil {
 			return err
 		}
@@ -195,11 +191,10 @@ func (l *Log) lacksEntries(seg *segment, x *indexes) bool {
 	if x.times.Entries() > 0 {
 		return false
 	}
-	scan, f, err := l.scanFile(seg)
+	scan, err := l.dir.scanFile(seg)
 	if err != nil {
 		return false
 	}
-	defer f.Release()
 	defer scan.Close()
 	first, err := scan.BatchAt(0, seg.baseOffset, math.MinInt32, false)
 	return err == nil && first != nil && first.MaxTimestamp() >= 0 && first.Count() > 0

@@ -26,7 +26,7 @@ func TestAnIndexIsRebuiltToItsEndOrNotAtAll(t *testing.T) {
 		{"a sector cannot be read", unix.EIO, nil, blockSize},
 		{"the disk goes away", errGone, errGone, 1 << 30},
 	} {
-		scan, f, err := l.scanFile(seg)
+		scan, err := l.dir.scanFile(seg)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -40,7 +40,6 @@ func TestAnIndexIsRebuiltToItsEndOrNotAtAll(t *testing.T) {
 			t.Errorf("%s: %v", c.name, err)
 		}
 		scan.Close()
-		f.Release()
 		x, err := openIndexes(seg.path, seg.baseOffset, true)
 		if err != nil {
 			t.Fatalf("%s: %v", c.name, err)

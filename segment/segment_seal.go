@@ -3,7 +3,6 @@ package segment
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 
 	"millrace/segment/vfs"
 )
@@ -63,20 +62,16 @@ func (l *Log) sealFiles(seg *segment, out *file) error {
 		return err
 	}
 	if x := seg.indexes.Load(); x != nil { // an idle segment's indexes are already sealed
-		if seg.maxTimestamp >= 0 {
-			if err := x.times.Append(seg.maxTimestamp, seg.maxTimestampAt); err != nil {
-				l.dir.log.Warn("failed to add the last entry to a time index", "file", seg.path, "err", err)
-			}
+		if err := x.addLargestTimestamp(seg); err != nil {
+			l.dir.log.Warn("failed to add the last entry to a time index", "file", seg.path, "err", err)
 		}
 		if err := l.sealIndexes(seg, x); err != nil {
 			return err
 		}
 	}
 	// Recovery trusts the indexes once the recovery point has passed the segment.
-	for _, suffix := range []string{offsetSuffix, timeSuffix} {
-		if err := vfs.SyncFile(l.dir.disk, seg.path+suffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("sync index: %w", err)
-		}
+	if err := syncFiles(l.dir.disk, seg.path+offsetSuffix, seg.path+timeSuffix); err != nil {
+		return fmt.Errorf("sync index: %w", err)
 	}
 	return nil
 }

@@ -303,10 +303,10 @@ func (w *writer) startWriteback(l *Log) {
 func (w *writer) submit(f *writeOp) {
 	w.segments.acquire(f)
 	f.begun = time.Now()
-	w.launch(&f.op, f.begun)
+	w.launch(&f.op)
 }
 
-func (w *writer) launch(op *uring.Op, begun time.Time) {
+func (w *writer) launch(op *uring.Op) {
 	w.inFlight++
 	w.dir.stats.inFlight.Add(1)
 	w.engine.Queue(op)
@@ -334,9 +334,7 @@ func (w *writer) complete(f *writeOp) {
 	w.requeue(l)
 	l.mu.Unlock()
 	w.segments.release(f)
-	if durable >= 0 {
-		l.notifyDurable(durable)
-	}
+	l.notifyDurable(durable)
 }
 
 // account updates the statistics for a finished operation.

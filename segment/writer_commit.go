@@ -60,8 +60,8 @@ func (w *writer) commitPathFor(l *Log) commitPath {
 			return viaJournal
 		}
 		// Until these have made room, the log writes to its segment.
-		w.dir.preallocator.notifier.wake()
-		w.dir.checkpointer.notifier.wake()
+		w.dir.preallocator.wake()
+		w.dir.checkpointer.wake()
 	}
 	return l.directPath(seg)
 }

@@ -128,7 +128,7 @@ func (w *writer) submitGroup() bool {
 	w.segments.owedBytes = t.content.Size()
 	w.groups.inFlight++
 	w.groups.startNext()
-	w.launch(&t.op, t.begun)
+	w.launch(&t.op)
 	return true
 }
 
@@ -165,10 +165,10 @@ func (w *writer) completeGroup(t *journalWrite) {
 		w.dir.stats.journalLogs.Add(int64(len(t.members)))
 		w.dir.stats.journalBytes.Add(int64(t.content.Size()))
 		if w.dir.journal.NeedsFile() {
-			w.dir.preallocator.notifier.wake()
+			w.dir.preallocator.wake()
 		}
 		if w.dir.journal.Full(w.dir.preallocator.canAllocate()) {
-			w.dir.checkpointer.notifier.wake()
+			w.dir.checkpointer.wake()
 		}
 	}
 	w.groups.inFlight--

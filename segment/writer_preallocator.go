@@ -8,23 +8,17 @@ import (
 
 // journalPreallocator is the goroutine that creates journal files before they are needed.
 type journalPreallocator struct {
-	dir      *Dir
-	notifier notifier
-	quit     chan struct{}
-	done     chan struct{}
+	*worker
+	dir *Dir
 
 	failed moment.Moment // when creating a file last failed
 	warned bool          // that failure was logged
 	hasDir bool          // the directory of the journal is durable
 }
 
-func newJournalPreallocator(d *Dir) *journalPreallocator {
-	return &journalPreallocator{dir: d, notifier: newNotifier(), quit: make(chan struct{}), done: make(chan struct{})}
-}
-
 func (s *journalPreallocator) run() {
 	defer close(s.done)
-	for s.notifier.wait(s.quit) {
+	for s.wait() {
 		if s.dir.offline() == nil {
 			s.allocate()
 		}
@@ -57,11 +51,6 @@ func (s *journalPreallocator) allocate() {
 		s.warned = err != nil
 	}
 	if d.journal.NeedsFile() {
-		d.checkpointer.notifier.wake() // recycle the existing files instead
+		d.checkpointer.wake() // recycle the existing files instead
 	}
-}
-
-func (s *journalPreallocator) close() {
-	close(s.quit)
-	<-s.done
 }

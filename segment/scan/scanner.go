@@ -23,6 +23,8 @@ type Scanner struct {
 	// SkipUnreadable is called for each block that the disk cannot read (EIO). If it returns true the scan goes on, and
 	// the block reads as garbage. If it is nil or returns false the read fails.
 	SkipUnreadable func() bool
+	// OnClose, if set, is called by Close. It lets the scanner own its file.
+	OnClose func()
 
 	fd   int
 	size int64  // of the file
@@ -53,13 +55,23 @@ func (s *Scanner) grow(n int) error {
 	if err != nil {
 		return fmt.Errorf("mmap %d bytes: %w", n, err)
 	}
-	s.Close()
+	s.releaseWindow()
 	s.buf, s.have = mem, 0
 	return nil
 }
 
-// Close releases the window. It does not close the descriptor.
+// Fd returns the descriptor of the file.
+func (s *Scanner) Fd() int { return s.fd }
+
+// Close releases the window and calls OnClose. It does not close the descriptor.
 func (s *Scanner) Close() {
+	s.releaseWindow()
+	if s.OnClose != nil {
+		s.OnClose()
+	}
+}
+
+func (s *Scanner) releaseWindow() {
 	buf := s.buf
 	s.buf = nil
 	if len(buf) == WindowBytes {
