@@ -19,7 +19,7 @@ func TestAppendsWaitForAnIndexBeforeTheyTakeTheirOffsets(t *testing.T) {
 	mend := func(on bool) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.active().rebuildingIndex = on
+		l.segments.active().rebuildingIndex = on
 		l.changed.Broadcast()
 	}
 	mend(true)
@@ -93,7 +93,7 @@ func TestAnAsyncLogIsFlushedWhileProducersOutrunTheDisk(t *testing.T) {
 		if _, err := l.Append(b, 0); err != nil {
 			time.Sleep(100 * time.Microsecond) // no memory: the disk is behind
 		}
-		if time.Now().After(deadline) || l.active().baseOffset > 0 {
+		if time.Now().After(deadline) || l.segments.active().baseOffset > 0 {
 			t.Fatalf("flushed up to %d of %d", l.DurableOffset(), l.LogEndOffset())
 		}
 	}

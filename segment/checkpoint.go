@@ -2,12 +2,12 @@ package segment
 
 import (
 	"errors"
-	"os"
 	"path/filepath"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"millrace/segment/producer"
 	"millrace/segment/vfs"
 )
 
@@ -160,19 +160,19 @@ func (l *Log) beginCheckpoint() (c *checkpoint, ok bool) {
 		return nil, true // the journal holds nothing of the log
 	}
 	end := l.end.Load()
-	if l.recovery.needsSync || l.firstUnflushed() == nil && end <= l.checkpoint.recoveryPoint {
+	if l.recovery.needsSync || l.segments.firstUnflushed() == nil && end <= l.checkpoint.recoveryPoint {
 		return nil, true
 	}
 	c = &checkpoint{log: l, offset: end}
-	if unnamed := l.first(func(s *segment) bool { return !s.named }); unnamed != nil {
+	if unnamed := l.segments.first(func(s *segment) bool { return !s.named }); unnamed != nil {
 		// Nothing in this segment is committed until its file has its final name, which can take long on a full disk.
 		if unnamed.baseOffset <= l.checkpoint.recoveryPoint {
 			return nil, true
 		}
 		c.offset = unnamed.baseOffset
-	} else if l.snapshotDue() {
+	} else if l.checkpoint.snapshotDue(l.producers) {
 		c.snapshot = l.producers.AppendSnapshot(nil)
-		c.path = filepath.Join(l.path, baseName(end)+snapshotSuffix)
+		c.path = l.files.snapshotPath(end)
 		l.checkpoint.bytesSinceSnapshot = 0
 	}
 	l.checkpoint.pending = c
@@ -181,9 +181,9 @@ func (l *Log) beginCheckpoint() (c *checkpoint, ok bool) {
 	return c, true
 }
 
-// snapshotDue reports whether enough was appended for a new producer snapshot. Log.mu must be held.
-func (l *Log) snapshotDue() bool {
-	return l.checkpoint.bytesSinceSnapshot >= max(snapshotBytes, snapshotShare*int64(l.producers.SnapshotBytes()))
+// snapshotDue reports whether enough was appended for a new snapshot of the producers.
+func (s *checkpointState) snapshotDue(producers *producer.State) bool {
+	return s.bytesSinceSnapshot >= max(snapshotBytes, snapshotShare*int64(producers.SnapshotBytes()))
 }
 
 // writeCheckpointSnapshot writes the checkpoint's producer snapshot, if any, unless the log was closed or truncated
@@ -202,7 +202,7 @@ func (l *Log) writeCheckpointSnapshot(c *checkpoint) {
 	}
 	l.checkpoint.writingSnapshot = true
 	l.mu.Unlock()
-	if err := l.replaceSnapshot(path, snapshot); err == nil { // a failure only slows down recovery
+	if err := l.files.replaceSnapshot(path, snapshot); err == nil { // a failure only slows down recovery
 		c.path = path
 	}
 	l.mu.Lock()
@@ -222,7 +222,7 @@ func (l *Log) awaitWritten(c *checkpoint) bool {
 		if l.checkpoint.pending != c || l.dir.offline() != nil {
 			return false
 		}
-		if seg := l.firstUnwritten(); seg == nil || seg.writtenOffset >= c.offset {
+		if seg := l.segments.firstUnwritten(); seg == nil || seg.writtenOffset >= c.offset {
 			return true
 		}
 		l.changed.Wait()
@@ -261,7 +261,7 @@ func (d *Dir) flushWritten(points []*checkpoint) error {
 			paths = append(paths, c.path)
 		}
 		if c.epochs = c.log.unsyncedEpochVersion(); c.epochs != 0 {
-			paths = append(paths, filepath.Join(c.log.path, epochFileName))
+			paths = append(paths, c.log.files.epochPath())
 		}
 	}
 	for _, t := range times {
@@ -404,22 +404,12 @@ func (l *Log) abandonCheckpoint(c *checkpoint) {
 	}
 }
 
-// replaceSnapshot writes a producer snapshot. A new one only speeds up recovery, so it is not flushed and does not release the
-// disk space reserve. One that replaces a file is flushed, because that file may be the only record of its producers.
-func (l *Log) replaceSnapshot(path string, snapshot []byte) error {
-	_, err := os.Stat(path)
-	replaces := err == nil
-	return l.dir.space.Admit(l.opts.Config.SpacePriority, func() error {
-		return vfs.Replace(l.dir.disk, path, snapshot, replaces)
-	})
-}
-
 // queueSnapshot has the file worker durably write the producers, for the segment that begins at base. That may use the reserve,
 // because the deletion that frees a full disk makes the snapshot the only record of its producers. Log.mu must be held.
 func (l *Log) queueSnapshot(base int64) {
-	path, snapshot := filepath.Join(l.path, baseName(base)+snapshotSuffix), l.producers.AppendSnapshot(nil)
+	path, snapshot := l.files.snapshotPath(base), l.producers.AppendSnapshot(nil)
 	l.dir.fileWorker.Submit(func() {
-		err := l.retryWithReserve(func() error { return vfs.WriteAtomic(l.dir.disk, path, snapshot) })
+		err := l.files.retryWithReserve(func() error { return vfs.WriteAtomic(l.dir.disk, path, snapshot) })
 		if err != nil && !l.isClosed() {
 			l.dir.log.Warn("failed to write producer snapshot", "file", path, "err", err)
 		}

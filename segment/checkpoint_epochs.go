@@ -68,7 +68,7 @@ func (s stagedEpochs) finish(flushed bool) {
 		return // the path may belong to a re-created partition
 	}
 	from := filepath.Join(l.path, stagedEpochFile)
-	if !flushed || !current || l.dir.disk.Rename(from, filepath.Join(l.path, epochFileName)) != nil {
+	if !flushed || !current || l.dir.disk.Rename(from, l.files.epochPath()) != nil {
 		_ = l.dir.disk.Remove(from)
 		return
 	}

@@ -422,7 +422,7 @@ func TestSnapshotsOfManyProducersAreRare(t *testing.T) {
 	for _, c := range []struct{ appended, snapshots int }{{1 << 20, 0}, {2 << 20, 1}} {
 		appendAll(oneRecord(t, c.appended))
 		d.checkpointer.recycle()
-		if got, _ := l.snapshotOffsets(); len(got) != c.snapshots {
+		if got, _ := l.files.snapshotOffsets(); len(got) != c.snapshots {
 			t.Errorf("another %d bytes: snapshots at %d", c.appended, got)
 		}
 	}

@@ -58,17 +58,18 @@ func (c *compactionState) load(d *Dir) (err error) {
 	return nil
 }
 
-// gapsBelow returns the offset below which a log may have gaps between segments, or 0. last is the base offset of its
+// legalGapsBelow returns the offset below which a log may have gaps between segments, or 0. last is the base offset of its
 // last segment. Kafka may have been stopped during a pass that its checkpoint does not record, so gaps may reach that
 // far.
-func (c *compactionState) gapsBelow(l *Log, last int64) int64 {
-	if _, ours := c.horizons.Get(l.topic, l.partition); ours {
+func (r *logRecovery) legalGapsBelow(last int64) int64 {
+	c := &r.dir.compaction
+	if _, ours := c.horizons.Get(r.topic, r.partition); ours {
 		return 0
 	}
-	if c.afterKafka && l.cfg.Compact {
+	if c.afterKafka && r.cfg.Compact {
 		return last
 	}
-	offset, _ := c.firstDirty.Get(l.topic, l.partition)
+	offset, _ := c.firstDirty.Get(r.topic, r.partition)
 	return offset
 }
 
@@ -143,7 +144,7 @@ func (l *Log) ResumeCompaction() {
 }
 
 // forget durably removes the entries of l.
-func (c *compactionState) forget(l *Log) error {
+func (c *compactionState) forget(l logID) error {
 	return errors.Join(c.firstDirty.Forget(l.topic, l.partition), c.horizons.Forget(l.topic, l.partition))
 }
 
@@ -190,7 +191,7 @@ func (l *Log) MayBeCompactedFrom(offset int64) bool {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	seg := l.active()
+	seg := l.segments.active()
 	return offset < l.end.Load() && (seg == nil || offset < seg.baseOffset)
 }
 

@@ -118,7 +118,7 @@ func (l *Log) endSwap() {
 // be held.
 func (w *swap) position() int {
 	l := w.log
-	i := l.segmentIndex(w.group[0].BaseOffset)
+	i := l.segments.index(w.group[0].BaseOffset)
 	if i+len(w.group) > len(l.segments) {
 		return -1
 	}
@@ -257,7 +257,6 @@ func renameSwapped(disk Disk, path string, try func(func() error) error) error {
 // recoverSwaps finishes or undoes the swaps that a crash interrupted. It runs before the segments are listed, and can
 // itself be interrupted safely.
 func (r *logRecovery) recoverSwaps(names []string) error {
-	l := r.log
 	have := map[string]bool{}
 	for _, n := range names {
 		have[n] = true
@@ -269,7 +268,7 @@ func (r *logRecovery) recoverSwaps(names []string) error {
 		if err != nil || base < 0 || stem != baseName(base) || !strings.HasSuffix(suffix, swapSuffix) {
 			continue
 		}
-		path := filepath.Join(l.path, stem)
+		path := filepath.Join(r.path, stem)
 		switch kind := strings.TrimSuffix(suffix, swapSuffix); {
 		case kind == logSuffix:
 			if err := r.redoSwap(path, base, names); err != nil {
@@ -277,12 +276,12 @@ func (r *logRecovery) recoverSwaps(names []string) error {
 			}
 		case have[stem+logSuffix+swapSuffix]: // redoSwap handles it with its .log file
 		case have[stem+logSuffix+cleanedSuffix] || !have[stem+logSuffix]:
-			if err := disk.Remove(filepath.Join(l.path, name)); err != nil {
+			if err := disk.Remove(filepath.Join(r.path, name)); err != nil {
 				return err
 			}
 			changed = true
 		default:
-			if err := disk.Rename(filepath.Join(l.path, name), path+kind); err != nil {
+			if err := disk.Rename(filepath.Join(r.path, name), path+kind); err != nil {
 				return err
 			}
 			changed = true
@@ -292,7 +291,7 @@ func (r *logRecovery) recoverSwaps(names []string) error {
 		return nil
 	}
 	// Sync before the .cleaned files are removed, because they are the evidence that the .swap indexes are obsolete.
-	return vfs.SyncDir(disk, l.path)
+	return vfs.SyncDir(disk, r.path)
 }
 
 // redoSwap performs steps 2 and 3 for the .log.swap file of the segment at path.
@@ -307,7 +306,7 @@ func (r *logRecovery) redoSwap(path string, base int64, names []string) error {
 		stem, suffix := splitName(name)
 		at, err := strconv.ParseInt(stem, 10, 64)
 		if err == nil && suffix == logSuffix && at > base && at < next {
-			if err := removeSegmentFiles(disk, filepath.Join(r.log.path, stem)); err != nil {
+			if err := removeSegmentFiles(disk, filepath.Join(r.path, stem)); err != nil {
 				return err
 			}
 		}
@@ -315,7 +314,7 @@ func (r *logRecovery) redoSwap(path string, base int64, names []string) error {
 	if err := removeFiles(disk, path, offsetSuffix, timeSuffix, txnSuffix, txnChecksumSuffix); err != nil {
 		return err
 	}
-	if err := vfs.SyncDir(disk, r.log.path); err != nil {
+	if err := vfs.SyncDir(disk, r.path); err != nil {
 		return err
 	}
 	return renameSwapped(disk, path, r.dir.space.RetryWithReserve)

@@ -268,10 +268,11 @@ func (d *Dir) loadCheckpoint(name string, report func(string, ...any), message s
 // once. OnDurable is not called for existing records. OpenLog returns ErrClosed after Close, and ErrNoSpace if the disk
 // is full; in that case it may be retried.
 func (d *Dir) OpenLog(topic string, partition int32, o LogOptions) (*Log, error) {
-	return d.openLog(topicPartition{topic, partition}, func() *Log { return newLog(d, topic, partition, o) })
+	tp := topicPartition{topic, partition}
+	return d.openLog(tp, d.logPath(tp), o)
 }
 
-func (d *Dir) openLog(tp topicPartition, create func() *Log) (*Log, error) {
+func (d *Dir) openLog(tp topicPartition, path string, o LogOptions) (*Log, error) {
 	d.mu.Lock()
 	if d.closed.Load() {
 		d.mu.Unlock()
@@ -285,10 +286,12 @@ func (d *Dir) openLog(tp topicPartition, create func() *Log) (*Log, error) {
 	d.mu.Unlock()
 	d.AwaitName(tp.topic, tp.partition)
 	d.openSlots <- struct{}{}
-	var l *Log
+	d.keepHeadroom(&o.Config)
+	files := logFiles{logID{d, tp.topic, tp.partition, path, filepath.Base(path)}, o.TopicID, o.Config.SpacePriority}
+	var r *logRecovery
 	err := d.space.RetryWithReserve(func() error {
-		l = create()
-		return (&logRecovery{dir: d, log: l}).open()
+		r = newRecovery(files, o.Config)
+		return r.open()
 	})
 	if vfs.IsNoSpace(err) {
 		d.noteFull()
@@ -302,13 +305,14 @@ func (d *Dir) openLog(tp topicPartition, create func() *Log) (*Log, error) {
 	}
 	if err != nil {
 		if vfs.IsNoSpace(err) {
-			_ = d.disk.Remove(l.path) // removes only an empty, half-created directory
+			_ = d.disk.Remove(path) // removes only an empty, half-created directory
 		}
 		delete(d.logs, tp)
-		return nil, fmt.Errorf("open log %s: %w", l.path, err)
+		return nil, fmt.Errorf("open log %s: %w", path, err)
 	}
+	l := newLog(files, o, &r.recoveredLog)
 	d.logs[tp] = l
-	d.replayed.forget(l.name()) // the log may be truncated from now on
+	d.replayed.forget(l.name) // the log may be truncated from now on
 	if (l.recovery.needsSync || d.replayed.persisted.Load()) && d.unsyncedLogs.add(l) {
 		d.mu.Unlock()
 		err = d.syncRecovered([]*Log{l})

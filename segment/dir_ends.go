@@ -8,7 +8,6 @@ import (
 
 	"millrace/net/wait"
 	"millrace/segment/endfile"
-	"millrace/segment/space"
 )
 
 // A log that has lost its newest records is valid in itself, and its recovery point is several seconds old. So the log dir
@@ -104,14 +103,4 @@ func (l *Log) noteDurableEnd() {
 	if !l.lifecycle.closed() && !l.truncating() && !l.recovery.needsSync && l.dir.Err() == nil {
 		l.dir.ends.Set(l.topic, l.partition, l.durable.Load())
 	}
-}
-
-// acknowledgedEnd returns an offset that the log had reached on disk before the crash, and that it must not assign again.
-// Internal topics have none. Their owners must read every offset, and no client remembers one.
-func (r *logRecovery) acknowledgedEnd() int64 {
-	if r.log.cfg.SpacePriority != space.Data {
-		return 0
-	}
-	end, _ := r.dir.ends.Get(r.log.topic, r.log.partition)
-	return end
 }

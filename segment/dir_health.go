@@ -114,7 +114,7 @@ func (d *Dir) checkFilesExist() {
 // deleted rather than renamed. It skips a log that was not appended to since the last check.
 func (l *Log) checkActiveFile() (deleted bool, err error) {
 	l.mu.Lock()
-	seg, end := l.active(), l.end.Load()
+	seg, end := l.segments.active(), l.end.Load()
 	var out *file
 	if seg != nil && seg.named && end != l.directory.checkedTo {
 		out, l.directory.checkedTo = seg.retainOut(), end

@@ -165,7 +165,7 @@ func (l *Log) maintain(expire, diskFull bool) (hasNewData bool) {
 	}
 	now := l.dir.nowMs()
 	l.tail.releaseIdle(slabIdleTimeout)
-	seg := l.active()
+	seg := l.segments.active()
 	aged := seg != nil && seg.size > 0 && seg.out != nil && elapsedMs(&seg.createdMs, now) > l.rollover.maxAgeMs(&l.cfg)
 	var err error
 	if aged && l.mayRollEarly(seg, now) {

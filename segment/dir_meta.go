@@ -132,15 +132,6 @@ func (d *Dir) SetMetadataDir(path string) error {
 	return d.space.RetryWithReserve(func() error { return vfs.WriteAtomic(d.disk, filepath.Join(d.opts.Path, metaFile), d.meta()) })
 }
 
-// checkPartitionMeta checks that partition.metadata has the log's topic ID, or writes the file.
-func (l *Log) checkPartitionMeta() error {
-	err := dirmeta.EnsureTopicID(l.dir.disk, l.path, l.opts.TopicID)
-	if err == nil {
-		l.directory.metadataMtimeNs = mtimeNs(filepath.Join(l.path, dirmeta.PartitionFile))
-	}
-	return err
-}
-
 // startsFile holds the number of the node's last start, and the directory.id of each log dir that took part in it:
 //
 //	7 IDzEhX8TQl2zAWKZ0Xh5Lw Wc0vVh0sQ3yY0nYb1E3h4A

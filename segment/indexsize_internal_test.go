@@ -42,8 +42,8 @@ func (l *ticking) append(valueBytes int) {
 func (l *ticking) roll() *segment {
 	l.t.Helper()
 	l.append(100)
-	first := l.active()
-	for l.active() == first {
+	first := l.segments.active()
+	for l.segments.active() == first {
 		l.append(100)
 	}
 	until(l.t, func() bool {
@@ -118,7 +118,7 @@ func TestAnIndexThatCouldNotGrowGrowsLater(t *testing.T) {
 		d := openDir(t, DirOptions{})
 		l := openTicking(t, d, ticks)
 		l.appendUntilIndexed()
-		file := l.active().path + offsetSuffix
+		file := l.segments.active().path + offsetSuffix
 		if err := os.Rename(file, file+".away"); err != nil {
 			t.Fatal(err)
 		}
@@ -167,7 +167,7 @@ func TestLogThatIsOftenClosedAsIdleKeepsItsTimeIndex(t *testing.T) {
 // appendUntilIndexed appends until the index has a file, which it needs from then on only to grow.
 func (l *ticking) appendUntilIndexed() {
 	l.t.Helper()
-	for l.active() == nil || l.active().indexes.Load().offsets.InMemory() {
+	for l.segments.active() == nil || l.segments.active().indexes.Load().offsets.InMemory() {
 		l.append(100)
 		l.dir.fileWorker.Drain()
 	}
@@ -260,7 +260,7 @@ func TestAnIndexOfEveryBatchIsSizedByBatches(t *testing.T) {
 	}
 	l.comeToRest()
 	l.append(100)
-	fi, err := os.Stat(l.active().path + offsetSuffix)
+	fi, err := os.Stat(l.segments.active().path + offsetSuffix)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,7 +2,6 @@ package segment
 
 import (
 	"math"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,10 +14,9 @@ import (
 // Log is the log of one partition. All methods may be called from any goroutine.
 type Log struct {
 	// Immutable.
-	dir       *Dir
-	topic     string
-	partition int32
-	opts      LogOptions
+	logID
+	files logFiles
+	opts  LogOptions
 
 	// Written under mu; read without it. Invariant: start <= end and durable <= end (see checkOffsets).
 	start   atomic.Int64 // first offset that may be read
@@ -47,11 +45,9 @@ type Log struct {
 	lifecycle  lifecycle
 	truncation truncationState
 
-	path      string // of the partition directory
-	nameAt    int    // where its name begins in path
 	directory partitionDirectory
 	cfg       LogConfig
-	segments  []*segment // in offset order
+	segments  segmentList
 	tail      tail
 	producers *producer.State
 	aborts    abortState
@@ -87,14 +83,7 @@ func (l *Log) DurableOffset() int64 { return l.durable.Load() }
 func (l *Log) Size() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.sizeLocked()
-}
-
-func (l *Log) sizeLocked() (n int64) {
-	for _, s := range l.segments {
-		n += s.size
-	}
-	return n
+	return l.segments.size()
 }
 
 // SetConfig changes the configuration. The change applies from the next append. New retention limits are checked
@@ -106,7 +95,7 @@ func (l *Log) SetConfig(c LogConfig) {
 		l.dir.housekeeping.rechecks.add(l, time.Now())
 	}
 	l.cfg = c
-	l.keepHeadroom()
+	l.dir.keepHeadroom(&c)
 	l.producers.SetExpiration(c.ProducerExpirationMs)
 }
 
@@ -132,36 +121,29 @@ func (l *Log) ProducersBelow(offset int64) []byte {
 	return l.producers.Below(offset).AppendSnapshot(nil)
 }
 
-// name returns the name of the partition directory.
-func (l *Log) name() string { return l.path[l.nameAt:] }
-
-// setPath sets the path of the partition directory, before the log is opened.
-func (l *Log) setPath(path string) { l.path, l.nameAt = path, len(path)-len(filepath.Base(path)) }
-
-func newLog(d *Dir, topic string, partition int32, o LogOptions) *Log {
-	l := &Log{dir: d, topic: topic, partition: partition, opts: o, cfg: o.Config}
-	l.keepHeadroom()
-	l.setPath(d.logPath(topicPartition{topic, partition}))
+// newLog opens a log in the state that recovery has found.
+func newLog(files logFiles, o LogOptions, r *recoveredLog) *Log {
+	l := &Log{
+		logID: files.logID, files: files, opts: o, cfg: o.Config,
+		directory: r.directory, segments: r.segments, epochs: r.epochs, producers: r.producers,
+		checkpoint: r.checkpoint, recovery: r.pending,
+	}
 	l.changed.L = &l.mu
-	l.tail = tail{pool: d.pool, align: d.align, class: slab.Small, urgent: o.Config.SpacePriority.UsesReserve()}
-	l.producers = producer.New(o.Config.ProducerExpirationMs)
-	l.producers.SetBudget(d.opts.ProducerBudget)
+	l.start.Store(r.start)
+	l.durable.Store(r.end)
+	l.end.Store(r.end)
+	l.plainFrom.Store(r.plainFrom)
 	l.highWatermark.Store(noHighWatermark)
-	l.publishUnstable(0)
-	l.damagedAt.Store(notDamaged)
-	l.epochFile.newest = epoch.None
-	l.compaction.validBelow, l.hold.limit = math.MaxInt64, math.MaxInt64
+	l.publishUnstable(0) // recovery has forgotten the transactions below the stored high watermark
+	l.damagedAt.Store(r.damagedAt)
+	l.mayBeCorrupt.Store(r.segments.firstCorruptOffset(r.start) != notDamaged)
+	l.tail = tail{pool: l.dir.pool, align: l.dir.align, class: slab.Small, urgent: files.priority.UsesReserve()}
+	l.epochFile.epochFileStatus = r.epochFile
+	l.compaction = logCompactionState{gapsBelow: r.gapsBelow, validBelow: math.MaxInt64}
+	l.hold.limit = math.MaxInt64
 	l.aborts.end.Store(abortsUnknown)
 	l.rollover.drawJitter(&l.cfg)
 	return l
-}
-
-// active returns the segment that takes appends, which may be idle, or nil if there is none.
-func (l *Log) active() *segment {
-	if n := len(l.segments); n > 0 && !l.segments[n-1].rolled() {
-		return l.segments[n-1]
-	}
-	return nil
 }
 
 // notifyDurable calls OnDurable, unless offset is negative. No lock may be held.

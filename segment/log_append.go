@@ -103,7 +103,7 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 		err = l.reserveMemory(seg, b, false)
 	}
 	if err != nil {
-		err = l.busyIfOutOfFiles(err)
+		err = l.dir.busyIfOutOfFiles(err)
 		if errors.Is(err, ErrBusy) || errors.Is(err, ErrNoSpace) {
 			l.producers.Expect(b, now)
 		}
@@ -138,7 +138,7 @@ func (l *Log) reserveMemory(seg *segment, b batch.Batch, following bool) error {
 
 // appendsBlocked reports whether appends must wait for a truncation, a file operation or an index rebuild.
 func (l *Log) appendsBlocked() bool {
-	seg := l.active()
+	seg := l.segments.active()
 	return (l.truncating() || l.fileOp.running || seg != nil && seg.rebuildingIndex) && !l.lifecycle.closed()
 }
 
@@ -247,11 +247,11 @@ func (l *Log) submit() {
 // segmentFor returns the segment that takes b, after a roll if one is due. The segment has preallocated space for b.
 // If that needs a system call, segmentFor leaves the work to AwaitAppends and returns ErrWouldBlock.
 func (l *Log) segmentFor(b batch.Batch, priority space.Priority, last int64, leaderEpoch int32, now int64) (*segment, error) {
-	if priority == space.Data && l.usesHeadroom() && l.dir.space.HeadroomInUse() { // the preallocated space may be headroom
-		return nil, l.allocationFailed(l.path, 0, unix.ENOSPC)
+	if priority == space.Data && l.cfg.usesHeadroom() && l.dir.space.HeadroomInUse() { // the preallocated space may be headroom
+		return nil, l.files.allocationFailed(l.path, 0, unix.ENOSPC)
 	}
 	size := int64(len(b))
-	seg, needs := l.active(), appendNeeds{batchBytes: size, priority: priority}
+	seg, needs := l.segments.active(), appendNeeds{batchBytes: size, priority: priority}
 	if seg == nil || seg.out == nil { // even a segment that is due to roll is opened, because sealing needs its files
 		return nil, l.fileOp.request(needs)
 	}
@@ -266,7 +266,7 @@ func (l *Log) segmentFor(b batch.Batch, priority space.Priority, last int64, lea
 			return nil, l.fileOp.request(needs)
 		}
 		l.roll(now)
-		seg = l.active()
+		seg = l.segments.active()
 	}
 	if alignUp(seg.size+size, blockSize) > seg.allocated {
 		return nil, l.fileOp.request(needs)

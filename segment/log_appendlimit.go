@@ -106,7 +106,7 @@ func (l *Log) liveBytes() (n int64) {
 	if len(l.segments) == 0 {
 		return 0
 	}
-	live := l.segments[l.segmentIndex(start):]
+	live := l.segments[l.segments.index(start):]
 	for _, s := range live {
 		n += s.size
 	}

@@ -74,11 +74,11 @@ func (l *Log) endDamageFrom(end int64) bool {
 	if offset, damaged := l.FirstDamagedOffset(); !damaged || offset < end || l.lifecycle.closed() {
 		return false
 	}
-	l.setDamage(l.firstUnrecoveredOffset())
+	l.setDamage(l.segments.firstUnrecoveredOffset(l.start.Load()))
 	return !l.Damaged()
 }
 
-// setDamage sets the first damaged offset, in memory. Log.mu must be held, unless the log is being opened.
+// setDamage sets the first damaged offset, in memory. Log.mu must be held.
 func (l *Log) setDamage(offset int64) {
 	switch old := l.damagedAt.Swap(offset); {
 	case old == offset:
@@ -89,24 +89,13 @@ func (l *Log) setDamage(offset int64) {
 	}
 }
 
-// noteDamage records that records from offset on may be missing. Log.mu must be held, unless the log is being opened.
+// noteDamage records that records from offset on may be missing. Log.mu must be held.
 func (l *Log) noteDamage(offset int64) {
 	if offset >= l.damagedAt.Load() || l.lifecycle.closed() {
 		return
 	}
 	l.setDamage(offset)
-	if l.lifecycle == logRecovering {
-		return // thousands of logs may be damaged at a start, so housekeeping saves them together
-	}
 	l.dir.fileWorker.Submit(l.dir.saveDamage)
-}
-
-// noteUnrecovered records a corrupt range that recovery has found as damage, unless its records are deleted. Recovery
-// derives the epochs and the producers from the batches, so those may be wrong from there on.
-func (l *Log) noteUnrecovered(b badRange) {
-	if start := l.start.Load(); b.FromOffset >= start || b.ToOffset > start {
-		l.noteDamage(max(b.FromOffset, start))
-	}
 }
 
 // DamageFile returns the path of the list of damaged logs. A log dir without that file has none until damage is found again.
@@ -117,20 +106,6 @@ func (d *Dir) saveDamage() {
 	if err := d.space.RetryWithReserve(d.damage.Write); err != nil {
 		d.log.Warn("failed to write the list of damaged logs; retrying", "dir", d.opts.Path, "err", err)
 	}
-}
-
-// firstUnrecoveredOffset returns the first offset from the log start offset on that recovery has found to be corrupt, or
-// notDamaged. Log.mu must be held.
-func (l *Log) firstUnrecoveredOffset() int64 {
-	start := l.start.Load()
-	for _, s := range l.segments {
-		for _, b := range s.bad {
-			if b.ToOffset > start {
-				return max(b.FromOffset, start)
-			}
-		}
-	}
-	return notDamaged
 }
 
 // loadDamage reads damageFile. If that is corrupt, any log may have been in it, so all count as damaged at their end.
@@ -154,37 +129,6 @@ func (d *Dir) loadDamage() (err error) {
 	return err
 }
 
-// loadDamage restores the damage that an earlier run has recorded.
-func (r *logRecovery) loadDamage() {
-	if offset, ok := r.dir.damage.Get(r.log.topic, r.log.partition); ok {
-		r.log.damagedAt.Store(offset)
-	}
-}
-
-// checkRecoveredEnd looks for damage that only the log as a whole shows, when it has been opened.
-func (r *logRecovery) checkRecoveredEnd() {
-	l := r.log
-	end := l.end.Load()
-	if stored, _ := r.dir.highWatermarks.Get(l.topic, l.partition); end < stored && l.cfg.Durability == Flush {
-		r.dir.log.Error("log ends below its checkpointed high watermark; committed records are missing",
-			"dir", l.path, "end_offset", end, "high_watermark", stored)
-		l.noteDamage(end)
-	}
-	if stored, _ := r.dir.ends.Get(l.topic, l.partition); end < stored {
-		r.dir.log.Error("log ends below the offset that it had on disk; the journal or its last segment has lost records",
-			"dir", l.path, "end_offset", end, "previous_end_offset", stored)
-		l.noteDamage(end)
-	}
-	l.lowerHighWatermark(end)
-	if r.dir.replayed.mayHaveHeld(l, end) && len(l.segments) > 0 {
-		l.noteDamage(end)
-	}
-	l.mayBeCorrupt.Store(l.firstCorruptOffset() != notDamaged)
-	if l.Damaged() {
-		l.noteDamage(end) // a crash may have interrupted a truncation
-	}
-}
-
 // EndOfCorruptRange returns the offset after the corrupt range that contains offset. If that is not known, it has the segment
 // scrubbed and returns false. It waits for the disk.
 func (l *Log) EndOfCorruptRange(offset int64) (int64, bool) {
@@ -202,6 +146,6 @@ func (l *Log) ScrubAt(offset int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.segments) > 0 && !l.lifecycle.closed() {
-		l.dir.scrubber.suspect(l, l.segments[l.segmentIndex(offset)])
+		l.dir.scrubber.suspect(l, l.segments.at(offset))
 	}
 }

@@ -3,7 +3,6 @@ package segment
 import (
 	"errors"
 	"fmt"
-	"path/filepath"
 	"sync"
 
 	"millrace/segment/epoch"
@@ -28,9 +27,14 @@ var epochFileTransitions = invariant.Transitions[epochFileState]{
 	epochsWriteFailed: {epochsDurable, epochsWriteFailed},
 }
 
-// epochFile is the state of a log's leader-epoch-checkpoint. Guarded by Log.mu.
+// epochFile is a log's leader-epoch-checkpoint.
 type epochFile struct {
-	mu      sync.Mutex // serializes writes of the file; taken before Log.mu
+	mu              sync.Mutex // serializes writes of the file; taken before Log.mu
+	epochFileStatus            // guarded by Log.mu
+}
+
+// epochFileStatus says how far the file is behind the log's epochs.
+type epochFileStatus struct {
 	state   epochFileState
 	version int // counts transitions, so that a flush can tell whether the file was replaced meanwhile
 
@@ -41,7 +45,7 @@ type epochFile struct {
 }
 
 // require notes that a record was appended while last was the newest entry of the cache.
-func (f *epochFile) require(last epoch.Entry) {
+func (f *epochFileStatus) require(last epoch.Entry) {
 	if last != f.newest {
 		f.newest = last
 		f.required++
@@ -49,10 +53,10 @@ func (f *epochFile) require(last epoch.Entry) {
 }
 
 // stale reports whether the file must be written before the recovery point advances.
-func (f *epochFile) stale() bool { return f.saved != f.required }
+func (f *epochFileStatus) stale() bool { return f.saved != f.required }
 
 // removed notes that the file was durably removed.
-func (f *epochFile) removed() {
+func (f *epochFileStatus) removed() {
 	f.newest, f.saved = epoch.None, f.required
 	f.set(epochsDurable)
 }
@@ -69,22 +73,22 @@ func (l *Log) takeEpochs() epochContent {
 	return epochContent{l.epochs.Format(), l.epochFile.required}
 }
 
-func (f *epochFile) set(next epochFileState) {
+func (f *epochFileStatus) set(next epochFileState) {
 	epochFileTransitions.Move(&f.state, next)
 	f.version++
 }
 
-func (f *epochFile) writeFailed() bool { return f.state == epochsWriteFailed }
+func (f *epochFileStatus) writeFailed() bool { return f.state == epochsWriteFailed }
 
 // markUnsynced notes that the file may not be on disk.
-func (f *epochFile) markUnsynced() {
+func (f *epochFileStatus) markUnsynced() {
 	if !f.writeFailed() {
 		f.set(epochsUnsynced)
 	}
 }
 
 // unsyncedVersion returns a positive version if a flush is all that the file needs, and otherwise 0.
-func (f *epochFile) unsyncedVersion() int {
+func (f *epochFileStatus) unsyncedVersion() int {
 	if f.state != epochsUnsynced {
 		return 0
 	}
@@ -92,7 +96,7 @@ func (f *epochFile) unsyncedVersion() int {
 }
 
 // markSynced notes that the file was flushed after unsyncedVersion returned version.
-func (f *epochFile) markSynced(version int) {
+func (f *epochFileStatus) markSynced(version int) {
 	if version == f.version {
 		f.set(epochsDurable)
 	}
@@ -195,7 +199,7 @@ func (l *Log) writeEpochs() error {
 	l.epochFile.mu.Lock()
 	defer l.epochFile.mu.Unlock()
 	l.mu.Lock()
-	path, content := filepath.Join(l.path, epochFileName), l.takeEpochs()
+	path, content := l.files.epochPath(), l.takeEpochs()
 	closed, absent := l.lifecycle.closed(), l.directory.absent()
 	// Until the directory is durable no batch has been written, so there is nothing to protect with a flush.
 	next := epochsDurable
@@ -212,7 +216,7 @@ func (l *Log) writeEpochs() error {
 	if absent {
 		return nil // the file is written when the directory is created
 	}
-	err := l.retryWithReserve(func() error {
+	err := l.files.retryWithReserve(func() error {
 		if next == epochsUnsynced {
 			return vfs.Replace(l.dir.disk, path, content.bytes, false)
 		}

@@ -116,7 +116,7 @@ func (l *Log) prepareAppend(needs appendNeeds) error {
 	if l.Damaged() { // new records may hide what showed the damage
 		_ = l.withoutLock(func() error { l.dir.saveDamage(); return nil })
 	}
-	switch seg := l.active(); {
+	switch seg := l.segments.active(); {
 	case seg == nil:
 		return l.createFirstActive(priority, needs.below)
 	case seg.out == nil:

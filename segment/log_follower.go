@@ -203,7 +203,7 @@ func (l *Log) appendAt(b batch.Batch, following bool) (next afterAppend, err err
 		if len(l.segments) == 0 {
 			l.fileOp.wanted.below = max(l.end.Load()-base, 0)
 		}
-		return next, l.busyIfOutOfFiles(err)
+		return next, l.dir.busyIfOutOfFiles(err)
 	}
 	if base < seg.nextOffset { // the log has rolled at its log end offset
 		return next, errSegmentsOverlap
@@ -226,14 +226,8 @@ func (l *Log) checkContinues(base, last int64) error {
 		return nil
 	case last < end || l.start.Load() < end:
 		return fmt.Errorf("append to %s at offset %d, end is %d: %w", l.path, base, end, ErrOffsetOutOfRange)
-	case len(l.segments) > 0 && (l.active() == nil || l.segmentsEndOffset() > base):
+	case len(l.segments) > 0 && (l.segments.active() == nil || l.segments.last().nextOffset > base):
 		return errSegmentsOverlap
 	}
 	return nil
-}
-
-func (l *Log) beginAt(offset int64) {
-	l.start.Store(offset)
-	l.end.Store(offset)
-	l.durable.Store(offset)
 }

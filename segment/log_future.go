@@ -70,11 +70,7 @@ func (d *Dir) CreateFuture(topic string, partition int32, o LogOptions) (*Log, e
 
 // OpenFuture opens a future log.
 func (d *Dir) OpenFuture(f Future, o LogOptions) (*Log, error) {
-	l, err := d.openLog(topicPartition{f.Name, f.Partition}, func() *Log {
-		l := newLog(d, f.Name, f.Partition, o)
-		l.setPath(filepath.Join(d.opts.Path, f.Name))
-		return l
-	})
+	l, err := d.openLog(topicPartition{f.Name, f.Partition}, filepath.Join(d.opts.Path, f.Name), o)
 	if err != nil {
 		return nil, err
 	}
@@ -141,16 +137,16 @@ func (l *Log) sealFuture(start, end int64, producers, epochs []byte) error {
 			return err
 		}
 	}
-	if err := vfs.Replace(disk, filepath.Join(l.path, baseName(end)+snapshotSuffix), producers, true); err != nil {
+	if err := vfs.Replace(disk, l.files.snapshotPath(end), producers, true); err != nil {
 		return err
 	}
 	l.epochFile.mu.Lock() // a checkpoint may be writing the same file
-	err = vfs.Replace(disk, filepath.Join(l.path, epochFileName), epochs, true)
+	err = vfs.Replace(disk, l.files.epochPath(), epochs, true)
 	l.epochFile.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	if err := vfs.SyncFile(disk, filepath.Join(l.path, dirmeta.PartitionFile)); err != nil {
+	if err := vfs.SyncFile(disk, l.files.metadataPath()); err != nil {
 		return err
 	}
 	if err := vfs.SyncDir(disk, l.path); err != nil {

@@ -52,20 +52,6 @@ func (l *Log) CheckpointedHighWatermark() int64 {
 // committedAndDurable returns the offset below which records may be deleted or compacted.
 func (l *Log) committedAndDurable() int64 { return min(l.highWatermark.Load(), l.durable.Load()) }
 
-// lowerHighWatermark lowers the high watermark, its checkpoint entry and the stored end offset to offset, in memory, if
-// they are higher. Log.mu must be held.
-func (l *Log) lowerHighWatermark(offset int64) {
-	if old := l.highWatermark.Load(); old != noHighWatermark && old > offset {
-		l.highWatermark.CompareAndSwap(old, offset)
-	}
-	if stored, _ := l.dir.highWatermarks.Get(l.topic, l.partition); stored > offset {
-		l.dir.highWatermarks.Set(l.topic, l.partition, offset)
-	}
-	if stored, _ := l.dir.ends.Get(l.topic, l.partition); stored > offset {
-		l.dir.ends.Set(l.topic, l.partition, offset)
-	}
-}
-
 // noteHighWatermark brings the log's checkpoint entry up to date, in memory.
 func (l *Log) noteHighWatermark() {
 	if l.highWatermark.Load() == noHighWatermark {

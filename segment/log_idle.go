@@ -194,7 +194,7 @@ func (d *Dir) evictIdle() {
 func (l *Log) busy(seg *segment) bool {
 	working := l.fileOp.running || l.compaction.swapping || !l.write.idle() || l.checkpoint.pending != nil ||
 		l.rollover.preparing || !seg.named || seg.extending || seg.growing
-	unsynced := l.recovery.needsSync || l.durable.Load() < l.end.Load() || l.firstUnflushed() != nil ||
+	unsynced := l.recovery.needsSync || l.durable.Load() < l.end.Load() || l.segments.firstUnflushed() != nil ||
 		len(l.segments) > 1 && !l.segments[len(l.segments)-2].sealed()
 	return !l.canMaintain() || working || unsynced
 }
@@ -203,7 +203,7 @@ func (l *Log) busy(seg *segment) bool {
 // that found no space do not prevent it: on a full disk retention may be the only way to free space, and retention can
 // delete the last segment only through rollIdle. Log.mu must be held, and is released meanwhile.
 func (l *Log) closeIdle() bool {
-	seg := l.active()
+	seg := l.segments.active()
 	if seg == nil || seg.out == nil {
 		if seg != nil && seg.idle() {
 			l.dir.openLogs.remove(l)
@@ -225,7 +225,7 @@ func (l *Log) deactivate(seg *segment) error {
 			l.dir.log.Warn("failed to truncate an idle segment to its size", "file", seg.path+logSuffix, "err", err)
 			return err
 		}
-		if x != nil && !l.staysInMemory(x) {
+		if x != nil && !l.files.staysInMemory(x) {
 			err := errors.Join(x.times.Seal(), x.offsets.Seal())
 			if sealed = err == nil; !sealed {
 				l.dir.log.Warn("failed to write the indexes of an idle segment", "file", seg.path, "err", err)
@@ -277,9 +277,9 @@ func (d *Dir) reclaimFiles() {
 }
 
 // busyIfOutOfFiles turns a lack of file descriptors into ErrBusy, and has other logs close their files.
-func (l *Log) busyIfOutOfFiles(err error) error {
+func (d *Dir) busyIfOutOfFiles(err error) error {
 	if outOfFiles(err) {
-		l.dir.reclaimFiles()
+		d.reclaimFiles()
 		return ErrBusy
 	}
 	return err

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sort"
 	"sync"
 
 	"golang.org/x/sys/unix"
@@ -60,14 +59,14 @@ func (l *Log) locate(offset int64, block bool) (batchLocation, error) {
 		l.mu.Unlock()
 		return batchLocation{}, ErrOffsetOutOfRange
 	}
-	seg := l.segments[l.segmentIndex(offset)]
+	seg := l.segments.at(offset)
 	l.mu.Unlock()
 	p, found, err := l.locateIn(seg, offset, block)
 	if found || err != nil {
 		return p, err
 	}
 	l.mu.Lock()
-	next, size, legal := l.nextSegment(seg), seg.size, l.compaction.gapsBelow
+	next, size, legal := l.segments.after(seg), seg.size, l.compaction.gapsBelow
 	l.mu.Unlock()
 	switch {
 	case seg.replaced.Load():
@@ -96,13 +95,6 @@ func (l *Log) readable(block bool) error {
 	return nil
 }
 
-// segmentIndex returns the index of the last segment that begins at or before offset, or 0 if there is none. Log.mu
-// must be held.
-func (l *Log) segmentIndex(offset int64) int {
-	i := sort.Search(len(l.segments), func(i int) bool { return l.segments[i].baseOffset > offset })
-	return max(i-1, 0)
-}
-
 // headerInTail parses the header of the batch at m from the tail slabs. It fails if the header is not in memory, or if
 // the file is corrupt there, which the full lookup then reports. Log.mu must be held.
 func (l *Log) headerInTail(m mark) (batchLocation, bool) {
@@ -111,7 +103,7 @@ func (l *Log) headerInTail(m mark) (batchLocation, bool) {
 		return batchLocation{}, false
 	}
 	if pos == seg.size {
-		i := l.segmentIndex(m.offset)
+		i := l.segments.index(m.offset)
 		if seg = l.segments[i]; seg.baseOffset != m.offset {
 			return batchLocation{}, false
 		}
@@ -202,7 +194,7 @@ func (l *Log) walkHeaders(walk headerWalk, done func(batchLocation) bool) (batch
 		} else {
 			// The header begins in a slab that was evicted. The file has the part that was in that slab; any rest is in
 			// the next slab.
-			until = l.readableFromFile(seg, pos)
+			until = max(written, min(pos+headerSize, size))
 			if pos < written && written < until {
 				until, more = written, l.tail.copyOut(seg, written, w.b[written-pos:headerSize])
 			}
@@ -242,11 +234,6 @@ func (l *Log) walkHeaders(walk headerWalk, done func(batchLocation) bool) (batch
 			reach = headerSize // batches are large, so read only their headers
 		}
 	}
-}
-
-// readableFromFile returns the position up to which the file may be read for the header at pos. Log.mu must be held.
-func (l *Log) readableFromFile(seg *segment, pos int64) int64 {
-	return max(seg.written, min(pos+headerSize, seg.size))
 }
 
 // corrupt counts a read of a corrupt range and returns its error. The first one has the segment scrubbed. No

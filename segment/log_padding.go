@@ -21,7 +21,7 @@ func (l *Log) IsOnlyPadding(b batch.Batch) bool {
 		return false
 	}
 	l.mu.Lock()
-	endsSegment := len(l.segments) > 0 && l.segments[l.segmentIndex(b.LastOffset())].nextOffset == b.NextOffset()
+	endsSegment := len(l.segments) > 0 && l.segments.at(b.LastOffset()).nextOffset == b.NextOffset()
 	l.mu.Unlock()
 	return endsSegment && !slices.ContainsFunc(l.LastRecords(nil), func(r LastRecord) bool {
 		return r.ProducerID == b.ProducerID() && (r.NeedsDataBatch(b) || b.IsControl())
@@ -48,7 +48,7 @@ func (l *Log) limitBeforePadding(at batchLocation, limit mark, budget int64, blo
 	for seg, pos := at.seg, at.pos; seg != nil; pos = 0 {
 		l.mu.Lock()
 		budget -= seg.size - pos
-		end, sealed, next := seg.nextOffset, seg.sealed(), l.nextSegment(seg)
+		end, sealed, next := seg.nextOffset, seg.sealed(), l.segments.after(seg)
 		if seg.endUnverified {
 			next = nil // collect stops here too
 		}

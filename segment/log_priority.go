@@ -33,8 +33,8 @@ func (l *Log) followerPriority(b batch.Batch) space.Priority {
 	return max(l.leaderPriority(b, TxnRules{FromBroker: true}), space.Replica)
 }
 
-// usesHeadroom reports whether the log gets batches of priority space.Queue. Log.mu must be held.
-func (l *Log) usesHeadroom() bool { return l.cfg.DelayedMessages || l.cfg.DeadLetters }
+// usesHeadroom reports whether the log gets batches of priority space.Queue.
+func (c *LogConfig) usesHeadroom() bool { return c.DelayedMessages || c.DeadLetters }
 
 // errFollowersFull is the error for TxnRules.FollowersFull.
 var errFollowersFull = fmt.Errorf("%w: the disks of the followers are full", ErrNoSpace)
@@ -46,12 +46,12 @@ func (l *Log) NeedsHeadroom() bool {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.usesHeadroom()
+	return l.cfg.usesHeadroom()
 }
 
-// keepHeadroom makes the log dir keep headroom if the log needs it. Log.mu must be held, unless the log is new.
-func (l *Log) keepHeadroom() {
-	if l.usesHeadroom() {
-		l.dir.space.KeepHeadroom()
+// keepHeadroom makes the log dir keep headroom if a log with that configuration needs it.
+func (d *Dir) keepHeadroom(c *LogConfig) {
+	if c.usesHeadroom() {
+		d.space.KeepHeadroom()
 	}
 }

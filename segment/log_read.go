@@ -172,14 +172,14 @@ func (l *Log) boundary(upTo int64, block bool) (mark, error) {
 		return mark{}, ErrOffsetOutOfRange
 	}
 	if upTo >= l.end.Load() {
-		seg := l.segments[len(l.segments)-1]
+		seg := l.segments.last()
 		m := mark{seg, seg.size, upTo}
 		l.mu.Unlock()
 		return m, nil
 	}
 	m, ok := l.write.points.find(upTo)
 	if !ok {
-		if seg := l.segments[l.segmentIndex(upTo)]; seg.baseOffset == upTo {
+		if seg := l.segments.at(upTo); seg.baseOffset == upTo {
 			m, ok = mark{seg, 0, upTo}, true // do not read the batch at upTo, which may be corrupt
 		}
 	}
@@ -220,7 +220,7 @@ func (l *Log) collect(dst []Range, at batchLocation, limit mark, budget int64, b
 		}
 		last = last || seg.endUnverified // the next read checks for a gap after this segment
 		if pos >= end {
-			seg = l.nextSegment(seg)
+			seg = l.segments.after(seg)
 			l.mu.Unlock()
 			if last || seg == nil || seg.baseOffset >= limit.offset {
 				return dst, nil
@@ -259,21 +259,12 @@ func (l *Log) collect(dst []Range, at batchLocation, limit mark, budget int64, b
 	return dst, nil
 }
 
-// nextSegment returns the segment after seg, or nil. Log.mu must be held.
-func (l *Log) nextSegment(seg *segment) *segment {
-	i := l.segmentIndex(seg.baseOffset)
-	if i+1 < len(l.segments) && l.segments[i] == seg {
-		return l.segments[i+1]
-	}
-	return nil
-}
-
 // HasMoreAfter reports whether a read at offset may have stopped early although more data lies below upTo. A read stops
 // at the end of a segment, and after one batch in a segment that is suspected of corruption.
 func (l *Log) HasMoreAfter(offset, upTo int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	i := l.segmentIndex(offset)
+	i := l.segments.index(offset)
 	return i < len(l.segments) && l.segments[i].suspect.Load() || i+1 < len(l.segments) && l.segments[i+1].baseOffset < upTo
 }
 

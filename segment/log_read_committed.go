@@ -62,7 +62,7 @@ func (l *Log) abortedInRead(dst []AbortedTxn, offset, n, upTo int64, block bool)
 func (l *Log) offsetAfter(seg *segment, pos int64, block bool) (int64, error) {
 	l.mu.Lock()
 	for seg != nil && pos > seg.size {
-		seg, pos = l.nextSegment(seg), pos-seg.size
+		seg, pos = l.segments.after(seg), pos-seg.size
 	}
 	if seg == nil { // segments have been removed
 		l.mu.Unlock()

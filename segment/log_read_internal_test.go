@@ -15,7 +15,7 @@ func spilled(t *testing.T, l *Log, size int) {
 		l.dir.checkpointer.request()
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		return l.firstUnwritten() == nil && l.durable.Load() == l.end.Load()
+		return l.segments.firstUnwritten() == nil && l.durable.Load() == l.end.Load()
 	})
 }
 
@@ -28,7 +28,7 @@ func TestANonBlockingReadReturnsAWholeBatchOrNone(t *testing.T) {
 	spilled(t, l.Log, 100)
 	spilled(t, l.Log, 3_000_000) // whose place is known from the end of the write before
 	l.mu.Lock()
-	slabs, handle := l.tail.slabs, l.active().handle.Get()
+	slabs, handle := l.tail.slabs, l.segments.active().handle.Get()
 	if len(slabs) < 2 || handle != nil {
 		l.mu.Unlock()
 		t.Fatalf("%d slabs, handle %v", len(slabs), handle)
@@ -53,20 +53,20 @@ func TestAHeaderSplitBetweenFileAndMemoryIsFound(t *testing.T) {
 	l := openLog(t, d, "t", unlimited)
 	spilled(t, l, 1000)
 	first := &l.tail.slabs[0]
-	for end := first.pos + int64(len(first.mem)); l.active().size != end-10; {
+	for end := first.pos + int64(len(first.mem)); l.segments.active().size != end-10; {
 		size := 1000
-		if left := end - 10 - l.active().size; left < 3000 {
+		if left := end - 10 - l.segments.active().size; left < 3000 {
 			for size = int(left); int64(len(oneRecord(t, size))) > left; size-- {
 			}
 		}
 		spilled(t, l, size)
-		if l.active().size > end-10 {
-			t.Fatalf("the segment has %d bytes, the slab ends at %d", l.active().size, end)
+		if l.segments.active().size > end-10 {
+			t.Fatalf("the segment has %d bytes, the slab ends at %d", l.segments.active().size, end)
 		}
 	}
 	offset := l.LogEndOffset()
 	spilled(t, l, 5000)
-	seg := l.active()
+	seg := l.segments.active()
 	l.mu.Lock()
 	written := l.tail.slabs[0].end()
 	seg.written = written

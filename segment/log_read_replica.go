@@ -89,7 +89,7 @@ func (l *Log) lastBoundary(first batchLocation, most int64, block bool) (mark, e
 	seg, limit := first.seg, first.end()
 	l.mu.Lock()
 	whole, sealed := mark{seg, seg.size, seg.nextOffset}, seg.sealed()
-	if whole.pos <= most && seg == l.active() && !l.truncating() {
+	if whole.pos <= most && seg == l.segments.active() && !l.truncating() {
 		l.write.points.add(whole) // the follower's next read begins here, and the high watermark will stop here
 	}
 	l.mu.Unlock()

@@ -28,7 +28,7 @@ func (l *Log) Corrupt() bool {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	corrupt := l.firstCorruptOffset() != notDamaged
+	corrupt := l.segments.firstCorruptOffset(l.start.Load()) != notDamaged
 	l.mayBeCorrupt.Store(corrupt)
 	return corrupt
 }
@@ -49,23 +49,6 @@ func (l *Log) CorruptRanges() (ranges []CorruptRange) {
 		}
 	}
 	return ranges
-}
-
-// firstCorruptOffset returns the first offset from the log start offset on that is known or suspected to be corrupt, or
-// notDamaged. Log.mu must be held, unless the log is being opened.
-func (l *Log) firstCorruptOffset() int64 {
-	start := l.start.Load()
-	for _, s := range l.segments {
-		if s.suspect.Load() && s.nextOffset > start {
-			return max(s.baseOffset, start)
-		}
-		for _, b := range s.badRanges() {
-			if b.ToOffset > start {
-				return max(b.FromOffset, start)
-			}
-		}
-	}
-	return notDamaged
 }
 
 // noteFailedRead makes the corruption that a read has met known, if the log can be repaired. b is exact only if it is
@@ -167,7 +150,7 @@ func (p *patch) begin() error {
 	if len(l.segments) == 0 || !l.canMaintain() {
 		return ErrSegmentGone
 	}
-	seg := l.segments[l.segmentIndex(r.FromOffset)]
+	seg := l.segments.at(r.FromOffset)
 	if !slices.Contains(seg.badRanges(), r) {
 		return ErrSegmentGone
 	}

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/segment/dirmeta"
 	"millrace/segment/epoch"
 	"millrace/segment/producer"
 	"millrace/segment/vfs"
@@ -64,7 +63,10 @@ func (l *Log) restart(offset int64, producers *producer.State) error {
 	if producers.Len() > 0 {
 		snapshot = producers.AppendSnapshot(nil)
 	}
-	if err := d.space.RetryWithReserve(func() error { return l.beginRestart(offset, snapshot) }); err != nil {
+	l.mu.Lock()
+	fresh := !l.directory.durable()
+	l.mu.Unlock()
+	if err := d.space.RetryWithReserve(func() error { return l.files.beginRestart(offset, snapshot, fresh) }); err != nil {
 		return err
 	}
 	l.detachSegments(math.MaxInt, nil)
@@ -76,11 +78,11 @@ func (l *Log) restart(offset int64, producers *producer.State) error {
 		defer l.epochFile.mu.Unlock()
 		l.aborts.writeMu.Lock()
 		defer l.aborts.writeMu.Unlock()
-		err := d.space.RetryWithReserve(func() error { return l.completeRestart(offset) })
+		err := d.space.RetryWithReserve(func() error { return l.files.completeRestart(offset) })
 		if errors.Is(err, errStaleCheckpoints) && vfs.IsNoSpace(err) && offset >= l.end.Load() {
 			// The old checkpoint entries are below offset, so they hide no record. Until they are replaced, a crash leaves
 			// an empty log that counts as damaged.
-			return l.endRestart(offset)
+			return l.files.endRestart(offset)
 		}
 		return err
 	})
@@ -90,7 +92,9 @@ func (l *Log) restart(offset int64, producers *producer.State) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.beginAt(offset)
+	l.start.Store(offset)
+	l.end.Store(offset)
+	l.durable.Store(offset)
 	l.setDamage(notDamaged)
 	if l.highWatermark.Load() != noHighWatermark {
 		l.highWatermark.Store(offset)
@@ -107,16 +111,14 @@ func (l *Log) restart(offset int64, producers *producer.State) error {
 	return nil
 }
 
-// beginRestart creates the file that commits a restart. After an error the file does not exist.
-func (l *Log) beginRestart(offset int64, snapshot []byte) error {
-	d := l.dir
-	l.mu.Lock()
-	fresh := !l.directory.durable()
-	l.mu.Unlock()
+// beginRestart creates the file that commits a restart. fresh is set if the directory may not be on disk.
+// After an error the file does not exist.
+func (lf *logFiles) beginRestart(offset int64, snapshot []byte, fresh bool) error {
+	d := lf.dir
 	d.truncationSlots <- struct{}{}
 	defer func() { <-d.truncationSlots }()
 	if fresh {
-		err := errors.Join(vfs.SyncFile(d.disk, filepath.Join(l.path, dirmeta.PartitionFile)), vfs.SyncDir(d.disk, l.path))
+		err := errors.Join(vfs.SyncFile(d.disk, lf.metadataPath()), vfs.SyncDir(d.disk, lf.path))
 		if err = errors.Join(err, vfs.SyncDir(d.disk, d.opts.Path)); err != nil {
 			if !IsTransient(err) {
 				d.failSoon(err)
@@ -124,58 +126,58 @@ func (l *Log) beginRestart(offset int64, snapshot []byte) error {
 			return err
 		}
 	}
-	return vfs.Create(d.disk, l.restartPath(offset), snapshot, snapshot != nil)
+	return vfs.Create(d.disk, lf.restartPath(offset), snapshot, snapshot != nil)
 }
 
-func (l *Log) restartPath(offset int64) string {
-	return filepath.Join(l.path, baseName(offset)+restartSuffix)
+func (lf *logFiles) restartPath(offset int64) string {
+	return filepath.Join(lf.path, baseName(offset)+restartSuffix)
 }
 
 // completeRestart removes the log's files, moves its checkpoint entries to offset, and then removes the file that
 // beginRestart has created. It can be repeated after an error or a crash.
-func (l *Log) completeRestart(offset int64) error {
-	d := l.dir
-	if err := l.removeLogFiles(); err != nil {
+func (lf *logFiles) completeRestart(offset int64) error {
+	d := lf.dir
+	if err := lf.removeLogFiles(); err != nil {
 		return err
 	}
-	d.removeCheckpointEntries(l.topic, l.partition)
-	d.startOffsets.Set(l.topic, l.partition, offset)
-	d.recoveryPoints.Set(l.topic, l.partition, offset)
+	d.removeCheckpointEntries(lf.topic, lf.partition)
+	d.startOffsets.Set(lf.topic, lf.partition, offset)
+	d.recoveryPoints.Set(lf.topic, lf.partition, offset)
 	for _, c := range d.checkpoints() {
 		if err := c.Write(); err != nil {
 			return fmt.Errorf("%w: %w", errStaleCheckpoints, err)
 		}
 	}
-	return l.endRestart(offset)
+	return lf.endRestart(offset)
 }
 
 // errStaleCheckpoints means that a restart has removed the log's files, but has not written the checkpoint files.
 var errStaleCheckpoints = errors.New("the checkpoint files describe the old log")
 
 // endRestart durably removes the file that beginRestart has created, or makes it the producer snapshot.
-func (l *Log) endRestart(offset int64) error {
-	d := l.dir
-	info, err := os.Stat(l.restartPath(offset))
+func (lf *logFiles) endRestart(offset int64) error {
+	d := lf.dir
+	info, err := os.Stat(lf.restartPath(offset))
 	if err == nil && info.Size() > 0 {
-		err = d.disk.Rename(l.restartPath(offset), filepath.Join(l.path, baseName(offset)+snapshotSuffix))
+		err = d.disk.Rename(lf.restartPath(offset), lf.snapshotPath(offset))
 	} else if err == nil {
-		err = d.disk.Remove(l.restartPath(offset))
+		err = d.disk.Remove(lf.restartPath(offset))
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return vfs.SyncDir(d.disk, l.path)
+	return vfs.SyncDir(d.disk, lf.path)
 }
 
 // removeLogFiles durably removes the segments of the log and all files that describe them.
-func (l *Log) removeLogFiles() error {
-	d := l.dir
+func (lf *logFiles) removeLogFiles() error {
+	d := lf.dir
 	d.truncationSlots <- struct{}{}
 	defer func() { <-d.truncationSlots }()
-	if err := vfs.SyncDir(d.disk, l.path); err != nil { // the commit point
+	if err := vfs.SyncDir(d.disk, lf.path); err != nil { // the commit point
 		return err
 	}
-	entries, err := os.ReadDir(l.path)
+	entries, err := os.ReadDir(lf.path)
 	if err != nil {
 		return err
 	}
@@ -185,21 +187,9 @@ func (l *Log) removeLogFiles() error {
 		if e.Name() != epochFileName && !slices.Contains(suffixes, suffix) {
 			continue
 		}
-		if err := d.disk.Remove(filepath.Join(l.path, e.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := d.disk.Remove(filepath.Join(lf.path, e.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	return vfs.SyncDir(d.disk, l.path)
-}
-
-// recoverRestart completes the Restart that a crash has interrupted, if there is one.
-func (r *logRecovery) recoverRestart() error {
-	l := r.log
-	offsets, err := listOffsets(l.path, restartSuffix)
-	if err != nil || len(offsets) == 0 {
-		return err
-	}
-	r.dir.log.Info("completing an interrupted restart of a log", "dir", l.path, "offset", offsets[0])
-	r.dir.replayed.forget(l.name())
-	return l.completeRestart(offsets[0])
+	return vfs.SyncDir(d.disk, lf.path)
 }

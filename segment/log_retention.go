@@ -3,11 +3,8 @@ package segment
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"time"
-
-	"millrace/segment/vfs"
 )
 
 // RetentionScope says by which limits a log deletes the records from its log start offset on.
@@ -60,7 +57,7 @@ func (l *Log) selectAndDrop(ages fileAges, scope RetentionScope, now int64, roll
 	if !l.canMaintain() || l.compaction.swapping || l.dir.closed.Load() {
 		return 0, 0, nil
 	}
-	belowStart = l.countBelowStart()
+	belowStart = l.segments.countBelow(l.start.Load())
 	n = min(belowStart, maxDropBatch)
 	if n == 0 && l.holdsOnlyDeleted() {
 		return 0, 0, l.rollExpired(l.segments[0], now)
@@ -123,15 +120,6 @@ func (l *Log) canDropFirst(n int) (ok bool) {
 	return ok
 }
 
-// countBelowStart returns how many segments lie wholly below the log start offset.
-func (l *Log) countBelowStart() (n int) {
-	start := l.start.Load()
-	for n < len(l.segments)-1 && l.segments[n+1].baseOffset <= start && l.segments[n].sealed() {
-		n++
-	}
-	return n
-}
-
 // loadOldTimestamps loads the largest timestamps of the segments that retention by time will examine. It may read
 // indexes, so no lock may be held.
 func (l *Log) loadOldTimestamps() error {
@@ -163,7 +151,7 @@ func (l *Log) countExpired(n int, ages fileAges, scope RetentionScope, now int64
 	bound := min(l.committedAndDurable(), l.retentionLimit())
 	excess := int64(-1)
 	if l.cfg.RetentionBytes >= 0 {
-		excess = l.sizeLocked() - l.cfg.RetentionBytes
+		excess = l.segments.size() - l.cfg.RetentionBytes
 		for _, s := range l.segments[:n] {
 			excess -= s.size
 		}
@@ -339,7 +327,7 @@ func (l *Log) dropSegments(n int) error {
 		for _, s := range gone {
 			s.forgetIndexes()
 		}
-		paths, n, err = l.renameDropped(gone)
+		paths, n, err = l.files.renameDropped(gone)
 	})
 	if stay := gone[n:]; len(stay) > 0 {
 		for _, s := range stay {
@@ -353,7 +341,7 @@ func (l *Log) dropSegments(n int) error {
 	} else {
 		l.dropEpochsBelow(start)
 		if !l.lifecycle.closed() {
-			l.storeStartOffset(start) // or the next start would take the missing segments for lost
+			l.files.storeStartOffset(start) // or the next start would take the missing segments for lost
 		}
 	}
 	l.startAdvanced(before)
@@ -369,7 +357,7 @@ func (l *Log) deleteDropped(delay time.Duration, paths []string) {
 	l.mu.Lock()
 	needsStartOffset := l.epochFile.writeFailed() && !l.lifecycle.closed()
 	if needsStartOffset {
-		l.storeStartOffset(l.start.Load())
+		l.files.storeStartOffset(l.start.Load())
 	}
 	l.mu.Unlock()
 	if needsStartOffset {
@@ -384,51 +372,4 @@ func (l *Log) deleteDropped(delay time.Duration, paths []string) {
 	if l.dir.space.Released() {
 		l.dir.deleter.Expedite()
 	}
-}
-
-// renameDropped marks the files of the segments as deleted, in order, and stops at the first segment for which that
-// fails. It returns the renamed paths and the number of segments that are done.
-func (l *Log) renameDropped(segments []*segment) (paths []string, n int, err error) {
-	for i, s := range segments {
-		renamed, failed := l.dir.renameDeleted(s.path, l.dir.space.RetryWithReserve)
-		paths = append(paths, renamed...)
-		if failed != nil {
-			return paths, i, failed
-		}
-		if len(s.badRanges()) > 0 {
-			s.removeCorruptMarker(l.dir.disk)
-		}
-		if failed := l.dir.disk.Remove(s.path + snapshotSuffix); failed != nil && !errors.Is(failed, fs.ErrNotExist) {
-			err = failed // the next start removes it
-		}
-		// Without the sync, a power loss could bring this segment back without the next one, or without its leader
-		// epochs. That risk is accepted if space or descriptors are lacking, because deleting is what frees them.
-		if failed := vfs.SyncDir(l.dir.disk, l.path); failed != nil && !IsTransient(failed) && !errors.Is(failed, fs.ErrNotExist) {
-			l.dir.failSoon(failed)
-			return paths, i + 1, failed
-		}
-	}
-	return paths, len(segments), err
-}
-
-// renameDeleted appends the suffix .deleted to the files of a segment. After a crash in between, either the segment is
-// gone or its offset and time indexes are rebuilt. A segment without the two files of a transaction index has no
-// aborted transactions, so those are renamed after the .log file. A longer name may need a block of a full disk, so each rename runs through try.
-func (d *Dir) renameDeleted(path string, try func(func() error) error) (renamed []string, err error) {
-	for _, suffix := range []string{offsetSuffix, timeSuffix, logSuffix, txnSuffix, txnChecksumSuffix} {
-		from := path + suffix
-		err := try(func() error { return d.disk.Rename(from, from+deletedSuffix) })
-		if errors.Is(err, fs.ErrNotExist) {
-			continue
-		}
-		if err != nil && isTxnFile(suffix) {
-			d.log.Warn("failed to delete the transaction index of a deleted segment; will retry at the next start", "file", from, "err", err)
-			continue
-		}
-		if err != nil {
-			return renamed, err
-		}
-		renamed = append(renamed, from+deletedSuffix)
-	}
-	return renamed, nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
@@ -115,21 +116,10 @@ func (l *Log) extend(seg *segment, need int64, priority space.Priority) error {
 		return err
 	})
 	if err != nil {
-		return l.allocationFailed(seg.path+logSuffix, from, err)
+		return l.files.allocationFailed(seg.path+logSuffix, from, err)
 	}
 	seg.allocated = max(seg.allocated, to)
 	return nil
-}
-
-// allocationFailed wraps err. If the disk is full it returns ErrNoSpace and asks housekeeping to free space.
-func (l *Log) allocationFailed(path string, at int64, err error) error {
-	if vfs.IsNoSpace(err) {
-		l.dir.stats.noSpace.Add(1)
-		l.dir.noteFull()
-		l.dir.space.NoteFull()
-		return fmt.Errorf("%w: allocate %s at %d", ErrNoSpace, path, at)
-	}
-	return fmt.Errorf("allocate %s at %d: %w", path, at, err)
 }
 
 // allocateAhead asks the file worker for the next step, or for the next segment's file, before an append needs it.
@@ -183,7 +173,7 @@ func (l *Log) prepareAhead() {
 	var p *preparedFile
 	if !skip {
 		var err error
-		if p, err = l.createFile(l.temporaryPath(), &cfg); err != nil && !errors.Is(err, ErrNoSpace) {
+		if p, err = l.files.createFile(l.files.temporaryPath(), &cfg); err != nil && !errors.Is(err, ErrNoSpace) {
 			l.dir.log.Warn("failed to create the next segment file ahead of time",
 				"topic", l.topic, "partition", l.partition, "err", err)
 		}
@@ -202,14 +192,14 @@ func (l *Log) prepareNextFile(priority space.Priority) error {
 	if l.rollover.prepared != nil {
 		return nil
 	}
-	cfg, path := l.cfg, l.temporaryPath()
+	cfg, path := l.cfg, l.files.temporaryPath()
 	cfg.SpacePriority = priority
 	if len(l.segments) == 0 && l.end.Load() == 0 {
 		path = filepath.Join(l.path, baseName(0)+logSuffix) // no earlier segment can continue in its place
 	}
 	var p *preparedFile
 	err := l.withoutLock(func() (err error) {
-		p, err = l.createFile(path, &cfg)
+		p, err = l.files.createFile(path, &cfg)
 		return err
 	})
 	if l.rollover.prepared == nil {
@@ -218,42 +208,6 @@ func (l *Log) prepareNextFile(priority space.Priority) error {
 	}
 	// The file worker was faster.
 	return l.withoutLock(func() error { p.discard(l.dir.disk); return nil })
-}
-
-// temporaryPath returns a new name for a segment file that has no base offset yet. A start removes files of such names,
-// because the log may have continued in the previous segment.
-func (l *Log) temporaryPath() string {
-	return filepath.Join(l.path, fmt.Sprintf("prepared.%d%s%s", l.dir.temporaryFiles.Add(1), logSuffix, deletedSuffix))
-}
-
-// createFile creates a segment file and preallocates its first step. Log.mu must not be held.
-func (l *Log) createFile(path string, c *LogConfig) (*preparedFile, error) {
-	flags := unix.O_RDWR | unix.O_CREAT | unix.O_TRUNC | l.dir.directFlag
-	var fd int
-	open := func() (err error) {
-		fd, err = l.dir.disk.Open(path, flags)
-		return err
-	}
-	err := l.dir.space.Retry(c.SpacePriority, open(), open) // XFS creates no file when few blocks are left
-	if vfs.IsNoSpace(err) {
-		return nil, l.allocationFailed(path, 0, err)
-	}
-	if err != nil {
-		return nil, err
-	}
-	var read *filecache.File
-	to, err := l.dir.space.Allocate(fd, 0, allocateTo(0, 1, c), leastStep, c.SpacePriority)
-	if err != nil {
-		err = l.allocationFailed(path, 0, err)
-	} else {
-		read, err = l.dir.files.Open(path)
-	}
-	if err != nil {
-		unix.Close(fd)
-		_ = l.dir.disk.Remove(path)
-		return nil, err
-	}
-	return &preparedFile{path: path, out: newFile(fd, l.dir.files), read: read, allocated: to}, nil
 }
 
 // createFirstActive gives a log without an active segment one, which begins the given number of offsets below the log
@@ -306,7 +260,7 @@ func (l *Log) addSegment(seg *segment, path string, now int64) {
 
 // roll ends the active segment and starts the next one in the prepared file. It makes no system call.
 func (l *Log) roll(now int64) {
-	old := l.active()
+	old := l.segments.active()
 	l.startSegment(l.end.Load(), now)
 	l.tail.close()
 	l.tail.partial = nil
@@ -340,7 +294,7 @@ func (l *Log) rollIdle(old *segment, now int64) error {
 			if out, err = l.dir.disk.Open(old.path+logSuffix, unix.O_RDWR); err != nil { // sealing needs it
 				return err
 			}
-			if err = l.dir.space.RetryWithReserve(func() error { return l.createEmptyFile(next) }); err != nil {
+			if err = l.dir.space.RetryWithReserve(func() error { return l.files.createEmptyFile(next) }); err != nil {
 				unix.Close(out)
 			}
 			return err
@@ -355,14 +309,6 @@ func (l *Log) rollIdle(old *segment, now int64) error {
 		l.endSegment(old)
 		return nil
 	})
-}
-
-func (l *Log) createEmptyFile(seg *segment) error {
-	fd, err := l.dir.disk.Open(seg.path+logSuffix, unix.O_RDWR|unix.O_CREAT|unix.O_TRUNC)
-	if err == nil {
-		unix.Close(fd)
-	}
-	return err
 }
 
 // endSegment marks a segment as rolled, and schedules its sealing and a producer snapshot at its end.
@@ -391,10 +337,10 @@ func (l *Log) activate(seg *segment, priority space.Priority) error {
 	)
 	size, bytes := seg.size, indexBytesFor(seg.maxIndexEntries(&l.cfg), &l.cfg)
 	err := l.withoutLock(func() (err error) {
-		if out, partial, err = l.openForWriting(seg.path+logSuffix, size); err != nil {
+		if out, partial, err = l.files.openForWriting(seg.path+logSuffix, size); err != nil {
 			return err
 		}
-		err = l.allocateAs(priority, func() (err error) {
+		err = l.files.allocateAs(priority, func() (err error) {
 			x, err = openIndexesForAppend(seg.path, seg.baseOffset, bytes)
 			return err
 		})
@@ -404,7 +350,7 @@ func (l *Log) activate(seg *segment, priority space.Priority) error {
 		return err
 	})
 	if vfs.IsNoSpace(err) {
-		return l.allocationFailed(seg.path, size, err)
+		return l.files.allocationFailed(seg.path, size, err)
 	}
 	if isPersistent(err) {
 		go l.checkFile(seg) // a file operation must not wait for openMu
@@ -424,34 +370,42 @@ func (l *Log) activate(seg *segment, priority space.Priority) error {
 	return nil
 }
 
-// openForWriting opens a segment file of the given size. It also returns the file's last, partial block, which the next
-// direct write has to repeat.
-func (l *Log) openForWriting(path string, size int64) (out *file, partial []byte, err error) {
-	if n := size % l.dir.align; n > 0 {
-		read, err := l.dir.files.Open(path)
+// createDirectory creates the partition directory if there is none. The directory is synced together with the first
+// segment, because there is nothing in it to lose before that. It is a file operation.
+func (l *Log) createDirectory() error {
+	if !l.directory.absent() {
+		return nil
+	}
+	priority := l.cfg.SpacePriority
+	return l.withoutLock(func() error {
+		l.epochFile.mu.Lock()
+		defer l.epochFile.mu.Unlock()
+		l.mu.Lock()
+		epochs, hasEpochs := l.takeEpochs(), l.epochs.Latest() >= 0
+		l.mu.Unlock()
+		err := l.files.allocateAs(priority, func() error {
+			if err := l.dir.disk.Mkdir(l.path); err != nil && !errors.Is(err, os.ErrExist) {
+				return err
+			}
+			if err := l.files.checkPartitionMeta(&l.directory); err != nil || !hasEpochs {
+				return err
+			}
+			return vfs.Create(l.dir.disk, l.files.epochPath(), epochs.bytes, false)
+		})
+		if vfs.IsNoSpace(err) {
+			// A later topic of the same name must not find this topic's ID.
+			_ = l.dir.disk.Remove(l.files.metadataPath())
+			_ = l.dir.disk.Remove(l.path) // succeeds only if the directory is empty
+			return l.files.allocationFailed(l.path, 0, err)
+		}
 		if err != nil {
-			return nil, nil, err
+			return fmt.Errorf("create partition directory: %w", err)
 		}
-		defer read.Release()
-		partial = make([]byte, n)
-		if err := readFull(read.Fd, partial, size-n); err != nil {
-			return nil, nil, fmt.Errorf("%s: %w", path, err)
-		}
-	}
-	fd, err := l.dir.disk.Open(path, unix.O_RDWR|l.dir.directFlag)
-	if err != nil {
-		return nil, nil, err
-	}
-	return newFile(fd, l.dir.files), partial, nil
-}
-
-// allocateAs calls f, which takes a little disk space. If the disk is full and the priority allows it, allocateAs
-// releases the reserve and calls f again.
-func (l *Log) allocateAs(priority space.Priority, f func() error) error {
-	return l.dir.space.Retry(priority, l.dir.space.Admit(priority, f), f)
-}
-
-// retryWithReserve is space.Manager.RetryWithReserve with the log's own priority, if that is higher.
-func (l *Log) retryWithReserve(f func() error) error {
-	return l.dir.space.Retry(max(l.opts.Config.SpacePriority, space.Marker), f(), f)
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.directory.set(directoryCreated)
+		l.epochFile.saved = epochs.required
+		l.epochFile.markUnsynced()
+		return nil
+	})
 }

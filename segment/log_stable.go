@@ -36,16 +36,11 @@ func (l *Log) setProducers(s *producer.State) {
 	l.producers.SetBudget(nil)
 	s.SetBudget(l.dir.opts.ProducerBudget)
 	l.producers = s
-	l.publishUnstable(l.knownHighWatermark())
-}
-
-// knownHighWatermark returns the high watermark, or that of the last checkpoint as long as the owner has set none.
-func (l *Log) knownHighWatermark() int64 {
-	offset := l.highWatermark.Load()
-	if offset == noHighWatermark {
-		offset, _ = l.dir.highWatermarks.Get(l.topic, l.partition)
+	highWatermark := l.highWatermark.Load()
+	if highWatermark == noHighWatermark { // the owner has set none yet
+		highWatermark, _ = l.dir.highWatermarks.Get(l.topic, l.partition)
 	}
-	return offset
+	l.publishUnstable(highWatermark)
 }
 
 // BeginVerification returns the Guard with which a leader appends a transactional batch. If needed is true, the caller

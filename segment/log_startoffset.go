@@ -32,7 +32,7 @@ func (l *Log) AdvanceStartOffset(offset int64) error {
 		l.mu.Unlock()
 		return nil
 	}
-	l.storeStartOffset(offset)
+	l.files.storeStartOffset(offset)
 	l.mu.Unlock()
 	err := l.dir.RetryWithReserve(l.dir.startOffsets.Write)
 	l.mu.Lock()
@@ -70,10 +70,10 @@ func (l *Log) AdvanceStartOffsetAsFollower(offset int64) error {
 	case offset <= l.start.Load():
 		return nil
 	}
-	l.storeStartOffset(offset)
+	l.files.storeStartOffset(offset)
 	l.trim.deletedTo = offset
 	l.startAdvanced(l.start.Swap(offset))
-	if l.countBelowStart() > 0 || l.holdsOnlyDeleted() {
+	if l.segments.countBelow(l.start.Load()) > 0 || l.holdsOnlyDeleted() {
 		l.dir.fileWorker.Submit(l.retentionJob)
 	}
 	return nil
@@ -86,17 +86,10 @@ func (l *Log) SyncStartOffset() (int64, error) {
 	return offset, l.dir.RetryWithReserve(l.dir.startOffsets.Write)
 }
 
-// storeStartOffset raises the log's entry in the checkpoint of start offsets, in memory. Log.mu must be held.
-func (l *Log) storeStartOffset(offset int64) {
-	if stored, _ := l.dir.startOffsets.Get(l.topic, l.partition); offset > stored {
-		l.dir.startOffsets.Set(l.topic, l.partition, offset)
-	}
-}
-
 // startAdvanced forgets the damage below the log start offset, whose old value is before. Log.mu must be held.
 func (l *Log) startAdvanced(before int64) {
 	l.checkOffsets()
 	if start := l.start.Load(); start > before && l.damagedAt.Load() < start && !l.lifecycle.closed() {
-		l.setDamage(l.firstUnrecoveredOffset())
+		l.setDamage(l.segments.firstUnrecoveredOffset(l.start.Load()))
 	}
 }

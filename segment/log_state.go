@@ -6,18 +6,16 @@ import "millrace/segment/invariant"
 type lifecycle uint8
 
 const (
-	logRecovering lifecycle = iota // OpenLog has not returned, and no other goroutine knows the log
-	logOpen
-	logClosing // Dir.Close has begun: appends are refused, and what was appended is being written
-	logClosed  // closed with the log dir, or deleted
+	logOpen    lifecycle = iota
+	logClosing           // Dir.Close has begun: appends are refused, and what was appended is being written
+	logClosed            // closed with the log dir, or deleted
 	// logAbandoned is a log that was closed while batches waited for disk space. Its files are as after a crash.
 	logAbandoned
 )
 
 var lifecycleTransitions = invariant.Transitions[lifecycle]{
-	logRecovering: {logOpen},
-	logOpen:       {logClosing, logClosed, logAbandoned},
-	logClosing:    {logClosed, logAbandoned},
+	logOpen:    {logClosing, logClosed, logAbandoned},
+	logClosing: {logClosed, logAbandoned},
 }
 
 func (l *Log) setLifecycle(next lifecycle) {

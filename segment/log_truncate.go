@@ -53,7 +53,7 @@ func (l *Log) truncateLocking(offset int64) (repaired bool, err error) {
 		return false, err
 	}
 	repaired = l.endDamageFrom(l.end.Load())
-	if seg := l.active(); t.beingRead && seg != nil && seg.size > 0 && l.canMaintain() {
+	if seg := l.segments.active(); t.beingRead && seg != nil && seg.size > 0 && l.canMaintain() {
 		if err := l.rollIdle(seg, l.dir.nowMs()); err != nil {
 			l.dir.log.Warn("failed to roll a truncated segment that is still being read", "file", seg.path+logSuffix, "err", err)
 		}
@@ -153,7 +153,7 @@ func (l *Log) awaitWritesInFlight() {
 // Otherwise recovery would replay old entries over the truncated files. A checkpoint does that for all logs at once.
 // Log.mu must be held, and is released meanwhile.
 func (l *Log) evictFromJournal() (err error) {
-	for l.write.journalGeneration >= l.dir.journal.Live() || l.firstUnwritten() != nil {
+	for l.write.journalGeneration >= l.dir.journal.Live() || l.segments.firstUnwritten() != nil {
 		if err := l.dir.offline(); err != nil {
 			return err
 		}
@@ -187,7 +187,7 @@ func (l *Log) evictFromJournal() (err error) {
 func (t *truncation) prepare(offset int64) error {
 	l := t.log
 	l.mu.Lock()
-	i := l.segmentIndex(offset)
+	i := l.segments.index(offset)
 	t.last, t.removed = l.segments[i], slices.Clone(l.segments[i+1:])
 	l.mu.Unlock()
 	if err := t.readFiles(offset); err != nil {
@@ -208,7 +208,7 @@ func (t *truncation) readFiles(offset int64) (err error) {
 	if t.pos, t.next, err = l.positionOf(t.last, offset); err != nil {
 		return err
 	}
-	if t.snapshots, err = l.snapshotOffsets(); err != nil {
+	if t.snapshots, err = l.files.snapshotOffsets(); err != nil {
 		return err
 	}
 	// The aborted transactions that remain are read back from the file afterwards.
@@ -248,7 +248,11 @@ func (l *Log) lowerRecoveryPoint(offset int64) error {
 		l.dir.recoveryPoints.Set(l.topic, l.partition, offset)
 	}
 	l.dir.compaction.truncateFromEnd(l, offset)
-	l.lowerHighWatermark(max(offset, l.start.Load()))
+	end := max(offset, l.start.Load())
+	if old := l.highWatermark.Load(); old != noHighWatermark && old > end {
+		l.highWatermark.CompareAndSwap(old, end)
+	}
+	l.files.lowerStoredEnds(end)
 	l.mu.Unlock()
 	// Even if it was not higher: an earlier attempt may have lowered it in memory only.
 	return l.dir.space.RetryWithReserve(func() error {
@@ -370,27 +374,21 @@ func (t *truncation) changeFiles() error {
 	return disk.Fsync(fd)
 }
 
-// recover recovers the last segment and the producer state from the files, as a restart would. It works on a private
-// copy of the log, so that it reads and flushes without Log.mu. The copy shares the earlier segments, which do not
-// change during a truncation.
+// recover recovers the last segment and the producer state from the files, as a restart would, without Log.mu. The recovery shares
+// the earlier segments, which do not change during a truncation.
 func (t *truncation) recover() (*logRecovery, error) {
 	l := t.log
 	l.mu.Lock()
-	options := l.opts
-	options.Config = l.cfg
-	c := newLog(l.dir, l.topic, l.partition, options)
-	c.path, c.segments, c.epochs = l.path, slices.Clone(l.segments), epoch.NewCache(slices.Clone(l.epochs.Entries()))
-	c.start.Store(l.start.Load())
+	r := newRecovery(l.files, l.cfg)
+	r.start, r.segments, r.epochs = l.start.Load(), slices.Clone(l.segments), epoch.NewCache(slices.Clone(l.epochs.Entries()))
 	l.mu.Unlock()
-	c.setLifecycle(logOpen) // this is no startup, so nothing is rewritten and no flush is deferred
-
-	i := len(c.segments) - 1
-	last := newSegment(c.path, t.last.baseOffset)
-	c.segments[i] = last
-	r := &logRecovery{dir: c.dir, log: c}
+	r.afterTruncation = true
+	i := len(r.segments) - 1
+	last := newSegment(r.path, t.last.baseOffset)
+	r.segments[i] = last
 	err := r.recoverSegment(i, t.next)
 	if err == nil {
-		err = r.recoverProducers(max(last.nextOffset, c.start.Load()))
+		err = r.recoverProducers(max(last.nextOffset, r.start))
 	}
 	if err != nil {
 		last.closeIndexes()
@@ -400,8 +398,7 @@ func (t *truncation) recover() (*logRecovery, error) {
 
 // install gives the log the state that recover has found.
 func (t *truncation) install(r *logRecovery) {
-	l, recovered := t.log, r.log
-	last := recovered.segments[len(recovered.segments)-1]
+	l, last := t.log, r.segments.last()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.segments[len(l.segments)-1] = last
@@ -411,15 +408,15 @@ func (t *truncation) install(r *logRecovery) {
 	l.checkOffsets()
 	l.earlyAcks = earlyAcks{}
 	l.epochs.TruncateFromEnd(end)
-	l.setProducers(recovered.producers)
+	l.setProducers(r.producers)
 	l.producers.SetExpiration(l.cfg.ProducerExpirationMs)
-	r.checkTxns(l)
+	l.noteDamage(r.txnDamage(l.start.Load()))
 	if r.unread { // the scrub makes the log corrupt, which tells its owner
-		l.dir.scrubber.suspect(l, l.segments[l.segmentIndex(r.unreadFrom)])
+		l.dir.scrubber.suspect(l, l.segments.at(r.unreadFrom))
 	}
 	for _, b := range last.bad {
-		l.noteUnrecovered(b)
+		l.noteDamage(damageOf(b, l.start.Load()))
 	}
-	l.checkpoint.snapshotPath = recovered.checkpoint.snapshotPath
-	l.checkpoint.bytesSinceSnapshot = recovered.checkpoint.bytesSinceSnapshot
+	l.checkpoint.snapshotPath = r.checkpoint.snapshotPath
+	l.checkpoint.bytesSinceSnapshot = r.checkpoint.bytesSinceSnapshot
 }

@@ -2,15 +2,12 @@ package segment
 
 import (
 	"errors"
-	"fmt"
 	"math"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 
 	"millrace/index"
 	"millrace/segment/producer"
-	"millrace/segment/vfs"
 )
 
 // An aborted transaction belongs to the segment that holds its abort marker. An append only records it in memory. The
@@ -72,21 +69,20 @@ func (l *Log) writeTxnIndexes() error {
 	defer l.aborts.writeMu.Unlock()
 	type write struct {
 		seg  *segment
-		path string
 		txns index.Txns
 	}
 	var writes []write
 	l.mu.Lock()
 	for _, s := range l.segments {
 		if s.aborts.dirty && !l.lifecycle.closed() && l.dir.offline() == nil {
-			writes = append(writes, write{s, s.path, s.aborts.txns})
+			writes = append(writes, write{s, s.aborts.txns})
 		}
 		s.evictAborts()
 	}
 	l.mu.Unlock()
 	for _, w := range writes {
-		if err := l.dir.space.RetryWithReserve(func() error { return replaceTxnIndex(l.dir.disk, w.path, w.txns) }); err != nil {
-			return fmt.Errorf("write transaction index %s: %w", w.path+txnSuffix, err)
+		if err := l.files.writeTxnIndex(w.seg.path, w.txns); err != nil {
+			return err
 		}
 		l.mu.Lock()
 		w.seg.aborts.dirty = len(w.seg.aborts.txns) > len(w.txns)
@@ -95,24 +91,6 @@ func (l *Log) writeTxnIndexes() error {
 	}
 	return nil
 }
-
-// replaceTxnIndex durably replaces the transaction index of the segment at path, and its checksum. A crash between the two has
-// the index rebuilt.
-func replaceTxnIndex(disk Disk, path string, txns index.Txns) error {
-	if len(txns) > 0 {
-		if err := vfs.Replace(disk, path+txnSuffix, txns.Encode(), true); err != nil {
-			return err
-		}
-		return vfs.WriteAtomic(disk, path+txnChecksumSuffix, txns.Checksum())
-	}
-	if err := removeFiles(disk, path, txnSuffix, txnChecksumSuffix); err != nil {
-		return err
-	}
-	return vfs.SyncDir(disk, filepath.Dir(path))
-}
-
-// isTxnFile reports whether suffix is that of a transaction index or its checksum, which most segments do not have.
-func isTxnFile(suffix string) bool { return suffix == txnSuffix || suffix == txnChecksumSuffix }
 
 func (s *segment) abortsInMemory() bool { return !s.rolled() || s.aborts.dirty || s.aborts.cached }
 
@@ -157,10 +135,10 @@ func (l *Log) Aborted(dst []AbortedTxn, from, upTo int64, block bool) ([]Aborted
 		if err := l.readable(block); err != nil {
 			return dst, err
 		}
-		if len(l.segments) == 0 || from >= min(l.aborts.end.Load(), l.segmentsEndOffset()) {
+		if len(l.segments) == 0 || from >= min(l.aborts.end.Load(), l.segments.last().nextOffset) {
 			break
 		}
-		i := l.segmentIndex(from)
+		i := l.segments.index(from)
 		seg := l.segments[i]
 		if !seg.abortsInMemory() {
 			if err := l.cacheAborts(seg, block); err != nil {
@@ -243,7 +221,7 @@ func (l *Log) findEndOfAborts(block bool) error {
 		if len(l.segments) == 0 || below <= l.segments[0].baseOffset {
 			break
 		}
-		if seg := l.segments[l.segmentIndex(below-1)]; seg.abortsInMemory() {
+		if seg := l.segments.at(below - 1); seg.abortsInMemory() {
 			end, below = seg.aborts.txns.EndOffset(), seg.baseOffset
 		} else if err := l.cacheAborts(seg, block); err != nil {
 			return err

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 
 	"millrace/index"
@@ -41,19 +40,6 @@ func (a *segmentAborts) addUndecided(r skippedRange, producers *producer.State) 
 		a.txns = append(a.txns, AbortedTxn{ProducerID: producers[i].ProducerID, FirstOffset: first, LastOffset: r.offset, LastStableOffset: undecided})
 		a.dirty = true
 	}
-}
-
-// producersAt returns the state of the newest usable snapshot in [first, offset], and its offset. Without one it returns an
-// empty state and first. snapshots is sorted with the newest first.
-func (l *Log) producersAt(snapshots []int64, first, offset int64) (*producer.State, int64) {
-	expirationMs := l.Config().ProducerExpirationMs
-	for _, at := range snapshots {
-		s := producer.New(expirationMs)
-		if first <= at && at <= offset && s.ReadSnapshot(filepath.Join(l.path, baseName(at)+snapshotSuffix)) == nil {
-			return s, at
-		}
-	}
-	return producer.New(expirationMs), first
 }
 
 // loadAborts returns the aborted transactions of a rolled segment. If its index does not match its checksum, or may be
@@ -105,7 +91,7 @@ func (l *Log) mayHaveAborts(seg *segment) bool {
 		return false
 	}
 	atEnd := producer.New(0)
-	err := atEnd.ReadSnapshot(filepath.Join(l.path, baseName(next)+snapshotSuffix))
+	err := atEnd.ReadSnapshot(l.files.snapshotPath(next))
 	return err != nil || atEnd.AbortsEnd() > seg.baseOffset
 }
 
@@ -114,7 +100,7 @@ func (l *Log) mayHaveAborts(seg *segment) bool {
 func (l *Log) deriveAborts(seg *segment) (txns index.Txns, complete bool, err error) {
 	l.mu.Lock()
 	l.awaitWriteback()
-	i := slices.Index(l.segments, seg)
+	i, gapsBelow := slices.Index(l.segments, seg), l.compaction.gapsBelow
 	segments, written := slices.Clone(l.segments[:i+1]), seg.written == seg.size
 	l.mu.Unlock()
 	if i < 0 {
@@ -123,11 +109,11 @@ func (l *Log) deriveAborts(seg *segment) (txns index.Txns, complete bool, err er
 	if !written {
 		return nil, false, ErrBusy
 	}
-	snapshots, err := l.snapshotOffsets()
+	snapshots, err := l.files.snapshotOffsets()
 	if err != nil {
 		return nil, false, err
 	}
-	producers, from := l.producersAt(snapshots, segments[0].baseOffset, seg.baseOffset)
+	producers, from := l.files.producersAt(snapshots, segments[0].baseOffset, seg.baseOffset, l.Config().ProducerExpirationMs)
 	var found segmentAborts
 	complete = true
 	replay := batchReplay{
@@ -151,7 +137,7 @@ func (l *Log) deriveAborts(seg *segment) (txns index.Txns, complete bool, err er
 		s.openMu.Lock()
 		err := s.checkPathValid()
 		if err == nil {
-			err = l.replayBatchesOf(s, from, replay)
+			err = l.files.replayBatchesOf(s, from, gapsBelow, replay)
 		}
 		s.openMu.Unlock()
 		if errors.Is(err, fs.ErrNotExist) && errors.Is(l.explainOpenError(s, err), ErrOffsetOutOfRange) {

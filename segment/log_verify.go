@@ -41,7 +41,7 @@ func (l *Log) verifyRanges(ranges []Range, offset int64, at batchLocation, v ver
 	for left := bytesIn(ranges); ; {
 		l.mu.Lock()
 		c := segmentCheck{log: l, seg: seg, size: seg.size, nextOffset: seg.nextOffset, verification: v, block: block}
-		written, next := seg.written, l.nextSegment(seg)
+		written, next := seg.written, l.segments.after(seg)
 		l.mu.Unlock()
 		if err := c.run(pos, min(pos+left, c.size), written, least); err != nil {
 			return err

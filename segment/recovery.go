@@ -15,12 +15,32 @@ import (
 	"millrace/segment/vfs"
 )
 
-// logRecovery builds the state of a log from its files, when the log is opened or has been truncated. No other goroutine
-// knows that log, so it takes no lock. What outlives it is in the log's recoveryState.
+// recoveredLog is what the files of a log say. A Log is opened from it, and its fields are described there.
+//
+// Invariants: start <= end. No segment is open for writing: all are sealed, except that the last may be idle. epochs and producers
+// account for every readable batch. Until pending.needsSync is cleared, what lies above the recovery point may not be on disk.
+type recoveredLog struct {
+	start, end int64
+	plainFrom  int64
+	gapsBelow  int64
+	damagedAt  int64
+	directory  partitionDirectory
+	segments   segmentList
+	epochs     epoch.Cache
+	epochFile  epochFileStatus
+	producers  *producer.State
+	checkpoint checkpointState
+	pending    recoveryState
+}
+
+// logRecovery builds a recoveredLog, before a log is opened or after its files were truncated. It never sees a Log and takes none of
+// its locks. One goroutine uses it, and nothing else may change the files meanwhile.
 type logRecovery struct {
-	dir        *Dir
-	log        *Log
-	replayedTo int64 // before the crash, the log had records on disk up to this offset
+	logFiles
+	recoveredLog
+	cfg             LogConfig
+	afterTruncation bool  // this is no startup, so nothing is rewritten and no flush is deferred
+	replayedTo      int64 // before the crash, the log had records on disk up to this offset
 
 	abortsMissing bool // the transaction indexes may lack the abort markers from offset abortsFrom on
 	abortsFrom    int64
@@ -32,123 +52,138 @@ type logRecovery struct {
 	lostSnapshot bool // the only record of the producers of deleted segments was corrupt
 }
 
+func newRecovery(files logFiles, cfg LogConfig) *logRecovery {
+	r := &logRecovery{logFiles: files, cfg: cfg}
+	r.damagedAt, r.epochFile.newest = notDamaged, epoch.None
+	r.resetProducers()
+	return r
+}
+
+func (r *logRecovery) resetProducers() {
+	r.producers = producer.New(r.cfg.ProducerExpirationMs)
+	r.producers.SetBudget(r.dir.opts.ProducerBudget)
+}
+
 // recover opens the log from the files in its directory. It trusts the segments that are wholly below the recovery
 // point. In the others it accepts a batch only if its length and CRC are valid, its offsets rise and its leader epoch
 // does not fall. It is idempotent, so a crash during recovery does no harm.
 func (r *logRecovery) recover() error {
-	l := r.log
 	var err error
-	if l.epochs, err = epoch.ReadFile(filepath.Join(l.path, epochFileName)); err != nil {
+	if r.epochs, err = epoch.ReadFile(r.epochPath()); err != nil {
 		r.dir.log.Warn("failed to read leader-epoch-checkpoint; using the epochs of the recovered batches", "err", err)
 	}
 	bases, err := r.cleanDirectory()
 	if err != nil {
 		return err
 	}
-	onDisk := l.epochs.Format()
-	rp, _ := r.dir.recoveryPoints.Get(l.topic, l.partition)
-	l.checkpoint.recoveryPoint = rp
+	onDisk := r.epochs.Format()
+	rp, _ := r.dir.recoveryPoints.Get(r.topic, r.partition)
+	r.checkpoint.recoveryPoint = rp
 	for _, base := range bases {
-		l.segments = append(l.segments, newSegment(l.path, base))
+		r.segments = append(r.segments, newSegment(r.path, base))
 	}
 	if n := len(bases); n > 0 {
-		l.compaction.gapsBelow = r.dir.compaction.gapsBelow(l, bases[n-1])
+		r.gapsBelow = r.legalGapsBelow(bases[n-1])
 	}
-	for i := 0; i < len(l.segments); i++ {
+	for i := 0; i < len(r.segments); i++ {
 		if err := r.recoverSegment(i, rp); err != nil {
 			return err
 		}
 	}
-	end := l.start.Load()
-	if n := len(l.segments); n > 0 {
-		end = l.segments[n-1].nextOffset
-		l.start.Store(max(l.start.Load(), l.segments[0].baseOffset))
+	end := r.start
+	if n := len(r.segments); n > 0 {
+		end = r.segments[n-1].nextOffset
+		r.start = max(r.start, r.segments[0].baseOffset)
 	} else if reached := max(rp, r.replayedTo); reached > end {
-		r.dir.log.Error("all segments of the partition are missing; offsets continue after them", "dir", l.path, "offset", reached)
-		l.noteDamage(end)
+		r.dir.log.Error("all segments of the partition are missing; offsets continue after them", "dir", r.path, "offset", reached)
+		r.noteDamage(end)
 		end = reached
-		l.start.Store(end)
+		r.start = end
 	}
-	end = max(end, l.start.Load())
-	l.plainFrom.Store(end)
-	l.end.Store(end)
-	l.durable.Store(end)
-	l.epochs.TruncateFromEnd(end + 1) // an epoch that starts at the end has no batch yet
+	end = max(end, r.start)
+	r.plainFrom = end
+	r.end = end
+	r.epochs.TruncateFromEnd(end + 1) // an epoch that starts at the end has no batch yet
 	if err := r.checkEpochs(); err != nil {
 		return err
 	}
-	l.epochFile.newest = l.epochs.Last() // saveRecoveredEpochs makes it so
-	for _, s := range l.segments {
+	r.epochFile.newest = r.epochs.Last() // saveRecoveredEpochs makes it so
+	for _, s := range r.segments {
 		for _, b := range s.bad {
-			l.noteUnrecovered(b)
+			r.noteDamage(damageOf(b, r.start))
 		}
 	}
-	if err := r.recoverProducers(l.segmentsEndOffset()); err != nil {
+	if err := r.recoverProducers(r.segmentsEndOffset()); err != nil {
 		return err
 	}
-	r.checkTxns(l)
-	skippedDeleted := r.unread && r.unreadFrom < l.start.Load()
-	l.recovery.lostProducers = r.lostSnapshot || skippedDeleted || l.segmentsEndOffset() < end
-	if l.segmentsEndOffset() < end {
+	r.noteDamage(r.txnDamage(r.start))
+	skippedDeleted := r.unread && r.unreadFrom < r.start
+	r.pending.lostProducers = r.lostSnapshot || skippedDeleted || r.segmentsEndOffset() < end
+	if r.segmentsEndOffset() < end {
 		// Records below the log start offset were lost, so the sequence numbers are unknown. Treat every producer as
 		// new.
-		l.setProducers(producer.New(l.cfg.ProducerExpirationMs))
+		r.producers.SetBudget(nil)
+		r.resetProducers()
 	}
-	l.recovery.needsSync, l.recovery.recoveredTo = end > rp || len(l.unsyncedRecoveredFiles()) > 0, rp
-	// The recovery point may advance only once the state derived from the batches is durable (see syncDerivedState).
+	r.pending.needsSync, r.pending.recoveredTo = end > rp || len(r.segments.unsyncedRecoveredFiles()) > 0, rp
+	r.saveDerivedState(onDisk, rp)
+	return nil
+}
+
+// saveDerivedState writes what recovery has derived from the batches. The recovery point may advance only once that is durable (see
+// syncDerivedState). onDisk and rp are the leader epochs and the recovery point that recovery began with.
+func (r *logRecovery) saveDerivedState(onDisk []byte, rp int64) {
 	if err := r.saveRecoveredEpochs(onDisk, rp); err != nil {
-		l.epochFile.set(epochsWriteFailed)
-		r.dir.log.Warn("failed to write leader-epoch-checkpoint", "dir", l.path, "err", err)
-		return nil
+		r.epochFile.set(epochsWriteFailed)
+		r.dir.log.Warn("failed to write leader-epoch-checkpoint", "dir", r.path, "err", err)
+		return
 	}
-	if err := l.writeTxnIndexes(); err != nil {
-		r.dir.log.Warn("failed to write a rebuilt transaction index; retrying at the next checkpoint", "dir", l.path, "err", err)
-		return nil
+	if err := r.writeTxnIndexes(); err != nil {
+		r.dir.log.Warn("failed to write a rebuilt transaction index; retrying at the next checkpoint", "dir", r.path, "err", err)
+		return
 	}
-	if !l.recovery.needsSync {
-		return nil
+	if !r.pending.needsSync {
+		return
 	}
-	l.recovery.recoveredTo = min(end, l.segmentsEndOffset())
-	if !l.snapshotDue() {
-		return nil // rereading so little at the next start is cheaper than writing a snapshot for every log
+	r.pending.recoveredTo = min(r.end, r.segmentsEndOffset())
+	if !r.checkpoint.snapshotDue(r.producers) {
+		return // rereading so little at the next start is cheaper than writing a snapshot for every log
 	}
-	path := filepath.Join(l.path, baseName(end)+snapshotSuffix)
-	if err := l.replaceSnapshot(path, l.producers.AppendSnapshot(nil)); err != nil {
+	path := r.snapshotPath(r.end)
+	if err := r.replaceSnapshot(path, r.producers.AppendSnapshot(nil)); err != nil {
 		r.dir.log.Warn("failed to write producer snapshot", "file", path, "err", err)
 	} else {
-		l.checkpoint.snapshotPath, l.checkpoint.bytesSinceSnapshot = path, 0
+		r.checkpoint.snapshotPath, r.checkpoint.bytesSinceSnapshot = path, 0
 	}
-	return nil
 }
 
 // saveRecoveredEpochs writes leader-epoch-checkpoint durably if recovery has changed the epochs. onDisk is the content
 // that recovery began with.
 func (r *logRecovery) saveRecoveredEpochs(onDisk []byte, rp int64) error {
-	content := r.log.epochs.Format()
-	path := filepath.Join(r.log.path, epochFileName)
+	content := r.epochs.Format()
+	path := r.epochPath()
 	if !bytes.Equal(content, onDisk) {
 		return vfs.WriteAtomic(r.dir.disk, path, content)
 	}
 	if r.dir.clean || rp > 0 {
 		return nil
 	}
-	r.log.epochFile.markUnsynced() // the first checkpoint flushes a new log's file, and there has been none
+	r.epochFile.markUnsynced() // the first checkpoint flushes a new log's file, and there has been none
 	return r.dir.rewriteFile(path)
 }
 
 // segmentsEndOffset returns the offset after the last one in the segments. It is below the log end offset only if
 // records below the log start offset were lost.
-func (l *Log) segmentsEndOffset() int64 {
-	if n := len(l.segments); n > 0 {
-		return l.segments[n-1].nextOffset
+func (r *logRecovery) segmentsEndOffset() int64 {
+	if n := len(r.segments); n > 0 {
+		return r.segments[n-1].nextOffset
 	}
-	return l.end.Load()
+	return r.end
 }
 
 // cleanDirectory removes the temporary and orphaned files that a crash left, and returns the segments' base offsets.
 func (r *logRecovery) cleanDirectory() (bases []int64, err error) {
-	l := r.log
-	entries, err := os.ReadDir(l.path)
+	entries, err := os.ReadDir(r.path)
 	if err != nil {
 		return nil, err
 	}
@@ -159,7 +194,7 @@ func (r *logRecovery) cleanDirectory() (bases []int64, err error) {
 	if err := r.recoverSwaps(names); err != nil {
 		return nil, err
 	}
-	if entries, err = os.ReadDir(l.path); err != nil {
+	if entries, err = os.ReadDir(r.path); err != nil {
 		return nil, err
 	}
 	if err := r.noteLostSegments(entries); err != nil {
@@ -174,8 +209,8 @@ func (r *logRecovery) cleanDirectory() (bases []int64, err error) {
 	for _, e := range entries {
 		name := e.Name()
 		if strings.HasSuffix(name, deletedSuffix) || strings.HasSuffix(name, ".tmp") || strings.HasSuffix(name, cleanedSuffix) ||
-			l.cfg.UnusedSideFiles != "" && strings.HasSuffix(name, l.cfg.UnusedSideFiles) {
-			_ = r.dir.disk.Remove(filepath.Join(l.path, name))
+			r.cfg.UnusedSideFiles != "" && strings.HasSuffix(name, r.cfg.UnusedSideFiles) {
+			_ = r.dir.disk.Remove(filepath.Join(r.path, name))
 		}
 	}
 	return offsetsIn(entries, logSuffix), nil
@@ -188,7 +223,7 @@ func (r *logRecovery) removeOrphanedIndexes(entries []os.DirEntry) error {
 	for _, suffix := range []string{offsetSuffix, timeSuffix, txnSuffix, txnChecksumSuffix, corruptMarkerSuffix} {
 		for _, base := range offsetsIn(entries, suffix) {
 			if _, found := slices.BinarySearch(bases, base); !found {
-				_ = r.dir.disk.Remove(filepath.Join(r.log.path, baseName(base)+suffix))
+				_ = r.dir.disk.Remove(filepath.Join(r.path, baseName(base)+suffix))
 				removed = true
 			}
 		}
@@ -196,35 +231,27 @@ func (r *logRecovery) removeOrphanedIndexes(entries []os.DirEntry) error {
 	if !removed {
 		return nil
 	}
-	return vfs.SyncDir(r.dir.disk, r.log.path)
-}
-
-func splitName(name string) (stem, suffix string) {
-	if i := strings.IndexByte(name, '.'); i >= 0 {
-		return name[:i], name[i:]
-	}
-	return name, ""
+	return vfs.SyncDir(r.dir.disk, r.path)
 }
 
 // recoverSegment recovers segment i, given recovery point rp. It may remove later segments that hold no valid batch.
 func (r *logRecovery) recoverSegment(i int, rp int64) error {
-	l := r.log
-	seg := l.segments[i]
+	seg := r.segments[i]
 	fi, err := os.Stat(seg.path + logSuffix)
 	if err != nil {
 		return err
 	}
 	// A recovery point above the next segment's base offset was set after this segment was sealed. One equal to it may
 	// be older than the roll, so this file may still have its preallocated tail.
-	last := i == len(l.segments)-1
+	last := i == len(r.segments)-1
 	seg.suspect.Store(seg.hasCorruptMarker())
 	seg.scrubRequested.Store(false) // Truncate calls this function too
-	if !last && l.segments[i+1].baseOffset < rp {
+	if !last && r.segments[i+1].baseOffset < rp {
 		if i > 0 && fi.Size() == 0 {
 			return r.dropEmptySegment(i, rp)
 		}
 		seg.size = fi.Size()
-		seg.nextOffset = l.segments[i+1].baseOffset
+		seg.nextOffset = r.segments[i+1].baseOffset
 		seg.endUnverified = true
 		seg.markRecoveredSealed()
 		return nil
@@ -232,24 +259,24 @@ func (r *logRecovery) recoverSegment(i int, rp int64) error {
 	// A later segment is written only after all of this one. If one has batches, invalid data at the end of this
 	// segment is corruption and not a torn write.
 	next, begun := int64(-1), false
-	for j := i + 1; j < len(l.segments) && !begun; j++ {
-		if begun, err = r.beginsWithBatch(l.segments[j]); err != nil {
+	for j := i + 1; j < len(r.segments) && !begun; j++ {
+		if begun, err = r.beginsWithBatch(r.segments[j]); err != nil {
 			return err
 		}
 	}
-	if begun || !last && r.replayedTo > l.segments[i+1].baseOffset { // even if its first batch is corrupt
-		next = l.segments[i+1].baseOffset
+	if begun || !last && r.replayedTo > r.segments[i+1].baseOffset { // even if its first batch is corrupt
+		next = r.segments[i+1].baseOffset
 	}
 	sr := &segmentRecovery{logRecovery: r, seg: seg, recoveryPoint: rp, next: next}
 	if err := sr.run(fi.Size()); err != nil {
 		return fmt.Errorf("recover %s: %w", seg.path+logSuffix, err)
 	}
 	r.dir.stats.recoveredBytes.Add(sr.read)
-	if len(seg.bad) == 0 && l.epochs.DropContradicted(sr.epoch, seg.nextOffset, seg.baseOffset) {
-		r.dir.log.Warn("leader-epoch-checkpoint contradicts the batches; dropping its newer epochs", "dir", l.path, "epoch", sr.epoch)
+	if len(seg.bad) == 0 && r.epochs.DropContradicted(sr.epoch, seg.nextOffset, seg.baseOffset) {
+		r.dir.log.Warn("leader-epoch-checkpoint contradicts the batches; dropping its newer epochs", "dir", r.path, "epoch", sr.epoch)
 	}
 	if next >= 0 && seg.nextOffset > next && !begun {
-		if blank, err := r.allUnwritten(l.segments[i+1:]); err != nil {
+		if blank, err := r.allUnwritten(r.segments[i+1:]); err != nil {
 			return err
 		} else if blank {
 			next = -1 // the next file was created, but the log continued without it
@@ -263,7 +290,7 @@ func (r *logRecovery) recoverSegment(i int, rp int64) error {
 		return fmt.Errorf("recover %s: %w: offsets up to %d overlap the next segment", seg.path+logSuffix, ErrCorrupt, seg.nextOffset)
 	}
 	seg.markRecoveredSealed()
-	if i == len(l.segments)-1 && !seg.endsBad() {
+	if i == len(r.segments)-1 && !seg.endsBad() {
 		seg.setState(segmentIdle) // the next append continues it
 	}
 	return nil
@@ -273,17 +300,16 @@ func (r *logRecovery) recoverSegment(i int, rp int64) error {
 // place. Either Kafka's cleaner emptied the file, or it does not belong to the log, or its content is lost. In the last
 // case reads report that the previous segment ends too early.
 func (r *logRecovery) dropEmptySegment(i int, rp int64) error {
-	l := r.log
-	seg := l.segments[i]
-	if l.segments[i+1].baseOffset > l.compaction.gapsBelow {
+	seg := r.segments[i]
+	if r.segments[i+1].baseOffset > r.gapsBelow {
 		r.dir.log.Error("removing an empty segment in the middle of the log; reads of its offsets will fail", "file", seg.path+logSuffix)
-		l.noteUnrecovered(badRange{FromOffset: seg.baseOffset, ToOffset: l.segments[i+1].baseOffset})
+		r.noteDamage(damageOf(badRange{FromOffset: seg.baseOffset, ToOffset: r.segments[i+1].baseOffset}, r.start))
 	}
 	if err := removeSegmentFiles(r.dir.disk, seg.path); err != nil {
 		return err
 	}
-	l.segments = append(l.segments[:i], l.segments[i+1:]...)
-	l.segments[i-1].nextOffset = l.segments[i].baseOffset
+	r.segments = append(r.segments[:i], r.segments[i+1:]...)
+	r.segments[i-1].nextOffset = r.segments[i].baseOffset
 	return r.recoverSegment(i, rp)
 }
 
@@ -297,11 +323,10 @@ func (s *segment) markRecoveredSealed() {
 // dropSegmentsAfter removes the segments after i, which hold no batch that counts. It keeps one that begins exactly
 // where segment i ends.
 func (r *logRecovery) dropSegmentsAfter(i int) error {
-	l := r.log
 	keep := i + 1
-	for j := i + 1; j < len(l.segments); j++ {
-		s := l.segments[j]
-		if j == i+1 && s.baseOffset == l.segments[i].nextOffset {
+	for j := i + 1; j < len(r.segments); j++ {
+		s := r.segments[j]
+		if j == i+1 && s.baseOffset == r.segments[i].nextOffset {
 			keep = j + 1
 			continue
 		}
@@ -310,16 +335,11 @@ func (r *logRecovery) dropSegmentsAfter(i int) error {
 			return err
 		}
 	}
-	if keep == len(l.segments) {
+	if keep == len(r.segments) {
 		return nil
 	}
-	l.segments = l.segments[:keep]
-	return vfs.SyncDir(r.dir.disk, l.path)
-}
-
-// removeSegmentFiles unlinks a segment's files.
-func removeSegmentFiles(disk Disk, path string) error {
-	return removeFiles(disk, path, logSuffix, offsetSuffix, timeSuffix, txnSuffix, txnChecksumSuffix, corruptMarkerSuffix)
+	r.segments = r.segments[:keep]
+	return vfs.SyncDir(r.dir.disk, r.path)
 }
 
 // beginsWithBatch reports whether a segment begins with a valid batch.

@@ -14,19 +14,18 @@ import (
 
 // checkEpochs rebuilds the leader epochs from the log if a batch contradicts them.
 func (r *logRecovery) checkEpochs() error {
-	l := r.log
-	start, end := l.start.Load(), l.segmentsEndOffset()
+	start, end := r.start, r.segmentsEndOffset()
 	if start >= end {
 		return nil
 	}
 	offsets := []int64{start, end - 1}
-	for _, e := range l.epochs.Entries() {
+	for _, e := range r.epochs.Entries() {
 		offsets = append(offsets, e.StartOffset-1, e.StartOffset)
 	}
 	offsets = slices.DeleteFunc(offsets, func(offset int64) bool { return offset < start || offset >= end })
 	slices.Sort(offsets)
 	for len(offsets) > 0 {
-		seg := l.segments[l.segmentIndex(offsets[0])]
+		seg := r.segments.at(offsets[0])
 		n, _ := slices.BinarySearch(offsets, seg.nextOffset)
 		n = max(n, 1)
 		match, err := r.epochsMatch(seg, offsets[:n])
@@ -67,7 +66,7 @@ func (r *logRecovery) epochsMatch(seg *segment, offsets []int64) (bool, error) {
 				pos, least = pos+int64(b.Size()), b.NextOffset()
 				continue
 			}
-			if showsEpoch(b) && r.log.epochs.At(b.LastOffset()) != b.LeaderEpoch() {
+			if showsEpoch(b) && r.epochs.At(b.LastOffset()) != b.LeaderEpoch() {
 				return false, nil
 			}
 			break
@@ -83,7 +82,7 @@ func showsEpoch(b batch.Batch) bool { return b.LeaderEpoch() >= 0 && b.Count() >
 // is left out.
 func (r *logRecovery) rebuildEpochs() error {
 	var entries []epoch.Entry
-	batches, start := 0, r.log.start.Load() // batches counts those of the last entry
+	batches, start := 0, r.start // batches counts those of the last entry
 	err := r.replayBatches(start, batchReplay{skipped: func(skippedRange) {}, batch: func(b batch.Batch) {
 		if !showsEpoch(b) {
 			return
@@ -103,7 +102,7 @@ func (r *logRecovery) rebuildEpochs() error {
 	if err != nil {
 		return err
 	}
-	r.dir.log.Warn("leader-epoch-checkpoint does not match the batches; rebuilt it from the log", "dir", r.log.path)
-	r.log.epochs = epoch.NewCache(entries)
+	r.dir.log.Warn("leader-epoch-checkpoint does not match the batches; rebuilt it from the log", "dir", r.path)
+	r.epochs = epoch.NewCache(entries)
 	return nil
 }

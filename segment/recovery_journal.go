@@ -337,10 +337,10 @@ func (r *replayedOffsets) markAll(d *Dir, why int32) error {
 
 // mayHaveHeld reports whether a corrupt journal may have held records of a log from offset on. A lost file may have been
 // unused, so it does not count against the metadata log, whose damage stops the node. The end offsets decide there.
-func (r *replayedOffsets) mayHaveHeld(l *Log, offset int64) bool {
-	_, suspect := r.Get(l.name(), replayedSuspect)
-	_, fileLost := r.Get(l.name(), replayedFileLost)
-	return suspect || fileLost && l.cfg.SpacePriority != space.Metadata || r.persisted.Load() && offset < r.end(l.name())
+func (r *replayedOffsets) mayHaveHeld(l *logFiles, offset int64) bool {
+	_, suspect := r.Get(l.name, replayedSuspect)
+	_, fileLost := r.Get(l.name, replayedFileLost)
+	return suspect || fileLost && l.priority != space.Metadata || r.persisted.Load() && offset < r.end(l.name)
 }
 
 func (r *replayedOffsets) add(name string, end int64) {

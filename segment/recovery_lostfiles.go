@@ -28,19 +28,18 @@ func lostSegments(entries []os.DirEntry) (bases []int64) {
 // noteLostSegments durably records what the lost segments before the last one mean, before their indexes are removed. The
 // recovery point shows a lost last segment.
 func (r *logRecovery) noteLostSegments(entries []os.DirEntry) error {
-	l := r.log
 	bases := offsetsIn(entries, logSuffix)
-	recoveryPoint, _ := r.dir.recoveryPoints.Get(l.topic, l.partition)
+	recoveryPoint, _ := r.dir.recoveryPoints.Get(r.topic, r.partition)
 	for _, lost := range lostSegments(entries) {
 		i, _ := slices.BinarySearch(bases, lost)
-		if i == len(bases) || bases[i] <= max(l.start.Load(), r.dir.compaction.gapsBelow(l, bases[len(bases)-1])) {
+		if i == len(bases) || bases[i] <= max(r.start, r.legalGapsBelow(bases[len(bases)-1])) {
 			continue
 		}
 		if i > 0 && bases[i] >= recoveryPoint {
 			continue // recovery reads that part of the log, and may itself have removed the segment
 		}
 		if i > 0 {
-			previous := newSegment(l.path, bases[i-1])
+			previous := newSegment(r.path, bases[i-1])
 			end, err := r.nextOffsetOfFile(previous.path+logSuffix, previous.baseOffset)
 			if err != nil {
 				return err
@@ -53,8 +52,8 @@ func (r *logRecovery) noteLostSegments(entries []os.DirEntry) error {
 				return err
 			}
 		}
-		r.dir.log.Error("a segment file is missing, and its records are lost", "dir", l.path, "from_offset", lost, "to_offset", bases[i])
-		l.noteDamage(max(lost, l.start.Load()))
+		r.dir.log.Error("a segment file is missing, and its records are lost", "dir", r.path, "from_offset", lost, "to_offset", bases[i])
+		r.noteDamage(max(lost, r.start))
 		r.dir.saveDamage()
 	}
 	return nil
@@ -64,25 +63,24 @@ func (r *logRecovery) noteLostSegments(entries []os.DirEntry) error {
 // adopt the new log start offset and delete their copies. The leader epochs show where the log began. If they are older
 // than a deletion, its renamed files still exist; see dropSegments.
 func (r *logRecovery) noteLostStart(entries []os.DirEntry) error {
-	l := r.log
-	bases, epochs := offsetsIn(entries, logSuffix), l.epochs.Entries()
+	bases, epochs := offsetsIn(entries, logSuffix), r.epochs.Entries()
 	// The metadata log is checked against its snapshot.
-	if len(bases) == 0 || len(epochs) == 0 || l.cfg.SpacePriority == space.Metadata {
+	if len(bases) == 0 || len(epochs) == 0 || r.cfg.SpacePriority == space.Metadata {
 		return nil
 	}
-	began := max(epochs[0].StartOffset, l.start.Load())
+	began := max(epochs[0].StartOffset, r.start)
 	if began >= bases[0] {
 		return nil
 	}
 	if deleted := offsetsIn(entries, logSuffix+deletedSuffix); len(deleted) == 0 || deleted[0] >= bases[0] {
-		r.dir.log.Error("the oldest segments are missing, and their records are lost", "dir", l.path, "from_offset", began, "to_offset", bases[0])
-		l.noteDamage(began)
+		r.dir.log.Error("the oldest segments are missing, and their records are lost", "dir", r.path, "from_offset", began, "to_offset", bases[0])
+		r.noteDamage(began)
 		r.dir.saveDamage()
 	}
-	l.storeStartOffset(bases[0])
+	r.storeStartOffset(bases[0])
 	err := r.dir.RetryWithReserve(func() error { return r.dir.saveOffsets(false) })
 	if IsTransient(err) { // removing the renamed files may be what frees space
-		r.dir.log.Warn("failed to write the log start offsets; retrying", "dir", l.path, "err", err)
+		r.dir.log.Warn("failed to write the log start offsets; retrying", "dir", r.path, "err", err)
 		return nil
 	}
 	return err

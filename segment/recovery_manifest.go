@@ -38,11 +38,7 @@ type manifestCache struct {
 // loaded reports whether the last shutdown was a clean one of Millrace that left a usable manifest.
 func (s *manifestCache) loaded() bool { return s.logs != nil }
 
-// take removes and returns a log's entry, so that it cannot be applied to a later log of the same name. It may be nil.
-func (s *manifestCache) take(l *Log) *manifest.Entry {
-	return s.forget(topicPartition{l.topic, l.partition})
-}
-
+// forget removes and returns a log's entry, so that it cannot be applied to a later log of the same name. It may be nil.
 func (s *manifestCache) forget(tp topicPartition) *manifest.Entry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -57,7 +53,7 @@ func (l *Log) manifestEntry(deleting map[string]bool) *manifest.Entry {
 	if n == 0 || l.directory.absent() || l.lifecycle == logAbandoned || l.path != l.dir.logPath(topicPartition{l.topic, l.partition}) || deleting[l.path] {
 		return nil
 	}
-	s := &manifest.Entry{Topic: l.topic, Partition: l.partition, TopicID: l.opts.TopicID, Epochs: l.epochs.Entries()}
+	s := &manifest.Entry{Topic: l.topic, Partition: l.partition, TopicID: l.files.topicID, Epochs: l.epochs.Entries()}
 	for i, seg := range l.segments {
 		if len(seg.badRanges()) > 0 || seg.suspect.Load() || seg.rebuildingIndex || seg.aborts.dirty || i < n-1 && !seg.sealed() {
 			return nil
@@ -110,18 +106,17 @@ func (s *manifestCache) topicID(topic string, partition int32, path string) (id 
 
 // openFromManifest restores the log from its entry. If the files no longer match, it changes nothing and returns false.
 func (r *logRecovery) openFromManifest(s *manifest.Entry) bool {
-	l := r.log
-	rp, known := r.dir.recoveryPoints.Get(l.topic, l.partition)
-	start, _ := r.dir.startOffsets.Get(l.topic, l.partition)
+	rp, known := r.dir.recoveryPoints.Get(r.topic, r.partition)
+	start, _ := r.dir.startOffsets.Get(r.topic, r.partition)
 	start = max(start, s.Segments[0].BaseOffset)
 	end := max(s.NextOffset, start)
-	if s.TopicID != l.opts.TopicID || known && rp != end || mtimeNs(l.path) != s.DirMtimeNs ||
-		mtimeNs(filepath.Join(l.path, dirmeta.PartitionFile)) != s.MetadataMtimeNs {
+	if s.TopicID != r.topicID || known && rp != end || mtimeNs(r.path) != s.DirMtimeNs ||
+		mtimeNs(r.metadataPath()) != s.MetadataMtimeNs {
 		return false
 	}
 	segments := make([]*segment, len(s.Segments))
 	for i, of := range s.Segments {
-		seg := newSegment(l.path, of.BaseOffset)
+		seg := newSegment(r.path, of.BaseOffset)
 		if fi, err := os.Stat(seg.path + logSuffix); err != nil || fi.Size() != of.Size {
 			return false
 		}
@@ -132,27 +127,27 @@ func (r *logRecovery) openFromManifest(s *manifest.Entry) bool {
 		seg.markRecoveredSealed()
 		segments[i] = seg
 	}
-	if len(s.Producers) > 0 && l.producers.DecodeSnapshot(s.Producers) != nil {
+	if len(s.Producers) > 0 && r.producers.DecodeSnapshot(s.Producers) != nil {
 		return false
 	}
-	l.publishUnstable(l.knownHighWatermark())
+	highWatermark, _ := r.dir.highWatermarks.Get(r.topic, r.partition)
+	r.producers.FirstUnstable(highWatermark) // forgets the transactions that have ended below it
 	last := segments[len(segments)-1]
 	last.setState(segmentIdle)
 	last.timesKnown, last.createdMs, last.baseEpoch = true, r.dir.nowMs(), s.BaseEpoch
 	last.firstTimestamp, last.maxTimestamp, last.maxTimestampAt = s.FirstTimestamp, s.MaxTimestamp, s.MaxTimestampAt
-	l.segments, l.epochs = segments, epoch.NewCache(s.Epochs)
-	last.lastEpoch = l.epochs.Latest()
-	l.epochs.TruncateFromEnd(end + 1) // the file may differ in epochs without records, so the first append rewrites it
-	l.start.Store(start)
-	l.plainFrom.Store(s.PlainFrom)
-	l.end.Store(end)
-	l.durable.Store(end)
+	r.segments, r.epochs = segments, epoch.NewCache(s.Epochs)
+	last.lastEpoch = r.epochs.Latest()
+	r.epochs.TruncateFromEnd(end + 1) // the file may differ in epochs without records, so the first append rewrites it
+	r.start = start
+	r.plainFrom = s.PlainFrom
+	r.end = end
 	if !known { // the file of recovery points was corrupt
-		r.dir.recoveryPoints.Set(l.topic, l.partition, end)
+		r.dir.recoveryPoints.Set(r.topic, r.partition, end)
 	}
-	l.checkpoint.recoveryPoint, l.directory.metadataMtimeNs = end, s.MetadataMtimeNs
-	l.compaction.gapsBelow = r.dir.compaction.gapsBelow(l, last.baseOffset)
-	l.checkpoint.snapshotPath = filepath.Join(l.path, baseName(end)+snapshotSuffix)
+	r.checkpoint.recoveryPoint, r.directory.metadataMtimeNs = end, s.MetadataMtimeNs
+	r.gapsBelow = r.legalGapsBelow(last.baseOffset)
+	r.checkpoint.snapshotPath = r.snapshotPath(end)
 	return true
 }
 

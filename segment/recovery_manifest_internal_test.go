@@ -14,7 +14,7 @@ func TestTheFirstAppendAfterAStartWaitsForNoReader(t *testing.T) {
 		t.Fatal(err)
 	}
 	l := openLog(t, openDir(t, DirOptions{Path: d.opts.Path}), "t", unlimited)
-	seg := l.active()
+	seg := l.segments.active()
 	seg.openMu.Lock()
 	defer seg.openMu.Unlock()
 	appended := make(chan error, 1)

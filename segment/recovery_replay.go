@@ -26,20 +26,20 @@ var markerBytes = len(batch.Marker{}.Batch(0))
 
 // replayBatches replays the log from offset from on. Nothing else may use the log.
 func (r *logRecovery) replayBatches(from int64, replay batchReplay) error {
-	for _, seg := range r.log.segments {
+	for _, seg := range r.segments {
 		if seg.nextOffset <= from || seg.size == 0 {
 			continue
 		}
-		if err := r.log.replayBatchesOf(seg, from, replay); err != nil {
+		if err := r.replayBatchesOf(seg, from, r.gapsBelow, replay); err != nil {
 			return fmt.Errorf("replay %s: %w", seg.path+logSuffix, err)
 		}
 	}
 	return nil
 }
 
-// replayBatchesOf replays a segment that takes no appends.
-func (l *Log) replayBatchesOf(seg *segment, from int64, r batchReplay) error {
-	s, err := l.dir.scanFile(seg)
+// replayBatchesOf replays a segment that takes no appends. Gaps between segments are legal up to gapsBelow.
+func (lf *logFiles) replayBatchesOf(seg *segment, from, gapsBelow int64, r batchReplay) error {
+	s, err := lf.dir.scanFile(seg)
 	if err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func (l *Log) replayBatchesOf(seg *segment, from int64, r batchReplay) error {
 				continue
 			}
 			// Readers of that range will get an error.
-			l.dir.log.Error("skipping a corrupt batch; producer state may be incomplete", "file", seg.path+logSuffix, "position", pos)
+			lf.dir.log.Error("skipping a corrupt batch; producer state may be incomplete", "file", seg.path+logSuffix, "position", pos)
 			v := scan.Verifier{Scanner: s, Size: seg.size, NextOffset: seg.nextOffset}
 			if bad.To, bad.ToOffset, err = v.ResumeAfter(pos, least); err != nil {
 				return err
@@ -77,9 +77,6 @@ func (l *Log) replayBatchesOf(seg *segment, from int64, r batchReplay) error {
 		}
 		pos, least = bad.To, bad.ToOffset
 	}
-	l.mu.Lock()
-	gapsBelow := l.compaction.gapsBelow
-	l.mu.Unlock()
 	if least < seg.nextOffset && seg.nextOffset > gapsBelow { // the file is too short, or the next one is lost
 		r.skipped(skippedRange{max(least, from), true})
 	}

@@ -19,7 +19,7 @@ import (
 
 // mustRewrite reports whether this is a startup after an unclean shutdown.
 func (r *segmentRecovery) mustRewrite() bool {
-	return r.log.lifecycle == logRecovering && !r.dir.clean
+	return !r.afterTruncation && !r.dir.clean
 }
 
 // markForRewrite adds the positions of the next batch above the recovery point.
@@ -51,11 +51,10 @@ func (r *segmentRecovery) rewrite(size bool) error {
 
 // rewriteIndexes writes the indexes of a rolled segment again, because their failed flush may be why it was not sealed.
 func (r *segmentRecovery) rewriteIndexes() error {
-	l := r.log
-	if !r.mustRewrite() || r.seg == l.segments[len(l.segments)-1] {
+	if !r.mustRewrite() || r.seg == r.segments.last() {
 		return nil
 	}
-	return errors.Join(l.dir.rewriteFile(r.seg.path+offsetSuffix), l.dir.rewriteFile(r.seg.path+timeSuffix))
+	return errors.Join(r.dir.rewriteFile(r.seg.path+offsetSuffix), r.dir.rewriteFile(r.seg.path+timeSuffix))
 }
 
 func (r *segmentRecovery) rewriteBatches() error {

@@ -73,7 +73,7 @@ func (r *segmentRecovery) run(fileSize int64) (err error) {
 	if err := r.x.addLargestTimestamp(seg); err != nil {
 		r.dir.log.Warn("failed to write the last time index entry", "file", seg.path, "err", err)
 	}
-	if err := r.log.sealIndexes(seg, r.x); err != nil {
+	if err := r.sealIndexes(seg, r.x); err != nil {
 		return err
 	}
 	seg.indexes.Store(r.x)
@@ -102,9 +102,9 @@ func (r *segmentRecovery) truncateFile(fileSize int64) error {
 			return fmt.Errorf("truncate to %d: %w", end, err)
 		}
 	}
-	if r.log.lifecycle == logRecovering {
+	if !r.afterTruncation {
 		r.seg.unsynced = true // see recovery_sync.go
-		r.log.recovery.modified = r.log.recovery.modified || changed
+		r.pending.modified = r.pending.modified || changed
 		return nil
 	}
 	if err := r.dir.disk.Fsync(r.scan.Fd()); err != nil {
@@ -117,8 +117,8 @@ func (r *segmentRecovery) truncateFile(fileSize int64) error {
 // the segment must be scanned.
 func (r *segmentRecovery) openIndexes(fileSize int64) (pos, least int64, err error) {
 	seg := r.seg
-	bytes := maxIndexBytes(&r.log.cfg)
-	if entries := fileSize/r.log.cfg.IndexStride() + 2; entries*8 < int64(bytes) {
+	bytes := maxIndexBytes(&r.cfg)
+	if entries := fileSize/r.cfg.IndexStride() + 2; entries*8 < int64(bytes) {
 		bytes = int(entries * 8)
 	}
 	// An unreadable first batch is left for readers to report.
@@ -234,7 +234,7 @@ func (r *segmentRecovery) walk(pos, least, fileSize int64) (end, next int64, err
 		r.recordCorrupt(badRange{From: pos, To: to, FromOffset: least, ToOffset: offset})
 		pos, least = to, offset
 	}
-	if r.endsEarly(least) && !(r.next >= 0 && r.next <= r.log.compaction.gapsBelow) {
+	if r.endsEarly(least) && !(r.next >= 0 && r.next <= r.gapsBelow) {
 		// Every batch in the file is valid, but the file is too short.
 		r.dir.log.Error("segment has lost records at its end; reads of these offsets will fail",
 			"file", r.seg.path+logSuffix, "position", pos, "from_offset", least, "to_offset", r.requiredEnd())
@@ -273,7 +273,7 @@ const (
 
 // plausibleEpoch reports whether the batch that ends before offset next can have this leader epoch.
 func (r *segmentRecovery) plausibleEpoch(epoch int32, next int64) bool {
-	known, limit := int64(r.log.epochs.Latest()), int64(maxEpochJump)
+	known, limit := int64(r.epochs.Latest()), int64(maxEpochJump)
 	if next > r.recoveryPoint {
 		limit = maxUnflushedEpochJump
 	}
@@ -302,8 +302,8 @@ func (r *segmentRecovery) checkGap(b batch.Batch, pos, least int64) (to, offset 
 // Other gaps come from deleted records, or from compaction, and those span less than 2^31 offsets.
 func (r *segmentRecovery) hasFlippedOffset(b batch.Batch, least int64) bool {
 	base := b.BaseOffset()
-	return bits.OnesCount64(uint64(base^least)) == 1 && b.NextOffset() > r.recoveryPoint && base > r.log.start.Load() &&
-		(!r.log.cfg.Compact || base-least > math.MaxInt32)
+	return bits.OnesCount64(uint64(base^least)) == 1 && b.NextOffset() > r.recoveryPoint && base > r.start &&
+		(!r.cfg.Compact || base-least > math.MaxInt32)
 }
 
 // requiredEnd returns the offset that this segment is known to have reached.
@@ -317,7 +317,7 @@ func (r *segmentRecovery) requiredEnd() int64 {
 // endsEarly reports whether a segment that ends at offset least has lost records. Deleted records do not count, because
 // an Async log may never have written them.
 func (r *segmentRecovery) endsEarly(least int64) bool {
-	return least < r.requiredEnd() && r.log.start.Load() < r.requiredEnd()
+	return least < r.requiredEnd() && r.start < r.requiredEnd()
 }
 
 // classifyInvalid decides whether invalid data at pos is corruption or a torn write. If found is true, the data had
@@ -343,7 +343,7 @@ func (r *segmentRecovery) classifyInvalid(pos, least, fileSize int64) (to, offse
 		offset := b.BaseOffset()
 		far := at-pos > maxWrite+blockSize
 		// The batch with the log start offset may begin below the recovery point and yet have been written after it.
-		wasOnDisk := r.endsEarly(least) || least < r.requiredEnd() && offset <= r.log.start.Load()
+		wasOnDisk := r.endsEarly(least) || least < r.requiredEnd() && offset <= r.start
 		if !far && !wasOnDisk {
 			if _, far, _, err = r.scan.Next(pos+maxWrite+blockSize, offset, r.epoch); err != nil {
 				return 0, 0, false, err
@@ -377,7 +377,7 @@ func (r *segmentRecovery) wasComplete(pos, least int64) (next int64, complete bo
 	case cause == scan.Changed:
 		r.dir.log.Error("truncating a corrupt batch at the end of the log; its records and later ones may have been acknowledged",
 			"file", r.seg.path+logSuffix, "position", pos, "offset", least)
-		r.log.noteDamage(max(least, r.log.start.Load()))
+		r.noteDamage(max(least, r.start))
 		r.dir.saveDamage() // the truncation removes the evidence
 	default:
 		r.dir.log.Warn("truncating an incomplete write at the end of the log", "file", r.seg.path+logSuffix, "position", pos, "offset", least)
@@ -400,13 +400,13 @@ func (r *segmentRecovery) accept(b batch.Batch, pos int64) (next, least int64) {
 		seg.timesAt = pos
 	}
 	seg.indexes.Store(r.x)
-	seg.addIndexEntry(last, pos, b.Size(), r.log.cfg.IndexIntervalBytes)
+	seg.addIndexEntry(last, pos, b.Size(), r.cfg.IndexIntervalBytes)
 	// leader-epoch-checkpoint may be older than the batches. It may even predate a truncation.
 	if last >= r.recoveryPoint && r.epoch >= 0 {
-		r.log.epochs.DropNewer(r.epoch, last+1)
+		r.epochs.DropNewer(r.epoch, last+1)
 	}
-	if e := b.LeaderEpoch(); last >= r.log.start.Load() && e > r.log.epochs.At(last) {
-		r.log.epochs.Assign(e, b.BaseOffset())
+	if e := b.LeaderEpoch(); last >= r.start && e > r.epochs.At(last) {
+		r.epochs.Assign(e, b.BaseOffset())
 	}
 	return pos + int64(b.Size()), last + 1
 }

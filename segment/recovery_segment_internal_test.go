@@ -19,7 +19,7 @@ func TestAStartNeedsNothingBelowTheRecoveryPoint(t *testing.T) {
 		}
 	}
 	spilled(t, l, 100)
-	seg := l.active()
+	seg := l.segments.active()
 	until(t, func() bool { return seg.indexes.Load() != nil })
 	scan, err := l.dir.scanFile(seg)
 	if err != nil {
@@ -35,7 +35,7 @@ func TestAStartNeedsNothingBelowTheRecoveryPoint(t *testing.T) {
 		}
 		return unix.Pread(fd, b, off)
 	}
-	r := &segmentRecovery{logRecovery: &logRecovery{log: l}, seg: newSegment(l.path, 0), recoveryPoint: l.LogEndOffset(), next: -1, scan: scan}
+	r := &segmentRecovery{logRecovery: newRecovery(l.files, l.Config()), seg: newSegment(l.path, 0), recoveryPoint: l.LogEndOffset(), next: -1, scan: scan}
 	if pos, _, ok := r.lastTrustedEntry(seg.indexes.Load()); !ok || pos != int64(at) {
 		t.Errorf("it begins at %d, want %d: %v", pos, at, ok)
 	}

@@ -2,7 +2,6 @@ package segment
 
 import (
 	"fmt"
-	"path/filepath"
 	"slices"
 	"sync"
 
@@ -92,8 +91,8 @@ func (l *Log) flushRecovered() error {
 	l.mu.Lock()
 	var files []string
 	if l.recovery.needsSync && !l.lifecycle.closed() {
-		files = l.unsyncedRecoveredFiles()
-		files = append(files, filepath.Join(l.path, epochFileName))
+		files = l.segments.unsyncedRecoveredFiles()
+		files = append(files, l.files.epochPath())
 		if l.checkpoint.snapshotPath != "" {
 			files = append(files, l.checkpoint.snapshotPath)
 		}
@@ -105,24 +104,13 @@ func (l *Log) flushRecovered() error {
 	return ignoreMissing(vfs.SyncDir(l.dir.disk, l.path))
 }
 
-// unsyncedRecoveredFiles returns the files of the segments that recovery extended or truncated. Their indexes, which
-// may not exist, are included because they are trusted once the recovery point has passed. Log.mu must be held.
-func (l *Log) unsyncedRecoveredFiles() (files []string) {
-	for _, s := range l.segments {
-		if s.unsynced {
-			files = append(files, s.path+logSuffix, s.path+offsetSuffix, s.path+timeSuffix)
-		}
-	}
-	return files
-}
-
 // syncBeforeAppend flushes the recovered segments if SyncRecovered has not: a crash must not change their end once new
 // batches follow it. The next checkpoint advances the recovery point. It is part of a file operation.
 func (l *Log) syncBeforeAppend() error {
 	if !l.recovery.needsSync {
 		return nil
 	}
-	paths := l.unsyncedRecoveredFiles()
+	paths := l.segments.unsyncedRecoveredFiles()
 	err := l.withoutLock(func() error { return syncFiles(l.dir.disk, paths...) })
 	if err != nil {
 		if !outOfFiles(err) {

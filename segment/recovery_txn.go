@@ -22,12 +22,13 @@ func (r *logRecovery) noteUnread(offset int64) {
 	}
 }
 
-// checkTxns makes l damaged if it has transactions and the replay of its producers has skipped a batch. That batch may
+// txnDamage returns notDamaged, unless the log has transactions and the replay of its producers has skipped a batch. That batch may
 // have begun or ended a transaction, and a patch would restore its bytes but not its effect.
-func (r *logRecovery) checkTxns(l *Log) {
-	if r.unread && l.producers.UsesTxns() {
-		l.noteDamage(max(r.unreadFrom, l.start.Load()))
+func (r *logRecovery) txnDamage(start int64) int64 {
+	if r.unread && r.producers.UsesTxns() {
+		return max(r.unreadFrom, start)
 	}
+	return notDamaged
 }
 
 // loadAborts reads the entries of the segment's transaction index that are below the recovery point. A later entry may
@@ -54,7 +55,7 @@ func (r *segmentRecovery) loadAborts() error {
 // rebuildLostAborts derives the aborted transactions of the recovered segments without an index, if the recovered
 // producer state shows that they may have had one.
 func (r *logRecovery) rebuildLostAborts(snapshots []int64) error {
-	lost := slices.DeleteFunc(r.unindexed, func(s *segment) bool { return s.baseOffset >= r.log.producers.AbortsEnd() })
+	lost := slices.DeleteFunc(r.unindexed, func(s *segment) bool { return s.baseOffset >= r.producers.AbortsEnd() })
 	r.unindexed = nil
 	if len(lost) == 0 {
 		return nil
@@ -69,12 +70,11 @@ func (r *logRecovery) rebuildLostAborts(snapshots []int64) error {
 // rebuildAborts adds the aborted transactions that the recovered segments lack. It replays a producer state of its own,
 // because the newest snapshot may be above the markers in question. A log without such markers costs nothing.
 func (r *logRecovery) rebuildAborts(snapshots []int64) error {
-	l := r.log
 	if !r.abortsMissing {
 		return nil
 	}
-	producers, from := l.producersAt(snapshots, l.segments[0].baseOffset, r.abortsFrom)
-	abortsAt := func(offset int64) *segmentAborts { return &l.segments[l.segmentIndex(offset)].aborts }
+	producers, from := r.producersAt(snapshots, r.segments[0].baseOffset, r.abortsFrom, r.cfg.ProducerExpirationMs)
+	abortsAt := func(offset int64) *segmentAborts { return &r.segments.at(offset).aborts }
 	return r.replayBatches(from, batchReplay{
 		batch: func(b batch.Batch) {
 			t, ended := producers.Update(b, b.BaseOffset(), 0)
@@ -89,4 +89,16 @@ func (r *logRecovery) rebuildAborts(snapshots []int64) error {
 			}
 		},
 	})
+}
+
+// writeTxnIndexes makes the rebuilt transaction indexes durable, and frees the memory of those in rolled segments.
+func (r *logRecovery) writeTxnIndexes() (err error) {
+	for _, s := range r.segments {
+		if s.aborts.dirty && err == nil && r.dir.Err() == nil {
+			err = r.writeTxnIndex(s.path, s.aborts.txns)
+			s.aborts.dirty = err != nil
+		}
+		s.evictAborts()
+	}
+	return err
 }

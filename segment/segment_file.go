@@ -3,13 +3,11 @@ package segment
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"sync"
 
 	"golang.org/x/sys/unix"
 
 	"millrace/segment/filecache"
-	"millrace/segment/vfs"
 )
 
 // file is a segment file that is open for writing.
@@ -67,34 +65,6 @@ func readFull(fd int, b []byte, off int64) error {
 			return fmt.Errorf("read %d bytes at %d: unexpected end of file: %w", len(b), off, ErrCorrupt)
 		}
 		b, off = b[n:], off+int64(n)
-	}
-	return nil
-}
-
-// ignoreMissing returns err, unless it says that a file does not exist.
-func ignoreMissing(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
-}
-
-// removeFiles removes, in order, those files of the segment at path that have the suffixes and exist.
-func removeFiles(disk Disk, path string, suffixes ...string) error {
-	for _, suffix := range suffixes {
-		if err := ignoreMissing(disk.Remove(path + suffix)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// syncFiles flushes, in order, those of the files that exist.
-func syncFiles(disk Disk, paths ...string) error {
-	for _, path := range paths {
-		if err := ignoreMissing(vfs.SyncFile(disk, path)); err != nil {
-			return err
-		}
 	}
 	return nil
 }

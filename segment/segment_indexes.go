@@ -128,12 +128,6 @@ func (x *indexes) larger(bytes int) (*indexes, error) {
 	return &indexes{offsets, times}, nil
 }
 
-// staysInMemory reports whether in-memory indexes must do without files, because the disk is full and the log may not
-// use the reserve.
-func (l *Log) staysInMemory(x *indexes) bool {
-	return x.offsets.InMemory() && x.times.InMemory() && l.dir.space.Released() && !l.opts.Config.SpacePriority.UsesReserve()
-}
-
 // growIndexes enlarges the indexes for their current and pending entries. It runs on the file worker. Entries that are
 // added meanwhile stay pending.
 func (l *Log) growIndexes(seg *segment) {
@@ -152,7 +146,7 @@ func (l *Log) growIndexes(seg *segment) {
 	}
 	var larger *indexes
 	err := l.dir.retryOnEMFILE(func() error {
-		return l.dir.space.Admit(l.opts.Config.SpacePriority, func() (err error) {
+		return l.dir.space.Admit(l.files.priority, func() (err error) {
 			larger, err = x.larger(bytes)
 			return err
 		})

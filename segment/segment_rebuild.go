@@ -130,7 +130,7 @@ func (s *segment) forEachValid(sc *scan.Scanner, f func(b batch.Batch, pos int64
 func (l *Log) readGood(offset, upTo int64, f func(batch.Batch) error) error {
 	l.mu.Lock()
 	l.awaitWriteback()
-	segments := slices.Clone(l.segments[l.segmentIndex(offset):])
+	segments := slices.Clone(l.segments[l.segments.index(offset):])
 	l.mu.Unlock()
 	for _, seg := range segments {
 		scan, err := l.dir.scanFile(seg)

@@ -1,11 +1,6 @@
 package segment
 
-import (
-	"errors"
-	"fmt"
-
-	"millrace/segment/vfs"
-)
+import "fmt"
 
 // sealWhenWritten hands a rolled segment to the file worker once all of it is written.
 func (l *Log) sealWhenWritten(seg *segment) {
@@ -65,7 +60,7 @@ func (l *Log) sealFiles(seg *segment, out *file) error {
 		if err := x.addLargestTimestamp(seg); err != nil {
 			l.dir.log.Warn("failed to add the last entry to a time index", "file", seg.path, "err", err)
 		}
-		if err := l.sealIndexes(seg, x); err != nil {
+		if err := l.files.sealIndexes(seg, x); err != nil {
 			return err
 		}
 	}
@@ -74,14 +69,4 @@ func (l *Log) sealFiles(seg *segment, out *file) error {
 		return fmt.Errorf("sync index: %w", err)
 	}
 	return nil
-}
-
-// sealIndexes seals a segment's indexes. On a full disk they stay in memory, and are rebuilt after the next start.
-func (l *Log) sealIndexes(seg *segment, x *indexes) error {
-	err := errors.Join(x.offsets.Seal(), x.times.Seal())
-	if vfs.IsNoSpace(err) {
-		l.dir.log.Warn("no disk space for an index; it will be rebuilt after the next start", "file", seg.path, "err", err)
-		return nil
-	}
-	return err
 }

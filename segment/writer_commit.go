@@ -48,14 +48,14 @@ func (w *writer) commitPathFor(l *Log) commitPath {
 	if !l.canModify() || w.dir.offline() != nil {
 		return noCommit
 	}
-	seg := l.firstUncommitted()
+	seg := l.segments.firstUncommitted()
 	if seg == nil || !seg.named {
 		return noCommit
 	}
 	bytes, mode := seg.size-seg.durablePos, w.dir.opts.Commit
 	small := bytes < directBytes
 	if mode == commitJournal || mode == commitAuto && small {
-		groupBytes := bytes + journal.Overhead(l.name())
+		groupBytes := bytes + journal.Overhead(l.name)
 		if groupBytes <= min(w.pass.journalRoom, maxGroupBytes) {
 			return viaJournal
 		}
@@ -69,7 +69,7 @@ func (w *writer) commitPathFor(l *Log) commitPath {
 // directPath returns viaSegment, or noCommit if a direct write to seg must wait for another operation. The end of that operation
 // queues the log again. Log.mu must be held.
 func (l *Log) directPath(seg *segment) commitPath {
-	if oldest := l.firstAwaitingWriteback(); oldest != nil {
+	if oldest := l.segments.firstAwaitingWriteback(); oldest != nil {
 		// seg may be sealed as soon as it is written, and nothing before a sealed segment is examined again.
 		earlierSegment := oldest != seg
 		tooLarge := seg.durablePos-seg.written > maxWritebackBytes // the write would include these journaled bytes
@@ -98,7 +98,7 @@ func (l *Log) writebackDue(pressure int) bool {
 	if l.lifecycle.closed() || l.write.writingSegment() || l.truncation == truncationCutting || l.dir.offline() != nil {
 		return false
 	}
-	seg := l.firstAwaitingWriteback()
+	seg := l.segments.firstAwaitingWriteback()
 	if seg == nil || !seg.named {
 		return false
 	}
@@ -119,41 +119,11 @@ func (l *Log) awaitWriteback() {
 	l.write.requestWriteback(end)
 	l.submit()
 	for !l.lifecycle.closed() && l.dir.offline() == nil {
-		if seg := l.firstAwaitingWriteback(); seg == nil || seg.writtenOffset >= end {
+		if seg := l.segments.firstAwaitingWriteback(); seg == nil || seg.writtenOffset >= end {
 			return
 		}
 		l.changed.Wait()
 	}
-}
-
-// first returns the oldest unsealed segment that satisfies has, or nil. Log.mu must be held.
-func (l *Log) first(has func(s *segment) bool) (found *segment) {
-	for i := len(l.segments) - 1; i >= 0 && !l.segments[i].sealed(); i-- {
-		if s := l.segments[i]; has(s) {
-			found = s
-		}
-	}
-	return found
-}
-
-// firstUncommitted returns the oldest segment with uncommitted bytes.
-func (l *Log) firstUncommitted() *segment {
-	return l.first(func(s *segment) bool { return s.durablePos < s.size })
-}
-
-// firstAwaitingWriteback returns the oldest segment with committed bytes that are not in its file.
-func (l *Log) firstAwaitingWriteback() *segment {
-	return l.first(func(s *segment) bool { return s.written < s.durablePos })
-}
-
-// firstUnwritten returns the oldest segment with any bytes that are not in its file.
-func (l *Log) firstUnwritten() *segment {
-	return l.first(func(s *segment) bool { return s.written < s.size })
-}
-
-// firstUnflushed returns the oldest segment with bytes that are not known to be on disk in its file.
-func (l *Log) firstUnflushed() *segment {
-	return l.first(func(s *segment) bool { return s.flushed < s.size })
 }
 
 // committedTo records that the log is durable up to the batch boundary m. Log.mu must be held.

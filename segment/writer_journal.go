@@ -136,14 +136,14 @@ func (w *writer) submitGroup() bool {
 // held.
 func (g *commitGroups) add(l *Log, room int64) bool {
 	t := g.filling
-	seg := l.firstUncommitted()
+	seg := l.segments.firstUncommitted()
 	upTo := mark{seg, seg.size, seg.nextOffset}
 	n := int(upTo.pos - seg.durablePos)
-	if !t.content.Fits(l.name(), n, room) {
+	if !t.content.Fits(l.name, n, room) {
 		return false
 	}
 	t.content.Add(&journal.Entry{
-		Name: l.name(), TopicID: l.opts.TopicID, Segment: seg.baseOffset, Position: seg.durablePos, End: upTo.offset,
+		Name: l.name, TopicID: l.files.topicID, Segment: seg.baseOffset, Position: seg.durablePos, End: upTo.offset,
 	}, n)
 	for part := range l.tail.uncommitted(seg) {
 		t.content.Fill(part)

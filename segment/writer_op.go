@@ -117,7 +117,7 @@ func (f *writeOp) begin(l *Log, seg *segment, k commitPath) bool {
 // prepareCommit prepares a durable write of the oldest segment with uncommitted bytes. The write includes any earlier
 // bytes that were committed through the journal and not yet written back.
 func (f *writeOp) prepareCommit(l *Log) bool {
-	seg := l.firstUncommitted()
+	seg := l.segments.firstUncommitted()
 	if !f.begin(l, seg, viaSegment) {
 		return false
 	}
@@ -129,7 +129,7 @@ func (f *writeOp) prepareCommit(l *Log) bool {
 
 // prepareWriteback prepares a write of the oldest committed bytes that are not in their segment file.
 func (f *writeOp) prepareWriteback(l *Log) bool {
-	seg := l.firstAwaitingWriteback()
+	seg := l.segments.firstAwaitingWriteback()
 	if !f.begin(l, seg, writeback) {
 		return false
 	}

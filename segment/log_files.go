@@ -1,0 +1,335 @@
+package segment
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"millrace/index"
+	"millrace/segment/dirmeta"
+	"millrace/segment/filecache"
+	"millrace/segment/producer"
+	"millrace/segment/space"
+	"millrace/segment/vfs"
+)
+
+// logID says which log is meant, and where it is. It is immutable.
+type logID struct {
+	dir       *Dir
+	topic     string // for a future log, the name of its directory
+	partition int32
+	path      string // of the partition directory
+	name      string // the last element of path
+}
+
+// logFiles works on the files of one log: those in its partition directory, and its entries in the log dir's checkpoint files. It is
+// immutable and knows nothing of the log's state, so both recovery and the open log use it. Its methods take no lock of the log. The
+// caller keeps others away from the files, and must not hold Log.mu across a system call.
+type logFiles struct {
+	logID
+	topicID  [16]byte
+	priority space.Priority // with which the log was opened
+}
+
+func (lf *logFiles) epochPath() string { return filepath.Join(lf.path, epochFileName) }
+
+func (lf *logFiles) metadataPath() string { return filepath.Join(lf.path, dirmeta.PartitionFile) }
+
+func (lf *logFiles) snapshotPath(offset int64) string {
+	return filepath.Join(lf.path, baseName(offset)+snapshotSuffix)
+}
+
+// checkPartitionMeta checks that partition.metadata has the log's topic ID, or writes the file.
+func (lf *logFiles) checkPartitionMeta(directory *partitionDirectory) error {
+	err := dirmeta.EnsureTopicID(lf.dir.disk, lf.path, lf.topicID)
+	if err == nil {
+		directory.metadataMtimeNs = mtimeNs(lf.metadataPath())
+	}
+	return err
+}
+
+// allocateAs calls f, which takes a little disk space. If the disk is full and the priority allows it, allocateAs
+// releases the reserve and calls f again.
+func (lf *logFiles) allocateAs(priority space.Priority, f func() error) error {
+	return lf.dir.space.Retry(priority, lf.dir.space.Admit(priority, f), f)
+}
+
+// retryWithReserve is space.Manager.RetryWithReserve with the log's own priority, if that is higher.
+func (lf *logFiles) retryWithReserve(f func() error) error {
+	return lf.dir.space.Retry(max(lf.priority, space.Marker), f(), f)
+}
+
+// allocationFailed wraps err. If the disk is full it returns ErrNoSpace and asks housekeeping to free space.
+func (lf *logFiles) allocationFailed(path string, at int64, err error) error {
+	if vfs.IsNoSpace(err) {
+		lf.dir.stats.noSpace.Add(1)
+		lf.dir.noteFull()
+		lf.dir.space.NoteFull()
+		return fmt.Errorf("%w: allocate %s at %d", ErrNoSpace, path, at)
+	}
+	return fmt.Errorf("allocate %s at %d: %w", path, at, err)
+}
+
+// temporaryPath returns a new name for a segment file that has no base offset yet. A start removes files of such names,
+// because the log may have continued in the previous segment.
+func (lf *logFiles) temporaryPath() string {
+	return filepath.Join(lf.path, fmt.Sprintf("prepared.%d%s%s", lf.dir.temporaryFiles.Add(1), logSuffix, deletedSuffix))
+}
+
+// createFile creates a segment file and preallocates its first step. Log.mu must not be held.
+func (lf *logFiles) createFile(path string, c *LogConfig) (*preparedFile, error) {
+	flags := unix.O_RDWR | unix.O_CREAT | unix.O_TRUNC | lf.dir.directFlag
+	var fd int
+	open := func() (err error) {
+		fd, err = lf.dir.disk.Open(path, flags)
+		return err
+	}
+	err := lf.dir.space.Retry(c.SpacePriority, open(), open) // XFS creates no file when few blocks are left
+	if vfs.IsNoSpace(err) {
+		return nil, lf.allocationFailed(path, 0, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	var read *filecache.File
+	to, err := lf.dir.space.Allocate(fd, 0, allocateTo(0, 1, c), leastStep, c.SpacePriority)
+	if err != nil {
+		err = lf.allocationFailed(path, 0, err)
+	} else {
+		read, err = lf.dir.files.Open(path)
+	}
+	if err != nil {
+		unix.Close(fd)
+		_ = lf.dir.disk.Remove(path)
+		return nil, err
+	}
+	return &preparedFile{path: path, out: newFile(fd, lf.dir.files), read: read, allocated: to}, nil
+}
+
+func (lf *logFiles) createEmptyFile(seg *segment) error {
+	fd, err := lf.dir.disk.Open(seg.path+logSuffix, unix.O_RDWR|unix.O_CREAT|unix.O_TRUNC)
+	if err == nil {
+		unix.Close(fd)
+	}
+	return err
+}
+
+// openForWriting opens a segment file of the given size. It also returns the file's last, partial block, which the next
+// direct write has to repeat.
+func (lf *logFiles) openForWriting(path string, size int64) (out *file, partial []byte, err error) {
+	if n := size % lf.dir.align; n > 0 {
+		read, err := lf.dir.files.Open(path)
+		if err != nil {
+			return nil, nil, err
+		}
+		defer read.Release()
+		partial = make([]byte, n)
+		if err := readFull(read.Fd, partial, size-n); err != nil {
+			return nil, nil, fmt.Errorf("%s: %w", path, err)
+		}
+	}
+	fd, err := lf.dir.disk.Open(path, unix.O_RDWR|lf.dir.directFlag)
+	if err != nil {
+		return nil, nil, err
+	}
+	return newFile(fd, lf.dir.files), partial, nil
+}
+
+// staysInMemory reports whether in-memory indexes must do without files, because the disk is full and the log may not
+// use the reserve.
+func (lf *logFiles) staysInMemory(x *indexes) bool {
+	return x.offsets.InMemory() && x.times.InMemory() && lf.dir.space.Released() && !lf.priority.UsesReserve()
+}
+
+// sealIndexes seals a segment's indexes. On a full disk they stay in memory, and are rebuilt after the next start.
+func (lf *logFiles) sealIndexes(seg *segment, x *indexes) error {
+	err := errors.Join(x.offsets.Seal(), x.times.Seal())
+	if vfs.IsNoSpace(err) {
+		lf.dir.log.Warn("no disk space for an index; it will be rebuilt after the next start", "file", seg.path, "err", err)
+		return nil
+	}
+	return err
+}
+
+// replaceSnapshot writes a producer snapshot. A new one only speeds up recovery, so it is not flushed and does not release the
+// disk space reserve. One that replaces a file is flushed, because that file may be the only record of its producers.
+func (lf *logFiles) replaceSnapshot(path string, snapshot []byte) error {
+	_, err := os.Stat(path)
+	replaces := err == nil
+	return lf.dir.space.Admit(lf.priority, func() error {
+		return vfs.Replace(lf.dir.disk, path, snapshot, replaces)
+	})
+}
+
+// snapshotOffsets returns the offsets of the producer snapshots, newest first.
+func (lf *logFiles) snapshotOffsets() ([]int64, error) {
+	offsets, err := listOffsets(lf.path, snapshotSuffix)
+	slices.Reverse(offsets)
+	return offsets, err
+}
+
+// producersAt returns the state of the newest usable snapshot in [first, offset], and its offset. Without one it returns an
+// empty state and first. snapshots is sorted with the newest first.
+func (lf *logFiles) producersAt(snapshots []int64, first, offset, expirationMs int64) (*producer.State, int64) {
+	for _, at := range snapshots {
+		s := producer.New(expirationMs)
+		if first <= at && at <= offset && s.ReadSnapshot(lf.snapshotPath(at)) == nil {
+			return s, at
+		}
+	}
+	return producer.New(expirationMs), first
+}
+
+// storeStartOffset raises the log's entry in the checkpoint of start offsets, in memory. Log.mu must be held.
+func (lf *logFiles) storeStartOffset(offset int64) {
+	if stored, _ := lf.dir.startOffsets.Get(lf.topic, lf.partition); offset > stored {
+		lf.dir.startOffsets.Set(lf.topic, lf.partition, offset)
+	}
+}
+
+// lowerStoredEnds lowers the stored high watermark and end offset to offset, in memory, if they are higher. Log.mu must be held.
+func (lf *logFiles) lowerStoredEnds(offset int64) {
+	if stored, _ := lf.dir.highWatermarks.Get(lf.topic, lf.partition); stored > offset {
+		lf.dir.highWatermarks.Set(lf.topic, lf.partition, offset)
+	}
+	if stored, _ := lf.dir.ends.Get(lf.topic, lf.partition); stored > offset {
+		lf.dir.ends.Set(lf.topic, lf.partition, offset)
+	}
+}
+
+// renameDropped marks the files of the segments as deleted, in order, and stops at the first segment for which that
+// fails. It returns the renamed paths and the number of segments that are done.
+func (lf *logFiles) renameDropped(segments []*segment) (paths []string, n int, err error) {
+	for i, s := range segments {
+		renamed, failed := lf.dir.renameDeleted(s.path, lf.dir.space.RetryWithReserve)
+		paths = append(paths, renamed...)
+		if failed != nil {
+			return paths, i, failed
+		}
+		if len(s.badRanges()) > 0 {
+			s.removeCorruptMarker(lf.dir.disk)
+		}
+		if failed := lf.dir.disk.Remove(s.path + snapshotSuffix); failed != nil && !errors.Is(failed, fs.ErrNotExist) {
+			err = failed // the next start removes it
+		}
+		// Without the sync, a power loss could bring this segment back without the next one, or without its leader
+		// epochs. That risk is accepted if space or descriptors are lacking, because deleting is what frees them.
+		if failed := vfs.SyncDir(lf.dir.disk, lf.path); failed != nil && !IsTransient(failed) && !errors.Is(failed, fs.ErrNotExist) {
+			lf.dir.failSoon(failed)
+			return paths, i + 1, failed
+		}
+	}
+	return paths, len(segments), err
+}
+
+// writeTxnIndex is replaceTxnIndex with the disk space reserve.
+func (lf *logFiles) writeTxnIndex(path string, txns index.Txns) error {
+	if err := lf.dir.space.RetryWithReserve(func() error { return replaceTxnIndex(lf.dir.disk, path, txns) }); err != nil {
+		return fmt.Errorf("write transaction index %s: %w", path+txnSuffix, err)
+	}
+	return nil
+}
+
+// renameDeleted appends the suffix .deleted to the files of a segment. After a crash in between, either the segment is
+// gone or its offset and time indexes are rebuilt. A segment without the two files of a transaction index has no
+// aborted transactions, so those are renamed after the .log file. A longer name may need a block of a full disk, so each rename runs through try.
+func (d *Dir) renameDeleted(path string, try func(func() error) error) (renamed []string, err error) {
+	for _, suffix := range []string{offsetSuffix, timeSuffix, logSuffix, txnSuffix, txnChecksumSuffix} {
+		from := path + suffix
+		err := try(func() error { return d.disk.Rename(from, from+deletedSuffix) })
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err != nil && isTxnFile(suffix) {
+			d.log.Warn("failed to delete the transaction index of a deleted segment; will retry at the next start", "file", from, "err", err)
+			continue
+		}
+		if err != nil {
+			return renamed, err
+		}
+		renamed = append(renamed, from+deletedSuffix)
+	}
+	return renamed, nil
+}
+
+// replaceTxnIndex durably replaces the transaction index of the segment at path, and its checksum. A crash between the two has
+// the index rebuilt.
+func replaceTxnIndex(disk Disk, path string, txns index.Txns) error {
+	if len(txns) > 0 {
+		if err := vfs.Replace(disk, path+txnSuffix, txns.Encode(), true); err != nil {
+			return err
+		}
+		return vfs.WriteAtomic(disk, path+txnChecksumSuffix, txns.Checksum())
+	}
+	if err := removeFiles(disk, path, txnSuffix, txnChecksumSuffix); err != nil {
+		return err
+	}
+	return vfs.SyncDir(disk, filepath.Dir(path))
+}
+
+// isTxnFile reports whether suffix is that of a transaction index or its checksum, which most segments do not have.
+func isTxnFile(suffix string) bool { return suffix == txnSuffix || suffix == txnChecksumSuffix }
+
+// removeSegmentFiles unlinks a segment's files.
+func removeSegmentFiles(disk Disk, path string) error {
+	return removeFiles(disk, path, logSuffix, offsetSuffix, timeSuffix, txnSuffix, txnChecksumSuffix, corruptMarkerSuffix)
+}
+
+// ignoreMissing returns err, unless it says that a file does not exist.
+func ignoreMissing(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// removeFiles removes, in order, those files of the segment at path that have the suffixes and exist.
+func removeFiles(disk Disk, path string, suffixes ...string) error {
+	for _, suffix := range suffixes {
+		if err := ignoreMissing(disk.Remove(path + suffix)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// syncFiles flushes, in order, those of the files that exist.
+func syncFiles(disk Disk, paths ...string) error {
+	for _, path := range paths {
+		if err := ignoreMissing(vfs.SyncFile(disk, path)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// listOffsets returns, in ascending order, the offsets in the names of a partition directory's files that have suffix.
+func listOffsets(dir, suffix string) (offsets []int64, err error) {
+	entries, err := os.ReadDir(dir)
+	return offsetsIn(entries, suffix), err
+}
+
+// offsetsIn is listOffsets for a listing. That is sorted by name, and the names are padded with zeros.
+func offsetsIn(entries []os.DirEntry, suffix string) (offsets []int64) {
+	for _, e := range entries {
+		stem, s := splitName(e.Name())
+		if at, err := strconv.ParseInt(stem, 10, 64); s == suffix && err == nil && at >= 0 && stem == baseName(at) {
+			offsets = append(offsets, at)
+		}
+	}
+	return offsets
+}
+
+func splitName(name string) (stem, suffix string) {
+	if i := strings.IndexByte(name, '.'); i >= 0 {
+		return name[:i], name[i:]
+	}
+	return name, ""
+}
