@@ -85,16 +85,16 @@ func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
 		c, ok := l.beginCheckpoint()
 		recyclable = recyclable && ok
 		if c != nil {
-			defer l.abandonCheckpoint(c)
-			c.log.writeCheckpointSnapshot(c) // one at a time: all snapshots together may not fit in memory
+			defer c.abandon()
+			c.writeSnapshot() // one at a time: all snapshots together may not fit in memory
 			points = append(points, c)
 		}
 	}
 	written := points[:0]
 	for _, c := range points {
-		if c.log.awaitWritten(c) {
+		if c.awaitWritten() {
 			written = append(written, c)
-		} else if c.log.needsJournal() {
+		} else if c.log.write.needsJournal() {
 			recyclable = false
 		}
 	}
@@ -121,7 +121,7 @@ func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
 	}
 	for _, c := range points {
 		if c.log.syncDerivedState() {
-			c.log.endCheckpoint(c)
+			c.end()
 		}
 	}
 	err := d.recoveryPoints.Write()
@@ -177,7 +177,7 @@ func (l *Log) beginCheckpoint() (c *checkpoint, ok bool) {
 	}
 	l.checkpoint.pending = c
 	l.checkpoint.bytesSinceCheckpoint = 0
-	l.submit()
+	l.write.submit()
 	return c, true
 }
 
@@ -186,10 +186,11 @@ func (s *checkpointState) snapshotDue(producers *producer.State) bool {
 	return s.bytesSinceSnapshot >= max(snapshotBytes, snapshotShare*int64(producers.SnapshotBytes()))
 }
 
-// writeCheckpointSnapshot writes the checkpoint's producer snapshot, if any, unless the log was closed or truncated
+// writeSnapshot writes the checkpoint's producer snapshot, if any, unless the log was closed or truncated
 // since. Closing, deletion and truncation wait for this write: closing may write the same file, and a recreated log may
 // use the same path. Recovery ignores a snapshot whose records are not on disk.
-func (l *Log) writeCheckpointSnapshot(c *checkpoint) {
+func (c *checkpoint) writeSnapshot() {
+	l := c.log
 	if c.snapshot == nil {
 		return
 	}
@@ -212,7 +213,8 @@ func (l *Log) writeCheckpointSnapshot(c *checkpoint) {
 }
 
 // awaitWritten waits until everything below c.offset is in the segment files. It returns false if that will not happen.
-func (l *Log) awaitWritten(c *checkpoint) bool {
+func (c *checkpoint) awaitWritten() bool {
+	l := c.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for {
@@ -227,13 +229,6 @@ func (l *Log) awaitWritten(c *checkpoint) bool {
 		}
 		l.changed.Wait()
 	}
-}
-
-// needsJournal reports whether the journal holds data of the log.
-func (l *Log) needsJournal() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.lifecycle == logAbandoned || l.write.journalGeneration >= l.dir.journal.Live()
 }
 
 // unflushed is a segment file with written bytes that may not be on disk.
@@ -251,7 +246,7 @@ func (d *Dir) flushWritten(points []*checkpoint) error {
 	var paths []string // flushed together with their directories
 	for _, c := range points {
 		files = c.log.unflushedFiles(files)
-		unsynced := c.log.unsyncedTimeIndexes(nil)
+		unsynced := c.log.unsyncedTimeIndexes()
 		if err := c.log.flushIndexes(); err != nil {
 			d.log.Warn("failed to write an index; recovery after a crash will read more of the log", "err", err)
 		} else {
@@ -260,7 +255,7 @@ func (d *Dir) flushWritten(points []*checkpoint) error {
 		if c.path != "" {
 			paths = append(paths, c.path)
 		}
-		if c.epochs = c.log.unsyncedEpochVersion(); c.epochs != 0 {
+		if c.epochs = c.log.epochFile.beginFlush(); c.epochs != 0 {
 			paths = append(paths, c.log.files.epochPath())
 		}
 	}
@@ -286,7 +281,7 @@ func (d *Dir) flushWritten(points []*checkpoint) error {
 	}
 	for _, c := range points {
 		if c.epochs != 0 && err == nil {
-			c.log.markEpochsSynced(c.epochs)
+			c.log.epochFile.endFlush(c.epochs)
 		}
 	}
 	return err
@@ -304,8 +299,8 @@ type unsyncedTimeIndex struct {
 	at  int64
 }
 
-// unsyncedTimeIndexes appends the log's time indexes that must be flushed to times.
-func (l *Log) unsyncedTimeIndexes(times []unsyncedTimeIndex) []unsyncedTimeIndex {
+// unsyncedTimeIndexes returns the log's time indexes that must be flushed.
+func (l *Log) unsyncedTimeIndexes() (times []unsyncedTimeIndex) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i := len(l.segments) - 1; i >= 0 && !l.segments[i].sealed(); i-- {
@@ -370,8 +365,9 @@ func (f *unflushed) flushed() {
 	}
 }
 
-// endCheckpoint advances the recovery point to c.offset. The data below it must be on disk.
-func (l *Log) endCheckpoint(c *checkpoint) {
+// end advances the recovery point to c.offset. The data below it must be on disk.
+func (c *checkpoint) end() {
+	l := c.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.checkpoint.pending != c || !l.canModify() {
@@ -394,13 +390,13 @@ func (l *Log) endCheckpoint(c *checkpoint) {
 	}
 }
 
-// abandonCheckpoint forgets c unless it has ended. A log with a checkpoint in progress cannot become idle, which retention needs on a
+// abandon forgets c unless it has ended. A log with a checkpoint in progress cannot become idle, which retention needs on a
 // full disk.
-func (l *Log) abandonCheckpoint(c *checkpoint) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.checkpoint.pending == c {
-		l.checkpoint.pending = nil
+func (c *checkpoint) abandon() {
+	c.log.mu.Lock()
+	defer c.log.mu.Unlock()
+	if c.log.checkpoint.pending == c {
+		c.log.checkpoint.pending = nil
 	}
 }
 

@@ -22,7 +22,7 @@ type stagedEpochs struct {
 func (d *Dir) replaceStaleEpochFiles(logs []*Log) {
 	var staged []stagedEpochs
 	for _, l := range logs {
-		if s, ok := l.stageEpochs(); ok {
+		if s, ok := l.epochFile.stage(); ok {
 			staged = append(staged, s)
 		}
 	}
@@ -40,16 +40,17 @@ func (d *Dir) replaceStaleEpochFiles(logs []*Log) {
 	}
 }
 
-// stageEpochs writes the staged file, without a flush, if the log's file is stale.
-func (l *Log) stageEpochs() (s stagedEpochs, ok bool) {
-	l.epochFile.mu.Lock()
-	defer l.epochFile.mu.Unlock()
+// stage writes the staged file, without a flush, if the log's file is stale.
+func (f *epochFile) stage() (s stagedEpochs, ok bool) {
+	l := f.log
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	l.mu.Lock()
-	if !l.epochFile.stale() || l.epochFile.writeFailed() || !l.canModify() || l.directory.absent() {
+	if !f.stale() || f.writeFailed() || !l.canModify() || l.directory.absent() {
 		l.mu.Unlock()
 		return s, false
 	}
-	content, version := l.takeEpochs(), l.epochFile.version
+	content, version := f.content(), f.version
 	l.mu.Unlock()
 	err := vfs.Create(l.dir.disk, filepath.Join(l.path, stagedEpochFile), content.bytes, false)
 	return stagedEpochs{l, content.required, version}, err == nil

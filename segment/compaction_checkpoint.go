@@ -10,15 +10,16 @@ import (
 	"millrace/segment/vfs"
 )
 
-// logCompactionState is what one log knows about its compaction. Guarded by Log.mu.
-type logCompactionState struct {
+// Compaction is the part of a log through which package compact works. A pass calls Cleanable, Begin, NewCleaned for each group
+// of segments, and End. Only sealed segments below the recovery point are replaced, by one that covers the same offsets.
+type Compaction struct {
+	log *Log // its mu guards the other fields
 	// gapsBelow is the offset below which there may be gaps between segments, because Kafka compacted them.
 	gapsBelow int64
-	// validBelow is the lowest offset to which the log was truncated since BeginCompaction. The pass in progress knows
+	// validBelow is the lowest offset to which the log was truncated since Begin. The pass in progress knows
 	// nothing about the records from there on.
 	validBelow int64
-	pauses     int  // calls of PauseCompaction without a matching ResumeCompaction
-	swapping   bool // segments are being removed from the log, or replaced
+	pauses     int // calls of PauseCompaction without a matching ResumeCompaction
 }
 
 // Files of a log dir that track compaction. The first is Kafka's. The second has the same format, with timestamps in
@@ -44,6 +45,9 @@ type compactionState struct {
 	firstDirty, horizons *checkpointfile.File
 	afterKafka           bool // afterKafkaFile exists
 }
+
+// Compaction returns the operations by which the log is compacted.
+func (l *Log) Compaction() *Compaction { return &l.compaction }
 
 func (c *compactionState) load(d *Dir) (err error) {
 	const corrupt = "compaction checkpoint is corrupt; logs will be compacted from their start"
@@ -131,7 +135,7 @@ func (l *Log) PauseCompaction() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.compaction.pauses++
-	for l.compaction.swapping {
+	for l.swapping {
 		l.changed.Wait()
 	}
 }
@@ -164,19 +168,20 @@ func (c *compactionState) write() error {
 // SyncRecoveryPoints makes the current recovery points durable, so that a restart does not rewrite data below them.
 func (d *Dir) SyncRecoveryPoints() error { return d.recoveryPoints.Write() }
 
-// BeginCompaction durably records that the log may have gaps in its offsets from now on. It must be called before
+// Begin durably records that the log may have gaps in its offsets from now on. It must be called before
 // Replace, and writes only the first time.
-func (l *Log) BeginCompaction(firstDirty int64) error {
+func (p *Compaction) Begin(firstDirty int64) error {
+	l := p.log
 	c := &l.dir.compaction
 	l.mu.Lock()
 	if l.lifecycle.closed() { // the entries may belong to a re-created partition
 		l.mu.Unlock()
 		return ErrClosed
 	}
-	l.compaction.validBelow = math.MaxInt64
+	p.validBelow = math.MaxInt64
 	if _, ok := c.firstDirty.Get(l.topic, l.partition); !ok {
 		c.firstDirty.Set(l.topic, l.partition, firstDirty)
-		if l.compaction.gapsBelow == 0 {
+		if p.gapsBelow == 0 {
 			c.horizons.Set(l.topic, l.partition, NoHorizon)
 		}
 	}
@@ -201,19 +206,20 @@ func (l *Log) WasCompacted() bool {
 	return ok
 }
 
-// Compacted durably records a completed pass: everything below firstDirty is compacted, and the earliest remaining
+// End durably records a completed pass: everything below firstDirty is compacted, and the earliest remaining
 // delete horizon is horizonMs, which may be NoHorizon.
-func (l *Log) Compacted(firstDirty, horizonMs int64) error {
+func (p *Compaction) End(firstDirty, horizonMs int64) error {
+	l := p.log
 	c := &l.dir.compaction
 	l.mu.Lock()
 	if l.lifecycle.closed() { // the entries may belong to a re-created partition
 		l.mu.Unlock()
 		return ErrClosed
 	}
-	c.firstDirty.Set(l.topic, l.partition, min(firstDirty, l.compaction.validBelow, l.end.Load()))
-	if firstDirty >= l.compaction.gapsBelow {
+	c.firstDirty.Set(l.topic, l.partition, min(firstDirty, p.validBelow, l.end.Load()))
+	if firstDirty >= p.gapsBelow {
 		c.horizons.Set(l.topic, l.partition, max(horizonMs, 0))
-		l.compaction.gapsBelow = 0
+		p.gapsBelow = 0
 	}
 	l.mu.Unlock()
 	return c.write()

@@ -43,7 +43,8 @@ type Cleaned struct {
 
 // NewCleaned begins a segment that will replace a group of adjacent segments. It writes bufferBytes at a time, rounded
 // up to whole blocks, with direct I/O if the log dir has it. It returns ErrNoSpace if the disk is full.
-func (l *Log) NewCleaned(group []Sealed, bufferBytes int) (*Cleaned, error) {
+func (p *Compaction) NewCleaned(group []Sealed, bufferBytes int) (*Cleaned, error) {
+	l := p.log
 	if len(group) == 0 {
 		return nil, fmt.Errorf("compact %s: no segments", l.path)
 	}

@@ -50,11 +50,12 @@ func (l *Log) Config() LogConfig {
 
 // Cleanable returns the sealed segments that lie below bound, the high watermark, the first open transaction and the
 // recovery point. It returns none if the log is not compacted, is paused or cannot be written.
-func (l *Log) Cleanable(bound int64) Cleanable {
+func (p *Compaction) Cleanable(bound int64) Cleanable {
+	l := p.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c := Cleanable{Config: l.cfg, HorizonMs: NoHorizon}
-	if !l.cfg.Compact || l.compaction.pauses > 0 || !l.canMaintain() {
+	if !l.cfg.Compact || p.pauses > 0 || !l.canMaintain() {
 		return c
 	}
 	start := l.start.Load()
@@ -189,7 +190,7 @@ func (s Sealed) wrapIfGone(err error) error {
 	if err == nil || errors.Is(err, ErrSegmentGone) {
 		return err
 	}
-	s.log.checkFilesAfter(err)
+	s.log.integrity.checkFilesAfter(err)
 	s.log.mu.Lock()
 	defer s.log.mu.Unlock()
 	if !s.log.canModify() || s.seg.dropped {

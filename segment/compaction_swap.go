@@ -91,7 +91,7 @@ func (w *swap) begin() bool {
 	l, group := w.log, w.group
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for l.compaction.swapping { // retention is removing segments, probably other ones
+	for l.swapping { // retention is removing segments, probably other ones
 		l.changed.Wait()
 	}
 	if !l.canMaintain() || l.compaction.pauses > 0 || !l.cfg.Compact || w.position() < 0 {
@@ -103,15 +103,8 @@ func (w *swap) begin() bool {
 	if last := group[len(group)-1]; last.NextOffset > l.checkpoint.recoveryPoint {
 		return false
 	}
-	l.compaction.swapping = true
+	l.swapping = true
 	return true
-}
-
-func (l *Log) endSwap() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.compaction.swapping = false
-	l.changed.Broadcast()
 }
 
 // position returns the index in Log.segments at which the group begins, or -1 if any of its segments is gone. Log.mu must

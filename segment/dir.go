@@ -88,7 +88,7 @@ type Dir struct {
 	// jobs ensures that a recovery point never passes an unsealed segment or an unwritten snapshot. Truncations and
 	// checkpoints wait for it, so a job must never wait for either of them, as a read of a log does.
 	fileWorker *workqueue.Queue
-	// locator runs Log.locateStart, which reads a log.
+	// locator runs appendLimiter.locateStart, which reads a log.
 	locator *workqueue.Queue
 	syncing sync.Mutex // held by syncAll
 

@@ -32,7 +32,7 @@ func (d *Dir) Close() error {
 	}
 	for _, l := range logs {
 		// All logs of an offline log dir fail with the same error.
-		if err := l.drain(); err != nil && (len(errs) == 0 || d.Err() == nil) {
+		if err := l.write.drain(); err != nil && (len(errs) == 0 || d.Err() == nil) {
 			errs = append(errs, err)
 		}
 	}

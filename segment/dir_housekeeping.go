@@ -1,8 +1,8 @@
 package segment
 
 import (
-	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"millrace/net/wait"
@@ -143,7 +143,7 @@ func (h *housekeeping) applyRetention(logs []*Log) {
 			return
 		}
 		_, err := l.ApplyRetention()
-		l.reportRetention(err)
+		l.retention.report(err)
 	}
 }
 
@@ -166,17 +166,17 @@ func (l *Log) maintain(expire, diskFull bool) (hasNewData bool) {
 	now := l.dir.nowMs()
 	l.tail.releaseIdle(slabIdleTimeout)
 	seg := l.segments.active()
-	aged := seg != nil && seg.size > 0 && seg.out != nil && elapsedMs(&seg.createdMs, now) > l.rollover.maxAgeMs(&l.cfg)
+	aged := seg != nil && seg.size > 0 && seg.out != nil && elapsedMs(&seg.createdMs, now) > l.roller.maxAgeMs(&l.cfg)
 	var err error
-	if aged && l.mayRollEarly(seg, now) {
-		err = l.rollActive(now)
-	} else if seg != nil && !l.compaction.swapping && l.compactionOverdue(seg, now) && l.mayRollEarly(seg, now) {
-		err = l.rollIdle(seg, now)
+	if aged && l.roller.mayRollEarly(seg, now) {
+		err = l.roller.rollActive(now)
+	} else if seg != nil && !l.swapping && l.roller.compactionOverdue(seg, now) && l.roller.mayRollEarly(seg, now) {
+		err = l.roller.rollIdle(seg, now)
 	}
 	if err != nil {
 		l.dir.log.Warn("failed to roll a segment", "topic", l.topic, "partition", l.partition, "err", err)
 	}
-	l.evictUnusedAborts(now)
+	l.aborts.evictUnused(now)
 	if expire {
 		l.tail.prune()
 		l.producers.Expire(l.dir.opts.ExpiryMs())
@@ -185,7 +185,7 @@ func (l *Log) maintain(expire, diskFull bool) (hasNewData bool) {
 	if diskFull && !l.cfg.SpacePriority.UsesReserve() {
 		idle = idleTimeoutDiskFull
 	}
-	if elapsedMs(&l.rollover.lastAppendMs, now) > idle.Milliseconds() {
+	if elapsedMs(&l.roller.lastAppendMs, now) > idle.Milliseconds() {
 		if l.checkpoint.recoveryPoint < l.end.Load() {
 			l.dir.checkpointer.request() // so that a start after a crash need not read it
 		} else {
@@ -193,19 +193,6 @@ func (l *Log) maintain(expire, diskFull bool) (hasNewData bool) {
 		}
 	}
 	return l.checkpoint.bytesSinceCheckpoint > 0
-}
-
-// compactionOverdue reports whether an idle segment must roll so that its records are compacted within
-// max.compaction.lag.ms. Log.mu must be held.
-func (l *Log) compactionOverdue(seg *segment, now int64) bool {
-	if !l.cfg.Compact || l.cfg.MaxCompactionLagMs == math.MaxInt64 || !seg.idle() || seg.rebuildingIndex || seg.size == 0 {
-		return false
-	}
-	since := seg.createdMs
-	if l.rollover.lastAppendMs == 0 && seg.firstTimestamp >= 0 {
-		since = min(since, seg.firstTimestamp) // createdMs is only the time of the last start
-	}
-	return now-since > l.rollover.maxAgeMs(&l.cfg)
 }
 
 // elapsedMs returns the time since *since. If the clock has been set back it resets *since to now, so that nothing
@@ -222,4 +209,47 @@ func (h *housekeeping) wakeUp() {
 	case h.wake <- struct{}{}:
 	default:
 	}
+}
+
+// A log whose retention limits have changed is checked at once, and then every recheckInterval for recheckPeriod. One
+// check is not enough: the log may be between two leaders, its retention may be suspended, or its newest record may
+// expire a moment later.
+const (
+	recheckInterval = 3 * time.Second
+	recheckPeriod   = time.Minute
+)
+
+// retentionRechecks schedules those checks. Its methods may be called with Log.mu held.
+type retentionRechecks struct {
+	mu   sync.Mutex
+	logs map[*Log]recheck
+}
+
+// recheck holds the times of a log's next check, and of the end of its checks.
+type recheck struct{ next, end time.Time }
+
+func (r *retentionRechecks) add(l *Log, now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.logs == nil {
+		r.logs = map[*Log]recheck{}
+	}
+	r.logs[l] = recheck{next: now, end: now.Add(recheckPeriod)}
+}
+
+// takeDue returns the logs that must be checked now, and schedules their next checks.
+func (r *retentionRechecks) takeDue(now time.Time) (logs []*Log) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for l, c := range r.logs {
+		if now.Before(c.next) {
+			continue
+		}
+		logs = append(logs, l)
+		r.logs[l] = recheck{next: now.Add(recheckInterval), end: c.end}
+		if now.After(c.end) {
+			delete(r.logs, l)
+		}
+	}
+	return logs
 }

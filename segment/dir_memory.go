@@ -127,8 +127,8 @@ func (d *Dir) reclaimMemory() {
 		for _, l := range d.openLogs.list() {
 			l.mu.Lock()
 			l.tail.releaseIdle(0)
-			if l.writebackDue(pressure) { // the threshold falls as memory gets short
-				l.submit()
+			if l.write.writebackDue(pressure) { // the threshold falls as memory gets short
+				l.write.submit()
 			}
 			l.mu.Unlock()
 		}

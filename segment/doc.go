@@ -137,7 +137,7 @@
 //	scrubber              rereads sealed segments to find corruption
 //	stall detector        reports a disk that completes no operations
 //
-// The lock order is abortState.loadMu, segment.openMu, epochFile.mu, Log.mu, and then the locks of the writer, journal,
+// The lock order is abortIndex.loadMu, segment.openMu, epochFile.mu, Log.mu, and then the locks of the writer, journal,
 // slab pool and file worker. OnDurable is called with no lock held. The states of a log and of a segment are in
 // log_state.go.
 //

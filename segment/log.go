@@ -25,7 +25,7 @@ type Log struct {
 
 	highWatermark atomic.Int64 // set by the owner, without mu; noHighWatermark until then
 	unstable      unstableTxn
-	damagedAt     atomic.Int64 // first damaged offset, or notDamaged; written under mu
+	integrity     integrity
 	// truncations counts the calls of Truncate and Restart that began to remove records. A reader that sees it change
 	// may have mixed old positions with new files, and starts over. Written under mu.
 	truncations atomic.Int64
@@ -33,10 +33,8 @@ type Log struct {
 	replicated  atomic.Bool  // see SetReplicated
 	markerEnd   atomic.Int64 // the offset after the last marker appended since the log was opened; set before end
 	plainFrom   atomic.Int64 // see PlainFrom; set before end
-	// mayBeCorrupt is set whenever Corrupt would return true. Written under mu.
-	mayBeCorrupt atomic.Bool
-	tookHidden   atomic.Bool // see TookHidden
-	endChanged   atomic.Bool // the log is queued in Dir.ends
+	tookHidden  atomic.Bool  // see TookHidden
+	endChanged  atomic.Bool  // the log is queued in Dir.ends
 
 	// mu guards all fields below, unless a field says otherwise.
 	mu      sync.Mutex
@@ -44,26 +42,26 @@ type Log struct {
 
 	lifecycle  lifecycle
 	truncation truncationState
+	swapping   bool // retention, compaction or a patch has the exclusive right to remove or change sealed segments
 
 	directory partitionDirectory
 	cfg       LogConfig
 	segments  segmentList
 	tail      tail
 	producers *producer.State
-	aborts    abortState
+	aborts    abortIndex
 	epochs    epoch.Cache
 	epochFile epochFile
 
 	fileOp     fileOpState
-	write      writeState
-	earlyAcks  earlyAcks
-	rollover   rolloverState
+	write      committer
+	roller     roller
 	checkpoint checkpointState
 	recovery   recoveryState
 	trim       trimState
-	hold       holdState
-	limit      limitState
-	compaction logCompactionState
+	retention  retention
+	limit      appendLimiter
+	compaction Compaction
 }
 
 // Topic and Partition identify the log.
@@ -135,26 +133,16 @@ func newLog(files logFiles, o LogOptions, r *recoveredLog) *Log {
 	l.plainFrom.Store(r.plainFrom)
 	l.highWatermark.Store(noHighWatermark)
 	l.publishUnstable(0) // recovery has forgotten the transactions below the stored high watermark
-	l.damagedAt.Store(r.damagedAt)
-	l.mayBeCorrupt.Store(r.segments.firstCorruptOffset(r.start) != notDamaged)
+	l.integrity.damagedAt.Store(r.damagedAt)
+	l.integrity.mayBeCorrupt.Store(r.segments.firstCorruptOffset(r.start) != notDamaged)
 	l.tail = tail{pool: l.dir.pool, align: l.dir.align, class: slab.Small, urgent: files.priority.UsesReserve()}
-	l.epochFile.epochFileStatus = r.epochFile
-	l.compaction = logCompactionState{gapsBelow: r.gapsBelow, validBelow: math.MaxInt64}
-	l.hold.limit = math.MaxInt64
+	l.epochFile = epochFile{log: l, epochFileStatus: r.epochFile}
+	l.compaction = Compaction{log: l, gapsBelow: r.gapsBelow, validBelow: math.MaxInt64}
+	l.retention = retention{log: l, limit: math.MaxInt64}
+	l.write.log, l.roller.log, l.aborts.log, l.limit.log, l.integrity.log = l, l, l, l, l
 	l.aborts.end.Store(abortsUnknown)
-	l.rollover.drawJitter(&l.cfg)
+	l.roller.drawJitter(&l.cfg)
 	return l
-}
-
-// notifyDurable calls OnDurable, unless offset is negative. No lock may be held.
-func (l *Log) notifyDurable(offset int64) {
-	if offset < 0 {
-		return
-	}
-	if l.opts.OnDurable != nil {
-		l.opts.OnDurable(offset)
-	}
-	l.dir.ends.markChanged(l)
 }
 
 // fail calls OnFailed, at most once.

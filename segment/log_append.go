@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/segment/batch"
+	"millrace/segment/producer"
 	"millrace/segment/space"
 )
 
@@ -46,7 +47,7 @@ func (l *Log) TryAppendInTxn(b batch.Batch, leaderEpoch int32, rules TxnRules) (
 		l.dir.writer.wakeFor(len(b))
 	}
 	if next.durable {
-		l.notifyDurable(info.LastOffset + 1)
+		l.write.notifyDurable(info.LastOffset + 1)
 	}
 	return info, err
 }
@@ -88,7 +89,7 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 	}
 	now := l.dir.nowMs()
 	priority := l.leaderPriority(b, rules)
-	err = l.checkAppendLimit(b.IsControl() || fromBroker)
+	err = l.limit.check(b.IsControl() || fromBroker)
 	if rules.FollowersFull && priority == space.Data {
 		err = errFollowersFull
 	}
@@ -114,7 +115,7 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 	if b.IsControl() {
 		l.producers.Revoke(b, rules.BumpsEpoch)
 	}
-	next = l.scheduleWrite()
+	next = l.write.schedule()
 	info = AppendInfo{BaseOffset: base, LastOffset: last, LogStartOffset: l.start.Load(), AppendTimeMs: -1}
 	if b.IsLogAppendTime() {
 		info.AppendTimeMs = b.MaxTimestamp()
@@ -193,7 +194,7 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 	}
 	l.epochFile.require(l.epochs.Last())
 	if done, ok := l.producers.Update(b, base, now); ok && done.Aborted {
-		l.recordAbort(seg, done)
+		l.aborts.record(seg, done)
 	}
 	if b.IsTransactional() || b.IsControl() {
 		l.publishUnstable(l.highWatermark.Load())
@@ -210,38 +211,15 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 	l.write.marks.add(mark{seg, seg.size, last + 1})
 	l.end.Store(last + 1)
 	l.checkOffsets()
-	l.rollover.lastAppendMs = now
+	l.roller.lastAppendMs = now
 	l.checkpoint.countAppend(len(b))
-	l.earlyAcks.countAppend(b, last+1, l.cfg.FlushMessages)
-	l.allocateAhead(seg)
+	l.write.earlyAcks.countAppend(b, last+1, l.cfg.FlushMessages)
+	l.roller.allocateAhead(seg)
 	if l.dir.checkpointDue(len(b)) || l.checkpoint.due(l.dir.opts.CheckpointBytes) {
 		l.dir.checkpointer.request()
 	}
 	l.dir.stats.appendedBatches.Add(1)
 	l.dir.stats.appendedBytes.Add(int64(len(b)))
-}
-
-// scheduleWrite arranges for the appended bytes to be written.
-func (l *Log) scheduleWrite() afterAppend {
-	return afterAppend{wakeWriter: l.enqueue(), durable: l.acksEarly()}
-}
-
-// enqueue adds the log to the writer's queue, and reports whether the caller must wake the writer. A log with a commit
-// in flight is not added, because the writer looks at it again when that commit completes.
-func (l *Log) enqueue() bool {
-	if l.write.commit != opIdle {
-		return false
-	}
-	l.write.commit.set(opQueued)
-	l.dir.writer.push(l)
-	return true
-}
-
-// submit enqueues the log and wakes the writer.
-func (l *Log) submit() {
-	if l.enqueue() {
-		l.dir.writer.wake()
-	}
 }
 
 // segmentFor returns the segment that takes b, after a roll if one is due. The segment has preallocated space for b.
@@ -257,15 +235,15 @@ func (l *Log) segmentFor(b batch.Batch, priority space.Priority, last int64, lea
 	}
 	// A log whose records are all deleted accepts any epoch, but recovery takes one that falls within a segment for a
 	// torn write.
-	if l.mustRoll(seg, size, last, b.MaxTimestamp(), now) || seg.size > 0 && leaderEpoch < seg.lastEpoch {
-		if priority < space.Marker && l.mustAwaitSealing() {
+	if l.roller.mustRoll(seg, size, last, b.MaxTimestamp(), now) || seg.size > 0 && leaderEpoch < seg.lastEpoch {
+		if priority < space.Marker && l.roller.mustAwaitSealing() {
 			return nil, ErrBusy
 		}
-		if l.rollover.prepared == nil {
+		if l.roller.prepared == nil {
 			needs.roll = true
 			return nil, l.fileOp.request(needs)
 		}
-		l.roll(now)
+		l.roller.roll(now)
 		seg = l.segments.active()
 	}
 	if alignUp(seg.size+size, blockSize) > seg.allocated {
@@ -282,3 +260,36 @@ func (l *Log) TookHidden() bool { return l.tookHidden.Load() }
 // PlainFrom returns an offset from which on the log has no batch.ResetMarker and no empty batch. It covers every batch that has been
 // read, and does not block. It outlasts a clean shutdown; after a crash it is the end of the recovered log.
 func (l *Log) PlainFrom() int64 { return max(l.plainFrom.Load(), l.start.Load()) }
+
+// checkProducer checks the epoch and sequence of a batch. dup is not nil if b is a retry. The caller holds l.mu.
+func (l *Log) checkProducer(b batch.Batch, rules TxnRules) (dup *producer.Entry, err error) {
+	if rules.FromCoordinator {
+		return nil, l.producers.CheckEpoch(b)
+	}
+	if l.end.Load() == 0 && !l.cfg.Recreated {
+		if err := producer.CheckFirst(b); err != nil {
+			return nil, err
+		}
+	}
+	dup, err = l.producers.Check(b)
+	if err == nil && !rules.BeyondBudget {
+		err = l.producers.CheckBudget(b, l.dir.nowMs)
+	}
+	return dup, err
+}
+
+// ExpectRetry records that the caller has refused b for a transient reason, such as ErrWouldBlock. If the log does not
+// know the producer, it then refuses the producer's later batches until b has been retried. Only b's header is read.
+func (l *Log) ExpectRetry(b batch.Batch) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case l.lifecycle.closed():
+	case l.cfg.Refusal.RefusesAll():
+		l.producers.ExpectAfterReset(b, l.dir.nowMs())
+	default:
+		if _, err := l.checkProducer(b, TxnRules{BeyondBudget: true}); err == nil {
+			l.producers.Expect(b, l.dir.nowMs())
+		}
+	}
+}

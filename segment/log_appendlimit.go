@@ -22,7 +22,7 @@ type CountedPrefix struct {
 
 // Position is a place between two batches of a log. A truncation invalidates it.
 type Position struct {
-	appended    int64 // limitState.appended at that place; negative if the log was opened later
+	appended    int64 // appendLimiter.appended at that place; negative if the log was opened later
 	truncations int64
 }
 
@@ -31,10 +31,13 @@ func (p Position) BytesTo(later Position) (int64, bool) {
 	return later.appended - p.appended, p.truncations == later.truncations
 }
 
-// limitState is guarded by Log.mu.
-type limitState struct {
+// appendLimiter measures a log for its AppendLimit, without I/O. It may overestimate. Guarded by Log.mu.
+type appendLimiter struct {
+	log      *Log
 	appended int64          // bytes since the log was opened
 	prefix   *CountedPrefix // nil if all live bytes count
+	position startPosition
+	locating bool // locateStart is queued or running
 }
 
 // PositionOf returns the position before the batch that holds offset, or the end of the log. It waits for the disk.
@@ -45,7 +48,7 @@ func (l *Log) PositionOf(offset int64) (Position, error) {
 	if atEnd {
 		return end, nil
 	}
-	at, err := l.locate(offset, true)
+	at, err := l.blockingReader().locate(offset)
 	if err != nil {
 		return Position{}, err
 	}
@@ -74,15 +77,15 @@ func (l *Log) SetCountedPrefix(c *CountedPrefix) {
 func (l *Log) CountedBytes() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.countedBytes()
+	return l.limit.countedBytes()
 }
 
-func (l *Log) countedBytes() int64 {
-	c := l.limit.prefix
-	if c == nil || c.Before.truncations != l.truncations.Load() {
-		return l.liveBytes()
+func (a *appendLimiter) countedBytes() int64 {
+	c := a.prefix
+	if c == nil || c.Before.truncations != a.log.truncations.Load() {
+		return a.liveBytes()
 	}
-	return min(l.liveBytes(), c.Bytes+l.limit.appended-c.Before.appended)
+	return min(a.liveBytes(), c.Bytes+a.appended-c.Before.appended)
 }
 
 // startPosition is the position of the batch that holds a log start offset.
@@ -97,11 +100,12 @@ type startPosition struct {
 func (l *Log) LiveBytes() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.liveBytes()
+	return l.limit.liveBytes()
 }
 
 // liveBytes overestimates until the locator has found the log start offset. Log.mu must be held.
-func (l *Log) liveBytes() (n int64) {
+func (a *appendLimiter) liveBytes() (n int64) {
+	l := a.log
 	start := l.start.Load()
 	if len(l.segments) == 0 {
 		return 0
@@ -110,7 +114,7 @@ func (l *Log) liveBytes() (n int64) {
 	for _, s := range live {
 		n += s.size
 	}
-	switch first, known := live[0], &l.trim.position; {
+	switch first, known := live[0], &a.position; {
 	case start <= first.baseOffset:
 		return n
 	case start >= first.nextOffset:
@@ -119,35 +123,35 @@ func (l *Log) liveBytes() (n int64) {
 	case known.seg != first || known.offset > start:
 		*known = startPosition{first.baseOffset, first, 0}
 	}
-	if l.trim.position.offset < start && !l.trim.locating && l.cfg.AppendLimit.Bytes > 0 {
-		l.trim.locating = true
-		l.dir.locator.Submit(l.locateStart)
+	if a.position.offset < start && !a.locating && l.cfg.AppendLimit.Bytes > 0 {
+		a.locating = true
+		l.dir.locator.Submit(a.locateStart)
 	}
-	return n - l.trim.position.pos
+	return n - a.position.pos
 }
 
 // locateStart finds the position of the log start offset, on the locator. After a failure, the next call of
 // liveBytes tries again.
-func (l *Log) locateStart() {
-	start := l.start.Load()
-	p, err := l.locate(start, true)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.trim.locating = false
+func (a *appendLimiter) locateStart() {
+	start := a.log.start.Load()
+	p, err := a.log.blockingReader().locate(start)
+	a.log.mu.Lock()
+	defer a.log.mu.Unlock()
+	a.locating = false
 	if err == nil {
-		l.trim.position = startPosition{start, p.seg, p.pos}
+		a.position = startPosition{start, p.seg, p.pos}
 	}
 }
 
-// checkAppendLimit refuses a batch once the limit is reached. The batch's own size does not count, so a large batch is
+// check refuses a batch once the limit is reached. The batch's own size does not count, so a large batch is
 // not starved by small ones. A marker is never refused, because consumers wait for it. Log.mu must be held.
-func (l *Log) checkAppendLimit(marker bool) error {
-	limit := &l.cfg.AppendLimit
+func (a *appendLimiter) check(marker bool) error {
+	limit := &a.log.cfg.AppendLimit
 	if limit.Bytes <= 0 || marker {
 		return nil
 	}
-	if n := l.countedBytes(); n >= limit.Bytes {
-		l.dir.stats.overLimit.Add(1)
+	if n := a.countedBytes(); n >= limit.Bytes {
+		a.log.dir.stats.overLimit.Add(1)
 		return fmt.Errorf("%w: the partition holds %d bytes, and %s is %d", limit.Err, n, limit.Name, limit.Bytes)
 	}
 	return nil

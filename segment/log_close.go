@@ -14,22 +14,9 @@ func (l *Log) beginClose() {
 	defer l.mu.Unlock()
 	if !l.lifecycle.closed() {
 		l.setLifecycle(logClosing)
-		l.submit()
+		l.write.submit()
 	}
 	l.awaitFileOp()
-}
-
-// drain waits until all records are durable and in the segment files, or the log dir is offline.
-func (l *Log) drain() error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for !l.lifecycle.closed() && (l.durable.Load() < l.end.Load() || l.segments.firstUnwritten() != nil) {
-		if err := l.dir.offline(); err != nil {
-			return err
-		}
-		l.changed.Wait()
-	}
-	return nil
 }
 
 // close truncates the files to size and writes a producer snapshot. Dir.Close then syncs all logs at once. No write may
@@ -37,10 +24,10 @@ func (l *Log) drain() error {
 //
 // close calls the file system under Log.mu. That is safe only because no event loop uses the log any more.
 func (l *Log) close() error {
-	errs := []error{l.writeTxnIndexes()}
+	errs := []error{l.aborts.write()}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for l.compaction.swapping || l.truncating() || l.checkpoint.writingSnapshot || l.fileOp.running {
+	for l.swapping || l.truncating() || l.checkpoint.writingSnapshot || l.fileOp.running {
 		l.changed.Wait()
 	}
 	if l.lifecycle.closed() {
@@ -61,7 +48,7 @@ func (l *Log) close() error {
 		}
 		s.closeIndexes()
 	}
-	l.rollover.takePrepared().discard(l.dir.disk)
+	l.roller.takePrepared().discard(l.dir.disk)
 	return errors.Join(errs...)
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 	"path/filepath"
+	"sync/atomic"
 
 	"millrace/segment/checkpointfile"
 	"millrace/segment/dirname"
@@ -20,17 +21,25 @@ const (
 	damagedAtEnd = notDamaged - 1
 )
 
+// integrity records what an open log has lost or cannot read. Reads, the scrubber and checks of files report to it, and it tells the
+// log's owner. It never changes a segment's file: that is left to a patch or a truncation. Its fields are written under Log.mu.
+type integrity struct {
+	log          *Log
+	damagedAt    atomic.Int64 // first damaged offset, or notDamaged; the log's entry in damageFile follows it
+	mayBeCorrupt atomic.Bool  // set whenever Log.Corrupt would return true
+}
+
 // Damaged reports whether the log may lack records that were once on disk. Recovery has found a corrupt range, or a
 // lost segment, or a corrupt part of the commit journal may have held its records, or the log ended below its recovery
 // point, its stored end offset or, with Flush durability, its checkpointed high watermark. The log stays damaged, across
 // restarts, until Truncate, Restart or retention removes the damaged part, or ClearDamage is called. Damaged takes no
 // lock. For what reads and the scrubber find, see Corrupt.
-func (l *Log) Damaged() bool { return l.damagedAt.Load() != notDamaged }
+func (l *Log) Damaged() bool { return l.integrity.damagedAt.Load() != notDamaged }
 
 // FirstDamagedOffset returns the offset from which records may be missing, or false if the log is not damaged. The offset
 // is below the log start offset if all files of the log were lost.
 func (l *Log) FirstDamagedOffset() (int64, bool) {
-	offset := l.damagedAt.Load()
+	offset := l.integrity.damagedAt.Load()
 	return offset, offset != notDamaged
 }
 
@@ -63,24 +72,26 @@ func (l *Log) ClearDamage() error {
 		l.mu.Unlock()
 		return ErrClosed
 	}
-	l.setDamage(notDamaged)
+	l.integrity.setDamage(notDamaged)
 	l.mu.Unlock()
 	return l.dir.space.RetryWithReserve(l.dir.damage.Write)
 }
 
 // endDamageFrom is told that the log was truncated to end. It reports whether that has removed all damage. Log.mu must
 // be held.
-func (l *Log) endDamageFrom(end int64) bool {
+func (g *integrity) endDamageFrom(end int64) bool {
+	l := g.log
 	if offset, damaged := l.FirstDamagedOffset(); !damaged || offset < end || l.lifecycle.closed() {
 		return false
 	}
-	l.setDamage(l.segments.firstUnrecoveredOffset(l.start.Load()))
+	g.setDamage(l.segments.firstUnrecoveredOffset(l.start.Load()))
 	return !l.Damaged()
 }
 
 // setDamage sets the first damaged offset, in memory. Log.mu must be held.
-func (l *Log) setDamage(offset int64) {
-	switch old := l.damagedAt.Swap(offset); {
+func (g *integrity) setDamage(offset int64) {
+	l := g.log
+	switch old := g.damagedAt.Swap(offset); {
 	case old == offset:
 	case offset == notDamaged:
 		l.dir.damage.Remove(l.topic, l.partition)
@@ -90,12 +101,12 @@ func (l *Log) setDamage(offset int64) {
 }
 
 // noteDamage records that records from offset on may be missing. Log.mu must be held.
-func (l *Log) noteDamage(offset int64) {
-	if offset >= l.damagedAt.Load() || l.lifecycle.closed() {
+func (g *integrity) noteDamage(offset int64) {
+	if offset >= g.damagedAt.Load() || g.log.lifecycle.closed() {
 		return
 	}
-	l.setDamage(offset)
-	l.dir.fileWorker.Submit(l.dir.saveDamage)
+	g.setDamage(offset)
+	g.log.dir.fileWorker.Submit(g.log.dir.saveDamage)
 }
 
 // DamageFile returns the path of the list of damaged logs. A log dir without that file has none until damage is found again.
@@ -132,7 +143,7 @@ func (d *Dir) loadDamage() (err error) {
 // EndOfCorruptRange returns the offset after the corrupt range that contains offset. If that is not known, it has the segment
 // scrubbed and returns false. It waits for the disk.
 func (l *Log) EndOfCorruptRange(offset int64) (int64, bool) {
-	_, err := l.locate(offset, true)
+	_, err := l.blockingReader().locate(offset)
 	if e, ok := errors.AsType[*corruptError](err); ok && e.exact && e.ToOffset > offset {
 		return e.ToOffset, true
 	}

@@ -55,13 +55,13 @@ type deletion struct {
 
 func (d *Dir) delete(list []*deletion) {
 	for _, x := range list {
-		x.log.awaitQuiescent()
+		x.awaitQuiescent()
 	}
 	// No job may be running when the names become free, or it could touch the files of a re-created partition.
 	d.fileWorker.Drain()
 	for _, x := range list {
 		end := d.stalls.track()
-		x.renamedTo, *x.err = x.log.releaseAndRename()
+		x.renamedTo, *x.err = x.releaseAndRename()
 		end()
 		if *x.err != nil {
 			*x.err = fmt.Errorf("delete log: %w", *x.err)
@@ -113,7 +113,8 @@ func (l *Log) beginDelete() error {
 }
 
 // awaitQuiescent waits until only jobs of the file worker can still change the closed log.
-func (l *Log) awaitQuiescent() {
+func (x *deletion) awaitQuiescent() {
+	l := x.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for l.truncating() { // it fails or finishes soon
@@ -125,7 +126,8 @@ func (l *Log) awaitQuiescent() {
 
 // releaseAndRename releases the files and memory of a closed log, and renames its directory. renamedTo is empty if
 // there is no directory or the rename failed.
-func (l *Log) releaseAndRename() (renamedTo string, err error) {
+func (x *deletion) releaseAndRename() (renamedTo string, err error) {
+	l := x.log
 	l.mu.Lock()
 	segments := l.segments
 	l.mu.Unlock()
@@ -145,7 +147,7 @@ func (l *Log) releaseAndRename() (renamedTo string, err error) {
 		s.closeOut()
 		s.handle.Close()
 	}
-	prepared, absent := l.rollover.takePrepared(), l.directory.absent()
+	prepared, absent := l.roller.takePrepared(), l.directory.absent()
 	l.mu.Unlock()
 	for _, s := range segments {
 		s.forgetIndexes()

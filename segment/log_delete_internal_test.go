@@ -38,7 +38,7 @@ func TestAReaderOfADeletedLogDoesNotTouchTheRecreatedLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := old.readHeaders(seg, make([]byte, 4096), 0, 4096, true); !errors.Is(err, ErrClosed) {
+	if _, err := old.blockingReader().readHeaders(seg, make([]byte, 4096), 0, 4096); !errors.Is(err, ErrClosed) {
 		t.Errorf("read: %v", err)
 	}
 	if _, err := old.indexesOf(seg, true); !errors.Is(err, ErrClosed) {
@@ -47,7 +47,7 @@ func TestAReaderOfADeletedLogDoesNotTouchTheRecreatedLog(t *testing.T) {
 	if seg.handle.Get() != nil {
 		t.Error("the successor's file is open")
 	}
-	if _, err := old.NewCleaned([]Sealed{{log: old, seg: seg, NextOffset: seg.nextOffset, Size: seg.size}}, 4096); !errors.Is(err, ErrSegmentGone) {
+	if _, err := old.Compaction().NewCleaned([]Sealed{{log: old, seg: seg, NextOffset: seg.nextOffset, Size: seg.size}}, 4096); !errors.Is(err, ErrSegmentGone) {
 		t.Errorf("compaction: %v", err)
 	}
 	if files, _ := filepath.Glob(seg.path + "*" + cleanedSuffix); len(files) > 0 {
@@ -93,7 +93,7 @@ func TestCompactionOfADeletedLogLeavesNoMark(t *testing.T) {
 	if err := l.Delete(); err != nil {
 		t.Fatal(err)
 	}
-	if err := l.BeginCompaction(1); !errors.Is(err, ErrClosed) {
+	if err := l.Compaction().Begin(1); !errors.Is(err, ErrClosed) {
 		t.Errorf("begun: %v", err)
 	}
 	if openLog(t, d, "t", unlimited).WasCompacted() {

@@ -27,8 +27,9 @@ var epochFileTransitions = invariant.Transitions[epochFileState]{
 	epochsWriteFailed: {epochsDurable, epochsWriteFailed},
 }
 
-// epochFile is a log's leader-epoch-checkpoint.
+// epochFile writes a log's leader-epoch-checkpoint. The recovery point advances only when the file is durable and not stale.
 type epochFile struct {
+	log             *Log
 	mu              sync.Mutex // serializes writes of the file; taken before Log.mu
 	epochFileStatus            // guarded by Log.mu
 }
@@ -67,10 +68,10 @@ type epochContent struct {
 	required int // epochFile.required when the content was taken
 }
 
-// takeEpochs returns the content for the file. Log.mu must be held.
-func (l *Log) takeEpochs() epochContent {
-	l.epochFile.require(l.epochs.Last())
-	return epochContent{l.epochs.Format(), l.epochFile.required}
+// content returns the content for the file. Log.mu must be held.
+func (f *epochFile) content() epochContent {
+	f.require(f.log.epochs.Last())
+	return epochContent{f.log.epochs.Format(), f.required}
 }
 
 func (f *epochFileStatus) set(next epochFileState) {
@@ -84,21 +85,6 @@ func (f *epochFileStatus) writeFailed() bool { return f.state == epochsWriteFail
 func (f *epochFileStatus) markUnsynced() {
 	if !f.writeFailed() {
 		f.set(epochsUnsynced)
-	}
-}
-
-// unsyncedVersion returns a positive version if a flush is all that the file needs, and otherwise 0.
-func (f *epochFileStatus) unsyncedVersion() int {
-	if f.state != epochsUnsynced {
-		return 0
-	}
-	return f.version
-}
-
-// markSynced notes that the file was flushed after unsyncedVersion returned version.
-func (f *epochFileStatus) markSynced(version int) {
-	if version == f.version {
-		f.set(epochsDurable)
 	}
 }
 
@@ -173,7 +159,7 @@ func (l *Log) adoptEpochs(entries []epoch.Entry, upTo int32) error {
 	if err != nil {
 		return err
 	}
-	return l.writeEpochs()
+	return l.epochFile.write()
 }
 
 // dropEpochsWithoutRecords removes the newest epochs if the log has no record of them. Log.mu must be held.
@@ -195,19 +181,20 @@ func (l *Log) dropEpochsBelow(offset int64) {
 	}
 }
 
-func (l *Log) writeEpochs() error {
-	l.epochFile.mu.Lock()
-	defer l.epochFile.mu.Unlock()
+func (f *epochFile) write() error {
+	l := f.log
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	l.mu.Lock()
-	path, content := l.files.epochPath(), l.takeEpochs()
+	path, content := l.files.epochPath(), f.content()
 	closed, absent := l.lifecycle.closed(), l.directory.absent()
 	// Until the directory is durable no batch has been written, so there is nothing to protect with a flush.
 	next := epochsDurable
-	if !l.directory.durable() && !l.epochFile.writeFailed() {
+	if !l.directory.durable() && !f.writeFailed() {
 		next = epochsUnsynced
 	}
 	if next == epochsUnsynced {
-		l.epochFile.markUnsynced() // before the write, so that no checkpoint takes the new file for durable
+		f.markUnsynced() // before the write, so that no checkpoint takes the new file for durable
 	}
 	l.mu.Unlock()
 	if closed {
@@ -227,35 +214,39 @@ func (l *Log) writeEpochs() error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.epochFile.set(next)
+	f.set(next)
 	if err == nil {
-		l.epochFile.saved = content.required
+		f.saved = content.required
 	}
 	return err
 }
 
-// saveEpochs is writeEpochs as a job for the file worker. A failure is only logged, because recovery finds a lost entry
+// save is write as a job for the file worker. A failure is only logged, because recovery finds a lost entry
 // again in the batches.
-func (l *Log) saveEpochs() {
-	if err := l.writeEpochs(); err != nil && !errors.Is(err, ErrClosed) && !l.isClosed() {
-		l.dir.log.Warn("failed to write leader-epoch-checkpoint", "topic", l.topic, "partition", l.partition, "err", err)
+func (f *epochFile) save() {
+	if err := f.write(); err != nil && !errors.Is(err, ErrClosed) && !f.log.isClosed() {
+		f.log.dir.log.Warn("failed to write leader-epoch-checkpoint", "topic", f.log.topic, "partition", f.log.partition, "err", err)
 	}
 }
 
-// unsyncedEpochVersion is epochFile.unsyncedVersion for a checkpoint, which flushes the files of many logs together.
-func (l *Log) unsyncedEpochVersion() int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.lifecycle.closed() {
+// beginFlush returns a positive version if a flush is all that the file needs, and otherwise 0. It is for a checkpoint, which
+// flushes the files of many logs together.
+func (f *epochFile) beginFlush() int {
+	f.log.mu.Lock()
+	defer f.log.mu.Unlock()
+	if f.log.lifecycle.closed() || f.state != epochsUnsynced {
 		return 0
 	}
-	return l.epochFile.unsyncedVersion()
+	return f.version
 }
 
-func (l *Log) markEpochsSynced(version int) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.epochFile.markSynced(version)
+// endFlush notes that the file was flushed after beginFlush returned version.
+func (f *epochFile) endFlush(version int) {
+	f.log.mu.Lock()
+	defer f.log.mu.Unlock()
+	if version == f.version {
+		f.set(epochsDurable)
+	}
 }
 
 // syncDerivedState makes the leader epochs and the aborted transactions durable, and reports whether that succeeded.
@@ -265,9 +256,9 @@ func (l *Log) syncDerivedState() bool {
 	l.mu.Lock()
 	durable := l.epochFile.state == epochsDurable && !l.epochFile.stale()
 	l.mu.Unlock()
-	err := l.writeTxnIndexes()
+	err := l.aborts.write()
 	if !durable {
-		err = errors.Join(err, l.writeEpochs())
+		err = errors.Join(err, l.epochFile.write())
 	}
 	if err != nil && !l.isClosed() {
 		l.dir.log.Warn("failed to write leader epochs or a transaction index; the recovery point does not advance",

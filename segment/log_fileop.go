@@ -118,12 +118,30 @@ func (l *Log) prepareAppend(needs appendNeeds) error {
 	}
 	switch seg := l.segments.active(); {
 	case seg == nil:
-		return l.createFirstActive(priority, needs.below)
+		return l.roller.createFirstActive(priority, needs.below)
 	case seg.out == nil:
 		return l.activate(seg, priority)
 	case needs.roll:
-		return l.prepareNextFile(priority)
+		return l.roller.prepareNextFile(priority)
 	default:
-		return l.extend(seg, seg.size+needs.batchBytes, priority)
+		return l.roller.extend(seg, seg.size+needs.batchBytes, priority)
 	}
+}
+
+// whileSwapping releases Log.mu while it calls f. No other goroutine removes or replaces segments in the meantime, but
+// the log may roll, or begin to close or to be truncated.
+func (l *Log) whileSwapping(f func()) {
+	l.swapping = true
+	l.mu.Unlock()
+	f()
+	l.mu.Lock()
+	l.swapping = false
+	l.changed.Broadcast()
+}
+
+func (l *Log) endSwap() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.swapping = false
+	l.changed.Broadcast()
 }

@@ -155,7 +155,7 @@ func (l *Log) appendChecked(batches []byte, following bool) (rest []byte, err er
 	if wake {
 		l.dir.writer.wakeFor(size)
 	}
-	l.notifyDurable(acknowledged)
+	l.write.notifyDurable(acknowledged)
 	return batches, err
 }
 
@@ -191,7 +191,7 @@ func (l *Log) appendAt(b batch.Batch, following bool) (next afterAppend, err err
 	if err := l.checkContinues(base, last); err != nil {
 		return next, err
 	}
-	if err := l.checkLeap(last, following); err != nil {
+	if err := l.roller.checkLeap(last, following); err != nil {
 		return next, err
 	}
 	now, priority := l.dir.nowMs(), l.leaderPriority(b, TxnRules{})
@@ -216,7 +216,7 @@ func (l *Log) appendAt(b batch.Batch, following bool) (next afterAppend, err err
 	if b.IsControl() {
 		l.producers.Revoke(b, false) // the batch does not tell its transaction version
 	}
-	return l.scheduleWrite(), nil
+	return l.write.schedule(), nil
 }
 
 // checkContinues checks that a batch with the given offsets may follow the log. Log.mu must be held.

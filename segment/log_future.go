@@ -108,7 +108,7 @@ func (l *Log) Seal(current *Log) error {
 
 func (l *Log) sealFuture(start, end int64, producers, epochs []byte) error {
 	l.beginClose()
-	err := l.drain()
+	err := l.write.drain()
 	l.dir.fileWorker.Drain()
 	if l.start.Load() < start {
 		l.start.Store(start)

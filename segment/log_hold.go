@@ -10,14 +10,6 @@ import (
 // begins at the log start offset whenever the log is opened or truncated, and its owner raises it from there.
 // AdvanceStartOffset is not limited; its callers use Held or LimitToHolds.
 
-// holdState is guarded by Log.mu.
-type holdState struct {
-	raised    map[string]raisedHold
-	expired   int64 // where retention would have moved the log start offset in its last pass
-	requested int64 // the last argument of LimitToHolds
-	limit     int64 // see LimitRetention
-}
-
 type raisedHold struct {
 	offset      int64 // records from here on are kept
 	truncations int64 // offset is void after a later truncation, since other records may then lie below it
@@ -25,14 +17,14 @@ type raisedHold struct {
 
 // held returns the offset from which the named hold keeps records, or any hold if name is empty. Without such a hold that is
 // the log end offset. Log.mu must be held.
-func (l *Log) held(name string) int64 {
-	lowest := l.end.Load()
-	for hold := range strings.FieldsSeq(l.cfg.Holds) {
+func (r *retention) held(name string) int64 {
+	lowest := r.log.end.Load()
+	for hold := range strings.FieldsSeq(r.log.cfg.Holds) {
 		if name != "" && hold != name {
 			continue
 		}
-		offset := l.start.Load()
-		if h := l.hold.raised[hold]; h.truncations == l.truncations.Load() {
+		offset := r.log.start.Load()
+		if h := r.raised[hold]; h.truncations == r.log.truncations.Load() {
 			offset = max(offset, h.offset)
 		}
 		lowest = min(lowest, offset)
@@ -45,20 +37,20 @@ func (l *Log) held(name string) int64 {
 func (l *Log) Held(name string) (held, wanted int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.held(name), min(max(l.hold.expired, l.hold.requested), l.end.Load())
+	return l.retention.held(name), min(max(l.retention.expired, l.retention.requested), l.end.Load())
 }
 
 // RaiseHold lets the named hold allow the deletion of the records below offset. The permission is not stored.
 func (l *Log) RaiseHold(name string, offset int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.hold.raised == nil {
-		l.hold.raised = map[string]raisedHold{}
+	if l.retention.raised == nil {
+		l.retention.raised = map[string]raisedHold{}
 	}
-	before := l.held(name)
-	l.hold.raised[name] = raisedHold{max(before, offset), l.truncations.Load()}
-	if offset > before && l.hold.expired > before && !l.lifecycle.closed() {
-		l.dir.fileWorker.Submit(l.retentionJob)
+	before := l.retention.held(name)
+	l.retention.raised[name] = raisedHold{max(before, offset), l.truncations.Load()}
+	if offset > before && l.retention.expired > before && !l.lifecycle.closed() {
+		l.dir.fileWorker.Submit(l.retention.job)
 	}
 }
 
@@ -66,8 +58,8 @@ func (l *Log) RaiseHold(name string, offset int64) {
 func (l *Log) LimitToHolds(offset int64) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.hold.requested = offset
-	return min(offset, l.held(""))
+	l.retention.requested = offset
+	return min(offset, l.retention.held(""))
 }
 
 // LimitRetention keeps retention from deleting the records from offset on, and math.MaxInt64 ends that. Unlike a hold, the limit
@@ -75,28 +67,28 @@ func (l *Log) LimitToHolds(offset int64) int64 {
 func (l *Log) LimitRetention(offset int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if offset > l.hold.limit || offset < l.hold.limit && l.cfg.AwaitsLimit {
+	if offset > l.retention.limit || offset < l.retention.limit && l.cfg.AwaitsLimit {
 		l.dir.housekeeping.rechecks.add(l, time.Now())
 	}
-	l.hold.limit = offset
+	l.retention.limit = offset
 }
 
-// retentionLimit returns the offset from which retention must keep the records. Log.mu must be held.
-func (l *Log) retentionLimit() int64 {
-	if l.cfg.AwaitsLimit && l.hold.limit == math.MaxInt64 {
+// keepFrom returns the offset from which retention must keep the records. Log.mu must be held.
+func (r *retention) keepFrom() int64 {
+	if r.log.cfg.AwaitsLimit && r.limit == math.MaxInt64 {
 		return 0
 	}
-	return l.hold.limit
+	return r.limit
 }
 
 // noteExpired records how far retention would go from segment n on, given the bytes in excess of retention.bytes.
 // Log.mu must be held.
-func (l *Log) noteExpired(n int, excess int64, ages fileAges) {
-	for _, s := range l.segments[n:] {
-		if old, _ := l.expired(s, ages); !old && (excess < s.size || excess <= 0) { // an error only ends the search
+func (r *retention) noteExpired(n int, excess int64, ages fileAges) {
+	for _, s := range r.log.segments[n:] {
+		if old, _ := r.isExpired(s, ages); !old && (excess < s.size || excess <= 0) { // an error only ends the search
 			return
 		}
-		l.hold.expired = s.nextOffset
+		r.expired = s.nextOffset
 		excess -= s.size
 	}
 }

@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/segment/space"
+	"millrace/segment/vfs"
 )
 
 // A log that has not been appended to for a while becomes idle. It then holds no open file, memory map, slab or
@@ -149,7 +152,7 @@ func (l *Log) checkOpenLimit() error {
 
 // markOpen records that the active segment was opened. Log.mu must be held.
 func (l *Log) markOpen() {
-	l.rollover.lastAppendMs = l.dir.nowMs()
+	l.roller.lastAppendMs = l.dir.nowMs()
 	if l.dir.openLogs.add(l) {
 		l.dir.housekeeping.wakeUp()
 	}
@@ -173,7 +176,7 @@ func (d *Dir) evictIdle() {
 	all := make([]aged, len(logs))
 	for i, l := range logs {
 		l.mu.Lock()
-		all[i] = aged{l, l.rollover.lastAppendMs}
+		all[i] = aged{l, l.roller.lastAppendMs}
 		l.mu.Unlock()
 	}
 	slices.SortFunc(all, func(a, b aged) int { return cmp.Compare(a.at, b.at) })
@@ -192,8 +195,8 @@ func (d *Dir) evictIdle() {
 
 // busy reports whether the log has work in progress, or data that is not on disk in its own files. Log.mu must be held.
 func (l *Log) busy(seg *segment) bool {
-	working := l.fileOp.running || l.compaction.swapping || !l.write.idle() || l.checkpoint.pending != nil ||
-		l.rollover.preparing || !seg.named || seg.extending || seg.growing
+	working := l.fileOp.running || l.swapping || !l.write.idle() || l.checkpoint.pending != nil ||
+		l.roller.preparing || !seg.named || seg.extending || seg.growing
 	unsynced := l.recovery.needsSync || l.durable.Load() < l.end.Load() || l.segments.firstUnflushed() != nil ||
 		len(l.segments) > 1 && !l.segments[len(l.segments)-2].sealed()
 	return !l.canMaintain() || working || unsynced
@@ -216,7 +219,7 @@ func (l *Log) closeIdle() bool {
 // deactivate truncates the active segment's files to size and closes them. It is a file operation.
 func (l *Log) deactivate(seg *segment) error {
 	seg.setState(segmentIdle) // already now, so that a queued job does not enlarge the indexes
-	x, fd, size, prepared := seg.indexes.Load(), seg.out.Fd, seg.size, l.rollover.takePrepared()
+	x, fd, size, prepared := seg.indexes.Load(), seg.out.Fd, seg.size, l.roller.takePrepared()
 	_ = x.addLargestTimestamp(seg) // a full index merely lacks its last entry
 	sealed := false
 	err := l.withoutLock(func() error {
@@ -283,4 +286,52 @@ func (d *Dir) busyIfOutOfFiles(err error) error {
 		return ErrBusy
 	}
 	return err
+}
+
+// activate opens the files of the idle last segment for appending. It is a file operation.
+func (l *Log) activate(seg *segment, priority space.Priority) error {
+	if err := l.checkOpenLimit(); err != nil {
+		return err
+	}
+	if err := l.syncBeforeAppend(); err != nil {
+		return err
+	}
+	var (
+		out     *file
+		partial []byte
+		x       *indexes
+	)
+	size, bytes := seg.size, indexBytesFor(seg.maxIndexEntries(&l.cfg), &l.cfg)
+	err := l.withoutLock(func() (err error) {
+		if out, partial, err = l.files.openForWriting(seg.path+logSuffix, size); err != nil {
+			return err
+		}
+		err = l.files.allocateAs(priority, func() (err error) {
+			x, err = openIndexesForAppend(seg.path, seg.baseOffset, bytes)
+			return err
+		})
+		if err != nil {
+			out.Release()
+		}
+		return err
+	})
+	if vfs.IsNoSpace(err) {
+		return l.files.allocationFailed(seg.path, size, err)
+	}
+	if isPersistent(err) {
+		go l.integrity.checkFile(seg) // a file operation must not wait for openMu
+	}
+	if err != nil {
+		return err
+	}
+	old := seg.indexes.Load()
+	seg.takeIndexes(x, bytes)
+	old.release()
+	seg.out, l.tail.partial = out, partial
+	if !l.tail.holds(seg, size-int64(len(partial)), partial) {
+		seg.reopenedAt = size
+	}
+	seg.setState(segmentActive)
+	l.markOpen()
+	return nil
 }

@@ -2,8 +2,6 @@ package segment
 
 import (
 	"errors"
-	"fmt"
-	"slices"
 	"sync"
 
 	"golang.org/x/sys/unix"
@@ -42,15 +40,16 @@ var headerWindows = sync.Pool{New: func() any { return new(headerWindow) }}
 
 // locate finds the batch that contains offset, or the first one after it. offset must be below the log end offset. If
 // block is false, locate returns ErrWouldBlock instead of waiting for the disk.
-func (l *Log) locate(offset int64, block bool) (batchLocation, error) {
+func (r reader) locate(offset int64) (batchLocation, error) {
+	l := r.log
 	l.mu.Lock()
-	if err := l.readable(block); err != nil {
+	if err := l.readable(r.block); err != nil {
 		l.mu.Unlock()
 		return batchLocation{}, err
 	}
 	if m, ok := l.write.points.find(offset); ok {
 		// A recent write or read ended at this offset, so its position is known.
-		if p, ok := l.headerInTail(m); ok {
+		if p, ok := r.headerInTail(m); ok {
 			l.mu.Unlock()
 			return p, nil
 		}
@@ -61,7 +60,7 @@ func (l *Log) locate(offset int64, block bool) (batchLocation, error) {
 	}
 	seg := l.segments.at(offset)
 	l.mu.Unlock()
-	p, found, err := l.locateIn(seg, offset, block)
+	p, found, err := r.locateIn(seg, offset)
 	if found || err != nil {
 		return p, err
 	}
@@ -74,10 +73,10 @@ func (l *Log) locate(offset int64, block bool) (batchLocation, error) {
 	case next == nil:
 		return batchLocation{}, ErrOffsetOutOfRange
 	case next.baseOffset <= legal:
-		return l.locate(next.baseOffset, block)
+		return r.locate(next.baseOffset)
 	}
 	// Segments have no gaps between them, so this one was truncated at a batch boundary, or the next one is missing.
-	return batchLocation{}, l.corrupt(seg, badRange{From: size, To: size, FromOffset: offset, ToOffset: next.baseOffset})
+	return batchLocation{}, l.integrity.corrupt(seg, badRange{From: size, To: size, FromOffset: offset, ToOffset: next.baseOffset})
 }
 
 // readable returns the reason why the log cannot be read, or nil. If block is set, it waits for a truncation to end.
@@ -97,14 +96,14 @@ func (l *Log) readable(block bool) error {
 
 // headerInTail parses the header of the batch at m from the tail slabs. It fails if the header is not in memory, or if
 // the file is corrupt there, which the full lookup then reports. Log.mu must be held.
-func (l *Log) headerInTail(m mark) (batchLocation, bool) {
+func (r reader) headerInTail(m mark) (batchLocation, bool) {
 	seg, pos := m.seg, m.pos
 	if seg.dropped {
 		return batchLocation{}, false
 	}
 	if pos == seg.size {
-		i := l.segments.index(m.offset)
-		if seg = l.segments[i]; seg.baseOffset != m.offset {
+		i := r.log.segments.index(m.offset)
+		if seg = r.log.segments[i]; seg.baseOffset != m.offset {
 			return batchLocation{}, false
 		}
 		pos = 0
@@ -113,7 +112,7 @@ func (l *Log) headerInTail(m mark) (batchLocation, bool) {
 		return batchLocation{}, false
 	}
 	var h [headerSize]byte
-	if l.tail.copyOut(seg, pos, h[:]) < headerSize {
+	if r.log.tail.copyOut(seg, pos, h[:]) < headerSize {
 		return batchLocation{}, false
 	}
 	p, ok := seg.parseHeader(h[:], pos, m.offset, seg.size)
@@ -121,15 +120,15 @@ func (l *Log) headerInTail(m mark) (batchLocation, bool) {
 }
 
 // locateIn finds the first batch of seg whose last offset is at or above offset.
-func (l *Log) locateIn(seg *segment, offset int64, block bool) (batchLocation, bool, error) {
-	fromStart := headerWalk{seg: seg, least: seg.baseOffset, wanted: offset, checked: true, block: block}
+func (r reader) locateIn(seg *segment, offset int64) (batchLocation, bool, error) {
+	fromStart := headerWalk{seg: seg, least: seg.baseOffset, wanted: offset, checked: true}
 	walk, reached := fromStart, func(p batchLocation) bool { return p.last >= offset }
-	x, err := l.indexesOf(seg, block)
+	x, err := r.log.indexesOf(seg, r.block)
 	if err != nil {
 		return batchLocation{}, false, err
 	}
 	if x != nil {
-		entry, at, ok := x.offsets.TryLookup(offset, block)
+		entry, at, ok := x.offsets.TryLookup(offset, r.block)
 		if !ok {
 			return batchLocation{}, false, ErrWouldBlock
 		}
@@ -137,13 +136,13 @@ func (l *Log) locateIn(seg *segment, offset int64, block bool) (batchLocation, b
 			walk.pos, walk.least, walk.checked = int64(at), entry, false
 		}
 	}
-	p, found, err := l.walkHeaders(walk, reached)
+	p, found, err := r.walkHeaders(walk, reached)
 	if errors.Is(err, errBadIndex) {
-		if !block {
+		if !r.block {
 			return batchLocation{}, false, ErrWouldBlock
 		}
-		l.rebuildBadIndexes(seg)
-		p, found, err = l.walkHeaders(fromStart, reached)
+		r.log.rebuildBadIndexes(seg)
+		p, found, err = r.walkHeaders(fromStart, reached)
 	}
 	return p, found, err
 }
@@ -159,12 +158,12 @@ type headerWalk struct {
 	wanted int64 // corrupt ranges below this offset are skipped; any other is an error
 	// checked is false if pos comes from an index entry. The batch there must then end at offset least.
 	checked bool
-	block   bool
 }
 
 // walkHeaders follows batch headers to the first batch for which done returns true.
-func (l *Log) walkHeaders(walk headerWalk, done func(batchLocation) bool) (batchLocation, bool, error) {
-	seg, pos, least, checked, block := walk.seg, walk.pos, walk.least, walk.checked, walk.block
+func (r reader) walkHeaders(walk headerWalk, done func(batchLocation) bool) (batchLocation, bool, error) {
+	l := r.log
+	seg, pos, least, checked := walk.seg, walk.pos, walk.least, walk.checked
 	w := headerWindows.Get().(*headerWindow)
 	defer headerWindows.Put(w)
 	from, have := int64(0), 0 // the window holds bytes [from, from+have)
@@ -172,7 +171,7 @@ func (l *Log) walkHeaders(walk headerWalk, done func(batchLocation) bool) (batch
 	for {
 		if bad, ok := seg.badAt(pos); ok && pos >= bad.From {
 			if walk.wanted < bad.ToOffset {
-				return batchLocation{}, false, l.corrupt(seg, bad)
+				return batchLocation{}, false, l.integrity.corrupt(seg, bad)
 			}
 			pos, least, checked = bad.To, bad.ToOffset, true // an index entry may point into the range
 		}
@@ -201,7 +200,7 @@ func (l *Log) walkHeaders(walk headerWalk, done func(batchLocation) bool) (batch
 		}
 		l.mu.Unlock()
 		if h == nil && (pos < from || pos+headerSize > from+int64(have)) {
-			n, err := l.readHeaders(seg, w.b[:min(int64(reach), until-pos)], pos, written, block)
+			n, err := r.readHeaders(seg, w.b[:min(int64(reach), until-pos)], pos, written)
 			if err != nil {
 				return batchLocation{}, false, err
 			}
@@ -210,7 +209,7 @@ func (l *Log) walkHeaders(walk headerWalk, done func(batchLocation) bool) (batch
 			}
 			from, have = pos, n
 			if n < headerSize {
-				return batchLocation{}, false, l.corrupt(seg, badRange{From: pos, To: size, FromOffset: least, ToOffset: seg.nextOffset})
+				return batchLocation{}, false, l.integrity.corrupt(seg, badRange{From: pos, To: size, FromOffset: least, ToOffset: seg.nextOffset})
 			}
 		}
 		if h == nil {
@@ -224,7 +223,7 @@ func (l *Log) walkHeaders(walk headerWalk, done func(batchLocation) bool) (batch
 			}
 			checked = true
 		} else if !ok || p.base < least {
-			return batchLocation{}, false, l.corrupt(seg, badRange{From: pos, To: size, FromOffset: least, ToOffset: least})
+			return batchLocation{}, false, l.integrity.corrupt(seg, badRange{From: pos, To: size, FromOffset: least, ToOffset: least})
 		}
 		if done(p) {
 			return p, true, nil
@@ -236,56 +235,21 @@ func (l *Log) walkHeaders(walk headerWalk, done func(batchLocation) bool) (batch
 	}
 }
 
-// corrupt counts a read of a corrupt range and returns its error. The first one has the segment scrubbed. No
-// lock may be held.
-func (l *Log) corrupt(seg *segment, b badRange) error {
-	l.mu.Lock()
-	dropped := seg.dropped
-	l.noteFailedRead(seg, b)
-	l.mu.Unlock()
-	if dropped { // a truncation may have shortened the file
-		return l.explainOpenError(seg, ErrOffsetOutOfRange)
-	}
-	l.dir.stats.corruptReads.Add(1)
-	if failure := seg.openFailure.Load(); failure != nil && !failure.lost() {
-		return failure.err
-	}
-	if !seg.corruptionLogged.Swap(true) {
-		l.dir.scrubber.suspect(l, seg)
-		l.dir.log.Error("a read hit a corrupt range of a segment", "file", seg.path+logSuffix, "from", b.From, "to", b.To,
-			"from_offset", b.FromOffset, "to_offset", b.ToOffset)
-	}
-	return &corruptError{b, seg.path + logSuffix, b.From == b.To || slices.Contains(seg.badRanges(), b)}
-}
-
-// corruptError is ErrCorrupt for a range of a segment file.
-type corruptError struct {
-	badRange
-	path  string
-	exact bool // otherwise the range may end earlier or later
-}
-
-func (e *corruptError) Error() string {
-	return fmt.Sprintf("%v: %s bytes %d to %d (from offset %d)", ErrCorrupt, e.path, e.From, e.To, e.FromOffset)
-}
-
-func (e *corruptError) Unwrap() error { return ErrCorrupt }
-
 // readHeaders reads up to len(b) bytes at pos from the segment's file, whose first written bytes are final. It reads at
 // least one byte unless the file ends.
-func (l *Log) readHeaders(seg *segment, b []byte, pos, written int64, block bool) (int, error) {
-	f, err := l.openToRead(seg, block)
+func (r reader) readHeaders(seg *segment, b []byte, pos, written int64) (int, error) {
+	f, err := r.openToRead(seg)
 	if err != nil {
 		return 0, err
 	}
 	defer f.Release()
 	f.MarkStable(written)
-	n, err := f.ReadAtLeast(b, pos, min(len(b), headerSize), block)
+	n, err := f.ReadAtLeast(b, pos, min(len(b), headerSize), r.block)
 	if errors.Is(err, filecache.ErrNotCached) {
 		return 0, ErrWouldBlock
 	}
 	if errors.Is(err, unix.EIO) {
-		l.dir.scrubber.suspect(l, seg)
+		r.log.dir.scrubber.suspect(r.log, seg)
 	}
 	return n, err
 }

@@ -29,34 +29,34 @@ func (l *Log) IsOnlyPadding(b batch.Batch) bool {
 }
 
 // skipPadding returns the first batch from at on that is not padding, or else the last batch below upTo.
-func (l *Log) skipPadding(at batchLocation, upTo int64, block bool) (_ batchLocation, err error) {
+func (r reader) skipPadding(at batchLocation, upTo int64) (_ batchLocation, err error) {
 	for err == nil && at.size == headerSize && at.last+1 < upTo {
-		l.mu.Lock()
+		r.log.mu.Lock()
 		endsSegment := at.pos+at.size == at.seg.size
-		l.mu.Unlock()
+		r.log.mu.Unlock()
 		if !endsSegment {
 			break
 		}
-		at, err = l.locate(at.last+1, block)
+		at, err = r.locate(at.last + 1)
 	}
 	return at, err
 }
 
 // limitBeforePadding lowers limit to the first padding that a read of budget bytes from at would reach. It looks only
 // at the segments whose end the read reaches, so most reads cost no I/O here.
-func (l *Log) limitBeforePadding(at batchLocation, limit mark, budget int64, block bool) (mark, error) {
+func (r reader) limitBeforePadding(at batchLocation, limit mark, budget int64) (mark, error) {
 	for seg, pos := at.seg, at.pos; seg != nil; pos = 0 {
-		l.mu.Lock()
+		r.log.mu.Lock()
 		budget -= seg.size - pos
-		end, sealed, next := seg.nextOffset, seg.sealed(), l.segments.after(seg)
+		end, sealed, next := seg.nextOffset, seg.sealed(), r.log.segments.after(seg)
 		if seg.endUnverified {
 			next = nil // collect stops here too
 		}
-		l.mu.Unlock()
+		r.log.mu.Unlock()
 		if !sealed || end >= limit.offset || budget+headerSize <= 0 || seg.suspect.Load() {
 			break
 		}
-		last, found, err := l.locateIn(seg, end-1, block)
+		last, found, err := r.locateIn(seg, end-1)
 		switch {
 		case errors.Is(err, ErrWouldBlock), errors.Is(err, errReplaced):
 			return limit, err

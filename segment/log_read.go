@@ -46,28 +46,42 @@ type ReadInfo struct {
 	NextOffset int64        // with ForReplica: the offset after them, or Offset if there are none
 }
 
+// reader is one read or lookup. It takes Log.mu for single steps and never across I/O, so the log may roll, lose segments or be
+// truncated in between. A step then fails with errReplaced or ErrOffsetOutOfRange, or Log.truncations changes, and the read starts
+// over. A reader changes no record or offset. It is passed by value, so that a read allocates nothing.
+type reader struct {
+	log   *Log
+	mode  ReadMode
+	block bool // wait for the disk, instead of returning ErrWouldBlock
+}
+
+// blockingReader returns a reader for the log's own lookups.
+func (l *Log) blockingReader() reader { return reader{log: l, block: true} }
+
 // Read appends to dst the ranges that hold the batches that o selects. The caller must release each range.
 //
 // If too many files are open for reading, Read returns a transient error (see IsTransient) and does not wait, because the
 // caller may be holding them.
 func (l *Log) Read(dst []Range, o ReadOptions) (ranges []Range, info ReadInfo, err error) {
+	r := reader{l, o.Mode, o.Block}
 	switch {
 	case o.Mode == ForReplica:
-		ranges, info.NextOffset, err = l.readForReplica(dst, o.Offset, o.MaxBytes, o.Block)
+		ranges, info.NextOffset, err = r.readForReplica(dst, o.Offset, o.MaxBytes)
 	case o.Committed:
-		ranges, info.Aborted, err = l.readCommitted(dst, o)
+		ranges, info.Aborted, err = r.readCommitted(dst, o)
 	default:
-		ranges, err = l.readRanges(dst, o)
+		ranges, err = r.readRanges(dst, o)
 	}
 	return ranges, info, err
 }
 
-func (l *Log) readRanges(dst []Range, o ReadOptions) ([]Range, error) {
+func (r reader) readRanges(dst []Range, o ReadOptions) ([]Range, error) {
+	l := r.log
 	truncations, end := l.truncations.Load(), l.end.Load()
 	if o.Offset < l.start.Load() || o.Offset > end {
 		return dst, ErrOffsetOutOfRange
 	}
-	if o.Mode == ForConsumer {
+	if r.mode == ForConsumer {
 		l.tail.consumed.Mark()
 	}
 	o.UpTo = min(o.UpTo, end)
@@ -76,17 +90,17 @@ func (l *Log) readRanges(dst []Range, o ReadOptions) ([]Range, error) {
 	}
 	found := len(dst)
 	for {
-		dst, err := l.read(dst, &o)
+		dst, err := r.read(dst, &o)
 		truncated := l.truncations.Load() != truncations
 		if !truncated && !errors.Is(err, errReplaced) {
 			return dst, err
 		}
 		dst = releaseFrom(dst, found)
-		if !o.Block {
+		if !r.block {
 			return dst, ErrWouldBlock // the new segment's files are not open
 		}
 		if truncated {
-			return l.readRanges(dst, o)
+			return r.readRanges(dst, o)
 		}
 	}
 }
@@ -100,21 +114,21 @@ func releaseFrom(ranges []Range, n int) []Range {
 }
 
 // read is one attempt of readRanges.
-func (l *Log) read(dst []Range, o *ReadOptions) ([]Range, error) {
-	offset, upTo, block, mode := o.Offset, o.UpTo, o.Block, o.Mode
-	at, err := l.locate(offset, block)
-	if err == nil && mode != ForBroker {
-		at, err = l.skipPadding(at, upTo, block)
+func (r reader) read(dst []Range, o *ReadOptions) ([]Range, error) {
+	offset, upTo := o.Offset, o.UpTo
+	at, err := r.locate(offset)
+	if err == nil && r.mode != ForBroker {
+		at, err = r.skipPadding(at, upTo)
 	}
 	if err != nil {
-		return dst, l.outOfRangeIfDeleted(offset, err)
+		return dst, r.outOfRangeIfDeleted(offset, err)
 	}
 	if at.base >= upTo {
 		return dst, nil
 	}
-	limit, err := l.boundary(upTo, block)
+	limit, err := r.boundary(upTo)
 	if err != nil {
-		return dst, l.outOfRangeIfDeleted(offset, err)
+		return dst, r.outOfRangeIfDeleted(offset, err)
 	}
 	budget := int64(o.MaxBytes)
 	if budget < at.size {
@@ -124,27 +138,27 @@ func (l *Log) read(dst []Range, o *ReadOptions) ([]Range, error) {
 		budget = at.size
 	}
 	if at.seg.suspect.Load() {
-		if err := l.verifyBatch(at, block); err != nil {
-			return dst, l.outOfRangeIfDeleted(offset, err)
+		if err := r.verifyBatch(at); err != nil {
+			return dst, r.outOfRangeIfDeleted(offset, err)
 		}
 	}
-	if mode != ForBroker {
-		if limit, err = l.limitBeforePadding(at, limit, budget, block); err != nil {
+	if r.mode != ForBroker {
+		if limit, err = r.limitBeforePadding(at, limit, budget); err != nil {
 			return dst, err
 		}
 	}
 	found := len(dst)
-	dst, err = l.collect(dst, at, limit, budget, block, mode)
+	dst, err = r.collect(dst, at, limit, budget)
 	if err != nil && bytesIn(dst[found:]) >= at.size && (outOfFiles(err) || isPersistent(err) || errors.Is(err, ErrCorrupt)) {
 		err = nil // a later file cannot be opened, so return what was found so far
 	}
-	if err == nil && mode == ForConsumer { // ForBroker leaves the CRCs to the caller
-		err = l.verifyRanges(dst[found:], offset, at, verifyCRCsOnce, block)
-	} else if err == nil && mode == ForVerifier {
-		err = l.verifyRanges(dst[found:], offset, at, verifyCRCs, block)
+	if err == nil && r.mode == ForConsumer { // ForBroker leaves the CRCs to the caller
+		err = r.verifyRanges(dst[found:], offset, at, verifyCRCsOnce)
+	} else if err == nil && r.mode == ForVerifier {
+		err = r.verifyRanges(dst[found:], offset, at, verifyCRCs)
 	}
 	if err != nil {
-		return releaseFrom(dst, found), l.outOfRangeIfDeleted(offset, err)
+		return releaseFrom(dst, found), r.outOfRangeIfDeleted(offset, err)
 	}
 	return dst, nil
 }
@@ -157,15 +171,16 @@ func bytesIn(ranges []Range) (n int64) {
 }
 
 // outOfRangeIfDeleted returns ErrOffsetOutOfRange instead of err if retention has deleted offset during the read.
-func (l *Log) outOfRangeIfDeleted(offset int64, err error) error {
-	if offset < l.start.Load() {
+func (r reader) outOfRangeIfDeleted(offset int64, err error) error {
+	if offset < r.log.start.Load() {
 		return ErrOffsetOutOfRange
 	}
 	return err
 }
 
 // boundary returns the position at which the batches below upTo end.
-func (l *Log) boundary(upTo int64, block bool) (mark, error) {
+func (r reader) boundary(upTo int64) (mark, error) {
+	l := r.log
 	l.mu.Lock()
 	if len(l.segments) == 0 { // retention has deleted all segments in the meantime
 		l.mu.Unlock()
@@ -188,12 +203,13 @@ func (l *Log) boundary(upTo int64, block bool) (mark, error) {
 	if ok {
 		return m, nil
 	}
-	p, err := l.locate(upTo, block)
+	p, err := r.locate(upTo)
 	return mark{p.seg, p.pos, upTo}, err
 }
 
 // collect appends the ranges between at and limit, up to budget bytes. It takes them from the tail slabs where it can.
-func (l *Log) collect(dst []Range, at batchLocation, limit mark, budget int64, block bool, mode ReadMode) ([]Range, error) {
+func (r reader) collect(dst []Range, at batchLocation, limit mark, budget int64) ([]Range, error) {
+	l := r.log
 	seg, pos := at.seg, at.pos
 	for budget > 0 {
 		l.mu.Lock()
@@ -229,22 +245,22 @@ func (l *Log) collect(dst []Range, at batchLocation, limit mark, budget int64, b
 			continue
 		}
 		n := min(budget, end-pos)
-		r, until := Range{}, seg.written
+		part, until := Range{}, seg.written
 		if pos < seg.reopenedAt && l.replicated.Load() {
 			until = seg.reopenedAt // only file ranges are verified
-		} else if pos >= seg.written || mode != ForVerifier && !l.tail.pool.HeldByReaders() {
-			r, until = l.tail.read(seg, pos, n)
+		} else if pos >= seg.written || r.mode != ForVerifier && !l.tail.pool.HeldByReaders() {
+			part, until = l.tail.read(seg, pos, n)
 		}
-		ok := r.Mem != nil
+		ok := part.Mem != nil
 		if ok {
-			dst, n = append(dst, r), int64(r.Len)
+			dst, n = append(dst, part), int64(part.Len)
 			l.dir.stats.slabReadBytes.Add(n)
 		}
 		written := seg.written
 		l.mu.Unlock()
 		if !ok {
 			n = min(n, until-pos)
-			f, err := l.openToRead(seg, block)
+			f, err := r.openToRead(seg)
 			if err != nil {
 				return dst, err
 			}
@@ -276,32 +292,33 @@ func (d *Dir) UnderPressure() bool {
 
 // openToRead returns the segment's file with a reference for the caller. It opens the file if necessary and if block is
 // set.
-func (l *Log) openToRead(seg *segment, block bool) (*filecache.File, error) {
+func (r reader) openToRead(seg *segment) (*filecache.File, error) {
 	f := seg.handle.Get()
-	if f == nil && !block {
+	if f == nil && !r.block {
 		return nil, ErrWouldBlock
 	}
 	if f == nil {
 		var err error
-		if f, err = l.openByName(seg); err != nil {
+		if f, err = r.openByName(seg); err != nil {
 			return nil, err
 		}
 	}
 	if f.TakeUnreadable() { // the client whose response failed has retried
-		l.dir.scrubber.suspect(l, seg)
+		r.log.dir.scrubber.suspect(r.log, seg)
 	}
 	return f, nil
 }
 
 // openByName opens the segment's file. If the log was closed or the segment dropped in the meantime, the goroutine that
 // did so may have missed the new handle, so it is closed here.
-func (l *Log) openByName(seg *segment) (*filecache.File, error) {
-	f, err := l.fillHandle(seg)
+func (r reader) openByName(seg *segment) (*filecache.File, error) {
+	l := r.log
+	f, err := r.fillHandle(seg)
 	if err != nil {
 		err = l.explainOpenError(seg, err)
-		l.checkFilesAfter(err)
+		l.integrity.checkFilesAfter(err)
 		if bad, ok := seg.badAt(0); ok && seg.openFailure.Load() != nil {
-			err = l.corrupt(seg, bad)
+			err = l.integrity.corrupt(seg, bad)
 		}
 		return nil, err
 	}
@@ -319,7 +336,7 @@ func (l *Log) openByName(seg *segment) (*filecache.File, error) {
 }
 
 // fillHandle opens the segment's file for reading, unless another goroutine has just done so.
-func (l *Log) fillHandle(seg *segment) (*filecache.File, error) {
+func (r reader) fillHandle(seg *segment) (*filecache.File, error) {
 	seg.openMu.Lock()
 	defer seg.openMu.Unlock()
 	if f := seg.handle.Get(); f != nil {
@@ -328,9 +345,9 @@ func (l *Log) fillHandle(seg *segment) (*filecache.File, error) {
 	if err := seg.checkPathValid(); err != nil {
 		return nil, err
 	}
-	f, err := l.dir.files.Fill(&seg.handle, seg.path+logSuffix)
+	f, err := r.log.dir.files.Fill(&seg.handle, seg.path+logSuffix)
 	if outOfFiles(err) && !errors.Is(err, filecache.ErrAllInUse) {
-		l.dir.reclaimFiles()
+		r.log.dir.reclaimFiles()
 	}
 	return f, err
 }

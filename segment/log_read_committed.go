@@ -9,17 +9,17 @@ import (
 )
 
 // readCommitted is readRanges, and also lists the aborted transactions that overlap the returned batches.
-func (l *Log) readCommitted(dst []Range, o ReadOptions) ([]Range, []AbortedTxn, error) {
+func (r reader) readCommitted(dst []Range, o ReadOptions) ([]Range, []AbortedTxn, error) {
 	for found := len(dst); ; {
-		replacements, truncations := l.aborts.replacements.Load(), l.truncations.Load()
+		replacements, truncations := r.log.aborts.replacements.Load(), r.log.truncations.Load()
 		var err error
-		if dst, err = l.readRanges(dst, o); err != nil || len(dst) == found {
+		if dst, err = r.readRanges(dst, o); err != nil || len(dst) == found {
 			return dst, o.Aborted, err
 		}
-		all, err := l.abortedInRead(o.Aborted, o.Offset, bytesIn(dst[found:]), o.UpTo, o.Block)
+		all, err := r.abortedInRead(o.Aborted, o.Offset, bytesIn(dst[found:]), o.UpTo)
 		// Segments that have left the log since the read have taken their aborted transactions along.
-		changed := l.aborts.replacements.Load() != replacements || l.truncations.Load() != truncations
-		if err = l.outOfRangeIfDeleted(o.Offset, err); err == nil && !changed {
+		changed := r.log.aborts.replacements.Load() != replacements || r.log.truncations.Load() != truncations
+		if err = r.outOfRangeIfDeleted(o.Offset, err); err == nil && !changed {
 			return dst, all, nil
 		}
 		dst = releaseFrom(dst, found)
@@ -39,27 +39,28 @@ func IsAborted(h batch.Batch, aborted []AbortedTxn) bool {
 }
 
 // abortedInRead appends the aborted transactions that overlap the first n bytes that a consumer gets from offset on.
-func (l *Log) abortedInRead(dst []AbortedTxn, offset, n, upTo int64, block bool) ([]AbortedTxn, error) {
-	if found, err := l.hasAbortsFrom(offset, block); !found {
+func (r reader) abortedInRead(dst []AbortedTxn, offset, n, upTo int64) ([]AbortedTxn, error) {
+	if found, err := r.log.aborts.hasAbortsFrom(offset, r.block); !found {
 		return dst, err
 	}
-	at, err := l.locate(offset, block)
+	at, err := r.locate(offset)
 	if err == nil {
-		at, err = l.skipPadding(at, upTo, block)
+		at, err = r.skipPadding(at, upTo)
 	}
 	if err != nil {
 		return dst, err
 	}
-	end, err := l.offsetAfter(at.seg, at.pos+n, block)
+	end, err := r.offsetAfter(at.seg, at.pos+n)
 	if err != nil {
 		return dst, err
 	}
-	return l.Aborted(dst, offset, min(end, upTo), block)
+	return r.log.Aborted(dst, offset, min(end, upTo), r.block)
 }
 
 // offsetAfter returns an offset above those of all batches that begin before position pos of seg. The position may be
 // in a later segment. The offset is the lowest such one, unless the index or the segment is corrupt.
-func (l *Log) offsetAfter(seg *segment, pos int64, block bool) (int64, error) {
+func (r reader) offsetAfter(seg *segment, pos int64) (int64, error) {
+	l := r.log
 	l.mu.Lock()
 	for seg != nil && pos > seg.size {
 		seg, pos = l.segments.after(seg), pos-seg.size
@@ -73,16 +74,16 @@ func (l *Log) offsetAfter(seg *segment, pos int64, block bool) (int64, error) {
 	if pos == size {
 		return end, nil
 	}
-	x, err := l.indexesOf(seg, block)
+	x, err := l.indexesOf(seg, r.block)
 	if x == nil {
 		return end, err
 	}
-	entry, at, ok := x.offsets.TryLookupPosition(uint32(pos-1), block)
+	entry, at, ok := x.offsets.TryLookupPosition(uint32(pos-1), r.block)
 	if !ok {
 		return end, ErrWouldBlock
 	}
-	walk := headerWalk{seg: seg, pos: int64(at), least: entry, wanted: end, checked: at == 0, block: block}
-	last, found, err := l.walkHeaders(walk, func(p batchLocation) bool { return p.pos+p.size >= pos })
+	walk := headerWalk{seg: seg, pos: int64(at), least: entry, wanted: end, checked: at == 0}
+	last, found, err := r.walkHeaders(walk, func(p batchLocation) bool { return p.pos+p.size >= pos })
 	switch {
 	case found:
 		return last.last + 1, nil

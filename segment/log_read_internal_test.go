@@ -75,7 +75,7 @@ func TestAHeaderSplitBetweenFileAndMemoryIsFound(t *testing.T) {
 	if err := d.disk.WriteAt(seg.out.Fd, make([]byte, 51), written); err != nil {
 		t.Fatal(err)
 	}
-	p, found, err := l.locateIn(seg, offset, true)
+	p, found, err := l.blockingReader().locateIn(seg, offset)
 	if err != nil || !found || p.base != offset || p.pos != written-10 {
 		t.Errorf("found %v at %d with offset %d, want %d and %d, %v", found, p.pos, p.base, written-10, offset, err)
 	}

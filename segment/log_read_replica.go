@@ -8,17 +8,17 @@ import (
 )
 
 // readForReplica is Read in the mode ForReplica.
-func (l *Log) readForReplica(dst []Range, offset int64, maxBytes int, block bool) (ranges []Range, next int64, err error) {
+func (r reader) readForReplica(dst []Range, offset int64, maxBytes int) (ranges []Range, next int64, err error) {
 	for found := len(dst); ; {
-		truncations, end := l.truncations.Load(), l.end.Load()
-		if offset < l.start.Load() || offset > end {
+		truncations, end := r.log.truncations.Load(), r.log.end.Load()
+		if offset < r.log.start.Load() || offset > end {
 			return dst, offset, ErrOffsetOutOfRange
 		}
 		if offset == end {
 			return dst, offset, nil
 		}
-		dst, next, err = l.readWholeBatches(dst, offset, int64(maxBytes), block)
-		if l.truncations.Load() != truncations {
+		dst, next, err = r.readWholeBatches(dst, offset, int64(maxBytes))
+		if r.log.truncations.Load() != truncations {
 			err = errReplaced
 		}
 		if err == nil {
@@ -27,65 +27,66 @@ func (l *Log) readForReplica(dst []Range, offset int64, maxBytes int, block bool
 		dst = releaseFrom(dst, found)
 		switch {
 		case !errors.Is(err, errReplaced):
-			return dst, offset, l.outOfRangeIfDeleted(offset, err)
-		case !block:
+			return dst, offset, r.outOfRangeIfDeleted(offset, err)
+		case !r.block:
 			return dst, offset, ErrWouldBlock
 		}
 	}
 }
 
 // readWholeBatches is one attempt of readForReplica. It may return ranges together with an error.
-func (l *Log) readWholeBatches(dst []Range, offset, maxBytes int64, block bool) (_ []Range, next int64, err error) {
-	at, err := l.locate(offset, block)
-	for err == nil && at.size == headerSize && at.last+1 < l.end.Load() {
+func (r reader) readWholeBatches(dst []Range, offset, maxBytes int64) (_ []Range, next int64, err error) {
+	at, err := r.locate(offset)
+	for err == nil && at.size == headerSize && at.last+1 < r.log.end.Load() {
 		var skip bool
-		if skip, err = l.isOnlyPaddingAt(at, block); !skip {
+		if skip, err = r.isOnlyPaddingAt(at); !skip {
 			break
 		}
-		at, err = l.locate(at.last+1, block)
+		at, err = r.locate(at.last + 1)
 	}
 	if err != nil {
 		return dst, 0, err
 	}
 	limit := at.end()
 	if bad, ok := at.seg.badAt(at.pos); ok && bad.From < limit.pos {
-		return dst, 0, l.corrupt(at.seg, bad)
+		return dst, 0, r.log.integrity.corrupt(at.seg, bad)
 	}
 	if at.seg.suspect.Load() {
-		err = l.verifyBatch(at, block)
+		err = r.verifyBatch(at)
 	} else {
-		limit, err = l.lastBoundary(at, at.pos+min(maxBytes, math.MaxInt32), block)
+		limit, err = r.lastBoundary(at, at.pos+min(maxBytes, math.MaxInt32))
 	}
 	if err != nil {
 		return dst, 0, err
 	}
 	found := len(dst)
-	dst, err = l.collect(dst, at, limit, limit.pos-at.pos, block, ForBroker)
+	dst, err = r.collect(dst, at, limit, limit.pos-at.pos)
 	if err == nil && bytesIn(dst[found:]) < limit.pos-at.pos {
 		err = errReplaced // the scrubber has just found a corrupt range, which the next attempt will see
 	}
 	if err == nil {
-		err = l.verifyRanges(dst[found:], offset, at, verifyHeaders, block)
+		err = r.verifyRanges(dst[found:], offset, at, verifyHeaders)
 	}
 	return dst, limit.offset, err
 }
 
 // isOnlyPaddingAt is IsOnlyPadding for a batch without records that has not been read yet.
-func (l *Log) isOnlyPaddingAt(at batchLocation, block bool) (bool, error) {
+func (r reader) isOnlyPaddingAt(at batchLocation) (bool, error) {
 	var h [headerSize]byte
-	l.mu.Lock()
+	r.log.mu.Lock()
 	candidate := at.seg.sealed() && at.pos+at.size == at.seg.size
-	l.mu.Unlock()
+	r.log.mu.Unlock()
 	if !candidate {
 		return false, nil
 	}
-	n, err := l.readHeaders(at.seg, h[:], at.pos, at.pos+at.size, block)
-	return err == nil && n == headerSize && l.IsOnlyPadding(batch.Batch(h[:])), err
+	n, err := r.readHeaders(at.seg, h[:], at.pos, at.pos+at.size)
+	return err == nil && n == headerSize && r.log.IsOnlyPadding(batch.Batch(h[:])), err
 }
 
 // lastBoundary returns the end of the last batch from first on that ends at or before position most of their segment,
 // or else the end of first. It stops before a corrupt range and before padding.
-func (l *Log) lastBoundary(first batchLocation, most int64, block bool) (mark, error) {
+func (r reader) lastBoundary(first batchLocation, most int64) (mark, error) {
+	l := r.log
 	seg, limit := first.seg, first.end()
 	l.mu.Lock()
 	whole, sealed := mark{seg, seg.size, seg.nextOffset}, seg.sealed()
@@ -103,7 +104,7 @@ func (l *Log) lastBoundary(first batchLocation, most int64, block bool) (mark, e
 	case most == whole.pos && !sealed: // the usual case: the reader is near the end of the log
 		return whole, nil
 	}
-	walk := headerWalk{seg: seg, pos: limit.pos, least: limit.offset, checked: true, block: block}
+	walk := headerWalk{seg: seg, pos: limit.pos, least: limit.offset, checked: true}
 	accept := func(p batchLocation) (done bool) {
 		if p.pos+p.size > most || sealed && p.size == headerSize && p.pos+p.size == whole.pos {
 			return true
@@ -111,13 +112,13 @@ func (l *Log) lastBoundary(first batchLocation, most int64, block bool) (mark, e
 		limit = p.end()
 		return limit.pos == most
 	}
-	indexed, err := l.skipAhead(walk, most)
+	indexed, err := r.skipAhead(walk, most)
 	if err != nil {
 		return limit, err
 	}
-	_, _, err = l.walkHeaders(indexed, accept)
+	_, _, err = r.walkHeaders(indexed, accept)
 	if !indexed.checked && limit.pos <= indexed.pos && (err == nil || errors.Is(err, errBadIndex)) {
-		_, _, err = l.walkHeaders(walk, accept) // the index is wrong; a lookup by offset rebuilds it
+		_, _, err = r.walkHeaders(walk, accept) // the index is wrong; a lookup by offset rebuilds it
 	}
 	if errors.Is(err, ErrCorrupt) {
 		err = nil // the next read reports it
@@ -126,15 +127,15 @@ func (l *Log) lastBoundary(first batchLocation, most int64, block bool) (mark, e
 }
 
 // skipAhead moves a walk forward to an index entry whose batch ends before position most, if there is one.
-func (l *Log) skipAhead(w headerWalk, most int64) (headerWalk, error) {
-	x, err := l.indexesOf(w.seg, w.block)
+func (r reader) skipAhead(w headerWalk, most int64) (headerWalk, error) {
+	x, err := r.log.indexesOf(w.seg, r.block)
 	if err != nil || x == nil {
 		return w, err
 	}
 	// The batch of the last entry before most may reach beyond it. That of the entry before cannot.
 	entry := int64(0)
 	for range 2 {
-		offset, pos, ok := x.offsets.TryLookupPosition(uint32(most-1), w.block)
+		offset, pos, ok := x.offsets.TryLookupPosition(uint32(most-1), r.block)
 		if !ok {
 			return w, ErrWouldBlock
 		}

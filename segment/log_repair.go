@@ -23,13 +23,13 @@ var ErrPatchMismatch = errors.New("the batches differ from those that were lost"
 // Corrupt reports whether a segment has a corrupt range, or is suspected of one until it has been scrubbed. It does not
 // block, and takes no lock unless the log is or was corrupt.
 func (l *Log) Corrupt() bool {
-	if !l.mayBeCorrupt.Load() {
+	if !l.integrity.mayBeCorrupt.Load() {
 		return false
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	corrupt := l.segments.firstCorruptOffset(l.start.Load()) != notDamaged
-	l.mayBeCorrupt.Store(corrupt)
+	l.integrity.mayBeCorrupt.Store(corrupt)
 	return corrupt
 }
 
@@ -53,9 +53,9 @@ func (l *Log) CorruptRanges() (ranges []CorruptRange) {
 
 // noteFailedRead makes the corruption that a read has met known, if the log can be repaired. b is exact only if it is
 // empty, which stands for a lost file. Otherwise the segment is suspect until a scrub. Log.mu must be held.
-func (l *Log) noteFailedRead(seg *segment, b badRange) {
+func (g *integrity) noteFailedRead(seg *segment, b badRange) {
 	known := slices.ContainsFunc(seg.badRanges(), func(k badRange) bool { return k.From == b.From })
-	if known || seg.dropped || seg.openFailure.Load() != nil || !l.replicated.Load() {
+	if known || seg.dropped || seg.openFailure.Load() != nil || !g.log.replicated.Load() {
 		return
 	}
 	if b.From == b.To {
@@ -64,13 +64,13 @@ func (l *Log) noteFailedRead(seg *segment, b badRange) {
 		seg.scrubRequested.Store(true)
 		seg.corruptionLogged.Store(false) // so that the caller requests the scrub
 	}
-	l.noteCorruption()
+	g.noteCorruption()
 }
 
 // noteCorruption tells the owner that the log is corrupt. Log.mu must be held.
-func (l *Log) noteCorruption() {
-	if !l.mayBeCorrupt.Swap(true) && l.opts.OnCorrupt != nil && !l.lifecycle.closed() {
-		l.dir.fileWorker.Submit(l.opts.OnCorrupt)
+func (g *integrity) noteCorruption() {
+	if !g.mayBeCorrupt.Swap(true) && g.log.opts.OnCorrupt != nil && !g.log.lifecycle.closed() {
+		g.log.dir.fileWorker.Submit(g.log.opts.OnCorrupt)
 	}
 }
 
@@ -85,7 +85,7 @@ func (l *Log) Patch(r CorruptRange, batches []byte) error {
 		return err
 	}
 	err := p.apply()
-	l.checkFilesAfter(err)
+	l.integrity.checkFilesAfter(err)
 	return err
 }
 
@@ -114,7 +114,7 @@ func (p *patch) apply() error {
 	l.mu.Lock()
 	rest := slices.DeleteFunc(slices.Clone(seg.badRanges()), func(b badRange) bool { return b == r })
 	seg.scrubbed.Store(&rest)
-	l.forgetCachedAborts()
+	l.aborts.forgetCached()
 	l.mu.Unlock()
 	if len(rest) == 0 && !seg.suspect.Load() {
 		seg.removeCorruptMarker(l.dir.disk)
@@ -144,7 +144,7 @@ func (p *patch) begin() error {
 	l, r := p.log, p.target
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for l.compaction.swapping {
+	for l.swapping {
 		l.changed.Wait()
 	}
 	if len(l.segments) == 0 || !l.canMaintain() {
@@ -158,7 +158,7 @@ func (p *patch) begin() error {
 		l.dir.scrubber.suspect(l, seg)
 		return fmt.Errorf("%w: the segment is not sealed yet", ErrWouldBlock)
 	}
-	p.seg, l.compaction.swapping = seg, true
+	p.seg, l.swapping = seg, true
 	return nil
 }
 
@@ -186,5 +186,41 @@ func (p *patch) overwrite() error {
 func (l *Log) MarkDamaged(offset int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.noteDamage(max(offset, l.start.Load()))
+	l.integrity.noteDamage(max(offset, l.start.Load()))
 }
+
+// corrupt counts a read of a corrupt range and returns its error. The first one has the segment scrubbed. No
+// lock may be held.
+func (g *integrity) corrupt(seg *segment, b badRange) error {
+	l := g.log
+	l.mu.Lock()
+	dropped := seg.dropped
+	g.noteFailedRead(seg, b)
+	l.mu.Unlock()
+	if dropped { // a truncation may have shortened the file
+		return l.explainOpenError(seg, ErrOffsetOutOfRange)
+	}
+	l.dir.stats.corruptReads.Add(1)
+	if failure := seg.openFailure.Load(); failure != nil && !failure.lost() {
+		return failure.err
+	}
+	if !seg.corruptionLogged.Swap(true) {
+		l.dir.scrubber.suspect(l, seg)
+		l.dir.log.Error("a read hit a corrupt range of a segment", "file", seg.path+logSuffix, "from", b.From, "to", b.To,
+			"from_offset", b.FromOffset, "to_offset", b.ToOffset)
+	}
+	return &corruptError{b, seg.path + logSuffix, b.From == b.To || slices.Contains(seg.badRanges(), b)}
+}
+
+// corruptError is ErrCorrupt for a range of a segment file.
+type corruptError struct {
+	badRange
+	path  string
+	exact bool // otherwise the range may end earlier or later
+}
+
+func (e *corruptError) Error() string {
+	return fmt.Sprintf("%v: %s bytes %d to %d (from offset %d)", ErrCorrupt, e.path, e.From, e.To, e.FromOffset)
+}
+
+func (e *corruptError) Unwrap() error { return ErrCorrupt }

@@ -95,7 +95,7 @@ func (l *Log) restart(offset int64, producers *producer.State) error {
 	l.start.Store(offset)
 	l.end.Store(offset)
 	l.durable.Store(offset)
-	l.setDamage(notDamaged)
+	l.integrity.setDamage(notDamaged)
 	if l.highWatermark.Load() != noHighWatermark {
 		l.highWatermark.Store(offset)
 		d.highWatermarks.markChanged()
@@ -103,7 +103,7 @@ func (l *Log) restart(offset int64, producers *producer.State) error {
 	l.epochFile.removed()
 	l.setProducers(producers)
 	l.aborts.end.Store(abortsUnknown)
-	l.earlyAcks = earlyAcks{}
+	l.write.earlyAcks = earlyAcks{}
 	l.checkpoint, l.recovery = checkpointState{recoveryPoint: offset}, recoveryState{}
 	l.compaction.gapsBelow, l.compaction.validBelow = 0, 0
 	l.trim.deletedTo = offset

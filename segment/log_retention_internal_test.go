@@ -35,7 +35,7 @@ func TestAnIdleCompactedLogRolls(t *testing.T) {
 	if n := segments(); n != 2 {
 		t.Fatalf("%d segments after two hours", n)
 	}
-	until(t, func() bool { return len(l.Cleanable(seconds.Load()*1000).Segments) == 1 })
+	until(t, func() bool { return len(l.Compaction().Cleanable(seconds.Load()*1000).Segments) == 1 })
 	if n := segments(); n != 2 {
 		t.Errorf("%d segments: it rolls though it is empty", n)
 	}
@@ -95,7 +95,7 @@ func TestAReadOfAJustDeletedSegmentIsOutOfRange(t *testing.T) {
 	for range 2 {
 		appendDurably(t, l, 0)
 		l.mu.Lock()
-		if err := l.rollActive(0); err != nil {
+		if err := l.roller.rollActive(0); err != nil {
 			t.Fatal(err)
 		}
 		l.mu.Unlock()
@@ -104,7 +104,7 @@ func TestAReadOfAJustDeletedSegmentIsOutOfRange(t *testing.T) {
 	l.segments = l.segments[1:]
 	l.write.points = pointRing{}
 	l.mu.Unlock()
-	if ranges, err := l.read(nil, &ReadOptions{Offset: 0, UpTo: l.LogEndOffset(), MaxBytes: 1 << 20, MinOne: true, Block: true}); !errors.Is(err, ErrOffsetOutOfRange) {
+	if ranges, err := l.blockingReader().read(nil, &ReadOptions{Offset: 0, UpTo: l.LogEndOffset(), MaxBytes: 1 << 20, MinOne: true, Block: true}); !errors.Is(err, ErrOffsetOutOfRange) {
 		t.Errorf("%d ranges, %v", len(ranges), err)
 	}
 }

@@ -23,15 +23,19 @@ const (
 	leastStep = 16 << 10 // for a new file on a disk that has no room for firstStep
 )
 
-// rolloverState is what a log needs to decide when to roll, and the file that it rolls to. Guarded by Log.mu.
-type rolloverState struct {
+// roller decides when a log begins a new segment, and provides the files and the space that appends need. Log.mu guards it.
+//
+// Invariants: a roll during an append makes no system call, because the file is prepared before. Each roll queues a producer snapshot
+// ahead of the job that seals the old segment.
+type roller struct {
+	log          *Log
 	lastAppendMs int64         // when the last batch was appended, or the active segment was opened
 	jitterMs     int64         // subtracted from segment.ms; drawn anew for each segment
 	prepared     *preparedFile // the next segment's file, or nil
 	preparing    bool          // the file worker is creating that file
 }
 
-func (r *rolloverState) drawJitter(c *LogConfig) {
+func (r *roller) drawJitter(c *LogConfig) {
 	r.jitterMs = 0
 	if c.SegmentJitterMs > 0 {
 		most := uint64(min(c.SegmentJitterMs, max(c.SegmentMs, 1)))
@@ -40,10 +44,10 @@ func (r *rolloverState) drawJitter(c *LogConfig) {
 }
 
 // maxAgeMs returns the age at which the active segment rolls.
-func (r *rolloverState) maxAgeMs(c *LogConfig) int64 { return c.SegmentMs - r.jitterMs }
+func (r *roller) maxAgeMs(c *LogConfig) int64 { return c.SegmentMs - r.jitterMs }
 
 // takePrepared returns the prepared file, or nil, and passes its ownership to the caller.
-func (r *rolloverState) takePrepared() *preparedFile {
+func (r *roller) takePrepared() *preparedFile {
 	p := r.prepared
 	r.prepared = nil
 	return p
@@ -68,7 +72,7 @@ func (p *preparedFile) discard(disk vfs.FS) {
 
 // mustRoll reports whether a batch belongs in a new segment. The rule is Kafka's LogSegment.shouldRoll, except for
 // mayRollEarly.
-func (l *Log) mustRoll(seg *segment, size, last, maxTimestamp, now int64) bool {
+func (r *roller) mustRoll(seg *segment, size, last, maxTimestamp, now int64) bool {
 	if seg.size == 0 {
 		return last-seg.baseOffset > math.MaxInt32
 	}
@@ -76,10 +80,10 @@ func (l *Log) mustRoll(seg *segment, size, last, maxTimestamp, now int64) bool {
 	if seg.firstTimestamp >= 0 && maxTimestamp >= 0 {
 		ageMs = maxTimestamp - seg.firstTimestamp
 	}
-	if seg.size+size > int64(l.cfg.SegmentBytes) || last-seg.baseOffset > math.MaxInt32 {
+	if seg.size+size > int64(r.log.cfg.SegmentBytes) || last-seg.baseOffset > math.MaxInt32 {
 		return true
 	}
-	return (ageMs > l.rollover.maxAgeMs(&l.cfg) || seg.indexFull(&l.cfg)) && l.mayRollEarly(seg, now)
+	return (ageMs > r.maxAgeMs(&r.log.cfg) || seg.indexFull(&r.log.cfg)) && r.mayRollEarly(seg, now)
 }
 
 // allocateTo returns the size to which a file of the given size should grow next, so that it holds need bytes.
@@ -106,41 +110,42 @@ func allocateTo(allocated, need int64, c *LogConfig) int64 {
 }
 
 // extend preallocates the active segment up to need bytes, if the file worker has not done so. It is a file operation.
-func (l *Log) extend(seg *segment, need int64, priority space.Priority) error {
+func (r *roller) extend(seg *segment, need int64, priority space.Priority) error {
 	if need = alignUp(need, blockSize); need <= seg.allocated {
 		return nil
 	}
-	from, to, fd := seg.allocated, allocateTo(seg.allocated, need, &l.cfg), seg.out.Fd
-	err := l.withoutLock(func() (err error) {
-		to, err = l.dir.space.Allocate(fd, from, to, need, priority)
+	from, to, fd := seg.allocated, allocateTo(seg.allocated, need, &r.log.cfg), seg.out.Fd
+	err := r.log.withoutLock(func() (err error) {
+		to, err = r.log.dir.space.Allocate(fd, from, to, need, priority)
 		return err
 	})
 	if err != nil {
-		return l.files.allocationFailed(seg.path+logSuffix, from, err)
+		return r.log.files.allocationFailed(seg.path+logSuffix, from, err)
 	}
 	seg.allocated = max(seg.allocated, to)
 	return nil
 }
 
 // allocateAhead asks the file worker for the next step, or for the next segment's file, before an append needs it.
-func (l *Log) allocateAhead(seg *segment) {
+func (r *roller) allocateAhead(seg *segment) {
 	ahead := min(seg.allocated/2, lastStep/2)
 	if seg.size < seg.allocated-ahead {
 		return
 	}
-	if seg.allocated < int64(l.cfg.SegmentBytes) {
+	if seg.allocated < int64(r.log.cfg.SegmentBytes) {
 		if !seg.extending {
 			seg.extending = true
-			l.dir.fileWorker.SubmitUrgent(func() { l.extendAhead(seg) })
+			r.log.dir.fileWorker.SubmitUrgent(func() { r.extendAhead(seg) })
 		}
-	} else if l.rollover.prepared == nil && !l.rollover.preparing && !l.dir.openLogs.crowded() {
-		l.rollover.preparing = true
-		l.dir.fileWorker.SubmitUrgent(l.prepareAhead)
+	} else if r.prepared == nil && !r.preparing && !r.log.dir.openLogs.crowded() {
+		r.preparing = true
+		r.log.dir.fileWorker.SubmitUrgent(r.prepareAhead)
 	}
 }
 
 // extendAhead preallocates the next step, on the file worker. It ignores a full disk, which the append will report.
-func (l *Log) extendAhead(seg *segment) {
+func (r *roller) extendAhead(seg *segment) {
+	l := r.log
 	l.mu.Lock()
 	from, to := seg.allocated, allocateTo(seg.allocated, seg.size, &l.cfg)
 	var out *file
@@ -165,7 +170,8 @@ func (l *Log) extendAhead(seg *segment) {
 }
 
 // prepareAhead creates the next segment's file, on the file worker.
-func (l *Log) prepareAhead() {
+func (r *roller) prepareAhead() {
+	l := r.log
 	l.mu.Lock()
 	cfg, skip := l.cfg, l.lifecycle.closed()
 	l.mu.Unlock()
@@ -179,17 +185,18 @@ func (l *Log) prepareAhead() {
 		}
 	}
 	l.mu.Lock()
-	l.rollover.preparing = false
-	if !l.lifecycle.closed() && l.rollover.prepared == nil {
-		l.rollover.prepared, p = p, nil
+	r.preparing = false
+	if !l.lifecycle.closed() && r.prepared == nil {
+		r.prepared, p = p, nil
 	}
 	l.mu.Unlock()
 	p.discard(l.dir.disk)
 }
 
 // prepareNextFile creates the next segment's file, unless it exists. It is a file operation.
-func (l *Log) prepareNextFile(priority space.Priority) error {
-	if l.rollover.prepared != nil {
+func (r *roller) prepareNextFile(priority space.Priority) error {
+	l := r.log
+	if r.prepared != nil {
 		return nil
 	}
 	cfg, path := l.cfg, l.files.temporaryPath()
@@ -202,8 +209,8 @@ func (l *Log) prepareNextFile(priority space.Priority) error {
 		p, err = l.files.createFile(path, &cfg)
 		return err
 	})
-	if l.rollover.prepared == nil {
-		l.rollover.prepared = p
+	if r.prepared == nil {
+		r.prepared = p
 		return err
 	}
 	// The file worker was faster.
@@ -212,7 +219,8 @@ func (l *Log) prepareNextFile(priority space.Priority) error {
 
 // createFirstActive gives a log without an active segment one, which begins the given number of offsets below the log
 // end offset. It is a file operation.
-func (l *Log) createFirstActive(priority space.Priority, below int64) error {
+func (r *roller) createFirstActive(priority space.Priority, below int64) error {
+	l := r.log
 	if err := l.checkOpenLimit(); err != nil {
 		return err
 	}
@@ -222,14 +230,14 @@ func (l *Log) createFirstActive(priority space.Priority, below int64) error {
 	if err := l.syncBeforeAppend(); err != nil {
 		return err
 	}
-	if err := l.prepareNextFile(priority); err != nil {
+	if err := r.prepareNextFile(priority); err != nil {
 		return err
 	}
 	if !l.canMaintain() {
 		return nil
 	}
 	base := l.end.Load() - below
-	l.startSegment(base, l.dir.nowMs())
+	r.startSegment(base, l.dir.nowMs())
 	if below > 0 && l.producers.Len() > 0 { // only the snapshot at the base of a segment lasts as long as the segment
 		l.queueSnapshot(base)
 	}
@@ -238,52 +246,54 @@ func (l *Log) createFirstActive(priority space.Priority, below int64) error {
 
 // startSegment makes the prepared file the active segment, which begins at offset base. It makes no system call: the
 // segment creator renames the file and syncs the directory, and only the writer waits for that.
-func (l *Log) startSegment(base, now int64) {
-	p := l.rollover.takePrepared()
-	seg := newSegment(l.path, base)
+func (r *roller) startSegment(base, now int64) {
+	p := r.takePrepared()
+	seg := newSegment(r.log.path, base)
 	seg.out, seg.allocated = p.out, p.allocated
-	l.dir.files.Put(&seg.handle, p.read)
-	bytes := min(inMemoryIndexBytes, maxIndexBytes(&l.cfg))
+	r.log.dir.files.Put(&seg.handle, p.read)
+	bytes := min(inMemoryIndexBytes, maxIndexBytes(&r.log.cfg))
 	seg.takeIndexes(newInMemoryIndexes(seg.path, seg.baseOffset, bytes), bytes)
-	l.addSegment(seg, p.path, now)
-	l.markOpen()
+	r.addSegment(seg, p.path, now)
+	r.log.markOpen()
 }
 
 // addSegment appends a new, empty segment to the log. Its file is at path.
-func (l *Log) addSegment(seg *segment, path string, now int64) {
+func (r *roller) addSegment(seg *segment, path string, now int64) {
+	l := r.log
 	seg.timesKnown, seg.createdMs = true, now
 	l.segments = append(l.segments, seg)
-	l.rollover.drawJitter(&l.cfg)
+	r.drawJitter(&l.cfg)
 	l.dir.segmentCreator.add(pendingSegment{log: l, seg: seg, from: path})
 	l.dir.stats.segmentsCreated.Add(1)
 }
 
 // roll ends the active segment and starts the next one in the prepared file. It makes no system call.
-func (l *Log) roll(now int64) {
-	old := l.segments.active()
-	l.startSegment(l.end.Load(), now)
-	l.tail.close()
-	l.tail.partial = nil
-	l.endSegment(old)
+func (r *roller) roll(now int64) {
+	old := r.log.segments.active()
+	r.startSegment(r.log.end.Load(), now)
+	r.log.tail.close()
+	r.log.tail.partial = nil
+	r.endSegment(old)
 }
 
 // rollActive is roll for background work, which may wait for the next file to be created. See runFileOp.
-func (l *Log) rollActive(now int64) error {
-	return l.runFileOp(func() error {
-		if err := l.prepareNextFile(l.cfg.SpacePriority); err != nil {
+func (r *roller) rollActive(now int64) error {
+	return r.log.runFileOp(func() error {
+		if err := r.prepareNextFile(r.log.cfg.SpacePriority); err != nil {
 			return err
 		}
-		if !l.canMaintain() {
-			return l.notMaintainable()
+		if !r.log.canMaintain() {
+			return r.log.notMaintainable()
 		}
-		l.roll(now)
+		r.roll(now)
 		return nil
 	})
 }
 
 // rollIdle rolls an idle log, which stays idle. The new segment is an empty file without indexes, so the roll works on
 // a full disk, where deleting the old segment may be the only way to free space. See runFileOp.
-func (l *Log) rollIdle(old *segment, now int64) error {
+func (r *roller) rollIdle(old *segment, now int64) error {
+	l := r.log
 	return l.runFileOp(func() error {
 		if err := l.syncBeforeAppend(); err != nil {
 			return err
@@ -305,14 +315,15 @@ func (l *Log) rollIdle(old *segment, now int64) error {
 		// The file has its final name, so the roll is completed even if the log has begun to close.
 		old.indexes.Swap(nil).release() // they are already truncated to size
 		old.out, next.state = newFile(out, l.dir.files), segmentIdle
-		l.addSegment(next, next.path+logSuffix, now)
-		l.endSegment(old)
+		r.addSegment(next, next.path+logSuffix, now)
+		r.endSegment(old)
 		return nil
 	})
 }
 
 // endSegment marks a segment as rolled, and schedules its sealing and a producer snapshot at its end.
-func (l *Log) endSegment(old *segment) {
+func (r *roller) endSegment(old *segment) {
+	l := r.log
 	old.setState(segmentRolled)
 	old.aborts.cached = len(old.aborts.txns) == 0 // readers need not wait for the snapshot that confirms it
 	l.checkpoint.bytesSinceSnapshot = 0
@@ -320,54 +331,6 @@ func (l *Log) endSegment(old *segment) {
 	l.tail.park()
 	l.sealWhenWritten(old)
 	l.dir.stats.rolls.Add(1)
-}
-
-// activate opens the files of the idle last segment for appending. It is a file operation.
-func (l *Log) activate(seg *segment, priority space.Priority) error {
-	if err := l.checkOpenLimit(); err != nil {
-		return err
-	}
-	if err := l.syncBeforeAppend(); err != nil {
-		return err
-	}
-	var (
-		out     *file
-		partial []byte
-		x       *indexes
-	)
-	size, bytes := seg.size, indexBytesFor(seg.maxIndexEntries(&l.cfg), &l.cfg)
-	err := l.withoutLock(func() (err error) {
-		if out, partial, err = l.files.openForWriting(seg.path+logSuffix, size); err != nil {
-			return err
-		}
-		err = l.files.allocateAs(priority, func() (err error) {
-			x, err = openIndexesForAppend(seg.path, seg.baseOffset, bytes)
-			return err
-		})
-		if err != nil {
-			out.Release()
-		}
-		return err
-	})
-	if vfs.IsNoSpace(err) {
-		return l.files.allocationFailed(seg.path, size, err)
-	}
-	if isPersistent(err) {
-		go l.checkFile(seg) // a file operation must not wait for openMu
-	}
-	if err != nil {
-		return err
-	}
-	old := seg.indexes.Load()
-	seg.takeIndexes(x, bytes)
-	old.release()
-	seg.out, l.tail.partial = out, partial
-	if !l.tail.holds(seg, size-int64(len(partial)), partial) {
-		seg.reopenedAt = size
-	}
-	seg.setState(segmentActive)
-	l.markOpen()
-	return nil
 }
 
 // createDirectory creates the partition directory if there is none. The directory is synced together with the first
@@ -381,7 +344,7 @@ func (l *Log) createDirectory() error {
 		l.epochFile.mu.Lock()
 		defer l.epochFile.mu.Unlock()
 		l.mu.Lock()
-		epochs, hasEpochs := l.takeEpochs(), l.epochs.Latest() >= 0
+		epochs, hasEpochs := l.epochFile.content(), l.epochs.Latest() >= 0
 		l.mu.Unlock()
 		err := l.files.allocateAs(priority, func() error {
 			if err := l.dir.disk.Mkdir(l.path); err != nil && !errors.Is(err, os.ErrExist) {
@@ -408,4 +371,33 @@ func (l *Log) createDirectory() error {
 		l.epochFile.markUnsynced()
 		return nil
 	})
+}
+
+// rollExpired rolls the active segment so that it can be deleted or scrubbed. It first makes the log idle, even if it
+// was just appended to: the segment may be what fills the disk, and only an idle log can roll without free space.
+// Log.mu must be held, and is released meanwhile.
+func (r *roller) rollExpired(s *segment, now int64) error {
+	var err error
+	if s.idle() || r.log.closeIdle() {
+		err = r.rollIdle(s, now)
+	} else if err = r.rollActive(now); errors.Is(err, ErrNoSpace) {
+		r.log.dir.checkpointer.request() // an unflushed segment keeps the log from becoming idle
+	}
+	if err == nil {
+		r.log.dir.fileWorker.Submit(r.log.retention.job) // runs after the segment is sealed
+	}
+	return err
+}
+
+// compactionOverdue reports whether an idle segment must roll so that its records are compacted within
+// max.compaction.lag.ms. Log.mu must be held.
+func (r *roller) compactionOverdue(seg *segment, now int64) bool {
+	if !r.log.cfg.Compact || r.log.cfg.MaxCompactionLagMs == math.MaxInt64 || !seg.idle() || seg.rebuildingIndex || seg.size == 0 {
+		return false
+	}
+	since := seg.createdMs
+	if r.lastAppendMs == 0 && seg.firstTimestamp >= 0 {
+		since = min(since, seg.firstTimestamp) // createdMs is only the time of the last start
+	}
+	return now-since > r.maxAgeMs(&r.log.cfg)
 }

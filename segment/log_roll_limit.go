@@ -43,7 +43,8 @@ func (c *segmentCount) recount(d *Dir, logs []*Log) {
 }
 
 // mayRollEarly reports whether the active segment may roll because of its age or its index. Log.mu must be held.
-func (l *Log) mayRollEarly(seg *segment, now int64) bool {
+func (r *roller) mayRollEarly(seg *segment, now int64) bool {
+	l := r.log
 	limit, n := l.dir.opts.MaxSegments, int64(len(l.segments))
 	switch {
 	case limit == 0 || seg.size >= smallSegmentBytes:
@@ -57,7 +58,8 @@ func (l *Log) mayRollEarly(seg *segment, now int64) bool {
 }
 
 // mustAwaitSealing reports whether the log rolls faster than the file worker seals. Log.mu must be held.
-func (l *Log) mustAwaitSealing() bool {
+func (r *roller) mustAwaitSealing() bool {
+	l := r.log
 	n := len(l.segments)
 	return l.dir.opts.MaxSegments > 0 && !l.cfg.SpacePriority.UsesReserve() &&
 		n > 1 && l.segments[n-2].state == segmentSealing && l.dir.fileWorker.Len() >= maxSealBacklog
@@ -68,7 +70,8 @@ var ErrTooManySegments = errors.New("the offsets leap ahead so often that the lo
 
 // checkLeap returns an error if a batch that ends at last may not be appended now. A segment spans 2^31 offsets, so a few bytes of
 // another log can force a roll, which cannot be postponed. Log.mu must be held.
-func (l *Log) checkLeap(last int64, following bool) error {
+func (r *roller) checkLeap(last int64, following bool) error {
+	l := r.log
 	limit, n := l.dir.opts.MaxSegments, len(l.segments)
 	switch {
 	case limit == 0 || n < crowdedSegments || last-l.segments[n-1].baseOffset <= math.MaxInt32 || l.segments[n-1].size >= smallSegmentBytes:

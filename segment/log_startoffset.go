@@ -1,15 +1,16 @@
 package segment
 
-import "sync"
+import (
+	"fmt"
+	"sync"
+	"time"
+)
 
 // trimState is the state of AdvanceStartOffset.
 type trimState struct {
 	mu        sync.Mutex // serializes AdvanceStartOffset; taken before Log.mu
 	deletedTo int64      // highest start offset that was requested, and published, since the log was opened
 
-	// For liveBytes. Guarded by Log.mu.
-	position startPosition
-	locating bool // locateStart is queued or running
 }
 
 // AdvanceStartOffset durably raises the log start offset to offset (DeleteRecords), and schedules the deletion of the
@@ -51,8 +52,8 @@ func (l *Log) AdvanceStartOffset(offset int64) error {
 	l.trim.deletedTo = max(l.trim.deletedTo, offset)
 	l.startAdvanced(l.start.Swap(max(l.start.Load(), offset)))
 	l.dropEpochsBelow(offset)
-	l.liveBytes() // locates the new offset before a producer needs it
-	l.dir.fileWorker.Submit(l.retentionJob)
+	l.limit.liveBytes() // locates the new offset before a producer needs it
+	l.dir.fileWorker.Submit(l.retention.job)
 	return nil
 }
 
@@ -73,8 +74,8 @@ func (l *Log) AdvanceStartOffsetAsFollower(offset int64) error {
 	l.files.storeStartOffset(offset)
 	l.trim.deletedTo = offset
 	l.startAdvanced(l.start.Swap(offset))
-	if l.segments.countBelow(l.start.Load()) > 0 || l.holdsOnlyDeleted() {
-		l.dir.fileWorker.Submit(l.retentionJob)
+	if l.segments.countBelow(l.start.Load()) > 0 || l.retention.holdsOnlyDeleted() {
+		l.dir.fileWorker.Submit(l.retention.job)
 	}
 	return nil
 }
@@ -89,7 +90,92 @@ func (l *Log) SyncStartOffset() (int64, error) {
 // startAdvanced forgets the damage below the log start offset, whose old value is before. Log.mu must be held.
 func (l *Log) startAdvanced(before int64) {
 	l.checkOffsets()
-	if start := l.start.Load(); start > before && l.damagedAt.Load() < start && !l.lifecycle.closed() {
-		l.setDamage(l.segments.firstUnrecoveredOffset(l.start.Load()))
+	if start := l.start.Load(); start > before && l.integrity.damagedAt.Load() < start && !l.lifecycle.closed() {
+		l.integrity.setDamage(l.segments.firstUnrecoveredOffset(l.start.Load()))
+	}
+}
+
+// canDropFirst reports whether a restart would know the log's next offset without the first n segments. It would from
+// the file name of segment n. On a full disk that file may wait long for its name; the recovery point then serves
+// instead, and is made durable here. Log.mu must be held, and may be released meanwhile.
+func (l *Log) canDropFirst(n int) (ok bool) {
+	if l.segments[n].named {
+		return true
+	}
+	if l.checkpoint.recoveryPoint >= l.segments[n].baseOffset {
+		l.whileSwapping(func() { ok = l.dir.space.RetryWithReserve(l.dir.recoveryPoints.Write) == nil })
+	}
+	return ok
+}
+
+// dropSegments removes the first n segments from the log and schedules their files for deletion. After an error, only
+// the segments whose files were renamed are removed. Log.mu must be held, and is released meanwhile.
+func (l *Log) dropSegments(n int) error {
+	gone := l.segments[:n:n]
+	l.segments = append([]*segment(nil), l.segments[n:]...)
+	for _, s := range gone {
+		s.dropped = true
+		s.handle.Close()
+		s.closeOut()
+	}
+	before := l.start.Load()
+	start := before
+	if len(l.segments) > 0 {
+		start = max(start, l.segments[0].baseOffset)
+	} else {
+		start = l.end.Load() // the last segment ended with a corrupt range, and was therefore sealed
+	}
+	l.start.Store(start)
+	delay := l.cfg.deleteDelay()
+	var paths []string
+	var err error
+	l.whileSwapping(func() {
+		for _, s := range gone {
+			s.forgetIndexes()
+		}
+		paths, n, err = l.files.renameDropped(gone)
+	})
+	if stay := gone[n:]; len(stay) > 0 {
+		for _, s := range stay {
+			s.dropped = false
+		}
+		l.segments = append(stay, l.segments...)
+		l.start.CompareAndSwap(start, max(before, stay[0].baseOffset, l.trim.deletedTo))
+	}
+	if len(l.segments) > 0 {
+		l.dropEpochsBelow(l.segments[0].baseOffset)
+	} else {
+		l.dropEpochsBelow(start)
+		if !l.lifecycle.closed() {
+			l.files.storeStartOffset(start) // or the next start would take the missing segments for lost
+		}
+	}
+	l.startAdvanced(before)
+	l.dir.stats.segmentsDeleted.Add(int64(n))
+	l.dir.fileWorker.Submit(func() { l.deleteDropped(delay, paths) })
+	return err
+}
+
+// deleteDropped schedules the removal of renamed files. Until the leader epochs or the log start offset are durable, only
+// those files tell recovery that the segments were not lost.
+func (l *Log) deleteDropped(delay time.Duration, paths []string) {
+	l.epochFile.save()
+	l.mu.Lock()
+	needsStartOffset := l.epochFile.writeFailed() && !l.lifecycle.closed()
+	if needsStartOffset {
+		l.files.storeStartOffset(l.start.Load())
+	}
+	l.mu.Unlock()
+	if needsStartOffset {
+		// If space or descriptors are lacking, housekeeping writes the offset once the removal has freed them.
+		err := l.dir.RetryWithReserve(l.dir.startOffsets.Write)
+		if err != nil && !IsTransient(err) {
+			l.dir.failSoon(fmt.Errorf("write the log start offset of %s: %w", l.path, err))
+			return
+		}
+	}
+	l.dir.deleter.Schedule(delay, paths...)
+	if l.dir.space.Released() {
+		l.dir.deleter.Expedite()
 	}
 }

@@ -266,7 +266,7 @@ func (l *Log) largestTimestamp(s *segment) (ts, at int64, err error) {
 		}
 	}
 	if err != nil {
-		l.checkFilesAfter(err)
+		l.integrity.checkFilesAfter(err)
 		return 0, 0, err
 	}
 	l.mu.Lock()

@@ -25,7 +25,7 @@ import (
 // intact and the call can be repeated. A later failure takes the log dir offline.
 func (l *Log) Truncate(offset int64) error {
 	repaired, err := l.truncateLocking(offset)
-	l.checkFilesAfter(err) // so that the next attempt does without a file that cannot be opened
+	l.integrity.checkFilesAfter(err) // so that the next attempt does without a file that cannot be opened
 	if repaired {
 		// After a failure a crash could bring the damage back, which costs only another truncation.
 		l.dir.saveDamage()
@@ -43,7 +43,7 @@ func (l *Log) truncateLocking(offset int64) (repaired bool, err error) {
 	end := l.end.Load()
 	if offset >= end {
 		l.epochs.TruncateFromEnd(end) // a leader that was deposed before its first write leaves an epoch there
-		return l.endDamageFrom(end), nil
+		return l.integrity.endDamageFrom(end), nil
 	}
 	if offset < l.start.Load() {
 		return false, ErrOffsetOutOfRange
@@ -52,9 +52,9 @@ func (l *Log) truncateLocking(offset int64) (repaired bool, err error) {
 	if err := l.whileCutting(func() error { return t.run(offset) }); err != nil {
 		return false, err
 	}
-	repaired = l.endDamageFrom(l.end.Load())
+	repaired = l.integrity.endDamageFrom(l.end.Load())
 	if seg := l.segments.active(); t.beingRead && seg != nil && seg.size > 0 && l.canMaintain() {
-		if err := l.rollIdle(seg, l.dir.nowMs()); err != nil {
+		if err := l.roller.rollIdle(seg, l.dir.nowMs()); err != nil {
 			l.dir.log.Warn("failed to roll a truncated segment that is still being read", "file", seg.path+logSuffix, "err", err)
 		}
 	}
@@ -76,7 +76,7 @@ func (l *Log) awaitDrained(removes func() bool) error {
 		case !removes() || l.durable.Load() >= end:
 			return nil
 		}
-		l.submit()
+		l.write.submit()
 	}
 }
 
@@ -143,7 +143,7 @@ func (t *truncation) run(offset int64) error {
 
 // awaitWritesInFlight waits until nothing writes the log's files, or the writer is dead. Log.mu must be held.
 func (l *Log) awaitWritesInFlight() {
-	for l.fileOp.running || l.compaction.swapping || l.checkpoint.writingSnapshot ||
+	for l.fileOp.running || l.swapping || l.checkpoint.writingSnapshot ||
 		l.write.inFlight() && !l.dir.writer.dead.Load() {
 		l.changed.Wait()
 	}
@@ -160,7 +160,7 @@ func (l *Log) evictFromJournal() (err error) {
 		if l.lifecycle.stopping() {
 			return ErrClosed
 		}
-		l.submit()
+		l.write.submit()
 		if l.write.journalGeneration < l.dir.journal.Live() {
 			l.changed.Wait()
 			continue
@@ -197,7 +197,7 @@ func (t *truncation) prepare(offset int64) error {
 	damagedAt, damaged := l.FirstDamagedOffset()
 	t.repairs = damaged && damagedAt >= t.next && (!corrupt || bad.From >= t.pos)
 	// If a crash left the recovery point above the log end offset, recovery would report the difference as lost.
-	return l.lowerRecoveryPoint(t.next)
+	return t.lowerRecoveryPoint(t.next)
 }
 
 // readFiles finds where to cut, and what else to remove.
@@ -205,22 +205,23 @@ func (t *truncation) readFiles(offset int64) (err error) {
 	l := t.log
 	l.dir.truncationSlots <- struct{}{}
 	defer func() { <-l.dir.truncationSlots }()
-	if t.pos, t.next, err = l.positionOf(t.last, offset); err != nil {
+	if t.pos, t.next, err = t.positionOf(offset); err != nil {
 		return err
 	}
 	if t.snapshots, err = l.files.snapshotOffsets(); err != nil {
 		return err
 	}
 	// The aborted transactions that remain are read back from the file afterwards.
-	return l.writeTxnIndexes()
+	return l.aborts.write()
 }
 
-// positionOf returns the position in seg of the batch that contains offset, and the offset after the batch before it.
-func (l *Log) positionOf(seg *segment, offset int64) (pos, next int64, err error) {
+// positionOf returns the position in t.last of the batch that contains offset, and the offset after the batch before it.
+func (t *truncation) positionOf(offset int64) (pos, next int64, err error) {
+	seg := t.last
 	if seg.openFailure.Load() != nil {
 		return 0, seg.baseOffset, nil
 	}
-	scan, err := l.dir.scanFile(seg)
+	scan, err := t.log.dir.scanFile(seg)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -240,7 +241,8 @@ func (l *Log) positionOf(seg *segment, offset int64) (pos, next int64, err error
 }
 
 // lowerRecoveryPoint durably moves the recovery point and the high watermark back to offset, if they are higher.
-func (l *Log) lowerRecoveryPoint(offset int64) error {
+func (t *truncation) lowerRecoveryPoint(offset int64) error {
+	l := t.log
 	l.mu.Lock()
 	l.recovery.recoveredTo = min(l.recovery.recoveredTo, offset)
 	if l.checkpoint.recoveryPoint > offset {
@@ -280,7 +282,7 @@ func (t *truncation) apply() error {
 	}
 	t.install(recovered)
 	// If this fails the file keeps entries at or above the recovery point, which nothing trusts, until the next try.
-	if err := l.writeTxnIndexes(); err != nil {
+	if err := l.aborts.write(); err != nil {
 		l.dir.log.Warn("failed to truncate the transaction index; retrying at the next checkpoint", "dir", l.path, "err", err)
 	}
 	return nil
@@ -303,7 +305,7 @@ func (l *Log) detachSegments(n int, kept *segment) {
 	l.mu.Lock()
 	l.tail.drop()
 	l.write.marks, l.write.points = markRing{}, pointRing{}
-	prepared := l.rollover.takePrepared()
+	prepared := l.roller.takePrepared()
 	first := max(len(l.segments)-n, 0)
 	detached := slices.Clone(l.segments[first:])
 	for _, s := range detached {
@@ -406,16 +408,16 @@ func (t *truncation) install(r *logRecovery) {
 	l.durable.Store(end)
 	l.end.Store(end)
 	l.checkOffsets()
-	l.earlyAcks = earlyAcks{}
+	l.write.earlyAcks = earlyAcks{}
 	l.epochs.TruncateFromEnd(end)
 	l.setProducers(r.producers)
 	l.producers.SetExpiration(l.cfg.ProducerExpirationMs)
-	l.noteDamage(r.txnDamage(l.start.Load()))
+	l.integrity.noteDamage(r.txnDamage(l.start.Load()))
 	if r.unread { // the scrub makes the log corrupt, which tells its owner
 		l.dir.scrubber.suspect(l, l.segments.at(r.unreadFrom))
 	}
 	for _, b := range last.bad {
-		l.noteDamage(damageOf(b, l.start.Load()))
+		l.integrity.noteDamage(damageOf(b, l.start.Load()))
 	}
 	l.checkpoint.snapshotPath = r.checkpoint.snapshotPath
 	l.checkpoint.bytesSinceSnapshot = r.checkpoint.bytesSinceSnapshot

@@ -16,8 +16,9 @@ import (
 // others. An index that does not match its checksum file is rebuilt when it is loaded (log_txn_rebuild.go). So is a
 // missing one, if the producer state shows that the segment may hold an abort marker.
 
-// abortState is what a log as a whole knows about its aborted transactions.
-type abortState struct {
+// abortIndex finds and stores the aborted transactions of one log, and owns the segmentAborts of its segments.
+type abortIndex struct {
+	log     *Log
 	end     atomic.Int64 // an offset after the last abort marker, or abortsUnknown
 	writeMu sync.Mutex   // serializes writes of transaction indexes; taken before Log.mu
 	loadMu  sync.Mutex   // lets one reader load or rebuild an index while the others wait; taken before segment.openMu
@@ -26,7 +27,7 @@ type abortState struct {
 	cached       bool // a rolled segment may have entries in memory for readers; guarded by Log.mu
 }
 
-// abortsUnknown is abortState.end until a reader has looked: there may be aborted transactions anywhere.
+// abortsUnknown is abortIndex.end until a reader has looked: there may be aborted transactions anywhere.
 const abortsUnknown = math.MaxInt64
 
 // segmentAborts is the aborted transactions of one segment. Guarded by Log.mu.
@@ -51,10 +52,10 @@ func (a *segmentAborts) add(t producer.CompletedTxn, producers *producer.State) 
 	a.dirty = true
 }
 
-// recordAbort records a transaction whose abort marker was just appended to seg. Log.mu must be held.
-func (l *Log) recordAbort(seg *segment, t producer.CompletedTxn) {
-	seg.aborts.add(t, l.producers)
-	l.aborts.end.Store(t.LastOffset + 1)
+// record records a transaction whose abort marker was just appended to seg. Log.mu must be held.
+func (x *abortIndex) record(seg *segment, t producer.CompletedTxn) {
+	seg.aborts.add(t, x.log.producers)
+	x.end.Store(t.LastOffset + 1)
 }
 
 // HasUnflushedMarker reports whether a marker may lie at or above the durable offset. It does not block.
@@ -62,11 +63,12 @@ func (l *Log) HasUnflushedMarker() bool {
 	return min(l.markerEnd.Load(), l.end.Load()) > l.durable.Load()
 }
 
-// writeTxnIndexes makes the aborted transactions recorded so far durable, and frees the memory of those in rolled
+// write makes the aborted transactions recorded so far durable, and frees the memory of those in rolled
 // segments. After an error they stay in memory, and the next call tries again. No lock may be held.
-func (l *Log) writeTxnIndexes() error {
-	l.aborts.writeMu.Lock()
-	defer l.aborts.writeMu.Unlock()
+func (x *abortIndex) write() error {
+	l := x.log
+	x.writeMu.Lock()
+	defer x.writeMu.Unlock()
 	type write struct {
 		seg  *segment
 		txns index.Txns
@@ -103,20 +105,20 @@ func (s *segment) evictAborts() {
 // abortsIdleMs is how long the entries of a rolled segment stay in memory after a reader has last needed them.
 const abortsIdleMs = 30_000
 
-// evictUnusedAborts frees the cached entries that are no longer being read. Log.mu must be held.
-func (l *Log) evictUnusedAborts(nowMs int64) {
-	if !l.aborts.cached {
+// evictUnused frees the cached entries that are no longer being read. Log.mu must be held.
+func (x *abortIndex) evictUnused(nowMs int64) {
+	if !x.cached {
 		return
 	}
-	l.aborts.cached = false
-	for _, s := range l.segments {
+	x.cached = false
+	for _, s := range x.log.segments {
 		switch a := &s.aborts; {
 		case !a.cached || len(a.txns) == 0: // that a segment has none is worth remembering
 		case elapsedMs(&a.usedMs, nowMs) > abortsIdleMs:
 			a.cached = false
 			s.evictAborts()
 		default:
-			l.aborts.cached = true
+			x.cached = true
 		}
 	}
 }
@@ -125,7 +127,7 @@ func (l *Log) evictUnusedAborts(nowMs int64) {
 // would have to be read, it returns ErrWouldBlock. If the outcome of one of the transactions is lost, it returns
 // ErrCorrupt. After an error it returns dst unchanged.
 func (l *Log) Aborted(dst []AbortedTxn, from, upTo int64, block bool) ([]AbortedTxn, error) {
-	if found, err := l.hasAbortsFrom(from, block); !found {
+	if found, err := l.aborts.hasAbortsFrom(from, block); !found {
 		return dst, err
 	}
 	l.mu.Lock()
@@ -141,7 +143,7 @@ func (l *Log) Aborted(dst []AbortedTxn, from, upTo int64, block bool) ([]Aborted
 		i := l.segments.index(from)
 		seg := l.segments[i]
 		if !seg.abortsInMemory() {
-			if err := l.cacheAborts(seg, block); err != nil {
+			if err := l.aborts.cache(seg, block); err != nil {
 				return dst, err
 			}
 			continue
@@ -161,56 +163,58 @@ func (l *Log) Aborted(dst []AbortedTxn, from, upTo int64, block bool) ([]Aborted
 	return found, nil
 }
 
-// cacheAborts reads the transaction index of a rolled segment into memory, unless the log changes meanwhile. Log.mu
+// cache reads the transaction index of a rolled segment into memory, unless the log changes meanwhile. Log.mu
 // must be held, and is released meanwhile.
-func (l *Log) cacheAborts(seg *segment, block bool) error {
+func (x *abortIndex) cache(seg *segment, block bool) error {
+	l := x.log
 	if !block {
 		return ErrWouldBlock
 	}
 	l.mu.Unlock()
-	l.aborts.loadMu.Lock()
-	defer l.aborts.loadMu.Unlock()
+	x.loadMu.Lock()
+	defer x.loadMu.Unlock()
 	l.mu.Lock()
 	if seg.dropped || seg.abortsInMemory() || l.truncating() {
 		return nil
 	}
 	truncations := l.truncations.Load()
 	l.mu.Unlock()
-	txns, err := l.loadAborts(seg)
-	l.checkFilesAfter(err)
+	txns, err := x.load(seg)
+	l.integrity.checkFilesAfter(err)
 	l.mu.Lock()
 	if seg.dropped || seg.abortsInMemory() || errors.Is(err, errReplaced) || l.truncations.Load() != truncations {
 		return nil
 	}
 	if err == nil {
 		seg.aborts = segmentAborts{txns: txns, cached: true, usedMs: l.dir.nowMs()}
-		l.aborts.cached = true
+		x.cached = true
 	}
 	return err
 }
 
-// forgetCachedAborts has the indexes of rolled segments loaded again. One that was rebuilt around a corrupt range may be
+// forgetCached has the indexes of rolled segments loaded again. One that was rebuilt around a corrupt range may be
 // incomplete. Log.mu must be held.
-func (l *Log) forgetCachedAborts() {
-	for _, s := range l.segments {
+func (x *abortIndex) forgetCached() {
+	for _, s := range x.log.segments {
 		s.aborts.cached = false
 		s.evictAborts()
 	}
-	l.aborts.end.Store(abortsUnknown)
+	x.end.Store(abortsUnknown)
 }
 
 // hasAbortsFrom reports whether the log may have an abort marker at or after offset.
-func (l *Log) hasAbortsFrom(offset int64, block bool) (bool, error) {
-	if l.aborts.end.Load() == abortsUnknown {
-		if err := l.findEndOfAborts(block); err != nil {
+func (x *abortIndex) hasAbortsFrom(offset int64, block bool) (bool, error) {
+	if x.end.Load() == abortsUnknown {
+		if err := x.findEnd(block); err != nil {
 			return false, err
 		}
 	}
-	return offset < l.aborts.end.Load(), nil
+	return offset < x.end.Load(), nil
 }
 
-// findEndOfAborts sets abortState.end, unless an append has done so meanwhile.
-func (l *Log) findEndOfAborts(block bool) error {
+// findEnd sets abortIndex.end, unless an append has done so meanwhile.
+func (x *abortIndex) findEnd(block bool) error {
+	l := x.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var end int64
@@ -223,10 +227,10 @@ func (l *Log) findEndOfAborts(block bool) error {
 		}
 		if seg := l.segments.at(below - 1); seg.abortsInMemory() {
 			end, below = seg.aborts.txns.EndOffset(), seg.baseOffset
-		} else if err := l.cacheAborts(seg, block); err != nil {
+		} else if err := x.cache(seg, block); err != nil {
 			return err
 		}
 	}
-	l.aborts.end.CompareAndSwap(abortsUnknown, end)
+	x.end.CompareAndSwap(abortsUnknown, end)
 	return nil
 }

@@ -42,10 +42,11 @@ func (a *segmentAborts) addUndecided(r skippedRange, producers *producer.State) 
 	}
 }
 
-// loadAborts returns the aborted transactions of a rolled segment. If its index does not match its checksum, or may be
+// load returns the aborted transactions of a rolled segment. If its index does not match its checksum, or may be
 // lost together with it, they come from the log. It returns errReplaced if the log has changed meanwhile. No lock may be
-// held but abortState.loadMu.
-func (l *Log) loadAborts(seg *segment) (index.Txns, error) {
+// held but abortIndex.loadMu.
+func (x *abortIndex) load(seg *segment) (index.Txns, error) {
+	l := x.log
 	var stored index.Txns
 	seg.openMu.Lock() // compaction must not be renaming the files
 	cause := seg.checkPathValid()
@@ -59,10 +60,10 @@ func (l *Log) loadAborts(seg *segment) (index.Txns, error) {
 	}
 	seg.openMu.Unlock()
 	unchecked := errors.Is(cause, index.ErrNoChecksum)
-	if !unchecked && !errors.Is(cause, index.ErrCorrupt) && !(missing && l.mayHaveAborts(seg)) {
+	if !unchecked && !errors.Is(cause, index.ErrCorrupt) && !(missing && x.mayHaveAborts(seg)) {
 		return stored, cause
 	}
-	derived, complete, err := l.deriveAborts(seg)
+	derived, complete, err := x.derive(seg)
 	switch {
 	case err != nil:
 		return nil, err
@@ -76,30 +77,31 @@ func (l *Log) loadAborts(seg *segment) (index.Txns, error) {
 		l.dir.log.Warn("transaction index does not match its checksum; rebuilt it from the log", "file", seg.path+txnSuffix, "cause", cause)
 	}
 	if complete { // otherwise a patch may yet restore the missing batches
-		l.storeRebuiltAborts(seg, derived)
+		x.storeRebuilt(seg, derived)
 	}
 	return derived, nil
 }
 
 // mayHaveAborts reports whether a rolled segment may hold an abort marker, according to the current producer state and
 // to the snapshot at the segment's end. A log that has never had an abort needs no file for the answer.
-func (l *Log) mayHaveAborts(seg *segment) bool {
-	l.mu.Lock()
-	abortsEnd, next := l.producers.AbortsEnd(), seg.nextOffset
-	l.mu.Unlock()
+func (x *abortIndex) mayHaveAborts(seg *segment) bool {
+	x.log.mu.Lock()
+	abortsEnd, next := x.log.producers.AbortsEnd(), seg.nextOffset
+	x.log.mu.Unlock()
 	if abortsEnd <= seg.baseOffset {
 		return false
 	}
 	atEnd := producer.New(0)
-	err := atEnd.ReadSnapshot(l.files.snapshotPath(next))
+	err := atEnd.ReadSnapshot(x.log.files.snapshotPath(next))
 	return err != nil || atEnd.AbortsEnd() > seg.baseOffset
 }
 
-// deriveAborts reads the aborted transactions of a rolled segment from the log. complete is false if it has skipped a
+// derive reads the aborted transactions of a rolled segment from the log. complete is false if it has skipped a
 // corrupt range.
-func (l *Log) deriveAborts(seg *segment) (txns index.Txns, complete bool, err error) {
+func (x *abortIndex) derive(seg *segment) (txns index.Txns, complete bool, err error) {
+	l := x.log
 	l.mu.Lock()
-	l.awaitWriteback()
+	l.write.awaitWriteback()
 	i, gapsBelow := slices.Index(l.segments, seg), l.compaction.gapsBelow
 	segments, written := slices.Clone(l.segments[:i+1]), seg.written == seg.size
 	l.mu.Unlock()
@@ -150,16 +152,17 @@ func (l *Log) deriveAborts(seg *segment) (txns index.Txns, complete bool, err er
 	return found.txns, complete, nil
 }
 
-// storeRebuiltAborts replaces the transaction index of a rolled segment. Like installRebuilt it is a file operation. After a
+// storeRebuilt replaces the transaction index of a rolled segment. Like installRebuilt it is a file operation. After a
 // failure the index is rebuilt again when it is next loaded. An empty index is stored as a checksum alone, so that the
 // segment is not searched again.
-func (l *Log) storeRebuiltAborts(seg *segment, txns index.Txns) {
+func (x *abortIndex) storeRebuilt(seg *segment, txns index.Txns) {
+	l := x.log
 	seg.openMu.Lock()
 	defer seg.openMu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.awaitFileOp()
-	if seg.checkPathValid() != nil || !l.canMaintain() || seg.dropped || l.compaction.swapping {
+	if seg.checkPathValid() != nil || !l.canMaintain() || seg.dropped || l.swapping {
 		return
 	}
 	_ = l.runFileOp(func() error {

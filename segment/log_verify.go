@@ -33,16 +33,16 @@ const (
 func (l *Log) SetReplicated(replicated bool) { l.replicated.Store(replicated) }
 
 // verifyRanges checks the result of a read at offset, which begins with the batch at.
-func (l *Log) verifyRanges(ranges []Range, offset int64, at batchLocation, v verification, block bool) error {
-	if !l.replicated.Load() || !slices.ContainsFunc(ranges, func(r Range) bool { return r.Mem == nil }) {
+func (r reader) verifyRanges(ranges []Range, offset int64, at batchLocation, v verification) error {
+	if !r.log.replicated.Load() || !slices.ContainsFunc(ranges, func(part Range) bool { return part.Mem == nil }) {
 		return nil
 	}
 	seg, pos, least := at.seg, at.pos, min(offset, at.base)
 	for left := bytesIn(ranges); ; {
-		l.mu.Lock()
-		c := segmentCheck{log: l, seg: seg, size: seg.size, nextOffset: seg.nextOffset, verification: v, block: block}
-		written, next := seg.written, l.segments.after(seg)
-		l.mu.Unlock()
+		r.log.mu.Lock()
+		c := segmentCheck{reader: r, seg: seg, size: seg.size, nextOffset: seg.nextOffset, verification: v}
+		written, next := seg.written, r.log.segments.after(seg)
+		r.log.mu.Unlock()
 		if err := c.run(pos, min(pos+left, c.size), written, least); err != nil {
 			return err
 		}
@@ -65,11 +65,10 @@ func (l *Log) hasOwnEpoch(b batch.Batch) bool {
 
 // segmentCheck verifies a part of one segment file.
 type segmentCheck struct {
-	log              *Log
+	reader
 	seg              *segment
 	size, nextOffset int64 // of seg
 	verification     verification
-	block            bool
 	window           fileWindow
 	// good is the last batch boundary below which walk has checked everything.
 	good filecache.Boundary
@@ -86,7 +85,7 @@ func (c *segmentCheck) run(pos, end, written, least int64) error {
 	if !c.block && c.verification != verifyCRCsOnce {
 		return ErrWouldBlock
 	}
-	f, err := c.log.openToRead(c.seg, c.block)
+	f, err := c.openToRead(c.seg)
 	if err != nil {
 		return err
 	}
@@ -115,7 +114,7 @@ func (c *segmentCheck) run(pos, end, written, least int64) error {
 		f.MarkVerified(from, c.good)
 	}
 	if errors.Is(err, batch.ErrCorrupt) || errors.Is(err, unix.EIO) {
-		return c.log.corrupt(c.seg, badRange{From: pos, To: c.size, FromOffset: least, ToOffset: c.nextOffset})
+		return c.log.integrity.corrupt(c.seg, badRange{From: pos, To: c.size, FromOffset: least, ToOffset: c.nextOffset})
 	}
 	return err
 }
@@ -201,4 +200,32 @@ func (w *fileWindow) at(pos int64, n int) (_ []byte, err error) {
 		}
 	}
 	return w.buf[pos-w.from : w.have], nil
+}
+
+// verifyBatch checks the CRC of the batch at p in a suspect segment.
+func (r reader) verifyBatch(p batchLocation) error {
+	r.log.mu.Lock()
+	written := p.seg.written
+	r.log.mu.Unlock()
+	if p.pos+p.size > written {
+		return nil // still in memory, so it was appended after startup
+	}
+	if !r.block {
+		return ErrWouldBlock
+	}
+	f, err := r.openToRead(p.seg)
+	if err != nil {
+		return err
+	}
+	defer f.Release()
+	scan, err := newScanner(f.Fd, p.pos+p.size)
+	if err != nil {
+		return err
+	}
+	defer scan.Close()
+	valid, err := scan.CheckCRC(p.pos, p.size)
+	if errors.Is(err, unix.EIO) || err == nil && !valid {
+		return r.log.integrity.corrupt(p.seg, badRange{From: p.pos, To: p.pos + p.size, FromOffset: p.base, ToOffset: p.last + 1})
+	}
+	return err
 }

@@ -174,7 +174,7 @@ func TestPaddingIsReplicatedOnlyAtTheEndOfTheLog(t *testing.T) {
 	cfg := h.cfg
 	cfg.Compact = true
 	leader.SetConfig(cfg)
-	waitFor(t, func() bool { return len(leader.Cleanable(30).Segments) == 2 }) // sealed
+	waitFor(t, func() bool { return len(leader.Compaction().Cleanable(30).Segments) == 2 }) // sealed
 	replicate(t, leader, follower, 1<<20)
 	var bases []int64
 	err := follower.Batches(segment.BatchOptions{UpTo: 30}, func(b batch.Batch) error { bases = append(bases, b.BaseOffset()); return nil })

@@ -179,7 +179,7 @@ func (l *Log) sealedSegments() (out []*segment) {
 
 // scrub verifies one segment and publishes its corrupt ranges. It returns false if the log dir is closing.
 func (s *scrubber) scrub(l *Log, seg *segment) bool {
-	l.checkFile(seg)
+	l.integrity.checkFile(seg)
 	if seg.openFailure.Load() != nil {
 		seg.allowScrubRetry()
 		return s.ctx.Err() == nil

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"os"
 	"slices"
 
 	"golang.org/x/sys/unix"
@@ -68,10 +69,10 @@ func (x suspect) rollIfActive() bool {
 	if seg.sealed() || seg.dropped || !l.canMaintain() {
 		return true
 	}
-	if seg.rolled() || seg.rebuildingIndex || l.compaction.swapping {
+	if seg.rolled() || seg.rebuildingIndex || l.swapping {
 		return false
 	}
-	return seg.size == 0 || l.rollExpired(seg, l.dir.nowMs()) != nil
+	return seg.size == 0 || l.roller.rollExpired(seg, l.dir.nowMs()) != nil
 }
 
 // stillSealed reports whether the segment is still a sealed one of the log, with the same size.
@@ -98,11 +99,34 @@ func (p *segmentScrub) publish() bool {
 		return false
 	}
 	seg.addBadRanges(found...)
-	l.noteCorruption()
+	l.integrity.noteCorruption()
 	l.dir.stats.corruptRanges.Add(int64(len(found)))
 	for _, b := range found {
 		l.dir.log.Error("found a corrupt range in a segment; reads of its offsets will fail", "file", seg.path+logSuffix,
 			"from", b.From, "to", b.To, "from_offset", b.FromOffset, "to_offset", b.ToOffset)
 	}
 	return true
+}
+
+// corruptMarkerSuffix names an empty file beside a segment that has a corrupt range. Startup trusts all data below the
+// recovery point, so without the marker clients would be sent the corrupt bytes, which crash some of them. A marked
+// segment is suspect until it has been scrubbed, which its first read requests. Until then each read returns one batch,
+// whose CRC has been checked.
+const corruptMarkerSuffix = ".damaged"
+
+// writeCorruptMarker creates the marker file. It ignores errors, since the disk may be full.
+func (s *segment) writeCorruptMarker(disk Disk) {
+	if fd, err := disk.Open(s.path+corruptMarkerSuffix, unix.O_WRONLY|unix.O_CREAT); err == nil {
+		unix.Close(fd)
+	}
+}
+
+func (s *segment) hasCorruptMarker() bool {
+	_, err := os.Lstat(s.path + corruptMarkerSuffix)
+	return err == nil
+}
+
+// removeCorruptMarker removes the marker file of a segment that was deleted or is readable again.
+func (s *segment) removeCorruptMarker(disk Disk) {
+	_ = disk.Remove(s.path + corruptMarkerSuffix)
 }

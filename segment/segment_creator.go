@@ -186,7 +186,7 @@ func (c pendingSegment) finish(err error) {
 	if err == nil && !gone {
 		c.seg.named = true
 		l.directory.set(directoryDurable)
-		l.submit()
+		l.write.submit()
 	}
 	l.mu.Unlock()
 	if err != nil && !gone {

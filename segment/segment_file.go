@@ -46,7 +46,7 @@ func (f *file) flush(l *Log, path string) error {
 	defer l.mu.Unlock()
 	f.flushWanted = false
 	if !l.lifecycle.closed() {
-		l.submit() // the writer may have postponed work
+		l.write.submit() // the writer may have postponed work
 	}
 	return err
 }

@@ -229,7 +229,7 @@ func (l *Log) indexesOf(seg *segment, block bool) (*indexes, error) {
 		return nil, ErrWouldBlock
 	}
 	x, err := l.loadIndexes(seg, sealed)
-	l.checkFilesAfter(err)
+	l.integrity.checkFilesAfter(err)
 	if isPersistent(err) && seg.openFailure.Load() != nil {
 		return nil, nil // a lookup meets the corrupt range
 	}

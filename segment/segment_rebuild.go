@@ -129,13 +129,13 @@ func (s *segment) forEachValid(sc *scan.Scanner, f func(b batch.Batch, pos int64
 // readGood is Batches with SkipCorrupt. It reads the segment files, after waiting for the write-back of all committed data.
 func (l *Log) readGood(offset, upTo int64, f func(batch.Batch) error) error {
 	l.mu.Lock()
-	l.awaitWriteback()
+	l.write.awaitWriteback()
 	segments := slices.Clone(l.segments[l.segments.index(offset):])
 	l.mu.Unlock()
 	for _, seg := range segments {
 		scan, err := l.dir.scanFile(seg)
 		if err != nil {
-			l.checkFilesAfter(err)
+			l.integrity.checkFilesAfter(err)
 			if failure := seg.openFailure.Load(); failure != nil && failure.lost() {
 				continue
 			}

@@ -42,13 +42,13 @@ func isPersistent(err error) bool {
 
 // checkFilesAfter looks for segments that cannot be opened, if err may come from one. It checks all of them, because files
 // are often lost together and a repair reads the others. It waits for the disk. Neither Log.mu nor an openMu may be held.
-func (l *Log) checkFilesAfter(err error) {
+func (g *integrity) checkFilesAfter(err error) {
 	if !isPersistent(err) {
 		return
 	}
-	l.mu.Lock()
-	segments, swapping := slices.Clone(l.segments), l.compaction.swapping
-	l.mu.Unlock()
+	g.log.mu.Lock()
+	segments, swapping := slices.Clone(g.log.segments), g.log.swapping
+	g.log.mu.Unlock()
 	for _, seg := range segments {
 		// Compaction may hold openMu until there is disk space, and the caller may be the file worker, which frees space.
 		if swapping {
@@ -57,17 +57,18 @@ func (l *Log) checkFilesAfter(err error) {
 			}
 			seg.openMu.Unlock()
 		}
-		l.checkFile(seg)
+		g.checkFile(seg)
 	}
 }
 
 // checkFile opens the file of a sealed or idle segment, and records the outcome. The broker's own removals are not taken
 // for a loss: compaction holds openMu while it renames files, and all others first drop the segment or close the log.
-func (l *Log) checkFile(seg *segment) {
+func (g *integrity) checkFile(seg *segment) {
+	l := g.log
 	seg.openMu.Lock()
 	defer seg.openMu.Unlock()
 	l.mu.Lock()
-	stored := l.isStored(seg)
+	stored := g.isStored(seg)
 	l.mu.Unlock()
 	if !stored || seg.checkPathValid() != nil {
 		return
@@ -83,11 +84,11 @@ func (l *Log) checkFile(seg *segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch failure := seg.openFailure.Load(); {
-	case !l.isStored(seg):
+	case !g.isStored(seg):
 	case err != nil && seg.idle():
 		l.dir.failSoon(err) // as for an active segment; see checkFilesExist
 	case err != nil && failure == nil:
-		l.noteOpenFailure(seg, err)
+		g.noteOpenFailure(seg, err)
 	case err != nil:
 		seg.openFailure.Store(&openFailure{err, failure.ranges})
 	case failure != nil:
@@ -95,35 +96,35 @@ func (l *Log) checkFile(seg *segment) {
 		seg.suspect.Store(true) // it may be another file
 		seg.scrubbed.Store(&failure.ranges)
 		seg.openFailure.Store(nil)
-		l.forgetCachedAborts()
+		l.aborts.forgetCached()
 		l.dir.scrubber.suspect(l, seg)
 	}
 }
 
 // isStored reports whether seg is a part of the log that is read from a file which is opened on demand. Log.mu must be held.
-func (l *Log) isStored(seg *segment) bool {
-	return l.canModify() && !seg.dropped && seg.named && (seg.sealed() && seg.size > 0 || seg.idle())
+func (g *integrity) isStored(seg *segment) bool {
+	return g.log.canModify() && !seg.dropped && seg.named && (seg.sealed() && seg.size > 0 || seg.idle())
 }
 
 // noteOpenFailure makes the whole segment a corrupt range. seg.openMu and Log.mu must be held.
-func (l *Log) noteOpenFailure(seg *segment, err error) {
+func (g *integrity) noteOpenFailure(seg *segment, err error) {
 	seg.openFailure.Store(&openFailure{err, seg.badRanges()})
 	seg.scrubbed.Store(&[]badRange{{To: seg.size, FromOffset: seg.baseOffset, ToOffset: seg.nextOffset}})
-	l.noteCorruption()
-	l.dir.stats.corruptRanges.Add(1)
-	l.dir.log.Error("failed to open a segment file; it counts as a corrupt range, and reads of its offsets will fail",
+	g.noteCorruption()
+	g.log.dir.stats.corruptRanges.Add(1)
+	g.log.dir.log.Error("failed to open a segment file; it counts as a corrupt range, and reads of its offsets will fail",
 		"file", seg.path+logSuffix, "from_offset", seg.baseOffset, "to_offset", seg.nextOffset, "err", err)
-	l.reopenLater(seg)
+	g.reopenLater(seg)
 }
 
 // reopenLater checks the file periodically, while it cannot be opened and is a part of the log.
-func (l *Log) reopenLater(seg *segment) {
+func (g *integrity) reopenLater(seg *segment) {
 	time.AfterFunc(reopenInterval, func() {
-		l.checkFile(seg)
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		if seg.openFailure.Load() != nil && !l.lifecycle.closed() && slices.Contains(l.segments, seg) {
-			l.reopenLater(seg)
+		g.checkFile(seg)
+		g.log.mu.Lock()
+		defer g.log.mu.Unlock()
+		if seg.openFailure.Load() != nil && !g.log.lifecycle.closed() && slices.Contains(g.log.segments, seg) {
+			g.reopenLater(seg)
 		}
 	})
 }

@@ -35,7 +35,7 @@ type writer struct {
 	engine Engine
 
 	mu      sync.Mutex
-	pending []*Log // pushed and not yet taken
+	pending []*committer // pushed and not yet taken
 	closing bool
 	// sleeping is set while the goroutine is blocked in the engine or about to be. New work must then wake it.
 	sleeping   atomic.Bool
@@ -45,7 +45,7 @@ type writer struct {
 	awaitsDisk atomic.Bool   // the goroutine is in the engine, with operations in flight
 
 	// Used by the writer's goroutine only.
-	taken    []*Log // the previous pending list, reused
+	taken    []*committer // the previous pending list, reused
 	pass     passState
 	segments segmentWrites
 	groups   commitGroups
@@ -77,7 +77,7 @@ func (w *writer) unmap() {
 
 // push adds a log to the pending list. The caller holds Log.mu, has set the log's commit to opQueued, and calls wake
 // afterwards unless it is the writer.
-func (w *writer) push(l *Log) {
+func (w *writer) push(l *committer) {
 	w.mu.Lock()
 	w.pending = append(w.pending, l)
 	w.mu.Unlock()
@@ -207,40 +207,36 @@ func (w *writer) mustNotSleep(closing bool) bool {
 
 // dispatch chooses the path of a log whose commit is opQueued, and adds it to the group or a queue. It returns false if the log must
 // wait for a place in a commit group: the group is full, or isNext is false because other logs have waited longer.
-func (w *writer) dispatch(l *Log, isNext bool) (done bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (w *writer) dispatch(l *committer, isNext bool) (done bool) {
+	l.lock()
+	defer l.unlock()
 	done = true
 	switch w.commitPathFor(l) {
 	case viaJournal:
-		done = isNext && w.groups.add(l, w.pass.journalRoom)
+		done = isNext && l.addToGroup(w.groups.filling, w.pass.journalRoom)
 	case viaSegment:
 		w.segments.commits.push(l)
 	case noCommit:
-		l.write.commit.set(opIdle)
-		l.changed.Broadcast()
+		l.cancel(&l.commit)
 	}
 	w.queueWriteback(l)
 	return done
 }
 
 // requeue queues the work that remains after an operation of the log has ended. Log.mu must be held.
-func (w *writer) requeue(l *Log) {
-	if l.durable.Load() < l.end.Load() {
-		l.enqueue()
-	}
-	if l.write.commit != opQueued { // otherwise the commit goes first, because a direct one includes the write-back
+func (w *writer) requeue(l *committer) {
+	l.resume()
+	if l.commit != opQueued { // otherwise the commit goes first, because a direct one includes the write-back
 		w.queueWriteback(l)
 	}
-	l.changed.Broadcast()
 }
 
 // queueWriteback queues the log's write-back if it is due. Log.mu must be held.
-func (w *writer) queueWriteback(l *Log) {
-	if l.write.writeback != opIdle || !l.writebackDue(w.pass.pressure) {
+func (w *writer) queueWriteback(l *committer) {
+	if l.writeback != opIdle || !l.writebackDue(w.pass.pressure) {
 		return
 	}
-	l.write.writeback.set(opQueued)
+	l.writeback.set(opQueued)
 	w.segments.writebacks.push(l)
 }
 
@@ -268,35 +264,33 @@ func (w *writer) startReady() {
 }
 
 // startCommit starts a direct write of the log, if one is still needed.
-func (w *writer) startCommit(l *Log) {
+func (w *writer) startCommit(l *committer) {
 	f := w.segments.next()
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.lock()
+	defer l.unlock()
 	if w.commitPathFor(l) != viaSegment {
 		w.push(l) // the log's state changed while it was queued
 		return
 	}
-	if !f.prepareCommit(l) {
-		l.write.commit.set(opIdle)
-		l.changed.Broadcast()
+	if !l.prepareCommit(f) {
+		l.cancel(&l.commit)
 		return
 	}
-	l.write.beginCommit(f.path)
+	l.beginCommit(f.path)
 	f.out.writerHas = w.dir.buffered()
 	w.submit(f)
 }
 
 // startWriteback starts a write-back of the log from its slabs, if one is still due.
-func (w *writer) startWriteback(l *Log) {
+func (w *writer) startWriteback(l *committer) {
 	f := w.segments.next()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.writebackDue(w.pass.pressure) || !f.prepareWriteback(l) {
-		l.write.writeback.set(opIdle)
-		l.changed.Broadcast()
+	l.lock()
+	defer l.unlock()
+	if !l.writebackDue(w.pass.pressure) || !l.prepareWriteback(f) {
+		l.cancel(&l.writeback)
 		return
 	}
-	l.write.writeback.set(opInFlight)
+	l.writeback.set(opInFlight)
 	w.submit(f)
 }
 
@@ -320,19 +314,19 @@ func (w *writer) complete(f *writeOp) {
 		// A failed write is final. A retry could succeed although the kernel has dropped the data.
 		w.dir.fail(fmt.Errorf("write %s at %d: %w", seg.path+logSuffix, f.op.Off, f.op.Err))
 	}
-	l.mu.Lock()
+	l.lock()
 	if f.path == writeback {
-		l.write.writeback.set(opIdle)
+		l.writeback.set(opIdle)
 	} else {
-		l.write.commit.set(opIdle)
+		l.commit.set(opIdle)
 		f.out.writerHas = false
 	}
 	durable := int64(-1)
 	if f.op.Err == nil && w.dir.offline() == nil {
-		durable = f.completed()
+		durable = l.completed(f)
 	}
 	w.requeue(l)
-	l.mu.Unlock()
+	l.unlock()
 	w.segments.release(f)
 	l.notifyDurable(durable)
 }

@@ -21,7 +21,7 @@ const (
 // commitGroups holds the writer's group commits to the journal. While up to journal.Depth groups are in flight, the
 // next one is filled from other logs. Only the writer uses it.
 type commitGroups struct {
-	waiting   queue[*Log] // logs that wait for a place in a group
+	waiting   queue[*committer] // logs that wait for a place in a group
 	filling   *journalWrite
 	free      []*journalWrite
 	inFlight  int
@@ -80,7 +80,7 @@ type journalWrite struct {
 
 // groupMember is one log's entry in a commit group.
 type groupMember struct {
-	log  *Log
+	log  *committer
 	upTo mark
 }
 
@@ -132,27 +132,6 @@ func (w *writer) submitGroup() bool {
 	return true
 }
 
-// add copies the log's uncommitted bytes into the group being filled, and reports whether they fit. Log.mu must be
-// held.
-func (g *commitGroups) add(l *Log, room int64) bool {
-	t := g.filling
-	seg := l.segments.firstUncommitted()
-	upTo := mark{seg, seg.size, seg.nextOffset}
-	n := int(upTo.pos - seg.durablePos)
-	if !t.content.Fits(l.name, n, room) {
-		return false
-	}
-	t.content.Add(&journal.Entry{
-		Name: l.name, TopicID: l.files.topicID, Segment: seg.baseOffset, Position: seg.durablePos, End: upTo.offset,
-	}, n)
-	for part := range l.tail.uncommitted(seg) {
-		t.content.Fill(part)
-	}
-	t.members = append(t.members, groupMember{l, upTo})
-	l.write.beginCommit(viaJournal)
-	return true
-}
-
 // completeGroup handles a finished journal write, and advances all logs in the group.
 func (w *writer) completeGroup(t *journalWrite) {
 	w.account(&t.op, t.begun)
@@ -181,14 +160,14 @@ func (w *writer) finishGroup(t *journalWrite, durable bool) {
 	t.content.Reset()
 	for _, m := range t.members {
 		l := m.log
-		l.mu.Lock()
-		l.write.commit.set(opIdle)
+		l.lock()
+		l.commit.set(opIdle)
 		if durable {
 			l.committedTo(m.upTo)
-			l.write.journalGeneration, m.upTo.seg.journaled = t.place.Generation, t.place.Generation
+			l.journalGeneration, m.upTo.seg.journaled = t.place.Generation, t.place.Generation
 		}
 		w.requeue(l)
-		l.mu.Unlock()
+		l.unlock()
 		if durable {
 			l.notifyDurable(m.upTo.offset)
 		}

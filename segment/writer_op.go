@@ -26,8 +26,8 @@ const (
 
 // segmentWrites shares a fixed set of writeOps between direct commits and write-backs. Only the writer uses it.
 type segmentWrites struct {
-	commits            queue[*Log] // logs that wait for a direct write
-	writebacks         queue[*Log] // logs that wait for a write-back
+	commits            queue[*committer] // logs that wait for a direct write
+	writebacks         queue[*committer] // logs that wait for a write-back
 	free               []*writeOp
 	writebacksInFlight int
 	// owedBytes is the size of the last commit group, minus what has been written to segments since. See yieldsToWriteback.
@@ -96,7 +96,7 @@ type writeOp struct {
 	iov    []unix.Iovec
 	bounce []byte // mapped memory for the last, partial block of a direct write, padded with zeros
 	path   commitPath
-	log    *Log
+	log    *committer
 	seg    *segment
 	out    *file
 	from   int64 // seg.written when the operation began
@@ -105,99 +105,11 @@ type writeOp struct {
 }
 
 // begin takes a reference to the segment's file. It returns false if the file is not open.
-func (f *writeOp) begin(l *Log, seg *segment, k commitPath) bool {
+func (f *writeOp) begin(l *committer, seg *segment, k commitPath) bool {
 	if f.out = seg.retainOut(); f.out == nil {
 		return false
 	}
 	f.path, f.log, f.seg, f.from = k, l, seg, seg.written
 	f.op.Fd = f.out.Fd
 	return true
-}
-
-// prepareCommit prepares a durable write of the oldest segment with uncommitted bytes. The write includes any earlier
-// bytes that were committed through the journal and not yet written back.
-func (f *writeOp) prepareCommit(l *Log) bool {
-	seg := l.segments.firstUncommitted()
-	if !f.begin(l, seg, viaSegment) {
-		return false
-	}
-	f.upTo = l.write.marks.upTo(seg, max(seg.written+maxWrite, seg.durablePos+1))
-	f.gather(l)
-	f.op.Durable = true
-	return true
-}
-
-// prepareWriteback prepares a write of the oldest committed bytes that are not in their segment file.
-func (f *writeOp) prepareWriteback(l *Log) bool {
-	seg := l.segments.firstAwaitingWriteback()
-	if !f.begin(l, seg, writeback) {
-		return false
-	}
-	f.upTo = mark{seg, seg.durablePos, seg.durableOffset}
-	if f.upTo.pos-seg.written > maxWritebackBytes {
-		f.upTo = mark{seg, alignUp(seg.written, blockSize) + maxWritebackBytes - blockSize, seg.writtenOffset}
-		if seg.writebackTarget.pos <= seg.written {
-			seg.writebackTarget = mark{seg, seg.durablePos, seg.durableOffset}
-		}
-	}
-	f.gather(l)
-	f.op.Durable = false
-	return true
-}
-
-// gather builds the iovecs for bytes [seg.written, upTo.pos), widened to whole blocks with direct I/O.
-func (f *writeOp) gather(l *Log) {
-	from := f.seg.written - f.seg.written%l.dir.align
-	end := f.upTo.pos
-	whole := end - end%l.dir.align
-	f.iov = f.iov[:0]
-	i := l.tail.search(f.seg, from)
-	for pos := from; pos < whole; i++ {
-		ts := &l.tail.slabs[i]
-		n := min(ts.end(), whole) - pos
-		f.iov = append(f.iov, uring.Iovec(ts.mem[pos-ts.pos:pos-ts.pos+n]))
-		pos += n
-	}
-	bytes := whole - from
-	if whole < end {
-		n := l.tail.copyOut(f.seg, whole, f.bounce[:end-whole])
-		clear(f.bounce[n:])
-		f.iov = append(f.iov, uring.Iovec(f.bounce))
-		bytes += blockSize
-	}
-	f.op.Off, f.op.Iov, f.op.Bytes = from, f.iov, int(bytes)
-}
-
-// completed applies the finished operation to the log. It returns the offset to acknowledge, or -1 for none.
-func (f *writeOp) completed() (durable int64) {
-	l, seg := f.log, f.seg
-	l.wrote(f.upTo)
-	durable = -1
-	if f.path == viaSegment {
-		// A durable write need not flush the device's cache, so it says nothing about earlier write-backs.
-		if seg.flushed == f.from {
-			seg.flushed = f.upTo.pos
-		}
-		l.committedTo(f.upTo)
-		durable = f.upTo.offset
-		l.dir.stats.directCommits.Add(1)
-	} else {
-		l.dir.stats.writebacks.Add(1)
-		l.dir.stats.writebackBytes.Add(f.upTo.pos - f.from)
-	}
-	l.sealWhenWritten(seg)
-	return durable
-}
-
-// wrote records that the segment's file is written up to m, and releases the slabs below. Log.mu must be held.
-func (l *Log) wrote(m mark) {
-	m.seg.written, m.seg.writtenOffset = m.pos, m.offset
-	if g := &m.seg.writebackTarget; g.pos > 0 && g.pos <= m.pos {
-		m.seg.writtenOffset = max(m.offset, g.offset)
-		*g = mark{}
-	}
-	l.tail.park()
-	if l.dir.pool.HighUsage() {
-		l.tail.releaseIdle(0)
-	}
 }

@@ -82,7 +82,7 @@ const beforeAllHorizons = -1
 
 // evaluate computes the dirty ratio of l and whether a pass is due.
 func (c *Cleaner) evaluate(l *segment.Log) (x candidate, err error) {
-	x = candidate{log: l, state: l.Cleanable(c.opts.Bound(l)), lane: c.laneOf(l)}
+	x = candidate{log: l, state: l.Compaction().Cleanable(c.opts.Bound(l)), lane: c.laneOf(l)}
 	if len(x.state.Segments) == 0 || !c.mayRun(l) {
 		return x, nil
 	}

@@ -178,7 +178,7 @@ func TestBytesAreThrottled(t *testing.T) {
 		h.say("a=1", "b=2")
 	}
 	h.roll(h.parse("z=1"))
-	size := h.log.Cleanable(1 << 60).Segments[0].Size // read twice
+	size := h.log.Compaction().Cleanable(1 << 60).Segments[0].Size // read twice
 	h.use.MaxBytesPerSecond = float64(size) * 4
 	began := time.Now()
 	h.compact()

@@ -232,7 +232,7 @@ func TestFailuresLeaveTheLogAsItIs(t *testing.T) {
 			h.open()
 			h.say("a=1", "a=2", "b=1")
 			h.roll(h.parse("z=1"))
-			if err := h.log.BeginCompaction(0); err != nil { // the checkpoint is written
+			if err := h.log.Compaction().Begin(0); err != nil { // the checkpoint is written
 				t.Fatal(err)
 			}
 			want := h.listing()

@@ -124,7 +124,7 @@ func (h *harness) roll(b batch.Batch) segment.AppendInfo {
 		return info
 	}
 	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(time.Millisecond) {
-		s := h.log.Cleanable(math.MaxInt64).Segments
+		s := h.log.Compaction().Cleanable(math.MaxInt64).Segments
 		if n := len(s); n > 0 && s[n-1].NextOffset == info.BaseOffset {
 			return info
 		}
@@ -148,7 +148,7 @@ func (h *harness) pass() (more bool, err error) { return h.passBelow(math.MaxInt
 
 func (h *harness) passBelow(bound int64) (more bool, err error) {
 	c := &Cleaner{opts: Options{Config: func() Config { return h.use }}}
-	x := candidate{state: h.log.Cleanable(bound)}
+	x := candidate{state: h.log.Compaction().Cleanable(bound)}
 	if err := x.excludeRecent(h.nowMs()); err != nil {
 		return false, err
 	}

@@ -73,7 +73,7 @@ func TestAbortedTransactionsBehindPaddingAreReported(t *testing.T) {
 		h.roll(h.parse("x=1", as(7, 0, true)))
 		h.append(h.marker(7, false))
 		h.settle()
-		for deadline := time.Now().Add(10 * time.Second); len(h.log.Cleanable(math.MaxInt64).Segments) < 4; {
+		for deadline := time.Now().Add(10 * time.Second); len(h.log.Compaction().Cleanable(math.MaxInt64).Segments) < 4; {
 			time.Sleep(time.Millisecond)
 			if time.Now().After(deadline) {
 				t.Fatal("the segments are not sealed")

@@ -33,7 +33,7 @@ type pass struct {
 // run performs the pass. more reports that the offset map filled up before the end of the dirty segments.
 func (p *pass) run() (more bool, err error) {
 	p.slot = p.log.Dir().NewSlot()
-	if err := p.log.BeginCompaction(p.state.FirstDirty); err != nil {
+	if err := p.log.Compaction().Begin(p.state.FirstDirty); err != nil {
 		return false, err
 	}
 	more, err = p.readKeys()
@@ -54,7 +54,7 @@ func (p *pass) run() (more bool, err error) {
 			return false, err
 		}
 	}
-	return more, p.log.Compacted(end, p.horizonMs)
+	return more, p.log.Compaction().End(end, p.horizonMs)
 }
 
 // readKeys creates the offset map and fills it from the dirty segments. more reports that the map filled up.

@@ -174,7 +174,7 @@ func (m *modelTest) pass(rt *rapid.T) {
 		if err != nil {
 			rt.Fatal(err)
 		}
-		clean := m.h.log.Cleanable(m.h.log.LogEndOffset()).FirstDirty
+		clean := m.h.log.Compaction().Cleanable(m.h.log.LogEndOffset()).FirstDirty
 		if clean < m.clean || more && clean == m.clean {
 			rt.Fatalf("compacted below %d, before it was %d (more: %v)", clean, m.clean, more)
 		}
@@ -293,7 +293,7 @@ func (m *modelTest) start(rt *rapid.T) {
 	if err := m.h.dir.SyncRecovered(); err != nil {
 		rt.Fatal(err)
 	}
-	m.clean = min(m.clean, m.h.log.Cleanable(segment.NoHorizon).FirstDirty)
+	m.clean = min(m.clean, m.h.log.Compaction().Cleanable(segment.NoHorizon).FirstDirty)
 }
 
 // damage loses or spoils files that can be done without.

@@ -11,7 +11,7 @@ import (
 
 // compact rewrites a group of segments as one segment and swaps it in.
 func (p *pass) compact(group []segment.Sealed, txns *transactions) error {
-	out, err := p.log.NewCleaned(group, p.cfg.IOBufferBytes/max(p.cfg.Threads, 1))
+	out, err := p.log.Compaction().NewCleaned(group, p.cfg.IOBufferBytes/max(p.cfg.Threads, 1))
 	if err != nil {
 		return err
 	}

@@ -64,7 +64,7 @@ func TestTombstonesAreKeptUntilTheirDeleteHorizon(t *testing.T) {
 		// An empty value is not null.
 		h.want("[2-3 3:d=] 4:a- [5-6 5:c- 6:b=2] 7:z=1")
 		horizon := h.nowMs() + day.Milliseconds()
-		if c := h.log.Cleanable(8); c.HorizonMs != horizon {
+		if c := h.log.Compaction().Cleanable(8); c.HorizonMs != horizon {
 			t.Errorf("horizon %d, want %d", c.HorizonMs, horizon)
 		}
 		for _, b := range h.batches()[1:3] {
@@ -78,12 +78,12 @@ func TestTombstonesAreKeptUntilTheirDeleteHorizon(t *testing.T) {
 		h.close() // the horizon is remembered
 		h.open()
 		h.advance(2 * time.Second)
-		if c := h.log.Cleanable(8); c.HorizonMs != horizon {
+		if c := h.log.Compaction().Cleanable(8); c.HorizonMs != horizon {
 			t.Errorf("horizon %d after a restart, want %d", c.HorizonMs, horizon)
 		}
 		h.compact()
 		h.want("[2-3 3:d=] [5-6 6:b=2] 7:z=1")
-		if c := h.log.Cleanable(8); c.HorizonMs != segment.NoHorizon {
+		if c := h.log.Compaction().Cleanable(8); c.HorizonMs != segment.NoHorizon {
 			t.Errorf("horizon %d is left", c.HorizonMs)
 		}
 	})
@@ -349,7 +349,7 @@ func TestNothingMoreIsRemovedOnceATopicNoLongerCompacts(t *testing.T) {
 	h.say("a=1", "a=2")
 	h.roll(h.parse("z=1"))
 	cleaner := &Cleaner{opts: Options{Config: func() Config { return h.use }}}
-	p := &pass{cleaner: cleaner, ctx: t.Context(), cfg: h.use, log: h.log, state: h.log.Cleanable(math.MaxInt64), nowMs: h.nowMs(), expiryMs: h.nowMs()}
+	p := &pass{cleaner: cleaner, ctx: t.Context(), cfg: h.use, log: h.log, state: h.log.Compaction().Cleanable(math.MaxInt64), nowMs: h.nowMs(), expiryMs: h.nowMs()}
 	h.cfg.Compact = false // the pass is under way
 	h.log.SetConfig(h.cfg)
 	if _, err := p.run(); !errors.Is(err, segment.ErrSegmentGone) {
@@ -426,7 +426,7 @@ func TestOffsetGapsLeftByKafkaAreReadAndCompacted(t *testing.T) {
 			h.want("0:a=1 [1-1] 2:b=2 3:z=1")
 			h.close()
 			h.open() // Millrace was here last
-			if c := h.log.Cleanable(math.MaxInt64); c.FirstDirty != 3 || c.HorizonMs != segment.NoHorizon {
+			if c := h.log.Compaction().Cleanable(math.MaxInt64); c.FirstDirty != 3 || c.HorizonMs != segment.NoHorizon {
 				t.Errorf("%+v", c)
 			}
 		})

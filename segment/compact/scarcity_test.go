@@ -210,7 +210,7 @@ func scarcity(t *testing.T, rnd *rand.Rand, round int) {
 	}
 	again(func() error {
 		for _, l := range logs[:2] {
-			if state := l.Cleanable(math.MaxInt64); len(state.Segments) > 0 {
+			if state := l.Compaction().Cleanable(math.MaxInt64); len(state.Segments) > 0 {
 				p := &pass{cleaner: &Cleaner{opts: Options{Config: func() Config { return h.use }}}, ctx: context.Background(), cfg: h.use, log: l.Log, state: state, nowMs: h.nowMs(), expiryMs: h.nowMs()}
 				if _, err := p.run(); errors.Is(err, segment.ErrCorrupt) {
 					return err

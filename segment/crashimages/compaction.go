@@ -15,22 +15,22 @@ const sealTimeout = 100 * time.Millisecond
 // compact runs one compaction pass as package compact does, but keeps a random subset of the batches.
 func (l *liveLog) compact() {
 	w := l.w
-	state := l.Cleanable(math.MaxInt64)
-	for end := time.Now().Add(sealTimeout); len(state.Segments) == 0 && time.Now().Before(end); state = l.Cleanable(math.MaxInt64) {
+	state := l.Compaction().Cleanable(math.MaxInt64)
+	for end := time.Now().Add(sealTimeout); len(state.Segments) == 0 && time.Now().Before(end); state = l.Compaction().Cleanable(math.MaxInt64) {
 		time.Sleep(time.Millisecond)
 	}
 	segments := state.Segments
 	if len(segments) == 0 {
 		return
 	}
-	w.must(l.BeginCompaction(state.FirstDirty), "begin compaction")
+	w.must(l.Compaction().Begin(state.FirstDirty), "begin compaction")
 	end := segments[len(segments)-1].NextOffset
 	for len(segments) > 0 {
 		n := min(1+w.rnd.IntN(3), len(segments))
 		l.replace(segments[:n])
 		segments = segments[n:]
 	}
-	w.must(l.Compacted(end, segment.NoHorizon), "end compaction")
+	w.must(l.Compaction().End(end, segment.NoHorizon), "end compaction")
 }
 
 // replace replaces a group of segments with one that holds some of their batches.
@@ -40,7 +40,7 @@ func (l *liveLog) replace(group []segment.Sealed) {
 	for _, p := range l.LastRecords(nil) {
 		last[p.ProducerID] = p.LastOffset
 	}
-	out, err := l.NewCleaned(group, 4096)
+	out, err := l.Compaction().NewCleaned(group, 4096)
 	w.must(err, "new segment")
 	defer out.Discard()
 	end := group[len(group)-1].NextOffset

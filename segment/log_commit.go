@@ -1,0 +1,339 @@
+package segment
+
+import (
+	"millrace/segment/batch"
+	"millrace/segment/invariant"
+	"millrace/segment/journal"
+	"millrace/segment/uring"
+)
+
+// opState is the progress of a log's commit or write-back. A log has at most one of each at a time.
+type opState uint8
+
+const (
+	opIdle     opState = iota
+	opQueued           // the log is in exactly one queue of the writer
+	opInFlight         // the data is being written, or is in a commit group
+)
+
+var opTransitions = invariant.Transitions[opState]{
+	opIdle:     {opQueued},
+	opQueued:   {opInFlight, opIdle}, // there may be nothing to do by the time the log is dequeued
+	opInFlight: {opIdle},
+}
+
+func (s *opState) set(next opState) { opTransitions.Move(s, next) }
+
+// committer is the commit state of one log, and all that the writer knows of it. The writer decides when an operation runs. The
+// committer says which bytes it covers, and applies its result to the log. Log.mu guards it, and its methods require that lock unless
+// they say otherwise.
+//
+// Invariants: a log has at most one commit and one write-back queued or in flight, and at most one write to a segment file. Commits
+// are in offset order and end at batch boundaries.
+type committer struct {
+	log       *Log
+	commit    opState
+	path      commitPath // of the commit in flight
+	writeback opState
+
+	writebackTo       int64  // a caller waits until everything committed below this offset is in the segment files
+	journalGeneration uint64 // of the last journal file that holds data of the log; 0 if none does
+	marks             markRing
+	points            pointRing
+
+	earlyAcks earlyAcks
+}
+
+// beginCommit puts the queued commit in flight.
+func (c *committer) beginCommit(path commitPath) {
+	c.commit.set(opInFlight)
+	c.path = path
+}
+
+// requestWriteback asks that everything committed below offset be written back, however little it is.
+func (c *committer) requestWriteback(offset int64) { c.writebackTo = max(c.writebackTo, offset) }
+
+// idle reports whether no commit or write-back is queued or in flight.
+func (c *committer) idle() bool { return c.commit == opIdle && c.writeback == opIdle }
+
+// inFlight reports whether a commit or a write-back is in flight.
+func (c *committer) inFlight() bool { return c.commit == opInFlight || c.writeback == opInFlight }
+
+// writingSegment reports whether a write to a segment file is in flight. There is at most one per log.
+func (c *committer) writingSegment() bool {
+	return c.writeback == opInFlight || c.commit == opInFlight && c.path == viaSegment
+}
+
+func (c *committer) lock()   { c.log.mu.Lock() }
+func (c *committer) unlock() { c.log.mu.Unlock() }
+
+// cancel ends op, the queued commit or write-back, because there is nothing to write.
+func (c *committer) cancel(op *opState) {
+	op.set(opIdle)
+	c.log.changed.Broadcast()
+}
+
+// next returns the segment of the next commit, and what the commit would add to a commit group. seg is nil if there are no
+// uncommitted bytes or if they must wait.
+func (c *committer) next() (seg *segment, groupBytes int64) {
+	l := c.log
+	if !l.canModify() || l.dir.offline() != nil {
+		return nil, 0
+	}
+	if seg = l.segments.firstUncommitted(); seg == nil || !seg.named {
+		return nil, 0
+	}
+	return seg, seg.size - seg.durablePos + journal.Overhead(l.name)
+}
+
+// resume is told that an operation has ended. It queues the next commit if one is needed, and wakes those who wait for the log.
+func (c *committer) resume() {
+	if c.log.durable.Load() < c.log.end.Load() {
+		c.enqueue()
+	}
+	c.log.changed.Broadcast()
+}
+
+// schedule arranges for the appended bytes to be written.
+func (c *committer) schedule() afterAppend {
+	acksEarly := c.log.cfg.Durability == Async && c.log.durable.Load() >= c.earlyAcks.heldUntil
+	return afterAppend{wakeWriter: c.enqueue(), durable: acksEarly}
+}
+
+// enqueue adds the log to the writer's queue, and reports whether the caller must wake the writer. A log with a commit
+// in flight is not added, because the writer looks at it again when that commit completes.
+func (c *committer) enqueue() bool {
+	if c.commit != opIdle {
+		return false
+	}
+	c.commit.set(opQueued)
+	c.log.dir.writer.push(c)
+	return true
+}
+
+// submit enqueues the log and wakes the writer.
+func (c *committer) submit() {
+	if c.enqueue() {
+		c.log.dir.writer.wake()
+	}
+}
+
+// directPath returns viaSegment, or noCommit if a direct write to seg must wait for another operation. The end of that operation
+// queues the log again.
+func (c *committer) directPath(seg *segment) commitPath {
+	if oldest := c.log.segments.firstAwaitingWriteback(); oldest != nil {
+		// seg may be sealed as soon as it is written, and nothing before a sealed segment is examined again.
+		earlierSegment := oldest != seg
+		tooLarge := seg.durablePos-seg.written > maxWritebackBytes // the write would include these journaled bytes
+		if earlierSegment || tooLarge {
+			c.requestWriteback(oldest.durableOffset)
+			return noCommit
+		}
+	}
+	beingFlushed := c.log.dir.buffered() && !seg.writerMayFlush()
+	if c.writingSegment() || beingFlushed {
+		return noCommit
+	}
+	return viaSegment
+}
+
+// addToGroup copies the log's uncommitted bytes into the group being filled, and reports whether they fit.
+func (c *committer) addToGroup(t *journalWrite, room int64) bool {
+	l := c.log
+	seg := l.segments.firstUncommitted()
+	upTo := mark{seg, seg.size, seg.nextOffset}
+	n := int(upTo.pos - seg.durablePos)
+	if !t.content.Fits(l.name, n, room) {
+		return false
+	}
+	t.content.Add(&journal.Entry{
+		Name: l.name, TopicID: l.files.topicID, Segment: seg.baseOffset, Position: seg.durablePos, End: upTo.offset,
+	}, n)
+	for part := range l.tail.uncommitted(seg) {
+		t.content.Fill(part)
+	}
+	t.members = append(t.members, groupMember{c, upTo})
+	c.beginCommit(viaJournal)
+	return true
+}
+
+// prepareCommit prepares a durable write of the oldest segment with uncommitted bytes. The write includes any earlier
+// bytes that were committed through the journal and not yet written back.
+func (c *committer) prepareCommit(f *writeOp) bool {
+	seg := c.log.segments.firstUncommitted()
+	if !f.begin(c, seg, viaSegment) {
+		return false
+	}
+	f.upTo = c.marks.upTo(seg, max(seg.written+maxWrite, seg.durablePos+1))
+	c.gather(f)
+	f.op.Durable = true
+	return true
+}
+
+// writebackDue reports whether committed bytes should be written to their segment now.
+func (c *committer) writebackDue(pressure int) bool {
+	l := c.log
+	if l.lifecycle.closed() || c.writingSegment() || l.truncation == truncationCutting || l.dir.offline() != nil {
+		return false
+	}
+	seg := l.segments.firstAwaitingWriteback()
+	if seg == nil || !seg.named {
+		return false
+	}
+	draining := seg.rolled() || l.lifecycle == logClosing || l.truncation == truncationDraining
+	awaited := c.writebackTo > seg.writtenOffset || l.checkpoint.waitsFor(seg.writtenOffset)
+	if draining || awaited {
+		return true
+	}
+	// Thousands of logs with little data each can fill the memory, so the threshold drops as memory pressure rises.
+	unwritten := seg.durablePos - seg.written
+	return unwritten >= writebackBytes>>pressure || unwritten >= l.tail.firstFull(seg)
+}
+
+// prepareWriteback prepares a write of the oldest committed bytes that are not in their segment file.
+func (c *committer) prepareWriteback(f *writeOp) bool {
+	seg := c.log.segments.firstAwaitingWriteback()
+	if !f.begin(c, seg, writeback) {
+		return false
+	}
+	f.upTo = mark{seg, seg.durablePos, seg.durableOffset}
+	if f.upTo.pos-seg.written > maxWritebackBytes {
+		f.upTo = mark{seg, alignUp(seg.written, blockSize) + maxWritebackBytes - blockSize, seg.writtenOffset}
+		if seg.writebackTarget.pos <= seg.written {
+			seg.writebackTarget = mark{seg, seg.durablePos, seg.durableOffset}
+		}
+	}
+	c.gather(f)
+	f.op.Durable = false
+	return true
+}
+
+// gather builds the iovecs for bytes [seg.written, upTo.pos), widened to whole blocks with direct I/O.
+func (c *committer) gather(f *writeOp) {
+	l := c.log
+	from := f.seg.written - f.seg.written%l.dir.align
+	end := f.upTo.pos
+	whole := end - end%l.dir.align
+	f.iov = f.iov[:0]
+	i := l.tail.search(f.seg, from)
+	for pos := from; pos < whole; i++ {
+		ts := &l.tail.slabs[i]
+		n := min(ts.end(), whole) - pos
+		f.iov = append(f.iov, uring.Iovec(ts.mem[pos-ts.pos:pos-ts.pos+n]))
+		pos += n
+	}
+	bytes := whole - from
+	if whole < end {
+		n := l.tail.copyOut(f.seg, whole, f.bounce[:end-whole])
+		clear(f.bounce[n:])
+		f.iov = append(f.iov, uring.Iovec(f.bounce))
+		bytes += blockSize
+	}
+	f.op.Off, f.op.Iov, f.op.Bytes = from, f.iov, int(bytes)
+}
+
+// completed applies the finished operation to the log. It returns the offset to acknowledge, or -1 for none.
+func (c *committer) completed(f *writeOp) (durable int64) {
+	seg := f.seg
+	c.wrote(f.upTo)
+	durable = -1
+	if f.path == viaSegment {
+		// A durable write need not flush the device's cache, so it says nothing about earlier write-backs.
+		if seg.flushed == f.from {
+			seg.flushed = f.upTo.pos
+		}
+		c.committedTo(f.upTo)
+		durable = f.upTo.offset
+		c.log.dir.stats.directCommits.Add(1)
+	} else {
+		c.log.dir.stats.writebacks.Add(1)
+		c.log.dir.stats.writebackBytes.Add(f.upTo.pos - f.from)
+	}
+	c.log.sealWhenWritten(seg)
+	return durable
+}
+
+// wrote records that the segment's file is written up to m, and releases the slabs below.
+func (c *committer) wrote(m mark) {
+	m.seg.written, m.seg.writtenOffset = m.pos, m.offset
+	if g := &m.seg.writebackTarget; g.pos > 0 && g.pos <= m.pos {
+		m.seg.writtenOffset = max(m.offset, g.offset)
+		*g = mark{}
+	}
+	c.log.tail.park()
+	if c.log.dir.pool.HighUsage() {
+		c.log.tail.releaseIdle(0)
+	}
+}
+
+// committedTo records that the log is durable up to the batch boundary m.
+func (c *committer) committedTo(m mark) {
+	m.seg.durablePos, m.seg.durableOffset = m.pos, m.offset
+	c.marks.written(m)
+	c.points.add(m)
+	c.log.durable.Store(m.offset)
+	c.log.checkOffsets()
+}
+
+// notifyDurable calls OnDurable, unless offset is negative. No lock may be held.
+func (c *committer) notifyDurable(offset int64) {
+	if offset < 0 {
+		return
+	}
+	if c.log.opts.OnDurable != nil {
+		c.log.opts.OnDurable(offset)
+	}
+	c.log.dir.ends.markChanged(c.log)
+}
+
+// awaitWriteback waits until everything committed so far is in the segment files, or the log is closed or offline.
+// Log.mu must be held and is released while waiting.
+func (c *committer) awaitWriteback() {
+	l := c.log
+	end := l.durable.Load()
+	c.requestWriteback(end)
+	c.submit()
+	for !l.lifecycle.closed() && l.dir.offline() == nil {
+		if seg := l.segments.firstAwaitingWriteback(); seg == nil || seg.writtenOffset >= end {
+			return
+		}
+		l.changed.Wait()
+	}
+}
+
+// drain waits until all records are durable and in the segment files, or the log dir is offline. It takes Log.mu.
+func (c *committer) drain() error {
+	l := c.log
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for !l.lifecycle.closed() && (l.durable.Load() < l.end.Load() || l.segments.firstUnwritten() != nil) {
+		if err := l.dir.offline(); err != nil {
+			return err
+		}
+		l.changed.Wait()
+	}
+	return nil
+}
+
+// needsJournal reports whether the journal holds data of the log. It takes Log.mu.
+func (c *committer) needsJournal() bool {
+	c.log.mu.Lock()
+	defer c.log.mu.Unlock()
+	return c.log.lifecycle == logAbandoned || c.journalGeneration >= c.log.dir.journal.Live()
+}
+
+// earlyAcks decides whether an Async log acknowledges an append before it is durable. Guarded by Log.mu.
+type earlyAcks struct {
+	// heldUntil is the offset after the last batch that must be durable when it is acknowledged. Later batches wait with it.
+	heldUntil int64
+	records   int64 // appended after heldUntil
+}
+
+// countAppend counts a batch that ends at offset end. As in Kafka, the batch that reaches flush.messages waits for the disk. So does a
+// marker, which the coordinator never repeats: if a crash lost it, its transaction would stay open, or end with the producer's next one.
+func (a *earlyAcks) countAppend(b batch.Batch, end, flushMessages int64) {
+	a.records += max(int64(b.Count()), 1)
+	if b.IsControl() || flushMessages > 0 && a.records >= flushMessages {
+		*a = earlyAcks{heldUntil: end}
+	}
+}
