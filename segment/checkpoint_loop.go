@@ -86,7 +86,7 @@ func (r *checkpointer) needed() bool { return r.dir.journal.Full(r.dir.prealloca
 // checkpointRetryDelay is the pause after a checkpoint that could not recycle the journal.
 const checkpointRetryDelay = 50 * time.Millisecond
 
-// worker wakes and stops a background goroutine, which loops over wait and closes done at its end. Wakeups that arrive before
+// worker wakes and stops a background goroutine, which closes done at its end. Wakeups that arrive before
 // it runs are merged.
 type worker struct {
 	pending    atomic.Bool

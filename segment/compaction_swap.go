@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -249,13 +250,11 @@ func renameSwapped(disk Disk, path string, try func(func() error) error) error {
 
 // recoverSwaps finishes or undoes the swaps that a crash interrupted. It runs before the segments are listed, and can
 // itself be interrupted safely.
-func (r *logRecovery) recoverSwaps(names []string) error {
-	have := map[string]bool{}
-	for _, n := range names {
-		have[n] = true
-	}
+func (r *logRecovery) recoverSwaps(entries []os.DirEntry) error {
+	have := namesIn(entries)
 	changed, disk := false, r.dir.disk
-	for _, name := range names {
+	for _, e := range entries {
+		name := e.Name()
 		stem, suffix := splitName(name)
 		base, err := strconv.ParseInt(stem, 10, 64)
 		if err != nil || base < 0 || stem != baseName(base) || !strings.HasSuffix(suffix, swapSuffix) {
@@ -264,7 +263,7 @@ func (r *logRecovery) recoverSwaps(names []string) error {
 		path := filepath.Join(r.path, stem)
 		switch kind := strings.TrimSuffix(suffix, swapSuffix); {
 		case kind == logSuffix:
-			if err := r.redoSwap(path, base, names); err != nil {
+			if err := r.redoSwap(path, base, entries); err != nil {
 				return fmt.Errorf("finish replacing %s: %w", path, err)
 			}
 		case have[stem+logSuffix+swapSuffix]: // redoSwap handles it with its .log file
@@ -288,15 +287,15 @@ func (r *logRecovery) recoverSwaps(names []string) error {
 }
 
 // redoSwap performs steps 2 and 3 for the .log.swap file of the segment at path.
-func (r *logRecovery) redoSwap(path string, base int64, names []string) error {
+func (r *logRecovery) redoSwap(path string, base int64, entries []os.DirEntry) error {
 	next, err := r.nextOffsetOfFile(path+logSuffix+swapSuffix, base)
 	if err != nil {
 		return err
 	}
 	r.dir.log.Info("finishing a compaction that was interrupted", "file", path+logSuffix, "base", base, "next", next)
 	disk := r.dir.disk
-	for _, name := range names {
-		stem, suffix := splitName(name)
+	for _, e := range entries {
+		stem, suffix := splitName(e.Name())
 		at, err := strconv.ParseInt(stem, 10, 64)
 		if err == nil && suffix == logSuffix && at > base && at < next {
 			if err := removeSegmentFiles(disk, filepath.Join(r.path, stem)); err != nil {

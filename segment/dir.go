@@ -204,7 +204,8 @@ func (d *Dir) open() (err error) {
 	d.housekeeping = newHousekeeping(d)
 	d.deleter = deleter.Start(deleter.Options{FS: d.disk, Logger: d.log,
 		OwnsFile: d.ownsFile, OnExpedited: d.housekeeping.wakeUp})
-	d.stalls.start(d)
+	d.stalls.worker = newWorker()
+	go d.stalls.run(d)
 	d.fileWorker = workqueue.Start(func(job func()) {
 		defer d.stalls.track()()
 		job()

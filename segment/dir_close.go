@@ -98,7 +98,7 @@ func (d *Dir) Close() error {
 	}
 	d.files.AwaitClosed()
 	d.linkedDisks.Close()
-	d.stalls.close()
+	d.stalls.stop()
 	d.root.Close()
 	d.lock.Close()
 	if err != nil {

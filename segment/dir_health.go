@@ -214,10 +214,10 @@ func (d *Dir) noteFull() {
 // stallDetector counts the file operations and file worker jobs of a log dir, and watches them and the writer for
 // progress. It has a goroutine of its own because every other goroutine of the log dir may be stuck in a system call.
 type stallDetector struct {
+	*worker
 	begun, ended atomic.Int64
 	stalled      atomic.Bool
 	pauses       pauseMeter
-	quit, done   chan struct{}
 }
 
 // track counts an operation until the returned function is called.
@@ -229,11 +229,6 @@ func (s *stallDetector) track() (end func()) {
 // stallSamples is how many times per timeout progress is sampled. Counting samples rather than time means that a pause
 // of the whole process is not taken for a stall.
 const stallSamples = 10
-
-func (s *stallDetector) start(d *Dir) {
-	s.quit, s.done = make(chan struct{}), make(chan struct{})
-	go s.run(d)
-}
 
 func (s *stallDetector) run(d *Dir) {
 	defer close(s.done)
@@ -268,9 +263,4 @@ func (s *stallDetector) reviewPauses(d *Dir) {
 	case changed:
 		d.log.Info("log dir is no longer slow", "dir", d.opts.Path)
 	}
-}
-
-func (s *stallDetector) close() {
-	close(s.quit)
-	<-s.done
 }

@@ -7,14 +7,31 @@
 //
 // Five files explain the write path:
 //
-//  1. log.go: the offsets of a log, and the state that its lock guards.
+//  1. log.go: the offsets of a log, and its parts.
 //  2. log_append.go: how a batch gets its offsets and is copied to memory.
 //  3. writer_commit.go: the positions of a segment, and the choice between a direct write and the journal.
 //  4. writer_journal.go: group commit, in which many logs share one write.
 //  5. checkpoint.go: flushing a log, so that its recovery point advances and the journal can be reused.
 //
-// Longer operations are types that hold their own state: logRecovery (recovery.go), truncation (log_truncate.go),
-// segmentScrub (scrub_segment.go), patch (log_repair.go) and swap (compaction_swap.go).
+// # Structure
+//
+// The types are divided by when they run and what they own. Each states its invariants where it is declared.
+//
+//	without a Log   logFiles     the partition directory, and the entries in checkpoint files (log_files.go)
+//	                segmentList  searches of the segments (segment_list.go)
+//	                logRecovery  turns files into a recoveredLog, from which a Log is opened (recovery.go)
+//	                writer       schedules the writes of a log dir, and sees only committers (writer.go)
+//	parts of a Log  committer    what is queued, in flight and durable (log_commit.go)
+//	                roller       new segments, and preallocation (log_roll.go)
+//	                epochFile    leader-epoch-checkpoint (log_epochs.go)
+//	                abortIndex   the aborted transactions (log_txn.go)
+//	                retention    which segments are deleted (log_retention.go)
+//	                integrity    what is lost or corrupt (log_damage.go)
+//	                Compaction   the operations of package compact (compaction_checkpoint.go)
+//	one operation   reader (log_read.go), checkpoint, truncation (log_truncate.go), deletion (log_delete.go),
+//	                segmentScrub (scrub_segment.go), patch (log_repair.go), swap (compaction_swap.go)
+//
+// The parts share Log.mu, because an append changes most of them and should take only one lock.
 //
 // # Files
 //
@@ -82,7 +99,7 @@
 // # Durability
 //
 // The topic config "durability" selects a [Durability]. With Flush, the default, a record counts as written when it is
-// on disk. With Async it counts as written when it has been appended (log_async.go). With Replicated, package replication
+// on disk. With Async it counts as written when it has been appended (earlyAcks). With Replicated, package replication
 // decides whether to acknowledge a record before it is on disk. All logs are written in the same way, and DurableOffset always
 // means on disk.
 //

@@ -96,10 +96,10 @@ func TestProducersLeaveHeadroomForTheBrokersWritesToQueues(t *testing.T) {
 			t.Run(kind+" on a "+role, func(t *testing.T) {
 				h, d, disk := onSmallDisk(t)
 				other := h.log(d, "other")
-				h.cfg.DeadLetters, h.cfg.DelayedMessages = kind == "dead letters", kind == "delayed messages"
+				h.cfg.DeadLetters, h.cfg.CopiesRecords = kind == "dead letters", kind == "delayed messages"
 				queue, records := h.log(d, "queue"), build(t, 1, headroomTestBatch, h.nowMs())
 				own, write := build(t, 1, headroomTestBatch, h.nowMs()), asLeader(queue, segment.TxnRules{FromBroker: h.cfg.DeadLetters})
-				if h.cfg.DelayedMessages {
+				if h.cfg.CopiesRecords {
 					own = build(t, 1, headroomTestBatch, h.nowMs(), func(b *batch.Builder) { b.ProducerID = batch.BrokerProducerID })
 				}
 				if role == "follower" {
@@ -128,7 +128,7 @@ func TestProducersLeaveHeadroomForTheBrokersWritesToQueues(t *testing.T) {
 
 func TestAFollowerTakesHalfOfTheHeadroomForRecordsOfProducers(t *testing.T) {
 	h, d, disk := onSmallDisk(t)
-	h.cfg.DelayedMessages = true
+	h.cfg.CopiesRecords = true
 	fillWith(t, build(t, 1, headroomTestBatch, h.nowMs()), asFollower(h.log(d, "queue")))
 	if left := disk.free.Load() - smallDiskHeadroom/2; left < 0 || left > 2*headroomTestBatch {
 		t.Errorf("%d bytes are free", disk.free.Load())

@@ -44,21 +44,22 @@ type Log struct {
 	truncation truncationState
 	swapping   bool // retention, compaction or a patch has the exclusive right to remove or change sealed segments
 
-	directory partitionDirectory
-	cfg       LogConfig
-	segments  segmentList
-	tail      tail
-	producers *producer.State
-	aborts    abortIndex
-	epochs    epoch.Cache
-	epochFile epochFile
-
+	directory  partitionDirectory
+	cfg        LogConfig
+	segments   segmentList
+	tail       tail
+	producers  *producer.State
+	epochs     epoch.Cache
 	fileOp     fileOpState
-	write      committer
-	roller     roller
 	checkpoint checkpointState
 	recovery   recoveryState
 	trim       trimState
+
+	// The parts; see the package documentation.
+	write      committer
+	roller     roller
+	epochFile  epochFile
+	aborts     abortIndex
 	retention  retention
 	limit      appendLimiter
 	compaction Compaction

@@ -58,11 +58,7 @@ func (l *Log) PositionOf(offset int64) (Position, error) {
 	if i < 0 {
 		return Position{}, ErrOffsetOutOfRange // deleted in the meantime
 	}
-	p := Position{l.limit.appended + at.pos, end.truncations}
-	for _, s := range l.segments[i:] {
-		p.appended -= s.size
-	}
-	return p, nil
+	return Position{l.limit.appended + at.pos - l.segments[i:].size(), end.truncations}, nil
 }
 
 // SetCountedPrefix replaces the log's CountedPrefix, which is kept only in memory. With nil, all live bytes count again.
@@ -111,9 +107,7 @@ func (a *appendLimiter) liveBytes() (n int64) {
 		return 0
 	}
 	live := l.segments[l.segments.index(start):]
-	for _, s := range live {
-		n += s.size
-	}
+	n = live.size()
 	switch first, known := live[0], &a.position; {
 	case start <= first.baseOffset:
 		return n

@@ -328,6 +328,14 @@ func offsetsIn(entries []os.DirEntry, suffix string) (offsets []int64) {
 	return offsets
 }
 
+func namesIn(entries []os.DirEntry) map[string]bool {
+	names := make(map[string]bool, len(entries))
+	for _, e := range entries {
+		names[e.Name()] = true
+	}
+	return names
+}
+
 func splitName(name string) (stem, suffix string) {
 	if i := strings.IndexByte(name, '.'); i >= 0 {
 		return name[:i], name[i:]

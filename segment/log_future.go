@@ -57,8 +57,7 @@ func (d *Dir) Futures() ([]Future, error) {
 		if !ok || !vfs.IsDir(d.opts.Path, e) || d.isOpen(e.Name(), partition) {
 			continue
 		}
-		id, _ := dirmeta.ReadTopicID(filepath.Join(d.opts.Path, e.Name()))
-		out = append(out, Future{e.Name(), id, partition})
+		out = append(out, Future{e.Name(), d.TopicIDOf(e.Name()), partition})
 	}
 	return out, nil
 }
@@ -173,7 +172,7 @@ func (d *Dir) Promote(name, topic string, partition int32) error {
 }
 
 func (d *Dir) promote(name, topic string, partition int32) error {
-	path, from := filepath.Join(d.opts.Path, fmt.Sprintf("%s-%d", topic, partition)), filepath.Join(d.opts.Path, name)
+	path, from := d.logPath(topicPartition{topic, partition}), filepath.Join(d.opts.Path, name)
 	if _, err := os.Lstat(from); errors.Is(err, os.ErrNotExist) {
 		if _, err := os.Lstat(path); err == nil { // an earlier call has done the rename
 			return d.forgetFuture(name, partition)

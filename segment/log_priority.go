@@ -22,7 +22,7 @@ func (l *Log) leaderPriority(b batch.Batch, rules TxnRules) space.Priority {
 	case hasMarkerPriority(b):
 		return space.Marker
 	case b.ProducerID() == batch.BrokerProducerID || l.cfg.DeadLetters && rules.FromBroker:
-		return space.Queue
+		return space.Broker
 	}
 	return space.Data
 }
@@ -33,8 +33,8 @@ func (l *Log) followerPriority(b batch.Batch) space.Priority {
 	return max(l.leaderPriority(b, TxnRules{FromBroker: true}), space.Replica)
 }
 
-// usesHeadroom reports whether the log gets batches of priority space.Queue.
-func (c *LogConfig) usesHeadroom() bool { return c.DelayedMessages || c.DeadLetters }
+// usesHeadroom reports whether the log gets batches of priority space.Broker.
+func (c *LogConfig) usesHeadroom() bool { return c.CopiesRecords || c.DeadLetters }
 
 // errFollowersFull is the error for TxnRules.FollowersFull.
 var errFollowersFull = fmt.Errorf("%w: the disks of the followers are full", ErrNoSpace)

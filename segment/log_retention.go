@@ -144,10 +144,7 @@ func (r *retention) countExpired(n int, ages fileAges, scope RetentionScope, now
 	bound := min(l.committedAndDurable(), r.keepFrom())
 	excess := int64(-1)
 	if l.cfg.RetentionBytes >= 0 {
-		excess = l.segments.size() - l.cfg.RetentionBytes
-		for _, s := range l.segments[:n] {
-			excess -= s.size
-		}
+		excess = l.segments[n:].size() - l.cfg.RetentionBytes
 	}
 	for ; n < min(len(l.segments), maxDropBatch); n++ {
 		s := l.segments[n]

@@ -3,9 +3,7 @@ package segment
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"math"
-	"path/filepath"
 	"slices"
 
 	"golang.org/x/sys/unix"
@@ -350,7 +348,7 @@ func (t *truncation) changeFiles() error {
 		if at <= t.next {
 			continue
 		}
-		if err := disk.Remove(filepath.Join(dir, baseName(at)+snapshotSuffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := ignoreMissing(disk.Remove(t.log.files.snapshotPath(at))); err != nil {
 			return err
 		}
 	}

@@ -132,7 +132,7 @@ type LogConfig struct {
 	FileDeleteDelayMs    int64
 	Preallocate          bool           // preallocate whole segments instead of steps
 	SpacePriority        space.Priority // how much of the disk space reserve the log may use on a full disk
-	DelayedMessages      bool           // the broker appends copies of delayed messages, which may use the headroom of package space
+	CopiesRecords        bool           // the broker appends copies of records, which may use the headroom of package space
 	DeadLetters          bool           // the broker appends dead letters, which may use it too
 	Durability           Durability
 	ProducerExpirationMs int64

@@ -187,11 +187,7 @@ func (r *logRecovery) cleanDirectory() (bases []int64, err error) {
 	if err != nil {
 		return nil, err
 	}
-	var names []string
-	for _, e := range entries {
-		names = append(names, e.Name())
-	}
-	if err := r.recoverSwaps(names); err != nil {
+	if err := r.recoverSwaps(entries); err != nil {
 		return nil, err
 	}
 	if entries, err = os.ReadDir(r.path); err != nil {

@@ -205,11 +205,7 @@ func (d *Dir) replaySegment(dir string, id [16]byte, recovered int64, entries []
 			}
 			defer unix.Close(fd)
 		}
-		pieces := validBatches
-		if !e.Suspect {
-			pieces = wholeEntry
-		}
-		for at, b := range pieces(&e) {
+		for at, b := range replayable(&e) {
 			if e.Suspect && containsBatch(fd, e.Position+at, b) {
 				continue
 			}
@@ -262,15 +258,14 @@ func containsBatch(fd int, pos int64, b batch.Batch) bool {
 	return len(head) == crcAt || !scan.AllZero(head) || scan.AllZero(b[:len(head)])
 }
 
-// wholeEntry yields all of the entry's data, at position 0.
-func wholeEntry(e *journal.Entry) iter.Seq2[int64, []byte] {
-	return func(yield func(int64, []byte) bool) { yield(0, e.Data) }
-}
-
-// validBatches yields the valid batches of an entry that may be corrupt, with their positions in the entry. The other
+// replayable yields an intact entry whole, and of a suspect one the valid batches, with their positions in the entry. The other
 // bytes are not replayed, because the segment may have an intact copy of them.
-func validBatches(e *journal.Entry) iter.Seq2[int64, []byte] {
+func replayable(e *journal.Entry) iter.Seq2[int64, []byte] {
 	return func(yield func(int64, []byte) bool) {
+		if !e.Suspect {
+			yield(0, e.Data)
+			return
+		}
 		least := e.Segment
 		for at := 0; at+headerSize <= len(e.Data); {
 			b := batch.Batch(e.Data[at:])

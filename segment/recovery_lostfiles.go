@@ -13,10 +13,7 @@ import (
 
 // lostSegments returns the base offsets of such time indexes in a listing of the directory, in ascending order.
 func lostSegments(entries []os.DirEntry) (bases []int64) {
-	names := make(map[string]bool, len(entries))
-	for _, e := range entries {
-		names[e.Name()] = true
-	}
+	names := namesIn(entries)
 	for _, base := range offsetsIn(entries, timeSuffix) {
 		if name := baseName(base) + logSuffix; !names[name] && !names[name+deletedSuffix] {
 			bases = append(bases, base)

@@ -12,7 +12,6 @@ import (
 
 	"millrace/net/wait"
 	"millrace/segment/throttle"
-	"millrace/segment/vfs"
 )
 
 // A disk can lose or change data without anyone noticing until it is read, when the other replicas may be gone too. The
@@ -21,7 +20,7 @@ import (
 //
 // As in recovery, corrupt bytes become a badRange of their segment: reads stop before the range, an offset inside it
 // returns ErrCorrupt, and the batches after it are served. The ranges are kept in memory only. A marker file has the
-// segment scrubbed again on its first read after a restart (scrub_marker.go).
+// segment scrubbed again on its first read after a restart (corruptMarkerSuffix).
 
 const (
 	defaultScrubInterval = 7 * 24 * time.Hour
@@ -188,12 +187,10 @@ func (s *scrubber) scrub(l *Log, seg *segment) bool {
 	opened, err := pass.open(s.pace)
 	if err != nil {
 		s.dir.log.Error("failed to open segment for scrubbing", "file", seg.path+logSuffix, "err", err)
-		seg.allowScrubRetry()
-		return true
 	}
-	if !opened { // the segment is gone, or could not be rolled on a full disk
+	if !opened { // without an error, the segment is gone, or could not be rolled on a full disk
 		seg.allowScrubRetry()
-		return s.ctx.Err() == nil
+		return err != nil || s.ctx.Err() == nil
 	}
 	defer pass.Scanner.Close()
 	err = pass.Run()
@@ -231,17 +228,12 @@ func (s *segment) allowScrubRetry() {
 
 // diskReadable reports whether the disk can be read at all. It reads meta.properties, bypassing the page cache.
 func (d *Dir) diskReadable() bool {
-	fd, err := vfs.Open(filepath.Join(d.opts.Path, metaFile), unix.O_RDONLY|d.directFlag)
-	if err != nil {
-		return false
-	}
-	defer unix.Close(fd)
-	_ = unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED)
-	scan, err := newScanner(fd, 1)
+	scan, err := d.scanPath(filepath.Join(d.opts.Path, metaFile))
 	if err != nil {
 		return false
 	}
 	defer scan.Close()
+	_ = unix.Fadvise(scan.Fd(), 0, 0, unix.FADV_DONTNEED)
 	b, err := scan.Bytes(0, 1)
 	return err == nil && len(b) == 1 && d.offline() == nil
 }

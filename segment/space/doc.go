@@ -4,7 +4,7 @@
 // written, the reserve is released, that is, its file is removed. Until there is room to restore it, space is handed
 // out by Priority:
 //
-//	Data      gets nothing, because producers would use up the released space at once; nor do Replica and Queue
+//	Data      gets nothing, because producers would use up the released space at once; nor do Replica and Broker
 //	Marker    leaves half of the reserve
 //	Internal  leaves a quarter
 //	Metadata  may take everything
@@ -15,12 +15,12 @@
 // size, with the same shares. It is never released as a whole: a write that finds no block truncates it by about as much
 // as it needs. That lets a node start many times, and delete topics and records, on a disk without a free block.
 //
-// A queue must write before it can delete: its oldest record is finished only when its dead letter or its delayed copy
+// Some logs must write before they can delete: their oldest record is finished only when a copy, such as a dead letter,
 // is stored. A log dir with such logs therefore also keeps headroom, which is free space and not a file:
 //
-//	Data      leaves all of it, and gets no space for a few seconds after Queue was refused
+//	Data      leaves all of it, and gets no space for a few seconds after Broker was refused
 //	Replica   leaves half, so that a follower stays in sync until its leader has stopped the producers
-//	Queue     may take all of it, but nothing of the reserves
+//	Broker    may take all of it, but nothing of the reserves
 //
 // Any goroutine may call a Manager. Released, Pause, Full, NoteFull, ClearFull, KeepHeadroom and HeadroomInUse are atomic
 // operations that never block, so they may be called on an event loop and under any lock. All other methods call the

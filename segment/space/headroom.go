@@ -12,23 +12,23 @@ const (
 	headroomDivisor  = 8
 	maxHeadroomBytes = 512 << 20
 
-	// queueRetryTime is longer than the pause after which the broker repeats a refused write of priority Queue.
-	queueRetryTime = 5 * time.Second
+	// brokerRetryTime is longer than the pause after which the broker repeats a refused write of priority Broker.
+	brokerRetryTime = 5 * time.Second
 )
 
-// headroom is the free space that producers leave for the broker's own writes to queues.
+// headroom is the free space that producers leave for the broker's own writes.
 type headroom struct {
 	kept       atomic.Bool
 	inUse      atomic.Bool   // see HeadroomInUse
 	allocating atomic.Int64  // bytes of the allocations in progress, which the file system may not show yet
-	refused    moment.Moment // when priority Queue last found no space
+	refused    moment.Moment // when priority Broker last found no space
 }
 
 // leftBy returns how many bytes priority p must leave free on a file system of the given size.
 func (h *headroom) leftBy(p Priority, size int64) int64 {
 	all := min(size/headroomDivisor, maxHeadroomBytes)
 	switch {
-	case !h.kept.Load() || p >= Queue:
+	case !h.kept.Load() || p >= Broker:
 		return 0
 	case p == Replica:
 		return all / 2
@@ -39,7 +39,7 @@ func (h *headroom) leftBy(p Priority, size int64) int64 {
 // KeepHeadroom makes producers leave the headroom free from now on.
 func (m *Manager) KeepHeadroom() { m.headroom.kept.Store(true) }
 
-// HeadroomInUse reports whether priority Replica or Queue has needed a part of the headroom, which is not free again yet. A log
+// HeadroomInUse reports whether priority Replica or Broker has needed a part of the headroom, which is not free again yet. A log
 // must then keep producers out of the space that it has preallocated.
 func (m *Manager) HeadroomInUse() bool { return m.headroom.inUse.Load() }
 
@@ -58,7 +58,7 @@ func (m *Manager) checkHeadroom() {
 // endAllocation when the file system has answered.
 func (m *Manager) beginAllocation(p Priority, n int64) bool {
 	h := &m.headroom
-	if p == Data && h.refused.Age() < queueRetryTime { // space that has become free is for the write that waits
+	if p == Data && h.refused.Age() < brokerRetryTime { // space that has become free is for the write that waits
 		return false
 	}
 	allocating := h.allocating.Add(n)
@@ -73,7 +73,7 @@ func (m *Manager) beginAllocation(p Priority, n int64) bool {
 	if p != Data {
 		h.inUse.Store(true)
 	}
-	if p != Queue && left < h.leftBy(p, size) {
+	if p != Broker && left < h.leftBy(p, size) {
 		m.endAllocation(n)
 		return false
 	}

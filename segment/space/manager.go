@@ -31,7 +31,7 @@ type Priority uint8
 const (
 	Data     Priority = iota // records of ordinary topics
 	Replica                  // such records that a leader has accepted already
-	Queue                    // dead letters, and the copies that release or carry delayed messages
+	Broker                   // copies that the broker must append before their originals can be deleted
 	Marker                   // transaction markers in ordinary topics, and small hidden batches of the broker
 	Internal                 // internal topics, such as __consumer_offsets
 	Metadata                 // the metadata log, without which no topic can be deleted
@@ -190,7 +190,7 @@ func (m *Manager) measure() (free, size int64, ok bool) {
 // comes from the reserve, it allocates only [from, least). It returns ENOSPC if priority p gets no space now.
 func (m *Manager) Allocate(fd int, from, to, least int64, p Priority) (end int64, err error) {
 	defer func() {
-		if p == Queue && vfs.IsNoSpace(err) {
+		if p == Broker && vfs.IsNoSpace(err) {
 			m.headroom.refused.Mark()
 		}
 	}()

@@ -88,17 +88,17 @@ func (d *fullOnce) Fallocate(int, int64, int64) error {
 	return nil
 }
 
-func TestFreedSpaceGoesFirstToAQueueWriteThatWasRefused(t *testing.T) {
+func TestFreedSpaceGoesFirstToABrokerWriteThatWasRefused(t *testing.T) {
 	fs := &fullOnce{}
 	m := newManager(t, fs)
 	fs.full = true
-	if _, err := m.Allocate(0, 0, 4096, 4096, Queue); !errors.Is(err, unix.ENOSPC) || m.Released() {
-		t.Fatalf("priority Queue on a full disk: %v; the reserve is released: %v", err, m.Released())
+	if _, err := m.Allocate(0, 0, 4096, 4096, Broker); !errors.Is(err, unix.ENOSPC) || m.Released() {
+		t.Fatalf("priority Broker on a full disk: %v; the reserve is released: %v", err, m.Released())
 	}
 	if _, err := m.Allocate(0, 0, 4096, 4096, Data); !errors.Is(err, unix.ENOSPC) {
 		t.Errorf("priority Data before the retry: %v", err)
 	}
-	if _, err := m.Allocate(0, 0, 4096, 4096, Queue); err != nil {
+	if _, err := m.Allocate(0, 0, 4096, 4096, Broker); err != nil {
 		t.Errorf("the retry: %v", err)
 	}
 }

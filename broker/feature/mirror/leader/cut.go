@@ -104,7 +104,7 @@ func (t *term) saveCut(state *link.Partition) error {
 		cut.Offset = max(from, 0)
 	}
 	// This log may have deleted waiting messages after carrying them forward into the part that is removed.
-	if cut.Offset < end && log.Config().DelayedMessages && start > h.Start {
+	if cut.Offset < end && log.Config().CopiesRecords && start > h.Start {
 		cut.Offset = 0
 	}
 	// It may also have deleted records that the source keeps. Only the end of a log can be extended.

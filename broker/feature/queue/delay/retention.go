@@ -16,7 +16,7 @@ const holdName = "delay"
 // LogPolicy is a replica.LogPolicy that keeps retention from deleting delayed messages that still wait.
 func LogPolicy(t *meta.Topic, c *segment.LogConfig) {
 	if t.Config.DelayUsed {
-		c.DelayedMessages, c.Holds = true, strings.TrimSpace(c.Holds+" "+holdName)
+		c.CopiesRecords, c.Holds = true, strings.TrimSpace(c.Holds+" "+holdName)
 	}
 }
 
