@@ -7,7 +7,7 @@ import (
 	"millrace/segment/uring"
 )
 
-// opState is the progress of a log's commit or write-back. A log has at most one of each at a time.
+// opState is the progress of a log's commit or write-back.
 type opState uint8
 
 const (

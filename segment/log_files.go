@@ -240,7 +240,8 @@ func (lf *logFiles) writeTxnIndex(path string, txns index.Txns) error {
 
 // renameDeleted appends the suffix .deleted to the files of a segment. After a crash in between, either the segment is
 // gone or its offset and time indexes are rebuilt. A segment without the two files of a transaction index has no
-// aborted transactions, so those are renamed after the .log file. A longer name may need a block of a full disk, so each rename runs through try.
+// aborted transactions, so those are renamed after the .log file. A longer name may need a block of a full disk, so each rename
+// runs through try.
 func (d *Dir) renameDeleted(path string, try func(func() error) error) (renamed []string, err error) {
 	for _, suffix := range []string{offsetSuffix, timeSuffix, logSuffix, txnSuffix, txnChecksumSuffix} {
 		from := path + suffix

@@ -209,7 +209,8 @@ func (r reader) walkHeaders(walk headerWalk, done func(batchLocation) bool) (bat
 			}
 			from, have = pos, n
 			if n < headerSize {
-				return batchLocation{}, false, l.integrity.corrupt(seg, badRange{From: pos, To: size, FromOffset: least, ToOffset: seg.nextOffset})
+				rest := badRange{From: pos, To: size, FromOffset: least, ToOffset: seg.nextOffset}
+				return batchLocation{}, false, l.integrity.corrupt(seg, rest)
 			}
 		}
 		if h == nil {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"millrace/segment/moment"
+	"millrace/net/wait"
 	"millrace/segment/slab"
 	"millrace/segment/uring"
 )
@@ -51,9 +51,9 @@ type tail struct {
 	spare    []*slab.Slab // reserved and not yet used
 
 	// These decide whether new slabs are worth a place in the cache.
-	following bool          // the last batch came from a leader
-	consumed  moment.Moment // the last read by a consumer; needs no lock
-	sparse    bool          // the last slab was parked when it was mostly empty
+	following bool        // the last batch came from a leader
+	consumed  wait.Moment // the last read by a consumer; needs no lock
+	sparse    bool        // the last slab was parked when it was mostly empty
 }
 
 // consumerTimeout is how long after a consumer's last read a follower still caches new data.

@@ -11,7 +11,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/net/wait"
-	"millrace/segment/throttle"
 )
 
 // A disk can lose or change data without anyone noticing until it is read, when the other replicas may be gone too. The
@@ -39,7 +38,7 @@ const (
 type scrubber struct {
 	dir            *Dir
 	bytesPerSecond int64
-	throttle       throttle.Throttle
+	throttle       wait.Throttle
 	periodic       bool // scrub all segments periodically, not only suspect ones
 	interval       time.Duration
 	ctx            context.Context // done when the log dir is closing

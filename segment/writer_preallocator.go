@@ -3,7 +3,7 @@ package segment
 import (
 	"time"
 
-	"millrace/segment/moment"
+	"millrace/net/wait"
 )
 
 // journalPreallocator is the goroutine that creates journal files before they are needed.
@@ -11,9 +11,9 @@ type journalPreallocator struct {
 	*worker
 	dir *Dir
 
-	failed moment.Moment // when creating a file last failed
-	warned bool          // that failure was logged
-	hasDir bool          // the directory of the journal is durable
+	failed wait.Moment // when creating a file last failed
+	warned bool        // that failure was logged
+	hasDir bool        // the directory of the journal is durable
 }
 
 func (s *journalPreallocator) run() {

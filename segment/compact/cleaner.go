@@ -9,7 +9,6 @@ import (
 
 	"millrace/net/wait"
 	"millrace/segment"
-	"millrace/segment/throttle"
 )
 
 // Config holds the settings that may change while the cleaner runs.
@@ -50,7 +49,7 @@ type Cleaner struct {
 	stop     context.CancelFunc
 	wake     chan struct{} // capacity 1; triggers a search for work
 	done     chan struct{} // closed when all passes have ended
-	throttle throttle.Throttle
+	throttle wait.Throttle
 	stats    stats
 
 	mu        sync.Mutex

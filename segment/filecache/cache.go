@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/segment/moment"
+	"millrace/net/wait"
 	"millrace/segment/pagecache"
 	"millrace/segment/vfs"
 )
@@ -51,7 +51,7 @@ type Cache struct {
 	loader      *pagecache.Loader
 	closer      closer
 	open        atomic.Int64 // files from Open that still have a reference
-	lastRefusal moment.Moment
+	lastRefusal wait.Moment
 
 	mu   sync.Mutex
 	ring []*Slot

@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 
-	"millrace/segment/syndrome"
+	"millrace/segment/batch"
 )
 
 // sectorBytes is the unit in which a write may be torn.
@@ -28,7 +28,7 @@ func repairGroup(b []byte) (parsedGroup, bool) {
 		end := len(body) - trailerBytes
 		return crc32.ChecksumIEEE(body[:end]) == binary.LittleEndian.Uint32(body[end:])
 	}
-	for pos, mask := range syndrome.Bytes(len(body), crc32.Checksum(body, castagnoli), sum) {
+	for pos, mask := range batch.CRCCorrections(len(body), crc32.Checksum(body, castagnoli), sum) {
 		body[pos] ^= mask
 		if confirmed() {
 			break
@@ -53,7 +53,7 @@ func repairHeader(b []byte) ([]byte, bool) {
 		binary.LittleEndian.PutUint32(h[8:], computed)
 		return h, true
 	}
-	for pos, mask := range syndrome.Bytes(groupHeader-12, computed, binary.LittleEndian.Uint32(h[8:])) {
+	for pos, mask := range batch.CRCCorrections(groupHeader-12, computed, binary.LittleEndian.Uint32(h[8:])) {
 		h[12+pos] ^= mask
 		return h, true
 	}

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/segment/moment"
+	"millrace/net/wait"
 )
 
 const (
@@ -24,7 +24,7 @@ const (
 
 // Loader loads the files of one log dir.
 type Loader struct {
-	lastCommit moment.Moment
+	lastCommit wait.Moment
 	readSlot   chan struct{} // capacity 1; held during a large read while commits are expected
 }
 

@@ -6,7 +6,6 @@ import (
 	"math/bits"
 
 	"millrace/segment/batch"
-	"millrace/segment/syndrome"
 )
 
 // sectorBytes is the unit in which a write may be torn.
@@ -86,7 +85,7 @@ func diagnoseContent(b batch.Batch, pos int64) (cause Cause, next int64) {
 	if bits.OnesCount32(stored^computed) == 1 {
 		return FlippedBit, b.NextOffset()
 	}
-	for i, mask := range syndrome.Bytes(len(b)-crcStart, computed, stored) {
+	for i, mask := range batch.CRCCorrections(len(b)-crcStart, computed, stored) {
 		at := crcStart + i
 		sectorEnd := min(at+int(sectorBytes-(pos+int64(at))%sectorBytes), len(b))
 		if bits.OnesCount8(mask) == 1 && !AllZero(b[at:sectorEnd]) { // otherwise a write may have ended there

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"millrace/segment/moment"
+	"millrace/net/wait"
 )
 
 const (
@@ -19,9 +19,9 @@ const (
 // headroom is the free space that producers leave for the broker's own writes.
 type headroom struct {
 	kept       atomic.Bool
-	inUse      atomic.Bool   // see HeadroomInUse
-	allocating atomic.Int64  // bytes of the allocations in progress, which the file system may not show yet
-	refused    moment.Moment // when priority Broker last found no space
+	inUse      atomic.Bool  // see HeadroomInUse
+	allocating atomic.Int64 // bytes of the allocations in progress, which the file system may not show yet
+	refused    wait.Moment  // when priority Broker last found no space
 }
 
 // leftBy returns how many bytes priority p must leave free on a file system of the given size.

@@ -12,10 +12,10 @@ import (
 	"sync/atomic"
 
 	"millrace/broker/meta"
+	"millrace/net/wait"
 	"millrace/replication"
 	"millrace/segment"
 	"millrace/segment/batch"
-	"millrace/segment/throttle"
 )
 
 // Errors returned by AlterLogDir.
@@ -40,7 +40,7 @@ type mover struct {
 	requests sync.Mutex    // serializes starting and stopping moves
 	closed   atomic.Bool   // set under requests
 	copying  chan struct{} // semaphore of maxConcurrentCopies
-	throttle throttle.Throttle
+	throttle wait.Throttle
 
 	mu    sync.Mutex
 	moves map[*replication.Partition]*move

@@ -1,15 +1,13 @@
-// Package throttle limits the rate of background work in bytes per second. All users of one Throttle share its limit.
-package throttle
+package wait
 
 import (
 	"context"
 	"sync"
 	"time"
-
-	"millrace/net/wait"
 )
 
-// A Throttle spreads bytes over time. The zero value is ready to use, from any goroutine.
+// A Throttle limits the rate of background work in bytes per second. All of its users share the limit.
+// The zero value is ready to use, from any goroutine.
 type Throttle struct {
 	mu   sync.Mutex
 	debt float64 // bytes that were taken ahead of the rate
@@ -32,7 +30,7 @@ func (t *Throttle) Take(ctx context.Context, n int, rate func() float64) error {
 		if delay == 0 {
 			return ctx.Err()
 		}
-		if !wait.Sleep(ctx.Done(), delay) {
+		if !Sleep(ctx.Done(), delay) {
 			return ctx.Err()
 		}
 	}

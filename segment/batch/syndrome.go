@@ -1,16 +1,15 @@
-// Package syndrome finds the byte that may have changed in data that no longer matches its CRC-32C.
-//
-// A result is evidence and not proof: after any other change of n bytes, some single byte explains the checksum with a
-// probability of 255*n/2^32, and some single bit with one of 8*n/2^32.
-package syndrome
+package batch
 
 import (
 	"hash/crc32"
 	"iter"
 )
 
-// Bytes yields each position in n bytes at which an exclusive or with mask changes their CRC-32C from got to want.
-func Bytes(n int, got, want uint32) iter.Seq2[int, byte] {
+// CRCCorrections yields each position in n bytes at which an exclusive or with mask changes their CRC-32C from got to want.
+//
+// A result is evidence and not proof: after any other change of n bytes, some single byte explains the checksum with a
+// probability of 255*n/2^32, and some single bit with one of 8*n/2^32.
+func CRCCorrections(n int, got, want uint32) iter.Seq2[int, byte] {
 	return func(yield func(pos int, mask byte) bool) {
 		// The CRC is linear, so got^want is the CRC of the change alone. Running the register backwards over the zeros that
 		// follow the changed byte leaves that byte.

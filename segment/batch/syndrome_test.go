@@ -1,4 +1,4 @@
-package syndrome
+package batch
 
 import (
 	"hash/crc32"
@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func FuzzBytes(f *testing.F) {
+func FuzzCRCCorrections(f *testing.F) {
 	f.Add([]byte("a"), uint(0), byte(1))
 	f.Add(make([]byte, 5000), uint(1234), byte(0xa5))
 	f.Fuzz(func(t *testing.T, b []byte, at uint, mask byte) {
@@ -17,7 +17,7 @@ func FuzzBytes(f *testing.F) {
 		want := crc32.Checksum(b, table)
 		b = append([]byte(nil), b...)
 		b[pos] ^= mask
-		if found := maps.Collect(Bytes(len(b), crc32.Checksum(b, table), want)); found[pos] != mask {
+		if found := maps.Collect(CRCCorrections(len(b), crc32.Checksum(b, table), want)); found[pos] != mask {
 			t.Errorf("byte %d was changed by %#x; found %v", pos, mask, found)
 		}
 	})

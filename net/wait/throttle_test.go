@@ -1,4 +1,4 @@
-package throttle
+package wait
 
 import (
 	"context"
