@@ -160,7 +160,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 	}
 	checker := &data.BatchChecker{
 		Slots: b.decompressionSlots, MaxDecompressedBytes: b.memory.Decompressed,
-		AdmitDelayed: b.seams.admitDelayed, Now: b.clock.Now, Doubt: b.clock.Doubt, Schemas: b.seams.registry.Source(),
+		Checks: b.seams.appendChecks, Now: b.clock.Now, Doubt: b.clock.Doubt,
 	}
 	b.data = data.New(data.Options{
 		Replicas:         b.replicas,

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/api/data"
 	"millrace/broker/base/extension"
 	"millrace/broker/base/extension/counts"
 	"millrace/broker/base/metrics"
@@ -51,7 +52,7 @@ func (f *queueFeature) extendController() { rules.Add(&f.b.seams.rules) }
 
 func (f *queueFeature) open(o Options) error {
 	b := f.b
-	b.seams.admitDelayed = func(topic string) error { return f.delay.Admit(topic) }
+	b.seams.appendChecks = append(b.seams.appendChecks, func(a data.Append) data.Rules { return f.delay.CheckAppend(a) })
 
 	if decoders := cmp.Or(o.Decoders, b.offers.decoders); decoders != nil { // the feature that offers them opens first
 		f.schemas = visible.NewSchemas(decoders, o.Memory)
@@ -80,7 +81,7 @@ func (f *queueFeature) wake(p *replication.Partition) { f.consumed.Wake(p) }
 func (f *queueFeature) connect() {
 	b := f.b
 	f.delay = delay.New(delay.Options{
-		Image: b.meta.Image, Replicas: b.replicas, NowMs: b.clock.NowMs, Logger: b.log,
+		Image: b.meta.Image, Replicas: b.replicas, NowMs: b.clock.NowMs, Doubt: b.clock.Doubt, Logger: b.log,
 		Slots: b.decompressionSlots, IndexBytes: b.memory.Waiting, ChargeRepeats: b.quotas.ChargeRepeats, HoldRaised: f.wake,
 		HoldPaused: b.offers.deletionPaused,
 	})

@@ -14,6 +14,7 @@ import (
 	"millrace/broker/feature/schema"
 	"millrace/broker/feature/schema/registry"
 	"millrace/broker/feature/schema/schemas"
+	"millrace/broker/feature/schema/validate"
 	"millrace/broker/http"
 	"millrace/net/peer"
 	"millrace/replication"
@@ -67,6 +68,7 @@ func (f *schemaFeature) open(o Options) (err error) {
 	b.seams.registry = f.service
 
 	b.offers.decoders = schema.Decoders{Source: f.service.Source()}
+	b.seams.appendChecks = append(b.seams.appendChecks, validate.AppendCheck(f.service.Source(), b.meta.Image))
 
 	return nil
 }

@@ -86,7 +86,7 @@ func (noSteps) close()                                   {}
 // seams holds what the features give to the core. Each type is declared by the package that calls it.
 type seams struct {
 	// Check an append.
-	admitDelayed func(topic string) error
+	appendChecks []data.AppendCheck
 	rewrittenMs  func(topic string) int64 // see txn.Options
 
 	// Filter a read.

@@ -3,7 +3,6 @@ package data
 import (
 	"errors"
 
-	"millrace/broker/feature/schema/validate"
 	"millrace/broker/meta"
 	"millrace/broker/node/replica"
 	"millrace/net/server"
@@ -19,6 +18,12 @@ type BadRequestLog interface {
 	BatchRejected(r *server.Request, topic string, partition int32, code int16, reason string)
 }
 
+// confidentialError is an error whose text may quote a record, which must not reach the log.
+type confidentialError interface {
+	error
+	Redacted() string
+}
+
 // logRejected reports a rejected batch. t is nil if the requested topic does not exist.
 func (op *produceOp) logRejected(t *replica.Topic, requested *wire.ProduceTopic, partition int32, res *produceResult) {
 	var name string
@@ -31,8 +36,8 @@ func (op *produceOp) logRejected(t *replica.Topic, requested *wire.ProduceTopic,
 		name = string(requested.Name)
 	}
 	reason := res.message
-	if invalid, ok := errors.AsType[*validate.Error](res.cause); ok {
-		reason = invalid.Redacted
+	if invalid, ok := errors.AsType[confidentialError](res.cause); ok {
+		reason = invalid.Redacted()
 	} else if len(res.records) > 0 {
 		reason = res.records[0].Message
 	}

@@ -40,7 +40,7 @@ func (op *produceOp) check(t *replica.Topic, in *wire.ProducePartition, res *pro
 	if err := op.checkSize(t, in.Records); err != nil {
 		return nil, err
 	}
-	b, errs, err := op.checker.FromClient(t, in.Records, op.r, op.mayBlock)
+	b, errs, err := op.checker.FromClient(in.Records, op.r, op.mayBlock)
 	if op.explained += len(errs); op.explained <= maxExplained {
 		res.records = errs
 	}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"millrace/broker/base/decompress"
-	"millrace/broker/feature/schema/validate"
 	"millrace/broker/node/replica"
 	"millrace/net/server"
 	"millrace/segment"
@@ -18,47 +17,71 @@ type checkSession struct {
 	checker *BatchChecker
 	slot    decompress.Slot
 	ctx     context.Context // of ChargeTo
-	// unavailable is set once the request has waited for the schema registry in vain. Its other batches then do not wait.
+	// unavailable is set once Rules.Await has failed. The other batches of the request then do not wait.
 	unavailable error
+
+	current Append  // of Begin
+	rules   []Rules // for current, indexed like checker.Checks
 }
 
-func (s *Service) newChecker() *checkSession { return &checkSession{checker: s.checker} }
+func (s *Service) newChecker() *checkSession {
+	return &checkSession{checker: s.checker, rules: make([]Rules, len(s.checker.Checks))}
+}
 
 // ChargeTo makes the following checks use the slots of a client, and fail once ctx has ended.
 func (s *checkSession) ChargeTo(ctx context.Context, c server.Client) {
 	s.slot, s.ctx = s.checker.Slots.For(ctx, c), ctx
 }
 
+// Begin collects the rules for the next call of FromClient, and returns the first Rules.Refusal.
+func (s *checkSession) Begin(a Append) error {
+	s.current = a
+	for i, check := range s.checker.Checks {
+		if s.rules[i] = check(a); s.rules[i].Refusal != nil {
+			return s.rules[i].Refusal
+		}
+	}
+	return nil
+}
+
 // FromClient returns the producer's batch with the timestamp type and codec that the topic requires. It may modify the
 // records. Unless mayBlock is set, it returns segment.ErrWouldBlock, without having changed them, for work that an event
 // loop must not do. The caller must call Release when it has appended the batch.
-func (s *checkSession) FromClient(t *replica.Topic, records []byte, r *server.Request, mayBlock bool) (batch.Batch, []batch.RecordError, error) {
+func (s *checkSession) FromClient(records []byte, r *server.Request, mayBlock bool) (batch.Batch, []batch.RecordError, error) {
 	var slot *decompress.Slot
 	if mayBlock {
 		slot = &s.slot
 	}
-	cfg := t.Config()
-	schemas := validate.New(s.checker.Schemas, t.Name(), cfg, r.Arrived)
-	b, errs, err := s.checker.fromClient(cfg, records, r, slot, schemas)
-	for err == validate.ErrPending {
+	for {
+		b, errs, err := s.checker.fromClient(s.current.Config, records, r, slot, s.rules)
+		if err != ErrPending {
+			return b, errs, err
+		}
 		if !mayBlock {
 			return nil, nil, segment.ErrWouldBlock
 		}
 		if s.unavailable == nil {
-			s.unavailable = schemas.Await(s.ctx)
+			s.unavailable = s.await()
 		}
 		if s.unavailable != nil {
-			return nil, nil, s.unavailable
+			return nil, nil, retriable{s.unavailable}
 		}
-		b, errs, err = s.checker.fromClient(cfg, records, r, slot, schemas)
 	}
-	if err == nil && s.checker.AdmitDelayed != nil && b.HasHidden() {
-		err = s.checker.AdmitDelayed(t.Name())
-	}
-	return b, errs, err
 }
 
-// FromBroker is like FromClient, but ignores queue headers: a dead letter must not be refused or delayed for the headers
+// await prepares another attempt. It replaces the rules that never wait, because they may count records or depend on the time.
+func (s *checkSession) await() error {
+	for i, r := range s.rules {
+		if r.Await == nil {
+			s.rules[i] = s.checker.Checks[i](s.current)
+		} else if err := r.Await(s.ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// FromBroker is like FromClient, but applies no Rules: a dead letter must not be refused or changed for the headers
 // of its original. It uses the node's own slots, and holds none when it returns.
 func (s *checkSession) FromBroker(t *replica.Topic, records []byte) (batch.Batch, error) {
 	cfg := t.Config()
@@ -67,15 +90,18 @@ func (s *checkSession) FromBroker(t *replica.Topic, records []byte) (batch.Batch
 	}
 	s.slot = s.checker.Slots.ForNode(context.Background())
 	defer s.slot.Release()
-	b, _, err := s.checker.conform(&s.slot, cfg, records, recordChecks{})
+	b, _, err := s.checker.Conform(&s.slot, cfg, records, nil)
 	return b, err
 }
 
 // Busy returns the time for which the request has held slots.
 func (s *checkSession) Busy() time.Duration { return s.slot.Busy() }
 
-// Release releases the slot that a large result of FromClient has kept.
-func (s *checkSession) Release() { s.slot.Release() }
+// Release releases the slot that a large result of FromClient has kept, and the memory of the rules.
+func (s *checkSession) Release() {
+	s.slot.Release()
+	clear(s.rules)
+}
 
 // Reset forgets the client, so that s can serve another request.
-func (s *checkSession) Reset() { *s = checkSession{checker: s.checker} }
+func (s *checkSession) Reset() { *s = checkSession{checker: s.checker, rules: s.rules} }

@@ -5,52 +5,40 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/base/config"
 	"millrace/broker/base/decompress"
-	"millrace/broker/feature/queue/header"
-	"millrace/broker/feature/schema/cache"
-	"millrace/broker/feature/schema/validate"
 	"millrace/net/server"
 	"millrace/segment"
 	"millrace/segment/batch"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // zstdSince is the first version of Produce that may carry zstd (KIP-110).
 const zstdSince = 7
 
 // BatchChecker validates a batch against the config of its topic, and turns it into the batch that the log stores: it
-// sets the timestamp type, converts the codec and marks delayed records. It is safe for concurrent use.
+// sets the timestamp type, converts the codec and applies the Checks. It is safe for concurrent use.
 type BatchChecker struct {
 	// Slots bound the batches that are being decompressed. nil means no limit.
 	Slots *decompress.Slots
 	// MaxDecompressedBytes, if not 0, lowers the limit on the decompressed size of a batch to what the node's memory allows.
 	MaxDecompressedBytes int
-	// AdmitDelayed, if not nil, returns an error if a topic may get no more delayed messages.
-	AdmitDelayed func(topic string) error
-	// Schemas is where validation finds them. It is required if a topic has validation.
-	Schemas *cache.Cache
-	Now     func() time.Time
+	Checks               []AppendCheck
+	Now                  func() time.Time
 	// Doubt, if not nil, returns how far the right time may be behind Now and ahead of it. A record is refused only if it
 	// is invalid at all those times.
 	Doubt func() (behindMs, aheadMs int64)
 }
 
-// recordChecks are the checks of a client's records that only some topics have. Each may be nil.
-type recordChecks struct {
-	headers *header.Checker
-	schemas *validate.Validator
-}
-
 func (c *BatchChecker) fromClient(
-	cfg *config.Topic, records []byte, r *server.Request, slot *decompress.Slot, schemas *validate.Validator,
+	cfg *config.Topic, records []byte, r *server.Request, slot *decompress.Slot, rules []Rules,
 ) (batch.Batch, []batch.RecordError, error) {
-	// Queue headers can be slow to check, because of cron expressions and their time zones.
-	checksHeaders := cfg.Features.Has(header.CheckedFeatures)
-	if slot == nil && (checksHeaders || schemas.Decodes() || needsCodec(cfg, records)) {
+	slow := slices.ContainsFunc(rules, func(r Rules) bool { return r.Slow })
+	if slot == nil && (slow || needsSlot(cfg, records, rules)) {
 		return nil, nil, segment.ErrWouldBlock
 	}
 	err := batch.Validate(records, batch.Limits{MaxBytes: maxBytes(cfg)})
@@ -65,34 +53,22 @@ func (c *BatchChecker) fromClient(
 		return nil, nil, err
 	case b.ProducerID() == batch.BrokerProducerID:
 		return nil, nil, fmt.Errorf("%w: producer ID %d is reserved for the broker", batch.ErrInvalidRecord, batch.BrokerProducerID)
-	case checksHeaders:
-		_, aheadMs := c.doubt()
-		headers := header.NewChecker(cfg, c.Now().UnixMilli()+aheadMs)
-		return c.conform(slot, cfg, b, recordChecks{headers, schemas})
 	}
-	return c.conform(slot, cfg, b, recordChecks{schemas: schemas})
-}
-
-func (c *BatchChecker) doubt() (behindMs, aheadMs int64) {
-	if c.Doubt == nil {
-		return 0, 0
-	}
-	return c.Doubt()
+	return c.Conform(slot, cfg, b, rules)
 }
 
 // maxBytes returns the topic's limit for batch.Limits, where 0 would mean no limit. In Kafka it admits nothing.
 func maxBytes(cfg *config.Topic) int { return max(int(cfg.MaxMessageBytes), 1) }
 
-// conform validates the records of a well-formed batch, and gives it the timestamp type and codec of the topic. If
-// checks.headers is not nil, conform also checks the queue headers and marks a batch that has delayed records.
-func (c *BatchChecker) conform(
-	slot *decompress.Slot, cfg *config.Topic, b batch.Batch, checks recordChecks,
+// Conform validates the records of a well-formed batch, applies the rules, and gives it the timestamp type and codec of the topic.
+func (c *BatchChecker) Conform(
+	slot *decompress.Slot, cfg *config.Topic, b batch.Batch, rules []Rules,
 ) (out batch.Batch, errs []batch.RecordError, err error) {
-	if !needsCodec(cfg, b) && !checks.schemas.Decodes() { // a slot bounds the processors and the memory of validation too
-		return c.conformWithin(0, cfg, b, checks)
+	if !needsSlot(cfg, b, rules) {
+		return c.conformWithin(0, cfg, b, rules)
 	}
 	err = slot.Convert(b, func(limit int) (err error) {
-		out, errs, err = c.conformWithin(min(limit, c.maxDecompressed(len(b))), cfg, b, checks)
+		out, errs, err = c.conformWithin(min(limit, c.maxDecompressed(len(b))), cfg, b, rules)
 		if len(out) > len(b)+maxUncountedBytes {
 			slot.Keep()
 		}
@@ -104,19 +80,21 @@ func (c *BatchChecker) conform(
 // maxUncountedBytes is how much a conversion may add to the memory of a request. A batch that has grown more keeps its slot.
 const maxUncountedBytes = 1 << 20
 
-// conformWithin is conform for a batch that may decompress to limit bytes. Validation may use as many again.
-func (c *BatchChecker) conformWithin(limit int, cfg *config.Topic, b batch.Batch, checks recordChecks) (batch.Batch, []batch.RecordError, error) {
-	nowMs, headers := c.Now().UnixMilli(), checks.headers
+// conformWithin is Conform for a batch that may decompress to limit bytes. The rules may use as many again.
+func (c *BatchChecker) conformWithin(limit int, cfg *config.Topic, b batch.Batch, rules []Rules) (batch.Batch, []batch.RecordError, error) {
+	nowMs := c.Now().UnixMilli()
 	options := deepOptions(cfg, limit, nowMs)
-	behindMs, aheadMs := c.doubt()
-	options.BeforeMaxMs += min(behindMs, math.MaxInt64-options.BeforeMaxMs)
-	options.AfterMaxMs += min(aheadMs, math.MaxInt64-options.AfterMaxMs)
-	if headers != nil {
-		options.CheckHeaders = headers.Check
+	if c.Doubt != nil {
+		behindMs, aheadMs := c.Doubt()
+		options.BeforeMaxMs += min(behindMs, math.MaxInt64-options.BeforeMaxMs)
+		options.AfterMaxMs += min(aheadMs, math.MaxInt64-options.AfterMaxMs)
 	}
-	if checks.schemas != nil {
-		checks.schemas.LimitMemory(limit)
-		options.CheckContent = checks.schemas.Check
+	for _, r := range rules {
+		if r.LimitMemory != nil {
+			r.LimitMemory(limit)
+		}
+		options.CheckHeaders = both(options.CheckHeaders, r.Headers)
+		options.CheckContent = both(options.CheckContent, r.Record)
 	}
 	errs, err := batch.ValidateRecords(b, options)
 	if err != nil {
@@ -137,10 +115,28 @@ func (c *BatchChecker) conformWithin(limit int, cfg *config.Topic, b batch.Batch
 	} else if b.IsLogAppendTime() { // only the broker may set this attribute
 		b.ClearLogAppendTime()
 	}
-	if headers != nil && headers.Delayed() {
-		b.SetHidden(nowMs)
+	for _, r := range rules {
+		if r.Accept != nil && err == nil {
+			err = r.Accept(b, nowMs)
+		}
 	}
-	return b, nil, nil
+	return b, nil, err
+}
+
+// both combines two checks of a record, each of which may be nil.
+func both(first, second func(batch.Record) error) func(batch.Record) error {
+	switch {
+	case first == nil:
+		return second
+	case second == nil:
+		return first
+	}
+	return func(r batch.Record) error {
+		if err := first(r); err != nil {
+			return err
+		}
+		return second(r)
+	}
 }
 
 // maxCompressionRatio is allowed beyond batch.UsualDecompressedBytes. Kafka has no limit, because it holds only one record
@@ -164,7 +160,11 @@ func deepOptions(cfg *config.Topic, limit int, nowMs int64) batch.DeepOptions {
 	}
 }
 
-// needsCodec reports whether conform has to decompress or compress records. The records need not have been validated.
+func needsSlot(cfg *config.Topic, records []byte, rules []Rules) bool {
+	return needsCodec(cfg, records) || slices.ContainsFunc(rules, func(r Rules) bool { return r.LimitMemory != nil })
+}
+
+// needsCodec reports whether Conform has to decompress or compress records. The records need not have been validated.
 func needsCodec(cfg *config.Topic, records []byte) bool {
 	if len(records) < batch.HeaderSize {
 		return false

@@ -1,6 +1,7 @@
 // Package data handles the requests that read and write partitions: Produce, Fetch, ListOffsets, DeleteRecords,
 // OffsetForLeaderEpoch, DescribeProducers, AlterReplicaLogDirs and WriteTxnMarkers. The partitions themselves belong to
-// package replica. errors.go is the only place where errors of the lower layers become protocol error codes.
+// package replica. errors.go is the only place where errors of the lower layers become protocol error codes. A feature adds
+// its own rules for produced batches with an AppendCheck (appendcheck.go).
 //
 // # Roles
 //

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 
-	"millrace/broker/feature/schema"
 	"millrace/broker/node/replica"
 	"millrace/replication"
 	"millrace/segment"
@@ -40,7 +39,6 @@ var errorCodes = []struct {
 	{segment.ErrBatchTooLarge, kerr.RecordListTooLarge},
 	{segment.ErrNoSpace, kerr.KafkaStorageError},
 	{replica.ErrQueueFull, kerr.NotEnoughReplicas}, // every client retries it, and knows that nothing was appended
-	{schema.ErrUnavailable, kerr.NotEnoughReplicas},
 	{replica.ErrPromoting, kerr.NotEnoughReplicas},
 	{replica.ErrMirror, kerr.PolicyViolation},
 	{replica.ErrReadOnly, kerr.PolicyViolation},
@@ -64,6 +62,11 @@ var errorCodes = []struct {
 	{batch.ErrInvalidTimestamp, kerr.InvalidTimestamp},
 	{batch.ErrUnsupportedCodec, kerr.UnsupportedCompressionType},
 }
+
+// retriable keeps the text of an error, and gives it a code that every client retries.
+type retriable struct{ error }
+
+func (retriable) Unwrap() error { return kerr.NotEnoughReplicas }
 
 // ErrorCode returns the protocol error code for an error of the lower layers. An error without a row in errorCodes is
 // an I/O failure and becomes KAFKA_STORAGE_ERROR, which clients retry.

@@ -1,11 +1,9 @@
 package data
 
 import (
-	"fmt"
 	"sync/atomic"
 	"time"
 
-	"millrace/broker/base/config"
 	"millrace/broker/meta"
 	"millrace/broker/node/replica"
 	"millrace/net/server"
@@ -84,7 +82,7 @@ type produceResult struct {
 // when every batch has been acknowledged or has timed out.
 //
 // With wait set to false, BeginProduce runs on the connection's event loop. It returns false when it reaches a batch
-// that must be decompressed, recompressed or checked for queue headers, or that has to wait for memory, its log or the
+// that must be decompressed, recompressed or checked by slow Rules, or that has to wait for memory, its log or the
 // transaction coordinator. The caller must then call it again on another goroutine with wait set to true, and it
 // continues with that batch.
 func (s *Service) BeginProduce(r *server.Request, wait bool) bool {
@@ -212,10 +210,9 @@ func (op *produceOp) appendOne(requested *wire.ProduceTopic, in *wire.ProducePar
 		err, res.message = kerr.InvalidTopicException, "the topic is a read-only view; produce to its source"
 	}
 	if err == nil {
-		err = op.checkWritable(t)
-	}
-	if err == replica.ErrMirror || err == replica.ErrPromoting || err == errRegistryTopic {
-		res.message = err.Error()
+		if err = op.checkWritable(t); err != nil && err != kerr.InvalidTopicException {
+			res.message = err.Error()
+		}
 	}
 	if err != nil {
 		res.err = ErrorCode(err)
@@ -345,23 +342,20 @@ func (op *produceOp) append(p *replication.Partition, b batch.Batch, slot int) (
 	return op.appendWithRules(p, b, segment.TxnRules{}, slot)
 }
 
-var errRegistryTopic = fmt.Errorf("%w: only the schema registry writes to it while a broker has %s", kerr.InvalidTopicException, config.RegistryListener)
-
-// checkWritable refuses writes to mirrors and internal topics. Kafka exempts the client ID __admin_client, which any client
-// can claim.
+// checkWritable begins the checks of a batch. It refuses writes to copies of other topics, and to internal topics. Kafka exempts
+// the client ID __admin_client, which any client can claim.
 func (op *produceOp) checkWritable(t *replica.Topic) error {
-	if c := t.Config(); c.Mirror != "" { // before the verification of a transaction, which would meet the source's producers
-		return replica.RefusalOf(c).Err
-	}
-	if name := t.Name(); name == meta.Schemas && op.s.metadata.Image().HasRegistry() {
-		return errRegistryTopic
+	cfg := t.Config()
+	// The log would refuse too, but only after the verification of a transaction, which would meet the source's producers.
+	if refusal := replica.RefusalOf(cfg); refusal.Err != nil && !refusal.KeepsProducers {
+		return refusal.Err
 	}
 	if name := t.Name(); len(name) > 2 && name[:2] == "__" {
 		if m := op.s.metadata.Image().Topic(name); m != nil && m.Internal {
 			return kerr.InvalidTopicException
 		}
 	}
-	return nil
+	return op.checker.Begin(Append{Topic: t.Name(), Config: cfg, Arrived: op.r.Arrived})
 }
 
 // maxShortReplyPartitions is the size of the largest response that need not take turns with the tasks of other users.

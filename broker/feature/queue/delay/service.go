@@ -27,8 +27,10 @@ type Options struct {
 	Image    func() *meta.Image
 	Replicas *replica.Manager
 	NowMs    func() int64 // the cluster's time
-	Logger   *slog.Logger
-	Slots    *decompress.Slots
+	// Doubt returns how far the right time may be behind NowMs and ahead of it.
+	Doubt  func() (behindMs, aheadMs int64)
+	Logger *slog.Logger
+	Slots  *decompress.Slots
 	// IndexBytes is the memory for the offsets of waiting messages, of which each topic gets a share.
 	IndexBytes int64
 	// HoldPaused reports whether a leader must leave its hold where it is for now. It must not block, and may be nil.

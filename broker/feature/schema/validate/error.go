@@ -10,11 +10,10 @@ import (
 )
 
 // Error says why a record is refused. It matches batch.ErrInvalidRecord. Its message may quote the record, so it is only for the producer.
-type Error struct {
-	message string
-	// Redacted is the message for a log. Of the record it has only the schema ID.
-	Redacted string
-}
+type Error struct{ message, redacted string }
+
+// Redacted returns the message for a log. Of the record it has only the schema ID.
+func (e *Error) Redacted() string { return e.redacted }
 
 func (e *Error) Error() string { return e.message }
 func (e *Error) Unwrap() error { return batch.ErrInvalidRecord }

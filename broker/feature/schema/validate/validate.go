@@ -1,12 +1,12 @@
 // Package validate checks produced records against the schemas of their topic.
 //
-// Checking never waits for the registry, because it runs on an event loop or holds a decompression slot. It returns ErrPending
+// Checking never waits for the registry, because it runs on an event loop or holds a decompression slot. It returns data.ErrPending
 // instead. The caller then calls Await where it may block, and checks the batch again.
 //
-// The working memory of a check belongs to the caller's slot. Between checks, a Validator holds no large schema, so that waiting
+// The working memory of a check belongs to the caller's slot. Between checks, a validator holds no large schema, so that waiting
 // batches keep nothing in memory that the cache has evicted.
 //
-// A Validator is for one batch, and belongs to one goroutine at a time.
+// A validator is for one batch, and belongs to one goroutine at a time.
 package validate
 
 import (
@@ -16,10 +16,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/broker/api/data"
 	"millrace/broker/base/config"
 	"millrace/broker/base/framing"
 	"millrace/broker/feature/schema"
 	"millrace/broker/feature/schema/cache"
+	"millrace/broker/meta"
 	"millrace/segment/batch"
 )
 
@@ -28,19 +32,19 @@ const (
 	maxSchemas = 32
 	// maxBatchSteps bounds the work on one batch to a few seconds.
 	maxBatchSteps = 1 << 29
-	// maxKeptBytes bounds the schemas that a Validator keeps. It asks the cache for the others at each record.
+	// maxKeptBytes bounds the schemas that a validator keeps. It asks the cache for the others at each record.
 	maxKeptBytes = 128 << 10
 	// maxWaits ends the work on a batch whose schemas keep evicting each other.
 	maxWaits = 4 * maxSchemas
 )
 
-// ErrPending means that a schema is not in the cache.
-var ErrPending = fmt.Errorf("%w: a schema has not been looked up yet", schema.ErrUnavailable)
+var errRegistryTopic = fmt.Errorf("%w: only the schema registry writes to it while a broker has %s",
+	kerr.InvalidTopicException, config.RegistryListener)
 
 var headerNames = []string{framing.KeyHeader, framing.ValueHeader}
 
-// Validator checks the records of one batch.
-type Validator struct {
+// validator checks the records of one batch.
+type validator struct {
 	source *cache.Cache
 	since  time.Time
 	parts  [2]part // like headerNames
@@ -68,27 +72,35 @@ type known struct {
 	err    error
 }
 
-// New returns a Validator for a batch that had arrived at since, or nil if the topic has no validation.
-func New(source *cache.Cache, topic string, cfg *config.Topic, since time.Time) *Validator {
-	if cfg.KeyValidation == config.ValidateNothing && cfg.ValueValidation == config.ValidateNothing {
-		return nil
+// AppendCheck returns the check that validates records, and that keeps producers from the topic of the registry.
+func AppendCheck(source *cache.Cache, image func() *meta.Image) data.AppendCheck {
+	return func(a data.Append) data.Rules {
+		if a.Topic == meta.Schemas && image().HasRegistry() {
+			return data.Rules{Refusal: errRegistryTopic}
+		}
+		key, value := a.Config.KeyValidation, a.Config.ValueValidation
+		if key == config.ValidateNothing && value == config.ValidateNothing {
+			return data.Rules{}
+		}
+		v := newValidator(source, a.Topic, a.Config, a.Arrived)
+		rules := data.Rules{Record: v.Check, Await: v.Await}
+		if key == config.ValidateFully || value == config.ValidateFully { // decoding takes too long for an event loop
+			rules.LimitMemory = func(bytes int) { v.budget.MemoryBytes = bytes }
+		}
+		return rules
 	}
-	return &Validator{source: source, since: since, budget: schema.BudgetFor(0), parts: [2]part{
+}
+
+// newValidator returns a validator for a batch that had arrived at since.
+func newValidator(source *cache.Cache, topic string, cfg *config.Topic, since time.Time) *validator {
+	return &validator{source: source, since: since, budget: schema.BudgetFor(0), parts: [2]part{
 		{name: "key", subject: topic + "-key", level: cfg.KeyValidation}, {name: "value", subject: topic + "-value", level: cfg.ValueValidation},
 	}}
 }
 
-// Decodes reports whether Check decodes payloads, which takes too long for an event loop.
-func (v *Validator) Decodes() bool {
-	return v != nil && (v.parts[0].level == config.ValidateFully || v.parts[1].level == config.ValidateFully)
-}
-
-// LimitMemory sets the memory that Check may use for a record.
-func (v *Validator) LimitMemory(bytes int) { v.budget.MemoryBytes = bytes }
-
-// Check returns nil, ErrPending, an *Error, or batch.ErrBomb if it needs more memory. It must get the records in their order. It allocates
-// nothing for a small valid record with a schema that it has met before.
-func (v *Validator) Check(r batch.Record) error {
+// Check returns nil, data.ErrPending, an *Error, or batch.ErrBomb if it needs more memory. It must get the records in their order. It
+// allocates nothing for a small valid record with a schema that it has met before.
+func (v *validator) Check(r batch.Record) error {
 	var headers [2][]byte
 	if r.HeaderCount > 0 {
 		r.HeaderValues(headerNames, headers[:])
@@ -101,7 +113,7 @@ func (v *Validator) Check(r batch.Record) error {
 		if r.HeaderCount > 1 && isRepeated(&r, headerNames[i]) { // consumers disagree on which one counts
 			return fmt.Errorf("%w: record %d of the batch has more than one header %s", batch.ErrInvalidRecord, r.OffsetDelta, headerNames[i])
 		}
-		if err := v.checkPart(p, content, headers[i]); err == ErrPending {
+		if err := v.checkPart(p, content, headers[i]); err == data.ErrPending {
 			return err
 		} else if err == schema.ErrTooLarge {
 			return fmt.Errorf("%w: the %s of record %d of the batch has too many values to be validated in %d MiB",
@@ -126,14 +138,14 @@ func isRepeated(r *batch.Record, header string) bool {
 }
 
 // checkPart returns errors that continue a sentence about the key or the value.
-func (v *Validator) checkPart(p *part, content, header []byte) error {
-	id, data, ok := framing.Split(content, header)
+func (v *validator) checkPart(p *part, content, header []byte) error {
+	id, payload, ok := framing.Split(content, header)
 	if !ok {
 		return fmt.Errorf("has no schema ID; the topic needs a schema of the subject %s", p.subject)
 	}
 	s, err := v.find(p, id)
 	switch {
-	case err == ErrPending:
+	case err == data.ErrPending:
 		return err
 	case errors.Is(err, cache.ErrOtherSubject):
 		return fmt.Errorf("has schema %s, which is not a version of the subject %s", id, p.subject)
@@ -145,7 +157,7 @@ func (v *Validator) checkPart(p *part, content, header []byte) error {
 	more := min(framing.StepsPerByte*(len(content)+16), maxBatchSteps-v.granted)
 	before := v.budget
 	v.budget.Steps += more
-	if err := s.Validate(data, &v.budget); err == schema.ErrTooLarge {
+	if err := s.Validate(payload, &v.budget); err == schema.ErrTooLarge {
 		v.budget = before // for the attempt with more memory
 		return err
 	} else if err != nil {
@@ -159,7 +171,7 @@ func (p *part) indexOf(id schema.ID) int {
 	return slices.IndexFunc(p.known, func(k known) bool { return k.id == id })
 }
 
-func (v *Validator) find(p *part, id schema.ID) (schema.Schema, error) {
+func (v *validator) find(p *part, id schema.ID) (schema.Schema, error) {
 	if i := p.indexOf(id); i >= 0 {
 		if k := &p.known[i]; k.schema != nil || k.err != nil || p.level == config.ValidateID {
 			return k.schema, k.err
@@ -170,13 +182,13 @@ func (v *Validator) find(p *part, id schema.ID) (schema.Schema, error) {
 	s, err := v.source.TryFindIn(p.subject, id, v.since)
 	if errors.Is(err, schema.ErrUnavailable) {
 		v.pending, v.pendingID = p, id
-		return nil, ErrPending
+		return nil, data.ErrPending
 	}
 	v.remember(p, known{id, s, err})
 	return s, err
 }
 
-func (v *Validator) remember(p *part, k known) {
+func (v *validator) remember(p *part, k known) {
 	if p.indexOf(k.id) >= 0 {
 		return
 	}
@@ -188,8 +200,11 @@ func (v *Validator) remember(p *part, k known) {
 	p.known = append(p.known, k)
 }
 
-// Await waits for the schema for which Check has returned ErrPending. Its error matches schema.ErrUnavailable.
-func (v *Validator) Await(ctx context.Context) error {
+// Await waits for the schema for which Check has returned data.ErrPending. Its error matches schema.ErrUnavailable.
+func (v *validator) Await(ctx context.Context) error {
+	if v.pending == nil { // another check has to wait
+		return nil
+	}
 	if v.waits++; v.waits > maxWaits {
 		return fmt.Errorf("%w: the schemas of the batch do not fit into the broker's cache together", schema.ErrUnavailable)
 	}
@@ -198,5 +213,6 @@ func (v *Validator) Await(ctx context.Context) error {
 		return err
 	}
 	v.remember(v.pending, known{v.pendingID, s, err})
+	v.pending = nil
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/api/data"
 	"millrace/broker/base/config"
 	"millrace/broker/base/framing"
 	"millrace/broker/feature/schema"
@@ -49,14 +50,14 @@ func TestEachLevelRefusesItsRecordsAndLogsNothingOfThem(t *testing.T) {
 			for i, r := range []batch.Record{{Key: c.content, Value: []byte("any")}, {Key: []byte("any"), Value: c.content}} {
 				levels := [2]config.Validation{config.ValidateNothing, config.ValidateNothing}
 				levels[i] = level
-				v := New(nil, "t", &config.Topic{KeyValidation: levels[0], ValueValidation: levels[1]}, time.Time{})
+				v := newValidator(nil, "t", &config.Topic{KeyValidation: levels[0], ValueValidation: levels[1]}, time.Time{})
 				v.parts[i].known = schemas
 				err := v.Check(r)
 				if want && err != nil || !want && !errors.Is(err, batch.ErrInvalidRecord) {
 					t.Errorf("%s as the %s at level %v: got %v, want accepted: %t", name, v.parts[i].name, level, err, want)
 				}
-				if refusal, ok := errors.AsType[*Error](err); ok && strings.Contains(refusal.Redacted, "secret") {
-					t.Errorf("%s: the log quotes the record: %s", name, refusal.Redacted)
+				if refusal, ok := errors.AsType[*Error](err); ok && strings.Contains(refusal.Redacted(), "secret") {
+					t.Errorf("%s: the log quotes the record: %s", name, refusal.Redacted())
 				}
 			}
 		}
@@ -72,11 +73,11 @@ func TestABatchKeepsNoLargeSchemaAndPassesAlthoughTheyEvictEachOther(t *testing.
 		return schemas.Response{Status: http.StatusOK, Body: large}, nil
 	}
 	cfg := &config.Topic{KeyValidation: config.ValidateNothing, ValueValidation: config.ValidateFully}
-	v := New(cache.New(cache.Options{Transport: registry, MaxBytes: maxKeptBytes}), "t", cfg, time.Now())
+	v := newValidator(cache.New(cache.Options{Transport: registry, MaxBytes: maxKeptBytes}), "t", cfg, time.Now())
 	for next := int32(0); next < 6; {
 		err := v.Check(batch.Record{OffsetDelta: next, Value: append(framing.AppendID(nil, next%4+1), 1)})
 		next++
-		if err == ErrPending {
+		if err == data.ErrPending {
 			next, err = 0, v.Await(t.Context())
 		}
 		if err != nil || slices.ContainsFunc(v.parts[1].known, func(k known) bool { return k.schema != nil }) {

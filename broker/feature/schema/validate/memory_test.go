@@ -1,4 +1,4 @@
-package data
+package validate
 
 import (
 	"context"
@@ -8,13 +8,13 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/api/data"
 	"millrace/broker/base/config"
 	"millrace/broker/base/decompress"
 	"millrace/broker/base/framing"
 	"millrace/broker/feature/schema"
 	"millrace/broker/feature/schema/cache"
 	"millrace/broker/feature/schema/schemas"
-	"millrace/broker/feature/schema/validate"
 	"millrace/segment/batch"
 )
 
@@ -29,7 +29,7 @@ func TestValidationTakesNoMoreMemoryThanItsSlot(t *testing.T) {
 	if _, err := source.FindIn(t.Context(), "t-value", schema.ID{Number: 1}, time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	c := &BatchChecker{Now: time.Now, Slots: decompress.New(memory, 1, nil), MaxDecompressedBytes: decompress.MaxBatchBytes(memory)}
+	c := &data.BatchChecker{Now: time.Now, Slots: decompress.New(memory, 1, nil), MaxDecompressedBytes: decompress.MaxBatchBytes(memory)}
 	cfg := &config.Topic{KeyValidation: config.ValidateNothing, ValueValidation: config.ValidateFully, LogAppendTime: true}
 	for _, x := range []struct {
 		items int
@@ -46,7 +46,8 @@ func TestValidationTakesNoMoreMemoryThanItsSlot(t *testing.T) {
 		w.Add(0, nil, append(framing.AppendID(nil, 1), "["+strings.Repeat("0,", x.items)+x.end...))
 		b, err := w.Build(nil)
 		if err == nil {
-			_, _, err = c.conform(new(c.Slots.ForNode(t.Context())), cfg, b, recordChecks{schemas: validate.New(source, "t", cfg, time.Now())})
+			rules := AppendCheck(source, nil)(data.Append{Topic: "t", Config: cfg, Arrived: time.Now()})
+			_, _, err = c.Conform(new(c.Slots.ForNode(t.Context())), cfg, b, []data.Rules{rules})
 		}
 		if !errors.Is(err, x.want) {
 			t.Errorf("%d items: got %v, want %v", x.items, err, x.want)

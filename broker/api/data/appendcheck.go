@@ -1,0 +1,61 @@
+package data
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"millrace/broker/base/config"
+	"millrace/segment/batch"
+)
+
+// An AppendCheck returns the rules for one batch that a client has produced. Batches that a broker writes are not checked.
+//
+// Produce calls every check for every batch, on many goroutines and usually on an event loop. A check must therefore not block, and
+// must return Rules{} at once for a topic that does not use it. It may be called again for the same batch. For example:
+//
+//	func requireKey(a data.Append) data.Rules {
+//		if !strings.HasPrefix(a.Topic, "keyed-") {
+//			return data.Rules{}
+//		}
+//		return data.Rules{Record: func(r batch.Record) error {
+//			if r.Key == nil {
+//				return fmt.Errorf("%w: record %d has no key", batch.ErrInvalidRecord, r.OffsetDelta)
+//			}
+//			return nil
+//		}}
+//	}
+type AppendCheck func(Append) Rules
+
+// Append describes a produced batch.
+type Append struct {
+	Topic   string
+	Config  *config.Topic
+	Arrived time.Time
+}
+
+// Rules are what one check demands of one batch. Every field is optional, and most checks need only Record. The rules apply in the
+// order of the fields, on one goroutine at a time. Only Await may block.
+//
+// The producer gets the text of an error, with its ErrorCode. The log gets the result of its method Redacted, if it has one.
+type Rules struct {
+	// Refusal refuses the batch without reading it.
+	Refusal error
+	// Slow keeps the following functions off the event loops.
+	Slow bool
+	// LimitMemory makes the check run in a decompression slot, which bounds processors and memory. If Record needs more than
+	// bytes, it returns batch.ErrBomb, and may then get all records again in a larger slot.
+	LimitMemory func(bytes int)
+	// Headers gets only the records that have headers. The response lists each record for which it fails as invalid.
+	Headers func(batch.Record) error
+	// Record gets the records in order, until it fails. The error for an invalid record wraps batch.ErrInvalidRecord.
+	Record func(batch.Record) error
+	// Await waits for what Record lacked if it returned ErrPending. Record then gets all records again. If Await fails, the
+	// producer is told to retry.
+	Await func(context.Context) error
+	// Accept gets a valid batch as the log would store it, and may change its header or refuse it.
+	Accept func(b batch.Batch, nowMs int64) error
+}
+
+// ErrPending means that Rules.Record cannot decide before Rules.Await has returned.
+var ErrPending = errors.New("the check of a record has to wait")
