@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
+	"unicode/utf8"
 
 	"millrace/broker/base/framing"
 )
@@ -116,6 +118,13 @@ type Incompatibility struct {
 type SyntaxError struct {
 	Line, Column int // from 1; 0 if the error has no position
 	Message      string
+}
+
+// ErrorAt returns the error for a byte offset in a text.
+func ErrorAt(text string, offset int, message string) *SyntaxError {
+	before := text[:offset]
+	line := before[strings.LastIndexByte(before, '\n')+1:]
+	return &SyntaxError{Line: 1 + strings.Count(before, "\n"), Column: 1 + utf8.RuneCountInString(line), Message: message}
 }
 
 func (e *SyntaxError) Error() string {

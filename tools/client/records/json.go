@@ -9,6 +9,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/broker/base/rawjson"
 )
 
 // Encoding says how a key, a value or the value of a header is written in JSON. Bytes that are not text are always in
@@ -64,7 +66,7 @@ func (e Encoding) appendField(b []byte, opening string, content []byte) []byte {
 			return compact.Bytes()
 		}
 	}
-	return appendJSONString(b, content)
+	return rawjson.AppendString(b, content)
 }
 
 // isText is false for UTF-8 with very many control characters, because each takes six bytes in a JSON string.
@@ -83,31 +85,5 @@ func isText(content []byte) bool {
 
 // AppendString appends text as a JSON string. It replaces what is not UTF-8.
 func AppendString(b []byte, text string) []byte {
-	return appendJSONString(b, strings.ToValidUTF8(text, string(utf8.RuneError)))
-}
-
-func appendJSONString[T string | []byte](b []byte, text T) []byte {
-	const hex = "0123456789abcdef"
-	b = append(b, '"')
-	start := 0
-	for i := range len(text) {
-		c := text[i]
-		if c >= ' ' && c != '"' && c != '\\' {
-			continue
-		}
-		b, start = append(b, text[start:i]...), i+1
-		switch c {
-		case '"', '\\':
-			b = append(b, '\\', c)
-		case '\n':
-			b = append(b, `\n`...)
-		case '\r':
-			b = append(b, `\r`...)
-		case '\t':
-			b = append(b, `\t`...)
-		default:
-			b = append(b, '\\', 'u', '0', '0', hex[c>>4], hex[c&0xf])
-		}
-	}
-	return append(append(b, text[start:]...), '"')
+	return rawjson.AppendString(b, strings.ToValidUTF8(text, string(utf8.RuneError)))
 }

@@ -12,6 +12,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/broker/base/rawjson"
 )
 
 // ErrTooManyRecords is the error for a text with more records than the caller allows.
@@ -36,7 +38,7 @@ type Parser struct {
 	// IgnoredDecoded is set once a key_decoded or a value_decoded has been ignored.
 	IgnoredDecoded bool
 
-	scanner
+	in      rawjson.Scanner
 	decoded []byte // the strings that differ from their text
 	records []kgo.Record
 }
@@ -49,19 +51,19 @@ func ParseJSON(r *kgo.Record) (Features, error) { return new(Parser).Line(r) }
 func (p *Parser) Line(r *kgo.Record) (Features, error) {
 	const expected = `write {"key": ..., "value": ...}, or leave out --format json to send each line as it is`
 	p.start(r.Value)
-	if p.err != nil {
-		return 0, p.err
+	if p.in.Err != nil {
+		return 0, p.err()
 	}
-	if p.atEnd() {
+	if p.in.AtEnd() {
 		return 0, errors.New("the line is empty; " + expected)
 	}
 	partition := r.Partition
 	p.record(r)
 	r.Partition = partition
-	if p.err != nil {
-		return 0, fmt.Errorf("%w; %s", p.err, expected)
+	if p.in.Err != nil {
+		return 0, fmt.Errorf("%w; %s", p.err(), expected)
 	}
-	if !p.atEnd() {
+	if !p.in.AtEnd() {
 		return 0, errors.New("there is text after the object; put each record on its own line")
 	}
 	r.Headers = slices.Clone(r.Headers)
@@ -74,31 +76,29 @@ func (p *Parser) Line(r *kgo.Record) (Features, error) {
 // Batch parses {"records": [...]}. Each record begins as a copy of defaults.
 func (p *Parser) Batch(text []byte, defaults kgo.Record, limit int) ([]kgo.Record, error) {
 	p.start(text)
-	for ok := p.first('{', '}'); ok; ok = p.more('}') {
+	for ok := p.in.First('{', '}'); ok; ok = p.in.More('}') {
 		if name := p.name(); string(name) != "records" {
 			p.fail(`unknown field %.40q; write {"records": [{"value": ...}]}`, name)
 		}
-		for ok := p.first('[', ']'); ok; ok = p.more(']') {
+		for ok := p.in.First('[', ']'); ok; ok = p.in.More(']') {
 			p.add(&defaults, limit)
 		}
 	}
-	if !p.atEnd() {
-		p.expected("the end of the text")
-	}
-	return p.records, p.err
+	p.in.Finish()
+	return p.records, p.err()
 }
 
 // Lines parses records that are separated by white space. Each begins as a copy of defaults.
 func (p *Parser) Lines(text []byte, defaults kgo.Record, limit int) ([]kgo.Record, error) {
-	for p.start(text); !p.atEnd(); {
+	for p.start(text); !p.in.AtEnd(); {
 		p.add(&defaults, limit)
 	}
-	return p.records, p.err
+	return p.records, p.err()
 }
 
 func (p *Parser) start(text []byte) {
 	clear(p.records)
-	p.scanner, p.decoded, p.records, p.Needed = scanner{text: text}, p.decoded[:0], p.records[:0], 0
+	p.in, p.decoded, p.records, p.Needed = rawjson.Scanner{Text: text}, p.decoded[:0], p.records[:0], 0
 	if !utf8.Valid(text) {
 		p.fail("the text is not UTF-8; put binary data into key_base64 or value_base64")
 	}
@@ -111,14 +111,14 @@ func (p *Parser) add(defaults *kgo.Record, limit int) {
 	}
 	p.records = append(p.records, *defaults)
 	p.record(&p.records[len(p.records)-1])
-	if p.err != nil {
-		p.err = fmt.Errorf("record %d: %w", len(p.records), p.err)
+	if p.in.Err != nil {
+		p.in.Err = fmt.Errorf("record %d: %w", len(p.records), p.err())
 	}
 }
 
 func (p *Parser) record(r *kgo.Record) {
 	var key, value part
-	for ok := p.first('{', '}'); ok; ok = p.more('}') {
+	for ok := p.in.First('{', '}'); ok; ok = p.in.More('}') {
 		switch name := p.name(); string(name) {
 		case "key":
 			key.set(p.contentOrJSON(p.KeyAsJSON), false)
@@ -135,11 +135,11 @@ func (p *Parser) record(r *kgo.Record) {
 		case "headers":
 			p.headers(r)
 		case "partition":
-			if !p.word("null") {
+			if !p.in.Word("null") {
 				r.Partition = int32(p.integer("partition", 0, math.MaxInt32))
 			}
 		case "timestamp":
-			if !p.word("null") {
+			if !p.in.Word("null") {
 				r.Timestamp = time.UnixMilli(p.integer("timestamp", -1, math.MaxInt64))
 			}
 		case "topic", "offset", "key_format", "key_schema_id", "key_schema_guid", "key_message", "key_error",
@@ -179,7 +179,7 @@ func (p *Parser) choose(to *[]byte, name string, t part, asJSON bool) bool {
 }
 
 func (p *Parser) contentOrJSON(asJSON bool) []byte {
-	if asJSON && p.peek() == '"' {
+	if asJSON && p.in.Peek() == '"' {
 		return p.value(0)
 	}
 	return p.content()
@@ -200,14 +200,14 @@ func (p *Parser) delivery(r *kgo.Record, name string) {
 }
 
 func (p *Parser) headers(r *kgo.Record) {
-	if p.word("null") {
+	if p.in.Word("null") {
 		return
 	}
 	r.Headers = slices.Clip(r.Headers) // those that the record began with are shared
-	for ok := p.first('[', ']'); ok; ok = p.more(']') {
+	for ok := p.in.First('[', ']'); ok; ok = p.in.More(']') {
 		var h kgo.RecordHeader
 		hasKey := false
-		for ok := p.first('{', '}'); ok; ok = p.more('}') {
+		for ok := p.in.First('{', '}'); ok; ok = p.in.More('}') {
 			switch name := p.name(); string(name) {
 			case "key":
 				h.Key, hasKey = string(p.string()), true
@@ -231,34 +231,38 @@ func (p *Parser) headers(r *kgo.Record) {
 // name reads the name of a field and the colon.
 func (p *Parser) name() []byte {
 	name := p.string()
-	p.require(':')
+	p.in.Require(':')
 	return name
 }
 
 func (p *Parser) string() []byte {
-	p.require('"')
-	rest := p.text[p.at:]
-	if n := plainPrefix(rest); n < len(rest) && rest[n] == '"' {
-		p.at += n + 1
+	p.in.Require('"')
+	rest := p.in.Text[p.in.At:]
+	if n := rawjson.PlainPrefix(rest); n < len(rest) && rest[n] == '"' {
+		p.in.At += n + 1
 		return rest[:n:n]
 	}
 	start := len(p.decoded)
-	p.decoded = p.appendString(p.decoded)
+	decoded, read := rawjson.Unescape(slices.Grow(p.decoded, len(rest)), rest) // one pass, where Quoted would make two
+	p.decoded, p.in.At = decoded, p.in.At+read
+	if !p.in.Accept('"') {
+		p.in.Fail(rawjson.StringEnd)
+	}
 	return slices.Clip(p.decoded[start:])
 }
 
 func (p *Parser) content() []byte {
 	switch {
-	case p.peek() == '"':
+	case p.in.Peek() == '"':
 		return p.string()
-	case p.word("null"):
+	case p.in.Word("null"):
 		return nil
 	}
 	return p.value(0)
 }
 
 func (p *Parser) binary() []byte {
-	if p.word("null") {
+	if p.in.Word("null") {
 		return nil
 	}
 	text := p.string()
@@ -279,4 +283,46 @@ func (p *Parser) integer(name string, least, most int64) int64 {
 		p.fail("the %s must be an integer from %d to %d", name, least, most)
 	}
 	return n
+}
+
+// maxDepth bounds the nesting of a JSON value, and so the stack.
+const maxDepth = 500
+
+// value checks any value and returns its text.
+func (p *Parser) value(depth int) []byte {
+	s := &p.in
+	c := s.Peek()
+	start := s.At
+	switch {
+	case depth > maxDepth:
+		p.fail("the value is nested more than %d levels deep", maxDepth)
+	case c == '"':
+		s.Quoted()
+	case c == '{':
+		for ok := s.First('{', '}'); ok; ok = s.More('}') {
+			s.Quoted()
+			s.Require(':')
+			p.value(depth + 1)
+		}
+	case c == '[':
+		for ok := s.First('[', ']'); ok; ok = s.More(']') {
+			p.value(depth + 1)
+		}
+	default:
+		s.Literal()
+	}
+	return s.Text[start:s.At:s.At]
+}
+
+func (p *Parser) fail(format string, args ...any) { p.in.Fail(fmt.Errorf(format, args...)) }
+
+// err returns the first error. It adds the position to a syntax error.
+func (p *Parser) err() error {
+	switch e, isSyntax := p.in.Err.(rawjson.Expected); {
+	case !isSyntax:
+		return p.in.Err
+	case e == rawjson.StringEnd || e == rawjson.ValidEscape:
+		return fmt.Errorf("expected the end of the string or a valid escape at byte %d", p.in.ErrAt+1)
+	}
+	return fmt.Errorf("%w at byte %d", p.in.Err, p.in.ErrAt+1)
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"millrace/broker/base/rawjson"
 	"millrace/segment/batch"
 )
 
@@ -143,7 +144,7 @@ func FuzzFind(f *testing.F) {
 			t.Fatalf("%s of %q is %q, want %v (exists: %v)", text, document, found, want, exists)
 		}
 		if want, isString := want.(string); exists && isString {
-			s := jsonScanner{json: document, paths: []Path{path}}
+			s := jsonScanner{Scanner: rawjson.Scanner{Text: document}, paths: []Path{path}}
 			s.scan(1)
 			if string(s.text(0)) != want {
 				t.Fatalf("%s of %q is %q, want %q", text, document, s.text(0), want)

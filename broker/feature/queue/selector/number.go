@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"math"
 	"strconv"
+
+	"millrace/broker/base/rawjson"
 )
 
 // maxNumberBytes and an exponent of two digits keep every number within float64, so strconv never allocates an error.
@@ -83,7 +85,7 @@ func isLongNumber(text []byte) bool {
 	if len(text) > maxNumberBytes {
 		return len(bytes.Trim(text[:maxNumberBytes], "0123456789.eE+-")) == 0
 	}
-	return len(text) > 0 && skipNumber(text, 0) == len(text)
+	return rawjson.IsNumber(text)
 }
 
 func trimSign(text []byte) []byte {

@@ -225,11 +225,11 @@ func (f *fields) field(path int) []byte {
 	var wanted pathSet
 	switch {
 	case d.ofKey>>path&1 != 0:
-		d.scanner.json, wanted, d.ofKey = d.Key, d.ofKey, 0
+		d.scanner.Text, wanted, d.ofKey = d.Key, d.ofKey, 0
 	case d.ofValue>>path&1 != 0:
-		d.scanner.json, wanted, d.ofValue = d.Value, d.ofValue, 0
+		d.scanner.Text, wanted, d.ofValue = d.Value, d.ofValue, 0
 	}
-	if wanted != 0 && len(d.scanner.json) > 0 && f.spend(len(d.scanner.json)/scannedBytesPerStep) {
+	if wanted != 0 && len(d.scanner.Text) > 0 && f.spend(len(d.scanner.Text)/scannedBytesPerStep) {
 		found, ok := d.scanner.scan(wanted)
 		if !ok {
 			d.unreadable |= wanted

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"millrace/broker/base/rawjson"
 	"millrace/broker/feature/schema"
 )
 
@@ -109,18 +110,7 @@ func (d *decoder) integer(n *node, i int64) bool {
 }
 
 func (d *decoder) float(f float64, bits int) bool {
-	switch size := math.Abs(f); {
-	case math.IsNaN(f):
-		d.out = append(d.out, `"NaN"`...)
-	case math.IsInf(f, 1):
-		d.out = append(d.out, `"Infinity"`...)
-	case math.IsInf(f, -1):
-		d.out = append(d.out, `"-Infinity"`...)
-	case size != 0 && (size < 1e-6 || size >= 1e21):
-		d.out = strconv.AppendFloat(d.out, f, 'e', -1, bits)
-	default:
-		d.out = strconv.AppendFloat(d.out, f, 'f', -1, bits)
-	}
+	d.out = rawjson.AppendFloat(d.out, f, bits)
 	return d.spend(10)
 }
 
@@ -135,7 +125,7 @@ func (d *decoder) binary(n *node, b []byte) bool {
 		d.out = schema.AppendDecimal(d.out, b, int(n.scale))
 		return d.spend(8 * len(b))
 	default:
-		d.out = appendByteString(d.out, b)
+		d.out = rawjson.AppendLatin1(d.out, b)
 	}
 	return true
 }
@@ -145,7 +135,7 @@ func (d *decoder) text() ([]byte, bool) {
 	if !ok || !d.fits(text, 0xff) {
 		return nil, false
 	}
-	d.out = appendString(d.out, text)
+	d.out = rawjson.AppendJavaString(d.out, text)
 	return text, true
 }
 
@@ -220,7 +210,7 @@ func (d *decoder) union(n *node, depth int) bool {
 }
 
 func appendTag(dst []byte, branch *node) []byte {
-	return append(appendString(append(dst, '{'), branch.label().String()), ':')
+	return append(rawjson.AppendJavaString(append(dst, '{'), branch.label().String()), ':')
 }
 
 // ambiguous reports whether Encode could take the value that was just written, with the given first byte, for another branch.

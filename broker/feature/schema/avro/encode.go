@@ -8,12 +8,13 @@ import (
 	"strconv"
 	"strings"
 
+	"millrace/broker/base/rawjson"
 	"millrace/broker/feature/schema"
 )
 
 // Encode reads the forms that the package comment describes.
 func (s *parsed) Encode(dst, text []byte, _ string, b *schema.Budget) ([]byte, error) {
-	v, err := parseJSON(string(text), false, b)
+	v, err := parseJSON(string(text), text, b)
 	switch {
 	case errors.Is(err, schema.ErrTooCostly):
 		return dst, err
@@ -192,7 +193,7 @@ func (e *encoder) bytesOf(n *node, v *value) ([]byte, bool) {
 		}
 		return schema.TwosComplement(digits), e.budget.Spend(100 + 3*len(digits))
 	case e.inDefault:
-	case n.meaning == decimal && len(v.text) <= maxDecimalBytes && isNumber(v.text):
+	case n.meaning == decimal && len(v.text) <= maxDecimalBytes && rawjson.IsNumber([]byte(v.text)):
 		return nil, e.fail("%s could be digits or bytes; write the decimal as a number, without quotes", v)
 	case n.meaning == uuid:
 		if id, ok := parseUUID(v.text); ok {
@@ -244,7 +245,7 @@ func (e *encoder) fieldDefault(record *node, i, depth int) bool {
 	}
 	v, err := &value{shape: shapeNull, text: text}, error(nil)
 	if text != "null" {
-		v, err = parseJSON(text, false, e.budget)
+		v, err = parseJSON(text, []byte(text), e.budget)
 	}
 	outer := e.inDefault
 	e.inDefault = true

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf16"
 	"unicode/utf8"
 
+	"millrace/broker/base/rawjson"
 	"millrace/broker/feature/schema"
 )
 
@@ -69,241 +69,133 @@ func (v *value) String() string {
 	return clip(v.text)
 }
 
-// errorAt returns a *schema.SyntaxError for a byte offset in source.
-func errorAt(source string, offset int, message string) error {
-	before := source[:offset]
-	line := before[strings.LastIndexByte(before, '\n')+1:]
-	return &schema.SyntaxError{Line: 1 + strings.Count(before, "\n"), Column: 1 + utf8.RuneCountInString(line), Message: message}
-}
-
 type scanner struct {
-	source   string
-	at       int
-	comments bool
-	budget   *schema.Budget
-	pending  []value // the items of all open arrays and objects
+	rawjson.Scanner
+	source  string // like Text, but with its comments
+	budget  *schema.Budget
+	pending []value // the items of all open arrays and objects
 }
 
-// parseJSON returns a value that refers to source. The error is a *schema.SyntaxError or schema.ErrTooCostly.
-func parseJSON(source string, comments bool, b *schema.Budget) (*value, error) {
+// parseJSON reads text, which is source without comments, and returns a value that refers to source. The error is a
+// *schema.SyntaxError or schema.ErrTooCostly.
+func parseJSON(source string, text []byte, b *schema.Budget) (*value, error) {
 	if !b.Spend(len(source)) {
 		return nil, schema.ErrTooCostly
 	}
-	s := scanner{source: source, comments: comments, budget: b}
-	v, err := s.value(0)
-	if err != nil {
-		return nil, err
+	s := scanner{Scanner: rawjson.Scanner{Text: text, CheckUTF8: true, CheckSurrogates: true}, source: source, budget: b}
+	if v := s.value(0); s.Finish() {
+		return &v, nil
 	}
-	s.skipSpace()
-	if s.at < len(source) {
-		return nil, s.expected("the end of the text")
+	if e, ok := s.Err.(rawjson.Expected); ok {
+		return nil, schema.ErrorAt(source, s.ErrAt, explainSyntax(e, source[s.ErrAt:]))
 	}
-	return &v, nil
+	return nil, s.Err
 }
 
 // parseSchemaJSON needs no budget, because the size of a schema is limited.
 func parseSchemaJSON(source string) (*value, error) {
 	b := schema.BudgetFor(len(source))
-	return parseJSON(source, true, &b)
+	return parseJSON(source, blankComments(source), &b)
 }
 
-func (s *scanner) expected(what string) error {
-	found := "the end of the text"
-	if r, size := utf8.DecodeRuneInString(s.source[s.at:]); size > 0 {
-		found = strconv.QuoteRune(r)
-	}
-	return errorAt(s.source, s.at, "expected "+what+", found "+found)
-}
-
-func (s *scanner) skipSpace() {
-	for s.at < len(s.source) {
-		switch rest := s.source[s.at:]; {
-		case rest[0] == ' ' || rest[0] == '\n' || rest[0] == '\t' || rest[0] == '\r':
-			s.at++
-		case rest[0] != '/' || !s.comments:
-			return
+// blankComments replaces comments with spaces, which keeps all positions.
+func blankComments(source string) []byte {
+	s := rawjson.Scanner{Text: []byte(source)}
+	for !s.AtEnd() {
+		var comment string
+		switch rest := source[s.At:]; {
+		case rest[0] == '"':
+			s.Quoted()
+		case rest[0] != '/':
+			s.At++
 		case strings.HasPrefix(rest, "//"):
-			comment, _, _ := strings.Cut(rest, "\n")
-			s.at += len(comment)
+			comment, _, _ = strings.Cut(rest, "\n")
 		case strings.HasPrefix(rest, "/*") && strings.Contains(rest[2:], "*/"):
-			s.at += strings.Index(rest[2:], "*/") + 4
+			comment = rest[:strings.Index(rest[2:], "*/")+4]
 		default:
-			return
+			return s.Text // parsing fails here
 		}
+		s.At += copy(s.Text[s.At:], strings.Repeat(" ", len(comment)))
 	}
+	return s.Text
 }
 
-// take consumes the text if it comes next.
-func (s *scanner) take(text string) bool {
-	found := strings.HasPrefix(s.source[s.at:], text)
-	if found {
-		s.at += len(text)
+// explainSyntax returns the message for an error at the start of rest.
+func explainSyntax(e rawjson.Expected, rest string) string {
+	found := ", found the end of the text"
+	if r, size := utf8.DecodeRuneInString(rest); size > 0 {
+		found = ", found " + strconv.QuoteRune(r)
 	}
-	return found
+	switch e {
+	case rawjson.UTF8:
+		return "a string is not valid UTF-8"
+	case rawjson.ValidEscape:
+		return "a string has an invalid escape sequence"
+	case rawjson.Value, rawjson.FirstDigit, rawjson.Digit:
+		return "expected a JSON value" + found
+	case '"':
+		return "expected a name in double quotes" + found
+	case '}', ']':
+		return "expected ',' or " + strconv.QuoteRune(rune(e)) + found
+	}
+	return e.Error() + found
 }
 
-func (s *scanner) takeAfterSpace(text string) bool {
-	s.skipSpace()
-	return s.take(text)
-}
-
-func (s *scanner) value(depth int) (v value, err error) {
-	if !s.budget.Spend(2 * valueBytes) {
-		return v, schema.ErrTooCostly
-	}
-	s.skipSpace()
-	start := s.at
-	v.offset = int32(start)
+func (s *scanner) value(depth int) (v value) {
+	c := s.Peek()
+	v.offset = int32(s.At)
 	switch {
+	case s.Err != nil:
+	case !s.budget.Spend(2 * valueBytes):
+		s.Fail(schema.ErrTooCostly)
 	case depth > maxJSONDepth:
-		err = errorAt(s.source, start, "the JSON is nested too deeply")
-	case s.take(`"`):
-		v.shape = shapeString
-		v.text, err = s.stringRest()
-	case s.take("{"):
-		v.shape = shapeObject
-		v.items, err = s.items("}", depth)
-	case s.take("["):
-		v.shape = shapeArray
-		v.items, err = s.items("]", depth)
-	case s.take("null"):
-		v.shape, v.text = shapeNull, "null"
-	case s.take("true") || s.take("false"):
-		v.shape, v.text = shapeBoolean, s.source[start:s.at]
-	case s.number():
-		v.shape, v.text = shapeNumber, s.source[start:s.at]
+		s.Fail(schema.ErrorAt(s.source, s.At, "the JSON is nested too deeply"))
+	case c == '"':
+		v.shape, v.text = shapeString, s.string()
+	case c == '{':
+		v.shape, v.items = shapeObject, s.items('{', '}', depth)
+	case c == '[':
+		v.shape, v.items = shapeArray, s.items('[', ']', depth)
+	case c == 'n':
+		v.shape, v.text = shapeNull, s.literal()
+	case c == 't' || c == 'f':
+		v.shape, v.text = shapeBoolean, s.literal()
 	default:
-		err = s.expected("a JSON value")
+		v.shape, v.text = shapeNumber, s.literal()
 	}
-	return v, err
+	return v
 }
 
-func (s *scanner) items(end string, depth int) ([]value, error) {
+func (s *scanner) items(opening, closing byte, depth int) (items []value) {
 	first := len(s.pending)
-	for !s.takeAfterSpace(end) {
-		if len(s.pending) > first && !s.take(",") {
-			return nil, s.expected("',' or '" + end + "'")
-		}
+	for ok := s.First(opening, closing); ok; ok = s.More(closing) {
 		var key string
-		if end == "}" {
-			var err error
-			if key, err = s.key(); err != nil {
-				return nil, err
-			}
+		if opening == '{' {
+			key = s.string()
+			s.Require(':')
 		}
-		item, err := s.value(depth + 1)
-		if err != nil {
-			return nil, err
-		}
+		item := s.value(depth + 1)
 		item.key = key
 		s.pending = append(s.pending, item)
 	}
-	items := slices.Clone(s.pending[first:])
+	if s.Err == nil {
+		items = slices.Clone(s.pending[first:])
+	}
 	s.pending = s.pending[:first]
-	return items, nil
+	return items
 }
 
-func (s *scanner) key() (string, error) {
-	if !s.takeAfterSpace(`"`) {
-		return "", s.expected("a name in double quotes")
-	}
-	key, err := s.stringRest()
-	if err == nil && !s.takeAfterSpace(":") {
-		err = s.expected("':'")
-	}
-	return key, err
+func (s *scanner) literal() string {
+	start := s.At
+	s.Literal()
+	return s.source[start:s.At]
 }
 
-func (s *scanner) number() bool {
-	s.take("-")
-	if !s.take("0") && !s.digits() || s.take(".") && !s.digits() {
-		return false
+func (s *scanner) string() string {
+	text, escaped := s.Quoted()
+	if escaped {
+		text, _ = rawjson.Unescape(nil, text)
+		return string(text)
 	}
-	if !s.take("e") && !s.take("E") {
-		return true
-	}
-	if !s.take("+") {
-		s.take("-")
-	}
-	return s.digits()
-}
-
-func (s *scanner) digits() bool {
-	start := s.at
-	for s.at < len(s.source) && s.source[s.at]-'0' <= 9 {
-		s.at++
-	}
-	return s.at > start
-}
-
-// isNumber reports whether the text is a JSON number.
-func isNumber(text string) bool {
-	s := scanner{source: text}
-	return s.number() && s.at == len(text)
-}
-
-// stringRest reads a string after its first quote.
-func (s *scanner) stringRest() (string, error) {
-	var unescaped []byte
-	for {
-		start := s.at
-		for s.at < len(s.source) && !needsEscape(s.source[s.at]) {
-			s.at++
-		}
-		run := s.source[start:s.at]
-		switch {
-		case !utf8.ValidString(run):
-			return "", errorAt(s.source, start, "a string is not valid UTF-8")
-		case s.take(`"`):
-			if unescaped == nil {
-				return run, nil
-			}
-			return string(append(unescaped, run...)), nil
-		case !s.take(`\`):
-			return "", s.expected("the end of the string")
-		}
-		start = s.at - 1
-		r, ok := s.escape()
-		if !ok {
-			return "", errorAt(s.source, start, "a string has an invalid escape sequence")
-		}
-		unescaped = utf8.AppendRune(append(unescaped, run...), r)
-	}
-}
-
-// The characters with a short escape sequence, and the second characters of those sequences. A slash is only ever read.
-const (
-	escapedCharacters = "\"\\\b\f\n\r\t/"
-	escapeLetters     = `"\bfnrt/`
-)
-
-// escape reads what follows a backslash.
-func (s *scanner) escape() (rune, bool) {
-	if s.take("u") {
-		r, ok := s.codeUnit()
-		if !ok || !utf16.IsSurrogate(r) {
-			return r, ok
-		}
-		if !s.take(`\u`) {
-			return 0, false
-		}
-		low, _ := s.codeUnit()
-		r = utf16.DecodeRune(r, low)
-		return r, r != utf8.RuneError
-	}
-	for i := range len(escapeLetters) {
-		if s.take(escapeLetters[i : i+1]) {
-			return rune(escapedCharacters[i]), true
-		}
-	}
-	return 0, false
-}
-
-func (s *scanner) codeUnit() (rune, bool) {
-	if len(s.source)-s.at < 4 {
-		return 0, false
-	}
-	s.at += 4
-	n, err := strconv.ParseUint(s.source[s.at-4:s.at], 16, 16)
-	return rune(n), err == nil
+	return s.source[s.At-1-len(text) : s.At-1]
 }

@@ -4,49 +4,15 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"millrace/broker/base/rawjson"
 )
-
-func needsEscape(c byte) bool { return c < ' ' || c == '"' || c == '\\' }
-
-func appendEscape(dst []byte, c byte) []byte {
-	const hex = "0123456789ABCDEF"
-	if i := strings.IndexByte(escapedCharacters, c); i >= 0 {
-		return append(dst, '\\', escapeLetters[i])
-	}
-	return append(dst, '\\', 'u', '0', '0', hex[c>>4], hex[c&15])
-}
-
-// appendString appends valid UTF-8 as a JSON string.
-func appendString[T string | []byte](dst []byte, text T) []byte {
-	dst = append(dst, '"')
-	start := 0
-	for i := range len(text) {
-		if c := text[i]; needsEscape(c) {
-			dst = appendEscape(append(dst, text[start:i]...), c)
-			start = i + 1
-		}
-	}
-	return append(append(dst, text[start:]...), '"')
-}
-
-// appendByteString appends a JSON string with one character for each byte.
-func appendByteString(dst, data []byte) []byte {
-	dst = append(dst, '"')
-	for _, c := range data {
-		if needsEscape(c) || c > '~' {
-			dst = appendEscape(dst, c)
-		} else {
-			dst = append(dst, c)
-		}
-	}
-	return append(dst, '"')
-}
 
 // appendJSON appends a part of a schema as Java prints it.
 func appendJSON(dst []byte, v *value) []byte {
 	switch v.shape {
 	case shapeString:
-		return appendString(dst, v.text)
+		return rawjson.AppendJavaString(dst, v.text)
 	case shapeNumber:
 		return appendJavaNumber(dst, v.text)
 	case shapeArray:
@@ -58,7 +24,7 @@ func appendJSON(dst []byte, v *value) []byte {
 	case shapeObject:
 		dst = append(dst, '{')
 		for i, member := range distinct(v.items) {
-			dst = appendJSON(append(appendString(appendComma(dst, i), member.key), ':'), &member)
+			dst = appendJSON(append(rawjson.AppendJavaString(appendComma(dst, i), member.key), ':'), &member)
 		}
 		return append(dst, '}')
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"millrace/broker/base/rawjson"
 	"millrace/broker/feature/schema"
 )
 
@@ -87,7 +88,7 @@ func (p *parser) invalid(v *value, in scope, format string, args ...any) error {
 	if in.field != "" {
 		message = fmt.Sprintf("field %s.%s: %s", clip(in.record), clip(in.field), message)
 	}
-	return errorAt(p.source, int(v.offset), message)
+	return schema.ErrorAt(p.source, int(v.offset), message)
 }
 
 // keep copies a string, so that the schema does not hold on to its source.
@@ -104,7 +105,7 @@ func (p *parser) newNode(k kind) *node {
 func (p *parser) print(text string) { p.out = append(p.out, text...) }
 
 func (p *parser) printMember(key, text string) {
-	p.out = appendString(append(appendString(append(p.out, ','), key), ':'), text)
+	p.out = rawjson.AppendJavaString(append(rawjson.AppendJavaString(append(p.out, ','), key), ':'), text)
 }
 
 func (p *parser) printDoc(v *value) {
@@ -114,9 +115,9 @@ func (p *parser) printDoc(v *value) {
 }
 
 func (p *parser) printList(key string, texts []string) {
-	p.out = append(appendString(append(p.out, ','), key), ":["...)
+	p.out = append(rawjson.AppendJavaString(append(p.out, ','), key), ":["...)
 	for i, text := range texts {
-		p.out = appendString(appendComma(p.out, i), text)
+		p.out = rawjson.AppendJavaString(appendComma(p.out, i), text)
 	}
 	p.print("]")
 }
@@ -130,7 +131,7 @@ func (p *parser) printProperties(v *value, reserved []string) bool {
 		}
 	}
 	for _, member := range distinct(properties) {
-		p.out = appendJSON(append(appendString(append(p.out, ','), member.key), ':'), &member)
+		p.out = appendJSON(append(rawjson.AppendJavaString(append(p.out, ','), member.key), ':'), &member)
 	}
 	return len(properties) > 0
 }
@@ -200,7 +201,7 @@ func (p *parser) parseReference(v *value, in scope) (*node, error) {
 	if label.space != in.space && label.space != "" || p.lookUp(in.space, text) != n {
 		text = label.space + "." + text
 	}
-	p.out = appendString(p.out, text)
+	p.out = rawjson.AppendJavaString(p.out, text)
 	return n, nil
 }
 
@@ -255,7 +256,7 @@ func (p *parser) parseObject(v *value, in scope) (*node, error) {
 			return nil, p.invalid(v, in, "types are nested more than %d deep", schema.MaxDepth)
 		}
 	}
-	p.out = appendString(append(p.out, `{"type":`...), typeName.text)
+	p.out = rawjson.AppendJavaString(append(p.out, `{"type":`...), typeName.text)
 	switch n.kind {
 	case kindRecord, kindEnum, kindFixed:
 		return p.parseNamed(v, in, n.kind)
@@ -276,7 +277,7 @@ func (p *parser) parseObject(v *value, in scope) (*node, error) {
 	if p.printProperties(v, typeKeys(typeName.text)) || n.children != nil {
 		p.print("}")
 	} else {
-		p.out = appendString(p.out[:start], typeName.text)
+		p.out = rawjson.AppendJavaString(p.out[:start], typeName.text)
 	}
 	return n, nil
 }

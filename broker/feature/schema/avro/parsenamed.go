@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+
+	"millrace/broker/base/rawjson"
 )
 
 // parseNamed parses a record, an enum or a fixed, whose type is printed already.
@@ -157,7 +159,7 @@ func (p *parser) parseField(v *value, in scope, record *node, i int) error {
 	if member, err = p.require(v, in, "type", typeShapes, "a type"); err != nil {
 		return err
 	}
-	p.out = append(appendString(append(p.out, `{"name":`...), in.field), `,"type":`...)
+	p.out = append(rawjson.AppendJavaString(append(p.out, `{"name":`...), in.field), `,"type":`...)
 	n, err := p.parseType(member, in)
 	if err != nil {
 		return err
@@ -184,7 +186,7 @@ func (p *parser) parseField(v *value, in scope, record *node, i int) error {
 
 // parseDefault prints a default and returns its JSON. Java takes a number in quotes for the default of a float or a double.
 func (p *parser) parseDefault(v value, n *node) string {
-	if (n.kind == kindFloat || n.kind == kindDouble) && v.shape == shapeString && isNumber(v.text) {
+	if (n.kind == kindFloat || n.kind == kindDouble) && v.shape == shapeString && rawjson.IsNumber([]byte(v.text)) {
 		v.shape = shapeNumber
 		if !strings.ContainsAny(v.text, ".eE") {
 			v.text += ".0"

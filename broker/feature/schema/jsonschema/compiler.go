@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"millrace/broker/base/rawjson"
 	"millrace/broker/feature/schema"
 )
 
@@ -34,7 +35,7 @@ func (c *compiler) fail(at value, format string, args ...any) {
 }
 
 func (c *compiler) failAt(d *document, offset int, message string) {
-	c.err = d.syntaxError(offset, message)
+	c.err = schema.ErrorAt(d.text, offset, message)
 	if name, imported := c.importNames[d]; imported {
 		c.err = &schema.SyntaxError{Message: fmt.Sprintf("in the reference %.200q: %v", name, c.err)}
 	}
@@ -258,7 +259,7 @@ func (b *builder) applicator(name string, v value) bool {
 // member compiles one property of the object that is the argument of a keyword.
 func (b *builder) member(keyword string, key value) {
 	name, v := key.scalar(), key.following()
-	b.outline = appendQuoted(b.outline, name)
+	b.outline = rawjson.AppendJavaString(b.outline, name)
 	switch {
 	case keyword == "properties":
 		b.properties = append(b.properties, property{name, b.child(v)})

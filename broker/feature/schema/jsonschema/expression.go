@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"millrace/broker/base/config/pattern"
+	"millrace/broker/base/rawjson"
 )
 
 // maxPatternBytes bounds the memory of all compiled patterns of a schema.
@@ -105,12 +106,12 @@ func (t patternTest) allowsLength(text string) bool {
 }
 
 // replaceUnicodeEscapes writes \uXXXX as RE2 does.
-func replaceUnicodeEscapes(text string) string {
+func replaceUnicodeEscapes(pattern string) string {
 	var out []byte
-	for text != "" {
-		r, size := unicodeEscape(text)
+	for text := []byte(pattern); len(text) > 0; {
+		r, size := rawjson.DecodeEscape(text)
 		switch {
-		case size > 0:
+		case size > 0 && text[1] == 'u':
 			out = fmt.Appendf(out, `\x{%x}`, r)
 		case text[0] == '\\' && len(text) > 1:
 			out, size = append(out, text[:2]...), 2

@@ -1,14 +1,15 @@
 package jsonschema
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
-	"unicode/utf16"
 	"unicode/utf8"
+	"unsafe"
 
+	"millrace/broker/base/rawjson"
 	"millrace/broker/feature/schema"
 )
 
@@ -17,130 +18,120 @@ const tokenSteps = 10
 // scanner reads JSON into its document, and reuses its memory.
 type scanner struct {
 	document
+	in     rawjson.Scanner
 	budget *schema.Budget
 	// syntaxOnly keeps no tokens, and accepts duplicate keys and any exponent.
 	syntaxOnly bool
-	offset     int
-	hasSpace   bool
-	problem    string // at offset; empty if the budget was used up
-	culprit    int32  // the token with the problem, if the text is valid JSON so far; else 0
+	culprit    int32 // the token with the problem, if the text is valid JSON so far; else 0
 }
 
 // scan reports whether text is one JSON value.
 func (s *scanner) scan(text string, syntaxOnly bool, budget *schema.Budget) bool {
 	*s = scanner{document: document{text, s.tokens[:0], s.keys[:0], s.unescaped[:0]}, budget: budget, syntaxOnly: syntaxOnly}
+	s.in.Text = unsafe.Slice(unsafe.StringData(text), len(text)) // it is only read
 	if len(text) > math.MaxInt32 {
-		return s.fail("the text is too long")
+		s.in.Fail(errors.New("the text is too long"))
 	}
-	if !budget.Spend(len(text)) || !s.value(0) {
-		return false
+	if s.spend(len(text)) {
+		s.in.CheckUTF8 = !utf8.ValidString(text) // one check is faster than one for each string
+		s.value(0)
 	}
-	s.peek()
-	return s.offset == len(text) || s.fail("there is more text after the value")
+	return s.in.Finish()
 }
 
-func (s *scanner) fail(problem string) bool {
-	s.problem = problem
-	return false
+// spend reports whether the scan goes on.
+func (s *scanner) spend(steps int) bool {
+	if s.in.Err == nil && !s.budget.Spend(steps) {
+		s.in.Fail(schema.ErrTooCostly)
+	}
+	return s.in.Err == nil
 }
 
-func (s *scanner) expected(what string) bool {
-	if s.offset == len(s.text) {
-		return s.fail("expected " + what + ", but the text ends")
-	}
-	return s.fail("expected " + what)
+// problems has the messages that differ from those of the errors.
+var problems = map[error]string{
+	schema.ErrTooCostly:   "",
+	rawjson.End:           "there is more text after the value",
+	rawjson.UTF8:          "the string is not UTF-8",
+	rawjson.FirstDigit:    "expected a value",
+	rawjson.Expected('"'): "expected a key in double quotes",
+	rawjson.Expected(':'): "expected a colon",
+	rawjson.Expected('}'): "expected a comma or }",
+	rawjson.Expected(']'): "expected a comma or ]",
 }
 
-// peek skips white space, and returns the next byte, or 0 at the end.
-func (s *scanner) peek() byte {
-	for ; s.offset < len(s.text); s.offset++ {
-		if c := s.text[s.offset]; !isSpace(c) {
-			return c
-		}
-		s.hasSpace = true
+// problem says where and why scan has failed. The message is empty if the budget was used up.
+func (s *scanner) problem() (offset int, message string) {
+	message, found := problems[s.in.Err]
+	if !found {
+		message = s.in.Err.Error()
 	}
-	return 0
+	if offset = s.in.ErrAt; s.in.Err == rawjson.ValidEscape {
+		offset++ // past the backslash
+	}
+	if _, isSyntax := s.in.Err.(rawjson.Expected); isSyntax && offset == len(s.text) {
+		message += ", but the text ends"
+	}
+	return offset, message
 }
 
-func isSpace(c byte) bool { return c <= ' ' && (c == ' ' || c == '\n' || c == '\t' || c == '\r') }
-
-// skip moves past the next byte if it is c.
-func (s *scanner) skip(c byte) bool {
-	if s.offset == len(s.text) || s.text[s.offset] != c {
-		return false
+func (s *scanner) value(depth int) {
+	if !s.spend(tokenSteps) {
+		return
 	}
-	s.offset++
-	return true
-}
-
-func (s *scanner) value(depth int) (ok bool) {
-	if !s.budget.Spend(tokenSteps) {
-		return false
-	}
-	c := s.peek()
+	c := s.in.Peek()
 	index := int32(len(s.tokens))
-	s.tokens = append(s.tokens, token{position: int32(s.offset), from: int32(s.offset)})
+	s.tokens = append(s.tokens, token{position: int32(s.in.At), from: int32(s.in.At)})
 	switch t := &s.tokens[index]; c {
 	case '"':
-		ok = s.quoted(t)
+		s.quoted(t)
 	case '{':
-		ok = s.container(index, objectKind, '}', depth) && (s.syntaxOnly || s.sortKeys(index))
+		s.container(index, objectKind, '{', '}', depth)
+		if s.in.Err == nil && !s.syntaxOnly {
+			s.sortKeys(index)
+		}
 	case '[':
-		ok = s.container(index, arrayKind, ']', depth)
-	case 't':
-		ok = s.literal(t, booleanKind, "true")
-	case 'f':
-		ok = s.literal(t, booleanKind, "false")
+		s.container(index, arrayKind, '[', ']', depth)
+	case 't', 'f':
+		s.literal(t, booleanKind)
 	case 'n':
-		ok = s.literal(t, nullKind, "null")
+		s.literal(t, nullKind)
 	default:
-		ok = s.number(t)
+		s.literal(t, integerKind)
 	}
 	if s.syntaxOnly {
-		s.tokens, s.unescaped = s.tokens[:index], s.unescaped[:0]
-	} else if ok {
+		s.tokens = s.tokens[:index]
+	} else if s.in.Err == nil {
 		s.tokens[index].next = int32(len(s.tokens))
 	}
-	return ok
 }
 
-func (s *scanner) container(index int32, kind kinds, end byte, depth int) bool {
+func (s *scanner) container(index int32, kind kinds, opening, closing byte, depth int) {
 	if depth == schema.MaxDepth {
-		return s.fail(fmt.Sprintf("the nesting is deeper than %d levels", schema.MaxDepth))
+		s.in.Fail(fmt.Errorf("the nesting is deeper than %d levels", schema.MaxDepth))
 	}
 	s.tokens[index].kind = kind
-	s.offset++
-	if s.peek() == end {
-		return s.skip(end)
-	}
-	for {
-		if kind == objectKind && !s.key() || !s.value(depth+1) {
-			return false
+	for ok := s.in.First(opening, closing); ok; ok = s.in.More(closing) {
+		if kind == objectKind {
+			if s.in.Peek() != '"' {
+				s.in.Fail(rawjson.Expected('"'))
+			}
+			s.value(0)
+			s.in.Require(':')
 		}
+		s.value(depth + 1)
 		s.tokens[index].size++
-		if s.peek() != ',' {
-			return s.skip(end) || s.expected("a comma or "+string(end))
-		}
-		s.offset++
 	}
 }
 
-func (s *scanner) key() bool {
-	if s.peek() != '"' {
-		return s.expected("a key in double quotes")
-	}
-	return s.value(0) && (s.peek() == ':' && s.skip(':') || s.expected("a colon"))
-}
-
-func (s *scanner) sortKeys(index int32) bool {
+func (s *scanner) sortKeys(index int32) {
 	object, from, steps := value{&s.document, index}, len(s.keys), 0
 	s.tokens[index].from = int32(from)
 	for i, key := 0, object.first(); i < object.size(); i, key = i+1, key.following().following() {
 		s.keys = append(s.keys, key.index)
 		steps += 2 * searchSteps(key.scalar(), object.size())
 	}
-	if !s.budget.Spend(steps) {
-		return false
+	if !s.spend(steps) {
+		return
 	}
 	keys := s.keys[from:]
 	name := func(key int32) string { return value{&s.document, key}.scalar() }
@@ -148,133 +139,45 @@ func (s *scanner) sortKeys(index int32) bool {
 	for i := 1; i < len(keys); i++ {
 		if name(keys[i-1]) == name(keys[i]) {
 			s.culprit = max(keys[i-1], keys[i])
-			s.offset = int(s.tokens[s.culprit].position)
-			return s.fail("the key occurs twice")
+			s.in.At = int(s.tokens[s.culprit].position)
+			s.in.Fail(errors.New("the key occurs twice"))
+			return
 		}
 	}
-	return true
 }
 
-func (s *scanner) literal(t *token, kind kinds, text string) bool {
-	if !strings.HasPrefix(s.text[s.offset:], text) {
-		return s.expected("a value")
+// literal reads a word or a number. It corrects the kind of a number that is not an integer.
+func (s *scanner) literal(t *token, kind kinds) {
+	isFloat := s.in.Literal()
+	t.kind, t.size = kind, int32(s.in.At)-t.from
+	if !isFloat || s.syntaxOnly {
+		return
 	}
-	t.kind, t.size = kind, int32(len(text))
-	s.offset += len(text)
-	return true
-}
-
-func (s *scanner) digits() bool {
-	from := s.offset
-	for s.offset < len(s.text) && s.text[s.offset]-'0' <= 9 {
-		s.offset++
+	text, exponent := s.text[t.from:s.in.At], ""
+	if i := max(strings.IndexByte(text, 'e'), strings.IndexByte(text, 'E')); i >= 0 {
+		exponent = strings.TrimLeft(text[i+1:], "+-")
 	}
-	return s.offset > from
-}
-
-func (s *scanner) number(t *token) bool {
-	s.skip('-')
-	if !s.skip('0') && !s.digits() {
-		return s.expected("a value")
-	}
-	integerEnd := s.offset
-	if s.skip('.') && !s.digits() {
-		return s.expected("a digit")
-	}
-	if s.skip('e') || s.skip('E') {
-		if !s.skip('+') {
-			s.skip('-')
-		}
-		from := s.offset
-		if !s.digits() {
-			return s.expected("a digit")
-		}
-		if !s.syntaxOnly && len(strings.TrimLeft(s.text[from:s.offset], "0")) > maxExponentDigits {
-			s.culprit, s.offset = int32(len(s.tokens)-1), from
-			return s.fail(fmt.Sprintf("the exponent has more than %d digits", maxExponentDigits))
-		}
-	}
-	t.kind, t.size = integerKind, int32(s.offset)-t.from
-	if s.offset > integerEnd && !s.syntaxOnly && !parseNumber(s.text[t.from:s.offset]).isInteger() {
+	if len(strings.TrimLeft(exponent, "0")) > maxExponentDigits {
+		s.culprit, s.in.At = int32(len(s.tokens)-1), s.in.At-len(exponent)
+		s.in.Fail(fmt.Errorf("the exponent has more than %d digits", maxExponentDigits))
+	} else if !parseNumber(text).isInteger() {
 		t.kind = fractionKind
 	}
-	return true
 }
 
-func (s *scanner) quoted(t *token) bool {
-	s.offset++
-	t.kind, t.from = stringKind, int32(s.offset)
-	for {
-		text, from, end := s.text, s.offset, s.offset
-		var all byte
-		for ; end < len(text) && text[end] >= ' ' && text[end] != '"' && text[end] != '\\'; end++ {
-			all |= text[end]
-		}
-		if all >= utf8.RuneSelf && !utf8.ValidString(text[from:end]) {
-			return s.fail("the string is not UTF-8")
-		}
-		s.offset = end
-		escape := s.skip('\\')
-		if escape && !t.escaped {
-			t.escaped, t.from = true, int32(len(s.unescaped))
-		}
-		t.size = int32(end - from)
-		if t.escaped {
-			s.unescaped = append(s.unescaped, text[from:end]...)
-			t.size = int32(len(s.unescaped)) - t.from
-		}
-		if !escape {
-			return s.skip('"') || s.expected("the end of the string")
-		}
-		if !s.escape() {
-			return s.expected("a valid escape")
-		}
+func (s *scanner) quoted(t *token) {
+	text, escaped := s.in.Quoted()
+	t.kind, t.from, t.size = stringKind, t.position+1, int32(len(text))
+	if escaped && !s.syntaxOnly {
+		t.escaped, t.from = true, int32(len(s.unescaped))
+		s.unescaped, _ = rawjson.Unescape(s.unescaped, text)
+		t.size = int32(len(s.unescaped)) - t.from
 	}
-}
-
-// escape reads what follows a backslash. Half a surrogate pair becomes U+FFFD.
-func (s *scanner) escape() bool {
-	if s.offset == len(s.text) {
-		return false
-	}
-	if i := strings.IndexByte(escapeLetters, s.text[s.offset]); i >= 0 {
-		s.unescaped = append(s.unescaped, escapedBytes[i])
-		s.offset++
-		return true
-	}
-	r, size := unicodeEscape(s.text[s.offset-1:])
-	if size == 0 {
-		return false
-	}
-	s.unescaped = utf8.AppendRune(s.unescaped, r)
-	s.offset += size - 1
-	return true
-}
-
-// unicodeEscape reads \uXXXX, or a surrogate pair of them. The size is 0 if text begins with neither.
-func unicodeEscape(text string) (r rune, size int) {
-	unit := func(text string) rune {
-		if len(text) < 6 || text[:2] != `\u` {
-			return -1
-		}
-		n, err := strconv.ParseUint(text[2:6], 16, 16)
-		if err != nil {
-			return -1
-		}
-		return rune(n)
-	}
-	if r = unit(text); r < 0 {
-		return 0, 0
-	}
-	if pair := utf16.DecodeRune(r, unit(text[6:])); pair != utf8.RuneError {
-		return pair, 12
-	}
-	return r, 6
 }
 
 // appendCompact appends the text that was scanned, without white space.
 func (s *scanner) appendCompact(dst []byte) []byte {
-	if !s.hasSpace {
+	if !s.in.SkippedSpace {
 		return append(dst, s.text...)
 	}
 	for i, quoted := 0, false; i < len(s.text); i++ {
@@ -282,7 +185,7 @@ func (s *scanner) appendCompact(dst []byte) []byte {
 		case c == '\\':
 			i++
 			dst = append(dst, c, s.text[i])
-		case quoted || !isSpace(c):
+		case quoted || c > ' ':
 			quoted = quoted != (c == '"')
 			dst = append(dst, c)
 		}

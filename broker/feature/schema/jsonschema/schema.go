@@ -38,7 +38,8 @@ func Parse(text string, imports []schema.Import) (schema.Schema, error) {
 		}
 		switch {
 		case !ok:
-			c.failAt(d, s.offset, cmp.Or(s.problem, tooCostlyToCompile))
+			offset, problem := s.problem()
+			c.failAt(d, offset, cmp.Or(problem, tooCostlyToCompile))
 		case i == 0:
 			main, p.root = c.addDocument(d, nil)
 		default:

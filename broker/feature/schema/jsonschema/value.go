@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 	"unsafe"
 
+	"millrace/broker/base/rawjson"
 	"millrace/broker/feature/schema"
 )
 
@@ -194,7 +195,7 @@ func (v value) isAmong(sorted []value, budget *schema.Budget) bool {
 func (v value) appendJSON(dst []byte, sortKeys bool) []byte {
 	switch v.kind() {
 	case stringKind:
-		return appendQuoted(dst, v.scalar())
+		return rawjson.AppendJavaString(dst, v.scalar())
 	case arrayKind:
 		dst = append(dst, '[')
 		for i, item := range v.items {
@@ -213,31 +214,11 @@ func (v value) appendJSON(dst []byte, sortKeys bool) []byte {
 			if sortKeys {
 				key = v.key(i)
 			}
-			dst = key.following().appendJSON(append(appendQuoted(dst, key.scalar()), ':'), sortKeys)
+			dst = key.following().appendJSON(append(rawjson.AppendJavaString(dst, key.scalar()), ':'), sortKeys)
 		}
 		return append(dst, '}')
 	}
 	return append(dst, v.scalar()...)
-}
-
-// The characters that have short escapes, and the letters of those.
-const (
-	escapedBytes  = "\"\\\b\f\n\r\t/"
-	escapeLetters = `"\bfnrt/`
-)
-
-func appendQuoted(dst []byte, s string) []byte {
-	dst = append(dst, '"')
-	for _, c := range []byte(s) {
-		if c >= ' ' && c != '"' && c != '\\' {
-			dst = append(dst, c)
-		} else if i := strings.IndexByte(escapedBytes, c); i >= 0 {
-			dst = append(dst, '\\', escapeLetters[i])
-		} else {
-			dst = fmt.Appendf(dst, `\u%04X`, c)
-		}
-	}
-	return append(dst, '"')
 }
 
 // field returns the path from the root to v, such as items[2].price. The document may be incomplete.
@@ -282,11 +263,4 @@ func clip(s string, limit int) string {
 		limit--
 	}
 	return s[:limit] + "..."
-}
-
-// syntaxError returns an error at an offset in the text.
-func (d *document) syntaxError(offset int, message string) *schema.SyntaxError {
-	before := d.text[:offset]
-	column := 1 + utf8.RuneCountInString(before[strings.LastIndexByte(before, '\n')+1:])
-	return &schema.SyntaxError{Line: 1 + strings.Count(before, "\n"), Column: column, Message: message}
 }

@@ -24,7 +24,7 @@ func newWorkspace() *workspace { return workspaces.Get().(*workspace) }
 
 func (w *workspace) release() {
 	if len(w.scanner.text) <= maxPooledBytes {
-		w.scanner.text, w.validator.failure = "", failure{}
+		w.scanner.text, w.scanner.in.Text, w.validator.failure = "", nil, failure{}
 		workspaces.Put(w)
 	}
 }
@@ -93,10 +93,12 @@ func (w *workspace) read(text []byte, root *node, b *schema.Budget) error {
 		return nil
 	case scanned:
 		return &schema.DataError{Field: v.failure.field(), Message: v.failure.message(), Rule: v.failure.rule()}
-	case s.culprit > 0:
-		return &schema.DataError{Field: value{&s.document, s.culprit}.field(), Message: s.problem}
 	}
-	return &schema.DataError{Message: fmt.Sprintf("invalid JSON at byte %d: %s", s.offset, s.problem)}
+	offset, problem := s.problem()
+	if s.culprit > 0 {
+		return &schema.DataError{Field: value{&s.document, s.culprit}.field(), Message: problem}
+	}
+	return &schema.DataError{Message: fmt.Sprintf("invalid JSON at byte %d: %s", offset, problem)}
 }
 
 // appendChecked appends a record without white space, if read accepts it.

@@ -9,6 +9,8 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"millrace/broker/base/rawjson"
 )
 
 // truncate drops the bits of a value from the wire that the field's type lacks.
@@ -28,7 +30,7 @@ func truncate(kind protoreflect.Kind, v uint64) uint64 {
 func appendScalar(out []byte, f *field, v uint64, bytes []byte) []byte {
 	switch v = truncate(f.kind, v); f.kind {
 	case protoreflect.StringKind:
-		return appendString(out, bytes)
+		return rawjson.AppendString(out, bytes)
 	case protoreflect.BytesKind:
 		return appendBase64(out, bytes)
 	case protoreflect.BoolKind:
@@ -38,9 +40,9 @@ func appendScalar(out []byte, f *field, v uint64, bytes []byte) []byte {
 	case protoreflect.Sint32Kind, protoreflect.Sint64Kind:
 		return strconv.AppendInt(out, protowire.DecodeZigZag(v), 10)
 	case protoreflect.FloatKind:
-		return appendFloat(out, float64(math.Float32frombits(uint32(v))), 32)
+		return rawjson.AppendFloat(out, float64(math.Float32frombits(uint32(v))), 32)
 	case protoreflect.DoubleKind:
-		return appendFloat(out, math.Float64frombits(v), 64)
+		return rawjson.AppendFloat(out, math.Float64frombits(v), 64)
 	case protoreflect.EnumKind:
 		if f.enum.isNull && v == 0 {
 			return append(out, "null"...)
@@ -54,39 +56,6 @@ func appendScalar(out []byte, f *field, v uint64, bytes []byte) []byte {
 
 func appendBase64(out, bytes []byte) []byte {
 	return append(base64.StdEncoding.AppendEncode(append(out, '"'), bytes), '"')
-}
-
-func appendFloat(out []byte, v float64, bits int) []byte {
-	switch size := math.Abs(v); {
-	case math.IsNaN(v):
-		return append(out, `"NaN"`...)
-	case math.IsInf(v, 1):
-		return append(out, `"Infinity"`...)
-	case math.IsInf(v, -1):
-		return append(out, `"-Infinity"`...)
-	case size != 0 && (size < 1e-6 || size >= 1e21):
-		return strconv.AppendFloat(out, v, 'e', -1, bits)
-	}
-	return strconv.AppendFloat(out, v, 'f', -1, bits)
-}
-
-// appendString appends valid UTF-8 as a JSON string.
-func appendString(out, s []byte) []byte {
-	const hex = "0123456789abcdef"
-	out = append(out, '"')
-	from := 0
-	for i, c := range s {
-		if c >= ' ' && c != '"' && c != '\\' {
-			continue
-		}
-		out, from = append(append(out, s[from:i]...), '\\'), i+1
-		if short := strings.IndexByte("\"\\\n\r\t", c); short >= 0 {
-			out = append(out, `"\nrt`[short])
-		} else {
-			out = append(out, 'u', '0', '0', hex[c>>4], hex[c&15])
-		}
-	}
-	return append(append(out, s[from:]...), '"')
 }
 
 // parseNumber converts a JSON value to the value of a numeric field on the wire.

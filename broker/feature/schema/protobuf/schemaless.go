@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"millrace/broker/base/rawjson"
 	"millrace/broker/feature/schema"
 )
 
@@ -94,12 +95,12 @@ func (d *decoder) guessValue(it *item, depth int) {
 	case it.wire == protowire.VarintType:
 		d.out = strconv.AppendInt(d.out, int64(it.value), 10)
 	case it.wire != protowire.BytesType && math.Abs(float) > 1e-9 && math.Abs(float) < 1e15:
-		d.out = appendFloat(d.out, float, bits)
+		d.out = rawjson.AppendFloat(d.out, float, bits)
 	case it.wire != protowire.BytesType:
 		d.out = strconv.AppendUint(d.out, it.value, 10)
 	case d.guessMessage(it.bytes, depth+1), !d.fits(it.bytes, false):
 	case isText(it.bytes):
-		d.out = appendString(d.out, it.bytes)
+		d.out = rawjson.AppendString(d.out, it.bytes)
 	default:
 		d.out = appendBase64(d.out, it.bytes)
 	}

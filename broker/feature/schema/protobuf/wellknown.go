@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"millrace/broker/base/rawjson"
 	"millrace/broker/feature/schema"
 )
 
@@ -146,7 +147,7 @@ func (d *decoder) fieldMask(own []occurrence) bool {
 			return false
 		}
 	}
-	d.out = appendString(d.out, []byte(strings.Join(paths, ",")))
+	d.out = rawjson.AppendString(d.out, []byte(strings.Join(paths, ",")))
 	return true
 }
 
@@ -176,7 +177,7 @@ func (d *decoder) expandAny(urls, values []occurrence, depth int) (done bool, er
 		return false, nil
 	}
 	start, base := len(d.out), len(d.stack)
-	d.out = append(appendString(append(d.out, `{"@type":`...), url), ',')
+	d.out = append(rawjson.AppendString(append(d.out, `{"@type":`...), url), ',')
 	found, err := d.collect(m, values[max(len(values)-1, 0):], depth+1)
 	switch {
 	case err != nil:
