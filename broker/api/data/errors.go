@@ -39,8 +39,6 @@ var errorCodes = []struct {
 	{segment.ErrBatchTooLarge, kerr.RecordListTooLarge},
 	{segment.ErrNoSpace, kerr.KafkaStorageError},
 	{replica.ErrQueueFull, kerr.NotEnoughReplicas}, // every client retries it, and knows that nothing was appended
-	{replica.ErrPromoting, kerr.NotEnoughReplicas},
-	{replica.ErrMirror, kerr.PolicyViolation},
 	{replica.ErrReadOnly, kerr.PolicyViolation},
 	{segment.ErrDirOffline, kerr.KafkaStorageError},
 	{segment.ErrCorrupt, kerr.CorruptMessage}, // the partition has no other replica

@@ -73,8 +73,6 @@ var clientErrors = map[string]struct {
 	"replication.ErrAckTimeout":                   {replication.ErrAckTimeout, kerr.RequestTimedOut},
 	"replication.ErrRepairing":                    {replication.ErrRepairing, kerr.KafkaStorageError},
 	"replica.ErrUnknownPartition":                 {replica.ErrUnknownPartition, kerr.UnknownTopicOrPartition},
-	"replica.ErrMirror":                           {replica.ErrMirror, kerr.PolicyViolation},
-	"replica.ErrPromoting":                        {replica.ErrPromoting, kerr.NotEnoughReplicas},
 	"replica.ErrReadOnly":                         {replica.ErrReadOnly, kerr.PolicyViolation},
 	"replica.ErrOpening":                          {replica.ErrOpening, kerr.NotLeaderForPartition},
 	"replica.ErrOffline":                          {replica.ErrOffline, kerr.KafkaStorageError},

@@ -347,7 +347,7 @@ func (op *produceOp) append(p *replication.Partition, b batch.Batch, slot int) (
 func (op *produceOp) checkWritable(t *replica.Topic) error {
 	cfg := t.Config()
 	// The log would refuse too, but only after the verification of a transaction, which would meet the source's producers.
-	if refusal := replica.RefusalOf(cfg); refusal.Err != nil && !refusal.KeepsProducers {
+	if refusal := t.Refusal(); refusal.RefusesAll() {
 		return refusal.Err
 	}
 	if name := t.Name(); len(name) > 2 && name[:2] == "__" {

@@ -103,9 +103,10 @@ func (m *Manager) updateTopic(c *imageChanges, now *meta.Topic, self int32, b *c
 		copy(replicas, *t.replicas.Load())
 	}
 	old, oldLogConfig := t.metadata, t.logConfig
-	t.config.Store(now.Config)
 	t.metadata, t.logConfig = now, logConfig(now, b, m.policies)
 	t.logConfig.Recreated = t.recreated
+	t.refusal.Store(new(t.logConfig.Refusal))
+	t.config.Store(now.Config)
 	for i, r := range replicas {
 		switch listed := slices.Contains(now.Partitions[i].Replicas, self); {
 		case r == nil && listed:

@@ -18,25 +18,8 @@ type LogPolicy func(t *meta.Topic, c *segment.LogConfig)
 // ErrQueueFull means that a partition has reached queue.max.bytes. A retry succeeds once it has less left to do.
 var ErrQueueFull = errors.New("the queue is full")
 
-// The reasons why a topic takes no records.
-var (
-	ErrMirror    = errors.New("the topic is a read-only copy that a mirror writes; produce to its source, or run `millrace mirror promote`")
-	ErrPromoting = errors.New("the topic is being promoted, and will be writable shortly")
-	ErrReadOnly  = errors.New("the topic is read-only by its config read.only or read.only.by; it may have moved to another cluster")
-)
-
-// RefusalOf returns what the logs of a topic refuse.
-func RefusalOf(t *config.Topic) segment.Refusal {
-	switch {
-	case t.Writable():
-		return segment.Refusal{}
-	case t.Mirror == "":
-		return segment.Refusal{Err: ErrReadOnly, KeepsProducers: true}
-	case t.Promoting:
-		return segment.Refusal{Err: ErrPromoting}
-	}
-	return segment.Refusal{Err: ErrMirror}
-}
+// ErrReadOnly is the refusal of a read-only topic.
+var ErrReadOnly = errors.New("the topic is read-only by its config read.only or read.only.by; it may have moved to another cluster")
 
 // logConfig returns the part of a topic's configuration that applies to its logs.
 func logConfig(m *meta.Topic, b *config.Broker, policies []LogPolicy) segment.LogConfig {
@@ -71,8 +54,10 @@ func logConfig(m *meta.Topic, b *config.Broker, policies []LogPolicy) segment.Lo
 		Preallocate:          t.Preallocate,
 		DeadLetters:          t.DeadLetterEnabled,
 		Durability:           d,
-		Refusal:              RefusalOf(t),
 		ProducerExpirationMs: b.ProducerIDExpirationMs,
+	}
+	if t.ReadOnly {
+		c.Refusal = segment.Refusal{Err: ErrReadOnly, KeepsProducers: true}
 	}
 	if m.Internal && m.Name != meta.AuditLog { // any client can make the audit log grow
 		c.SpacePriority = space.Internal

@@ -25,9 +25,10 @@ var (
 
 // Topic holds the local replicas of one topic. Its methods may be called from any goroutine and never block.
 type Topic struct {
-	name   string
-	id     meta.ID
-	config atomic.Pointer[config.Topic]
+	name    string
+	id      meta.ID
+	config  atomic.Pointer[config.Topic]
+	refusal atomic.Pointer[segment.Refusal] // of logConfig
 	// replicas is indexed by partition, and has nil where this broker is not a replica. The slice is replaced, never
 	// modified.
 	replicas atomic.Pointer[[]*localReplica]
@@ -48,6 +49,9 @@ func (t *Topic) Name() string { return t.name }
 
 // Config returns the current configuration of the topic. The caller must not modify it.
 func (t *Topic) Config() *config.Topic { return t.config.Load() }
+
+// Refusal returns what the topic's logs refuse.
+func (t *Topic) Refusal() segment.Refusal { return *t.refusal.Load() }
 
 // Lookup is like Manager.Lookup. As in Kafka, a partition in an offline log dir is not served even if its records could
 // still be read, so that clients notice the failure.
