@@ -7,7 +7,7 @@
 //	offsets/  copies the positions of groups
 //	rights/   copies ACLs and quotas
 //
-// This package answers the requests of package extension/mirrors, and runs the supervisors.
+// This package answers the requests of package mirrors, and runs the supervisors.
 //
 // # Supervisors
 //

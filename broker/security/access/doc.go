@@ -1,6 +1,6 @@
 // Package access holds the authorization rule of each API: the operations that a request needs on its resources, and the
-// response of a client that lacks them. The rules are those of Kafka 4.4, plus those in escalation.go. Package auth
-// decides whether a client may do one operation on one resource.
+// response of a client that lacks them. The rules are those of Kafka 4.4, plus those in escalation.go and each [ConfigRule].
+// Package auth decides whether a client may do one operation on one resource.
 //
 // A rule runs after the request is decoded and before its handler. It can refuse the request, remove the denied items
 // from it and add their errors to the handler's response, or remove from that response what the client may not see.

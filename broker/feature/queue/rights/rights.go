@@ -131,7 +131,9 @@ func (c request) needForFields(key string, changes []access.Setting) *kerr.Error
 }
 
 // skipConfigs are Kafka's group configs that can make a share group pass over records or give them up.
-var skipConfigs = []string{"share.auto.offset.reset", "share.delivery.count.limit", "share.record.lock.duration.ms", "share.isolation.level"}
+var skipConfigs = []string{
+	"share.auto.offset.reset", "share.delivery.count.limit", "share.record.lock.duration.ms", "share.isolation.level",
+}
 
 // needForDelivery checks for Read on a group whose records a change can discard: through its filter, or through skipConfigs.
 // Kafka asks only AlterConfigs for the latter, so they need Read only if a topic deletes what the group has finished.
