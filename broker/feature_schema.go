@@ -65,7 +65,6 @@ func (f *schemaFeature) open(o Options) (err error) {
 	if err != nil {
 		return err
 	}
-	b.seams.registry = f.service
 
 	b.offers.decoders = schema.Decoders{Source: f.service.Source()}
 	b.seams.appendChecks = append(b.seams.appendChecks, validate.AppendCheck(f.service.Source(), b.meta.Image))

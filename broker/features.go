@@ -15,7 +15,6 @@ import (
 	"millrace/broker/base/preflight"
 	"millrace/broker/cluster"
 	"millrace/broker/cluster/controller"
-	"millrace/broker/feature/schema/registry"
 	"millrace/broker/http"
 	"millrace/broker/meta"
 	"millrace/broker/node/replica"
@@ -112,9 +111,6 @@ type seams struct {
 	configRights  []access.ConfigRule // set in declare
 	countLag      func(context.Context, []counts.Question) []counts.Answer
 	countShareLag func([]sharestate.Key) []int64
-
-	// Serve a port.
-	registry *registry.Service
 }
 
 // offers holds what the features give to each other, in types that belong to none of them. A feature sets its fields in open.

@@ -20,7 +20,8 @@ import (
 func checkOf(t testing.TB, rules ...Rules) func(mayBlock bool) error {
 	w := batch.NewBuilder()
 	for range 100 {
-		w.Add(time.Now().UnixMilli(), nil, make([]byte, 100), batch.Header{Key: "trace", Value: []byte("abc")}, batch.Header{Key: "p", Value: []byte("5")})
+		w.Add(time.Now().UnixMilli(), nil, make([]byte, 100),
+			batch.Header{Key: "trace", Value: []byte("abc")}, batch.Header{Key: "p", Value: []byte("5")})
 	}
 	b, err := w.Build(nil)
 	if err != nil {

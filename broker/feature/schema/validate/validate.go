@@ -94,7 +94,8 @@ func AppendCheck(source *cache.Cache, image func() *meta.Image) data.AppendCheck
 // newValidator returns a validator for a batch that had arrived at since.
 func newValidator(source *cache.Cache, topic string, cfg *config.Topic, since time.Time) *validator {
 	return &validator{source: source, since: since, budget: schema.BudgetFor(0), parts: [2]part{
-		{name: "key", subject: topic + "-key", level: cfg.KeyValidation}, {name: "value", subject: topic + "-value", level: cfg.ValueValidation},
+		{name: "key", subject: topic + "-key", level: cfg.KeyValidation},
+		{name: "value", subject: topic + "-value", level: cfg.ValueValidation},
 	}}
 }
 
