@@ -26,7 +26,7 @@ func (b *Broker) startAuthorization(ctx context.Context) error {
 	if b.checkOnly {
 		return preflight.CheckAuditFile(c.File)
 	}
-	b.audit = audit.New(b.config.NodeID, b.extensions, b.log)
+	b.audit = audit.New(b.config.NodeID, b.config.Table(), b.extensions, b.log)
 	b.authorizer = auth.New(b.config.Authorization, b.audit)
 	switch {
 	case c.File != "":

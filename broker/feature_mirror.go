@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/base/config"
 	"millrace/broker/base/extension"
 	"millrace/broker/base/metrics"
 	"millrace/broker/base/metrics/condition"
@@ -12,6 +13,7 @@ import (
 	"millrace/broker/feature/mirror"
 	"millrace/broker/feature/mirror/leader"
 	"millrace/broker/feature/mirror/link"
+	"millrace/broker/feature/mirror/mirrorconfig"
 	"millrace/broker/feature/mirror/mirrors"
 	"millrace/broker/feature/mirror/source"
 	"millrace/net/server"
@@ -23,6 +25,8 @@ type mirrorFeature struct {
 	b       *Broker
 	service *mirror.Service
 }
+
+func (*mirrorFeature) configs() config.Extension { return mirrorconfig.Extension() }
 
 func (f *mirrorFeature) extendController() {
 	b := f.b

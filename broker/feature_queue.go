@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/api/data"
+	"millrace/broker/base/config"
 	"millrace/broker/base/extension"
 	"millrace/broker/base/extension/counts"
 	"millrace/broker/base/metrics"
@@ -22,6 +23,7 @@ import (
 	"millrace/broker/feature/queue/lookup"
 	"millrace/broker/feature/queue/lookup/keyindex"
 	"millrace/broker/feature/queue/mark"
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/broker/feature/queue/rights"
 	"millrace/broker/feature/queue/rules"
 	"millrace/broker/feature/queue/selector"
@@ -42,6 +44,8 @@ type queueFeature struct {
 	lookups  *lookup.Service
 	schemas  *visible.Schemas // nil if no feature decodes records
 }
+
+func (*queueFeature) configs() config.Extension { return queueconfig.Extension() }
 
 func (f *queueFeature) declare() {
 	f.b.seams.sideFilePrefixes = append(f.b.seams.sideFilePrefixes, due.FilePrefix)

@@ -13,6 +13,7 @@ import (
 	"millrace/broker/base/metrics/condition"
 	"millrace/broker/feature/schema"
 	"millrace/broker/feature/schema/registry"
+	"millrace/broker/feature/schema/schemaconfig"
 	"millrace/broker/feature/schema/schemas"
 	"millrace/broker/feature/schema/validate"
 	"millrace/broker/http"
@@ -27,14 +28,16 @@ type schemaFeature struct {
 	service *registry.Service
 }
 
+func (*schemaFeature) configs() config.Extension { return schemaconfig.Extension() }
+
 func (f *schemaFeature) ports() []http.Port {
-	c := f.b.config.Registry()
+	c := schemaconfig.RegistryOf(f.b.config)
 	if c.Listener == "" {
 		return nil
 	}
 	return []http.Port{{
 		Name: schemas.Port, Description: "the schema registry (set by " + config.RegistryListener + ")",
-		Addr: c.Listener, Remote: !c.Loopback(), MaxBodyBytes: schemas.MaxBodyBytes, WriteError: registry.WriteError,
+		Addr: c.Listener, Remote: !config.IsLoopback(c.Listener), MaxBodyBytes: schemas.MaxBodyBytes, WriteError: registry.WriteError,
 		Open: func() nethttp.Handler {
 			go f.service.Watch(f.b.running)
 			return f.service
@@ -46,7 +49,7 @@ func (f *schemaFeature) extendController() { registry.AddRules(&f.b.seams.rules)
 
 func (f *schemaFeature) open(o Options) (err error) {
 	b := f.b
-	c := b.config.Registry()
+	c := schemaconfig.RegistryOf(b.config)
 	if c.Listener != "" && c.URL != "" {
 		return errors.New("set either " + config.RegistryListener + " or " + config.RegistryURL + ", not both")
 	}

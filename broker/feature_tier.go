@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/broker/base/clock"
+	"millrace/broker/base/config"
 	"millrace/broker/base/extension"
 	"millrace/broker/base/metrics"
 	"millrace/broker/base/metrics/condition"
@@ -17,6 +18,7 @@ import (
 	"millrace/broker/cluster"
 	"millrace/broker/feature/tier"
 	"millrace/broker/feature/tier/state"
+	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/feature/tier/tiers"
 	"millrace/segment"
 )
@@ -27,6 +29,8 @@ type tierFeature struct {
 	b       *Broker
 	service *tier.Service
 }
+
+func (*tierFeature) configs() config.Extension { return tierconfig.Extension() }
 
 func (f *tierFeature) check(ctx context.Context, r *preflight.Report) {
 	tier.CheckConfig(ctx, f.b.config, r)
@@ -44,7 +48,7 @@ func (f *tierFeature) extendController() {
 func (f *tierFeature) open(Options) (err error) {
 	b := f.b
 	f.service, err = tier.New(tier.Options{
-		Config: b.config.Store(), MemoryBytes: b.memory.Tier, Place: placeOf(b.dirs.Opened), Image: b.meta.Image,
+		Config: tierconfig.StoreOf(b.config), MemoryBytes: b.memory.Tier, Place: placeOf(b.dirs.Opened), Image: b.meta.Image,
 		Change:     tier.Sender(b.client),
 		Call:       func(broker int32, req kmsg.Request, done func(kmsg.Response, error)) { b.calls.Call(broker, req, done) }, // created later
 		Committing: func(index int32) ([]int64, bool) { return b.transactions.Committing(index) },                             // likewise

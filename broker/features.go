@@ -3,10 +3,12 @@ package broker
 import (
 	"context"
 	"errors"
+	"sync"
 
 	"millrace/broker/api/data"
 	"millrace/broker/api/share"
 	"millrace/broker/api/share/sharestate"
+	"millrace/broker/base/config"
 	"millrace/broker/base/extension"
 	"millrace/broker/base/extension/counts"
 	"millrace/broker/base/framing"
@@ -33,8 +35,21 @@ func newFeatures(b *Broker) []feature {
 	}
 }
 
+// Configs returns the configs of the core and of all features. Options.Config must be loaded by this table.
+func Configs() *config.Table { return configTable() }
+
+var configTable = sync.OnceValue(func() *config.Table {
+	var extensions []config.Extension
+	for _, f := range newFeatures(new(Broker)) {
+		extensions = append(extensions, f.configs())
+	}
+	return config.NewTable(extensions...)
+})
+
 // A feature connects one folder of feature/ to the node. It embeds noSteps, and implements the steps that it needs.
 type feature interface {
+	// configs is called before there is a node.
+	configs() config.Extension
 	// declare fills the seams that are needed before anything is open. It runs first, on every node, and does no I/O.
 	declare()
 	// ports returns the HTTP listeners that the config asks for. It may be called before any step.
@@ -68,6 +83,7 @@ type feature interface {
 
 type noSteps struct{}
 
+func (noSteps) configs() config.Extension                { return config.Extension{} }
 func (noSteps) declare()                                 {}
 func (noSteps) ports() []http.Port                       { return nil }
 func (noSteps) check(context.Context, *preflight.Report) {}

@@ -20,7 +20,6 @@ import (
 	"time"
 
 	"millrace/broker"
-	"millrace/broker/base/config"
 	"millrace/broker/brokertest"
 	"millrace/net/runtest"
 	"millrace/segment"
@@ -48,7 +47,7 @@ func TestMain(m *testing.M) {
 func serveUntilKilled(dirs string) {
 	killAt, _ := strconv.ParseInt(os.Getenv(killAtEnv), 10, 64)
 	steps := &steps{killAt: killAt}
-	cfg, _, err := config.Load(map[string]string{
+	cfg, _, err := broker.Configs().Load(map[string]string{
 		"node.id": "1", "listeners": "PLAINTEXT://127.0.0.1:0", "http.listen": "", "log.slab.bytes": "16777216", "log.dirs": dirs,
 		"group.min.session.timeout.ms": "1000", "group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "1",
 	})

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"millrace/broker"
-	"millrace/broker/base/config"
 	"millrace/net/runtest"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -84,7 +83,7 @@ func (n *Node) Set(key, value string) { n.props[key] = value }
 // TryStart starts the broker and returns the error instead of failing the test.
 func (n *Node) TryStart(t testing.TB) error {
 	t.Helper()
-	cfg, _, err := config.Load(n.props)
+	cfg, _, err := broker.Configs().Load(n.props)
 	if err != nil {
 		t.Fatalf("configuration: %v", err)
 	}

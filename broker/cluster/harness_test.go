@@ -121,7 +121,7 @@ func (c *testCluster) prepare(id int32, path, clusterID string) *testNode {
 	}
 	maps.Copy(props, c.props)
 	var err error
-	n.cfg, _, err = config.Load(props)
+	n.cfg, _, err = config.NewTable().Load(props)
 	check(c.t, err)
 	// Load shortens the interval of a node that is only a broker, which would hide a dependence on periodic heartbeats.
 	n.cfg.Cluster.HeartbeatInterval, err = time.ParseDuration(props["broker.heartbeat.interval.ms"] + "ms")

@@ -423,7 +423,8 @@ func (s directorySets) share(v []ID) []ID {
 //
 // It returns an error if the commit itself makes the overrides invalid. Overrides that are invalid during replay, or
 // were invalid before a change of the broker's config, are left out of Config but stay in Overrides. They were valid
-// when they were written, and one topic must not prevent the node from starting or its config from being changed.
+// when they were written, and one topic must not prevent the node from starting or its config from being changed. The
+// exception is config.NeedsExtension.
 func (d *draft) resolveTopic(b *config.Broker, dt *draftTopic) (*config.Topic, error) {
 	t := dt.topic
 	required := Requirements(b, t.Name)
@@ -445,9 +446,13 @@ func (d *draft) resolveTopic(b *config.Broker, dt *draftTopic) (*config.Topic, e
 	usable := make(map[string]string)
 	for _, k := range slices.Sorted(maps.Keys(t.Overrides)) {
 		usable[k] = t.Overrides[k]
+		o := b.Table().TopicOption(k)
 		switch _, err := b.ResolveTopic(usable); {
-		case err != nil && k == config.ViewFilter: // without a filter, the view would reveal every record
-			usable[k] = "FALSE"
+		case o == nil && config.NeedsExtension(k, usable[k]):
+			return nil, fmt.Errorf("topic %q has the config %s, but this node was built without that feature and could lose records",
+				t.Name, k)
+		case err != nil && o != nil && o.Fallback != "":
+			usable[k] = o.Fallback
 		case err != nil:
 			delete(usable, k)
 		}

@@ -9,7 +9,7 @@ import (
 )
 
 func TestAGroupsConfigFollowsItsOverridesAndTheClustersDefaults(t *testing.T) {
-	cfg, _, err := config.Load(nil)
+	cfg, _, err := config.NewTable().Load(nil)
 	if err != nil {
 		t.Fatal(err)
 	}

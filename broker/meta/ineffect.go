@@ -56,7 +56,7 @@ func (im *Image) HighestInFiles(key string) (highest int, setOnAll bool) {
 // of the voters'. A voter that does not set it counts with that of HighestInFiles, or with the default. The result is the same
 // on all nodes, whichever controller is active.
 func (im *Image) ForNewTopic(origin int32, key string) int {
-	unset, _ := strconv.Atoi(config.BrokerOption(key).Default)
+	unset, _ := strconv.Atoi(im.Config.Table().BrokerOption(key).Default)
 	isFactor := strings.HasSuffix(key, ".replication.factor")
 	switch highest, setOnAll := im.HighestInFiles(key); {
 	case isFactor && im.IsSingleNode(): // its file may come from a larger cluster
@@ -131,7 +131,7 @@ func (im *Image) OnController(key string) (value string, dynamic bool) {
 	if value != "" {
 		return value, true
 	}
-	value = cmp.Or(im.inFile(node, key), config.BrokerOption(key).Default)
+	value = cmp.Or(im.inFile(node, key), im.Config.Table().BrokerOption(key).Default)
 	if key == config.UncleanElection && value != "false" && im.hasOnlyCleanElections() {
 		value = "false"
 	}

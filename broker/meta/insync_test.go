@@ -7,7 +7,7 @@ import (
 )
 
 func TestOnlyAnEstablishedReplicaWithALeaderCountsAsCatchingUp(t *testing.T) {
-	cfg, _, err := config.Load(map[string]string{"log.dirs": "data"})
+	cfg, _, err := config.NewTable().Load(map[string]string{"log.dirs": "data"})
 	if err != nil {
 		t.Fatal(err)
 	}

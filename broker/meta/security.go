@@ -49,8 +49,8 @@ func (d securityDraft) index(next *security) {
 
 // IsSecretConfig reports whether the value of a config must not be shown. As in Kafka, an unknown broker config may be a
 // secret.
-func IsSecretConfig(of ResourceType, key string) bool {
-	o := config.BrokerOption(key)
+func IsSecretConfig(t *config.Table, of ResourceType, key string) bool {
+	o := t.BrokerOption(key)
 	return of == BrokerResource && (o == nil || o.Sensitive())
 }
 

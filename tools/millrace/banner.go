@@ -9,6 +9,7 @@ import (
 	"millrace/broker"
 	"millrace/broker/base/config"
 	"millrace/broker/feature/schema/schemas"
+	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/http"
 	"millrace/tools/millrace/doctor"
 )
@@ -53,7 +54,7 @@ func printBanner(w io.Writer, cfg *config.Broker, r broker.Report) {
 		}
 	}
 	line("data", strings.Join(dirs, ", "))
-	if url := cfg.Store().URL; url != "" {
+	if url := tierconfig.StoreOf(cfg).URL; url != "" {
 		line("store", url+" (`millrace tier status` shows whether it works)")
 	}
 	line("engine", r.Engine)

@@ -39,7 +39,7 @@ func (s *settings) diagnose(environ []string, r *preflight.Report) (*config.Brok
 	if err != nil {
 		return nil, nil // load has failed with the same error
 	}
-	d := config.Diagnose(props)
+	d := broker.Configs().Diagnose(props)
 	for _, problem := range d.Problems {
 		r.MustChange(problem)
 	}

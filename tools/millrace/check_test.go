@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker"
 	"millrace/broker/base/config"
 	"millrace/net/certs"
 	"millrace/net/certs/certstest"
@@ -199,7 +200,8 @@ func TestAnOwnClientPortAmongTheControllersIsRefused(t *testing.T) {
 		"process.roles=broker\nlisteners=PLAINTEXT://:19092\n" + servers + "=a:19092,b:19092": "",
 	} {
 		props, _ := config.ParseProperties(strings.NewReader(lines + "\nnode.id=1\ncontroller.listener.names=C\nadvertised.listeners=PLAINTEXT://a:19092"))
-		if _, _, err := config.Load(props); (err == nil) != (refused == "") || err != nil && !strings.Contains(err.Error(), refused) {
+		if _, _, err := broker.Configs().Load(props); (err == nil) != (refused == "") || err != nil &&
+			!strings.Contains(err.Error(), refused) {
 			t.Errorf("%s: got %v", lines, err)
 		}
 	}

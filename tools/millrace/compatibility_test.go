@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"millrace/broker"
 	"millrace/broker/base/config"
 	"millrace/broker/brokertest"
 	"millrace/net/certs/certstest"
@@ -68,18 +69,19 @@ func textOf(t *testing.T, path string) string {
 func configNames() (names []string) {
 	// The reference of 1.0 lists these. They have no effect, but must stay accepted.
 	for kind, rows := range map[string][]*config.Option{
-		"topic": {config.TopicOption("flush.ms")},
-		"group": {config.GroupOption("streams.num.warmup.replicas")},
+		"topic": {broker.Configs().TopicOption("flush.ms")},
+		"group": {broker.Configs().GroupOption("streams.num.warmup.replicas")},
 		"broker": {
-			config.BrokerOption("log.flush.interval.ms"), config.BrokerOption("log.flush.scheduler.interval.ms"),
-			config.BrokerOption("group.streams.num.warmup.replicas"), config.BrokerOption("group.streams.max.warmup.replicas"),
+			broker.Configs().BrokerOption("log.flush.interval.ms"), broker.Configs().BrokerOption("log.flush.scheduler.interval.ms"),
+			broker.Configs().BrokerOption("group.streams.num.warmup.replicas"),
+			broker.Configs().BrokerOption("group.streams.max.warmup.replicas"),
 		},
 	} {
 		for _, o := range rows {
 			names = append(names, kind+" "+o.Name)
 		}
 	}
-	for _, section := range config.Reference() {
+	for _, section := range broker.Configs().Reference() {
 		for _, row := range section.Rows {
 			names = append(names, strings.ToLower(strings.Fields(section.Title)[0])+" "+row.Name)
 		}

@@ -7,7 +7,9 @@ import (
 	"io/fs"
 	"os"
 
+	"millrace/broker"
 	"millrace/broker/base/config"
+	"millrace/broker/feature/tier/tierconfig"
 	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/doctor"
 	"millrace/tools/millrace/environment"
@@ -37,7 +39,7 @@ func doctorCommand() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				dirs, hasStore = cfg.LogDirs, cfg.Store().URL != ""
+				dirs, hasStore = cfg.LogDirs, tierconfig.StoreOf(cfg).URL != ""
 			}
 			findings := doctor.Run(cmd.Context(), doctor.Options{LogDirs: dirs, Measure: true})
 			if asJSON, _ := cmd.Flags().GetBool("json"); asJSON {
@@ -70,6 +72,6 @@ func nodeConfig(file string) (*config.Broker, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg, _, err := config.Load(props)
+	cfg, _, err := broker.Configs().Load(props)
 	return cfg, err
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"millrace/broker"
 	"millrace/broker/base/config"
 	"millrace/net/tlsconf"
 	"millrace/tools/millrace/environment"
@@ -67,10 +68,10 @@ func checkReady(address, path string) error {
 // checkOwnNodeReady asks the node that this environment configures. It does not verify the node's certificate, which rarely
 // names the bound address; the request stays on this machine and has no secret.
 func checkOwnNodeReady(path string) error {
-	address, scheme := config.BrokerOption("http.listen").Default, "http://"
+	address, scheme := broker.Configs().BrokerOption("http.listen").Default, "http://"
 	transport := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}
 	props := ownProperties()
-	cfg, _, err := config.Load(props)
+	cfg, _, err := broker.Configs().Load(props)
 	if err != nil { // the node may have flags that complete its configuration
 		address = cmp.Or(props["http.listen"], address)
 	} else {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"millrace/broker"
 	"millrace/broker/base/config"
 	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/environment"
@@ -58,7 +59,7 @@ func (s *settings) load(environ []string) (*config.Broker, []config.Warning, err
 			return nil, nil, err
 		}
 	}
-	cfg, warnings, err := config.Load(resolved.Properties)
+	cfg, warnings, err := broker.Configs().Load(resolved.Properties)
 	if err == nil && resolved.InImage {
 		err = environment.CheckOwners(cfg.LogDirs)
 	}
@@ -87,7 +88,7 @@ func (s *settings) resolve(environ []string) (*environment.Result, error) {
 		if err != nil {
 			return nil, err
 		}
-		if file, fileWarnings, err = config.ParseNodeProperties(bytes.NewReader(text)); err != nil {
+		if file, fileWarnings, err = broker.Configs().ParseNodeProperties(bytes.NewReader(text)); err != nil {
 			return nil, fmt.Errorf("%s: %w", s.file, err)
 		}
 	}
@@ -112,13 +113,13 @@ func (s *settings) resolve(environ []string) (*environment.Result, error) {
 	}
 	for name := range set {
 		// A file may be shared with other programs, but an unknown key on the command line is a typo.
-		if err := config.CheckName(name); err != nil {
+		if err := broker.Configs().CheckName(name); err != nil {
 			return nil, fmt.Errorf("--set: %w", err)
 		}
 	}
 	workDir, _ := os.Getwd() // without it, a file with a relative path is reported as missing
 	resolved, err := environment.Resolve(environment.Sources{
-		Dev: dev, File: file, Environ: slices.DeleteFunc(slices.Clone(environ), isNoConfig), Flags: config.Merge(flags, set),
+		Dev: dev, File: file, Environ: slices.DeleteFunc(slices.Clone(environ), isNoConfig), Flags: broker.Configs().Merge(flags, set),
 		Root: os.DirFS("/"), WorkDir: workDir,
 	})
 	if err != nil {

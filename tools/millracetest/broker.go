@@ -74,7 +74,7 @@ func Start(t testing.TB, o Options) *Broker {
 		}
 	}
 	for name := range o.Configs {
-		if err := config.CheckName(name); err != nil {
+		if err := broker.Configs().CheckName(name); err != nil {
 			t.Fatalf("millracetest: %v", err)
 		}
 	}
@@ -144,7 +144,7 @@ func (b *Broker) Stop() {
 func (b *Broker) Restart() {
 	b.t.Helper()
 	b.Stop()
-	cfg, _, err := config.Load(b.configs)
+	cfg, _, err := broker.Configs().Load(b.configs)
 	if err != nil {
 		b.t.Fatalf("millracetest: %v", err)
 	}

@@ -17,6 +17,7 @@ import (
 	brokerhttp "millrace/broker/http"
 	"millrace/broker/http/gateway"
 	"millrace/net/sasl"
+	"millrace/tools/client/configtable"
 )
 
 // TestEveryWayIn tries each bad credential (credentials_test.go) and each denied operation (operations_test.go) through each way
@@ -126,7 +127,7 @@ func checkNoWayIsMissing(t *testing.T, ways []way, sites ...*site) {
 		}
 	}
 	opensAWay := regexp.MustCompile(`^listeners$|\.listen(er)?$|^(http|schema)\..*\.(url|proxies)$`)
-	for _, section := range config.Reference() {
+	for _, section := range configtable.All().Reference() {
 		for _, row := range section.Rows {
 			if opensAWay.MatchString(row.Name) {
 				need("the config "+row.Name, func(w way) bool { return w.Config().IsSet(row.Name) })

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"millrace/broker/base/config"
+	"millrace/broker/feature/schema/schemaconfig"
 	"millrace/net/peer"
 	"millrace/net/sasl"
 	"millrace/net/wire/rawconn"
@@ -93,7 +94,7 @@ func kafkaWays(w way) (ways []way) {
 		client.kind, client.mechanism, client.how, client.logIn = k, mechanism, "client", asClient
 		client.refusesAll = k == nothing && protocol != config.Plaintext
 		node := client
-		if mechanism != "" && w.Config().Registry().URL != "" { // the other site has the first logins at such a listener
+		if mechanism != "" && schemaconfig.RegistryOf(w.Config()).URL != "" { // the other site has the first logins at such a listener
 			client.how, client.logIn = "reauthentication", asReturningClient
 		}
 		ways = append(ways, client)

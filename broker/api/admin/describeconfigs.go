@@ -127,7 +127,7 @@ func describe(im *meta.Image, r *kmsg.DescribeConfigsRequestResource) ([]config.
 		return im.TopicEntries(t.Name, t.Overrides, t.ReplicationFactor()), nil, ""
 	case meta.BrokerResource:
 		if r.ResourceName == "" {
-			return config.ClusterDefaultEntries(im.DynamicConfigs().ClusterDefault), nil, ""
+			return im.Config.Table().ClusterDefaultEntries(im.DynamicConfigs().ClusterDefault), nil, ""
 		}
 		if message := notThisBroker(im, r.ResourceName, " or empty string,"); message != "" {
 			return nil, kerr.InvalidRequest, message

@@ -10,6 +10,9 @@ import (
 	"millrace/broker/meta"
 )
 
+// listedTopicConfigs counts durability, and Kafka's 37 without the seven of tiered storage.
+const listedTopicConfigs = 31
+
 func (b *bench) configs(version int16, of meta.ResourceType, name string, keys ...string) kmsg.DescribeConfigsResponseResource {
 	b.t.Helper()
 	req := kmsg.NewPtrDescribeConfigsRequest()
@@ -33,7 +36,7 @@ func TestDescribeConfigsOfATopic(t *testing.T) {
 	b := open(t, map[string]string{"log.segment.bytes": "2097152"})
 	b.commit(override(meta.TopicResource, "a", "max.message.bytes", "1048588"), override(meta.TopicResource, "a", "retention.ms", "777"))
 	got := b.configs(4, meta.TopicResource, "a")
-	if got.ErrorCode != 0 || len(got.Configs) < 37 {
+	if got.ErrorCode != 0 || len(got.Configs) < listedTopicConfigs {
 		t.Fatalf("error %d, %d configs", got.ErrorCode, len(got.Configs))
 	}
 	want := map[string]string{
@@ -70,7 +73,7 @@ func TestDescribeConfigsKeyFilter(t *testing.T) {
 			t.Errorf("%v: error %d, %d configs", c.keys, got.ErrorCode, len(got.Configs))
 		}
 	}
-	if got := b.configs(4, meta.TopicResource, "a", []string{}...); len(got.Configs) < 37 {
+	if got := b.configs(4, meta.TopicResource, "a", []string{}...); len(got.Configs) < listedTopicConfigs {
 		t.Errorf("an empty filter leaves %d configs", len(got.Configs))
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"millrace/broker/base/config"
 	"millrace/broker/base/metrics/status"
 	"millrace/broker/meta"
+	"millrace/broker/meta/metatest"
 	"millrace/broker/node/replica"
 	"millrace/net/peer"
 	"millrace/net/server"
@@ -55,7 +56,8 @@ func (*fixture) BatchRejected(*server.Request, string, int32, int16, string) {}
 // newFixture returns a Service without topics. disk may be nil.
 func newFixture(t testing.TB, disk segment.Disk) *fixture {
 	t.Helper()
-	broker, _, err := config.Load(map[string]string{"node.id": "1", "broker.rack": "rack1", "log.dirs": t.TempDir()})
+	broker, _, err := config.NewTable(metatest.FeatureConfigs()).Load(map[string]string{"node.id": "1", "broker.rack": "rack1",
+		"log.dirs": t.TempDir()})
 	if err != nil {
 		t.Fatal(err)
 	}

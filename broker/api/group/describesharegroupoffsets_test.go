@@ -27,7 +27,7 @@ func TestAMirrorGetsNoStartOffsetOfAListedGroupFromBeforeAnUncleanElection(t *te
 	records := metatest.Topic("t", sharedTopic, 1, map[string]string{config.ConsumedGroups: "listed"})
 	partition := records[1].(*meta.PartitionRecord)
 	partition.LeaderEpoch, partition.UncleanEpoch = 4, 3
-	im := metatest.With(t, metatest.Image(t, nil), records...)
+	im := metatest.With(t, metatest.Image(t, nil, metatest.FeatureConfigs()), records...)
 	for _, tt := range []struct {
 		group      string
 		mirror     bool
@@ -70,7 +70,8 @@ func (s *countedPositions) Positions(keys []sharestate.Key, _ bool, done func([]
 }
 
 func TestARepeatedShareGroupIsLookedUpOnce(t *testing.T) {
-	im, state := metatest.With(t, metatest.Image(t, nil), metatest.Topic("t", sharedTopic, 2, nil)...), &countedPositions{}
+	im, state := metatest.With(t, metatest.Image(t, nil, metatest.FeatureConfigs()), metatest.Topic("t", sharedTopic, 2, nil)...),
+		&countedPositions{}
 	s := &Service{opts: Options{Image: func() *meta.Image { return im }, ShareState: state}}
 	req := &kmsg.DescribeShareGroupOffsetsRequest{Groups: slices.Repeat([]kmsg.DescribeShareGroupOffsetsRequestGroup{
 		{GroupID: "g", Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{{Topic: "t", Partitions: []int32{1, 0}}}},

@@ -11,7 +11,7 @@ import (
 // topics t1 and t2 have four partitions each.
 func newImageBench(t testing.TB, props map[string]string, change ...func(*Config)) *bench {
 	b := newBench(t, change...)
-	store, _ := metatest.OpenCluster(t, 2, props)
+	store, _ := metatest.OpenCluster(t, 2, props, metatest.FeatureConfigs())
 	b.image = store.Image()
 	b.changeImage(&meta.FeatureLevelRecord{Name: meta.GroupFeature, Level: 1}, &meta.FeatureLevelRecord{Name: meta.ShareFeature, Level: 1},
 		&meta.FeatureLevelRecord{Name: meta.StreamsFeature, Level: 1})

@@ -33,7 +33,7 @@ type fixture struct {
 func (f *fixture) Image() *meta.Image { return f.image }
 
 func newFixture(t *testing.T, props map[string]string) *fixture {
-	cfg, _, err := config.Load(props)
+	cfg, _, err := config.NewTable().Load(props)
 	if err != nil {
 		t.Fatal(err)
 	}

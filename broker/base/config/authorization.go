@@ -72,7 +72,7 @@ func (b *Broker) fillAuthorization() error {
 	}
 	b.Audit = Audit{b.str("audit.log.file"), b.boolean("audit.log.topic.enable"), b.num("audit.log.topic.retention.ms")}
 	if b.Audit.File != "" && b.Audit.Topic {
-		return b.invalid("audit.log.file", "the audit log goes either to a file or to the topic; unset audit.log.topic.enable")
+		return b.Invalid("audit.log.file", "the audit log goes either to a file or to the topic; unset audit.log.topic.enable")
 	}
 	return nil
 }

@@ -9,22 +9,22 @@ import (
 	"strings"
 )
 
-// bound checks the parsed value of o and returns an error if the value is not allowed.
-type bound func(o *Option, v any) error
+// Bound checks the parsed value of o and returns an error if the value is not allowed.
+type Bound func(o *Option, v any) error
 
 // refuse returns the InvalidError for a parsed value, formatted as Kafka formats it.
 func refuse(o *Option, v any, reason string) error {
-	text := format(v)
+	text := Format(v)
 	if items, ok := v.([]string); ok {
 		text = "[" + strings.Join(items, ", ") + "]"
 	}
 	return &InvalidError{o.Name, text, reason}
 }
 
-// atLeast and between bound integers. Both limits are inclusive.
-func atLeast(low int64) bound { return between(low, math.MaxInt64) }
+// AtLeast and Between bound integers. Both limits are inclusive.
+func AtLeast(low int64) Bound { return Between(low, math.MaxInt64) }
 
-func between(low, high int64) bound {
+func Between(low, high int64) Bound {
 	return func(o *Option, v any) error {
 		switch n := v.(int64); {
 		case n < low:
@@ -47,8 +47,8 @@ func ratio(o *Option, v any) error {
 	return nil
 }
 
-// minusOneOr allows -1 and the range from low to high.
-func minusOneOr(low, high int64) bound {
+// MinusOneOr allows -1 and the range from low to high.
+func MinusOneOr(low, high int64) Bound {
 	return func(o *Option, v any) error {
 		if n := v.(int64); n != -1 && (n < low || n > high) {
 			return refuse(o, v, fmt.Sprintf("Value must be between %d and %d or equal to -1", low, high))
@@ -66,8 +66,8 @@ func unlimitedOrPositive(o *Option, v any) error {
 	return nil
 }
 
-// oneOf allows a STRING from a fixed set.
-func oneOf(allowed ...string) bound {
+// OneOf allows a STRING from a fixed set.
+func OneOf(allowed ...string) Bound {
 	return func(o *Option, v any) error {
 		if !slices.Contains(allowed, v.(string)) {
 			return refuse(o, v, "String must be one of: "+strings.Join(allowed, ", "))
@@ -76,8 +76,8 @@ func oneOf(allowed ...string) bound {
 	}
 }
 
-// listOf allows a LIST whose items come from a fixed set.
-func listOf(allowed ...string) bound {
+// ListOf allows a LIST whose items come from a fixed set.
+func ListOf(allowed ...string) Bound {
 	return func(o *Option, v any) error {
 		for _, item := range v.([]string) {
 			if !slices.Contains(allowed, item) {
@@ -116,9 +116,9 @@ func throttledReplicas(o *Option, v any) error {
 // unsupported bounds a config that turns on a security feature that Millrace lacks. Ignoring such a config would leave
 // the broker open while its operator believes that it is protected. The empty value and the values in off are allowed.
 // The error omits the value, which may be a secret.
-func unsupported(feature string, off ...string) bound {
+func unsupported(feature string, off ...string) Bound {
 	return func(o *Option, v any) error {
-		text := format(v)
+		text := Format(v)
 		if text == "" || slices.ContainsFunc(off, func(s string) bool { return strings.EqualFold(s, text) }) {
 			return nil
 		}
@@ -127,8 +127,8 @@ func unsupported(feature string, off ...string) bound {
 	}
 }
 
-// hostPortOrEmpty allows HOST:PORT or the empty string.
-func hostPortOrEmpty(o *Option, v any) error {
+// HostPortOrEmpty allows HOST:PORT or the empty string.
+func HostPortOrEmpty(o *Option, v any) error {
 	if v.(string) == "" {
 		return nil
 	}
@@ -149,4 +149,12 @@ func splitHostPort(s string) (host string, port int32, err error) {
 		return "", 0, fmt.Errorf("port must be a number from 0 to 65535: %q", s)
 	}
 	return host, int32(n.(int64)), nil
+}
+
+// backoffMultiplier allows a DOUBLE from 1 to 100.
+func backoffMultiplier(o *Option, v any) error {
+	if f := v.(float64); f < 1 || f > 100 {
+		return refuse(o, v, "Value must be between 1 and 100")
+	}
+	return nil
 }

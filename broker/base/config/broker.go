@@ -85,6 +85,7 @@ type Broker struct {
 	ScrubBytesPerSecond, ScrubIntervalMs int64
 	StallTimeoutMs                       int64 // log.stall.timeout.ms
 
+	table *Table
 	// The layers hold the known keys as strings. They never change once the Broker is built.
 	static         map[string]string
 	clusterDefault map[string]string
@@ -203,7 +204,7 @@ func (b *Broker) cordonedDirs() ([]string, error) {
 	names := b.list("cordoned.log.dirs")
 	if slices.Contains(names, "*") {
 		if len(names) > 1 {
-			return nil, b.invalid("cordoned.log.dirs", "When cordoned.log.dirs is set to *, it must not contain other values")
+			return nil, b.Invalid("cordoned.log.dirs", "When cordoned.log.dirs is set to *, it must not contain other values")
 		}
 		return b.LogDirs, nil
 	}
@@ -218,7 +219,7 @@ func (b *Broker) cordonedDirs() ([]string, error) {
 		found = append(found, b.LogDirs[i])
 	}
 	if len(wrong) > 0 {
-		return found, b.invalid("cordoned.log.dirs", "Invalid entries in cordoned.log.dirs: ["+strings.Join(wrong, ", ")+
+		return found, b.Invalid("cordoned.log.dirs", "Invalid entries in cordoned.log.dirs: ["+strings.Join(wrong, ", ")+
 			"]. All cordoned log dirs must be entries of log.dirs or log.dir.")
 	}
 	return found, nil
@@ -234,7 +235,7 @@ func absolute(path string) string {
 // conflicts returns an error for values that are valid individually but not together.
 func (b *Broker) conflicts() error {
 	if b.GroupMinSessionTimeoutMs > b.GroupMaxSessionTimeoutMs {
-		return b.invalid("group.min.session.timeout.ms", "must not be more than group.max.session.timeout.ms")
+		return b.Invalid("group.min.session.timeout.ms", "must not be more than group.max.session.timeout.ms")
 	}
 	if err := b.checkConnectionLimits(); err != nil {
 		return err
@@ -245,8 +246,12 @@ func (b *Broker) conflicts() error {
 	if err := b.checkHTTPProxy(); err != nil {
 		return err
 	}
-	if err := b.checkStore(); err != nil {
-		return err
+	for _, e := range b.Table().extensions {
+		if e.CheckBroker != nil {
+			if err := e.CheckBroker(b); err != nil {
+				return err
+			}
+		}
 	}
 	// The topic defaults must form a valid topic configuration.
 	_, err := b.ResolveTopic(nil)
@@ -257,7 +262,7 @@ func (b *Broker) conflicts() error {
 func (b *Broker) checkRetention() error {
 	for _, name := range []string{"log.retention.ms", "log.retention.minutes", "log.retention.hours"} {
 		if b.IsSet(name) {
-			return unlimitedOrPositive(BrokerOption(name), b.num(name))
+			return unlimitedOrPositive(b.Table().BrokerOption(name), b.num(name))
 		}
 	}
 	return nil

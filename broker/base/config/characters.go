@@ -18,7 +18,7 @@ func checkCharacters(key, value string) error {
 
 // checkSecurityValue refuses invisible characters in names and rules, which would then match nothing. A secret may have any character.
 func checkSecurityValue(key, value string) error {
-	if o := BrokerOption(key); o == nil || o.Sensitive() || !isSecurityKey(key) {
+	if o := core.BrokerOption(key); o == nil || o.Sensitive() || !isSecurityKey(key) {
 		return nil
 	}
 	if err := textfile.CheckVisible(value); err != nil {

@@ -28,7 +28,7 @@ func TestASecurityConfigIsNeverLostToAnInvisibleCharacter(t *testing.T) {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		node, warnings, nodeErr := ParseNodeProperties(strings.NewReader(text))
+		node, warnings, nodeErr := core.ParseNodeProperties(strings.NewReader(text))
 		client, clientErr := ReadProperties(path)
 		for _, got := range []string{fmt.Sprint(node[key], nodeErr), fmt.Sprint(client[key], clientErr)} {
 			if !strings.Contains(got, want) || len(warnings) > 0 {
@@ -47,7 +47,7 @@ func TestProvidersLeaveOutAByteOrderMark(t *testing.T) {
 		providersKey: "f,d", providersKey + ".f.class": providerPackage + "FileConfigProvider", providersKey + ".d.class": providerPackage + "DirectoryConfigProvider",
 		"broker.rack": "${f:" + dir + "/f:jörg} ${d:" + dir + ":f}",
 	}
-	if err := resolvePlaceholders(static); err != nil || static["broker.rack"] != "1 jörg=1" {
+	if err := core.resolvePlaceholders(static); err != nil || static["broker.rack"] != "1 jörg=1" {
 		t.Errorf("got %q, %v", static["broker.rack"], err)
 	}
 }

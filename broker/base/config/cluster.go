@@ -101,7 +101,7 @@ func (b *Broker) fillCluster(controllerListener *Listener) (warnings []Warning, 
 		warnings = append(warnings, warn("ignoring unknown replica selector; consumers read from the leader", "class", selector))
 	}
 	if !c.IsBroker && !c.IsController {
-		return nil, b.invalid("process.roles", "must be broker, controller or broker,controller")
+		return nil, b.Invalid("process.roles", "must be broker, controller or broker,controller")
 	}
 	if c.AutoJoin != b.configured(autoJoinKey) {
 		warnings = append(warnings, warn("ignoring controller.quorum.auto.join.enable, because process.roles lacks controller"))
@@ -122,7 +122,7 @@ func (b *Broker) fillCluster(controllerListener *Listener) (warnings []Warning, 
 	case !c.IsController:
 	case l == nil && c.IsBroker && len(c.Voters) <= 1:
 	case l == nil:
-		return nil, b.invalid("listeners", "a controller needs a listener that is named in controller.listener.names")
+		return nil, b.Invalid("listeners", "a controller needs a listener that is named in controller.listener.names")
 	case len(c.Voters) > 0 && c.Voters[0].Address == "" && !c.listsItself:
 		warnings = append(warnings, warn("not opening the controller listener, because neither controller.quorum.voters nor "+JoinKey+" is set", "listener", l.Name))
 	default:
@@ -137,7 +137,7 @@ func (b *Broker) fillCluster(controllerListener *Listener) (warnings []Warning, 
 		}
 	}
 	if c.SecurityMigration && c.SharesListener() {
-		return nil, b.invalid("node.security.migration", "needs a controller listener; stop all nodes to secure a cluster that has none")
+		return nil, b.Invalid("node.security.migration", "needs a controller listener; stop all nodes to secure a cluster that has none")
 	}
 	if ms := b.Configured(heartbeatIntervalKey); ms != b.num(heartbeatIntervalKey) && b.IsSet(heartbeatIntervalKey) {
 		warnings = append(warnings, warn("sending heartbeats more often than configured, so that the broker's session does not expire",
@@ -186,10 +186,10 @@ func (b *Broker) voters() ([]Voter, error) {
 		id, idErr := strconv.ParseInt(idText, 10, 32)
 		host, port, err := splitHostPort(address)
 		if idErr != nil || id < 0 || err != nil || host == "" {
-			return nil, b.invalid(name, "entry "+entry+" is not ID@HOST:PORT")
+			return nil, b.Invalid(name, "entry "+entry+" is not ID@HOST:PORT")
 		}
 		if has(int32(id)) {
-			return nil, b.invalid(name, "node "+idText+" is listed twice")
+			return nil, b.Invalid(name, "node "+idText+" is listed twice")
 		}
 		voters = append(voters, Voter{int32(id), net.JoinHostPort(host, strconv.Itoa(int(port)))})
 	}
@@ -198,11 +198,11 @@ func (b *Broker) voters() ([]Voter, error) {
 	case len(voters) == 0 && (c.IsBroker && c.IsController || c.listsItself):
 		return []Voter{{ID: b.NodeID}}, nil
 	case len(voters) == 0:
-		return nil, b.invalid(name, "must list the controllers of the cluster as ID@HOST:PORT, unless --join or "+JoinKey+" has their addresses")
+		return nil, b.Invalid(name, "must list the controllers of the cluster as ID@HOST:PORT, unless --join or "+JoinKey+" has their addresses")
 	case c.IsController && !has(b.NodeID):
-		return nil, b.invalid(name, fmt.Sprintf("must include this node (node.id=%d), because process.roles includes controller", b.NodeID))
+		return nil, b.Invalid(name, fmt.Sprintf("must include this node (node.id=%d), because process.roles includes controller", b.NodeID))
 	case !c.IsController && has(b.NodeID):
-		return nil, b.invalid(name, fmt.Sprintf("must not include this node (node.id=%d), because process.roles does not include controller", b.NodeID))
+		return nil, b.Invalid(name, fmt.Sprintf("must not include this node (node.id=%d), because process.roles does not include controller", b.NodeID))
 	}
 	return voters, nil
 }
@@ -220,14 +220,14 @@ func (b *Broker) interBrokerListener() (string, error) {
 		return "", nil
 	case has(name):
 	case name != "" && (len(b.list("controller.quorum.voters")) > 0 || len(b.Cluster.Join) > 0 && len(b.list("controller.listener.names")) > 0):
-		return "", b.invalid("inter.broker.listener.name", "must name one of listeners that is not a controller listener")
+		return "", b.Invalid("inter.broker.listener.name", "must name one of listeners that is not a controller listener")
 	case has(protocol):
 		name = protocol
 	default:
 		name = b.Listeners[0].Name
 	}
 	if actual := b.ProtocolOf(name); b.IsSet(protocolKey) && string(actual) != protocol {
-		return "", b.invalid(protocolKey, fmt.Sprintf("the inter-broker listener %s has the security protocol %s", name, actual))
+		return "", b.Invalid(protocolKey, fmt.Sprintf("the inter-broker listener %s has the security protocol %s", name, actual))
 	}
 	return name, nil
 }

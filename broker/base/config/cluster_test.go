@@ -22,7 +22,7 @@ func clusterNode(changes map[string]string) map[string]string {
 }
 
 func TestClusterSettings(t *testing.T) {
-	b, _, err := Load(clusterNode(nil))
+	b, _, err := core.Load(clusterNode(nil))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,7 +31,7 @@ func TestClusterSettings(t *testing.T) {
 		len(c.Voters) != 3 || c.Voters[2] != (Voter{3, "[::1]:9093"}) || len(b.Listeners) != 2 {
 		t.Errorf("cluster %+v, listeners %+v", c, b.Listeners)
 	}
-	if b, _, err = Load(nil); err != nil || !b.Cluster.Standalone() || len(b.Cluster.Voters) != 1 {
+	if b, _, err = core.Load(nil); err != nil || !b.Cluster.Standalone() || len(b.Cluster.Voters) != 1 {
 		t.Errorf("default: %+v, %v", b.Cluster, err)
 	}
 }
@@ -46,7 +46,7 @@ func TestBadClusterSettingsAreExplained(t *testing.T) {
 		{"listeners", "REPLICATION://127.0.0.1:9094", "a controller needs a listener"},
 		{"inter.broker.listener.name", "CONTROLLER", "not a controller listener"},
 	} {
-		if _, _, err := Load(clusterNode(map[string]string{c.key: c.value})); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, _, err := core.Load(clusterNode(map[string]string{c.key: c.value})); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s=%s: error %v, want %q", c.key, c.value, err, c.want)
 		}
 	}
@@ -69,7 +69,7 @@ func TestHeartbeatsAreFrequentEnoughToKeepTheSession(t *testing.T) {
 		changes := map[string]string{"broker.heartbeat.interval.ms": c.heartbeat, "broker.session.timeout.ms": c.session}
 		maps.DeleteFunc(changes, func(_, value string) bool { return value == "" })
 		maps.Copy(changes, c.role)
-		b, warnings, err := Load(clusterNode(changes))
+		b, warnings, err := core.Load(clusterNode(changes))
 		if err != nil {
 			t.Fatalf("%v: %v", changes, err)
 		}
@@ -117,7 +117,7 @@ advertised.listeners=CONTROLLER://localhost:9093`, "", ":9093"},
 		if err != nil {
 			t.Fatal(err)
 		}
-		b, _, err := Load(props)
+		b, _, err := core.Load(props)
 		if err != nil {
 			t.Errorf("%s: %v", c.file, err)
 		} else if got := b.Cluster; got.InterBrokerListener != c.interBroker || got.ControllerListener != c.controller {
@@ -128,7 +128,8 @@ advertised.listeners=CONTROLLER://localhost:9093`, "", ":9093"},
 
 func TestBootstrapServersNameTheClusterToJoin(t *testing.T) {
 	for servers, want := range map[string]int{"localhost:9093": 0, "localhost:9193": 1, "other:9093": 1, "localhost:9093,other:9093": 2} {
-		b, _, err := Load(map[string]string{JoinKey: servers, "listeners": "PLAINTEXT://:9092,CONTROLLER://:9093", "controller.listener.names": "CONTROLLER"})
+		b, _, err := core.Load(map[string]string{JoinKey: servers, "listeners": "PLAINTEXT://:9092,CONTROLLER://:9093",
+			"controller.listener.names": "CONTROLLER"})
 		if err != nil || len(b.Cluster.Join) != want || b.Cluster.Standalone() != (want == 0) {
 			t.Fatalf("%s: %+v, %v", servers, b, err)
 		}
@@ -148,7 +149,7 @@ func TestKafkasSampleControllersAreTheFirstVoterAndOpenTheirListener(t *testing.
 			JoinKey: "CONTROLLER://localhost:9093,127.0.0.1:9093", "process.roles": roles, "listeners": listeners,
 			"advertised.listeners": "CONTROLLER://localhost:9093", "controller.listener.names": "CONTROLLER",
 		}
-		b, _, err := Load(props)
+		b, _, err := core.Load(props)
 		if err != nil {
 			t.Fatalf("%s: %v", roles, err)
 		}
@@ -163,7 +164,7 @@ func TestKafkasSampleControllersAreTheFirstVoterAndOpenTheirListener(t *testing.
 
 func TestANodeBoundToAllInterfacesAdvertisesItsListedName(t *testing.T) {
 	for advertised, want := range map[string]string{"": "b.example:9093", ",CONTROLLER://localhost:9093": "b.example:9093", ",CONTROLLER://own:1": "own:1"} {
-		b, _, err := Load(map[string]string{
+		b, _, err := core.Load(map[string]string{
 			JoinKey: "a.example:9093,b.example:9093", "node.id": "2", "controller.listener.names": "CONTROLLER",
 			"listeners": "PLAINTEXT://0.0.0.0:9092,CONTROLLER://0.0.0.0:9093", "advertised.listeners": "PLAINTEXT://:9092" + advertised,
 		})
@@ -194,7 +195,7 @@ func TestBadDynamicQuorumSettingsAreExplained(t *testing.T) {
 	} {
 		props := clusterNode(map[string]string{"controller.quorum.voters": "", JoinKey: "a:9093,b:9093"})
 		props[c.key] = c.value
-		if _, _, err := Load(props); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, _, err := core.Load(props); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s=%s: error %v, want %q", c.key, c.value, err, c.want)
 		}
 	}
@@ -209,7 +210,7 @@ func TestWhichNodesMayReplaceAMember(t *testing.T) {
 		"advertised to others":   {map[string]string{"listeners": "PLAINTEXT://:9092", "advertised.listeners": "PLAINTEXT://kafka:9092"}, true},
 		"its own bootstrap list": {map[string]string{"listeners": "PLAINTEXT://127.0.0.1:9092,C://127.0.0.1:9093", "controller.listener.names": "C", JoinKey: "127.0.0.1:9093"}, true},
 	} {
-		if b, _, err := Load(c.props); err != nil || b.MayReplaceAMember() != c.want {
+		if b, _, err := core.Load(c.props); err != nil || b.MayReplaceAMember() != c.want {
 			t.Errorf("%s: want %v, with the error %v", name, c.want, err)
 		}
 	}

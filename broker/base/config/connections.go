@@ -51,11 +51,11 @@ func (b *Broker) ConnectionLimits(from netip.Addr) (all, perIP int) {
 // a client can change them back.
 func (b *Broker) checkConnectionLimits() error {
 	if b.MaxConnections == 0 {
-		return b.invalid("max.connections", "no client could connect, not even to change this config")
+		return b.Invalid("max.connections", "no client could connect, not even to change this config")
 	}
 	isOpen := func(l Listener) bool { return b.ListenerConnectionLimit(l.Name) > 0 }
 	if len(b.Listeners) > 0 && !slices.ContainsFunc(b.Listeners, isOpen) {
-		return b.invalid(listenerPrefix+strings.ToLower(b.Listeners[0].Name)+"."+maxConnectionsKey,
+		return b.Invalid(listenerPrefix+strings.ToLower(b.Listeners[0].Name)+"."+maxConnectionsKey,
 			"no client could connect to any listener, not even to change this config")
 	}
 	most := b.MaxConnectionsPerIP
@@ -63,7 +63,7 @@ func (b *Broker) checkConnectionLimits() error {
 		most = max(most, n)
 	}
 	if most == 0 {
-		return b.invalid("max.connections.per.ip", "0 is allowed only if max.connections.per.ip.overrides lets some address connect")
+		return b.Invalid("max.connections.per.ip", "0 is allowed only if max.connections.per.ip.overrides lets some address connect")
 	}
 	return nil
 }
@@ -76,15 +76,15 @@ func (b *Broker) connectionOverrides() (map[netip.Addr]int32, error) {
 	for _, item := range splitList(b.str(name)) {
 		colon := strings.LastIndexByte(item, ':')
 		if colon < 0 {
-			return nil, b.invalid(name, item+" is not ADDRESS:COUNT")
+			return nil, b.Invalid(name, item+" is not ADDRESS:COUNT")
 		}
 		address, err := netip.ParseAddr(strings.Trim(strings.TrimSpace(item[:colon]), "[]"))
 		if err != nil {
-			return nil, b.invalid(name, item[:colon]+" is not an IP address; host names are not resolved")
+			return nil, b.Invalid(name, item[:colon]+" is not an IP address; host names are not resolved")
 		}
 		count, err := strconv.ParseInt(strings.TrimSpace(item[colon+1:]), 10, 32)
 		if err != nil || count < 0 {
-			return nil, b.invalid(name, item[colon+1:]+" is not a number of connections")
+			return nil, b.Invalid(name, item[colon+1:]+" is not a number of connections")
 		}
 		limits[address.Unmap()] = int32(count)
 	}

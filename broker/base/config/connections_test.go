@@ -8,7 +8,7 @@ import (
 )
 
 func TestConnectionLimitsOfAnAddress(t *testing.T) {
-	b, _, err := Load(map[string]string{
+	b, _, err := core.Load(map[string]string{
 		"max.connections": "9", "max.connections.per.ip": "0", "max.connections.per.ip.overrides": "10.0.0.5:100, ::1:7,[fe80::1]:0",
 	})
 	if err != nil {
@@ -19,7 +19,7 @@ func TestConnectionLimitsOfAnAddress(t *testing.T) {
 			t.Errorf("%s: %d in all and %d from there, want 9 and %d", from, all, perIP, want)
 		}
 	}
-	b, _, err = Load(nil)
+	b, _, err = core.Load(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,7 +29,8 @@ func TestConnectionLimitsOfAnAddress(t *testing.T) {
 	for value, want := range map[string]string{
 		"10.0.0.5": "not ADDRESS:COUNT", "host:5": "not an IP address", "10.0.0.5:-1": "not a number of connections", "10.0.0.5:x": "not a number",
 	} {
-		if _, _, err := Load(map[string]string{"max.connections.per.ip.overrides": value}); err == nil || !strings.Contains(err.Error(), want) {
+		if _, _, err := core.Load(map[string]string{"max.connections.per.ip.overrides": value}); err == nil ||
+			!strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", value, err, want)
 		}
 	}
@@ -37,7 +38,7 @@ func TestConnectionLimitsOfAnAddress(t *testing.T) {
 
 // Such limits were stored and held after each restart: nobody could connect any more to alter them back.
 func TestLimitsThatLetNobodyConnectAreRefused(t *testing.T) {
-	b, _, err := Load(nil)
+	b, _, err := core.Load(nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -50,7 +50,7 @@ func (b *Broker) Static(name string) (value string, set bool) {
 
 // FromFile is like Static, but returns the value with the node's adjustments.
 func (b *Broker) FromFile(name string) (value string, set bool) {
-	value, source, _ := (&Broker{static: b.static}).Value(name)
+	value, source, _ := (&Broker{table: b.table, static: b.static}).Value(name)
 	return strings.TrimSpace(value), source == StaticBroker
 }
 
@@ -64,13 +64,15 @@ func (b *Broker) SettingsForController() map[string]string {
 		}
 	}
 	if most, bounded := b.Ceiling(MessageMaxBytes); bounded {
-		settings[MaxBatchSetting] = format(most)
+		settings[MaxBatchSetting] = Format(most)
 	}
 	if b.Cluster.IsController && !strings.EqualFold(settings[UncleanElection], "true") {
 		settings[OnlyCleanElectionsSetting] = "true"
 	}
-	if setting := b.Registry().Setting(); setting != "" {
-		settings[RegistrySetting] = setting
+	for _, e := range b.Table().extensions {
+		if e.Settings != nil {
+			e.Settings(b, settings)
+		}
 	}
 	join := func(dirs []string) string {
 		paths := make([]string, len(dirs))

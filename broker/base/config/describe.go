@@ -28,13 +28,13 @@ type SynonymEntry struct {
 // Entries describes the named broker configs, or all of them if names is nil. Unknown names are skipped.
 func (b *Broker) Entries(names []string) []Entry {
 	var out []Entry
-	for _, o := range selected(rowsFor(b.static, b.clusterDefault, b.perBroker), names) {
+	for _, o := range selected(b.Table().rowsFor(b.static, b.clusterDefault, b.perBroker), names) {
 		value, source, ok := b.effective(o)
 		if o.Unlisted && source == Default {
 			continue
 		}
 		e := entry(o, value, ok, b.chain(o.Name, []string{o.Name}))
-		if names := brokerSynonyms(o.Name); names != nil {
+		if names := b.Table().brokerSynonyms(o.Name); names != nil {
 			e.Synonyms = b.chain(o.Name, names)
 		}
 		e.finish()
@@ -45,9 +45,9 @@ func (b *Broker) Entries(names []string) []Entry {
 
 // ClusterDefaultEntries describes the stored cluster-wide dynamic configs. It includes invalid ones that are being
 // ignored, because admin tools delete only the configs that they can see.
-func ClusterDefaultEntries(stored map[string]string) []Entry {
+func (t *Table) ClusterDefaultEntries(stored map[string]string) []Entry {
 	var out []Entry
-	for _, o := range rowsFor(stored) {
+	for _, o := range t.rowsFor(stored) {
 		value, ok := stored[o.Name]
 		if !ok {
 			continue
@@ -62,28 +62,27 @@ func ClusterDefaultEntries(stored map[string]string) []Entry {
 
 // TopicEntries describes all configs of a topic that has the given overrides.
 func TopicEntries(b *Broker, overrides map[string]string) []Entry {
-	out := make([]Entry, 0, len(topicRows))
-	for _, o := range topicRows {
+	out := make([]Entry, 0, len(b.Table().Topic.Options))
+	for _, o := range b.Table().Topic.Options {
 		if _, set := overrides[o.Name]; o.Unlisted && !set {
 			continue
 		}
-		v, err := b.topicValue(o, overrides)
+		v, err := b.TopicValue(o, overrides)
 		e := entry(o, "", false, nil)
 		if err == nil {
-			e.Value = new(format(v))
+			e.Value = new(Format(v))
 		} else if text, ok := overrides[o.Name]; ok {
 			e.Value = &text // stored by a version with different bounds
 		}
 		if _, ok := overrides[o.Name]; ok {
 			e.Synonyms = append(e.Synonyms, SynonymEntry{o.Name, e.Value, DynamicTopic})
 		}
-		if _, replaced := b.queueDefault(o, overrides); !replaced {
+		if _, replaced := b.replacedDefault(o, overrides); !replaced {
 			e.Synonyms = append(e.Synonyms, b.inheritedSynonyms(o)...)
 		}
 		e.ReadOnly = false
 		e.finish()
-		if o.Name == "durability" || slices.Contains(QueueConfigs, o.Name) || slices.Contains(QueueFeatureConfigs, o.Name) ||
-			slices.Contains(WriteConfigs, o.Name) {
+		if o.NotCopied {
 			e.hideFromCopying(o)
 		}
 		out = append(out, e)
@@ -113,15 +112,15 @@ func (b *Broker) inheritedSynonyms(o *Option) []SynonymEntry {
 		names[i] = s.Name
 	}
 	chain := b.chain(names[0], names)
-	if !o.Unlisted && BrokerOption(names[0]).Unlisted { // the config is described as in Kafka until our synonym is set
+	if !o.Unlisted && b.Table().BrokerOption(names[0]).Unlisted { // the config is described as in Kafka until our synonym is set
 		return slices.DeleteFunc(chain, func(e SynonymEntry) bool { return e.Source == Default })
 	}
 	return chain
 }
 
 // brokerSynonyms returns name followed by its lower-priority synonyms, or nil if name has no synonyms.
-func brokerSynonyms(name string) []string {
-	for _, o := range topicRows {
+func (t *Table) brokerSynonyms(name string) []string {
+	for _, o := range t.Topic.Options {
 		if len(o.Synonyms) < 2 {
 			continue
 		}
@@ -147,7 +146,7 @@ func (b *Broker) chain(first string, names []string) (out []SynonymEntry) {
 			return
 		}
 		e := SynonymEntry{Name: name, Source: source}
-		if !BrokerOption(name).Sensitive() {
+		if !b.Table().BrokerOption(name).Sensitive() {
 			e.Value = new(withoutCredentials(name, value))
 		}
 		out = append(out, e)
@@ -163,7 +162,7 @@ func (b *Broker) chain(first string, names []string) (out []SynonymEntry) {
 		}
 	}
 	for _, name := range names {
-		if o := BrokerOption(name); !o.Null {
+		if o := b.Table().BrokerOption(name); !o.Null {
 			add(name, o.Default, Default)
 		}
 	}

@@ -20,10 +20,10 @@ type Diagnosis struct {
 
 // Diagnose finds as many problems as it can. It runs the steps of Load, and repeats them without each key that they
 // refuse.
-func Diagnose(props map[string]string) (d Diagnosis) {
+func (t *Table) Diagnose(props map[string]string) (d Diagnosis) {
 	props = maps.Clone(props)
 	for {
-		b, warnings, err := parse(props)
+		b, warnings, err := t.parse(props)
 		if err == nil {
 			more, problems := b.checkTogether()
 			d.Broker, d.Warnings = b, append(warnings, more...)
@@ -35,7 +35,7 @@ func Diagnose(props map[string]string) (d Diagnosis) {
 		}
 		key := refusedKey(err, props)
 		if key == "" || isStructural(key) {
-			_, d.Warnings = knownProperties(props)
+			_, d.Warnings = t.knownProperties(props)
 			return d
 		}
 		delete(props, key)

@@ -2,6 +2,8 @@
 // default, bounds, an update mode and a description. Parsing, validation, DescribeConfigs and docs/configuration.md all
 // use the same rows.
 //
+// A Table has the rows of this package and those of each feature's Extension (extension.go). It loads a Broker, which keeps it.
+//
 // Broker rows (the *_table.go files) are set statically, from a server.properties file, the environment and flags, or
 // dynamically, through the metadata log. Topic rows (topic_table.go) and group rows (group.go) name the broker configs
 // that provide their default. The first of these sources that has a value wins:

@@ -9,10 +9,10 @@ import (
 // WithDynamic returns a new Broker with b's static configuration and the given dynamic configs. It fails if a value is
 // not allowed.
 func (b *Broker) WithDynamic(perBroker, clusterDefault map[string]string) (*Broker, error) {
-	n := &Broker{static: b.static, membership: b.membership, ceilings: b.ceilings}
-	n.perBroker, n.clusterDefault = known(perBroker), known(clusterDefault)
+	n := &Broker{table: b.table, static: b.static, membership: b.membership, ceilings: b.ceilings}
+	n.perBroker, n.clusterDefault = b.Table().known(perBroker), b.Table().known(clusterDefault)
 	for _, layer := range []map[string]string{n.perBroker, n.clusterDefault} {
-		if err := check(layer); err != nil {
+		if err := b.Table().check(layer); err != nil {
 			return nil, err
 		}
 	}
@@ -30,7 +30,7 @@ func (b *Broker) Usable(d Layers) Layers {
 	usable := Layers{map[string]string{}, map[string]string{}}
 	layers := []struct{ from, to map[string]string }{{d.PerBroker, usable.PerBroker}, {d.ClusterDefault, usable.ClusterDefault}}
 	// There can be any number of configs without effect. They conflict with nothing, so each is checked on its own, last.
-	withoutEffect := func(name string) bool { o := BrokerOption(name); return o == nil || o.Unused }
+	withoutEffect := func(name string) bool { o := b.Table().BrokerOption(name); return o == nil || o.Unused }
 	for more := true; more; { // accepting one config can make another valid
 		more = false
 		for _, layer := range layers {
@@ -49,7 +49,7 @@ func (b *Broker) Usable(d Layers) Layers {
 	}
 	for _, layer := range layers {
 		for k, v := range layer.from {
-			if withoutEffect(k) && check(known(map[string]string{k: v})) == nil {
+			if withoutEffect(k) && b.Table().check(b.Table().known(map[string]string{k: v})) == nil {
 				layer.to[k] = v
 			}
 		}
@@ -78,10 +78,10 @@ func (b *Broker) WithAltered(now, was Layers) (*Broker, error) {
 }
 
 // known returns a copy of layer without the unknown keys, which another version may have stored.
-func known(layer map[string]string) map[string]string {
+func (t *Table) known(layer map[string]string) map[string]string {
 	m := make(map[string]string, len(layer))
 	for k, v := range layer {
-		if BrokerOption(k) != nil {
+		if t.BrokerOption(k) != nil {
 			m[k] = v
 		}
 	}
@@ -93,7 +93,7 @@ func known(layer map[string]string) map[string]string {
 func (b *Broker) ValidateDynamic(changes map[string]string, perBroker bool) error {
 	var unknown, fixed, unprefixed, local []string
 	for _, name := range slices.Sorted(maps.Keys(changes)) {
-		switch o := BrokerOption(name); {
+		switch o := b.Table().BrokerOption(name); {
 		case o == nil:
 			unknown = append(unknown, name)
 		case o.Dynamic == ReadOnly:
@@ -106,7 +106,8 @@ func (b *Broker) ValidateDynamic(changes map[string]string, perBroker bool) erro
 	}
 	switch {
 	case len(unknown) > 0:
-		return Refusal("Unknown broker config name: [" + strings.Join(unknown, ", ") + "]" + didYouMean(unknown[0], brokerRows))
+		return Refusal("Unknown broker config name: [" + strings.Join(unknown, ", ") + "]" +
+			didYouMean(unknown[0], b.Table().Broker.Options))
 	case len(fixed) > 0:
 		return Refusal("Cannot update these configs dynamically: [" + strings.Join(fixed, ", ") + "]")
 	case len(unprefixed) > 0:
@@ -115,7 +116,7 @@ func (b *Broker) ValidateDynamic(changes map[string]string, perBroker bool) erro
 	case len(local) > 0:
 		return Refusal("Cannot update these configs at default cluster level, broker id must be specified: [" + strings.Join(local, ", ") + "]")
 	}
-	if err := check(changes); err != nil {
+	if err := b.Table().check(changes); err != nil {
 		return err
 	}
 	for _, name := range slices.Sorted(maps.Keys(changes)) {

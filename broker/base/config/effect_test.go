@@ -3,11 +3,6 @@ package config
 import (
 	"encoding/json"
 	"fmt"
-	"io/fs"
-	"maps"
-	"os"
-	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -30,7 +25,7 @@ func results(static, topicOverrides, groupOverrides map[string]string) string {
 	if err != nil {
 		panic(err)
 	}
-	return string(text) + fmt.Sprint(saslErr, oauth, oauthErr, l.TLS(), b.SettingsForController(), b.Store(), b.Registry(), b.OIDC(),
+	return string(text) + fmt.Sprint(saslErr, oauth, oauthErr, l.TLS(), b.SettingsForController(), b.OIDC(),
 		b.DelegationTokens(), b.MaxLoginBytes(), b.FailedLoginDelay(), b.LogsJSON(), b.ClusterID(), b.HasInitialUsers(),
 		b.HTTPUsesTLS(), b.HTTPServesAPI(), b.HTTPServesConsole(), b.HTTPHosts(), b.HTTPPublicURL(), b.HTTPTrustedProxies(),
 		b.ControllerListenerNames(), b.ProtocolOf("X"))
@@ -42,7 +37,7 @@ func otherValues(o *Option) []string {
 		classic disabled earliest read_committed key id delay a=1 * 127.0.0.1:1 127.0.0.1 https://x User:x AAAAAAAAAAAAAAAAAAAABw
 		PLAINTEXT://x:1 PLAINTEXT:PLAINTEXT,X:SSL ` + StandardAuthorizer)
 	if n, isNumber := parsedOrText(o, o.Default).(int64); isNumber {
-		values = append([]string{format(n + 1), format(n - 1)}, values...)
+		values = append([]string{Format(n + 1), Format(n - 1)}, values...)
 	}
 	return slices.DeleteFunc(append(values, ""), func(v string) bool { return v == o.Default || parsedOrText(o, v) == nil })
 }
@@ -57,19 +52,18 @@ func TestAConfigHasAnEffectUnlessItIsDescribedAsHavingNone(t *testing.T) {
 		BalanceRequested, DrainingBrokers, MaintenanceBrokers, FollowerThrottledRate,
 		"ssl.keystore.type", "ssl.truststore.type", // a store of each allowed type is recognized by its content
 		"streams.assignor.name") // any other value is refused
-	for _, o := range groupRows {
+	for _, o := range core.Group.Options {
 		testedElsewhere = append(testedElsewhere, o.Min, o.Max)
 	}
-	for scope, rows := range [][]*Option{brokerRows, topicRows, groupRows} {
+	for scope, rows := range [][]*Option{core.Broker.Options, core.Topic.Options, core.Group.Options} {
 		for _, o := range rows {
 			if slices.Contains(testedElsewhere, o.Name) || o.Unused && o.Unlisted && o.Null { // the rows of kafkaTable
 				continue
 			}
 			layers := []map[string]string{{
-				StoreURL: "file:///s", jwksKey: "file:///k",
+				jwksKey:                            "file:///k",
 				"sasl.oauthbearer.expected.issuer": "i", "sasl.oauthbearer.expected.audience": "a",
 			}, {}, {}}
-			maps.Copy(layers[1], prerequisites[o.Name])
 			before, values := results(layers[0], layers[1], layers[2]), otherValues(o)
 			if o.Unused {
 				values = values[:min(len(values), 1)]
@@ -83,33 +77,5 @@ func TestAConfigHasAnEffectUnlessItIsDescribedAsHavingNone(t *testing.T) {
 				t.Errorf("%s has an effect: %v, but is marked as unused: %v", o.Name, hasEffect, o.Unused)
 			}
 		}
-	}
-}
-
-func TestEveryTypedFieldIsRead(t *testing.T) {
-	var source strings.Builder
-	err := filepath.WalkDir("..", func(path string, _ fs.DirEntry, err error) error {
-		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
-			return err
-		}
-		text, err := os.ReadFile(path)
-		source.Write(text)
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	var check func(reflect.Type)
-	check = func(of reflect.Type) {
-		for f := range of.Fields() {
-			if f.Type.Kind() == reflect.Struct && f.Type.PkgPath() == of.PkgPath() {
-				check(f.Type)
-			} else if strings.Count(source.String(), "."+f.Name) == strings.Count(source.String(), "."+f.Name+" = ") {
-				t.Errorf("nothing reads %s.%s; remove it, and mark its config as Unused", of.Name(), f.Name)
-			}
-		}
-	}
-	for _, v := range []any{Broker{}, Topic{}, Group{}, Store{}, DelegationTokens{}} {
-		check(reflect.TypeOf(v))
 	}
 }

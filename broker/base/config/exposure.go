@@ -93,8 +93,10 @@ func (b *Broker) exposureWarnings() (warnings []Warning) {
 	if b.HTTPUsesOIDC() && !b.Authorization.Enabled {
 		warnings = append(warnings, warn("every user of the OpenID Connect provider has ALL RIGHTS; set authorizer.class.name", "issuer", b.str(oidcIssuerKey)))
 	}
-	if r := b.Registry(); r.Listener != "" && !r.Loopback() && !b.HTTPRequiresLogin() {
-		warnings = append(warnings, warn("the schema registry is reachable from other machines WITHOUT AUTHENTICATION", RegistryListener, r.Listener))
+	for _, e := range b.Table().extensions {
+		if e.Exposure != nil {
+			warnings = append(warnings, e.Exposure(b)...)
+		}
 	}
 	return warnings
 }
@@ -116,32 +118,45 @@ var isStraySecurityKey = regexp.MustCompile(`^(` + strings.Join([]string{
 }, "|") + `)$`).MatchString
 
 // checkSecurityNames refuses an unknown security config, because a typo could leave a node open.
-func checkSecurityNames(props map[string]string) error {
+func (t *Table) checkSecurityNames(props map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(props)) {
-		if BrokerOption(name) == nil && topicByName[name] == nil && !isStraySecurityKey(name) && seemsToProtect(name) {
-			return Refusal("unknown security config " + name + "; correct or remove it" + didYouMean(name, brokerRows))
+		if t.BrokerOption(name) == nil && t.TopicOption(name) == nil && !isStraySecurityKey(name) && t.seemsToProtect(name) {
+			return Refusal("unknown security config " + name + "; correct or remove it" + didYouMean(name, t.Broker.Options))
 		}
 	}
 	return nil
 }
 
 // isOwnSecurityKey matches the families of the security configs that only Millrace has, and other words for them.
-var isOwnSecurityKey = regexp.MustCompile(`^(https?\.(ssl|tls|oidc|trusted|allowed)|remote\.storage\.(key|encrypt))`).MatchString
+var isOwnSecurityKey = regexp.MustCompile(`^https?\.(ssl|tls|oidc|trusted|allowed)`).MatchString
 
 // seemsToProtect reports whether an unknown name was probably meant as that of a config that protects something.
-func seemsToProtect(name string) bool {
+func (t *Table) seemsToProtect(name string) bool {
 	if isSecurityKey(name) || isOwnSecurityKey(name) {
 		return true
+	}
+	for _, e := range t.extensions {
+		if slices.ContainsFunc(e.SecurityPrefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
+			return true
+		}
 	}
 	if parts := strings.SplitN(name, ".", 4); len(parts) == 4 && editDistance(parts[0]+"."+parts[1]+".", listenerPrefix) <= maxTypos {
 		name = parts[3]
 	}
-	o := brokerByName[nearestName(name, brokerRows)]
+	o := t.Broker.byName[nearestName(name, t.Broker.Options)]
 	return o != nil && (o.Protects || isSecurityKey(o.Name) && !o.Unused)
 }
 
 // CheckSecurityName returns the error that Load would return for the name of an unknown security config.
-func CheckSecurityName(name string) error { return checkSecurityNames(map[string]string{name: ""}) }
+func (t *Table) CheckSecurityName(name string) error {
+	return t.checkSecurityNames(map[string]string{name: ""})
+}
 
 // AffectsSecurity reports whether a config decides who may connect, or what a client may do.
 func AffectsSecurity(name string) bool { return isSecurityKey(name) }
+
+// IsLoopback reports whether only this machine can reach a HOST:PORT.
+func IsLoopback(address string) bool {
+	host, _, _ := splitHostPort(address)
+	return isLoopback(host)
+}

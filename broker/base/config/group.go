@@ -9,23 +9,23 @@ import (
 	"time"
 )
 
-// groupRows are the configs that can be set on a group, sorted by name.
-var groupRows = sortedByName(rows([]Option{
-	inherited("consumer.assignment.interval.ms", atLeast(0)),
-	inherited("consumer.heartbeat.interval.ms", atLeast(1)),
-	inherited("consumer.session.timeout.ms", atLeast(1)),
+// groupOverrideTable holds the configs that can be set on a group.
+var groupOverrideTable = []Option{
+	inherited("consumer.assignment.interval.ms", AtLeast(0)),
+	inherited("consumer.heartbeat.interval.ms", AtLeast(1)),
+	inherited("consumer.session.timeout.ms", AtLeast(1)),
 	offloadRow("consumer"),
 
-	inherited("share.assignment.interval.ms", atLeast(0)),
-	inherited("share.heartbeat.interval.ms", atLeast(1)),
-	inherited("share.session.timeout.ms", atLeast(1)),
-	inherited("share.delivery.count.limit", atLeast(2)),
-	inherited("share.partition.max.record.locks", atLeast(100)),
-	inherited("share.record.lock.duration.ms", atLeast(1000)),
+	inherited("share.assignment.interval.ms", AtLeast(0)),
+	inherited("share.heartbeat.interval.ms", AtLeast(1)),
+	inherited("share.session.timeout.ms", AtLeast(1)),
+	inherited("share.delivery.count.limit", AtLeast(2)),
+	inherited("share.partition.max.record.locks", AtLeast(100)),
+	inherited("share.record.lock.duration.ms", AtLeast(1000)),
 	offloadRow("share"),
 	{Name: "share.auto.offset.reset", Type: String, Default: "latest", Bounds: offsetResetStrategy,
 		Doc: "Where a share group starts to consume a partition: earliest, latest, or by_duration: and an age such as PT1H."},
-	{Name: "share.isolation.level", Type: String, Default: "read_uncommitted", Bounds: oneOf("read_committed", "read_uncommitted"),
+	{Name: "share.isolation.level", Type: String, Default: "read_uncommitted", Bounds: OneOf("read_committed", "read_uncommitted"),
 		Doc: "Whether a share group delivers the records of open and aborted transactions (read_uncommitted) or not (read_committed)."},
 	{Name: "share.renew.acknowledge.enable", Type: Boolean, Default: "true",
 		Doc: "Whether a member of a share group may renew its lock on a record."},
@@ -35,42 +35,36 @@ var groupRows = sortedByName(rows([]Option{
 		Doc: "Whether a dead letter has the record's key and value, in addition to its topic, partition and offset."},
 	{Name: "errors.deadletterqueue.copy.headers.enable", Type: Boolean, Default: "false", Unlisted: true,
 		Doc: "Whether a dead letter keeps the record's own headers. Millrace only."},
-	{Name: "errors.deadletterqueue.expired.enable", Type: Boolean, Default: "false", Unlisted: true,
-		Doc: "Whether a share group writes the records whose TTL has passed to its dead letter topic. Millrace only."},
-	{Name: "share.filter", Type: String, Default: "", Bounds: selectorSyntax, Unlisted: true,
-		Doc: "The selector that chooses the records that a share group delivers. If empty, it delivers all. Millrace only."},
-	{Name: ShareOrdered, Type: String, Default: "none", Bounds: oneOf("none", "key"), Unlisted: true,
+	{Name: ShareOrdered, Type: String, Default: "none", Bounds: OneOf("none", "key"), Unlisted: true,
 		Doc: "With key, a share group delivers a record only when all earlier records with its key in the partition are finished. Millrace only."},
-	{Name: "share.retry.backoff.ms", Type: Int, Default: "0", Bounds: atLeast(0), Unlisted: true,
+	{Name: "share.retry.backoff.ms", Type: Int, Default: "0", Bounds: AtLeast(0), Unlisted: true,
 		Doc: "How long a record waits after its first failed delivery. 0 means that it is delivered again at once. Millrace only."},
 	{Name: "share.retry.backoff.multiplier", Type: Double, Default: "2.0", Bounds: backoffMultiplier, Unlisted: true,
 		Doc: "The factor by which the wait grows with each further failed delivery. Millrace only."},
-	{Name: "share.retry.backoff.max.ms", Type: Int, Default: "3600000", Bounds: atLeast(0), Unlisted: true,
+	{Name: "share.retry.backoff.max.ms", Type: Int, Default: "3600000", Bounds: AtLeast(0), Unlisted: true,
 		Doc: "The longest wait between two deliveries of a record. It must be at least share.retry.backoff.ms. Millrace only."},
 
 	{Name: "exclusive", Type: Boolean, Default: "false", Unlisted: true,
 		Doc: "Whether the oldest member of a classic, consumer or share group gets every partition, while the others stand by. Millrace only."},
 
-	inherited("streams.assignment.interval.ms", atLeast(0)),
-	inherited("streams.heartbeat.interval.ms", atLeast(1)),
-	inherited("streams.session.timeout.ms", atLeast(1)),
-	inherited("streams.initial.rebalance.delay.ms", atLeast(0)),
-	inherited("streams.num.standby.replicas", atLeast(0)),
-	inherited("streams.num.warmup.replicas", atLeast(0)),
-	inherited("streams.task.offset.interval.ms", atLeast(1)),
-	inherited("streams.acceptable.recovery.lag", atLeast(0)),
+	inherited("streams.assignment.interval.ms", AtLeast(0)),
+	inherited("streams.heartbeat.interval.ms", AtLeast(1)),
+	inherited("streams.session.timeout.ms", AtLeast(1)),
+	inherited("streams.initial.rebalance.delay.ms", AtLeast(0)),
+	inherited("streams.num.standby.replicas", AtLeast(0)),
+	inherited("streams.num.warmup.replicas", AtLeast(0)),
+	inherited("streams.task.offset.interval.ms", AtLeast(1)),
+	inherited("streams.acceptable.recovery.lag", AtLeast(0)),
 	inherited("streams.rack.aware.assignment.tags", distinctTags),
 	offloadRow("streams"),
 	{Name: "streams.assignor.name", Type: String, Default: "sticky", Bounds: taskAssignor,
 		Doc: "The task assignor of a streams group. Only sticky exists."},
-}))
-
-var groupByName = byName(groupRows)
+}
 
 // inherited returns the group config that overrides the broker config "group."+name.
-func inherited(name string, bounds bound) Option {
+func inherited(name string, bounds Bound) Option {
 	o := protocolTable[slices.IndexFunc(protocolTable, func(o Option) bool { return o.Name == "group."+name })]
-	o.Synonyms = from(o.Name)
+	o.Synonyms = From(o.Name)
 	o.Name, o.Bounds = name, bounds
 	return o
 }
@@ -93,9 +87,6 @@ func taskAssignor(o *Option, v any) error {
 	return nil
 }
 
-// GroupOption returns the row of a group config, or nil if the name is unknown.
-func GroupOption(name string) *Option { return groupByName[name] }
-
 // Group is the resolved configuration of one group. It is immutable.
 type Group struct {
 	Consumer Heartbeats
@@ -103,6 +94,8 @@ type Group struct {
 	Streams  StreamsGroup
 
 	Exclusive bool // the oldest member gets every partition
+
+	Attachments
 }
 
 // Heartbeats holds the configs that consumer, share and streams groups have in common.
@@ -145,13 +138,13 @@ type StreamsGroup struct {
 // overrides may have been stored under other limits or by another version. An invalid one is therefore ignored, and one
 // outside the broker's limits is replaced by the nearest limit.
 func (b *Broker) ResolveGroup(overrides map[string]string) *Group {
-	value := func(name string) any { return b.groupValue(groupByName[name], overrides) }
+	value := func(name string) any { return b.groupValue(b.Table().GroupOption(name), overrides) }
 	ms := func(name string) time.Duration { return time.Duration(value(name).(int64)) * time.Millisecond }
 	heartbeats := func(protocol string) Heartbeats {
 		return Heartbeats{ms(protocol + ".session.timeout.ms"), ms(protocol + ".heartbeat.interval.ms"), ms(protocol + ".assignment.interval.ms")}
 	}
 	reset, _ := parseOffsetReset(value("share.auto.offset.reset").(string))
-	return &Group{
+	g := &Group{
 		Exclusive: value("exclusive").(bool),
 		Consumer:  heartbeats("consumer"),
 		Share: ShareGroup{
@@ -165,9 +158,7 @@ func (b *Broker) ResolveGroup(overrides map[string]string) *Group {
 			DeadLetterTopic:       value("errors.deadletterqueue.topic.name").(string),
 			DeadLetterCopyRecord:  value("errors.deadletterqueue.copy.record.enable").(bool),
 			DeadLetterCopyHeaders: value("errors.deadletterqueue.copy.headers.enable").(bool),
-			DeadLetterExpired:     value("errors.deadletterqueue.expired.enable").(bool),
 
-			Filter:                 value("share.filter").(string),
 			Ordered:                IsOrdered(overrides),
 			RetryBackoff:           ms("share.retry.backoff.ms"),
 			RetryBackoffMax:        ms("share.retry.backoff.max.ms"),
@@ -182,13 +173,19 @@ func (b *Broker) ResolveGroup(overrides map[string]string) *Group {
 			RackAwareTags:         value("streams.rack.aware.assignment.tags").([]string),
 		},
 	}
+	for _, e := range b.Table().extensions {
+		if e.ResolveGroup != nil {
+			e.ResolveGroup(g, value)
+		}
+	}
+	return g
 }
 
 func (b *Broker) groupValue(o *Option, overrides map[string]string) any {
 	text, set := overrides[o.Name]
 	v, err := o.Parse(text)
 	if !set || err != nil {
-		v, _ = b.inheritedDefault(o)
+		v, _ = b.InheritedDefault(o)
 	} else if n, isNumber := v.(int64); isNumber {
 		low, high := b.limits(o)
 		v = min(max(n, low), high)
@@ -211,7 +208,7 @@ func (b *Broker) limits(o *Option) (low, high int64) {
 // ValidateGroup checks a group's overrides. The error has Kafka's wording.
 func (b *Broker) ValidateGroup(overrides map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(overrides)) {
-		o := groupByName[name]
+		o := b.Table().GroupOption(name)
 		if o == nil {
 			return Refusal("Unknown group config name: " + name)
 		}
@@ -256,12 +253,12 @@ func (g *Group) expiresBetweenHeartbeats() string {
 
 // GroupEntries describes all configs of a group that has the given overrides.
 func GroupEntries(b *Broker, overrides map[string]string) (out []Entry) {
-	for _, o := range groupRows {
+	for _, o := range b.Table().Group.Options {
 		_, set := overrides[o.Name]
 		if o.Unlisted && !set {
 			continue
 		}
-		e := entry(o, format(b.groupValue(o, overrides)), true, b.inheritedSynonyms(o))
+		e := entry(o, Format(b.groupValue(o, overrides)), true, b.inheritedSynonyms(o))
 		if len(o.Synonyms) == 0 && !o.Null {
 			e.Synonyms = []SynonymEntry{{o.Name, &o.Default, Default}}
 		}
@@ -273,4 +270,17 @@ func GroupEntries(b *Broker, overrides map[string]string) (out []Entry) {
 		out = append(out, e)
 	}
 	return out
+}
+
+// ShareOrdered is the group config that turns on order by key.
+const ShareOrdered = "share.ordered"
+
+// IsOrdered reports whether a group's overrides turn on order by key.
+func IsOrdered(overrides map[string]string) bool {
+	text, set := overrides[ShareOrdered]
+	if !set {
+		return false
+	}
+	v, err := core.GroupOption(ShareOrdered).Parse(text)
+	return err == nil && v == "key"
 }

@@ -46,7 +46,7 @@ func TestABrokerRefusesGroupDefaultsThatCannotWork(t *testing.T) {
 		"less than group.consumer.session.timeout.ms":       {"group.consumer.min.session.timeout.ms": "1", "group.consumer.session.timeout.ms": "5000"},
 		"cannot load classes":                               {"group.consumer.assignors": "range,com.example.Assignor"},
 	} {
-		if _, _, err := Load(props); err == nil || !strings.Contains(err.Error(), want) {
+		if _, _, err := core.Load(props); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: got %v, want %q", props, err, want)
 		}
 	}

@@ -50,13 +50,13 @@ func (b *Broker) fillGroups() error {
 		o := &protocolTable[i]
 		switch low, high := b.limits(o); {
 		case o.Min != "" && b.num(o.Name) < low:
-			return b.invalid(o.Name, "must be greater than or equal to "+o.Min)
+			return b.Invalid(o.Name, "must be greater than or equal to "+o.Min)
 		case o.Max != "" && b.num(o.Name) > high:
-			return b.invalid(o.Name, "must be less than or equal to "+o.Max)
+			return b.Invalid(o.Name, "must be less than or equal to "+o.Max)
 		}
 	}
 	if protocol := b.Groups.Defaults.expiresBetweenHeartbeats(); protocol != "" {
-		return b.invalid("group."+protocol+".heartbeat.interval.ms", "must be less than group."+protocol+".session.timeout.ms")
+		return b.Invalid("group."+protocol+".heartbeat.interval.ms", "must be less than group."+protocol+".session.timeout.ms")
 	}
 	return nil
 }
@@ -77,7 +77,7 @@ func knownAssignors(o *Option, v any) error {
 }
 
 func rebalanceProtocols(o *Option, v any) error {
-	if err := listOf("consumer", "classic", "share", "streams")(o, v); err != nil {
+	if err := ListOf("consumer", "classic", "share", "streams")(o, v); err != nil {
 		return err
 	}
 	if !slices.Contains(v.([]string), "classic") {

@@ -99,7 +99,7 @@ func isConfidential(u *url.URL) bool {
 func (b *Broker) checkHTTPProxy() error {
 	for _, network := range b.HTTPTrustedProxies() {
 		if network.Bits() <= 0 {
-			return b.invalid("http.trusted.proxies", "must list IP addresses or networks such as 10.0.1.0/24, and not all addresses")
+			return b.Invalid("http.trusted.proxies", "must list IP addresses or networks such as 10.0.1.0/24, and not all addresses")
 		}
 	}
 	if !b.HTTPUsesOIDC() {
@@ -107,7 +107,7 @@ func (b *Broker) checkHTTPProxy() error {
 	}
 	switch issuer, err := parseWebURL(b.str(oidcIssuerKey)); {
 	case err != nil || !isConfidential(issuer):
-		return b.invalid(oidcIssuerKey, "must be an https URL without a user and a query")
+		return b.Invalid(oidcIssuerKey, "must be an https URL without a user and a query")
 	case b.str("http.oidc.client.id") == "":
 		return Refusal(oidcIssuerKey + " needs http.oidc.client.id")
 	case b.HTTPPublicURL() == nil || !isConfidential(b.HTTPPublicURL()):

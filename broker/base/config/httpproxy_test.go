@@ -21,7 +21,7 @@ func TestUnsafeProxyAndProviderConfigsAreRefused(t *testing.T) {
 		}
 	}
 	for _, text := range []string{"/kafka", "https://a//b", "https://a/../b", `https://a/"b`, "https://a/b;c", "https://a/?b", "https://u:p@a/"} {
-		if publicURLOrEmpty(BrokerOption(publicURLKey), text) == nil {
+		if publicURLOrEmpty(core.BrokerOption(publicURLKey), text) == nil {
 			t.Errorf("the public URL %s is accepted", text)
 		}
 	}

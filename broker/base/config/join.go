@@ -28,10 +28,10 @@ func (b *Broker) joinAddresses() (addresses []string, err error) {
 		}
 		host, port, err := splitHostPort(address)
 		if err != nil || host == "" || port == 0 {
-			return nil, b.invalid(JoinKey, "entry "+entry+" is not HOST:PORT")
+			return nil, b.Invalid(JoinKey, "entry "+entry+" is not HOST:PORT")
 		}
 		if strings.Contains(host, "@") {
-			return nil, b.invalid(JoinKey, "entry "+entry+" is not HOST:PORT; only controller.quorum.voters takes node IDs")
+			return nil, b.Invalid(JoinKey, "entry "+entry+" is not HOST:PORT; only controller.quorum.voters takes node IDs")
 		}
 		addresses = append(addresses, net.JoinHostPort(host, strconv.Itoa(int(port))))
 	}
@@ -166,7 +166,7 @@ func (b *Broker) derive(static map[string]string, m membership) (*Broker, error)
 			m.defaultHost = "" // clients may still be on other machines
 		}
 	}
-	next := &Broker{static: static, membership: m, ceilings: b.ceilings}
+	next := &Broker{table: b.table, static: static, membership: m, ceilings: b.ceilings}
 	if _, err := next.fill(); err != nil {
 		return nil, err
 	}

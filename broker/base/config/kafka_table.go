@@ -7,7 +7,7 @@ import (
 
 // kafkaTable holds the remaining broker configs of Kafka 4.4. They have no effect. They are accepted wherever Kafka
 // accepts them, so that existing server.properties files and provisioning tools keep working. Tests compare the names,
-// types and update modes with the transcripts in testdata.
+// types and update modes with the transcripts in tools/client/configtable/testdata.
 var kafkaTable = slices.Concat(
 	unusedRows(ClusterWide, Boolean, `
 		follower.fetch.last.tiered.offset.enable`),
@@ -117,7 +117,7 @@ func unusedRow(mode Dynamic, typ Type, name string) Option {
 
 // prefixedOption builds the row of a config whose name is not fixed: a plugin's config or a per-listener override. It
 // returns nil for any other name.
-func prefixedOption(name string) *Option {
+func (t *Table) prefixedOption(name string) *Option {
 	if slices.ContainsFunc(pluginPrefixes, func(p string) bool { return strings.HasPrefix(name, p) }) {
 		// Like Kafka, treat a value of unknown type as a secret.
 		o := unusedRow(ClusterWide, Password, name)
@@ -131,7 +131,7 @@ func prefixedOption(name string) *Option {
 	}
 	for skipped := range 2 { // skip the listener name, then an optional SASL mechanism
 		_, rest, _ = strings.Cut(rest, ".")
-		if base := brokerByName[rest]; base != nil {
+		if base := t.Broker.byName[rest]; base != nil {
 			o := unusedRow(PerBroker, base.Type, name)
 			o.Bounds = base.Bounds
 			if base.Prefixable {

@@ -19,7 +19,7 @@ func TestKerberosSettingsThatCannotWorkStopTheStart(t *testing.T) {
 		kerberosRulesKey + ": rule":  kerberosProps(keytabOptions, kerberosRulesKey, "RULE:[1:$2],DEFAULT"),
 		"nobody could log in":        kerberosProps(keytabOptions, "listener.name.sasl_plaintext."+kerberosRulesKey, ""),
 	} {
-		if _, _, err := Load(props); err == nil || !strings.Contains(err.Error(), want) {
+		if _, _, err := core.Load(props); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
@@ -38,7 +38,7 @@ func TestAKerberosLoginBetweenNodesThatCannotWorkIsRefused(t *testing.T) {
 }
 
 func TestAKerberosRuleThatIgnoresTheRealmCausesAWarning(t *testing.T) {
-	_, warnings, err := Load(kerberosProps(keytabOptions, kerberosRulesKey, "RULE:[1:$1]/L, DEFAULT"))
+	_, warnings, err := core.Load(kerberosProps(keytabOptions, kerberosRulesKey, "RULE:[1:$1]/L, DEFAULT"))
 	if err != nil || !strings.Contains(fmt.Sprint(warnings), "ignores the realm") {
 		t.Errorf("got %v and %v", warnings, err)
 	}
@@ -49,7 +49,7 @@ func TestAPrincipalThatClientsWillNotAskForCausesAWarning(t *testing.T) {
 		"does not name the advertised host": {"advertised.listeners", "SASL_PLAINTEXT://other:9092"},
 		"service name differs":              {"advertised.listeners", "SASL_PLAINTEXT://host:9092", kerberosServiceKey, "broker"},
 	} {
-		_, warnings, err := Load(kerberosProps(keytabOptions, pairs...))
+		_, warnings, err := core.Load(kerberosProps(keytabOptions, pairs...))
 		if got := fmt.Sprint(warnings); err != nil || !strings.Contains(got, want) || strings.Count(got, "Kerberos") != 1 {
 			t.Errorf("got %v and %v, want %q", warnings, err, want)
 		}

@@ -8,44 +8,6 @@ import (
 	"testing"
 )
 
-func TestEveryKafkaKeyIsKnownWithItsType(t *testing.T) {
-	for name, rest := range oracleLines(t, "testdata/kafka-broker.tsv") {
-		want := strings.Split(rest, "\t")[1]
-		if o := BrokerOption(name); o == nil {
-			t.Errorf("%s is unknown", name)
-		} else if got := strconv.Itoa(int(o.Type)); got != want {
-			t.Errorf("%s has type %s, want %s", name, got, want)
-		}
-	}
-}
-
-func TestDynamicKeysAreAcceptedAsByKafka(t *testing.T) {
-	differs := map[string]string{
-		"listeners":                      "listeners cannot be altered at run time",
-		"listener.security.protocol.map": "likewise",
-		"sasl.jaas.config":               "passwords come only from the static configuration",
-		"sasl.kerberos.service.name":     "a client must not choose which services a node trusts",
-		"min.insync.replicas":            "Kafka refuses a per-broker value while eligible leader replicas are enabled",
-		"ssl.engine.factory.class":       "Kafka tries to load the class",
-		"ssl.provider":                   "names a Java plugin",
-
-		"listener.name.plaintext.ssl.keystore.location": "a client must not name the files that a node reads",
-	}
-	b := mustLoad(t, nil)
-	for name, rest := range oracleLines(t, "testdata/kafka-dynamic.tsv") {
-		if differs[name] != "" {
-			continue
-		}
-		fields := strings.Split(rest, "\t")
-		for i, perBroker := range []bool{true, false} {
-			err := b.ValidateDynamic(map[string]string{name: fields[0]}, perBroker)
-			if code := fields[1+i]; (err == nil) != (code == "0") {
-				t.Errorf("%s, per broker %v: got %v, Kafka's error code is %s", name, perBroker, err, code)
-			}
-		}
-	}
-}
-
 // kafka-configs deletes only the keys that DescribeConfigs returns.
 func TestStoredKeysWithoutEffectAreDescribed(t *testing.T) {
 	stored := map[string]string{"metric.reporters": "com.example.Reporter", "listener.name.plaintext.num.network.threads": "5"}
@@ -53,7 +15,7 @@ func TestStoredKeysWithoutEffectAreDescribed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, entries := range [][]Entry{b.Entries(nil), ClusterDefaultEntries(stored)} {
+	for _, entries := range [][]Entry{b.Entries(nil), core.ClusterDefaultEntries(stored)} {
 		found := 0
 		for _, e := range entries {
 			if want, ok := stored[e.Name]; ok && e.Value != nil && *e.Value == want && !e.ReadOnly {
@@ -78,7 +40,7 @@ func TestKeysThatPromiseSecurityAreRefused(t *testing.T) {
 		{"security.providers", "com.example.Provider", "Java plugins"},
 	} {
 		props := map[string]string{c.key: c.value}
-		_, _, atStart := Load(props)
+		_, _, atStart := core.Load(props)
 		for _, err := range []error{atStart, b.ValidateDynamic(props, true)} {
 			if err == nil || !strings.Contains(err.Error(), c.key) {
 				t.Errorf("%s: got %v", c.key, err)
@@ -105,7 +67,7 @@ func TestAMistypedKeyGetsASuggestion(t *testing.T) {
 		"LOG_RETENTION_MS":   "log.retention.ms",
 	} {
 		props := map[string]string{typo: "1"}
-		_, warnings, _ := Load(props)
+		_, warnings, _ := core.Load(props)
 		for _, said := range []string{fmt.Sprint(warnings), fmt.Sprint(b.ValidateDynamic(props, true))} {
 			if !strings.Contains(strings.Replace(said, typo, "", 1), want) {
 				t.Errorf("%s: %q does not suggest %s", typo, said, want)
@@ -120,7 +82,7 @@ func TestAMistypedKeyGetsASuggestion(t *testing.T) {
 
 // The controller holds the metadata lock meanwhile. With a rebuild of the config for each key, this test takes hours.
 func TestManyConfigsWithoutEffectDoNotSlowDownARefusal(t *testing.T) {
-	b, _, err := Load(map[string]string{"log.dirs": t.TempDir()})
+	b, _, err := core.Load(map[string]string{"log.dirs": t.TempDir()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,7 +5,7 @@ import "fmt"
 // Value returns the effective value of a broker config and its source. ok is false if the name is unknown or the config
 // has no value.
 func (b *Broker) Value(name string) (value string, source Source, ok bool) {
-	o := BrokerOption(name)
+	o := b.Table().BrokerOption(name)
 	if o == nil {
 		return "", Default, false
 	}
@@ -15,7 +15,7 @@ func (b *Broker) Value(name string) (value string, source Source, ok bool) {
 func (b *Broker) effective(o *Option) (string, Source, bool) {
 	text, source, ok := b.lookup(o)
 	if v, err := o.Parse(text); err == nil {
-		if adjusted := format(b.adjust(o.Name, v)); adjusted != format(v) {
+		if adjusted := Format(b.adjust(o.Name, v)); adjusted != Format(v) {
 			text = adjusted
 		}
 	}
@@ -36,13 +36,13 @@ func (b *Broker) lookup(o *Option) (string, Source, bool) {
 	return o.Default, Default, !o.Null
 }
 
-// parsed returns the effective value of a config, or nil if it has none.
-func (b *Broker) parsed(name string) any { return b.adjust(name, b.configured(name)) }
+// Parsed returns the effective value of a config, or nil if it has none.
+func (b *Broker) Parsed(name string) any { return b.adjust(name, b.configured(name)) }
 
-// configured is like parsed, without the node's adjustments. Every layer was validated when the Broker was
+// configured is like Parsed, without the node's adjustments. Every layer was validated when the Broker was
 // built, so an unknown name or an invalid value is a bug in this package.
 func (b *Broker) configured(name string) any {
-	o := brokerByName[name]
+	o := b.Table().Broker.byName[name]
 	if o == nil {
 		panic("config: no row for " + name)
 	}
@@ -57,20 +57,20 @@ func (b *Broker) configured(name string) any {
 	return v
 }
 
-func (b *Broker) num(name string) int64 { v, _ := b.parsed(name).(int64); return v }
+func (b *Broker) num(name string) int64 { v, _ := b.Parsed(name).(int64); return v }
 func (b *Broker) float(name string) float64 {
-	v, _ := b.parsed(name).(float64)
+	v, _ := b.Parsed(name).(float64)
 	return v
 }
-func (b *Broker) boolean(name string) bool { v, _ := b.parsed(name).(bool); return v }
+func (b *Broker) boolean(name string) bool { v, _ := b.Parsed(name).(bool); return v }
 func (b *Broker) str(name string) string {
-	v, _ := b.parsed(name).(string)
+	v, _ := b.Parsed(name).(string)
 	return v
 }
-func (b *Broker) list(name string) []string { v, _ := b.parsed(name).([]string); return v }
+func (b *Broker) list(name string) []string { v, _ := b.Parsed(name).([]string); return v }
 
-// invalid returns an InvalidError for the effective value of a config.
-func (b *Broker) invalid(name, reason string) error {
+// Invalid returns an InvalidError for the effective value of a config.
+func (b *Broker) Invalid(name, reason string) error {
 	value, _, _ := b.Value(name)
 	return &InvalidError{name, value, reason}
 }

@@ -24,7 +24,7 @@ func TestSecuritySettingsThatKafkaIgnoresAreNamedInAWarning(t *testing.T) {
 		"sasl.oauthbearer.expected.scope":                       "orders",
 		"delegation.token.master.key":                           "secret",
 	} {
-		_, warnings, err := Load(map[string]string{key: value})
+		_, warnings, err := core.Load(map[string]string{key: value})
 		if err != nil || !warnsOf(warnings, key) || warnsOf(warnings, value) {
 			t.Errorf("%s: warnings %v, error %v", key, warnings, err)
 		}
@@ -33,7 +33,7 @@ func TestSecuritySettingsThatKafkaIgnoresAreNamedInAWarning(t *testing.T) {
 
 func TestARestrictionThatResemblesAStrayKeyStopsTheStart(t *testing.T) {
 	for _, key := range []string{"listener.name.edge.tls.only.ssl.client.auth", "listener.name.edge.security.protocol", "sasl.enabled.mechanism"} {
-		if _, _, err := Load(map[string]string{key: "required"}); err == nil || !strings.Contains(err.Error(), key) {
+		if _, _, err := core.Load(map[string]string{key: "required"}); err == nil || !strings.Contains(err.Error(), key) {
 			t.Errorf("%s: %v", key, err)
 		}
 	}
@@ -45,14 +45,14 @@ func TestARetentionOfZeroCountsOnlyWithoutAFinerUnit(t *testing.T) {
 		t.Errorf("got %+v and %v", topic, err)
 	}
 	for _, key := range []string{"log.retention.hours", "log.retention.minutes"} {
-		if _, _, err := Load(map[string]string{key: "0"}); err == nil || !strings.Contains(err.Error(), key) {
+		if _, _, err := core.Load(map[string]string{key: "0"}); err == nil || !strings.Contains(err.Error(), key) {
 			t.Errorf("%s: %v", key, err)
 		}
 	}
 }
 
 func TestKafkasTemporaryLogDirCausesAWarning(t *testing.T) {
-	if _, warnings, err := Load(map[string]string{"log.dirs": KafkaLogDir}); err != nil || !warnsOf(warnings, KafkaLogDir) {
+	if _, warnings, err := core.Load(map[string]string{"log.dirs": KafkaLogDir}); err != nil || !warnsOf(warnings, KafkaLogDir) {
 		t.Errorf("warnings %v, error %v", warnings, err)
 	}
 }

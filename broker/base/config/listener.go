@@ -125,20 +125,20 @@ func (b *Broker) listeners() (found []Listener, controller *Listener, warnings [
 		}
 		l := Listener{Name: e.name, Protocol: protocols[e.name], Host: e.host, Port: e.port}
 		if l.Protocol == "" {
-			return nil, nil, nil, b.invalid("listener.security.protocol.map", "there is no security protocol for listener "+e.name)
+			return nil, nil, nil, b.Invalid("listener.security.protocol.map", "there is no security protocol for listener "+e.name)
 		}
 		warnings = append(warnings, l.advertise(advertised, b.membership.defaultHost)...)
 		found = append(found, l)
 	}
 	switch isBroker := b.hasRole("broker"); {
 	case isBroker && len(found) == 0:
-		return nil, nil, nil, b.invalid("listeners", "there is no listener for clients")
+		return nil, nil, nil, b.Invalid("listeners", "there is no listener for clients")
 	case !isBroker && b.hasRole("controller") && len(found) > 0:
-		return nil, nil, nil, b.invalid("listeners", "a node without the broker role can have only the listeners of controller.listener.names")
+		return nil, nil, nil, b.Invalid("listeners", "a node without the broker role can have only the listeners of controller.listener.names")
 	}
 	for _, a := range advertised {
 		if !isController(a.name) && !slices.ContainsFunc(bound, func(e endpoint) bool { return e.name == a.name }) {
-			return nil, nil, nil, b.invalid("advertised.listeners", "there is no listener "+a.name)
+			return nil, nil, nil, b.Invalid("advertised.listeners", "there is no listener "+a.name)
 		}
 	}
 	return found, controller, warnings, nil
@@ -150,14 +150,14 @@ func (b *Broker) endpoints(config string) ([]endpoint, error) {
 	for _, s := range b.list(config) {
 		e, err := parseEndpoint(s)
 		if err != nil {
-			return nil, b.invalid(config, err.Error())
+			return nil, b.Invalid(config, err.Error())
 		}
 		for _, o := range out {
 			if o.name == e.name {
-				return nil, b.invalid(config, "Each listener must have a different name")
+				return nil, b.Invalid(config, "Each listener must have a different name")
 			}
 			if config == "listeners" && o.port == e.port && o.host == e.host && e.port != 0 {
-				return nil, b.invalid(config, "Each listener must have a different address")
+				return nil, b.Invalid(config, "Each listener must have a different address")
 			}
 		}
 		out = append(out, e)

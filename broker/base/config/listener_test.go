@@ -14,7 +14,8 @@ func FuzzListeners(f *testing.F) {
 		f.Add(s, "PLAINTEXT://localhost:1", "PLAINTEXT:PLAINTEXT,A:PLAINTEXT,B:PLAINTEXT")
 	}
 	f.Fuzz(func(t *testing.T, listeners, advertised, protocols string) {
-		b, _, err := Load(map[string]string{"listeners": listeners, "advertised.listeners": advertised, "listener.security.protocol.map": protocols})
+		b, _, err := core.Load(map[string]string{"listeners": listeners, "advertised.listeners": advertised,
+			"listener.security.protocol.map": protocols})
 		if err != nil {
 			return
 		}

@@ -139,7 +139,7 @@ func (b *Broker) checkListenerConfigs() (warnings []Warning, err error) {
 		rest, prefixed := strings.CutPrefix(key, listenerPrefix)
 		listener, _, _ := strings.Cut(rest, ".")
 		switch {
-		case !BrokerOption(key).Prefixable, BrokerOption(key).Unused: // knownProperties reports the unused ones
+		case !b.Table().BrokerOption(key).Prefixable, b.Table().BrokerOption(key).Unused: // knownProperties reports the unused ones
 		case !usesTLS && strings.HasPrefix(key, "ssl."):
 			warnings = append(warnings, warn("ignoring a TLS config, because no listener has the protocol SSL or SASL_SSL", "key", key))
 		case !prefixed:
@@ -156,7 +156,7 @@ func (b *Broker) checkListenerConfigs() (warnings []Warning, err error) {
 // static value. Accepting it would promise protection that is not there, and applying it would let a client name the
 // files that the node reads. Kafka's operators repeat a store's location to have it reloaded.
 func (b *Broker) checkUnchanged(name, value string) error {
-	if o := BrokerOption(name); !o.Prefixable || !o.StartupOnly {
+	if o := b.Table().BrokerOption(name); !o.Prefixable || !o.StartupOnly {
 		return nil
 	}
 	l, key := ListenerConfigs{b: b}, name
@@ -165,7 +165,7 @@ func (b *Broker) checkUnchanged(name, value string) error {
 		l, key = b.OnListener(listener), rest
 	}
 	// A secret is never compared, because the answer would confirm a guess.
-	if o := brokerByName[key]; o != nil && !o.Sensitive() && format(l.only(key).parsed(key)) == strings.TrimSpace(value) {
+	if o := b.Table().Broker.byName[key]; o != nil && !o.Sensitive() && Format(l.only(key).Parsed(key)) == strings.TrimSpace(value) {
 		return nil
 	}
 	return Refusal("Cannot update " + name + " dynamically: change it in the static configuration. " +

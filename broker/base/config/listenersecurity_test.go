@@ -20,7 +20,8 @@ func securedListeners(more map[string]string) map[string]string {
 }
 
 func TestAListenerOverridesTLSConfigs(t *testing.T) {
-	b, warnings, err := Load(securedListeners(map[string]string{"security.inter.broker.protocol": "SSL", "listener.name.outter.ssl.client.auth": "required"}))
+	b, warnings, err := core.Load(securedListeners(map[string]string{"security.inter.broker.protocol": "SSL",
+		"listener.name.outter.ssl.client.auth": "required"}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +49,7 @@ func TestTLSConfigsThatWouldBeIgnoredStopTheStart(t *testing.T) {
 		"ssl.endpoint.identification.algorithm": "ldaps",
 		"listener.name.ssl.ssl.client.auth":     "yes",
 	} {
-		if _, _, err := Load(securedListeners(map[string]string{key: value})); err == nil || !strings.Contains(err.Error(), key) {
+		if _, _, err := core.Load(securedListeners(map[string]string{key: value})); err == nil || !strings.Contains(err.Error(), key) {
 			t.Errorf("%s=%s: got %v", key, value, err)
 		}
 	}

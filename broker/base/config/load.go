@@ -16,8 +16,8 @@ func warn(message string, attrs ...any) Warning { return Warning{message, attrs}
 
 // Load builds a Broker from a node's static properties. It resolves config provider placeholders, converts values with
 // units to plain numbers, and validates the result. The error names the first invalid key. Load does not modify props.
-func Load(props map[string]string) (*Broker, []Warning, error) {
-	b, warnings, err := parse(props)
+func (t *Table) Load(props map[string]string) (*Broker, []Warning, error) {
+	b, warnings, err := t.parse(props)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -29,17 +29,17 @@ func Load(props map[string]string) (*Broker, []Warning, error) {
 }
 
 // parse is the part of Load after whose failure there is no Broker.
-func parse(props map[string]string) (*Broker, []Warning, error) {
-	if err := checkSecurityNames(props); err != nil {
+func (t *Table) parse(props map[string]string) (*Broker, []Warning, error) {
+	if err := t.checkSecurityNames(props); err != nil {
 		return nil, nil, err
 	}
-	static, warnings := knownProperties(props)
+	static, warnings := t.knownProperties(props)
 	for _, key := range slices.Sorted(maps.Keys(static)) {
-		if err := checkHoldsNoSecret(key, static[key]); err != nil {
+		if err := t.checkHoldsNoSecret(key, static[key]); err != nil {
 			return nil, nil, err
 		}
 	}
-	if err := resolvePlaceholders(static); err != nil {
+	if err := t.resolvePlaceholders(static); err != nil {
 		return nil, nil, err
 	}
 	for _, key := range slices.Sorted(maps.Keys(static)) {
@@ -47,16 +47,16 @@ func parse(props map[string]string) (*Broker, []Warning, error) {
 			return nil, nil, err
 		}
 	}
-	if err := convertUnits(static); err != nil {
+	if err := t.convertUnits(static); err != nil {
 		return nil, nil, withPlaceholders(err, props)
 	}
-	if err := check(static); err != nil {
+	if err := t.check(static); err != nil {
 		return nil, nil, withPlaceholders(err, props)
 	}
 	if slices.Contains(splitList(static["log.dirs"]), KafkaLogDir) {
 		warnings = append(warnings, warn("the data is in a temporary directory, which the system may empty: set log.dirs", "dir", KafkaLogDir))
 	}
-	b := &Broker{static: static}
+	b := &Broker{table: t, static: static}
 	if err := b.reconcileNodeID(); err != nil {
 		return nil, nil, err
 	}
@@ -84,15 +84,15 @@ func (b *Broker) checkTogether() (warnings []Warning, problems []error) {
 }
 
 // CheckName returns an error, which suggests the nearest name, if no broker or topic config has the given name.
-func CheckName(name string) error {
-	if BrokerOption(name) != nil || topicByName[name] != nil {
+func (t *Table) CheckName(name string) error {
+	if t.BrokerOption(name) != nil || t.TopicOption(name) != nil {
 		return nil
 	}
-	return Refusal("unknown config " + name + didYouMean(name, brokerRows))
+	return Refusal("unknown config " + name + didYouMean(name, t.Broker.Options))
 }
 
 // knownProperties returns the broker configs in props, and warnings about the keys that are unknown or have no effect.
-func knownProperties(props map[string]string) (static map[string]string, warnings []Warning) {
+func (t *Table) knownProperties(props map[string]string) (static map[string]string, warnings []Warning) {
 	static = map[string]string{}
 	var unused []string
 	for _, name := range slices.Sorted(maps.Keys(props)) {
@@ -100,7 +100,7 @@ func knownProperties(props map[string]string) (static map[string]string, warning
 			warnings = append(warnings, warn("ignoring a config that can only be set at run time", "key", name))
 			continue
 		}
-		if o := BrokerOption(name); o != nil {
+		if o := t.BrokerOption(name); o != nil {
 			static[name] = props[name]
 			if o.Unused {
 				unused = append(unused, name)
@@ -108,14 +108,14 @@ func knownProperties(props map[string]string) (static map[string]string, warning
 			continue
 		}
 		w := warn("ignoring unknown config", "key", name)
-		if o := topicByName[name]; o != nil {
+		if o := t.TopicOption(name); o != nil {
 			w.Message = "ignoring topic config in the broker configuration"
 			if len(o.Synonyms) > 0 {
 				w.Attrs = append(w.Attrs, "did_you_mean", o.Synonyms[0].Name)
 			}
 		} else if isSecurityKey(name) {
 			w.Message = "ignoring a security config that Kafka's brokers do not have either; it protects nothing"
-		} else if near := nearestName(name, brokerRows); near != "" {
+		} else if near := nearestName(name, t.Broker.Options); near != "" {
 			w.Attrs = append(w.Attrs, "did_you_mean", near)
 		}
 		warnings = append(warnings, w)
@@ -127,8 +127,8 @@ func knownProperties(props map[string]string) (static map[string]string, warning
 }
 
 // check validates every known value of a layer, in table order.
-func check(layer map[string]string) error {
-	for _, o := range rowsFor(layer) {
+func (t *Table) check(layer map[string]string) error {
+	for _, o := range t.rowsFor(layer) {
 		if v, ok := layer[o.Name]; ok {
 			if _, err := o.Parse(v); err != nil {
 				return err
@@ -144,7 +144,7 @@ func (b *Broker) reconcileNodeID() error {
 	broker, hasBroker := b.static["broker.id"]
 	switch {
 	case hasNode && hasBroker && strings.TrimSpace(node) != strings.TrimSpace(broker):
-		return b.invalid("node.id", "You must set `node.id` to the same value as `broker.id`")
+		return b.Invalid("node.id", "You must set `node.id` to the same value as `broker.id`")
 	case hasNode:
 		b.static["broker.id"] = node
 	case hasBroker && strings.TrimSpace(broker) != "-1":

@@ -11,7 +11,7 @@ import (
 )
 
 func TestNothingSetIsAWorkingNode(t *testing.T) {
-	b, warnings, err := Load(nil)
+	b, warnings, err := core.Load(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +57,7 @@ retention.ms=5
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, warnings, err := Load(props)
+	b, warnings, err := core.Load(props)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,7 +99,7 @@ func TestListeners(t *testing.T) {
 		{"behind a balancer", map[string]string{"listeners": "PLAINTEXT://:9092", "advertised.listeners": "PLAINTEXT://kafka.example.org:19092"},
 			[]Listener{{"PLAINTEXT", "PLAINTEXT", "", 9092, "kafka.example.org", 19092}}},
 	} {
-		b, _, err := Load(c.props)
+		b, _, err := core.Load(c.props)
 		if err != nil || !slices.Equal(b.Listeners, c.want) {
 			t.Errorf("%s: got %+v, %v, want %+v", c.name, b, err, c.want)
 		}
@@ -113,7 +113,7 @@ func TestTheAddressOfAllInterfacesIsNotAdvertised(t *testing.T) {
 			t.Errorf("listener on %q advertises %q", host, l.AdvertisedHost)
 		}
 	}
-	_, warnings, err := Load(map[string]string{"listeners": "PLAINTEXT://:9092", "advertised.listeners": "PLAINTEXT://0.0.0.0:9092"})
+	_, warnings, err := core.Load(map[string]string{"listeners": "PLAINTEXT://:9092", "advertised.listeners": "PLAINTEXT://0.0.0.0:9092"})
 	if err != nil || !strings.Contains(fmt.Sprint(warnings), "advertised 0.0.0.0") {
 		t.Errorf("warnings %q, %v", warnings, err)
 	}
@@ -121,7 +121,7 @@ func TestTheAddressOfAllInterfacesIsNotAdvertised(t *testing.T) {
 
 func TestLoopbackListenersGiveNoWarning(t *testing.T) {
 	for _, host := range []string{"127.0.0.1", "127.9.9.9", "[::1]", "localhost"} {
-		if _, warnings, err := Load(map[string]string{"listeners": "PLAINTEXT://" + host + ":9092"}); err != nil || len(warnings) > 0 {
+		if _, warnings, err := core.Load(map[string]string{"listeners": "PLAINTEXT://" + host + ":9092"}); err != nil || len(warnings) > 0 {
 			t.Errorf("%s: %q, %v", host, warnings, err)
 		}
 	}
@@ -155,7 +155,7 @@ func TestBadBrokerConfigsNameTheKey(t *testing.T) {
 		{map[string]string{"group.min.session.timeout.ms": "7000000"}, "must not be more than group.max.session.timeout.ms"},
 		{map[string]string{"log.cleaner.min.compaction.lag.ms": "5", "log.cleaner.max.compaction.lag.ms": "3"}, "conflict topic config setting"},
 	} {
-		if _, _, err := Load(c.props); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, _, err := core.Load(c.props); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%v: got %v, want %q", c.props, err, c.want)
 		}
 	}
@@ -170,7 +170,7 @@ func TestLaterLayersWin(t *testing.T) {
 	if err != nil || set["num.partitions"] != " 3=4" {
 		t.Fatalf("assignments: %v, %v", set, err)
 	}
-	got := Merge(map[string]string{"log.retention.ms": "5", "broker.id": "1", "log.dirs": "/a", "x": "1"}, env, set)
+	got := core.Merge(map[string]string{"log.retention.ms": "5", "broker.id": "1", "log.dirs": "/a", "x": "1"}, env, set)
 	want := map[string]string{"log.retention.hours": "1", "node.id": "7", "log.dir": "/b", "x": "1", "num.partitions": " 3=4"}
 	if !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
@@ -218,31 +218,31 @@ func TestDynamicConfigs(t *testing.T) {
 }
 
 func TestTheTableIsConsistent(t *testing.T) {
-	for _, o := range append(slices.Clone(brokerRows), topicRows...) {
+	for _, o := range append(slices.Clone(core.Broker.Options), core.Topic.Options...) {
 		if !o.Null {
 			if v, err := o.Parse(o.Default); err != nil {
 				t.Errorf("%s: the default is refused: %v", o.Name, err)
-			} else if format(v) != o.Default {
-				t.Errorf("%s: default %q is shown as %q", o.Name, o.Default, format(v))
+			} else if Format(v) != o.Default {
+				t.Errorf("%s: default %q is shown as %q", o.Name, o.Default, Format(v))
 			}
 		}
 		if !strings.HasSuffix(o.Doc, ".") {
 			t.Errorf("%s: %q is not a sentence", o.Name, o.Doc)
 		}
 		for _, s := range o.Synonyms {
-			if BrokerOption(s.Name) == nil {
+			if core.BrokerOption(s.Name) == nil {
 				t.Errorf("%s: no broker config %s", o.Name, s.Name)
 			}
 		}
 	}
-	if len(byName(brokerRows)) != len(brokerRows) || len(byName(topicRows)) != len(topicRows) {
+	if len(byName(core.Broker.Options)) != len(core.Broker.Options) || len(byName(core.Topic.Options)) != len(core.Topic.Options) {
 		t.Error("a name comes twice")
 	}
 }
 
 // Whatever a client sends as a value, the answer is a value or a reason.
 func TestParseNeverPanics(t *testing.T) {
-	all := append(slices.Clone(brokerRows), topicRows...)
+	all := append(slices.Clone(core.Broker.Options), core.Topic.Options...)
 	rapid.Check(t, func(t *rapid.T) {
 		o := rapid.SampledFrom(all).Draw(t, "config")
 		s := rapid.OneOf(rapid.String(), rapid.StringMatching(`-?[0-9]{1,20}(\.[0-9])?`)).Draw(t, "value")
@@ -250,8 +250,8 @@ func TestParseNeverPanics(t *testing.T) {
 		if err != nil {
 			return
 		}
-		if again, err := o.Parse(format(v)); err != nil || format(again) != format(v) {
-			t.Fatalf("%s: %q is shown as %q, which reads as %v, %v", o.Name, s, format(v), again, err)
+		if again, err := o.Parse(Format(v)); err != nil || Format(again) != Format(v) {
+			t.Fatalf("%s: %q is shown as %q, which reads as %v, %v", o.Name, s, Format(v), again, err)
 		}
 	})
 }

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"maps"
 	"slices"
 	"strings"
 )
@@ -50,7 +49,7 @@ type Option struct {
 	Type    Type
 	Default string // as DescribeConfigs prints it
 	Null    bool   // there is no default; Default is empty
-	Bounds  bound  // nil allows every value of the type
+	Bounds  Bound  // nil allows every value of the type
 	Dynamic Dynamic
 	// Min and Max name the broker configs that limit a group config and its default. Either may be empty.
 	Min, Max string
@@ -69,7 +68,13 @@ type Option struct {
 	Verbatim bool
 	// Unlisted marks a config that DescribeConfigs returns only if it is set.
 	Unlisted bool
-	Doc      string
+	// NotCopied marks a topic config that tools must not copy to Kafka; see hideFromCopying.
+	NotCopied bool
+	// Fallback replaces a stored override of a topic that is not valid. If it is empty, the override is ignored.
+	Fallback string
+	// After places a broker config of an Extension, and those that follow it there, behind the named one in DescribeConfigs.
+	After string
+	Doc   string
 }
 
 // Synonym is a broker config that gives a topic or group config its default.
@@ -81,44 +86,6 @@ type Synonym struct {
 // Sensitive reports whether the value must never be shown or logged.
 func (o *Option) Sensitive() bool { return o.Type == Password }
 
-// UnlistedNames returns the names of all configs, of any type of resource, that DescribeConfigs returns only if they are set.
-func UnlistedNames() (names []string) {
-	for _, options := range []map[string]*Option{topicByName, groupByName, brokerByName} {
-		for name, o := range options {
-			if o.Unlisted {
-				names = append(names, name)
-			}
-		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
-}
-
-// TopicOption returns the row of a topic config, or nil if the name is unknown.
-func TopicOption(name string) *Option { return topicByName[name] }
-
-// BrokerOption returns the row of a broker config, or nil if the name is unknown. It is the single test of whether a
-// broker config exists, for the config file and the admin API alike.
-func BrokerOption(name string) *Option {
-	if o := brokerByName[name]; o != nil {
-		return o
-	}
-	return prefixedOption(name)
-}
-
-// IgnoredAtRunTime reports whether altering a broker config through the admin API has no effect.
-func IgnoredAtRunTime(name string) bool {
-	o := BrokerOption(name)
-	return o == nil || o.Unused || o.StartupOnly
-}
-
-var (
-	topicRows    = rows(topicTable)
-	brokerRows   = rows(networkTable, tlsTable, saslTable, logTable, tierTable, registryTable, balanceTable, groupTable, protocolTable, shareStateTable, transactionTable, authorizationTable, kafkaTable)
-	topicByName  = byName(topicRows)
-	brokerByName = byName(brokerRows)
-)
-
 func rows(tables ...[]Option) []*Option {
 	var out []*Option
 	for _, t := range tables {
@@ -129,33 +96,18 @@ func rows(tables ...[]Option) []*Option {
 	return out
 }
 
-// rowsFor returns all rows of the broker table, followed by the rows of the prefixed names in the layers.
-func rowsFor(layers ...map[string]string) []*Option {
-	prefixed := map[string]*Option{}
-	for _, layer := range layers {
-		for name := range layer {
-			if brokerByName[name] != nil {
-				continue
-			}
-			if o := prefixedOption(name); o != nil {
-				prefixed[name] = o
-			}
-		}
-	}
-	out := slices.Clip(brokerRows)
-	for _, name := range slices.Sorted(maps.Keys(prefixed)) {
-		out = append(out, prefixed[name])
-	}
-	return out
+func sortedByName(rows []*Option) []*Option {
+	return slices.SortedFunc(slices.Values(rows), compareNames)
 }
 
-func sortedByName(rows []*Option) []*Option {
-	return slices.SortedFunc(slices.Values(rows), func(a, b *Option) int { return strings.Compare(a.Name, b.Name) })
-}
+func compareNames(a, b *Option) int { return strings.Compare(a.Name, b.Name) }
 
 func byName(rows []*Option) map[string]*Option {
 	m := make(map[string]*Option, len(rows))
 	for _, o := range rows {
+		if m[o.Name] != nil {
+			panic("config: two rows for " + o.Name)
+		}
 		m[o.Name] = o
 	}
 	return m

@@ -11,7 +11,7 @@ func (b *Broker) checkOwnQuorumEntry() error {
 	c := &b.Cluster
 	if c.ControllerListener == "" {
 		if !c.IsController && len(c.Voters) == 0 && !slices.ContainsFunc(c.Join, func(address string) bool { return !b.isOwnClientAddress(address) }) {
-			return b.invalid(JoinKey, "it names only this node, which is not a controller; give the addresses of the controllers")
+			return b.Invalid(JoinKey, "it names only this node, which is not a controller; give the addresses of the controllers")
 		}
 		return nil
 	}
@@ -22,7 +22,7 @@ func (b *Broker) checkOwnQuorumEntry() error {
 			slices.ContainsFunc(b.Listeners, func(l Listener) bool { return port == l.Port || port == l.AdvertisedPort })
 	}
 	refuse := func(key, address string) error {
-		return b.invalid(key, fmt.Sprintf("%s is where this node serves clients; give each node's controller port, which here is %d (listener %s)",
+		return b.Invalid(key, fmt.Sprintf("%s is where this node serves clients; give each node's controller port, which here is %d (listener %s)",
 			address, controller.AdvertisedPort, controller.Name))
 	}
 	for _, v := range c.Voters {

@@ -26,7 +26,7 @@ var placeholder = regexp.MustCompile(`\$\{([^}:]*):(?:([^}:]*):)?([^}]*)\}`)
 // is never what the operator meant. Errors contain no resolved value.
 //
 // Dynamic configs are not resolved. Any client may set them, and could then read the broker's files.
-func resolvePlaceholders(static map[string]string) error {
+func (t *Table) resolvePlaceholders(static map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(static)) {
 		if strings.HasPrefix(name, providersKey) {
 			continue
@@ -37,7 +37,7 @@ func resolvePlaceholders(static map[string]string) error {
 			value, err := provider{m[1], static}.get(m[2], m[3])
 			switch {
 			case err == nil || failed != nil:
-			case BrokerOption(name).Sensitive() && !slices.Contains(splitList(static[providersKey]), m[1]): // the text may be a password
+			case t.BrokerOption(name).Sensitive() && !slices.Contains(splitList(static[providersKey]), m[1]): // the text may be a password
 				failed = fmt.Errorf("%s contains what looks like a placeholder, ${PROVIDER:KEY}, but that provider is not listed in %s; "+
 					"list it, or, if the text is a part of the secret, change the secret or read it through a provider", name, providersKey)
 			default:

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
 	"os"
@@ -46,7 +47,7 @@ func TestProvidersResolvePlaceholders(t *testing.T) {
 	t.Setenv("HOST", "localhost")
 	t.Setenv("PORT", "19092")
 	t.Setenv("HOURS", "2")
-	b, warnings, err := Load(withProviders(map[string]string{
+	b, warnings, err := core.Load(withProviders(map[string]string{
 		"config.providers.file.param.allowed.paths":    "/etc/none," + dir,
 		"config.providers.env.param.allowlist.pattern": "HO.*|PORT",
 		"advertised.listeners":                         "PLAINTEXT://${env:HOST}:${env:PORT}",
@@ -93,7 +94,7 @@ func TestAnUnresolvedPlaceholderEndsTheStart(t *testing.T) {
 		if c.param != "" {
 			props["config.providers."+c.param] = c.value
 		}
-		_, _, err := Load(props)
+		_, _, err := core.Load(props)
 		if err == nil || !strings.Contains(err.Error(), c.want) || !strings.Contains(err.Error(), "broker.rack") {
 			t.Errorf("%s: got %v, want the key and %q", c.placeholder, err, c.want)
 		}
@@ -110,15 +111,13 @@ func TestResolvedPasswordsAreNeverShown(t *testing.T) {
 	for _, key := range keys {
 		props[key] = password
 	}
-	b, warnings, err := Load(props)
+	b, warnings, err := core.Load(props)
 	if err != nil {
 		t.Fatal(err)
 	}
-	shown := fmt.Sprint(warnings)
-	for _, e := range b.Entries(nil) {
-		shown += line(e)
-	}
-	_, _, err = Load(withProviders(map[string]string{"sasl.jaas.config": "PlainLoginModule required password=" + password}))
+	described, _ := json.Marshal(b.Entries(nil))
+	shown := fmt.Sprint(warnings) + string(described)
+	_, _, err = core.Load(withProviders(map[string]string{"sasl.jaas.config": "PlainLoginModule required password=" + password}))
 	if shown += fmt.Sprint(err); strings.Contains(shown, secret) {
 		t.Errorf("the password is in\n%s", shown)
 	}

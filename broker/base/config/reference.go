@@ -18,7 +18,7 @@ type ReferenceSection struct {
 type ReferenceRow struct{ Name, Default, Cell, Doc string }
 
 // Reference describes the configs that have an effect.
-func Reference() []ReferenceSection {
+func (t *Table) Reference() []ReferenceSection {
 	section := func(title, column string, rows []*Option, include func(*Option) bool, cell func(*Option) string) ReferenceSection {
 		s := ReferenceSection{Title: title, Column: column}
 		for _, o := range sortedByName(rows) {
@@ -31,10 +31,10 @@ func Reference() []ReferenceSection {
 	isOwn := func(o *Option) bool { return strings.HasSuffix(o.Doc, " Millrace only.") }
 	all := func(*Option) bool { return true }
 	return []ReferenceSection{
-		section("Broker configs that only Millrace has", "Update", brokerRows, isOwn, updateMode),
-		section("Broker configs shared with Kafka", "Update", brokerRows, func(o *Option) bool { return !isOwn(o) }, updateMode),
-		section("Topic configs", "Broker default", topicRows, all, brokerDefault),
-		section("Group configs", "Broker default", groupRows, all, brokerDefault),
+		section("Broker configs that only Millrace has", "Update", t.Broker.Options, isOwn, updateMode),
+		section("Broker configs shared with Kafka", "Update", t.Broker.Options, func(o *Option) bool { return !isOwn(o) }, updateMode),
+		section("Topic configs", "Broker default", t.Topic.Options, all, brokerDefault),
+		section("Group configs", "Broker default", t.Group.Options, all, brokerDefault),
 	}
 }
 

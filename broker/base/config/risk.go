@@ -14,8 +14,8 @@ type Risk struct {
 	// Endangers means that this consequence also concerns data that is already stored.
 	Endangers bool
 
-	worse func(old, next any) bool // gets parsed values that differ; nil: every change
-	when  func(next Values) bool   // whether the config has an effect; nil: always
+	Worse func(old, next any) bool // gets parsed values that differ; nil: every change
+	When  func(next Values) bool   // whether the config has an effect; nil: always
 }
 
 // Values are the effective values of the configs of a topic, a group or a broker, as Option.Parse returns them. A value is nil if it is
@@ -37,46 +37,47 @@ func (c RiskyChange) Setting(o *Option) string {
 	case o == nil:
 		return "another value of " + c.Name
 	}
-	return c.Name + "=" + o.WithUnit(format(c.Next))
+	return c.Name + "=" + o.WithUnit(Format(c.Next))
 }
 
 // TopicRisks returns the changes of a topic's values that can lose data. A value that cannot be compared is one of them, and so is a
 // changed config about which the tables say nothing.
-func TopicRisks(old, next Values) []RiskyChange {
-	return riskyChanges(old, next, topicRisks, isHarmlessForTopic)
+func (t *Table) TopicRisks(old, next Values) []RiskyChange {
+	return riskyChanges(old, next, t.Topic.Risks, t.isHarmlessForTopic)
 }
 
 // DefaultRisks is TopicRisks for the defaults of all topics. It includes the configs that have an effect only in some topics.
-func DefaultRisks(old, next Values) []RiskyChange {
-	table := maps.Clone(topicRisks)
+func (t *Table) DefaultRisks(old, next Values) []RiskyChange {
+	table := maps.Clone(t.Topic.Risks)
 	for name, r := range table {
-		r.when = nil
+		r.When = nil
 		table[name] = r
 	}
-	return riskyChanges(old, next, table, isHarmlessForTopic)
+	return riskyChanges(old, next, table, t.isHarmlessForTopic)
 }
 
 // GroupRisks is TopicRisks for a group.
-func GroupRisks(old, next Values) []RiskyChange {
-	return riskyChanges(old, next, groupRisks, isHarmlessForGroup)
+func (t *Table) GroupRisks(old, next Values) []RiskyChange {
+	return riskyChanges(old, next, t.Group.Risks, t.isHarmlessForGroup)
 }
 
 // BrokerRisks is TopicRisks for the broker configs that are not defaults of topic configs.
-func BrokerRisks(old, next Values) []RiskyChange {
-	return riskyChanges(old, next, brokerRisks, isHarmlessForBroker)
+func (t *Table) BrokerRisks(old, next Values) []RiskyChange {
+	return riskyChanges(old, next, t.Broker.Risks, t.isHarmlessForBroker)
 }
 
-func isHarmlessForTopic(name string) bool { return slices.Contains(harmlessTopicConfigs, name) }
+func (t *Table) isHarmlessForTopic(name string) bool { return slices.Contains(t.Topic.Harmless, name) }
 
-func isHarmlessForGroup(name string) bool {
-	return slices.Contains(harmlessGroupConfigs, name) || groupByName[name] != nil && groupByName[name].Unused
+func (t *Table) isHarmlessForGroup(name string) bool {
+	return slices.Contains(t.Group.Harmless, name) || t.GroupOption(name) != nil && t.GroupOption(name).Unused
 }
 
-func isHarmlessForBroker(name string) bool {
-	o := BrokerOption(name)
-	return o != nil && (o.Dynamic == ReadOnly || o.Unused || strings.HasPrefix(name, listenerPrefix) || slices.Contains(harmlessBrokerConfigs, name) ||
-		slices.ContainsFunc(topicRows, func(t *Option) bool { return t.Inherits(name) }) ||
-		slices.ContainsFunc(groupRows, func(g *Option) bool { return g.Inherits(name) && isHarmlessForGroup(g.Name) }))
+func (t *Table) isHarmlessForBroker(name string) bool {
+	o := t.BrokerOption(name)
+	return o != nil && (o.Dynamic == ReadOnly || o.Unused || strings.HasPrefix(name, listenerPrefix) ||
+		slices.Contains(t.Broker.Harmless, name) ||
+		slices.ContainsFunc(t.Topic.Options, func(o *Option) bool { return o.Inherits(name) }) ||
+		slices.ContainsFunc(t.Group.Options, func(g *Option) bool { return g.Inherits(name) && t.isHarmlessForGroup(g.Name) }))
 }
 
 // Inherits reports whether a broker config gives a topic or group config its default.
@@ -88,8 +89,8 @@ func riskyChanges(old, next Values, table map[string]Risk, harmless func(string)
 	for _, name := range slices.Sorted(maps.Keys(next)) {
 		r, before, after := table[name], old[name], next[name]
 		switch {
-		case after != nil && reflect.DeepEqual(before, after), harmless(name), r.when != nil && !r.when(next):
-		case before == nil || after == nil || r.worse == nil || r.worse(before, after):
+		case after != nil && reflect.DeepEqual(before, after), harmless(name), r.When != nil && !r.When(next):
+		case before == nil || after == nil || r.Worse == nil || r.Worse(before, after):
 			changes = append(changes, RiskyChange{r, name, after})
 		}
 	}
@@ -100,13 +101,13 @@ func riskyChanges(old, next Values, table map[string]Risk, harmless func(string)
 type Described map[Source]map[string]string
 
 // broker returns a Broker that only serves to look up values. It leaves out invalid ones, as a running broker does.
-func (d Described) broker() *Broker {
+func (d Described) broker(t *Table) *Broker {
 	valid := func(source Source) map[string]string {
-		layer := known(d[source])
-		maps.DeleteFunc(layer, func(name, text string) bool { return parsedOrText(BrokerOption(name), text) == nil })
+		layer := t.known(d[source])
+		maps.DeleteFunc(layer, func(name, text string) bool { return parsedOrText(t.BrokerOption(name), text) == nil })
 		return layer
 	}
-	return &Broker{static: valid(StaticBroker), clusterDefault: valid(DynamicDefaultBroker), perBroker: valid(DynamicBroker)}
+	return &Broker{table: t, static: valid(StaticBroker), clusterDefault: valid(DynamicDefaultBroker), perBroker: valid(DynamicBroker)}
 }
 
 func parsedOrText(o *Option, text string) any {
@@ -127,32 +128,34 @@ func Parsed(texts map[string]string, option func(string) *Option) Values {
 }
 
 // TopicValues returns all values of a topic with the given overrides.
-func (d Described) TopicValues(overrides map[string]string) Values {
-	b, v := d.broker(), Parsed(overrides, TopicOption)
-	for _, o := range topicRows {
-		v[o.Name], _ = b.topicValue(o, overrides)
+func (t *Table) TopicValues(d Described, overrides map[string]string) Values {
+	b, v := d.broker(t), Parsed(overrides, t.TopicOption)
+	for _, o := range t.Topic.Options {
+		v[o.Name], _ = b.TopicValue(o, overrides)
 	}
-	if _, chosen := overrides[TierEnable]; !chosen && v["cleanup.policy"] != nil && !lacks(v["cleanup.policy"], []string{"compact"}) {
-		v[TierEnable] = false // as in resolveTier
+	for _, e := range t.extensions {
+		if e.PredictTopic != nil {
+			e.PredictTopic(v, overrides)
+		}
 	}
 	return v
 }
 
 // GroupValues returns all values of a group with the given overrides.
-func (d Described) GroupValues(overrides map[string]string) Values {
-	b, v := d.broker(), Parsed(overrides, GroupOption)
-	for _, o := range groupRows {
+func (t *Table) GroupValues(d Described, overrides map[string]string) Values {
+	b, v := d.broker(t), Parsed(overrides, t.GroupOption)
+	for _, o := range t.Group.Options {
 		if _, set := overrides[o.Name]; !set && !o.Unused {
-			v[o.Name], _ = b.inheritedDefault(o)
+			v[o.Name], _ = b.InheritedDefault(o)
 		}
 	}
 	return v
 }
 
 // BrokerValue returns the value of a broker config, or nil.
-func (d Described) BrokerValue(name string) any {
-	if text, _, ok := d.broker().Value(name); ok {
-		return parsedOrText(BrokerOption(name), text)
+func (t *Table) BrokerValue(d Described, name string) any {
+	if text, _, ok := d.broker(t).Value(name); ok {
+		return parsedOrText(t.BrokerOption(name), text)
 	}
 	return nil
 }

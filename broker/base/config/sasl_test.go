@@ -35,7 +35,7 @@ func TestJAASEscapesAreThoseOfJava(t *testing.T) {
 }
 
 func TestOAuthKeysAreReadWithTheStoresOfTheJAASOptions(t *testing.T) {
-	b, _, err := Load(saslProps(mechanismsKey, "OAUTHBEARER", jwksKey, "https://login.example/keys",
+	b, _, err := core.Load(saslProps(mechanismsKey, "OAUTHBEARER", jwksKey, "https://login.example/keys",
 		"sasl.oauthbearer.expected.issuer", "i", "sasl.oauthbearer.expected.audience", "a",
 		jaasKey, kafkaSecurity+`oauthbearer.OAuthBearerLoginModule required ssl.truststore.location="/trust.p12";`))
 	if err != nil {
@@ -52,7 +52,7 @@ func TestBadJAASIsRefusedWithoutQuotingIt(t *testing.T) {
 		plainModule + ` required password="hunter2"`, plainModule + ` required password="hunter2;`, plainModule + " required hunter2;",
 		plainModule + " required password=hunter2 x;", plainModule + " required; " + plainModule + " required;",
 	} {
-		if _, _, err := Load(saslProps(mechanismsKey, "PLAIN", jaasKey, text)); err == nil || strings.Contains(err.Error(), "hunter") {
+		if _, _, err := core.Load(saslProps(mechanismsKey, "PLAIN", jaasKey, text)); err == nil || strings.Contains(err.Error(), "hunter") {
 			t.Errorf("%s: got %v", text, err)
 		}
 	}
@@ -91,14 +91,14 @@ func TestSASLSettingsThatCannotBeHonouredStopTheStart(t *testing.T) {
 		"no listener uses SASL":        {"listener.name.plaintext.plain." + jaasKey: plainModule + " required;"},
 		jaasKey + " is set":            {jaasKey: plainModule + " required;"},
 	} {
-		if _, _, err := Load(props); err == nil || !strings.Contains(err.Error(), want) {
+		if _, _, err := core.Load(props); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
 }
 
 func TestUnsignedTokensCauseAWarning(t *testing.T) {
-	_, warnings, err := Load(saslProps(mechanismsKey, "OAUTHBEARER", "sasl.server.callback.handler.class", unsignedValidator))
+	_, warnings, err := core.Load(saslProps(mechanismsKey, "OAUTHBEARER", "sasl.server.callback.handler.class", unsignedValidator))
 	if err != nil || !strings.Contains(fmt.Sprint(warnings), "UNSIGNED") {
 		t.Errorf("got %v and %v", warnings, err)
 	}
@@ -126,7 +126,7 @@ func TestUnsignedTokensNeedARequestOrANodeThatIsOpenAnyway(t *testing.T) {
 		"advertised to other machines":         {append(development, "advertised.listeners", "SASL_PLAINTEXT://example.com:9092,PLAINTEXT://broker:9094"), jwksKey + " is not set"},
 		"the open port is only a local one":    {append(development, "listeners", "SASL_PLAINTEXT://:9092,PLAINTEXT://127.0.0.1:9094"), jwksKey + " is not set"},
 	} {
-		_, warnings, err := Load(saslProps(append([]string{mechanismsKey, "OAUTHBEARER", jaas, module + ";"}, c.props...)...))
+		_, warnings, err := core.Load(saslProps(append([]string{mechanismsKey, "OAUTHBEARER", jaas, module + ";"}, c.props...)...))
 		if got := fmt.Sprint(warnings, err); !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %s, want %q", name, got, c.want)
 		}
@@ -146,11 +146,11 @@ func TestSASLConfigsCannotBeAlteredByClients(t *testing.T) {
 }
 
 func TestTheKeySetURLIsDescribedWithoutItsCredentials(t *testing.T) {
-	b, _, err := Load(map[string]string{jwksKey: "https://user:secret@provider/keys?key=secret"})
+	b, _, err := core.Load(map[string]string{jwksKey: "https://user:secret@provider/keys?key=secret"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	e := entry(BrokerOption(jwksKey), b.str(jwksKey), true, b.chain(jwksKey, []string{jwksKey}))
+	e := entry(core.BrokerOption(jwksKey), b.str(jwksKey), true, b.chain(jwksKey, []string{jwksKey}))
 	if want := "https://[hidden]@provider/keys?[hidden]"; *e.Value != want || *e.Synonyms[0].Value != want {
 		t.Errorf("got %s and %s", *e.Value, *e.Synonyms[0].Value)
 	}

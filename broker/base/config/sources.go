@@ -30,11 +30,11 @@ func ParseAssignments(args []string) (map[string]string, error) {
 
 // Merge combines layers of properties; later layers win. A config in a later layer also hides its synonyms in earlier
 // layers, so that log.retention.ms in a file does not override MILLRACE_LOG_RETENTION_HOURS.
-func Merge(layers ...map[string]string) map[string]string {
+func (t *Table) Merge(layers ...map[string]string) map[string]string {
 	out := map[string]string{}
 	for _, layer := range layers {
 		for name := range layer {
-			for _, s := range synonymsOf(name) {
+			for _, s := range t.synonymsOf(name) {
 				delete(out, s)
 			}
 		}
@@ -44,13 +44,13 @@ func Merge(layers ...map[string]string) map[string]string {
 }
 
 // synonymsOf returns name and the broker configs that set the same value under another name or in another unit.
-func synonymsOf(name string) []string {
+func (t *Table) synonymsOf(name string) []string {
 	for _, names := range [][]string{{"log.dirs", "log.dir"}, {"node.id", "broker.id"}} {
 		if names[0] == name || names[1] == name {
 			return names
 		}
 	}
-	for _, o := range topicRows {
+	for _, o := range t.Topic.Options {
 		var names []string
 		found := false
 		for _, s := range o.Synonyms {

@@ -31,7 +31,7 @@ func (b *Broker) throttledRate(name string) int64 {
 func (b *Broker) FollowerRate(perBroker map[string]string) int64 {
 	for _, layer := range []map[string]string{perBroker, b.clusterDefault} {
 		if text, set := layer[FollowerThrottledRate]; set {
-			if rate, err := BrokerOption(FollowerThrottledRate).Parse(text); err == nil {
+			if rate, err := b.Table().BrokerOption(FollowerThrottledRate).Parse(text); err == nil {
 				return rate.(int64)
 			}
 		}

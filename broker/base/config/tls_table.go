@@ -63,7 +63,7 @@ func staticListenerRows(rows []Option) []Option {
 }
 
 // oneOfFold allows the given strings, in any case.
-func oneOfFold(allowed ...string) bound {
+func oneOfFold(allowed ...string) Bound {
 	return func(o *Option, v any) error {
 		if slices.ContainsFunc(allowed, func(s string) bool { return strings.EqualFold(s, v.(string)) }) {
 			return nil
@@ -73,7 +73,7 @@ func oneOfFold(allowed ...string) bound {
 }
 
 // noJavaPlugin allows the empty value and the names of the built-in plugins whose behaviour Millrace has.
-func noJavaPlugin(builtIn ...string) bound {
+func noJavaPlugin(builtIn ...string) Bound {
 	return func(o *Option, v any) error {
 		if name := v.(string); name != "" && !slices.Contains(builtIn, name) {
 			return refuse(o, v, "Millrace does not support Java plugins, and does not ignore a security setting")

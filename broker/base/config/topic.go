@@ -1,13 +1,9 @@
 package config
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
-
-	"millrace/broker/feature/queue/selector"
 )
 
 // Topic is the resolved configuration of one topic. It is immutable.
@@ -49,12 +45,11 @@ type Topic struct {
 
 	// The queue features (Millrace only).
 	Features     Features
-	DelayUsed    bool               // the topic has or once had the delay feature, so its log may hold delayed records
-	MessageTTLMs int64              // -1: none
-	MaxDelayMs   int64              // queue.delay.max.ms
-	IndexHeader  string             // empty: only keys are indexed
-	ViewSource   string             // empty: the topic is not a view
-	ViewFilter   *selector.Selector // nil: none
+	DelayUsed    bool   // the topic has or once had the delay feature, so its log may hold delayed records
+	MessageTTLMs int64  // -1: none
+	MaxDelayMs   int64  // queue.delay.max.ms
+	IndexHeader  string // empty: only keys are indexed
+	ViewSource   string // empty: the topic is not a view
 	// FiltersFetches is set if a Fetch cannot simply return the topic's log, and must ask the data.Filter.
 	FiltersFetches bool
 
@@ -66,6 +61,8 @@ type Topic struct {
 	Mirror    string // the mirror that writes the topic, or empty
 	Promoting bool   // that mirror is about to make the topic writable
 	ReadOnly  bool
+
+	Attachments
 }
 
 // The topic configs that keep clients from writing.
@@ -91,14 +88,14 @@ func ValidateTopic(b *Broker, overrides map[string]string) error {
 // ResolveTopic returns the typed configuration of a topic with the given overrides, using b for the defaults.
 func (b *Broker) ResolveTopic(overrides map[string]string) (*Topic, error) {
 	for _, name := range slices.Sorted(maps.Keys(overrides)) {
-		if topicByName[name] == nil {
-			return nil, Refusal("Unknown topic config name: " + name + didYouMean(name, topicRows))
+		if b.Table().TopicOption(name) == nil {
+			return nil, Refusal("Unknown topic config name: " + name + didYouMean(name, b.Table().Topic.Options))
 		}
 	}
-	v := make(map[string]any, len(topicRows))
-	for _, o := range topicRows {
+	v := make(Values, len(b.Table().Topic.Options))
+	for _, o := range b.Table().Topic.Options {
 		var err error
-		if v[o.Name], err = b.topicValue(o, overrides); err != nil {
+		if v[o.Name], err = b.TopicValue(o, overrides); err != nil {
 			return nil, err
 		}
 	}
@@ -134,53 +131,49 @@ func (b *Broker) ResolveTopic(overrides map[string]string) (*Topic, error) {
 		LeaderThrottled:        newReplicaSet(v[LeaderThrottledReplicas].([]string)),
 		FollowerThrottled:      newReplicaSet(v[FollowerThrottledReplicas].([]string)),
 		DeadLetterEnabled:      v["errors.deadletterqueue.group.enable"].(bool),
-		ConsumedGroups:         v["retention.consumed.groups"].([]string),
-		QueueMaxBytes:          v["queue.max.bytes"].(int64),
-		Features:               featuresOf(v["queue.features"].([]string)),
-		MessageTTLMs:           v["message.ttl.ms"].(int64),
-		MaxDelayMs:             v["queue.delay.max.ms"].(int64),
-		IndexHeader:            v["queue.index.header"].(string),
-		ViewSource:             strings.TrimSpace(v[ViewSource].(string)),
-		KeyValidation:          validationOf(v[KeyValidation]),
-		ValueValidation:        validationOf(v[ValueValidation]),
-		Mirror:                 v[MirrorName].(string),
-		Promoting:              v[MirrorPromoting].(bool),
-		ReadOnly:               v[ReadOnlyTopic].(bool) || len(v[ReadOnlyBy].([]string)) > 0,
+		ReadOnly:               v[ReadOnlyTopic].(bool),
+		QueueMaxBytes:          -1,
+		MessageTTLMs:           -1,
 	}
 	if t.MinCompactionLagMs > t.MaxCompactionLagMs {
 		return nil, Refusal(fmt.Sprintf("conflict topic config setting min.compaction.lag.ms (%d) > max.compaction.lag.ms (%d)",
 			t.MinCompactionLagMs, t.MaxCompactionLagMs))
 	}
-	if t.Compact && len(t.ConsumedGroups) > 0 {
-		return nil, Refusal("retention.consumed.groups cannot be used with cleanup.policy=compact, which deletes unacknowledged records")
-	}
-	t.DelayUsed = t.Features.Has(FeatureDelay) || v[DelayUsedConfig].(bool)
-	t.FiltersFetches = t.DelayUsed || t.Features.Has(FeatureTTL) || t.ViewSource != "" || len(t.ConsumedGroups) > 0
-	if text := v[ViewFilter].(string); strings.TrimSpace(text) != "" {
-		var err error
-		if t.ViewFilter, err = selector.Parse(text); err != nil {
-			return nil, Refusal(ViewFilter + ": " + err.Error())
+	for _, e := range b.Table().extensions {
+		if e.ResolveTopic != nil {
+			if err := e.ResolveTopic(t, v, overrides); err != nil {
+				return nil, err
+			}
 		}
-	}
-	if err := cmp.Or(t.checkFeatures(), t.resolveTier(v, overrides)); err != nil {
-		return nil, err
 	}
 	return t, nil
 }
 
-// topicValue returns the parsed override of a topic config, or the broker's default if there is no override.
-func (b *Broker) topicValue(o *Option, overrides map[string]string) (any, error) {
+// TopicValue returns the parsed override of a topic config, or the broker's default if there is no override.
+func (b *Broker) TopicValue(o *Option, overrides map[string]string) (any, error) {
 	if text, ok := overrides[o.Name]; ok {
 		return o.Parse(text)
 	}
-	if v, ok := b.queueDefault(o, overrides); ok {
+	if v, ok := b.replacedDefault(o, overrides); ok {
 		return v, nil
 	}
-	return b.inheritedDefault(o)
+	return b.InheritedDefault(o)
 }
 
-// inheritedDefault returns the value of the first synonym that is set, converted to the topic config's unit.
-func (b *Broker) inheritedDefault(o *Option) (any, error) {
+// replacedDefault returns the default that an extension gives a topic config in place of the broker's.
+func (b *Broker) replacedDefault(o *Option, overrides map[string]string) (value any, ok bool) {
+	for _, e := range b.Table().extensions {
+		if e.TopicDefault != nil {
+			if v, ok := e.TopicDefault(b, o, overrides); ok {
+				return v, true
+			}
+		}
+	}
+	return nil, false
+}
+
+// InheritedDefault returns the value of the first synonym that is set, converted to the topic config's unit.
+func (b *Broker) InheritedDefault(o *Option) (any, error) {
 	for _, s := range o.Synonyms {
 		v := b.configured(s.Name) // ceilings bind only producers, and backups must not record them
 		if v == nil {

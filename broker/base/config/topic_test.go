@@ -1,113 +1,17 @@
 package config
 
 import (
-	"maps"
 	"strings"
 	"testing"
 )
 
 func mustLoad(t *testing.T, props map[string]string) *Broker {
 	t.Helper()
-	b, _, err := Load(props)
+	b, _, err := core.Load(props)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return b
-}
-
-// allowed has, for each topic config, a value that is not its default, and how it is shown.
-var allowed = map[string][2]string{
-	"cleanup.policy":                          {"compact , delete", "compact,delete"},
-	"compression.type":                        {"zstd", "zstd"},
-	"compression.gzip.level":                  {"9", "9"},
-	"compression.lz4.level":                   {"17", "17"},
-	"compression.zstd.level":                  {"-131072", "-131072"},
-	"delete.retention.ms":                     {"0", "0"},
-	"durability":                              {"async", "async"},
-	"errors.deadletterqueue.group.enable":     {"true", "true"},
-	"file.delete.delay.ms":                    {"0", "0"},
-	"flush.messages":                          {"1", "1"},
-	"flush.ms":                                {"0", "0"},
-	"follower.replication.throttled.replicas": {"*", "*"},
-	"index.interval.bytes":                    {"0", "0"},
-	"leader.replication.throttled.replicas":   {"0:1,1:2", "0:1,1:2"},
-	"local.retention.bytes":                   {"5", "5"},
-	"local.retention.ms":                      {"5", "5"},
-	"max.compaction.lag.ms":                   {"1", "1"},
-	"max.decompressed.message.bytes":          {"1", "1"},
-	"max.message.bytes":                       {"0", "0"},
-	"message.timestamp.after.max.ms":          {"0", "0"},
-	"message.timestamp.before.max.ms":         {"0", "0"},
-	"message.timestamp.type":                  {"LogAppendTime", "LogAppendTime"},
-	"min.cleanable.dirty.ratio":               {"0.00001", "1.0E-5"},
-	"min.compaction.lag.ms":                   {"7", "7"},
-	"min.insync.replicas":                     {"2", "2"},
-	"mirror.name":                             {"dr", "dr"},
-	"mirror.promoting":                        {"true", "true"},
-	"read.only":                               {"true", "true"},
-	"read.only.by":                            {"dr/1", "dr/1"},
-	"preallocate":                             {"TRUE", "true"},
-	"message.ttl.ms":                          {"5", "5"},
-	"queue.delay.max.ms":                      {"0", "0"},
-	"queue.delay.used":                        {"true", "true"},
-	"queue.features":                          {"ttl, delay", "ttl,delay"},
-	"queue.index.header":                      {"order", "order"},
-	"view.filter":                             {"a = 1", "a = 1"},
-	"view.source":                             {"orders", "orders"},
-	"queue.max.bytes":                         {"1", "1"},
-	"retention.consumed.groups":               {"a, b", "a,b"},
-	"remote.copy.lag.bytes":                   {"5", "5"},
-	"remote.copy.lag.ms":                      {"-1", "-1"},
-	"remote.log.copy.disable":                 {"true", "true"},
-	"remote.log.delete.on.disable":            {"true", "true"},
-	"remote.storage.enable":                   {"False", "false"},
-	"retention.bytes":                         {"-7", "-7"},
-	"retention.ms":                            {" +7 ", "7"},
-	"schema.validation.key":                   {"id", "id"},
-	"schema.validation.value":                 {"full", "full"},
-	"segment.bytes":                           {"1048576", "1048576"},
-	"segment.index.bytes":                     {"4", "4"},
-	"segment.jitter.ms":                       {"9", "9"},
-	"segment.ms":                              {"1", "1"},
-	"unclean.leader.election.enable":          {"true", "true"},
-}
-
-// prerequisites holds the configs without which another is refused.
-var prerequisites = map[string]map[string]string{
-	"message.ttl.ms":     {"queue.features": "ttl"},
-	"queue.index.header": {"queue.features": "index"},
-}
-
-func TestEveryTopicConfigRoundTrips(t *testing.T) {
-	b := mustLoad(t, nil)
-	for _, o := range topicRows {
-		v, ok := allowed[o.Name]
-		if !ok {
-			t.Errorf("no value to try for %s", o.Name)
-			continue
-		}
-		overrides := map[string]string{o.Name: v[0]}
-		maps.Copy(overrides, prerequisites[o.Name])
-		if err := ValidateTopic(b, overrides); err != nil {
-			t.Errorf("%s=%s: %v", o.Name, v[0], err)
-			continue
-		}
-		for _, e := range TopicEntries(b, overrides) {
-			if e.Name == o.Name && (e.Value == nil || *e.Value != v[1] || e.Source != DynamicTopic) {
-				t.Errorf("%s=%s is described as %s", o.Name, v[0], line(e))
-			}
-			if overrides[e.Name] == "" && e.Source == DynamicTopic {
-				t.Errorf("%s=%s: %s is described as an override", o.Name, v[0], e.Name)
-			}
-		}
-		overrides[o.Name] = v[1]
-		if ValidateTopic(b, overrides) != nil {
-			t.Errorf("%s=%s: what is shown is not accepted", o.Name, v[1])
-		}
-	}
-	if len(allowed) != len(topicRows) {
-		t.Errorf("%d values for %d configs", len(allowed), len(topicRows))
-	}
 }
 
 // The texts are those of Kafka 4.4.
@@ -190,36 +94,6 @@ func TestDynamicBrokerConfigsReachTopics(t *testing.T) {
 	}
 	if topic.RetentionMs != 5 || topic.Durability != "async" || topic.SegmentBytes != 2_000_000 || topic.SegmentMs != 7 {
 		t.Errorf("got %+v", topic)
-	}
-}
-
-func TestTheDurabilityThatAClusterRecordsIsNotShownAsATopicsSetting(t *testing.T) {
-	for _, c := range []struct {
-		recorded  string
-		overrides map[string]string
-		want      Source
-	}{
-		{"flush", nil, Default},
-		{"replicated", nil, DynamicDefaultBroker},
-		{"replicated", map[string]string{"durability": "flush"}, DynamicTopic},
-	} {
-		b, err := mustLoad(t, nil).WithDynamic(nil, map[string]string{"log.durability": c.recorded})
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, e := range TopicEntries(b, c.overrides) {
-			if e.Name == "durability" && (e.Source != c.want || !e.ReadOnly) {
-				t.Errorf("recorded %s, overrides %v: got %s, want read-only from source %d", c.recorded, c.overrides, line(e), c.want)
-			}
-		}
-	}
-}
-
-func TestAStoredValueOutsideTodaysBoundsIsShown(t *testing.T) {
-	for _, e := range TopicEntries(mustLoad(t, nil), map[string]string{"segment.bytes": "14"}) {
-		if e.Name == "segment.bytes" && (e.Value == nil || *e.Value != "14") {
-			t.Errorf("got %s", line(e))
-		}
 	}
 }
 

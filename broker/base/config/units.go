@@ -59,8 +59,8 @@ func (o *Option) measure() (m measure, ok bool) {
 
 // convertUnits replaces values such as 256MiB and 7d in the static configuration with plain numbers. Dynamic and topic
 // configs take no units: they are stored in the metadata log, which Kafka must still be able to read.
-func convertUnits(static map[string]string) error {
-	for _, o := range rowsFor(static) {
+func (t *Table) convertUnits(static map[string]string) error {
+	for _, o := range t.rowsFor(static) {
 		text, set := static[o.Name]
 		if !set {
 			continue

@@ -21,7 +21,7 @@ func TestSizesAndDurationsTakeUnits(t *testing.T) {
 		{"log.retention.hours", "3d", "72"},
 		{"offsets.retention.minutes", "2h", "120"},
 	} {
-		b, _, err := Load(map[string]string{c.key: c.value})
+		b, _, err := core.Load(map[string]string{c.key: c.value})
 		if err != nil {
 			t.Errorf("%s=%s: %v", c.key, c.value, err)
 			continue
@@ -44,7 +44,7 @@ func TestWrongUnitsAreRefused(t *testing.T) {
 		{"log.slab.bytes", "1MiB", "must be at least 8388608"},
 		{"num.partitions", "1KB", "Not a number of type INT"},
 	} {
-		_, _, err := Load(map[string]string{c.key: c.value})
+		_, _, err := core.Load(map[string]string{c.key: c.value})
 		if err == nil || !strings.Contains(err.Error(), c.want) || !strings.Contains(err.Error(), c.value+" for configuration "+c.key) {
 			t.Errorf("%s=%s: got %v, want %q", c.key, c.value, err, c.want)
 		}
@@ -63,7 +63,7 @@ func TestWithUnitIsExactAndReversible(t *testing.T) {
 		{"message.max.bytes", "1048588", "1048588B"},
 		{"num.partitions", "1024", "1024"},
 	} {
-		o := BrokerOption(tc.name)
+		o := core.BrokerOption(tc.name)
 		got := o.WithUnit(tc.plain)
 		if back, err := o.WithoutUnit(got); got != tc.want || back != tc.plain || err != nil {
 			t.Errorf("%s=%s is shown as %s and read as %s, %v", tc.name, tc.plain, got, back, err)

@@ -109,8 +109,8 @@ func splitList(s string) []string {
 	return items
 }
 
-// format prints a parsed value as Kafka does in DescribeConfigs.
-func format(v any) string {
+// Format prints a parsed value as Kafka does in DescribeConfigs.
+func Format(v any) string {
 	switch v := v.(type) {
 	case bool:
 		return strconv.FormatBool(v)

@@ -7,7 +7,7 @@ import (
 )
 
 func TestEveryListRefusesAnEmptyItem(t *testing.T) {
-	for _, o := range slices.Concat(brokerRows, topicRows, groupRows, clientMetricsRows) {
+	for _, o := range slices.Concat(core.Broker.Options, core.Topic.Options, core.Group.Options, clientMetricsRows) {
 		if o.Type != List || o.Verbatim {
 			continue
 		}
@@ -26,14 +26,14 @@ func TestEveryListRefusesAnEmptyItem(t *testing.T) {
 }
 
 func TestAListDropsRepeatedItems(t *testing.T) {
-	v, err := TopicOption("cleanup.policy").Parse("delete, compact,delete")
-	if err != nil || format(v) != "delete,compact" {
+	v, err := core.TopicOption("cleanup.policy").Parse("delete, compact,delete")
+	if err != nil || Format(v) != "delete,compact" {
 		t.Errorf("got %v, %v", v, err)
 	}
 }
 
 func TestThrottledReplicasMayHaveEmptyItems(t *testing.T) {
-	v, err := TopicOption(LeaderThrottledReplicas).Parse("0:1,,1:2,")
+	v, err := core.TopicOption(LeaderThrottledReplicas).Parse("0:1,,1:2,")
 	if err != nil || !newReplicaSet(v.([]string)).Contains(1, 2) {
 		t.Errorf("got %v, %v", v, err)
 	}

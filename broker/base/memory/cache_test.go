@@ -58,7 +58,7 @@ func TestTheCacheTakesHalfOfTheMemoryBeyondOneGiB(t *testing.T) {
 	for _, c := range []struct{ configured, limit, want int64 }{
 		{-1, 0, 0}, {-1, gib, 0}, {-1, 9 * gib, 4 * gib}, {-1, 512 * gib, 32 * gib}, {0, 9 * gib, 0}, {64 * gib, 9 * gib, 6 * gib},
 	} {
-		cfg, _, _ := config.Load(map[string]string{
+		cfg, _, _ := config.NewTable().Load(map[string]string{
 			"log.cache.bytes": fmt.Sprint(c.configured), "log.slab.bytes": "128MiB", "socket.request.max.bytes": "8MiB",
 		})
 		b := NewBudget(cfg, c.limit)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"millrace/broker/base/config"
+	"millrace/broker/feature/schema/schemaconfig"
 	"millrace/net/sasl"
 	"millrace/net/tlsconf"
 )
@@ -45,7 +46,7 @@ func (ls Listeners) Check(r *Report, dirsInUse bool) {
 	if cfg.HTTPAddr != "" {
 		check("http.listen", config.HTTPListener, cfg.HTTPAddr, "")
 	}
-	if address := cfg.Registry().Listener; address != "" {
+	if address := schemaconfig.RegistryOf(cfg).Listener; address != "" {
 		check(config.RegistryListener, config.HTTPListener, address, ", for the schema registry")
 	}
 }

@@ -25,7 +25,7 @@ func open(t *testing.T, props map[string]string) *bench { return openLimited(t, 
 
 func openLimited(t *testing.T, props map[string]string, maxPartitions int) *bench {
 	t.Helper()
-	store, log := metatest.Open(t, props)
+	store, log := metatest.Open(t, props, metatest.FeatureConfigs())
 	quiet := slog.New(slog.NewTextHandler(io.Discard, nil))
 	c := controller.New(store, controller.Options{MaxPartitions: maxPartitions, Logger: quiet})
 	t.Cleanup(c.Close)
@@ -35,7 +35,7 @@ func openLimited(t *testing.T, props map[string]string, maxPartitions int) *benc
 // openWithRoom is open on a machine that has room for so many partitions.
 func openWithRoom(t *testing.T, partitions int, limit string) *bench {
 	t.Helper()
-	store, log := metatest.Open(t, nil)
+	store, log := metatest.Open(t, nil, metatest.FeatureConfigs())
 	c := controller.New(store, controller.Options{
 		Capacity: func(*meta.Image) (int, string) { return partitions, limit },
 		Logger:   slog.New(slog.NewTextHandler(io.Discard, nil)),

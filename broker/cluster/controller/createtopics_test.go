@@ -11,6 +11,9 @@ import (
 	"millrace/broker/meta/metatest"
 )
 
+// listedTopicConfigs counts durability, and Kafka's 37 without the seven of tiered storage.
+const listedTopicConfigs = 31
+
 func TestCreateTopicRefusals(t *testing.T) {
 	long := strings.Repeat("x", 250)
 	for _, c := range []struct {
@@ -125,7 +128,7 @@ func TestManualAssignmentIsFollowed(t *testing.T) {
 func TestCreateTopicAnswersEveryConfigWithItsSource(t *testing.T) {
 	b := open(t, map[string]string{"log.segment.bytes": "2097152"})
 	got := b.create(topic("a", 1, 1, "retention.ms", "604800000"))[0]
-	if len(got.Configs) < 37 {
+	if len(got.Configs) < listedTopicConfigs {
 		t.Errorf("%d configs", len(got.Configs))
 	}
 	want := map[string]struct {
@@ -160,7 +163,7 @@ func TestValidateOnlyCreatesNothing(t *testing.T) {
 	got := b.createVersion(7, true, topic("a", 2, 1), topic("b", 0, 1))
 	b.check("a", got[0].ErrorCode, got[0].ErrorMessage, 0, "")
 	b.check("b", got[1].ErrorCode, got[1].ErrorMessage, 37, "Number of partitions was set to an invalid non-positive value.")
-	if got[0].NumPartitions != 2 || len(got[0].Configs) < 37 {
+	if got[0].NumPartitions != 2 || len(got[0].Configs) < listedTopicConfigs {
 		t.Errorf("%d partitions and %d configs", got[0].NumPartitions, len(got[0].Configs))
 	}
 	if b.image().Topic("a") != nil || b.log.EndOffset() != end {

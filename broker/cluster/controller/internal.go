@@ -52,7 +52,7 @@ func (rs *Rules) withRequirements(im *meta.Image, topic string, overrides map[st
 	if owned := rs.owned(im, topic); owned != nil {
 		required = owned.Requirements
 	}
-	if err := required.Check(im.Overrides(topicResource(topic)), overrides); err != nil {
+	if err := required.Check(im.Config.Table(), im.Overrides(topicResource(topic)), overrides); err != nil {
 		return nil, errorf(kerr.InvalidConfig, "%v", err)
 	}
 	return required.Apply(im.Config, overrides), nil

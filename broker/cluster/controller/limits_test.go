@@ -24,7 +24,7 @@ func user(name string) server.Client {
 
 func openWith(t *testing.T, o controller.Options) *bench {
 	t.Helper()
-	store, log := metatest.Open(t, nil)
+	store, log := metatest.Open(t, nil, metatest.FeatureConfigs())
 	o.Logger = slog.New(slog.DiscardHandler)
 	c := controller.New(store, o)
 	t.Cleanup(c.Close)

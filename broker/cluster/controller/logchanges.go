@@ -3,7 +3,6 @@ package controller
 import (
 	"slices"
 
-	"millrace/broker/base/config"
 	"millrace/broker/meta"
 )
 
@@ -33,7 +32,7 @@ func (c *Controller) logChanges(before *meta.Image, changes []meta.Change) {
 			case r.Type == provisionalDefaults.Type: // the controller's own records
 			case r.Type == meta.BrokerResource && (slices.Contains(sharedConfigs, r.Key) || slices.Contains(goalConfigs, r.Key)) && r.Value != nil:
 				c.log.Info("config changed", "broker", r.Name, "key", r.Key, "value", *r.Value)
-			case r.Type == meta.BrokerResource && r.Value != nil && config.IgnoredAtRunTime(r.Key):
+			case r.Type == meta.BrokerResource && r.Value != nil && before.Config.Table().IgnoredAtRunTime(r.Key):
 				c.log.Warn("config is stored but has no effect in the running broker", "broker", r.Name, "key", r.Key)
 			case r.Type != meta.TopicResource:
 				c.log.Info("config changed", "resource_type", int(r.Type), "resource", r.Name, "key", r.Key, "deleted", r.Value == nil)

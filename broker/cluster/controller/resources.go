@@ -14,7 +14,7 @@ import (
 
 func (a *alteration) applyTopic(rs *Rules, im *meta.Image) (map[string]string, *apiError) {
 	next, r := a.merge(im.Overrides(a.resource), func(key string) (string, bool) {
-		return inheritedList(config.TopicOption(key), config.TopicEntries(im.Config, im.Overrides(a.resource)))
+		return inheritedList(im.Config.Table().TopicOption(key), config.TopicEntries(im.Config, im.Overrides(a.resource)))
 	}, notListError)
 	if r != nil {
 		return nil, r
@@ -116,10 +116,10 @@ func (a *alteration) applyBroker(rs *Rules, im *meta.Image) (map[string]string, 
 	current := im.Overrides(a.resource)
 	next, r := a.merge(current, func(key string) (string, bool) {
 		if key == config.CordonedLogDirs && !local { // this node's config has other paths
-			return listDefault(config.BrokerOption(key))
+			return listDefault(im.Config.Table().BrokerOption(key))
 		}
-		return inheritedList(config.BrokerOption(key), im.Config.Entries([]string{key}))
-	}, brokerNotListError)
+		return inheritedList(im.Config.Table().BrokerOption(key), im.Config.Entries([]string{key}))
+	}, func(op configOp) *apiError { return brokerNotListError(im, op) })
 	if r != nil {
 		return nil, r
 	}
@@ -166,8 +166,8 @@ func (a *alteration) applyBroker(rs *Rules, im *meta.Image) (map[string]string, 
 	return next, firstRefusal(rs.Broker, func(rule BrokerRule) error { return rule(a.change(im, next), altered) })
 }
 
-func brokerNotListError(op configOp) *apiError {
-	if config.BrokerOption(op.key) == nil {
+func brokerNotListError(im *meta.Image, op configOp) *apiError {
+	if im.Config.Table().BrokerOption(op.key) == nil {
 		return errorf(kerr.InvalidConfig, "Unknown config name: %s", op.key)
 	}
 	verb := map[string]string{"APPEND": "append", "SUBTRACT": "subtract"}[op.op.String()]
@@ -176,7 +176,7 @@ func brokerNotListError(op configOp) *apiError {
 
 func (a *alteration) applyGroup(rs *Rules, im *meta.Image) (map[string]string, *apiError) {
 	next, r := a.merge(im.Overrides(a.resource), func(key string) (string, bool) {
-		return listDefault(config.GroupOption(key))
+		return listDefault(im.Config.Table().GroupOption(key))
 	}, notListError)
 	if r != nil {
 		return nil, r

@@ -57,11 +57,13 @@ func askBrokerValues(broker int32, send func(kmsg.Request) (kmsg.Response, error
 }
 
 // noticed returns the values that clients notice. A default of topics is under the name, and in the unit, of its first synonym.
-func (v brokerValues) noticed() brokerValues {
+func (v brokerValues) noticed(table *config.Table) brokerValues {
 	found := maps.Clone(v)
-	maps.DeleteFunc(found, func(name, _ string) bool { return !noticedConfigs.Matches(name) || config.BrokerOption(name) == nil })
+	maps.DeleteFunc(found, func(name, _ string) bool {
+		return !noticedConfigs.Matches(name) || table.BrokerOption(name) == nil
+	})
 	for _, key := range slices.Concat(keptValues, safetyConfigs, []string{"segment.ms", "segment.bytes", "min.cleanable.dirty.ratio"}) {
-		synonyms := config.TopicOption(key).Synonyms
+		synonyms := table.TopicOption(key).Synonyms
 		for _, s := range slices.Backward(synonyms) {
 			if n, err := strconv.ParseInt(v[s.Name], 10, 64); err == nil {
 				found[synonyms[0].Name] = fmt.Sprint(max(n*max(s.Unit, 1), -1))
@@ -74,10 +76,10 @@ func (v brokerValues) noticed() brokerValues {
 }
 
 // differencesFrom describes, by their names, the configs that have other values on a broker of the source.
-func (v brokerValues) differencesFrom(theirs brokerValues) map[string]string {
-	ours, lines := v.noticed(), map[string]string{}
-	for name, value := range theirs.noticed() {
-		o := config.BrokerOption(name)
+func (v brokerValues) differencesFrom(table *config.Table, theirs brokerValues) map[string]string {
+	ours, lines := v.noticed(table), map[string]string{}
+	for name, value := range theirs.noticed(table) {
+		o := table.BrokerOption(name)
 		own, described := ours[name]
 		if !described || o.Unused {
 			own = o.Default
@@ -113,7 +115,7 @@ func (s *Service) compareBrokers(ctx context.Context, src *source.Cluster, m *so
 		if err == nil {
 			mu.Lock()
 			defer mu.Unlock()
-			maps.Copy(lines, ours.differencesFrom(theirs))
+			maps.Copy(lines, ours.differencesFrom(s.Image().Config.Table(), theirs))
 		}
 		return err
 	})
@@ -141,7 +143,7 @@ func (c *command) noteDifferences(src *source.Cluster, found *survey) {
 			c.warn(t.Name, "%v", err)
 		}
 		for _, e := range found.uncopied[t.Name] {
-			o, theirs := config.TopicOption(e[0]), e[1]
+			o, theirs := c.service.Image().Config.Table().TopicOption(e[0]), e[1]
 			if own := cmp.Or(overrides[o.Name], ours[o.Synonyms[0].Name], o.Default); own != theirs {
 				c.warn(t.Name, "the topic config %s is %q on the source, and %q here", o.Name, theirs, own)
 			}

@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"millrace/broker/base/config"
 	"millrace/broker/feature/mirror/leader"
 	"millrace/broker/feature/mirror/link"
 	"millrace/broker/feature/mirror/mirrors"
@@ -64,7 +65,7 @@ func TestOnlyBrokerConfigsThatClientsNoticeCountAsDifferences(t *testing.T) {
 		"log.roll.hours": "1", "create.topic.policy.class.name": "Policy", "auto.create.topics.enable": "false", "message.max.bytes": "9",
 	}
 	want := []string{"auto.create.topics.enable", "create.topic.policy.class.name", "log.roll.ms", "message.max.bytes"}
-	if got := ours.differencesFrom(theirs); !slices.Equal(slices.Sorted(maps.Keys(got)), want) {
+	if got := ours.differencesFrom(config.NewTable(), theirs); !slices.Equal(slices.Sorted(maps.Keys(got)), want) {
 		t.Errorf("got %q", got)
 	}
 }

@@ -183,7 +183,7 @@ func (s *survey) addTopic(t *source.Topic, entries []kmsg.DescribeConfigsRespons
 		case own && slices.Contains(safetyConfigs, e.Name) && len(s.uncopied[t.Name]) < len(safetyConfigs):
 			s.uncopied[t.Name] = append(s.uncopied[t.Name], [2]string{e.Name, source.Quote(*e.Value)})
 		case link.IsLocalConfig(e.Name):
-		case own && config.TopicOption(e.Name) == nil:
+		case own && b.Table().TopicOption(e.Name) == nil:
 			unknown = append(unknown, e.Name)
 		case own || slices.Contains(keptValues, e.Name) && *e.Value != defaults[e.Name]:
 			copied.Configs[e.Name] = strings.ToValidUTF8(*e.Value, "?")

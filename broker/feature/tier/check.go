@@ -13,12 +13,13 @@ import (
 	"millrace/broker/base/preflight"
 	"millrace/broker/feature/tier/format"
 	"millrace/broker/feature/tier/state"
+	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/meta"
 )
 
 // CheckConfig is the part of serve --check that lists the store, and compares it and the keys with the metadata in the log dirs.
 func CheckConfig(ctx context.Context, cfg *config.Broker, r *preflight.Report) {
-	c, im := cfg.Store(), storedState(cfg)
+	c, im := tierconfig.StoreOf(cfg), storedState(cfg)
 	// The image has no topics, so all that may have objects count as deleted. Without objects, the store may still be changed.
 	owner, hasObjects := state.OwnerOf(im), state.HasBackups(im) || len(state.DeletedTopics(im)) > 0
 	if c.URL == "" {

@@ -9,6 +9,7 @@ import (
 	"millrace/broker/cluster"
 	"millrace/broker/cluster/controller"
 	"millrace/broker/feature/tier/state"
+	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/meta"
 	"millrace/net/fair"
 	"millrace/net/wire"
@@ -87,7 +88,7 @@ func checkTierConfigs(c *controller.ConfigChange) error {
 	switch was := t != nil && state.IsTiered(t); {
 	case err != nil:
 		return controller.InvalidConfig("%v", err)
-	case cfg.Tier.Enabled && !was && im.Config.Store().URL == "" && state.OwnerOf(im).Number == 0:
+	case cfg.Tier.Enabled && !was && tierconfig.StoreOf(im.Config).URL == "" && state.OwnerOf(im).Number == 0:
 		return controller.InvalidConfig("Tiered Storage functionality is disabled in the broker. "+
 			"Topic cannot be configured with remote log storage. Set %s on every node.", config.StoreURL)
 	case cfg.Tier.Enabled && !was && meta.IsInternal(topic) && topic != meta.AuditLog && next[config.TierEnable] != "":

@@ -10,6 +10,7 @@ import (
 	"millrace/broker/feature/tier/archive"
 	"millrace/broker/feature/tier/backup"
 	"millrace/broker/feature/tier/state"
+	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/meta"
 	"millrace/net/wait"
 	"millrace/replication"
@@ -250,7 +251,8 @@ func (t *term) continues(p state.Pointer, start, end int64) bool {
 // isWasteful reports whether the objects of a compacted log may have too many records that it has removed, or for too long.
 func (t *term) isWasteful(p state.Pointer) bool {
 	o := t.service.opts
-	return p.Bytes > 2*t.replica.Log().Size()+1<<20 || o.NowMs()-p.SinceMs > max(o.Image().Config.Store().BackupRetentionMs, minReuseMs)
+	return p.Bytes > 2*t.replica.Log().Size()+1<<20 ||
+		o.NowMs()-p.SinceMs > max(tierconfig.StoreOf(o.Image().Config).BackupRetentionMs, minReuseMs)
 }
 
 // flushAnew replaces all objects with one from the start of the log. That is a single commit, so a start that rises all the time

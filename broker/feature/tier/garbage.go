@@ -8,6 +8,7 @@ import (
 
 	"millrace/broker/feature/tier/archive"
 	"millrace/broker/feature/tier/state"
+	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/meta"
 )
 
@@ -83,7 +84,7 @@ func (g *garbage) isDue(v view) bool {
 func (t *term) collect(v view) error {
 	s, g := t.service, &t.garbage
 	im := s.opts.Image() // it shows the commits that have retired the objects, and so every backup that began before them
-	quarterMs := im.Config.Store().BackupRetentionMs / 4
+	quarterMs := tierconfig.StoreOf(im.Config).BackupRetentionMs / 4
 	interval := max(time.Duration(min(quarterMs, maxSweepInterval.Milliseconds()))*time.Millisecond, minSweepInterval)
 	for len(g.retired) > 0 && v.now.After(g.retired[0].due) {
 		if state.HasBackups(im) {

@@ -22,6 +22,7 @@ import (
 	"millrace/broker/feature/tier/format"
 	"millrace/broker/feature/tier/state"
 	"millrace/broker/feature/tier/store"
+	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/feature/tier/tiers"
 	"millrace/broker/meta"
 	"millrace/broker/node/replica"
@@ -117,12 +118,13 @@ func newNode(t rapid.TB, tiered bool) (_ *node, closeNode func()) {
 	n, log := &node{t: t, now: time.Now()}, slog.New(slog.DiscardHandler)
 	path, err := os.MkdirTemp("", "tier")
 	n.must(err)
-	cfg, _, err := config.Load(map[string]string{"node.id": "1", "log.dirs": path, config.StoreURL: "file:///unused"})
+	cfg, _, err := config.NewTable(tierconfig.Extension()).Load(map[string]string{"node.id": "1", "log.dirs": path,
+		config.StoreURL: "file:///unused"})
 	n.must(err)
 	n.image.Store(meta.NewImage(cfg, "c"))
 	nowMs := func() int64 { return time.Now().UnixMilli() }
 	n.Service, err = New(Options{
-		Config: cfg.Store(), MemoryBytes: 16 << 20, Image: n.Image, Change: n.apply, NowMs: nowMs, ExpiryMs: nowMs, Logger: log,
+		Config: tierconfig.StoreOf(cfg), MemoryBytes: 16 << 20, Image: n.Image, Change: n.apply, NowMs: nowMs, ExpiryMs: nowMs, Logger: log,
 	})
 	n.must(err)
 	n.metered.Store, n.owner.checked = &n.store, true

@@ -19,6 +19,7 @@ import (
 	"millrace/broker/feature/tier/format"
 	"millrace/broker/feature/tier/state"
 	"millrace/broker/feature/tier/store"
+	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/meta"
 	"millrace/broker/node/replica"
 	"millrace/net/fair"
@@ -29,7 +30,7 @@ import (
 
 // Options configures a Service. All fields are required.
 type Options struct {
-	Config config.Store
+	Config tierconfig.Store
 	// MemoryBytes is the size of the cache, and again the memory of uploads. A backup may briefly take four times as much.
 	MemoryBytes int64
 	// Place is the same after a restart, but differs for a copy of the broker's disks. It may also differ after a reboot.
@@ -85,7 +86,7 @@ type Service struct {
 }
 
 // OpenBucket returns the store and the keys of a config that has a URL. It reads the key file, but does not contact the store.
-func OpenBucket(c config.Store) (b archive.Bucket, err error) {
+func OpenBucket(c tierconfig.Store) (b archive.Bucket, err error) {
 	if b.Store, err = store.Open(c.URL); err != nil {
 		return b, fmt.Errorf("%s is invalid: %w", config.StoreURL, err)
 	}

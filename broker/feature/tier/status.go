@@ -13,6 +13,7 @@ import (
 	"millrace/broker/feature/tier/format"
 	"millrace/broker/feature/tier/state"
 	"millrace/broker/feature/tier/store"
+	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/feature/tier/tiers"
 	"millrace/broker/meta"
 	"millrace/replication"
@@ -20,7 +21,7 @@ import (
 
 // describeCluster returns what the metadata says.
 func describeCluster(im *meta.Image) tiers.Status {
-	c, o := im.Config.Store(), state.OwnerOf(im)
+	c, o := tierconfig.StoreOf(im.Config), state.OwnerOf(im)
 	status := tiers.Status{URL: c.URL, Directory: o.Dir, IntervalMs: c.BackupInterval.Milliseconds(), RetentionMs: c.BackupRetentionMs}
 	if o.Key != format.Plain {
 		status.Key = string(o.Key)

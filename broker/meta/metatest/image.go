@@ -15,11 +15,11 @@ type Failer interface {
 }
 
 // Image returns the metadata of a cluster with the one broker 1, at the highest feature level. It needs no Store and no disk.
-func Image(t Failer, props map[string]string) *meta.Image {
+func Image(t Failer, props map[string]string, with ...config.Extension) *meta.Image {
 	t.Helper()
 	all := map[string]string{"node.id": "1", "log.dirs": "/unused", "listeners": "PLAINTEXT://127.0.0.1:9092"}
 	maps.Copy(all, props)
-	cfg, _, err := config.Load(all)
+	cfg, _, err := config.NewTable(with...).Load(all)
 	if err != nil {
 		t.Fatalf("load config: %v", err)
 	}

@@ -34,16 +34,16 @@ type Log struct {
 
 // Open returns the Store of node 1, configured by props. The node is the active controller and the only broker. The
 // Store is closed when the test ends.
-func Open(t testing.TB, props map[string]string) (*meta.Store, *Log) {
+func Open(t testing.TB, props map[string]string, with ...config.Extension) (*meta.Store, *Log) {
 	t.Helper()
-	return OpenCluster(t, 1, props)
+	return OpenCluster(t, 1, props, with...)
 }
 
 // OpenCluster is like Open, with the active brokers 1 to n. Each has the one log dir LogDir(id), and an epoch equal to
 // its ID. Broker 1 has the configured listeners and rack; the others have the same listeners on the following ports.
-func OpenCluster(t testing.TB, n int, props map[string]string) (*meta.Store, *Log) {
+func OpenCluster(t testing.TB, n int, props map[string]string, with ...config.Extension) (*meta.Store, *Log) {
 	t.Helper()
-	s, l := OpenEmpty(t, props)
+	s, l := OpenEmpty(t, props, with...)
 	changes := []meta.Change{&meta.FeatureLevelRecord{Name: meta.MetadataVersion, Level: meta.MetadataLevel}}
 	if n > 1 {
 		changes = append(changes, &meta.FeatureLevelRecord{Name: meta.LevelFeature, Level: meta.HighestLevel})
@@ -68,11 +68,11 @@ func OpenCluster(t testing.TB, n int, props map[string]string) (*meta.Store, *Lo
 }
 
 // OpenEmpty is like Open, for a new cluster that has no metadata version and no broker yet.
-func OpenEmpty(t testing.TB, props map[string]string) (*meta.Store, *Log) {
+func OpenEmpty(t testing.TB, props map[string]string, with ...config.Extension) (*meta.Store, *Log) {
 	t.Helper()
 	l := &Log{path: t.TempDir()}
 	t.Cleanup(func() { l.close(t) })
-	return Reopen(t, l, props), l
+	return Reopen(t, l, props, with...), l
 }
 
 // LogDir returns the ID of the log dir of a broker that OpenCluster has registered.
@@ -81,7 +81,7 @@ func LogDir(broker int32) meta.ID {
 }
 
 // Reopen closes the Store of l and returns a new one that has replayed the log, as after a restart.
-func Reopen(t testing.TB, l *Log, props map[string]string) *meta.Store {
+func Reopen(t testing.TB, l *Log, props map[string]string, with ...config.Extension) *meta.Store {
 	t.Helper()
 	l.close(t)
 	quiet := slog.New(slog.DiscardHandler)
@@ -95,7 +95,8 @@ func Reopen(t testing.TB, l *Log, props map[string]string) *meta.Store {
 		t.Fatalf("open log dir: %v", err)
 	}
 	l.store, err = meta.Open(meta.Options{
-		Dir: l.dir, Disk: disk, Config: Config(t, props), ClusterID: ClusterID, Logger: quiet, BeforePropose: l.injectFault,
+		Dir: l.dir, Disk: disk, Config: Config(t, props, with...), ClusterID: ClusterID, Logger: quiet,
+		BeforePropose: l.injectFault,
 	})
 	if err != nil {
 		t.Fatalf("open store: %v", err)
@@ -104,11 +105,11 @@ func Reopen(t testing.TB, l *Log, props map[string]string) *meta.Store {
 }
 
 // Config returns the configuration of node 1 with props applied.
-func Config(t testing.TB, props map[string]string) *config.Broker {
+func Config(t testing.TB, props map[string]string, with ...config.Extension) *config.Broker {
 	t.Helper()
 	all := map[string]string{"node.id": "1", "log.dirs": t.TempDir(), "listeners": "PLAINTEXT://127.0.0.1:9092"}
 	maps.Copy(all, props)
-	b, _, err := config.Load(all)
+	b, _, err := config.NewTable(with...).Load(all)
 	if err != nil {
 		t.Fatalf("load config: %v", err)
 	}

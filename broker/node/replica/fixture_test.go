@@ -58,7 +58,7 @@ func newCluster(t *testing.T, n int32, dirs int) *testCluster {
 		for range dirs {
 			b.paths = append(b.paths, t.TempDir())
 		}
-		cfg, _, err := config.Load(map[string]string{"node.id": fmt.Sprint(id), "log.dirs": b.paths[0]})
+		cfg, _, err := config.NewTable().Load(map[string]string{"node.id": fmt.Sprint(id), "log.dirs": b.paths[0]})
 		c.check(err)
 		b.image.Store(meta.NewImage(cfg, "c"))
 		b.listener, err = net.Listen("tcp", "127.0.0.1:0")

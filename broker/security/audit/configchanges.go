@@ -21,12 +21,12 @@ type configChanges []configChange
 
 // showsValue reports whether the value of a config belongs in an event. A refused value may be a secret under the wrong
 // key, and so may that of an unknown key if the outcome is open.
-func showsValue(of kmsg.ConfigResourceType, key string, code int16) bool {
-	known := config.TopicOption(key) != nil || config.GroupOption(key) != nil || !meta.IsSecretConfig(meta.BrokerResource, key)
-	return !meta.IsSecretConfig(meta.ResourceType(of), key) && (code == 0 || known && tookEffect(code))
+func showsValue(table *config.Table, of kmsg.ConfigResourceType, key string, code int16) bool {
+	known := table.TopicOption(key) != nil || table.GroupOption(key) != nil || !meta.IsSecretConfig(table, meta.BrokerResource, key)
+	return !meta.IsSecretConfig(table, meta.ResourceType(of), key) && (code == 0 || known && tookEffect(code))
 }
 
-func (changes configChanges) result(of kmsg.ConfigResourceType, name string, code int16) Resource {
+func (changes configChanges) result(table *config.Table, of kmsg.ConfigResourceType, name string, code int16) Resource {
 	if !tookEffect(code) {
 		changes = changes[:min(len(changes), maxListed)]
 	}
@@ -36,7 +36,7 @@ func (changes configChanges) result(of kmsg.ConfigResourceType, name string, cod
 			detail.WriteString(separator)
 		}
 		detail.WriteString(c.op.String() + " " + c.key)
-		if c.value != nil && showsValue(of, c.key, code) {
+		if c.value != nil && showsValue(table, of, c.key, code) {
 			detail.WriteString("=" + *c.value)
 		}
 	}
@@ -68,7 +68,7 @@ type configResource struct {
 	name string
 }
 
-func alterConfigs(req *kmsg.AlterConfigsRequest, resp *kmsg.AlterConfigsResponse, add func(Resource)) {
+func alterConfigs(table *config.Table, req *kmsg.AlterConfigsRequest, resp *kmsg.AlterConfigsResponse, add func(Resource)) {
 	changes := make(map[configResource]configChanges)
 	for _, r := range req.Resources {
 		key := configResource{r.ResourceType, r.ResourceName}
@@ -77,11 +77,13 @@ func alterConfigs(req *kmsg.AlterConfigsRequest, resp *kmsg.AlterConfigsResponse
 		}
 	}
 	for r := range changedFirst(resp.Resources, func(r kmsg.AlterConfigsResponseResource) int16 { return r.ErrorCode }) {
-		add(take(changes, configResource{r.ResourceType, r.ResourceName}).result(r.ResourceType, r.ResourceName, r.ErrorCode))
+		add(take(changes, configResource{r.ResourceType, r.ResourceName}).result(table, r.ResourceType, r.ResourceName, r.ErrorCode))
 	}
 }
 
-func incrementalAlterConfigs(req *kmsg.IncrementalAlterConfigsRequest, resp *kmsg.IncrementalAlterConfigsResponse, add func(Resource)) {
+func incrementalAlterConfigs(
+	table *config.Table, req *kmsg.IncrementalAlterConfigsRequest, resp *kmsg.IncrementalAlterConfigsResponse, add func(Resource),
+) {
 	changes := make(map[configResource]configChanges)
 	for _, r := range req.Resources {
 		key := configResource{r.ResourceType, r.ResourceName}
@@ -90,6 +92,6 @@ func incrementalAlterConfigs(req *kmsg.IncrementalAlterConfigsRequest, resp *kms
 		}
 	}
 	for r := range changedFirst(resp.Resources, func(r kmsg.IncrementalAlterConfigsResponseResource) int16 { return r.ErrorCode }) {
-		add(take(changes, configResource{r.ResourceType, r.ResourceName}).result(r.ResourceType, r.ResourceName, r.ErrorCode))
+		add(take(changes, configResource{r.ResourceType, r.ResourceName}).result(table, r.ResourceType, r.ResourceName, r.ErrorCode))
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/broker/base/config"
 	"millrace/broker/base/extension"
 	"millrace/net/fair"
 	"millrace/net/server"
@@ -32,6 +33,7 @@ type Destination interface {
 // Log is a node's audit log. A nil *Log discards all events.
 type Log struct {
 	node       int32
+	configs    *config.Table // says which values are secret
 	extensions extension.Table
 	log        *slog.Logger
 
@@ -53,8 +55,8 @@ type Log struct {
 type Stats struct{ Written, Dropped, WriteErrors int64 }
 
 // New returns a log that holds its events until Start is called.
-func New(node int32, extensions extension.Table, logger *slog.Logger) *Log {
-	l := &Log{node: node, extensions: extensions, log: logger, backlog: newBacklog()}
+func New(node int32, configs *config.Table, extensions extension.Table, logger *slog.Logger) *Log {
+	l := &Log{node: node, configs: configs, extensions: extensions, log: logger, backlog: newBacklog()}
 	l.reported, l.closing = make(chan struct{}, 1), make(chan struct{})
 	l.running, l.released = map[fair.User]int64{}, make(chan struct{})
 	l.ctx, l.cancel = context.WithCancel(context.Background())

@@ -8,15 +8,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/base/config"
 	"millrace/net/server"
 )
 
 // describer calls add with each resource that a request was to change, and its outcome.
-type describer func(req kmsg.Request, resp kmsg.Response, add func(Resource))
+type describer func(table *config.Table, req kmsg.Request, resp kmsg.Response, add func(Resource))
 
 // describers has a row for each of Kafka's requests that makes administrative changes.
 var describers = map[kmsg.Key]describer{
-	kmsg.CreateTopics:              describe(createTopics),
+	kmsg.CreateTopics:              withConfigs(createTopics),
 	kmsg.DeleteTopics:              describe(deleteTopics),
 	kmsg.CreatePartitions:          describe(createPartitions),
 	kmsg.DeleteRecords:             describe(deleteRecords),
@@ -25,8 +26,8 @@ var describers = map[kmsg.Key]describer{
 	kmsg.AlterReplicaLogDirs:       describe(alterLogDirs),
 	kmsg.WriteTxnMarkers:           describe(writeMarkers),
 
-	kmsg.AlterConfigs:            describe(alterConfigs),
-	kmsg.IncrementalAlterConfigs: describe(incrementalAlterConfigs),
+	kmsg.AlterConfigs:            withConfigs(alterConfigs),
+	kmsg.IncrementalAlterConfigs: withConfigs(incrementalAlterConfigs),
 
 	kmsg.DeleteGroups:            describe(deleteGroups),
 	kmsg.OffsetDelete:            describe(deleteOffsets),
@@ -49,7 +50,13 @@ var describers = map[kmsg.Key]describer{
 }
 
 func describe[Req kmsg.Request, Resp kmsg.Response](f func(Req, Resp, func(Resource))) describer {
-	return func(req kmsg.Request, resp kmsg.Response, add func(Resource)) { f(req.(Req), resp.(Resp), add) }
+	return withConfigs(func(_ *config.Table, req Req, resp Resp, add func(Resource)) { f(req, resp, add) })
+}
+
+func withConfigs[Req kmsg.Request, Resp kmsg.Response](f func(*config.Table, Req, Resp, func(Resource))) describer {
+	return func(t *config.Table, req kmsg.Request, resp kmsg.Response, add func(Resource)) {
+		f(t, req.(Req), resp.(Resp), add)
+	}
 }
 
 // Covers reports whether the requests with an API key can be administrative changes.
@@ -67,7 +74,7 @@ func (l *Log) Answered(c server.Client, req kmsg.Request, resp kmsg.Response) {
 		return
 	}
 	report := l.newReport(c, kmsg.NameForKey(req.Key()))
-	describers[kmsg.Key(req.Key())](req, resp, report.add)
+	describers[kmsg.Key(req.Key())](l.configs, req, resp, report.add)
 	report.flush()
 }
 

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/base/config"
 )
 
 func TestChangesAreDescribedWithoutSecrets(t *testing.T) {
@@ -61,7 +63,7 @@ func TestChangesAreDescribedWithoutSecrets(t *testing.T) {
 		},
 	} {
 		var list []Resource
-		describers[kmsg.Key(c.req.Key())](c.req, c.resp, func(r Resource) { list = append(list, r) })
+		describers[kmsg.Key(c.req.Key())](config.NewTable(), c.req, c.resp, func(r Resource) { list = append(list, r) })
 		if got := fmt.Sprint(list); got != c.want {
 			t.Errorf("got  %s\nwant %s", got, c.want)
 		}
@@ -74,7 +76,7 @@ func TestEveryAdministrativeRequestIsCovered(t *testing.T) {
 		name, req := kmsg.NameForKey(key), kmsg.RequestForKey(key)
 		changes := slices.ContainsFunc([]string{"Create", "Delete", "Alter", "Unregister"}, func(verb string) bool { return strings.Contains(name, verb) })
 		if describers[kmsg.Key(key)] != nil {
-			describers[kmsg.Key(key)](req, req.ResponseKind(), func(Resource) {}) // panics if the row has the types of another request
+			describers[kmsg.Key(key)](nil, req, req.ResponseKind(), func(Resource) {}) // panics if the row has the types of another request
 		} else if changes && !slices.Contains(notFromAdministrators, kmsg.Key(key)) {
 			t.Errorf("%s is not audited", name)
 		}
@@ -96,7 +98,7 @@ func TestRepeatedItemsTakeLittleMemory(t *testing.T) {
 		}}},
 	} {
 		var before, after runtime.MemStats
-		l := New(1, nil, slog.New(slog.DiscardHandler))
+		l := New(1, config.NewTable(), nil, slog.New(slog.DiscardHandler))
 		runtime.ReadMemStats(&before)
 		l.Answered(from("mallory", "10.0.0.1"), req, resp)
 		runtime.ReadMemStats(&after)

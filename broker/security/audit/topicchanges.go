@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/base/config"
 	"millrace/broker/meta"
 )
 
@@ -15,7 +16,7 @@ func partitionOf(topic string, partition int32) meta.TopicPartition {
 	return meta.TopicPartition{Topic: cut(topic, maxNameBytes), Partition: partition}
 }
 
-func createTopics(req *kmsg.CreateTopicsRequest, resp *kmsg.CreateTopicsResponse, add func(Resource)) {
+func createTopics(table *config.Table, req *kmsg.CreateTopicsRequest, resp *kmsg.CreateTopicsResponse, add func(Resource)) {
 	configs := make(map[string]configChanges)
 	for _, t := range req.Topics {
 		for _, c := range t.Configs {
@@ -23,7 +24,7 @@ func createTopics(req *kmsg.CreateTopicsRequest, resp *kmsg.CreateTopicsResponse
 		}
 	}
 	for t := range changedFirst(resp.Topics, func(t kmsg.CreateTopicsResponseTopic) int16 { return t.ErrorCode }) {
-		add(take(configs, t.Topic).result(kmsg.ConfigResourceTypeTopic, t.Topic, t.ErrorCode))
+		add(take(configs, t.Topic).result(table, kmsg.ConfigResourceTypeTopic, t.Topic, t.ErrorCode))
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 func TestWithoutAnAuthorizerTheCertificateOfAMembersHostIsANode(t *testing.T) {
 	ca := certstest.New(t)
 	for _, authorizer := range []string{"", config.StandardAuthorizer} {
-		cfg, _, err := config.Load(map[string]string{
+		cfg, _, err := config.NewTable().Load(map[string]string{
 			"node.id": "1", "log.dirs": t.TempDir(), "authorizer.class.name": authorizer, "controller.listener.names": "CONTROLLER",
 			"controller.quorum.voters":                  "1@ash.example:9093,2@birch.example:9093,3@10.0.0.3:9093,4@localhost:9093",
 			"listeners":                                 "SSL://:9092,CONTROLLER://:9093",

@@ -15,7 +15,7 @@ func TestAMigrationAdmitsOnlyThePeersThatWereNodesBefore(t *testing.T) {
 		from, superUser string
 		admitted        bool
 	}{{"10.0.0.2", "User:ANONYMOUS", true}, {"10.0.0.9", "User:ANONYMOUS", false}, {"127.0.0.1", "User:ANONYMOUS", false}, {"10.0.0.2", "User:admin", false}} {
-		cfg, _, err := config.Load(map[string]string{
+		cfg, _, err := config.NewTable().Load(map[string]string{
 			"node.id": "1", "process.roles": "broker,controller", "log.dirs": t.TempDir(), "node.security.migration": "true",
 			"authorizer.class.name": config.StandardAuthorizer, "super.users": c.superUser,
 			"controller.quorum.voters":             "1@10.0.0.1:9093,2@10.0.0.2:9093",

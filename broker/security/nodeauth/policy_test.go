@@ -10,7 +10,7 @@ import (
 
 // Many configs for Kafka secure the inter-broker listener alone. A login at the controller listener would be refused.
 func TestAPlaintextControllerListenerIsTriedWithoutALoginFirst(t *testing.T) {
-	cfg, _, err := config.Load(map[string]string{
+	cfg, _, err := config.NewTable().Load(map[string]string{
 		"node.id": "1", "process.roles": "broker,controller", "log.dirs": t.TempDir(),
 		"controller.quorum.voters":             "1@localhost:9093,2@localhost:9193",
 		"controller.listener.names":            "CONTROLLER",
@@ -37,7 +37,7 @@ func TestAPlaintextControllerListenerIsTriedWithoutALoginFirst(t *testing.T) {
 
 func TestOnlyASingleNodeStartsWithOAuthBetweenNodes(t *testing.T) {
 	for voters, starts := range map[string]bool{"1@localhost:9093": true, "1@localhost:9093,2@localhost:9193": false} {
-		cfg, _, err := config.Load(map[string]string{
+		cfg, _, err := config.NewTable().Load(map[string]string{
 			"node.id": "1", "log.dirs": t.TempDir(), "controller.quorum.voters": voters, "controller.listener.names": "CONTROLLER",
 			"listeners":                            "SASL_PLAINTEXT://localhost:9092,CONTROLLER://localhost:9093",
 			"sasl.enabled.mechanisms":              "OAUTHBEARER",

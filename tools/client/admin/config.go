@@ -9,9 +9,11 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/base/config"
+	"millrace/tools/client/configtable"
 )
 
 // Scope is the owner of configs: a topic, a group, one broker, or all brokers if no field is set. A group has configs
@@ -68,15 +70,15 @@ func (s Scope) Source() string {
 // Option returns what this build knows about a config, or nil. The broker may know other configs.
 func (s Scope) Option(name string) *config.Option {
 	if s.Topic != "" {
-		return config.TopicOption(name)
+		return configtable.All().TopicOption(name)
 	}
 	if s.Group != "" {
-		return config.GroupOption(name)
+		return configtable.All().GroupOption(name)
 	}
 	if s.ClientMetrics != "" {
 		return config.ClientMetricsOption(name)
 	}
-	return config.BrokerOption(name)
+	return configtable.All().BrokerOption(name)
 }
 
 // Hidden replaces a password.
@@ -220,6 +222,15 @@ func (c *Client) liveBroker(ctx context.Context, wanted string) (string, error) 
 // AlterConfigs applies all changes or none. Kafka stores a broker config of any name, so the caller checks the names.
 func (c *Client) AlterConfigs(ctx context.Context, scope Scope, changes []ConfigChange, dryRun bool) error {
 	return c.AlterScopes(ctx, dryRun, Alteration{scope, changes})
+}
+
+// HasTopicConfig reports whether a change sets a topic config that the server knows. It may have a feature that this program lacks.
+func (c *Client) HasTopicConfig(ctx context.Context, scope Scope, change ConfigChange) bool {
+	if scope.Topic == "" || change.Value == nil {
+		return false
+	}
+	err := c.AlterConfigs(ctx, scope, []ConfigChange{change}, true)
+	return err == nil || errors.Is(err, kerr.InvalidConfig) && !strings.Contains(err.Error(), "Unknown topic config")
 }
 
 // Alteration is the changes to the configs of one scope.

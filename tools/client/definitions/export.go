@@ -13,7 +13,9 @@ import (
 
 	"millrace/broker/base/config"
 	"millrace/broker/base/naming"
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/tools/client/admin"
+	"millrace/tools/client/configtable"
 	"millrace/tools/client/display"
 	"millrace/tools/client/queues"
 )
@@ -131,7 +133,7 @@ const (
 // topicFault returns why a new cluster would refuse a topic, or "". Later changes or an earlier version can lead to such a state.
 func (s *state) topicFault(name string) string {
 	t := s.topics[name]
-	switch source, lossy := s.topics[t.own[config.ViewSource]], config.LossyQueueConfigs(name, t.own); {
+	switch source, lossy := s.topics[t.own[config.ViewSource]], queueconfig.LossyQueueConfigs(name, t.own); {
 	case len(lossy) > 0:
 		return "its " + sorted(lossy)[0] + " can lose jobs"
 	case t.partitions > maxNewPartitions:
@@ -175,7 +177,7 @@ func (s *state) groupFault(group string, cluster stored) string {
 }
 
 func letterPrefix(cluster stored) string {
-	return cmp.Or(cluster.effective[prefixConfig], config.BrokerOption(prefixConfig).Default)
+	return cmp.Or(cluster.effective[prefixConfig], configtable.All().BrokerOption(prefixConfig).Default)
 }
 
 func (s *state) queueNode(name, letterTopic string, settings queues.Settings) *yaml.Node {

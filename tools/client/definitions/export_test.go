@@ -17,6 +17,7 @@ import (
 	"millrace/broker/feature/schema"
 	"millrace/broker/feature/schema/schemas"
 	"millrace/tools/client/admin"
+	"millrace/tools/client/configtable"
 	"millrace/tools/client/queues"
 	"millrace/tools/client/registry"
 )
@@ -67,7 +68,8 @@ func (c testCluster) actAsTenant(r *rand.Rand) {
 		}
 		_ = c.manage.AlterConfigs(ctx, scope, []admin.ConfigChange{change}, false)
 	}
-	topicConfigs, groupConfigs := sorted(config.Described{}.TopicValues(nil)), sorted(config.Described{}.GroupValues(nil))
+	topicConfigs, groupConfigs := sorted(configtable.All().TopicValues(config.Described{}, nil)),
+		sorted(configtable.All().GroupValues(config.Described{}, nil))
 	var registered []schema.Reference
 	for range 40 {
 		group := admin.Scope{Group: pick(pick(topics...), pick(oddNames...))}

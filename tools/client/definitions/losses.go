@@ -12,12 +12,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/base/config"
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/broker/feature/tier/tiers"
 	"millrace/tools/client/admin"
+	"millrace/tools/client/configtable"
 	"millrace/tools/client/display"
 	"millrace/tools/client/records"
 	"millrace/tools/client/tiering"
 )
+
+var known = configtable.All()
 
 const (
 	// countTimeout bounds the counting of one topic's records, and surveyTimeout that of all topics. Their number is unknown after that.
@@ -115,9 +119,9 @@ func altered(own map[string]string, changes []admin.ConfigChange) map[string]str
 
 // values returns the effective values of a topic or a group before and after some changes.
 func (s *state) values(scope admin.Scope, c stored, changes []admin.ConfigChange) (old, next config.Values) {
-	resolve, own := config.Described.TopicValues, altered(c.own, changes)
+	resolve, own := known.TopicValues, altered(c.own, changes)
 	if scope.Group != "" {
-		resolve = config.Described.GroupValues
+		resolve = known.GroupValues
 	}
 	if s.defaults == nil {
 		s.defaults = new(s.readDefaults(admin.Scope{}))
@@ -133,7 +137,8 @@ func (s *state) values(scope admin.Scope, c stored, changes []admin.ConfigChange
 		// Without the broker's configs, only the values that are in effect now are known.
 		switch {
 		case has:
-		case had || fmt.Sprint(old[name]) != fmt.Sprint(next[name]), name == "cleanup.policy" && config.UsesFeatures(c.own) && !config.UsesFeatures(own):
+		case had || fmt.Sprint(old[name]) != fmt.Sprint(next[name]), name == "cleanup.policy" && queueconfig.UsesFeatures(c.own) &&
+			!queueconfig.UsesFeatures(own):
 			next[name] = nil
 		default:
 			next[name] = value
@@ -155,7 +160,7 @@ func laterLoss(scope admin.Scope, r config.RiskyChange) Loss {
 // groupLosses is empty for a group that has neither configs nor state.
 func (s *state) groupLosses(name string, changes []admin.ConfigChange) (losses []Loss) {
 	scope := admin.Scope{Group: name}
-	for _, r := range config.GroupRisks(s.values(scope, s.groups[name], changes)) {
+	for _, r := range known.GroupRisks(s.values(scope, s.groups[name], changes)) {
 		if r.Name != config.ShareFilter {
 			losses = append(losses, laterLoss(scope, r))
 		}
@@ -180,7 +185,7 @@ func (s *state) topicLosses(name string, changes []admin.ConfigChange) []Loss {
 }
 
 func (s *state) recordLosses(name string, old, next config.Values) (losses []Loss) {
-	risks := config.TopicRisks(old, next)
+	risks := known.TopicRisks(old, next)
 	var total display.Optional
 	if slices.ContainsFunc(risks, func(r config.RiskyChange) bool { return r.Later == "" || r.Endangers }) {
 		total = s.count(name, records.Latest)
@@ -197,7 +202,7 @@ func (s *state) recordLosses(name string, old, next config.Values) (losses []Los
 }
 
 func (s *state) describeLoss(name string, r config.RiskyChange, old config.Values, total display.Optional) Loss {
-	setting, all := r.Setting(config.TopicOption(r.Name)), recordsText(total)+" of "+name
+	setting, all := r.Setting(known.TopicOption(r.Name)), recordsText(total)+" of "+name
 	others := func(dropped display.Optional) string {
 		if total != display.None && dropped >= total {
 			return ""
@@ -239,11 +244,11 @@ func (s *state) brokerLosses(scope admin.Scope, changes []admin.ConfigChange) (l
 	maps.Copy(next, old)
 	next[source] = altered(old[source], changes)
 	before, after := config.Values{}, config.Values{}
-	topicBefore, topicAfter := old.TopicValues(nil), next.TopicValues(nil)
+	topicBefore, topicAfter := known.TopicValues(old, nil), known.TopicValues(next, nil)
 	for _, c := range changes {
-		before[c.Name], after[c.Name] = old.BrokerValue(c.Name), next.BrokerValue(c.Name)
+		before[c.Name], after[c.Name] = known.BrokerValue(old, c.Name), known.BrokerValue(next, c.Name)
 		for name := range topicAfter {
-			if old == nil && config.TopicOption(name).Inherits(c.Name) {
+			if old == nil && known.TopicOption(name).Inherits(c.Name) {
 				topicBefore[name] = nil
 			}
 		}
@@ -251,16 +256,17 @@ func (s *state) brokerLosses(scope admin.Scope, changes []admin.ConfigChange) (l
 	if old == nil {
 		before, next = nil, nil
 	}
-	for _, r := range config.BrokerRisks(before, after) {
+	for _, r := range known.BrokerRisks(before, after) {
 		l := laterLoss(scope, r)
 		losses = append(losses, Loss{l.Text, l.Now && (r.Name != backupRetentionConfig || s.mayHaveBackups())})
 	}
 	uncompacted := map[string]string{"cleanup.policy": "delete"} // only such a topic inherits tiering
-	risks := append(config.DefaultRisks(topicBefore, topicAfter), config.DefaultRisks(old.TopicValues(uncompacted), next.TopicValues(uncompacted))...)
+	risks := append(known.DefaultRisks(topicBefore, topicAfter),
+		known.DefaultRisks(known.TopicValues(old, uncompacted), known.TopicValues(next, uncompacted))...)
 	if len(risks) == 0 {
 		return losses, next
 	}
-	for _, r := range config.TopicRisks(topicBefore, topicAfter) {
+	for _, r := range known.TopicRisks(topicBefore, topicAfter) {
 		if r.Later != "" { // this also concerns the topics that are yet to be created
 			losses = append(losses, Loss{Text: laterLoss(admin.Scope{Topic: "*"}, r).Text})
 		}
@@ -289,7 +295,7 @@ func (s *state) inheritedLosses(losses []Loss, old, next config.Described) []Los
 		if own[config.ViewSource] != "" {
 			continue
 		}
-		for _, l := range s.recordLosses(name, old.TopicValues(own), next.TopicValues(own)) {
+		for _, l := range s.recordLosses(name, known.TopicValues(old, own), known.TopicValues(next, own)) {
 			if len(losses) >= maxListedLosses && !slices.Contains(Texts(losses), l.Text) {
 				l.Text = "further topics may lose records too"
 			}

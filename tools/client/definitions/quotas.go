@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"go.yaml.in/yaml/v3"
 
-	"millrace/broker/base/config"
 	"millrace/tools/client/admin"
+	"millrace/tools/client/configtable"
 )
 
 type quota struct {
@@ -71,7 +71,7 @@ func limitText(kind admin.QuotaKind, limits map[string]float64) string {
 	}
 	text := strconv.FormatFloat(min(value, math.MaxFloat64), 'f', -1, 64) // brokers accept infinity
 	if kind.Unit == "B/s" {
-		return config.TopicOption("retention.bytes").WithUnit(text)
+		return configtable.All().TopicOption("retention.bytes").WithUnit(text)
 	}
 	return text
 }

@@ -11,6 +11,7 @@ import (
 
 	"millrace/broker/base/config"
 	"millrace/broker/base/extension/counts"
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 )
@@ -103,7 +104,7 @@ func (q *Queue) checkConfigs(p *parts) {
 
 // checkLossyConfigs warns of the configs that brokers refuse, but that version 1.0.0 has accepted.
 func (q *Queue) checkLossyConfigs(p *parts, topic string, configs storedConfigs) {
-	effects := config.LossyQueueConfigs(topic, configs.overrides())
+	effects := queueconfig.LossyQueueConfigs(topic, configs.overrides())
 	for _, name := range slices.Sorted(maps.Keys(effects)) {
 		q.warn(p.repairCommand(), "Topic %s has %s=%s, which %s.", topic, name, configs.text(name), effects[name])
 	}

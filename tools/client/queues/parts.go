@@ -16,6 +16,7 @@ import (
 	"millrace/broker/base/config"
 	"millrace/broker/base/naming"
 	"millrace/tools/client/admin"
+	"millrace/tools/client/configtable"
 )
 
 // storedConfigs are the configs of a topic or a group, as a broker has described them.
@@ -144,7 +145,7 @@ func (p *parts) settings() Settings {
 		Priorities: slices.Contains(p.topic.list(config.FeaturesConfig), "priority"),
 	}
 	if !p.group[maxBackoffConfig].own { // a broker does not list its default
-		s.MaxBackoffMs, _ = strconv.ParseInt(config.GroupOption(maxBackoffConfig).Default, 10, 64)
+		s.MaxBackoffMs, _ = strconv.ParseInt(configtable.All().GroupOption(maxBackoffConfig).Default, 10, 64)
 	}
 	return s
 }
@@ -217,7 +218,7 @@ func deadLetterPrefix(ctx context.Context, client *kgo.Client) string {
 			return *c.Value
 		}
 	}
-	return config.BrokerOption(name).Default
+	return configtable.All().BrokerOption(name).Default
 }
 
 // findGroup returns a group of any type, or nil if there is none.

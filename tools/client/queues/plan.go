@@ -14,6 +14,7 @@ import (
 
 	"millrace/broker/base/config"
 	"millrace/broker/base/naming"
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/tools/client/admin"
 )
 
@@ -103,7 +104,7 @@ func (p *plan) restore(s Settings, dropLossy bool) error {
 func (w wanted) dropLossy(topic string, stored storedConfigs) {
 	next := stored.overrides()
 	maps.Copy(next, w)
-	for name := range config.LossyQueueConfigs(topic, next) {
+	for name := range queueconfig.LossyQueueConfigs(topic, next) {
 		w[name] = ""
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"millrace/broker/base/config"
+	"millrace/tools/client/configtable"
 )
 
 // Settings are the options of a queue. Begin with DefaultSettings. Fields describes each of them.
@@ -115,9 +116,9 @@ func (f Field) Text(s Settings) string {
 		case f.Unit == UnitCount:
 			return plain
 		case *p != 0 && f.Unit == UnitSize:
-			return config.TopicOption(maxBytesConfig).WithUnit(plain)
+			return configtable.All().TopicOption(maxBytesConfig).WithUnit(plain)
 		case *p != 0:
-			return config.TopicOption(ttlConfig).WithUnit(plain)
+			return configtable.All().TopicOption(ttlConfig).WithUnit(plain)
 		}
 	}
 	return none

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/base/config"
 	"millrace/tools/client/admin"
+	"millrace/tools/client/configtable"
 )
 
 func configCommand() *cobra.Command {
@@ -61,10 +61,10 @@ func findConfig(c admin.Scope, values []admin.Config, name string) (admin.Config
 	if c.ClientMetrics != "" {
 		return admin.Config{}, unknown("config of client metrics", name, configNames(values), "use metrics, interval.ms or match")
 	}
-	if config.GroupOption(name) != nil {
+	if configtable.All().GroupOption(name) != nil {
 		return admin.Config{}, fmt.Errorf("%s is a group config; add --group", name)
 	}
-	if o := config.TopicOption(name); o != nil {
+	if o := configtable.All().TopicOption(name); o != nil {
 		if len(o.Synonyms) > 0 {
 			return admin.Config{}, fmt.Errorf("%s is a topic config; add --topic, or use %s for the default of all topics", name, o.Synonyms[0].Name)
 		}

@@ -62,7 +62,7 @@ func alterConfigs(s *session, scope admin.Scope, set, unset []string, force, dry
 	result := alteredConfigs{Applied: !dryRun}
 	for _, c := range changes {
 		old, err := findConfig(scope, values, c.Name)
-		if err != nil {
+		if err != nil && !s.manage.HasTopicConfig(s.ctx, scope, c) {
 			return err
 		}
 		change := configChange{c.Name, old.Value, c.Value, old.Text, "(unset)"}

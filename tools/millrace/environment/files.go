@@ -8,7 +8,7 @@ import (
 	"path"
 	"strings"
 
-	"millrace/broker/base/config"
+	"millrace/broker"
 	"millrace/net/textfile"
 )
 
@@ -117,7 +117,7 @@ func (r *resolver) propertiesFile() (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	props, warnings, err := config.ParseNodeProperties(strings.NewReader(text))
+	props, warnings, err := broker.Configs().ParseNodeProperties(strings.NewReader(text))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", r.mountedFile, err)
 	}

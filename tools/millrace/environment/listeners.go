@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"millrace/broker"
 	"millrace/broker/base/config"
 )
 
@@ -77,7 +78,7 @@ func (r *resolver) nodeMechanism(l listener) string {
 
 // mechanisms returns the mechanisms with which clients and nodes log in at l.
 func (r *resolver) mechanisms(l listener) []string {
-	mechanisms := splitList(cmp.Or(r.getOn(l, mechanismsKey), config.BrokerOption(mechanismsKey).Default))
+	mechanisms := splitList(cmp.Or(r.getOn(l, mechanismsKey), broker.Configs().BrokerOption(mechanismsKey).Default))
 	if own := r.nodeMechanism(l); own != "" && !slices.Contains(mechanisms, own) {
 		mechanisms = append(mechanisms, own)
 	}

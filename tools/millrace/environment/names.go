@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"millrace/broker"
 	"millrace/broker/base/config"
 )
 
@@ -56,7 +57,7 @@ func (g reading) key() string { return listenerPrefix + g.listener + "." + g.res
 
 // isIneffective reports whether the rest has a prefix that is no mechanism, or a config that no mechanism has for itself.
 func (g reading) isIneffective() bool {
-	if config.BrokerOption(g.rest) != nil {
+	if broker.Configs().BrokerOption(g.rest) != nil {
 		return false
 	}
 	mechanism, key, _ := strings.Cut(g.rest, ".")
@@ -72,7 +73,7 @@ func readingsOf(key string, listeners []string) (readings []reading) {
 			rest, ok = strings.CutPrefix(key, listenerPrefix+name+".")
 		}
 		g := reading{name, scramMechanisms.Replace("." + rest)[1:]}
-		if ok && config.BrokerOption(g.key()) != nil && !slices.Contains(readings, g) {
+		if ok && broker.Configs().BrokerOption(g.key()) != nil && !slices.Contains(readings, g) {
 			readings = append(readings, g)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"millrace/broker"
 	"millrace/broker/base/config"
 )
 
@@ -93,14 +94,14 @@ func (r *resolver) merge() error {
 		return err
 	}
 	// The names of the listeners decide how a variable's name is read, and any source may give them.
-	r.Properties = config.Merge(r.sources.Dev, file, valuesOf(kafka), valuesOf(own), r.sources.Flags)
+	r.Properties = broker.Configs().Merge(r.sources.Dev, file, valuesOf(kafka), valuesOf(own), r.sources.Flags)
 	if kafka, err = r.respell(kafka); err != nil {
 		return err
 	}
 	if own, err = r.respell(own); err != nil {
 		return err
 	}
-	r.Properties = config.Merge(r.sources.Dev, file, valuesOf(kafka), valuesOf(own), r.sources.Flags)
+	r.Properties = broker.Configs().Merge(r.sources.Dev, file, valuesOf(kafka), valuesOf(own), r.sources.Flags)
 	for key, s := range kafka {
 		if value, kept := r.Properties[key]; kept && value == s.value {
 			r.used[s.variable] = true // config.Load reports the key if it is unknown or has no effect
@@ -108,7 +109,7 @@ func (r *resolver) merge() error {
 		if s.value == "" && file[key] != "" && config.AffectsSecurity(key) {
 			r.warn("an EMPTY VARIABLE overrides a security config of the file", "variable", s.variable, "key", key)
 		}
-		if err := config.CheckSecurityName(key); err != nil {
+		if err := broker.Configs().CheckSecurityName(key); err != nil {
 			return config.Refusal(s.variable + ": " + err.Error())
 		}
 	}

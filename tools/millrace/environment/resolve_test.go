@@ -6,6 +6,7 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"millrace/broker"
 	"millrace/broker/base/config"
 )
 
@@ -52,7 +53,7 @@ func (s setup) resolve() (Result, *config.Broker, error) {
 	if err != nil {
 		return r, nil, err
 	}
-	cfg, warnings, err := config.Load(r.Properties)
+	cfg, warnings, err := broker.Configs().Load(r.Properties)
 	r.Warnings = append(r.Warnings, warnings...)
 	return r, cfg, err
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"millrace/broker"
 	"millrace/broker/base/config"
 )
 
@@ -102,7 +103,7 @@ func kafkaKey(name string) string {
 	return cmp.Or(olderNames[name], config.KeyOfVariable(strings.TrimPrefix(name, kafkaPrefix)))
 }
 
-func namesConfig(name string) bool { return config.BrokerOption(kafkaKey(name)) != nil }
+func namesConfig(name string) bool { return broker.Configs().BrokerOption(kafkaKey(name)) != nil }
 
 func (r *resolver) ownVariables() map[string]setting {
 	settings := map[string]setting{}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"millrace/broker/meta"
+	"millrace/tools/client/configtable"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -78,7 +79,7 @@ func metadataRecord(_, value []byte) string {
 	if err != nil {
 		return fmt.Sprintf("payload: %d bytes (%v)", len(value), err) // the bytes may hold a secret
 	}
-	if r, ok := c.(*meta.ConfigRecord); ok && r.Value != nil && meta.IsSecretConfig(r.Type, r.Key) {
+	if r, ok := c.(*meta.ConfigRecord); ok && r.Value != nil && meta.IsSecretConfig(configtable.All(), r.Type, r.Key) {
 		r.Value = new(meta.Secret(nil).String())
 	}
 	return fmt.Sprintf("payload: %s %s", strings.TrimPrefix(fmt.Sprintf("%T", c), "*meta."), asJSON(c))

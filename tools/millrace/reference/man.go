@@ -3,7 +3,7 @@ package reference
 import (
 	"strings"
 
-	"millrace/broker/base/config"
+	"millrace/tools/client/configtable"
 
 	"github.com/spf13/cobra"
 )
@@ -69,7 +69,7 @@ func configPage(version string) string {
 	p := newPage(configPageName, 5, version, "Configuration of a Millrace node")
 	p.section("Description")
 	p.text(configIntroduction)
-	for _, section := range config.Reference() {
+	for _, section := range configtable.All().Reference() {
 		p.section(section.Title)
 		for _, r := range section.Rows {
 			// A long list needs spaces at which the line can break.

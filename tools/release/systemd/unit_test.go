@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"millrace/broker/base/config"
+	"millrace/tools/client/configtable"
 )
 
 func TestTheUnitsLimits(t *testing.T) {
@@ -53,7 +54,7 @@ func TestTheExampleLoadsWithoutAWarning(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, warnings, err := config.Load(props)
+	b, warnings, err := configtable.All().Load(props)
 	if err != nil || len(warnings) > 0 {
 		t.Fatalf("%v, warnings %q", err, warnings)
 	}

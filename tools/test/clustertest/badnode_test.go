@@ -17,7 +17,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker"
-	"millrace/broker/base/config"
 	"millrace/net/peer"
 )
 
@@ -27,7 +26,7 @@ func startAndStop(t *testing.T, dir string, props map[string]string) error {
 		"log.dirs": dir, "listeners": "PLAINTEXT://127.0.0.1:0", "http.listen": "", "log.slab.bytes": "16MiB", "log.journal.file.bytes": "2MiB",
 	}
 	maps.Copy(all, props)
-	cfg, _, err := config.Load(all)
+	cfg, _, err := broker.Configs().Load(all)
 	if err != nil {
 		return err
 	}

@@ -16,10 +16,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker"
-	"millrace/broker/base/config"
 	"millrace/broker/base/preflight"
 	"millrace/broker/brokertest"
 	"millrace/broker/cluster/controller"
+	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/meta"
 	"millrace/net/runtest"
 	"millrace/net/server"
@@ -151,10 +151,10 @@ func wantConfigsAsDescribed(t *testing.T, b *broker.Broker, c *brokertest.Conn) 
 	}
 
 	im := image()
-	loaded, _, err := config.Load(values)
+	loaded, _, err := broker.Configs().Load(values)
 	Must(t, err)
 	wantSameFields(t, "broker", loaded, im.Config, "MaxConnections")
-	wantSameFields(t, "store", loaded.Store(), im.Config.Store())
+	wantSameFields(t, "store", tierconfig.StoreOf(loaded), tierconfig.StoreOf(im.Config))
 	wantSameFields(t, "tokens", loaded.DelegationTokens(), im.Config.DelegationTokens())
 	wantSameFields(t, "transactions", loaded.Transactions, fieldAt(b, "transactions.opts.Config"))
 	wantSameFields(t, "share state", loaded.ShareState, fieldAt(b, "shareCoordinator.opts.Config"))
@@ -167,7 +167,7 @@ func wantConfigsAsDescribed(t *testing.T, b *broker.Broker, c *brokertest.Conn) 
 	wantDescribed(t, values, "max.connections", connections)
 	wantDescribed(t, values, "max.decompressed.message.bytes", decompressed)
 
-	blank, _, _ := config.Load(nil)
+	blank, _, _ := broker.Configs().Load(nil)
 	wantSameFields(t, "group", blank.ResolveGroup(described(c, kmsg.ConfigResourceTypeGroupConfig, "g")), im.GroupConfig("g"))
 	for _, topic := range im.Topics() {
 		own, state := described(c, kmsg.ConfigResourceTypeTopic, topic.Name), topic.PartitionState(0)

@@ -225,7 +225,7 @@ func TestDeadVoterIsReplaced(t *testing.T) {
 }
 
 func recoverQuorum(ctx context.Context, n *Node, commit bool) (membership.Survivor, error) {
-	cfg, _, err := config.Load(n.Props)
+	cfg, _, err := broker.Configs().Load(n.Props)
 	if err != nil {
 		return membership.Survivor{}, err
 	}

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"millrace/broker"
-	"millrace/broker/base/config"
 	"millrace/broker/brokertest"
 	"millrace/segment"
 	"millrace/tools/web"
@@ -47,7 +46,7 @@ func (n *Node) SetClockOffset(d time.Duration) { n.clockOffset.Store(int64(d)) }
 func (n *Node) TryStart(ctx context.Context) error {
 	logDirs := slices.DeleteFunc(slices.Clone(n.Dirs), func(dir string) bool { return dir == n.Props["metadata.log.dir"] })
 	n.Props["log.dirs"] = strings.Join(logDirs, ",")
-	cfg, _, err := config.Load(n.Props)
+	cfg, _, err := broker.Configs().Load(n.Props)
 	if err != nil {
 		return err
 	}

@@ -75,7 +75,7 @@ func TestAnOldBrokerNeitherStopsNorJoinsASecondClusterAndIsRecovered(t *testing.
 			}
 
 			c.Stop(founders...)
-			cfg, _, err := config.Load(old.Props)
+			cfg, _, err := broker.Configs().Load(old.Props)
 			Must(t, err)
 			_, err = broker.RecoverQuorum(ctx, broker.Options{Config: cfg, Logger: slog.New(slog.DiscardHandler)}, true)
 			Must(t, err)
@@ -198,7 +198,7 @@ func TestEmptyVotersDoNotServeWhileABrokerOfTheirClusterRuns(t *testing.T) {
 			survivor.Props["process.roles"] = "broker,controller"
 			delete(survivor.Props, "controller.quorum.voters")
 			delete(survivor.Props, "controller.listener.names")
-			cfg, _, err := config.Load(survivor.Props)
+			cfg, _, err := broker.Configs().Load(survivor.Props)
 			Must(t, err)
 			_, err = broker.RecoverQuorum(t.Context(), broker.Options{Config: cfg, Logger: slog.New(slog.DiscardHandler)}, true)
 			Must(t, err)

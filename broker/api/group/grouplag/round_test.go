@@ -31,7 +31,7 @@ type cluster struct {
 }
 
 func newCluster(t *testing.T, groups ...group.Progress) *cluster {
-	broker, _, err := config.Load(map[string]string{"node.id": "1", "log.dirs": t.TempDir()})
+	broker, _, err := config.NewTable().Load(map[string]string{"node.id": "1", "log.dirs": t.TempDir()})
 	if err != nil {
 		t.Fatal(err)
 	}

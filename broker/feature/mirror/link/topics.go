@@ -9,6 +9,7 @@ import (
 
 	"millrace/broker/base/config"
 	"millrace/broker/feature/mirror/mirrors"
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/broker/meta"
 )
 
@@ -42,7 +43,7 @@ func (l Link) overrides(s SourceTopic, local *meta.Topic) map[string]string {
 		}
 	}
 	if local != nil {
-		local.Config.KeepDelayUsed(next)
+		queueconfig.KeepDelayUsed(local.Config, next)
 	}
 	next[config.MirrorName] = l.Name
 	return next

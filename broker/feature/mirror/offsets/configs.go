@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/api/group"
-	"millrace/broker/base/config"
 	"millrace/broker/feature/mirror/link"
 	"millrace/broker/feature/mirror/source"
 	"millrace/broker/meta"
@@ -147,7 +146,7 @@ func (a *attempt) overridesOf(id string, entries []kmsg.DescribeConfigsResponseR
 	for _, e := range entries {
 		switch {
 		case e.Value == nil || e.Source != kmsg.ConfigSourceGroupConfig:
-		case config.GroupOption(e.Name) == nil:
+		case a.opts.Image().Config.Table().GroupOption(e.Name) == nil:
 			a.warn(fmt.Sprintf("the group config %s is not copied, because Millrace does not have it", source.Quote(e.Name)), id)
 		default:
 			overrides[e.Name] = strings.ToValidUTF8(*e.Value, "?")

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/base/config"
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
 	"millrace/broker/security/access"
@@ -61,7 +62,7 @@ func maySet(im *meta.Image, g *access.Guard, r meta.Resource, key, value string)
 }
 
 func TestAConfigNeedsEachRightThatTheBrokerUsesForIt(t *testing.T) {
-	im := metatest.With(t, metatest.Image(t, nil), slices.Concat(
+	im := metatest.With(t, metatest.Image(t, nil, queueconfig.Extension()), slices.Concat(
 		metatest.Topic("jobs", meta.NewID(), 1, map[string]string{config.ConsumedGroups: "workers"}),
 		metatest.Topic("view", meta.NewID(), 0, map[string]string{config.ViewSource: "jobs"}),
 		metatest.Configs(meta.GroupResource, "workers", map[string]string{"errors.deadletterqueue.copy.record.enable": "true"}),

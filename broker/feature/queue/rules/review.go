@@ -11,6 +11,7 @@ import (
 	"millrace/broker/base/config"
 	"millrace/broker/base/naming"
 	"millrace/broker/cluster/controller"
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/broker/meta"
 	"millrace/net/wire"
 )
@@ -45,7 +46,7 @@ func (p *review) Check(c *controller.ConfigChange) error {
 	}
 	switch {
 	case c.Type == meta.TopicResource:
-		return p.checkTopic(c.Name, config.PriorityGroups(c.Next))
+		return p.checkTopic(c.Name, queueconfig.PriorityGroups(c.Next))
 	case c.Type == meta.GroupResource && config.IsOrdered(c.Next):
 		return p.checkGroup(c.Name)
 	}
@@ -56,7 +57,7 @@ func (p *review) Accept(c *controller.ConfigChange) {
 	switch c.Type {
 	case meta.TopicResource:
 		p.changed[c.Name] = true
-		for _, group := range config.PriorityGroups(c.Next) {
+		for _, group := range queueconfig.PriorityGroups(c.Next) {
 			p.byPriority[group] = append(p.byPriority[group], c.Name)
 		}
 	case meta.GroupResource:

@@ -7,6 +7,7 @@ import (
 	"millrace/broker/base/config"
 	"millrace/broker/base/naming"
 	"millrace/broker/cluster/controller"
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/broker/feature/queue/selector"
 	"millrace/broker/meta"
 )
@@ -31,14 +32,14 @@ func keepRecords(c *controller.ConfigChange) error {
 	if c.New || t == nil {
 		return nil
 	}
-	t.Config.KeepDelayUsed(c.Next)
+	queueconfig.KeepDelayUsed(t.Config, c.Next)
 	_, named := c.Next[config.ConsumedGroups]
 	if c.Replace && c.Cause == controller.Requested && !named && len(t.Config.ConsumedGroups) > 0 {
 		return controller.InvalidConfig("AlterConfigs would remove %s, which keeps the unfinished records. "+
 			"Repeat that config, or use IncrementalAlterConfigs.", config.ConsumedGroups)
 	}
 	// Such a topic would stop inheriting compaction, and retention would delete its records.
-	if _, explicit := c.Next["cleanup.policy"]; t.Config.Compact && !explicit && config.UsesFeatures(c.Next) {
+	if _, explicit := c.Next["cleanup.policy"]; t.Config.Compact && !explicit && queueconfig.UsesFeatures(c.Next) {
 		return controller.InvalidConfig("queue.features cannot be used on a compacted topic. " +
 			"To end compaction, set cleanup.policy=delete as well.")
 	}
@@ -49,7 +50,7 @@ func checkLosses(c *controller.ConfigChange) error {
 	if c.Cause != controller.Requested { // a copy has the configs that its original has
 		return nil
 	}
-	return c.Image.Config.CheckQueueChange(c.Name, c.Was, c.Next)
+	return queueconfig.CheckQueueChange(c.Image.Config, c.Name, c.Was, c.Next)
 }
 
 // addRedriveGroup makes a new topic that replaces the dead-letter topic of a queue list the group of its redrives by default. The

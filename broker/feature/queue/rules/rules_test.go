@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/cluster/controller"
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
 	"millrace/net/server"
@@ -28,7 +29,7 @@ func open(t *testing.T, props map[string]string) *bench {
 }
 
 func openWith(t *testing.T, props map[string]string, o controller.Options) *bench {
-	store, _ := metatest.Open(t, props)
+	store, _ := metatest.Open(t, props, queueconfig.Extension())
 	o.Logger = slog.New(slog.DiscardHandler)
 	Add(&o.Rules)
 	c := controller.New(store, o)

@@ -4,6 +4,7 @@ import (
 	"millrace/broker/api/readfilter"
 	"millrace/broker/base/config"
 	"millrace/broker/base/decompress"
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/broker/meta"
 	"millrace/net/fair"
 	"millrace/replication"
@@ -19,7 +20,7 @@ type Filter struct {
 
 // FetchRules lets a consumer skip the records that a queue has deleted.
 func (f *Filter) FetchRules(named, stored *config.Topic) (rules readfilter.Rules, skipsDeleted bool) {
-	if r := Of(stored).WithFilter(named.ViewFilter); !r.HidesNothing() {
+	if r := Of(stored).WithFilter(queueconfig.ViewFilter(named)); !r.HidesNothing() {
 		rules = readRules{r, f.Schemas}
 	}
 	return rules, len(stored.ConsumedGroups) > 0

@@ -10,13 +10,14 @@ import (
 	"millrace/broker/api/readfilter"
 	"millrace/broker/api/share/window"
 	"millrace/broker/base/config"
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
 	"millrace/segment/batch"
 )
 
 func TestAJobThatAllFiltersExcludeIsDeliveredOrGetsADeadLetter(t *testing.T) {
-	empty, b := metatest.Image(t, nil), batch.Marker{}.Batch(0) // only the timestamp of the batch matters
+	empty, b := metatest.Image(t, nil, queueconfig.Extension()), batch.Marker{}.Batch(0) // only the timestamp of the batch matters
 	rapid.Check(t, func(t *rapid.T) {
 		groups := rapid.Permutation([]string{"jobs", "a", "b"}).Draw(t, "groups")
 		listed := groups[:rapid.IntRange(1, 3).Draw(t, "listed")]

@@ -7,6 +7,7 @@ import (
 
 	"millrace/broker/base/config"
 	"millrace/broker/cluster/controller"
+	"millrace/broker/feature/schema/schemaconfig"
 	"millrace/broker/meta"
 )
 
@@ -17,7 +18,7 @@ func AddRules(r *controller.Rules) {
 	r.Delete = append(r.Delete, checkDeletion)
 	r.Topics = append(r.Topics, controller.OwnedTopic{
 		Name: meta.Schemas, Owner: "the schema registry", InUse: (*meta.Image).HasRegistry,
-		Requirements: config.RegistryRequirements, Overrides: config.RegistryTopicOverrides,
+		Requirements: schemaconfig.RegistryRequirements, Overrides: schemaconfig.RegistryTopicOverrides,
 	})
 }
 

@@ -106,8 +106,9 @@ func (r *request) brokenFilters(old, next schema.Schema) (messages []string, _ e
 		}
 	}
 	for _, t := range im.Topics() {
-		if t.IsView() && t.Config.ViewSource == topic.Name && t.Config.ViewFilter.UsesFields() && r.ctx.Err() == nil {
-			report(config.ViewFilter, "view", kmsg.ACLResourceTypeTopic, t.Name, breaks(t.Config.ViewFilter.String()))
+		text := strings.TrimSpace(t.Overrides[config.ViewFilter])
+		if t.IsView() && t.Config.ViewSource == topic.Name && r.ctx.Err() == nil && len(r.opts.FilterFields(text)) > 0 {
+			report(config.ViewFilter, "view", kmsg.ACLResourceTypeTopic, t.Name, breaks(text))
 		}
 	}
 	var groups []string

@@ -12,6 +12,7 @@ import (
 	"millrace/broker/base/metrics"
 	"millrace/broker/base/metrics/condition"
 	"millrace/broker/feature/schema/cache"
+	"millrace/broker/feature/schema/schemaconfig"
 	"millrace/broker/feature/schema/schemas"
 	"millrace/broker/meta"
 	"millrace/broker/security/audit"
@@ -22,7 +23,7 @@ import (
 
 // Options configures a Service.
 type Options struct {
-	Config             config.Registry
+	Config             schemaconfig.Registry
 	ClusterID, Version string
 	// MaxBytes bounds the memory of all schemas on the leader. Every broker's cache may have a quarter of that.
 	MaxBytes int64

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"millrace/broker/api/coordinator"
-	"millrace/broker/base/config"
 	"millrace/broker/base/memory"
 	"millrace/broker/feature/schema/registry/catalog"
+	"millrace/broker/feature/schema/schemaconfig"
 	"millrace/broker/feature/schema/schemas"
 	"millrace/broker/meta"
 	"millrace/net/fair"
@@ -250,7 +250,7 @@ func (s *store) openSettled(ctx context.Context) (*term, error) {
 
 // createTopic returns errNotLeader on success.
 func (s *store) createTopic() error {
-	if _, err := s.opts.CreateTopic(meta.Schemas, 1, config.RegistryTopicOverrides()); err != nil {
+	if _, err := s.opts.CreateTopic(meta.Schemas, 1, schemaconfig.RegistryTopicOverrides()); err != nil {
 		return refuse(schemas.StoreError, "failed to create the topic %s: %v", meta.Schemas, err)
 	}
 	return errNotLeader

@@ -15,6 +15,7 @@ import (
 	"millrace/broker/feature/tier/format"
 	"millrace/broker/feature/tier/state"
 	"millrace/broker/feature/tier/store"
+	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/feature/tier/tiers"
 	"millrace/broker/meta"
 )
@@ -130,7 +131,7 @@ func (s *Service) drop(ctx context.Context, name string) (pins []string, err err
 // Expire deletes the backups that are no longer wanted, and the pins that this cluster no longer needs.
 func (s *Service) Expire(ctx context.Context) error {
 	e, im, now := &s.expiry, s.Image(), time.Now()
-	old, blocking := unwanted(state.Backups(im), s.ExpiryMs(), im.Config.Store().BackupRetentionMs), ""
+	old, blocking := unwanted(state.Backups(im), s.ExpiryMs(), tierconfig.StoreOf(im.Config).BackupRetentionMs), ""
 	for _, b := range old {
 		if now.After(e.pinned[b.Number].recheckAt) {
 			pins, err := s.drop(ctx, b.Name)
@@ -143,7 +144,8 @@ func (s *Service) Expire(ctx context.Context) error {
 				e.pinned[b.Number] = pinnedBackup{pins[0], now.Add(10 * time.Second)}
 			}
 		}
-		if pin := e.pinned[b.Number].pin; pin != "" && !strings.HasSuffix(pin, s.pinSuffix()) && s.NowMs()-b.CreatedMs > im.Config.Store().BackupRetentionMs {
+		if pin := e.pinned[b.Number].pin; pin != "" && !strings.HasSuffix(pin, s.pinSuffix()) &&
+			s.NowMs()-b.CreatedMs > tierconfig.StoreOf(im.Config).BackupRetentionMs {
 			blocking = pin
 		}
 	}

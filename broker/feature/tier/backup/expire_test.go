@@ -12,6 +12,7 @@ import (
 	"millrace/broker/feature/tier/format"
 	"millrace/broker/feature/tier/state"
 	"millrace/broker/feature/tier/store"
+	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
 )
@@ -114,7 +115,7 @@ func withExpiredBackup(t metatest.Failer, im *meta.Image, before func() error) (
 }
 
 func TestARestoreDuringAnExpiryIsRefusedOrKeepsItsBackup(t *testing.T) {
-	im := metatest.Image(t, nil)
+	im := metatest.Image(t, nil, tierconfig.Extension())
 	for pinAt := range 8 {
 		var owner, restorer *Service
 		var name, pin string
@@ -136,7 +137,7 @@ func TestARestoreDuringAnExpiryIsRefusedOrKeepsItsBackup(t *testing.T) {
 // Once a backup has left the metadata, its records are deleted whatever pins it has.
 func TestADroppedBackupCannotBePinnedAfterFailuresOfTheStore(t *testing.T) {
 	const operations = 10
-	im := metatest.Image(t, nil)
+	im := metatest.Image(t, nil, tierconfig.Extension())
 	for pair := range operations * operations {
 		failing, n := []int{pair / operations, pair % operations}, -1
 		owner, restorer, name := withExpiredBackup(t, im, func() error {
@@ -156,7 +157,7 @@ func TestADroppedBackupCannotBePinnedAfterFailuresOfTheStore(t *testing.T) {
 func TestAFailedDeletionKeepsTheMarkOfAnEarlierOneWithAnUnknownOutcome(t *testing.T) {
 	for failing := range 3 {
 		untilFailure := -1
-		owner, restorer, name := withExpiredBackup(t, metatest.Image(t, nil), func() error {
+		owner, restorer, name := withExpiredBackup(t, metatest.Image(t, nil, tierconfig.Extension()), func() error {
 			untilFailure--
 			if untilFailure == 0 {
 				return context.DeadlineExceeded

@@ -19,6 +19,7 @@ import (
 	"millrace/broker/feature/tier/format"
 	"millrace/broker/feature/tier/state"
 	"millrace/broker/feature/tier/store"
+	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/feature/tier/tiers"
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
@@ -41,7 +42,8 @@ func must[T any](v T, err error) T {
 }
 
 func newCluster(t *testing.T, encrypts bool) *cluster {
-	c, keys := &cluster{t: t, im: metatest.Image(t, nil), root: t.TempDir()}, new(format.Keys)
+	c, keys := &cluster{t: t, im: metatest.Image(t, nil, tierconfig.Extension(), metatest.FeatureConfigs()), root: t.TempDir()},
+		new(format.Keys)
 	if encrypts {
 		file := filepath.Join(t.TempDir(), "key")
 		must(0, os.WriteFile(file, []byte(strings.Repeat("A", 43)+"="), 0o600))
@@ -204,7 +206,8 @@ func TestHostileObjectsAreRefusedWithinTheMemoryLimit(t *testing.T) {
 
 func TestABackupWithAnInfiniteQuotaCanBeRead(t *testing.T) {
 	entity := meta.QuotaEntity{User: meta.QuotaName{Kind: meta.QuotaDefault}}
-	im := metatest.With(t, metatest.Image(t, nil), &meta.ClientQuotaRecord{Entity: entity, Key: "request_percentage", Value: math.Inf(1)})
+	im := metatest.With(t, metatest.Image(t, nil, tierconfig.Extension(), metatest.FeatureConfigs()),
+		&meta.ClientQuotaRecord{Entity: entity, Key: "request_percentage", Value: math.Inf(1)})
 	if s, err := state.Decode[state.Snapshot](state.Encode(describeCluster(im)), 1<<20); err != nil || len(s.Quotas) != 1 {
 		t.Errorf("got %+v, %v", s, err)
 	}

@@ -15,6 +15,7 @@ import (
 	"millrace/broker/base/config"
 	"millrace/broker/feature/tier/format"
 	"millrace/broker/feature/tier/state"
+	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/feature/tier/tiers"
 	"millrace/broker/meta"
 	"millrace/net/wait"
@@ -78,7 +79,7 @@ func Interval(im *meta.Image) time.Duration {
 	if !state.HasBackups(im) && state.UserTopics(im) == 0 {
 		return -1
 	}
-	return im.Config.Store().BackupInterval
+	return tierconfig.StoreOf(im.Config).BackupInterval
 }
 
 // Step begins a backup if one is due, and makes the one that is pending. It returns when that is complete or cancelled, however
@@ -192,7 +193,7 @@ func (a *attempt) finish(ctx context.Context, snapshot *state.Snapshot, recovery
 	if err := a.Change(ctx, state.Change{Finish: &b}); err != nil {
 		return err
 	}
-	if im.Config.Store().BackupInterval < 0 || len(state.Backups(im)) == 0 {
+	if tierconfig.StoreOf(im.Config).BackupInterval < 0 || len(state.Backups(im)) == 0 {
 		a.Logger.Info("backup complete", "number", b.Number, "topics", len(snapshot.Topics), "recovery_point", time.UnixMilli(recoveryMs).UTC())
 	}
 	return nil
@@ -281,7 +282,8 @@ func describeTopic(im *meta.Image, t *meta.Topic) state.SavedTopic {
 		}
 	}
 	for _, e := range config.TopicEntries(im.Config, t.Overrides) {
-		if _, set := t.Overrides[e.Name]; !set && e.Value != nil && *e.Value != config.TopicOption(e.Name).Default && !t.IsView() {
+		if _, set := t.Overrides[e.Name]; !set && e.Value != nil && *e.Value != im.Config.Table().TopicOption(e.Name).Default &&
+			!t.IsView() {
 			saved.Inherited[e.Name] = *e.Value
 		}
 	}
@@ -292,7 +294,9 @@ func describeTopic(im *meta.Image, t *meta.Topic) state.SavedTopic {
 func describeCluster(im *meta.Image) *state.Snapshot {
 	s := &state.Snapshot{Groups: map[string]map[string]string{}, NextProducerID: im.NextProducerID}
 	s.BrokerConfigs = maps.Clone(im.Overrides(meta.Resource{Type: meta.BrokerResource}))
-	maps.DeleteFunc(s.BrokerConfigs, func(key, _ string) bool { return meta.IsSecretConfig(meta.BrokerResource, key) })
+	maps.DeleteFunc(s.BrokerConfigs, func(key, _ string) bool {
+		return meta.IsSecretConfig(im.Config.Table(), meta.BrokerResource, key)
+	})
 	for _, name := range im.Resources(meta.GroupResource) {
 		s.Groups[strings.ToValidUTF8(name, "?")] = asText(im.Overrides(meta.Resource{Type: meta.GroupResource, Name: name}))
 	}

@@ -372,7 +372,7 @@ func (p *plan) adaptConfigs(t *state.SavedTopic) {
 	for _, e := range config.TopicEntries(p.im.Config, next) {
 		was, inherited := t.Inherited[e.Name]
 		if !inherited {
-			was = config.TopicOption(e.Name).Default
+			was = p.im.Config.Table().TopicOption(e.Name).Default
 		}
 		_, set := next[e.Name]
 		differs := !set && e.Value != nil && *e.Value != was

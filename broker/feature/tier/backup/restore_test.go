@@ -9,6 +9,7 @@ import (
 
 	"millrace/broker/base/config"
 	"millrace/broker/feature/tier/state"
+	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/feature/tier/tiers"
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
@@ -16,9 +17,11 @@ import (
 
 func TestARestoredTopicKeepsItsRetentionWhateverTheDefaultsOfTheCluster(t *testing.T) {
 	clusters := []*meta.Image{
-		metatest.Image(t, nil),
-		metatest.Image(t, map[string]string{"log.retention.hours": "1", "log.retention.bytes": "1000000"}),
-		metatest.Image(t, map[string]string{"log.retention.ms": "-1", "log.cleanup.policy": "compact"}),
+		metatest.Image(t, nil, tierconfig.Extension(), metatest.FeatureConfigs()),
+		metatest.Image(t, map[string]string{"log.retention.hours": "1", "log.retention.bytes": "1000000"}, tierconfig.Extension(),
+			metatest.FeatureConfigs()),
+		metatest.Image(t, map[string]string{"log.retention.ms": "-1", "log.cleanup.policy": "compact"}, tierconfig.Extension(),
+			metatest.FeatureConfigs()),
 	}
 	values := map[string]string{"retention.ms": "5000", "retention.bytes": "-1", "cleanup.policy": "delete", config.MirrorName: "m"}
 	keys := rapid.SampledFrom([]string{"retention.ms", "retention.bytes", "cleanup.policy", config.MirrorName})
@@ -48,7 +51,8 @@ func TestARestoredTopicKeepsItsRetentionWhateverTheDefaultsOfTheCluster(t *testi
 }
 
 func TestWhichTopicsARestoreCreates(t *testing.T) {
-	im := metatest.With(t, metatest.Image(t, nil), metatest.Topic("taken", meta.NewID(), 1, nil)...)
+	im := metatest.With(t, metatest.Image(t, nil, tierconfig.Extension(), metatest.FeatureConfigs()),
+		metatest.Topic("taken", meta.NewID(), 1, nil)...)
 	for _, c := range []struct {
 		command tiers.Command
 		want    string // empty for a refusal

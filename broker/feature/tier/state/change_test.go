@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
 )
@@ -21,7 +22,8 @@ type controller struct {
 }
 
 func check(t *testing.T, property func(*rapid.T, *controller)) {
-	im := metatest.With(t, metatest.Image(t, nil), metatest.Topic("t", topicID, 1, map[string]string{"remote.storage.enable": "true"})...)
+	im := metatest.With(t, metatest.Image(t, nil, tierconfig.Extension()),
+		metatest.Topic("t", topicID, 1, map[string]string{"remote.storage.enable": "true"})...)
 	rapid.Check(t, func(t *rapid.T) { property(t, &controller{t, im}) })
 }
 

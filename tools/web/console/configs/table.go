@@ -15,6 +15,7 @@ import (
 
 	"millrace/broker/base/config"
 	"millrace/tools/client/admin"
+	"millrace/tools/client/configtable"
 	"millrace/tools/client/queues"
 	"millrace/tools/web/console/ui"
 )
@@ -123,7 +124,7 @@ func change(r *ui.Request, client *admin.Client, scope admin.Scope, form *ui.For
 
 // rows adds the configs that brokers do not list, and puts first those that are set or can be changed.
 func rows(scope admin.Scope, configs []admin.Config) (all []row) {
-	for _, name := range config.UnlistedNames() {
+	for _, name := range configtable.All().UnlistedNames() {
 		if o := scope.Option(name); o != nil && o.Unlisted && !slices.ContainsFunc(configs, func(c admin.Config) bool { return c.Name == name }) {
 			configs = append(configs, admin.Config{Name: name, Source: admin.SourceDefault})
 		}

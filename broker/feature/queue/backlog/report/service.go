@@ -16,6 +16,7 @@ import (
 	"millrace/broker/base/extension/counts"
 	"millrace/broker/feature/queue/backlog"
 	"millrace/broker/feature/queue/delay"
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/broker/meta"
 	"millrace/broker/node/replica"
 	"millrace/broker/security/auth"
@@ -232,7 +233,7 @@ func (s *Service) addProgress(ctx context.Context, im *meta.Image, subjects []*s
 func (s *Service) countRecords(session *backlog.Session, im *meta.Image, x *subject) (exact bool) {
 	var jobs backlog.Jobs
 	if x.ShareGroup == "" {
-		jobs.Ready = session.Lag(x.replica, x.topic, x.named.Config.ViewFilter, x.Offset)
+		jobs.Ready = session.Lag(x.replica, x.topic, queueconfig.ViewFilter(x.named.Config), x.Offset)
 	} else {
 		src := backlog.ShareSource(im, x.topic, x.replica, x.ShareGroup)
 		if !x.progress.Begun && !slices.Contains(x.topic.Config.ConsumedGroups, x.ShareGroup) {
@@ -262,7 +263,7 @@ func (s *Service) countRecords(session *backlog.Session, im *meta.Image, x *subj
 	out.OldestAgeMs = s.ageMs(oldest.FirstTimeMs)
 	if oldest.First < local { // the store's metadata and the first local record each give a bound without a download
 		if oldest.FirstTimeMs <= 0 {
-			out.OldestAgeMs = s.ageMs(session.Lag(x.replica, x.topic, x.named.Config.ViewFilter, local).FirstTimeMs)
+			out.OldestAgeMs = s.ageMs(session.Lag(x.replica, x.topic, queueconfig.ViewFilter(x.named.Config), local).FirstTimeMs)
 		}
 		out.OldestAgeMs = max(out.OldestAgeMs, s.ageMs(s.opts.TieredTimeMs(x.replica, oldest.First)))
 	}

@@ -6,6 +6,7 @@ import (
 
 	"millrace/broker/api/readfilter"
 	"millrace/broker/feature/queue/mark"
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/broker/feature/queue/selector"
 	"millrace/broker/feature/queue/trace"
 	"millrace/broker/feature/queue/visible"
@@ -56,8 +57,9 @@ type Describer struct {
 // New returns a Describer for a partition of the topic stored. The caller has asked for named, which is stored or a view of it.
 func New(p *replication.Partition, named, stored *meta.Topic, decoder visible.Decoder, nowMs int64) Describer {
 	return Describer{
-		partition: p, view: named != stored, rules: visible.Of(stored.Config), filter: named.Config.ViewFilter, decoder: decoder,
-		nowMs: nowMs, stable: p.LastStableOffset(),
+		partition: p, view: named != stored, rules: visible.Of(stored.Config), filter: queueconfig.ViewFilter(named.Config),
+		decoder: decoder,
+		nowMs:   nowMs, stable: p.LastStableOffset(),
 	}
 }
 

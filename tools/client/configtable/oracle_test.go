@@ -1,11 +1,14 @@
-package config
+package configtable
 
 import (
 	"bufio"
 	"fmt"
 	"os"
+	"strconv"
 	"strings"
 	"testing"
+
+	"millrace/broker/base/config"
 )
 
 // differs names broker configs that Millrace describes in another way than Kafka, with the reason.
@@ -20,24 +23,28 @@ var differs = map[string]string{
 	"log.dir":                        "another default",
 }
 
-func oracleBroker(t *testing.T) *Broker {
+var clusterDefaults = map[string]string{
+	"log.retention.bytes": "777", "log.roll.ms": "9000", "max.connections": "700", "min.insync.replicas": "1",
+}
+
+func oracleBroker(t *testing.T) *config.Broker {
 	t.Helper()
 	f, err := os.Open("testdata/kafka-server.properties")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	props, err := ParseProperties(f)
+	props, err := config.ParseProperties(f)
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, _, err := Load(props)
+	b, _, err := table.Load(props)
 	if err != nil {
 		t.Fatal(err)
 	}
 	b, err = b.WithDynamic(
 		map[string]string{"log.retention.ms": "5000", "max.connections": "500"},
-		map[string]string{"log.retention.bytes": "777", "log.roll.ms": "9000", "max.connections": "700", "min.insync.replicas": "1"})
+		clusterDefaults)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,23 +68,9 @@ func oracleLines(t *testing.T, path string) map[string]string {
 	return lines
 }
 
-func line(e Entry) string {
-	value := func(v *string) string {
-		if v == nil {
-			return "<null>"
-		}
-		return *v
-	}
-	var synonyms []string
-	for _, s := range e.Synonyms {
-		synonyms = append(synonyms, fmt.Sprintf("%s=%s@%d", s.Name, value(s.Value), s.Source))
-	}
-	return fmt.Sprintf("%q\t%d\t%d\t%v\t%s", value(e.Value), e.Type, e.Source, e.ReadOnly, strings.Join(synonyms, ", "))
-}
-
 func TestTopicIsDescribedAsKafkaDoes(t *testing.T) {
 	want := oracleLines(t, "testdata/kafka-topic.tsv")
-	got := TopicEntries(oracleBroker(t), map[string]string{"retention.ms": "1000", "cleanup.policy": "compact"})
+	got := config.TopicEntries(oracleBroker(t), map[string]string{"retention.ms": "1000", "cleanup.policy": "compact"})
 	if len(want) != 37 {
 		t.Fatalf("the transcript has %d configs", len(want))
 	}
@@ -118,7 +111,7 @@ func TestBrokerIsDescribedAsKafkaDoes(t *testing.T) {
 
 func TestClusterDefaultsAreDescribedAlone(t *testing.T) {
 	var got []string
-	for _, e := range ClusterDefaultEntries(oracleBroker(t).clusterDefault) {
+	for _, e := range table.ClusterDefaultEntries(clusterDefaults) {
 		got = append(got, e.Name+" "+line(e))
 	}
 	want := []string{
@@ -134,7 +127,59 @@ func TestClusterDefaultsAreDescribedAlone(t *testing.T) {
 
 func TestEntriesByName(t *testing.T) {
 	got := oracleBroker(t).Entries([]string{"num.partitions", "no.such.config"})
-	if len(got) != 1 || got[0].Name != "num.partitions" || got[0].Source != StaticBroker {
+	if len(got) != 1 || got[0].Name != "num.partitions" || got[0].Source != config.StaticBroker {
 		t.Errorf("got %+v", got)
+	}
+}
+
+func line(e config.Entry) string {
+	value := func(v *string) string {
+		if v == nil {
+			return "<null>"
+		}
+		return *v
+	}
+	var synonyms []string
+	for _, s := range e.Synonyms {
+		synonyms = append(synonyms, fmt.Sprintf("%s=%s@%d", s.Name, value(s.Value), s.Source))
+	}
+	return fmt.Sprintf("%q\t%d\t%d\t%v\t%s", value(e.Value), e.Type, e.Source, e.ReadOnly, strings.Join(synonyms, ", "))
+}
+
+func TestEveryKafkaKeyIsKnownWithItsType(t *testing.T) {
+	for name, rest := range oracleLines(t, "testdata/kafka-broker.tsv") {
+		want := strings.Split(rest, "\t")[1]
+		if o := table.BrokerOption(name); o == nil {
+			t.Errorf("%s is unknown", name)
+		} else if got := strconv.Itoa(int(o.Type)); got != want {
+			t.Errorf("%s has type %s, want %s", name, got, want)
+		}
+	}
+}
+
+func TestDynamicKeysAreAcceptedAsByKafka(t *testing.T) {
+	differs := map[string]string{
+		"listeners":                      "listeners cannot be altered at run time",
+		"listener.security.protocol.map": "likewise",
+		"sasl.jaas.config":               "passwords come only from the static configuration",
+		"sasl.kerberos.service.name":     "a client must not choose which services a node trusts",
+		"min.insync.replicas":            "Kafka refuses a per-broker value while eligible leader replicas are enabled",
+		"ssl.engine.factory.class":       "Kafka tries to load the class",
+		"ssl.provider":                   "names a Java plugin",
+
+		"listener.name.plaintext.ssl.keystore.location": "a client must not name the files that a node reads",
+	}
+	b := mustLoad(t, nil)
+	for name, rest := range oracleLines(t, "testdata/kafka-dynamic.tsv") {
+		if differs[name] != "" {
+			continue
+		}
+		fields := strings.Split(rest, "\t")
+		for i, perBroker := range []bool{true, false} {
+			err := b.ValidateDynamic(map[string]string{name: fields[0]}, perBroker)
+			if code := fields[1+i]; (err == nil) != (code == "0") {
+				t.Errorf("%s, per broker %v: got %v, Kafka's error code is %s", name, perBroker, err, code)
+			}
+		}
 	}
 }

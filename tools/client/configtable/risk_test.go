@@ -1,36 +1,38 @@
-package config
+package configtable
 
 import (
 	"strings"
 	"testing"
+
+	"millrace/broker/base/config"
 )
 
 func TestEveryConfigThatCanChangeIsEitherRiskyOrHarmless(t *testing.T) {
 	for kind, c := range map[string]struct {
-		rows     map[string]*Option
-		risks    map[string]Risk
-		listed   []string
-		harmless func(string) bool
+		config.Rows
+		option  func(string) *config.Option
+		changes func(old, next config.Values) []config.RiskyChange
 	}{
-		"topic":  {topicByName, topicRisks, harmlessTopicConfigs, isHarmlessForTopic},
-		"group":  {groupByName, groupRisks, harmlessGroupConfigs, isHarmlessForGroup},
-		"broker": {brokerByName, brokerRisks, harmlessBrokerConfigs, isHarmlessForBroker},
+		"topic":  {table.Topic, table.TopicOption, table.TopicRisks},
+		"group":  {table.Group, table.GroupOption, table.GroupRisks},
+		"broker": {table.Broker, table.BrokerOption, table.BrokerRisks},
 	} {
-		for name := range c.rows {
-			if _, risky := c.risks[name]; risky == c.harmless(name) {
-				t.Errorf("decide in risk_table.go whether a change of the %s config %s can lose data, and name it once", kind, name)
+		for _, o := range c.Options {
+			name, harmless := o.Name, len(c.changes(nil, config.Values{o.Name: nil})) == 0
+			if _, risky := c.Risks[name]; risky == harmless {
+				t.Errorf("decide in its Rows whether a change of the %s config %s can lose data, and name it once", kind, name)
 			}
 		}
-		for name, r := range c.risks {
-			if o := c.rows[name]; o == nil {
+		for name, r := range c.Risks {
+			if o := c.option(name); o == nil {
 				t.Errorf("there is no %s config %s", kind, name)
-			} else if r.worse != nil {
-				v := parsedOrText(o, o.Default)
-				r.worse(v, v) // panics if the rule does not fit the type
+			} else if r.Worse != nil {
+				v, _ := o.Parse(o.Default)
+				r.Worse(v, v) // panics if the rule does not fit the type
 			}
 		}
-		for _, name := range c.listed {
-			if c.rows[name] == nil {
+		for _, name := range c.Harmless {
+			if c.option(name) == nil {
 				t.Errorf("there is no %s config %s", kind, name)
 			}
 		}
@@ -47,7 +49,8 @@ func TestRisksCompareEffectiveValues(t *testing.T) {
 		}
 		return m
 	}
-	d := Described{StaticBroker: overrides("log.retention.hours=1;log.segment.bytes=x"), DynamicDefaultBroker: overrides("unclean.leader.election.enable=true")}
+	d := config.Described{config.StaticBroker: overrides("log.retention.hours=1;log.segment.bytes=x"),
+		config.DynamicDefaultBroker: overrides("unclean.leader.election.enable=true")}
 	for _, c := range [][3]string{
 		{"", "message.ttl.ms=1000", "message.ttl.ms"},
 		{"message.ttl.ms=2000", "message.ttl.ms=1000 ", "message.ttl.ms"},
@@ -66,7 +69,7 @@ func TestRisksCompareEffectiveValues(t *testing.T) {
 		{"", "of.a.newer.broker=1", "of.a.newer.broker"},
 	} {
 		var names []string
-		for _, r := range TopicRisks(d.TopicValues(overrides(c[0])), d.TopicValues(overrides(c[1]))) {
+		for _, r := range table.TopicRisks(table.TopicValues(d, overrides(c[0])), table.TopicValues(d, overrides(c[1]))) {
 			names = append(names, r.Name)
 		}
 		if got := strings.Join(names, " "); got != c[2] {

@@ -1,11 +1,14 @@
-package config
+package configtable
 
 import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
+
+	"millrace/broker/base/config"
 )
 
 var update = flag.Bool("update", false, "rewrite the generated part of docs/configuration.md")
@@ -13,7 +16,7 @@ var update = flag.Bool("update", false, "rewrite the generated part of docs/conf
 const (
 	documentPath = "../../../docs/configuration.md"
 	// Everything after this line of the document is generated.
-	generatedMarker = "<!-- Generated from broker/base/config. To update: go test ./broker/base/config -run TestConfigurationDocument -update -->\n"
+	generatedMarker = "<!-- Generated. To update: go test ./tools/client/configtable -run TestConfigurationDocument -update -->\n"
 )
 
 func TestConfigurationDocumentIsUpToDate(t *testing.T) {
@@ -31,14 +34,14 @@ func TestConfigurationDocumentIsUpToDate(t *testing.T) {
 			t.Fatal(err)
 		}
 	case got != want:
-		t.Error("docs/configuration.md is stale; run: go test ./broker/base/config -run TestConfigurationDocument -update")
+		t.Error("docs/configuration.md is stale; run: go test ./tools/client/configtable -run TestConfigurationDocument -update")
 	}
 }
 
 // referenceTables renders the config table as Markdown.
 func referenceTables() string {
 	var w strings.Builder
-	for _, section := range Reference() {
+	for _, section := range table.Reference() {
 		fmt.Fprintf(&w, "\n## %s\n\n| Name | Default | %s | Description |\n|---|---|---|---|\n", section.Title, section.Column)
 		for _, r := range section.Rows {
 			fmt.Fprintf(&w, "| `%s` | %s | %s | %s |\n", r.Name, r.Default, r.Cell, strings.ReplaceAll(r.Doc, "__", `\_\_`))
@@ -49,10 +52,11 @@ func referenceTables() string {
 		"[Security configs](#security-configs).\n")
 	for _, scope := range []struct {
 		name string
-		rows []*Option
-	}{{"Topic", topicRows}, {"Group", groupRows}, {"Broker", brokerRows}} {
+		rows []*config.Option
+	}{{"Topic", table.Topic.Options}, {"Group", table.Group.Options}, {"Broker", table.Broker.Options}} {
 		fmt.Fprintf(&w, "\n<details><summary>%s configs</summary>\n\n", scope.name)
-		for _, o := range sortedByName(scope.rows) {
+		for _, o := range slices.SortedFunc(slices.Values(scope.rows),
+			func(a, b *config.Option) int { return strings.Compare(a.Name, b.Name) }) {
 			if o.Unused {
 				fmt.Fprintf(&w, "`%s`\n", o.Name)
 			}
