@@ -183,6 +183,7 @@ func newBroker(o *Options) *Broker {
 	})
 	b.features, b.offers = newFeatures(b), newOffers()
 	b.extensions = Extensions()
+	b.seams.changes = map[uint8]cluster.ChangeHandler{}
 	for _, f := range b.features {
 		f.declare()
 	}

@@ -84,10 +84,6 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	if err := b.dirs.FindMetadata(); err != nil {
 		return err
 	}
-	b.seams.changes = map[uint8]cluster.ChangeHandler{}
-	for _, f := range b.features {
-		f.extendController()
-	}
 	formattedUsers := b.formattedUsers() // opening the metadata log may replace their file
 	if b.meta, err = meta.Open(b.metaOptions(o)); err != nil {
 		return err

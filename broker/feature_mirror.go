@@ -28,7 +28,7 @@ type mirrorFeature struct {
 
 func (*mirrorFeature) configs() config.Extension { return mirrorconfig.Extension() }
 
-func (f *mirrorFeature) extendController() {
+func (f *mirrorFeature) declare() {
 	b := f.b
 	mirror.AddRules(&b.seams.rules)
 	b.seams.changes[mirror.Operation] = cluster.HandleChange(func(ctx context.Context, c link.Change) (any, error) {
@@ -52,7 +52,8 @@ func (f *mirrorFeature) connect() {
 			Slots:   b.decompressionSlots, NowMs: b.clock.NowMs, Logger: b.log,
 			AdmitDelayed: b.offers.admitDelayed, HasNoContent: b.offers.hasNoContent,
 		},
-		Memory: source.NewMemory(b.memory.Mirrors, b.memory.Frame),
+		Memory:      source.NewMemory(b.memory.Mirrors, b.memory.Frame),
+		HasRegistry: b.offers.hasRegistry,
 		Coordinator: func(group string) (int32, bool) {
 			node, found := b.groups.Find(group, b.config.Cluster.InterBrokerListener)
 			return node.ID, found

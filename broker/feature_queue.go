@@ -48,11 +48,10 @@ type queueFeature struct {
 func (*queueFeature) configs() config.Extension { return queueconfig.Extension() }
 
 func (f *queueFeature) declare() {
+	rules.Add(&f.b.seams.rules)
 	f.b.seams.sideFilePrefixes = append(f.b.seams.sideFilePrefixes, due.FilePrefix)
 	f.b.seams.configRights = append(f.b.seams.configRights, rights.Rule)
 }
-
-func (f *queueFeature) extendController() { rules.Add(&f.b.seams.rules) }
 
 func (f *queueFeature) open(o Options) error {
 	b := f.b

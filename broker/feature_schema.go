@@ -45,7 +45,7 @@ func (f *schemaFeature) ports() []http.Port {
 	}}
 }
 
-func (f *schemaFeature) extendController() { registry.AddRules(&f.b.seams.rules) }
+func (f *schemaFeature) declare() { registry.AddRules(&f.b.seams.rules) }
 
 func (f *schemaFeature) open(o Options) (err error) {
 	b := f.b
@@ -70,7 +70,8 @@ func (f *schemaFeature) open(o Options) (err error) {
 	}
 
 	b.offers.decoders = schema.Decoders{Source: f.service.Source()}
-	b.seams.appendChecks = append(b.seams.appendChecks, validate.AppendCheck(f.service.Source(), b.meta.Image))
+	b.offers.hasRegistry = func() bool { return registry.IsServed(b.meta.Image()) }
+	b.seams.appendChecks = append(b.seams.appendChecks, validate.AppendCheck(f.service.Source(), b.offers.hasRegistry))
 
 	return nil
 }

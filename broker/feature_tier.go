@@ -36,7 +36,7 @@ func (f *tierFeature) check(ctx context.Context, r *preflight.Report) {
 	tier.CheckConfig(ctx, f.b.config, r)
 }
 
-func (f *tierFeature) extendController() {
+func (f *tierFeature) declare() {
 	b := f.b
 	tier.AddRules(&b.seams.rules)
 	b.seams.changes[tier.Operation] = cluster.HandleChange(func(ctx context.Context, c state.Change) (any, error) {

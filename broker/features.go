@@ -59,10 +59,6 @@ type feature interface {
 	// check takes part in Check, which calls none of the later steps.
 	check(context.Context, *preflight.Report)
 
-	// extendController fills b.seams.rules and b.seams.changes, and the offers that they use. It runs on every node, before the
-	// node has metadata or a controller.
-	extendController()
-
 	// The remaining steps run only on a node with the broker role, in this order.
 
 	// open fills the feature's part of b.seams. The metadata is up to date, but no partition is open.
@@ -87,7 +83,6 @@ func (noSteps) configs() config.Extension                { return config.Extensi
 func (noSteps) declare()                                 {}
 func (noSteps) ports() []http.Port                       { return nil }
 func (noSteps) check(context.Context, *preflight.Report) {}
-func (noSteps) extendController()                        {}
 func (noSteps) open(Options) error                       { return nil }
 func (noSteps) connect()                                 {}
 func (noSteps) calls() []extension.Kind                  { return nil }
@@ -144,13 +139,16 @@ type offers struct {
 	// decoders turn the keys and values that have a schema ID into JSON. The default is nil.
 	decoders framing.Decoders
 
-	// discardRemote gives up what the remote store has of a partition whose log is cut at from. It is set in extendController.
+	// discardRemote gives up what the remote store has of a partition whose log is cut at from. It is set in declare.
 	discardRemote func(im *meta.Image, topic meta.ID, index int32, from int64) (changes []meta.Change, served bool)
 
 	// filterFields returns the fields of keys and values that a filter names.
 	filterFields func(filter string) []filterField
 	// hasNoContent reports whether a broker has appended a record only for its own use.
 	hasNoContent func(batch.Batch, *batch.Record) bool
+
+	// hasRegistry reports whether a broker of the cluster serves schemas.
+	hasRegistry func() bool
 
 	// sourceSchemasEnd returns the end offset of the schemas in the cluster from which this one copies them.
 	sourceSchemasEnd func(context.Context) (int64, error)
@@ -171,6 +169,7 @@ func newOffers() offers {
 		discardRemote:    func(*meta.Image, meta.ID, int32, int64) ([]meta.Change, bool) { return nil, false },
 		filterFields:     func(string) []filterField { return nil },
 		hasNoContent:     func(batch.Batch, *batch.Record) bool { return false },
+		hasRegistry:      func() bool { return false },
 		sourceSchemasEnd: func(context.Context) (int64, error) { return 0, errors.ErrUnsupported },
 	}
 }

@@ -107,7 +107,7 @@ func checkOriginal(ctx context.Context, src *source.Cluster, topics ...string) e
 // checkSchemas warns if the copied records would not have the schemas that they were written with.
 func (c *command) checkSchemas(found *survey) {
 	im := c.service.Image()
-	if t := found.metadata.Topics[meta.Schemas]; t == nil || !im.HasRegistry() || c.link.Settings.Topics.Matches(meta.Schemas) {
+	if found.metadata.Topics[meta.Schemas] == nil || !c.service.opts.HasRegistry() || c.link.Settings.Topics.Matches(meta.Schemas) {
 		return
 	}
 	if local := im.Topic(meta.Schemas); local != nil {

@@ -23,6 +23,7 @@ type Options struct {
 	// Coordinator is offsets.Options.Coordinator.
 	Coordinator func(group string) (broker int32, found bool)
 	MayDescribe func(c server.Client, topic string) bool
+	HasRegistry func() bool // whether this cluster serves schemas
 }
 
 // Service runs the mirrors on one broker.

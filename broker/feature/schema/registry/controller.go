@@ -17,7 +17,7 @@ func AddRules(r *controller.Rules) {
 	r.Validate = append(r.Validate, checkMayValidate)
 	r.Delete = append(r.Delete, checkDeletion)
 	r.Topics = append(r.Topics, controller.OwnedTopic{
-		Name: meta.Schemas, Owner: "the schema registry", InUse: (*meta.Image).HasRegistry,
+		Name: meta.Schemas, Owner: "the schema registry", InUse: IsServed,
 		Requirements: schemaconfig.RegistryRequirements, Overrides: schemaconfig.RegistryTopicOverrides,
 	})
 }
@@ -26,7 +26,7 @@ func checkHasRegistry(c *controller.ConfigChange) error {
 	for _, key := range []string{config.KeyValidation, config.ValueValidation} {
 		is := strings.TrimSpace(c.Next[key])
 		turnsOn := is != c.Was[key] && is != "" && is != "none"
-		if turnsOn && c.Cause != controller.Copied && !c.Image.HasRegistry() && !c.Image.HasExternalRegistry() {
+		if turnsOn && c.Cause != controller.Copied && !IsServed(c.Image) && !isExternal(c.Image) {
 			return controller.InvalidConfig("%s needs a schema registry. Set %s or %s on the brokers.",
 				key, config.RegistryListener, config.RegistryURL)
 		}
@@ -44,7 +44,7 @@ func checkMayValidate(c *controller.ConfigChange) error {
 }
 
 func checkDeletion(im *meta.Image, t *meta.Topic) error {
-	if t.Name == meta.Schemas && im.HasRegistry() && t.Config.Mirror == "" {
+	if t.Name == meta.Schemas && IsServed(im) && t.Config.Mirror == "" {
 		return controller.Refuse(kerr.InvalidTopicException, "%s cannot be deleted while a broker has %s, because it holds the schemas.",
 			t.Name, config.RegistryListener)
 	}

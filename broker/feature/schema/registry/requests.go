@@ -99,7 +99,7 @@ func (s *Service) answerNode(req *extension.Request, q forwarded, reply func(sch
 		r, err := schemas.Response{}, errNotLeader
 		if refusal != nil {
 			r, err = respond(nil, refusal), nil
-		} else if s.opts.Image().HasRegistry() {
+		} else if IsServed(s.opts.Image()) {
 			r, err = s.answerAsLeader(ctx, q.Caller, q.Request)
 		}
 		if err != nil {
@@ -119,9 +119,9 @@ func (s *Service) answer(ctx context.Context, from *caller, q schemas.Request) (
 		r = errBodyTooLarge.Response()
 	case s.external != nil:
 		r = respond(s.askExternal(ctx, from, q))
-	case im.HasRegistry():
+	case IsServed(im):
 		r = s.askLeader(ctx, from, q)
-	case im.HasExternalRegistry():
+	case isExternal(im):
 		r = refuse(schemas.StoreError, "other brokers have %s, but broker %d does not", config.RegistryURL, im.NodeID).Response()
 	case from == nil && im.Topic(meta.Schemas) != nil: // a filter must not skip records because the last broker with the listener has left
 		r = refuse(schemas.StoreError, "the cluster has a topic %s, but no broker has %s or %s", meta.Schemas, config.RegistryListener, config.RegistryURL).Response()

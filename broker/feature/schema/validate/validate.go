@@ -73,9 +73,9 @@ type known struct {
 }
 
 // AppendCheck returns the check that validates records, and that keeps producers from the topic of the registry.
-func AppendCheck(source *cache.Cache, image func() *meta.Image) data.AppendCheck {
+func AppendCheck(source *cache.Cache, hasRegistry func() bool) data.AppendCheck {
 	return func(a data.Append) data.Rules {
-		if a.Topic == meta.Schemas && image().HasRegistry() {
+		if a.Topic == meta.Schemas && hasRegistry() {
 			return data.Rules{Refusal: errRegistryTopic}
 		}
 		key, value := a.Config.KeyValidation, a.Config.ValueValidation
