@@ -47,7 +47,7 @@ func (im *Image) Level() int16 {
 	if im.IsSingleNode() {
 		return HighestLevel
 	}
-	return OldestLevel
+	return BaseLevel
 }
 
 // LevelRefusal returns the message that refuses an action, such as "Reassigning partitions", which needs a higher level

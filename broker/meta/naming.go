@@ -22,6 +22,7 @@ const (
 	ShareFeature       = naming.ShareFeature
 	StreamsFeature     = naming.StreamsFeature
 	OldestLevel        = naming.OldestLevel
+	BaseLevel          = naming.BaseLevel
 )
 
 // ID is a topic ID or directory ID (a UUID). The zero ID means none.

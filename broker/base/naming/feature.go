@@ -4,11 +4,14 @@ package naming
 // Nodes of different versions can form a cluster as long as each supports its level.
 const LevelFeature = "millrace.version"
 
-// OldestLevel is the lowest feature level that this version can run, and the highest of version 1.0; see package oldlevel.
-const OldestLevel int16 = 12
+// OldestLevel is the lowest feature level that this version accepts. Version 1.0.0 records it in some clusters that began as one node.
+const OldestLevel int16 = 8
+
+// BaseLevel is the feature level that every release supports. This version treats the levels from OldestLevel to BaseLevel alike.
+const BaseLevel int16 = 12
 
 // HighestLevel is the highest feature level that this version supports. Only package metatest assigns to it.
-var HighestLevel = OldestLevel
+var HighestLevel = BaseLevel
 
 // Kafka's features that select protocols.
 const (

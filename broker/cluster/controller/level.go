@@ -26,6 +26,14 @@ func (d *draft) recordLevel() {
 	}
 }
 
+// raiseToBaseLevel must precede the other decisions of a term. This controller allows all that meta.BaseLevel does, but a broker of
+// version 1.0.0 would ignore some of it, such as tiering, while the metadata records a lower level.
+func (d *draft) raiseToBaseLevel() {
+	if level := d.im.Level(); meta.OldestLevel <= level && level < meta.BaseLevel {
+		d.add(&meta.FeatureLevelRecord{Name: meta.LevelFeature, Level: meta.BaseLevel})
+	}
+}
+
 // admitLevel refuses another node's broker if its version is too old for the cluster.
 func (d *draft) admitLevel(broker int32, info meta.BrokerInfo) error {
 	if broker == d.im.NodeID {

@@ -37,7 +37,7 @@ func TestASingleNodeThatHasBecomeAControllerRecordsALevelToo(t *testing.T) {
 	defer c.Close()
 	_, err := c.RegisterBroker(c.registration(2), ofLevel(meta.HighestLevel))
 	c.must(err)
-	if level := c.image().Features[meta.LevelFeature]; level != meta.OldestLevel {
+	if level := c.image().Features[meta.LevelFeature]; level != meta.BaseLevel {
 		t.Errorf("the recorded level is %d", level)
 	}
 }

@@ -128,6 +128,7 @@ func (c *Controller) startTerm(epoch quorum.Epoch) error {
 	err := c.commitIn(t, "activate the controller", func(d *draft) error {
 		cluster := d.im.Config.Cluster
 		t.nextRebalance = d.now + cluster.LeaderImbalanceCheckInterval
+		d.raiseToBaseLevel()
 		if d.im.Features[meta.MetadataVersion] == 0 {
 			d.add(&meta.FeatureLevelRecord{Name: meta.MetadataVersion, Level: meta.MetadataLevel})
 			if !d.im.IsSingleNode() {

@@ -9,8 +9,8 @@ import (
 )
 
 func TestClusterUpgrade(t *testing.T) {
-	metatest.SupportLevel(t, meta.OldestLevel+2)
-	c := clustertest.Start(t, clustertest.Options{Controllers: 3, FeatureLevel: meta.OldestLevel})
+	metatest.SupportLevel(t, meta.BaseLevel+2)
+	c := clustertest.Start(t, clustertest.Options{Controllers: 3, FeatureLevel: meta.BaseLevel})
 	tr := newTranscript(t, c.Node(1).Addr)
 	tr.run("cluster upgrade --dry-run")
 	tr.run("cluster upgrade")
