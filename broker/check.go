@@ -26,11 +26,15 @@ func Check(ctx context.Context, cfg *config.Broker, memoryLimit int64, r *prefli
 	r.MustChange(b.member.ReadAdmission())
 	b.config = b.member.Config()
 	r.MustChange(b.member.CheckAdvertisedHost(ctx))
+	listeners := preflight.Listeners{Config: b.config, TLS: b.tls.Of, Authenticator: b.logins.Authenticator}
 	for _, f := range b.features {
 		f.check(ctx, r)
+		for _, p := range f.ports() {
+			listeners.HTTPPorts = append(listeners.HTTPPorts, preflight.HTTPPort{Key: p.Key, Address: p.Addr, Description: p.Description})
+		}
 	}
 	inUse := logdirs.Check(b.config, r)
-	preflight.Listeners{Config: b.config, TLS: b.tls.Of, Authenticator: b.logins.Authenticator}.Check(r, inUse)
+	listeners.Check(r, inUse)
 	r.Works("cache: %s", b.memory.DescribeCache(cfg))
 	for _, w := range b.memory.Warnings(b.config) {
 		r.Logger().Warn(w)

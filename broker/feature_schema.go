@@ -36,7 +36,7 @@ func (f *schemaFeature) ports() []http.Port {
 		return nil
 	}
 	return []http.Port{{
-		Name: schemas.Port, Description: "the schema registry (set by " + config.RegistryListener + ")",
+		Name: schemas.Port, Description: "the schema registry", Key: config.RegistryListener,
 		Addr: c.Listener, Remote: !config.IsLoopback(c.Listener), MaxBodyBytes: schemas.MaxBodyBytes, WriteError: registry.WriteError,
 		Open: func() nethttp.Handler {
 			go f.service.Watch(f.b.running)

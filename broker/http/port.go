@@ -10,6 +10,7 @@ import (
 type Port struct {
 	Name         string
 	Description  string // completes "failed to listen for"
+	Key          string // the config that sets Addr
 	Addr         string
 	Remote       bool // see Options.Remote
 	MaxBodyBytes int64

@@ -99,7 +99,7 @@ func Start(o Options) (*Server, error) {
 	}
 	l, err := net.Listen("tcp", o.Addr)
 	if err != nil && o.port != nil {
-		return nil, fmt.Errorf("failed to listen for %s: %w", o.port.Description, err)
+		return nil, fmt.Errorf("failed to listen for %s (set by %s): %w", o.port.Description, o.port.Key, err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("failed to listen for HTTP (set by http.listen or --http; \"off\" disables it): %w", err)

@@ -53,6 +53,15 @@ func (a *Attachments) Attach(pointer any) { *a = append(*a, pointer) }
 
 func (a *Attachments) attached() []any { return *a }
 
+// KeepOverrides adds to the owner's next overrides what its attachments must not lose. Those with such state have this method too.
+func (a *Attachments) KeepOverrides(next map[string]string) {
+	for _, v := range *a {
+		if keeper, ok := v.(interface{ KeepOverrides(map[string]string) }); ok {
+			keeper.KeepOverrides(next)
+		}
+	}
+}
+
 // Attached returns the *T that is attached to a *Topic or a *Group, or nil. It does not allocate.
 func Attached[T any](to interface{ attached() []any }) *T {
 	for _, v := range to.attached() {

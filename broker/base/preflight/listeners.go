@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"millrace/broker/base/config"
-	"millrace/broker/feature/schema/schemaconfig"
 	"millrace/net/sasl"
 	"millrace/net/tlsconf"
 )
@@ -20,7 +19,11 @@ type Listeners struct {
 	Config        *config.Broker
 	TLS           func(listener string) *tlsconf.Context
 	Authenticator func(listener string) *sasl.Authenticator
+	HTTPPorts     []HTTPPort
 }
+
+// HTTPPort is a further address with the security of the HTTP server. Key is the config that sets it.
+type HTTPPort struct{ Key, Address, Description string }
 
 // Check tries the node's addresses. If the log dirs are in use, their broker is expected to have the ports.
 func (ls Listeners) Check(r *Report, dirsInUse bool) {
@@ -46,8 +49,8 @@ func (ls Listeners) Check(r *Report, dirsInUse bool) {
 	if cfg.HTTPAddr != "" {
 		check("http.listen", config.HTTPListener, cfg.HTTPAddr, "")
 	}
-	if address := schemaconfig.RegistryOf(cfg).Listener; address != "" {
-		check(config.RegistryListener, config.HTTPListener, address, ", for the schema registry")
+	for _, p := range ls.HTTPPorts {
+		check(p.Key, config.HTTPListener, p.Address, ", for "+p.Description)
 	}
 }
 

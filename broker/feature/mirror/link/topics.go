@@ -9,7 +9,6 @@ import (
 
 	"millrace/broker/base/config"
 	"millrace/broker/feature/mirror/mirrors"
-	"millrace/broker/feature/queue/queueconfig"
 	"millrace/broker/meta"
 )
 
@@ -43,7 +42,7 @@ func (l Link) overrides(s SourceTopic, local *meta.Topic) map[string]string {
 		}
 	}
 	if local != nil {
-		queueconfig.KeepDelayUsed(local.Config, next)
+		local.Config.KeepOverrides(next)
 	}
 	next[config.MirrorName] = l.Name
 	return next

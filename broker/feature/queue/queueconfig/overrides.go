@@ -21,9 +21,12 @@ func PriorityGroups(overrides map[string]string) []string {
 	return listOverride(config.ConsumedGroups, overrides)
 }
 
-// KeepDelayUsed adds DelayUsedConfig to the next overrides of t if they would otherwise lose t.DelayUsed.
-func KeepDelayUsed(t *config.Topic, next map[string]string) {
-	if t.DelayUsed && !slices.Contains(listOverride("queue.features", next), "delay") {
+// delayUsed is attached to a topic whose log may hold delayed records.
+type delayUsed struct{}
+
+// KeepOverrides adds DelayUsedConfig to the topic's next overrides if they turn the delay feature off.
+func (delayUsed) KeepOverrides(next map[string]string) {
+	if !slices.Contains(listOverride("queue.features", next), "delay") {
 		next[config.DelayUsedConfig] = "true"
 	}
 }

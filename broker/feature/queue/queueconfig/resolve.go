@@ -21,6 +21,9 @@ func resolveTopic(t *config.Topic, v config.Values, _ map[string]string) error {
 	t.ViewSource = v[config.ViewSource].(string)
 	t.DelayUsed = t.Features.Has(config.FeatureDelay) || v[config.DelayUsedConfig].(bool)
 	t.FiltersFetches = t.DelayUsed || t.Features.Has(config.FeatureTTL) || t.ViewSource != "" || len(t.ConsumedGroups) > 0
+	if t.DelayUsed {
+		t.Attach(&delayUsed{})
+	}
 	if text := v[config.ViewFilter].(string); text != "" {
 		filter, err := selector.Parse(text)
 		if err != nil {

@@ -32,7 +32,7 @@ func keepRecords(c *controller.ConfigChange) error {
 	if c.New || t == nil {
 		return nil
 	}
-	queueconfig.KeepDelayUsed(t.Config, c.Next)
+	t.Config.KeepOverrides(c.Next)
 	_, named := c.Next[config.ConsumedGroups]
 	if c.Replace && c.Cause == controller.Requested && !named && len(t.Config.ConsumedGroups) > 0 {
 		return controller.InvalidConfig("AlterConfigs would remove %s, which keeps the unfinished records. "+
