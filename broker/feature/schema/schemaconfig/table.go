@@ -22,7 +22,7 @@ var brokerRows = []*config.Option{
 		Doc: "The HOST:PORT of the schema registry's REST API, which has the logins and the TLS of the HTTP server. The registry is " +
 			"on if any broker has this, and then owns the topic _schemas. Millrace only."},
 	{Name: config.RegistryURL, Type: config.Password, Null: true, Unlisted: true,
-		Doc: "An external schema registry, as https://USER:PASSWORDHOST:PORT, from which validation, filters, the console and the " +
+		Doc: "An external schema registry, as https://USER:PASSWORD@HOST:PORT, from which validation, filters, the console and the " +
 			"command line read. Set it on every broker. Millrace only."},
 }
 
