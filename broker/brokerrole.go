@@ -19,7 +19,6 @@ import (
 	"millrace/broker/api/share/sharestate"
 	"millrace/broker/api/telemetry"
 	"millrace/broker/api/txn"
-	"millrace/broker/base/config"
 	"millrace/broker/base/cost"
 	"millrace/broker/base/extension"
 	"millrace/broker/base/metrics/status"
@@ -200,7 +199,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 	b.groups = group.New(group.Options{
 		Topics:   b.internalTopics().ForGroups(),
 		Image:    b.meta.Image,
-		Config:   groupConfig(cfg),
+		Config:   cfg.GroupCoordinator,
 		NodeID:   cfg.NodeID,
 		Logger:   b.log,
 		Now:      time.Now,
@@ -412,22 +411,4 @@ func (b *Broker) watchLeaderships() {
 
 func (b *Broker) internalTopics() storage.Topics {
 	return storage.New(b.meta, b.replicas, b.forwarder, b.log)
-}
-
-// groupConfig extracts the group coordinator's settings.
-func groupConfig(c *config.Broker) group.Config {
-	return group.Config{
-		MinSessionTimeoutMs:      c.GroupMinSessionTimeoutMs,
-		MaxSessionTimeoutMs:      c.GroupMaxSessionTimeoutMs,
-		InitialRebalanceDelayMs:  c.GroupInitialRebalanceDelayMs,
-		MaxSize:                  c.GroupMaxSize,
-		MaxGroups:                c.GroupMaxGroups,
-		MaxBytes:                 c.GroupCoordinatorMaxBytes,
-		OffsetsTopicPartitions:   c.OffsetsTopicPartitions,
-		OffsetsTopicSegmentBytes: c.OffsetsTopicSegmentBytes,
-		OffsetsRetentionMinutes:  c.OffsetsRetentionMinutes,
-		RetentionCheckMs:         c.OffsetsRetentionCheckMs,
-		MetadataMaxBytes:         c.OffsetMetadataMaxBytes,
-		CommitTimeoutMs:          c.OffsetsCommitTimeoutMs,
-	}
 }

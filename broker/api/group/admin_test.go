@@ -166,7 +166,7 @@ func TestTheFirstFindCreatesTheOffsetsTopic(t *testing.T) {
 	for s.runtime.Machines() == nil { // it is created in the background
 		time.Sleep(time.Millisecond)
 	}
-	want := map[string]string{"cleanup.policy": "compact", "compression.type": "producer", "segment.bytes": "104857600"}
+	want := map[string]string{"cleanup.policy": "compact", "compression.type": "producer"}
 	d.mu.Lock()
 	for k, v := range want {
 		if d.created[k] != v {

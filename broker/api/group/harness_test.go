@@ -18,17 +18,16 @@ import (
 // defaultConfig is Kafka's defaults.
 func defaultConfig() Config {
 	return Config{
-		MinSessionTimeoutMs:      6000,
-		MaxSessionTimeoutMs:      1800000,
-		InitialRebalanceDelayMs:  3000,
-		MaxSize:                  1<<31 - 1,
-		MaxGroups:                1_000_000,
-		OffsetsTopicPartitions:   50,
-		OffsetsTopicSegmentBytes: 100 << 20,
-		OffsetsRetentionMinutes:  10080,
-		RetentionCheckMs:         600000,
-		MetadataMaxBytes:         4096,
-		CommitTimeoutMs:          5000,
+		MinSessionTimeoutMs:     6000,
+		MaxSessionTimeoutMs:     1800000,
+		InitialRebalanceDelayMs: 3000,
+		MaxSize:                 1<<31 - 1,
+		MaxGroups:               1_000_000,
+		OffsetsTopicPartitions:  50,
+		OffsetsRetentionMinutes: 10080,
+		RetentionCheckMs:        600000,
+		MetadataMaxBytes:        4096,
+		CommitTimeoutMs:         5000,
 	}
 }
 

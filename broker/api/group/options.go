@@ -4,31 +4,19 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"millrace/broker/api/coordinator"
+	"millrace/broker/base/config"
 	"millrace/broker/meta"
 	"millrace/net/server"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // OffsetsTopic is the internal topic that stores groups and their committed offsets.
 const OffsetsTopic = "__consumer_offsets"
 
 // Config holds the broker configs that apply to groups.
-type Config struct {
-	MinSessionTimeoutMs      int32 // group.min.session.timeout.ms
-	MaxSessionTimeoutMs      int32 // group.max.session.timeout.ms
-	InitialRebalanceDelayMs  int32 // group.initial.rebalance.delay.ms
-	MaxSize                  int32 // group.max.size, members
-	MaxGroups                int32 // group.max.groups
-	MaxBytes                 int64 // group.coordinator.max.bytes; 0 means no limit
-	OffsetsTopicPartitions   int32 // offsets.topic.num.partitions
-	OffsetsTopicSegmentBytes int32 // offsets.topic.segment.bytes
-	OffsetsRetentionMinutes  int32 // offsets.retention.minutes
-	RetentionCheckMs         int64 // offsets.retention.check.interval.ms
-	MetadataMaxBytes         int32 // offset.metadata.max.bytes
-	CommitTimeoutMs          int32 // offsets.commit.timeout.ms
-}
+type Config = config.GroupCoordinator
 
 // Options configures a Service.
 type Options struct {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"log/slog"
 	"math"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -61,7 +60,6 @@ func New(o Options) *Service {
 		Overrides: map[string]string{
 			"cleanup.policy":   "compact",
 			"compression.type": "producer",
-			"segment.bytes":    strconv.Itoa(int(o.Config.OffsetsTopicSegmentBytes)),
 		},
 		NoOp:   offsetTombstone("", "", -1), // no such offset can be committed
 		Topics: o.Topics, NodeID: o.NodeID, Logger: o.Logger, Now: o.Now, ClusterTime: o.ClusterTime,

@@ -32,22 +32,10 @@ type Broker struct {
 
 	AutoCreateTopics bool
 
-	GroupMinSessionTimeoutMs     int32
-	GroupMaxSessionTimeoutMs     int32
-	GroupInitialRebalanceDelayMs int32
-	GroupMaxSize                 int32
-	GroupMaxGroups               int32
-	GroupCoordinatorMaxBytes     int64
-	OffsetsTopicPartitions       int32
-	OffsetsTopicSegmentBytes     int32
-	OffsetsRetentionMinutes      int32
-	OffsetsRetentionCheckMs      int64
-	OffsetMetadataMaxBytes       int32
-	OffsetsCommitTimeoutMs       int32
-
-	Groups       Groups
-	ShareState   ShareState
-	Transactions Transactions
+	GroupCoordinator GroupCoordinator
+	Groups           Groups
+	ShareState       ShareState
+	Transactions     Transactions
 
 	Authorization Authorization
 	Audit         Audit
@@ -143,19 +131,6 @@ func (b *Broker) fill() (warnings []Warning, err error) {
 
 	b.AutoCreateTopics = b.boolean("auto.create.topics.enable")
 
-	b.GroupMinSessionTimeoutMs = int32(b.num("group.min.session.timeout.ms"))
-	b.GroupMaxSessionTimeoutMs = int32(b.num("group.max.session.timeout.ms"))
-	b.GroupInitialRebalanceDelayMs = int32(b.num("group.initial.rebalance.delay.ms"))
-	b.GroupMaxSize = int32(b.num("group.max.size"))
-	b.GroupCoordinatorMaxBytes = b.num("group.coordinator.max.bytes")
-	b.GroupMaxGroups = int32(b.num("group.max.groups"))
-	b.OffsetsTopicPartitions = int32(b.num("offsets.topic.num.partitions"))
-	b.OffsetsTopicSegmentBytes = int32(b.num("offsets.topic.segment.bytes"))
-	b.OffsetsRetentionMinutes = int32(b.num("offsets.retention.minutes"))
-	b.OffsetsRetentionCheckMs = b.num("offsets.retention.check.interval.ms")
-	b.OffsetMetadataMaxBytes = int32(b.num("offset.metadata.max.bytes"))
-	b.OffsetsCommitTimeoutMs = int32(b.num("offsets.commit.timeout.ms"))
-
 	b.LogRetentionCheckIntervalMs = b.num("log.retention.check.interval.ms")
 	b.RecoveryThreads = int32(b.num("num.recovery.threads.per.data.dir"))
 	b.ProducerIDExpirationMs = b.num("producer.id.expiration.ms")
@@ -234,7 +209,7 @@ func absolute(path string) string {
 
 // conflicts returns an error for values that are valid individually but not together.
 func (b *Broker) conflicts() error {
-	if b.GroupMinSessionTimeoutMs > b.GroupMaxSessionTimeoutMs {
+	if b.GroupCoordinator.MinSessionTimeoutMs > b.GroupCoordinator.MaxSessionTimeoutMs {
 		return b.Invalid("group.min.session.timeout.ms", "must not be more than group.max.session.timeout.ms")
 	}
 	if err := b.checkConnectionLimits(); err != nil {

@@ -95,11 +95,7 @@ func (o *Option) valueIn(overrides map[string]string) string {
 func ClientMetricsEntries(overrides map[string]string) (out []Entry) {
 	for _, o := range clientMetricsRows {
 		e := entry(o, o.valueIn(overrides), true, nil)
-		if _, set := overrides[o.Name]; set {
-			e.Synonyms = []SynonymEntry{{o.Name, e.Value, DynamicClientMetrics}}
-		}
-		e.ReadOnly = false
-		e.finish()
+		e.finishOverridable(overrides, DynamicClientMetrics)
 		out = append(out, e)
 	}
 	return out

@@ -33,10 +33,8 @@ func (b *Broker) Entries(names []string) []Entry {
 		if o.Unlisted && source == Default {
 			continue
 		}
-		e := entry(o, value, ok, b.chain(o.Name, []string{o.Name}))
-		if names := b.Table().brokerSynonyms(o.Name); names != nil {
-			e.Synonyms = b.chain(o.Name, names)
-		}
+		synonyms := b.Table().synonymsOf(o.Name)
+		e := entry(o, value, ok, b.chain(synonyms[slices.Index(synonyms, o.Name):])) // without those of a higher priority
 		e.finish()
 		out = append(out, e)
 	}
@@ -74,14 +72,10 @@ func TopicEntries(b *Broker, overrides map[string]string) []Entry {
 		} else if text, ok := overrides[o.Name]; ok {
 			e.Value = &text // stored by a version with different bounds
 		}
-		if _, ok := overrides[o.Name]; ok {
-			e.Synonyms = append(e.Synonyms, SynonymEntry{o.Name, e.Value, DynamicTopic})
-		}
 		if _, replaced := b.replacedDefault(o, overrides); !replaced {
-			e.Synonyms = append(e.Synonyms, b.inheritedSynonyms(o)...)
+			e.Synonyms = b.inheritedSynonyms(o)
 		}
-		e.ReadOnly = false
-		e.finish()
+		e.finishOverridable(overrides, DynamicTopic)
 		if o.NotCopied {
 			e.hideFromCopying(o)
 		}
@@ -107,42 +101,19 @@ func (b *Broker) inheritedSynonyms(o *Option) []SynonymEntry {
 	if len(o.Synonyms) == 0 {
 		return nil
 	}
-	names := make([]string, len(o.Synonyms))
-	for i, s := range o.Synonyms {
-		names[i] = s.Name
-	}
-	chain := b.chain(names[0], names)
+	names := o.synonymNames()
+	chain := b.chain(names)
 	if !o.Unlisted && b.Table().BrokerOption(names[0]).Unlisted { // the config is described as in Kafka until our synonym is set
 		return slices.DeleteFunc(chain, func(e SynonymEntry) bool { return e.Source == Default })
 	}
 	return chain
 }
 
-// brokerSynonyms returns name followed by its lower-priority synonyms, or nil if name has no synonyms.
-func (t *Table) brokerSynonyms(name string) []string {
-	for _, o := range t.Topic.Options {
-		if len(o.Synonyms) < 2 {
-			continue
-		}
-		for i, s := range o.Synonyms {
-			if s.Name != name {
-				continue
-			}
-			var names []string
-			for _, s := range o.Synonyms[i:] {
-				names = append(names, s.Name)
-			}
-			return names
-		}
-	}
-	return nil
-}
-
 // chain lists the values of the named configs in order of precedence. It skips everything before the first value of
-// first.
-func (b *Broker) chain(first string, names []string) (out []SynonymEntry) {
+// the first name.
+func (b *Broker) chain(names []string) (out []SynonymEntry) {
 	add := func(name, value string, source Source) {
-		if len(out) == 0 && name != first {
+		if len(out) == 0 && name != names[0] {
 			return
 		}
 		e := SynonymEntry{Name: name, Source: source}
@@ -196,6 +167,15 @@ func (e *Entry) finish() {
 	if len(e.Synonyms) > 0 {
 		e.Source = e.Synonyms[0].Source
 	}
+}
+
+// finishOverridable is finish for a config of a resource with the given overrides, which have the given source.
+func (e *Entry) finishOverridable(overrides map[string]string, source Source) {
+	if _, set := overrides[e.Name]; set {
+		e.Synonyms = slices.Insert(e.Synonyms, 0, SynonymEntry{e.Name, e.Value, source})
+	}
+	e.ReadOnly = false
+	e.finish()
 }
 
 func selected(rows []*Option, names []string) []*Option {

@@ -262,11 +262,7 @@ func GroupEntries(b *Broker, overrides map[string]string) (out []Entry) {
 		if len(o.Synonyms) == 0 && !o.Null {
 			e.Synonyms = []SynonymEntry{{o.Name, &o.Default, Default}}
 		}
-		if set {
-			e.Synonyms = slices.Insert(e.Synonyms, 0, SynonymEntry{o.Name, e.Value, DynamicGroup})
-		}
-		e.ReadOnly = false
-		e.finish()
+		e.finishOverridable(overrides, DynamicGroup)
 		out = append(out, e)
 	}
 	return out

@@ -25,7 +25,35 @@ type Groups struct {
 	DeadLetterPrefix      string
 }
 
+// GroupCoordinator holds the broker configs that apply to groups of every protocol.
+type GroupCoordinator struct {
+	MinSessionTimeoutMs     int32
+	MaxSessionTimeoutMs     int32
+	InitialRebalanceDelayMs int32
+	MaxSize                 int32 // members
+	MaxGroups               int32
+	MaxBytes                int64 // 0 means no limit
+	OffsetsTopicPartitions  int32
+	OffsetsRetentionMinutes int32
+	RetentionCheckMs        int64
+	MetadataMaxBytes        int32
+	CommitTimeoutMs         int32
+}
+
 func (b *Broker) fillGroups() error {
+	b.GroupCoordinator = GroupCoordinator{
+		MinSessionTimeoutMs:     int32(b.num("group.min.session.timeout.ms")),
+		MaxSessionTimeoutMs:     int32(b.num("group.max.session.timeout.ms")),
+		InitialRebalanceDelayMs: int32(b.num("group.initial.rebalance.delay.ms")),
+		MaxSize:                 int32(b.num("group.max.size")),
+		MaxBytes:                b.num("group.coordinator.max.bytes"),
+		MaxGroups:               int32(b.num("group.max.groups")),
+		OffsetsTopicPartitions:  int32(b.num("offsets.topic.num.partitions")),
+		OffsetsRetentionMinutes: int32(b.num("offsets.retention.minutes")),
+		RetentionCheckMs:        b.num("offsets.retention.check.interval.ms"),
+		MetadataMaxBytes:        int32(b.num("offset.metadata.max.bytes")),
+		CommitTimeoutMs:         int32(b.num("offsets.commit.timeout.ms")),
+	}
 	policy := strings.ToLower(b.str("group.consumer.migration.policy"))
 	protocols := b.list("group.coordinator.rebalance.protocols")
 	b.Groups = Groups{

@@ -88,9 +88,6 @@ func (l ListenerConfigs) lookup(key string) (string, bool) {
 	return v, ok
 }
 
-// IsSet reports whether key is set, with or without a prefix.
-func (l ListenerConfigs) IsSet(key string) bool { _, ok := l.lookup(key); return ok }
-
 // only returns a Broker in which key has the listener's value.
 func (l ListenerConfigs) only(key string) *Broker {
 	if v, ok := l.lookup(key); ok {

@@ -150,7 +150,7 @@ func TestTheKeySetURLIsDescribedWithoutItsCredentials(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	e := entry(core.BrokerOption(jwksKey), b.str(jwksKey), true, b.chain(jwksKey, []string{jwksKey}))
+	e := entry(core.BrokerOption(jwksKey), b.str(jwksKey), true, b.chain([]string{jwksKey}))
 	if want := "https://[hidden]@provider/keys?[hidden]"; *e.Value != want || *e.Synonyms[0].Value != want {
 		t.Errorf("got %s and %s", *e.Value, *e.Synonyms[0].Value)
 	}

@@ -34,6 +34,9 @@ func (t *Table) Merge(layers ...map[string]string) map[string]string {
 	out := map[string]string{}
 	for _, layer := range layers {
 		for name := range layer {
+			if other, ok := otherNames[name]; ok {
+				delete(out, other)
+			}
 			for _, s := range t.synonymsOf(name) {
 				delete(out, s)
 			}
@@ -43,23 +46,22 @@ func (t *Table) Merge(layers ...map[string]string) map[string]string {
 	return out
 }
 
-// synonymsOf returns name and the broker configs that set the same value under another name or in another unit.
+// otherNames pairs the broker configs that set the same value, but that DescribeConfigs does not list as synonyms.
+var otherNames = map[string]string{"log.dirs": "log.dir", "log.dir": "log.dirs", "node.id": "broker.id", "broker.id": "node.id"}
+
+// synonymsOf returns name and the broker configs that give the same topic config its default, in order of precedence.
 func (t *Table) synonymsOf(name string) []string {
-	for _, names := range [][]string{{"log.dirs", "log.dir"}, {"node.id", "broker.id"}} {
-		if names[0] == name || names[1] == name {
-			return names
-		}
-	}
 	for _, o := range t.Topic.Options {
-		var names []string
-		found := false
-		for _, s := range o.Synonyms {
-			names = append(names, s.Name)
-			found = found || s.Name == name
-		}
-		if found {
-			return names
+		if o.Inherits(name) {
+			return o.synonymNames()
 		}
 	}
-	return nil
+	return []string{name}
+}
+
+func (o *Option) synonymNames() (names []string) {
+	for _, s := range o.Synonyms {
+		names = append(names, s.Name)
+	}
+	return names
 }

@@ -76,9 +76,6 @@ const (
 // WriteConfigs lists them.
 var WriteConfigs = []string{MirrorName, MirrorPromoting, ReadOnlyTopic, ReadOnlyBy}
 
-// Writable reports whether producers and the broker's own features may append records.
-func (t *Topic) Writable() bool { return t.Mirror == "" && !t.ReadOnly }
-
 // ValidateTopic checks a topic's overrides. The error names the key and says what is allowed.
 func ValidateTopic(b *Broker, overrides map[string]string) error {
 	_, err := b.ResolveTopic(overrides)

@@ -32,7 +32,7 @@ func newStateBudget(c *config.Broker, limit int64) StateBudget {
 		return min(size, limit/divisor)
 	}
 	return StateBudget{
-		Groups:        within(c.GroupCoordinatorMaxBytes, 16),
+		Groups:        within(c.GroupCoordinator.MaxBytes, 16),
 		Transactions:  within(c.Transactions.MaxIDBytes, 64),
 		FetchSessions: within(128<<20, 32),
 		ShareSessions: within(1<<30, 32),

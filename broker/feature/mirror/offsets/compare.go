@@ -178,7 +178,7 @@ func (a *attempt) isDue(p group.StoredPosition, c group.CopiedPosition, share bo
 	case !p.YieldsTo(c):
 		return false
 	}
-	refreshMs := int64(a.im.Config.OffsetsRetentionMinutes) * time.Minute.Milliseconds() / refreshesPerRetention
+	refreshMs := int64(a.im.Config.GroupCoordinator.OffsetsRetentionMinutes) * time.Minute.Milliseconds() / refreshesPerRetention
 	return !p.Equals(c) || !share && a.readMs-p.StoredMs >= refreshMs
 }
 
