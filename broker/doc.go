@@ -12,7 +12,7 @@
 //  1. startSecurity loads the certificates, logins and rules that the node needs to talk to others. The HTTP port opens,
 //     and says in which step the node is.
 //  2. resolveMembership finds the node's cluster. A new node may join one and get its ID there, or found one with other
-//     empty controllers (cluster/membership).
+//     empty controllers (node/membership).
 //  3. openDirs opens the controller listener, finds the cluster ID, locks each log dir and replays its commit journal.
 //  4. joinQuorum opens the metadata log, starts the controller, and waits until the image is up to date
 //     (controlplane.go). A log dir that is an old copy is then refused.
@@ -20,7 +20,7 @@
 //  6. listen creates the request handlers and binds the listeners; requests wait. The node checks with the other members
 //     that it may serve. register gets a new broker epoch, the partitions take their roles, and the controller unfences
 //     the broker, which then learns the cluster's time.
-//  7. Deletion, the cleaner, the queue features and the coordinators start, and clients are served.
+//  7. Deletion, the cleaner, the coordinators and the features start, and clients are served.
 //  8. The HTTP port serves all its paths.
 //
 // [Check] runs only the steps that read. [RecoverQuorum] runs steps 1 to 3, and then replaces the voters.
@@ -31,10 +31,8 @@
 // HTTP requests, the coordinators and the listeners (stopServing), the publication of images, the rest of the broker
 // role, the control plane, and last the log dirs. A start that fails takes the same path, so any component may be nil.
 //
-// # Adding a feature
+// # Features
 //
-//  1. Give it a folder, and a type whose options name the components that it needs. It never gets the Broker.
-//  2. Create it in listen, start it in startBrokerRole, and stop it in stopServing or brokerRole.close. The queue
-//     features are created in queues.go.
-//  3. Add its rows: its requests in apis.go, its metrics in metrics.go, and its health checks in conditions.go.
+// Each feature takes part in those steps through its wiring file; see features.go. Its own packages never get the Broker, but
+// options that name the components which they need.
 package broker
