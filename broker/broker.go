@@ -20,7 +20,7 @@ import (
 	"millrace/broker/cluster"
 	"millrace/broker/http"
 	"millrace/broker/http/gateway"
-	"millrace/broker/meta/oldlevel"
+	"millrace/broker/meta"
 	"millrace/broker/node/logdirs"
 	"millrace/broker/node/membership"
 	"millrace/broker/security"
@@ -201,7 +201,7 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	if !b.config.Cluster.Standalone() {
 		o.InCluster()
 	}
-	if err := oldlevel.CheckDirs(b.config.LogDirs); err != nil {
+	if err := meta.CheckLevelOfDirs(b.config.LogDirs); err != nil {
 		return err
 	}
 	if err := b.member.CheckFiles(false); err != nil {

@@ -6,7 +6,6 @@ import (
 	"millrace/broker/base/config"
 	"millrace/broker/base/preflight"
 	"millrace/broker/meta"
-	"millrace/broker/meta/oldlevel"
 	"millrace/broker/node/logdirs"
 )
 
@@ -16,7 +15,7 @@ func Check(ctx context.Context, cfg *config.Broker, memoryLimit int64, r *prefli
 	b := newBroker(&Options{Config: cfg, Logger: r.Logger(), Memory: memoryLimit})
 	b.checkOnly = true
 	defer b.stop()
-	r.MustChange(oldlevel.CheckDirs(cfg.LogDirs))
+	r.MustChange(meta.CheckLevelOfDirs(cfg.LogDirs))
 	r.MustChange(b.member.CheckFiles(true))
 	r.MustChange(b.startSecurity(ctx))
 	if b.servesHTTP() {

@@ -19,7 +19,6 @@ import (
 	"millrace/broker/cluster/transport"
 	"millrace/broker/http/gateway"
 	"millrace/broker/meta"
-	"millrace/broker/meta/oldlevel"
 	"millrace/broker/node/logdirs"
 	"millrace/broker/node/membership"
 	"millrace/broker/security/access"
@@ -130,7 +129,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return fmt.Errorf("join the cluster: %w", err)
 	}
-	if err := oldlevel.CheckCluster(b.meta.Image()); err != nil {
+	if err := meta.CheckLevelOfCluster(b.meta.Image()); err != nil {
 		return fmt.Errorf("join the cluster: %w", err)
 	}
 	b.logins.Replays.Join(b.meta.Image, b.client.RecordAuthenticator)

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"millrace/broker/meta"
-	"millrace/broker/meta/oldlevel"
 	"millrace/broker/node/membership"
 )
 
@@ -19,7 +18,7 @@ func RecoverQuorum(ctx context.Context, o Options, commit bool) (s membership.Su
 	if !slices.ContainsFunc(o.Config.LogDirs, meta.HasLog) {
 		return s, errors.New("the log dirs hold no metadata log; use the same configuration as for millrace serve")
 	}
-	if err := oldlevel.CheckDirs(o.Config.LogDirs); err != nil {
+	if err := meta.CheckLevelOfDirs(o.Config.LogDirs); err != nil {
 		return s, err
 	}
 	b := newBroker(&o)

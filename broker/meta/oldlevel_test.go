@@ -1,4 +1,4 @@
-package oldlevel
+package meta_test
 
 import (
 	"strings"
@@ -29,7 +29,8 @@ func TestTheLevelOfALogDir(t *testing.T) {
 		if err := store.Commit(func(*meta.Image) ([]meta.Change, error) { return c.records, nil }); err != nil {
 			t.Fatal(err)
 		}
-		if err := CheckDirs([]string{t.TempDir(), log.Dir()}); (err == nil) != (c.refused == "") || err != nil && !strings.Contains(err.Error(), c.refused) {
+		err := meta.CheckLevelOfDirs([]string{t.TempDir(), log.Dir()})
+		if (err == nil) != (c.refused == "") || err != nil && !strings.Contains(err.Error(), c.refused) {
 			t.Errorf("%s: got %v, want %q", name, err, c.refused)
 		}
 	}
