@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"millrace/broker/feature/queue/lookup/describe"
 	"millrace/broker/feature/queue/lookup/keyindex"
 	"millrace/broker/feature/queue/trace"
 	"millrace/segment"
@@ -34,8 +33,8 @@ type search struct {
 	indexed     bool // hash is that of every match, and the topic has an index
 	hash        keyindex.Hash
 
-	found        []describe.Hit // by descending offset
-	scannedBytes int64          // after decompression
+	found        []hit // by descending offset
+	scannedBytes int64 // after decompression
 }
 
 // next returns where the search would continue.
@@ -105,12 +104,12 @@ func (s *search) scan(ctx context.Context, from int64, inTime func() error) erro
 // read examines the batches from the one that holds from up to upTo, and moves the cursor below them. It calls proceed after
 // each batch. If that fails with another error than errOneBatch, nothing that was read counts.
 func (s *search) read(ctx context.Context, from, upTo int64, proceed func() error) error {
-	var hits []describe.Hit // the newest so far, ascending
+	var hits []hit // the newest so far, ascending
 	room, lowest := s.limit-len(s.found), from
 	err := s.Batches(segment.BatchOptions{Offset: from, UpTo: upTo, Slot: &s.slot}, func(b batch.Batch) error {
 		before := s.slot.Bytes()
 		lowest = min(lowest, b.BaseOffset())
-		err := s.examine(ctx, b, room, func(h describe.Hit) {
+		err := s.examine(ctx, b, room, func(h hit) {
 			if hits = append(hits, h); len(hits) > room {
 				hits = hits[1:]
 			}
@@ -138,7 +137,7 @@ func (s *search) read(ctx context.Context, from, upTo int64, proceed func() erro
 }
 
 // examine adds the last n hits of a batch. It describes no others, because a batch can have millions.
-func (s *search) examine(ctx context.Context, b batch.Batch, n int, add func(describe.Hit)) error {
+func (s *search) examine(ctx context.Context, b batch.Batch, n int, add func(hit)) error {
 	if b.IsControl() || s.onlyMarks && b.ProducerID() != batch.BrokerProducerID {
 		return nil
 	}

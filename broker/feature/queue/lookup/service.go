@@ -13,7 +13,6 @@ import (
 	"millrace/broker/api/share"
 	"millrace/broker/base/decompress"
 	"millrace/broker/base/extension"
-	"millrace/broker/feature/queue/lookup/describe"
 	"millrace/broker/feature/queue/lookup/keyindex"
 	"millrace/broker/feature/queue/trace"
 	"millrace/broker/feature/queue/visible"
@@ -98,7 +97,7 @@ type source struct {
 	client    server.Client
 	slot      decompress.Slot
 	view      bool
-	describer describe.Describer
+	describer describer
 	end       int64 // the high watermark
 	opened    time.Time
 }
@@ -123,7 +122,7 @@ func (s *Service) open(c server.Client, topic string, partition int32) (*source,
 		return nil, kerr.NotLeaderForPartition
 	}
 	src := &source{Partition: p, topic: t, client: c, slot: s.opts.Slots.For(c.Context(), c), view: named != t, opened: time.Now()}
-	src.describer = describe.New(p, named, t, s.opts.Schemas.Decoder(p, c.User()), s.opts.NowMs())
+	src.describer = newDescriber(p, named, t, s.opts.Schemas.Decoder(p, c.User()), s.opts.NowMs())
 	src.end, err = p.LatestOffset(-1)
 	return src, err
 }
@@ -132,7 +131,7 @@ func (s *Service) open(c server.Client, topic string, partition int32) (*source,
 func (s *Service) run(ctx context.Context, q *search) error {
 	for {
 		err := s.runInTurn(ctx, q)
-		missing, ok := errors.AsType[*describe.SchemaError](err)
+		missing, ok := errors.AsType[*schemaError](err)
 		if !ok {
 			return err
 		}

@@ -12,7 +12,6 @@ import (
 	"millrace/broker/api/share"
 	"millrace/broker/api/share/outcome"
 	"millrace/broker/base/config"
-	"millrace/broker/feature/queue/lookup/describe"
 	"millrace/broker/feature/queue/lookup/keyindex"
 	"millrace/broker/feature/queue/trace"
 	"millrace/net/server"
@@ -31,13 +30,13 @@ func (s *Service) Trace(c server.Client, topic string, q trace.RecordQuery) (a t
 	if err != nil {
 		return a, err
 	}
-	var content describe.Sharing
+	var content sharing
 	may := s.opts.Authorizer.Describable(c)
 	// No share group reads a view, and those of its source are not the caller's concern.
 	groups := slices.DeleteFunc(slices.Clone(q.ShareGroups), func(g string) bool { return src.view || !may(kmsg.ACLResourceTypeGroup, g) })
 	var one *search
 	for again := true; again; again = content.Awaited != nil && src.await(ctx, content.Awaited) {
-		content = describe.Sharing{}
+		content = sharing{}
 		one = &search{source: src, low: q.Offset, cursor: min(q.Offset, src.end) + 1, limit: 1, matches: func(b batch.Batch, r *batch.Record) bool {
 			content = src.describer.SharingOf(s.opts.Image(), b, r, groups)
 			return true
@@ -46,7 +45,7 @@ func (s *Service) Trace(c server.Client, topic string, q trace.RecordQuery) (a t
 			return a, err
 		}
 	}
-	var h *describe.Hit
+	var h *hit
 	if len(one.found) > 0 {
 		h, a.Record = &one.found[0], &one.found[0].Record
 	} else if deleted := q.Offset >= 0 && q.Offset < src.LogStartOffset(); !deleted || src.view {
@@ -66,7 +65,7 @@ func (s *Service) Trace(c server.Client, topic string, q trace.RecordQuery) (a t
 
 // delayOf returns the state of the delayed message that a record belongs to, if any. h is nil if the record is deleted; the
 // message may then still wait in a copy. The latest mark decides, and without one the message waits.
-func (s *Service) delayOf(ctx context.Context, src *source, q trace.RecordQuery, h *describe.Hit) (d *trace.Delay, next int64, err error) {
+func (s *Service) delayOf(ctx context.Context, src *source, q trace.RecordQuery, h *hit) (d *trace.Delay, next int64, err error) {
 	original := q.Offset
 	switch {
 	case h == nil && !src.topic.Config.DelayUsed, h != nil && h.Delay == nil:
@@ -77,7 +76,7 @@ func (s *Service) delayOf(ctx context.Context, src *source, q trace.RecordQuery,
 		d, original = h.Delay, h.Delay.Original
 	}
 	marks := &search{source: src, low: q.Offset + 1, cursor: q.Before, limit: 1, onlyMarks: true, matches: func(b batch.Batch, r *batch.Record) bool {
-		return describe.IsMarkOf(b, r, original)
+		return isMarkOf(b, r, original)
 	}}
 	marks.useIndex(keyindex.OfMarks(original))
 	if err := s.run(ctx, marks); err != nil {
@@ -92,7 +91,7 @@ func (s *Service) delayOf(ctx context.Context, src *source, q trace.RecordQuery,
 	return d, marks.next(), nil
 }
 
-func (s *Service) shareState(ctx context.Context, src *source, group string, offset int64, r describe.Sharing) trace.GroupState {
+func (s *Service) shareState(ctx context.Context, src *source, group string, offset int64, r sharing) trace.GroupState {
 	priority := 0
 	if t := s.opts.Image().TopicByID(src.TopicID); t != nil && t.Config.Features.Has(config.FeaturePriority) {
 		priority = int(r.Priority)

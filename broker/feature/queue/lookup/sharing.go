@@ -1,4 +1,4 @@
-package describe
+package lookup
 
 import (
 	"cmp"
@@ -11,16 +11,16 @@ import (
 	"millrace/segment/batch"
 )
 
-// Sharing is what share groups need to know of a record. It is kept instead of the key and headers, which can be very large.
-type Sharing struct {
+// sharing is what share groups need to know of a record. It is kept instead of the key and headers, which can be very large.
+type sharing struct {
 	Priority int8
 	Filtered map[string]bool // by group: its filter does not match
 	Awaited  *visible.Lookup // not nil if Filtered lacks groups because of a schema
 }
 
 // SharingOf evaluates the filters of share groups for a record.
-func (d *Describer) SharingOf(im *meta.Image, b batch.Batch, r *batch.Record, groups []string) Sharing {
-	out := Sharing{Priority: header.Read(r).Priority, Filtered: map[string]bool{}}
+func (d *describer) SharingOf(im *meta.Image, b batch.Batch, r *batch.Record, groups []string) sharing {
+	out := sharing{Priority: header.Read(r).Priority, Filtered: map[string]bool{}}
 	for _, group := range groups {
 		text := im.GroupConfig(group).Share.Filter
 		if _, done := out.Filtered[group]; done || text == "" {

@@ -1,4 +1,4 @@
-package describe
+package lookup
 
 import (
 	"bytes"
@@ -16,8 +16,8 @@ import (
 	"millrace/segment/batch"
 )
 
-// Hit is a record that a search has found. It does not refer to the record's batch.
-type Hit struct {
+// hit is a record that a search has found. It does not refer to the record's batch.
+type hit struct {
 	trace.Record
 	// Delay is the state of a delayed message as of this record. It is nil unless the record is its original or a mark.
 	Delay *trace.Delay
@@ -26,15 +26,15 @@ type Hit struct {
 }
 
 // Occurrence returns the state of the one occurrence that a released copy stands for. It returns nil for other records.
-func (h *Hit) Occurrence() *trace.Delay {
+func (h *hit) Occurrence() *trace.Delay {
 	if h.kind != mark.Released {
 		return nil
 	}
 	return &trace.Delay{State: trace.Released, Original: *h.Original, DueMs: h.dueMs, Cron: h.Delay.Cron, Copy: &h.Offset, AtMs: h.TimestampMs}
 }
 
-// IsMarkOf reports whether a record is a mark of the delayed message that was produced at the offset original.
-func IsMarkOf(b batch.Batch, r *batch.Record, original int64) bool {
+// isMarkOf reports whether a record is a mark of the delayed message that was produced at the offset original.
+func isMarkOf(b batch.Batch, r *batch.Record, original int64) bool {
 	m := mark.Read(b, r)
 	return m.Kind != mark.None && m.Original == original
 }
@@ -43,8 +43,9 @@ var states = [...]trace.State{
 	readfilter.Visible: trace.Visible, readfilter.Mark: trace.Mark, readfilter.Waiting: trace.Delayed, readfilter.Expired: trace.Expired,
 }
 
-// Describer describes the records of one partition for one request.
-type Describer struct {
+// describer describes the records of one partition for one request: their content, whether consumers see them, their part
+// in a delayed message, and how share groups treat them.
+type describer struct {
 	partition *replication.Partition
 	view      bool
 	rules     visible.Rules      // without the filter
@@ -54,28 +55,28 @@ type Describer struct {
 	stable    int64 // the last stable offset
 }
 
-// New returns a Describer for a partition of the topic stored. The caller has asked for named, which is stored or a view of it.
-func New(p *replication.Partition, named, stored *meta.Topic, decoder visible.Decoder, nowMs int64) Describer {
-	return Describer{
+// newDescriber returns a describer for a partition of the topic stored. The caller has asked for named, which is stored or a view of it.
+func newDescriber(p *replication.Partition, named, stored *meta.Topic, decoder visible.Decoder, nowMs int64) describer {
+	return describer{
 		partition: p, view: named != stored, rules: visible.Of(stored.Config), filter: queueconfig.ViewFilter(named.Config),
 		decoder: decoder,
 		nowMs:   nowMs, stable: p.LastStableOffset(),
 	}
 }
 
-// SchemaError means that the filter of a view cannot be applied to a record before Lookup has its answer.
-type SchemaError struct{ Lookup *visible.Lookup }
+// schemaError means that the filter of a view cannot be applied to a record before Lookup has its answer.
+type schemaError struct{ Lookup *visible.Lookup }
 
-func (e *SchemaError) Error() string { return "the schema registry is not available" }
+func (e *schemaError) Error() string { return "the schema registry is not available" }
 
-// Shows reports whether the caller may learn of a record. It fails with a *SchemaError, or with the error of ctx if the batch takes long.
-func (d *Describer) Shows(ctx context.Context, b batch.Batch, r *batch.Record) (bool, error) {
+// Shows reports whether the caller may learn of a record. It fails with a *schemaError, or with the error of ctx if the batch takes long.
+func (d *describer) Shows(ctx context.Context, b batch.Batch, r *batch.Record) (bool, error) {
 	for d.view {
 		switch verdict, _ := d.rules.WithFilter(d.filter).Record(&d.decoder, b, r, d.nowMs); {
 		case verdict != readfilter.Postponed:
 			return verdict == readfilter.Visible, nil
 		case d.decoder.Awaited() != nil:
-			return false, &SchemaError{d.decoder.Awaited()}
+			return false, &schemaError{d.decoder.Awaited()}
 		case ctx.Err() != nil:
 			return false, ctx.Err()
 		}
@@ -83,8 +84,8 @@ func (d *Describer) Shows(ctx context.Context, b batch.Batch, r *batch.Record) (
 	return true, nil
 }
 
-// Describe returns the Hit for a record that the Describer shows.
-func (d *Describer) Describe(b batch.Batch, r *batch.Record) (h Hit, err error) {
+// Describe returns the hit for a record that the describer shows. It may wait for the disk.
+func (d *describer) Describe(b batch.Batch, r *batch.Record) (h hit, err error) {
 	verdict, _ := d.rules.Record(&d.decoder, b, r, d.nowMs)
 	h.Record = preview(r)
 	h.Partition, h.Offset, h.TimestampMs, h.State = d.partition.Index, b.BaseOffset()+int64(r.OffsetDelta), b.TimestampOf(r), states[verdict]
@@ -115,7 +116,7 @@ func (d *Describer) Describe(b batch.Batch, r *batch.Record) (h Hit, err error) 
 }
 
 // isAborted reports whether a batch belongs to an aborted transaction.
-func (d *Describer) isAborted(b batch.Batch) (bool, error) {
+func (d *describer) isAborted(b batch.Batch) (bool, error) {
 	if !b.IsTransactional() {
 		return false, nil
 	}
