@@ -8,8 +8,6 @@ import (
 	"syscall"
 
 	"millrace/tools/millrace/cli"
-	"millrace/tools/millrace/healthcheck"
-	"millrace/tools/millrace/starter"
 )
 
 // commandNotFound is the exit status with which a shell reports a missing program.
@@ -18,10 +16,10 @@ const commandNotFound = 127
 // imitate runs a health check or a command of Testcontainers that has called the program under another name, and returns the
 // exit status.
 func imitate(argv []string) int {
-	if w, ok := starter.ParseCommand(argv); ok {
+	if w, ok := parseScriptWait(argv); ok {
 		return serveForTestcontainers(w)
 	}
-	checks, err := healthcheck.Parse(argv, os.ExpandEnv)
+	checks, err := parseHealthChecks(argv, os.ExpandEnv)
 	if err != nil {
 		cli.PrintError(os.Stderr, err)
 		return commandNotFound
@@ -38,7 +36,7 @@ func imitate(argv []string) int {
 
 // runHealthCheck also asks /readyz if the address is this container's. A node without an HTTP port is judged by its
 // listener alone.
-func runHealthCheck(c healthcheck.Check) error {
+func runHealthCheck(c healthCheck) error {
 	conn, err := net.DialTimeout("tcp", c.Address, readyTimeout)
 	if err != nil {
 		return err

@@ -5,16 +5,15 @@ import (
 	"os"
 
 	"millrace/tools/millrace/cli"
-	"millrace/tools/millrace/healthcheck"
 
 	"github.com/spf13/cobra"
 )
 
 func main() {
-	if healthcheck.Imitates(os.Args[0]) {
+	if imitates(os.Args[0]) {
 		os.Exit(imitate(os.Args))
 	}
-	if len(os.Args) > 1 && healthcheck.Imitates(os.Args[1]) { // a container's command follows the image's entry point
+	if len(os.Args) > 1 && imitates(os.Args[1]) { // a container's command follows the image's entry point
 		os.Exit(imitate(os.Args[1:]))
 	}
 	os.Exit(run(os.Args[1:]))

@@ -10,13 +10,12 @@ import (
 	"time"
 
 	"millrace/tools/millrace/cli"
-	"millrace/tools/millrace/starter"
 )
 
 const scriptPollInterval = 50 * time.Millisecond
 
 // serveForTestcontainers waits for a module's script, and runs a broker with its variables. It returns the exit status.
-func serveForTestcontainers(w starter.Wait) int {
+func serveForTestcontainers(w scriptWait) int {
 	if w.Greeting != "" {
 		fmt.Println(w.Greeting)
 	}
@@ -24,7 +23,7 @@ func serveForTestcontainers(w starter.Wait) int {
 		cli.PrintError(os.Stderr, fmt.Errorf("%s: %w", w.Script, err))
 		return commandNotFound
 	}
-	return run([]string{"serve", "--ready-line", starter.ReadyLine})
+	return run([]string{"serve", "--ready-line", kafkaReadyLine})
 }
 
 func exportScriptVariables(path string) error {
@@ -32,7 +31,7 @@ func exportScriptVariables(path string) error {
 	if err != nil {
 		return err
 	}
-	variables, err := starter.ParseScript(string(script), containerIP())
+	variables, err := parseStartScript(string(script), containerIP())
 	for name, value := range variables {
 		err = errors.Join(err, os.Setenv(name, value))
 	}

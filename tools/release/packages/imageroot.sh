@@ -19,7 +19,7 @@ for dir in var/lib/millrace var/lib/kafka{,/data} var/log/kafka bitnami{,/kafka{
 done
 
 # The program answers the health checks and the modules of Testcontainers that call it by these names; see
-# tools/millrace/healthcheck and tools/millrace/starter.
+# tools/millrace/healthcheck.go and tools/millrace/startscript.go.
 mkdir -p usr/bin usr/sbin opt/kafka opt/bitnami/kafka
 for name in sh bash nc cub kafka-{topics,broker-api-versions,cluster,metadata-quorum}{,.sh}; do
 	ln -s millrace "usr/bin/$name"

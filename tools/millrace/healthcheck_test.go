@@ -1,4 +1,4 @@
-package healthcheck
+package main
 
 import (
 	"os"
@@ -11,8 +11,8 @@ func expand(script string) string {
 }
 
 func TestCommonHealthChecksAreUnderstood(t *testing.T) {
-	ready, open := Check{"localhost:9092", true}, Check{"localhost:9092", false}
-	for script, want := range map[string]Check{
+	ready, open := healthCheck{"localhost:9092", true}, healthCheck{"localhost:9092", false}
+	for script, want := range map[string]healthCheck{
 		"kafka-topics.sh --bootstrap-server localhost:9092 --list":                                          ready,
 		"/opt/kafka/bin/kafka-topics.sh --list --bootstrap-server=localhost:9092 > /dev/null 2>&1":          ready,
 		"kafka-broker-api-versions --bootstrap-server localhost:9092 --command-config /c || exit 1":         ready,
@@ -26,12 +26,13 @@ func TestCommonHealthChecksAreUnderstood(t *testing.T) {
 		"bash -c 'exec 3<>/dev/tcp/localhost/9092'":                                                         open,
 		"(</dev/tcp/localhost/9092) 2>/dev/null":                                                            open,
 	} {
-		got, err := Parse([]string{"/bin/sh", "-c", script}, expand)
-		if err != nil || !slices.Equal(got, []Check{want}) {
+		got, err := parseHealthChecks([]string{"/bin/sh", "-c", script}, expand)
+		if err != nil || !slices.Equal(got, []healthCheck{want}) {
 			t.Errorf("%s: got %v, %v", script, got, err)
 		}
 	}
-	if got, err := Parse([]string{"nc", "-z", "localhost", "9092"}, expand); err != nil || !slices.Equal(got, []Check{open}) {
+	got, err := parseHealthChecks([]string{"nc", "-z", "localhost", "9092"}, expand)
+	if err != nil || !slices.Equal(got, []healthCheck{open}) {
 		t.Errorf("without a shell: got %v, %v", got, err)
 	}
 }
@@ -47,17 +48,17 @@ func TestACommandThatIsNotJustAHealthCheckIsRefused(t *testing.T) {
 		"cub kafka-ready -b a:1 1 20 && kafka-acls --add",
 		"kafka-cluster unregister --bootstrap-server a:1 --id 1",
 	} {
-		if got, err := Parse([]string{"sh", "-c", script}, expand); err != ErrUnknown {
+		if got, err := parseHealthChecks([]string{"sh", "-c", script}, expand); err != errUnknownCheck {
 			t.Errorf("%q: got %v, %v", script, got, err)
 		}
 	}
 }
 
-func FuzzParse(f *testing.F) {
+func FuzzParseHealthChecks(f *testing.F) {
 	f.Add("nc -z localhost 9092 || exit 1")
 	f.Add("kafka-topics --list --bootstrap-server")
 	f.Fuzz(func(t *testing.T, script string) {
-		if checks, err := Parse([]string{"sh", "-c", script}, expand); err == nil && len(checks) == 0 {
+		if checks, err := parseHealthChecks([]string{"sh", "-c", script}, expand); err == nil && len(checks) == 0 {
 			t.Error("a health check passes without a test")
 		}
 	})

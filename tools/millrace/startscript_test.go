@@ -1,4 +1,4 @@
-package starter
+package main
 
 import (
 	"maps"
@@ -7,14 +7,14 @@ import (
 )
 
 func TestOnlyALoopThatRunsItsScriptIsAWait(t *testing.T) {
-	for command, want := range map[string]Wait{
+	for command, want := range map[string]scriptWait{
 		"while [ ! -f /s.sh ]; do sleep 0.1; done; /s.sh":                    {Script: "/s.sh"},
 		"while [ ! -f /s.sh ]; do sleep 0.1; done; bash /s.sh":               {Script: "/s.sh"},
 		"echo 'Waiting...'; while [ ! -f /s.sh ]; do sleep 0.1; done; /s.sh": {Script: "/s.sh", Greeting: "Waiting..."},
 		"while [ ! -f /s.sh ]; do sleep 0.1; done; /other.sh":                {},
 		"nc -z localhost 9092": {},
 	} {
-		if got, ok := ParseCommand([]string{"/bin/sh", "-c", command}); got != want || ok != (want != Wait{}) {
+		if got, ok := parseScriptWait([]string{"/bin/sh", "-c", command}); got != want || ok != (want != scriptWait{}) {
 			t.Errorf("%s: %+v, %t", command, got, ok)
 		}
 	}
@@ -35,7 +35,7 @@ echo '' > /etc/confluent/docker/ensure
 `
 
 func TestAScriptGivesItsVariables(t *testing.T) {
-	got, err := ParseScript(scriptWithEveryKindOfLine, "10.0.0.2")
+	got, err := parseStartScript(scriptWithEveryKindOfLine, "10.0.0.2")
 	want := map[string]string{"KAFKA_ZOOKEEPER_CONNECT": "localhost:2181", "KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://localhost:32768,BROKER://10.0.0.2:9092"}
 	if err != nil || !maps.Equal(got, want) {
 		t.Errorf("%v, %v", got, err)
@@ -52,17 +52,17 @@ func TestAScriptThatDoesMoreThanStartABrokerIsRefused(t *testing.T) {
 		"kafka-topics --create --topic secret" + run,
 		`echo 'kafka-storage format --ignore-formatted -t "a" -c f --add-scram "secret"' >> /etc/confluent/docker/configure` + run,
 	} {
-		if _, err := ParseScript(script, ""); err == nil || strings.Contains(err.Error(), "secret") {
+		if _, err := parseStartScript(script, ""); err == nil || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%q: %v", script, err)
 		}
 	}
 }
 
-func FuzzParse(f *testing.F) {
+func FuzzParseStartScript(f *testing.F) {
 	f.Add(scriptWithEveryKindOfLine)
 	f.Fuzz(func(t *testing.T, text string) {
-		ParseCommand([]string{"sh", "-c", text})
-		if _, err := ParseScript(text, "10.0.0.2"); err == nil && !strings.Contains(text, "/docker/") {
+		parseScriptWait([]string{"sh", "-c", text})
+		if _, err := parseStartScript(text, "10.0.0.2"); err == nil && !strings.Contains(text, "/docker/") {
 			t.Errorf("%q starts no broker", text)
 		}
 	})
