@@ -17,13 +17,12 @@ import (
 //
 // AppendAsLeader never blocks. After segment.ErrWouldBlock or segment.ErrBusy, a caller that may block calls Await and
 // tries again.
-func (p *Partition) AppendAsLeader(b batch.Batch, acks isr.Acks, ack Acker, token int) (segment.AppendInfo, error) {
-	return p.AppendInTxn(b, segment.TxnRules{}, acks, ack, token)
-}
-
-// AppendInTxn is AppendAsLeader with additional rules for a transactional batch or a marker. The acknowledgement of a
-// marker waits for the high watermark, whatever the durability of the topic.
-func (p *Partition) AppendInTxn(b batch.Batch, rules segment.TxnRules, acks isr.Acks, ack Acker, token int) (segment.AppendInfo, error) {
+//
+// rules apply to a transactional batch or a marker. The acknowledgement of a marker waits for the high watermark,
+// whatever the durability of the topic.
+func (p *Partition) AppendAsLeader(
+	b batch.Batch, rules segment.TxnRules, acks isr.Acks, ack Acker, token int,
+) (segment.AppendInfo, error) {
 	p.mu.Lock()
 	defer p.unlock()
 	if p.Role() == isr.BecomingLeader {
@@ -40,7 +39,7 @@ func (p *Partition) AppendInTxn(b batch.Batch, rules segment.TxnRules, acks isr.
 	return p.append(b, rules, int32(epoch), wait, pendingAck{ack: ack, token: token})
 }
 
-// AppendInEpoch is AppendInTxn with acks=all for a coordinator, whose state is valid for one leader epoch. It
+// AppendInEpoch is AppendAsLeader with acks=all for a coordinator, whose state is valid for one leader epoch. It
 // returns isr.ErrNotLeader unless the replica leads in that epoch. The acknowledgement waits for the high watermark,
 // whatever the durability of the topic.
 func (p *Partition) AppendInEpoch(b batch.Batch, rules segment.TxnRules, epoch int32, ack Acker, token int) (segment.AppendInfo, error) {

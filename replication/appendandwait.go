@@ -17,7 +17,7 @@ func MustWait(err error) bool {
 // AppendOptions are the caller's rules for AppendAndWait.
 type AppendOptions struct {
 	Rules   segment.TxnRules
-	InEpoch bool // append with AppendInEpoch in Epoch, instead of AppendInTxn with acks=all
+	InEpoch bool // append with AppendInEpoch in Epoch, instead of AppendAsLeader with acks=all
 	Epoch   int32
 	// Await is called after an attempt that has to wait. It may block, and returns nil to try again or the final error.
 	Await         func(blocked error) error
@@ -55,7 +55,7 @@ func (a *waitingAppend) try() (err error) {
 	if a.opts.InEpoch {
 		a.info, err = a.partition.AppendInEpoch(a.batch, a.opts.Rules, a.opts.Epoch, a, 0)
 	} else {
-		a.info, err = a.partition.AppendInTxn(a.batch, a.opts.Rules, AcksAll, a, 0)
+		a.info, err = a.partition.AppendAsLeader(a.batch, a.opts.Rules, AcksAll, a, 0)
 	}
 	switch {
 	case MustWait(err):

@@ -273,7 +273,7 @@ func TestNoAcknowledgedRecordIsLostWhileTheLeaderChanges(t *testing.T) {
 					value, r := fmt.Sprintf("<%d %d %d>", round, producer, i), make(result, 1)
 					var info segment.AppendInfo
 					err := retry(p, func() (_ segment.AppendInfo, err error) {
-						info, err = p.AppendAsLeader(record(t, value), isr.AcksAll, r, 0)
+						info, err = p.AppendAsLeader(record(t, value), segment.TxnRules{}, isr.AcksAll, r, 0)
 						return info, err
 					})
 					if err != nil || <-r != nil {

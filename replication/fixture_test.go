@@ -109,7 +109,7 @@ func retry(p *Partition, appendOnce func() (segment.AppendInfo, error)) error {
 func start(t testing.TB, p *Partition, b batch.Batch, acks isr.Acks) result {
 	t.Helper()
 	r := make(result, 1)
-	must(t, retry(p, func() (segment.AppendInfo, error) { return p.AppendAsLeader(b, acks, r, 0) }))
+	must(t, retry(p, func() (segment.AppendInfo, error) { return p.AppendAsLeader(b, segment.TxnRules{}, acks, r, 0) }))
 	return r
 }
 

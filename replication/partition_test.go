@@ -131,7 +131,7 @@ func TestRequestsAreCheckedAgainstRoleAndEpoch(t *testing.T) {
 	wantErr(t, p.CheckLeaderEpoch(6), isr.ErrNotLeader)
 	must(t, p.CheckFollowerRead(6))
 	wantErr(t, p.CheckFollowerRead(5), isr.ErrFencedLeaderEpoch)
-	_, err = p.AppendAsLeader(record(t, "a"), isr.AcksLeader, nil, 0)
+	_, err = p.AppendAsLeader(record(t, "a"), segment.TxnRules{}, isr.AcksLeader, nil, 0)
 	wantErr(t, err, isr.ErrNotLeader)
 	_, err = p.DeleteRecords(-1)
 	wantErr(t, err, isr.ErrNotLeader)
@@ -174,7 +174,7 @@ func TestAnISRBelowTheMinimumFailsOnlyAcksAll(t *testing.T) {
 	s.ISR, s.PartitionEpoch = []int32{1}, 1
 	p.Update(s)
 	wantErr(t, r.await(t), isr.ErrNotEnoughReplicasAfterAppend)
-	_, err := p.AppendAsLeader(record(t, "b"), isr.AcksAll, nil, 0)
+	_, err := p.AppendAsLeader(record(t, "b"), segment.TxnRules{}, isr.AcksAll, nil, 0)
 	wantErr(t, err, isr.ErrNotEnoughReplicas)
 	produce(t, p, isr.AcksLeader, "c")
 	want := Stats{Leaders: 1, UnderReplicated: 1, UnderMinISR: 1, ISRShrinks: 1}
@@ -241,8 +241,8 @@ func TestAnAcknowledgementThatTimedOutIsNotDeliveredAgain(t *testing.T) {
 func TestAnAckerMayAppend(t *testing.T) {
 	p, _ := openOnTestDisk(t, isr.Async)
 	b, second := record(t, "a"), make(result, 1)
-	_, err := p.AppendAsLeader(b, isr.AcksAll, ackerFunc(func(int, error) {
-		if _, err := p.AppendAsLeader(b, isr.AcksAll, second, 0); err != nil {
+	_, err := p.AppendAsLeader(b, segment.TxnRules{}, isr.AcksAll, ackerFunc(func(int, error) {
+		if _, err := p.AppendAsLeader(b, segment.TxnRules{}, isr.AcksAll, second, 0); err != nil {
 			second <- err
 		}
 	}), 0)
@@ -294,7 +294,7 @@ func TestAppendsWaitForASwapAndElectionsDoNot(t *testing.T) {
 	copyLog(t, p, target)
 	p.Update(ledBy(1, 1, 1))
 	must(t, p.CheckLeaderEpoch(1))
-	_, err = p.AppendAsLeader(record(t, "b"), isr.AcksAll, nil, 0)
+	_, err = p.AppendAsLeader(record(t, "b"), segment.TxnRules{}, isr.AcksAll, nil, 0)
 	wantErr(t, err, segment.ErrWouldBlock)
 	if p.Await(err, time.Millisecond) {
 		t.Error("the wait ended during the swap")
@@ -313,7 +313,7 @@ func TestAFailedSwapTakesThePartitionOffline(t *testing.T) {
 	swap, err := p.BeginSwap(0)
 	must(t, err)
 	swap.Fail(syscall.EIO)
-	_, err = p.AppendAsLeader(record(t, "b"), isr.AcksAll, nil, 0)
+	_, err = p.AppendAsLeader(record(t, "b"), segment.TxnRules{}, isr.AcksAll, nil, 0)
 	for _, err := range []error{err, r.await(t), p.Err()} {
 		wantErr(t, err, syscall.EIO)
 	}
@@ -373,7 +373,9 @@ func BenchmarkAppendAsLeader(b *testing.B) {
 			one, ack := record(b, "value"), Acker(ackerFunc(func(int, error) {}))
 			b.ReportAllocs()
 			for b.Loop() {
-				if err := retry(p, func() (segment.AppendInfo, error) { return p.AppendAsLeader(one, isr.AcksAll, ack, 0) }); err != nil {
+				if err := retry(p, func() (segment.AppendInfo, error) {
+					return p.AppendAsLeader(one, segment.TxnRules{}, isr.AcksAll, ack, 0)
+				}); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -34,15 +34,6 @@ func (d *OnDemand) Use(add func(*Server) error) (err error) {
 	return add(d.server)
 }
 
-// Unmute ends the waits that quotas have imposed.
-func (d *OnDemand) Unmute() {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.server != nil {
-		d.server.Unmute()
-	}
-}
-
 // Server returns the server. It is nil before the first connection and after Shutdown.
 func (d *OnDemand) Server() *Server {
 	d.mu.Lock()

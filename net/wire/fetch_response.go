@@ -72,9 +72,6 @@ func (w *FetchResponse) Reset(dst []byte, version int16, correlationID, throttle
 	}
 }
 
-// RecordsBytes returns the total record bytes of the partitions appended so far.
-func (w *FetchResponse) RecordsBytes() int { return w.records }
-
 // BeginTopics appends the number of topics.
 func (w *FetchResponse) BeginTopics(n int) { w.B = appendCount(w.B, n, w.flexible) }
 

@@ -246,8 +246,8 @@ func TestFetchResponsesOfEachVersionEncode(t *testing.T) {
 			}
 		}
 		w.End(nodes)
-		if len(w.Splits) != len(ranges) || w.RecordsBytes() != total {
-			rt.Fatalf("%d splits of %d bytes for %d ranges of %d", len(w.Splits), w.RecordsBytes(), len(ranges), total)
+		if len(w.Splits) != len(ranges) || w.records != total {
+			rt.Fatalf("%d splits of %d bytes for %d ranges of %d", len(w.Splits), w.records, len(ranges), total)
 		}
 		body := checkFrame(rt, join(&w, ranges), 78, version >= 12)
 		if want := want.AppendTo(nil); !bytes.Equal(body, want) {

@@ -90,11 +90,6 @@ func (w *Writer) Append(records []Record, done func(error)) {
 	w.push(&write{records: records, done: done})
 }
 
-// AppendTransactional is like Append for records that take effect only if the producer's transaction commits.
-func (w *Writer) AppendTransactional(p Producer, records []Record, done func(error)) {
-	w.push(&write{records: records, producer: &p, done: done})
-}
-
 // AppendMarker is like Append for the marker that ends a transaction.
 func (w *Writer) AppendMarker(m Marker, done func(error)) {
 	w.push(&write{marker: &m, done: done})

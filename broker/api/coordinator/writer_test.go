@@ -333,3 +333,8 @@ func TestRefusedTransactionDoesNotFailTheOtherWrites(t *testing.T) {
 		t.Errorf("results %v with %d batches", results, len(l.batches))
 	}
 }
+
+// AppendTransactional is like Append for records that take effect only if the producer's transaction commits.
+func (w *Writer) AppendTransactional(p Producer, records []Record, done func(error)) {
+	w.push(&write{records: records, producer: &p, done: done})
+}

@@ -23,9 +23,9 @@ func appendAt(t *testing.T, p *replication.Partition, timestamp int64) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = p.AppendAsLeader(b, isr.AcksLeader, nil, 0)
+	_, err = p.AppendAsLeader(b, segment.TxnRules{}, isr.AcksLeader, nil, 0)
 	for errors.Is(err, segment.ErrWouldBlock) && p.Await(err, time.Minute) { // the first append opens files
-		_, err = p.AppendAsLeader(b, isr.AcksLeader, nil, 0)
+		_, err = p.AppendAsLeader(b, segment.TxnRules{}, isr.AcksLeader, nil, 0)
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -290,9 +290,9 @@ func (b *testBroker) produce(acks isr.Acks, values ...string) {
 	p, done := b.partition(), make(outcome, 1)
 	for _, v := range values {
 		record := oneRecord(b.cluster.t, v)
-		_, err := p.AppendAsLeader(record, acks, done, 0)
+		_, err := p.AppendAsLeader(record, segment.TxnRules{}, acks, done, 0)
 		for errors.Is(err, segment.ErrWouldBlock) && p.Await(err, time.Minute) {
-			_, err = p.AppendAsLeader(record, acks, done, 0)
+			_, err = p.AppendAsLeader(record, segment.TxnRules{}, acks, done, 0)
 		}
 		b.cluster.check(err)
 		b.cluster.check(<-done)

@@ -1,3 +1,3 @@
-// Package proxy forwards the connections between nodes, so that tests and benchmarks can cut or slow a link without
+// Package proxy forwards the connections between nodes, so that tests can cut a link without
 // privileges. A listener has one goroutine, and a connection has two, which end when either node closes it.
 package proxy

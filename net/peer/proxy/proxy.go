@@ -11,11 +11,9 @@ import (
 // Proxy stands in front of one port of a node.
 type Proxy struct {
 	Target string
-	// QueueBytes, if set, bounds the target's data that waits in the proxy, like the queue of a router.
-	QueueBytes int
-	// Admit is called before n bytes of a connection from node dialer are forwarded; reply says that the target sent
-	// them. n is 0 for the opening and the end of a connection. Admit may wait, and returns false to close the connection.
-	Admit func(dialer int32, reply bool, n int) bool
+	// Admit is called before the opening, the data or the end of a connection from node dialer is forwarded; reply says that it
+	// comes from the target. Admit may wait, and returns false to close the connection.
+	Admit func(dialer int32, reply bool) bool
 }
 
 // Listen forwards the connections to addr until the listener is closed. Open connections outlive the listener.
@@ -36,15 +34,12 @@ func (p Proxy) serve(in net.Conn) {
 	defer in.Close()
 	var hello bytes.Buffer
 	dialer, err := peer.ReadSender(io.TeeReader(in, &hello))
-	if err != nil || !p.Admit(dialer.NodeID, false, 0) {
+	if err != nil || !p.Admit(dialer.NodeID, false) {
 		return
 	}
 	out, err := net.Dial("tcp", p.Target)
 	if err != nil {
 		return
-	}
-	if p.QueueBytes > 0 {
-		_ = out.(*net.TCPConn).SetReadBuffer(p.QueueBytes) // forwarding works with any buffer
 	}
 	go p.forward(in, out, dialer.NodeID, true)
 	p.forward(out, io.MultiReader(&hello, in), dialer.NodeID, false)
@@ -56,7 +51,7 @@ func (p Proxy) forward(dst net.Conn, src io.Reader, dialer int32, reply bool) {
 	chunk := make([]byte, 32<<10)
 	for {
 		n, readErr := src.Read(chunk)
-		if !p.Admit(dialer, reply, n) {
+		if !p.Admit(dialer, reply) {
 			return
 		}
 		if _, err := dst.Write(chunk[:n]); err != nil || readErr != nil {

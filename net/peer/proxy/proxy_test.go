@@ -26,7 +26,7 @@ func TestRepliesAreForwardedUntilTheyAreRefused(t *testing.T) {
 		}
 	}()
 	var refusing atomic.Bool
-	admit := func(dialer int32, reply bool, _ int) bool { return dialer == dialerID && !(reply && refusing.Load()) }
+	admit := func(dialer int32, reply bool) bool { return dialer == dialerID && !(reply && refusing.Load()) }
 	front, err := Proxy{Target: target.Addr().String(), Admit: admit}.Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -67,9 +67,6 @@ const (
 
 var schemaFormats = map[schema.Type]Format{schema.Avro: Avro, schema.Protobuf: Protobuf, schema.JSON: JSONSchema}
 
-// IsJSON reports whether the text of a Content is JSON.
-func (f Format) IsJSON() bool { return f == JSON || f.IsDecoded() }
-
 // IsDecoded reports whether the text of a Content differs from the record's bytes.
 func (f Format) IsDecoded() bool { return f != Null && f != Binary && f != Text && f != JSON }
 

@@ -313,7 +313,7 @@ func FuzzRecord(f *testing.F) {
 		r.Timestamp = time.UnixMilli(0)
 		line := d.AppendJSON(nil, records.AsText, r)
 		back := kgo.Record{Value: line}
-		if _, err := records.ParseJSON(&back); err != nil || !bytes.Equal(back.Key, key) || !bytes.Equal(back.Value, value) {
+		if _, err := new(records.Parser).Line(&back); err != nil || !bytes.Equal(back.Key, key) || !bytes.Equal(back.Value, value) {
 			t.Fatalf("%s: %v", line, err)
 		}
 		if !json.Valid(line) || bytes.ContainsRune(line, '\n') {

@@ -22,9 +22,6 @@ type Jobs struct {
 	Err        error          // if set, the partitions that have failed are zero
 }
 
-// OldestAge returns the age of the oldest job that is ready, locked or retrying, or 0.
-func (j Jobs) OldestAge() time.Duration { return time.Duration(j.OldestAgeMs) * time.Millisecond }
-
 // Exact reports whether every partition was counted, and none was estimated.
 func (j Jobs) Exact() bool { return j.Err == nil && !j.Estimated }
 

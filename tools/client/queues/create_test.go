@@ -320,7 +320,7 @@ func TestEachBrokenPartIsReportedAndRepaired(t *testing.T) {
 		"lack the content":     func() { n.configure(group, copyHeadersConfig+"=false") },
 		"dlq.jobs does not":    func() { n.must(n.manage.DeleteTopics(t.Context(), "dlq.jobs")) },
 		"not prepared":         func() { n.must(n.manage.GrowTopic(t.Context(), "jobs", 2, false)) },
-		"group jobs does not":  func() { n.must(deletionRun{client: n.client, manage: n.manage}.removeGroup(t.Context(), "jobs")) },
+		"group jobs does not":  func() { n.must(deletionRun{manage: n.manage}.removeGroup(t.Context(), "jobs")) },
 	} {
 		damage()
 		if got := n.describe("jobs").Warnings; len(got) != 1 || !strings.Contains(got[0].Problem, want) {

@@ -58,7 +58,7 @@ func Delete(ctx context.Context, client *kgo.Client, name string, confirm func(D
 // steps begins with the topic, so that no job is ever delivered without its dead-letter topic. The configs go last, because they
 // name that topic for a repeated call.
 func (d Deletion) steps(client *kgo.Client) []planStep {
-	r := deletionRun{d, client, admin.New(client, retryFor)}
+	r := deletionRun{d, admin.New(client, retryFor)}
 	return []planStep{r.deleteJobs, r.deleteGroup, r.deleteLetters, r.deleteGroupConfigs}
 }
 
@@ -229,7 +229,6 @@ func LetterUsers(ctx context.Context, client *kgo.Client) (map[string][]string, 
 // deletionRun sends the requests of a Deletion. A part that is already gone is no error.
 type deletionRun struct {
 	Deletion
-	client *kgo.Client
 	manage *admin.Client
 }
 

@@ -43,9 +43,6 @@ type Parser struct {
 	records []kgo.Record
 }
 
-// ParseJSON is Line for records without a schema.
-func ParseJSON(r *kgo.Record) (Features, error) { return new(Parser).Line(r) }
-
 // Line replaces the JSON text in r.Value with the record that it describes, and returns the features that its delivery
 // fields need. It keeps the partition. Unlike the key and the value, the headers do not point into the text.
 func (p *Parser) Line(r *kgo.Record) (Features, error) {

@@ -57,7 +57,7 @@ func (p *proxyNetwork) setRunning(node int32, running bool) error {
 
 func (p *proxyNetwork) listen(node int32, public, target string) error {
 	// Neither data nor the end of the input crosses a link that is cut.
-	admit := func(dialer int32, reply bool, _ int) bool {
+	admit := func(dialer int32, reply bool) bool {
 		dialed := link{dialer, node}
 		if reply {
 			return p.awaitOpen(link{node, dialer}, dialed)

@@ -89,11 +89,11 @@ func TestALargeValueInALargeBatchIsDecidedAndCharged(t *testing.T) {
 
 func TestParsePathAcceptsOnlyOneField(t *testing.T) {
 	for _, text := range []string{"", "value", "KEY", "a.b", "value.a b", "value.a-b", "value..a"} {
-		if p, err := ParsePath(text); err == nil {
+		if p, err := parsePath(text); err == nil {
 			t.Errorf("%q was read as %v", text, p.steps)
 		}
 	}
-	if p, err := ParsePath(" key.id "); err != nil || !p.InKey() || p.String() != "key.id" {
+	if p, err := parsePath(" key.id "); err != nil || !p.InKey() || p.String() != "key.id" {
 		t.Errorf("%v, %v", p, err)
 	}
 }
@@ -118,7 +118,7 @@ func FuzzFind(f *testing.F) {
 		f.Add("value[0]", []byte("["+value+"]"))
 	}
 	f.Fuzz(func(t *testing.T, text string, document []byte) {
-		path, err := ParsePath(text)
+		path, err := parsePath(text)
 		if err != nil {
 			return
 		}
@@ -154,7 +154,7 @@ func FuzzFind(f *testing.F) {
 }
 
 func TestJSONThatIsTooDeepHasNoFields(t *testing.T) {
-	path, _ := ParsePath("value[0]")
+	path, _ := parsePath("value[0]")
 	if found := path.Find([]byte(strings.Repeat("[", 1<<20) + strings.Repeat("]", 1<<20))); found != nil {
 		t.Errorf("found %d bytes", len(found))
 	}
@@ -193,4 +193,19 @@ func TestWhatCannotBeReadIsUndecidedUnlessTheRestDecides(t *testing.T) {
 	if got, _ := mustParse(t, `value.a IS NULL`).EvaluateWith(r, Decoded{Value: Unreadable, Lenient: true}, 0, 1); got != Match {
 		t.Errorf("in a search, the field is not NULL")
 	}
+}
+
+// parsePath parses a field as it is written in a selector. The error is an *Error.
+func parsePath(text string) (Path, error) {
+	tokens, err := lex(text)
+	switch {
+	case err != nil:
+		return Path{}, err
+	case tokens[0].kind != tokenField:
+		return Path{}, errorAt(text, tokens[0].offset, "expected a field, such as value.status or key.id")
+	case tokens[1].kind != tokenEnd:
+		return Path{}, errorAt(text, tokens[1].offset, "expected the end of the field, found %.40s", tokens[1].text)
+	}
+	p, _ := scanPath(tokens[0].text)
+	return p, nil
 }

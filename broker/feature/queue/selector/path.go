@@ -21,21 +21,6 @@ type pathStep struct {
 	index int
 }
 
-// ParsePath parses a field as it is written in a selector. The error is an *Error.
-func ParsePath(text string) (Path, error) {
-	tokens, err := lex(text)
-	switch {
-	case err != nil:
-		return Path{}, err
-	case tokens[0].kind != tokenField:
-		return Path{}, errorAt(text, tokens[0].offset, "expected a field, such as value.status or key.id")
-	case tokens[1].kind != tokenEnd:
-		return Path{}, errorAt(text, tokens[1].offset, "expected the end of the field, found %.40s", tokens[1].text)
-	}
-	p, _ := scanPath(tokens[0].text)
-	return p, nil
-}
-
 // String returns the path as it was written.
 func (p Path) String() string { return p.text }
 

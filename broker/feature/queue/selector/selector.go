@@ -138,11 +138,6 @@ func (s *Selector) UsesValue() bool { return s != nil && s.ofValue != 0 }
 // UsesFields reports whether the selector names any field. s may be nil.
 func (s *Selector) UsesFields() bool { return s != nil && len(s.paths) > 0 }
 
-// Evaluate is EvaluateWith for a record without a schema: it finds fields only in plain JSON.
-func (s *Selector) Evaluate(r *batch.Record, timestampMs int64, batchRecords int) (_ Outcome, steps int) {
-	return s.EvaluateWith(r, Decoded{Key: r.Key, Value: r.Value}, timestampMs, batchRecords)
-}
-
 // EvaluateWith applies the selector to a record with the given timestamp, and also returns the steps that it took. The record is one
 // of batchRecords, which have equal parts of MaxBatchSteps. A nil Selector matches every record.
 func (s *Selector) EvaluateWith(r *batch.Record, d Decoded, timestampMs int64, batchRecords int) (_ Outcome, steps int) {

@@ -202,3 +202,8 @@ func BenchmarkMatchThreeConditions(b *testing.B) {
 		}
 	}
 }
+
+// Evaluate is EvaluateWith for a record without a schema: it finds fields only in plain JSON.
+func (s *Selector) Evaluate(r *batch.Record, timestampMs int64, batchRecords int) (_ Outcome, steps int) {
+	return s.EvaluateWith(r, Decoded{Key: r.Key, Value: r.Value}, timestampMs, batchRecords)
+}

@@ -225,7 +225,6 @@ const (
 	InvalidMode           = 42204
 	NotPermitted          = 42205
 	ReferenceExists       = 42206
-	IDDoesNotMatch        = 42207
 	InvalidSubject        = 42208
 	SchemaTooLarge        = 42209
 	StoreError            = 50001

@@ -82,7 +82,7 @@ func TestAQueueIsCountedAcrossAFailover(t *testing.T) {
 	c.Crash(c.Node(2))
 	c.Await("the new leader counts the jobs", func() bool {
 		j, err := queues.Counts(ctx, client, "g", "g")
-		return err == nil && j.Exact() && j.Ready == 2 && j.Lag() == 2 && j.Delayed == 1 && j.OldestAge() > 0
+		return err == nil && j.Exact() && j.Ready == 2 && j.Lag() == 2 && j.Delayed == 1 && j.OldestAgeMs > 0
 	})
 	described, err := kadm.NewClient(client).DescribeShareGroupOffsets(ctx, "g")
 	ct.Must(t, err)

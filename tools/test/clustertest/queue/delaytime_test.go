@@ -71,7 +71,7 @@ func TestTheAgeAndTheTTLOfAJobCountFromItsAcceptance(t *testing.T) {
 	job.Timestamp = time.Now().AddDate(0, 0, -1)
 	ct.Must(t, client.ProduceSync(t.Context(), job).FirstErr())
 	c.ReceiveJob(c.WorkQueue(client), "from a slow clock#1")
-	if n, err := queues.Counts(t.Context(), client, "t", "t"); err != nil || n.OldestAge() > time.Hour {
-		t.Errorf("the job's age is %s; %v", n.OldestAge(), err)
+	if n, err := queues.Counts(t.Context(), client, "t", "t"); err != nil || n.OldestAgeMs > 3_600_000 {
+		t.Errorf("the job's age is %d ms; %v", n.OldestAgeMs, err)
 	}
 }

@@ -36,7 +36,7 @@ func TestRecordsThatAreOnlyInTheStoreKeepTheirAge(t *testing.T) {
 	if seconds < 3600 {
 		t.Errorf("the group is %d seconds behind", seconds)
 	}
-	if jobs, err := queues.Counts(t.Context(), client, "t", "workers"); err != nil || jobs.OldestAge() < time.Hour || !jobs.AgeAtLeast {
+	if jobs, err := queues.Counts(t.Context(), client, "t", "workers"); err != nil || jobs.OldestAgeMs < 3_600_000 || !jobs.AgeAtLeast {
 		t.Errorf("got the jobs %+v and the error %v", jobs, err)
 	}
 }

@@ -69,7 +69,8 @@ func TestRecordsAreDecodedWhereverTheyAreShown(t *testing.T) {
 
 	line := n.Get("/topics/orders/export?q=paid").HTML
 	r := kgo.Record{Value: []byte(line)}
-	if _, err := records.ParseJSON(&r); err != nil || string(r.Value) != schema1+paid7 || !strings.Contains(line, `{"status":"PAID","total":7}`) {
+	if _, err := new(records.Parser).Line(&r); err != nil || string(r.Value) != schema1+paid7 ||
+		!strings.Contains(line, `{"status":"PAID","total":7}`) {
 		t.Errorf("downloaded %s, which is read as %q, %v", line, r.Value, err)
 	}
 

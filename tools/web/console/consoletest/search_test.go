@@ -81,7 +81,7 @@ func TestDownloadHasWhatProduceReadsAndTellsOfItsLimit(t *testing.T) {
 		}
 		for line := range strings.Lines(p.HTML) {
 			r := kgo.Record{Value: []byte(line)}
-			if _, err := records.ParseJSON(&r); err == nil && rest == "" {
+			if _, err := new(records.Parser).Line(&r); err == nil && rest == "" {
 				keys = append(keys, string(r.Key))
 				continue
 			}
