@@ -18,7 +18,6 @@ func backupListCommand() *cobra.Command {
 		Short:   "List the backups of all clusters in the store",
 		Long:    "List the complete backups of all clusters that use the store. OWN marks those of this cluster, and KEY is the ID of the encryption key.",
 		Example: "  millrace backup list",
-		Args:    arguments(0, 0),
 	}, func(s *session, _ []string) error {
 		o, err := s.runTierCommand(tiers.Command{Verb: tiers.List})
 		if err != nil {

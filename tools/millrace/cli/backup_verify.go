@@ -25,7 +25,6 @@ func backupVerifyCommand() *cobra.Command {
 			"With --deep, a broker reads all records and checks their checksums. The exit status is 1 if there is a problem.\n" +
 			"The cluster then uploads the affected records again if its disks still have them, so that the next backup is intact.",
 		Example: "  millrace backup verify\n  millrace backup verify --number 12 --deep",
-		Args:    arguments(0, 0),
 	}
 	c := tiers.Command{Verb: tiers.Verify}
 	addSelectionFlags(cmd, &c.Selection)

@@ -45,7 +45,6 @@ func benchCommand() *cobra.Command {
 		Long: "Measure end-to-end latency, produce throughput and consume throughput of any cluster that speaks the Kafka protocol.\n" +
 			"The command creates one topic named " + suite.TopicPrefix + "*, and deletes it at the end. It writes an HTML report and JSON results.",
 		Example: "  millrace bench\n  millrace bench --record-size 100 --clients 4 --compression zstd\n  millrace bench --brokers node1:9092 --against kafka1:9092",
-		Args:    arguments(0, 0),
 	}
 	f := v.cmd.Flags()
 	f.StringSliceVar(&v.plan.Tests, "tests", p.Tests, "run only these `TESTS`")

@@ -18,7 +18,6 @@ func clusterBalanceCommand() *cobra.Command {
 		Long: "Even out bytes, replicas and leaders across brokers and disks, with as few moves as possible.\n" +
 			"The controller carries out the moves, so they continue if this command is interrupted.",
 		Example: "  millrace cluster balance --dry-run\n  millrace cluster balance\n  millrace cluster balance --cancel",
-		Args:    arguments(0, 0),
 	}
 	flags.add(cmd)
 	cmd.Flags().BoolVar(&cancel, "cancel", false, "start no further moves of a balance in progress")

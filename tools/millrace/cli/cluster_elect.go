@@ -25,15 +25,14 @@ func clusterElectCommand() *cobra.Command {
 			"With --unclean, give each offline partition the running replica with the most recent log as its leader. That can lose\n" +
 			"acknowledged records, so the command first shows each replica's log and what would be lost, and asks. New records get the offsets\n" +
 			"of the lost ones, and consumers can skip them.",
-		Example:           "  millrace cluster elect\n  millrace cluster elect --unclean --dry-run\n  millrace cluster elect orders --partition 0 --unclean",
-		Args:              arguments(0, 1),
-		ValidArgsFunction: complete(1, (*session).topicNames),
+		Example: "  millrace cluster elect\n  millrace cluster elect --unclean --dry-run\n  millrace cluster elect orders --partition 0 --unclean",
+		Args:    arguments(0, 1),
 	}
 	addPartitionFlag(cmd, &partitions)
 	cmd.Flags().BoolVar(&unclean, "unclean", false, "elect leaders for offline partitions, even if records are lost")
 	addDryRunFlag(cmd, &dryRun)
 	addYesFlag(cmd)
-	return online(cmd, func(s *session, args []string) error {
+	return onlineFor(oneTopic, cmd, func(s *session, args []string) error {
 		p, chosen, err := s.placementOf(args, partitions)
 		switch {
 		case err != nil:

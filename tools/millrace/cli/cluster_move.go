@@ -29,8 +29,7 @@ func clusterMoveCommand() *cobra.Command {
 			"writing, and the move continues if this command is interrupted. `millrace cluster moves` lists the moves in progress.",
 		Example: "  millrace cluster move orders --partition 0 --to 2,3,4\n  millrace cluster move orders --partition 0 --node 1 --dir /mnt/disk2/millrace\n" +
 			"  millrace cluster move orders --partition 0 --cancel\n  millrace cluster move --all --cancel",
-		Args:              arguments(0, 1),
-		ValidArgsFunction: complete(1, (*session).topicNames),
+		Args: arguments(0, 1),
 	}
 	addPartitionFlag(cmd, &v.partitions)
 	cmd.Flags().Int32SliceVar(&v.to, "to", nil, "the comma-separated `BROKERS` of all replicas, beginning with the preferred leader")
@@ -41,7 +40,7 @@ func clusterMoveCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&v.all, "all", false, "with --cancel or --dir: every topic")
 	v.moveFlags.add(cmd)
 	addYesFlag(cmd)
-	return online(cmd, v.run)
+	return onlineFor(oneTopic, cmd, v.run)
 }
 
 func (v *clusterMove) run(s *session, args []string) error {

@@ -11,12 +11,11 @@ import (
 )
 
 func clusterMovesCommand() *cobra.Command {
-	return online(&cobra.Command{
-		Use:               "moves [TOPIC]",
-		Short:             "List the partitions that are moving between brokers or disks",
-		Example:           "  millrace cluster moves",
-		Args:              arguments(0, 1),
-		ValidArgsFunction: complete(1, (*session).topicNames),
+	return onlineFor(oneTopic, &cobra.Command{
+		Use:     "moves [TOPIC]",
+		Short:   "List the partitions that are moving between brokers or disks",
+		Example: "  millrace cluster moves",
+		Args:    arguments(0, 1),
 	}, func(s *session, args []string) error {
 		p, chosen, err := s.placementOf(args, nil)
 		if err != nil {

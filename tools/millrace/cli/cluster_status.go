@@ -22,7 +22,6 @@ func clusterStatusCommand() *cobra.Command {
 			"replicas that are out of sync. Warnings and waiting moves do not change the exit status.",
 		Annotations: map[string]string{reportsOutages: "true"},
 		Example:     "  millrace cluster status\n  millrace cluster status --json | jq .problems",
-		Args:        arguments(0, 0),
 	}, func(s *session, _ []string) error {
 		h, err := s.checkHealth()
 		if err != nil {

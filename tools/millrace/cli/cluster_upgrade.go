@@ -21,7 +21,6 @@ func clusterUpgradeCommand() *cobra.Command {
 			"new version. It is refused while any node runs an older version, and cannot be undone: older versions then no\n" +
 			"longer start in this cluster.",
 		Example: "  millrace cluster upgrade --dry-run\n  millrace cluster upgrade\n  millrace cluster upgrade --feature share.version=2",
-		Args:    arguments(0, 0),
 	}
 	addDryRunFlag(cmd, &dryRun)
 	addYesFlag(cmd)

@@ -33,7 +33,6 @@ func clusterVoterCommand() *cobra.Command {
 		Use:     "list",
 		Short:   "List the voters and observers of the metadata quorum",
 		Example: "  millrace cluster voter list",
-		Args:    arguments(0, 0),
 	}, func(s *session, _ []string) error { return s.listVoters() })
 	for _, cmd := range []*cobra.Command{list, add, remove} {
 		addControllerFlag(cmd)

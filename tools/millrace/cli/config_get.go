@@ -23,6 +23,7 @@ func configGetCommand() *cobra.Command {
 			"SOURCE is the first of these that has a value: topic or group, node, cluster (all set with `millrace config\n" +
 			"set`), static (the broker's file, flags or environment) and default.",
 		Example:           "  millrace config get\n  millrace config get retention.ms --topic orders\n  millrace config get --all --node 2",
+		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: completeConfigNames(&v.scope),
 	}
 	addScopeFlags(cmd, &v.scope)

@@ -33,6 +33,7 @@ func configSetCommand() *cobra.Command {
 		Long: "Change configs of all brokers, of one broker, of a topic or of a group. Sizes and durations may have units,\n" +
 			"such as 1GiB and 7d. Either all changes are applied or none is.",
 		Example:           "  millrace config set log.retention.ms=30d\n  millrace config set retention.bytes=1GiB --topic orders\n  millrace config set --unset log.retention.ms",
+		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: completeConfigNames(&scope),
 	}
 	addScopeFlags(cmd, &scope)

@@ -67,8 +67,7 @@ func consumeCommand() *cobra.Command {
 			"  millrace consume orders --where \"value.status = 'FAILED' AND value.total > 500\"\n" +
 			"  millrace consume jobs --share jobs --follow\n" +
 			"  millrace consume orders --from -5 --format '%p:%o %k=%v\\n'",
-		Args:              arguments(1, 1),
-		ValidArgsFunction: complete(1, (*session).topicNames),
+		Args: arguments(1, 1),
 	}
 	f := cmd.Flags()
 	f.Var(&v.from, "from", "the first record to print (default start); end implies --follow")
@@ -85,7 +84,7 @@ func consumeCommand() *cobra.Command {
 	f.StringVar(&v.search, "search", "", "print only the records with this `TEXT` in the key, the value or a header, in any case")
 	addRegistryFlag(cmd, &v.registry)
 	addPartitionFlag(cmd, &v.partitions)
-	online(cmd, v.run)
+	onlineFor(oneTopic, cmd, v.run)
 	cmd.MarkFlagsMutuallyExclusive("group", "partition")
 	cmd.MarkFlagsMutuallyExclusive("follow", "until")
 	cmd.MarkFlagsMutuallyExclusive("format", "json")

@@ -101,7 +101,7 @@ func isDenial(err error) bool {
 }
 
 // explainDenial replaces the text of a denial with the command that would allow the verb.
-func (s *session) explainDenial(cmd *cobra.Command, args []string, err error) error {
+func (s *session) explainDenial(o operands, cmd *cobra.Command, args []string, err error) error {
 	if denial, ok := errors.AsType[*queues.Denial](err); ok {
 		return &wire.Error{Message: deniedUnless(denial.Command(s.connection.principal()))}
 	}
@@ -119,7 +119,7 @@ func (s *session) explainDenial(cmd *cobra.Command, args []string, err error) er
 	}
 	var flags []string
 	for _, kind := range admin.ResourceKinds {
-		names := resourceNames(cmd, args, kind)
+		names := o.resourceNames(cmd, args, kind)
 		switch {
 		case kind.Type == denied && (kind.Type == clusterResource || len(names) == 0):
 			flags = append(flags, display.ResourceFlag(kind.Name, strings.ToUpper(kind.Name)))
@@ -137,15 +137,12 @@ func deniedUnless(command string) string {
 }
 
 // resourceNames returns the resources of one kind that a command line names.
-func resourceNames(cmd *cobra.Command, args []string, kind admin.ResourceKind) []string {
-	if cmd.Name() == "verify" && kind.Type == topicResource {
-		return args
-	}
-	if usage := strings.Fields(cmd.Use); len(usage) > 1 && len(args) > 0 && strings.HasPrefix(strings.TrimPrefix(usage[1], "["), strings.ToUpper(kind.Name)) {
-		if strings.HasSuffix(usage[1], "...") || cmd.Name() == "copy-offsets" {
+func (o operands) resourceNames(cmd *cobra.Command, args []string, kind admin.ResourceKind) []string {
+	if kind.Type == o.resource && len(args) > 0 {
+		if o.count == unlimited {
 			return args
 		}
-		return args[:1]
+		return args[:o.count]
 	}
 	if f := cmd.Flags().Lookup(kind.Name); f != nil {
 		if list, ok := f.Value.(pflag.SliceValue); ok {

@@ -13,7 +13,8 @@ import (
 
 // WithStoreCheck adds --cluster and --json to the command that checks a machine.
 func WithStoreCheck(cmd *cobra.Command) *cobra.Command {
-	return withClusterFlag(cmd, "test the store of a running cluster from every broker, and check the age of its newest backup", checkStore)
+	return withClusterFlag(operands{}, cmd,
+		"test the store of a running cluster from every broker, and check the age of its newest backup", checkStore)
 }
 
 func checkStore(s *session, dirs []string) error {

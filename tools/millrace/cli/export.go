@@ -45,7 +45,6 @@ func exportCommand() *cobra.Command {
 		Long: "Print the file for `millrace apply`. It has no records, users or secrets. The command fails, and prints nothing,\n" +
 			"unless you may read everything in the selected sections.",
 		Example: "  millrace export > cluster.yaml\n  millrace export --only acls,roles",
-		Args:    arguments(0, 0),
 	}
 	only := addOnlyFlag(cmd)
 	return online(cmd, func(s *session, _ []string) error {

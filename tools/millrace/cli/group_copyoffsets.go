@@ -29,16 +29,15 @@ func groupCopyOffsetsCommand() *cobra.Command {
 			"if it does not exist. Of a share group, only the start offsets are copied: TARGET gets every record after the oldest\n" +
 			"unfinished one. An offset in records that an unclean election has lost goes back to the first reused offset, if it has a\n" +
 			"leader epoch. Another offset outside the log becomes the log's start or, if you confirm it, its end.",
-		Example:           "  millrace group copy-offsets billing billing-v2\n  millrace group copy-offsets billing workers --topic orders --share",
-		Args:              arguments(2, 2),
-		ValidArgsFunction: complete(2, (*session).groupNames),
+		Example: "  millrace group copy-offsets billing billing-v2\n  millrace group copy-offsets billing workers --topic orders --share",
+		Args:    arguments(2, 2),
 	}
 	cmd.Flags().StringSliceVarP(&v.topics, "topic", "t", nil, "only these comma-separated `TOPICS` (default: all that the group has offsets for)")
 	cmd.Flags().BoolVar(&v.share, "share", false, "create a share group, even if GROUP is none")
 	addDryRunFlag(cmd, &v.dryRun)
 	addYesFlag(cmd)
 	completeFlag(cmd, "topic", (*session).topicNames)
-	return online(cmd, v.run)
+	return onlineFor(twoGroups, cmd, v.run)
 }
 
 func (v *groupCopyOffsets) run(s *session, args []string) error {

@@ -9,16 +9,15 @@ import (
 func groupDeleteCommand() *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
-		Use:               "delete GROUP...",
-		Aliases:           []string{"rm"},
-		Short:             "Delete groups and their offsets",
-		Example:           "  millrace group delete billing",
-		Args:              arguments(1, unlimited),
-		ValidArgsFunction: complete(unlimited, (*session).groupNames),
+		Use:     "delete GROUP...",
+		Aliases: []string{"rm"},
+		Short:   "Delete groups and their offsets",
+		Example: "  millrace group delete billing",
+		Args:    arguments(1, unlimited),
 	}
 	addYesFlag(cmd)
 	addDryRunFlag(cmd, &dryRun)
-	return online(cmd, func(s *session, args []string) error { return deleteGroups(s, args, dryRun) })
+	return onlineFor(manyGroups, cmd, func(s *session, args []string) error { return deleteGroups(s, args, dryRun) })
 }
 
 func deleteGroups(s *session, names []string, dryRun bool) error {

@@ -26,15 +26,14 @@ func groupDeleteOffsetsCommand() *cobra.Command {
 		Short: "Delete a group's offsets in a topic that it no longer reads",
 		Long: "Delete a group's offsets in some topics, so that those no longer count as its lag. No member may read these topics, and\n" +
 			"a share group must have no members. If the group reads them again, it starts where its reset policy says.",
-		Example:           "  millrace group delete-offsets billing --topic orders",
-		Args:              arguments(1, 1),
-		ValidArgsFunction: complete(1, (*session).groupNames),
+		Example: "  millrace group delete-offsets billing --topic orders",
+		Args:    arguments(1, 1),
 	}
 	cmd.Flags().StringSliceVarP(&topics, "topic", "t", nil, "the comma-separated `TOPICS`")
 	addDryRunFlag(cmd, &dryRun)
 	addYesFlag(cmd)
 	completeFlag(cmd, "topic", (*session).topicNames)
-	return online(cmd, func(s *session, args []string) error { return deleteOffsets(s, args[0], topics, dryRun) })
+	return onlineFor(oneGroup, cmd, func(s *session, args []string) error { return deleteOffsets(s, args[0], topics, dryRun) })
 }
 
 func deleteOffsets(s *session, name string, topics []string, dryRun bool) error {

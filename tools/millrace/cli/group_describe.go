@@ -20,12 +20,11 @@ func groupDescribeCommand() *cobra.Command {
 			"BEHIND is how long the oldest unfinished record has waited, and LAST-COMMIT the age of the newest commit. CATCH-UP is when\n" +
 			"the lag will be 0 at its present trend. It is STUCK if a running group has made no progress in a partition for 2 minutes.\n\n" +
 			patternHelp + " With a pattern, several names or --all, --json prints an array.",
-		Example:           "  millrace group describe billing\n  millrace group describe --all",
-		Args:              arguments(0, unlimited),
-		ValidArgsFunction: complete(unlimited, (*session).groupNames),
+		Example: "  millrace group describe billing\n  millrace group describe --all",
+		Args:    arguments(0, unlimited),
 	}
 	cmd.Flags().BoolVarP(&all, "all", "a", false, "describe every group")
-	return online(cmd, func(s *session, args []string) error {
+	return onlineFor(manyGroups, cmd, func(s *session, args []string) error {
 		switch {
 		case all == (len(args) > 0):
 			return errors.New("name one or more groups, or give --all")

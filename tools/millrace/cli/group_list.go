@@ -10,7 +10,7 @@ import (
 )
 
 func groupListCommand() *cobra.Command {
-	return online(&cobra.Command{
+	return onlineFor(operands{count: 1, resource: groupResource}, &cobra.Command{
 		Use:     "list [GROUP...]",
 		Aliases: []string{"ls"},
 		Short:   "List the groups with their lag",

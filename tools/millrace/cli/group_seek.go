@@ -38,9 +38,8 @@ func groupSeekCommand() *cobra.Command {
 			"If records would be skipped, the command says how many and how to save them, and asks. In a partition without a committed\n" +
 			"offset, it counts from the oldest record. It does not skip the jobs or the dead letters of a queue, which would\n" +
 			"delete them.\n\n" + positionHelp,
-		Example:           "  millrace group seek billing --to \"1h ago\" --dry-run\n  millrace group seek billing --to 1500 --topic orders --partition 2",
-		Args:              arguments(1, 1),
-		ValidArgsFunction: complete(1, (*session).groupNames),
+		Example: "  millrace group seek billing --to \"1h ago\" --dry-run\n  millrace group seek billing --to 1500 --topic orders --partition 2",
+		Args:    arguments(1, 1),
 	}
 	cmd.Flags().Var(&v.to, "to", "the next record to read")
 	cmd.Flags().StringSliceVarP(&v.topics, "topic", "t", nil, "only these comma-separated `TOPICS` (default: all that the group has offsets for)")
@@ -49,7 +48,7 @@ func groupSeekCommand() *cobra.Command {
 	addDryRunFlag(cmd, &v.dryRun)
 	addYesFlag(cmd)
 	completeFlag(cmd, "topic", (*session).topicNames)
-	return online(cmd, v.run)
+	return onlineFor(oneGroup, cmd, v.run)
 }
 
 func (v *groupSeek) run(s *session, args []string) error {

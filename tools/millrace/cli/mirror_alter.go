@@ -15,13 +15,12 @@ func mirrorAlterCommand() *cobra.Command {
 		Short: "Change the source's address, the filters or the throttle of a mirror",
 		Long: "Change the given settings, and keep the others. A list replaces the earlier one. The value none removes --exclude-topics,\n" +
 			"--exclude-groups or --source-config, and a flag such as --no-acls=false turns an option off.\n\n" + sourceConfigHelp,
-		Example:           "  millrace mirror alter move --throttle 200MiB\n  millrace mirror alter move --topics '*' --exclude-topics none",
-		Args:              arguments(1, 1),
-		ValidArgsFunction: complete(1, (*session).mirrorNames),
+		Example: "  millrace mirror alter move --throttle 200MiB\n  millrace mirror alter move --topics '*' --exclude-topics none",
+		Args:    arguments(1, 1),
 	}
 	c, flags := mirrors.Command{Verb: mirrors.Alter}, addMirrorFlags(cmd)
 	addDryRunFlag(cmd, &c.DryRun)
-	return online(cmd, func(s *session, args []string) error {
+	return onlineFor(oneMirror, cmd, func(s *session, args []string) error {
 		m, err := s.describeMirror(args[0], mirrors.OnlySettings)
 		if err != nil {
 			return err

@@ -17,15 +17,14 @@ func mirrorDeleteCommand() *cobra.Command {
 		Long: "Delete a mirror. Its promoted topics stay, and so do the ACLs and quotas that it has copied. A mirror that still copies\n" +
 			"topics can only be deleted together with those copies. Nothing on the source is deleted.\n\n" +
 			"Keep a promoted mirror for as long as you may want a failback, which needs to know where the copy ended.",
-		Example:           "  millrace mirror delete move\n  millrace mirror delete trial --delete-topics --yes",
-		Args:              arguments(1, 1),
-		ValidArgsFunction: complete(1, (*session).mirrorNames),
+		Example: "  millrace mirror delete move\n  millrace mirror delete trial --delete-topics --yes",
+		Args:    arguments(1, 1),
 	}
 	c := mirrors.Command{Verb: mirrors.Delete}
 	cmd.Flags().BoolVar(&c.DeleteTopics, "delete-topics", false, "also delete the copies that are not promoted")
 	addYesFlag(cmd)
 	addDryRunFlag(cmd, &c.DryRun)
-	return online(cmd, func(s *session, args []string) error {
+	return onlineFor(oneMirror, cmd, func(s *session, args []string) error {
 		plan, err := s.changeMirror(args[0], mirrors.Command{Verb: mirrors.Delete, DeleteTopics: c.DeleteTopics, DryRun: true})
 		switch {
 		case err != nil:

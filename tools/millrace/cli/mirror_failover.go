@@ -18,15 +18,14 @@ func mirrorFailoverCommand() *cobra.Command {
 		Long: "Make the copies writable at once, without asking the source. Records that have not been copied are missing here, and open\n" +
 			"transactions are aborted. The command reports both, and reports them again if it is repeated.\n\n" +
 			"If the source is running, use `millrace mirror promote`, which loses nothing.",
-		Example:           "  millrace mirror failover dr --dry-run\n  millrace mirror failover dr --yes",
-		Args:              arguments(1, 1),
-		ValidArgsFunction: complete(1, (*session).mirrorNames),
+		Example: "  millrace mirror failover dr --dry-run\n  millrace mirror failover dr --yes",
+		Args:    arguments(1, 1),
 	}
 	c := mirrors.Command{Verb: mirrors.Failover}
 	addMirrorTopicsFlag(cmd, &c.Topics)
 	addYesFlag(cmd)
 	addDryRunFlag(cmd, &c.DryRun)
-	return online(cmd, func(s *session, args []string) error {
+	return onlineFor(oneMirror, cmd, func(s *session, args []string) error {
 		if c.DryRun || !s.yes { // with --yes, the plan would only prolong the outage
 			plan, err := s.changeMirror(args[0], mirrors.Command{Verb: mirrors.Failover, Topics: c.Topics, DryRun: true})
 			if err != nil {

@@ -22,7 +22,6 @@ func mirrorListCommand() *cobra.Command {
 		Short:   "List the mirrors with their state and lag",
 		Long:    "List the mirrors that copy into this cluster.\n\n" + mirrorLagHelp,
 		Example: "  millrace mirror list\n  millrace mirror list --json | jq '.[].progress'",
-		Args:    arguments(0, 0),
 	}, func(s *session, _ []string) error {
 		all, err := s.listMirrors(mirrors.WithProgress)
 		if err != nil {

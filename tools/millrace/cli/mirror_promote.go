@@ -27,9 +27,8 @@ func mirrorPromoteCommand() *cobra.Command {
 			"command checks that the source has stopped growing and has no open transaction, and copies the offsets of the groups a\n" +
 			"last time. It makes the topics of a Millrace source read-only. Those of Kafka must get no record for 10 to 70 s.\n\n" +
 			"While there are obstacles, it shows them and tries again until --wait ends. If the source is lost, use `millrace mirror failover`.",
-		Example:           "  millrace mirror promote move --dry-run\n  millrace mirror promote move\n  millrace mirror promote move --topics 'orders*' --wait 10m",
-		Args:              arguments(1, 1),
-		ValidArgsFunction: complete(1, (*session).mirrorNames),
+		Example: "  millrace mirror promote move --dry-run\n  millrace mirror promote move\n  millrace mirror promote move --topics 'orders*' --wait 10m",
+		Args:    arguments(1, 1),
 	}
 	c, wait := mirrors.Command{Verb: mirrors.Promote}, duration(defaultPromoteWait)
 	addMirrorTopicsFlag(cmd, &c.Topics)
@@ -37,7 +36,7 @@ func mirrorPromoteCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&c.KeepACLs, "keep-acls", false, "after a failback, promote although this cluster grants rights that the source does not")
 	cmd.Flags().Var(&wait, "wait", "how long to try again while there are obstacles")
 	addDryRunFlag(cmd, &c.DryRun)
-	return online(cmd, func(s *session, args []string) error {
+	return onlineFor(oneMirror, cmd, func(s *session, args []string) error {
 		r, err := s.promoteMirror(args[0], c, time.Now().Add(time.Duration(wait)))
 		if err != nil {
 			return err

@@ -36,16 +36,15 @@ func mirrorStatusCommand() *cobra.Command {
 			"The exit status is 1 if a partition is stopped or failing, or if the mirror has a problem. Warnings do not change it.\n" +
 			"--wait returns once the copy lacks nothing, or follows a growing source within two seconds. It gives up if the mirror\n" +
 			"is paused or a partition is stopped.",
-		Example:           "  millrace mirror status move --watch\n  millrace mirror status move --wait && millrace mirror promote move",
-		Args:              arguments(0, 1),
-		ValidArgsFunction: complete(1, (*session).mirrorNames),
+		Example: "  millrace mirror status move --watch\n  millrace mirror status move --wait && millrace mirror promote move",
+		Args:    arguments(0, 1),
 	}
 	var v mirrorStatus
 	var watch, wait bool
 	cmd.Flags().BoolVar(&v.partitions, "partitions", false, "list every partition")
 	cmd.Flags().BoolVar(&watch, "watch", false, "show the status every two seconds, until interrupted")
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until the copy has caught up")
-	return online(cmd, func(s *session, args []string) error {
+	return onlineFor(oneMirror, cmd, func(s *session, args []string) error {
 		v.session, v.name = s, strings.Join(args, "")
 		if wait || watch {
 			return v.follow(watch, wait)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -31,32 +30,21 @@ const outageTimeout = 2 * time.Second
 // reportVerbs only read, and are needed most during an outage.
 var reportVerbs = []string{"list", "describe", "get", "status", "dead"}
 
-// concern says which offline partitions a verb reports. The copies of a session share it.
-type concern struct {
+// offlineWarning says which offline partitions a verb reports. The copies of a session share it.
+type offlineWarning struct {
 	topics []string // those that the arguments name, or nil for all
 	noted  atomic.Bool
 }
 
-// newConcern finds the topics among the arguments by the verb's usage line. It returns nil for the verbs of `cluster`, which
-// repair offline partitions and name them in their plans.
-func newConcern(cmd *cobra.Command, args []string) *concern {
-	if cmd.HasParent() && cmd.Parent().Name() == "cluster" {
+// newOfflineWarning returns nil for the verbs of `cluster`, which repair offline partitions and name them in their plans.
+func newOfflineWarning(o operands, cmd *cobra.Command, args []string) *offlineWarning {
+	switch {
+	case cmd.HasParent() && cmd.Parent().Name() == "cluster":
 		return nil
+	case o.topics == nil || len(args) == 0 || slices.ContainsFunc(args, isPattern):
+		return &offlineWarning{}
 	}
-	c := new(concern)
-	usage := strings.Fields(cmd.Use)
-	if len(usage) < 2 || len(args) == 0 || slices.ContainsFunc(args, isPattern) {
-		return c
-	}
-	switch strings.Trim(usage[1], "[]") {
-	case "TOPIC...":
-		c.topics = args
-	case "TOPIC":
-		c.topics = args[:1]
-	case "QUEUE":
-		c.topics = []string{args[0], "dlq." + args[0]}
-	}
-	return c
+	return &offlineWarning{topics: o.topics(args)}
 }
 
 // readiness returns why the first broker is not ready, or "" if it is or does not say. It needs no rights.
@@ -83,8 +71,8 @@ func (s *session) offlinePartitions() string {
 	ctx, cancel := context.WithTimeout(s.ctx, 2*outageWait)
 	defer cancel()
 	offline := health.FindOffline(ctx, admin.Seed(s.client))
-	if s.concern != nil && s.concern.topics != nil {
-		offline = offline.Affecting(s.concern.topics...)
+	if s.offline != nil && s.offline.topics != nil {
+		offline = offline.Affecting(s.offline.topics...)
 	}
 	return offline.String()
 }
@@ -110,10 +98,10 @@ func (s *session) noteOutage() (ready bool) {
 
 // noteOffline warns of offline partitions, at most once for each run of a verb.
 func (s *session) noteOffline() {
-	if s.concern == nil || s.concern.noted.Load() {
+	if s.offline == nil || s.offline.noted.Load() {
 		return
 	}
-	if offline := s.offlinePartitions(); offline != "" && !s.concern.noted.Swap(true) {
+	if offline := s.offlinePartitions(); offline != "" && !s.offline.noted.Swap(true) {
 		s.notef("WARNING: %s. Reads and writes fail there, and figures may be missing. See `millrace cluster status`.", offline)
 	}
 }

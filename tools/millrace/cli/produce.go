@@ -93,8 +93,7 @@ func produceCommand() *cobra.Command {
 			"  echo call back | millrace produce jobs --delay 5m --ttl 1h --priority 9\n" +
 			"  millrace produce orders --file orders.tsv --key-separator '\\t' --header source=import\n" +
 			"  echo '{\"key\": \"alice\", \"value\": {\"total\": 12}}' | millrace produce orders --format json",
-		Args:              arguments(1, 1),
-		ValidArgsFunction: complete(1, (*session).topicNames),
+		Args: arguments(1, 1),
 	}
 	f := cmd.Flags()
 	f.StringVar(&v.file, "file", "", "read this `FILE` instead of standard input")
@@ -119,7 +118,7 @@ func produceCommand() *cobra.Command {
 	offerValues(cmd, "format", inputFormats...)
 	offerValues(cmd, "compression", slices.Sorted(maps.Keys(codecs))...)
 	cmd.PreRunE = func(*cobra.Command, []string) error { return v.checkFlags() }
-	return online(cmd, v.run)
+	return onlineFor(oneTopic, cmd, v.run)
 }
 
 func (v *produce) checkFlags() error {

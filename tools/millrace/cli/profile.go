@@ -50,7 +50,6 @@ func profileCommand() *cobra.Command {
 			"Run it on the node's machine. From another, the node's HTTP port must have TLS, and you need Alter on the cluster.\n" +
 			"To save a profile for the flag --profile, see `millrace connection save`.",
 		Example: "  millrace profile\n  millrace profile --node 2 --bundle\n  millrace profile --http 127.0.0.1:9644 --duration 30s",
-		Args:    arguments(0, 0),
 	}, func(s *session, _ []string) error {
 		node, err := s.findNode(v.node)
 		if err != nil {

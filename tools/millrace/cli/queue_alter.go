@@ -17,9 +17,8 @@ func queueAlterCommand() *cobra.Command {
 		Long: "Change the given settings, and keep the others. The value none removes a limit, the back-off or the filter, and a flag\n" +
 			"such as --ordered=false turns a feature off. A new --ttl or --filter also applies to the jobs that the queue has now.\n" +
 			"Partitions can only be added, and to an ordered queue only while it is empty.",
-		Example:           "  millrace queue alter jobs --attempts 8 --ttl 12h\n  millrace queue alter jobs --max-bytes none\n  millrace queue alter jobs --repair",
-		Args:              arguments(1, 1),
-		ValidArgsFunction: complete(1, (*session).queueNames),
+		Example: "  millrace queue alter jobs --attempts 8 --ttl 12h\n  millrace queue alter jobs --max-bytes none\n  millrace queue alter jobs --repair",
+		Args:    arguments(1, 1),
 	}
 	var given queues.Settings
 	var o queues.AlterOptions
@@ -29,7 +28,7 @@ func queueAlterCommand() *cobra.Command {
 	var force bool
 	addFilterFlags(cmd, &force)
 	addDryRunFlag(cmd, &o.DryRun)
-	return online(cmd, func(s *session, args []string) error {
+	return onlineFor(oneQueue, cmd, func(s *session, args []string) error {
 		o.Approve = s.approveFilter(force, o.DryRun)
 		o.Review = func(all ...admin.Alteration) error { return s.approveLosses(o.DryRun, all...) }
 		fields := slices.DeleteFunc(slices.Clone(queues.Fields), func(f queues.Field) bool { return !cmd.Flags().Changed(f.Name) })

@@ -16,14 +16,13 @@ type cancelledMessage struct {
 }
 
 func queueCancelCommand() *cobra.Command {
-	return online(&cobra.Command{
+	return onlineFor(oneTopic, &cobra.Command{
 		Use:   "cancel TOPIC PARTITION:OFFSET...",
 		Short: "Cancel delayed or recurring jobs",
 		Long: "Cancel delayed or recurring jobs, named as `millrace queue list` shows them. A cancelled job is not delivered,\n" +
 			"and does not recur. The exit status is 0 only if all were cancelled. TOPIC is a queue, or any other topic with delays.",
-		Example:           "  millrace queue cancel reminders 0:42 1:7",
-		Args:              arguments(2, unlimited),
-		ValidArgsFunction: complete(1, (*session).topicNames),
+		Example: "  millrace queue cancel reminders 0:42 1:7",
+		Args:    arguments(2, unlimited),
 	}, cancelMessages)
 }
 

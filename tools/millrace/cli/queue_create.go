@@ -66,7 +66,7 @@ func queueCreateCommand() *cobra.Command {
 	var force bool
 	addFilterFlags(cmd, &force)
 	addDryRunFlag(cmd, &o.DryRun)
-	return online(cmd, func(s *session, args []string) error {
+	return onlineFor(operands{count: 1, topics: queueAndDeadLetters}, cmd, func(s *session, args []string) error {
 		o.Approve = s.approveFilter(force, o.DryRun)
 		name := args[0]
 		result, err := queues.Create(s.ctx, s.client, name, settings, o)

@@ -24,14 +24,13 @@ func queueDeadCommand() *cobra.Command {
 		Short: "List dead letters",
 		Long: "List the dead letters of a queue, or those in a dead-letter topic, that have been neither sent back nor discarded. LETTER\n" +
 			"is the partition and the offset in the dead-letter topic, as `millrace queue redrive` and `millrace queue discard` take it.",
-		Example:           "  millrace queue dead jobs\n  millrace queue dead dlq.all --group mailers --json",
-		Args:              arguments(1, 1),
-		ValidArgsFunction: complete(1, (*session).topicNames),
+		Example: "  millrace queue dead jobs\n  millrace queue dead dlq.all --group mailers --json",
+		Args:    arguments(1, 1),
 	}
 	addSourceFlags(cmd, &v.selection)
 	cmd.Flags().IntVarP(&v.count, "count", "n", 100, "list at most `N` dead letters")
 	v.decoding.add(cmd)
-	return online(cmd, v.run)
+	return onlineFor(oneQueueOrTopic, cmd, v.run)
 }
 
 // addSourceFlags adds the flags that select dead letters.

@@ -17,14 +17,13 @@ func queueDeleteCommand() *cobra.Command {
 			"and so does a dead-letter topic that another group uses or may use. To rule that out, the command needs the right\n" +
 			"describe-configs on all groups. If the command is interrupted, repeat it.\n\n" +
 			"Stop the workers and the producers first. A producer can create an ordinary topic of the same name.",
-		Example:           "  millrace queue delete jobs\n  millrace queue delete jobs --dry-run",
-		Args:              arguments(1, 1),
-		ValidArgsFunction: complete(1, (*session).queueNames),
+		Example: "  millrace queue delete jobs\n  millrace queue delete jobs --dry-run",
+		Args:    arguments(1, 1),
 	}
 	var dryRun bool
 	addYesFlag(cmd)
 	addDryRunFlag(cmd, &dryRun)
-	return online(cmd, func(s *session, args []string) (err error) {
+	return onlineFor(oneQueue, cmd, func(s *session, args []string) (err error) {
 		var d queues.Deletion
 		if dryRun {
 			d, err = queues.PlanDeletion(s.ctx, s.client, args[0])

@@ -14,12 +14,11 @@ func queueDiscardCommand() *cobra.Command {
 		Short: "Discard dead letters",
 		Long: "Finish dead letters without sending them back. Name them as `millrace queue dead` shows them. If one of them is not\n" +
 			"listed there, none is discarded.",
-		Example:           "  millrace queue discard jobs 0:7 0:9",
-		Args:              arguments(2, unlimited),
-		ValidArgsFunction: complete(1, (*session).topicNames),
+		Example: "  millrace queue discard jobs 0:7 0:9",
+		Args:    arguments(2, unlimited),
 	}
 	addYesFlag(cmd)
-	return online(cmd, discardLetters)
+	return onlineFor(oneQueueOrTopic, cmd, discardLetters)
 }
 
 func discardLetters(s *session, args []string) error {

@@ -79,13 +79,12 @@ func queueFindCommand() *cobra.Command {
 		Short: "Find records by key or header",
 		Long: "Find records by their exact key or headers, the newest first. STATE says whether consumers get a record. A topic with\n" +
 			"the index feature is searched through its index, and any other is scanned.",
-		Example:           "  millrace queue find orders --key alice\n  millrace queue find orders --header order-id=1042 --json",
-		Args:              arguments(1, 1),
-		ValidArgsFunction: complete(1, (*session).topicNames),
+		Example: "  millrace queue find orders --key alice\n  millrace queue find orders --header order-id=1042 --json",
+		Args:    arguments(1, 1),
 	}
 	v.addFlags(cmd, 20)
 	cmd.MarkFlagsOneRequired("key", "header")
-	return online(cmd, func(s *session, args []string) error {
+	return onlineFor(oneTopic, cmd, func(s *session, args []string) error {
 		found, err := v.find(s, args[0])
 		if err != nil {
 			return err

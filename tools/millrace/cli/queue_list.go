@@ -27,14 +27,13 @@ func queueListCommand() *cobra.Command {
 		Long: "List the queues with their numbers of jobs.\n" + figuresHelp + "\n\n" +
 			"With TOPIC, which is a queue or any other topic with delays, list its delayed and recurring jobs, the earliest first.\n" +
 			"JOB is the partition and the offset at which a job was sent, as `millrace queue cancel` and `millrace trace` take it.",
-		Example:           "  millrace queue list\n  millrace queue list reminders\n  millrace queue list reminders --count 1 --json | jq .waiting",
-		Args:              arguments(0, 1),
-		ValidArgsFunction: complete(1, (*session).topicNames),
+		Example: "  millrace queue list\n  millrace queue list reminders\n  millrace queue list reminders --count 1 --json | jq .waiting",
+		Args:    arguments(0, 1),
 	}
 	addPartitionFlag(cmd, &v.partitions)
 	cmd.Flags().IntVarP(&v.count, "count", "n", 100, "list at most `N` jobs")
 	v.decoding.add(cmd)
-	return online(cmd, func(s *session, args []string) error {
+	return onlineFor(oneTopic, cmd, func(s *session, args []string) error {
 		switch {
 		case len(args) > 0:
 			return v.run(s, args)

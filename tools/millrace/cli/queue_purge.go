@@ -12,15 +12,14 @@ func queuePurgeCommand() *cobra.Command {
 		Short: "Drop all jobs of a queue, or its dead letters",
 		Long: "Drop the jobs that a queue has now, including delayed and recurring ones. They do not become dead letters. The queue keeps\n" +
 			"its settings, its workers and its dead letters.",
-		Example:           "  millrace queue purge jobs\n  millrace queue purge jobs --dead-letters --yes",
-		Args:              arguments(1, 1),
-		ValidArgsFunction: complete(1, (*session).queueNames),
+		Example: "  millrace queue purge jobs\n  millrace queue purge jobs --dead-letters --yes",
+		Args:    arguments(1, 1),
 	}
 	var deadLetters, dryRun bool
 	cmd.Flags().BoolVar(&deadLetters, "dead-letters", false, "drop the dead letters, and keep the jobs")
 	addYesFlag(cmd)
 	addDryRunFlag(cmd, &dryRun)
-	return online(cmd, func(s *session, args []string) error {
+	return onlineFor(oneQueue, cmd, func(s *session, args []string) error {
 		p, err := queues.PlanPurge(s.ctx, s.client, args[0], deadLetters)
 		if err != nil {
 			return err

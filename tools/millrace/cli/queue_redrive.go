@@ -23,8 +23,7 @@ func queueRedriveCommand() *cobra.Command {
 			"that cannot be sent back is listed and kept, and the others are sent. The command then fails, unless --skip is given.",
 		Example: "  millrace queue redrive jobs --dry-run\n  millrace queue redrive jobs 0:7 0:9\n" +
 			"  millrace queue redrive dlq.all --topic jobs --group workers --count 100",
-		Args:              arguments(1, unlimited),
-		ValidArgsFunction: complete(1, (*session).topicNames),
+		Args: arguments(1, unlimited),
 	}
 	f := cmd.Flags()
 	addSourceFlags(cmd, &v.Selection)
@@ -37,7 +36,7 @@ func queueRedriveCommand() *cobra.Command {
 		}
 		return nil
 	}
-	return online(cmd, v.run)
+	return onlineFor(oneQueueOrTopic, cmd, v.run)
 }
 
 // completeRedrive adds the arguments QUEUE [PARTITION:OFFSET...] to a request.

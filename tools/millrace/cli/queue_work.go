@@ -73,14 +73,13 @@ func queueWorkCommand() *cobra.Command {
 			}
 			return arguments(2, 2)(cmd, args[:2])
 		},
-		ValidArgsFunction: complete(1, (*session).topicNames),
 	}
 	cmd.Flags().IntVar(&w.concurrency, "concurrency", 1, "run up to `N` commands at a time")
 	cmd.Flags().Uint64Var(&w.count, "count", 0, "exit after `N` jobs, whether they succeed or not")
 	cmd.Flags().Var(&w.idle, "idle", "exit when there has been nothing to do for this long")
 	cmd.Flags().BoolVar(&w.decode, "decode", false, "give the command a value in Avro, Protobuf or JSON Schema as JSON")
 	addRegistryFlag(cmd, &w.registry)
-	return online(cmd, w.run)
+	return onlineFor(oneQueueOrTopic, cmd, w.run)
 }
 
 func (w *queueWorker) run(s *session, args []string) error {

@@ -16,7 +16,6 @@ func quotaCommand() *cobra.Command {
 		Aliases: []string{"ls"},
 		Short:   "List the quotas",
 		Example: "  millrace quota list",
-		Args:    arguments(0, 0),
 	}, func(s *session, _ []string) error {
 		quotas, err := s.manage.Quotas(s.ctx)
 		if err != nil {

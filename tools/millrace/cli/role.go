@@ -11,21 +11,19 @@ import (
 )
 
 func roleCommand() *cobra.Command {
-	add := online(&cobra.Command{
+	add := onlineFor(oneRole, &cobra.Command{
 		Use:   "add ROLE USER...",
 		Short: "Make users members of a role",
 		Long: "Make users members of a role. Members have the rights that `millrace acl allow Role:ROLE` gives. A role needs no\n" +
 			"creation: it exists while it has members or ACLs. Roles have no effect in Apache Kafka.",
-		Example:           "  millrace role add analysts alice bob\n  millrace acl allow Role:analysts consume --topic 'orders.*' --group '*'",
-		Args:              arguments(2, unlimited),
-		ValidArgsFunction: complete(1, (*session).roleNames),
+		Example: "  millrace role add analysts alice bob\n  millrace acl allow Role:analysts consume --topic 'orders.*' --group '*'",
+		Args:    arguments(2, unlimited),
 	}, addMembers)
-	remove := online(&cobra.Command{
-		Use:               "remove ROLE USER...",
-		Short:             "Take users out of a role",
-		Example:           "  millrace role remove analysts bob",
-		Args:              arguments(2, unlimited),
-		ValidArgsFunction: complete(1, (*session).roleNames),
+	remove := onlineFor(oneRole, &cobra.Command{
+		Use:     "remove ROLE USER...",
+		Short:   "Take users out of a role",
+		Example: "  millrace role remove analysts bob",
+		Args:    arguments(2, unlimited),
 	}, removeMembers)
 	list := online(&cobra.Command{
 		Use:     "list",
@@ -33,15 +31,13 @@ func roleCommand() *cobra.Command {
 		Short:   "List the roles and their members",
 		Long:    "List the roles. Members by a token's claim are not listed. `millrace acl list Role:ROLE` shows a role's rights.",
 		Example: "  millrace role list",
-		Args:    arguments(0, 0),
 	}, listRoles)
-	destroy := online(&cobra.Command{
-		Use:               "delete ROLE",
-		Aliases:           []string{"rm"},
-		Short:             "Delete a role with its memberships and ACLs",
-		Example:           "  millrace role delete analysts",
-		Args:              arguments(1, 1),
-		ValidArgsFunction: complete(1, (*session).roleNames),
+	destroy := onlineFor(oneRole, &cobra.Command{
+		Use:     "delete ROLE",
+		Aliases: []string{"rm"},
+		Short:   "Delete a role with its memberships and ACLs",
+		Example: "  millrace role delete analysts",
+		Args:    arguments(1, 1),
 	}, deleteRole)
 	addYesFlag(destroy)
 	return parent("role", "Give several users the same rights", "  millrace role add analysts alice\n  millrace role list", add, remove, list, destroy)

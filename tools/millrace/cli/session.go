@@ -45,19 +45,29 @@ type session struct {
 	timeout  time.Duration // for each request, with its retries
 	json     bool
 	yes      bool
-	concern  *concern // nil if the verb does not warn of offline partitions
+	offline  *offlineWarning // nil if the verb does not warn of offline partitions
 
 	client *kgo.Client
 	manage *admin.Client
 }
 
-// online gives cmd the common flags, and makes it call verb with a connected session.
+// online gives cmd the common flags, and makes it call verb with a connected session. Without Args, cmd takes no arguments.
 func online(cmd *cobra.Command, verb func(s *session, args []string) error) *cobra.Command {
+	return onlineFor(operands{}, cmd, verb)
+}
+
+// onlineFor is online for a verb whose arguments name something in the cluster.
+func onlineFor(o operands, cmd *cobra.Command, verb func(s *session, args []string) error) *cobra.Command {
 	AddConnectionFlags(cmd)
-	if cmd.ValidArgsFunction == nil {
+	if cmd.Args == nil {
+		cmd.Args = arguments(0, 0)
+	}
+	if o.names != nil {
+		cmd.ValidArgsFunction = complete(o.count, o.names)
+	} else if cmd.ValidArgsFunction == nil {
 		cmd.ValidArgsFunction = cobra.NoFileCompletions
 	}
-	cmd.RunE = func(cmd *cobra.Command, args []string) error { return runOnline(cmd, args, verb) }
+	cmd.RunE = func(cmd *cobra.Command, args []string) error { return runOnline(o, cmd, args, verb) }
 	return cmd
 }
 
@@ -85,7 +95,7 @@ func AddConnectionFlags(cmd *cobra.Command) {
 }
 
 // runOnline calls verb with a connected session. cmd must have the connection flags.
-func runOnline(cmd *cobra.Command, args []string, verb func(s *session, args []string) error) error {
+func runOnline(o operands, cmd *cobra.Command, args []string, verb func(s *session, args []string) error) error {
 	if err := refuseEmptyFlags(cmd); err != nil {
 		return err
 	}
@@ -98,7 +108,7 @@ func runOnline(cmd *cobra.Command, args []string, verb func(s *session, args []s
 	}
 	defer s.client.Close()
 	if cmd.Annotations[reportsOutages] == "" {
-		s.concern = newConcern(cmd, args)
+		s.offline = newOfflineWarning(o, cmd, args)
 		if !s.noteOutage() && slices.Contains(reportVerbs, cmd.Name()) && !cmd.Flags().Changed("timeout") {
 			s.timeout = outageTimeout
 			if err := s.open(); err != nil {
@@ -107,7 +117,7 @@ func runOnline(cmd *cobra.Command, args []string, verb func(s *session, args []s
 			defer s.client.Close()
 		}
 	}
-	return s.explain(s.explainDenial(cmd, args, verb(s, args)))
+	return s.explain(s.explainDenial(o, cmd, args, verb(s, args)))
 }
 
 func newSession(ctx context.Context, cmd *cobra.Command) *session {

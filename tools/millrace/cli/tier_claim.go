@@ -25,7 +25,6 @@ func tierClaimCommand() *cobra.Command {
 			"store lacks, and deletes the objects that it does not know, including the other copy's newer records and backups.\n" +
 			"A wrong URL, a missing mount or a store that has moved needs no claim; correct the URL, or copy the objects.",
 		Example: "  millrace tier claim",
-		Args:    arguments(0, 0),
 	}
 	addYesFlag(cmd)
 	return online(cmd, func(s *session, _ []string) error {

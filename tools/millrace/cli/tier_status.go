@@ -15,15 +15,14 @@ import (
 )
 
 func tierStatusCommand() *cobra.Command {
-	return online(&cobra.Command{
+	return onlineFor(oneTopic, &cobra.Command{
 		Use:   "status [TOPIC]",
 		Short: "Show the store, the upload lag and the newest backup",
 		Long: "Show the store, the newest backup, and each broker's upload lag and requests. With TOPIC, show where its records are:\n" +
 			"the store has the offsets from START up to TIERED-END, and the leader's disk those from LOCAL-START up to END.\n\n" +
 			"The exit status is 1 if there is a problem.",
-		Example:           "  millrace tier status\n  millrace tier status orders",
-		Args:              arguments(0, 1),
-		ValidArgsFunction: complete(1, (*session).topicNames),
+		Example: "  millrace tier status\n  millrace tier status orders",
+		Args:    arguments(0, 1),
 	}, func(s *session, args []string) error {
 		if len(args) == 1 {
 			return showTopicTier(s, args[0])

@@ -17,7 +17,6 @@ func topCommand() *cobra.Command {
 			"most lag, and the disks. Keys: 1 to 6 or Tab choose a page, s sorts by the next column, the arrows scroll, and q quits.\n\n" +
 			"With --once or --json, or if the output is not a terminal, it prints the current figures and exits.",
 		Example: "  millrace top\n  millrace top --json | jq '.status.nodes[].now.produce'",
-		Args:    arguments(0, 0),
 	}, func(s *session, _ []string) error {
 		source, err := top.NewSource(s.brokers, func(address string) (*kgo.Client, error) { return s.newClient(kgo.SeedBrokers(address)) })
 		if err != nil {

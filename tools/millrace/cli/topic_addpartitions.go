@@ -23,12 +23,11 @@ func topicAddPartitionsCommand() *cobra.Command {
 		Short: "Add partitions to a topic",
 		Long: "Add COUNT partitions to a topic. Existing records stay where they are, so later records with the same key may\n" +
 			"go to another partition. Partitions cannot be removed.",
-		Example:           "  millrace topic add-partitions orders 3",
-		Args:              arguments(2, 2),
-		ValidArgsFunction: complete(1, (*session).topicNames),
+		Example: "  millrace topic add-partitions orders 3",
+		Args:    arguments(2, 2),
 	}
 	addDryRunFlag(cmd, &dryRun)
-	return online(cmd, func(s *session, args []string) error { return addPartitions(s, args[0], args[1], dryRun) })
+	return onlineFor(oneTopic, cmd, func(s *session, args []string) error { return addPartitions(s, args[0], args[1], dryRun) })
 }
 
 func addPartitions(s *session, name, countText string, dryRun bool) error {

@@ -25,8 +25,7 @@ func topicAlterCommand() *cobra.Command {
 		Short: "Change a topic",
 		Example: "  millrace topic alter orders --set retention.ms=30d --set retention.bytes=10GiB\n  millrace topic alter orders --unset retention.bytes\n" +
 			"  millrace topic alter orders --features delay\n  millrace topic alter orders --replicas 3\n  millrace topic alter --all --replicas 3",
-		Args:              arguments(0, 1),
-		ValidArgsFunction: complete(1, (*session).topicNames),
+		Args: arguments(0, 1),
 	}
 	cmd.Flags().StringArrayVar(&v.set, "set", nil, "set a topic config as `KEY=VALUE`; may be repeated")
 	cmd.Flags().StringArrayVar(&v.unset, "unset", nil, "return the config `KEY` to its default; may be repeated")
@@ -35,7 +34,7 @@ func topicAlterCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&v.all, "all", false, "with --replicas: change every topic, including the internal ones")
 	v.moveFlags.add(cmd)
 	addYesFlag(cmd)
-	return online(cmd, v.run)
+	return onlineFor(oneTopic, cmd, v.run)
 }
 
 func (v *topicAlter) run(s *session, args []string) error {

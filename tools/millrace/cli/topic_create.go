@@ -57,7 +57,7 @@ func topicCreateCommand() *cobra.Command {
 			v.replicas = admin.BrokerDefault
 		}
 	}
-	return online(cmd, v.run)
+	return onlineFor(operands{count: 1, resource: topicResource, topics: firstArgument}, cmd, v.run)
 }
 
 // addFeatureFlags adds the flags that `topic create` and `topic alter` have in common.

@@ -22,17 +22,16 @@ type deletion struct {
 func topicDeleteCommand() *cobra.Command {
 	var dryRun, byID bool
 	cmd := &cobra.Command{
-		Use:               "delete TOPIC...",
-		Aliases:           []string{"rm"},
-		Short:             "Delete topics and their records",
-		Example:           "  millrace topic delete orders\n  millrace topic delete test-1 test-2 --yes",
-		Args:              arguments(1, unlimited),
-		ValidArgsFunction: complete(unlimited, (*session).topicNames),
+		Use:     "delete TOPIC...",
+		Aliases: []string{"rm"},
+		Short:   "Delete topics and their records",
+		Example: "  millrace topic delete orders\n  millrace topic delete test-1 test-2 --yes",
+		Args:    arguments(1, unlimited),
 	}
 	addYesFlag(cmd)
 	addDryRunFlag(cmd, &dryRun)
 	cmd.Flags().BoolVar(&byID, "by-id", false, "take topic IDs, as for the views that keep a topic from being deleted")
-	return online(cmd, func(s *session, args []string) error {
+	return onlineFor(manyTopics, cmd, func(s *session, args []string) error {
 		names := slices.Compact(slices.Sorted(slices.Values(args)))
 		remove, known := s.manage.DeleteTopics, names
 		var err error

@@ -39,16 +39,15 @@ type describedPartition struct {
 }
 
 func topicDescribeCommand() *cobra.Command {
-	return online(&cobra.Command{
+	return onlineFor(manyTopics, &cobra.Command{
 		Use:   "describe TOPIC...",
 		Short: "Show a topic's partitions, offsets, configs and schemas",
 		Long: "Show a topic's partitions, and the configs that are set on it. `millrace config get --topic TOPIC --all` shows the others.\n\n" +
 			"For a tiered topic, START includes the records in the store. The leader's disk has those from LOCAL-START on, and UPLOAD-LAG\n" +
 			"is the size of those that the store lacks. A record can be in both places.\n\n" +
 			patternHelp + " With a pattern or several names, --json prints an array.",
-		Example:           "  millrace topic describe orders\n  millrace topic describe payments 'orders*'",
-		Args:              arguments(1, unlimited),
-		ValidArgsFunction: complete(unlimited, (*session).topicNames),
+		Example: "  millrace topic describe orders\n  millrace topic describe payments 'orders*'",
+		Args:    arguments(1, unlimited),
 	}, func(s *session, args []string) error {
 		return s.describeEach("topic", args, func() ([]string, error) {
 			topics, err := admin.Topics(s.ctx, s.client)

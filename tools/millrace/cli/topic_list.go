@@ -40,7 +40,9 @@ func topicListCommand() *cobra.Command {
 		Args:    arguments(0, unlimited),
 	}
 	cmd.Flags().BoolVarP(&all, "all", "a", false, "include internal topics")
-	return online(cmd, func(s *session, args []string) error { return listTopics(s, all, args) })
+	return onlineFor(operands{count: 1, resource: topicResource, topics: allArguments}, cmd, func(s *session, args []string) error {
+		return listTopics(s, all, args)
+	})
 }
 
 func listTopics(s *session, all bool, patterns []string) error {

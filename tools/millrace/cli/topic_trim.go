@@ -33,18 +33,17 @@ type trimmedPartition struct {
 func topicTrimCommand() *cobra.Command {
 	var v topicTrim
 	cmd := &cobra.Command{
-		Use:               "trim TOPIC --before POSITION",
-		Short:             "Delete the oldest records of a topic",
-		Long:              "Delete the records before a position. Delayed messages that still wait are kept.\n\n" + positionHelp,
-		Example:           "  millrace topic trim orders --before \"7d ago\" --dry-run\n  millrace topic trim orders --before 1500 --partition 0\n  millrace topic trim orders --before end --yes",
-		Args:              arguments(1, 1),
-		ValidArgsFunction: complete(1, (*session).topicNames),
+		Use:     "trim TOPIC --before POSITION",
+		Short:   "Delete the oldest records of a topic",
+		Long:    "Delete the records before a position. Delayed messages that still wait are kept.\n\n" + positionHelp,
+		Example: "  millrace topic trim orders --before \"7d ago\" --dry-run\n  millrace topic trim orders --before 1500 --partition 0\n  millrace topic trim orders --before end --yes",
+		Args:    arguments(1, 1),
 	}
 	cmd.Flags().Var(&v.before, "before", "the first record to keep")
 	addPartitionFlag(cmd, &v.partitions)
 	addYesFlag(cmd)
 	addDryRunFlag(cmd, &v.dryRun)
-	return online(cmd, v.run)
+	return onlineFor(oneTopic, cmd, v.run)
 }
 
 func (v *topicTrim) run(s *session, args []string) error {

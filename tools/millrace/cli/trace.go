@@ -20,12 +20,11 @@ func traceCommand() *cobra.Command {
 		Short: "Show what has become of a record",
 		Long: "Show when a record was stored and released, and its state in each group that you may describe. Name the record by its\n" +
 			"partition and offset, or select records with --key or --header. --json prints a list of stories.",
-		Example:           "  millrace trace jobs 0:42\n  millrace trace jobs --key alice\n  millrace trace jobs --header order-id=1042",
-		Args:              arguments(1, 2),
-		ValidArgsFunction: complete(1, (*session).topicNames),
+		Example: "  millrace trace jobs 0:42\n  millrace trace jobs --key alice\n  millrace trace jobs --header order-id=1042",
+		Args:    arguments(1, 2),
 	}
 	v.addFlags(cmd, 5)
-	return online(cmd, v.run)
+	return onlineFor(oneTopic, cmd, v.run)
 }
 
 func (v *traceVerb) run(s *session, args []string) error {

@@ -18,14 +18,13 @@ func txnAbortCommand() *cobra.Command {
 		Short: "Abort an open or hanging transaction",
 		Long: "Abort the open transaction of a transactional ID in all its partitions. This fences the producer, as the start of\n" +
 			"its successor would, so its application gets an error.\n\n" + hangingHelp,
-		Example:           "  millrace txn abort billing-1\n  millrace txn abort --hanging --topic orders --partition 3",
-		Args:              arguments(0, 1),
-		ValidArgsFunction: complete(1, (*session).transactionalIDs),
+		Example: "  millrace txn abort billing-1\n  millrace txn abort --hanging --topic orders --partition 3",
+		Args:    arguments(0, 1),
 	}
 	hanging.addTo(cmd, "abort the hanging transactions")
 	addYesFlag(cmd)
 	addDryRunFlag(cmd, &dryRun)
-	return online(cmd, func(s *session, args []string) error {
+	return onlineFor(oneTransaction, cmd, func(s *session, args []string) error {
 		switch {
 		case hanging.set == (len(args) == 1):
 			return errors.New("give either a transactional ID or --hanging")

@@ -12,12 +12,11 @@ type describedTxn struct {
 }
 
 func txnDescribeCommand() *cobra.Command {
-	return online(&cobra.Command{
-		Use:               "describe TRANSACTIONAL-ID",
-		Short:             "Show a transaction's state, and where it starts in each partition",
-		Example:           "  millrace txn describe billing-1",
-		Args:              arguments(1, 1),
-		ValidArgsFunction: complete(1, (*session).transactionalIDs),
+	return onlineFor(oneTransaction, &cobra.Command{
+		Use:     "describe TRANSACTIONAL-ID",
+		Short:   "Show a transaction's state, and where it starts in each partition",
+		Example: "  millrace txn describe billing-1",
+		Args:    arguments(1, 1),
 	}, describeTransaction)
 }
 

@@ -15,7 +15,6 @@ func txnListCommand() *cobra.Command {
 		Short:   "List the open transactions",
 		Long:    "List the open transactions that the coordinators know.\n\n" + hangingHelp,
 		Example: "  millrace txn list\n  millrace txn list --hanging --topic orders",
-		Args:    arguments(0, 0),
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "also list the transactional IDs without an open transaction")
 	hanging.addTo(cmd, "list the hanging transactions instead")

@@ -12,7 +12,6 @@ func userCommand() *cobra.Command {
 		Aliases: []string{"ls"},
 		Short:   "List the users that have a SCRAM password",
 		Example: "  millrace user list",
-		Args:    arguments(0, 0),
 	}, listUsers)
 	return parent("user", "Manage users and their passwords", "  millrace user create alice\n  millrace user list",
 		userCreateCommand(), userPasswordCommand(), list, userDeleteCommand())

@@ -29,17 +29,18 @@ const deletionWait = time.Second
 
 // WithClusterFlag adds --cluster to the command that verifies files. With that flag the arguments are topics.
 func WithClusterFlag(verify *cobra.Command) *cobra.Command {
-	return withClusterFlag(verify, "compare the replicas of a running cluster, of all topics or of the given ones", verifyCluster, "json")
+	return withClusterFlag(operands{count: unlimited, resource: topicResource}, verify,
+		"compare the replicas of a running cluster, of all topics or of the given ones", verifyCluster, "json")
 }
 
 // withClusterFlag makes a command that needs no broker call verb instead if --cluster is given. The flags of a connection need
 // --cluster, and so do the further flags.
-func withClusterFlag(cmd *cobra.Command, usage string, verb func(*session, []string) error, further ...string) *cobra.Command {
+func withClusterFlag(o operands, cmd *cobra.Command, usage string, verb func(*session, []string) error, further ...string) *cobra.Command {
 	AddConnectionFlags(cmd)
 	cluster, runOffline := cmd.Flags().Bool("cluster", false, usage), cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *cluster {
-			return runOnline(cmd, args, verb)
+			return runOnline(o, cmd, args, verb)
 		}
 		names := append([]string{"brokers", "timeout"}, further...)
 		securityFlags().VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
