@@ -45,11 +45,11 @@ type changedACLs struct {
 	Applied bool              `json:"applied"`
 }
 
-func (s *session) showChangedACLs(acls []admin.ACL, dryRun bool, past, infinitive string) error {
-	result := changedACLs{listACLs(acls), !dryRun}
+func (s *session) showChangedACLs(acls []admin.ACL, past, infinitive string) error {
+	result := changedACLs{listACLs(acls), !s.dryRun}
 	return s.show(result, func() {
 		s.printACLs(result.ACLs)
-		s.printf("\n%s %s.", tense(dryRun, past, infinitive), plural(len(acls), "ACL"))
+		s.printf("\n%s %s.", s.tense(past, infinitive), plural(len(acls), "ACL"))
 	})
 }
 

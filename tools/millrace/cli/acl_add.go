@@ -46,11 +46,10 @@ func aclAddCommand(permission kmsg.ACLPermissionType, cmd *cobra.Command) *cobra
 	cmd.Args = arguments(2, 2)
 	var flags aclFlags
 	var queueNames []string
-	var dryRun bool
 	flags.add(cmd)
 	cmd.Flags().StringArrayVarP(&queueNames, "queue", "q", nil, "with produce, consume or describe, the `QUEUE`, or a prefix followed by *; may be repeated")
 	completeFlag(cmd, "queue", (*session).queueNames)
-	addDryRunFlag(cmd, &dryRun)
+	addDryRunFlag(cmd)
 	return online(cmd, func(s *session, args []string) error {
 		operations, err := parseOperations(args[1])
 		if err != nil {
@@ -61,14 +60,14 @@ func aclAddCommand(permission kmsg.ACLPermissionType, cmd *cobra.Command) *cobra
 		if errors.Is(err, admin.ErrNoResource) {
 			return fmt.Errorf("%w; give --topic, --group, --queue, --transactional-id or --cluster", err)
 		}
-		if err = cmp.Or(err, admin.CheckNewACLs(acls)); err == nil && !dryRun {
+		if err = cmp.Or(err, admin.CheckNewACLs(acls)); err == nil && !s.dryRun {
 			err = s.manage.CreateACLs(s.ctx, acls)
 		}
 		if err != nil {
 			return err
 		}
 		defer s.noteUnknownUser(grant.Principal)
-		return s.showChangedACLs(acls, dryRun, "Added", "add")
+		return s.showChangedACLs(acls, "Added", "add")
 	})
 }
 

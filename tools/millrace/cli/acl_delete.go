@@ -22,16 +22,14 @@ func aclDeleteCommand() *cobra.Command {
 		Args:    arguments(1, 2),
 	}
 	var flags aclFlags
-	var dryRun bool
 	flags.add(cmd)
-	addYesFlag(cmd)
-	addDryRunFlag(cmd, &dryRun)
+	addConfirmFlags(cmd)
 	return online(cmd, func(s *session, args []string) error {
 		acls, err := s.findACLs(&flags, args)
 		if err != nil {
 			return err
 		}
-		if !dryRun {
+		if !s.dryRun {
 			if err := s.confirm(fmt.Sprintf("delete %s of %s", plural(len(acls), "ACL"), acls[0].Principal)); err != nil {
 				return err
 			}
@@ -39,7 +37,7 @@ func aclDeleteCommand() *cobra.Command {
 				return err
 			}
 		}
-		return s.showChangedACLs(acls, dryRun, "Deleted", "delete")
+		return s.showChangedACLs(acls, "Deleted", "delete")
 	})
 }
 

@@ -12,7 +12,6 @@ import (
 
 func applyCommand() *cobra.Command {
 	var o definitions.Options
-	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "apply FILE",
 		Short: "Give the cluster the topics, queues, configs, schemas, ACLs and quotas of a YAML file",
@@ -25,8 +24,7 @@ func applyCommand() *cobra.Command {
 	only := addOnlyFlag(cmd)
 	cmd.Flags().BoolVar(&o.Prune, "prune", false, "also delete what the file's sections do not name")
 	cmd.Flags().BoolVar(&o.IgnoreReplicas, "ignore-replicas", false, "use the cluster's default number of replicas, as for a smaller test cluster")
-	addFilterFlags(cmd, &o.Force)
-	addDryRunFlag(cmd, &dryRun)
+	addFilterFlags(cmd)
 	return online(cmd, func(s *session, args []string) error {
 		sections, err := only()
 		if err != nil {
@@ -41,7 +39,7 @@ func applyCommand() *cobra.Command {
 		} else if err != nil {
 			return withoutAdvice(err, "nothing was changed")
 		}
-		return s.applyPlan(plan, dryRun)
+		return s.applyPlan(plan)
 	})
 }
 
@@ -56,11 +54,12 @@ func (s *session) planFile(path string, sections []string, o definitions.Options
 		return nil, err
 	}
 	file.Keep(sections)
+	o.Force = s.force
 	o.Caller = admin.FullPrincipal(s.connection.principal())
 	return definitions.NewPlan(s.ctx, s.client, s.manage, file, o)
 }
 
-func (s *session) applyPlan(plan *definitions.Plan, dryRun bool) error {
+func (s *session) applyPlan(plan *definitions.Plan) error {
 	show := s.printf
 	if s.json {
 		show = s.notef
@@ -81,12 +80,12 @@ func (s *session) applyPlan(plan *definitions.Plan, dryRun bool) error {
 	for _, note := range plan.Notes {
 		s.notef("Note: %s.", note)
 	}
-	if !dryRun && risky > 0 {
+	if !s.dryRun && risky > 0 {
 		if err := s.confirm(fmt.Sprintf("make %s, of which %d can delete or lose something", plural(len(plan.Changes), "change"), risky)); err != nil {
 			return err
 		}
 	}
-	if !dryRun {
+	if !s.dryRun {
 		if err := plan.Apply(s.ctx, func(definitions.Change) {}); err != nil {
 			return withoutAdvice(err, "that right could not be checked beforehand")
 		}
@@ -95,7 +94,7 @@ func (s *session) applyPlan(plan *definitions.Plan, dryRun bool) error {
 		if len(plan.Changes) == 0 {
 			s.printf("Nothing to change.")
 		} else {
-			s.printf("\n%s %s.", tense(dryRun, "Made", "make"), plural(len(plan.Changes), "change"))
+			s.printf("\n%s %s.", s.tense("Made", "make"), plural(len(plan.Changes), "change"))
 		}
 	})
 }

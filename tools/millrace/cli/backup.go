@@ -100,7 +100,7 @@ func (s *session) changeBackupSchedule(status *tiers.Status, every, keep string)
 	if len(changes) == 0 {
 		return nil
 	}
-	if err := s.approveLosses(false, admin.Alteration{Changes: changes}); err != nil {
+	if err := s.approveLosses(admin.Alteration{Changes: changes}); err != nil {
 		return err
 	}
 	return s.manage.AlterConfigs(s.ctx, admin.Scope{}, changes, false)

@@ -28,8 +28,7 @@ func backupDeleteCommand() *cobra.Command {
 	}
 	c := tiers.Command{Verb: tiers.Delete}
 	all := cmd.Flags().Bool("all", false, "delete all backups of this cluster")
-	addYesFlag(cmd)
-	addDryRunFlag(cmd, &c.DryRun)
+	addConfirmFlags(cmd)
 	return online(cmd, func(s *session, args []string) (err error) {
 		if *all == (len(args) == 1) {
 			return errors.New("give either the number of a backup or --all; see `millrace backup list`")
@@ -54,7 +53,7 @@ func deleteBackups(s *session, c tiers.Command) error {
 		}
 		return fmt.Sprint("backup ", c.Number)
 	}
-	if !c.DryRun {
+	if !s.dryRun {
 		if err := s.confirm("delete " + what() + " for good"); err != nil {
 			return err
 		}
@@ -62,11 +61,11 @@ func deleteBackups(s *session, c tiers.Command) error {
 			return err
 		}
 	}
-	return s.showWithProblems(deletedBackups{append([]tiers.Backup{}, o.Backups...), c.DryRun, o.Warnings}, o.Warnings, func() {
+	return s.showWithProblems(deletedBackups{append([]tiers.Backup{}, o.Backups...), s.dryRun, o.Warnings}, o.Warnings, func() {
 		if c.Number != 0 && len(o.Warnings) > 0 {
 			s.printf("Nothing was deleted.")
 		} else {
-			s.printf("%s %s.", tense(c.DryRun, "Deleted", "delete"), what())
+			s.printf("%s %s.", s.tense("Deleted", "delete"), what())
 		}
 	})
 }

@@ -33,7 +33,6 @@ type bench struct {
 	length                duration
 	set, labels           []string
 	against, output       string
-	dryRun                bool
 }
 
 func benchCommand() *cobra.Command {
@@ -62,7 +61,7 @@ func benchCommand() *cobra.Command {
 	f.Var(&v.maxBytes, "max-bytes", "limit on the values written to a cluster, before replication")
 	f.StringVar(&v.against, "against", "", "then measure a second `CLUSTER` and compare: a profile, or HOST:PORT without TLS and login")
 	addReportFlags(v.cmd, &v.labels, &v.output)
-	addDryRunFlag(v.cmd, &v.dryRun)
+	addDryRunFlag(v.cmd)
 	offerValues(v.cmd, "tests", suite.Tests...)
 	offerValues(v.cmd, "payload", "text", "logs", "random")
 	offerValues(v.cmd, "acks", "all", "1", "0")
@@ -98,7 +97,7 @@ func (v *bench) run(s *session, _ []string) error {
 		s.ctx = ctx
 	}
 	name := reportName(v.output)
-	if err := checkWritable(name); err != nil && !v.dryRun {
+	if err := checkWritable(name); err != nil && !s.dryRun {
 		return err
 	}
 	sessions := []*session{s}
@@ -114,7 +113,7 @@ func (v *bench) run(s *session, _ []string) error {
 	if err != nil {
 		return err
 	}
-	if v.dryRun {
+	if s.dryRun {
 		return s.show(v.plan, func() {})
 	}
 	var results []suite.Result
@@ -195,7 +194,7 @@ func (v *bench) prepare(sessions []*session) (targets []suite.Target, err error)
 	}
 	bytes, length := v.plan.Limits()
 	verb := "writing"
-	if v.dryRun {
+	if sessions[0].dryRun {
 		verb = "would write"
 	}
 	for _, t := range targets {

@@ -10,7 +10,6 @@ import (
 )
 
 func clusterBalanceCommand() *cobra.Command {
-	var flags moveFlags
 	var cancel bool
 	cmd := &cobra.Command{
 		Use:   "balance",
@@ -19,7 +18,7 @@ func clusterBalanceCommand() *cobra.Command {
 			"The controller carries out the moves, so they continue if this command is interrupted.",
 		Example: "  millrace cluster balance --dry-run\n  millrace cluster balance\n  millrace cluster balance --cancel",
 	}
-	flags.add(cmd)
+	addMoveFlags(cmd)
 	cmd.Flags().BoolVar(&cancel, "cancel", false, "start no further moves of a balance in progress")
 	cmd.MarkFlagsMutuallyExclusive("cancel", "dry-run")
 	return online(cmd, func(s *session, _ []string) error {
@@ -30,7 +29,7 @@ func clusterBalanceCommand() *cobra.Command {
 		case cancel:
 			return s.cancelBalance(p)
 		}
-		return s.balance(p, flags)
+		return s.balance(p)
 	})
 }
 
@@ -47,25 +46,25 @@ func (s *session) cancelBalance(p *placement.State) error {
 	return s.finish(p.NewReport(nil, placement.None), "cancelled", "Cancelled the balance. The moves that have started will finish.")
 }
 
-func (s *session) balance(p *placement.State, flags moveFlags) error {
+func (s *session) balance(p *placement.State) error {
 	report := p.PlanBalance()
-	s.printPlan(report, flags.dryRun)
+	s.printPlan(report, s.dryRun)
 	for _, b := range p.Brokers {
 		if !b.TakesReplicas() {
 			s.notef("Broker %d is left out, because its state is %s.", b.ID, placement.StateOf(&b))
 		}
 	}
-	if flags.dryRun {
+	if s.dryRun {
 		return s.finish(report, "planned", dryRunResult)
 	}
 	if !p.HasBalancer {
-		return s.balanceKafka(p, report, flags)
+		return s.balanceKafka(p, report)
 	}
 	// Even without moves the request has an effect: it returns the leaderships to the preferred leaders.
 	if err := placement.SetBalancing(s.ctx, s.client, true); err != nil {
 		return err
 	}
-	if flags.noWait {
+	if s.noWait {
 		return s.finish(report, "started", noWaitResult)
 	}
 	_, err := s.awaitMoves("balancing", func(p *placement.State) (balance.Plan, bool) {
@@ -77,14 +76,14 @@ func (s *session) balance(p *placement.State, flags moveFlags) error {
 	return s.finishBalance(report)
 }
 
-func (s *session) balanceKafka(p *placement.State, report *placement.Report, flags moveFlags) error {
+func (s *session) balanceKafka(p *placement.State, report *placement.Report) error {
 	if len(report.Plan) > 0 {
 		s.notef(kafkaNote)
 	}
 	if err := p.Start(s.ctx, s.client, report.Plan); err != nil {
 		return err
 	}
-	if flags.noWait {
+	if s.noWait {
 		return s.finish(report, "started", noWaitResult)
 	}
 	if err := s.awaitReassignments("balancing", placement.All); err != nil {

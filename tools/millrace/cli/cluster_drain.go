@@ -10,7 +10,6 @@ import (
 )
 
 func clusterDrainCommand() *cobra.Command {
-	var flags moveFlags
 	var cancel bool
 	cmd := &cobra.Command{
 		Use:   "drain NODE",
@@ -20,7 +19,7 @@ func clusterDrainCommand() *cobra.Command {
 		Example: "  millrace cluster drain 4 --dry-run\n  millrace cluster drain 4\n  millrace cluster drain 4 --cancel",
 		Args:    arguments(1, 1),
 	}
-	flags.add(cmd)
+	addMoveFlags(cmd)
 	addYesFlag(cmd)
 	cmd.Flags().BoolVar(&cancel, "cancel", false, "keep the broker, and start no further moves")
 	cmd.MarkFlagsMutuallyExclusive("cancel", "dry-run")
@@ -36,7 +35,7 @@ func clusterDrainCommand() *cobra.Command {
 		case cancel:
 			return s.cancelDrain(p, b)
 		}
-		return s.drain(p, b, flags)
+		return s.drain(p, b)
 	})
 }
 
@@ -54,7 +53,7 @@ func (s *session) cancelDrain(p *placement.State, b *balance.Broker) error {
 	return s.finish(p.NewReport(nil, placement.None), "cancelled", "Cancelled the drain of broker %d. Run `millrace cluster balance` to give it replicas again.", b.ID)
 }
 
-func (s *session) drain(p *placement.State, b *balance.Broker, flags moveFlags) error {
+func (s *session) drain(p *placement.State, b *balance.Broker) error {
 	inProgress := b.Mode == balance.Draining
 	report, err := p.PlanDrain(b.ID)
 	if err == nil && p.HasBalancer {
@@ -63,8 +62,8 @@ func (s *session) drain(p *placement.State, b *balance.Broker, flags moveFlags) 
 	if err != nil && !inProgress { // otherwise awaitDrain reports what the drain waits for
 		return fmt.Errorf("cannot drain broker %d: %w", b.ID, err)
 	}
-	s.printPlan(report, flags.dryRun)
-	if flags.dryRun {
+	s.printPlan(report, s.dryRun)
+	if s.dryRun {
 		return s.finish(report, "planned", dryRunResult)
 	}
 	if !inProgress {
@@ -81,7 +80,7 @@ func (s *session) drain(p *placement.State, b *balance.Broker, flags moveFlags) 
 	switch {
 	case err != nil:
 		return fmt.Errorf("cannot drain broker %d: %w", b.ID, err)
-	case flags.noWait:
+	case s.noWait:
 		return s.finish(report, "started", noWaitResult)
 	case p.HasBalancer:
 		if err := s.awaitDrain(b.ID); err != nil {

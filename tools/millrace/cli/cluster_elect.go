@@ -17,7 +17,7 @@ import (
 
 func clusterElectCommand() *cobra.Command {
 	var partitions []int32
-	var unclean, dryRun bool
+	var unclean bool
 	cmd := &cobra.Command{
 		Use:   "elect [TOPIC]",
 		Short: "Return leaderships to the preferred leaders, or force leaders for offline partitions",
@@ -30,17 +30,16 @@ func clusterElectCommand() *cobra.Command {
 	}
 	addPartitionFlag(cmd, &partitions)
 	cmd.Flags().BoolVar(&unclean, "unclean", false, "elect leaders for offline partitions, even if records are lost")
-	addDryRunFlag(cmd, &dryRun)
-	addYesFlag(cmd)
+	addConfirmFlags(cmd)
 	return onlineFor(oneTopic, cmd, func(s *session, args []string) error {
 		p, chosen, err := s.placementOf(args, partitions)
 		switch {
 		case err != nil:
 			return err
 		case unclean:
-			return s.electUnclean(p, chosen, dryRun)
+			return s.electUnclean(p, chosen)
 		}
-		return s.electPreferred(p, chosen, dryRun)
+		return s.electPreferred(p, chosen)
 	})
 }
 
@@ -74,10 +73,10 @@ type preferredElection struct {
 	Obstacle  string   `json:"obstacle,omitempty"`
 }
 
-func (s *session) electPreferred(p *placement.State, chosen placement.Selection, dryRun bool) (err error) {
+func (s *session) electPreferred(p *placement.State, chosen placement.Selection) (err error) {
 	displaced := p.Selected(func(q *balance.Partition) bool { return chosen(q) && q.Leader != q.Replicas[0].Broker })
 	var failed map[balance.PartitionID]error
-	if !dryRun {
+	if !s.dryRun {
 		if failed, err = placement.Elect(s.ctx, s.client, kadm.ElectPreferredReplica, displaced); err != nil {
 			return err
 		}
@@ -86,7 +85,7 @@ func (s *session) electPreferred(p *placement.State, chosen placement.Selection,
 	for _, q := range displaced {
 		r := preferredElection{q.Topic, q.Index, optional(q.Leader), q.Replicas[0].Broker, ""}
 		switch b, refusal := p.Broker(r.Preferred), failed[q.PartitionID]; {
-		case !dryRun && refusal == nil:
+		case !s.dryRun && refusal == nil:
 		case q.Leader < 0:
 			r.Obstacle = "the partition is offline; see --unclean"
 		case b == nil || b.Status != balance.Up:
@@ -113,7 +112,7 @@ func (s *session) electPreferred(p *placement.State, chosen placement.Selection,
 			t.row(r.Topic, r.Partition, r.Leader, r.Preferred, r.Obstacle)
 		}
 		t.flush()
-		s.printf("\n%s %d of %s.", tense(dryRun, "Elected", "elect"), elected, plural(len(results), "preferred leader"))
+		s.printf("\n%s %d of %s.", s.tense("Elected", "elect"), elected, plural(len(results), "preferred leader"))
 	})
 	if err == nil && len(failed) > 0 {
 		return ExitStatus(1)
@@ -126,7 +125,7 @@ type uncleanElections struct {
 	Elected    bool                `json:"elected"`
 }
 
-func (s *session) electUnclean(p *placement.State, chosen placement.Selection, dryRun bool) error {
+func (s *session) electUnclean(p *placement.State, chosen placement.Selection) error {
 	offline, err := p.Survey(s.ctx, s.client, chosen)
 	if err != nil {
 		return err
@@ -141,7 +140,7 @@ func (s *session) electUnclean(p *placement.State, chosen placement.Selection, d
 	if n := len(offline) - len(possible); n > 0 {
 		stranded = fmt.Errorf("no replica runs for %s; start one, or give the records up with `millrace cluster replace`", plural(n, "partition"))
 	}
-	if dryRun {
+	if s.dryRun {
 		return s.show(result, func() { s.printf("%s", dryRunResult) })
 	}
 	if len(possible) == 0 {

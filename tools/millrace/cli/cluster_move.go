@@ -17,7 +17,6 @@ type clusterMove struct {
 	partitions, to []int32
 	node, dir      string
 	cancel, all    bool
-	moveFlags
 }
 
 func clusterMoveCommand() *cobra.Command {
@@ -38,7 +37,7 @@ func clusterMoveCommand() *cobra.Command {
 	cmd.Flags().StringVar(&v.dir, "dir", "", "the log dir to move to, as the `PATH` that cluster status shows")
 	cmd.Flags().BoolVar(&v.cancel, "cancel", false, "keep the partitions on their old brokers and log dirs; the preferred leader may change")
 	cmd.Flags().BoolVar(&v.all, "all", false, "with --cancel or --dir: every topic")
-	v.moveFlags.add(cmd)
+	addMoveFlags(cmd)
 	addYesFlag(cmd)
 	return onlineFor(oneTopic, cmd, v.run)
 }
@@ -56,7 +55,7 @@ func (v *clusterMove) run(s *session, args []string) error {
 		return err
 	}
 	if v.cancel {
-		return s.cancelMoves(p, chosen, v.dryRun)
+		return s.cancelMoves(p, chosen)
 	}
 	plan, elected := v.planDir, placement.Selection(placement.None)
 	if toBrokers {
@@ -68,7 +67,7 @@ func (v *clusterMove) run(s *session, args []string) error {
 	}
 	report := p.NewReport(moves, elected)
 	s.printPlan(report, true)
-	if v.dryRun {
+	if s.dryRun {
 		return s.finish(report, "planned", dryRunResult)
 	}
 	for _, m := range moves {
@@ -85,7 +84,7 @@ func (v *clusterMove) run(s *session, args []string) error {
 	if err := p.Start(s.ctx, s.client, moves); err != nil {
 		return err
 	}
-	if v.noWait {
+	if s.noWait {
 		return s.finish(report, "started", noWaitResult)
 	}
 	if p, err = v.await(s, chosen, plan); err != nil {
@@ -137,9 +136,9 @@ func (v *clusterMove) await(s *session, chosen placement.Selection, plan func(*p
 	return p, err
 }
 
-func (s *session) cancelMoves(p *placement.State, chosen placement.Selection, dryRun bool) error {
+func (s *session) cancelMoves(p *placement.State, chosen placement.Selection) error {
 	moves := p.Moves(chosen)
-	if !dryRun {
+	if !s.dryRun {
 		if err := p.Cancel(s.ctx, s.client, moves); err != nil {
 			return fmt.Errorf("cancel the moves: %w", err)
 		}
@@ -152,7 +151,7 @@ func (s *session) cancelMoves(p *placement.State, chosen placement.Selection, dr
 	return s.show(moves, func() {
 		s.printMoves(moves)
 		if len(moves) > 0 {
-			s.printf("\n%s %s.", tense(dryRun, "Cancelled", "cancel"), plural(len(moves), "move"))
+			s.printf("\n%s %s.", s.tense("Cancelled", "cancel"), plural(len(moves), "move"))
 		}
 	})
 }

@@ -16,7 +16,6 @@ import (
 type clusterReplace struct {
 	with       []int32
 	acceptLoss bool
-	moveFlags
 }
 
 // replacement is what remains to be done for dead nodes. It is derived from the cluster alone, so that the command can be repeated.
@@ -44,7 +43,7 @@ func clusterReplaceCommand() *cobra.Command {
 	cmd.Flags().Int32SliceVar(&v.with, "with", nil, "the comma-separated `NODES` that become voters in place of dead voters")
 	cmd.Flags().Lookup("with").DefValue = ""
 	cmd.Flags().BoolVar(&v.acceptLoss, "accept-loss", false, "give up the records that only the dead nodes have")
-	v.moveFlags.add(cmd)
+	addMoveFlags(cmd)
 	addYesFlag(cmd)
 	return online(cmd, v.run)
 }
@@ -75,9 +74,9 @@ func (v *clusterReplace) run(s *session, args []string) error {
 	if len(r.Drain) == 0 && !slices.ContainsFunc(dead, func(id int32) bool { return r.members[id].Role != "" }) {
 		return finish("finished", "The cluster has no %s, so there is nothing to do.", nodes)
 	}
-	r.print(s, v.dryRun)
+	r.print(s)
 	s.checkStores()
-	if v.dryRun {
+	if s.dryRun {
 		return finish("planned", dryRunResult)
 	}
 	action := "remove " + nodes + " from the cluster for good"
@@ -96,7 +95,7 @@ func (v *clusterReplace) run(s *session, args []string) error {
 	if err := r.start(s, p, dead); err != nil {
 		return err
 	}
-	if v.noWait {
+	if s.noWait {
 		return finish("started", noWaitResult)
 	}
 	for _, id := range r.Drain {
@@ -201,11 +200,11 @@ func (v *clusterReplace) planVoters(r *replacement, dead []int32) error {
 	return nil
 }
 
-func (r *replacement) print(s *session, dryRun bool) {
+func (r *replacement) print(s *session) {
 	if s.json {
 		return
 	}
-	s.printPlan(r.Report, dryRun)
+	s.printPlan(r.Report, s.dryRun)
 	if len(r.RemoveVoters) > 0 {
 		voters := slices.Clone(r.AddVoters)
 		for id, m := range r.members {

@@ -12,7 +12,6 @@ import (
 )
 
 func clusterUpgradeCommand() *cobra.Command {
-	var dryRun bool
 	var feature string
 	cmd := &cobra.Command{
 		Use:   "upgrade",
@@ -22,14 +21,13 @@ func clusterUpgradeCommand() *cobra.Command {
 			"longer start in this cluster.",
 		Example: "  millrace cluster upgrade --dry-run\n  millrace cluster upgrade\n  millrace cluster upgrade --feature share.version=2",
 	}
-	addDryRunFlag(cmd, &dryRun)
-	addYesFlag(cmd)
+	addConfirmFlags(cmd)
 	cmd.Flags().StringVar(&feature, "feature", "", "instead raise or lower one of Kafka's features, as `NAME=LEVEL`")
 	return online(cmd, func(s *session, _ []string) error {
 		if feature != "" {
-			return changeFeature(s, feature, dryRun)
+			return changeFeature(s, feature)
 		}
-		return upgradeCluster(s, dryRun)
+		return upgradeCluster(s)
 	})
 }
 
@@ -39,7 +37,7 @@ type levelChange struct {
 	DryRun bool  `json:"dry_run"`
 }
 
-func changeFeature(s *session, assignment string, dryRun bool) error {
+func changeFeature(s *session, assignment string) error {
 	name, text, _ := strings.Cut(assignment, "=")
 	to, err := strconv.ParseInt(text, 10, 16)
 	if err != nil {
@@ -49,19 +47,19 @@ func changeFeature(s *session, assignment string, dryRun bool) error {
 	if err != nil {
 		return err
 	}
-	result := levelChange{from, int16(to), dryRun}
+	result := levelChange{from, int16(to), s.dryRun}
 	if err := result.apply(s, name, fmt.Sprintf("change %s from %d to %d", name, from, to)); err != nil {
 		return err
 	}
-	return s.show(result, func() { s.printf("%s %s from %d to %d.", tense(dryRun, "Changed", "change"), name, from, to) })
+	return s.show(result, func() { s.printf("%s %s from %d to %d.", s.tense("Changed", "change"), name, from, to) })
 }
 
-func upgradeCluster(s *session, dryRun bool) error {
+func upgradeCluster(s *session) error {
 	from, err := admin.FeatureLevel(s.ctx, s.client, naming.LevelFeature)
 	if err != nil {
 		return err
 	}
-	result := levelChange{from, max(from, naming.HighestLevel), dryRun}
+	result := levelChange{from, max(from, naming.HighestLevel), s.dryRun}
 	if result.To == from {
 		return s.show(result, func() { s.printf("The cluster is already at feature level %d.", from) })
 	}
@@ -70,7 +68,7 @@ func upgradeCluster(s *session, dryRun bool) error {
 		return err
 	}
 	return s.show(result, func() {
-		s.printf("%s the feature level from %d to %d.", tense(dryRun, "Raised", "raise"), from, result.To)
+		s.printf("%s the feature level from %d to %d.", s.tense("Raised", "raise"), from, result.To)
 	})
 }
 

@@ -26,7 +26,6 @@ type configChange struct {
 func configSetCommand() *cobra.Command {
 	var scope admin.Scope
 	var unset []string
-	var force, dryRun bool
 	cmd := &cobra.Command{
 		Use:   "set KEY=VALUE...",
 		Short: "Change configs without a restart",
@@ -38,19 +37,18 @@ func configSetCommand() *cobra.Command {
 	}
 	addScopeFlags(cmd, &scope)
 	cmd.Flags().StringArrayVar(&unset, "unset", nil, "return the config `KEY` to its default; may be repeated")
-	addFilterFlags(cmd, &force)
-	addDryRunFlag(cmd, &dryRun)
+	addFilterFlags(cmd)
 	return online(cmd, func(s *session, set []string) error {
 		if len(set)+len(unset) == 0 {
 			return errors.New("nothing to change; give KEY=VALUE or --unset KEY")
 		}
-		return alterConfigs(s, scope, set, unset, force, dryRun)
+		return alterConfigs(s, scope, set, unset)
 	})
 }
 
 // alterConfigs applies changes and prints them. It checks the names itself, because Kafka stores a broker config of any
 // name.
-func alterConfigs(s *session, scope admin.Scope, set, unset []string, force, dryRun bool) error {
+func alterConfigs(s *session, scope admin.Scope, set, unset []string) error {
 	changes, err := scope.ParseChanges(set, unset)
 	if err != nil {
 		return err
@@ -60,7 +58,7 @@ func alterConfigs(s *session, scope admin.Scope, set, unset []string, force, dry
 	if err != nil && !oldUnknown {
 		return err
 	}
-	result := alteredConfigs{Applied: !dryRun}
+	result := alteredConfigs{Applied: !s.dryRun}
 	for _, c := range changes {
 		old, err := findConfig(scope, values, c.Name)
 		if err != nil && !s.manage.HasTopicConfig(s.ctx, scope, c) {
@@ -79,12 +77,11 @@ func alterConfigs(s *session, scope admin.Scope, set, unset []string, force, dry
 		}
 		result.Changes = append(result.Changes, change)
 	}
-	o := queues.AlterOptions{DryRun: dryRun, Approve: s.approveFilter(force, dryRun)}
-	o.Review = func(all ...admin.Alteration) error { return s.approveLosses(dryRun, all...) }
+	o := queues.AlterOptions{DryRun: s.dryRun, Approve: s.approveFilter, Review: s.approveLosses}
 	if err := queues.AlterConfigs(s.ctx, s.client, s.manage, admin.Alteration{Scope: scope, Changes: changes}, o); err != nil {
 		return err
 	}
-	if scope.Topic != "" && !dryRun {
+	if scope.Topic != "" && !s.dryRun {
 		defer s.warnOfTierConfigs(scope.Topic, set)
 	}
 	return s.show(result, func() {
@@ -93,6 +90,6 @@ func alterConfigs(s *session, scope admin.Scope, set, unset []string, force, dry
 			t.row(c.Name, c.oldText, c.newText)
 		}
 		t.flush()
-		s.printf("\n%s %s of %s.", tense(dryRun, "Changed", "change"), plural(len(changes), "config"), scope)
+		s.printf("\n%s %s of %s.", s.tense("Changed", "change"), plural(len(changes), "config"), scope)
 	})
 }

@@ -17,8 +17,28 @@ func addYesFlag(cmd *cobra.Command) {
 }
 
 // addDryRunFlag adds the flag with which a verb prints its plan and changes nothing.
-func addDryRunFlag(cmd *cobra.Command, dryRun *bool) {
-	cmd.Flags().BoolVar(dryRun, "dry-run", false, "show what would be done, and change nothing")
+func addDryRunFlag(cmd *cobra.Command) {
+	cmd.Flags().Bool("dry-run", false, "show what would be done, and change nothing")
+}
+
+// addConfirmFlags adds --yes and --dry-run.
+func addConfirmFlags(cmd *cobra.Command) {
+	addYesFlag(cmd)
+	addDryRunFlag(cmd)
+}
+
+// confirmAndDelete asks whether to delete what, calls remove, and shows the result. Only the question has the detail, which may be
+// empty. A dry run only shows the result.
+func (s *session) confirmAndDelete(result any, what, detail string, remove func() error) error {
+	if !s.dryRun {
+		if err := s.confirm("delete " + what + detail); err != nil {
+			return err
+		}
+		if err := remove(); err != nil {
+			return err
+		}
+	}
+	return s.show(result, func() { s.printf("%s %s.", s.tense("Deleted", "delete"), what) })
 }
 
 // confirm returns nil if the user agrees to an action, such as "delete topic orders". Without a terminal, only --yes

@@ -97,16 +97,10 @@ func deleteProfile(s *session, args []string) error {
 	if _, err := os.Lstat(path); path == args[0] || errors.Is(err, fs.ErrNotExist) {
 		return unknown("profile", args[0], profileNames(), "list the profiles with `millrace connection list`")
 	}
-	if err := s.confirm("delete profile " + args[0] + " with its password"); err != nil {
-		return err
-	}
-	if err := os.Remove(path); err != nil {
-		return err
-	}
-	if args[0] == defaultProfile() {
-		if err := setDefaultProfile(""); err != nil {
+	return s.confirmAndDelete(deletion{args, true}, "profile "+args[0], " with its password", func() error {
+		if err := os.Remove(path); err != nil || args[0] != defaultProfile() {
 			return err
 		}
-	}
-	return s.show(deletion{args, true}, func() { s.printf("Deleted profile %s.", args[0]) })
+		return setDefaultProfile("")
+	})
 }

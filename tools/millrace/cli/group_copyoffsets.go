@@ -16,8 +16,8 @@ import (
 )
 
 type groupCopyOffsets struct {
-	topics        []string
-	share, dryRun bool
+	topics []string
+	share  bool
 }
 
 func groupCopyOffsetsCommand() *cobra.Command {
@@ -34,8 +34,7 @@ func groupCopyOffsetsCommand() *cobra.Command {
 	}
 	cmd.Flags().StringSliceVarP(&v.topics, "topic", "t", nil, "only these comma-separated `TOPICS` (default: all that the group has offsets for)")
 	cmd.Flags().BoolVar(&v.share, "share", false, "create a share group, even if GROUP is none")
-	addDryRunFlag(cmd, &v.dryRun)
-	addYesFlag(cmd)
+	addConfirmFlags(cmd)
 	completeFlag(cmd, "topic", (*session).topicNames)
 	return onlineFor(twoGroups, cmd, v.run)
 }
@@ -92,18 +91,18 @@ func (v *groupCopyOffsets) run(s *session, args []string) error {
 	if source.Type == admin.ShareGroup {
 		s.notef("Group %s gets the records after these offsets even if %s has acknowledged them.", target.Group, source.Group)
 	}
-	if question != "" && !v.dryRun {
+	if question != "" && !s.dryRun {
 		if err := s.confirm(question); err != nil {
 			return err
 		}
 	}
-	if !v.dryRun {
+	if !s.dryRun {
 		if err := s.manage.Retry(s.ctx, func() error { return target.SetOffsets(s.ctx, s.client, copied) }); err != nil {
 			return fmt.Errorf("set the offsets of group %s: %w", target.Group, err)
 		}
 	}
-	return s.show(movedGroup{target.Group, moves, !v.dryRun}, func() {
-		s.printf("%s %s to group %s.", tense(v.dryRun, "Copied", "copy"), plural(len(moves), "offset"), target.Group)
+	return s.show(movedGroup{target.Group, moves, !s.dryRun}, func() {
+		s.printf("%s %s to group %s.", s.tense("Copied", "copy"), plural(len(moves), "offset"), target.Group)
 	})
 }
 

@@ -7,7 +7,6 @@ import (
 )
 
 func groupDeleteCommand() *cobra.Command {
-	var dryRun bool
 	cmd := &cobra.Command{
 		Use:     "delete GROUP...",
 		Aliases: []string{"rm"},
@@ -15,12 +14,11 @@ func groupDeleteCommand() *cobra.Command {
 		Example: "  millrace group delete billing",
 		Args:    arguments(1, unlimited),
 	}
-	addYesFlag(cmd)
-	addDryRunFlag(cmd, &dryRun)
-	return onlineFor(manyGroups, cmd, func(s *session, args []string) error { return deleteGroups(s, args, dryRun) })
+	addConfirmFlags(cmd)
+	return onlineFor(manyGroups, cmd, deleteGroups)
 }
 
-func deleteGroups(s *session, names []string, dryRun bool) error {
+func deleteGroups(s *session, names []string) error {
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	for _, name := range names {
 		g, err := s.group(name)
@@ -34,16 +32,12 @@ func deleteGroups(s *session, names []string, dryRun bool) error {
 			return err
 		}
 	}
-	what := named("group", names)
-	if !dryRun {
-		if err := s.confirm("delete " + what + " with all offsets"); err != nil {
-			return err
-		}
+	return s.confirmAndDelete(deletion{names, !s.dryRun}, named("group", names), " with all offsets", func() error {
 		for _, name := range names {
 			if err := s.manage.DeleteGroup(s.ctx, name); err != nil {
 				return err
 			}
 		}
-	}
-	return s.show(deletion{names, !dryRun}, func() { s.printf("%s %s.", tense(dryRun, "Deleted", "delete"), what) })
+		return nil
+	})
 }

@@ -20,7 +20,6 @@ type deletedOffsets struct {
 
 func groupDeleteOffsetsCommand() *cobra.Command {
 	var topics []string
-	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "delete-offsets GROUP --topic TOPIC",
 		Short: "Delete a group's offsets in a topic that it no longer reads",
@@ -30,13 +29,12 @@ func groupDeleteOffsetsCommand() *cobra.Command {
 		Args:    arguments(1, 1),
 	}
 	cmd.Flags().StringSliceVarP(&topics, "topic", "t", nil, "the comma-separated `TOPICS`")
-	addDryRunFlag(cmd, &dryRun)
-	addYesFlag(cmd)
+	addConfirmFlags(cmd)
 	completeFlag(cmd, "topic", (*session).topicNames)
-	return onlineFor(oneGroup, cmd, func(s *session, args []string) error { return deleteOffsets(s, args[0], topics, dryRun) })
+	return onlineFor(oneGroup, cmd, func(s *session, args []string) error { return deleteOffsets(s, args[0], topics) })
 }
 
-func deleteOffsets(s *session, name string, topics []string, dryRun bool) error {
+func deleteOffsets(s *session, name string, topics []string) error {
 	if len(topics) == 0 {
 		return errors.New("--topic is missing; `millrace group delete` deletes all offsets")
 	}
@@ -47,7 +45,7 @@ func deleteOffsets(s *session, name string, topics []string, dryRun bool) error 
 	if topics, err = topicsWithOffsets(g, topics); err != nil {
 		return err
 	}
-	result := deletedOffsets{Group: name, Deleted: !dryRun}
+	result := deletedOffsets{Group: name, Deleted: !s.dryRun}
 	result.Offsets = slices.DeleteFunc(slices.Clone(g.Partitions), func(p admin.GroupPartition) bool { return !slices.Contains(topics, p.Topic) })
 	reading := fmt.Errorf("group %s still reads %s; stop those consumers first (`millrace group describe %[1]s` lists them). %[3]s",
 		name, named("topic", topics), killedMembers)
@@ -67,17 +65,14 @@ func deleteOffsets(s *session, name string, topics []string, dryRun bool) error 
 		s.printf("")
 	}
 	what := fmt.Sprintf("%s of group %s", plural(len(result.Offsets), "offset"), name)
-	if !dryRun {
-		if err := s.confirm("delete " + what); err != nil {
-			return err
-		}
+	return s.confirmAndDelete(result, what, "", func() error {
 		if err := g.DeleteOffsets(s.ctx, s.client, topics); errors.Is(err, kerr.GroupSubscribedToTopic) {
 			return reading
 		} else if err != nil {
 			return fmt.Errorf("delete %s: %w", what, err)
 		}
-	}
-	return s.show(result, func() { s.printf("%s %s.", tense(dryRun, "Deleted", "delete"), what) })
+		return nil
+	})
 }
 
 // checkOffsetsUnneeded refuses offsets that the workers of a share group, the deletion of records or a transaction depend on.

@@ -19,7 +19,6 @@ type groupSeek struct {
 	topics     []string
 	partitions []int32
 	share      bool
-	dryRun     bool
 }
 
 type movedGroup struct {
@@ -45,8 +44,7 @@ func groupSeekCommand() *cobra.Command {
 	cmd.Flags().StringSliceVarP(&v.topics, "topic", "t", nil, "only these comma-separated `TOPICS` (default: all that the group has offsets for)")
 	cmd.Flags().BoolVar(&v.share, "share", false, "create a share group, if the group does not exist")
 	addPartitionFlag(cmd, &v.partitions)
-	addDryRunFlag(cmd, &v.dryRun)
-	addYesFlag(cmd)
+	addConfirmFlags(cmd)
 	completeFlag(cmd, "topic", (*session).topicNames)
 	return onlineFor(oneGroup, cmd, v.run)
 }
@@ -74,7 +72,7 @@ func (v *groupSeek) run(s *session, args []string) error {
 			return fmt.Errorf("group %s has no offsets; name a topic with --topic", name)
 		}
 	}
-	result := movedGroup{Group: name, Committed: !v.dryRun}
+	result := movedGroup{Group: name, Committed: !s.dryRun}
 	if result.Offsets, err = v.plan(s, g); err != nil {
 		return err
 	}
@@ -89,12 +87,12 @@ func (v *groupSeek) run(s *session, args []string) error {
 	if deleted > 0 {
 		s.notef("LOSS: deletes up to %s for good, because retention.consumed.groups lists the group.", plural(deleted, "record"))
 	}
-	if skipped > 0 && !v.dryRun {
+	if skipped > 0 && !s.dryRun {
 		if err := s.confirm(fmt.Sprintf("make group %s skip up to %s", name, plural(skipped, "record"))); err != nil {
 			return err
 		}
 	}
-	if !v.dryRun {
+	if !s.dryRun {
 		if err := s.manage.Retry(s.ctx, func() error { return g.Seek(s.ctx, s.client, result.Offsets) }); err != nil {
 			return fmt.Errorf("move the offsets of group %s: %w", name, err)
 		}
@@ -106,9 +104,9 @@ func (v *groupSeek) run(s *session, args []string) error {
 		}
 		t.flush()
 		if exists {
-			s.printf("\n%s %s of group %s.", tense(v.dryRun, "Moved", "move"), plural(len(result.Offsets), "offset"), name)
+			s.printf("\n%s %s of group %s.", s.tense("Moved", "move"), plural(len(result.Offsets), "offset"), name)
 		} else {
-			s.printf("\n%s group %s.", tense(v.dryRun, "Created", "create"), name)
+			s.printf("\n%s group %s.", s.tense("Created", "create"), name)
 		}
 	})
 }

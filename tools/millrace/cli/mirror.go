@@ -41,8 +41,35 @@ type mirrorResult struct {
 }
 
 func (s *session) changeMirror(name string, c mirrors.Command) (mirrorResult, error) {
+	c.DryRun = c.DryRun || s.dryRun
 	outcome, err := mirroring.Run(s.ctx, s.clientOptions(), name, c)
 	return mirrorResult{Mirror: name, DryRun: c.DryRun, Outcome: outcome}, err
+}
+
+// confirmMirrorChange shows the plan of a command, and calls run if it has no obstacle and the user agrees to its action. heading is
+// as for printPlanned.
+func (s *session) confirmMirrorChange(name string, c mirrors.Command, heading string, action func(plan mirrorResult) string,
+	run func(string, mirrors.Command) error) error {
+	trial := c
+	trial.DryRun = true
+	plan, err := s.changeMirror(name, trial)
+	if err != nil {
+		return err
+	}
+	if s.dryRun || len(plan.Obstacles) > 0 {
+		return s.showMirrorResult(plan, func() {
+			s.printPlanned(plan.Topics, heading)
+			s.printf("Would %s.", action(plan))
+		})
+	}
+	if !s.yes {
+		s.onStandardError().printPlanned(plan.Topics, heading)
+		s.noteList("Warnings:", mirroring.Lines(plan.Warnings))
+	}
+	if err := s.confirm(action(plan)); err != nil {
+		return err
+	}
+	return run(name, c)
 }
 
 // runMirrorCommand sends a command and shows its result. text is as for showMirrorResult.

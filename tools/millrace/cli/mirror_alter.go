@@ -19,7 +19,7 @@ func mirrorAlterCommand() *cobra.Command {
 		Args:    arguments(1, 1),
 	}
 	c, flags := mirrors.Command{Verb: mirrors.Alter}, addMirrorFlags(cmd)
-	addDryRunFlag(cmd, &c.DryRun)
+	addDryRunFlag(cmd)
 	return onlineFor(oneMirror, cmd, func(s *session, args []string) error {
 		m, err := s.describeMirror(args[0], mirrors.OnlySettings)
 		if err != nil {
@@ -37,7 +37,7 @@ func mirrorAlterCommand() *cobra.Command {
 			before, changed := mirroring.SettingRows(m.Settings), false
 			for i, after := range mirroring.SettingRows(c.Settings) {
 				if after != before[i] {
-					s.printf("%s %s from %s to %s.", tense(c.DryRun, "Changed", "change"), after.Name, before[i].Value, after.Value)
+					s.printf("%s %s from %s to %s.", s.tense("Changed", "change"), after.Name, before[i].Value, after.Value)
 					changed = true
 				}
 			}

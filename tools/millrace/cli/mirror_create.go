@@ -30,7 +30,7 @@ func mirrorCreateCommand() *cobra.Command {
 		Args: arguments(1, 1),
 	}
 	c, flags := mirrors.Command{Verb: mirrors.Create}, addMirrorFlags(cmd)
-	addDryRunFlag(cmd, &c.DryRun)
+	addDryRunFlag(cmd)
 	return online(cmd, func(s *session, args []string) (err error) {
 		if c.Settings, err = flags.settings(); err != nil {
 			return err
@@ -45,7 +45,7 @@ func mirrorCreateCommand() *cobra.Command {
 		}
 		return s.showMirrorResult(r, func() {
 			s.printCopyPlan(r, c.Settings)
-			if c.DryRun {
+			if s.dryRun {
 				s.printf("\nWould create mirror %s.", r.Mirror)
 			} else {
 				s.printf("\nCreated mirror %s. Follow it with `millrace mirror status %[1]s --watch`.", r.Mirror)

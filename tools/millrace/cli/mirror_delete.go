@@ -22,8 +22,7 @@ func mirrorDeleteCommand() *cobra.Command {
 	}
 	c := mirrors.Command{Verb: mirrors.Delete}
 	cmd.Flags().BoolVar(&c.DeleteTopics, "delete-topics", false, "also delete the copies that are not promoted")
-	addYesFlag(cmd)
-	addDryRunFlag(cmd, &c.DryRun)
+	addConfirmFlags(cmd)
 	return onlineFor(oneMirror, cmd, func(s *session, args []string) error {
 		plan, err := s.changeMirror(args[0], mirrors.Command{Verb: mirrors.Delete, DeleteTopics: c.DeleteTopics, DryRun: true})
 		switch {
@@ -32,7 +31,7 @@ func mirrorDeleteCommand() *cobra.Command {
 		case len(plan.Topics) > 0 && !c.DeleteTopics:
 			return fmt.Errorf("the mirror still copies %s; keep the copies with `millrace mirror promote %s` or `millrace mirror failover %[2]s`, "+
 				"or delete them too with --delete-topics", mirroring.Names(plannedNames(plan.Topics)), plan.Mirror)
-		case c.DryRun:
+		case s.dryRun:
 			return s.showMirrorResult(plan, func() { s.printf("Would delete %s.", deletedMirror(plan)) })
 		}
 		action := "delete " + deletedMirror(plan)

@@ -25,35 +25,18 @@ func mirrorFailbackCommand() *cobra.Command {
 	}
 	c, flags := mirrors.Command{Verb: mirrors.Failback}, addMirrorSourceFlags(cmd)
 	addMirrorTopicsFlag(cmd, &c.Topics)
-	addYesFlag(cmd)
-	addDryRunFlag(cmd, &c.DryRun)
+	addConfirmFlags(cmd)
 	return online(cmd, func(s *session, args []string) (err error) {
 		if c.Settings, err = flags.settings(); err != nil {
 			return err
 		}
-		dryRun := c
-		dryRun.DryRun = true
-		plan, err := s.changeMirror(args[0], dryRun)
-		if err != nil {
-			return err
-		}
-		action := fmt.Sprintf("turn %s here into read-only copies of cluster %s, and move %s to other topics",
-			plural(len(plan.Topics), "topic"), plan.SourceClusterID, recordsText(plan.Topics))
-		if c.DryRun || len(plan.Obstacles) > 0 {
-			return s.showMirrorResult(plan, func() {
-				s.printPlanned(plan.Topics, "TO-CUT")
-				s.printf("Would %s.", action)
-			})
-		}
-		if !s.yes {
-			s.onStandardError().printPlanned(plan.Topics, "TO-CUT")
-			s.noteList("Warnings:", mirroring.Lines(plan.Warnings))
-		}
-		if err := s.confirm(action); err != nil {
-			return err
-		}
-		return s.failBack(args[0], c)
+		return s.confirmMirrorChange(args[0], c, "TO-CUT", failbackAction, s.failBack)
 	})
+}
+
+func failbackAction(plan mirrorResult) string {
+	return fmt.Sprintf("turn %s here into read-only copies of cluster %s, and move %s to other topics",
+		plural(len(plan.Topics), "topic"), plan.SourceClusterID, recordsText(plan.Topics))
 }
 
 func (s *session) failBack(name string, c mirrors.Command) error {

@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"millrace/broker/feature/mirror/mirrors"
-	"millrace/tools/client/mirroring"
 )
 
 func mirrorFailoverCommand() *cobra.Command {
@@ -23,27 +22,12 @@ func mirrorFailoverCommand() *cobra.Command {
 	}
 	c := mirrors.Command{Verb: mirrors.Failover}
 	addMirrorTopicsFlag(cmd, &c.Topics)
-	addYesFlag(cmd)
-	addDryRunFlag(cmd, &c.DryRun)
+	addConfirmFlags(cmd)
 	return onlineFor(oneMirror, cmd, func(s *session, args []string) error {
-		if c.DryRun || !s.yes { // with --yes, the plan would only prolong the outage
-			plan, err := s.changeMirror(args[0], mirrors.Command{Verb: mirrors.Failover, Topics: c.Topics, DryRun: true})
-			if err != nil {
-				return err
-			}
-			if c.DryRun || len(plan.Obstacles) > 0 {
-				return s.showMirrorResult(plan, func() {
-					s.printPlanned(plan.Topics, "LAST-KNOWN-LAG")
-					s.printf("Would %s.", failoverAction(plan))
-				})
-			}
-			s.onStandardError().printPlanned(plan.Topics, "LAST-KNOWN-LAG")
-			s.noteList("Warnings:", mirroring.Lines(plan.Warnings))
-			if err := s.confirm(failoverAction(plan)); err != nil {
-				return err
-			}
+		if s.yes && !s.dryRun { // the plan would only prolong the outage
+			return s.failOver(args[0], c)
 		}
-		return s.failOver(args[0], c)
+		return s.confirmMirrorChange(args[0], c, "LAST-KNOWN-LAG", failoverAction, s.failOver)
 	})
 }
 

@@ -35,13 +35,13 @@ func mirrorPromoteCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&c.IgnoreGroups, "ignore-groups", false, "promote although groups have members on the source, or have other offsets here")
 	cmd.Flags().BoolVar(&c.KeepACLs, "keep-acls", false, "after a failback, promote although this cluster grants rights that the source does not")
 	cmd.Flags().Var(&wait, "wait", "how long to try again while there are obstacles")
-	addDryRunFlag(cmd, &c.DryRun)
+	addDryRunFlag(cmd)
 	return onlineFor(oneMirror, cmd, func(s *session, args []string) error {
 		r, err := s.promoteMirror(args[0], c, time.Now().Add(time.Duration(wait)))
 		if err != nil {
 			return err
 		}
-		if !c.DryRun && len(r.Obstacles) == 0 {
+		if !s.dryRun && len(r.Obstacles) == 0 {
 			if _, err := s.awaitPromotion(r.Mirror, c.Topics); err != nil {
 				return err
 			}
@@ -58,7 +58,7 @@ func (s *session) promoteMirror(name string, c mirrors.Command, deadline time.Ti
 		if errors.Is(err, kerr.OperationNotAttempted) {
 			r.Obstacles, err = []mirrors.Note{{Message: err.Error()}}, nil
 		}
-		if err != nil || len(r.Obstacles) == 0 || c.DryRun || time.Now().After(deadline) {
+		if err != nil || len(r.Obstacles) == 0 || s.dryRun || time.Now().After(deadline) {
 			return true, err
 		}
 		if lines := mirroring.Lines(slices.Concat(r.Obstacles, r.Warnings)); !slices.Equal(lines, noted) {
@@ -97,7 +97,7 @@ func (s *session) printPromotion(r mirrorResult) {
 		s.printf("Mirror %s has no such copies left to promote.", r.Mirror)
 		return
 	}
-	s.printf("%s %s of mirror %s: %s.", tense(r.DryRun, "Promoted", "promote"), plural(len(r.Topics), "topic"), r.Mirror, mirroring.Names(plannedNames(r.Topics)))
+	s.printf("%s %s of mirror %s: %s.", s.tense("Promoted", "promote"), plural(len(r.Topics), "topic"), r.Mirror, mirroring.Names(plannedNames(r.Topics)))
 	if !r.DryRun {
 		s.printRestartAdvice()
 	}

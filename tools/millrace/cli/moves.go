@@ -14,20 +14,18 @@ import (
 	"millrace/tools/client/placement"
 )
 
-// moveFlags are the flags of the verbs that move replicas.
-type moveFlags struct{ dryRun, noWait bool }
-
-func (f *moveFlags) add(cmd *cobra.Command) {
-	addDryRunFlag(cmd, &f.dryRun)
-	cmd.Flags().BoolVar(&f.noWait, "no-wait", false, "start the moves and return at once")
+// addMoveFlags adds the flags of the verbs that move replicas.
+func addMoveFlags(cmd *cobra.Command) {
+	addDryRunFlag(cmd)
+	cmd.Flags().Bool("no-wait", false, "start the moves and return at once")
 }
 
-// printPlan prints the plan as text, unless the result is to be JSON. Only a dry run lists the moves.
-func (s *session) printPlan(r *placement.Report, dryRun bool) {
+// printPlan prints the plan as text, unless the result is to be JSON.
+func (s *session) printPlan(r *placement.Report, listMoves bool) {
 	if s.json {
 		return
 	}
-	if dryRun && len(r.Moves) > 0 {
+	if listMoves && len(r.Moves) > 0 {
 		t := s.table("TOPIC", "PARTITION", "SIZE", "FROM", "TO", "LOG-DIRS")
 		for _, m := range r.Moves {
 			var dirs []string

@@ -146,8 +146,8 @@ const none = display.None
 func plural[N int | int16 | int32 | int64](n N, noun string) string { return display.Plural(n, noun) }
 
 // tense returns "Deleted", or "Would delete" in a dry run.
-func tense(dryRun bool, past, infinitive string) string {
-	if dryRun {
+func (s *session) tense(past, infinitive string) string {
+	if s.dryRun {
 		return "Would " + infinitive
 	}
 	return past

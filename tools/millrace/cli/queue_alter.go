@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/tools/client/admin"
 	"millrace/tools/client/queues"
 )
 
@@ -21,16 +20,12 @@ func queueAlterCommand() *cobra.Command {
 		Args:    arguments(1, 1),
 	}
 	var given queues.Settings
-	var o queues.AlterOptions
 	addSettingFlags(cmd, &given)
 	cmd.Flags().Lookup("replicas").Hidden = true // it only leads to the command that changes them
-	cmd.Flags().BoolVar(&o.Repair, "repair", false, "restore the parts and configs that every queue has, and remove retention limits")
-	var force bool
-	addFilterFlags(cmd, &force)
-	addDryRunFlag(cmd, &o.DryRun)
+	repair := cmd.Flags().Bool("repair", false, "restore the parts and configs that every queue has, and remove retention limits")
+	addFilterFlags(cmd)
 	return onlineFor(oneQueue, cmd, func(s *session, args []string) error {
-		o.Approve = s.approveFilter(force, o.DryRun)
-		o.Review = func(all ...admin.Alteration) error { return s.approveLosses(o.DryRun, all...) }
+		o := queues.AlterOptions{Repair: *repair, DryRun: s.dryRun, Approve: s.approveFilter, Review: s.approveLosses}
 		fields := slices.DeleteFunc(slices.Clone(queues.Fields), func(f queues.Field) bool { return !cmd.Flags().Changed(f.Name) })
 		if len(fields) == 0 && !o.Repair {
 			return errors.New("there is nothing to change; see `millrace queue alter --help`")
@@ -49,11 +44,11 @@ func queueAlterCommand() *cobra.Command {
 		defer s.noteCautions(next)
 		return s.show(result, func() {
 			for _, d := range result.Changes {
-				s.printf("%s %s from %s to %s.", tense(o.DryRun, "Changed", "change"), d.Setting, d.Old, d.New)
+				s.printf("%s %s from %s to %s.", s.tense("Changed", "change"), d.Setting, d.Old, d.New)
 			}
 			switch {
 			case o.Repair:
-				s.printf("%s queue %s.", tense(o.DryRun, "Repaired", "repair"), result.Queue)
+				s.printf("%s queue %s.", s.tense("Repaired", "repair"), result.Queue)
 			case len(result.Changes) == 0:
 				s.printf("Queue %s already has these settings.", result.Queue)
 			}

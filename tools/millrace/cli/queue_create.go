@@ -60,14 +60,11 @@ func queueCreateCommand() *cobra.Command {
 		Args: arguments(1, 1),
 	}
 	settings := queues.DefaultSettings()
-	var o queues.CreateOptions
 	addSettingFlags(cmd, &settings)
-	cmd.Flags().BoolVar(&o.Adopt, "adopt", false, "turn an existing topic into the queue, with its records as the first jobs")
-	var force bool
-	addFilterFlags(cmd, &force)
-	addDryRunFlag(cmd, &o.DryRun)
+	adopt := cmd.Flags().Bool("adopt", false, "turn an existing topic into the queue, with its records as the first jobs")
+	addFilterFlags(cmd)
 	return onlineFor(operands{count: 1, topics: queueAndDeadLetters}, cmd, func(s *session, args []string) error {
-		o.Approve = s.approveFilter(force, o.DryRun)
+		o := queues.CreateOptions{Adopt: *adopt, DryRun: s.dryRun, Approve: s.approveFilter}
 		name := args[0]
 		result, err := queues.Create(s.ctx, s.client, name, settings, o)
 		if err != nil {
@@ -81,11 +78,11 @@ func queueCreateCommand() *cobra.Command {
 		return s.show(createdQueue{name, result, !o.DryRun}, func() {
 			switch result {
 			case queues.Created:
-				s.printf("%s queue %s.", tense(o.DryRun, "Created", "create"), name)
+				s.printf("%s queue %s.", s.tense("Created", "create"), name)
 			case queues.Adopted:
-				s.printf("%s topic %s into a queue.", tense(o.DryRun, "Turned", "turn"), name)
+				s.printf("%s topic %s into a queue.", s.tense("Turned", "turn"), name)
 			case queues.Completed:
-				s.printf("%s queue %s.", tense(o.DryRun, "Completed", "complete"), name)
+				s.printf("%s queue %s.", s.tense("Completed", "complete"), name)
 			default:
 				s.printf("Queue %s already exists with these settings.", name)
 			}

@@ -20,12 +20,10 @@ func queueDeleteCommand() *cobra.Command {
 		Example: "  millrace queue delete jobs\n  millrace queue delete jobs --dry-run",
 		Args:    arguments(1, 1),
 	}
-	var dryRun bool
-	addYesFlag(cmd)
-	addDryRunFlag(cmd, &dryRun)
+	addConfirmFlags(cmd)
 	return onlineFor(oneQueue, cmd, func(s *session, args []string) (err error) {
 		var d queues.Deletion
-		if dryRun {
+		if s.dryRun {
 			d, err = queues.PlanDeletion(s.ctx, s.client, args[0])
 		} else {
 			d, err = queues.Delete(s.ctx, s.client, args[0], func(d queues.Deletion) error {
@@ -39,8 +37,8 @@ func queueDeleteCommand() *cobra.Command {
 			return err
 		}
 		return s.show(d, func() {
-			s.printf("%s %s.", tense(dryRun, "Deleted", "delete"), deletedQueue(d))
-			if dryRun {
+			s.printf("%s %s.", s.tense("Deleted", "delete"), deletedQueue(d))
+			if s.dryRun {
 				for _, kept := range d.Kept {
 					s.printf("%s", kept)
 				}

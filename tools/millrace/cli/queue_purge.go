@@ -15,16 +15,15 @@ func queuePurgeCommand() *cobra.Command {
 		Example: "  millrace queue purge jobs\n  millrace queue purge jobs --dead-letters --yes",
 		Args:    arguments(1, 1),
 	}
-	var deadLetters, dryRun bool
+	var deadLetters bool
 	cmd.Flags().BoolVar(&deadLetters, "dead-letters", false, "drop the dead letters, and keep the jobs")
-	addYesFlag(cmd)
-	addDryRunFlag(cmd, &dryRun)
+	addConfirmFlags(cmd)
 	return onlineFor(oneQueue, cmd, func(s *session, args []string) error {
 		p, err := queues.PlanPurge(s.ctx, s.client, args[0], deadLetters)
 		if err != nil {
 			return err
 		}
-		if !dryRun {
+		if !s.dryRun {
 			action := "drop " + p.String()
 			if !deadLetters {
 				action += ", including all delayed and recurring ones"
@@ -36,6 +35,6 @@ func queuePurgeCommand() *cobra.Command {
 				return err
 			}
 		}
-		return s.show(p, func() { s.printf("%s %s.", tense(dryRun, "Dropped", "drop"), p) })
+		return s.show(p, func() { s.printf("%s %s.", s.tense("Dropped", "drop"), p) })
 	})
 }

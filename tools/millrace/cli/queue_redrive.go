@@ -29,7 +29,7 @@ func queueRedriveCommand() *cobra.Command {
 	addSourceFlags(cmd, &v.Selection)
 	f.Int64VarP(&v.Count, "count", "n", 0, "stop after `N` dead letters")
 	f.BoolVar(&v.Skip, "skip", false, "succeed even if some dead letters cannot be sent back; they are kept")
-	addDryRunFlag(cmd, &v.DryRun)
+	addDryRunFlag(cmd)
 	cmd.PreRunE = func(*cobra.Command, []string) error {
 		if f.Changed("count") && v.Count < 1 {
 			return fmt.Errorf("invalid --count %d; use 1 or more", v.Count)
@@ -48,6 +48,7 @@ func (s *session) completeRedrive(req *queues.RedriveRequest, args []string) err
 		}
 		req.Letters = append(req.Letters, queues.Place(letter))
 	}
+	req.DryRun = s.dryRun
 	if err := req.Check(); err != nil {
 		return err
 	}
@@ -89,12 +90,12 @@ func (v *queueRedrive) print(s *session, r queues.RedriveReport) {
 		s.printf("")
 	}
 	if v.Queue != "" {
-		s.printf("%s %s back to queue %s.", tense(r.DryRun, "Sent", "send"), plural(r.Sent, "job"), v.Queue)
+		s.printf("%s %s back to queue %s.", s.tense("Sent", "send"), plural(r.Sent, "job"), v.Queue)
 	} else {
-		s.printf("%s back %s from topic %s.", tense(r.DryRun, "Sent", "send"), plural(r.Sent, "dead letter"), v.Topic)
+		s.printf("%s back %s from topic %s.", s.tense("Sent", "send"), plural(r.Sent, "dead letter"), v.Topic)
 	}
 	if r.Kept > 0 {
-		s.printf("%s %s that cannot be sent back.", tense(r.DryRun, "Kept", "keep"), plural(r.Kept, "dead letter"))
+		s.printf("%s %s that cannot be sent back.", s.tense("Kept", "keep"), plural(r.Kept, "dead letter"))
 	}
 	if r.Sent > 0 && v.Queue == "" {
 		s.notef("Every group that reads their topics gets them again.")

@@ -31,11 +31,7 @@ func deleteQuota(s *session, args []string) error {
 	if len(q.Limits) == 0 {
 		return fmt.Errorf("%s has no quota; see `millrace quota list`", q.Entity)
 	}
-	if err := s.confirm("delete the quota of " + q.Entity.String()); err != nil {
-		return err
-	}
-	if err := s.manage.DeleteQuota(s.ctx, q); err != nil {
-		return err
-	}
-	return s.show(deletion{[]string{q.Entity.String()}, true}, func() { s.printf("Deleted the quota of %s.", q.Entity) })
+	return s.confirmAndDelete(deletion{[]string{q.Entity.String()}, true}, "the quota of "+q.Entity.String(), "", func() error {
+		return s.manage.DeleteQuota(s.ctx, q)
+	})
 }

@@ -47,7 +47,7 @@ func restoreCommand() *cobra.Command {
 	cmd.Flags().Int16Var(&c.Replicas, "replicas", 0, "give each topic `N` replicas (default: as many as it had)")
 	configs := cmd.Flags().StringArray("config", nil, "set the topic config `KEY=VALUE` on the restored topics; may be repeated")
 	skipLost := cmd.Flags().Bool("skip-lost", false, "continue a restore that has stopped at missing or corrupt objects, without their records")
-	addDryRunFlag(cmd, &c.DryRun)
+	addDryRunFlag(cmd)
 	cmd.MarkFlagsMutuallyExclusive("skip-lost", "dry-run")
 	return online(cmd, func(s *session, _ []string) error {
 		if *skipLost {
@@ -64,6 +64,7 @@ func restoreCommand() *cobra.Command {
 		for _, change := range changes {
 			c.Configs[change.Name] = *change.Value
 		}
+		c.DryRun = s.dryRun
 		return restore(s, c)
 	})
 }
@@ -107,7 +108,7 @@ func restore(s *session, c tiers.Command) error {
 		if c.Topic == "" {
 			what = fmt.Sprintf("%s, %s and %s", what, plural(r.Users, "user"), plural(r.ACLs, "ACL"))
 		}
-		s.printf("\n%s %s from %s.", tense(c.DryRun, "Restored", "restore"), what, backupName(r.Backup))
+		s.printf("\n%s %s from %s.", s.tense("Restored", "restore"), what, backupName(r.Backup))
 		s.printf("Records that were committed after %s may be missing.", localTimeMs(r.Backup.RecoveryMs))
 		if c.Topic != "" && c.As == "" { // not every consumer is a member that subscribes by name
 			s.printf("A consumer that has run since the deletion would skip new records. Stop it, and set its offsets with `millrace group seek`.")

@@ -128,11 +128,7 @@ func deleteRole(s *session, args []string) error {
 		return err
 	}
 	what := fmt.Sprintf("role %s with %s and %s", name, plural(len(r.Memberships), "membership"), plural(len(r.Rights), "ACL"))
-	if err := s.confirm("delete " + what); err != nil {
-		return err
-	}
-	if err := s.manage.DeleteACLs(s.ctx, slices.Concat(r.Memberships, r.Rights)); err != nil {
-		return err
-	}
-	return s.show(deletion{[]string{name}, true}, func() { s.printf("Deleted %s.", what) })
+	return s.confirmAndDelete(deletion{[]string{name}, true}, what, "", func() error {
+		return s.manage.DeleteACLs(s.ctx, slices.Concat(r.Memberships, r.Rights))
+	})
 }

@@ -20,7 +20,7 @@ type schemaDeletion struct {
 
 func schemaDeleteCommand() *cobra.Command {
 	var version int32
-	var permanent, dryRun bool
+	var permanent bool
 	cmd := &cobra.Command{
 		Use:     "delete SUBJECT",
 		Aliases: []string{"rm"},
@@ -33,10 +33,9 @@ func schemaDeleteCommand() *cobra.Command {
 	}
 	cmd.Flags().Int32Var(&version, "version", 0, "delete only the version with this `NUMBER`")
 	cmd.Flags().BoolVar(&permanent, "permanent", false, "remove the schemas for good, so that their records can no longer be decoded")
-	addYesFlag(cmd)
-	addDryRunFlag(cmd, &dryRun)
+	addConfirmFlags(cmd)
 	return withRegistry(cmd, func(s schemaSession, args []string) error {
-		d := schemaDeletion{Subject: args[0], Permanent: permanent, Deleted: !dryRun}
+		d := schemaDeletion{Subject: args[0], Permanent: permanent, Deleted: !s.dryRun}
 		if err := d.plan(s, version); err != nil {
 			return err
 		}
@@ -44,20 +43,12 @@ func schemaDeleteCommand() *cobra.Command {
 		if permanent {
 			what += " permanently"
 		}
-		if dryRun || !s.yes {
+		if s.dryRun || !s.yes {
 			for _, line := range registry.Consequences(permanent) {
 				s.notef("%s", line)
 			}
 		}
-		if !dryRun {
-			if err := s.confirm("delete " + what); err != nil {
-				return err
-			}
-			if err := s.registry.Delete(s.ctx, d.Subject, version, permanent); err != nil {
-				return err
-			}
-		}
-		return s.show(d, func() { s.printf("%s %s.", tense(dryRun, "Deleted", "delete"), what) })
+		return s.confirmAndDelete(d, what, "", func() error { return s.registry.Delete(s.ctx, d.Subject, version, permanent) })
 	})
 }
 

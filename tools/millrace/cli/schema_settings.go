@@ -47,8 +47,7 @@ func schemaSettingCommand(setting registry.Setting, placeholder string, cmd *cob
 			return unknown(setting.Noun, value, setting.Values, "use one of "+strings.Join(setting.Values, ", "))
 		}
 		if value != "" || unset {
-			force, _ := cmd.Flags().GetBool("force") // false if the verb has no such flag
-			if err := s.registry.Set(s.ctx, setting, subject, value, force); err != nil {
+			if err := s.registry.Set(s.ctx, setting, subject, value, s.force); err != nil {
 				return err
 			}
 		}

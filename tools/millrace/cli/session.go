@@ -41,11 +41,12 @@ type session struct {
 	security   []kgo.Opt // TLS and SASL, made from connection
 
 	clientID string
-	brokers  []string      // those of connection, beginning with one that answered
-	timeout  time.Duration // for each request, with its retries
-	json     bool
-	yes      bool
+	brokers  []string        // those of connection, beginning with one that answered
+	timeout  time.Duration   // for each request, with its retries
 	offline  *offlineWarning // nil if the verb does not warn of offline partitions
+
+	// The flags that many verbs have. Each is false if the verb lacks it.
+	json, yes, dryRun, force, noWait bool
 
 	client *kgo.Client
 	manage *admin.Client
@@ -125,7 +126,10 @@ func newSession(ctx context.Context, cmd *cobra.Command) *session {
 	s.clientID = cmp.Or(cmd.Annotations[ownClientID], "millrace")
 	flags := cmd.Flags()
 	s.json, _ = flags.GetBool("json")
-	s.yes, _ = flags.GetBool("yes") // false if the verb has no such flag
+	s.yes, _ = flags.GetBool("yes")
+	s.dryRun, _ = flags.GetBool("dry-run")
+	s.force, _ = flags.GetBool("force")
+	s.noWait, _ = flags.GetBool("no-wait")
 	return s
 }
 

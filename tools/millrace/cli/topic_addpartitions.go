@@ -17,7 +17,6 @@ type addedPartitions struct {
 }
 
 func topicAddPartitionsCommand() *cobra.Command {
-	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "add-partitions TOPIC COUNT",
 		Short: "Add partitions to a topic",
@@ -26,11 +25,11 @@ func topicAddPartitionsCommand() *cobra.Command {
 		Example: "  millrace topic add-partitions orders 3",
 		Args:    arguments(2, 2),
 	}
-	addDryRunFlag(cmd, &dryRun)
-	return onlineFor(oneTopic, cmd, func(s *session, args []string) error { return addPartitions(s, args[0], args[1], dryRun) })
+	addDryRunFlag(cmd)
+	return onlineFor(oneTopic, cmd, func(s *session, args []string) error { return addPartitions(s, args[0], args[1]) })
 }
 
-func addPartitions(s *session, name, countText string, dryRun bool) error {
+func addPartitions(s *session, name, countText string) error {
 	count, err := strconv.ParseUint(countText, 10, 30)
 	if err != nil || count == 0 {
 		return fmt.Errorf("invalid count %q; give the number of partitions to add, such as 3", countText)
@@ -39,11 +38,11 @@ func addPartitions(s *session, name, countText string, dryRun bool) error {
 	if err != nil {
 		return err
 	}
-	result := addedPartitions{name, len(t.Partitions), len(t.Partitions) + int(count), !dryRun}
-	if err := queues.GrowTopic(s.ctx, s.client, name, result.After, dryRun); err != nil {
+	result := addedPartitions{name, len(t.Partitions), len(t.Partitions) + int(count), !s.dryRun}
+	if err := queues.GrowTopic(s.ctx, s.client, name, result.After, s.dryRun); err != nil {
 		return err
 	}
 	return s.show(result, func() {
-		s.printf("%s %s to topic %s, for a total of %d.", tense(dryRun, "Added", "add"), plural(int(count), "partition"), name, result.After)
+		s.printf("%s %s to topic %s, for a total of %d.", s.tense("Added", "add"), plural(int(count), "partition"), name, result.After)
 	})
 }

@@ -15,7 +15,6 @@ type topicAlter struct {
 	queue      queues.TopicSettings
 	replicas   int
 	all        bool
-	moveFlags
 }
 
 func topicAlterCommand() *cobra.Command {
@@ -32,7 +31,7 @@ func topicAlterCommand() *cobra.Command {
 	addFeatureFlags(cmd, &v.queue)
 	cmd.Flags().IntVarP(&v.replicas, "replicas", "r", 0, "change the replication factor")
 	cmd.Flags().BoolVar(&v.all, "all", false, "with --replicas: change every topic, including the internal ones")
-	v.moveFlags.add(cmd)
+	addMoveFlags(cmd)
 	addYesFlag(cmd)
 	return onlineFor(oneTopic, cmd, v.run)
 }
@@ -49,12 +48,12 @@ func (v *topicAlter) run(s *session, args []string) error {
 	case v.replicas <= 0:
 		return errors.New("nothing to change; see `millrace topic alter --help`")
 	case v.all:
-		return s.setReplicas("", v.replicas, v.moveFlags)
+		return s.setReplicas("", v.replicas)
 	}
 	if _, err := s.topic(args[0]); err != nil {
 		return err
 	}
-	return s.setReplicas(args[0], v.replicas, v.moveFlags)
+	return s.setReplicas(args[0], v.replicas)
 }
 
 // alterConfigs keeps the features that the topic already has.
@@ -67,5 +66,5 @@ func (v *topicAlter) alterConfigs(s *session, topic string) error {
 		added := slices.DeleteFunc(v.queue.Features, current[topic].Has)
 		v.queue.Features = slices.Concat(current[topic].Features, added)
 	}
-	return alterConfigs(s, admin.Scope{Topic: topic}, append(v.queue.Configs(), v.set...), v.unset, false, v.dryRun)
+	return alterConfigs(s, admin.Scope{Topic: topic}, append(v.queue.Configs(), v.set...), v.unset)
 }

@@ -18,7 +18,6 @@ type topicCreate struct {
 	set         []string
 	queue       queues.TopicSettings
 	ifNotExists bool
-	dryRun      bool
 }
 
 type createdTopic struct {
@@ -48,7 +47,7 @@ func topicCreateCommand() *cobra.Command {
 	cmd.MarkFlagsRequiredTogether("view-of", "filter")
 	completeFlag(cmd, "view-of", (*session).topicNames)
 	f.BoolVar(&v.ifNotExists, "if-not-exists", false, "succeed if the topic already exists")
-	addDryRunFlag(cmd, &v.dryRun)
+	addDryRunFlag(cmd)
 	cmd.PreRun = func(*cobra.Command, []string) {
 		if !f.Changed("partitions") {
 			v.partitions = admin.BrokerDefault
@@ -72,7 +71,7 @@ func addFeatureFlags(cmd *cobra.Command, settings *queues.TopicSettings) {
 func (v *topicCreate) run(s *session, args []string) error {
 	name := args[0]
 	topic := admin.NewTopic{Name: name, Partitions: v.partitions, Replicas: v.replicas, Configs: append(v.queue.Configs(), v.set...)}
-	partitions, replicas, err := s.manage.CreateTopic(s.ctx, topic, v.dryRun)
+	partitions, replicas, err := s.manage.CreateTopic(s.ctx, topic, s.dryRun)
 	exists := errors.Is(err, kerr.TopicAlreadyExists)
 	switch {
 	case exists && v.ifNotExists:
@@ -93,15 +92,15 @@ func (v *topicCreate) run(s *session, args []string) error {
 		key, _, _ := strings.Cut(assignment, "=")
 		s.warnIfUnused(admin.Scope{Topic: name}, key)
 	}
-	if !v.dryRun {
+	if !s.dryRun {
 		defer s.warnOfTierConfigs(name, v.set)
 	}
-	return s.show(createdTopic{name, partitions, replicas, !v.dryRun}, func() {
+	return s.show(createdTopic{name, partitions, replicas, !s.dryRun}, func() {
 		if v.queue.ViewOf != "" {
-			s.printf("%s view %s of topic %s.", tense(v.dryRun, "Created", "create"), name, v.queue.ViewOf)
+			s.printf("%s view %s of topic %s.", s.tense("Created", "create"), name, v.queue.ViewOf)
 			return
 		}
-		s.printf("%s topic %s with %s and %s.", tense(v.dryRun, "Created", "create"), name,
+		s.printf("%s topic %s with %s and %s.", s.tense("Created", "create"), name,
 			plural(partitions, "partition"), plural(replicas, "replica"))
 	})
 }

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,7 +19,7 @@ type deletion struct {
 }
 
 func topicDeleteCommand() *cobra.Command {
-	var dryRun, byID bool
+	var byID bool
 	cmd := &cobra.Command{
 		Use:     "delete TOPIC...",
 		Aliases: []string{"rm"},
@@ -28,8 +27,7 @@ func topicDeleteCommand() *cobra.Command {
 		Example: "  millrace topic delete orders\n  millrace topic delete test-1 test-2 --yes",
 		Args:    arguments(1, unlimited),
 	}
-	addYesFlag(cmd)
-	addDryRunFlag(cmd, &dryRun)
+	addConfirmFlags(cmd)
 	cmd.Flags().BoolVar(&byID, "by-id", false, "take topic IDs, as for the views that keep a topic from being deleted")
 	return onlineFor(manyTopics, cmd, func(s *session, args []string) error {
 		names := slices.Compact(slices.Sorted(slices.Values(args)))
@@ -45,7 +43,9 @@ func topicDeleteCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return confirmDeletion(s, names, dryRun, remove)
+		return s.confirmAndDelete(deletion{names, !s.dryRun}, named("topic", names), " with all records", func() error {
+			return remove(s.ctx, names...)
+		})
 	})
 }
 
@@ -94,19 +94,6 @@ func (s *session) warnOfLetterUsers(topics []string) {
 			s.notef("WARNING: topic %s takes dead letters, and a group may still use it. That could not be checked: %v", topic, admin.Concise(err))
 		}
 	}
-}
-
-func confirmDeletion(s *session, names []string, dryRun bool, remove func(context.Context, ...string) error) error {
-	what := named("topic", names)
-	if !dryRun {
-		if err := s.confirm("delete " + what + " with all records"); err != nil {
-			return err
-		}
-		if err := remove(s.ctx, names...); err != nil {
-			return err
-		}
-	}
-	return s.show(deletion{names, !dryRun}, func() { s.printf("%s %s.", tense(dryRun, "Deleted", "delete"), what) })
 }
 
 // named returns "topic a" or "topics a, b".

@@ -14,7 +14,7 @@ const metadataLag = 3 * time.Second
 
 // setReplicas gives the partitions of a topic n replicas. An empty topic means all, including the internal ones. The
 // moves are plain reassignments, which Kafka has too, and which need this process no further.
-func (s *session) setReplicas(topic string, n int, flags moveFlags) error {
+func (s *session) setReplicas(topic string, n int) error {
 	p, err := s.placement()
 	if err != nil {
 		return err
@@ -24,8 +24,8 @@ func (s *session) setReplicas(topic string, n int, flags moveFlags) error {
 	if err != nil {
 		return err
 	}
-	s.printPlan(report, flags.dryRun)
-	if flags.dryRun {
+	s.printPlan(report, s.dryRun)
+	if s.dryRun {
 		return s.finish(report, "planned", dryRunResult)
 	}
 	subject := "every topic"
@@ -40,7 +40,7 @@ func (s *session) setReplicas(topic string, n int, flags moveFlags) error {
 	if err := p.Start(s.ctx, s.client, report.Plan); err != nil {
 		return err
 	}
-	if flags.noWait {
+	if s.noWait {
 		return s.finish(report, "started", noWaitResult)
 	}
 	if err := s.awaitReassignments("copying", chosen); err != nil {

@@ -14,7 +14,6 @@ import (
 type topicTrim struct {
 	before     position
 	partitions []int32
-	dryRun     bool
 }
 
 type trimmedTopic struct {
@@ -41,8 +40,7 @@ func topicTrimCommand() *cobra.Command {
 	}
 	cmd.Flags().Var(&v.before, "before", "the first record to keep")
 	addPartitionFlag(cmd, &v.partitions)
-	addYesFlag(cmd)
-	addDryRunFlag(cmd, &v.dryRun)
+	addConfirmFlags(cmd)
 	return onlineFor(oneTopic, cmd, v.run)
 }
 
@@ -69,7 +67,7 @@ func (v *topicTrim) run(s *session, args []string) error {
 		}
 	}
 	what := plural(deleted, "record") + " of topic " + r.Topic
-	if result.Deleted = !v.dryRun && deleted > 0; result.Deleted {
+	if result.Deleted = !s.dryRun && deleted > 0; result.Deleted {
 		if err := s.confirm("delete " + what); err != nil {
 			return err
 		}
@@ -86,7 +84,7 @@ func (v *topicTrim) run(s *session, args []string) error {
 			t.row(p.Partition, p.OldStart, p.NewStart, p.End)
 		}
 		t.flush()
-		s.printf("\n%s %s.", tense(v.dryRun, "Deleted", "delete"), what)
+		s.printf("\n%s %s.", s.tense("Deleted", "delete"), what)
 		if kept > 0 {
 			s.printf("\nKept %s, because delayed messages wait among them. To drop those, use `millrace queue cancel`.", plural(kept, "record"))
 		}

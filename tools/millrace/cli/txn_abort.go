@@ -11,7 +11,6 @@ import (
 )
 
 func txnAbortCommand() *cobra.Command {
-	var dryRun bool
 	var hanging hangingFlags
 	cmd := &cobra.Command{
 		Use:   "abort TRANSACTIONAL-ID|--hanging",
@@ -22,20 +21,19 @@ func txnAbortCommand() *cobra.Command {
 		Args:    arguments(0, 1),
 	}
 	hanging.addTo(cmd, "abort the hanging transactions")
-	addYesFlag(cmd)
-	addDryRunFlag(cmd, &dryRun)
+	addConfirmFlags(cmd)
 	return onlineFor(oneTransaction, cmd, func(s *session, args []string) error {
 		switch {
 		case hanging.set == (len(args) == 1):
 			return errors.New("give either a transactional ID or --hanging")
 		case hanging.set:
-			return abortHanging(s, &hanging, dryRun)
+			return abortHanging(s, &hanging)
 		}
-		return abortTransaction(s, args[0], dryRun)
+		return abortTransaction(s, args[0])
 	})
 }
 
-func abortTransaction(s *session, id string, dryRun bool) error {
+func abortTransaction(s *session, id string) error {
 	txn, err := s.transaction(id)
 	switch {
 	case err != nil:
@@ -45,7 +43,7 @@ func abortTransaction(s *session, id string, dryRun bool) error {
 	case txn.State != admin.Ongoing:
 		return fmt.Errorf("the transaction of %s is in state %s, and ends once its partitions can be written; check `millrace cluster status`", id, txn.State)
 	}
-	if !dryRun {
+	if !s.dryRun {
 		if err := s.confirm("fence the producer of " + id + " and abort its transaction"); err != nil {
 			return err
 		}
@@ -56,13 +54,13 @@ func abortTransaction(s *session, id string, dryRun bool) error {
 	result := struct {
 		ID     string `json:"transactional_id"`
 		Fenced bool   `json:"fenced"`
-	}{id, !dryRun}
+	}{id, !s.dryRun}
 	return s.show(result, func() {
-		s.printf("%s the producer of %s, which aborts its open transaction.", tense(dryRun, "Fenced", "fence"), id)
+		s.printf("%s the producer of %s, which aborts its open transaction.", s.tense("Fenced", "fence"), id)
 	})
 }
 
-func abortHanging(s *session, flags *hangingFlags, dryRun bool) error {
+func abortHanging(s *session, flags *hangingFlags) error {
 	if flags.topic != "" {
 		if err := s.manage.RefuseAbortInCopies(s.ctx, flags.topic); err != nil {
 			return err
@@ -76,7 +74,7 @@ func abortHanging(s *session, flags *hangingFlags, dryRun bool) error {
 	if !s.json && len(found) > 0 {
 		printHanging(s, listHanging(found))
 	}
-	if !dryRun && len(found) > 0 {
+	if !s.dryRun && len(found) > 0 {
 		if err := s.confirm("abort " + what); err != nil {
 			return err
 		}
@@ -88,6 +86,6 @@ func abortHanging(s *session, flags *hangingFlags, dryRun bool) error {
 	result := struct {
 		Transactions []hangingTxn `json:"transactions"`
 		Aborted      bool         `json:"aborted"`
-	}{listHanging(found), !dryRun}
-	return s.show(result, func() { s.printf("%s %s.", tense(dryRun, "Aborted", "abort"), what) })
+	}{listHanging(found), !s.dryRun}
+	return s.show(result, func() { s.printf("%s %s.", s.tense("Aborted", "abort"), what) })
 }
