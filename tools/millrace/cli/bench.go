@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"millrace/bench/load"
-	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 	"millrace/tools/millrace/bench/suite"
 )
@@ -72,18 +71,13 @@ func benchCommand() *cobra.Command {
 }
 
 // completePlan adds the flags that need conversion.
-func (v *bench) completePlan() error {
+func (v *bench) completePlan() (err error) {
 	v.plan.RecordBytes, v.plan.MaxBytes, v.plan.Duration = int(v.recordBytes), int64(v.maxBytes), time.Duration(v.length)
 	if !v.cmd.Flags().Changed("replicas") {
 		v.plan.Replicas = usualReplicas
 	}
-	changes, err := admin.Scope{Topic: suite.TopicPrefix}.ParseChanges(v.set, nil)
-	if err != nil {
+	if v.plan.TopicConfig, err = parseTopicConfigs(suite.TopicPrefix, v.set); err != nil {
 		return err
-	}
-	v.plan.TopicConfig = map[string]string{}
-	for _, c := range changes {
-		v.plan.TopicConfig[c.Name] = *c.Value
 	}
 	return v.plan.Check()
 }

@@ -102,7 +102,7 @@ func (s *session) electPreferred(p *placement.State, chosen placement.Selection)
 		}
 		results = append(results, r)
 	}
-	err = s.show(results, func() {
+	return s.showChecked(results, len(failed) == 0, func() {
 		if len(results) == 0 {
 			s.printf("Every partition has its preferred leader.")
 			return
@@ -114,10 +114,6 @@ func (s *session) electPreferred(p *placement.State, chosen placement.Selection)
 		t.flush()
 		s.printf("\n%s %d of %s.", s.tense("Elected", "elect"), elected, plural(len(results), "preferred leader"))
 	})
-	if err == nil && len(failed) > 0 {
-		return ExitStatus(1)
-	}
-	return err
 }
 
 type uncleanElections struct {

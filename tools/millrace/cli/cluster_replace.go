@@ -63,7 +63,7 @@ func (v *clusterReplace) run(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	r := &replacement{AddVoters: []int32{}, RemoveVoters: []int32{}, Drain: []int32{}, members: map[int32]admin.QuorumMember{}}
+	r := &replacement{AddVoters: []int32{}, RemoveVoters: []int32{}, Drain: []int32{}}
 	if err := v.plan(s, p, r, dead); err != nil {
 		return fmt.Errorf("cannot replace %s: %w", nodes, err)
 	}
@@ -107,13 +107,9 @@ func (v *clusterReplace) run(s *session, args []string) error {
 }
 
 // plan checks everything that it can before the first change.
-func (v *clusterReplace) plan(s *session, p *placement.State, r *replacement, dead []int32) error {
-	members, err := s.manage.QuorumMembers(s.ctx)
-	if err != nil {
+func (v *clusterReplace) plan(s *session, p *placement.State, r *replacement, dead []int32) (err error) {
+	if r.members, err = s.quorumMembersByID(); err != nil {
 		return err
-	}
-	for _, m := range members {
-		r.members[m.Node] = m
 	}
 	for _, id := range dead {
 		b, m := p.Broker(id), r.members[id]
@@ -151,6 +147,15 @@ func (v *clusterReplace) plan(s *session, p *placement.State, r *replacement, de
 	return err
 }
 
+func (s *session) quorumMembersByID() (map[int32]admin.QuorumMember, error) {
+	members, err := s.manage.QuorumMembers(s.ctx)
+	byID := map[int32]admin.QuorumMember{}
+	for _, m := range members {
+		byID[m.Node] = m
+	}
+	return byID, err
+}
+
 // checkDead fails if a node runs. m is the zero value unless the node is a member of the quorum.
 func checkDead(p *placement.State, id int32, m admin.QuorumMember) error {
 	if b := p.Broker(id); b != nil && b.Status == balance.Up || b == nil && m.Up || m.Role == "leader" {
@@ -165,13 +170,9 @@ func checkStillDead(s *session, dead []int32) error {
 	if err != nil {
 		return err
 	}
-	members, err := s.manage.QuorumMembers(s.ctx)
+	byID, err := s.quorumMembersByID()
 	if err != nil {
 		return err
-	}
-	byID := map[int32]admin.QuorumMember{}
-	for _, m := range members {
-		byID[m.Node] = m
 	}
 	for _, id := range dead {
 		if err := checkDead(p, id, byID[id]); err != nil {

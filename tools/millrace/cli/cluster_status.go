@@ -27,10 +27,7 @@ func clusterStatusCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := s.show(h, func() { s.printHealth(h) }); err != nil || h.Healthy {
-			return err
-		}
-		return ExitStatus(1)
+		return s.showChecked(h, h.Healthy, func() { s.printHealth(h) })
 	})
 }
 

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -45,6 +46,24 @@ func Commands() (commands []*cobra.Command) {
 		commands = append(commands, build())
 	}
 	return commands
+}
+
+// Root returns the command of the program, with the top-level verbs.
+func Root(short, version string) *cobra.Command {
+	root := parent("millrace", short, "", Commands()...)
+	root.Version, root.SilenceErrors, root.SilenceUsage = version, true, true
+	root.SetVersionTemplate("{{.Version}}\n")
+	return root
+}
+
+// Execute runs root and returns the exit status: 0 on success, the value of an ExitStatus error, or 1 for any other error.
+func Execute(root *cobra.Command) int {
+	err := root.Execute()
+	if status, ok := errors.AsType[ExitStatus](err); ok || err == nil {
+		return int(status)
+	}
+	PrintError(root.ErrOrStderr(), err)
+	return 1
 }
 
 // parent returns a command that only groups verbs.

@@ -80,6 +80,16 @@ func (s *session) warnIfUnused(scope admin.Scope, name string) {
 	}
 }
 
+// parseTopicConfigs returns the values of KEY=VALUE assignments by their keys.
+func parseTopicConfigs(topic string, assignments []string) (map[string]string, error) {
+	changes, err := admin.Scope{Topic: topic}.ParseChanges(assignments, nil)
+	values := map[string]string{}
+	for _, c := range changes {
+		values[c.Name] = *c.Value
+	}
+	return values, err
+}
+
 func configNames(values []admin.Config) (names []string) {
 	for _, v := range values {
 		names = append(names, v.Name)

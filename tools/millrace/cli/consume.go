@@ -191,11 +191,7 @@ func (v *consume) warnOfMissedJobs(s *session, topic string, settings queues.Top
 
 // plan gives c its topic, and the offsets at which it starts and stops.
 func (v *consume) plan(s *session, topic string, c *consumer) error {
-	t, err := s.topic(topic)
-	if err != nil {
-		return err
-	}
-	partitions, err := selectPartitions(t, v.partitions)
+	t, partitions, err := s.partitionsOf(topic, v.partitions)
 	if err != nil {
 		return err
 	}

@@ -26,13 +26,7 @@ func (s *session) splitOffline(t admin.Topic, partitions []int32) (online, offli
 			t = now
 		}
 	}
-	for _, p := range partitions {
-		if isOffline(p) {
-			offline = append(offline, p)
-		} else {
-			online = append(online, p)
-		}
-	}
+	online, offline = splitByLeader(t, partitions)
 	if len(online) == 0 {
 		return offline, nil
 	}
@@ -59,10 +53,7 @@ func unresolvedOffset(p records.Position) kgo.Offset {
 type leftOutError struct{ partitions []int32 }
 
 func (e leftOutError) Error() string {
-	if len(e.partitions) == 1 {
-		return "the output lacks partition " + joinIDs(e.partitions)
-	}
-	return "the output lacks partitions " + joinIDs(e.partitions)
+	return "the output lacks " + namedIDs("partition", e.partitions)
 }
 
 func (leftOutError) Unwrap() error { return kerr.LeaderNotAvailable }

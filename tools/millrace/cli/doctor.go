@@ -26,8 +26,5 @@ func checkStore(s *session, dirs []string) error {
 		return err
 	}
 	findings := doctor.CheckStore(status, time.Now())
-	if err := s.show(findings, func() { doctor.Write(s.out, findings) }); err != nil || doctor.Count(findings, doctor.Problem) == 0 {
-		return err
-	}
-	return ExitStatus(1)
+	return s.showChecked(findings, doctor.Count(findings, doctor.Problem) == 0, func() { doctor.Write(s.out, findings) })
 }

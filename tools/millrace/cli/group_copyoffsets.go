@@ -78,11 +78,7 @@ func (v *groupCopyOffsets) run(s *session, args []string) error {
 		return err
 	}
 	if !s.json {
-		t := s.table("TOPIC", "PARTITION", "OLD", "NEW", "LAG")
-		for _, m := range moves {
-			t.row(m.Topic, m.Partition, m.Old, m.New, m.Lag)
-		}
-		t.flush()
+		s.printOffsetMoves(moves)
 		s.printf("")
 	}
 	if len(source.Members) > 0 {
@@ -172,10 +168,11 @@ func planCopy(s *session, target *admin.Group, copied kadm.Offsets) (moves []adm
 // clampOffsets moves each offset that is outside its log to the nearer end. It returns the range of the partitions that are online,
 // and the number of offsets beyond the end that no leader epoch explains.
 func clampOffsets(s *session, topic string, copied map[int32]kadm.Offset) (logs records.Range, beyond int64, _ error) {
-	online, offline, err := s.splitByLeader(topic, slices.Collect(maps.Keys(copied)))
+	t, partitions, err := s.partitionsOf(topic, slices.Collect(maps.Keys(copied)))
 	if err != nil {
 		return logs, 0, err
 	}
+	online, offline := splitByLeader(t, partitions)
 	if len(offline) > 0 {
 		s.notef("Offsets are copied unchecked where topic %s is offline: %s.", topic, namedIDs("partition", offline))
 	}

@@ -98,17 +98,21 @@ func (v *groupSeek) run(s *session, args []string) error {
 		}
 	}
 	return s.show(result, func() {
-		t := s.table("TOPIC", "PARTITION", "OLD", "NEW", "LAG")
-		for _, o := range result.Offsets {
-			t.row(o.Topic, o.Partition, o.Old, o.New, o.Lag)
-		}
-		t.flush()
+		s.printOffsetMoves(result.Offsets)
 		if exists {
 			s.printf("\n%s %s of group %s.", s.tense("Moved", "move"), plural(len(result.Offsets), "offset"), name)
 		} else {
 			s.printf("\n%s group %s.", s.tense("Created", "create"), name)
 		}
 	})
+}
+
+func (s *session) printOffsetMoves(moves []admin.OffsetMove) {
+	t := s.table("TOPIC", "PARTITION", "OLD", "NEW", "LAG")
+	for _, m := range moves {
+		t.row(m.Topic, m.Partition, m.Old, m.New, m.Lag)
+	}
+	t.flush()
 }
 
 // noteSkipped says which records the moves skip, and returns their number.

@@ -52,15 +52,19 @@ func addPartitionFlag(cmd *cobra.Command, partitions *[]int32) {
 	cmd.Flags().Lookup("partition").DefValue = "all"
 }
 
-// selectPartitions returns the wanted partitions of a topic in ascending order, or all if none is wanted.
-func selectPartitions(t admin.Topic, wanted []int32) ([]int32, error) {
+// partitionsOf looks up a topic, and returns its wanted partitions in ascending order, or all if none is wanted.
+func (s *session) partitionsOf(topic string, wanted []int32) (admin.Topic, []int32, error) {
+	t, err := s.topic(topic)
+	if err != nil {
+		return t, nil, err
+	}
 	if len(wanted) == 0 {
-		return t.Indexes(), nil
+		return t, t.Indexes(), nil
 	}
 	for _, p := range wanted {
 		if p < 0 || int(p) >= len(t.Partitions) {
-			return nil, fmt.Errorf("topic %s has no partition %d; use 0 to %d", t.Name, p, len(t.Partitions)-1)
+			return t, nil, fmt.Errorf("topic %s has no partition %d; use 0 to %d", t.Name, p, len(t.Partitions)-1)
 		}
 	}
-	return slices.Compact(slices.Sorted(slices.Values(wanted))), nil
+	return t, slices.Compact(slices.Sorted(slices.Values(wanted))), nil
 }

@@ -16,9 +16,7 @@ import (
 	"millrace/tools/client/mirroring"
 )
 
-const (
-	watchInterval = 2 * time.Second
-)
+const watchInterval = 2 * time.Second
 
 // mirrorStatus is one run of the verb.
 type mirrorStatus struct {

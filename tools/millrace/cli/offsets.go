@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"millrace/tools/client/admin"
 	"millrace/tools/client/records"
 )
 
@@ -25,23 +26,19 @@ func (s *session) logRange(q records.OffsetQuery) (records.Range, error) {
 // logRangeOf looks up a topic and returns the range of the wanted partitions, or of all if none is wanted. It fails at once
 // if one of them is offline.
 func (s *session) logRangeOf(topic string, wanted []int32) (records.Range, error) {
-	online, offline, err := s.splitByLeader(topic, wanted)
+	t, partitions, err := s.partitionsOf(topic, wanted)
 	if err != nil {
 		return records.Range{}, err
 	}
+	online, offline := splitByLeader(t, partitions)
 	if len(offline) > 0 {
 		return records.Range{}, fmt.Errorf("the offsets of %s-%d are unknown while it is offline; try again later, or choose other partitions", topic, offline[0])
 	}
 	return s.logRange(records.OffsetQuery{Topic: topic, Partitions: online})
 }
 
-// splitByLeader looks up a topic and divides the wanted partitions, or all if none is wanted.
-func (s *session) splitByLeader(topic string, wanted []int32) (online, offline []int32, _ error) {
-	t, err := s.topic(topic)
-	if err != nil {
-		return nil, nil, err
-	}
-	partitions, err := selectPartitions(t, wanted)
+// splitByLeader divides partitions of t into those with and those without a leader.
+func splitByLeader(t admin.Topic, partitions []int32) (online, offline []int32) {
 	for _, p := range partitions {
 		if t.Partitions[p].Leader < 0 {
 			offline = append(offline, p)
@@ -49,5 +46,5 @@ func (s *session) splitByLeader(topic string, wanted []int32) (online, offline [
 			online = append(online, p)
 		}
 	}
-	return online, offline, err
+	return online, offline
 }

@@ -39,6 +39,14 @@ func (s *session) show(value any, text func()) error {
 	return err
 }
 
+// showChecked is show for the result of a check. Unless the check has passed, the exit status is 1.
+func (s *session) showChecked(value any, passed bool, text func()) error {
+	if err := s.show(value, text); err != nil || passed {
+		return err
+	}
+	return ExitStatus(1)
+}
+
 // forOutput returns format, which appends a record's text. For a terminal, it escapes that text.
 func (s *session) forOutput(format func([]byte, *kgo.Record) []byte, isJSON bool) func([]byte, *kgo.Record) []byte {
 	switch {

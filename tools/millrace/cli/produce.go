@@ -252,16 +252,15 @@ const defaultBatchBytes = 1<<20 + 12
 
 // batchLimit checks the topic and the partition, and returns the size of the largest batch that the topic accepts.
 func (v *produce) batchLimit(s *session, topic string) (int, error) {
-	t, err := s.topic(topic)
+	var wanted []int32
+	if v.partition != -1 {
+		wanted = []int32{v.partition}
+	}
+	t, _, err := s.partitionsOf(topic, wanted)
 	if err != nil {
 		return 0, err
 	}
 	v.partitions = len(t.Partitions)
-	if v.partition != -1 {
-		if _, err := selectPartitions(t, []int32{v.partition}); err != nil {
-			return 0, err
-		}
-	}
 	scope := admin.Scope{Topic: topic}
 	values, err := s.configs(scope)
 	if isDenial(err) { // a producer needs no right to read configs

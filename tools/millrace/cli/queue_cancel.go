@@ -28,19 +28,16 @@ func queueCancelCommand() *cobra.Command {
 
 func cancelMessages(s *session, args []string) (err error) {
 	results := make([]cancelledMessage, len(args)-1)
+	var partitions []int32
 	for i, arg := range args[1:] {
 		if results[i].place, err = parsePlace(arg); err != nil {
 			return err
 		}
+		partitions = append(partitions, results[i].Partition)
 	}
-	t, err := s.topic(args[0])
+	t, _, err := s.partitionsOf(args[0], partitions)
 	if err != nil {
 		return err
-	}
-	for _, r := range results {
-		if _, err := selectPartitions(t, []int32{r.Partition}); err != nil {
-			return err
-		}
 	}
 	missed := 0
 	for i := range results {

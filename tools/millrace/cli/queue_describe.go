@@ -3,7 +3,6 @@ package cli
 import (
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -69,10 +68,7 @@ func describeQueue(s *session, args []string) error {
 func (s *session) printQueues(all []queues.Summary) {
 	t, estimated := s.table("QUEUE", "READY", "LOCKED", "RETRYING", "DELAYED", "DEAD", "OLDEST", "DELIVERED/S", "ACCEPTED/S"), false
 	for _, q := range all {
-		oldest := ""
-		if q.OldestAgeMs >= 0 {
-			oldest = (time.Duration(q.OldestAgeMs) * time.Millisecond).Round(time.Second).String()
-		}
+		oldest := inSeconds(optional(q.OldestAgeMs))
 		if q.OldestAgeAtLeast {
 			oldest = ">=" + oldest
 		}

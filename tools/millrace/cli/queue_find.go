@@ -33,12 +33,8 @@ func (v *search) find(s *session, topic string) (all queues.FoundPage, err error
 	if v.count < 1 {
 		return all, fmt.Errorf("invalid --count %d; use 1 or more", v.count)
 	}
-	t, err := s.topic(topic)
-	if err != nil {
-		return all, err
-	}
 	q := queues.FindQuery{Topic: topic, Key: v.key, Headers: v.headers}
-	if q.Partitions, err = selectPartitions(t, v.partitions); err != nil {
+	if _, q.Partitions, err = s.partitionsOf(topic, v.partitions); err != nil {
 		return all, err
 	}
 	all.Indexed = true

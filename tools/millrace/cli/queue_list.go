@@ -88,14 +88,11 @@ func (v *queueList) run(s *session, args []string) error {
 	if v.count < 1 {
 		return fmt.Errorf("invalid --count %d; use 1 or more", v.count)
 	}
-	t, err := s.topic(args[0])
+	t, partitions, err := s.partitionsOf(args[0], v.partitions)
 	if err != nil {
 		return err
 	}
-	q := queues.WaitingQuery{Topic: t.Name}
-	if q.Partitions, err = selectPartitions(t, v.partitions); err != nil {
-		return err
-	}
+	q := queues.WaitingQuery{Topic: t.Name, Partitions: partitions}
 	var all queues.WaitingPage
 	for more := true; more; more = q.Cursor != "" && len(all.Messages) < v.count {
 		q.Limit = min(v.count-len(all.Messages), queues.MaxWaitingPage)

@@ -10,7 +10,6 @@ import (
 
 	"millrace/broker/feature/schema"
 	"millrace/net/wait"
-	"millrace/tools/client/admin"
 	"millrace/tools/client/content"
 	"millrace/tools/client/queues"
 )
@@ -61,11 +60,5 @@ func (w *queueWorker) returnUndecoded(ctx context.Context, job queues.Job, name 
 		queues.Undo(ctx, w.queue, job.Receipt) // after a failure the lock expires
 		return
 	}
-	if err := queues.Release(ctx, w.queue, job.Receipt)[0].Err; err != nil {
-		w.lost.Add(1)
-		w.notef("%s cannot be decoded (%v), and its release is not confirmed: %v.", name, reason, admin.Concise(err))
-		return
-	}
-	w.released.Add(1)
-	w.notef("%s cannot be decoded (%v), and %s.", name, reason, w.afterRelease(job))
+	w.release(ctx, job, fmt.Sprintf("%s cannot be decoded (%v)", name, reason))
 }

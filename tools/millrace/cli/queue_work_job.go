@@ -72,14 +72,19 @@ func (w *queueWorker) work(job queues.Job) {
 		}
 		w.notef("%s failed with %v. The attempt does not count, because the worker's output is closed.", name, state)
 	default:
-		if err := queues.Release(ctx, w.queue, job.Receipt)[0].Err; err != nil {
-			w.lost.Add(1)
-			w.notef("%s failed with %v, and its release is not confirmed: %v.", name, state, admin.Concise(err))
-			return
-		}
-		w.released.Add(1)
-		w.notef("%s failed with %v, and %s.", name, state, w.afterRelease(job))
+		w.release(ctx, job, fmt.Sprintf("%s failed with %v", name, state))
 	}
+}
+
+// release ends a failed attempt, and writes a note that begins with failure.
+func (w *queueWorker) release(ctx context.Context, job queues.Job, failure string) {
+	if err := queues.Release(ctx, w.queue, job.Receipt)[0].Err; err != nil {
+		w.lost.Add(1)
+		w.notef("%s, and its release is not confirmed: %v.", failure, admin.Concise(err))
+		return
+	}
+	w.released.Add(1)
+	w.notef("%s, and %s.", failure, w.afterRelease(job))
 }
 
 // afterRelease says what becomes of a released job, as far as the worker can read the queue's settings.

@@ -49,20 +49,15 @@ func restoreCommand() *cobra.Command {
 	skipLost := cmd.Flags().Bool("skip-lost", false, "continue a restore that has stopped at missing or corrupt objects, without their records")
 	addDryRunFlag(cmd)
 	cmd.MarkFlagsMutuallyExclusive("skip-lost", "dry-run")
-	return online(cmd, func(s *session, _ []string) error {
+	return online(cmd, func(s *session, _ []string) (err error) {
 		if *skipLost {
 			return skipLostObjects(s)
 		}
 		if c.As != "" && c.Topic == "" {
 			return errors.New("--as needs --topic")
 		}
-		changes, err := admin.Scope{Topic: "any"}.ParseChanges(*configs, nil)
-		if err != nil {
+		if c.Configs, err = parseTopicConfigs("any", *configs); err != nil {
 			return err
-		}
-		c.Configs = map[string]string{}
-		for _, change := range changes {
-			c.Configs[change.Name] = *change.Value
 		}
 		c.DryRun = s.dryRun
 		return restore(s, c)

@@ -60,7 +60,7 @@ func (s schemaSession) showVerdict(subject, path string, compatible bool, reason
 	if level.Text != "" {
 		against += " at the level " + level.Text
 	}
-	err := s.show(checkedSchema{subject, level.Text, compatible, append([]string{}, reasons...)}, func() {
+	return s.showChecked(checkedSchema{subject, level.Text, compatible, append([]string{}, reasons...)}, compatible, func() {
 		if compatible {
 			s.printf("%s is compatible with %s.", path, against)
 			return
@@ -70,8 +70,4 @@ func (s schemaSession) showVerdict(subject, path string, compatible bool, reason
 			s.printf("  %s", reason)
 		}
 	})
-	if err == nil && !compatible {
-		return ExitStatus(1)
-	}
-	return err
 }

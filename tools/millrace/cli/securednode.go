@@ -113,8 +113,11 @@ func (i *issuer) nodeFiles(id int, a nodeAddress, start string) ([]issuedFile, e
 	}, err
 }
 
-// nodes returns the addresses in the directory's profile for clients.
-func (i *issuer) nodes() (nodes []nodeAddress, err error) {
+// loadCluster loads the authority, and returns the addresses in the directory's profile for clients.
+func (i *issuer) loadCluster() (nodes []nodeAddress, err error) {
+	if err := i.load(); err != nil {
+		return nil, err
+	}
 	c, err := loadProfile(i.path(clientProfile))
 	if err != nil {
 		return nil, err

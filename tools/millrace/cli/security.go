@@ -42,11 +42,12 @@ type issuer struct {
 	aliases   []string // further names in the certificates of nodes
 }
 
-func (i *issuer) addFlags(cmd *cobra.Command) {
-	i.lifetime = duration(defaultLifetime)
+func addIssuerFlags(cmd *cobra.Command) *issuer {
+	i := &issuer{lifetime: duration(defaultLifetime)}
 	cmd.Flags().StringVar(&i.dir, "dir", "secure", "the `DIR` of the authority and of the files that it issues")
 	cmd.Flags().Var(&i.lifetime, "valid", "how long a certificate is valid")
 	cmd.Flags().Lookup("valid").DefValue = fmt.Sprintf("%dd", defaultLifetime/day)
+	return i
 }
 
 func (i *issuer) path(names ...string) string { return filepath.Join(i.dir, filepath.Join(names...)) }
@@ -101,8 +102,8 @@ type issuedFile struct {
 	mode    fs.FileMode
 }
 
-// createFiles writes all files or none.
-func createFiles(files []issuedFile) error {
+// createFiles writes all files or none, and then shows them as showFiles does.
+func (s *session) createFiles(files []issuedFile, next string) error {
 	for _, f := range files {
 		if _, err := os.Lstat(f.Path); err == nil {
 			return existsError(f.Path)
@@ -116,7 +117,7 @@ func createFiles(files []issuedFile) error {
 			return err
 		}
 	}
-	return nil
+	return s.showFiles(files, next)
 }
 
 // showFiles prints the files, and then what to do with them.

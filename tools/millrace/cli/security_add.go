@@ -21,9 +21,7 @@ func securityAddNodeCommand() *cobra.Command {
 		Example: "  millrace security add-node 4 10.0.0.4",
 		Args:    arguments(2, 2),
 	}
-	var i issuer
-	i.addFlags(cmd)
-	return offline(cmd, i.addNode)
+	return offline(cmd, addIssuerFlags(cmd).addNode)
 }
 
 func (i *issuer) addNode(s *session, args []string) error {
@@ -35,21 +33,15 @@ func (i *issuer) addNode(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	if err := i.load(); err != nil {
-		return err
-	}
-	nodes, err := i.nodes()
+	nodes, err := i.loadCluster()
 	if err != nil {
 		return err
 	}
 	files, err := i.nodeFiles(int(id), a, config.JoinKey+"="+strings.Join(addressesAt(nodes, controllerPort), ",")+"\n")
-	if err == nil {
-		err = createFiles(files)
-	}
 	if err != nil {
 		return err
 	}
-	return s.showFiles(files, "Add the configs that you have added on the other nodes, such as "+config.StoreURL+", to server.properties.\n"+
+	return s.createFiles(files, "Add the configs that you have added on the other nodes, such as "+config.StoreURL+", to server.properties.\n"+
 		"Copy "+i.path(nodeDir(int(id)))+" to the node's machine, and run this in it:\n  millrace serve --config server.properties\n"+
 		"If it replaces a node, update bootstrap.servers in all profiles and clients.")
 }
@@ -62,9 +54,7 @@ func securityAddClientCommand() *cobra.Command {
 		Example: "  millrace security add-client billing\n  millrace acl allow CN=billing consume --topic orders --group billing",
 		Args:    arguments(1, 1),
 	}
-	var i issuer
-	i.addFlags(cmd)
-	return offline(cmd, i.addClient)
+	return offline(cmd, addIssuerFlags(cmd).addClient)
 }
 
 // clientName is a name that needs no escaping in a path or in a distinguished name.
@@ -78,10 +68,7 @@ func (i *issuer) addClient(s *session, args []string) error {
 	if strings.EqualFold(name, nodeName) {
 		return fmt.Errorf("%s is the name of the nodes, which may do anything; choose another", name)
 	}
-	if err := i.load(); err != nil {
-		return err
-	}
-	nodes, err := i.nodes()
+	nodes, err := i.loadCluster()
 	if err != nil {
 		return err
 	}
@@ -95,8 +82,5 @@ func (i *issuer) addClient(s *session, args []string) error {
 		return err
 	}
 	files := []issuedFile{keyStore, {i.path("clients", name+profileSuffix), "profile that uses them", nil, c.profile(), secretFile}}
-	if err := createFiles(files); err != nil {
-		return err
-	}
-	return s.showFiles(files, "Give the client its rights with `millrace acl allow CN="+name+"`.")
+	return s.createFiles(files, "Give the client its rights with `millrace acl allow CN="+name+"`.")
 }

@@ -27,8 +27,7 @@ func securityInitCommand() *cobra.Command {
 		Example: "  millrace security init 10.0.0.1 10.0.0.2 10.0.0.3\n  millrace security init localhost:9092 localhost:9192 localhost:9292 --dir trial",
 		Args:    arguments(1, unlimited),
 	}
-	var i issuer
-	i.addFlags(cmd)
+	i := addIssuerFlags(cmd)
 	cmd.Flags().StringArrayVar(&i.aliases, "alias", nil, "make the nodes' certificates valid for `HOST` too, which may begin with *.; may be repeated")
 	return offline(cmd, func(s *session, args []string) error {
 		for _, alias := range i.aliases {
@@ -41,13 +40,10 @@ func securityInitCommand() *cobra.Command {
 			return err
 		}
 		files, err := i.clusterFiles(nodes)
-		if err == nil {
-			err = createFiles(files)
-		}
 		if err != nil {
 			return err
 		}
-		return s.showFiles(files, "Copy each node's directory to its machine, and run this in it:\n"+
+		return s.createFiles(files, "Copy each node's directory to its machine, and run this in it:\n"+
 			"  millrace serve --config server.properties\n"+
 			"Then administer the cluster:\n"+
 			"  export "+profileVariable+"="+display.ShellWord(i.path(adminProfile))+"\n"+

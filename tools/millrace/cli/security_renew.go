@@ -20,9 +20,7 @@ func securityRenewCommand() *cobra.Command {
 		Example: "  millrace security renew secure/node*/node.pem",
 		Args:    arguments(1, unlimited),
 	}
-	var i issuer
-	i.addFlags(cmd)
-	return offline(cmd, i.renew)
+	return offline(cmd, addIssuerFlags(cmd).renew)
 }
 
 func (i *issuer) renew(s *session, paths []string) error {

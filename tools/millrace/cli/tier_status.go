@@ -37,14 +37,10 @@ func tierStatusCommand() *cobra.Command {
 
 // showWithProblems is show for a result that has the exit status 1 if there are problems.
 func (s *session) showWithProblems(value any, problems []string, text func()) error {
-	err := s.show(value, func() {
+	return s.showChecked(value, len(problems) == 0, func() {
 		text()
 		s.printList("Problems:", problems)
 	})
-	if err == nil && len(problems) > 0 {
-		return ExitStatus(1)
-	}
-	return err
 }
 
 func (s *session) printTierStatus(status tiers.Status) {

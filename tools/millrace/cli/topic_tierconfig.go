@@ -14,12 +14,7 @@ var localRetentions = []string{"local.retention.ms", "local.retention.bytes"}
 // warnOfTierConfigs notes why the assignments that a topic has just been given may not do what they were meant to. It ignores
 // errors, because the caller may lack the rights to look.
 func (s *session) warnOfTierConfigs(topic string, assignments []string) {
-	scope := admin.Scope{Topic: topic}
-	changes, _ := scope.ParseChanges(assignments, nil)
-	values := map[string]string{}
-	for _, c := range changes {
-		values[c.Name] = *c.Value
-	}
+	values, _ := parseTopicConfigs(topic, assignments)
 	enables := values[config.TierEnable] == "true"
 	// -2 is the whole retention, and -1 no limit.
 	limitsDisk := func(name string) bool { return !slices.Contains([]string{"", "-1", "-2"}, values[name]) }
@@ -29,7 +24,7 @@ func (s *session) warnOfTierConfigs(topic string, assignments []string) {
 	}
 	s, cancel := s.briefly()
 	defer cancel()
-	stored, _ := s.manage.Configs(s.ctx, scope)
+	stored, _ := s.manage.Configs(s.ctx, admin.Scope{Topic: topic})
 	for _, c := range stored {
 		if _, changed := values[c.Name]; !changed && c.Value != nil { // the broker that answers may not have the changes yet
 			values[c.Name] = *c.Value

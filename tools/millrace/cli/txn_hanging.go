@@ -47,11 +47,7 @@ func (h *hangingFlags) addTo(cmd *cobra.Command, usage string) {
 func (h *hangingFlags) find(s *session) ([]kadm.DescribedProducer, error) {
 	var selected kadm.TopicsSet
 	if h.topic != "" {
-		t, err := s.topic(h.topic)
-		if err != nil {
-			return nil, err
-		}
-		partitions, err := selectPartitions(t, h.partitions)
+		_, partitions, err := s.partitionsOf(h.topic, h.partitions)
 		if err != nil {
 			return nil, err
 		}

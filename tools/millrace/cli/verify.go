@@ -103,10 +103,7 @@ func verifyCluster(s *session, topics []string) error {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition),
 			cmp.Compare(a.FirstOffset, b.FirstOffset), cmp.Compare(a.Broker, b.Broker))
 	})
-	if err := s.show(result, func() { s.printVerification(result) }); err != nil || len(result.Differences) == 0 {
-		return err
-	}
-	return ExitStatus(1)
+	return s.showChecked(result, len(result.Differences) == 0, func() { s.printVerification(result) })
 }
 
 // verifyPartition compares the replicas of p. A deletion or a compaction that is under way can look like a difference, so such a

@@ -2,7 +2,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"runtime"
@@ -16,26 +15,12 @@ import (
 var version = "devel"
 
 func main() {
-	err := rootCommand().Execute()
-	if status, ok := errors.AsType[cli.ExitStatus](err); ok {
-		os.Exit(int(status))
-	}
-	if err != nil {
-		cli.PrintError(os.Stderr, err)
-		os.Exit(1)
-	}
+	os.Exit(cli.Execute(rootCommand()))
 }
 
 func rootCommand() *cobra.Command {
-	root := &cobra.Command{
-		Use:           "millrace",
-		Short:         "The client commands of Millrace, a log broker that speaks Kafka's protocol",
-		Version:       fmt.Sprintf("millrace %s, %s %s/%s, client commands only", version, runtime.Version(), runtime.GOOS, runtime.GOARCH),
-		SilenceErrors: true,
-		SilenceUsage:  true,
-	}
-	cli.ExplainMistakes(root)
-	root.SetVersionTemplate("{{.Version}}\n")
+	root := cli.Root("The client commands of Millrace, a log broker that speaks Kafka's protocol",
+		fmt.Sprintf("millrace %s, %s %s/%s, client commands only", version, runtime.Version(), runtime.GOOS, runtime.GOARCH))
 	root.AddCommand(&cobra.Command{
 		Use:   "version",
 		Short: "Print the version and the Go release of this build",
@@ -43,6 +28,5 @@ func rootCommand() *cobra.Command {
 		Run:   func(cmd *cobra.Command, _ []string) { fmt.Fprintln(cmd.OutOrStdout(), root.Version) },
 	})
 	root.AddCommand(linuxCommands()...)
-	root.AddCommand(cli.Commands()...)
 	return root
 }
