@@ -31,10 +31,7 @@ func gapsOf(partition string) gaps {
 
 // checkpointed returns a partition's offset from a checkpoint file.
 func checkpointed(path, partition string) (offset int64, ok bool) {
-	lines, err := readCheckpoint(path, 3)
-	if err != nil {
-		return 0, false
-	}
+	lines, _ := readCheckpoint(path, 3) // none after an error
 	for _, l := range lines {
 		if fmt.Sprintf("%s-%s", l[0], l[1]) == partition {
 			offset, err := strconv.ParseInt(l[2], 10, 64)

@@ -30,9 +30,9 @@ func dumpDir(w io.Writer, dir string, records bool) error {
 	for _, e := range entries {
 		var err error
 		path := filepath.Join(dir, e.Name())
-		if _, _, partition := partitionDir(path); e.IsDir() || partition && vfs.IsDir(dir, e) {
+		if _, partition := partitionDir(path); e.IsDir() || partition && vfs.IsDir(dir, e) {
 			err = dumpDir(w, path, records)
-		} else if k := kindOf(path); k != unknownFile && k != ignoredFile && k != delayIndexFile && k != delayRunFile && k != lookupFile {
+		} else if f := formats[kindOf(path)]; f.batches || f.dump != nil {
 			if err = dumpFile(w, path, records); err != nil {
 				display.Fprintf(w, "%v\n", err)
 			}
@@ -44,31 +44,11 @@ func dumpDir(w io.Writer, dir string, records bool) error {
 
 func dumpFile(w io.Writer, path string, records bool) error {
 	display.Fprintf(w, "Dumping %s\n", path)
-	switch kindOf(path) {
-	case logFile, metadataSnapshotFile:
+	switch f := formats[kindOf(path)]; {
+	case f.batches:
 		return dumpLog(w, path, records)
-	case offsetIndexFile:
-		return dumpOffsetIndex(w, path)
-	case timeIndexFile:
-		return dumpTimeIndex(w, path)
-	case txnIndexFile:
-		return dumpTxnIndex(w, path)
-	case snapshotFile:
-		return dumpSnapshot(w, path)
-	case epochFile:
-		return dumpEpochs(w, path)
-	case checkpointFile:
-		return dumpCheckpoint(w, path)
-	case propertiesFile:
-		return dumpProperties(w, path)
-	case partitionMetadataFile:
-		return dumpPartitionMetadata(w, path)
-	case journalFile:
-		return dumpJournal(w, path)
-	case manifestFile:
-		return dumpManifest(w, path)
-	case cleanShutdownFile, txnChecksumFile:
-		return dumpText(w, path)
+	case f.dump != nil:
+		return f.dump(w, path)
 	}
 	return fmt.Errorf("%s: unrecognized file name", path)
 }

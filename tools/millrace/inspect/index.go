@@ -45,48 +45,36 @@ func eachEntry(b []byte, size int, f func(pos int, entry []byte)) (end int) {
 }
 
 func dumpOffsetIndex(w io.Writer, path string) error {
-	b, err := readIndex(path)
-	if err != nil {
-		return err
-	}
 	base, _ := baseOffset(path)
-	end := eachEntry(b, offsetEntry, func(_ int, e []byte) {
+	return dumpEntries(w, path, offsetEntry, func(_ int, e []byte) {
 		display.Fprintf(w, "offset: %d position: %d\n", base+int64(binary.BigEndian.Uint32(e)), binary.BigEndian.Uint32(e[4:]))
 	})
-	dumpRest(w, len(b), end)
-	return nil
 }
 
 func dumpTimeIndex(w io.Writer, path string) error {
+	base, _ := baseOffset(path)
+	return dumpEntries(w, path, timeEntry, func(_ int, e []byte) {
+		display.Fprintf(w, "timestamp: %d offset: %d\n", int64(binary.BigEndian.Uint64(e)), base+int64(binary.BigEndian.Uint32(e[8:])))
+	})
+}
+
+// dumpEntries calls dump for each entry of an index, and then says how many bytes follow them.
+func dumpEntries(w io.Writer, path string, size int, dump func(pos int, entry []byte)) error {
 	b, err := readIndex(path)
 	if err != nil {
 		return err
 	}
-	base, _ := baseOffset(path)
-	end := eachEntry(b, timeEntry, func(_ int, e []byte) {
-		display.Fprintf(w, "timestamp: %d offset: %d\n", int64(binary.BigEndian.Uint64(e)), base+int64(binary.BigEndian.Uint32(e[8:])))
-	})
-	dumpRest(w, len(b), end)
-	return nil
-}
-
-func dumpRest(w io.Writer, size, end int) {
-	if size > end {
-		display.Fprintf(w, "end at position: %d, %d bytes follow\n", end, size-end)
+	if end := eachEntry(b, size, dump); end < len(b) {
+		display.Fprintf(w, "end at position: %d, %d bytes follow\n", end, len(b)-end)
 	}
+	return nil
 }
 
 // verifyOffsetIndex checks each entry against the batch that it points to. log may be nil.
 func verifyOffsetIndex(path string, log *segmentLog, r *Report) error {
-	b, err := readIndex(path)
-	if err != nil {
-		return err
-	}
-	r.Files++
-	verifyLength(path, b, offsetEntry, r)
 	base, _ := baseOffset(path)
 	lastOffset, lastPosition := int64(-1), int64(-1)
-	eachEntry(b, offsetEntry, func(pos int, e []byte) {
+	return verifyEntries(path, r, offsetEntry, func(pos int, e []byte) {
 		offset, position := base+int64(binary.BigEndian.Uint32(e)), int64(binary.BigEndian.Uint32(e[4:]))
 		if offset <= lastOffset || position < lastPosition {
 			r.problem(path, int64(pos), "offset %d at %d comes after offset %d at %d", offset, position, lastOffset, lastPosition)
@@ -102,23 +90,16 @@ func verifyOffsetIndex(path string, log *segmentLog, r *Report) error {
 			r.problem(path, int64(pos), "offset %d: the batch at position %d has offsets %d to %d", offset, position, x.base, x.last)
 		}
 	})
-	return nil
 }
 
 // verifyTimeIndex checks that timestamps and offsets increase, and that each entry has the largest timestamp up to its
 // offset. log may be nil.
 func verifyTimeIndex(path string, log *segmentLog, r *Report) error {
-	b, err := readIndex(path)
-	if err != nil {
-		return err
-	}
-	r.Files++
-	verifyLength(path, b, timeEntry, r)
 	base, _ := baseOffset(path)
 	lastTime, lastOffset := int64(-1), int64(-1)
 	newest, seen := int64(-1), 0 // largest timestamp and number of the batches up to the entry
 	emptied := int64(-1)         // largest timestamp of batches emptied by compaction; only Kafka indexes those
-	eachEntry(b, timeEntry, func(pos int, e []byte) {
+	return verifyEntries(path, r, timeEntry, func(pos int, e []byte) {
 		timestamp, offset := int64(binary.BigEndian.Uint64(e)), base+int64(binary.BigEndian.Uint32(e[8:]))
 		if timestamp <= lastTime || offset < lastOffset {
 			r.problem(path, int64(pos), "time %d, offset %d comes after time %d, offset %d", timestamp, offset, lastTime, lastOffset)
@@ -134,20 +115,27 @@ func verifyTimeIndex(path string, log *segmentLog, r *Report) error {
 				newest = max(newest, x.maxTimestamp)
 			}
 		}
-		switch _, ok := log.holding(offset); {
+		switch ok := log.holds(offset); {
 		case !ok && log.whole:
 			r.problem(path, int64(pos), "time %d: the log has no offset %d", timestamp, offset)
 		case ok && newest != timestamp && max(newest, emptied) != timestamp:
 			r.problem(path, int64(pos), "time %d, offset %d: the newest record up to that offset has time %d", timestamp, offset, newest)
 		}
 	})
-	return nil
 }
 
-func verifyLength(path string, b []byte, entry int, r *Report) {
-	if rest := len(b) % entry; rest != 0 && !allZero(b[len(b)-rest:]) {
+// verifyEntries checks the length of an index, and calls verify for each entry.
+func verifyEntries(path string, r *Report, size int, verify func(pos int, entry []byte)) error {
+	b, err := readIndex(path)
+	if err != nil {
+		return err
+	}
+	r.Files++
+	if rest := len(b) % size; !allZero(b[len(b)-rest:]) {
 		r.problem(path, int64(len(b)-rest), "the file ends inside an entry")
 	}
+	eachEntry(b, size, verify)
+	return nil
 }
 
 // at returns the batch that begins at position.
@@ -159,11 +147,8 @@ func (s *segmentLog) at(position int64) (extent, bool) {
 	return s.batches[i], true
 }
 
-// holding returns the batch that contains offset.
-func (s *segmentLog) holding(offset int64) (extent, bool) {
+// holds reports whether a batch contains offset.
+func (s *segmentLog) holds(offset int64) bool {
 	i := sort.Search(len(s.batches), func(i int) bool { return s.batches[i].last >= offset })
-	if i == len(s.batches) || s.batches[i].base > offset {
-		return extent{}, false
-	}
-	return s.batches[i], true
+	return i < len(s.batches) && s.batches[i].base <= offset
 }

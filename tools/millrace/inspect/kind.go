@@ -1,80 +1,68 @@
 package inspect
 
 import (
+	"io"
 	"path/filepath"
 	"strconv"
 	"strings"
 )
 
-// kind is the type of a file, as determined by its name.
-type kind int
+// kind is the type of a file: its name, or a pattern for the name.
+type kind string
 
 const (
-	unknownFile kind = iota
-	logFile
-	offsetIndexFile
-	timeIndexFile
-	txnIndexFile
-	snapshotFile
-	metadataSnapshotFile
-	epochFile
-	checkpointFile
-	propertiesFile
-	partitionMetadataFile
-	cleanShutdownFile
-	journalFile
-	manifestFile
-	txnChecksumFile
-	delayIndexFile
-	delayRunFile
-	lookupFile
-	ignoredFile // .lock, markers, and leftovers that the next start removes
+	unknownFile          kind = "" // includes .lock, markers, and leftovers that the next start removes
+	logFile              kind = "*.log"
+	txnIndexFile         kind = "*.txnindex"
+	txnChecksumFile      kind = "*.txnsum"
+	metadataSnapshotFile kind = "*.checkpoint"
+	epochFile            kind = "leader-epoch-checkpoint"
+	checkpointFile       kind = "*-checkpoint"
+	journalFile          kind = ".journal/*"
 )
+
+// format says how the files of one kind are printed and checked. Each function may be nil.
+type format struct {
+	batches bool // dumpLog prints it
+	dump    func(w io.Writer, path string) error
+	verify  func(path string, r *Report) error
+	// verifyIndex checks the file against its segment's log, which may be nil.
+	verifyIndex func(path string, log *segmentLog, r *Report) error
+	// auxiliary makes verifyPartition call verify. It checks a partition's other files together with the segments, or not at all.
+	auxiliary bool
+}
+
+var formats = map[kind]format{
+	logFile:                {batches: true}, // verifyLog also returns the batches
+	metadataSnapshotFile:   {batches: true, verify: verifyMetadataSnapshot, auxiliary: true},
+	"*.index":              {dump: dumpOffsetIndex, verifyIndex: verifyOffsetIndex},
+	"*.timeindex":          {dump: dumpTimeIndex, verifyIndex: verifyTimeIndex},
+	txnIndexFile:           {dump: dumpTxnIndex, verifyIndex: verifyTxnIndex},
+	txnChecksumFile:        {dump: dumpText},
+	"*.snapshot":           {dump: dumpSnapshot, verify: verifySnapshot, auxiliary: true},
+	"partition.metadata":   {dump: dumpPartitionMetadata, verify: verifyPartitionMetadata, auxiliary: true},
+	epochFile:              {dump: dumpEpochs}, // verifyEpochs also returns the epochs
+	"delay.checkpoint":     {verify: verifyDelayIndex, auxiliary: true},
+	"*.run":                {verify: verifyDelayIndex},
+	"*.lookup":             {verify: verifyLookupFile, auxiliary: true},
+	checkpointFile:         {dump: dumpCheckpoint, verify: verifyCheckpoint},
+	".millrace_replayed":   {dump: dumpCheckpoint, verify: verifyCheckpoint},
+	".millrace_damaged":    {dump: dumpCheckpoint, verify: verifyCheckpoint},
+	".millrace_stopped":    {dump: dumpManifest, verify: verifyManifest},
+	"meta.properties":      {dump: dumpProperties, verify: verifyProperties},
+	".kafka_cleanshutdown": {dump: dumpText},
+	journalFile:            {dump: dumpJournal, verify: verifyJournal},
+}
 
 func kindOf(path string) kind {
 	if filepath.Base(filepath.Dir(path)) == ".journal" {
 		return journalFile
 	}
 	name := strings.TrimSuffix(filepath.Base(path), ".deleted")
-	switch name {
-	case "leader-epoch-checkpoint":
-		return epochFile
-	case "meta.properties":
-		return propertiesFile
-	case "partition.metadata":
-		return partitionMetadataFile
-	case ".kafka_cleanshutdown":
-		return cleanShutdownFile
-	case ".millrace_stopped":
-		return manifestFile
-	case ".millrace_replayed", ".millrace_damaged":
-		return checkpointFile
-	case "delay.checkpoint":
-		return delayIndexFile
-	case ".lock", ".millrace_after_kafka", ".millrace_ends":
-		return ignoredFile
-	}
-	switch filepath.Ext(name) {
-	case ".log":
-		return logFile
-	case ".index":
-		return offsetIndexFile
-	case ".timeindex":
-		return timeIndexFile
-	case ".txnindex":
-		return txnIndexFile
-	case ".txnsum":
-		return txnChecksumFile
-	case ".run":
-		return delayRunFile
-	case ".lookup":
-		return lookupFile
-	case ".snapshot":
-		return snapshotFile
-	case ".checkpoint":
-		return metadataSnapshotFile
-	case ".tmp", ".cleaned", ".swap", ".damaged":
-		return ignoredFile
+	for _, k := range []kind{kind(name), kind("*" + filepath.Ext(name))} {
+		if _, known := formats[k]; known {
+			return k
+		}
 	}
 	if strings.HasSuffix(name, "-checkpoint") {
 		return checkpointFile
@@ -92,15 +80,14 @@ func baseOffset(path string) (int64, bool) {
 	return n, err == nil && n >= 0
 }
 
-// partitionDir parses a directory name of the form TOPIC-PARTITION.
-func partitionDir(path string) (topic string, partition int32, ok bool) {
+// partitionDir parses a directory name of the form TOPIC-PARTITION. Without that form, topic is empty.
+func partitionDir(path string) (topic string, ok bool) {
 	name := filepath.Base(path)
 	i := strings.LastIndexByte(name, '-')
-	if i <= 0 {
-		return "", 0, false
+	if n, err := strconv.ParseInt(name[i+1:], 10, 32); i <= 0 || err != nil || n < 0 {
+		return "", false
 	}
-	n, err := strconv.ParseInt(name[i+1:], 10, 32)
-	return name[:i], int32(n), err == nil && n >= 0
+	return name[:i], true
 }
 
 // sibling returns the path of the same segment's file with another suffix.

@@ -28,10 +28,7 @@ func dumpLog(w io.Writer, path string, records bool) error {
 	if base, ok := baseOffset(path); ok && kindOf(path) == logFile {
 		display.Fprintf(w, "Log starting offset: %d\n", base)
 	}
-	topic, _, known := partitionDir(absDir(path))
-	if !known {
-		topic = ""
-	}
+	topic, _ := partitionDir(absDir(path))
 	if kindOf(path) == metadataSnapshotFile {
 		topic = meta.ClusterMetadata
 	}

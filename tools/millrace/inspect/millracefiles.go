@@ -30,13 +30,7 @@ func dumpJournal(w io.Writer, path string) error {
 }
 
 func verifyJournal(path string, r *Report) error {
-	s, err := journal.Read(path)
-	if err != nil {
-		r.problem(path, -1, "%v", err)
-		return nil
-	}
-	defer s.Close()
-	reportJournal(path, s, r)
+	checkJournal(path, func(file string) (journal.Scanned, error) { return journal.Read(file) }, r)
 	return nil
 }
 
@@ -69,19 +63,13 @@ func verifyManifest(path string, r *Report) error {
 	return err
 }
 
-// verifyJournalDir reads all journal files together, as startup does. A missing commit group may be detectable only
-// across files.
-func verifyJournalDir(path string, r *Report) {
-	s, err := journal.Scan(path)
+func checkJournal(path string, read func(string) (journal.Scanned, error), r *Report) {
+	s, err := read(path)
 	if err != nil {
 		r.problem(path, -1, "%v", err)
 		return
 	}
 	defer s.Close()
-	reportJournal(path, s, r)
-}
-
-func reportJournal(path string, s journal.Scanned, r *Report) {
 	if s.Missing > 0 {
 		r.problem(path, -1, "%d commit groups are corrupt or missing", s.Missing)
 	}

@@ -62,7 +62,7 @@ func readPartitionMetadata(path string) (topicID string, err error) {
 	for s.Scan() {
 		key, value, ok := strings.Cut(s.Text(), ":")
 		if !ok {
-			return "%s: malformed line %q", fmt.Errorf("%s: %q", path, s.Text())
+			return "", fmt.Errorf("%s: %q", path, s.Text())
 		}
 		fields[strings.TrimSpace(key)] = strings.TrimSpace(value)
 	}
@@ -71,7 +71,7 @@ func readPartitionMetadata(path string) (topicID string, err error) {
 	}
 	id, err := base64.RawURLEncoding.DecodeString(fields["topic_id"])
 	if err != nil || len(id) != 16 || fields["version"] != "0" {
-		return "%s: invalid version %q or topic_id %q", fmt.Errorf("%s: version %q, topic_id %q", path, fields["version"], fields["topic_id"])
+		return "", fmt.Errorf("%s: version %q, topic_id %q", path, fields["version"], fields["topic_id"])
 	}
 	return fields["topic_id"], nil
 }

@@ -8,17 +8,9 @@ import (
 	"millrace/tools/client/display"
 )
 
-func readSnapshot(path string) (*producer.State, error) {
+func dumpSnapshot(w io.Writer, path string) error {
 	s := producer.New(math.MaxInt64)
 	if err := s.ReadSnapshot(path); err != nil {
-		return nil, err
-	}
-	return s, nil
-}
-
-func dumpSnapshot(w io.Writer, path string) error {
-	s, err := readSnapshot(path)
-	if err != nil {
 		return err
 	}
 	for _, p := range s.Producers() {
@@ -30,7 +22,7 @@ func dumpSnapshot(w io.Writer, path string) error {
 
 func verifySnapshot(path string, r *Report) error {
 	r.Files++
-	if _, err := readSnapshot(path); err != nil {
+	if err := producer.New(math.MaxInt64).ReadSnapshot(path); err != nil {
 		r.problem(path, -1, "%v", err)
 	}
 	return nil

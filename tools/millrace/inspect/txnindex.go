@@ -11,16 +11,10 @@ import (
 )
 
 func dumpTxnIndex(w io.Writer, path string) error {
-	b, err := readIndex(path)
-	if err != nil {
-		return err
-	}
-	end := eachEntry(b, txnEntry, func(_ int, e []byte) {
+	return dumpEntries(w, path, txnEntry, func(_ int, e []byte) {
 		t := decodeAborted(e)
 		display.Fprintf(w, "version: %d producerId: %d firstOffset: %d lastOffset: %d lastStableOffset: %d\n", t.version, t.producer, t.first, t.last, t.stable)
 	})
-	dumpRest(w, len(b), end)
-	return nil
 }
 
 type aborted struct {
@@ -35,14 +29,8 @@ func decodeAborted(e []byte) aborted {
 
 // verifyTxnIndex checks that each abort marker lies in the segment. log may be nil.
 func verifyTxnIndex(path string, log *segmentLog, r *Report) error {
-	b, err := readIndex(path)
-	if err != nil {
-		return err
-	}
-	r.Files++
-	verifyLength(path, b, txnEntry, r)
 	last := int64(-1)
-	eachEntry(b, txnEntry, func(pos int, e []byte) {
+	return verifyEntries(path, r, txnEntry, func(pos int, e []byte) {
 		t := decodeAborted(e)
 		switch {
 		case t.version != 0:
@@ -57,11 +45,10 @@ func verifyTxnIndex(path string, log *segmentLog, r *Report) error {
 		if log == nil || !log.whole {
 			return
 		}
-		if _, ok := log.holding(t.last); !ok {
+		if !log.holds(t.last) {
 			r.problem(path, int64(pos), "the log has no abort marker at offset %d", t.last)
 		}
 	})
-	return nil
 }
 
 // verifyTxnChecksum compares a transaction index, which may be missing, with its checksum file. verifyTxnIndex reports a

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"millrace/segment/journal"
 	"millrace/segment/vfs"
 )
 
@@ -45,17 +46,17 @@ func verifyLogDir(path string, entries []os.DirEntry, r *Report) (first error) {
 	for _, e := range entries {
 		child := filepath.Join(path, e.Name())
 		if !vfs.IsDir(path, e) {
-			if k := kindOf(child); k == unknownFile || k == ignoredFile || k == cleanShutdownFile {
-				continue
+			if kindOf(child) != unknownFile {
+				note(verifyFile(child, r))
 			}
-			note(verifyFile(child, r))
 			continue
 		}
 		if e.Name() == ".journal" {
-			verifyJournalDir(child, r)
+			// Scan reads all files together, as startup does. A missing commit group may be detectable only across files.
+			checkJournal(child, journal.Scan, r)
 			continue
 		}
-		if _, _, ok := partitionDir(child); !ok {
+		if _, ok := partitionDir(child); !ok {
 			continue // lost+found, an orphan, or a partition being deleted
 		}
 		files, err := os.ReadDir(child)
@@ -130,38 +131,20 @@ func verifyPartition(path string, entries []os.DirEntry, r *Report) (end int64, 
 
 // verifyAuxiliary checks a partition's file other than a .log file.
 func verifyAuxiliary(path string, log *segmentLog, r *Report) error {
-	k := kindOf(path)
-	if log == nil && (k == offsetIndexFile || k == timeIndexFile || k == txnIndexFile) {
+	switch f := formats[kindOf(path)]; {
+	case f.verifyIndex != nil && log == nil:
 		r.problem(path, -1, "the segment's .log file is missing")
-		return nil
-	}
-	switch k {
-	case offsetIndexFile:
-		return verifyOffsetIndex(path, log, r)
-	case timeIndexFile:
-		return verifyTimeIndex(path, log, r)
-	case txnIndexFile:
-		return verifyTxnIndex(path, log, r)
-	case snapshotFile:
-		return verifySnapshot(path, r)
-	case metadataSnapshotFile:
-		return verifyMetadataSnapshot(path, r)
-	case partitionMetadataFile:
-		return verifyPartitionMetadata(path, r)
-	case delayIndexFile:
-		return verifyDelayIndex(path, r)
-	case lookupFile:
-		return verifyLookupFile(path, r)
+	case f.verifyIndex != nil:
+		return f.verifyIndex(path, log, r)
+	case f.auxiliary:
+		return f.verify(path, r)
 	}
 	return nil
 }
 
 // verifyEnds checks that each partition of a log dir reaches its recovery point, up to which it was flushed to disk.
 func verifyEnds(dir string, ends map[string]int64, r *Report) {
-	lines, err := readCheckpoint(filepath.Join(dir, "recovery-point-offset-checkpoint"), 3)
-	if err != nil {
-		return // verifyCheckpoint has reported it
-	}
+	lines, _ := readCheckpoint(filepath.Join(dir, "recovery-point-offset-checkpoint"), 3) // verifyCheckpoint has reported an error
 	for _, l := range lines {
 		if l[0][0] == '#' || strings.HasSuffix(l[0], "-future") { // the checksum line, or a future replica
 			continue
@@ -192,50 +175,29 @@ func verifyFollows(before, after *segmentLog, legal int64, r *Report) {
 
 // verifyFile checks one file. An index is checked against its segment's .log file, if that exists.
 func verifyFile(path string, r *Report) error {
-	beside := func() *segmentLog {
-		log, err := verifyLog(sibling(path, ".log"), &Report{})
-		if err != nil {
-			return nil
-		}
-		return log
-	}
-	switch kindOf(path) {
+	k := kindOf(path)
+	switch k {
+	case unknownFile:
+		return fmt.Errorf("%s: unrecognized file name", path)
 	case logFile:
 		_, err := verifyLog(path, r)
 		return err
-	case offsetIndexFile:
-		return verifyOffsetIndex(path, beside(), r)
-	case timeIndexFile:
-		return verifyTimeIndex(path, beside(), r)
-	case txnIndexFile:
-		verifyTxnChecksum(path, r)
-		return verifyTxnIndex(path, beside(), r)
-	case snapshotFile:
-		return verifySnapshot(path, r)
-	case metadataSnapshotFile:
-		return verifyMetadataSnapshot(path, r)
 	case epochFile:
 		verifyEpochs(path, r)
-		return nil
-	case checkpointFile:
-		return verifyCheckpoint(path, r)
-	case propertiesFile:
-		return verifyProperties(path, r)
-	case partitionMetadataFile:
-		return verifyPartitionMetadata(path, r)
-	case journalFile:
-		return verifyJournal(path, r)
-	case manifestFile:
-		return verifyManifest(path, r)
+	case txnIndexFile:
+		verifyTxnChecksum(path, r)
 	case txnChecksumFile:
 		verifyTxnChecksum(sibling(path, ".txnindex"), r)
-		return nil
-	case delayIndexFile, delayRunFile:
-		return verifyDelayIndex(path, r)
-	case lookupFile:
-		return verifyLookupFile(path, r)
-	case cleanShutdownFile:
-		return nil
 	}
-	return fmt.Errorf("%s: unrecognized file name", path)
+	switch f := formats[k]; {
+	case f.verifyIndex != nil:
+		log, err := verifyLog(sibling(path, ".log"), &Report{})
+		if err != nil {
+			log = nil
+		}
+		return f.verifyIndex(path, log, r)
+	case f.verify != nil:
+		return f.verify(path, r)
+	}
+	return nil
 }
