@@ -8,7 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"millrace/tools/client/admin"
+	"millrace/tools/client/definitions"
 	"millrace/tools/client/display"
+	"millrace/tools/client/queues"
 )
 
 // addYesFlag adds the flag that answers session.confirm.
@@ -69,4 +72,44 @@ func (s *session) confirm(action string) error {
 		}
 		return nil
 	}
+}
+
+// addFilterFlags adds the flags of a verb that can set the filter of a share group.
+func addFilterFlags(cmd *cobra.Command) {
+	cmd.Flags().Bool("force", false, "set a filter although its names do not fit the topic's schemas")
+	addConfirmFlags(cmd)
+}
+
+// approveFilter refuses a filter with mistakes, and asks before one excludes waiting jobs.
+func (s *session) approveFilter(r queues.FilterReview) error {
+	if len(r.Mistakes) > 0 && !s.force {
+		return fmt.Errorf("the filter was not set. %s To set it anyway, add --force", r.Objection())
+	}
+	if note := r.Note(); note != "" {
+		s.notef("%s", note)
+	}
+	switch loss := r.Loss(); {
+	case loss != "" && !s.dryRun && !s.yes:
+		return s.confirm(loss)
+	case loss != "":
+		s.notef("Warning: The filter %s %s.", map[bool]string{true: "would", false: "will"}[s.dryRun], loss)
+	case r.Sampled > 0:
+		s.notef("The filter excludes none of %s.", plural(r.Sampled, "waiting job"))
+	}
+	return nil
+}
+
+// approveLosses says what changes of configs can cost, and asks if they put stored data at risk now.
+func (s *session) approveLosses(alterations ...admin.Alteration) error {
+	losses, err := definitions.Losses(s.ctx, s.client, s.manage, alterations...)
+	if err != nil || len(losses) == 0 {
+		return err
+	}
+	for _, l := range losses {
+		s.notef("LOSS: %s", l.Text)
+	}
+	if s.dryRun || !definitions.AtRisk(losses) {
+		return nil
+	}
+	return s.confirm("make a change that can lose data")
 }
