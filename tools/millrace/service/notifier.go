@@ -19,12 +19,12 @@ const (
 	pingsPerTimeout = 6
 )
 
-// Notifier reports the phases of a node to systemd. Call Starting any number of times, and then Ready and Stopping once.
+// Notifier reports the phases of a node to systemd. Call Starting any number of times, Ready at most once, and then Stopping.
 type Notifier struct {
 	log      *slog.Logger
 	send     func(state string) error
 	timeout  time.Duration // of the watchdog; 0 if there is none
-	stopping chan struct{} // unbuffered, so that no ping follows a send
+	stopping chan struct{} // nil unless watch runs; unbuffered, so that no ping follows a send
 }
 
 // NewNotifier returns a Notifier for the service manager that the environment names, if any.
@@ -37,7 +37,7 @@ func NewNotifier(log *slog.Logger) *Notifier {
 		_, err := daemon.SdNotify(false, state)
 		return err
 	}
-	return &Notifier{log: log, send: send, timeout: timeout, stopping: make(chan struct{})}
+	return &Notifier{log: log, send: send, timeout: timeout}
 }
 
 // Starting restarts the start timeout.
@@ -49,6 +49,7 @@ func (n *Notifier) Starting() {
 func (n *Notifier) Ready(ctx context.Context, ping func() broker.Liveness) {
 	n.notify(daemon.SdNotifyReady)
 	if n.timeout > 0 {
+		n.stopping = make(chan struct{})
 		go n.watch(ctx, ping)
 	}
 }
@@ -57,7 +58,7 @@ func (n *Notifier) Ready(ctx context.Context, ping func() broker.Liveness) {
 // check, because the event loops and writers end.
 func (n *Notifier) Stopping() {
 	n.notify(daemon.SdNotifyStopping)
-	if n.timeout > 0 {
+	if n.stopping != nil {
 		n.stopping <- struct{}{}
 	}
 }

@@ -18,7 +18,7 @@ func TestTheWatchdogIsFedExceptWhileTheNodeIsHung(t *testing.T) {
 		var log strings.Builder
 		sent := make(chan string, 100)
 		n := &Notifier{
-			log: slog.New(slog.NewTextHandler(&log, nil)), timeout: timeout, stopping: make(chan struct{}),
+			log: slog.New(slog.NewTextHandler(&log, nil)), timeout: timeout,
 			send: func(state string) error { sent <- state; return nil },
 		}
 		expect := func(phase string, want ...string) {
@@ -50,4 +50,10 @@ func TestTheWatchdogIsFedExceptWhileTheNodeIsHung(t *testing.T) {
 		expect("stopping", "STOPPING=1", "WATCHDOG=1")
 		expect("still stopping", "WATCHDOG=1")
 	})
+}
+
+func TestANodeCanStopBeforeItIsReady(t *testing.T) {
+	t.Setenv("WATCHDOG_USEC", "30000000")
+	t.Setenv("NOTIFY_SOCKET", "")
+	synctest.Test(t, func(*testing.T) { NewNotifier(slog.New(slog.DiscardHandler)).Stopping() }) // fails if that blocks
 }
