@@ -36,7 +36,7 @@ func (f *schemaFeature) ports() []http.Port {
 		return nil
 	}
 	return []http.Port{{
-		Name: schemas.Port, Description: "the schema registry", Key: config.RegistryListener,
+		Name: schemas.Port, Description: "the schema registry", Key: schemaconfig.RegistryListener,
 		Addr: c.Listener, Remote: !config.IsLoopback(c.Listener), MaxBodyBytes: schemas.MaxBodyBytes, WriteError: registry.WriteError,
 		Open: func() nethttp.Handler {
 			go f.service.Watch(f.b.running)
@@ -51,7 +51,7 @@ func (f *schemaFeature) open(o Options) (err error) {
 	b := f.b
 	c := schemaconfig.RegistryOf(b.config)
 	if c.Listener != "" && c.URL != "" {
-		return errors.New("set either " + config.RegistryListener + " or " + config.RegistryURL + ", not both")
+		return errors.New("set either " + schemaconfig.RegistryListener + " or " + schemaconfig.RegistryURL + ", not both")
 	}
 	// A client can make a request to the registry large and slow, and it would then fill the window of all other calls. The
 	// registry bounds its requests itself, to less than the largest window.

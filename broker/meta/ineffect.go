@@ -185,8 +185,8 @@ func (im *Image) TopicEntries(name string, overrides map[string]string, replicas
 		case e.Name == config.UncleanElection && len(e.Synonyms) > 0: // a queue does not inherit it, and has none
 			value, _ := im.OnController(e.Name)
 			e.Value = new(strings.ToLower(strings.TrimSpace(value)))
-		case e.Name == config.TierEnable && *e.Value == "true":
-			if c, err := im.Config.ResolveTopic(overrides); err == nil && !c.Tier.Enabled {
+		case e.Name == config.RemoteStorageEnable && *e.Value == "true":
+			if c, err := im.Config.ResolveTopic(overrides); err == nil && !c.RemoteStorage {
 				e.Value = new("false")
 			}
 		}

@@ -15,6 +15,7 @@ import (
 	"millrace/broker"
 	"millrace/broker/base/config"
 	"millrace/broker/brokertest"
+	"millrace/broker/feature/schema/schemaconfig"
 	"millrace/net/certs/certstest"
 	"millrace/tools/web"
 )
@@ -28,8 +29,9 @@ func TestNoNameOfAReleasedVersionHasDisappeared(t *testing.T) {
 	const versions = "../test/compatibility/testdata"
 	ca := certstest.New(t)
 	n := brokertest.StartWeb(t, web.Applications(), map[string]string{ // some metrics exist only with these features
-		"http.listen": "127.0.0.1:0", "listeners": "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0", config.RegistryListener: "127.0.0.1:0",
-		"ssl.keystore.location": ca.Node("node").File, "ssl.truststore.location": ca.File, "remote.storage.url": "file://" + t.TempDir(),
+		"http.listen": "127.0.0.1:0", "listeners": "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0",
+		schemaconfig.RegistryListener: "127.0.0.1:0",
+		"ssl.keystore.location":       ca.Node("node").File, "ssl.truststore.location": ca.File, "remote.storage.url": "file://" + t.TempDir(),
 		"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:ANONYMOUS", "audit.log.file": filepath.Join(t.TempDir(), "audit"),
 	})
 	current := map[string][]string{

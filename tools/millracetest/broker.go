@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker"
-	"millrace/broker/base/config"
+	"millrace/broker/feature/schema/schemaconfig"
 	"millrace/broker/feature/schema/schemas"
 )
 
@@ -60,7 +60,8 @@ var defaults = map[string]string{
 }
 
 // reserved lists the configs that Start chooses.
-var reserved = []string{"listeners", "advertised.listeners", "http.listen", config.RegistryListener, "log.dir", "log.dirs", "metadata.log.dir"}
+var reserved = []string{"listeners", "advertised.listeners", "http.listen", schemaconfig.RegistryListener, "log.dir", "log.dirs",
+	"metadata.log.dir"}
 
 // timeout bounds each step. It is long, so that a busy machine fails no test.
 const timeout = time.Minute
@@ -85,7 +86,7 @@ func Start(t testing.TB, o Options) *Broker {
 	anyPort := fmt.Sprintf("127.%d.%d.%d:0", 1+rand.IntN(254), rand.IntN(256), 1+rand.IntN(254))
 	b.configs["listeners"], b.configs["http.listen"] = "PLAINTEXT://"+anyPort, ""
 	if o.Registry {
-		b.configs[config.RegistryListener] = anyPort
+		b.configs[schemaconfig.RegistryListener] = anyPort
 	}
 	t.Cleanup(b.log.detach)
 	t.Cleanup(b.Stop)
@@ -93,7 +94,7 @@ func Start(t testing.TB, o Options) *Broker {
 
 	report := b.node.Report()
 	b.addr, b.registryURL = strings.TrimPrefix(report.Listeners[0], "PLAINTEXT://"), report.Ports[schemas.Port]
-	b.configs["listeners"], b.configs[config.RegistryListener] = report.Listeners[0], strings.TrimPrefix(b.registryURL, "http://")
+	b.configs["listeners"], b.configs[schemaconfig.RegistryListener] = report.Listeners[0], strings.TrimPrefix(b.registryURL, "http://")
 	if err := b.createTopics(o.Topics); err != nil {
 		t.Fatalf("millracetest: %v", err)
 	}

@@ -87,7 +87,7 @@ func (s *Service) CheckDeletable(name string) error {
 		switch c := t.Config(); {
 		case c.ViewSource != "":
 			return kerr.InvalidTopicException
-		case c.Compact && !c.Delete, c.Mirror != "":
+		case c.Compact && !c.Delete, c.CopiedBy != "":
 			return kerr.PolicyViolation
 		}
 	}

@@ -104,5 +104,5 @@ func (g *group) expired(nowMs int64) (gone []topicPartition, all bool) {
 func (sh *shard) isMirrored(topic string) bool {
 	im := sh.svc.opts.Image()
 	t := im.Source(im.Topic(topic))
-	return t != nil && t.Config.Mirror != ""
+	return t != nil && t.Config.CopiedBy != ""
 }

@@ -17,7 +17,7 @@ import (
 // newMirrorBench returns a bench whose topic t1 is a copy in the mirror m.
 func newMirrorBench(t *testing.T) *bench {
 	b := newImageBench(t, nil)
-	b.configureCopy(config.MirrorName, "m")
+	b.configureCopy(config.CopiedByConfig, "m")
 	return b
 }
 
@@ -67,7 +67,7 @@ func TestOnlyTheMirrorThatCopiesATopicSetsItsOffsets(t *testing.T) {
 		t.Fatalf("a refused copy has created the groups %q", groups)
 	}
 	b.wantCopied("its own mirror", b.copyOf(5), nil, 5)
-	b.configureCopy(config.MirrorPromoting, "true")
+	b.configureCopy(config.CopyEndingConfig, "true")
 	b.wantCopied("during the promotion", b.copyOf(6), kerr.InvalidTopicException, 5)
 }
 
@@ -83,7 +83,7 @@ func TestACopiedOffsetOutlastsAnyOutageOfTheSource(t *testing.T) {
 	if got := afterAYear(); got != 5 {
 		t.Errorf("the offset in the copy is %d", got)
 	}
-	b.configureCopy(config.MirrorName, "")
+	b.configureCopy(config.CopiedByConfig, "")
 	if got := afterAYear(); got != -1 {
 		t.Errorf("the offset is still %d, although nobody has used it since the promotion", got)
 	}

@@ -54,7 +54,7 @@ func (sh *shard) checkCopy(g *group, c *commit) *kerr.Error {
 	m, im := c.copy, sh.svc.opts.Image()
 	c.offsets = slices.DeleteFunc(c.offsets, func(o commitOffset) bool {
 		t := im.Source(im.TopicByID(o.topicID))
-		fenced := t == nil || t.Config.Mirror != m.Mirror || t.Config.Promoting
+		fenced := t == nil || t.Config.CopiedBy != m.Mirror || t.Config.CopyEnding
 		if fenced {
 			c.setError(o, kerr.InvalidTopicException)
 		}

@@ -103,7 +103,7 @@ func (sh *shard) appendListed(b []byte, l Listing) ([]byte, *kerr.Error) {
 		return b, nil
 	}
 	for _, g := range sh.groups {
-		if listed := g.listed(func(t *meta.Topic) bool { return t.Config.Mirror == l.Mirror }); len(listed.Positions) > 0 {
+		if listed := g.listed(func(t *meta.Topic) bool { return t.Config.CopiedBy == l.Mirror }); len(listed.Positions) > 0 {
 			b = listed.appendTo(b)
 		}
 	}

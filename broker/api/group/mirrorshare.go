@@ -55,7 +55,7 @@ func (t *storedTopic) readMarks(r *kbin.Reader) {
 	}
 }
 
-func isCopy(t *meta.Topic) bool { return t != nil && t.Config != nil && t.Config.Mirror != "" }
+func isCopy(t *meta.Topic) bool { return t != nil && t.Config != nil && t.Config.CopiedBy != "" }
 
 // markLocal notes that a local member or administrator sets the state of partitions.
 func (g *shareGroup) markLocal(t *topicCalls) {

@@ -53,28 +53,27 @@ type Topic struct {
 	// FiltersFetches is set if a Fetch cannot simply return the topic's log, and must ask the data.Filter.
 	FiltersFetches bool
 
-	Tier Tier
+	// RemoteStorage is the value of RemoteStorageEnable in effect. The extension that provides a remote log sets it.
+	RemoteStorage bool
 
-	KeyValidation, ValueValidation Validation // Millrace only
-
-	// Why the topic takes no records from this cluster (Millrace only).
-	Mirror    string // the mirror that writes the topic, or empty
-	Promoting bool   // that mirror is about to make the topic writable
-	ReadOnly  bool
+	// Why the topic takes no records from this cluster (Millrace only). An extension sets the first two.
+	CopiedBy   string // if not empty, the topic is a copy, and this names the only writer of its records and its log start offsets
+	CopyEnding bool   // that writer is about to make the topic writable
+	ReadOnly   bool
 
 	Attachments
 }
 
 // The topic configs that keep clients from writing.
 const (
-	MirrorName      = "mirror.name"
-	MirrorPromoting = "mirror.promoting"
-	ReadOnlyTopic   = "read.only"
-	ReadOnlyBy      = "read.only.by" // a list, so that each promotion adds and removes only its own entry
+	CopiedByConfig   = "mirror.name"
+	CopyEndingConfig = "mirror.promoting"
+	ReadOnlyTopic    = "read.only"
+	ReadOnlyBy       = "read.only.by" // a list, so that each holder adds and removes only its own entry
 )
 
-// WriteConfigs lists them.
-var WriteConfigs = []string{MirrorName, MirrorPromoting, ReadOnlyTopic, ReadOnlyBy}
+// RemoteStorageEnable is the topic config that keeps older records in a remote log (KIP-405).
+const RemoteStorageEnable = "remote.storage.enable"
 
 // ValidateTopic checks a topic's overrides. The error names the key and says what is allowed.
 func ValidateTopic(b *Broker, overrides map[string]string) error {

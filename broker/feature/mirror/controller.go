@@ -61,13 +61,13 @@ func checkReadOnlyConfigs(c *controller.ConfigChange) error {
 }
 
 func checkManagedConfigs(c *controller.ConfigChange) error {
-	mirror := c.Was[config.MirrorName]
+	mirror := c.Was[config.CopiedByConfig]
 	for _, key := range slices.Concat(slices.Sorted(maps.Keys(c.Next)), slices.Sorted(maps.Keys(c.Was))) {
 		was, had := c.Was[key]
 		is, has := c.Next[key]
 		switch {
 		case c.Cause == controller.Copied, was == is && had == has:
-		case key == config.MirrorName || key == config.MirrorPromoting:
+		case key == config.CopiedByConfig || key == config.CopyEndingConfig:
 			return controller.InvalidConfig("%s is managed by the cluster. Use millrace mirror create, promote or failover.", key)
 		case mirror != "" && !link.IsLocalConfig(key):
 			return controller.InvalidConfig("%s is a copy in the mirror %s, which takes %.100s from the source. Change it there.",
@@ -78,7 +78,7 @@ func checkManagedConfigs(c *controller.ConfigChange) error {
 }
 
 func checkGrowth(_ *meta.Image, t *meta.Topic, _ *kmsg.CreatePartitionsRequest) error {
-	if mirror := t.Config.Mirror; mirror != "" {
+	if mirror := t.Config.CopiedBy; mirror != "" {
 		return controller.Refuse(kerr.PolicyViolation, "%s is a copy in the mirror %s. Add partitions on its source.", t.Name, mirror)
 	}
 	return nil

@@ -113,7 +113,7 @@ func (c *command) planHandovers(theirs mirrors.Mirror, found *survey) (handovers
 	seen := map[string]bool{}
 	for _, t := range theirs.Topics {
 		local := im.Topic(t.Name)
-		if seen[t.Name] || !c.Topics.Matches(t.Name) || local == nil || local.Config.Mirror == c.link.Name {
+		if seen[t.Name] || !c.Topics.Matches(t.Name) || local == nil || local.Config.CopiedBy == c.link.Name {
 			continue // a topic that was deleted here is copied like a new one
 		}
 		seen[t.Name] = true
@@ -145,7 +145,8 @@ func (c *command) noteUncopied(metadata *source.Metadata, theirs mirrors.Mirror)
 	}
 	for _, t := range c.service.Image().Topics() {
 		switch {
-		case t.Internal || t.IsView() || t.Config.Mirror != "" || copied[t.Name] || !c.link.Settings.Topics.Matches(t.Name) || !c.Topics.Matches(t.Name):
+		case t.Internal || t.IsView() || t.Config.CopiedBy != "" || copied[t.Name] || !c.link.Settings.Topics.Matches(t.Name) ||
+			!c.Topics.Matches(t.Name):
 		case metadata.Topics[t.Name] == nil:
 			c.warn(t.Name, "the other cluster does not have the topic, so it stays as it is; move its records with a consumer if you need them there")
 		default:
@@ -221,7 +222,8 @@ func (c *command) countCuts(handovers []link.Handover) {
 			copied, inFull = append(copied, p.End), inFull || i < len(h.Retained) && starts.Of(name, int32(i)) > h.Retained[i]
 		}
 		planned := mirrors.PlannedTopic{Name: name, Partitions: len(ends[name]), Records: countOffsets(copied, ends[name])}
-		if inFull || planned.Records != 0 && local != nil && (local.Config.Compact || local.Config.DelayUsed || local.Config.Tier.Enabled) {
+		if inFull || planned.Records != 0 && local != nil &&
+			(local.Config.Compact || local.Config.DelayUsed || local.Config.RemoteStorage) {
 			c.warn(name, "the topic may have to be copied in full, and is incomplete here until then")
 		}
 		c.outcome.Topics = append(c.outcome.Topics, planned)

@@ -25,11 +25,11 @@ var (
 
 // LogPolicy is a replica.LogPolicy. A mirror takes its records and its log start offset only from its source.
 func LogPolicy(t *meta.Topic, c *segment.LogConfig) {
-	if t.Config.Mirror == "" {
+	if t.Config.CopiedBy == "" {
 		return
 	}
 	c.Refusal = segment.Refusal{Err: errMirrored}
-	if t.Config.Promoting {
+	if t.Config.CopyEnding {
 		c.Refusal.Err = errBeingPromoted
 	}
 	if !c.AwaitsLimit { // otherwise retention deletes only the local copies of remote records

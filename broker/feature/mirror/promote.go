@@ -424,7 +424,7 @@ func (c *command) awaitWritable(topics []link.Topic) {
 	defer cancel()
 	for topics = slices.Clone(topics); ctx.Err() == nil; {
 		changed, im := c.service.Replicas.Changed(), c.service.Image()
-		topics = slices.DeleteFunc(topics, func(t link.Topic) bool { return t.Local(im) == nil || t.Local(im).Config.Mirror == "" })
+		topics = slices.DeleteFunc(topics, func(t link.Topic) bool { return t.Local(im) == nil || t.Local(im).Config.CopiedBy == "" })
 		if len(topics) == 0 {
 			return
 		}

@@ -23,7 +23,7 @@ func (s *Service) SchemasEnd(ctx context.Context) (end int64, _ error) {
 	for _, l := range link.All(im) {
 		_, known := l.Topic(im, meta.Schemas)
 		expected := local == nil && !known && l.Mode != link.Closed && l.Settings.Topics.Matches(meta.Schemas)
-		if !expected && (local == nil || local.Config.Mirror != l.Name) {
+		if !expected && (local == nil || local.Config.CopiedBy != l.Name) {
 			continue
 		}
 		n, err := s.schemasEndOf(ctx, im, l)
@@ -53,7 +53,7 @@ func (s *Service) schemasEndOf(ctx context.Context, im *meta.Image, l link.Link)
 		// As in surveySource, which does not see such a topic. If the source is a copy, its first schema may be on its way.
 		var copied []string
 		for _, local := range im.Topics() {
-			if local.Config.Mirror == l.Name {
+			if local.Config.CopiedBy == l.Name {
 				copied = append(copied, local.Name)
 			}
 		}
@@ -79,13 +79,13 @@ func checkOriginal(ctx context.Context, src *source.Cluster, topics ...string) e
 		return nil
 	}
 	namesMirror := func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
-		return c.Name == config.MirrorName && c.Value != nil && *c.Value != ""
+		return c.Name == config.CopiedByConfig && c.Value != nil && *c.Value != ""
 	}
 	for names := range slices.Chunk(topics, topicsPerRequest) {
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		for _, name := range names {
 			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
-				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: []string{config.MirrorName},
+				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: []string{config.CopiedByConfig},
 			})
 		}
 		resp, err := source.Do[*kmsg.DescribeConfigsResponse](ctx, src, source.AnyBroker, req)
@@ -111,7 +111,7 @@ func (c *command) checkSchemas(found *survey) {
 		return
 	}
 	if local := im.Topic(meta.Schemas); local != nil {
-		if l, ok := link.Get(im, local.Config.Mirror); ok && l.SourceClusterID == c.link.SourceClusterID {
+		if l, ok := link.Get(im, local.Config.CopiedBy); ok && l.SourceClusterID == c.link.SourceClusterID {
 			return
 		}
 	}

@@ -175,7 +175,7 @@ func (s *survey) addTopic(t *source.Topic, entries []kmsg.DescribeConfigsRespons
 			s.readOnly[t.Name] = true
 		case e.Name == config.ReadOnlyBy && *e.Value != "":
 			s.contested = s.contested || *e.Value != s.holder
-		case e.Name == config.MirrorName && *e.Value != "":
+		case e.Name == config.CopiedByConfig && *e.Value != "":
 			s.copies[t.Name] = true
 		case e.Name == "remote.storage.enable" && *e.Value == "true":
 			s.tiered[t.Name] = true

@@ -24,7 +24,8 @@ func CheckConfig(ctx context.Context, cfg *config.Broker, r *preflight.Report) {
 	owner, hasObjects := state.OwnerOf(im), state.HasBackups(im) || len(state.DeletedTopics(im)) > 0
 	if c.URL == "" {
 		if hasObjects {
-			r.MustChange(fmt.Errorf("%s is not set, but this cluster has tiered records or backups in the directory %s of a store", config.StoreURL, owner.Dir))
+			r.MustChange(fmt.Errorf("%s is not set, but this cluster has tiered records or backups in the directory %s of a store",
+				tierconfig.StoreURL, owner.Dir))
 		}
 		return
 	}
@@ -46,10 +47,10 @@ func CheckConfig(ctx context.Context, cfg *config.Broker, r *preflight.Report) {
 	}
 	switch {
 	case err != nil:
-		r.MustChange(fmt.Errorf("%s: %s cannot be read: %w%s", config.StoreURL, c.URL, err, credentialsHint(err)))
+		r.MustChange(fmt.Errorf("%s: %s cannot be read: %w%s", tierconfig.StoreURL, c.URL, err, credentialsHint(err)))
 	case hasObjects && len(names) == 0:
 		r.MustChange(fmt.Errorf("%s: %s lacks the directory %s, in which this cluster has tiered records or backups; correct the URL, or mount the store",
-			config.StoreURL, c.URL, owner.Dir))
+			tierconfig.StoreURL, c.URL, owner.Dir))
 	case bucket.Keys.Current() != format.Plain:
 		r.Works("the remote store %s can be read; the IDs of the keys are %s", c.URL, strings.Join(bucket.Keys.IDs(), ", "))
 	default:

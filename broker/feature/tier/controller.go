@@ -81,20 +81,20 @@ func AddRules(r *controller.Rules) {
 func checkTierConfigs(c *controller.ConfigChange) error {
 	im, topic, next := c.Image, c.Name, c.Next
 	t := im.Topic(topic)
-	if _, set := next[config.TierEnable]; !set && (t == nil || !state.IsTiered(t) && !state.HasObjects(im, t.ID)) {
+	if _, set := next[config.RemoteStorageEnable]; !set && (t == nil || !state.IsTiered(t) && !state.HasObjects(im, t.ID)) {
 		return nil
 	}
 	cfg, err := im.Config.ResolveTopic(next)
 	switch was := t != nil && state.IsTiered(t); {
 	case err != nil:
 		return controller.InvalidConfig("%v", err)
-	case cfg.Tier.Enabled && !was && tierconfig.StoreOf(im.Config).URL == "" && state.OwnerOf(im).Number == 0:
+	case cfg.RemoteStorage && !was && tierconfig.StoreOf(im.Config).URL == "" && state.OwnerOf(im).Number == 0:
 		return controller.InvalidConfig("Tiered Storage functionality is disabled in the broker. "+
-			"Topic cannot be configured with remote log storage. Set %s on every node.", config.StoreURL)
-	case cfg.Tier.Enabled && !was && meta.IsInternal(topic) && topic != meta.AuditLog && next[config.TierEnable] != "":
-		return controller.InvalidConfig("%s cannot be set on the internal topic %s.", config.TierEnable, topic)
-	case t == nil || cfg.Tier.Enabled || cfg.Tier.DeleteOnDisable:
-	case was && t.Overrides[config.TierEnable] != "", (was || cfg.Compact && !t.Config.Compact) && hasTieredRecords(im, t):
+			"Topic cannot be configured with remote log storage. Set %s on every node.", tierconfig.StoreURL)
+	case cfg.RemoteStorage && !was && meta.IsInternal(topic) && topic != meta.AuditLog && next[config.RemoteStorageEnable] != "":
+		return controller.InvalidConfig("%s cannot be set on the internal topic %s.", config.RemoteStorageEnable, topic)
+	case t == nil || cfg.RemoteStorage || tierconfig.Of(cfg).DeleteOnDisable:
+	case was && t.Overrides[config.RemoteStorageEnable] != "", (was || cfg.Compact && !t.Config.Compact) && hasTieredRecords(im, t):
 		return controller.InvalidConfig("It is invalid to disable remote storage without deleting remote data. " +
 			"If you want to keep the remote data and turn to read only, please set " +
 			"`remote.storage.enable=true,remote.log.copy.disable=true`. If you want to disable remote storage and delete " +
@@ -114,7 +114,7 @@ func checkTierDefaults(c *controller.ConfigChange, next *config.Broker) error {
 			continue
 		}
 		// The message names no topic, because the caller may lack the right to see it.
-		if cfg, err := next.ResolveTopic(t.Overrides); err == nil && !cfg.Tier.Enabled && !cfg.Tier.DeleteOnDisable {
+		if cfg, err := next.ResolveTopic(t.Overrides); err == nil && !cfg.RemoteStorage && !tierconfig.Of(cfg).DeleteOnDisable {
 			return controller.InvalidConfig("This would turn remote storage off for topics that have tiered records; " +
 				"`millrace tier status` lists them. First set `remote.storage.enable=true` on each to keep its records, " +
 				"or `remote.log.delete.on.disable=true` to delete them.")

@@ -119,7 +119,7 @@ func newNode(t rapid.TB, tiered bool) (_ *node, closeNode func()) {
 	path, err := os.MkdirTemp("", "tier")
 	n.must(err)
 	cfg, _, err := config.NewTable(tierconfig.Extension()).Load(map[string]string{"node.id": "1", "log.dirs": path,
-		config.StoreURL: "file:///unused"})
+		tierconfig.StoreURL: "file:///unused"})
 	n.must(err)
 	n.image.Store(meta.NewImage(cfg, "c"))
 	nowMs := func() int64 { return time.Now().UnixMilli() }
@@ -146,7 +146,8 @@ func newNode(t rapid.TB, tiered bool) (_ *node, closeNode func()) {
 		&meta.FeatureLevelRecord{Name: naming.LevelFeature, Level: meta.HighestLevel}, &meta.TopicRecord{Name: "t", ID: topicID},
 		&meta.PartitionRecord{TopicID: topicID, Replicas: only, ISR: only, Leader: 1},
 		topicConfig("durability", "async"),
-		topicConfig("retention.ms", "-1"), topicConfig("remote.log.delete.on.disable", "true"), topicConfig(config.TierEnable, tiered),
+		topicConfig("retention.ms", "-1"), topicConfig("remote.log.delete.on.disable", "true"),
+		topicConfig(config.RemoteStorageEnable, tiered),
 	))
 	n.must(n.apply(n.ctx, state.Change{Owner: &state.Owner{Number: 1, Token: "token", Dir: "c", Key: format.Plain, Brokers: only}}))
 	n.partition = n.replicas.Partition("t", 0)
@@ -319,7 +320,9 @@ func checkBackupsAndSweeps(t *testing.T) {
 					delete(kept, number)
 				}
 			},
-			"change the mode": func(t *rapid.T) { n.must(n.commit(topicConfig(config.TierEnable, rapid.Bool().Draw(t, "tiered")))) },
+			"change the mode": func(t *rapid.T) {
+				n.must(n.commit(topicConfig(config.RemoteStorageEnable, rapid.Bool().Draw(t, "tiered"))))
+			},
 			"": func(*rapid.T) {
 				if n.store.changed.Swap(false) {
 					n.verifyBackups()

@@ -14,9 +14,9 @@ import (
 	"sync"
 	"time"
 
-	"millrace/broker/base/config"
 	"millrace/broker/feature/tier/format"
 	"millrace/broker/feature/tier/state"
+	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/meta"
 	"millrace/net/wait"
 )
@@ -33,9 +33,11 @@ const (
 
 var (
 	errUnchecked = errors.New("the store has not been checked yet")
-	errUnshared  = errors.New("not all brokers have confirmed the store yet; they need the same " + config.StoreURL + " and the same first key")
-	errNewPlace  = errors.New("the broker's machine or disks have just started, so it makes sure for a minute that it is not a copy of one that still runs")
-	errNotOurs   = errors.New("the store lacks this cluster's owner object; check that " + config.StoreURL + " names the same place on every node " +
+	errUnshared  = errors.New("not all brokers have confirmed the store yet; they need the same " + tierconfig.StoreURL +
+		" and the same first key")
+	errNewPlace = errors.New("the broker's machine or disks have just started, so it makes sure for a minute that it is not a copy of one that still runs")
+	errNotOurs  = errors.New("the store lacks this cluster's owner object; check that " + tierconfig.StoreURL +
+		" names the same place on every node " +
 		"and that it is mounted, and only if its content is lost for good, run `millrace tier claim`")
 	errTaken = errors.New("another copy of this cluster has used the store since, so this one only reads; if that one is gone for good, run " +
 		"`millrace tier claim`")

@@ -6,6 +6,7 @@ import (
 	"millrace/broker/base/config"
 	"millrace/broker/feature/tier/format"
 	"millrace/broker/feature/tier/state"
+	"millrace/broker/feature/tier/tierconfig"
 )
 
 const (
@@ -69,7 +70,7 @@ func (v view) modeStep() step {
 	case p.Restoring && v.settled:
 		return endingRestore
 	case p.Restoring:
-	case p.Serves && !v.tiered && !v.keepsMode() && (v.config.Tier.DeleteOnDisable || !p.HasRecords()):
+	case p.Serves && !v.tiered && !v.keepsMode() && (tierconfig.Of(v.config).DeleteOnDisable || !p.HasRecords()):
 		return emptying
 	case p.Serves && !p.HasRecords() && p.End < v.localStart && (v.copies || v.flushing):
 		return skipping
@@ -127,7 +128,7 @@ func (v view) uploadDue() bool {
 }
 
 func (v view) maxLagMs() int64 {
-	switch c := v.config.Tier; {
+	switch c := tierconfig.Of(v.config); {
 	case c.CopyLagMs > 0:
 		return max(c.CopyLagMs, minLagMs)
 	case c.LocalRetentionMs >= 0:
@@ -137,7 +138,7 @@ func (v view) maxLagMs() int64 {
 }
 
 func (v view) maxLagBytes() int64 {
-	switch c := v.config.Tier; {
+	switch c := tierconfig.Of(v.config); {
 	case c.CopyLagBytes > 0:
 		return min(max(c.CopyLagBytes, minLagBytes), v.maxObjectBytes())
 	case c.LocalRetentionBytes >= 0:
@@ -158,7 +159,7 @@ func (v view) maxObjectBytes() int64 {
 // Each offset counts once, whether the log has it too or not.
 func (v view) beyondRetention(s format.Summary, remaining int64) bool {
 	c := v.config
-	if !v.pointer.Serves || !c.Delete || c.Mirror != "" || v.expiryMs == 0 { // a mirror follows the log start offset of its source
+	if !v.pointer.Serves || !c.Delete || c.CopiedBy != "" || v.expiryMs == 0 { // a mirror follows the log start offset of its source
 		return false
 	}
 	return c.RetentionMs >= 0 && v.expiryMs-s.TimeMs > c.RetentionMs || c.RetentionBytes >= 0 && remaining+v.lagBytes >= c.RetentionBytes

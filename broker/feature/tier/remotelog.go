@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"millrace/broker/feature/tier/state"
+	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/meta"
 	"millrace/replication"
 	"millrace/replication/isr"
@@ -14,7 +15,7 @@ import (
 // LogPolicy is a replica.LogPolicy. A log applies only the local retention, because the Service applies that of the whole partition.
 func LogPolicy(t *meta.Topic, c *segment.LogConfig) {
 	if state.Copies(t) {
-		c.RetentionMs, c.RetentionBytes = t.Config.Tier.LocalRetentionMs, t.Config.Tier.LocalRetentionBytes
+		c.RetentionMs, c.RetentionBytes = tierconfig.Of(t.Config).LocalRetentionMs, tierconfig.Of(t.Config).LocalRetentionBytes
 		c.DeleteByRetention, c.AwaitsLimit = true, true
 	}
 }

@@ -14,12 +14,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/base/config"
 	"millrace/broker/base/extension"
 	"millrace/broker/feature/tier/backup"
 	"millrace/broker/feature/tier/format"
 	"millrace/broker/feature/tier/state"
 	"millrace/broker/feature/tier/store"
+	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/feature/tier/tiers"
 	"millrace/broker/meta"
 	"millrace/net/wait"
@@ -217,7 +217,8 @@ func (s *Service) answerCommand(r *extension.Request, command tiers.Command) (ou
 	defer cancel()
 	switch {
 	case s.opts.Config.URL == "":
-		return outcome, &wire.Error{Code: kerr.InvalidConfig, Message: "the cluster has no store; set " + config.StoreURL + " on every node"}
+		return outcome, &wire.Error{Code: kerr.InvalidConfig, Message: "the cluster has no store; set " + tierconfig.StoreURL +
+			" on every node"}
 	case command.Verb == tiers.Claim:
 		err = s.claim(ctx)
 	case command.Verb == tiers.List || command.Verb == tiers.Verify:

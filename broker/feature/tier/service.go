@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/semaphore"
 
-	"millrace/broker/base/config"
 	"millrace/broker/feature/tier/archive"
 	"millrace/broker/feature/tier/backup"
 	"millrace/broker/feature/tier/cache"
@@ -88,7 +87,7 @@ type Service struct {
 // OpenBucket returns the store and the keys of a config that has a URL. It reads the key file, but does not contact the store.
 func OpenBucket(c tierconfig.Store) (b archive.Bucket, err error) {
 	if b.Store, err = store.Open(c.URL); err != nil {
-		return b, fmt.Errorf("%s is invalid: %w", config.StoreURL, err)
+		return b, fmt.Errorf("%s is invalid: %w", tierconfig.StoreURL, err)
 	}
 	if b.Keys, err = format.LoadKeys(c.KeyFile); err != nil {
 		return b, fmt.Errorf("remote.storage.key.file cannot be used: %w", err)
@@ -123,7 +122,7 @@ func New(o Options) (_ *Service, err error) {
 }
 
 // errNoStore is the error of every request on a broker without a store.
-var errNoStore = errors.New(config.StoreURL + " is not set on this broker")
+var errNoStore = errors.New(tierconfig.StoreURL + " is not set on this broker")
 
 type noStore struct{}
 

@@ -11,12 +11,12 @@ func FeatureConfigs() config.Extension {
 			{Name: config.ViewSource, Type: config.String, Unlisted: true},
 			{Name: config.ViewFilter, Type: config.String, Unlisted: true},
 			{Name: config.ConsumedGroups, Type: config.List, Unlisted: true},
-			{Name: config.MirrorName, Type: config.String, Unlisted: true},
-			{Name: config.MirrorPromoting, Type: config.Boolean, Default: "false", Unlisted: true},
+			{Name: config.CopiedByConfig, Type: config.String, Unlisted: true},
+			{Name: config.CopyEndingConfig, Type: config.Boolean, Default: "false", Unlisted: true},
 		}},
 		ResolveTopic: func(t *config.Topic, v config.Values, _ map[string]string) error {
 			t.ViewSource, t.ConsumedGroups = v[config.ViewSource].(string), v[config.ConsumedGroups].([]string)
-			t.Mirror, t.Promoting = v[config.MirrorName].(string), v[config.MirrorPromoting].(bool)
+			t.CopiedBy, t.CopyEnding = v[config.CopiedByConfig].(string), v[config.CopyEndingConfig].(bool)
 			t.FiltersFetches = t.ViewSource != "" || len(t.ConsumedGroups) > 0
 			return nil
 		},

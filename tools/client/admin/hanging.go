@@ -70,7 +70,7 @@ func (c *Client) withoutCopies(ctx context.Context, open []kadm.DescribedProduce
 // mirrorsOf returns the mirror of each topic that is a copy. Only a broker without mirrors denies the question to a client that
 // may describe the topic.
 func (c *Client) mirrorsOf(ctx context.Context, topics []string) (map[string]string, error) {
-	return TopicConfig(ctx, RetryingSeed(c.kafka), config.MirrorName, topics)
+	return TopicConfig(ctx, RetryingSeed(c.kafka), config.CopiedByConfig, topics)
 }
 
 // writeAbortMarker uses the epochs that the partition has seen, so it is refused if the producer or its coordinator has

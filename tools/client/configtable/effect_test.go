@@ -38,7 +38,7 @@ func TestEveryConfigOfAFeatureHasAnEffect(t *testing.T) {
 	inCore := slices.Concat(core.Broker.Options, core.Topic.Options, core.Group.Options)
 	for scope, rows := range []config.Rows{All().Broker, All().Topic, All().Group} {
 		for _, o := range rows.Options {
-			layers := []map[string]string{{config.StoreURL: "file:///s"}, {}, {}}
+			layers := []map[string]string{{tierconfig.StoreURL: "file:///s"}, {}, {}}
 			maps.Copy(layers[1], prerequisites[o.Name])
 			before := results(layers)
 			hasEffect := func(v string) bool {
@@ -77,7 +77,8 @@ func TestEveryTypedFieldIsRead(t *testing.T) {
 			}
 		}
 	}
-	for _, v := range []any{config.Broker{}, config.Topic{}, config.Group{}, tierconfig.Store{}, config.DelegationTokens{}} {
+	for _, v := range []any{config.Broker{}, config.Topic{}, config.Group{}, tierconfig.Store{}, tierconfig.Topic{}, schemaconfig.Levels{},
+		config.DelegationTokens{}} {
 		check(reflect.TypeOf(v))
 	}
 }

@@ -134,7 +134,7 @@ func (f *File) omits(section, name string) bool {
 
 // stateConfigs hold the state of the cluster's own work. They are neither exported nor changed.
 var stateConfigs = []string{
-	config.MirrorName, "mirror.promoting", config.ReadOnlyBy, "queue.delay.used",
+	config.CopiedByConfig, "mirror.promoting", config.ReadOnlyBy, "queue.delay.used",
 	"leader.replication.throttled.replicas", "follower.replication.throttled.replicas",
 	config.BalanceRequested, config.DrainingBrokers, config.MaintenanceBrokers,
 }

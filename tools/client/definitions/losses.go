@@ -222,7 +222,7 @@ func (s *state) describeLoss(name string, r config.RiskyChange, old config.Value
 		n := s.count(name, max(time.Now().UnixMilli()-limit, 0))
 		return Loss{fmt.Sprintf("%s drops at least %d of the %s now%s", setting, max(n, 0), all, others(n)),
 			n != 0 || old["message.timestamp.type"] != "LogAppendTime"}
-	case known && r.Name == "retention.bytes" && old[config.TierEnable] == false:
+	case known && r.Name == "retention.bytes" && old[config.RemoteStorageEnable] == false:
 		if excess, err := s.excess(name, limit); err == nil {
 			return Loss{fmt.Sprintf("%s drops up to %s of the %s now, and the others sooner", setting, display.Size(excess), all), excess > 0}
 		}

@@ -217,7 +217,7 @@ func items(list string) []string {
 
 func isTrue(value string) bool { return strings.EqualFold(strings.TrimSpace(value), "true") }
 
-func (t *storedTopic) mirror() string { return t.effective[config.MirrorName] }
+func (t *storedTopic) mirror() string { return t.effective[config.CopiedByConfig] }
 
 func (t *storedTopic) isCompacted() bool {
 	return slices.Contains(items(t.effective["cleanup.policy"]), "compact")

@@ -12,6 +12,7 @@ import (
 	"millrace/broker/base/config"
 	"millrace/broker/base/extension/counts"
 	"millrace/broker/feature/queue/queueconfig"
+	"millrace/broker/feature/schema/schemaconfig"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 )
@@ -49,7 +50,8 @@ func Describe(ctx context.Context, client *kgo.Client, name string) (Queue, erro
 		Summary: Summary{Name: name}, Settings: p.settings(), DeadLetterTopic: p.group.text(letterTopicConfig),
 		Workers: []admin.GroupMember{}, Warnings: []Warning{}, Cautions: append([]string{}, p.settings().Cautions()...),
 	}
-	q.Validation = map[string]string{config.KeyValidation: p.topic.text(config.KeyValidation), config.ValueValidation: p.topic.text(config.ValueValidation)}
+	q.Validation = map[string]string{schemaconfig.KeyValidation: p.topic.text(schemaconfig.KeyValidation),
+		schemaconfig.ValueValidation: p.topic.text(schemaconfig.ValueValidation)}
 	maps.DeleteFunc(q.Validation, func(_, level string) bool { return level == "" || level == "none" })
 	q.checkConfigs(p)
 	q.checkLetters(p)

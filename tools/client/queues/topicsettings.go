@@ -12,6 +12,7 @@ import (
 
 	"millrace/broker/base/config"
 	"millrace/broker/base/naming"
+	"millrace/broker/feature/schema/schemaconfig"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/records"
 )
@@ -126,27 +127,29 @@ func settingsOfTopic(topic string, c storedConfigs) TopicSettings {
 		Features: c.list(config.FeaturesConfig), IndexHeader: c[indexHeaderConfig].value, delayUsed: c.isTrue(config.DelayUsedConfig),
 		ViewOf: c.text(config.ViewSource), Filter: c[config.ViewFilter].value,
 		DeadLetters: c.isTrue(deadLettersConfig), consumedBy: c.list(consumedConfig),
-		Mirror: c.text(config.MirrorName), ReadOnly: c.isTrue(config.ReadOnlyTopic) || c.text(config.ReadOnlyBy) != "",
+		Mirror: c.text(config.CopiedByConfig), ReadOnly: c.isTrue(config.ReadOnlyTopic) || c.text(config.ReadOnlyBy) != "",
 		compacted: slices.Contains(policy, "compact"), deletes: slices.Contains(policy, "delete"),
 		retentionMs: c.text("retention.ms"), retentionBytes: c.text("retention.bytes"),
-		validatesKeys: validates(config.KeyValidation), validatesValues: validates(config.ValueValidation),
+		validatesKeys: validates(schemaconfig.KeyValidation), validatesValues: validates(schemaconfig.ValueValidation),
 	}
 	s.Queue = s.KeepsRecordsFor(topic)
 	// These topics show the cluster's default, but ignore it.
-	s.Tiered = c.isTrue(config.TierEnable) && !s.compacted && s.ViewOf == "" && (!naming.IsInternal(topic) || topic == naming.AuditLog)
+	s.Tiered = c.isTrue(config.RemoteStorageEnable) && !s.compacted && s.ViewOf == "" &&
+		(!naming.IsInternal(topic) || topic == naming.AuditLog)
 	return s
 }
 
 // disclosed lists the configs that a broker tells to a client that may only describe the topic.
-var disclosed = []string{config.FeaturesConfig, config.MirrorName, config.ReadOnlyTopic, config.ReadOnlyBy}
+var disclosed = []string{config.FeaturesConfig, config.CopiedByConfig, config.ReadOnlyTopic, config.ReadOnlyBy}
 
 // DescribeTopics returns the settings of topics. It gives only the disclosed ones of a topic whose configs the caller may not read,
 // and leaves out a topic that does not exist.
 func DescribeTopics(ctx context.Context, client *kgo.Client, topics ...string) (map[string]TopicSettings, error) {
 	all := map[string]TopicSettings{}
 	refused, err := describe(ctx, client, topics, all, slices.Concat(disclosed,
-		[]string{config.DelayUsedConfig, indexHeaderConfig, config.ViewSource, config.ViewFilter, deadLettersConfig, consumedConfig, config.TierEnable, cleanupPolicyConfig},
-		[]string{config.KeyValidation, config.ValueValidation, "retention.ms", "retention.bytes"})...)
+		[]string{config.DelayUsedConfig, indexHeaderConfig, config.ViewSource, config.ViewFilter, deadLettersConfig, consumedConfig,
+			config.RemoteStorageEnable, cleanupPolicyConfig},
+		[]string{schemaconfig.KeyValidation, schemaconfig.ValueValidation, "retention.ms", "retention.bytes"})...)
 	if err == nil {
 		_, err = describe(ctx, client, slices.Collect(maps.Keys(refused)), all, disclosed...)
 	}

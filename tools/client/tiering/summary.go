@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/broker/base/config"
+	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/feature/tier/tiers"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
@@ -24,7 +24,7 @@ func Newest(s tiers.Status) *tiers.Backup {
 
 // Schedule says when backups are made, and how long they are kept.
 func Schedule(s tiers.Status) string {
-	withUnit := func(ms int64) string { return admin.Scope{}.WithUnit(config.BackupIntervalMs, fmt.Sprint(ms)) }
+	withUnit := func(ms int64) string { return admin.Scope{}.WithUnit(tierconfig.BackupIntervalMs, fmt.Sprint(ms)) }
 	when := "on request"
 	if s.IntervalMs > 0 {
 		when = "every " + withUnit(s.IntervalMs)

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"millrace/broker/base/config"
+	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/feature/tier/tiers"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/records"
@@ -84,7 +85,7 @@ func (s *session) changeBackupSchedule(status *tiers.Status, every, keep string)
 	for _, x := range []struct {
 		flag, text, config string
 		ms                 *int64
-	}{{"every", every, config.BackupIntervalMs, &status.IntervalMs}, {"keep", keep, "backup.retention.ms", &status.RetentionMs}} {
+	}{{"every", every, tierconfig.BackupIntervalMs, &status.IntervalMs}, {"keep", keep, "backup.retention.ms", &status.RetentionMs}} {
 		switch d, err := config.ParseDuration(x.text); {
 		case x.text == "":
 			continue
@@ -134,7 +135,7 @@ func (s *session) awaitBackup(number int64) (b *tiers.Backup, err error) {
 		if i := slices.IndexFunc(status.Backups, func(b tiers.Backup) bool { return b.Number >= number }); i >= 0 {
 			b = &status.Backups[i]
 		} else if i := slices.IndexFunc(status.Nodes, func(n tiers.Node) bool { return n.NoStore }); i >= 0 &&
-			status.Pending != nil && strings.Contains(status.Pending.Problem, config.StoreURL) {
+			status.Pending != nil && strings.Contains(status.Pending.Problem, tierconfig.StoreURL) {
 			return false, errors.New(lacksStore(status.Nodes[i].ID))
 		} else if p := status.Pending; p != nil {
 			pendingAt = time.Now()

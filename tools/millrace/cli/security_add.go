@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"millrace/broker/base/config"
+	"millrace/broker/feature/tier/tierconfig"
 )
 
 func securityAddNodeCommand() *cobra.Command {
@@ -41,7 +42,7 @@ func (i *issuer) addNode(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	return s.createFiles(files, "Add the configs that you have added on the other nodes, such as "+config.StoreURL+", to server.properties.\n"+
+	return s.createFiles(files, "Add the configs that you have added on the other nodes, such as "+tierconfig.StoreURL+", to server.properties.\n"+
 		"Copy "+i.path(nodeDir(int(id)))+" to the node's machine, and run this in it:\n  millrace serve --config server.properties\n"+
 		"If it replaces a node, update bootstrap.servers in all profiles and clients.")
 }

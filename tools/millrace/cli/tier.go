@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/base/config"
+	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/feature/tier/tiers"
 	"millrace/tools/client/tiering"
 )
@@ -18,7 +18,7 @@ import (
 // tierPollInterval is the time between two questions of a verb that waits for a backup or a restore.
 const tierPollInterval = 250 * time.Millisecond
 
-var errNoStore = errors.New("the cluster has no store; set " + config.StoreURL + " on every node")
+var errNoStore = errors.New("the cluster has no store; set " + tierconfig.StoreURL + " on every node")
 
 func tierCommand() *cobra.Command {
 	return parent("tier", "Show the remote store of tiered topics and backups",
@@ -46,7 +46,7 @@ func (s *session) storeStatus() (tiers.Status, error) {
 // lacksStore describes a broker whose tiers.Node has NoStore.
 func lacksStore(broker int32) string {
 	return fmt.Sprintf("broker %d has no %s, so backups and uploads stop while it leads a partition; "+
-		"copy the remote.storage configs of another node to it, and restart it", broker, config.StoreURL)
+		"copy the remote.storage configs of another node to it, and restart it", broker, tierconfig.StoreURL)
 }
 
 // checkStores is warnOfMissingStores for a verb that needs no store, so it ignores errors.

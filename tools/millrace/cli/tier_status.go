@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/base/config"
+	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/feature/tier/tiers"
 	"millrace/tools/client/display"
 	"millrace/tools/client/tiering"
@@ -45,7 +45,7 @@ func (s *session) showWithProblems(value any, problems []string, text func()) er
 
 func (s *session) printTierStatus(status tiers.Status) {
 	if !tiering.HasStore(status) {
-		s.printf("The cluster has no store. For tiered storage and backups, set %s on every node.", config.StoreURL)
+		s.printf("The cluster has no store. For tiered storage and backups, set %s on every node.", tierconfig.StoreURL)
 		return
 	}
 	encryption := "off"

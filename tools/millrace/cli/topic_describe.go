@@ -102,7 +102,9 @@ func describeTopic(s *session, args []string) error {
 	})
 }
 
-func enablesTier(c admin.Config) bool { return c.Name == config.TierEnable && c.Text == "true" }
+func enablesTier(c admin.Config) bool {
+	return c.Name == config.RemoteStorageEnable && c.Text == "true"
+}
 
 // addTier adds nothing after an error, because the description is useful without it. Kafka does not know the request.
 func (d *describedTopic) addTier(s *session) {

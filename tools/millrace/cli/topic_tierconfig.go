@@ -15,7 +15,7 @@ var localRetentions = []string{"local.retention.ms", "local.retention.bytes"}
 // errors, because the caller may lack the rights to look.
 func (s *session) warnOfTierConfigs(topic string, assignments []string) {
 	values, _ := parseTopicConfigs(topic, assignments)
-	enables := values[config.TierEnable] == "true"
+	enables := values[config.RemoteStorageEnable] == "true"
 	// -2 is the whole retention, and -1 no limit.
 	limitsDisk := func(name string) bool { return !slices.Contains([]string{"", "-1", "-2"}, values[name]) }
 	limit := slices.IndexFunc(localRetentions, limitsDisk)
@@ -31,8 +31,9 @@ func (s *session) warnOfTierConfigs(topic string, assignments []string) {
 		}
 	}
 	switch {
-	case values[config.TierEnable] == "false":
-		s.notef("WARNING: %s has no effect, because topic %s is not tiered. To tier it, set %s=true.", localRetentions[limit], topic, config.TierEnable)
+	case values[config.RemoteStorageEnable] == "false":
+		s.notef("WARNING: %s has no effect, because topic %s is not tiered. To tier it, set %s=true.",
+			localRetentions[limit], topic, config.RemoteStorageEnable)
 	case len(stored) > 0 && !slices.ContainsFunc(localRetentions, limitsDisk):
 		s.notef("WARNING: topic %s also keeps all its records on the disks, so tiering saves no space. Set local.retention.ms or local.retention.bytes.", topic)
 	}

@@ -14,8 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/base/config"
 	"millrace/broker/base/framing"
+	"millrace/broker/feature/schema/schemaconfig"
 	"millrace/broker/feature/schema/schemas"
 	"millrace/net/wait"
 	"millrace/tools/client/registry"
@@ -34,7 +34,7 @@ const (
 )
 
 // registrySettings need no port, because the clients reach the registry over their Kafka connections.
-var registrySettings = []string{config.RegistryListener + "=127.0.0.1:0"}
+var registrySettings = []string{schemaconfig.RegistryListener + "=127.0.0.1:0"}
 
 // schemaClients register different schemas through all brokers at once, delete some, and produce with the newest ID to a topic that
 // validates. No ID may be given twice, no acknowledged version may be lost, no deleted one may return, and no record may be refused.
@@ -58,7 +58,8 @@ type schemaClients struct {
 
 func startSchemaClients(ctx context.Context, c *cluster) (w *schemaClients, err error) {
 	w = &schemaClients{cluster: c, given: map[int32]schemas.Version{}}
-	if err := rig.CreateTopic(ctx, c.bootstrap(), validatedTopic, topicPartitions, map[string]*string{config.ValueValidation: new("full")}); err != nil {
+	if err := rig.CreateTopic(ctx, c.bootstrap(), validatedTopic, topicPartitions,
+		map[string]*string{schemaconfig.ValueValidation: new("full")}); err != nil {
 		return nil, err
 	}
 	opts := append(rig.ImpatientOptions(c.bootstrap()), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.StopProducerOnDataLossDetected(),

@@ -10,9 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"millrace/broker/base/config"
 	"millrace/broker/feature/mirror/mirrors"
 	"millrace/broker/feature/tier/store/storetest"
+	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/feature/tier/tiers"
 	"millrace/broker/meta"
 	"millrace/tools/test/rig"
@@ -74,7 +74,7 @@ func (w *tieredReader) verifyAndDeleteBackups(ctx context.Context) error {
 	var s tiers.Status
 	err := w.cluster.eventually(ctx, func(ctx context.Context) (err error) {
 		_, err = kadm.NewClient(w.client).AlterBrokerConfigs(ctx, []kadm.AlterConfig{
-			{Name: config.BackupIntervalMs, Value: new("-1")}, {Name: "backup.retention.ms", Value: new("86400000")},
+			{Name: tierconfig.BackupIntervalMs, Value: new("-1")}, {Name: "backup.retention.ms", Value: new("86400000")},
 		})
 		if err == nil {
 			s, err = w.status(ctx)

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"millrace/broker/base/config"
+	"millrace/broker/feature/schema/schemaconfig"
 	"millrace/tools/millrace/cli"
 	"millrace/tools/test/clustertest"
 )
@@ -37,7 +38,7 @@ func newCluster(t *testing.T, kind string, now time.Time) *cluster {
 	must(t, os.Mkdir(filepath.Join(c.dir, "store"), 0o755))
 	c.Cluster = clustertest.New(t, clustertest.Options{Single: kind != "cluster", Props: map[string]string{
 		"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:ANONYMOUS", "sasl.enabled.mechanisms": "SCRAM-SHA-256,SCRAM-SHA-512",
-		"remote.storage.url": "file://" + filepath.Join(c.dir, "store"), config.RegistryListener: "127.0.0.1:0",
+		"remote.storage.url": "file://" + filepath.Join(c.dir, "store"), schemaconfig.RegistryListener: "127.0.0.1:0",
 		"offsets.topic.num.partitions": "2", "transaction.state.log.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1",
 		"group.streams.initial.rebalance.delay.ms": "0", "transaction.max.timeout.ms": "1d", "log.cleaner.backoff.ms": "100",
 		"log.cleaner.dedupe.buffer.size": "2MiB",

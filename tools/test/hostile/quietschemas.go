@@ -11,9 +11,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/base/config"
 	"millrace/broker/base/framing"
 	"millrace/broker/feature/schema"
+	"millrace/broker/feature/schema/schemaconfig"
 	"millrace/broker/feature/schema/schemas"
 	"millrace/tools/client/registry"
 	"millrace/tools/test/rig"
@@ -48,7 +48,8 @@ func (q *quietUser) startSchemas(ctx context.Context) error {
 		}
 		q.schemas.transports = append(q.schemas.transports, t)
 	}
-	if err := rig.CreateTopic(ctx, c.Bootstrap(), quietInvoices, quietPartitions, map[string]*string{config.ValueValidation: new("full")}); err != nil {
+	if err := rig.CreateTopic(ctx, c.Bootstrap(), quietInvoices, quietPartitions,
+		map[string]*string{schemaconfig.ValueValidation: new("full")}); err != nil {
 		return err
 	}
 	return q.schemas.register(ctx)

@@ -15,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/base/config"
 	"millrace/broker/base/framing"
 	"millrace/broker/feature/schema"
+	"millrace/broker/feature/schema/schemaconfig"
 	"millrace/segment/batch"
 	"millrace/tools/client/queues"
 	"millrace/tools/test/rig"
@@ -92,8 +92,8 @@ func unknownGUID(int) []byte {
 // recordAttacks returns the attacks on validation and on filters. The schemas with largeIDs do not all fit into a broker's cache.
 func recordAttacks(ctx context.Context, c *cluster, d *tenantData, client *kgo.Client, payloads []namedBatch, largeIDs []int32) (attacks []attack, _ error) {
 	err := errors.Join(
-		rig.CreateTopic(ctx, c.Bootstrap(), validatedTopic, 1, map[string]*string{config.ValueValidation: new("full")}),
-		rig.CreateTopic(ctx, c.Bootstrap(), manySchemasTopic, 1, map[string]*string{config.ValueValidation: new("id")}),
+		rig.CreateTopic(ctx, c.Bootstrap(), validatedTopic, 1, map[string]*string{schemaconfig.ValueValidation: new("full")}),
+		rig.CreateTopic(ctx, c.Bootstrap(), manySchemasTopic, 1, map[string]*string{schemaconfig.ValueValidation: new("id")}),
 		rig.CreateTopic(ctx, c.Bootstrap(), decodedTopic, 1, nil))
 	if err != nil {
 		return nil, err

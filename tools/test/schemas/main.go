@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"millrace/broker/base/config"
+	"millrace/broker/feature/schema/schemaconfig"
 	"millrace/tools/test/rig"
 )
 
@@ -118,7 +118,7 @@ func (t *trial) next() *sr.Client {
 }
 
 func (t *trial) createValidatedTopic(ctx context.Context, topic string) error {
-	return rig.CreateTopic(ctx, t.cluster.Bootstrap(), topic, 1, map[string]*string{config.ValueValidation: new("full")})
+	return rig.CreateTopic(ctx, t.cluster.Bootstrap(), topic, 1, map[string]*string{schemaconfig.ValueValidation: new("full")})
 }
 
 func (t *trial) runPython(ctx context.Context) error {

@@ -88,7 +88,7 @@ func (m *mirror) divideThrottle(im *meta.Image, topics map[meta.ID]*meta.Topic) 
 	}
 	leaders := map[int32]bool{im.NodeID: true}
 	for _, t := range topics {
-		for i := 0; t.Config.Mirror == l.Name && i < len(t.Partitions); i++ {
+		for i := 0; t.Config.CopiedBy == l.Name && i < len(t.Partitions); i++ {
 			leaders[t.Partitions[i].Leader] = true
 		}
 	}

@@ -68,7 +68,7 @@ type partition struct {
 func New(o Options) *Service {
 	s := &Service{opts: o, woken: make(chan struct{}, 1), saving: make(chan struct{}, maxSaving), mirrors: map[string]*mirror{}}
 	s.runner = replica.NewRunner(o.Replicas, replica.Tasks[*partition]{
-		Wanted: func(t *meta.Topic) bool { return t.Config.Mirror != "" },
+		Wanted: func(t *meta.Topic) bool { return t.Config.CopiedBy != "" },
 		Start:  func(_ *meta.Topic, r *replication.Partition) *partition { return &partition{replica: r} },
 		Stop:   (*partition).endTerm,
 	})
@@ -94,7 +94,7 @@ func (s *Service) review(bool) (tick time.Duration) {
 	s.followLinks(im)
 	for _, p := range s.runner.All() {
 		r, topic := p.replica, s.runner.Topics[p.replica.TopicID]
-		m, epoch := s.mirrors[topic.Config.Mirror], topic.Partitions[r.Index].LeaderEpoch
+		m, epoch := s.mirrors[topic.Config.CopiedBy], topic.Partitions[r.Index].LeaderEpoch
 		if m == nil || r.CheckLeaderEpoch(epoch) != nil {
 			p.endTerm()
 			continue
@@ -152,7 +152,7 @@ func (s *Service) assign(t *term, topic *meta.Topic, state link.Partition) {
 		next, work = cutting, (*term).cut
 	case state.Step == link.Sealed:
 		next = resting
-	case topic.Config.Promoting:
+	case topic.Config.CopyEnding:
 		next, work = promoting, (*term).promote
 	case state.Stop != "" || t.mirror.link.Load().Mode != link.Running:
 		next = resting

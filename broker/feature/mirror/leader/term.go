@@ -74,7 +74,8 @@ func (t *term) view() (view, error) {
 	o, l := &t.mirror.service.opts, t.mirror.link.Load()
 	im := o.Image()
 	topic := im.TopicByID(t.replica.TopicID)
-	if topic == nil || topic.Config.Mirror != l.Name || topic.Config.Promoting || topic.Partitions[t.replica.Index].LeaderEpoch != t.epoch {
+	if topic == nil || topic.Config.CopiedBy != l.Name || topic.Config.CopyEnding ||
+		topic.Partitions[t.replica.Index].LeaderEpoch != t.epoch {
 		return view{}, errTermEnded
 	}
 	c, offsets := topic.Config, t.replica.Offsets()

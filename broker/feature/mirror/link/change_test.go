@@ -116,7 +116,7 @@ func TestACopyBecomesWritableWhenItsCurrentLeadersHaveSealedAllPartitions(t *tes
 				updates = append(updates, u)
 			}
 			c.must(Change{Partitions: updates})
-			if writable := c.im.Topic("copy").Config.Mirror == ""; writable != (len(sealed) == 2) {
+			if writable := c.im.Topic("copy").Config.CopiedBy == ""; writable != (len(sealed) == 2) {
 				t.Fatalf("writable is %t with the sealed partitions %v", writable, sealed)
 			}
 		}})
@@ -152,7 +152,7 @@ func TestAMirrorChangesAndDeletesOnlyItsPresentCopies(t *testing.T) {
 			t.Fatal("the mirror has changed a topic that it does not copy")
 		case copies && (got == nil) != withTopics:
 			t.Fatalf("after the deletion (%v), the copy is %+v", err, got)
-		case err == nil && got != nil && got.Config.Mirror != "":
+		case err == nil && got != nil && got.Config.CopiedBy != "":
 			t.Fatal("the deleted mirror has left a read-only topic")
 		}
 	})

@@ -37,7 +37,7 @@ func (e *edit) promote(p *Promotion) error {
 		}
 		t.Phase, t.Failover, t.PromotedMs = Promoting, p.Failover, e.nowMs
 		e.putTopic(t)
-		e.add(topicConfig(t.Name, config.MirrorPromoting, new("true")))
+		e.add(topicConfig(t.Name, config.CopyEndingConfig, new("true")))
 	}
 	if p.Close && e.link.Mode != Closed {
 		return e.setMode(Closed)
@@ -141,5 +141,5 @@ func (e *edit) finishPromotion(name string, updated map[int32]Step) {
 	}
 	t.Phase = Promoted
 	e.putTopic(t)
-	e.add(topicConfig(name, config.MirrorName, nil), topicConfig(name, config.MirrorPromoting, nil))
+	e.add(topicConfig(name, config.CopiedByConfig, nil), topicConfig(name, config.CopyEndingConfig, nil))
 }

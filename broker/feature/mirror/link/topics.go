@@ -26,7 +26,8 @@ func IsLocalConfig(key string) bool {
 	case "min.insync.replicas", "durability", config.UncleanElection, config.LeaderThrottledReplicas, config.FollowerThrottledReplicas:
 		return true
 	}
-	return slices.Contains(config.WriteConfigs, key) || strings.HasPrefix(key, "remote.") || strings.HasPrefix(key, "local.retention.")
+	writeConfigs := []string{config.CopiedByConfig, config.CopyEndingConfig, config.ReadOnlyTopic, config.ReadOnlyBy}
+	return slices.Contains(writeConfigs, key) || strings.HasPrefix(key, "remote.") || strings.HasPrefix(key, "local.retention.")
 }
 
 // overrides returns those that the copy of s must have. local may be nil.
@@ -44,7 +45,7 @@ func (l Link) overrides(s SourceTopic, local *meta.Topic) map[string]string {
 	if local != nil {
 		local.Config.KeepOverrides(next)
 	}
-	next[config.MirrorName] = l.Name
+	next[config.CopiedByConfig] = l.Name
 	return next
 }
 
@@ -162,8 +163,8 @@ func (l Link) CheckHandover(im *meta.Image, h Handover) error {
 	switch {
 	case local == nil || local.ID.String() != h.LocalID:
 		return refuse(kerr.InvalidRequest, "%s is not the topic that the other cluster has copied; delete it, or leave it out", h.Topic.Name)
-	case local.Config.Mirror != "":
-		return refuse(kerr.InvalidRequest, "%s is already a copy in the mirror %s", local.Name, local.Config.Mirror)
+	case local.Config.CopiedBy != "":
+		return refuse(kerr.InvalidRequest, "%s is already a copy in the mirror %s", local.Name, local.Config.CopiedBy)
 	case local.Internal || local.IsView():
 		return refuse(kerr.InvalidRequest, "%s cannot be mirrored", local.Name)
 	case old.Origin == h.Origin:

@@ -7,16 +7,17 @@ import (
 // Extension returns the configs for a config.Table.
 func Extension() config.Extension {
 	return config.Extension{
-		Name:         "mirror",
-		Topic:        config.Rows{Options: topicRows, Harmless: []string{config.MirrorName, config.MirrorPromoting, config.ReadOnlyBy}},
+		Name: "mirror",
+		Topic: config.Rows{Options: topicRows,
+			Harmless: []string{config.CopiedByConfig, config.CopyEndingConfig, config.ReadOnlyBy}},
 		ResolveTopic: resolveTopic,
 	}
 }
 
 var topicRows = []*config.Option{
-	{Name: config.MirrorName, Type: config.String, Default: "", Unlisted: true, NotCopied: true,
+	{Name: config.CopiedByConfig, Type: config.String, Default: "", Unlisted: true, NotCopied: true,
 		Doc: "Set by the cluster while the topic is a copy that this mirror writes. Clients can only read it. Millrace only."},
-	{Name: config.MirrorPromoting, Type: config.Boolean, Default: "false", Unlisted: true, NotCopied: true,
+	{Name: config.CopyEndingConfig, Type: config.Boolean, Default: "false", Unlisted: true, NotCopied: true,
 		Doc: "Set by the cluster while the topic of a mirror is being made writable. Millrace only."},
 	{Name: config.ReadOnlyBy, Type: config.List, Default: "", Unlisted: true, NotCopied: true,
 		Doc: "The mirrors of other clusters whose promotion has taken the topic over. While there is one, the topic is read-only as " +
@@ -24,7 +25,7 @@ var topicRows = []*config.Option{
 }
 
 func resolveTopic(t *config.Topic, v config.Values, _ map[string]string) error {
-	t.Mirror, t.Promoting = v[config.MirrorName].(string), v[config.MirrorPromoting].(bool)
+	t.CopiedBy, t.CopyEnding = v[config.CopiedByConfig].(string), v[config.CopyEndingConfig].(bool)
 	t.ReadOnly = t.ReadOnly || len(v[config.ReadOnlyBy].([]string)) > 0
 	return nil
 }

@@ -199,5 +199,5 @@ func (a *attempt) storeConfigs(changes []link.GroupConfigs) {
 
 // isLocal reports whether a topic is not one that the mirror copies at present. t may be nil.
 func (a *attempt) isLocal(t *meta.Topic) bool {
-	return t == nil || a.im.Source(t).Config.Mirror != a.Link.Name
+	return t == nil || a.im.Source(t).Config.CopiedBy != a.Link.Name
 }

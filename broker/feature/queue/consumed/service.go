@@ -112,7 +112,8 @@ func New(o Options) *Service {
 // isQueue reports whether a topic names groups, or has a size limit and records that may not count towards it. The source
 // of a mirror decides what the mirror deletes.
 func isQueue(t *meta.Topic) bool {
-	return !t.Internal && t.Config.Mirror == "" && (len(t.Config.ConsumedGroups) > 0 || t.Config.QueueMaxBytes > 0 && t.Config.FiltersFetches)
+	return !t.Internal && t.Config.CopiedBy == "" &&
+		(len(t.Config.ConsumedGroups) > 0 || t.Config.QueueMaxBytes > 0 && t.Config.FiltersFetches)
 }
 
 // LogPolicy is a replica.LogPolicy that limits the size of a queue.

@@ -5,7 +5,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/base/config"
 	"millrace/broker/cluster/controller"
 	"millrace/broker/feature/schema/schemaconfig"
 	"millrace/broker/meta"
@@ -23,19 +22,19 @@ func AddRules(r *controller.Rules) {
 }
 
 func checkHasRegistry(c *controller.ConfigChange) error {
-	for _, key := range []string{config.KeyValidation, config.ValueValidation} {
+	for _, key := range []string{schemaconfig.KeyValidation, schemaconfig.ValueValidation} {
 		is := strings.TrimSpace(c.Next[key])
 		turnsOn := is != c.Was[key] && is != "" && is != "none"
 		if turnsOn && c.Cause != controller.Copied && !IsServed(c.Image) && !isExternal(c.Image) {
 			return controller.InvalidConfig("%s needs a schema registry. Set %s or %s on the brokers.",
-				key, config.RegistryListener, config.RegistryURL)
+				key, schemaconfig.RegistryListener, schemaconfig.RegistryURL)
 		}
 	}
 	return nil
 }
 
 func checkMayValidate(c *controller.ConfigChange) error {
-	for _, key := range []string{config.KeyValidation, config.ValueValidation} {
+	for _, key := range []string{schemaconfig.KeyValidation, schemaconfig.ValueValidation} {
 		if _, set := c.Next[key]; set && meta.IsInternal(c.Name) {
 			return controller.InvalidConfig("%s cannot be set on the internal topic %s.", key, c.Name)
 		}
@@ -44,9 +43,9 @@ func checkMayValidate(c *controller.ConfigChange) error {
 }
 
 func checkDeletion(im *meta.Image, t *meta.Topic) error {
-	if t.Name == meta.Schemas && IsServed(im) && t.Config.Mirror == "" {
+	if t.Name == meta.Schemas && IsServed(im) && t.Config.CopiedBy == "" {
 		return controller.Refuse(kerr.InvalidTopicException, "%s cannot be deleted while a broker has %s, because it holds the schemas.",
-			t.Name, config.RegistryListener)
+			t.Name, schemaconfig.RegistryListener)
 	}
 	return nil
 }

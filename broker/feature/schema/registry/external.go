@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/broker/base/config"
 	"millrace/broker/feature/schema"
 	"millrace/broker/feature/schema/registry/catalog"
+	"millrace/broker/feature/schema/schemaconfig"
 	"millrace/broker/feature/schema/schemas"
 )
 
@@ -22,7 +22,8 @@ func (s *Service) askExternal(ctx context.Context, from *caller, q schemas.Reque
 	case err != nil:
 		return nil, err
 	case r.route.change != "":
-		return nil, refuse(schemas.NotPermitted, "The cluster only reads from its external registry (%s). Send changes to that directly.", config.RegistryURL)
+		return nil, refuse(schemas.NotPermitted, "The cluster only reads from its external registry (%s). Send changes to that directly.",
+			schemaconfig.RegistryURL)
 	}
 	switch err := r.authorize(externalRelations{r}); {
 	case err != nil:

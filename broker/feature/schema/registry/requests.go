@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/base/config"
 	"millrace/broker/base/extension"
+	"millrace/broker/feature/schema/schemaconfig"
 	"millrace/broker/feature/schema/schemas"
 	"millrace/broker/meta"
 	"millrace/net/fair"
@@ -122,9 +122,10 @@ func (s *Service) answer(ctx context.Context, from *caller, q schemas.Request) (
 	case IsServed(im):
 		r = s.askLeader(ctx, from, q)
 	case isExternal(im):
-		r = refuse(schemas.StoreError, "other brokers have %s, but broker %d does not", config.RegistryURL, im.NodeID).Response()
+		r = refuse(schemas.StoreError, "other brokers have %s, but broker %d does not", schemaconfig.RegistryURL, im.NodeID).Response()
 	case from == nil && im.Topic(meta.Schemas) != nil: // a filter must not skip records because the last broker with the listener has left
-		r = refuse(schemas.StoreError, "the cluster has a topic %s, but no broker has %s or %s", meta.Schemas, config.RegistryListener, config.RegistryURL).Response()
+		r = refuse(schemas.StoreError, "the cluster has a topic %s, but no broker has %s or %s",
+			meta.Schemas, schemaconfig.RegistryListener, schemaconfig.RegistryURL).Response()
 	default:
 		if from == nil {
 			if err := s.checkNoCopyIsDue(ctx); err != nil {
@@ -132,7 +133,7 @@ func (s *Service) answer(ctx context.Context, from *caller, q schemas.Request) (
 			}
 		}
 		return schemas.NoRegistry(fmt.Sprintf("the cluster has no schema registry; set %s=HOST:PORT on the brokers, or %s for an external one",
-			config.RegistryListener, config.RegistryURL))
+			schemaconfig.RegistryListener, schemaconfig.RegistryURL))
 	}
 	s.requests[min(max(r.Status/100-3, 0), 2)].Add(1)
 	return r

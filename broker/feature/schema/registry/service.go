@@ -74,7 +74,7 @@ func New(o Options) (_ *Service, err error) {
 	s.sourceEnd.asking = make(chan struct{}, 1)
 	if o.Config.URL != "" {
 		if s.external, err = schemas.OverHTTP(o.Config.URL); err != nil {
-			return nil, config.Refusal(config.RegistryURL + " is invalid: " + err.Error())
+			return nil, config.Refusal(schemaconfig.RegistryURL + " is invalid: " + err.Error())
 		}
 	}
 	ask := func(ctx context.Context, q schemas.Request) (schemas.Response, error) {

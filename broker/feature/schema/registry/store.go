@@ -268,8 +268,9 @@ func (s *store) append(ctx context.Context, t *term, records []catalog.Record) e
 	switch topic := s.opts.Image().TopicByID(t.replica.TopicID); {
 	case topic == nil:
 		return errNotLeader
-	case topic.Config.Mirror != "":
-		return refuse(schemas.NotPermitted, "The registry is read-only, because %s is a copy of mirror %s. Promote that first.", meta.Schemas, topic.Config.Mirror)
+	case topic.Config.CopiedBy != "":
+		return refuse(schemas.NotPermitted, "The registry is read-only, because %s is a copy of mirror %s. Promote that first.",
+			meta.Schemas, topic.Config.CopiedBy)
 	case topic.Config.ReadOnly:
 		return refuse(schemas.NotPermitted, "The registry is read-only, because the topic %s is. It may have moved to another cluster.", meta.Schemas)
 	}

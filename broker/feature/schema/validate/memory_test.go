@@ -14,6 +14,7 @@ import (
 	"millrace/broker/base/framing"
 	"millrace/broker/feature/schema"
 	"millrace/broker/feature/schema/cache"
+	"millrace/broker/feature/schema/schemaconfig"
 	"millrace/broker/feature/schema/schemas"
 	"millrace/segment/batch"
 )
@@ -30,7 +31,8 @@ func TestValidationTakesNoMoreMemoryThanItsSlot(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := &data.BatchChecker{Now: time.Now, Slots: decompress.New(memory, 1, nil), MaxDecompressedBytes: decompress.MaxBatchBytes(memory)}
-	cfg := &config.Topic{KeyValidation: config.ValidateNothing, ValueValidation: config.ValidateFully, LogAppendTime: true}
+	cfg := &config.Topic{LogAppendTime: true}
+	cfg.Attach(&schemaconfig.Levels{Value: schemaconfig.ValidateFully})
 	for _, x := range []struct {
 		items int
 		end   string

@@ -23,6 +23,7 @@ import (
 	"millrace/broker/base/framing"
 	"millrace/broker/feature/schema"
 	"millrace/broker/feature/schema/cache"
+	"millrace/broker/feature/schema/schemaconfig"
 	"millrace/broker/meta"
 	"millrace/segment/batch"
 )
@@ -39,7 +40,7 @@ const (
 )
 
 var errRegistryTopic = fmt.Errorf("%w: only the schema registry writes to it while a broker has %s",
-	kerr.InvalidTopicException, config.RegistryListener)
+	kerr.InvalidTopicException, schemaconfig.RegistryListener)
 
 var headerNames = []string{framing.KeyHeader, framing.ValueHeader}
 
@@ -62,7 +63,7 @@ type validator struct {
 // part is the keys or the values.
 type part struct {
 	name, subject string
-	level         config.Validation
+	level         schemaconfig.Validation
 	known         []known
 }
 
@@ -78,13 +79,13 @@ func AppendCheck(source *cache.Cache, hasRegistry func() bool) data.AppendCheck 
 		if a.Topic == meta.Schemas && hasRegistry() {
 			return data.Rules{Refusal: errRegistryTopic}
 		}
-		key, value := a.Config.KeyValidation, a.Config.ValueValidation
-		if key == config.ValidateNothing && value == config.ValidateNothing {
+		levels := config.Attached[schemaconfig.Levels](a.Config)
+		if levels == nil {
 			return data.Rules{}
 		}
-		v := newValidator(source, a.Topic, a.Config, a.Arrived)
+		v := newValidator(source, a.Topic, levels, a.Arrived)
 		rules := data.Rules{Record: v.Check, Await: v.Await}
-		if key == config.ValidateFully || value == config.ValidateFully { // decoding takes too long for an event loop
+		if levels.Key == schemaconfig.ValidateFully || levels.Value == schemaconfig.ValidateFully { // too slow for an event loop
 			rules.LimitMemory = func(bytes int) { v.budget.MemoryBytes = bytes }
 		}
 		return rules
@@ -92,10 +93,10 @@ func AppendCheck(source *cache.Cache, hasRegistry func() bool) data.AppendCheck 
 }
 
 // newValidator returns a validator for a batch that had arrived at since.
-func newValidator(source *cache.Cache, topic string, cfg *config.Topic, since time.Time) *validator {
+func newValidator(source *cache.Cache, topic string, levels *schemaconfig.Levels, since time.Time) *validator {
 	return &validator{source: source, since: since, budget: schema.BudgetFor(0), parts: [2]part{
-		{name: "key", subject: topic + "-key", level: cfg.KeyValidation},
-		{name: "value", subject: topic + "-value", level: cfg.ValueValidation},
+		{name: "key", subject: topic + "-key", level: levels.Key},
+		{name: "value", subject: topic + "-value", level: levels.Value},
 	}}
 }
 
@@ -108,7 +109,7 @@ func (v *validator) Check(r batch.Record) error {
 	}
 	for i, content := range [2][]byte{r.Key, r.Value} {
 		p, place := &v.parts[i], 2*int(r.OffsetDelta)+i
-		if p.level == config.ValidateNothing || content == nil || place < v.passed {
+		if p.level == schemaconfig.ValidateNothing || content == nil || place < v.passed {
 			continue
 		}
 		if r.HeaderCount > 1 && isRepeated(&r, headerNames[i]) { // consumers disagree on which one counts
@@ -150,7 +151,7 @@ func (v *validator) checkPart(p *part, content, header []byte) error {
 		return err
 	case errors.Is(err, cache.ErrOtherSubject):
 		return fmt.Errorf("has schema %s, which is not a version of the subject %s", id, p.subject)
-	case p.level == config.ValidateID && (err == nil || errors.Is(err, schema.ErrUnusable)):
+	case p.level == schemaconfig.ValidateID && (err == nil || errors.Is(err, schema.ErrUnusable)):
 		return nil
 	case err != nil:
 		return fmt.Errorf("has schema %s: %w", id, err)
@@ -174,7 +175,7 @@ func (p *part) indexOf(id schema.ID) int {
 
 func (v *validator) find(p *part, id schema.ID) (schema.Schema, error) {
 	if i := p.indexOf(id); i >= 0 {
-		if k := &p.known[i]; k.schema != nil || k.err != nil || p.level == config.ValidateID {
+		if k := &p.known[i]; k.schema != nil || k.err != nil || p.level == schemaconfig.ValidateID {
 			return k.schema, k.err
 		}
 	} else if len(p.known) == maxSchemas {

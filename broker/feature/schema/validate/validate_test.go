@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"millrace/broker/api/data"
-	"millrace/broker/base/config"
 	"millrace/broker/base/framing"
 	"millrace/broker/feature/schema"
 	"millrace/broker/feature/schema/avro"
 	"millrace/broker/feature/schema/cache"
 	"millrace/broker/feature/schema/jsonschema"
+	"millrace/broker/feature/schema/schemaconfig"
 	"millrace/broker/feature/schema/schemas"
 	"millrace/segment/batch"
 )
@@ -46,11 +46,11 @@ func TestEachLevelRefusesItsRecordsAndLogsNothingOfThem(t *testing.T) {
 		"other subject":   {with(3, "secret"), false, false},
 		"unusable schema": {with(4, "secret"), true, false},
 	} {
-		for level, want := range map[config.Validation]bool{config.ValidateID: c.hasID, config.ValidateFully: c.fits} {
+		for level, want := range map[schemaconfig.Validation]bool{schemaconfig.ValidateID: c.hasID, schemaconfig.ValidateFully: c.fits} {
 			for i, r := range []batch.Record{{Key: c.content, Value: []byte("any")}, {Key: []byte("any"), Value: c.content}} {
-				levels := [2]config.Validation{config.ValidateNothing, config.ValidateNothing}
+				levels := [2]schemaconfig.Validation{schemaconfig.ValidateNothing, schemaconfig.ValidateNothing}
 				levels[i] = level
-				v := newValidator(nil, "t", &config.Topic{KeyValidation: levels[0], ValueValidation: levels[1]}, time.Time{})
+				v := newValidator(nil, "t", &schemaconfig.Levels{Key: levels[0], Value: levels[1]}, time.Time{})
 				v.parts[i].known = schemas
 				err := v.Check(r)
 				if want && err != nil || !want && !errors.Is(err, batch.ErrInvalidRecord) {
@@ -72,7 +72,7 @@ func TestABatchKeepsNoLargeSchemaAndPassesAlthoughTheyEvictEachOther(t *testing.
 		}
 		return schemas.Response{Status: http.StatusOK, Body: large}, nil
 	}
-	cfg := &config.Topic{KeyValidation: config.ValidateNothing, ValueValidation: config.ValidateFully}
+	cfg := &schemaconfig.Levels{Key: schemaconfig.ValidateNothing, Value: schemaconfig.ValidateFully}
 	v := newValidator(cache.New(cache.Options{Transport: registry, MaxBytes: maxKeptBytes}), "t", cfg, time.Now())
 	for next := int32(0); next < 6; {
 		err := v.Check(batch.Record{OffsetDelta: next, Value: append(framing.AppendID(nil, next%4+1), 1)})

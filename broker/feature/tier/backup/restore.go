@@ -17,6 +17,7 @@ import (
 	"millrace/broker/base/config"
 	"millrace/broker/feature/tier/format"
 	"millrace/broker/feature/tier/state"
+	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/feature/tier/tiers"
 	"millrace/broker/meta"
 	"millrace/net/wire"
@@ -359,10 +360,11 @@ func (p *plan) adaptTopic(t *state.SavedTopic) error {
 func (p *plan) adaptConfigs(t *state.SavedTopic) {
 	next := map[string]string{}
 	maps.Copy(next, t.Overrides)
-	if next[config.MirrorName] != "" || next[config.ReadOnlyBy] != "" {
+	if next[config.CopiedByConfig] != "" || next[config.ReadOnlyBy] != "" {
 		p.warn("%s belonged to a mirror, and is restored as a writable topic of its own", t.Name)
 	}
-	for _, key := range []string{config.MirrorName, config.MirrorPromoting, config.ReadOnlyBy, config.LeaderThrottledReplicas, config.FollowerThrottledReplicas} {
+	for _, key := range []string{config.CopiedByConfig, config.CopyEndingConfig, config.ReadOnlyBy, config.LeaderThrottledReplicas,
+		config.FollowerThrottledReplicas} {
 		delete(next, key)
 	}
 	t.Overrides = next
@@ -376,7 +378,8 @@ func (p *plan) adaptConfigs(t *state.SavedTopic) {
 		}
 		_, set := next[e.Name]
 		differs := !set && e.Value != nil && *e.Value != was
-		if differs && e.Name != "min.insync.replicas" && (e.Name != config.TierEnable || was == "true" && slices.ContainsFunc(t.Partitions, func(x state.Pointer) bool { return x.Serves })) {
+		if differs && e.Name != "min.insync.replicas" &&
+			(e.Name != config.RemoteStorageEnable || was == "true" && slices.ContainsFunc(t.Partitions, func(x state.Pointer) bool { return x.Serves })) {
 			next[e.Name] = was
 		}
 	}
@@ -385,7 +388,7 @@ func (p *plan) adaptConfigs(t *state.SavedTopic) {
 		maps.DeleteFunc(next, func(key, _ string) bool { return strings.HasPrefix(key, "local.retention.") && p.Configs[key] == "" })
 	}
 	serves := slices.ContainsFunc(t.Partitions, func(x state.Pointer) bool { return x.Serves && x.HasRecords() })
-	if cfg, err := p.im.Config.ResolveTopic(next); err == nil && serves && !cfg.Tier.Enabled && cfg.Tier.DeleteOnDisable {
+	if cfg, err := p.im.Config.ResolveTopic(next); err == nil && serves && !cfg.RemoteStorage && tierconfig.Of(cfg).DeleteOnDisable {
 		p.warn("%s has tiered records, and is restored without remote.log.delete.on.disable, which would delete them", t.Name)
 		next["remote.log.delete.on.disable"] = "false"
 	}

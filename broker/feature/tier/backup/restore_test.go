@@ -23,8 +23,8 @@ func TestARestoredTopicKeepsItsRetentionWhateverTheDefaultsOfTheCluster(t *testi
 		metatest.Image(t, map[string]string{"log.retention.ms": "-1", "log.cleanup.policy": "compact"}, tierconfig.Extension(),
 			metatest.FeatureConfigs()),
 	}
-	values := map[string]string{"retention.ms": "5000", "retention.bytes": "-1", "cleanup.policy": "delete", config.MirrorName: "m"}
-	keys := rapid.SampledFrom([]string{"retention.ms", "retention.bytes", "cleanup.policy", config.MirrorName})
+	values := map[string]string{"retention.ms": "5000", "retention.bytes": "-1", "cleanup.policy": "delete", config.CopiedByConfig: "m"}
+	keys := rapid.SampledFrom([]string{"retention.ms", "retention.bytes", "cleanup.policy", config.CopiedByConfig})
 	retention := func(im *meta.Image, overrides map[string]string) map[string]string {
 		all := map[string]string{}
 		for _, e := range config.TopicEntries(im.Config, overrides) {
@@ -44,7 +44,7 @@ func TestARestoredTopicKeepsItsRetentionWhateverTheDefaultsOfTheCluster(t *testi
 		saved := describeTopic(from, from.Topic("t"))
 		(&plan{im: to, warned: map[string]int{}}).adaptConfigs(&saved)
 		got, want := retention(to, saved.Overrides), retention(from, overrides)
-		if !maps.Equal(got, want) || saved.Overrides[config.MirrorName] != "" {
+		if !maps.Equal(got, want) || saved.Overrides[config.CopiedByConfig] != "" {
 			t.Fatalf("the overrides %v give %v, want a writable topic with %v", saved.Overrides, got, want)
 		}
 	})

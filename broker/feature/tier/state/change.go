@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/meta"
 	"millrace/net/wire"
 )
@@ -154,7 +155,7 @@ func (p Pointer) after(u Update, t *meta.Topic) Pointer {
 		p.raiseStart(u.Start)
 	case next.Sequence != p.Sequence+1 || next.Start > next.End:
 	case next.Serves && !p.Serves && !IsTiered(t): // the config has changed since the leader looked
-	case p.Serves && !next.Serves && p.HasRecords() && (IsTiered(t) || !t.Config.Tier.DeleteOnDisable):
+	case p.Serves && !next.Serves && p.HasRecords() && (IsTiered(t) || !tierconfig.Of(t.Config).DeleteOnDisable):
 	case next.Serves:
 		start := p.Start
 		p = *next

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"millrace/broker/feature/tier/format"
+	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/meta"
 	"millrace/replication/isr"
 )
@@ -146,11 +147,11 @@ func EachChanged(prev, next *meta.Image, f func(topic meta.ID, index int32)) {
 // IsTiered reports whether a topic's config asks for tiered storage. Internal topics are read whole at each failover, so they stay
 // local.
 func IsTiered(t *meta.Topic) bool {
-	return t.Config.Tier.Enabled && (!t.Internal || t.Name == meta.AuditLog)
+	return t.Config.RemoteStorage && (!t.Internal || t.Name == meta.AuditLog)
 }
 
 // Copies reports whether a topic's records are uploaded before the replicas delete them.
-func Copies(t *meta.Topic) bool { return IsTiered(t) && !t.Config.Tier.CopyDisabled }
+func Copies(t *meta.Topic) bool { return IsTiered(t) && !tierconfig.Of(t.Config).CopyDisabled }
 
 // TierOf returns what the replicas of a partition must know, or nil.
 func TierOf(im *meta.Image, t *meta.Topic, index int32) *isr.Tier {

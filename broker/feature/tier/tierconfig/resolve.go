@@ -8,6 +8,25 @@ import (
 	"millrace/broker/base/config"
 )
 
+// The configs that other packages name.
+const (
+	StoreURL         = "remote.storage.url"
+	BackupIntervalMs = "backup.interval.ms"
+)
+
+// Topic holds a topic's configs of tiered storage, apart from config.Topic.RemoteStorage.
+type Topic struct {
+	CopyDisabled, DeleteOnDisable bool
+	// LocalRetentionMs and LocalRetentionBytes are at most the topic's retention. -1 means no limit.
+	LocalRetentionMs, LocalRetentionBytes int64
+	// CopyLagMs and CopyLagBytes start an upload. They have no effect unless they are positive.
+	CopyLagMs, CopyLagBytes int64
+}
+
+// Of returns the configs of a topic that a table with the Extension has resolved. Every topic has them, because one that is no longer
+// tiered may still have objects.
+func Of(t *config.Topic) *Topic { return config.Attached[Topic](t) }
+
 // Store holds the configs of the remote store.
 type Store struct {
 	URL, KeyFile      string        // URL is empty without a store
@@ -18,31 +37,32 @@ type Store struct {
 // StoreOf returns the configs of the remote store.
 func StoreOf(b *config.Broker) Store {
 	return Store{
-		URL: b.Parsed(config.StoreURL).(string), KeyFile: b.Parsed("remote.storage.key.file").(string),
-		BackupInterval:    time.Duration(b.Parsed(config.BackupIntervalMs).(int64)) * time.Millisecond,
+		URL: b.Parsed(StoreURL).(string), KeyFile: b.Parsed("remote.storage.key.file").(string),
+		BackupInterval:    time.Duration(b.Parsed(BackupIntervalMs).(int64)) * time.Millisecond,
 		BackupRetentionMs: b.Parsed("backup.retention.ms").(int64),
 	}
 }
 
-// resolveTier sets t.Tier from the topic's values.
+// resolveTier sets t.RemoteStorage, and attaches a Topic.
 func resolveTier(t *config.Topic, v config.Values, overrides map[string]string) error {
-	_, chosen := overrides[config.TierEnable]
-	t.Tier = config.Tier{
-		Enabled:      v[config.TierEnable].(bool) && (chosen || !t.Compact) && t.ViewSource == "",
-		CopyDisabled: v["remote.log.copy.disable"].(bool), DeleteOnDisable: v[config.TierDeleteOnOff].(bool),
+	_, chosen := overrides[config.RemoteStorageEnable]
+	t.RemoteStorage = v[config.RemoteStorageEnable].(bool) && (chosen || !t.Compact) && t.ViewSource == ""
+	own := &Topic{
+		CopyDisabled: v["remote.log.copy.disable"].(bool), DeleteOnDisable: v["remote.log.delete.on.disable"].(bool),
 		CopyLagMs: v["remote.copy.lag.ms"].(int64), CopyLagBytes: v["remote.copy.lag.bytes"].(int64),
 	}
-	if t.Tier.Enabled && t.Compact {
+	t.Attach(own)
+	if t.RemoteStorage && t.Compact {
 		return config.Refusal("Remote log storage only supports topics with cleanup.policy=delete or cleanup.policy being an empty list.")
 	}
 	for _, x := range []struct {
 		name  string
 		local *int64
 		total int64
-	}{{"retention.ms", &t.Tier.LocalRetentionMs, t.RetentionMs}, {"retention.bytes", &t.Tier.LocalRetentionBytes, t.RetentionBytes}} {
+	}{{"retention.ms", &own.LocalRetentionMs, t.RetentionMs}, {"retention.bytes", &own.LocalRetentionBytes, t.RetentionBytes}} {
 		value := v["local."+x.name].(int64)
 		exceeds := x.total >= 0 && (value == -1 || value > x.total)
-		if _, set := overrides["local."+x.name]; set && exceeds && t.Tier.Enabled && chosen {
+		if _, set := overrides["local."+x.name]; set && exceeds && t.RemoteStorage && chosen {
 			return config.Refusal(fmt.Sprintf("Invalid value %d for configuration local.%s: "+
 				"Value must not be more than %[2]s property value: %d", value, x.name, x.total))
 		}
@@ -57,11 +77,11 @@ func resolveTier(t *config.Topic, v config.Values, overrides map[string]string) 
 // checkStore refuses the configs that need a store if there is none.
 func checkStore(b *config.Broker) error {
 	switch {
-	case b.Parsed(config.StoreURL).(string) != "":
+	case b.Parsed(StoreURL).(string) != "":
 	case b.Parsed("log.remote.storage.enable").(bool):
-		return b.Invalid("log.remote.storage.enable", "needs "+config.StoreURL)
-	case b.Parsed(config.BackupIntervalMs).(int64) > 0:
-		return b.Invalid(config.BackupIntervalMs, "needs "+config.StoreURL)
+		return b.Invalid("log.remote.storage.enable", "needs "+StoreURL)
+	case b.Parsed(BackupIntervalMs).(int64) > 0:
+		return b.Invalid(BackupIntervalMs, "needs "+StoreURL)
 	}
 	return nil
 }
@@ -69,7 +89,7 @@ func checkStore(b *config.Broker) error {
 // predictTopic follows resolveTier, in which a compacted topic does not inherit tiering.
 func predictTopic(v config.Values, overrides map[string]string) {
 	policies, _ := v["cleanup.policy"].([]string)
-	if _, chosen := overrides[config.TierEnable]; !chosen && slices.Contains(policies, "compact") {
-		v[config.TierEnable] = false
+	if _, chosen := overrides[config.RemoteStorageEnable]; !chosen && slices.Contains(policies, "compact") {
+		v[config.RemoteStorageEnable] = false
 	}
 }

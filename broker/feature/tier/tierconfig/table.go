@@ -27,7 +27,7 @@ var brokerRows = []*config.Option{
 	{Name: "log.remote.copy.lag.bytes", Type: config.Long, Default: "-1", Bounds: config.AtLeast(-1), Dynamic: config.ClusterWide,
 		Doc: "The default of the topic config remote.copy.lag.bytes."},
 
-	{Name: config.StoreURL, Type: config.String, Default: "", Unlisted: true, Protects: true, After: "controlled.shutdown.enable",
+	{Name: StoreURL, Type: config.String, Default: "", Unlisted: true, Protects: true, After: "controlled.shutdown.enable",
 		Doc: "The store for tiered storage and backups: file:///PATH for a directory that all brokers share, or s3://BUCKET/PREFIX, " +
 			"optionally followed by ?endpoint=URL&region=NAME. Set it on every node. Millrace only."},
 	{Name: "remote.storage.key.file", Type: config.String, Default: "", Unlisted: true, Protects: true,
@@ -35,7 +35,7 @@ var brokerRows = []*config.Option{
 			"encrypts, and all decrypt. Changes take effect without a restart. Millrace only."},
 	{Name: "log.remote.storage.enable", Type: config.Boolean, Default: "false", Dynamic: config.ClusterWide, Unlisted: true,
 		Doc: "The default of the topic config remote.storage.enable. Compacted topics do not inherit it. Millrace only."},
-	{Name: config.BackupIntervalMs, Type: config.Long, Default: "-1", Bounds: config.MinusOneOr(1000, 1<<40), Dynamic: config.ClusterWide,
+	{Name: BackupIntervalMs, Type: config.Long, Default: "-1", Bounds: config.MinusOneOr(1000, 1<<40), Dynamic: config.ClusterWide,
 		Unlisted: true, Protects: true,
 		Doc: "The time between the starts of two backups. -1 means that only `millrace backup` makes one. Millrace only."},
 	{Name: "backup.retention.ms", Type: config.Long, Default: "604800000", Bounds: config.AtLeast(0), Dynamic: config.ClusterWide,
@@ -67,14 +67,14 @@ var topicRows = []*config.Option{
 }
 
 var brokerRisks = map[string]config.Risk{
-	"backup.retention.ms":   {Later: "older backups are deleted, except the newest one", Endangers: true, Worse: config.LowerLimit},
-	config.BackupIntervalMs: {Later: "a restore lacks more of the newest records", Worse: config.HigherLimit},
+	"backup.retention.ms": {Later: "older backups are deleted, except the newest one", Endangers: true, Worse: config.LowerLimit},
+	BackupIntervalMs:      {Later: "a restore lacks more of the newest records", Worse: config.HigherLimit},
 }
 
 var topicRisks = map[string]config.Risk{
-	config.TierEnable: {Worse: config.Becomes(false)},
+	config.RemoteStorageEnable: {Worse: config.Becomes(false)},
 	// A topic keeps its tiered records if a node's config file turns tiering off.
-	config.TierDeleteOnOff: {Worse: config.Becomes(true), When: config.Is(config.TierEnable, false)},
+	"remote.log.delete.on.disable": {Worse: config.Becomes(true), When: config.Is(config.RemoteStorageEnable, false)},
 }
 
 // Local retention deletes only uploaded records.
