@@ -29,16 +29,15 @@ import (
 // server; see tools/web. Without them the port serves metrics, health checks and profiles.
 type Web struct {
 	API, Console func(WebNode) nethttp.Handler
-	NewClients   func() gateway.Clients                                                              // required with either
-	WriteLogin   func(w nethttp.ResponseWriter, r *nethttp.Request, status int, page http.LoginPage) // required with Console
+	NewClients   func() gateway.Clients                                                          // required with either
+	WriteLogin   func(w nethttp.ResponseWriter, r *nethttp.Request, status int, page login.Page) // required with Console
 }
 
 // WebNode is what an application knows about its node.
 type WebNode struct {
-	Logger    *slog.Logger
-	Version   string
-	ID        int32
-	ClusterID string
+	Logger  *slog.Logger
+	Version string
+	ID      int32
 }
 
 // openHTTP opens the HTTP port for the health checks and the status of the start. It returns the TLS config of that port and
@@ -98,7 +97,7 @@ func (b *Broker) serveHTTP(version string, web Web, secure *tls.Config) error {
 	if b.config.HTTPAdmitsVisitors() {
 		o.VisitorPassword = rand.Text()
 	}
-	node := WebNode{Logger: b.log, Version: version, ID: b.config.NodeID, ClusterID: b.clusterID}
+	node := WebNode{Logger: b.log, Version: version, ID: b.config.NodeID}
 	if b.config.HTTPServesAPI() && web.API != nil {
 		o.API = func() nethttp.Handler { return web.API(node) }
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"millrace/broker/http/gateway"
+	"millrace/broker/http/login"
 	"millrace/net/sasl"
 )
 
@@ -18,7 +19,7 @@ func withApplications(o Options, h http.HandlerFunc) Options {
 	o.API = func() http.Handler { return h }
 	o.Console, o.Gateway, o.Logger = o.API, gateway.New(gateway.Options{}), slog.New(slog.DiscardHandler)
 	o.KnownHost = func(name string) bool { return name == "node" }
-	o.WriteLogin = func(w http.ResponseWriter, _ *http.Request, status int, page LoginPage) {
+	o.WriteLogin = func(w http.ResponseWriter, _ *http.Request, status int, page login.Page) {
 		http.Error(w, page.Error, status)
 	}
 	if o.Logins.Check == nil {

@@ -43,10 +43,6 @@ func (o Options) reportBadCertificate(nc net.Conn, state http.ConnState) {
 // this machine need no login.
 func administrative(next http.HandlerFunc, o Options, trustLocal bool) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if err := checkNoLink(r); err != nil {
-			http.Error(w, err.Error(), http.StatusForbidden)
-			return
-		}
 		if err := checkAdministrator(r, &o, trustLocal); err != nil {
 			askForCredentials(w, err)
 			refuseAsText(w, r, err)
@@ -57,6 +53,9 @@ func administrative(next http.HandlerFunc, o Options, trustLocal bool) http.Hand
 }
 
 func checkAdministrator(r *http.Request, o *Options, trustLocal bool) error {
+	if err := checkNoLink(r); err != nil {
+		return err
+	}
 	switch {
 	case local(r) && trustLocal:
 		return nil

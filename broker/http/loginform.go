@@ -15,17 +15,6 @@ const (
 	logoutPath = "/logout"
 )
 
-// LoginPage is what the console's login form shows.
-type LoginPage struct {
-	Next  string // the path to open after the login
-	User  string
-	Error string
-	// Visitor means that the password is Options.VisitorPassword.
-	Visitor bool
-	// Provider means that there is single sign-on, and Done that it has just succeeded.
-	Provider, Done bool
-}
-
 // loginForm starts and ends the sessions of the console.
 type loginForm struct{ *Options }
 
@@ -44,7 +33,7 @@ func (f loginForm) routes(static http.Handler) http.Handler {
 }
 
 func (f loginForm) show(w http.ResponseWriter, r *http.Request) {
-	page := LoginPage{Next: localPath(r.FormValue("next")), Visitor: f.VisitorPassword != "", Provider: f.Provider != nil}
+	page := login.Page{Next: localPath(r.FormValue("next")), Visitor: f.VisitorPassword != "", Provider: f.Provider != nil}
 	if page.Visitor {
 		page.User = VisitorUser
 	}
@@ -52,7 +41,7 @@ func (f loginForm) show(w http.ResponseWriter, r *http.Request) {
 }
 
 func (f loginForm) logIn(w http.ResponseWriter, r *http.Request) {
-	page := LoginPage{Next: localPath(r.PostFormValue("next")), User: r.PostFormValue("username")}
+	page := login.Page{Next: localPath(r.PostFormValue("next")), User: r.PostFormValue("username")}
 	secret := login.Secret{Token: strings.TrimSpace(r.PostFormValue("token"))}
 	if secret.Token == "" {
 		secret.User, secret.Password = page.User, r.PostFormValue("password")
@@ -66,7 +55,7 @@ func (f loginForm) logIn(w http.ResponseWriter, r *http.Request) {
 }
 
 // refuse shows the form with an error.
-func (f loginForm) refuse(w http.ResponseWriter, r *http.Request, page LoginPage, err error) {
+func (f loginForm) refuse(w http.ResponseWriter, r *http.Request, page login.Page, err error) {
 	status, _ := statusOf(w.Header(), err)
 	page.Error = strings.ToUpper(err.Error()[:1]) + err.Error()[1:] + "."
 	page.Visitor, page.Provider = f.VisitorPassword != "", f.Provider != nil
@@ -75,7 +64,7 @@ func (f loginForm) refuse(w http.ResponseWriter, r *http.Request, page LoginPage
 
 func (f loginForm) logOut(w http.ResponseWriter, r *http.Request) {
 	if err := f.logins.EndSession(w, r); err != nil {
-		f.refuse(w, r, LoginPage{Next: "/"}, err)
+		f.refuse(w, r, login.Page{Next: "/"}, err)
 		return
 	}
 	http.Redirect(w, r, loginPath, http.StatusSeeOther)

@@ -50,7 +50,7 @@ func (f loginForm) goToProvider(w http.ResponseWriter, r *http.Request) {
 	}
 	page, err := f.Provider.Begin(r.Context(), secret)
 	if err != nil {
-		f.refuse(w, r, LoginPage{Next: next}, err)
+		f.refuse(w, r, login.Page{Next: next}, err)
 		return
 	}
 	http.SetCookie(w, providerCookie(r, secret+"."+base64.RawURLEncoding.EncodeToString([]byte(next)), providerLoginSeconds))
@@ -64,7 +64,7 @@ func (f loginForm) returnFromProvider(w http.ResponseWriter, r *http.Request) {
 		secret, encoded, _ = strings.Cut(c.Value, ".")
 	}
 	next, _ := base64.RawURLEncoding.DecodeString(encoded) // localPath replaces what is not a path
-	page := LoginPage{Next: localPath(string(next))}
+	page := login.Page{Next: localPath(string(next))}
 	http.SetCookie(w, used)
 	w.Header().Set("Referrer-Policy", "strict-origin") // the address has the code
 	err := f.logins.StartProviderSession(w, r, func() (login.Login, error) {

@@ -69,7 +69,7 @@ type Options struct {
 	// API and Console return the handlers of /v1/ and of all remaining paths. They are called at the first request. Nil
 	// switches one off.
 	API, Console func() http.Handler
-	WriteLogin   func(w http.ResponseWriter, r *http.Request, status int, page LoginPage)
+	WriteLogin   func(w http.ResponseWriter, r *http.Request, status int, page login.Page)
 	Gateway      *gateway.Gateway
 	// RequiresLogin makes the API and the console serve any client with a login, instead of any client on this machine.
 	RequiresLogin bool
@@ -275,17 +275,16 @@ func probeHandler(check func() error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		w.Header().Set("X-Content-Type-Options", "nosniff")
+		var err error
 		if check != nil {
-			var err error
 			runUnrecovered(func() { err = check() })
-			if err != nil && proxy.Of(r).HidesNode {
-				err = errHiddenReason
-			}
-			if err != nil {
-				w.WriteHeader(http.StatusServiceUnavailable)
-				fmt.Fprintln(w, err)
-				return
-			}
+		}
+		if err != nil && proxy.Of(r).HidesNode {
+			err = errHiddenReason
+		}
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			return
 		}
 		fmt.Fprintln(w, "ok")
 	}

@@ -1,10 +1,9 @@
 package web
 
 import (
-	nethttp "net/http"
+	"net/http"
 
 	"millrace/broker"
-	"millrace/broker/http"
 	"millrace/broker/http/gateway"
 	"millrace/tools/web/api"
 	"millrace/tools/web/console"
@@ -16,12 +15,10 @@ import (
 func Applications() broker.Web {
 	return broker.Web{
 		NewClients: func() gateway.Clients { return pool.New() },
-		API:        func(n broker.WebNode) nethttp.Handler { return api.New(api.Options{Logger: n.Logger}) },
-		Console: func(n broker.WebNode) nethttp.Handler {
-			return console.New(console.Options{Logger: n.Logger, Version: n.Version, NodeID: n.ID, ClusterID: n.ClusterID})
+		API:        func(n broker.WebNode) http.Handler { return api.New(n.Logger) },
+		Console: func(n broker.WebNode) http.Handler {
+			return console.New(ui.Site{Logger: n.Logger, Version: n.Version, NodeID: n.ID})
 		},
-		WriteLogin: func(w nethttp.ResponseWriter, r *nethttp.Request, status int, page http.LoginPage) {
-			ui.WriteLogin(w, r, status, ui.Login(page))
-		},
+		WriteLogin: ui.WriteLogin,
 	}
 }

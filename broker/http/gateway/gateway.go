@@ -21,7 +21,7 @@ type Options struct {
 	Seed func() string
 	// Dial connects as id to the broker with the given address.
 	Dial func(ctx context.Context, address string, id Identity) (net.Conn, error)
-	// Unready, AnyOffline, Listeners and PortURL answer the methods of Caller with those names. They must not block, and may be nil.
+	// Unready, AnyOffline, Listeners and PortURL answer the methods of Caller with those names. They must not block.
 	Unready    func(Identity) condition.List
 	AnyOffline func() bool
 	Listeners  func() []ClientListener

@@ -13,28 +13,13 @@ type ClientListener struct {
 }
 
 // Unready returns why the node that has received the request is not ready, with the details that the caller may see.
-func (c *Caller) Unready() condition.List {
-	if c.gateway.opts.Unready == nil {
-		return nil
-	}
-	return c.gateway.opts.Unready(c.Identity)
-}
+func (c *Caller) Unready() condition.List { return c.gateway.opts.Unready(c.Identity) }
 
 // Listeners returns the listeners of the brokers. The one between nodes comes last.
-func (c *Caller) Listeners() []ClientListener {
-	if c.gateway.opts.Listeners == nil {
-		return nil
-	}
-	return c.gateway.opts.Listeners()
-}
+func (c *Caller) Listeners() []ClientListener { return c.gateway.opts.Listeners() }
 
 // PortURL returns the address of one of this node's further HTTP ports for clients, or "" if the node has no such listener.
-func (c *Caller) PortURL(name string) string {
-	if c.gateway.opts.PortURL == nil {
-		return ""
-	}
-	return c.gateway.opts.PortURL(name)
-}
+func (c *Caller) PortURL(name string) string { return c.gateway.opts.PortURL(name) }
 
 // ClientAddresses returns a function from a broker to the address for Kafka clients, or to "" for an unknown broker. The
 // Caller's own clients know a broker by its inter-broker listener, which may be closed to all but nodes.

@@ -26,6 +26,4 @@ func (r *Router) AnyOffline() bool {
 }
 
 // AnyOffline reports whether a partition has no leader. The caller may lack the right to know of that partition.
-func (c *Caller) AnyOffline() bool {
-	return c.gateway.opts.AnyOffline != nil && c.gateway.opts.AnyOffline()
-}
+func (c *Caller) AnyOffline() bool { return c.gateway.opts.AnyOffline() }

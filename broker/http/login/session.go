@@ -17,6 +17,17 @@ const (
 	sessionLifetime = 12 * time.Hour
 )
 
+// Page is the state of the console's login form, which posts username, password and next to /login.
+type Page struct {
+	Next  string // the path to open after the login
+	User  string
+	Error string
+	// Visitor means that the node has no users, and has generated a password.
+	Visitor bool
+	// Provider means that there is single sign-on, and Done that it has just succeeded.
+	Provider, Done bool
+}
+
 // StartSession verifies a secret and sets the cookie of a new session, which replaces that of the request.
 func (s *Service) StartSession(w http.ResponseWriter, r *http.Request, secret Secret) error {
 	l, err := s.verify(r, secret)

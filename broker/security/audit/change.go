@@ -11,6 +11,7 @@ import (
 
 	"millrace/broker/meta"
 	"millrace/net/server"
+	"millrace/net/wait"
 	"millrace/net/wire"
 )
 
@@ -117,5 +118,5 @@ func (c *changeReport) flush() {
 	e.Time = time.Now()
 	l.backlog.push(&l.backlog.changes, e)
 	l.mu.Unlock()
-	l.wake()
+	wait.Wake(l.reported)
 }

@@ -175,10 +175,8 @@ func (l *Log) failAs(u fair.User, f failure) {
 	l.mu.Lock()
 	l.backlog.addFailure(f, time.Now())
 	l.mu.Unlock()
-	l.wake()
+	wait.Wake(l.reported)
 }
-
-func (l *Log) wake() { wait.Wake(l.reported) }
 
 func (l *Log) run(d Destination) {
 	windows := time.NewTicker(window)

@@ -40,18 +40,16 @@ func deleteACLs(req *kmsg.DeleteACLsRequest, resp *kmsg.DeleteACLsResponse, add 
 	}
 }
 
-var scramMechanisms = map[int8]string{meta.ScramSHA256: "SCRAM-SHA-256", meta.ScramSHA512: "SCRAM-SHA-512"}
-
 func alterCredentials(req *kmsg.AlterUserSCRAMCredentialsRequest, resp *kmsg.AlterUserSCRAMCredentialsResponse, add func(Resource)) {
 	codes := make(map[string]int16)
 	for _, r := range resp.Results {
 		codes[r.User] = cmp.Or(codes[r.User], r.ErrorCode)
 	}
 	for _, d := range req.Deletions {
-		add(result(user, d.Name, codes[d.Name], "DELETE %s", scramMechanisms[d.Mechanism]))
+		add(result(user, d.Name, codes[d.Name], "DELETE %s", meta.ScramName(d.Mechanism)))
 	}
 	for _, u := range req.Upsertions {
-		add(result(user, u.Name, codes[u.Name], "SET %s", scramMechanisms[u.Mechanism]))
+		add(result(user, u.Name, codes[u.Name], "SET %s", meta.ScramName(u.Mechanism)))
 	}
 }
 

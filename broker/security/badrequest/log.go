@@ -1,6 +1,7 @@
 package badrequest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -134,9 +135,7 @@ func (l *Log) BatchRejected(r *server.Request, topic string, partition int32, co
 	if !l.Admit(err.Message, c, topic) {
 		return
 	}
-	if reason == "" {
-		reason = err.Description
-	}
+	reason = cmp.Or(reason, err.Description)
 	level := slog.LevelWarn
 	if err == kerr.NotLeaderForPartition { // this is how producers learn of a new leader
 		level = slog.LevelInfo

@@ -111,7 +111,7 @@ func TestAnUnacknowledgedRecordIsUnknownAndTheLaterOnesAreRefused(t *testing.T) 
 func TestAUserWithoutRightsIsRefusedEverywhere(t *testing.T) {
 	n := brokertest.StartWeb(t, web.Applications(), map[string]string{"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:ANONYMOUS"})
 	n.Dial(t).CreateTopic("secret", 1)
-	handler := api.New(api.Options{})
+	handler := api.New(nil)
 	for _, c := range []struct {
 		request, body string
 		want          int

@@ -110,7 +110,7 @@ func TestNobodySeesASchemaThatAnotherUserHasLoaded(t *testing.T) {
 	if _, err := kadm.NewClient(kafka(t, n)).CreateACLs(t.Context(), acl); err != nil {
 		t.Fatal(err)
 	}
-	handler := api.New(api.Options{})
+	handler := api.New(nil)
 	for _, step := range [][3]string{
 		{"User:ANONYMOUS", largeOrders, failedOrder},
 		{"User:mallory", "/topics/orders/records", "not allowed to read the schema"},

@@ -28,11 +28,6 @@ const timeout = 20 * time.Second
 //go:embed openapi.yaml
 var description []byte
 
-// Options configures the API.
-type Options struct {
-	Logger *slog.Logger
-}
-
 type api struct {
 	log       *slog.Logger
 	bodyBytes *fair.Semaphore
@@ -105,8 +100,8 @@ var routes = []route{
 }
 
 // New returns the handler of the paths under /v1/.
-func New(o Options) http.Handler {
-	a := &api{log: o.Logger, bodyBytes: fair.NewSemaphoreWithReserve(allBodiesBytes)}
+func New(log *slog.Logger) http.Handler {
+	a := &api{log: log, bodyBytes: fair.NewSemaphoreWithReserve(allBodiesBytes)}
 	mux := http.NewServeMux()
 	methods := map[string][]string{}
 	for _, route := range routes {
@@ -196,15 +191,6 @@ func (a *api) describe(r *request) (any, error) {
 	prefixed := bytes.Replace(description, []byte(server+"/"), []byte(server+cmp.Or(proxy.Of(r.Request).Prefix, "/")), 1)
 	write(r.w, http.StatusOK, "application/yaml", prefixed)
 	return nil, nil
-}
-
-func writeJSON(w http.ResponseWriter, status int, value any) {
-	body, err := json.Marshal(value)
-	if err != nil {
-		writeError(w, http.StatusInternalServerError, codeInternal, err.Error())
-		return
-	}
-	write(w, status, jsonType, append(body, '\n'))
 }
 
 const jsonType = "application/json"

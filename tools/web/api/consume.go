@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -62,7 +63,7 @@ func (r *request) reading(from records.PositionKind) reading {
 // recordReader reads the records of a request, and writes them as JSON.
 type recordReader struct {
 	*records.Reader
-	asked   reading
+	form    recordForm
 	decoder *content.Decoder
 }
 
@@ -72,7 +73,7 @@ func (r *recordReader) Close() {
 }
 
 func (r *recordReader) appendJSON(b []byte, record *kgo.Record) []byte {
-	return r.asked.form.append(b, r.decoder, record)
+	return r.form.append(b, r.decoder, record)
 }
 
 // open returns a reader that the caller must close.
@@ -95,7 +96,7 @@ func (r *request) open(q reading) (*recordReader, error) {
 		decoder.Close()
 		return nil, err
 	}
-	return &recordReader{reader, q, decoder}, nil
+	return &recordReader{reader, q.form, decoder}, nil
 }
 
 func (a *api) consume(r *request) (any, error) {
@@ -122,21 +123,26 @@ func (a *api) consume(r *request) (any, error) {
 		return nil, err
 	}
 	reader.decoder.Fetched()
-	r.w.Header().Set("Content-Type", jsonType)
-	out := []byte(`{"records":[`)
-	for i, record := range page.Records {
+	end := fmt.Sprintf(`],"cursor":"%s","more":%t,"deleted":%d}`+"\n", page.Cursor, page.More, page.Deleted)
+	writeArray(r.w, `{"records":[`, page.Records, end, reader.appendJSON)
+	return nil, nil
+}
+
+// writeArray writes a response with the JSON of items between start and end, in chunks.
+func writeArray[T any](w http.ResponseWriter, start string, items []T, end string, appendJSON func([]byte, T) []byte) {
+	w.Header().Set("Content-Type", jsonType)
+	out := []byte(start)
+	for i, item := range items {
 		if i > 0 {
 			out = append(out, ',')
 		}
-		if out = reader.appendJSON(out, record); len(out) < chunkBytes {
+		if out = appendJSON(out, item); len(out) < chunkBytes {
 			continue
 		}
-		if _, err := r.w.Write(out); err != nil {
-			return nil, nil // the client is gone
+		if _, err := w.Write(out); err != nil {
+			return // the client is gone
 		}
 		out = out[:0]
 	}
-	out = fmt.Appendf(out, `],"cursor":"%s","more":%t,"deleted":%d}`+"\n", page.Cursor, page.More, page.Deleted)
-	_, _ = r.w.Write(out) // it fails only if the client is gone
-	return nil, nil
+	_, _ = w.Write(append(out, end...)) // it fails only if the client is gone
 }

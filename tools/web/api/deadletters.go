@@ -36,9 +36,7 @@ func (a *api) listDeadLetters(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	listing, done := form.listing(r, client)
-	defer done()
-	return page.JSON(listing), nil
+	return inForm(r, form, client, page.JSON), nil
 }
 
 func (a *api) discardDeadLetter(r *request) (any, error) {

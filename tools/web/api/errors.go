@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/feature/schema"
 	"millrace/broker/http/gateway"
 	"millrace/broker/http/limits"
 	"millrace/net/fair"
@@ -19,8 +21,6 @@ import (
 	"millrace/tools/client/records"
 	"millrace/tools/web/pool"
 )
-
-const codeInternal = "INTERNAL"
 
 // problem is the one shape of an error. Its code is the name of a Kafka error, or one of this package.
 type problem struct {
@@ -41,7 +41,8 @@ func writeError(w http.ResponseWriter, status int, code, message string) {
 
 func (p *problem) write(w http.ResponseWriter) {
 	p.advise(w)
-	writeJSON(w, p.status, map[string]*problem{"error": p})
+	body, _ := json.Marshal(map[string]*problem{"error": p}) // cannot fail for strings
+	write(w, p.status, jsonType, append(body, '\n'))
 }
 
 // advise sets Retry-After if waiting may help, and nothing better is known.
@@ -78,6 +79,26 @@ func (r *request) outage() string {
 	return ""
 }
 
+// knownErrors take precedence over a Kafka error that comes with them. The first match applies.
+var knownErrors = []struct {
+	err    error
+	status int
+	code   string
+}{
+	{queues.ErrFull, http.StatusServiceUnavailable, "QUEUE_FULL"},
+	{queues.ErrRanges, http.StatusConflict, "TOO_MANY_RANGES"},
+	{queues.ErrSelections, http.StatusBadRequest, "BAD_REQUEST"},
+	{queues.ErrInvalidQuery, http.StatusBadRequest, "BAD_REQUEST"},
+	{queues.ErrInvalidReceipt, http.StatusBadRequest, "INVALID_RECEIPT"},
+	{queues.ErrForeignReceipt, http.StatusConflict, "FOREIGN_RECEIPT"},
+	{queues.ErrLockEnded, http.StatusConflict, "LOCK_ENDED"},
+	{kerr.UnsupportedVersion, http.StatusConflict, kerr.UnsupportedVersion.Message}, // the cluster is too old
+	{schema.ErrUnavailable, http.StatusServiceUnavailable, "REGISTRY_UNAVAILABLE"},
+	{schema.ErrForbidden, http.StatusForbidden, "SCHEMA_FORBIDDEN"},
+	{schema.ErrNotFound, http.StatusNotFound, "SCHEMA_NOT_FOUND"},
+	{schema.ErrUnusable, http.StatusUnprocessableEntity, "UNUSABLE_SCHEMA"},
+}
+
 // problemOf is the mapping from errors to statuses.
 func problemOf(err error) *problem {
 	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(shards.Errs) > 0 {
@@ -90,11 +111,10 @@ func problemOf(err error) *problem {
 	if p := queueProblem(err, message); p != nil {
 		return p
 	}
-	if p := workerProblem(err, message); p != nil {
-		return p
-	}
-	if p := schemaProblem(err, message); p != nil {
-		return p
+	for _, known := range knownErrors {
+		if errors.Is(err, known.err) {
+			return &problem{known.status, known.code, message}
+		}
 	}
 	if code, ok := errors.AsType[*kerr.Error](err); ok {
 		if code == kerr.UnknownTopicOrPartition { // its description suggests that another node has the topic
@@ -114,10 +134,10 @@ func problemOf(err error) *problem {
 	case records.IsTemporary(err), errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled), errors.Is(err, kgo.ErrClientClosed):
 		return &problem{http.StatusServiceUnavailable, "UNAVAILABLE", "the cluster did not answer: " + message}
 	}
-	return &problem{http.StatusInternalServerError, codeInternal, message}
+	return &problem{http.StatusInternalServerError, "INTERNAL", message}
 }
 
-// queueProblem returns nil unless err is one of package queues.
+// queueProblem returns nil unless err has one of the types of package queues.
 func queueProblem(err error, message string) *problem {
 	if refusal, ok := errors.AsType[*queues.Refusal](err); ok {
 		return &problem{refusalStatus(refusal.Code), string(refusal.Code), message}
@@ -136,12 +156,6 @@ func queueProblem(err error, message string) *problem {
 		return &problem{http.StatusConflict, "ALREADY_RELEASED", message}
 	case ok:
 		return &problem{http.StatusNotFound, "NOT_WAITING", message}
-	case errors.Is(err, queues.ErrFull):
-		return &problem{http.StatusServiceUnavailable, "QUEUE_FULL", message}
-	case errors.Is(err, queues.ErrRanges):
-		return &problem{http.StatusConflict, "TOO_MANY_RANGES", message}
-	case errors.Is(err, queues.ErrSelections), errors.Is(err, queues.ErrInvalidQuery):
-		return badRequest("%s", message)
 	}
 	return nil
 }

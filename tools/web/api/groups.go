@@ -3,7 +3,6 @@ package api
 import (
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -101,6 +100,5 @@ func (a *api) commit(r *request) (any, error) {
 	} else if err != nil {
 		return nil, fmt.Errorf("commit the offsets of group %s: %w", group, err)
 	}
-	r.w.WriteHeader(http.StatusNoContent)
-	return nil, nil
+	return r.noContent(nil)
 }

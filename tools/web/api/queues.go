@@ -24,9 +24,7 @@ func (a *api) listWaiting(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	listing, done := form.listing(r, client)
-	defer done()
-	return page.JSON(listing), nil
+	return inForm(r, form, client, page.JSON), nil
 }
 
 // place returns the record that the path names, without its content.
@@ -78,9 +76,7 @@ func (a *api) lookUp(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	listing, done := form.listing(r, client)
-	defer done()
-	return page.JSON(listing), nil
+	return inForm(r, form, client, page.JSON), nil
 }
 
 func (a *api) trace(r *request) (any, error) {
@@ -95,7 +91,5 @@ func (a *api) trace(r *request) (any, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	listing, done := form.listing(r, client)
-	defer done()
-	return story.JSON(listing), nil
+	return inForm(r, form, client, story.JSON), nil
 }

@@ -32,15 +32,14 @@ func (f recordForm) append(b []byte, d *content.Decoder, record *kgo.Record) []b
 	return f.encoding.Append(b, record)
 }
 
-// listing is for records that have been fetched. The caller must call done after it has written them.
-func (f recordForm) listing(r *request, client *kgo.Client) (_ *content.Listing, done func()) {
-	if !f.decode {
-		return &content.Listing{Encoding: f.encoding}, func() {}
+// inForm returns the JSON of a result whose records have been fetched.
+func inForm[JSON any](r *request, f recordForm, client *kgo.Client, toJSON func(*content.Listing) JSON) JSON {
+	listing := &content.Listing{Encoding: f.encoding}
+	if f.decode {
+		ctx, cancel := context.WithTimeout(r.ctx, decodeTime)
+		defer cancel()
+		listing.Decoder = content.NewDecoder(ctx, registry.OverKafka(client))
+		defer listing.Decoder.Close()
 	}
-	ctx, cancel := context.WithTimeout(r.ctx, decodeTime)
-	decoder := content.NewDecoder(ctx, registry.OverKafka(client))
-	return &content.Listing{Encoding: f.encoding, Decoder: decoder}, func() {
-		decoder.Close()
-		cancel()
-	}
+	return toJSON(listing)
 }

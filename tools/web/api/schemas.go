@@ -1,14 +1,12 @@
 package api
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/feature/schema"
 	"millrace/broker/http/limits"
 	"millrace/tools/client/content"
 	"millrace/tools/client/registry"
@@ -72,21 +70,6 @@ func (a *api) encode(r *request, b *body, choices schemaChoices, batch []kgo.Rec
 			}
 			b.reserved += len(encoded)
 		}
-	}
-	return nil
-}
-
-// schemaProblem returns nil unless err is one of schema.Source.
-func schemaProblem(err error, message string) *problem {
-	switch {
-	case errors.Is(err, schema.ErrUnavailable):
-		return &problem{http.StatusServiceUnavailable, "REGISTRY_UNAVAILABLE", message}
-	case errors.Is(err, schema.ErrForbidden):
-		return &problem{http.StatusForbidden, "SCHEMA_FORBIDDEN", message}
-	case errors.Is(err, schema.ErrNotFound):
-		return &problem{http.StatusNotFound, "SCHEMA_NOT_FOUND", message}
-	case errors.Is(err, schema.ErrUnusable):
-		return &problem{http.StatusUnprocessableEntity, "UNUSABLE_SCHEMA", message}
 	}
 	return nil
 }

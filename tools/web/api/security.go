@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"net/http"
@@ -95,17 +96,21 @@ func (a *api) listACLs(r *request) (any, error) {
 	return map[string]any{"acls": listed, "truncated": len(acls) > maxListed}, err
 }
 
-// readACLs returns the caller's client, and the valid ACLs of the body.
-func (a *api) readACLs(r *request) (client *admin.Client, acls []admin.ACL, err error) {
+func (a *api) createACLs(r *request) (any, error) { return a.changeACLs(r, (*admin.Client).CreateACLs) }
+func (a *api) deleteACLs(r *request) (any, error) { return a.changeACLs(r, (*admin.Client).DeleteACLs) }
+
+// changeACLs calls change with the caller's client, and the valid ACLs of the body.
+func (a *api) changeACLs(r *request, change func(*admin.Client, context.Context, []admin.ACL) error) (any, error) {
 	var body struct {
 		ACLs []admin.ListedACL `json:"acls"`
 	}
 	if err := a.readDocument(r, &body); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	if len(body.ACLs) == 0 || len(body.ACLs) > 1000 {
 		r.refuse("give 1 to 1000 ACLs")
 	}
+	var acls []admin.ACL
 	for i, listed := range body.ACLs {
 		acl, err := listed.Parse()
 		acls = append(acls, acl)
@@ -113,24 +118,11 @@ func (a *api) readACLs(r *request) (client *admin.Client, acls []admin.ACL, err 
 			r.refuse("ACL %d: %v", i, err)
 		}
 	}
-	client, err = r.manage()
-	return client, acls, err
-}
-
-func (a *api) createACLs(r *request) (any, error) {
-	client, acls, err := a.readACLs(r)
+	client, err := r.manage()
 	if err != nil {
 		return nil, err
 	}
-	return r.noContent(client.CreateACLs(r.ctx, acls))
-}
-
-func (a *api) deleteACLs(r *request) (any, error) {
-	client, acls, err := a.readACLs(r)
-	if err != nil {
-		return nil, err
-	}
-	return r.noContent(client.DeleteACLs(r.ctx, acls))
+	return r.noContent(change(client, r.ctx, acls))
 }
 
 func (a *api) listQuotas(r *request) (any, error) {

@@ -2,12 +2,8 @@ package api
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net/http"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/http/limits"
 	"millrace/net/fair"
@@ -41,23 +37,12 @@ func (a *api) receive(r *request) (any, error) {
 	}
 	decoder := content.NewDecoder(r.Context(), registry.OnDemand(pool.CallerOf(r.ctx).NewClient))
 	defer decoder.Close()
-	r.w.Header().Set("Content-Type", jsonType)
-	out := []byte(`{"jobs":[`)
-	for i, job := range jobs {
-		if i > 0 {
-			out = append(out, ',')
-		}
-		out = form.append(out, decoder, job.Record)
-		out = fmt.Appendf(out[:len(out)-1], `,"attempt":%d,"receipt":"%s","locked_until":%d}`, job.Attempt, job.Receipt, job.LockedUntil.UnixMilli())
-		if len(out) < chunkBytes {
-			continue
-		}
-		if _, err := r.w.Write(out); err != nil {
-			return nil, nil // the client is gone, and the locks expire
-		}
-		out = out[:0]
-	}
-	_, _ = r.w.Write(append(out, "]}\n"...)) // it fails only if the client is gone
+	// If the client is gone, the locks expire.
+	writeArray(r.w, `{"jobs":[`, jobs, "]}\n", func(b []byte, job queues.Job) []byte {
+		b = form.append(b, decoder, job.Record)
+		return fmt.Appendf(b[:len(b)-1], `,"attempt":%d,"receipt":"%s","locked_until":%d}`,
+			job.Attempt, job.Receipt, job.LockedUntil.UnixMilli())
+	})
 	return nil, nil
 }
 
@@ -176,19 +161,4 @@ func (a *api) readReceipts(r *request) ([]string, error) {
 		r.refuse(`give 1 to %d receipts, as the parameter receipt or in the body {"receipts": [...]}`, queues.MaxJobs)
 	}
 	return receipts, r.invalid
-}
-
-// workerProblem returns nil unless err is about a receipt, or means that the cluster is too old.
-func workerProblem(err error, message string) *problem {
-	switch {
-	case errors.Is(err, queues.ErrInvalidReceipt):
-		return &problem{http.StatusBadRequest, "INVALID_RECEIPT", message}
-	case errors.Is(err, queues.ErrForeignReceipt):
-		return &problem{http.StatusConflict, "FOREIGN_RECEIPT", message}
-	case errors.Is(err, queues.ErrLockEnded):
-		return &problem{http.StatusConflict, "LOCK_ENDED", message}
-	case errors.Is(err, kerr.UnsupportedVersion):
-		return &problem{http.StatusConflict, kerr.UnsupportedVersion.Message, message}
-	}
-	return nil
 }

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"log/slog"
 	"net/http"
 	"slices"
 
@@ -19,14 +18,6 @@ import (
 	"millrace/tools/web/console/transactions"
 	"millrace/tools/web/console/ui"
 )
-
-// Options configures the console.
-type Options struct {
-	Logger    *slog.Logger
-	Version   string
-	NodeID    int32
-	ClusterID string
-}
 
 // navigation is the sidebar.
 var navigation = []ui.Link{
@@ -49,9 +40,9 @@ var navigation = []ui.Link{
 	{Label: "Quotas", URL: "/quotas", Icon: "quotas"},
 }
 
-// New returns the handler of the console's pages.
-func New(o Options) http.Handler {
-	site := &ui.Site{Navigation: navigation, Version: o.Version, NodeID: o.NodeID, Logger: o.Logger}
+// New returns the handler of the console's pages. It sets the site's Navigation.
+func New(site ui.Site) http.Handler {
+	site.Navigation = navigation
 	return site.Handler(Routes())
 }
 

@@ -81,11 +81,8 @@ func reset(r *ui.Request, client *kgo.Client, g *admin.Group) (_ ui.Response, er
 		p.Repeated, p.Skipped = p.Repeated+max(int64(m.Old)-m.New, 0), p.Skipped+m.Skipped
 	}
 	p.Moves, p.List = moveTable.Page(r, moves)
-	page := ui.Page{Title: "Reset offsets", Breadcrumbs: []ui.Link{allGroups, {Label: display.Visible(g.Group), URL: groupURL(g.Group)}}, View: views.View("reset.html"), Data: p}
-	if !form.Valid() {
-		page.Status = http.StatusUnprocessableEntity
-	}
-	return page, nil
+	breadcrumbs := []ui.Link{allGroups, {Label: display.Visible(g.Group), URL: groupURL(g.Group)}}
+	return ui.Page{Title: "Reset offsets", Breadcrumbs: breadcrumbs, View: views.View("reset.html"), Data: p, Status: form.Status()}, nil
 }
 
 func activeDuringReset(g *admin.Group) *ui.Problem {

@@ -112,11 +112,6 @@ func (q queue) page(label, view string, status int, data any) ui.Page {
 	return ui.Page{Title: q.Name + " · " + label, Breadcrumbs: breadcrumbs, View: views.View(view), Status: status, Data: tab{q, label, data}}
 }
 
-type queueList struct {
-	Rows []queues.Summary
-	List ui.List
-}
-
 var queueTable = ui.Table[queues.Summary]{
 	Text:  func(q queues.Summary) string { return q.Name },
 	Order: "queue",
@@ -144,7 +139,7 @@ func list(r *ui.Request) (ui.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	var l queueList
+	var l ui.Sorted[queues.Summary]
 	for _, name := range names {
 		l.Rows = append(l.Rows, queues.Summary{Name: name})
 	}

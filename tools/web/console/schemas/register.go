@@ -1,6 +1,7 @@
 package schemas
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -60,10 +61,7 @@ func (p registerPage) show(c call) (ui.Response, error) {
 // register only tests the schema if the form has the field check. The field subject names a new subject.
 func register(c call) (_ ui.Response, err error) {
 	form := c.Submitted()
-	p, name := registerPage{Form: form}, form.Get("name")
-	if name == "" {
-		name = strings.TrimSpace(form.Get("subject"))
-	}
+	p, name := registerPage{Form: form}, cmp.Or(form.Get("name"), strings.TrimSpace(form.Get("subject")))
 	if name == "" {
 		form.Fail("subject", "Enter a name, such as orders-value.")
 	}
@@ -106,14 +104,8 @@ func definitionOf(c call, form *ui.Form) schema.Definition {
 	if strings.TrimSpace(d.Text) == "" {
 		form.Fail("schema", "Enter a schema.")
 	}
-	var lines []string
-	for text := range strings.Lines(form.Get("references")) {
-		if text = strings.TrimSpace(text); text != "" {
-			lines = append(lines, text)
-		}
-	}
 	var err error
-	if d.References, err = registry.ParseReferences(lines); err == nil {
+	if d.References, err = registry.ParseReferences(form.Lines("references")); err == nil {
 		err = c.registry.PinReferences(c.ctx, d.References)
 	}
 	if err != nil {

@@ -35,7 +35,7 @@ func create(r *ui.Request) (ui.Response, error) {
 		Name:       strings.TrimSpace(form.Get("topic")),
 		Partitions: int32(positive(form, "partitions", 31, admin.BrokerDefault)),
 		Replicas:   int16(positive(form, "replicas", 15, admin.BrokerDefault)),
-		Configs:    append(parseSettings(form).Configs(), lines(form.Get("configs"))...),
+		Configs:    append(parseSettings(form).Configs(), form.Lines("configs")...),
 	}
 	if t.Name == "" {
 		form.Fail("topic", "Enter a name.")
@@ -85,14 +85,4 @@ func positive(form *ui.Form, field string, bits, fallback int) int {
 		form.Fail(field, fmt.Sprintf("Enter a whole number from 1 to %d.", 1<<bits-1))
 	}
 	return fallback
-}
-
-// lines returns the lines of a text area that are not blank.
-func lines(text string) (all []string) {
-	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line != "" {
-			all = append(all, line)
-		}
-	}
-	return all
 }

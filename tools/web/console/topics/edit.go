@@ -112,7 +112,7 @@ func editForm(e edited, d *content.Decoder) produceForm {
 		f.Notes = append(f.Notes, fmt.Sprintf("The copy goes to topic %s, without the dead-letter headers. The dead letter stays in %s. "+
 			"Discard it afterwards, or a redrive sends it too.", t.Name, record.Topic))
 	}
-	for _, p := range [...]content.Part{content.Key, content.Value} {
+	for _, p := range content.Parts {
 		o := readOriginal(record, p, d)
 		if o.format == inOriginal {
 			f.Notes = append(f.Notes, fmt.Sprintf("The %s is too large to edit here. It is sent unchanged, unless you choose another format.", p))

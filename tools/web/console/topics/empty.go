@@ -4,7 +4,6 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/tools/client/queues"
@@ -15,9 +14,7 @@ import (
 type contents struct{ Records, Bytes, Waiting int64 }
 
 func readContents(r *ui.Request, t topic) contents {
-	var online kadm.TopicsSet
-	addOnline(&online, t.Name, t.Partitions)
-	f, c := readFigures(r, online), contents{}
+	f, c := readFigures(r, t), contents{}
 	for _, p := range t.Partitions {
 		of := f.of(t.Name, p.Partition)
 		c.Records, c.Bytes = addKnown(c.Records, of.Records), addKnown(c.Bytes, of.Bytes)

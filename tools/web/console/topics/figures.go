@@ -22,16 +22,16 @@ type figures struct {
 	sizes        admin.Sizes
 }
 
-func addOnline(set *kadm.TopicsSet, topic string, partitions []partition) {
-	for _, p := range partitions {
-		if p.Leader >= 0 {
-			set.Add(topic, p.Partition)
+// readFigures ignores errors, because a page is useful without its figures.
+func readFigures(r *ui.Request, topics ...topic) (f figures) {
+	var partitions kadm.TopicsSet
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			if p.Leader >= 0 {
+				partitions.Add(t.Name, p.Partition)
+			}
 		}
 	}
-}
-
-// readFigures ignores errors, because a page is useful without its figures.
-func readFigures(r *ui.Request, partitions kadm.TopicsSet) (f figures) {
 	if len(partitions) == 0 { // an empty set would mean all topics
 		return f
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/tools/client/display"
+	"millrace/tools/web/console/ui"
 )
 
 func FuzzFormText(f *testing.F) {
@@ -25,12 +26,12 @@ func FuzzFormText(f *testing.F) {
 		if null {
 			want.Value = nil
 		}
-		all := lines(formatHeaders([]kgo.RecordHeader{want}))
+		all := ui.NewForm("headers", formatHeaders([]kgo.RecordHeader{want})).Lines("headers")
 		if got, ok := parseHeader(all[0]); !ok || len(all) != 1 || !reflect.DeepEqual(got, want) {
 			t.Errorf("%q became %q, and then %q", want, all, got)
 		}
 		unescape(name)
-		for _, line := range lines(name) {
+		for _, line := range ui.NewForm("headers", name).Lines("headers") {
 			parseHeader(line)
 		}
 		for _, raw := range (decodedRecord{Record: &kgo.Record{}, value: decodedPart{text: []byte(`{"a":` + name)}}).fields() {

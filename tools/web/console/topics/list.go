@@ -3,8 +3,6 @@ package topics
 import (
 	"sync"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"millrace/broker/base/metrics/status"
 	"millrace/tools/client/admin"
 	"millrace/tools/web/console/ui"
@@ -62,10 +60,7 @@ func list(r *ui.Request) (ui.Response, error) {
 	traffic := sync.OnceValue(func() map[string]status.Topic { return readBusiest(r) })
 	table.Load = func(rows []listedTopic) { addFigures(r, rows, traffic) }
 	p.Rows, p.List = table.Page(r, selected)
-	shown := make([]topic, len(p.Rows))
-	for i, row := range p.Rows {
-		shown[i] = row.topic
-	}
+	shown := topicsOf(p.Rows)
 	addSettings(r, shown)
 	for i := range p.Rows {
 		p.Rows[i].topic = shown[i]
@@ -76,14 +71,17 @@ func list(r *ui.Request) (ui.Response, error) {
 	return ui.Page{Title: "Topics", View: views.View("list.html"), Data: p}, nil
 }
 
-func addFigures(r *ui.Request, rows []listedTopic, traffic func() map[string]status.Topic) {
-	var online kadm.TopicsSet
-	for _, t := range rows {
-		addOnline(&online, t.Name, t.Partitions)
+func topicsOf(rows []listedTopic) (topics []topic) {
+	for _, row := range rows {
+		topics = append(topics, row.topic)
 	}
+	return topics
+}
+
+func addFigures(r *ui.Request, rows []listedTopic, traffic func() map[string]status.Topic) {
 	var f figures
 	var reading sync.WaitGroup
-	reading.Go(func() { f = readFigures(r, online) })
+	reading.Go(func() { f = readFigures(r, topicsOf(rows)...) })
 	busiest := traffic()
 	reading.Wait()
 	for i := range rows {

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"millrace/tools/client/queues"
 	"millrace/tools/web/console/ui"
 )
@@ -27,13 +25,6 @@ type foundRow struct {
 var recordStates = map[string]health{
 	"visible": {"ok", "Visible"}, "delayed": {"info", "Delayed"}, "expired": {"warn", "Expired"},
 	"aborted": {"bad", "Aborted"}, "uncommitted": {"warn", "Uncommitted"}, "mark": {"neutral", "Broker's mark"},
-}
-
-func showFound(r *ui.Request, found ...queues.Found) (rows []foundRow) {
-	for i, shown := range showPreviews(r, len(found), func(i int) (*kgo.Record, int) { return found[i].Record, found[i].ValueBytes }) {
-		rows = append(rows, foundRow{shown, recordStates[found[i].State]})
-	}
-	return rows
 }
 
 func lookUp(r *ui.Request, t topic) (ui.Response, error) {

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"millrace/broker/feature/tier/tiers"
 	"millrace/tools/client/tiering"
 	"millrace/tools/web/console/ui"
@@ -61,9 +59,7 @@ var partitionTable = ui.Table[partitionRow]{
 }
 
 func showPartitions(r *ui.Request, t topic) (ui.Response, error) {
-	var online kadm.TopicsSet
-	addOnline(&online, t.Name, t.Partitions)
-	f, data := readFigures(r, online), partitionsPage{MaxBytes: 1, Outdated: t.outdated}
+	f, data := readFigures(r, t), partitionsPage{MaxBytes: 1, Outdated: t.outdated}
 	tier := readTier(r, t.Name)
 	if tier.Tiered {
 		data.Tier = new(tiering.Total(tier))

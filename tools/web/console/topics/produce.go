@@ -83,7 +83,7 @@ func produceRecord(r *ui.Request, t topic) (ui.Response, error) {
 func (f produceForm) send(r *ui.Request, d *content.Decoder) ui.Response {
 	form := f.Form
 	record := kgo.Record{Topic: f.topic.Name, Partition: records.AnyPartition, Headers: f.parseHeaders()}
-	for _, p := range [...]content.Part{content.Key, content.Value} {
+	for _, p := range content.Parts {
 		err := f.setPart(&record, p, d)
 		if problem := explainSchema(err); problem != nil {
 			form.Refusal = problem
@@ -120,7 +120,7 @@ func (f produceForm) parseHeaders() (headers []kgo.RecordHeader) {
 	} else if o != nil && o.headers == "" { // they may be too large for the form
 		headers = slices.Clone(o.Headers)
 	}
-	for _, line := range lines(text) {
+	for _, line := range f.Form.Lines("headers") {
 		h, ok := parseHeader(line)
 		if !ok {
 			f.Form.Fail("headers", `Write each header as NAME=VALUE, "NAME"="VALUE" or "NAME"=null on a line of its own.`)

@@ -85,13 +85,6 @@ func (v *viewer) showPreviews(n int, preview func(i int) (*kgo.Record, int)) []s
 	return rows
 }
 
-// showPreviews is the method of a new viewer.
-func showPreviews(r *ui.Request, n int, preview func(i int) (*kgo.Record, int)) []shownRecord {
-	decoder := newDecoder(r)
-	defer decoder.Close()
-	return newViewer(decoder).showPreviews(n, preview)
-}
-
 // asDecoded is the view of a value that has been decoded. The other views show its bytes.
 const asDecoded = "Decoded"
 

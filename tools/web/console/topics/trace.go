@@ -48,7 +48,10 @@ func showTrace(r *ui.Request, t topic) (ui.Response, error) {
 	}
 	p := tracePage{Story: story, Topic: t}
 	if story.Found != nil {
-		p.Record = &showFound(r, *story.Found)[0]
+		decoder := newDecoder(r)
+		defer decoder.Close()
+		shown := newViewer(decoder).showPreviews(1, func(int) (*kgo.Record, int) { return story.Found.Record, story.Found.ValueBytes })
+		p.Record = &foundRow{shown[0], recordStates[story.Found.State]}
 	}
 	if story.Waits() && t.ViewOf == "" {
 		p.CancelURL = fmt.Sprintf("%s/waiting/%d/%d/cancel", t.URL(), partition, story.Delay.Original)

@@ -48,7 +48,12 @@ func (l logList[Entry]) page(r *ui.Request) (entries []Entry, shown []shownRecor
 		entries, w.Partial, err = l.readBeginning(r, memory)
 	} else {
 		entries, next, err = l.read(cursor, ui.PageRows)
-		w.First, w.Next = pageLinks(r, cursor, next)
+		if cursor != "" {
+			w.First = withCursor(r.URL, "")
+		}
+		if next != "" {
+			w.Next = withCursor(r.URL, next)
+		}
 	}
 	if err != nil {
 		return nil, nil, window{}, err
@@ -103,15 +108,4 @@ func (l logList[Entry]) sort(r *ui.Request, v *viewer, entries []Entry) ([]Entry
 	list.Kept.Del("cursor")
 	list.Unloaded = late
 	return entries, list
-}
-
-// pageLinks returns the URLs of the first and of the next page, if they are other pages than that of cursor.
-func pageLinks(r *ui.Request, cursor, nextCursor string) (first, next string) {
-	if cursor != "" {
-		first = withCursor(r.URL, "")
-	}
-	if nextCursor != "" {
-		next = withCursor(r.URL, nextCursor)
-	}
-	return first, next
 }

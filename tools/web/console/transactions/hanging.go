@@ -17,14 +17,6 @@ type hanging struct{ kadm.DescribedProducer }
 // Idle returns the time since the timestamp of the producer's last record.
 func (h hanging) Idle() time.Duration { return since(h.LastTimestamp) }
 
-type hangingPage struct {
-	Tabs []ui.Link
-	Tab  string
-	Form *ui.Form
-	Rows []hanging
-	List ui.List
-}
-
 var hangingTable = ui.Table[hanging]{
 	Columns: ui.Columns[hanging]{
 		"topic":     func(h hanging) any { return h.Topic },
@@ -38,7 +30,7 @@ var hangingTable = ui.Table[hanging]{
 
 // listHanging looks in one topic, or in all. The latter needs the right to read each topic that the caller can see.
 func listHanging(r *ui.Request) (_ ui.Response, err error) {
-	p := hangingPage{Tabs: tabs, Tab: "Hanging", Form: ui.NewForm("topic", r.FormValue("topic"))}
+	p := listPage[hanging]{Tabs: tabs, Tab: "Hanging", Form: ui.NewForm("topic", r.FormValue("topic"))}
 	var partitions kadm.TopicsSet
 	if name := p.Form.Get("topic"); name != "" {
 		partitions, err = partitionsOf(r, name)

@@ -80,10 +80,11 @@ func (t transaction) TopicNames() string {
 	return strings.Join(slices.Sorted(slices.Values(t.Topics.Topics())), ", ")
 }
 
-type listPage struct {
+type listPage[Row any] struct {
 	Tabs []ui.Link
 	Tab  string
-	Rows []transaction
+	Form *ui.Form // only for hanging transactions
+	Rows []Row
 	List ui.List
 }
 
@@ -101,7 +102,7 @@ var transactionTable = ui.Table[transaction]{
 }
 
 func list(r *ui.Request) (ui.Response, error) {
-	p, states := listPage{Tabs: tabs, Tab: tabs[0].Label}, admin.OpenStates
+	p, states := listPage[transaction]{Tabs: tabs, Tab: tabs[0].Label}, admin.OpenStates
 	if r.FormValue("show") == "all" {
 		p.Tab, states = tabs[1].Label, nil
 	}

@@ -30,6 +30,16 @@ func (r *Request) Submitted() *Form { return &Form{Values: r.Form, Errors: map[s
 // Get returns a field as it was entered.
 func (f *Form) Get(name string) string { return f.Values.Get(name) }
 
+// Lines returns the lines of a text area that are not blank.
+func (f *Form) Lines(name string) (all []string) {
+	for line := range strings.Lines(f.Get(name)) {
+		if line = strings.TrimSpace(line); line != "" {
+			all = append(all, line)
+		}
+	}
+	return all
+}
+
 // Fail records a message to show below a field.
 func (f *Form) Fail(name, message string) { f.Errors[name] = message }
 

@@ -80,7 +80,7 @@ func (t Table[Row]) Page(r *Request, rows []Row) ([]Row, List) {
 	return rows[l.First-1 : l.Last], l
 }
 
-// Sorted is the rows of a short table, with their order.
+// Sorted is the rows that a table shows, with their order.
 type Sorted[Row any] struct {
 	Rows []Row
 	List List

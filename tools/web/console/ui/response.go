@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"millrace/broker/base/metrics/condition"
+	"millrace/broker/http/login"
 	"millrace/broker/http/proxy"
 )
 
@@ -158,21 +159,10 @@ func (s Stream) write(w http.ResponseWriter, _ *Request) error {
 	return nil
 }
 
-// Login is the state of the login form, which posts username, password and next to /login.
-type Login struct {
-	Next  string // the path to open after the login
-	User  string
-	Error string
-	// Visitor means that the node has no users, and has generated a password.
-	Visitor bool
-	// Provider means that there is single sign-on, and Done that it has just succeeded.
-	Provider, Done bool
-}
-
 // WriteLogin writes the login page.
-func WriteLogin(w http.ResponseWriter, r *http.Request, status int, login Login) {
+func WriteLogin(w http.ResponseWriter, r *http.Request, status int, page login.Page) {
 	w.Header().Set("Cache-Control", "no-store")
-	if err := writeView(w, r, status, kit.View("login.html"), frame{Page: Page{Title: "Log in", Data: login}, Theme: theme(r)}); err != nil {
+	if err := writeView(w, r, status, kit.View("login.html"), frame{Page: Page{Title: "Log in", Data: page}, Theme: theme(r)}); err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 	}
 }

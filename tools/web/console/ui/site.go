@@ -82,13 +82,12 @@ func (r *Request) handle(route Route) (_ Response, err error) {
 	if r.client, err = r.Caller().Client(); err != nil {
 		return nil, err
 	}
-	if r.Method != http.MethodGet || !r.Caller().Unready().Has(condition.NoController) {
-		return route.Handle(r)
+	if r.Method == http.MethodGet && r.Caller().Unready().Has(condition.NoController) {
+		ctx, cancel := context.WithCancel(r.Context())
+		limit := time.AfterFunc(outageTimeout, cancel)
+		defer limit.Stop()
+		r.Request = r.WithContext(ctx)
 	}
-	ctx, cancel := context.WithCancel(r.Context())
-	limit := time.AfterFunc(outageTimeout, cancel)
-	defer limit.Stop()
-	r.Request = r.WithContext(ctx)
 	return route.Handle(r)
 }
 

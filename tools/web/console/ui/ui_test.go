@@ -16,7 +16,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"millrace/broker/base/metrics/condition"
 	"millrace/broker/http/gateway"
+	"millrace/broker/http/login"
 	"millrace/net/server"
 	"millrace/tools/web/pool"
 )
@@ -26,6 +28,7 @@ func get(t *testing.T, route Route, path string, cookies ...*http.Cookie) *httpt
 	clients := pool.New()
 	defer clients.Close()
 	options := gateway.Options{NewClients: func() gateway.Clients { return clients }, Seed: func() string { return "127.0.0.1:1" }}
+	options.Unready, options.AnyOffline = func(gateway.Identity) condition.List { return nil }, func() bool { return false }
 	alice := gateway.Identity{Principal: server.Principal{Name: "User:alice", Mechanism: "PLAIN"}}
 	ctx, end := gateway.New(options).Begin(t.Context(), alice, true)
 	defer end()
@@ -110,10 +113,10 @@ func TestFlashIsShownOnce(t *testing.T) {
 
 func TestPagesLoadOnlyCacheableFilesOfTheirOwn(t *testing.T) {
 	route := page("", func(*Request) any { return nil })
-	login := httptest.NewRecorder()
-	WriteLogin(login, httptest.NewRequest(http.MethodGet, "/login", nil), 401, Login{Error: "Wrong password."})
-	contains(t, login, 401, "Wrong password.")
-	links := regexp.MustCompile(`<(?:script|link|img)[^>]* (?:src|href)="([^"]*)"`).FindAllStringSubmatch(get(t, route, "/things").Body.String()+login.Body.String(), -1)
+	loginPage := httptest.NewRecorder()
+	WriteLogin(loginPage, httptest.NewRequest(http.MethodGet, "/login", nil), 401, login.Page{Error: "Wrong password."})
+	contains(t, loginPage, 401, "Wrong password.")
+	links := regexp.MustCompile(`<(?:script|link|img)[^>]* (?:src|href)="([^"]*)"`).FindAllStringSubmatch(get(t, route, "/things").Body.String()+loginPage.Body.String(), -1)
 	if len(links) == 0 {
 		t.Fatal("the pages load no files")
 	}
