@@ -209,7 +209,7 @@ func (r reader) walkHeaders(walk headerWalk, done func(batchLocation) bool) (bat
 			}
 			from, have = pos, n
 			if n < headerSize {
-				rest := badRange{From: pos, To: size, FromOffset: least, ToOffset: seg.nextOffset}
+				rest := badRange{From: pos, To: size, FromOffset: least, ToOffset: end}
 				return batchLocation{}, false, l.integrity.corrupt(seg, rest)
 			}
 		}

@@ -380,6 +380,7 @@ func (t *truncation) recover() (*logRecovery, error) {
 	l := t.log
 	l.mu.Lock()
 	r := newRecovery(l.files, l.cfg)
+	r.gapsBelow = l.compaction.gapsBelow
 	r.start, r.segments, r.epochs = l.start.Load(), slices.Clone(l.segments), epoch.NewCache(slices.Clone(l.epochs.Entries()))
 	l.mu.Unlock()
 	r.afterTruncation = true
@@ -410,7 +411,7 @@ func (t *truncation) install(r *logRecovery) {
 	l.epochs.TruncateFromEnd(end)
 	l.setProducers(r.producers)
 	l.producers.SetExpiration(l.cfg.ProducerExpirationMs)
-	l.integrity.noteDamage(r.txnDamage(l.start.Load()))
+	l.integrity.noteDamage(min(r.damagedAt, r.txnDamage(l.start.Load())))
 	if r.unread { // the scrub makes the log corrupt, which tells its owner
 		l.dir.scrubber.suspect(l, l.segments.at(r.unreadFrom))
 	}

@@ -160,9 +160,8 @@ func (r *logRecovery) noteDamage(offset int64) {
 		return
 	}
 	r.damagedAt = offset
-	r.dir.damage.Set(r.topic, r.partition, offset)
-	if r.afterTruncation { // thousands of logs may be damaged at a start, so housekeeping saves those together
-		r.dir.fileWorker.Submit(r.dir.saveDamage)
+	if !r.afterTruncation { // the entry of an open log belongs to its integrity
+		r.dir.damage.Set(r.topic, r.partition, offset) // thousands of logs may be damaged, so housekeeping saves those together
 	}
 }
 
