@@ -74,6 +74,9 @@ func TestTheErrorsOfARequestAreBounded(t *testing.T) {
 	f := newFixture(t, nil)
 	f.publish(t, "t", 1)()
 	op := &produceOp{s: f.Service, checker: f.newChecker(), r: &server.Request{Header: wire.RequestHeader{APIVersion: 9}}}
+	if err := op.checkWritable(f.replicas.Topic([]byte("t"))); err != nil {
+		t.Fatal(err)
+	}
 	told := 0
 	for range 5000 {
 		var res produceResult

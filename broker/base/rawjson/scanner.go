@@ -174,7 +174,8 @@ func (s *Scanner) Quoted() (text []byte, escaped bool) {
 			s.Fail(UTF8)
 			break
 		}
-		if s.At = end; s.Accept('"') {
+		s.At = end
+		if s.Accept('"') {
 			return s.Text[start:end], escaped
 		}
 		switch r, size := DecodeEscape(s.Text[end:]); {

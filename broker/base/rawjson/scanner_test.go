@@ -56,7 +56,8 @@ var malformed = map[string]struct {
 func TestAnErrorSaysWhatIsMissingAndWhere(t *testing.T) {
 	for text, want := range malformed {
 		s := Scanner{Text: []byte(text), CheckUTF8: true, CheckSurrogates: true}
-		if decode(&s, 0); s.Finish() || s.Err != want.err || s.ErrAt != want.at {
+		decode(&s, 0)
+		if s.Finish() || s.Err != want.err || s.ErrAt != want.at {
 			t.Errorf("%q: got %v at %d, want %v at %d", text, s.Err, s.ErrAt, want.err, want.at)
 		}
 	}

@@ -84,7 +84,8 @@ func (s *jsonScanner) value(depth int, leading pathSet) {
 func (s *jsonScanner) object(depth int, leading pathSet) {
 	for ok := s.First('{', '}'); ok; ok = s.More('}') {
 		var next pathSet
-		if name, escaped := s.Quoted(); leading != 0 {
+		name, escaped := s.Quoted()
+		if leading != 0 {
 			next = s.member(name, escaped, depth, leading)
 		}
 		s.Require(':')

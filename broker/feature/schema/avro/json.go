@@ -83,7 +83,8 @@ func parseJSON(source string, text []byte, b *schema.Budget) (*value, error) {
 		return nil, schema.ErrTooCostly
 	}
 	s := scanner{Scanner: rawjson.Scanner{Text: text, CheckUTF8: true, CheckSurrogates: true}, source: source, budget: b}
-	if v := s.value(0); s.Finish() {
+	v := s.value(0)
+	if s.Finish() {
 		return &v, nil
 	}
 	if e, ok := s.Err.(rawjson.Expected); ok {

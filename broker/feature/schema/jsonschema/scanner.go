@@ -65,7 +65,8 @@ func (s *scanner) problem() (offset int, message string) {
 	if !found {
 		message = s.in.Err.Error()
 	}
-	if offset = s.in.ErrAt; s.in.Err == rawjson.ValidEscape {
+	offset = s.in.ErrAt
+	if s.in.Err == rawjson.ValidEscape {
 		offset++ // past the backslash
 	}
 	if _, isSyntax := s.in.Err.(rawjson.Expected); isSyntax && offset == len(s.text) {
