@@ -8,10 +8,8 @@ import (
 	"millrace/net/wait"
 )
 
-const (
-	// maxKeptBytes is the size of the largest buffer that a writer reuses.
-	maxKeptBytes = 256 << 10
-)
+// maxKeptBytes is the size of the largest buffer that a writer reuses.
+const maxKeptBytes = 256 << 10
 
 // outbox collects the frames for the next write to a connection.
 type outbox struct {

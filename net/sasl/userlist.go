@@ -103,7 +103,6 @@ func ParseUsers(text string) (users []User, err error) {
 
 func parseUser(mechanism, text string) (u User, err error) {
 	u = User{Mechanism: mechanism, Credential: Credential{Iterations: MinIterations}}
-	var password string
 	var salted []byte
 	binary := map[string]*[]byte{"salt": &u.Salt, "saltedpassword": &salted, "stored_key": &u.StoredKey, "server_key": &u.ServerKey}
 	for text != "" {
@@ -116,7 +115,7 @@ func parseUser(mechanism, text string) (u User, err error) {
 		case key == "name":
 			u.Name = value
 		case key == "password":
-			password, u.password = value, value
+			u.password = value
 		case key == "iterations":
 			if u.Iterations, err = strconv.Atoi(value); err != nil || u.Iterations < MinIterations || u.Iterations > MaxIterations {
 				return u, fmt.Errorf("iterations must be between %d and %d", MinIterations, MaxIterations)
@@ -132,10 +131,10 @@ func parseUser(mechanism, text string) (u User, err error) {
 	switch size := hashes[mechanism]().Size(); {
 	case u.Name == "":
 		return u, errors.New("has no name")
-	case password != "" && len(u.Salt) == 0:
-		u.Credential, err = NewCredential(mechanism, password, u.Iterations)
-	case password != "":
-		u.Credential = derive(mechanism, password, u.Salt, u.Iterations)
+	case u.password != "" && len(u.Salt) == 0:
+		u.Credential, err = NewCredential(mechanism, u.password, u.Iterations)
+	case u.password != "":
+		u.Credential = derive(mechanism, u.password, u.Salt, u.Iterations)
 	case len(u.Salt) > 0 && len(salted) == size:
 		u.Credential = FromSaltedPassword(mechanism, salted, u.Salt, u.Iterations)
 	case len(u.Salt) == 0 || len(u.StoredKey) != size || len(u.ServerKey) != size:

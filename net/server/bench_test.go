@@ -50,16 +50,11 @@ func benchPipeline(b *testing.B, s *Server, conns, depth int, frame []byte, size
 	wg.Wait()
 }
 
-// retained keeps a request until its body, which is sent back, is sent.
-type retained struct{ r *Request }
-
-func (x retained) Release() { x.r.Release() }
-
 func BenchmarkEcho4KiB(b *testing.B) {
 	head := frameOf(1, make([]byte, 4096))[:8]
 	s := startServer(b, Options{Handler: handlerFunc(func(r *Request) {
-		r.Retain()
-		r.Reply(Part{Bytes: head}, Part{Bytes: r.Body, Ref: retained{r}})
+		body := getBuffer(len(r.Body))
+		r.Reply(Part{Bytes: head}, Part{Bytes: body.b[:copy(body.b, r.Body)], Ref: body})
 	})})
 	benchPipeline(b, s, 4, 32, requestFrame(0, 1, make([]byte, 4096)), 8+4096)
 }

@@ -7,8 +7,6 @@ import (
 	"sync"
 
 	"golang.org/x/sys/unix"
-
-	"millrace/net/fair"
 )
 
 // errDisk is the error of a failed disk read.
@@ -76,8 +74,7 @@ func (p *readerPools) close() {
 type readers struct {
 	mu         sync.Mutex
 	nonEmpty   sync.Cond // signalled when a read is queued or the pool stops
-	demand     map[fair.User][]coldRead
-	turns      []fair.User // the keys of demand, the least recently served first
+	demand     turnQueue[coldRead]
 	prefetches []coldRead
 	stop       bool
 	// prefetching counts the goroutines busy with a prefetch. maxPrefetching keeps one goroutine free for demand reads,
@@ -99,11 +96,10 @@ type coldRead struct {
 }
 
 func startReaders(n int) *readers {
-	p := &readers{demand: map[fair.User][]coldRead{}, maxPrefetching: max(n-1, 1)}
+	p := &readers{maxPrefetching: max(n-1, 1)}
 	p.nonEmpty.L = &p.mu
 	for range n {
-		p.wg.Add(1)
-		go p.run()
+		p.wg.Go(p.run)
 	}
 	return p
 }
@@ -112,10 +108,7 @@ func startReaders(n int) *readers {
 func (p *readers) submit(job coldRead) {
 	u := job.c.User()
 	p.mu.Lock()
-	if len(p.demand[u]) == 0 {
-		p.turns = append(p.turns, u)
-	}
-	p.demand[u] = append(p.demand[u], job)
+	p.demand.push(u, job)
 	p.mu.Unlock()
 	p.nonEmpty.Signal()
 }
@@ -140,8 +133,8 @@ func (p *readers) next() (job coldRead, ok bool) {
 	defer p.mu.Unlock()
 	for {
 		switch {
-		case len(p.demand) > 0:
-			return p.nextDemand(), true
+		case !p.demand.empty():
+			return p.demand.pop(), true
 		case p.stop:
 			return job, false
 		case len(p.prefetches) > 0 && p.prefetching < p.maxPrefetching:
@@ -152,28 +145,7 @@ func (p *readers) next() (job coldRead, ok bool) {
 	}
 }
 
-// nextDemand takes the oldest read of the user whose turn it is.
-func (p *readers) nextDemand() coldRead {
-	u := pop(&p.turns)
-	queue := p.demand[u]
-	job := pop(&queue)
-	if len(queue) == 0 {
-		delete(p.demand, u)
-		return job
-	}
-	p.demand[u], p.turns = queue, append(p.turns, u)
-	return job
-}
-
-func pop[T any](queue *[]T) T {
-	first := (*queue)[0]
-	clear((*queue)[:1])
-	*queue = (*queue)[1:]
-	return first
-}
-
 func (p *readers) run() {
-	defer p.wg.Done()
 	for {
 		job, ok := p.next()
 		if !ok {

@@ -22,7 +22,6 @@ type Conn struct {
 	TaskMeter TaskMeter
 
 	id       uint64
-	out      responder
 	loop     *loop
 	listener *Listener
 	remote   netip.AddrPort
@@ -128,11 +127,11 @@ func (c *Conn) Context() context.Context { return c.ctx }
 
 // Post schedules t on the connection's loop, even if the connection is closed. It may be called from any goroutine and
 // does not allocate, so waking a long poll is cheap.
-func (c *Conn) Post(t Task) { c.out.postFor(c, t) }
+func (c *Conn) Post(t Task) { c.loop.postFor(c, t) }
 
 // PostShort is Post for a task that only completes a small reply. It does not take turns with the tasks of other users, which
 // may be long.
-func (c *Conn) PostShort(t Task) { c.out.postFor(nil, t) }
+func (c *Conn) PostShort(t Task) { c.loop.postFor(nil, t) }
 
 // SetSoftware records the client's software name and version (ApiVersions v3+).
 func (c *Conn) SetSoftware(name, version string) {
@@ -194,9 +193,7 @@ func (c *Conn) runClosers() {
 
 // clientID returns view as a string. It reuses the previous request's string, which nearly always matches.
 func (c *Conn) clientID(view []byte) string {
-	if len(view) > clientIDMax {
-		view = view[:clientIDMax]
-	}
+	view = view[:min(len(view), clientIDMax)]
 	if last := c.client.Load(); last != nil && *last == string(view) {
 		return *last
 	}
@@ -222,7 +219,7 @@ func (c *Conn) begin(r *Request, frame []byte) error {
 		l.n.malformed.Add(1)
 		l.s.logBadFrame(c, frame, err.Error())
 		l.s.uncharge(r)
-		r.unref()
+		r.recycle()
 		return fmt.Errorf("%w: %w", errFrame, err)
 	}
 	if header := len(frame) - len(r.Body); header > max(len(r.Body), minRequestBytes) {
@@ -263,7 +260,7 @@ func (l *loop) reply(r *Request) {
 	if r.Header.APIKey != wire.KeyProduce {
 		c.mayWait--
 	}
-	r.freeFrame()
+	r.FreeFrame()
 	if c.closed.Load() {
 		l.drop(r)
 		return
@@ -292,7 +289,7 @@ func (c *Conn) pop() {
 	c.queued -= r.queued
 	c.loop.unchargeOutput(r)
 	c.loop.n.inFlight.Add(-1)
-	r.unref()
+	r.recycle()
 }
 
 // closed cleans up a connection on its loop, before the descriptor is closed. Answered requests are discarded now, and
@@ -354,5 +351,5 @@ func (l *loop) drop(r *Request) {
 	l.n.inFlight.Add(-1)
 	r.releaseParts()
 	l.unchargeOutput(r)
-	r.unref()
+	r.recycle()
 }

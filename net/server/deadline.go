@@ -135,7 +135,6 @@ func (l *loop) stalled(c *Conn) bool {
 
 // tickLoops triggers a sweep on every loop that has connections at each tick, until stop is closed.
 func (s *Server) tickLoops() {
-	defer s.wg.Done()
 	for range wait.Ticks(s.stop, s.o.tick()) {
 		s.shortage.observe(time.Now(), s.inputUsage(), s.memoryWaiters())
 		s.accounts.prune()

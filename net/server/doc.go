@@ -57,7 +57,7 @@
 // # Invariants
 //
 //   - Fields marked "loop only" are accessed only on the connection's loop. Other goroutines may call the Reply
-//     methods, Fail, Retain, Release, Post, Mute, AwaitOutputBudget, OnClose, Closed and the getters.
+//     methods, Fail, Post, Mute, AwaitOutputBudget, OnClose, Closed and the getters.
 //   - Each Part's reference is released exactly once, when its bytes are sent or the connection closes, and never while
 //     a demand read uses its file. A prefetch holds a reference of its own.
 //   - Request memory is bounded per connection, per user (account.go) and for the process (inputbudget.go). Past the
@@ -70,7 +70,7 @@
 //   - Clients that have not authenticated have a deadline and share a small budget of their own (login.go).
 //   - gnet's OnClose runs on the loop before the descriptor is closed, and work handed to a loop refers to connections,
 //     not descriptors. A reused descriptor therefore cannot be mistaken for its previous connection.
-//   - A Request and its frame are recycled after the reply, unless the handler has retained them.
+//   - A Request and its frame are recycled after the reply.
 //   - Only a panic while decoding a request header is recovered. Any other panic ends the process, because recovering
 //     could leave a lock held.
 package server

@@ -30,7 +30,7 @@ func (e *events) OnOpen(g gnet.Conn) ([]byte, gnet.Action) {
 		if l == nil {
 			return nil, gnet.Close
 		}
-		c.g, c.fd, c.loop, c.out = g, g.Fd(), l, l
+		c.g, c.fd, c.loop = g, g.Fd(), l
 		l.now = time.Now()
 		c.lastActive, c.activity.opened = l.now, l.now
 		l.add(c)

@@ -98,15 +98,6 @@ func (c Client) WithContext(ctx context.Context) Client {
 	return c
 }
 
-// responder hands answered requests and tasks to the goroutine that owns a connection. The only implementation is loop.
-type responder interface {
-	// answered takes a request that has its response. It may be called from any
-	// goroutine and never blocks.
-	answered(r *Request)
-	// postFor runs t on the owner of c, later.
-	postFor(c *Conn, t Task)
-}
-
 // IsLibrdkafka reports whether a client's software name is that of librdkafka or of a library that is built on it.
 func IsLibrdkafka(software string) bool {
 	return strings.Contains(software, "rdkafka") || strings.HasPrefix(software, "confluent-kafka-")

@@ -53,7 +53,6 @@ type handshake struct {
 // serveTLS completes the handshake of an accepted connection and hands it to a loop. It runs on a goroutine of its own,
 // because crypto/tls cannot suspend a handshake.
 func (s *Server) serveTLS(nc net.Conn, c *Conn) {
-	defer s.acceptors.Done()
 	s.handshakes.pending.Add(1)
 	ok := s.handshake(nc, c)
 	s.handshakes.pending.Add(-1)

@@ -162,10 +162,7 @@ func (l *loop) frameLength(c *Conn, data []byte) error {
 // checkControlSize applies the lower size limit for requests other than Produce, as soon as the API key has arrived.
 // Those requests are decoded into structs several times their size.
 func (l *loop) checkControlSize(c *Conn, frame []byte) error {
-	if c.in.need <= l.s.o.MaxControlBytes {
-		return nil
-	}
-	if isProduce(frame) {
+	if c.in.need <= l.s.o.MaxControlBytes || isProduce(frame) {
 		return nil
 	}
 	key := int16(binary.BigEndian.Uint16(frame))
@@ -193,14 +190,14 @@ func (l *loop) frameBytes(c *Conn, data []byte) (rest []byte, err error) {
 		return nil, err
 	}
 	copy(in.frame.b[in.fill:], data[:n])
-	before := in.fill
-	in.fill += n
-	return data[n:], l.advance(c, before)
+	return data[n:], l.frameFilled(c, n)
 }
 
-// advance is called when the frame has grown from before to in.fill bytes. It begins the request if it is complete.
-func (l *loop) advance(c *Conn, before int) error {
+// frameFilled is called when n more bytes have been written to the frame. It begins the request if it is complete.
+func (l *loop) frameFilled(c *Conn, n int) error {
 	in := &c.in
+	before := in.fill
+	in.fill += n
 	if before < 2 && in.fill >= 2 {
 		if err := l.checkControlSize(c, in.frame.b[:in.fill]); err != nil {
 			return err
@@ -332,14 +329,6 @@ func (l *loop) frameSpace(c *Conn) ([]byte, error) {
 		return nil, err
 	}
 	return in.frame.b[in.fill:min(len(in.frame.b), in.need, in.fill+readPiece)], nil
-}
-
-// frameFilled is called when n bytes have been written to the result of frameSpace.
-func (l *loop) frameFilled(c *Conn, n int) error {
-	in := &c.in
-	before := in.fill
-	in.fill += n
-	return l.advance(c, before)
 }
 
 // hold pauses c, and adds data, at most one gnet read, to the input that waits until c is resumed. gnet reads before it

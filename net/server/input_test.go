@@ -62,7 +62,7 @@ func FuzzFrames(f *testing.F) {
 			t.Fatal(err)
 		}
 		l := &loop{s: s, now: time.Now()}
-		c := &Conn{loop: l, out: l, fd: fds[0], listener: &Listener{}}
+		c := &Conn{loop: l, fd: fds[0], listener: &Listener{}}
 		var failed error
 		for rest := stream; len(rest) > 0 && failed == nil; {
 			n := min(len(rest), int(piece)+1)

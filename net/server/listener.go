@@ -43,10 +43,10 @@ func listen(c ListenerConfig) (*Listener, error) {
 		return nil, fmt.Errorf("listener %s: failed to listen on %s (set by listeners or --listen): %w", c.Name, addr, err)
 	}
 	bound := unmapped(ln.Addr().(*net.TCPAddr).AddrPort())
-	l := &Listener{Name: c.Name, Addr: bound, AdvertisedHost: c.AdvertisedHost, AdvertisedPort: c.AdvertisedPort, ln: ln}
-	l.requiresLogin = c.RequiresLogin
+	l := ExternalListener(c)
+	l.Addr, l.ln = bound, ln
 	if c.TLS != nil {
-		l.tls, l.tlsConfig = c.TLS, serverConfig(c.TLS)
+		l.tlsConfig = serverConfig(c.TLS)
 	}
 	l.AdvertisedPort = cmp.Or(l.AdvertisedPort, int32(bound.Port()))
 	if l.AdvertisedHost == "" {
@@ -70,7 +70,6 @@ var acceptBackoff = wait.Backoff{First: 5 * time.Millisecond, Max: time.Second}
 // accept hands connections to the loops until the listener is closed. When accept fails, usually for lack of file
 // descriptors, it backs off: existing connections continue, and new ones wait in the kernel's backlog.
 func (s *Server) accept(ln *Listener) {
-	defer s.acceptors.Done()
 	for failures := 0; ; {
 		nc, err := ln.ln.Accept()
 		if err == nil {
@@ -112,8 +111,7 @@ func (s *Server) enroll(ln *Listener, nc net.Conn) error {
 		return nil
 	}
 	if ln.tls != nil {
-		s.acceptors.Add(1)
-		go s.serveTLS(nc, c)
+		s.acceptors.Go(func() { s.serveTLS(nc, c) })
 		return nil
 	}
 	return s.register(nc, c)

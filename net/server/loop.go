@@ -53,13 +53,13 @@ type loop struct {
 	now           time.Time
 	conns         []*Conn
 	closedTraffic closedTraffic
-	backlog       backlog
-	dirty         []*Conn // to be flushed by this pass
-	requeued      []*Conn // to be served by the next pass
-	spareRequeued []*Conn // reused as the next requeued
-	passSent      int     // bytes sent since the pass began
-	sweepAt       int     // index in conns of the next connection to sweep
-	draining      bool    // shutting down: no new frames begin
+	backlog       turnQueue[postedTask] // the tasks for which a pass had no time
+	dirty         []*Conn               // to be flushed by this pass
+	requeued      []*Conn               // to be served by the next pass
+	spareRequeued []*Conn               // reused as the next requeued
+	passSent      int                   // bytes sent since the pass began
+	sweepAt       int                   // index in conns of the next connection to sweep
+	draining      bool                  // shutting down: no new frames begin
 	gather        gather
 	sockets       socketWatch
 	memoryWaiters map[*account][]*Conn // paused for the process's input budget
@@ -149,11 +149,6 @@ func (l *loop) serveInPass(c *Conn) {
 		l.requeue(c)
 		return
 	}
-	l.serve(c)
-}
-
-// serve resumes reading from c if its budgets allow, and flushes its responses.
-func (l *loop) serve(c *Conn) {
 	if c.closed.Load() {
 		return
 	}
@@ -162,6 +157,7 @@ func (l *loop) serve(c *Conn) {
 	}
 }
 
+// resumeAndFlush resumes reading from c if its budgets allow, and flushes its responses.
 func (l *loop) resumeAndFlush(c *Conn) (err error) {
 	if c.paused && l.resumable(c) {
 		c.consuming = true

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -103,38 +104,30 @@ const (
 	defaultControlBytes = 16 << 20
 )
 
-// setDefault sets *p to v if it is zero.
-func setDefault[T comparable](p *T, v T) {
-	var zero T
-	if *p == zero {
-		*p = v
-	}
-}
-
 // complete fills in the defaults and validates the options.
 func (o *Options) complete() error {
 	if o.Handler == nil {
 		return errors.New("server: no handler")
 	}
-	setDefault(&o.Logger, slog.Default())
-	setDefault(&o.Loops, runtime.GOMAXPROCS(0))
+	o.Logger = cmp.Or(o.Logger, slog.Default())
+	o.Loops = cmp.Or(o.Loops, runtime.GOMAXPROCS(0))
 	o.Loops = min(o.Loops, MaxLoops)
-	setDefault(&o.Readers, DefaultReaders)
-	setDefault(&o.MaxFrameBytes, defaultFrameBytes)
-	setDefault(&o.MaxControlBytes, defaultControlBytes)
-	setDefault(&o.MaxConnBytes, 32<<20)
-	setDefault(&o.MaxConnRequests, 1000)
-	setDefault(&o.MaxConnQueued, 8<<20)
-	setDefault(&o.MaxInputBytes, 256<<20)
-	setDefault(&o.MaxOutputBytes, 256<<20)
-	setDefault(&o.MaxReserve, 256)
-	setDefault(&o.MaxLoginBytes, 512<<10)
-	setDefault(&o.MaxLoginMemory, max(o.MaxInputBytes/4, 4<<20))
-	setDefault(&o.LoginTimeout, 10*time.Second)
-	setDefault(&o.MinByteRate, 16<<10)
-	setDefault(&o.FrameTimeout, 30*time.Second)
-	setDefault(&o.SlowReaderTimeout, 30*time.Second)
-	setDefault(&o.MaxIdle, 10*time.Minute)
+	o.Readers = cmp.Or(o.Readers, DefaultReaders)
+	o.MaxFrameBytes = cmp.Or(o.MaxFrameBytes, defaultFrameBytes)
+	o.MaxControlBytes = cmp.Or(o.MaxControlBytes, defaultControlBytes)
+	o.MaxConnBytes = cmp.Or(o.MaxConnBytes, 32<<20)
+	o.MaxConnRequests = cmp.Or(o.MaxConnRequests, 1000)
+	o.MaxConnQueued = cmp.Or(o.MaxConnQueued, 8<<20)
+	o.MaxInputBytes = cmp.Or(o.MaxInputBytes, 256<<20)
+	o.MaxOutputBytes = cmp.Or(o.MaxOutputBytes, 256<<20)
+	o.MaxReserve = cmp.Or(o.MaxReserve, 256)
+	o.MaxLoginBytes = cmp.Or(o.MaxLoginBytes, 512<<10)
+	o.MaxLoginMemory = cmp.Or(o.MaxLoginMemory, max(o.MaxInputBytes/4, 4<<20))
+	o.LoginTimeout = cmp.Or(o.LoginTimeout, 10*time.Second)
+	o.MinByteRate = cmp.Or(o.MinByteRate, 16<<10)
+	o.FrameTimeout = cmp.Or(o.FrameTimeout, 30*time.Second)
+	o.SlowReaderTimeout = cmp.Or(o.SlowReaderTimeout, 30*time.Second)
+	o.MaxIdle = cmp.Or(o.MaxIdle, 10*time.Minute)
 	for _, v := range []struct {
 		name string
 		n    int64

@@ -138,30 +138,6 @@ func TestARequestIsAnsweredOnce(t *testing.T) {
 	}
 }
 
-func TestARetainedFrameOutlivesTheReply(t *testing.T) {
-	kept := make(chan *Request, 1)
-	s := startServer(t, Options{Handler: handlerFunc(func(r *Request) {
-		if r.Header.CorrelationID == 1 {
-			r.Retain()
-			kept <- r
-		}
-		respond(r, nil)
-	})})
-	c := dial(t, s)
-	body := bytes.Repeat([]byte("retained"), 1000)
-	c.send(requestFrame(0, 1, body))
-	c.want(1, nil)
-	for i := range int32(100) { // would reuse the frame
-		c.send(requestFrame(0, 2+i, bytes.Repeat([]byte{1}, len(body))))
-		c.want(2+i, nil)
-	}
-	r := <-kept
-	if !bytes.Equal(r.Body, body) || r.Header.CorrelationID != 1 {
-		t.Fatal("the frame was used again")
-	}
-	r.Release()
-}
-
 func TestFramesInPiecesOfAnySize(t *testing.T) {
 	s := startServer(t, Options{Handler: echo})
 	rapid.Check(t, func(rt *rapid.T) {

@@ -29,7 +29,7 @@ const keepParts = 64
 const clientIDMax = 256
 
 // Request is one frame from one connection. Replying ends the handler's ownership: afterwards the handler must not
-// touch the Request or any slice of its frame, unless it has called Retain.
+// touch the Request or any slice of its frame.
 type Request struct {
 	Header  wire.RequestHeader // ClientID aliases the frame
 	Body    []byte             // aliases the frame; valid until the reply
@@ -40,9 +40,7 @@ type Request struct {
 	// Shortened is nil unless batches of a Produce request may have lost their records; see Options.MaxProduceBytes.
 	Shortened *wire.ProduceShortener
 
-	state    atomic.Uint32
-	refs     atomic.Int32 // one for the connection's queue and one for each Retain
-	retained atomic.Bool  // Retain has been called
+	state atomic.Uint32
 
 	timer phaseTimer // used by the handler until the reply, and then by the loop
 
@@ -77,7 +75,6 @@ var requests = sync.Pool{New: func() any { return new(Request) }}
 func newRequest(c *Conn, now time.Time) *Request {
 	r := requests.Get().(*Request)
 	r.Conn, r.Arrived = c, now
-	r.refs.Store(1)
 	if r.parts == nil {
 		r.parts = r.twoPart[:0]
 	}
@@ -98,8 +95,7 @@ func (r *Request) ReplyBytes(b []byte, release func()) {
 	if release != nil {
 		p.Ref = ReleaseFunc(release)
 	}
-	r.parts = append(r.parts[:0], p)
-	r.complete()
+	r.Reply(p)
 }
 
 // ReplyCopy sends a copy of b as the complete response. A response may stay queued for a long time, so a right-sized
@@ -116,16 +112,12 @@ func (r *Request) ReplyCopy(b []byte) {
 
 // ReplyNothing ends the request without a response (acks=0). It keeps its place in
 // the order.
-func (r *Request) ReplyNothing() {
-	r.parts = r.parts[:0]
-	r.complete()
-}
+func (r *Request) ReplyNothing() { r.Reply() }
 
 // Fail closes the connection after all earlier responses have been sent. reason is logged at debug level.
 func (r *Request) Fail(reason string) {
-	r.parts = r.parts[:0]
 	r.failed, r.reason = true, reason
-	r.complete()
+	r.Reply()
 }
 
 // ReplyAndClose sends b as the complete response, and then closes the connection as Fail does.
@@ -134,24 +126,18 @@ func (r *Request) ReplyAndClose(b []byte, reason string) {
 	r.ReplyBytes(b, nil)
 }
 
-// Retain keeps the Request and its frame valid after the reply, until Release. It must be called before the reply. A
-// retained frame stops counting against the budgets once the request is answered.
-func (r *Request) Retain() {
-	r.retained.Store(true)
-	r.refs.Add(1)
-}
-
 // FreeFrame frees the frame before the reply, so that a handler that has copied what it needs does not hold the memory
 // while it waits for the disk. Body and Header.ClientID become invalid. The frame stays charged to the budgets until
 // the reply, because the copy uses memory too.
-func (r *Request) FreeFrame() { r.freeFrame() }
+func (r *Request) FreeFrame() {
+	r.frame.free()
+	r.frame = nil
+	r.Header.ClientID, r.Body = nil, nil
+}
 
 // Hold frees the frame of a request that is about to wait, and charges it for the n bytes that its handler keeps instead.
 // Body becomes invalid, and so does whatever aliases it. Hold must be called before the reply, and does not allocate.
 func (r *Request) Hold(n int) {
-	if r.retained.Load() {
-		return
-	}
 	if r.frame != nil {
 		r.Header.ClientID = r.inline[:copy(r.inline[:], r.Header.ClientID)]
 		r.frame.free()
@@ -166,9 +152,6 @@ func (r *Request) ReplaceBody(body []byte) {
 	r.Hold(len(body))
 	r.Body = body
 }
-
-// Release undoes one call of Retain.
-func (r *Request) Release() { r.unref() }
 
 // ClientID returns the ID field of Client. It allocates only if the connection's previous request had another.
 func (r *Request) ClientID() string { return r.Conn.clientID(r.Header.ClientID) }
@@ -204,7 +187,7 @@ func (r *Request) publish() {
 		return
 	}
 	if r.state.CompareAndSwap(stateWaiting, stateAnswered) {
-		r.Conn.out.answered(r)
+		r.Conn.loop.answered(r)
 		return
 	}
 	panic(fmt.Sprintf("server: request with API key %d and correlation ID %d was answered twice (state %d)",
@@ -219,20 +202,8 @@ func (r *Request) releaseParts() {
 	r.part = len(r.parts)
 }
 
-// freeFrame frees the frame buffer unless the request is retained.
-func (r *Request) freeFrame() {
-	if !r.retained.Load() {
-		r.frame.free()
-		r.frame = nil
-		r.Header.ClientID, r.Body = nil, nil
-	}
-}
-
-// unref drops one reference, and recycles the request if that was the last.
-func (r *Request) unref() {
-	if r.refs.Add(-1) > 0 {
-		return
-	}
+// recycle returns the request to its pool.
+func (r *Request) recycle() {
 	r.frame.free()
 	parts := r.parts[:0]
 	if cap(parts) > keepParts {
@@ -244,7 +215,6 @@ func (r *Request) unref() {
 	r.charge, r.queued, r.output, r.part, r.sent = 0, 0, 0, 0, 0
 	r.ready, r.failed, r.last, r.reason = false, false, false, ""
 	r.Meter, r.delay, r.timer = nil, 0, phaseTimer{}
-	r.retained.Store(false)
 	r.state.Store(stateFree)
 	requests.Put(r)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/panjf2000/gnet/v2"
 
 	"millrace/net/fair"
+	"millrace/net/wait"
 )
 
 // readBuffer is the size in bytes of each loop's gnet read buffer.
@@ -44,12 +45,10 @@ type Server struct {
 
 	acceptLog, refuseLog, badFrameLog, shedLog onceAMinute
 
-	stop      chan struct{} // closed when shutdown begins
-	stopOnce  sync.Once
+	stop      chan struct{}  // closed when shutdown begins
 	acceptors sync.WaitGroup // and TLS handshakes
 	wg        sync.WaitGroup // the ticker
 	down      sync.Mutex     // serializes Shutdown
-	isDown    bool           // guarded by down
 
 	closeGrace time.Duration // set before the loops drain
 }
@@ -85,11 +84,9 @@ func Start(o Options) (*Server, error) {
 	exchanges := int64(max(o.Loops/2, 1))
 	s.handshakes.keyExchanges = fair.NewSemaphore(exchanges, exchanges)
 	s.handshakes.running, s.handshakes.stop = context.WithCancelCause(context.Background())
-	s.wg.Add(1)
-	go s.tickLoops()
+	s.wg.Go(s.tickLoops)
 	for _, ln := range s.listeners {
-		s.acceptors.Add(1)
-		go s.accept(ln)
+		s.acceptors.Go(func() { s.accept(ln) })
 	}
 	return s, nil
 }
@@ -153,11 +150,10 @@ func (s *Server) closeListeners() {
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.down.Lock()
 	defer s.down.Unlock()
-	if s.isDown {
+	if wait.IsClosed(s.stop) {
 		return nil
 	}
-	s.isDown = true
-	s.stopOnce.Do(func() { close(s.stop) })
+	close(s.stop)
 	s.closeListeners()
 	s.handshakes.stop(errDrained)
 	s.acceptors.Wait()

@@ -27,10 +27,7 @@ const (
 func (t *Throttle) Take(ctx context.Context, n int, rate func() float64) error {
 	for {
 		delay := t.try(n, rate())
-		if delay == 0 {
-			return ctx.Err()
-		}
-		if !Sleep(ctx.Done(), delay) {
+		if delay == 0 || !Sleep(ctx.Done(), delay) {
 			return ctx.Err()
 		}
 	}

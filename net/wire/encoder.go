@@ -9,13 +9,7 @@ func appendInt16(b []byte, v int16) []byte { return binary.BigEndian.AppendUint1
 func appendInt32(b []byte, v int32) []byte { return binary.BigEndian.AppendUint32(b, uint32(v)) }
 func appendInt64(b []byte, v int64) []byte { return binary.BigEndian.AppendUint64(b, uint64(v)) }
 
-func appendUvarint(b []byte, v uint32) []byte {
-	for v >= 0x80 {
-		b = append(b, byte(v)|0x80)
-		v >>= 7
-	}
-	return append(b, byte(v))
-}
+func appendUvarint(b []byte, v uint32) []byte { return binary.AppendUvarint(b, uint64(v)) }
 
 // uvarintLen is the number of bytes that appendUvarint appends.
 func uvarintLen(v uint32) int { return (bits.Len32(v|1) + 6) / 7 }
@@ -99,4 +93,31 @@ func appendEndpoint(b []byte, n *NodeEndpoint) []byte {
 	b = appendInt32(b, n.Port)
 	b = appendNullableString(b, n.Rack, true)
 	return append(b, 0)
+}
+
+// topicEncoder encodes the list of topics, which has the same form in the responses to Produce and Fetch.
+type topicEncoder struct {
+	B        []byte
+	version  int16
+	flexible bool
+}
+
+// BeginTopics appends the number of topics.
+func (w *topicEncoder) BeginTopics(n int) { w.B = appendCount(w.B, n, w.flexible) }
+
+// BeginTopic starts a topic with n partitions. It writes the name up to v12 and the ID from v13.
+func (w *topicEncoder) BeginTopic(name []byte, id [16]byte, n int) {
+	if w.version >= 13 {
+		w.B = append(w.B, id[:]...)
+	} else {
+		w.B = appendString(w.B, name, w.flexible)
+	}
+	w.B = appendCount(w.B, n, w.flexible)
+}
+
+// EndTopic ends the current topic.
+func (w *topicEncoder) EndTopic() {
+	if w.flexible {
+		w.B = append(w.B, 0)
+	}
 }

@@ -13,12 +13,6 @@ type DivergingEpoch struct {
 	EndOffset int64
 }
 
-// SnapshotID identifies the snapshot that replaces deleted records (v12+).
-type SnapshotID struct {
-	EndOffset int64
-	Epoch     int32
-}
-
 // FetchPartitionResponse is the response for one partition, excluding the records.
 type FetchPartitionResponse struct {
 	Index                int32
@@ -30,7 +24,6 @@ type FetchPartitionResponse struct {
 	PreferredReadReplica int32                // v11+; -1 if none
 	DivergingEpoch       *DivergingEpoch      // v12+
 	CurrentLeader        *LeaderHint          // v12+
-	SnapshotID           *SnapshotID          // v12+
 
 	// RecordsBytes is the number of record bytes that the caller sends at the split
 	// point of this partition. Negative: null.
@@ -52,12 +45,10 @@ type Split struct {
 // topic BeginTopic, Partition for each partition and EndTopic, and finally End. Records are not copied; Splits records
 // where they belong. Splits reuses its memory across responses.
 type FetchResponse struct {
-	B      []byte
+	topicEncoder
 	Splits []Split
 
-	version  int16
-	flexible bool
-	records  int
+	records int
 }
 
 // Reset starts a response, including its size and header, in dst[:0]. The caller must not use dst afterwards.
@@ -70,19 +61,6 @@ func (w *FetchResponse) Reset(dst []byte, version int16, correlationID, throttle
 		w.B = appendInt16(w.B, errorCode)
 		w.B = appendInt32(w.B, sessionID)
 	}
-}
-
-// BeginTopics appends the number of topics.
-func (w *FetchResponse) BeginTopics(n int) { w.B = appendCount(w.B, n, w.flexible) }
-
-// BeginTopic starts a topic with n partitions. It writes the name up to v12 and the ID from v13.
-func (w *FetchResponse) BeginTopic(name []byte, id [16]byte, n int) {
-	if w.version >= 13 {
-		w.B = append(w.B, id[:]...)
-	} else {
-		w.B = appendString(w.B, name, w.flexible)
-	}
-	w.B = appendCount(w.B, n, w.flexible)
 }
 
 // Partition appends one partition of the current topic, and a Split if it has records.
@@ -135,21 +113,7 @@ func (p *FetchPartitionResponse) appendTags(b []byte) []byte {
 		b[at]++
 		b = appendLeaderTag(b, 1, p.CurrentLeader)
 	}
-	if s := p.SnapshotID; s != nil {
-		b[at]++
-		b = append(b, 2, 13)
-		b = appendInt64(b, s.EndOffset)
-		b = appendInt32(b, s.Epoch)
-		b = append(b, 0)
-	}
 	return b
-}
-
-// EndTopic ends the current topic.
-func (w *FetchResponse) EndTopic() {
-	if w.flexible {
-		w.B = append(w.B, 0)
-	}
 }
 
 // End completes the response and writes its size. nodes are the brokers named by leader hints (v16+). The caller sends

@@ -153,9 +153,6 @@ func fetchPartitionResponse(t *rapid.T) (FetchPartitionResponse, []byte) {
 	if rapid.Bool().Draw(t, "diverging") {
 		p.DivergingEpoch = &DivergingEpoch{rapid.Int32Range(0, 9).Draw(t, "epoch"), rapid.Int64().Draw(t, "end")}
 	}
-	if rapid.Bool().Draw(t, "snapshot") {
-		p.SnapshotID = &SnapshotID{rapid.Int64Range(0, 9).Draw(t, "end"), rapid.Int32().Draw(t, "epoch")}
-	}
 	records := anyRecords.Draw(t, "records")
 	p.RecordsBytes = len(records)
 	if records == nil {
@@ -185,9 +182,6 @@ func fetchPartitionAsKmsg(p *FetchPartitionResponse, records []byte, version int
 	}
 	if h := p.CurrentLeader; h != nil {
 		k.CurrentLeader.LeaderID, k.CurrentLeader.LeaderEpoch = h.LeaderID, h.LeaderEpoch
-	}
-	if s := p.SnapshotID; s != nil {
-		k.SnapshotID.EndOffset, k.SnapshotID.Epoch = s.EndOffset, s.Epoch
 	}
 	return k
 }

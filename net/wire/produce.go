@@ -104,28 +104,13 @@ type ProducePartitionResponse struct {
 // ProduceResponse encodes a Produce response, v3 to v13. Call its methods in wire order: Reset, BeginTopics, then for
 // each topic BeginTopic, Partition for each partition and EndTopic, and finally End. B is the response so far.
 type ProduceResponse struct {
-	B        []byte
-	version  int16
-	flexible bool
+	topicEncoder
 }
 
 // Reset starts a response, including its size and header, in dst[:0]. The caller must not use dst afterwards.
 func (w *ProduceResponse) Reset(dst []byte, version int16, correlationID int32) {
 	w.version, w.flexible = version, version >= 9
 	w.B = BeginResponse(dst, correlationID, w.flexible)
-}
-
-// BeginTopics appends the number of topics.
-func (w *ProduceResponse) BeginTopics(n int) { w.B = appendCount(w.B, n, w.flexible) }
-
-// BeginTopic starts a topic with n partitions. It writes the name up to v12 and the ID from v13.
-func (w *ProduceResponse) BeginTopic(name []byte, id [16]byte, n int) {
-	if w.version >= 13 {
-		w.B = append(w.B, id[:]...)
-	} else {
-		w.B = appendString(w.B, name, w.flexible)
-	}
-	w.B = appendCount(w.B, n, w.flexible)
 }
 
 // Partition appends one partition of the current topic.
@@ -158,13 +143,6 @@ func (w *ProduceResponse) Partition(p *ProducePartitionResponse) {
 		}
 	}
 	w.B = b
-}
-
-// EndTopic ends the current topic.
-func (w *ProduceResponse) EndTopic() {
-	if w.flexible {
-		w.B = append(w.B, 0)
-	}
 }
 
 // End completes the response, writes its size and returns it. nodes are the brokers named by leader hints (v10+).

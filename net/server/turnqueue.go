@@ -1,0 +1,41 @@
+package server
+
+import "millrace/net/fair"
+
+// turnQueue is a queue in which users take turns. The items of one user keep their order. The zero value is empty.
+type turnQueue[T any] struct {
+	items map[fair.User][]T
+	turns []fair.User // the keys of items, the least recently served first
+}
+
+func (q *turnQueue[T]) empty() bool { return len(q.turns) == 0 }
+
+func (q *turnQueue[T]) push(u fair.User, item T) {
+	if q.items == nil {
+		q.items = map[fair.User][]T{}
+	}
+	if len(q.items[u]) == 0 {
+		q.turns = append(q.turns, u)
+	}
+	q.items[u] = append(q.items[u], item)
+}
+
+// pop removes the oldest item of the user whose turn it is. The queue must not be empty.
+func (q *turnQueue[T]) pop() T {
+	u := pop(&q.turns)
+	items := q.items[u]
+	item := pop(&items)
+	if len(items) == 0 {
+		delete(q.items, u)
+	} else {
+		q.items[u], q.turns = items, append(q.turns, u)
+	}
+	return item
+}
+
+func pop[T any](queue *[]T) T {
+	first := (*queue)[0]
+	clear((*queue)[:1])
+	*queue = (*queue)[1:]
+	return first
+}
