@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -82,12 +83,8 @@ type Node struct {
 
 // NewNode returns a node without partitions. The caller must Close it.
 func NewNode(o NodeOptions) *Node {
-	if o.Timeouts == (isr.Timeouts{}) {
-		o.Timeouts = isr.DefaultTimeouts()
-	}
-	if o.Logger == nil {
-		o.Logger = slog.Default()
-	}
+	o.Timeouts = cmp.Or(o.Timeouts, isr.DefaultTimeouts())
+	o.Logger = cmp.Or(o.Logger, slog.Default())
 	n := &Node{
 		opts:   o,
 		config: isr.Config{Broker: o.ID, BrokerEpoch: isr.NoBrokerEpoch, Cluster: o.Cluster, Timeouts: o.Timeouts},

@@ -9,9 +9,7 @@ func (p *Partition) Purge(offset int64, epoch int32) error {
 		return err
 	}
 	p.node.opts.Logger.Info("records purged on request", "partition", p.String(), "from", start, "below", offset)
-	p.mu.Lock()
-	defer p.unlock()
-	p.waiters.wakeWatchers()
+	p.Wake()
 	return nil
 }
 

@@ -89,10 +89,7 @@ func (p *Partition) repair() {
 			logged = err.Error()
 			p.logFailure(slog.LevelError, "failed to repair a corrupt replica; retrying", err)
 		}
-		if p.endAttempt(state) {
-			return
-		}
-		if !wait.Sleep(p.node.repairs.ctx.Done(), pause) {
+		if p.endAttempt(state) || !wait.Sleep(p.node.repairs.ctx.Done(), pause) {
 			return
 		}
 	}

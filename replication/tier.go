@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -157,10 +158,7 @@ func userOf(slot batch.Slot) fair.User {
 // tierBatches is one read of Batches from the store. It returns the offset after the last batch, or o.Offset if there is none.
 func (p *Partition) tierBatches(t *isr.Tier, o segment.BatchOptions, f func(batch.Batch) error) (next int64, err error) {
 	var ranges []segment.Range
-	read := segment.ReadOptions{Offset: o.Offset, UpTo: o.UpTo, MaxBytes: o.MaxBytes, MinOne: true}
-	if read.MaxBytes == 0 {
-		read.MaxBytes = 1 << 20
-	}
+	read := segment.ReadOptions{Offset: o.Offset, UpTo: o.UpTo, MaxBytes: cmp.Or(o.MaxBytes, 1<<20), MinOne: true}
 	err = p.awaitTier(o.Slot, func() (err error) {
 		ranges, _, _, err = p.node.opts.Tier.Read(p, userOf(o.Slot), t, nil, read)
 		return err

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"fmt"
+	"slices"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
@@ -140,10 +141,8 @@ func (c *Core) queueRestore(s snapshot) {
 
 // queueSnapshot asks the StateMachine for a snapshot, unless it has been asked already.
 func (c *Core) queueSnapshot() {
-	for _, t := range c.tasks.tasks {
-		if t.kind == taskSnapshot {
-			return
-		}
+	if slices.ContainsFunc(c.tasks.tasks, func(t queuedTask) bool { return t.kind == taskSnapshot }) {
+		return
 	}
 	c.tasks.bytesSinceSnapshot = 0
 	c.tasks.tasks = append(c.tasks.tasks, queuedTask{Task: Task{kind: taskSnapshot}})

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/net/wait"
 	"millrace/segment"
 	"millrace/segment/batch"
 	"millrace/segment/vfs"
@@ -72,9 +73,6 @@ func Open(o Options) (*Node, error) {
 	cfg, err := o.normalized()
 	if err != nil {
 		return nil, err
-	}
-	if o.Disk == nil {
-		o.Disk = vfs.OS{}
 	}
 	n := &Node{
 		transport: o.Transport, calls: make(chan func()), closing: make(chan struct{}), done: make(chan struct{}),
@@ -335,12 +333,10 @@ func (n *Node) Done() <-chan struct{} { return n.done }
 // Err returns why the node has stopped, or nil while it runs: ErrClosed, ErrDiverged, ErrSuperseded,
 // ErrCommitsLost, or an error of the storage or of the StateMachine.
 func (n *Node) Err() error {
-	select {
-	case <-n.done:
-		return n.core.Err()
-	default:
+	if !wait.IsClosed(n.done) {
 		return nil
 	}
+	return n.core.Err()
 }
 
 // Close stops the node and waits for its goroutines; it must be called even after a failure, and before Dir is closed.

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -109,9 +110,7 @@ func (c Config) normalized() (Config, error) {
 	if c.SnapshotBytes <= 0 {
 		c.SnapshotBytes = 20 << 20
 	}
-	if c.Logger == nil {
-		c.Logger = slog.Default()
-	}
+	c.Logger = cmp.Or(c.Logger, slog.Default())
 	return c, nil
 }
 

@@ -3,8 +3,6 @@ package quorum
 import (
 	"errors"
 	"fmt"
-
-	"millrace/segment/vfs"
 )
 
 // LogEnd says how recent a node's metadata log is. Of two logs, the one with the higher epoch is more recent, or else
@@ -26,9 +24,6 @@ func Recover(o Options, amend func(LogEnd, []Voter) error) error {
 	cfg, err := o.normalized()
 	if err != nil {
 		return err
-	}
-	if o.Disk == nil {
-		o.Disk = vfs.OS{}
 	}
 	s, stored, err := openStorage(o.Dir, o.Disk, cfg, o.StateMachine, nil)
 	if err != nil {

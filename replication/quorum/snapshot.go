@@ -55,18 +55,11 @@ func (c *Core) neededAfter() uint64 {
 type transfer struct {
 	to         raftID
 	snapshot   snapshot
-	stage      transferStage
-	received   int // bytes, according to the member's last answer
+	delivered  bool // the member has all bytes and is storing them
+	received   int  // bytes, according to the member's last answer
 	sentAt     ticks
 	progressAt ticks
 }
-
-type transferStage uint8
-
-const (
-	transferSending   transferStage = iota
-	transferDelivered               // the member has all bytes and is storing them
-)
 
 func (l *leaderState) transferTo(id raftID) *transfer {
 	for _, t := range l.transfers {
@@ -102,9 +95,9 @@ func (c *Core) receiveChunkAck(from raftID, a chunkAckBody) {
 	}
 	t := c.leader.transferTo(from)
 	switch {
-	case t == nil || t.stage != transferSending || a.index != t.snapshot.index || a.received > t.snapshot.size:
+	case t == nil || t.delivered || a.index != t.snapshot.index || a.received > t.snapshot.size:
 	case a.received == t.snapshot.size:
-		t.stage, t.progressAt = transferDelivered, c.now
+		t.delivered, t.progressAt = true, c.now
 		c.raft.ReportSnapshot(uint64(from), raft.SnapshotFinish)
 	case a.received != t.received: // answering a repeated acknowledgement would double all further chunks
 		t.received, t.progressAt = a.received, c.now
@@ -121,7 +114,7 @@ func (c *Core) tickTransfers(progress map[raftID]tracker.Progress) {
 		case c.now-t.progressAt >= transferEndTicks || !c.peers.find(t.to).present(c.now):
 			c.raft.ReportSnapshot(uint64(t.to), raft.SnapshotFailure)
 			return true
-		case t.stage == transferSending && c.now-t.sentAt >= chunkRetryTicks:
+		case !t.delivered && c.now-t.sentAt >= chunkRetryTicks:
 			c.sendChunk(t)
 		}
 		return false

@@ -69,6 +69,9 @@ type storage struct {
 
 // openStorage opens the metadata log and returns its content. It uses sm only to adopt a log without quorum state.
 func openStorage(dir *segment.Dir, disk vfs.FS, cfg Config, sm StateMachine, stop <-chan struct{}) (*storage, Stored, error) {
+	if disk == nil {
+		disk = vfs.OS{}
+	}
 	s := &storage{dir: dir, fs: disk, path: filepath.Join(dir.Path(), logName), changed: make(chan struct{}, 1), stop: stop, opening: true}
 	defer func() { s.opening = false }()
 	if err := s.openLog(dir, cfg); err != nil {
@@ -130,12 +133,7 @@ func (s *storage) statePath() string { return filepath.Join(s.path, stateFileNam
 
 // openLog opens the log, and creates its directory, which a segment.Log would do only at the first append.
 func (s *storage) openLog(dir *segment.Dir, cfg Config) (err error) {
-	signal := func() {
-		select {
-		case s.changed <- struct{}{}:
-		default:
-		}
-	}
+	signal := func() { wait.Wake(s.changed) }
 	options := segment.LogOptions{
 		TopicID: logTopicID, Config: logConfig, OnDurable: func(int64) { signal() }, OnFailed: func(error) { signal() },
 	}
@@ -241,14 +239,14 @@ func (s *storage) write(writes []Write) error {
 
 func (s *storage) writeOne(w Write) error {
 	if w.kind == writeBatch {
-		return s.append(w.batch)
+		return s.retry(func() error { return s.log.AppendAsFollower(w.batch) })
 	}
 	if err := s.awaitDurable(); err != nil {
 		return err
 	}
 	switch w.kind {
 	case writeTruncate:
-		return s.truncate(w.offset)
+		return s.retry(func() error { return s.log.Truncate(w.offset) })
 	case writeSnapshot:
 		return s.replaceSnapshot(w.state, w.data)
 	case writeOwnSnapshot:
@@ -273,14 +271,6 @@ func (s *storage) writeFileIfRoom(path string, content []byte) error {
 		return nil
 	}
 	return err
-}
-
-func (s *storage) append(b batch.Batch) error {
-	return s.retry(func() error { return s.log.AppendAsFollower(b) })
-}
-
-func (s *storage) truncate(offset int64) error {
-	return s.retry(func() error { return s.log.Truncate(offset) })
 }
 
 func (s *storage) writeFile(path string, content []byte) error {

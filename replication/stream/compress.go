@@ -2,6 +2,7 @@ package stream
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -30,10 +31,8 @@ var codecNames = [...]string{"none", "s2", "zstd", "auto"}
 func (c codec) String() string { return codecNames[c] }
 
 func codecByName(name string) codec {
-	for c, n := range codecNames {
-		if n == name {
-			return codec(c)
-		}
+	if c := slices.Index(codecNames[:], name); c >= 0 {
+		return codec(c)
 	}
 	return codecAuto
 }

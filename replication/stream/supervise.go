@@ -25,12 +25,7 @@ type signal chan struct{}
 
 func newSignal() signal { return make(signal, 1) }
 
-func (s signal) raise() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
-}
+func (s signal) raise() { wait.Wake(s) }
 
 // await waits for the signal, and reports false if ctx has ended.
 func (s signal) await(ctx context.Context) bool {

@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -113,9 +114,7 @@ type Transport struct {
 
 // New returns a Transport. It starts no goroutine until there is a stream.
 func New(opts Options) *Transport {
-	if opts.Logger == nil {
-		opts.Logger = slog.Default()
-	}
+	opts.Logger = cmp.Or(opts.Logger, slog.Default())
 	t := &Transport{
 		opts:        opts,
 		compression: codecByName(opts.Compression),
