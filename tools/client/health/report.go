@@ -183,9 +183,7 @@ func (h *Report) addBrokers(o *observation) {
 		if h.Metadata != Unknown {
 			broker.Replicas = replicas[b.NodeID]
 		}
-		if b.Rack != nil {
-			broker.Rack = *b.Rack
-		}
+		broker.Rack = *cmp.Or(b.Rack, new(""))
 		broker.State = h.judgeBroker(o, b)
 		h.Brokers = append(h.Brokers, broker)
 		for _, d := range a.dirs {
@@ -330,18 +328,15 @@ func (h *Report) addPartitions(o *observation) {
 		severity := slices.Index(partitionStatesWorstFirst, a.State) - slices.Index(partitionStatesWorstFirst, b.State)
 		return cmp.Or(severity, compareTopics(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
-	if n := counts[Leaderless]; n > 0 {
-		h.problemf("%s without a leader: reads and writes fail", display.Plural(n, "partition"))
+	add := func(state PartitionState, problem string) {
+		if n := counts[state]; n > 0 {
+			h.problemf("%s %s", display.Plural(n, "partition"), problem)
+		}
 	}
-	if n := counts[Unavailable]; n > 0 {
-		h.problemf("%s with an in-sync replica that does not answer: writes fail until it or the controller is back", display.Plural(n, "partition"))
-	}
-	if n := counts[BelowMinISR]; n > 0 {
-		h.problemf("%s below min.insync.replicas: writes with acks=all fail", display.Plural(n, "partition"))
-	}
-	if n := counts[UnderReplicated]; n > 0 {
-		h.problemf("%s with replicas out of sync", display.Plural(n, "partition"))
-	}
+	add(Leaderless, "without a leader: reads and writes fail")
+	add(Unavailable, "with an in-sync replica that does not answer: writes fail until it or the controller is back")
+	add(BelowMinISR, "below min.insync.replicas: writes with acks=all fail")
+	add(UnderReplicated, "with replicas out of sync")
 }
 
 // stateOf returns false for a partition that needs no attention.

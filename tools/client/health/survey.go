@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/base/metrics/condition"
+	"millrace/net/wait"
 )
 
 const (
@@ -177,7 +178,7 @@ func (s *survey) askBroker(clusterID string, e endpoint, fenced bool, a *brokerA
 func (s *survey) sources(seed source) []source {
 	ctx, cancel := context.WithTimeout(s.ctx, briefWait)
 	defer cancel()
-	var all []source
+	all := []source{seed} // it may be the only one whose address works from here
 	for _, b := range seed.Cluster.Brokers {
 		if !b.IsFenced {
 			select {
@@ -188,15 +189,10 @@ func (s *survey) sources(seed source) []source {
 	}
 	for _, b := range seed.Cluster.Brokers {
 		e := endpointOf(b)
-		select {
-		case <-s.brokers[e].described:
-			if s.brokers[e].first.Cluster != nil {
-				all = append(all, source{e.address, s.brokers[e].first})
-			}
-		default:
+		if a := s.brokers[e]; wait.IsClosed(a.described) && a.first.Cluster != nil {
+			all = append(all, source{e.address, a.first})
 		}
 	}
-	all = slices.Insert(all, 0, seed) // it may be the only one whose address works from here
 	slices.SortStableFunc(all, func(a, b source) int {
 		return cmp.Or(cmp.Compare(b.version(), a.version()), cmp.Compare(len(a.Conditions().Unready()), len(b.Conditions().Unready())))
 	})

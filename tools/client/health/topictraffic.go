@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -27,14 +28,12 @@ func FetchTopicTraffic(ctx context.Context, client *kgo.Client, brokers []int32,
 		asking.Go(func() { histories[i], errs[i] = status.TopicCall.Ask(ctx, client.Broker(int(id)), topic, q) })
 	}
 	asking.Wait()
-	answered := false
 	for i, id := range brokers {
-		answered = answered || errs[i] == nil
 		if errs[i] != nil || histories[i].Omitted {
 			all.Missing = append(all.Missing, id)
 		}
 	}
-	if err := cmp.Or(errs...); err != nil && !answered {
+	if err := cmp.Or(errs...); err != nil && !slices.Contains(errs, nil) {
 		return all, fmt.Errorf("read the traffic of topic %s: %w", topic, err)
 	}
 	all.Points = sumHistories(histories)

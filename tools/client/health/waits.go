@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -72,7 +73,7 @@ func (h *Report) addWaits(o *observation) {
 		}
 	}
 	for _, b := range o.cluster.Brokers {
-		for _, id := range futureReplicas(o.brokers[b.NodeID].dirs) {
+		for id := range LogsIn(o.brokers[b.NodeID].dirs, true) {
 			reason := o.obstacleOn(b.NodeID, id, condition.ReplicaCorrupt, condition.DirFull)
 			if reason != "" {
 				waits = append(waits, fmt.Sprintf("the move of %s to another log dir is waiting: %s", id, reason))
@@ -85,15 +86,17 @@ func (h *Report) addWaits(o *observation) {
 	}
 }
 
-func futureReplicas(dirs []kmsg.DescribeLogDirsResponseDir) (ids []balance.PartitionID) {
-	for _, d := range dirs {
-		for _, t := range d.Topics {
-			for _, p := range t.Partitions {
-				if p.IsFuture {
-					ids = append(ids, balance.PartitionID{Topic: t.Topic, Index: p.Partition})
+// LogsIn yields the current or the future logs of a broker, each with its log dir.
+func LogsIn(dirs []kmsg.DescribeLogDirsResponseDir, future bool) iter.Seq2[balance.PartitionID, string] {
+	return func(yield func(balance.PartitionID, string) bool) {
+		for _, d := range dirs {
+			for _, t := range d.Topics {
+				for _, p := range t.Partitions {
+					if p.IsFuture == future && !yield(balance.PartitionID{Topic: t.Topic, Index: p.Partition}, d.Dir) {
+						return
+					}
 				}
 			}
 		}
 	}
-	return ids
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -14,6 +15,7 @@ import (
 	"millrace/broker/cluster/controller/balance"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
+	"millrace/tools/client/health"
 )
 
 // partitionsPerRequest is below the 10,000 records that one request may make Kafka's controller write.
@@ -106,19 +108,8 @@ func (p *State) dirMoves() map[balance.PartitionID][]DirMove {
 		if p.logDirs[b.ID] == nil {
 			continue
 		}
-		current, future := map[balance.PartitionID]string{}, map[balance.PartitionID]string{}
-		for _, dir := range p.logDirs[b.ID].Dirs {
-			for _, t := range dir.Topics {
-				for _, log := range t.Partitions {
-					id := balance.PartitionID{Topic: t.Topic, Index: log.Partition}
-					if log.IsFuture {
-						future[id] = dir.Dir
-					} else {
-						current[id] = dir.Dir
-					}
-				}
-			}
-		}
+		dirs := p.logDirs[b.ID].Dirs
+		current, future := maps.Collect(health.LogsIn(dirs, false)), maps.Collect(health.LogsIn(dirs, true))
 		for id, to := range future {
 			moves[id] = append(moves[id], DirMove{b.ID, current[id], to})
 		}

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -37,10 +38,7 @@ func Read(ctx context.Context, client *kgo.Client) (*State, error) {
 	}
 	p := &State{Cluster: &balance.Cluster{}}
 	for _, b := range brokers.Brokers {
-		broker := balance.Broker{ID: b.NodeID}
-		if b.Rack != nil {
-			broker.Rack = *b.Rack
-		}
+		broker := balance.Broker{ID: b.NodeID, Rack: *cmp.Or(b.Rack, new(""))}
 		if b.IsFenced {
 			broker.Status = balance.Down
 		}
@@ -137,13 +135,8 @@ func (p *State) BrokerNamed(arg string) (*balance.Broker, error) {
 }
 
 // ReplicasOn counts the replicas of a broker.
-func (p *State) ReplicasOn(broker int32) (n int) {
-	for i := range p.Partitions {
-		if p.Partitions[i].IsOn(broker) {
-			n++
-		}
-	}
-	return n
+func (p *State) ReplicasOn(broker int32) int {
+	return len(p.Selected(func(q *balance.Partition) bool { return q.IsOn(broker) }))
 }
 
 // dropViews removes the partitions of views, which move with those of their sources.
