@@ -26,46 +26,35 @@ type Scope struct {
 	ClientMetrics string
 }
 
-func (s Scope) String() string {
+// configOwner is a Scope as requests and messages name it.
+type configOwner struct {
+	kind               kmsg.ConfigResourceType
+	name, noun, source string
+}
+
+func (s Scope) owner() configOwner {
 	switch {
 	case s.Topic != "":
-		return "topic " + s.Topic
+		return configOwner{kmsg.ConfigResourceTypeTopic, s.Topic, "topic", SourceTopic}
 	case s.Group != "":
-		return "group " + s.Group
+		return configOwner{kmsg.ConfigResourceTypeGroupConfig, s.Group, "group", SourceGroup}
 	case s.ClientMetrics != "":
-		return "client metrics " + s.ClientMetrics
+		return configOwner{kmsg.ConfigResourceTypeClientMetrics, s.ClientMetrics, "client metrics", SourceClientMetrics}
 	case s.Broker != "":
-		return "broker " + s.Broker
+		return configOwner{kmsg.ConfigResourceTypeBroker, s.Broker, "broker", SourceNode}
+	}
+	return configOwner{kmsg.ConfigResourceTypeBroker, "", "broker", SourceCluster}
+}
+
+func (s Scope) String() string {
+	if o := s.owner(); o.name != "" {
+		return o.noun + " " + o.name
 	}
 	return "all brokers"
 }
 
-func (s Scope) resource() (kmsg.ConfigResourceType, string) {
-	switch {
-	case s.Topic != "":
-		return kmsg.ConfigResourceTypeTopic, s.Topic
-	case s.Group != "":
-		return kmsg.ConfigResourceTypeGroupConfig, s.Group
-	case s.ClientMetrics != "":
-		return kmsg.ConfigResourceTypeClientMetrics, s.ClientMetrics
-	}
-	return kmsg.ConfigResourceTypeBroker, s.Broker
-}
-
 // Source returns the source of the configs that are set on the scope itself.
-func (s Scope) Source() string {
-	switch {
-	case s.Topic != "":
-		return SourceTopic
-	case s.Group != "":
-		return SourceGroup
-	case s.ClientMetrics != "":
-		return SourceClientMetrics
-	case s.Broker != "":
-		return SourceNode
-	}
-	return SourceCluster
-}
+func (s Scope) Source() string { return s.owner().source }
 
 // Option returns what this build knows about a config, or nil. The broker may know other configs.
 func (s Scope) Option(name string) *config.Option {
@@ -161,7 +150,7 @@ func (c *Client) Configs(ctx context.Context, scope Scope) (configs []Config, er
 	var described []kmsg.DescribeConfigsResponseResourceConfig
 	err = c.Retry(ctx, func() (err error) {
 		asked := scope
-		if kind, _ := scope.resource(); kind == kmsg.ConfigResourceTypeBroker && !c.atController {
+		if scope.owner().kind == kmsg.ConfigResourceTypeBroker && !c.atController {
 			if asked.Broker, err = c.liveBroker(ctx, scope.Broker); err != nil {
 				return err
 			}
@@ -190,9 +179,9 @@ func (c *Client) configRequestor() kmsg.Requestor {
 }
 
 func describeConfigs(ctx context.Context, to kmsg.Requestor, scope Scope, names ...string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
-	kind, name := scope.resource()
+	owner := scope.owner()
 	req := &kmsg.DescribeConfigsRequest{IncludeSynonyms: true}
-	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: name, ConfigNames: names}}
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: owner.kind, ResourceName: owner.name, ConfigNames: names}}
 	resp, err := req.RequestWith(ctx, to)
 	if err != nil {
 		return nil, err
@@ -264,7 +253,7 @@ func (c *Client) AlterScopes(ctx context.Context, dryRun bool, alterations ...Al
 }
 
 func (a Alteration) resource() (resource kmsg.IncrementalAlterConfigsRequestResource) {
-	resource.ResourceType, resource.ResourceName = a.Scope.resource()
+	resource.ResourceType, resource.ResourceName = a.Scope.owner().kind, a.Scope.owner().name
 	for _, change := range a.Changes {
 		op := kmsg.IncrementalAlterConfigOpSet
 		if change.Value == nil {
@@ -276,9 +265,9 @@ func (a Alteration) resource() (resource kmsg.IncrementalAlterConfigsRequestReso
 }
 
 func (a Alteration) result(resp *kmsg.IncrementalAlterConfigsResponse) error {
-	kind, name := a.Scope.resource()
+	owner := a.Scope.owner()
 	for _, r := range resp.Resources {
-		if r.ResourceType == kind && r.ResourceName == name {
+		if r.ResourceType == owner.kind && r.ResourceName == owner.name {
 			return ResponseError(r.ErrorCode, r.ErrorMessage)
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -74,4 +76,13 @@ func TopicConfig(ctx context.Context, from kmsg.Requestor, name string, topics [
 		values[topics[i]] = a.Value(name)
 	}
 	return values, err
+}
+
+// ConfigResources lists the resources of some types that have configs.
+func ConfigResources(ctx context.Context, client *kgo.Client, types ...int8) ([]kmsg.ListConfigResourcesResponseConfigResource, error) {
+	resp, err := (&kmsg.ListConfigResourcesRequest{ResourceTypes: types}).RequestWith(ctx, RetryingSeed(client))
+	if err != nil {
+		return nil, err
+	}
+	return resp.ConfigResources, kerr.ErrorForCode(resp.ErrorCode)
 }

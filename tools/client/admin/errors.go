@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -21,10 +22,7 @@ func WithMessage(err error, message string) error {
 
 // ResponseError is WithMessage for the fields of a kmsg response.
 func ResponseError(code int16, message *string) error {
-	if message == nil {
-		return kerr.ErrorForCode(code)
-	}
-	return WithMessage(kerr.ErrorForCode(code), *message)
+	return WithMessage(kerr.ErrorForCode(code), *cmp.Or(message, new("")))
 }
 
 // Concise removes what franz-go's messages say about the splitting of a request, and their final period. It also removes

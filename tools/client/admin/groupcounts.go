@@ -2,6 +2,8 @@ package admin
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -50,10 +52,7 @@ func countDeliverable(ctx context.Context, client *kgo.Client, groups map[string
 			}
 		}
 	}
-	var query counts.Query
-	for q := range asked {
-		query.Questions = append(query.Questions, q)
-	}
+	query := counts.Query{Questions: slices.Collect(maps.Keys(asked))}
 	ctx, cancel := context.WithTimeout(ctx, countTimeout)
 	defer cancel()
 	for i, a := range leaders.Count(ctx, client, query) {

@@ -15,11 +15,20 @@ import (
 	"millrace/tools/client/records"
 )
 
-// Committed is records.Committed with retries.
+// Committed returns a group's offsets of one topic. A group that does not exist has none.
 func (c *Client) Committed(ctx context.Context, group, topic string) (committed records.Offsets, err error) {
-	err = c.atCoordinator(ctx, func(client *kgo.Client) (err error) {
-		committed, err = records.Committed(ctx, client, group, topic)
-		return err
+	err = c.atCoordinator(ctx, func(client *kgo.Client) error {
+		fetched, err := kadm.NewClient(client).FetchOffsets(ctx, group)
+		if err = cmp.Or(err, fetched.Error()); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+			return fmt.Errorf("read the offsets of group %s: %w", group, err)
+		}
+		committed = records.Offsets{}
+		for p, o := range fetched[topic] {
+			if o.At >= 0 {
+				committed[p] = o.At
+			}
+		}
+		return nil
 	})
 	return committed, err
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/base/extension/counts"
 	"millrace/broker/base/naming"
 	"millrace/tools/client/display"
 )
@@ -74,7 +75,7 @@ func describeByType(ctx context.Context, client *kgo.Client, versions *kmsg.ApiV
 func newGroup(name, state string, coordinator int32, err error) *Group {
 	return &Group{
 		Group: name, State: state, Coordinator: coordinator, Lag: display.None, Members: []GroupMember{}, Partitions: []GroupPartition{},
-		subscribed: kadm.TopicsSet{}, Err: err,
+		subscribed: kadm.TopicsSet{}, positions: map[string]map[int32]position{}, unread: map[counts.Question]display.Optional{}, Err: err,
 	}
 }
 

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -79,10 +80,7 @@ func (c *Client) writeAbortMarker(ctx context.Context, p kadm.DescribedProducer)
 	m := kadm.TxnMarkers{ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, CoordinatorEpoch: max(p.CoordinatorEpoch, 0)}
 	m.Topics.Add(p.Topic, p.Partition)
 	responses, err := c.admin.WriteTxnMarkers(ctx, m)
-	if err != nil {
-		return err
-	}
-	return responses[p.ProducerID].Topics[p.Topic].Partitions[p.Partition].Err
+	return cmp.Or(err, responses[p.ProducerID].Topics[p.Topic].Partitions[p.Partition].Err)
 }
 
 func partitionsOf(open []kadm.DescribedProducer) (partitions kadm.TopicsSet) {

@@ -83,9 +83,6 @@ func (g *Group) addPosition(topic string, partition int32, p position, err error
 	if err != nil || p.offset < 0 {
 		return
 	}
-	if g.positions == nil {
-		g.positions = map[string]map[int32]position{}
-	}
 	if g.positions[topic] == nil {
 		g.positions[topic] = map[int32]position{}
 	}
@@ -115,20 +112,13 @@ func addStartOffsets(ctx context.Context, client *kgo.Client, groups map[string]
 		d.Offsets.Each(func(o kadm.ShareOffset) {
 			g.addPosition(o.Topic, o.Partition, position{o.StartOffset, display.Optional(o.Lag)}, o.Err)
 			if o.Err == nil && o.StartOffset < 0 {
-				g.addUnread(o.Topic, o.Partition)
+				// The group has state for the partition, but has not fetched from it yet. A new queue is like that.
+				g.unread[counts.Question{Topic: o.Topic, Partition: o.Partition, ShareGroup: g.Group}] = display.None
+				g.subscribed.Add(o.Topic, o.Partition)
 			}
 		})
 	}
 	return err
-}
-
-// addUnread notes a partition for which a share group has state, but from which it has not fetched yet. A new queue is like that.
-func (g *Group) addUnread(topic string, partition int32) {
-	if g.unread == nil {
-		g.unread = map[counts.Question]display.Optional{}
-	}
-	g.unread[counts.Question{Topic: topic, Partition: partition, ShareGroup: g.Group}] = display.None
-	g.subscribed.Add(topic, partition)
 }
 
 // addLag sets the total lag, which is unknown if that of any partition of an existing topic is.

@@ -40,10 +40,7 @@ func (c *Client) CreateTopic(ctx context.Context, t NewTopic, dryRun bool) (part
 	}
 	responses, err := create(ctx, t.Partitions, t.Replicas, configs, t.Name)
 	r := responses[t.Name]
-	if err == nil {
-		err = WithMessage(r.Err, r.ErrMessage)
-	}
-	if err != nil {
+	if err := cmp.Or(err, WithMessage(r.Err, r.ErrMessage)); err != nil {
 		return 0, 0, fmt.Errorf("create topic %s: %w", t.Name, err)
 	}
 	if !dryRun {
@@ -117,8 +114,8 @@ func (c *Client) DeleteTopicsByID(ctx context.Context, ids ...string) error {
 		return fmt.Errorf("delete topics: %w", err)
 	}
 	for _, t := range resp.Topics {
-		if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
-			return fmt.Errorf("delete topic %s: %w", naming.ID(t.TopicID), WithMessage(err, *cmp.Or(t.ErrorMessage, new(""))))
+		if err := ResponseError(t.ErrorCode, t.ErrorMessage); err != nil {
+			return fmt.Errorf("delete topic %s: %w", naming.ID(t.TopicID), err)
 		}
 	}
 	return nil

@@ -25,10 +25,7 @@ func (c *Client) Transaction(ctx context.Context, id string) (d kadm.DescribedTr
 	err = c.Retry(ctx, func() error {
 		described, err := c.admin.DescribeTransactions(ctx, id)
 		d = described[id]
-		if err != nil {
-			return err
-		}
-		return d.Err
+		return cmp.Or(err, d.Err)
 	})
 	if err != nil {
 		return d, fmt.Errorf("describe transactional ID %s: %w", id, err)

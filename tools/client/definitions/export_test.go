@@ -76,7 +76,7 @@ func (c testCluster) actAsTenant(r *rand.Rand) {
 		alter(group, groupConfigs...)
 		_ = c.manage.AlterConfigs(ctx, group, []admin.ConfigChange{{Name: letterTopicConfig, Value: new(pick(topics...))}}, false)
 		alter(admin.Scope{Topic: pick(topics...)}, pick(topicConfigs...), pick(topicConfigs...),
-			pick(takesLetters, "max.message.bytes", consumedConfig))
+			pick(takesLetters, "max.message.bytes", "retention.consumed.groups"))
 
 		subject, doc := pick(oddNames...), strconv.QuoteToASCII(pick(oddNames...))
 		d := []schema.Definition{

@@ -17,6 +17,7 @@ import (
 	"millrace/tools/client/admin"
 	"millrace/tools/client/configtable"
 	"millrace/tools/client/display"
+	"millrace/tools/client/queues"
 	"millrace/tools/client/records"
 	"millrace/tools/client/tiering"
 )
@@ -356,9 +357,4 @@ func (s *state) excess(name string, limit int64) (bytes int64, err error) {
 	return bytes, err
 }
 
-func recordsText(n display.Optional) string {
-	if n < 0 {
-		return "an unknown number of records"
-	}
-	return display.Plural(int64(n), "record")
-}
+func recordsText(n display.Optional) string { return queues.Quantity(n, "record") }

@@ -201,7 +201,8 @@ func (p *planner) conflict(line int, format string, args ...any) {
 // needOnCluster checks a right for requests that cannot be validated.
 func (p *planner) needOnCluster(line int, op kmsg.ACLOperation) {
 	p.validate(line, func() error {
-		resp, err := ask[*kmsg.DescribeClusterResponse](p.state, &kmsg.DescribeClusterRequest{IncludeClusterAuthorizedOperations: true, EndpointType: 1})
+		req := &kmsg.DescribeClusterRequest{IncludeClusterAuthorizedOperations: true, EndpointType: 1}
+		resp, err := req.RequestWith(p.ctx, admin.RetryingSeed(p.client))
 		if err == nil && resp.ClusterAuthorizedOperations > 0 && resp.ClusterAuthorizedOperations&(1<<op) == 0 {
 			return fmt.Errorf("this needs %s on the cluster", admin.ACL{Operation: op}.Listed().Operation)
 		}

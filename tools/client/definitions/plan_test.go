@@ -137,7 +137,8 @@ queues: {q: {ttl: 1h}}`, Options{Unattended: true}), "older backups are deleted"
 		t.Errorf("without the right to read the default: %v, %v", losses, err)
 	}
 
-	c.must(c.manage.AlterConfigs(t.Context(), admin.Scope{Topic: "q"}, []admin.ConfigChange{{Name: consumedConfig, Value: new("q,audit")}}, false))
+	audited := []admin.ConfigChange{{Name: "retention.consumed.groups", Value: new("q,audit")}}
+	c.must(c.manage.AlterConfigs(t.Context(), admin.Scope{Topic: "q"}, audited, false))
 	c.want(c.apply("cluster: {unclean.leader.election.enable: true, log.retention.ms: 3d}\ntopics: {pay: , late: }\nqueues: {}\nend: true", Options{Prune: true}),
 		"with unclean.leader.election.enable=true, a failure", "retention.ms=3d drops 0 of the 2 records of pay", "up to 2 records that topic q keeps for group audit")
 }

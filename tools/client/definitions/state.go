@@ -21,7 +21,6 @@ import (
 )
 
 const (
-	consumedConfig    = "retention.consumed.groups"
 	takesLetters      = "errors.deadletterqueue.group.enable"
 	letterTopicConfig = "errors.deadletterqueue.topic.name"
 	prefixConfig      = "errors.deadletterqueue.topic.name.prefix"
@@ -43,7 +42,7 @@ type storedTopic struct {
 	operations           int32 // that the caller may do, as bits
 }
 
-// state is the part of a cluster that has been read.
+// state is the part of a cluster that has been read. It asks the first seed, which has seen the changes of earlier runs.
 type state struct {
 	ctx    context.Context
 	client *kgo.Client
@@ -59,25 +58,14 @@ func newState(ctx context.Context, client *kgo.Client, manage *admin.Client) *st
 	return &state{ctx, client, manage, map[string]*storedTopic{}, map[string]stored{}, nil}
 }
 
-// ask sends a request to the first seed, which has seen the changes of earlier runs.
-func ask[Response kmsg.Response](s *state, req kmsg.Request) (Response, error) {
-	resp, err := s.client.SeedBrokers()[0].RetriableRequest(s.ctx, req)
-	typed, _ := resp.(Response)
-	return typed, err
-}
-
 // readAll reads every topic, and every group that has configs. Metadata would leave out the topics that the caller may not see.
 func (s *state) readAll() error {
-	resp, err := ask[*kmsg.ListConfigResourcesResponse](s, &kmsg.ListConfigResourcesRequest{
-		ResourceTypes: []int8{int8(kmsg.ConfigResourceTypeTopic), int8(kmsg.ConfigResourceTypeGroupConfig)}})
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
+	listed, err := admin.ConfigResources(s.ctx, s.client, int8(kmsg.ConfigResourceTypeTopic), int8(kmsg.ConfigResourceTypeGroupConfig))
 	if err != nil {
 		return fmt.Errorf("list all topics and groups, which needs describe-configs on the cluster: %w", err)
 	}
 	var topics, groups []string
-	for _, r := range resp.ConfigResources {
+	for _, r := range listed {
 		if r.Type == int8(kmsg.ConfigResourceTypeGroupConfig) {
 			groups = append(groups, r.Name)
 		} else if !isInternal(r.Name) {
@@ -108,7 +96,7 @@ func (s *state) metadata(topics []string) (all []kmsg.MetadataResponseTopic, err
 		for _, name := range some {
 			req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 		}
-		resp, err := ask[*kmsg.MetadataResponse](s, req)
+		resp, err := req.RequestWith(s.ctx, admin.RetryingSeed(s.client))
 		if err != nil {
 			return nil, fmt.Errorf("look up topics: %w", err)
 		}
@@ -131,9 +119,7 @@ func (s *state) readTopics(names []string) error {
 			continue
 		}
 		t := &storedTopic{stored: configs[name], partitions: int64(len(d.Partitions)), operations: d.AuthorizedOperations}
-		for _, p := range d.Partitions { // one that is being moved has more replicas than the others
-			t.replicas = min(cmp.Or(t.replicas, int64(len(p.Replicas))), int64(len(p.Replicas)))
-		}
+		t.replicas = int64(admin.Topic{Partitions: d.Partitions}.Replicas())
 		if t.partitions == 0 {
 			t.denied = cmp.Or(kerr.ErrorForCode(d.ErrorCode), t.denied)
 		}
@@ -163,12 +149,12 @@ func (s *state) readCluster() (stored, error) {
 	return c, err
 }
 
-// withSynonyms sends DescribeConfigs as ask does, and asks for the synonyms too.
-type withSynonyms struct{ *state }
+// withSynonyms sends DescribeConfigs, and asks for the synonyms too.
+type withSynonyms struct{ kmsg.Requestor }
 
-func (s withSynonyms) Request(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
+func (s withSynonyms) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	req.(*kmsg.DescribeConfigsRequest).IncludeSynonyms = true
-	return ask[kmsg.Response](s.state, req)
+	return s.Requestor.Request(ctx, req)
 }
 
 func (s *state) describe(kind kmsg.ConfigResourceType, own kmsg.ConfigSource, names []string) (map[string]stored, error) {
@@ -178,7 +164,7 @@ func (s *state) describe(kind kmsg.ConfigResourceType, own kmsg.ConfigSource, na
 		for _, name := range some {
 			queries = append(queries, admin.ConfigQuery{ResourceType: kind, ResourceName: name})
 		}
-		answers, err := admin.ReadConfigs(s.ctx, withSynonyms{s}, queries...)
+		answers, err := admin.ReadConfigs(s.ctx, withSynonyms{admin.RetryingSeed(s.client)}, queries...)
 		if err != nil {
 			return nil, err
 		}
@@ -207,20 +193,12 @@ func storedOf(a admin.ConfigAnswer, own kmsg.ConfigSource) stored {
 	return c
 }
 
-func items(list string) []string {
-	all := strings.Split(list, ",")
-	for i := range all {
-		all[i] = strings.TrimSpace(all[i])
-	}
-	return slices.DeleteFunc(all, func(item string) bool { return item == "" })
-}
-
 func isTrue(value string) bool { return strings.EqualFold(strings.TrimSpace(value), "true") }
 
 func (t *storedTopic) mirror() string { return t.effective[config.CopiedByConfig] }
 
 func (t *storedTopic) isCompacted() bool {
-	return slices.Contains(items(t.effective["cleanup.policy"]), "compact")
+	return slices.Contains(queues.SplitList(t.effective["cleanup.policy"]), "compact")
 }
 
 func (t *storedTopic) number(name string) int64 {
@@ -229,7 +207,7 @@ func (t *storedTopic) number(name string) int64 {
 }
 
 func (s *state) isQueue(name string) bool {
-	return s.topics[name] != nil && slices.Contains(items(s.topics[name].own[consumedConfig]), name)
+	return s.topics[name] != nil && queues.IsQueue(name, s.topics[name].own)
 }
 
 // regularQueue returns the settings of a queue that queues.Create would make in just this form.

@@ -58,9 +58,8 @@ func Alter(ctx context.Context, client *kgo.Client, name string, change func(*Se
 		err = o.Approve.ask(ctx, client, name, next.Filter, name)
 	}
 	if err == nil && o.Review != nil {
-		err = o.Review(admin.Alteration{Scope: admin.Scope{Topic: name}, Changes: p.topicChanges},
-			groupAlteration(name, slices.Concat(p.earlyChanges, p.groupChanges)),
-			admin.Alteration{Scope: admin.Scope{Topic: p.letterTopic}, Changes: p.letterChanges})
+		err = o.Review(topicAlteration(name, p.topicChanges), groupAlteration(name, slices.Concat(p.earlyChanges, p.groupChanges)),
+			topicAlteration(p.letterTopic, p.letterChanges))
 	}
 	if err == nil && !o.DryRun {
 		err = p.apply(ctx, client)
@@ -108,7 +107,7 @@ func (p *parts) checkChange(ctx context.Context, client *kgo.Client, old, next S
 	if next.MaxJobBytes == old.MaxJobBytes { // a queue that was made by hand may have any limit
 		checked.MaxJobBytes = 0
 	}
-	switch err := checked.check(); {
+	switch err := checked.Check(); {
 	case err != nil:
 		return err
 	case next.Replicas != old.Replicas:
@@ -119,13 +118,13 @@ func (p *parts) checkChange(ctx context.Context, client *kgo.Client, old, next S
 	case next.Partitions == old.Partitions || !next.Ordered:
 		return nil
 	}
-	f, err := readFigures(ctx, client, p.name)
+	jobs, err := countUnfinished(ctx, client, p.name)
 	if err != nil {
 		return err
 	}
-	if f.Unfinished() != 0 {
+	if jobs != 0 {
 		return invalidSetting("partitions", "the queue is ordered and has %s, which later jobs with the same key could overtake in a new partition; "+
-			"stop the producers, and let the workers finish first", display.Plural(int64(f.Unfinished()), "job"))
+			"stop the producers, and let the workers finish first", display.Plural(int64(jobs), "job"))
 	}
 	// This comes second, because a job counts as unfinished until its dead letter is written.
 	dead, err := p.hasLetters(ctx, client)

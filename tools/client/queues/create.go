@@ -46,7 +46,7 @@ const (
 // *Denial, it has changed nothing, unless another client has created the topic at the same moment.
 func Create(ctx context.Context, client *kgo.Client, name string, s Settings, o CreateOptions) (Creation, error) {
 	s.Filter = strings.TrimSpace(s.Filter)
-	if err := s.check(); err != nil {
+	if err := s.Check(); err != nil {
 		return "", err
 	}
 	if strings.HasPrefix(name, "__") || naming.IsInternal(name) {

@@ -48,17 +48,10 @@ type DeadLetterPage struct {
 // DeadLetter is a dead letter that has been neither sent back nor discarded. Its record lacks the __dlq.errors headers, and
 // its timestamp is when the job was given up.
 type DeadLetter struct {
-	*kgo.Record
-	From       *Origin // nil if the record has no valid __dlq.errors headers
-	Reason     string  // "rejected", "delivery_limit", "expired" or "unknown"; "unreadable" if the record is only a placeholder
-	Attempts   int
-	ValueBytes int
-	Truncated  bool // the record has only the beginning of the key, the value or the headers
-}
-
-// Preview returns the record with what is known about its completeness.
-func (d DeadLetter) Preview() content.Preview {
-	return content.Preview{Record: d.Record, ValueBytes: d.ValueBytes, Truncated: d.Truncated}
+	Excerpt
+	From     *Origin // nil if the record has no valid __dlq.errors headers
+	Reason   string  // "rejected", "delivery_limit", "expired" or "unknown"; "unreadable" if the record is only a placeholder
+	Attempts int
 }
 
 // reasons maps the values of reasonHeader.
@@ -72,7 +65,7 @@ var reasons = map[string]string{
 func describeLetter(r *kgo.Record) DeadLetter {
 	prefix := func(b []byte) []byte { return bytes.Clone(b[:min(len(b), previewBytes)]) }
 	shown := &kgo.Record{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp, Key: prefix(r.Key), Value: prefix(r.Value)}
-	d := DeadLetter{Record: shown, ValueBytes: len(r.Value), Truncated: max(len(r.Key), len(r.Value)) > previewBytes}
+	d := DeadLetter{Excerpt: Excerpt{Record: shown, ValueBytes: len(r.Value), Truncated: max(len(r.Key), len(r.Value)) > previewBytes}}
 	if o, err := OriginOf(r); err == nil {
 		o.Group = strings.Clone(o.Group[:min(len(o.Group), previewBytes)]) // anyone may have written the header
 		d.From = &o

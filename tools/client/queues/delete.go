@@ -88,8 +88,7 @@ func PlanDeletion(ctx context.Context, client *kgo.Client, name string) (d Delet
 	ctx, cancel := context.WithTimeout(ctx, countTimeout)
 	defer cancel()
 	if d.topic != nil {
-		f, _ := readFigures(ctx, client, name) // a queue without a leader can be deleted too
-		d.Jobs = f.Unfinished()
+		d.Jobs, _ = countUnfinished(ctx, client, name) // a queue without a leader can be deleted too
 		d.countOthers(ctx, client, name, d.topic, name)
 	}
 	switch {
@@ -198,19 +197,14 @@ func otherUser(ctx context.Context, client *kgo.Client, topic, except string) (s
 
 // LetterUsers returns the groups by their dead-letter topics. With an error, it returns those that it could read.
 func LetterUsers(ctx context.Context, client *kgo.Client) (map[string][]string, error) {
-	req := &kmsg.ListConfigResourcesRequest{ResourceTypes: []int8{int8(kmsg.ConfigResourceTypeGroupConfig)}}
-	resp, err := client.SeedBrokers()[0].RetriableRequest(ctx, req)
-	if err != nil {
-		return nil, err
-	}
-	listed := resp.(*kmsg.ListConfigResourcesResponse)
-	if err := kerr.ErrorForCode(listed.ErrorCode); errors.Is(err, kerr.ClusterAuthorizationFailed) {
+	listed, err := admin.ConfigResources(ctx, client, int8(kmsg.ConfigResourceTypeGroupConfig))
+	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
 		return nil, &Denial{"describe-configs", "cluster", "", err}
 	} else if err != nil {
 		return nil, err
 	}
-	var groups []configResource
-	for _, r := range listed.ConfigResources {
+	var groups []admin.ConfigQuery
+	for _, r := range listed {
 		groups = append(groups, ofGroup(r.Name, letterTopicConfig))
 	}
 	configs, refused, err := readConfigs(ctx, client, groups...)

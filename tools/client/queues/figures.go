@@ -58,10 +58,10 @@ func (f Figures) Unfinished() display.Optional {
 	return f.Ready + f.Locked + f.Retrying + f.Delayed + f.DeadLettering
 }
 
-// readFigures returns unknown figures with an error.
-func readFigures(ctx context.Context, client *kgo.Client, queue string) (Figures, error) {
+// countUnfinished returns the number of a queue's jobs, which is unknown after an error.
+func countUnfinished(ctx context.Context, client *kgo.Client, queue string) (display.Optional, error) {
 	jobs, err := Counts(ctx, client, queue, queue)
-	return jobs.figures(), err
+	return jobs.figures().Unfinished(), err
 }
 
 // countLetters returns the number of dead letters in a topic, which may be an upper bound. It is unknown after an error, and if

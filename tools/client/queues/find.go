@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -32,22 +33,26 @@ type FoundPage struct {
 	Indexed bool   // false if the topic has no index for the query
 }
 
-// Found is a stored record, which consumers may or may not get.
-type Found struct {
-	*kgo.Record
-	State      string
-	Original   *int64 // the offset of the delayed message that a broker has written the record for
-	ValueBytes int
-	Truncated  bool
-}
+// Excerpt is the record of an entry in a listing. It may have only the beginning of the key, the value or the headers.
+type Excerpt content.Preview
 
 // Preview returns the record with what is known about its completeness.
-func (f Found) Preview() content.Preview {
-	return content.Preview{Record: f.Record, ValueBytes: f.ValueBytes, Truncated: f.Truncated}
+func (e Excerpt) Preview() content.Preview { return content.Preview(e) }
+
+// Found is a stored record, which consumers may or may not get.
+type Found struct {
+	Excerpt
+	State    string
+	Original *int64 // the offset of the delayed message that a broker has written the record for
 }
 
 func newFound(topic string, r *trace.Record) Found {
-	return Found{kafkaRecord(r, topic), string(r.State), r.Original, r.ValueBytes, r.Truncated}
+	k := &kgo.Record{Topic: topic, Partition: r.Partition, Offset: r.Offset, Timestamp: time.UnixMilli(r.TimestampMs)}
+	k.Key, k.Value = r.Key, r.Value
+	for _, h := range r.Headers {
+		k.Headers = append(k.Headers, kgo.RecordHeader(h))
+	}
+	return Found{Excerpt{Record: k, ValueBytes: r.ValueBytes, Truncated: r.Truncated}, string(r.State), r.Original}
 }
 
 // Find needs the right to read the topic.

@@ -149,12 +149,3 @@ func (q Search) start(t *Leaders) (searchCursor, error) {
 	}
 	return c, nil
 }
-
-// kafkaRecord returns the record in the form that package records formats.
-func kafkaRecord(r *trace.Record, topic string) *kgo.Record {
-	k := &kgo.Record{Topic: topic, Partition: r.Partition, Offset: r.Offset, Timestamp: time.UnixMilli(r.TimestampMs), Key: r.Key, Value: r.Value}
-	for _, h := range r.Headers {
-		k.Headers = append(k.Headers, kgo.RecordHeader(h))
-	}
-	return k
-}

@@ -1,5 +1,10 @@
 package queues
 
+import (
+	"maps"
+	"slices"
+)
+
 // Layout has the configs that Create gives the parts of a queue. An empty value means that the config is not set.
 type Layout struct{ Topic, Group, Letters map[string]string }
 
@@ -9,9 +14,7 @@ func (s Settings) Layout(name, letterTopic string) Layout {
 	l := Layout{s.topicConfigs(nil), s.groupConfigs(), new(parts).letterSize(s.MaxJobBytes)}
 	l.Topic[consumedConfig] = name
 	l.Letters[consumedConfig], l.Letters[deadLettersConfig] = RedriveGroup(letterTopic), "true"
-	for key, value := range safeGroupConfigs(letterTopic) {
-		l.Group[key] = value
-	}
+	maps.Copy(l.Group, safeGroupConfigs(letterTopic))
 	return l
 }
 
@@ -30,8 +33,7 @@ func SettingsOf(name string, topic, group map[string]string) (s Settings, ok boo
 
 // IsQueue reports whether a topic with these configs of its own holds the jobs of a queue.
 func IsQueue(name string, topic map[string]string) bool {
-	p := parts{name: name, topic: storedConfigs{consumedConfig: {topic[consumedConfig], true}}}
-	return p.isQueue()
+	return slices.Contains(SplitList(topic[consumedConfig]), name)
 }
 
 // HasGroupLayout reports whether the configs that are set on a group are those that Create gives the group of a queue.
@@ -42,6 +44,3 @@ func HasGroupLayout(name, letterTopic string, group map[string]string) bool {
 	}
 	return ok && letterTopic != ""
 }
-
-// Check refuses what no cluster would accept.
-func (s Settings) Check() error { return s.check() }

@@ -34,13 +34,13 @@ func Names(ctx context.Context, client *kgo.Client) ([]string, error) {
 	}
 	names := admin.TopicNames(topics)
 	groups, err := admin.TopicConfig(ctx, admin.RetryingSeed(client), consumedConfig, names)
-	return slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(splitList(groups[name]), name) }), err
+	return slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(SplitList(groups[name]), name) }), err
 }
 
 // List returns the figures of queues that Names has returned. Those that cannot be read before ctx ends are unknown.
 func List(ctx context.Context, client *kgo.Client, names []string) []Summary {
 	all := make([]Summary, len(names))
-	subscriptions, groups := make([]Subscription, len(names)), make([]configResource, len(names))
+	subscriptions, groups := make([]Subscription, len(names)), make([]admin.ConfigQuery, len(names))
 	for i, name := range names {
 		all[i] = Summary{name, unknownFigures, display.None}
 		subscriptions[i], groups[i] = Subscription{name, name}, ofGroup(name, letterTopicConfig)

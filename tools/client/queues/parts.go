@@ -36,9 +36,10 @@ func (c storedConfigs) number(name string) int64 {
 	return max(n, 0)
 }
 
-func (c storedConfigs) list(name string) []string { return splitList(c.text(name)) }
+func (c storedConfigs) list(name string) []string { return SplitList(c.text(name)) }
 
-func splitList(text string) (items []string) {
+// SplitList returns the items of a config that is a list.
+func SplitList(text string) (items []string) {
 	for item := range strings.SplitSeq(text, ",") {
 		if item = strings.TrimSpace(item); item != "" {
 			items = append(items, item)
@@ -71,19 +72,17 @@ func (c storedConfigs) changesTo(w wanted) (changes []admin.ConfigChange) {
 	return changes
 }
 
-type configResource = admin.ConfigQuery
-
-func ofTopic(name string, configs ...string) configResource {
-	return configResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: configs}
+func ofTopic(name string, configs ...string) admin.ConfigQuery {
+	return admin.ConfigQuery{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: configs}
 }
 
-func ofGroup(name string, configs ...string) configResource {
-	return configResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: name, ConfigNames: configs}
+func ofGroup(name string, configs ...string) admin.ConfigQuery {
+	return admin.ConfigQuery{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: name, ConfigNames: configs}
 }
 
 // readConfigs returns the configs of each resource, or the error that the broker has for it. Resources that fit into one
 // request are read at the same instant.
-func readConfigs(ctx context.Context, client *kgo.Client, resources ...configResource) ([]storedConfigs, []error, error) {
+func readConfigs(ctx context.Context, client *kgo.Client, resources ...admin.ConfigQuery) ([]storedConfigs, []error, error) {
 	answers, err := admin.ReadConfigs(ctx, admin.RetryingSeed(client), resources...)
 	all, refused := make([]storedConfigs, len(answers)), make([]error, len(answers))
 	for i, r := range answers {

@@ -28,8 +28,8 @@ func PlanPurge(ctx context.Context, client *kgo.Client, name string, deadLetters
 	counting, cancel := context.WithTimeout(ctx, countTimeout)
 	defer cancel()
 	if !deadLetters {
-		f, _ := readFigures(counting, client, name) // the purge reports a partition without a leader
-		return &PurgePlan{Queue: name, Topic: name, Count: f.Unfinished()}, nil
+		jobs, _ := countUnfinished(counting, client, name) // the purge reports a partition without a leader
+		return &PurgePlan{Queue: name, Topic: name, Count: jobs}, nil
 	}
 	if p.lettersRefused != nil {
 		return nil, p.lettersRefused

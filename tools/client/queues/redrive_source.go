@@ -15,6 +15,7 @@ import (
 
 	"millrace/broker/feature/queue/selector"
 	"millrace/net/wire"
+	"millrace/tools/client/admin"
 	"millrace/tools/client/content"
 	"millrace/tools/client/records"
 )
@@ -125,7 +126,7 @@ func (s *sources) lookUp(ctx context.Context, topic string) (records.Topic, erro
 	case err == nil:
 		s.writable[topic] = t
 		return t, nil
-	case errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.InvalidTopicException):
+	case admin.IsMissingTopic(err):
 		err = obstaclef("its topic %s does not exist", topic)
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
 		err = obstacle{asDenial(err, "write", "topic", topic)}

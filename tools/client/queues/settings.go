@@ -162,8 +162,8 @@ func (f Field) parseNumber(text string) (int64, error) {
 	return n, nil
 }
 
-// check refuses what no cluster would accept.
-func (s Settings) check() error {
+// Check refuses what no cluster would accept.
+func (s Settings) Check() error {
 	for _, f := range Fields {
 		if n, ok := f.pointer(&s).(*int64); ok && (*n < 0 || *n > f.most) {
 			return invalidSetting(f.Name, "%s is out of range", f.Text(s))

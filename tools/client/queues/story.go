@@ -50,10 +50,6 @@ func Trace(ctx context.Context, client *kgo.Client, topic string, partition int3
 	if err != nil {
 		return Story{}, err
 	}
-	return newStory(traced), nil
-}
-
-func newStory(traced *Facts) Story {
 	s := Story{Facts: traced}
 	if traced.Record != nil {
 		s.Found = new(newFound(s.Topic, traced.Record))
@@ -68,7 +64,7 @@ func newStory(traced *Facts) Story {
 	for _, g := range s.Groups {
 		s.Events = append(s.Events, groupEvent(g))
 	}
-	return s
+	return s, nil
 }
 
 // Waits reports whether the record belongs to a message that can be cancelled.

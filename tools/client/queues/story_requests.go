@@ -133,16 +133,15 @@ func (t tracer) askShareGroups(ctx context.Context, groups []trace.GroupState) [
 }
 
 func (t tracer) findDeadLetter(ctx context.Context, g *trace.GroupState, deadline time.Time) {
-	const prefix = "__dlq.errors."
 	unknown := "unknown whether it was dead-lettered: "
 	if g.State == trace.DeadLettered {
 		unknown = "unknown where its dead letter is: "
 	}
 	q := Search{Topic: g.DeadLetterTopic, Limit: 1, Headers: []trace.Header{
-		{Key: prefix + "offset", Value: strconv.AppendInt(nil, t.offset, 10)},
-		{Key: prefix + "partition", Value: strconv.AppendInt(nil, int64(t.story.Partition), 10)},
-		{Key: prefix + "topic", Value: []byte(t.story.Topic)},
-		{Key: prefix + "group", Value: []byte(g.Group)},
+		{Key: errorPrefix + "offset", Value: strconv.AppendInt(nil, t.offset, 10)},
+		{Key: errorPrefix + "partition", Value: strconv.AppendInt(nil, int64(t.story.Partition), 10)},
+		{Key: errorPrefix + "topic", Value: []byte(t.story.Topic)},
+		{Key: errorPrefix + "group", Value: []byte(g.Group)},
 	}}
 	for time.Now().Before(deadline) {
 		page, err := SearchRecords(ctx, t.client, q)
@@ -155,9 +154,9 @@ func (t tracer) findDeadLetter(ctx context.Context, g *trace.GroupState, deadlin
 			g.State, g.Note, g.DeadLetter = trace.DeadLettered, "", &trace.DeadLetter{Topic: q.Topic, Partition: r.Partition, Offset: r.Offset, TimestampMs: r.TimestampMs}
 			for _, h := range r.Headers {
 				switch h.Key {
-				case prefix + "message":
+				case reasonHeader:
 					g.DeadLetter.Reason = string(h.Value)
-				case prefix + "delivery.count":
+				case attemptsHeader:
 					g.Deliveries, _ = strconv.Atoi(string(h.Value))
 				}
 			}

@@ -146,27 +146,27 @@ var disclosed = []string{config.FeaturesConfig, config.CopiedByConfig, config.Re
 // and leaves out a topic that does not exist.
 func DescribeTopics(ctx context.Context, client *kgo.Client, topics ...string) (map[string]TopicSettings, error) {
 	all := map[string]TopicSettings{}
-	refused, err := describe(ctx, client, topics, all, slices.Concat(disclosed,
-		[]string{config.DelayUsedConfig, indexHeaderConfig, config.ViewSource, config.ViewFilter, deadLettersConfig, consumedConfig,
-			config.RemoteStorageEnable, cleanupPolicyConfig},
-		[]string{schemaconfig.KeyValidation, schemaconfig.ValueValidation, "retention.ms", "retention.bytes"})...)
-	if err == nil {
-		_, err = describe(ctx, client, slices.Collect(maps.Keys(refused)), all, disclosed...)
-	}
-	return all, err
-}
-
-func describe(ctx context.Context, client *kgo.Client, topics []string, into map[string]TopicSettings, names ...string) (refused map[string]error, _ error) {
-	refused = map[string]error{}
-	found, refusals, err := readConfigs(ctx, client, admin.TopicQueries(topics, names...)...)
-	for i, c := range found {
-		if refusals[i] != nil {
-			refused[topics[i]] = refusals[i]
-		} else {
-			into[topics[i]] = settingsOfTopic(topics[i], c)
+	full := slices.Concat(disclosed, []string{
+		config.DelayUsedConfig, indexHeaderConfig, config.ViewSource, config.ViewFilter, deadLettersConfig, consumedConfig,
+		config.RemoteStorageEnable, cleanupPolicyConfig, schemaconfig.KeyValidation, schemaconfig.ValueValidation,
+		"retention.ms", "retention.bytes",
+	})
+	for _, names := range [][]string{full, disclosed} {
+		found, refusals, err := readConfigs(ctx, client, admin.TopicQueries(topics, names...)...)
+		if err != nil {
+			return all, err
 		}
+		refused := map[string]bool{}
+		for i, topic := range topics {
+			if refusals[i] != nil {
+				refused[topic] = true
+			} else {
+				all[topic] = settingsOfTopic(topic, found[i])
+			}
+		}
+		topics = slices.Collect(maps.Keys(refused))
 	}
-	return refused, err
+	return all, nil
 }
 
 // Views returns the names of a topic's views, sorted.
@@ -196,23 +196,23 @@ func Require(ctx context.Context, client *kgo.Client, topic string, needed recor
 	if needed == 0 {
 		return nil
 	}
-	all := map[string]TopicSettings{}
-	refused, err := describe(ctx, client, []string{topic}, all, config.FeaturesConfig)
-	if err == nil && refused[topic] != nil {
-		err = fmt.Errorf("read the queue features of topic %s: %w", topic, refused[topic])
-	}
+	found, refused, err := readConfigs(ctx, client, ofTopic(topic, config.FeaturesConfig))
 	if err != nil {
 		return err
 	}
+	if refused[0] != nil {
+		return fmt.Errorf("read the queue features of topic %s: %w", topic, refused[0])
+	}
+	present := found[0].list(config.FeaturesConfig)
 	var missing []string
 	for i, name := range FeatureNames {
-		if needed.Has(1<<i) && !all[topic].Has(name) {
+		if needed.Has(1<<i) && !slices.Contains(present, name) {
 			missing = append(missing, name)
 		}
 	}
 	if len(missing) == 0 {
 		return nil
 	}
-	features := strings.Join(slices.Concat(all[topic].Features, missing), ",")
+	features := strings.Join(slices.Concat(present, missing), ",")
 	return &MissingFeature{topic, missing, fmt.Sprintf("millrace topic alter %s --set %s=%s", topic, config.FeaturesConfig, features)}
 }

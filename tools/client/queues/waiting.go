@@ -1,6 +1,7 @@
 package queues
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -36,15 +37,8 @@ type WaitingPage struct {
 
 // Waiting is a waiting message. Its offset is the one at which it was produced, and its timestamp is the due time.
 type Waiting struct {
-	*kgo.Record
-	Cron       string
-	ValueBytes int
-	Truncated  bool // the record has only the beginning of the key or the value
-}
-
-// Preview returns the record with what is known about its completeness.
-func (m Waiting) Preview() content.Preview {
-	return content.Preview{Record: m.Record, ValueBytes: m.ValueBytes, Truncated: m.Truncated}
+	Excerpt
+	Cron string
 }
 
 const cursorFormat = "%d_%d_%d"
@@ -73,7 +67,8 @@ func ListWaiting(ctx context.Context, client *kgo.Client, q WaitingQuery) (Waiti
 		for _, h := range m.Headers {
 			r.Headers = append(r.Headers, kgo.RecordHeader(h))
 		}
-		page.Messages = append(page.Messages, Waiting{r, m.Cron, m.ValueBytes, len(m.Key) < m.KeyBytes || len(m.Value) < m.ValueBytes})
+		e := Excerpt{Record: r, ValueBytes: m.ValueBytes, Truncated: len(m.Key) < m.KeyBytes || len(m.Value) < m.ValueBytes}
+		page.Messages = append(page.Messages, Waiting{e, m.Cron})
 	}
 	if n := listed.Next; n != nil {
 		page.Next = fmt.Sprintf(cursorFormat, n.DueMs, n.Partition, n.Offset)
@@ -84,12 +79,7 @@ func ListWaiting(ctx context.Context, client *kgo.Client, q WaitingQuery) (Waiti
 // checkPartitions fails at once for a partition that does not exist, which a request to its leader would wait for.
 func checkPartitions(ctx context.Context, client *kgo.Client, topic string, partitions ...int32) error {
 	t, err := records.LookUp(ctx, client, topic, 0)
-	for _, p := range partitions {
-		if err == nil {
-			err = t.Check(p)
-		}
-	}
-	return err
+	return cmp.Or(err, t.Check(partitions...))
 }
 
 // CountWaiting returns display.None if the number cannot be read.

@@ -330,9 +330,7 @@ func (f *fetcher) receivePartition(ctx context.Context, p kmsg.FetchResponseTopi
 	case err != nil:
 		return err
 	default:
-		if p.LogStartOffset > f.cursor.Next[p.Partition] { // a queue does not answer OFFSET_OUT_OF_RANGE
-			f.skipDeleted(p.Partition, p.LogStartOffset)
-		}
+		f.skipDeleted(p.Partition, p.LogStartOffset) // a queue does not answer OFFSET_OUT_OF_RANGE
 		data, err := newPartitionData(p)
 		f.fetched = append(f.fetched, data)
 		return err

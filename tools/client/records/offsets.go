@@ -3,7 +3,6 @@ package records
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -86,21 +85,6 @@ func ListRange(ctx context.Context, client *kgo.Client, q OffsetQuery) (r Range,
 	}
 	r.Ends, err = ListOffsets(ctx, client, q, Latest)
 	return r, err
-}
-
-// Committed returns a group's offsets of one topic, with one attempt. A group that does not exist has none.
-func Committed(ctx context.Context, client *kgo.Client, group, topic string) (Offsets, error) {
-	fetched, err := kadm.NewClient(client).FetchOffsets(ctx, group)
-	if err = cmp.Or(err, fetched.Error()); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return nil, fmt.Errorf("read the offsets of group %s: %w", group, err)
-	}
-	committed := Offsets{}
-	for p, o := range fetched[topic] {
-		if o.At >= 0 {
-			committed[p] = o.At
-		}
-	}
-	return committed, nil
 }
 
 // Partitions returns the partitions in ascending order.

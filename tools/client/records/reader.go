@@ -146,10 +146,8 @@ func Open(ctx context.Context, client *kgo.Client, q Query) (*Reader, error) {
 	if cursor.all {
 		partitions = t.Partitions()
 	}
-	for _, p := range partitions {
-		if err := t.Check(p); err != nil {
-			return nil, err
-		}
+	if err := t.Check(partitions...); err != nil {
+		return nil, err
 	}
 	r := &Reader{search: []byte(q.Search), filter: q.Filter, memory: fair.NewHold(ctx)}
 	if r.Range, err = ListRange(ctx, client, OffsetQuery{q.Topic, partitions, !q.Uncommitted}); err != nil {
@@ -185,29 +183,23 @@ func (r *Reader) Cursor() Cursor {
 
 // Read returns the next page of the records that the topic had at Open. It does not wait for new ones.
 func (r *Reader) Read(ctx context.Context, limits Limits) (Page, error) {
-	return r.page(ctx, limits, toEnd)
+	return r.page(ctx, limits, false)
 }
 
 // Poll returns the next page as soon as it has a record. At the deadline of ctx it returns an empty page.
 func (r *Reader) Poll(ctx context.Context, limits Limits) (Page, error) {
-	return r.page(ctx, limits, toFirst)
+	return r.page(ctx, limits, true)
 }
 
-type pageMode int
-
-const (
-	toEnd pageMode = iota
-	toFirst
-)
-
-func (r *Reader) page(ctx context.Context, limits Limits, mode pageMode) (Page, error) {
+// page is Poll with follow, and otherwise Read.
+func (r *Reader) page(ctx context.Context, limits Limits, follow bool) (Page, error) {
 	r.lock()
 	defer r.unlock()
 	r.memory.Release()
 	limits = limits.withDefaults()
 	var p Page
 	var err error
-	p.Stop, err = r.fill(ctx, &p, limits, mode)
+	p.Stop, err = r.fill(ctx, &p, limits, follow)
 	if errors.Is(err, context.DeadlineExceeded) {
 		p.Stop, err = TimeLimit, nil
 	}
@@ -219,16 +211,16 @@ func (r *Reader) page(ctx context.Context, limits Limits, mode pageMode) (Page, 
 	return p, err
 }
 
-func (r *Reader) fill(ctx context.Context, p *Page, limits Limits, mode pageMode) (Stop, error) {
+func (r *Reader) fill(ctx context.Context, p *Page, limits Limits, follow bool) (Stop, error) {
 	f, size := r.fetcher, 0
-	f.follow = mode == toFirst
+	f.follow = follow
 	for {
 		record, err := f.next(ctx)
 		if err != nil {
 			return End, err
 		}
 		if record == nil {
-			if mode == toFirst && len(p.Records) > 0 || mode != toFirst && !f.behind() {
+			if follow && len(p.Records) > 0 || !follow && !f.behind() {
 				return f.stopUnlessDone(Full), nil
 			}
 			if err := f.fetch(ctx); err != nil {

@@ -74,12 +74,14 @@ func topicOf(name string, found kmsg.MetadataResponseTopic) Topic {
 // Has reports whether the topic has a partition.
 func (t Topic) Has(partition int32) bool { return partition >= 0 && int(partition) < len(t.Leaders) }
 
-// Check returns an error that wraps kerr.UnknownTopicOrPartition unless the topic has a partition.
-func (t Topic) Check(partition int32) error {
-	if t.Has(partition) {
-		return nil
+// Check returns an error that wraps kerr.UnknownTopicOrPartition unless the topic has the partitions.
+func (t Topic) Check(partitions ...int32) error {
+	for _, p := range partitions {
+		if !t.Has(p) {
+			return fmt.Errorf("topic %s has no partition %d; use 0 to %d: %w", t.Name, p, len(t.Leaders)-1, kerr.UnknownTopicOrPartition)
+		}
 	}
-	return fmt.Errorf("topic %s has no partition %d; use 0 to %d: %w", t.Name, partition, len(t.Leaders)-1, kerr.UnknownTopicOrPartition)
+	return nil
 }
 
 // Partitions returns all partitions in ascending order.

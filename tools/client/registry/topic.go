@@ -2,7 +2,6 @@ package registry
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -24,8 +23,7 @@ func IsStorage(ctx context.Context, client *kgo.Client, topic string) bool {
 	ctx, cancel := context.WithTimeout(ctx, storageTimeout)
 	defer cancel()
 	_, err := get[[]string](ctx, Client{OverKafka(client)}, "/schemas/types")
-	refusal, refused := errors.AsType[*schemas.Error](err)
-	return !refused || refusal.Code != schemas.Disabled
+	return !Refused(err, schemas.Disabled)
 }
 
 // MarkStorage makes the topic for which IsStorage holds an internal one.
