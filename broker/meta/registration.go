@@ -73,6 +73,16 @@ func (im *Image) Broker(id int32) (Node, bool) {
 	return im.Brokers[i], true
 }
 
+// ActiveBrokers returns the IDs of the active brokers, in the order of Brokers.
+func (im *Image) ActiveBrokers() (ids []int32) {
+	for _, b := range im.Brokers {
+		if b.Status == election.Active {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids
+}
+
 // HasBroker reports whether a broker is registered.
 func (im *Image) HasBroker(id int32) bool {
 	_, ok := im.Broker(id)

@@ -73,12 +73,11 @@ func (p *promotion) freeze() {
 }
 
 func (p *promotion) checkFrozen(broker int32, led map[*source.Topic][]int32) error {
-	req := kmsg.NewPtrDescribeConfigsRequest()
+	var names []string
 	for t := range led {
-		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
-			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: t.Name, ConfigNames: []string{config.ReadOnlyTopic, config.ReadOnlyBy},
-		})
+		names = append(names, t.Name)
 	}
+	req := source.NewDescribeConfigs(kmsg.ConfigResourceTypeTopic, names, config.ReadOnlyTopic, config.ReadOnlyBy)
 	resp, err := source.Do[*kmsg.DescribeConfigsResponse](p.ctx, p.source, broker, req)
 	if err != nil {
 		return err

@@ -102,7 +102,7 @@ func (s *Service) askBrokers(ctx context.Context, name string, q nodeQuery, answ
 	var mu sync.Mutex
 	var asking sync.WaitGroup
 	im := s.Image()
-	for _, broker := range activeBrokers(im) {
+	for _, broker := range im.ActiveBrokers() {
 		asking.Go(func() {
 			var a nodeAnswer
 			var err error

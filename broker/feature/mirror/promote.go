@@ -3,13 +3,12 @@ package mirror
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"millrace/broker/base/metrics/condition"
 	"millrace/broker/feature/mirror/link"
 	"millrace/broker/feature/mirror/mirrors"
 	"millrace/broker/feature/mirror/offsets"
@@ -225,12 +224,7 @@ func (p *promotion) checkGroups(mode offsets.Mode) {
 const groupsDiverged = "these groups have committed on both clusters, and are here beyond their offsets on the source: %s; " +
 	"delete each on the cluster whose progress you do not want"
 
-func list(names []string) string {
-	if len(names) > maxNamed {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNamed], ", "), len(names)-maxNamed)
-	}
-	return strings.Join(names, ", ")
-}
+func list(names []string) string { return source.List(names, maxNamed) }
 
 func (p *promotion) askOffsets(bound source.Bound) source.Offsets {
 	found, err := p.source.Offsets(p.ctx, p.onSource, bound)
@@ -289,7 +283,7 @@ func compareTopic(n *notes, t mirrors.Topic, ends []int64) (lag int64, stopped b
 		}
 	}
 	if lag > 0 {
-		n.problem(t.Name, "the copy still lacks %s", countRecords(lag))
+		n.problem(t.Name, "the copy still lacks %s", condition.Plural(lag, "record"))
 	}
 	return lag, t.State == mirrors.Stopped
 }
@@ -422,17 +416,12 @@ func (c *command) commitPromotion(topics []link.Topic, failover bool) error {
 func (c *command) awaitWritable(topics []link.Topic) {
 	ctx, cancel := context.WithTimeout(c.ctx, writableTimeout)
 	defer cancel()
-	for topics = slices.Clone(topics); ctx.Err() == nil; {
-		changed, im := c.service.Replicas.Changed(), c.service.Image()
+	topics = slices.Clone(topics)
+	c.service.Replicas.Await(ctx, func() bool {
+		im := c.service.Image()
 		topics = slices.DeleteFunc(topics, func(t link.Topic) bool { return t.Local(im) == nil || t.Local(im).Config.CopiedBy == "" })
-		if len(topics) == 0 {
-			return
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-		}
-	}
+		return len(topics) == 0
+	})
 	for _, t := range topics {
 		c.warn(t.Name, "the topic is not writable yet, but will be once each partition has a leader and enough replicas; see `millrace mirror status`")
 	}

@@ -82,12 +82,7 @@ func checkOriginal(ctx context.Context, src *source.Cluster, topics ...string) e
 		return c.Name == config.CopiedByConfig && c.Value != nil && *c.Value != ""
 	}
 	for names := range slices.Chunk(topics, topicsPerRequest) {
-		req := kmsg.NewPtrDescribeConfigsRequest()
-		for _, name := range names {
-			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
-				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: []string{config.CopiedByConfig},
-			})
-		}
+		req := source.NewDescribeConfigs(kmsg.ConfigResourceTypeTopic, names, config.CopiedByConfig)
 		resp, err := source.Do[*kmsg.DescribeConfigsResponse](ctx, src, source.AnyBroker, req)
 		if err != nil {
 			return err

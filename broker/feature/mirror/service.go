@@ -3,7 +3,7 @@ package mirror
 import (
 	"context"
 	"hash/crc32"
-	"maps"
+	"slices"
 	"sync"
 
 	"millrace/broker/feature/mirror/leader"
@@ -13,7 +13,6 @@ import (
 	"millrace/broker/meta"
 	"millrace/net/fair"
 	"millrace/net/server"
-	"millrace/replication/election"
 )
 
 // Options configures a Service. All fields are required, except for Leaders.Source.
@@ -71,19 +70,16 @@ func (s *Service) Close() {
 func (s *Service) run() {
 	var links []link.Link
 	var prev *meta.Image
-	for s.ctx.Err() == nil {
-		changed, im := s.Replicas.Changed(), s.Image()
+	s.Replicas.Await(s.ctx, func() (done bool) {
+		im := s.Image()
 		if link.Changed(prev, im) {
 			links = link.All(im)
-			s.closeSources(im)
+			s.closeSources(links)
 		}
 		s.supervise(im, links)
 		prev = im
-		select {
-		case <-changed:
-		case <-s.ctx.Done():
-		}
-	}
+		return false
+	})
 }
 
 // supervise starts and stops supervisors. One that is replaced begins with a poll, so a changed link takes effect at once.
@@ -109,18 +105,9 @@ func (s *Service) supervise(im *meta.Image, links []link.Link) {
 	s.supervisors = next
 }
 
-func activeBrokers(im *meta.Image) (ids []int32) {
-	for _, b := range im.Brokers {
-		if b.Status == election.Active {
-			ids = append(ids, b.ID)
-		}
-	}
-	return ids
-}
-
 // supervisorOf returns the broker that supervises a mirror, or -1.
 func supervisorOf(im *meta.Image, name string) int32 {
-	active := activeBrokers(im)
+	active := im.ActiveBrokers()
 	if len(active) == 0 {
 		return -1
 	}
@@ -149,19 +136,16 @@ func (s *Service) sourceOf(l link.Link) *source.Cluster {
 	return c
 }
 
-// closeSources closes the sources of the links that an image lacks, or all if it is nil.
-func (s *Service) closeSources(im *meta.Image) {
+// closeSources closes the sources of all links but the given ones.
+func (s *Service) closeSources(kept []link.Link) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	maps.DeleteFunc(s.sources, func(name string, c *source.Cluster) bool {
-		if im != nil {
-			if _, exists := link.Get(im, name); exists {
-				return false
-			}
+	for name, c := range s.sources {
+		if !slices.ContainsFunc(kept, func(l link.Link) bool { return l.Name == name }) {
+			c.Close()
+			delete(s.sources, name)
 		}
-		c.Close()
-		return true
-	})
+	}
 }
 
 func (s *Service) newCopier() *offsets.Copier {

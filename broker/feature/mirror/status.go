@@ -1,12 +1,11 @@
 package mirror
 
 import (
-	"context"
-	"fmt"
 	"slices"
 	"time"
 
 	"millrace/broker/base/extension"
+	"millrace/broker/base/metrics/condition"
 	"millrace/broker/feature/mirror/link"
 	"millrace/broker/feature/mirror/mirrors"
 	"millrace/broker/meta"
@@ -21,22 +20,20 @@ func (s *Service) answerStatus(r *extension.Request, q mirrors.Query) ([]mirrors
 	}
 	answer := []mirrors.Mirror{}
 	for _, l := range link.All(s.Image()) {
-		if r.Name == "" || r.Name == l.Name {
-			answer = append(answer, s.describe(r.Context(), l, q.Detail, func(topic string) bool { return s.opts.MayDescribe(r.Client, topic) }))
+		if r.Name != "" && r.Name != l.Name {
+			continue
 		}
+		g := &gathered{}
+		if q.Detail > mirrors.OnlySettings {
+			g = s.gather(r.Context(), l.Name)
+		}
+		visible := func(topic string) bool { return s.opts.MayDescribe(r.Client, topic) }
+		answer = append(answer, describeMirror(s.Image(), l, g, q.Detail, visible))
 	}
 	if r.Name != "" && len(answer) == 0 {
 		return nil, link.NotFound(r.Name)
 	}
 	return answer, nil
-}
-
-func (s *Service) describe(ctx context.Context, l link.Link, detail mirrors.Detail, visible func(topic string) bool) mirrors.Mirror {
-	g := &gathered{}
-	if detail > mirrors.OnlySettings {
-		g = s.gather(ctx, l.Name)
-	}
-	return describeMirror(s.Image(), l, g, detail, visible)
 }
 
 // attention orders the states of partitions by how much they need an operator.
@@ -92,11 +89,12 @@ func noteLeftBehind(n *notes, l link.Link, t mirrors.Topic) {
 	switch {
 	case t.LeftBehind == 0:
 	case t.Failover && l.SourceIsMillrace:
-		n.warn(t.Name, "the failover has left %s on the source; a failback saves them", countRecords(t.LeftBehind))
+		n.warn(t.Name, "the failover has left %s on the source; a failback saves them", condition.Plural(t.LeftBehind, "record"))
 	case t.Failover:
-		n.warn(t.Name, "the failover has left %s on the source", countRecords(t.LeftBehind))
+		n.warn(t.Name, "the failover has left %s on the source", condition.Plural(t.LeftBehind, "record"))
 	default:
-		n.problem(t.Name, "the source has received %s since the promotion; move the producers, and copy the records with a consumer", countRecords(t.LeftBehind))
+		n.problem(t.Name, "the source has received %s since the promotion; move the producers, and copy the records with a consumer",
+condition.Plural(t.LeftBehind, "record"))
 	}
 }
 
@@ -114,13 +112,6 @@ func unobservedGaps(im *meta.Image, l link.Link, topics []link.Topic) []mirrors.
 		}
 	}
 	return n.Problems
-}
-
-func countRecords(n int64) string {
-	if n == 1 {
-		return "1 record"
-	}
-	return fmt.Sprint(n, " records")
 }
 
 // caughtUpMs is the lag up to which a mirror has nothing left to wait for.

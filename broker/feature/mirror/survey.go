@@ -102,10 +102,7 @@ func surveySource(ctx context.Context, src *source.Cluster, l link.Link, only mi
 const topicsPerRequest = 200
 
 func (s *survey) describe(ctx context.Context, src *source.Cluster, names []string, im *meta.Image) error {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	for _, name := range names {
-		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
-	}
+	req := source.NewDescribeConfigs(kmsg.ConfigResourceTypeTopic, names)
 	var resp *kmsg.DescribeConfigsResponse
 	var ids map[string]meta.ID // the request has only names, which may belong to other topics by now
 	err := src.With(ctx, source.AnyBroker, func(conn *source.Conn) error {

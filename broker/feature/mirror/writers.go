@@ -128,10 +128,10 @@ func (p *promotion) askTransactionalIDs(writers map[string]map[int64]bool) map[i
 		producers = slices.AppendSeq(producers, maps.Keys(ids))
 	}
 	names := map[int64]string{}
+	if len(producers) == 0 {
+		return names
+	}
 	for _, broker := range p.found.metadata.Brokers {
-		if len(producers) == 0 {
-			break
-		}
 		req := kmsg.NewPtrListTransactionsRequest()
 		req.ProducerIDFilters = producers
 		resp, err := source.Do[*kmsg.ListTransactionsResponse](p.ctx, p.source, broker, req)

@@ -1,7 +1,10 @@
 // Package schema defines what a parsed schema can do. It has no state. Package framing says how a record names its schema.
 //
 // The packages avro, protobuf and jsonschema implement [Schema], and package formats chooses among them. Package cache finds
-// schemas by ID in a registry. The registry itself is package broker/feature/schema/registry.
+// schemas by ID in a registry. The registry itself is package registry, and package schemas has its requests.
+//
+// broker/feature_schema.go connects these seams: configs (package schemaconfig); check an append (package validate); and extend the
+// controller, answer a request and an HTTP port (package registry). It offers [Decoders] to the filters of other features.
 //
 // # Invariants
 //

@@ -1,12 +1,17 @@
 // Package tier keeps the older records of partitions in a remote store, and runs the backups. docs/tiered-storage.md describes the
 // behaviour. It uses Kafka's configs (KIP-405), but not its design.
 //
-//	store     the S3 and file clients
-//	format    names, objects, manifests and encryption
-//	state     what the metadata log holds: one pointer for each partition, and the list of backups
-//	archive   how a leader uploads and deletes
-//	cache     how records are read; package replication hides the seam from its callers
-//	backup    makes, expires, verifies and restores backups
+//	tierconfig  the configs
+//	tiers       the requests of clients
+//	store       the S3 and file clients
+//	format      names, objects, manifests and encryption
+//	state       what the metadata log holds: one pointer for each partition, and the list of backups
+//	archive     how a leader uploads and deletes
+//	cache       how records are read; package replication hides the seam from its callers
+//	backup      makes, expires, verifies and restores backups
+//
+// broker/feature_tier.go connects these seams: configs; read below the local start, and hold back a deletion (remotelog.go); run a
+// task for each partition (service.go); extend the controller (controller.go); and answer a request (requests.go).
 //
 // This package decides when. The leader of a partition has a term, which plan.go examines four times a second, and whose steps
 // (steps.go, flush.go) run on a few workers. Writes do not pass through here.

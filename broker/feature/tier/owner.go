@@ -275,7 +275,7 @@ func hasNoObjects(im *meta.Image) bool {
 func (s *Service) awaitsBrokers(o state.Owner) bool {
 	own := s.bucket.Keys.Current()
 	return own != o.Key && (own != format.Plain || o.Key == "") ||
-		slices.ContainsFunc(activeBrokers(s.opts.Image()), func(id int32) bool { return !slices.Contains(o.Brokers, id) })
+		slices.ContainsFunc(s.opts.Image().ActiveBrokers(), func(id int32) bool { return !slices.Contains(o.Brokers, id) })
 }
 
 // replaceOwner commits the next owner, writes its object and deletes the older ones of names.

@@ -146,7 +146,7 @@ func (s *Service) ask(ctx context.Context, broker int32, q nodeQuery) (a nodeAns
 func (s *Service) askBrokers(ctx context.Context, q nodeQuery, answered func(broker int32, a nodeAnswer, err error)) {
 	var mu sync.Mutex
 	var asking sync.WaitGroup
-	for _, broker := range activeBrokers(s.opts.Image()) {
+	for _, broker := range s.opts.Image().ActiveBrokers() {
 		asking.Go(func() {
 			a, err := s.ask(ctx, broker, q)
 			mu.Lock()

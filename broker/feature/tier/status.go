@@ -90,14 +90,14 @@ func (s *Service) describePartitions(topic string) (all []tiers.Partition) {
 // stats describes the partitions that this broker leads.
 type stats struct {
 	tiers.Node
-	partitions, remoteBytes int64
-	failure                 string // of one of them
+	remoteBytes int64
+	failure     string // of one of them
 }
 
 func (s *Service) stats() (x stats) {
 	x.ID, x.Problem, x.Unreadable = s.opts.Image().NodeID, text(s.storeProblem()), s.cache.Unreadable.Load()
 	s.describeTerms("", func(p tiers.Partition, problem error) {
-		x.partitions, x.remoteBytes = x.partitions+1, x.remoteBytes+p.RemoteBytes
+		x.remoteBytes += p.RemoteBytes
 		x.LagBytes, x.LagMs = x.LagBytes+p.LagBytes, max(x.LagMs, p.LagMs)
 		if problem != nil {
 			x.Failing, x.failure = x.Failing+1, text(problem)
@@ -134,9 +134,7 @@ func (s *Service) describeCopying(x *stats) {
 func (s *Service) describeNode() tiers.Node {
 	x := s.stats()
 	x.Keys, x.KeyFileExposed = s.bucket.Keys.IDs(), s.bucket.Keys.Exposed()
-	if x.Problem == "" {
-		x.Problem = x.failure
-	}
+	x.Problem = cmp.Or(x.Problem, x.failure)
 	return x.Node
 }
 
@@ -188,10 +186,8 @@ func newestBackup(im *meta.Image) (b state.Backup) {
 
 func (s *Service) backupIsLate() bool {
 	im := s.opts.Image()
-	interval, sinceMs := backup.Interval(im), newestBackup(im).CreatedMs
-	if sinceMs == 0 {
-		sinceMs = max(state.RoundsOf(im).BeganMs, s.createdMs)
-	}
+	interval := backup.Interval(im)
+	sinceMs := cmp.Or(newestBackup(im).CreatedMs, max(state.RoundsOf(im).BeganMs, s.createdMs))
 	return interval > 0 && s.opts.NowMs()-sinceMs > (3*interval+10*time.Minute).Milliseconds()
 }
 

@@ -16,15 +16,6 @@ import (
 	"millrace/replication/election"
 )
 
-func activeBrokers(im *meta.Image) (ids []int32) {
-	for _, b := range im.Brokers {
-		if b.Status == election.Active {
-			ids = append(ids, b.ID)
-		}
-	}
-	return ids
-}
-
 func sumOfEpochs(im *meta.Image) (sum int64) {
 	for _, b := range im.Brokers {
 		if b.Status == election.Active {
@@ -35,7 +26,7 @@ func sumOfEpochs(im *meta.Image) (sum int64) {
 }
 
 func supervises(im *meta.Image) bool {
-	active := activeBrokers(im)
+	active := im.ActiveBrokers()
 	return len(active) > 0 && active[0] == im.NodeID
 }
 
@@ -66,21 +57,11 @@ func (s *Service) supervise() {
 
 // awaitImage returns false if the context ends before an image fits.
 func (s *Service) awaitImage(ctx context.Context, fits func(*meta.Image) bool) bool {
-	for ctx.Err() == nil {
-		changed := s.replicas.Changed()
-		if fits(s.opts.Image()) {
-			return true
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-		}
-	}
-	return false
+	return s.replicas.Await(ctx, func() bool { return fits(s.opts.Image()) })
 }
 
 func (s *Service) keepOwner(ctx context.Context) {
-	var renewAt time.Time
+	var renewAt, failingSince time.Time
 	var epochs int64 // of the brokers at the last renewal; one that has restarted may have a new place
 	for failures := 0; ctx.Err() == nil; {
 		pause, current := time.Second, sumOfEpochs(s.opts.Image())
@@ -93,19 +74,16 @@ func (s *Service) keepOwner(ctx context.Context) {
 				renewAt, epochs = time.Now().Add(ownerRenewal), current
 			}
 		}
-		switch last := s.supervisorFailure.Load(); {
-		case err == nil:
+		if err == nil {
 			s.supervisorFailure.Store(nil)
-			failures = -1
-		case last == nil:
-			s.supervisorFailure.Store(&lastingError{err, time.Now()})
-		default:
-			s.supervisorFailure.Store(&lastingError{err, last.since})
+			failures = 0
+		} else {
+			if failures == 0 {
+				failingSince = time.Now()
+			}
+			s.supervisorFailure.Store(&lastingError{err, failingSince})
+			pause, failures = retryBackoff.Delay(failures), failures+1
 		}
-		if err != nil {
-			pause = retryBackoff.Delay(failures)
-		}
-		failures++
 		wait.Sleep(ctx.Done(), wait.RoundUp(pause))
 	}
 }

@@ -189,6 +189,21 @@ func (m *Manager) Changed() <-chan struct{} {
 	return m.changed
 }
 
+// Await calls done now and after each change, until that returns true. It returns false if ctx ends first.
+func (m *Manager) Await(ctx context.Context, done func() bool) bool {
+	for ctx.Err() == nil {
+		changed := m.Changed()
+		if done() {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+	return false
+}
+
 // Generation increases after each change that Changed reports. It does not block.
 func (m *Manager) Generation() uint64 { return m.generation.Load() }
 

@@ -42,7 +42,8 @@ func (i *issuer) addNode(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	return s.createFiles(files, "Add the configs that you have added on the other nodes, such as "+tierconfig.StoreURL+", to server.properties.\n"+
+	return s.createFiles(files, "Add the configs that you have added on the other nodes, such as "+tierconfig.StoreURL+
+		", to server.properties.\n"+
 		"Copy "+i.path(nodeDir(int(id)))+" to the node's machine, and run this in it:\n  millrace serve --config server.properties\n"+
 		"If it replaces a node, update bootstrap.servers in all profiles and clients.")
 }

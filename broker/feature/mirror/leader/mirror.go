@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"millrace/broker/feature/mirror/link"
 	"millrace/broker/meta"
 	"millrace/broker/node/replica"
@@ -133,9 +135,9 @@ const (
 func (m *mirror) keepUp() {
 	for range wait.Ticks(m.ctx.Done(), keepUpInterval) {
 		im := m.service.opts.Image()
-		var writes sync.WaitGroup
 		var updates []link.PartitionUpdate
-		slots := make(chan struct{}, maxStartWrites)
+		var writes errgroup.Group
+		writes.SetLimit(maxStartWrites)
 		terms := m.currentTerms()
 		for _, t := range terms {
 			v, err := t.view()
@@ -146,14 +148,10 @@ func (m *mirror) keepUp() {
 				updates = append(updates, t.update(state))
 			}
 			if t.wantedStart(im) > v.start && !t.replica.Log().Dir().Stalled() {
-				slots <- struct{}{}
-				writes.Go(func() {
-					defer func() { <-slots }()
-					t.followStartIfCopying()
-				})
+				writes.Go(t.followStartIfCopying)
 			}
 		}
-		writes.Wait()
+		_ = writes.Wait() // the log dir reports a failure, and the next round tries again
 		m.updates.Add(updates...)
 		m.sample()
 	}
@@ -161,11 +159,11 @@ func (m *mirror) keepUp() {
 
 // followStartIfCopying does not hold t.writing during the write, which would hold up the lane. A promotion that overtakes it
 // would have raised the log start offset as far.
-func (t *term) followStartIfCopying() {
-	if _, err := t.view(); err == nil {
-		// The log dir reports a failure, and the next round tries again.
-		_ = t.followStart(t.mirror.service.opts.Image(), t.replica.KeptFrom())
+func (t *term) followStartIfCopying() error {
+	if _, err := t.view(); err != nil {
+		return err
 	}
+	return t.followStart(t.mirror.service.opts.Image(), t.replica.KeptFrom())
 }
 
 func (m *mirror) sample() {

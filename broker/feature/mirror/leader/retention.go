@@ -34,12 +34,7 @@ func (l *lane) readDeleteRetention(entries []*entry) (read []*entry, _ error) {
 		byTopic[e.term.replica.Topic] = append(byTopic[e.term.replica.Topic], e)
 	}
 	for names := range slices.Chunk(slices.Collect(maps.Keys(byTopic)), retentionsPerRequest) {
-		req := kmsg.NewPtrDescribeConfigsRequest()
-		for _, name := range names {
-			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
-				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: []string{"delete.retention.ms"},
-			})
-		}
+		req := source.NewDescribeConfigs(kmsg.ConfigResourceTypeTopic, names, "delete.retention.ms")
 		ctx, cancel := context.WithTimeout(l.ctx, retentionTimeout)
 		resp, err := l.conn.Do(ctx, req)
 		cancel()

@@ -134,8 +134,7 @@ func (r *router) failUnplaced(terms []*term, err error) {
 var errNotOnSource = errors.New("the source has fewer partitions")
 
 // leaderIn returns the leader of the term's partition in a topic of the source, which may be nil.
-func (t *term) leaderIn(topic *source.Topic) (source.Leader, error) {
-	var none source.Leader
+func (t *term) leaderIn(topic *source.Topic) (none source.Leader, _ error) {
 	switch {
 	case topic == nil || errors.Is(topic.Err, kerr.UnknownTopicOrPartition):
 		return none, stop("the source no longer has the topic; keep this copy with `millrace mirror failover --topics`, or delete it")

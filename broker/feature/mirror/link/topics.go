@@ -2,7 +2,6 @@ package link
 
 import (
 	"maps"
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,11 +22,11 @@ type SourceTopic struct {
 // IsLocalConfig reports whether a topic config describes how one cluster stores the topic, so that a mirror does not copy it.
 func IsLocalConfig(key string) bool {
 	switch key {
-	case "min.insync.replicas", "durability", config.UncleanElection, config.LeaderThrottledReplicas, config.FollowerThrottledReplicas:
+	case "min.insync.replicas", "durability", config.UncleanElection, config.LeaderThrottledReplicas, config.FollowerThrottledReplicas,
+		config.CopiedByConfig, config.CopyEndingConfig, config.ReadOnlyTopic, config.ReadOnlyBy:
 		return true
 	}
-	writeConfigs := []string{config.CopiedByConfig, config.CopyEndingConfig, config.ReadOnlyTopic, config.ReadOnlyBy}
-	return slices.Contains(writeConfigs, key) || strings.HasPrefix(key, "remote.") || strings.HasPrefix(key, "local.retention.")
+	return strings.HasPrefix(key, "remote.") || strings.HasPrefix(key, "local.retention.")
 }
 
 // overrides returns those that the copy of s must have. local may be nil.

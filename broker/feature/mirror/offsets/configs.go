@@ -113,10 +113,7 @@ func (a *attempt) listConfigured(groups map[string]foundGroup) (ids []string) {
 
 // describeConfigs returns the overrides of the groups that the source has described.
 func (a *attempt) describeConfigs(ids []string) map[string]map[string]string {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	for _, id := range ids {
-		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: id})
-	}
+	req := source.NewDescribeConfigs(kmsg.ConfigResourceTypeGroupConfig, ids)
 	resp, err := source.Do[*kmsg.DescribeConfigsResponse](a.ctx, a.Source, source.AnyBroker, req)
 	if err != nil {
 		a.failed("read group configs on the source", err, ids...)

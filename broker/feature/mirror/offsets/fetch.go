@@ -65,15 +65,8 @@ func (a *attempt) add(g *answer, tp topicPartition, p position, code int16, leas
 
 // readGroups reads and copies the groups of one coordinator. It returns nil.
 func (a *attempt) readGroups(broker int32, groups []sourceGroup) error {
-	var byType [2][]sourceGroup
-	for _, g := range groups {
-		if g.share {
-			byType[1] = append(byType[1], g)
-		} else {
-			byType[0] = append(byType[0], g)
-		}
-	}
-	for _, same := range byType {
+	for _, share := range []bool{false, true} {
+		same := slices.DeleteFunc(slices.Clone(groups), func(g sourceGroup) bool { return g.share != share })
 		for batch := range slices.Chunk(same, groupsPerRequest) {
 			if !a.readBatch(broker, batch, len(groups)) {
 				return nil

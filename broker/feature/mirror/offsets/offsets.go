@@ -233,17 +233,12 @@ func (a *attempt) report() Report {
 }
 
 func nameGroups(groups []string) string {
-	slices.Sort(groups)
-	groups = slices.Compact(groups)
-	var names []string
-	for _, id := range groups[:min(len(groups), maxNamed)] {
-		names = append(names, source.Quote(id))
-	}
-	switch {
-	case len(groups) == 0:
+	if len(groups) == 0 {
 		return ""
-	case len(groups) > maxNamed:
-		return fmt.Sprintf(" (groups: %s and %d more)", strings.Join(names, ", "), len(groups)-maxNamed)
 	}
-	return fmt.Sprintf(" (groups: %s)", strings.Join(names, ", "))
+	names := slices.Compact(slices.Sorted(slices.Values(groups)))
+	for i := range min(len(names), maxNamed) {
+		names[i] = source.Quote(names[i])
+	}
+	return " (groups: " + source.List(names, maxNamed) + ")"
 }

@@ -150,10 +150,7 @@ func describeSome(acls []meta.ACL) string {
 		texts = append(texts, source.Quote(a.Principal+" on "+a.ResourceName))
 	}
 	slices.Sort(texts)
-	if texts = slices.Compact(texts); len(texts) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(texts[:most], ", "), len(texts)-most)
-	}
-	return strings.Join(texts, ", ")
+	return source.List(slices.Compact(texts), most)
 }
 
 func (s *selection) explain(p *Plan) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
 
 	"millrace/broker/meta"
 )
@@ -104,6 +105,15 @@ func newMetadataRequest(names []string) *kmsg.MetadataRequest {
 	return req
 }
 
+// NewDescribeConfigs returns a request for some configs of the named resources, or without keys for all.
+func NewDescribeConfigs(kind kmsg.ConfigResourceType, names []string, keys ...string) *kmsg.DescribeConfigsRequest {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	for _, n := range names {
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kind, ResourceName: n, ConfigNames: keys})
+	}
+	return req
+}
+
 func readTopic(r *kmsg.MetadataResponseTopic, brokers map[int32]string) *Topic {
 	t := &Topic{Name: *r.Topic, ID: r.TopicID, Internal: r.IsInternal, Err: CodeError(r.ErrorCode), operations: r.AuthorizedOperations}
 	if t.Err != nil {
@@ -168,23 +178,13 @@ func ByLeader(topics []*Topic) map[int32]map[*Topic][]int32 {
 const maxParallel = 8
 
 // EachBroker calls f for each entry, several at a time, and returns one of the errors.
-func EachBroker[V any](work map[int32]V, f func(broker int32, v V) error) (failure error) {
-	var mu sync.Mutex
-	var running sync.WaitGroup
-	slots := make(chan struct{}, maxParallel)
+func EachBroker[V any](work map[int32]V, f func(broker int32, v V) error) error {
+	var g errgroup.Group
+	g.SetLimit(maxParallel)
 	for broker, v := range work {
-		slots <- struct{}{}
-		running.Go(func() {
-			defer func() { <-slots }()
-			if err := f(broker, v); err != nil {
-				mu.Lock()
-				defer mu.Unlock()
-				failure = err
-			}
-		})
+		g.Go(func() error { return f(broker, v) })
 	}
-	running.Wait()
-	return failure
+	return g.Wait()
 }
 
 // EachOf is EachBroker for a list.

@@ -29,7 +29,7 @@ type verification struct {
 	bucket   archive.Bucket
 	deep     bool
 	deadline time.Time
-	checks   *errgroup.Group
+	checks   errgroup.Group
 
 	mu      sync.Mutex
 	outcome tiers.Outcome
@@ -65,7 +65,7 @@ func (s *Service) verify(ctx context.Context, c tiers.Command) (tiers.Outcome, e
 	if err != nil {
 		return tiers.Outcome{}, err
 	}
-	v := &verification{bucket: s.Bucket, deep: c.Deep, deadline: time.Now().Add(verifyTime), checks: new(errgroup.Group), lost: map[Partition]state.Offsets{}}
+	v := &verification{bucket: s.Bucket, deep: c.Deep, deadline: time.Now().Add(verifyTime), lost: map[Partition]state.Offsets{}}
 	v.checks.SetLimit(8)
 	var next *tiers.Cursor
 	all := slices.DeleteFunc(extentsOf(snapshot), func(x extent) bool { return c.Topic != "" && x.topic != c.Topic || excludes(c, x.topic) })

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -316,10 +318,7 @@ func (c *Cache) expire(e *entry) *entry {
 
 func (c *Cache) wakeWaiters(e *entry) {
 	c.mu.Lock()
-	waiters := make([]waker, 0, len(e.waiters))
-	for w := range e.waiters {
-		waiters = append(waiters, w)
-	}
+	waiters := slices.Collect(maps.Keys(e.waiters))
 	c.mu.Unlock()
 	for _, w := range waiters {
 		w.Wake()

@@ -46,9 +46,8 @@ type Keys struct {
 }
 
 type keyRing struct {
-	current KeyID
 	byID    map[KeyID][]byte
-	ids     []string // in the order of the file
+	ids     []string // in the order of the file; not empty
 	exposed bool
 }
 
@@ -78,11 +77,8 @@ func (k *Keys) Reload() error {
 		}
 		id := KeyID(hex.EncodeToString(derive(key, "id")[:6]))
 		ring.byID[id], ring.ids = key, append(ring.ids, string(id))
-		if ring.current == "" {
-			ring.current = id
-		}
 	}
-	if ring.current == "" {
+	if len(ring.ids) == 0 {
 		return fmt.Errorf("%s has no key; %s", k.file, keyAdvice)
 	}
 	info, err := os.Stat(k.file)
@@ -108,7 +104,7 @@ func (k *Keys) Exposed() bool {
 // Current returns the key for new objects.
 func (k *Keys) Current() KeyID {
 	if ring := k.ring.Load(); ring != nil {
-		return ring.current
+		return KeyID(ring.ids[0])
 	}
 	return Plain
 }

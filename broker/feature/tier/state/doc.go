@@ -1,6 +1,6 @@
 // Package state is the state of tiered storage and backups in the metadata log, and the rules by which it changes. It has no I/O.
 //
-// All of it is JSON in config records of resource type 0, like that of package link:
+// All of it is JSON in config records of resource type 0:
 //
 //	resource              key         value
 //	tier/TOPIC-ID/INDEX   pointer     Pointer
@@ -18,8 +18,8 @@
 // # Invariants
 //
 //   - Only the partition's current leader changes a Pointer, and only from the sequence number that it has read. The exceptions
-//     are a mirror's failback (Reset), a Suspicion and SkipsLost.
-//   - Start <= End. While a Pointer serves, neither decreases, except by Reset, or when its manifest is lost and the leader's log
+//     are a mirror's failback (Discard), a Suspicion and SkipsLost.
+//   - Start <= End. While a Pointer serves, neither decreases, except by Discard, or when its manifest is lost and the leader's log
 //     has all records.
 //   - A Topic exists before the first object of the topic does, and until the last one is gone.
 //   - A backup is pending before it reads a Pointer.
