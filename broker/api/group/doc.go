@@ -64,9 +64,9 @@
 //
 // # Mirrors
 //
-// A mirror lists the positions in its topics (mirrorlist.go), and changes them with a [Copy], in the same way. The coordinator
+// A mirror lists the positions in its topics (copylist.go), and changes them with a [Copy], in the same way. The coordinator
 // decides whether the source's position replaces the stored one. For that, a copied offset has a tagged field, and the list of a
-// share group's partitions has the start offsets that were copied (mirrorshare.go).
+// share group's partitions has the start offsets that were copied (copyshare.go).
 //
 // # Exclusive groups
 //
