@@ -12,15 +12,15 @@ import (
 	"millrace/net/wire"
 )
 
-// mirrorTag is the tagged field that marks the requests of a mirror, and the records of what they have stored. Kafka skips it.
-const mirrorTag = 10101
+// copyTag is the tagged field that marks the requests of a copier, and the records of what they have stored. Kafka skips it.
+const copyTag = 10101
 
-// mirrorField returns the value of mirrorTag, or nil if the request has none or does not come from a node.
-func mirrorField(c server.Client, tags *kmsg.Tags) []byte {
+// copyField returns the value of copyTag, or nil if the request has none or does not come from a node.
+func copyField(c server.Client, tags *kmsg.Tags) []byte {
 	if tags.Len() == 0 || c.User() != fair.Node {
 		return nil
 	}
-	return wire.TaggedField(tags, mirrorTag)
+	return wire.TaggedField(tags, copyTag)
 }
 
 // CopyAction is what a Copy does to each of its partitions.
@@ -36,16 +36,16 @@ const (
 	RewindPosition
 )
 
-// Copy is a mirror's change to the positions of one group. A partition fails with
+// Copy is a copier's change to the positions of one group. A partition fails with
 //
-//	INVALID_TOPIC_EXCEPTION      if the mirror no longer copies the topic
+//	INVALID_TOPIC_EXCEPTION      if the copier no longer copies the topic
 //	NON_EMPTY_GROUP              if the group has members
 //	INCONSISTENT_GROUP_PROTOCOL  if only one of the group and the Copy is of the share type
 //	UNSTABLE_OFFSET_COMMIT       if another commit is under way, or the position comes from a later read of the source
 //
 // A partition that keeps its position for any other reason succeeds.
 type Copy struct {
-	Mirror, Group string
+	Copier, Group string
 	Share         bool
 	Action        CopyAction
 	ReadMs        int64 // the cluster's time before the source was asked
@@ -69,8 +69,8 @@ type CopiedPosition struct {
 // Request returns the request for the group's coordinator.
 func (c *Copy) Request() *kmsg.OffsetCommitRequest {
 	req := &kmsg.OffsetCommitRequest{Version: 10, Group: c.Group, Generation: -1}
-	header := kbin.AppendBool(kbin.AppendInt8(kbin.AppendCompactString(nil, c.Mirror), int8(c.Action)), c.Share)
-	req.UnknownTags.Set(mirrorTag, kbin.AppendInt64(header, c.ReadMs))
+	header := kbin.AppendBool(kbin.AppendInt8(kbin.AppendCompactString(nil, c.Copier), int8(c.Action)), c.Share)
+	req.UnknownTags.Set(copyTag, kbin.AppendInt64(header, c.ReadMs))
 	for i, p := range c.Positions {
 		if i == 0 || p.Topic != c.Positions[i-1].Topic {
 			req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{TopicID: p.Topic})
@@ -78,7 +78,7 @@ func (c *Copy) Request() *kmsg.OffsetCommitRequest {
 		// The source's leader epochs mean nothing here, and a consumer that is given a higher one receives no records.
 		out := kmsg.OffsetCommitRequestTopicPartition{Partition: p.Partition, Offset: p.Offset, LeaderEpoch: -1, Metadata: &p.Metadata}
 		if p.Capped || p.SinceMs != 0 {
-			out.UnknownTags.Set(mirrorTag, kbin.AppendInt32(kbin.AppendInt64(kbin.AppendBool(nil, p.Capped), p.SinceMs), p.CutEpoch))
+			out.UnknownTags.Set(copyTag, kbin.AppendInt32(kbin.AppendInt64(kbin.AppendBool(nil, p.Capped), p.SinceMs), p.CutEpoch))
 		}
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, out)
@@ -89,28 +89,28 @@ func (c *Copy) Request() *kmsg.OffsetCommitRequest {
 // decodeCopy returns a Copy without its group and its positions.
 func decodeCopy(field []byte) (c Copy, ok bool) {
 	r := kbin.Reader{Src: field}
-	c.Mirror, c.Action, c.Share, c.ReadMs = r.CompactString(), CopyAction(r.Int8()), r.Bool(), r.Int64()
+	c.Copier, c.Action, c.Share, c.ReadMs = r.CompactString(), CopyAction(r.Int8()), r.Bool(), r.Int64()
 	known := c.Action == SetPosition || c.Action == RewindPosition || c.Action == DeletePosition && !c.Share
-	return c, r.Ok() && c.Mirror != "" && known
+	return c, r.Ok() && c.Copier != "" && known
 }
 
 // copiedPosition returns what the request of a Copy says about one of its offsets.
 func (c *commit) copiedPosition(o commitOffset) CopiedPosition {
-	r := kbin.Reader{Src: wire.TaggedField(&c.req.Topics[o.topic].Partitions[o.part].UnknownTags, mirrorTag)}
+	r := kbin.Reader{Src: wire.TaggedField(&c.req.Topics[o.topic].Partitions[o.part].UnknownTags, copyTag)}
 	return CopiedPosition{
 		Topic: o.topicID, Partition: o.partition, Offset: o.offset.offset, Metadata: o.metadata,
 		Capped: r.Bool(), SinceMs: r.Int64(), CutEpoch: r.Int32(), // zeros without the field
 	}
 }
 
-// StoredPosition is a group's position in one partition, as far as a mirror needs it.
+// StoredPosition is a group's position in one partition, as far as a copier needs it.
 type StoredPosition struct {
 	Topic        meta.ID
 	Partition    int32
 	Offset       int64
 	LeaderEpoch  int32
 	MetadataHash uint64
-	// Copied is set if a mirror has stored the position. StoredMs is then the ReadMs of its Copy.
+	// Copied is set if a copier has stored the position. StoredMs is then the ReadMs of its Copy.
 	Copied   bool
 	StoredMs int64
 }

@@ -14,7 +14,7 @@ import (
 	"millrace/net/wire"
 )
 
-// newMirrorBench returns a bench whose topic t1 is a copy in the mirror m.
+// newMirrorBench returns a bench whose topic t1 is a copy in the copier m.
 func newMirrorBench(t *testing.T) *bench {
 	b := newImageBench(t, nil)
 	b.configureCopy(config.CopiedByConfig, "m")
@@ -27,7 +27,7 @@ func (b *bench) configureCopy(key, value string) {
 
 // copyOf returns a Copy for partition 0 of t1 in the group g, which was read at the present time.
 func (b *bench) copyOf(offset int64) *Copy {
-	return &Copy{Mirror: "m", Group: "g", ReadMs: b.clock.UnixMilli(), Positions: []CopiedPosition{{Topic: b.image.Topic("t1").ID, Offset: offset}}}
+	return &Copy{Copier: "m", Group: "g", ReadMs: b.clock.UnixMilli(), Positions: []CopiedPosition{{Topic: b.image.Topic("t1").ID, Offset: offset}}}
 }
 
 // wantCopied sends c as a node, and checks its error and the offset that the group then has.
@@ -61,7 +61,7 @@ func TestAnEarlierReadOfTheSourceDoesNotReplaceALaterOne(t *testing.T) {
 func TestOnlyTheMirrorThatCopiesATopicSetsItsOffsets(t *testing.T) {
 	b := newMirrorBench(t)
 	other := b.copyOf(5)
-	other.Mirror = "other"
+	other.Copier = "other"
 	b.wantCopied("another mirror", other, kerr.InvalidTopicException, -1)
 	if groups := b.listed(); len(groups) > 0 {
 		t.Fatalf("a refused copy has created the groups %q", groups)
@@ -116,12 +116,12 @@ func TestTheFieldsOfMirrorsKeepTheirBytes(t *testing.T) {
 			t.Errorf("%s has the bytes %x, want %s", what, got, want)
 		}
 	}
-	c := Copy{Mirror: "m", Share: true, Action: RewindPosition, ReadMs: 3, Positions: []CopiedPosition{{Capped: true, SinceMs: 4, CutEpoch: 5}}}
+	c := Copy{Copier: "m", Share: true, Action: RewindPosition, ReadMs: 3, Positions: []CopiedPosition{{Capped: true, SinceMs: 4, CutEpoch: 5}}}
 	req := c.Request()
-	want("a copy", wire.TaggedField(&req.UnknownTags, mirrorTag), "026d"+"02"+"01"+"0000000000000003")
-	want("its partition", wire.TaggedField(&req.Topics[0].Partitions[0].UnknownTags, mirrorTag), "01"+"0000000000000004"+"00000005")
+	want("a copy", wire.TaggedField(&req.UnknownTags, copyTag), "026d"+"02"+"01"+"0000000000000003")
+	want("its partition", wire.TaggedField(&req.Topics[0].Partitions[0].UnknownTags, copyTag), "01"+"0000000000000004"+"00000005")
 	listing := Listing{"m", []int32{1}, []string{"g"}}.Request().(*kmsg.OffsetFetchRequest)
-	want("a listing", wire.TaggedField(&listing.UnknownTags, mirrorTag), "026d"+"0200000001"+"020267")
+	want("a listing", wire.TaggedField(&listing.UnknownTags, copyTag), "026d"+"0200000001"+"020267")
 	const id = "01000000000000000000000000000000"
 	want("a listed group", ListedGroup{"g", true, false, []StoredPosition{{meta.ID{1}, 2, 3, 4, 5, true, 6}}}.appendTo(nil),
 		"0267"+"0100"+"02"+id+"00000002"+"0000000000000003"+"00000004"+"0000000000000005"+"01"+"0000000000000006")

@@ -9,10 +9,10 @@ import (
 	"millrace/net/fair"
 )
 
-// serveCopy serves Copy.Request, given its tagged field. A mirror counts as a user, so its source cannot take all of the memory.
+// serveCopy serves Copy.Request, given its tagged field. A copier counts as a user, so its source cannot take all of the memory.
 func (s *Service) serveCopy(req *kmsg.OffsetCommitRequest, field []byte, reply func(*kmsg.OffsetCommitResponse)) {
 	m, ok := decodeCopy(field)
-	c := &commit{user: fair.User{Name: "mirror " + m.Mirror, Authenticated: true}, req: req, reply: reply, copy: &m}
+	c := &commit{user: fair.User{Name: "mirror " + m.Copier, Authenticated: true}, req: req, reply: reply, copy: &m}
 	sh := s.beginCommit(c)
 	if sh == nil {
 		return
@@ -49,12 +49,12 @@ func (sh *shard) endCopy(c *commit, err *kerr.Error) {
 	sh.commits.answer(sh, c)
 }
 
-// checkCopy removes the topics that the mirror no longer copies from c, and returns the error for all others. g may be nil.
+// checkCopy removes the topics that the copier no longer copies from c, and returns the error for all others. g may be nil.
 func (sh *shard) checkCopy(g *group, c *commit) *kerr.Error {
 	m, im := c.copy, sh.svc.opts.Image()
 	c.offsets = slices.DeleteFunc(c.offsets, func(o commitOffset) bool {
 		t := im.Source(im.TopicByID(o.topicID))
-		fenced := t == nil || t.Config.CopiedBy != m.Mirror || t.Config.CopyEnding
+		fenced := t == nil || t.Config.CopiedBy != m.Copier || t.Config.CopyEnding
 		if fenced {
 			c.setError(o, kerr.InvalidTopicException)
 		}

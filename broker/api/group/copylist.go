@@ -11,10 +11,10 @@ import (
 	"millrace/net/wire"
 )
 
-// Listing asks a coordinator for the positions of its groups in a mirror's topics. The answer is not
+// Listing asks a coordinator for the positions of its groups in a copier's topics. The answer is not
 // confirmed, so it may come from a coordinator that has just been replaced.
 type Listing struct {
-	Mirror string
+	Copier string
 	// Partitions are those of the offsets topic. The answer covers at least the first.
 	Partitions []int32
 	// Groups, if there are any, restricts the answer to them, and widens it to all topics.
@@ -35,14 +35,14 @@ const maxListingBytes = 1 << 20
 // Request returns the request for the leader of the partitions.
 func (l Listing) Request() kmsg.Request {
 	req := &kmsg.OffsetFetchRequest{Version: 10}
-	field := appendArray(kbin.AppendCompactString(nil, l.Mirror), l.Partitions, kbin.AppendInt32)
-	req.UnknownTags.Set(mirrorTag, appendArray(field, l.Groups, kbin.AppendCompactString))
+	field := appendArray(kbin.AppendCompactString(nil, l.Copier), l.Partitions, kbin.AppendInt32)
+	req.UnknownTags.Set(copyTag, appendArray(field, l.Groups, kbin.AppendCompactString))
 	return req
 }
 
 // Advance returns the groups in the response to Request, and removes the partitions that it covers from l.
 func (l *Listing) Advance(resp kmsg.Response) (groups []ListedGroup, _ error) {
-	r := &kbin.Reader{Src: wire.TaggedField(&resp.(*kmsg.OffsetFetchResponse).UnknownTags, mirrorTag)}
+	r := &kbin.Reader{Src: wire.TaggedField(&resp.(*kmsg.OffsetFetchResponse).UnknownTags, copyTag)}
 	code, covered := r.Int16(), int(r.Int32())
 	if code != 0 {
 		return nil, kerr.ErrorForCode(code)
@@ -84,7 +84,7 @@ func (s *Service) serveListing(req *kmsg.OffsetFetchRequest, field []byte) *kmsg
 		}
 	}
 	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
-	resp.UnknownTags.Set(mirrorTag, append(kbin.AppendInt32(kbin.AppendInt16(nil, code), int32(covered)), groups...))
+	resp.UnknownTags.Set(copyTag, append(kbin.AppendInt32(kbin.AppendInt16(nil, code), int32(covered)), groups...))
 	return resp
 }
 
@@ -103,7 +103,7 @@ func (sh *shard) appendListed(b []byte, l Listing) ([]byte, *kerr.Error) {
 		return b, nil
 	}
 	for _, g := range sh.groups {
-		if listed := g.listed(func(t *meta.Topic) bool { return t.Config.CopiedBy == l.Mirror }); len(listed.Positions) > 0 {
+		if listed := g.listed(func(t *meta.Topic) bool { return t.Config.CopiedBy == l.Copier }); len(listed.Positions) > 0 {
 			b = listed.appendTo(b)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"millrace/broker/meta"
 )
 
-// startMark says who has last set the start offset of a share partition in a mirror's topic. A start offset that differs from
+// startMark says who has last set the start offset of a share partition in a copier's topic. A start offset that differs from
 // its mark has been moved by local consumers. The zero value stands for state from before the topic became a copy.
 type startMark struct {
 	copied   bool
@@ -43,13 +43,13 @@ func (t *storedTopic) appendMarks(b []byte) []byte {
 		m := t.marks[partition]
 		return kbin.AppendInt64(kbin.AppendInt64(kbin.AppendBool(kbin.AppendInt32(b, partition), m.copied), m.offset), m.storedMs)
 	})
-	return append(kbin.AppendUvarint(kbin.AppendUvarint(append(b, 1), mirrorTag), uint32(len(field))), field...)
+	return append(kbin.AppendUvarint(kbin.AppendUvarint(append(b, 1), copyTag), uint32(len(field))), field...)
 }
 
 func (t *storedTopic) readMarks(r *kbin.Reader) {
 	for tags := r.Uvarint(); tags > 0 && r.Ok(); tags-- {
 		tag, field := r.Uvarint(), kbin.Reader{Src: r.Span(int(r.Uvarint()))}
-		for n := field.CompactArrayLen(); tag == mirrorTag && n > 0 && field.Ok(); n-- {
+		for n := field.CompactArrayLen(); tag == copyTag && n > 0 && field.Ok(); n-- {
 			t.setMark(field.Int32(), startMark{field.Bool(), field.Int64(), field.Int64()})
 		}
 	}
@@ -114,7 +114,7 @@ type startChange struct {
 	call *stateCall // nil if only the mark changes
 }
 
-// applyStarts stores each mark after its state, so that the mirror repeats a change that a failover has interrupted.
+// applyStarts stores each mark after its state, so that the copier repeats a change that a failover has interrupted.
 func (g *shareGroup) applyStarts(c *commit, starts map[sharestate.Key]int64, end func(*kerr.Error)) {
 	topics, changes := g.planStarts(c, starts)
 	finish := func(err *kerr.Error) {

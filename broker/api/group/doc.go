@@ -62,9 +62,10 @@
 // them past records that nobody can receive (queueleader.go). These are Kafka's requests with a tagged field, which counts
 // only if a node has sent it. Clients cannot move such a group past records by accident (queueguard.go, logend.go).
 //
-// # Mirrors
+// # Copied positions
 //
-// A mirror lists the positions in its topics (copylist.go), and changes them with a [Copy], in the same way. The coordinator
+// A copier, such as a mirror, is the writer that config.Topic.CopiedBy names.
+// It lists the positions in its topics (copylist.go), and changes them with a [Copy], in the same way. The coordinator
 // decides whether the source's position replaces the stored one. For that, a copied offset has a tagged field, and the list of a
 // share group's partitions has the start offsets that were copied (copyshare.go).
 //

@@ -70,7 +70,7 @@ func (g *group) expire() {
 // auto.offset.reset, the group would otherwise repeat the records that are kept for other groups, or skip unread ones.
 // Neither does the progress of a redrive, because the next run would send all dead letters again.
 //
-// Nor does a copied offset while its topic is a copy. The mirror deletes it when the source does. If the source is unreachable, a
+// Nor does a copied offset while its topic is a copy. The copier deletes it when the source does. If the source is unreachable, a
 // failover needs the offset.
 //
 // A partition with a pending offset does not expire, because the tombstone would delete the pending offset too.
@@ -91,7 +91,7 @@ func (g *group) expired(nowMs int64) (gone []topicPartition, all bool) {
 			if o.expireMs >= 0 {
 				old = nowMs >= o.expireMs
 			}
-			if old && !g.pendingOffsets.has(topicPartition{topic, p}) && !(o.copied && g.sh.isMirrored(topic)) {
+			if old && !g.pendingOffsets.has(topicPartition{topic, p}) && !(o.copied && g.sh.isCopied(topic)) {
 				gone = append(gone, topicPartition{topic, p})
 			} else {
 				all = false
@@ -101,7 +101,7 @@ func (g *group) expired(nowMs int64) (gone []topicPartition, all bool) {
 	return gone, all
 }
 
-func (sh *shard) isMirrored(topic string) bool {
+func (sh *shard) isCopied(topic string) bool {
 	im := sh.svc.opts.Image()
 	t := im.Source(im.Topic(topic))
 	return t != nil && t.Config.CopiedBy != ""

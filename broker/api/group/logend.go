@@ -26,7 +26,7 @@ const (
 // compareWithLogEnds sets the placements of c. If a local replica does not have an offset, it blocks until the leader has answered.
 // Waiting on the caller's goroutine keeps the requests of a connection in order.
 func (s *Service) compareWithLogEnds(c *commit) {
-	if c.raises || c.copy != nil || s.opts.Image == nil { // leaders and mirrors choose offsets in the log
+	if c.raises || c.copy != nil || s.opts.Image == nil { // leaders and copiers choose offsets in the log
 		return
 	}
 	im := s.opts.Image()

@@ -16,7 +16,7 @@ import (
 // OffsetCommit handles the OffsetCommit request (key 8, versions 2-10; version 10 uses topic IDs). It calls reply once,
 // when the offsets are written and visible or the commit has failed.
 func (s *Service) OffsetCommit(client server.Client, req *kmsg.OffsetCommitRequest, reply func(*kmsg.OffsetCommitResponse)) {
-	if field := mirrorField(client, &req.UnknownTags); field != nil {
+	if field := copyField(client, &req.UnknownTags); field != nil {
 		s.serveCopy(req, field, reply)
 		return
 	}
@@ -87,7 +87,7 @@ type commit struct {
 	reply      func(*kmsg.OffsetCommitResponse)
 	producer   *coordinator.Producer // nil outside a transaction
 	raises     bool                  // see NewRaiseRequest
-	copy       *Copy                 // nil unless it comes from a mirror
+	copy       *Copy                 // nil unless it comes from a copier
 	offsets    []commitOffset
 	deadline   time.Duration
 	answered   bool

@@ -27,7 +27,7 @@ func (s *Service) OffsetFetch(c server.Client, req *kmsg.OffsetFetchRequest, rep
 		reply(s.moves.answer(req, since))
 		return
 	}
-	if field := mirrorField(c, &req.UnknownTags); field != nil {
+	if field := copyField(c, &req.UnknownTags); field != nil {
 		reply(s.serveListing(req, field))
 		return
 	}

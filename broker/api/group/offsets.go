@@ -7,7 +7,7 @@ type offset struct {
 	offset      int64
 	leaderEpoch int32 // -1 if unknown
 	lineage
-	copied   bool // a mirror has stored it, and commitMs is when that asked its source
+	copied   bool // a copier has stored it, and commitMs is when that asked its source
 	metadata string
 	commitMs int64    // wall-clock time of the commit
 	expireMs int64    // expiry time requested by an old client, or -1

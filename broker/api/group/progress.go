@@ -20,7 +20,7 @@ type Progress struct {
 type PartitionOffset struct {
 	Partition int32
 	Offset    int64
-	CommitMs  int64 // 0 in a share group, and for an offset that a mirror has copied
+	CommitMs  int64 // 0 in a share group, and for an offset that a copier has copied
 }
 
 // Progress returns the progress of every group that this broker coordinates. It visits every offset, so it is meant for

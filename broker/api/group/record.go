@@ -37,7 +37,7 @@ func offsetRecord(group, topic string, partition int32, o offset) coordinator.Re
 		v.TopicID = o.topicID
 	}
 	if o.copied {
-		v.UnknownTags.Set(mirrorTag, []byte{1})
+		v.UnknownTags.Set(copyTag, []byte{1})
 	}
 	o.lineage.store(&v.UnknownTags)
 	if o.expireMs >= 0 {
@@ -173,7 +173,7 @@ func decodeOffset(value []byte) (offset, error) {
 		return offset{}, fmt.Errorf("decode offset commit value: %w", err)
 	}
 	o := offset{offset: v.Offset, leaderEpoch: -1, lineage: lineageOf(&v.UnknownTags), metadata: v.Metadata,
-		commitMs: v.CommitTimestamp, expireMs: -1, topicID: v.TopicID, copied: wire.TaggedField(&v.UnknownTags, mirrorTag) != nil}
+		commitMs: v.CommitTimestamp, expireMs: -1, topicID: v.TopicID, copied: wire.TaggedField(&v.UnknownTags, copyTag) != nil}
 	if v.Version >= 3 {
 		o.leaderEpoch = v.LeaderEpoch
 	}

@@ -81,7 +81,7 @@ type storedTopic struct {
 	name                      string
 	initializing, initialized []int32             // sorted
 	deleting                  bool                // the deletion of all its partitions' state has begun
-	marks                     map[int32]startMark // only while the topic is a mirror's copy
+	marks                     map[int32]startMark // only while the topic is a copier's copy
 }
 
 // leadingInitialized returns how many partitions, from 0 on and without a gap, have state. t may be nil.

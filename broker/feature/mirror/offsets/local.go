@@ -50,7 +50,7 @@ func (a *attempt) list(only []string) (map[string]group.ListedGroup, error) {
 		if broker < 0 {
 			return kerr.CoordinatorNotAvailable
 		}
-		for l := (group.Listing{Mirror: a.Link.Name, Partitions: partitions, Groups: only}); len(l.Partitions) > 0; {
+		for l := (group.Listing{Copier: a.Link.Name, Partitions: partitions, Groups: only}); len(l.Partitions) > 0; {
 			resp, err := a.call(broker, l.Request())
 			if err != nil {
 				return err
@@ -79,7 +79,7 @@ func (a *attempt) send(changes ...group.Copy) {
 	a.sent.Go(func() {
 		defer func() { <-a.sending }()
 		for _, c := range changes {
-			c.Mirror, c.ReadMs = a.Link.Name, a.readMs
+			c.Copier, c.ReadMs = a.Link.Name, a.readMs
 			for chunk := range slices.Chunk(c.Positions, positionsPerRequest) {
 				c.Positions = chunk
 				a.sendOne(&c)

@@ -236,7 +236,7 @@ func TestOnlyANodeCanListThePositionsForAMirror(t *testing.T) {
 	a.CreateTopic("t", ct.OnFirst)
 	b.CopyFrom(a)
 	commitWith(b, "g", 0, -1, "")
-	listing := group.Listing{Mirror: ct.MirrorName, Partitions: []int32{0, 1}}
+	listing := group.Listing{Copier: ct.MirrorName, Partitions: []int32{0, 1}}
 	if groups, err := listing.Advance(b.Node(1).Do(listing.Request())); err == nil {
 		t.Errorf("a client has listed %+v", groups)
 	}
