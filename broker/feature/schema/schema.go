@@ -67,12 +67,7 @@ type Definition struct {
 }
 
 // Language returns the Type, which is never empty.
-func (d Definition) Language() Type {
-	if d.Type == "" {
-		return Avro
-	}
-	return d.Type
-}
+func (d Definition) Language() Type { return cmp.Or(d.Type, Avro) }
 
 // Import is a resolved Reference. In a list of them, each follows those that it uses, and no name occurs twice.
 type Import struct{ Name, Text string }

@@ -93,11 +93,3 @@ func (r *resolver) add(ref schema.Reference) error {
 	r.imports = append(r.imports, schema.Import{Name: ref.Name, Text: d.Text})
 	return nil
 }
-
-// Serialized returns the base64 descriptor of a Protobuf schema.
-func Serialized(s schema.Schema) string { return protobuf.Serialized(s) }
-
-// Resolved returns the text of an Avro schema with its imports inlined. The error is a *schema.SyntaxError.
-func Resolved(d schema.Definition, imports []schema.Import) (string, error) {
-	return avro.Resolved(d.Text, imports)
-}

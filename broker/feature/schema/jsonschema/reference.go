@@ -1,6 +1,7 @@
 package jsonschema
 
 import (
+	"cmp"
 	"net/url"
 	"strconv"
 	"strings"
@@ -206,10 +207,7 @@ func (c *compiler) findResource(ref reference, location string) *resource {
 		return r
 	}
 	absolute := c.join(ref.at, ref.from.resource, location).String()
-	if r := c.byAddress[address{ref.at.document, absolute}]; r != nil {
-		return r
-	}
-	return c.byAddress[address{nil, absolute}]
+	return cmp.Or(c.byAddress[address{ref.at.document, absolute}], c.byAddress[address{nil, absolute}])
 }
 
 // followPointer returns the node at a JSON pointer, or nil.

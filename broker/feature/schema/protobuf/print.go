@@ -42,11 +42,7 @@ func (c *compiler) print(root linker.Result, normalize bool) (string, error) {
 // fromDescriptor reports whether the descriptor is a client's, and not a result of the compiler.
 func (p *printer) fromDescriptor() bool { return p.declared == nil }
 
-func (p *printer) fail(err error) {
-	if p.err == nil {
-		p.err = err
-	}
-}
+func (p *printer) fail(err error) { p.err = cmp.Or(p.err, err) }
 
 func (p *printer) line(format string, args ...any) {
 	if p.err != nil {
@@ -55,9 +51,7 @@ func (p *printer) line(format string, args ...any) {
 	if p.blankLine {
 		p.out, p.blankLine = append(p.out, '\n'), false
 	}
-	for range p.indent {
-		p.out = append(p.out, "  "...)
-	}
+	p.out = append(p.out, strings.Repeat("  ", p.indent)...)
 	p.out = append(fmt.Appendf(p.out, format, args...), '\n')
 	p.checkSize(0)
 }

@@ -2,7 +2,6 @@ package protobuf
 
 import (
 	"strings"
-	"unicode/utf8"
 
 	"millrace/broker/feature/schema"
 )
@@ -119,8 +118,5 @@ func (s *source) withoutBreaks(offset int) int {
 
 // place gives an error the position of an offset in the text.
 func (s *source) place(offset int, err *schema.SyntaxError) *schema.SyntaxError {
-	before := s.text[:min(offset, len(s.text))]
-	err.Line = 1 + strings.Count(before, "\n")
-	err.Column = 1 + utf8.RuneCountInString(before[strings.LastIndexByte(before, '\n')+1:])
-	return err
+	return schema.ErrorAt(s.text, min(offset, len(s.text)), err.Message)
 }

@@ -37,6 +37,14 @@ const (
 	maxDurationSeconds  = 315576000000
 )
 
+// standardForms has the messages of the package google.protobuf that are not ordinary.
+var standardForms = map[protoreflect.Name]form{
+	"DoubleValue": wrapperForm, "FloatValue": wrapperForm, "BoolValue": wrapperForm, "StringValue": wrapperForm, "BytesValue": wrapperForm,
+	"Int64Value": wrapperForm, "UInt64Value": wrapperForm, "Int32Value": wrapperForm, "UInt32Value": wrapperForm,
+	"Struct": containerForm, "ListValue": containerForm, "Value": valueForm,
+	"Timestamp": timestampForm, "Duration": durationForm, "FieldMask": fieldMaskForm, "Any": anyForm,
+}
+
 func formOf(d protoreflect.MessageDescriptor) form {
 	if isDecimal(d) {
 		return decimalForm
@@ -44,23 +52,7 @@ func formOf(d protoreflect.MessageDescriptor) form {
 	if d.FullName().Parent() != "google.protobuf" || standardFile(d.ParentFile().Path()) == nil {
 		return ordinary
 	}
-	switch d.Name() {
-	case "DoubleValue", "FloatValue", "Int64Value", "UInt64Value", "Int32Value", "UInt32Value", "BoolValue", "StringValue", "BytesValue":
-		return wrapperForm
-	case "Struct", "ListValue":
-		return containerForm
-	case "Value":
-		return valueForm
-	case "Timestamp":
-		return timestampForm
-	case "Duration":
-		return durationForm
-	case "FieldMask":
-		return fieldMaskForm
-	case "Any":
-		return anyForm
-	}
-	return ordinary
+	return standardForms[d.Name()]
 }
 
 // wellKnown writes a message in its special form, or as an object if that form cannot hold it.

@@ -209,7 +209,5 @@ func (r *request) lookUp() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	answer := describeVersion(found)
-	err = r.applyFormat(&answer)
-	return answer, err
+	return r.formatted(describeVersion(found))
 }

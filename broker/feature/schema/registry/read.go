@@ -8,7 +8,8 @@ import (
 	"strings"
 
 	"millrace/broker/feature/schema"
-	"millrace/broker/feature/schema/formats"
+	"millrace/broker/feature/schema/avro"
+	"millrace/broker/feature/schema/protobuf"
 	"millrace/broker/feature/schema/registry/catalog"
 	"millrace/broker/feature/schema/schemas"
 )
@@ -69,7 +70,7 @@ func (r *request) getSchema() (any, error) {
 		}
 	})
 	if err == nil {
-		err = r.applyFormat(&answer.Version)
+		answer.Version, err = r.formatted(answer.Version)
 	}
 	return answer, err
 }
@@ -78,33 +79,33 @@ func (r *request) getSchemaText() (any, error) {
 	var v schemas.Version
 	err := r.withSchema(func(_ *catalog.Catalog, s *catalog.Schema) { v = describeSchema(s) })
 	if err == nil {
-		err = r.applyFormat(&v)
+		v, err = r.formatted(v)
 	}
 	return plainText(v.Text), err
 }
 
-// applyFormat replaces the text of a Protobuf schema with its descriptor, or inlines the references of an Avro schema, if the request
+// formatted replaces the text of a Protobuf schema with its descriptor, or inlines the references of an Avro schema, if the request
 // asks for that.
-func (r *request) applyFormat(v *schemas.Version) error {
+func (r *request) formatted(v schemas.Version) (_ schemas.Version, err error) {
 	switch format := strings.ToLower(r.query.Get("format")); {
 	case format == "serialized" && v.Type == schema.Protobuf:
-		return r.inSlot(func() error {
+		err = r.inSlot(func() error {
 			parsed, err := r.parseStored(v.Definition)
 			if err == nil {
-				v.Text = formats.Serialized(parsed)
+				v.Text = protobuf.Serialized(parsed)
 			}
 			return err
 		})
 	case format == "resolved" && v.Language() == schema.Avro && len(v.References) > 0:
-		return r.inSlot(func() error {
+		err = r.inSlot(func() error {
 			imports, err := r.importsOf(v.Definition)
 			if err == nil {
-				v.Text, err = formats.Resolved(v.Definition, imports)
+				v.Text, err = avro.Resolved(v.Text, imports)
 			}
 			return err
 		})
 	}
-	return nil
+	return v, err
 }
 
 type subjectVersion struct {
@@ -323,7 +324,7 @@ func (r *request) describeNamedVersion() (answer schemas.Version, _ error) {
 		return err
 	})
 	if err == nil {
-		err = r.applyFormat(&answer)
+		answer, err = r.formatted(answer)
 	}
 	return answer, err
 }
@@ -383,7 +384,5 @@ func (r *request) getByMetadata() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	answer := describeVersion(found)
-	err = r.applyFormat(&answer)
-	return answer, err
+	return r.formatted(describeVersion(found))
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -119,15 +120,7 @@ func Routes() (patterns []string) {
 }
 
 func (x *route) matches(path []string) bool {
-	if len(path) != len(x.path) {
-		return false
-	}
-	for i, part := range x.path {
-		if part[0] != '{' && part != path[i] {
-			return false
-		}
-	}
-	return true
+	return slices.EqualFunc(x.path, path, func(part, given string) bool { return part[0] == '{' || part == given })
 }
 
 // newRequest finds the route, checks the right that it names, and reads the parameters and a posted schema.

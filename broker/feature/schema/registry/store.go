@@ -291,14 +291,7 @@ func (s *store) append(ctx context.Context, t *term, records []catalog.Record) e
 		}
 		return ctx.Err()
 	}
-	var offset int64
-	var appending sync.WaitGroup
-	appending.Add(1)
-	t.replica.AppendAndWait(b, o, func(baseOffset int64, failure error) {
-		offset, err = baseOffset, failure
-		appending.Done()
-	})
-	appending.Wait()
+	offset, err := wait.Result(context.Background(), func(done func(int64, error)) { t.replica.AppendAndWait(b, o, done) })
 	switch {
 	case err == nil:
 		return nil

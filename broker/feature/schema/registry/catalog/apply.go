@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -203,11 +204,7 @@ func tidyJSON(text json.RawMessage) json.RawMessage {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
 	_ = d.Decode(&members)
-	for name, value := range members {
-		if value == nil {
-			delete(members, name)
-		}
-	}
+	maps.DeleteFunc(members, func(_ string, value any) bool { return value == nil })
 	if len(members) == 0 {
 		return nil
 	}
@@ -294,11 +291,9 @@ func (c *Catalog) applySettings(s *subject, kind Kind, r Record) error {
 	if err := json.Unmarshal(r.Value, &values); err != nil || values == nil {
 		return fmt.Errorf("a %s record is not a JSON object", kind)
 	}
-	for name, value := range values {
-		if name == "subject" || name == "offset" || name == "ts" || string(value) == "null" {
-			delete(values, name)
-		}
-	}
+	maps.DeleteFunc(values, func(name string, value json.RawMessage) bool {
+		return name == "subject" || name == "offset" || name == "ts" || string(value) == "null"
+	})
 	if s.settings == nil {
 		s.settings = map[Kind]*setting{}
 	}

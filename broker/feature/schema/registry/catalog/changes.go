@@ -1,12 +1,11 @@
 package catalog
 
 import (
-	"bytes"
-	"encoding/json"
 	"math"
 	"strconv"
 
 	"millrace/broker/feature/schema"
+	"millrace/broker/feature/schema/schemas"
 )
 
 // MovedGap is how many IDs are left out after the records have been copied from elsewhere. The copy may lack the last ones, while
@@ -14,11 +13,8 @@ import (
 const MovedGap = 1000
 
 func encode(v any) []byte {
-	var b bytes.Buffer
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
-	_ = e.Encode(v) // of strings, numbers and JSON that has been decoded
-	return bytes.TrimSuffix(b.Bytes(), []byte("\n"))
+	text, _ := schemas.Marshal(v) // of strings, numbers and JSON that has been decoded
+	return text
 }
 
 // keyOf returns the key under which something is stored, or a new one.
