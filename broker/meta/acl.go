@@ -140,8 +140,7 @@ type aclEdit struct {
 func (d *draft) acls() *aclEdit {
 	if d.security.acls == nil {
 		s := d.base.ACLs()
-		d.security.acls = &aclEdit{editOf(&s.byID), editOf(&s.byGrant), editOf(&s.patterns), editOf(&s.roles), map[int]int{}}
-		maps.Copy(d.security.acls.prefixCounts, s.prefixCounts)
+		d.security.acls = &aclEdit{editOf(&s.byID), editOf(&s.byGrant), editOf(&s.patterns), editOf(&s.roles), writableCopy(s.prefixCounts)}
 	}
 	return d.security.acls
 }
@@ -216,18 +215,15 @@ func (r *RemoveAccessControlEntryRecord) append(dst []byte) []byte {
 	return append(dst, noTags)
 }
 
-func decodeAccessControlEntry(r *kbin.Reader, _ uint32) Change {
+func decodeAccessControlEntry(r *kbin.Reader) Change {
 	c := &AccessControlEntryRecord{ID: r.Uuid()}
 	c.ResourceType, c.ResourceName = kmsg.ACLResourceType(r.Int8()), r.CompactString()
 	c.PatternType = kmsg.ACLResourcePatternType(r.Int8())
 	c.Principal, c.Host = r.CompactString(), r.CompactString()
 	c.Operation, c.Permission = kmsg.ACLOperation(r.Int8()), kmsg.ACLPermissionType(r.Int8())
-	skipTags(r)
 	return c
 }
 
-func decodeRemoveAccessControlEntry(r *kbin.Reader, _ uint32) Change {
-	c := &RemoveAccessControlEntryRecord{ID: r.Uuid()}
-	skipTags(r)
-	return c
+func decodeRemoveAccessControlEntry(r *kbin.Reader) Change {
+	return &RemoveAccessControlEntryRecord{ID: r.Uuid()}
 }

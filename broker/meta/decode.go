@@ -41,66 +41,64 @@ type recordDecoder struct {
 	decode     func(r *kbin.Reader, version uint32) Change // nil: the record is opaque
 }
 
+// untagged returns the decoder of a record that has only version 0, and no known tagged fields.
+func untagged(decode func(*kbin.Reader) Change) recordDecoder {
+	return recordDecoder{0, func(r *kbin.Reader, _ uint32) Change {
+		c := decode(r)
+		skipTags(r)
+		return c
+	}}
+}
+
 var decoders = map[uint32]recordDecoder{
 	keyRegisterBroker:           {4, decodeRegisterBroker},
-	keyUnregisterBroker:         {0, decodeUnregisterBroker},
-	keyTopic:                    {0, decodeTopic},
+	keyUnregisterBroker:         untagged(decodeUnregisterBroker),
+	keyTopic:                    untagged(decodeTopic),
 	keyPartition:                {2, decodePartition},
-	keyConfig:                   {0, decodeConfig},
+	keyConfig:                   untagged(decodeConfig),
 	keyPartitionChange:          {2, decodePartitionChange},
-	keyFenceBroker:              {0, decodeFencing(1)},
-	keyUnfenceBroker:            {0, decodeFencing(-1)},
-	keyRemoveTopic:              {0, decodeRemoveTopic},
-	keyDelegationToken:          {0, decodeDelegationToken},
-	keyUserScramCredential:      {0, decodeUserScramCredential},
-	keyFeatureLevel:             {0, decodeFeatureLevel},
-	keyClientQuota:              {0, decodeClientQuota},
-	keyProducerIDs:              {0, decodeProducerIDs},
+	keyFenceBroker:              untagged(decodeFencing(1)),
+	keyUnfenceBroker:            untagged(decodeFencing(-1)),
+	keyRemoveTopic:              untagged(decodeRemoveTopic),
+	keyDelegationToken:          untagged(decodeDelegationToken),
+	keyUserScramCredential:      untagged(decodeUserScramCredential),
+	keyFeatureLevel:             untagged(decodeFeatureLevel),
+	keyClientQuota:              untagged(decodeClientQuota),
+	keyProducerIDs:              untagged(decodeProducerIDs),
 	keyBrokerRegistrationChange: {3, decodeBrokerRegistrationChange},
-	keyAccessControlEntry:       {0, decodeAccessControlEntry},
-	keyRemoveAccessControlEntry: {0, decodeRemoveAccessControlEntry},
+	keyAccessControlEntry:       untagged(decodeAccessControlEntry),
+	keyRemoveAccessControlEntry: untagged(decodeRemoveAccessControlEntry),
 	keyNoOp:                     {0, func(*kbin.Reader, uint32) Change { return &NoOpRecord{} }},
 	keyZkMigrationState:         {0, nil},
-	keyRemoveUserScram:          {0, decodeRemoveUserScramCredential},
+	keyRemoveUserScram:          untagged(decodeRemoveUserScramCredential),
 	keyBeginTransaction:         {0, func(*kbin.Reader, uint32) Change { return &beginTransactionRecord{} }},
 	keyEndTransaction:           {0, func(*kbin.Reader, uint32) Change { return &endTransactionRecord{} }},
 	keyAbortTransaction:         {0, func(*kbin.Reader, uint32) Change { return &abortTransactionRecord{} }},
-	keyRemoveDelegationToken:    {0, decodeRemoveDelegationToken},
+	keyRemoveDelegationToken:    untagged(decodeRemoveDelegationToken),
 	keyRegisterController:       {0, nil},
-	keyClearElr:                 {0, decodeClearELR},
+	keyClearElr:                 untagged(decodeClearELR),
 	keyUnregisterController:     {0, nil},
 }
 
-// int32s reads a compact array. It returns nil for a null array.
-func int32s(r *kbin.Reader) []int32 {
-	n := r.CompactArrayLen() // at most the bytes left
-	if n < 0 || 4*int(n) > len(r.Src) {
-		if n > 0 {
-			r.Span(4 * int(n)) // marks the reader bad
-		}
+// array reads a compact array whose elements have size bytes. It returns nil for a null array.
+func array[T any](r *kbin.Reader, size int, read func() T) []T {
+	n := int(r.CompactArrayLen()) // at most the bytes left
+	if n < 0 {
 		return nil
 	}
-	v := make([]int32, n)
+	if size*n > len(r.Src) {
+		r.Span(size * n) // marks the reader bad
+		return nil
+	}
+	v := make([]T, n)
 	for i := range v {
-		v[i] = r.Int32()
+		v[i] = read()
 	}
 	return v
 }
 
-func ids(r *kbin.Reader) []ID {
-	n := r.CompactArrayLen()
-	if n < 0 || len(ID{})*int(n) > len(r.Src) {
-		if n > 0 {
-			r.Span(len(ID{}) * int(n))
-		}
-		return nil
-	}
-	v := make([]ID, n)
-	for i := range v {
-		v[i] = r.Uuid()
-	}
-	return v
-}
+func int32s(r *kbin.Reader) []int32 { return array(r, 4, r.Int32) }
+func ids(r *kbin.Reader) []ID       { return array(r, len(ID{}), func() ID { return r.Uuid() }) }
 
 // eachTag calls f with each tagged field. f need not read its field to the end.
 func eachTag(r *kbin.Reader, f func(tag uint32, r *kbin.Reader)) {
@@ -120,10 +118,8 @@ func eachTag(r *kbin.Reader, f func(tag uint32, r *kbin.Reader)) {
 
 func skipTags(r *kbin.Reader) { eachTag(r, func(uint32, *kbin.Reader) {}) }
 
-func decodeTopic(r *kbin.Reader, _ uint32) Change {
-	c := &TopicRecord{Name: r.CompactString(), ID: r.Uuid()}
-	skipTags(r)
-	return c
+func decodeTopic(r *kbin.Reader) Change {
+	return &TopicRecord{Name: r.CompactString(), ID: r.Uuid()}
 }
 
 // directories reads a list of directory IDs. Kafka uses small reserved IDs for replicas that are unassigned or whose
@@ -170,14 +166,12 @@ func decodePartition(r *kbin.Reader, version uint32) Change {
 	return c
 }
 
-func decodeConfig(r *kbin.Reader, _ uint32) Change {
-	c := &ConfigRecord{
+func decodeConfig(r *kbin.Reader) Change {
+	return &ConfigRecord{
 		Resource: Resource{Type: ResourceType(r.Int8()), Name: r.CompactString()},
 		Key:      r.CompactString(),
 		Value:    r.CompactNullableString(),
 	}
-	skipTags(r)
-	return c
 }
 
 func decodePartitionChange(r *kbin.Reader, _ uint32) Change {
@@ -216,28 +210,20 @@ func decodePartitionChange(r *kbin.Reader, _ uint32) Change {
 	return c
 }
 
-func decodeRemoveTopic(r *kbin.Reader, _ uint32) Change {
-	c := &RemoveTopicRecord{ID: r.Uuid()}
-	skipTags(r)
-	return c
+func decodeRemoveTopic(r *kbin.Reader) Change {
+	return &RemoveTopicRecord{ID: r.Uuid()}
 }
 
-func decodeFeatureLevel(r *kbin.Reader, _ uint32) Change {
-	c := &FeatureLevelRecord{Name: r.CompactString(), Level: r.Int16()}
-	skipTags(r)
-	return c
+func decodeFeatureLevel(r *kbin.Reader) Change {
+	return &FeatureLevelRecord{Name: r.CompactString(), Level: r.Int16()}
 }
 
-func decodeProducerIDs(r *kbin.Reader, _ uint32) Change {
-	c := &ProducerIDsRecord{BrokerID: r.Int32(), BrokerEpoch: r.Int64(), NextProducerID: r.Int64()}
-	skipTags(r)
-	return c
+func decodeProducerIDs(r *kbin.Reader) Change {
+	return &ProducerIDsRecord{BrokerID: r.Int32(), BrokerEpoch: r.Int64(), NextProducerID: r.Int64()}
 }
 
-func decodeUnregisterBroker(r *kbin.Reader, _ uint32) Change {
-	c := &UnregisterBrokerRecord{BrokerID: r.Int32(), BrokerEpoch: r.Int64()}
-	skipTags(r)
-	return c
+func decodeUnregisterBroker(r *kbin.Reader) Change {
+	return &UnregisterBrokerRecord{BrokerID: r.Int32(), BrokerEpoch: r.Int64()}
 }
 
 func decodeRegisterBroker(r *kbin.Reader, version uint32) Change {
@@ -287,16 +273,12 @@ func decodeBrokerRegistrationChange(r *kbin.Reader, _ uint32) Change {
 
 // decodeFencing returns the decoder of FenceBrokerRecord or UnfenceBrokerRecord, which early versions of Kafka write in
 // place of a BrokerRegistrationChangeRecord.
-func decodeFencing(fenced int8) func(*kbin.Reader, uint32) Change {
-	return func(r *kbin.Reader, _ uint32) Change {
-		c := &BrokerRegistrationChangeRecord{BrokerID: r.Int32(), BrokerEpoch: r.Int64(), Fenced: fenced}
-		skipTags(r)
-		return c
+func decodeFencing(fenced int8) func(*kbin.Reader) Change {
+	return func(r *kbin.Reader) Change {
+		return &BrokerRegistrationChangeRecord{BrokerID: r.Int32(), BrokerEpoch: r.Int64(), Fenced: fenced}
 	}
 }
 
-func decodeClearELR(r *kbin.Reader, _ uint32) Change {
-	c := &clearELRRecord{TopicName: r.CompactString()}
-	skipTags(r)
-	return c
+func decodeClearELR(r *kbin.Reader) Change {
+	return &clearELRRecord{TopicName: r.CompactString()}
 }

@@ -85,11 +85,7 @@ func (d *draft) byID(id ID) *draftTopic {
 		}
 		return dt
 	}
-	t := d.base.TopicByID(id)
-	if t == nil {
-		return nil
-	}
-	return d.open(t)
+	return d.open(d.base.TopicByID(id))
 }
 
 // byName returns a topic for changing, or nil if it does not exist.
@@ -97,14 +93,13 @@ func (d *draft) byName(name string) *draftTopic {
 	if dt, ok := d.names[name]; ok {
 		return dt
 	}
-	t := d.base.Topic(name)
-	if t == nil {
-		return nil
-	}
-	return d.open(t)
+	return d.open(d.base.Topic(name))
 }
 
 func (d *draft) open(t *Topic) *draftTopic {
+	if t == nil {
+		return nil
+	}
 	copied := *t
 	dt := &draftTopic{topic: &copied}
 	d.topics[t.ID], d.names[t.Name] = dt, dt
@@ -120,10 +115,7 @@ func (dt *draftTopic) partitions() []Partition {
 
 func (dt *draftTopic) overrides() map[string]string {
 	if !dt.ownsOverrides {
-		dt.topic.Overrides, dt.ownsOverrides = maps.Clone(dt.topic.Overrides), true
-		if dt.topic.Overrides == nil {
-			dt.topic.Overrides = make(map[string]string)
-		}
+		dt.topic.Overrides, dt.ownsOverrides = writableCopy(dt.topic.Overrides), true
 	}
 	return dt.topic.Overrides
 }
@@ -184,25 +176,15 @@ func (r *PartitionChangeRecord) apply(d *draft) error {
 		return fmt.Errorf("cannot change partition %d of topic %q, which has %d partitions", r.Partition, dt.topic.Name, len(parts))
 	}
 	p := &parts[r.Partition]
-	if r.ISR != nil {
-		p.ISR = d.replicas.share(r.ISR)
-	}
-	if r.EligibleLeaders != nil {
-		p.ELR = d.replicas.share(r.EligibleLeaders)
-	}
-	if r.LastKnownELR != nil {
-		p.Unverified = d.replicas.share(r.LastKnownELR)
-	}
+	d.replicas.update(&p.ISR, r.ISR)
+	d.replicas.update(&p.ELR, r.EligibleLeaders)
+	d.replicas.update(&p.Unverified, r.LastKnownELR)
 	if r.Replicas != nil {
 		d.countHosted(p.Replicas, r.Replicas)
 		p.Replicas = d.replicas.share(r.Replicas)
 	}
-	if r.AddingReplicas != nil {
-		p.Adding = d.replicas.share(r.AddingReplicas)
-	}
-	if r.RemovingReplicas != nil {
-		p.Removing = d.replicas.share(r.RemovingReplicas)
-	}
+	d.replicas.update(&p.Adding, r.AddingReplicas)
+	d.replicas.update(&p.Removing, r.RemovingReplicas)
 	if r.Directories != nil {
 		p.Directories = d.directories.share(r.Directories)
 	} else if r.Replicas != nil {
@@ -258,9 +240,7 @@ func (r *ConfigRecord) apply(d *draft) error {
 	}
 	own, ok := d.configs[r.Resource]
 	if !ok {
-		if own = maps.Clone(d.base.Overrides(r.Resource)); own == nil {
-			own = make(map[string]string)
-		}
+		own = writableCopy(d.base.Overrides(r.Resource))
 		d.configs[r.Resource] = own
 	}
 	setOverride(own, r)
@@ -294,9 +274,7 @@ func (r *FeatureLevelRecord) apply(d *draft) error {
 		}
 	}
 	if d.features == nil {
-		if d.features = maps.Clone(d.base.Features); d.features == nil {
-			d.features = make(map[string]int16)
-		}
+		d.features = writableCopy(d.base.Features)
 	}
 	if r.Level == 0 && protocolFeatures[r.Name] == 0 { // for a protocol feature, no level means the highest
 		delete(d.features, r.Name)
@@ -364,9 +342,7 @@ func (r *UnregisterBrokerRecord) apply(d *draft) error {
 // brokers returns the draft's own copy of the registrations.
 func (d *draft) brokers() map[int32]*RegisterBrokerRecord {
 	if d.registrations == nil {
-		if d.registrations = maps.Clone(d.base.registrations); d.registrations == nil {
-			d.registrations = make(map[int32]*RegisterBrokerRecord)
-		}
+		d.registrations = writableCopy(d.base.registrations)
 	}
 	return d.registrations
 }
@@ -395,6 +371,13 @@ func (s replicaSets) share(v []int32) []int32 {
 	}
 	s[string(key)] = v
 	return v
+}
+
+// update sets a list to the interned v, unless v is nil.
+func (s replicaSets) update(list *[]int32, v []int32) {
+	if v != nil {
+		*list = s.share(v)
+	}
 }
 
 // directorySets interns directory lists, as replicaSets does replica lists.

@@ -228,16 +228,13 @@ func (im *Image) Resources(of ResourceType) []string {
 // created topic, and now is nil for a deleted one. If their IDs differ, the topic was deleted and created again.
 // EachChanged skips the shards that both images share.
 func (im *Image) EachChanged(prev *Image, f func(old, now *Topic)) {
-	var none Image
 	if prev == nil {
-		prev = &none
+		prev = new(Image)
 	}
 	for i := range shardCount {
-		before, after := shardAt(&prev.byName, i), shardAt(&im.byName, i)
-		if before == after {
-			continue
+		if shardAt(&prev.byName, i) != shardAt(&im.byName, i) {
+			eachChanged(prev.byName.at(uint64(i)), im.byName.at(uint64(i)), f)
 		}
-		eachChanged(before, after, f)
 	}
 }
 
@@ -271,14 +268,7 @@ func shardAt[K comparable, V any](s *shards[K, V], i int) *shard[K, V] {
 	return s.table[i]
 }
 
-func eachChanged(before, after *shard[string, *Topic], f func(old, now *Topic)) {
-	var was, is map[string]*Topic
-	if before != nil {
-		was = before.m
-	}
-	if after != nil {
-		is = after.m
-	}
+func eachChanged(was, is map[string]*Topic, f func(old, now *Topic)) {
 	var changed, created []string
 	for name, old := range was {
 		if is[name] != old {

@@ -3,7 +3,6 @@ package meta
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -88,8 +87,7 @@ func (im *Image) StateTopic(origin int32, name string, partitions int32, overrid
 	if prefix == "" {
 		return partitions, overrides
 	}
-	all := map[string]string{}
-	maps.Copy(all, overrides)
+	all := writableCopy(overrides)
 	all["segment.bytes"] = strconv.Itoa(im.ForNewTopic(origin, prefix+"segment.bytes"))
 	// If no file sets it, the topic follows later changes of the cluster's minimum.
 	if highest, _ := im.HighestInFiles(prefix + "min.isr"); highest > 0 {

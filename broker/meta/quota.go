@@ -3,7 +3,6 @@ package meta
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -107,8 +106,7 @@ func (r *ClientQuotaRecord) apply(d *draft) error {
 		return fmt.Errorf("quota %q has an empty or unknown entity", r.Key)
 	}
 	edit, hash := editOnce(&d.security.quotas, &d.base.Quotas().byEntity), r.Entity.hash()
-	values := make(map[string]float64)
-	maps.Copy(values, edit.next.at(hash)[r.Entity])
+	values := writableCopy(edit.next.at(hash)[r.Entity])
 	values[r.Key] = r.Value
 	if r.Remove {
 		delete(values, r.Key)
@@ -136,7 +134,7 @@ func (r *ClientQuotaRecord) append(dst []byte) []byte {
 	return append(kbin.AppendBool(dst, r.Remove), noTags)
 }
 
-func decodeClientQuota(r *kbin.Reader, _ uint32) Change {
+func decodeClientQuota(r *kbin.Reader) Change {
 	c := &ClientQuotaRecord{}
 	for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
 		part, name := c.Entity.Part(r.CompactString()), r.CompactNullableString()
@@ -148,6 +146,5 @@ func decodeClientQuota(r *kbin.Reader, _ uint32) Change {
 		skipTags(r)
 	}
 	c.Key, c.Value, c.Remove = r.CompactString(), r.Float64(), r.Bool()
-	skipTags(r)
 	return c
 }

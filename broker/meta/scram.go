@@ -97,19 +97,15 @@ func (r *RemoveUserScramCredentialRecord) append(dst []byte) []byte {
 	return append(dst, byte(r.Mechanism), noTags)
 }
 
-func decodeUserScramCredential(r *kbin.Reader, _ uint32) Change {
-	c := &UserScramCredentialRecord{
+func decodeUserScramCredential(r *kbin.Reader) Change {
+	return &UserScramCredentialRecord{
 		Name: r.CompactString(), Mechanism: r.Int8(), Salt: bytes.Clone(r.CompactBytes()),
 		StoredKey: bytes.Clone(r.CompactBytes()), ServerKey: bytes.Clone(r.CompactBytes()), Iterations: r.Int32(),
 	}
-	skipTags(r)
-	return c
 }
 
-func decodeRemoveUserScramCredential(r *kbin.Reader, _ uint32) Change {
-	c := &RemoveUserScramCredentialRecord{Name: r.CompactString(), Mechanism: r.Int8()}
-	skipTags(r)
-	return c
+func decodeRemoveUserScramCredential(r *kbin.Reader) Change {
+	return &RemoveUserScramCredentialRecord{Name: r.CompactString(), Mechanism: r.Int8()}
 }
 
 // The limits of a SCRAM credential.

@@ -88,15 +88,18 @@ func (e *shardEdit[K, V]) writable(hash uint64) map[K]V {
 		e.next.table, e.began = table, true
 	}
 	i := hash % shardCount
-	if e.owned[i] {
-		return e.next.table[i].m
+	if !e.owned[i] {
+		e.next.table[i], e.owned[i] = &shard[K, V]{m: writableCopy(e.next.at(hash))}, true
 	}
-	copied := make(map[K]V)
-	if old := e.next.table[i]; old != nil {
-		copied = maps.Clone(old.m) // several times as fast as inserting the entries
+	return e.next.table[i].m
+}
+
+// writableCopy is maps.Clone, but never returns nil.
+func writableCopy[K comparable, V any](m map[K]V) map[K]V {
+	if m == nil {
+		return map[K]V{}
 	}
-	e.next.table[i], e.owned[i] = &shard[K, V]{m: copied}, true
-	return copied
+	return maps.Clone(m) // several times as fast as inserting the entries
 }
 
 func (e *shardEdit[K, V]) put(hash uint64, key K, v V) {

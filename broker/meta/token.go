@@ -63,19 +63,16 @@ func (r *RemoveDelegationTokenRecord) append(dst []byte) []byte {
 	return append(kbin.AppendCompactString(appendFrame(dst, keyRemoveDelegationToken, 0), r.TokenID), noTags)
 }
 
-func decodeDelegationToken(r *kbin.Reader, _ uint32) Change {
+func decodeDelegationToken(r *kbin.Reader) Change {
 	c := &DelegationTokenRecord{Owner: r.CompactString(), Requester: r.CompactString()}
 	for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
 		c.Renewers = append(c.Renewers, r.CompactString())
 	}
 	c.IssueTimestamp, c.MaxTimestamp, c.ExpirationTimestamp = r.Int64(), r.Int64(), r.Int64()
 	c.TokenID = r.CompactString()
-	skipTags(r)
 	return c
 }
 
-func decodeRemoveDelegationToken(r *kbin.Reader, _ uint32) Change {
-	c := &RemoveDelegationTokenRecord{TokenID: r.CompactString()}
-	skipTags(r)
-	return c
+func decodeRemoveDelegationToken(r *kbin.Reader) Change {
+	return &RemoveDelegationTokenRecord{TokenID: r.CompactString()}
 }
