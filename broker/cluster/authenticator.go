@@ -15,10 +15,10 @@ func (*authenticatorRequest) operation() operation   { return opAuthenticator }
 func (*authenticatorRequest) mayComeFrom(int32) bool { return true }
 
 func (q *authenticatorRequest) serve(ctx context.Context, s *service, r *reply) error {
-	if s.authenticator == nil {
+	if s.RecordAuthenticator == nil {
 		return nil
 	}
-	if err := s.authenticator(ctx, q.Login); err != nil {
+	if err := s.RecordAuthenticator(ctx, q.Login); err != nil {
 		r.Refusal = err.Error()
 	}
 	return nil
@@ -26,12 +26,7 @@ func (q *authenticatorRequest) serve(ctx context.Context, s *service, r *reply) 
 
 // RecordAuthenticator returns the result of another voter's Options.RecordAuthenticator.
 func (c *Client) RecordAuthenticator(ctx context.Context, voter int32, login json.RawMessage) error {
-	req := &authenticatorRequest{login}
-	data, err := c.opts.Transport.Call(ctx, voter, req.operation().lane(), encodeRequest(req))
-	if err != nil {
-		return err
-	}
-	r, err := decodeReply(req, data)
+	r, err := c.callRemote(ctx, voter, &authenticatorRequest{login})
 	if r.Refusal != "" {
 		return errors.New(r.Refusal)
 	}

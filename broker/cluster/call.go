@@ -61,8 +61,10 @@ func (c *Client) mayRepeat(req request, err error) bool {
 	return true
 }
 
-// callAndAwait is call, and then waits for the controller's version of the metadata.
+// callAndAwait is call, and then waits for the controller's version of the metadata. It also ends with the Client.
 func (c *Client) callAndAwait(ctx context.Context, req request, await func(context.Context, int64) error) (reply, error) {
+	ctx, cancel := endWith(ctx, c.ctx)
+	defer cancel(nil)
 	r, err := c.call(ctx, req)
 	if err != nil {
 		return reply{}, err
@@ -123,7 +125,12 @@ func (c *Client) attempt(ctx context.Context, l quorum.Leadership, req request) 
 	if int32(l.Leader) == c.opts.NodeID {
 		return c.callLocal(ctx, req)
 	}
-	data, err := c.opts.Transport.Call(ctx, int32(l.Leader), req.operation().lane(), encodeRequest(req))
+	return c.callRemote(ctx, int32(l.Leader), req)
+}
+
+// callRemote sends a request to another voter, once.
+func (c *Client) callRemote(ctx context.Context, voter int32, req request) (reply, error) {
+	data, err := c.opts.Transport.Call(ctx, voter, req.operation().lane(), encodeRequest(req))
 	if err != nil {
 		return reply{}, err
 	}
@@ -163,9 +170,7 @@ func (c *Client) during(ctx context.Context, l quorum.Leadership) (context.Conte
 			if now.Leader != l.Leader || now.Epoch != l.Epoch {
 				cancel(errLeaderChanged)
 			}
-			select {
-			case <-changed:
-			case <-ctx.Done():
+			if !wait.Receive(ctx.Done(), changed) {
 				return
 			}
 		}

@@ -33,8 +33,6 @@ func (c *Client) CatchUp(ctx context.Context) error {
 
 // AwaitCurrent is CatchUp for a node that has started. It logs nothing, and gives up after a time limit.
 func (c *Client) AwaitCurrent(ctx context.Context) error {
-	ctx, cancel := endWith(ctx, c.ctx)
-	defer cancel(nil)
 	ctx, stop := context.WithTimeout(ctx, requestTimeout)
 	defer stop()
 	return c.catchUp(ctx)

@@ -28,8 +28,6 @@ func HandleChange[C any](commit func(context.Context, C) (any, error)) ChangeHan
 // among the operations of features, and what names it in errors. A refusal matches a *kerr.Error. After any other error the change
 // may still take effect.
 func SendChange[C any](ctx context.Context, c *Client, op uint8, what string, change C) (json.RawMessage, error) {
-	ctx, cancel := endWith(ctx, c.ctx)
-	defer cancel(nil)
 	r, err := c.callAndAwait(ctx, &changeRequest[C]{operation(op), what, change}, c.opts.Store.AwaitPublished)
 	return r.Result, err
 }
@@ -46,7 +44,7 @@ func (q *changeRequest[C]) String() string       { return q.what }
 func (*changeRequest[C]) mayComeFrom(int32) bool { return true }
 
 func (q *changeRequest[C]) serve(ctx context.Context, s *service, r *reply) error {
-	commit := s.changes[uint8(q.op)]
+	commit := s.Changes[uint8(q.op)]
 	if commit == nil {
 		return errors.ErrUnsupported
 	}

@@ -77,10 +77,7 @@ func (c *Client) claimAbsentMembers() {
 	for c.ctx.Err() == nil {
 		members, changed := c.opts.Store.Quorum().Members()
 		if members.Alone {
-			select {
-			case <-changed:
-			case <-c.ctx.Done():
-			}
+			wait.Receive(c.ctx.Done(), changed)
 			continue
 		}
 		version := c.opts.Store.Image().Version

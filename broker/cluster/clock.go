@@ -30,19 +30,19 @@ func (c *Client) attemptWithClock(ctx context.Context, l quorum.Leadership, req 
 
 // compareClock answers the report in a heartbeat. It must run before anything that may wait.
 func (s *service) compareClock(broker int32, text json.RawMessage) json.RawMessage {
-	if s.clock == nil || text == nil {
+	if s.Clock == nil || text == nil {
 		return nil
 	}
-	im := s.store.Image()
+	im := s.Store.Image()
 	e := clock.Electorate{Self: im.NodeID, Size: len(im.Brokers), Session: im.Config.Cluster.SessionTimeout}
-	e.Single = s.store.Alone() || im.IsSingleNode()
+	e.Single = s.Store.Alone() || im.IsSingleNode()
 	if !im.HasBroker(im.NodeID) {
 		e.Size++
 	}
 	var report clock.Report
 	var verdict clock.Verdict
 	if im.HasBroker(broker) && json.Unmarshal(text, &report) == nil {
-		verdict = s.clock.Compare(broker, report, e)
+		verdict = s.Clock.Compare(broker, report, e)
 	}
 	answer, _ := json.Marshal(verdict) // it has only numbers and a string
 	return answer

@@ -15,20 +15,15 @@ func (*conditionsRequest) operation() operation   { return opConditions }
 func (*conditionsRequest) mayComeFrom(int32) bool { return true }
 
 func (*conditionsRequest) serve(_ context.Context, s *service, r *reply) error {
-	if s.conditions != nil {
-		r.Conditions = s.conditions()
+	if s.Conditions != nil {
+		r.Conditions = s.Conditions()
 	}
 	return nil
 }
 
 // askConditions returns the result of another voter's Options.Conditions.
 func (c *Client) askConditions(ctx context.Context, voter int32) (*condition.Report, error) {
-	req := &conditionsRequest{}
-	data, err := c.opts.Transport.Call(ctx, voter, req.operation().lane(), encodeRequest(req))
-	if err != nil {
-		return nil, err
-	}
-	r, err := decodeReply(req, data)
+	r, err := c.callRemote(ctx, voter, &conditionsRequest{})
 	if err != nil {
 		return nil, err
 	}

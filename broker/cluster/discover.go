@@ -14,6 +14,7 @@ import (
 	"millrace/broker/cluster/founding"
 	"millrace/broker/cluster/transport"
 	"millrace/net/peer"
+	"millrace/net/wait"
 	"millrace/replication/quorum"
 )
 
@@ -116,8 +117,6 @@ func (c *Client) answerInquiry(ctx context.Context, data []byte) (d Description,
 		c.receiveClaim(*q.Claim)
 	}
 	if q.Admit != nil {
-		ctx, cancel := endWith(ctx, c.ctx)
-		defer cancel(nil)
 		r, err := c.callAndAwait(ctx, q.Admit, c.opts.Store.AwaitApplied)
 		if err != nil {
 			return d, err
@@ -144,7 +143,7 @@ func (q *admitRequest) serve(_ context.Context, s *service, r *reply) (err error
 	if q.NodeID < NewNodeID {
 		return fmt.Errorf("%w: node ID %d", errMalformed, q.NodeID)
 	}
-	r.NodeID, err = s.controller.AdmitNode(q.NodeID)
+	r.NodeID, err = s.Controller.AdmitNode(q.NodeID)
 	return err
 }
 
@@ -153,9 +152,7 @@ func (c *Client) followMembers() {
 	for {
 		members, changed := c.opts.Store.Quorum().Members()
 		c.opts.Transport.SetVoters(members.Contacts)
-		select {
-		case <-changed:
-		case <-c.ctx.Done():
+		if !wait.Receive(c.ctx.Done(), changed) {
 			return
 		}
 	}

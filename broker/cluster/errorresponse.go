@@ -19,9 +19,12 @@ var errUnsecuredBroker = errors.New("this broker has not authenticated to the co
 // resource of the request has the error, which is usually REQUEST_TIMED_OUT: the one code that leaves the outcome open.
 // It returns nil for a request that cannot be forwarded.
 func ErrorResponse(req kmsg.Request, err error) kmsg.Response {
-	code, message := errorCode(err).Code, kmsg.StringPtr(err.Error())
+	code, message := kerr.RequestTimedOut.Code, kmsg.StringPtr(err.Error())
+	if errors.Is(err, transport.ErrTooLarge) {
+		code = kerr.InvalidRequest.Code
+	}
 	if errors.Is(err, ErrQuorumStopped) { // the cause names files, which clients should not see
-		message = kmsg.StringPtr("The metadata log could not be written.")
+		code, message = kerr.KafkaStorageError.Code, kmsg.StringPtr("The metadata log could not be written.")
 	}
 	if errors.Is(err, ErrNoAuthorizer) {
 		code, message = kerr.SecurityDisabled.Code, kmsg.StringPtr("No Authorizer is configured.")
@@ -137,14 +140,4 @@ func ErrorResponse(req kmsg.Request, err error) kmsg.Response {
 func Forwardable(key int16) bool {
 	req := kmsg.RequestForKey(key)
 	return req != nil && ErrorResponse(req, ErrNoAuthorizer) != nil
-}
-
-func errorCode(err error) *kerr.Error {
-	switch {
-	case errors.Is(err, ErrQuorumStopped):
-		return kerr.KafkaStorageError
-	case errors.Is(err, transport.ErrTooLarge):
-		return kerr.InvalidRequest
-	}
-	return kerr.RequestTimedOut
 }

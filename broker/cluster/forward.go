@@ -19,8 +19,6 @@ func (c *Client) Forward(ctx context.Context, client server.Client, req kmsg.Req
 	if !Forwardable(req.Key()) {
 		return nil, fmt.Errorf("%s requests cannot be forwarded", kmsg.NameForKey(req.Key()))
 	}
-	ctx, cancel := endWith(ctx, c.ctx)
-	defer cancel(nil)
 	f := &forwardRequest{Key: req.Key(), Version: req.GetVersion(), ClientID: client.ID, Host: client.Host,
 		Principal: principal(client.Principal), client: client, request: req}
 	if client.Listener != nil {
@@ -71,12 +69,12 @@ func (*forwardRequest) operation() operation   { return opForward }
 func (*forwardRequest) mayComeFrom(int32) bool { return true }
 
 func (q *forwardRequest) serve(ctx context.Context, s *service, r *reply) (err error) {
-	if from, unsecured := transport.UnsecuredCaller(ctx); unsecured && s.mayForward != nil && !s.mayForward(from) {
+	if from, unsecured := transport.UnsecuredCaller(ctx); unsecured && s.MayForward != nil && !s.MayForward(from) {
 		r.response = ErrorResponse(q.request, errUnsecuredBroker)
 	} else {
 		ctx, cancel := endWith(ctx, q.client.Context())
 		defer cancel(nil)
-		r.response, err = s.handle(q.client.WithContext(ctx), q.request)
+		r.response, err = s.Handle(q.client.WithContext(ctx), q.request)
 	}
 	if err == nil {
 		r.response.SetVersion(q.Version)

@@ -18,10 +18,10 @@ func (*httpSessionRequest) mayComeFrom(int32) bool { return true }
 
 // serve believes the same nodes as a forwardRequest does, because both name a user.
 func (q *httpSessionRequest) serve(ctx context.Context, s *service, _ *reply) error {
-	if from, unsecured := transport.UnsecuredCaller(ctx); unsecured && s.mayForward != nil && !s.mayForward(from) {
+	if from, unsecured := transport.UnsecuredCaller(ctx); unsecured && s.MayForward != nil && !s.MayForward(from) {
 		return errUnsecuredBroker
 	}
-	return s.store.Commit(func(im *meta.Image) ([]meta.Change, error) {
+	return s.Store.Commit(func(im *meta.Image) ([]meta.Change, error) {
 		return im.HTTPSessionChanges(q.Session, time.Now().UnixMilli())
 	})
 }
@@ -29,8 +29,6 @@ func (q *httpSessionRequest) serve(ctx context.Context, s *service, _ *reply) er
 // ChangeHTTPSession has the controller commit meta.Image.HTTPSessionChanges, and returns when this node's metadata shows
 // them. After an error they may still take effect.
 func (c *Client) ChangeHTTPSession(ctx context.Context, session meta.HTTPSession) error {
-	ctx, cancel := endWith(ctx, c.ctx)
-	defer cancel(nil)
 	_, err := c.callAndAwait(ctx, &httpSessionRequest{session}, c.opts.Store.AwaitApplied)
 	return err
 }

@@ -19,11 +19,6 @@ func (*levelRequest) serve(_ context.Context, _ *service, r *reply) error {
 
 // AskLevel returns the highest feature level that another voter supports.
 func (c *Client) AskLevel(ctx context.Context, voter int32) (int16, error) {
-	req := &levelRequest{}
-	data, err := c.opts.Transport.Call(ctx, voter, req.operation().lane(), encodeRequest(req))
-	if err != nil {
-		return 0, err
-	}
-	r, err := decodeReply(req, data)
+	r, err := c.callRemote(ctx, voter, &levelRequest{})
 	return r.HighestLevel, err
 }

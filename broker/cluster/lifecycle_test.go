@@ -165,7 +165,7 @@ func (duplicateController) RegisterBroker(election.Registration, meta.BrokerInfo
 func TestDuplicateRegistrationEndsInAnError(t *testing.T) {
 	c := newTestCluster(t, 0, map[string]string{"broker.heartbeat.interval.ms": "5", "broker.session.timeout.ms": "20"})
 	n := c.open(c.prepare(1, t.TempDir(), ""))
-	n.service.controller = duplicateController{}
+	n.service.Controller = duplicateController{}
 	if _, err := n.lifecycle.Register(c.ctx, meta.NewID(), meta.BrokerInfo{}, nil); !errors.Is(err, election.ErrDuplicateBrokerRegistration) {
 		t.Errorf("got %v", err)
 	}

@@ -127,9 +127,7 @@ func (l *Lifecycle) probe(ctx context.Context, broker int32, p *probedBroker, in
 		if err == nil {
 			l.probeOn(ctx, conn, p, isr.MissesToCut*interval)
 		}
-		select {
-		case <-p.due:
-		case <-ctx.Done():
+		if !wait.Receive(ctx.Done(), p.due) {
 			return
 		}
 	}
@@ -155,9 +153,7 @@ func (l *Lifecycle) probeOn(ctx context.Context, conn *peer.Conn, p *probedBroke
 		if left == 1 {
 			return
 		}
-		select {
-		case <-p.due:
-		case <-ctx.Done():
+		if !wait.Receive(ctx.Done(), p.due) {
 			return
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"millrace/net/wait"
 	"millrace/replication/election"
 )
 
@@ -38,12 +39,7 @@ func (q *proposalQueue) take() []election.Proposal {
 
 // sendProposals sends one request at a time. The proposals that come meanwhile share the next.
 func (c *Client) sendProposals() {
-	for {
-		select {
-		case <-c.proposals.ready:
-		case <-c.ctx.Done():
-			return
-		}
+	for wait.Receive(c.ctx.Done(), c.proposals.ready) {
 		for batch := range slices.Chunk(c.proposals.take(), maxBatchItems) {
 			if _, err := c.call(c.ctx, &alterRequest{convertAll(batch, newProposal)}); err != nil && c.ctx.Err() == nil {
 				c.log.Warn("the controller refused ISR changes", "count", len(batch), "err", err)

@@ -27,7 +27,7 @@ func (*reachRequest) operation() operation   { return opReach }
 func (*reachRequest) mayComeFrom(int32) bool { return true }
 
 func (*reachRequest) serve(_ context.Context, s *service, r *reply) error {
-	r.Connected = s.connected()
+	r.Connected = s.Transport.Connected()
 	return nil
 }
 
@@ -80,11 +80,6 @@ func (c *Client) betterController(ctx context.Context, im *meta.Image) quorum.No
 func (c *Client) askReach(ctx context.Context, voter int32) []int32 {
 	ctx, cancel := context.WithTimeout(ctx, reachInterval/2)
 	defer cancel()
-	req := &reachRequest{}
-	data, err := c.opts.Transport.Call(ctx, voter, req.operation().lane(), encodeRequest(req))
-	if err != nil {
-		return nil
-	}
-	r, _ := decodeReply(req, data)
+	r, _ := c.callRemote(ctx, voter, &reachRequest{})
 	return r.Connected
 }

@@ -4,16 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/netip"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/semaphore"
 
-	"millrace/broker/base/clock"
 	"millrace/broker/cluster/transport"
 	"millrace/broker/meta"
-	"millrace/net/server"
 	"millrace/replication/election"
 	"millrace/replication/isr"
 )
@@ -115,15 +112,7 @@ type reply struct {
 
 // service is the controller's end of the requests.
 type service struct {
-	store         *meta.Store
-	clock         *clock.Clock
-	controller    Controller // nil: the node does not have the role
-	handle        func(server.Client, kmsg.Request) (kmsg.Response, error)
-	mayForward    func(netip.Addr) bool // may be nil
-	connected     func() []int32
-	conditions    func() json.RawMessage                       // may be nil
-	authenticator func(context.Context, json.RawMessage) error // may be nil
-	changes       map[uint8]ChangeHandler
+	Options
 	// decoding holds, for each lane, the bytes of the large requests from all nodes that are being decoded or served. A
 	// decoded request can take many times the memory of its message.
 	decoding [transport.CallLanes]*semaphore.Weighted
@@ -133,8 +122,7 @@ type service struct {
 const smallRequestBytes = 4 << 10
 
 func newService(o Options) *service {
-	s := &service{store: o.Store, clock: o.Clock, controller: o.Controller, handle: o.Handle, connected: o.Transport.Connected, conditions: o.Conditions}
-	s.mayForward, s.authenticator, s.changes = o.MayForward, o.RecordAuthenticator, o.Changes
+	s := &service{Options: o}
 	for lane := range s.decoding {
 		s.decoding[lane] = semaphore.NewWeighted(transport.MaxRequestBytes)
 	}
@@ -142,13 +130,13 @@ func newService(o Options) *service {
 }
 
 func (s *service) serve(ctx context.Context, req request, r *reply) error {
-	l, _ := s.store.Leadership()
+	l, _ := s.Store.Leadership()
 	anyVoterAnswers := slices.Contains([]operation{opLevel, opReach, opConditions, opAuthenticator}, req.operation())
-	if (!l.Active || s.controller == nil) && !anyVoterAnswers {
+	if (!l.Active || s.Controller == nil) && !anyVoterAnswers {
 		return meta.ErrNotController
 	}
 	err := req.serve(ctx, s, r)
-	r.Version = s.store.Image().Version
+	r.Version = s.Store.Image().Version
 	return err
 }
 
@@ -184,16 +172,16 @@ func (*catchUpRequest) mayComeFrom(int32) bool { return true }
 // serve commits a record, because a controller that was cut off or paused may not know yet that it has a successor. The
 // only voter can have none.
 func (q *catchUpRequest) serve(ctx context.Context, s *service, _ *reply) error {
-	if err := meta.CheckLevel(q.HighestLevel, s.store.Image().Level()); err != nil {
+	if err := meta.CheckLevel(q.HighestLevel, s.Store.Image().Level()); err != nil {
 		return err
 	}
-	if status := s.store.Quorum().Status(); status.Active && len(status.Voters) == 1 {
-		if s.store.AwaitApplied(ctx, status.HighWatermark-1) != nil {
+	if status := s.Store.Quorum().Status(); status.Active && len(status.Voters) == 1 {
+		if s.Store.AwaitApplied(ctx, status.HighWatermark-1) != nil {
 			return meta.ErrNotController
 		}
 		return nil
 	}
-	return s.store.Commit(func(*meta.Image) ([]meta.Change, error) { return []meta.Change{&meta.NoOpRecord{}}, nil })
+	return s.Store.Commit(func(*meta.Image) ([]meta.Change, error) { return []meta.Change{&meta.NoOpRecord{}}, nil })
 }
 
 type registerRequest struct {
@@ -205,7 +193,7 @@ func (*registerRequest) operation() operation          { return opRegister }
 func (q *registerRequest) mayComeFrom(node int32) bool { return q.Registration.ID == node }
 
 func (q *registerRequest) serve(_ context.Context, s *service, r *reply) (err error) {
-	r.BrokerEpoch, err = s.controller.RegisterBroker(q.Registration.value(), q.Info.value())
+	r.BrokerEpoch, err = s.Controller.RegisterBroker(q.Registration.value(), q.Info.value())
 	return err
 }
 
@@ -220,7 +208,7 @@ func (q *heartbeatRequest) mayComeFrom(node int32) bool { return q.Heartbeat.ID 
 
 func (q *heartbeatRequest) serve(_ context.Context, s *service, r *reply) error {
 	r.Clock = s.compareClock(q.Heartbeat.ID, q.Clock)
-	status, queries, err := s.controller.BrokerHeartbeat(q.value())
+	status, queries, err := s.Controller.BrokerHeartbeat(q.value())
 	r.Status, r.Queries = status, convertAll(queries, newLogQuery)
 	return err
 }
@@ -243,7 +231,7 @@ func (q *alterRequest) mayComeFrom(node int32) bool {
 }
 
 func (q *alterRequest) serve(_ context.Context, s *service, _ *reply) error {
-	return s.controller.AlterPartitions(convertAll(q.Proposals, proposal.value))
+	return s.Controller.AlterPartitions(convertAll(q.Proposals, proposal.value))
 }
 
 type assignRequest struct {
@@ -255,7 +243,7 @@ func (*assignRequest) operation() operation          { return opAssignDirectorie
 func (q *assignRequest) mayComeFrom(node int32) bool { return q.Broker.ID == node }
 
 func (q *assignRequest) serve(_ context.Context, s *service, _ *reply) error {
-	return s.controller.AssignDirectories(isr.Member(q.Broker), convertAll(q.Assignments, assignment.value))
+	return s.Controller.AssignDirectories(isr.Member(q.Broker), convertAll(q.Assignments, assignment.value))
 }
 
 type reportRequest struct {
@@ -269,7 +257,7 @@ func (q *reportRequest) mayComeFrom(node int32) bool {
 }
 
 func (q *reportRequest) serve(_ context.Context, s *service, _ *reply) error {
-	return s.controller.ReportLogs(convertAll(q.Reports, logReport.value))
+	return s.Controller.ReportLogs(convertAll(q.Reports, logReport.value))
 }
 
 type faultsRequest struct {
@@ -281,7 +269,7 @@ func (*faultsRequest) operation() operation          { return opReportFaults }
 func (q *faultsRequest) mayComeFrom(node int32) bool { return q.Broker.ID == node }
 
 func (q *faultsRequest) serve(_ context.Context, s *service, _ *reply) error {
-	return s.controller.ReportFaults(isr.Member(q.Broker), convertAll(q.Faults, replicaFault.value))
+	return s.Controller.ReportFaults(isr.Member(q.Broker), convertAll(q.Faults, replicaFault.value))
 }
 
 type producerIDsRequest struct {
@@ -294,7 +282,7 @@ func (*producerIDsRequest) operation() operation          { return opProducerIDs
 func (q *producerIDsRequest) mayComeFrom(node int32) bool { return q.Broker.ID == node }
 
 func (q *producerIDsRequest) serve(_ context.Context, s *service, r *reply) (err error) {
-	r.FirstProducerID, err = s.controller.AllocateProducerIDs(isr.Member(q.Broker), q.Count, q.Used)
+	r.FirstProducerID, err = s.Controller.AllocateProducerIDs(isr.Member(q.Broker), q.Count, q.Used)
 	return err
 }
 
@@ -308,7 +296,7 @@ func (*internalTopicRequest) operation() operation   { return opInternalTopic }
 func (*internalTopicRequest) mayComeFrom(int32) bool { return true }
 
 func (q *internalTopicRequest) serve(_ context.Context, s *service, r *reply) (err error) {
-	r.Partitions, err = s.controller.EnsureInternal(q.Topic, q.Partitions, q.Overrides)
+	r.Partitions, err = s.Controller.EnsureInternal(q.Topic, q.Partitions, q.Overrides)
 	return err
 }
 
@@ -329,7 +317,7 @@ func (q *autoCreateRequest) serve(ctx context.Context, s *service, _ *reply) err
 		origin = *q.Origin
 	}
 	select {
-	case <-s.controller.AutoCreate(origin, q.Names):
+	case <-s.Controller.AutoCreate(origin, q.Names):
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()

@@ -24,7 +24,7 @@ func (*settingsRequest) operation() operation          { return opSettings }
 func (q *settingsRequest) mayComeFrom(node int32) bool { return q.NodeID == node }
 
 func (q *settingsRequest) serve(_ context.Context, s *service, _ *reply) error {
-	return s.controller.StoreSettings(q.NodeID, q.Settings)
+	return s.Controller.StoreSettings(q.NodeID, q.Settings)
 }
 
 // PublishSettings keeps this node's settings in the metadata until Close, and returns after the first attempt. A broker's
@@ -33,13 +33,8 @@ func (c *Client) PublishSettings(ctx context.Context, settings map[string]string
 	req := &settingsRequest{c.opts.NodeID, settings}
 	pause := c.storeSettings(ctx, req)
 	c.workers.Go(func() {
-		for {
-			select {
-			case <-wait.NextTick(pause):
-				pause = c.storeSettings(c.ctx, req)
-			case <-c.ctx.Done():
-				return
-			}
+		for wait.Sleep(c.ctx.Done(), wait.UntilTick(pause)) {
+			pause = c.storeSettings(c.ctx, req)
 		}
 	})
 }
@@ -50,8 +45,6 @@ func (c *Client) storeSettings(ctx context.Context, req *settingsRequest) time.D
 	if im.IsSingleNode() || !slices.Contains(im.NodeIDs(), req.NodeID) || len(im.SettingChanges(req.NodeID, req.Settings)) == 0 {
 		return settingsCheckInterval
 	}
-	ctx, cancel := endWith(ctx, c.ctx)
-	defer cancel(nil)
 	ctx, stop := context.WithTimeout(ctx, settingsTimeout)
 	defer stop()
 	if _, err := c.callAndAwait(ctx, req, c.opts.Store.AwaitApplied); err != nil {

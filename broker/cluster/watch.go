@@ -80,10 +80,7 @@ func (c *Client) watchBrokers() {
 			c.watchDuringTerm(ctx)
 			cancel(nil)
 		}
-		select {
-		case <-changed:
-		case <-c.ctx.Done():
-		}
+		wait.Receive(c.ctx.Done(), changed)
 	}
 }
 

@@ -1,5 +1,15 @@
 package wait
 
+// Receive waits until it has received from c. It returns false if done is closed first.
+func Receive(done, c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	case <-done:
+		return false
+	}
+}
+
 // Wake sends to c unless that would block. With a buffer of one, the receiver wakes once for any number of calls.
 func Wake(c chan<- struct{}) {
 	select {

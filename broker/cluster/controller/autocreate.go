@@ -15,14 +15,13 @@ import (
 // creator is the state of auto-creation. The worker goroutine runs only while names are pending.
 type creator struct {
 	mu            sync.Mutex
-	idle          sync.Cond
 	failureLogged time.Time // owned by the worker
 	pending       creationBatch
 	working       bool
 	closed        bool
 }
 
-// close drops the pending names and waits for the worker.
+// close drops the pending names. No worker starts afterwards.
 func (a *creator) close() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -30,9 +29,6 @@ func (a *creator) close() {
 		a.closed = true
 		clear(a.pending.names)
 		close(a.pending.done)
-	}
-	for a.working {
-		a.idle.Wait()
 	}
 }
 
@@ -64,7 +60,7 @@ func (c *Controller) AutoCreate(origin int32, names []string) <-chan struct{} {
 	}
 	if !a.working && len(a.pending.names) > 0 {
 		a.working = true
-		go c.autoCreate()
+		c.workers.Go(c.autoCreate)
 	}
 	return a.pending.done
 }
@@ -83,7 +79,6 @@ func (c *Controller) autoCreate() {
 		a.mu.Lock()
 	}
 	a.working = false
-	a.idle.Broadcast()
 }
 
 // createMissing creates the named topics with the defaults of their origins. Topics that already exist are left alone.

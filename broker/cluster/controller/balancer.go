@@ -57,19 +57,11 @@ func (c *Controller) StartBalancer(ask AskBroker) {
 			if leadership.Active {
 				running.Go(func() { (&balancer{Controller: c, ask: ask, warned: map[string]string{}}).run(ctx) })
 			}
-			select {
-			case <-changed:
-			case <-ctx.Done():
-			}
+			wait.Receive(ctx.Done(), changed)
 			cancel()
 			running.Wait()
 		}
 	})
-}
-
-// MovesWait returns why the balance or the drain starts no further moves, or the zero Wait.
-func (c *Controller) MovesWait() balance.Wait {
-	return *cmp.Or(c.balancing.wait.Load(), &balance.Wait{})
 }
 
 func goalsOf(im *meta.Image) balance.Goals {
@@ -237,17 +229,15 @@ func (b *balancer) cancelMoves(ids []balance.PartitionID) error {
 
 // changePartitions makes n changes in one commit. If some are refused, it commits the others and returns one refusal.
 func (b *balancer) changePartitions(what string, n int, change func(d *draft, i int) *apiError) (refusal error) {
-	if err := b.decide(what, func(d *draft) error {
+	err := b.decide(what, func(d *draft) error {
 		for i := range n {
 			if _, message := change(d, i).result(); message != nil {
 				refusal = fmt.Errorf("%s: %s", what, *message)
 			}
 		}
 		return nil
-	}); err != nil {
-		return err
-	}
-	return refusal
+	})
+	return cmp.Or(err, refusal)
 }
 
 // topicWith returns the topic of a partition, or nil if the partition no longer exists.

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -158,10 +159,7 @@ func (c *Controller) AssignDirectories(broker isr.Member, assignments []election
 		}
 		return nil
 	})
-	if err != nil {
-		return err
-	}
-	return notFound
+	return cmp.Or(err, notFound)
 }
 
 // ReportLogs takes the answers to log queries, and commits the elections that they complete.

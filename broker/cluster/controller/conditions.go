@@ -58,8 +58,7 @@ func (c *Controller) checkSpareReplicas(l *condition.List) {
 
 // checkMoves finds, on the active controller, why a balance or a drain starts no further moves.
 func (c *Controller) checkMoves(l *condition.List) {
-	w := c.MovesWait()
-	if w.Reason != "" {
+	if w := c.balancing.wait.Load(); w != nil && w.Reason != "" {
 		found := condition.New(condition.Warning, condition.MovesWaiting, "%s", w.Reason)
 		found.Topic = w.Topic
 		l.Add(found)

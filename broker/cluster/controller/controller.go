@@ -106,7 +106,7 @@ func New(store *meta.Store, o Options) *Controller {
 		c.expiryMs = c.nowMs
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.creator.pending, c.creator.idle.L = newCreationBatch(), &c.creator.mu
+	c.creator.pending = newCreationBatch()
 	c.workers.Go(c.run)
 	return c
 }

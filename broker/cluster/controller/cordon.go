@@ -47,7 +47,12 @@ func checkTakesReplicas(im *meta.Image, replicas, existing []int32) *apiError {
 			return errorf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes broker %d, but all its log directories are cordoned.", id)
 		}
 	}
-	return checkNotDraining(im, replicas, existing)
+	for _, id := range replicas {
+		if !slices.Contains(existing, id) && isDraining(im, id) {
+			return errorf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes broker %d, which is being drained.", id)
+		}
+	}
+	return nil
 }
 
 // checkCordonedDirs validates a new value of cordoned.log.dirs for another node, if its log dirs are known.

@@ -59,8 +59,7 @@ func (c *Controller) CreatePartitions(client server.Client, req *kmsg.CreatePart
 	}
 	resp.ThrottleMillis = m.ThrottleMs(time.Now())
 	for _, t := range topics {
-		out := kmsg.NewCreatePartitionsResponseTopic()
-		out.Topic = t.Topic
+		out := kmsg.CreatePartitionsResponseTopic{Topic: t.Topic}
 		out.ErrorCode, out.ErrorMessage = cmp.Or(results[t.Topic], failed).result()
 		resp.Topics = append(resp.Topics, out)
 	}

@@ -38,8 +38,7 @@ func (c *Controller) DeleteTopics(client server.Client, req *kmsg.DeleteTopicsRe
 		resp.ThrottleMillis = m.ThrottleMs(time.Now())
 	}
 	for _, t := range wire.LastOfEach(topics, (*topicToDelete).key) { // a name and an ID may stand for the same topic
-		out := kmsg.NewDeleteTopicsResponseTopic()
-		out.Topic, out.TopicID = t.name, t.id
+		out := kmsg.DeleteTopicsResponseTopic{Topic: t.name, TopicID: t.id}
 		out.ErrorCode, out.ErrorMessage = t.err.result()
 		resp.Topics = append(resp.Topics, out)
 	}

@@ -131,13 +131,3 @@ func withoutBroker(key string, list []int32, broker int32) meta.Change {
 	}
 	return record
 }
-
-// checkNotDraining refuses new replicas on a draining broker. existing lists the brokers that already have one.
-func checkNotDraining(im *meta.Image, replicas, existing []int32) *apiError {
-	for _, id := range replicas {
-		if isDraining(im, id) && !slices.Contains(existing, id) {
-			return errorf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes broker %d, which is being drained.", id)
-		}
-	}
-	return nil
-}

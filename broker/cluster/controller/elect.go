@@ -30,12 +30,10 @@ func (c *Controller) ElectLeaders(client server.Client, req *kmsg.ElectLeadersRe
 	topics, results, failed := c.elect(client, req)
 	resp.ErrorCode, _ = failed.result()
 	for _, t := range topics {
-		rt := kmsg.NewElectLeadersResponseTopic()
-		rt.Topic = t.Topic
+		rt := kmsg.ElectLeadersResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
 			r := cmp.Or(results[meta.TopicPartition{Topic: t.Topic, Partition: p}], failed)
-			rp := kmsg.NewElectLeadersResponseTopicPartition()
-			rp.Partition = p
+			rp := kmsg.ElectLeadersResponseTopicPartition{Partition: p}
 			rp.ErrorCode, rp.ErrorMessage = r.result()
 			if req.Topics != nil || rp.ErrorCode != kerr.ElectionNotNeeded.Code {
 				rt.Partitions = append(rt.Partitions, rp)

@@ -40,9 +40,7 @@ func (c *Controller) UpdateFeatures(client server.Client, req *kmsg.UpdateFeatur
 		return resp
 	}
 	for _, u := range req.FeatureUpdates {
-		r := kmsg.NewUpdateFeaturesResponseResult()
-		r.Feature = u.Feature
-		resp.Results = append(resp.Results, r)
+		resp.Results = append(resp.Results, kmsg.UpdateFeaturesResponseResult{Feature: u.Feature})
 	}
 	return resp
 }

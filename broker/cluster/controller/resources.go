@@ -150,11 +150,9 @@ func (a *alteration) applyBroker(rs *Rules, im *meta.Image) (map[string]string, 
 		return nil, errorf(kerr.InvalidConfig, "%v", err)
 	}
 	was := im.DynamicConfigs()
-	if perBroker {
-		was.PerBroker = current // this node's static config stands in for that of another
-	}
 	now := was
 	if perBroker {
+		was.PerBroker = current // this node's static config stands in for that of another
 		now.PerBroker = next
 	} else {
 		now.ClusterDefault = next

@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -40,10 +42,7 @@ func (c *Controller) AlterUserScramCredentials(client server.Client, req *kmsg.A
 	resp := req.ResponseKind().(*kmsg.AlterUserSCRAMCredentialsResponse)
 	for _, u := range changes {
 		r := kmsg.AlterUserSCRAMCredentialsResponseResult{User: u.user}
-		r.ErrorCode, r.ErrorMessage = u.refusal.result()
-		if u.refusal == nil {
-			r.ErrorCode, r.ErrorMessage = failure.result()
-		}
+		r.ErrorCode, r.ErrorMessage = cmp.Or(u.refusal, failure).result()
 		resp.Results = append(resp.Results, r)
 	}
 	return resp
