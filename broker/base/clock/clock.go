@@ -23,8 +23,9 @@ type Clock struct {
 	bootID  string
 	origin  time.Time // of the monotonic times in a snapshot
 	current atomic.Pointer[snapshot]
-	decided chan struct{} // closed when the state has a basis
-	saver   saver
+	decided chan struct{}  // closed when the state has a basis
+	closed  chan struct{}  // ends the savers
+	savers  sync.WaitGroup // the goroutines of SaveIn
 
 	mu       sync.Mutex
 	state    state
@@ -51,7 +52,7 @@ func New(o Options) *Clock {
 		o.Offset = injectedOffset
 	}
 	c := &Clock{opts: o, bootID: BootID(), origin: time.Now(), decided: make(chan struct{}), reported: Trusted}
-	c.saver.stop = make(chan struct{})
+	c.closed = make(chan struct{})
 	r, _ := c.read()
 	c.state = load(o.Dirs, c.bootID, r)
 	c.step(func(reading) {})

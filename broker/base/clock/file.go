@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"time"
 
 	"millrace/segment/vfs"
@@ -92,15 +91,9 @@ func lastModified(dir string) lastRun {
 	return lastRun{}
 }
 
-// saver is the goroutines that save the state.
-type saver struct {
-	stop    chan struct{}
-	running sync.WaitGroup
-}
-
 // SaveIn saves the state in a log dir from the first verdict until Close, unless failed returns an error.
 func (c *Clock) SaveIn(fs vfs.FS, dir string, failed func() error) {
-	c.saver.running.Go(func() {
+	c.savers.Go(func() {
 		tick := time.NewTicker(saveInterval)
 		defer tick.Stop()
 		for decided, stopped := c.decided, false; !stopped; {
@@ -108,7 +101,7 @@ func (c *Clock) SaveIn(fs vfs.FS, dir string, failed func() error) {
 			case <-decided:
 				decided = nil
 			case <-tick.C:
-			case <-c.saver.stop:
+			case <-c.closed:
 				stopped = true
 			}
 			if failed() == nil {
@@ -129,6 +122,6 @@ func (c *Clock) save(fs vfs.FS, dir string) {
 
 // Close saves the state once more. The Clock can still be read.
 func (c *Clock) Close() {
-	close(c.saver.stop)
-	c.saver.running.Wait()
+	close(c.closed)
+	c.savers.Wait()
 }

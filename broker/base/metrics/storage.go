@@ -7,12 +7,15 @@ import (
 
 // Storage returns the metrics that are labelled by log dir. lost has the paths of those that could not be opened.
 func Storage(dirs []*segment.Dir, lost []string) []Metric {
-	row := func(name, help string, kind Kind, f func(segment.DirStats) int64) Metric {
+	perDir := func(name, help string, kind Kind, f func(*segment.Dir) int64) Metric {
 		return Metric{Name: "log_" + name, Help: help, Kind: kind, Labels: []string{"dir"}, Read: func(emit func(float64, ...string)) {
 			for _, d := range dirs {
-				emit(float64(f(d.Stats())), d.Path())
+				emit(float64(f(d)), d.Path())
 			}
 		}}
+	}
+	row := func(name, help string, kind Kind, f func(segment.DirStats) int64) Metric {
+		return perDir(name, help, kind, func(d *segment.Dir) int64 { return f(d.Stats()) })
 	}
 	return []Metric{
 		{Name: "log_dir_offline", Help: "1 if the log dir is offline, otherwise 0.", Kind: Gauge, Labels: []string{"dir"}, Read: func(emit func(float64, ...string)) {
@@ -23,24 +26,17 @@ func Storage(dirs []*segment.Dir, lost []string) []Metric {
 				emit(1, path)
 			}
 		}},
-		{Name: "log_dir_stalled", Help: "1 while the log dir's disk completes none of its pending operations, otherwise 0.", Kind: Gauge, Labels: []string{"dir"}, Read: func(emit func(float64, ...string)) {
-			for _, d := range dirs {
-				emit(float64(OneIf(d.Stalled())), d.Path())
-			}
-		}},
+		perDir("dir_stalled", "1 while the log dir's disk completes none of its pending operations, otherwise 0.", Gauge,
+			func(d *segment.Dir) int64 { return OneIf(d.Stalled()) }),
 		row("dir_stalls_total", "Times that the log dir became stalled.", Counter, func(s segment.DirStats) int64 { return s.Stalls }),
-		{Name: "log_dir_usable_bytes", Help: "Free space of the log dir's file system.", Kind: Gauge, Labels: []string{"dir"}, Read: func(emit func(float64, ...string)) {
-			for _, d := range dirs {
-				_, usable := d.Usage()
-				emit(float64(usable), d.Path())
-			}
-		}},
-		{Name: "log_dir_size_bytes", Help: "Size of the log dir's file system.", Kind: Gauge, Labels: []string{"dir"}, Read: func(emit func(float64, ...string)) {
-			for _, d := range dirs {
-				size, _ := d.Usage()
-				emit(float64(size), d.Path())
-			}
-		}},
+		perDir("dir_usable_bytes", "Free space of the log dir's file system.", Gauge, func(d *segment.Dir) int64 {
+			_, usable := d.Usage()
+			return usable
+		}),
+		perDir("dir_size_bytes", "Size of the log dir's file system.", Gauge, func(d *segment.Dir) int64 {
+			size, _ := d.Usage()
+			return size
+		}),
 		{Name: "log_write_duration_seconds", Help: "Latency of disk writes.", Labels: []string{"dir"}, ReadHistogram: func(emit func(Histogram, ...string)) {
 			for _, d := range dirs {
 				emit(NewHistogram(d.Stats().WriteLatency), d.Path())
@@ -82,7 +78,7 @@ func Storage(dirs []*segment.Dir, lost []string) []Metric {
 	}
 }
 
-// Cleaner returns the compaction  They are zero if c is nil.
+// Cleaner returns the compaction metrics. They are zero if c is nil.
 func Cleaner(c *compact.Cleaner) []Metric {
 	read := func() compact.Stats {
 		if c == nil {

@@ -121,14 +121,11 @@ func Distinct(dirs []string) ([]string, error) {
 		if err != nil {
 			return nil, fmt.Errorf("log dir %s: %w", dir, err)
 		}
-		fi, err := os.Stat(path)
+		fi, err := os.Stat(path) // nil after an error; OpenDir creates the directory or reports the error
 		for i := range paths {
 			if paths[i] == path || err == nil && seen[i] != nil && os.SameFile(fi, seen[i]) {
 				return nil, fmt.Errorf("log dirs %s and %s are the same directory", paths[i], path)
 			}
-		}
-		if err != nil {
-			fi = nil // OpenDir creates the directory or reports the error
 		}
 		paths, seen = append(paths, path), append(seen, fi)
 	}

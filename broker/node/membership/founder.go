@@ -260,9 +260,7 @@ func (n *Node) SettleVoters(running context.Context, answered func(server.Client
 // finishFounding writes joinFile as soon as the metadata log has the voters.
 func (n *Node) finishFounding(running context.Context) {
 	for members, changed := n.meta.Quorum().Members(); !members.Recorded; members, changed = n.meta.Quorum().Members() {
-		select {
-		case <-changed:
-		case <-running.Done():
+		if !wait.Receive(running.Done(), changed) {
 			return
 		}
 	}

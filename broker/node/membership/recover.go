@@ -59,9 +59,7 @@ func (n *Node) checkAllStopped(ctx context.Context, voters []quorum.Voter, im *m
 	for _, v := range voters {
 		addresses = append(addresses, v.Address)
 	}
-	for _, v := range im.Config.Cluster.Voters {
-		addresses = append(addresses, v.Address)
-	}
+	addresses = append(addresses, voterAddresses(im.Config.Cluster.Voters)...)
 	for _, broker := range im.Brokers {
 		for _, e := range broker.EndPoints {
 			addresses = append(addresses, net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))))

@@ -75,9 +75,7 @@ func (a *assigner) await(ctx context.Context, id election.PartitionID) error {
 		if !waiting {
 			return nil
 		}
-		select {
-		case <-settled:
-		case <-ctx.Done():
+		if !wait.Receive(ctx.Done(), settled) {
 			return ctx.Err()
 		}
 	}

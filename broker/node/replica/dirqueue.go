@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"millrace/net/wait"
 	"millrace/segment"
 )
 
@@ -36,10 +37,8 @@ func (q *dirQueue) submit(task func()) <-chan struct{} {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	previous, done := q.last, make(chan struct{})
-	select {
-	case <-previous:
+	if wait.IsClosed(previous) {
 		q.lastProgress = time.Now() // time spent idle is not a stall
-	default:
 	}
 	q.last = done
 	go func() {
@@ -58,12 +57,6 @@ func (q *dirQueue) progress() {
 	q.lastProgress = time.Now()
 }
 
-func (q *dirQueue) sinceProgress() time.Duration {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return time.Since(q.lastProgress)
-}
-
 // drained returns a channel that is closed when all tasks submitted so far have finished.
 func (q *dirQueue) drained() <-chan struct{} {
 	q.mu.Lock()
@@ -73,12 +66,10 @@ func (q *dirQueue) drained() <-chan struct{} {
 
 // stalled reports whether the log dir is stalled, or has kept a task from making progress for stallTimeout.
 func (q *dirQueue) stalled() bool {
-	select {
-	case <-q.drained():
-		return q.dir.Stalled()
-	default:
-		return q.dir.Stalled() || q.sinceProgress() >= stallTimeout
-	}
+	q.mu.Lock()
+	stuck := !wait.IsClosed(q.last) && time.Since(q.lastProgress) >= stallTimeout
+	q.mu.Unlock()
+	return q.dir.Stalled() || stuck
 }
 
 // wait waits for the tasks submitted so far, but gives up when the queue is stalled or ctx is done.

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"millrace/broker/meta"
+	"millrace/net/wait"
 	"millrace/replication"
 	"millrace/replication/election"
 	"millrace/replication/isr"
@@ -152,30 +153,18 @@ func (m *Manager) Source(t *Topic) *Topic {
 
 // LookupSource is Lookup for requests that a view answers from the partitions of its source.
 func (m *Manager) LookupSource(topic string, partition int32) (*replication.Partition, error) {
-	t := m.Source(m.topics.byName([]byte(topic)))
-	if t == nil {
-		return nil, ErrUnknownPartition
-	}
-	return t.Lookup(partition)
+	return m.Source(m.topics.byName([]byte(topic))).Lookup(partition)
 }
 
 // Lookup returns this broker's replica of a partition, in whatever role. The error is ErrUnknownPartition,
 // isr.ErrNotLeader if the broker has no replica, ErrOpening, ErrOffline, or the failure that took the log offline.
 func (m *Manager) Lookup(topic string, partition int32) (*replication.Partition, error) {
-	t := m.topics.byName([]byte(topic))
-	if t == nil {
-		return nil, ErrUnknownPartition
-	}
-	return t.Lookup(partition)
+	return m.topics.byName([]byte(topic)).Lookup(partition)
 }
 
 // Partition returns an open partition, or nil. Unlike Lookup, it also returns a partition whose log has failed.
 func (m *Manager) Partition(topic string, partition int32) *replication.Partition {
-	t := m.topics.byName([]byte(topic))
-	if t == nil {
-		return nil
-	}
-	return t.replica(partition).online()
+	return m.topics.byName([]byte(topic)).replica(partition).online()
 }
 
 // Changed returns a channel that is closed when the result of a lookup may have changed because an image was applied
@@ -196,10 +185,7 @@ func (m *Manager) Await(ctx context.Context, done func() bool) bool {
 		if done() {
 			return true
 		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-		}
+		wait.Receive(ctx.Done(), changed)
 	}
 	return false
 }

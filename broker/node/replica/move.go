@@ -294,9 +294,7 @@ func (m *move) awaitDurable() error {
 		if err := m.failure.Load(); err != nil {
 			return fmt.Errorf("%w: %w", segment.ErrDirOffline, *err)
 		}
-		select {
-		case <-m.progress:
-		case <-m.ctx.Done():
+		if !wait.Receive(m.ctx.Done(), m.progress) {
 			return m.ctx.Err()
 		}
 	}

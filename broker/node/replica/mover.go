@@ -70,14 +70,11 @@ func (m *Manager) AlterLogDir(topic string, partition int32, path string) error 
 	to := m.dirs[at]
 	cordoned := slices.Contains(CordonedDirs(m.metadata.Image()), path)
 	t := m.topics.byName([]byte(topic))
-	if t == nil || t.replica(partition) == nil {
+	if t.replica(partition) == nil {
 		if cordoned {
 			return ErrLogDirCordoned
 		}
 		m.placement.prefer(meta.TopicPartition{Topic: topic, Partition: partition}, to)
-		if t == nil {
-			return ErrUnknownPartition
-		}
 	}
 	p, err := t.Lookup(partition)
 	if err != nil {

@@ -109,11 +109,9 @@ func (pl *placement) plan(im *meta.Image) func(meta.TopicPartition) (*segment.Di
 		case len(pl.dirs) == 1 || pl.stalled(d): // a stalled dir counts as full; asking for its free space could hang
 			all = append(all, candidate{d, 0, pl.count(d)})
 		default:
-			all = append(all, candidate{d, pl.usableBytes(d), pl.count(d)})
+			usable := pl.usableBytes(d)
+			all, most = append(all, candidate{d, usable, pl.count(d)}), max(most, usable)
 		}
-	}
-	for _, c := range all {
-		most = max(most, c.usable)
 	}
 	all = slices.DeleteFunc(all, func(c candidate) bool { return float64(c.usable) < float64(most)*(1-freeSpaceTolerance) })
 	return func(tp meta.TopicPartition) (*segment.Dir, bool) {

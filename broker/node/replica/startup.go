@@ -223,7 +223,7 @@ func (m *Manager) deleteUnlisted(scan *dirScan) {
 // f may be the only copy: because its topic is unknown, or because the log that it was copied from is lost.
 func (m *Manager) resumeMove(d *segment.Dir, f segment.Future) error {
 	t := m.topics.byID(f.TopicID)
-	if t == nil || t.replica(f.Partition) == nil {
+	if t.replica(f.Partition) == nil {
 		_, deleted := m.Applied().Removed()[f.TopicID]
 		return discardIf(t != nil || deleted || !hasRecords(d, f), d, f.Name)
 	}

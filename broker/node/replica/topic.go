@@ -54,9 +54,9 @@ func (t *Topic) Config() *config.Topic { return t.config.Load() }
 func (t *Topic) Refusal() segment.Refusal { return *t.refusal.Load() }
 
 // Lookup is like Manager.Lookup. As in Kafka, a partition in an offline log dir is not served even if its records could
-// still be read, so that clients notice the failure.
+// still be read, so that clients notice the failure. t may be nil.
 func (t *Topic) Lookup(partition int32) (*replication.Partition, error) {
-	all := *t.replicas.Load()
+	all := t.all()
 	if partition < 0 || int(partition) >= len(all) {
 		return nil, ErrUnknownPartition
 	}
@@ -76,9 +76,17 @@ func (t *Topic) Lookup(partition int32) (*replication.Partition, error) {
 	return r.partition, nil
 }
 
-// replica returns nil if the topic has no such partition, or this broker has no replica of it.
+// all returns the replicas by partition. An unknown topic, which is nil, has no partitions.
+func (t *Topic) all() []*localReplica {
+	if t == nil {
+		return nil
+	}
+	return *t.replicas.Load()
+}
+
+// replica returns nil if there is no such topic or partition, or this broker has no replica of it.
 func (t *Topic) replica(partition int32) *localReplica {
-	all := *t.replicas.Load()
+	all := t.all()
 	if partition < 0 || int(partition) >= len(all) {
 		return nil
 	}
@@ -206,10 +214,7 @@ func (t *topicTable) replicas() iter.Seq[*localReplica] {
 
 // replica returns this broker's replica of a partition, or nil.
 func (t *topicTable) replica(id election.PartitionID) *localReplica {
-	if topic := t.byID(id.Topic); topic != nil {
-		return topic.replica(id.Index)
-	}
-	return nil
+	return t.byID(id.Topic).replica(id.Index)
 }
 
 // replace removes some topics and then adds others. It copies each shard at most once.
