@@ -209,7 +209,6 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 		AddToTransaction: b.router.AddToTransaction,
 		CreateTopics:     b.forwarder.Create,
 		MayCreate:        b.guard.MayCreate,
-		TicketOf:         groupTicket,
 		MayMatch:         b.guard.MayMatch,
 		ShareState:       b.shareState,
 		HighWatermark:    b.inSyncHighWatermark,
@@ -376,15 +375,6 @@ func (b *Broker) startLagMonitor() {
 
 // addToResponse is cost.Ticket.Add for the request of a client.
 func addToResponse(c server.Client, part any) bool { return cost.TicketOf(c.Context()).Add(part) }
-
-// groupTicket implements group.Options.TicketOf.
-func groupTicket(c server.Client) group.Ticket {
-	t := cost.TicketOf(c.Context())
-	if t == nil {
-		return nil
-	}
-	return t
-}
 
 // inSyncHighWatermark is group.Options.HighWatermark. Any other replica may have records that an unclean election has given up.
 func (b *Broker) inSyncHighWatermark(t *meta.Topic, partition int32) int64 {

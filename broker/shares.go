@@ -38,7 +38,7 @@ func (b *Broker) prepareShareState(cfg *config.Broker) {
 	b.shareState = sharestate.NewClient(sharestate.ClientOptions{
 		Topics: topics, Listener: cfg.Cluster.InterBrokerListener, Caller: b.calls, Logger: b.log, CountLag: b.seams.countShareLag,
 		Find: func(k sharestate.Key) (int32, bool) {
-			node, ok := b.shareCoordinator.Find(k, cfg.Cluster.InterBrokerListener)
+			node, ok := b.shareCoordinator.Find(k.String(), cfg.Cluster.InterBrokerListener)
 			return node.ID, ok
 		},
 	})

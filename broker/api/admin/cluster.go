@@ -55,8 +55,7 @@ func (a *Admin) DescribeCluster(c server.Client, req *kmsg.DescribeClusterReques
 	}
 	resp.ClusterAuthorizedOperations = operations(req.IncludeClusterAuthorizedOperations, clusterOperations)
 	for _, b := range brokers {
-		out := kmsg.NewDescribeClusterResponseBroker()
-		out.NodeID, out.Host, out.Port, out.Rack = b.id, b.host, b.port, b.rack
+		out := kmsg.DescribeClusterResponseBroker{NodeID: b.id, Host: b.host, Port: b.port, Rack: b.rack}
 		out.IsFenced = b.fenced()
 		resp.Brokers = append(resp.Brokers, out)
 	}

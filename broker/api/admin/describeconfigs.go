@@ -39,8 +39,7 @@ func (a *Admin) DescribeConfigs(c server.Client, req *kmsg.DescribeConfigsReques
 		if !mayDescribe(resource{r.ResourceType, r.ResourceName}) {
 			continue
 		}
-		out := kmsg.NewDescribeConfigsResponseResource()
-		out.ResourceType, out.ResourceName = r.ResourceType, r.ResourceName
+		out := kmsg.DescribeConfigsResponseResource{ResourceType: r.ResourceType, ResourceName: r.ResourceName}
 		out.ErrorMessage = new("")
 		topic, add := shareableTopic(im, r), ticket.AddShared
 		out.Configs = recent.find(topic)

@@ -23,8 +23,7 @@ func (a *Admin) DescribeLogDirs(_ server.Client, req *kmsg.DescribeLogDirsReques
 	resp := req.ResponseKind().(*kmsg.DescribeLogDirsResponse)
 	wanted := wantedPartitions(req)
 	for _, d := range a.dirs.LogDirs() {
-		out := kmsg.NewDescribeLogDirsResponseDir()
-		out.Dir, out.TotalBytes, out.UsableBytes = d.Path, d.TotalBytes, d.UsableBytes
+		out := kmsg.DescribeLogDirsResponseDir{Dir: d.Path, TotalBytes: d.TotalBytes, UsableBytes: d.UsableBytes}
 		out.IsCordoned = d.Cordoned
 		if d.Offline {
 			out.ErrorCode = kerr.KafkaStorageError.Code
@@ -63,9 +62,7 @@ func dirTopics(partitions []logdirs.PartitionSize, wanted func(logdirs.Partition
 			continue
 		}
 		if len(out) == 0 || out[len(out)-1].Topic != p.Topic {
-			t := kmsg.NewDescribeLogDirsResponseDirTopic()
-			t.Topic = p.Topic
-			out = append(out, t)
+			out = append(out, kmsg.DescribeLogDirsResponseDirTopic{Topic: p.Topic})
 		}
 		part := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
 		part.Partition, part.Size, part.OffsetLag, part.IsFuture = p.Partition, p.Size, p.OffsetLag, p.Future

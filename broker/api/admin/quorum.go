@@ -25,11 +25,9 @@ func DescribeQuorum(req *kmsg.DescribeQuorumRequest, status quorum.Status, cfg *
 	valid := len(req.Topics) == 1 && req.Topics[0].Topic == meta.ClusterMetadata &&
 		len(req.Topics[0].Partitions) == 1 && req.Topics[0].Partitions[0].Partition == 0
 	for _, t := range req.Topics {
-		topic := kmsg.NewDescribeQuorumResponseTopic()
-		topic.Topic = t.Topic
+		topic := kmsg.DescribeQuorumResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
-			out := kmsg.NewDescribeQuorumResponseTopicPartition()
-			out.Partition, out.ErrorMessage = p.Partition, new("")
+			out := kmsg.DescribeQuorumResponseTopicPartition{Partition: p.Partition, ErrorMessage: new("")}
 			switch {
 			case !valid:
 				out.ErrorCode, out.ErrorMessage = kerr.UnknownTopicOrPartition.Code, new(kerr.UnknownTopicOrPartition.Description)
@@ -69,8 +67,7 @@ func voterNodes(voters []quorum.Voter, cfg *config.Broker) (out []kmsg.DescribeQ
 	names, _, _ := cfg.Value("controller.listener.names")
 	listener, _, _ := strings.Cut(names, ",") // as in Kafka, the first name is that of the voters' addresses
 	for _, v := range voters {
-		node := kmsg.NewDescribeQuorumResponseNode()
-		node.NodeID = int32(v.ID)
+		node := kmsg.DescribeQuorumResponseNode{NodeID: int32(v.ID)}
 		if host, port, ok := splitAddress(v.Address); ok {
 			node.Listeners = append(node.Listeners, kmsg.DescribeQuorumResponseNodeListener{
 				Name: cmp.Or(strings.TrimSpace(listener), cfg.Cluster.InterBrokerListener), Host: host, Port: port,

@@ -117,14 +117,11 @@ func (p *page) add(name string, from int32) bool {
 }
 
 func (p *page) next(topic string, partition int32) {
-	cursor := kmsg.NewDescribeTopicPartitionsResponseNextCursor()
-	cursor.Topic, cursor.Partition = topic, partition
-	p.resp.NextCursor = &cursor
+	p.resp.NextCursor = &kmsg.DescribeTopicPartitionsResponseNextCursor{Topic: topic, Partition: partition}
 }
 
 func (p *page) partition(i int32, part *meta.Partition) kmsg.DescribeTopicPartitionsResponseTopicPartition {
-	out := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
-	out.Partition, out.LeaderEpoch = i, part.LeaderEpoch
+	out := kmsg.DescribeTopicPartitionsResponseTopicPartition{Partition: i, LeaderEpoch: part.LeaderEpoch}
 	out.LeaderID, out.ErrorCode = p.im.leader(part)
 	out.Replicas, out.ISR = part.Replicas, part.ISR
 	out.EligibleLeaderReplicas, out.LastKnownELR = append([]int32{}, part.ELR...), append([]int32{}, part.Unverified...) // not null

@@ -4,9 +4,4 @@ package coordinator
 const maxLoggedBytes = 256
 
 // TruncateForLog shortens a client-supplied string for a log message. The log handler does the quoting.
-func TruncateForLog(s string) string {
-	if len(s) > maxLoggedBytes {
-		return s[:maxLoggedBytes]
-	}
-	return s
-}
+func TruncateForLog(s string) string { return s[:min(len(s), maxLoggedBytes)] }

@@ -22,7 +22,7 @@ type creationFailure struct {
 // creationFailurePeriod is how long a creationFailure counts. Clients that still need the topic cause another one by then.
 const creationFailurePeriod = time.Minute
 
-// Outages returns the current outages. It takes the lock of each shard.
+// Outages returns the partitions that this broker leads and does not serve. It takes the lock of each shard.
 func (r *Runtime[M]) Outages() (outages []Outage) {
 	shards, failure := r.shards.Load().shards, r.creationFailure.Load()
 	_, exists := r.opts.Topics.TopicID(r.opts.Topic) // a broker that leads none of its partitions may have no shards yet

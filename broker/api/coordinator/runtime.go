@@ -6,6 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/net/fair"
 	"millrace/net/wait"
 )
 
@@ -20,7 +23,7 @@ type Options struct {
 	NodeID int32
 	Logger *slog.Logger
 	Now    func() time.Time // needs a monotonic reading, or clock changes disturb timers
-	// ClusterTime returns the time that is stored in records. If nil, Now is used.
+	// ClusterTime returns the time that is stored in records.
 	ClusterTime func() time.Time
 }
 
@@ -62,9 +65,6 @@ const loaders = 4
 
 // NewRuntime returns a Runtime that calls newMachine once for each shard.
 func NewRuntime[M StateMachine](o Options, newMachine func(*Shard) M) *Runtime[M] {
-	if o.ClusterTime == nil {
-		o.ClusterTime = o.Now
-	}
 	env := &environment{opts: o, timers: newTimers(o.Now, o.Logger), stop: make(chan struct{})}
 	env.jobs.ready = make(chan struct{}, 1)
 	r := &Runtime[M]{environment: env, newMachine: newMachine, changed: make(chan struct{}, 1)}
@@ -103,7 +103,7 @@ func (r *Runtime[M]) Close() {
 func (e *environment) stopping() bool { return wait.IsClosed(e.stop) }
 
 // LeadershipChanged tells the Runtime that Topics.Partition has a new result for some partition of the topic. It takes
-// no lock and does not block, so the replication layer may call it under its own locks.
+// no lock and does not block, so the replication layer may call it under its own locks, and before Start.
 func (r *Runtime[M]) LeadershipChanged() { wait.Wake(r.changed) }
 
 // Refresh brings all shards in line with Topics. It compares states instead of following events, so changes that were
@@ -145,6 +145,35 @@ func (r *Runtime[M]) currentShards() *shardSet[M] {
 // Machines returns the state machines by partition, or nil if the topic is not known to exist. The caller must not
 // modify the slice.
 func (r *Runtime[M]) Machines() []M { return r.shards.Load().machines }
+
+// EachLocked yields each state machine with its shard locked, whatever the shard's state.
+func (r *Runtime[M]) EachLocked(yield func(M) bool) {
+	set := r.shards.Load()
+	for i, sh := range set.shards {
+		sh.Lock()
+		more := yield(set.machines[i])
+		sh.Unlock()
+		if !more {
+			return
+		}
+	}
+}
+
+// LockKey locks the shard of a key in the turn of u, and returns its state machine. If the key cannot be served, LockKey
+// takes no lock and returns the error for the client.
+func (r *Runtime[M]) LockKey(u fair.User, key string) (none M, _ *kerr.Error) {
+	set := r.shards.Load()
+	if len(set.shards) == 0 {
+		return none, kerr.NotCoordinator
+	}
+	sh := set.shards[PartitionFor(key, int32(len(set.shards)))]
+	sh.LockFor(u)
+	if err := sh.Ready(); err != nil {
+		sh.Unlock()
+		return none, err
+	}
+	return set.machines[sh.Index], nil
+}
 
 // Find returns the coordinator of key with its address on the listener, and reports false if there is none at present.
 // For this broker only the ID is reliable. If the topic does not exist, Find starts to create it.

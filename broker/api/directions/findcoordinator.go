@@ -43,8 +43,7 @@ func (d Guide) FindCoordinator(c server.Client, req *kmsg.FindCoordinatorRequest
 }
 
 func (d Guide) describeCoordinator(c server.Client, keyType int8, key string) kmsg.FindCoordinatorResponseCoordinator {
-	out := kmsg.NewFindCoordinatorResponseCoordinator()
-	out.Key = key
+	out := kmsg.FindCoordinatorResponseCoordinator{Key: key}
 	node, err, message := d.coordinatorOf(c, keyType, key)
 	out.ErrorMessage = &message
 	if err != nil {
@@ -72,7 +71,7 @@ func (d Guide) coordinatorOf(c server.Client, keyType int8, key string) (node co
 		if d.Image().ShareVersion() == 0 {
 			return node, kerr.InvalidRequest, "Share groups are not enabled, because share.version is 0."
 		}
-		node, found = d.ShareState.Find(k, c.Listener.Name)
+		node, found = d.ShareState.Find(k.String(), c.Listener.Name)
 	default:
 		return node, kerr.InvalidRequest, "Unknown coordinator type."
 	}

@@ -58,8 +58,7 @@ func (d *Dispatcher) checkTarget(req *kmsg.ApiVersionsRequest) int16 {
 // advertised returns the version range for ApiVersions. Produce is advertised from version 0 although 3 is the lowest
 // supported, because librdkafka otherwise assumes that the broker lacks compression (KAFKA-18659).
 func (a *API) advertised() kmsg.ApiVersionsResponseApiKey {
-	k := kmsg.NewApiVersionsResponseApiKey()
-	k.ApiKey, k.MinVersion, k.MaxVersion = a.Key, a.Min, a.Max
+	k := kmsg.ApiVersionsResponseApiKey{ApiKey: a.Key, MinVersion: a.Min, MaxVersion: a.Max}
 	if a.Key == kmsg.Produce.Int16() {
 		k.MinVersion = 0
 	}

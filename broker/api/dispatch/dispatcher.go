@@ -15,6 +15,7 @@ import (
 	"millrace/broker/security/quota"
 	"millrace/net/peer"
 	"millrace/net/server"
+	"millrace/net/wait"
 	"millrace/net/wire"
 )
 
@@ -145,9 +146,7 @@ func (d *Dispatcher) connection(conn *server.Conn) *connection {
 	conn.State = c
 	id := conn.ID()
 	conn.OnClose(func() { d.Disconnected(id) })
-	select {
-	case <-d.opened:
-	default:
+	if !wait.IsClosed(d.opened) {
 		c.control.push(func() { <-d.opened })
 	}
 	return c

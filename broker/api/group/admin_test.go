@@ -163,7 +163,7 @@ func TestTheFirstFindCreatesTheOffsetsTopic(t *testing.T) {
 	if node, ok := s.Find("g", ""); ok {
 		t.Fatalf("before there is an offsets topic: %+v", node)
 	}
-	for s.runtime.Machines() == nil { // it is created in the background
+	for s.Machines() == nil { // it is created in the background
 		time.Sleep(time.Millisecond)
 	}
 	want := map[string]string{"cleanup.policy": "compact", "compression.type": "producer"}

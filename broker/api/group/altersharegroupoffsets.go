@@ -20,7 +20,7 @@ func (s *Service) AlterShareGroupOffsets(c server.Client, req *kmsg.AlterShareGr
 		}
 		reply(resp)
 	}
-	if field := nodeField(c, &req.UnknownTags); len(field) > 0 {
+	if field := nodeField(c, &req.UnknownTags, nodeTag); len(field) > 0 {
 		s.startShareGroup(req, field, func(err *kerr.Error) { answer(refusalOf(err)) })
 		return
 	}

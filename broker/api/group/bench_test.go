@@ -39,7 +39,7 @@ func BenchmarkDissolve(b *testing.B) {
 	const members = 5000
 	for b.Loop() {
 		b.StopTimer()
-		g := newClassicGroup(w.s.runtime.Machines()[0].ensureGroup("g"))
+		g := newClassicGroup(w.s.Machines()[0].ensureGroup("g"))
 		var all []*member
 		for i := range members {
 			m := &member{id: fmt.Sprint(i)}

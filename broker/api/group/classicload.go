@@ -10,10 +10,7 @@ import (
 // install sets a new group to the state in a metadata record.
 func (g *classicGroup) install(v *kmsg.GroupMetadataValue) {
 	g.persisted = true
-	g.generation, g.protocolType, g.protocol = v.Generation, v.ProtocolType, ""
-	if v.Protocol != nil {
-		g.protocol = *v.Protocol
-	}
+	g.generation, g.protocolType, g.protocol = v.Generation, v.ProtocolType, orEmpty(v.Protocol)
 	for _, x := range v.Members {
 		m := &member{
 			id: x.MemberID, instance: x.InstanceID, clientID: x.ClientID, clientHost: x.ClientHost,
@@ -31,10 +28,7 @@ func (g *classicGroup) install(v *kmsg.GroupMetadataValue) {
 	g.state = Empty
 	if len(g.members) > 0 {
 		g.state = Stable
-		g.leader = ""
-		if v.Leader != nil {
-			g.leader = *v.Leader
-		}
+		g.leader = orEmpty(v.Leader)
 	}
 	g.stateSinceMs = v.CurrentStateTimestamp
 }

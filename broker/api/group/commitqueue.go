@@ -16,18 +16,17 @@ type commitQueue struct {
 
 func (q *commitQueue) push(sh *shard, c *commit) {
 	timeout := ms(sh.svc.opts.Config.CommitTimeoutMs)
-	c.deadline = sh.svc.runtime.Timers().Now() + timeout
+	c.deadline = sh.svc.Timers().Now() + timeout
 	q.waiting = append(q.waiting, c)
 	if !q.timer.Armed() {
 		sh.Arm(&q.timer, timeout)
 	}
 }
 
-// answer replies to c, unless c has already timed out.
-func (q *commitQueue) answer(sh *shard, c *commit) {
-	if !c.answered {
-		c.finish(sh)
-	}
+// endCommit replies to c, unless c has already timed out. err may be nil.
+func (sh *shard) endCommit(c *commit, err *kerr.Error) {
+	c.finish(sh, err)
+	q := &sh.commits
 	for len(q.waiting) > 0 && q.waiting[0].answered {
 		q.waiting[0] = nil
 		q.waiting = q.waiting[1:]
@@ -40,9 +39,9 @@ func (q *commitQueue) answer(sh *shard, c *commit) {
 // expireCommits answers the commits that have timed out.
 func (sh *shard) expireCommits() {
 	q := &sh.commits
-	now := sh.svc.runtime.Timers().Now()
+	now := sh.svc.Timers().Now()
 	for len(q.waiting) > 0 && q.waiting[0].deadline <= now {
-		q.waiting[0].abort(sh, kerr.CoordinatorNotAvailable)
+		q.waiting[0].finish(sh, kerr.CoordinatorNotAvailable)
 		q.waiting[0] = nil
 		q.waiting = q.waiting[1:]
 	}
@@ -54,22 +53,20 @@ func (sh *shard) expireCommits() {
 // failAll answers every waiting commit with err.
 func (q *commitQueue) failAll(sh *shard, err *kerr.Error) {
 	for _, c := range q.waiting {
-		c.abort(sh, err)
+		c.finish(sh, err)
 	}
 	q.waiting = nil
 	sh.Disarm(&q.timer)
 }
 
-// abort answers c with err before the outcome of its write is known.
-func (c *commit) abort(sh *shard, err *kerr.Error) {
-	if !c.answered {
-		c.fail(err)
-		c.finish(sh)
+// finish replies to c, unless it has a reply, and then runs the functions that waited for the reply. err may be nil.
+func (c *commit) finish(sh *shard, err *kerr.Error) {
+	if c.answered {
+		return
 	}
-}
-
-// finish replies to c and then runs the functions that waited for the reply.
-func (c *commit) finish(sh *shard) {
+	if err != nil {
+		c.fail(err)
+	}
 	c.answered = true
 	sh.AfterUnlock(func() {
 		c.reply(c.resp)

@@ -128,7 +128,7 @@ func (g *consumerGroup) admitClassic(h *heartbeat, s classicSubscription, hasID 
 	if r != nil {
 		return nil, r.err
 	}
-	m, _, r := g.admit(h, nil)
+	m, r := g.admit(h, nil)
 	if r != nil {
 		return nil, r.err
 	}

@@ -14,34 +14,25 @@ import (
 // not found, and an admin client then tries DescribeGroups.
 func (s *Service) ConsumerGroupDescribe(c server.Client, req *kmsg.ConsumerGroupDescribeRequest) *kmsg.ConsumerGroupDescribeResponse {
 	resp := req.ResponseKind().(*kmsg.ConsumerGroupDescribeResponse)
-	ticket := s.ticketOf(c)
-	for _, name := range limitRepeats(req.Groups) {
+	resp.Groups = describeEach(c, req.Groups, func(name string) kmsg.ConsumerGroupDescribeResponseGroup {
 		out := kmsg.NewConsumerGroupDescribeResponseGroup()
 		out.Group = name
-		if r := s.describeConsumerGroup(&out); r != nil {
+		if r := describeAs(s, name, ConsumerType, func(g *consumerGroup) { g.describe(&out) }); r != nil {
 			out.ErrorCode, out.ErrorMessage = r.err.Code, r.message
 		} else if req.IncludeAuthorizedOperations {
 			out.AuthorizedOperations = allGroupOperations
 		}
-		if !ticket.Add(&out) {
-			break
-		}
-		resp.Groups = append(resp.Groups, out)
-	}
+		return out
+	})
 	return resp
 }
 
-func (s *Service) describeConsumerGroup(out *kmsg.ConsumerGroupDescribeResponseGroup) *refusal {
-	im := s.opts.Image()
-	if r := checkConsumerProtocol(im); r != nil {
-		return r
+func (g *consumerGroup) describe(out *kmsg.ConsumerGroupDescribeResponseGroup) {
+	im := g.image()
+	out.State, out.Epoch, out.AssignmentEpoch, out.AssignorName = g.state().String(), g.epoch, g.assignmentEpoch, g.assignorName(im)
+	for _, m := range g.sortedMembers() {
+		out.Members = append(out.Members, m.describe(im))
 	}
-	return describeAs(s, out.Group, ConsumerType, func(g *consumerGroup) {
-		out.State, out.Epoch, out.AssignmentEpoch, out.AssignorName = g.state().String(), g.epoch, g.assignmentEpoch, g.assignorName(im)
-		for _, m := range g.sortedMembers() {
-			out.Members = append(out.Members, m.describe(im))
-		}
-	})
 }
 
 // The member types of a ConsumerGroupDescribe response.

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -42,22 +43,8 @@ func (s *Service) ConsumerGroupHeartbeat(c server.Client, req *kmsg.ConsumerGrou
 	}, done)
 }
 
-// checkConsumerProtocol refuses the requests of the consumer protocol while it is turned off.
-func checkConsumerProtocol(im *meta.Image) *refusal {
-	switch {
-	case im.GroupVersion() == 0:
-		return refuse(kerr.UnsupportedVersion, "The consumer group protocol is disabled, because the feature group.version is 0.")
-	case !im.Config.Groups.ConsumerProtocol:
-		return refuse(kerr.UnsupportedVersion, "The consumer group protocol is disabled, because group.coordinator.rebalance.protocols lacks consumer.")
-	}
-	return nil
-}
-
 func validateConsumerHeartbeat(im *meta.Image, h *heartbeat, req *kmsg.ConsumerGroupHeartbeatRequest) *refusal {
-	if r := checkConsumerProtocol(im); r != nil {
-		return r
-	}
-	if r := h.validate(); r != nil {
+	if r := cmp.Or(ConsumerType.checkEnabled(im), h.validate()); r != nil {
 		return r
 	}
 	joins, assignors := h.epoch == joinEpoch, im.Config.Groups.ConsumerAssignors
@@ -91,7 +78,7 @@ func (g *consumerGroup) heartbeat(h *heartbeat, req *kmsg.ConsumerGroupHeartbeat
 	if r != nil {
 		return r
 	}
-	m, _, r := g.admit(h, func(m *consumerMember) bool {
+	m, r := g.admit(h, func(m *consumerMember) bool {
 		return !claimed.mayInclude(func(id election.PartitionID) bool { return !m.assigned.has(id) })
 	})
 	if r != nil {

@@ -34,7 +34,7 @@ func kafkaConsumerRecords(t testing.TB) (records []coordinator.Record) {
 
 // adopt loads a log that holds records.
 func (b *bench) adopt(records []coordinator.Record) {
-	sh := b.s.runtime.Machines()[0]
+	sh := b.s.Machines()[0]
 	sh.Lock()
 	sh.Append(records, func(*kerr.Error) {})
 	sh.Unlock()
@@ -70,7 +70,7 @@ func TestConsumerGroupOfKafkaContinues(t *testing.T) {
 func TestConsumerRecordsEqualKafkas(t *testing.T) {
 	b, want := newConsumerBench(t), kafkaConsumerRecords(t)
 	b.adopt(want)
-	g := b.s.runtime.Machines()[0].groups["g"].membership.(*consumerGroup)
+	g := b.s.Machines()[0].groups["g"].membership.(*consumerGroup)
 	g.mark(groupPart | assignmentPart)
 	for _, m := range g.members {
 		g.markMember(m, memberPart|targetPart|currentPart)

@@ -107,7 +107,7 @@ func (g *consumerGroup) refreshRegexes(c server.Client) {
 		return
 	}
 	changes := s.creations.Load() + s.deletions.Load() // before the image, which then has all those changes
-	im, now := g.image(), s.runtime.Timers().Now()
+	im, now := g.image(), s.Timers().Now()
 	age := now - rs.resolvedAt
 	if rs.upToDate && age < im.Config.Groups.RegexRefreshInterval && (changes == rs.topicChanges || age < minResolveInterval) {
 		return
@@ -136,13 +136,7 @@ func (g *consumerGroup) refreshRegexes(c server.Client) {
 func (s *Service) matchAll(c server.Client, im *meta.Image, matches map[string][]string) error {
 	ctx, cancel := context.WithCancel(c.Context())
 	defer cancel()
-	go func() {
-		select {
-		case <-s.stop:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
+	defer context.AfterFunc(s.open, cancel)()
 	for text := range matches {
 		names, err := matchTopics(ctx, c.User(), im, text)
 		switch {
@@ -174,10 +168,8 @@ func matchTopics(ctx context.Context, user fair.User, im *meta.Image, text strin
 }
 
 func (g *consumerGroup) applyMatches(im *meta.Image, matches map[string][]string) {
-	select {
-	case <-g.sh.svc.stop:
+	if g.sh.svc.open.Err() != nil {
 		return
-	default:
 	}
 	for text, topics := range matches {
 		r := g.regexes.byText[text]

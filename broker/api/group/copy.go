@@ -7,21 +7,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
-	"millrace/net/fair"
-	"millrace/net/server"
 	"millrace/net/wire"
 )
 
 // copyTag is the tagged field that marks the requests of a copier, and the records of what they have stored. Kafka skips it.
 const copyTag = 10101
-
-// copyField returns the value of copyTag, or nil if the request has none or does not come from a node.
-func copyField(c server.Client, tags *kmsg.Tags) []byte {
-	if tags.Len() == 0 || c.User() != fair.Node {
-		return nil
-	}
-	return wire.TaggedField(tags, copyTag)
-}
 
 // CopyAction is what a Copy does to each of its partitions.
 type CopyAction int8

@@ -31,7 +31,7 @@ func (s *Service) serveCopy(req *kmsg.OffsetCommitRequest, field []byte, reply f
 	}
 	switch {
 	case err != nil || len(c.offsets) == 0:
-		sh.endCopy(c, err)
+		sh.endCommit(c, err)
 	case m.Share:
 		g.membership.(*shareGroup).copyStarts(c)
 	case m.Action == DeletePosition:
@@ -39,14 +39,6 @@ func (s *Service) serveCopy(req *kmsg.OffsetCommitRequest, field []byte, reply f
 	default:
 		sh.commitChecked(g, c)
 	}
-}
-
-// endCopy answers c. err may be nil.
-func (sh *shard) endCopy(c *commit, err *kerr.Error) {
-	if err != nil && !c.answered {
-		c.fail(err)
-	}
-	sh.commits.answer(sh, c)
 }
 
 // checkCopy removes the topics that the copier no longer copies from c, and returns the error for all others. g may be nil.
@@ -61,7 +53,7 @@ func (sh *shard) checkCopy(g *group, c *commit) *kerr.Error {
 		return fenced
 	})
 	switch {
-	case m.Share && sh.svc.checkShareGroups() != nil:
+	case m.Share && ShareType.checkEnabled(sh.svc.opts.Image()) != nil:
 		return kerr.UnsupportedVersion
 	case m.Share && c.req.Group == "":
 		return kerr.InvalidGroupID
@@ -122,5 +114,5 @@ func (g *group) deleteCopied(c *commit) {
 	for i, o := range c.offsets {
 		gone[i] = o.topicPartition
 	}
-	g.deleteOffsets(gone, func(err *kerr.Error) { g.sh.endCopy(c, err) })
+	g.deleteOffsets(gone, func(err *kerr.Error) { g.sh.endCommit(c, err) })
 }

@@ -73,7 +73,7 @@ func (s *Service) serveListing(req *kmsg.OffsetFetchRequest, field []byte) *kmsg
 	l := Listing{r.CompactString(), readArray(r, (*kbin.Reader).Int32), readArray(r, (*kbin.Reader).CompactString)}
 	var groups []byte
 	var code int16
-	covered, all := 0, s.runtime.Machines()
+	covered, all := 0, s.Machines()
 	for ; covered < len(l.Partitions) && code == 0 && len(groups) < maxListingBytes; covered++ {
 		err := kerr.NotCoordinator
 		if i := int(l.Partitions[covered]); i >= 0 && i < len(all) {

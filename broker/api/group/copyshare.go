@@ -70,13 +70,13 @@ func (g *shareGroup) markLocal(t *topicCalls) {
 // copyStarts serves a Copy that checkCopy has allowed. It first asks the share coordinators for the present start offsets.
 func (g *shareGroup) copyStarts(c *commit) {
 	if g.operation != noOperation {
-		g.sh.endCopy(c, kerr.UnstableOffsetCommit)
+		g.sh.endCommit(c, kerr.UnstableOffsetCommit)
 		return
 	}
 	g.operation = administering
 	g.mark(groupPart | assignmentPart) // the group may be new
 	end := func(err *kerr.Error) {
-		g.sh.endCopy(c, err)
+		g.sh.endCommit(c, err)
 		g.endOperation()
 		g.removeIfUnused()
 	}

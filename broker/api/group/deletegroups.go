@@ -1,14 +1,14 @@
 package group
 
 import (
-	"sync/atomic"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/api/coordinator"
 	"millrace/net/server"
 	"millrace/net/wire"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // DeleteGroups handles the DeleteGroups request (key 42, versions 0-3). It calls reply once, when the deletion of every
@@ -17,24 +17,15 @@ func (s *Service) DeleteGroups(_ server.Client, req *kmsg.DeleteGroupsRequest, r
 	resp := req.ResponseKind().(*kmsg.DeleteGroupsResponse)
 	names := unique(req.Groups)
 	resp.Groups = make([]kmsg.DeleteGroupsResponseGroup, len(names))
-	var open atomic.Int64 // unfinished deletions, plus one for the loop below
-	open.Store(int64(len(names)) + 1)
-	finish := func() {
-		if open.Add(-1) == 0 {
-			reply(resp)
-		}
-	}
+	open := coordinator.NewCountdown(func() { reply(resp) })
 	for i, name := range names {
-		resp.Groups[i] = kmsg.NewDeleteGroupsResponseGroup()
-		resp.Groups[i].Group = name
+		open.Add()
 		s.deleteGroup(name, func(err *kerr.Error) {
-			if err != nil {
-				resp.Groups[i].ErrorCode = err.Code
-			}
-			finish()
+			resp.Groups[i] = kmsg.DeleteGroupsResponseGroup{Group: name, ErrorCode: codeOf(err)}
+			open.Release()
 		})
 	}
-	finish()
+	open.Release()
 }
 
 // unique returns names in order, without duplicates.
@@ -50,14 +41,7 @@ func (s *Service) deleteGroup(name string, done func(*kerr.Error)) {
 		return
 	}
 	defer sh.Unlock()
-	switch {
-	case g == nil:
-		err = kerr.GroupIDNotFound
-	case g.deleting:
-		err = kerr.CoordinatorNotAvailable
-	case s.isRedriveOfQueue(name):
-		err = kerr.PolicyViolation
-	case !g.isEmpty():
+	if err = s.checkDeletion(g); err == nil && !g.isEmpty() {
 		err = kerr.NonEmptyGroup
 	}
 	if err != nil {
@@ -76,6 +60,19 @@ func (s *Service) deleteGroup(name string, done func(*kerr.Error)) {
 	g.delete(func(err *kerr.Error) { sh.AfterUnlock(func() { done(err) }) })
 }
 
+// checkDeletion makes the checks that deleting a group and deleting its offsets have in common. g may be nil.
+func (s *Service) checkDeletion(g *group) *kerr.Error {
+	switch {
+	case g == nil:
+		return kerr.GroupIDNotFound
+	case g.deleting:
+		return kerr.CoordinatorNotAvailable
+	case s.isRedriveOfQueue(g.id):
+		return kerr.PolicyViolation
+	}
+	return nil
+}
+
 // delete writes tombstones for an empty group and its committed and pending offsets, and then drops the group. It first
 // waits for commits in flight, so that their offsets are deleted too. done runs under the lock.
 func (g *group) delete(done func(*kerr.Error)) {
@@ -85,10 +82,7 @@ func (g *group) delete(done func(*kerr.Error)) {
 			done(kerr.NotCoordinator)
 			return
 		}
-		var records []coordinator.Record
-		for tp := range g.storedPartitions() {
-			records = append(records, offsetTombstone(g.id, tp.topic, tp.partition))
-		}
+		records := g.offsetTombstones(slices.Collect(g.storedPartitions()))
 		g.appendAfterChanges(append(records, g.membership.tombstones()...), func(err *kerr.Error) {
 			g.deleting = false
 			if err == nil {
@@ -101,9 +95,7 @@ func (g *group) delete(done func(*kerr.Error)) {
 
 // drop removes an empty group from memory.
 func (g *group) drop() {
-	for _, partitions := range g.offsets {
-		g.sh.offsets -= len(partitions)
-	}
+	g.sh.offsets -= g.offsetCount()
 	for tp := range g.pendingOffsets {
 		g.dropPendingOffsets(tp)
 	}

@@ -1,43 +1,45 @@
 package group
 
 import (
-	"millrace/net/server"
-	"millrace/net/wire"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/base/cost"
+	"millrace/net/server"
+	"millrace/net/wire"
 )
 
 // allGroupOperations has a bit for each ACL operation on a group: READ 3, DELETE 6, DESCRIBE 8, DESCRIBE_CONFIGS 10 and
 // ALTER_CONFIGS 11.
 const allGroupOperations = 1<<3 | 1<<6 | 1<<8 | 1<<10 | 1<<11
 
-// limitRepeats returns the groups to describe. As in Kafka, a group that is named twice is described twice.
-func limitRepeats(names []string) (kept []string) {
-	mayDescribe := wire.LimitRepeats[string]()
+// describeEach describes groups until the response is too large. As in Kafka, a group that is named twice is described twice.
+func describeEach[G any](c server.Client, names []string, describe func(name string) G) (groups []G) {
+	mayDescribe, ticket := wire.LimitRepeats[string](), cost.TicketOf(c.Context())
 	for _, name := range names {
-		if mayDescribe(name) {
-			kept = append(kept, name)
+		if !mayDescribe(name) {
+			continue
 		}
+		g := describe(name)
+		if !ticket.Add(&g) {
+			break
+		}
+		groups = append(groups, g)
 	}
-	return kept
+	return groups
 }
 
 // DescribeGroups handles the DescribeGroups request (key 15, versions 0-6). A group that does not exist or is not a classic
 // group is reported as Dead, and from version 6 also as an error.
 func (s *Service) DescribeGroups(c server.Client, req *kmsg.DescribeGroupsRequest) *kmsg.DescribeGroupsResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeGroupsResponse)
-	ticket := s.ticketOf(c)
-	for _, name := range limitRepeats(req.Groups) {
+	resp.Groups = describeEach(c, req.Groups, func(name string) kmsg.DescribeGroupsResponseGroup {
 		g := s.describe(req.Version, name)
 		if req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
 			g.AuthorizedOperations = allGroupOperations
 		}
-		if !ticket.Add(&g) {
-			break
-		}
-		resp.Groups = append(resp.Groups, g)
-	}
+		return g
+	})
 	return resp
 }
 
@@ -75,8 +77,7 @@ func (g *classicGroup) describe(out *kmsg.DescribeGroupsResponseGroup) {
 		out.Protocol = g.protocol
 	}
 	for _, m := range g.membersInJoinOrder() {
-		x := kmsg.NewDescribeGroupsResponseGroupMember()
-		x.MemberID, x.InstanceID, x.ClientID, x.ClientHost = m.id, m.instance, m.clientID, m.clientHost
+		x := kmsg.DescribeGroupsResponseGroupMember{MemberID: m.id, InstanceID: m.instance, ClientID: m.clientID, ClientHost: m.clientHost}
 		if stable { // other states have no agreed protocol and no assignment
 			x.ProtocolMetadata, x.MemberAssignment = m.metadata(g.protocol), m.assignment
 		}

@@ -4,13 +4,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"millrace/broker/api/share/sharestate"
+	"millrace/broker/base/cost"
 	"millrace/broker/meta"
 	"millrace/net/server"
 	"millrace/net/wire"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 type (
@@ -32,7 +33,7 @@ func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeS
 		onlyConfirmed bool
 	}
 	var slots []slot
-	mayDescribe, ticket := wire.LimitRepeats[string](), s.ticketOf(c)
+	mayDescribe, ticket := wire.LimitRepeats[string](), cost.TicketOf(c.Context())
 	for _, asked := range req.Groups {
 		if asked.Topics == nil && !mayDescribe(asked.GroupID) {
 			continue
@@ -85,7 +86,7 @@ func awaitsMoveBack(im *meta.Image, k sharestate.Key, p sharestate.Position) boo
 
 // shareTopicsToDescribe returns the entries of a group's response, without their positions.
 func (s *Service) shareTopicsToDescribe(asked kmsg.DescribeShareGroupOffsetsRequestGroup) (topics []describedShareTopic, _ *refusal) {
-	if r := s.checkShareGroups(); r != nil {
+	if r := ShareType.checkEnabled(s.opts.Image()); r != nil {
 		return nil, r
 	}
 	im := s.opts.Image()

@@ -20,7 +20,7 @@ func (s *Service) runExpiry() {
 		select {
 		case <-tick.C:
 			s.expireOffsets()
-		case <-s.stop:
+		case <-s.open.Done():
 			return
 		}
 	}
@@ -28,14 +28,12 @@ func (s *Service) runExpiry() {
 
 // expireOffsets deletes offsets that are past retention (KIP-211), and groups that have neither members nor offsets.
 func (s *Service) expireOffsets() {
-	for _, sh := range s.runtime.Machines() {
-		sh.Lock()
+	for sh := range s.EachLocked {
 		if sh.State() == coordinator.Active {
 			for _, g := range sh.groups {
 				g.expire()
 			}
 		}
-		sh.Unlock()
 	}
 }
 

@@ -165,7 +165,7 @@ func TestUnloadAnswersParkedRequestsAndStopsTimers(t *testing.T) {
 	b.elect(false)
 	wantCode(t, "JoinGroup", join.get().ErrorCode, 16)
 	wantCode(t, "SyncGroup", sync.get().ErrorCode, 16)
-	if wait, any := b.s.runtime.Timers().Fire(); any {
+	if wait, any := b.s.Timers().Fire(); any {
 		t.Errorf("a timer is due in %v", wait)
 	}
 }

@@ -71,6 +71,10 @@ func (g *group) abandon() {
 	g.dead = true
 	g.release()
 	g.membership.stop(kerr.NotCoordinator)
+	g.runIdleWaiters()
+}
+
+func (g *group) runIdleWaiters() {
 	idle := g.idleWaiters
 	g.idleWaiters = nil
 	for _, f := range idle {

@@ -68,14 +68,14 @@ func (b *bench) start() {
 	if _, err := b.disk.EnsureInternal(OffsetsTopic, b.cfg.OffsetsTopicPartitions, nil); err != nil {
 		b.t.Fatal(err)
 	}
-	b.s.runtime.Refresh()
+	b.s.Refresh()
 	b.settle()
 }
 
 // elect begins a new leader epoch, on this broker or on another, and tells the Service.
 func (b *bench) elect(here bool) {
 	b.disk.elect(here)
-	b.s.runtime.Refresh()
+	b.s.Refresh()
 }
 
 // restart is a crash: what is not on the disk is lost.
@@ -94,8 +94,8 @@ func (b *bench) restart() {
 // settle runs loads, timers and appends until nothing is left to do now.
 func (b *bench) settle() {
 	for range 1000 {
-		b.s.runtime.Timers().Fire()
-		if busy := b.disk.complete(); !b.s.runtime.RunJob() && !busy {
+		b.s.Timers().Fire()
+		if busy := b.disk.complete(); !b.s.RunJob() && !busy {
 			return
 		}
 	}
@@ -107,7 +107,7 @@ func (b *bench) advance(d time.Duration) {
 	end := b.clock.Add(d)
 	for {
 		b.settle()
-		wait, any := b.s.runtime.Timers().Fire()
+		wait, any := b.s.Timers().Fire()
 		if !any || b.clock.Add(wait).After(end) {
 			break
 		}
@@ -324,7 +324,7 @@ func (b *bench) committed(group, topic string, partition int32) int64 {
 
 // written is the offset that a reader would get now, whatever is on its way.
 func (b *bench) written(group, topic string, partition int32) int64 {
-	resp := b.s.fetchOffsets(fetchRequest(topic, partition, group), []*kerr.Error{nil}, noTicket{})
+	resp := b.s.fetchOffsets(fetchRequest(topic, partition, group), []*kerr.Error{nil}, nil)
 	return resp.Groups[0].Topics[0].Partitions[0].Offset
 }
 

@@ -10,16 +10,11 @@ import (
 // Heartbeat handles the Heartbeat request (key 12, versions 0-4).
 func (s *Service) Heartbeat(c server.Client, req *kmsg.HeartbeatRequest) *kmsg.HeartbeatResponse {
 	resp := req.ResponseKind().(*kmsg.HeartbeatResponse)
-	if err := s.heartbeat(c, req); err != nil {
-		resp.ErrorCode = err.Code
-	}
+	resp.ErrorCode = codeOf(s.heartbeat(c, req))
 	return resp
 }
 
 func (s *Service) heartbeat(c server.Client, req *kmsg.HeartbeatRequest) *kerr.Error {
-	if req.Group == "" {
-		return kerr.InvalidGroupID
-	}
 	sh, g, err := s.lockClassic(c.User(), req.Group)
 	if err == kerr.CoordinatorLoadInProgress {
 		return nil // as in Kafka, a load does not disturb the members

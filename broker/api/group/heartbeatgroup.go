@@ -117,9 +117,8 @@ func (g *heartbeatGroup[M]) refresh() {
 	g.refreshTarget(im)
 }
 
-// refreshEpoch raises the group epoch if the group was invalidated or a watched topic has changed, and reports whether
-// it did.
-func (g *heartbeatGroup[M]) refreshEpoch(im *meta.Image) bool {
+// refreshEpoch raises the group epoch if the group was invalidated or a watched topic has changed.
+func (g *heartbeatGroup[M]) refreshEpoch(im *meta.Image) {
 	if g.hashedAt != im.Version {
 		hash := g.sh.topicHashes.sum(im, g.topics)
 		if g.hasStandbys() {
@@ -128,11 +127,9 @@ func (g *heartbeatGroup[M]) refreshEpoch(im *meta.Image) bool {
 		g.stale = g.stale || hash != g.metadataHash
 		g.metadataHash, g.hashedAt = hash, im.Version
 	}
-	if !g.stale {
-		return false
+	if g.stale {
+		g.raiseEpoch()
 	}
-	g.raiseEpoch()
-	return true
 }
 
 func (g *heartbeatGroup[M]) raiseEpoch() {
@@ -171,11 +168,7 @@ func (g *heartbeatGroup[M]) setAssignmentEpoch(atMs int64) {
 
 // sortedMembers returns the members in the order of their IDs.
 func (g *heartbeatGroup[M]) sortedMembers() []M {
-	all := make([]M, 0, len(g.members))
-	for _, id := range slices.Sorted(maps.Keys(g.members)) {
-		all = append(all, g.members[id])
-	}
-	return all
+	return slices.SortedFunc(maps.Values(g.members), func(a, b M) int { return cmp.Compare(a.base().id, b.base().id) })
 }
 
 func (g *heartbeatGroup[M]) kind() Type { return g.groupType }

@@ -57,27 +57,27 @@ const (
 	staticLeaveEpoch = -2 // the member keeps its assignment for one session timeout, for its restart
 )
 
-// admit finds or adds the member that sent h, applies the fields of h and restarts the session timeout. changed reports
-// whether the member is new or those fields have changed. Nothing changes if admit refuses h, and the caller must not
-// refuse h afterwards.
+// admit finds or adds the member that sent h, applies the fields of h and restarts the session timeout. Nothing
+// changes if admit refuses h, and the caller must not refuse h afterwards.
 //
 // ownsOnlyAssigned reports whether the heartbeat claims nothing but the member's assignment. Only then is the previous
 // epoch accepted. It may be nil.
-func (g *heartbeatGroup[M]) admit(h *heartbeat, ownsOnlyAssigned func(M) bool) (m M, changed bool, r *refusal) {
+func (g *heartbeatGroup[M]) admit(h *heartbeat, ownsOnlyAssigned func(M) bool) (m M, r *refusal) {
+	isNew := false
 	if h.epoch == joinEpoch {
-		m, changed, r = g.join(h)
+		m, isNew, r = g.join(h)
 	} else if m, r = g.find(h.memberID, h.instance); r == nil {
 		r = checkEpoch(m, h.epoch, ownsOnlyAssigned)
 	}
 	if r != nil {
-		return m, false, r
+		return m, r
 	}
 	m.base().reportedEpoch = h.epoch
-	if changed = g.update(m, h) || changed; changed {
+	if g.update(m, h) || isNew {
 		g.markMember(m, memberPart)
 	}
 	g.resetSession(m)
-	return m, changed, nil
+	return m, nil
 }
 
 // find returns the member that a request names.
@@ -304,4 +304,12 @@ func refusalOf(err *kerr.Error) *refusal {
 		return nil
 	}
 	return &refusal{err: err}
+}
+
+// codeOf returns the code of err, or 0 if err is nil.
+func codeOf(err *kerr.Error) int16 {
+	if err == nil {
+		return 0
+	}
+	return err.Code
 }

@@ -1,12 +1,14 @@
 package group
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
-	"millrace/net/server"
-
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/broker/meta"
+	"millrace/net/server"
 )
 
 // heartbeat holds the fields that the heartbeat requests of all protocols have.
@@ -20,6 +22,22 @@ type heartbeat struct {
 	rebalanceMs int32 // -1 if unchanged
 
 	classicSession time.Duration // set if the request is a JoinGroup; see heartbeatMember.classicSession
+}
+
+// checkEnabled refuses the requests of a heartbeat protocol while it is turned off.
+func (t Type) checkEnabled(im *meta.Image) *refusal {
+	const disabled = "The %s group protocol is disabled, because "
+	switch {
+	case t == ShareType && im.ShareVersion() == 0:
+		return refuse(kerr.UnsupportedVersion, "Share groups are not enabled, because share.version is 0.")
+	case t == ConsumerType && im.GroupVersion() == 0:
+		return refuse(kerr.UnsupportedVersion, disabled+"the feature group.version is 0.", t)
+	case t == StreamsType && im.StreamsVersion() == 0:
+		return refuse(kerr.UnsupportedVersion, disabled+"the feature streams.version is 0.", t)
+	case t == ConsumerType && !im.Config.Groups.ConsumerProtocol, t == StreamsType && !im.Config.Groups.StreamsProtocol:
+		return refuse(kerr.UnsupportedVersion, disabled+"group.coordinator.rebalance.protocols lacks %s.", t, t)
+	}
+	return nil
 }
 
 // validate checks the fields without looking at the group.
@@ -48,7 +66,7 @@ func (h *heartbeat) validate() *refusal {
 // serveHeartbeat calls handle, under the lock, with the group of type t that h names. A joining member creates the
 // group. done runs once, without the lock, when the group's changes are written or the request has been refused.
 func serveHeartbeat[G membership](s *Service, t Type, h *heartbeat, handle func(G) *refusal, done func(*refusal)) {
-	sh, err := s.lockShardFor(h.client.User(), h.group)
+	sh, err := s.lockShard(h.client.User(), h.group)
 	if err != nil {
 		done(refusalOf(err))
 		return
@@ -73,9 +91,7 @@ func serveHeartbeat[G membership](s *Service, t Type, h *heartbeat, handle func(
 	}
 	r = handle(m)
 	g.whenWritten(func(err *kerr.Error) {
-		if err != nil {
-			r = refusalOf(err)
-		}
+		r = cmp.Or(refusalOf(err), r)
 		sh.AfterUnlock(func() { done(r) })
 	})
 }
@@ -95,6 +111,9 @@ func (g *group) prepareJoin(t Type, h *heartbeat) *refusal {
 
 // describeAs calls describe, under the lock, with the group that must have the type t.
 func describeAs[G membership](s *Service, id string, t Type, describe func(G)) *refusal {
+	if r := t.checkEnabled(s.opts.Image()); r != nil {
+		return r
+	}
 	if id == "" {
 		return refusalOf(kerr.InvalidGroupID)
 	}

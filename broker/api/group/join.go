@@ -21,21 +21,21 @@ func (s *Service) JoinGroup(c server.Client, req *kmsg.JoinGroupRequest, reply f
 	j := &joinOp{client: c, req: req,
 		parkedJoin: &parkedJoin{resp: req.ResponseKind().(*kmsg.JoinGroupResponse), reply: reply, conn: c.ConnID}}
 	j.resp.Generation = -1
-	config := &s.opts.Config
-	switch {
+	var sh *shard
+	var err *kerr.Error
+	switch config := &s.opts.Config; {
 	case req.Group == "":
-		j.reject(nil, req.MemberID, kerr.InvalidGroupID)
-		return
+		err = kerr.InvalidGroupID
 	case req.SessionTimeoutMillis < config.MinSessionTimeoutMs || req.SessionTimeoutMillis > config.MaxSessionTimeoutMs:
-		j.reject(nil, req.MemberID, kerr.InvalidSessionTimeout)
-		return
+		err = kerr.InvalidSessionTimeout
 	case !fitsGroupRecord(req):
-		j.reject(nil, req.MemberID, kerr.InvalidRequest)
-		return
+		err = kerr.InvalidRequest
+	default:
+		sh, err = s.lockShard(c.User(), req.Group)
 	}
-	sh, err := s.lockShardFor(c.User(), req.Group)
 	if err != nil {
-		j.reject(nil, req.MemberID, err)
+		j.resp.ErrorCode, j.resp.MemberID = err.Code, req.MemberID
+		reply(j.resp)
 		return
 	}
 	defer sh.Unlock()
@@ -98,13 +98,9 @@ type joinOp struct {
 	req    *kmsg.JoinGroupRequest
 }
 
-// reject answers with an error. sh is the locked shard, or nil if no lock is held.
+// reject answers with an error. sh is the locked shard.
 func (j *joinOp) reject(sh *shard, memberID string, err *kerr.Error) {
 	j.resp.ErrorCode, j.resp.MemberID = err.Code, memberID
-	if sh == nil {
-		j.reply(j.resp)
-		return
-	}
 	sh.AfterUnlock(func() { j.reply(j.resp) })
 }
 
@@ -154,10 +150,8 @@ func (j *joinOp) joinNew(g *classicGroup) {
 			j.replaceStatic(g, g.members[old], id)
 			return
 		}
-		j.addMember(g, id)
-		return
 	}
-	if req.Version < 4 {
+	if req.InstanceID != nil || req.Version < 4 {
 		j.addMember(g, id)
 		return
 	}

@@ -1,8 +1,6 @@
 package group
 
 import (
-	"cmp"
-
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -14,23 +12,14 @@ import (
 // one session timeout.
 func (s *Service) LeaveGroup(c server.Client, req *kmsg.LeaveGroupRequest, reply func(*kmsg.LeaveGroupResponse)) {
 	resp := req.ResponseKind().(*kmsg.LeaveGroupResponse)
-	refuse := func(err *kerr.Error) {
-		resp.ErrorCode = err.Code
-		reply(resp)
-	}
 	members := req.Members
 	if req.Version < 3 {
-		m := kmsg.NewLeaveGroupRequestMember()
-		m.MemberID = req.MemberID
-		members = []kmsg.LeaveGroupRequestMember{m}
-	}
-	if req.Group == "" {
-		refuse(kerr.InvalidGroupID)
-		return
+		members = []kmsg.LeaveGroupRequestMember{{MemberID: req.MemberID}}
 	}
 	sh, g, err := s.lockClassic(c.User(), req.Group)
 	if err != nil && err != kerr.UnknownMemberID {
-		refuse(err)
+		resp.ErrorCode = err.Code
+		reply(resp)
 		return
 	}
 	results, left := leaveAll(g, members)
@@ -60,13 +49,12 @@ func leaveAll(g classicServer, members []kmsg.LeaveGroupRequestMember) (results 
 	_, classic := g.(*classicGroup)
 	removed := map[[2]string]bool{}
 	for _, m := range members {
-		r := kmsg.NewLeaveGroupResponseMember()
-		r.MemberID, r.InstanceID = m.MemberID, m.InstanceID
+		r := kmsg.LeaveGroupResponseMember{MemberID: m.MemberID, InstanceID: m.InstanceID}
 		err := kerr.UnknownMemberID
 		if g != nil {
 			err = g.leaveClassic(m.MemberID, m.InstanceID)
 		}
-		ids := [2]string{m.MemberID, *cmp.Or(m.InstanceID, new(""))}
+		ids := [2]string{m.MemberID, orEmpty(m.InstanceID)}
 		if err == nil {
 			removed[ids] = true
 		} else if classic || !removed[ids] { // as in Kafka, a consumer group confirms each repetition

@@ -16,8 +16,7 @@ import (
 // COORDINATOR_LOAD_IN_PROGRESS.
 func (s *Service) ListGroups(_ server.Client, req *kmsg.ListGroupsRequest) *kmsg.ListGroupsResponse {
 	resp := req.ResponseKind().(*kmsg.ListGroupsResponse)
-	for _, sh := range s.runtime.Machines() {
-		sh.Lock()
+	for sh := range s.EachLocked {
 		switch err := sh.Ready(); err {
 		case kerr.CoordinatorLoadInProgress:
 			resp.ErrorCode = err.Code
@@ -31,7 +30,6 @@ func (s *Service) ListGroups(_ server.Client, req *kmsg.ListGroupsRequest) *kmsg
 				}
 			}
 		}
-		sh.Unlock()
 	}
 	slices.SortFunc(resp.Groups, func(a, b kmsg.ListGroupsResponseGroup) int { return strings.Compare(a.Group, b.Group) })
 	return resp

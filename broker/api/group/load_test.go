@@ -95,10 +95,10 @@ func TestGroupsWorkAfterTheOffsetsTopicWasDeleted(t *testing.T) {
 	if node, ok := b.s.Find("g", ""); ok {
 		t.Fatalf("found %+v without an offsets topic", node)
 	}
-	for b.s.runtime.Machines() == nil { // it is created in the background
+	for b.s.Machines() == nil { // it is created in the background
 		time.Sleep(time.Millisecond)
 	}
-	b.s.runtime.Refresh()
+	b.s.Refresh()
 	b.settle()
 	b.commit(commitRequest("g", "", -1, "t1", 0, 6))
 	if got := b.committed("g", "t1", 0); got != 6 {
@@ -267,7 +267,7 @@ func TestGroupsStoredBeforePartitionsWereAddedAreIgnoredWithAWarning(t *testing.
 	b := newBench(t)
 	var output strings.Builder
 	b.s.log = slog.New(slog.NewTextHandler(&output, nil))
-	sh := b.s.runtime.Machines()[(coordinator.PartitionFor("g", 3)+1)%3]
+	sh := b.s.Machines()[(coordinator.PartitionFor("g", 3)+1)%3]
 	for partition := range int32(2) {
 		if err := sh.Replay(offsetKey("g", "t1", partition), []byte{0, 3}); err != nil {
 			t.Fatal(err)

@@ -29,6 +29,7 @@ func (s *Service) compareWithLogEnds(c *commit) {
 	if c.raises || c.copy != nil || s.opts.Image == nil { // leaders and copiers choose offsets in the log
 		return
 	}
+	const latest = -1
 	im := s.opts.Image()
 	requests, asked := map[int32]*kmsg.ListOffsetsRequest{}, map[topicPartition]bool{}
 	for i := range c.offsets {
@@ -42,7 +43,7 @@ func (s *Service) compareWithLogEnds(c *commit) {
 			o.placement = withinLog
 		case p.Leader >= 0 && !asked[o.topicPartition]:
 			asked[o.topicPartition] = true
-			requests[p.Leader] = addLogEndQuery(requests[p.Leader], o.topicPartition, p.LeaderEpoch)
+			requests[p.Leader] = addOffsetQuery(requests[p.Leader], o.topicPartition, p.LeaderEpoch, latest)
 		}
 	}
 	if len(requests) == 0 {
@@ -59,13 +60,12 @@ func (s *Service) compareWithLogEnds(c *commit) {
 	}
 }
 
-// addLogEndQuery adds a partition to req, which may be nil.
-func addLogEndQuery(req *kmsg.ListOffsetsRequest, tp topicPartition, leaderEpoch int32) *kmsg.ListOffsetsRequest {
-	const latest = -1
+// addOffsetQuery adds a partition to req, which may be nil.
+func addOffsetQuery(req *kmsg.ListOffsetsRequest, tp topicPartition, leaderEpoch int32, timestamp int64) *kmsg.ListOffsetsRequest {
 	if req == nil {
 		req = &kmsg.ListOffsetsRequest{Version: 7, ReplicaID: -1}
 	}
-	partitions := []kmsg.ListOffsetsRequestTopicPartition{{Partition: tp.partition, CurrentLeaderEpoch: leaderEpoch, Timestamp: latest}}
+	partitions := []kmsg.ListOffsetsRequestTopicPartition{{Partition: tp.partition, CurrentLeaderEpoch: leaderEpoch, Timestamp: timestamp}}
 	req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: tp.topic, Partitions: partitions})
 	return req
 }

@@ -125,9 +125,7 @@ func newMemberID(clientID string, instance *string) string {
 	if instance != nil {
 		prefix = *instance
 	}
-	if len(prefix) > maxIDPrefix {
-		prefix = prefix[:maxIDPrefix]
-	}
+	prefix = prefix[:min(len(prefix), maxIDPrefix)]
 	prefix = strings.ToValidUTF8(prefix, "") // a client would send half a character back as a different one
 	var u [16]byte
 	rand.Read(u[:]) // never fails

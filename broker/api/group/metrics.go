@@ -1,10 +1,6 @@
 package group
 
-import (
-	"strconv"
-
-	"millrace/broker/base/metrics"
-)
+import "millrace/broker/base/metrics"
 
 // Metrics returns the metrics of the group coordinator.
 func (s *Service) Metrics() []metrics.Metric { return metrics.OncePerScrape(s.Stats, metricRows) }
@@ -33,9 +29,5 @@ func metricRows(read func() Stats) []metrics.Metric {
 // OffsetMetric returns the metric of committed offsets on /metrics/partitions.
 func (s *Service) OffsetMetric() metrics.Metric {
 	return metrics.Metric{Name: "group_offset", Help: "The offset committed by a group.", Kind: metrics.Gauge,
-		Labels: []string{"group", "topic", "partition"}, Read: func(emit func(float64, ...string)) {
-			s.EachOffset(func(group, topic string, partition int32, offset int64) {
-				emit(float64(offset), group, topic, strconv.Itoa(int(partition)))
-			})
-		}}
+		Labels: []string{"group", "topic", "partition"}, Read: s.emitOffsets}
 }

@@ -3,7 +3,7 @@ package group
 import (
 	"slices"
 	"time"
-	"unicode/utf8"
+	"unicode/utf16"
 
 	"millrace/broker/api/coordinator"
 	"millrace/net/fair"
@@ -16,11 +16,11 @@ import (
 // OffsetCommit handles the OffsetCommit request (key 8, versions 2-10; version 10 uses topic IDs). It calls reply once,
 // when the offsets are written and visible or the commit has failed.
 func (s *Service) OffsetCommit(client server.Client, req *kmsg.OffsetCommitRequest, reply func(*kmsg.OffsetCommitResponse)) {
-	if field := copyField(client, &req.UnknownTags); field != nil {
+	if field := nodeField(client, &req.UnknownTags, copyTag); field != nil {
 		s.serveCopy(req, field, reply)
 		return
 	}
-	c := &commit{user: client.User(), req: req, reply: reply, raises: nodeField(client, &req.UnknownTags) != nil}
+	c := &commit{user: client.User(), req: req, reply: reply, raises: nodeField(client, &req.UnknownTags, nodeTag) != nil}
 	if sh := s.beginCommit(c); sh != nil {
 		defer sh.Unlock()
 		sh.commit(c)
@@ -42,7 +42,7 @@ func (s *Service) beginCommit(c *commit) *shard {
 		return nil
 	}
 	s.compareWithLogEnds(c)
-	sh, err := s.lockShardFor(c.user, c.req.Group)
+	sh, err := s.lockShard(c.user, c.req.Group)
 	if err != nil {
 		c.fail(err)
 		c.reply(c.resp)
@@ -56,8 +56,7 @@ func (s *Service) beginCommit(c *commit) *shard {
 func (sh *shard) commit(c *commit) {
 	g, err := sh.checkCommit(c)
 	if err != nil {
-		c.fail(err)
-		sh.commits.answer(sh, c)
+		sh.endCommit(c, err)
 		return
 	}
 	sh.commitChecked(g, c)
@@ -68,12 +67,9 @@ func (sh *shard) commitChecked(g *group, c *commit) {
 	c.prepare(sh.svc)
 	g.setLineages(c)
 	err := g.reserveCommit(c)
-	if err != nil {
-		c.fail(err)
-	}
 	if err != nil || len(c.offsets) == 0 {
 		g.removeIfUnused()
-		sh.commits.answer(sh, c)
+		sh.endCommit(c, err)
 		return
 	}
 	sh.writeCommit(g, c)
@@ -114,8 +110,7 @@ func (c *commit) resolve(topics coordinator.Topics) {
 		if len(t.Partitions) == 0 {
 			continue // Kafka also leaves such a topic out of the response
 		}
-		rt := kmsg.NewOffsetCommitResponseTopic()
-		rt.Topic, rt.TopicID = t.Topic, t.TopicID
+		rt := kmsg.OffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
 		rt.Partitions = make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
 		name, id, missing := resolveTopic(topics, c.req.Version >= 10, t.Topic, t.TopicID)
 		count, _ := topics.PartitionCount(name)
@@ -134,9 +129,7 @@ func (c *commit) resolve(topics coordinator.Topics) {
 			if c.req.Version >= 6 {
 				o.leaderEpoch = p.LeaderEpoch
 			}
-			if p.Metadata != nil {
-				o.metadata = *p.Metadata
-			}
+			o.metadata = orEmpty(p.Metadata)
 			c.offsets = append(c.offsets, o)
 		}
 		c.resp.Topics = append(c.resp.Topics, rt)
@@ -220,11 +213,9 @@ func (c *commit) prepare(s *Service) {
 
 // utf16Len returns the length of s as a Java string, which is how Kafka measures offset metadata.
 func utf16Len(s string) int {
-	n := utf8.RuneCountInString(s)
+	n := 0
 	for _, r := range s {
-		if r > 0xffff {
-			n++
-		}
+		n += utf16.RuneLen(r)
 	}
 	return n
 }
@@ -241,20 +232,13 @@ func (sh *shard) writeCommit(g *group, c *commit) {
 	written := func(err *kerr.Error) {
 		g.endWriting(c)
 		g.releaseCommit(c)
-		switch {
-		case err == nil:
+		if err == nil {
 			sh.applyCommit(g, c)
-		case !c.answered:
-			c.fail(err)
 		}
-		sh.commits.answer(sh, c)
+		sh.endCommit(c, err)
 		if len(g.writing) == 0 {
 			g.latestCommit = nil
-			idle := g.idleWaiters
-			g.idleWaiters = nil
-			for _, f := range idle {
-				f()
-			}
+			g.runIdleWaiters()
 			g.removeIfUnused()
 		}
 	}

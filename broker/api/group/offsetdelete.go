@@ -16,32 +16,25 @@ import (
 // written. Offsets of topics that members subscribe to are not deleted.
 func (s *Service) OffsetDelete(c server.Client, req *kmsg.OffsetDeleteRequest, reply func(*kmsg.OffsetDeleteResponse)) {
 	resp := req.ResponseKind().(*kmsg.OffsetDeleteResponse)
-	refuse := func(err *kerr.Error) {
-		resp.ErrorCode = err.Code
+	answer := func(err *kerr.Error) {
+		resp.ErrorCode = codeOf(err)
 		reply(resp)
 	}
 	if req.Group == "" {
-		refuse(kerr.InvalidGroupID)
+		answer(kerr.InvalidGroupID)
 		return
 	}
 	sh, g, err := s.lockGroup(req.Group)
 	if err != nil {
-		refuse(err)
+		answer(err)
 		return
 	}
 	defer sh.Unlock()
-	switch {
-	case g == nil:
-		err = kerr.GroupIDNotFound
-	case g.deleting:
-		err = kerr.CoordinatorNotAvailable
-	case s.isRedriveOfQueue(req.Group):
-		err = kerr.PolicyViolation
-	default:
+	if err = s.checkDeletion(g); err == nil {
 		err = g.membership.checkOffsetDelete()
 	}
 	if err != nil {
-		sh.AfterUnlock(func() { refuse(err) })
+		sh.AfterUnlock(func() { answer(err) })
 		return
 	}
 	gone := g.fillOffsetDelete(resp, req)
@@ -52,16 +45,12 @@ func (s *Service) OffsetDelete(c server.Client, req *kmsg.OffsetDeleteRequest, r
 	var held fair.Holding
 	err = s.enqueue(&held, c.User(), size)
 	if err != nil {
-		sh.AfterUnlock(func() { refuse(err) })
+		sh.AfterUnlock(func() { answer(err) })
 		return
 	}
 	g.deleteOffsets(gone, func(err *kerr.Error) {
 		s.queued.Release(&held)
-		if err != nil {
-			sh.AfterUnlock(func() { refuse(err) })
-			return
-		}
-		sh.AfterUnlock(func() { reply(resp) })
+		sh.AfterUnlock(func() { answer(err) })
 	})
 }
 
@@ -69,12 +58,10 @@ func (s *Service) OffsetDelete(c server.Client, req *kmsg.OffsetDeleteRequest, r
 func (g *group) fillOffsetDelete(resp *kmsg.OffsetDeleteResponse, req *kmsg.OffsetDeleteRequest) []topicPartition {
 	var gone []topicPartition
 	for _, t := range req.Topics {
-		rt := kmsg.NewOffsetDeleteResponseTopic()
-		rt.Topic = t.Topic
+		rt := kmsg.OffsetDeleteResponseTopic{Topic: t.Topic}
 		count, _ := g.sh.svc.opts.Topics.PartitionCount(t.Topic)
 		for _, p := range t.Partitions {
-			rp := kmsg.NewOffsetDeleteResponseTopicPartition()
-			rp.Partition = p.Partition
+			rp := kmsg.OffsetDeleteResponseTopicPartition{Partition: p.Partition}
 			_, committed := g.offsets[t.Topic][p.Partition]
 			switch {
 			case p.Partition < 0 || p.Partition >= count:
@@ -96,11 +83,7 @@ func (g *group) fillOffsetDelete(resp *kmsg.OffsetDeleteResponse, req *kmsg.Offs
 // deleteOffsets writes tombstones for offsets. Once they are written, it removes the offsets from memory and calls
 // done. The caller must hold the lock. done runs later, also under the lock.
 func (g *group) deleteOffsets(gone []topicPartition, done func(*kerr.Error)) {
-	records := make([]coordinator.Record, len(gone))
-	for i, tp := range gone {
-		records[i] = offsetTombstone(g.id, tp.topic, tp.partition)
-	}
-	g.sh.Append(records, func(err *kerr.Error) {
+	g.sh.Append(g.offsetTombstones(gone), func(err *kerr.Error) {
 		if err == nil {
 			for _, tp := range gone {
 				g.dropOffset(tp.topic, tp.partition)
@@ -110,19 +93,25 @@ func (g *group) deleteOffsets(gone []topicPartition, done func(*kerr.Error)) {
 	})
 }
 
+func (g *group) offsetTombstones(gone []topicPartition) (records []coordinator.Record) {
+	for _, tp := range gone {
+		records = append(records, offsetTombstone(g.id, tp.topic, tp.partition))
+	}
+	return records
+}
+
 // TopicsDeleted deletes the offsets committed for topics that were deleted. It does not wait for the tombstones to be
 // written. It makes one pass over the groups for all topics.
 func (s *Service) TopicsDeleted(names ...string) {
 	s.deletions.Add(1)
 	if slices.Contains(names, OffsetsTopic) { // all groups are gone; the next FindCoordinator recreates the topic
-		s.runtime.Refresh()
+		s.Refresh()
 	}
 	deleted := make(map[string]struct{}, len(names))
 	for _, name := range names {
 		deleted[name] = struct{}{}
 	}
-	for _, sh := range s.runtime.Machines() {
-		sh.Lock()
+	for sh := range s.EachLocked {
 		switch sh.State() {
 		case coordinator.NotLeader: // the next load finds the offsets
 		case coordinator.Active:
@@ -132,7 +121,6 @@ func (s *Service) TopicsDeleted(names ...string) {
 		default:
 			maps.Copy(sh.deleted, deleted)
 		}
-		sh.Unlock()
 	}
 }
 

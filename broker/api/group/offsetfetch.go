@@ -3,13 +3,14 @@ package group
 import (
 	"maps"
 	"slices"
-	"sync/atomic"
-
-	"millrace/net/server"
-	"millrace/net/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/api/coordinator"
+	"millrace/broker/base/cost"
+	"millrace/net/server"
+	"millrace/net/wire"
 )
 
 // OffsetFetch handles the OffsetFetch request (key 9, versions 1-10; several groups from version 8, topic IDs from
@@ -21,18 +22,18 @@ import (
 //
 // It also confirms that this broker is still the coordinator, because a successor may have acknowledged later commits.
 //
-// For a client with a Ticket it blocks, because the memory for the response can be awaited only on the caller's goroutine.
+// For a client with a cost.Ticket it blocks, because the memory for the response can be awaited only on the caller's goroutine.
 func (s *Service) OffsetFetch(c server.Client, req *kmsg.OffsetFetchRequest, reply func(*kmsg.OffsetFetchResponse)) {
-	if since := nodeField(c, &req.UnknownTags); since != nil {
+	if since := nodeField(c, &req.UnknownTags, nodeTag); since != nil {
 		reply(s.moves.answer(req, since))
 		return
 	}
-	if field := copyField(c, &req.UnknownTags); field != nil {
+	if field := nodeField(c, &req.UnknownTags, copyTag); field != nil {
 		reply(s.serveListing(req, field))
 		return
 	}
-	ticket := s.ticketOf(c)
-	if ticket == (noTicket{}) {
+	ticket := cost.TicketOf(c.Context())
+	if ticket == nil {
 		s.awaitCommits(req, func(refused []*kerr.Error) { reply(s.fetchOffsets(req, refused, ticket)) })
 		return
 	}
@@ -44,13 +45,7 @@ func (s *Service) OffsetFetch(c server.Client, req *kmsg.OffsetFetchRequest, rep
 // awaitCommits calls done when the offsets of the request's groups may be read, with an error or nil for each group.
 func (s *Service) awaitCommits(req *kmsg.OffsetFetchRequest, done func(refused []*kerr.Error)) {
 	refused := make([]*kerr.Error, max(len(req.Groups), 1)) // by position in the request
-	var open atomic.Int64                                   // unfinished waits, plus one for this function
-	open.Store(1)
-	finish := func() {
-		if open.Add(-1) == 0 {
-			done(refused)
-		}
-	}
+	open := coordinator.NewCountdown(func() { done(refused) })
 	wait := func(i int, group string) {
 		sh, g, err := s.lockGroup(group)
 		if err != nil {
@@ -59,13 +54,13 @@ func (s *Service) awaitCommits(req *kmsg.OffsetFetchRequest, done func(refused [
 		}
 		defer sh.Unlock()
 		if g != nil && g.latestCommit != nil && !g.latestCommit.answered { // later commits do not delay the reply
-			open.Add(1)
-			g.latestCommit.afterReply = append(g.latestCommit.afterReply, finish)
+			open.Add()
+			g.latestCommit.afterReply = append(g.latestCommit.afterReply, open.Release)
 		}
-		open.Add(1)
+		open.Add()
 		sh.Confirm(ms(s.opts.Config.CommitTimeoutMs), func(err *kerr.Error) {
 			refused[i] = err
-			sh.AfterUnlock(finish)
+			sh.AfterUnlock(open.Release)
 		})
 	}
 	if req.Version < 8 {
@@ -75,17 +70,17 @@ func (s *Service) awaitCommits(req *kmsg.OffsetFetchRequest, done func(refused [
 			wait(i, g.Group)
 		}
 	}
-	finish()
+	open.Release()
 }
 
 // fetchOffsets builds the response from the offsets written so far. refused has an error or nil for each group.
-func (s *Service) fetchOffsets(req *kmsg.OffsetFetchRequest, refused []*kerr.Error, ticket Ticket) *kmsg.OffsetFetchResponse {
+func (s *Service) fetchOffsets(req *kmsg.OffsetFetchRequest, refused []*kerr.Error, ticket *cost.Ticket) *kmsg.OffsetFetchResponse {
 	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
 	if asksForAllOffsets(req) && !ticket.Reserve() {
 		return resp
 	}
 	add := func(out *kmsg.OffsetFetchResponseGroup) bool {
-		if ticket != (noTicket{}) { // a node must see that an offset is missing, and its request must not block
+		if ticket != nil { // a node must see that an offset is missing, and its request must not block
 			s.addLogStarts(out)
 		}
 		return ticket.Add(out)
@@ -110,9 +105,7 @@ func (s *Service) fetchOffsets(req *kmsg.OffsetFetchRequest, refused []*kerr.Err
 		one.Topics = make([]kmsg.OffsetFetchRequestGroupTopic, 0, len(req.Topics))
 	}
 	for _, t := range req.Topics {
-		x := kmsg.NewOffsetFetchRequestGroupTopic()
-		x.Topic, x.Partitions = t.Topic, t.Partitions
-		one.Topics = append(one.Topics, x)
+		one.Topics = append(one.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic, Partitions: t.Partitions})
 	}
 	out := s.fetchGroup(req, one, refused[0])
 	if add(&out) {
@@ -139,12 +132,9 @@ func flatten(resp *kmsg.OffsetFetchResponse, g kmsg.OffsetFetchResponseGroup, as
 		}
 	}
 	for _, t := range g.Topics {
-		x := kmsg.NewOffsetFetchResponseTopic()
-		x.Topic = t.Topic
+		x := kmsg.OffsetFetchResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
-			y := kmsg.NewOffsetFetchResponseTopicPartition()
-			y.Partition, y.Offset, y.LeaderEpoch, y.Metadata, y.ErrorCode = p.Partition, p.Offset, p.LeaderEpoch, p.Metadata, p.ErrorCode
-			x.Partitions = append(x.Partitions, y)
+			x.Partitions = append(x.Partitions, kmsg.OffsetFetchResponseTopicPartition(p))
 		}
 		resp.Topics = append(resp.Topics, x)
 	}
@@ -152,19 +142,17 @@ func flatten(resp *kmsg.OffsetFetchResponse, g kmsg.OffsetFetchResponseGroup, as
 
 // fetchGroup builds the response for one group. A null topic list means all topics with committed offsets.
 func (s *Service) fetchGroup(whole *kmsg.OffsetFetchRequest, req kmsg.OffsetFetchRequestGroup, refused *kerr.Error) kmsg.OffsetFetchResponseGroup {
-	out := kmsg.NewOffsetFetchResponseGroup()
-	out.Group = req.Group
+	out := kmsg.OffsetFetchResponseGroup{Group: req.Group}
 	if refused != nil {
 		out.ErrorCode = refused.Code
 		return out
 	}
-	sh, err := s.lockShard(req.Group)
+	sh, g, err := s.lockGroup(req.Group)
 	if err != nil {
 		out.ErrorCode = err.Code
 		return out
 	}
 	defer sh.Unlock()
-	g := sh.groups[req.Group]
 	if g != nil {
 		if err := g.membership.checkFetch(req.MemberID, req.MemberEpoch); err != nil {
 			out.ErrorCode = err.Code
@@ -191,9 +179,8 @@ func (s *Service) fetchGroup(whole *kmsg.OffsetFetchRequest, req kmsg.OffsetFetc
 			out.Topics = append(out.Topics, missingOffsets(t, missing.Code))
 			continue
 		}
-		x := kmsg.NewOffsetFetchResponseGroupTopic()
-		x.Topic, x.TopicID = t.Topic, t.TopicID
-		x.Partitions = make([]kmsg.OffsetFetchResponseGroupTopicPartition, 0, len(t.Partitions))
+		x := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic, TopicID: t.TopicID}
+		x.Partitions = make([]fetchedPartition, 0, len(t.Partitions))
 		for _, p := range t.Partitions {
 			o, ok := g.committed(name, id, p)
 			if ok {
@@ -232,26 +219,21 @@ func (g *group) committed(topic string, id [16]byte, partition int32) (offset, b
 	return *o, true
 }
 
-func fetched(partition int32, o offset, ok bool) kmsg.OffsetFetchResponseGroupTopicPartition {
-	p := kmsg.NewOffsetFetchResponseGroupTopicPartition()
-	p.Partition, p.Offset = partition, -1
-	metadata := ""
-	if ok {
-		p.Offset, p.LeaderEpoch, metadata = o.offset, o.leaderEpoch, o.metadata
+type fetchedPartition = kmsg.OffsetFetchResponseGroupTopicPartition
+
+func fetched(partition int32, o offset, ok bool) fetchedPartition {
+	if !ok {
+		return notFetched(partition, 0)
 	}
-	p.Metadata = &metadata
-	return p
+	return fetchedPartition{Partition: partition, Offset: o.offset, LeaderEpoch: o.leaderEpoch, Metadata: new(o.metadata)}
 }
 
-func notFetched(partition int32, code int16) kmsg.OffsetFetchResponseGroupTopicPartition {
-	p := fetched(partition, offset{}, false)
-	p.ErrorCode = code
-	return p
+func notFetched(partition int32, code int16) fetchedPartition {
+	return fetchedPartition{Partition: partition, Offset: -1, LeaderEpoch: -1, Metadata: new(""), ErrorCode: code}
 }
 
 func missingOffsets(t kmsg.OffsetFetchRequestGroupTopic, code int16) kmsg.OffsetFetchResponseGroupTopic {
-	x := kmsg.NewOffsetFetchResponseGroupTopic()
-	x.Topic, x.TopicID = t.Topic, t.TopicID
+	x := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic, TopicID: t.TopicID}
 	for _, p := range t.Partitions {
 		x.Partitions = append(x.Partitions, notFetched(p, code))
 	}

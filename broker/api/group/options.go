@@ -31,8 +31,6 @@ type Options struct {
 	CreateTopics func(server.Client, *kmsg.CreateTopicsRequest) *kmsg.CreateTopicsResponse
 	// MayCreate reports whether a client may create a topic. If nil, it may create all.
 	MayCreate func(c server.Client, topic string) bool
-	// TicketOf, if not nil, returns the Ticket of a client's request, or nil if its response has no limit.
-	TicketOf func(server.Client) Ticket
 	// MayMatch reports whether a client's regular expression may match a topic. If nil, it may match all.
 	MayMatch   func(c server.Client, topic string) bool
 	ShareState ShareState

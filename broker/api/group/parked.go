@@ -66,11 +66,7 @@ func (g *classicGroup) joinDisconnected(m *member, j *parkedJoin) {
 	if m.join != j || g.members[m.id] != m {
 		return
 	}
-	m.join = nil
-	g.awaitingJoin--
-	resp, reply := j.resp, j.reply
-	resp.ErrorCode, resp.MemberID = kerr.RebalanceInProgress.Code, m.id
-	g.sh.AfterUnlock(func() { reply(resp) })
+	g.answerJoinError(m, kerr.RebalanceInProgress)
 	if m.isNew && m.unknownToClient && m.instance == nil {
 		g.removeAndRebalance(m)
 		return
@@ -87,9 +83,7 @@ func (g *classicGroup) answerJoin(m *member, fill func(*kmsg.JoinGroupResponse))
 	}
 	m.join = nil
 	g.awaitingJoin--
-	if j.conn != 0 {
-		g.sh.svc.parked.drop(j.conn, j)
-	}
+	g.sh.svc.parked.drop(j.conn, j)
 	g.resetSession(m)
 	fill(j.resp)
 	g.sh.AfterUnlock(func() { j.reply(j.resp) })
@@ -118,13 +112,9 @@ func (g *classicGroup) parkSync(m *member, y *parkedSync) {
 func (g *classicGroup) syncDisconnected(m *member, y *parkedSync) {
 	g.sh.Lock()
 	defer g.sh.Unlock()
-	if m.sync != y || g.members[m.id] != m {
-		return
+	if m.sync == y && g.members[m.id] == m {
+		g.answerSyncError(m, kerr.RebalanceInProgress)
 	}
-	m.sync = nil
-	y.resp.ErrorCode = kerr.RebalanceInProgress.Code
-	g.sh.AfterUnlock(func() { y.reply(y.resp) })
-	g.resetSession(m)
 }
 
 // answerSync is like answerJoin, for a waiting SyncGroup.
@@ -134,9 +124,7 @@ func (g *classicGroup) answerSync(m *member, fill func(*kmsg.SyncGroupResponse))
 		return
 	}
 	m.sync = nil
-	if y.conn != 0 {
-		g.sh.svc.parked.drop(y.conn, y)
-	}
+	g.sh.svc.parked.drop(y.conn, y)
 	g.resetSession(m)
 	fill(y.resp)
 	g.sh.AfterUnlock(func() { y.reply(y.resp) })

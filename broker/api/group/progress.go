@@ -26,8 +26,7 @@ type PartitionOffset struct {
 // Progress returns the progress of every group that this broker coordinates. It visits every offset, so it is meant for
 // metrics and not for requests.
 func (s *Service) Progress() (all []Progress) {
-	for _, sh := range s.runtime.Machines() {
-		sh.Lock()
+	for sh := range s.EachLocked {
 		if len(sh.groups) > 0 && sh.Ready() == nil {
 			for _, g := range sh.groups {
 				if !isRedriveGroup(g.id) { // dead letters are no lag
@@ -35,7 +34,6 @@ func (s *Service) Progress() (all []Progress) {
 				}
 			}
 		}
-		sh.Unlock()
 	}
 	return all
 }

@@ -183,7 +183,7 @@ func (w *world) check(t *rapid.T) {
 			t.Fatalf("partition %d: committed offset %d was never sent", p, got)
 		}
 	}
-	for _, sh := range w.s.runtime.Machines() {
+	for _, sh := range w.s.Machines() {
 		for _, base := range sh.groups {
 			g, ok := base.membership.(*classicGroup)
 			if !ok {

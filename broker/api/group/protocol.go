@@ -1,9 +1,9 @@
 package group
 
 import (
-	"encoding/binary"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -31,24 +31,16 @@ func (g *classicGroup) selectProtocol() string {
 	if len(members) == 0 {
 		return ""
 	}
-	candidate := map[string]int{} // votes
-	for _, p := range members[0].protocols {
-		if g.allSupport(p.name) {
-			candidate[p.name] = 0
-		}
-	}
+	votes := map[string]int{}
 	for _, m := range members {
-		for _, p := range m.protocols {
-			if _, ok := candidate[p.name]; ok {
-				candidate[p.name]++
-				break
-			}
+		if i := slices.IndexFunc(m.protocols, func(p protocol) bool { return g.allSupport(p.name) }); i >= 0 {
+			votes[m.protocols[i].name]++
 		}
 	}
-	best, votes := "", -1
+	best, most := "", 0
 	for _, p := range members[0].protocols {
-		if n, ok := candidate[p.name]; ok && n > votes {
-			best, votes = p.name, n
+		if votes[p.name] > most {
+			best, most = p.name, votes[p.name]
 		}
 	}
 	return best
@@ -81,21 +73,10 @@ func (g *classicGroup) subscribes(topic string) bool {
 // addSubscription adds the topics in a consumer's metadata to topics, and reports whether b could be decoded. Every
 // version of the metadata begins with an int16 version and an array of topic names.
 func addSubscription(topics map[string]struct{}, b []byte) bool {
-	if len(b) < 6 {
-		return false
+	r := kbin.Reader{Src: b}
+	r.Int16()
+	for n := r.Int32(); n > 0 && r.Ok(); n-- {
+		topics[string(r.Span(int(r.Uint16())))] = struct{}{}
 	}
-	n := int32(binary.BigEndian.Uint32(b[2:]))
-	b = b[6:]
-	for ; n > 0; n-- {
-		if len(b) < 2 {
-			return false
-		}
-		size := int(binary.BigEndian.Uint16(b))
-		if size > len(b)-2 {
-			return false
-		}
-		topics[string(b[2:2+size])] = struct{}{}
-		b = b[2+size:]
-	}
-	return true
+	return r.Ok()
 }

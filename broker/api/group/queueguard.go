@@ -82,9 +82,7 @@ func (s *Service) logStart(t *meta.Topic, partition int32) (int64, *kerr.Error) 
 	if leader < 0 || s.opts.Call == nil {
 		return 0, kerr.LeaderNotAvailable
 	}
-	req := &kmsg.ListOffsetsRequest{Version: 7, ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{
-		Topic: t.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: partition, CurrentLeaderEpoch: -1, Timestamp: earliest}},
-	}}}
+	req := addOffsetQuery(nil, topicPartition{t.Name, partition}, -1, earliest)
 	answer := make(chan []kmsg.ListOffsetsResponseTopic, 1)
 	s.opts.Call(leader, req, func(resp kmsg.Response, err error) {
 		if err == nil {

@@ -17,12 +17,12 @@ import (
 // nodeTag is the tagged field that marks the requests of a queue's leader to a group coordinator.
 const nodeTag = 10100
 
-// nodeField returns the value of nodeTag, or nil if the request has none or does not come from a node.
-func nodeField(c server.Client, tags *kmsg.Tags) []byte {
+// nodeField returns the value of a tagged field, or nil if the request has none or does not come from a node.
+func nodeField(c server.Client, tags *kmsg.Tags, tag uint32) []byte {
 	if tags.Len() == 0 || c.User() != fair.Node {
 		return nil
 	}
-	return wire.TaggedField(tags, nodeTag)
+	return wire.TaggedField(tags, tag)
 }
 
 // NewRaiseRequest returns a commit that moves a group's existing offset forward, even if the group has members.
@@ -89,37 +89,21 @@ func NewRecreateRequest(group, topic string, partition int32, startOffset int64)
 // startShareGroup serves NewStartRequest and NewRecreateRequest, given the tagged field.
 func (s *Service) startShareGroup(req *kmsg.AlterShareGroupOffsetsRequest, field []byte, done func(*kerr.Error)) {
 	id, create, topic := req.GroupID, field[0] != 0, string(field[1:])
-	if s.checkShareGroups() != nil || isRedriveGroup(id) {
+	if ShareType.checkEnabled(s.opts.Image()) != nil || isRedriveGroup(id) {
 		done(kerr.GroupIDNotFound)
 		return
 	}
-	sh, base, err := s.lockGroup(id)
-	if err != nil {
-		done(err)
-		return
-	}
-	defer sh.Unlock()
-	answer := func(err *kerr.Error) { sh.AfterUnlock(func() { done(err) }) }
-	if base == nil && create {
-		var r *refusal
-		if base, r = sh.admitGroup(fair.Node, id); r != nil {
-			answer(r.err)
-			return
+	withShareGroup(s, fair.Node, id, create, func(r *refusal) { done(r.err) }, func(g *shareGroup) {
+		answer := func(err *kerr.Error) { g.sh.AfterUnlock(func() { done(err) }) }
+		switch {
+		case g.operation != noOperation:
+			answer(kerr.CoordinatorLoadInProgress)
+		case len(req.Topics) == 1 && len(req.Topics[0].Partitions) == 1:
+			g.recreate(g.image().Topic(req.Topics[0].Topic), req.Topics[0].Partitions[0], answer)
+		default:
+			g.start(topic, answer)
 		}
-		defer base.removeIfUnused()
-		base.convert(newShareGroup(base))
-	}
-	g, r := membershipAs[*shareGroup](base, id, ShareType)
-	switch {
-	case r != nil:
-		answer(r.err)
-	case g.operation != noOperation:
-		answer(kerr.CoordinatorLoadInProgress)
-	case len(req.Topics) == 1 && len(req.Topics[0].Partitions) == 1:
-		g.recreate(g.image().Topic(req.Topics[0].Topic), req.Topics[0].Partitions[0], answer)
-	default:
-		g.start(topic, answer)
-	}
+	})
 }
 
 // recreate uses the state epoch 0. That is below every group epoch, so it cannot replace state that the group has set meanwhile.

@@ -199,8 +199,7 @@ func (g *classicGroup) answerJoinGeneration(m *member) {
 
 // fillGeneration fills in the fields that all successful JoinGroup responses have.
 func (g *classicGroup) fillGeneration(r *kmsg.JoinGroupResponse, m *member) {
-	protocolType, chosen := g.protocolType, g.protocol
-	r.Generation, r.ProtocolType, r.Protocol = g.generation, &protocolType, &chosen
+	r.Generation, r.ProtocolType, r.Protocol = g.generation, new(g.protocolType), new(g.protocol)
 	r.LeaderID, r.MemberID = g.leader, m.id
 }
 
@@ -208,9 +207,7 @@ func (g *classicGroup) fillGeneration(r *kmsg.JoinGroupResponse, m *member) {
 func (g *classicGroup) joinMembers() []kmsg.JoinGroupResponseMember {
 	out := make([]kmsg.JoinGroupResponseMember, 0, len(g.members))
 	for _, m := range g.assignable() {
-		x := kmsg.NewJoinGroupResponseMember()
-		x.MemberID, x.InstanceID, x.ProtocolMetadata = m.id, m.instance, m.metadata(g.protocol)
-		out = append(out, x)
+		out = append(out, kmsg.JoinGroupResponseMember{MemberID: m.id, InstanceID: m.instance, ProtocolMetadata: m.metadata(g.protocol)})
 	}
 	return out
 }

@@ -199,8 +199,8 @@ func TestClockChangesDoNotExpireMembers(t *testing.T) {
 	// time.Now carries a monotonic reading, which Sub uses; a Service must never
 	// compare wall-clock times for a session.
 	s := New(Options{Topics: newDisk(), Config: defaultConfig()})
-	before := s.runtime.Timers().Now()
-	if after := s.runtime.Timers().Now(); after < before || after-before > time.Minute {
+	before := s.Timers().Now()
+	if after := s.Timers().Now(); after < before || after-before > time.Minute {
 		t.Fatalf("clock went from %v to %v", before, after)
 	}
 }
@@ -210,7 +210,7 @@ func TestClockChangesDoNotExpireMembers(t *testing.T) {
 func TestAProcessPauseDoesNotExtendSessionsRenewedAfterIt(t *testing.T) {
 	b := newBench(t)
 	ids, generation := b.stable("g", 2)
-	b.s.runtime.Timers().Sleep(10*time.Second, func() {
+	b.s.Timers().Sleep(10*time.Second, func() {
 		b.clock = b.clock.Add(time.Hour)
 		r := kmsg.NewPtrHeartbeatRequest()
 		r.Version, r.Group, r.MemberID, r.Generation = 4, "g", ids[0], generation

@@ -30,8 +30,7 @@ const maxString = math.MaxInt16
 
 // offsetRecord returns the record for one committed offset.
 func offsetRecord(group, topic string, partition int32, o offset) coordinator.Record {
-	v := kmsg.NewOffsetCommitValue()
-	v.Version = offsetValueVersion
+	v := kmsg.OffsetCommitValue{Version: offsetValueVersion}
 	if o.topicID != ([16]byte{}) {
 		v.Version = offsetValueTopicIDVersion
 		v.TopicID = o.topicID
@@ -57,8 +56,7 @@ func offsetTombstone(group, topic string, partition int32) coordinator.Record {
 }
 
 func offsetKey(group, topic string, partition int32) []byte {
-	k := kmsg.NewOffsetCommitKey()
-	k.Version, k.Group, k.Topic, k.Partition = offsetKeyVersion, group, topic, partition
+	k := kmsg.OffsetCommitKey{Version: offsetKeyVersion, Group: group, Topic: topic, Partition: partition}
 	return k.AppendTo(nil)
 }
 
@@ -74,8 +72,7 @@ func (g *classicGroup) groupRecord(assignments map[string][]byte) coordinator.Re
 		v.Protocol = &g.protocol
 	}
 	if g.leader != "" && g.state != CompletingRebalance || assignments != nil {
-		leader := g.leader
-		v.Leader = &leader
+		v.Leader = &g.leader
 	}
 	for _, m := range g.membersInJoinOrder() {
 		x := kmsg.NewGroupMetadataValueMember()
@@ -101,8 +98,7 @@ func groupTombstone(group string) coordinator.Record {
 }
 
 func groupKey(group string) []byte {
-	k := kmsg.NewGroupMetadataKey()
-	k.Version, k.Group = groupKeyVersion, group
+	k := kmsg.GroupMetadataKey{Version: groupKeyVersion, Group: group}
 	return k.AppendTo(nil)
 }
 
@@ -163,8 +159,7 @@ func decodeKey(key []byte) (recordKey, error) {
 
 // decodeOffset decodes the value of an offset commit record of any version.
 func decodeOffset(value []byte) (offset, error) {
-	v := kmsg.NewOffsetCommitValue()
-	v.LeaderEpoch, v.ExpireTimestamp = -1, -1
+	v := kmsg.OffsetCommitValue{LeaderEpoch: -1, ExpireTimestamp: -1}
 	ver, err := keyVersion(value)
 	if err != nil || ver < 0 || ver > maxOffsetValueVersion {
 		return offset{}, fmt.Errorf("decode offset commit value: unsupported version %d", ver)

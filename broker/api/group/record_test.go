@@ -97,7 +97,7 @@ func FuzzReplay(f *testing.F) {
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		b := newBench(t, func(c *Config) { c.OffsetsTopicPartitions = 1 })
 		b.image = image
-		sh := b.s.runtime.Machines()[0]
+		sh := b.s.Machines()[0]
 		if err := sh.Replay(key, value); err != nil {
 			return
 		}

@@ -129,8 +129,7 @@ func readAssignment(r *kbin.Reader) (a assign.Assignment) {
 		if a == nil {
 			a = assign.Assignment{}
 		}
-		slices.Sort(partitions) // Kafka writes them in the order of a hash set
-		a[id] = slices.Compact(partitions)
+		a[id] = sortedSet(partitions) // Kafka writes them in the order of a hash set
 	}
 	return a
 }

@@ -2,27 +2,28 @@ package group
 
 import (
 	"cmp"
+	"context"
 	"log/slog"
 	"math"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"millrace/broker/api/coordinator"
 	"millrace/net/fair"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // Service is the group coordinator of one broker. See the package documentation.
 type Service struct {
-	opts    Options
-	log     *slog.Logger
-	now     func() time.Time
-	runtime *coordinator.Runtime[*shard]
-	parked  parked
-	moves   moveLog
-	spawn   func(func()) // runs a function on a new goroutine; tests replace it
+	*coordinator.Runtime[*shard]
+	opts   Options
+	log    *slog.Logger
+	now    func() time.Time
+	parked parked
+	moves  moveLog
+	spawn  func(func()) // runs a function on a new goroutine; tests replace it
 
 	groups, bytes fair.Ledger // the number and the memory of the groups of all shards
 	queued        fair.Ledger // see maxQueuedBytes
@@ -32,9 +33,9 @@ type Service struct {
 	assignments atomic.Int64  // counts computed target assignments
 	promotions  atomic.Int64  // standbys that became the exclusive consumer
 
-	stop     chan struct{}
-	stopOnce sync.Once
-	running  sync.WaitGroup
+	open    context.Context // ends at Close
+	stop    context.CancelFunc
+	running sync.WaitGroup
 }
 
 // New returns a Service. It coordinates no groups until Start is called.
@@ -49,12 +50,13 @@ func New(o Options) *Service {
 	if o.ExpiryMs == nil {
 		o.ExpiryMs = func() int64 { return o.Now().UnixMilli() }
 	}
-	s := &Service{opts: o, log: o.Logger, now: o.Now, stop: make(chan struct{}), spawn: func(f func()) { go f() }}
+	s := &Service{opts: o, log: o.Logger, now: o.Now, spawn: func(f func()) { go f() }}
+	s.open, s.stop = context.WithCancel(context.Background())
 	s.groups = fair.Ledger{Name: "group.max.groups", Size: int64(o.Config.MaxGroups), Logger: o.Logger}
 	s.bytes = fair.Ledger{Name: "group.coordinator.max.bytes", Size: cmp.Or(o.Config.MaxBytes, math.MaxInt64), Logger: o.Logger}
 	s.queued = fair.Ledger{Name: "the group coordinator's write queue", Size: maxQueuedBytes, Logger: o.Logger}
 	s.parked.conns = map[uint64]map[any]func(){}
-	s.runtime = coordinator.NewRuntime(coordinator.Options{
+	s.Runtime = coordinator.NewRuntime(coordinator.Options{
 		Topic:      OffsetsTopic,
 		Partitions: o.Config.OffsetsTopicPartitions,
 		Overrides: map[string]string{
@@ -70,54 +72,29 @@ func New(o Options) *Service {
 // Start starts the service. The partitions of the offsets topic that this broker leads are loaded in the background.
 // Requests get COORDINATOR_LOAD_IN_PROGRESS until their partition is loaded.
 func (s *Service) Start() {
-	s.runtime.Start()
+	s.Runtime.Start()
 	s.running.Go(s.runExpiry)
 }
 
 // Close stops the service. Waiting requests get NOT_COORDINATOR. Records that were already handed to the log may still
 // be written. Close can be called more than once.
 func (s *Service) Close() {
-	s.stopOnce.Do(func() { close(s.stop) })
+	s.stop()
 	s.running.Wait()
-	s.runtime.Close()
+	s.Runtime.Close()
 }
 
-// LeadershipChanged tells the service that this broker has gained or lost the leadership of a partition of the offsets
-// topic. It takes no lock and does not block, and may be called before Start.
-func (s *Service) LeadershipChanged() { s.runtime.LeadershipChanged() }
-
-// Find returns the coordinator of a group as coordinator.Runtime.Find does.
-func (s *Service) Find(group, listener string) (coordinator.Node, bool) {
-	return s.runtime.Find(group, listener)
-}
-
-// lockShard locks and returns the shard of a group. If the group cannot be served, lockShard takes no lock and returns
-// the error for the client.
-func (s *Service) lockShard(group string) (*shard, *kerr.Error) {
-	return s.lockShardFor(fair.Node, group)
-}
-
-// lockShardFor is lockShard in the turn of u. The requests that use lockShard share one turn.
-func (s *Service) lockShardFor(u fair.User, group string) (*shard, *kerr.Error) {
+// lockShard is LockKey for a group's ID.
+func (s *Service) lockShard(u fair.User, group string) (*shard, *kerr.Error) {
 	if len(group) > maxString {
 		return nil, kerr.InvalidGroupID
 	}
-	all := s.runtime.Machines()
-	if all == nil {
-		return nil, kerr.NotCoordinator
-	}
-	sh := all[coordinator.PartitionFor(group, int32(len(all)))]
-	sh.LockFor(u)
-	if err := sh.Ready(); err != nil {
-		sh.Unlock()
-		return nil, err
-	}
-	return sh, nil
+	return s.LockKey(u, group)
 }
 
-// lockGroup is like lockShard, and also returns the group, or nil if the group does not exist.
+// lockGroup is like lockShard, and also returns the group, or nil if the group does not exist. Its callers share one turn.
 func (s *Service) lockGroup(id string) (*shard, *group, *kerr.Error) {
-	sh, err := s.lockShard(id)
+	sh, err := s.lockShard(fair.Node, id)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -127,7 +104,10 @@ func (s *Service) lockGroup(id string) (*shard, *group, *kerr.Error) {
 // lockClassic is like lockGroup for a request of a member of the classic protocol. If the group cannot have such a
 // member, the error is UNKNOWN_MEMBER_ID.
 func (s *Service) lockClassic(u fair.User, id string) (*shard, classicServer, *kerr.Error) {
-	sh, err := s.lockShardFor(u, id)
+	if id == "" {
+		return nil, nil, kerr.InvalidGroupID
+	}
+	sh, err := s.lockShard(u, id)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -143,6 +123,3 @@ func (s *Service) lockClassic(u fair.User, id string) (*shard, classicServer, *k
 	sh.Unlock()
 	return nil, nil, err
 }
-
-// Outages returns the partitions of the offsets topic that this broker leads and does not serve.
-func (s *Service) Outages() []coordinator.Outage { return s.runtime.Outages() }

@@ -67,10 +67,8 @@ func (g *shareGroup) computeTarget(im *meta.Image) {
 	input := make([]assign.Member, len(members))
 	for i, m := range members {
 		input[i] = assign.Member{ID: m.id, Current: m.target}
-		for _, name := range m.topics {
-			if t := im.Topic(name); t != nil && !isStandby(m) {
-				input[i].Topics = append(input[i].Topics, t.ID)
-			}
+		if !isStandby(m) {
+			input[i].Topics = appendTopicIDs(nil, im, m.topics)
 		}
 	}
 	for i, target := range assign.Share(input, topics) {

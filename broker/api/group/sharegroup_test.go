@@ -277,7 +277,7 @@ func TestShareGroupRecordsAreKafkas(t *testing.T) {
 		{"000f000167", "0000020200000000000000000000000000000002740200000002000202000000000000000000000000000000027403000000000000000100020300000000000000000000000000000002750000"},
 	}
 	b := newShareBench(t, nil)
-	sh := b.s.runtime.Machines()[coordinator.PartitionFor("g", b.cfg.OffsetsTopicPartitions)]
+	sh := b.s.Machines()[coordinator.PartitionFor("g", b.cfg.OffsetsTopicPartitions)]
 	for _, r := range kafka {
 		key, _ := hex.DecodeString(r[0])
 		value, _ := hex.DecodeString(r[1])

@@ -36,7 +36,7 @@ func (s *Service) ShareGroupHeartbeat(c server.Client, req *kmsg.ShareGroupHeart
 }
 
 func (s *Service) checkShareHeartbeat(h *heartbeat, topics []string) *refusal {
-	if r := s.checkShareGroups(); r != nil {
+	if r := ShareType.checkEnabled(s.opts.Image()); r != nil {
 		return r
 	}
 	if h.epoch == joinEpoch && len(topics) == 0 {
@@ -73,7 +73,7 @@ func (g *shareGroup) heartbeat(h *heartbeat, topics []string, resp *kmsg.ShareGr
 	if r != nil {
 		return r
 	}
-	m, _, r := g.admit(h, nil)
+	m, r := g.admit(h, nil)
 	if r != nil {
 		return r
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"iter"
 	"maps"
-	"sync/atomic"
 	"time"
 
 	"millrace/broker/api/coordinator"
@@ -80,11 +79,7 @@ func (g *shareGroup) callShareState(topics []*topicCalls, call func(*stateCall, 
 			done(err)
 			return
 		}
-		var open atomic.Int64 // unfinished calls, plus one for the loop below
-		finish := func() {
-			if open.Add(-1) > 0 {
-				return
-			}
+		open := coordinator.NewCountdown(func() {
 			g.sh.Lock()
 			defer g.sh.Unlock()
 			if g.dead {
@@ -94,14 +89,13 @@ func (g *shareGroup) callShareState(topics []*topicCalls, call func(*stateCall, 
 				g.moved(t.topic.Name)
 			}
 			done(err)
-		}
-		open.Store(1)
+		})
 		g.sh.AfterUnlock(func() {
-			defer finish()
+			defer open.Release()
 			for _, t := range topics {
 				for _, c := range t.calls {
-					open.Add(1)
-					call(c, func(err *kerr.Error) { c.err = err; finish() })
+					open.Add()
+					call(c, func(err *kerr.Error) { c.err = err; open.Release() })
 				}
 			}
 		})
@@ -282,7 +276,7 @@ func (g *shareGroup) administer(op func(end func(*kerr.Error)), done func(*refus
 //
 // As a method, it would make every package that uses a Service compile the generic heartbeatGroup again.
 func administerShareGroup(s *Service, u fair.User, id string, create bool, op func(g *shareGroup, end func(*kerr.Error)), done func(*refusal)) {
-	r := s.checkShareGroups()
+	r := ShareType.checkEnabled(s.opts.Image())
 	if r == nil && id == "" {
 		r = refusalOf(kerr.InvalidGroupID)
 	}
@@ -290,16 +284,23 @@ func administerShareGroup(s *Service, u fair.User, id string, create bool, op fu
 		done(r)
 		return
 	}
+	withShareGroup(s, u, id, create, done, func(g *shareGroup) {
+		g.administer(func(end func(*kerr.Error)) { op(g, end) }, done)
+	})
+}
+
+// withShareGroup calls either serve under the lock, or refused without it. With create, the group need not exist.
+func withShareGroup(s *Service, u fair.User, id string, create bool, refused func(*refusal), serve func(*shareGroup)) {
 	sh, base, err := s.lockGroup(id)
 	if err != nil {
-		done(refusalOf(err))
+		refused(refusalOf(err))
 		return
 	}
 	defer sh.Unlock()
 	if create && base == nil {
 		var r *refusal
 		if base, r = sh.admitAs(u, id, ShareType); r != nil {
-			sh.AfterUnlock(func() { done(r) })
+			sh.AfterUnlock(func() { refused(r) })
 			return
 		}
 		defer base.removeIfUnused()
@@ -307,10 +308,10 @@ func administerShareGroup(s *Service, u fair.User, id string, create bool, op fu
 	}
 	g, r := membershipAs[*shareGroup](base, id, ShareType)
 	if r != nil {
-		sh.AfterUnlock(func() { done(r) })
+		sh.AfterUnlock(func() { refused(r) })
 		return
 	}
-	g.administer(func(end func(*kerr.Error)) { op(g, end) }, done)
+	serve(g)
 }
 
 // endWhenStored ends an operation once the stored topics are written, or at once if it has failed.
@@ -341,12 +342,4 @@ func (g *shareGroup) deleteWithState(end func(*kerr.Error)) {
 		}
 		g.delete(end)
 	})
-}
-
-// checkShareGroups refuses the requests of share groups if the cluster has not enabled them.
-func (s *Service) checkShareGroups() *refusal {
-	if s.opts.Image().ShareVersion() == 0 {
-		return refuse(kerr.UnsupportedVersion, "Share groups are not enabled, because share.version is 0.")
-	}
-	return nil
 }

@@ -17,21 +17,5 @@ const (
 )
 
 func (s State) String() string {
-	switch s {
-	case Empty:
-		return "Empty"
-	case PreparingRebalance:
-		return "PreparingRebalance"
-	case CompletingRebalance:
-		return "CompletingRebalance"
-	case Stable:
-		return "Stable"
-	case Assigning:
-		return "Assigning"
-	case Reconciling:
-		return "Reconciling"
-	case NotReady:
-		return "NotReady"
-	}
-	return "Dead"
+	return [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Assigning", "Reconciling", "NotReady"}[s]
 }

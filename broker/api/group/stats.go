@@ -1,6 +1,10 @@
 package group
 
-import "millrace/broker/api/coordinator"
+import (
+	"strconv"
+
+	"millrace/broker/api/coordinator"
+)
 
 // Stats is a snapshot of a Service's counts.
 type Stats struct {
@@ -22,8 +26,7 @@ func (s *Service) Stats() Stats {
 	st := Stats{Groups: map[State]int{Empty: 0, PreparingRebalance: 0, CompletingRebalance: 0, Stable: 0, Assigning: 0, Reconciling: 0, NotReady: 0}}
 	st.Bytes = s.bytes.Total()
 	st.Assignments, st.Promotions = s.assignments.Load(), s.promotions.Load()
-	for _, sh := range s.runtime.Machines() {
-		sh.Lock()
+	for sh := range s.EachLocked {
 		switch state := sh.State(); {
 		case state.InProgress():
 			st.Loading++
@@ -39,20 +42,19 @@ func (s *Service) Stats() Stats {
 				st.Pending += sum.pending
 			}
 		}
-		sh.Unlock()
 	}
 	return st
 }
 
-// EachOffset calls f with every committed offset of every group. No lock is held while f runs.
-func (s *Service) EachOffset(f func(group, topic string, partition int32, offset int64)) {
+// emitOffsets emits every committed offset of every group. No lock is held while emit runs.
+func (s *Service) emitOffsets(emit func(float64, ...string)) {
 	type row struct {
 		group     string
 		at        topicPartition
 		committed int64
 	}
 	var rows []row
-	for _, sh := range s.runtime.Machines() {
+	for _, sh := range s.Machines() {
 		rows = rows[:0]
 		sh.Lock()
 		for _, g := range sh.groups {
@@ -64,7 +66,7 @@ func (s *Service) EachOffset(f func(group, topic string, partition int32, offset
 		}
 		sh.Unlock()
 		for _, r := range rows {
-			f(r.group, r.at.topic, r.at.partition, r.committed)
+			emit(float64(r.committed), r.group, r.at.topic, strconv.Itoa(int(r.at.partition)))
 		}
 	}
 }

@@ -16,26 +16,15 @@ const descriptionNotStored = 1
 // StreamsGroupDescribe handles the StreamsGroupDescribe request (key 89, versions 0-1).
 func (s *Service) StreamsGroupDescribe(c server.Client, req *kmsg.StreamsGroupDescribeRequest) *kmsg.StreamsGroupDescribeResponse {
 	resp := req.ResponseKind().(*kmsg.StreamsGroupDescribeResponse)
-	ticket := s.ticketOf(c)
-	for _, name := range limitRepeats(req.Groups) {
+	resp.Groups = describeEach(c, req.Groups, func(name string) kmsg.StreamsGroupDescribeResponseGroup {
 		out := kmsg.NewStreamsGroupDescribeResponseGroup()
 		out.Group = name
-		if r := s.describeStreams(req, &out); r != nil {
+		if r := describeAs(s, name, StreamsType, func(g *streamsGroup) { g.describe(req, &out) }); r != nil {
 			out.ErrorCode, out.ErrorMessage = r.err.Code, r.message
 		}
-		if !ticket.Add(&out) {
-			break
-		}
-		resp.Groups = append(resp.Groups, out)
-	}
+		return out
+	})
 	return resp
-}
-
-func (s *Service) describeStreams(req *kmsg.StreamsGroupDescribeRequest, out *kmsg.StreamsGroupDescribeResponseGroup) *refusal {
-	if r := checkStreamsProtocol(s.opts.Image()); r != nil {
-		return r
-	}
-	return describeAs(s, out.Group, StreamsType, func(g *streamsGroup) { g.describe(req, out) })
 }
 
 func (g *streamsGroup) describe(req *kmsg.StreamsGroupDescribeRequest, out *kmsg.StreamsGroupDescribeResponseGroup) {

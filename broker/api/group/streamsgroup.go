@@ -88,14 +88,11 @@ func (g *streamsGroup) setTopology(t *streams.Topology) {
 
 // currentLayout returns the topology applied to the topics of im. The group must have a topology.
 func (g *streamsGroup) currentLayout(im *meta.Image) *streams.Layout {
-	partitionCount := func(name string) (int32, bool) {
-		if t := im.Topic(name); t != nil {
-			return int32(len(im.Source(t).Partitions)), true
-		}
-		return 0, false
+	count := func(name string) (int32, bool) {
+		return int32(partitionCount(im, name)), im.Topic(name) != nil
 	}
-	if g.layout == nil || g.layoutAt != im.Version && g.layout.Outdated(partitionCount) {
-		g.layout = g.topology.Configure(partitionCount)
+	if g.layout == nil || g.layoutAt != im.Version && g.layout.Outdated(count) {
+		g.layout = g.topology.Configure(count)
 		if p := g.layout.Problem; p != nil {
 			g.logInfo("the topics of a streams group are not ready", "reason", p.StatusDetail)
 		}

@@ -50,24 +50,13 @@ func (s *Service) StreamsGroupHeartbeat(c server.Client, req *kmsg.StreamsGroupH
 		}
 		reply(h.resp)
 	}
-	if r := checkStreamsProtocol(s.opts.Image()); r != nil {
+	if r := StreamsType.checkEnabled(s.opts.Image()); r != nil {
 		done(r)
 	} else if r := h.validateStreams(); r != nil {
 		done(r)
 	} else {
 		serveHeartbeat(s, StreamsType, &h.heartbeat, func(g *streamsGroup) *refusal { return g.serve(h) }, done)
 	}
-}
-
-// checkStreamsProtocol refuses the requests of the streams protocol while it is turned off.
-func checkStreamsProtocol(im *meta.Image) *refusal {
-	switch {
-	case im.StreamsVersion() == 0:
-		return refuse(kerr.UnsupportedVersion, "The streams group protocol is disabled, because the feature streams.version is 0.")
-	case !im.Config.Groups.StreamsProtocol:
-		return refuse(kerr.UnsupportedVersion, "The streams group protocol is disabled, because group.coordinator.rebalance.protocols lacks streams.")
-	}
-	return nil
 }
 
 // validateStreams checks the request without looking at the group, and sets topology and encoded.
@@ -115,9 +104,7 @@ func repeatsTask(offsets []kmsg.TaskOffset) bool {
 }
 
 func instanceBytes(req *kmsg.StreamsGroupHeartbeatRequest) (n int) {
-	if req.ProcessID != nil {
-		n += len(*req.ProcessID)
-	}
+	n = len(orEmpty(req.ProcessID))
 	if req.UserEndpoint != nil {
 		n += len(req.UserEndpoint.Host)
 	}
@@ -141,7 +128,7 @@ func (g *streamsGroup) serve(h *streamsHeartbeat) *refusal {
 	if r != nil {
 		return r
 	}
-	m, _, r := g.admit(&h.heartbeat, func(m *streamsMember) bool { return owned.Within(m.Assigned()) })
+	m, r := g.admit(&h.heartbeat, func(m *streamsMember) bool { return owned.Within(m.Assigned()) })
 	if r != nil {
 		return r
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"millrace/broker/api/group/streams"
+	"millrace/net/fair"
 )
 
 // kafkaStreamsRecords holds keys and values that the classes of Kafka 4.4.0 have encoded: the topology, the group, the
@@ -21,7 +22,7 @@ var kafkaStreamsRecords = [][2]string{
 
 func TestStreamsRecordsAreKafkas(t *testing.T) {
 	b := newStreamsBench(t)
-	sh, _ := b.s.lockShard("g")
+	sh, _ := b.s.lockShard(fair.Node, "g")
 	defer sh.Unlock()
 	for _, r := range kafkaStreamsRecords {
 		key, _ := hex.DecodeString(r[0])

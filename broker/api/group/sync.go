@@ -100,8 +100,7 @@ func (g *classicGroup) synced(m *member) {
 
 // fillSync fills in the current assignment of the member.
 func (g *classicGroup) fillSync(r *kmsg.SyncGroupResponse, m *member) {
-	protocolType, chosen := g.protocolType, g.protocol
-	r.ProtocolType, r.Protocol, r.MemberAssignment = &protocolType, &chosen, m.assignment
+	r.ProtocolType, r.Protocol, r.MemberAssignment = new(g.protocolType), new(g.protocol), m.assignment
 }
 
 // assign writes the leader's assignment. The group then becomes Stable and each waiting member gets its assignment.

@@ -73,8 +73,7 @@ func (sh *shard) commitVerified(producerID int64) {
 		switch v := queue[0]; {
 		case v.commit.answered: // timed out
 		case v.err != nil:
-			v.commit.fail(v.err)
-			sh.commits.answer(sh, v.commit)
+			sh.endCommit(v.commit, v.err)
 		default:
 			sh.commit(v.commit)
 		}

@@ -9,7 +9,7 @@ import (
 // done once, when the marker is written and the transaction's pending offsets are visible or discarded, or when the
 // write has failed.
 func (s *Service) WriteMarker(m *kmsg.WriteTxnMarkersRequestMarker, topic string, partition int32, done func(errorCode int16)) {
-	all := s.runtime.Machines()
+	all := s.Machines()
 	if topic != OffsetsTopic || partition < 0 || int(partition) >= len(all) {
 		done(kerr.UnknownTopicOrPartition.Code)
 		return
@@ -38,12 +38,10 @@ func (s *Service) WriteMarker(m *kmsg.WriteTxnMarkersRequestMarker, topic string
 // markerCode converts an error of the group coordinator to one that the transaction coordinator expects of a partition.
 func markerCode(err *kerr.Error) int16 {
 	switch err {
-	case nil:
-		return 0
 	case kerr.NotCoordinator, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress:
 		return kerr.NotLeaderForPartition.Code
 	}
-	return err.Code
+	return codeOf(err)
 }
 
 // endTransaction applies a marker that is in the log.

@@ -3,14 +3,14 @@ package txn
 import (
 	"cmp"
 	"slices"
-	"sync/atomic"
-
-	"millrace/broker/meta"
-	"millrace/net/fair"
-	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/api/coordinator"
+	"millrace/broker/meta"
+	"millrace/net/fair"
+	"millrace/net/server"
 )
 
 // firstBrokerVersion is the first version of AddPartitionsToTxn that brokers send instead of producers.
@@ -26,30 +26,15 @@ func (s *Service) AddPartitionsToTxn(c server.Client, req *kmsg.AddPartitionsToT
 		return
 	}
 	resp.Transactions = make([]kmsg.AddPartitionsToTxnResponseTransaction, len(req.Transactions))
-	var unanswered atomic.Int64
-	unanswered.Store(int64(len(req.Transactions)) + 1)
-	answered := func() {
-		if unanswered.Add(-1) == 0 {
-			reply(resp)
-		}
-	}
+	unanswered := coordinator.NewCountdown(func() { reply(resp) })
 	for i, t := range req.Transactions {
+		unanswered.Add()
 		s.addOrVerify(c.User(), t, req.Version, func(result partitionErrors) {
-			out := &resp.Transactions[i]
-			out.TransactionalID = t.TransactionalID
-			for _, topic := range t.Topics {
-				rt := kmsg.AddPartitionsToTxnResponseTransactionTopic{Topic: topic.Topic}
-				for _, p := range topic.Partitions {
-					rt.Partitions = append(rt.Partitions, kmsg.AddPartitionsToTxnResponseTransactionTopicPartition{
-						Partition: p, ErrorCode: errorCode(result(meta.TopicPartition{Topic: topic.Topic, Partition: p}), true),
-					})
-				}
-				out.Topics = append(out.Topics, rt)
-			}
-			answered()
+			resp.Transactions[i] = withCodes(t, func(p meta.TopicPartition) int16 { return errorCode(result(p), true) })
+			unanswered.Release()
 		})
 	}
-	answered()
+	unanswered.Release()
 }
 
 // addForProducer handles the versions that hold one transaction.

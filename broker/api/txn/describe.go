@@ -14,8 +14,7 @@ func (s *Service) DescribeTransactions(c server.Client, req *kmsg.DescribeTransa
 	resp := req.ResponseKind().(*kmsg.DescribeTransactionsResponse)
 	mayDescribe, ticket := wire.LimitRepeats[string](), cost.TicketOf(c.Context())
 	for _, id := range req.TransactionalIDs {
-		out := kmsg.NewDescribeTransactionsResponseTransactionState()
-		out.TransactionalID = id
+		out := kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id}
 		switch m, err := s.lookup(id); {
 		case err != nil:
 			out.ErrorCode = err.Code

@@ -68,7 +68,7 @@ func newWorld(t testing.TB, version int16) *world {
 		Now: func() time.Time { return w.clock }, ExpiryMs: func() int64 { return w.clock.UnixMilli() },
 	})
 	w.s.markers.after = func(_ time.Duration, f func()) { w.scheduled = append(w.scheduled, f) }
-	w.s.runtime.Refresh()
+	w.s.Refresh()
 	w.settle()
 	return w
 }
@@ -142,17 +142,17 @@ func (w *world) adopt(records ...coordinator.Record) {
 // move begins a new leader epoch and loads the partition. The writes in flight are lost.
 func (w *world) move() {
 	w.leadership = &leadership{world: w, epoch: w.leadership.epoch + 1}
-	w.s.runtime.Refresh()
+	w.s.Refresh()
 	for len(w.writes) > 0 {
 		w.endWrite(false, coordinator.ErrOutcomeUnknown)
 	}
-	for w.s.runtime.RunJob() {
+	for w.s.RunJob() {
 	}
 }
 
 // commit runs everything that is due except the delivery of markers.
 func (w *world) commit() {
-	for w.s.runtime.Timers().Fire(); w.s.runtime.RunJob() || len(w.writes) > 0; w.s.runtime.Timers().Fire() {
+	for w.s.Timers().Fire(); w.s.RunJob() || len(w.writes) > 0; w.s.Timers().Fire() {
 		if len(w.writes) > 0 {
 			w.endWrite(true, nil)
 		}

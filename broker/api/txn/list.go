@@ -44,10 +44,8 @@ func (s *Service) list(req *kmsg.ListTransactionsRequest, matchesID func(string)
 	states, producers := setOf(req.StateFilters), setOf(req.ProducerIDFilters)
 	nowMs := s.opts.ClusterTime().UnixMilli()
 	var listed []listedTransaction
-	for _, sh := range s.runtime.Machines() {
-		sh.Lock()
+	for sh := range s.EachLocked {
 		if sh.Ready() == kerr.CoordinatorLoadInProgress {
-			sh.Unlock()
 			resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code
 			return resp
 		}
@@ -57,7 +55,6 @@ func (s *Service) list(req *kmsg.ListTransactionsRequest, matchesID func(string)
 				listed = append(listed, listedTransaction{TransactionalID: id, ProducerID: m.producerID, TransactionState: m.state.String()})
 			}
 		}
-		sh.Unlock()
 	}
 	// The pattern may be slow, so it runs without a lock.
 	resp.TransactionStates = slices.DeleteFunc(listed, func(t listedTransaction) bool { return !matchesID(t.TransactionalID) })
@@ -80,7 +77,7 @@ func setOf[T comparable](values []T) map[T]bool {
 // Committing returns the producers of one partition of the transaction log whose commit is decided, but may still lack markers. It
 // reports false unless this broker coordinates that partition.
 func (s *Service) Committing(index int32) (producerIDs []int64, ok bool) {
-	shards := s.runtime.Machines()
+	shards := s.Machines()
 	if index < 0 || int(index) >= len(shards) {
 		return nil, false
 	}

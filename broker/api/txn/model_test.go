@@ -202,7 +202,7 @@ func (m *model) step() {
 	case n < 860:
 		m.moveLeaders()
 	case n < 920:
-		m.s.runtime.RunJob()
+		m.s.RunJob()
 	case n < 950:
 		if len(m.late) > 0 {
 			i := m.rng.IntN(len(m.late))
@@ -211,7 +211,7 @@ func (m *model) step() {
 		}
 	case n < 987:
 		m.clock = m.clock.Add(time.Duration(m.rng.Int64N(int64(maxWait))))
-		m.s.runtime.Timers().Fire()
+		m.s.Timers().Fire()
 	case n < 990:
 		m.clock = m.clock.Add(testTimeout)
 	case n < 997:
@@ -231,7 +231,7 @@ func (m *model) check() (commits int) {
 			m.t.Errorf("%v has an open transaction", tp)
 		}
 	}
-	if n := len(m.s.runtime.Machines()[0].active); n > 0 {
+	if n := len(m.s.Machines()[0].active); n > 0 {
 		m.t.Errorf("%d IDs are not idle", n)
 	}
 	for _, r := range m.results {

@@ -93,10 +93,8 @@ func decodeRecord(key, value []byte) (string, metadata, error) {
 		m.partitions = newPartitionSet(m.partitions)
 	}
 	m.owner = coordinator.DecodeUser(wire.TaggedField(&v.UnknownTags, ownerTag))
-	v.UnknownTags.Each(func(tag uint32, field []byte) {
-		if tag == lastEpochTag && len(field) == 2 {
-			m.lastEpoch = int16(binary.BigEndian.Uint16(field))
-		}
-	})
+	if field := wire.TaggedField(&v.UnknownTags, lastEpochTag); len(field) == 2 {
+		m.lastEpoch = int16(binary.BigEndian.Uint16(field))
+	}
 	return k.TransactionalID, m, nil
 }

@@ -1,5 +1,7 @@
 package txn
 
+import "maps"
+
 // RecordFields returns the main fields of a record of __transaction_state, for display. The value's are nil for a tombstone.
 func RecordFields(key, value []byte) (keyFields, valueFields map[string]any, err error) {
 	id, m, err := decodeRecord(key, value)
@@ -10,12 +12,8 @@ func RecordFields(key, value []byte) (keyFields, valueFields map[string]any, err
 	if value == nil {
 		return keyFields, nil, nil
 	}
-	byTopic := map[string][]int32{}
-	for topic, partitions := range m.partitions.byTopic() {
-		byTopic[topic] = partitions
-	}
 	return keyFields, map[string]any{
 		"producer_id": m.producerID, "producer_epoch": m.epoch, "state": m.state.String(), "timeout_ms": m.timeoutMs,
-		"start_timestamp": m.startMs, "update_timestamp": m.updatedMs, "partitions": byTopic,
+		"start_timestamp": m.startMs, "update_timestamp": m.updatedMs, "partitions": maps.Collect(m.partitions.byTopic()),
 	}, nil
 }

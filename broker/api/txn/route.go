@@ -95,10 +95,15 @@ func withTopicIDs(im *meta.Image, t kmsg.AddPartitionsToTxnRequestTransaction) k
 
 // withCode returns a result in which every partition of t has the same code.
 func withCode(t kmsg.AddPartitionsToTxnRequestTransaction, code int16) kmsg.AddPartitionsToTxnResponseTransaction {
+	return withCodes(t, func(meta.TopicPartition) int16 { return code })
+}
+
+func withCodes(t kmsg.AddPartitionsToTxnRequestTransaction, of func(meta.TopicPartition) int16) kmsg.AddPartitionsToTxnResponseTransaction {
 	result := kmsg.AddPartitionsToTxnResponseTransaction{TransactionalID: t.TransactionalID}
 	for _, topic := range t.Topics {
 		out := kmsg.AddPartitionsToTxnResponseTransactionTopic{Topic: topic.Topic}
 		for _, p := range topic.Partitions {
+			code := of(meta.TopicPartition{Topic: topic.Topic, Partition: p})
 			out.Partitions = append(out.Partitions, kmsg.AddPartitionsToTxnResponseTransactionTopicPartition{Partition: p, ErrorCode: code})
 		}
 		result.Topics = append(result.Topics, out)

@@ -38,9 +38,9 @@ type Options struct {
 
 // Service is the transaction coordinator of one broker. See the package documentation.
 type Service struct {
+	*coordinator.Runtime[*shard]
 	opts    Options
 	log     *slog.Logger
-	runtime *coordinator.Runtime[*shard]
 	markers markerSender
 
 	// Open transactions have a limit of their own, so that a user who can create no more IDs can still use the others.
@@ -58,7 +58,7 @@ func New(o Options) *Service {
 	s.idBytes = fair.Ledger{Name: config.TransactionalIDsMaxBytes, Size: o.Config.MaxIDBytes, Logger: o.Logger}
 	s.openBytes = fair.Ledger{Name: "the memory for open transactions", Size: max(o.Config.MaxIDBytes, minOpenBytes), Logger: o.Logger}
 	s.markers = markerSender{topics: o.Topics, listener: o.Listener, caller: o.Caller, log: o.Logger, after: runAfter, id: rand.Uint64()}
-	s.runtime = coordinator.NewRuntime(coordinator.Options{
+	s.Runtime = coordinator.NewRuntime(coordinator.Options{
 		Topic: StateTopic, Partitions: o.Config.TopicPartitions, Overrides: o.Config.TopicOverrides(),
 		NoOp:   encodeRecord("", &absent, 0), // the empty ID cannot exist
 		Topics: o.Topics, NodeID: o.NodeID, Logger: o.Logger, Now: o.Now, ClusterTime: o.ClusterTime,
@@ -74,29 +74,13 @@ func runAfter(delay time.Duration, f func()) {
 	}
 }
 
-// Start starts the service. The partitions of StateTopic that this broker leads are loaded in the background. Requests
-// get COORDINATOR_LOAD_IN_PROGRESS until their partition is loaded.
-func (s *Service) Start() { s.runtime.Start() }
-
 // Close stops the service. Waiting requests get NOT_COORDINATOR, and the next coordinator finishes the open
 // transactions. Close can be called more than once.
 func (s *Service) Close() {
-	for _, sh := range s.runtime.Machines() {
-		sh.Lock()
+	for sh := range s.EachLocked {
 		sh.writeCompletions()
-		sh.Unlock()
 	}
-	s.runtime.Close()
-}
-
-// LeadershipChanged tells the service that this broker has gained or lost the leadership of a partition of StateTopic.
-// It takes no lock and does not block, and may be called before Start.
-func (s *Service) LeadershipChanged() { s.runtime.LeadershipChanged() }
-
-// Find returns the coordinator of a transactional ID with its address on the listener, and reports false if there is
-// none at present. If StateTopic does not exist, Find starts to create it.
-func (s *Service) Find(transactionalID, listener string) (coordinator.Node, bool) {
-	return s.runtime.Find(transactionalID, listener)
+	s.Runtime.Close()
 }
 
 func (s *Service) clusterVersion() int8 { return int8(s.opts.Version()) }
@@ -109,17 +93,7 @@ func (s *Service) lockShard(u fair.User, id string) (*shard, *kerr.Error) {
 	if !validID(id) {
 		return nil, kerr.InvalidRequest
 	}
-	all := s.runtime.Machines()
-	if all == nil {
-		return nil, kerr.NotCoordinator
-	}
-	sh := all[coordinator.PartitionFor(id, int32(len(all)))]
-	sh.LockFor(u)
-	if err := sh.Ready(); err != nil {
-		sh.Unlock()
-		return nil, err
-	}
-	return sh, nil
+	return s.LockKey(u, id)
 }
 
 // lookup returns the committed state of an ID.

@@ -127,7 +127,7 @@ func TestTimeoutAbortsOnceTheStateCanBeWritten(t *testing.T) {
 		w.want(w.write("a", p, 1), nil) // does not extend the timeout
 		w.move()                        // nor does this
 		w.clock = w.clock.Add(time.Millisecond)
-		w.s.runtime.Timers().Fire()
+		w.s.Timers().Fire()
 		w.endWrite(false, isr.ErrNotEnoughReplicas)
 		w.settle()
 		w.wantOutcome("open", record)
@@ -158,7 +158,7 @@ func TestReplacedCoordinatorNeitherFencesNorAcknowledgesACommit(t *testing.T) {
 	// The producer has continued at another coordinator, so nothing is committed here any more.
 	commit, write := w.end("a", p, true), w.write("a", producer{p.id, p.epoch + 1}, 0)
 	w.clock = w.clock.Add(maxWait)
-	w.s.runtime.Timers().Fire()
+	w.s.Timers().Fire()
 	w.want(commit, kerr.CoordinatorNotAvailable)
 	w.want(write, kerr.CoordinatorNotAvailable)
 }
@@ -261,7 +261,7 @@ func TestATransactionWhoseLatestStateIsUnreadableIsNotAborted(t *testing.T) {
 	w.adopt(coordinator.Record{Key: key.AppendTo(nil), Value: []byte("\x00\x09 a commit in a newer format")})
 	w.pass(2 * testTimeout)
 	w.wantOutcome("open", record)
-	if outages := w.s.runtime.Outages(); len(outages) != 1 || !strings.Contains(fmt.Sprint(outages[0].Err), `transactional ID "a"`) {
+	if outages := w.s.Outages(); len(outages) != 1 || !strings.Contains(fmt.Sprint(outages[0].Err), `transactional ID "a"`) {
 		t.Errorf("the status reports %v", outages)
 	}
 }

@@ -29,11 +29,9 @@ type shard struct {
 	unreadableErr error // why it could not decode the last of them
 }
 
-const (
-	// completionLinger is how long the record of a completed transaction waits for another write to share. No client
-	// waits for that record. If it were written at once, the producer's next transaction would wait for its flush.
-	completionLinger = 50 * time.Millisecond
-)
+// completionLinger is how long the record of a completed transaction waits for another write to share. No client
+// waits for that record. If it were written at once, the producer's next transaction would wait for its flush.
+const completionLinger = 50 * time.Millisecond
 
 func (s *Service) newShard(base *coordinator.Shard) *shard {
 	sh := &shard{Shard: base, svc: s, ids: map[string]*metadata{}, active: map[string]*transaction{}}

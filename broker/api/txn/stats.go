@@ -25,8 +25,7 @@ func (s *Service) Stats() Stats {
 		MarkerRetries: s.markers.retries.Load(),
 	}
 	now := s.opts.ClusterTime()
-	for _, sh := range s.runtime.Machines() {
-		sh.Lock()
+	for sh := range s.EachLocked {
 		if sh.State().InProgress() {
 			st.Loading++
 		} else if sh.State() == coordinator.Active {
@@ -38,7 +37,6 @@ func (s *Service) Stats() Stats {
 				st.OldestOpen = max(st.OldestOpen, now.Sub(time.UnixMilli(m.startMs)))
 			}
 		}
-		sh.Unlock()
 	}
 	return st
 }

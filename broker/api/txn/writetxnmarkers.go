@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/api/coordinator"
 	"millrace/broker/api/data"
 	"millrace/broker/meta"
 	"millrace/broker/node/replica"
@@ -26,13 +27,7 @@ type MarkerHandler struct {
 // or has failed. The group coordinator writes the markers of its own partitions, because they change its state.
 func (h *MarkerHandler) WriteTxnMarkers(_ server.Client, req *kmsg.WriteTxnMarkersRequest, reply func(*kmsg.WriteTxnMarkersResponse)) {
 	resp := req.ResponseKind().(*kmsg.WriteTxnMarkersResponse)
-	var waiting atomic.Int32
-	finishOne := func() {
-		if waiting.Add(-1) == 0 {
-			reply(resp)
-		}
-	}
-	waiting.Add(1) // no reply before all writes have started
+	writes := coordinator.NewCountdown(func() { reply(resp) })
 	resp.Markers = make([]kmsg.WriteTxnMarkersResponseMarker, len(req.Markers))
 	for i := range req.Markers {
 		m := &req.Markers[i]
@@ -47,11 +42,11 @@ func (h *MarkerHandler) WriteTxnMarkers(_ server.Client, req *kmsg.WriteTxnMarke
 			}
 			filter := h.filter.Topic(m.ProducerID, &t)
 			for k, partition := range t.Partitions {
-				waiting.Add(1)
+				writes.Add()
 				limited := func(done func(int16)) { h.limit.write(write, m, t.Topic, partition, done) }
 				done := func(code int16) {
 					results[k].Partition, results[k].ErrorCode = partition, code
-					finishOne()
+					writes.Release()
 				}
 				p, err := h.Replicas.Lookup(t.Topic, partition)
 				if t.Topic == meta.AuditLog { // it has no transactions, so only a client asks for this
@@ -68,7 +63,7 @@ func (h *MarkerHandler) WriteTxnMarkers(_ server.Client, req *kmsg.WriteTxnMarke
 			}
 		}
 	}
-	finishOne()
+	writes.Release()
 }
 
 // MarkerEpochsOf reads the epochs from the logs of a broker's replicas.

@@ -43,13 +43,12 @@ func (s *Service) DeleteShareGroupState(_ server.Client, req *kmsg.DeleteShareGr
 	resp := req.ResponseKind().(*kmsg.DeleteShareGroupStateResponse)
 	var deleted []Key
 	r := s.newResponse(func() { s.invalidate(deleted, func() { reply(resp) }) })
-	defer r.release()
+	defer r.Release()
 	for _, t := range req.Topics {
 		results := make([]kmsg.DeleteShareGroupStateResponseTopicPartition, len(t.Partitions))
 		resp.Topics = append(resp.Topics, kmsg.DeleteShareGroupStateResponseTopic{TopicID: t.TopicID, Partitions: results})
 		for i, p := range t.Partitions {
 			k, out := Key{req.GroupID, t.TopicID, p.Partition}, &results[i]
-			out.Default()
 			out.Partition = p.Partition
 			r.run(k, &out.ErrorCode, &out.ErrorMessage, func(sh *shard, done func(*kerr.Error)) *refusal {
 				if !sh.exists(k) {

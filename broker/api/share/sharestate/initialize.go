@@ -50,13 +50,12 @@ func (s *Service) InitializeShareGroupState(_ server.Client, req *kmsg.Initializ
 	resp := req.ResponseKind().(*kmsg.InitializeShareGroupStateResponse)
 	var replaced []Key
 	r := s.newResponse(func() { s.invalidate(replaced, func() { reply(resp) }) })
-	defer r.release()
+	defer r.Release()
 	for _, t := range req.Topics {
 		results := make([]kmsg.InitializeShareGroupStateResponseTopicPartition, len(t.Partitions))
 		resp.Topics = append(resp.Topics, kmsg.InitializeShareGroupStateResponseTopic{TopicID: t.TopicID, Partitions: results})
 		for i, p := range t.Partitions {
 			k, out := Key{req.GroupID, t.TopicID, p.Partition}, &results[i]
-			out.Default()
 			out.Partition = p.Partition
 			r.run(k, &out.ErrorCode, &out.ErrorMessage, func(sh *shard, done func(*kerr.Error)) *refusal {
 				was := sh.partitions[k]

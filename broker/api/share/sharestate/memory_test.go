@@ -121,7 +121,7 @@ func TestRemovedBatchesFreeTheirMemory(t *testing.T) {
 	w.write(State{StartOffset: 1999}, nil)
 	for range 2 {
 		w.read(0, nil)
-		sh := w.s.runtime.Machines()[0]
+		sh := w.s.Machines()[0]
 		sh.Lock()
 		kept := cap(sh.partitions[key].Batches)
 		sh.Unlock()

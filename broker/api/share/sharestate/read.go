@@ -48,13 +48,12 @@ var readAPI = api{
 func (s *Service) ReadShareGroupState(_ server.Client, req *kmsg.ReadShareGroupStateRequest, reply func(*kmsg.ReadShareGroupStateResponse)) {
 	resp := req.ResponseKind().(*kmsg.ReadShareGroupStateResponse)
 	r := s.newResponse(func() { reply(resp) })
-	defer r.release()
+	defer r.Release()
 	for _, t := range req.Topics {
 		results := make([]kmsg.ReadShareGroupStateResponseTopicPartition, len(t.Partitions))
 		resp.Topics = append(resp.Topics, kmsg.ReadShareGroupStateResponseTopic{TopicID: t.TopicID, Partitions: results})
 		for i, p := range t.Partitions {
 			k, out := Key{req.GroupID, t.TopicID, p.Partition}, &results[i]
-			out.Default()
 			out.Partition = p.Partition
 			r.run(k, &out.ErrorCode, &out.ErrorMessage, func(sh *shard, done func(*kerr.Error)) *refusal {
 				return sh.read(k, p.LeaderEpoch, truncationOf(&p.UnknownTags), out, done)

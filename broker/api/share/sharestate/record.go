@@ -124,10 +124,7 @@ func decodeValue(recordType int16, data []byte) (v value, err error) {
 		return v, err
 	}
 	tags := r // a copy, to read the section twice
-	owner := taggedField(&tags, ownerTag)
-	if owner != nil {
-		v.owner = coordinator.DecodeUser(owner)
-	}
+	v.owner = coordinator.DecodeUser(taggedField(&tags, ownerTag))
 	tags = r
 	v.Outcomes = decodeOutcomes(taggedField(&tags, outcomesTag))
 	if v.Levels, err = decodeLevels(taggedField(&r, levelsTag)); err != nil {

@@ -19,7 +19,6 @@ const remindInterval = 2 * time.Second
 type reminders struct {
 	keys  map[Key]struct{}
 	timer coordinator.Timer
-	armed bool
 }
 
 func (s *State) hasArchiving() bool {
@@ -41,14 +40,12 @@ func (sh *shard) noteArchiving(k Key, p *sharePartition) {
 }
 
 func (sh *shard) armReminders() {
-	if r := &sh.reminders; !r.armed && len(r.keys) > 0 && sh.svc.opts.Remind != nil {
-		r.armed = true
+	if r := &sh.reminders; !r.timer.Armed() && len(r.keys) > 0 && sh.svc.opts.Remind != nil {
 		sh.Arm(&r.timer, remindInterval)
 	}
 }
 
 func (sh *shard) remind() {
-	sh.reminders.armed = false
 	if keys := slices.Collect(maps.Keys(sh.reminders.keys)); len(keys) > 0 {
 		sh.AfterUnlock(func() { sh.svc.opts.Remind(keys) })
 	}
@@ -94,16 +91,16 @@ func (c *Client) callLeaders(keys []Key, done func(), add func(*kmsg.ShareFetchR
 			led[d] = append(led[d], k)
 		}
 	}
-	calls := newCountdown(done)
-	defer calls.release()
+	calls := coordinator.NewCountdown(done)
+	defer calls.Release()
 	for d, all := range led {
 		for some := range slices.Chunk(all, maxOperationsPerRequest) {
 			req := &kmsg.ShareFetchRequest{Version: 2, GroupID: &d.group}
 			for _, k := range some {
 				add(req, k)
 			}
-			calls.add()
-			c.opts.Caller.Call(d.leader, req, func(kmsg.Response, error) { calls.release() })
+			calls.Add()
+			c.opts.Caller.Call(d.leader, req, func(kmsg.Response, error) { calls.Release() })
 		}
 	}
 }

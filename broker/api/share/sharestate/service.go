@@ -39,8 +39,8 @@ type Options struct {
 
 // Service is the share coordinator of one broker. See the package documentation.
 type Service struct {
+	*coordinator.Runtime[*shard]
 	opts    Options
-	runtime *coordinator.Runtime[*shard]
 	pruning sync.WaitGroup // the goroutines that delete records
 
 	bytes fair.Ledger // the memory of the share partitions of all shards
@@ -54,7 +54,7 @@ func New(o Options) *Service {
 		o.ClusterTime = o.Now
 	}
 	s := &Service{opts: o, bytes: fair.Ledger{Name: "share.coordinator.state.max.bytes", Size: o.Config.MaxBytes, Logger: o.Logger}}
-	s.runtime = coordinator.NewRuntime(coordinator.Options{
+	s.Runtime = coordinator.NewRuntime(coordinator.Options{
 		Topic: StateTopic, Partitions: o.Config.TopicPartitions, Overrides: o.Config.TopicOverrides(),
 		NoOp:   tombstone(Key{}), // the empty group ID cannot exist
 		Topics: o.Topics, NodeID: o.NodeID, Logger: o.Logger, Now: o.Now, ClusterTime: o.ClusterTime,
@@ -62,34 +62,19 @@ func New(o Options) *Service {
 	return s
 }
 
-// Start starts the service. The partitions of StateTopic that this broker leads are loaded in the background.
-func (s *Service) Start() { s.runtime.Start() }
-
 // Close stops the service. Waiting requests get NOT_COORDINATOR. Close can be called more than once.
 func (s *Service) Close() {
-	s.runtime.Close()
+	s.Runtime.Close()
 	s.pruning.Wait()
-}
-
-// LeadershipChanged tells the service that this broker has gained or lost the leadership of a partition of StateTopic.
-// It takes no lock and does not block, and may be called before Start.
-func (s *Service) LeadershipChanged() { s.runtime.LeadershipChanged() }
-
-// Find returns the coordinator of a share partition with its address on the listener, and reports false if there is
-// none at present. If StateTopic does not exist, Find starts to create it.
-func (s *Service) Find(k Key, listener string) (coordinator.Node, bool) {
-	return s.runtime.Find(k.String(), listener)
 }
 
 // TopicsDeleted removes the state of the topics that no longer exist. A shard that is not active now does the same when
 // it is next pruned.
 func (s *Service) TopicsDeleted() {
-	for _, sh := range s.runtime.Machines() {
-		sh.Lock()
+	for sh := range s.EachLocked {
 		if sh.State() == coordinator.Active {
 			sh.removeDeletedTopics()
 		}
-		sh.Unlock()
 	}
 }
 
@@ -109,34 +94,16 @@ var (
 	fencedState       = &refusal{code: kerr.FencedStateEpoch}
 )
 
-// countdown calls done when it has been released once, and once more for each add.
-type countdown struct {
-	done    func()
-	pending atomic.Int32
-}
-
-func newCountdown(done func()) *countdown {
-	c := &countdown{done: done}
-	c.pending.Store(1)
-	return c
-}
-
-func (c *countdown) add() { c.pending.Add(1) }
-
-func (c *countdown) release() {
-	if c.pending.Add(-1) == 0 {
-		c.done()
-	}
-}
-
 // response runs the operations of one request, which may belong to different shards, and replies when all have ended. The handler
 // must release it.
 type response struct {
-	*countdown
+	*coordinator.Countdown
 	svc *Service
 }
 
-func (s *Service) newResponse(reply func()) response { return response{newCountdown(reply), s} }
+func (s *Service) newResponse(reply func()) response {
+	return response{coordinator.NewCountdown(reply), s}
+}
 
 // invalidate calls Options.Invalidate if there is a need, and otherwise done.
 func (s *Service) invalidate(keys []Key, done func()) {
@@ -153,17 +120,17 @@ func (r response) run(k Key, code *int16, message **string, op func(sh *shard, d
 	sh, refused := r.svc.lockShard(k)
 	if refused == nil {
 		defer sh.Unlock()
-		r.add()
+		r.Add()
 		refused = op(sh, func(err *kerr.Error) {
 			if err != nil {
 				*code = err.Code
 			}
-			sh.AfterUnlock(r.release)
+			sh.AfterUnlock(r.Release)
 		})
 		if refused == nil {
 			return
 		}
-		r.release()
+		r.Release()
 	}
 	*code, *message = refused.code.Code, &refused.code.Description
 	if refused.message != "" {
@@ -176,7 +143,7 @@ func (r response) run(k Key, code *int16, message **string, op func(sh *shard, d
 
 // lockShard locks and returns the shard of a key, unless it returns a refusal.
 func (s *Service) lockShard(k Key) (*shard, *refusal) {
-	all := s.runtime.Machines()
+	all := s.Machines()
 	switch {
 	case k.Group == "" || len(k.Group) > math.MaxInt16:
 		return nil, badGroup
@@ -207,20 +174,15 @@ type Stats struct {
 // Stats returns the current counts.
 func (s *Service) Stats() Stats {
 	st := Stats{Bytes: s.bytes.Total(), Writes: s.writes.Load(), Fenced: s.fenced.Load(), Prunings: s.prunings.Load()}
-	for _, sh := range s.runtime.Machines() {
-		sh.Lock()
+	for sh := range s.EachLocked {
 		if sh.State().InProgress() {
 			st.Loading++
 		} else {
 			st.Partitions += len(sh.partitions)
 		}
-		sh.Unlock()
 	}
 	return st
 }
 
 // Refusals returns the latest refusal at the limit on share state.
 func (s *Service) Refusals() []fair.Refusal { return []fair.Refusal{s.bytes.LastRefusal()} }
-
-// Outages returns the partitions of StateTopic that this broker leads and does not serve.
-func (s *Service) Outages() []coordinator.Outage { return s.runtime.Outages() }

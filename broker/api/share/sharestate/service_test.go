@@ -124,7 +124,7 @@ func (l *leadership) ReadAll(f func(batch.Batch) error) error {
 // failOver makes the service load the state partition again.
 func (w *world) failOver() {
 	w.change(func() { w.leadership = &leadership{world: w} })
-	w.s.runtime.Refresh()
+	w.s.Refresh()
 }
 
 // want returns a callback that checks an error, and a function that waits for that callback.

@@ -96,7 +96,7 @@ func (sh *shard) Activated() {
 func (sh *shard) Unload(*kerr.Error) {
 	sh.Disarm(&sh.pruner.timer)
 	sh.Disarm(&sh.reminders.timer)
-	sh.reminders.keys, sh.reminders.armed = map[Key]struct{}{}, false
+	sh.reminders.keys = map[Key]struct{}{}
 	for _, p := range sh.partitions {
 		sh.svc.bytes.Release(&p.held)
 	}

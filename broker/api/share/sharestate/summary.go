@@ -115,7 +115,7 @@ var summaryAPI = api{
 func (s *Service) ReadShareGroupStateSummary(_ server.Client, req *kmsg.ReadShareGroupStateSummaryRequest, reply func(*kmsg.ReadShareGroupStateSummaryResponse)) {
 	resp := req.ResponseKind().(*kmsg.ReadShareGroupStateSummaryResponse)
 	r := s.newResponse(func() { reply(resp) })
-	defer r.release()
+	defer r.Release()
 	var inspected atomic.Int64
 	for _, t := range req.Topics {
 		results := make([]kmsg.ReadShareGroupStateSummaryResponseTopicPartition, len(t.Partitions))

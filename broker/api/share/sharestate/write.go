@@ -53,13 +53,12 @@ var writeAPI = api{
 func (s *Service) WriteShareGroupState(_ server.Client, req *kmsg.WriteShareGroupStateRequest, reply func(*kmsg.WriteShareGroupStateResponse)) {
 	resp := req.ResponseKind().(*kmsg.WriteShareGroupStateResponse)
 	r := s.newResponse(func() { reply(resp) })
-	defer r.release()
+	defer r.Release()
 	for _, t := range req.Topics {
 		results := make([]kmsg.WriteShareGroupStateResponseTopicPartition, len(t.Partitions))
 		resp.Topics = append(resp.Topics, kmsg.WriteShareGroupStateResponseTopic{TopicID: t.TopicID, Partitions: results})
 		for i, p := range t.Partitions {
 			k, out := Key{req.GroupID, t.TopicID, p.Partition}, &results[i]
-			out.Default()
 			out.Partition = p.Partition
 			r.run(k, &out.ErrorCode, &out.ErrorMessage, func(sh *shard, done func(*kerr.Error)) *refusal {
 				change := State{StateEpoch: p.StateEpoch, LeaderEpoch: p.LeaderEpoch, StartOffset: p.StartOffset, Batches: make([]Batch, len(p.StateBatches))}
