@@ -124,7 +124,7 @@ func TestTheStatusNamesAListedGroupWhosePositionIsBeyondTheLogEnd(t *testing.T) 
 	offsets.AddOffset("t", 0, 5, -1)
 	admin := kadm.NewClient(q.client())
 	q.await("the offset is committed", func() bool { return admin.CommitAllOffsets(q.ctx, "readers", offsets) == nil })
-	q.awaitCondition(condition.QueueRetains, `the position of group "readers" was beyond the log end`)
+	q.awaitCondition("queue-retains", `the position of group "readers" was beyond the log end`)
 }
 
 func TestAShareGroupThatIsListedWhileBeyondTheLogEndIsMovedBack(t *testing.T) {

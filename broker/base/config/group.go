@@ -118,7 +118,7 @@ type ShareGroup struct {
 	DeadLetterCopyHeaders bool
 	DeadLetterExpired     bool
 
-	Filter                 string        // a valid selector, or empty
+	Filter                 string        // the value of ShareFilter, which only extensions interpret
 	Ordered                bool          // by key
 	RetryBackoff           time.Duration // 0: none
 	RetryBackoffMax        time.Duration

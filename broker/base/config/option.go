@@ -70,6 +70,8 @@ type Option struct {
 	Unlisted bool
 	// NotCopied marks a topic config that tools must not copy to Kafka; see hideFromCopying.
 	NotCopied bool
+	// Essential means that a copy of a topic in another cluster must fail rather than drop an invalid value of this config.
+	Essential bool
 	// Fallback replaces a stored override of a topic that is not valid. If it is empty, the override is ignored.
 	Fallback string
 	// After places a broker config of an Extension, and those that follow it there, behind the named one in DescribeConfigs.

@@ -39,17 +39,12 @@ type Topic struct {
 	Durability             string // flush | replicated | async (Millrace only)
 	LeaderThrottled        *ReplicaSet
 	FollowerThrottled      *ReplicaSet
-	DeadLetterEnabled      bool     // errors.deadletterqueue.group.enable
-	ConsumedGroups         []string // retention.consumed.groups (Millrace only)
-	QueueMaxBytes          int64    // -1: no limit (Millrace only)
+	DeadLetterEnabled      bool // errors.deadletterqueue.group.enable
 
-	// The queue features (Millrace only).
-	Features     Features
-	DelayUsed    bool   // the topic has or once had the delay feature, so its log may hold delayed records
-	MessageTTLMs int64  // -1: none
-	MaxDelayMs   int64  // queue.delay.max.ms
-	IndexHeader  string // empty: only keys are indexed
-	ViewSource   string // empty: the topic is not a view
+	// Only extensions set the next four fields.
+	ConsumedGroups []string // the groups for which the topic keeps each record until they have finished it
+	ViewSource     string   // if not empty, the topic is a view: it has no log, and shows that of this topic
+	DefersRecords  bool     // the log may have hidden records, which stay on local disk until the leader has appended a visible copy
 	// FiltersFetches is set if a Fetch cannot simply return the topic's log, and must ask the data.Filter.
 	FiltersFetches bool
 
@@ -74,6 +69,14 @@ const (
 
 // RemoteStorageEnable is the topic config that keeps older records in a remote log (KIP-405).
 const RemoteStorageEnable = "remote.storage.enable"
+
+// The configs that say who reads which records. An extension defines them, and the language of the filters.
+const (
+	ConsumedGroups = "retention.consumed.groups"
+	ViewSource     = "view.source"
+	ViewFilter     = "view.filter"
+	ShareFilter    = "share.filter" // of a group
+)
 
 // ValidateTopic checks a topic's overrides. The error names the key and says what is allowed.
 func ValidateTopic(b *Broker, overrides map[string]string) error {
@@ -128,8 +131,6 @@ func (b *Broker) ResolveTopic(overrides map[string]string) (*Topic, error) {
 		FollowerThrottled:      newReplicaSet(v[FollowerThrottledReplicas].([]string)),
 		DeadLetterEnabled:      v["errors.deadletterqueue.group.enable"].(bool),
 		ReadOnly:               v[ReadOnlyTopic].(bool),
-		QueueMaxBytes:          -1,
-		MessageTTLMs:           -1,
 	}
 	if t.MinCompactionLagMs > t.MaxCompactionLagMs {
 		return nil, Refusal(fmt.Sprintf("conflict topic config setting min.compaction.lag.ms (%d) > max.compaction.lag.ms (%d)",

@@ -223,7 +223,7 @@ func (c *command) countCuts(handovers []link.Handover) {
 		}
 		planned := mirrors.PlannedTopic{Name: name, Partitions: len(ends[name]), Records: countOffsets(copied, ends[name])}
 		if inFull || planned.Records != 0 && local != nil &&
-			(local.Config.Compact || local.Config.DelayUsed || local.Config.RemoteStorage) {
+			(local.Config.Compact || local.Config.DefersRecords || local.Config.RemoteStorage) {
 			c.warn(name, "the topic may have to be copied in full, and is incomplete here until then")
 		}
 		c.outcome.Topics = append(c.outcome.Topics, planned)

@@ -211,7 +211,7 @@ func (s *survey) dropInvalid(t link.SourceTopic, b *config.Broker) error {
 		return nil
 	}
 	for _, key := range slices.Sorted(maps.Keys(t.Configs)) {
-		if slices.Contains(keptValues, key) || slices.Contains(config.QueueFeatureConfigs, key) || slices.Contains(config.QueueConfigs, key) {
+		if o := b.Table().TopicOption(key); slices.Contains(keptValues, key) || o != nil && o.Essential {
 			continue
 		}
 		if err := config.ValidateTopic(b, map[string]string{key: t.Configs[key]}); err != nil {

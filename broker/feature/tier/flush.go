@@ -58,7 +58,7 @@ func (f *flush) mark(r *replication.Partition) {
 // deleted, they were copied to offsets beyond the target. If that keeps happening, it pauses the partition's deletions so that the
 // flush can finish. A pause expires, because a store that hangs must not fill the disks. The next one is then twice as long.
 func (t *term) lacksWaitingMessages(v view, f *flush, start int64) bool {
-	if !v.config.DelayUsed || f.waitingFrom >= min(start, f.target) {
+	if !v.config.DefersRecords || f.waitingFrom >= min(start, f.target) {
 		return false
 	}
 	if start > f.overtakenAt {
@@ -197,7 +197,7 @@ func (t *term) flushTiered(v view, f *flush) (p state.Pointer, err error) {
 		result.Sequence, result.Manifest, result.TailEnd = p.Sequence, p.Manifest, end
 	}
 	result.LocalFrom = result.End
-	if v.config.DelayUsed {
+	if v.config.DefersRecords {
 		result.LocalFrom = min(max(f.waitingFrom, result.Start), result.End)
 	}
 	if err == nil {

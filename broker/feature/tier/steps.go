@@ -90,7 +90,7 @@ func (t *term) upload(v view, u archive.Upload, f *flush) (state.Pointer, error)
 		if f != nil {
 			f.target = max(f.target, e.Needs)
 		}
-		if !v.config.DelayUsed || e.Next.End >= replacedBelow {
+		if !v.config.DefersRecords || e.Next.End >= replacedBelow {
 			e.Next.LocalFrom = min(max(localFrom, e.Next.Start), e.Next.End)
 		}
 		if err == nil && e.Next.End == v.pointer.End {
@@ -108,7 +108,7 @@ func (t *term) localFrom(v view) int64 {
 	if !v.pointer.Serves {
 		return log.LogStartOffset()
 	}
-	if v.config.DelayUsed {
+	if v.config.DefersRecords {
 		held, _ := log.Held("")
 		return held
 	}

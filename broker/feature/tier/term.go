@@ -173,7 +173,7 @@ func (t *term) look(im *meta.Image, topic *meta.Topic, shared sharedView) view {
 	v.localStart = log.LogStartOffset()
 	o := t.replica.Offsets()
 	v.lastStable, v.held, v.settled = o.LastStable, o.LogEnd, true
-	if topic.Config.DelayUsed {
+	if topic.Config.DefersRecords {
 		v.held, _ = log.Held("")
 	}
 	if v.pointer.Restoring {

@@ -58,7 +58,7 @@ func (c caller) describeConfigs(req *kmsg.DescribeConfigsRequest, extensions ext
 
 // disclosed lists the topic configs that need only Describe. A producer must be able to learn whether its delay would be ignored,
 // and why its records are refused.
-var disclosed = []string{config.FeaturesConfig, config.CopiedByConfig, config.ReadOnlyTopic, config.ReadOnlyBy}
+var disclosed = []string{"queue.features", config.CopiedByConfig, config.ReadOnlyTopic, config.ReadOnlyBy}
 
 // onlyDisclosed is false for an empty list, which asks for all configs.
 func onlyDisclosed(names []string) bool {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/base/config"
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 )
@@ -161,10 +161,10 @@ func planAlteration(found *parts, old, next Settings, repair bool) (*plan, error
 	if repair {
 		return p, p.restore(next, true)
 	}
-	features := found.topic.list(config.FeaturesConfig)
+	features := found.topic.list(queueconfig.FeaturesConfig)
 	before, after := old.topicConfigs(features), next.topicConfigs(features)
 	if next.TTLMs != old.TTLMs { // a queue that was made by hand may lack the feature
-		delete(before, config.FeaturesConfig)
+		delete(before, queueconfig.FeaturesConfig)
 	}
 	p.topicChanges = found.topic.changesTo(changed(before, after))
 	if next.MaxJobBytes > old.MaxJobBytes && found.letters != nil {

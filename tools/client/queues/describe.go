@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/base/config"
 	"millrace/broker/base/extension/counts"
 	"millrace/broker/feature/queue/queueconfig"
 	"millrace/broker/feature/schema/schemaconfig"
@@ -97,7 +96,7 @@ func (q *Queue) checkConfigs(p *parts) {
 		q.warn(p.repairCommand(), "Workers get the jobs of aborted transactions.")
 	}
 	for _, feature := range []string{"delay", "ttl"} {
-		if !slices.Contains(p.topic.list(config.FeaturesConfig), feature) {
+		if !slices.Contains(p.topic.list(queueconfig.FeaturesConfig), feature) {
 			q.warn(p.repairCommand(), "The topic lacks the feature %s, so it ignores the headers for that.", feature)
 		}
 	}

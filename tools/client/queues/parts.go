@@ -15,6 +15,7 @@ import (
 
 	"millrace/broker/base/config"
 	"millrace/broker/base/naming"
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/configtable"
 )
@@ -141,7 +142,7 @@ func (p *parts) settings() Settings {
 		BackoffMs: p.group.number(backoffConfig), MaxBackoffMs: p.group.number(maxBackoffConfig),
 		Ordered: p.group.text(orderedConfig) == "key", DeadLetterExpired: p.group.isTrue(expiredConfig), Filter: p.group.text(config.ShareFilter),
 		TTLMs: p.topic.number(ttlConfig), MaxBytes: p.topic.number(maxBytesConfig), MaxJobBytes: p.topic.number(batchBytesConfig),
-		Priorities: slices.Contains(p.topic.list(config.FeaturesConfig), "priority"),
+		Priorities: slices.Contains(p.topic.list(queueconfig.FeaturesConfig), "priority"),
 	}
 	if !p.group[maxBackoffConfig].own { // a broker does not list its default
 		s.MaxBackoffMs, _ = strconv.ParseInt(configtable.All().GroupOption(maxBackoffConfig).Default, 10, 64)

@@ -78,7 +78,7 @@ func (p *plan) restore(s Settings, dropLossy bool) error {
 	if p.letters.text(config.ViewSource) != "" {
 		return refuse(QueueConflict, "topic %s cannot take the dead letters, because it is a view; delete it, or choose another name", p.letterTopic)
 	}
-	topic, letters := s.topicConfigs(p.topic.list(config.FeaturesConfig)), p.letterSize(s.MaxJobBytes)
+	topic, letters := s.topicConfigs(p.topic.list(queueconfig.FeaturesConfig)), p.letterSize(s.MaxJobBytes)
 	topic[consumedConfig] = strings.Join(including(p.topic.list(consumedConfig), p.name), ",")
 	letters[consumedConfig] = strings.Join(including(p.letters.list(consumedConfig), RedriveGroup(p.letterTopic)), ",")
 	letters[deadLettersConfig] = "true"

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"millrace/broker/base/config"
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/tools/client/configtable"
 )
 
@@ -259,7 +260,7 @@ func (s Settings) topicConfigs(features []string) wanted {
 	}
 	// Without the limit on a decompressed record, a job could be too large for any dead-letter topic.
 	return wanted{
-		config.FeaturesConfig: strings.Join(features, ","), ttlConfig: unlessZero(s.TTLMs), maxBytesConfig: unlessZero(s.MaxBytes),
+		queueconfig.FeaturesConfig: strings.Join(features, ","), ttlConfig: unlessZero(s.TTLMs), maxBytesConfig: unlessZero(s.MaxBytes),
 		batchBytesConfig: unlessZero(s.MaxJobBytes), recordBytesConfig: unlessZero(s.MaxJobBytes),
 		timestampsConfig: brokerTimestamps,
 	}

@@ -12,13 +12,14 @@ import (
 
 	"millrace/broker/base/config"
 	"millrace/broker/base/naming"
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/broker/feature/schema/schemaconfig"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/records"
 )
 
 // FeatureNames are the features that a topic can have.
-var FeatureNames = config.FeatureNames
+var FeatureNames = queueconfig.FeatureNames
 
 // TopicSettings are the configs that make a topic a queue, a view, a dead-letter topic, tiered or read-only.
 type TopicSettings struct {
@@ -110,7 +111,7 @@ func (s TopicSettings) Configs() (configs []string) {
 	if s.IndexHeader != "" && !s.Has("index") {
 		s.Features = append(slices.Clip(s.Features), "index")
 	}
-	add(config.FeaturesConfig, strings.Join(s.Features, ","))
+	add(queueconfig.FeaturesConfig, strings.Join(s.Features, ","))
 	add(indexHeaderConfig, s.IndexHeader)
 	add(config.ViewSource, s.ViewOf)
 	add(config.ViewFilter, s.Filter)
@@ -124,8 +125,9 @@ func settingsOfTopic(topic string, c storedConfigs) TopicSettings {
 	validates := func(name string) bool { return c.text(name) == "id" || c.text(name) == "full" }
 	policy := c.list(cleanupPolicyConfig)
 	s := TopicSettings{
-		Features: c.list(config.FeaturesConfig), IndexHeader: c[indexHeaderConfig].value, delayUsed: c.isTrue(config.DelayUsedConfig),
-		ViewOf: c.text(config.ViewSource), Filter: c[config.ViewFilter].value,
+		Features: c.list(queueconfig.FeaturesConfig), IndexHeader: c[indexHeaderConfig].value,
+		delayUsed: c.isTrue(queueconfig.DelayUsedConfig),
+		ViewOf:    c.text(config.ViewSource), Filter: c[config.ViewFilter].value,
 		DeadLetters: c.isTrue(deadLettersConfig), consumedBy: c.list(consumedConfig),
 		Mirror: c.text(config.CopiedByConfig), ReadOnly: c.isTrue(config.ReadOnlyTopic) || c.text(config.ReadOnlyBy) != "",
 		compacted: slices.Contains(policy, "compact"), deletes: slices.Contains(policy, "delete"),
@@ -140,14 +142,14 @@ func settingsOfTopic(topic string, c storedConfigs) TopicSettings {
 }
 
 // disclosed lists the configs that a broker tells to a client that may only describe the topic.
-var disclosed = []string{config.FeaturesConfig, config.CopiedByConfig, config.ReadOnlyTopic, config.ReadOnlyBy}
+var disclosed = []string{queueconfig.FeaturesConfig, config.CopiedByConfig, config.ReadOnlyTopic, config.ReadOnlyBy}
 
 // DescribeTopics returns the settings of topics. It gives only the disclosed ones of a topic whose configs the caller may not read,
 // and leaves out a topic that does not exist.
 func DescribeTopics(ctx context.Context, client *kgo.Client, topics ...string) (map[string]TopicSettings, error) {
 	all := map[string]TopicSettings{}
 	full := slices.Concat(disclosed, []string{
-		config.DelayUsedConfig, indexHeaderConfig, config.ViewSource, config.ViewFilter, deadLettersConfig, consumedConfig,
+		queueconfig.DelayUsedConfig, indexHeaderConfig, config.ViewSource, config.ViewFilter, deadLettersConfig, consumedConfig,
 		config.RemoteStorageEnable, cleanupPolicyConfig, schemaconfig.KeyValidation, schemaconfig.ValueValidation,
 		"retention.ms", "retention.bytes",
 	})
@@ -196,14 +198,14 @@ func Require(ctx context.Context, client *kgo.Client, topic string, needed recor
 	if needed == 0 {
 		return nil
 	}
-	found, refused, err := readConfigs(ctx, client, ofTopic(topic, config.FeaturesConfig))
+	found, refused, err := readConfigs(ctx, client, ofTopic(topic, queueconfig.FeaturesConfig))
 	if err != nil {
 		return err
 	}
 	if refused[0] != nil {
 		return fmt.Errorf("read the queue features of topic %s: %w", topic, refused[0])
 	}
-	present := found[0].list(config.FeaturesConfig)
+	present := found[0].list(queueconfig.FeaturesConfig)
 	var missing []string
 	for i, name := range FeatureNames {
 		if needed.Has(1<<i) && !slices.Contains(present, name) {
@@ -214,5 +216,5 @@ func Require(ctx context.Context, client *kgo.Client, topic string, needed recor
 		return nil
 	}
 	features := strings.Join(slices.Concat(present, missing), ",")
-	return &MissingFeature{topic, missing, fmt.Sprintf("millrace topic alter %s --set %s=%s", topic, config.FeaturesConfig, features)}
+	return &MissingFeature{topic, missing, fmt.Sprintf("millrace topic alter %s --set %s=%s", topic, queueconfig.FeaturesConfig, features)}
 }

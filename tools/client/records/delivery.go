@@ -11,10 +11,11 @@ import (
 
 	"millrace/broker/base/config"
 	"millrace/broker/feature/queue/header"
+	"millrace/broker/feature/queue/queueconfig"
 )
 
 // Features is a set of the queue features of a topic.
-type Features = config.Features
+type Features = queueconfig.Features
 
 // DeliveryField is a way to say when and for how long a record is delivered. It stands for a header.
 type DeliveryField struct {
@@ -27,11 +28,11 @@ type DeliveryField struct {
 
 // DeliveryFields are all such fields.
 var DeliveryFields = []DeliveryField{
-	{"delay", config.FeatureDelay, header.DelayMs, parseDelay},
-	{"deliver_at", config.FeatureDelay, header.DeliverAt, parseDeliverAt},
-	{"cron", config.FeatureDelay, header.Cron, parseCron},
-	{"ttl", config.FeatureTTL, header.TTLMs, parseTTL},
-	{"priority", config.FeaturePriority, header.Priority, parsePriority},
+	{"delay", queueconfig.FeatureDelay, header.DelayMs, parseDelay},
+	{"deliver_at", queueconfig.FeatureDelay, header.DeliverAt, parseDeliverAt},
+	{"cron", queueconfig.FeatureDelay, header.Cron, parseCron},
+	{"ttl", queueconfig.FeatureTTL, header.TTLMs, parseTTL},
+	{"priority", queueconfig.FeaturePriority, header.Priority, parsePriority},
 }
 
 // Set gives r the field's header in place of any that it has. It does not change the array of r.Headers, which records may

@@ -58,10 +58,8 @@ const (
 	TransactionNotEnded Kind = "transaction-not-ended"
 	CoordinatorDown     Kind = "coordinator-unavailable"
 	GroupStuck          Kind = "group-stuck" // the Subject is the group, which not every client may learn
-	DelayOverdue        Kind = "delay-overdue"
 	RecordsGivenUp      Kind = "records-given-up"
 	DeadLettersWaiting  Kind = "dead-letters-waiting"
-	QueueRetains        Kind = "queue-retains"    // the Subject is the partition
 	NoSpareReplica      Kind = "no-spare-replica" // the Subject is the topic
 	MirrorStopped       Kind = "mirror-stopped"   // the Subject of these three is the mirror
 	MirrorFailing       Kind = "mirror-failing"

@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/api/data"
-	"millrace/broker/base/config"
 	"millrace/broker/base/decompress"
 	"millrace/broker/feature/mirror/link"
 	"millrace/broker/feature/mirror/mirrors"
@@ -304,13 +304,14 @@ func (w *cutWriter) ensureTopic() (*meta.Topic, error) {
 		}
 	}
 	topic := o.Image().Topic(w.topic)
-	if topic == nil || topic.IsView() || !keepsRecords(topic.Config) {
+	if topic == nil || topic.IsView() || !keepsRecords(topic) {
 		return nil, fmt.Errorf("%s is missing, or has configs with which it would delete records; delete it to have it created again", w.topic)
 	}
 	return topic, nil
 }
 
 // keepsRecords reports whether a topic keeps and shows every record. Someone else may have created the topic of a cut.
-func keepsRecords(c *config.Topic) bool {
-	return !c.Compact && c.RetentionMs < 0 && c.RetentionBytes < 0 && c.Features == 0 && !c.DelayUsed && len(c.ConsumedGroups) == 0
+func keepsRecords(t *meta.Topic) bool {
+	c, plain := t.Config, strings.TrimSpace(t.Overrides["queue.features"]) == ""
+	return !c.Compact && c.RetentionMs < 0 && c.RetentionBytes < 0 && plain && !c.DefersRecords && len(c.ConsumedGroups) == 0
 }

@@ -82,7 +82,7 @@ func (t *term) view() (view, error) {
 	v := view{
 		start: offsets.LogStart, end: offsets.LogEnd, added: t.added, nowMs: o.NowMs(), openTxns: t.replica.Log().OpenTxns(),
 		fromMillrace: l.SourceIsMillrace, skipsDeleted: l.Settings.SkipDeleted || len(c.ConsumedGroups) > 0,
-		compacted: c.Compact, delayed: c.DelayUsed, deleteRetentionMs: max(c.DeleteRetentionMs, 1),
+		compacted: c.Compact, delayed: c.DefersRecords, deleteRetentionMs: max(c.DeleteRetentionMs, 1),
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -11,6 +11,7 @@ import (
 
 	"millrace/broker/base/config"
 	"millrace/broker/feature/queue/header"
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/broker/feature/queue/selector"
 	"millrace/broker/feature/queue/visible"
 	"millrace/net/server"
@@ -133,7 +134,7 @@ func (l *testLog) want(src Source, spans []Span) (sum Result) {
 
 var (
 	everything   = Span{0, math.MaxInt64, AllLevels}
-	withFeatures = visible.Of(&config.Topic{Features: config.FeatureTTL, DelayUsed: true})
+	withFeatures = visible.Of(&config.Topic{Attachments: []any{&queueconfig.Topic{Features: queueconfig.FeatureTTL}}, DefersRecords: true})
 )
 
 func TestCountsAgreeWithTheRecordsInRandomHistories(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/broker/feature/queue/visible"
 	"millrace/broker/meta"
 	"millrace/replication"
@@ -82,7 +83,7 @@ type groupSettings struct {
 func (g groupSettings) affectRecords() bool { return g != groupSettings{name: g.name} }
 
 func settingsOf(im *meta.Image, t *meta.Topic) settings {
-	s := settings{rules: visible.Of(t.Config), maxBytes: t.Config.QueueMaxBytes}
+	s := settings{rules: visible.Of(t.Config), maxBytes: queueconfig.Of(t.Config).MaxBytes}
 	for _, name := range t.Config.ConsumedGroups {
 		c := &im.GroupConfig(name).Share
 		s.groups = append(s.groups, groupSettings{name, c.Filter, c.ReadCommitted, c.DeadLetterExpired && c.DeadLetterTopic != ""})

@@ -16,6 +16,7 @@ import (
 	"millrace/broker/api/share"
 	"millrace/broker/base/decompress"
 	"millrace/broker/feature/queue/backlog"
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/broker/feature/queue/visible"
 	"millrace/broker/meta"
 	"millrace/broker/node/replica"
@@ -113,12 +114,12 @@ func New(o Options) *Service {
 // of a mirror decides what the mirror deletes.
 func isQueue(t *meta.Topic) bool {
 	return !t.Internal && t.Config.CopiedBy == "" &&
-		(len(t.Config.ConsumedGroups) > 0 || t.Config.QueueMaxBytes > 0 && t.Config.FiltersFetches)
+		(len(t.Config.ConsumedGroups) > 0 || queueconfig.Of(t.Config).MaxBytes > 0 && t.Config.FiltersFetches)
 }
 
 // LogPolicy is a replica.LogPolicy that limits the size of a queue.
 func LogPolicy(t *meta.Topic, c *segment.LogConfig) {
-	c.AppendLimit = segment.AppendLimit{Bytes: t.Config.QueueMaxBytes, Name: "queue.max.bytes", Err: replica.ErrQueueFull}
+	c.AppendLimit = segment.AppendLimit{Bytes: queueconfig.Of(t.Config).MaxBytes, Name: "queue.max.bytes", Err: replica.ErrQueueFull}
 }
 
 // Start starts the service.

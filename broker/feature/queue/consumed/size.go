@@ -87,7 +87,7 @@ func (c *check) positions() (offsets []int64) {
 // open transaction, so that all later records count.
 func (c *check) count() (_ *segment.CountedPrefix, err error) {
 	s, count, end := c.service, new(segment.CountedPrefix), c.LastStableOffset()
-	if c.topic.Config.DelayUsed {
+	if c.topic.Config.DefersRecords {
 		if count.Bytes, end, err = s.opts.Delay.WaitingBytes(s.ctx, c.Partition, end); err != nil {
 			return nil, err
 		}

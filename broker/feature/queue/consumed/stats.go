@@ -29,15 +29,17 @@ func (s *Service) Stats() Stats {
 	return out
 }
 
+const retainsKind condition.Kind = "queue-retains" // the Subject is the partition
+
 // Check finds the partitions that keep too many finished records, or cannot tell which are finished.
 func (s *Service) Check(l *condition.List) {
 	for _, p := range s.partitions.All() {
 		if group := p.untrustedGroup.Load(); group != nil {
-			l.Add(condition.New(condition.Warning, condition.QueueRetains,
+			l.Add(condition.New(condition.Warning, retainsKind,
 				"%s keeps its records, because the position of group %q was beyond the log end or is from before an unclean election; "+
 					"stop the group, and move it with `millrace group seek`", p.String(), *group).AboutPartition(p.Topic, p.Index).IfLasting())
 		} else if n := p.retained.Load(); n > 0 {
-			l.Add(condition.New(condition.Warning, condition.QueueRetains,
+			l.Add(condition.New(condition.Warning, retainsKind,
 				"%s keeps %d MiB of finished records behind an unfinished one; `millrace trace %s %d:%d` shows the oldest record",
 				p.String(), n>>20, p.Topic, p.Index, p.LogStartOffset()).AboutPartition(p.Topic, p.Index).IfLasting())
 		}

@@ -7,6 +7,7 @@ import (
 	"millrace/broker/api/data"
 	"millrace/broker/base/config"
 	"millrace/broker/feature/queue/header"
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/segment/batch"
 )
 
@@ -21,8 +22,8 @@ func TestCheckAppendAllocatesNothingPerRecord(t *testing.T) {
 	}
 	s := &Service{opts: Options{NowMs: func() int64 { return 0 }, Doubt: func() (_, _ int64) { return 0, 0 }}}
 	c, rules := &data.BatchChecker{Now: func() time.Time { return time.UnixMilli(0) }}, make([]data.Rules, 1)
-	for features, limit := range map[config.Features]float64{0: 0, config.FeaturePriority: 2} {
-		cfg := &config.Topic{Features: features}
+	for features, limit := range map[queueconfig.Features]float64{0: 0, queueconfig.FeaturePriority: 2} {
+		cfg := &config.Topic{Attachments: []any{&queueconfig.Topic{Features: features}}}
 		n := testing.AllocsPerRun(100, func() {
 			rules[0] = s.CheckAppend(data.Append{Config: cfg})
 			_, _, err = c.Conform(nil, cfg, b, rules)

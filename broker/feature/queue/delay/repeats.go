@@ -4,6 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"millrace/broker/feature/queue/queueconfig"
 )
 
 // A repeat is an occurrence of a schedule that follows another. Nobody has sent it, so the limits of producers do not apply
@@ -77,7 +79,7 @@ func (p *partition) repeatLimits() repeatLimits {
 		return repeatLimits{reason: "the topic's schedules are over their producer_byte_rate"}
 	}
 	t := s.opts.Image().TopicByID(p.replica.TopicID)
-	if t == nil || t.Config.QueueMaxBytes <= 0 || log.CountedBytes() < t.Config.QueueMaxBytes {
+	if t == nil || !queueconfig.Of(t.Config).IsFull(log.CountedBytes()) {
 		return repeatLimits{}
 	}
 	// A repeat whose source is due for deletion only replaces that source, and the queue cannot drain without it.

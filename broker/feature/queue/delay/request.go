@@ -76,7 +76,7 @@ func (s *Service) serve(ctx context.Context, replica *replication.Partition, f f
 	if err := replica.CheckLeaderEpoch(-1); err != nil {
 		return err
 	}
-	if p == nil && (t == nil || t.Config.DelayUsed) {
+	if p == nil && (t == nil || t.Config.DefersRecords) {
 		return errNotLeader // until the service has found the partition
 	}
 	return f(ctx, p)

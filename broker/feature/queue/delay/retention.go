@@ -15,7 +15,7 @@ const holdName = "delay"
 
 // LogPolicy is a replica.LogPolicy that keeps retention from deleting delayed messages that still wait.
 func LogPolicy(t *meta.Topic, c *segment.LogConfig) {
-	if t.Config.DelayUsed {
+	if t.Config.DefersRecords {
 		c.CopiesRecords, c.Holds = true, strings.TrimSpace(c.Holds+" "+holdName)
 	}
 }

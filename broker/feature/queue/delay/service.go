@@ -69,7 +69,7 @@ type Service struct {
 func New(o Options) *Service {
 	s := &Service{opts: o, dirs: map[*segment.Dir]*dirLimits{}}
 	s.partitions = replica.NewRunner(o.Replicas, replica.Tasks[*partition]{
-		Wanted: func(t *meta.Topic) bool { return t.Config.DelayUsed },
+		Wanted: func(t *meta.Topic) bool { return t.Config.DefersRecords },
 		Start:  func(_ *meta.Topic, r *replication.Partition) *partition { return startPartition(s, r) },
 		Update: func(_ *meta.Topic, p *partition) { p.markRecent() },
 		Stop: func(p *partition) {

@@ -56,15 +56,17 @@ func (s *Service) Stats() Stats {
 	return out
 }
 
+const overdueKind condition.Kind = "delay-overdue"
+
 // Check finds that delayed messages are not released.
 func (s *Service) Check(l *condition.List) {
 	stats := s.Stats()
 	overdue := time.Duration(stats.OverdueMs) * time.Millisecond
 	if stats.Failing > 0 { // without its index, a partition does not know what is due
-		l.Add(condition.New(condition.Problem, condition.DelayOverdue,
+		l.Add(condition.New(condition.Problem, overdueKind,
 			"the release of delayed messages fails in %s; the broker's log says why", condition.Plural(stats.Failing, "partition")).IfLasting())
 	} else if overdue >= condition.LongWait {
-		l.Add(condition.New(condition.Problem, condition.DelayOverdue,
+		l.Add(condition.New(condition.Problem, overdueKind,
 			"delayed messages have been due for %s without being released; the broker's log says why", overdue.Round(time.Second)).IfLasting())
 	}
 }

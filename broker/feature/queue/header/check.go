@@ -3,12 +3,12 @@ package header
 import (
 	"fmt"
 
-	"millrace/broker/base/config"
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/segment/batch"
 )
 
 // CheckedFeatures are the features that have headers.
-const CheckedFeatures = config.FeatureDelay | config.FeatureTTL | config.FeaturePriority
+const CheckedFeatures = queueconfig.FeatureDelay | queueconfig.FeatureTTL | queueconfig.FeaturePriority
 
 // A DeliverAt from leastUnixSeconds up to LeastDeliverAt is a time before 1974. It is most likely in seconds, and the record
 // would be delivered at once. Smaller values, such as 0, do mean at once.
@@ -29,15 +29,15 @@ type Checker struct {
 }
 
 // NewChecker returns a Checker for a batch that arrives at the given time.
-func NewChecker(cfg *config.Topic, nowMs int64) *Checker {
+func NewChecker(cfg queueconfig.Topic, nowMs int64) *Checker {
 	c := &Checker{maxDelayMs: cfg.MaxDelayMs, nowMs: nowMs}
-	if cfg.Features.Has(config.FeatureDelay) {
+	if cfg.Features.Has(queueconfig.FeatureDelay) {
 		c.checked |= Delaying
 	}
-	if cfg.Features.Has(config.FeatureTTL) {
+	if cfg.Features.Has(queueconfig.FeatureTTL) {
 		c.checked |= HasTTLMs
 	}
-	if cfg.Features.Has(config.FeaturePriority) {
+	if cfg.Features.Has(queueconfig.FeaturePriority) {
 		c.checked |= HasPriority
 	}
 	return c

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/base/config"
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/segment/batch"
 )
 
@@ -16,7 +16,7 @@ var nowMs = time.Date(2026, 1, 1, 12, 0, 0, 250e6, time.UTC).UnixMilli()
 
 const dayMs = 24 * 3600_000
 
-var allFeatures = &config.Topic{Features: CheckedFeatures, MaxDelayMs: 30 * dayMs}
+var allFeatures = queueconfig.Topic{Features: CheckedFeatures, MaxDelayMs: 30 * dayMs}
 
 // recordWith returns a batch and its only record. pairs alternates header names and values.
 func recordWith(t testing.TB, pairs ...string) (batch.Batch, batch.Record) {
@@ -63,7 +63,7 @@ func TestCheckNamesTheHeaderThatItRefuses(t *testing.T) {
 		if err := NewChecker(allFeatures, nowMs).Check(r); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %s", pairs, err, want)
 		}
-		if c := NewChecker(&config.Topic{}, nowMs); c.Check(r) != nil || c.Delayed() {
+		if c := NewChecker(queueconfig.Topic{}, nowMs); c.Check(r) != nil || c.Delayed() {
 			t.Errorf("%q has an effect on a topic without the feature", pairs)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/feature/queue/lookup/keyindex"
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/broker/feature/queue/trace"
 	"millrace/net/server"
 	"millrace/segment/batch"
@@ -27,7 +28,7 @@ func (s *Service) Find(c server.Client, topic string, q trace.FindQuery) (trace.
 		return trace.FindAnswer{}, err
 	}
 	search := &search{source: src, cursor: q.Before, limit: q.Limit, matches: matcher(q)}
-	indexed := src.topic.Config.IndexHeader
+	indexed := queueconfig.Of(src.topic.Config).IndexHeader
 	if i := slices.IndexFunc(q.Headers, func(h trace.Header) bool { return h.Key == indexed }); i >= 0 && indexed != "" {
 		search.useIndex(keyindex.OfHeader(q.Headers[i].Value))
 	} else if q.Key != nil {

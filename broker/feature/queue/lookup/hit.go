@@ -58,7 +58,7 @@ type describer struct {
 // newDescriber returns a describer for a partition of the topic stored. The caller has asked for named, which is stored or a view of it.
 func newDescriber(p *replication.Partition, named, stored *meta.Topic, decoder visible.Decoder, nowMs int64) describer {
 	return describer{
-		partition: p, view: named != stored, rules: visible.Of(stored.Config), filter: queueconfig.ViewFilter(named.Config),
+		partition: p, view: named != stored, rules: visible.Of(stored.Config), filter: queueconfig.Of(named.Config).ViewFilter,
 		decoder: decoder,
 		nowMs:   nowMs, stable: p.LastStableOffset(),
 	}

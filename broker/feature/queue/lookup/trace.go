@@ -11,8 +11,8 @@ import (
 
 	"millrace/broker/api/share"
 	"millrace/broker/api/share/outcome"
-	"millrace/broker/base/config"
 	"millrace/broker/feature/queue/lookup/keyindex"
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/broker/feature/queue/trace"
 	"millrace/net/server"
 	"millrace/segment/batch"
@@ -68,7 +68,7 @@ func (s *Service) Trace(c server.Client, topic string, q trace.RecordQuery) (a t
 func (s *Service) delayOf(ctx context.Context, src *source, q trace.RecordQuery, h *hit) (d *trace.Delay, next int64, err error) {
 	original := q.Offset
 	switch {
-	case h == nil && !src.topic.Config.DelayUsed, h != nil && h.Delay == nil:
+	case h == nil && !src.topic.Config.DefersRecords, h != nil && h.Delay == nil:
 		return nil, trace.Done, nil
 	case h != nil && h.Occurrence() != nil:
 		return h.Occurrence(), trace.Done, nil
@@ -93,7 +93,7 @@ func (s *Service) delayOf(ctx context.Context, src *source, q trace.RecordQuery,
 
 func (s *Service) shareState(ctx context.Context, src *source, group string, offset int64, r sharing) trace.GroupState {
 	priority := 0
-	if t := s.opts.Image().TopicByID(src.TopicID); t != nil && t.Config.Features.Has(config.FeaturePriority) {
+	if t := s.opts.Image().TopicByID(src.TopicID); t != nil && queueconfig.Of(t.Config).Features.Has(queueconfig.FeaturePriority) {
 		priority = int(r.Priority)
 	}
 	status, err := s.opts.Shares.Describe(ctx, group, src.Partition, offset, priority)

@@ -15,7 +15,7 @@ var table = config.NewTable(config.Extension{Topic: config.Rows{Options: topicRo
 
 // PriorityGroups returns the groups that a topic's overrides name in retention.consumed.groups, if they turn on priorities.
 func PriorityGroups(overrides map[string]string) []string {
-	if !slices.Contains(listOverride(config.FeaturesConfig, overrides), "priority") {
+	if !slices.Contains(listOverride(FeaturesConfig, overrides), "priority") {
 		return nil
 	}
 	return listOverride(config.ConsumedGroups, overrides)
@@ -27,13 +27,13 @@ type delayUsed struct{}
 // KeepOverrides adds DelayUsedConfig to the topic's next overrides if they turn the delay feature off.
 func (delayUsed) KeepOverrides(next map[string]string) {
 	if !slices.Contains(listOverride("queue.features", next), "delay") {
-		next[config.DelayUsedConfig] = "true"
+		next[DelayUsedConfig] = "true"
 	}
 }
 
 // UsesFeatures reports whether a topic's overrides turn on a queue feature, or say that delayed records may be waiting.
 func UsesFeatures(overrides map[string]string) bool {
-	return len(listOverride("queue.features", overrides)) > 0 || strings.EqualFold(overrides[config.DelayUsedConfig], "true")
+	return len(listOverride("queue.features", overrides)) > 0 || strings.EqualFold(overrides[DelayUsedConfig], "true")
 }
 
 // listOverride returns the items of a topic's override. An invalid override has none.

@@ -8,30 +8,68 @@ import (
 	"millrace/broker/feature/queue/selector"
 )
 
-// ViewFilter returns the selector of a view, or nil if the topic has none.
-func ViewFilter(t *config.Topic) *selector.Selector { return config.Attached[selector.Selector](t) }
+// Features is the value of queue.features, as a set.
+type Features uint8
 
-func resolveTopic(t *config.Topic, v config.Values, _ map[string]string) error {
+// The features, in the order of FeatureNames.
+const (
+	FeatureDelay Features = 1 << iota
+	FeatureTTL
+	FeaturePriority
+	FeatureIndex
+)
+
+// FeatureNames are the items that queue.features may list.
+var FeatureNames = []string{"delay", "ttl", "priority", "index"}
+
+// Has reports whether f contains any of the given features.
+func (f Features) Has(any Features) bool { return f&any != 0 }
+
+// Topic holds the resolved configs of a topic that the core does not need. It is immutable.
+type Topic struct {
+	Features     Features
+	MaxBytes     int64              // -1: no limit
+	MessageTTLMs int64              // -1: none
+	MaxDelayMs   int64              // valid only with FeatureDelay
+	IndexHeader  string             // empty: only keys are indexed
+	ViewFilter   *selector.Selector // may be nil
+}
+
+// IsFull reports whether a partition of the given size has reached queue.max.bytes.
+func (q Topic) IsFull(bytes int64) bool { return q.MaxBytes > 0 && bytes >= q.MaxBytes }
+
+// Of returns the queue configs of any topic.
+func Of(t *config.Topic) Topic {
+	if q := config.Attached[Topic](t); q != nil {
+		return *q
+	}
+	return Topic{MaxBytes: -1, MessageTTLMs: -1}
+}
+
+func resolveTopic(t *config.Topic, v config.Values, _ map[string]string) (err error) {
+	q := &Topic{
+		Features:     featuresOf(v[FeaturesConfig].([]string)),
+		MaxBytes:     v["queue.max.bytes"].(int64),
+		MessageTTLMs: v["message.ttl.ms"].(int64),
+		MaxDelayMs:   v["queue.delay.max.ms"].(int64),
+		IndexHeader:  v["queue.index.header"].(string),
+	}
 	t.ConsumedGroups = v[config.ConsumedGroups].([]string)
-	t.QueueMaxBytes = v["queue.max.bytes"].(int64)
-	t.Features = featuresOf(v[config.FeaturesConfig].([]string))
-	t.MessageTTLMs = v["message.ttl.ms"].(int64)
-	t.MaxDelayMs = v["queue.delay.max.ms"].(int64)
-	t.IndexHeader = v["queue.index.header"].(string)
 	t.ViewSource = v[config.ViewSource].(string)
-	t.DelayUsed = t.Features.Has(config.FeatureDelay) || v[config.DelayUsedConfig].(bool)
-	t.FiltersFetches = t.DelayUsed || t.Features.Has(config.FeatureTTL) || t.ViewSource != "" || len(t.ConsumedGroups) > 0
-	if t.DelayUsed {
+	t.DefersRecords = q.Features.Has(FeatureDelay) || v[DelayUsedConfig].(bool)
+	t.FiltersFetches = t.DefersRecords || q.Features.Has(FeatureTTL) || t.ViewSource != "" || len(t.ConsumedGroups) > 0
+	if t.DefersRecords {
 		t.Attach(&delayUsed{})
 	}
 	if text := v[config.ViewFilter].(string); text != "" {
-		filter, err := selector.Parse(text)
-		if err != nil {
+		if q.ViewFilter, err = selector.Parse(text); err != nil {
 			return config.Refusal(config.ViewFilter + ": " + err.Error())
 		}
-		t.Attach(filter)
 	}
-	return checkFeatures(t)
+	if q.Features != 0 || q.MaxBytes > 0 || q.ViewFilter != nil {
+		t.Attach(q)
+	}
+	return checkFeatures(t, q)
 }
 
 func resolveGroup(g *config.Group, value func(name string) any) {
@@ -39,30 +77,30 @@ func resolveGroup(g *config.Group, value func(name string) any) {
 	g.Share.DeadLetterExpired = value("errors.deadletterqueue.expired.enable").(bool)
 }
 
-func featuresOf(names []string) (f config.Features) {
+func featuresOf(names []string) (f Features) {
 	for _, name := range names {
-		f |= 1 << slices.Index(config.FeatureNames, name)
+		f |= 1 << slices.Index(FeatureNames, name)
 	}
 	return f
 }
 
 // checkFeatures refuses configs that conflict with a topic's queue features, or that need a feature which it lacks.
-func checkFeatures(t *config.Topic) error {
+func checkFeatures(t *config.Topic, q *Topic) error {
 	needs := func(name, feature string) error {
 		return config.Refusal(fmt.Sprintf("%s has no effect unless queue.features includes %s; set or remove both together", name, feature))
 	}
 	switch {
 	case t.Compact && len(t.ConsumedGroups) > 0:
 		return config.Refusal("retention.consumed.groups cannot be used with cleanup.policy=compact, which deletes unacknowledged records")
-	case t.Features != 0 && t.Compact:
+	case q.Features != 0 && t.Compact:
 		return config.Refusal("queue.features cannot be used with cleanup.policy=compact, which deletes records by key " +
 			"whether or not they were delivered")
-	case t.DelayUsed && t.Compact:
+	case t.DefersRecords && t.Compact:
 		return config.Refusal("cleanup.policy=compact cannot be used on a topic that has had the delay feature, " +
 			"because it would delete waiting records")
-	case t.MessageTTLMs > 0 && !t.Features.Has(config.FeatureTTL):
+	case q.MessageTTLMs > 0 && !q.Features.Has(FeatureTTL):
 		return needs("message.ttl.ms", "ttl")
-	case t.IndexHeader != "" && !t.Features.Has(config.FeatureIndex):
+	case q.IndexHeader != "" && !q.Features.Has(FeatureIndex):
 		return needs("queue.index.header", "index")
 	}
 	return nil
@@ -98,7 +136,7 @@ func queueDefault(b *config.Broker, o *config.Option, overrides map[string]strin
 		inherited, _ := b.InheritedDefault(o)
 		return "flush", inherited == "async"
 	case "message.timestamp.type": // otherwise a producer whose clock is behind has its records deleted as expired
-		return "LogAppendTime", slices.Contains(listOverride(config.FeaturesConfig, overrides), "ttl")
+		return "LogAppendTime", slices.Contains(listOverride(FeaturesConfig, overrides), "ttl")
 	case "file.delete.delay.ms":
 		return int64(0), true
 	case "segment.bytes":

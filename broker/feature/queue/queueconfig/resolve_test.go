@@ -47,7 +47,7 @@ func TestAViewWhoseStoredFilterCannotBeParsedShowsNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if outcome, _ := ViewFilter(view).EvaluateWith(&batch.Record{}, selector.Decoded{}, 0, 1); outcome != selector.NoMatch {
+	if outcome, _ := Of(view).ViewFilter.EvaluateWith(&batch.Record{}, selector.Decoded{}, 0, 1); outcome != selector.NoMatch {
 		t.Error("the view shows a record")
 	}
 }

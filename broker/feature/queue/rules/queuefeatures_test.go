@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/broker/meta"
 	"millrace/net/server"
 )
@@ -49,7 +50,7 @@ func TestATopicWithQueueFeaturesDoesNotInheritCompaction(t *testing.T) {
 	b.mustCreate(topic("jobs", 1, 1, "queue.features", "ttl"), topic("table", 1, 1))
 	code, message := b.incremental(meta.BrokerResource, "", "log.cleanup.policy", "compact")
 	b.wantSuccess("the default", code, message)
-	if cfg := b.image().Topic("jobs").Config; cfg.Compact || !cfg.Delete || cfg.Features == 0 {
+	if cfg := b.image().Topic("jobs").Config; cfg.Compact || !cfg.Delete || queueconfig.Of(cfg).Features == 0 {
 		t.Errorf("got %+v", cfg)
 	}
 	code, message = b.incremental(meta.TopicResource, "table", "queue.features", "ttl")
@@ -62,7 +63,7 @@ func TestATopicRemembersThatItHadTheDelayFeature(t *testing.T) {
 	for _, cfg := range [][]string{nil, {"queue.delay.used", "false"}, {"queue.features", "delay"}, {"queue.features", "ttl"}} {
 		code, message := b.alter(meta.TopicResource, "a", cfg...)
 		b.wantSuccess("a", code, message)
-		if !b.image().Topic("a").Config.DelayUsed {
+		if !b.image().Topic("a").Config.DefersRecords {
 			t.Fatalf("forgotten after %v", cfg)
 		}
 	}

@@ -100,7 +100,7 @@ func (p *review) checkGroup(group string) error {
 func priorityTopicsByGroup(im *meta.Image) map[string][]string {
 	topics := map[string][]string{}
 	for _, t := range im.Topics() {
-		if t.Config.Features.Has(config.FeaturePriority) {
+		if queueconfig.Of(t.Config).Features.Has(queueconfig.FeaturePriority) {
 			for _, group := range t.Config.ConsumedGroups {
 				topics[group] = append(topics[group], t.Name)
 			}

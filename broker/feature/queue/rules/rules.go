@@ -19,7 +19,8 @@ func Add(r *controller.Rules) {
 	r.Group = append(r.Group, checkRedriveGroup)
 	r.Review = append(r.Review, func(im *meta.Image) controller.Review { return newReview(im) })
 	r.Grow = append(r.Grow, checkMovedKeys)
-	r.NotInternal = append(r.NotInternal, config.QueueFeatureConfigs...)
+	r.NotInternal = append(r.NotInternal, queueconfig.FeaturesConfig, "message.ttl.ms", "queue.delay.max.ms", queueconfig.DelayUsedConfig,
+		"queue.index.header", config.ViewSource, config.ViewFilter)
 	r.ViewOnly = append(r.ViewOnly, config.ViewFilter)
 	for _, name := range []string{config.ViewFilter, config.ShareFilter} {
 		r.Compiled = append(r.Compiled, controller.CompiledConfig{Name: name, Bytes: selector.MemoryBytes})

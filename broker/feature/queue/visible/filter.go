@@ -20,7 +20,7 @@ type Filter struct {
 
 // FetchRules lets a consumer skip the records that a queue has deleted.
 func (f *Filter) FetchRules(named, stored *config.Topic) (rules readfilter.Rules, skipsDeleted bool) {
-	if r := Of(stored).WithFilter(queueconfig.ViewFilter(named)); !r.HidesNothing() {
+	if r := Of(stored).WithFilter(queueconfig.Of(named).ViewFilter); !r.HidesNothing() {
 		rules = readRules{r, f.Schemas}
 	}
 	return rules, len(stored.ConsumedGroups) > 0

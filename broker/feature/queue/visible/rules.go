@@ -6,6 +6,7 @@ import (
 	"millrace/broker/api/readfilter"
 	"millrace/broker/base/config"
 	"millrace/broker/feature/queue/header"
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/broker/feature/queue/selector"
 	"millrace/segment/batch"
 )
@@ -20,7 +21,8 @@ type Rules struct {
 
 // Of returns the rules of the topic that stores the records. The filter of a view is added with WithFilter.
 func Of(c *config.Topic) Rules {
-	return Rules{ttlMs: max(c.MessageTTLMs, 0), ttlHeader: c.Features.Has(config.FeatureTTL), delayed: c.DelayUsed}
+	q := queueconfig.Of(c)
+	return Rules{ttlMs: max(q.MessageTTLMs, 0), ttlHeader: q.Features.Has(queueconfig.FeatureTTL), delayed: c.DefersRecords}
 }
 
 // WithFilter returns rules that also hide the records which s does not match. s may be nil.

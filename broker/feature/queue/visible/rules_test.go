@@ -6,6 +6,7 @@ import (
 	"millrace/broker/api/readfilter"
 	"millrace/broker/base/config"
 	"millrace/broker/feature/queue/header"
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/broker/feature/queue/selector"
 	"millrace/segment/batch"
 )
@@ -16,8 +17,8 @@ func TestVerdicts(t *testing.T) {
 		t.Fatal(err)
 	}
 	const createdMs = 1000
-	ttl := Of(&config.Topic{Features: config.FeatureTTL, MessageTTLMs: 100})
-	delay := Of(&config.Topic{DelayUsed: true, MessageTTLMs: -1})
+	ttl := Of(&config.Topic{Attachments: []any{&queueconfig.Topic{Features: queueconfig.FeatureTTL, MessageTTLMs: 100}}})
+	delay := Of(&config.Topic{DefersRecords: true})
 	with := func(key, value string) []batch.Header { return []batch.Header{{Key: key, Value: []byte(value)}} }
 	for _, c := range []struct {
 		name       string

@@ -10,6 +10,7 @@ import (
 	"millrace/broker/base/config"
 	"millrace/broker/feature/queue/header"
 	"millrace/broker/feature/queue/mark"
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/broker/feature/queue/selector"
 	"millrace/broker/meta"
 	"millrace/replication"
@@ -77,14 +78,16 @@ func (r groupRules) Kind(v readfilter.Verdict, b batch.Batch, rec *batch.Record,
 func (groupRules) Level(rec *batch.Record) int8 { return header.Read(rec).Priority }
 
 // HasLevels reports whether a topic has priorities.
-func (*Filter) HasLevels(c *config.Topic) bool { return c.Features.Has(config.FeaturePriority) }
+func (*Filter) HasLevels(c *config.Topic) bool {
+	return queueconfig.Of(c).Features.Has(queueconfig.FeaturePriority)
+}
 
 // FindPurge notes a purge if the log begins with its mark. Another leader or an earlier process may have made that purge. After
 // a read error the purged records are reported as deleted, which only causes a false warning. FindPurge waits for the disk.
 func (f *Filter) FindPurge(ctx context.Context, replica *replication.Partition) {
 	start := replica.LogStartOffset()
 	t := f.Image().TopicByID(replica.TopicID)
-	if t == nil || !t.Config.DelayUsed || replica.PurgedBelow() == start || start < replica.Log().LogStartOffset() {
+	if t == nil || !t.Config.DefersRecords || replica.PurgedBelow() == start || start < replica.Log().LogStartOffset() {
 		return
 	}
 	slot := f.Slots.ForNode(ctx)

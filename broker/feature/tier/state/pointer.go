@@ -177,7 +177,7 @@ func TierOf(im *meta.Image, t *meta.Topic, index int32) *isr.Tier {
 	case p.Serves && (Copies(t) || p.HasRecords()):
 		tier.KeepFrom = p.End
 	}
-	if p.Serves && !p.Restoring && !t.Config.DelayUsed { // a replica must have the messages that wait
+	if p.Serves && !p.Restoring && !t.Config.DefersRecords { // a replica must have the messages that wait
 		tier.SkipTo = p.End
 	}
 	return tier

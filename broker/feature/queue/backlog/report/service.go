@@ -168,9 +168,7 @@ func (s *Service) open(c server.Client, im *meta.Image, x *subject) (hasRecords 
 	if err != nil {
 		return false, err
 	}
-	if limit := x.named.Config.QueueMaxBytes; limit > 0 && x.topic == x.named {
-		x.out.Full = x.replica.Log().CountedBytes() >= limit
-	}
+	x.out.Full = x.topic == x.named && queueconfig.Of(x.topic.Config).IsFull(x.replica.Log().CountedBytes())
 	if x.ShareGroup != "" {
 		rates := s.opts.Shares.Activity(x.ShareGroup, x.topic.ID, x.Partition).Rates
 		x.out.DeliveryRate, x.out.AcceptRate = rates[share.Delivered], rates[share.Accepted]
@@ -184,7 +182,7 @@ func (s *Service) countDelayed(ctx context.Context, subjects []*subject) {
 	ctx, cancel := context.WithTimeout(ctx, waitTime)
 	defer cancel()
 	for _, x := range subjects {
-		if x.topic == x.named && x.topic.Config.DelayUsed {
+		if x.topic == x.named && x.topic.Config.DefersRecords {
 			n, exact := s.opts.Delay.Waiting(ctx, x.replica)
 			x.out.Delayed, x.delayUnknown = n, !exact
 			x.out.DelayedLackSpace = s.opts.Delay.LacksSpace(x.replica)
@@ -233,7 +231,7 @@ func (s *Service) addProgress(ctx context.Context, im *meta.Image, subjects []*s
 func (s *Service) countRecords(session *backlog.Session, im *meta.Image, x *subject) (exact bool) {
 	var jobs backlog.Jobs
 	if x.ShareGroup == "" {
-		jobs.Ready = session.Lag(x.replica, x.topic, queueconfig.ViewFilter(x.named.Config), x.Offset)
+		jobs.Ready = session.Lag(x.replica, x.topic, queueconfig.Of(x.named.Config).ViewFilter, x.Offset)
 	} else {
 		src := backlog.ShareSource(im, x.topic, x.replica, x.ShareGroup)
 		if !x.progress.Begun && !slices.Contains(x.topic.Config.ConsumedGroups, x.ShareGroup) {
@@ -263,7 +261,7 @@ func (s *Service) countRecords(session *backlog.Session, im *meta.Image, x *subj
 	out.OldestAgeMs = s.ageMs(oldest.FirstTimeMs)
 	if oldest.First < local { // the store's metadata and the first local record each give a bound without a download
 		if oldest.FirstTimeMs <= 0 {
-			out.OldestAgeMs = s.ageMs(session.Lag(x.replica, x.topic, queueconfig.ViewFilter(x.named.Config), local).FirstTimeMs)
+			out.OldestAgeMs = s.ageMs(session.Lag(x.replica, x.topic, queueconfig.Of(x.named.Config).ViewFilter, local).FirstTimeMs)
 		}
 		out.OldestAgeMs = max(out.OldestAgeMs, s.ageMs(s.opts.TieredTimeMs(x.replica, oldest.First)))
 	}

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"millrace/broker/base/config"
 	"millrace/broker/base/decompress"
+	"millrace/broker/feature/queue/queueconfig"
 	"millrace/broker/meta"
 	"millrace/broker/node/replica"
 	"millrace/net/wait"
@@ -63,10 +63,12 @@ type indexer struct {
 
 // Of returns the index of a replica of t. ok is false if t does not have the feature.
 func Of(t *meta.Topic, p *replication.Partition) (x Index, ok bool) {
-	return Index{p.Log(), t.ID, t.Config.IndexHeader}, isIndexed(t)
+	return Index{p.Log(), t.ID, queueconfig.Of(t.Config).IndexHeader}, isIndexed(t)
 }
 
-func isIndexed(t *meta.Topic) bool { return t.Config.Features.Has(config.FeatureIndex) }
+func isIndexed(t *meta.Topic) bool {
+	return queueconfig.Of(t.Config).Features.Has(queueconfig.FeatureIndex)
+}
 
 // fileSuffix ends the names of the side files of an index.
 const fileSuffix = ".lookup"
