@@ -60,11 +60,8 @@ func (s *checkSession) FromClient(records []byte, r *server.Request, mayBlock bo
 		if !mayBlock {
 			return nil, nil, segment.ErrWouldBlock
 		}
-		if s.unavailable == nil {
-			s.unavailable = s.await()
-		}
-		if s.unavailable != nil {
-			return nil, nil, retriable{s.unavailable}
+		if err := s.await(); err != nil {
+			return nil, nil, err
 		}
 	}
 }
@@ -74,7 +71,13 @@ func (s *checkSession) await() error {
 	for i, r := range s.rules {
 		if r.Await == nil {
 			s.rules[i] = s.checker.Checks[i](s.current)
-		} else if err := r.Await(s.ctx); err != nil {
+		} else if s.unavailable == nil {
+			s.unavailable = r.Await(s.ctx)
+		}
+		if s.unavailable != nil {
+			return retriable{s.unavailable}
+		}
+		if err := s.rules[i].Refusal; err != nil {
 			return err
 		}
 	}

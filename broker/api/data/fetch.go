@@ -337,7 +337,8 @@ func (op *fetchOp) read(e *fetchEntry, block bool) error {
 	e.first, e.n, e.bytes, e.err = len(op.ranges), 0, 0, 0
 	e.highWatermark, e.lastStable, e.logStart = -1, -1, -1
 	e.diverging = wire.DivergingEpoch{Epoch: -1, EndOffset: -1}
-	e.aborted, e.preferred, e.hides, e.endsHidden, e.awaitsFollower = nil, -1, false, false, false
+	e.aborted, e.preferred, e.awaitsFollower = nil, -1, false
+	e.hides, e.endsHidden, e.skipsDeleted = false, false, false
 	if err := op.find(e); err != nil {
 		e.err, e.partition = ErrorCode(err), nil
 		return nil
@@ -459,7 +460,6 @@ func (op *fetchOp) lookup(e *fetchEntry) (*replication.Partition, error) {
 	if t.Config().FiltersFetches {
 		return op.lookupHiding(t, e)
 	}
-	e.skipsDeleted = false
 	return t.Lookup(e.key.index)
 }
 

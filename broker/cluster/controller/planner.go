@@ -64,7 +64,8 @@ func (p *Planner) topics() *topicPlan {
 	return p.plan
 }
 
-// Create gives a larger topic only as many partitions as one request may. Grow adds the others later.
+// Create gives a larger topic only as many partitions as one request may. Grow adds the others later. The caller must refuse
+// internal topics and views, unless it means to create them.
 func (p *Planner) Create(name string, partitions int32, overrides map[string]string) (meta.ID, []meta.Change, error) {
 	partitions = min(partitions, maxPartitionsPerRequest)
 	return p.add(&newTopic{name: name, partitions: partitions, replication: -1, overrides: overrides, cause: Copied})

@@ -283,6 +283,6 @@ func answer(t *testing.T, filter string, value []byte) selector.Outcome {
 	if err != nil {
 		t.Fatalf("%s: %v", filter, err)
 	}
-	outcome, _ := s.Evaluate(&batch.Record{Value: value}, 0, 1)
+	outcome, _ := s.EvaluateWith(&batch.Record{Value: value}, selector.Decoded{Value: value}, 0, 1)
 	return outcome
 }
