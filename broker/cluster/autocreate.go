@@ -5,11 +5,13 @@ import (
 	"maps"
 	"slices"
 	"sync"
+
+	"millrace/net/wait"
 )
 
 // creationQueue holds the topics that the next auto-creation request will name.
 type creationQueue struct {
-	ready signal
+	ready chan struct{}
 	mu    sync.Mutex
 	names map[string]struct{}
 	done  chan struct{} // closed when the request for names is over; nil if there are none
@@ -34,7 +36,7 @@ func (c *Client) AutoCreate(names []string) <-chan struct{} {
 		}
 		q.names[name] = struct{}{}
 	}
-	q.ready.raise()
+	wait.Wake(q.ready)
 	return q.done
 }
 

@@ -187,10 +187,3 @@ func endWith(ctx, other context.Context) (context.Context, context.CancelCauseFu
 	stop := context.AfterFunc(other, func() { cancel(context.Cause(other)) })
 	return ctx, func(cause error) { stop(); cancel(cause) }
 }
-
-// signal wakes one goroutine. Signals that are raised while the goroutine is busy count as one.
-type signal chan struct{}
-
-func newSignal() signal { return make(signal, 1) }
-
-func (s signal) raise() { wait.Wake(s) }

@@ -123,8 +123,8 @@ func NewClient(o Options) *Client {
 		opts: o, log: cmp.Or(o.Logger, slog.Default()), registered: make(chan struct{}),
 		service:   newService(o),
 		forwards:  transport.NewUserSlots(),
-		proposals: proposalQueue{ready: newSignal()},
-		creations: creationQueue{ready: newSignal()},
+		proposals: proposalQueue{ready: make(chan struct{}, 1)},
+		creations: creationQueue{ready: make(chan struct{}, 1)},
 	}
 	for lane := range c.localCalls {
 		c.localCalls[lane] = make(chan struct{}, transport.MaxCalls)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"millrace/broker/meta"
+	"millrace/net/wait"
 	"millrace/replication/election"
 	"millrace/replication/isr"
 )
@@ -56,20 +57,20 @@ type Lifecycle struct {
 	ctx          context.Context // ends with Close and with the Client
 	cancel       context.CancelCauseFunc
 	workers      sync.WaitGroup
-	heartbeatNow signal
+	heartbeatNow chan struct{}
 	queries      chan reply
 	fatal        chan error
 
 	mu      sync.Mutex
 	state   brokerState
-	changed chan struct{} // closed and replaced when the phase changes
+	changed wait.Event // of the phase
 }
 
 // NewLifecycle returns the Lifecycle of the Client's node. A Client has at most one.
 func NewLifecycle(c *Client, o LifecycleOptions) *Lifecycle {
 	l := &Lifecycle{
-		client: c, opts: o, heartbeatNow: newSignal(), queries: make(chan reply, maxQueuedQueries),
-		fatal: make(chan error, 1), changed: make(chan struct{}),
+		client: c, opts: o, heartbeatNow: make(chan struct{}, 1), queries: make(chan reply, maxQueuedQueries),
+		fatal: make(chan error, 1),
 	}
 	l.ctx, l.cancel = context.WithCancelCause(c.ctx)
 	return l
@@ -105,7 +106,7 @@ func (l *Lifecycle) AwaitActive(ctx context.Context) error {
 // as happens to the last nodes of a cluster that is being stopped.
 func (l *Lifecycle) ControlledShutdown(ctx context.Context) error {
 	l.step((*brokerState).shutDown)
-	l.heartbeatNow.raise()
+	wait.Wake(l.heartbeatNow)
 	ctx, cancel := l.client.whileLeaderExists(ctx)
 	defer cancel(nil)
 	if _, err := l.await(ctx, func(p phase) bool { return p == phaseStopped }); err != nil {
@@ -139,8 +140,7 @@ func (l *Lifecycle) step(event func(*brokerState)) {
 	event(&l.state)
 	after := l.state.phase
 	if after != before {
-		close(l.changed)
-		l.changed = make(chan struct{})
+		l.changed.Signal()
 	}
 	l.mu.Unlock()
 	switch {
@@ -163,7 +163,7 @@ func (l *Lifecycle) whyReplaced() error {
 func (l *Lifecycle) await(ctx context.Context, reached func(phase) bool) (phase, error) {
 	for {
 		l.mu.Lock()
-		p, changed := l.state.phase, l.changed
+		p, changed := l.state.phase, l.changed.Next()
 		l.mu.Unlock()
 		if p == phaseReplaced {
 			return p, ErrReplaced
@@ -190,7 +190,7 @@ func (l *Lifecycle) followMetadata() {
 		l.client.lease.update(func(s *isr.Lease, _ time.Duration) { s.Applied(im.Version) })
 		l.step(func(s *brokerState) {
 			if s.published(im.Version, im.Brokers) {
-				l.heartbeatNow.raise()
+				wait.Wake(l.heartbeatNow)
 			}
 		})
 		if store.AwaitApplied(l.ctx, im.Version+1) != nil {

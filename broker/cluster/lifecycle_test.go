@@ -13,6 +13,7 @@ import (
 	"millrace/broker/meta"
 	"millrace/net/runtest"
 	"millrace/net/server"
+	"millrace/net/wait"
 	"millrace/replication/election"
 	"millrace/replication/isr"
 )
@@ -135,7 +136,7 @@ func TestFailedLogDirIsReportedAtOnce(t *testing.T) {
 	dir, _ := meta.ParseID(n.dir.ID())
 	c.create(n, "orders", 2, 1)
 	n.failed.Store(&[]meta.ID{dir})
-	n.lifecycle.heartbeatNow.raise()
+	wait.Wake(n.lifecycle.heartbeatNow)
 	c.awaitImage(n, "the leader changes", func(im *meta.Image) bool { return leaderOf(im, "orders") == 1 })
 }
 
@@ -144,7 +145,7 @@ func TestUnregisteredBrokerGetsAFatalError(t *testing.T) {
 	c.start(1, 2)
 	_, err := c.nodes[1].Forward(c.ctx, server.Client{}, &kmsg.UnregisterBrokerRequest{BrokerID: 2})
 	check(t, err)
-	c.nodes[2].lifecycle.heartbeatNow.raise()
+	wait.Wake(c.nodes[2].lifecycle.heartbeatNow)
 	select {
 	case err := <-c.nodes[2].lifecycle.Fatal():
 		if !errors.Is(err, ErrReplaced) {

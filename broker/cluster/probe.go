@@ -37,7 +37,7 @@ const (
 // probedBroker is one run of another broker.
 type probedBroker struct {
 	link     isr.Link // owned by probeBrokers
-	due      signal
+	due      chan struct{}
 	answered atomic.Bool
 	cancel   context.CancelFunc
 }
@@ -87,7 +87,7 @@ func (l *Lifecycle) updateProbes(probed map[isr.Member]*probedBroker, active map
 		}
 		wasCut := p.link.Cut()
 		p.link.Tick(p.answered.Swap(false))
-		p.due.raise()
+		wait.Wake(p.due)
 		if p.link.Cut() {
 			unreachable = append(unreachable, m.ID)
 		}
@@ -103,7 +103,7 @@ func (l *Lifecycle) updateProbes(probed map[isr.Member]*probedBroker, active map
 	for m := range active {
 		if probed[m] == nil {
 			ctx, cancel := context.WithCancel(l.ctx)
-			p := &probedBroker{due: newSignal(), cancel: cancel}
+			p := &probedBroker{due: make(chan struct{}, 1), cancel: cancel}
 			probed[m] = p
 			l.workers.Go(func() { l.probe(ctx, m.ID, p, interval) })
 		}

@@ -11,7 +11,7 @@ import (
 
 // proposalQueue holds the latest unsent proposal of each partition.
 type proposalQueue struct {
-	ready   signal
+	ready   chan struct{}
 	mu      sync.Mutex
 	pending map[election.PartitionID]election.Proposal
 }
@@ -26,7 +26,7 @@ func (c *Client) Propose(p election.Proposal) {
 	}
 	q.pending[p.Partition] = p
 	q.mu.Unlock()
-	q.ready.raise()
+	wait.Wake(q.ready)
 }
 
 func (q *proposalQueue) take() []election.Proposal {

@@ -182,7 +182,7 @@ func (c *committer) propose(epoch quorum.Epoch, changes []Change, group []*commi
 			w.result <- err
 		}
 	}
-	batches := buildBatches(changes, c.options.Now().UnixMilli(), maxBatchBytes)
+	batches := buildBatches(changes, time.Now().UnixMilli(), maxBatchBytes)
 	if durabilityOf(changes) == beforeApplying {
 		defer c.quorum.ForbidHolding()()
 	}

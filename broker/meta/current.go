@@ -4,6 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"millrace/net/wait"
 	"millrace/replication/quorum"
 )
 
@@ -12,28 +13,10 @@ type current struct {
 	image atomic.Pointer[Image] // written under mu
 
 	mu                sync.Mutex
-	imageChanged      event
+	imageChanged      wait.Event
 	inTransaction     bool // the applied log ends inside a transaction, which image leaves out
 	leadership        quorum.Leadership
-	leadershipChanged event
-}
-
-// event wakes the goroutines that wait for a change. The owner's lock guards it. The zero value is ready.
-type event struct{ ch chan struct{} }
-
-// next returns a channel that the next call of signal closes.
-func (e *event) next() <-chan struct{} {
-	if e.ch == nil {
-		e.ch = make(chan struct{})
-	}
-	return e.ch
-}
-
-func (e *event) signal() {
-	if e.ch != nil {
-		close(e.ch)
-		e.ch = nil
-	}
+	leadershipChanged wait.Event
 }
 
 func (c *current) setImage(im *Image, inTransaction bool) {
@@ -41,13 +24,13 @@ func (c *current) setImage(im *Image, inTransaction bool) {
 	defer c.mu.Unlock()
 	c.image.Store(im)
 	c.inTransaction = inTransaction
-	c.imageChanged.signal()
+	c.imageChanged.Signal()
 }
 
 func (c *current) watchImage() (*Image, <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.image.Load(), c.imageChanged.next()
+	return c.image.Load(), c.imageChanged.Next()
 }
 
 func (c *current) transactionOpen() bool {
@@ -60,11 +43,11 @@ func (c *current) setLeadership(l quorum.Leadership) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.leadership = l
-	c.leadershipChanged.signal()
+	c.leadershipChanged.Signal()
 }
 
 func (c *current) watchLeadership() (quorum.Leadership, <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.leadership, c.leadershipChanged.next()
+	return c.leadership, c.leadershipChanged.Next()
 }

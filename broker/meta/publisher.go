@@ -19,7 +19,7 @@ type publisher struct {
 
 	mu          sync.Mutex
 	subscribers []*subscriber
-	advanced    event // a subscriber has seen an image
+	advanced    wait.Event // a subscriber has seen an image
 }
 
 type subscriber struct {
@@ -62,7 +62,7 @@ func (p *publisher) call(s *subscriber, im *Image) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s.seen = im
-	p.advanced.signal()
+	p.advanced.Signal()
 }
 
 func (p *publisher) subscribe(from *Image, f func(prev, next *Image)) {
@@ -77,7 +77,7 @@ func (p *publisher) await(ctx context.Context, version int64) error {
 	for {
 		p.mu.Lock()
 		behind := slices.ContainsFunc(p.subscribers, func(s *subscriber) bool { return !s.hasSeen(version) })
-		advanced := p.advanced.next()
+		advanced := p.advanced.Next()
 		p.mu.Unlock()
 		if !behind {
 			return nil

@@ -3,7 +3,6 @@ package meta
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"log/slog"
 	"slices"
 	"sync/atomic"
@@ -32,14 +31,13 @@ type Options struct {
 	ClusterID string
 	Transport quorum.Transport // may be nil if no other node will ever join
 
-	SnapshotBytes int64            // see quorum.Config
-	RetainedBytes int64            // see quorum.Config
-	RestartWait   time.Duration    // see quorum.Config
-	RolledBack    func()           // see quorum.Options
-	OnHeld        func(held bool)  // see quorum.Options; only a standalone node uses it
-	CommitTimeout time.Duration    // how long a commit waits for the log; 0: 15 s
-	Logger        *slog.Logger     // nil: slog.Default
-	Now           func() time.Time // for the timestamps of batches; nil: time.Now
+	SnapshotBytes int64           // see quorum.Config
+	RetainedBytes int64           // see quorum.Config
+	RestartWait   time.Duration   // see quorum.Config
+	RolledBack    func()          // see quorum.Options
+	OnHeld        func(held bool) // see quorum.Options; only a standalone node uses it
+	CommitTimeout time.Duration   // how long a commit waits for the log; 0: 15 s
+	Logger        *slog.Logger    // nil: slog.Default
 	// BeforePropose, if not nil, is called before each batch is proposed. An error stands for the quorum's answer. It
 	// lets tests inject faults.
 	BeforePropose func() error
@@ -48,9 +46,6 @@ type Options struct {
 func (o Options) withDefaults() Options {
 	o.CommitTimeout = cmp.Or(o.CommitTimeout, 15*time.Second)
 	o.Logger = cmp.Or(o.Logger, slog.Default())
-	if o.Now == nil {
-		o.Now = time.Now
-	}
 	if o.BeforePropose == nil {
 		o.BeforePropose = func() error { return nil }
 	}
@@ -217,18 +212,3 @@ func (s *Store) Commit(build func(im *Image) ([]Change, error)) error {
 func (s *Store) CommitIn(epoch quorum.Epoch, build func(im *Image) ([]Change, error)) error {
 	return s.committer.commit(epoch, build)
 }
-
-// AllocateProducerIDs reserves n consecutive producer IDs, all greater than used, and returns the first. They are never
-// handed out again, even after a restart. AllocateProducerIDs blocks.
-func (s *Store) AllocateProducerIDs(n, used int64) (first int64, err error) {
-	err = s.Commit(func(im *Image) ([]Change, error) {
-		first = max(im.NextProducerID, used+1)
-		if n <= 0 || first > maxProducerID-n {
-			return nil, fmt.Errorf("cannot allocate %d producer ids after %d", n, first)
-		}
-		return []Change{&ProducerIDsRecord{BrokerID: im.NodeID, BrokerEpoch: -1, NextProducerID: first + n}}, nil
-	})
-	return first, err
-}
-
-const maxProducerID = 1<<63 - 1

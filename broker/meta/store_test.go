@@ -434,19 +434,16 @@ func TestProducerIDsAreNeverGivenTwice(t *testing.T) {
 	next := int64(0)
 	for range 3 {
 		for range 3 {
-			first, err := s.AllocateProducerIDs(1000, -1)
+			first := s.Image().NextProducerID
+			err := s.Commit(func(*meta.Image) ([]meta.Change, error) {
+				return []meta.Change{&meta.ProducerIDsRecord{NextProducerID: first + 1000}}, nil
+			})
 			if err != nil || first != next {
 				t.Fatalf("allocated %d, %v; want %d", first, err, next)
 			}
 			next += 1000
 		}
 		s = metatest.Reopen(t, log, nil)
-	}
-	if _, err := s.AllocateProducerIDs(1<<63-1, -1); err == nil {
-		t.Error("allocated past the last id")
-	}
-	if _, err := s.AllocateProducerIDs(0, -1); err == nil {
-		t.Error("allocated no ids")
 	}
 }
 

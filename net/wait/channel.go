@@ -27,3 +27,22 @@ func IsClosed(c <-chan struct{}) bool {
 		return false
 	}
 }
+
+// Event wakes the goroutines that wait for a change. The owner's lock guards it. The zero value is ready.
+type Event struct{ ch chan struct{} }
+
+// Next returns a channel that the next call of Signal closes.
+func (e *Event) Next() <-chan struct{} {
+	if e.ch == nil {
+		e.ch = make(chan struct{})
+	}
+	return e.ch
+}
+
+// Signal wakes all who have called Next.
+func (e *Event) Signal() {
+	if e.ch != nil {
+		close(e.ch)
+		e.ch = nil
+	}
+}

@@ -9,6 +9,7 @@ import (
 
 	"millrace/broker/meta"
 	"millrace/broker/node/logdirs"
+	"millrace/broker/node/replica"
 )
 
 func TestDescribeCluster(t *testing.T) {
@@ -53,7 +54,7 @@ func TestDescribeCluster(t *testing.T) {
 func TestDescribeLogDirs(t *testing.T) {
 	b := open(t, nil)
 	b.dirs = []logdirs.LogDir{
-		{Path: "/d1", TotalBytes: 100, UsableBytes: 40, Partitions: []logdirs.PartitionSize{
+		{Path: "/d1", TotalBytes: 100, UsableBytes: 40, Partitions: []replica.PartitionSize{
 			{Topic: "a", Partition: 2, Size: 20}, {Topic: "b.b", Size: 5}, {Topic: "a", Partition: 0, Size: 10, OffsetLag: 3},
 		}},
 		{Path: "/d2", Offline: true, TotalBytes: -1, UsableBytes: -1},

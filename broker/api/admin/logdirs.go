@@ -9,6 +9,7 @@ import (
 
 	"millrace/broker/meta"
 	"millrace/broker/node/logdirs"
+	"millrace/broker/node/replica"
 	"millrace/net/server"
 )
 
@@ -36,9 +37,9 @@ func (a *Admin) DescribeLogDirs(_ server.Client, req *kmsg.DescribeLogDirsReques
 }
 
 // wantedPartitions returns a function that reports whether the request asks for a partition.
-func wantedPartitions(req *kmsg.DescribeLogDirsRequest) func(logdirs.PartitionSize) bool {
+func wantedPartitions(req *kmsg.DescribeLogDirsRequest) func(replica.PartitionSize) bool {
 	if req.Topics == nil {
-		return func(logdirs.PartitionSize) bool { return true }
+		return func(replica.PartitionSize) bool { return true }
 	}
 	set := make(map[meta.TopicPartition]bool)
 	for _, t := range req.Topics {
@@ -46,14 +47,14 @@ func wantedPartitions(req *kmsg.DescribeLogDirsRequest) func(logdirs.PartitionSi
 			set[meta.TopicPartition{Topic: t.Topic, Partition: p}] = true
 		}
 	}
-	return func(p logdirs.PartitionSize) bool {
+	return func(p replica.PartitionSize) bool {
 		return set[meta.TopicPartition{Topic: p.Topic, Partition: p.Partition}]
 	}
 }
 
 // dirTopics returns the wanted partitions, sorted and grouped by topic.
-func dirTopics(partitions []logdirs.PartitionSize, wanted func(logdirs.PartitionSize) bool) []kmsg.DescribeLogDirsResponseDirTopic {
-	sorted := slices.SortedFunc(slices.Values(partitions), func(a, b logdirs.PartitionSize) int {
+func dirTopics(partitions []replica.PartitionSize, wanted func(replica.PartitionSize) bool) []kmsg.DescribeLogDirsResponseDirTopic {
+	sorted := slices.SortedFunc(slices.Values(partitions), func(a, b replica.PartitionSize) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	var out []kmsg.DescribeLogDirsResponseDirTopic

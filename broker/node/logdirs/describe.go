@@ -28,16 +28,7 @@ type LogDir struct {
 	Cordoned    bool  // gets no new partitions
 	TotalBytes  int64 // of the volume; -1: unknown
 	UsableBytes int64 // free on the volume; -1: unknown
-	Partitions  []PartitionSize
-}
-
-// PartitionSize is one partition's log in a log dir.
-type PartitionSize struct {
-	Topic     string
-	Partition int32
-	Size      int64 // bytes in segments
-	OffsetLag int64 // lag behind the high watermark; for a future replica, behind the current replica
-	Future    bool  // a future replica, which is being moved to this log dir
+	Partitions  []replica.PartitionSize
 }
 
 // LogDirs returns each log dir with the sizes of its replicas, including future replicas being moved to it.
@@ -50,19 +41,7 @@ func (s *Dirs) LogDirs() []LogDir {
 			if !d.Stalled() { // its file system may not answer
 				x.TotalBytes, x.UsableBytes = d.Usage()
 			}
-			for _, p := range s.replicas.PartitionsIn(d) {
-				x.Partitions = append(x.Partitions, PartitionSize{
-					Topic:     p.Topic,
-					Partition: p.Index,
-					Size:      p.Log().Size(),
-					OffsetLag: max(0, p.HighWatermark()-p.LogEndOffset()),
-				})
-			}
-			for _, m := range s.replicas.MovesTo(d) {
-				x.Partitions = append(x.Partitions, PartitionSize{
-					Topic: m.Topic, Partition: m.Partition, Size: m.Size, OffsetLag: m.OffsetLag, Future: true,
-				})
-			}
+			x.Partitions = s.replicas.SizesIn(d)
 		}
 		out = append(out, x)
 	}

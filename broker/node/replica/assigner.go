@@ -32,15 +32,12 @@ type assigner struct {
 
 	mu      sync.Mutex
 	pending map[election.PartitionID]*segment.Dir
-	sending bool          // the goroutine is running
-	settled chan struct{} // closed and replaced when entries may have left pending
+	sending bool       // the goroutine is running
+	settled wait.Event // entries may have left pending
 }
 
 func newAssigner(metadata Metadata, controller Controller, log *slog.Logger) *assigner {
-	a := &assigner{
-		metadata: metadata, controller: controller, log: log,
-		pending: map[election.PartitionID]*segment.Dir{}, settled: make(chan struct{}),
-	}
+	a := &assigner{metadata: metadata, controller: controller, log: log, pending: map[election.PartitionID]*segment.Dir{}}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	return a
 }
@@ -70,7 +67,7 @@ func (a *assigner) recorded(id election.PartitionID, d *segment.Dir) bool {
 func (a *assigner) await(ctx context.Context, id election.PartitionID) error {
 	for {
 		a.mu.Lock()
-		waiting, settled := a.pending[id] != nil, a.settled
+		waiting, settled := a.pending[id] != nil, a.settled.Next()
 		a.mu.Unlock()
 		if !waiting {
 			return nil
@@ -123,8 +120,7 @@ func (a *assigner) nextBatch() (batch []election.Assignment) {
 		}
 	}
 	a.sending = len(batch) > 0
-	close(a.settled)
-	a.settled = make(chan struct{})
+	a.settled.Signal()
 	return batch
 }
 

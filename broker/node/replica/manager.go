@@ -72,7 +72,7 @@ type Manager struct {
 	// mu serializes changes to topics and replica states, and guards the fields below.
 	mu      sync.Mutex
 	epoch   isr.BrokerEpoch // of this process's registration; isr.NoBrokerEpoch until Activate
-	changed chan struct{}   // closed at the next change; nil if nobody waits for one
+	changed wait.Event      // see Changed
 	closed  bool
 	refusal error // a reason, found while opening a partition, to refuse the start
 	// damageListed is set by Damaged. The registration does not cover the logs that are opened afterwards.
@@ -172,10 +172,7 @@ func (m *Manager) Partition(topic string, partition int32) *replication.Partitio
 func (m *Manager) Changed() <-chan struct{} {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.changed == nil {
-		m.changed = make(chan struct{})
-	}
-	return m.changed
+	return m.changed.Next()
 }
 
 // Await calls done now and after each change, until that returns true. It returns false if ctx ends first.
@@ -199,10 +196,7 @@ func (m *Manager) Standing() isr.Standing { return m.cluster.Standing() }
 // notifyChanged wakes the callers of Changed. The caller holds m.mu.
 func (m *Manager) notifyChanged() {
 	m.generation.Add(1)
-	if m.changed != nil {
-		close(m.changed)
-		m.changed = nil
-	}
+	m.changed.Signal()
 }
 
 // LargestProducerID returns the largest producer ID that any log knows, or -1 if there is none.

@@ -258,19 +258,25 @@ func (mr *mover) close() {
 	}
 }
 
-// Move describes the progress of a replica move.
-type Move struct {
+// PartitionSize is one partition's log in a log dir.
+type PartitionSize struct {
 	Topic     string
 	Partition int32
-	Size      int64 // bytes copied
-	OffsetLag int64 // offsets still to be copied
+	Size      int64 // bytes in segments
+	OffsetLag int64 // lag behind the high watermark; for a future replica, behind the current replica
+	Future    bool  // a future replica, which is being moved to this log dir
 }
 
-// MovesTo returns the replicas that are being moved to a log dir, in no particular order.
-func (m *Manager) MovesTo(d *segment.Dir) (out []Move) {
+// SizesIn returns the open partitions of a log dir, and then the replicas that are being moved to it.
+func (m *Manager) SizesIn(d *segment.Dir) (out []PartitionSize) {
+	for _, p := range m.PartitionsIn(d) {
+		lag := max(0, p.HighWatermark()-p.LogEndOffset())
+		out = append(out, PartitionSize{Topic: p.Topic, Partition: p.Index, Size: p.Log().Size(), OffsetLag: lag})
+	}
 	for _, mv := range m.mover.list() {
 		if p, future := mv.partition, mv.future.Load(); mv.to == d && p.Log().Dir() != d {
-			out = append(out, Move{p.Topic, p.Index, future.Size(), max(0, p.LogEndOffset()-future.LogEndOffset())})
+			lag := max(0, p.LogEndOffset()-future.LogEndOffset())
+			out = append(out, PartitionSize{Topic: p.Topic, Partition: p.Index, Size: future.Size(), OffsetLag: lag, Future: true})
 		}
 	}
 	return out
