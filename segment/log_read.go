@@ -149,7 +149,7 @@ func (r reader) read(dst []Range, o *ReadOptions) ([]Range, error) {
 	}
 	found := len(dst)
 	dst, err = r.collect(dst, at, limit, budget)
-	if err != nil && bytesIn(dst[found:]) >= at.size && (outOfFiles(err) || isPersistent(err) || errors.Is(err, ErrCorrupt)) {
+	if err != nil && int64(BytesIn(dst[found:])) >= at.size && (outOfFiles(err) || isPersistent(err) || errors.Is(err, ErrCorrupt)) {
 		err = nil // a later file cannot be opened, so return what was found so far
 	}
 	if err == nil && r.mode == ForConsumer { // ForBroker leaves the CRCs to the caller
@@ -161,13 +161,6 @@ func (r reader) read(dst []Range, o *ReadOptions) ([]Range, error) {
 		return releaseFrom(dst, found), r.outOfRangeIfDeleted(offset, err)
 	}
 	return dst, nil
-}
-
-func bytesIn(ranges []Range) (n int64) {
-	for _, r := range ranges {
-		n += int64(r.Len)
-	}
-	return n
 }
 
 // outOfRangeIfDeleted returns ErrOffsetOutOfRange instead of err if retention has deleted offset during the read.
@@ -412,7 +405,7 @@ func (l *Log) readBatches(o BatchOptions, f func(batch.Batch) error) (next int64
 		return l.copyBatches(o, f)
 	}
 	next, held := o.Offset, false
-	err = o.Slot.Hold(int(bytesIn(buf.ranges)), func() (err error) {
+	err = o.Slot.Hold(BytesIn(buf.ranges), func() (err error) {
 		held = true
 		next, err = l.copyBatches(o, f)
 		return err

@@ -16,7 +16,7 @@ func (r reader) readCommitted(dst []Range, o ReadOptions) ([]Range, []AbortedTxn
 		if dst, err = r.readRanges(dst, o); err != nil || len(dst) == found {
 			return dst, o.Aborted, err
 		}
-		all, err := r.abortedInRead(o.Aborted, o.Offset, bytesIn(dst[found:]), o.UpTo)
+		all, err := r.abortedInRead(o.Aborted, o.Offset, int64(BytesIn(dst[found:])), o.UpTo)
 		// Segments that have left the log since the read have taken their aborted transactions along.
 		changed := r.log.aborts.replacements.Load() != replacements || r.log.truncations.Load() != truncations
 		if err = r.outOfRangeIfDeleted(o.Offset, err); err == nil && !changed {

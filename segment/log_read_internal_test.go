@@ -36,11 +36,11 @@ func TestANonBlockingReadReturnsAWholeBatchOrNone(t *testing.T) {
 	l.tail.slabs, l.tail.owned = slabs[:1], min(l.tail.owned, 1) // the others were wanted elsewhere
 	l.mu.Unlock()
 	if ranges, _, err := l.Read(nil, ReadOptions{Offset: 2, UpTo: 3, MaxBytes: 4 << 20, MinOne: true}); !errors.Is(err, ErrWouldBlock) || len(ranges) > 0 {
-		t.Errorf("%d ranges with %d bytes, %v", len(ranges), bytesIn(ranges), err)
+		t.Errorf("%d ranges with %d bytes, %v", len(ranges), BytesIn(ranges), err)
 	}
 	ranges, _, err := l.Read(nil, ReadOptions{Offset: 2, UpTo: 3, MaxBytes: 4 << 20, MinOne: true, Block: true})
-	if err != nil || bytesIn(ranges) < 3_000_000 {
-		t.Errorf("%d bytes, %v", bytesIn(ranges), err)
+	if err != nil || BytesIn(ranges) < 3_000_000 {
+		t.Errorf("%d bytes, %v", BytesIn(ranges), err)
 	}
 	for _, r := range ranges {
 		r.Ref.Release()

@@ -61,7 +61,7 @@ func (r reader) readWholeBatches(dst []Range, offset, maxBytes int64) (_ []Range
 	}
 	found := len(dst)
 	dst, err = r.collect(dst, at, limit, limit.pos-at.pos)
-	if err == nil && bytesIn(dst[found:]) < limit.pos-at.pos {
+	if err == nil && int64(BytesIn(dst[found:])) < limit.pos-at.pos {
 		err = errReplaced // the scrubber has just found a corrupt range, which the next attempt will see
 	}
 	if err == nil {

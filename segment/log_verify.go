@@ -38,7 +38,7 @@ func (r reader) verifyRanges(ranges []Range, offset int64, at batchLocation, v v
 		return nil
 	}
 	seg, pos, least := at.seg, at.pos, min(offset, at.base)
-	for left := bytesIn(ranges); ; {
+	for left := int64(BytesIn(ranges)); ; {
 		r.log.mu.Lock()
 		c := segmentCheck{reader: r, seg: seg, size: seg.size, nextOffset: seg.nextOffset, verification: v}
 		written, next := seg.written, r.log.segments.after(seg)

@@ -15,7 +15,7 @@ import (
 func EachHeader(ranges []Range, block bool, f func(header batch.Batch) bool) error {
 	w := headerWindows.Get().(*headerWindow)
 	defer headerWindows.Put(w)
-	total := int(bytesIn(ranges))
+	total := BytesIn(ranges)
 	from, have := 0, 0 // the window holds the bytes [from, from+have) of the ranges
 	for pos, size := 0, 0; pos+headerSize <= total; pos += size {
 		if pos+headerSize > from+have {
@@ -41,7 +41,7 @@ func EachHeader(ranges []Range, block bool, f func(header batch.Batch) bool) err
 // EachBatch copies ranges, the result of a read at offset, into buf, which it grows as needed and returns. It then calls
 // f with each whole batch, after checking its CRC, and stops at the first error. It waits for the disk.
 func EachBatch(buf []byte, ranges []Range, offset int64, f func(batch.Batch) error) ([]byte, error) {
-	n := int(bytesIn(ranges))
+	n := BytesIn(ranges)
 	buf = slices.Grow(buf[:0], n)[:n]
 	if err := readRangesAt(ranges, buf, 0, true); err != nil {
 		return buf, err
@@ -96,4 +96,12 @@ func Trim(ranges []Range, from, to int) []Range {
 		kept = append(kept, r)
 	}
 	return kept
+}
+
+// BytesIn returns the total length of ranges.
+func BytesIn(ranges []Range) (n int) {
+	for i := range ranges {
+		n += ranges[i].Len
+	}
+	return n
 }
