@@ -71,6 +71,15 @@ type Source struct {
 
 func (s *Source) hidesNothing() bool { return s.Rules.HidesNothing() && s.Filter == nil }
 
+// IsAborted reports whether the isolation level hides a batch of records. It may wait for the disk.
+func (s *Source) IsAborted(b batch.Batch) (bool, error) {
+	if s.Isolation != replication.ReadCommitted || !b.IsTransactional() || b.IsControl() {
+		return false, nil
+	}
+	aborted, err := s.Partition.Aborted(b.BaseOffset(), b.NextOffset())
+	return segment.IsAborted(b, aborted), err
+}
+
 // Result describes the deliverable records in some spans.
 type Result struct {
 	Records int64

@@ -9,7 +9,6 @@ import (
 	"millrace/broker/api/readfilter"
 	"millrace/broker/feature/queue/header"
 	"millrace/broker/feature/queue/visible"
-	"millrace/replication"
 	"millrace/segment"
 	"millrace/segment/batch"
 )
@@ -136,7 +135,7 @@ func (r *reading) addRecords(b batch.Batch) error {
 	if b.NextOffset() <= r.to {
 		return segment.ErrCorrupt // a header has no checksum of its own
 	}
-	aborted, err := r.isAborted(b)
+	aborted, err := r.src.IsAborted(b)
 	if err != nil {
 		return err
 	}
@@ -165,14 +164,6 @@ func firstTimeMs(b batch.Batch) int64 {
 		return b.MaxTimestamp()
 	}
 	return b.BaseTimestamp()
-}
-
-func (r *reading) isAborted(b batch.Batch) (bool, error) {
-	if r.src.Isolation != replication.ReadCommitted || !b.IsTransactional() || b.IsControl() {
-		return false, nil
-	}
-	aborted, err := r.src.Partition.Aborted(b.BaseOffset(), b.NextOffset())
-	return segment.IsAborted(b, aborted), err
 }
 
 // addRun adds the part of x that lies within the reading.

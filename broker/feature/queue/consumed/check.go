@@ -17,7 +17,6 @@ import (
 	"millrace/broker/meta"
 	"millrace/net/fair"
 	"millrace/net/wait"
-	"millrace/replication"
 	"millrace/segment"
 )
 
@@ -128,12 +127,11 @@ func (c *check) findHead(r *reader, from int64, share bool) int64 {
 	}
 	h.moveTo(from)
 	if !h.isCurrent(end, c.nowMs) {
-		v := view{rules: c.term.settings.rules}
+		src := backlog.Source{Partition: c.Partition, Rules: c.term.settings.rules}
 		if share {
-			src := backlog.ShareSource(c.image, c.topic, c.Partition, r.group)
-			v = view{src.Rules.WithFilter(src.Filter), src.Isolation == replication.ReadCommitted}
+			src = backlog.ShareSource(c.image, c.topic, c.Partition, r.group)
 		}
-		c.fail(c.searchHead(h, v, end))
+		c.fail(c.searchHead(h, src, end))
 	}
 	switch {
 	case h.next >= end || c.err != nil:
@@ -149,12 +147,12 @@ func (c *check) findHead(r *reader, from int64, share bool) int64 {
 }
 
 // searchHead advances h. It continues after a schema that it lacks, if that comes within schemaWait of its beginning.
-func (c *check) searchHead(h *head, v view, end int64) error {
+func (c *check) searchHead(h *head, src backlog.Source, end int64) error {
 	ctx, cancel := context.WithTimeout(c.service.ctx, schemaWait)
 	defer cancel()
 	for {
 		slot, decoder := c.service.opts.Slots.ForNode(c.service.ctx), c.service.opts.Schemas.Decoder(c.Partition, fair.Node)
-		err := c.service.read(c.Log(), func() error { return h.search(c.Partition, v, &slot, &decoder, end, c.nowMs) })
+		err := c.service.read(c.Log(), func() error { return h.search(src, &slot, &decoder, end, c.nowMs) })
 		if err != nil || decoder.Awaited() == nil || !decoder.Awaited().Await(ctx) {
 			return err
 		}
@@ -327,7 +325,7 @@ func (c *check) deleteBelow(offset int64) {
 	if offset <= start {
 		return
 	}
-	if held := c.service.opts.Held; c.Log().Dir().Stalled() || !c.mayDelete() || held != nil && held() {
+	if c.Log().Dir().Stalled() || !c.mayDelete() || c.service.opts.Held() {
 		c.repeatAfter(0)
 		return
 	}

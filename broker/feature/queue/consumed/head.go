@@ -6,8 +6,8 @@ import (
 
 	"millrace/broker/api/readfilter"
 	"millrace/broker/base/decompress"
+	"millrace/broker/feature/queue/backlog"
 	"millrace/broker/feature/queue/visible"
-	"millrace/replication"
 	"millrace/segment"
 	"millrace/segment/batch"
 )
@@ -18,12 +18,6 @@ const (
 	// maxHeadWork is the number of bytes, after decompression, at which a check leaves the rest of a search to the next.
 	maxHeadWork = 64 << 20
 )
-
-// view is how a group sees a log.
-type view struct {
-	rules         visible.Rules
-	readCommitted bool
-}
 
 // head is the search for the first record that a group can still receive.
 type head struct {
@@ -51,8 +45,8 @@ var errSearchEnded = errors.New("the search has ended")
 // search is one call of head.search.
 type search struct {
 	*head
-	view
-	replica *replication.Partition
+	src     backlog.Source
+	rules   visible.Rules // with the filter of src
 	slot    *decompress.Slot
 	decoder *visible.Decoder
 	nowMs   int64
@@ -60,12 +54,13 @@ type search struct {
 }
 
 // search advances h.next, but not beyond end. It waits for the disk. It also ends at a record that d postpones.
-func (h *head) search(p *replication.Partition, v view, slot *decompress.Slot, d *visible.Decoder, end, nowMs int64) error {
-	s, buffer := search{head: h, view: v, replica: p, slot: slot, decoder: d, nowMs: nowMs}, new(segment.BatchBuffer)
+func (h *head) search(src backlog.Source, slot *decompress.Slot, d *visible.Decoder, end, nowMs int64) error {
+	s := search{head: h, src: src, rules: src.Rules.WithFilter(src.Filter), slot: slot, decoder: d, nowMs: nowMs}
+	buffer := new(segment.BatchBuffer)
 	h.found = false
 	for size := minHeadReadBytes; h.next < end; size = min(2*size, maxHeadReadBytes) {
 		before := h.next
-		err := p.Batches(segment.BatchOptions{Offset: h.next, UpTo: end, MaxBytes: size, Slot: slot, Buffer: buffer}, s.pass)
+		err := src.Partition.Batches(segment.BatchOptions{Offset: h.next, UpTo: end, MaxBytes: size, Slot: slot, Buffer: buffer}, s.pass)
 		if errors.Is(err, errSearchEnded) {
 			return nil
 		}
@@ -82,7 +77,7 @@ func (s *search) pass(b batch.Batch) error {
 		return errSearchEnded
 	}
 	s.work += len(b)
-	aborted, err := s.isAborted(b)
+	aborted, err := s.src.IsAborted(b)
 	if err != nil {
 		return err
 	}
@@ -100,14 +95,6 @@ func (s *search) pass(b batch.Batch) error {
 	}
 	s.next = b.NextOffset()
 	return nil
-}
-
-func (s *search) isAborted(b batch.Batch) (bool, error) {
-	if !s.readCommitted || !b.IsTransactional() || b.IsControl() {
-		return false, nil
-	}
-	aborted, err := s.replica.Aborted(b.BaseOffset(), b.NextOffset())
-	return segment.IsAborted(b, aborted), err
 }
 
 func (s *search) passRecord(b batch.Batch, r *batch.Record) error {

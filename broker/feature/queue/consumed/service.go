@@ -16,6 +16,7 @@ import (
 	"millrace/broker/api/share"
 	"millrace/broker/base/decompress"
 	"millrace/broker/feature/queue/backlog"
+	"millrace/broker/feature/queue/delay"
 	"millrace/broker/feature/queue/queueconfig"
 	"millrace/broker/feature/queue/visible"
 	"millrace/broker/meta"
@@ -37,36 +38,22 @@ const (
 	readsPerDir = 2
 )
 
-// Shares is implemented by share.Service.
-type Shares interface {
-	Sweep(ctx context.Context, group string, p *replication.Partition, nowMs int64) error
-	Reconcile(ctx context.Context, group string, p *replication.Partition, epoch int32) error
-	MoveBack(ctx context.Context, group string, p *replication.Partition, offset int64) error
-	Progress(group string, p *replication.Partition, done func(share.Progress, error))
-}
-
-// Delay is implemented by delay.Service.
-type Delay interface {
-	ServeRetention(p *replication.Partition)
-	WaitingBytes(ctx context.Context, p *replication.Partition, offset int64) (bytes, below int64, err error)
-}
-
 // Options configures a Service.
 type Options struct {
 	Image    func() *meta.Image
 	Replicas *replica.Manager
 	// MayDelete reports whether Image is known to be current.
 	MayDelete func() bool
-	// Held, if set, reports whether a backup needs the finished records for a moment longer.
+	// Held reports whether a backup needs the finished records for a moment longer.
 	Held func() bool
 	// ExpiryMs returns the time by which expired records are deleted, or 0 while none may be.
 	ExpiryMs func() int64
 	Caller   Caller
 	// CreateOffsetsTopic starts to create the topic without which groups have no coordinator.
 	CreateOffsetsTopic func()
-	Shares             Shares
+	Shares             *share.Service
 	Backlog            *backlog.Counter
-	Delay              Delay
+	Delay              *delay.Service
 	Slots              *decompress.Slots
 	Schemas            *visible.Schemas // may be nil
 	Logger             *slog.Logger

@@ -65,14 +65,9 @@ func worthCarrying(x *due.Index, start, wanted int64) int64 {
 	return wanted
 }
 
-func (p *partition) holdPaused() bool {
-	paused := p.service.opts.HoldPaused
-	return paused != nil && paused(p.replica)
-}
-
 // serveRetention raises the log's hold as far as it can, and carries forward some of the messages that are in the way.
 func (p *partition) serveRetention(w *worker) error {
-	if !p.ticked.Swap(false) || p.holdPaused() {
+	if !p.ticked.Swap(false) || p.service.opts.HoldPaused(p.replica) {
 		return nil
 	}
 	log, x, h := p.store.log, p.store.index, &p.term.hold

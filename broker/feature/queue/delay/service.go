@@ -33,7 +33,7 @@ type Options struct {
 	Slots  *decompress.Slots
 	// IndexBytes is the memory for the offsets of waiting messages, of which each topic gets a share.
 	IndexBytes int64
-	// HoldPaused reports whether a leader must leave its hold where it is for now. It must not block, and may be nil.
+	// HoldPaused reports whether a leader must leave its hold where it is for now. It must not block.
 	HoldPaused func(*replication.Partition) bool
 	// HoldRaised is called when a leader may delete more of its log. It must not block.
 	HoldRaised func(*replication.Partition)

@@ -11,16 +11,15 @@ import (
 // LatenessBoundsMs are the upper bounds of the buckets of Stats.Lateness, apart from the last bucket.
 var LatenessBoundsMs = [...]int64{1, 2, 5, 10, 25, 50, 100, 250, 1000, 5000, 30_000, 300_000}
 
-// Stats are the gauges of the partitions that the broker leads, and its counters since startup.
+// Stats are the gauges of the partitions that the broker leads, and its releases since startup.
 type Stats struct {
 	Waiting   int64 // gauge
 	OverdueMs int64 // gauge: the longest time for which a message has been due without being released
 	Failing   int64 // gauge: the partitions that wait for a retry after an error
 
-	Released, Cancelled, Carried int64
-	Purged, Rebuilds, Unreadable int64
-	Lateness                     [len(LatenessBoundsMs) + 1]int64 // released messages in each bucket
-	LatenessSumMs                int64
+	Released      int64
+	Lateness      [len(LatenessBoundsMs) + 1]int64 // released messages in each bucket
+	LatenessSumMs int64
 }
 
 type counters struct {
@@ -37,10 +36,7 @@ func (c *counters) countRelease(lateMs int64) {
 // Stats returns the current values.
 func (s *Service) Stats() Stats {
 	c := &s.stats
-	out := Stats{
-		Cancelled: c.cancelled.Load(), Carried: c.carried.Load(), Rebuilds: c.rebuilds.Load(),
-		Purged: c.purged.Load(), Unreadable: c.unreadable.Load(), LatenessSumMs: c.latenessSumMs.Load(),
-	}
+	out := Stats{LatenessSumMs: c.latenessSumMs.Load()}
 	for i := range out.Lateness {
 		out.Lateness[i] = c.lateness[i].Load()
 		out.Released += out.Lateness[i]

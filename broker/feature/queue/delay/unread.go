@@ -3,6 +3,7 @@ package delay
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"syscall"
 
 	"millrace/segment"
@@ -61,10 +62,7 @@ func (s *store) settleTransactions() error {
 		if err != nil {
 			return err
 		}
-		commit := true
-		for _, t := range aborted {
-			commit = commit && t.ProducerID != id
-		}
+		commit := !slices.ContainsFunc(aborted, func(t segment.AbortedTxn) bool { return t.ProducerID == id })
 		if !commit || first < stable {
 			s.index.EndTransaction(id, commit)
 		}

@@ -48,13 +48,6 @@ type Options struct {
 	Authorizer *auth.Authorizer // may be nil
 }
 
-// Stats are the counters of a Service since startup.
-type Stats struct {
-	Finds, Traces int64
-	ScannedBytes  int64
-	TimedOut      int64 // searches that stopped at searchTime
-}
-
 // Service answers requests. It is safe for concurrent use.
 type Service struct {
 	opts     Options
@@ -65,11 +58,6 @@ type Service struct {
 // New returns a Service.
 func New(o Options) *Service {
 	return &Service{opts: o, searches: fair.NewSemaphore(maxSearches, maxUserSearches)}
-}
-
-// Stats returns the current values.
-func (s *Service) Stats() Stats {
-	return Stats{s.stats.finds.Load(), s.stats.traces.Load(), s.stats.scannedBytes.Load(), s.stats.timedOut.Load()}
 }
 
 // Handlers returns the handlers of the requests of package trace. The service need not exist before the first request.

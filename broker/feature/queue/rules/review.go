@@ -25,14 +25,15 @@ type review struct {
 	changed map[string]bool // the topics that the request has changed
 	// byPriority has the topics with priorities that name each group, of those that the request has changed.
 	byPriority map[string][]string
-	// stored is the same for the image. It is nil until a group needs it.
-	stored  map[string][]string
+	// stored is the same for the image. It is computed when a group needs it.
+	stored  func() map[string][]string
 	sharing func() map[string]bool // computes groupsThatShareATopic once
 }
 
 func newReview(im *meta.Image) *review {
 	return &review{
 		im: im, ordered: map[string]bool{}, changed: map[string]bool{}, byPriority: map[string][]string{},
+		stored:  sync.OnceValue(func() map[string][]string { return priorityTopicsByGroup(im) }),
 		sharing: sync.OnceValue(func() map[string]bool { return groupsThatShareATopic(im) }),
 	}
 }
@@ -86,10 +87,7 @@ func (p *review) checkGroup(group string) error {
 	if topics := p.byPriority[group]; len(topics) > 0 {
 		return orderConflict(group, topics[0])
 	}
-	if p.stored == nil {
-		p.stored = priorityTopicsByGroup(p.im)
-	}
-	for _, topic := range p.stored[group] {
+	for _, topic := range p.stored()[group] {
 		if !p.changed[topic] {
 			return orderConflict(group, topic)
 		}

@@ -31,14 +31,6 @@ type Options struct {
 	Logger   *slog.Logger
 }
 
-// Stats are the gauges of a Service, and its counters since startup.
-type Stats struct {
-	Bytes            int64 // gauge: of all files
-	UnindexedOffsets int64 // gauge: committed offsets that no file covers
-	InvalidFiles     int64
-	Failures         int64
-}
-
 // Service keeps the indexes of this broker's replicas.
 type Service struct {
 	opts    Options
@@ -109,11 +101,6 @@ func Start(o Options) *Service {
 func (s *Service) Close() {
 	s.stop()
 	s.running.Wait()
-}
-
-// Stats returns the current values.
-func (s *Service) Stats() Stats {
-	return Stats{s.stats.bytes.Load(), s.stats.unindexed.Load(), s.stats.invalid.Load(), s.stats.failures.Load()}
 }
 
 func (s *Service) reportInvalid(x Index, file span) {
