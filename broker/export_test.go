@@ -1,8 +1,10 @@
 package broker
 
 import (
-	"millrace/broker/api/data"
+	"slices"
+
 	"millrace/broker/api/share"
+	"millrace/broker/base/metrics"
 	"millrace/broker/node/replica"
 	"millrace/net/server"
 )
@@ -10,8 +12,12 @@ import (
 // Replicas lets tests bring a partition into a state that no client can ask for.
 func (b *Broker) Replicas() *replica.Manager { return b.replicas }
 
-// Data returns the request handlers of the data plane.
-func (b *Broker) Data() *data.Service { return b.data }
+// DataMetric returns the sum over the series of a metric of Produce or Fetch.
+func (b *Broker) DataMetric(name string) (sum int64) {
+	all := b.data.Metrics()
+	all[slices.IndexFunc(all, func(m metrics.Metric) bool { return m.Name == name })].Read(func(v float64, _ ...string) { sum += int64(v) })
+	return sum
+}
 
 // Network counts what the connections did and hold.
 func (b *Broker) Network() server.Stats { return b.server.Stats() }
@@ -26,4 +32,4 @@ var LogClock = &logClock
 func (b *Broker) ShareStats() share.Stats { return b.shares.Stats() }
 
 // ParkedFetches returns the number of fetches that are waiting for data.
-func (b *Broker) ParkedFetches() int64 { return b.data.Stats().Parked }
+func (b *Broker) ParkedFetches() int64 { return b.DataMetric("parked_fetches") }

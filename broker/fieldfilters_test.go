@@ -195,7 +195,8 @@ func TestFetchesWaitForASchemaWithoutReadingAgain(t *testing.T) {
 	waiting := a.park(a.waiting())
 	b.want(b.request(), "")
 	q.await("the registry is asked again", func() bool { return q.registry.refusals.Load() >= 3 })
-	if cold, decoded := q.Data().Stats().ColdFetches, q.ShareStats().Decoded; cold > 1 || decoded > 15 { // a share partition reads again every 5 s
+	// a share partition reads again every 5 s
+	if cold, decoded := q.DataMetric("cold_fetches_total"), q.ShareStats().Decoded; cold > 1 || decoded > 15 {
 		t.Errorf("the view was read %d times, and the share partition %d times", cold, decoded)
 	}
 	q.registry.down.Store(false)

@@ -86,14 +86,14 @@ func TestAnEventLoopKeepsServingWhileAPartitionBlocksAppends(t *testing.T) {
 			release := sync.OnceFunc(x.hold(t, n, g))
 			defer release()
 
-			waiting, begun := n.Dial(t), n.Data().Stats().ProduceRequests
+			waiting, begun := n.Dial(t), n.DataMetric("produce_requests_total")
 			var sent []kmsg.Request
 			for seq := range int32(3) {
 				req := produceRequest(11, -1, "held", 0, records(t, 1, func(b *batch.Builder) { b.ProducerID, b.ProducerEpoch, b.BaseSequence = 1, 0, seq }))
 				waiting.Send(req)
 				sent = append(sent, req)
 			}
-			await(t, "the first of them has begun", func() bool { return n.Data().Stats().ProduceRequests > begun })
+			await(t, "the first of them has begun", func() bool { return n.DataMetric("produce_requests_total") > begun })
 			if x.opened {
 				select {
 				case <-g.reached:

@@ -169,7 +169,7 @@ func TestRequestsForAHungLogDirLeaveMemoryForTheOtherDir(t *testing.T) {
 		senders.Go(func() { c.SendRaw(frames) })
 	}
 	await(t, "request memory is exhausted or has been freed again", func() bool {
-		return n.Network().InputBytes >= 16<<20 || n.Data().Stats().Rejected > 0
+		return n.Network().InputBytes >= 16<<20 || n.DataMetric("rejected_batches_total") > 0
 	})
 	c := n.Dial(t)
 	for range 10 {

@@ -42,7 +42,7 @@ func (b *Broker) metrics(version string) []metrics.Metric {
 		return rows
 	}
 	rows = append(rows, metrics.QueueFull(b.dirs.Opened), metrics.Value("offline_partitions", "Partitions that could not be opened because their log dir is offline or their files are corrupt.",
-		metrics.Gauge, func() int64 { return max(int64(b.meta.Image().HostedCount)-b.data.Stats().Partitions, 0) }))
+		metrics.Gauge, func() int64 { return max(int64(b.meta.Image().HostedCount)-b.replicas.OnlinePartitions(), 0) }))
 	for _, f := range b.features {
 		rows = append(rows, f.metrics()...)
 	}

@@ -6,7 +6,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/api/data"
 	"millrace/broker/api/group"
 	"millrace/broker/api/share"
 	"millrace/broker/api/share/deadletter"
@@ -56,7 +55,7 @@ func (b *Broker) newShareService() *share.Service {
 		MayConsume: mayConsume,
 		MaxBytes:   b.memory.State.ShareSessions,
 		Copies:     b.data.Copies(),
-		Leaders:    b.data,
+		Data:       b.data,
 		Store:      b.shareState,
 		Stored:     b.seams.progressStored,
 		Recreate:   b.recreateShareState,
@@ -73,7 +72,6 @@ func (b *Broker) newShareService() *share.Service {
 		}),
 		Slots:         b.decompressionSlots,
 		Filter:        b.seams.shareFilter,
-		ErrorCode:     data.ErrorCode,
 		FilesPerFetch: segment.MaxFilesPerReader(len(b.dirs.Opened)),
 		Now:           b.clock.Now,
 		Logger:        b.log,

@@ -29,7 +29,7 @@ func (s *Service) AlterReplicaLogDirs(_ server.Client, req *kmsg.AlterReplicaLog
 	for _, t := range named {
 		rt := kmsg.AlterReplicaLogDirsResponseTopic{Topic: t.Topic}
 		for _, i := range t.Partitions {
-			code := ErrorCode(s.replicas.AlterLogDir(t.Topic, i, wanted[meta.TopicPartition{Topic: t.Topic, Partition: i}]))
+			code := ErrorCode(s.opts.Replicas.AlterLogDir(t.Topic, i, wanted[meta.TopicPartition{Topic: t.Topic, Partition: i}]))
 			if code == kerr.NotLeaderForPartition.Code {
 				// The replica may be about to be reassigned to this broker. Tools retry after this code only.
 				code = kerr.ReplicaNotAvailable.Code

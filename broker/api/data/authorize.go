@@ -40,14 +40,14 @@ func (op *produceOp) lookupAuthorized(requested *wire.ProduceTopic, index int32)
 }
 
 func (op *produceOp) authorize(requested *wire.ProduceTopic) error {
-	if op.s.guard == nil {
+	if op.s.opts.Guard == nil {
 		return nil
 	}
 	name, ok := op.s.topicName(op.r.Header.APIVersion >= 13, requested.Name, requested.TopicID)
 	if !ok {
 		return kerr.UnknownTopicID
 	}
-	if !op.s.guard.MayProduce(op.r.Client(), name) {
+	if !op.s.opts.Guard.MayProduce(op.r.Client(), name) {
 		return kerr.TopicAuthorizationFailed
 	}
 	return nil
@@ -56,12 +56,12 @@ func (op *produceOp) authorize(requested *wire.ProduceTopic) error {
 // mayUseTransactionalID reports whether the request has a transactional ID that the client may write.
 func (op *produceOp) mayUseTransactionalID() bool {
 	id := op.req.TransactionalID
-	return id != nil && (op.s.guard == nil || op.s.guard.MayProduceInTransaction(op.r.Client(), id))
+	return id != nil && (op.s.opts.Guard == nil || op.s.opts.Guard.MayProduceInTransaction(op.r.Client(), id))
 }
 
 // topicName returns the name of a requested topic, or false for an unknown ID. It allocates only for an unknown name.
 func (s *Service) topicName(byID bool, name []byte, id meta.ID) (string, bool) {
-	im := s.metadata.Image()
+	im := s.opts.Metadata.Image()
 	if !byID {
 		if t := im.TopicBytes(name); t != nil {
 			return t.Name, true
@@ -84,7 +84,7 @@ type topicVerdict struct {
 // authorize checks for Read on a topic, or for ClusterAction if the request has a replica ID. Every pass over the
 // partitions checks again, so a revoked ACL takes effect in a session and in a waiting fetch.
 func (op *fetchOp) authorize(k partitionKey) error {
-	if op.s.guard == nil {
+	if op.s.opts.Guard == nil {
 		return nil
 	}
 	k.index = 0
@@ -96,7 +96,7 @@ func (op *fetchOp) authorize(k partitionKey) error {
 
 func (op *fetchOp) decide(k partitionKey) error {
 	if op.req.ReplicaID >= 0 {
-		if op.s.guard.MayReplicate(op.r.Client()) {
+		if op.s.opts.Guard.MayReplicate(op.r.Client()) {
 			return nil
 		}
 		return kerr.TopicAuthorizationFailed
@@ -107,7 +107,7 @@ func (op *fetchOp) decide(k partitionKey) error {
 			return kerr.UnknownTopicID
 		}
 	}
-	if !op.s.guard.MayConsume(op.r.Client(), k.name) {
+	if !op.s.opts.Guard.MayConsume(op.r.Client(), k.name) {
 		return kerr.TopicAuthorizationFailed
 	}
 	return nil

@@ -25,7 +25,7 @@ func TestAuthorizingProduceAndFetchDoesNotAllocate(t *testing.T) {
 	}
 	authorizer := auth.New(config.Authorization{Enabled: true}, nil)
 	authorizer.Load(f)
-	f.guard = access.NewGuard(authorizer, f.Image)
+	f.opts.Guard = access.NewGuard(authorizer, f.Image)
 
 	for _, version := range []int16{12, 13} { // by name and by ID
 		r := &server.Request{Conn: &server.Conn{}, Header: wire.RequestHeader{APIVersion: version, ClientID: []byte("client")}}
@@ -59,7 +59,7 @@ func (g *produceGuard) MayProduce(_ server.Client, topic string) bool {
 func TestProduceAuthorizesEachTopicOnce(t *testing.T) {
 	f, guard := newFixture(t, nil), new(produceGuard)
 	f.publish(t, "t", 3)()
-	f.guard = guard
+	f.opts.Guard = guard
 	op := &produceOp{s: f.Service, r: &server.Request{Conn: &server.Conn{}}}
 	for name, want := range map[string]error{"t": nil, "other": kerr.TopicAuthorizationFailed} {
 		requested := &wire.ProduceTopic{Name: []byte(name)}

@@ -41,5 +41,5 @@ func (op *produceOp) logRejected(t *replica.Topic, requested *wire.ProduceTopic,
 	} else if len(res.records) > 0 {
 		reason = res.records[0].Message
 	}
-	op.s.badRequests.BatchRejected(op.r, name, partition, res.err, reason)
+	op.s.opts.BadRequests.BatchRejected(op.r, name, partition, res.err, reason)
 }

@@ -30,7 +30,7 @@ func (s *Service) ProduceForBroker(_ server.Client, req *kmsg.ProduceRequest, re
 
 // appendForBroker returns when the batch is committed or has failed.
 func (s *Service) appendForBroker(topicID [16]byte, index int32, records []byte) (errorCode int16) {
-	t := s.replicas.TopicByID(topicID)
+	t := s.opts.Replicas.TopicByID(topicID)
 	p, err := s.Leader(topicID, index)
 	if t == nil || err != nil {
 		return kerr.NotLeaderForPartition.Code

@@ -59,7 +59,7 @@ func (op *produceOp) checkSize(t *replica.Topic, b batch.Batch) error {
 	if !dropped && len(b) <= smallBatchBytes {
 		return nil
 	}
-	size, most := len(b), min(int(op.s.metadata.Image().MaxBatchBytes()), maxBytes(t.Config()))
+	size, most := len(b), min(int(op.s.opts.Metadata.Image().MaxBatchBytes()), maxBytes(t.Config()))
 	if dropped {
 		size, most = b.Size(), min(most, op.r.Shortened.Limit-wire.ProduceOverheadBytes)
 	}

@@ -25,7 +25,7 @@ type checkSession struct {
 }
 
 func (s *Service) newChecker() *checkSession {
-	return &checkSession{checker: s.checker, rules: make([]Rules, len(s.checker.Checks))}
+	return &checkSession{checker: s.opts.Checker, rules: make([]Rules, len(s.opts.Checker.Checks))}
 }
 
 // ChargeTo makes the following checks use the slots of a client, and fail once ctx has ended.

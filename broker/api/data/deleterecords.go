@@ -14,7 +14,7 @@ import (
 
 // DeleteRecords advances the log start offsets of partitions. It waits for the disk, and then until the in-sync
 // followers have done the same or the request's timeout has passed. A low watermark in the response is below the requested
-// offset if a delayed message waits there.
+// offset if a hold keeps the records from there on.
 func (s *Service) DeleteRecords(c server.Client, req *kmsg.DeleteRecordsRequest) *kmsg.DeleteRecordsResponse {
 	ctx, cancel := context.WithTimeout(s.serving, time.Duration(req.TimeoutMillis)*time.Millisecond)
 	defer cancel()
@@ -52,7 +52,7 @@ func (s *Service) DeleteRecords(c server.Client, req *kmsg.DeleteRecordsRequest)
 
 // deleteOnLeader advances the log start offset of this broker's replica and returns it, or -1 after an error.
 func (s *Service) deleteOnLeader(ctx context.Context, topic string, index int32, offset int64) (p *replication.Partition, start int64, err error) {
-	p, err = s.replicas.LookupSource(topic, index)
+	p, err = s.opts.Replicas.LookupSource(topic, index)
 	if err == nil {
 		err = p.CheckLeaderEpoch(-1)
 	}
@@ -63,10 +63,10 @@ func (s *Service) deleteOnLeader(ctx context.Context, topic string, index int32,
 		err = kerr.RequestTimedOut
 	}
 	if err == nil && offset == -1 {
-		offset = p.HighWatermark() // before any message is carried forward
+		offset = p.HighWatermark() // before RaiseHold appends anything
 	}
-	if err == nil && s.raiseHold != nil && offset > p.LogStartOffset() && offset <= p.HighWatermark() {
-		err = s.raiseHold(ctx, p, offset)
+	if err == nil && s.opts.RaiseHold != nil && offset > p.LogStartOffset() && offset <= p.HighWatermark() {
+		err = s.opts.RaiseHold(ctx, p, offset)
 	}
 	if err == nil {
 		start, err = p.DeleteRecords(offset)
@@ -80,10 +80,10 @@ func (s *Service) deleteOnLeader(ctx context.Context, topic string, index int32,
 // CheckDeletable refuses the topics whose records Kafka does not let clients delete: internal topics, and those whose
 // cleanup policy is only compaction. It also refuses views and mirrors, whose records belong to their sources.
 func (s *Service) CheckDeletable(name string) error {
-	if m := s.metadata.Image().Topic(name); m != nil && m.Internal {
+	if m := s.opts.Metadata.Image().Topic(name); m != nil && m.Internal {
 		return kerr.InvalidTopicException
 	}
-	if t := s.replicas.Topic([]byte(name)); t != nil {
+	if t := s.opts.Replicas.Topic([]byte(name)); t != nil {
 		switch c := t.Config(); {
 		case c.ViewSource != "":
 			return kerr.InvalidTopicException

@@ -28,7 +28,7 @@ func (s *Service) DescribeProducers(c server.Client, req *kmsg.DescribeProducers
 				rt.Partitions = append(rt.Partitions, rp)
 				continue
 			}
-			partition, err := s.replicas.LookupSource(t.Topic, i)
+			partition, err := s.opts.Replicas.LookupSource(t.Topic, i)
 			if err == nil && partition.Topic == t.Topic { // a view has no producers
 				for _, x := range partition.Log().Producers() {
 					rp.ActiveProducers = append(rp.ActiveProducers, kmsg.DescribeProducersResponseTopicPartitionActiveProducer{
@@ -42,7 +42,7 @@ func (s *Service) DescribeProducers(c server.Client, req *kmsg.DescribeProducers
 				}
 			}
 			rp.ErrorCode = ErrorCode(err)
-			if len(rp.ActiveProducers) > 0 && s.addToResponse != nil && !s.addToResponse(c, &rp) {
+			if len(rp.ActiveProducers) > 0 && s.opts.AddToResponse != nil && !s.opts.AddToResponse(c, &rp) {
 				return resp
 			}
 			rt.Partitions = append(rt.Partitions, rp)
@@ -57,7 +57,7 @@ func (s *Service) checkDescribable(name string) *kerr.Error {
 	switch {
 	case meta.ValidateTopicName(name) != nil:
 		return kerr.InvalidTopicException
-	case s.replicas.Topic([]byte(name)) == nil:
+	case s.opts.Replicas.Topic([]byte(name)) == nil:
 		return kerr.UnknownTopicOrPartition
 	}
 	return nil

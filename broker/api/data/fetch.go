@@ -21,7 +21,7 @@ import (
 
 // fetchCounters are totals since startup.
 type fetchCounters struct {
-	requests, bytes, parked, cold atomic.Int64
+	requests, bytes, cold atomic.Int64
 }
 
 // fetchOp is one Fetch request in progress. Only one goroutine works on it at a time: the connection's event loop, or
@@ -183,7 +183,7 @@ func (s *Service) beginFetch(r *server.Request, budget int64) {
 	op := fetchOps.Get().(*fetchOp)
 	op.s, op.r, op.budget, op.holder = s, r, budget, r.Conn.User()
 	if err := wire.Guard(op.decode); err != nil {
-		s.badRequests.Malformed(r, err)
+		s.opts.BadRequests.Malformed(r, err)
 		if _, overLimit := errors.AsType[*wire.LimitError](err); overLimit && r.Header.APIVersion >= 7 {
 			op.refuse(kerr.InvalidRequest.Code) // earlier versions have no error code at the top level
 			return
@@ -193,9 +193,9 @@ func (s *Service) beginFetch(r *server.Request, budget int64) {
 		return
 	}
 	s.fetched.requests.Add(1)
-	op.maxBytes = min(int(min(op.req.MaxBytes, s.metadata.Image().Config.FetchMaxBytes)), r.MaxRecordBytes())
+	op.maxBytes = min(int(min(op.req.MaxBytes, s.opts.Metadata.Image().Config.FetchMaxBytes)), r.MaxRecordBytes())
 	if op.continues() {
-		if x := s.sessions.use(op.sessionOwner(), op.req.SessionID, s.now()); x != nil && !x.enter(op) {
+		if x := s.sessions.use(op.sessionOwner(), op.req.SessionID, s.opts.Now()); x != nil && !x.enter(op) {
 			if op.serving == nil {
 				op.refuse(kerr.InvalidFetchSessionEpoch.Code)
 			} else {
@@ -451,10 +451,10 @@ func (op *fetchOp) lookup(e *fetchEntry) (*replication.Partition, error) {
 	}
 	var t *replica.Topic
 	if op.r.Header.APIVersion >= 13 {
-		if t = op.s.replicas.TopicByID(e.key.id); t == nil {
+		if t = op.s.opts.Replicas.TopicByID(e.key.id); t == nil {
 			return nil, kerr.UnknownTopicID
 		}
-	} else if t = op.s.replicas.Topic([]byte(e.key.name)); t == nil {
+	} else if t = op.s.opts.Replicas.Topic([]byte(e.key.name)); t == nil {
 		return nil, kerr.UnknownTopicOrPartition
 	}
 	if t.Config().FiltersFetches {

@@ -124,7 +124,7 @@ func (op *fetchOp) readRanges(e *fetchEntry, limit int, minOne, block bool) (err
 	}
 	if e.hides {
 		op.drop(e.first)
-		e.aborted, op.hiding.rules = nil, op.s.filter.DefaultRules()
+		e.aborted, op.hiding.rules = nil, op.s.opts.Filter.DefaultRules()
 		return op.readVisible(e, limit, minOne, block)
 	}
 	if err == nil && op.r.Meter != nil {

@@ -16,7 +16,7 @@ func TestAFetchSkipsALogDirWhoseColdReadsAllHang(t *testing.T) {
 	runtest.SkipIfShort(t)
 	f := newFixture(t, nil)
 	f.publish(t, "t", 1)()
-	appendAt(t, f.replicas.Partition("t", 0), 1)
+	appendAt(t, f.opts.Replicas.Partition("t", 0), 1)
 	f = f.restart(t)
 	fetch := func() int {
 		op := &fetchOp{s: f.Service, r: &server.Request{Header: wire.RequestHeader{APIVersion: 12}}, maxBytes: 1 << 20}

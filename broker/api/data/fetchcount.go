@@ -25,10 +25,7 @@ func (op *fetchOp) countRecords(e *fetchEntry) int {
 // countInMemory returns the records and the bytes of the first batches. It stops at a file range. A batch that is cut off at the
 // end has its bytes counted, but not its records.
 func countInMemory(ranges []segment.Range) (records, bytes int) {
-	total := 0
-	for i := range ranges {
-		total += ranges[i].Len
-	}
+	total := segment.BytesIn(ranges)
 	var header [batch.HeaderSize]byte
 	for n, at := 0, 0; n < maxCountedBatches && bytes < total; n++ {
 		if total-bytes < len(header) {

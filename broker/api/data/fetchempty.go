@@ -42,10 +42,8 @@ func (op *fetchOp) addEmptyBatches() {
 // clients without transactions deliver as a record, or an empty batch. Compaction, mirrors and restores store such batches. The
 // only possible error is segment.ErrWouldBlock.
 func (op *fetchOp) hasBatchToHide(e *fetchEntry, block bool) (found bool, _ error) {
-	ranges, read, plainFrom := op.ranges[e.first:], 0, e.partition.Log().PlainFrom()
-	for _, r := range ranges {
-		read += r.Len
-	}
+	ranges, plainFrom := op.ranges[e.first:], e.partition.Log().PlainFrom()
+	read := segment.BytesIn(ranges)
 	mayBeAllEmpty := read%batch.HeaderSize == 0
 	if read == 0 || e.fetch.fetchOffset >= plainFrom && !mayBeAllEmpty { // the usual case, which reads no header
 		return false, nil

@@ -60,7 +60,7 @@ func TestOnlyLibrdkafkaIsMovedPastHiddenRecordsWithAControlBatch(t *testing.T) {
 func TestLibrdkafkaGetsAControlBatchInPlaceOfOnlyEmptyBatches(t *testing.T) {
 	f := newFixture(t, nil)
 	f.publish(t, "t", 1)()
-	p, err := f.replicas.Lookup("t", 0)
+	p, err := f.opts.Replicas.Lookup("t", 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -105,7 +105,7 @@ func TestEveryClientGetsAllRecordsAndNoBatchThatItCannotHandle(t *testing.T) {
 		topic := fmt.Sprint("t", topics)
 		id, only := meta.NewID(), []int32{1}
 		f.commit(t, &meta.TopicRecord{Name: topic, ID: id}, &meta.PartitionRecord{TopicID: id, Replicas: only, ISR: only, Leader: 1})()
-		p, err := f.replicas.Lookup(topic, 0)
+		p, err := f.opts.Replicas.Lookup(topic, 0)
 		if err != nil {
 			rt.Fatal(err)
 		}

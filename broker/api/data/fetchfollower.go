@@ -49,7 +49,7 @@ type nearbyReplicas struct {
 func (op *fetchOp) findNearbyBrokers() {
 	op.nearby.brokers = op.nearby.brokers[:0]
 	if len(op.req.RackID) > 0 && op.req.ReplicaID != debuggingReplica {
-		op.nearby.brokers = appendNearby(op.nearby.brokers, op.s.metadata.Image(), op.req.RackID, op.r.Conn.Listener().Name)
+		op.nearby.brokers = appendNearby(op.nearby.brokers, op.s.opts.Metadata.Image(), op.req.RackID, op.r.Conn.Listener().Name)
 	}
 }
 
@@ -98,7 +98,7 @@ func (n *nearbyReplicas) choose(offset int64) int32 {
 	return best
 }
 
-// readsStored reports whether the client gets the batches as they are stored, with the records that queue features hide.
+// readsStored reports whether the client gets the batches as they are stored, with the records that the Filter hides.
 func (op *fetchOp) readsStored() bool {
 	return op.req.ReplicaID == debuggingReplica || op.req.ReplicaID == wire.MirrorReplica
 }

@@ -9,11 +9,8 @@ import (
 // batch and fetch it again, so with large batches it would waste up to half of their quota. Finding it takes a walk over
 // the headers, which clients without a quota are spared. The only possible error is segment.ErrWouldBlock.
 func (op *fetchOp) dropPartialBatch(e *fetchEntry, limit int, block bool) error {
-	ranges, read, whole := op.ranges[e.first:], 0, 0
-	for _, r := range ranges {
-		read += r.Len
-	}
-	if read != limit {
+	ranges, whole := op.ranges[e.first:], 0
+	if segment.BytesIn(ranges) != limit {
 		return nil
 	}
 	err := segment.EachHeader(ranges, block, func(h batch.Batch) bool {

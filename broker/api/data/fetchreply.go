@@ -118,7 +118,7 @@ func (op *fetchOp) encode(e *fetchEntry, hints *leaderHints) {
 		RecordsBytes:         e.bytes,
 	}
 	if e.bytes > 0 {
-		op.s.traffic.Consumed(e.partition.Topic, op.countRecords(e), e.bytes)
+		op.s.opts.Traffic.Consumed(e.partition.Topic, op.countRecords(e), e.bytes)
 		op.r.NoteTopic(e.partition.Topic)
 	}
 	if op.listsAborted(e) {
@@ -157,7 +157,7 @@ func (op *fetchOp) leaderHint(hints *leaderHints, e *fetchEntry) *wire.LeaderHin
 	if op.r.Header.APIVersion < fetchHintSince {
 		return nil
 	}
-	im := op.s.metadata.Image()
+	im := op.s.opts.Metadata.Image()
 	p := partitionOf(im.Source(im.TopicByID(e.key.id)), e.key.index)
 	if p == nil || p.LeaderEpoch <= e.fetch.currentLeaderEpoch {
 		return nil

@@ -70,7 +70,7 @@ func (op *fetchOp) beginFull() {
 	}
 	op.full, op.fetchSet = true, &op.own
 	if op.req.SessionEpoch == initialEpoch && !op.hasOverlongName() { // even without partitions, as in Kafka
-		op.serving = op.s.sessions.open(op.sessionOwner(), op.byID(), op.s.now())
+		op.serving = op.s.sessions.open(op.sessionOwner(), op.byID(), op.s.opts.Now())
 	}
 	x := op.serving
 	if x != nil {
@@ -116,7 +116,7 @@ func (op *fetchOp) refresh() {
 	}
 	roles := op.r.Conn.Principal().Roles // another login may change them
 	now := fetchConditions{
-		image: op.s.metadata.Image().Version, replicas: op.s.replicas.Generation(), standing: op.s.replicas.Standing(),
+		image: op.s.opts.Metadata.Image().Version, replicas: op.s.opts.Replicas.Generation(), standing: op.s.opts.Replicas.Standing(),
 		conn: op.r.Conn.ID(), version: op.r.Header.APIVersion, replicaID: op.req.ReplicaID, isolation: op.req.Isolation,
 	}
 	// Unless the standing is Current, a follower stops serving when it loses its stream, which fires no trigger.
@@ -142,7 +142,7 @@ func (op *fetchOp) sessionOwner() sessionOwner {
 
 // sessionSize returns the memory of x once the partitions of the request have been added to it.
 func (op *fetchOp) sessionSize(x *session) int64 {
-	unknown := func(t wire.FetchTopic) bool { return op.s.replicas.Topic(t.Name) == nil }
+	unknown := func(t wire.FetchTopic) bool { return op.s.opts.Replicas.Topic(t.Name) == nil }
 	if !x.byID && slices.ContainsFunc(op.req.Topics, unknown) {
 		x.nameBytes = unknownNameBytes
 	}
@@ -181,7 +181,7 @@ func (op *fetchOp) eachForgotten(f func(partitionKey)) {
 
 // topicName returns the name as a string that outlives the frame. For a known topic it does not allocate.
 func (op *fetchOp) topicName(name []byte) string {
-	if t := op.s.replicas.Topic(name); t != nil {
+	if t := op.s.opts.Replicas.Topic(name); t != nil {
 		return t.Name()
 	}
 	return string(name)

@@ -59,7 +59,7 @@ func (f *fetchServer) MayConsume(c server.Client, topic string) bool {
 
 func newFetchServer(t *testing.T, topics int) *fetchServer {
 	f := &fetchServer{fixture: newFixture(t, nil), t: t}
-	f.guard, f.sessions = f, newSessionCache(100, 0)
+	f.opts.Guard, f.sessions = f, newSessionCache(100, 0)
 	for i := range topics {
 		f.topics = append(f.topics, fmt.Sprint("t", i))
 		f.create(f.topics[i])
@@ -97,7 +97,7 @@ func (f *fetchServer) dial(from string) *rawconn.Conn {
 
 func (f *fetchServer) watches() (n int) {
 	for _, topic := range f.topics {
-		n += f.replicas.Partition(topic, 0).Watched()
+		n += f.opts.Replicas.Partition(topic, 0).Watched()
 	}
 	return n
 }
@@ -227,7 +227,7 @@ func TestAWaitingFetchMissesNoAppend(t *testing.T) {
 
 // changePartition makes one random change on the broker. It returns what remains to be done for new metadata to be applied.
 func (f *fetchServer) changePartition(r *rand.Rand, topic string) (apply func()) {
-	p, id := f.replicas.Partition(topic, 0), f.Image().Topic(topic).ID
+	p, id := f.opts.Replicas.Partition(topic, 0), f.Image().Topic(topic).ID
 	write := func(b batch.Batch) {
 		done := make(chan int16, 1)
 		brokerWrite(p, b, segment.TxnRules{FromCoordinator: true}, func(code int16) { done <- code })
@@ -294,7 +294,7 @@ func compareRandomSessions(t *testing.T, seeds uint64) {
 					delete(c.offsets, topic)
 					delete(known, topic)
 				case 1, 2, 3:
-					c.seek(topic, r.Int64N(f.replicas.Partition(topic, 0).HighWatermark()+2))
+					c.seek(topic, r.Int64N(f.opts.Replicas.Partition(topic, 0).HighWatermark()+2))
 				case 4:
 					c.req.IsolationLevel ^= 1
 				case 5:

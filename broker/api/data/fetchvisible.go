@@ -44,12 +44,12 @@ type scanned struct {
 
 // lookupHiding is lookup for a topic that the Filter applies to.
 func (op *fetchOp) lookupHiding(named *replica.Topic, e *fetchEntry) (*replication.Partition, error) {
-	stored := op.s.replicas.Source(named)
+	stored := op.s.opts.Replicas.Source(named)
 	if stored == nil {
 		return nil, replica.ErrUnknownPartition
 	}
 	if stored != named || !op.readsStored() { // the readers of one topic may have no right to read all of another
-		op.hiding.rules, e.skipsDeleted = op.s.filter.FetchRules(named.Config(), stored.Config())
+		op.hiding.rules, e.skipsDeleted = op.s.opts.Filter.FetchRules(named.Config(), stored.Config())
 		e.hides = op.hiding.rules != nil
 	}
 	return stored.Lookup(e.key.index)
@@ -62,7 +62,7 @@ func (op *fetchOp) skipDeleted(e *fetchEntry) {
 		e.fetch.fetchOffset, e.skippedBy = e.logStart, e.skippedBy+e.logStart-e.fetch.fetchOffset
 	}
 	if e.skippedBy > 0 && !e.hides { // the client would not drop the deleted records of the first batch
-		e.hides, op.hiding.rules = true, op.s.filter.DefaultRules()
+		e.hides, op.hiding.rules = true, op.s.opts.Filter.DefaultRules()
 	}
 }
 
@@ -100,7 +100,7 @@ func (op *fetchOp) readVisible(e *fetchEntry, limit int, minOne, block bool) err
 		op.hiding.session = op.s.visible.NewSession(conn.Context(), op.r.Client())
 	}
 	ranges, result, err := op.hiding.session.Read(op.ranges, readfilter.Query{
-		Source: source, Offset: offset, End: end, NowMs: op.s.clusterTime().UnixMilli(), MaxBytes: limit, MinOne: minOne,
+		Source: source, Offset: offset, End: end, NowMs: op.s.opts.ClusterTime().UnixMilli(), MaxBytes: limit, MinOne: minOne,
 		MaxScanBytes: max((passScanBytes-op.scanned.bytes)/scanShares, minScanBytes),
 		Room:         func() int { return op.s.copies.Room(conn) },
 		Hold:         func(n int) interface{ Release() } { return op.s.copies.hold(conn, n) },

@@ -55,7 +55,7 @@ func fillShards(tb testing.TB, f *fixture, filtered bool, batches, records int) 
 
 func appendUnchecked(tb testing.TB, f *fixture, topic string, b batch.Batch) {
 	tb.Helper()
-	p, err := f.replicas.Lookup(topic, 0)
+	p, err := f.opts.Replicas.Lookup(topic, 0)
 	if err != nil {
 		tb.Fatal(err)
 	}

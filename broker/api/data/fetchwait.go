@@ -15,7 +15,7 @@ type fetchWait struct {
 	conn        *server.Conn
 	op          *fetchOp // used only on the event loop; nil when the wait is over
 	posted      atomic.Bool
-	delay       delay
+	timer       *time.Timer
 	cancelClose func()
 	cancelAwait func() // nil unless the fetch awaits a verdict
 }
@@ -52,8 +52,7 @@ func (op *fetchOp) park() bool {
 	if op.scanned.awaitsVerdict {
 		w.watchAwaited(op.entries)
 	}
-	op.s.fetched.parked.Add(1)
-	op.s.parked.Park(&w.delay, left, w.wake)
+	w.timer = op.s.parked.Park(left, w.wake)
 	w.cancelClose = w.conn.OnClose(w.wake)
 	op.awaitChange()
 	return true
@@ -80,8 +79,8 @@ func (op *fetchOp) watchAll() {
 func (w *fetchWait) end() {
 	w.op.r.Enter(server.PhaseQueue)
 	w.op.setParked(nil)
+	w.op.s.parked.Leave(w.timer)
 	w.op.wait, w.op = nil, nil
-	w.delay.Leave()
 	w.cancelClose()
 	if w.cancelAwait != nil {
 		w.cancelAwait()

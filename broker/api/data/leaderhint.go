@@ -60,8 +60,8 @@ func partitionOf(t *meta.Topic, index int32) *meta.Partition {
 
 // Leader returns a partition that this broker leads. Its errors are for ErrorCode.
 func (s *Service) Leader(topicID [16]byte, index int32) (*replication.Partition, error) {
-	t := s.replicas.TopicByID(topicID)
-	if t == nil && s.metadata.Image().TopicByID(topicID) != nil {
+	t := s.opts.Replicas.TopicByID(topicID)
+	if t == nil && s.opts.Metadata.Image().TopicByID(topicID) != nil {
 		return nil, replication.ErrNotLeader // the image is published before the replicas follow it
 	}
 	if t == nil {
@@ -77,7 +77,7 @@ func (s *Service) Leader(topicID [16]byte, index int32) (*replication.Partition,
 // CurrentLeader returns the leader of a partition and its address for a client of the listener, or false if there is
 // none that the client can reach.
 func (s *Service) CurrentLeader(topicID [16]byte, index int32, l *server.Listener) (epoch int32, node wire.NodeEndpoint, ok bool) {
-	im := s.metadata.Image()
+	im := s.opts.Metadata.Image()
 	p := partitionOf(im.TopicByID(topicID), index)
 	if p == nil {
 		return -1, node, false

@@ -44,7 +44,7 @@ var noOffset = segment.TimestampOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -
 // ListOffsets finds the offsets of records by timestamp. It may wait for the disk, and stops when the client has gone.
 func (s *Service) ListOffsets(c server.Client, req *kmsg.ListOffsetsRequest) *kmsg.ListOffsetsResponse {
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
-	var slot batch.Slot = replication.NonBlocking{Slot: new(s.slots.For(c.Context(), c))}
+	var slot batch.Slot = replication.NonBlocking{Slot: new(s.opts.Slots.For(c.Context(), c))}
 	mentions := map[meta.TopicPartition]int{}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
@@ -101,7 +101,7 @@ func (s *Service) answerOffset(
 func (s *Service) listOffset(
 	slot batch.Slot, req *kmsg.ListOffsetsRequest, name string, q kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition,
 ) error {
-	p, err := s.replicas.LookupSource(name, q.Partition)
+	p, err := s.opts.Replicas.LookupSource(name, q.Partition)
 	if err != nil {
 		return err
 	}

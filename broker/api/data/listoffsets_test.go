@@ -37,7 +37,7 @@ func TestTheLargestTimestampIsFoundWhileItsRecordIsBeingWritten(t *testing.T) {
 	s := newFixture(t, disk)
 	defer disk.Resume()
 	s.publish(t, "t", 1)()
-	p := s.replicas.Partition("t", 0)
+	p := s.opts.Replicas.Partition("t", 0)
 
 	disk.Hold()
 	appendAt(t, p, 5000)

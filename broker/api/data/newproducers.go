@@ -39,7 +39,7 @@ func (a *producerAllowance) take(u fair.User, now time.Time) bool {
 // appendWithRules appends a batch, and uses the client's allowance if the log has no room for its producer.
 func (op *produceOp) appendWithRules(p *replication.Partition, b batch.Batch, rules segment.TxnRules, slot int) (segment.AppendInfo, error) {
 	info, err := p.AppendAsLeader(b, rules, op.acks(), op, slot)
-	if err == nil || !errors.Is(err, segment.ErrTooManyProducers) || !op.s.newProducers.take(op.r.Conn.User(), op.s.now()) {
+	if err == nil || !errors.Is(err, segment.ErrTooManyProducers) || !op.s.newProducers.take(op.r.Conn.User(), op.s.opts.Now()) {
 		return info, err
 	}
 	rules.BeyondBudget = true

@@ -20,7 +20,7 @@ func (s *Service) OffsetForLeaderEpoch(_ server.Client, req *kmsg.OffsetForLeade
 		for _, p := range t.Partitions {
 			rp := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
 			rp.Partition, rp.LeaderEpoch, rp.EndOffset = p.Partition, -1, -1
-			partition, err := s.replicas.LookupSource(t.Topic, p.Partition)
+			partition, err := s.opts.Replicas.LookupSource(t.Topic, p.Partition)
 			if err == nil && req.ReplicaID == wire.VerifyingReplica {
 				err = partition.CheckInspection(p.CurrentLeaderEpoch)
 			} else if err == nil {

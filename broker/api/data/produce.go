@@ -91,7 +91,7 @@ func (s *Service) BeginProduce(r *server.Request, wait bool) bool {
 		op = s.produceOps.Get().(*produceOp)
 		op.r = r
 		if err := wire.Guard(op.decode); err != nil {
-			s.badRequests.Malformed(r, err) // the op is not pooled again, because it may have grown
+			s.opts.BadRequests.Malformed(r, err) // the op is not pooled again, because it may have grown
 			r.Fail("malformed Produce request: " + err.Error())
 			return true
 		}
@@ -122,7 +122,7 @@ const maxUnknownPartitions = 4096
 func (op *produceOp) decode() error {
 	err := op.req.Decode(op.r.Header.APIVersion, op.r.Body)
 	if n := max(op.requestedPartitions(), len(op.req.Topics)); err == nil && n > maxUnknownPartitions {
-		if most := op.s.metadata.Image().PartitionCount + maxUnknownPartitions; n > most {
+		if most := op.s.opts.Metadata.Image().PartitionCount + maxUnknownPartitions; n > most {
 			return &wire.LimitError{Limit: wire.ItemsLimit, Max: most}
 		}
 	}
@@ -251,13 +251,13 @@ func (op *produceOp) lookup(index int32) (t *replica.Topic, p *replication.Parti
 		return t, p, nil
 	}
 	// An image is published before the replica manager applies it, so the client may know more than the manager.
-	im := op.s.metadata.Image()
+	im := op.s.opts.Metadata.Image()
 	listed := op.partitionIn(im, op.current.requested, index)
 	switch {
 	case listed == nil:
 	case t == nil || err == replica.ErrUnknownPartition:
 		err = replica.ErrOpening
-	case err == nil && listed.Leader == im.NodeID && listed.LeaderEpoch > p.LeaderEpoch() && op.s.replicas.Applied() != im:
+	case err == nil && listed.Leader == im.NodeID && listed.LeaderEpoch > p.LeaderEpoch() && op.s.opts.Replicas.Applied() != im:
 		err = replica.ErrOpening
 	}
 	if err == replica.ErrOpening && listed != nil && listed.Leader != im.NodeID || err == nil && hasStoppedLeading(p) {
@@ -269,9 +269,9 @@ func (op *produceOp) lookup(index int32) (t *replica.Topic, p *replication.Parti
 // findTopic returns the requested topic or nil, and the error for a topic that does not exist.
 func (op *produceOp) findTopic(requested *wire.ProduceTopic) (t *replica.Topic, ifUnknown error) {
 	if op.r.Header.APIVersion >= 13 {
-		return op.s.replicas.TopicByID(requested.TopicID), kerr.UnknownTopicID
+		return op.s.opts.Replicas.TopicByID(requested.TopicID), kerr.UnknownTopicID
 	}
-	return op.s.replicas.Topic(requested.Name), kerr.UnknownTopicOrPartition
+	return op.s.opts.Replicas.Topic(requested.Name), kerr.UnknownTopicOrPartition
 }
 
 // partitionIn returns the metadata of a requested partition, or nil.
@@ -329,7 +329,7 @@ func (op *produceOp) checkAndAppend(t *replica.Topic, p *replication.Partition, 
 	op.s.produced.batches.Add(1)
 	op.s.produced.records.Add(int64(b.Count()))
 	op.s.produced.bytes.Add(int64(len(b)))
-	op.s.traffic.Produced(p.Topic, &t.Produced, int(b.Count()), len(b))
+	op.s.opts.Traffic.Produced(p.Topic, &t.Produced, int(b.Count()), len(b))
 	op.r.NoteTopic(p.Topic)
 	return true
 }
@@ -351,7 +351,7 @@ func (op *produceOp) checkWritable(t *replica.Topic) error {
 		return refusal.Err
 	}
 	if name := t.Name(); len(name) > 2 && name[:2] == "__" {
-		if m := op.s.metadata.Image().Topic(name); m != nil && m.Internal {
+		if m := op.s.opts.Metadata.Image().Topic(name); m != nil && m.Internal {
 			return kerr.InvalidTopicException
 		}
 	}

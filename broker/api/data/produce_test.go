@@ -74,13 +74,13 @@ func TestTheErrorsOfARequestAreBounded(t *testing.T) {
 	f := newFixture(t, nil)
 	f.publish(t, "t", 1)()
 	op := &produceOp{s: f.Service, checker: f.newChecker(), r: &server.Request{Header: wire.RequestHeader{APIVersion: 9}}}
-	if err := op.checkWritable(f.replicas.Topic([]byte("t"))); err != nil {
+	if err := op.checkWritable(f.opts.Replicas.Topic([]byte("t"))); err != nil {
 		t.Fatal(err)
 	}
 	told := 0
 	for range 5000 {
 		var res produceResult
-		if _, err := op.check(f.replicas.Topic([]byte("t")), &wire.ProducePartition{Records: b}, &res); err == nil {
+		if _, err := op.check(f.opts.Replicas.Topic([]byte("t")), &wire.ProducePartition{Records: b}, &res); err == nil {
 			t.Fatal("accepted")
 		}
 		told += len(res.records)
@@ -94,7 +94,7 @@ func TestTheErrorsOfARequestAreBounded(t *testing.T) {
 func TestABatchThatWaitedForMemoryIsNotAppendedToAnotherPartition(t *testing.T) {
 	f := newFixture(t, nil)
 	f.publish(t, "there", 1)()
-	s, p := f.Service, f.replicas.Partition("there", 0)
+	s, p := f.Service, f.opts.Replicas.Partition("there", 0)
 
 	one := func(topic, value string) wire.ProduceTopic {
 		return wire.ProduceTopic{Name: []byte(topic), Partitions: []wire.ProducePartition{{Records: oneRecord(t, value)}}}

@@ -54,7 +54,7 @@ func (op *produceOp) encode() server.Part {
 
 // leaderHint returns the leader of a partition if that is another broker, and otherwise nil.
 func (op *produceOp) leaderHint(hints *leaderHints, requested *wire.ProduceTopic, index int32) *wire.LeaderHint {
-	im := op.s.metadata.Image()
+	im := op.s.opts.Metadata.Image()
 	p := op.partitionIn(im, requested, index)
 	if p == nil || p.Leader == im.NodeID {
 		return nil

@@ -39,7 +39,7 @@ func (op *produceOp) deadline() time.Time {
 }
 
 // memoryContended reports whether the memory of waiting requests is needed by requests for other log dirs.
-func (op *produceOp) memoryContended() bool { return op.s.logDirs > 1 && op.r.Conn.InputShort() }
+func (op *produceOp) memoryContended() bool { return op.s.opts.LogDirs > 1 && op.r.Conn.InputShort() }
 
 // shouldShed reports whether a wait for dir must end before the deadline.
 func (op *produceOp) shouldShed(dir *segment.Dir) bool { return dir.Stalled() && op.memoryContended() }
@@ -47,7 +47,7 @@ func (op *produceOp) shouldShed(dir *segment.Dir) bool { return dir.Stalled() &&
 // awaitOpen repeats lookup until the partition is no longer being opened, or the request times out.
 func (op *produceOp) awaitOpen(requested *wire.ProduceTopic, index int32) (*replica.Topic, *replication.Partition, error) {
 	for {
-		changed := op.s.replicas.Changed()
+		changed := op.s.opts.Replicas.Changed()
 		op.current.topic, _ = op.findTopic(requested)
 		t, p, err := op.lookup(index)
 		if err != replica.ErrOpening {
@@ -72,7 +72,7 @@ func (op *produceOp) appendWhenPossible(p *replication.Partition, b batch.Batch,
 			break
 		}
 		if b.IsLogAppendTime() {
-			b.SetLogAppendTime(op.s.clusterTime().UnixMilli())
+			b.SetLogAppendTime(op.s.opts.ClusterTime().UnixMilli())
 		}
 		info, err = op.append(p, b, slot)
 	}

@@ -175,7 +175,7 @@ func (op *produceOp) verify(p *replication.Partition, guard *segment.Guard, b ba
 func (s *Service) addToTransaction(t kmsg.AddPartitionsToTxnRequestTransaction) (resp kmsg.AddPartitionsToTxnResponseTransaction) {
 	s.produced.verifications.Add(1)
 	answered := make(chan kmsg.AddPartitionsToTxnResponseTransaction, 1)
-	s.transactions.AddToTransaction(t, func(resp kmsg.AddPartitionsToTxnResponseTransaction) { answered <- resp })
+	s.opts.Transactions.AddToTransaction(t, func(resp kmsg.AddPartitionsToTxnResponseTransaction) { answered <- resp })
 	select {
 	case resp = <-answered:
 	case <-s.serving.Done():

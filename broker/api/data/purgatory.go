@@ -8,15 +8,18 @@ import (
 
 // purgatory holds requests that cannot be answered yet, such as fetches that wait for data until they time out.
 type purgatory struct {
-	parked atomic.Int64
 	closed atomic.Bool // set under mu
 
-	mu    sync.Mutex
-	first *delay // head of the unordered list of parked delays; guarded by mu
+	mu     sync.Mutex
+	timers map[*time.Timer]struct{} // one for each parked request
 }
 
 // Parked returns the number of parked requests.
-func (p *purgatory) Parked() int64 { return p.parked.Load() }
+func (p *purgatory) Parked() int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return int64(len(p.timers))
+}
 
 // Closed reports whether Close was called. A woken request must then answer with the data it has instead of waiting.
 func (p *purgatory) Closed() bool { return p.closed.Load() }
@@ -26,61 +29,27 @@ func (p *purgatory) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.closed.Store(true)
-	for x := p.first; x != nil; x = x.next {
-		x.timer.Reset(0) // the owner may be leaving, but it checks its state after every wake
+	for timer := range p.timers {
+		timer.Reset(0) // the owner may be leaving, but it checks its state after every wake
 	}
 }
 
-// delay is the deadline of one parked request, and can be reused. Only the goroutine that owns the request, its event
-// loop, may park a delay or call its methods. The timer fires on another goroutine and only calls wake.
-type delay struct {
-	in    *purgatory
-	timer *time.Timer
-	// Links of the purgatory's list, guarded by purgatory.mu.
-	prev, next *delay
-}
-
-// Park starts a wait. wake is called on another goroutine after d, unless Leave is called first. A wake from an earlier
-// wait can still arrive, so the owner must check its own deadline. The delay keeps the first wake function for all
-// later waits.
-func (p *purgatory) Park(x *delay, d time.Duration, wake func()) {
-	x.in = p
-	p.parked.Add(1)
+// Park starts a wait. wake is called on another goroutine after d, unless the result is passed to Leave first.
+func (p *purgatory) Park(d time.Duration, wake func()) *time.Timer {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if x.next = p.first; x.next != nil {
-		x.next.prev = x
-	}
-	p.first = x
 	if p.closed.Load() {
 		d = 0
 	}
-	if x.timer == nil {
-		x.timer = time.AfterFunc(d, wake)
-		return
-	}
-	x.timer.Reset(d)
+	timer := time.AfterFunc(d, wake)
+	p.timers[timer] = struct{}{}
+	return timer
 }
 
-// Leave ends the wait, and does nothing if x is not parked. It reports whether the timer was stopped in time. If not,
-// wake has been called or is being called.
-func (x *delay) Leave() (stopped bool) {
-	p := x.in
-	if p == nil {
-		return true
-	}
-	p.parked.Add(-1)
-	x.in = nil
+// Leave ends a wait. A call of its wake function that has begun can still arrive.
+func (p *purgatory) Leave(timer *time.Timer) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if x.prev != nil {
-		x.prev.next = x.next
-	} else {
-		p.first = x.next
-	}
-	if x.next != nil {
-		x.next.prev = x.prev
-	}
-	x.prev, x.next = nil, nil
-	return x.timer.Stop()
+	delete(p.timers, timer)
+	timer.Stop()
 }

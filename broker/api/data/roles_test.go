@@ -22,7 +22,7 @@ func leaderWithUncommitted(t *testing.T) (*fixture, *replication.Partition) {
 	f.publish(t, "t", 1, 1, 2)()
 	f.commit(t, minISR("1"))()
 	f.elect(t, meta.LeaderUnchanged, 1)()
-	p := f.replicas.Partition("t", 0)
+	p := f.opts.Replicas.Partition("t", 0)
 	appendAt(t, p, 1000)
 	if err := p.AwaitHighWatermark(t.Context(), 0, 1); err != nil {
 		t.Fatal(err)

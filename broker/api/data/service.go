@@ -19,24 +19,12 @@ import (
 
 // Service handles the data-plane requests of one broker.
 type Service struct {
-	replicas     *replica.Manager
-	metadata     Metadata
-	guard        Guard
-	checker      *BatchChecker
-	transactions Transactions
-	raiseHold    func(context.Context, *replication.Partition, int64) error
-	traffic      Traffic
+	opts Options
 
-	addToResponse func(server.Client, any) bool
-	badRequests   BadRequestLog
-	now           func() time.Time
-	clusterTime   func() time.Time
-	logDirs       int
 	// serving is canceled by EndWaits. It ends the waits for other replicas.
 	serving    context.Context
 	endServing context.CancelFunc
 
-	slots      *decompress.Slots
 	produceOps sync.Pool
 	ackWaits   ackWaits
 	produced   produceCounters
@@ -55,7 +43,6 @@ type Service struct {
 	cold          coldReads
 	fetched       fetchCounters
 	visible       readfilter.Reader
-	filter        Filter
 	copies        CopyBudget
 }
 
@@ -94,7 +81,7 @@ type Options struct {
 	CopyBudgetBytes int64
 	BadRequests     BadRequestLog
 	Now             func() time.Time
-	// ClusterTime returns the time that is stored in batches, and by which TTLs end. If nil, Now is used.
+	// ClusterTime returns the time that is stored in batches, and by which records expire. If nil, Now is used.
 	ClusterTime func() time.Time
 }
 
@@ -103,24 +90,13 @@ func New(o Options) *Service {
 	if o.ClusterTime == nil {
 		o.ClusterTime = o.Now
 	}
+	o.Filter = cmp.Or[Filter](o.Filter, noFilter{})
 	s := &Service{
-		replicas:      o.Replicas,
-		metadata:      o.Metadata,
-		guard:         o.Guard,
-		checker:       o.Checker,
-		transactions:  o.Transactions,
-		raiseHold:     o.RaiseHold,
-		traffic:       o.Traffic,
-		badRequests:   o.BadRequests,
-		logDirs:       o.LogDirs,
-		now:           o.Now,
-		clusterTime:   o.ClusterTime,
-		slots:         o.Slots,
+		opts:          o,
+		parked:        purgatory{timers: map[*time.Timer]struct{}{}},
 		visible:       readfilter.Reader{Slots: o.Slots},
-		filter:        cmp.Or[Filter](o.Filter, noFilter{}),
 		filesPerFetch: segment.MaxFilesPerReader(o.LogDirs),
 		sessions:      newSessionCache(o.SessionSlots, o.SessionBytes),
-		addToResponse: o.AddToResponse,
 	}
 	s.produceOps.New = func() any { return &produceOp{s: s, checker: s.newChecker()} }
 	s.copies = CopyBudget{limit: int(cmp.Or(o.CopyBudgetBytes, 64<<20)), byConn: map[*server.Conn]int{}}

@@ -67,7 +67,7 @@ func newFixture(t testing.TB, disk segment.Disk) *fixture {
 // restart closes the log dir and returns a new Service with the same topics.
 func (f *fixture) restart(t *testing.T) *fixture {
 	t.Helper()
-	f.replicas.Close()
+	f.opts.Replicas.Close()
 	if err := f.dir.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -125,8 +125,8 @@ func (f *fixture) commit(t testing.TB, changes ...meta.Change) (apply func()) {
 	}
 	prev := f.image.Swap(next)
 	return func() {
-		f.replicas.Apply(prev, next)
-		f.replicas.AwaitLogs(t.Context())
+		f.opts.Replicas.Apply(prev, next)
+		f.opts.Replicas.AwaitLogs(t.Context())
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 //
 // An administrator aborts a transaction with the same request as a coordinator.
 func (s *Service) WriteMarker(m *kmsg.WriteTxnMarkersRequestMarker, topic string, partition int32, done func(errorCode int16)) {
-	p, err := s.replicas.Lookup(topic, partition)
+	p, err := s.opts.Replicas.Lookup(topic, partition)
 	if err == nil && (m.ProducerID < 0 || m.ProducerEpoch < 0) {
 		err = kerr.InvalidProducerEpoch
 	}
@@ -28,5 +28,5 @@ func (s *Service) WriteMarker(m *kmsg.WriteTxnMarkersRequestMarker, topic string
 	marker := batch.Marker{
 		ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Commit: m.Committed,
 	}
-	brokerWrite(p, marker.Batch(s.clusterTime().UnixMilli()), segment.TxnRules{BumpsEpoch: m.TransactionVersion >= 2}, done)
+	brokerWrite(p, marker.Batch(s.opts.ClusterTime().UnixMilli()), segment.TxnRules{BumpsEpoch: m.TransactionVersion >= 2}, done)
 }

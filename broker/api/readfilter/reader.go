@@ -170,11 +170,8 @@ func (s *scan) readChunk(dst []segment.Range, size int) (_ []segment.Range, err 
 
 // addAll adds the visible records of s.ranges to the result.
 func (s *scan) addAll(aborted []segment.AbortedTxn) error {
-	start, size := s.next, 0
-	for _, r := range s.ranges {
-		size += r.Len
-	}
-	return s.slot.Hold(size, func() (err error) {
+	start := s.next
+	return s.slot.Hold(segment.BytesIn(s.ranges), func() (err error) {
 		s.slot.Keep()
 		s.in, err = segment.EachBatch(s.in, s.ranges, start, func(b batch.Batch) error { return s.add(b, aborted) })
 		if err == nil && s.next == start {

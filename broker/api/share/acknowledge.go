@@ -15,13 +15,10 @@ import (
 // durable or have failed.
 func (s *Service) ShareAcknowledge(c server.Client, req *kmsg.ShareAcknowledgeRequest, reply func(*kmsg.ShareAcknowledgeResponse)) {
 	resp := req.ResponseKind().(*kmsg.ShareAcknowledgeResponse)
-	refuse := func(f failure) {
-		resp.ErrorCode, resp.ErrorMessage = f.code, f.message
-		reply(resp)
-	}
 	x, refusal := s.beginAcknowledge(c, req)
 	if refusal.code != 0 {
-		refuse(refusal)
+		resp.ErrorCode, resp.ErrorMessage = refusal.code, refusal.message
+		reply(resp)
 		return
 	}
 	resp.AcquisitionLockTimeoutMillis = cmp.Or(int32(x.lockDuration.Milliseconds()), s.lockDurationMs(x.group))
@@ -60,16 +57,12 @@ func (s *Service) beginAcknowledge(c server.Client, req *kmsg.ShareAcknowledgeRe
 	if req.ShareSessionEpoch == sessionless.Epoch {
 		return s.beginAcknowledgeWithoutSession(c, req)
 	}
-	x, err := s.continueSession(c, *req.GroupID, *req.MemberID, req.ShareSessionEpoch)
-	if err != nil {
-		return nil, failureOf(err)
-	}
-	return x, failure{}
+	return s.continueSession(c, *req.GroupID, *req.MemberID, req.ShareSessionEpoch)
 }
 
 // completeAcknowledge waits for the results, which are in the order of the partitions of resp, and enters them.
 func (s *Service) completeAcknowledge(resp *kmsg.ShareAcknowledgeResponse, results []ackResult, l *server.Listener) {
-	hints := leaderHints{leaders: s.opts.Leaders, listener: l}
+	hints := leaderHints{leaders: s.opts.Data, listener: l}
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			p, r := &t.Partitions[i], &results[0]

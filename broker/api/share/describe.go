@@ -35,9 +35,8 @@ var stateNames = [...]string{
 // Describe returns the state of the record at offset, which has the given priority. This broker must lead the partition.
 // Describe asks the share coordinator unless the share partition is loaded.
 func (s *Service) Describe(ctx context.Context, group string, replica *replication.Partition, offset int64, priority int) (RecordStatus, error) {
-	id := election.PartitionID{Topic: replica.TopicID, Index: replica.Index}
 	var status RecordStatus
-	p := s.loaded(group, id)
+	p := s.loaded(group, replica.ID())
 	if p != nil && p.update(func(w *window.Set) {
 		p.bound() // finishes the records that have been deleted
 		p.collectOutcomes()

@@ -116,18 +116,14 @@ func (f *fetch) begin(req *kmsg.ShareFetchRequest) failure {
 	if req.ShareSessionEpoch == sessionless.Epoch {
 		return f.beginWithoutSession(req)
 	}
+	var refusal failure
 	if req.ShareSessionEpoch == initialEpoch {
-		x, refusal := f.s.openSession(*req.GroupID, *req.MemberID, f.r.Conn)
-		if refusal.code != 0 {
-			return refusal
-		}
-		f.session = x
+		f.session, refusal = f.s.openSession(*req.GroupID, *req.MemberID, f.r.Conn)
 	} else {
-		x, err := f.s.continueSession(f.client, *req.GroupID, *req.MemberID, req.ShareSessionEpoch)
-		if err != nil {
-			return failureOf(err)
-		}
-		f.session = x
+		f.session, refusal = f.s.continueSession(f.client, *req.GroupID, *req.MemberID, req.ShareSessionEpoch)
+	}
+	if refusal.code != 0 {
+		return refusal
 	}
 	f.want.Owner = f.session.owner
 	if req.ShareSessionEpoch == finalEpoch {

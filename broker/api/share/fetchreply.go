@@ -19,7 +19,7 @@ func (f *fetch) refuse(refusal failure) {
 // respond sends the partitions about which the member has something to learn.
 func (f *fetch) respond() {
 	resp := &kmsg.ShareFetchResponse{AcquisitionLockTimeoutMillis: f.s.lockDurationMs(f.session.group)}
-	hints := leaderHints{leaders: f.s.opts.Leaders, listener: f.r.Conn.Listener()}
+	hints := leaderHints{leaders: f.s.opts.Data, listener: f.r.Conn.Listener()}
 	var sizes []int
 	entries := slices.SortedFunc(maps.Values(f.entries), func(a, b *fetchEntry) int { return a.id.Compare(b.id) })
 	for _, e := range entries {

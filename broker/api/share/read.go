@@ -193,9 +193,7 @@ func (p *partition) readableBytes(w *watch, limit int) (n int, err error) {
 		return 0, p.err()
 	}
 	ranges, _, err := p.readRanges(offset, limit, plan.isolation, false)
-	for _, r := range ranges {
-		n += r.Len
-	}
+	n = segment.BytesIn(ranges)
 	segment.Trim(ranges, 0, 0)
 	if err != nil {
 		return limit, nil // old records or a failure: waiting would not help

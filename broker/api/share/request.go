@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/api/data"
 	"millrace/broker/api/share/window"
 	"millrace/net/server"
 	"millrace/net/wait"
@@ -39,7 +40,7 @@ func (s *Service) failure(err error) failure {
 	case window.ErrNotDelivered:
 		return newFailure(kerr.InvalidRequest, err.Error())
 	}
-	return failureOf(kerr.TypedErrorForCode(s.opts.ErrorCode(err)))
+	return failureOf(kerr.TypedErrorForCode(data.ErrorCode(err)))
 }
 
 // checkRequest checks what ShareFetch and ShareAcknowledge have in common.
@@ -170,7 +171,7 @@ func (s *Service) await(r *ackResult) {
 
 // leaderHints collects the leaders that one response names (KIP-951).
 type leaderHints struct {
-	leaders  Leaders
+	leaders  *data.Service
 	listener *server.Listener
 	nodes    []wire.NodeEndpoint
 }

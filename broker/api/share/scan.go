@@ -8,6 +8,7 @@ import (
 	"millrace/broker/api/share/window"
 	"millrace/net/fair"
 	"millrace/net/server"
+	"millrace/net/wait"
 	"millrace/segment"
 )
 
@@ -32,21 +33,35 @@ func (f *fetch) awaitScanSlot() bool {
 	if f.s.scans.TryAcquire(f.client.User(), 1) {
 		return true
 	}
-	wait := maxTurnWait
+	limit := maxTurnWait
 	if f.bytes == 0 {
-		wait = max(wait, time.Until(f.deadline))
+		limit = max(limit, time.Until(f.deadline))
 	}
-	ctx, cancel := context.WithTimeout(f.client.Context(), wait)
+	ctx, cancel := context.WithTimeout(f.client.Context(), limit)
 	defer cancel()
 	return f.s.scans.Acquire(ctx, f.client.User(), 1) == nil
 }
 
+// pass reads and decodes records for one round of a share partition, for a fetch or a sweep.
+type pass struct {
+	*scanner
+	p     *partition
+	round window.Round    // guarded by partition.mu
+	ended <-chan struct{} // closed with the session, if there is one
+}
+
+// count adds a pass that has ended to the metrics.
+func (s *pass) count() {
+	c := &s.p.s.counters
+	c.decoded.Add(s.Decoded)
+	c.filtered.Add(s.round.Filtered)
+	c.pastTTL.Add(s.round.Expired)
+}
+
 // scan is one turn of a fetch in a partition whose records must be decoded.
 type scan struct {
-	*scanner
-	p         *partition
+	pass
 	f         *fetch
-	round     window.Round // guarded by partition.mu
 	readBytes int
 	charged   int  // bytes of Options.Copies
 	full      bool // the response has no room for the next record
@@ -63,7 +78,7 @@ func (p *partition) acquireByScan(f *fetch, w *watch, plan readPlan) (got record
 		return records{}, nil
 	}
 	defer p.s.scans.Release(f.client.User(), 1)
-	s := scan{scanner: newScanner(&f.slot, p.replica, plan), p: p, f: f, readBytes: minScanReadBytes}
+	s := scan{pass: pass{scanner: newScanner(&f.slot, p.replica, plan), p: p, ended: f.session.done}, f: f, readBytes: minScanReadBytes}
 	s.response.unpacked = f.session.sessionless
 	p.mu.Lock()
 	s.round = p.windows.Begin(p.bound())
@@ -79,12 +94,9 @@ func (p *partition) acquireByScan(f *fetch, w *watch, plan readPlan) (got record
 	}
 	p.mu.Unlock()
 
-	c := &p.s.counters
-	c.decoded.Add(s.Decoded)
-	c.filtered.Add(s.round.Filtered)
-	c.pastTTL.Add(s.round.Expired)
+	s.count()
 	if s.round.Mixed {
-		c.mixedResponses.Add(1)
+		p.s.counters.mixedResponses.Add(1)
 	}
 	got.deliveries = s.round.Deliveries
 	got.ranges, got.bytes = s.finish()
@@ -117,9 +129,10 @@ func (s *scan) run() (readable bool, err error) {
 			if freed { // the next one may be far away
 				s.readBytes = chunkBytes
 			}
-			if err := s.read(offset); err != nil || !s.Has(offset) {
+			if err := s.read(offset, s.readBytes); err != nil || !s.Has(offset) {
 				return false, err
 			}
+			s.readBytes = min(2*s.readBytes, maxScanReadBytes)
 		}
 		budget := s.p.s.opts.Copies.Room(f.r.Conn)
 		room := min(f.maxBytes-f.bytes-s.Bytes(), budget)
@@ -154,25 +167,24 @@ func (s *scan) finish() ([]segment.Range, int) {
 	return []segment.Range{{Mem: batches, Len: len(batches), Ref: release}}, len(batches)
 }
 
-// locked calls do under the partition's lock, unless the scan must not acquire any more. The end of a session releases
+// locked calls do under the partition's lock, unless what the pass has read is out of date. The end of a session releases
 // only the locks taken before it.
-func (s *scan) locked(do func()) {
+func (s *pass) locked(do func()) {
 	s.p.mu.Lock()
 	defer s.p.mu.Unlock()
 	s.p.configure()
-	if s.p.phase == active && s.p.plan == s.plan && !s.f.session.ended() {
+	if s.p.phase == active && s.p.plan == s.plan && !wait.IsClosed(s.ended) {
 		do()
 	}
 }
 
-func (s *scan) read(offset int64) error {
+func (s *pass) read(offset int64, maxBytes int) error {
 	block := !s.p.replica.Log().Dir().Stalled()
-	ranges, aborted, err := s.p.readRanges(offset, s.readBytes, s.plan.isolation, block)
+	ranges, aborted, err := s.p.readRanges(offset, maxBytes, s.plan.isolation, block)
 	if err == nil {
 		err = s.Load(offset, ranges, aborted, block)
 	}
 	segment.Trim(ranges, 0, 0)
-	s.readBytes = min(2*s.readBytes, maxScanReadBytes)
 	return lastingError(err)
 }
 

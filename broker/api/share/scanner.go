@@ -85,11 +85,7 @@ func (s *scanner) Load(offset int64, ranges []segment.Range, aborted []segment.A
 		return segment.ErrWouldBlock
 	}
 	s.endRead()
-	size := 0
-	for _, r := range ranges {
-		size += r.Len
-	}
-	err = s.slot.Hold(size, func() (err error) {
+	err = s.slot.Hold(segment.BytesIn(ranges), func() (err error) {
 		s.slot.Keep()
 		s.buf, err = segment.EachBatch(s.buf, ranges, offset, func(b batch.Batch) error {
 			s.batches = append(s.batches, b)

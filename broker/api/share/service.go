@@ -2,7 +2,6 @@ package share
 
 import (
 	"cmp"
-	"context"
 	"log/slog"
 	"maps"
 	"slices"
@@ -11,7 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/api/share/outcome"
+	"millrace/broker/api/data"
+	"millrace/broker/api/share/deadletter"
 	"millrace/broker/api/share/sharestate"
 	"millrace/broker/api/share/window"
 	"millrace/broker/base/decompress"
@@ -19,51 +19,17 @@ import (
 	"millrace/net/fair"
 	"millrace/net/server"
 	"millrace/net/wait"
-	"millrace/net/wire"
 	"millrace/replication"
 	"millrace/replication/election"
 )
 
-// Leaders finds the leaders of partitions.
-type Leaders interface {
-	// Leader returns a partition that this broker leads.
-	Leader(topicID [16]byte, index int32) (*replication.Partition, error)
-	// CurrentLeader returns the leader of a partition as a client of the listener reaches it.
-	CurrentLeader(topicID [16]byte, index int32, l *server.Listener) (epoch int32, node wire.NodeEndpoint, ok bool)
-}
-
-// Store reaches the share coordinator. Its methods do not block, and call done once on another goroutine.
-type Store interface {
-	Read(k sharestate.Key, leaderEpoch int32, done func(sharestate.State, *kerr.Error))
-	ReadTruncated(k sharestate.Key, leaderEpoch int32, t sharestate.Truncation, done func(sharestate.State, *kerr.Error))
-	Summary(k sharestate.Key, done func(sharestate.State, *kerr.Error))
-	Inspect(k sharestate.Key, done func(sharestate.State, *kerr.Error))
-	Write(k sharestate.Key, s sharestate.State, done func(*kerr.Error))
-}
-
-// DeadLetters is implemented by deadletter.Writer.
-type DeadLetters interface {
-	// Write returns nil when it has reported each record as finished. It fails only if ctx ends first. See deadletter.Report.
-	Write(ctx context.Context, user fair.User, group string, source *replication.Partition, ranges []window.Stored,
-		report func(finished []outcome.Range, obstacle error) (further []window.Stored)) error
-	Counts() (written, retries int64)
-}
-
-// CopyBudget bounds the memory of copied batches that have not been sent. It is implemented by data.CopyBudget.
-type CopyBudget interface {
-	// Room returns how many more bytes may be copied for c. If that is positive, one batch of any size may be.
-	Room(c *server.Conn) int
-	// Add charges n bytes to c, or releases them if n is negative.
-	Add(c *server.Conn, n int)
-}
-
 // Options configures a Service. All fields but MayConsume and Filter are required.
 type Options struct {
 	Image       func() *meta.Image
-	Leaders     Leaders
-	Store       Store
-	DeadLetters DeadLetters
-	Copies      CopyBudget
+	Data        *data.Service // finds the leaders of partitions
+	Store       *sharestate.Client
+	DeadLetters *deadletter.Writer
+	Copies      *data.CopyBudget
 	// MayConsume reports whether a client may read a topic. It is nil without an authorizer.
 	MayConsume func(c server.Client, topic string) bool
 	// Consumed counts the bytes of batches that are sent to a member.
@@ -73,8 +39,6 @@ type Options struct {
 	Recreate func(group string, p *replication.Partition, done func(error))
 	// Stored, if not nil, is called when a group's progress in a partition has been stored. It must not block.
 	Stored func(*replication.Partition)
-	// ErrorCode returns the protocol error code for an error of Leaders or of a partition.
-	ErrorCode func(error) int16
 	// Slots bound the batches that are being decompressed.
 	Slots  *decompress.Slots
 	Filter Filter
@@ -148,7 +112,7 @@ func (s *Service) allPartitions() (all []*partition) {
 // find returns a share partition of a session's group. If there is none, find starts to load it if load is set, and
 // otherwise fails.
 func (s *Service) find(x *session, id election.PartitionID, load bool) (*partition, error) {
-	replica, err := s.opts.Leaders.Leader(id.Topic, id.Index)
+	replica, err := s.opts.Data.Leader(id.Topic, id.Index)
 	if err != nil {
 		return nil, err
 	}

@@ -151,22 +151,22 @@ func (s *Service) session(groupID string, key sessionKey) *session {
 }
 
 // continueSession checks the epoch of a request that does not open a session.
-func (s *Service) continueSession(c server.Client, groupID, member string, epoch int32) (*session, *kerr.Error) {
+func (s *Service) continueSession(c server.Client, groupID, member string, epoch int32) (*session, failure) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	x := s.session(groupID, sessionKey{c.Principal.Name, member})
 	switch {
 	case epoch == initialEpoch:
-		return nil, kerr.InvalidShareSessionEpoch
+		return nil, failureOf(kerr.InvalidShareSessionEpoch)
 	case x == nil:
-		return nil, kerr.ShareSessionNotFound
+		return nil, failureOf(kerr.ShareSessionNotFound)
 	case epoch == finalEpoch:
 	case epoch != x.epoch:
-		return nil, kerr.InvalidShareSessionEpoch
+		return nil, failureOf(kerr.InvalidShareSessionEpoch)
 	default:
 		x.epoch = x.epoch%math.MaxInt32 + 1
 	}
-	return x, nil
+	return x, failure{}
 }
 
 // detach removes a session from its group. Service.mu must be held.

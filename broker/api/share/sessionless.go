@@ -87,12 +87,12 @@ func (f *fetch) endWithoutSession(x *session) {
 
 // setPartitions checks the partitions of a request without a session, and prepares the fetch for them.
 func (f *fetch) setPartitions(x *session, req *kmsg.ShareFetchRequest) failure {
+	if hasAcks(req.Topics) {
+		return newFailure(kerr.InvalidRequest, "a fetch without a session cannot acknowledge records")
+	}
 	named := map[election.PartitionID]bool{}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			if len(p.AcknowledgementBatches) > 0 {
-				return newFailure(kerr.InvalidRequest, "a fetch without a session cannot acknowledge records")
-			}
 			named[election.PartitionID{Topic: t.TopicID, Index: p.Partition}] = true
 		}
 	}

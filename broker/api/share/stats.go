@@ -52,7 +52,7 @@ func (s *Service) Stats() Stats {
 		Decoded: c.decoded.Load(), Filtered: c.filtered.Load(), PastTTL: c.pastTTL.Load(), MixedResponses: c.mixedResponses.Load(),
 		Loads: c.loads.Load(), Writes: c.writes.Load(), StoreFailures: c.storeFailures.Load(), Visits: c.visits.Load(),
 	}
-	st.DeadLetters, st.DeadLetterRetries = s.opts.DeadLetters.Counts()
+	st.DeadLetters, st.DeadLetterRetries = s.opts.DeadLetters.Written.Load(), s.opts.DeadLetters.Retries.Load()
 	for o := range st.Dropped {
 		st.Dropped[o] = c.dropped[o].Load()
 	}

@@ -74,7 +74,7 @@ func archiving(updates []window.Update) []window.Stored {
 			}
 		}
 	}
-	sortRanges(all)
+	slices.SortFunc(all, func(a, b window.Stored) int { return cmp.Compare(a.First, b.First) })
 	disjoint, next := all[:0], int64(0)
 	for _, r := range all {
 		if r.First = max(r.First, next); r.First <= r.Last {
@@ -82,8 +82,4 @@ func archiving(updates []window.Update) []window.Stored {
 		}
 	}
 	return disjoint
-}
-
-func sortRanges(ranges []window.Stored) {
-	slices.SortFunc(ranges, func(a, b window.Stored) int { return cmp.Compare(a.First, b.First) })
 }

@@ -11,7 +11,6 @@ import (
 	"millrace/net/fair"
 	"millrace/net/wait"
 	"millrace/replication"
-	"millrace/segment"
 )
 
 // sweepTime is the time after which Sweep starts no further pass.
@@ -94,7 +93,7 @@ func (p *partition) sweep(ctx context.Context, w *watch, nowMs int64) (more bool
 		return false, nil
 	}
 	defer func() { <-p.reader.turn }()
-	x := sweep{p: p, nowMs: nowMs}
+	x := pass{p: p}
 	var plan readPlan
 	began := false
 	p.update(func(set *window.Set) {
@@ -106,71 +105,41 @@ func (p *partition) sweep(ctx context.Context, w *watch, nowMs int64) (more bool
 	slot := p.s.opts.Slots.ForNode(ctx)
 	x.scanner = newScanner(&slot, p.replica, plan)
 	defer x.Finish()
-	err = x.run()
+	err = x.sweep(nowMs)
 	p.update(func(set *window.Set) {
 		x.round.End()
 		if more = x.Work >= maxScanWork || x.round.Expired+x.round.Filtered > 0 && set.Full(); more {
 			p.enlist(w) // a full window gets room when its dead letters are written
 		}
 	})
-	c := &p.s.counters
-	c.decoded.Add(x.Decoded)
-	c.filtered.Add(x.round.Filtered)
-	c.pastTTL.Add(x.round.Expired)
+	x.count()
 	return more, err
 }
 
-// sweep is the state of one pass. It reads like a scan, but acquires no records.
-type sweep struct {
-	*scanner
-	p     *partition
-	round window.Round // guarded by partition.mu
-	nowMs int64
-}
-
-func (x *sweep) run() error {
-	for from := int64(0); x.Work < maxScanWork; {
+// sweep reads like a scan, but acquires no records.
+func (s *pass) sweep(nowMs int64) error {
+	for from := int64(0); s.Work < maxScanWork; {
 		var offset int64
 		ok := false
-		x.locked(func() { offset, ok = x.round.NextToSweep(from) })
+		s.locked(func() { offset, ok = s.round.NextToSweep(from) })
 		if !ok {
 			break
 		}
-		if !x.Has(offset) {
-			if err := x.read(offset); err != nil || !x.Has(offset) {
+		if !s.Has(offset) {
+			if err := s.read(offset, minScanReadBytes); err != nil || !s.Has(offset) {
 				return err
 			}
 		}
-		chunk, err := x.Decode(offset, x.nowMs, maxScanReadBytes)
+		chunk, err := s.Decode(offset, nowMs, maxScanReadBytes)
 		postponed := chunk.First > chunk.Last
 		if err == nil && !postponed {
-			x.locked(func() { x.round.Sweep(chunk, time.Now()) })
+			s.locked(func() { s.round.Sweep(chunk, time.Now()) })
 		}
-		x.Take(nil)
+		s.Take(nil)
 		if err != nil || postponed {
 			return err
 		}
 		from = chunk.Last + 1
 	}
 	return nil
-}
-
-// locked calls do under the partition's lock, unless what the sweep has read is out of date.
-func (x *sweep) locked(do func()) {
-	x.p.mu.Lock()
-	defer x.p.mu.Unlock()
-	x.p.configure()
-	if x.p.phase == active && x.p.plan == x.plan {
-		do()
-	}
-}
-
-func (x *sweep) read(offset int64) error {
-	block := !x.p.replica.Log().Dir().Stalled()
-	ranges, aborted, err := x.p.readRanges(offset, minScanReadBytes, x.plan.isolation, block)
-	if err == nil {
-		err = x.Load(offset, ranges, aborted, block)
-	}
-	segment.Trim(ranges, 0, 0)
-	return lastingError(err)
 }

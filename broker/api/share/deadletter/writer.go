@@ -78,9 +78,6 @@ func (w *Writer) awaitCurrent(ctx context.Context) error {
 	return err
 }
 
-// Counts returns the current values of the counters.
-func (w *Writer) Counts() (written, retries int64) { return w.Written.Load(), w.Retries.Load() }
-
 // writeBatch writes one batch for the first records of the job, and returns their number. With errRefused, the refused
 // dead letter is among that many.
 func (j *job) writeBatch(ctx context.Context, t *meta.Topic) (records int64, err error) {

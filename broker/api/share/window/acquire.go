@@ -1,6 +1,9 @@
 package window
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // maxExcess is the number of records by which the rest of a batch may exceed Limits.MaxUnfinished. It keeps the largest
 // batches of librdkafka's defaults whole.
@@ -183,10 +186,5 @@ func (w *Window) countAlike(r run) (n int64) {
 }
 
 func (w *Window) holdsSuspect(owner Owner) bool {
-	for i := range w.runs {
-		if r := &w.runs[i]; r.owner == owner && r.deliveries > w.suspectFrom() {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(w.runs, func(r run) bool { return r.owner == owner && r.deliveries > w.suspectFrom() })
 }

@@ -2,6 +2,7 @@ package window
 
 import (
 	"maps"
+	"slices"
 	"sort"
 )
 
@@ -108,13 +109,7 @@ func (q *keyQueues) compact() {
 	if len(q.entries) <= 2*q.live {
 		return
 	}
-	kept := q.entries[:0]
-	for _, e := range q.entries {
-		if !e.removed() {
-			kept = append(kept, e)
-		}
-	}
-	q.entries = shrink(kept)
+	q.entries = shrink(slices.DeleteFunc(q.entries, func(e keyEntry) bool { return e.removed() }))
 	if q.peak > smallMap && len(q.tails) < q.peak/8 {
 		tails := make(map[Key]int64, len(q.tails)) // maps.Clone would keep the size
 		maps.Copy(tails, q.tails)
