@@ -20,18 +20,19 @@
 //	without a Log   logFiles     the partition directory, and the entries in checkpoint files (log_files.go)
 //	                segmentList  searches of the segments (segment_list.go)
 //	                logRecovery  turns files into a recoveredLog, from which a Log is opened (recovery.go)
-//	                writer       schedules the writes of a log dir, and sees only committers (writer.go)
+//	                writer       schedules the writes of a log dir, through six methods of committer (writer_commit.go)
 //	parts of a Log  committer    what is queued, in flight and durable (log_commit.go)
 //	                roller       new segments, and preallocation (log_roll.go)
 //	                epochFile    leader-epoch-checkpoint (log_epochs.go)
 //	                abortIndex   the aborted transactions (log_txn.go)
-//	                retention    which segments are deleted (log_retention.go)
+//	                retention    the holds; retentionRules makes a plan, which Log.deleteOldest carries out (log_retention.go)
 //	                integrity    what is lost or corrupt (log_damage.go)
 //	                Compaction   the operations of package compact (compaction_checkpoint.go)
 //	one operation   reader (log_read.go), checkpoint, truncation (log_truncate.go), deletion (log_delete.go),
 //	                segmentScrub (scrub_segment.go), patch (log_repair.go), swap (compaction_swap.go)
 //
-// The parts share Log.mu, because an append changes most of them and should take only one lock.
+// The parts share Log.mu, because an append changes most of them and should take only one lock. The writer, segmentScrub and patch never
+// take it themselves. The other operations do: a swap, for example, changes the segments, plainFrom and the abortIndex in one step.
 //
 // # Files
 //

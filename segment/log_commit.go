@@ -26,7 +26,7 @@ func (s *opState) set(next opState) { opTransitions.Move(s, next) }
 
 // committer is the commit state of one log, and all that the writer knows of it. The writer decides when an operation runs. The
 // committer says which bytes it covers, and applies its result to the log. Log.mu guards it, and its methods require that lock unless
-// they say otherwise.
+// they say otherwise. Those that the writer calls are in writer_commit.go, and take the lock themselves.
 //
 // Invariants: a log has at most one commit and one write-back queued or in flight, and at most one write to a segment file. Commits
 // are in offset order and end at batch boundaries.
@@ -64,34 +64,28 @@ func (c *committer) writingSegment() bool {
 	return c.writeback == opInFlight || c.commit == opInFlight && c.path == viaSegment
 }
 
-func (c *committer) lock()   { c.log.mu.Lock() }
-func (c *committer) unlock() { c.log.mu.Unlock() }
-
 // cancel ends op, the queued commit or write-back, because there is nothing to write.
 func (c *committer) cancel(op *opState) {
 	op.set(opIdle)
 	c.log.changed.Broadcast()
 }
 
-// next returns the segment of the next commit, and what the commit would add to a commit group. seg is nil if there are no
-// uncommitted bytes or if they must wait.
-func (c *committer) next() (seg *segment, groupBytes int64) {
-	l := c.log
-	if !l.canModify() || l.dir.offline() != nil {
-		return nil, 0
-	}
-	if seg = l.segments.firstUncommitted(); seg == nil || !seg.named {
-		return nil, 0
-	}
-	return seg, seg.size - seg.durablePos + journal.Overhead(l.name)
-}
-
-// resume is told that an operation has ended. It queues the next commit if one is needed, and wakes those who wait for the log.
-func (c *committer) resume() {
+// resume is told that an operation has ended. It queues the work that remains, and wakes those who wait for the log.
+func (c *committer) resume(pressure int) (needsWriteback bool) {
 	if c.log.durable.Load() < c.log.end.Load() {
 		c.enqueue()
 	}
 	c.log.changed.Broadcast()
+	return c.commit != opQueued && c.queueWriteback(pressure) // a commit goes first, because a direct one includes the write-back
+}
+
+// queueWriteback makes the write-back opQueued if it is idle and due, and reports whether it did.
+func (c *committer) queueWriteback(pressure int) bool {
+	if c.writeback != opIdle || !c.writebackDue(pressure) {
+		return false
+	}
+	c.writeback.set(opQueued)
+	return true
 }
 
 // schedule arranges for the appended bytes to be written.
@@ -157,11 +151,21 @@ func (c *committer) addToGroup(t *journalWrite, room int64) bool {
 	return true
 }
 
+// beginWrite gives f a reference to the segment's file. It returns false if the file is not open.
+func (c *committer) beginWrite(f *writeOp, seg *segment, k commitPath) bool {
+	if f.out = seg.retainOut(); f.out == nil {
+		return false
+	}
+	f.path, f.log, f.seg, f.from = k, c, seg, seg.written
+	f.op.Fd = f.out.Fd
+	return true
+}
+
 // prepareCommit prepares a durable write of the oldest segment with uncommitted bytes. The write includes any earlier
 // bytes that were committed through the journal and not yet written back.
 func (c *committer) prepareCommit(f *writeOp) bool {
 	seg := c.log.segments.firstUncommitted()
-	if !f.begin(c, seg, viaSegment) {
+	if !c.beginWrite(f, seg, viaSegment) {
 		return false
 	}
 	f.upTo = c.marks.upTo(seg, max(seg.written+maxWrite, seg.durablePos+1))
@@ -193,7 +197,7 @@ func (c *committer) writebackDue(pressure int) bool {
 // prepareWriteback prepares a write of the oldest committed bytes that are not in their segment file.
 func (c *committer) prepareWriteback(f *writeOp) bool {
 	seg := c.log.segments.firstAwaitingWriteback()
-	if !f.begin(c, seg, writeback) {
+	if !c.beginWrite(f, seg, writeback) {
 		return false
 	}
 	f.upTo = mark{seg, seg.durablePos, seg.durableOffset}
@@ -273,17 +277,6 @@ func (c *committer) committedTo(m mark) {
 	c.points.add(m)
 	c.log.durable.Store(m.offset)
 	c.log.checkOffsets()
-}
-
-// notifyDurable calls OnDurable, unless offset is negative. No lock may be held.
-func (c *committer) notifyDurable(offset int64) {
-	if offset < 0 {
-		return
-	}
-	if c.log.opts.OnDurable != nil {
-		c.log.opts.OnDurable(offset)
-	}
-	c.log.dir.ends.markChanged(c.log)
 }
 
 // awaitWriteback waits until everything committed so far is in the segment files, or the log is closed or offline.

@@ -80,15 +80,3 @@ func (r *retention) keepFrom() int64 {
 	}
 	return r.limit
 }
-
-// noteExpired records how far retention would go from segment n on, given the bytes in excess of retention.bytes.
-// Log.mu must be held.
-func (r *retention) noteExpired(n int, excess int64, ages fileAges) {
-	for _, s := range r.log.segments[n:] {
-		if old, _ := r.isExpired(s, ages); !old && (excess < s.size || excess <= 0) { // an error only ends the search
-			return
-		}
-		r.expired = s.nextOffset
-		excess -= s.size
-	}
-}

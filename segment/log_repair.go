@@ -89,34 +89,29 @@ func (l *Log) Patch(r CorruptRange, batches []byte) error {
 	return err
 }
 
-// patch is one call of Patch.
+// patch is one call of Patch. It changes the log only through beginPatch, markRepaired and endSwap.
 type patch struct {
 	log     *Log
 	target  CorruptRange
 	batches []byte
-	seg     *segment // has the range; set by begin
 }
 
 func (p *patch) apply() error {
-	if err := p.begin(); err != nil {
+	l, r := p.log, p.target
+	seg, err := l.beginPatch(r)
+	if err != nil {
 		return err
 	}
-	l, seg, r := p.log, p.seg, p.target
 	defer l.endSwap()
 	seg.openMu.Lock() // keeps checkFile from changing the ranges
 	defer seg.openMu.Unlock()
 	if !slices.Contains(seg.badRanges(), r) {
 		return ErrSegmentGone
 	}
-	if err := p.overwrite(); err != nil {
+	if err := p.overwrite(seg); err != nil {
 		return fmt.Errorf("patch %s at %d: %w", seg.path+logSuffix, r.From, err)
 	}
-	l.mu.Lock()
-	rest := slices.DeleteFunc(slices.Clone(seg.badRanges()), func(b badRange) bool { return b == r })
-	seg.scrubbed.Store(&rest)
-	l.aborts.forgetCached()
-	l.mu.Unlock()
-	if len(rest) == 0 && !seg.suspect.Load() {
+	if remaining := l.markRepaired(seg, r); remaining == 0 && !seg.suspect.Load() {
 		seg.removeCorruptMarker(l.dir.disk)
 	}
 	return nil
@@ -138,33 +133,9 @@ func (p *patch) check() error {
 	return nil
 }
 
-// begin finds the segment that has the range. Like a swap, it keeps truncation, retention and compaction away
-// until endSwap.
-func (p *patch) begin() error {
-	l, r := p.log, p.target
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for l.swapping {
-		l.changed.Wait()
-	}
-	if len(l.segments) == 0 || !l.canMaintain() {
-		return ErrSegmentGone
-	}
-	seg := l.segments.at(r.FromOffset)
-	if !slices.Contains(seg.badRanges(), r) {
-		return ErrSegmentGone
-	}
-	if !seg.sealed() { // the writer may rewrite its last block
-		l.dir.scrubber.suspect(l, seg)
-		return fmt.Errorf("%w: the segment is not sealed yet", ErrWouldBlock)
-	}
-	p.seg, l.swapping = seg, true
-	return nil
-}
-
 // overwrite durably writes the batches to the segment's file. Its openMu must be held.
-func (p *patch) overwrite() error {
-	seg, disk := p.seg, p.log.dir.disk
+func (p *patch) overwrite(seg *segment) error {
+	disk := p.log.dir.disk
 	if err := seg.checkPathValid(); err != nil { // the path may belong to a re-created partition by now
 		return err
 	}
@@ -180,6 +151,39 @@ func (p *patch) overwrite() error {
 		return err
 	}
 	return disk.Fsync(fd)
+}
+
+// beginPatch finds the segment that has the range. Like a swap, it keeps truncation, retention and compaction away
+// until endSwap.
+func (l *Log) beginPatch(r CorruptRange) (*segment, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for l.swapping {
+		l.changed.Wait()
+	}
+	if len(l.segments) == 0 || !l.canMaintain() {
+		return nil, ErrSegmentGone
+	}
+	seg := l.segments.at(r.FromOffset)
+	if !slices.Contains(seg.badRanges(), r) {
+		return nil, ErrSegmentGone
+	}
+	if !seg.sealed() { // the writer may rewrite its last block
+		l.dir.scrubber.suspect(l, seg)
+		return nil, fmt.Errorf("%w: the segment is not sealed yet", ErrWouldBlock)
+	}
+	l.swapping = true
+	return seg, nil
+}
+
+// markRepaired lets reads into the range again, and returns how many corrupt ranges the segment still has. Its openMu must be held.
+func (l *Log) markRepaired(seg *segment, r CorruptRange) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	rest := slices.DeleteFunc(slices.Clone(seg.badRanges()), func(b badRange) bool { return b == r })
+	seg.scrubbed.Store(&rest)
+	l.aborts.forgetCached()
+	return len(rest)
 }
 
 // MarkDamaged makes the log damaged from offset on, so that DiscardDamaged removes a corrupt range that cannot be patched.

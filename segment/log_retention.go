@@ -15,8 +15,8 @@ const (
 )
 
 // retention decides which of a log's oldest segments are deleted, and owns the holds and the limit that keep them (log_hold.go). It
-// changes the log only through Log.dropSegments and roller.rollExpired. Passes run on the file worker and for housekeeping, possibly at
-// the same time. Log.mu guards the fields.
+// changes the log only through Log.deleteOldest. Passes run on the file worker and for housekeeping, possibly at the same time.
+// Log.mu guards the fields.
 //
 // Invariants: only sealed segments are deleted, oldest first. From the log start offset on, no record is deleted that is not durable,
 // or is at or above the high watermark, a hold or the limit.
@@ -50,7 +50,8 @@ const maxDropBatch = 4
 // due only if roll is set.
 func (r *retention) dropDue(now int64, roll bool) (int, error) {
 	l := r.log
-	n, belowStart, err := r.selectAndDrop(r.statFileAges(), l.dir.opts.RetentionScope(l), now, roll)
+	ages, scope := r.statFileAges(), l.dir.opts.RetentionScope(l)
+	n, belowStart, err := l.deleteOldest(now, func() (retentionPlan, error) { return r.plan(ages, scope, roll) })
 	if n == 0 || err != nil {
 		return 0, err
 	}
@@ -62,26 +63,30 @@ func (r *retention) dropDue(now int64, roll bool) (int, error) {
 	return n, nil
 }
 
-// selectAndDrop does the work of dropDue. belowStart is how many segments were below the log start offset.
-func (r *retention) selectAndDrop(ages fileAges, scope RetentionScope, now int64, roll bool) (n, belowStart int, err error) {
-	l := r.log
+// retentionPlan is the next step of retention.
+type retentionPlan struct {
+	drop    int   // how many of the oldest segments to delete
+	roll    bool  // the oldest segment is active, and must be rolled so that the next pass can delete it
+	expired int64 // if a hold keeps a segment that is due, where the log would start without the hold
+}
+
+// deleteOldest carries out the plan that decide returns, and returns how many segments it deleted. belowStart is how many were below the
+// log start offset. It calls decide with Log.mu held, so that the plan is still valid when the segments leave the log.
+func (l *Log) deleteOldest(now int64, decide func() (retentionPlan, error)) (n, belowStart int, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.awaitFileOp()
 	if !l.canMaintain() || l.swapping || l.dir.closed.Load() {
 		return 0, 0, nil
 	}
-	belowStart = l.segments.countBelow(l.start.Load())
-	n = min(belowStart, maxDropBatch)
-	if n == 0 && r.holdsOnlyDeleted() {
+	plan, err := decide()
+	if err != nil {
+		return 0, 0, err
+	}
+	if plan.roll {
 		return 0, 0, l.roller.rollExpired(l.segments[0], now)
 	}
-	r.expired = 0
-	if l.cfg.DeleteByRetention && scope != RetentionSuspended {
-		if n, err = r.countExpired(n, ages, scope, now, roll); err != nil {
-			return 0, 0, err
-		}
-	}
+	n, belowStart = plan.drop, l.segments.countBelow(l.start.Load())
 	if n > 0 && n == len(l.segments) {
 		// Block appends: the next one would create a segment, which may get the name of the last one.
 		return n, belowStart, l.runFileOp(func() error { return l.dropSegments(n) })
@@ -136,47 +141,82 @@ func (r *retention) loadOldTimestamps() error {
 	return nil
 }
 
-// countExpired takes the number n of segments that are already due, and adds those that exceed retention.ms or
-// retention.bytes, up to maxDropBatch in total. Log.mu must be held. It is released only for a roll, and then the
-// result is 0.
-func (r *retention) countExpired(n int, ages fileAges, scope RetentionScope, now int64, roll bool) (int, error) {
+// plan applies the log's current rules to its segments. Log.mu must be held.
+func (r *retention) plan(ages fileAges, scope RetentionScope, mayRoll bool) (retentionPlan, error) {
 	l := r.log
-	bound := min(l.committedAndDurable(), r.keepFrom())
-	excess := int64(-1)
-	if l.cfg.RetentionBytes >= 0 {
-		excess = l.segments[n:].size() - l.cfg.RetentionBytes
+	if r.holdsOnlyDeleted() {
+		return retentionPlan{roll: true}, nil
 	}
-	for ; n < min(len(l.segments), maxDropBatch); n++ {
-		s := l.segments[n]
-		if s.nextOffset > bound || s.size == 0 && !s.sealed() {
+	if !l.cfg.DeleteByRetention {
+		scope = RetentionSuspended
+	}
+	rules := retentionRules{
+		scope: scope, maxBytes: l.cfg.RetentionBytes, mayRoll: mayRoll,
+		start: l.start.Load(), bound: min(l.committedAndDurable(), r.keepFrom()), held: r.held(""),
+		isExpired: func(s *segment) (bool, error) { return r.isExpired(s, ages) },
+	}
+	plan, err := rules.plan(l.segments)
+	r.expired = plan.expired
+	return plan, err
+}
+
+// retentionRules is a snapshot of what the decision depends on, besides the segments. Its methods know no Log, and change nothing.
+type retentionRules struct {
+	scope     RetentionScope
+	maxBytes  int64 // retention.bytes
+	mayRoll   bool
+	start     int64 // the log start offset
+	bound     int64 // no record from here on is due
+	held      int64 // records from here on are kept even if they are due
+	isExpired func(*segment) (bool, error)
+}
+
+// plan selects the segments below the log start offset, and then those that exceed retention.ms or retention.bytes, up to maxDropBatch.
+func (r retentionRules) plan(segments segmentList) (retentionPlan, error) {
+	n := min(segments.countBelow(r.start), maxDropBatch)
+	if r.scope == RetentionSuspended {
+		return retentionPlan{drop: n}, nil
+	}
+	excess := int64(-1)
+	if r.maxBytes >= 0 {
+		excess = segments[n:].size() - r.maxBytes
+	}
+	for ; n < min(len(segments), maxDropBatch); n++ {
+		s := segments[n]
+		if s.nextOffset > r.bound || s.size == 0 && !s.sealed() {
 			break
 		}
 		bySize := excess >= s.size && excess > 0
-		if !bySize && scope == RetentionBySize && s.nextOffset > l.start.Load() {
+		if !bySize && r.scope == RetentionBySize && s.nextOffset > r.start {
 			break
 		}
 		if !bySize {
-			old, err := r.isExpired(s, ages)
-			if err != nil || !old {
-				return n, err
+			if old, err := r.isExpired(s); err != nil || !old {
+				return retentionPlan{drop: n}, err
 			}
 		}
 		if !s.sealed() {
-			if n > 0 {
-				return n, nil // delete the older ones first, since a full disk has no room for a roll
-			}
-			if s.rolled() || s.rebuildingIndex || !roll {
-				break // next time
-			}
-			return n, l.roller.rollExpired(s, now) // the next pass deletes it
+			// Older segments are deleted first, since a full disk has no room for a roll.
+			return retentionPlan{drop: n, roll: n == 0 && r.mayRoll && !s.rolled() && !s.rebuildingIndex}, nil
 		}
-		if s.nextOffset > r.held("") {
-			r.noteExpired(n, excess, ages)
-			break
+		if s.nextOffset > r.held {
+			return retentionPlan{drop: n, expired: r.expiredEnd(segments[n:], excess)}, nil
 		}
 		excess -= s.size
 	}
-	return n, nil
+	return retentionPlan{drop: n}, nil
+}
+
+// expiredEnd returns how far retention would go in segments without holds, given the bytes in excess of retention.bytes.
+func (r retentionRules) expiredEnd(segments segmentList, excess int64) (end int64) {
+	for _, s := range segments {
+		if old, _ := r.isExpired(s); !old && (excess < s.size || excess <= 0) { // an error only ends the search
+			break
+		}
+		end = s.nextOffset
+		excess -= s.size
+	}
+	return end
 }
 
 // job is ApplyRetention as a job of the file worker. It does not roll expired segments, because with
@@ -238,7 +278,7 @@ type fileAge struct {
 	err error
 }
 
-// statFileAges returns the file ages that the next call of selectAndDrop may need. No lock may be held.
+// statFileAges returns the file ages that the next call of plan may need. No lock may be held.
 func (r *retention) statFileAges() fileAges {
 	l := r.log
 	var versions []segmentVersion

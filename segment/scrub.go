@@ -153,7 +153,7 @@ func (s *scrubber) scrubSuspects() {
 // segment, because on a quiet log a client could otherwise never read past the corruption.
 func (s *scrubber) awaitSealed(x suspect) bool {
 	for range sealWaitTries {
-		if x.rollIfActive() {
+		if x.log.rollIfActive(x.seg) {
 			return true
 		}
 		if !wait.Sleep(s.ctx.Done(), sealWaitInterval) {
@@ -161,18 +161,6 @@ func (s *scrubber) awaitSealed(x suspect) bool {
 		}
 	}
 	return true
-}
-
-// sealedSegments returns the sealed segments that are not empty.
-func (l *Log) sealedSegments() (out []*segment) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, seg := range l.segments {
-		if seg.sealed() && seg.size > 0 {
-			out = append(out, seg)
-		}
-	}
-	return out
 }
 
 // scrub verifies one segment and publishes its corrupt ranges. It returns false if the log dir is closing.
@@ -197,7 +185,7 @@ func (s *scrubber) scrub(l *Log, seg *segment) bool {
 	if pass.Stopped {
 		return false
 	}
-	if err != nil && pass.stillSealed() {
+	if err != nil && l.hasSealed(seg, pass.size) {
 		s.dir.log.Error("failed to read segment to its end while scrubbing", "file", seg.path+logSuffix, "err", err)
 	}
 	if len(pass.Found) > 0 && !s.dir.diskReadable() {
@@ -210,7 +198,7 @@ func (s *scrubber) scrub(l *Log, seg *segment) bool {
 	if seg.suspect.Load() { // the corruption may be in the page cache only, which a direct read bypasses
 		_ = unix.Fadvise(pass.Scanner.Fd(), 0, 0, unix.FADV_DONTNEED)
 	}
-	published := pass.publish()
+	published := l.markCorrupt(seg, pass.size, pass.Found)
 	if err == nil && published && seg.suspect.Swap(false) && len(seg.badRanges()) == 0 {
 		seg.removeCorruptMarker(l.dir.disk)
 	}

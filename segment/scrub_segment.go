@@ -10,7 +10,7 @@ import (
 	"millrace/segment/vfs"
 )
 
-// segmentScrub is one verification of one segment.
+// segmentScrub is one verification of one segment. It takes Log.mu only through the methods of Log in this file.
 type segmentScrub struct {
 	log  *Log
 	seg  *segment
@@ -23,11 +23,9 @@ type segmentScrub struct {
 // sealed or no longer in the log.
 func (p *segmentScrub) open(wait func(int64) bool) (bool, error) {
 	l, seg := p.log, p.seg
-	l.mu.Lock()
-	path, next := seg.path+logSuffix, seg.nextOffset
-	p.size = seg.size
-	l.mu.Unlock()
-	if !p.stillSealed() {
+	path, size, next := l.segmentExtent(seg)
+	p.size = size
+	if !l.hasSealed(seg, size) {
 		return false, nil
 	}
 	seg.openMu.Lock() // during a compaction swap the path still names the old file
@@ -37,14 +35,14 @@ func (p *segmentScrub) open(wait func(int64) bool) (bool, error) {
 	}
 	seg.openMu.Unlock()
 	if err != nil {
-		if !p.stillSealed() {
+		if !l.hasSealed(seg, size) {
 			return false, nil
 		}
 		return false, err
 	}
 	file := l.dir.files.Adopt(fd)
 	// If the path belongs to a newer segment by now, this one was removed from the log before that.
-	if !p.stillSealed() {
+	if !l.hasSealed(seg, size) {
 		file.Release()
 		return false, nil
 	}
@@ -59,10 +57,28 @@ func (p *segmentScrub) open(wait func(int64) bool) (bool, error) {
 	return true, nil
 }
 
+// sealedSegments returns the sealed segments that are not empty.
+func (l *Log) sealedSegments() (out []*segment) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, seg := range l.segments {
+		if seg.sealed() && seg.size > 0 {
+			out = append(out, seg)
+		}
+	}
+	return out
+}
+
+// segmentExtent returns the file of a segment, and the position and offset at which it ends.
+func (l *Log) segmentExtent(seg *segment) (path string, size, nextOffset int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return seg.path + logSuffix, seg.size, seg.nextOffset
+}
+
 // rollIfActive rolls the segment if it is the active one. It reports whether there is nothing more to wait for: the
 // segment is sealed, is gone, or cannot be rolled.
-func (x suspect) rollIfActive() bool {
-	l, seg := x.log, x.seg
+func (l *Log) rollIfActive(seg *segment) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.awaitFileOp()
@@ -75,27 +91,26 @@ func (x suspect) rollIfActive() bool {
 	return seg.size == 0 || l.roller.rollExpired(seg, l.dir.nowMs()) != nil
 }
 
-// stillSealed reports whether the segment is still a sealed one of the log, with the same size.
-func (p *segmentScrub) stillSealed() bool {
-	p.log.mu.Lock()
-	defer p.log.mu.Unlock()
-	return p.stillSealedLocked()
+// hasSealed reports whether the segment is still a sealed one of the log, with that size.
+func (l *Log) hasSealed(seg *segment, size int64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.hasSealedLocked(seg, size)
 }
 
-func (p *segmentScrub) stillSealedLocked() bool {
-	return p.log.canModify() && !p.seg.dropped && p.seg.sealed() && p.seg.size == p.size && slices.Contains(p.log.segments, p.seg)
+func (l *Log) hasSealedLocked(seg *segment, size int64) bool {
+	return l.canModify() && !seg.dropped && seg.sealed() && seg.size == size && slices.Contains(l.segments, seg)
 }
 
-// publish makes the corrupt ranges that were found known to readers. It returns false, and discards them, if the segment
-// was truncated, deleted or lost during the scrub.
-func (p *segmentScrub) publish() bool {
-	l, seg, found := p.log, p.seg, p.Found
+// markCorrupt makes the ranges that a scrub found in a segment of that size known to readers. It returns false, and discards them, if the
+// segment was truncated, deleted or lost during the scrub.
+func (l *Log) markCorrupt(seg *segment, size int64, found []badRange) bool {
 	if len(found) == 0 {
 		return true
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !p.stillSealedLocked() || seg.openFailure.Load() != nil {
+	if !l.hasSealedLocked(seg, size) || seg.openFailure.Load() != nil {
 		return false
 	}
 	seg.addBadRanges(found...)

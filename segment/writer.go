@@ -26,8 +26,8 @@ type Engine = uring.Engine
 
 // writer is the goroutine that writes the segment files and the journal of a log dir.
 //
-// An append pushes its log onto the pending list, and wakes the writer only if it sleeps. For each log the writer
-// chooses a commit path (writer_commit.go): a direct write to the segment, or a group commit to the journal. A commit
+// An append pushes its log onto the pending list, and wakes the writer only if it sleeps. Each log then
+// gets a commit path (writer_commit.go): a direct write to the segment, or a group commit to the journal. A commit
 // takes everything that the log has pending. Appends that arrive while it is in flight form the next commit, so
 // batching needs no linger timer. Journaled data is written back to its segment later.
 type writer struct {
@@ -208,36 +208,14 @@ func (w *writer) mustNotSleep(closing bool) bool {
 // dispatch chooses the path of a log whose commit is opQueued, and adds it to the group or a queue. It returns false if the log must
 // wait for a place in a commit group: the group is full, or isNext is false because other logs have waited longer.
 func (w *writer) dispatch(l *committer, isNext bool) (done bool) {
-	l.lock()
-	defer l.unlock()
-	done = true
-	switch w.commitPathFor(l) {
-	case viaJournal:
-		done = isNext && l.addToGroup(w.groups.filling, w.pass.journalRoom)
-	case viaSegment:
+	waitsFor, needsWriteback := l.dispatch(w.pass, w.groups.filling, isNext)
+	if waitsFor == viaSegment {
 		w.segments.commits.push(l)
-	case noCommit:
-		l.cancel(&l.commit)
 	}
-	w.queueWriteback(l)
-	return done
-}
-
-// requeue queues the work that remains after an operation of the log has ended. Log.mu must be held.
-func (w *writer) requeue(l *committer) {
-	l.resume()
-	if l.commit != opQueued { // otherwise the commit goes first, because a direct one includes the write-back
-		w.queueWriteback(l)
+	if needsWriteback {
+		w.segments.writebacks.push(l)
 	}
-}
-
-// queueWriteback queues the log's write-back if it is due. Log.mu must be held.
-func (w *writer) queueWriteback(l *committer) {
-	if l.writeback != opIdle || !l.writebackDue(w.pass.pressure) {
-		return
-	}
-	l.writeback.set(opQueued)
-	w.segments.writebacks.push(l)
+	return waitsFor != viaJournal
 }
 
 // startReady starts as many queued operations as may be in flight. Commits come first, because a direct commit also
@@ -246,7 +224,7 @@ func (w *writer) startReady() {
 	s := &w.segments
 	for again := true; again; {
 		for s.canStartCommit() {
-			w.startCommit(s.commits.pop())
+			s.commits.pop().startCommit(w.pass, s.next(), w.submit)
 		}
 		w.fillGroup() // may queue direct commits
 		if w.submitGroup() {
@@ -257,41 +235,10 @@ func (w *writer) startReady() {
 			continue
 		}
 		for s.canStartWriteback(w.dir.pool) {
-			w.startWriteback(s.writebacks.pop())
+			s.writebacks.pop().startWriteback(w.pass, s.next(), w.submit)
 			again = true // a commit or a group may have waited for the queue to shrink
 		}
 	}
-}
-
-// startCommit starts a direct write of the log, if one is still needed.
-func (w *writer) startCommit(l *committer) {
-	f := w.segments.next()
-	l.lock()
-	defer l.unlock()
-	if w.commitPathFor(l) != viaSegment {
-		w.push(l) // the log's state changed while it was queued
-		return
-	}
-	if !l.prepareCommit(f) {
-		l.cancel(&l.commit)
-		return
-	}
-	l.beginCommit(f.path)
-	f.out.writerHas = w.dir.buffered()
-	w.submit(f)
-}
-
-// startWriteback starts a write-back of the log from its slabs, if one is still due.
-func (w *writer) startWriteback(l *committer) {
-	f := w.segments.next()
-	l.lock()
-	defer l.unlock()
-	if !l.writebackDue(w.pass.pressure) || !l.prepareWriteback(f) {
-		l.cancel(&l.writeback)
-		return
-	}
-	l.writeback.set(opInFlight)
-	w.submit(f)
 }
 
 func (w *writer) submit(f *writeOp) {
@@ -308,25 +255,12 @@ func (w *writer) launch(op *uring.Op) {
 
 // complete handles a finished operation on a segment file. It advances the durable offset and notifies the log's owner.
 func (w *writer) complete(f *writeOp) {
-	l, seg := f.log, f.seg
+	l := f.log
 	w.account(&f.op, f.begun)
-	if f.op.Err != nil {
-		// A failed write is final. A retry could succeed although the kernel has dropped the data.
-		w.dir.fail(fmt.Errorf("write %s at %d: %w", seg.path+logSuffix, f.op.Off, f.op.Err))
+	durable, needsWriteback := l.finishWrite(w.pass, f)
+	if needsWriteback {
+		w.segments.writebacks.push(l)
 	}
-	l.lock()
-	if f.path == writeback {
-		l.writeback.set(opIdle)
-	} else {
-		l.commit.set(opIdle)
-		f.out.writerHas = false
-	}
-	durable := int64(-1)
-	if f.op.Err == nil && w.dir.offline() == nil {
-		durable = l.completed(f)
-	}
-	w.requeue(l)
-	l.unlock()
 	w.segments.release(f)
 	l.notifyDurable(durable)
 }

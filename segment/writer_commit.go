@@ -1,5 +1,11 @@
 package segment
 
+import (
+	"fmt"
+
+	"millrace/segment/journal"
+)
+
 // Each segment has four positions:
 //
 //	0 <= flushed <= written <= durablePos <= size
@@ -40,23 +46,117 @@ const (
 	maxWritebackBytes = 1 << 20
 )
 
-// commitPathFor chooses how to commit the next bytes of the log. It returns noCommit if there are none or if the commit
-// must wait. Only the writer may call it, with Log.mu held.
-func (w *writer) commitPathFor(l *committer) commitPath {
-	seg, groupBytes := l.next()
-	if seg == nil {
+// The writer calls only the next six methods of a committer. The first five each take Log.mu once. If one returns needsWriteback, the
+// log's write-back has become opQueued, and the writer must add the log to its queue.
+
+// dispatch chooses the path of the queued commit. It copies a small commit into group, if mayJoin is set and the commit fits. waitsFor is
+// the path for which the writer must queue the log, or noCommit.
+func (c *committer) dispatch(pass passState, group *journalWrite, mayJoin bool) (waitsFor commitPath, needsWriteback bool) {
+	c.log.mu.Lock()
+	defer c.log.mu.Unlock()
+	waitsFor = c.choosePath(pass.journalRoom)
+	if waitsFor == noCommit {
+		c.cancel(&c.commit)
+	} else if waitsFor == viaJournal && mayJoin && c.addToGroup(group, pass.journalRoom) {
+		waitsFor = noCommit
+	}
+	return waitsFor, c.queueWriteback(pass.pressure)
+}
+
+// startCommit prepares f as a direct write and submits it, if one is still needed.
+func (c *committer) startCommit(pass passState, f *writeOp, submit func(*writeOp)) {
+	c.log.mu.Lock()
+	defer c.log.mu.Unlock()
+	if c.choosePath(pass.journalRoom) != viaSegment {
+		c.log.dir.writer.push(c) // the log's state changed while it was queued
+		return
+	}
+	if !c.prepareCommit(f) {
+		c.cancel(&c.commit)
+		return
+	}
+	c.beginCommit(f.path)
+	f.out.writerHas = c.log.dir.buffered()
+	submit(f)
+}
+
+// startWriteback prepares f as a write-back from the log's slabs and submits it, if one is still due.
+func (c *committer) startWriteback(pass passState, f *writeOp, submit func(*writeOp)) {
+	c.log.mu.Lock()
+	defer c.log.mu.Unlock()
+	if !c.writebackDue(pass.pressure) || !c.prepareWriteback(f) {
+		c.cancel(&c.writeback)
+		return
+	}
+	c.writeback.set(opInFlight)
+	submit(f)
+}
+
+// finishWrite ends a direct write or a write-back. durable is the offset to acknowledge, or -1 for none.
+func (c *committer) finishWrite(pass passState, f *writeOp) (durable int64, needsWriteback bool) {
+	if f.op.Err != nil {
+		// A failed write is final. A retry could succeed although the kernel has dropped the data.
+		c.log.dir.fail(fmt.Errorf("write %s at %d: %w", f.seg.path+logSuffix, f.op.Off, f.op.Err))
+	}
+	c.log.mu.Lock()
+	defer c.log.mu.Unlock()
+	if f.path == writeback {
+		c.writeback.set(opIdle)
+	} else {
+		c.commit.set(opIdle)
+		f.out.writerHas = false
+	}
+	durable = -1
+	if f.op.Err == nil && c.log.dir.offline() == nil {
+		durable = c.completed(f)
+	}
+	return durable, c.resume(pass.pressure)
+}
+
+// finishGroup ends a commit that was in a group. If durable is set, the journal file of that generation holds the bytes below upTo.
+func (c *committer) finishGroup(pass passState, upTo mark, generation uint64, durable bool) (needsWriteback bool) {
+	c.log.mu.Lock()
+	defer c.log.mu.Unlock()
+	c.commit.set(opIdle)
+	if durable {
+		c.committedTo(upTo)
+		c.journalGeneration, upTo.seg.journaled = generation, generation
+	}
+	return c.resume(pass.pressure)
+}
+
+// notifyDurable calls OnDurable, unless offset is negative. No lock may be held.
+func (c *committer) notifyDurable(offset int64) {
+	if offset < 0 {
+		return
+	}
+	if c.log.opts.OnDurable != nil {
+		c.log.opts.OnDurable(offset)
+	}
+	c.log.dir.ends.markChanged(c.log)
+}
+
+// choosePath chooses how to commit the next bytes of the log. It returns noCommit if there are none or if the commit
+// must wait. Log.mu must be held.
+func (c *committer) choosePath(journalRoom int64) commitPath {
+	l, d := c.log, c.log.dir
+	if !l.canModify() || d.offline() != nil {
 		return noCommit
 	}
-	mode, small := w.dir.opts.Commit, seg.size-seg.durablePos < directBytes
-	if mode == commitJournal || mode == commitAuto && small {
-		if groupBytes <= min(w.pass.journalRoom, maxGroupBytes) {
+	seg := l.segments.firstUncommitted()
+	if seg == nil || !seg.named {
+		return noCommit
+	}
+	mode, bytes := d.opts.Commit, seg.size-seg.durablePos
+	if mode == commitJournal || mode == commitAuto && bytes < directBytes {
+		if bytes+journal.Overhead(l.name) <= min(journalRoom, maxGroupBytes) {
 			return viaJournal
 		}
 		// Until these have made room, the log writes to its segment.
-		w.dir.preallocator.wake()
-		w.dir.checkpointer.wake()
+		d.preallocator.wake()
+		d.checkpointer.wake()
 	}
-	return l.directPath(seg)
+	return c.directPath(seg)
 }
 
 // writerMayFlush reports whether no other goroutine is flushing the segment's file. file.flush submits the log again

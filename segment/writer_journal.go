@@ -159,17 +159,11 @@ func (w *writer) completeGroup(t *journalWrite) {
 func (w *writer) finishGroup(t *journalWrite, durable bool) {
 	t.content.Reset()
 	for _, m := range t.members {
-		l := m.log
-		l.lock()
-		l.commit.set(opIdle)
-		if durable {
-			l.committedTo(m.upTo)
-			l.journalGeneration, m.upTo.seg.journaled = t.place.Generation, t.place.Generation
+		if needsWriteback := m.log.finishGroup(w.pass, m.upTo, t.place.Generation, durable); needsWriteback {
+			w.segments.writebacks.push(m.log)
 		}
-		w.requeue(l)
-		l.unlock()
 		if durable {
-			l.notifyDurable(m.upTo.offset)
+			m.log.notifyDurable(m.upTo.offset)
 		}
 	}
 	clear(t.members)

@@ -90,7 +90,7 @@ func (s *segmentWrites) release(f *writeOp) {
 	s.free = append(s.free, f)
 }
 
-// writeOp is one write to a segment file. Its methods require Log.mu.
+// writeOp is one write to a segment file. A committer fills it in, and the writer submits it.
 type writeOp struct {
 	op     uring.Op
 	iov    []unix.Iovec
@@ -102,14 +102,4 @@ type writeOp struct {
 	from   int64 // seg.written when the operation began
 	upTo   mark  // where the operation ends; for a write-back, offset may belong to a boundary before pos
 	begun  time.Time
-}
-
-// begin takes a reference to the segment's file. It returns false if the file is not open.
-func (f *writeOp) begin(l *committer, seg *segment, k commitPath) bool {
-	if f.out = seg.retainOut(); f.out == nil {
-		return false
-	}
-	f.path, f.log, f.seg, f.from = k, l, seg, seg.written
-	f.op.Fd = f.out.Fd
-	return true
 }
