@@ -58,7 +58,7 @@ func TestLogDirOfALowerLevelIsRefusedUnchanged(t *testing.T) {
 	for _, dir := range []string{filepath.Join(both, "stopped"), filepath.Join(both, "killed"), unzip(t, "testdata/level-1-groups.zip")} {
 		before := contents(t, dir)
 		err := brokertest.New(t, []string{dir}, nil).TryStart(t)
-		if err == nil || !strings.Contains(err.Error(), "is at feature level 1") || !strings.Contains(err.Error(), "millrace cluster upgrade") {
+		if err == nil || !strings.Contains(err.Error(), "is at feature level 1, which is older than any release") {
 			t.Errorf("%s: the start returned %v", dir, err)
 		}
 		if !maps.Equal(contents(t, dir), before) {

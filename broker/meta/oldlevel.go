@@ -49,9 +49,8 @@ func refuseOldLevel(subject string, level int16) error {
 	if level == 0 || level >= OldestLevel {
 		return nil
 	}
-	return fmt.Errorf("%s is at feature level %d, but this version of Millrace needs at least level %d; first start it with a "+
-		"previous version that supports both levels; unless the cluster's level is raised already, do so on every node and run "+
-		"millrace cluster upgrade --yes", subject, level, OldestLevel)
+	return fmt.Errorf("%s is at feature level %d, which is older than any release of Millrace; this version needs at least level %d",
+		subject, level, OldestLevel)
 }
 
 // levelOf returns the highest level that a registration supports, or 0 if Apache Kafka has made it.
