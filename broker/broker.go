@@ -183,10 +183,6 @@ func newBroker(o *Options) *Broker {
 	})
 	b.features, b.offers = newFeatures(b), newOffers()
 	b.extensions = Extensions()
-	b.seams.changes = map[uint8]cluster.ChangeHandler{}
-	for _, f := range b.features {
-		f.declare()
-	}
 	if o.Memory > 0 {
 		b.memory.LimitHeap(o.Memory, len(o.Config.LogDirs))
 	}
@@ -280,7 +276,7 @@ func (b *Broker) openDirs(ctx context.Context, o Options) error {
 		return err
 	}
 	b.startup.Step("opening its log dirs and replaying their journals")
-	if err := b.dirs.Open(paths, b.config, b.clusterID, b.seams.sideFilePrefixes); err != nil {
+	if err := b.dirs.Open(paths, b.config, b.clusterID, b.declared().sideFilePrefixes); err != nil {
 		return err
 	}
 	if b.memory.Cache > 0 {

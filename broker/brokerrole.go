@@ -52,6 +52,7 @@ type brokerRole struct {
 	shareState         *sharestate.Client
 	calls              *call.Client
 	callChannels       map[peer.Purpose]*callChannel // includes that of calls; immutable once the listeners are bound
+	callHandlers       call.Handlers
 	router             *txn.Router
 	markers            *txn.MarkerHandler
 	cleaner            *compact.Cleaner // nil if compaction is disabled
@@ -65,6 +66,7 @@ type brokerRole struct {
 // to date.
 func (b *Broker) startBrokerRole(ctx context.Context, o Options, start logdirs.Start) (err error) {
 	image := b.meta.Image()
+	b.calls = b.addCallChannel(peer.Call, b.memory.CallWindow(b.otherBrokers))
 	for _, f := range b.features {
 		if err := f.open(o); err != nil {
 			return err
@@ -79,7 +81,7 @@ func (b *Broker) startBrokerRole(ctx context.Context, o Options, start logdirs.S
 	}
 	// The listeners are bound first, because the registration states their ports and the controller takes a closed port
 	// for a dead broker. Clients' requests wait until the broker leads its partitions.
-	d, err := b.listen(image, o.Cores)
+	d, err := b.listen(image, o)
 	if err != nil {
 		return err
 	}
@@ -142,7 +144,7 @@ func (b *Broker) loadReplicas(image *meta.Image, doubt logdirs.Doubt, starting f
 }
 
 // listen creates the request handlers and binds the listeners. Requests wait until the dispatcher is opened.
-func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, err error) {
+func (b *Broker) listen(image *meta.Image, o Options) (d *dispatch.Dispatcher, err error) {
 	cfg := image.Config
 	servesNodes := func(l *server.Listener) bool {
 		return l.Name == b.config.Cluster.InterBrokerListener && !b.meta.Alone()
@@ -150,7 +152,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 	d = b.newDispatcher(image, servesNodes, func(conn uint64) { b.groups.Disconnected(conn) })
 	b.quotas.Update(image)
 	b.telemetry = telemetry.New(b.meta)
-	b.prepareCalls(d)
+	b.callHandlers = d.CallHandler
 	b.prepareShareState(cfg)
 	b.router = txn.NewRouter(b.meta, b.calls, txn.MarkerEpochsOf(b.replicas))
 	var dataGuard data.Guard // nil without an authorizer, so that Produce and Fetch skip their checks
@@ -218,11 +220,11 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 	b.shares = b.newShareService()
 	b.connections = b.newConnectionAdmin()
 	for _, f := range b.features {
-		f.connect()
+		f.connect(o)
 	}
 	b.collectHandlers()
 	d.Serve(b.table(d), func(r *server.Request) { b.acceptPeer(d, r) })
-	options := b.serverOptions(cfg, cores, d)
+	options := b.serverOptions(cfg, o.Cores, d)
 	options.Admit, options.ServesNodes = d.Accept, servesNodes
 	shared := slices.IndexFunc(options.Listeners, func(l server.ListenerConfig) bool { return l.Name == cfg.Cluster.InterBrokerListener })
 	early := b.early.take()
@@ -340,10 +342,8 @@ func (b *Broker) stopServing(ctx context.Context) {
 
 // close stops the components that were started. Nothing may pass them a new image any more.
 func (r *brokerRole) close(features []feature) {
-	if r.calls != nil {
-		for _, c := range r.callChannels {
-			c.client.Close()
-		}
+	for _, c := range r.callChannels {
+		c.client.Close()
 	}
 	if r.lifecycle != nil {
 		r.lifecycle.Close()

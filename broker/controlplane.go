@@ -106,14 +106,15 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 		RecordAuthenticator: b.logins.Replays.Serve,
 	}
 	if b.config.Cluster.IsController {
-		options := controller.Options{FeatureLevel: o.FeatureLevel, FormattedUsers: formattedUsers, Rules: b.seams.rules, Logger: b.log}
+		declared := b.declared()
+		options := controller.Options{FeatureLevel: o.FeatureLevel, FormattedUsers: formattedUsers, Rules: declared.rules, Logger: b.log}
 		if b.config.Cluster.IsBroker {
 			options.Capacity = b.dirs.PartitionCapacity
 		}
 		options.Quotas, options.MaxConfigBytes = b.quotas, b.memory.ForConfigs(controller.DefaultMaxConfigBytes)
 		options.NowMs, options.ExpiryMs = b.clock.NowMs, b.clock.ExpiryMs
 		b.controller = controller.New(b.meta, options)
-		link.Controller, link.Changes = b.controller, b.seams.changes
+		link.Controller, link.Changes = b.controller, declared.changes
 	}
 	b.client = b.member.Connect(link)
 	if b.controller != nil {
@@ -134,7 +135,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	}
 	b.logins.Replays.Join(b.meta.Image, b.client.RecordAuthenticator)
 	b.loadACLs()
-	b.guard = access.NewGuard(b.authorizer, b.meta.Image, b.seams.configRights...)
+	b.guard = access.NewGuard(b.authorizer, b.meta.Image, b.declared().configRights...)
 	b.forwarder = cluster.Forwarder{Running: b.running, Client: b.client, Guard: b.guard, Audit: b.audit, BadRequests: b.badRequests, AwaitLogs: b.awaitLogs}
 	b.httpRouter.Cluster = gateway.Cluster{
 		Config: b.config, Image: b.meta.Image, Logins: b.logins.Authenticator, Authorizer: b.authorizer, DialBroker: b.client.ReachBroker,

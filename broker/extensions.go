@@ -62,9 +62,11 @@ func (b *Broker) describeConfigs(c server.Client, req *kmsg.DescribeConfigsReque
 func (b *Broker) newConnectionAdmin() *connadmin.Service {
 	return connadmin.New(connadmin.Options{
 		NodeID: b.config.NodeID, Audit: b.audit, Logger: b.log,
-		Servers: b.servers,
-		MayDescribe: func(c server.Client, topic string) bool {
-			return b.authorizer.Permits(c, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, topic)
-		},
+		Servers:     b.servers,
+		MayDescribe: b.mayDescribeTopic,
 	})
+}
+
+func (b *Broker) mayDescribeTopic(c server.Client, topic string) bool {
+	return b.authorizer.Permits(c, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, topic)
 }

@@ -28,11 +28,10 @@ type mirrorFeature struct {
 
 func (*mirrorFeature) configs() config.Extension { return mirrorconfig.Extension() }
 
-func (f *mirrorFeature) declare() {
-	b := f.b
-	mirror.AddRules(&b.seams.rules)
-	b.seams.changes[mirror.Operation] = cluster.HandleChange(func(ctx context.Context, c link.Change) (any, error) {
-		return mirror.Commit(ctx, b.controller, c, b.offers.discardRemote)
+func (f *mirrorFeature) declare(d *declarations) {
+	mirror.AddRules(&d.rules)
+	d.changes[mirror.Operation] = cluster.HandleChange(func(ctx context.Context, c link.Change) (any, error) {
+		return mirror.Commit(ctx, f.b.controller, c, d.discardRemote)
 	})
 }
 
@@ -43,7 +42,7 @@ func (f *mirrorFeature) open(Options) error {
 	return nil
 }
 
-func (f *mirrorFeature) connect() {
+func (f *mirrorFeature) connect(Options) {
 	b := f.b
 	f.service = mirror.New(mirror.Options{
 		Leaders: leader.Options{
@@ -58,9 +57,7 @@ func (f *mirrorFeature) connect() {
 			node, found := b.groups.Find(group, b.config.Cluster.InterBrokerListener)
 			return node.ID, found
 		},
-		MayDescribe: func(c server.Client, topic string) bool {
-			return b.authorizer.Permits(c, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, topic)
-		},
+		MayDescribe: b.mayDescribeTopic,
 	})
 }
 

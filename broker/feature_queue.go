@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/api/data"
 	"millrace/broker/base/config"
@@ -42,26 +41,23 @@ type queueFeature struct {
 	counts   *report.Service
 	indexes  *keyindex.Service
 	lookups  *lookup.Service
-	schemas  *visible.Schemas // nil if no feature decodes records
+	filter   *visible.Filter
 }
 
 func (*queueFeature) configs() config.Extension { return queueconfig.Extension() }
 
-func (f *queueFeature) declare() {
-	rules.Add(&f.b.seams.rules)
-	f.b.seams.sideFilePrefixes = append(f.b.seams.sideFilePrefixes, due.FilePrefix)
-	f.b.seams.configRights = append(f.b.seams.configRights, rights.Rule)
+func (*queueFeature) declare(d *declarations) {
+	rules.Add(&d.rules)
+	d.sideFilePrefixes = append(d.sideFilePrefixes, due.FilePrefix)
+	d.configRights = append(d.configRights, rights.Rule)
 }
 
-func (f *queueFeature) open(o Options) error {
+func (f *queueFeature) open(Options) error {
 	b := f.b
 	b.seams.appendChecks = append(b.seams.appendChecks, func(a data.Append) data.Rules { return f.delay.CheckAppend(a) })
 
-	if decoders := cmp.Or(o.Decoders, b.offers.decoders); decoders != nil { // the feature that offers them opens first
-		f.schemas = visible.NewSchemas(decoders, o.Memory)
-	}
-	filter := &visible.Filter{Image: b.meta.Image, Slots: b.decompressionSlots, Schemas: f.schemas}
-	b.seams.fetchFilter, b.seams.shareFilter, b.seams.renamedInDeadLetter = filter, filter, header.RenamedInDeadLetter
+	f.filter = &visible.Filter{Image: b.meta.Image, Slots: b.decompressionSlots}
+	b.seams.fetchFilter, b.seams.shareFilter, b.seams.renamedInDeadLetter = f.filter, f.filter, header.RenamedInDeadLetter
 
 	b.seams.logPolicies = append(b.seams.logPolicies, delay.LogPolicy, consumed.LogPolicy, keyindex.LogPolicy)
 	b.seams.raiseHold = func(ctx context.Context, p *replication.Partition, offset int64) error {
@@ -69,8 +65,7 @@ func (f *queueFeature) open(o Options) error {
 	}
 	b.seams.progressStored = f.wake
 
-	call := func(node int32, req kmsg.Request, done func(kmsg.Response, error)) { b.calls.Call(node, req, done) } // created later
-	leaders := report.Client{Image: b.meta.Image, Call: call}
+	leaders := report.Client{Image: b.meta.Image, Call: b.calls.Call}
 	b.seams.countLag, b.seams.countShareLag = leaders.Count, leaders.ShareLag
 
 	b.offers.filterFields, b.offers.hasNoContent = selector.FieldsOf, mark.HasNoContent
@@ -81,15 +76,18 @@ func (f *queueFeature) open(o Options) error {
 // wake passes on a change in a partition. The services that call it are created before f.consumed.
 func (f *queueFeature) wake(p *replication.Partition) { f.consumed.Wake(p) }
 
-func (f *queueFeature) connect() {
+func (f *queueFeature) connect(o Options) {
 	b := f.b
+	if decoders := cmp.Or(o.Decoders, b.offers.decoders); decoders != nil {
+		f.filter.Schemas = visible.NewSchemas(decoders, o.Memory)
+	}
 	f.delay = delay.New(delay.Options{
 		Image: b.meta.Image, Replicas: b.replicas, NowMs: b.clock.NowMs, Doubt: b.clock.Doubt, Logger: b.log,
 		Slots: b.decompressionSlots, IndexBytes: b.memory.Waiting, ChargeRepeats: b.quotas.ChargeRepeats, HoldRaised: f.wake,
 		HoldPaused: b.offers.deletionPaused,
 	})
 	counter := backlog.NewCounter(backlog.CounterOptions{
-		NowMs: b.clock.NowMs, Slots: b.decompressionSlots, Schemas: f.schemas, MaxBytes: b.memory.Backlog,
+		NowMs: b.clock.NowMs, Slots: b.decompressionSlots, Schemas: f.filter.Schemas, MaxBytes: b.memory.Backlog,
 	})
 	f.counts = report.New(report.Options{
 		Image: b.meta.Image, Replica: b.replicas.Lookup, NowMs: b.clock.NowMs, Counter: counter,
@@ -100,7 +98,12 @@ func (f *queueFeature) connect() {
 		ExpiryMs:           func() int64 { return min(b.clock.NowMs(), b.dirs.ExpiryMs()) },
 		Held:               b.offers.acknowledgedHeld,
 		CreateOffsetsTopic: func() { b.groups.Find("", b.config.Cluster.InterBrokerListener) },
-		Shares:             b.shares, Backlog: counter, Delay: f.delay, Slots: b.decompressionSlots, Schemas: f.schemas,
+		Shares:             b.shares, Backlog: counter, Delay: f.delay, Slots: b.decompressionSlots, Schemas: f.filter.Schemas,
+	})
+	f.indexes = keyindex.New(keyindex.Options{Image: b.meta.Image, Replicas: b.replicas, Slots: b.decompressionSlots, Logger: b.log})
+	f.lookups = lookup.New(lookup.Options{
+		Image: b.meta.Image, Replica: b.replicas.Lookup, Indexes: f.indexes, NowMs: b.clock.NowMs,
+		Shares: b.shares, Slots: b.decompressionSlots, Schemas: f.filter.Schemas, Quotas: b.quotas, Authorizer: b.authorizer,
 	})
 }
 
@@ -113,16 +116,11 @@ func (*queueFeature) calls() []extension.Kind {
 
 func (f *queueFeature) handlers() []extension.Handler {
 	all := append(f.delay.Handlers(f.b.data), counts.Call.Serve(extension.CodeOr(kerr.InvalidRequest), f.counts.Answer))
-	return append(all, lookup.Handlers(func() *lookup.Service { return f.lookups })...)
+	return append(all, f.lookups.Handlers()...)
 }
 
 func (f *queueFeature) start() {
-	b := f.b
-	f.indexes = keyindex.Start(keyindex.Options{Image: b.meta.Image, Replicas: b.replicas, Slots: b.decompressionSlots, Logger: b.log})
-	f.lookups = lookup.New(lookup.Options{
-		Image: b.meta.Image, Replica: b.replicas.Lookup, Indexes: f.indexes, NowMs: b.clock.NowMs,
-		Shares: b.shares, Slots: b.decompressionSlots, Schemas: f.schemas, Quotas: b.quotas, Authorizer: b.authorizer,
-	})
+	f.indexes.Start()
 	f.consumed.Start()
 	f.delay.Start()
 }
@@ -140,8 +138,6 @@ func (f *queueFeature) close() {
 	if f.consumed != nil {
 		f.consumed.Close()
 		f.delay.Close()
-	}
-	if f.indexes != nil {
 		f.indexes.Close()
 	}
 }

@@ -5,8 +5,6 @@ import (
 	"errors"
 	nethttp "net/http"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"millrace/broker/base/config"
 	"millrace/broker/base/extension"
 	"millrace/broker/base/metrics"
@@ -45,7 +43,7 @@ func (f *schemaFeature) ports() []http.Port {
 	}}
 }
 
-func (f *schemaFeature) declare() { registry.AddRules(&f.b.seams.rules) }
+func (*schemaFeature) declare(d *declarations) { registry.AddRules(&d.rules) }
 
 func (f *schemaFeature) open(o Options) (err error) {
 	b := f.b
@@ -59,7 +57,7 @@ func (f *schemaFeature) open(o Options) (err error) {
 	f.service, err = registry.New(registry.Options{
 		Config: c, ClusterID: b.clusterID, Version: o.Version, MaxBytes: b.memory.Schemas, Image: b.meta.Image,
 		Replica:      func(topic string, index int32) *replication.Partition { return b.replicas.Partition(topic, index) },
-		Call:         func(to int32, req kmsg.Request, done func(kmsg.Response, error)) { calls.client.Call(to, req, done) },
+		Call:         calls.Call,
 		SourceEnd:    func(ctx context.Context) (int64, error) { return b.offers.sourceSchemasEnd(ctx) },
 		FilterFields: func(filter string) []registry.Field { return b.offers.filterFields(filter) },
 		AwaitCurrent: b.client.AwaitCurrent, CreateTopic: b.forwarder.EnsureInternal,

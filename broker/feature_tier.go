@@ -2,14 +2,7 @@ package broker
 
 import (
 	"context"
-	"fmt"
-	"hash/fnv"
-	"strconv"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sys/unix"
-
-	"millrace/broker/base/clock"
 	"millrace/broker/base/config"
 	"millrace/broker/base/extension"
 	"millrace/broker/base/metrics"
@@ -20,7 +13,6 @@ import (
 	"millrace/broker/feature/tier/state"
 	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/feature/tier/tiers"
-	"millrace/segment"
 )
 
 // tierFeature wires tiered storage and backups.
@@ -36,22 +28,21 @@ func (f *tierFeature) check(ctx context.Context, r *preflight.Report) {
 	tier.CheckConfig(ctx, f.b.config, r)
 }
 
-func (f *tierFeature) declare() {
-	b := f.b
-	tier.AddRules(&b.seams.rules)
-	b.seams.changes[tier.Operation] = cluster.HandleChange(func(ctx context.Context, c state.Change) (any, error) {
-		return nil, tier.Commit(ctx, b.controller, c)
+func (f *tierFeature) declare(d *declarations) {
+	tier.AddRules(&d.rules)
+	d.changes[tier.Operation] = cluster.HandleChange(func(ctx context.Context, c state.Change) (any, error) {
+		return nil, tier.Commit(ctx, f.b.controller, c)
 	})
-	b.offers.discardRemote = state.Discard
+	d.discardRemote = state.Discard
 }
 
 func (f *tierFeature) open(Options) (err error) {
 	b := f.b
 	f.service, err = tier.New(tier.Options{
-		Config: tierconfig.StoreOf(b.config), MemoryBytes: b.memory.Tier, Place: placeOf(b.dirs.Opened), Image: b.meta.Image,
+		Config: tierconfig.StoreOf(b.config), MemoryBytes: b.memory.Tier, Place: tier.PlaceOf(b.dirs.Opened), Image: b.meta.Image,
 		Change:     tier.Sender(b.client),
-		Call:       func(broker int32, req kmsg.Request, done func(kmsg.Response, error)) { b.calls.Call(broker, req, done) }, // created later
-		Committing: func(index int32) ([]int64, bool) { return b.transactions.Committing(index) },                             // likewise
+		Call:       b.calls.Call,
+		Committing: func(index int32) ([]int64, bool) { return b.transactions.Committing(index) }, // created later
 		NowMs:      b.clock.NowMs, ExpiryMs: b.dirs.ExpiryMs, Logger: b.log,
 	})
 	if err != nil {
@@ -80,17 +71,4 @@ func (f *tierFeature) stop() {
 	if f.service != nil {
 		f.service.Close()
 	}
-}
-
-// placeOf identifies the log dirs and this boot of the machine.
-func placeOf(dirs []*segment.Dir) string {
-	h := fnv.New64a()
-	fmt.Fprint(h, clock.BootID())
-	for _, d := range dirs {
-		// The parent tells containers apart, which all use the same path. An error only makes it a new place.
-		var dir, parent unix.Stat_t
-		_, _ = unix.Stat(d.Path(), &dir), unix.Stat(d.Path()+"/..", &parent)
-		fmt.Fprintln(h, d.Path(), dir.Dev, parent.Dev, parent.Ino)
-	}
-	return strconv.FormatUint(h.Sum64(), 36)
 }

@@ -26,6 +26,7 @@ import (
 )
 
 // newFeatures returns the features of a node, in the order of their start. Each has its wiring in feature_NAME.go.
+// b is nil if only configs and calls will be called.
 func newFeatures(b *Broker) []feature {
 	return []feature{
 		&schemaFeature{b: b},
@@ -40,7 +41,7 @@ func Configs() *config.Table { return configTable() }
 
 var configTable = sync.OnceValue(func() *config.Table {
 	var extensions []config.Extension
-	for _, f := range newFeatures(new(Broker)) {
+	for _, f := range newFeatures(nil) {
 		extensions = append(extensions, f.configs())
 	}
 	return config.NewTable(extensions...)
@@ -48,10 +49,10 @@ var configTable = sync.OnceValue(func() *config.Table {
 
 // A feature connects one folder of feature/ to the node. It embeds noSteps, and implements the steps that it needs.
 type feature interface {
-	// configs is called before there is a node.
+	// configs is called before there is a node, so it must not use the Broker.
 	configs() config.Extension
-	// declare fills the seams that are needed before anything is open. It runs first, on every node, and does no I/O.
-	declare()
+	// declare is called on every node, several times, and must change nothing but its argument.
+	declare(*declarations)
 	// ports returns the HTTP listeners that the config asks for. It may be called before any step.
 	ports() []http.Port
 	// calls declares the feature's requests, on every node. It must not use the Broker.
@@ -59,16 +60,17 @@ type feature interface {
 	// check takes part in Check, which calls none of the later steps.
 	check(context.Context, *preflight.Report)
 
-	// The remaining steps run only on a node with the broker role, in this order.
+	// The remaining steps run only on a node with the broker role. Those from open to start run once, in this order.
 
 	// open fills the feature's part of b.seams. The metadata is up to date, but no partition is open.
 	open(Options) error
 	// connect creates what needs the replicas, the coordinators or another feature. No request has arrived yet.
-	connect()
+	connect(Options)
 	// handlers returns one handler for each of the calls.
 	handlers() []extension.Handler
 	// start begins the background work. The broker leads its partitions and knows the cluster's time.
 	start()
+	// metrics and checkHealth are called after start, on any goroutine.
 	metrics() []metrics.Metric
 	// checkHealth must not wait for a disk or for another node.
 	checkHealth(*condition.List)
@@ -80,11 +82,11 @@ type feature interface {
 type noSteps struct{}
 
 func (noSteps) configs() config.Extension                { return config.Extension{} }
-func (noSteps) declare()                                 {}
+func (noSteps) declare(*declarations)                    {}
 func (noSteps) ports() []http.Port                       { return nil }
 func (noSteps) check(context.Context, *preflight.Report) {}
 func (noSteps) open(Options) error                       { return nil }
-func (noSteps) connect()                                 {}
+func (noSteps) connect(Options)                          {}
 func (noSteps) calls() []extension.Kind                  { return nil }
 func (noSteps) handlers() []extension.Handler            { return nil }
 func (noSteps) start()                                   {}
@@ -93,11 +95,34 @@ func (noSteps) checkHealth(*condition.List)              {}
 func (noSteps) stop()                                    {}
 func (noSteps) close()                                   {}
 
-// seams holds what the features give to the core. Each type is declared by the package that calls it.
+// declarations holds the seams that are needed before the step open.
+type declarations struct {
+	rules            controller.Rules
+	changes          map[uint8]cluster.ChangeHandler
+	configRights     []access.ConfigRule
+	sideFilePrefixes []string // see logdirs.Dirs.Open
+
+	// discardRemote gives up what the remote store has of a partition whose log is cut at from. One feature offers it to the change
+	// handler of another.
+	discardRemote func(im *meta.Image, topic meta.ID, index int32, from int64) (changes []meta.Change, served bool)
+}
+
+// declared collects the declarations. The Broker does not keep them, so that no later step can add one that would be ignored.
+func (b *Broker) declared() declarations {
+	d := declarations{
+		changes:       map[uint8]cluster.ChangeHandler{},
+		discardRemote: func(*meta.Image, meta.ID, int32, int64) ([]meta.Change, bool) { return nil, false },
+	}
+	for _, f := range b.features {
+		f.declare(&d)
+	}
+	return d
+}
+
+// seams holds what the features give to the core in open. Each type is declared by the package that calls it.
 type seams struct {
 	// Check an append.
 	appendChecks []data.AppendCheck
-	rewrittenMs  func(topic string) int64 // see txn.Options
 
 	// Filter a read.
 	fetchFilter         data.Filter
@@ -108,24 +133,22 @@ type seams struct {
 	remoteLog replica.RemoteLog
 
 	// Hold back a deletion.
-	logPolicies      []replica.LogPolicy
-	sideFilePrefixes []string                     // set in declare; see logdirs.Dirs.Open
-	holdsTombstones  func() bool                  // see logdirs.Dirs.StartCleaner
-	progressStored   func(*replication.Partition) // see share.Options.Stored
-	raiseHold        func(ctx context.Context, p *replication.Partition, offset int64) error
-
-	// Extend the controller.
-	rules   controller.Rules
-	changes map[uint8]cluster.ChangeHandler
+	logPolicies     []replica.LogPolicy
+	holdsTombstones func() bool                  // see logdirs.Dirs.StartCleaner
+	progressStored  func(*replication.Partition) // see share.Options.Stored
+	raiseHold       func(ctx context.Context, p *replication.Partition, offset int64) error
 
 	// Answer a request; see also the steps calls and handlers.
-	configRights  []access.ConfigRule // set in declare
 	countLag      func(context.Context, []counts.Question) []counts.Answer
 	countShareLag func([]sharestate.Key) []int64
+
+	// Tell the transaction coordinator when a topic was rewritten; see txn.Options.RewrittenMs.
+	rewrittenMs func(topic string) int64
 }
 
 // offers holds what the features give to each other, in types that belong to none of them. A feature sets its fields in open.
-// Until then, and without that feature, a field has the default of newOffers.
+// The others read them from connect on, so the order of the features does not matter. Without its feature, a field
+// has the default of newOffers.
 type offers struct {
 	// admitDelayed returns an error if a topic may get no more copies of delayed records.
 	admitDelayed func(topic string) error
@@ -138,9 +161,6 @@ type offers struct {
 
 	// decoders turn the keys and values that have a schema ID into JSON. The default is nil.
 	decoders framing.Decoders
-
-	// discardRemote gives up what the remote store has of a partition whose log is cut at from. It is set in declare.
-	discardRemote func(im *meta.Image, topic meta.ID, index int32, from int64) (changes []meta.Change, served bool)
 
 	// filterFields returns the fields of keys and values that a filter names.
 	filterFields func(filter string) []filterField
@@ -166,7 +186,6 @@ func newOffers() offers {
 		deletionPaused:   func(*replication.Partition) bool { return false },
 		acknowledgedHeld: func() bool { return false },
 		remoteTimeMs:     func(*replication.Partition, int64) int64 { return 0 },
-		discardRemote:    func(*meta.Image, meta.ID, int32, int64) ([]meta.Change, bool) { return nil, false },
 		filterFields:     func(string) []filterField { return nil },
 		hasNoContent:     func(batch.Batch, *batch.Record) bool { return false },
 		hasRegistry:      func() bool { return false },

@@ -119,28 +119,15 @@ var (
 
 // callChannel has both ends of the calls between brokers that share a connection and its window.
 type callChannel struct {
-	window call.Window
 	client *call.Client
 	server *call.Server
 }
 
-// addCallChannel returns a channel whose ends prepareCalls will create. A feature may call it in open.
-func (b *Broker) addCallChannel(purpose peer.Purpose, window call.Window) *callChannel {
-	b.callChannels[purpose] = &callChannel{window: window}
-	return b.callChannels[purpose]
-}
-
-// prepareCalls creates both ends of the calls between brokers. They serve the rows of d that are marked BetweenBrokers.
-func (b *Broker) prepareCalls(d *dispatch.Dispatcher) {
-	shared := b.addCallChannel(peer.Call, b.memory.CallWindow(b.otherBrokers))
-	for purpose, c := range b.callChannels {
-		c.client, c.server = b.newCalls(d, purpose, c.window)
-	}
-	b.calls = shared.client
-}
-
-func (b *Broker) newCalls(d *dispatch.Dispatcher, purpose peer.Purpose, window call.Window) (*call.Client, *call.Server) {
-	s := call.NewServer(d.CallHandler, b.log)
+// addCallChannel creates both ends of a channel, which serve the APIs that are marked BetweenBrokers. A feature may call it in open,
+// but must not use the client before connect.
+func (b *Broker) addCallChannel(purpose peer.Purpose, window call.Window) *call.Client {
+	handlers := func(key, version int16) call.Handler { return b.callHandlers(key, version) } // set by listen
+	s := call.NewServer(handlers, b.log)
 	s.Window = window
 	dial := func(ctx context.Context, broker int32) (net.Conn, error) {
 		c, err := b.client.ReachBroker(ctx, broker, purpose)
@@ -149,9 +136,11 @@ func (b *Broker) newCalls(d *dispatch.Dispatcher, purpose peer.Purpose, window c
 		}
 		return c, nil
 	}
-	return call.NewClient(call.ClientOptions{
-		NodeID: b.config.NodeID, Dial: dial, Local: d.CallHandler, Timeout: callTimeout, Logger: b.log, Window: window,
-	}), s
+	client := call.NewClient(call.ClientOptions{
+		NodeID: b.config.NodeID, Dial: dial, Local: handlers, Timeout: callTimeout, Logger: b.log, Window: window,
+	})
+	b.callChannels[purpose] = &callChannel{client, s}
+	return client
 }
 
 // failCalls ends the calls to a broker now, instead of at their time limit.

@@ -10,9 +10,10 @@ import (
 	"millrace/segment/space"
 )
 
-// A LogPolicy adjusts the config of a topic's logs. It is the seam "hold back a deletion": a hold that it adds to c.Holds is in force
-// from the moment a log opens. It is called on any goroutine, also under Manager.mu. Its effect must depend neither on the order of
-// the policies, nor on other fields of t than Name, Internal and Config.
+// A LogPolicy adjusts the config of a topic's logs, with effect from the moment a log opens. It can hold back a deletion (c.Holds),
+// change the retention, refuse or limit appends (c.Refusal, c.AppendLimit), state that the broker copies records (c.CopiesRecords),
+// and have recovery remove side files (c.UnusedSideFiles). It is called on any goroutine, also under Manager.mu. Its effect must
+// depend neither on the order of the policies, nor on other fields of t than Name, Internal and Config.
 type LogPolicy func(t *meta.Topic, c *segment.LogConfig)
 
 // ErrQueueFull means that a partition has reached queue.max.bytes. A retry succeeds once it has less left to do.

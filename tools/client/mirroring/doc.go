@@ -1,4 +1,4 @@
-// Package mirroring sends the requests of package extension/mirrors, and summarizes their answers for the command line and the
+// Package mirroring sends the requests of package mirror/mirrors, and summarizes their answers for the command line and the
 // console.
 //
 // A query is repeated while its error is temporary. A command is sent once, because the broker goes on with it after its

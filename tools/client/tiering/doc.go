@@ -1,4 +1,4 @@
-// Package tiering sends the requests of package extension/tiers, and summarizes their answers for the command line and the console.
+// Package tiering sends the requests of package tier/tiers, and summarizes their answers for the command line and the console.
 //
 // A query is repeated while its error is temporary. A command is sent once, because the broker goes on with it after its
 // connection has failed.

@@ -60,20 +60,20 @@ func New(o Options) *Service {
 	return &Service{opts: o, searches: fair.NewSemaphore(maxSearches, maxUserSearches)}
 }
 
-// Handlers returns the handlers of the requests of package trace. The service need not exist before the first request.
-func Handlers(service func() *Service) []extension.Handler {
-	return []extension.Handler{serve(service, trace.FindCall, (*Service).Find), serve(service, trace.RecordCall, (*Service).Trace)}
+// Handlers returns the handlers of the requests of package trace.
+func (s *Service) Handlers() []extension.Handler {
+	return []extension.Handler{serve(s, trace.FindCall, s.Find), serve(s, trace.RecordCall, s.Trace)}
 }
 
 func serve[Q, A any](
-	service func() *Service, call extension.Call[Q, A], lookUp func(*Service, server.Client, string, Q) (A, error),
+	s *Service, call extension.Call[Q, A], lookUp func(server.Client, string, Q) (A, error),
 ) extension.Handler {
 	explain := func(err error) extension.Refusal {
 		return extension.Refusal{Code: data.ErrorCode(err), Message: err.Error()}
 	}
 	return call.Serve(explain, func(r *extension.Request, q Q) (A, error) {
-		answer, err := lookUp(service(), r.Client, r.Name, q)
-		r.Throttle = min(service().opts.Quotas.ChargeSearch(r.Client, 0), maxThrottle)
+		answer, err := lookUp(r.Client, r.Name, q)
+		r.Throttle = min(s.opts.Quotas.ChargeSearch(r.Client, 0), maxThrottle)
 		return answer, err
 	})
 }

@@ -72,14 +72,19 @@ func LogPolicy(t *meta.Topic, c *segment.LogConfig) {
 	}
 }
 
-// Start starts a Service.
-func Start(o Options) *Service {
-	s := &Service{opts: o, invalid: map[Index]span{}}
+// New returns a Service that indexes nothing before Start.
+func New(o Options) *Service {
+	s := &Service{opts: o, stop: func() {}, invalid: map[Index]span{}}
 	s.indexers = replica.NewRunner(o.Replicas, replica.Tasks[*indexer]{
 		Wanted: isIndexed,
 		Start:  func(_ *meta.Topic, p *replication.Partition) *indexer { return &indexer{replica: p} }, // refresh gives it its Index
 		Stop:   s.removeUnwantedFiles,
 	})
+	return s
+}
+
+// Start starts the service.
+func (s *Service) Start() {
 	var ctx context.Context
 	ctx, s.stop = context.WithCancel(context.Background())
 	s.running.Go(func() {
@@ -94,7 +99,6 @@ func Start(o Options) *Service {
 			}
 		}
 	})
-	return s
 }
 
 // Close stops the service and waits for the file in progress.
