@@ -20,7 +20,7 @@ import (
 //		}
 //		return data.Rules{Record: func(r batch.Record) error {
 //			if r.Key == nil {
-//				return fmt.Errorf("%w: record %d has no key", batch.ErrInvalidRecord, r.OffsetDelta)
+//				return fmt.Errorf("%w: the record at batch index %d has no key", batch.ErrInvalidRecord, r.OffsetDelta)
 //			}
 //			return nil
 //		}}

@@ -56,8 +56,8 @@ func (a *Attachments) attached() []any { return *a }
 // KeepOverrides adds to the owner's next overrides what its attachments must not lose. Those with such state have this method too.
 func (a *Attachments) KeepOverrides(next map[string]string) {
 	for _, v := range *a {
-		if keeper, ok := v.(interface{ KeepOverrides(map[string]string) }); ok {
-			keeper.KeepOverrides(next)
+		if stateful, ok := v.(interface{ KeepOverrides(map[string]string) }); ok {
+			stateful.KeepOverrides(next)
 		}
 	}
 }

@@ -94,7 +94,7 @@ func noteLeftBehind(n *notes, l link.Link, t mirrors.Topic) {
 		n.warn(t.Name, "the failover has left %s on the source", condition.Plural(t.LeftBehind, "record"))
 	default:
 		n.problem(t.Name, "the source has received %s since the promotion; move the producers, and copy the records with a consumer",
-condition.Plural(t.LeftBehind, "record"))
+			condition.Plural(t.LeftBehind, "record"))
 	}
 }
 
