@@ -81,6 +81,7 @@ var allowed = map[string][2]string{
 
 // prerequisites holds the configs without which another is refused.
 var prerequisites = map[string]map[string]string{
+	"queue.delay.max.ms": {"queue.features": "delay"},
 	"message.ttl.ms":     {"queue.features": "ttl"},
 	"queue.index.header": {"queue.features": "index"},
 }
@@ -178,6 +179,15 @@ func TestAStoredValueOutsideTodaysBoundsIsShown(t *testing.T) {
 	for _, e := range config.TopicEntries(mustLoad(t, nil), map[string]string{"segment.bytes": "14"}) {
 		if e.Name == "segment.bytes" && (e.Value == nil || *e.Value != "14") {
 			t.Errorf("got %s", line(e))
+		}
+	}
+}
+
+func TestClientsKnowEveryConfigOfTheServer(t *testing.T) {
+	known := slices.Concat(All().Broker.Options, All().Topic.Options, All().Group.Options)
+	for _, o := range slices.Concat(table.Broker.Options, table.Topic.Options, table.Group.Options) {
+		if !slices.ContainsFunc(known, func(k *config.Option) bool { return k.Name == o.Name }) {
+			t.Errorf("export and apply do not know %s; add its extension to table.go", o.Name)
 		}
 	}
 }

@@ -162,7 +162,7 @@ func wantConfigsAsDescribed(t *testing.T, b *broker.Broker, c *brokertest.Conn) 
 	if fieldAt(b, "memory.Connections") != int64(0) {
 		o := fieldAt(b, "server.o").(server.Options)
 		connections = min(o.MaxClients, int(o.MaxConnMemory/server.PlainConnBytes))
-		decompressed = fieldAt(b, "data.checker.MaxDecompressedBytes").(int)
+		decompressed = fieldAt(b, "data.opts.Checker.MaxDecompressedBytes").(int)
 	}
 	wantDescribed(t, values, "max.connections", connections)
 	wantDescribed(t, values, "max.decompressed.message.bytes", decompressed)
