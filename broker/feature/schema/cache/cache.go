@@ -23,6 +23,9 @@ const (
 	maxLoads    = 64
 	// maxLoadsOfOwner bounds those that wait to parse the schemas of one user.
 	maxLoadsOfOwner = 16
+	// requestLoad is what a look-up for a request counts towards those limits. Each request fetches its texts again, with its own rights,
+	// and the other users' calls to the registry wait behind them.
+	requestLoad = 4
 	// busyDelay is the pause of a caller that has found maxLoads in progress.
 	busyDelay  = 5 * time.Millisecond
 	entryBytes = 256

@@ -19,10 +19,10 @@ import (
 // lookUp asks the registry. Its error wraps schema.ErrUnavailable.
 func (c *Cache) lookUp(ctx context.Context, k key, before answer) (_ answer, err error) {
 	if c.shared != nil { // the texts of a schema have a few megabytes
-		if err := c.shared.waiting.Acquire(ctx, fair.UserOf(ctx), 1); err != nil {
+		if err := c.shared.waiting.Acquire(ctx, fair.UserOf(ctx), requestLoad); err != nil {
 			return answer{}, fmt.Errorf("%w: %v", schema.ErrUnavailable, err)
 		}
-		defer c.shared.waiting.Release(fair.UserOf(ctx), 1)
+		defer c.shared.waiting.Release(fair.UserOf(ctx), requestLoad)
 	}
 	a, id := answer{at: time.Now()}, k.id
 	if k.subject == "" {
