@@ -26,7 +26,7 @@ import (
 )
 
 // newFeatures returns the features of a node, in the order of their start. Each has its wiring in feature_NAME.go.
-// b is nil if only configs and calls will be called.
+// b may be nil if the caller uses only the methods configs and calls.
 func newFeatures(b *Broker) []feature {
 	return []feature{
 		&schemaFeature{b: b},
@@ -49,9 +49,9 @@ var configTable = sync.OnceValue(func() *config.Table {
 
 // A feature connects one folder of feature/ to the node. It embeds noSteps, and implements the steps that it needs.
 type feature interface {
-	// configs is called before there is a node, so it must not use the Broker.
+	// configs returns the feature's configs. There is no node yet, so it must not use the Broker.
 	configs() config.Extension
-	// declare is called on every node, several times, and must change nothing but its argument.
+	// declare adds the feature's rules. It runs on every node, several times, and must change nothing but its argument.
 	declare(*declarations)
 	// ports returns the HTTP listeners that the config asks for. It may be called before any step.
 	ports() []http.Port

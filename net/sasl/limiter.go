@@ -34,7 +34,7 @@ func FromNode(ctx context.Context, from netip.Addr) context.Context {
 	return context.WithValue(context.WithValue(ctx, nodeAddressKey{}, from), sourceKey{}, source{fair.Network(from), true})
 }
 
-// WithLongPassword says that the login of a node needs a password that is too long to be guessed. A proven node then has no limit.
+// WithLongPassword marks a node's password as too long to guess. Attempts are then unlimited at addresses where it has succeeded.
 func WithLongPassword(ctx context.Context) context.Context {
 	return context.WithValue(ctx, longPasswordKey{}, true)
 }
@@ -52,8 +52,8 @@ type account struct {
 	userHash uint64
 }
 
-// nodePause follows each wrong password from the address of a proven node with a short password. The node waits for its turn too,
-// so only a flood from its own machine keeps it out.
+// nodePause limits guesses of a node's short password at an address where it has succeeded: the next check waits this long after a
+// failure. The node's own logins wait in the same queue, so a flood of guesses from its machine can make them time out.
 const nodePause = 15 * time.Millisecond
 
 // maxProven bounds the memory of Limiter.proven.
