@@ -43,7 +43,7 @@ func exportCommand() *cobra.Command {
 		Use:   "export",
 		Short: "Print the topics, queues, configs, schemas, ACLs and quotas as YAML",
 		Long: "Print the file for `millrace apply`. It has no records, users or secrets. The command fails, and prints nothing,\n" +
-			"unless you may read everything in the selected sections.",
+			"unless you may read everything in the selected sections. An item that no file can hold is named under `omitted`.",
 		Example: "  millrace export > cluster.yaml\n  millrace export --only acls,roles",
 	}
 	only := addOnlyFlag(cmd)
