@@ -2,6 +2,9 @@ module millrace
 
 go 1.26.0
 
+// Earlier standard libraries have known vulnerabilities in code that Millrace calls.
+toolchain go1.27.3
+
 // Old certificate authorities have issued negative serial numbers, which Java accepts.
 godebug x509negativeserial=1
 

@@ -16,7 +16,9 @@ if [[ ! $VERSION =~ ^[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.]+)?(\+[0-9A-Za-z.]+)?$ 
 fi
 # With fixed times in the archives, a commit always gives the same checksums.
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || date +%s)}
-export VERSION SOURCE_DATE_EPOCH
+# A release has the standard library that go.mod names, whichever Go is installed.
+GOTOOLCHAIN=$(sed -n 's/^toolchain //p' go.mod)
+export VERSION SOURCE_DATE_EPOCH GOTOOLCHAIN
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
