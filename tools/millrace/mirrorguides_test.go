@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -94,34 +95,84 @@ func (g *guide) follow(heading string, before map[int]string) map[int]string {
 	return printed
 }
 
-// startKafka starts one node of Apache Kafka, and returns its address.
-func startKafka(t *testing.T, settings ...string) string {
-	sh, addr, controller := newShell(t), unusedAddress(t), unusedAddress(t)
+// configureKafka writes the properties of one node of Apache Kafka, whose log dir is data in the shell's directory.
+func configureKafka(t *testing.T, sh *shell, settings ...string) (addr, file string) {
+	addr, controller := unusedAddress(t), unusedAddress(t)
 	settings = slices.Concat(settings, []string{
 		"node.id=1", "process.roles=broker,controller", "controller.listener.names=CONTROLLER", "controller.quorum.voters=1@" + controller,
 		"listeners=PLAINTEXT://" + addr + ",CONTROLLER://" + controller, "log.dirs=" + sh.dir + "/data",
 		"group.initial.rebalance.delay.ms=0",
 		"offsets.topic.replication.factor=1", "offsets.topic.num.partitions=1", "log.cleaner.dedupe.buffer.size=8388608",
 	})
-	file := filepath.Join(sh.dir, "server.properties")
+	file = filepath.Join(sh.dir, "server.properties")
 	if err := os.WriteFile(file, []byte(strings.Join(settings, "\n")+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	kafka := sh.command(fmt.Sprintf("KAFKA_HEAP_OPTS='-Xmx384m -XX:TieredStopAtLevel=1' "+
-		"exec bench/peers/peers serve kafka %q GuideTestsKafkaSourceA >/dev/null", file))
-	kafka.Dir, kafka.Stderr, kafka.WaitDelay = "../..", os.Stderr, time.Second
-	if err := kafka.Start(); err != nil {
+	return addr, file
+}
+
+// startKafka runs Apache Kafka like serve.
+func startKafka(t *testing.T, sh *shell, addr, file string) (stop func()) {
+	peers, err := filepath.Abs("../../bench/peers/peers")
+	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = kafka.Wait() }) // the end of the test interrupts it
-	sh.run(fmt.Sprintf("until millrace topic list --brokers %s; do kill -0 %d; sleep 1; done", addr, kafka.Process.Pid))
-	return addr
+	return sh.serve(addr, fmt.Sprintf("env KAFKA_HEAP_OPTS='-Xmx384m -XX:TieredStopAtLevel=1' %q serve kafka %q GuideTestsKafkaSourceA", peers, file))
+}
+
+// serve starts a broker, and returns when it answers at addr. It stops cleanly at stop, or is killed at the end of the test.
+func (sh *shell) serve(addr, command string) (stop func()) {
+	broker := sh.command("exec " + strings.TrimSpace(command))
+	broker.Stderr, broker.WaitDelay = sh.t.Output(), time.Second
+	if err := broker.Start(); err != nil {
+		sh.t.Fatal(err)
+	}
+	stop = sync.OnceFunc(func() {
+		_ = broker.Process.Signal(syscall.SIGTERM)
+		_ = broker.Wait() // Java's status after a signal is not 0
+	})
+	sh.t.Cleanup(stop)
+	sh.run(fmt.Sprintf("until millrace topic list --brokers %s; do kill -0 %d; sleep 1; done", addr, broker.Process.Pid))
+	return stop
+}
+
+func TestTheGuideMovesASingleNodeInPlaceAndBack(t *testing.T) {
+	t.Parallel()
+	sh, copyAddr := newShell(t), unusedAddress(t)
+	addr, file := configureKafka(t, sh)
+	g := newGuide(t, "moving-from-kafka.md", addr, copyAddr, "sudo -u kafka ", "",
+		"/opt/kafka/config/server.properties", file, "/var/tmp/kafka-copy", "copy", "127.0.0.1:19092", copyAddr)
+	commandOf := func(heading string) string {
+		_, section, _ := strings.Cut(g.page, "# "+heading+"\n")
+		return g.examples.Replace(stepCommand.FindStringSubmatch(section)[1])
+	}
+	stop := startKafka(t, sh, addr, file)
+	g.do("millrace topic create orders --partitions 3 --brokers $A; write $A orders first; work $A orders; write $A orders unread")
+	g.do(commandOf("Check the configuration"))
+
+	stop()
+	g.do("cp -a " + sh.dir + "/data copy")
+	stop = startKafka(t, sh, addr, file)
+	stopCopy := g.serve(copyAddr, commandOf("Try Millrace on a copy"))
+	g.do(`for cluster in $A $B; do millrace topic list --brokers $cluster | grep orders; millrace group list --brokers $cluster | grep readers; done
+		copied orders; followed orders`)
+	stopCopy()
+
+	stop()
+	stop = g.serve(addr, commandOf("Switch to Millrace"))
+	g.do("write $A orders second; check $A orders; write $A orders third")
+
+	stop()
+	startKafka(t, sh, addr, file)
+	g.do("write $A orders fourth; check $A orders")
 }
 
 // The suite mirror follows the same steps with a login, and with Kafka Streams.
 func TestTheGuideMovesFromKafkaAndBack(t *testing.T) {
 	t.Parallel()
-	kafka := startKafka(t, "transaction.max.timeout.ms=3600000", "log.retention.ms=-1")
+	sh := newShell(t)
+	kafka, file := configureKafka(t, sh, "transaction.max.timeout.ms=3600000", "log.retention.ms=-1")
+	startKafka(t, sh, kafka, file)
 	const deletion = "millrace mirror delete kafka --yes"
 	g := newGuide(t, "moving-from-kafka.md", kafka, brokertest.Start(t, nil).Addr,
 		"kafka-1:9093", kafka, " --source-config /etc/millrace/kafka.properties", "", " --profile admin.properties", "",
