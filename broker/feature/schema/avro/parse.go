@@ -14,11 +14,8 @@ const maxNameBytes = 1000
 
 // Parse parses a schema that may use the named types of its imports. The error is a *schema.SyntaxError.
 func Parse(text string, imports []schema.Import) (schema.Schema, error) {
-	p, err := newParser(imports)
-	if err != nil {
-		return nil, err
-	}
-	root, err := p.parse(text)
+	var p parser
+	root, err := p.parseWithImports(text, imports, false)
 	if err != nil {
 		return nil, err
 	}
@@ -30,23 +27,20 @@ func Parse(text string, imports []schema.Import) (schema.Schema, error) {
 
 // Resolved returns a schema's text with each imported type defined where it is first used. The error is a *schema.SyntaxError.
 func Resolved(text string, imports []schema.Import) (string, error) {
-	p, err := newParser(imports)
-	if err != nil {
-		return "", err
-	}
-	p.inlines = true
-	_, err = p.parse(text)
+	var p parser
+	_, err := p.parseWithImports(text, imports, true)
 	return string(p.out), err
 }
 
-func newParser(imports []schema.Import) (*parser, error) {
-	p := &parser{types: map[name]definition{}}
+func (p *parser) parseWithImports(text string, imports []schema.Import, inlines bool) (*node, error) {
+	p.types = map[name]definition{}
 	for _, imported := range imports {
 		if _, err := p.parse(imported.Text); err != nil {
 			return nil, &schema.SyntaxError{Message: fmt.Sprintf("in the reference %q: %v", clip(imported.Name), err)}
 		}
 	}
-	return p, nil
+	p.inlines = inlines
+	return p.parse(text)
 }
 
 // parser builds nodes, and meanwhile prints the schema as Java's Schema.toString does.
@@ -73,22 +67,32 @@ type scope struct {
 	depth         int
 }
 
-func (p *parser) parse(source string) (*node, error) {
+func (p *parser) parse(source string) (_ *node, err error) {
+	defer func() {
+		switch r := recover().(type) {
+		case nil:
+		case *schema.SyntaxError:
+			err = r
+		default:
+			panic(r)
+		}
+	}()
 	v, err := parseSchemaJSON(source)
 	if err != nil {
 		return nil, err
 	}
 	p.texts++
 	p.source, p.out = source, slices.Grow(p.out[:0], len(source))
-	return p.parseType(v, scope{})
+	return p.parseType(v, scope{}), nil
 }
 
-func (p *parser) invalid(v *value, in scope, format string, args ...any) error {
+// fail does not return. As in go/parser, it panics with the error, which parse recovers.
+func (p *parser) fail(v *value, in scope, format string, args ...any) {
 	message := fmt.Sprintf(format, args...)
 	if in.field != "" {
 		message = fmt.Sprintf("field %s.%s: %s", clip(in.record), clip(in.field), message)
 	}
-	return schema.ErrorAt(p.source, int(v.offset), message)
+	panic(schema.ErrorAt(p.source, int(v.offset), message))
 }
 
 // keep copies a string, so that the schema does not hold on to its source.
@@ -150,20 +154,20 @@ func typeKeys(typeName string) []string {
 }
 
 // require returns a member that must be there, with one of the shapes.
-func (p *parser) require(v *value, in scope, key string, shapes shape, what string) (*value, error) {
+func (p *parser) require(v *value, in scope, key string, shapes shape, what string) *value {
 	member := v.get(key)
 	switch {
 	case member == nil:
-		return nil, p.invalid(v, in, "%q is missing", key)
+		p.fail(v, in, "%q is missing", key)
 	case member.shape&shapes == 0:
-		return nil, p.invalid(member, in, "%q must be %s, not %s", key, what, member)
+		p.fail(member, in, "%q must be %s, not %s", key, what, member)
 	}
-	return member, nil
+	return member
 }
 
 const typeShapes = shapeString | shapeArray | shapeObject
 
-func (p *parser) parseType(v *value, in scope) (*node, error) {
+func (p *parser) parseType(v *value, in scope) *node {
 	switch v.shape {
 	case shapeString:
 		return p.parseReference(v, in)
@@ -172,7 +176,8 @@ func (p *parser) parseType(v *value, in scope) (*node, error) {
 	case shapeObject:
 		return p.parseObject(v, in)
 	}
-	return nil, p.invalid(v, in, "a type must be a name in quotes, an object or an array, not %s", v)
+	p.fail(v, in, "a type must be a name in quotes, an object or an array, not %s", v)
+	return nil
 }
 
 // lookUp returns the type that a name means in a namespace, or nil. Like Java, it also tries the name without the namespace.
@@ -186,10 +191,10 @@ func (p *parser) lookUp(space, text string) *node {
 	return p.types[nameIn("", text)].node
 }
 
-func (p *parser) parseReference(v *value, in scope) (*node, error) {
+func (p *parser) parseReference(v *value, in scope) *node {
 	n := p.lookUp(in.space, v.text)
 	if n == nil {
-		return nil, p.invalid(v, in, "the type %s is not defined before this place or in a reference", v)
+		p.fail(v, in, "the type %s is not defined before this place or in a reference", v)
 	}
 	label := n.label()
 	if d := p.types[label]; p.inlines && n.named != nil && d.text != p.texts {
@@ -202,10 +207,10 @@ func (p *parser) parseReference(v *value, in scope) (*node, error) {
 		text = label.space + "." + text
 	}
 	p.out = rawjson.AppendJavaString(p.out, text)
-	return n, nil
+	return n
 }
 
-func (p *parser) parseUnion(v *value, in scope) (*node, error) {
+func (p *parser) parseUnion(v *value, in scope) *node {
 	n := p.newNode(kindUnion)
 	n.children = make([]*node, len(v.items))
 	p.memoryBytes += 8 * len(v.items)
@@ -215,29 +220,23 @@ func (p *parser) parseUnion(v *value, in scope) (*node, error) {
 	for i := range v.items {
 		item := &v.items[i]
 		if item.shape == shapeArray {
-			return nil, p.invalid(item, in, "a union cannot contain a union")
+			p.fail(item, in, "a union cannot contain a union")
 		}
 		p.out = appendComma(p.out, i)
-		branch, err := p.parseType(item, in)
-		if err != nil {
-			return nil, err
-		}
+		branch := p.parseType(item, in)
 		if labels[branch.label()] {
-			return nil, p.invalid(item, in, "the union has the type %s twice", clip(branch.label().String()))
+			p.fail(item, in, "the union has the type %s twice", clip(branch.label().String()))
 		}
 		labels[branch.label()], n.children[i] = true, branch
 		n.unique = n.unique&^branch.shape() | branch.shape()&^seen
 		seen |= branch.shape()
 	}
 	p.print("]")
-	return n, nil
+	return n
 }
 
-func (p *parser) parseObject(v *value, in scope) (*node, error) {
-	typeName, err := p.require(v, in, "type", shapeString, "the name of a type")
-	if err != nil {
-		return nil, err
-	}
+func (p *parser) parseObject(v *value, in scope) *node {
+	typeName := p.require(v, in, "type", shapeString, "the name of a type")
 	k := slices.Index(kindNames[:kindUnion], typeName.text)
 	if typeName.text == "error" {
 		k = int(kindRecord)
@@ -253,7 +252,7 @@ func (p *parser) parseObject(v *value, in scope) (*node, error) {
 	}
 	if n.kind == kindRecord || n.kind == kindArray || n.kind == kindMap {
 		if in.depth++; in.depth > schema.MaxDepth {
-			return nil, p.invalid(v, in, "types are nested more than %d deep", schema.MaxDepth)
+			p.fail(v, in, "types are nested more than %d deep", schema.MaxDepth)
 		}
 	}
 	p.out = rawjson.AppendJavaString(append(p.out, `{"type":`...), typeName.text)
@@ -261,9 +260,9 @@ func (p *parser) parseObject(v *value, in scope) (*node, error) {
 	case kindRecord, kindEnum, kindFixed:
 		return p.parseNamed(v, in, n.kind)
 	case kindArray:
-		n, err = p.parseCollection(v, in, kindArray, "items")
+		n = p.parseCollection(v, in, kindArray, "items")
 	case kindMap:
-		n, err = p.parseCollection(v, in, kindMap, "values")
+		n = p.parseCollection(v, in, kindMap, "values")
 	default:
 		n = &primitives[k]
 		if l := parseLogical(v, n); l.meaning != plain {
@@ -271,25 +270,18 @@ func (p *parser) parseObject(v *value, in scope) (*node, error) {
 			n.logical = l
 		}
 	}
-	if err != nil {
-		return nil, err
-	}
 	if p.printProperties(v, typeKeys(typeName.text)) || n.children != nil {
 		p.print("}")
 	} else {
 		p.out = rawjson.AppendJavaString(p.out[:start], typeName.text)
 	}
-	return n, nil
+	return n
 }
 
-func (p *parser) parseCollection(v *value, in scope, k kind, key string) (*node, error) {
-	member, err := p.require(v, in, key, typeShapes, "a type")
-	if err != nil {
-		return nil, err
-	}
+func (p *parser) parseCollection(v *value, in scope, k kind, key string) *node {
+	member := p.require(v, in, key, typeShapes, "a type")
 	p.print(`,"` + key + `":`)
-	item, err := p.parseType(member, in)
 	n := p.newNode(k)
-	n.children = []*node{item}
-	return n, err
+	n.children = []*node{p.parseType(member, in)}
+	return n
 }

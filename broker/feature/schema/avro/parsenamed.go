@@ -10,36 +10,29 @@ import (
 )
 
 // parseNamed parses a record, an enum or a fixed, whose type is printed already.
-func (p *parser) parseNamed(v *value, in scope, k kind) (*node, error) {
+func (p *parser) parseNamed(v *value, in scope, k kind) *node {
 	n := p.newNode(k)
-	n.named = &named{}
+	n.named = &named{name: p.parseName(v, in)}
 	p.memoryBytes += 160
-	var err error
-	if n.name, err = p.parseName(v, in); err != nil {
-		return nil, err
-	}
 	earlier := p.types[n.name]
 	if earlier.text == p.texts {
-		return nil, p.invalid(v, in, "the type %s is defined twice; use only its name here", clip(n.name.String()))
+		p.fail(v, in, "the type %s is defined twice; use only its name here", clip(n.name.String()))
 	}
 	p.types[n.name] = definition{n, p.texts, v}
 	p.printDoc(v)
 	switch k {
 	case kindRecord:
-		err = p.parseFields(v, in, n)
+		p.parseFields(v, in, n)
 	case kindEnum:
-		err = p.parseSymbols(v, in, n)
+		p.parseSymbols(v, in, n)
 	default:
-		err = p.parseSize(v, in, n)
-	}
-	if err != nil {
-		return nil, err
+		p.parseSize(v, in, n)
 	}
 	if earlier.node != nil && !sameDefinition(n, earlier.node) {
-		return nil, p.invalid(v, in, "a reference defines the type %s differently", clip(n.name.String()))
+		p.fail(v, in, "a reference defines the type %s differently", clip(n.name.String()))
 	}
 	p.printProperties(v, typeKeys(kindNames[k]))
-	aliases, err := p.parseAliases(v, in, func(text string) string {
+	aliases := p.parseAliases(v, in, func(text string) string {
 		alias := nameIn(n.name.space, text)
 		if alias.space == n.name.space {
 			return alias.simple
@@ -50,7 +43,7 @@ func (p *parser) parseNamed(v *value, in scope, k kind) (*node, error) {
 		n.aliases = append(n.aliases, nameIn(n.name.space, alias))
 	}
 	p.print("}")
-	return n, err
+	return n
 }
 
 func declaredName(v *value, in scope) name {
@@ -62,17 +55,14 @@ func declaredName(v *value, in scope) name {
 	return nameIn(space, text)
 }
 
-func (p *parser) parseName(v *value, in scope) (name, error) {
-	member, err := p.require(v, in, "name", shapeString, "a string")
-	if err != nil {
-		return name{}, err
-	}
+func (p *parser) parseName(v *value, in scope) name {
+	member := p.require(v, in, "name", shapeString, "a string")
 	n := declaredName(v, in)
 	switch {
 	case len(n.space) > maxNameBytes:
-		return n, p.invalid(v, in, "the namespace has more than %d bytes", maxNameBytes)
+		p.fail(v, in, "the namespace has more than %d bytes", maxNameBytes)
 	case n.space == "" && slices.Contains(kindNames[:len(primitives)], n.simple):
-		return n, p.invalid(member, in, "%s is the name of a primitive type", member)
+		p.fail(member, in, "%s is the name of a primitive type", member)
 	}
 	p.printMember("name", n.simple)
 	space := in.space
@@ -80,39 +70,36 @@ func (p *parser) parseName(v *value, in scope) (name, error) {
 		p.printMember("namespace", n.space)
 		space = p.keep(n.space)
 	}
-	return name{space, p.keep(n.simple)}, p.checkName(member, in, n.simple)
+	p.checkName(member, in, n.simple)
+	return name{space, p.keep(n.simple)}
 }
 
 // checkName makes sure, among other things, that a name needs no escapes in JSON.
-func (p *parser) checkName(v *value, in scope, text string) error {
+func (p *parser) checkName(v *value, in scope, text string) {
 	valid := text != ""
 	for i, r := range text {
 		valid = valid && (r == '_' || unicode.IsLetter(r) || i > 0 && unicode.IsDigit(r))
 	}
 	switch {
 	case !valid:
-		return p.invalid(v, in, "the name %s must start with a letter or '_', and have only letters, digits and '_'", v)
+		p.fail(v, in, "the name %s must start with a letter or '_', and have only letters, digits and '_'", v)
 	case len(text) > maxNameBytes:
-		return p.invalid(v, in, "a name has more than %d bytes", maxNameBytes)
+		p.fail(v, in, "a name has more than %d bytes", maxNameBytes)
 	}
-	return nil
 }
 
 // parseAliases returns and prints the distinct aliases, each as shorten writes it.
-func (p *parser) parseAliases(v *value, in scope, shorten func(string) string) ([]string, error) {
+func (p *parser) parseAliases(v *value, in scope, shorten func(string) string) []string {
 	if v.get("aliases") == nil {
-		return nil, nil
+		return nil
 	}
-	list, err := p.require(v, in, "aliases", shapeArray|shapeNull, "an array")
-	if err != nil {
-		return nil, err
-	}
+	list := p.require(v, in, "aliases", shapeArray|shapeNull, "an array")
 	var aliases []string
 	seen := map[string]bool{}
 	for i := range list.items {
 		item := &list.items[i]
 		if item.shape != shapeString || len(item.text) > 2*maxNameBytes {
-			return nil, p.invalid(item, in, "the alias %s is not a name", item)
+			p.fail(item, in, "the alias %s is not a name", item)
 		}
 		if alias := shorten(item.text); !seen[alias] {
 			seen[alias] = true
@@ -122,48 +109,33 @@ func (p *parser) parseAliases(v *value, in scope, shorten func(string) string) (
 	if aliases != nil {
 		p.printList("aliases", aliases)
 	}
-	return aliases, nil
+	return aliases
 }
 
-func (p *parser) parseFields(v *value, in scope, n *node) error {
-	list, err := p.require(v, in, "fields", shapeArray, "an array")
-	if err != nil {
-		return err
-	}
+func (p *parser) parseFields(v *value, in scope, n *node) {
+	list := p.require(v, in, "fields", shapeArray, "an array")
 	count := len(list.items)
 	n.members, n.fields, n.children = make([]string, count), make([]field, count), make([]*node, count)
 	p.memoryBytes += 48 * count
 	p.print(`,"fields":[`)
 	for i := range list.items {
 		p.out = appendComma(p.out, i)
-		if err := p.parseField(&list.items[i], scope{space: n.name.space, record: n.name.simple, depth: in.depth}, n, i); err != nil {
-			return err
-		}
+		p.parseField(&list.items[i], scope{space: n.name.space, record: n.name.simple, depth: in.depth}, n, i)
 	}
 	p.print("]")
-	return p.sortMembers(list, in, n)
+	p.sortMembers(list, in, n)
 }
 
-func (p *parser) parseField(v *value, in scope, record *node, i int) error {
+func (p *parser) parseField(v *value, in scope, record *node, i int) {
 	if v.shape != shapeObject {
-		return p.invalid(v, in, "a field must be an object, not %s", v)
+		p.fail(v, in, "a field must be an object, not %s", v)
 	}
-	member, err := p.require(v, in, "name", shapeString, "a string")
-	if err != nil {
-		return err
-	}
-	if err := p.checkName(member, in, member.text); err != nil {
-		return err
-	}
+	member := p.require(v, in, "name", shapeString, "a string")
+	p.checkName(member, in, member.text)
 	in.field, record.members[i] = member.text, p.keep(member.text)
-	if member, err = p.require(v, in, "type", typeShapes, "a type"); err != nil {
-		return err
-	}
+	member = p.require(v, in, "type", typeShapes, "a type")
 	p.out = append(rawjson.AppendJavaString(append(p.out, `{"name":`...), in.field), `,"type":`...)
-	n, err := p.parseType(member, in)
-	if err != nil {
-		return err
-	}
+	n := p.parseType(member, in)
 	record.children[i] = n
 	p.printDoc(v)
 	if member = v.get("default"); member != nil {
@@ -175,13 +147,12 @@ func (p *parser) parseField(v *value, in scope, record *node, i int) error {
 		case "descending", "ignore":
 			p.printMember("order", order)
 		default:
-			return p.invalid(v.get("order"), in, "the order must be ascending, descending or ignore")
+			p.fail(v.get("order"), in, "the order must be ascending, descending or ignore")
 		}
 	}
-	record.fields[i].aliases, err = p.parseAliases(v, in, func(text string) string { return text })
+	record.fields[i].aliases = p.parseAliases(v, in, func(text string) string { return text })
 	p.printProperties(v, fieldKeys)
 	p.print("}")
-	return err
 }
 
 // parseDefault prints a default and returns its JSON. Java takes a number in quotes for the default of a float or a double.
@@ -199,37 +170,29 @@ func (p *parser) parseDefault(v value, n *node) string {
 	return string(p.out[start:])
 }
 
-func (p *parser) parseSymbols(v *value, in scope, n *node) error {
-	list, err := p.require(v, in, "symbols", shapeArray, "an array")
-	if err != nil {
-		return err
-	}
+func (p *parser) parseSymbols(v *value, in scope, n *node) {
+	list := p.require(v, in, "symbols", shapeArray, "an array")
 	n.members = make([]string, len(list.items))
 	for i := range list.items {
 		item := &list.items[i]
 		if item.shape != shapeString {
-			return p.invalid(item, in, "a symbol must be a string, not %s", item)
+			p.fail(item, in, "a symbol must be a string, not %s", item)
 		}
-		if err := p.checkName(item, in, item.text); err != nil {
-			return err
-		}
+		p.checkName(item, in, item.text)
 		n.members[i] = p.keep(item.text)
 	}
 	p.printList("symbols", n.members)
-	if err := p.sortMembers(list, in, n); err != nil {
-		return err
-	}
+	p.sortMembers(list, in, n)
 	if symbol, ok := v.getString("default"); ok {
 		if n.member(symbol) < 0 {
-			return p.invalid(v.get("default"), in, "the default %s is not a symbol of the %s", v.get("default"), n)
+			p.fail(v.get("default"), in, "the default %s is not a symbol of the %s", v.get("default"), n)
 		}
 		n.open = true
 		p.printMember("default", symbol)
 	}
-	return nil
 }
 
-func (p *parser) sortMembers(list *value, in scope, n *node) error {
+func (p *parser) sortMembers(list *value, in scope, n *node) {
 	n.sorted = make([]int32, len(n.members))
 	for i := range n.sorted {
 		n.sorted[i] = int32(i)
@@ -237,25 +200,20 @@ func (p *parser) sortMembers(list *value, in scope, n *node) error {
 	slices.SortFunc(n.sorted, func(a, b int32) int { return strings.Compare(n.members[a], n.members[b]) })
 	for i := 1; i < len(n.sorted); i++ {
 		if a, b := n.sorted[i-1], n.sorted[i]; n.members[a] == n.members[b] {
-			return p.invalid(&list.items[max(a, b)], in, "the %s has %q twice", n, clip(n.members[a]))
+			p.fail(&list.items[max(a, b)], in, "the %s has %q twice", n, clip(n.members[a]))
 		}
 	}
-	return nil
 }
 
-func (p *parser) parseSize(v *value, in scope, n *node) error {
-	member, err := p.require(v, in, "size", shapeNumber, "a number")
-	if err != nil {
-		return err
-	}
+func (p *parser) parseSize(v *value, in scope, n *node) {
+	member := p.require(v, in, "size", shapeNumber, "a number")
 	size, err := strconv.ParseUint(member.text, 10, 31)
 	if err != nil {
-		return p.invalid(member, in, "the size must be a whole number from 0 to 2147483647, not %s", member)
+		p.fail(member, in, "the size must be a whole number from 0 to 2147483647, not %s", member)
 	}
 	n.size = int(size)
 	n.logical = parseLogical(v, n)
 	p.print(`,"size":` + member.text)
-	return nil
 }
 
 // sameDefinition reports whether two definitions have the same encoding. The named types in them are compared where they are defined.
