@@ -46,15 +46,14 @@ func (r *request) readCandidate() (*candidate, error) {
 	case len(x.Text) > schema.MaxBytes || len(x.Metadata)+len(x.RuleSet) > maxMetadataBytes:
 		return nil, errSchemaTooLarge
 	}
-	var imports []schema.Import
 	var config catalog.Settings
-	err := r.term.read(func(c *catalog.Catalog) (err error) {
+	imports, err := read(r.term, func(c *catalog.Catalog) ([]schema.Import, error) {
 		x.versions, x.revisions = slices.Clone(c.Versions(r.subject)), revisionsOf(c, r.subject)
 		config, x.level, x.mode = configOf(c, r.subject), levelOf(c, r.subject), modeOf(c, r.subject)
-		if err = x.fixReferences(c); err == nil {
-			imports, err = resolve(c, x.Definition)
+		if err := x.fixReferences(c); err != nil {
+			return nil, err
 		}
-		return err
+		return resolve(c, x.Definition)
 	})
 	if err != nil {
 		return nil, err
@@ -132,12 +131,8 @@ func (r *request) parseStored(d schema.Definition) (schema.Schema, error) {
 	return formats.Parse(d, imports)
 }
 
-func (r *request) importsOf(d schema.Definition) (imports []schema.Import, _ error) {
-	err := r.term.read(func(c *catalog.Catalog) (err error) {
-		imports, err = resolve(c, d)
-		return err
-	})
-	return imports, err
+func (r *request) importsOf(d schema.Definition) ([]schema.Import, error) {
+	return read(r.term, func(c *catalog.Catalog) ([]schema.Import, error) { return resolve(c, d) })
 }
 
 func digestOf(d schema.Definition) catalog.Digest { return catalog.Content{Definition: d}.Digest() }
@@ -188,26 +183,18 @@ func (r *request) formsOf(s *catalog.Schema) (*catalog.Forms, error) {
 	return forms, nil
 }
 
-func (r *request) lookUp() (any, error) {
-	var found *catalog.Version
-	err := r.inSlot(func() error {
-		if _, err := r.listedVersions(); err != nil {
-			return err
-		}
-		x, err := r.readCandidate()
-		if err == nil {
-			found, err = r.findSame(x, false)
-		}
-		if err == nil && found == nil && r.flag("deleted") {
-			found, err = r.findSame(x, true)
-		}
-		if err == nil && found == nil {
-			err = refuse(schemas.SchemaNotFound, "Schema not found")
-		}
-		return err
-	})
-	if err != nil {
+func (r *request) lookUp() (any, error) { return r.describeFound(inSlot(r, r.findPosted)) }
+
+func (r *request) findPosted() (found *catalog.Version, _ error) {
+	if _, err := r.listedVersions(); err != nil {
 		return nil, err
 	}
-	return r.formatted(describeVersion(found))
+	x, err := r.readCandidate()
+	if err == nil {
+		found, err = r.findSame(x, false)
+	}
+	if err == nil && found == nil && r.flag("deleted") {
+		found, err = r.findSame(x, true)
+	}
+	return found, err
 }

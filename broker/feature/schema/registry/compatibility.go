@@ -83,20 +83,19 @@ func appendReasons(messages []string, reasons []schema.Incompatibility, roles st
 }
 
 func (r *request) testCompatibility() (any, error) {
-	var messages []string
-	err := r.inSlot(func() error {
+	messages, err := inSlot(r, func() ([]string, error) {
 		x, err := r.readCandidate()
 		if err != nil {
-			return err
+			return nil, err
 		}
 		priors, err := r.priorsToTest(x)
 		if len(priors) > 0 {
 			err = cmp.Or(err, x.invalid)
 		}
-		if err == nil {
-			messages, err = r.conflicts(x, priors)
+		if err != nil {
+			return nil, err
 		}
-		return err
+		return r.conflicts(x, priors)
 	})
 	verdict := schemas.Verdict{Compatible: len(messages) == 0}
 	if r.flag("verbose") {
@@ -106,7 +105,7 @@ func (r *request) testCompatibility() (any, error) {
 }
 
 // priorsToTest returns the version in the path. Without one, it returns those that a registration would compare with.
-func (r *request) priorsToTest(x *candidate) (priors []*catalog.Version, _ error) {
+func (r *request) priorsToTest(x *candidate) ([]*catalog.Version, error) {
 	if r.version == "" {
 		same, err := r.findSame(x, false)
 		if same != nil || err != nil {
@@ -117,10 +116,6 @@ func (r *request) priorsToTest(x *candidate) (priors []*catalog.Version, _ error
 	if n, _ := r.versionName(); n.Number == latest && !hasLive(x.versions) { // any schema can be the first
 		return nil, nil
 	}
-	err := r.term.read(func(c *catalog.Catalog) error {
-		v, err := r.findVersion(c, false)
-		priors = []*catalog.Version{v}
-		return err
-	})
-	return priors, err
+	v, err := r.namedVersion(false)
+	return []*catalog.Version{v}, err
 }

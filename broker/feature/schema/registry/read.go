@@ -37,15 +37,13 @@ func (r *request) schemaID() (schema.ID, bool) {
 }
 
 // withSchema calls f with the schema that the path names, while the catalog does not change.
-func (r *request) withSchema(f func(*catalog.Catalog, *catalog.Schema)) error {
+func withSchema[T any](r *request, f func(*catalog.Catalog, *catalog.Schema) T) (T, error) {
 	id, valid := r.schemaID()
-	return r.term.read(func(c *catalog.Catalog) error {
-		s := c.Schema(id)
-		if s == nil || !valid {
-			return r.schemaNotFound(c.HighestID())
+	return read(r.term, func(c *catalog.Catalog) (none T, _ error) {
+		if s := c.Schema(id); s != nil && valid {
+			return f(c, s), nil
 		}
-		f(c, s)
-		return nil
+		return none, r.schemaNotFound(c.HighestID())
 	})
 }
 
@@ -55,57 +53,54 @@ func (r *request) schemaNotFound(highest int32) error {
 	return missing
 }
 
-func (r *request) getSchema() (any, error) {
-	var answer struct {
-		schemas.Version
-		MaxID int32 `json:"maxId,omitempty"`
-	}
-	err := r.withSchema(func(c *catalog.Catalog, s *catalog.Schema) {
-		answer.Version = describeSchema(s)
+type describedSchema struct {
+	schemas.Version
+	MaxID int32 `json:"maxId,omitempty"`
+}
+
+func (r *request) describeNamedSchema() (describedSchema, error) {
+	answer, err := withSchema(r, func(c *catalog.Catalog, s *catalog.Schema) describedSchema {
+		answer := describedSchema{Version: describeSchema(s)}
 		if r.from == nil {
 			answer.Owner = s.Owner.String()
 		}
 		if r.flag("fetchMaxId") {
 			answer.MaxID = c.HighestID()
 		}
+		return answer
 	})
 	if err == nil {
-		answer.Version, err = r.formatted(answer.Version)
+		answer.Text, err = r.formatted(answer.Definition)
 	}
 	return answer, err
 }
 
+func (r *request) getSchema() (any, error) { return r.describeNamedSchema() }
+
 func (r *request) getSchemaText() (any, error) {
-	var v schemas.Version
-	err := r.withSchema(func(_ *catalog.Catalog, s *catalog.Schema) { v = describeSchema(s) })
-	if err == nil {
-		v, err = r.formatted(v)
-	}
-	return plainText(v.Text), err
+	s, err := r.describeNamedSchema()
+	return plainText(s.Text), err
 }
 
-// formatted replaces the text of a Protobuf schema with its descriptor, or inlines the references of an Avro schema, if the request
-// asks for that.
-func (r *request) formatted(v schemas.Version) (_ schemas.Version, err error) {
+// formatted returns the text of a schema. If the request asks for it, that is the descriptor of a Protobuf schema, or an Avro schema
+// with its references inlined.
+func (r *request) formatted(d schema.Definition) (string, error) {
 	switch format := strings.ToLower(r.query.Get("format")); {
-	case format == "serialized" && v.Type == schema.Protobuf:
-		err = r.inSlot(func() error {
-			parsed, err := r.parseStored(v.Definition)
-			if err == nil {
-				v.Text = protobuf.Serialized(parsed)
-			}
-			return err
+	case format == "serialized" && d.Type == schema.Protobuf:
+		return inSlot(r, func() (string, error) {
+			parsed, err := r.parseStored(d)
+			return protobuf.Serialized(parsed), err
 		})
-	case format == "resolved" && v.Language() == schema.Avro && len(v.References) > 0:
-		err = r.inSlot(func() error {
-			imports, err := r.importsOf(v.Definition)
-			if err == nil {
-				v.Text, err = avro.Resolved(v.Text, imports)
+	case format == "resolved" && d.Language() == schema.Avro && len(d.References) > 0:
+		return inSlot(r, func() (string, error) {
+			imports, err := r.importsOf(d)
+			if err != nil {
+				return "", err
 			}
-			return err
+			return avro.Resolved(d.Text, imports)
 		})
 	}
-	return v, err
+	return d.Text, nil
 }
 
 type subjectVersion struct {
@@ -114,14 +109,14 @@ type subjectVersion struct {
 }
 
 // usesOfSchema returns the versions with the schema that the caller may see, in order.
-func (r *request) usesOfSchema() (uses []subjectVersion, _ error) {
+func (r *request) usesOfSchema() ([]subjectVersion, error) {
 	if r.from != nil {
 		if r.work.Acquire(r.ctx, r.from.user(), 1) != nil {
 			return nil, errBusy
 		}
 		defer r.work.Release(r.from.user(), 1)
 	}
-	err := r.withSchema(func(c *catalog.Catalog, s *catalog.Schema) {
+	uses, err := withSchema(r, func(c *catalog.Catalog, s *catalog.Schema) (uses []subjectVersion) {
 		versions := c.Uses(s)
 		if r.query.Has(schemas.OnlySubject) {
 			versions = slices.Values(c.Versions(r.query.Get(schemas.OnlySubject)))
@@ -131,6 +126,7 @@ func (r *request) usesOfSchema() (uses []subjectVersion, _ error) {
 				uses = append(uses, subjectVersion{v.Subject, v.Number})
 			}
 		}
+		return uses
 	})
 	uses = slices.DeleteFunc(uses, func(u subjectVersion) bool { return !r.maySee(u.Subject) })
 	slices.SortFunc(uses, func(a, b subjectVersion) int {
@@ -167,25 +163,24 @@ func (r *request) getSubjectsOfSchema() (any, error) {
 	return page(r, slices.Compact(names))
 }
 
-func (r *request) getIDsOfSchema() (answer any, _ error) {
-	err := r.withSchema(func(_ *catalog.Catalog, s *catalog.Schema) { answer = []map[string]any{{"context": ".", "id": s.ID}} })
-	return answer, err
+func (r *request) getIDsOfSchema() (any, error) {
+	return withSchema(r, func(_ *catalog.Catalog, s *catalog.Schema) any { return []map[string]any{{"context": ".", "id": s.ID}} })
 }
 
 // subjects returns the subjects with the request's prefix that have a version to list and that the caller may see, in order.
-func (r *request) subjects() (names []string) {
+func (r *request) subjects() []string {
 	prefix := strings.TrimPrefix(strings.TrimPrefix(r.query.Get("subjectPrefix"), anyContext), defaultContext)
 	onlyDeleted, after := r.flag("deletedOnly"), r.query.Get(schemas.After)
 	if after != "" {
 		r.query.Del("offset")
 	}
-	_ = r.term.read(func(c *catalog.Catalog) error {
+	names, _ := read(r.term, func(c *catalog.Catalog) (names []string, _ error) {
 		for name := range c.Subjects() {
 			if versions := c.Versions(name); strings.HasPrefix(name, prefix) && slices.ContainsFunc(versions, r.lists) && !(onlyDeleted && hasLive(versions)) {
 				names = append(names, name)
 			}
 		}
-		return nil
+		return names, nil
 	})
 	names = slices.DeleteFunc(names, func(name string) bool { return name <= after || !r.maySee(name) })
 	slices.Sort(names)
@@ -200,19 +195,14 @@ func filter(versions []*catalog.Version, fits func(*catalog.Version) bool) []*ca
 	return slices.DeleteFunc(slices.Clone(versions), func(v *catalog.Version) bool { return !fits(v) })
 }
 
-func (r *request) listSubjects() (names any, _ error) {
-	err := r.inSlot(func() (err error) {
-		names, err = page(r, r.subjects())
-		return err
-	})
-	return names, err
+func (r *request) listSubjects() (any, error) {
+	return inSlot(r, func() (any, error) { return page(r, r.subjects()) })
 }
 
 func (r *request) listSchemas() (any, error) {
-	var all []*catalog.Version
-	err := r.inSlot(func() error {
+	all, err := inSlot(r, func() ([]*catalog.Version, error) {
 		names := r.subjects()
-		return r.term.read(func(c *catalog.Catalog) error {
+		return read(r.term, func(c *catalog.Catalog) (all []*catalog.Version, _ error) {
 			for _, name := range names {
 				versions := filter(c.Versions(name), r.lists)
 				if r.flag("latestOnly") {
@@ -220,7 +210,7 @@ func (r *request) listSchemas() (any, error) {
 				}
 				all = append(all, versions...)
 			}
-			return nil
+			return all, nil
 		})
 	})
 	if err != nil {
@@ -240,14 +230,13 @@ func (r *request) subjectNotFound() error {
 }
 
 // listedVersions returns the versions of the request's subject that its parameters select. There is at least one.
-func (r *request) listedVersions() (versions []*catalog.Version, _ error) {
-	err := r.term.read(func(c *catalog.Catalog) error {
-		if versions = filter(c.Versions(r.subject), r.lists); len(versions) == 0 {
-			return r.subjectNotFound()
+func (r *request) listedVersions() ([]*catalog.Version, error) {
+	return read(r.term, func(c *catalog.Catalog) ([]*catalog.Version, error) {
+		if versions := filter(c.Versions(r.subject), r.lists); len(versions) > 0 {
+			return versions, nil
 		}
-		return nil
+		return nil, r.subjectNotFound()
 	})
-	return versions, err
 }
 
 func numbersOf(versions []*catalog.Version) (numbers []int32) {
@@ -286,14 +275,12 @@ func (r *request) versionName() (catalog.Name, error) {
 
 // find returns a version whose number may be latest, or nil.
 func find(c *catalog.Catalog, n catalog.Name, alsoDeleted bool) *catalog.Version {
+	candidates := c.Versions(n.Subject)
 	if n.Number != latest {
-		if v := c.Version(n); v != nil && (alsoDeleted || !v.Deleted) {
-			return v
-		}
-		return nil
+		candidates = []*catalog.Version{c.Version(n)}
 	}
-	for _, v := range slices.Backward(c.Versions(n.Subject)) {
-		if alsoDeleted || !v.Deleted {
+	for _, v := range slices.Backward(candidates) {
+		if v != nil && (alsoDeleted || !v.Deleted) {
 			return v
 		}
 	}
@@ -315,40 +302,41 @@ func (r *request) findVersion(c *catalog.Catalog, alsoDeleted bool) (*catalog.Ve
 	return nil, refuse(schemas.VersionNotFound, "Version %d not found.", n.Number)
 }
 
-func (r *request) describeNamedVersion() (answer schemas.Version, _ error) {
-	err := r.term.read(func(c *catalog.Catalog) error {
-		v, err := r.findVersion(c, r.flag("deleted"))
-		if err == nil {
-			answer = describeVersion(v)
-		}
-		return err
-	})
-	if err == nil {
-		answer, err = r.formatted(answer)
+func (r *request) namedVersion(alsoDeleted bool) (*catalog.Version, error) {
+	return read(r.term, func(c *catalog.Catalog) (*catalog.Version, error) { return r.findVersion(c, alsoDeleted) })
+}
+
+// describeFound answers with the result of a search, which is nil if no version fits. It must not be called in a slot.
+func (r *request) describeFound(v *catalog.Version, err error) (schemas.Version, error) {
+	if err != nil || v == nil {
+		return schemas.Version{}, cmp.Or[error](err, refuse(schemas.SchemaNotFound, "Schema not found"))
 	}
+	answer := describeVersion(v)
+	answer.Text, err = r.formatted(v.Definition)
 	return answer, err
 }
 
-func (r *request) getVersion() (any, error) { return r.describeNamedVersion() }
+func (r *request) getVersion() (any, error) {
+	return r.describeFound(r.namedVersion(r.flag("deleted")))
+}
 
 func (r *request) getVersionText() (any, error) {
-	v, err := r.describeNamedVersion()
+	v, err := r.describeFound(r.namedVersion(r.flag("deleted")))
 	return plainText(v.Text), err
 }
 
 func (r *request) listReferrers() (any, error) {
-	var ids []int32
-	err := r.term.read(func(c *catalog.Catalog) error {
+	ids, err := read(r.term, func(c *catalog.Catalog) (ids []int32, _ error) {
 		v, err := r.findVersion(c, true)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		for referrer := range c.Referrers(v.Name) {
 			if r.lists(referrer) {
 				ids = append(ids, referrer.ID)
 			}
 		}
-		return nil
+		return ids, nil
 	})
 	if err != nil {
 		return nil, err
@@ -364,8 +352,7 @@ func (r *request) getByMetadata() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var found *catalog.Version
-	err = r.inSlot(func() error {
+	return r.describeFound(inSlot(r, func() (*catalog.Version, error) {
 		for _, v := range slices.Backward(versions) {
 			var metadata struct{ Properties map[string]string }
 			_ = json.Unmarshal(v.Metadata, &metadata) // other metadata has no properties
@@ -375,14 +362,9 @@ func (r *request) getByMetadata() (any, error) {
 				matches = ok && value == values[i]
 			}
 			if matches {
-				found = v
-				return nil
+				return v, nil
 			}
 		}
-		return refuse(schemas.SchemaNotFound, "Schema not found")
-	})
-	if err != nil {
-		return nil, err
-	}
-	return r.formatted(describeVersion(found))
+		return nil, nil
+	}))
 }

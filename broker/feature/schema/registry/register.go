@@ -48,18 +48,17 @@ func (r *request) register() (any, error) {
 
 func (r *request) tryRegister() (answer registered, _ error) {
 	var x *candidate
-	var same *catalog.Version
-	err := r.inSlot(func() (err error) {
+	same, err := inSlot(r, func() (_ *catalog.Version, err error) {
 		if x, err = r.readCandidate(); err != nil {
-			return err
+			return nil, err
 		}
-		if same, err = r.findSame(x, false); err != nil || same != nil {
-			return err
+		if same, err := r.findSame(x, false); err != nil || same != nil {
+			return same, err
 		}
 		if x.invalid != nil {
-			return x.invalid
+			return nil, x.invalid
 		}
-		return r.checkNew(x)
+		return nil, r.checkNew(x)
 	})
 	if err != nil {
 		return answer, err
@@ -83,12 +82,10 @@ func (r *request) tryRegister() (answer registered, _ error) {
 		return r.owned(t.catalog.Add(name, answer.ID, guid, x.Content, r.store.origin(t), cmp.Or(x.wanted.TimeMs, r.opts.NowMs()))), nil
 	})
 	answer.Version = name.Number
-	_ = r.term.read(func(c *catalog.Catalog) error {
-		if v := c.Version(name); v != nil && v.ID == answer.ID { // unless the leadership has just ended
-			answer = registeredAs(v)
-		}
-		return nil
-	})
+	v, _ := read(r.term, func(c *catalog.Catalog) (*catalog.Version, error) { return c.Version(name), nil })
+	if v != nil && v.ID == answer.ID { // unless the leadership has just ended
+		answer = registeredAs(v)
+	}
 	return answer, err
 }
 

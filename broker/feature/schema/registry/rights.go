@@ -169,14 +169,16 @@ func (r *request) needSchema(in relations) error {
 	return refuse(schemas.Forbidden, "User is denied access to schema %.40s, which needs Describe on the topic of one of its subjects", r.id)
 }
 
-func (r *request) authorizeByCatalog() error {
-	check := func() error {
-		return r.term.read(func(c *catalog.Catalog) error { return r.authorize(catalogRelations{r, c}) })
+func (r *request) authorizeByCatalog() (err error) {
+	check := func() (any, error) {
+		return read(r.term, func(c *catalog.Catalog) (any, error) { return nil, r.authorize(catalogRelations{r, c}) })
 	}
 	if r.posted != nil && len(r.posted.References) > 0 { // each may need a search
-		return r.inSlot(check)
+		_, err = inSlot(r, check)
+	} else {
+		_, err = check()
 	}
-	return check()
+	return err
 }
 
 type catalogRelations struct {

@@ -261,10 +261,10 @@ func respond(answer any, err error) schemas.Response {
 var errBusy = refuse(schemas.Timeout, "the registry is busy")
 
 // inSlot calls f when it is the user's turn to use a processor for a while.
-func (r *request) inSlot(f func() error) error {
+func inSlot[T any](r *request, f func() (T, error)) (none T, _ error) {
 	u := r.from.user()
 	if r.work.Acquire(r.ctx, u, 1) != nil {
-		return errBusy
+		return none, errBusy
 	}
 	defer r.work.Release(u, 1)
 	return f()

@@ -55,27 +55,21 @@ func modeOf(c *catalog.Catalog, subject string) string {
 func (r *request) asksForOwn() bool { return r.subject != catalog.Global && !r.flag("defaultToGlobal") }
 
 func (r *request) getConfig() (any, error) {
-	var answer catalog.Settings
-	err := r.term.read(func(c *catalog.Catalog) error {
-		answer = configOf(c, r.subject)
+	return read(r.term, func(c *catalog.Catalog) (any, error) {
 		if r.asksForOwn() && c.Settings(catalog.Config, r.subject) == nil {
-			return refuse(schemas.NoSubjectConfig, "Subject '%.512s' does not have subject-level compatibility configured", r.subject)
+			return nil, refuse(schemas.NoSubjectConfig, "Subject '%.512s' does not have subject-level compatibility configured", r.subject)
 		}
-		return nil
+		return configOf(c, r.subject), nil
 	})
-	return answer, err
 }
 
 func (r *request) getMode() (any, error) {
-	var mode string
-	err := r.term.read(func(c *catalog.Catalog) error {
-		mode = modeOf(c, r.subject)
+	return read(r.term, func(c *catalog.Catalog) (any, error) {
 		if r.asksForOwn() && c.Settings(catalog.Mode, r.subject) == nil {
-			return refuse(schemas.NoSubjectMode, "Subject '%.512s' does not have subject-level mode configured", r.subject)
+			return nil, refuse(schemas.NoSubjectMode, "Subject '%.512s' does not have subject-level mode configured", r.subject)
 		}
-		return nil
+		return map[string]string{modeSetting: modeOf(c, r.subject)}, nil
 	})
-	return map[string]string{modeSetting: mode}, err
 }
 
 // readSettings decodes the body of a request that changes settings.

@@ -66,7 +66,7 @@ func (s *store) newTerm() *term {
 }
 
 // read calls f while the catalog does not change.
-func (t *term) read(f func(*catalog.Catalog) error) error {
+func read[T any](t *term, f func(*catalog.Catalog) (T, error)) (T, error) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return f(t.catalog)
@@ -207,11 +207,7 @@ func (s *store) change(ctx context.Context, u fair.User, plan func(*term) ([]cat
 	if err != nil {
 		return err
 	}
-	var records []catalog.Record
-	err = t.read(func(*catalog.Catalog) (err error) {
-		records, err = plan(t)
-		return err
-	})
+	records, err := read(t, func(*catalog.Catalog) ([]catalog.Record, error) { return plan(t) })
 	switch {
 	case err != nil || len(records) == 0:
 		return err

@@ -39,8 +39,7 @@ func (s *Service) Watch(ctx context.Context) {
 // logIgnoredSettings counts the stored settings that have no effect, and names some if there are more than before.
 func (s *Service) logIgnoredSettings(t *term, before int) (count int) {
 	const maxNamed = 20
-	var named []string
-	_ = t.read(func(c *catalog.Catalog) error {
+	named, _ := read(t, func(c *catalog.Catalog) (named []string, _ error) {
 		for subject := range c.Subjects() {
 			for name, value := range c.Settings(catalog.Config, subject) {
 				if hasNoEffect(name, value) {
@@ -48,7 +47,7 @@ func (s *Service) logIgnoredSettings(t *term, before int) (count int) {
 				}
 			}
 		}
-		return nil
+		return named, nil
 	})
 	if count > before {
 		s.opts.Logger.Warn("ignoring unsupported settings of the schema registry", "count", count, "examples", named)
@@ -75,12 +74,11 @@ func (s *Service) leaderPosition() logPosition {
 
 // findUnusable parses the foreign schemas for which known has no result. It needs no slot, because only Watch calls it.
 func (r *request) findUnusable(known map[catalog.Digest]error) (found condition.List, results map[catalog.Digest]error) {
-	var foreign []*catalog.Version
-	_ = r.term.read(func(c *catalog.Catalog) error {
+	foreign, _ := read(r.term, func(c *catalog.Catalog) (foreign []*catalog.Version, _ error) {
 		for subject := range c.Subjects() {
 			foreign = append(foreign, filter(c.Versions(subject), func(v *catalog.Version) bool { return !v.IsCanonical() })...)
 		}
-		return nil
+		return foreign, nil
 	})
 	results = map[catalog.Digest]error{}
 	for _, v := range foreign {
