@@ -1,6 +1,7 @@
 package format
 
 import (
+	"cmp"
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/hkdf"
@@ -47,9 +48,13 @@ type Keys struct {
 
 type keyRing struct {
 	byID    map[KeyID][]byte
-	ids     []string // in the order of the file; not empty
+	ids     []string // in the order of the file
 	exposed bool
 }
+
+var noKeys keyRing
+
+func (k *Keys) loaded() *keyRing { return cmp.Or(k.ring.Load(), &noKeys) }
 
 // LoadKeys reads a file that has one key on each line, as 32 bytes in base64. The first key encrypts. file may be empty.
 func LoadKeys(file string) (*Keys, error) {
@@ -88,18 +93,10 @@ func (k *Keys) Reload() error {
 }
 
 // IDs returns the IDs of the keys, in the order of the file. The caller must not modify them.
-func (k *Keys) IDs() []string {
-	if ring := k.ring.Load(); ring != nil {
-		return ring.ids
-	}
-	return nil
-}
+func (k *Keys) IDs() []string { return k.loaded().ids }
 
 // Exposed reports whether the mode of the file lets every user read it.
-func (k *Keys) Exposed() bool {
-	ring := k.ring.Load()
-	return ring != nil && ring.exposed
-}
+func (k *Keys) Exposed() bool { return k.loaded().exposed }
 
 // Current returns the key for new objects.
 func (k *Keys) Current() KeyID {
@@ -110,10 +107,7 @@ func (k *Keys) Current() KeyID {
 }
 
 // Has reports whether objects with a key can be read.
-func (k *Keys) Has(id KeyID) bool {
-	ring := k.ring.Load()
-	return id == Plain || ring != nil && ring.byID[id] != nil
-}
+func (k *Keys) Has(id KeyID) bool { return id == Plain || k.loaded().byID[id] != nil }
 
 func derive(key []byte, purpose string) []byte {
 	derived, _ := hkdf.Key(sha256.New, key, nil, "millrace tier "+purpose, keyBytes) // fails only for another length
