@@ -3,11 +3,10 @@ package content
 import (
 	"bytes"
 	"slices"
-	"strconv"
-	"strings"
 	"unicode"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	"millrace/broker/base/rawjson"
 )
 
 // search looks for a text. It brings that and the contents into one form, and compares bytes.
@@ -101,7 +100,9 @@ func foldJSON(dst, text []byte, inString bool) []byte {
 			dst, inString = append(dst, c), !inString
 		case c == '\\' && inString:
 			var r rune
-			r, size = unescape(text[i:])
+			if r, size = rawjson.DecodeEscape(text[i:]); size == 0 { // an invalid escape is a backslash
+				r, size = '\\', 1
+			}
 			dst = appendFolded(dst, r)
 		case !inString && isSpace(c):
 			for i+size < len(text) && isSpace(text[i+size]) {
@@ -122,32 +123,4 @@ func isSpace(c byte) bool { return c == ' ' || c == '\n' || c == '\t' || c == '\
 
 func isPunctuation(c byte) bool {
 	return c == ':' || c == ',' || c == '{' || c == '}' || c == '[' || c == ']'
-}
-
-// unescape decodes the escape at the start of b. An invalid one is a backslash.
-func unescape(b []byte) (r rune, size int) {
-	if len(b) >= 2 {
-		if i := strings.IndexByte(`"\/bfnrt`, b[1]); i >= 0 {
-			return rune("\"\\/\b\f\n\r\t"[i]), 2
-		}
-	}
-	r, ok := codeUnit(b)
-	if !ok {
-		return '\\', 1
-	}
-	if utf16.IsSurrogate(r) {
-		if low, ok := codeUnit(b[6:]); ok && utf16.DecodeRune(r, low) != utf8.RuneError {
-			return utf16.DecodeRune(r, low), 12
-		}
-	}
-	return r, 6
-}
-
-// codeUnit decodes \uXXXX.
-func codeUnit(b []byte) (rune, bool) {
-	if len(b) < 6 || b[0] != '\\' || b[1] != 'u' {
-		return 0, false
-	}
-	unit, err := strconv.ParseUint(string(b[2:6]), 16, 16)
-	return rune(unit), err == nil
 }
