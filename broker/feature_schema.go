@@ -9,7 +9,6 @@ import (
 	"millrace/broker/base/extension"
 	"millrace/broker/base/metrics"
 	"millrace/broker/base/metrics/condition"
-	"millrace/broker/feature/schema"
 	"millrace/broker/feature/schema/registry"
 	"millrace/broker/feature/schema/schemaconfig"
 	"millrace/broker/feature/schema/schemas"
@@ -67,7 +66,7 @@ func (f *schemaFeature) open(o Options) (err error) {
 		return err
 	}
 
-	b.offers.decoders = schema.Decoders{Source: f.service.Source()}
+	b.offers.decoders = f.service.Source()
 	b.offers.hasRegistry = func() bool { return registry.IsServed(b.meta.Image()) }
 	b.seams.appendChecks = append(b.seams.appendChecks, validate.AppendCheck(f.service.Source(), b.offers.hasRegistry))
 

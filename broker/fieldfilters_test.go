@@ -66,7 +66,7 @@ type fieldQueue struct {
 func startFieldQueue(t *testing.T, topicConfigs ...string) *fieldQueue {
 	q := &fieldQueue{shareQueue: startShareQueue(t, nil, topicConfigs...)}
 	q.registry.highest.Store(2)
-	q.Options.Decoders = schema.Decoders{Source: cache.New(cache.Options{Transport: q.registry.answer, MaxBytes: 1 << 20})}
+	q.Options.Decoders = cache.New(cache.Options{Transport: q.registry.answer, MaxBytes: 1 << 20})
 	q.Restart(t)
 	q.admin = q.Dial(t)
 	q.admin.CreateTopic("v", 1, "view.source", "t", "view.filter", failedOrders)

@@ -4,7 +4,7 @@
 // schemas by ID in a registry. The registry itself is package registry, and package schemas has its requests.
 //
 // broker/feature_schema.go connects these seams: configs (package schemaconfig); check an append (package validate); and extend the
-// controller, answer a request and an HTTP port (package registry). It offers [Decoders] to the filters of other features.
+// controller, answer a request and an HTTP port (package registry). It offers its cache to the filters of other features.
 //
 // # Invariants
 //

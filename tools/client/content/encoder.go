@@ -61,7 +61,7 @@ type Encoder struct {
 	message string
 }
 
-// NewEncoder finds the chosen schema. The error wraps one of those of schema.Source, or fair.ErrNoMemory.
+// NewEncoder finds the chosen schema. The error wraps one of those of cache.Cache.FindIn, or fair.ErrNoMemory.
 func (d *Decoder) NewEncoder(p Part, c Choice) (_ *Encoder, err error) {
 	if c.ID == (schema.ID{}) {
 		if c.ID.Number, err = d.idOfVersion(c.Subject, c.Version); err != nil {
@@ -96,7 +96,7 @@ func (f *finder) idOfVersion(subject string, version int32) (int32, error) {
 	return v.ID, err
 }
 
-// get asks the registry. Its errors are those of schema.Source.
+// get asks the registry. Its errors are those of cache.Cache.FindIn.
 func (f *finder) get(target string, answer any) error {
 	ctx, cancel := context.WithTimeout(f.ctx, 2*maxWait)
 	defer cancel()

@@ -46,7 +46,7 @@ type finder struct {
 }
 
 func (f *finder) find(id schema.ID, p purpose) (schema.Schema, error) {
-	s, err := f.cache.TryFind(id, f.since)
+	s, err := f.cache.TryFindIn("", id, f.since)
 	switch {
 	case !errors.Is(err, schema.ErrUnavailable):
 		return s, err
@@ -58,7 +58,7 @@ func (f *finder) find(id schema.ID, p purpose) (schema.Schema, error) {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(f.ctx, f.waitLeft)
 	defer cancel()
-	s, err = f.cache.Find(ctx, id, f.since)
+	s, err = f.cache.FindIn(ctx, "", id, f.since)
 	if f.inNode { // a request must end, while the command line can wait for many schemas of a slow registry
 		f.waitLeft -= time.Since(began)
 	}
@@ -75,7 +75,7 @@ func (f *finder) insist(id schema.ID) (schema.Schema, error) {
 	defer cancel()
 	var failure error
 	for {
-		s, err := f.cache.Find(ctx, id, f.since)
+		s, err := f.cache.FindIn(ctx, "", id, f.since)
 		if !errors.Is(err, schema.ErrUnavailable) {
 			return s, err
 		}

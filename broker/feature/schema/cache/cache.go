@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"millrace/broker/base/framing"
 	"millrace/broker/feature/schema"
 	"millrace/broker/feature/schema/schemas"
 	"millrace/net/fair"
@@ -46,7 +47,10 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// Cache implements schema.Source.
+// Cache finds schemas by their IDs.
+//
+// A schema may be registered at any time, so an old answer of the registry does not prove that one is missing. The argument since
+// is a time, from time.Now, at which the record with the ID existed already. schema.ErrNotFound holds for some moment after that.
 type Cache struct {
 	opts Options
 	ctx  context.Context // ends the look-ups
@@ -144,23 +148,30 @@ func (c *Cache) Bytes() int64 {
 	return c.bytes
 }
 
-// TryFind implements schema.Source.
-func (c *Cache) TryFind(id schema.ID, since time.Time) (schema.Schema, error) {
-	return c.TryFindIn("", id, since)
+// TryFind implements framing.Decoders.
+func (c *Cache) TryFind(id schema.ID, since time.Time) (framing.Decoder, bool) {
+	return decoderOf(c.TryFindIn("", id, since))
 }
 
-// Find implements schema.Source.
-func (c *Cache) Find(ctx context.Context, id schema.ID, since time.Time) (schema.Schema, error) {
-	return c.FindIn(ctx, "", id, since)
+// Find implements framing.Decoders.
+func (c *Cache) Find(ctx context.Context, id schema.ID, since time.Time) (framing.Decoder, bool) {
+	return decoderOf(c.FindIn(ctx, "", id, since))
 }
 
-// TryFindIn is FindIn without blocking; see schema.Source.TryFind.
+// decoderOf also reports whether a result decides how a record is read.
+func decoderOf(s schema.Schema, err error) (_ framing.Decoder, known bool) {
+	return s, err == nil || errors.Is(err, schema.ErrNotFound) || errors.Is(err, schema.ErrUnusable)
+}
+
+// TryFindIn is FindIn without blocking. If it lacks the answer, it starts to look for it, and returns schema.ErrUnavailable. The
+// caller tries again later, with the same since.
 func (c *Cache) TryFindIn(subject string, id schema.ID, since time.Time) (schema.Schema, error) {
 	s, _, err := c.tryIn(subject, id, since)
 	return s, err
 }
 
-// FindIn is Find for a schema that must be a version of a subject, unless that is empty. Otherwise it returns ErrOtherSubject.
+// FindIn waits for the registry for a few seconds at most. Unless subject is empty, it returns ErrOtherSubject for a schema that is not
+// one of its versions.
 func (c *Cache) FindIn(ctx context.Context, subject string, id schema.ID, since time.Time) (schema.Schema, error) {
 	for began := time.Now(); ; {
 		s, loading, err := c.tryIn(subject, id, since)

@@ -98,11 +98,11 @@ func TestOneUsersSchemasDoNotEvictThoseOfAnother(t *testing.T) {
 	for _, size := range []int{5000, 100_000} {
 		c := New(Options{Transport: padded(size), MaxBytes: 64 << 10})
 		for id := range int32(10) {
-			if _, err := c.Find(t.Context(), schema.ID{Number: id + 1}, time.Now()); err != nil {
+			if _, err := c.FindIn(t.Context(), "", schema.ID{Number: id + 1}, time.Now()); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if _, err := c.TryFind(schema.ID{Number: 1}, time.Now()); err != nil {
+		if _, err := c.TryFindIn("", schema.ID{Number: 1}, time.Now()); err != nil {
 			t.Errorf("with schemas of %d bytes: %v", size, err)
 		}
 	}
@@ -114,7 +114,7 @@ func TestRequestsTakeTurnsByUserParseOnceAndReserveTheirSchemas(t *testing.T) {
 		ann, bob := fair.User{Name: "ann"}, fair.User{Name: "bob"}
 		find := func(u fair.User, registry schemas.Transport) (*Cache, schema.Schema, error) {
 			c := node.ForRequest(fair.WithMemory(t.Context(), memory, u), registry)
-			s, err := c.Find(t.Context(), schema.ID{Number: 1}, time.Now().Add(-1))
+			s, err := c.FindIn(t.Context(), "", schema.ID{Number: 1}, time.Now().Add(-1))
 			return c, s, err
 		}
 		node.parsing.TryAcquire(bob, 1) // for a schema that takes long

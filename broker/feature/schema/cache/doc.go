@@ -1,4 +1,4 @@
-// Package cache implements schema.Source with the REST API of a registry, for brokers and for clients.
+// Package cache finds schemas by their IDs with the REST API of a registry, for brokers and for clients.
 //
 // # Invariants
 //
