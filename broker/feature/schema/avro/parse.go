@@ -92,6 +92,9 @@ func (p *parser) fail(v *value, in scope, format string, args ...any) {
 	if in.field != "" {
 		message = fmt.Sprintf("field %s.%s: %s", clip(in.record), clip(in.field), message)
 	}
+	if p.inlines { // v may be from the text of a reference
+		panic(&schema.SyntaxError{Message: message})
+	}
 	panic(schema.ErrorAt(p.source, int(v.offset), message))
 }
 

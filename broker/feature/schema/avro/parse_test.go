@@ -184,3 +184,15 @@ func TestResolvedDefinesEachImportedTypeOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestInliningRefusesTypesThatBecomeTooDeep(t *testing.T) {
+	const arrays = schema.MaxDepth - 1
+	deep := record("Deep", fieldOf("a", strings.Repeat(`{'type':'array','items':`, arrays)+`'int'`+strings.Repeat("}", arrays)))
+	text, imports := quoted(record("R", fieldOf("d", `'Deep'`))), []schema.Import{{Name: "Deep", Text: quoted(deep)}}
+	if _, err := Parse(text, imports); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Resolved(text, imports); err == nil || !strings.Contains(err.Error(), "nested more than") {
+		t.Errorf("got %v", err)
+	}
+}
