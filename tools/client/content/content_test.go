@@ -289,6 +289,17 @@ func TestEncodingNamesTheFieldAndRemovesAnotherID(t *testing.T) {
 	}
 }
 
+func TestEncodingFindsTheNumberOfAGUID(t *testing.T) {
+	id := schema.ID{GUID: [16]byte{1}}
+	bodies := map[string]string{schemas.IDPath(id): `{"schema":"\"string\""}`, schemas.IDPath(id) + "/ids": `[{"context":".","id":7}]`}
+	d := NewDecoder(t.Context(), func(_ context.Context, q schemas.Request) (schemas.Response, error) {
+		return schemas.Response{Status: http.StatusOK, Body: []byte(bodies[q.Target])}, nil
+	})
+	if e, err := d.NewEncoder(Value, Choice{ID: id}); err != nil || e.ID() != 7 {
+		t.Errorf("got %v and %v", e, err)
+	}
+}
+
 func TestParseChoice(t *testing.T) {
 	for text, want := range map[string]Choice{
 		"latest": {Subject: "t-key"}, "7": {ID: schema.ID{Number: 7}}, "s": {Subject: "s"}, "s:3": {Subject: "s", Version: 3},

@@ -71,11 +71,10 @@ func (d *Decoder) NewEncoder(p Part, c Choice) (_ *Encoder, err error) {
 	d.Fetched()
 	s, err := d.find(c.ID, forResult)
 	if err == nil && c.ID.Number == 0 { // the number goes before the data
-		var v schemas.Version
-		if err = d.get(schemas.IDPath(c.ID), &v); err == nil && v.ID <= 0 {
+		c.ID.Number, err = d.askNumber(func(ctx context.Context) (int32, error) { return d.registry.NumberOf(ctx, c.ID) })
+		if err == nil && c.ID.Number <= 0 {
 			err = fmt.Errorf("%w: the registry does not tell the number of a GUID; name a subject", schema.ErrUnusable)
 		}
-		c.ID.Number = v.ID
 	}
 	if err == nil && c.Message != "" && s.Type() != schema.Protobuf {
 		err = fmt.Errorf("%w: only Protobuf has messages to choose from", schema.ErrUnusable)
@@ -91,26 +90,28 @@ func (f *finder) idOfVersion(subject string, version int32) (int32, error) {
 	if version != 0 {
 		name = strconv.Itoa(int(version))
 	}
-	var v schemas.Version
-	err := f.get(schemas.SubjectPath(subject)+"/versions/"+name, &v)
-	return v.ID, err
+	return f.askNumber(func(ctx context.Context) (int32, error) {
+		var v schemas.Version
+		err := f.registry.Call(ctx, http.MethodGet, schemas.SubjectPath(subject)+"/versions/"+name, nil, &v)
+		return v.ID, err
+	})
 }
 
-// get asks the registry. Its errors are those of cache.Cache.FindIn.
-func (f *finder) get(target string, answer any) error {
+// askNumber asks the registry for a schema's number. Its errors are those of cache.Cache.FindIn.
+func (f *finder) askNumber(ask func(context.Context) (int32, error)) (int32, error) {
 	ctx, cancel := context.WithTimeout(f.ctx, 2*maxWait)
 	defer cancel()
-	err := f.registry.Call(ctx, http.MethodGet, target, nil, answer)
+	number, err := ask(ctx)
 	refusal, refused := errors.AsType[*schemas.Error](err)
 	switch {
 	case err == nil:
-		return nil
+		return number, nil
 	case refused && refusal.Status() == http.StatusForbidden:
-		return schema.ErrForbidden
+		return 0, schema.ErrForbidden
 	case refused && (refusal.Code == schemas.Disabled || refusal.Status() == http.StatusNotFound || refusal.Status() == http.StatusUnprocessableEntity):
-		return fmt.Errorf("%w: %s", schema.ErrNotFound, strings.TrimSuffix(refusal.Message, "."))
+		return 0, fmt.Errorf("%w: %s", schema.ErrNotFound, strings.TrimSuffix(refusal.Message, "."))
 	}
-	return fmt.Errorf("%w: %v", schema.ErrUnavailable, err)
+	return 0, fmt.Errorf("%w: %v", schema.ErrUnavailable, err)
 }
 
 // ID returns the number of the schema.
