@@ -77,7 +77,11 @@ func (c *Cache) getSchema(ctx context.Context, id schema.ID, before answer) (fou
 }
 
 func (c *Cache) checkSubject(ctx context.Context, k key) error {
-	subjects, err := c.opts.Transport.SubjectsOf(ctx, k.id, url.Values{schemas.OnlySubject: {k.subject}})
+	var subjects []string
+	number, err := c.opts.Transport.NumberOf(ctx, k.id)
+	if number != 0 {
+		err = c.get(ctx, fmt.Sprintf("/schemas/ids/%d/subjects?%s=%s", number, schemas.OnlySubject, url.QueryEscape(k.subject)), &subjects)
+	}
 	if err == nil && !slices.Contains(subjects, k.subject) {
 		err = ErrOtherSubject
 	}

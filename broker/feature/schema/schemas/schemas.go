@@ -135,15 +135,6 @@ func (t Transport) NumberOf(ctx context.Context, id schema.ID) (int32, error) {
 	return first[0].ID, err
 }
 
-// SubjectsOf returns the subjects that have a schema.
-func (t Transport) SubjectsOf(ctx context.Context, id schema.ID, query url.Values) (subjects []string, _ error) {
-	number, err := t.NumberOf(ctx, id)
-	if number != 0 {
-		err = t.Call(ctx, http.MethodGet, fmt.Sprintf("/schemas/ids/%d/subjects?%s", number, query.Encode()), nil, &subjects)
-	}
-	return subjects, err
-}
-
 // SubjectPath returns the path of a subject.
 func SubjectPath(subject string) string { return "/subjects/" + url.PathEscape(subject) }
 
