@@ -29,14 +29,12 @@ func (s *session) printACLs(acls []admin.ListedACL) {
 	if slices.ContainsFunc(acls, func(a admin.ListedACL) bool { return a.Warning != "" }) {
 		header = append(header, "WARNING")
 	}
-	t := s.table(header...)
-	for _, a := range acls {
+	for t, a := range tableOf(s, acls, header...) {
 		if a.Prefix {
 			a.Name += "*"
 		}
 		t.row([]any{a.Principal, a.Permission, a.Operation, a.Resource, a.Name, a.Host, a.Warning}[:len(header)]...)
 	}
-	t.flush()
 }
 
 // changedACLs is the result of a verb that adds or deletes ACLs.

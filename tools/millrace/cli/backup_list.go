@@ -33,11 +33,9 @@ func backupListCommand() *cobra.Command {
 			listed = append(listed, listedBackup{b, b.Directory == status.Directory})
 		}
 		return s.show(listed, func() {
-			t := s.table("CLUSTER", "OWN", "NUMBER", "RECOVERY-POINT", "COMPLETED", "KEY")
-			for _, b := range listed {
+			for t, b := range tableOf(s, listed, "CLUSTER", "OWN", "NUMBER", "RECOVERY-POINT", "COMPLETED", "KEY") {
 				t.row(b.Directory, b.Own, b.Number, localTimeMs(b.RecoveryMs), localTimeMs(b.CreatedMs), b.Key)
 			}
-			t.flush()
 		})
 	})
 }

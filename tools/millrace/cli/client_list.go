@@ -106,19 +106,15 @@ func printClientSummary(s *session, found connections.Listing, count int) {
 	row := func(t table, c connections.Client, names ...any) {
 		t.row(append(names, c.Connections, c.Closed, c.Idle, c.Throttled, fmt.Sprintf("%.1f", c.Requests), size(c.BytesIn), size(c.BytesOut), c.TopAddress())...)
 	}
-	t := s.table(append([]any{"USER"}, figures...)...)
-	for _, c := range found.Users[:min(count, len(found.Users))] {
+	for t, c := range tableOf(s, found.Users[:min(count, len(found.Users))], append([]any{"USER"}, figures...)...) {
 		row(t, c, c.User)
 	}
-	t.flush()
 	s.printf("")
-	t = s.table(append([]any{"USER", "CLIENT-ID"}, figures...)...)
 	others := found.Total
-	for _, c := range found.Summary[:min(count, len(found.Summary))] {
+	for t, c := range tableOf(s, found.Summary[:min(count, len(found.Summary))], append([]any{"USER", "CLIENT-ID"}, figures...)...) {
 		row(t, c, c.User, c.ClientID)
 		others -= c.Connections
 	}
-	t.flush()
 	if others > 0 {
 		s.notef("Other clients have %s; raise --count, or add a filter.", plural(others, "connection"))
 	}

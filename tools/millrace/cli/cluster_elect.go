@@ -107,11 +107,9 @@ func (s *session) electPreferred(p *placement.State, chosen placement.Selection)
 			s.printf("Every partition has its preferred leader.")
 			return
 		}
-		t := s.table("TOPIC", "PARTITION", "LEADER", "PREFERRED", "OBSTACLE")
-		for _, r := range results {
+		for t, r := range tableOf(s, results, "TOPIC", "PARTITION", "LEADER", "PREFERRED", "OBSTACLE") {
 			t.row(r.Topic, r.Partition, r.Leader, r.Preferred, r.Obstacle)
 		}
-		t.flush()
 		s.printf("\n%s %d of %s.", s.tense("Elected", "elect"), elected, plural(len(results), "preferred leader"))
 	})
 }
@@ -194,8 +192,7 @@ func summarizeInternal(offline []placement.Offline) (listed []placement.Offline,
 }
 
 func (s *session) printReplicaLogs(offline []placement.Offline) {
-	t := s.table("PARTITION", "BROKER", "ELIGIBLE", "LAST-EPOCH", "LOG-END", "OUTCOME")
-	for _, o := range offline {
+	for t, o := range tableOf(s, offline, "PARTITION", "BROKER", "ELIGIBLE", "LAST-EPOCH", "LOG-END", "OUTCOME") {
 		for _, l := range o.Logs {
 			eligible := "no"
 			if l.Crashed {
@@ -206,7 +203,6 @@ func (s *session) printReplicaLogs(offline []placement.Offline) {
 			t.row(o.ID(), l.Broker, eligible, l.Epoch, l.End, outcome(o, l))
 		}
 	}
-	t.flush()
 	s.printf("")
 }
 

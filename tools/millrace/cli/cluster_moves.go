@@ -39,13 +39,11 @@ func (s *session) printMoves(moves []placement.Move) {
 		s.printf("No move is in progress.")
 		return
 	}
-	t := s.table("TOPIC", "PARTITION", "SIZE", "TO-COPY", "FROM", "TO", "LOG-DIRS")
-	for _, m := range moves {
+	for t, m := range tableOf(s, moves, "TOPIC", "PARTITION", "SIZE", "TO-COPY", "FROM", "TO", "LOG-DIRS") {
 		var dirs []string
 		for _, d := range m.Dirs {
 			dirs = append(dirs, fmt.Sprintf("%d:%s->%s", d.Broker, d.From, d.To))
 		}
 		t.row(m.Topic, m.Partition, m.Bytes, m.Remaining, m.From, m.To, strings.Join(dirs, ","))
 	}
-	t.flush()
 }

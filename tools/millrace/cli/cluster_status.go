@@ -50,25 +50,16 @@ func (s *session) printHealth(h *health.Report) {
 	} else {
 		s.printf("Cluster %s has %s, %s and %s.\n", h.ClusterID, plural(len(h.Brokers), "broker"), plural(h.Topics, "topic"), plural(h.Partitions, "partition"))
 	}
-	t := s.table("BROKER", "ADDRESS", "RACK", "STATE", "LEADERS", "REPLICAS")
-	for _, b := range h.Brokers {
+	for t, b := range tableOf(s, h.Brokers, "BROKER", "ADDRESS", "RACK", "STATE", "LEADERS", "REPLICAS") {
 		t.row(b.ID, b.Address, b.Rack, b.State, b.Leaders, b.Replicas)
 	}
-	t.flush()
-	if len(h.Voters) > 0 {
-		s.printf("")
-		t = s.table("VOTER", "STATE", "LAG")
-		for _, v := range h.Voters {
-			t.row(v.ID, v.State, v.Lag)
-		}
-		t.flush()
+	for t, v := range sectionOf(s, h.Voters, "VOTER", "STATE", "LAG") {
+		t.row(v.ID, v.State, v.Lag)
 	}
 	s.printf("")
-	t = s.table("BROKER", "STATE", "DATA", "FREE", "TOTAL", "LOG-DIR")
-	for _, d := range h.Disks {
+	for t, d := range tableOf(s, h.Disks, "BROKER", "STATE", "DATA", "FREE", "TOTAL", "LOG-DIR") {
 		t.row(d.Broker, d.State, d.Data, d.Free, d.Total, d.Path)
 	}
-	t.flush()
 	s.printAttention(h.Attention)
 	s.printExposure(h)
 	s.printList("Warnings:", h.Warnings)

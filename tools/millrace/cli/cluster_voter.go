@@ -46,15 +46,13 @@ func (s *session) listVoters() error {
 		return err
 	}
 	return s.show(members, func() {
-		t := s.table("NODE", "ROLE", "STATE", "LAG", "ADDRESS", "DIRECTORY")
-		for _, m := range members {
+		for t, m := range tableOf(s, members, "NODE", "ROLE", "STATE", "LAG", "ADDRESS", "DIRECTORY") {
 			state := "down"
 			if m.Up {
 				state = "up"
 			}
 			t.row(m.Node, m.Role, state, m.Lag, cmp.Or(m.Address, "-"), m.DirectoryID)
 		}
-		t.flush()
 	})
 }
 

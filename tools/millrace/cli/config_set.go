@@ -85,11 +85,9 @@ func alterConfigs(s *session, scope admin.Scope, set, unset []string) error {
 		defer s.warnOfTierConfigs(scope.Topic, set)
 	}
 	return s.show(result, func() {
-		t := s.table("CONFIG", "OLD", "NEW")
-		for _, c := range result.Changes {
+		for t, c := range tableOf(s, result.Changes, "CONFIG", "OLD", "NEW") {
 			t.row(c.Name, c.oldText, c.newText)
 		}
-		t.flush()
 		s.printf("\n%s %s of %s.", s.tense("Changed", "change"), plural(len(changes), "config"), scope)
 	})
 }

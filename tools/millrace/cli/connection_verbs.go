@@ -78,11 +78,9 @@ func listProfiles(s *session, _ []string) error {
 		listed = append(listed, c.listed(name))
 	}
 	return s.show(listed, func() {
-		t := s.table("PROFILE", "PROTOCOL", "USER", "BROKERS")
-		for _, l := range listed {
+		for t, l := range tableOf(s, listed, "PROFILE", "PROTOCOL", "USER", "BROKERS") {
 			t.row(l.Profile, l.Protocol, l.User, strings.Join(l.Brokers, ","))
 		}
-		t.flush()
 		if name := defaultProfile(); name != "" {
 			s.notef("The default is %s.", name)
 		}

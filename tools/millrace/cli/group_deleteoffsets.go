@@ -57,11 +57,9 @@ func deleteOffsets(s *session, name string, topics []string) error {
 	}
 	result.Offsets = slices.DeleteFunc(result.Offsets, func(p admin.GroupPartition) bool { return p.Committed == none })
 	if !s.json {
-		t := s.table("TOPIC", "PARTITION", "OFFSET", "LAG")
-		for _, p := range result.Offsets {
+		for t, p := range tableOf(s, result.Offsets, "TOPIC", "PARTITION", "OFFSET", "LAG") {
 			t.row(p.Topic, p.Partition, p.Committed, p.Lag)
 		}
-		t.flush()
 		s.printf("")
 	}
 	what := fmt.Sprintf("%s of group %s", plural(len(result.Offsets), "offset"), name)

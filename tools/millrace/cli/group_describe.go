@@ -65,26 +65,18 @@ func printGroup(s *session, g *admin.Group, waiting []queues.WaitingDeadLetters)
 	for _, w := range waiting {
 		s.printf("Records of %s that wait for their dead letters: %d (%s)", w.Topic, w.Records, w.Reason)
 	}
-	if len(g.Members) > 0 {
-		s.printf("")
-		t = s.table("MEMBER", "CLIENT", "HOST")
-		for _, m := range g.Members {
-			t.row(m.ID, m.Client, m.Host)
-		}
-		t.flush()
+	for t, m := range sectionOf(s, g.Members, "MEMBER", "CLIENT", "HOST") {
+		t.row(m.ID, m.Client, m.Host)
 	}
 	if len(g.Partitions) > 0 {
-		s.printf("")
 		position, member := "COMMITTED", "MEMBER"
 		if g.Type == admin.ShareGroup {
 			position, member = "START", "MEMBERS"
 		}
-		t = s.table("TOPIC", "PARTITION", position, "END", "LAG", "BEHIND", "LAST-COMMIT", "CATCH-UP", member)
-		for _, p := range g.Partitions {
+		for t, p := range sectionOf(s, g.Partitions, "TOPIC", "PARTITION", position, "END", "LAG", "BEHIND", "LAST-COMMIT", "CATCH-UP", member) {
 			behind, lastCommit, catchUp := timingCells(p.Timing)
 			t.row(p.Topic, p.Partition, p.Committed, p.End, p.Lag, behind, lastCommit, catchUp, strings.Join(p.Members, ","))
 		}
-		t.flush()
 		printStuck(s, g)
 	}
 	printBeyondEnd(s, g)

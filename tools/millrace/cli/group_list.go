@@ -38,12 +38,10 @@ func listGroups(s *session, patterns []string) error {
 		return fmt.Errorf("describe groups: %w", err)
 	}
 	return s.show(listed, func() {
-		t := s.table("GROUP", "TYPE", "STATE", "MEMBERS", "LAG", "BEHIND", "LAST-COMMIT", "CATCH-UP", "TOPICS")
-		for _, l := range listed {
+		for t, l := range tableOf(s, listed, "GROUP", "TYPE", "STATE", "MEMBERS", "LAG", "BEHIND", "LAST-COMMIT", "CATCH-UP", "TOPICS") {
 			behind, lastCommit, catchUp := timingCells(l.Timing)
 			t.row(l.Name, l.Type, l.State, l.Members, l.Lag, behind, lastCommit, catchUp, joinFirst(l.Topics))
 		}
-		t.flush()
 		for _, l := range listed {
 			printBeyondEnd(s, &admin.Group{Group: l.Name, BeyondEnd: l.BeyondEnd})
 		}

@@ -108,11 +108,9 @@ func (v *groupSeek) run(s *session, args []string) error {
 }
 
 func (s *session) printOffsetMoves(moves []admin.OffsetMove) {
-	t := s.table("TOPIC", "PARTITION", "OLD", "NEW", "LAG")
-	for _, m := range moves {
+	for t, m := range tableOf(s, moves, "TOPIC", "PARTITION", "OLD", "NEW", "LAG") {
 		t.row(m.Topic, m.Partition, m.Old, m.New, m.Lag)
 	}
-	t.flush()
 }
 
 // noteSkipped says which records the moves skip, and returns their number.

@@ -184,11 +184,9 @@ func (s *session) printPlanned(topics []mirrors.PlannedTopic, heading string) {
 	if len(topics) == 0 {
 		return
 	}
-	t := s.table("TOPIC", "PARTITIONS", heading)
-	for _, topic := range topics {
+	for t, topic := range tableOf(s, topics, "TOPIC", "PARTITIONS", heading) {
 		t.row(topic.Name, topic.Partitions, countText(topic.Records))
 	}
-	t.flush()
 	s.printf("")
 }
 

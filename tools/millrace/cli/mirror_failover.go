@@ -64,8 +64,7 @@ func (s *session) failOver(name string, c mirrors.Command) error {
 
 func (s *session) printFailoverLosses(topics []mirrors.Topic) {
 	var aborted []string
-	t := s.table("TOPIC", "PARTITION", "COPY-END", "SOURCE-END", "MISSING", "COMPLETE-UNTIL")
-	for _, topic := range topics {
+	for t, topic := range tableOf(s, topics, "TOPIC", "PARTITION", "COPY-END", "SOURCE-END", "MISSING", "COMPLETE-UNTIL") {
 		for _, p := range topic.Partitions {
 			end := p.Promotion
 			if end == nil { // it was added after the failover
@@ -87,7 +86,6 @@ func (s *session) printFailoverLosses(topics []mirrors.Topic) {
 			}
 		}
 	}
-	t.flush()
 	s.printf("\nMISSING counts only what the source was last seen to have. Anything written there after COMPLETE-UNTIL may be missing too.")
 	s.printList("These transactions were open and have been aborted. The source may have committed them, and so may other partitions here:", aborted)
 }

@@ -32,15 +32,13 @@ func mirrorListCommand() *cobra.Command {
 				s.notef(noMirrors)
 				return
 			}
-			t := s.table("MIRROR", "STATE", "PARTITIONS", "LAG", "BEHIND", "PROBLEMS", "SOURCE")
-			for _, m := range all {
+			for t, m := range tableOf(s, all, "MIRROR", "STATE", "PARTITIONS", "LAG", "BEHIND", "PROBLEMS", "SOURCE") {
 				lag, behind := lagCells(m.State, m.Progress)
 				if mirroring.LagUnknown(mirroring.State(m), m.Progress) {
 					lag, behind = none, ""
 				}
 				t.row(m.Name, mirroring.State(m), mirroring.Partitions(m), lag, behind, len(m.Problems), strings.Join(m.Settings.Source, ","))
 			}
-			t.flush()
 		})
 	})
 }

@@ -235,10 +235,7 @@ func (v mirrorStatus) printMirror(m mirrors.Mirror) {
 			v.printf("Settings: %s", strings.Join(changed, " "))
 		}
 	}
-	if len(m.Topics) > 0 {
-		v.printf("")
-		v.printTopics(m.Topics)
-	}
+	v.printTopics(m.Topics)
 	v.printList("Stopped partitions, which `millrace mirror resume "+m.Name+"` retries:", mirroring.Reasons(m, mirrors.Stopped))
 	v.printList("Failing partitions, which are being retried:", mirroring.Reasons(m, mirrors.Failing))
 	v.printList("Problems:", mirroring.Lines(m.Problems))
@@ -249,8 +246,7 @@ func (v mirrorStatus) printMirror(m mirrors.Mirror) {
 }
 
 func (v mirrorStatus) printTopics(topics []mirrors.Topic) {
-	t := v.table("TOPIC", "STATE", "PARTITIONS", "COPIED", "LAG", "BEHIND")
-	for _, topic := range topics {
+	for t, topic := range sectionOf(v.session, topics, "TOPIC", "STATE", "PARTITIONS", "COPIED", "LAG", "BEHIND") {
 		lag, behind := lagCells(topic.State, topic.Progress)
 		copied := optional(topic.Progress.Records)
 		if lag == none {
@@ -258,13 +254,10 @@ func (v mirrorStatus) printTopics(topics []mirrors.Topic) {
 		}
 		t.row(topic.Name, topic.State, topic.PartitionCount, copied, lag, behind)
 	}
-	t.flush()
 	if !v.partitions {
 		return
 	}
-	v.printf("")
-	t = v.table("TOPIC", "PARTITION", "STATE", "OFFSET", "SOURCE-END", "LAG", "BEHIND")
-	for _, topic := range topics {
+	for t, topic := range sectionOf(v.session, topics, "TOPIC", "PARTITION", "STATE", "OFFSET", "SOURCE-END", "LAG", "BEHIND") {
 		for _, p := range topic.Partitions {
 			lag, behind := lagCells(p.State, p.Progress)
 			if p.SourceEnd < 0 {
@@ -273,5 +266,4 @@ func (v mirrorStatus) printTopics(topics []mirrors.Topic) {
 			t.row(topic.Name, p.Index, p.State, p.Offset, optional(p.SourceEnd), lag, behind)
 		}
 	}
-	t.flush()
 }

@@ -26,8 +26,7 @@ func (s *session) printPlan(r *placement.Report, listMoves bool) {
 		return
 	}
 	if listMoves && len(r.Moves) > 0 {
-		t := s.table("TOPIC", "PARTITION", "SIZE", "FROM", "TO", "LOG-DIRS")
-		for _, m := range r.Moves {
+		for t, m := range tableOf(s, r.Moves, "TOPIC", "PARTITION", "SIZE", "FROM", "TO", "LOG-DIRS") {
 			var dirs []string
 			for _, id := range m.To {
 				if dir, ok := m.LogDirs[id]; ok {
@@ -36,14 +35,11 @@ func (s *session) printPlan(r *placement.Report, listMoves bool) {
 			}
 			t.row(m.Topic, m.Partition, m.Bytes, m.From, m.To, strings.Join(dirs, ","))
 		}
-		t.flush()
 		s.printf("")
 	}
-	t := s.table("BROKER", "RACK", "STATE", "SIZE", "REPLICAS", "LEADERS")
-	for _, b := range r.Brokers {
+	for t, b := range tableOf(s, r.Brokers, "BROKER", "RACK", "STATE", "SIZE", "REPLICAS", "LEADERS") {
 		t.row(b.ID, b.Rack, b.State, change(b.Before.Bytes, b.After.Bytes), change(b.Before.Replicas, b.After.Replicas), change(b.Before.Leaders, b.After.Leaders))
 	}
-	t.flush()
 	if len(r.Moves) > 0 {
 		s.printf("\nThe plan changes %s and copies %s.", plural(len(r.Moves), "partition"), r.Bytes)
 	} else {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"iter"
 	"os"
 	"slices"
 	"strings"
@@ -103,6 +104,28 @@ func (s *session) table(headings ...any) table {
 		t.row(headings...)
 	}
 	return t
+}
+
+// tableOf is a loop over items, whose body adds their rows to a table. The table is printed when the loop ends.
+func tableOf[T any](s *session, items []T, headings ...any) iter.Seq2[table, T] {
+	return func(yield func(table, T) bool) {
+		t := s.table(headings...)
+		defer t.flush()
+		for _, item := range items {
+			if !yield(t, item) {
+				return
+			}
+		}
+	}
+}
+
+// sectionOf is tableOf after an empty line. Without items, it prints nothing.
+func sectionOf[T any](s *session, items []T, headings ...any) iter.Seq2[table, T] {
+	if len(items) == 0 {
+		return tableOf(s, items)
+	}
+	s.printf("")
+	return tableOf(s, items, headings...)
 }
 
 // maxColumnWidth keeps one long name from widening all rows. It is more than the length of any topic name.

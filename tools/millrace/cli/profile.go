@@ -156,11 +156,9 @@ func (v *profileVerb) run(s *session, node *profile.Node, noBroker error) error 
 func (s *session) printCPU(cpu profile.CPU) {
 	s.printf("The node used %.2f cores.", cpu.Cores)
 	if len(cpu.Top) > 0 {
-		t := s.table("CPU", "FUNCTION")
-		for _, f := range cpu.Top {
+		for t, f := range tableOf(s, cpu.Top, "CPU", "FUNCTION") {
 			t.row(fmt.Sprintf("%.1f%%", f.Percent), f.Name)
 		}
-		t.flush()
 	}
 }
 

@@ -79,8 +79,7 @@ func (v *queueDead) run(s *session, args []string) error {
 		return err
 	}
 	return s.show(all.JSON(p.listing), func() {
-		table := s.table("LETTER", "TIME", "REASON", "ATTEMPTS", "SOURCE", "GROUP", "KEY", "VALUE")
-		for _, d := range all.Letters {
+		for table, d := range tableOf(s, all.Letters, "LETTER", "TIME", "REASON", "ATTEMPTS", "SOURCE", "GROUP", "KEY", "VALUE") {
 			source, group := "", ""
 			if o := d.From; o != nil {
 				source, group = fmt.Sprint(o.Topic, " ", place{o.Partition, o.Offset}), excerpt([]byte(o.Group))
@@ -88,7 +87,6 @@ func (v *queueDead) run(s *session, args []string) error {
 			table.row(place{d.Partition, d.Offset}, localTime(d.Timestamp), strings.ReplaceAll(d.Reason, "_", " "), d.Attempts, source, group,
 				p.excerpt(d.Preview(), content.Key), p.excerpt(d.Preview(), content.Value))
 		}
-		table.flush()
 		if all.Next != "" {
 			s.notef("These are the first %d. --count shows more.", len(all.Letters))
 		}

@@ -51,13 +51,8 @@ func describeQueue(s *session, args []string) error {
 			t.row(name, q.Validation[name])
 		}
 		t.flush()
-		if len(q.Workers) > 0 {
-			s.printf("")
-			t := s.table("WORKER", "CLIENT", "HOST")
-			for _, w := range q.Workers {
-				t.row(w.ID, w.Client, w.Host)
-			}
-			t.flush()
+		for t, w := range sectionOf(s, q.Workers, "WORKER", "CLIENT", "HOST") {
+			t.row(w.ID, w.Client, w.Host)
 		}
 		for _, w := range q.Warnings {
 			s.printf("\nWarning: %s\n  %s", w.Problem, w.Command)
@@ -66,8 +61,8 @@ func describeQueue(s *session, args []string) error {
 }
 
 func (s *session) printQueues(all []queues.Summary) {
-	t, estimated := s.table("QUEUE", "READY", "LOCKED", "RETRYING", "DELAYED", "DEAD", "OLDEST", "DELIVERED/S", "ACCEPTED/S"), false
-	for _, q := range all {
+	estimated := false
+	for t, q := range tableOf(s, all, "QUEUE", "READY", "LOCKED", "RETRYING", "DELAYED", "DEAD", "OLDEST", "DELIVERED/S", "ACCEPTED/S") {
 		oldest := inSeconds(optional(q.OldestAgeMs))
 		if q.OldestAgeAtLeast {
 			oldest = ">=" + oldest
@@ -75,7 +70,6 @@ func (s *session) printQueues(all []queues.Summary) {
 		t.row(q.Name, q.Ready, q.Locked, q.Retrying, q.Delayed, q.Dead, oldest, q.DeliveryRate, q.AcceptRate)
 		estimated = estimated || !q.Exact && q.Ready >= 0
 	}
-	t.flush()
 	if estimated {
 		s.notef("READY may be too high, because a leader is still counting.")
 	}

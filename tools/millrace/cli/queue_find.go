@@ -90,11 +90,9 @@ func queueFindCommand() *cobra.Command {
 			return err
 		}
 		return s.show(found.JSON(p.listing), func() {
-			t := s.table("RECORD", "TIME", "STATE", "KEY", "VALUE")
-			for _, r := range found.Records {
+			for t, r := range tableOf(s, found.Records, "RECORD", "TIME", "STATE", "KEY", "VALUE") {
 				t.row(place{r.Partition, r.Offset}, localTime(r.Timestamp), r.State, p.excerpt(r.Preview(), content.Key), p.excerpt(r.Preview(), content.Value))
 			}
-			t.flush()
 			if len(found.Records) == 0 {
 				s.notef("Topic %s has no such record%s.", args[0], deadLetterHint(s, args[0]))
 			}

@@ -107,11 +107,9 @@ func (v *queueList) run(s *session, args []string) error {
 		return err
 	}
 	return s.show(all.JSON(p.listing), func() {
-		table := s.table("JOB", "DUE", "CRON", "KEY", "VALUE")
-		for _, m := range all.Messages {
+		for table, m := range tableOf(s, all.Messages, "JOB", "DUE", "CRON", "KEY", "VALUE") {
 			table.row(place{m.Partition, m.Offset}, localTime(m.Timestamp), m.Cron, p.excerpt(m.Preview(), content.Key), p.excerpt(m.Preview(), content.Value))
 		}
-		table.flush()
 		if q.Cursor != "" {
 			s.notef("These are the first %d of %d. --count shows more.", len(all.Messages), all.Total)
 		}

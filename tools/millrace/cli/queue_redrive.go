@@ -74,19 +74,15 @@ func (v *queueRedrive) run(s *session, args []string) error {
 
 func (v *queueRedrive) print(s *session, r queues.RedriveReport) {
 	if len(r.Sources) > 0 && v.Queue == "" {
-		t := s.table("TOPIC", "GROUP", "RECORDS")
-		for _, source := range r.Sources {
+		for t, source := range tableOf(s, r.Sources, "TOPIC", "GROUP", "RECORDS") {
 			t.row(source.Topic, source.Group, source.Records)
 		}
-		t.flush()
 		s.printf("")
 	}
 	if len(r.Unusable) > 0 {
-		t := s.table("KEPT", "REASON")
-		for _, u := range r.Unusable {
+		for t, u := range tableOf(s, r.Unusable, "KEPT", "REASON") {
 			t.row(place{u.Partition, u.Offset}, u.Reason)
 		}
-		t.flush()
 		s.printf("")
 	}
 	if v.Queue != "" {

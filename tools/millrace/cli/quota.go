@@ -47,8 +47,7 @@ func (s *session) printQuotas(quotas []admin.Quota) {
 	for _, k := range admin.QuotaKinds {
 		headings = append(headings, strings.ToUpper(k.Name))
 	}
-	t := s.table(headings...)
-	for _, q := range quotas {
+	for t, q := range tableOf(s, quotas, headings...) {
 		cells := slices.Repeat([]any{""}, len(headings))
 		for i, kind := range admin.EntityTypes {
 			cells[i] = q.Entity.Name(kind)
@@ -60,5 +59,4 @@ func (s *session) printQuotas(quotas []admin.Quota) {
 		}
 		t.row(cells...)
 	}
-	t.flush()
 }

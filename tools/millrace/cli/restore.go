@@ -96,11 +96,9 @@ func restore(s *session, c tiers.Command) error {
 		return err
 	}
 	return s.showWithProblems(r, r.Problems, func() {
-		t := s.table("TOPIC", "PARTITIONS", "OFFSETS", "SIZE", "TIERED")
-		for _, topic := range r.Topics {
+		for t, topic := range tableOf(s, r.Topics, "TOPIC", "PARTITIONS", "OFFSETS", "SIZE", "TIERED") {
 			t.row(topic.Name, topic.Partitions, topic.Offsets, size(topic.Bytes), topic.Tiered)
 		}
-		t.flush()
 		what := plural(len(r.Topics), "topic")
 		if c.Topic == "" {
 			what = fmt.Sprintf("%s, %s and %s", what, plural(r.Users, "user"), plural(r.ACLs, "ACL"))

@@ -113,11 +113,9 @@ func listRoles(s *session, _ []string) error {
 		listed = append(listed, listedRole{name, len(all[name].Rights), all[name].Members()})
 	}
 	return s.show(listed, func() {
-		t := s.table("ROLE", "ACLS", "MEMBERS")
-		for _, l := range listed {
+		for t, l := range tableOf(s, listed, "ROLE", "ACLS", "MEMBERS") {
 			t.row(l.Role, l.ACLs, strings.Join(l.Members, ","))
 		}
-		t.flush()
 	})
 }
 

@@ -115,15 +115,13 @@ func (s *session) printSchemas(all []listedSchema) {
 	if slices.ContainsFunc(all, func(v listedSchema) bool { return v.Deleted }) {
 		headings = append(headings, "DELETED")
 	}
-	table := s.table(headings...)
-	for _, v := range all {
+	for table, v := range tableOf(s, all, headings...) {
 		deleted := ""
 		if v.Deleted {
 			deleted = "yes"
 		}
 		table.row([]any{v.Subject, v.Version, v.ID, v.Type, deleted}[:len(headings)]...)
 	}
-	table.flush()
 }
 
 // schemasOfTopic returns the latest versions of a topic's subjects. It ignores errors, because most are from clusters without a registry.

@@ -123,15 +123,13 @@ func (s *session) createFiles(files []issuedFile, next string) error {
 // showFiles prints the files, and then what to do with them.
 func (s *session) showFiles(files []issuedFile, next string) error {
 	return s.show(files, func() {
-		t := s.table("FILE", "EXPIRES", "HOLDS")
-		for _, f := range files {
+		for t, f := range tableOf(s, files, "FILE", "EXPIRES", "HOLDS") {
 			expires := ""
 			if f.Expires != nil {
 				expires = f.Expires.Format(time.DateOnly)
 			}
 			t.row(f.Path, expires, f.Holds)
 		}
-		t.flush()
 		s.printLines("\n" + next)
 	})
 }

@@ -64,11 +64,9 @@ func (s *session) printTierStatus(status tiers.Status) {
 	t.row("Newest backup:", newest)
 	t.flush()
 	s.printf("\n%s\n", tiering.Schedule(status))
-	t = s.table("BROKER", "UPLOAD-LAG", "WAITED", "FAILING-PARTITIONS", "REQUESTS", "FAILED-REQUESTS")
-	for _, n := range status.Nodes {
+	for t, n := range tableOf(s, status.Nodes, "BROKER", "UPLOAD-LAG", "WAITED", "FAILING-PARTITIONS", "REQUESTS", "FAILED-REQUESTS") {
 		t.row(n.ID, size(n.LagBytes), display.Duration(n.LagMs), n.Failing, n.Requests, n.Failures)
 	}
-	t.flush()
 	var keys []string
 	for _, n := range status.Nodes {
 		if len(n.Keys) > 0 {

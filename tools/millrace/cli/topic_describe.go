@@ -132,8 +132,7 @@ func (d *describedTopic) printPartitions(s *session) {
 	if d.Tiered {
 		headings = append(headings[:len(headings)-1], "LOCAL-SIZE", "LOCAL-START", "REMOTE-SIZE", "UPLOAD-LAG")
 	}
-	table := s.table(headings...)
-	for _, p := range d.Partitions {
+	for table, p := range tableOf(s, d.Partitions, headings...) {
 		row := []any{p.Partition, p.Leader, p.Replicas, p.InSync, p.Start, p.End, p.Size}
 		if t := p.Tier; t != nil {
 			row = append(row, t.LocalStart, size(t.RemoteBytes), size(t.LagBytes))
@@ -142,7 +141,6 @@ func (d *describedTopic) printPartitions(s *session) {
 		}
 		table.row(row...)
 	}
-	table.flush()
 }
 
 func totalSize(s size) string {

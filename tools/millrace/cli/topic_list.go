@@ -74,8 +74,7 @@ func listTopics(s *session, all bool, patterns []string) error {
 		if slices.ContainsFunc(listed, func(l listedTopic) bool { return l.WriteRefusal() != "" }) {
 			headings = append(headings, "READ-ONLY", "MIRROR")
 		}
-		t := s.table(headings...)
-		for _, l := range listed {
+		for t, l := range tableOf(s, listed, headings...) {
 			row := []any{l.Topic, l.Partitions, l.Replicas, l.Size}
 			if hasFeatures {
 				row = append(row, strings.Join(l.features(), ","), *cmp.Or(l.Waiting, new(none)), l.ViewOf)
@@ -83,6 +82,5 @@ func listTopics(s *session, all bool, patterns []string) error {
 			row = append(row, l.WriteRefusal() != "" || l.ViewOf != "", l.Mirror)
 			t.row(row[:len(headings)]...)
 		}
-		t.flush()
 	})
 }

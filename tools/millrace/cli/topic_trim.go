@@ -79,11 +79,9 @@ func (v *topicTrim) run(s *session, args []string) error {
 		what = plural(deleted-kept, "record") + " of topic " + r.Topic
 	}
 	return s.show(result, func() {
-		t := s.table("PARTITION", "OLD-START", "NEW-START", "END")
-		for _, p := range result.Partitions {
+		for t, p := range tableOf(s, result.Partitions, "PARTITION", "OLD-START", "NEW-START", "END") {
 			t.row(p.Partition, p.OldStart, p.NewStart, p.End)
 		}
-		t.flush()
 		s.printf("\n%s %s.", s.tense("Deleted", "delete"), what)
 		if kept > 0 {
 			s.printf("\nKept %s, because delayed messages wait among them. To drop those, use `millrace queue cancel`.", plural(kept, "record"))

@@ -96,15 +96,13 @@ func printStory(s *session, p *previews, story queues.Story) {
 		t.flush()
 	}
 	s.printf("")
-	t := s.table("TIME", "GROUP", "EVENT")
-	for _, e := range story.Events {
+	for t, e := range tableOf(s, story.Events, "TIME", "GROUP", "EVENT") {
 		at := ""
 		if !e.Time.IsZero() {
 			at = localTime(e.Time)
 		}
 		t.row(at, e.Group, e.Title+": "+e.Detail)
 	}
-	t.flush()
 	for _, note := range story.Notes {
 		s.notef("Incomplete: %s.", note)
 	}

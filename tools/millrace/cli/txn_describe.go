@@ -30,18 +30,10 @@ func describeTransaction(s *session, args []string) error {
 		s.notef("The first offsets are unknown: %v.", admin.Concise(err))
 	}
 	d := describedTxn{newListedTxn(txn), partitions}
-	return s.show(d, func() { d.print(s) })
-}
-
-func (d describedTxn) print(s *session) {
-	printTransactions(s, d.listedTxn)
-	if len(d.Partitions) == 0 {
-		return
-	}
-	s.printf("")
-	t := s.table("TOPIC", "PARTITION", "FIRST-OFFSET")
-	for _, p := range d.Partitions {
-		t.row(p.Topic, p.Partition, p.FirstOffset)
-	}
-	t.flush()
+	return s.show(d, func() {
+		printTransactions(s, d.listedTxn)
+		for t, p := range sectionOf(s, d.Partitions, "TOPIC", "PARTITION", "FIRST-OFFSET") {
+			t.row(p.Topic, p.Partition, p.FirstOffset)
+		}
+	})
 }

@@ -65,9 +65,7 @@ func listHanging(found []kadm.DescribedProducer) []hangingTxn {
 }
 
 func printHanging(s *session, found []hangingTxn) {
-	t := s.table("TOPIC", "PARTITION", "PRODUCER", "EPOCH", "FIRST-OFFSET", "IDLE")
-	for _, h := range found {
+	for t, h := range tableOf(s, found, "TOPIC", "PARTITION", "PRODUCER", "EPOCH", "FIRST-OFFSET", "IDLE") {
 		t.row(h.Topic, h.Partition, h.ProducerID, h.Epoch, h.FirstOffset, inSeconds(h.IdleMs))
 	}
-	t.flush()
 }

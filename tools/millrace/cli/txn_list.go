@@ -49,9 +49,7 @@ func listTransactions(s *session, all bool) error {
 }
 
 func printTransactions(s *session, listed ...listedTxn) {
-	t := s.table("ID", "STATE", "COORDINATOR", "PRODUCER", "EPOCH", "AGE", "TIMEOUT", "TOPICS")
-	for _, l := range listed {
+	for t, l := range tableOf(s, listed, "ID", "STATE", "COORDINATOR", "PRODUCER", "EPOCH", "AGE", "TIMEOUT", "TOPICS") {
 		t.row(l.ID, l.State, l.Coordinator, l.ProducerID, l.Epoch, inSeconds(l.AgeMs), inSeconds(l.TimeoutMs), joinFirst(l.Topics))
 	}
-	t.flush()
 }

@@ -42,10 +42,8 @@ func listUsers(s *session, _ []string) error {
 		listed = append(listed, listedUser{name, all.Mechanisms(name)})
 	}
 	return s.show(listed, func() {
-		t := s.table("USER", "MECHANISMS")
-		for _, l := range listed {
+		for t, l := range tableOf(s, listed, "USER", "MECHANISMS") {
 			t.row(l.User, strings.Join(l.Mechanisms, ","))
 		}
-		t.flush()
 	})
 }

@@ -132,11 +132,9 @@ func (s *session) printVerification(v verification) {
 	outcome := "no differences"
 	if len(v.Differences) > 0 {
 		outcome = plural(len(v.Differences), "difference")
-		t := s.table("TOPIC", "PARTITION", "BROKER", "OFFSETS", "PROBLEM")
-		for _, d := range v.Differences {
+		for t, d := range tableOf(s, v.Differences, "TOPIC", "PARTITION", "BROKER", "OFFSETS", "PROBLEM") {
 			t.row(d.Topic, d.Partition, d.Broker, fmt.Sprintf("%d-%d", d.FirstOffset, d.LastOffset), d.Problem)
 		}
-		t.flush()
 	}
 	s.printf("Compared %s of %s: %s.", plural(v.Replicas, "replica"), plural(v.Partitions, "partition"), outcome)
 }
