@@ -13,9 +13,8 @@ import (
 
 func aclDeleteCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "delete PRINCIPAL [OPERATIONS]",
-		Aliases: []string{"rm"},
-		Short:   "Delete ACLs of a user or a role",
+		Use:   "delete PRINCIPAL [OPERATIONS]",
+		Short: "Delete ACLs of a user or a role",
 		Long: "Delete the ACLs of a principal, both those that allow and those that deny. Operations and resources narrow the\n" +
 			"choice. A resource selects only the ACLs with exactly that name or prefix.",
 		Example: "  millrace acl delete alice produce --topic orders\n  millrace acl delete bob --yes",

@@ -10,9 +10,8 @@ import (
 
 func aclListCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "list [PRINCIPAL]",
-		Aliases: []string{"ls"},
-		Short:   "List the ACLs",
+		Use:   "list [PRINCIPAL]",
+		Short: "List the ACLs",
 		Long: "List the ACLs, or those of one principal. With a resource, list those that apply to it, also by a prefix or by *.\n" +
 			"A user also has the ACLs of the roles that `millrace role list` shows.",
 		Example: "  millrace acl list\n  millrace acl list alice\n  millrace acl list --topic orders",

@@ -39,16 +39,7 @@ func backupCommand() *cobra.Command {
 	keep := cmd.Flags().String("keep", "", "keep backups for `DURATION`, such as 7d (sets backup.retention.ms)")
 	full := cmd.Flags().Bool("full", false, "upload all records again, except tiered ones, so that this backup has none that were deleted or compacted")
 	addYesFlag(cmd)
-	explainVerb := cmd.RunE
-	online(cmd, func(s *session, _ []string) error { return backUp(s, *every, *keep, *full) })
-	run := cmd.RunE
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if len(args) > 0 {
-			return explainVerb(cmd, args)
-		}
-		return run(cmd, args)
-	}
-	return cmd
+	return online(cmd, func(s *session, _ []string) error { return backUp(s, *every, *keep, *full) })
 }
 
 func backUp(s *session, every, keep string, full bool) error {

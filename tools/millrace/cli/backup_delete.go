@@ -18,9 +18,8 @@ type deletedBackups struct {
 
 func backupDeleteCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "delete [NUMBER]",
-		Aliases: []string{"rm"},
-		Short:   "Delete one or all backups of this cluster",
+		Use:   "delete [NUMBER]",
+		Short: "Delete one or all backups of this cluster",
 		Long: "Delete a backup of this cluster, or cancel the one that is being made. Objects that no other backup and no tiered topic\n" +
 			"needs are deleted soon after. A backup that a restore still uses is kept, and the exit status is then 1.",
 		Example: "  millrace backup delete 12\n  millrace backup delete --all",

@@ -14,7 +14,6 @@ type listedBackup struct {
 func backupListCommand() *cobra.Command {
 	return online(&cobra.Command{
 		Use:     "list",
-		Aliases: []string{"ls"},
 		Short:   "List the backups of all clusters in the store",
 		Long:    "List the complete backups of all clusters that use the store. OWN marks those of this cluster, and KEY is the ID of the encryption key.",
 		Example: "  millrace backup list",

@@ -15,9 +15,8 @@ func clientListCommand() *cobra.Command {
 	var count int
 	var summary bool
 	cmd := &cobra.Command{
-		Use:     "list [FILTER...]",
-		Aliases: []string{"ls"},
-		Short:   "List the connections of all brokers, the busiest first",
+		Use:   "list [FILTER...]",
+		Short: "List the connections of all brokers, the busiest first",
 		Long: "List the connections of all brokers, the busiest first. A FILTER is user=NAME, client-id=ID, ip=ADDRESS, topic=NAME or\n" +
 			"node=ID. A text that ends with * is a prefix.\n\n" +
 			"Rates are the mean of the last 10 to 20 seconds. TOPICS has the last 8 whose records the connection has carried in the\n" +

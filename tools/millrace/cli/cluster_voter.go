@@ -31,6 +31,7 @@ func clusterVoterCommand() *cobra.Command {
 	}, func(s *session, args []string) error { return s.changeVoters(args, s.removeVoter) })
 	list := online(&cobra.Command{
 		Use:     "list",
+		Aliases: []string{}, // none, like add and remove
 		Short:   "List the voters and observers of the metadata quorum",
 		Example: "  millrace cluster voter list",
 	}, func(s *session, _ []string) error { return s.listVoters() })

@@ -66,9 +66,17 @@ func Execute(root *cobra.Command) int {
 	return 1
 }
 
+// usualAliases has the aliases of a verb that declares none.
+var usualAliases = map[string][]string{"list": {"ls"}, "delete": {"rm"}}
+
 // parent returns a command that only groups verbs.
 func parent(name, short, example string, verbs ...*cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{Use: name, Short: short, Example: example}
+	for _, verb := range verbs {
+		if verb.Aliases == nil {
+			verb.Aliases = usualAliases[verb.Name()]
+		}
+	}
 	cmd.AddCommand(verbs...)
 	ExplainMistakes(cmd)
 	return cmd
@@ -77,12 +85,12 @@ func parent(name, short, example string, verbs ...*cobra.Command) *cobra.Command
 // ExplainMistakes makes a mistyped verb or flag below cmd an error of one line that suggests the nearest name. By
 // default, cobra prints the help for a mistyped subcommand and succeeds.
 func ExplainMistakes(cmd *cobra.Command) {
-	cmd.Args = cobra.ArbitraryArgs
 	cmd.Flags().SetInterspersed(false) // the flags after a mistyped verb belong to that verb
 	cmd.SetFlagErrorFunc(explainFlagError)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
-			return cmd.Help()
+			return nil
 		}
 		var names []string
 		for _, verb := range cmd.Commands() {

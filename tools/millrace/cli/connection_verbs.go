@@ -36,14 +36,12 @@ func connectionCommand() *cobra.Command {
 	}, saveProfile)
 	list := offline(&cobra.Command{
 		Use:     "list",
-		Aliases: []string{"ls"},
 		Short:   "List the saved profiles",
 		Example: "  millrace connection list",
 		Args:    arguments(0, 0),
 	}, listProfiles)
 	remove := offline(&cobra.Command{
 		Use:               "delete NAME",
-		Aliases:           []string{"rm"},
 		Short:             "Delete a saved profile",
 		Example:           "  millrace connection delete prod",
 		Args:              arguments(1, 1),

@@ -67,7 +67,6 @@ func consumeCommand() *cobra.Command {
 			"  millrace consume orders --where \"value.status = 'FAILED' AND value.total > 500\"\n" +
 			"  millrace consume jobs --share jobs --follow\n" +
 			"  millrace consume orders --from -5 --format '%p:%o %k=%v\\n'",
-		Args: arguments(1, 1),
 	}
 	f := cmd.Flags()
 	f.Var(&v.from, "from", "the first record to print (default start); end implies --follow")

@@ -30,7 +30,6 @@ func groupCopyOffsetsCommand() *cobra.Command {
 			"unfinished one. An offset in records that an unclean election has lost goes back to the first reused offset, if it has a\n" +
 			"leader epoch. Another offset outside the log becomes the log's start or, if you confirm it, its end.",
 		Example: "  millrace group copy-offsets billing billing-v2\n  millrace group copy-offsets billing workers --topic orders --share",
-		Args:    arguments(2, 2),
 	}
 	cmd.Flags().StringSliceVarP(&v.topics, "topic", "t", nil, "only these comma-separated `TOPICS` (default: all that the group has offsets for)")
 	cmd.Flags().BoolVar(&v.share, "share", false, "create a share group, even if GROUP is none")

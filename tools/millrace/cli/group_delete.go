@@ -9,10 +9,8 @@ import (
 func groupDeleteCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "delete GROUP...",
-		Aliases: []string{"rm"},
 		Short:   "Delete groups and their offsets",
 		Example: "  millrace group delete billing",
-		Args:    arguments(1, unlimited),
 	}
 	addConfirmFlags(cmd)
 	return onlineFor(manyGroups, cmd, deleteGroups)

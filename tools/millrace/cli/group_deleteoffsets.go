@@ -26,7 +26,6 @@ func groupDeleteOffsetsCommand() *cobra.Command {
 		Long: "Delete a group's offsets in some topics, so that those no longer count as its lag. No member may read these topics, and\n" +
 			"a share group must have no members. If the group reads them again, it starts where its reset policy says.",
 		Example: "  millrace group delete-offsets billing --topic orders",
-		Args:    arguments(1, 1),
 	}
 	cmd.Flags().StringSliceVarP(&topics, "topic", "t", nil, "the comma-separated `TOPICS`")
 	addConfirmFlags(cmd)

@@ -12,7 +12,6 @@ import (
 func groupListCommand() *cobra.Command {
 	return onlineFor(operands{count: 1, resource: groupResource}, &cobra.Command{
 		Use:     "list [GROUP...]",
-		Aliases: []string{"ls"},
 		Short:   "List the groups with their lag",
 		Example: "  millrace group list\n  millrace group list 'billing*'\n  millrace group list --json | jq '.[] | select(.lag > 1000)'",
 		Args:    arguments(0, unlimited),

@@ -38,7 +38,6 @@ func groupSeekCommand() *cobra.Command {
 			"offset, it counts from the oldest record. It does not skip the jobs or the dead letters of a queue, which would\n" +
 			"delete them.\n\n" + positionHelp,
 		Example: "  millrace group seek billing --to \"1h ago\" --dry-run\n  millrace group seek billing --to 1500 --topic orders --partition 2",
-		Args:    arguments(1, 1),
 	}
 	cmd.Flags().Var(&v.to, "to", "the next record to read")
 	cmd.Flags().StringSliceVarP(&v.topics, "topic", "t", nil, "only these comma-separated `TOPICS` (default: all that the group has offsets for)")

@@ -16,7 +16,6 @@ func mirrorAlterCommand() *cobra.Command {
 		Long: "Change the given settings, and keep the others. A list replaces the earlier one. The value none removes --exclude-topics,\n" +
 			"--exclude-groups or --source-config, and a flag such as --no-acls=false turns an option off.\n\n" + sourceConfigHelp,
 		Example: "  millrace mirror alter move --throttle 200MiB\n  millrace mirror alter move --topics '*' --exclude-topics none",
-		Args:    arguments(1, 1),
 	}
 	c, flags := mirrors.Command{Verb: mirrors.Alter}, addMirrorFlags(cmd)
 	addDryRunFlag(cmd)

@@ -11,14 +11,12 @@ import (
 
 func mirrorDeleteCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "delete MIRROR",
-		Aliases: []string{"rm"},
-		Short:   "Delete a mirror",
+		Use:   "delete MIRROR",
+		Short: "Delete a mirror",
 		Long: "Delete a mirror. Its promoted topics stay, and so do the ACLs and quotas that it has copied. A mirror that still copies\n" +
 			"topics can only be deleted together with those copies. Nothing on the source is deleted.\n\n" +
 			"Keep a promoted mirror for as long as you may want a failback, which needs to know where the copy ended.",
 		Example: "  millrace mirror delete move\n  millrace mirror delete trial --delete-topics --yes",
-		Args:    arguments(1, 1),
 	}
 	c := mirrors.Command{Verb: mirrors.Delete}
 	cmd.Flags().BoolVar(&c.DeleteTopics, "delete-topics", false, "also delete the copies that are not promoted")

@@ -18,7 +18,6 @@ func mirrorFailoverCommand() *cobra.Command {
 			"transactions are aborted. The command reports both, and reports them again if it is repeated.\n\n" +
 			"If the source is running, use `millrace mirror promote`, which loses nothing.",
 		Example: "  millrace mirror failover dr --dry-run\n  millrace mirror failover dr --yes",
-		Args:    arguments(1, 1),
 	}
 	c := mirrors.Command{Verb: mirrors.Failover}
 	addMirrorTopicsFlag(cmd, &c.Topics)

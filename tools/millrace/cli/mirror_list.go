@@ -18,7 +18,6 @@ const mirrorLagHelp = "LAG counts the offsets that the source was last seen to h
 func mirrorListCommand() *cobra.Command {
 	return online(&cobra.Command{
 		Use:     "list",
-		Aliases: []string{"ls"},
 		Short:   "List the mirrors with their state and lag",
 		Long:    "List the mirrors that copy into this cluster.\n\n" + mirrorLagHelp,
 		Example: "  millrace mirror list\n  millrace mirror list --json | jq '.[].progress'",

@@ -13,7 +13,6 @@ func mirrorPauseCommand() *cobra.Command {
 		Long: "Stop copying until `millrace mirror resume`. The copies can still be read. If the source meanwhile deletes records that\n" +
 			"have not been copied, their partitions stop when the mirror is resumed.",
 		Example: "  millrace mirror pause move",
-		Args:    arguments(1, 1),
 	}, func(s *session, args []string) error {
 		return s.runMirrorCommand(args[0], mirrors.Command{Verb: mirrors.Pause}, func(r mirrorResult) {
 			s.printf("Paused mirror %s. Continue with `millrace mirror resume %[1]s`.", r.Mirror)

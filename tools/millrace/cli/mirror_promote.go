@@ -28,7 +28,6 @@ func mirrorPromoteCommand() *cobra.Command {
 			"last time. It makes the topics of a Millrace source read-only. Those of Kafka must get no record for 10 to 70 s.\n\n" +
 			"While there are obstacles, it shows them and tries again until --wait ends. If the source is lost, use `millrace mirror failover`.",
 		Example: "  millrace mirror promote move --dry-run\n  millrace mirror promote move\n  millrace mirror promote move --topics 'orders*' --wait 10m",
-		Args:    arguments(1, 1),
 	}
 	c, wait := mirrors.Command{Verb: mirrors.Promote}, duration(defaultPromoteWait)
 	addMirrorTopicsFlag(cmd, &c.Topics)

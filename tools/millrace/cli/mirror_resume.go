@@ -13,7 +13,6 @@ func mirrorResumeCommand() *cobra.Command {
 		Long: "End a pause, and let the stopped partitions try again. A partition stops again if the cause remains. --topics limits\n" +
 			"the partitions that are retried; a pause always ends for the whole mirror.",
 		Example: "  millrace mirror resume move\n  millrace mirror resume move --topics clicks --skip-deleted",
-		Args:    arguments(1, 1),
 	}
 	c := mirrors.Command{Verb: mirrors.Resume}
 	addMirrorTopicsFlag(cmd, &c.Topics)

@@ -1,6 +1,9 @@
 package cli
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
 
 // operands declares what the leading arguments of a verb name. The zero value is for arguments that name nothing in the cluster.
 type operands struct {
@@ -11,6 +14,14 @@ type operands struct {
 	topics func(args []string) []string
 	// names returns the shell's completions. It may be nil.
 	names func(*session) []string
+}
+
+// arguments requires the operands, and accepts nothing after them.
+func (o operands) arguments() cobra.PositionalArgs {
+	if o.count == unlimited {
+		return arguments(1, unlimited)
+	}
+	return arguments(o.count, o.count)
 }
 
 var (

@@ -93,7 +93,6 @@ func produceCommand() *cobra.Command {
 			"  echo call back | millrace produce jobs --delay 5m --ttl 1h --priority 9\n" +
 			"  millrace produce orders --file orders.tsv --key-separator '\\t' --header source=import\n" +
 			"  echo '{\"key\": \"alice\", \"value\": {\"total\": 12}}' | millrace produce orders --format json",
-		Args: arguments(1, 1),
 	}
 	f := cmd.Flags()
 	f.StringVar(&v.file, "file", "", "read this `FILE` instead of standard input")

@@ -57,11 +57,9 @@ func profileCommand() *cobra.Command {
 		}
 		return v.run(s, node, nil)
 	})
+	cmd.PreRunE = func(*cobra.Command, []string) error { return v.check() }
 	throughBroker := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := v.check(); err != nil {
-			return err
-		}
 		if v.url == "" {
 			return throughBroker(cmd, args)
 		}

@@ -17,7 +17,6 @@ func queueAlterCommand() *cobra.Command {
 			"such as --ordered=false turns a feature off. A new --ttl or --filter also applies to the jobs that the queue has now.\n" +
 			"Partitions can only be added, and to an ordered queue only while it is empty.",
 		Example: "  millrace queue alter jobs --attempts 8 --ttl 12h\n  millrace queue alter jobs --max-bytes none\n  millrace queue alter jobs --repair",
-		Args:    arguments(1, 1),
 	}
 	var given queues.Settings
 	addSettingFlags(cmd, &given)

@@ -57,7 +57,6 @@ func queueCreateCommand() *cobra.Command {
 			"that exists. With --adopt, an ordinary topic loses its retention limits, and its other readers miss finished jobs.",
 		Example: "  millrace queue create jobs\n  millrace queue create mail --attempts 10 --backoff 30s --ttl 1d --max-bytes 1GiB\n" +
 			"  millrace queue create payments --ordered",
-		Args: arguments(1, 1),
 	}
 	settings := queues.DefaultSettings()
 	addSettingFlags(cmd, &settings)

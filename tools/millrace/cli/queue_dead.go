@@ -25,7 +25,6 @@ func queueDeadCommand() *cobra.Command {
 		Long: "List the dead letters of a queue, or those in a dead-letter topic, that have been neither sent back nor discarded. LETTER\n" +
 			"is the partition and the offset in the dead-letter topic, as `millrace queue redrive` and `millrace queue discard` take it.",
 		Example: "  millrace queue dead jobs\n  millrace queue dead dlq.all --group mailers --json",
-		Args:    arguments(1, 1),
 	}
 	addSourceFlags(cmd, &v.selection)
 	cmd.Flags().IntVarP(&v.count, "count", "n", 100, "list at most `N` dead letters")

@@ -10,15 +10,13 @@ import (
 
 func queueDeleteCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "delete QUEUE",
-		Aliases: []string{"rm"},
-		Short:   "Delete a queue with its jobs and dead letters",
+		Use:   "delete QUEUE",
+		Short: "Delete a queue with its jobs and dead letters",
 		Long: "Delete a queue's topic, its share group with its configs, and its dead-letter topic. A group that reads other topics stays,\n" +
 			"and so does a dead-letter topic that another group uses or may use. To rule that out, the command needs the right\n" +
 			"describe-configs on all groups. If the command is interrupted, repeat it.\n\n" +
 			"Stop the workers and the producers first. A producer can create an ordinary topic of the same name.",
 		Example: "  millrace queue delete jobs\n  millrace queue delete jobs --dry-run",
-		Args:    arguments(1, 1),
 	}
 	addConfirmFlags(cmd)
 	return onlineFor(oneQueue, cmd, func(s *session, args []string) (err error) {

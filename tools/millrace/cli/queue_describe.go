@@ -16,7 +16,6 @@ func queueDescribeCommand() *cobra.Command {
 		Long: "Show how many jobs a queue has, its workers and its settings, and warn of anything that is broken.\n\n" + figuresHelp + "\n" +
 			"Only the members of the share group are listed as workers, not those that use the HTTP API or `millrace queue work`.",
 		Example: "  millrace queue describe jobs\n  millrace queue describe jobs --json | jq .ready",
-		Args:    arguments(1, 1),
 	}, describeQueue)
 }
 

@@ -76,7 +76,6 @@ func queueFindCommand() *cobra.Command {
 		Long: "Find records by their exact key or headers, the newest first. STATE says whether consumers get a record. A topic with\n" +
 			"the index feature is searched through its index, and any other is scanned.",
 		Example: "  millrace queue find orders --key alice\n  millrace queue find orders --header order-id=1042 --json",
-		Args:    arguments(1, 1),
 	}
 	v.addFlags(cmd, 20)
 	cmd.MarkFlagsOneRequired("key", "header")

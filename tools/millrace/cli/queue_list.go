@@ -21,9 +21,8 @@ type queueList struct {
 func queueListCommand() *cobra.Command {
 	var v queueList
 	cmd := &cobra.Command{
-		Use:     "list [TOPIC]",
-		Aliases: []string{"ls"},
-		Short:   "List the queues, or the delayed jobs of one",
+		Use:   "list [TOPIC]",
+		Short: "List the queues, or the delayed jobs of one",
 		Long: "List the queues with their numbers of jobs.\n" + figuresHelp + "\n\n" +
 			"With TOPIC, which is a queue or any other topic with delays, list its delayed and recurring jobs, the earliest first.\n" +
 			"JOB is the partition and the offset at which a job was sent, as `millrace queue cancel` and `millrace trace` take it.",

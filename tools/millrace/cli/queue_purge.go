@@ -13,7 +13,6 @@ func queuePurgeCommand() *cobra.Command {
 		Long: "Drop the jobs that a queue has now, including delayed and recurring ones. They do not become dead letters. The queue keeps\n" +
 			"its settings, its workers and its dead letters.",
 		Example: "  millrace queue purge jobs\n  millrace queue purge jobs --dead-letters --yes",
-		Args:    arguments(1, 1),
 	}
 	var deadLetters bool
 	cmd.Flags().BoolVar(&deadLetters, "dead-letters", false, "drop the dead letters, and keep the jobs")

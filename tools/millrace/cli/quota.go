@@ -13,7 +13,6 @@ import (
 func quotaCommand() *cobra.Command {
 	list := online(&cobra.Command{
 		Use:     "list",
-		Aliases: []string{"ls"},
 		Short:   "List the quotas",
 		Example: "  millrace quota list",
 	}, func(s *session, _ []string) error {

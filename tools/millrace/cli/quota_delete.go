@@ -9,7 +9,6 @@ import (
 func quotaDeleteCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "delete ENTITY...",
-		Aliases: []string{"rm"},
 		Short:   "Remove all limits of a user, a client ID or an address",
 		Long:    "Remove all limits of an entity. Any default then applies to it.\n\n" + entityHelp,
 		Example: "  millrace quota delete user=alice",

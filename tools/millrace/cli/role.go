@@ -27,17 +27,14 @@ func roleCommand() *cobra.Command {
 	}, removeMembers)
 	list := online(&cobra.Command{
 		Use:     "list",
-		Aliases: []string{"ls"},
 		Short:   "List the roles and their members",
 		Long:    "List the roles. Members by a token's claim are not listed. `millrace acl list Role:ROLE` shows a role's rights.",
 		Example: "  millrace role list",
 	}, listRoles)
 	destroy := onlineFor(oneRole, &cobra.Command{
 		Use:     "delete ROLE",
-		Aliases: []string{"rm"},
 		Short:   "Delete a role with its memberships and ACLs",
 		Example: "  millrace role delete analysts",
-		Args:    arguments(1, 1),
 	}, deleteRole)
 	addYesFlag(destroy)
 	return parent("role", "Give several users the same rights", "  millrace role add analysts alice\n  millrace role list", add, remove, list, destroy)

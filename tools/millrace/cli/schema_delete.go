@@ -22,9 +22,8 @@ func schemaDeleteCommand() *cobra.Command {
 	var version int32
 	var permanent bool
 	cmd := &cobra.Command{
-		Use:     "delete SUBJECT",
-		Aliases: []string{"rm"},
-		Short:   "Delete a subject or one of its versions",
+		Use:   "delete SUBJECT",
+		Short: "Delete a subject or one of its versions",
 		Long: "Delete a subject or one of its versions. The deletion is soft: the registry still finds the schemas by their IDs, so that records\n" +
 			"stay readable. A version that another schema refers to cannot be deleted.",
 		Example: "  millrace schema delete orders-value --version 3\n  millrace schema delete test-value --permanent --yes",

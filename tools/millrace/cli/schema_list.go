@@ -15,7 +15,6 @@ func schemaListCommand() *cobra.Command {
 	var all, deleted bool
 	cmd := &cobra.Command{
 		Use:     "list [PREFIX]",
-		Aliases: []string{"ls"},
 		Short:   "List the subjects with their latest versions",
 		Example: "  millrace schema list\n  millrace schema list orders- --all",
 		Args:    arguments(0, 1),

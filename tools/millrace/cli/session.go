@@ -57,11 +57,11 @@ func online(cmd *cobra.Command, verb func(s *session, args []string) error) *cob
 	return onlineFor(operands{}, cmd, verb)
 }
 
-// onlineFor is online for a verb whose arguments name something in the cluster.
+// onlineFor is online for a verb whose arguments name something in the cluster. Without Args, cmd takes just those.
 func onlineFor(o operands, cmd *cobra.Command, verb func(s *session, args []string) error) *cobra.Command {
 	AddConnectionFlags(cmd)
 	if cmd.Args == nil {
-		cmd.Args = arguments(0, 0)
+		cmd.Args = o.arguments()
 	}
 	if o.names != nil {
 		cmd.ValidArgsFunction = complete(o.count, o.names)

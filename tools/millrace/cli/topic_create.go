@@ -35,7 +35,6 @@ func topicCreateCommand() *cobra.Command {
 		Example: "  millrace topic create orders\n  millrace topic create orders --partitions 6 --replicas 3 --set retention.ms=7d\n" +
 			"  millrace topic create jobs --features delay,ttl,priority\n" +
 			"  millrace topic create orders.eu --view-of orders --filter \"region = 'eu'\"",
-		Args: arguments(1, 1),
 	}
 	f := cmd.Flags()
 	f.Int32VarP(&v.partitions, "partitions", "p", 0, "number of partitions (default: the broker's num.partitions)")

@@ -22,10 +22,8 @@ func topicDeleteCommand() *cobra.Command {
 	var byID bool
 	cmd := &cobra.Command{
 		Use:     "delete TOPIC...",
-		Aliases: []string{"rm"},
 		Short:   "Delete topics and their records",
 		Example: "  millrace topic delete orders\n  millrace topic delete test-1 test-2 --yes",
-		Args:    arguments(1, unlimited),
 	}
 	addConfirmFlags(cmd)
 	cmd.Flags().BoolVar(&byID, "by-id", false, "take topic IDs, as for the views that keep a topic from being deleted")

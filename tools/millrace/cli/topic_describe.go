@@ -47,7 +47,6 @@ func topicDescribeCommand() *cobra.Command {
 			"is the size of those that the store lacks. A record can be in both places.\n\n" +
 			patternHelp + " With a pattern or several names, --json prints an array.",
 		Example: "  millrace topic describe orders\n  millrace topic describe payments 'orders*'",
-		Args:    arguments(1, unlimited),
 	}, func(s *session, args []string) error {
 		return s.describeEach("topic", args, func() ([]string, error) {
 			topics, err := admin.Topics(s.ctx, s.client)

@@ -30,9 +30,8 @@ func (l listedTopic) features() []string {
 func topicListCommand() *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
-		Use:     "list [TOPIC...]",
-		Aliases: []string{"ls"},
-		Short:   "List the topics",
+		Use:   "list [TOPIC...]",
+		Short: "List the topics",
 		Long: "List the topics. SIZE counts one replica of each partition, on the local disks; `millrace topic describe` adds what\n" +
 			"a tiered topic has in the store. If any topic has queue features, is tiered or is a view, further columns show that, and\n" +
 			"how many messages wait. The same holds for read-only topics and the copies of mirrors.\n\n" + patternHelp,

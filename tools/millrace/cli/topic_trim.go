@@ -36,7 +36,6 @@ func topicTrimCommand() *cobra.Command {
 		Short:   "Delete the oldest records of a topic",
 		Long:    "Delete the records before a position. Delayed messages that still wait are kept.\n\n" + positionHelp,
 		Example: "  millrace topic trim orders --before \"7d ago\" --dry-run\n  millrace topic trim orders --before 1500 --partition 0\n  millrace topic trim orders --before end --yes",
-		Args:    arguments(1, 1),
 	}
 	cmd.Flags().Var(&v.before, "before", "the first record to keep")
 	addPartitionFlag(cmd, &v.partitions)

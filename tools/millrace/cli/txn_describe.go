@@ -16,7 +16,6 @@ func txnDescribeCommand() *cobra.Command {
 		Use:     "describe TRANSACTIONAL-ID",
 		Short:   "Show a transaction's state, and where it starts in each partition",
 		Example: "  millrace txn describe billing-1",
-		Args:    arguments(1, 1),
 	}, describeTransaction)
 }
 

@@ -11,7 +11,6 @@ func txnListCommand() *cobra.Command {
 	var hanging hangingFlags
 	cmd := &cobra.Command{
 		Use:     "list",
-		Aliases: []string{"ls"},
 		Short:   "List the open transactions",
 		Long:    "List the open transactions that the coordinators know.\n\n" + hangingHelp,
 		Example: "  millrace txn list\n  millrace txn list --hanging --topic orders",

@@ -9,7 +9,6 @@ import (
 func userCommand() *cobra.Command {
 	list := online(&cobra.Command{
 		Use:     "list",
-		Aliases: []string{"ls"},
 		Short:   "List the users that have a SCRAM password",
 		Example: "  millrace user list",
 	}, listUsers)

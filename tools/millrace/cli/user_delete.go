@@ -11,9 +11,8 @@ import (
 
 func userDeleteCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "delete USER",
-		Aliases: []string{"rm"},
-		Short:   "Delete a user's passwords",
+		Use:   "delete USER",
+		Short: "Delete a user's passwords",
 		Long: "Delete a user's passwords, so that the user cannot log in again. Open connections stay open, and the user's ACLs,\n" +
 			"roles and quotas stay. To cut off the connections too, run `millrace client close user=USER`.",
 		Example:           "  millrace user delete alice",
