@@ -60,26 +60,20 @@ func (s *session) planFile(path string, sections []string, o definitions.Options
 }
 
 func (s *session) applyPlan(plan *definitions.Plan) error {
-	show := s.printf
+	out := s
 	if s.json {
-		show = s.notef
+		out = s.onStandardError()
 	}
 	risky := 0
 	for _, c := range plan.Changes {
 		if c.Action == definitions.Delete || len(c.Losses) > 0 {
 			risky++
 		}
-		show("%s", c)
-		for _, detail := range c.Details {
-			show("  %s", detail)
-		}
-		for _, loss := range c.Losses {
-			show("  LOSS: %s", loss)
-		}
+		out.printf("%s", c)
+		out.printEach("  %s", c.Details)
+		out.printEach("  LOSS: %s", c.Losses)
 	}
-	for _, note := range plan.Notes {
-		s.notef("Note: %s.", note)
-	}
+	s.noteEach("Note: %s.", plan.Notes)
 	if !s.dryRun && risky > 0 {
 		if err := s.confirm(fmt.Sprintf("make %s, of which %d can delete or lose something", plural(len(plan.Changes), "change"), risky)); err != nil {
 			return err

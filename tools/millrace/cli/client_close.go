@@ -81,9 +81,7 @@ func closeConnections(s *session, args []string) error {
 			return fmt.Errorf("close connection %s: %w", id, err)
 		}
 		closed = append(closed, c)
-		if !s.json {
-			s.printf("Closed connection %s of user %q from %s.", id, c.User, c.Address())
-		}
+		s.printf("Closed connection %s of user %q from %s.", id, c.User, c.Address())
 	}
 	if err := s.show(closed, func() {}); err != nil || len(closed) == len(ids) {
 		return err

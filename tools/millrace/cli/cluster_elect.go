@@ -126,7 +126,7 @@ func (s *session) electUnclean(p *placement.State, chosen placement.Selection) e
 	}
 	result := uncleanElections{Partitions: offline}
 	if len(offline) == 0 {
-		return s.show(result, func() { s.printf("No partition is offline.") })
+		return s.showLine(result, "No partition is offline.")
 	}
 	s.printOffline(offline)
 	possible := slices.DeleteFunc(slices.Clone(offline), func(o placement.Offline) bool { return o.Leader == none })
@@ -135,7 +135,7 @@ func (s *session) electUnclean(p *placement.State, chosen placement.Selection) e
 		stranded = fmt.Errorf("no replica runs for %s; start one, or give the records up with `millrace cluster replace`", plural(n, "partition"))
 	}
 	if s.dryRun {
-		return s.show(result, func() { s.printf("%s", dryRunResult) })
+		return s.showLine(result, "%s", dryRunResult)
 	}
 	if len(possible) == 0 {
 		return stranded
@@ -150,7 +150,7 @@ func (s *session) electUnclean(p *placement.State, chosen placement.Selection) e
 		return err
 	}
 	result.Elected = true
-	return errors.Join(s.show(result, func() { s.printf("Elected leaders for %s.", plural(len(possible), "partition")) }), stranded)
+	return errors.Join(s.showLine(result, "Elected leaders for %s.", plural(len(possible), "partition")), stranded)
 }
 
 // maxInternalRows is the number of an internal topic's offline partitions that are listed beside those of other topics.
@@ -158,18 +158,13 @@ const maxInternalRows = 3
 
 // printOffline prints each replica's log and what each partition would lose, unless the result is to be JSON.
 func (s *session) printOffline(offline []placement.Offline) {
-	if s.json {
-		return
-	}
 	listed, summaries := summarizeInternal(offline)
 	if len(listed) > 0 {
 		s.printReplicaLogs(listed)
 	}
 	if len(summaries) > 0 {
 		s.printf("Internal topics, whose partitions `millrace cluster elect TOPIC --unclean --dry-run` lists:")
-		for _, line := range summaries {
-			s.printf("  %s", line)
-		}
+		s.printEach("  %s", summaries)
 		s.printf("")
 	}
 }

@@ -106,5 +106,5 @@ func (s *session) endMaintenance(id int32) error {
 	if slices.ContainsFunc(p.Partitions, behind) {
 		s.notef("Broker %d is not in sync yet. Run this command again later to return the remaining leaderships.", id)
 	}
-	return s.show(maintenanceReport{Broker: id}, func() { s.printf("Broker %d is out of maintenance.", id) })
+	return s.showLine(maintenanceReport{Broker: id}, "Broker %d is out of maintenance.", id)
 }

@@ -69,7 +69,7 @@ func (v *clusterReplace) run(s *session, args []string) error {
 	}
 	finish := func(state, format string, args ...any) error {
 		r.State = state
-		return s.show(r, func() { s.printf(format, args...) })
+		return s.showLine(r, format, args...)
 	}
 	if len(r.Drain) == 0 && !slices.ContainsFunc(dead, func(id int32) bool { return r.members[id].Role != "" }) {
 		return finish("finished", "The cluster has no %s, so there is nothing to do.", nodes)
@@ -202,9 +202,6 @@ func (v *clusterReplace) planVoters(r *replacement, dead []int32) error {
 }
 
 func (r *replacement) print(s *session) {
-	if s.json {
-		return
-	}
 	s.printPlan(r.Report, s.dryRun)
 	if len(r.RemoveVoters) > 0 {
 		voters := slices.Clone(r.AddVoters)

@@ -102,9 +102,7 @@ func (s *session) printList(heading string, lines []string) {
 	if len(lines) > 0 {
 		s.printf("\n%s", heading)
 	}
-	for _, line := range lines {
-		s.printf("  %s", line)
-	}
+	s.printEach("  %s", lines)
 }
 
 func (s *session) printExposure(h *health.Report) {

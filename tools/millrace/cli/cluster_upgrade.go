@@ -51,7 +51,7 @@ func changeFeature(s *session, assignment string) error {
 	if err := result.apply(s, name, fmt.Sprintf("change %s from %d to %d", name, from, to)); err != nil {
 		return err
 	}
-	return s.show(result, func() { s.printf("%s %s from %d to %d.", s.tense("Changed", "change"), name, from, to) })
+	return s.showLine(result, "%s %s from %d to %d.", s.tense("Changed", "change"), name, from, to)
 }
 
 func upgradeCluster(s *session) error {
@@ -61,15 +61,13 @@ func upgradeCluster(s *session) error {
 	}
 	result := levelChange{from, max(from, naming.HighestLevel), s.dryRun}
 	if result.To == from {
-		return s.show(result, func() { s.printf("The cluster is already at feature level %d.", from) })
+		return s.showLine(result, "The cluster is already at feature level %d.", from)
 	}
 	action := fmt.Sprintf("raise the feature level from %d to %d, which older versions cannot run", from, result.To)
 	if err := result.apply(s, naming.LevelFeature, action); err != nil {
 		return err
 	}
-	return s.show(result, func() {
-		s.printf("%s the feature level from %d to %d.", s.tense("Raised", "raise"), from, result.To)
-	})
+	return s.showLine(result, "%s the feature level from %d to %d.", s.tense("Raised", "raise"), from, result.To)
 }
 
 // apply validates the change before it asks the user.

@@ -41,7 +41,7 @@ func (s *session) confirmAndDelete(result any, what, detail string, remove func(
 			return err
 		}
 	}
-	return s.show(result, func() { s.printf("%s %s.", s.tense("Deleted", "delete"), what) })
+	return s.showLine(result, "%s %s.", s.tense("Deleted", "delete"), what)
 }
 
 // confirm returns nil if the user agrees to an action, such as "delete topic orders". Without a terminal, only --yes

@@ -34,7 +34,7 @@ func connectionUseCommand() *cobra.Command {
 			if err := setDefaultProfile(""); err != nil {
 				return err
 			}
-			return s.show(nil, func() { s.printf("There is no default profile now.") })
+			return s.showLine(nil, "There is no default profile now.")
 		}
 		return useProfile(s, args[0])
 	})
@@ -56,7 +56,7 @@ func useProfile(s *session, name string) error {
 			s.notef("%s is set in this shell, and overrides the default.", variable)
 		}
 	}
-	return s.show(c.listed(name), func() { s.printf("Commands now use profile %s, at %s.", name, strings.Join(c.brokers, ",")) })
+	return s.showLine(c.listed(name), "Commands now use profile %s, at %s.", name, strings.Join(c.brokers, ","))
 }
 
 // defaultFile, in the directory of profiles, holds the name of the default one.

@@ -63,7 +63,7 @@ func saveProfile(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	return s.show(s.connection.listed(args[0]), func() { s.printf("Saved %s. Use it with --profile %s.", path, display.ShellWord(args[0])) })
+	return s.showLine(s.connection.listed(args[0]), "Saved %s. Use it with --profile %s.", path, display.ShellWord(args[0]))
 }
 
 func listProfiles(s *session, _ []string) error {

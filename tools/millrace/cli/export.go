@@ -59,9 +59,7 @@ func exportCommand() *cobra.Command {
 		if err != nil {
 			return withoutAdvice(err, "the file would be incomplete, so get that right or select other sections with --only")
 		}
-		for _, note := range notes {
-			s.notef("%s", note)
-		}
+		s.noteEach("%s", notes)
 		return s.printFile(text)
 	})
 }

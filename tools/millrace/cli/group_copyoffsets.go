@@ -76,10 +76,8 @@ func (v *groupCopyOffsets) run(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	if !s.json {
-		s.printOffsetMoves(moves)
-		s.printf("")
-	}
+	s.printOffsetMoves(moves)
+	s.printf("")
 	if len(source.Members) > 0 {
 		s.notef("Group %s has %s, so it may already be further.", source.Group, plural(len(source.Members), "member"))
 	}

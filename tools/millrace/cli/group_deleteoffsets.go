@@ -55,12 +55,10 @@ func deleteOffsets(s *session, name string, topics []string) error {
 		return err
 	}
 	result.Offsets = slices.DeleteFunc(result.Offsets, func(p admin.GroupPartition) bool { return p.Committed == none })
-	if !s.json {
-		for t, p := range tableOf(s, result.Offsets, "TOPIC", "PARTITION", "OFFSET", "LAG") {
-			t.row(p.Topic, p.Partition, p.Committed, p.Lag)
-		}
-		s.printf("")
+	for t, p := range tableOf(s, result.Offsets, "TOPIC", "PARTITION", "OFFSET", "LAG") {
+		t.row(p.Topic, p.Partition, p.Committed, p.Lag)
 	}
+	s.printf("")
 	what := fmt.Sprintf("%s of group %s", plural(len(result.Offsets), "offset"), name)
 	return s.confirmAndDelete(result, what, "", func() error {
 		if err := g.DeleteOffsets(s.ctx, s.client, topics); errors.Is(err, kerr.GroupSubscribedToTopic) {

@@ -90,9 +90,7 @@ func (s *session) showMirrorResult(r mirrorResult, text func()) error {
 		} else {
 			s.printf("Obstacles:")
 		}
-		for _, line := range obstacles {
-			s.printf("  %s", line)
-		}
+		s.printEach("  %s", obstacles)
 		s.printList("Warnings:", mirroring.Lines(r.Warnings))
 	})
 	if err != nil || len(obstacles) == 0 {
@@ -106,9 +104,7 @@ func (s *session) noteList(heading string, lines []string) {
 	if len(lines) > 0 {
 		s.notef("%s", heading)
 	}
-	for _, line := range lines {
-		s.notef("  %s", line)
-	}
+	s.noteEach("  %s", lines)
 }
 
 func (s *session) listMirrors(detail mirrors.Detail) ([]mirrors.Mirror, error) {
@@ -193,6 +189,6 @@ func (s *session) printPlanned(topics []mirrors.PlannedTopic, heading string) {
 // onStandardError returns a session that prints what precedes a question, which is not part of the result.
 func (s *session) onStandardError() *session {
 	other := *s
-	other.out = s.errOut
+	other.out, other.json = s.errOut, false
 	return &other
 }

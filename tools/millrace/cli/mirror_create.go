@@ -39,7 +39,7 @@ func mirrorCreateCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if !s.json && len(r.Obstacles) > 0 && len(r.Topics) > 0 {
+		if len(r.Obstacles) > 0 && len(r.Topics) > 0 {
 			s.printCopyPlan(r, c.Settings)
 			s.printf("")
 		}

@@ -22,9 +22,6 @@ func addMoveFlags(cmd *cobra.Command) {
 
 // printPlan prints the plan as text, unless the result is to be JSON.
 func (s *session) printPlan(r *placement.Report, listMoves bool) {
-	if s.json {
-		return
-	}
 	if listMoves && len(r.Moves) > 0 {
 		for t, m := range tableOf(s, r.Moves, "TOPIC", "PARTITION", "SIZE", "FROM", "TO", "LOG-DIRS") {
 			var dirs []string
@@ -57,7 +54,7 @@ func change[T comparable](before, after T) string {
 // finish prints the report as JSON, or else one line.
 func (s *session) finish(r *placement.Report, state, format string, args ...any) error {
 	r.State = state
-	return s.show(r, func() { s.printf(format, args...) })
+	return s.showLine(r, format, args...)
 }
 
 const (

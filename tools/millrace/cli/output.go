@@ -40,6 +40,11 @@ func (s *session) show(value any, text func()) error {
 	return err
 }
 
+// showLine is show for a result whose text is one line.
+func (s *session) showLine(value any, format string, args ...any) error {
+	return s.show(value, func() { s.printf(format, args...) })
+}
+
 // showChecked is show for the result of a check. Unless the check has passed, the exit status is 1.
 func (s *session) showChecked(value any, passed bool, text func()) error {
 	if err := s.show(value, text); err != nil || passed {
@@ -64,15 +69,21 @@ func PrintError(w io.Writer, err error) {
 	display.Fprintf(w, "millrace: %s\n", strings.ReplaceAll(err.Error(), "\n", "; "))
 }
 
+// textOut returns where the text of a result goes. With --json, standard output has only JSON.
+func (s *session) textOut() io.Writer {
+	if s.json {
+		return io.Discard
+	}
+	return s.out
+}
+
 // printf prints a line of the result. It escapes the arguments, including their line feeds.
-func (s *session) printf(format string, args ...any) { display.Fprintf(s.out, format+"\n", args...) }
+func (s *session) printf(format string, args ...any) {
+	display.Fprintf(s.textOut(), format+"\n", args...)
+}
 
 // printLines prints a result that has several lines of its own.
-func (s *session) printLines(text string) {
-	for line := range strings.SplitSeq(text, "\n") {
-		s.printf("%s", line)
-	}
-}
+func (s *session) printLines(text string) { s.printEach("%s", strings.Split(text, "\n")) }
 
 // printExactly prints a result that is meant for a file, and escapes it only for a terminal.
 func (s *session) printExactly(text string) {
@@ -94,12 +105,24 @@ func (s *session) eraseScreen() { fmt.Fprint(s.out, "\x1b[H\x1b[2J") }
 // notef prints a line that is not part of the result.
 func (s *session) notef(format string, args ...any) { display.Fprintf(s.errOut, format+"\n", args...) }
 
+// printEach calls printf for each text.
+func (s *session) printEach(format string, texts []string) {
+	for _, text := range texts {
+		s.printf(format, text)
+	}
+}
+
+// noteEach calls notef for each text.
+func (s *session) noteEach(format string, texts []string) {
+	s.onStandardError().printEach(format, texts)
+}
+
 // table aligns rows in columns. Nothing is printed before flush.
 type table struct{ w *tabwriter.Writer }
 
 // table starts a table. Headings are in capitals and have no spaces, so that awk can split every line.
 func (s *session) table(headings ...any) table {
-	t := table{tabwriter.NewWriter(s.out, 0, 0, 2, ' ', 0)}
+	t := table{tabwriter.NewWriter(s.textOut(), 0, 0, 2, ' ', 0)}
 	if len(headings) > 0 {
 		t.row(headings...)
 	}

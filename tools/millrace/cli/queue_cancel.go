@@ -50,9 +50,7 @@ func cancelMessages(s *session, args []string) (err error) {
 			return err
 		} else {
 			r.Cancelled = true
-			if !s.json {
-				s.printf("Cancelled job %s of topic %s.", r.place, t.Name)
-			}
+			s.printf("Cancelled job %s of topic %s.", r.place, t.Name)
 		}
 	}
 	if err := s.show(results, func() {}); err != nil || missed == 0 {

@@ -90,7 +90,5 @@ func queueCreateCommand() *cobra.Command {
 }
 
 func (s *session) noteCautions(settings queues.Settings) {
-	for _, caution := range settings.Cautions() {
-		s.notef("Warning: %s", caution)
-	}
+	s.noteEach("Warning: %s", settings.Cautions())
 }

@@ -25,9 +25,7 @@ func queueDeleteCommand() *cobra.Command {
 			d, err = queues.PlanDeletion(s.ctx, s.client, args[0])
 		} else {
 			d, err = queues.Delete(s.ctx, s.client, args[0], func(d queues.Deletion) error {
-				for _, kept := range d.Kept {
-					s.notef("%s", kept)
-				}
+				s.noteEach("%s", d.Kept)
 				return s.confirm("delete " + deletedQueue(d))
 			})
 		}
@@ -37,9 +35,7 @@ func queueDeleteCommand() *cobra.Command {
 		return s.show(d, func() {
 			s.printf("%s %s.", s.tense("Deleted", "delete"), deletedQueue(d))
 			if s.dryRun {
-				for _, kept := range d.Kept {
-					s.printf("%s", kept)
-				}
+				s.printEach("%s", d.Kept)
 			}
 		})
 	})

@@ -33,5 +33,5 @@ func discardLetters(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	return s.show(report, func() { s.printf("Discarded %s of topic %s.", plural(report.Discarded, "dead letter"), req.Topic) })
+	return s.showLine(report, "Discarded %s of topic %s.", plural(report.Discarded, "dead letter"), req.Topic)
 }

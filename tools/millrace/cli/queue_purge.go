@@ -34,6 +34,6 @@ func queuePurgeCommand() *cobra.Command {
 				return err
 			}
 		}
-		return s.show(p, func() { s.printf("%s %s.", s.tense("Dropped", "drop"), p) })
+		return s.showLine(p, "%s %s.", s.tense("Dropped", "drop"), p)
 	})
 }

@@ -74,7 +74,7 @@ func addMembers(s *session, args []string) error {
 	if err := s.manage.CreateACLs(s.ctx, acls); err != nil {
 		return err
 	}
-	return s.show(result, func() { s.printf("Added %s to role %s.", strings.Join(result.Members, ", "), result.Role) })
+	return s.showLine(result, "Added %s to role %s.", strings.Join(result.Members, ", "), result.Role)
 }
 
 func removeMembers(s *session, args []string) error {
@@ -91,7 +91,7 @@ func removeMembers(s *session, args []string) error {
 	if err := s.manage.DeleteACLs(s.ctx, acls); err != nil {
 		return err
 	}
-	return s.show(result, func() { s.printf("Removed %s from role %s.", strings.Join(result.Members, ", "), result.Role) })
+	return s.showLine(result, "Removed %s from role %s.", strings.Join(result.Members, ", "), result.Role)
 }
 
 type listedRole struct {

@@ -73,21 +73,13 @@ func (s schemaSession) explainMissing(subject string, err error) error {
 		return err
 	}
 	if versions, _ := s.registry.Versions(s.ctx, subject, false); len(versions) > 0 {
-		return fmt.Errorf("subject %s has no such version; it has %s", subject, versionList(versions))
+		return fmt.Errorf("subject %s has no such version; it has %s", subject, namedIDs("version", versions))
 	}
 	if versions, _ := s.registry.Versions(s.ctx, subject, true); len(versions) > 0 {
 		return fmt.Errorf("subject %s is deleted; see `millrace schema list --deleted`", subject)
 	}
 	names, _ := s.registry.Subjects(s.ctx, false)
 	return unknown("subject", subject, names, "list the subjects with `millrace schema list`")
-}
-
-// versionList returns "version 1" or "versions 1,2".
-func versionList(versions []int32) string {
-	if len(versions) == 1 {
-		return "version " + joinIDs(versions)
-	}
-	return "versions " + joinIDs(versions)
 }
 
 // checkVersionFlag refuses a --version that the registry would take for the latest one, or for all.

@@ -66,8 +66,6 @@ func (s schemaSession) showVerdict(subject, path string, compatible bool, reason
 			return
 		}
 		s.printf("%s is not compatible with %s:", path, against)
-		for _, reason := range reasons {
-			s.printf("  %s", reason)
-		}
+		s.printEach("  %s", reasons)
 	})
 }

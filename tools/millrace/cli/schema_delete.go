@@ -38,14 +38,12 @@ func schemaDeleteCommand() *cobra.Command {
 		if err := d.plan(s, version); err != nil {
 			return err
 		}
-		what := versionList(d.Versions) + " of " + d.Subject
+		what := namedIDs("version", d.Versions) + " of " + d.Subject
 		if permanent {
 			what += " permanently"
 		}
 		if s.dryRun || !s.yes {
-			for _, line := range registry.Consequences(permanent) {
-				s.notef("%s", line)
-			}
+			s.noteEach("%s", registry.Consequences(permanent))
 		}
 		return s.confirmAndDelete(d, what, "", func() error { return s.registry.Delete(s.ctx, d.Subject, version, permanent) })
 	})

@@ -56,7 +56,7 @@ func schemaSettingCommand(setting registry.Setting, placeholder string, cmd *cob
 			return err
 		}
 		if subject == "" {
-			return s.show(map[string]any{setting.Name: now.Text}, func() { s.printf("The registry has the %s %s.", setting.Noun, now.Text) })
+			return s.showLine(map[string]any{setting.Name: now.Text}, "The registry has the %s %s.", setting.Noun, now.Text)
 		}
 		return s.show(map[string]any{"subject": subject, setting.Name: now.Text, "inherited": now.Inherited}, func() {
 			if now.Inherited {

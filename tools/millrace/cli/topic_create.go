@@ -79,7 +79,7 @@ func (v *topicCreate) run(s *session, args []string) error {
 			return err
 		}
 		existing := createdTopic{name, int32(len(t.Partitions)), int16(t.Replicas()), false}
-		return s.show(existing, func() { s.printf("Topic %s already exists.", name) })
+		return s.showLine(existing, "Topic %s already exists.", name)
 	case exists:
 		return fmt.Errorf("topic %s already exists; see `millrace topic describe %s`, or add --if-not-exists", name, name)
 	case errors.Is(err, kerr.InvalidReplicationFactor):

@@ -103,7 +103,5 @@ func printStory(s *session, p *previews, story queues.Story) {
 		}
 		t.row(at, e.Group, e.Title+": "+e.Detail)
 	}
-	for _, note := range story.Notes {
-		s.notef("Incomplete: %s.", note)
-	}
+	s.noteEach("Incomplete: %s.", story.Notes)
 }

@@ -55,9 +55,7 @@ func abortTransaction(s *session, id string) error {
 		ID     string `json:"transactional_id"`
 		Fenced bool   `json:"fenced"`
 	}{id, !s.dryRun}
-	return s.show(result, func() {
-		s.printf("%s the producer of %s, which aborts its open transaction.", s.tense("Fenced", "fence"), id)
-	})
+	return s.showLine(result, "%s the producer of %s, which aborts its open transaction.", s.tense("Fenced", "fence"), id)
 }
 
 func abortHanging(s *session, flags *hangingFlags) error {
@@ -71,7 +69,7 @@ func abortHanging(s *session, flags *hangingFlags) error {
 		return err
 	}
 	what := plural(len(found), "hanging transaction")
-	if !s.json && len(found) > 0 {
+	if len(found) > 0 {
 		printHanging(s, listHanging(found))
 	}
 	if !s.dryRun && len(found) > 0 {
@@ -87,5 +85,5 @@ func abortHanging(s *session, flags *hangingFlags) error {
 		Transactions []hangingTxn `json:"transactions"`
 		Aborted      bool         `json:"aborted"`
 	}{listHanging(found), !s.dryRun}
-	return s.show(result, func() { s.printf("%s %s.", s.tense("Aborted", "abort"), what) })
+	return s.showLine(result, "%s %s.", s.tense("Aborted", "abort"), what)
 }

@@ -34,5 +34,5 @@ func deleteUser(s *session, args []string) error {
 	if acls, _ := s.manage.ACLs(s.ctx, new("User:"+user)); len(acls) > 0 { // a cluster without an authorizer returns an error
 		s.notef("A new user of that name would get the same rights. See `millrace acl list %s` and `millrace role list`.", display.ShellWord(user))
 	}
-	return s.show(deletion{args, true}, func() { s.printf("Deleted user %s.", user) })
+	return s.showLine(deletion{args, true}, "Deleted user %s.", user)
 }
