@@ -28,13 +28,9 @@ func aclDeleteCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if !s.dryRun {
-			if err := s.confirm(fmt.Sprintf("delete %s of %s", plural(len(acls), "ACL"), acls[0].Principal)); err != nil {
-				return err
-			}
-			if err := s.manage.DeleteACLs(s.ctx, acls); err != nil {
-				return err
-			}
+		action := fmt.Sprintf("delete %s of %s", plural(len(acls), "ACL"), acls[0].Principal)
+		if err := s.perform(action, func() error { return s.manage.DeleteACLs(s.ctx, acls) }); err != nil {
+			return err
 		}
 		return s.showChangedACLs(acls, "Deleted", "delete")
 	})

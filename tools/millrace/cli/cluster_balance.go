@@ -57,36 +57,28 @@ func (s *session) balance(p *placement.State) error {
 	if s.dryRun {
 		return s.finish(report, "planned", dryRunResult)
 	}
-	if !p.HasBalancer {
-		return s.balanceKafka(p, report)
+	var err error
+	if p.HasBalancer {
+		// Even without moves the request has an effect: it returns the leaderships to the preferred leaders.
+		err = placement.SetBalancing(s.ctx, s.client, true)
+	} else {
+		if len(report.Plan) > 0 {
+			s.notef(kafkaNote)
+		}
+		err = p.Start(s.ctx, s.client, report.Plan)
 	}
-	// Even without moves the request has an effect: it returns the leaderships to the preferred leaders.
-	if err := placement.SetBalancing(s.ctx, s.client, true); err != nil {
-		return err
-	}
-	if s.noWait {
+	switch {
+	case err != nil:
+	case s.noWait:
 		return s.finish(report, "started", noWaitResult)
+	case p.HasBalancer:
+		_, err = s.awaitMoves("balancing", func(p *placement.State) (balance.Plan, bool) {
+			return balance.Balance(p.Cluster, balance.Requested), !p.Balancing
+		})
+	default:
+		err = s.awaitReassignments("balancing", placement.All)
 	}
-	_, err := s.awaitMoves("balancing", func(p *placement.State) (balance.Plan, bool) {
-		return balance.Balance(p.Cluster, balance.Requested), !p.Balancing
-	})
 	if err != nil {
-		return err
-	}
-	return s.finishBalance(report)
-}
-
-func (s *session) balanceKafka(p *placement.State, report *placement.Report) error {
-	if len(report.Plan) > 0 {
-		s.notef(kafkaNote)
-	}
-	if err := p.Start(s.ctx, s.client, report.Plan); err != nil {
-		return err
-	}
-	if s.noWait {
-		return s.finish(report, "started", noWaitResult)
-	}
-	if err := s.awaitReassignments("balancing", placement.All); err != nil {
 		return err
 	}
 	return s.finishBalance(report)

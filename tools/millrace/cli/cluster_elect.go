@@ -220,16 +220,14 @@ func outcome(o placement.Offline, l placement.ReplicaLog) string {
 // describeLoss continues a sentence that begins with "this would".
 func describeLoss(offline []placement.Offline) string {
 	var lost int64
-	silent := map[int32]bool{}
+	var silent []int32
 	for _, o := range offline {
 		lost += max(0, int64(o.Lost))
-		for _, id := range o.Silent() {
-			silent[id] = true
-		}
+		silent = append(silent, o.Silent()...)
 	}
 	switch {
 	case len(silent) > 0:
-		return fmt.Sprintf("lose the records that only %s can have (their number cannot be known)", namedIDs("broker", slices.Sorted(maps.Keys(silent))))
+		return fmt.Sprintf("lose the records that only %s can have (their number cannot be known)", namedIDs("broker", slices.Compact(sortedIDs(silent))))
 	case lost > 0:
 		return "lose at least " + plural(lost, "record")
 	}

@@ -72,11 +72,8 @@ func upgradeCluster(s *session) error {
 
 // apply validates the change before it asks the user.
 func (c levelChange) apply(s *session, feature, action string) error {
-	if err := s.manage.SetFeatureLevel(s.ctx, feature, c.From, c.To, true); err != nil || c.DryRun {
+	if err := s.manage.SetFeatureLevel(s.ctx, feature, c.From, c.To, true); err != nil {
 		return err
 	}
-	if err := s.confirm(action); err != nil {
-		return err
-	}
-	return s.manage.SetFeatureLevel(s.ctx, feature, c.From, c.To, false)
+	return s.perform(action, func() error { return s.manage.SetFeatureLevel(s.ctx, feature, c.From, c.To, false) })
 }

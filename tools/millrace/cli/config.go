@@ -106,9 +106,7 @@ func completeConfigNames(c *admin.Scope) cobra.CompletionFunc {
 }
 
 func printConfigs(s *session, values []admin.Config) {
-	t := s.table("CONFIG", "SOURCE", "VALUE") // the value is last, because a few are very long
-	for _, v := range values {
+	for t, v := range tableOf(s, values, "CONFIG", "SOURCE", "VALUE") { // the value is last, because a few are very long
 		t.row(v.Name, v.Source, v.Text)
 	}
-	t.flush()
 }

@@ -2,12 +2,14 @@ package cli
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"millrace/net/wait"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/definitions"
 	"millrace/tools/client/display"
@@ -30,16 +32,22 @@ func addConfirmFlags(cmd *cobra.Command) {
 	addDryRunFlag(cmd)
 }
 
+// perform calls change if the user agrees to the action. In a dry run it does nothing.
+func (s *session) perform(action string, change func() error) error {
+	if s.dryRun {
+		return nil
+	}
+	if err := s.confirm(action); err != nil {
+		return err
+	}
+	return change()
+}
+
 // confirmAndDelete asks whether to delete what, calls remove, and shows the result. Only the question has the detail, which may be
 // empty. A dry run only shows the result.
 func (s *session) confirmAndDelete(result any, what, detail string, remove func() error) error {
-	if !s.dryRun {
-		if err := s.confirm("delete " + what + detail); err != nil {
-			return err
-		}
-		if err := remove(); err != nil {
-			return err
-		}
+	if err := s.perform("delete "+what+detail, remove); err != nil {
+		return err
 	}
 	return s.showLine(result, "%s %s.", s.tense("Deleted", "delete"), what)
 }
@@ -57,21 +65,17 @@ func (s *session) confirm(action string) error {
 		return fmt.Errorf("this would %s; add --yes to confirm", action)
 	}
 	display.Fprintf(s.errOut, "%s%s? [y/N] ", strings.ToUpper(action[:1]), action[1:])
-	answers := make(chan string, 1)
-	go func() {
-		line, _ := bufio.NewReader(s.in).ReadString('\n')
-		answers <- strings.ToLower(strings.TrimSpace(line))
-	}()
-	select {
-	case <-s.ctx.Done():
+	line, err := wait.Result(s.ctx, func(done func(string, error)) {
+		go func() { done(bufio.NewReader(s.in).ReadString('\n')) }()
+	})
+	if errors.Is(err, context.Canceled) {
 		s.notef("")
-		return s.ctx.Err()
-	case answer := <-answers:
-		if answer != "y" && answer != "yes" {
-			return errors.New("not confirmed; nothing was changed")
-		}
-		return nil
+		return err
 	}
+	if answer := strings.ToLower(strings.TrimSpace(line)); answer != "y" && answer != "yes" {
+		return errors.New("not confirmed; nothing was changed")
+	}
+	return nil
 }
 
 // addFilterFlags adds the flags of a verb that can set the filter of a share group.

@@ -32,10 +32,9 @@ type consume struct {
 	ack         string
 	format      string
 	uncommitted bool
-	raw         bool
+	decoding    decodingFlags
 	search      string
 	where       string
-	registry    string
 
 	selector *selector.Selector // of where; may be nil
 }
@@ -78,10 +77,9 @@ func consumeCommand() *cobra.Command {
 	f.StringVar(&v.ack, "ack", "accept", "with --share, the `ANSWER` to each printed record: accept, release or reject")
 	f.StringVar(&v.format, "format", "value", "the output's `FORMAT`: value, json or a template")
 	f.BoolVar(&v.uncommitted, "uncommitted", false, "also print the records of open and aborted transactions")
-	f.BoolVar(&v.raw, "raw", false, "print the bytes of keys and values without decoding them")
 	f.StringVar(&v.where, "where", "", "print only the records that match this `SELECTOR`, such as \"value.total > 500\"")
 	f.StringVar(&v.search, "search", "", "print only the records with this `TEXT` in the key, the value or a header, in any case")
-	addRegistryFlag(cmd, &v.registry)
+	v.decoding.add(cmd)
 	addPartitionFlag(cmd, &v.partitions)
 	onlineFor(oneTopic, cmd, v.run)
 	cmd.MarkFlagsMutuallyExclusive("group", "partition")
@@ -123,14 +121,14 @@ func (v *consume) run(s *session, args []string) error {
 	if s.json {
 		v.format = "json"
 	}
-	registry, err := s.registry(v.registry)
+	registry, err := s.registry(v.decoding.registry)
 	if err != nil {
 		return err
 	}
 	decoder := content.NewDecoder(context.WithoutCancel(s.ctx), registry) // the records in hand at Ctrl-C are printed like the others
 	defer decoder.Close()
 	forPrinting := decoder
-	if v.raw {
+	if v.decoding.raw {
 		forPrinting = nil
 	}
 	format, err := s.recordFormat(v.format, forPrinting)
@@ -197,7 +195,7 @@ func (v *consume) plan(s *session, topic string, c *consumer) error {
 	if v.share == "" { // a new share group needs a start in every partition
 		partitions, c.offline = s.splitOffline(t, partitions)
 	}
-	r, err := s.logRange(records.OffsetQuery{Topic: topic, Partitions: partitions, ReadCommitted: !v.uncommitted})
+	r, err := request(s, records.ListRange, records.OffsetQuery{Topic: topic, Partitions: partitions, ReadCommitted: !v.uncommitted})
 	if err != nil {
 		return err
 	}
@@ -206,11 +204,11 @@ func (v *consume) plan(s *session, topic string, c *consumer) error {
 		from.Kind = records.AtStart
 	}
 	c.topic, c.offlineStart = topic, unresolvedOffset(from.Position)
-	if c.next, err = s.resolve(from, r); err != nil {
+	if c.next, err = request(s, r.Resolve, from.Position); err != nil {
 		return err
 	}
 	if !v.follow {
-		if c.ends, err = s.resolve(v.until, r); err != nil {
+		if c.ends, err = request(s, r.Resolve, v.until.Position); err != nil {
 			return err
 		}
 	}

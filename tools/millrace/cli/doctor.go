@@ -21,7 +21,7 @@ func checkStore(s *session, dirs []string) error {
 	if len(dirs) > 0 {
 		return errors.New("--cluster checks no log dir; run the command again without it")
 	}
-	status, err := s.tierStatus(tiers.Query{Probe: true})
+	status, err := request(s, tiering.Status, tiers.Query{Probe: true})
 	if err != nil && !errors.Is(err, tiering.ErrUnsupported) { // such a cluster has no store to test
 		return err
 	}

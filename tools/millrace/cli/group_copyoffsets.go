@@ -176,7 +176,7 @@ func clampOffsets(s *session, topic string, copied map[int32]kadm.Offset) (logs 
 	if err := rewindLostOffsets(s, topic, online, copied); err != nil {
 		return logs, 0, err
 	}
-	if logs, err = s.logRange(records.OffsetQuery{Topic: topic, Partitions: online}); err != nil {
+	if logs, err = request(s, records.ListRange, records.OffsetQuery{Topic: topic, Partitions: online}); err != nil {
 		return logs, 0, err
 	}
 	for _, p := range online {

@@ -136,7 +136,7 @@ func (v *groupSeek) plan(s *session, g *admin.Group) (moves []admin.OffsetMove, 
 		if err != nil {
 			return nil, err
 		}
-		targets, err := s.resolve(v.to, r)
+		targets, err := request(s, r.Resolve, v.to.Position)
 		if err != nil {
 			return nil, err
 		}

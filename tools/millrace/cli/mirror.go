@@ -107,12 +107,6 @@ func (s *session) noteList(heading string, lines []string) {
 	s.noteEach("  %s", lines)
 }
 
-func (s *session) listMirrors(detail mirrors.Detail) ([]mirrors.Mirror, error) {
-	ctx, cancel := context.WithTimeout(s.ctx, s.timeout)
-	defer cancel()
-	return mirroring.List(ctx, s.client, detail)
-}
-
 func (s *session) describeMirror(name string, detail mirrors.Detail) (mirrors.Mirror, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, s.timeout)
 	defer cancel()
@@ -128,7 +122,7 @@ func (s *session) describeMirrorTopics(name string, selects func(topic string) b
 
 // mirrorNames is for suggestions, so it returns nothing after an error.
 func (s *session) mirrorNames() (names []string) {
-	all, _ := s.listMirrors(mirrors.OnlySettings)
+	all, _ := request(s, mirroring.List, mirrors.OnlySettings)
 	for _, m := range all {
 		names = append(names, m.Name)
 	}

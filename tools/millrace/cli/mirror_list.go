@@ -22,7 +22,7 @@ func mirrorListCommand() *cobra.Command {
 		Long:    "List the mirrors that copy into this cluster.\n\n" + mirrorLagHelp,
 		Example: "  millrace mirror list\n  millrace mirror list --json | jq '.[].progress'",
 	}, func(s *session, _ []string) error {
-		all, err := s.listMirrors(mirrors.WithProgress)
+		all, err := request(s, mirroring.List, mirrors.WithProgress)
 		if err != nil {
 			return err
 		}

@@ -60,7 +60,7 @@ func (v mirrorStatus) read() ([]mirrors.Mirror, error) {
 		m, err := v.describeMirror(v.name, mirrors.WithPartitions)
 		return []mirrors.Mirror{m}, err
 	}
-	listed, err := v.listMirrors(mirrors.OnlySettings)
+	listed, err := request(v.session, mirroring.List, mirrors.OnlySettings)
 	all := []mirrors.Mirror{}
 	for _, named := range listed {
 		m, err := v.describeMirror(named.Name, mirrors.WithPartitions)

@@ -18,12 +18,6 @@ func (s *session) listOffsets(q records.OffsetQuery, timestamp int64) (offsets, 
 	return records.ListOffsets(ctx, s.client, q, timestamp)
 }
 
-func (s *session) logRange(q records.OffsetQuery) (records.Range, error) {
-	ctx, cancel := context.WithTimeout(s.ctx, s.timeout)
-	defer cancel()
-	return records.ListRange(ctx, s.client, q)
-}
-
 // logRangeOf looks up a topic and returns the range of the wanted partitions, or of all if none is wanted. It fails at once
 // if one of them is offline.
 func (s *session) logRangeOf(topic string, wanted []int32) (records.Range, error) {
@@ -35,7 +29,7 @@ func (s *session) logRangeOf(topic string, wanted []int32) (records.Range, error
 	if len(offline) > 0 {
 		return records.Range{}, fmt.Errorf("the offsets of %s-%d are unknown while it is offline; try again later, or choose other partitions", topic, offline[0])
 	}
-	return s.logRange(records.OffsetQuery{Topic: topic, Partitions: online})
+	return request(s, records.ListRange, records.OffsetQuery{Topic: topic, Partitions: online})
 }
 
 // splitByLeader divides partitions of t into those with and those without a leader.
@@ -70,11 +64,4 @@ func (p *position) Set(text string) (err error) {
 	p.text = text
 	p.Position, err = records.ParsePosition(text, time.Now())
 	return err
-}
-
-// resolve returns the offset of a position in each partition of r. The offsets are within r.
-func (s *session) resolve(p position, r records.Range) (offsets, error) {
-	ctx, cancel := context.WithTimeout(s.ctx, s.timeout)
-	defer cancel()
-	return r.Resolve(ctx, s.client, p.Position)
 }

@@ -22,17 +22,12 @@ func queuePurgeCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if !s.dryRun {
-			action := "drop " + p.String()
-			if !deadLetters {
-				action += ", including all delayed and recurring ones"
-			}
-			if err := s.confirm(action); err != nil {
-				return err
-			}
-			if err := p.Apply(s.ctx, s.client); err != nil {
-				return err
-			}
+		action := "drop " + p.String()
+		if !deadLetters {
+			action += ", including all delayed and recurring ones"
+		}
+		if err := s.perform(action, func() error { return p.Apply(s.ctx, s.client) }); err != nil {
+			return err
 		}
 		return s.showLine(p, "%s %s.", s.tense("Dropped", "drop"), p)
 	})

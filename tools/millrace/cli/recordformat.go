@@ -81,7 +81,7 @@ func (d *readable) text(r *kgo.Record, p content.Part) []byte {
 	return p.Of(r)
 }
 
-// decodingFlags has the flags of the verbs that list the beginnings of records.
+// decodingFlags has the flags of the verbs that print records.
 type decodingFlags struct {
 	raw      bool
 	registry string

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -143,9 +142,7 @@ const skipTiered = "In a tiered topic, move groups past lost offsets with `millr
 // runningConsumers returns a refusal if groups have members that read a topic, or any topic if the name is empty. Such a member keeps its
 // position in the lost log, which can be beyond the end of the restored one.
 func (s *session) runningConsumers(topic string) (refusal string, unchecked error) {
-	ctx, cancel := context.WithTimeout(s.ctx, s.timeout)
-	defer cancel()
-	groups, err := admin.GroupsReading(ctx, s.client, topic)
+	groups, err := request(s, admin.GroupsReading, topic)
 	if len(groups) == 0 {
 		return "", err
 	}
@@ -205,7 +202,7 @@ func (s *session) suggestOtherClusters(c tiers.Command, o tiers.Outcome, err err
 	if c.Cluster != "" || !foundNothing {
 		return err
 	}
-	status, _ := s.tierStatus(tiers.Query{})
+	status, _ := request(s, tiering.Status, tiers.Query{})
 	if len(status.Backups) == 0 {
 		return err
 	}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -50,11 +51,7 @@ func (f *schemaFile) addFlags(cmd *cobra.Command) {
 }
 
 func (f *schemaFile) read(s schemaSession, path string) (d schema.Definition, err error) {
-	if f.language == "" {
-		d.Type = schemaTypes[strings.ToLower(filepath.Ext(path))]
-	} else {
-		d.Type = schemaTypes[strings.ToLower(f.language)]
-	}
+	d.Type = schemaTypes[strings.ToLower(cmp.Or(f.language, filepath.Ext(path)))]
 	if d.Type == "" {
 		return d, fmt.Errorf("the type of %s is unknown; give --type avro, protobuf or json", path)
 	}

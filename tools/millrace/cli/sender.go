@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/net/wait"
 )
 
 // The records in flight are kept in a fixed number of blocks, which are reused.
@@ -139,11 +141,9 @@ func (s *sender) acknowledge(b *block, r *kgo.Record, err error) {
 // request that was sent.
 func (s *sender) failIfStalled(timeout time.Duration) {
 	acknowledged, since := int64(0), time.Now()
-	for tick := time.Tick(retryInterval); time.Since(since) < timeout; {
-		select {
-		case <-s.ctx.Done():
+	for time.Since(since) < timeout {
+		if !wait.Sleep(s.ctx.Done(), retryInterval) {
 			return
-		case <-tick:
 		}
 		if n := s.acknowledged.Load(); n != acknowledged || s.client.BufferedProduceRecords() == 0 {
 			acknowledged, since = n, time.Now()

@@ -242,6 +242,13 @@ func (s *session) clientOptions() []kgo.Opt {
 	}, s.security)
 }
 
+// request calls an operation of tools/client with the session's client, within the session's timeout.
+func request[Q, A any](s *session, operation func(context.Context, *kgo.Client, Q) (A, error), query Q) (A, error) {
+	ctx, cancel := context.WithTimeout(s.ctx, s.timeout)
+	defer cancel()
+	return operation(ctx, s.client, query)
+}
+
 // poll calls done at intervals until it returns true or an error, or the user interrupts.
 func (s *session) poll(interval time.Duration, done func() (bool, error)) error {
 	for {

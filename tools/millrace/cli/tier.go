@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -28,15 +27,9 @@ func tierCommand() *cobra.Command {
 	)
 }
 
-func (s *session) tierStatus(q tiers.Query) (tiers.Status, error) {
-	ctx, cancel := context.WithTimeout(s.ctx, s.timeout)
-	defer cancel()
-	return tiering.Status(ctx, s.client, q)
-}
-
-// storeStatus is tierStatus for a verb that needs a store.
+// storeStatus returns the status for a verb that needs a store.
 func (s *session) storeStatus() (tiers.Status, error) {
-	status, err := s.tierStatus(tiers.Query{})
+	status, err := request(s, tiering.Status, tiers.Query{})
 	if err == nil && !tiering.HasStore(status) {
 		err = errNoStore
 	}
@@ -53,7 +46,7 @@ func lacksStore(broker int32) string {
 func (s *session) checkStores() {
 	brief, cancel := s.briefly()
 	defer cancel()
-	status, _ := brief.tierStatus(tiers.Query{})
+	status, _ := request(brief, tiering.Status, tiers.Query{})
 	s.warnOfMissingStores(status)
 }
 
@@ -102,7 +95,7 @@ func (s *session) awaitStore(bar *progress, done func(tiers.Status) (bool, error
 	var noted string
 	notedAt := time.Now().Add(2*time.Second - problemNoteInterval) // an election causes short problems
 	return s.poll(tierPollInterval, func() (bool, error) {
-		status, err := s.tierStatus(tiers.Query{})
+		status, err := request(s, tiering.Status, tiers.Query{})
 		if err != nil {
 			return false, err
 		}

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"strings"
 
@@ -27,7 +26,7 @@ func tierStatusCommand() *cobra.Command {
 		if len(args) == 1 {
 			return showTopicTier(s, args[0])
 		}
-		status, err := s.tierStatus(tiers.Query{})
+		status, err := request(s, tiering.Status, tiers.Query{})
 		if err != nil {
 			return err
 		}
@@ -83,9 +82,7 @@ func showTopicTier(s *session, name string) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(s.ctx, s.timeout)
-	defer cancel()
-	described, err := tiering.Topic(ctx, s.client, name)
+	described, err := request(s, tiering.Topic, name)
 	if err != nil {
 		return err
 	}

@@ -38,7 +38,7 @@ func (s *session) warnOfTierConfigs(topic string, assignments []string) {
 		s.notef("WARNING: topic %s also keeps all its records on the disks, so tiering saves no space. Set local.retention.ms or local.retention.bytes.", topic)
 	}
 	if enables {
-		status, _ := s.tierStatus(tiers.Query{Probe: true})
+		status, _ := request(s, tiering.Status, tiers.Query{Probe: true})
 		s.noteList("WARNING: remote storage has problems, and the disks keep all records that cannot be uploaded:", tiering.Problems(status))
 	}
 }

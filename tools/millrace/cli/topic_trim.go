@@ -51,7 +51,7 @@ func (v *topicTrim) run(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	starts, err := s.resolve(v.before, r)
+	starts, err := request(s, r.Resolve, v.before.Position)
 	if err != nil {
 		return err
 	}
