@@ -17,11 +17,7 @@ func aclCommand() *cobra.Command {
 
 // listACLs returns the ACLs in the order in which they are printed.
 func listACLs(acls []admin.ACL) []admin.ListedACL {
-	listed := []admin.ListedACL{}
-	for _, a := range slices.SortedFunc(slices.Values(acls), admin.CompareACLs) {
-		listed = append(listed, a.Listed())
-	}
-	return listed
+	return convert(slices.SortedFunc(slices.Values(acls), admin.CompareACLs), admin.ACL.Listed)
 }
 
 func (s *session) printACLs(acls []admin.ListedACL) {

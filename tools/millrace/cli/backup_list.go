@@ -27,10 +27,7 @@ func backupListCommand() *cobra.Command {
 			return err
 		}
 		s.noteList("Warnings:", o.Warnings)
-		listed := []listedBackup{}
-		for _, b := range o.Backups {
-			listed = append(listed, listedBackup{b, b.Directory == status.Directory})
-		}
+		listed := convert(o.Backups, func(b tiers.Backup) listedBackup { return listedBackup{b, b.Directory == status.Directory} })
 		return s.show(listed, func() {
 			for t, b := range tableOf(s, listed, "CLUSTER", "OWN", "NUMBER", "RECOVERY-POINT", "COMPLETED", "KEY") {
 				t.row(b.Directory, b.Own, b.Number, localTimeMs(b.RecoveryMs), localTimeMs(b.CreatedMs), b.Key)

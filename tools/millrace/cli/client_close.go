@@ -56,10 +56,7 @@ func selectConnections(s *session, args []string) (ids []string, err error) {
 	if found.Total == 0 {
 		return nil, errors.New("no connection matches; see `millrace client list`")
 	}
-	for _, c := range found.Connections {
-		ids = append(ids, c.ID)
-	}
-	return ids, nil
+	return convert(found.Connections, func(c connections.Connection) string { return c.ID }), nil
 }
 
 func closeConnections(s *session, args []string) error {

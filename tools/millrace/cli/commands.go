@@ -92,10 +92,7 @@ func ExplainMistakes(cmd *cobra.Command) {
 		if len(args) == 0 {
 			return nil
 		}
-		var names []string
-		for _, verb := range cmd.Commands() {
-			names = append(names, verb.Name())
-		}
+		names := convert(cmd.Commands(), (*cobra.Command).Name)
 		return unknown("command", args[0], names, "use one of "+strings.Join(names, ", "))
 	}
 }

@@ -90,11 +90,8 @@ func parseTopicConfigs(topic string, assignments []string) (map[string]string, e
 	return values, err
 }
 
-func configNames(values []admin.Config) (names []string) {
-	for _, v := range values {
-		names = append(names, v.Name)
-	}
-	return names
+func configNames(values []admin.Config) []string {
+	return convert(values, func(v admin.Config) string { return v.Name })
 }
 
 // completeConfigNames completes the config names of the scope that the flags select.

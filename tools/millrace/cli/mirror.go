@@ -121,12 +121,9 @@ func (s *session) describeMirrorTopics(name string, selects func(topic string) b
 }
 
 // mirrorNames is for suggestions, so it returns nothing after an error.
-func (s *session) mirrorNames() (names []string) {
+func (s *session) mirrorNames() []string {
 	all, _ := request(s, mirroring.List, mirrors.OnlySettings)
-	for _, m := range all {
-		names = append(names, m.Name)
-	}
-	return names
+	return convert(all, func(m mirrors.Mirror) string { return m.Name })
 }
 
 // addMirrorTopicsFlag adds the flag that limits a verb to some topics of a mirror.
@@ -135,11 +132,8 @@ func addMirrorTopicsFlag(cmd *cobra.Command, f *mirrors.Filter) {
 	completeFlag(cmd, "topics", (*session).topicNames)
 }
 
-func plannedNames(topics []mirrors.PlannedTopic) (names []string) {
-	for _, t := range topics {
-		names = append(names, t.Name)
-	}
-	return names
+func plannedNames(topics []mirrors.PlannedTopic) []string {
+	return convert(topics, func(t mirrors.PlannedTopic) string { return t.Name })
 }
 
 // plannedRecords returns the sum of the known counts, and whether all are known.

@@ -186,6 +186,15 @@ func joinFirst(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxCellNames], ","), len(names)-maxCellNames)
 }
 
+// convert returns f of each item, as a list that is never null in JSON.
+func convert[T, R any](items []T, f func(T) R) []R {
+	converted := make([]R, len(items))
+	for i, item := range items {
+		converted[i] = f(item)
+	}
+	return converted
+}
+
 // sortedIDs returns a sorted copy that is never null in JSON.
 func sortedIDs(ids []int32) []int32 {
 	sorted := append([]int32{}, ids...)

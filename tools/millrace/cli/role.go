@@ -105,10 +105,7 @@ func listRoles(s *session, _ []string) error {
 	if err != nil {
 		return err
 	}
-	listed := []listedRole{}
-	for _, name := range all.Names() {
-		listed = append(listed, listedRole{name, len(all[name].Rights), all[name].Members()})
-	}
+	listed := convert(all.Names(), func(name string) listedRole { return listedRole{name, len(all[name].Rights), all[name].Members()} })
 	return s.show(listed, func() {
 		for t, l := range tableOf(s, listed, "ROLE", "ACLS", "MEMBERS") {
 			t.row(l.Role, l.ACLs, strings.Join(l.Members, ","))

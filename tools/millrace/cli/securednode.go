@@ -55,11 +55,8 @@ func parseNodeAddress(text string) (a nodeAddress, err error) {
 // at returns the address of one of the node's ports.
 func (a nodeAddress) at(port int) string { return net.JoinHostPort(a.host, strconv.Itoa(a.port+port)) }
 
-func addressesAt(nodes []nodeAddress, port int) (addresses []string) {
-	for _, a := range nodes {
-		addresses = append(addresses, a.at(port))
-	}
-	return addresses
+func addressesAt(nodes []nodeAddress, port int) []string {
+	return convert(nodes, func(a nodeAddress) string { return a.at(port) })
 }
 
 // checkPorts returns an error if two nodes would use the same port.

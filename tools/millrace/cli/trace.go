@@ -44,10 +44,7 @@ func (v *traceVerb) run(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	var values []any
-	for _, story := range stories {
-		values = append(values, story.JSON(p.listing))
-	}
+	values := convert(stories, func(story queues.Story) any { return story.JSON(p.listing) })
 	return s.show(values, func() {
 		for i, story := range stories {
 			if i > 0 {

@@ -70,7 +70,7 @@ func abortHanging(s *session, flags *hangingFlags) error {
 	}
 	what := plural(len(found), "hanging transaction")
 	if len(found) > 0 {
-		printHanging(s, listHanging(found))
+		printHanging(s, convert(found, newHangingTxn))
 	}
 	if !s.dryRun && len(found) > 0 {
 		if err := s.confirm("abort " + what); err != nil {
@@ -84,6 +84,6 @@ func abortHanging(s *session, flags *hangingFlags) error {
 	result := struct {
 		Transactions []hangingTxn `json:"transactions"`
 		Aborted      bool         `json:"aborted"`
-	}{listHanging(found), !s.dryRun}
+	}{convert(found, newHangingTxn), !s.dryRun}
 	return s.showLine(result, "%s %s.", s.tense("Aborted", "abort"), what)
 }

@@ -56,12 +56,8 @@ func (h *hangingFlags) find(s *session) ([]kadm.DescribedProducer, error) {
 	return s.manage.Hanging(s.ctx, selected)
 }
 
-func listHanging(found []kadm.DescribedProducer) []hangingTxn {
-	listed := []hangingTxn{}
-	for _, p := range found {
-		listed = append(listed, hangingTxn{p.Topic, p.Partition, p.ProducerID, p.ProducerEpoch, p.CurrentTxnStartOffset, msSince(p.LastTimestamp)})
-	}
-	return listed
+func newHangingTxn(p kadm.DescribedProducer) hangingTxn {
+	return hangingTxn{p.Topic, p.Partition, p.ProducerID, p.ProducerEpoch, p.CurrentTxnStartOffset, msSince(p.LastTimestamp)}
 }
 
 func printHanging(s *session, found []hangingTxn) {

@@ -26,7 +26,7 @@ func txnListCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		listed := listHanging(found)
+		listed := convert(found, newHangingTxn)
 		return s.show(listed, func() { printHanging(s, listed) })
 	})
 }
@@ -40,10 +40,7 @@ func listTransactions(s *session, all bool) error {
 	if err != nil {
 		return err
 	}
-	listed := []listedTxn{}
-	for _, d := range found {
-		listed = append(listed, newListedTxn(d))
-	}
+	listed := convert(found, newListedTxn)
 	return s.show(listed, func() { printTransactions(s, listed...) })
 }
 

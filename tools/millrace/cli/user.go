@@ -36,10 +36,7 @@ func listUsers(s *session, _ []string) error {
 	if err != nil {
 		return err
 	}
-	listed := []listedUser{}
-	for _, name := range all.Names() {
-		listed = append(listed, listedUser{name, all.Mechanisms(name)})
-	}
+	listed := convert(all.Names(), func(name string) listedUser { return listedUser{name, all.Mechanisms(name)} })
 	return s.show(listed, func() {
 		for t, l := range tableOf(s, listed, "USER", "MECHANISMS") {
 			t.row(l.User, strings.Join(l.Mechanisms, ","))
