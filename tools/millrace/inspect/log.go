@@ -188,37 +188,16 @@ func mayContinueInJournal(path string, next int64) bool {
 // verifyLog checks the framing, CRC and records of each batch, and that offsets increase without gaps unless the log
 // was compacted.
 func verifyLog(path string, r *Report) (*segmentLog, error) {
-	lr, err := openLog(path)
-	if err != nil {
-		return nil, err
-	}
-	defer lr.close()
-	r.Files++
-	s := &segmentLog{path: path, whole: true}
+	s := &segmentLog{path: path}
 	next, named := baseOffset(path)
 	compacted := gapsOf(filepath.Dir(path)).inside
-	for {
-		b, pos, err := lr.next()
-		s.end = pos
-		if err == io.EOF {
-			s.whole = !mayContinueInJournal(path, s.next())
-			return s, nil
-		}
-		if bad, ok := errors.AsType[*badBatch](err); ok {
-			r.problem(path, bad.pos, "%s; the rest of the file was not checked", bad.what)
-			s.whole = false
-			return s, nil
-		}
-		if err != nil {
-			return s, err
-		}
+	end, readable, err := verifyBatches(path, r, func(b batch.Batch, pos int64) {
 		if named || len(s.batches) > 0 {
 			if b.BaseOffset() < next || b.BaseOffset() > next && !compacted {
 				r.problem(path, pos, "base offset is %d, expected %d", b.BaseOffset(), next)
 			}
 		}
 		next = b.NextOffset()
-		verifyBatch(path, pos, b, r)
 		s.batches = append(s.batches, extent{pos, b.BaseOffset(), b.LastOffset(), b.MaxTimestamp(), b.LeaderEpoch(), b.Count() == 0})
 		if b.IsTransactional() && b.Count() > 0 && b.ValidCRC() {
 			m, isMarker := b.Marker()
@@ -227,6 +206,36 @@ func verifyLog(path string, r *Report) (*segmentLog, error) {
 		r.Batches++
 		r.Records += int64(b.Count())
 		r.Bytes += int64(b.Size())
+	})
+	if err != nil {
+		return nil, err
+	}
+	s.end, s.whole = end, readable && !mayContinueInJournal(path, s.next())
+	return s, nil
+}
+
+// verifyBatches calls visit with each batch of a file, and then checks that batch. It returns the position after the last batch, and
+// whether only zeros follow.
+func verifyBatches(path string, r *Report, visit func(b batch.Batch, pos int64)) (end int64, readable bool, err error) {
+	lr, err := openLog(path)
+	if err != nil {
+		return 0, false, err
+	}
+	defer lr.close()
+	r.Files++
+	for {
+		b, pos, err := lr.next()
+		switch bad, isBad := errors.AsType[*badBatch](err); {
+		case err == io.EOF:
+			return pos, true, nil
+		case isBad:
+			r.problem(path, bad.pos, "%s; the rest of the file was not checked", bad.what)
+			return pos, false, nil
+		case err != nil:
+			return pos, false, err
+		}
+		visit(b, pos)
+		verifyBatch(path, pos, b, r)
 	}
 }
 

@@ -191,10 +191,7 @@ func verifyFile(path string, r *Report) error {
 	}
 	switch f := formats[k]; {
 	case f.verifyIndex != nil:
-		log, err := verifyLog(sibling(path, ".log"), &Report{})
-		if err != nil {
-			log = nil
-		}
+		log, _ := verifyLog(sibling(path, ".log"), &Report{}) // nil after an error
 		return f.verifyIndex(path, log, r)
 	case f.verify != nil:
 		return f.verify(path, r)
