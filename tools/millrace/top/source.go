@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -22,29 +22,24 @@ type Source struct {
 	connect   func(address string) (*kgo.Client, error)
 	addresses []string // the one in use first; only Status touches them
 
-	mu     sync.Mutex
-	client *kgo.Client
+	client atomic.Pointer[kgo.Client]
 }
 
 // NewSource returns a Source that begins with the first address. connect returns a client with one seed broker.
 func NewSource(addresses []string, connect func(address string) (*kgo.Client, error)) (*Source, error) {
 	client, err := connect(addresses[0])
-	return &Source{connect: connect, addresses: slices.Clone(addresses), client: client}, err
+	s := &Source{connect: connect, addresses: slices.Clone(addresses)}
+	s.client.Store(client)
+	return s, err
 }
 
 // Close closes the connections.
-func (s *Source) Close() { s.current().Close() }
-
-func (s *Source) current() *kgo.Client {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.client
-}
+func (s *Source) Close() { s.client.Load().Close() }
 
 // Status tries each known broker once. It must not be called concurrently with itself.
 func (s *Source) Status(ctx context.Context) (c *status.Cluster, err error) {
 	for range s.addresses {
-		if c, err = health.FetchStatus(ctx, s.current(), status.Query{History: historyShown}); err == nil {
+		if c, err = health.FetchStatus(ctx, s.client.Load(), status.Query{History: historyShown}); err == nil {
 			s.learn(c)
 			return c, nil
 		}
@@ -72,16 +67,13 @@ func (s *Source) useNext() error {
 	if err != nil {
 		return err
 	}
-	s.Close()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.client = next
+	s.client.Swap(next).Close()
 	return nil
 }
 
 // Health checks the cluster through the broker that last answered Status.
 func (s *Source) Health(ctx context.Context) (*health.Report, error) {
-	return health.Check(ctx, s.current())
+	return health.Check(ctx, s.client.Load())
 }
 
 // Snapshot is everything that the view shows.
