@@ -227,7 +227,8 @@ func describeLoss(offline []placement.Offline) string {
 	}
 	switch {
 	case len(silent) > 0:
-		return fmt.Sprintf("lose the records that only %s can have (their number cannot be known)", namedIDs("broker", slices.Compact(sortedIDs(silent))))
+		brokers := namedIDs("broker", slices.Compact(sortedIDs(silent)))
+		return fmt.Sprintf("lose the records that only %s can have (their number cannot be known)", brokers)
 	case lost > 0:
 		return "lose at least " + plural(lost, "record")
 	}
