@@ -15,6 +15,7 @@ import (
 	"millrace/broker"
 	"millrace/broker/base/config"
 	"millrace/broker/base/memory"
+	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/service"
 	"millrace/tools/web"
 
@@ -166,31 +167,17 @@ func serve(ctx context.Context, cfg *config.Broker, file *startFile, log *slog.L
 // slowShutdown is how long a shutdown may take before the log says what it waits for.
 const slowShutdown = 15 * time.Second
 
-// duplicateSignalWindow is the time after the first signal during which another one counts as a duplicate. timeout(1)
-// and some shells signal both the process and its group.
-const duplicateSignalWindow = 250 * time.Millisecond
-
 // stopSignal returns a channel that the first SIGTERM, SIGINT or SIGHUP closes. SIGHUP stays ignored under nohup. A
 // second signal exits the process immediately, which is as safe as a crash.
 func stopSignal(log *slog.Logger, flush func()) <-chan struct{} {
-	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
-	if !signal.Ignored(syscall.SIGHUP) {
-		signal.Notify(signals, syscall.SIGHUP) // sent when the terminal closes
-	}
 	stopped := make(chan struct{})
-	go func() {
-		s := <-signals
-		first := time.Now()
+	cli.OnStopSignals(context.Background(), func(s os.Signal) {
 		log.Info("shutting down; send a second signal to exit immediately", "signal", s.String())
 		close(stopped)
-		for s := range signals {
-			if time.Since(first) > duplicateSignalWindow {
-				log.Error("exiting immediately without a clean shutdown", "signal", s.String())
-				flush()
-				os.Exit(1)
-			}
-		}
-	}()
+	}, func(s os.Signal) {
+		log.Error("exiting immediately without a clean shutdown", "signal", s.String())
+		flush()
+		os.Exit(1)
+	})
 	return stopped
 }

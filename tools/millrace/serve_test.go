@@ -23,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/net/runtest"
+	"millrace/tools/millrace/cli"
 )
 
 // TestMain is the program itself when the tests start it, so that they run the real thing in a process of its own.
@@ -379,7 +380,7 @@ func TestASecondSignalEndsAStartThatHangs(t *testing.T) {
 	defer f.Close()
 	exited := make(chan error, 1)
 	go func() { exited <- cmd.Wait() }()
-	again := time.NewTicker(duplicateSignalWindow / 2)
+	again := time.NewTicker(cli.SameSignalWithin / 2)
 	defer again.Stop()
 	for deadline := time.After(time.Minute); ; {
 		select {

@@ -26,9 +26,6 @@ const (
 	maxConcurrency = 1000
 	// jobWait is how long one receive waits.
 	jobWait = 20 * time.Second
-	// sameSignalWithin is the time in which another signal counts as the same one. timeout(1) and some shells signal both
-	// the process and its group.
-	sameSignalWithin = 250 * time.Millisecond
 )
 
 // queueWorker runs a command for each job of a queue.
@@ -164,28 +161,10 @@ func (w *queueWorker) explainSignals(suspensions <-chan os.Signal, finished <-ch
 func (w *queueWorker) handleSignals() (stop func()) {
 	living, kill := context.WithCancel(context.Background())
 	w.living, w.signalled = living, make(chan struct{})
-	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
-	if !signal.Ignored(syscall.SIGHUP) { // it stays ignored under nohup
-		signal.Notify(signals, syscall.SIGHUP)
-	}
-	go func() {
-		defer signal.Stop(signals) // a third signal ends the process at once
-		var first time.Time
-		for living.Err() == nil {
-			select {
-			case <-living.Done():
-			case <-signals:
-				if first.IsZero() {
-					first = time.Now()
-					close(w.signalled)
-					w.drain(nil)
-				} else if time.Since(first) > sameSignalWithin {
-					kill()
-				}
-			}
-		}
-	}()
+	OnStopSignals(living, func(os.Signal) {
+		close(w.signalled)
+		w.drain(nil)
+	}, func(os.Signal) { kill() })
 	return kill
 }
 
