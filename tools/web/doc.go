@@ -1,6 +1,8 @@
 // Package web gives a node its console and its HTTP API. Both are Kafka clients with the caller's rights: they get a
 // client from package pool for each request, and have no other access to the broker.
 //
+// Each section of the console is a package in console/ that exports its routes, and package ui renders them.
+//
 // # The path of an HTTP request
 //
 //  1. Package broker/http refuses other sites, finds the caller's principal and applies the limits.

@@ -15,7 +15,7 @@ import (
 	"millrace/broker/base/extension"
 	"millrace/broker/feature/schema/registry"
 	"millrace/broker/feature/schema/schemas"
-	"millrace/tools/web/console"
+	"millrace/tools/web"
 )
 
 // secret is the name of a topic, a record of the topic payroll, and a name in its schema.
@@ -151,7 +151,7 @@ func (c caller) checkEverythingIsDenied(t *testing.T, s *site) {
 			checkDenied(t, route, c.do(t, request, body), openOverHTTP)
 		}
 	}
-	for _, route := range console.Routes() {
+	for _, route := range web.ConsoleRoutes() {
 		input := cmp.Or(inputs[route.Pattern], consoleInput)
 		if slices.Contains(openOverHTTP, route.Pattern) {
 			input = "" // or it would filter the list

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/tools/web/console"
+	"millrace/tools/web"
 )
 
 func TestBehindAProxy(t *testing.T) {
@@ -81,7 +81,7 @@ func (c *company) testLinks(t *testing.T) {
 
 	// Each route is visited once for each of a few names and sets of parameters.
 	routes := http.NewServeMux()
-	for _, route := range console.Routes() {
+	for _, route := range web.ConsoleRoutes() {
 		routes.Handle(route.Pattern, http.NotFoundHandler())
 	}
 	queue, seen, visits := []string{prefix + "/", prefix + "/login", prefix + "/topics/orders", prefix + "/missing"}, map[string]bool{}, map[string]int{}

@@ -6,7 +6,6 @@ import (
 	"millrace/broker"
 	"millrace/broker/http/gateway"
 	"millrace/tools/web/api"
-	"millrace/tools/web/console"
 	"millrace/tools/web/console/ui"
 	"millrace/tools/web/pool"
 )
@@ -17,7 +16,7 @@ func Applications() broker.Web {
 		NewClients: func() gateway.Clients { return pool.New() },
 		API:        func(n broker.WebNode) http.Handler { return api.New(n.Logger) },
 		Console: func(n broker.WebNode) http.Handler {
-			return console.New(ui.Site{Logger: n.Logger, Version: n.Version, NodeID: n.ID})
+			return Console(ui.Site{Logger: n.Logger, Version: n.Version, NodeID: n.ID})
 		},
 		WriteLogin: ui.WriteLogin,
 	}

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/tools/web/console"
+	"millrace/tools/web"
 )
 
 // route is a method and a path with placeholders, and the costliest query for them.
@@ -34,7 +34,7 @@ func httpAttacks(ctx context.Context, c *cluster) (attacks []attack, err error) 
 	if err != nil || len(routes) == 0 {
 		return nil, errors.Join(err, fmt.Errorf("no routes in the API's description: %.200q", description.String()))
 	}
-	for _, r := range console.Routes() {
+	for _, r := range web.ConsoleRoutes() {
 		method, path, _ := strings.Cut(r.Pattern, " ")
 		routes = append(routes, route{method, path, costlyParameters})
 	}

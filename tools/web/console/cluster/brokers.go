@@ -17,12 +17,7 @@ type brokerList struct {
 }
 
 // figure returns the value of a column that is empty for a broker that has not answered.
-func (b broker) figure(value any) any {
-	if !b.Running() || b.Node.Error != "" {
-		return nil
-	}
-	return value
-}
+func (b broker) figure(value any) any { return figure(b.Running() && b.Node.Error == "", value) }
 
 var brokerTable = ui.Table[broker]{
 	Name:  "brokers",

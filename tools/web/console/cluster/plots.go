@@ -83,9 +83,7 @@ func brokerPlots(r *ui.Request) (ui.Response, error) {
 	if err != nil {
 		return nil, unknownBroker(r.PathValue("id"))
 	}
-	ctx, cancel := r.Briefly()
-	defer cancel()
-	node, err := health.FetchNodeStatus(ctx, r.Client().Broker(int(id)), historyQuery(r))
+	node, err := health.FetchNodeStatus(r.Briefly(), r.Client().Broker(int(id)), historyQuery(r))
 	if err != nil {
 		return nil, err
 	}

@@ -47,9 +47,7 @@ var reassignmentTable = ui.Table[reassignment]{
 }
 
 func (c *reportCache) listReassignments(r *ui.Request) (ui.Response, error) {
-	ctx, cancel := r.Briefly()
-	defer cancel()
-	all, err := readReassignments(ctx, r.Client())
+	all, err := readReassignments(r.Briefly(), r.Client())
 	if err != nil {
 		return nil, err
 	}
@@ -69,9 +67,7 @@ func addProgress(r *ui.Request, rows []reassignment) {
 	for _, m := range rows {
 		moving.Add(m.Topic, m.Partition)
 	}
-	ctx, cancel := r.Briefly()
-	defer cancel()
-	dirs, _ := r.Manage().LogDirs(ctx, moving) // a broker that does not answer only leaves its replicas out of the progress
+	dirs, _ := r.Manage().LogDirs(r.Briefly(), moving) // a broker that does not answer only leaves its replicas out of the progress
 	for i := range rows {
 		rows[i].measure(dirs)
 	}

@@ -3,8 +3,12 @@ package cluster
 import (
 	"embed"
 	"html/template"
+	"time"
 
+	"millrace/broker/feature/mirror/mirrors"
 	"millrace/tools/client/health"
+	"millrace/tools/client/mirroring"
+	"millrace/tools/client/tiering"
 	"millrace/tools/web/console/ui"
 )
 
@@ -14,7 +18,26 @@ var templates embed.FS
 var views = ui.NewViews(templates, template.FuncMap{
 	"tone":    tone,
 	"finding": finding,
-	"ms":      func(ms float64) float64 { return ms / 1000 },
+
+	// For the storage.
+	"at":       time.UnixMilli,
+	"age":      func(ms int64) time.Duration { return max(time.Since(time.UnixMilli(ms)), 0) },
+	"hasStore": tiering.HasStore,
+	"newest":   tiering.Newest,
+	"schedule": tiering.Schedule,
+
+	// For the mirrors.
+	"mirrorTone": func(state mirrors.State) string { return mirrorTones[state] },
+	"isCopy":     isCopy,
+	"state":      mirroring.State,
+	"active":     mirroring.IsActive,
+	"unknown":    mirroring.LagUnknown,
+	"percent":    mirroring.Percent,
+	"timeLeft":   mirroring.TimeLeft,
+	"size":       mirroring.Partitions,
+	"product":    mirroring.Product,
+	"others":     mirroring.Others,
+	"settings":   mirroring.SettingRows,
 })
 
 // Routes returns the pages.
@@ -28,6 +51,11 @@ func Routes() []ui.Route {
 		{Pattern: "GET /brokers/{id}/plots", Handle: brokerPlots},
 		{Pattern: "GET /reassignments", Handle: reports.listReassignments},
 		{Pattern: "GET /connect", Handle: showClientSettings},
+		{Pattern: "GET /clients", Handle: listClients},
+		{Pattern: "POST /clients/close", Handle: closeConnection, Needs: ui.Needs{Cluster: "alter"}},
+		{Pattern: "GET /storage", Handle: showStorage},
+		{Pattern: "GET /mirrors", Handle: listMirrors},
+		{Pattern: "GET /mirrors/{mirror}", Handle: showMirror},
 	}
 }
 

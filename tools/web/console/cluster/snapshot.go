@@ -141,9 +141,7 @@ func (c *reportCache) report(r *ui.Request, client *kgo.Client, nodes *status.Cl
 		return cached.report, nil
 	}
 
-	ctx, cancel := r.Briefly()
-	defer cancel()
-	report, err := health.Check(ctx, client)
+	report, err := health.Check(r.Briefly(), client)
 	if err == nil {
 		err = r.Context().Err() // a check that the browser has cancelled shows every broker as unreachable
 	}

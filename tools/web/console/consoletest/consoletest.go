@@ -13,7 +13,7 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/brokertest"
-	"millrace/tools/web/console"
+	"millrace/tools/web"
 	"millrace/tools/web/console/ui"
 )
 
@@ -30,7 +30,7 @@ type Visitor struct {
 
 // Visit returns a visitor who has logged in as a principal such as User:alice, or not at all for User:ANONYMOUS.
 func Visit(t testing.TB, b *broker.Broker, principal string) *Visitor {
-	return &Visitor{t, b, principal, console.New(ui.Site{Logger: slog.New(slog.NewTextHandler(t.Output(), nil))})}
+	return &Visitor{t, b, principal, web.Console(ui.Site{Logger: slog.New(slog.NewTextHandler(t.Output(), nil))})}
 }
 
 // Page is a response.

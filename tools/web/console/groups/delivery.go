@@ -20,8 +20,7 @@ type delivery struct {
 
 // readDelivery returns nil if the group uses no queue feature, or the caller may not read its configs.
 func readDelivery(r *ui.Request, g *admin.Group) *delivery {
-	ctx, cancel := r.Briefly()
-	defer cancel()
+	ctx := r.Briefly()
 	configs, _ := r.Manage().Configs(ctx, admin.Scope{Group: g.Group})
 	set := map[string]string{}
 	for _, c := range configs {

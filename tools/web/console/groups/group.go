@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/base/metrics/status"
 	"millrace/tools/client/admin"
@@ -76,8 +75,8 @@ func (p groupPage) Reader(of admin.GroupPartition) string {
 	return display.Plural(len(of.Members), "member")
 }
 
-func show(r *ui.Request, client *kgo.Client, g *admin.Group) (ui.Response, error) {
-	admin.AddTiming(r.Context(), client, slices.Values([]*admin.Group{g}))
+func show(r *ui.Request, g *admin.Group) (ui.Response, error) {
+	admin.AddTiming(r.Context(), r.Client(), slices.Values([]*admin.Group{g}))
 	p := groupPage{Group: g, Name: g.Group, Period: r.Period(), Clients: map[string]string{}, Delivery: readDelivery(r, g)}
 	p.Tabs = []ui.Link{{Label: "Partitions", URL: groupURL(g.Group)}, {Label: "Members", URL: groupURL(g.Group) + "&tab=members"}}
 	for _, m := range g.Members {

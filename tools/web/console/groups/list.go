@@ -53,13 +53,8 @@ var groupTable = ui.Table[listedGroup]{
 }
 
 func list(r *ui.Request) (ui.Response, error) {
-	client, err := r.Caller().NewClient()
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := r.Briefly()
-	defer cancel()
-	listed, err := admin.ListGroups(ctx, client)
+	ctx := r.Briefly()
+	listed, err := admin.ListGroups(ctx, r.Client())
 	if shards, ok := errors.AsType[*kadm.ShardErrors](err); err != nil && (!ok || shards.AllFailed) {
 		return nil, err
 	}
@@ -71,9 +66,7 @@ func list(r *ui.Request) (ui.Response, error) {
 	}
 	table := groupTable
 	table.Load = func(rows []listedGroup) {
-		ctx, cancel := r.Briefly()
-		defer cancel()
-		l.Incomplete = cmp.Or(r.Explain(admin.AddDetails(ctx, client, rows)), l.Incomplete)
+		l.Incomplete = cmp.Or(r.Explain(admin.AddDetails(r.Briefly(), r.Client(), rows)), l.Incomplete)
 		for i, g := range rows {
 			rows[i].Topics = slices.Clone(g.Topics[:min(len(g.Topics), listedTopics)])
 			l.MoreTopics[g.Name] = len(g.Topics) - len(rows[i].Topics)

@@ -54,23 +54,22 @@ func (resetPage) Fields() []string {
 }
 
 // reset shows the form and a preview for GET, and applies the same form for POST.
-func reset(r *ui.Request, client *kgo.Client, g *admin.Group) (_ ui.Response, err error) {
+func reset(r *ui.Request, g *admin.Group) (_ ui.Response, err error) {
 	form := r.Submitted()
-	ctx, cancel := context.WithTimeout(r.Context(), resetTimeout)
-	defer cancel()
+	ctx := r.Within(resetTimeout)
 	var moves []admin.OffsetMove
 	if form.Get("to") != "" {
-		if moves, err = plan(ctx, client, g, form, r.Caller().Offline(ctx)); err != nil {
+		if moves, err = plan(ctx, r.Client(), g, form, r.Caller().Offline(ctx)); err != nil {
 			return nil, err
 		}
 	}
-	deleted, err := queues.CheckSeek(ctx, client, g, moves)
+	deleted, err := queues.CheckSeek(ctx, r.Client(), g, moves)
 	if err != nil {
 		form.Fail("to", ui.Sentence(err))
 		moves = nil
 	}
 	if r.Method == http.MethodPost && len(moves) > 0 {
-		return apply(ctx, client, g, moves)
+		return apply(ctx, r.Client(), g, moves)
 	}
 
 	p := resetPage{Group: g, Name: g.Group, Form: form, Deleted: deleted}

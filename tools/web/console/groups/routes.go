@@ -6,8 +6,6 @@ import (
 	"net/http"
 	"net/url"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 	"millrace/tools/web/console/ui"
@@ -21,32 +19,26 @@ var views = ui.NewViews(templates, template.FuncMap{"tone": tone})
 // Routes returns the pages.
 func Routes() []ui.Route {
 	return []ui.Route{
-		{Pattern: "GET /groups", Handle: list},
-		{Pattern: "GET /groups/view", Handle: withGroup(show)},
+		{Pattern: "GET /groups", Handle: list, OwnClient: true},
+		{Pattern: "GET /groups/view", Handle: withGroup(show), OwnClient: true},
 		{Pattern: "GET /groups/plots", Handle: plots},
-		{Pattern: "GET /groups/reset", Handle: withGroup(reset)},
-		{Pattern: "POST /groups/reset", Handle: withGroup(reset), Needs: ui.Needs{Group: "consume", Topic: "consume"}},
+		{Pattern: "GET /groups/reset", Handle: withGroup(reset), OwnClient: true},
+		{Pattern: "POST /groups/reset", Handle: withGroup(reset), OwnClient: true, Needs: ui.Needs{Group: "consume", Topic: "consume"}},
 		{Pattern: "POST /groups/delete", Handle: remove, Needs: ui.Needs{Group: "delete"}},
 	}
 }
 
-// withGroup returns a handler that passes the requested group to page, with the client that has found its coordinator.
-func withGroup(page func(*ui.Request, *kgo.Client, *admin.Group) (ui.Response, error)) func(*ui.Request) (ui.Response, error) {
+// withGroup returns a handler that passes the requested group to page.
+func withGroup(page func(*ui.Request, *admin.Group) (ui.Response, error)) func(*ui.Request) (ui.Response, error) {
 	return func(r *ui.Request) (ui.Response, error) {
-		client, err := r.Caller().NewClient() // package lag says why the shared client will not do
-		if err != nil {
-			return nil, err
-		}
-		ctx, cancel := r.Briefly()
-		defer cancel()
-		g, exists, err := admin.FindPartition(ctx, client, r.FormValue("group"))
+		g, exists, err := admin.FindPartition(r.Briefly(), r.Client(), r.FormValue("group"))
 		if err != nil {
 			return nil, err
 		}
 		if !exists {
 			return nil, unknownGroup(g.Group)
 		}
-		return page(r, client, g)
+		return page(r, g)
 	}
 }
 

@@ -102,8 +102,7 @@ var moveTable = ui.Table[placement.PlannedMove]{
 }
 
 func serve(r *ui.Request, planning *fair.Semaphore, propose func(call) (*proposal, error)) (_ ui.Response, err error) {
-	ctx, cancel := context.WithTimeout(r.Context(), timeout)
-	defer cancel()
+	ctx := r.Within(timeout)
 	c := call{Request: r, ctx: ctx, form: r.Submitted(), client: r.Client()}
 	if c.state, err = placement.Read(ctx, c.client); err != nil {
 		return nil, err

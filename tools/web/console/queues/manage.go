@@ -15,9 +15,9 @@ func showManage(_ *ui.Request, q queue) (ui.Response, error) { return managePage
 
 func purge(r *ui.Request, q queue) (ui.Response, error) {
 	form := r.Submitted()
-	plan, err := queues.PlanPurge(q.ctx, q.client, q.Name, form.Get("dead_letters") != "")
+	plan, err := queues.PlanPurge(q.ctx, r.Client(), q.Name, form.Get("dead_letters") != "")
 	if err == nil {
-		err = plan.Apply(q.ctx, q.client)
+		err = plan.Apply(q.ctx, r.Client())
 	}
 	if err != nil {
 		form.Refusal = explain(r, err)
@@ -32,7 +32,7 @@ func remove(r *ui.Request, q queue) (ui.Response, error) {
 		form.Fail("confirm", "This is not the name of the queue.")
 		return managePage(q, form), nil
 	}
-	d, err := queues.Delete(q.ctx, q.client, q.Name, nil)
+	d, err := queues.Delete(q.ctx, r.Client(), q.Name, nil)
 	if err != nil {
 		form.Refusal = explain(r, err)
 		return managePage(q, form), nil

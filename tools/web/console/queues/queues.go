@@ -8,8 +8,6 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 	"millrace/tools/client/queues"
@@ -30,16 +28,16 @@ const changeTimeout = 20 * time.Second
 // Routes returns the section's routes. No queue's name has a tilde.
 func Routes() []ui.Route {
 	return []ui.Route{
-		{Pattern: "GET /queues", Handle: list},
+		{Pattern: "GET /queues", Handle: list, OwnClient: true},
 		{Pattern: "GET /queues/~new", Handle: showCreate},
-		{Pattern: "POST /queues/~new", Handle: create},
-		{Pattern: "GET /queues/{topic}", Handle: ofQueue(showOverview)},
-		{Pattern: "GET /queues/{topic}/settings", Handle: ofQueue(showSettings)},
-		{Pattern: "POST /queues/{topic}/settings", Handle: ofQueue(alter)},
-		{Pattern: "POST /queues/{topic}/repair", Handle: ofQueue(repair)},
-		{Pattern: "GET /queues/{topic}/manage", Handle: ofQueue(showManage)},
-		{Pattern: "POST /queues/{topic}/purge", Handle: ofQueue(purge)},
-		{Pattern: "POST /queues/{topic}/delete", Handle: ofQueue(remove)},
+		{Pattern: "POST /queues/~new", Handle: create, OwnClient: true},
+		{Pattern: "GET /queues/{topic}", Handle: ofQueue(showOverview), OwnClient: true},
+		{Pattern: "GET /queues/{topic}/settings", Handle: ofQueue(showSettings), OwnClient: true},
+		{Pattern: "POST /queues/{topic}/settings", Handle: ofQueue(alter), OwnClient: true},
+		{Pattern: "POST /queues/{topic}/repair", Handle: ofQueue(repair), OwnClient: true},
+		{Pattern: "GET /queues/{topic}/manage", Handle: ofQueue(showManage), OwnClient: true},
+		{Pattern: "POST /queues/{topic}/purge", Handle: ofQueue(purge), OwnClient: true},
+		{Pattern: "POST /queues/{topic}/delete", Handle: ofQueue(remove), OwnClient: true},
 	}
 }
 
@@ -48,26 +46,17 @@ var breadcrumbs = []ui.Link{{Label: "Queues", URL: "/queues"}}
 // queue is the queue that a request is about.
 type queue struct {
 	queues.Queue
-	ctx    context.Context // for a change
-	client *kgo.Client
+	ctx context.Context // for a change
 }
 
 // ofQueue calls handle with the existing queue that the path names.
 func ofQueue(handle func(*ui.Request, queue) (ui.Response, error)) func(*ui.Request) (ui.Response, error) {
 	return func(r *ui.Request) (ui.Response, error) {
-		client, err := r.Caller().NewClient() // the shared one would remember a coordinator that has failed
-		if err != nil {
-			return nil, err
-		}
-		reading, cancel := r.Briefly()
-		defer cancel()
-		described, err := queues.Describe(reading, client, r.PathValue("topic"))
+		described, err := queues.Describe(r.Briefly(), r.Client(), r.PathValue("topic"))
 		if err != nil {
 			return nil, explain(r, err)
 		}
-		ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
-		defer cancel()
-		return handle(r, queue{described, ctx, client})
+		return handle(r, queue{described, r.Within(changeTimeout)})
 	}
 }
 
@@ -131,11 +120,7 @@ var queueTable = ui.Table[queues.Summary]{
 }
 
 func list(r *ui.Request) (ui.Response, error) {
-	client, err := r.Caller().NewClient()
-	if err != nil {
-		return nil, err
-	}
-	names, err := queues.Names(r.Context(), client)
+	names, err := queues.Names(r.Context(), r.Client())
 	if err != nil {
 		return nil, err
 	}
@@ -149,9 +134,7 @@ func list(r *ui.Request) (ui.Response, error) {
 		for _, q := range rows {
 			names = append(names, q.Name)
 		}
-		ctx, cancel := r.Briefly()
-		defer cancel()
-		copy(rows, queues.List(ctx, client, names))
+		copy(rows, queues.List(r.Briefly(), r.Client(), names))
 	}
 	l.Rows, l.List = table.Page(r, l.Rows)
 	return ui.Page{Title: "Queues", View: views.View("list.html"), Data: l, Live: l.List.Live("results")}, nil
@@ -195,10 +178,8 @@ var delayedTable = ui.Table[delayedJob]{
 func showOverview(r *ui.Request, q queue) (ui.Response, error) {
 	var next []delayedJob
 	if q.Delayed > 0 {
-		ctx, cancel := r.Briefly()
-		defer cancel()
 		// The page is useful without them, as it is to a user who may not read the topic.
-		listed, _ := queues.ListWaiting(ctx, q.client, queues.WaitingQuery{Topic: q.Name, Limit: shownDelayed})
+		listed, _ := queues.ListWaiting(r.Briefly(), r.Client(), queues.WaitingQuery{Topic: q.Name, Limit: shownDelayed})
 		for _, m := range listed.Messages {
 			next = append(next, delayedJob{m.Partition, m.Offset, time.Until(m.Timestamp), string(m.Key), string(m.Value)})
 		}

@@ -1,7 +1,6 @@
 package queues
 
 import (
-	"context"
 	"errors"
 	"strings"
 
@@ -109,14 +108,8 @@ func create(r *ui.Request) (ui.Response, error) {
 	if readForm(form, &settings) != nil {
 		return createPage(settingsForm{Form: form, OfferAdopt: adopt}), nil
 	}
-	client, err := r.Caller().NewClient()
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
-	defer cancel()
 	var note string
-	result, err := queues.Create(ctx, client, name, settings, queues.CreateOptions{Adopt: adopt, Approve: approveFilter(form, &note)})
+	result, err := queues.Create(r.Within(changeTimeout), r.Client(), name, settings, queues.CreateOptions{Adopt: adopt, Approve: approveFilter(form, &note)})
 	if err != nil {
 		showError(r, form, err)
 		refusal, ok := errors.AsType[*queues.Refusal](err)
@@ -152,10 +145,10 @@ func submitSettings(r *ui.Request, q queue, form *ui.Form) (ui.Response, error) 
 	var filterNote, lossNote string
 	o := queues.AlterOptions{Repair: form.Get("repair") != "", Approve: approveFilter(form, &filterNote)}
 	o.Review = func(all ...admin.Alteration) (err error) {
-		lossNote, err = configs.ApproveLosses(q.ctx, q.client, r.Manage(), form, all...)
+		lossNote, err = configs.ApproveLosses(q.ctx, r.Client(), r.Manage(), form, all...)
 		return err
 	}
-	result, err := queues.Alter(q.ctx, q.client, q.Name, func(s *queues.Settings) error { return readForm(form, s) }, o)
+	result, err := queues.Alter(q.ctx, r.Client(), q.Name, func(s *queues.Settings) error { return readForm(form, s) }, o)
 	if err != nil {
 		showError(r, form, err)
 		return settingsPage(q, form), nil

@@ -65,9 +65,7 @@ type call struct {
 
 func withRegistry(handle func(call) (ui.Response, error)) func(*ui.Request) (ui.Response, error) {
 	return func(r *ui.Request) (ui.Response, error) {
-		ctx, cancel := context.WithTimeout(r.Context(), callTimeout)
-		defer cancel()
-		c := call{r, ctx, registry.Client{Transport: registry.OverKafka(r.Client())}}
+		c := call{r, r.Within(callTimeout), registry.Client{Transport: registry.OverKafka(r.Client())}}
 		response, err := handle(c)
 		if registry.Refused(err, schemas.Disabled) && r.Method == http.MethodGet {
 			return ui.Page{Title: "Schemas", View: views.View("disabled.html"), Data: ui.Sentence(err)}, nil

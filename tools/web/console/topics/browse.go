@@ -131,9 +131,7 @@ func openReader(r *ui.Request, q records.Query) (*records.Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := r.Briefly()
-	defer cancel()
-	return records.Open(ctx, client, q)
+	return records.Open(r.Briefly(), client, q)
 }
 
 // read takes one step towards a page with a number of rows.
@@ -164,8 +162,7 @@ func (p *browsePage) read(r *ui.Request, q records.Query, decoder *content.Decod
 }
 
 func (p *browsePage) readStep(r *ui.Request, reader *records.Reader, limits records.Limits) (page records.Page, err error) {
-	ctx, cancel := r.Briefly()
-	defer cancel()
+	ctx := r.Briefly()
 	if p.Backward {
 		page, err = reader.Backward(ctx, p.Form.Get("cursor"), limits)
 	} else {

@@ -36,15 +36,9 @@ var deadLetterColumns = ui.Columns[queues.DeadLetter]{
 }
 
 func showDeadLetters(r *ui.Request, t topic) (ui.Response, error) {
-	client, err := r.Caller().NewClient()
-	if err != nil {
-		return nil, err
-	}
 	all, shown, w, err := logList[queues.DeadLetter]{
 		read: func(cursor string, limit int) ([]queues.DeadLetter, string, error) {
-			ctx, cancel := r.Briefly()
-			defer cancel()
-			listed, err := queues.DeadLetters(ctx, client, queues.DeadLetterQuery{Topic: t.Name, Cursor: cursor, Limit: limit})
+			listed, err := queues.DeadLetters(r.Briefly(), r.Client(), queues.DeadLetterQuery{Topic: t.Name, Cursor: cursor, Limit: limit})
 			return listed.Letters, listed.Next, err
 		},
 		maxLimit: queues.MaxDeadLetterPage,
@@ -54,9 +48,7 @@ func showDeadLetters(r *ui.Request, t topic) (ui.Response, error) {
 	if p.Problem != nil {
 		status = p.Problem.Status
 	}
-	ctx, cancel := r.Briefly()
-	defer cancel()
-	p.Queue = queues.QueueOfLetters(ctx, client, t.Name)
+	p.Queue = queues.QueueOfLetters(r.Briefly(), r.Client(), t.Name)
 	for i, d := range all {
 		p.Rows = append(p.Rows, deadLetterRow{shown[i], strings.ReplaceAll(d.Reason, "_", " "), d.Attempts, d.From})
 	}

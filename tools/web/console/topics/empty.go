@@ -33,9 +33,7 @@ func countWaiting(r *ui.Request, t topic) int64 {
 	if err != nil {
 		return unknown
 	}
-	ctx, cancel := r.Briefly()
-	defer cancel()
-	return int64(queues.CountWaiting(ctx, client, t.Name))
+	return int64(queues.CountWaiting(r.Briefly(), client, t.Name))
 }
 
 // EmptyRefusal returns why the brokers would not empty the topic, or nil.
@@ -69,11 +67,7 @@ func emptyTopic(r *ui.Request, t topic) (ui.Response, error) {
 		form.Fail("confirm_empty", "This is not the name of the topic.")
 		return managePage(r, t, form), nil
 	}
-	client, err := r.Caller().NewClient()
-	if err != nil {
-		return nil, err
-	}
-	_, err = queues.Purge(r.Context(), client, t.Name)
+	_, err := queues.Purge(r.Context(), r.Client(), t.Name)
 	if _, denied := errors.AsType[*queues.Denial](err); denied {
 		err = kerr.TopicAuthorizationFailed
 	}

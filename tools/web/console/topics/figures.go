@@ -1,7 +1,6 @@
 package topics
 
 import (
-	"context"
 	"sync"
 	"time"
 
@@ -35,8 +34,7 @@ func readFigures(r *ui.Request, topics ...topic) (f figures) {
 	if len(partitions) == 0 { // an empty set would mean all topics
 		return f
 	}
-	ctx, cancel := r.Briefly()
-	defer cancel()
+	ctx := r.Briefly()
 	var wg sync.WaitGroup
 	wg.Go(func() { f.starts, f.ends = r.Manage().Bounds(ctx, partitions.Topics()...) })
 	f.sizes, _ = r.Manage().Sizes(ctx, partitions)
@@ -49,9 +47,7 @@ const tierTimeout = 5 * time.Second
 
 // readTier ignores errors, as readFigures does.
 func readTier(r *ui.Request, topic string) (t tiers.Topic) {
-	ctx, cancel := context.WithTimeout(r.Context(), tierTimeout)
-	defer cancel()
-	t, _ = tiering.Topic(ctx, r.Client(), topic)
+	t, _ = tiering.Topic(r.Within(tierTimeout), r.Client(), topic)
 	return t
 }
 

@@ -34,16 +34,12 @@ var groupTable = ui.Table[groupRow]{
 
 // showGroups describes every group, because the protocol cannot ask for those of a topic.
 func showGroups(r *ui.Request, t topic) (ui.Response, error) {
-	client, err := r.Caller().NewClient() // see package lag
-	if err != nil {
-		return nil, err
-	}
-	listed, err := admin.ListGroups(r.Context(), client)
+	listed, err := admin.ListGroups(r.Context(), r.Client())
 	if err != nil && len(listed) == 0 {
 		return nil, err
 	}
 	data := groupsPage{Incomplete: err != nil}
-	groups, err := admin.DescribeGroups(r.Context(), client, admin.GroupNames(listed)...)
+	groups, err := admin.DescribeGroups(r.Context(), r.Client(), admin.GroupNames(listed)...)
 	if err != nil {
 		return nil, err
 	}
@@ -60,6 +56,6 @@ func showGroups(r *ui.Request, t topic) (ui.Response, error) {
 	for _, row := range data.Rows {
 		shown = append(shown, row.Group)
 	}
-	admin.AddTiming(r.Context(), client, slices.Values(shown))
+	admin.AddTiming(r.Context(), r.Client(), slices.Values(shown))
 	return t.page("Groups", "groups.html", http.StatusOK, data), nil
 }

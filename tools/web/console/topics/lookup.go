@@ -46,15 +46,11 @@ func lookUp(r *ui.Request, t topic) (ui.Response, error) {
 }
 
 func (p *lookupPage) find(r *ui.Request, q queues.FindQuery) error {
-	client, err := r.Caller().NewClient()
-	if err != nil {
-		return err
-	}
 	p.Indexed = true
 	all, shown, w, err := logList[queues.Found]{
 		read: func(cursor string, limit int) ([]queues.Found, string, error) {
 			q.Cursor, q.Limit = cursor, limit
-			found, err := queues.Find(r.Context(), client, q)
+			found, err := queues.Find(r.Context(), r.Client(), q)
 			p.Indexed = p.Indexed && found.Indexed
 			return found.Records, found.Cursor, err
 		},

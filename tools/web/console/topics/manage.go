@@ -36,9 +36,7 @@ func managePage(r *ui.Request, t topic, form *ui.Form) ui.Page {
 }
 
 func letterUsers(r *ui.Request, t topic) []string {
-	ctx, cancel := r.Briefly()
-	defer cancel()
-	users, _ := queues.LetterUsers(ctx, r.Client()) // the page also warns without their names
+	users, _ := queues.LetterUsers(r.Briefly(), r.Client()) // the page also warns without their names
 	return slices.Sorted(slices.Values(users[t.Name]))
 }
 

@@ -1,7 +1,6 @@
 package topics
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -40,9 +39,7 @@ func (f produceForm) Action() string {
 }
 
 func (f produceForm) page(r *ui.Request) ui.Page {
-	ctx, cancel := r.Briefly()
-	defer cancel()
-	d := content.NewDecoder(ctx, registry.OverKafka(r.Client()))
+	d := content.NewDecoder(r.Briefly(), registry.OverKafka(r.Client()))
 	defer d.Close()
 	for _, p := range content.Parts {
 		f.lacksSubject[p] = f.Form.Get(formatFields[p]) != inSubject && d.LacksSubject(f.subject(p))
@@ -145,8 +142,7 @@ func parseDelivery(form *ui.Form, record *kgo.Record) (needed records.Features) 
 // write sets the record's partition and offset.
 func write(r *ui.Request, record *kgo.Record, needed records.Features) error {
 	client := r.Client()
-	ctx, cancel := context.WithTimeout(r.Context(), produceTimeout)
-	defer cancel()
+	ctx := r.Within(produceTimeout)
 	err := queues.Require(ctx, client, record.Topic, needed)
 	if missing, ok := errors.AsType[*queues.MissingFeature](err); ok {
 		return &ui.Problem{Status: http.StatusConflict, Title: "The topic lacks a queue feature", Text: ui.Sentence(err), Command: missing.Command}

@@ -182,8 +182,7 @@ func findRecord(r *ui.Request, t topic) (_ *kgo.Record, committed bool, _ error)
 }
 
 func readFirst(r *ui.Request, client *kgo.Client, q records.Query) (*kgo.Record, error) {
-	ctx, cancel := r.Briefly()
-	defer cancel()
+	ctx := r.Briefly()
 	reader, err := records.Open(ctx, client, q)
 	if err != nil {
 		return nil, err

@@ -48,9 +48,7 @@ func (p *tailPage) read(r *ui.Request, topic string, partitions []int32) error {
 		return err
 	}
 	defer reader.Close()
-	ctx, cancel := r.Briefly()
-	defer cancel()
-	page, err := reader.Backward(ctx, "", tailLimits)
+	page, err := reader.Backward(r.Briefly(), "", tailLimits)
 	if err != nil {
 		return err
 	}

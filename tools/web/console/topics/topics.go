@@ -1,7 +1,6 @@
 package topics
 
 import (
-	"context"
 	"embed"
 	"html/template"
 	"time"
@@ -36,11 +35,12 @@ func Routes() []ui.Route {
 		{Pattern: "GET /topics/{topic}/tail/records", Handle: pollTail, Needs: needs("read")},
 		{Pattern: "GET /topics/{topic}/produce", Handle: ofTopic(showProduce), Needs: needs("write")},
 		{Pattern: "POST /topics/{topic}/produce", Handle: ofTopic(produceRecord), Needs: needs("write")},
-		{Pattern: "GET /topics/{topic}/waiting", Handle: ofTopic(showWaiting), Needs: needs("read")},
-		{Pattern: "POST /topics/{topic}/waiting/{partition}/{offset}/cancel", Handle: ofTopic(cancelWaiting), Needs: needs("delete")},
-		{Pattern: "GET /topics/{topic}/lookup", Handle: ofTopic(lookUp), Needs: needs("read")},
-		{Pattern: "GET /topics/{topic}/trace/{partition}/{offset}", Handle: ofTopic(showTrace), Needs: needs("read")},
-		{Pattern: "GET /topics/{topic}/dead-letters", Handle: ofTopic(showDeadLetters), Needs: needs("read")},
+		{Pattern: "GET /topics/{topic}/waiting", Handle: ofTopic(showWaiting), OwnClient: true, Needs: needs("read")},
+		{Pattern: "POST /topics/{topic}/waiting/{partition}/{offset}/cancel",
+			Handle: ofTopic(cancelWaiting), OwnClient: true, Needs: needs("delete")},
+		{Pattern: "GET /topics/{topic}/lookup", Handle: ofTopic(lookUp), OwnClient: true, Needs: needs("read")},
+		{Pattern: "GET /topics/{topic}/trace/{partition}/{offset}", Handle: ofTopic(showTrace), OwnClient: true, Needs: needs("read")},
+		{Pattern: "GET /topics/{topic}/dead-letters", Handle: ofTopic(showDeadLetters), OwnClient: true, Needs: needs("read")},
 		{Pattern: "POST /topics/{topic}/dead-letters/{partition}/{offset}/redrive", Handle: ofTopic(redriveLetter), Needs: needs("read")},
 		{Pattern: "POST /topics/{topic}/dead-letters/{partition}/{offset}/discard", Handle: ofTopic(discardLetter), Needs: needs("read")},
 		{Pattern: "GET /topics/{topic}/redrive", Handle: ofTopic(redrive)},
@@ -48,12 +48,12 @@ func Routes() []ui.Route {
 		{Pattern: "GET /topics/{topic}/traffic", Handle: ofTopic(showTraffic)},
 		{Pattern: "GET /topics/{topic}/plots", Handle: ofTopic(trafficPlots)},
 		{Pattern: "GET /topics/{topic}/partitions", Handle: ofTopic(showPartitions)},
-		{Pattern: "GET /topics/{topic}/groups", Handle: ofTopic(withAbsentGroups(showGroups))},
+		{Pattern: "GET /topics/{topic}/groups", Handle: ofTopic(withAbsentGroups(showGroups)), OwnClient: true},
 		{Pattern: "GET /topics/{topic}/configs", Handle: ofTopic(withAbsentGroups(editConfigs)), Needs: needs("describe-configs")},
 		{Pattern: "POST /topics/{topic}/configs", Handle: ofTopic(editConfigs), Needs: needs("alter-configs")},
 		{Pattern: "GET /topics/{topic}/manage", Handle: ofTopic(showManage)},
 		{Pattern: "POST /topics/{topic}/add-partitions", Handle: ofTopic(addPartitions), Needs: needs("alter")},
-		{Pattern: "POST /topics/{topic}/empty", Handle: ofTopic(emptyTopic), Needs: needs("delete")},
+		{Pattern: "POST /topics/{topic}/empty", Handle: ofTopic(emptyTopic), OwnClient: true, Needs: needs("delete")},
 		{Pattern: "POST /topics/{topic}/delete", Handle: ofTopic(deleteTopic), Needs: needs("delete")},
 	}
 }
@@ -97,13 +97,11 @@ func withAbsentGroups(handle func(*ui.Request, topic) (ui.Response, error)) func
 		if !t.NamesGroups() {
 			return handle(r, t)
 		}
-		client, err := r.Caller().NewClient() // as in showGroups
+		client, err := r.Caller().NewClient() // see ui.Route.OwnClient
 		if err != nil {
 			return nil, err
 		}
-		ctx, cancel := context.WithTimeout(r.Context(), absentGroupsTimeout)
-		defer cancel()
-		t.Absent, _ = t.AbsentGroups(ctx, client, t.Name)
+		t.Absent, _ = t.AbsentGroups(r.Within(absentGroupsTimeout), client, t.Name)
 		return handle(r, t)
 	}
 }

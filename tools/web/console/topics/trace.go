@@ -36,11 +36,7 @@ func showTrace(r *ui.Request, t topic) (ui.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	client, err := r.Caller().NewClient()
-	if err != nil {
-		return nil, err
-	}
-	story, err := queues.Trace(r.Context(), client, t.Name, partition, offset)
+	story, err := queues.Trace(r.Context(), r.Client(), t.Name, partition, offset)
 	if errors.Is(err, kerr.OffsetOutOfRange) {
 		return nil, ui.NotFound("Record not found", fmt.Sprintf("Partition %d of topic %s has no record at offset %d.", partition, t.Name, offset))
 	} else if err != nil {

@@ -24,16 +24,10 @@ type waitingRow struct {
 }
 
 func showWaiting(r *ui.Request, t topic) (ui.Response, error) {
-	client, err := r.Caller().NewClient()
-	if err != nil {
-		return nil, err
-	}
 	var total int64
 	all, shown, w, err := logList[queues.Waiting]{
 		read: func(cursor string, limit int) ([]queues.Waiting, string, error) {
-			ctx, cancel := r.Briefly()
-			defer cancel()
-			listed, err := queues.ListWaiting(ctx, client, queues.WaitingQuery{Topic: t.Name, Cursor: cursor, Limit: limit})
+			listed, err := queues.ListWaiting(r.Briefly(), r.Client(), queues.WaitingQuery{Topic: t.Name, Cursor: cursor, Limit: limit})
 			total = listed.Total
 			return listed.Messages, listed.Next, err
 		},
@@ -55,11 +49,7 @@ func cancelWaiting(r *ui.Request, t topic) (ui.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	client, err := r.Caller().NewClient()
-	if err != nil {
-		return nil, err
-	}
-	err = queues.Cancel(r.Context(), client, t.Name, partition, offset)
+	err = queues.Cancel(r.Context(), r.Client(), t.Name, partition, offset)
 	if _, ok := errors.AsType[*queues.NotCancelled](err); ok {
 		return nil, &ui.Problem{Status: http.StatusConflict, Title: "The message was not cancelled", Text: ui.Sentence(err)}
 	} else if err != nil {

@@ -153,9 +153,7 @@ func show(r *ui.Request) (ui.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := r.Briefly()
-	defer cancel()
-	partitions, err := r.Manage().TxnPartitions(ctx, t.DescribedTransaction)
+	partitions, err := r.Manage().TxnPartitions(r.Briefly(), t.DescribedTransaction)
 	p := transactionPage{transaction: t, Partitions: partitions, Unknown: r.Explain(err)}
 	p.Partitions, p.List = partitionTable.Page(r, p.Partitions)
 	return ui.Page{Title: "Transaction", Breadcrumbs: []ui.Link{{Label: "Transactions", URL: "/transactions"}}, View: views.View("transaction.html"), Data: p}, nil

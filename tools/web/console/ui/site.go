@@ -25,6 +25,9 @@ type Route struct {
 	Pattern string // as http.ServeMux takes it, with a method
 	Handle  func(*Request) (Response, error)
 	Needs   Needs
+	// OwnClient gives the request a client that no other request uses. A route that reads records or asks a coordinator needs one: the
+	// shared client reserves no memory for responses, and keeps using a coordinator that has failed.
+	OwnClient bool
 }
 
 // Link is an entry of the sidebar, a tab or a breadcrumb.
@@ -79,7 +82,12 @@ func (r *Request) handle(route Route) (_ Response, err error) {
 	if r.Caller() == nil {
 		return route.Handle(r)
 	}
-	if r.client, err = r.Caller().Client(); err != nil {
+	if route.OwnClient {
+		r.client, err = r.Caller().NewClient()
+	} else {
+		r.client, err = r.Caller().Client()
+	}
+	if err != nil {
 		return nil, err
 	}
 	if r.Method == http.MethodGet && r.Caller().Unready().Has(condition.NoController) {
@@ -115,7 +123,7 @@ func (r *Request) Caller() *pool.Caller { return pool.CallerOf(r.Context()) }
 // User returns the caller's name, as `millrace acl allow` takes it.
 func (r *Request) User() string { return strings.TrimPrefix(r.Caller().Principal.Name, "User:") }
 
-// Client returns a client that acts as the caller. It is shared, and must not be closed.
+// Client returns a client that acts as the caller. It must not be closed. See Route.OwnClient.
 func (r *Request) Client() *kgo.Client { return r.client }
 
 // Manage is Client for the changes and listings that the command line makes too.
@@ -123,6 +131,11 @@ func (r *Request) Manage() *admin.Client { return admin.New(r.client, retryTimeo
 
 // Briefly returns a context for reading from every broker. Pages are needed most while a broker is down, so they show
 // what they have when it ends.
-func (r *Request) Briefly() (context.Context, context.CancelFunc) {
-	return context.WithTimeout(r.Context(), briefTimeout)
+func (r *Request) Briefly() context.Context { return r.Within(briefTimeout) }
+
+// Within returns a context that ends after a timeout, or with the request.
+func (r *Request) Within(timeout time.Duration) context.Context {
+	ctx, cancel := context.WithTimeout(r.Context(), timeout)
+	_ = cancel // the end of the request releases the timer
+	return ctx
 }

@@ -1,16 +1,13 @@
-package clients
+package cluster
 
 import (
-	"embed"
 	"errors"
 	"fmt"
-	"html/template"
 	"maps"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -18,21 +15,6 @@ import (
 	"millrace/tools/client/admin"
 	"millrace/tools/web/console/ui"
 )
-
-//go:embed templates
-var templates embed.FS
-
-var views = ui.NewViews(templates, template.FuncMap{
-	"ms": func(n int64) time.Duration { return time.Duration(n) * time.Millisecond },
-})
-
-// Routes returns the section's routes.
-func Routes() []ui.Route {
-	return []ui.Route{
-		{Pattern: "GET /clients", Handle: list},
-		{Pattern: "POST /clients/close", Handle: closeConnection, Needs: ui.Needs{Cluster: "alter"}},
-	}
-}
 
 // The number of rows of the page's tables.
 const (
@@ -85,8 +67,8 @@ func filters(r *ui.Request) url.Values {
 	return kept
 }
 
-// listPage does not refresh itself, because its rows would change places under the pointer.
-type listPage struct {
+// clientsPage does not refresh itself, because its rows would change places under the pointer.
+type clientsPage struct {
 	connections.Listing
 	Form                 *ui.Form
 	TopUsers, Clients    []connections.Client
@@ -96,7 +78,7 @@ type listPage struct {
 }
 
 // ClientURL returns the address of the page with only the connections of one row of the summary.
-func (p listPage) ClientURL(c connections.Client) string {
+func (p clientsPage) ClientURL(c connections.Client) string {
 	query := maps.Clone(p.Form.Values)
 	query.Set("user", c.User)
 	query.Set("client-id", c.ClientID)
@@ -104,23 +86,23 @@ func (p listPage) ClientURL(c connections.Client) string {
 }
 
 // CloseURL returns the action that closes a connection, and then shows the page with the same filters.
-func (p listPage) CloseURL(c connections.Connection) string {
+func (p clientsPage) CloseURL(c connections.Connection) string {
 	query := maps.Clone(p.Form.Values)
 	query.Set("id", c.ID)
 	return "/clients/close?" + query.Encode()
 }
 
-func list(r *ui.Request) (ui.Response, error) {
-	p := listPage{Form: ui.NewForm()}
+func listClients(r *ui.Request) (ui.Response, error) {
+	p := clientsPage{Form: ui.NewForm()}
 	p.Form.Values = filters(r)
 	if err := p.load(r); err != nil {
 		return nil, err
 	}
-	return ui.Page{Title: "Clients", View: views.View("list.html"), Data: p, Status: p.Form.Status()}, nil
+	return ui.Page{Title: "Clients", View: views.View("clients.html"), Data: p, Status: p.Form.Status()}, nil
 }
 
 // load lists the connections that the form selects, or records a mistake in the form.
-func (p *listPage) load(r *ui.Request) (err error) {
+func (p *clientsPage) load(r *ui.Request) (err error) {
 	f := p.Form
 	q := connections.Query{User: f.Get("user"), ClientID: f.Get("client-id"), IP: f.Get("ip"), Topic: f.Get("topic"), Limit: listedConnections}
 	if r.URL.Query().Has("sort") { // the first rows in another order need not be among the busiest
@@ -133,9 +115,7 @@ func (p *listPage) load(r *ui.Request) (err error) {
 		f.Fail("node", "Enter a number.")
 		return nil
 	}
-	ctx, cancel := r.Briefly()
-	defer cancel()
-	p.Listing, err = admin.ListConnections(ctx, r.Client(), q)
+	p.Listing, err = admin.ListConnections(r.Briefly(), r.Client(), q)
 	if errors.Is(err, kerr.ResourceNotFound) {
 		f.Fail("node", "No such broker.")
 		return nil

@@ -1,19 +1,16 @@
-package console
+package web
 
 import (
 	"net/http"
 	"slices"
 
-	"millrace/tools/web/console/clients"
 	"millrace/tools/web/console/cluster"
 	"millrace/tools/web/console/configs"
 	"millrace/tools/web/console/groups"
-	"millrace/tools/web/console/mirrors"
 	"millrace/tools/web/console/plans"
 	"millrace/tools/web/console/queues"
 	"millrace/tools/web/console/schemas"
 	"millrace/tools/web/console/security"
-	"millrace/tools/web/console/storage"
 	"millrace/tools/web/console/topics"
 	"millrace/tools/web/console/transactions"
 	"millrace/tools/web/console/ui"
@@ -40,25 +37,22 @@ var navigation = []ui.Link{
 	{Label: "Quotas", URL: "/quotas", Icon: "quotas"},
 }
 
-// New returns the handler of the console's pages. It sets the site's Navigation.
-func New(site ui.Site) http.Handler {
+// Console returns the handler of the console's pages. It sets the site's Navigation.
+func Console(site ui.Site) http.Handler {
 	site.Navigation = navigation
-	return site.Handler(Routes())
+	return site.Handler(ConsoleRoutes())
 }
 
-// Routes returns the routes of all pages.
-func Routes() []ui.Route {
+// ConsoleRoutes returns the routes of all pages.
+func ConsoleRoutes() []ui.Route {
 	return slices.Concat(
 		cluster.Routes(),
 		plans.Routes(),
-		clients.Routes(),
 		groups.Routes(),
 		topics.Routes(),
 		schemas.Routes(),
 		queues.Routes(),
 		transactions.Routes(),
-		storage.Routes(),
-		mirrors.Routes(),
 		configs.Routes(),
 		security.Routes(),
 	)

@@ -1,10 +1,7 @@
-package mirrors
+package cluster
 
 import (
-	"context"
-	"embed"
 	"errors"
-	"html/template"
 	"slices"
 	"time"
 
@@ -15,34 +12,9 @@ import (
 	"millrace/tools/web/console/ui"
 )
 
-//go:embed templates
-var templates embed.FS
-
-var views = ui.NewViews(templates, template.FuncMap{
-	"tone":     func(state mirrors.State) string { return tones[state] },
-	"isCopy":   isCopy,
-	"state":    mirroring.State,
-	"active":   mirroring.IsActive,
-	"unknown":  mirroring.LagUnknown,
-	"percent":  mirroring.Percent,
-	"timeLeft": mirroring.TimeLeft,
-	"size":     mirroring.Partitions,
-	"product":  mirroring.Product,
-	"others":   mirroring.Others,
-	"settings": mirroring.SettingRows,
-})
-
-var tones = map[mirrors.State]string{
+var mirrorTones = map[mirrors.State]string{
 	mirrors.Copying: "ok", mirrors.Paused: "warn", mirrors.Failing: "warn", mirrors.Stopped: "bad",
 	mirrors.Cutting: "info", mirrors.Promoting: "info", mirrors.Promoted: "neutral",
-}
-
-// Routes returns the section's routes.
-func Routes() []ui.Route {
-	return []ui.Route{
-		{Pattern: "GET /mirrors", Handle: list},
-		{Pattern: "GET /mirrors/{mirror}", Handle: show},
-	}
 }
 
 // statusTimeout outlasts the time for which the answering broker waits for one that hangs.
@@ -50,9 +22,9 @@ const statusTimeout = 10 * time.Second
 
 func isCopy(state mirrors.State) bool { return state != mirrors.Promoted && state != mirrors.Promoting }
 
-// figure returns the value of a column that shows a dash for a mirror or a topic that is no longer copied.
-func figure(copied bool, value any) any {
-	if !copied {
+// figure returns the value of a column that is not always shown, as for a mirror that no longer copies.
+func figure(shown bool, value any) any {
+	if !shown {
 		return nil
 	}
 	return value
@@ -74,7 +46,7 @@ var mirrorTable = ui.Table[mirrors.Mirror]{
 	},
 }
 
-var topicTable = ui.Table[mirrors.Topic]{
+var mirroredTable = ui.Table[mirrors.Topic]{
 	Text:  func(t mirrors.Topic) string { return t.Name + " " + string(t.State) },
 	Order: "topic",
 	Columns: ui.Columns[mirrors.Topic]{
@@ -87,14 +59,12 @@ var topicTable = ui.Table[mirrors.Topic]{
 	},
 }
 
-func list(r *ui.Request) (ui.Response, error) {
-	ctx, cancel := context.WithTimeout(r.Context(), statusTimeout)
-	defer cancel()
-	all, err := mirroring.List(ctx, r.Client(), mirrors.WithProgress)
+func listMirrors(r *ui.Request) (ui.Response, error) {
+	all, err := mirroring.List(r.Within(statusTimeout), r.Client(), mirrors.WithProgress)
 	if err != nil {
 		return nil, err
 	}
-	return ui.Page{Title: "Mirrors", View: views.View("list.html"), Data: mirrorTable.Sort(r, all), Live: []string{"results"}}, nil
+	return ui.Page{Title: "Mirrors", View: views.View("mirrors.html"), Data: mirrorTable.Sort(r, all), Live: []string{"results"}}, nil
 }
 
 type mirrorPage struct {
@@ -114,26 +84,24 @@ type notice struct {
 // maxLines keeps the page short if each partition has a reason of its own.
 const maxLines = 20
 
-func show(r *ui.Request) (ui.Response, error) {
-	ctx, cancel := context.WithTimeout(r.Context(), statusTimeout)
-	defer cancel()
+func showMirror(r *ui.Request) (ui.Response, error) {
 	name := r.PathValue("mirror")
-	m, err := mirroring.Describe(ctx, r.Client(), name, mirrors.WithPartitions)
+	m, err := mirroring.Describe(r.Within(statusTimeout), r.Client(), name, mirrors.WithPartitions)
 	if errors.Is(err, kerr.ResourceNotFound) || errors.Is(err, kerr.InvalidRequest) {
 		return nil, ui.NotFound("Mirror not found", "There is no mirror "+name+". It may have been deleted.")
 	}
 	if err != nil {
 		return nil, err
 	}
-	p := mirrorPage{Mirror: m, Notices: noticesOf(m)}
-	p.Rows, p.List = topicTable.Page(r, m.Topics)
+	p := mirrorPage{Mirror: m, Notices: mirrorNotices(m)}
+	p.Rows, p.List = mirroredTable.Page(r, m.Topics)
 	return ui.Page{
 		Title: m.Name, Breadcrumbs: []ui.Link{{Label: "Mirrors", URL: "/mirrors"}},
 		View: views.View("mirror.html"), Data: p, Live: []string{"mirror-header", "overview", "results"},
 	}, nil
 }
 
-func noticesOf(m mirrors.Mirror) []notice {
+func mirrorNotices(m mirrors.Mirror) []notice {
 	all := []notice{
 		{Tone: "bad", Title: "Stopped partitions", Lines: mirroring.Reasons(m, mirrors.Stopped), Command: "millrace mirror resume " + m.Name},
 		{Tone: "warn", Title: "Failing partitions, which are being retried", Lines: mirroring.Reasons(m, mirrors.Failing)},

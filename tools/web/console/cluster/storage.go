@@ -1,35 +1,14 @@
-package storage
+package cluster
 
 import (
-	"context"
-	"embed"
-	"html/template"
 	"slices"
-	"time"
 
 	"millrace/broker/feature/tier/tiers"
 	"millrace/tools/client/tiering"
 	"millrace/tools/web/console/ui"
 )
 
-//go:embed templates
-var templates embed.FS
-
-var views = ui.NewViews(templates, template.FuncMap{
-	"at":       time.UnixMilli,
-	"age":      func(ms int64) time.Duration { return max(time.Since(time.UnixMilli(ms)), 0) },
-	"hasStore": tiering.HasStore,
-	"newest":   tiering.Newest,
-	"schedule": tiering.Schedule,
-})
-
-// Routes returns the section's routes.
-func Routes() []ui.Route { return []ui.Route{{Pattern: "GET /storage", Handle: show}} }
-
-// statusTimeout outlasts the time for which the answering broker waits for one that hangs.
-const statusTimeout = 10 * time.Second
-
-type page struct {
+type storagePage struct {
 	Status          tiers.Status
 	Notices         []notice
 	Nodes           ui.Sorted[tiers.Node]
@@ -38,13 +17,7 @@ type page struct {
 	List            ui.List
 }
 
-// notice is a list of findings.
-type notice struct {
-	Tone, Title, Command string
-	Lines                []string
-}
-
-var nodeTable = ui.Table[tiers.Node]{
+var uploadTable = ui.Table[tiers.Node]{
 	Name:  "brokers",
 	Order: "broker",
 	Columns: ui.Columns[tiers.Node]{
@@ -67,14 +40,12 @@ var backupTable = ui.Table[tiers.Backup]{
 	},
 }
 
-func show(r *ui.Request) (ui.Response, error) {
-	ctx, cancel := context.WithTimeout(r.Context(), statusTimeout)
-	defer cancel()
-	s, err := tiering.Status(ctx, r.Client(), tiers.Query{})
+func showStorage(r *ui.Request) (ui.Response, error) {
+	s, err := tiering.Status(r.Within(statusTimeout), r.Client(), tiers.Query{})
 	if err != nil {
 		return nil, err
 	}
-	p := page{Status: s, Notices: noticesOf(s), Nodes: nodeTable.Sort(r, s.Nodes)}
+	p := storagePage{Status: s, Notices: storageNotices(s), Nodes: uploadTable.Sort(r, s.Nodes)}
 	for _, n := range s.Nodes {
 		p.LagBytes, p.LagMs = p.LagBytes+n.LagBytes, max(p.LagMs, n.LagMs)
 	}
@@ -84,12 +55,12 @@ func show(r *ui.Request) (ui.Response, error) {
 	return ui.Page{Title: "Storage", View: views.View("storage.html"), Data: p, Live: []string{"overview", "results"}}, nil
 }
 
-func noticesOf(s tiers.Status) []notice {
+func storageNotices(s tiers.Status) []notice {
 	all := []notice{
-		{"bad", "Problems", "millrace doctor --cluster", tiering.Problems(s)},
-		{"warn", "Warnings", "millrace backup verify --deep", tiering.Warnings(s)},
-		{"warn", "Encryption", "millrace tier status", tiering.KeyWarningLines(s)},
-		{"info", "In progress", "", tiering.Activities(s)},
+		{Tone: "bad", Title: "Problems", Lines: tiering.Problems(s), Command: "millrace doctor --cluster"},
+		{Tone: "warn", Title: "Warnings", Lines: tiering.Warnings(s), Command: "millrace backup verify --deep"},
+		{Tone: "warn", Title: "Encryption", Lines: tiering.KeyWarningLines(s), Command: "millrace tier status"},
+		{Tone: "info", Title: "In progress", Lines: tiering.Activities(s)},
 	}
 	return slices.DeleteFunc(all, func(n notice) bool { return len(n.Lines) == 0 })
 }

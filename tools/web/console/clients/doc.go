@@ -1,2 +1,0 @@
-// Package clients has the console's page for the connections of clients.
-package clients
