@@ -53,8 +53,7 @@ var groupTable = ui.Table[listedGroup]{
 }
 
 func list(r *ui.Request) (ui.Response, error) {
-	ctx := r.Briefly()
-	listed, err := admin.ListGroups(ctx, r.Client())
+	listed, err := admin.ListGroups(r.Briefly(), r.Client())
 	if shards, ok := errors.AsType[*kadm.ShardErrors](err); err != nil && (!ok || shards.AllFailed) {
 		return nil, err
 	}

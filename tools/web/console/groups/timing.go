@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"cmp"
 	"math"
 
 	"millrace/tools/client/admin"
@@ -9,19 +10,11 @@ import (
 
 // These functions give the values by which the columns of a Timing sort.
 
-func secondsBehind(t *admin.Timing) display.Optional {
-	if t == nil {
-		return display.None
-	}
-	return t.LagSeconds
-}
+var unknownTiming = &admin.Timing{LagSeconds: display.None, LastCommitSeconds: display.None}
 
-func commitAge(t *admin.Timing) display.Optional {
-	if t == nil {
-		return display.None
-	}
-	return t.LastCommitSeconds
-}
+func secondsBehind(t *admin.Timing) display.Optional { return cmp.Or(t, unknownTiming).LagSeconds }
+
+func commitAge(t *admin.Timing) display.Optional { return cmp.Or(t, unknownTiming).LastCommitSeconds }
 
 func catchUpSeconds(t *admin.Timing) display.Optional {
 	switch {

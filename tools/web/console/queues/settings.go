@@ -109,7 +109,8 @@ func create(r *ui.Request) (ui.Response, error) {
 		return createPage(settingsForm{Form: form, OfferAdopt: adopt}), nil
 	}
 	var note string
-	result, err := queues.Create(r.Within(changeTimeout), r.Client(), name, settings, queues.CreateOptions{Adopt: adopt, Approve: approveFilter(form, &note)})
+	o := queues.CreateOptions{Adopt: adopt, Approve: approveFilter(form, &note)}
+	result, err := queues.Create(r.Within(changeTimeout), r.Client(), name, settings, o)
 	if err != nil {
 		showError(r, form, err)
 		refusal, ok := errors.AsType[*queues.Refusal](err)

@@ -5,14 +5,12 @@ import (
 	"slices"
 
 	"millrace/broker/feature/schema"
-	"millrace/broker/feature/schema/schemas"
 	"millrace/tools/web/console/ui"
 )
 
 type comparePage struct {
-	Form     *ui.Form
-	From, To schemas.Version
-	Changes  changes
+	Form    *ui.Form
+	Changes changes
 }
 
 // changes is what differs between two schemas.
@@ -41,5 +39,5 @@ func compare(c call, s subject) (ui.Response, error) {
 		return nil, err
 	}
 	form := ui.NewForm("from", fmt.Sprint(from.Version), "to", fmt.Sprint(to.Version))
-	return s.page("Compare", "compare.html", 0, comparePage{form, from, to, changesOf(from.Definition, to.Definition)}), nil
+	return s.page("Compare", "compare.html", 0, comparePage{form, changesOf(from.Definition, to.Definition)}), nil
 }

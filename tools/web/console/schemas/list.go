@@ -1,8 +1,10 @@
 package schemas
 
 import (
+	"cmp"
 	"slices"
-	"sync"
+
+	"golang.org/x/sync/errgroup"
 
 	"millrace/broker/feature/schema"
 	"millrace/broker/feature/schema/schemas"
@@ -102,22 +104,18 @@ func (l *loader) add(v schemas.Version) {
 
 func (l *loader) loadEach(rows []versionRow) {
 	const atOnce = 4 // an external registry may be far away
-	errs := make([]error, len(rows))
-	var loading sync.WaitGroup
-	for first := range atOnce {
-		loading.Go(func() {
-			for i := first; i < len(rows); i += atOnce {
-				var v schemas.Version
-				if v, errs[i] = l.registry.Version(l.ctx, rows[i].Subject, rows[i].Version); errs[i] == nil {
-					rows[i].fill(v)
-				}
+	var loading errgroup.Group
+	loading.SetLimit(atOnce)
+	for i, row := range rows {
+		loading.Go(func() error {
+			v, err := l.registry.Version(l.ctx, row.Subject, row.Version)
+			if err == nil {
+				rows[i].fill(v)
+			} else if registry.Refused(err, schemas.SubjectNotFound, schemas.VersionNotFound) { // it was deleted meanwhile
+				return nil
 			}
+			return err
 		})
 	}
-	loading.Wait()
-	for _, err := range errs {
-		if err != nil && !registry.Refused(err, schemas.SubjectNotFound, schemas.VersionNotFound) { // it was deleted meanwhile
-			l.err = err
-		}
-	}
+	l.err = cmp.Or(loading.Wait(), l.err)
 }

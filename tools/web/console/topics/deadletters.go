@@ -4,24 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 
 	"millrace/tools/client/queues"
 	"millrace/tools/web/console/ui"
 )
 
 type deadLettersPage struct {
-	window
-	Rows    []deadLetterRow
-	Queue   string // empty if the topic is not a queue's
-	Problem *ui.Problem
-}
-
-type deadLetterRow struct {
-	shownRecord
-	Reason   string
-	Attempts int
-	From     *queues.Origin
+	window[queues.DeadLetter]
+	Queue string // empty if the topic is not a queue's
 }
 
 var deadLetterColumns = ui.Columns[queues.DeadLetter]{
@@ -36,7 +26,7 @@ var deadLetterColumns = ui.Columns[queues.DeadLetter]{
 }
 
 func showDeadLetters(r *ui.Request, t topic) (ui.Response, error) {
-	all, shown, w, err := logList[queues.DeadLetter]{
+	w, err := logList[queues.DeadLetter]{
 		read: func(cursor string, limit int) ([]queues.DeadLetter, string, error) {
 			listed, err := queues.DeadLetters(r.Briefly(), r.Client(), queues.DeadLetterQuery{Topic: t.Name, Cursor: cursor, Limit: limit})
 			return listed.Letters, listed.Next, err
@@ -44,15 +34,9 @@ func showDeadLetters(r *ui.Request, t topic) (ui.Response, error) {
 		maxLimit: queues.MaxDeadLetterPage,
 		columns:  deadLetterColumns,
 	}.page(r)
-	p, status := deadLettersPage{window: w, Problem: explainRedrive(r, err)}, http.StatusOK
-	if p.Problem != nil {
-		status = p.Problem.Status
-	}
-	p.Queue = queues.QueueOfLetters(r.Briefly(), r.Client(), t.Name)
-	for i, d := range all {
-		p.Rows = append(p.Rows, deadLetterRow{shown[i], strings.ReplaceAll(d.Reason, "_", " "), d.Attempts, d.From})
-	}
-	return t.page("Dead letters", "deadletters.html", status, p), nil
+	w.Problem = explainRedrive(r, err)
+	p := deadLettersPage{w, queues.QueueOfLetters(r.Briefly(), r.Client(), t.Name)}
+	return t.page("Dead letters", "deadletters.html", w.status(), p), nil
 }
 
 func redriveLetter(r *ui.Request, t topic) (ui.Response, error) {

@@ -13,12 +13,8 @@ import (
 // contents says what emptying a topic deletes. A figure may be unknown.
 type contents struct{ Records, Bytes, Waiting int64 }
 
-func readContents(r *ui.Request, t topic) contents {
-	f, c := readFigures(r, t), contents{}
-	for _, p := range t.Partitions {
-		of := f.of(t.Name, p.Partition)
-		c.Records, c.Bytes = addKnown(c.Records, of.Records), addKnown(c.Bytes, of.Bytes)
-	}
+func readContents(r *ui.Request, t topic) (c contents) {
+	c.Records, c.Bytes = readFigures(r, &t).total(t)
 	if t.Tiered { // the sizes are those of the local segments
 		c.Bytes = unknown
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"iter"
 	"slices"
 
 	"millrace/tools/client/display"
@@ -57,13 +56,13 @@ type cell struct {
 // cells returns the chosen fields of a record, and offers its others.
 func (c *fieldColumns) cells(d decodedRecord) []cell {
 	cells := make([]cell, len(c.Chosen))
-	for path, value := range d.fields() {
+	d.eachField(func(path string, value json.RawMessage) {
 		if i := slices.Index(c.Chosen, path); i >= 0 {
 			cells[i] = cellOf(value)
 		} else if len(c.Offered) < maxOfferedFields && isShownAsIs(path) && !slices.Contains(c.Offered, path) {
 			c.Offered = append(c.Offered, path)
 		}
-	}
+	})
 	return cells
 }
 
@@ -77,25 +76,20 @@ func cellOf(value json.RawMessage) cell {
 	return c
 }
 
-// fields yields the members of a record's JSON objects that are not objects themselves, and then its headers.
-func (d decodedRecord) fields() iter.Seq2[string, json.RawMessage] {
-	return func(yield func(string, json.RawMessage) bool) {
-		if !walkObject("value", d.value.text, maxFieldDepth, yield) || !walkObject("key", d.key.text, maxFieldDepth, yield) {
-			return
-		}
-		for _, h := range d.Headers[:min(len(d.Headers), onOwnPage.headers)] {
-			text, _ := json.Marshal(shorten(h.Value, cellBytes)) // a string
-			if !yield("header."+h.Key, text) {
-				return
-			}
-		}
+// eachField visits the members of a record's JSON objects that are not objects themselves, and then its headers.
+func (d decodedRecord) eachField(visit func(path string, value json.RawMessage)) {
+	walkObject("value", d.value.text, maxFieldDepth, visit)
+	walkObject("key", d.key.text, maxFieldDepth, visit)
+	for _, h := range d.Headers[:min(len(d.Headers), onOwnPage.headers)] {
+		text, _ := json.Marshal(shorten(h.Value, cellBytes)) // a string
+		visit("header."+h.Key, text)
 	}
 }
 
-// walkObject yields nothing unless text begins with an object. It returns false if yield has.
-func walkObject(path string, text []byte, depth int, yield func(string, json.RawMessage) bool) bool {
+// walkObject visits nothing unless text begins with an object.
+func walkObject(path string, text []byte, depth int, visit func(string, json.RawMessage)) {
 	if len(text) > maxWalkedBytes || !bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
-		return true
+		return
 	}
 	d := json.NewDecoder(bytes.NewReader(text))
 	for _, err := d.Token(); err == nil && d.More(); {
@@ -108,13 +102,9 @@ func walkObject(path string, text []byte, depth int, yield func(string, json.Raw
 		switch member := path + "." + name; {
 		case len(member) > maxPathBytes:
 		case value[0] == '{' && depth > 1:
-			ok = walkObject(member, value, depth-1, yield)
+			walkObject(member, value, depth-1, visit)
 		default:
-			ok = yield(member, value)
-		}
-		if !ok {
-			return false
+			visit(member, value)
 		}
 	}
-	return true
 }

@@ -22,7 +22,7 @@ type figures struct {
 }
 
 // readFigures ignores errors, because a page is useful without its figures.
-func readFigures(r *ui.Request, topics ...topic) (f figures) {
+func readFigures(r *ui.Request, topics ...*topic) (f figures) {
 	var partitions kadm.TopicsSet
 	for _, t := range topics {
 		for _, p := range t.Partitions {
@@ -64,4 +64,13 @@ func (f figures) of(topic string, partition int32) partitionFigures {
 		p.Bytes = bytes
 	}
 	return p
+}
+
+// total returns the sums over all partitions of a topic.
+func (f figures) total(t topic) (records, bytes int64) {
+	for _, p := range t.Partitions {
+		of := f.of(t.Name, p.Partition)
+		records, bytes = addKnown(records, of.Records), addKnown(bytes, of.Bytes)
+	}
+	return records, bytes
 }

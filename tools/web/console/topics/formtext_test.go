@@ -2,6 +2,7 @@ package topics
 
 import (
 	"bytes"
+	"encoding/json"
 	"reflect"
 	"strings"
 	"testing"
@@ -34,9 +35,8 @@ func FuzzFormText(f *testing.F) {
 		for _, line := range ui.NewForm("headers", name).Lines("headers") {
 			parseHeader(line)
 		}
-		for _, raw := range (decodedRecord{Record: &kgo.Record{}, value: decodedPart{text: []byte(`{"a":` + name)}}).fields() {
-			cellOf(raw)
-		}
+		record := decodedRecord{Record: &kgo.Record{}, value: decodedPart{text: []byte(`{"a":` + name)}}
+		record.eachField(func(_ string, raw json.RawMessage) { cellOf(raw) })
 	})
 }
 

@@ -60,20 +60,18 @@ func list(r *ui.Request) (ui.Response, error) {
 	traffic := sync.OnceValue(func() map[string]status.Topic { return readBusiest(r) })
 	table.Load = func(rows []listedTopic) { addFigures(r, rows, traffic) }
 	p.Rows, p.List = table.Page(r, selected)
-	shown := topicsOf(p.Rows)
-	addSettings(r, shown)
-	for i := range p.Rows {
-		p.Rows[i].topic = shown[i]
-		if shown[i].ViewOf != "" { // its offsets are those of its source
+	addSettings(r, topicsOf(p.Rows)...)
+	for i, row := range p.Rows {
+		if row.ViewOf != "" { // its offsets are those of its source
 			p.Rows[i].Records = unknown
 		}
 	}
 	return ui.Page{Title: "Topics", View: views.View("list.html"), Data: p}, nil
 }
 
-func topicsOf(rows []listedTopic) (topics []topic) {
-	for _, row := range rows {
-		topics = append(topics, row.topic)
+func topicsOf(rows []listedTopic) (topics []*topic) {
+	for i := range rows {
+		topics = append(topics, &rows[i].topic)
 	}
 	return topics
 }
@@ -89,10 +87,7 @@ func addFigures(r *ui.Request, rows []listedTopic, traffic func() map[string]sta
 		if now, ok := busiest[t.Name]; ok {
 			t.In, t.Out = now.BytesIn, now.BytesOut
 		}
-		for _, partition := range t.Partitions {
-			of := f.of(t.Name, partition.Partition)
-			t.Records, t.Bytes = addKnown(t.Records, of.Records), addKnown(t.Bytes, of.Bytes)
-		}
+		t.Records, t.Bytes = f.total(t.topic)
 	}
 }
 

@@ -9,16 +9,10 @@ import (
 )
 
 type lookupPage struct {
-	window
+	window[queues.Found]
 	Form     *ui.Form
 	Searched bool
 	Indexed  bool
-	Rows     []foundRow
-}
-
-type foundRow struct {
-	shownRecord
-	State health
 }
 
 // recordStates has the badges that say whether consumers get a record.
@@ -45,9 +39,9 @@ func lookUp(r *ui.Request, t topic) (ui.Response, error) {
 	return t.page("Look-up", "lookup.html", form.Status(), p), nil
 }
 
-func (p *lookupPage) find(r *ui.Request, q queues.FindQuery) error {
+func (p *lookupPage) find(r *ui.Request, q queues.FindQuery) (err error) {
 	p.Indexed = true
-	all, shown, w, err := logList[queues.Found]{
+	p.window, err = logList[queues.Found]{
 		read: func(cursor string, limit int) ([]queues.Found, string, error) {
 			q.Cursor, q.Limit = cursor, limit
 			found, err := queues.Find(r.Context(), r.Client(), q)
@@ -59,10 +53,6 @@ func (p *lookupPage) find(r *ui.Request, q queues.FindQuery) error {
 	}.page(r)
 	if errors.Is(err, queues.ErrInvalidQuery) {
 		return ui.Invalid(ui.Sentence(err))
-	}
-	p.window = w
-	for i, f := range all {
-		p.Rows = append(p.Rows, foundRow{shown[i], recordStates[f.State]})
 	}
 	return err
 }

@@ -1,6 +1,7 @@
 package topics
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 	"strconv"
@@ -34,10 +35,7 @@ type replica struct {
 
 // tier returns unknown figures if the leader has not answered.
 func (p partitionRow) tier() tiers.Partition {
-	if p.Tier == nil {
-		return tiers.Partition{LocalStart: unknown, RemoteBytes: unknown, LagBytes: unknown}
-	}
-	return *p.Tier
+	return *cmp.Or(p.Tier, &tiers.Partition{LocalStart: unknown, RemoteBytes: unknown, LagBytes: unknown})
 }
 
 var partitionTable = ui.Table[partitionRow]{
@@ -59,7 +57,7 @@ var partitionTable = ui.Table[partitionRow]{
 }
 
 func showPartitions(r *ui.Request, t topic) (ui.Response, error) {
-	f, data := readFigures(r, t), partitionsPage{MaxBytes: 1, Outdated: t.outdated}
+	f, data := readFigures(r, &t), partitionsPage{MaxBytes: 1, Outdated: t.outdated}
 	tier := readTier(r, t.Name)
 	if tier.Tiered {
 		data.Tier = new(tiering.Total(tier))

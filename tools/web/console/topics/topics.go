@@ -3,6 +3,7 @@ package topics
 import (
 	"embed"
 	"html/template"
+	"strings"
 	"time"
 
 	"millrace/broker/meta"
@@ -16,7 +17,11 @@ import (
 //go:embed templates
 var templates embed.FS
 
-var views = ui.NewViews(templates, nil)
+var views = ui.NewViews(templates, template.FuncMap{
+	"until":   time.Until,
+	"replace": strings.ReplaceAll,
+	"state":   func(f queues.Found) health { return recordStates[f.State] },
+})
 
 // Routes returns the section's routes. No topic's name has a tilde.
 func Routes() []ui.Route {
@@ -77,14 +82,14 @@ func newTopic(r *ui.Request, t admin.Topic, outdated bool) topic {
 func isOutdated(r *ui.Request) bool { return len(r.Caller().Unready()) > 0 }
 
 // addSettings ignores errors, because a page is useful without its badges.
-func addSettings(r *ui.Request, topics []topic) {
+func addSettings(r *ui.Request, topics ...*topic) {
 	var names []string
 	for _, t := range topics {
 		names = append(names, t.Name)
 	}
 	all, _ := queues.DescribeTopics(r.Context(), r.Client(), names...)
-	for i := range topics {
-		topics[i].TopicSettings = all[topics[i].Name]
+	for _, t := range topics {
+		t.TopicSettings = all[t.Name]
 	}
 }
 
@@ -125,9 +130,9 @@ func findTopic(r *ui.Request, name string) (topic, error) {
 	if err != nil {
 		return topic{}, err
 	}
-	topics := []topic{newTopic(r, found, isOutdated(r))}
-	addSettings(r, topics)
-	return topics[0], nil
+	t := newTopic(r, found, isOutdated(r))
+	addSettings(r, &t)
+	return t, nil
 }
 
 // URL returns the path of the topic's first page.

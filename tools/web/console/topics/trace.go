@@ -15,7 +15,7 @@ import (
 type tracePage struct {
 	Story     queues.Story
 	Topic     topic
-	Record    *foundRow // nil if it is deleted
+	Record    *entryRow[queues.Found] // nil if it is deleted
 	Events    []shownEvent
 	CancelURL string // empty unless the message waits
 }
@@ -47,7 +47,7 @@ func showTrace(r *ui.Request, t topic) (ui.Response, error) {
 		decoder := newDecoder(r)
 		defer decoder.Close()
 		shown := newViewer(decoder).showPreviews(1, func(int) (*kgo.Record, int) { return story.Found.Record, story.Found.ValueBytes })
-		p.Record = &foundRow{shown[0], recordStates[story.Found.State]}
+		p.Record = &entryRow[queues.Found]{shown[0], *story.Found}
 	}
 	if story.Waits() && t.ViewOf == "" {
 		p.CancelURL = fmt.Sprintf("%s/waiting/%d/%d/cancel", t.URL(), partition, story.Delay.Original)

@@ -4,28 +4,19 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"time"
 
 	"millrace/tools/client/queues"
 	"millrace/tools/web/console/ui"
 )
 
 type waitingPage struct {
-	window
-	Rows    []waitingRow
-	Total   int64
-	Problem *ui.Problem
-}
-
-type waitingRow struct {
-	shownRecord
-	Left time.Duration // until it is due
-	Cron string
+	window[queues.Waiting]
+	Total int64
 }
 
 func showWaiting(r *ui.Request, t topic) (ui.Response, error) {
 	var total int64
-	all, shown, w, err := logList[queues.Waiting]{
+	w, err := logList[queues.Waiting]{
 		read: func(cursor string, limit int) ([]queues.Waiting, string, error) {
 			listed, err := queues.ListWaiting(r.Briefly(), r.Client(), queues.WaitingQuery{Topic: t.Name, Cursor: cursor, Limit: limit})
 			total = listed.Total
@@ -34,14 +25,8 @@ func showWaiting(r *ui.Request, t topic) (ui.Response, error) {
 		maxLimit: queues.MaxWaitingPage,
 		columns:  ui.Columns[queues.Waiting]{"left": func(m queues.Waiting) any { return m.Timestamp.UnixMilli() }},
 	}.page(r)
-	p, status := waitingPage{window: w, Total: total, Problem: explainRead(r, err)}, http.StatusOK
-	if p.Problem != nil {
-		status = p.Problem.Status
-	}
-	for i, m := range all {
-		p.Rows = append(p.Rows, waitingRow{shown[i], time.Until(m.Timestamp), m.Cron})
-	}
-	return t.page("Waiting", "waiting.html", status, p), nil
+	w.Problem = explainRead(r, err)
+	return t.page("Waiting", "waiting.html", w.status(), waitingPage{w, total}), nil
 }
 
 func cancelWaiting(r *ui.Request, t topic) (ui.Response, error) {

@@ -1,7 +1,9 @@
 package topics
 
 import (
+	"cmp"
 	"maps"
+	"net/http"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -30,16 +32,29 @@ type logList[Entry previewed] struct {
 	columns  ui.Columns[Entry] // beside time, partition, offset, key, value and size
 }
 
-// window is the state of a page of a logList.
-type window struct {
+// window is a page of a logList.
+type window[Entry any] struct {
+	Rows        []entryRow[Entry]
+	Problem     *ui.Problem
 	List        ui.List
 	Sorted      bool
 	Partial     bool   // the sort has ended at a bound
 	First, Next string // URLs if not Sorted; empty on the first and on the last page
 }
 
+// entryRow is an entry with its record.
+type entryRow[Entry any] struct {
+	shownRecord
+	Entry Entry
+}
+
+func (w window[Entry]) status() int {
+	return cmp.Or(w.Problem, &ui.Problem{Status: http.StatusOK}).Status
+}
+
 // page returns the entries that the request asks for, each with its record.
-func (l logList[Entry]) page(r *ui.Request) (entries []Entry, shown []shownRecord, w window, err error) {
+func (l logList[Entry]) page(r *ui.Request) (w window[Entry], err error) {
+	var entries []Entry
 	memory := fair.NewHold(r.Context())
 	defer memory.Release()
 	cursor, next := r.FormValue("cursor"), ""
@@ -56,16 +71,19 @@ func (l logList[Entry]) page(r *ui.Request) (entries []Entry, shown []shownRecor
 		}
 	}
 	if err != nil {
-		return nil, nil, window{}, err
+		return window[Entry]{}, err
 	}
 	decoder := newDecoder(r)
 	defer decoder.Close()
 	entries, w.List = l.sort(r, newViewer(decoder), entries)
-	shown = newViewer(decoder).showPreviews(len(entries), func(i int) (*kgo.Record, int) {
+	shown := newViewer(decoder).showPreviews(len(entries), func(i int) (*kgo.Record, int) {
 		v := entries[i].Preview()
 		return v.Record, v.ValueBytes
 	})
-	return entries, shown, w, nil
+	for i, e := range entries {
+		w.Rows = append(w.Rows, entryRow[Entry]{shown[i], e})
+	}
+	return w, nil
 }
 
 func (l logList[Entry]) readBeginning(r *ui.Request, memory *fair.Hold) (all []Entry, partial bool, _ error) {

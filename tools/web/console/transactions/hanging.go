@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"strconv"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -12,10 +11,7 @@ import (
 	"millrace/tools/web/console/ui"
 )
 
-type hanging struct{ kadm.DescribedProducer }
-
-// Idle returns the time since the timestamp of the producer's last record.
-func (h hanging) Idle() time.Duration { return since(h.LastTimestamp) }
+type hanging = kadm.DescribedProducer
 
 var hangingTable = ui.Table[hanging]{
 	Columns: ui.Columns[hanging]{
@@ -24,7 +20,7 @@ var hangingTable = ui.Table[hanging]{
 		"offset":    func(h hanging) any { return h.CurrentTxnStartOffset },
 		"producer":  func(h hanging) any { return h.ProducerID },
 		"epoch":     func(h hanging) any { return h.ProducerEpoch },
-		"idle":      func(h hanging) any { return h.Idle() },
+		"idle":      func(h hanging) any { return since(h.LastTimestamp) },
 	},
 }
 
@@ -35,14 +31,10 @@ func listHanging(r *ui.Request) (_ ui.Response, err error) {
 	if name := p.Form.Get("topic"); name != "" {
 		partitions, err = partitionsOf(r, name)
 	}
-	var found []kadm.DescribedProducer
 	if err == nil {
-		found, err = r.Manage().Hanging(r.Context(), partitions)
+		p.Rows, err = r.Manage().Hanging(r.Context(), partitions)
 	}
 	p.Form.Refusal = r.Explain(err)
-	for _, producer := range found {
-		p.Rows = append(p.Rows, hanging{producer})
-	}
 	p.Rows, p.List = hangingTable.Page(r, p.Rows)
 	return ui.Page{Title: "Hanging transactions", View: views.View("hanging.html"), Data: p, Status: p.Form.Status()}, nil
 }

@@ -3,6 +3,7 @@ package transactions
 import (
 	"embed"
 	"errors"
+	"html/template"
 	"net/url"
 	"slices"
 	"strconv"
@@ -19,7 +20,7 @@ import (
 //go:embed templates
 var templates embed.FS
 
-var views = ui.NewViews(templates, nil)
+var views = ui.NewViews(templates, template.FuncMap{"since": since})
 
 // Routes returns the section's routes. A transactional ID may be any text, so it is not part of a path.
 func Routes() []ui.Route {

@@ -25,8 +25,8 @@ type Route struct {
 	Pattern string // as http.ServeMux takes it, with a method
 	Handle  func(*Request) (Response, error)
 	Needs   Needs
-	// OwnClient gives the request a client that no other request uses. A route that reads records or asks a coordinator needs one: the
-	// shared client reserves no memory for responses, and keeps using a coordinator that has failed.
+	// OwnClient gives the request a client that no other request uses. The shared one reserves no memory for records, and keeps using a
+	// coordinator that has failed. A page that must also work while no such client is free calls Caller().NewClient instead.
 	OwnClient bool
 }
 

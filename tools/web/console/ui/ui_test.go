@@ -94,7 +94,8 @@ func TestSearchAndPaging(t *testing.T) {
 
 func TestErrorsSayWhatToDo(t *testing.T) {
 	failing := func(err error) Route {
-		return Route{Pattern: "GET /things", Handle: func(*Request) (Response, error) { return nil, fmt.Errorf("read: %w", err) }, Needs: Needs{Group: "delete"}}
+		fail := func(*Request) (Response, error) { return nil, fmt.Errorf("read: %w", err) }
+		return Route{Pattern: "GET /things", Handle: fail, Needs: Needs{Group: "delete"}}
 	}
 	contains(t, get(t, failing(kerr.GroupAuthorizationFailed), "/things?group=a+b"), 403, "Permission denied", "millrace acl allow alice delete --group &#39;a b&#39;")
 	contains(t, get(t, failing(kerr.ClusterAuthorizationFailed), "/things"), 403, "millrace acl allow alice describe --cluster")
