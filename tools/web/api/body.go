@@ -89,8 +89,12 @@ func (a *api) release(b *body) {
 	}
 }
 
-// readDocument decodes a small JSON body into a struct.
-func (a *api) readDocument(r *request, document any) error {
+// readDocument decodes a small JSON body into a struct. A failure is a mistake of the request, like an invalid parameter.
+func (a *api) readDocument(r *request, document any) {
+	r.invalid = cmp.Or(r.invalid, a.decodeBody(r, document))
+}
+
+func (a *api) decodeBody(r *request, document any) error {
 	if _, err := r.mediaType(jsonType); err != nil {
 		return err
 	}

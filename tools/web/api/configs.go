@@ -16,8 +16,8 @@ type configList struct {
 	Notes   []string       `json:"notes,omitempty"`
 }
 
-// configOwner returns a client, and the group or the existing topic that the path names.
-func (r *request) configOwner() (*admin.Client, admin.Scope, error) {
+// scope returns a client, and the group or the existing topic that the path names.
+func (r *request) scope() (*admin.Client, admin.Scope, error) {
 	var scope admin.Scope
 	if r.PathValue("topic") != "" {
 		scope.Topic = r.name("topic")
@@ -35,7 +35,7 @@ func (r *request) configOwner() (*admin.Client, admin.Scope, error) {
 }
 
 func (a *api) listConfigs(r *request) (any, error) {
-	client, scope, err := r.configOwner()
+	client, scope, err := r.scope()
 	if err != nil {
 		return nil, err
 	}
@@ -48,9 +48,7 @@ func (a *api) alterConfigs(r *request) (any, error) {
 		Configs map[string]*string `json:"configs"`
 		consent
 	}
-	if err := a.readDocument(r, &body); err != nil {
-		return nil, err
-	}
+	a.readDocument(r, &body)
 	var set, unset []string
 	for _, name := range slices.Sorted(maps.Keys(body.Configs)) {
 		switch value := body.Configs[name]; {
@@ -62,7 +60,7 @@ func (a *api) alterConfigs(r *request) (any, error) {
 			set = append(set, name+"="+*value)
 		}
 	}
-	client, scope, err := r.configOwner()
+	client, scope, err := r.scope()
 	if err != nil {
 		return nil, err
 	}

@@ -74,17 +74,13 @@ func (a *api) redriveTopic(r *request) (any, error) {
 		queues.Source
 		redriveBody
 	}
-	if err := a.readDocument(r, &body); err != nil {
-		return nil, err
-	}
+	a.readDocument(r, &body)
 	return a.redrive(r, queues.LetterLocation{Topic: r.name("topic"), Selection: body.Source}, body.redriveBody)
 }
 
 func (a *api) redriveQueue(r *request) (any, error) {
 	var body redriveBody
-	if err := a.readDocument(r, &body); err != nil {
-		return nil, err
-	}
+	a.readDocument(r, &body)
 	at, err := r.lettersOfQueue()
 	if err != nil {
 		return nil, err
@@ -99,7 +95,7 @@ func (a *api) redrive(r *request, at queues.LetterLocation, body redriveBody) (a
 	}
 	for _, letter := range body.Letters {
 		if letter.Partition == nil || letter.Offset == nil {
-			return nil, badRequest("each of letters needs a partition and an offset")
+			return nil, cmp.Or[error](r.invalid, badRequest("each of letters needs a partition and an offset"))
 		}
 		req.Letters = append(req.Letters, queues.Place{Partition: *letter.Partition, Offset: *letter.Offset})
 	}

@@ -74,9 +74,7 @@ func (a *api) commit(r *request) (any, error) {
 		Topic  string `json:"topic"`
 		Cursor string `json:"cursor"`
 	}
-	if err := a.readDocument(r, &body); err != nil {
-		return nil, err
-	}
+	a.readDocument(r, &body)
 	group, topic := r.name("group"), r.checkText("topic", body.Topic)
 	client, err := r.ownClient()
 	if err != nil {

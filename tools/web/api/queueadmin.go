@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/http"
@@ -42,11 +43,10 @@ func (a *api) describeQueue(r *request) (any, error) {
 }
 
 // readOptionalDocument is readDocument for a request that need not have a body.
-func (a *api) readOptionalDocument(r *request, document any) error {
-	if r.ContentLength == 0 {
-		return nil
+func (a *api) readOptionalDocument(r *request, document any) {
+	if r.ContentLength != 0 {
+		a.readDocument(r, document)
 	}
-	return a.readDocument(r, document)
 }
 
 func (a *api) createQueue(r *request) (any, error) {
@@ -55,9 +55,7 @@ func (a *api) createQueue(r *request) (any, error) {
 		Adopt bool `json:"adopt"`
 		consent
 	}{Settings: queues.DefaultSettings()}
-	if err := a.readOptionalDocument(r, &body); err != nil {
-		return nil, err
-	}
+	a.readOptionalDocument(r, &body)
 	name := r.name("name")
 	client, err := r.ownClient()
 	if err != nil {
@@ -83,13 +81,9 @@ type queueChange struct {
 
 func (a *api) alterQueue(r *request) (any, error) {
 	var text json.RawMessage
-	if err := a.readDocument(r, &text); err != nil {
-		return nil, err
-	}
+	a.readDocument(r, &text)
 	var body queueChange
-	if err := decodeDocument(text, &body); err != nil {
-		return nil, err
-	}
+	r.invalid = cmp.Or(r.invalid, decodeDocument(text, &body))
 	name := r.name("name")
 	client, err := r.ownClient()
 	if err != nil {
@@ -122,9 +116,7 @@ func (a *api) purgeQueue(r *request) (any, error) {
 	var body struct {
 		DeadLetters bool `json:"dead_letters"`
 	}
-	if err := a.readOptionalDocument(r, &body); err != nil {
-		return nil, err
-	}
+	a.readOptionalDocument(r, &body)
 	name := r.name("name")
 	client, err := r.ownClient()
 	if err != nil {

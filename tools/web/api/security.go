@@ -53,9 +53,7 @@ func (a *api) setPassword(r *request) (any, error) {
 	var body struct {
 		Password string `json:"password"`
 	}
-	if err := a.readDocument(r, &body); err != nil {
-		return nil, err
-	}
+	a.readDocument(r, &body)
 	user := r.name("user")
 	client, err := r.manage()
 	if err != nil {
@@ -104,9 +102,7 @@ func (a *api) changeACLs(r *request, change func(*admin.Client, context.Context,
 	var body struct {
 		ACLs []admin.ListedACL `json:"acls"`
 	}
-	if err := a.readDocument(r, &body); err != nil {
-		return nil, err
-	}
+	a.readDocument(r, &body)
 	if len(body.ACLs) == 0 || len(body.ACLs) > 1000 {
 		r.refuse("give 1 to 1000 ACLs")
 	}
@@ -139,9 +135,7 @@ func (a *api) alterQuota(r *request) (any, error) {
 		Entity admin.Entity        `json:"entity"`
 		Limits map[string]*float64 `json:"limits"`
 	}
-	if err := a.readDocument(r, &body); err != nil {
-		return nil, err
-	}
+	a.readDocument(r, &body)
 	for kind, name := range body.Entity {
 		if name != nil && r.checkText("a name", *name) == "*" || !slices.Contains(admin.EntityTypes, kind) {
 			r.refuse("an entity has the keys user, client-id or ip, each with a name, or with null for the default")

@@ -9,7 +9,6 @@ import (
 
 	"millrace/tools/client/admin"
 	"millrace/tools/client/queues"
-	"millrace/tools/client/records"
 	"millrace/tools/client/registry"
 )
 
@@ -76,9 +75,7 @@ type newTopic struct {
 
 func (a *api) createTopic(r *request) (any, error) {
 	var body newTopic
-	if err := a.readDocument(r, &body); err != nil {
-		return nil, err
-	}
+	a.readDocument(r, &body)
 	t := admin.NewTopic{
 		Name:       r.checkText("name", body.Name),
 		Partitions: *cmp.Or(body.Partitions, new(int32(admin.BrokerDefault))),
@@ -109,14 +106,9 @@ func (a *api) createTopic(r *request) (any, error) {
 }
 
 func (a *api) deleteTopic(r *request) (any, error) {
-	name := r.name("topic")
-	client, err := r.sharedClient()
+	client, scope, err := r.scope()
 	if err != nil {
 		return nil, err
 	}
-	// The client would retry the deletion of an unknown topic for seconds.
-	if _, err := records.LookUp(r.ctx, client, name, 0); err != nil {
-		return nil, err
-	}
-	return r.noContent(admin.New(client, timeout).DeleteTopics(r.ctx, name))
+	return r.noContent(client.DeleteTopics(r.ctx, scope.Topic))
 }

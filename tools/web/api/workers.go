@@ -21,7 +21,7 @@ func (a *api) receive(r *request) (any, error) {
 	}
 	defer o.Memory.Release()
 	// The server notices a closed connection only once the body has been read.
-	if a.readOptionalDocument(r, &struct{}{}) != nil {
+	if r.ContentLength != 0 && a.decodeBody(r, &struct{}{}) != nil {
 		r.refuse("this operation has no body; give max and wait in the query")
 	}
 	if r.invalid != nil {
@@ -153,9 +153,7 @@ func (a *api) readReceipts(r *request) ([]string, error) {
 	var document struct {
 		Receipts []string `json:"receipts"`
 	}
-	if err := a.readOptionalDocument(r, &document); err != nil {
-		return nil, err
-	}
+	a.readOptionalDocument(r, &document)
 	receipts := append(r.values["receipt"], document.Receipts...)
 	if len(receipts) == 0 || len(receipts) > queues.MaxJobs {
 		r.refuse(`give 1 to %d receipts, as the parameter receipt or in the body {"receipts": [...]}`, queues.MaxJobs)
