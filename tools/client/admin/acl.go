@@ -158,10 +158,7 @@ func describeACLs(ctx context.Context, broker kmsg.Requestor, principal *string)
 	req := kmsg.NewPtrDescribeACLsRequest()
 	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
 	req.Principal, req.Operation, req.PermissionType = principal, kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
-	resp, err := req.RequestWith(ctx, broker)
-	if err == nil {
-		err = ResponseError(resp.ErrorCode, resp.ErrorMessage)
-	}
+	resp, err := checked(req.RequestWith(ctx, broker))
 	if err != nil {
 		return nil, fmt.Errorf("list ACLs: %w", err)
 	}
@@ -193,7 +190,7 @@ func (c *Client) CreateACLs(ctx context.Context, acls []ACL) error {
 		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{Principal: a.Principal, PermissionType: a.Permission,
 			Operation: a.Operation, ResourceType: a.Resource.Type, ResourcePatternType: a.Resource.Pattern, ResourceName: a.Resource.Name, Host: a.Host})
 	}
-	err := c.Retry(ctx, func() error {
+	return c.changeACLs(ctx, "add", acls, true, func() error {
 		resp, err := req.RequestWith(ctx, c.kafka)
 		if err != nil {
 			return err
@@ -203,11 +200,6 @@ func (c *Client) CreateACLs(ctx context.Context, acls []ACL) error {
 		}
 		return err
 	})
-	if err != nil {
-		return fmt.Errorf("add ACLs: %w", err)
-	}
-	c.awaitACL(ctx, acls[len(acls)-1], true)
-	return nil
 }
 
 // DeleteACLs deletes at least one ACL. It sends an exact filter for each, so that it deletes only what the user has seen.
@@ -217,7 +209,7 @@ func (c *Client) DeleteACLs(ctx context.Context, acls []ACL) error {
 		req.Filters = append(req.Filters, kmsg.DeleteACLsRequestFilter{Principal: &a.Principal, PermissionType: a.Permission,
 			Operation: a.Operation, ResourceType: a.Resource.Type, ResourcePatternType: a.Resource.Pattern, ResourceName: &a.Resource.Name, Host: &a.Host})
 	}
-	err := c.Retry(ctx, func() error {
+	return c.changeACLs(ctx, "delete", acls, false, func() error {
 		resp, err := req.RequestWith(ctx, c.kafka)
 		if err != nil {
 			return err
@@ -230,16 +222,17 @@ func (c *Client) DeleteACLs(ctx context.Context, acls []ACL) error {
 		}
 		return err
 	})
-	if err != nil {
-		return fmt.Errorf("delete ACLs: %w", err)
-	}
-	c.awaitACL(ctx, acls[len(acls)-1], false)
-	return nil
 }
 
-func (c *Client) awaitACL(ctx context.Context, a ACL, present bool) {
+// changeACLs retries send, and then waits until the last of the ACLs is present or absent at every broker.
+func (c *Client) changeACLs(ctx context.Context, verb string, acls []ACL, present bool, send func() error) error {
+	if err := c.Retry(ctx, send); err != nil {
+		return fmt.Errorf("%s ACLs: %w", verb, err)
+	}
+	last := acls[len(acls)-1]
 	c.awaitBrokers(ctx, func(ctx context.Context, broker kmsg.Requestor) (bool, error) {
-		acls, err := describeACLs(ctx, broker, &a.Principal)
-		return slices.Contains(acls, a) == present, err
+		known, err := describeACLs(ctx, broker, &last.Principal)
+		return slices.Contains(known, last) == present, err
 	})
+	return nil
 }

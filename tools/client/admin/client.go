@@ -81,15 +81,22 @@ func (c *Client) awaitBrokers(ctx context.Context, applied func(ctx context.Cont
 	ctx, cancel := context.WithTimeout(ctx, min(propagationTimeout, c.timeout))
 	defer cancel()
 	ids, _ := BrokerIDs(ctx, c.kafka)
-	var wg sync.WaitGroup
-	for _, id := range ids {
-		wg.Go(func() {
-			for {
-				if ok, err := applied(ctx, c.kafka.Broker(int(id))); ok || err != nil || records.Pause(ctx) != nil {
-					return
-				}
+	AskEach(ids, func(id int32) (bool, error) {
+		for {
+			if ok, err := applied(ctx, c.kafka.Broker(int(id))); ok || err != nil || records.Pause(ctx) != nil {
+				return ok, err
 			}
-		})
+		}
+	})
+}
+
+// AskEach calls ask for all brokers at once, and returns the results in their order.
+func AskEach[Broker, A any](brokers []Broker, ask func(Broker) (A, error)) ([]A, []error) {
+	answers, errs := make([]A, len(brokers)), make([]error, len(brokers))
+	var asking sync.WaitGroup
+	for i, b := range brokers {
+		asking.Go(func() { answers[i], errs[i] = ask(b) })
 	}
-	wg.Wait()
+	asking.Wait()
+	return answers, errs
 }

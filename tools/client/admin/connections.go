@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -29,12 +28,9 @@ func ListConnections(ctx context.Context, client *kgo.Client, q connections.Quer
 	if err != nil {
 		return connections.Listing{}, err
 	}
-	answers, errs := make([]connections.Listing, len(brokers)), make([]error, len(brokers))
-	var asking sync.WaitGroup
-	for i, b := range brokers {
-		asking.Go(func() { answers[i], errs[i] = askBroker(ctx, client, b, connections.ListCall, q) })
-	}
-	asking.Wait()
+	answers, errs := AskEach(brokers, func(b describedBroker) (connections.Listing, error) {
+		return askBroker(ctx, client, b, connections.ListCall, q)
+	})
 	// A broker that does not know the request takes it for one about configs, and may deny it although the others answer.
 	if !slices.Contains(errs, nil) && errors.Is(errors.Join(errs...), kerr.ClusterAuthorizationFailed) {
 		return connections.Listing{}, kerr.ClusterAuthorizationFailed

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/net/wire"
 )
@@ -23,6 +25,19 @@ func WithMessage(err error, message string) error {
 // ResponseError is WithMessage for the fields of a kmsg response.
 func ResponseError(code int16, message *string) error {
 	return WithMessage(kerr.ErrorForCode(code), *cmp.Or(message, new("")))
+}
+
+// checked takes the result of a request, and turns the ErrorCode of the whole response into an error. Package kmsg has no interface for it.
+func checked[R kmsg.Response](resp R, err error) (R, error) {
+	if err != nil {
+		return resp, err
+	}
+	fields := reflect.ValueOf(resp).Elem()
+	var message *string
+	if f := fields.FieldByName("ErrorMessage"); f.IsValid() {
+		message = f.Interface().(*string)
+	}
+	return resp, ResponseError(int16(fields.FieldByName("ErrorCode").Int()), message)
 }
 
 // Concise removes what franz-go's messages say about the splitting of a request, and their final period. It also removes

@@ -23,7 +23,7 @@ type Topic struct {
 	ID         [16]byte
 	Internal   bool
 	Partitions []Partition // by index
-	err        error
+	Err        error       // why the topic has no partitions
 }
 
 // Partition is the metadata of a partition.
@@ -52,10 +52,7 @@ func Topics(ctx context.Context, from kmsg.Requestor, names ...string) (all []To
 	for _, name := range names {
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
-	resp, err := req.RequestWith(ctx, from)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
+	resp, err := checked(req.RequestWith(ctx, from))
 	if err != nil {
 		return nil, fmt.Errorf("list topics: %w", err)
 	}
@@ -70,8 +67,8 @@ func Topics(ctx context.Context, from kmsg.Requestor, names ...string) (all []To
 // FindTopic returns an existing topic.
 func FindTopic(ctx context.Context, from kmsg.Requestor, name string) (Topic, error) {
 	found, err := Topics(ctx, from, name)
-	found = append(found, Topic{err: kerr.UnknownTopicOrPartition}) // for a response without the topic
-	if err := cmp.Or(errors.Unwrap(err), found[0].err); err != nil {
+	found = append(found, Topic{Err: kerr.UnknownTopicOrPartition}) // for a response without the topic
+	if err := cmp.Or(errors.Unwrap(err), found[0].Err); err != nil {
 		return Topic{}, fmt.Errorf("look up topic %s: %w", name, err)
 	}
 	return found[0], nil

@@ -21,10 +21,7 @@ func DescribeQuorum(ctx context.Context, from kmsg.Requestor) (*Quorum, []kmsg.D
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	first := make([]kmsg.DescribeQuorumRequestTopicPartition, 1)
 	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: first}}
-	resp, err := req.RequestWith(ctx, from)
-	if err == nil {
-		err = ResponseError(resp.ErrorCode, resp.ErrorMessage)
-	}
+	resp, err := checked(req.RequestWith(ctx, from))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -91,27 +88,18 @@ func (c *Client) AddVoter(ctx context.Context, m QuorumMember) error {
 	req := kmsg.NewPtrAddRaftVoterRequest()
 	req.VoterID, req.VoterDirectoryID = m.Node, m.directory
 	req.TimeoutMillis = int32(min(c.timeout, time.Hour).Milliseconds())
-	resp, err := req.RequestWith(ctx, Seed(c.kafka))
-	if err != nil {
-		return err
-	}
-	return ResponseError(resp.ErrorCode, resp.ErrorMessage)
+	_, err := checked(req.RequestWith(ctx, Seed(c.kafka)))
+	return err
 }
 
 // UnregisterController has the quorum forget a node that is no voter.
 func (c *Client) UnregisterController(ctx context.Context, node int32) error {
-	resp, err := (&kmsg.UnregisterControllerRequest{ControllerID: node}).RequestWith(ctx, Seed(c.kafka))
-	if err != nil {
-		return err
-	}
-	return ResponseError(resp.ErrorCode, resp.ErrorMessage)
+	_, err := checked((&kmsg.UnregisterControllerRequest{ControllerID: node}).RequestWith(ctx, Seed(c.kafka)))
+	return err
 }
 
 // RemoveVoter makes a voter an observer.
 func (c *Client) RemoveVoter(ctx context.Context, m QuorumMember) error {
-	resp, err := (&kmsg.RemoveRaftVoterRequest{VoterID: m.Node, VoterDirectoryID: m.directory}).RequestWith(ctx, Seed(c.kafka))
-	if err != nil {
-		return err
-	}
-	return ResponseError(resp.ErrorCode, resp.ErrorMessage)
+	_, err := checked((&kmsg.RemoveRaftVoterRequest{VoterID: m.Node, VoterDirectoryID: m.directory}).RequestWith(ctx, Seed(c.kafka)))
+	return err
 }

@@ -35,10 +35,7 @@ func (u Users) Mechanisms(user string) (names []string) {
 func (c *Client) Users(ctx context.Context) (Users, error) { return describeUsers(ctx, Seed(c.kafka)) }
 
 func describeUsers(ctx context.Context, broker kmsg.Requestor) (Users, error) {
-	resp, err := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest().RequestWith(ctx, broker)
-	if err == nil {
-		err = ResponseError(resp.ErrorCode, resp.ErrorMessage)
-	}
+	resp, err := checked(kmsg.NewPtrDescribeUserSCRAMCredentialsRequest().RequestWith(ctx, broker))
 	if err != nil {
 		return nil, fmt.Errorf("list users: %w", err)
 	}

@@ -4,9 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"net"
-	"strconv"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -34,26 +31,19 @@ func FetchStatus(ctx context.Context, client *kgo.Client, q status.Query) (*stat
 	}
 	ctx, cancel = context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	c := &status.Cluster{ID: described.ClusterID, Nodes: make([]status.Node, len(described.Brokers))}
-	errs := make([]error, len(c.Nodes))
-	var asking sync.WaitGroup
-	for i, b := range described.Brokers {
-		asking.Go(func() {
-			n := status.Node{Error: "the broker is down or fenced"}
-			if !b.IsFenced {
-				if n, errs[i] = FetchNodeStatus(ctx, client.Broker(int(b.NodeID)), q); errs[i] != nil {
-					n = status.Node{Error: display.NetworkCause(errs[i])}
-				}
-			}
-			n.ID, n.Address = b.NodeID, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
-			c.Nodes[i] = n
-		})
-	}
-	asking.Wait()
+	nodes, errs := admin.AskEach(described.Brokers, func(b kmsg.DescribeClusterResponseBroker) (n status.Node, err error) {
+		if b.IsFenced {
+			n.Error = "the broker is down or fenced"
+		} else if n, err = FetchNodeStatus(ctx, client.Broker(int(b.NodeID)), q); err != nil {
+			n = status.Node{Error: display.NetworkCause(err)}
+		}
+		n.ID, n.Address = b.NodeID, endpointOf(b).address
+		return n, err
+	})
 	if errors.Is(errors.Join(errs...), kerr.ClusterAuthorizationFailed) {
 		return nil, kerr.ClusterAuthorizationFailed
 	}
-	return c, nil
+	return &status.Cluster{ID: described.ClusterID, Nodes: nodes}, nil
 }
 
 // FetchNodeStatus returns the status of one broker, without its Address.

@@ -181,10 +181,7 @@ func (s *survey) sources(seed source) []source {
 	all := []source{seed} // it may be the only one whose address works from here
 	for _, b := range seed.Cluster.Brokers {
 		if !b.IsFenced {
-			select {
-			case <-s.brokers[endpointOf(b)].described:
-			case <-ctx.Done():
-			}
+			wait.Receive(ctx.Done(), s.brokers[endpointOf(b)].described)
 		}
 	}
 	for _, b := range seed.Cluster.Brokers {

@@ -5,11 +5,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/base/metrics/status"
+	"millrace/tools/client/admin"
 )
 
 // TopicTraffic is the traffic of a topic over all brokers.
@@ -22,12 +22,9 @@ type TopicTraffic struct {
 func FetchTopicTraffic(ctx context.Context, client *kgo.Client, brokers []int32, topic string, q status.TopicQuery) (all TopicTraffic, err error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	histories, errs := make([]status.TopicHistory, len(brokers)), make([]error, len(brokers))
-	var asking sync.WaitGroup
-	for i, id := range brokers {
-		asking.Go(func() { histories[i], errs[i] = status.TopicCall.Ask(ctx, client.Broker(int(id)), topic, q) })
-	}
-	asking.Wait()
+	histories, errs := admin.AskEach(brokers, func(id int32) (status.TopicHistory, error) {
+		return status.TopicCall.Ask(ctx, client.Broker(int(id)), topic, q)
+	})
 	for i, id := range brokers {
 		if errs[i] != nil || histories[i].Omitted {
 			all.Missing = append(all.Missing, id)

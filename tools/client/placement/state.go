@@ -186,28 +186,22 @@ func (p *State) CheckComplete(ctx context.Context, client *kgo.Client) error {
 	for _, q := range p.Partitions {
 		seen[q.Topic] = true
 	}
-	req := kmsg.NewPtrMetadataRequest()
-	req.AllowAutoTopicCreation = false
+	var missing []string
 	for _, resp := range p.logDirs {
 		for _, dir := range resp.Dirs {
 			for _, t := range dir.Topics {
-				if !seen[t.Topic] && len(req.Topics) < maxTopics {
-					seen[t.Topic], req.Topics = true, append(req.Topics, kmsg.MetadataRequestTopic{Topic: &t.Topic})
+				if !seen[t.Topic] && len(missing) < maxTopics {
+					seen[t.Topic], missing = true, append(missing, t.Topic)
 				}
 			}
 		}
 	}
-	if len(req.Topics) == 0 {
+	if len(missing) == 0 {
 		return nil
 	}
-	resp, err := req.RequestWith(ctx, client) // a topic may also be missing because it is new or deleted
-	if err != nil {
-		return err
+	topics, err := admin.Topics(ctx, client, missing...) // a topic may also be missing because it is new or deleted
+	if slices.ContainsFunc(topics, func(t admin.Topic) bool { return t.Err == kerr.TopicAuthorizationFailed }) {
+		return kerr.TopicAuthorizationFailed
 	}
-	for _, t := range resp.Topics {
-		if t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
-			return kerr.TopicAuthorizationFailed
-		}
-	}
-	return nil
+	return err
 }
