@@ -57,20 +57,20 @@ func mountApplications(mux *http.ServeMux, o *Options, metrics *requestMetrics) 
 	if o.API == nil {
 		mux.Handle("/v1/", http.NotFoundHandler())
 	} else {
-		class := limits.NewClass(32, 64, 16<<20).WithPolls(maxPolls(o.MaxConnections))
+		class := limits.NewClass(32, 64, maxPolls(o.MaxConnections), 16<<20)
 		mount(&application{name: "api", handler: sync.OnceValue(o.API), class: class, refuse: refuseAsJSON})
 	}
 	if o.Console == nil {
 		return classes
 	}
 	console := sync.OnceValue(o.Console)
-	mount(&application{name: "console", handler: console, class: limits.NewClass(16, 32, 2<<20), refuse: refuseAsPage})
+	mount(&application{name: "console", handler: console, class: limits.NewClass(16, 32, 0, 2<<20), refuse: refuseAsPage})
 	// Anybody can request these, so they have limits of their own.
 	public := sync.OnceValue(func() http.Handler { return loginForm{o}.routes(console()) })
-	mount(&application{name: "public", handler: public, class: limits.NewClass(16, 0, 64<<10), refuse: refuseAsText, public: true})
+	mount(&application{name: "public", handler: public, class: limits.NewClass(16, 0, 0, 64<<10), refuse: refuseAsText, public: true})
 	if o.Provider != nil { // with limits of their own too, so that a slow provider does not hold up the form
 		routes := sync.OnceValue(loginForm{o}.providerRoutes)
-		mount(&application{name: "oidc", handler: routes, class: limits.NewClass(16, 0, 0), refuse: refuseAsText, public: true})
+		mount(&application{name: "oidc", handler: routes, class: limits.NewClass(16, 0, 0, 0), refuse: refuseAsText, public: true})
 	}
 	return classes
 }

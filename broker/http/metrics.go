@@ -2,7 +2,6 @@ package http
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"millrace/broker/base/metrics"
 )
@@ -53,17 +52,4 @@ func (t *table) collect(out chan<- prometheus.Metric) {
 			send(prometheus.NewConstMetric(t.descs[i], kind, value, labels...))
 		})
 	}
-}
-
-// registry returns a registry with rows and the standard Go and process metrics.
-func registry(rows []metrics.Metric) (*prometheus.Registry, error) {
-	r := prometheus.NewRegistry()
-	for _, c := range []prometheus.Collector{
-		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), newTable(rows),
-	} {
-		if err := r.Register(c); err != nil {
-			return nil, err
-		}
-	}
-	return r, nil
 }

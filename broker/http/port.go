@@ -30,7 +30,7 @@ func (p Port) router(o *Options, metrics *requestMetrics) *router {
 	handler := p.Open()
 	a := &application{
 		name: p.Name, opts: o, metrics: metrics, handler: func() http.Handler { return handler },
-		class: limits.NewClass(32, 0, p.MaxBodyBytes), refuse: p.refuse,
+		class: limits.NewClass(32, 0, 0, p.MaxBodyBytes), refuse: p.refuse,
 		// Programs on other machines have no password for a cluster without logins, and reach it under any name.
 		open: o.Remote && !o.RequiresLogin,
 	}

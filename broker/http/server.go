@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"millrace/broker/base/metrics"
@@ -225,12 +226,9 @@ type router struct {
 }
 
 func handler(o Options) (*router, error) {
-	reg, err := registry(o.Metrics)
-	if err != nil {
-		return nil, err
-	}
-	partitions := prometheus.NewRegistry()
-	if err := partitions.Register(newTable(o.Partitions)); err != nil {
+	reg, partitions := prometheus.NewRegistry(), prometheus.NewRegistry()
+	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	if err := cmp.Or(reg.Register(newTable(o.Metrics)), partitions.Register(newTable(o.Partitions))); err != nil {
 		return nil, err
 	}
 	if o.VisitorPassword != "" {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"millrace/net/fair"
+	"millrace/net/wait"
 )
 
 // Timeout is how long an ordinary request may take.
@@ -36,15 +37,11 @@ type Class struct {
 	ordinary sync.WaitGroup // the requests that are not streams; added to under mu
 }
 
-// NewClass returns a Class with the given numbers of concurrent ordinary requests and streams.
-func NewClass(requests, streams int, bodyBytes int64) *Class {
-	return &Class{requests: newSlots(requests), streams: newSlots(streams), polls: newSlots(1), slow: newSlots(requests), bodyBytes: bodyBytes}
-}
-
-// WithPolls sets the number of concurrent requests that have called Poll. It must be called before Serve.
-func (c *Class) WithPolls(n int) *Class {
-	c.polls = newSlots(n)
-	return c
+// NewClass returns a Class with the given numbers of concurrent ordinary requests, streams and polls.
+func NewClass(requests, streams, polls int, bodyBytes int64) *Class {
+	return &Class{
+		requests: newSlots(requests), streams: newSlots(streams), polls: newSlots(polls), slow: newSlots(requests), bodyBytes: bodyBytes,
+	}
 }
 
 func newSlots(n int) *fair.Semaphore { return fair.NewSemaphoreWithReserve(int64(max(n, 1))) }
@@ -66,10 +63,7 @@ func (c *Class) Drain(ctx context.Context) {
 		c.ordinary.Wait()
 		close(ended)
 	}()
-	select {
-	case <-ended:
-	case <-ctx.Done():
-	}
+	wait.Receive(ctx.Done(), ended)
 }
 
 // admit takes a slot for an ordinary request, and reports false if there was none within queueTimeout.

@@ -43,7 +43,7 @@ func TestSlowClientsOfManyAddressesDoNotUseUpTheSlots(t *testing.T) {
 		"writing": func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("x")) },
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			class := NewClass(16, 0, 1000)
+			class := NewClass(16, 0, 0, 1000)
 			var all sync.WaitGroup
 			for i := range 200 {
 				all.Go(func() {
