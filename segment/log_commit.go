@@ -38,7 +38,7 @@ type committer struct {
 
 	writebackTo       int64  // a caller waits until everything committed below this offset is in the segment files
 	journalGeneration uint64 // of the last journal file that holds data of the log; 0 if none does
-	marks             markRing
+	marks             markQueue
 	points            pointRing
 
 	earlyAcks earlyAcks

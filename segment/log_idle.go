@@ -248,7 +248,7 @@ func (l *Log) deactivate(seg *segment) error {
 	seg.handle.Close()
 	seg.allocated = seg.size
 	l.tail.parkAll()
-	l.write.marks, l.write.points = markRing{}, pointRing{}
+	l.write.marks, l.write.points = markQueue{}, pointRing{}
 	l.dir.openLogs.remove(l)
 	l.dir.stats.idleCloses.Add(1)
 	return nil

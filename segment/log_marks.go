@@ -1,6 +1,10 @@
 package segment
 
-import "slices"
+import (
+	"slices"
+
+	"millrace/net/wait"
+)
 
 // mark is a batch boundary: the records below offset end at position pos of seg.
 type mark struct {
@@ -9,62 +13,41 @@ type mark struct {
 	offset int64
 }
 
-// markRing is a queue of uncommitted batch boundaries, so that a write of limited size can end at one. It does not
+// markQueue is a queue of uncommitted batch boundaries, so that a write of limited size can end at one. It does not
 // allocate once it has grown to its working size.
-type markRing struct {
-	buf  []mark
-	head int
-	n    int
-}
+type markQueue struct{ wait.Queue[mark] }
 
 // markEvery is the approximate distance between marks, in bytes.
 const markEvery = 64 << 10
 
 // add appends a boundary. It replaces the last one instead if the one before that is less than markEvery away.
-func (r *markRing) add(m mark) {
-	if r.n >= 2 {
-		before, last := r.at(r.n-2), r.at(r.n-1)
+func (r *markQueue) add(m mark) {
+	if marks, n := r.Items(), r.Len(); n >= 2 {
+		before, last := &marks[n-2], &marks[n-1]
 		if before.seg == m.seg && last.seg == m.seg && m.pos-before.pos < markEvery {
 			*last = m
 			return
 		}
 	}
-	if r.n == len(r.buf) {
-		grown := make([]mark, max(16, 2*len(r.buf)))
-		for i := range r.n {
-			grown[i] = *r.at(i)
-		}
-		r.buf, r.head = grown, 0
-	}
-	r.n++
-	*r.at(r.n - 1) = m
+	r.Push(m)
 }
 
-func (r *markRing) at(i int) *mark { return &r.buf[(r.head+i)%len(r.buf)] }
-
 // upTo returns the last mark of seg at or before pos, or else the first one after it.
-func (r *markRing) upTo(seg *segment, pos int64) mark {
+func (r *markQueue) upTo(seg *segment, pos int64) mark {
 	best := mark{}
-	for i := range r.n {
-		m := r.at(i)
+	for _, m := range r.Items() {
 		if m.seg != seg || best.seg != nil && m.pos > pos {
 			break
 		}
-		best = *m
+		best = m
 	}
 	return best
 }
 
 // written removes the marks up to and including m.
-func (r *markRing) written(m mark) {
-	for r.n > 0 {
-		first := r.at(0)
-		if first.offset > m.offset {
-			return
-		}
-		*first = mark{}
-		r.head = (r.head + 1) % len(r.buf)
-		r.n--
+func (r *markQueue) written(m mark) {
+	for r.Len() > 0 && r.Items()[0].offset <= m.offset {
+		r.Pop()
 	}
 }
 

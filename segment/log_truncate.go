@@ -302,7 +302,7 @@ func (l *Log) detachSegments(n int, kept *segment) {
 	var files []*file
 	l.mu.Lock()
 	l.tail.drop()
-	l.write.marks, l.write.points = markRing{}, pointRing{}
+	l.write.marks, l.write.points = markQueue{}, pointRing{}
 	prepared := l.roller.takePrepared()
 	first := max(len(l.segments)-n, 0)
 	detached := slices.Clone(l.segments[first:])

@@ -120,8 +120,8 @@ func (w *writer) take() (closing bool) {
 	w.mu.Unlock()
 	w.pass = passState{w.dir.journal.Room(), w.dir.pool.Pressure()}
 	for _, l := range w.taken {
-		if isNext := w.groups.waiting.len() == 0; !w.dispatch(l, isNext) {
-			w.groups.waiting.push(l)
+		if isNext := w.groups.waiting.Len() == 0; !w.dispatch(l, isNext) {
+			w.groups.waiting.Push(l)
 		}
 	}
 	clear(w.taken)
@@ -210,10 +210,10 @@ func (w *writer) mustNotSleep(closing bool) bool {
 func (w *writer) dispatch(l *committer, isNext bool) (done bool) {
 	waitsFor, needsWriteback := l.dispatch(w.pass, w.groups.filling, isNext)
 	if waitsFor == viaSegment {
-		w.segments.commits.push(l)
+		w.segments.commits.Push(l)
 	}
 	if needsWriteback {
-		w.segments.writebacks.push(l)
+		w.segments.writebacks.Push(l)
 	}
 	return waitsFor != viaJournal
 }
@@ -224,7 +224,7 @@ func (w *writer) startReady() {
 	s := &w.segments
 	for again := true; again; {
 		for s.canStartCommit() {
-			s.commits.pop().startCommit(w.pass, s.next(), w.submit)
+			s.commits.Pop().startCommit(w.pass, s.next(), w.submit)
 		}
 		w.fillGroup() // may queue direct commits
 		if w.submitGroup() {
@@ -235,7 +235,7 @@ func (w *writer) startReady() {
 			continue
 		}
 		for s.canStartWriteback(w.dir.pool) {
-			s.writebacks.pop().startWriteback(w.pass, s.next(), w.submit)
+			s.writebacks.Pop().startWriteback(w.pass, s.next(), w.submit)
 			again = true // a commit or a group may have waited for the queue to shrink
 		}
 	}
@@ -259,7 +259,7 @@ func (w *writer) complete(f *writeOp) {
 	w.account(&f.op, f.begun)
 	durable, needsWriteback := l.finishWrite(w.pass, f)
 	if needsWriteback {
-		w.segments.writebacks.push(l)
+		w.segments.writebacks.Push(l)
 	}
 	w.segments.release(f)
 	l.notifyDurable(durable)
@@ -280,31 +280,4 @@ func (w *writer) account(op *uring.Op, begun time.Time) {
 	if op.Durable {
 		s.flushes.Add(1)
 	}
-}
-
-// queue is a FIFO queue. It does not allocate once it has grown to its working size.
-type queue[T any] struct {
-	items []T
-	head  int
-}
-
-func (q *queue[T]) len() int { return len(q.items) - q.head }
-
-func (q *queue[T]) push(v T) { q.items = append(q.items, v) }
-
-func (q *queue[T]) first() T { return q.items[q.head] }
-
-func (q *queue[T]) pop() T {
-	var zero T
-	v := q.items[q.head]
-	q.items[q.head] = zero
-	q.head++
-	if q.head == len(q.items) {
-		q.items, q.head = q.items[:0], 0
-	} else if q.head > 1024 && q.head*2 > len(q.items) {
-		n := copy(q.items, q.items[q.head:])
-		clear(q.items[n:])
-		q.items, q.head = q.items[:n], 0
-	}
-	return v
 }

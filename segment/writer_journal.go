@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/net/wait"
 	"millrace/segment/journal"
 	"millrace/segment/uring"
 )
@@ -21,7 +22,7 @@ const (
 // commitGroups holds the writer's group commits to the journal. While up to journal.Depth groups are in flight, the
 // next one is filled from other logs. Only the writer uses it.
 type commitGroups struct {
-	waiting   queue[*committer] // logs that wait for a place in a group
+	waiting   wait.Queue[*committer] // logs that wait for a place in a group
 	filling   *journalWrite
 	free      []*journalWrite
 	inFlight  int
@@ -51,7 +52,7 @@ func (g *commitGroups) unmap() {
 	}
 }
 
-func (g *commitGroups) empty() bool { return g.waiting.len() == 0 && g.filling.content.Empty() }
+func (g *commitGroups) empty() bool { return g.waiting.Len() == 0 && g.filling.content.Empty() }
 
 // startNext takes a free group to fill.
 func (g *commitGroups) startNext() {
@@ -59,12 +60,12 @@ func (g *commitGroups) startNext() {
 	g.filling, g.free = g.free[last], g.free[:last]
 }
 
-// wakeAfter wakes the engine after wait.
-func (g *commitGroups) wakeAfter(wait time.Duration, e Engine) {
+// wakeAfter wakes the engine after the delay.
+func (g *commitGroups) wakeAfter(delay time.Duration, e Engine) {
 	if g.paceTimer == nil {
-		g.paceTimer = time.AfterFunc(wait, e.Wake)
+		g.paceTimer = time.AfterFunc(delay, e.Wake)
 	} else {
-		g.paceTimer.Reset(wait)
+		g.paceTimer.Reset(delay)
 	}
 }
 
@@ -86,8 +87,8 @@ type groupMember struct {
 
 // fillGroup adds waiting logs to the next commit group until it is full.
 func (w *writer) fillGroup() {
-	for q := &w.groups.waiting; q.len() > 0 && w.dispatch(q.first(), true); {
-		q.pop()
+	for q := &w.groups.waiting; q.Len() > 0 && w.dispatch(q.Items()[0], true); {
+		q.Pop()
 	}
 }
 
@@ -95,7 +96,7 @@ func (w *writer) fillGroup() {
 // overload unwritten data would fill the memory, and all appends would stop. When memory gets short, each group therefore waits until
 // as many bytes have reached the segments as the previous group had.
 func (w *writer) yieldsToWriteback() bool {
-	return w.segments.owedBytes > 0 && w.segments.writebacks.len() > 0 && w.pass.pressure > 0
+	return w.segments.owedBytes > 0 && w.segments.writebacks.Len() > 0 && w.pass.pressure > 0
 }
 
 // submitGroup writes the filled group, unless it is empty or must wait. It reports whether a new group can be filled.
@@ -105,8 +106,8 @@ func (w *writer) submitGroup() bool {
 	if t.content.Empty() || w.groups.inFlight == journal.Depth || w.groups.inFlight > 0 && small || w.yieldsToWriteback() {
 		return false
 	}
-	if wait := w.dir.pacer.delay(time.Now()); wait > 0 {
-		w.groups.wakeAfter(wait, w.engine)
+	if delay := w.dir.pacer.delay(time.Now()); delay > 0 {
+		w.groups.wakeAfter(delay, w.engine)
 		return false
 	}
 	if w.dir.journal.Claim() < int64(t.content.Size()) || w.dir.offline() != nil {
@@ -160,7 +161,7 @@ func (w *writer) finishGroup(t *journalWrite, durable bool) {
 	t.content.Reset()
 	for _, m := range t.members {
 		if needsWriteback := m.log.finishGroup(w.pass, m.upTo, t.place.Generation, durable); needsWriteback {
-			w.segments.writebacks.push(m.log)
+			w.segments.writebacks.Push(m.log)
 		}
 		if durable {
 			m.log.notifyDurable(m.upTo.offset)

@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/net/wait"
 	"millrace/segment/slab"
 	"millrace/segment/uring"
 )
@@ -26,8 +27,8 @@ const (
 
 // segmentWrites shares a fixed set of writeOps between direct commits and write-backs. Only the writer uses it.
 type segmentWrites struct {
-	commits            queue[*committer] // logs that wait for a direct write
-	writebacks         queue[*committer] // logs that wait for a write-back
+	commits            wait.Queue[*committer] // logs that wait for a direct write
+	writebacks         wait.Queue[*committer] // logs that wait for a write-back
 	free               []*writeOp
 	writebacksInFlight int
 	// owedBytes is the size of the last commit group, minus what has been written to segments since. See yieldsToWriteback.
@@ -54,18 +55,18 @@ func (s *segmentWrites) unmap() {
 	s.free = nil
 }
 
-func (s *segmentWrites) empty() bool { return s.commits.len()+s.writebacks.len() == 0 }
+func (s *segmentWrites) empty() bool { return s.commits.Len()+s.writebacks.Len() == 0 }
 
 // canStartCommit reports whether a commit is queued and a writeOp is free that is not reserved for write-back.
 func (s *segmentWrites) canStartCommit() bool {
-	return s.commits.len() > 0 && len(s.free) > min(s.writebacks.len(), max(reservedWritebacks-s.writebacksInFlight, 0))
+	return s.commits.Len() > 0 && len(s.free) > min(s.writebacks.Len(), max(reservedWritebacks-s.writebacksInFlight, 0))
 }
 
 // canStartWriteback reports whether a write-back is queued and may start. Beyond their reserved share, write-backs
 // leave one writeOp free for commits.
 func (s *segmentWrites) canStartWriteback(pool *slab.Pool) bool {
 	free := len(s.free) > 1 || len(s.free) == 1 && s.writebacksInFlight < reservedWritebacks
-	return s.writebacks.len() > 0 && free && (s.writebacksInFlight < writebackDepth || pool.HighUsage())
+	return s.writebacks.Len() > 0 && free && (s.writebacksInFlight < writebackDepth || pool.HighUsage())
 }
 
 // next returns a free writeOp to prepare. It stays free until acquire is called.

@@ -11,6 +11,7 @@ import (
 
 	"millrace/net/handoff"
 	"millrace/net/peer"
+	"millrace/net/wait"
 	"millrace/replication/election"
 	"millrace/replication/isr"
 )
@@ -45,8 +46,7 @@ type receiveLane struct {
 	id   uint8
 	wake signal
 
-	queue []receivedFrame // the frames from head on are waiting
-	head  int
+	queue wait.Queue[receivedFrame]
 
 	finishing sync.WaitGroup // a delivery that the reader has begun, and which precedes the queue
 
@@ -58,24 +58,6 @@ type receiveLane struct {
 type receivedFrame struct {
 	record
 	batches *buffer // as on the wire; nil if there are none
-}
-
-func (q *receiveLane) push(f receivedFrame) {
-	if len(q.queue) == cap(q.queue) && q.head >= len(q.queue)/2 {
-		n := copy(q.queue, q.queue[q.head:])
-		clear(q.queue[n:])
-		q.queue, q.head = q.queue[:n], 0
-	}
-	q.queue = append(q.queue, f)
-}
-
-func (q *receiveLane) pop() (f receivedFrame, ok bool) {
-	if q.head == len(q.queue) {
-		return f, false
-	}
-	f, q.queue[q.head] = q.queue[q.head], f
-	q.head++
-	return f, true
 }
 
 func (l *followerLink) read() error {
@@ -129,7 +111,7 @@ func (l *followerLink) receiveFrame(r *record) (err error) {
 		}
 	}
 	l.mu.Lock()
-	lane.push(f)
+	lane.queue.Push(f)
 	l.mu.Unlock()
 	lane.wake.raise()
 	return nil
@@ -212,8 +194,8 @@ func (l *followerLink) dropFrames() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, lane := range l.lanes {
-		for f, ok := lane.pop(); ok; f, ok = lane.pop() {
-			f.batches.Release()
+		for lane.queue.Len() > 0 {
+			lane.queue.Pop().batches.Release()
 		}
 	}
 }
@@ -236,7 +218,10 @@ func (l *followerLink) runLane(lane *receiveLane) {
 func (l *followerLink) nextFrame(lane *receiveLane) (receivedFrame, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return lane.pop()
+	if lane.queue.Len() == 0 {
+		return receivedFrame{}, false
+	}
+	return lane.queue.Pop(), true
 }
 
 // endDelivery records that a frame of the given cost was processed. Credit usually travels with the next progress report or

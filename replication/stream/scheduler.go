@@ -118,7 +118,7 @@ func (c *scheduler) endDelay() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.timerSet = false
-	for s := c.delayed.first; s != nil; s = c.delayed.first {
+	for s := c.delayed.First; s != nil; s = c.delayed.First {
 		s.enter(ready, &s.lane.ready)
 		s.lane.queue.wake.raise()
 	}
@@ -131,7 +131,7 @@ func (c *scheduler) next(q *sendQueue) (turn, bool) {
 	for range q.lanes {
 		lane := q.lanes[q.nextLane]
 		q.nextLane = (q.nextLane + 1) % len(q.lanes)
-		if s := lane.ready.first; s != nil && lane.sent-lane.returned+lane.reserved < q.window {
+		if s := lane.ready.First; s != nil && lane.sent-lane.returned+lane.reserved < q.window {
 			s.enter(sending, nil)
 			return turn{s, s.offset, s.leader.LogEndOffset, !s.hasSentFrame(), s.readErrors}, true
 		}
@@ -240,14 +240,14 @@ func (c *scheduler) returnCredit(q *sendQueue, id uint8, bytes int64) error {
 		return fmt.Errorf("%w: %d bytes of credit returned, but only %d are in use", errProtocol, bytes, lane.sent-lane.returned)
 	}
 	lane.returned += bytes
-	for s := lane.moving.first; s != nil; {
-		next := s.next
+	for s := lane.moving.First; s != nil; {
+		next := s.Next
 		if s.position <= lane.returned {
 			c.move(s)
 		}
 		s = next
 	}
-	if lane.ready.first != nil {
+	if lane.ready.First != nil {
 		q.wake.notify()
 	}
 	return nil

@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"millrace/net/wait"
 	"millrace/replication/election"
 	"millrace/replication/isr"
 	"millrace/segment/invariant"
@@ -38,10 +39,10 @@ type Sender struct {
 	exemption    exemption  // belongs to the goroutine that has the sender's turn
 
 	// The remaining fields are guarded by scheduler.mu.
-	state      senderState
-	lane       *sendLane // on the connection that the sender uses now
-	list       *senderList
-	prev, next *Sender
+	state senderState
+	lane  *sendLane // on the connection that the sender uses now
+	list  *senderList
+	wait.Links[Sender]
 
 	leader     Offsets
 	offset     int64   // of the next frame
@@ -77,10 +78,10 @@ func (s *Sender) enter(state senderState, list *senderList) {
 	}
 	senderTransitions.Move(&s.state, state)
 	if s.list != nil {
-		s.list.remove(s)
+		s.list.Remove(s)
 	}
-	if list != nil {
-		list.push(s)
+	if s.list = list; list != nil {
+		list.Push(s)
 	}
 }
 
@@ -100,28 +101,4 @@ func (b *backlog) sent(bytes int, offset, logEndOffset int64) {
 }
 
 // senderList is a queue that is linked through its elements, so that queueing never allocates.
-type senderList struct{ first, last *Sender }
-
-func (l *senderList) push(s *Sender) {
-	s.list, s.prev = l, l.last
-	if l.last != nil {
-		l.last.next = s
-	} else {
-		l.first = s
-	}
-	l.last = s
-}
-
-func (l *senderList) remove(s *Sender) {
-	if s.prev != nil {
-		s.prev.next = s.next
-	} else {
-		l.first = s.next
-	}
-	if s.next != nil {
-		s.next.prev = s.prev
-	} else {
-		l.last = s.prev
-	}
-	s.list, s.prev, s.next = nil, nil, nil
-}
+type senderList struct{ wait.List[Sender, *Sender] }

@@ -100,7 +100,7 @@ func (s *State) full() bool { return s.overShare(1) || s.overMinShare(refuseFact
 
 // oldestIdle returns the producer that may be evicted for the Budget, or nil.
 func (s *State) oldestIdle(nowMs int64) *producer {
-	for p := s.oldest; p != nil && nowMs-p.lastAppendMs >= minIdleMs; p = p.next {
+	for p := s.byAge.First; p != nil && nowMs-p.lastAppendMs >= minIdleMs; p = p.Next {
 		if p.txnFirstOffset < 0 {
 			return p
 		}

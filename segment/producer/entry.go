@@ -1,6 +1,10 @@
 package producer
 
-import "math"
+import (
+	"math"
+
+	"millrace/net/wait"
+)
 
 // Window is the number of recent batches that are remembered for each producer. It is the upper limit for
 // max.in.flight.requests.per.connection of idempotent clients.
@@ -46,7 +50,7 @@ type producer struct {
 	batches [Window]Entry
 	n       int
 	// Neighbours in order of lastAppendMs.
-	prev, next *producer
+	wait.Links[producer]
 }
 
 // lastSequence returns -1 if no batch of the current epoch is remembered.

@@ -48,7 +48,7 @@ func (s *State) AppendSnapshot(dst []byte) []byte {
 	dst = be.AppendUint16(dst, snapshotVersion)
 	dst = be.AppendUint32(dst, 0) // CRC
 	dst = be.AppendUint32(dst, uint32(len(s.producers)))
-	for p := s.oldest; p != nil; p = p.next {
+	for p := s.byAge.First; p != nil; p = p.Next {
 		last := Entry{LastSequence: -1, LastOffset: -1, BaseOffset: -1}
 		if p.n > 0 {
 			last = p.batches[p.n-1]
@@ -66,7 +66,7 @@ func (s *State) AppendSnapshot(dst []byte) []byte {
 	dst = slices.Grow(dst, sectionHeader+len(s.producers)*sectionProducer+olderBatches*sectionBatch)
 	dst = append(dst, sectionMagic...)
 	dst = be.AppendUint16(dst, sectionVersion)
-	for p := s.oldest; p != nil; p = p.next {
+	for p := s.byAge.First; p != nil; p = p.Next {
 		older := p.batches[:max(p.n-1, 0)]
 		dst = be.AppendUint64(dst, uint64(p.lastAppendMs))
 		dst = append(dst, byte(len(older)))
@@ -228,10 +228,10 @@ func decodeSection(b []byte, list []*producer) (rest []byte, err error) {
 // replace makes list the state, ordered by the time of the last append.
 func (s *State) replace(list []*producer, byID map[int64]*producer) {
 	slices.SortStableFunc(list, func(a, b *producer) int { return cmp.Compare(a.lastAppendMs, b.lastAppendMs) })
-	s.producers, s.oldest, s.newest, s.open, s.ended, s.guards = byID, nil, nil, nil, nil, nil
+	s.producers, s.byAge.First, s.byAge.Last, s.open, s.ended, s.guards = byID, nil, nil, nil, nil, nil
 	s.count(len(s.producers))
 	for _, p := range list {
-		s.pushNewest(p)
+		s.byAge.Push(p)
 		if p.txnFirstOffset >= 0 {
 			s.open = append(s.open, openTxn{p.txnFirstOffset, p.id})
 		}

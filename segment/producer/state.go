@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 
+	"millrace/net/wait"
 	"millrace/segment/batch"
 )
 
@@ -29,8 +30,8 @@ const maxProducers = 100_000
 type State struct {
 	expirationMs int64
 	producers    map[int64]*producer
-	// oldest and newest are the ends of the list of producers, which is ordered by the time of the last append.
-	oldest, newest *producer
+	// byAge is the list of producers, ordered by the time of the last append.
+	byAge wait.List[producer, *producer]
 	// open holds the open transactions in order of their first offset.
 	open []openTxn
 	// ended holds the transactions that were the earliest open one when they ended, in order. See FirstUnstable.
@@ -218,8 +219,8 @@ func (s *State) reset(markerOffset int64) {
 	for len(s.open) > 0 {
 		s.closeTxn(s.producers[s.open[0].producerID], markerOffset)
 	}
-	for s.oldest != nil {
-		s.forget(s.oldest)
+	for s.byAge.First != nil {
+		s.forget(s.byAge.First)
 	}
 }
 
@@ -252,41 +253,18 @@ func (s *State) touch(id int64, epoch int16, nowMs int64) *producer {
 		p = &producer{id: id, epoch: epoch, coordinatorEpoch: -1, lastTimestamp: -1, txnFirstOffset: -1}
 		s.producers[id] = p
 		s.count(len(s.producers))
-		s.pushNewest(p)
-	} else if p != s.newest {
-		s.unlink(p)
-		s.pushNewest(p)
+		s.byAge.Push(p)
+	} else if p != s.byAge.Last {
+		s.byAge.Remove(p)
+		s.byAge.Push(p)
 	}
 	p.setEpoch(epoch)
 	p.lastAppendMs = nowMs
 	return p
 }
 
-func (s *State) pushNewest(p *producer) {
-	p.prev, p.next = s.newest, nil
-	if s.newest == nil {
-		s.oldest = p
-	} else {
-		s.newest.next = p
-	}
-	s.newest = p
-}
-
-func (s *State) unlink(p *producer) {
-	if p.prev == nil {
-		s.oldest = p.next
-	} else {
-		p.prev.next = p.next
-	}
-	if p.next == nil {
-		s.newest = p.prev
-	} else {
-		p.next.prev = p.prev
-	}
-}
-
 func (s *State) forget(p *producer) {
-	s.unlink(p)
+	s.byAge.Remove(p)
 	delete(s.producers, p.id)
 	s.count(len(s.producers))
 }
@@ -294,7 +272,7 @@ func (s *State) forget(p *producer) {
 // forgetOldest evicts the least recently active producer that has no open transaction, and reports whether there
 // was one.
 func (s *State) forgetOldest() bool {
-	for p := s.oldest; p != nil; p = p.next {
+	for p := s.byAge.First; p != nil; p = p.Next {
 		if p.txnFirstOffset < 0 {
 			s.forget(p)
 			return true
@@ -311,8 +289,8 @@ func (s *State) Expire(nowMs int64) {
 		s.expected = nil // a map keeps its memory
 	}
 	s.countExpected(len(s.expected))
-	for p := s.oldest; p != nil && nowMs-p.lastAppendMs >= s.expirationMs; {
-		next := p.next
+	for p := s.byAge.First; p != nil && nowMs-p.lastAppendMs >= s.expirationMs; {
+		next := p.Next
 		if p.txnFirstOffset < 0 {
 			s.forget(p)
 		}
@@ -325,7 +303,7 @@ func (s *State) Expire(nowMs int64) {
 // Producers describes all producers, the least recently active first.
 func (s *State) Producers() []Info {
 	infos := make([]Info, 0, len(s.producers))
-	for p := s.oldest; p != nil; p = p.next {
+	for p := s.byAge.First; p != nil; p = p.Next {
 		infos = append(infos, Info{
 			ProducerID:            p.id,
 			ProducerEpoch:         int32(p.epoch),
@@ -341,14 +319,14 @@ func (s *State) Producers() []Info {
 // Below returns the state without the batches from offset on, and without transactions. Replaying those batches completes it.
 func (s *State) Below(offset int64) *State {
 	below := New(s.expirationMs)
-	for p := s.oldest; p != nil; p = p.next {
+	for p := s.byAge.First; p != nil; p = p.Next {
 		q := *p
 		for q.txnFirstOffset = -1; q.n > 0 && q.batches[q.n-1].LastOffset >= offset; {
 			q.n--
 		}
 		if q.n > 0 || p.n == 0 {
 			below.producers[q.id] = &q
-			below.pushNewest(&q)
+			below.byAge.Push(&q)
 		}
 	}
 	return below
@@ -386,7 +364,7 @@ func (r LastRecord) NeedsDataBatch(b batch.Batch) bool {
 // LastRecords appends the last record of each producer to dst. Compaction keeps the batches of these records, so that
 // the producer state can be rebuilt from the log.
 func (s *State) LastRecords(dst []LastRecord) []LastRecord {
-	for p := s.oldest; p != nil; p = p.next {
+	for p := s.byAge.First; p != nil; p = p.Next {
 		r := LastRecord{p.id, -1, -1, p.epoch}
 		if p.n > 0 {
 			r.LastOffset, r.OldestOffset = p.batches[p.n-1].LastOffset, p.batches[0].LastOffset

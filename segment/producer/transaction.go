@@ -84,7 +84,7 @@ func (s *State) AbortsEnd() int64 { return s.abortsEnd }
 
 // UsesTxns reports whether any producer has an open transaction or has ended one.
 func (s *State) UsesTxns() bool {
-	for p := s.oldest; p != nil; p = p.next {
+	for p := s.byAge.First; p != nil; p = p.Next {
 		if p.txnFirstOffset >= 0 || p.coordinatorEpoch >= 0 {
 			return true
 		}

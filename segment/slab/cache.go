@@ -45,7 +45,7 @@ func (p *Pool) moveToCache(ch *chunk) bool {
 	}
 	for _, s := range ch.slabs {
 		if !s.parked {
-			p.free[ch.kind].remove(s)
+			p.free[ch.kind].Remove(s)
 			continue
 		}
 		p.unpark(s)

@@ -75,7 +75,7 @@ func (p *Pool) carve(m mapping, k kind) {
 		s, at := &slabs[i], i*size
 		s.mem, s.pool, s.chunk, s.class = m.mem[at:at+size:at+size], p, ch, k.class()
 		ch.slabs[i] = s
-		p.free[k].push(s)
+		p.free[k].Push(s)
 	}
 	p.emptyChunks[k]++
 }
@@ -94,7 +94,7 @@ func (p *Pool) reuse(ch *chunk, k kind) {
 // references, and their generation has advanced.
 func (p *Pool) dissolve(ch *chunk) (m mapping) {
 	for _, s := range ch.slabs {
-		p.free[ch.kind].remove(s)
+		p.free[ch.kind].Remove(s)
 		s.mem = nil
 	}
 	p.emptyChunks[ch.kind]--

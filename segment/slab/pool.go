@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"millrace/net/wait"
 )
 
 // evictScan limits how many parked slabs with readers one Get skips while it looks for a slab to evict.
@@ -27,6 +29,8 @@ type Stats struct {
 	CacheRead  int64 // read from the cache
 	CacheLimit int64 // the size that it may have now
 }
+
+type list struct{ wait.List[Slab, *Slab] }
 
 // Pool hands out slabs under one budget.
 type Pool struct {
@@ -97,7 +101,7 @@ func (p *Pool) get(k kind, limit int64) *Slab {
 		return nil
 	}
 	for {
-		if s := p.free[k].first(); s != nil {
+		if s := p.free[k].First; s != nil {
 			return p.take(s)
 		}
 		if p.mapped+ChunkSize <= p.budget && p.mapChunk(k) {
@@ -122,12 +126,12 @@ func (p *Pool) get(k kind, limit int64) *Slab {
 // change class at once: every chunk then still has a slab in use, so none can be carved again.
 func (p *Pool) otherFree(k kind) *Slab {
 	for other := k + 1; other < kinds; other++ {
-		if s := p.free[other].first(); s != nil {
+		if s := p.free[other].First; s != nil {
 			return s
 		}
 	}
 	for other := k - 1; other >= 0; other-- {
-		if s := p.free[other].first(); s != nil {
+		if s := p.free[other].First; s != nil {
 			return s
 		}
 	}
@@ -171,7 +175,7 @@ const Full = 5
 
 // take moves a slab from free to owned.
 func (p *Pool) take(s *Slab) *Slab {
-	p.free[s.chunk.kind].remove(s)
+	p.free[s.chunk.kind].Remove(s)
 	if s.chunk.used == 0 {
 		p.emptyChunks[s.chunk.kind]--
 	}
@@ -187,7 +191,7 @@ func (p *Pool) take(s *Slab) *Slab {
 func (p *Pool) reclaim(k kind) bool {
 	now := time.Now()
 	var firstBusy *Slab // the scan has seen every slab when it meets this one again
-	for s, busy := p.oldest.first(), 0; s != nil && s != firstBusy && busy < evictScan; s = p.oldest.first() {
+	for s, busy := p.oldest.First, 0; s != nil && s != firstBusy && busy < evictScan; s = p.oldest.First {
 		if s.chunk.kind.cacheable() && p.moveToCache(s.chunk) {
 			return true
 		}
@@ -218,7 +222,7 @@ func (p *Pool) reclaim(k kind) bool {
 		if other == k || p.emptyChunks[other] == 0 {
 			continue
 		}
-		for f := p.free[other].first(); f != nil; f = f.next {
+		for f := p.free[other].First; f != nil; f = f.Next {
 			if f.chunk.used == 0 {
 				p.reuse(f.chunk, k)
 				return true
@@ -240,8 +244,8 @@ func (p *Pool) skip(s *Slab, now time.Time) {
 
 // requeue makes a parked slab the last to be evicted.
 func (p *Pool) requeue(s *Slab, now time.Time) {
-	p.oldest.remove(s)
-	p.oldest.push(s)
+	p.oldest.Remove(s)
+	p.oldest.Push(s)
 	s.parkedAt = now
 }
 
@@ -251,7 +255,7 @@ func (p *Pool) put(s *Slab) {
 	if s.chunk.used--; s.chunk.used == 0 {
 		p.emptyChunks[s.chunk.kind]++
 	}
-	p.free[s.chunk.kind].pushFront(s) // reuse it first, while it is in the CPU cache
+	p.free[s.chunk.kind].PushFront(s) // reuse it first, while it is in the CPU cache
 	if p.closed && s.chunk.used == 0 {
 		p.unmap(s.chunk)
 	}
@@ -280,7 +284,7 @@ func (p *Pool) Park(s *Slab) {
 	s.parked = true
 	s.chunk.parked++
 	s.parkedAt = time.Now()
-	p.oldest.push(s)
+	p.oldest.Push(s)
 	p.parked += int64(len(s.mem))
 }
 
@@ -315,7 +319,7 @@ func (p *Pool) unpark(s *Slab) {
 	}
 	s.parked, s.skipped = false, false
 	s.chunk.parked--
-	p.oldest.remove(s)
+	p.oldest.Remove(s)
 	p.parked -= int64(len(s.mem))
 }
 
@@ -334,8 +338,8 @@ func (p *Pool) trim(now time.Time, idle time.Duration) {
 
 func (p *Pool) trimParked(now time.Time, idle time.Duration) {
 	var chunks []*chunk // moving one changes the list
-	for s := p.oldest.first(); s != nil && now.Sub(s.parkedAt) >= idle; {
-		next := s.next
+	for s := p.oldest.First; s != nil && now.Sub(s.parkedAt) >= idle; {
+		next := s.Next
 		if s.chunk.kind.cacheable() && now.Sub(s.parkedAt) < cacheTimeout {
 			chunks = append(chunks, s.chunk)
 		} else if s.evict() {
@@ -367,14 +371,14 @@ func (p *Pool) trimFree(now time.Time, idle time.Duration) {
 // unmapFree unmaps empty chunks, up to the given number of bytes.
 func (p *Pool) unmapFree(bytes int64) {
 	for k := range p.free {
-		for s := p.free[k].last(); s != nil && bytes >= ChunkSize; {
+		for s := p.free[k].Last; s != nil && bytes >= ChunkSize; {
 			if s.chunk.used != 0 {
-				s = s.prev
+				s = s.Prev
 				continue
 			}
 			p.unmap(s.chunk)
 			bytes -= ChunkSize
-			s = p.free[k].last()
+			s = p.free[k].Last
 		}
 	}
 }
@@ -384,7 +388,7 @@ func (p *Pool) Close() {
 	p.mu.Lock()
 	p.closed = true
 	p.cache.limit = 0
-	for s := p.oldest.first(); s != nil; s = p.oldest.first() {
+	for s := p.oldest.First; s != nil; s = p.oldest.First {
 		p.unpark(s)
 		p.dropLocked(s)
 	}

@@ -3,6 +3,8 @@ package slab
 import (
 	"sync/atomic"
 	"time"
+
+	"millrace/net/wait"
 )
 
 // Class is the size of a slab.
@@ -39,10 +41,10 @@ type Slab struct {
 	state atomic.Uint64
 
 	// Guarded by pool.mu. parked is set while the slab is in the pool's eviction list.
-	prev, next *Slab
-	parked     bool
-	skipped    bool // eviction has passed it, because its chunk could not move to the cache yet
-	parkedAt   time.Time
+	wait.Links[Slab]
+	parked   bool
+	skipped  bool // eviction has passed it, because its chunk could not move to the cache yet
+	parkedAt time.Time
 }
 
 // Bytes returns the slab's memory, which is valid while the caller holds a reference.
