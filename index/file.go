@@ -19,7 +19,9 @@ const minEntries = 2
 // the file that may be evicted.
 type file struct {
 	path  string
-	entry int // bytes per entry
+	base  int64 // offset of the segment
+	entry int   // bytes per entry
+	max   int   // entries that there is room for
 
 	count    atomic.Int64 // entries, stored and buffered; written by the appender
 	buffer   buffer
@@ -38,7 +40,8 @@ type file struct {
 
 // createInMemory starts an index without a file, with room for maxBytes of entries but at least two.
 func (x *file) createInMemory(maxBytes int) {
-	x.size, x.writable = max(maxBytes/x.entry, minEntries)*x.entry, true
+	x.max = max(maxBytes/x.entry, minEntries)
+	x.size, x.writable = x.max*x.entry, true
 	x.inMemory.Store(true)
 }
 
@@ -64,6 +67,27 @@ func (x *file) create(maxBytes int) error {
 	return nil
 }
 
+// access says what an existing index is opened for.
+type access struct {
+	truncate bool // remove a tail of zeros
+	// An appender gets room for maxBytes of entries, but at least for spare more entries than the index has.
+	appends         bool
+	maxBytes, spare int
+}
+
+// open checks and publishes the entries of an existing file.
+func (x *file) open(a access, check func(i int, e []byte) error) error {
+	f, err := os.OpenFile(x.path, os.O_RDWR, 0)
+	if err != nil {
+		return fmt.Errorf("open index: %w", err)
+	}
+	defer f.Close()
+	if err := x.scan(f, a.truncate, check); err != nil || !a.appends {
+		return err
+	}
+	return x.reserve(f, max(a.maxBytes/x.entry, x.Entries()+a.spare, minEntries)*x.entry)
+}
+
 // reserve preallocates size bytes and makes x writable. After an error the file has its old size.
 func (x *file) reserve(f *os.File, size int) error {
 	fi, err := f.Stat()
@@ -75,7 +99,7 @@ func (x *file) reserve(f *os.File, size int) error {
 		err = errors.Join(err, f.Truncate(fi.Size()))
 		return fmt.Errorf("allocate index %s, %d bytes: %w", x.path, size, err)
 	}
-	x.id, x.size, x.writable = idOf(fi), size, true
+	x.id, x.size, x.max, x.writable = idOf(fi), size, size/x.entry, true
 	return nil
 }
 
@@ -253,9 +277,6 @@ func (x *file) Err() error {
 	}
 	return nil
 }
-
-// Path returns the name of the index file.
-func (x *file) Path() string { return x.path }
 
 // Entries returns the number of entries.
 func (x *file) Entries() int { return int(x.count.Load()) }

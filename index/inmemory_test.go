@@ -42,8 +42,8 @@ func TestAnInMemoryIndexGetsItsFileWhenItIsSealed(t *testing.T) {
 	x.Release()
 	y.Release()
 	check()
-	wantNoFile(t, x.Path(), y.Path())
-	if err := os.WriteFile(x.Path(), []byte("the longer index of another segment"), 0o644); err != nil {
+	wantNoFile(t, x.path, y.path)
+	if err := os.WriteFile(x.path, []byte("the longer index of another segment"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	if err := errors.Join(x.Seal(), y.Seal()); err != nil {
@@ -53,11 +53,11 @@ func TestAnInMemoryIndexGetsItsFileWhenItIsSealed(t *testing.T) {
 	if err := errors.Join(x.Err(), y.Err(), x.Close(), y.Close()); err != nil {
 		t.Error(err)
 	}
-	x, err := OpenOffset(x.Path(), 10)
+	x, err := OpenOffset(x.path, 10)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if y, err = OpenTime(y.Path(), 10); err != nil {
+	if y, err = OpenTime(y.path, 10); err != nil {
 		t.Fatal(err)
 	}
 	defer x.Close()
@@ -70,7 +70,7 @@ func TestAnInMemoryIndexGetsItsFileWhenItIsSealed(t *testing.T) {
 
 func TestAnInMemoryIndexThatCannotBeWrittenKeepsItsEntriesAndIsWrittenLater(t *testing.T) {
 	x, _ := newInMemory(t)
-	if err := os.Mkdir(x.Path(), 0o755); err != nil {
+	if err := os.Mkdir(x.path, 0o755); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := x.Larger(1 << 14); err == nil {
@@ -82,13 +82,13 @@ func TestAnInMemoryIndexThatCannotBeWrittenKeepsItsEntriesAndIsWrittenLater(t *t
 	}
 	x.Release()
 	wantLookup(t, x, 20, 20, 200)
-	if err := os.Remove(x.Path()); err != nil {
+	if err := os.Remove(x.path); err != nil {
 		t.Fatal(err)
 	}
 	if err := x.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if again, err := OpenOffset(x.Path(), 10); err != nil || again.Entries() != 4 {
+	if again, err := OpenOffset(x.path, 10); err != nil || again.Entries() != 4 {
 		t.Errorf("%v, %v", again, err)
 	}
 }
@@ -101,5 +101,5 @@ func TestAForgottenIndexWritesNothing(t *testing.T) {
 		t.Error(err)
 	}
 	wantLookup(t, x, 12, 10, 0)
-	wantNoFile(t, x.Path(), y.Path())
+	wantNoFile(t, x.path, y.path)
 }

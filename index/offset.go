@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"os"
 	"sync/atomic"
 )
 
@@ -16,8 +15,6 @@ const offsetEntry = 8
 // One goroutine at a time may call Append, Truncate, Seal and Close. Any goroutine may call the other methods.
 type Offset struct {
 	file
-	base int64
-	max  int // entries
 	// last is the last entry: the relative offset in the upper half and the position in the lower. With it, lookups at
 	// the end of the segment need no map.
 	last atomic.Uint64
@@ -26,20 +23,18 @@ type Offset struct {
 // CreateOffset creates an empty, writable index and preallocates its file for maxBytes/8 entries, but at least two. It
 // replaces any file at path.
 func CreateOffset(path string, baseOffset int64, maxBytes int) (*Offset, error) {
-	x := &Offset{file: file{path: path, entry: offsetEntry}, base: baseOffset}
+	x := &Offset{file: file{path: path, entry: offsetEntry, base: baseOffset}}
 	if err := x.create(maxBytes); err != nil {
 		return nil, err
 	}
-	x.max = x.size / offsetEntry
 	return x, nil
 }
 
 // NewOffset returns an empty, writable index with room for maxBytes/8 entries, but at least two. The index has no file
 // until it is sealed or enlarged; that replaces any file at path. NewOffset makes no system call.
 func NewOffset(path string, baseOffset int64, maxBytes int) *Offset {
-	x := &Offset{file: file{path: path, entry: offsetEntry}, base: baseOffset}
+	x := &Offset{file: file{path: path, entry: offsetEntry, base: baseOffset}}
 	x.createInMemory(maxBytes)
-	x.max = x.size / offsetEntry
 	return x
 }
 
@@ -47,47 +42,19 @@ func NewOffset(path string, baseOffset int64, maxBytes int) *Offset {
 // the size is a multiple of 8 and offsets and positions rise strictly. It truncates a tail of zeros, which a crash can
 // leave. Nothing stays open or mapped until the first lookup.
 func OpenOffset(path string, baseOffset int64) (*Offset, error) {
-	return openOffset(path, baseOffset, true)
+	return openOffset(path, baseOffset, access{truncate: true})
 }
 
 // ViewOffset is OpenOffset for a segment that may be appended to concurrently. It keeps a tail of zeros, which may be
 // the appender's preallocation.
 func ViewOffset(path string, baseOffset int64) (*Offset, error) {
-	return openOffset(path, baseOffset, false)
-}
-
-func openOffset(path string, baseOffset int64, truncate bool) (*Offset, error) {
-	x := &Offset{file: file{path: path, entry: offsetEntry}, base: baseOffset}
-	f, err := os.OpenFile(path, os.O_RDWR, 0)
-	if err != nil {
-		return nil, fmt.Errorf("open index: %w", err)
-	}
-	defer f.Close()
-	if err := x.load(f, truncate); err != nil {
-		return nil, err
-	}
-	x.max = x.Entries()
-	return x, nil
+	return openOffset(path, baseOffset, access{})
 }
 
 // ReopenOffset opens an existing index for appending. It checks the entries as OpenOffset does, and preallocates the
 // file up to maxBytes.
 func ReopenOffset(path string, baseOffset int64, maxBytes int) (*Offset, error) {
-	x := &Offset{file: file{path: path, entry: offsetEntry}, base: baseOffset}
-	f, err := os.OpenFile(path, os.O_RDWR, 0)
-	if err != nil {
-		return nil, fmt.Errorf("open index: %w", err)
-	}
-	defer f.Close()
-	if err := x.load(f, false); err != nil {
-		return nil, err
-	}
-	size := max(maxBytes/offsetEntry, x.Entries(), minEntries) * offsetEntry
-	if err := x.reserve(f, size); err != nil {
-		return nil, err
-	}
-	x.max = size / offsetEntry
-	return x, nil
+	return openOffset(path, baseOffset, access{appends: true, maxBytes: maxBytes})
 }
 
 // Larger returns the same index with room for maxBytes/8 entries. Lookups in x still work, but the caller must not
@@ -99,8 +66,8 @@ func (x *Offset) Larger(maxBytes int) (*Offset, error) {
 	return ReopenOffset(x.path, x.base, maxBytes)
 }
 
-// load checks and publishes the entries of f. If truncate is set it removes a tail of zeros.
-func (x *Offset) load(f *os.File, truncate bool) error {
+func openOffset(path string, baseOffset int64, a access) (*Offset, error) {
+	x := &Offset{file: file{path: path, entry: offsetEntry, base: baseOffset}}
 	var last uint64
 	check := func(i int, e []byte) error {
 		v := binary.BigEndian.Uint64(e)
@@ -114,11 +81,11 @@ func (x *Offset) load(f *os.File, truncate bool) error {
 		last = v
 		return nil
 	}
-	if err := x.scan(f, truncate, check); err != nil {
-		return err
+	if err := x.open(a, check); err != nil {
+		return nil, err
 	}
 	x.last.Store(last)
-	return nil
+	return x, nil
 }
 
 // Append adds an entry for the batch that ends with offset and starts at pos. Kafka pairs the same two values, and
@@ -168,15 +135,7 @@ func (x *Offset) TryLookup(offset int64, block bool) (entryOffset int64, pos uin
 	if last := x.last.Load(); uint64(rel) >= last>>32 {
 		return x.base + int64(last>>32), uint32(last), true
 	}
-	e, _, err := x.floor(block, func(e entryBytes) bool { return int64(e.relativeOffset()) <= rel })
-	if errors.Is(err, errNotResident) {
-		return 0, 0, false
-	}
-	if err != nil {
-		x.fail(fmt.Errorf("look up %s: %w", x.path, err))
-		return x.base, 0, true
-	}
-	return x.base + int64(e.relativeOffset()), e.position(), true
+	return x.lastWhere(block, func(e entryBytes) bool { return int64(e.relativeOffset()) <= rel })
 }
 
 // LookupPosition returns the last entry whose position is at most pos. Otherwise it is like Lookup.
@@ -187,7 +146,12 @@ func (x *Offset) LookupPosition(pos uint32) (entryOffset int64, at uint32) {
 
 // TryLookupPosition is to LookupPosition what TryLookup is to Lookup.
 func (x *Offset) TryLookupPosition(pos uint32, block bool) (entryOffset int64, at uint32, ok bool) {
-	e, _, err := x.floor(block, func(e entryBytes) bool { return e.position() <= pos })
+	return x.lastWhere(block, func(e entryBytes) bool { return e.position() <= pos })
+}
+
+// lastWhere is TryLookup for the last entry for which before is true.
+func (x *Offset) lastWhere(block bool, before func(entryBytes) bool) (entryOffset int64, pos uint32, ok bool) {
+	e, _, err := x.floor(block, before)
 	if errors.Is(err, errNotResident) {
 		return 0, 0, false
 	}
@@ -201,15 +165,6 @@ func (x *Offset) TryLookupPosition(pos uint32, block bool) (entryOffset int64, a
 // relativeOffset and position decode an entry of an offset index.
 func (e entryBytes) relativeOffset() uint32 { return binary.BigEndian.Uint32(e[:]) }
 func (e entryBytes) position() uint32       { return binary.BigEndian.Uint32(e[4:]) }
-
-// Last returns the last entry. If there is none it returns (base offset, 0) and false.
-func (x *Offset) Last() (offset int64, pos uint32, ok bool) {
-	if x.count.Load() == 0 {
-		return x.base, 0, false
-	}
-	v := x.last.Load()
-	return x.base + int64(v>>32), uint32(v), true
-}
 
 // Full reports whether the index has no room for another entry.
 func (x *Offset) Full() bool { return int(x.count.Load()) >= x.max }

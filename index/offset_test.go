@@ -40,7 +40,7 @@ func mustFlush(t testing.TB, x *Offset) {
 func TestOnlyFlushWritesToTheFile(t *testing.T) {
 	x := newOffset(t, 0, 1024)
 	entriesInFile := func() int {
-		y, err := ViewOffset(x.Path(), 0)
+		y, err := ViewOffset(x.path, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -102,11 +102,11 @@ func TestTryLookupTakesOnlyWhatIsInMemory(t *testing.T) {
 	for i := 1; !x.Full(); i++ {
 		mustAppend(t, x, int64(i)*10, uint32(i))
 	}
-	last, _, _ := x.Last()
+	last, _ := x.Lookup(math.MaxInt64)
 	if err := x.Seal(); err != nil {
 		t.Fatal(err)
 	}
-	dropPages(t, x.Path())
+	dropPages(t, x.path)
 	if _, _, ok := x.TryLookup(15, false); ok {
 		t.Error("looked up without a map")
 	}
@@ -115,7 +115,7 @@ func TestTryLookupTakesOnlyWhatIsInMemory(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.release()
-	if _, _, ok := x.TryLookup(15, false); ok && !inMemory(t, x.Path()) {
+	if _, _, ok := x.TryLookup(15, false); ok && !inMemory(t, x.path) {
 		t.Error("looked at a page that is not in memory")
 	}
 	for offset := int64(15); offset < last; offset += last / 64 {
@@ -154,7 +154,7 @@ func TestFileHasKafkasBytes(t *testing.T) {
 	if err := x.Seal(); err != nil {
 		t.Fatal(err)
 	}
-	got, _ := os.ReadFile(x.Path())
+	got, _ := os.ReadFile(x.path)
 	want := "\x00\x00\x00\x01\x00\x00\x01\x02\x00\x03\x04\x05\x00\x00\x06\x07"
 	if string(got) != want {
 		t.Errorf("file is %x, want %x", got, want)
@@ -200,14 +200,12 @@ func TestTruncateDropsEntries(t *testing.T) {
 		mustAppend(t, x, i*10, uint32(i))
 	}
 	x.Truncate(50)
-	if o, p, ok := x.Last(); o != 40 || p != 4 || !ok {
-		t.Errorf("Last = %d, %d, %v", o, p, ok)
-	}
+	wantLookup(t, x, math.MaxInt64, 40, 4)
 	mustAppend(t, x, 45, 5)
 	x.Truncate(1000)
 	wantLookup(t, x, 99, 45, 5)
 	x.Truncate(0)
-	if _, _, ok := x.Last(); ok || x.Entries() != 0 {
+	if _, pos := x.Lookup(math.MaxInt64); pos != 0 || x.Entries() != 0 {
 		t.Error("not empty")
 	}
 	mustAppend(t, x, 3, 1)
@@ -266,7 +264,7 @@ func TestAReopenedIndexAppendsAfterItsLastEntry(t *testing.T) {
 	if err := x.Close(); err != nil {
 		t.Fatal(err)
 	}
-	y, err := ReopenOffset(x.Path(), 7, 64)
+	y, err := ReopenOffset(x.path, 7, 64)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -274,7 +272,7 @@ func TestAReopenedIndexAppendsAfterItsLastEntry(t *testing.T) {
 	mustAppend(t, y, 9, 2)
 	wantLookup(t, y, 8, 8, 1)
 	wantLookup(t, y, 9, 9, 2)
-	if fi, _ := os.Stat(x.Path()); fi.Size() != 64 {
+	if fi, _ := os.Stat(x.path); fi.Size() != 64 {
 		t.Errorf("file of %d bytes", fi.Size())
 	}
 }
@@ -287,7 +285,7 @@ func TestAMemoryFaultInATruncatedFileIsAnError(t *testing.T) {
 	}
 	mustFlush(t, x)
 	wantLookup(t, x, 5000, 5000, 5000)
-	if err := os.Truncate(x.Path(), 0); err != nil {
+	if err := os.Truncate(x.path, 0); err != nil {
 		t.Fatal(err)
 	}
 	wantLookup(t, x, 5000, 0, 0)
@@ -303,10 +301,10 @@ func TestAMemoryFaultInATruncatedFileIsAnError(t *testing.T) {
 func TestFileWithAnotherInodeIsLeftAlone(t *testing.T) {
 	x := newOffset(t, 0, 64)
 	mustAppend(t, x, 1, 1)
-	if err := os.Rename(x.Path(), x.Path()+".aside"); err != nil {
+	if err := os.Rename(x.path, x.path+".aside"); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(x.Path(), []byte("somebody else's"), 0o644); err != nil {
+	if err := os.WriteFile(x.path, []byte("somebody else's"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	x.Release()
@@ -317,7 +315,7 @@ func TestFileWithAnotherInodeIsLeftAlone(t *testing.T) {
 	if err := x.Close(); err != nil {
 		t.Errorf("Close: %v", err)
 	}
-	if b, _ := os.ReadFile(x.Path()); string(b) != "somebody else's" {
+	if b, _ := os.ReadFile(x.path); string(b) != "somebody else's" {
 		t.Errorf("file is %q", b)
 	}
 }
@@ -335,7 +333,7 @@ func TestOffsetMatchesModel(t *testing.T) {
 		x := NewOffset(filepath.Join(dir, "x.index"), base, 256)
 		var err error
 		if rapid.Bool().Draw(t, "with a file") {
-			if x, err = CreateOffset(x.Path(), base, 256); err != nil {
+			if x, err = CreateOffset(x.path, base, 256); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -386,7 +384,7 @@ func TestOffsetMatchesModel(t *testing.T) {
 				if err := x.Close(); err != nil {
 					t.Fatal(err)
 				}
-				if x, err = ReopenOffset(x.Path(), base, 256); err != nil {
+				if x, err = ReopenOffset(x.path, base, 256); err != nil {
 					t.Fatal(err)
 				}
 			},

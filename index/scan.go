@@ -1,6 +1,7 @@
 package index
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"os"
@@ -24,6 +25,7 @@ func (x *file) scan(f *os.File, truncate bool, check func(i int, e []byte) error
 	}
 	buf := scanBuffers.Get().(*[]byte)
 	defer scanBuffers.Put(buf)
+	var zero entryBytes
 	n, end := 0, false
 	for at := int64(0); at < fi.Size(); {
 		b := (*buf)[:min(scanBytes, fi.Size()-at)]
@@ -34,9 +36,8 @@ func (x *file) scan(f *os.File, truncate bool, check func(i int, e []byte) error
 			return fmt.Errorf("read index %s at %d: %w", x.path, at, err)
 		}
 		for e := b; len(e) > 0; e = e[x.entry:] {
-			zero := isZero(e[:x.entry])
 			switch {
-			case zero:
+			case bytes.Equal(e[:x.entry], zero[:x.entry]):
 				end = true
 			case end:
 				return corrupt(x.path, "entry %d is zero but a later entry is not", n)
@@ -54,17 +55,8 @@ func (x *file) scan(f *os.File, truncate bool, check func(i int, e []byte) error
 			return fmt.Errorf("truncate index: %w", err)
 		}
 	}
-	x.id, x.size = idOf(fi), n*x.entry
+	x.id, x.size, x.max = idOf(fi), n*x.entry, n
 	x.buffer.stored = x.size
 	x.count.Store(int64(n))
 	return nil
-}
-
-func isZero(b []byte) bool {
-	for _, c := range b {
-		if c != 0 {
-			return false
-		}
-	}
-	return true
 }

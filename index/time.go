@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
-	"os"
 	"sync/atomic"
 )
 
@@ -16,8 +15,6 @@ const timeEntry = 12
 // One goroutine at a time may call Append, Truncate, Seal and Close. Any goroutine may call the other methods.
 type Time struct {
 	file
-	base int64
-	max  int // entries
 	// version is odd while Truncate changes entries. Readers then retry, because an entry cannot be loaded atomically.
 	version  atomic.Int64
 	lastTs   atomic.Int64
@@ -31,7 +28,6 @@ func CreateTime(path string, baseOffset int64, maxBytes int) (*Time, error) {
 	if err := x.create(maxBytes); err != nil {
 		return nil, err
 	}
-	x.max = x.size / timeEntry
 	return x, nil
 }
 
@@ -40,50 +36,25 @@ func CreateTime(path string, baseOffset int64, maxBytes int) (*Time, error) {
 func NewTime(path string, baseOffset int64, maxBytes int) *Time {
 	x := newTime(path, baseOffset)
 	x.createInMemory(maxBytes)
-	x.max = x.size / timeEntry
 	return x
 }
 
 // OpenTime opens the index of a sealed segment read-only. It returns ErrCorrupt unless the size is a multiple of 12,
 // timestamps rise strictly and offsets do not fall. It truncates a tail of zeros.
-func OpenTime(path string, baseOffset int64) (*Time, error) { return openTime(path, baseOffset, true) }
+func OpenTime(path string, baseOffset int64) (*Time, error) {
+	return openTime(path, baseOffset, access{truncate: true})
+}
 
 // ViewTime is OpenTime for a segment that may be appended to concurrently. It keeps a tail of zeros, which may be the
 // appender's preallocation.
-func ViewTime(path string, baseOffset int64) (*Time, error) { return openTime(path, baseOffset, false) }
-
-func openTime(path string, baseOffset int64, truncate bool) (*Time, error) {
-	x := newTime(path, baseOffset)
-	f, err := os.OpenFile(path, os.O_RDWR, 0)
-	if err != nil {
-		return nil, fmt.Errorf("open index: %w", err)
-	}
-	defer f.Close()
-	if err := x.load(f, truncate); err != nil {
-		return nil, err
-	}
-	x.max = x.Entries()
-	return x, nil
+func ViewTime(path string, baseOffset int64) (*Time, error) {
+	return openTime(path, baseOffset, access{})
 }
 
 // ReopenTime opens an existing index for appending. It checks the entries as OpenTime does, and preallocates the file
 // up to maxBytes. It always leaves room for two more entries, because every close of the segment adds one.
 func ReopenTime(path string, baseOffset int64, maxBytes int) (*Time, error) {
-	x := newTime(path, baseOffset)
-	f, err := os.OpenFile(path, os.O_RDWR, 0)
-	if err != nil {
-		return nil, fmt.Errorf("open index: %w", err)
-	}
-	defer f.Close()
-	if err := x.load(f, false); err != nil {
-		return nil, err
-	}
-	size := max(maxBytes/timeEntry, x.Entries()+minEntries) * timeEntry
-	if err := x.reserve(f, size); err != nil {
-		return nil, err
-	}
-	x.max = size / timeEntry
-	return x, nil
+	return openTime(path, baseOffset, access{appends: true, maxBytes: maxBytes, spare: minEntries})
 }
 
 // Larger returns the same index with room for maxBytes/12 entries. Lookups in x still work, but the caller must not
@@ -96,13 +67,14 @@ func (x *Time) Larger(maxBytes int) (*Time, error) {
 }
 
 func newTime(path string, base int64) *Time {
-	x := &Time{file: file{path: path, entry: timeEntry}, base: base}
+	x := &Time{file: file{path: path, entry: timeEntry, base: base}}
 	x.lastTs.Store(-1)
 	x.lastOffs.Store(base)
 	return x
 }
 
-func (x *Time) load(f *os.File, truncate bool) error {
+func openTime(path string, baseOffset int64, a access) (*Time, error) {
+	x := newTime(path, baseOffset)
 	lastTs, lastRel := int64(-1), uint32(0)
 	check := func(i int, e []byte) error {
 		ts, rel := decodeTime(e)
@@ -113,12 +85,12 @@ func (x *Time) load(f *os.File, truncate bool) error {
 		lastTs, lastRel = ts, rel
 		return nil
 	}
-	if err := x.scan(f, truncate, check); err != nil {
-		return err
+	if err := x.open(a, check); err != nil {
+		return nil, err
 	}
 	x.lastTs.Store(lastTs)
 	x.lastOffs.Store(x.base + int64(lastRel))
-	return nil
+	return x, nil
 }
 
 func decodeTime(e []byte) (ts int64, rel uint32) {

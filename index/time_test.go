@@ -47,11 +47,11 @@ func TestTimeLookup(t *testing.T) {
 		t.Fatal(err)
 	}
 	check()
-	b, _ := os.ReadFile(x.Path())
+	b, _ := os.ReadFile(x.path)
 	if want := "\x00\x00\x00\x00\x00\x00\x03\xe8\x00\x00\x00\x01"; len(b) != 48 || string(b[:12]) != want {
 		t.Errorf("file is %x", b)
 	}
-	y, err := OpenTime(x.Path(), 100)
+	y, err := OpenTime(x.path, 100)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -166,13 +166,13 @@ func TestAnIndexThatFoundNoSpaceCanBeOpened(t *testing.T) {
 		return unix.ENOSPC
 	}
 	defer func() { fallocate = unix.Fallocate }()
-	if _, err := ReopenTime(x.Path(), 0, 12_000); !errors.Is(err, unix.ENOSPC) {
+	if _, err := ReopenTime(x.path, 0, 12_000); !errors.Is(err, unix.ENOSPC) {
 		t.Errorf("enlarged on a full disk: %v", err)
 	}
 	if err := errors.Join(x.Append(6, 2), x.Flush()); err != nil {
 		t.Errorf("append to the old one: %v", err)
 	}
-	y, err := ViewTime(x.Path(), 0)
+	y, err := ViewTime(x.path, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"math"
 	"os"
 	"path/filepath"
 	"testing"
@@ -26,7 +27,7 @@ func TestAStartNeedsNothingBelowTheRecoveryPoint(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer scan.Close()
-	_, at, _ := seg.indexes.Load().offsets.Last()
+	_, at := seg.indexes.Load().offsets.Lookup(math.MaxInt64)
 	read := 0
 	scan.Pread = func(fd int, b []byte, off int64) (int, error) {
 		if off+int64(len(b)) <= int64(at)-int64(at)%blockSize {
