@@ -111,3 +111,6 @@ func TestXerialFraming(t *testing.T) {
 		}
 	}
 }
+
+// xerialBlock is the uncompressed block size of snappy-java.
+const xerialBlock = 32 << 10

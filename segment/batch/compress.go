@@ -7,16 +7,13 @@ import (
 	"sync"
 
 	"github.com/klauspost/compress/gzip"
-	"github.com/klauspost/compress/snappy"
+	"github.com/klauspost/compress/snappy/xerial"
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 )
 
 // DefaultLevel selects the default of Kafka's compression.*.level config for the codec: gzip -1, lz4 9, zstd 3.
 const DefaultLevel = -1 << 31
-
-// xerialBlock is the uncompressed block size of snappy-java.
-const xerialBlock = 32 << 10
 
 // Recompress appends b to dst with its records in another codec, and returns the new batch. level has the meaning of
 // the codec's compression.*.level config. The other header fields are kept and the CRC is recomputed. Recompress fails
@@ -99,17 +96,7 @@ func appendGzip(dst []byte, level int, src []byte) ([]byte, error) {
 // appendSnappy writes xerial framing with 32 KiB blocks, as Java producers do. The Java consumer also reads raw blocks,
 // but some clients read only this framing.
 func appendSnappy(dst, src []byte) []byte {
-	dst = append(dst, xerialHeader...)
-	for len(src) > 0 {
-		block := src[:min(xerialBlock, len(src))]
-		src = src[len(block):]
-		at := len(dst)
-		dst = append(dst, make([]byte, 4+snappy.MaxEncodedLen(len(block)))...)
-		enc := snappy.Encode(dst[at+4:], block)
-		binary.BigEndian.PutUint32(dst[at:], uint32(len(enc)))
-		dst = dst[:at+4+len(enc)]
-	}
-	return dst
+	return xerial.EncodeBetter(append(dst, xerialHeader...), src) // the library adds the header only to an empty dst
 }
 
 var lz4Writers = sync.Pool{New: func() any { return lz4.NewWriter(nil) }}
@@ -117,7 +104,7 @@ var lz4Writers = sync.Pool{New: func() any { return lz4.NewWriter(nil) }}
 // lz4Level maps Kafka's levels, 1 to 17, to the library's, which end at 9. For its default, 9, Kafka uses the fast
 // compressor instead of the high-compression one (Lz4BlockOutputStream).
 func lz4Level(level int) lz4.CompressionLevel {
-	if level <= 1 || level == 9 {
+	if level <= 1 || level == 9 { // including DefaultLevel
 		return lz4.Fast
 	}
 	return lz4.CompressionLevel(1 << (8 + min(level, 9)))
@@ -126,9 +113,6 @@ func lz4Level(level int) lz4.CompressionLevel {
 // appendLZ4 writes a frame as Java producers do: independent blocks of 64 KiB (the
 // Java consumer refuses dependent ones), no checksums.
 func appendLZ4(dst []byte, level int, src []byte) ([]byte, error) {
-	if level == DefaultLevel {
-		level = 9
-	}
 	out := bytes.NewBuffer(dst)
 	w := lz4Writers.Get().(*lz4.Writer)
 	defer lz4Writers.Put(w)

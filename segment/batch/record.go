@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"math"
+	"math/bits"
 )
 
 // Record is a view of one record in the uncompressed bytes of a batch.
@@ -63,12 +64,11 @@ func readRecord(b []byte) (r Record, size int, err error) {
 func (r *Record) Headers(dst []Header) ([]Header, error) {
 	b := r.RawHeaders
 	for i := int32(0); i < r.HeaderCount; i++ {
-		var h Header
-		var ok bool
-		if h, b, ok = readHeader(b); !ok {
+		key, value, rest, ok := readHeader(b)
+		if !ok {
 			return dst, fmt.Errorf("%w: malformed header %d", ErrInvalidRecord, i)
 		}
-		dst = append(dst, h)
+		dst, b = append(dst, Header{string(key), value}), rest
 	}
 	if len(b) != 0 {
 		return dst, fmt.Errorf("%w: %d bytes after the headers", ErrInvalidRecord, len(b))
@@ -90,29 +90,20 @@ func (r *Record) AllHeaders() iter.Seq2[[]byte, []byte] {
 	}
 }
 
-func readHeader(b []byte) (h Header, rest []byte, ok bool) {
-	key, b, ok := nullableBytes(b)
-	if !ok || key == nil {
-		return h, nil, false
-	}
-	h.Key = string(key)
-	h.Value, b, ok = nullableBytes(b)
-	return h, b, ok
+// readHeader decodes the first header of b, whose key must not be null.
+func readHeader(b []byte) (key, value, rest []byte, ok bool) {
+	key, rest, _ = nullableBytes(b)
+	value, rest, ok = nullableBytes(rest)
+	return key, value, rest, ok && key != nil
 }
 
 // validateHeaders reports whether the headers are well-formed. Unlike Headers, it does not allocate.
 func (r *Record) validateHeaders() bool {
-	b := r.RawHeaders
-	for i := int32(0); i < r.HeaderCount; i++ {
-		key, rest, ok := nullableBytes(b)
-		if !ok || key == nil {
-			return false
-		}
-		if _, b, ok = nullableBytes(rest); !ok {
-			return false
-		}
+	b, ok := r.RawHeaders, true
+	for i := int32(0); i < r.HeaderCount && ok; i++ {
+		_, _, b, ok = readHeader(b)
 	}
-	return len(b) == 0
+	return ok && len(b) == 0
 }
 
 // nullableBytes decodes a length-prefixed field from the start of b. A length of -1 means null, and other negative
@@ -198,9 +189,5 @@ func nullableSize(field []byte) int {
 
 func varintSize(v int64) int {
 	u := uint64(v)<<1 ^ uint64(v>>63)
-	n := 1
-	for ; u >= 0x80; u >>= 7 {
-		n++
-	}
-	return n
+	return (bits.Len64(u|1) + 6) / 7
 }

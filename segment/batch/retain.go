@@ -53,9 +53,7 @@ func Retain(dst []byte, b Batch, o RetainOptions) (out Batch, kept int32, err er
 	if horizon {
 		moved := getBuffer()
 		defer putBuffer(moved)
-		if *moved, err = rebase(*moved, *rest, base-o.HorizonMs); err != nil {
-			return nil, 0, err
-		}
+		*moved = rebase(*moved, *rest, base-o.HorizonMs)
 		rest, base = moved, o.HorizonMs
 	}
 	start := len(dst)
@@ -108,26 +106,20 @@ func (r *retention) walk(dst, records []byte, keep func(*Record) bool) ([]byte, 
 	return dst, nil
 }
 
-// rebase appends records to dst, adding diff to each timestamp delta.
-func rebase(dst, records []byte, diff int64) ([]byte, error) {
+// rebase appends records that readRecord has accepted to dst, adding diff to each timestamp delta.
+func rebase(dst, records []byte, diff int64) []byte {
 	for len(records) > 0 {
 		length, n := varint32(records)
-		if n <= 0 || length < minRecordSize-1 || int(length) > len(records)-n {
-			return nil, fmt.Errorf("%w: invalid record length %d with %d bytes left", ErrInvalidRecord, length, len(records))
-		}
 		body := records[n : n+int(length)]
 		records = records[n+int(length):]
 		delta, k := binary.Varint(body[1:])
-		if k <= 0 {
-			return nil, fmt.Errorf("%w: malformed timestamp delta", ErrInvalidRecord)
-		}
 		after := body[1+k:]
 		dst = binary.AppendVarint(dst, int64(1+varintSize(delta+diff)+len(after)))
 		dst = append(dst, body[0])
 		dst = binary.AppendVarint(dst, delta+diff)
 		dst = append(dst, after...)
 	}
-	return dst, nil
+	return dst
 }
 
 // AppendSubset appends to dst an uncompressed batch for a consumer, with the offset range, timestamps and producer of b.

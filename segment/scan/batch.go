@@ -8,9 +8,6 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// crcStart is the position in a batch of the first byte that its CRC covers.
-const crcStart = 21
-
 // BatchAt returns the batch at pos, or nil if there is none. A batch must have magic 2, lie within the file, and have a
 // base offset and leader epoch of at least minOffset and minEpoch. If check is set, its CRC must match too and the
 // result is the whole batch; otherwise the result is only the header.
@@ -39,7 +36,7 @@ func (s *Scanner) BatchAt(pos, minOffset int64, minEpoch int32, check bool) (bat
 		return nil, err
 	}
 	b = batch.Batch(whole)
-	if crc32.Checksum(b[crcStart:], castagnoli) != b.CRC() {
+	if crc32.Checksum(b[batch.CRCStart:], castagnoli) != b.CRC() {
 		return nil, nil
 	}
 	return b, nil
@@ -51,7 +48,7 @@ func (s *Scanner) CheckCRC(pos, size int64) (bool, error) {
 	if err != nil || len(h) < batch.HeaderSize {
 		return false, err
 	}
-	return s.matchesCRC(pos+crcStart, pos+size, castagnoli, batch.Batch(h).CRC())
+	return s.matchesCRC(pos+batch.CRCStart, pos+size, castagnoli, batch.Batch(h).CRC())
 }
 
 func (s *Scanner) matchesCRC(from, to int64, table *crc32.Table, want uint32) (bool, error) {

@@ -85,8 +85,8 @@ func diagnoseContent(b batch.Batch, pos int64) (cause Cause, next int64) {
 	if bits.OnesCount32(stored^computed) == 1 {
 		return FlippedBit, b.NextOffset()
 	}
-	for i, mask := range batch.CRCCorrections(len(b)-crcStart, computed, stored) {
-		at := crcStart + i
+	for i, mask := range batch.CRCCorrections(len(b)-batch.CRCStart, computed, stored) {
+		at := batch.CRCStart + i
 		sectorEnd := min(at+int(sectorBytes-(pos+int64(at))%sectorBytes), len(b))
 		if bits.OnesCount8(mask) == 1 && !AllZero(b[at:sectorEnd]) { // otherwise a write may have ended there
 			b[at] ^= mask
