@@ -29,7 +29,10 @@ func (d *Dir) chooseIO() error {
 
 // flushAll makes n files or logs durable: by calling each for every one, or by syncAll if there are many.
 func (d *Dir) flushAll(n int, each func(i int) error) error {
-	return vfs.SyncMany(d.disk, n, each, d.syncAll)
+	if vfs.PreferSyncfs(d.disk, n) {
+		return d.syncAll()
+	}
+	return vfs.Parallel(n, each)
 }
 
 // syncAll calls syncfs. The kernel reports a failure only once, so the failure takes the log dir offline before the

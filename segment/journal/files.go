@@ -2,21 +2,12 @@ package journal
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
-)
 
-// Files is the part of the file system that the journal changes. vfs.FS implements it.
-type Files interface {
-	Open(path string, flags int) (fd int, err error)
-	WriteAt(fd int, b []byte, off int64) error
-	Fallocate(fd int, off, size int64) error
-	Truncate(fd int, size int64) error
-	Fsync(fd int) error
-	Remove(path string) error
-}
+	"millrace/segment/vfs"
+)
 
 // File is one journal file.
 type File struct {
@@ -42,7 +33,7 @@ func (j *Journal) create(path string, size int64) (*File, error) {
 		err = j.disk.Fsync(fd)
 	}
 	if err == nil {
-		err = syncDir(j.disk, filepath.Dir(path))
+		err = vfs.SyncDir(j.disk, filepath.Dir(path))
 	}
 	if err != nil {
 		unix.Close(fd)
@@ -68,13 +59,4 @@ func (j *Journal) invalidate(fd int) error {
 		return err
 	}
 	return j.disk.Fsync(fd)
-}
-
-func syncDir(disk Files, path string) error {
-	d, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	return disk.Fsync(int(d.Fd()))
 }

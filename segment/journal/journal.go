@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/segment/vfs"
 )
 
 const (
@@ -24,7 +26,7 @@ const (
 
 // Journal is the set of files that commit groups are written to.
 type Journal struct {
-	disk            Files
+	disk            vfs.FS
 	dir             string
 	maxFileBytes    int64
 	maxFiles        int
@@ -65,7 +67,7 @@ type Place struct {
 // New returns a journal in dir, which must exist and be empty. The journal grows to maxFiles files (at least MinFiles)
 // of up to maxFileBytes (a multiple of Block). direct selects O_DIRECT. remove must delete a file gradually in the
 // background, because freeing 64 MiB at once delays commits by 60 ms.
-func New(disk Files, dir string, maxFileBytes int64, maxFiles int, direct bool, remove func(path string)) *Journal {
+func New(disk vfs.FS, dir string, maxFileBytes int64, maxFiles int, direct bool, remove func(path string)) *Journal {
 	j := &Journal{disk: disk, dir: dir, maxFileBytes: maxFileBytes, maxFiles: maxFiles, scheduleRemoval: remove}
 	j.changed.L = &j.mu
 	if direct {

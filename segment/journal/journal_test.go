@@ -16,21 +16,14 @@ import (
 
 	"millrace/net/runtest"
 	"millrace/segment/journal"
+	"millrace/segment/vfs"
 )
 
 // files is a plain file system.
-type files struct{}
+type files struct{ vfs.OS }
 
 func (files) Open(path string, flags int) (int, error) {
 	return unix.Open(path, flags&^unix.O_DIRECT, 0o644) // tests write from any memory
-}
-func (files) Fallocate(fd int, off, size int64) error { return unix.Fallocate(fd, 0, off, size) }
-func (files) Truncate(fd int, size int64) error       { return unix.Ftruncate(fd, size) }
-func (files) Fsync(fd int) error                      { return unix.Fsync(fd) }
-func (files) Remove(path string) error                { return os.Remove(path) }
-func (files) WriteAt(fd int, b []byte, off int64) (err error) {
-	_, err = unix.Pwrite(fd, b, off)
-	return err
 }
 
 // tester writes groups to a journal in a directory of its own.

@@ -16,6 +16,8 @@ import (
 	"sync"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/segment/vfs"
 )
 
 var errEntry = errors.New("invalid journal entry")
@@ -297,7 +299,7 @@ func (f *scannedFile) parse() {
 
 // Discard durably removes all journal files in dir. It goes from the oldest to the newest, because after a crash Scan
 // would take a gap between the remaining files for corruption.
-func Discard(disk Files, dir string) error {
+func Discard(disk vfs.FS, dir string) error {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0 {
 		return nil
@@ -317,7 +319,7 @@ func Discard(disk Files, dir string) error {
 				return err
 			}
 		}
-		if err := syncDir(disk, dir); err != nil {
+		if err := vfs.SyncDir(disk, dir); err != nil {
 			return err
 		}
 	}

@@ -49,11 +49,8 @@ type Engine interface {
 	Close()
 }
 
-// Probe returns the reason why this process cannot use io_uring, or nil if it can.
-func Probe() error { return probeRing() }
-
 // UsesRing reports whether New returns the io_uring engine for kind. That engine needs no thread per operation.
-func UsesRing(kind string) bool { return kind == "ring" || kind != "pwritev2" && probeRing() == nil }
+func UsesRing(kind string) bool { return kind == "ring" || kind != "pwritev2" && Probe() == nil }
 
 // New returns an engine of the given kind ("auto", "ring" or "pwritev2") and the reason for the choice. "auto" probes
 // io_uring and falls back to pwritev2. The engine is not started.
@@ -65,13 +62,13 @@ func New(kind string, depth, lock int) (e Engine, why string, err error) {
 	case "pwritev2":
 		return newPwrite(depth), "configured", nil
 	case "ring":
-		if err := probeRing(); err != nil {
+		if err := Probe(); err != nil {
 			return nil, "", fmt.Errorf("I/O engine ring: %w", err)
 		}
 		e, err = newRing(depth, lock)
 		return e, "configured", err
 	case "auto", "":
-		if err := probeRing(); err != nil {
+		if err := Probe(); err != nil {
 			return newPwrite(depth), err.Error(), nil
 		}
 		e, err = newRing(depth, lock)

@@ -6,6 +6,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/net/wait"
 )
 
 // pwrite is the engine that calls pwritev2. It has one goroutine for each operation that may be in flight.
@@ -61,12 +63,7 @@ func (p *pwrite) Wait(done []*Op) ([]*Op, error) {
 	}
 }
 
-func (p *pwrite) Wake() {
-	select {
-	case p.wake <- struct{}{}:
-	default:
-	}
-}
+func (p *pwrite) Wake() { wait.Wake(p.wake) }
 
 func (p *pwrite) Close() { close(p.work) }
 

@@ -48,9 +48,9 @@ func newRing(depth, lock int) (Engine, error) {
 	return &ring{depth: depth, lock: lock, efd: fd}, nil
 }
 
-// probeRing returns an error if seccomp or a sysctl rules out io_uring, or if the kernel is older than 6.1. The engine does not
+// Probe returns an error if seccomp or a sysctl rules out io_uring, or if the kernel is older than 6.1. The engine does not
 // use the probe's flags, but they came with that version, and it has not been tested on earlier ones.
-func probeRing() error {
+func Probe() error {
 	result := make(chan error, 1)
 	// The probe locks its thread and ends with it, so it needs its own goroutine.
 	go func() {

@@ -6,6 +6,7 @@ import "errors"
 
 var errNoRing = errors.New("built without the tag uring")
 
-func probeRing() error { return errNoRing }
+// Probe returns the reason why this process cannot use io_uring.
+func Probe() error { return errNoRing }
 
 func newRing(int, int) (Engine, error) { return nil, errNoRing }

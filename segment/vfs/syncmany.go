@@ -35,15 +35,6 @@ func Parallel(n int, f func(i int) error) error {
 // PreferSyncfs reports whether n files should be made durable by one sync of their file system.
 func PreferSyncfs(fs FS, n int) bool { return n > MaxSingleSyncs && fs.SyncfsReportsErrors() }
 
-// SyncMany makes n files durable. It calls syncAll once if PreferSyncfs says so, and otherwise syncOne for each file,
-// in parallel.
-func SyncMany(fs FS, n int, syncOne func(i int) error, syncAll func() error) error {
-	if PreferSyncfs(fs, n) {
-		return syncAll()
-	}
-	return Parallel(n, syncOne)
-}
-
 // kernelReportsSyncfsErrors reports whether syncfs(2) returns all errors. It has returned write-back errors since
 // Linux 5.8, and errors of the file system's own flush since 5.17.
 var kernelReportsSyncfsErrors = sync.OnceValue(func() bool {

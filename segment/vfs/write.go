@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 
@@ -28,12 +29,7 @@ func syncPath(fs FS, path string, flags int) error {
 	if err != nil {
 		return err
 	}
-	err = fs.Fsync(fd)
-	cerr := unix.Close(fd)
-	if err == nil {
-		err = cerr
-	}
-	return err
+	return cmp.Or(fs.Fsync(fd), unix.Close(fd))
 }
 
 // WriteAtomic creates or replaces the file at path. When it returns nil, the content and the directory entry are
@@ -69,11 +65,7 @@ func Create(fs FS, path string, content []byte, sync bool) error {
 	if err == nil && sync {
 		err = fs.Fsync(fd)
 	}
-	cerr := unix.Close(fd)
-	if err == nil {
-		err = cerr
-	}
-	if err != nil {
+	if err = cmp.Or(err, unix.Close(fd)); err != nil {
 		_ = fs.Remove(path)
 		return fmt.Errorf("write %s: %w", path, err)
 	}
