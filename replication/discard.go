@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 
+	"millrace/net/wait"
 	"millrace/replication/election"
 	"millrace/replication/isr"
 )
@@ -81,10 +82,7 @@ func (p *Partition) whileStatus(s status) (context.Context, context.CancelFunc) 
 		defer cancel()
 		defer p.Unwatch(changed)
 		for ctx.Err() == nil && p.loadStatus() == s {
-			select {
-			case <-changed:
-			case <-ctx.Done():
-			}
+			wait.Receive(ctx.Done(), changed)
 		}
 	}()
 	return ctx, cancel

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"millrace/net/wait"
 	"millrace/replication/isr"
 )
 
@@ -183,12 +184,7 @@ func (p *Partition) Watched() int {
 // signal is a Watcher that wakes a goroutine.
 type signal chan struct{}
 
-func (s signal) Advanced(*Partition) {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
-}
+func (s signal) Advanced(*Partition) { wait.Wake(s) }
 
 // awaitAsLeader waits until done, which it calls under p.mu, returns true. It returns isr.ErrNotLeader unless the replica
 // leads in epoch for all that time, and the context's error if the context ends first.
@@ -204,9 +200,7 @@ func (p *Partition) awaitAsLeader(ctx context.Context, epoch int32, done func() 
 		if finished {
 			return err
 		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
+		if !wait.Receive(ctx.Done(), changed) {
 			return ctx.Err()
 		}
 	}

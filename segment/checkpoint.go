@@ -3,6 +3,7 @@ package segment
 import (
 	"errors"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -380,12 +381,8 @@ func (c *checkpoint) end() {
 	}
 	c.obsolete = l.checkpoint.snapshotPath
 	l.checkpoint.snapshotPath = c.path
-	for _, s := range l.segments {
-		if c.obsolete == s.path+snapshotSuffix {
-			c.obsolete = ""
-		}
-	}
-	if c.obsolete == c.path {
+	beginsSegment := slices.ContainsFunc(l.segments, func(s *segment) bool { return c.obsolete == s.path+snapshotSuffix })
+	if beginsSegment || c.obsolete == c.path {
 		c.obsolete = ""
 	}
 }

@@ -173,9 +173,7 @@ func (w *swap) install(ctx context.Context) error {
 	}
 	l.mu.Lock()
 	i := w.position()
-	segments := append([]*segment(nil), l.segments[:i]...)
-	segments = append(segments, seg)
-	l.segments = append(segments, l.segments[i+len(w.group):]...)
+	l.segments = slices.Concat(l.segments[:i], segmentList{seg}, l.segments[i+len(w.group):])
 	l.plainFrom.Store(max(l.plainFrom.Load(), seg.nextOffset))
 	l.aborts.replacements.Add(1)
 	for _, s := range w.group {

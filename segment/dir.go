@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"sync"
@@ -353,11 +354,7 @@ func (d *Dir) noteDeletedInJournal(deleted []*deletion) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	live := d.journal.Live()
-	for tp, generation := range d.deletedInJournal {
-		if generation < live {
-			delete(d.deletedInJournal, tp)
-		}
-	}
+	maps.DeleteFunc(d.deletedInJournal, func(_ topicPartition, generation uint64) bool { return generation < live })
 	for _, x := range deleted {
 		if l := x.log; l.write.journalGeneration >= live {
 			d.deletedInJournal[topicPartition{l.topic, l.partition}] = l.write.journalGeneration

@@ -204,12 +204,7 @@ func elapsedMs(since *int64, now int64) int64 {
 
 // wakeUp makes housekeeping retry work that waits for space or file descriptors. Any goroutine may call it, with any
 // lock held.
-func (h *housekeeping) wakeUp() {
-	select {
-	case h.wake <- struct{}{}:
-	default:
-	}
-}
+func (h *housekeeping) wakeUp() { wait.Wake(h.wake) }
 
 // A log whose retention limits have changed is checked at once, and then every recheckInterval for recheckPeriod. One
 // check is not enough: the log may be between two leaders, its retention may be suspended, or its newest record may

@@ -3,6 +3,7 @@ package segment
 import (
 	"cmp"
 	"errors"
+	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -98,11 +99,7 @@ func (o *openLogs) remove(l *Log) {
 func (o *openLogs) list() []*Log {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	out := make([]*Log, 0, len(o.logs))
-	for l := range o.logs {
-		out = append(out, l)
-	}
-	return out
+	return slices.AppendSeq(make([]*Log, 0, len(o.logs)), maps.Keys(o.logs))
 }
 
 // Shares of the process's limit of open files. Active segments get openLogShare, and prepared segment files an eighth

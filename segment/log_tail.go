@@ -6,6 +6,7 @@ import (
 	"iter"
 	"math"
 	"slices"
+	"sort"
 	"time"
 
 	"millrace/net/wait"
@@ -324,17 +325,11 @@ func (t *tail) read(seg *segment, pos, n int64) (r Range, until int64) {
 
 // search returns the index of the last slab that begins at or before position pos of seg, or -1.
 func (t *tail) search(seg *segment, pos int64) int {
-	lo, hi := 0, len(t.slabs)
-	for lo < hi {
-		mid := int(uint(lo+hi) >> 1)
-		ts := &t.slabs[mid]
-		if ts.seg.baseOffset < seg.baseOffset || ts.seg == seg && ts.pos <= pos {
-			lo = mid + 1
-		} else {
-			hi = mid
-		}
-	}
-	return lo - 1
+	after := sort.Search(len(t.slabs), func(i int) bool {
+		ts := &t.slabs[i]
+		return ts.seg.baseOffset >= seg.baseOffset && (ts.seg != seg || ts.pos > pos)
+	})
+	return after - 1
 }
 
 // copyOut copies the bytes at pos of seg to b, as far as they are in memory, and returns their number.

@@ -85,10 +85,7 @@ func (s *scrubber) suspect(l *Log, seg *segment) {
 		s.suspects = append(s.suspects, x)
 	}
 	s.mu.Unlock()
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
+	wait.Wake(s.wake)
 }
 
 func (s *scrubber) run() {

@@ -180,7 +180,7 @@ func (l *leaderLink) prepare(f *frame) bool {
 		l.stream.transport.opts.Logger.Warn("failed to read the log for a follower; retrying", "follower", l.stream.follower,
 			"topic_id", fmt.Sprintf("%x", s.partition.Topic), "partition", s.partition.Index, "offset", f.offset, "err", f.err)
 	}
-	f.record = record{typ: messageRecord, partition: s.partition, message: m, size: f.size()}
+	f.record = record{typ: messageRecord, partition: s.partition, message: m, size: segment.BytesIn(f.batches)}
 	f.record.wireSize = f.record.size
 	f.batches = l.compressor.compress(&f.record, f.batches)
 	return true
@@ -217,13 +217,6 @@ func (f *frame) read(block bool) {
 	if err != nil {
 		f.discard(err)
 	}
-}
-
-func (f *frame) size() (bytes int) {
-	for _, r := range f.batches {
-		bytes += r.Len
-	}
-	return bytes
 }
 
 // load brings the file ranges into the page cache, so that sendfile does not wait for the disk, or fail halfway, while

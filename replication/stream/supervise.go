@@ -29,12 +29,7 @@ func (s signal) raise() { wait.Wake(s) }
 
 // await waits for the signal, and reports false if ctx has ended.
 func (s signal) await(ctx context.Context) bool {
-	select {
-	case <-s:
-		return ctx.Err() == nil
-	case <-ctx.Done():
-		return false
-	}
+	return wait.Receive(ctx.Done(), s) && ctx.Err() == nil
 }
 
 // waitMarker lets the supervisor see for how long a goroutine has been waiting for a socket.

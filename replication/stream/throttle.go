@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"millrace/replication/isr"
+	"millrace/segment"
 )
 
 const (
@@ -128,7 +129,7 @@ func (l *leaderLink) readThrottled(f *frame) bool {
 		}
 	}
 	f.read(true)
-	budgets.chargeActualBytes(paid, f.size())
+	budgets.chargeActualBytes(paid, segment.BytesIn(f.batches))
 	s.exemption.frameOffsets = f.end - f.offset
 	if exempt {
 		s.exemption.usedUpTo += s.exemption.frameOffsets

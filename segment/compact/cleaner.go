@@ -93,12 +93,7 @@ func (c *Cleaner) Close() {
 }
 
 // Wake makes the cleaner look for work now.
-func (c *Cleaner) Wake() {
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
-}
+func (c *Cleaner) Wake() { wait.Wake(c.wake) }
 
 // run starts a pass whenever a log is due and a thread is free.
 func (c *Cleaner) run() {

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/net/wait"
 	"millrace/segment/vfs"
 )
 
@@ -74,7 +75,7 @@ func (d *Deleter) Schedule(delay time.Duration, paths ...string) {
 	d.mu.Lock()
 	d.jobs = append(d.jobs, &job{due: time.Now().Add(delay), paths: paths})
 	d.mu.Unlock()
-	d.signal()
+	wait.Wake(d.wake)
 }
 
 // Expedite deletes everything that is scheduled as fast as possible, regardless of delays. It is for a full disk.
@@ -82,7 +83,7 @@ func (d *Deleter) Expedite() {
 	d.mu.Lock()
 	d.expedited.Store(true)
 	d.mu.Unlock()
-	d.signal()
+	wait.Wake(d.wake)
 }
 
 // Close stops the Deleter after its current step. Paths that are still scheduled stay on disk.
@@ -108,18 +109,11 @@ func (d *Deleter) PendingDirs() map[string]bool {
 func (d *Deleter) NextDue() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	wait := time.Hour
+	next := time.Hour
 	for _, j := range d.jobs {
-		wait = min(wait, time.Until(j.due))
+		next = min(next, time.Until(j.due))
 	}
-	return max(wait, 0)
-}
-
-func (d *Deleter) signal() {
-	select {
-	case d.wake <- struct{}{}:
-	default:
-	}
+	return max(next, 0)
 }
 
 func (d *Deleter) run() {
@@ -200,10 +194,8 @@ func (d *Deleter) reschedule(j *job, left []string) {
 
 // pause leaves the disk to others for as long as the last step used it. Its only error is errClosed.
 func (d *Deleter) pause(took time.Duration) error {
-	select {
-	case <-d.quit:
+	if wait.IsClosed(d.quit) {
 		return errClosed
-	default:
 	}
 	if d.expedited.Load() {
 		d.pauseDebt = 0

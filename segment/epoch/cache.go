@@ -1,5 +1,7 @@
 package epoch
 
+import "slices"
+
 // Entry is a leader epoch and the first offset that was, or will be, written in it.
 type Entry struct {
 	Epoch       int32
@@ -29,32 +31,28 @@ func (c *Cache) Last() Entry {
 	return c.entries[len(c.entries)-1]
 }
 
-// Assign begins an epoch at offset start, and reports whether the cache changed. It removes the entries that conflict
+// Assign begins an epoch at offset start. It removes the entries that conflict
 // with the new one: those whose epoch or start offset is the same or higher.
-func (c *Cache) Assign(epoch int32, start int64) bool {
+func (c *Cache) Assign(epoch int32, start int64) {
 	n := len(c.entries)
 	if n > 0 && c.entries[n-1].Epoch == epoch && c.entries[n-1].StartOffset <= start {
-		return false
+		return
 	}
 	for n > 0 && (c.entries[n-1].Epoch >= epoch || c.entries[n-1].StartOffset >= start) {
 		n--
 	}
 	c.entries = append(c.entries[:n], Entry{epoch, start})
-	return true
 }
 
 // EndOffsetFor returns the largest epoch at or below the given one, and its end offset: the start of the next epoch, or
 // end for the latest. An epoch older than all entries ends where the first entry begins, because its records were
 // deleted and not truncated. The result is -1, -1 if the cache is empty or epoch is negative.
 func (c *Cache) EndOffsetFor(epoch int32, end int64) (int32, int64) {
-	for i := len(c.entries) - 1; i >= 0; i-- {
-		if c.entries[i].Epoch > epoch {
-			continue
+	for _, e := range slices.Backward(c.entries) {
+		if e.Epoch <= epoch {
+			return e.Epoch, end
 		}
-		if i+1 < len(c.entries) {
-			return c.entries[i].Epoch, c.entries[i+1].StartOffset
-		}
-		return c.entries[i].Epoch, end
+		end = e.StartOffset
 	}
 	if epoch >= 0 && len(c.entries) > 0 {
 		return epoch, c.entries[0].StartOffset
@@ -72,15 +70,13 @@ func (c *Cache) At(offset int64) int32 {
 	return -1
 }
 
-// TruncateFromEnd removes the epochs that start at or after offset, and reports whether there were any.
-func (c *Cache) TruncateFromEnd(offset int64) bool {
+// TruncateFromEnd removes the epochs that start at or after offset.
+func (c *Cache) TruncateFromEnd(offset int64) {
 	n := len(c.entries)
 	for n > 0 && c.entries[n-1].StartOffset >= offset {
 		n--
 	}
-	changed := n < len(c.entries)
 	c.entries = c.entries[:n]
-	return changed
 }
 
 // TruncateFromStart removes the epochs that end at or before offset. The epoch that contains offset then starts there.
