@@ -156,6 +156,7 @@ func userOf(slot batch.Slot) fair.User {
 }
 
 // tierBatches is one read of Batches from the store. It returns the offset after the last batch, or o.Offset if there is none.
+// o.Buffer must not be nil.
 func (p *Partition) tierBatches(t *isr.Tier, o segment.BatchOptions, f func(batch.Batch) error) (next int64, err error) {
 	var ranges []segment.Range
 	read := segment.ReadOptions{Offset: o.Offset, UpTo: o.UpTo, MaxBytes: cmp.Or(o.MaxBytes, 1<<20), MinOne: true}
@@ -167,9 +168,6 @@ func (p *Partition) tierBatches(t *isr.Tier, o segment.BatchOptions, f func(batc
 	next = o.Offset
 	if err != nil || len(ranges) == 0 {
 		return next, err
-	}
-	if o.Buffer == nil {
-		o.Buffer = new(segment.BatchBuffer)
 	}
 	if o.Slot == nil {
 		o.Slot = batch.Unlimited{}

@@ -207,8 +207,7 @@ func (d *Dir) checkSpaceAgain() {
 }
 
 func (d *Dir) noteFull() {
-	now := time.Now()
-	d.stats.lastNoSpace.Store(&now)
+	d.stats.lastNoSpace.Store(new(time.Now()))
 }
 
 // stallDetector counts the file operations and file worker jobs of a log dir, and watches them and the writer for

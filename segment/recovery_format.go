@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"millrace/segment/dirname"
 	"millrace/segment/scan"
 	"millrace/segment/vfs"
 )
@@ -28,7 +27,7 @@ func (d *Dir) checkMessageFormats() error {
 	}
 	errs := make([]error, len(entries))
 	_ = vfs.Parallel(len(entries), func(i int) error {
-		if _, _, ok := dirname.ParsePartition(entries[i].Name()); ok {
+		if NamesPartition(entries[i].Name()) {
 			errs[i] = d.checkMessageFormat(filepath.Join(d.opts.Path, entries[i].Name()))
 		}
 		return nil

@@ -75,9 +75,7 @@ func (r *logRecovery) dropEmptyFirstSegment() error {
 // of it, the directory was removed from outside, and the log continues after those offsets: consumers must never see
 // two different records at one offset.
 func (r *logRecovery) openWithoutDirectory() error {
-	recoveryPoint, _ := r.dir.recoveryPoints.Get(r.topic, r.partition)
-	durableEnd, _ := r.dir.ends.Get(r.topic, r.partition)
-	recoveryPoint = max(recoveryPoint, durableEnd)
+	recoveryPoint, _ := r.dir.RecordedEnd(r.topic, r.partition)
 	start, _ := r.dir.startOffsets.Get(r.topic, r.partition)
 	if recoveryPoint > 0 {
 		r.dir.log.Error("partition directory is missing and its records are lost; offsets continue after them",

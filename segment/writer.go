@@ -271,13 +271,11 @@ func (w *writer) account(op *uring.Op, begun time.Time) {
 	s.inFlight.Add(-1)
 	if op.Durable {
 		w.dir.loader.NoteCommit()
+		s.flushes.Add(1)
 	}
 	now := time.Now()
 	s.latency.Record(now.Sub(begun), firstLatencyBound)
 	w.dir.stalls.pauses.completed(begun, now, w.dir.opts.StallTimeout)
 	s.writes.Add(1)
 	s.writtenBytes.Add(int64(op.Bytes))
-	if op.Durable {
-		s.flushes.Add(1)
-	}
 }

@@ -48,7 +48,7 @@ func (p *pass) run() (more bool, err error) {
 	}
 	end := p.offsets.latest + 1
 	// All groups share one tracker, because a transaction may span groups.
-	txns := newTransactions(nil)
+	txns := newTransactions()
 	for _, group := range p.groups(end) {
 		if err := p.compact(group, txns); err != nil {
 			return false, err
@@ -73,7 +73,7 @@ func (p *pass) readKeys() (more bool, err error) {
 		return false, err
 	}
 	p.offsets.latest = from - 1
-	txns := newTransactions(nil)
+	txns := newTransactions()
 	for _, s := range p.state.Segments {
 		if s.NextOffset <= from {
 			continue
@@ -81,15 +81,8 @@ func (p *pass) readKeys() (more bool, err error) {
 		if err := p.expect(txns, s); err != nil {
 			return false, err
 		}
-		full := false
-		err := s.Scan(from, func(b batch.Batch) (err error) {
-			full, err = p.mapKeys(b, txns)
-			if err == nil && full {
-				err = errFull
-			}
-			return err
-		})
-		if full {
+		err := s.Scan(from, func(b batch.Batch) error { return p.mapKeys(b, txns) })
+		if errors.Is(err, errFull) {
 			return true, nil
 		}
 		if err != nil {
@@ -103,15 +96,15 @@ func (p *pass) readKeys() (more bool, err error) {
 // errFull ends a scan because the offset map is full.
 var errFull = errors.New("offset map is full")
 
-func (p *pass) mapKeys(b batch.Batch, txns *transactions) (full bool, err error) {
+func (p *pass) mapKeys(b batch.Batch, txns *transactions) error {
 	if err := p.account(len(b), 0); err != nil {
-		return false, err
+		return err
 	}
 	v, err := txns.read(b)
 	if err != nil {
-		return false, err
+		return err
 	}
-	m := p.offsets
+	m, full := p.offsets, false
 	if !b.IsControl() && v != discardable {
 		err = p.forEach(b, func(r *batch.Record) error {
 			p.countRecord(r)
@@ -125,13 +118,14 @@ func (p *pass) mapKeys(b batch.Batch, txns *transactions) (full bool, err error)
 			return nil
 		})
 		if err != nil {
-			return false, fmt.Errorf("batch at offset %d: %w", b.BaseOffset(), err)
+			return fmt.Errorf("batch at offset %d: %w", b.BaseOffset(), err)
 		}
 	}
-	if !full {
-		m.latest = max(m.latest, b.LastOffset())
+	if full {
+		return errFull
 	}
-	return full, nil
+	m.latest = max(m.latest, b.LastOffset())
+	return nil
 }
 
 func (p *pass) forEach(b batch.Batch, f func(*batch.Record) error) error {

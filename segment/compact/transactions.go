@@ -25,8 +25,8 @@ type transaction struct {
 	kept    bool // one of those batches is kept
 }
 
-func newTransactions(keep func(segment.AbortedTxn) error) *transactions {
-	return &transactions{aborted: map[int64]*transaction{}, others: map[int64]*transaction{}, keep: keep}
+func newTransactions() *transactions {
+	return &transactions{aborted: map[int64]*transaction{}, others: map[int64]*transaction{}}
 }
 
 // expect adds the aborted transactions of the next segment. A transaction may be added once for each segment that it
