@@ -24,7 +24,6 @@ import (
 	"millrace/segment/space"
 	"millrace/segment/uring"
 	"millrace/segment/vfs"
-	"millrace/segment/workqueue"
 )
 
 // blockSize is the alignment of the positions, lengths and memory of direct writes, in bytes.
@@ -88,9 +87,9 @@ type Dir struct {
 	// fileWorker creates, names, extends and seals segments, and writes their producer snapshots. The order of its normal
 	// jobs ensures that a recovery point never passes an unsealed segment or an unwritten snapshot. Truncations and
 	// checkpoints wait for it, so a job must never wait for either of them, as a read of a log does.
-	fileWorker *workqueue.Queue
+	fileWorker *workQueue
 	// locator runs appendLimiter.locateStart, which reads a log.
-	locator *workqueue.Queue
+	locator *workQueue
 	syncing sync.Mutex // held by syncAll
 
 	// State for recovery at startup.
@@ -207,11 +206,11 @@ func (d *Dir) open() (err error) {
 		OwnsFile: d.ownsFile, OnExpedited: d.housekeeping.wakeUp})
 	d.stalls.worker = newWorker()
 	go d.stalls.run(d)
-	d.fileWorker = workqueue.Start(func(job func()) {
+	d.fileWorker = startWorkQueue(func(job func()) {
 		defer d.stalls.track()()
 		job()
 	}, d.saveRecoveryPoints)
-	d.locator = workqueue.Start(func(job func()) { job() }, func() {})
+	d.locator = startWorkQueue(func(job func()) { job() }, func() {})
 	go d.checkpointer.run()
 	go d.preallocator.run()
 	go d.ends.run()

@@ -6,7 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"millrace/segment/dirname"
+	"millrace/segment/dirmeta"
 	"millrace/segment/vfs"
 )
 
@@ -117,7 +117,7 @@ func (d *Dir) allOpened() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, e := range entries {
-		topic, partition, ok := dirname.ParsePartition(e.Name())
+		topic, partition, ok := dirmeta.ParsePartition(e.Name())
 		if tp := (topicPartition{topic, partition}); ok && d.logs[tp] == nil && vfs.IsDir(d.opts.Path, e) {
 			return false
 		}

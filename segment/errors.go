@@ -2,12 +2,8 @@ package segment
 
 import (
 	"errors"
-	"log/slog"
-
-	"golang.org/x/sys/unix"
 
 	"millrace/segment/dirmeta"
-	"millrace/segment/faultlog"
 	"millrace/segment/producer"
 )
 
@@ -47,13 +43,6 @@ var (
 	ErrUnverified           = producer.ErrUnverified
 	ErrCoordinatorFenced    = producer.ErrCoordinatorFenced
 )
-
-// LimitDiskFaults returns a logger that logs each message at most once a minute while a fault of a disk, or a lack of file
-// descriptors, is its cause. Each log dir has such a limit of its own.
-func LimitDiskFaults(logger *slog.Logger) *slog.Logger {
-	return faultlog.Limit(logger, ErrNoSpace, ErrDirOffline, ErrBusy, unix.ENOSPC, unix.EDQUOT, unix.EIO, unix.EROFS, unix.EACCES,
-		unix.EPERM, unix.EMFILE, unix.ENFILE)
-}
 
 // errReplaced means that compaction or truncation has replaced the segment that a reader was using. The reader starts over.
 var errReplaced = errors.New("segment replaced")

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"millrace/segment/checkpointfile"
-	"millrace/segment/dirname"
+	"millrace/segment/dirmeta"
 )
 
 // A log is damaged if it may lack records that were once on disk. Such a replica must not be trusted to have everything
@@ -131,9 +131,9 @@ func (d *Dir) loadDamage() (err error) {
 	d.log.Error("list of damaged logs is corrupt; every log of the log dir counts as damaged", "err", err)
 	names, err := d.Subdirectories()
 	for name := range names {
-		if partition, ok := dirname.ParseFuture(name); ok {
+		if partition, ok := dirmeta.ParseFuture(name); ok {
 			d.damage.Set(name, partition, damagedAtEnd)
-		} else if topic, partition, ok := dirname.ParsePartition(name); ok {
+		} else if topic, partition, ok := dirmeta.ParsePartition(name); ok {
 			d.damage.Set(topic, partition, damagedAtEnd)
 		}
 	}

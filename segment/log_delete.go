@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"millrace/segment/dirmeta"
-	"millrace/segment/dirname"
 	"millrace/segment/vfs"
 )
 
@@ -166,13 +165,13 @@ func (c LogConfig) deleteDelay() time.Duration {
 
 // renameDeletedDir renames a partition directory to mark it as deleted, and returns the new path.
 func (d *Dir) renameDeletedDir(path string) (aside string, err error) {
-	aside = filepath.Join(d.opts.Path, dirname.Deleted(filepath.Base(path)))
+	aside = filepath.Join(d.opts.Path, dirmeta.DeletedName(filepath.Base(path)))
 	err = d.space.RetryWithReserve(func() error { return d.disk.Rename(path, aside) })
 	if vfs.IsNoSpace(err) { // the longer name needs a block; removing the segments now frees one
 		d.files.AwaitClosed() // open files keep their space
 		entries, _ := os.ReadDir(path)
 		for _, e := range entries {
-			if strings.HasSuffix(e.Name(), logSuffix) && dirname.IsPartitionFile(e.Name()) {
+			if strings.HasSuffix(e.Name(), logSuffix) && dirmeta.IsPartitionFile(e.Name()) {
 				_ = d.disk.Remove(filepath.Join(path, e.Name()))
 			}
 		}
@@ -187,7 +186,7 @@ func (d *Dir) renameDeletedDir(path string) (aside string, err error) {
 // orphanPath returns an unused path under which the named directory can be set aside.
 func (d *Dir) orphanPath(name string) string {
 	for nanos := d.opts.Now().UnixNano(); ; nanos++ {
-		path := filepath.Join(d.opts.Path, dirname.Orphan(name, nanos))
+		path := filepath.Join(d.opts.Path, dirmeta.OrphanName(name, nanos))
 		if _, err := os.Lstat(path); err != nil {
 			return path
 		}
@@ -216,11 +215,11 @@ func (d *Dir) Orphans(known func(topic string, partition int32, id [16]byte) boo
 			continue
 		}
 		path := filepath.Join(d.opts.Path, e.Name())
-		if dirname.IsDeleted(e.Name()) {
+		if dirmeta.IsDeleted(e.Name()) {
 			gone = append(gone, path)
 			continue
 		}
-		topic, partition, ok := dirname.ParsePartition(e.Name())
+		topic, partition, ok := dirmeta.ParsePartition(e.Name())
 		if !ok || d.isOpen(topic, partition) {
 			continue
 		}
@@ -269,7 +268,7 @@ func (d *Dir) Orphans(known func(topic string, partition int32, id [16]byte) boo
 func (d *Dir) dropReusedLinks(deleted []string, entries []fs.DirEntry) []string {
 	inUse := map[string]bool{}
 	for _, e := range entries {
-		if e.Type() == fs.ModeSymlink && !dirname.IsDeleted(e.Name()) {
+		if e.Type() == fs.ModeSymlink && !dirmeta.IsDeleted(e.Name()) {
 			if target, ok := vfs.LinkedDir(filepath.Join(d.opts.Path, e.Name())); ok {
 				inUse[target] = true
 			}
@@ -293,7 +292,7 @@ func (d *Dir) ForgetGone() {
 				continue
 			}
 			path := d.logPath(topicPartition{tp.Topic, tp.Partition})
-			if _, future := dirname.ParseFuture(tp.Topic); future {
+			if _, future := dirmeta.ParseFuture(tp.Topic); future {
 				path = filepath.Join(d.opts.Path, tp.Topic) // the entry of a future log is keyed by its directory name
 			}
 			if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
@@ -311,7 +310,7 @@ func (d *Dir) SetAside(name string) (to string, err error) {
 	if err := d.space.RetryWithReserve(func() error { return d.disk.Rename(path, to) }); err != nil {
 		return "", fmt.Errorf("set aside orphan partition directory: %w", err)
 	}
-	if topic, partition, ok := dirname.ParsePartition(name); ok {
+	if topic, partition, ok := dirmeta.ParsePartition(name); ok {
 		d.recoveryPoints.Remove(topic, partition) // the next log of that name has lost nothing
 		d.ends.Remove(topic, partition)
 	}
@@ -328,6 +327,6 @@ func (d *Dir) isOpen(topic string, partition int32) bool {
 
 // NamesPartition reports whether a directory with this name in a log dir is taken for a partition.
 func NamesPartition(name string) bool {
-	_, _, ok := dirname.ParsePartition(name)
+	_, _, ok := dirmeta.ParsePartition(name)
 	return ok
 }

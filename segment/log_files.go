@@ -14,7 +14,6 @@ import (
 
 	"millrace/index"
 	"millrace/segment/dirmeta"
-	"millrace/segment/dirname"
 	"millrace/segment/filecache"
 	"millrace/segment/producer"
 	"millrace/segment/space"
@@ -361,5 +360,5 @@ func (l *Log) SideFiles() vfs.Dir {
 
 // ownsFile reports whether a file in a partition directory belongs to the log, or is one of its side files.
 func (d *Dir) ownsFile(name string) bool {
-	return dirname.IsPartitionFile(name) || slices.ContainsFunc(d.opts.SideFilePrefixes, func(p string) bool { return strings.HasPrefix(name, p) })
+	return dirmeta.IsPartitionFile(name) || slices.ContainsFunc(d.opts.SideFilePrefixes, func(p string) bool { return strings.HasPrefix(name, p) })
 }

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 
 	"millrace/segment/dirmeta"
-	"millrace/segment/dirname"
 	"millrace/segment/vfs"
 )
 
@@ -53,7 +52,7 @@ func (d *Dir) Futures() ([]Future, error) {
 	}
 	var out []Future
 	for _, e := range entries {
-		partition, ok := dirname.ParseFuture(e.Name())
+		partition, ok := dirmeta.ParseFuture(e.Name())
 		if !ok || !vfs.IsDir(d.opts.Path, e) || d.isOpen(e.Name(), partition) {
 			continue
 		}
@@ -64,7 +63,7 @@ func (d *Dir) Futures() ([]Future, error) {
 
 // CreateFuture creates an empty future log for a partition.
 func (d *Dir) CreateFuture(topic string, partition int32, o LogOptions) (*Log, error) {
-	return d.OpenFuture(Future{dirname.Future(topic, partition), o.TopicID, partition}, o)
+	return d.OpenFuture(Future{dirmeta.FutureName(topic, partition), o.TopicID, partition}, o)
 }
 
 // OpenFuture opens a future log.
@@ -226,9 +225,9 @@ func (d *Dir) Discard(name string) error {
 	if err != nil {
 		return fmt.Errorf("discard %s: %w", path, err)
 	}
-	if partition, ok := dirname.ParseFuture(name); ok {
+	if partition, ok := dirmeta.ParseFuture(name); ok {
 		d.removeCheckpointEntries(name, partition)
-	} else if topic, partition, ok := dirname.ParsePartition(name); ok {
+	} else if topic, partition, ok := dirmeta.ParsePartition(name); ok {
 		d.removeCheckpointEntries(topic, partition)
 	}
 	d.deleter.Schedule(0, aside)

@@ -17,7 +17,6 @@ import (
 	"millrace/segment/batch"
 	"millrace/segment/checkpointfile"
 	"millrace/segment/dirmeta"
-	"millrace/segment/dirname"
 	"millrace/segment/journal"
 	"millrace/segment/scan"
 	"millrace/segment/space"
@@ -171,7 +170,7 @@ func (d *Dir) replayLog(name string, entries []journal.Entry, flush func(fd int)
 		return err
 	}
 	recovered := int64(0)
-	if topic, partition, ok := dirname.ParsePartition(name); ok {
+	if topic, partition, ok := dirmeta.ParsePartition(name); ok {
 		recovered, _ = d.recoveryPoints.Get(topic, partition)
 	}
 	for len(entries) > 0 {
@@ -322,8 +321,8 @@ const (
 func (r *replayedOffsets) markAll(d *Dir, why int32) error {
 	entries, err := os.ReadDir(d.opts.Path)
 	for _, e := range entries {
-		_, _, isPartition := dirname.ParsePartition(e.Name())
-		if _, isFuture := dirname.ParseFuture(e.Name()); isPartition || isFuture {
+		_, _, isPartition := dirmeta.ParsePartition(e.Name())
+		if _, isFuture := dirmeta.ParseFuture(e.Name()); isPartition || isFuture {
 			r.Set(e.Name(), why, 0)
 		}
 	}

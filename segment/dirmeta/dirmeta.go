@@ -1,7 +1,3 @@
-// Package dirmeta handles the small files by which Kafka identifies directories: the lock and meta.properties of a log
-// dir, and the partition.metadata of a partition directory.
-//
-// The package has no state. Any goroutine may call it, but its functions wait for the disk.
 package dirmeta
 
 import (

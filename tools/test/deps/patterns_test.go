@@ -17,7 +17,7 @@ var mayCompilePatterns = []string{
 	"broker/base/config/providers.go",              // from the config file
 	"broker/base/config/exposure.go",               // from constants
 	"net/javaregexp/regexp.go",                     // from the config file
-	"segment/dirname/dirname.go",                   // from constants
+	"segment/dirmeta/dirname.go",                   // from constants
 	"tools/web/console/consoletest/consoletest.go", // from tests
 }
 

@@ -13,7 +13,7 @@ import (
 
 	"millrace/segment/batch"
 	"millrace/segment/checkpointfile"
-	"millrace/segment/dirname"
+	"millrace/segment/dirmeta"
 	"millrace/segment/vfs"
 )
 
@@ -85,7 +85,7 @@ func comparePartition(logDirs []string, name string, onlyTails bool) (int64, err
 // comparedEnd returns the offset below which the replicas must be equal. Only __consumer_offsets has a limit, its highest known high
 // watermark: a node that becomes a group coordinator while the cluster stops writes a record that may never be committed.
 func comparedEnd(logDirs []string, name string) (end int64) {
-	topic, partition, _ := dirname.ParsePartition(name)
+	topic, partition, _ := dirmeta.ParsePartition(name)
 	for _, dir := range logDirs {
 		if f, err := checkpointfile.Load(vfs.OS{}, filepath.Join(dir, "replication-offset-checkpoint")); err == nil {
 			committed, _ := f.Get(topic, partition)

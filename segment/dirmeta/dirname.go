@@ -1,4 +1,4 @@
-package dirname
+package dirmeta
 
 import (
 	"crypto/rand"
@@ -39,8 +39,8 @@ func ParsePartition(name string) (topic string, partition int32, ok bool) {
 // IsPartitionFile reports whether name is that of one of a log's own files, or of another that begins with an offset.
 func IsPartitionFile(name string) bool { return partitionFile.MatchString(name) }
 
-// Future returns a new, unique name for a future log of a partition.
-func Future(topic string, partition int32) string {
+// FutureName returns a new, unique name for a future log of a partition.
+func FutureName(topic string, partition int32) string {
 	return withSuffix(topic, fmt.Sprintf("-%d.%s%s", partition, randomID(), futureSuffix))
 }
 
@@ -54,15 +54,15 @@ func ParseFuture(name string) (partition int32, ok bool) {
 	return int32(p), err == nil
 }
 
-// Deleted returns a new, unique name that marks the directory name as deleted.
-func Deleted(name string) string { return withSuffix(name, "."+randomID()+deleteSuffix) }
+// DeletedName returns a new, unique name that marks the directory name as deleted.
+func DeletedName(name string) string { return withSuffix(name, "."+randomID()+deleteSuffix) }
 
 // IsDeleted reports whether name marks a directory as deleted. An operator's orders-0.do-not-delete does not.
 func IsDeleted(name string) bool { return deleted.MatchString(name) }
 
-// Orphan returns the name under which the partition directory name is set aside at the given Unix time in nanoseconds.
+// OrphanName returns the name under which the partition directory name is set aside at the given Unix time in nanoseconds.
 // If that is too long, the topic is shortened and the partition number is kept.
-func Orphan(name string, nanos int64) string {
+func OrphanName(name string, nanos int64) string {
 	i := max(strings.LastIndexByte(name, '-'), 0)
 	return withSuffix(name[:i], fmt.Sprintf("%s%s%d", name[i:], orphanInfix, nanos))
 }

@@ -1,4 +1,4 @@
-package faultlog
+package segment
 
 import (
 	"fmt"
@@ -14,8 +14,8 @@ import (
 func TestAFaultIsLoggedOnceAMinuteForEachLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
-		node := Limit(slog.New(slog.NewTextHandler(&out, nil)), syscall.ENOSPC)
-		dir := Limit(node, syscall.ENOSPC)
+		node := LimitDiskFaults(slog.New(slog.NewTextHandler(&out, nil)))
+		dir := LimitDiskFaults(node)
 		for i := range 61 {
 			err := fmt.Errorf("write %d: %w", i, syscall.ENOSPC)
 			node.With("partition", i).Warn("full", "err", err)

@@ -1,4 +1,4 @@
-package dirname
+package dirmeta
 
 import (
 	"strings"
@@ -10,9 +10,9 @@ func TestEachKindOfNameFitsAndIsDistinguishable(t *testing.T) {
 		partition := topic + "-4711"
 		for kind, name := range map[string]string{
 			"partition": partition,
-			"future":    Future(topic, 4711),
-			"deleted":   Deleted(partition),
-			"orphan":    Orphan(partition, 1_700_000_000_000_000_000),
+			"future":    FutureName(topic, 4711),
+			"deleted":   DeletedName(partition),
+			"orphan":    OrphanName(partition, 1_700_000_000_000_000_000),
 		} {
 			if len(name) > maxNameBytes {
 				t.Errorf("%s: %d bytes", name, len(name))

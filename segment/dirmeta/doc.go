@@ -1,4 +1,5 @@
-// Package dirname builds and parses the names of the directories in a log dir:
+// Package dirmeta handles the small files by which Kafka identifies directories: the lock and meta.properties of a log
+// dir, and the partition.metadata of a partition directory. It also builds and parses the names of the directories in a log dir:
 //
 //	TOPIC-PARTITION                 a partition
 //	TOPIC-PARTITION.HEXID-future    a copy of a partition that is being moved into this log dir
@@ -8,5 +9,5 @@
 // The first three are Kafka's. A partition's name can be as long as the file system allows, so the others shorten it
 // where necessary.
 //
-// The package has no state and does no I/O.
-package dirname
+// The package has no state. Any goroutine may call it, but the functions for files wait for the disk.
+package dirmeta
