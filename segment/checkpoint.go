@@ -111,7 +111,7 @@ func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
 	d.replaceStaleEpochFiles(logs)
 	if err := d.flushWritten(points); outOfFiles(err) {
 		d.log.Warn("checkpoint failed because too many files are open; retrying", "dir", d.opts.Path, "err", err)
-		d.housekeeping.wakeUp()
+		d.housekeeping.wake()
 		return false
 	} else if err != nil {
 		d.fail(err)

@@ -4,6 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"millrace/net/wait"
 )
 
 // checkpointer is the goroutine that takes the checkpoints of a log dir. A checkpoint covers all logs:
@@ -89,7 +91,6 @@ const checkpointRetryDelay = 50 * time.Millisecond
 // worker wakes and stops a background goroutine, which closes done at its end. Wakeups that arrive before
 // it runs are merged.
 type worker struct {
-	pending    atomic.Bool
 	signal     chan struct{} // capacity 1
 	quit, done chan struct{}
 }
@@ -99,22 +100,10 @@ func newWorker() *worker {
 }
 
 // wake may be called from any goroutine, with any lock held.
-func (w *worker) wake() {
-	if !w.pending.Load() && !w.pending.Swap(true) {
-		w.signal <- struct{}{} // never blocks: pending allows one signal at a time
-	}
-}
+func (w *worker) wake() { wait.Wake(w.signal) }
 
 // wait blocks until wake is called. It returns false after stop.
-func (w *worker) wait() bool {
-	select {
-	case <-w.quit:
-		return false
-	case <-w.signal:
-		w.pending.Store(false)
-		return true
-	}
-}
+func (w *worker) wait() bool { return wait.Receive(w.quit, w.signal) }
 
 // stop waits until the goroutine has ended.
 func (w *worker) stop() {

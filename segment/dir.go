@@ -203,7 +203,7 @@ func (d *Dir) open() (err error) {
 	}
 	d.housekeeping = newHousekeeping(d)
 	d.deleter = deleter.Start(deleter.Options{FS: d.disk, Logger: d.log,
-		OwnsFile: d.ownsFile, OnExpedited: d.housekeeping.wakeUp})
+		OwnsFile: d.ownsFile, OnExpedited: d.housekeeping.wake})
 	d.stalls.worker = newWorker()
 	go d.stalls.run(d)
 	d.fileWorker = startWorkQueue(func(job func()) {

@@ -25,10 +25,8 @@ const (
 
 // housekeeping is the log dir's periodic work. It mostly asks other goroutines to do what is due.
 type housekeeping struct {
-	dir  *Dir
-	quit chan struct{}
-	wake chan struct{} // capacity 1; signals that too many files are open, or that space was freed
-	done chan struct{}
+	*worker // woken to retry work that waits for space or file descriptors
+	dir     *Dir
 	// retaining holds a value while a retention pass is running.
 	retaining chan struct{}
 	// saving holds a value while offsets are being written to the checkpoint files.
@@ -42,7 +40,7 @@ type housekeeping struct {
 func newHousekeeping(d *Dir) *housekeeping {
 	now := time.Now()
 	return &housekeeping{
-		dir: d, quit: make(chan struct{}), wake: make(chan struct{}, 1), done: make(chan struct{}), retaining: make(chan struct{}, 1),
+		dir: d, worker: newWorker(), retaining: make(chan struct{}, 1),
 		lastRetention: now, lastExpiry: now, lastCheckpoint: now, lastHighWatermarks: now, saving: make(chan struct{}, 1),
 	}
 }
@@ -54,7 +52,7 @@ func (h *housekeeping) run() {
 		select {
 		case <-h.quit:
 			return
-		case <-h.wake:
+		case <-h.signal:
 			h.dir.segmentCreator.retry()
 			h.dir.space.Restore()
 			h.dir.evictIdle()
@@ -66,8 +64,7 @@ func (h *housekeeping) run() {
 }
 
 func (h *housekeeping) close() {
-	close(h.quit)
-	<-h.done
+	h.stop()
 	h.retaining <- struct{}{} // waits for the last pass
 	h.saving <- struct{}{}
 }
@@ -201,10 +198,6 @@ func elapsedMs(since *int64, now int64) int64 {
 	*since = min(*since, now)
 	return now - *since
 }
-
-// wakeUp makes housekeeping retry work that waits for space or file descriptors. Any goroutine may call it, with any
-// lock held.
-func (h *housekeeping) wakeUp() { wait.Wake(h.wake) }
 
 // A log whose retention limits have changed is checked at once, and then every recheckInterval for recheckPeriod. One
 // check is not enough: the log may be between two leaders, its retention may be suspended, or its newest record may

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/net/wait"
 	"millrace/segment/slab"
 )
 
@@ -26,9 +27,9 @@ type memoryWaiters struct {
 	reclaimPending atomic.Bool // a job of reclaimMemory is queued
 
 	mu        sync.Mutex
-	available chan struct{} // closed when memory is available; nil if there is no waiter
-	since     time.Time     // when the first waiter arrived, or zero
-	timedOut  bool          // since is more than memoryWaitTimeout ago
+	available wait.Event
+	since     time.Time // when the first waiter arrived, or zero
+	timedOut  bool      // since is more than memoryWaitTimeout ago
 }
 
 // memoryWaitTimeout is how long memory may be exhausted before appenders stop waiting for it.
@@ -41,27 +42,21 @@ func (w *memoryWaiters) wait() <-chan struct{} {
 	if w.timedOut {
 		return nil
 	}
-	if w.available == nil {
-		w.available = make(chan struct{})
-	}
 	if w.since.IsZero() {
 		w.since = time.Now()
 	}
-	return w.available
+	return w.available.Next()
 }
 
 // wakeIfAvailable wakes the waiters unless full reports that memory is still exhausted.
 func (w *memoryWaiters) wakeIfAvailable(full func() bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if (w.available == nil && !w.timedOut) || full() {
+	if w.since.IsZero() || full() {
 		return
 	}
 	w.since, w.timedOut = time.Time{}, false
-	if w.available != nil {
-		close(w.available)
-		w.available = nil
-	}
+	w.available.Signal()
 }
 
 // giveUp is called by a waiter whose own deadline has passed. The others keep waiting, unless memory has been exhausted

@@ -193,8 +193,6 @@ func (f *epochFile) write() error {
 	next := epochsDurable
 	if !l.directory.durable() && !f.writeFailed() {
 		next = epochsUnsynced
-	}
-	if next == epochsUnsynced {
 		f.markUnsynced() // before the write, so that no checkpoint takes the new file for durable
 	}
 	l.mu.Unlock()

@@ -143,7 +143,7 @@ func (l *Log) checkOpenLimit() error {
 	if l.cfg.SpacePriority.UsesReserve() || l.dir.openLogs.admits(l) && !l.dir.openLogs.filesShort() {
 		return nil
 	}
-	l.dir.housekeeping.wakeUp()
+	l.dir.housekeeping.wake()
 	return ErrBusy
 }
 
@@ -151,7 +151,7 @@ func (l *Log) checkOpenLimit() error {
 func (l *Log) markOpen() {
 	l.roller.lastAppendMs = l.dir.nowMs()
 	if l.dir.openLogs.add(l) {
-		l.dir.housekeeping.wakeUp()
+		l.dir.housekeeping.wake()
 	}
 }
 
@@ -273,7 +273,7 @@ func (d *Dir) retryOnEMFILE(f func() error) error {
 // reclaimFiles asks housekeeping to close files that logs and readers can do without. Any lock may be held.
 func (d *Dir) reclaimFiles() {
 	d.openLogs.outOfFiles.Store(true)
-	d.housekeeping.wakeUp()
+	d.housekeeping.wake()
 }
 
 // busyIfOutOfFiles turns a lack of file descriptors into ErrBusy, and has other logs close their files.
