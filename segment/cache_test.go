@@ -44,8 +44,8 @@ func withCache(h *harness) (d *segment.Dir, cached bool) {
 
 func wantNoFileReads(t *testing.T, d *segment.Dir) {
 	t.Helper()
-	if s := d.Stats(); s.FileReadBytes != 0 {
-		t.Errorf("%d bytes were read from files: %+v", s.FileReadBytes, s.Slabs)
+	if s := d.Stats(); s.FileReadBytes.Load() != 0 {
+		t.Errorf("%d bytes were read from files: %+v", s.FileReadBytes.Load(), d.SlabStats())
 	}
 }
 
@@ -111,12 +111,12 @@ func TestAFollowerCachesOnlyWhileItHasConsumers(t *testing.T) {
 		}
 	}
 	follow()
-	if s := d.Stats().Slabs; s.Cached != 0 {
+	if s := d.SlabStats(); s.Cached != 0 {
 		t.Errorf("without consumers: %+v", s)
 	}
 	l.consume(1 << 20)
 	follow()
-	if s := d.Stats().Slabs; cached && s.Cached == 0 {
+	if s := d.SlabStats(); cached && s.Cached == 0 {
 		t.Errorf("with a consumer: %+v", s)
 	}
 }

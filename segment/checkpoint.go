@@ -138,7 +138,7 @@ func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
 			_ = d.disk.Remove(c.obsolete)
 		}
 	}
-	d.stats.checkpoints.Add(1)
+	d.stats.Checkpoints.Add(1)
 	if !recyclable || generation == 0 || d.offline() != nil {
 		return recyclable && d.offline() == nil
 	}

@@ -280,7 +280,7 @@ func TestLargeCommitsDoNotBlockTheJournal(t *testing.T) {
 			}
 		})
 	}
-	until(t, func() bool { return d.Stats().InFlight >= writeDepth-1 })
+	until(t, func() bool { return d.Stats().InFlight.Load() >= writeDepth-1 })
 	appendDurably(t, small, 0)
 	recycled := make(chan bool, 1)
 	go func() { recycled <- d.checkpointer.recycle() }()

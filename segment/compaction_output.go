@@ -86,7 +86,7 @@ func (c *Cleaned) open(bufferBytes int) (err error) {
 // wrapError adds the file name to err, and wraps ErrNoSpace if the disk is full.
 func (c *Cleaned) wrapError(err error) error {
 	if vfs.IsNoSpace(err) {
-		c.log.dir.stats.noSpace.Add(1)
+		c.log.dir.stats.NoSpace.Add(1)
 		err = fmt.Errorf("%w: %w", ErrNoSpace, err)
 	}
 	return fmt.Errorf("write %s: %w", c.seg.path+logSuffix+cleanedSuffix, c.group[0].wrapIfGone(err))

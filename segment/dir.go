@@ -109,7 +109,7 @@ type Dir struct {
 	stalls       stallDetector
 	housekeeping *housekeeping
 	scrubber     *scrubber
-	stats        dirStats
+	stats        DirStats
 
 	// Semaphores.
 	openSlots       chan struct{} // logs that are being opened

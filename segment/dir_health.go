@@ -236,8 +236,8 @@ func (s *stallDetector) run(d *Dir) {
 	samples := 0 // in a row without progress
 	for range wait.Ticks(s.quit, interval) {
 		s.reviewPauses(d)
-		ended, writes := s.ended.Load(), d.stats.writes.Load()
-		running, writing := s.begun.Load()-ended, d.stats.inFlight.Load()
+		ended, writes := s.ended.Load(), d.stats.Writes.Load()
+		running, writing := s.begun.Load()-ended, d.stats.InFlight.Load()
 		// Not every job needs the disk, so jobs that end say nothing about writes that do not.
 		progress := writes != lastWrites || writing == 0 && (running == 0 || ended != lastEnded)
 		lastWrites, lastEnded = writes, ended
@@ -247,7 +247,7 @@ func (s *stallDetector) run(d *Dir) {
 			}
 			samples = 0
 		} else if samples++; samples == stallSamples {
-			d.stats.stalls.Add(1)
+			d.stats.Stalls.Add(1)
 			s.stalled.Store(true)
 			d.log.Error("log dir is stalled: its disk completes no operations, and writes to its partitions time out",
 				"dir", d.opts.Path, "operations", running+writing, "timeout", d.opts.StallTimeout)

@@ -10,3 +10,6 @@ func (l *Log) CloseIdle() bool {
 
 // Checkpoint waits for a checkpoint, whether it succeeds or not.
 func (d *Dir) Checkpoint() { d.checkpointer.recycle() }
+
+// OpenLogs returns the number of logs whose active segment is open.
+func (d *Dir) OpenLogs() int { return len(d.openLogs.list()) }

@@ -36,7 +36,7 @@ func TestLogsShareACommitGroup(t *testing.T) {
 	d := h.open()
 	logs := h.settledLogs(d, 40)
 	disk.Hold()
-	before, begun := d.Stats(), disk.Operations()
+	before, begun := countCommits(d), disk.Operations()
 	logs[0].append(build(t, 1, 100, h.nowMs()))
 	waitFor(t, func() bool { return disk.Operations() == begun+1 })
 	for _, l := range logs[1:] {
@@ -46,7 +46,7 @@ func TestLogsShareACommitGroup(t *testing.T) {
 	for _, l := range logs {
 		l.settle()
 	}
-	after := d.Stats()
+	after := countCommits(d)
 	if groups, n := after.JournalWrites-before.JournalWrites, after.JournalLogs-before.JournalLogs; groups != 2 || n != 40 {
 		t.Errorf("%d groups for %d logs", groups, n)
 	}
@@ -62,13 +62,13 @@ func TestTheCommitPathDependsOnTheSize(t *testing.T) {
 	waitFor(t, func() bool { // the journal's first file is made when it is wanted
 		l.append(build(t, 1, 100, h.nowMs()))
 		l.settle()
-		return d.Stats().JournalWrites > 0
+		return d.Stats().JournalWrites.Load() > 0
 	})
 	for _, c := range []struct{ size, groups, direct int64 }{{100, 1, 0}, {100_000, 0, 1}, {100, 1, 0}} {
-		before := d.Stats()
+		before := countCommits(d)
 		l.append(build(t, 1, int(c.size), h.nowMs()))
 		l.settle()
-		after := d.Stats()
+		after := countCommits(d)
 		if groups, direct := after.JournalWrites-before.JournalWrites, after.DirectCommits-before.DirectCommits; groups != c.groups || direct != c.direct {
 			t.Errorf("%+v: %d groups, %d direct commits", c, groups, direct)
 		}
@@ -83,7 +83,7 @@ func TestTwoGroupsAreInFlightOnABusyDisk(t *testing.T) {
 	h.opts.Disk, h.opts.JournalBytes = disk, 8<<20
 	d := h.open()
 	filler := h.log(d, "filler")
-	for d.Stats().JournalBytes <= 2<<20 { // the first files are too small
+	for d.Stats().JournalBytes.Load() <= 2<<20 { // the first files are too small
 		filler.append(build(t, 1, 200_000, h.nowMs()))
 		filler.settle()
 	}
@@ -246,7 +246,7 @@ func TestJournalFilesAreRecycled(t *testing.T) {
 		a.settle()
 		b.settle()
 	}
-	if n := d.Stats().Checkpoints; n < 10 {
+	if n := d.Stats().Checkpoints.Load(); n < 10 {
 		t.Errorf("%d checkpoints", n)
 	}
 	size := int64(0)
@@ -267,7 +267,7 @@ func TestJournalFilesAreRecycled(t *testing.T) {
 	if x, y := len(h.log(d, "a").contents()), len(h.log(d, "b").contents()); x != 1000 || y != 1000 {
 		t.Errorf("%d and %d batches", x, y)
 	}
-	if n := d.Stats().ReplayedBytes; n > 4*64<<10 {
+	if n := d.Stats().ReplayedBytes.Load(); n > 4*64<<10 {
 		t.Errorf("%d bytes replayed", n)
 	}
 }
@@ -309,8 +309,8 @@ func TestNoSpaceForTheJournal(t *testing.T) {
 	l := h.log(d, "t")
 	l.append(build(t, 1, 100, h.nowMs()))
 	l.settle()
-	if s := d.Stats(); s.DirectCommits != 1 || s.JournalWrites != 0 {
-		t.Errorf("%d commits to the segment, %d groups", s.DirectCommits, s.JournalWrites)
+	if s := d.Stats(); s.DirectCommits.Load() != 1 || s.JournalWrites.Load() != 0 {
+		t.Errorf("%d commits to the segment, %d groups", s.DirectCommits.Load(), s.JournalWrites.Load())
 	}
 }
 
@@ -338,8 +338,8 @@ func TestCleanStopLeavesNoJournal(t *testing.T) {
 		t.Errorf("the journal's directory: %v", err)
 	}
 	d = h.open()
-	if n := len(h.log(d, "t").contents()); n != 1 || d.Stats().ReplayedBytes != 0 {
-		t.Errorf("%d batches, %d bytes replayed", n, d.Stats().ReplayedBytes)
+	if n := len(h.log(d, "t").contents()); n != 1 || d.Stats().ReplayedBytes.Load() != 0 {
+		t.Errorf("%d batches, %d bytes replayed", n, d.Stats().ReplayedBytes.Load())
 	}
 }
 
@@ -702,4 +702,11 @@ func TestACorruptGroupLosesOnlyItsOwnRecords(t *testing.T) {
 			}
 		})
 	}
+}
+
+type commitCounts struct{ JournalWrites, JournalLogs, DirectCommits int64 }
+
+func countCommits(d *segment.Dir) commitCounts {
+	s := d.Stats()
+	return commitCounts{s.JournalWrites.Load(), s.JournalLogs.Load(), s.DirectCommits.Load()}
 }

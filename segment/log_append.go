@@ -218,8 +218,8 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 	if l.dir.checkpointDue(len(b)) || l.checkpoint.due(l.dir.opts.CheckpointBytes) {
 		l.dir.checkpointer.request()
 	}
-	l.dir.stats.appendedBatches.Add(1)
-	l.dir.stats.appendedBytes.Add(int64(len(b)))
+	l.dir.stats.AppendedBatches.Add(1)
+	l.dir.stats.AppendedBytes.Add(int64(len(b)))
 }
 
 // segmentFor returns the segment that takes b, after a roll if one is due. The segment has preallocated space for b.

@@ -145,7 +145,7 @@ func (a *appendLimiter) check(marker bool) error {
 		return nil
 	}
 	if n := a.countedBytes(); n >= limit.Bytes {
-		a.log.dir.stats.overLimit.Add(1)
+		a.log.dir.stats.OverLimit.Add(1)
 		return fmt.Errorf("%w: the partition holds %d bytes, and %s is %d", limit.Err, n, limit.Name, limit.Bytes)
 	}
 	return nil

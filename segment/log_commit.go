@@ -248,10 +248,10 @@ func (c *committer) completed(f *writeOp) (durable int64) {
 		}
 		c.committedTo(f.upTo)
 		durable = f.upTo.offset
-		c.log.dir.stats.directCommits.Add(1)
+		c.log.dir.stats.DirectCommits.Add(1)
 	} else {
-		c.log.dir.stats.writebacks.Add(1)
-		c.log.dir.stats.writebackBytes.Add(f.upTo.pos - f.from)
+		c.log.dir.stats.Writebacks.Add(1)
+		c.log.dir.stats.WritebackBytes.Add(f.upTo.pos - f.from)
 	}
 	c.log.sealWhenWritten(seg)
 	return durable

@@ -69,7 +69,7 @@ func (lf *logFiles) retryWithReserve(f func() error) error {
 // allocationFailed wraps err. If the disk is full it returns ErrNoSpace and asks housekeeping to free space.
 func (lf *logFiles) allocationFailed(path string, at int64, err error) error {
 	if vfs.IsNoSpace(err) {
-		lf.dir.stats.noSpace.Add(1)
+		lf.dir.stats.NoSpace.Add(1)
 		lf.dir.noteFull()
 		lf.dir.space.NoteFull()
 		return fmt.Errorf("%w: allocate %s at %d", ErrNoSpace, path, at)

@@ -247,7 +247,7 @@ func (l *Log) deactivate(seg *segment) error {
 	l.tail.parkAll()
 	l.write.marks, l.write.points = markQueue{}, pointRing{}
 	l.dir.openLogs.remove(l)
-	l.dir.stats.idleCloses.Add(1)
+	l.dir.stats.IdleCloses.Add(1)
 	return nil
 }
 

@@ -21,13 +21,13 @@ func TestAnIdleLogReleasesItsFilesAndPreallocatedSpace(t *testing.T) {
 			l.append(build(t, 2, 700, h.nowMs()))
 			l.settle()
 			h.advance(2 * time.Minute)
-			waitFor(t, func() bool { return d.Stats().IdleCloses == int64(i+1) })
+			waitFor(t, func() bool { return d.Stats().IdleCloses.Load() == int64(i+1) })
 			fi, err := os.Stat(h.logFile("t", 0, ".log"))
 			if err != nil {
 				t.Fatal(err)
 			}
-			if s := d.Stats(); fi.Size() != l.Size() || s.OpenLogs != 0 {
-				t.Errorf("the file has %d bytes for %d, %d logs are open", fi.Size(), l.Size(), s.OpenLogs)
+			if n := d.OpenLogs(); fi.Size() != l.Size() || n != 0 {
+				t.Errorf("the file has %d bytes for %d, %d logs are open", fi.Size(), l.Size(), n)
 			}
 			if ts, err := byTime(l.Log).OffsetForTimestamp(0); err != nil || ts.Offset != 0 {
 				t.Errorf("look-up by time: %+v, %v", ts, err)
@@ -120,14 +120,14 @@ func appendWithLowFileLimit(t *testing.T, on runner) {
 					}
 					return err == nil
 				})
-				if n := d.Stats().OpenLogs; n > 10 {
+				if n := d.OpenLogs(); n > 10 {
 					t.Errorf("%d logs are open", n)
 				}
 			}
 			for _, l := range logs {
 				l.settle()
 			}
-			waitFor(t, func() bool { return d.Stats().OpenLogs <= 9 })
+			waitFor(t, func() bool { return d.OpenLogs() <= 9 })
 		}
 		for _, l := range logs {
 			if n := len(l.contents()); n != 2 {
@@ -145,8 +145,8 @@ func TestTimersFireAfterTheClockIsSetBack(t *testing.T) {
 		change func(*segment.LogConfig)
 		done   func(*segment.Dir, *watched) bool
 	}{
-		"a segment": {func(c *segment.LogConfig) { c.SegmentMs = 1000 }, func(d *segment.Dir, _ *watched) bool { return d.Stats().SegmentsCreated == 2 }},
-		"rest":      {func(*segment.LogConfig) {}, func(d *segment.Dir, _ *watched) bool { return d.Stats().IdleCloses == 1 }},
+		"a segment": {func(c *segment.LogConfig) { c.SegmentMs = 1000 }, func(d *segment.Dir, _ *watched) bool { return d.Stats().SegmentsCreated.Load() == 2 }},
+		"rest":      {func(*segment.LogConfig) {}, func(d *segment.Dir, _ *watched) bool { return d.Stats().IdleCloses.Load() == 1 }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := inMemory(t)

@@ -247,7 +247,7 @@ func (r reader) collect(dst []Range, at batchLocation, limit mark, budget int64)
 		ok := part.Mem != nil
 		if ok {
 			dst, n = append(dst, part), int64(part.Len)
-			l.dir.stats.slabReadBytes.Add(n)
+			l.dir.stats.SlabReadBytes.Add(n)
 		}
 		written := seg.written
 		l.mu.Unlock()
@@ -260,7 +260,7 @@ func (r reader) collect(dst []Range, at batchLocation, limit mark, budget int64)
 			f.MarkStable(written)
 			f.NoteRead(pos, int(n))
 			dst = append(dst, Range{Fd: f.Fd, Off: pos, Len: int(n), Ref: f})
-			l.dir.stats.fileReadBytes.Add(n)
+			l.dir.stats.FileReadBytes.Add(n)
 		}
 		pos += n
 		budget -= n

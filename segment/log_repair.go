@@ -204,7 +204,7 @@ func (g *integrity) corrupt(seg *segment, b badRange) error {
 	if dropped { // a truncation may have shortened the file
 		return l.explainOpenError(seg, ErrOffsetOutOfRange)
 	}
-	l.dir.stats.corruptReads.Add(1)
+	l.dir.stats.CorruptReads.Add(1)
 	if failure := seg.openFailure.Load(); failure != nil && !failure.lost() {
 		return failure.err
 	}

@@ -264,7 +264,7 @@ func (r *roller) addSegment(seg *segment, path string, now int64) {
 	l.segments = append(l.segments, seg)
 	r.drawJitter(&l.cfg)
 	l.dir.segmentCreator.add(pendingSegment{log: l, seg: seg, from: path})
-	l.dir.stats.segmentsCreated.Add(1)
+	l.dir.stats.SegmentsCreated.Add(1)
 }
 
 // roll ends the active segment and starts the next one in the prepared file. It makes no system call.
@@ -330,7 +330,7 @@ func (r *roller) endSegment(old *segment) {
 	l.queueSnapshot(l.end.Load())
 	l.tail.park()
 	l.sealWhenWritten(old)
-	l.dir.stats.rolls.Add(1)
+	l.dir.stats.SegmentRolls.Add(1)
 }
 
 // createDirectory creates the partition directory if there is none. The directory is synced together with the first

@@ -24,16 +24,16 @@ const (
 
 // segmentCount estimates the number of segments in a log dir. It includes those deleted since the last recount.
 type segmentCount struct {
-	beyondCreated atomic.Int64 // the count, less dirStats.segmentsCreated
+	beyondCreated atomic.Int64 // the count, less DirStats.SegmentsCreated
 }
 
 func (c *segmentCount) load(d *Dir) int64 {
-	return c.beyondCreated.Load() + d.stats.segmentsCreated.Load()
+	return c.beyondCreated.Load() + d.stats.SegmentsCreated.Load()
 }
 
 // recount counts the segments of logs, which are all logs of d.
 func (c *segmentCount) recount(d *Dir, logs []*Log) {
-	n := -d.stats.segmentsCreated.Load()
+	n := -d.stats.SegmentsCreated.Load()
 	for _, l := range logs {
 		l.mu.Lock()
 		n += int64(len(l.segments))

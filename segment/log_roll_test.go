@@ -114,7 +114,7 @@ func TestAClientCannotMakeASegmentOfEveryBatch(t *testing.T) {
 				l.append(build(t, 1, 10, h.nowMs()+i*10))
 			}
 			l.settle()
-			if n := d.Stats().SegmentsCreated; n != int64(want) {
+			if n := d.Stats().SegmentsCreated.Load(); n != int64(want) {
 				t.Errorf("%s with a limit of %d: %d segments, want %d", name, limit, n, want)
 			}
 			d.Close()
@@ -139,7 +139,7 @@ func TestCopiedOffsetsCannotFillALogDirWithSegments(t *testing.T) {
 		l.AwaitAppends()
 		_, err = l.TryAppendAtOffsets(b)
 	}
-	if n := d.Stats().SegmentsCreated; !errors.Is(err, segment.ErrTooManySegments) || n > h.opts.MaxSegments {
+	if n := d.Stats().SegmentsCreated.Load(); !errors.Is(err, segment.ErrTooManySegments) || n > h.opts.MaxSegments {
 		t.Errorf("got %v with %d segments", err, n)
 	}
 }

@@ -151,7 +151,7 @@ func (l *Log) dropSegments(n int) error {
 		}
 	}
 	l.startAdvanced(before)
-	l.dir.stats.segmentsDeleted.Add(int64(n))
+	l.dir.stats.SegmentsDeleted.Add(int64(n))
 	l.dir.fileWorker.Submit(func() { l.deleteDropped(delay, paths) })
 	return err
 }

@@ -44,8 +44,8 @@ func TestAppendedBatchesAreReadBack(t *testing.T) {
 			}
 		}
 		check(l)
-		if s := d.Stats(); s.SegmentRolls < 3 {
-			t.Errorf("%d rolls", s.SegmentRolls)
+		if s := d.Stats(); s.SegmentRolls.Load() < 3 {
+			t.Errorf("%d rolls", s.SegmentRolls.Load())
 		}
 		for range 2 {
 			if err := d.Close(); err != nil {
@@ -99,8 +99,8 @@ func TestEachOffsetIsFoundInMemoryAndInFiles(t *testing.T) {
 		}
 		d = h.open()
 		check(h.log(d, "t"))
-		if s := d.Stats(); s.SlabReadBytes != 0 {
-			t.Errorf("%d bytes from slabs after a restart", s.SlabReadBytes)
+		if s := d.Stats(); s.SlabReadBytes.Load() != 0 {
+			t.Errorf("%d bytes from slabs after a restart", s.SlabReadBytes.Load())
 		}
 	})
 }
@@ -215,7 +215,7 @@ func TestRangesOutliveEvictionTruncationAndDeletion(t *testing.T) {
 			}
 		}
 		l.settle()
-		if e := d.Stats().Slabs.Evictions; e == 0 {
+		if e := d.SlabStats().Evictions; e == 0 {
 			t.Error("nothing was evicted")
 		}
 		second, _, err := l.Read(nil, segment.ReadOptions{Offset: 2, UpTo: 31, MaxBytes: 1, MinOne: true, Block: true})
@@ -274,8 +274,8 @@ func TestManyAppendersShareWrites(t *testing.T) {
 			}
 		}
 		s := d.Stats()
-		if s.AppendedBatches != logs*appenders*each || s.Writes > s.AppendedBatches {
-			t.Errorf("%d batches in %d writes", s.AppendedBatches, s.Writes)
+		if s.AppendedBatches.Load() != logs*appenders*each || s.Writes.Load() > s.AppendedBatches.Load() {
+			t.Errorf("%d batches in %d writes", s.AppendedBatches.Load(), s.Writes.Load())
 		}
 	})
 }
@@ -418,7 +418,7 @@ func TestAsyncLogReportsAtOnceAndFlushesWithoutARequest(t *testing.T) {
 		disk.Resume()
 		l.append(build(t, 1, 10, h.nowMs()))
 		waitFor(t, func() bool { return l.DurableOffset() == 10 })
-		if s := d.Stats(); s.JournalWrites+s.DirectCommits == 0 {
+		if s := d.Stats(); s.JournalWrites.Load()+s.DirectCommits.Load() == 0 {
 			t.Error("the records waited for a checkpoint")
 		}
 		l.append(build(t, 1, 10, h.nowMs()))

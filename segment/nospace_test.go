@@ -347,7 +347,7 @@ func TestASegmentThatWaitsForItsDirectoryEntryKeepsItsFile(t *testing.T) {
 	l := h.log(d, "t")
 	appended := 0
 	fill := func(segments int64) {
-		for until := d.Stats().SegmentRolls + segments; d.Stats().SegmentRolls < until; appended++ {
+		for until := d.Stats().SegmentRolls.Load() + segments; d.Stats().SegmentRolls.Load() < until; appended++ {
 			l.append(build(t, 1, 1000, h.nowMs()))
 			time.Sleep(time.Millisecond) // for the next file to be made
 		}

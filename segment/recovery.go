@@ -267,7 +267,7 @@ func (r *logRecovery) recoverSegment(i int, rp int64) error {
 	if err := sr.run(fi.Size()); err != nil {
 		return fmt.Errorf("recover %s: %w", seg.path+logSuffix, err)
 	}
-	r.dir.stats.recoveredBytes.Add(sr.read)
+	r.dir.stats.RecoveredBytes.Add(sr.read)
 	if len(seg.bad) == 0 && r.epochs.DropContradicted(sr.epoch, seg.nextOffset, seg.baseOffset) {
 		r.dir.log.Warn("leader-epoch-checkpoint contradicts the batches; dropping its newer epochs", "dir", r.path, "epoch", sr.epoch)
 	}

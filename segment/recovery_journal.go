@@ -51,7 +51,7 @@ func (d *Dir) openJournal() error {
 	if len(lost) > 0 {
 		d.log.Error("files of the commit journal are missing or too short; any partition may have lost its newest records",
 			"dir", d.opts.Path, "files", lost)
-		d.stats.corruptRanges.Add(1)
+		d.stats.CorruptRanges.Add(1)
 		if err := d.replayed.markAll(d, replayedFileLost); err != nil {
 			return err
 		}
@@ -59,7 +59,7 @@ func (d *Dir) openJournal() error {
 	if found.Missing > 0 {
 		d.log.Error("commit journal is corrupt; the affected records are lost unless they are already in the segments",
 			"dir", path, "commit_groups", found.Missing)
-		d.stats.corruptRanges.Add(1)
+		d.stats.CorruptRanges.Add(1)
 	}
 	if len(found.Entries) > 0 {
 		if err := d.replay(found.Entries); err != nil {
@@ -211,7 +211,7 @@ func (d *Dir) replaySegment(dir string, id [16]byte, recovered int64, entries []
 			if err := d.disk.WriteAt(fd, b, e.Position+at); err != nil {
 				return fmt.Errorf("%s: %w", dir, err)
 			}
-			d.stats.replayedBytes.Add(int64(len(b)))
+			d.stats.ReplayedBytes.Add(int64(len(b)))
 		}
 		end = max(end, e.End)
 	}

@@ -80,7 +80,7 @@ func (r *logRecovery) openWithoutDirectory() error {
 	if recoveryPoint > 0 {
 		r.dir.log.Error("partition directory is missing and its records are lost; offsets continue after them",
 			"dir", r.path, "offset", max(recoveryPoint, start))
-		r.dir.stats.corruptRanges.Add(1)
+		r.dir.stats.CorruptRanges.Add(1)
 		r.start = max(recoveryPoint, start)
 		r.end, r.checkpoint.recoveryPoint = r.start, recoveryPoint
 		r.dir.recoveryPoints.Set(r.topic, r.partition, recoveryPoint)

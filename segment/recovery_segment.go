@@ -254,7 +254,7 @@ func (r *segmentRecovery) addBadRange(b badRange) {
 	r.seg.bad = append(r.seg.bad, b)
 	r.replayAbortsFrom(b.FromOffset)
 	r.seg.writeCorruptMarker(r.dir.disk)
-	r.dir.stats.corruptRanges.Add(1)
+	r.dir.stats.CorruptRanges.Add(1)
 }
 
 // hasGap reports whether a batch skips offsets or begins a new leader epoch. The CRC covers neither field.

@@ -314,8 +314,8 @@ func TestRecoveryReadsOnlyTheTail(t *testing.T) {
 	if n := len(l.contents()); n != 120 {
 		t.Fatalf("%d batches", n)
 	}
-	if s := d.Stats(); s.RecoveredBytes > 5<<20 {
-		t.Errorf("%d bytes read", s.RecoveredBytes)
+	if s := d.Stats(); s.RecoveredBytes.Load() > 5<<20 {
+		t.Errorf("%d bytes read", s.RecoveredBytes.Load())
 	}
 }
 
@@ -363,8 +363,8 @@ func recoverManyLogs(t *testing.T, checkpointBytes int64, divisor int) {
 			t.Fatalf("log %d has %d batches", i, n)
 		}
 	}
-	if s := d.Stats(); s.RecoveredBytes > 150<<20/int64(divisor) {
-		t.Errorf("%d bytes read", s.RecoveredBytes)
+	if s := d.Stats(); s.RecoveredBytes.Load() > 150<<20/int64(divisor) {
+		t.Errorf("%d bytes read", s.RecoveredBytes.Load())
 	}
 }
 

@@ -250,7 +250,7 @@ func TestConcurrentTruncationsShareCheckpoints(t *testing.T) {
 	h.opts.Commit = "journal"
 	d := h.open()
 	logs := h.settledLogs(d, 100)
-	before := d.Stats().Checkpoints
+	before := d.Stats().Checkpoints.Load()
 	var wg sync.WaitGroup
 	for _, l := range logs {
 		wg.Go(func() {
@@ -260,7 +260,7 @@ func TestConcurrentTruncationsShareCheckpoints(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	if n := d.Stats().Checkpoints - before; n > 5 {
+	if n := d.Stats().Checkpoints.Load() - before; n > 5 {
 		t.Errorf("%d checkpoints for %d truncations", n, len(logs))
 	}
 }

@@ -123,8 +123,8 @@ func (s *scrubber) pass() bool {
 			}
 		}
 	}
-	s.dir.stats.scrubPasses.Add(1)
-	s.dir.stats.scrubPassEndMs.Store(time.Now().UnixMilli())
+	s.dir.stats.ScrubPasses.Add(1)
+	s.dir.stats.ScrubPassEndMs.Store(time.Now().UnixMilli())
 	return true
 }
 
@@ -178,7 +178,7 @@ func (s *scrubber) scrub(l *Log, seg *segment) bool {
 	}
 	defer pass.Scanner.Close()
 	err = pass.Run()
-	s.dir.stats.scrubbedBytes.Add(pass.ReadBytes)
+	s.dir.stats.ScrubbedBytes.Add(pass.ReadBytes)
 	if pass.Stopped {
 		return false
 	}

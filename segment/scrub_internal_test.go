@@ -76,7 +76,7 @@ func TestMissingDiskDoesNotMarkSmallSegmentsCorrupt(t *testing.T) {
 	preadFile = func(int, []byte, int64) (int, error) { return 0, unix.EIO }
 	defer func() { preadFile = unix.Pread }()
 	d.scrubber.scrub(l, l.sealedSegments()[0])
-	if d.Stats().CorruptRanges != 0 {
-		t.Errorf("%d damaged ranges", d.Stats().CorruptRanges)
+	if d.Stats().CorruptRanges.Load() != 0 {
+		t.Errorf("%d damaged ranges", d.Stats().CorruptRanges.Load())
 	}
 }

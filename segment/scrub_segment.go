@@ -115,7 +115,7 @@ func (l *Log) markCorrupt(seg *segment, size int64, found []badRange) bool {
 	}
 	seg.addBadRanges(found...)
 	l.integrity.noteCorruption()
-	l.dir.stats.corruptRanges.Add(int64(len(found)))
+	l.dir.stats.CorruptRanges.Add(int64(len(found)))
 	for _, b := range found {
 		l.dir.log.Error("found a corrupt range in a segment; reads of its offsets will fail", "file", seg.path+logSuffix,
 			"from", b.From, "to", b.To, "from_offset", b.FromOffset, "to_offset", b.ToOffset)

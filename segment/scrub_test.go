@@ -27,7 +27,7 @@ func sealedLog(t *testing.T, h *harness, d *segment.Dir) (l *watched, first []ba
 	t.Helper()
 	h.cfg.SegmentBytes = 64 << 10
 	l = h.log(d, "t")
-	for d.Stats().SegmentRolls < 2 {
+	for d.Stats().SegmentRolls.Load() < 2 {
 		info := l.append(build(t, 5, 400, h.nowMs()))
 		if info.BaseOffset < 0 {
 			t.Fatal("no offset")
@@ -55,8 +55,8 @@ func sealedLog(t *testing.T, h *harness, d *segment.Dir) (l *watched, first []ba
 // passed waits until a pass has begun and ended.
 func passed(t *testing.T, d *segment.Dir) {
 	t.Helper()
-	before := d.Stats().ScrubPasses
-	waitFor(t, func() bool { return d.Stats().ScrubPasses >= before+2 })
+	before := d.Stats().ScrubPasses.Load()
+	waitFor(t, func() bool { return d.Stats().ScrubPasses.Load() >= before+2 })
 }
 
 // readAt is what a reader is given at an offset.
@@ -90,7 +90,7 @@ func TestScrubbingFindsCorruptionAndIntactBatchesAreServed(t *testing.T) {
 			d := h.open()
 			l, batches := sealedLog(t, h, d)
 			passed(t, d)
-			if n := d.Stats().CorruptRanges; n != 0 {
+			if n := d.Stats().CorruptRanges.Load(); n != 0 {
 				t.Fatalf("%d damaged ranges in a good log", n)
 			}
 			n := c.batch(len(batches))
@@ -99,7 +99,7 @@ func TestScrubbingFindsCorruptionAndIntactBatchesAreServed(t *testing.T) {
 				pos += int64(b.Size())
 			}
 			corruptAt(t, h.logFile("t", 0, ".log"), pos+c.at, pos+c.at+1)
-			waitFor(t, func() bool { return d.Stats().CorruptRanges > 0 })
+			waitFor(t, func() bool { return d.Stats().CorruptRanges.Load() > 0 })
 			bad := batches[n]
 			for i, b := range batches {
 				for _, offset := range []int64{b.BaseOffset(), b.LastOffset()} {
@@ -126,7 +126,7 @@ func TestScrubbingFindsCorruptionAndIntactBatchesAreServed(t *testing.T) {
 				t.Errorf("the next segment: %d bytes, %v", len(got), err)
 			}
 			passed(t, d)
-			if n := d.Stats().CorruptRanges; n != 1 {
+			if n := d.Stats().CorruptRanges.Load(); n != 1 {
 				t.Errorf("%d damaged ranges after more passes", n)
 			}
 		})
@@ -139,7 +139,7 @@ func TestKnownCorruptRangeIsNotServedAfterARestart(t *testing.T) {
 	d := h.open()
 	_, batches := sealedLog(t, h, d)
 	corruptAt(t, h.logFile("t", 0, ".log"), 200, 201)
-	waitFor(t, func() bool { return d.Stats().CorruptRanges > 0 })
+	waitFor(t, func() bool { return d.Stats().CorruptRanges.Load() > 0 })
 	if err := d.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -161,12 +161,12 @@ func TestReadThatNeedsNoSearchFindsCorruption(t *testing.T) {
 	d := h.open()
 	l := h.log(d, "t")
 	b := build(t, 1, 5000, h.nowMs())
-	for d.Stats().SegmentRolls < 1 {
+	for d.Stats().SegmentRolls.Load() < 1 {
 		l.append(b)
 		l.settle() // each batch is a write of its own
 	}
 	corruptAt(t, h.logFile("t", 0, ".log"), int64(len(b))+200, int64(len(b))+201)
-	waitFor(t, func() bool { return d.Stats().CorruptRanges == 1 })
+	waitFor(t, func() bool { return d.Stats().CorruptRanges.Load() == 1 })
 	for offset, damaged := range []bool{false, true, false} {
 		if got, err := readAt(t, l, int64(offset)); errors.Is(err, segment.ErrCorrupt) != damaged || !damaged && len(got) == 0 {
 			t.Errorf("offset %d, damaged %v: %d bytes, %v", offset, damaged, len(got), err)
@@ -203,12 +203,12 @@ func TestCorruptRangeDoesNotEndAtABatchInsideARecord(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for d.Stats().SegmentRolls < 2 {
+	for d.Stats().SegmentRolls.Load() < 2 {
 		l.append(b)
 	}
 	l.settle()
 	corruptAt(t, h.logFile("t", 0, ".log"), int64(len(b))+70, int64(len(b))+71)
-	waitFor(t, func() bool { return d.Stats().CorruptRanges == 1 })
+	waitFor(t, func() bool { return d.Stats().CorruptRanges.Load() == 1 })
 	if _, err := readAt(t, l, 3); !errors.Is(err, segment.ErrCorrupt) {
 		t.Errorf("in the damaged batch: %v", err)
 	}
@@ -232,7 +232,7 @@ func TestCorruptionFoundByALookupIsScrubbedAtOnce(t *testing.T) {
 	if _, err := readAt(t, l, batches[1].BaseOffset()); !errors.Is(err, segment.ErrCorrupt) {
 		t.Fatalf("damaged header: %v", err)
 	}
-	waitFor(t, func() bool { return d.Stats().CorruptRanges == 1 })
+	waitFor(t, func() bool { return d.Stats().CorruptRanges.Load() == 1 })
 	if _, err := readAt(t, l, batches[2].BaseOffset()); err != nil {
 		t.Errorf("behind it: %v", err)
 	}
@@ -334,8 +334,8 @@ func TestScrubbingKeepsToItsRateAndOutOfThePageCache(t *testing.T) {
 	d = h.open()
 	h.log(d, "t")
 	begin := time.Now()
-	waitFor(t, func() bool { return d.Stats().ScrubPasses >= 1 })
-	read := d.Stats().ScrubbedBytes
+	waitFor(t, func() bool { return d.Stats().ScrubPasses.Load() >= 1 })
+	read := d.Stats().ScrubbedBytes.Load()
 	if least := time.Duration(float64(read) / float64(256<<10) * 0.9 * float64(time.Second)); time.Since(begin) < least {
 		t.Errorf("%d bytes in %v at 256 KiB a second", read, time.Since(begin))
 	}
@@ -388,10 +388,10 @@ func TestScrubbingDoesNotReportConcurrentChangesAsCorruption(t *testing.T) {
 		}
 	}
 	passed(t, d)
-	if n := d.Stats().CorruptRanges; n != 0 {
+	if n := d.Stats().CorruptRanges.Load(); n != 0 {
 		t.Errorf("%d damaged ranges in a good log", n)
 	}
-	if d.Stats().ScrubbedBytes == 0 {
+	if d.Stats().ScrubbedBytes.Load() == 0 {
 		t.Error("nothing was read")
 	}
 }

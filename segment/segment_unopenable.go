@@ -111,7 +111,7 @@ func (g *integrity) noteOpenFailure(seg *segment, err error) {
 	seg.openFailure.Store(&openFailure{err, seg.badRanges()})
 	seg.scrubbed.Store(&[]badRange{{To: seg.size, FromOffset: seg.baseOffset, ToOffset: seg.nextOffset}})
 	g.noteCorruption()
-	g.log.dir.stats.corruptRanges.Add(1)
+	g.log.dir.stats.CorruptRanges.Add(1)
 	g.log.dir.log.Error("failed to open a segment file; it counts as a corrupt range, and reads of its offsets will fail",
 		"file", seg.path+logSuffix, "from_offset", seg.baseOffset, "to_offset", seg.nextOffset, "err", err)
 	g.reopenLater(seg)

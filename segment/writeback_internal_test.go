@@ -18,8 +18,8 @@ func TestCheckpointRequestsStillWorkAfterAnAwaitedOne(t *testing.T) {
 	d.checkpointer.mu.Unlock()
 	<-answer
 	for range 3 {
-		before := d.stats.checkpoints.Load()
-		until(t, func() bool { d.checkpointer.request(); return d.stats.checkpoints.Load() > before })
+		before := d.stats.Checkpoints.Load()
+		until(t, func() bool { d.checkpointer.request(); return d.stats.Checkpoints.Load() > before })
 	}
 }
 

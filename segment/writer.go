@@ -249,7 +249,7 @@ func (w *writer) submit(f *writeOp) {
 
 func (w *writer) launch(op *uring.Op) {
 	w.inFlight++
-	w.dir.stats.inFlight.Add(1)
+	w.dir.stats.InFlight.Add(1)
 	w.engine.Queue(op)
 }
 
@@ -268,14 +268,14 @@ func (w *writer) complete(f *writeOp) {
 // account updates the statistics for a finished operation.
 func (w *writer) account(op *uring.Op, begun time.Time) {
 	s := &w.dir.stats
-	s.inFlight.Add(-1)
+	s.InFlight.Add(-1)
 	if op.Durable {
 		w.dir.loader.NoteCommit()
-		s.flushes.Add(1)
+		s.Flushes.Add(1)
 	}
 	now := time.Now()
 	s.latency.Record(now.Sub(begun), firstLatencyBound)
 	w.dir.stalls.pauses.completed(begun, now, w.dir.opts.StallTimeout)
-	s.writes.Add(1)
-	s.writtenBytes.Add(int64(op.Bytes))
+	s.Writes.Add(1)
+	s.WrittenBytes.Add(int64(op.Bytes))
 }

@@ -141,9 +141,9 @@ func (w *writer) completeGroup(t *journalWrite) {
 		w.dir.fail(fmt.Errorf("write journal at %d: %w", t.op.Off, t.op.Err))
 	} else {
 		w.dir.journal.Done(t.place)
-		w.dir.stats.journalWrites.Add(1)
-		w.dir.stats.journalLogs.Add(int64(len(t.members)))
-		w.dir.stats.journalBytes.Add(int64(t.content.Size()))
+		w.dir.stats.JournalWrites.Add(1)
+		w.dir.stats.JournalLogs.Add(int64(len(t.members)))
+		w.dir.stats.JournalBytes.Add(int64(t.content.Size()))
 		if w.dir.journal.NeedsFile() {
 			w.dir.preallocator.wake()
 		}

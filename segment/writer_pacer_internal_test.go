@@ -47,7 +47,7 @@ func TestAPacedGroupIsWritten(t *testing.T) {
 	d.pacer.running.Store(&checkpointTiming{time.Now(), 1000 * time.Hour})
 	began := time.Now()
 	const more = 3
-	for d.stats.journalWrites.Load() <= more {
+	for d.stats.JournalWrites.Load() <= more {
 		if _, err := l.Append(oneRecord(t, 10_000), 0); err != nil {
 			t.Fatal(err)
 		}

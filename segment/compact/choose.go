@@ -2,7 +2,6 @@ package compact
 
 import (
 	"errors"
-	"math"
 
 	"millrace/segment"
 )
@@ -39,9 +38,9 @@ func (c *Cleaner) choose(free [slowLane + 1]bool) (best candidate, ok bool) {
 			best, ok = x, true
 		}
 	}
-	c.stats.dirtiest.Store(math.Float64bits(largest))
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.stats.MaxDirtyRatio = largest
 	for l := range c.histories {
 		if !present[l] {
 			delete(c.histories, l)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"millrace/net/wait"
@@ -50,11 +51,13 @@ type Cleaner struct {
 	wake     chan struct{} // capacity 1; triggers a search for work
 	done     chan struct{} // closed when all passes have ended
 	throttle wait.Throttle
-	stats    stats
+
+	read, written atomic.Int64 // bytes
 
 	mu        sync.Mutex
 	running   map[*segment.Log]lane
 	histories map[*segment.Log]*history
+	stats     Stats // without the fields that the method Stats fills in
 }
 
 // history is what the cleaner remembers about the earlier passes over a log.
@@ -141,8 +144,6 @@ func (c *Cleaner) clean(j candidate, cfg Config) {
 	log := c.opts.Logger.With("topic", j.log.Topic(), "partition", j.log.Partition())
 	switch {
 	case err == nil:
-		c.stats.runs.Add(1)
-		c.stats.lastRun.Store(c.opts.Now().Unix())
 		log.Debug("compacted log", "from", j.state.FirstDirty, "to", p.offsets.latest+1, "more", more)
 	case errors.Is(err, errExpands):
 		log.Info("log is very highly compressed; compacting it on a separate thread")
@@ -161,6 +162,8 @@ func (c *Cleaner) recordResult(m *history, err error) {
 	now := c.opts.Now()
 	switch {
 	case err == nil:
+		c.stats.Runs++
+		c.stats.LastRun = now
 		m.failed, m.fails = nil, 0
 	case errors.Is(err, errExpands):
 		m.lane = slowLane
@@ -169,10 +172,10 @@ func (c *Cleaner) recordResult(m *history, err error) {
 		// The log itself is healthy. It is retried if it still exists.
 		m.retryAt = now.Add(time.Second)
 	case segment.IsTransient(err):
-		c.stats.noSpace.Add(1)
+		c.stats.NoSpace++
 		m.retryAt = now.Add(retryBackoff.First)
 	default:
-		c.stats.failures.Add(1)
+		c.stats.Failures++
 		m.failed = err
 		m.retryAt = now.Add(retryBackoff.Delay(m.fails))
 		m.fails++

@@ -65,7 +65,7 @@ func TestAnUncleanableLogDoesNotBlockOtherLogs(t *testing.T) {
 	h.roll(h.parse("z=1"))
 	await(t, c, "the other one is cleaned", func(s Stats) bool { return s.Runs == 1 && s.Uncleanable == 1 })
 	h.want("1:a=2 2:z=1")
-	await(t, c, "the damage is known, until the next start", func(Stats) bool { return h.dir.Stats().CorruptRanges == 1 })
+	await(t, c, "the damage is known, until the next start", func(Stats) bool { return h.dir.Stats().CorruptRanges.Load() == 1 })
 	c.Close()
 	h.close()
 	if err := os.WriteFile(path, whole, 0o644); err != nil {

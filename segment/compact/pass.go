@@ -173,8 +173,8 @@ func (p *pass) groups(end int64) (groups [][]segment.Sealed) {
 
 // account counts bytes read and written, and waits as long as the throttle requires.
 func (p *pass) account(read, written int) error {
-	p.cleaner.stats.read.Add(int64(read))
-	p.cleaner.stats.written.Add(int64(written))
+	p.cleaner.read.Add(int64(read))
+	p.cleaner.written.Add(int64(written))
 	if p.expansion -= usualRatio * int64(read); p.expansion > maxExpansionBytes && p.lane == usualLane {
 		return errExpands
 	}

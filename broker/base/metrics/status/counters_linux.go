@@ -49,9 +49,8 @@ func ReadCounters(srv *server.Server, dirs []*segment.Dir) Counters {
 		*phases[key.Phase] = d
 	}
 	for _, d := range dirs {
-		s := d.Stats()
-		c.CacheBytes += s.Slabs.Cached
-		c.Disks = append(c.Disks, DiskCounters{WrittenBytes: s.WrittenBytes, Writes: s.WriteLatency})
+		c.CacheBytes += d.CachedBytes()
+		c.Disks = append(c.Disks, DiskCounters{WrittenBytes: d.Stats().WrittenBytes.Load(), Writes: d.WriteLatency()})
 	}
 	return c
 }
