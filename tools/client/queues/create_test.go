@@ -320,7 +320,7 @@ func TestEachBrokenPartIsReportedAndRepaired(t *testing.T) {
 		"lack the content":     func() { n.configure(group, copyHeadersConfig+"=false") },
 		"dlq.jobs does not":    func() { n.must(n.manage.DeleteTopics(t.Context(), "dlq.jobs")) },
 		"not prepared":         func() { n.must(n.manage.GrowTopic(t.Context(), "jobs", 2, false)) },
-		"group jobs does not":  func() { n.must(deletionRun{manage: n.manage}.removeGroup(t.Context(), "jobs")) },
+		"group jobs does not":  func() { n.must(Deletion{}.removeGroup(n.manage, "jobs")(t.Context())) },
 	} {
 		damage()
 		if got := n.describe("jobs").Warnings; len(got) != 1 || !strings.Contains(got[0].Problem, want) {
@@ -340,7 +340,7 @@ func TestEachBrokenPartIsReportedAndRepaired(t *testing.T) {
 
 func TestAnInterruptedDeletionIsCompletedAndANewQueueStartsClean(t *testing.T) {
 	n := startQueueNode(t)
-	for steps := range 4 {
+	for steps := range 5 {
 		n.create("jobs", settingsWith(func(s *Settings) { s.Attempts = int64(2 + steps) }), Created)
 		if q := n.wantSound("jobs"); q.Unfinished() != 0 || q.Dead != 0 {
 			t.Fatalf("the new queue has %+v", q.Summary)

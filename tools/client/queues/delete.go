@@ -56,10 +56,22 @@ func Delete(ctx context.Context, client *kgo.Client, name string, confirm func(D
 }
 
 // steps begins with the topic, so that no job is ever delivered without its dead-letter topic. The configs go last, because they
-// name that topic for a repeated call.
+// name that topic for a repeated call. A part that is already gone is no error.
 func (d Deletion) steps(client *kgo.Client) []planStep {
-	r := deletionRun{d, admin.New(client, retryFor)}
-	return []planStep{r.deleteJobs, r.deleteGroup, r.deleteLetters, r.deleteGroupConfigs}
+	manage := admin.New(client, retryFor)
+	var steps []planStep
+	if d.topic != nil {
+		steps = append(steps, removeTopic(manage, d.name))
+	}
+	if d.hasGroup {
+		steps = append(steps, d.removeGroup(manage, d.name))
+	}
+	if d.dropsLetters { // a repeated call finds the group only through the topic
+		steps = append(steps, d.removeGroup(manage, RedriveGroup(d.letterTopic)), removeTopic(manage, d.letterTopic))
+	}
+	return append(steps, func(ctx context.Context) error {
+		return d.groupDenial(planRun{manage: manage}.alter(ctx, groupAlteration(d.name, d.groupChanges)))
+	})
 }
 
 // PlanDeletion returns what Delete would do, or the reason why it would refuse.
@@ -220,55 +232,24 @@ func LetterUsers(ctx context.Context, client *kgo.Client) (map[string][]string, 
 	return users, err
 }
 
-// deletionRun sends the requests of a Deletion. A part that is already gone is no error.
-type deletionRun struct {
-	Deletion
-	manage *admin.Client
-}
-
-func (r deletionRun) deleteJobs(ctx context.Context) error {
-	if r.topic == nil {
-		return nil
+func removeTopic(manage *admin.Client, topic string) planStep {
+	return func(ctx context.Context) error {
+		return asDenial(manage.DeleteTopicIfExists(ctx, topic), "delete", "topic", topic)
 	}
-	return r.removeTopic(ctx, r.name)
-}
-
-func (r deletionRun) deleteGroup(ctx context.Context) error {
-	if !r.hasGroup {
-		return nil
-	}
-	return r.removeGroup(ctx, r.name)
-}
-
-func (r deletionRun) deleteGroupConfigs(ctx context.Context) error {
-	return r.groupDenial(planRun{manage: r.manage}.alter(ctx, groupAlteration(r.name, r.groupChanges)))
-}
-
-func (r deletionRun) deleteLetters(ctx context.Context) error {
-	if !r.dropsLetters {
-		return nil
-	}
-	// A repeated call finds the group only through the topic.
-	if err := r.removeGroup(ctx, RedriveGroup(r.letterTopic)); err != nil {
-		return err
-	}
-	return r.removeTopic(ctx, r.letterTopic)
-}
-
-func (r deletionRun) removeTopic(ctx context.Context, topic string) error {
-	return asDenial(r.manage.DeleteTopicIfExists(ctx, topic), "delete", "topic", topic)
 }
 
 // removeGroup waits briefly for a group to become empty, because EnsureGroup is a member for a moment.
-func (r deletionRun) removeGroup(ctx context.Context, group string) error {
-	hasMembers := func(err error) bool { return errors.Is(err, kerr.NonEmptyGroup) }
-	err := records.RetryWhile(ctx, leaveTimeout, hasMembers, func() error { return r.manage.DeleteGroup(ctx, group) })
-	switch {
-	case errors.Is(err, kerr.GroupIDNotFound):
-		return nil
-	case hasMembers(err):
-		return refuse(QueueConflict, "the jobs are deleted, but group %s has new members", group).
-			advise("stop them, and repeat", "queue delete "+r.name)
+func (d Deletion) removeGroup(manage *admin.Client, group string) planStep {
+	return func(ctx context.Context) error {
+		hasMembers := func(err error) bool { return errors.Is(err, kerr.NonEmptyGroup) }
+		err := records.RetryWhile(ctx, leaveTimeout, hasMembers, func() error { return manage.DeleteGroup(ctx, group) })
+		switch {
+		case errors.Is(err, kerr.GroupIDNotFound):
+			return nil
+		case hasMembers(err):
+			return refuse(QueueConflict, "the jobs are deleted, but group %s has new members", group).
+				advise("stop them, and repeat", "queue delete "+d.name)
+		}
+		return asDenial(err, "delete", "group", group)
 	}
-	return asDenial(err, "delete", "group", group)
 }

@@ -72,7 +72,7 @@ func Describe(ctx context.Context, client *kgo.Client, name string) (Queue, erro
 	if err != nil {
 		q.warn("cluster status", "The jobs could not be counted: %v.", admin.Concise(err))
 	}
-	q.checkLocks()
+	q.checkLocks(jobs)
 	return q, nil
 }
 

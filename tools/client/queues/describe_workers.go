@@ -15,8 +15,8 @@ import (
 const otherGroupsTimeout = 2 * time.Second
 
 // checkLocks warns of workers that hold jobs for too long.
-func (q *Queue) checkLocks() {
-	if q.locksExpire {
+func (q *Queue) checkLocks(jobs Jobs) {
+	if jobs.Err == nil && jobs.LockExpiryRate > 0 {
 		q.warn("queue alter "+q.Name+" --lock DURATION", "Locks have expired in the last half minute, so jobs may run twice. A worker has died or is too slow. "+
 			"For slow jobs, give share consumers max.poll.records=1, and in Java also share.acquire.mode=record_limit, or use a longer lock.")
 	}

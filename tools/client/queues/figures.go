@@ -28,11 +28,9 @@ type Figures struct {
 	OldestAgeAtLeast bool `json:"oldest_age_at_least,omitzero"`
 	// DeadLetterObstacle says why dead letters cannot be written at present.
 	DeadLetterObstacle string `json:"dead_letter_obstacle,omitempty"`
-
-	locksExpire bool
 }
 
-var unknownFigures = Figures{display.None, display.None, display.None, display.None, display.None, display.None, -1, -1, -1, false, false, "", false}
+var unknownFigures = Figures{display.None, display.None, display.None, display.None, display.None, display.None, -1, -1, -1, false, false, ""}
 
 func (j Jobs) figures() Figures {
 	if j.Err != nil {
@@ -42,7 +40,7 @@ func (j Jobs) figures() Figures {
 		Ready: display.Optional(j.Ready), Locked: display.Optional(j.Locked), Retrying: display.Optional(j.Retrying),
 		Delayed: display.Optional(j.Delayed), DeadLettering: display.Optional(j.DeadLettering), OldestAgeMs: display.Optional(j.OldestAgeMs),
 		DeliveryRate: Rate(j.DeliveryRate), AcceptRate: Rate(j.AcceptRate), FailureRate: Rate(j.FailureRate), Exact: j.Exact(),
-		OldestAgeAtLeast: j.AgeAtLeast, DeadLetterObstacle: j.DeadLetterObstacle, locksExpire: j.LockExpiryRate > 0,
+		OldestAgeAtLeast: j.AgeAtLeast, DeadLetterObstacle: j.DeadLetterObstacle,
 	}
 	if j.Ready+j.Locked+j.Retrying == 0 || j.AgeUnknown() {
 		f.OldestAgeMs, f.OldestAgeAtLeast = display.None, false

@@ -75,7 +75,7 @@ func TestKafkasRequestsCannotChangeTheProgressOfARedrive(t *testing.T) {
 func TestAConsumerGroupCannotTakeTheNameOfAQueue(t *testing.T) {
 	n := startQueueNode(t)
 	n.create("jobs", DefaultSettings(), Created)
-	n.must(deletionRun{manage: n.manage}.removeGroup(t.Context(), "jobs"))
+	n.must(Deletion{}.removeGroup(n.manage, "jobs")(t.Context()))
 	n.wantNoConsumer("jobs", "jobs")
 }
 
@@ -223,7 +223,7 @@ func TestADeadLetterTopicThatIsCreatedAgainKeepsItsDeadLetters(t *testing.T) {
 func TestASeekCannotGiveTheNameOfAQueueToAConsumerGroup(t *testing.T) {
 	n := startQueueNode(t)
 	n.create("jobs", DefaultSettings(), Created)
-	n.must(deletionRun{manage: n.manage}.removeGroup(t.Context(), "jobs"))
+	n.must(Deletion{}.removeGroup(n.manage, "jobs")(t.Context()))
 	n.wantError("a seek", kerr.PolicyViolation, func() error {
 		return records.CommitChecked(t.Context(), n.client, "jobs", offsetIn("jobs", 0))
 	})

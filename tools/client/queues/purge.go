@@ -11,15 +11,9 @@ import (
 	"millrace/broker/feature/queue/waiting"
 )
 
-// Purged lists the partitions that have been purged, in ascending order.
-type Purged struct {
-	Partitions []waiting.PurgeAnswer `json:"partitions"`
-}
-
 // Purge drops every job that a topic has: ready, retrying, locked, waiting and recurring. Jobs that are sent after it has
 // returned are kept. It needs Delete on the topic. After an error some partitions may be purged; the call can be repeated.
-func Purge(ctx context.Context, client *kgo.Client, topic string) (Purged, error) {
-	done := Purged{Partitions: []waiting.PurgeAnswer{}}
+func Purge(ctx context.Context, client *kgo.Client, topic string) (done []waiting.PurgeAnswer, _ error) {
 	t, err := LeadersOf(ctx, client, topic)
 	if err != nil {
 		return done, asDenial(err, "delete", "topic", topic)
@@ -30,13 +24,13 @@ func Purge(ctx context.Context, client *kgo.Client, topic string) (Purged, error
 		if errors.Is(err, kerr.TopicAuthorizationFailed) {
 			return done, asDenial(err, "delete", "topic", topic)
 		}
-		if err != nil && len(done.Partitions) > 0 {
-			return done, fmt.Errorf("purged only %d of %d partitions: %w", len(done.Partitions), len(partitions), err)
+		if err != nil && len(done) > 0 {
+			return done, fmt.Errorf("purged only %d of %d partitions: %w", len(done), len(partitions), err)
 		}
 		if err != nil {
 			return done, fmt.Errorf("purge %w", err)
 		}
-		done.Partitions = append(done.Partitions, a)
+		done = append(done, a)
 	}
 	return done, nil
 }

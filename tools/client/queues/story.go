@@ -2,7 +2,6 @@ package queues
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -18,9 +17,16 @@ import (
 
 // Story is what has happened to a record.
 type Story struct {
-	*Facts
-	Found  *Found // nil if retention has deleted the record
-	Events []Event
+	Topic     string       `json:"topic"`
+	Partition int32        `json:"partition"`
+	Offset    int64        `json:"offset"`
+	Found     *Found       `json:"-"`               // nil if retention has deleted the record
+	Delay     *trace.Delay `json:"delay,omitempty"` // for a delayed message and for its copies
+	// Groups has the groups that read the partition and that the caller may describe. For a delayed message they are about
+	// its released copy, and empty until there is one.
+	Groups []trace.GroupState `json:"groups"`
+	Notes  []string           `json:"notes,omitempty"` // what is missing from the story, and why
+	Events []Event            `json:"-"`
 }
 
 // Event is a step of a Story in words. The steps of the record come first, and then one for each group.
@@ -43,28 +49,18 @@ const (
 	Failed
 )
 
-// Trace needs the right to read the topic. It shows the groups that the caller may describe. The error wraps
-// kerr.OffsetOutOfRange if the partition has no such record.
-func Trace(ctx context.Context, client *kgo.Client, topic string, partition int32, offset int64) (Story, error) {
-	traced, err := AskFacts(ctx, client, topic, partition, offset)
-	if err != nil {
-		return Story{}, err
-	}
-	s := Story{Facts: traced}
-	if traced.Record != nil {
-		s.Found = new(newFound(s.Topic, traced.Record))
-	}
+// addEvents puts the other fields into words.
+func (s *Story) addEvents() {
 	s.addStorage()
 	if s.Delay != nil {
 		s.addDelay(s.Delay)
 	}
-	if s.Record != nil && s.Record.State == trace.Expired {
+	if s.Found != nil && s.Found.State == string(trace.Expired) {
 		s.Events = append(s.Events, Event{Outlook: Failed, Title: "Expired", Detail: "its time to live has passed, so it is no longer delivered"})
 	}
 	for _, g := range s.Groups {
 		s.Events = append(s.Events, groupEvent(g))
 	}
-	return s, nil
 }
 
 // Waits reports whether the record belongs to a message that can be cancelled.
@@ -77,9 +73,9 @@ func (s Story) JSON(l *content.Listing) any {
 		record = s.Found.json(l)
 	}
 	return struct {
-		*Facts
+		Story
 		Record json.RawMessage `json:"record"`
-	}{s.Facts, record}
+	}{s, record}
 }
 
 // at returns the record at another offset of the story's partition, or nil for the story's own.
@@ -95,17 +91,17 @@ func (s *Story) addStorage() {
 	switch {
 	case s.Delay != nil && s.Delay.Original != s.Offset:
 		e.Detail, e.Related = fmt.Sprintf("as a delayed message at offset %d of partition %d", s.Delay.Original, s.Partition), s.at(s.Delay.Original)
-	case s.Record == nil:
+	case s.Found == nil:
 		e.Detail += ", and since deleted"
 	default:
-		e.Time = timeOf(s.Record.TimestampMs)
+		e.Time = timeOf(s.Found.Timestamp.UnixMilli())
 	}
 	s.Events = append(s.Events, e)
 	switch {
-	case s.Record == nil:
-	case s.Record.State == trace.Aborted:
+	case s.Found == nil:
+	case s.Found.State == string(trace.Aborted):
 		s.Events = append(s.Events, Event{Outlook: Failed, Title: "Aborted", Detail: "its transaction was aborted"})
-	case s.Record.State == trace.Uncommitted:
+	case s.Found.State == string(trace.Uncommitted):
 		s.Events = append(s.Events, Event{Outlook: Pending, Title: "Uncommitted", Detail: "it is in or after an open transaction"})
 	}
 }

@@ -3,6 +3,7 @@ package queues
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -17,60 +18,42 @@ import (
 	"millrace/tools/client/display"
 )
 
-// Facts is what has happened to a record.
-type Facts struct {
-	Topic     string        `json:"topic"`
-	Partition int32         `json:"partition"`
-	Offset    int64         `json:"offset"`
-	Record    *trace.Record `json:"record"`          // nil if retention has deleted it
-	Delay     *trace.Delay  `json:"delay,omitempty"` // for a delayed message and for its copies
-	// Groups has the groups that read the partition and that the caller may describe. For a delayed message they are about
-	// its released copy, and empty until there is one.
-	Groups []trace.GroupState `json:"groups"`
-	Notes  []string           `json:"notes,omitempty"` // what is missing from the story, and why
-}
-
-// AskFacts returns the story of a record. It needs Read on the topic. The error wraps kerr.OffsetOutOfRange if the partition
+// Trace returns the story of a record. It needs Read on the topic. The error wraps kerr.OffsetOutOfRange if the partition
 // has not reached the offset, if no record has it, or if the topic is a view that does not show the record.
-func AskFacts(ctx context.Context, client *kgo.Client, topic string, partition int32, offset int64) (*Facts, error) {
+func Trace(ctx context.Context, client *kgo.Client, topic string, partition int32, offset int64) (Story, error) {
 	t, err := LeadersOf(ctx, client, topic)
 	if err != nil {
-		return nil, err
+		return Story{}, err
 	}
 	a := trace.RecordAnswer{Next: trace.Newest}
 	for deadline := time.Now().Add(searchFor); a.Next != trace.Done && time.Now().Before(deadline); {
 		q := trace.RecordQuery{Partition: partition, Offset: offset, Before: a.Next}
 		if a, err = AskLeader(ctx, t, partition, trace.RecordCall, q); err != nil {
-			return nil, err
+			return Story{}, err
 		}
 	}
-	s := &Facts{Topic: topic, Partition: partition, Offset: offset, Record: a.Record, Delay: a.Delay, Groups: []trace.GroupState{}}
+	s := Story{Topic: topic, Partition: partition, Offset: offset, Delay: a.Delay, Groups: []trace.GroupState{}}
+	if a.Record != nil {
+		s.Found = new(newFound(topic, a.Record))
+	}
 	if a.Next != trace.Done {
 		s.Notes = append(s.Notes, "the search for a release or a cancellation ran out of time; the feature index makes it fast")
 	}
-	if delivered, ok := s.deliveredOffset(); ok {
-		tracer{client, t, s, delivered}.addGroups(ctx)
+	if s.Delay == nil {
+		tracer{client, t, &s, offset}.addGroups(ctx)
+	} else if s.Delay.Copy != nil {
+		tracer{client, t, &s, *s.Delay.Copy}.addGroups(ctx)
 	}
+	s.addEvents()
 	return s, ctx.Err()
-}
-
-// deliveredOffset returns the offset at which groups get the record, if they do.
-func (s *Facts) deliveredOffset() (int64, bool) {
-	switch {
-	case s.Delay == nil:
-		return s.Offset, true
-	case s.Delay.Copy == nil:
-		return 0, false
-	}
-	return *s.Delay.Copy, true
 }
 
 // tracer adds the groups to a story. A failure leaves a note.
 type tracer struct {
 	client *kgo.Client
 	topic  *Leaders
-	story  *Facts
-	offset int64
+	story  *Story
+	offset int64 // at which groups get the record
 }
 
 func (t tracer) addGroups(ctx context.Context) {
@@ -137,21 +120,22 @@ func (t tracer) findDeadLetter(ctx context.Context, g *trace.GroupState, deadlin
 	if g.State == trace.DeadLettered {
 		unknown = "unknown where its dead letter is: "
 	}
-	q := Search{Topic: g.DeadLetterTopic, Limit: 1, Headers: []trace.Header{
-		{Key: errorPrefix + "offset", Value: strconv.AppendInt(nil, t.offset, 10)},
-		{Key: errorPrefix + "partition", Value: strconv.AppendInt(nil, int64(t.story.Partition), 10)},
-		{Key: errorPrefix + "topic", Value: []byte(t.story.Topic)},
-		{Key: errorPrefix + "group", Value: []byte(g.Group)},
+	q := FindQuery{Topic: g.DeadLetterTopic, Limit: 1, Headers: []string{
+		fmt.Sprintf("%soffset=%d", errorPrefix, t.offset),
+		fmt.Sprintf("%spartition=%d", errorPrefix, t.story.Partition),
+		errorPrefix + "topic=" + t.story.Topic,
+		errorPrefix + "group=" + g.Group,
 	}}
 	for time.Now().Before(deadline) {
-		page, err := SearchRecords(ctx, t.client, q)
+		page, err := Find(ctx, t.client, q)
 		if err != nil {
 			g.Note = unknown + err.Error()
 			return
 		}
 		if len(page.Records) > 0 {
 			r := page.Records[0]
-			g.State, g.Note, g.DeadLetter = trace.DeadLettered, "", &trace.DeadLetter{Topic: q.Topic, Partition: r.Partition, Offset: r.Offset, TimestampMs: r.TimestampMs}
+			g.State, g.Note = trace.DeadLettered, ""
+			g.DeadLetter = &trace.DeadLetter{Topic: q.Topic, Partition: r.Partition, Offset: r.Offset, TimestampMs: r.Timestamp.UnixMilli()}
 			for _, h := range r.Headers {
 				switch h.Key {
 				case reasonHeader:

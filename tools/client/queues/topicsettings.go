@@ -33,6 +33,8 @@ type TopicSettings struct {
 	Mirror   string `json:"mirror,omitempty"` // the mirror that writes the topic, which is then a copy
 	ReadOnly bool   `json:"read_only,omitempty"`
 	Tiered   bool   `json:"tiered,omitempty"`
+	// These mean that the topic refuses a key, or a value, without a schema.
+	ValidatesKeys, ValidatesValues bool `json:"-"`
 
 	delayUsed  bool
 	compacted  bool
@@ -40,8 +42,6 @@ type TopicSettings struct {
 	consumedBy []string
 
 	retentionMs, retentionBytes string
-
-	validatesKeys, validatesValues bool
 }
 
 const (
@@ -82,12 +82,6 @@ func (s TopicSettings) Retention() *Retention {
 	}
 	return &Retention{ms, bytes, s.compacted, len(s.consumedBy) > 0}
 }
-
-// ValidatesKeys reports whether the topic refuses a key without a schema.
-func (s TopicSettings) ValidatesKeys() bool { return s.validatesKeys }
-
-// ValidatesValues reports whether the topic refuses a value without a schema.
-func (s TopicSettings) ValidatesValues() bool { return s.validatesValues }
 
 // WriteRefusal continues a sentence that begins with the topic, and says why it takes no records. It is empty unless the topic
 // is a copy or read-only.
@@ -132,7 +126,7 @@ func settingsOfTopic(topic string, c storedConfigs) TopicSettings {
 		Mirror: c.text(config.CopiedByConfig), ReadOnly: c.isTrue(config.ReadOnlyTopic) || c.text(config.ReadOnlyBy) != "",
 		compacted: slices.Contains(policy, "compact"), deletes: slices.Contains(policy, "delete"),
 		retentionMs: c.text("retention.ms"), retentionBytes: c.text("retention.bytes"),
-		validatesKeys: validates(schemaconfig.KeyValidation), validatesValues: validates(schemaconfig.ValueValidation),
+		ValidatesKeys: validates(schemaconfig.KeyValidation), ValidatesValues: validates(schemaconfig.ValueValidation),
 	}
 	s.Queue = s.KeepsRecordsFor(topic)
 	// These topics show the cluster's default, but ignore it.

@@ -5,12 +5,14 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/base/extension"
 	"millrace/broker/feature/queue/waiting"
 	"millrace/tools/client/content"
 	"millrace/tools/client/display"
@@ -25,10 +27,10 @@ type WaitingQuery struct {
 	Topic      string
 	Partitions []int32 // all if empty
 	Cursor     string  // the Next of the previous page
-	Limit      int
+	Limit      int     // 0: 100. At most MaxWaitingPage.
 }
 
-// WaitingPage has waiting messages in the order of their due times.
+// WaitingPage has waiting messages in the order of due time, partition and offset.
 type WaitingPage struct {
 	Messages []Waiting
 	Total    int64  // in the partitions of the query
@@ -45,24 +47,40 @@ const cursorFormat = "%d_%d_%d"
 
 // ListWaiting needs the right to read the topic.
 func ListWaiting(ctx context.Context, client *kgo.Client, q WaitingQuery) (WaitingPage, error) {
-	o := WaitingOptions{Partitions: slices.Compact(slices.Sorted(slices.Values(q.Partitions))), Limit: q.Limit}
+	var from waiting.Message // has only the fields by which messages are sorted
 	if q.Cursor != "" {
-		if _, err := fmt.Sscanf(q.Cursor, cursorFormat, &o.From.DueMs, &o.From.Partition, &o.From.Offset); err != nil {
+		if _, err := fmt.Sscanf(q.Cursor, cursorFormat, &from.DueMs, &from.Partition, &from.Offset); err != nil {
 			return WaitingPage{}, records.ErrCursor
 		}
 	}
-	if err := checkPartitions(ctx, client, q.Topic, o.Partitions...); err != nil {
+	t, err := LeadersOf(ctx, client, q.Topic)
+	if err != nil {
 		return WaitingPage{}, err
 	}
-	listed, err := AskWaiting(ctx, client, q.Topic, o)
-	if err != nil {
-		return WaitingPage{}, fmt.Errorf("list the waiting messages of topic %s: %w", q.Topic, err)
+	partitions := slices.Compact(slices.Sorted(slices.Values(q.Partitions)))
+	if len(partitions) == 0 {
+		partitions = t.Partitions()
+	} else if err := t.known.Load().Check(partitions...); err != nil {
+		return WaitingPage{}, err
 	}
 	var page WaitingPage
-	for _, c := range listed.Counts {
-		page.Total += c.Waiting
+	var first []waiting.Message // with the first one of the next page
+	limit := min(max(cmp.Or(q.Limit, 100), 1), MaxWaitingPage)
+	for _, p := range partitions {
+		a, err := AskLeader(ctx, t, p, waiting.ListCall, waitingQuery(from, p, limit+1))
+		if err != nil {
+			return WaitingPage{}, fmt.Errorf("list the waiting messages of topic %s: %w", q.Topic, err)
+		}
+		page.Total += a.Waiting
+		first = append(first, a.Messages...)
+		slices.SortFunc(first, compareMessages)
+		first = first[:min(len(first), limit+1)]
 	}
-	for _, m := range listed.Messages {
+	for i, m := range first {
+		if i == limit {
+			page.Next = fmt.Sprintf(cursorFormat, m.DueMs, m.Partition, m.Offset)
+			break
+		}
 		r := &kgo.Record{Topic: q.Topic, Partition: m.Partition, Offset: m.Offset, Timestamp: time.UnixMilli(m.DueMs), Key: m.Key, Value: m.Value}
 		for _, h := range m.Headers {
 			r.Headers = append(r.Headers, kgo.RecordHeader(h))
@@ -70,16 +88,22 @@ func ListWaiting(ctx context.Context, client *kgo.Client, q WaitingQuery) (Waiti
 		e := Excerpt{Record: r, ValueBytes: m.ValueBytes, Truncated: len(m.Key) < m.KeyBytes || len(m.Value) < m.ValueBytes}
 		page.Messages = append(page.Messages, Waiting{e, m.Cron})
 	}
-	if n := listed.Next; n != nil {
-		page.Next = fmt.Sprintf(cursorFormat, n.DueMs, n.Partition, n.Offset)
-	}
 	return page, nil
 }
 
-// checkPartitions fails at once for a partition that does not exist, which a request to its leader would wait for.
-func checkPartitions(ctx context.Context, client *kgo.Client, topic string, partitions ...int32) error {
-	t, err := records.LookUp(ctx, client, topic, 0)
-	return cmp.Or(err, t.Check(partitions...))
+func compareMessages(a, b waiting.Message) int {
+	return cmp.Or(cmp.Compare(a.DueMs, b.DueMs), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset))
+}
+
+// waitingQuery returns the ListQuery for the messages of a partition from p on.
+func waitingQuery(p waiting.Message, partition int32, limit int) waiting.ListQuery {
+	q := waiting.ListQuery{Partition: partition, DueMs: p.DueMs, Offset: p.Offset, Limit: limit}
+	if partition < p.Partition {
+		q.Offset = math.MaxInt64
+	} else if partition > p.Partition {
+		q.Offset = 0
+	}
+	return q
 }
 
 // CountWaiting returns display.None if the number cannot be read.
@@ -123,7 +147,8 @@ func (e *NotCancelled) Error() string { return e.message }
 // Cancel cancels the message that was produced at an offset. It succeeds again for a message that was cancelled recently.
 // It needs the right to delete in the topic.
 func Cancel(ctx context.Context, client *kgo.Client, topic string, partition int32, offset int64) error {
-	if err := checkPartitions(ctx, client, topic, partition); err != nil {
+	t, err := records.LookUp(ctx, client, topic, 0)
+	if err := cmp.Or(err, t.Check(partition)); err != nil {
 		return err
 	}
 	outcomes, err := CancelOffsets(ctx, client, topic, partition, offset)
@@ -136,4 +161,24 @@ func Cancel(ctx context.Context, client *kgo.Client, topic string, partition int
 		return &NotCancelled{true, fmt.Sprintf("the message %d:%d has already been released, at offset %d", partition, offset, outcomes[0].ReleasedOffset)}
 	}
 	return &NotCancelled{false, fmt.Sprintf("no message waits at %d:%d of topic %s", partition, offset, topic)}
+}
+
+// CancelOffsets cancels the messages that were produced at the given offsets, and returns an Outcome for each. It needs Delete
+// on the topic. After an error some of them may be cancelled; the call can be repeated.
+func CancelOffsets(ctx context.Context, client *kgo.Client, topic string, partition int32, offsets ...int64) (all []waiting.Outcome, err error) {
+	t, err := LeadersOf(ctx, client, topic)
+	if err != nil {
+		return nil, err
+	}
+	for some := range slices.Chunk(offsets, waiting.MaxCancelled) {
+		outcomes, err := AskLeader(ctx, t, partition, waiting.CancelCall, waiting.CancelQuery{Partition: partition, Offsets: some})
+		if err != nil {
+			return nil, err
+		}
+		if len(outcomes) != len(some) {
+			return nil, extension.ErrUnsupported
+		}
+		all = append(all, outcomes...)
+	}
+	return all, nil
 }

@@ -175,7 +175,7 @@ func (w *faultWorkload) check(topic string) error {
 	}
 	client := w.Client()
 	defer client.Close()
-	page, err := queues.AskWaiting(w.t.Context(), client, topic, queues.WaitingOptions{Limit: 100})
+	page, err := queues.ListWaiting(w.t.Context(), client, queues.WaitingQuery{Topic: topic, Limit: 100})
 	got = nil
 	for _, m := range page.Messages {
 		got = append(got, string(m.Value))
@@ -183,7 +183,7 @@ func (w *faultWorkload) check(topic string) error {
 	if err != nil || !slices.Equal(got, w.waiting) {
 		return fmt.Errorf("%q wait, %v; want %q", got, err, w.waiting)
 	}
-	found, _ := findAll(w.t.(*testing.T), client, queues.Search{Topic: topic, Key: []byte("first")})
+	found, _ := findAll(w.t.(*testing.T), client, queues.FindQuery{Topic: topic, Key: []byte("first")})
 	if strings.Count(found, "0:0:") != 1 {
 		return fmt.Errorf("the look-up finds %q", found)
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/feature/queue/header"
-	"millrace/broker/feature/queue/waiting"
 	"millrace/tools/client/queues"
 )
 
@@ -48,11 +47,11 @@ func (c *DelayCluster) Send(records ...*kgo.Record) {
 }
 
 // WantWaiting lists the messages two at a time.
-func (c *DelayCluster) WantWaiting(want ...string) (messages []waiting.Message) {
+func (c *DelayCluster) WantWaiting(want ...string) (messages []queues.Waiting) {
 	c.t.Helper()
 	var got []string
-	for from := (&waiting.Position{}); from != nil; {
-		page, err := queues.AskWaiting(c.t.Context(), c.SharedClient, "t", queues.WaitingOptions{From: *from, Limit: 2})
+	for from, more := "", true; more; more = from != "" {
+		page, err := queues.ListWaiting(c.t.Context(), c.SharedClient, queues.WaitingQuery{Topic: "t", Cursor: from, Limit: 2})
 		Must(c.t, err)
 		for _, m := range page.Messages {
 			got, messages = append(got, string(m.Value)), append(messages, m)
@@ -84,10 +83,10 @@ func Keyed(key string, headers ...string) *kgo.Record {
 }
 
 // findAll pages through a look-up, and returns each record as partition:offset:state, and the bytes that were read.
-func findAll(t *testing.T, client *kgo.Client, q queues.Search) (found string, scannedBytes int64) {
+func findAll(t *testing.T, client *kgo.Client, q queues.FindQuery) (found string, scannedBytes int64) {
 	t.Helper()
 	for {
-		page, err := queues.SearchRecords(t.Context(), client, q)
+		page, err := queues.Find(t.Context(), client, q)
 		Must(t, err)
 		for _, r := range page.Records {
 			found += fmt.Sprintf(" %d:%d:%s", r.Partition, r.Offset, r.State)
@@ -100,7 +99,7 @@ func findAll(t *testing.T, client *kgo.Client, q queues.Search) (found string, s
 }
 
 // WantFound checks the result of [FindAll].
-func WantFound(t *testing.T, client *kgo.Client, q queues.Search, want string) (scannedBytes int64) {
+func WantFound(t *testing.T, client *kgo.Client, q queues.FindQuery, want string) (scannedBytes int64) {
 	t.Helper()
 	got, scannedBytes := findAll(t, client, q)
 	if got != want {

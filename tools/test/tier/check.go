@@ -61,10 +61,10 @@ func (l *load) readAll(ctx context.Context, login logins.Login) (contents, error
 
 // addWaiting adds the messages that are not due during the test.
 func (l *load) addWaiting(ctx context.Context, client *kgo.Client, topic string, found contents) error {
-	for o := (queues.WaitingOptions{}); ; {
-		var page queues.WaitingMessages
+	for o := (queues.WaitingQuery{Topic: topic}); ; {
+		var page queues.WaitingPage
 		err := rig.Retry(ctx, pollInterval, func() (err error) { // a new leader has to load them
-			page, err = queues.AskWaiting(ctx, client, topic, o)
+			page, err = queues.ListWaiting(ctx, client, o)
 			return err
 		})
 		for _, m := range page.Messages {
@@ -72,10 +72,10 @@ func (l *load) addWaiting(ctx context.Context, client *kgo.Client, topic string,
 				err = errors.Join(err, l.add(found, partition{topic, m.Partition}, m.Offset, m.Value, true))
 			}
 		}
-		if err != nil || page.Next == nil {
+		if err != nil || page.Next == "" {
 			return err
 		}
-		o.From = *page.Next
+		o.Cursor = page.Next
 	}
 }
 

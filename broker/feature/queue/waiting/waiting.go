@@ -28,16 +28,6 @@ type Header struct {
 	Value []byte `json:"value_base64"`
 }
 
-// Position is a place in the order in which messages are listed.
-type Position struct {
-	DueMs     int64 `json:"due_ms"`
-	Partition int32 `json:"partition"`
-	Offset    int64 `json:"offset"`
-}
-
-// Position returns the message's place in a listing.
-func (m Message) Position() Position { return Position{m.DueMs, m.Partition, m.Offset} }
-
 // ListQuery asks a partition for its first Limit messages whose due time and offset are not below DueMs and Offset.
 type ListQuery struct {
 	Partition int32 `json:"partition"`

@@ -130,7 +130,7 @@ func TestLookUpsCountsAndTheTTLForgetTheRecordsOfACut(t *testing.T) {
 		t.Helper()
 		client := c.Client(kgo.ConsumeTopics("t"))
 		ct.WantPolled(t, client, values...)
-		ct.WantFound(t, client, queues.Search{Topic: "t", Key: []byte("k")}, found)
+		ct.WantFound(t, client, queues.FindQuery{Topic: "t", Key: []byte("k")}, found)
 		c.AwaitLag(client, "g", "t", lag, delayed)
 	}
 	produce(a, ct.Keyed("k"), expired())

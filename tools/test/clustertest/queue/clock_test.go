@@ -54,7 +54,7 @@ func TestAScheduleContinuesAfterAllClocksAreSetBack(t *testing.T) {
 	c.Await("the schedules are corrected", func() bool { return leader.Logged("rescheduled recurring messages") })
 	released := leader.Metric("delay_released_total")
 	c.Await("the schedule goes on", func() bool { return leader.Metric("delay_released_total") >= released+2 })
-	if hourly := c.WantWaiting("tick", "hourly", "postponed")[1]; time.Until(time.UnixMilli(hourly.DueMs)).Round(10*time.Minute) != time.Hour {
-		t.Errorf("the hourly message is due at %d", hourly.DueMs)
+	if hourly := c.WantWaiting("tick", "hourly", "postponed")[1]; time.Until(hourly.Timestamp).Round(10*time.Minute) != time.Hour {
+		t.Errorf("the hourly message is due at %v", hourly.Timestamp)
 	}
 }

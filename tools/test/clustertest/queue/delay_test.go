@@ -407,7 +407,7 @@ func TestListingWaitingMessagesNeedsReadAndCancellingNeedsDelete(t *testing.T) {
 		acl.Operation = step.grant
 		n.CreateACLs(acl)
 		c.WantWaiting("late")
-		_, listErr := queues.AskWaiting(t.Context(), alice, "t", queues.WaitingOptions{})
+		_, listErr := queues.ListWaiting(t.Context(), alice, queues.WaitingQuery{Topic: "t"})
 		_, cancelErr := queues.CancelOffsets(t.Context(), alice, "t", 0, 0)
 		if !errors.Is(listErr, step.list) || !errors.Is(cancelErr, step.cancel) {
 			t.Fatalf("with %v: list: %v; cancel: %v", step.grant, listErr, cancelErr)

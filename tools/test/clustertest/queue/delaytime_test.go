@@ -35,7 +35,7 @@ func TestDelaysAndSchedulesCountFromAcceptanceWhateverTheTimestamps(t *testing.T
 			wantDelivered(c, after.Add(time.Second/10), "soon", "soon", "soon", "soon", "soon", "soon")
 			first := c.WantWaiting(values...)
 			for _, m := range first {
-				if accepted := m.DueMs - time.Hour.Milliseconds(); accepted < before.UnixMilli() || accepted > after.UnixMilli()+1 {
+				if accepted := m.Timestamp.UnixMilli() - time.Hour.Milliseconds(); accepted < before.UnixMilli() || accepted > after.UnixMilli()+1 {
 					t.Errorf("offset %d counts from %d, but was sent between %d and %d", m.Offset, accepted, before.UnixMilli(), after.UnixMilli())
 				}
 			}
@@ -46,8 +46,8 @@ func TestDelaysAndSchedulesCountFromAcceptanceWhateverTheTimestamps(t *testing.T
 			c.AwaitISR("t", 0, 1, 2, 3)
 			c.Stop(c.Node(1))
 			for i, m := range c.WantWaiting(values...) {
-				if m.DueMs != first[i].DueMs {
-					t.Errorf("offset %d is due at %d on the next leader, and was at %d", m.Offset, m.DueMs, first[i].DueMs)
+				if !m.Timestamp.Equal(first[i].Timestamp) {
+					t.Errorf("offset %d is due at %v on the next leader, and was at %v", m.Offset, m.Timestamp, first[i].Timestamp)
 				}
 			}
 		})

@@ -49,11 +49,11 @@ func TestLookUpUsesTheIndexOnTheNextLeader(t *testing.T) {
 
 	c.Crash(c.Node(1))
 	for _, limit := range []int{1, 2, 100} {
-		ct.WantFound(t, client, queues.Search{Topic: "t", Key: []byte("k5"), Limit: limit},
+		ct.WantFound(t, client, queues.FindQuery{Topic: "t", Key: []byte("k5"), Limit: limit},
 			"0:20004:uncommitted 0:20002:visible 0:20000:aborted 1:0:visible 0:14005:visible 0:7005:visible 0:5:visible")
 	}
-	indexed := ct.WantFound(t, client, queues.Search{Topic: "t", Headers: []trace.Header{{Key: "order", Value: []byte("77")}}}, "0:77:visible")
-	scanned := ct.WantFound(t, client, queues.Search{Topic: "t", Headers: []trace.Header{{Key: "other", Value: []byte("77")}}}, "0:77:visible")
+	indexed := ct.WantFound(t, client, queues.FindQuery{Topic: "t", Headers: []string{"order=77"}}, "0:77:visible")
+	scanned := ct.WantFound(t, client, queues.FindQuery{Topic: "t", Headers: []string{"other=77"}}, "0:77:visible")
 	if indexed > scanned/3 {
 		t.Errorf("read %d bytes with the index and %d without", indexed, scanned)
 	}
@@ -91,7 +91,7 @@ func TestTheHeaderIndexStaysCorrectAfterDamageMovesAndConfigChanges(t *testing.T
 	awaitIndexed := func(header string) { // every answer on the way must be right too
 		t.Helper()
 		await("header "+header+" is found by the index", func() bool {
-			return ct.WantFound(t, client, queues.Search{Topic: "t", Headers: []trace.Header{{Key: header, Value: []byte("77")}}},
+			return ct.WantFound(t, client, queues.FindQuery{Topic: "t", Headers: []string{header + "=77"}},
 				"0:77:visible") < 100<<10
 		})
 	}
@@ -141,18 +141,18 @@ func TestLookUpAndTraceShowOnlyWhatTheCallerMayRead(t *testing.T) {
 	}
 	alice, bob := as("alice"), as("bob")
 
-	ct.WantFound(t, alice, queues.Search{Topic: "t", Key: []byte("k")}, "0:2:delayed 0:1:visible 0:0:visible")
+	ct.WantFound(t, alice, queues.FindQuery{Topic: "t", Key: []byte("k")}, "0:2:delayed 0:1:visible 0:0:visible")
 	awaitStory(c, alice, 0, "visible; open committed")
 	awaitStory(c, alice, 1, "visible; open not_committed")
 
-	ct.WantFound(t, bob, queues.Search{Topic: "eu", Key: []byte("k")}, "0:0:visible")
+	ct.WantFound(t, bob, queues.FindQuery{Topic: "eu", Key: []byte("k")}, "0:0:visible")
 	for offset, want := range []error{nil, kerr.OffsetOutOfRange, kerr.OffsetOutOfRange, kerr.OffsetOutOfRange} {
-		if _, err := queues.AskFacts(t.Context(), bob, "eu", 0, int64(offset)); !errors.Is(err, want) {
+		if _, err := queues.Trace(t.Context(), bob, "eu", 0, int64(offset)); !errors.Is(err, want) {
 			t.Errorf("trace of offset %d in the view: %v, want %v", offset, err, want)
 		}
 	}
-	_, findErr := queues.SearchRecords(t.Context(), bob, queues.Search{Topic: "t", Key: []byte("k")})
-	_, traceErr := queues.AskFacts(t.Context(), bob, "t", 0, 0)
+	_, findErr := queues.Find(t.Context(), bob, queues.FindQuery{Topic: "t", Key: []byte("k")})
+	_, traceErr := queues.Trace(t.Context(), bob, "t", 0, 0)
 	if !errors.Is(findErr, kerr.TopicAuthorizationFailed) || !errors.Is(traceErr, kerr.TopicAuthorizationFailed) {
 		t.Errorf("without Read: %v, and %v", findErr, traceErr)
 	}
@@ -176,7 +176,7 @@ func awaitStory(c *ct.Cluster, client *kgo.Client, offset int64, want string) {
 	c.T().Helper()
 	var last string
 	c.Await(fmt.Sprintf("the story of offset %d is %q", offset, want), func() bool {
-		s, err := queues.AskFacts(c.T().Context(), client, "t", 0, offset)
+		s, err := queues.Trace(c.T().Context(), client, "t", 0, offset)
 		got := fmt.Sprint(err)
 		if err == nil {
 			got = summarizeStory(s)
@@ -189,10 +189,10 @@ func awaitStory(c *ct.Cluster, client *kgo.Client, offset int64, want string) {
 	})
 }
 
-func summarizeStory(s *queues.Facts) string {
+func summarizeStory(s queues.Story) string {
 	text := "deleted"
-	if s.Record != nil {
-		text = string(s.Record.State)
+	if s.Found != nil {
+		text = s.Found.State
 	}
 	if d := s.Delay; d != nil {
 		text += fmt.Sprintf("; %d %s", d.Original, d.State)
@@ -233,8 +233,8 @@ func TestTraceFollowsADelayedMessageAcrossAFailover(t *testing.T) {
 	awaitStory(c, client, 2, "expired; g committed")
 	awaitStory(c, client, 3, "delayed; 3 released as 4; g not_committed")
 	awaitStory(c, client, 4, "visible; 3 released as 4; g not_committed")
-	ct.WantFound(t, client, queues.Search{Topic: "t", Key: []byte("cancelled")}, "0:1:delayed")
-	ct.WantFound(t, client, queues.Search{Topic: "t", Key: []byte("released")}, "0:4:visible 0:3:delayed")
+	ct.WantFound(t, client, queues.FindQuery{Topic: "t", Key: []byte("cancelled")}, "0:1:delayed")
+	ct.WantFound(t, client, queues.FindQuery{Topic: "t", Key: []byte("released")}, "0:4:visible 0:3:delayed")
 }
 
 func TestTraceShowsTheStatesInAShareGroup(t *testing.T) {

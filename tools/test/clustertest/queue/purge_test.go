@@ -26,7 +26,7 @@ func purge(c *ct.Cluster) int64 {
 	c.T().Helper()
 	done, err := queues.Purge(c.T().Context(), c.Client(), "t")
 	ct.Must(c.T(), err)
-	return done.Partitions[0].StartOffset
+	return done[0].StartOffset
 }
 
 func removeDelayIndex(n *ct.Node) {

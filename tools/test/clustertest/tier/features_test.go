@@ -31,7 +31,7 @@ func TestViewsLookUpsAndWaitingMessagesWorkAcrossTheSeam(t *testing.T) {
 	d.WantWaiting("waiting")
 	ct.WantPolled(t, c.Client(kgo.ConsumeTopics("t")), slices.Sorted(slices.Values(append(filler, "value of k", "eu job")))...)
 	ct.WantPolled(t, c.Client(kgo.ConsumeTopics("eu")), "eu job")
-	ct.WantFound(t, c.Client(), queues.Search{Topic: "t", Key: []byte("k")}, "0:0:visible")
+	ct.WantFound(t, c.Client(), queues.FindQuery{Topic: "t", Key: []byte("k")}, "0:0:visible")
 }
 
 func TestAQueueDeliversTieredJobsAndDeletesTheirObjects(t *testing.T) {

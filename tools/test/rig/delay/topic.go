@@ -113,10 +113,11 @@ func (t *topic) drain(ctx context.Context) error {
 	}
 	err := rig.Eventually(ctx, t.nodes, func(ctx context.Context) error {
 		time.Sleep(tick)
-		page, err := queues.AskWaiting(ctx, t.admin, t.name, queues.WaitingOptions{Limit: 1})
+		page, err := queues.ListWaiting(ctx, t.admin, queues.WaitingQuery{Topic: t.name, Limit: 1})
 		if err == nil && len(page.Messages) > 0 {
 			m := page.Messages[0]
-			return fmt.Errorf("%w: offset %d of partition %d still waits; it is due at %d", rig.ErrAnomaly, m.Offset, m.Partition, m.DueMs)
+			return fmt.Errorf("%w: offset %d of partition %d still waits; it is due at %d",
+				rig.ErrAnomaly, m.Offset, m.Partition, m.Timestamp.UnixMilli())
 		}
 		return err
 	})

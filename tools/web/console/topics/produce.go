@@ -55,7 +55,7 @@ func (t topic) TakesRecords() bool { return t.ViewOf == "" && !t.Internal }
 
 // ProduceCommand returns an example of a command that writes to the topic.
 func (t topic) ProduceCommand() string {
-	if t.ValidatesValues() {
+	if t.ValidatesValues {
 		return "millrace produce " + t.Name + " --value-schema latest < values.jsonl"
 	}
 	return "echo hello | millrace produce " + t.Name
@@ -63,7 +63,7 @@ func (t topic) ProduceCommand() string {
 
 func showProduce(r *ui.Request, t topic) (ui.Response, error) {
 	form := ui.NewForm()
-	for p, validated := range [...]bool{content.Key: t.ValidatesKeys(), content.Value: t.ValidatesValues()} {
+	for p, validated := range [...]bool{content.Key: t.ValidatesKeys, content.Value: t.ValidatesValues} {
 		if validated {
 			form.Values.Set(formatFields[p], inSubject)
 		}
