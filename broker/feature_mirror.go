@@ -13,7 +13,6 @@ import (
 	"millrace/broker/feature/mirror"
 	"millrace/broker/feature/mirror/leader"
 	"millrace/broker/feature/mirror/link"
-	"millrace/broker/feature/mirror/mirrorconfig"
 	"millrace/broker/feature/mirror/mirrors"
 	"millrace/broker/feature/mirror/source"
 	"millrace/net/server"
@@ -26,7 +25,7 @@ type mirrorFeature struct {
 	service *mirror.Service
 }
 
-func (*mirrorFeature) configs() config.Extension { return mirrorconfig.Extension() }
+func (*mirrorFeature) configs() config.Extension { return mirrors.Configs() }
 
 func (f *mirrorFeature) declare(d *declarations) {
 	mirror.AddRules(&d.rules)

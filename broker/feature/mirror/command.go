@@ -79,23 +79,21 @@ func invalid(format string, args ...any) error {
 func (c *command) blocked() bool { return len(c.Problems) > 0 }
 
 // commit sends a change of the link, unless the command has an obstacle or is a dry run.
-func (c *command) commit(set func(*link.Change)) error {
+func (c *command) commit(change link.Change) error {
 	if c.blocked() || c.DryRun {
 		return nil
 	}
-	change := c.link.Change()
-	set(&change)
-	_, err := c.service.Change(c.ctx, change)
+	_, err := c.service.Change(c.ctx, c.link, change)
 	return err
 }
 
-func (c *command) pause() error { return c.commit(func(x *link.Change) { x.Pause = true }) }
+func (c *command) pause() error { return c.commit(link.Change{Pause: true}) }
 
 func (c *command) resume() error {
 	if err := c.checkTopics(); err != nil {
 		return err
 	}
-	return c.commit(func(x *link.Change) { x.Resume = &link.Resumption{Topics: c.Topics, SkipDeleted: c.SkipDeleted} })
+	return c.commit(link.Change{Resume: &link.Resumption{Topics: c.Topics, SkipDeleted: c.SkipDeleted}})
 }
 
 func (c *command) delete() error {
@@ -106,7 +104,7 @@ func (c *command) delete() error {
 	for _, t := range c.link.TopicsIn(im, link.Copying) {
 		c.outcome.Topics = append(c.outcome.Topics, mirrors.PlannedTopic{Name: t.Name, Partitions: len(t.Local(im).Partitions), Records: -1})
 	}
-	return c.commit(func(x *link.Change) { x.Delete = &link.Deletion{Topics: c.DeleteTopics} })
+	return c.commit(link.Change{Delete: &link.Deletion{Topics: c.DeleteTopics}})
 }
 
 // alter asks the source only if its address or credentials change, so that the throttle can be changed while it is down.
@@ -124,7 +122,7 @@ func (c *command) alter() error {
 			c.warn(t.Name, "the filter excludes the topic, but it is copied until you promote or delete it")
 		}
 	}
-	return c.commit(func(x *link.Change) { x.Settings = &c.Settings })
+	return c.commit(link.Change{Settings: &c.Settings})
 }
 
 // probeFromAllBrokers checks that every broker has the credentials and reaches the source, since any may lead a partition.

@@ -23,8 +23,9 @@ const Operation = 17
 const operationName = "change a mirror"
 
 // Sender returns the function with which a broker has the controller commit a change.
-func Sender(client *cluster.Client) func(context.Context, link.Change) (link.Result, error) {
-	return func(ctx context.Context, change link.Change) (result link.Result, _ error) {
+func Sender(client *cluster.Client) link.Sender {
+	return func(ctx context.Context, l link.Link, change link.Change) (result link.Result, _ error) {
+		change.Name, change.ID = l.Name, l.ID
 		text, err := cluster.SendChange(ctx, client, Operation, operationName, change)
 		if err == nil {
 			err = json.Unmarshal(text, &result)

@@ -46,7 +46,7 @@ func (c *command) create() error {
 	c.measure(src, found)
 	c.inspectOthers(src, found)
 	c.probeFromAllBrokers()
-	err = c.commit(func(x *link.Change) { x.Create = &link.Creation{Link: c.link} })
+	err = c.commit(link.Change{Create: &link.Creation{Link: c.link}})
 	if err != nil || c.blocked() || c.DryRun {
 		return err
 	}

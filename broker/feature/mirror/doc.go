@@ -1,13 +1,12 @@
 // Package mirror copies another cluster, Kafka or Millrace, at the same offsets, and makes the copy writable. docs/mirrors.md
 // describes the behaviour.
 //
-//	mirrorconfig/  the topic configs
-//	mirrors/       the requests of clients
-//	link/          the state in the metadata log, and the rules by which it changes
-//	source/        requests to the source, which is not trusted
-//	leader/        copies, promotes and cuts the partitions that this broker leads
-//	offsets/       copies the positions of groups
-//	rights/        copies ACLs and quotas
+//	mirrors/  the requests of clients, and the topic configs
+//	link/     the state in the metadata log, and the rules by which it changes
+//	source/   requests to the source, which is not trusted
+//	leader/   copies, promotes and cuts the partitions that this broker leads
+//	offsets/  copies the positions of groups
+//	rights/   copies ACLs and quotas
 //
 // This package answers the requests, and runs the supervisors. broker/feature_mirror.go connects these seams: configs, which set
 // config.Topic.CopiedBy; hold back a deletion ([LogPolicy], which also refuses producers); run a task for each partition (leader);

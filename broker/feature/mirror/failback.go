@@ -75,7 +75,7 @@ func (c *command) commitFailback(src *source.Cluster, handovers []link.Handover,
 	slices.Sort(topics)
 	adopted := rights.Adopt(c.ctx, src, next, im, topics, exact)
 	c.add(notes{Warnings: adopted.Warnings})
-	err := c.commit(func(x *link.Change) { x.Create = &link.Creation{Link: c.link, Handovers: handovers} })
+	err := c.commit(link.Change{Create: &link.Creation{Link: c.link, Handovers: handovers}})
 	if err == nil && !c.blocked() && !c.DryRun {
 		var n notes // the status names what a failure has left
 		c.service.storeRights(c.ctx, next, adopted, &n)

@@ -29,7 +29,7 @@ func (p *promotion) takeLease() (release func()) {
 		Token: meta.NewID().String(), Broker: self.ID, BrokerEpoch: int64(self.Epoch),
 		UntilMs: s.NowMs() + mirrors.CommandTimeoutMs + 2*thawTimeout.Milliseconds(),
 	}
-	if err := p.commit(func(x *link.Change) { x.Lease = &lease }); err != nil {
+	if err := p.commit(link.Change{Lease: &lease}); err != nil {
 		p.problem("", "%v", err)
 	} else {
 		p.lease = lease.Token
@@ -37,9 +37,7 @@ func (p *promotion) takeLease() (release func()) {
 	return func() {
 		ctx, cancel := context.WithTimeout(s.ctx, thawTimeout)
 		defer cancel()
-		change := p.link.Change()
-		change.Lease = &link.Lease{Token: lease.Token}
-		_, _ = s.Change(ctx, change) // the lease also ends by itself
+		_, _ = s.Change(ctx, p.link, link.Change{Lease: &link.Lease{Token: lease.Token}}) // the lease also ends by itself
 	}
 }
 
@@ -52,7 +50,7 @@ func (p *promotion) freeze() {
 	if p.found.contested {
 		p.warn("", "another mirror of the source has been promoted, or is being promoted; the two clusters will then differ")
 	}
-	if err := p.commit(func(x *link.Change) { x.Freeze = &link.Freezing{Topics: writable, Frozen: true, Lease: p.lease} }); err != nil {
+	if err := p.commit(link.Change{Freeze: &link.Freezing{Topics: writable, Frozen: true, Lease: p.lease}}); err != nil {
 		p.problem("", "%v", err)
 		return
 	}
@@ -112,9 +110,7 @@ func (p *promotion) thaw() {
 	defer cancel()
 	err := p.changeHolders(ctx, frozen, kmsg.IncrementalAlterConfigOpSubtract, false)
 	if err == nil || errors.Is(err, kerr.TopicAuthorizationFailed) {
-		change := p.link.Change()
-		change.Freeze = &link.Freezing{Topics: frozen, Lease: p.lease}
-		_, err = p.service.Change(ctx, change)
+		_, err = p.service.Change(ctx, p.link, link.Change{Freeze: &link.Freezing{Topics: frozen, Lease: p.lease}})
 	}
 	if err != nil {
 		p.warn("", "a promotion has left these topics read-only on the source: %s; if that lasts, delete their config read.only.by there (%v)", list(frozen), err)

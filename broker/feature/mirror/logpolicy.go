@@ -4,23 +4,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/meta"
+	"millrace/net/wire"
 	"millrace/segment"
 )
 
-// writeError tells a producer why a topic takes no records.
-type writeError struct {
-	code    *kerr.Error
-	message string
-}
-
-func (e *writeError) Error() string { return e.message }
-func (e *writeError) Unwrap() error { return e.code }
-
+// These tell a producer why a topic takes no records.
 var (
-	errMirrored = &writeError{
-		kerr.PolicyViolation, "the topic is a read-only copy that a mirror writes; produce to its source, or run `millrace mirror promote`",
+	errMirrored = &wire.Error{
+		Code:    kerr.PolicyViolation,
+		Message: "the topic is a read-only copy that a mirror writes; produce to its source, or run `millrace mirror promote`",
 	}
-	errBeingPromoted = &writeError{kerr.NotEnoughReplicas, "the topic is being promoted, and will be writable shortly"}
+	errBeingPromoted = &wire.Error{Code: kerr.NotEnoughReplicas, Message: "the topic is being promoted, and will be writable shortly"}
 )
 
 // LogPolicy is a replica.LogPolicy. A mirror takes its records and its log start offset only from its source.

@@ -403,8 +403,8 @@ func (c *command) failover() error {
 }
 
 func (c *command) commitPromotion(topics []link.Topic, failover bool) error {
-	err := c.commit(func(x *link.Change) {
-		x.Promote = &link.Promotion{Topics: topicNames(topics), Failover: failover, Close: c.Topics.IsZero(), Lease: c.lease}
+	err := c.commit(link.Change{
+		Promote: &link.Promotion{Topics: topicNames(topics), Failover: failover, Close: c.Topics.IsZero(), Lease: c.lease},
 	})
 	if err == nil && !c.blocked() && !c.DryRun {
 		c.awaitWritable(topics)

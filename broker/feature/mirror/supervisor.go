@@ -169,9 +169,7 @@ func (v *supervisor) pollTopics(ctx context.Context, n *notes) {
 	n.add(found.notes)
 	v.views.Store(found.sameViews(s.Image()))
 	if upstream, err := askUpstream(ctx, src); err == nil && !slices.Equal(upstream, v.link.Upstream) {
-		change := v.link.Change()
-		change.Upstream = &upstream
-		_, _ = s.Change(ctx, change) // the next poll tries again
+		_, _ = s.Change(ctx, v.link, link.Change{Upstream: &upstream}) // the next poll tries again
 	}
 }
 
@@ -275,9 +273,7 @@ func (s *Service) followRights(ctx context.Context, l link.Link, src *source.Clu
 
 func (s *Service) storeRights(ctx context.Context, l link.Link, plan rights.Plan, n *notes) {
 	for _, step := range plan.Steps() {
-		change := l.Change()
-		change.Rights = &step
-		result, err := s.Change(ctx, change)
+		result, err := s.Change(ctx, l, link.Change{Rights: &step})
 		if err != nil {
 			n.problem("", "failed to store ACLs and quotas: %v", err)
 			return

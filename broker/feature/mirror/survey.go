@@ -245,13 +245,12 @@ func (s *Service) followTopics(ctx context.Context, l link.Link, found *survey) 
 		for weight := 0; n < len(needed) && weight < partitionsPerChange; n++ {
 			weight += int(needed[n].Partitions) + len(needed[n].Configs)
 		}
-		change := l.Change()
-		change.Topics, needed = needed[:n], needed[n:]
-		result, err := s.Change(ctx, change)
+		result, err := s.Change(ctx, l, link.Change{Topics: needed[:n]})
 		if err != nil {
 			return err
 		}
 		found.Problems = addNotes(found.Problems, result.Refused...)
+		needed = needed[n:]
 	}
 	for i := 0; i < len(found.views) && l.Mode == link.Running; i++ {
 		s.followView(l, found.views[i], &found.notes)

@@ -10,7 +10,6 @@ import (
 
 	"millrace/broker/base/config"
 	"millrace/broker/feature/mirror/link"
-	"millrace/broker/feature/mirror/mirrorconfig"
 	"millrace/broker/feature/mirror/mirrors"
 	"millrace/broker/feature/mirror/source"
 	"millrace/broker/meta"
@@ -90,7 +89,7 @@ func TestACopyTakesNoConfigsThatAreIncompleteOrOfAnotherTopic(t *testing.T) {
 			go x.serve(l)
 			src := source.New(source.Settings{Bootstrap: []string{l.Addr().String()}}, source.NewMemory(16<<20, 1<<20))
 			defer src.Close()
-			cfg, _, err := config.NewTable(mirrorconfig.Extension()).Load(map[string]string{"node.id": "1", "log.dirs": t.TempDir()})
+			cfg, _, err := config.NewTable(mirrors.Configs()).Load(map[string]string{"node.id": "1", "log.dirs": t.TempDir()})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -2,13 +2,13 @@ package configtable
 
 import (
 	"millrace/broker/base/config"
-	"millrace/broker/feature/mirror/mirrorconfig"
+	"millrace/broker/feature/mirror/mirrors"
 	"millrace/broker/feature/queue/queueconfig"
 	"millrace/broker/feature/schema/schemaconfig"
 	"millrace/broker/feature/tier/tierconfig"
 )
 
-var all = config.NewTable(mirrorconfig.Extension(), queueconfig.Extension(), schemaconfig.Extension(), tierconfig.Extension())
+var all = config.NewTable(mirrors.Configs(), queueconfig.Extension(), schemaconfig.Extension(), tierconfig.Extension())
 
 // All returns the configs of the core and of the features.
 func All() *config.Table { return all }

@@ -26,8 +26,7 @@ type Options struct {
 	Replicas *replica.Manager
 	// Source returns the same Cluster for as long as the link's address and credentials stay the same.
 	Source func(link.Link) *source.Cluster
-	// Change returns when Image shows the change.
-	Change func(context.Context, link.Change) (link.Result, error)
+	Change link.Sender
 	// Forward sends a request to the controller, and returns when Image shows its effect.
 	Forward func(kmsg.Request) kmsg.Response
 	Call    data.Caller

@@ -21,10 +21,8 @@ func (m *mirror) send(updates []link.PartitionUpdate) error {
 		return err
 	}
 	for chunk := range slices.Chunk(updates, maxUpdatesPerCommit) {
-		change := m.link.Load().Change()
-		change.Partitions = chunk
 		ctx, cancel := context.WithTimeout(m.ctx, updateTimeout)
-		_, err := m.service.opts.Change(ctx, change)
+		_, err := m.service.opts.Change(ctx, *m.link.Load(), link.Change{Partitions: chunk})
 		cancel()
 		if err != nil {
 			return fmt.Errorf("failed to store the partition's state with this cluster's controller: %w", err)

@@ -1,6 +1,7 @@
 package link
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net"
@@ -35,8 +36,8 @@ type Change struct {
 	Groups     []GroupConfigs    `json:"groups,omitempty"`
 }
 
-// Change returns a change of the link that does nothing yet.
-func (l Link) Change() Change { return Change{Name: l.Name, ID: l.ID} }
+// Sender has the controller commit a change of a link, whose Name and ID it sets. It returns when this broker's image shows the effect.
+type Sender func(context.Context, Link, Change) (Result, error)
 
 // Creation creates a link. With Handovers it is a failback, which may also add to a link or replace a closed one.
 type Creation struct {

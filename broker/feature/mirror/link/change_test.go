@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 
-	"millrace/broker/feature/mirror/mirrorconfig"
 	"millrace/broker/feature/mirror/mirrors"
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
@@ -26,7 +25,7 @@ type cluster struct {
 }
 
 func check(t *testing.T, property func(*rapid.T, *cluster)) {
-	im := metatest.With(t, metatest.Image(t, nil, mirrorconfig.Extension()), metatest.Topic("local", meta.NewID(), 1, nil)...)
+	im := metatest.With(t, metatest.Image(t, nil, mirrors.Configs()), metatest.Topic("local", meta.NewID(), 1, nil)...)
 	rapid.Check(t, func(t *rapid.T) {
 		c := &cluster{t: t, im: im}
 		c.must(Change{Create: &Creation{Link: mirror}})

@@ -1,5 +1,7 @@
 // Package mirrors defines the requests that manage mirrors. Any broker answers them. The name in a request is that of a mirror.
 // Times are milliseconds since the Unix epoch, and 0 means unknown.
+//
+// The package also owns the topic configs of mirrors. The client commands import it, so it must stay portable.
 package mirrors
 
 // Settings says what a mirror copies, and from where.

@@ -175,7 +175,7 @@ func (a *attempt) storeConfigs(changes []link.GroupConfigs) {
 			}
 		}
 	}
-	change := a.Link.Change()
+	var change link.Change
 	for _, c := range changes {
 		consumesLocal := func(p group.StoredPosition) bool { return a.isLocal(a.im.TopicByID(p.Topic)) }
 		if g := local[c.Group]; named[c.Group] || g.HasMembers || slices.ContainsFunc(g.Positions, consumesLocal) {
@@ -187,7 +187,7 @@ func (a *attempt) storeConfigs(changes []link.GroupConfigs) {
 	if len(change.Groups) == 0 {
 		return
 	}
-	result, err := a.opts.Change(a.ctx, change)
+	result, err := a.opts.Change(a.ctx, a.Link, change)
 	if err != nil {
 		a.failed("store group configs", err)
 	}

@@ -23,10 +23,9 @@ import (
 
 // Options configures a Copier. All fields are required.
 type Options struct {
-	Image func() *meta.Image
-	Call  data.Caller
-	// Change commits a change of a link, and returns when Image shows its effect.
-	Change func(context.Context, link.Change) (link.Result, error)
+	Image  func() *meta.Image
+	Call   data.Caller
+	Change link.Sender
 	// Coordinator returns the broker that coordinates a group here. If there is none, it starts to create the offsets topic.
 	Coordinator func(group string) (broker int32, found bool)
 	NowMs       func() int64 // the cluster's time

@@ -1,11 +1,11 @@
-package mirrorconfig
+package mirrors
 
 import (
 	"millrace/broker/base/config"
 )
 
-// Extension returns the configs for a config.Table.
-func Extension() config.Extension {
+// Configs returns, for a config.Table, the topic configs by which mirrors keep clients from writing.
+func Configs() config.Extension {
 	return config.Extension{
 		Name: "mirror",
 		Topic: config.Rows{Options: topicRows,
