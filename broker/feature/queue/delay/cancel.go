@@ -38,9 +38,6 @@ func (s *Service) Cancel(client server.Client, replica *replication.Partition, q
 	c := &cancellation{client: client, dueMs: map[int64]int64{}, open: map[int64]bool{}, outcomes: map[int64]waiting.Outcome{}}
 	err = s.serve(client.Context(), replica, func(ctx context.Context, p *partition) error {
 		c.partition = p
-		if p == nil {
-			return nil
-		}
 		return c.run(ctx, q.Offsets)
 	})
 	if err != nil {

@@ -14,9 +14,6 @@ func (s *Service) Waiting(ctx context.Context, replica *replication.Partition) (
 	}
 	counted := make(chan int64, 1)
 	err := s.serve(ctx, replica, func(ctx context.Context, p *partition) error {
-		if p == nil {
-			return nil
-		}
 		n = p.published.waiting.Load()
 		err := p.do(ctx, false, func(*worker) error {
 			counted <- p.store.index.Len()

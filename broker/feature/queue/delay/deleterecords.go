@@ -26,7 +26,7 @@ func (s *Service) RaiseHold(ctx context.Context, replica *replication.Partition,
 	carrying, cancel := context.WithTimeout(ctx, carryTimeout)
 	defer cancel()
 	return s.serve(context.WithoutCancel(ctx), replica, func(ctx context.Context, p *partition) error {
-		if p == nil || p.service.opts.HoldPaused(p.replica) {
+		if p.service.opts.HoldPaused(p.replica) {
 			return nil
 		}
 		var below int64

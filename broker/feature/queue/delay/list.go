@@ -15,9 +15,6 @@ import (
 // List returns the messages that a query asks for. It waits for the disk.
 func (s *Service) List(c server.Client, replica *replication.Partition, q waiting.ListQuery) (a waiting.ListAnswer, err error) {
 	err = s.serve(c.Context(), replica, func(ctx context.Context, p *partition) error {
-		if p == nil {
-			return nil
-		}
 		var sources []int64
 		place := map[int64]int{}
 		err := p.withView(ctx, c, func(v *due.View) error {
@@ -48,9 +45,6 @@ func (s *Service) List(c server.Client, replica *replication.Partition, q waitin
 func (s *Service) WaitingBytes(ctx context.Context, replica *replication.Partition, offset int64) (bytes, below int64, err error) {
 	below = offset
 	err = s.serve(ctx, replica, func(ctx context.Context, p *partition) error {
-		if p == nil {
-			return nil
-		}
 		return p.withView(ctx, server.Client{}, func(v *due.View) error {
 			bytes, below = 0, min(offset, v.Settled)
 			return v.Each(0, 0, func(e due.Entry) bool {

@@ -3,15 +3,17 @@ package delay
 import "millrace/broker/base/metrics"
 
 // Metrics returns the metrics of delayed messages.
-func (s *Service) Metrics() []metrics.Metric { return metrics.OncePerScrape(s.Stats, s.metricRows) }
+func (s *Service) Metrics() []metrics.Metric { return metrics.OncePerScrape(s.gauges, s.metricRows) }
 
-func (s *Service) metricRows(read func() Stats) []metrics.Metric {
+func (s *Service) metricRows(read func() gauges) []metrics.Metric {
 	row := metrics.Fields("delay_", read)
 	return []metrics.Metric{
-		row("waiting_messages", "Delayed messages that wait in the partitions that this broker leads.", metrics.Gauge, func(s Stats) int64 { return s.Waiting }),
+		row("waiting_messages", "Delayed messages that wait in the partitions that this broker leads.", metrics.Gauge,
+			func(g gauges) int64 { return g.waiting }),
 		row("overdue_seconds", "The longest time for which a delayed message has been due without being released.", metrics.Gauge,
-			func(s Stats) int64 { return s.OverdueMs / 1000 }),
-		row("released_total", "Delayed messages released.", metrics.Counter, func(s Stats) int64 { return s.Released }),
+			func(g gauges) int64 { return g.overdueMs / 1000 }),
+		metrics.Value("delay_released_total", "Delayed messages released.", metrics.Counter,
+			func() int64 { return int64(s.stats.latenessHistogram().Count) }),
 		metrics.Value("delay_cancelled_total", "Delayed messages cancelled.", metrics.Counter, s.stats.cancelled.Load),
 		metrics.Value("delay_purged_total", "Waiting messages dropped by a purge.", metrics.Counter, s.stats.purged.Load),
 		metrics.Value("delay_carried_total", "Waiting messages copied to the end of their log, so that retention can go on.",
@@ -23,16 +25,7 @@ func (s *Service) metricRows(read func() Stats) []metrics.Metric {
 			metrics.Counter, s.stats.unreadable.Load),
 		{
 			Name: "delay_lateness_seconds", Help: "Time from when a delayed message was due until its release began.",
-			ReadHistogram: func(emit func(metrics.Histogram, ...string)) {
-				stats := read()
-				h := metrics.Histogram{Count: uint64(stats.Released), Sum: float64(stats.LatenessSumMs) / 1000, Buckets: map[float64]uint64{}}
-				var below int64
-				for i, boundMs := range LatenessBoundsMs {
-					below += stats.Lateness[i]
-					h.Buckets[float64(boundMs)/1000] = uint64(below)
-				}
-				emit(h)
-			},
+			ReadHistogram: func(emit func(metrics.Histogram, ...string)) { emit(s.stats.latenessHistogram()) },
 		},
 	}
 }

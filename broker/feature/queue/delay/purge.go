@@ -64,10 +64,8 @@ func (s *Service) beginPurge(ctx context.Context, replica *replication.Partition
 	}
 	committed := offset
 	err = s.serve(ctx, replica, func(ctx context.Context, p *partition) (err error) {
-		if p != nil {
-			offset, err = p.markPurge(ctx, epoch)
-			committed = offset + 1
-		}
+		offset, err = p.markPurge(ctx, epoch)
+		committed = offset + 1
 		return err
 	})
 	if err != nil {

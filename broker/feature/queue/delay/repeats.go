@@ -2,7 +2,6 @@ package delay
 
 import (
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"millrace/broker/feature/queue/queueconfig"
@@ -19,8 +18,6 @@ const (
 	repeatOverhead = 1 << 10
 	// postponeMs is the time after which a postponed repeat is considered again.
 	postponeMs = 250
-	// postponedLogIntervalMs is the least time between two log lines about postponed repeats.
-	postponedLogIntervalMs = 60_000
 )
 
 // repeatBudget divides the node's rate of repeats among topics. A topic may use what the others leave.
@@ -120,19 +117,13 @@ func (p *partition) limitRepeats(messages []message, nowMs int64) []message {
 			continue
 		}
 		p.term.postponed = postponement{m.source, nowMs + postponeMs}
-		if mayLog(&p.service.postponedLogMs, nowMs) {
+		if _, ok := p.service.scheduleLog.Admit(scheduleLogRate, "postponed"); ok {
 			p.logger.Warn("postponing recurring messages, and the messages that are due after them", "reason", limits.reason)
 		}
 		clear(messages[i:])
 		return messages[:i]
 	}
 	return messages
-}
-
-// mayLog reports whether postponedLogIntervalMs has passed since lastMs, and if so updates lastMs.
-func mayLog(lastMs *atomic.Int64, nowMs int64) bool {
-	last := lastMs.Load()
-	return (nowMs-last >= postponedLogIntervalMs || nowMs < last) && lastMs.CompareAndSwap(last, nowMs)
 }
 
 // chargeRepeats charges n repeats whose content has the given size.

@@ -67,7 +67,7 @@ func onReplica[Q, A any](
 	})
 }
 
-// serve calls f with the partition of a replica that leads. The partition is nil if the topic has never had the feature.
+// serve calls f with the partition of a replica that leads. It succeeds without calling f if the topic has never had the feature.
 func (s *Service) serve(ctx context.Context, replica *replication.Partition, f func(context.Context, *partition) error) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -76,10 +76,13 @@ func (s *Service) serve(ctx context.Context, replica *replication.Partition, f f
 	if err := replica.CheckLeaderEpoch(-1); err != nil {
 		return err
 	}
-	if p == nil && (t == nil || t.Config.DefersRecords) {
+	switch {
+	case p != nil:
+		return f(ctx, p)
+	case t == nil || t.Config.DefersRecords:
 		return errNotLeader // until the service has found the partition
 	}
-	return f(ctx, p)
+	return nil
 }
 
 // do has the partition's goroutine call run, once the index reflects all that is committed now. After an error of ctx, run

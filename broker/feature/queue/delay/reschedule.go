@@ -133,7 +133,7 @@ func (p *partition) carryUnparsable(w *worker, nowMs int64) error {
 		if err == nil {
 			return false
 		}
-		if mayLog(&p.service.unparsableLogMs, nowMs) {
+		if _, ok := p.service.scheduleLog.Admit(scheduleLogRate, "unparsable"); ok {
 			p.logger.Error("failed to parse a schedule; it waits for a leader that can", "offset", m.Original, "err", err)
 		}
 		m.DueMs = nowMs + unparsableRetryMs

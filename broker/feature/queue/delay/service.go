@@ -22,6 +22,8 @@ const tickInterval = 250 * time.Millisecond
 // records, or that the clock has been stepped.
 const restingPerTick = 256
 
+var scheduleLogRate = fair.LogRate{Interval: time.Minute, Keys: 2, LinesPerKey: 1}
+
 // Options configures a Service.
 type Options struct {
 	Image    func() *meta.Image
@@ -51,11 +53,10 @@ type Service struct {
 	leading atomic.Int64 // partitions with a term
 	unsaved atomic.Int64 // entries of all indexes that are only in memory
 
-	fullTopics      atomic.Pointer[map[string]bool] // see Admit
-	fullCopies      atomic.Pointer[map[string]bool] // see AdmitCopied
-	repeats         repeatBudget
-	postponedLogMs  atomic.Int64 // when a postponed repeat was last logged
-	unparsableLogMs atomic.Int64 // the same for a schedule that cannot be parsed
+	fullTopics  atomic.Pointer[map[string]bool] // see Admit
+	fullCopies  atomic.Pointer[map[string]bool] // see AdmitCopied
+	repeats     repeatBudget
+	scheduleLog fair.LogLimit[string] // by the reason why a schedule waits
 
 	mu     sync.Mutex
 	dirs   map[*segment.Dir]*dirLimits

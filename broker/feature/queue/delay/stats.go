@@ -5,62 +5,60 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/broker/base/metrics"
 	"millrace/broker/base/metrics/condition"
 )
 
-// LatenessBoundsMs are the upper bounds of the buckets of Stats.Lateness, apart from the last bucket.
-var LatenessBoundsMs = [...]int64{1, 2, 5, 10, 25, 50, 100, 250, 1000, 5000, 30_000, 300_000}
+// latenessBoundsMs are the upper bounds of the buckets of counters.lateness, apart from the last bucket.
+var latenessBoundsMs = [...]int64{1, 2, 5, 10, 25, 50, 100, 250, 1000, 5000, 30_000, 300_000}
 
-// Stats are the gauges of the partitions that the broker leads, and its releases since startup.
-type Stats struct {
-	Waiting   int64 // gauge
-	OverdueMs int64 // gauge: the longest time for which a message has been due without being released
-	Failing   int64 // gauge: the partitions that wait for a retry after an error
-
-	Released      int64
-	Lateness      [len(LatenessBoundsMs) + 1]int64 // released messages in each bucket
-	LatenessSumMs int64
+// gauges describe the partitions that the broker leads.
+type gauges struct {
+	waiting   int64
+	overdueMs int64 // the longest time for which a message has been due without being released
+	failing   int64 // the partitions that wait for a retry after an error
 }
 
 type counters struct {
 	cancelled, carried, purged, rebuilds, unreadable, latenessSumMs atomic.Int64
-	lateness                                                        [len(LatenessBoundsMs) + 1]atomic.Int64
+	lateness                                                        [len(latenessBoundsMs) + 1]atomic.Int64
 }
 
 func (c *counters) countRelease(lateMs int64) {
-	bucket, _ := slices.BinarySearch(LatenessBoundsMs[:], lateMs)
+	bucket, _ := slices.BinarySearch(latenessBoundsMs[:], lateMs)
 	c.lateness[bucket].Add(1)
 	c.latenessSumMs.Add(lateMs)
 }
 
-// Stats returns the current values.
-func (s *Service) Stats() Stats {
-	c := &s.stats
-	out := Stats{LatenessSumMs: c.latenessSumMs.Load()}
-	for i := range out.Lateness {
-		out.Lateness[i] = c.lateness[i].Load()
-		out.Released += out.Lateness[i]
+func (c *counters) latenessHistogram() metrics.Histogram {
+	h := metrics.Histogram{Sum: float64(c.latenessSumMs.Load()) / 1000, Buckets: map[float64]uint64{}}
+	for i, boundMs := range latenessBoundsMs {
+		h.Count += uint64(c.lateness[i].Load())
+		h.Buckets[float64(boundMs)/1000] = h.Count
 	}
+	h.Count += uint64(c.lateness[len(latenessBoundsMs)].Load())
+	return h
+}
+
+func (s *Service) gauges() (g gauges) {
 	nowMs := s.opts.NowMs()
 	for _, p := range s.partitions.All() {
-		out.Waiting += p.published.waiting.Load()
-		if p.published.failing.Load() {
-			out.Failing++
-		}
-		out.OverdueMs = max(out.OverdueMs, nowMs-p.published.dueMs.Load())
+		g.waiting += p.published.waiting.Load()
+		g.failing += metrics.OneIf(p.published.failing.Load())
+		g.overdueMs = max(g.overdueMs, nowMs-p.published.dueMs.Load())
 	}
-	return out
+	return g
 }
 
 const overdueKind condition.Kind = "delay-overdue"
 
 // Check finds that delayed messages are not released.
 func (s *Service) Check(l *condition.List) {
-	stats := s.Stats()
-	overdue := time.Duration(stats.OverdueMs) * time.Millisecond
-	if stats.Failing > 0 { // without its index, a partition does not know what is due
+	stats := s.gauges()
+	overdue := time.Duration(stats.overdueMs) * time.Millisecond
+	if stats.failing > 0 { // without its index, a partition does not know what is due
 		l.Add(condition.New(condition.Problem, overdueKind,
-			"the release of delayed messages fails in %s; the broker's log says why", condition.Plural(stats.Failing, "partition")).IfLasting())
+			"the release of delayed messages fails in %s; the broker's log says why", condition.Plural(stats.failing, "partition")).IfLasting())
 	} else if overdue >= condition.LongWait {
 		l.Add(condition.New(condition.Problem, overdueKind,
 			"delayed messages have been due for %s without being released; the broker's log says why", overdue.Round(time.Second)).IfLasting())

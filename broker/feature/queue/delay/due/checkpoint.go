@@ -8,6 +8,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kbin"
+
 	"millrace/segment/vfs"
 )
 
@@ -85,48 +87,38 @@ func decode(b []byte, topicID [16]byte) (state, error) {
 	if !ok {
 		return state{}, fmt.Errorf("%w: %s has another version or topic ID", ErrCorrupt, checkpointName)
 	}
-	d := decoder{rest: fields}
+	d := decoder{Reader: kbin.Reader{Src: fields}}
 	s := state{Position: Position{d.between(0, math.MaxInt64), int32(d.between(math.MinInt32, math.MaxInt32))}}
 	for range d.count(3 * 8) {
-		r := run{file: &runFile{id: d.int()}, len: d.between(0, s.End)}
+		r := run{file: &runFile{id: d.Int64()}, len: d.between(0, s.End)}
 		r.next = d.between(0, r.len)
 		s.files = append(s.files, r)
 	}
 	s.waiting, s.uncommitted = d.set(s.End), map[int64]*offsetSet{}
 	for range d.count(2 * 8) {
-		id, set := d.int(), d.set(s.End)
+		id, set := d.Int64(), d.set(s.End)
 		s.uncommitted[id] = &set
 	}
-	if len(d.rest) > 0 {
+	if len(d.Src) > 0 {
 		s.unread = d.set(s.End)
 	}
-	if len(d.rest) > 0 {
+	if len(d.Src) > 0 {
 		s.Purged = d.between(1, s.End)
 	}
-	if d.failed || len(d.rest) > 0 {
+	if d.failed || !d.Ok() || len(d.Src) > 0 {
 		return state{}, fmt.Errorf("%w: %s is malformed", ErrCorrupt, checkpointName)
 	}
 	return s, nil
 }
 
-// decoder reads fields from the front of rest. A missing or invalid field is 0 and sets failed.
+// decoder reads fields. A missing one is 0 and makes Ok false. An invalid one is 0 and sets failed.
 type decoder struct {
-	rest   []byte
+	kbin.Reader
 	failed bool
 }
 
-func (d *decoder) int() int64 {
-	if len(d.rest) < 8 {
-		d.failed = true
-		return 0
-	}
-	v := be.Uint64(d.rest)
-	d.rest = d.rest[8:]
-	return int64(v)
-}
-
 func (d *decoder) between(least, most int64) int64 {
-	v := d.int()
+	v := d.Int64()
 	if v < least || v > most {
 		d.failed = true
 		return 0
@@ -135,7 +127,7 @@ func (d *decoder) between(least, most int64) int64 {
 }
 
 // count reads the length of a list whose elements have at least the given size.
-func (d *decoder) count(elementBytes int) int64 { return d.between(0, int64(len(d.rest)/elementBytes)) }
+func (d *decoder) count(elementBytes int) int64 { return d.between(0, int64(len(d.Src)/elementBytes)) }
 
 // set reads a set whose chunks begin below end.
 func (d *decoder) set(end int64) offsetSet {
@@ -146,7 +138,7 @@ func (d *decoder) set(end int64) offsetSet {
 		c.base = d.between(least, end-1)
 		d.failed = d.failed || c.base%chunkOffsets != 0
 		for j := range c.words {
-			c.words[j] = uint64(d.int())
+			c.words[j] = uint64(d.Int64())
 		}
 		least, s.len = c.base+1, s.len+c.len()
 	}
