@@ -5,14 +5,11 @@ import (
 	"context"
 
 	"millrace/broker/api/readfilter"
+	"millrace/broker/feature/queue/backlog"
 	"millrace/broker/feature/queue/mark"
-	"millrace/broker/feature/queue/queueconfig"
-	"millrace/broker/feature/queue/selector"
 	"millrace/broker/feature/queue/trace"
 	"millrace/broker/feature/queue/visible"
-	"millrace/broker/meta"
 	"millrace/replication"
-	"millrace/segment"
 	"millrace/segment/batch"
 )
 
@@ -43,40 +40,19 @@ var states = [...]trace.State{
 	readfilter.Visible: trace.Visible, readfilter.Mark: trace.Mark, readfilter.Waiting: trace.Delayed, readfilter.Expired: trace.Expired,
 }
 
-// describer describes the records of one partition for one request: their content, whether consumers see them, their part
-// in a delayed message, and how share groups treat them.
-type describer struct {
-	partition *replication.Partition
-	view      bool
-	rules     visible.Rules      // without the filter
-	filter    *selector.Selector // of the view, or nil
-	decoder   visible.Decoder
-	nowMs     int64
-	stable    int64 // the last stable offset
-}
-
-// newDescriber returns a describer for a partition of the topic stored. The caller has asked for named, which is stored or a view of it.
-func newDescriber(p *replication.Partition, named, stored *meta.Topic, decoder visible.Decoder, nowMs int64) describer {
-	return describer{
-		partition: p, view: named != stored, rules: visible.Of(stored.Config), filter: queueconfig.Of(named.Config).ViewFilter,
-		decoder: decoder,
-		nowMs:   nowMs, stable: p.LastStableOffset(),
-	}
-}
-
 // schemaError means that the filter of a view cannot be applied to a record before Lookup has its answer.
 type schemaError struct{ Lookup *visible.Lookup }
 
 func (e *schemaError) Error() string { return "the schema registry is not available" }
 
-// Shows reports whether the caller may learn of a record. It fails with a *schemaError, or with the error of ctx if the batch takes long.
-func (d *describer) Shows(ctx context.Context, b batch.Batch, r *batch.Record) (bool, error) {
-	for d.view {
-		switch verdict, _ := d.rules.WithFilter(d.filter).Record(&d.decoder, b, r, d.nowMs); {
+// shows reports whether the caller may learn of a record. It fails with a *schemaError, or with the error of ctx if the batch takes long.
+func (s *source) shows(ctx context.Context, b batch.Batch, r *batch.Record) (bool, error) {
+	for s.view {
+		switch verdict, _ := s.rules.WithFilter(s.filter).Record(&s.decoder, b, r, s.nowMs); {
 		case verdict != readfilter.Postponed:
 			return verdict == readfilter.Visible, nil
-		case d.decoder.Awaited() != nil:
-			return false, &schemaError{d.decoder.Awaited()}
+		case s.decoder.Awaited() != nil:
+			return false, &schemaError{s.decoder.Awaited()}
 		case ctx.Err() != nil:
 			return false, ctx.Err()
 		}
@@ -84,18 +60,19 @@ func (d *describer) Shows(ctx context.Context, b batch.Batch, r *batch.Record) (
 	return true, nil
 }
 
-// Describe returns the hit for a record that the describer shows. It may wait for the disk.
-func (d *describer) Describe(b batch.Batch, r *batch.Record) (h hit, err error) {
-	verdict, _ := d.rules.Record(&d.decoder, b, r, d.nowMs)
+// describe returns the hit for a record that the source shows. It may wait for the disk.
+func (s *source) describe(b batch.Batch, r *batch.Record) (h hit, err error) {
+	verdict, _ := s.rules.Record(&s.decoder, b, r, s.nowMs)
 	h.Record = preview(r)
-	h.Partition, h.Offset, h.TimestampMs, h.State = d.partition.Index, b.BaseOffset()+int64(r.OffsetDelta), b.TimestampOf(r), states[verdict]
-	switch aborted, err := d.isAborted(b); {
+	h.Partition, h.Offset, h.TimestampMs, h.State = s.Index, b.BaseOffset()+int64(r.OffsetDelta), b.TimestampOf(r), states[verdict]
+	committed := backlog.Source{Partition: s.Partition, Isolation: replication.ReadCommitted}
+	switch aborted, err := committed.IsAborted(b); {
 	case err != nil:
 		return h, err
 	case aborted:
 		h.State = trace.Aborted
 		return h, nil
-	case b.IsTransactional() && h.Offset >= d.stable:
+	case b.IsTransactional() && h.Offset >= s.stable:
 		h.State = trace.Uncommitted
 	}
 	if m := mark.Read(b, r); m.Kind != mark.None {
@@ -113,15 +90,6 @@ func (d *describer) Describe(b batch.Batch, r *batch.Record) (h hit, err error) 
 		h.Delay = waiting
 	}
 	return h, nil
-}
-
-// isAborted reports whether a batch belongs to an aborted transaction.
-func (d *describer) isAborted(b batch.Batch) (bool, error) {
-	if !b.IsTransactional() {
-		return false, nil
-	}
-	aborted, err := d.partition.Aborted(b.BaseOffset(), b.NextOffset())
-	return segment.IsAborted(b, aborted), err
 }
 
 // preview copies the content of a record, within trace.PreviewBytes. Of too many headers it keeps the last, because those

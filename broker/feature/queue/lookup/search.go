@@ -149,7 +149,7 @@ func (s *search) examine(ctx context.Context, b batch.Batch, n int, add func(hit
 			if offset < s.low || offset >= s.cursor || !s.matches(b, r) {
 				continue
 			}
-			shown, err := s.describer.Shows(ctx, b, r)
+			shown, err := s.shows(ctx, b, r)
 			if err != nil {
 				return err
 			}
@@ -161,7 +161,7 @@ func (s *search) examine(ctx context.Context, b batch.Batch, n int, add func(hit
 			}
 		}
 		for i := range last {
-			h, err := s.describer.Describe(b, &last[i])
+			h, err := s.describe(b, &last[i])
 			if err != nil {
 				return err
 			}

@@ -14,6 +14,8 @@ import (
 	"millrace/broker/base/decompress"
 	"millrace/broker/base/extension"
 	"millrace/broker/feature/queue/lookup/keyindex"
+	"millrace/broker/feature/queue/queueconfig"
+	"millrace/broker/feature/queue/selector"
 	"millrace/broker/feature/queue/trace"
 	"millrace/broker/feature/queue/visible"
 	"millrace/broker/meta"
@@ -81,13 +83,17 @@ func serve[Q, A any](
 // source is a led partition as one request sees it.
 type source struct {
 	*replication.Partition
-	topic     *meta.Topic // that stores the records
-	client    server.Client
-	slot      decompress.Slot
-	view      bool
-	describer describer
-	end       int64 // the high watermark
-	opened    time.Time
+	topic   *meta.Topic // that stores the records
+	client  server.Client
+	slot    decompress.Slot
+	view    bool
+	rules   visible.Rules      // without the filter
+	filter  *selector.Selector // of the view, or nil
+	decoder visible.Decoder
+	nowMs   int64
+	stable  int64 // the last stable offset
+	end     int64 // the high watermark
+	opened  time.Time
 }
 
 // await reports whether a lookup has been answered in time.
@@ -109,8 +115,11 @@ func (s *Service) open(c server.Client, topic string, partition int32) (*source,
 	if p.TopicID != t.ID {
 		return nil, kerr.NotLeaderForPartition
 	}
-	src := &source{Partition: p, topic: t, client: c, slot: s.opts.Slots.For(c.Context(), c), view: named != t, opened: time.Now()}
-	src.describer = newDescriber(p, named, t, s.opts.Schemas.Decoder(p, c.User()), s.opts.NowMs())
+	src := &source{
+		Partition: p, topic: t, client: c, slot: s.opts.Slots.For(c.Context(), c), view: named != t, opened: time.Now(),
+		rules: visible.Of(t.Config), filter: queueconfig.Of(named.Config).ViewFilter, decoder: s.opts.Schemas.Decoder(p, c.User()),
+		nowMs: s.opts.NowMs(), stable: p.LastStableOffset(),
+	}
 	src.end, err = p.LatestOffset(-1)
 	return src, err
 }

@@ -18,8 +18,8 @@ type sharing struct {
 	Awaited  *visible.Lookup // not nil if Filtered lacks groups because of a schema
 }
 
-// SharingOf evaluates the filters of share groups for a record.
-func (d *describer) SharingOf(im *meta.Image, b batch.Batch, r *batch.Record, groups []string) sharing {
+// sharingOf evaluates the filters of share groups for a record.
+func (s *source) sharingOf(im *meta.Image, b batch.Batch, r *batch.Record, groups []string) sharing {
 	out := sharing{Priority: header.Read(r).Priority, Filtered: map[string]bool{}}
 	for _, group := range groups {
 		text := im.GroupConfig(group).Share.Filter
@@ -27,11 +27,11 @@ func (d *describer) SharingOf(im *meta.Image, b batch.Batch, r *batch.Record, gr
 			continue
 		}
 		filter, _ := selector.Parse(text) // nil after an error
-		verdict, _ := d.decoder.Filter(filter, b, r)
-		if verdict == readfilter.Postponed && d.decoder.Awaited() == nil { // the record has taken too much work
+		verdict, _ := s.decoder.Filter(filter, b, r)
+		if verdict == readfilter.Postponed && s.decoder.Awaited() == nil { // the record has taken too much work
 			break
 		}
-		out.Filtered[group], out.Awaited = verdict == readfilter.Filtered, cmp.Or(out.Awaited, d.decoder.Awaited())
+		out.Filtered[group], out.Awaited = verdict == readfilter.Filtered, cmp.Or(out.Awaited, s.decoder.Awaited())
 	}
 	return out
 }

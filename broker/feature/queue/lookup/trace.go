@@ -1,6 +1,7 @@
 package lookup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,7 +39,7 @@ func (s *Service) Trace(c server.Client, topic string, q trace.RecordQuery) (a t
 	for again := true; again; again = content.Awaited != nil && src.await(ctx, content.Awaited) {
 		content = sharing{}
 		one = &search{source: src, low: q.Offset, cursor: min(q.Offset, src.end) + 1, limit: 1, matches: func(b batch.Batch, r *batch.Record) bool {
-			content = src.describer.SharingOf(s.opts.Image(), b, r, groups)
+			content = src.sharingOf(s.opts.Image(), b, r, groups)
 			return true
 		}}
 		if err := s.run(ctx, one); err != nil {
@@ -129,6 +130,18 @@ func (s *Service) shareState(ctx context.Context, src *source, group string, off
 
 const maybeAccepted = "it may have been accepted before, if it had a higher priority than the records that were waiting"
 
+// finishedStates has the outcomes with which a record was not given up.
+var finishedStates = map[outcome.Outcome]struct{ state, note string }{
+	outcome.Accepted:          {trace.Accepted, ""},
+	outcome.Deleted:           {trace.Deleted, ""},
+	outcome.DeletedOrAccepted: {trace.Deleted, maybeAccepted},
+	outcome.Expired:           {trace.TimedOut, ""},
+	outcome.Purged:            {trace.Purged, ""},
+	outcome.PurgedOrAccepted:  {trace.Purged, maybeAccepted},
+	outcome.Filtered:          {trace.Filtered, ""},
+	outcome.PassedOver:        {trace.PassedOver, ""},
+}
+
 // describeOutcome returns the fields of a trace.GroupState for a finished record.
 func describeOutcome(r outcome.Range, certainty outcome.Certainty) (state, reason, note string) {
 	switch {
@@ -141,25 +154,8 @@ func describeOutcome(r outcome.Range, certainty outcome.Certainty) (state, reaso
 	case r.DeadLetter:
 		note = "its dead letter lacks the record's content"
 	}
-	switch r.Outcome {
-	case outcome.Accepted:
-		state = trace.Accepted
-	case outcome.Deleted:
-		state = trace.Deleted
-	case outcome.DeletedOrAccepted:
-		state, note = trace.Deleted, maybeAccepted
-	case outcome.Expired:
-		state = trace.TimedOut
-	case outcome.Purged:
-		state = trace.Purged
-	case outcome.PurgedOrAccepted:
-		state, note = trace.Purged, maybeAccepted
-	case outcome.Filtered:
-		state = trace.Filtered
-	case outcome.PassedOver:
-		state = trace.PassedOver
-	default:
-		state, reason = trace.GivenUp, r.Outcome.String()
+	if d, ok := finishedStates[r.Outcome]; ok {
+		return d.state, "", cmp.Or(d.note, note)
 	}
-	return state, reason, note
+	return trace.GivenUp, r.Outcome.String(), note
 }

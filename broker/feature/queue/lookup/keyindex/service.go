@@ -88,14 +88,9 @@ func (s *Service) Start() {
 	var ctx context.Context
 	ctx, s.stop = context.WithCancel(context.Background())
 	s.running.Go(func() {
-		tick := wait.NextTick(checkInterval)
 		for ctx.Err() == nil {
 			if behind := s.pass(ctx); !behind {
-				select {
-				case <-tick:
-					tick = wait.NextTick(checkInterval)
-				case <-ctx.Done():
-				}
+				wait.Sleep(ctx.Done(), wait.UntilTick(checkInterval))
 			}
 		}
 	})
