@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math/bits"
 	"slices"
+	"sort"
 )
 
 // truth is a value of SQL's three-valued logic. In this order, AND is the minimum and OR is the maximum.
@@ -197,28 +198,15 @@ func (n *node) testText(text []byte, f *fields) truth {
 			}
 		}
 		f.spend(bits.Len(uint(len(n.operands))))
-		return truthOf(containsText(n.operands[1:], text))
+		items := n.operands[1:]
+		_, found := sort.Find(len(items), func(i int) int { return bytes.Compare(text, items[i].bytes) })
+		return truthOf(found)
 	case len(text) == len("true") && bytes.EqualFold(text, []byte("true")):
 		return isTrue
 	case len(text) == len("false") && bytes.EqualFold(text, []byte("false")):
 		return isFalse
 	}
 	return isUnknown
-}
-
-func containsText(sorted []*node, text []byte) bool {
-	for len(sorted) > 0 {
-		middle := len(sorted) / 2
-		switch bytes.Compare(text, sorted[middle].bytes) {
-		case 0:
-			return true
-		case -1:
-			sorted = sorted[:middle]
-		default:
-			sorted = sorted[middle+1:]
-		}
-	}
-	return false
 }
 
 func (n *node) isNull(f *fields) bool {

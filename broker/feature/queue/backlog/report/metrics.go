@@ -3,8 +3,10 @@ package report
 import (
 	"cmp"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/singleflight"
 
 	"millrace/broker/api/share"
 	"millrace/broker/base/extension/counts"
@@ -38,34 +40,21 @@ type measured struct {
 type queueMeasurement struct {
 	followed *replica.TopicSet // owned by the goroutine that measures
 
-	mu     sync.Mutex
-	done   chan struct{} // nil unless a measurement is in progress
-	latest measured
+	running singleflight.Group
+	latest  atomic.Pointer[measured] // nil until the first one has ended
 }
 
 func (s *Service) scrape() measured {
 	m := &s.queues
-	m.mu.Lock()
-	done := m.done
-	if done == nil {
-		done = make(chan struct{})
-		m.done = done
-		go func() {
-			result := s.measureQueues()
-			m.mu.Lock()
-			defer m.mu.Unlock()
-			m.latest, m.done = result, nil
-			close(done)
-		}()
-	}
-	m.mu.Unlock()
+	done := m.running.DoChan("", func() (any, error) {
+		m.latest.Store(new(s.measureQueues()))
+		return nil, nil
+	})
 	select {
 	case <-done:
 	case <-time.After(scrapeWait):
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.latest
+	return *cmp.Or(m.latest.Load(), &measured{})
 }
 
 func (s *Service) measureQueues() measured {
