@@ -13,6 +13,7 @@ import (
 	"millrace/broker/base/extension/counts"
 	"millrace/broker/base/metrics"
 	"millrace/broker/base/metrics/condition"
+	"millrace/broker/feature/queue"
 	"millrace/broker/feature/queue/backlog"
 	"millrace/broker/feature/queue/backlog/report"
 	"millrace/broker/feature/queue/consumed"
@@ -23,8 +24,6 @@ import (
 	"millrace/broker/feature/queue/lookup/keyindex"
 	"millrace/broker/feature/queue/mark"
 	"millrace/broker/feature/queue/queueconfig"
-	"millrace/broker/feature/queue/rights"
-	"millrace/broker/feature/queue/rules"
 	"millrace/broker/feature/queue/selector"
 	"millrace/broker/feature/queue/trace"
 	"millrace/broker/feature/queue/visible"
@@ -47,9 +46,9 @@ type queueFeature struct {
 func (*queueFeature) configs() config.Extension { return queueconfig.Extension() }
 
 func (*queueFeature) declare(d *declarations) {
-	rules.Add(&d.rules)
+	queue.AddRules(&d.rules)
 	d.sideFilePrefixes = append(d.sideFilePrefixes, due.FilePrefix)
-	d.configRights = append(d.configRights, rights.Rule)
+	d.configRights = append(d.configRights, queue.ConfigRights)
 }
 
 func (f *queueFeature) open(Options) error {
@@ -94,7 +93,7 @@ func (f *queueFeature) connect(o Options) {
 		Shares: b.shares, Delay: f.delay, Quotas: b.quotas, Authorizer: b.authorizer, TieredTimeMs: b.offers.remoteTimeMs,
 	})
 	f.consumed = consumed.New(consumed.Options{
-		Image: b.meta.Image, Replicas: b.replicas, MayDelete: b.dirs.MayDelete, Caller: b.calls, Logger: b.log,
+		Image: b.meta.Image, Replicas: b.replicas, MayDelete: b.dirs.MayDelete, Call: b.calls.Call, Logger: b.log,
 		ExpiryMs:           func() int64 { return min(b.clock.NowMs(), b.dirs.ExpiryMs()) },
 		Held:               b.offers.acknowledgedHeld,
 		CreateOffsetsTopic: func() { b.groups.Find("", b.config.Cluster.InterBrokerListener) },

@@ -1,5 +1,8 @@
-// Package queue has no code. The packages below it add delays, priorities, filters, views, expiry, look-ups and the deletion of
+// Package queue and those below it add delays, priorities, filters, views, expiry, look-ups and the deletion of
 // acknowledged records to topics and share groups. docs/queue-reference.md describes the behaviour.
+//
+// This package refuses configs and partitions that would lose unfinished jobs or change their order ([AddRules], which extends the
+// controller), and says who may change those configs ([ConfigRights]). It has no I/O.
 //
 // These packages define the terms:
 //
@@ -11,8 +14,6 @@
 // broker/feature_queue.go connects the others to the seams in parentheses:
 //
 //	queueconfig  the configs of topics and groups (configs)
-//	rules        which changes of them are refused (extend the controller)
-//	rights       who may make those changes (answer a request)
 //	visible      which records a consumer sees (filter a read)
 //	delay        releases delayed messages (check an append, hold back a deletion, run a task for each partition, answer a request)
 //	consumed     deletes finished records, and measures the rest (run a task for each partition)

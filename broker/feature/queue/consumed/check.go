@@ -290,7 +290,7 @@ func (c *check) call(name string, req kmsg.Request) (kmsg.Response, error) {
 	if node < 0 {
 		return nil, kerr.CoordinatorNotAvailable
 	}
-	return wait.Result(c.service.ctx, func(done func(kmsg.Response, error)) { c.service.opts.Caller.Call(node, req, done) })
+	return wait.Result(c.service.ctx, func(done func(kmsg.Response, error)) { c.service.opts.Call(node, req, done) })
 }
 
 func (c *check) countExpired(r *reader) {

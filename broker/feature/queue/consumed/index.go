@@ -3,42 +3,25 @@ package consumed
 import "millrace/broker/api/group"
 
 // index finds the partitions to wake. The groups of a partition must not change while it is in the index.
-type index struct {
-	byMove  partitionSets[group.MoveKey]
-	byGroup partitionSets[string]
-}
+// It has no entry for an empty set.
+type index map[group.MoveKey]map[*partition]bool
 
-func newIndex() index {
-	return index{byMove: partitionSets[group.MoveKey]{}, byGroup: partitionSets[string]{}}
-}
-
-func (x *index) add(p *partition) {
+func (x index) add(p *partition) {
 	for _, g := range p.settings.groups {
-		x.byMove.add(group.MoveKeyOf(g.name, p.Topic), p)
-		x.byGroup.add(g.name, p)
+		key := group.MoveKeyOf(g.name, p.Topic)
+		if x[key] == nil {
+			x[key] = map[*partition]bool{}
+		}
+		x[key][p] = true
 	}
 }
 
-func (x *index) remove(p *partition) {
+func (x index) remove(p *partition) {
 	for _, g := range p.settings.groups {
-		x.byMove.remove(group.MoveKeyOf(g.name, p.Topic), p)
-		x.byGroup.remove(g.name, p)
-	}
-}
-
-// partitionSets has no entry for an empty set.
-type partitionSets[K comparable] map[K]map[*partition]bool
-
-func (s partitionSets[K]) add(key K, p *partition) {
-	if s[key] == nil {
-		s[key] = map[*partition]bool{}
-	}
-	s[key][p] = true
-}
-
-func (s partitionSets[K]) remove(key K, p *partition) {
-	delete(s[key], p)
-	if len(s[key]) == 0 {
-		delete(s, key)
+		key := group.MoveKeyOf(g.name, p.Topic)
+		delete(x[key], p)
+		if len(x[key]) == 0 {
+			delete(x, key)
+		}
 	}
 }

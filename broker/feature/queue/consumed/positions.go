@@ -9,14 +9,10 @@ import (
 
 	"millrace/broker/api/coordinator"
 	"millrace/broker/api/group"
+	"millrace/broker/base/extension"
 	"millrace/broker/meta"
 	"millrace/replication/election"
 )
-
-// Caller sends requests to brokers, including this one. Call does not block, and calls done once on another goroutine.
-type Caller interface {
-	Call(node int32, req kmsg.Request, done func(kmsg.Response, error))
-}
 
 var errMalformed = errors.New("the response does not describe one group")
 
@@ -40,7 +36,7 @@ func coordinatorOf(im *meta.Image, group string) int32 {
 
 // query asks a coordinator for the positions of one group.
 type query struct {
-	caller Caller
+	call   extension.Sender
 	image  *meta.Image
 	group  string
 	topics map[*meta.Topic][]int32
@@ -58,7 +54,7 @@ func (q *query) send(done func(answer)) {
 		go done(answer{err: kerr.CoordinatorNotAvailable})
 		return
 	}
-	q.caller.Call(node, q.offsetFetch(), func(resp kmsg.Response, err error) {
+	q.call(node, q.offsetFetch(), func(resp kmsg.Response, err error) {
 		var found positions
 		if err == nil {
 			found, err = committedOffsets(resp.(*kmsg.OffsetFetchResponse))
@@ -67,7 +63,7 @@ func (q *query) send(done func(answer)) {
 			done(answer{found, err})
 			return
 		}
-		q.caller.Call(node, q.describeShareOffsets(), func(resp kmsg.Response, err error) {
+		q.call(node, q.describeShareOffsets(), func(resp kmsg.Response, err error) {
 			if err == nil {
 				found, err = shareStartOffsets(resp.(*kmsg.DescribeShareGroupOffsetsResponse))
 			}

@@ -22,7 +22,7 @@ func (r reply) failed() bool {
 	return r.err != nil || r.code != 0 || r.groupCode == kerr.NotCoordinator.Code
 }
 
-// replies is a Caller with the answers for a consumer group and for a share group.
+// replies has the answers for a consumer group and for a share group.
 type replies struct{ committed, started reply }
 
 func (all replies) Call(_ int32, req kmsg.Request, done func(kmsg.Response, error)) {
@@ -54,7 +54,7 @@ func TestAFailedQueryIsNeitherAPositionNorTheAbsenceOfOne(t *testing.T) {
 				want = started
 			}
 			var got answer
-			(&query{caller: replies{committed, started}, image: im, group: "g"}).send(func(a answer) { got = a })
+			(&query{call: replies{committed, started}.Call, image: im, group: "g"}).send(func(a answer) { got = a })
 			p, found := got.positions[election.PartitionID{}]
 			exists := !want.failed() && want.offset >= 0
 			if (got.err != nil) != want.failed() || found != exists || found && (p.offset != want.offset || p.share != share) {

@@ -3,7 +3,6 @@ package consumed
 import (
 	"context"
 	"log/slog"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -15,6 +14,7 @@ import (
 	"millrace/broker/api/group"
 	"millrace/broker/api/share"
 	"millrace/broker/base/decompress"
+	"millrace/broker/base/extension"
 	"millrace/broker/feature/queue/backlog"
 	"millrace/broker/feature/queue/delay"
 	"millrace/broker/feature/queue/queueconfig"
@@ -48,7 +48,7 @@ type Options struct {
 	Held func() bool
 	// ExpiryMs returns the time by which expired records are deleted, or 0 while none may be.
 	ExpiryMs func() int64
-	Caller   Caller
+	Call     extension.Sender // must call done on another goroutine
 	// CreateOffsetsTopic starts to create the topic without which groups have no coordinator.
 	CreateOffsetsTopic func()
 	Shares             *share.Service
@@ -90,7 +90,7 @@ type moveSource struct {
 func New(o Options) *Service {
 	s := &Service{
 		opts: o, results: make(chan func()), reads: map[*segment.Dir]chan struct{}{},
-		index: newIndex(), moves: map[int32]*moveSource{}, failing: map[string]bool{},
+		index: index{}, moves: map[int32]*moveSource{}, failing: map[string]bool{},
 	}
 	s.partitions = replica.NewRunner(o.Replicas, replica.Tasks[*partition]{Wanted: isQueue, Start: s.add, Update: s.update, Stop: s.remove})
 	s.ctx, s.stop = context.WithCancel(context.Background())
@@ -161,17 +161,19 @@ func (s *Service) refresh() {
 	if prev == nil {
 		return
 	}
-	var affected []*partition
-	if im.Config != prev.Config {
-		affected = s.partitions.All()
-	}
+	changed := map[string]bool{}
 	im.EachChangedOverrides(prev, func(r meta.Resource, _, _ map[string]string) {
 		if r.Type == meta.GroupResource {
-			affected = slices.AppendSeq(affected, maps.Keys(s.index.byGroup[r.Name]))
+			changed[r.Name] = true
 		}
 	})
-	for _, p := range affected {
-		s.update(s.partitions.Topics[p.TopicID], p)
+	if len(changed) == 0 && im.Config == prev.Config {
+		return
+	}
+	for _, p := range s.partitions.All() {
+		if im.Config != prev.Config || slices.ContainsFunc(p.settings.groups, func(g groupSettings) bool { return changed[g.name] }) {
+			s.update(s.partitions.Topics[p.TopicID], p)
+		}
 	}
 }
 
@@ -202,7 +204,7 @@ func (s *Service) remove(p *partition) {
 // askForMoves asks each broker that coordinates groups which of them have moved.
 func (s *Service) askForMoves() {
 	offsets := s.partitions.Image.Topic(meta.ConsumerOffsets)
-	if offsets == nil || len(s.index.byMove) == 0 {
+	if offsets == nil || len(s.index) == 0 {
 		return
 	}
 	for i := range offsets.Partitions {
@@ -212,7 +214,7 @@ func (s *Service) askForMoves() {
 		}
 		if m := s.moves[node]; node >= 0 && !m.asking {
 			m.asking = true
-			s.opts.Caller.Call(node, m.cursor.Request(), func(resp kmsg.Response, err error) {
+			s.opts.Call(node, m.cursor.Request(), func(resp kmsg.Response, err error) {
 				s.report(func() { s.wakeMoved(node, resp, err) })
 			})
 		}
@@ -227,7 +229,7 @@ func (s *Service) wakeMoved(node int32, resp kmsg.Response, err error) {
 	}
 	moved, all := m.cursor.Advance(resp)
 	for _, k := range moved {
-		for p := range s.index.byMove[k] {
+		for p := range s.index[k] {
 			p.wake()
 		}
 	}
@@ -298,7 +300,7 @@ type readerOf struct {
 }
 
 func (s *Service) ask(name string, readers []readerOf) {
-	q := &query{caller: s.opts.Caller, image: s.partitions.Image, group: name, topics: map[*meta.Topic][]int32{}}
+	q := &query{call: s.opts.Call, image: s.partitions.Image, group: name, topics: map[*meta.Topic][]int32{}}
 	for _, r := range readers {
 		q.topics[r.check.topic] = append(q.topics[r.check.topic], r.check.Index)
 	}

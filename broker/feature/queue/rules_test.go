@@ -1,4 +1,4 @@
-package rules
+package queue
 
 import (
 	"cmp"
@@ -31,7 +31,7 @@ func open(t *testing.T, props map[string]string) *bench {
 func openWith(t *testing.T, props map[string]string, o controller.Options) *bench {
 	store, _ := metatest.Open(t, props, queueconfig.Extension())
 	o.Logger = slog.New(slog.DiscardHandler)
-	Add(&o.Rules)
+	AddRules(&o.Rules)
 	c := controller.New(store, o)
 	t.Cleanup(c.Close)
 	return &bench{c, t, store}

@@ -1,5 +1,4 @@
-// Package rights has the rights that a client needs, besides AlterConfigs, to change the configs of queues, views and filters.
-package rights
+package queue
 
 import (
 	"slices"
@@ -16,24 +15,17 @@ import (
 	"millrace/broker/security/access"
 )
 
-const read, topic, group = kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, kmsg.ACLResourceTypeGroup
+const read, onTopic, onGroup = kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, kmsg.ACLResourceTypeGroup
 
 type request struct {
 	access.Caller
-	retained func() map[string][]string // the topics that have each group in retention.consumed.groups
+	listedBy func() map[string][]*meta.Topic // computes topicsByGroup once
 }
 
-// Rule is an access.ConfigRule.
-func Rule(c access.Caller) access.ConfigCheck {
-	return request{c, sync.OnceValue(func() map[string][]string {
-		groups := map[string][]string{}
-		for _, t := range c.Image().Topics() {
-			for _, id := range t.Config.ConsumedGroups {
-				groups[id] = append(groups[id], t.Name)
-			}
-		}
-		return groups
-	})}.check
+// ConfigRights is an access.ConfigRule. It has the rights that a client needs, besides AlterConfigs, to change the configs of queues,
+// views and filters.
+func ConfigRights(c access.Caller) access.ConfigCheck {
+	return request{c, sync.OnceValue(func() map[string][]*meta.Topic { return topicsByGroup(c.Image()) })}.check
 }
 
 func (c request) check(r meta.Resource, current *meta.Topic, changes []access.Setting) *kerr.Error {
@@ -73,10 +65,10 @@ func (c request) needForTopicConfigs(name string, current *meta.Topic, changes [
 			if id = strings.TrimSpace(id); id == "" || listed[id] {
 				continue
 			}
-			if err := c.Need(read, group, id); err != nil {
+			if err := c.Need(read, onGroup, id); err != nil {
 				return err
 			}
-			if err := c.Need(read, topic, name); err != nil {
+			if err := c.Need(read, onTopic, name); err != nil {
 				return err
 			}
 		}
@@ -93,7 +85,7 @@ func (c request) needForView(current *meta.Topic, changes []access.Setting) *ker
 	}
 	for _, s := range changes {
 		if name := strings.TrimSpace(s.Text()); s.Key == config.ViewSource && name != "" {
-			if err := c.Need(read, topic, name); err != nil { // each, because a request may repeat a key
+			if err := c.Need(read, onTopic, name); err != nil { // each, because a request may repeat a key
 				return err
 			}
 			source = name
@@ -104,7 +96,7 @@ func (c request) needForView(current *meta.Topic, changes []access.Setting) *ker
 		return nil
 	}
 	// If source is empty, this broker may not yet know that the topic is a view. Only a right on all topics covers that.
-	return c.Need(read, topic, source)
+	return c.Need(read, onTopic, source)
 }
 
 // errFieldsDenied is no authorization error, because clients would blame the resource that they have named.
@@ -124,7 +116,7 @@ func (c request) needForFields(key string, changes []access.Setting) *kerr.Error
 		filter, err := selector.Parse(strings.TrimFunc(s.Text(), func(r rune) bool { return r <= ' ' || unicode.IsSpace(r) }))
 		return err == nil && filter.UsesFields()
 	}
-	if c.May(read, topic, meta.Schemas) || !slices.ContainsFunc(changes, namesFields) || c.Need(read, topic, meta.Schemas) == nil {
+	if c.May(read, onTopic, meta.Schemas) || !slices.ContainsFunc(changes, namesFields) || c.Need(read, onTopic, meta.Schemas) == nil {
 		return nil
 	}
 	return errFieldsDenied
@@ -139,9 +131,9 @@ var skipConfigs = []string{
 // Kafka asks only AlterConfigs for the latter, so they need Read only if a topic deletes what the group has finished.
 func (c request) needForDelivery(id string, changes []access.Setting) *kerr.Error {
 	for _, s := range changes {
-		skips := slices.Contains(skipConfigs, s.Key) && c.retained()[id] != nil
+		skips := slices.Contains(skipConfigs, s.Key) && c.listedBy()[id] != nil
 		if skips || s.Key == config.ShareFilter {
-			return c.Need(read, group, id)
+			return c.Need(read, onGroup, id)
 		}
 	}
 	return nil
@@ -154,8 +146,8 @@ func (c request) needForFilteredLetters(id string, changes []access.Setting) *ke
 	if !filters || !cfg.DeadLetterCopyRecord {
 		return nil
 	}
-	for _, name := range c.retained()[id] {
-		if err := c.Need(read, topic, name); err != nil {
+	for _, t := range c.listedBy()[id] {
+		if err := c.Need(read, onTopic, t.Name); err != nil {
 			return err
 		}
 	}

@@ -1,4 +1,4 @@
-package rules
+package queue
 
 import (
 	"testing"

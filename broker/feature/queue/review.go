@@ -1,9 +1,11 @@
-package rules
+package queue
 
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"sync"
+	"unicode"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -25,16 +27,13 @@ type review struct {
 	changed map[string]bool // the topics that the request has changed
 	// byPriority has the topics with priorities that name each group, of those that the request has changed.
 	byPriority map[string][]string
-	// stored is the same for the image. It is computed when a group needs it.
-	stored  func() map[string][]string
-	sharing func() map[string]bool // computes groupsThatShareATopic once
+	listedBy   func() map[string][]*meta.Topic // computes topicsByGroup once, when a group needs it
 }
 
 func newReview(im *meta.Image) *review {
 	return &review{
 		im: im, ordered: map[string]bool{}, changed: map[string]bool{}, byPriority: map[string][]string{},
-		stored:  sync.OnceValue(func() map[string][]string { return priorityTopicsByGroup(im) }),
-		sharing: sync.OnceValue(func() map[string]bool { return groupsThatShareATopic(im) }),
+		listedBy: sync.OnceValue(func() map[string][]*meta.Topic { return topicsByGroup(im) }),
 	}
 }
 
@@ -87,21 +86,20 @@ func (p *review) checkGroup(group string) error {
 	if topics := p.byPriority[group]; len(topics) > 0 {
 		return orderConflict(group, topics[0])
 	}
-	for _, topic := range p.stored()[group] {
-		if !p.changed[topic] {
-			return orderConflict(group, topic)
+	for _, t := range p.listedBy()[group] {
+		if !p.changed[t.Name] && queueconfig.Of(t.Config).Features.Has(queueconfig.FeaturePriority) {
+			return orderConflict(group, t.Name)
 		}
 	}
 	return nil
 }
 
-func priorityTopicsByGroup(im *meta.Image) map[string][]string {
-	topics := map[string][]string{}
+// topicsByGroup returns the topics that have each group in retention.consumed.groups.
+func topicsByGroup(im *meta.Image) map[string][]*meta.Topic {
+	topics := map[string][]*meta.Topic{}
 	for _, t := range im.Topics() {
-		if queueconfig.Of(t.Config).Features.Has(queueconfig.FeaturePriority) {
-			for _, group := range t.Config.ConsumedGroups {
-				topics[group] = append(topics[group], t.Name)
-			}
+		for _, group := range t.Config.ConsumedGroups {
+			topics[group] = append(topics[group], t)
 		}
 	}
 	return topics
@@ -125,4 +123,19 @@ func checkMovedKeys(im *meta.Image, t *meta.Topic, req *kmsg.CreatePartitionsReq
 	return controller.Refuse(kerr.PolicyViolation, "The group %s is ordered by key, and records in new partitions could overtake "+
 		"unfinished ones. For a queue, use `millrace queue alter %s --partitions N`. Otherwise remove %s first.",
 		t.Config.ConsumedGroups[i], t.Name, config.ShareOrdered)
+}
+
+// checkKeepsFilter refuses to remove the filter of a group that may have left records to another listed group. That group could then
+// get a filter, and leave the same records to this one.
+func (p *review) checkKeepsFilter(c *controller.ConfigChange) error {
+	if p.im.GroupConfig(c.Name).Share.Filter == "" {
+		return nil
+	}
+	next := strings.TrimFunc(c.Next[config.ShareFilter], func(r rune) bool { return r <= ' ' || unicode.IsSpace(r) })
+	listsOthers := func(t *meta.Topic) bool { return len(t.Config.ConsumedGroups) > 1 && !t.IsQueue() }
+	if next != "" || !slices.ContainsFunc(p.listedBy()[c.Name], listsOthers) {
+		return nil
+	}
+	return controller.InvalidConfig("%s cannot be removed while a topic lists this group with others in %s, because they would rely on "+
+		"it for records that it has already passed over. To deliver all records, set %[1]s=TRUE.", config.ShareFilter, config.ConsumedGroups)
 }

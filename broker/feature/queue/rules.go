@@ -1,4 +1,4 @@
-package rules
+package queue
 
 import (
 	"maps"
@@ -12,8 +12,8 @@ import (
 	"millrace/broker/meta"
 )
 
-// Add adds the rules of queues.
-func Add(r *controller.Rules) {
+// AddRules adds the rules of queues. See controller.Rules for when each rule runs.
+func AddRules(r *controller.Rules) {
 	r.Complete = append(r.Complete, addRedriveGroup, keepRecords)
 	r.Confirm = append(r.Confirm, checkLosses)
 	r.Group = append(r.Group, checkRedriveGroup)

@@ -1,4 +1,4 @@
-package rights
+package queue
 
 import (
 	"cmp"
@@ -40,7 +40,7 @@ func guardWith(t metatest.Failer, im *meta.Image, rights ...right) *access.Guard
 	}
 	a := auth.New(config.Authorization{Enabled: true}, nil)
 	a.Load(fixedImage{im})
-	return access.NewGuard(a, fixedImage{im}.Image, Rule)
+	return access.NewGuard(a, fixedImage{im}.Image, ConfigRights)
 }
 
 // maySet reports whether each of the two APIs for configs lets ann set one.
@@ -69,7 +69,7 @@ func TestAConfigNeedsEachRightThatTheBrokerUsesForIt(t *testing.T) {
 	)...)
 	jobs, view := meta.Resource{Type: meta.TopicResource, Name: "jobs"}, meta.Resource{Type: meta.TopicResource, Name: "view"}
 	workers, g := meta.Resource{Type: meta.GroupResource, Name: "workers"}, meta.Resource{Type: meta.GroupResource, Name: "g"}
-	readJobs, readG, readSchemas := right{read, topic, "jobs"}, right{read, group, "g"}, right{read, topic, meta.Schemas}
+	readJobs, readG, readSchemas := right{read, onTopic, "jobs"}, right{read, onGroup, "g"}, right{read, onTopic, meta.Schemas}
 	for _, c := range []struct {
 		on         meta.Resource
 		key, value string
@@ -77,20 +77,20 @@ func TestAConfigNeedsEachRightThatTheBrokerUsesForIt(t *testing.T) {
 	}{
 		{jobs, "retention.ms", "1", nil},
 		{jobs, config.ConsumedGroups, "workers, g", []right{readG, readJobs}},
-		{view, config.ViewSource, " secret ", []right{{read, topic, "secret"}}},
+		{view, config.ViewSource, " secret ", []right{{read, onTopic, "secret"}}},
 		{view, config.ViewFilter, "color = 'red'", []right{readJobs}},
 		{view, config.ViewFilter, "value.total > 5", []right{readJobs, readSchemas}},
 		{g, "share.delivery.count.limit", "2", nil},
-		{workers, "share.delivery.count.limit", "2", []right{{read, group, "workers"}}},
+		{workers, "share.delivery.count.limit", "2", []right{{read, onGroup, "workers"}}},
 		{g, config.ShareFilter, "\x01value.total > 5", []right{readG, readSchemas}},
-		{workers, config.ShareFilter, "color = 'red'", []right{{read, group, "workers"}, readJobs}},
-		{g, "errors.deadletterqueue.topic.name", "jobs", []right{readG, {write, topic, "jobs"}}},
-		{g, "errors.deadletterqueue.topic.name", "new", []right{readG, {write, topic, "new"}, {kmsg.ACLOperationCreate, topic, "new"}}},
+		{workers, config.ShareFilter, "color = 'red'", []right{{read, onGroup, "workers"}, readJobs}},
+		{g, "errors.deadletterqueue.topic.name", "jobs", []right{readG, {write, onTopic, "jobs"}}},
+		{g, "errors.deadletterqueue.topic.name", "new", []right{readG, {write, onTopic, "new"}, {kmsg.ACLOperationCreate, onTopic, "new"}}},
 		{g, "errors.deadletterqueue.copy.record.enable", " TRUE ", []right{readG, {alterConfigs, cluster, auth.ClusterName}}},
 		{g, "errors.deadletterqueue.copy.headers.enable", "true", []right{readG, {alterConfigs, cluster, auth.ClusterName}}},
 		{meta.Resource{Type: meta.BrokerResource}, config.DrainingBrokers, "1", []right{{kmsg.ACLOperationAlter, cluster, auth.ClusterName}}},
 	} {
-		owner := map[meta.ResourceType]kmsg.ACLResourceType{meta.TopicResource: topic, meta.GroupResource: group, meta.BrokerResource: cluster}
+		owner := map[meta.ResourceType]kmsg.ACLResourceType{meta.TopicResource: onTopic, meta.GroupResource: onGroup, meta.BrokerResource: cluster}
 		all := append(c.needs, right{alterConfigs, owner[c.on.Type], cmp.Or(c.on.Name, auth.ClusterName)})
 		if got := maySet(im, guardWith(t, im, all...), c.on, c.key, c.value); got != [2]bool{true, true} {
 			t.Errorf("%s=%q on %s is admitted with all rights: %v", c.key, c.value, c.on.Name, got)
