@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -202,28 +201,11 @@ func (r *RemoveAccessControlEntryRecord) apply(d *draft) error {
 	return nil
 }
 
-func (r *AccessControlEntryRecord) append(dst []byte) []byte {
-	dst = append(appendFrame(dst, keyAccessControlEntry, 0), r.ID[:]...)
-	dst = kbin.AppendCompactString(append(dst, byte(r.ResourceType)), r.ResourceName)
-	dst = kbin.AppendCompactString(append(dst, byte(r.PatternType)), r.Principal)
-	dst = kbin.AppendCompactString(dst, r.Host)
-	return append(dst, byte(r.Operation), byte(r.Permission), noTags)
+func (r *AccessControlEntryRecord) layout(c *codec) {
+	c.untagged(keyAccessControlEntry, &r.ID, (*int8)(&r.ResourceType), &r.ResourceName, (*int8)(&r.PatternType),
+		&r.Principal, &r.Host, (*int8)(&r.Operation), (*int8)(&r.Permission))
 }
 
-func (r *RemoveAccessControlEntryRecord) append(dst []byte) []byte {
-	dst = append(appendFrame(dst, keyRemoveAccessControlEntry, 0), r.ID[:]...)
-	return append(dst, noTags)
-}
-
-func decodeAccessControlEntry(r *kbin.Reader) Change {
-	c := &AccessControlEntryRecord{ID: r.Uuid()}
-	c.ResourceType, c.ResourceName = kmsg.ACLResourceType(r.Int8()), r.CompactString()
-	c.PatternType = kmsg.ACLResourcePatternType(r.Int8())
-	c.Principal, c.Host = r.CompactString(), r.CompactString()
-	c.Operation, c.Permission = kmsg.ACLOperation(r.Int8()), kmsg.ACLPermissionType(r.Int8())
-	return c
-}
-
-func decodeRemoveAccessControlEntry(r *kbin.Reader) Change {
-	return &RemoveAccessControlEntryRecord{ID: r.Uuid()}
+func (r *RemoveAccessControlEntryRecord) layout(c *codec) {
+	c.untagged(keyRemoveAccessControlEntry, &r.ID)
 }

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-
-	"github.com/twmb/franz-go/pkg/kbin"
 )
 
 // QuotaEntity is the owner of client quotas: a user, a client ID, a pair of both, or an address.
@@ -119,32 +117,21 @@ func (r *ClientQuotaRecord) apply(d *draft) error {
 	return nil
 }
 
-func (r *ClientQuotaRecord) append(dst []byte) []byte {
-	var parts []byte
-	count := 0
-	for _, entityType := range QuotaEntityTypes {
-		if part := r.Entity.Part(entityType); part.Kind != QuotaAbsent {
-			parts = kbin.AppendCompactString(parts, entityType)
-			parts = append(kbin.AppendCompactNullableString(parts, part.Nullable()), noTags)
-			count++
+func (r *ClientQuotaRecord) layout(c *codec) {
+	c.frame(keyClientQuota, 0)
+	types := slices.DeleteFunc(slices.Clone(QuotaEntityTypes[:]), func(t string) bool { return r.Entity.Part(t).Kind == QuotaAbsent })
+	list(c, &types, func(entityType *string) {
+		c.fields(entityType)
+		switch part := r.Entity.Part(*entityType); {
+		case part == nil:
+			c.fail() // without this part the quota would apply to other clients
+		case c.reading:
+			*part = NewQuotaName(c.in.CompactNullableString())
+		default:
+			c.fields(new(part.Nullable()))
 		}
-	}
-	dst = append(kbin.AppendCompactArrayLen(appendFrame(dst, keyClientQuota, 0), count), parts...)
-	dst = kbin.AppendFloat64(kbin.AppendCompactString(dst, r.Key), r.Value)
-	return append(kbin.AppendBool(dst, r.Remove), noTags)
-}
-
-func decodeClientQuota(r *kbin.Reader) Change {
-	c := &ClientQuotaRecord{}
-	for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
-		part, name := c.Entity.Part(r.CompactString()), r.CompactNullableString()
-		if part == nil {
-			r.Span(len(r.Src) + 1) // marks the reader bad: without this part the quota would apply to other clients
-			break
-		}
-		*part = NewQuotaName(name)
-		skipTags(r)
-	}
-	c.Key, c.Value, c.Remove = r.CompactString(), r.Float64(), r.Bool()
-	return c
+		c.tags()
+	})
+	c.fields(&r.Key, &r.Value, &r.Remove)
+	c.tags()
 }

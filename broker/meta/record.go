@@ -2,8 +2,8 @@ package meta
 
 // Change is one record of the metadata log. Only types of this package implement it. They have Kafka's names.
 type Change interface {
-	// append adds the framed record value to dst.
-	append(dst []byte) []byte
+	// layout passes the frame and the fields to c, in the order in which they are stored.
+	layout(c *codec)
 	// apply applies the change to a draft. It returns an error if the change is not valid in that state.
 	apply(d *draft) error
 }

@@ -58,9 +58,43 @@ func TestKafkasOwnRecordsAreRead(t *testing.T) {
 		case *TopicRecord, *PartitionRecord, *ConfigRecord, *RemoveTopicRecord, *FeatureLevelRecord, *UnregisterBrokerRecord,
 			*opaqueRecord, *NoOpRecord, *clearELRRecord, *AccessControlEntryRecord, *RemoveAccessControlEntryRecord, *ClientQuotaRecord,
 			*UserScramCredentialRecord, *RemoveUserScramCredentialRecord, *DelegationTokenRecord, *RemoveDelegationTokenRecord:
-			if again := c.append(nil); !bytes.Equal(again, value) {
+			if again := encodeRecord(c); !bytes.Equal(again, value) {
 				t.Errorf("%s written as %x, Kafka has %x", types[i], again, value)
 			}
+		}
+	}
+}
+
+// A round trip would not notice a wrong tag or a wrong order, because one layout serves both directions.
+func TestRecordsKeepTheirBytes(t *testing.T) {
+	id, idHex := ID{0: 7}, "07"+strings.Repeat("00", 15)
+	for text, record := range map[string]Change{
+		"010502 00000009 ID 0b 00050200000001 010400000002 02050200000003 03050200000004 040101 050101 06050200000006 " +
+			"07050200000007 081102ID 904e0101 914e08000000000000000a": &PartitionChangeRecord{
+			Partition: 9, TopicID: id, ISR: []int32{1}, Leader: 2, Replicas: []int32{3}, RemovingReplicas: []int32{4},
+			AddingReplicas: []int32{}, LeaderRecoveryState: 1, EligibleLeaders: []int32{6}, LastKnownELR: []int32{7},
+			Directories: []ID{id}, Unclean: true, CutTo: new(int64(10)),
+		},
+		"010302 00000009 ID 0200000001 0200000002 0200000003 01 00000004 00000005 00000006 02ID " +
+			"05 000101 01050200000007 020101 904e0400000008 914e08000000000000000a": &PartitionRecord{
+			Partition: 9, TopicID: id, Replicas: []int32{1}, ISR: []int32{2}, RemovingReplicas: []int32{3}, AddingReplicas: []int32{},
+			Leader: 4, LeaderEpoch: 5, PartitionEpoch: 6, Directories: []ID{id}, LeaderRecoveryState: 1,
+			EligibleLeaders: []int32{7}, LastKnownELR: []int32{}, UncleanEpoch: 8, CutTo: new(int64(10)),
+		},
+		"010003 00000001 00 ID 0000000000000002 02 0261 0262 0003 0004 00 02 0263 0005 0006 00 0264 01 00 " +
+			"01 001102ID": &RegisterBrokerRecord{
+			BrokerID: 1, IncarnationID: id, BrokerEpoch: 2, EndPoints: []BrokerEndPoint{{"a", "b", 3, 4}},
+			Features: []BrokerFeature{{"c", 5, 6}}, Rack: new("d"), Fenced: true, LogDirs: []ID{id},
+		},
+		"011102 00000001 0000000000000002 03 0001ff 010101 021102ID": &BrokerRegistrationChangeRecord{1, 2, -1, 1, []ID{id}},
+		"010f00 00000001 0000000000000002 0000000000000003 00":       &ProducerIDsRecord{1, 2, 3},
+	} {
+		value := encodeRecord(record)
+		if want := strings.NewReplacer(" ", "", "ID", idHex).Replace(text); hex.EncodeToString(value) != want {
+			t.Errorf("%T is written as %x, want %s", record, value, want)
+		}
+		if got, err := DecodeRecord(value); err != nil || !reflect.DeepEqual(got, record) {
+			t.Errorf("wrote %+v, read %+v, %v", record, got, err)
 		}
 	}
 }
@@ -159,7 +193,7 @@ func anyChange(t *rapid.T) Change {
 func TestRecordsAreReadAsTheyWereWritten(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := anyChange(t)
-		got, err := DecodeRecord(c.append(nil))
+		got, err := DecodeRecord(encodeRecord(c))
 		if err != nil {
 			t.Fatalf("%+v: %v", c, err)
 		}
@@ -205,12 +239,12 @@ func TestUnknownRecordsAreRefused(t *testing.T) {
 		"nothing":            {},
 		"no version":         {1, 2},
 		"frame version 0":    {0, 2, 0, 1, 0},
-		"frame version 2":    append([]byte{2}, (&RemoveTopicRecord{}).append(nil)[1:]...),
+		"frame version 2":    append([]byte{2}, encodeRecord(&RemoveTopicRecord{})[1:]...),
 		"type past the last": {1, 120, 0, 0},
 		"topic, version 1":   {1, 2, 1, 2, 'a'},
-		"cut topic":          (&TopicRecord{Name: "abc"}).append(nil)[:8],
+		"cut topic":          encodeRecord(&TopicRecord{Name: "abc"})[:8],
 		"cut array":          {1, 3, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f},
-		"tag past the end":   append((&TopicRecord{Name: "abc"}).append(nil)[:23], 1, 9, 0xff, 0xff, 3),
+		"tag past the end":   append(encodeRecord(&TopicRecord{Name: "abc"})[:23], 1, 9, 0xff, 0xff, 3),
 	} {
 		if c, err := DecodeRecord(value); err == nil {
 			t.Errorf("%s: read as %+v", name, c)
@@ -228,7 +262,7 @@ func FuzzDecodeRecord(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again, err := DecodeRecord(c.append(nil))
+		again, err := DecodeRecord(encodeRecord(c))
 		if err != nil {
 			t.Fatalf("%+v, read from %x, is written as what cannot be read: %v", c, value, err)
 		}
@@ -239,8 +273,8 @@ func FuzzDecodeRecord(f *testing.F) {
 
 func FuzzReplayBatch(f *testing.F) {
 	// Small seeds: the fuzzer spends its time on minimizing large ones.
-	f.Add([]byte(buildBatch([][]byte{(&beginTransactionRecord{}).append(nil), (&endTransactionRecord{}).append(nil)}, 1)))
-	f.Add([]byte(buildBatch([][]byte{(&TopicRecord{"a", ID{1}}).append(nil), (&PartitionRecord{TopicID: ID{1}}).append(nil)}, 1)))
+	f.Add([]byte(buildBatch([][]byte{encodeRecord(&beginTransactionRecord{}), encodeRecord(&endTransactionRecord{})}, 1)))
+	f.Add([]byte(buildBatch([][]byte{encodeRecord(&TopicRecord{"a", ID{1}}), encodeRecord(&PartitionRecord{TopicID: ID{1}})}, 1)))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if len(b) >= batch.HeaderSize {
 			// A right checksum lets the fuzzer past it.

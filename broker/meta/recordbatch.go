@@ -35,7 +35,7 @@ func buildBatches(changes []Change, nowMs int64, maxBytes int) []batch.Batch {
 
 func encodeAll(changes []Change) (values [][]byte, size int) {
 	for _, c := range changes {
-		v := c.append(nil)
+		v := encodeRecord(c)
 		values = append(values, v)
 		size += len(v)
 	}

@@ -1,10 +1,7 @@
 package meta
 
 import (
-	"bytes"
 	"cmp"
-
-	"github.com/twmb/franz-go/pkg/kbin"
 
 	"millrace/net/sasl"
 )
@@ -83,29 +80,12 @@ func (r *RemoveUserScramCredentialRecord) apply(d *draft) error {
 	return nil
 }
 
-func (r *UserScramCredentialRecord) append(dst []byte) []byte {
-	dst = kbin.AppendCompactString(appendFrame(dst, keyUserScramCredential, 0), r.Name)
-	dst = kbin.AppendInt8(dst, r.Mechanism)
-	dst = kbin.AppendCompactBytes(dst, r.Salt)
-	dst = kbin.AppendCompactBytes(dst, r.StoredKey)
-	dst = kbin.AppendCompactBytes(dst, r.ServerKey)
-	return append(kbin.AppendInt32(dst, r.Iterations), noTags)
+func (r *UserScramCredentialRecord) layout(c *codec) {
+	c.untagged(keyUserScramCredential, &r.Name, &r.Mechanism, &r.Salt, &r.StoredKey, &r.ServerKey, &r.Iterations)
 }
 
-func (r *RemoveUserScramCredentialRecord) append(dst []byte) []byte {
-	dst = kbin.AppendCompactString(appendFrame(dst, keyRemoveUserScram, 0), r.Name)
-	return append(dst, byte(r.Mechanism), noTags)
-}
-
-func decodeUserScramCredential(r *kbin.Reader) Change {
-	return &UserScramCredentialRecord{
-		Name: r.CompactString(), Mechanism: r.Int8(), Salt: bytes.Clone(r.CompactBytes()),
-		StoredKey: bytes.Clone(r.CompactBytes()), ServerKey: bytes.Clone(r.CompactBytes()), Iterations: r.Int32(),
-	}
-}
-
-func decodeRemoveUserScramCredential(r *kbin.Reader) Change {
-	return &RemoveUserScramCredentialRecord{Name: r.CompactString(), Mechanism: r.Int8()}
+func (r *RemoveUserScramCredentialRecord) layout(c *codec) {
+	c.untagged(keyRemoveUserScram, &r.Name, &r.Mechanism)
 }
 
 // The limits of a SCRAM credential.

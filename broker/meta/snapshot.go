@@ -17,7 +17,7 @@ type snapshotWriter struct {
 	batches   [][]byte // joined at the end, because appending to one large slice would copy it many times
 	batch     *batch.Builder
 	timestamp int64
-	value     []byte // reused for each record
+	codec     codec // reused for each record
 	err       error
 }
 
@@ -48,8 +48,9 @@ func encodeSnapshot(im *Image, r *replayer, epoch int32, timestamp int64) ([]byt
 }
 
 func (w *snapshotWriter) add(c Change) {
-	w.value = c.append(w.value[:0])
-	w.batch.Add(w.timestamp, nil, w.value)
+	w.codec.out = w.codec.out[:0]
+	c.layout(&w.codec)
+	w.batch.Add(w.timestamp, nil, w.codec.out)
 	if w.batch.Size() >= maxBatchBytes {
 		w.endBatch()
 	}

@@ -3,8 +3,6 @@ package meta
 import (
 	"cmp"
 
-	"github.com/twmb/franz-go/pkg/kbin"
-
 	"millrace/net/sasl"
 )
 
@@ -46,33 +44,14 @@ func (r *RemoveDelegationTokenRecord) apply(d *draft) error {
 	return nil
 }
 
-func (r *DelegationTokenRecord) append(dst []byte) []byte {
-	dst = kbin.AppendCompactString(appendFrame(dst, keyDelegationToken, 0), r.Owner)
-	dst = kbin.AppendCompactString(dst, r.Requester)
-	dst = kbin.AppendCompactArrayLen(dst, len(r.Renewers))
-	for _, renewer := range r.Renewers {
-		dst = kbin.AppendCompactString(dst, renewer)
-	}
-	dst = kbin.AppendInt64(dst, r.IssueTimestamp)
-	dst = kbin.AppendInt64(dst, r.MaxTimestamp)
-	dst = kbin.AppendInt64(dst, r.ExpirationTimestamp)
-	return append(kbin.AppendCompactString(dst, r.TokenID), noTags)
+func (r *DelegationTokenRecord) layout(c *codec) {
+	c.frame(keyDelegationToken, 0)
+	c.fields(&r.Owner, &r.Requester)
+	list(c, &r.Renewers, func(name *string) { c.fields(name) })
+	c.fields(&r.IssueTimestamp, &r.MaxTimestamp, &r.ExpirationTimestamp, &r.TokenID)
+	c.tags()
 }
 
-func (r *RemoveDelegationTokenRecord) append(dst []byte) []byte {
-	return append(kbin.AppendCompactString(appendFrame(dst, keyRemoveDelegationToken, 0), r.TokenID), noTags)
-}
-
-func decodeDelegationToken(r *kbin.Reader) Change {
-	c := &DelegationTokenRecord{Owner: r.CompactString(), Requester: r.CompactString()}
-	for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
-		c.Renewers = append(c.Renewers, r.CompactString())
-	}
-	c.IssueTimestamp, c.MaxTimestamp, c.ExpirationTimestamp = r.Int64(), r.Int64(), r.Int64()
-	c.TokenID = r.CompactString()
-	return c
-}
-
-func decodeRemoveDelegationToken(r *kbin.Reader) Change {
-	return &RemoveDelegationTokenRecord{TokenID: r.CompactString()}
+func (r *RemoveDelegationTokenRecord) layout(c *codec) {
+	c.untagged(keyRemoveDelegationToken, &r.TokenID)
 }
