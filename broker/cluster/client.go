@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"net/netip"
 	"slices"
 	"sync"
@@ -21,6 +22,7 @@ import (
 	"millrace/broker/meta"
 	"millrace/net/peer"
 	"millrace/net/server"
+	"millrace/net/wait"
 	"millrace/replication/election"
 	"millrace/replication/isr"
 )
@@ -113,23 +115,23 @@ type Client struct {
 	unreachable atomic.Pointer[[]int32] // written by the Lifecycle's probes
 	timeouts    timeouts
 
-	proposals proposalQueue
-	creations creationQueue
+	proposals *wait.Coalescer[election.PartitionID, election.Proposal] // the latest unsent one of each partition
+	creations *wait.Coalescer[string, struct{}]                        // the topics of the next auto-creation request
 }
 
 // NewClient starts the Transport and returns a Client. It does not wait for a controller.
 func NewClient(o Options) *Client {
 	c := &Client{
 		opts: o, log: cmp.Or(o.Logger, slog.Default()), registered: make(chan struct{}),
-		service:   newService(o),
-		forwards:  transport.NewUserSlots(),
-		proposals: proposalQueue{ready: make(chan struct{}, 1)},
-		creations: creationQueue{ready: make(chan struct{}, 1)},
+		service:  newService(o),
+		forwards: transport.NewUserSlots(),
 	}
 	for lane := range c.localCalls {
 		c.localCalls[lane] = make(chan struct{}, transport.MaxCalls)
 	}
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
+	c.proposals = wait.NewCoalescer[election.PartitionID, election.Proposal](c.ctx.Done(), math.MaxInt)
+	c.creations = wait.NewCoalescer[string, struct{}](c.ctx.Done(), maxBatchItems)
 	q := o.Store.Quorum()
 	c.workers.Go(func() {
 		select {
@@ -138,8 +140,8 @@ func NewClient(o Options) *Client {
 		case <-c.ctx.Done():
 		}
 	})
-	c.workers.Go(c.sendProposals)
-	c.workers.Go(c.sendCreations)
+	c.workers.Go(func() { c.proposals.Run(c.sendProposals) })
+	c.workers.Go(func() { c.creations.Run(c.create) })
 	if o.Controller != nil {
 		c.workers.Go(c.watchBrokers)
 	}

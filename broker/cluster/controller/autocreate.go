@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,73 +11,11 @@ import (
 	"millrace/broker/meta"
 )
 
-// creator is the state of auto-creation. The worker goroutine runs only while names are pending.
-type creator struct {
-	mu            sync.Mutex
-	failureLogged time.Time // owned by the worker
-	pending       creationBatch
-	working       bool
-	closed        bool
-}
-
-// close drops the pending names. No worker starts afterwards.
-func (a *creator) close() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if !a.closed {
-		a.closed = true
-		clear(a.pending.names)
-		close(a.pending.done)
-	}
-}
-
-// creationBatch is a set of topics that the auto-creation worker creates in one commit.
-type creationBatch struct {
-	names map[string]int32 // with the broker that has asked for each
-	done  chan struct{}    // closed when the commit has succeeded or failed
-}
-
-func newCreationBatch() creationBatch {
-	return creationBatch{names: map[string]int32{}, done: make(chan struct{})}
-}
-
 // AutoCreate starts to create topics that a client of the broker origin asked for and that do not exist. It does not block.
 // The returned channel is closed when the attempt is over; the current image then shows which topics were created. Names beyond
 // maxPendingAutoCreate are dropped, and the client will ask for them again. Any goroutine may call AutoCreate.
 func (c *Controller) AutoCreate(origin int32, names []string) <-chan struct{} {
-	a := &c.creator
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.closed {
-		return a.pending.done // closed by Close
-	}
-	for _, name := range names {
-		if len(a.pending.names) >= maxPendingAutoCreate {
-			break
-		}
-		a.pending.names[name] = origin
-	}
-	if !a.working && len(a.pending.names) > 0 {
-		a.working = true
-		c.workers.Go(c.autoCreate)
-	}
-	return a.pending.done
-}
-
-// autoCreate is the worker goroutine. It creates one batch after another until no names are pending.
-func (c *Controller) autoCreate() {
-	a := &c.creator
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for len(a.pending.names) > 0 {
-		batch := a.pending
-		a.pending = newCreationBatch()
-		a.mu.Unlock()
-		c.createMissing(batch.names)
-		close(batch.done)
-		a.mu.Lock()
-	}
-	a.working = false
+	return c.creations.Add(origin, names...)
 }
 
 // createMissing creates the named topics with the defaults of their origins. Topics that already exist are left alone.
@@ -112,8 +49,8 @@ func (c *Controller) createMissing(origins map[string]int32) {
 		}
 	}
 	// Clients retry several times a second, so log at most once a minute.
-	if n > 0 && time.Since(c.creator.failureLogged) >= time.Minute {
-		c.creator.failureLogged = time.Now()
+	if n > 0 && time.Since(c.creationFailureLogged) >= time.Minute {
+		c.creationFailureLogged = time.Now()
 		c.log.Warn("failed to auto-create topics; further failures are not logged for a minute",
 			"count", n, "example", example.name, "reason", *example.err.message)
 	}

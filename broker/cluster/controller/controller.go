@@ -11,6 +11,7 @@ import (
 	"millrace/broker/meta"
 	"millrace/broker/security/quota"
 	"millrace/net/fair"
+	"millrace/net/wait"
 	"millrace/replication/election"
 )
 
@@ -84,7 +85,8 @@ type Controller struct {
 	proposals                   groupCommit[election.Proposal]
 	logReports                  groupCommit[election.LogReport]
 	elections, uncleanElections atomic.Int64
-	creator                     creator
+	creations                   *wait.Coalescer[string, int32] // topics, with the broker that has asked for each
+	creationFailureLogged       time.Time                      // owned by createMissing
 	balancing                   balancerStats
 }
 
@@ -106,7 +108,8 @@ func New(store *meta.Store, o Options) *Controller {
 		c.expiryMs = c.nowMs
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.creator.pending = newCreationBatch()
+	c.creations = wait.NewCoalescer[string, int32](c.ctx.Done(), maxPendingAutoCreate)
+	c.workers.Go(func() { c.creations.Run(c.createMissing) })
 	c.workers.Go(c.run)
 	return c
 }
@@ -118,7 +121,6 @@ func (c *Controller) SetPlacer(p Placer) { c.placer.Store(&p) }
 // Close waits for a commit in progress. Later requests fail as on a node that is not the active controller.
 func (c *Controller) Close() {
 	c.cancel()
-	c.creator.close()
 	c.workers.Wait()
 }
 

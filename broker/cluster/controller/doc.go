@@ -77,6 +77,6 @@
 //
 // The methods are safe for concurrent use. One lock orders the decisions, and is held until each is committed. All
 // methods but AutoCreate, ConnectionRefused, SetPlacer and Stats can wait for it, and must not run on an event loop. One goroutine follows
-// the quorum's leadership and keeps time. A second one runs while topics wait to be auto-created. The balancer
+// the quorum's leadership and keeps time. A second one auto-creates topics. The balancer
 // has its own, and plans without the lock.
 package controller
