@@ -24,7 +24,6 @@ import (
 	"millrace/broker/security/access"
 	"millrace/broker/security/nodeauth"
 	"millrace/net/server"
-	"millrace/replication/election"
 	"millrace/replication/quorum"
 )
 
@@ -141,8 +140,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 		Config: b.config, Image: b.meta.Image, Logins: b.logins.Authenticator, Authorizer: b.authorizer, DialBroker: b.client.ReachBroker,
 	}
 	b.admin = admin.New(b.meta, b.forwarder, b.dirs, b.client.Unreachable)
-	isSelf := func(v quorum.Voter) bool { return int32(v.ID) == b.config.NodeID }
-	if !b.config.Cluster.IsController && slices.ContainsFunc(b.meta.Members().Voters, isSelf) {
+	if !b.config.Cluster.IsController && quorum.HasVoter(b.meta.Members().Voters, b.config.NodeID) {
 		return fmt.Errorf("node %d is a voter, but process.roles lacks controller; add that role, or remove the node from the voters", b.config.NodeID)
 	}
 	b.dirs.RecordMetadataDir()
@@ -226,12 +224,7 @@ func (b *Broker) handOver(ctx context.Context) {
 }
 
 func hasOtherActiveBroker(im *meta.Image) bool {
-	for _, n := range im.Brokers {
-		if n.ID != im.NodeID && n.Status == election.Active {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(im.ActiveBrokers(), func(id int32) bool { return id != im.NodeID })
 }
 
 // close stops the components that were started.

@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 	"net/netip"
-	"strconv"
 	"time"
 
 	"millrace/broker/api/dispatch"
@@ -96,7 +95,7 @@ func (b *Broker) memberAddresses() (addresses []string) {
 	}
 	for _, n := range b.meta.Image().Brokers {
 		for _, e := range n.EndPoints {
-			addresses = append(addresses, net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))))
+			addresses = append(addresses, e.Address())
 		}
 	}
 	return addresses

@@ -8,12 +8,13 @@ import (
 
 	"millrace/net/server"
 	"millrace/net/wait"
+	"millrace/replication/quorum"
 )
 
 // BecomeVoter has the controller add this node to the voters, on behalf of the given client. It retries until the node is
 // a voter or ctx ends, and passes each response to answered.
 func (c *Client) BecomeVoter(ctx context.Context, as server.Client, answered func(server.Client, kmsg.Request, kmsg.Response)) {
-	for ctx.Err() == nil && c.ctx.Err() == nil && !isVoter(c.opts.Store.Members().Voters, c.opts.NodeID) {
+	for ctx.Err() == nil && c.ctx.Err() == nil && !quorum.HasVoter(c.opts.Store.Members().Voters, c.opts.NodeID) {
 		req := kmsg.NewPtrAddRaftVoterRequest()
 		req.VoterID, req.TimeoutMillis = c.opts.NodeID, int32(requestTimeout.Milliseconds())
 		resp, err := c.Forward(ctx, as, req)

@@ -128,7 +128,7 @@ func voterIDs(status quorum.Status) (ids []quorum.NodeID) {
 // checkCanJoin rejects a node without metadata that the other nodes know as the only voter. Nobody could admit it.
 func (c *Client) checkCanJoin(status quorum.Status) error {
 	contacts := c.opts.Store.Members().Contacts
-	if len(status.Voters) > 0 || len(c.opts.Transport.Config().Voters) > 0 || len(contacts) != 1 || !isVoter(contacts, c.opts.NodeID) {
+	if len(status.Voters) > 0 || len(c.opts.Transport.Config().Voters) > 0 || len(contacts) != 1 || !quorum.HasVoter(contacts, c.opts.NodeID) {
 		return nil
 	}
 	return fmt.Errorf("node %d is the only voter of the cluster %s, but has no metadata log; if a disk is not mounted, mount it; if the "+

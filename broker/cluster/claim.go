@@ -123,7 +123,7 @@ func (c *Client) awaitPossibleAbsence(version int64, membersChanged, leaderChang
 // absentMembers returns the members that this node should claim. Other nodes leave that to the voters while there is a
 // leader. If stale is set, the image does not tell which brokers run.
 func (c *Client) absentMembers(voters []quorum.Voter, l quorum.Leadership, stale bool) (absent []Member) {
-	votes := isVoter(voters, c.opts.NodeID)
+	votes := quorum.HasVoter(voters, c.opts.NodeID)
 	if !votes && l.Leader != quorum.NoNode {
 		return nil
 	}
@@ -148,10 +148,6 @@ func (c *Client) absentMembers(voters []quorum.Voter, l quorum.Leadership, stale
 		}
 	}
 	return absent
-}
-
-func isVoter(voters []quorum.Voter, id int32) bool {
-	return slices.ContainsFunc(voters, func(v quorum.Voter) bool { return int32(v.ID) == id })
 }
 
 // claim sends Claims to a member until it has answered as a node of this cluster, or is no longer a member.

@@ -20,6 +20,7 @@ import (
 	"millrace/broker/cluster/founding"
 	"millrace/broker/cluster/transport"
 	"millrace/broker/meta"
+	"millrace/net/fair"
 	"millrace/net/peer"
 	"millrace/net/server"
 	"millrace/net/wait"
@@ -93,6 +94,8 @@ const (
 	requestTimeout = 30 * time.Second
 	// maxBatchItems bounds the partitions or topics in one request. The Client splits longer lists.
 	maxBatchItems = 10_000
+	// maxCallsPerUser bounds one user's requests at the controller, which serves one at a time anyway.
+	maxCallsPerUser = 4
 )
 
 // Client makes this node's requests to the active controller. On that controller it also serves those of other nodes.
@@ -102,7 +105,8 @@ type Client struct {
 	service *service
 	// localCalls bounds the direct calls in progress, which go on after their callers have given up.
 	localCalls [transport.CallLanes]chan struct{}
-	forwards   transport.UserSlots
+	// changeSlots and readSlots divide the calls of AdminLane among users. They leave a quarter for the node's own calls.
+	changeSlots, readSlots *fair.Semaphore
 
 	ctx     context.Context // ends with Close, or when the quorum stops
 	cancel  context.CancelCauseFunc
@@ -111,7 +115,7 @@ type Client struct {
 	registered  chan struct{} // closed when brokerEpoch is set
 	brokerEpoch isr.BrokerEpoch
 	lease       lease
-	probers     probers
+	probers     sync.Map                // by broker ID, the only *peer.Conn on which that broker probes this one
 	unreachable atomic.Pointer[[]int32] // written by the Lifecycle's probes
 	timeouts    timeouts
 
@@ -123,8 +127,9 @@ type Client struct {
 func NewClient(o Options) *Client {
 	c := &Client{
 		opts: o, log: cmp.Or(o.Logger, slog.Default()), registered: make(chan struct{}),
-		service:  newService(o),
-		forwards: transport.NewUserSlots(),
+		service:     newService(o),
+		changeSlots: fair.NewSemaphore(transport.MaxCalls/2, maxCallsPerUser),
+		readSlots:   fair.NewSemaphore(transport.MaxCalls/4, maxCallsPerUser),
 	}
 	for lane := range c.localCalls {
 		c.localCalls[lane] = make(chan struct{}, transport.MaxCalls)
@@ -143,11 +148,10 @@ func NewClient(o Options) *Client {
 	c.workers.Go(func() { c.proposals.Run(c.sendProposals) })
 	c.workers.Go(func() { c.creations.Run(c.create) })
 	if o.Controller != nil {
-		c.workers.Go(c.watchBrokers)
+		c.workers.Go(func() { o.Store.WhileActive(c.ctx, c.watchDuringTerm) })
 	}
 	o.Transport.SetVoters(o.Store.Members().Contacts)
-	o.Transport.SetRelay(c.relay)
-	o.Transport.Start(o.ClusterID, q, c.serveRemote)
+	o.Transport.Start(o.ClusterID, q, c.serveRemote, c.relay)
 	c.workers.Go(c.followMembers)
 	c.workers.Go(c.searchQuorum)
 	c.workers.Go(c.claimAbsentMembers)

@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -209,7 +207,7 @@ func (c *Client) knownAddresses() []string {
 	brokers := c.opts.Store.Image().Brokers
 	for _, i := range rand.Perm(len(brokers))[:min(len(brokers), maxBrokersAsked)] {
 		if n := brokers[i]; n.ID != c.opts.NodeID && len(n.EndPoints) > 0 {
-			addresses = append(addresses, net.JoinHostPort(n.EndPoints[0].Host, strconv.Itoa(int(n.EndPoints[0].Port))))
+			addresses = append(addresses, n.EndPoints[0].Address())
 		}
 	}
 	slices.Sort(addresses)

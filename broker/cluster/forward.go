@@ -31,9 +31,9 @@ func (c *Client) Forward(ctx context.Context, client server.Client, req kmsg.Req
 // acquireSlot waits for a slot, unless the request's client has gone. A request that is sent keeps its slot even then,
 // because the controller is still working on it.
 func (c *Client) acquireSlot(ctx context.Context, f *forwardRequest) (release func(), err error) {
-	slots, user := c.forwards.Changes, f.client.User()
+	slots, user := c.changeSlots, f.client.User()
 	if readOnly(f.request) {
-		slots = c.forwards.Reads
+		slots = c.readSlots
 	}
 	if f.client.Context().Err() != nil {
 		return nil, errClientGone

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"millrace/broker/cluster/transport"
+	"millrace/broker/meta"
 	"millrace/net/wait"
 	"millrace/replication/election"
 	"millrace/replication/isr"
@@ -46,9 +47,9 @@ func (l *Lifecycle) sendHeartbeat(h election.Heartbeat) error {
 	c := l.client
 	ctx, cancel := context.WithTimeout(l.ctx, c.opts.Transport.Config().SessionTimeout)
 	defer cancel()
-	h.FailedLogDirs = convertIDs[election.UUID](l.opts.FailedDirs())
+	h.FailedLogDirs = meta.ConvertIDs[election.UUID](l.opts.FailedDirs())
 	h.Condition = election.Condition{Unreachable: c.Unreachable(), MetadataLag: c.lease.metadataLag()}
-	h.Condition.UnwritableDirs = convertIDs[election.UUID](l.opts.UnwritableDirs())
+	h.Condition.UnwritableDirs = meta.ConvertIDs[election.UUID](l.opts.UnwritableDirs())
 	sent := time.Now()
 	r, err := c.call(ctx, newHeartbeatRequest(h))
 	if err != nil {

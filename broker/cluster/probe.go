@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -159,30 +158,13 @@ func (l *Lifecycle) probeOn(ctx context.Context, conn *peer.Conn, p *probedBroke
 	}
 }
 
-// probers holds the connection on which each other broker probes this one.
-type probers struct {
-	mu    sync.Mutex
-	conns map[int32]*peer.Conn
-}
-
-// replace makes conn the only connection of its broker.
-func (p *probers) replace(conn *peer.Conn) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if old := p.conns[conn.Remote.NodeID]; old != nil {
-		old.Close()
-	}
-	if p.conns == nil {
-		p.conns = map[int32]*peer.Conn{}
-	}
-	p.conns[conn.Remote.NodeID] = conn
-}
-
 // AnswerProbes serves a connection of a registered broker with the purpose peer.Probe, and closes it.
 func (c *Client) AnswerProbes(conn *peer.Conn) {
 	defer conn.Close()
 	defer context.AfterFunc(c.ctx, func() { conn.Close() })()
-	c.probers.replace(conn)
+	if old, found := c.probers.Swap(conn.Remote.NodeID, conn); found {
+		old.(*peer.Conn).Close()
+	}
 	probe, answer := make([]byte, paddedProbeBytes), make([]byte, paddedProbeBytes)
 	for range probesPerConnection {
 		if _, err := io.ReadFull(conn, probe); err != nil {

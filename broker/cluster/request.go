@@ -213,13 +213,6 @@ func (q *heartbeatRequest) serve(_ context.Context, s *service, r *reply) error 
 	return err
 }
 
-func convertIDs[To, From ~[16]byte](ids []From) (converted []To) {
-	for _, id := range ids {
-		converted = append(converted, To(id))
-	}
-	return converted
-}
-
 type alterRequest struct {
 	Proposals list[proposal] `json:"Proposals"`
 }

@@ -4,17 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
-	"strconv"
 	"sync"
 	"syscall"
 	"time"
 
+	"millrace/broker/base/config"
 	"millrace/broker/meta"
 	"millrace/net/peer"
 	"millrace/net/wait"
-	"millrace/replication/election"
 	"millrace/replication/isr"
 )
 
@@ -65,23 +63,7 @@ func (c *Client) brokerAddress(im *meta.Image, broker int32) (address string, pl
 			broker, cfg.InterBrokerListener)
 	}
 	e := n.EndPoints[i]
-	return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))), e.SecurityProtocol == plaintextProtocol, nil
-}
-
-// plaintextProtocol is Kafka's ID of the security protocol PLAINTEXT.
-const plaintextProtocol = 0
-
-// watchBrokers watches the other brokers whenever this node is the active controller.
-func (c *Client) watchBrokers() {
-	for c.ctx.Err() == nil {
-		l, changed := c.opts.Store.Leadership()
-		if l.Active {
-			ctx, cancel := c.during(c.ctx, l)
-			c.watchDuringTerm(ctx)
-			cancel(nil)
-		}
-		wait.Receive(c.ctx.Done(), changed)
-	}
+	return e.Address(), e.Protocol() == config.Plaintext, nil
 }
 
 // watchDuringTerm keeps one brokerWatch for each registration until ctx ends.
@@ -164,7 +146,7 @@ func (w *brokerWatch) run(ctx context.Context) {
 func (w *brokerWatch) awaitRunning(ctx context.Context) (im *meta.Image, waited bool, err error) {
 	for store := w.client.opts.Store; ; waited = true {
 		im = store.Image()
-		if n, _ := im.Broker(w.broker.ID); n.Epoch == w.broker.Epoch && (n.Status == election.Active || n.Status == election.Stopping) {
+		if n, _ := im.Broker(w.broker.ID); n.Epoch == w.broker.Epoch && n.Status.Running() {
 			return im, waited, nil
 		}
 		if err := store.AwaitApplied(ctx, im.Version+1); err != nil {

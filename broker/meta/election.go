@@ -96,12 +96,12 @@ func (s electionState) partition(t *Topic, i int32) election.Partition {
 		PartitionState: t.PartitionState(i),
 		Unverified:     t.Partitions[i].Unverified,
 		Removing:       t.Partitions[i].Removing,
-		Directories:    convertIDs[election.UUID](t.Partitions[i].Directories),
+		Directories:    ConvertIDs[election.UUID](t.Partitions[i].Directories),
 	}
 }
 
-// convertIDs copies a list of IDs to another type. The result is nil only if the list is.
-func convertIDs[To, From ~[16]byte](list []From) []To {
+// ConvertIDs copies a list of IDs to another type. The result is nil only if the list is.
+func ConvertIDs[To, From ~[16]byte](list []From) []To {
 	if list == nil {
 		return nil
 	}
@@ -119,7 +119,7 @@ func DecisionChanges(d election.Decision, info *BrokerInfo) []Change {
 		switch r := r.(type) {
 		case election.RegisterBroker:
 			c := info.record(r.ID)
-			c.IncarnationID, c.BrokerEpoch, c.LogDirs = r.Incarnation, int64(r.Epoch), convertIDs[ID](r.LogDirs)
+			c.IncarnationID, c.BrokerEpoch, c.LogDirs = r.Incarnation, int64(r.Epoch), ConvertIDs[ID](r.LogDirs)
 			c.Fenced, c.InControlledShutdown = statusFlags(r.Status)
 			changes = append(changes, c)
 		case election.UnregisterBroker:
@@ -130,7 +130,7 @@ func DecisionChanges(d election.Decision, info *BrokerInfo) []Change {
 			changes = append(changes, &PartitionChangeRecord{
 				Partition: r.ID.Index, TopicID: r.ID.Topic, Leader: r.Leader, ISR: r.ISR, EligibleLeaders: r.ELR,
 				Replicas: r.Replicas, AddingReplicas: r.Adding, RemovingReplicas: r.Removing,
-				Directories: convertIDs[ID](r.Directories), LeaderRecoveryState: -1, LastKnownELR: r.Unverified, Unclean: r.Unclean,
+				Directories: ConvertIDs[ID](r.Directories), LeaderRecoveryState: -1, LastKnownELR: r.Unverified, Unclean: r.Unclean,
 			})
 		}
 	}
@@ -138,7 +138,7 @@ func DecisionChanges(d election.Decision, info *BrokerInfo) []Change {
 }
 
 func registrationChange(r election.BrokerChange) *BrokerRegistrationChangeRecord {
-	c := &BrokerRegistrationChangeRecord{BrokerID: r.ID, BrokerEpoch: int64(r.Epoch), Fenced: -1, LogDirs: convertIDs[ID](r.LogDirs)}
+	c := &BrokerRegistrationChangeRecord{BrokerID: r.ID, BrokerEpoch: int64(r.Epoch), Fenced: -1, LogDirs: ConvertIDs[ID](r.LogDirs)}
 	fenced, inControlledShutdown := statusFlags(r.Status)
 	if fenced {
 		c.Fenced = 1

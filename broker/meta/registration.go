@@ -2,8 +2,10 @@ package meta
 
 import (
 	"maps"
+	"net"
 	"slices"
 	"sort"
+	"strconv"
 
 	"millrace/broker/base/config"
 	"millrace/replication/election"
@@ -37,7 +39,7 @@ func nodes(registrations map[int32]*RegisterBrokerRecord) []Node {
 		r := registrations[id]
 		n := Node{ID: id, Epoch: isr.BrokerEpoch(r.BrokerEpoch), Incarnation: r.IncarnationID, Status: r.status(), EndPoints: r.EndPoints}
 		if len(r.LogDirs) > 0 {
-			n.LogDirs, n.logDirs = r.LogDirs, convertIDs[election.UUID](r.LogDirs)
+			n.LogDirs, n.logDirs = r.LogDirs, ConvertIDs[election.UUID](r.LogDirs)
 		}
 		if r.Rack != nil {
 			n.Rack = *r.Rack
@@ -136,6 +138,9 @@ type BrokerInfo struct {
 
 // securityProtocols maps each security protocol to its number in Kafka.
 var securityProtocols = map[config.SecurityProtocol]int16{config.Plaintext: 0, config.SSL: 1, config.SASLPlaintext: 2, config.SASLSSL: 3}
+
+// Address returns HOST:PORT.
+func (e BrokerEndPoint) Address() string { return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))) }
 
 // Protocol returns the listener's security protocol, or "" if its number is unknown.
 func (e BrokerEndPoint) Protocol() config.SecurityProtocol {

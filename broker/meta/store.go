@@ -5,10 +5,12 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"millrace/broker/base/config"
+	"millrace/net/wait"
 	"millrace/replication/quorum"
 	"millrace/segment"
 	"millrace/segment/vfs"
@@ -162,6 +164,22 @@ func (s *Store) Image() *Image { return s.current.image.Load() }
 // When it is Active, Image has all earlier commits.
 func (s *Store) Leadership() (l quorum.Leadership, changed <-chan struct{}) {
 	return s.current.watchLeadership()
+}
+
+// WhileActive calls f whenever this node becomes the active leader, with a context that ends with that leadership. It returns
+// when ctx has ended and f has returned.
+func (s *Store) WhileActive(ctx context.Context, f func(context.Context)) {
+	for ctx.Err() == nil {
+		leadership, changed := s.Leadership()
+		term, cancel := context.WithCancel(ctx)
+		var running sync.WaitGroup
+		if leadership.Active {
+			running.Go(func() { f(term) })
+		}
+		wait.Receive(ctx.Done(), changed)
+		cancel()
+		running.Wait()
+	}
 }
 
 // Subscribe has f called whenever the image is newer than the last one that f has seen. That is from at first, which may

@@ -52,12 +52,12 @@ func (c *Controller) Register(st State, now time.Duration, r Registration) (isr.
 		return old.Epoch, Decision{}, nil
 	case old.Epoch != r.Replaces:
 		return isr.NoBrokerEpoch, Decision{}, ErrStaleBrokerEpoch
-	case old.Status.running() && !r.PredecessorExited && len(without(old.LogDirs, r.LogDirs...)) == len(old.LogDirs):
+	case old.Status.Running() && !r.PredecessorExited && len(without(old.LogDirs, r.LogDirs...)) == len(old.LogDirs):
 		// A log dir in common would prove that the old process is dead, because the new one holds its lock.
 		return isr.NoBrokerEpoch, Decision{}, ErrDuplicateBrokerRegistration
 	}
 	d := c.draft(st, now)
-	if old.Status.running() {
+	if old.Status.Running() {
 		d.session(r.ID).presumeDead(now, reasonRestarted)
 		if d.awaitsOthers() {
 			return isr.NoBrokerEpoch, Decision{}, ErrAwaitingBrokers

@@ -103,7 +103,7 @@ func (c *Controller) Tick(st State, now time.Duration) Decision {
 		switch s := d.session(b.ID); {
 		case paused:
 			s.lastHeartbeat = now
-		case b.Status.running() && now-s.lastHeartbeat >= timeout:
+		case b.Status.Running() && now-s.lastHeartbeat >= timeout:
 			s.presumeDead(now, reasonSessionExpired)
 		}
 	}
@@ -130,7 +130,7 @@ const allSilentFactor = 3
 func (d *draft) allSilentSince(since time.Duration) bool {
 	silent := 0
 	for b := range d.st.Brokers() {
-		if !b.Status.running() {
+		if !b.Status.Running() {
 			continue
 		}
 		if d.session(b.ID).lastHeartbeat >= since {
@@ -145,7 +145,7 @@ func (d *draft) allSilentSince(since time.Duration) bool {
 // first: no session is about to expire, no broker reports a fault, and no election is pending.
 func (c *Controller) Steady(st State, now time.Duration) bool {
 	for b := range st.Brokers() {
-		if !b.Status.running() {
+		if !b.Status.Running() {
 			continue
 		}
 		s := c.sessions[b.ID]

@@ -67,7 +67,7 @@ func (c *Controller) Backdate(broker isr.BrokerID, now, silent time.Duration) {
 // connection to it ends, and go on until a dial succeeds or the broker is fenced.
 func (c *Controller) ConnectionRefused(st State, now time.Duration, id isr.BrokerID, epoch isr.BrokerEpoch) Decision {
 	b, _ := st.Broker(id)
-	if b.Epoch != epoch || !b.Status.running() {
+	if b.Epoch != epoch || !b.Status.Running() {
 		return Decision{}
 	}
 	d := c.draft(st, now)
@@ -98,7 +98,7 @@ func (d *draft) awaitsOthers() bool {
 	inDoubt := false
 	for b := range d.st.Brokers() {
 		switch s := d.session(b.ID); {
-		case !b.Status.running():
+		case !b.Status.Running():
 		case s.lostBecause != "" && d.now-s.lostAt >= d.timeouts.Session:
 			return false
 		case s.lostBecause == "" && (!s.heard || s.refusals > 0 || d.now-s.lastHeartbeat >= d.timeouts.Session/2):
@@ -115,7 +115,7 @@ func (d *draft) fenceLost(except isr.BrokerID) (reason string) {
 		return ""
 	}
 	for b := range d.st.Brokers() {
-		if s := d.session(b.ID); b.Status.running() && s.lostBecause != "" && b.ID != except {
+		if s := d.session(b.ID); b.Status.Running() && s.lostBecause != "" && b.ID != except {
 			reason = s.lostBecause
 			d.fence(b, reason)
 		}

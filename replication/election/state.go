@@ -38,8 +38,8 @@ func (s Status) String() string {
 	return [...]string{"unregistered", "fenced", "active", "stopping", "stopped"}[s]
 }
 
-// running reports whether the broker is presumed to be alive.
-func (s Status) running() bool { return s == Active || s == Stopping }
+// Running reports whether the broker is presumed to be alive.
+func (s Status) Running() bool { return s == Active || s == Stopping }
 
 // Broker is a broker's registration, as far as elections depend on it.
 type Broker struct {

@@ -116,7 +116,7 @@ func (c *Core) receiveRefusal(from raftID, why refusalBody) {
 		c.refusedAsLeader(from)
 		return
 	}
-	if hasVoter(c.contacts(), from.node()) {
+	if HasVoter(c.contacts(), from.node()) {
 		c.refusals[from.node()] = receivedRefusal{why, c.now}
 	}
 	c.warn("a voter refused to let this node join the metadata quorum", "node", from.node(), "reason", refusalReasons[why])
@@ -155,7 +155,7 @@ func (c *Core) nextChange(progress map[raftID]tracker.Progress) (change, bool) {
 			continue
 		}
 		if c.members.isLearner(p.id) {
-			if hasVoter(listed, p.id.node()) && progress[p.id].Match >= c.leader.recentCommit {
+			if HasVoter(listed, p.id.node()) && progress[p.id].Match >= c.leader.recentCommit {
 				return change{kind: promoteLearner, id: p.id}, true
 			}
 			continue

@@ -38,9 +38,9 @@ func findVoter(voters []Voter, node NodeID) (int, bool) {
 	return slices.BinarySearchFunc(voters, node, func(v Voter, node NodeID) int { return cmp.Compare(v.ID, node) })
 }
 
-func hasVoter(voters []Voter, node NodeID) bool {
-	_, ok := findVoter(voters, node)
-	return ok
+// HasVoter reports whether a node is among voters, which need not be sorted.
+func HasVoter[ID ~int32](voters []Voter, node ID) bool {
+	return slices.ContainsFunc(voters, func(v Voter) bool { return v.ID == NodeID(node) })
 }
 
 // withVoter returns a copy of the sorted list in which v is added or replaced.
@@ -160,7 +160,7 @@ func (c *Core) RemoveVoter(node NodeID) (ProposalID, error) {
 	switch {
 	case !c.acceptsProposals():
 		return 0, ErrNotLeader
-	case !hasVoter(listed, node):
+	case !HasVoter(listed, node):
 		return 0, ErrNotVoter
 	case !c.members.isVoter(id): // it has not been promoted yet
 		return c.changeMembers(change{listVoters, c.state.id, withoutVoter(listed, node)})

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -49,19 +48,8 @@ type balancer struct {
 
 // StartBalancer makes the controller carry out balances and drains whenever it is active. Call it at most once.
 func (c *Controller) StartBalancer(ask AskBroker) {
-	c.workers.Go(func() {
-		for c.ctx.Err() == nil {
-			leadership, changed := c.store.Leadership()
-			ctx, cancel := context.WithCancel(c.ctx)
-			var running sync.WaitGroup
-			if leadership.Active {
-				running.Go(func() { (&balancer{Controller: c, ask: ask, warned: map[string]string{}}).run(ctx) })
-			}
-			wait.Receive(ctx.Done(), changed)
-			cancel()
-			running.Wait()
-		}
-	})
+	run := func(ctx context.Context) { (&balancer{Controller: c, ask: ask, warned: map[string]string{}}).run(ctx) }
+	c.workers.Go(func() { c.store.WhileActive(c.ctx, run) })
 }
 
 func goalsOf(im *meta.Image) balance.Goals {

@@ -11,6 +11,9 @@ import (
 
 // Check adds what keeps partitions from having a leader, from being moved, or from surviving a restart.
 func (c *Controller) Check(l *condition.List) {
+	if leadership, _ := c.store.Leadership(); !leadership.Active {
+		return
+	}
 	c.checkElections(l)
 	c.checkMoves(l)
 	c.checkSpareReplicas(l)
@@ -18,10 +21,6 @@ func (c *Controller) Check(l *condition.List) {
 
 // checkElections finds, on the active controller, what each partition without a leader waits for.
 func (c *Controller) checkElections(l *condition.List) {
-	leadership, _ := c.store.Leadership()
-	if !leadership.Active {
-		return
-	}
 	im := c.store.Image()
 	state := im.ElectionState()
 	for p := range state.PartitionsWhere(func(leader isr.BrokerID, _ []isr.BrokerID) bool { return leader == isr.NoLeader }) {
@@ -33,10 +32,6 @@ func (c *Controller) checkElections(l *condition.List) {
 
 // checkSpareReplicas finds, on the active controller, the replicated topics that a restart of one broker would stop.
 func (c *Controller) checkSpareReplicas(l *condition.List) {
-	leadership, _ := c.store.Leadership()
-	if !leadership.Active {
-		return
-	}
 	for _, t := range c.store.Image().Topics() {
 		var needed []int32
 		for i := range t.Partitions {

@@ -46,21 +46,13 @@ type Options struct {
 
 // Controller serves the requests that change the cluster's state, while this node leads the metadata quorum.
 type Controller struct {
-	store          *meta.Store
-	rules          *Rules
-	log            *slog.Logger
-	maxPartitions  int
-	maxConfigBytes int
-	stallTimeout   time.Duration
-	quotas         *quota.Limiter
-	capacity       func(im *meta.Image) (replicas int, limit string)
-	placer         atomic.Pointer[Placer]
-	askLevel       atomic.Pointer[AskLevel]
-	foundingLevel  int16
-	formattedUsers []*meta.UserScramCredentialRecord
-	start          time.Time // the origin of the clock that package election is given
-
-	nowMs, expiryMs func() int64
+	store    *meta.Store
+	rules    *Rules
+	log      *slog.Logger
+	opts     Options // with the defaults filled in
+	placer   atomic.Pointer[Placer]
+	askLevel atomic.Pointer[AskLevel]
+	start    time.Time // the origin of the clock that package election is given
 
 	ctx     context.Context // ends at Close
 	cancel  context.CancelFunc
@@ -93,19 +85,17 @@ type Controller struct {
 // New returns a Controller that commits to store whenever this node is the active leader of the quorum. The caller must
 // close it before the store.
 func New(store *meta.Store, o Options) *Controller {
-	c := &Controller{
-		store: store, log: cmp.Or(o.Logger, slog.Default()), maxPartitions: cmp.Or(o.MaxPartitions, DefaultMaxPartitions),
-		capacity: o.Capacity, quotas: o.Quotas, formattedUsers: o.FormattedUsers, rules: &o.Rules,
-		foundingLevel:  cmp.Or(o.FeatureLevel, meta.HighestLevel),
-		start:          time.Now(),
-		unsteady:       make(chan struct{}, 1),
-		maxConfigBytes: cmp.Or(o.MaxConfigBytes, DefaultMaxConfigBytes), stallTimeout: cmp.Or(o.StallTimeout, defaultStallTimeout),
-		adminTurn: fair.NewSemaphore(1, 1), usage: usage{rules: &o.Rules, owners: map[meta.Resource][measures]*fair.User{}},
+	o.MaxPartitions = cmp.Or(o.MaxPartitions, DefaultMaxPartitions)
+	o.MaxConfigBytes = cmp.Or(o.MaxConfigBytes, DefaultMaxConfigBytes)
+	o.FeatureLevel = cmp.Or(o.FeatureLevel, meta.HighestLevel)
+	o.StallTimeout = cmp.Or(o.StallTimeout, defaultStallTimeout)
+	if o.NowMs == nil {
+		o.NowMs = func() int64 { return time.Now().UnixMilli() }
+		o.ExpiryMs = o.NowMs
 	}
-	c.nowMs, c.expiryMs = o.NowMs, o.ExpiryMs
-	if c.nowMs == nil {
-		c.nowMs = func() int64 { return time.Now().UnixMilli() }
-		c.expiryMs = c.nowMs
+	c := &Controller{
+		store: store, rules: &o.Rules, log: cmp.Or(o.Logger, slog.Default()), opts: o, start: time.Now(), unsteady: make(chan struct{}, 1),
+		adminTurn: fair.NewSemaphore(1, 1), usage: usage{rules: &o.Rules, owners: map[meta.Resource][measures]*fair.User{}},
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.creations = wait.NewCoalescer[string, int32](c.ctx.Done(), maxPendingAutoCreate)

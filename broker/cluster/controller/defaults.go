@@ -30,9 +30,7 @@ var provisionalDefaults = meta.Resource{Name: "provisional-defaults"}
 
 func isOnlyVoter(im *meta.Image) bool { return len(im.Voters()) == 1 }
 
-func isVoter(im *meta.Image, id int32) bool {
-	return slices.ContainsFunc(im.Voters(), func(v quorum.Voter) bool { return int32(v.ID) == id })
-}
+func isVoter(im *meta.Image, id int32) bool { return quorum.HasVoter(im.Voters(), id) }
 
 // isNode reports whether id is a broker or a voter.
 func isNode(im *meta.Image, id int32) bool {

@@ -42,7 +42,7 @@ func NewTokenResponse(client server.Client, req *kmsg.CreateDelegationTokenReque
 // CreateDelegationToken handles the CreateDelegationToken request (key 38), which the broker has authorized.
 func (c *Controller) CreateDelegationToken(client server.Client, req *kmsg.CreateDelegationTokenRequest) *kmsg.CreateDelegationTokenResponse {
 	resp, owner := NewTokenResponse(client, req)
-	cfg, now := tokenLimits(c.store.Image()), c.nowMs()
+	cfg, now := tokenLimits(c.store.Image()), c.opts.NowMs()
 	t := &meta.DelegationTokenRecord{
 		TokenID: meta.NewID().String(), Owner: owner, Requester: client.Principal.Name,
 		IssueTimestamp: now, MaxTimestamp: now + limitedMs(req.MaxLifetimeMillis, cfg.MaxLifetime),
@@ -116,7 +116,7 @@ func (c *Controller) setTokenExpiry(client server.Client, secret []byte, periodM
 		}
 	}
 	code = c.commitToken(client, "change the expiry of a delegation token", find, func(im *meta.Image) (meta.Change, *kerr.Error) {
-		t, now := im.DelegationToken(id), c.nowMs()
+		t, now := im.DelegationToken(id), c.opts.NowMs()
 		switch {
 		case t == nil:
 			return nil, kerr.DelegationTokenNotFound
@@ -162,7 +162,7 @@ func (c *Controller) removeExpiredTokens(t *term) error {
 		return nil
 	}
 	return c.commitIn(t, "remove expired delegation tokens", func(d *draft) error {
-		now := c.expiryMs()
+		now := c.opts.ExpiryMs()
 		for _, token := range d.im.DelegationTokens() {
 			if token.ExpirationTimestamp < now && len(d.changes) < maxTokensRemoved {
 				d.add(&meta.RemoveDelegationTokenRecord{TokenID: token.TokenID})

@@ -12,10 +12,10 @@ import (
 // mutationQuota returns the controller_mutation_rate of a request, or nil. The brokers' own requests come from no
 // listener, and are exempt.
 func (c *Controller) mutationQuota(client server.Client, strict bool) *quota.Mutations {
-	if c.quotas == nil || client.Listener == nil || client.Listener.Name == "" {
+	if c.opts.Quotas == nil || client.Listener == nil || client.Listener.Name == "" {
 		return nil
 	}
-	return c.quotas.Mutations(c.store.Image().Quotas(), client.Principal.User(), client.ID, strict)
+	return c.opts.Quotas.Mutations(c.store.Image().Quotas(), client.Principal.User(), client.ID, strict)
 }
 
 // admitMutation charges the partitions of one topic to m, or refuses the topic.

@@ -38,7 +38,7 @@ type partitionPlan struct {
 func (c *Controller) planPartitions(im *meta.Image, m *quota.Mutations, cl *claim) *partitionPlan {
 	p := &partitionPlan{
 		im: im, brokers: brokerPlan{cluster: newLoad()}, quota: m, claim: cl, rules: c.rules, views: viewPlan{im: im, claim: cl},
-		maxPartitions: c.maxPartitions, localReplicas: im.PartitionCount, capacity: -1,
+		maxPartitions: c.opts.MaxPartitions, localReplicas: im.PartitionCount, capacity: -1,
 	}
 	if len(im.Brokers) > 1 {
 		p.brokers.cluster = c.load.of(im)
@@ -49,8 +49,8 @@ func (c *Controller) planPartitions(im *meta.Image, m *quota.Mutations, cl *clai
 			p.brokers.unwritable = append(p.brokers.unwritable, b.ID)
 		}
 	}
-	if c.capacity != nil {
-		p.capacity, p.capacityReason = c.capacity(im)
+	if c.opts.Capacity != nil {
+		p.capacity, p.capacityReason = c.opts.Capacity(im)
 	}
 	full := false
 	if placer := c.placer.Load(); placer != nil {

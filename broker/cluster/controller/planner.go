@@ -48,7 +48,7 @@ type Planner struct {
 func (p *Planner) Image() *meta.Image { return p.im }
 
 // NowMs returns the cluster's time.
-func (p *Planner) NowMs() int64 { return p.c.nowMs() }
+func (p *Planner) NowMs() int64 { return p.c.opts.NowMs() }
 
 // Include applies earlier changes of the commit to Image, so that later ones can depend on them.
 func (p *Planner) Include(changes []meta.Change) (err error) {

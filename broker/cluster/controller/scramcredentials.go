@@ -122,10 +122,10 @@ func checkUserChanges(im *meta.Image, changes []*userChange) {
 // addFormattedUsers adds the users of Kafka's format step to the first records of a cluster. Those of
 // sasl.scram.initial.credentials follow, because storeInitialUsers leaves a cluster with credentials alone.
 func (c *Controller) addFormattedUsers(d *draft) {
-	if len(c.formattedUsers) == 0 {
+	if len(c.opts.FormattedUsers) == 0 {
 		return
 	}
-	for _, r := range c.formattedUsers {
+	for _, r := range c.opts.FormattedUsers {
 		d.add(r)
 	}
 	for _, u := range d.im.Config.InitialUsers() {

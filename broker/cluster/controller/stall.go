@@ -16,10 +16,11 @@ func (c *Controller) Stalled() bool { return c.stalls.Load() > 0 }
 // watchStall hands the controller's role to another voter if stop is not called in time, and again if the role returns.
 func (c *Controller) watchStall(what string) (stop func()) {
 	done := make(chan struct{})
-	timer := time.AfterFunc(c.stallTimeout, func() {
+	timer := time.AfterFunc(c.opts.StallTimeout, func() {
 		c.stalls.Add(1)
 		defer c.stalls.Add(-1)
-		c.log.Error("a decision of the controller does not end; another voter takes over, if there is one", "change", what, "after", c.stallTimeout)
+		c.log.Error("a decision of the controller does not end; another voter takes over, if there is one",
+			"change", what, "after", c.opts.StallTimeout)
 		for {
 			if c.active() && !isOnlyVoter(c.store.Image()) {
 				c.store.Quorum().Resign()

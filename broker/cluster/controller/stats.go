@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"millrace/replication/election"
 	"millrace/replication/isr"
 )
 
@@ -36,7 +35,7 @@ func (c *Controller) Stats() Stats {
 	s.DrainingBrokers, s.MaintenanceBrokers = len(im.Config.Balance.Draining), len(im.Config.Balance.Maintenance)
 	s.QueuedMoves, s.DrainBlocked = c.balancing.queued.Load(), c.balancing.blocked.Load()
 	for _, n := range im.Brokers {
-		if n.Status == election.Active || n.Status == election.Stopping {
+		if n.Status.Running() {
 			s.ActiveBrokers++
 		} else {
 			s.FencedBrokers++

@@ -132,7 +132,7 @@ func (c *Controller) startTerm(epoch quorum.Epoch) error {
 		if d.im.Features[meta.MetadataVersion] == 0 {
 			d.add(&meta.FeatureLevelRecord{Name: meta.MetadataVersion, Level: meta.MetadataLevel})
 			if !d.im.IsSingleNode() {
-				d.add(&meta.FeatureLevelRecord{Name: meta.LevelFeature, Level: c.foundingLevel})
+				d.add(&meta.FeatureLevelRecord{Name: meta.LevelFeature, Level: c.opts.FeatureLevel})
 			}
 			c.addFormattedUsers(d)
 		}

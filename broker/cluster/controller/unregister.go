@@ -30,7 +30,7 @@ func (c *Controller) UnregisterBroker(client server.Client, req *kmsg.Unregister
 			return errOnlyNode
 		}
 		b, _ := d.im.Broker(req.BrokerID)
-		running = b.Status == election.Active || b.Status == election.Stopping
+		running = b.Status.Running()
 		decision, err := d.election.Unregister(d.state, d.now, req.BrokerID)
 		d.apply(decision)
 		return err

@@ -156,5 +156,5 @@ func (cl *claim) takeConfigs(r meta.Resource, growth int) *apiError {
 	if r.Type != meta.GroupResource && (r.Type != meta.TopicResource || meta.IsInternal(r.Name)) {
 		return nil
 	}
-	return cl.take(measureConfigBytes, growth, cl.c.maxConfigBytes, "bytes of parsed topic and group configs")
+	return cl.take(measureConfigBytes, growth, cl.c.opts.MaxConfigBytes, "bytes of parsed topic and group configs")
 }

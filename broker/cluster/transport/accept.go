@@ -159,7 +159,7 @@ func (t *Transport) admit(c *conn) error {
 	switch {
 	case t.quorum == nil:
 		return errNotStarted
-	case c.node == t.nodeID, holder != nil && holder.process != c.process:
+	case c.node == t.opts.NodeID, holder != nil && holder.process != c.process:
 		return fmt.Errorf("node %d: %w", c.node, ErrDuplicateNode)
 	case old != nil:
 		old.close(errors.New("the node has opened a new connection"))

@@ -32,7 +32,7 @@ func (t *Transport) FindClusterID(ctx context.Context) (id string, generated boo
 			t.mu.Unlock()
 			return id, false, nil
 		case t.founder && len(absent) == 0:
-			return cmp.Or(t.newID, meta.NewID().String()), true, nil
+			return cmp.Or(t.opts.NewClusterID, meta.NewID().String()), true, nil
 		case time.Since(logged) >= logInterval && ctx.Err() == nil:
 			logged = time.Now()
 			t.reportWait(absent)
@@ -44,8 +44,8 @@ func (t *Transport) FindClusterID(ctx context.Context) (id string, generated boo
 }
 
 func (t *Transport) reportWait(absent []int32) {
-	if t.waiting != nil {
-		t.waiting()
+	if t.opts.Waiting != nil {
+		t.opts.Waiting()
 	}
 	if len(absent) == 0 {
 		t.log.Info("waiting for the voter with the lowest node.id to create the cluster")
@@ -90,7 +90,7 @@ func (t *Transport) askVoters(ctx context.Context) (id string, absent []int32) {
 
 // identify returns a voter's cluster ID, which is empty if it has none.
 func (t *Transport) identify(ctx context.Context, v *voter) (string, error) {
-	pc, err := t.dialer.Dial(ctx, v.Address, t.identity(), v.ID, peer.Identify)
+	pc, err := t.opts.Dialer.Dial(ctx, v.Address, t.identity(), v.ID, peer.Identify)
 	if err != nil {
 		return "", err
 	}

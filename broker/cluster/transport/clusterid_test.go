@@ -52,7 +52,7 @@ func TestNodesAgreeOnTheClusterIDInAnyOrder(t *testing.T) {
 			if id, _ := nodes[2].askVoters(ctx); id != "" {
 				t.Fatal("the founder has told the ID before it was on disk")
 			}
-			nodes[1].Start(founded.id, nodes[1], echo)
+			nodes[1].Start(founded.id, nodes[1], echo, nil)
 			for _, id := range []int32{2, 3, 7} {
 				if got := receive(t, results[id]); got != (found{id: founded.id}) {
 					t.Errorf("node %d got %+v, want %s", id, got, founded.id)

@@ -61,7 +61,7 @@ func (t *Transport) dial(v *voter) (*conn, error) {
 	ctx, cancel := context.WithTimeout(v.ctx, t.silence)
 	defer cancel()
 	self := t.identity()
-	pc, err := t.dialer.Dial(ctx, v.Address, self, v.ID, peer.Control)
+	pc, err := t.opts.Dialer.Dial(ctx, v.Address, self, v.ID, peer.Control)
 	if errors.Is(err, peer.ErrOtherCluster) {
 		// A voter that is still looking for the cluster ID fails the same check.
 		if id, _ := t.identify(ctx, v); id == "" || id == self.ClusterID {
@@ -142,5 +142,5 @@ func (t *Transport) Refused() error {
 	if len(refusing) == 0 || t.voterCount-len(refusing) > t.voterCount/2 {
 		return nil
 	}
-	return refusedBy(refusing, t.nodeID, reason)
+	return refusedBy(refusing, t.opts.NodeID, reason)
 }

@@ -55,16 +55,12 @@ type processID [16]byte
 
 // Transport holds a node's control connections. It implements quorum.Transport.
 type Transport struct {
-	nodeID   int32
+	opts     Options
 	process  processID
-	founder  bool   // this node is the voter with the lowest ID
-	newID    string // Options.NewClusterID
-	config   config.Cluster
+	founder  bool // this node is the voter with the lowest ID
 	silence  time.Duration
 	listener net.Listener // nil: none
-	waiting  func()       // may be nil
 	log      *throttledLog
-	dialer   peer.Dialer
 
 	handshakes peer.Handshakes
 
@@ -79,7 +75,7 @@ type Transport struct {
 	clusterID  string
 	quorum     Quorum // nil before Start
 	handler    Handler
-	relay      func(*peer.Conn) // nil before SetRelay
+	relay      func(*peer.Conn) // nil before Start
 	inbound    map[int32]*conn
 
 	disconnected chan struct{} // see Disconnected
@@ -88,10 +84,9 @@ type Transport struct {
 // Listen binds the controller listener, if the node has one, and begins to answer questions for the cluster ID.
 func Listen(o Options) (*Transport, error) {
 	t := &Transport{
-		nodeID: o.NodeID, clusterID: o.ClusterID, listener: o.Listener, silence: cmp.Or(o.SilenceTimeout, defaultSilenceTimeout),
+		opts: o, clusterID: o.ClusterID, listener: o.Listener, silence: cmp.Or(o.SilenceTimeout, defaultSilenceTimeout),
 		voters: map[int32]*voter{}, inbound: map[int32]*conn{}, log: &throttledLog{Logger: cmp.Or(o.Logger, slog.Default())},
-		config: o.Cluster, waiting: o.Waiting, dialer: o.Dialer, newID: o.NewClusterID, handler: o.BeforeStart,
-		disconnected: make(chan struct{}, 1),
+		handler: o.BeforeStart, disconnected: make(chan struct{}, 1),
 	}
 	rand.Read(t.process[:]) // never fails
 	t.ctx, t.cancel = context.WithCancel(context.Background())
@@ -114,21 +109,15 @@ func Listen(o Options) (*Transport, error) {
 	return t, nil
 }
 
-// Start begins to make and accept control connections. It must be called once, when clusterID is on disk.
-func (t *Transport) Start(clusterID string, q Quorum, h Handler) {
+// Start begins to make and accept control connections. It must be called once, when clusterID is on disk. relay, which may be nil,
+// serves the connections with the purpose peer.Relay. Only admitted nodes can open them.
+func (t *Transport) Start(clusterID string, q Quorum, h Handler, relay func(*peer.Conn)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.clusterID, t.quorum, t.handler = clusterID, q, h
+	t.clusterID, t.quorum, t.handler, t.relay = clusterID, q, h, relay
 	for _, v := range t.voters {
 		t.workers.Go(func() { t.keepConnected(v, q) })
 	}
-}
-
-// SetRelay names the function that serves connections with the purpose peer.Relay. Only admitted nodes can open them.
-func (t *Transport) SetRelay(relay func(*peer.Conn)) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.relay = relay
 }
 
 // SetVoters replaces the voters to which this node connects. It must not be called during FindClusterID or after Close.
@@ -142,7 +131,7 @@ func (t *Transport) SetVoters(voters []quorum.Voter) {
 		if v := old[id]; v != nil && v.Address == listed.Address {
 			t.voters[id] = v
 			delete(old, id)
-		} else if id != t.nodeID && listed.Address != "" {
+		} else if id != t.opts.NodeID && listed.Address != "" {
 			v := &voter{Voter: config.Voter{ID: id, Address: listed.Address}, redial: make(chan struct{}, 1)}
 			v.ctx, v.forget = context.WithCancel(t.ctx)
 			t.voters[id] = v
@@ -198,7 +187,7 @@ func (t *Transport) Call(ctx context.Context, to int32, lane Lane, request []byt
 func (t *Transport) Connected() []int32 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	nodes := slices.AppendSeq([]int32{t.nodeID}, maps.Keys(t.inbound))
+	nodes := slices.AppendSeq([]int32{t.opts.NodeID}, maps.Keys(t.inbound))
 	for id, v := range t.voters {
 		if v.conn != nil {
 			nodes = append(nodes, id)
@@ -224,7 +213,7 @@ func (t *Transport) connTo(node int32) *conn {
 func (t *Transport) identity() peer.Identity {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return peer.Identity{ClusterID: t.clusterID, NodeID: t.nodeID}
+	return peer.Identity{ClusterID: t.clusterID, NodeID: t.opts.NodeID}
 }
 
 // serve runs a connection until it ends.
@@ -238,4 +227,4 @@ func (t *Transport) serve(c *conn) {
 }
 
 // Config returns the settings that were passed to Listen. The caller must not modify them.
-func (t *Transport) Config() *config.Cluster { return &t.config }
+func (t *Transport) Config() *config.Cluster { return &t.opts.Cluster }

@@ -126,7 +126,7 @@ func (nw *network) listen(id int32, clusterID string, elsewhere bool) *node {
 
 func (nw *network) start(id int32, h Handler) *node {
 	n := nw.listen(id, testCluster, false)
-	n.Start(testCluster, n, h)
+	n.Start(testCluster, n, h, nil)
 	return n
 }
 
@@ -273,7 +273,7 @@ func TestSecondProcessWithTheSameNodeIDIsRefused(t *testing.T) {
 
 			nw.silence = 200 * time.Millisecond // shortens only the newcomer's patience
 			newcomer := nw.listen(id, testCluster, true)
-			newcomer.Start(testCluster, newcomer, echo)
+			newcomer.Start(testCluster, newcomer, echo, nil)
 			eventually(t, "the newcomer gives up", func() bool { return errors.Is(newcomer.Refused(), ErrDuplicateNode) })
 			if running.connTo(1) != before || running.Refused() != nil {
 				t.Error("the running node has lost its connection")
@@ -288,7 +288,7 @@ func TestSecondProcessWithTheSameNodeIDIsRefused(t *testing.T) {
 func TestNodeOfAnotherClusterIsRefused(t *testing.T) {
 	nw := newNetwork(t, 3)
 	one, stranger := nw.start(1, echo), nw.listen(3, "cluster-b", false)
-	stranger.Start("cluster-b", stranger, echo)
+	stranger.Start("cluster-b", stranger, echo, nil)
 	two := nw.listen(2, "", false)
 	eventually(t, "both sides log the reason", func() bool {
 		return one.hasLogged("refused a node of another cluster") && stranger.hasLogged("a voter refused this node")
@@ -296,7 +296,7 @@ func TestNodeOfAnotherClusterIsRefused(t *testing.T) {
 	if _, err := stranger.dial(stranger.voters[2]); err != errNotStarted || stranger.Refused() != nil {
 		t.Fatalf("a voter without a cluster ID counts as a refusal: %v, %v", err, stranger.Refused())
 	}
-	two.Start(testCluster, two, echo)
+	two.Start(testCluster, two, echo, nil)
 	eventually(t, "the stranger gives up", func() bool { return errors.Is(stranger.Refused(), peer.ErrOtherCluster) })
 	if err := one.Refused(); err != nil {
 		t.Errorf("one stranger makes a member give up: %v", err)

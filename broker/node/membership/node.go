@@ -4,7 +4,6 @@ import (
 	"crypto/rand"
 	"fmt"
 	"log/slog"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -91,7 +90,7 @@ func (n *Node) DescribeRoles() string {
 	if n.config.Cluster.IsBroker {
 		roles = append(roles, "broker")
 	}
-	if slices.ContainsFunc(n.meta.Members().Voters, func(v quorum.Voter) bool { return int32(v.ID) == n.config.NodeID }) {
+	if quorum.HasVoter(n.meta.Members().Voters, n.config.NodeID) {
 		roles = append(roles, "controller")
 	}
 	if len(roles) == 0 {

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
-	"strconv"
 
 	"golang.org/x/sync/errgroup"
 
@@ -62,7 +60,7 @@ func (n *Node) checkAllStopped(ctx context.Context, voters []quorum.Voter, im *m
 	addresses = append(addresses, voterAddresses(im.Config.Cluster.Voters)...)
 	for _, broker := range im.Brokers {
 		for _, e := range broker.EndPoints {
-			addresses = append(addresses, net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))))
+			addresses = append(addresses, e.Address())
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
