@@ -163,7 +163,7 @@ func (e *aclEdit) add(r *AccessControlEntryRecord) {
 }
 
 func (e *aclEdit) remove(id ID) {
-	r, ok := e.byID.next.get(hashID(id), id)
+	r, ok := e.byID.next.at(hashID(id))[id]
 	if !ok {
 		return
 	}
@@ -177,7 +177,7 @@ func (e *aclEdit) remove(id ID) {
 }
 
 func (e *aclEdit) count(p Pattern, delta int) {
-	if n, _ := e.patterns.next.get(p.hash(), p); n+delta > 0 {
+	if n := e.patterns.next.at(p.hash())[p]; n+delta > 0 {
 		e.patterns.put(p.hash(), p, n+delta)
 	} else {
 		e.patterns.remove(p.hash(), p)

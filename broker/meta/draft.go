@@ -36,7 +36,6 @@ type draft struct {
 // partitions and overrides are copied on first write, which the owns flags record.
 type draftTopic struct {
 	topic          *Topic
-	removed        bool
 	ownsPartitions bool
 	ownsOverrides  bool
 	resolve        bool // Config must be resolved again
@@ -80,7 +79,7 @@ func (d *draft) countHosted(old, now []int32) {
 // byID returns a topic for changing, or nil if it does not exist.
 func (d *draft) byID(id ID) *draftTopic {
 	if dt, ok := d.topics[id]; ok {
-		if dt.removed {
+		if dt.topic == nil {
 			return nil
 		}
 		return dt
@@ -216,7 +215,7 @@ func (r *RemoveTopicRecord) apply(d *draft) error {
 		d.countHosted(dt.topic.Partitions[i].Replicas, nil)
 	}
 	d.removed = d.removed.add(r.ID, name)
-	dt.removed, dt.topic = true, nil
+	dt.topic = nil
 	d.names[name] = nil
 	// A replay sees every topic that ever existed. To bound memory, keep no entry for a topic that is not in base.
 	if d.base.TopicByID(r.ID) == nil {

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -224,30 +225,20 @@ func (im *Image) Resources(of ResourceType) []string {
 	return names
 }
 
+var noImage Image
+
 // EachChanged calls f for each topic that differs between prev and im. A nil prev has no topics. old is nil for a
 // created topic, and now is nil for a deleted one. If their IDs differ, the topic was deleted and created again.
 // EachChanged skips the shards that both images share.
 func (im *Image) EachChanged(prev *Image, f func(old, now *Topic)) {
-	if prev == nil {
-		prev = new(Image)
-	}
-	for i := range shardCount {
-		if shardAt(&prev.byName, i) != shardAt(&im.byName, i) {
-			eachChanged(prev.byName.at(uint64(i)), im.byName.at(uint64(i)), f)
-		}
+	for was, is := range changedShards(&cmp.Or(prev, &noImage).byName, &im.byName) {
+		eachChanged(was, is, f)
 	}
 }
 
 // EachChangedOverrides is EachChanged for the overrides of the resources that are not topics, in no order.
 func (im *Image) EachChangedOverrides(prev *Image, f func(r Resource, old, now map[string]string)) {
-	if prev == nil {
-		prev = new(Image)
-	}
-	for i := range shardCount {
-		if shardAt(&prev.configs, i) == shardAt(&im.configs, i) {
-			continue
-		}
-		was, is := prev.configs.at(uint64(i)), im.configs.at(uint64(i))
+	for was, is := range changedShards(&cmp.Or(prev, &noImage).configs, &im.configs) {
 		for r, old := range was {
 			if !maps.Equal(old, is[r]) {
 				f(r, old, is[r])
@@ -259,13 +250,6 @@ func (im *Image) EachChangedOverrides(prev *Image, f func(r Resource, old, now m
 			}
 		}
 	}
-}
-
-func shardAt[K comparable, V any](s *shards[K, V], i int) *shard[K, V] {
-	if s.table == nil {
-		return nil
-	}
-	return s.table[i]
 }
 
 func eachChanged(was, is map[string]*Topic, f func(old, now *Topic)) {

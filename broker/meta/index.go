@@ -72,7 +72,7 @@ func (d *draft) resolve(next *Image, static *config.Broker) error {
 	}
 	for _, dt := range d.topics {
 		switch {
-		case dt.removed || !dt.resolve:
+		case dt.topic == nil || !dt.resolve:
 		case len(dt.topic.Overrides) == 0 && !dt.topic.Internal:
 			dt.topic.Config = next.defaults
 		default:

@@ -3,6 +3,7 @@ package meta
 import (
 	"encoding/binary"
 	"hash/maphash"
+	"iter"
 	"maps"
 	"slices"
 )
@@ -46,23 +47,23 @@ func (s *shards[K, V]) at(hash uint64) map[K]V {
 	return nil
 }
 
-// get looks up key, which must have the given hash.
-func (s *shards[K, V]) get(hash uint64, key K) (V, bool) {
-	v, ok := s.at(hash)[key]
-	return v, ok
-}
-
 // each calls f for every entry, in no order.
 func (s *shards[K, V]) each(f func(K, V)) {
-	if s.table == nil {
-		return
-	}
-	for _, sh := range s.table {
-		if sh == nil {
-			continue
-		}
-		for k, v := range sh.m {
+	for i := range uint64(shardCount) {
+		for k, v := range s.at(i) {
 			f(k, v)
+		}
+	}
+}
+
+// changedShards yields the old and the new content of each shard that two versions of a map do not share.
+func changedShards[K comparable, V any](old, now *shards[K, V]) iter.Seq2[map[K]V, map[K]V] {
+	return func(yield func(was, is map[K]V) bool) {
+		for i := range uint64(shardCount) {
+			shared := old.table == now.table || old.table != nil && now.table != nil && old.table[i] == now.table[i]
+			if !shared && !yield(old.at(i), now.at(i)) {
+				return
+			}
 		}
 	}
 }
@@ -111,7 +112,7 @@ func (e *shardEdit[K, V]) put(hash uint64, key K, v V) {
 }
 
 func (e *shardEdit[K, V]) remove(hash uint64, key K) {
-	if _, ok := e.next.get(hash, key); !ok {
+	if _, ok := e.next.at(hash)[key]; !ok {
 		return
 	}
 	delete(e.writable(hash), key)
@@ -120,13 +121,13 @@ func (e *shardEdit[K, V]) remove(hash uint64, key K) {
 
 // addToList appends v to a copy of the key's list, which older images still use.
 func addToList[K comparable, V any](e *shardEdit[K, []V], hash uint64, key K, v V) {
-	list, _ := e.next.get(hash, key)
+	list := e.next.at(hash)[key]
 	e.put(hash, key, append(slices.Clip(list), v))
 }
 
 // removeFromList removes one v from a copy of the key's list, and the key with the last element.
 func removeFromList[K, V comparable](e *shardEdit[K, []V], hash uint64, key K, v V) {
-	list, _ := e.next.get(hash, key)
+	list := e.next.at(hash)[key]
 	switch i := slices.Index(list, v); {
 	case i < 0:
 	case len(list) == 1:

@@ -35,9 +35,7 @@ func (im *Image) Topics() []*Topic {
 	var list []*Topic
 	switch s := im.sorted.state.Load(); {
 	case s == nil:
-		list = make([]*Topic, 0, im.byName.size)
-		im.byName.each(func(_ string, t *Topic) { list = append(list, t) })
-		slices.SortFunc(list, func(a, b *Topic) int { return cmp.Compare(a.Name, b.Name) })
+		list = sortedValues(&im.byName, func(a, b *Topic) int { return cmp.Compare(a.Name, b.Name) })
 	case s.changed == nil:
 		return s.list
 	default:
