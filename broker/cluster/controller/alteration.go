@@ -37,9 +37,11 @@ type configOp struct {
 
 // alter validates and commits alterations, and sets the result of each.
 func (c *Controller) alter(client server.Client, alterations []*alteration, validateOnly bool) {
-	rejectDuplicates(alterations)
+	mentions := countBy(alterations, func(a *alteration) meta.Resource { return a.resource })
 	for _, a := range alterations {
-		if a.err == nil {
+		if mentions[a.resource] > 1 {
+			a.err = errorf(kerr.InvalidRequest, "Each resource must appear at most once.")
+		} else {
 			a.err = a.checkForm()
 		}
 	}
@@ -117,18 +119,6 @@ func (c *Controller) alterationChanges(cl *claim, alterations []*alteration, pre
 		}
 	}
 	return changes
-}
-
-func rejectDuplicates(alterations []*alteration) {
-	seen := make(map[meta.Resource]int)
-	for _, a := range alterations {
-		seen[a.resource]++
-	}
-	for _, a := range alterations {
-		if seen[a.resource] > 1 {
-			a.err = errorf(kerr.InvalidRequest, "Each resource must appear at most once.")
-		}
-	}
 }
 
 func (a *alteration) checkForm() *apiError {
@@ -257,17 +247,18 @@ func (a *alteration) records(im *meta.Image, next map[string]string) []meta.Chan
 	if a.recreate {
 		return recreateAsView(im.Topic(a.resource.Name), next)
 	}
-	current := im.Overrides(a.resource)
-	var changes []meta.Change
+	return configChanges(a.resource, im.Overrides(a.resource), next)
+}
+
+func configChanges(r meta.Resource, current, next map[string]string) (changes []meta.Change) {
 	for _, key := range slices.Sorted(maps.Keys(next)) {
-		value := next[key]
-		if was, ok := current[key]; !ok || was != value {
-			changes = append(changes, &meta.ConfigRecord{Resource: a.resource, Key: key, Value: &value})
+		if was, ok := current[key]; !ok || was != next[key] {
+			changes = append(changes, &meta.ConfigRecord{Resource: r, Key: key, Value: new(next[key])})
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(current)) {
 		if _, kept := next[key]; !kept {
-			changes = append(changes, &meta.ConfigRecord{Resource: a.resource, Key: key})
+			changes = append(changes, &meta.ConfigRecord{Resource: r, Key: key})
 		}
 	}
 	return changes

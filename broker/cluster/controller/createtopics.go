@@ -127,10 +127,7 @@ func (t *newTopic) change(im *meta.Image) *ConfigChange {
 
 // newTopics reads the topics of a request. A name that occurs more than once gets a single entry, with an error.
 func newTopics(topics []kmsg.CreateTopicsRequestTopic) []*newTopic {
-	seen := make(map[string]int)
-	for _, t := range topics {
-		seen[t.Topic]++
-	}
+	seen := countBy(topics, func(t kmsg.CreateTopicsRequestTopic) string { return t.Topic })
 	var out []*newTopic
 	for i := range topics {
 		t := &topics[i]
@@ -305,12 +302,8 @@ func (t *newTopic) assignManually(p *partitionPlan) *apiError {
 
 // records returns the records that create the topic, its configs and its partitions.
 func (t *newTopic) records() []meta.Change {
-	changes := []meta.Change{&meta.TopicRecord{Name: t.name, ID: t.id}}
-	for _, key := range slices.Sorted(maps.Keys(t.overrides)) {
-		value := t.overrides[key]
-		changes = append(changes, &meta.ConfigRecord{Resource: topicResource(t.name), Key: key, Value: &value})
-	}
-	return append(changes, t.partitionRecords...)
+	configs := configChanges(topicResource(t.name), nil, t.overrides)
+	return slices.Concat([]meta.Change{&meta.TopicRecord{Name: t.name, ID: t.id}}, configs, t.partitionRecords)
 }
 
 func topicResource(name string) meta.Resource {

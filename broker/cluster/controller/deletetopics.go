@@ -62,10 +62,7 @@ func topicsToDelete(req *kmsg.DeleteTopicsRequest) []*topicToDelete {
 // rejectAmbiguous sets an error on topics that have neither or both of a name and an ID. A topic that occurs more than
 // once is reduced to a single entry, with an error.
 func rejectAmbiguous(topics []*topicToDelete) []*topicToDelete {
-	mentions := map[topicKey]int{}
-	for _, t := range topics {
-		mentions[t.key()]++
-	}
+	mentions := countBy(topics, (*topicToDelete).key)
 	for _, t := range topics {
 		switch repeated := mentions[t.key()] > 1; {
 		case t.name != nil && !t.id.IsZero():
