@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -72,12 +73,9 @@ func (s *Dirs) LostPaths() (paths []string) {
 // onOffline is called when a log dir fails, and stops the node if that was the last one. Package broker handles
 // the failure of the dir with the metadata log.
 func (s *Dirs) onOffline(err error) {
-	for _, d := range s.Opened {
-		if d.Err() == nil {
-			return
-		}
+	if !slices.ContainsFunc(s.Opened, func(d *segment.Dir) bool { return d.Err() == nil }) {
+		s.opts.Fail(fmt.Errorf("all log dirs are offline: %w", err))
 	}
-	s.opts.Fail(fmt.Errorf("all log dirs are offline: %w", err))
 }
 
 // Close flushes the logs, and marks the log dirs as cleanly shut down.

@@ -46,8 +46,8 @@ func (m *Manager) Apply(prev, next *meta.Image) {
 			p.Stop()
 		}
 	}
-	if m.remote != nil {
-		m.remote.EachChanged(prev, next, func(topic meta.ID, index int32) {
+	if m.opts.Remote != nil {
+		m.opts.Remote.EachChanged(prev, next, func(topic meta.ID, index int32) {
 			if r := m.topics.replica(election.PartitionID{Topic: topic, Index: index}); r != nil {
 				c.updated = append(c.updated, r)
 			}
@@ -103,7 +103,7 @@ func (m *Manager) updateTopic(c *imageChanges, now *meta.Topic, self int32, b *c
 		copy(replicas, *t.replicas.Load())
 	}
 	old, oldLogConfig := t.metadata, t.logConfig
-	t.metadata, t.logConfig = now, logConfig(now, b, m.policies)
+	t.metadata, t.logConfig = now, logConfig(now, b, m.opts.Policies)
 	t.logConfig.Recreated = t.recreated
 	t.refusal.Store(new(t.logConfig.Refusal))
 	t.config.Store(now.Config)
@@ -170,8 +170,8 @@ func (m *Manager) update(r *localReplica) {
 		m.mover.recordDir(p)
 	}
 	s := r.topic.metadata.PartitionState(r.index)
-	if m.remote != nil {
-		s.Tier = m.remote.TierOf(im, r.topic.metadata, r.index)
+	if m.opts.Remote != nil {
+		s.Tier = m.opts.Remote.TierOf(im, r.topic.metadata, r.index)
 	}
 	p.Update(s)
 }

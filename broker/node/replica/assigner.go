@@ -25,6 +25,7 @@ var assignBackoff = wait.Backoff{First: 20 * time.Millisecond, Max: 2 * time.Sec
 type assigner struct {
 	metadata   Metadata
 	controller Controller
+	ids        map[*segment.Dir]meta.ID // those of the placement
 	log        *slog.Logger
 	ctx        context.Context
 	cancel     context.CancelFunc
@@ -36,8 +37,8 @@ type assigner struct {
 	settled wait.Event // entries may have left pending
 }
 
-func newAssigner(metadata Metadata, controller Controller, log *slog.Logger) *assigner {
-	a := &assigner{metadata: metadata, controller: controller, log: log, pending: map[election.PartitionID]*segment.Dir{}}
+func newAssigner(o Options, ids map[*segment.Dir]meta.ID) *assigner {
+	a := &assigner{metadata: o.Metadata, controller: o.Controller, ids: ids, log: o.Logger, pending: map[election.PartitionID]*segment.Dir{}}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	return a
 }
@@ -59,7 +60,7 @@ func (a *assigner) recorded(id election.PartitionID, d *segment.Dir) bool {
 	defer a.mu.Unlock()
 	im := a.metadata.Image()
 	p := listedPartition(im, id)
-	return a.pending[id] == nil && p != nil && p.Directory(im.NodeID) == dirID(d)
+	return a.pending[id] == nil && p != nil && p.Directory(im.NodeID) == a.ids[d]
 }
 
 // await waits until the assignment of a replica has been recorded, or was dropped because the replica is gone or the
@@ -108,15 +109,11 @@ func (a *assigner) nextBatch() (batch []election.Assignment) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	im := a.metadata.Image()
-	ids := map[*segment.Dir]meta.ID{}
 	for id, d := range a.pending {
-		if _, known := ids[d]; !known {
-			ids[d] = dirID(d)
-		}
-		if p := listedPartition(im, id); p == nil || d.Err() != nil || p.Directory(im.NodeID) == ids[d] {
+		if p := listedPartition(im, id); p == nil || d.Err() != nil || p.Directory(im.NodeID) == a.ids[d] {
 			delete(a.pending, id)
 		} else if len(batch) < maxAssignments && a.ctx.Err() == nil {
-			batch = append(batch, election.Assignment{Partition: id, Dir: ids[d]})
+			batch = append(batch, election.Assignment{Partition: id, Dir: a.ids[d]})
 		}
 	}
 	a.sending = len(batch) > 0

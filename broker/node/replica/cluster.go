@@ -12,7 +12,7 @@ import (
 
 // clusterView implements isr.Cluster.
 type clusterView struct {
-	controller Controller
+	Controller
 	// image is the image that is being applied, or was applied last. It is nil before Load, and written under
 	// Manager.mu, which also covers every Partition.Update.
 	image atomic.Pointer[meta.Image]
@@ -21,9 +21,6 @@ type clusterView struct {
 func (v *clusterView) Broker(id isr.BrokerID) (isr.BrokerEpoch, bool) {
 	return brokerState(v.image.Load(), id)
 }
-
-func (v *clusterView) Standing() isr.Standing { return v.controller.Standing() }
-func (v *clusterView) InSession() bool        { return v.controller.InSession() }
 
 // brokerState returns the epoch of a broker's registration and whether the broker is active. im may be nil.
 func brokerState(im *meta.Image, id isr.BrokerID) (epoch isr.BrokerEpoch, active bool) {

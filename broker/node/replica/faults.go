@@ -102,7 +102,7 @@ func (m *Manager) sendFaults() error {
 	if len(faults) == 0 {
 		return nil
 	}
-	if err := m.cluster.controller.ReportFaults(m.faults.ctx, faults); err != nil {
+	if err := m.opts.Controller.ReportFaults(m.faults.ctx, faults); err != nil {
 		return err
 	}
 	m.mu.Lock()

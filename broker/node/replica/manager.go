@@ -50,13 +50,10 @@ type Options struct {
 
 // Manager owns the replicas of one broker.
 type Manager struct {
-	dirs           []*segment.Dir
-	metadata       Metadata
-	policies       []LogPolicy
-	remote         RemoteLog // may be nil
-	node           *replication.Node
-	log            *slog.Logger
-	onLoadProgress func()
+	dirs []*segment.Dir
+	opts Options
+	node *replication.Node
+	log  *slog.Logger
 
 	cluster   clusterView
 	topics    topicTable
@@ -88,19 +85,15 @@ const maxDeletedNames = 10_000
 // New returns a Manager without partitions. The package comment lists the calls that must follow.
 func New(o Options) *Manager {
 	m := &Manager{
-		dirs:           o.Dirs,
-		metadata:       o.Metadata,
-		policies:       o.Policies,
-		remote:         o.Remote,
-		log:            o.Logger,
-		onLoadProgress: o.OnLoadProgress,
-		cluster:        clusterView{controller: o.Controller},
-		placement:      newPlacement(o.Dirs, o.LostDirs, o.Logger),
-		assigner:       newAssigner(o.Metadata, o.Controller, o.Logger),
-		faults:         newFaultReporter(),
-		epoch:          isr.NoBrokerEpoch,
-		deletedNames:   map[string]bool{},
-		queues:         map[*segment.Dir]*dirQueue{},
+		dirs:         o.Dirs,
+		opts:         o,
+		log:          o.Logger,
+		cluster:      clusterView{Controller: o.Controller},
+		placement:    newPlacement(o.Dirs, o.LostDirs, o.Logger),
+		faults:       newFaultReporter(),
+		epoch:        isr.NoBrokerEpoch,
+		deletedNames: map[string]bool{},
+		queues:       map[*segment.Dir]*dirQueue{},
 	}
 	o.Node.Cluster, o.Node.OnLeadership = &m.cluster, m.leadershipChanged
 	o.Node.Throttle = newThrottles(&m.cluster).of
@@ -110,6 +103,7 @@ func New(o Options) *Manager {
 	}
 	m.node = replication.NewNode(o.Node)
 	m.placement.stalled = func(d *segment.Dir) bool { return m.queues[d].stalled() }
+	m.assigner = newAssigner(o, m.placement.ids)
 	m.mover = newMover(o, m.placement, m.assigner)
 	m.mover.onSwapFailed = m.faults.wake
 	for _, d := range o.Dirs {

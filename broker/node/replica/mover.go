@@ -68,7 +68,7 @@ func (m *Manager) AlterLogDir(topic string, partition int32, path string) error 
 		return segment.ErrDirOffline
 	}
 	to := m.dirs[at]
-	cordoned := slices.Contains(CordonedDirs(m.metadata.Image()), path)
+	cordoned := slices.Contains(CordonedDirs(m.opts.Metadata.Image()), path)
 	t := m.topics.byName([]byte(topic))
 	if t.replica(partition) == nil {
 		if cordoned {

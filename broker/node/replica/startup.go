@@ -116,8 +116,8 @@ func (m *Manager) awaitLoad(im *meta.Image) {
 			case <-report.C:
 				opened := m.OnlinePartitions()
 				m.log.Info("opening partitions", "opened", opened, "total_in_cluster", im.PartitionCount)
-				if opened > before && m.onLoadProgress != nil {
-					m.onLoadProgress()
+				if opened > before && m.opts.OnLoadProgress != nil {
+					m.opts.OnLoadProgress()
 				}
 				before = opened
 			}
