@@ -1,6 +1,7 @@
 // Package wire parses request headers, frames responses, and implements the codecs of the two performance-critical
 // APIs, Produce and Fetch. All other APIs use franz-go's kmsg, except that the ShareFetch response has an encoder
-// here that leaves the records in place. lists.go has the rules for repeated items that their handlers share.
+// here that leaves the records in place. lists.go has the rules for repeated items that their handlers share, and
+// [Refuser] builds their error responses.
 //
 // Invariants:
 //

@@ -49,11 +49,7 @@ func (c caller) describeConfigs(req *kmsg.DescribeConfigsRequest, extensions ext
 			return nil
 		}
 		return c.need(describeConfigs, owner(configResource(r.ResourceType, r.ResourceName)))
-	}, func(resp *kmsg.DescribeConfigsResponse, r kmsg.DescribeConfigsRequestResource, code int16) {
-		resp.Resources = append(resp.Resources, kmsg.DescribeConfigsResponseResource{
-			ResourceType: r.ResourceType, ResourceName: r.ResourceName, ErrorCode: code, ErrorMessage: message(code),
-		})
-	})
+	}, addError)
 }
 
 // disclosed lists the topic configs that need only Describe. A producer must be able to learn whether its delay would be ignored,
@@ -66,9 +62,7 @@ func onlyDisclosed(names []string) bool {
 }
 
 // ListConfigResources needs DescribeConfigs on the cluster.
-var ListConfigResources = onCluster(describeConfigs, func(_ *kmsg.ListConfigResourcesRequest, resp *kmsg.ListConfigResourcesResponse, code int16) {
-	resp.ErrorCode = code
-})
+var ListConfigResources = onCluster(kmsg.ListConfigResources, describeConfigs, setCode)
 
 // AlterConfigs needs AlterConfigs on each topic or group, and on the cluster for any other resource.
 var AlterConfigs = rule(func(c caller, req *kmsg.AlterConfigsRequest) decision {

@@ -18,13 +18,13 @@ var (
 		})
 	})
 	SyncGroup = rule(func(c caller, req *kmsg.SyncGroupRequest) decision {
-		return refuseIf(c.need(read, group(req.Group)), func(resp *kmsg.SyncGroupResponse, code int16) { resp.ErrorCode = code })
+		return refuseIf(c.need(read, group(req.Group)), setCode)
 	})
 	Heartbeat = rule(func(c caller, req *kmsg.HeartbeatRequest) decision {
-		return refuseIf(c.need(read, group(req.Group)), func(resp *kmsg.HeartbeatResponse, code int16) { resp.ErrorCode = code })
+		return refuseIf(c.need(read, group(req.Group)), setCode)
 	})
 	LeaveGroup = rule(func(c caller, req *kmsg.LeaveGroupRequest) decision {
-		return refuseIf(c.need(read, group(req.Group)), func(resp *kmsg.LeaveGroupResponse, code int16) { resp.ErrorCode = code })
+		return refuseIf(c.need(read, group(req.Group)), setCode)
 	})
 )
 
@@ -39,20 +39,14 @@ func (c caller) needMember(id string, topics []string) *kerr.Error {
 // ConsumerGroupHeartbeat needs Read on the group and Describe on the subscribed topics. A regular expression matches only
 // the topics that MayMatch allows.
 var ConsumerGroupHeartbeat = rule(func(c caller, req *kmsg.ConsumerGroupHeartbeatRequest) decision {
-	return refuseIf(c.needMember(req.Group, req.SubscribedTopicNames), func(resp *kmsg.ConsumerGroupHeartbeatResponse, code int16) {
-		resp.ErrorCode = code
-	})
+	return refuseIf(c.needMember(req.Group, req.SubscribedTopicNames), setCode)
 })
 
 func (c caller) needDescribeGroup(id string) *kerr.Error { return c.need(describe, group(id)) }
 
 // DescribeGroups needs Describe on each group.
 var DescribeGroups = rule(func(c caller, req *kmsg.DescribeGroupsRequest) decision {
-	d := eachItem(&req.Groups, c.needDescribeGroup, func(resp *kmsg.DescribeGroupsResponse, id string, code int16) {
-		out := kmsg.NewDescribeGroupsResponseGroup()
-		out.Group, out.ErrorCode = id, code
-		resp.Groups = append(resp.Groups, out)
-	})
+	d := eachItem(&req.Groups, c.needDescribeGroup, addCode)
 	return after(d, func(resp *kmsg.DescribeGroupsResponse) {
 		for i := range resp.Groups {
 			c.narrow(&resp.Groups[i].AuthorizedOperations, group(resp.Groups[i].Group))
@@ -65,14 +59,7 @@ var usesHiddenTopics = kmsg.StringPtr("The group uses topics that the client may
 
 // ConsumerGroupDescribe needs Describe on each group, and on the topics that are assigned in it.
 var ConsumerGroupDescribe = rule(func(c caller, req *kmsg.ConsumerGroupDescribeRequest) decision {
-	refused := func(id string, code int16, text *string) kmsg.ConsumerGroupDescribeResponseGroup {
-		out := kmsg.NewConsumerGroupDescribeResponseGroup()
-		out.Group, out.ErrorCode, out.ErrorMessage = id, code, text
-		return out
-	}
-	d := eachItem(&req.Groups, c.needDescribeGroup, func(resp *kmsg.ConsumerGroupDescribeResponse, id string, code int16) {
-		resp.Groups = append(resp.Groups, refused(id, code, nil))
-	})
+	d := eachItem(&req.Groups, c.needDescribeGroup, addCode)
 	return after(d, func(resp *kmsg.ConsumerGroupDescribeResponse) {
 		for i := range resp.Groups {
 			g := &resp.Groups[i]
@@ -84,7 +71,9 @@ var ConsumerGroupDescribe = rule(func(c caller, req *kmsg.ConsumerGroupDescribeR
 				}
 			}
 			if err := c.needEach(describe, topics); err != nil {
-				*g = refused(g.Group, err.Code, usesHiddenTopics)
+				out := kmsg.NewConsumerGroupDescribeResponseGroup()
+				out.Group, out.ErrorCode, out.ErrorMessage = g.Group, err.Code, usesHiddenTopics
+				*g = out
 			}
 		}
 	})
@@ -102,8 +91,5 @@ var ListGroups = rule(func(c caller, _ *kmsg.ListGroupsRequest) decision {
 
 // DeleteGroups needs Delete on each group.
 var DeleteGroups = rule(func(c caller, req *kmsg.DeleteGroupsRequest) decision {
-	return eachItem(&req.Groups, func(id string) *kerr.Error { return c.need(del, group(id)) },
-		func(resp *kmsg.DeleteGroupsResponse, id string, code int16) {
-			resp.Groups = append(resp.Groups, kmsg.DeleteGroupsResponseGroup{Group: id, ErrorCode: code})
-		})
+	return eachItem(&req.Groups, func(id string) *kerr.Error { return c.need(del, group(id)) }, addCode)
 })

@@ -99,12 +99,7 @@ var DescribeTopicPartitions = rule(func(c caller, req *kmsg.DescribeTopicPartiti
 	} else if req.Cursor != nil && !slices.ContainsFunc(req.Topics, func(t requested) bool { return t.Topic == req.Cursor.Topic }) {
 		req.Cursor.Partition = -1 // the cursor stays invalid when it is moved below
 	}
-	d := eachItem(&req.Topics, func(t requested) *kerr.Error { return c.need(describe, topic(t.Topic)) },
-		func(resp *response, t requested, code int16) {
-			out := kmsg.NewDescribeTopicPartitionsResponseTopic()
-			out.Topic, out.ErrorCode = &t.Topic, code
-			resp.Topics = append(resp.Topics, out)
-		})
+	d := eachItem(&req.Topics, func(t requested) *kerr.Error { return c.need(describe, topic(t.Topic)) }, addCode)
 	if !d.refused && req.Cursor != nil && req.Cursor.Partition >= 0 && !moveCursor(req) {
 		d.refused = true
 	}
@@ -141,9 +136,7 @@ var DescribeControllers = rule(func(c caller, req *kmsg.DescribeClusterRequest) 
 	if err == nil {
 		return DescribeCluster.decide(c, req)
 	}
-	return refuse(func(resp *kmsg.DescribeClusterResponse) {
-		resp.ErrorCode, resp.ErrorMessage = err.Code, message(err.Code)
-	})
+	return refuseIf(err, setError)
 })
 
 // FindCoordinator needs Describe on the group or the transactional ID, and ClusterAction for any other type of key.

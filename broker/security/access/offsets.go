@@ -17,13 +17,7 @@ var OffsetCommit = rule(func(c caller, req *kmsg.OffsetCommitRequest) decision {
 			return refusal
 		}
 		return c.needTopic(read, req.Version >= 10, t.Topic, t.TopicID)
-	}, func(resp *kmsg.OffsetCommitResponse, t kmsg.OffsetCommitRequestTopic, code int16) {
-		out := kmsg.OffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
-		for _, p := range t.Partitions {
-			out.Partitions = append(out.Partitions, kmsg.OffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: code})
-		}
-		resp.Topics = append(resp.Topics, out)
-	}).refusedIf(refusal)
+	}, addCode).refusedIf(refusal)
 })
 
 // OffsetDelete needs Delete on the group and Read on each topic.
@@ -37,11 +31,7 @@ var OffsetDelete = rule(func(c caller, req *kmsg.OffsetDeleteRequest) decision {
 			return
 		}
 		for _, d := range denied {
-			out := kmsg.OffsetDeleteResponseTopic{Topic: d.item.Topic}
-			for _, p := range d.item.Partitions {
-				out.Partitions = append(out.Partitions, kmsg.OffsetDeleteResponseTopicPartition{Partition: p.Partition, ErrorCode: d.code})
-			}
-			resp.Topics = append(resp.Topics, out)
+			addCode(resp, d.item, d.code)
 		}
 	})
 })

@@ -7,6 +7,7 @@ import (
 	"millrace/broker/meta"
 	"millrace/broker/security/auth"
 	"millrace/net/server"
+	"millrace/net/wire"
 )
 
 // Rule authorizes the requests of one API. The zero Rule fits no API.
@@ -101,6 +102,24 @@ func refuseIf[Resp kmsg.Response](err *kerr.Error, fill func(resp Resp, code int
 		return serve
 	}
 	return refuse(func(resp Resp) { fill(resp, err.Code) })
+}
+
+// setCode puts an error code at the top level of a response, if that has a field for one.
+func setCode(resp kmsg.Response, code int16) { (&wire.Refuser{Code: code}).SetError(resp) }
+
+// setError is setCode with the code's message.
+func setError(resp kmsg.Response, code int16) {
+	(&wire.Refuser{Code: code, Message: message(code)}).SetError(resp)
+}
+
+// addCode adds the entry of a denied item to the only list of a response. The code goes into the entry, or else into its partitions.
+func addCode[T any](resp kmsg.Response, item T, code int16) {
+	(&wire.Refuser{Code: code}).AddItems(resp, []T{item})
+}
+
+// addError is addCode with the code's message.
+func addError[T any](resp kmsg.Response, item T, code int16) {
+	(&wire.Refuser{Code: code, Message: message(code)}).AddItems(resp, []T{item})
 }
 
 // refusedIf returns d, without the call of the handler if err is not nil.

@@ -8,43 +8,24 @@ import (
 
 // The rules of the APIs for ACLs, SCRAM credentials and quotas.
 var (
-	DescribeACLs = onCluster(describe, func(_ *kmsg.DescribeACLsRequest, resp *kmsg.DescribeACLsResponse, code int16) {
-		resp.ErrorCode, resp.ErrorMessage = code, message(code)
-	})
-	CreateACLs = onCluster(alter, func(req *kmsg.CreateACLsRequest, resp *kmsg.CreateACLsResponse, code int16) {
-		resp.Results = slices.Repeat([]kmsg.CreateACLsResponseResult{{ErrorCode: code}}, len(req.Creations))
-	})
-	DeleteACLs = onCluster(alter, func(req *kmsg.DeleteACLsRequest, resp *kmsg.DeleteACLsResponse, code int16) {
-		resp.Results = slices.Repeat([]kmsg.DeleteACLsResponseResult{{ErrorCode: code}}, len(req.Filters))
-	})
-	DescribeUserSCRAMCredentials = onCluster(describe, func(req *kmsg.DescribeUserSCRAMCredentialsRequest, resp *kmsg.DescribeUserSCRAMCredentialsResponse, code int16) {
-		resp.ErrorCode, resp.ErrorMessage = code, message(code)
-		for _, u := range req.Users {
-			resp.Results = append(resp.Results, kmsg.DescribeUserSCRAMCredentialsResponseResult{User: u.Name, ErrorCode: code})
-		}
-	})
-	AlterUserSCRAMCredentials = onCluster(alter, func(req *kmsg.AlterUserSCRAMCredentialsRequest, resp *kmsg.AlterUserSCRAMCredentialsResponse, code int16) {
-		users := convert(req.Deletions, func(d kmsg.AlterUserSCRAMCredentialsRequestDeletion) string { return d.Name })
-		for _, u := range req.Upsertions {
-			users = append(users, u.Name)
-		}
-		slices.Sort(users)
-		for _, name := range slices.Compact(users) {
-			resp.Results = append(resp.Results, kmsg.AlterUserSCRAMCredentialsResponseResult{User: name, ErrorCode: code})
-		}
-	})
-	DescribeClientQuotas = onCluster(describeConfigs, func(_ *kmsg.DescribeClientQuotasRequest, resp *kmsg.DescribeClientQuotasResponse, code int16) {
-		resp.ErrorCode, resp.ErrorMessage = code, message(code)
-	})
-	AlterClientQuotas = onCluster(alterConfigs, func(req *kmsg.AlterClientQuotasRequest, resp *kmsg.AlterClientQuotasResponse, code int16) {
-		for _, e := range req.Entries {
-			out := kmsg.AlterClientQuotasResponseEntry{ErrorCode: code}
-			for _, part := range e.Entity {
-				out.Entity = append(out.Entity, kmsg.AlterClientQuotasResponseEntryEntity{Type: part.Type, Name: part.Name})
+	DescribeACLs                 = onCluster(kmsg.DescribeACLs, describe, setError)
+	CreateACLs                   = itemsOnCluster(kmsg.CreateACLs, alter)
+	DeleteACLs                   = itemsOnCluster(kmsg.DeleteACLs, alter)
+	DescribeUserSCRAMCredentials = itemsOnCluster(kmsg.DescribeUserSCRAMCredentials, describe)
+	AlterUserSCRAMCredentials    = rule(func(c caller, req *kmsg.AlterUserSCRAMCredentialsRequest) decision {
+		return refuseIf(c.need(alter, cluster), func(resp *kmsg.AlterUserSCRAMCredentialsResponse, code int16) {
+			users := convert(req.Deletions, func(d kmsg.AlterUserSCRAMCredentialsRequestDeletion) string { return d.Name })
+			for _, u := range req.Upsertions {
+				users = append(users, u.Name)
 			}
-			resp.Entries = append(resp.Entries, out)
-		}
+			slices.Sort(users)
+			for _, name := range slices.Compact(users) {
+				resp.Results = append(resp.Results, kmsg.AlterUserSCRAMCredentialsResponseResult{User: name, ErrorCode: code})
+			}
+		})
 	})
+	DescribeClientQuotas = onCluster(kmsg.DescribeClientQuotas, describeConfigs, setError)
+	AlterClientQuotas    = itemsOnCluster(kmsg.AlterClientQuotas, alterConfigs)
 )
 
 // CreateDelegationToken needs CreateTokens on the owner, unless that is the client.

@@ -9,31 +9,22 @@ import (
 
 // ShareGroupHeartbeat needs Read on the group and Describe on the subscribed topics.
 var ShareGroupHeartbeat = rule(func(c caller, req *kmsg.ShareGroupHeartbeatRequest) decision {
-	return refuseIf(c.needMember(req.GroupID, req.SubscribedTopicNames), func(resp *kmsg.ShareGroupHeartbeatResponse, code int16) {
-		resp.ErrorCode = code
-	})
+	return refuseIf(c.needMember(req.GroupID, req.SubscribedTopicNames), setCode)
 })
 
 // ShareFetch and ShareAcknowledge need Read on the group. Their handlers check each topic of the session with MayConsume.
 var (
 	ShareFetch = rule(func(c caller, req *kmsg.ShareFetchRequest) decision {
-		return refuseIf(c.need(read, group(orEmpty(req.GroupID))), func(resp *kmsg.ShareFetchResponse, code int16) { resp.ErrorCode = code })
+		return refuseIf(c.need(read, group(orEmpty(req.GroupID))), setCode)
 	})
 	ShareAcknowledge = rule(func(c caller, req *kmsg.ShareAcknowledgeRequest) decision {
-		return refuseIf(c.need(read, group(orEmpty(req.GroupID))), func(resp *kmsg.ShareAcknowledgeResponse, code int16) { resp.ErrorCode = code })
+		return refuseIf(c.need(read, group(orEmpty(req.GroupID))), setCode)
 	})
 )
 
 // ShareGroupDescribe needs Describe on each group, and on the topics that are assigned in it.
 var ShareGroupDescribe = rule(func(c caller, req *kmsg.ShareGroupDescribeRequest) decision {
-	refused := func(id string, code int16, text *string) kmsg.ShareGroupDescribeResponseGroup {
-		out := kmsg.NewShareGroupDescribeResponseGroup()
-		out.GroupID, out.ErrorCode, out.ErrorMessage = id, code, text
-		return out
-	}
-	d := eachItem(&req.GroupIDs, c.needDescribeGroup, func(resp *kmsg.ShareGroupDescribeResponse, id string, code int16) {
-		resp.Groups = append(resp.Groups, refused(id, code, nil))
-	})
+	d := eachItem(&req.GroupIDs, c.needDescribeGroup, addCode)
 	return after(d, func(resp *kmsg.ShareGroupDescribeResponse) {
 		for i := range resp.Groups {
 			g := &resp.Groups[i]
@@ -45,7 +36,9 @@ var ShareGroupDescribe = rule(func(c caller, req *kmsg.ShareGroupDescribeRequest
 				}
 			}
 			if err := c.needEach(describe, topics); err != nil {
-				*g = refused(g.GroupID, err.Code, usesHiddenTopics)
+				out := kmsg.NewShareGroupDescribeResponseGroup()
+				out.GroupID, out.ErrorCode, out.ErrorMessage = g.GroupID, err.Code, usesHiddenTopics
+				*g = out
 			}
 		}
 	})
@@ -59,10 +52,7 @@ var DescribeShareGroupOffsets = rule(func(c caller, req *kmsg.DescribeShareGroup
 		requestedTopic = kmsg.DescribeShareGroupOffsetsRequestGroupTopic
 		describedTopic = kmsg.DescribeShareGroupOffsetsResponseGroupTopic
 	)
-	d := eachItem(&req.Groups, func(g requestedGroup) *kerr.Error { return c.needDescribeGroup(g.GroupID) },
-		func(resp *kmsg.DescribeShareGroupOffsetsResponse, g requestedGroup, code int16) {
-			resp.Groups = append(resp.Groups, kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: g.GroupID, ErrorCode: code, ErrorMessage: message(code)})
-		})
+	d := eachItem(&req.Groups, func(g requestedGroup) *kerr.Error { return c.needDescribeGroup(g.GroupID) }, addError)
 	denied := map[string][]describedTopic{} // by group
 	for i := range req.Groups {
 		g := &req.Groups[i]
@@ -92,9 +82,7 @@ var DescribeShareGroupOffsets = rule(func(c caller, req *kmsg.DescribeShareGroup
 // AlterShareGroupOffsets needs Read on the group and on each topic.
 var AlterShareGroupOffsets = rule(func(c caller, req *kmsg.AlterShareGroupOffsetsRequest) decision {
 	if err := c.need(read, group(req.GroupID)); err != nil {
-		return refuse(func(resp *kmsg.AlterShareGroupOffsetsResponse) {
-			resp.ErrorCode, resp.ErrorMessage = err.Code, message(err.Code)
-		})
+		return refuseIf(err, setError)
 	}
 	denied := remove(&req.Topics, func(t kmsg.AlterShareGroupOffsetsRequestTopic) *kerr.Error { return c.need(read, topic(t.Topic)) })
 	return amend(func(resp *kmsg.AlterShareGroupOffsetsResponse) {
@@ -102,11 +90,7 @@ var AlterShareGroupOffsets = rule(func(c caller, req *kmsg.AlterShareGroupOffset
 			return
 		}
 		for _, d := range denied {
-			out := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: d.item.Topic}
-			for _, p := range d.item.Partitions {
-				out.Partitions = append(out.Partitions, kmsg.AlterShareGroupOffsetsResponseTopicPartition{Partition: p.Partition, ErrorCode: d.code})
-			}
-			resp.Topics = append(resp.Topics, out)
+			addCode(resp, d.item, d.code)
 		}
 	})
 })
@@ -114,9 +98,7 @@ var AlterShareGroupOffsets = rule(func(c caller, req *kmsg.AlterShareGroupOffset
 // DeleteShareGroupOffsets needs Delete on the group and Read on each topic.
 var DeleteShareGroupOffsets = rule(func(c caller, req *kmsg.DeleteShareGroupOffsetsRequest) decision {
 	if err := c.need(del, group(req.GroupID)); err != nil {
-		return refuse(func(resp *kmsg.DeleteShareGroupOffsetsResponse) {
-			resp.ErrorCode, resp.ErrorMessage = err.Code, message(err.Code)
-		})
+		return refuseIf(err, setError)
 	}
 	denied := remove(&req.Topics, func(t kmsg.DeleteShareGroupOffsetsRequestTopic) *kerr.Error { return c.need(read, topic(t.Topic)) })
 	return amend(func(resp *kmsg.DeleteShareGroupOffsetsResponse) {
@@ -124,7 +106,7 @@ var DeleteShareGroupOffsets = rule(func(c caller, req *kmsg.DeleteShareGroupOffs
 			return
 		}
 		for _, d := range denied {
-			resp.Topics = append(resp.Topics, kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: d.item.Topic, ErrorCode: d.code, ErrorMessage: message(d.code)})
+			addError(resp, d.item, d.code)
 		}
 	})
 })

@@ -28,21 +28,12 @@ func topicsOf(sources, sinks []string, repartitions, changelogs []kmsg.TopicInfo
 
 // StreamsGroupTopologyDescriptionUpdate needs Read on the group.
 var StreamsGroupTopologyDescriptionUpdate = rule(func(c caller, req *kmsg.StreamsGroupTopologyDescriptionUpdateRequest) decision {
-	return refuseIf(c.need(read, group(req.Group)), func(resp *kmsg.StreamsGroupTopologyDescriptionUpdateResponse, code int16) {
-		resp.ErrorCode = code
-	})
+	return refuseIf(c.need(read, group(req.Group)), setCode)
 })
 
 // StreamsGroupDescribe needs Describe on each group, and on all topics of its topology.
 var StreamsGroupDescribe = rule(func(c caller, req *kmsg.StreamsGroupDescribeRequest) decision {
-	refused := func(id string, code int16, text *string) kmsg.StreamsGroupDescribeResponseGroup {
-		out := kmsg.NewStreamsGroupDescribeResponseGroup()
-		out.Group, out.ErrorCode, out.ErrorMessage = id, code, text
-		return out
-	}
-	d := eachItem(&req.Groups, c.needDescribeGroup, func(resp *kmsg.StreamsGroupDescribeResponse, id string, code int16) {
-		resp.Groups = append(resp.Groups, refused(id, code, nil))
-	})
+	d := eachItem(&req.Groups, c.needDescribeGroup, addCode)
 	return after(d, func(resp *kmsg.StreamsGroupDescribeResponse) {
 		for i := range resp.Groups {
 			g := &resp.Groups[i]
@@ -55,7 +46,9 @@ var StreamsGroupDescribe = rule(func(c caller, req *kmsg.StreamsGroupDescribeReq
 				topics = append(topics, topicsOf(s.SourceTopics, s.RepartitionSinkTopics, s.RepartitionSourceTopics, s.StateChangelogTopics)...)
 			}
 			if err := c.needEach(describe, topics); err != nil {
-				*g = refused(g.Group, err.Code, usesHiddenTopics)
+				out := kmsg.NewStreamsGroupDescribeResponseGroup()
+				out.Group, out.ErrorCode, out.ErrorMessage = g.Group, err.Code, usesHiddenTopics
+				*g = out
 			}
 		}
 	})

@@ -49,9 +49,7 @@ var DeleteTopics = rule(func(c caller, req *kmsg.DeleteTopicsRequest) decision {
 		return serve
 	}
 	if req.Version < 6 {
-		return eachItem(&req.TopicNames, c.needDeleteByName, func(resp *kmsg.DeleteTopicsResponse, name string, code int16) {
-			resp.Topics = append(resp.Topics, kmsg.DeleteTopicsResponseTopic{Topic: &name, ErrorCode: code, ErrorMessage: message(code)})
-		})
+		return eachItem(&req.TopicNames, c.needDeleteByName, addError)
 	}
 	unnamed := map[meta.ID]bool{} // the views whose names the client must not learn
 	d := eachItem(&req.Topics, func(t kmsg.DeleteTopicsRequestTopic) *kerr.Error {
@@ -95,8 +93,5 @@ func (c caller) needDeleteByName(name string) *kerr.Error {
 
 // CreatePartitions needs Alter on each topic.
 var CreatePartitions = rule(func(c caller, req *kmsg.CreatePartitionsRequest) decision {
-	return eachItem(&req.Topics, func(t kmsg.CreatePartitionsRequestTopic) *kerr.Error { return c.need(alter, topic(t.Topic)) },
-		func(resp *kmsg.CreatePartitionsResponse, t kmsg.CreatePartitionsRequestTopic, code int16) {
-			resp.Topics = append(resp.Topics, kmsg.CreatePartitionsResponseTopic{Topic: t.Topic, ErrorCode: code})
-		})
+	return eachItem(&req.Topics, func(t kmsg.CreatePartitionsRequestTopic) *kerr.Error { return c.need(alter, topic(t.Topic)) }, addCode)
 })

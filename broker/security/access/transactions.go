@@ -28,7 +28,7 @@ var InitProducerID = rule(func(c caller, req *kmsg.InitProducerIDRequest) decisi
 // ClusterAction.
 var AddPartitionsToTxn = rule(func(c caller, req *kmsg.AddPartitionsToTxnRequest) decision {
 	if req.Version >= 4 {
-		return refuseIf(c.need(clusterAction, cluster), func(resp *kmsg.AddPartitionsToTxnResponse, code int16) { resp.ErrorCode = code })
+		return refuseIf(c.need(clusterAction, cluster), setCode)
 	}
 	refusal := c.need(write, transaction(req.TransactionalID))
 	errs := convert(req.Topics, func(t kmsg.AddPartitionsToTxnRequestTopic) *kerr.Error {
@@ -68,9 +68,7 @@ func (c caller) needOffsetsInTxn(transactionalID, groupID string) *kerr.Error {
 
 // AddOffsetsToTxn needs Write on the transactional ID and Read on the group.
 var AddOffsetsToTxn = rule(func(c caller, req *kmsg.AddOffsetsToTxnRequest) decision {
-	return refuseIf(c.needOffsetsInTxn(req.TransactionalID, req.Group), func(resp *kmsg.AddOffsetsToTxnResponse, code int16) {
-		resp.ErrorCode = code
-	})
+	return refuseIf(c.needOffsetsInTxn(req.TransactionalID, req.Group), setCode)
 })
 
 // TxnOffsetCommit needs Write on the transactional ID, and Read on the group and on each topic.
@@ -81,18 +79,12 @@ var TxnOffsetCommit = rule(func(c caller, req *kmsg.TxnOffsetCommitRequest) deci
 			return refusal
 		}
 		return c.needTopic(read, req.Version >= 6, t.Topic, t.TopicID)
-	}, func(resp *kmsg.TxnOffsetCommitResponse, t kmsg.TxnOffsetCommitRequestTopic, code int16) {
-		out := kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
-		for _, p := range t.Partitions {
-			out.Partitions = append(out.Partitions, kmsg.TxnOffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: code})
-		}
-		resp.Topics = append(resp.Topics, out)
-	}).refusedIf(refusal)
+	}, addCode).refusedIf(refusal)
 })
 
 // EndTxn needs Write on the transactional ID.
 var EndTxn = rule(func(c caller, req *kmsg.EndTxnRequest) decision {
-	return refuseIf(c.need(write, transaction(req.TransactionalID)), func(resp *kmsg.EndTxnResponse, code int16) { resp.ErrorCode = code })
+	return refuseIf(c.need(write, transaction(req.TransactionalID)), setCode)
 })
 
 // WriteTxnMarkers needs ClusterAction, or Alter on the cluster for an operator who aborts a hanging transaction.
@@ -100,27 +92,12 @@ var WriteTxnMarkers = rule(func(c caller, req *kmsg.WriteTxnMarkersRequest) deci
 	if c.may(alter, cluster) {
 		return serve
 	}
-	return refuseIf(c.need(clusterAction, cluster), func(resp *kmsg.WriteTxnMarkersResponse, code int16) {
-		for _, m := range req.Markers {
-			marker := kmsg.WriteTxnMarkersResponseMarker{ProducerID: m.ProducerID}
-			for _, t := range m.Topics {
-				out := kmsg.WriteTxnMarkersResponseMarkerTopic{Topic: t.Topic}
-				for _, p := range t.Partitions {
-					out.Partitions = append(out.Partitions, kmsg.WriteTxnMarkersResponseMarkerTopicPartition{Partition: p, ErrorCode: code})
-				}
-				marker.Topics = append(marker.Topics, out)
-			}
-			resp.Markers = append(resp.Markers, marker)
-		}
-	})
+	return refuseItemsIf(c.need(clusterAction, cluster), req)
 })
 
 // DescribeTransactions needs Describe on each transactional ID, and lists the topics that the client may describe.
 var DescribeTransactions = rule(func(c caller, req *kmsg.DescribeTransactionsRequest) decision {
-	d := eachItem(&req.TransactionalIDs, func(id string) *kerr.Error { return c.need(describe, transaction(id)) },
-		func(resp *kmsg.DescribeTransactionsResponse, id string, code int16) {
-			resp.TransactionStates = append(resp.TransactionStates, kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id, ErrorCode: code})
-		})
+	d := eachItem(&req.TransactionalIDs, func(id string) *kerr.Error { return c.need(describe, transaction(id)) }, addCode)
 	return after(d, func(resp *kmsg.DescribeTransactionsResponse) {
 		for i := range resp.TransactionStates {
 			s := &resp.TransactionStates[i]
