@@ -13,17 +13,16 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/brokertest"
-	"millrace/segment"
-	"millrace/segment/batch"
-	"millrace/segment/segmenttest"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sys/unix"
 
-	"millrace/net/wait"
+	"millrace/broker/brokertest"
+	"millrace/net/runtest"
+	"millrace/segment"
+	"millrace/segment/batch"
+	"millrace/segment/segmenttest"
 )
 
 // alterLogDirs asks for one replica to be in a log dir.
@@ -40,7 +39,7 @@ func alterLogDirs(c *brokertest.Conn, dir, topic string, partition int32) int16 
 // await waits until a condition holds.
 func await(t testing.TB, what string, holds func() bool) {
 	t.Helper()
-	wait.Until(t, 30*time.Second, what, holds)
+	runtest.Until(t, 30*time.Second, what, holds)
 }
 
 // where says which log dirs have a replica, in the order of log.dirs, "+future" where it is being moved to.

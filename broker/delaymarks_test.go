@@ -11,7 +11,7 @@ import (
 	"millrace/broker/feature/queue/header"
 	"millrace/broker/feature/queue/mark"
 	"millrace/broker/feature/queue/waiting"
-	"millrace/net/wait"
+	"millrace/net/runtest"
 	"millrace/segment"
 	"millrace/segment/batch"
 )
@@ -26,11 +26,11 @@ func TestStoredMessagesKeepTheirDueTimesUntilAnInterruptedPurgeIsFinished(t *tes
 	p := n.Broker.Replicas().Partition("jobs", 0)
 	store := func(b batch.Batch) {
 		t.Helper()
-		wait.Until(t, time.Minute, "the batch is appended", func() bool {
+		runtest.Until(t, time.Minute, "the batch is appended", func() bool {
 			_, err := p.AppendInEpoch(b, segment.TxnRules{}, p.LeaderEpoch(), nil, 0)
 			return err == nil
 		})
-		wait.Until(t, time.Minute, "the batch is committed", func() bool { return p.HighWatermark() == p.LogEndOffset() })
+		runtest.Until(t, time.Minute, "the batch is committed", func() bool { return p.HighWatermark() == p.LogEndOffset() })
 	}
 	futureMs := time.Now().Add(5 * time.Minute).UnixMilli()
 	builder := batch.NewBuilder()
@@ -44,7 +44,7 @@ func TestStoredMessagesKeepTheirDueTimesUntilAnInterruptedPurgeIsFinished(t *tes
 	}
 	defer client.Close()
 	list := func() (a waiting.ListAnswer) {
-		wait.Until(t, time.Minute, "a listing", func() bool {
+		runtest.Until(t, time.Minute, "a listing", func() bool {
 			a, err = waiting.ListCall.Ask(t.Context(), client.Broker(1), "jobs", waiting.ListQuery{Limit: 1})
 			return err == nil
 		})

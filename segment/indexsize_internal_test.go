@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/net/wait"
+	"millrace/net/runtest"
 	"millrace/segment/batch"
 )
 
@@ -66,7 +66,7 @@ func (l *ticking) comeToRest() {
 
 func until(t *testing.T, done func() bool) {
 	t.Helper()
-	wait.Until(t, 20*time.Second, "the condition holds", done)
+	runtest.Until(t, 20*time.Second, "the condition holds", done)
 }
 
 // checkFirstSegment starts the dir again, and looks at what it knows of the times in the log's first segment.

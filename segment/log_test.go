@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"millrace/net/runtest"
-	"millrace/net/wait"
 	"millrace/segment"
 	"millrace/segment/batch"
 	"millrace/segment/segmenttest"
@@ -467,7 +466,7 @@ func TestFlushMessagesHoldsBackAcknowledgements(t *testing.T) {
 // waitFor polls for something that no callback tells; it gives up after a generous time.
 func waitFor(t testing.TB, done func() bool) {
 	t.Helper()
-	wait.Until(t, 10*time.Second, "the condition holds", done)
+	runtest.Until(t, 10*time.Second, "the condition holds", done)
 }
 
 // A log may hold compressed batches that were never validated.

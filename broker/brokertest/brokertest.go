@@ -21,7 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/net/peer"
-	"millrace/net/wire/rawconn"
+	"millrace/net/wire/wiretest/rawconn"
 )
 
 // Node is a broker under test.

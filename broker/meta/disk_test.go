@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"millrace/broker/meta"
-	"millrace/net/wait"
+	"millrace/net/runtest"
 	"millrace/segment"
 	"millrace/segment/segmenttest"
 	"millrace/segment/space"
@@ -119,5 +119,5 @@ func checkRecovery(t *testing.T, s *meta.Store, overdue string, repair func()) {
 		t.Errorf("commit before the repair: %v", err)
 	}
 	repair()
-	wait.Until(t, 30*time.Second, "commits resume", func() bool { return s.Commit(build) == nil })
+	runtest.Until(t, 30*time.Second, "commits resume", func() bool { return s.Commit(build) == nil })
 }

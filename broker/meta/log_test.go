@@ -13,7 +13,7 @@ import (
 
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
-	"millrace/net/wait"
+	"millrace/net/runtest"
 	"millrace/segment"
 	"millrace/segment/batch"
 )
@@ -139,7 +139,7 @@ func TestALogWithoutItsBeginningNeedsTheSnapshot(t *testing.T) {
 		return filepath.Join(path, "__cluster_metadata-0", fmt.Sprintf(format, a...))
 	}
 	snapshot := file("%020d-%010d.checkpoint", end, l.Epoch)
-	wait.Until(t, 30*time.Second, "the snapshot is written", func() bool { _, err := os.Stat(snapshot); return err == nil })
+	runtest.Until(t, 30*time.Second, "the snapshot is written", func() bool { _, err := os.Stat(snapshot); return err == nil })
 	close()
 	content, err := os.ReadFile(snapshot)
 	if err != nil {

@@ -13,7 +13,6 @@ import (
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
 	"millrace/net/runtest"
-	"millrace/net/wait"
 	"millrace/replication/quorum"
 	"millrace/segment/segmenttest"
 )
@@ -97,7 +96,7 @@ func (v *voters) stop(id int32) {
 // time, so it tries again unless done finds the changes in the image.
 func (v *voters) commit(done func(*meta.Image) bool, changes ...meta.Change) (leader int32) {
 	v.t.Helper()
-	wait.Until(v.t, 30*time.Second, "a leader commits", func() bool {
+	runtest.Until(v.t, 30*time.Second, "a leader commits", func() bool {
 		for id, n := range v.nodes {
 			s := n.store.Load()
 			if s != nil && s.Commit(func(im *meta.Image) ([]meta.Change, error) {

@@ -9,7 +9,6 @@ import (
 
 	"millrace/net/certs/certstest"
 	"millrace/net/runtest"
-	"millrace/net/wait"
 )
 
 const keyHello = 10_000
@@ -79,7 +78,7 @@ func TestNodesHaveAReserveThatClientsCannotHold(t *testing.T) {
 			for range 3 * reserve {
 				dialFrom(t, s, 1)
 			}
-			wait.Until(t, 10*time.Second, "idle connections displace each other", func() bool {
+			runtest.Until(t, 10*time.Second, "idle connections displace each other", func() bool {
 				st := s.Stats()
 				return st.Refused == refused+2*reserve+1 && st.Connections == int64(clients+reserve)
 			})

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/net/wait"
+	"millrace/net/runtest"
 )
 
 func TestTheTasksOfOneUserDoNotDelayThoseOfAnother(t *testing.T) {
@@ -28,7 +28,7 @@ func TestTheTasksOfOneUserDoNotDelayThoseOfAnother(t *testing.T) {
 	})})
 	flood := dial(t, s)
 	flood.send(requestFrame(0, 1, []byte("flood")))
-	wait.Until(t, 10*time.Second, "the flood has begun", func() bool { return ran.Load() > 0 })
+	runtest.Until(t, 10*time.Second, "the flood has begun", func() bool { return ran.Load() > 0 })
 
 	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}
 	conn, err := dialer.Dial("tcp", flood.RemoteAddr().String())

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/net/wait"
+	"millrace/net/runtest"
 )
 
 // coldServer serves a file that is not in the page cache, of which the kernel reads nothing ahead by itself.
@@ -17,7 +17,7 @@ func coldServer(t *testing.T, size int) *rangeServer {
 		t.Fatal(err)
 	}
 	var p prober
-	wait.Until(t, 10*time.Second, "the file is on the disk only", func() bool { // the kernel keeps pages that it has just handled
+	runtest.Until(t, 10*time.Second, "the file is on the disk only", func() bool { // the kernel keeps pages that it has just handled
 		chill(t, h.f)
 		return !p.has(int(h.f.Fd()), 0, 1)
 	})
@@ -40,7 +40,7 @@ func TestPipelinedColdRangesKeepTheirOrder(t *testing.T) {
 		}
 		checkPattern(t, b, int64(i)*234_567)
 	}
-	wait.Until(t, 10*time.Second, "references are released", h.released)
+	runtest.Until(t, 10*time.Second, "references are released", h.released)
 }
 
 // The blocks after a range are prefetched while it is sent, and those after a response while the client processes it.
@@ -55,8 +55,8 @@ func TestColdReadsPrefetchTheFollowingBlocks(t *testing.T) {
 		t.Fatalf("%d bytes, %v", len(b), err)
 	}
 	checkPattern(t, b, 0)
-	wait.Until(t, 10*time.Second, "the block behind the response is read", func() bool { return h.loaded.Load() >= n+aheadBlock })
-	wait.Until(t, 10*time.Second, "references are released", h.released)
+	runtest.Until(t, 10*time.Second, "the block behind the response is read", func() bool { return h.loaded.Load() >= n+aheadBlock })
+	runtest.Until(t, 10*time.Second, "references are released", h.released)
 	before := s.Stats().ColdReads
 	c.send(rangeRequest(2, n, 1<<20))
 	if _, b, err := c.receive(); err != nil || len(b) != 1<<20 {
@@ -75,12 +75,12 @@ func TestClosingAConnectionDuringAColdReadReleasesTheFileAfterwards(t *testing.T
 	c.send(rangeRequest(1, 0, 4<<20))
 	<-h.enter
 	_ = c.Close()
-	wait.Until(t, 10*time.Second, "the connection is gone", func() bool { return s.Stats().Connections == 0 })
+	runtest.Until(t, 10*time.Second, "the connection is gone", func() bool { return s.Stats().Connections == 0 })
 	if h.released() {
 		t.Error("the file was given back while it is read")
 	}
 	close(h.gate)
-	wait.Until(t, 10*time.Second, "references are released", h.released)
+	runtest.Until(t, 10*time.Second, "references are released", h.released)
 	if n := s.Stats().InFlight; n != 0 {
 		t.Errorf("%d requests in flight", n)
 	}
@@ -96,8 +96,8 @@ func TestAReadErrorIsReportedToTheFilesOwner(t *testing.T) {
 		if _, b, err := c.receive(); err == nil {
 			t.Errorf("got %d bytes that cannot be read", len(b))
 		}
-		wait.Until(t, 10*time.Second, "the file is told", func() bool { return h.unreadable.Load() == 1 })
-		wait.Until(t, 10*time.Second, "references are released", h.released)
+		runtest.Until(t, 10*time.Second, "the file is told", func() bool { return h.unreadable.Load() == 1 })
+		runtest.Until(t, 10*time.Second, "references are released", h.released)
 	}
 }
 
@@ -120,7 +120,7 @@ func TestAHungDiskDoesNotDelayColdReadsFromAnother(t *testing.T) {
 	for range 2 * DefaultReaders {
 		dial(t, s).send(rangeRequest(-1, 0, 1<<20))
 	}
-	wait.Until(t, 10*time.Second, "all readers of the hung disk wait", func() bool { return hung.loads.Load() == DefaultReaders })
+	runtest.Until(t, 10*time.Second, "all readers of the hung disk wait", func() bool { return hung.loads.Load() == DefaultReaders })
 	c := dial(t, s)
 	c.send(rangeRequest(1, 0, 1<<20))
 	_, b, err := c.receive()

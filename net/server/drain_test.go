@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"millrace/net/runtest"
-	"millrace/net/wait"
 )
 
 // on runs f on the loop of the only connection and waits for it.
@@ -38,7 +37,7 @@ func TestOnlyAnIdleConnectionIsClosedAtOnce(t *testing.T) {
 		})
 		return is
 	}
-	wait.Until(t, 10*time.Second, "idle, and everything acknowledged", func() bool { return over(quietTime) })
+	runtest.Until(t, 10*time.Second, "idle, and everything acknowledged", func() bool { return over(quietTime) })
 	if over(0) {
 		t.Error("closed at once right after an answer: the next request may be under way")
 	}
@@ -48,7 +47,7 @@ func TestOnlyAnIdleConnectionIsClosedAtOnce(t *testing.T) {
 		}
 	})
 	c.send(requestFrame(0, 2, nil))
-	wait.Until(t, 10*time.Second, "a request lies in the socket", func() bool { return !over(quietTime) })
+	runtest.Until(t, 10*time.Second, "a request lies in the socket", func() bool { return !over(quietTime) })
 }
 
 func TestAClientThatKeepsSendingCannotDelayAShutdown(t *testing.T) {
@@ -91,7 +90,7 @@ func TestNoRequestStartsDuringAShutdown(t *testing.T) {
 	}
 	c.send(append(all, requestFrame(0, 9, make([]byte, 1000))[:100]...))
 	rs := p.take(2)
-	wait.Until(t, 10*time.Second, "the others are held back", func() bool { return s.Stats().Paused == 1 })
+	runtest.Until(t, 10*time.Second, "the others are held back", func() bool { return s.Stats().Paused == 1 })
 	down := make(chan error, 1)
 	go func() { down <- s.Shutdown(context.Background()) }()
 	draining := false
@@ -123,7 +122,7 @@ func TestAClientThatReadsNothingCannotDelayAShutdown(t *testing.T) {
 	c.send(requestFrame(0, 1, nil))
 	c.want(1, nil)
 	c.send(requestFrame(0, 2, []byte{0}))
-	wait.Until(t, 10*time.Second, "the socket is full", func() (full bool) {
+	runtest.Until(t, 10*time.Second, "the socket is full", func() (full bool) {
 		on(s, func(_ *loop, c *Conn) { full = c.armed })
 		return full
 	})

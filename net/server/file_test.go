@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/net/wait"
+	"millrace/net/runtest"
 )
 
 // patternAt is the byte at a position of the test file, as in no other place nearby.
@@ -168,7 +168,7 @@ func TestFileRangesOfEachSizeWarmAndCold(t *testing.T) {
 			checkPattern(t, b, off)
 		}
 	}
-	wait.Until(t, 10*time.Second, "references are released", h.released)
+	runtest.Until(t, 10*time.Second, "references are released", h.released)
 	st := s.Stats()
 	if st.ColdReads == 0 {
 		t.Fatal("no range was found to be cold")
@@ -197,7 +197,7 @@ func TestManySmallRangesShareASend(t *testing.T) {
 	if n := s.Stats().FileBytes; n != 0 {
 		t.Fatalf("%d bytes by sendfile", n)
 	}
-	wait.Until(t, 10*time.Second, "references are released", h.released)
+	runtest.Until(t, 10*time.Second, "references are released", h.released)
 }
 
 func TestAFileShorterThanItsResponseClosesTheConnection(t *testing.T) {
@@ -209,7 +209,7 @@ func TestAFileShorterThanItsResponseClosesTheConnection(t *testing.T) {
 		if _, b, err := c.receive(); err == nil {
 			t.Fatalf("got all %d bytes of a file of %d", len(b), n/4)
 		}
-		wait.Until(t, 10*time.Second, "references are released", h.released)
+		runtest.Until(t, 10*time.Second, "references are released", h.released)
 	}
 }
 
@@ -227,7 +227,7 @@ func TestABadDescriptorClosesTheConnection(t *testing.T) {
 				t.Fatalf("connection goes on, %v", err)
 			}
 		}
-		wait.Until(t, 10*time.Second, "the reference is released", func() bool { return ref.n.Load() == 1 })
+		runtest.Until(t, 10*time.Second, "the reference is released", func() bool { return ref.n.Load() == 1 })
 	}
 }
 
@@ -242,5 +242,5 @@ func TestLargeMemoryResponses(t *testing.T) {
 	c := dial(t, s)
 	c.send(requestFrame(0, 5, nil))
 	c.want(5, mem)
-	wait.Until(t, 10*time.Second, "the reference is released", func() bool { return ref.n.Load() == 1 })
+	runtest.Until(t, 10*time.Second, "the reference is released", func() bool { return ref.n.Load() == 1 })
 }

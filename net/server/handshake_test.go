@@ -17,7 +17,6 @@ import (
 	"millrace/net/certs/certstest"
 	"millrace/net/runtest"
 	"millrace/net/tlsconf"
-	"millrace/net/wait"
 )
 
 // startTLS starts a server that answers each request with the principal of its client.
@@ -124,7 +123,7 @@ func TestStalledHandshakesTakeBoundedMemoryAndLockNobodyOut(t *testing.T) {
 			}
 		}
 	}
-	wait.Until(t, 10*time.Second, "all are accepted", func() bool { st := s.Stats(); return st.Handshakes+st.HandshakesFailed == stalled })
+	runtest.Until(t, 10*time.Second, "all are accepted", func() bool { st := s.Stats(); return st.Handshakes+st.HandshakesFailed == stalled })
 	const clientMemory = stalled << 10
 	grown := memoryInUse() - before - clientMemory
 	t.Logf("%d handshakes take %d KiB; the estimate is %d KiB", s.Stats().Handshakes, grown>>10, s.Stats().LoginBytes>>10)
@@ -144,7 +143,7 @@ func TestStalledHandshakesExpire(t *testing.T) {
 	for i := range 3 {
 		_, _ = dial(t, s).Write(hello[:i*len(hello)/2])
 	}
-	wait.Until(t, 10*time.Second, "all expire", func() bool {
+	runtest.Until(t, 10*time.Second, "all expire", func() bool {
 		st := s.Stats()
 		return st.LoginTimeouts == 3 && st.Connections == 0 && st.LoginBytes == 0
 	})
@@ -182,6 +181,6 @@ func FuzzHandshake(f *testing.F) {
 		if _, err := io.Copy(io.Discard, c); isTimeout(err) {
 			t.Fatal(err)
 		}
-		wait.Until(t, 10*time.Second, "nothing is left", func() bool { st := s.Stats(); return st.Connections == 0 && st.LoginBytes == 0 })
+		runtest.Until(t, 10*time.Second, "nothing is left", func() bool { st := s.Stats(); return st.Connections == 0 && st.LoginBytes == 0 })
 	})
 }

@@ -16,7 +16,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/net/runtest"
-	"millrace/net/wait"
 )
 
 // TestHostileClients has many clients pipeline requests over tiny windows, read slowly,
@@ -73,7 +72,7 @@ func beHostile(t *testing.T, size int, h Handler, f *os.File, released func() bo
 	wg.Wait()
 	close(stop)
 	chilled.Wait()
-	wait.Until(t, 10*time.Second, "connections, requests and references are gone", func() bool {
+	runtest.Until(t, 10*time.Second, "connections, requests and references are gone", func() bool {
 		st := s.Stats()
 		return st.Connections == 0 && st.InFlight == 0 && st.InputBytes == 0 && st.Paused == 0 && released()
 	})

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"io"
+	"log/slog"
 	"math/rand/v2"
 	"net"
 	"net/netip"
@@ -14,12 +15,9 @@ import (
 	"time"
 
 	"github.com/valyala/bytebufferpool"
-
-	"log/slog"
-
 	"golang.org/x/sys/unix"
 
-	"millrace/net/wait"
+	"millrace/net/runtest"
 )
 
 // logBuffer collects log lines.
@@ -109,14 +107,14 @@ func TestALengthPrefixAloneTakesNoMemory(t *testing.T) {
 		c.send(binary.BigEndian.AppendUint32(nil, 100<<20))
 		conns = append(conns, c)
 	}
-	wait.Until(t, 10*time.Second, "lengths are read", func() bool { return s.Stats().BytesIn == 80 })
+	runtest.Until(t, 10*time.Second, "lengths are read", func() bool { return s.Stats().BytesIn == 80 })
 	if n := s.Stats().InputBytes; n != 0 {
 		t.Errorf("%d bytes charged for lengths", n)
 	}
 	for _, c := range conns {
 		c.send([]byte{0, 0, 0, 3})
 	}
-	wait.Until(t, 10*time.Second, "first bytes are read", func() bool { return s.Stats().BytesIn == 160 })
+	runtest.Until(t, 10*time.Second, "first bytes are read", func() bool { return s.Stats().BytesIn == 160 })
 	if n := s.Stats().InputBytes; n > 20*firstBytes {
 		t.Errorf("%d bytes charged for 4 bytes of 20 frames", n)
 	}
@@ -233,7 +231,7 @@ func TestConnectionLimits(t *testing.T) {
 				t.Fatalf("%+v", st)
 			}
 			_ = good[0].Close()
-			wait.Until(t, 10*time.Second, "a place is free", func() bool { return s.Stats().Connections == 2 })
+			runtest.Until(t, 10*time.Second, "a place is free", func() bool { return s.Stats().Connections == 2 })
 			c := dial(t, s)
 			c.send(requestFrame(0, 9, nil))
 			c.want(9, nil)
@@ -273,14 +271,14 @@ func TestConnectionsAreServedWhileAcceptLacksDescriptors(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	wait.Until(t, 10*time.Second, "accept fails", func() bool { return s.Stats().AcceptErrors >= 2 })
+	runtest.Until(t, 10*time.Second, "accept fails", func() bool { return s.Stats().AcceptErrors >= 2 })
 	good.send(requestFrame(0, 2, nil))
 	good.want(2, nil)
 	if n := s.Stats().AcceptErrors; n > 50 {
 		t.Errorf("accept was tried %d times", n)
 	}
 	restore()
-	wait.Until(t, 10*time.Second, "the others are accepted", func() bool { return s.Stats().Connections == 4 })
+	runtest.Until(t, 10*time.Second, "the others are accepted", func() bool { return s.Stats().Connections == 4 })
 	if n := strings.Count(log.String(), "failed to accept"); n != 1 {
 		t.Errorf("%d log lines: %s", n, log.String())
 	}
@@ -339,7 +337,7 @@ func TestRequestsThatStopHalfWayLockNobodyOut(t *testing.T) {
 		frame := requestFrame(0, 7, make([]byte, 1<<20))
 		go func(c net.Conn) { _, _ = c.Write(frame[:len(frame)-1000]) }(dial(t, s))
 	}
-	wait.Until(t, 10*time.Second, "the memory is taken", func() bool { return s.Stats().InputBytes >= 2<<20 })
+	runtest.Until(t, 10*time.Second, "the memory is taken", func() bool { return s.Stats().InputBytes >= 2<<20 })
 	c := dial(t, s)
 	if err := c.SetDeadline(time.Now().Add(10 * time.Second)); err != nil {
 		t.Fatal(err)
@@ -359,7 +357,7 @@ func TestSmallRequestsPassWhileProducersTakeAllMemory(t *testing.T) {
 		frame := requestFrame(0, 7, make([]byte, 1<<20))
 		go func(c net.Conn) { _, _ = c.Write(frame[:len(frame)-1000]) }(dial(t, s))
 	}
-	wait.Until(t, 10*time.Second, "the memory is taken", func() bool { return s.Stats().InputBytes >= 2<<20 })
+	runtest.Until(t, 10*time.Second, "the memory is taken", func() bool { return s.Stats().InputBytes >= 2<<20 })
 	c := dial(t, s)
 	c.send(requestFrame(12, 8, []byte("heartbeat")))
 	c.want(8, []byte("heartbeat"))
@@ -379,11 +377,11 @@ func TestFramesWhoseLengthArrivesFirstCannotTakeAllMemory(t *testing.T) {
 		c.send(frame[:4])
 		conns = append(conns, c)
 	}
-	wait.Until(t, 10*time.Second, "the lengths are read", func() bool { return s.Stats().BytesIn == 4*12 })
+	runtest.Until(t, 10*time.Second, "the lengths are read", func() bool { return s.Stats().BytesIn == 4*12 })
 	for _, c := range conns {
 		go func() { _, _ = c.Write(frame[4:]) }()
 	}
-	wait.Until(t, 10*time.Second, "some are sent away", func() bool { return s.Stats().Shed > 0 })
+	runtest.Until(t, 10*time.Second, "some are sent away", func() bool { return s.Stats().Shed > 0 })
 	if n := s.Stats().InputBytes; n > 2*most {
 		t.Errorf("%d bytes taken", n)
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"millrace/net/certs/certstest"
-	"millrace/net/wait"
+	"millrace/net/runtest"
 )
 
 const keyLogin = 36
@@ -39,7 +39,7 @@ func TestLargeFramesNeedALogin(t *testing.T) {
 	c.send(append(requestFrame(keyLogin, 1, nil), requestFrame(0, 2, make([]byte, 1<<20))...))
 	c.want(1, nil)
 	c.want(2, nil)
-	wait.Until(t, 10*time.Second, "no login is pending", func() bool { return s.Stats().LoginBytes == 0 })
+	runtest.Until(t, 10*time.Second, "no login is pending", func() bool { return s.Stats().LoginBytes == 0 })
 }
 
 func TestOnlyALoginEndsTheLoginDeadline(t *testing.T) {
@@ -70,7 +70,7 @@ func TestUnfinishedLoginsCannotTakeAllMemory(t *testing.T) {
 		// A frame's buffer grows with what has arrived, so only a nearly complete one is sure to take a fifth of the budget.
 		_, _ = dial(t, s).Write(requestFrame(keyLogin, 1, make([]byte, 500<<10))[:450<<10])
 	}
-	wait.Until(t, 10*time.Second, "the memory is within the budget", func() bool {
+	runtest.Until(t, 10*time.Second, "the memory is within the budget", func() bool {
 		st := s.Stats()
 		return st.LoginEvictions >= attackers-4 && st.InputBytes <= budget
 	})

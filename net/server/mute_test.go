@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/net/wait"
+	"millrace/net/runtest"
 )
 
 // muting answers each request with its body, after it has muted the connection for d.
@@ -27,7 +27,7 @@ func TestAMuteSpacesPipelinedRequestsEvenAfterTheClientHasClosed(t *testing.T) {
 	})}))
 	c.send(append(append(requestFrame(0, 1, nil), requestFrame(0, 2, nil)...), requestFrame(0, 3, nil)...))
 	_ = c.Close()
-	wait.Until(t, 10*time.Second, "all requests begin", func() bool { return len(began) == cap(began) })
+	runtest.Until(t, 10*time.Second, "all requests begin", func() bool { return len(began) == cap(began) })
 	for last := <-began; len(began) > 0; {
 		next := <-began
 		if next.Sub(last) < pause {

@@ -11,7 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"millrace/net/wait"
+	"millrace/net/runtest"
 )
 
 // counted is a Ref that knows how often it was released.
@@ -92,7 +92,7 @@ func TestRepliesGoOutInRequestOrder(t *testing.T) {
 				c.want(int32(i), bytes.Repeat([]byte{byte(i)}, pieces[i]))
 			}
 		}
-		wait.Until(t, 10*time.Second, "every reference is released", func() bool {
+		runtest.Until(t, 10*time.Second, "every reference is released", func() bool {
 			for i := range refs {
 				if !silent[i] && refs[i].n.Load() != 1 {
 					return false
@@ -119,7 +119,7 @@ func TestRepliesBeforeAFailureAreSent(t *testing.T) {
 	c.want(0, []byte("zero"))
 	c.want(1, []byte("one"))
 	c.wantClosed()
-	wait.Until(t, 10*time.Second, "the reply behind the failure is released", func() bool { return late.n.Load() == 1 })
+	runtest.Until(t, 10*time.Second, "the reply behind the failure is released", func() bool { return late.n.Load() == 1 })
 	if n := s.Stats().Failed; n != 1 {
 		t.Fatalf("%d failed connections", n)
 	}
@@ -169,7 +169,7 @@ func TestFramesInPiecesOfAnySize(t *testing.T) {
 			c.want(int32(i), body)
 		}
 	})
-	wait.Until(t, 10*time.Second, "no memory is charged", func() bool { st := s.Stats(); return st.InputBytes == 0 && st.InFlight == 0 })
+	runtest.Until(t, 10*time.Second, "no memory is charged", func() bool { st := s.Stats(); return st.InputBytes == 0 && st.InFlight == 0 })
 }
 
 // A producer that missed these replies would resend records that are already in the log.
@@ -186,12 +186,12 @@ func TestRepliesBeforeARefusedFrameAreSent(t *testing.T) {
 			c.send(requestFrame(0, 1, nil))
 			r := p.take(1)[0]
 			c.send(frame)
-			wait.Until(t, 10*time.Second, "it is refused", func() bool { st := s.Stats(); return st.TooLarge+st.Malformed == 1 })
+			runtest.Until(t, 10*time.Second, "it is refused", func() bool { st := s.Stats(); return st.TooLarge+st.Malformed == 1 })
 			c.send(requestFrame(0, 2, nil))
 			respond(r, []byte("one"))
 			c.want(1, []byte("one"))
 			c.wantClosed()
-			wait.Until(t, 10*time.Second, "all is over", func() bool { st := s.Stats(); return st.InputBytes == 0 && st.InFlight == 0 && st.Paused == 0 })
+			runtest.Until(t, 10*time.Second, "all is over", func() bool { st := s.Stats(); return st.InputBytes == 0 && st.InFlight == 0 && st.Paused == 0 })
 			if n := s.Stats().Requests; n != 1 {
 				t.Errorf("%d requests were begun", n)
 			}
@@ -211,11 +211,11 @@ func TestRepliesBeforeARefusedFrameSurviveItsUnreadBytes(t *testing.T) {
 		_, _ = c.Write(binary.BigEndian.AppendUint32(nil, 101<<20))
 		_, _ = c.Write(make([]byte, 64<<20))
 	}()
-	wait.Until(t, 10*time.Second, "it is refused", func() bool { return s.Stats().TooLarge == 1 })
+	runtest.Until(t, 10*time.Second, "it is refused", func() bool { return s.Stats().TooLarge == 1 })
 	body := make([]byte, 1<<20)
 	respond(rs[0], body)
 	respond(rs[1], body)
-	wait.Until(t, 10*time.Second, "they are on their way", func() bool { return s.Stats().BytesOut > 1<<20 })
+	runtest.Until(t, 10*time.Second, "they are on their way", func() bool { return s.Stats().BytesOut > 1<<20 })
 	c.want(1, body)
 	c.want(2, body)
 }

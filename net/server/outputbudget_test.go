@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"millrace/net/runtest"
-	"millrace/net/wait"
 )
 
 // queueHandler answers each request with size bytes that begin with its number, on one goroutine for each connection, in
@@ -83,7 +82,7 @@ func (c *client) ask(first, n int) {
 func settled(t *testing.T, s *Server) int64 {
 	t.Helper()
 	last, since := int64(-1), time.Now()
-	wait.Until(t, 10*time.Second, "answers are no longer made", func() bool {
+	runtest.Until(t, 10*time.Second, "answers are no longer made", func() bool {
 		if n := s.outBytes.Load(); n != last {
 			last, since = n, time.Now()
 		}
@@ -115,7 +114,7 @@ func readQueuedResponses(t *testing.T, n int) {
 	for i := range int32(n) {
 		c.want(i, numbered(i, size))
 	}
-	wait.Until(t, 10*time.Second, "all is over", func() bool { st := s.Stats(); return st.OutputBytes == 0 && st.InFlight == 0 && st.Paused == 0 })
+	runtest.Until(t, 10*time.Second, "all is over", func() bool { st := s.Stats(); return st.OutputBytes == 0 && st.InFlight == 0 && st.Paused == 0 })
 }
 
 func TestAnOutputBudgetWaiterRunsWhenTheConnectionCloses(t *testing.T) {
@@ -124,7 +123,7 @@ func TestAnOutputBudgetWaiterRunsWhenTheConnectionCloses(t *testing.T) {
 	c.ask(0, 200)
 	settled(t, s)
 	_ = c.Close()
-	wait.Until(t, 10*time.Second, "all is over", func() bool {
+	runtest.Until(t, 10*time.Second, "all is over", func() bool {
 		st := s.Stats()
 		return st.Connections == 0 && st.OutputBytes == 0 && st.InputBytes == 0 && st.InFlight == 0
 	})
@@ -142,7 +141,7 @@ func TestClientsThatDoNotReadMayNotTakeAllMemory(t *testing.T) {
 	good := dial(t, s)
 	peak := int64(0)
 	next := 0
-	wait.Until(t, 10*time.Second, "those that do not read are closed", func() bool {
+	runtest.Until(t, 10*time.Second, "those that do not read are closed", func() bool {
 		good.ask(next, 20)
 		for range 20 {
 			good.want(int32(next), numbered(int32(next), size))

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/net/wait"
+	"millrace/net/runtest"
 )
 
 // atOnce does something some times and checks that it does not wait for the tick, which comes to everything in the end.
@@ -68,9 +68,9 @@ func TestAClosedConnectionWakesMemoryWaiters(t *testing.T) {
 		c.send(requestFrame(0, 1, nil))
 		r := p.take1()
 		c.send(requestFrame(0, 2, make([]byte, budget*5/4))[:budget])
-		wait.Until(t, 10*time.Second, "the budget is used up", func() bool { return s.inputBytes.Load() >= budget })
+		runtest.Until(t, 10*time.Second, "the budget is used up", func() bool { return s.inputBytes.Load() >= budget })
 		hungry.send(requestFrame(0, 3, nil))
-		wait.Until(t, 10*time.Second, "somebody is held back", func() bool { return s.loops[0].numMemoryWaiters.Load() > 0 })
+		runtest.Until(t, 10*time.Second, "somebody is held back", func() bool { return s.loops[0].numMemoryWaiters.Load() > 0 })
 		r.Fail("enough")
 		respond(p.take1(), nil)
 		hungry.want(3, nil)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"millrace/net/runtest"
-	"millrace/net/wait"
 )
 
 // flood writes frames until stopped or done and counts them.
@@ -40,7 +39,7 @@ func TestAConnectionPastItsBudgetIsNotRead(t *testing.T) {
 			frame := requestFrame(0, 7, make([]byte, tc.body))
 			const n = 400
 			go flood(c, frame, n)
-			wait.Until(t, 10*time.Second, "the connection is paused", func() bool { return s.Stats().Paused == 1 })
+			runtest.Until(t, 10*time.Second, "the connection is paused", func() bool { return s.Stats().Paused == 1 })
 			// The loop turns and the client has more, but nothing comes in.
 			in := s.Stats().BytesIn
 			for _, l := range s.loops {
@@ -64,7 +63,7 @@ func TestAConnectionPastItsBudgetIsNotRead(t *testing.T) {
 				respond(p.take1(), nil)
 				c.want(7, nil)
 			}
-			wait.Until(t, 10*time.Second, "all is over", func() bool { st := s.Stats(); return st.Paused == 0 && st.InputBytes == 0 && st.InFlight == 0 })
+			runtest.Until(t, 10*time.Second, "all is over", func() bool { st := s.Stats(); return st.Paused == 0 && st.InputBytes == 0 && st.InFlight == 0 })
 		})
 	}
 }
@@ -87,14 +86,14 @@ func TestAClientThatDoesNotReadIsPaused(t *testing.T) {
 	c := dial(t, s)
 	const n = 200
 	go flood(c, requestFrame(0, 3, nil), n)
-	wait.Until(t, 10*time.Second, "the connection is paused", func() bool { return s.Stats().Paused == 1 })
+	runtest.Until(t, 10*time.Second, "the connection is paused", func() bool { return s.Stats().Paused == 1 })
 	if st := s.Stats(); st.InFlight > 8 {
 		t.Fatalf("%+v", st)
 	}
 	for range n {
 		c.want(3, make([]byte, 256<<10))
 	}
-	wait.Until(t, 10*time.Second, "all is over", func() bool { st := s.Stats(); return st.Paused == 0 && st.InFlight == 0 })
+	runtest.Until(t, 10*time.Second, "all is over", func() bool { st := s.Stats(); return st.Paused == 0 && st.InFlight == 0 })
 }
 
 func TestPartialFramesCannotTakeAllMemory(t *testing.T) {
@@ -104,7 +103,7 @@ func TestPartialFramesCannotTakeAllMemory(t *testing.T) {
 		c.send(requestFrame(0, 1, make([]byte, 8<<20))[:1000])
 		go func() { _, _ = c.Write(make([]byte, 2<<20)) }()
 	}
-	wait.Until(t, 10*time.Second, "connections are shed", func() bool { return s.Stats().Shed > 0 })
+	runtest.Until(t, 10*time.Second, "connections are shed", func() bool { return s.Stats().Shed > 0 })
 	if n := s.Stats().InputBytes; n > 2<<20 {
 		t.Fatalf("%d bytes charged", n)
 	}
@@ -136,7 +135,7 @@ func TestAReaderWithoutProgressIsClosed(t *testing.T) {
 	c.send(requestFrame(0, 1, nil))
 	var ref counted
 	p.take1().Reply(Part{Bytes: make([]byte, 64<<20), Ref: &ref})
-	wait.Until(t, 10*time.Second, "the slow reader is closed", func() bool { st := s.Stats(); return st.SlowReaders == 1 && st.Connections == 0 })
+	runtest.Until(t, 10*time.Second, "the slow reader is closed", func() bool { st := s.Stats(); return st.SlowReaders == 1 && st.Connections == 0 })
 	if ref.n.Load() != 1 {
 		t.Fatal("the reference was not released")
 	}
@@ -163,12 +162,12 @@ func TestAStalledReaderIsKeptUntilItsMemoryIsNeeded(t *testing.T) {
 	c := dial(t, s)
 	c.send(requestFrame(0, 1, nil))
 	respond(p.take1(), make([]byte, size))
-	wait.Until(t, 10*time.Second, "its time is over, and over again", func() bool { return memory.asked.Load() >= 3 })
+	runtest.Until(t, 10*time.Second, "its time is over, and over again", func() bool { return memory.asked.Load() >= 3 })
 	c.want(1, make([]byte, size))
 	memory.now.Store(true)
 	c.send(requestFrame(0, 2, nil))
 	respond(p.take1(), make([]byte, size))
-	wait.Until(t, 10*time.Second, "the slow reader is closed", func() bool { st := s.Stats(); return st.SlowReaders == 1 && st.Connections == 0 })
+	runtest.Until(t, 10*time.Second, "the slow reader is closed", func() bool { st := s.Stats(); return st.SlowReaders == 1 && st.Connections == 0 })
 }
 
 func TestAStalledReaderIsClosedLikeAnIdleConnection(t *testing.T) {
@@ -178,7 +177,7 @@ func TestAStalledReaderIsClosedLikeAnIdleConnection(t *testing.T) {
 	c := dial(t, s)
 	c.send(requestFrame(0, 1, nil))
 	respond(p.take1(), make([]byte, 64<<20))
-	wait.Until(t, 10*time.Second, "the slow reader is closed", func() bool { st := s.Stats(); return st.SlowReaders == 1 && st.Connections == 0 })
+	runtest.Until(t, 10*time.Second, "the slow reader is closed", func() bool { st := s.Stats(); return st.SlowReaders == 1 && st.Connections == 0 })
 }
 
 func TestASlowSenderIsClosedAndASteadyOneIsNot(t *testing.T) {

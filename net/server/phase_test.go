@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"millrace/net/latency"
-	"millrace/net/wait"
+	"millrace/net/runtest"
 	"millrace/net/wire"
 )
 
@@ -21,7 +21,7 @@ func TestTheTimeOfARequestIsDividedIntoItsPhases(t *testing.T) {
 	c := dial(t, s)
 	c.send(requestFrame(wire.KeyProduce, 1, nil))
 	c.want(1, nil)
-	wait.Until(t, 10*time.Second, "the request ends", func() bool { return s.Stats().InFlight == 0 })
+	runtest.Until(t, 10*time.Second, "the request ends", func() bool { return s.Stats().InFlight == 0 })
 	got := map[Phase]time.Duration{}
 	for key, d := range s.Phases() {
 		got[key.Phase] = d.Sum.Truncate(time.Hour)

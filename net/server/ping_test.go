@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/net/wait"
+	"millrace/net/runtest"
 )
 
 func TestOnlyABlockedLoopFailsToAnswerPings(t *testing.T) {
@@ -17,13 +17,13 @@ func TestOnlyABlockedLoopFailsToAnswerPings(t *testing.T) {
 	})})
 	allAnswer := func() bool { return !slices.Contains(s.Ping(), false) }
 	s.Ping()
-	wait.Until(t, 10*time.Second, "idle loops answer", allAnswer)
+	runtest.Until(t, 10*time.Second, "idle loops answer", allAnswer)
 
 	dial(t, s).send(requestFrame(0, 1, nil))
 	<-entered
 	s.Ping()
 	for range 3 {
-		wait.Until(t, 10*time.Second, "one loop answers", func() bool {
+		runtest.Until(t, 10*time.Second, "one loop answers", func() bool {
 			answered := s.Ping()
 			if answered[0] && answered[1] {
 				t.Error("the blocked loop has answered")
@@ -35,6 +35,6 @@ func TestOnlyABlockedLoopFailsToAnswerPings(t *testing.T) {
 		t.Error("no loop counts as stuck")
 	}
 	close(release)
-	wait.Until(t, 10*time.Second, "no loop counts as stuck", func() bool { return s.StuckLoops(time.Second) == 0 })
-	wait.Until(t, 10*time.Second, "both loops answer again", allAnswer)
+	runtest.Until(t, 10*time.Second, "no loop counts as stuck", func() bool { return s.StuckLoops(time.Second) == 0 })
+	runtest.Until(t, 10*time.Second, "both loops answer again", allAnswer)
 }

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/net/wait"
+	"millrace/net/runtest"
 )
 
 func TestEchoesFramesOfEachSize(t *testing.T) {
@@ -25,7 +25,7 @@ func TestEchoesFramesOfEachSize(t *testing.T) {
 		go c.send(requestFrame(0, int32(i), body))
 		c.want(int32(i), body)
 	}
-	wait.Until(t, 10*time.Second, "all is over", func() bool {
+	runtest.Until(t, 10*time.Second, "all is over", func() bool {
 		st := s.Stats()
 		return st.Requests == 11 && st.InFlight == 0 && st.InputBytes == 0 && st.Connections == 1
 	})
@@ -101,7 +101,7 @@ func TestOnCloseRunsOnceOnTheLoop(t *testing.T) {
 		t.Errorf("software %s %s", name, version)
 	}
 	_ = c.Close()
-	wait.Until(t, 10*time.Second, "callbacks run", func() bool { return kept.Load() == 2 && conn.Closed() })
+	runtest.Until(t, 10*time.Second, "callbacks run", func() bool { return kept.Load() == 2 && conn.Closed() })
 	late := make(chan struct{})
 	conn.OnClose(func() { close(late) })
 	<-late
@@ -133,14 +133,14 @@ func TestShutdownAnswersRequestsInFlight(t *testing.T) {
 	busy, idle := dial(t, s), dial(t, s)
 	busy.send(requestFrame(0, 1, nil))
 	r := p.take1()
-	wait.Until(t, 10*time.Second, "both are accepted", func() bool { return s.Stats().Connections == 2 })
+	runtest.Until(t, 10*time.Second, "both are accepted", func() bool { return s.Stats().Connections == 2 })
 	down := make(chan error, 1)
 	go func() { down <- s.Shutdown(context.Background()) }()
 	idle.wantClosed()
 	if _, err := net.Dial("tcp", s.Listeners()[0].Addr.String()); err == nil {
 		t.Error("still accepting")
 	}
-	wait.Until(t, 10*time.Second, "the loop of the busy connection drains too", func() bool {
+	runtest.Until(t, 10*time.Second, "the loop of the busy connection drains too", func() bool {
 		draining := make(chan bool)
 		r.Conn.Post(taskFunc(func() { draining <- r.Conn.loop.draining }))
 		return <-draining

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"millrace/net/runtest"
-	"millrace/net/wait"
 	"millrace/net/wire"
 )
 
@@ -38,7 +37,7 @@ var answerOthers = handlerFunc(func(r *Request) {
 func awaitQuiet(t *testing.T, s *Server) {
 	t.Helper()
 	last, since := int64(-1), time.Now()
-	wait.Until(t, 10*time.Second, "the server stops reading", func() bool {
+	runtest.Until(t, 10*time.Second, "the server stops reading", func() bool {
 		if n := s.Stats().BytesIn; n != last {
 			last, since = n, time.Now()
 		}
@@ -95,7 +94,7 @@ func TestRequestsBehindAWaitingOneLeaveMemoryForTheSameUser(t *testing.T) {
 			c.send(requestFrame(11, neverAnswered, nil))
 			go flood(c, requestFrame(0, neverAnswered, make([]byte, size)), 40)
 		}
-		wait.Until(t, 10*time.Second, "the connections are paused", func() bool { return s.Stats().Paused == 3 })
+		runtest.Until(t, 10*time.Second, "the connections are paused", func() bool { return s.Stats().Paused == 3 })
 		c := dial(t, s)
 		c.send(requestFrame(0, 1, nil))
 		c.want(1, nil)
@@ -146,7 +145,7 @@ func TestUnreadResponsesOfOneUserAreBounded(t *testing.T) {
 			for range conns {
 				dialTinyWindowFrom(t, s, 2).send(frames)
 			}
-			wait.Until(t, 10*time.Second, "the responses are within the budget", func() bool {
+			runtest.Until(t, 10*time.Second, "the responses are within the budget", func() bool {
 				st := s.Stats()
 				return st.Shed > 0 && st.OutputBytes+(st.InFlight-conns)*inlineFrame <= 4*budget
 			})
@@ -165,10 +164,10 @@ func TestTheContextEndsWhenAPausedClientCloses(t *testing.T) {
 	c := dial(t, s)
 	c.ask(0, 2)
 	r := p.take1()
-	wait.Until(t, 10*time.Second, "the connection is paused", func() bool { return s.Stats().Paused == 1 })
+	runtest.Until(t, 10*time.Second, "the connection is paused", func() bool { return s.Stats().Paused == 1 })
 	_ = c.Close()
-	wait.Until(t, 10*time.Second, "the context ends", func() bool { return r.Conn.Context().Err() != nil })
-	wait.Until(t, 10*time.Second, "the connection is closed", r.Conn.Closed)
+	runtest.Until(t, 10*time.Second, "the context ends", func() bool { return r.Conn.Context().Err() != nil })
+	runtest.Until(t, 10*time.Second, "the connection is closed", r.Conn.Closed)
 	r.ReplyNothing()
 }
 
@@ -177,11 +176,11 @@ func TestLoginsFromOneAddressDoNotEvictThoseFromAnother(t *testing.T) {
 	login := requestFrame(keyLogin, 1, make([]byte, 3000))
 	user := dialTinyWindowFrom(t, s, 2)
 	user.send(login[:100])
-	wait.Until(t, 10*time.Second, "the login has begun", func() bool { return s.Stats().LoginBytes > 0 })
+	runtest.Until(t, 10*time.Second, "the login has begun", func() bool { return s.Stats().LoginBytes > 0 })
 	for range 60 {
 		dialTinyWindowFrom(t, s, 3).send(login[:100])
 	}
-	wait.Until(t, 10*time.Second, "logins are evicted", func() bool { return s.Stats().LoginEvictions >= 30 })
+	runtest.Until(t, 10*time.Second, "logins are evicted", func() bool { return s.Stats().LoginEvictions >= 30 })
 	user.send(login[100:])
 	user.want(1, nil)
 }
@@ -195,10 +194,10 @@ func TestColdReadsServeUsersInTurn(t *testing.T) {
 	for range backlog {
 		dialTinyWindowFrom(t, s, 2).send(rangeRequest(1, 0, 100))
 	}
-	wait.Until(t, 10*time.Second, "the backlog is queued", func() bool { return s.Stats().ColdReads == backlog })
+	runtest.Until(t, 10*time.Second, "the backlog is queued", func() bool { return s.Stats().ColdReads == backlog })
 	other := dialTinyWindowFrom(t, s, 3)
 	other.send(rangeRequest(2, 0, 100))
-	wait.Until(t, 10*time.Second, "the other read is queued", func() bool { return s.Stats().ColdReads == backlog+1 })
+	runtest.Until(t, 10*time.Second, "the other read is queued", func() bool { return s.Stats().ColdReads == backlog+1 })
 	s.StuckLoops(time.Minute) // a read is counted before it is queued
 	for range 3 {
 		h.gate <- struct{}{}
@@ -225,14 +224,14 @@ func TestAShortageNamesItsUserAndSparesOtherNodes(t *testing.T) {
 		awaitQuiet(t, s)
 	}
 	fill(2)
-	wait.Until(t, 10*time.Second, "connections wait", func() bool { return s.Shortage().Waiting > 0 })
+	runtest.Until(t, 10*time.Second, "connections wait", func() bool { return s.Shortage().Waiting > 0 })
 	if x := s.Shortage(); x.Exhausted > 0 || x.User.Name != "127.0.0.2" || x.UserBytes < budget {
 		t.Errorf("one user at its share: %+v", x)
 	}
 	for host := range byte(3) {
 		fill(3 + host)
 	}
-	wait.Until(t, 10*time.Second, "the memory is exhausted", func() bool { return s.Shortage().Exhausted > 0 })
+	runtest.Until(t, 10*time.Second, "the memory is exhausted", func() bool { return s.Shortage().Exhausted > 0 })
 	node := dialTinyWindowFrom(t, s, 2)
 	node.send(requestFrame(handover, 1, make([]byte, 2000)))
 	node.want(1, nil)

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"millrace/net/runtest"
-	"millrace/net/wait"
 )
 
 // queuedOnPort returns the bytes in the kernel's queues of the sockets of a listener, including those that it has closed.
@@ -51,12 +50,12 @@ func askWithoutReading(t *testing.T, clients int64) {
 				addr = c.RemoteAddr().String()
 				sent := s.Stats().BytesOut
 				c.ask(0, responses)
-				wait.Until(t, 10*time.Second, "the responses have begun", func() bool { st := s.Stats(); return st.Requests == (i+1)*responses && st.BytesOut > sent })
+				runtest.Until(t, 10*time.Second, "the responses have begun", func() bool { st := s.Stats(); return st.Requests == (i+1)*responses && st.BytesOut > sent })
 				if halfClosed {
 					_ = c.Conn.(*net.TCPConn).CloseWrite() // the connection may have been reset
 				}
 			}
-			wait.Until(t, 10*time.Second, "the kernel's queues are within the limit", func() bool { return queuedOnPort(t, addr) <= limit*5/4 })
+			runtest.Until(t, 10*time.Second, "the kernel's queues are within the limit", func() bool { return queuedOnPort(t, addr) <= limit*5/4 })
 
 			reader := dial(t, s)
 			reader.ask(0, responses)
@@ -75,7 +74,7 @@ func TestSlowReadersAreNotClosedForSocketMemory(t *testing.T) {
 	for range clients {
 		c, sent := dial(t, s), s.Stats().BytesOut
 		c.ask(0, 1)
-		wait.Until(t, 10*time.Second, "the response has begun", func() bool { return s.Stats().BytesOut > sent })
+		runtest.Until(t, 10*time.Second, "the response has begun", func() bool { return s.Stats().BytesOut > sent })
 		all = append(all, c)
 	}
 	for _, c := range all {
@@ -99,5 +98,5 @@ func TestPausedClientsHoldLittleKernelMemory(t *testing.T) {
 			}
 		}()
 	}
-	wait.Until(t, 10*time.Second, "connections are closed", func() bool { return s.Stats().Shed > 0 && queuedOnPort(t, addr) <= limit*5/4 })
+	runtest.Until(t, 10*time.Second, "connections are closed", func() bool { return s.Stats().Shed > 0 && queuedOnPort(t, addr) <= limit*5/4 })
 }

@@ -16,7 +16,6 @@ import (
 	"millrace/net/certs/certstest"
 	"millrace/net/runtest"
 	"millrace/net/tlsconf"
-	"millrace/net/wait"
 )
 
 // overTLS reports whether startServer and dial use TLS in this test.
@@ -74,7 +73,7 @@ func TestADetachedConnectionKeepsWorkingOverTLS(t *testing.T) {
 	c := dial(t, s)
 	c.send(requestFrame(3, 1, nil))
 	c.want(1, nil)
-	wait.Until(t, 10*time.Second, "the server lets go of the connection", func() bool { return s.Stats().Connections == 0 })
+	runtest.Until(t, 10*time.Second, "the server lets go of the connection", func() bool { return s.Stats().Connections == 0 })
 	body := bytes.Repeat([]byte("x"), 40<<10)
 	c.send(frameOf(2, body))
 	c.want(2, body)
@@ -98,7 +97,7 @@ func stallOverTLS(t *testing.T, level, option, value int) (held, charged int) {
 	client := dial(t, s)
 	client.send(requestFrame(3, 1, nil))
 	c := <-conns
-	wait.Until(t, 10*time.Second, "the socket is full", func() bool {
+	runtest.Until(t, 10*time.Second, "the socket is full", func() bool {
 		full := make(chan bool)
 		c.Post(taskFunc(func() {
 			before := socketMemoryInfo(c.fd)

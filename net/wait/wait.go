@@ -7,20 +7,6 @@ import (
 	"time"
 )
 
-// Test is the part of testing.TB that Until needs.
-type Test interface {
-	Helper()
-	Fatalf(format string, args ...any)
-}
-
-// Until fails the test unless holds returns true within limit.
-func Until(t Test, limit time.Duration, what string, holds func() bool) {
-	t.Helper()
-	if !ForTrue(limit, time.Millisecond, holds) {
-		t.Fatalf("timed out waiting until %s", what)
-	}
-}
-
 // ForTrue calls holds, with pauses of interval, until it returns true or limit has passed. It returns the last result.
 func ForTrue(limit, interval time.Duration, holds func() bool) bool {
 	for deadline := time.Now().Add(limit); !holds(); time.Sleep(interval) {

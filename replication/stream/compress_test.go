@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"millrace/net/runtest"
-	"millrace/net/wait"
 	"millrace/segment/batch"
 )
 
@@ -65,7 +64,7 @@ func TestAutoDoublesThePayloadOfALimitedLink(t *testing.T) {
 	p.useProxy(bytesPerSecond)
 	saturate(p, func([]byte) {})
 	since, before := time.Now(), p.follower.Stats()
-	wait.Until(t, time.Minute, "the payload is twice the link's rate for a second", func() bool {
+	runtest.Until(t, time.Minute, "the payload is twice the link's rate for a second", func() bool {
 		elapsed, now := time.Since(since), p.follower.Stats()
 		if elapsed < time.Second {
 			return false
@@ -85,7 +84,7 @@ func TestAutoStaysOffOnLoopback(t *testing.T) {
 			var frames atomic.Int64
 			inUse := saturate(p, func([]byte) { frames.Add(1); time.Sleep(pause) })
 			end := time.Now().Add(3 * stepUpPeriods * defaultLimits.tick)
-			wait.Until(t, time.Minute, "several periods have passed", func() bool {
+			runtest.Until(t, time.Minute, "several periods have passed", func() bool {
 				if c := inUse(); c != codecNone {
 					t.Fatalf("%v after %d frames", c, frames.Load())
 				}

@@ -19,7 +19,7 @@ import (
 	"millrace/net/certs/certstest"
 	"millrace/net/handoff"
 	"millrace/net/peer"
-	"millrace/net/wait"
+	"millrace/net/runtest"
 	"millrace/replication/election"
 	"millrace/replication/isr"
 	"millrace/segment"
@@ -118,7 +118,7 @@ func newPair(t testing.TB, compression string) *pair {
 			t.Errorf("%d connections are open after Close", n)
 		}
 		for _, r := range p.leader.replicas.Range {
-			wait.Until(t, time.Minute, "all ranges are released", func() bool { return r.(*testLeader).held.Load() == 0 })
+			runtest.Until(t, time.Minute, "all ranges are released", func() bool { return r.(*testLeader).held.Load() == 0 })
 		}
 	})
 	return p
@@ -147,7 +147,7 @@ func (p *pair) add(index int) (*testLeader, *testFollower) {
 // awaitCopy waits until the follower has the leader's log and has reported that.
 func (p *pair) awaitCopy(l *testLeader, f *testFollower) {
 	p.t.Helper()
-	wait.Until(p.t, time.Minute, "the follower has the whole log", func() bool {
+	runtest.Until(p.t, time.Minute, "the follower has the whole log", func() bool {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		return l.sender != nil && l.progress == l.offsets.LogEndOffset

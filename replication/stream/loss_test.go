@@ -12,7 +12,6 @@ import (
 
 	"millrace/net/peer"
 	"millrace/net/runtest"
-	"millrace/net/wait"
 	"millrace/replication/isr"
 )
 
@@ -27,7 +26,7 @@ func TestCopyContinuesAfterCutConnections(t *testing.T) {
 			l.append(noise(50_000))
 		}
 		x.cut()
-		wait.Until(t, time.Minute, "both sides report the loss", func() bool { return p.leader.losses.Load() > round && p.follower.losses.Load() > round })
+		runtest.Until(t, time.Minute, "both sides report the loss", func() bool { return p.leader.losses.Load() > round && p.follower.losses.Load() > round })
 	}
 	p.awaitCopy(l, f)
 }
@@ -51,7 +50,7 @@ func TestSilenceInOneDirectionIsLostOnBothSides(t *testing.T) {
 			}
 			drop.Store(true)
 			l.append(noise(100))
-			wait.Until(t, time.Minute, "both sides report the loss", func() bool { return p.leader.losses.Load() > 0 && p.follower.losses.Load() > 0 })
+			runtest.Until(t, time.Minute, "both sides report the loss", func() bool { return p.leader.losses.Load() > 0 && p.follower.losses.Load() > 0 })
 			drop.Store(false)
 			x.cut()
 			f.subscribe()
@@ -93,7 +92,7 @@ func TestDialingStopsWithoutSubscriptions(t *testing.T) {
 		t.Fatal("a progress report started dialing")
 	}
 	f.subscribe()
-	wait.Until(t, time.Minute, "dialing stops", func() bool { return !running() })
+	runtest.Until(t, time.Minute, "dialing stops", func() bool { return !running() })
 	if n := p.follower.dials.Load(); n < 2 || n > 20 {
 		t.Fatalf("%d dials", n)
 	}
@@ -139,9 +138,9 @@ func TestNewStreamReplacesTheOldOne(t *testing.T) {
 	}
 	old := p.rawStream(1)
 	writeRecord(old[0], subscribeRecord(1))
-	wait.Until(t, time.Minute, "the first subscription is accepted", subscribed(1))
+	runtest.Until(t, time.Minute, "the first subscription is accepted", subscribed(1))
 	writeRecord(p.rawStream(2)[0], subscribeRecord(2))
-	wait.Until(t, time.Minute, "the second subscription is accepted", subscribed(2))
+	runtest.Until(t, time.Minute, "the second subscription is accepted", subscribed(2))
 	if n := p.leader.losses.Load(); n != 1 {
 		t.Fatalf("%d losses were reported before the new stream's message", n)
 	}
@@ -157,7 +156,7 @@ func TestFollowerThatDoesNotReadCannotHoldMemory(t *testing.T) {
 	l.append(make([]byte, 64<<20))
 	conns := p.rawStream(1)
 	writeRecord(conns[0], subscribeRecord(1))
-	wait.Until(t, time.Minute, "the leader gives up", func() bool {
+	runtest.Until(t, time.Minute, "the leader gives up", func() bool {
 		writeRecord(conns[0], record{typ: keepAliveRecord})
 		writeRecord(conns[1], record{typ: keepAliveRecord})
 		return p.leader.losses.Load() == 1 && l.held.Load() == 0
@@ -213,7 +212,7 @@ func TestFollowerEndsAHostileStream(t *testing.T) {
 			_, f := p.add(0)
 			f.onAppend = func([]byte) { <-t.Context().Done() }
 			f.subscribe()
-			wait.Until(t, time.Minute, "the follower ends the stream", func() bool { return p.follower.losses.Load() > 0 })
+			runtest.Until(t, time.Minute, "the follower ends the stream", func() bool { return p.follower.losses.Load() > 0 })
 		})
 	}
 }

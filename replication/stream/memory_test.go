@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/net/wait"
+	"millrace/net/runtest"
 )
 
 func TestWindowsOfAllLeadersFitTheMemory(t *testing.T) {
@@ -39,13 +39,13 @@ func TestAFollowerWaitsForMemoryAndReturnsAllOfIt(t *testing.T) {
 		}
 		cold.moveToFile(t)
 		coldFollower.subscribe()
-		wait.Until(t, time.Minute, "a frame waits for the disk", func() bool { taken, _ := received.Usage(); return taken > 0 })
+		runtest.Until(t, time.Minute, "a frame waits for the disk", func() bool { taken, _ := received.Usage(); return taken > 0 })
 		tail.append(logLines(bound * 3 / 4))
-		wait.Until(t, time.Minute, "the next frame waits for memory", func() bool { _, waiting := received.Usage(); return waiting > 0 })
+		runtest.Until(t, time.Minute, "the next frame waits for memory", func() bool { _, waiting := received.Usage(); return waiting > 0 })
 		close(disk)
 		p.awaitCopy(tail, tailFollower)
 		p.awaitCopy(cold, coldFollower)
-		wait.Until(t, time.Minute, "all memory is returned", func() bool {
+		runtest.Until(t, time.Minute, "all memory is returned", func() bool {
 			onFollower, _ := received.Usage()
 			onLeader, _ := p.leader.memory.compressed.Usage()
 			return onFollower+onLeader == 0

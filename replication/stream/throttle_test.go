@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/net/wait"
+	"millrace/net/runtest"
 	"millrace/replication/isr"
 )
 
@@ -68,7 +68,7 @@ func TestAppendsDoNotCountAgainstAThrottleOfTheBacklog(t *testing.T) {
 	p := newPair(t, "none")
 	l, f := p.addBehind(0, &Throttle{LeaderRate: 1, FollowerRate: 1, BacklogOnly: true})
 	for end := int64(1); end < 6; end++ {
-		wait.Until(t, time.Minute, "one more frame arrives", func() bool { return f.lastMessage().EndOffset == end })
+		runtest.Until(t, time.Minute, "one more frame arrives", func() bool { return f.lastMessage().EndOffset == end })
 		l.append(noise(frameBytes))
 	}
 }

@@ -13,7 +13,6 @@ import (
 
 	"millrace/net/handoff"
 	"millrace/net/runtest"
-	"millrace/net/wait"
 	"millrace/replication/isr"
 	"millrace/segment"
 )
@@ -57,13 +56,13 @@ func TestOffsetsTravelWithoutBatches(t *testing.T) {
 	p := newPair(t, "none")
 	l, f := p.add(0)
 	f.subscribe()
-	wait.Until(t, time.Minute, "the empty first frame arrives", func() bool { return f.lastMessage().Kind == isr.Frame })
+	runtest.Until(t, time.Minute, "the empty first frame arrives", func() bool { return f.lastMessage().Kind == isr.Frame })
 	l.append(noise(100))
 	p.awaitCopy(l, f)
 	l.update(func(o *Offsets) { o.HighWatermark = 1 })
-	wait.Until(t, time.Minute, "the high watermark arrives", func() bool { return f.lastMessage().HighWatermark == 1 })
+	runtest.Until(t, time.Minute, "the high watermark arrives", func() bool { return f.lastMessage().HighWatermark == 1 })
 	l.update(func(o *Offsets) { o.LogStartOffset = 1 })
-	wait.Until(t, time.Minute, "the log start offset arrives", func() bool { return f.lastMessage().LogStartOffset == 1 })
+	runtest.Until(t, time.Minute, "the log start offset arrives", func() bool { return f.lastMessage().LogStartOffset == 1 })
 }
 
 func TestOffsetsThatClientsWaitForAreSentAtOnce(t *testing.T) {
@@ -76,12 +75,12 @@ func TestOffsetsThatClientsWaitForAreSentAtOnce(t *testing.T) {
 	}
 	p.awaitCopy(l, f)
 	l.update(func(o *Offsets) { o.HighWatermark, o.LogStartOffset = 1, 1 })
-	wait.Until(t, time.Minute, "the log start offset arrives", func() bool { return f.lastMessage().LogStartOffset == 1 })
+	runtest.Until(t, time.Minute, "the log start offset arrives", func() bool { return f.lastMessage().LogStartOffset == 1 })
 	l.update(func(o *Offsets) { o.HighWatermark = 2 })
 	l.update(func(o *Offsets) { o.FollowerReads = true })
-	wait.Until(t, time.Minute, "the delayed high watermark arrives", func() bool { return f.lastMessage().HighWatermark == 2 })
+	runtest.Until(t, time.Minute, "the delayed high watermark arrives", func() bool { return f.lastMessage().HighWatermark == 2 })
 	l.update(func(o *Offsets) { o.HighWatermark = 3 })
-	wait.Until(t, time.Minute, "the next high watermark arrives", func() bool { return f.lastMessage().HighWatermark == 3 })
+	runtest.Until(t, time.Minute, "the next high watermark arrives", func() bool { return f.lastMessage().HighWatermark == 3 })
 }
 
 func TestARequestTakesOneFrameForEachBatchAndOneWriteEachWay(t *testing.T) {
@@ -131,8 +130,8 @@ func TestRefusalsReachTheFollower(t *testing.T) {
 	l.append(noise(100))
 	l.update(func(o *Offsets) { o.LogStartOffset = 1 })
 	behind.subscribe()
-	wait.Until(t, time.Minute, "Diverged arrives", func() bool { return ahead.lastMessage().Kind == isr.Diverged })
-	wait.Until(t, time.Minute, "OutOfRange arrives", func() bool { return behind.lastMessage().Kind == isr.OutOfRange })
+	runtest.Until(t, time.Minute, "Diverged arrives", func() bool { return ahead.lastMessage().Kind == isr.Diverged })
+	runtest.Until(t, time.Minute, "OutOfRange arrives", func() bool { return behind.lastMessage().Kind == isr.OutOfRange })
 }
 
 func TestMessagesForUnknownPartitionsAreDropped(t *testing.T) {
@@ -160,7 +159,7 @@ func TestHungLogDirUsesOnlyItsOwnCredit(t *testing.T) {
 	for range 64 {
 		hung.append(noise(64 << 10))
 	}
-	wait.Until(t, time.Minute, "the window is used up", func() bool { return p.leader.Stats().PayloadBytesSent > window-64*frameOverhead })
+	runtest.Until(t, time.Minute, "the window is used up", func() bool { return p.leader.Stats().PayloadBytesSent > window-64*frameOverhead })
 
 	l, f := p.add(1)
 	f.subscribe()
@@ -178,7 +177,7 @@ func TestHungLogDirUsesOnlyItsOwnCredit(t *testing.T) {
 // awaitKeepAlives waits until the leader of an idle stream has sent n keep-alives, which takes about n ticks.
 func awaitKeepAlives(p *pair, n int64) {
 	before := p.leader.Stats().WireBytesSent
-	wait.Until(p.t, time.Minute, "keep-alives are sent", func() bool { return p.leader.Stats().WireBytesSent >= before+2*n })
+	runtest.Until(p.t, time.Minute, "keep-alives are sent", func() bool { return p.leader.Stats().WireBytesSent >= before+2*n })
 }
 
 func TestHungReadDelaysNoOtherPartition(t *testing.T) {

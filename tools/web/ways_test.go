@@ -23,7 +23,7 @@ import (
 	"millrace/broker/feature/schema/schemaconfig"
 	"millrace/net/peer"
 	"millrace/net/sasl"
-	"millrace/net/wire/rawconn"
+	"millrace/net/wire/wiretest/rawconn"
 )
 
 // way is one way to present one kind of credential at one port.

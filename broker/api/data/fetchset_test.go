@@ -21,7 +21,7 @@ import (
 	"millrace/net/runtest"
 	"millrace/net/server"
 	"millrace/net/wire"
-	"millrace/net/wire/rawconn"
+	"millrace/net/wire/wiretest/rawconn"
 	"millrace/segment"
 	"millrace/segment/batch"
 )

@@ -15,7 +15,7 @@ import (
 	"millrace/broker/base/config"
 	"millrace/broker/meta"
 	"millrace/net/peer"
-	"millrace/net/wait"
+	"millrace/net/runtest"
 	"millrace/replication"
 	"millrace/replication/election"
 	"millrace/replication/isr"
@@ -130,7 +130,7 @@ func (c *testCluster) elect(leader int32, members ...int32) {
 
 func (c *testCluster) await(what string, done func() bool) {
 	c.t.Helper()
-	wait.Until(c.t, time.Minute, what, done)
+	runtest.Until(c.t, time.Minute, what, done)
 }
 
 func (b *testBroker) Image() *meta.Image { return b.image.Load() }

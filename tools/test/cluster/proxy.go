@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"millrace/net/peer/proxy"
+	"millrace/net/peer/peertest"
 	"millrace/tools/test/rig"
 )
 
@@ -64,7 +64,7 @@ func (p *proxyNetwork) listen(node int32, public, target string) error {
 		}
 		return p.awaitOpen(dialed, dialed)
 	}
-	ln, err := proxy.Proxy{Target: target, Admit: admit}.Listen(public)
+	ln, err := peertest.Proxy{Target: target, Admit: admit}.Listen(public)
 	if err == nil {
 		p.listeners[node] = append(p.listeners[node], ln)
 	}

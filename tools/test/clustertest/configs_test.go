@@ -23,7 +23,6 @@ import (
 	"millrace/broker/meta"
 	"millrace/net/runtest"
 	"millrace/net/server"
-	"millrace/net/wait"
 	"millrace/segment/compact"
 )
 
@@ -135,7 +134,7 @@ func wantConfigsAsDescribed(t *testing.T, b *broker.Broker, c *brokertest.Conn) 
 		{meta.ConsumerOffsets, "offsets.topic."}, {meta.TransactionState, "transaction.state.log."},
 		{meta.ShareGroupState, "share.coordinator.state.topic."},
 	} {
-		wait.Until(t, 30*time.Second, x.topic+" exists", func() bool {
+		runtest.Until(t, 30*time.Second, x.topic+" exists", func() bool {
 			keys := []string{"g:AAAAAAAAAAAAAAAAAAAABw:0"}
 			c.Do(&kmsg.FindCoordinatorRequest{Version: 6, CoordinatorType: int8(kind), CoordinatorKeys: keys})
 			return image().Topic(x.topic) != nil

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/brokertest"
-	"millrace/net/wait"
+	"millrace/net/runtest"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/queues"
 	"millrace/tools/web"
@@ -104,7 +104,7 @@ func (q workQueue) configure(pairs ...string) {
 }
 
 func (q workQueue) awaitMetric(line string) {
-	wait.Until(q.t, time.Minute, line, func() bool {
+	runtest.Until(q.t, time.Minute, line, func() bool {
 		resp, err := http.Get(strings.TrimSuffix(q.base, "/v1") + "/metrics")
 		if err != nil {
 			return false
@@ -248,7 +248,7 @@ func TestWorkersFollowTheGroupWhenItIsDeleted(t *testing.T) {
 		t.Fatal(err, deleted.Err)
 	}
 	q.send("a")
-	wait.Until(t, time.Minute, "the job is accepted", func() bool {
+	runtest.Until(t, time.Minute, "the job is accepted", func() bool {
 		r := q.acknowledge("accept", q.receive("wait=60", "a#1")...)
 		if r.status != 200 {
 			r.want(t, 409, "LOCK_ENDED") // the deleted group's leader has delivered it

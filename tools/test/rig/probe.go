@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/net/wire/rawconn"
+	"millrace/net/wire/wiretest/rawconn"
 )
 
 // probeEvery is how often a starting broker is polled. A regular client's backoff would add tenths of a second to the

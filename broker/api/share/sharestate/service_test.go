@@ -15,8 +15,8 @@ import (
 	"millrace/broker/api/coordinator"
 	"millrace/broker/base/config"
 	"millrace/net/fair"
+	"millrace/net/runtest"
 	"millrace/net/server"
-	"millrace/net/wait"
 	"millrace/segment/batch"
 )
 
@@ -170,7 +170,7 @@ func (w *world) summary() (state State) {
 
 func (w *world) await(what string, done func() bool) {
 	w.t.Helper()
-	wait.Until(w.t, 30*time.Second, what, done)
+	runtest.Until(w.t, 30*time.Second, what, done)
 }
 
 func TestStateSurvivesAFailover(t *testing.T) {
