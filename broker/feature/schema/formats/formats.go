@@ -29,7 +29,13 @@ func Resolve(d schema.Definition, lookup Lookup) ([]schema.Import, error) {
 }
 
 // Parse parses a schema, given the result of Resolve. The error is a *schema.SyntaxError.
-func Parse(d schema.Definition, imports []schema.Import) (schema.Schema, error) {
+func Parse(d schema.Definition, imports []schema.Import) (s schema.Schema, err error) {
+	// A stored schema is parsed again after a restart, so a parser's panic must not end the node.
+	defer func() {
+		if r := recover(); r != nil {
+			s, err = nil, invalid("the schema cannot be compiled: %v", r)
+		}
+	}()
 	parse := parsers[d.Language()]
 	switch {
 	case parse == nil:

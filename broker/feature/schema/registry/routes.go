@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -260,12 +261,19 @@ func respond(answer any, err error) schemas.Response {
 
 var errBusy = refuse(schemas.Timeout, "the registry is busy")
 
-// inSlot calls f when it is the user's turn to use a processor for a while.
-func inSlot[T any](r *request, f func() (T, error)) (none T, _ error) {
+// inSlot calls f when it is the user's turn to use a processor for a while. f computes on schemas that users wrote, and does
+// not change the catalog. So a panic in it fails only the request, on the Kafka port as on the HTTP port.
+func inSlot[T any](r *request, f func() (T, error)) (none T, err error) {
 	u := r.from.user()
 	if r.work.Acquire(r.ctx, u, 1) != nil {
 		return none, errBusy
 	}
 	defer r.work.Release(u, 1)
+	defer func() {
+		if p := recover(); p != nil {
+			r.opts.Logger.Error("schema request panicked", "subject", r.subject, "panic", p, "stack", string(debug.Stack()))
+			err = errors.New("internal error; see the broker's log")
+		}
+	}()
 	return f()
 }
