@@ -4,16 +4,17 @@ import (
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/ed25519"
-	"crypto/elliptic"
 	"crypto/rsa"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"math/big"
 	"slices"
 	"strings"
 
+	"github.com/go-jose/go-jose/v4"
 	"github.com/golang-jwt/jwt/v5"
 )
 
@@ -49,55 +50,50 @@ func parseJWK(text json.RawMessage) (p publicKey, err error) {
 		err = errNotForSignatures
 	case k.Use != "" && k.Use != "sig":
 		err = fmt.Errorf("the use %q is unknown", k.Use)
-	case k.Type == "RSA":
-		p.key, err = k.rsaKey()
-	case k.Type == "EC":
-		p.key, err = k.ecKey()
-	case k.Type == "OKP" && k.Curve == "Ed25519" && len(decodeMember(k.X)) == ed25519.PublicKeySize:
-		p.key = ed25519.PublicKey(decodeMember(k.X))
 	default:
-		err = fmt.Errorf("the key of type %q is not a valid RSA, EC or Ed25519 key", k.Type)
+		p.key, err = k.publicKey()
 	}
 	return p, err
 }
 
 var toURLAlphabet = strings.NewReplacer("+", "-", "/", "_", "=", "", " ", "")
 
-// decodeMember decodes Base64 in either alphabet, with or without padding. It returns nil for anything else.
-func decodeMember(text string) []byte {
-	b, err := base64.RawURLEncoding.DecodeString(toURLAlphabet.Replace(text))
+// coordinateBytes is the size that a coordinate must have on each curve.
+var coordinateBytes = map[string]int{"P-256": 32, "P-384": 48, "P-521": 66}
+
+// normalize returns a number in the strict form that go-jose requires, or "". It accepts Base64 in either alphabet, with or without
+// padding. It accepts leading zeros, which Java's BigInteger writes, and also their absence.
+func (k jwk) normalize(number string) string {
+	b, err := base64.RawURLEncoding.DecodeString(toURLAlphabet.Replace(number))
 	if err != nil {
-		return nil
+		return ""
 	}
-	return b
+	if n, size := new(big.Int).SetBytes(b), coordinateBytes[k.Curve]; k.Type == "EC" && n.BitLen() <= 8*size {
+		b = n.FillBytes(make([]byte, size))
+	}
+	return base64.RawURLEncoding.EncodeToString(b)
 }
 
-// decodeNumber accepts leading zeros, which Java's BigInteger writes, and also their absence.
-func decodeNumber(text string) *big.Int { return new(big.Int).SetBytes(decodeMember(text)) }
+const minRSABits, maxRSABits = 2048, 16384 // RFC 7518, section 3.3, sets the minimum
 
-func (k jwk) rsaKey() (*rsa.PublicKey, error) {
-	const minBits, maxBits = 2048, 16384 // RFC 7518, section 3.3, sets the minimum
-	n, e := decodeNumber(k.N), decodeNumber(k.E)
-	switch {
-	case n.BitLen() < minBits || n.BitLen() > maxBits:
-		return nil, fmt.Errorf("the modulus n has %d bits, not %d to %d", n.BitLen(), minBits, maxBits)
-	case e.BitLen() < 2 || e.BitLen() > 31:
-		return nil, errors.New("the exponent e is missing or out of range")
-	}
-	return &rsa.PublicKey{N: n, E: int(e.Int64())}, nil
-}
+func init() { jose.MaxRSAModulusBits = maxRSABits } // the default is 4096
 
-func (k jwk) ecKey() (*ecdsa.PublicKey, error) {
-	curve := map[string]elliptic.Curve{"P-256": elliptic.P256(), "P-384": elliptic.P384(), "P-521": elliptic.P521()}[k.Curve]
-	if curve == nil {
-		return nil, fmt.Errorf("the curve %q is not supported", k.Curve)
+// publicKey gives go-jose only the public numbers, so the result is never a private or a shared key.
+func (k jwk) publicKey() (crypto.PublicKey, error) {
+	text, _ := json.Marshal(map[string]string{ // cannot fail for strings
+		"kty": k.Type, "crv": k.Curve, "n": k.normalize(k.N), "e": k.normalize(k.E), "x": k.normalize(k.X), "y": k.normalize(k.Y),
+	})
+	var parsed jose.JSONWebKey
+	if err := parsed.UnmarshalJSON(text); err != nil {
+		return nil, fmt.Errorf("the key of type %q is not a valid RSA, EC or Ed25519 key: %w", strings.TrimSpace(k.Type+" "+k.Curve), err)
 	}
-	x, y, size := decodeNumber(k.X), decodeNumber(k.Y), (curve.Params().BitSize+7)/8
-	if max(x.BitLen(), y.BitLen()) > 8*size {
-		return nil, errors.New("a coordinate is too large for the curve")
+	switch key, isRSA := parsed.Key.(*rsa.PublicKey); {
+	case isRSA && key.N.BitLen() < minRSABits:
+		return nil, fmt.Errorf("the modulus n has %d bits, not %d to %d", key.N.BitLen(), minRSABits, maxRSABits)
+	case isRSA && key.E > math.MaxInt32:
+		return nil, errors.New("the exponent e is out of range")
 	}
-	const uncompressed = 4
-	return ecdsa.ParseUncompressedPublicKey(curve, slices.Concat([]byte{uncompressed}, x.FillBytes(make([]byte, size)), y.FillBytes(make([]byte, size))))
+	return parsed.Key, nil
 }
 
 // suits reports whether the key has the type that a signature algorithm needs.

@@ -125,3 +125,19 @@ func FuzzJWK(f *testing.F) {
 	f.Add([]byte(`{"kty":"RSA","n":"AQAB","e":"AQAB","key_ops":["verify"]}`))
 	f.Fuzz(func(_ *testing.T, text []byte) { _, _ = parseJWK(text) })
 }
+
+func TestOnlyPublicKeysOfASafeSizeAreUsed(t *testing.T) {
+	modulus := func(bits int) string {
+		return fmt.Sprintf(`"kty":"RSA","e":"AQAB","n":%q`, base64.RawURLEncoding.EncodeToString(bytes.Repeat([]byte{0xff}, bits/8)))
+	}
+	for members, want := range map[string]bool{
+		modulus(2040): false, modulus(2048): true, modulus(16384): true, modulus(16392): false,
+		`"kty":"OKP","crv":"Ed25519","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"`: true,
+
+		`"kty":"oct","k":"AQAB"`: false, `"kty":"RSA"`: false, `"kty":"EC","crv":"P-256"`: false, `"kty":"OKP","crv":"Ed25519"`: false,
+	} {
+		if _, err := parseJWK([]byte("{" + members + "}")); (err == nil) != want {
+			t.Errorf("%.40s (%d bytes): got %v", members, len(members), err)
+		}
+	}
+}
