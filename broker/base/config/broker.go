@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"net/netip"
 	"path/filepath"
 	"slices"
@@ -212,13 +213,7 @@ func (b *Broker) conflicts() error {
 	if b.GroupCoordinator.MinSessionTimeoutMs > b.GroupCoordinator.MaxSessionTimeoutMs {
 		return b.Invalid("group.min.session.timeout.ms", "must not be more than group.max.session.timeout.ms")
 	}
-	if err := b.checkConnectionLimits(); err != nil {
-		return err
-	}
-	if err := b.checkRetention(); err != nil {
-		return err
-	}
-	if err := b.checkHTTPProxy(); err != nil {
+	if err := cmp.Or(b.checkConnectionLimits(), b.checkRetention(), b.checkHTTPProxy()); err != nil {
 		return err
 	}
 	for _, e := range b.Table().extensions {

@@ -41,9 +41,8 @@ type Cluster struct {
 
 // MayReplaceAMember reports whether other machines may know this node's address, or whether it is its own bootstrap server.
 func (b *Broker) MayReplaceAMember() bool {
-	return b.Cluster.listsItself || slices.ContainsFunc(b.Listeners, func(l Listener) bool {
-		return l.Name == b.Cluster.InterBrokerListener && !isLoopback(l.AdvertisedHost)
-	})
+	l := b.listener(b.Cluster.InterBrokerListener)
+	return b.Cluster.listsItself || l != nil && !isLoopback(l.AdvertisedHost)
 }
 
 // Voter is one entry of controller.quorum.voters. It is sent to other nodes in a founding.Statement.
@@ -211,17 +210,14 @@ func (b *Broker) voters() ([]Voter, error) {
 // security.inter.broker.protocol, as in Kafka, or else the first listener.
 func (b *Broker) interBrokerListener() (string, error) {
 	const protocolKey = "security.inter.broker.protocol"
-	has := func(name string) bool {
-		return slices.ContainsFunc(b.Listeners, func(l Listener) bool { return l.Name == name })
-	}
 	name, protocol := strings.ToUpper(b.str("inter.broker.listener.name")), strings.ToUpper(b.str(protocolKey))
 	switch {
 	case !b.Cluster.IsBroker:
 		return "", nil
-	case has(name):
+	case b.listener(name) != nil:
 	case name != "" && (len(b.list("controller.quorum.voters")) > 0 || len(b.Cluster.Join) > 0 && len(b.list("controller.listener.names")) > 0):
 		return "", b.Invalid("inter.broker.listener.name", "must name one of listeners that is not a controller listener")
-	case has(protocol):
+	case b.listener(protocol) != nil:
 		name = protocol
 	default:
 		name = b.Listeners[0].Name

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -11,10 +12,8 @@ import (
 func (b *Broker) WithDynamic(perBroker, clusterDefault map[string]string) (*Broker, error) {
 	n := &Broker{table: b.table, static: b.static, membership: b.membership, ceilings: b.ceilings}
 	n.perBroker, n.clusterDefault = b.Table().known(perBroker), b.Table().known(clusterDefault)
-	for _, layer := range []map[string]string{n.perBroker, n.clusterDefault} {
-		if err := b.Table().check(layer); err != nil {
-			return nil, err
-		}
+	if err := cmp.Or(b.Table().check(n.perBroker), b.Table().check(n.clusterDefault)); err != nil {
+		return nil, err
 	}
 	if _, err := n.fill(); err != nil {
 		return nil, err

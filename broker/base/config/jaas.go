@@ -26,21 +26,10 @@ var (
 // ParseJAAS returns the options of "MODULE FLAG KEY=VALUE ... ;". An empty text has none. An error contains no part of
 // text.
 func ParseJAAS(text string) (map[string]string, error) {
-	var tokens []string
-	for text != "" {
-		m := jaasToken.FindStringSubmatch(text)
-		if m == nil {
-			return nil, errors.New("a quote is not closed, or a value with a slash is not quoted")
-		}
-		if err := checkJAASToken(m[1]); err != nil {
-			return nil, err
-		}
-		text = text[len(m[0]):]
-		if m[1] != "" {
-			tokens = append(tokens, m[1])
-		}
-	}
+	tokens, _, err := splitJAAS(text, jaasToken)
 	switch {
+	case err != nil:
+		return nil, err
 	case len(tokens) == 0:
 		return nil, nil
 	case !slices.Contains(loginModules, tokens[0]):
@@ -50,8 +39,30 @@ func ParseJAAS(text string) (map[string]string, error) {
 	case !slices.Contains(controlFlags, strings.ToLower(tokens[1])):
 		return nil, errors.New("the login module must be followed by a flag such as required")
 	}
+	return parseJAASOptions(tokens[2 : len(tokens)-1])
+}
+
+// splitJAAS returns the tokens that a pattern captures in text, or an error and its position.
+func splitJAAS(text string, token *regexp.Regexp) (tokens []string, at int, err error) {
+	for at < len(text) {
+		m := token.FindStringSubmatch(text[at:])
+		if m == nil {
+			return nil, at, errors.New("a quote is not closed, or a value with a slash is not quoted")
+		}
+		if err := checkJAASToken(m[1]); err != nil {
+			return nil, at, err
+		}
+		at += len(m[0])
+		if m[1] != "" {
+			tokens = append(tokens, m[1])
+		}
+	}
+	return tokens, at, nil
+}
+
+func parseJAASOptions(tokens []string) (map[string]string, error) {
 	options := map[string]string{}
-	for o := range slices.Chunk(tokens[2:len(tokens)-1], 3) {
+	for o := range slices.Chunk(tokens, 3) {
 		if len(o) < 3 || o[0] == "=" || o[1] != "=" || o[2] == "=" {
 			return nil, errors.New(`each option must be KEY="VALUE"`)
 		}

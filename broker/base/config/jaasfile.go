@@ -33,20 +33,9 @@ func (m LoginModule) String() string {
 // ParseJAASFile returns the sections of a JAAS file, each of which is "NAME { MODULE FLAG KEY=VALUE ... ; ... };". An
 // error contains no part of text.
 func ParseJAASFile(text string) (map[string][]LoginModule, error) {
-	var tokens []string
-	for rest := text; rest != ""; {
-		line := func() int { return 1 + strings.Count(text[:len(text)-len(rest)], "\n") }
-		m := jaasFileToken.FindStringSubmatch(rest)
-		if m == nil {
-			return nil, fmt.Errorf("line %d: a quote is not closed, or a value with a slash is not quoted", line())
-		}
-		if err := checkJAASToken(m[1]); err != nil {
-			return nil, fmt.Errorf("line %d: %w", line(), err)
-		}
-		rest = rest[len(m[0]):]
-		if m[1] != "" {
-			tokens = append(tokens, m[1])
-		}
+	tokens, at, err := splitJAAS(text, jaasFileToken)
+	if err != nil {
+		return nil, fmt.Errorf("line %d: %w", 1+strings.Count(text[:at], "\n"), err)
 	}
 	sections := map[string][]LoginModule{}
 	for len(tokens) > 0 {
@@ -72,14 +61,11 @@ func parseLoginModules(tokens []string) (modules []LoginModule, err error) {
 		if end < 2 || !slices.Contains(controlFlags, strings.ToLower(tokens[1])) {
 			return nil, errors.New("a login module must be followed by a flag such as required, and end with a semicolon")
 		}
-		m := LoginModule{Class: unquoteJAAS(tokens[0]), Options: map[string]string{}}
-		for o := range slices.Chunk(tokens[2:end], 3) {
-			if len(o) < 3 || o[0] == "=" || o[1] != "=" || o[2] == "=" {
-				return nil, errors.New(`each option must be KEY="VALUE"`)
-			}
-			m.Options[unquoteJAAS(o[0])] = unquoteJAAS(o[2])
+		options, err := parseJAASOptions(tokens[2:end])
+		if err != nil {
+			return nil, err
 		}
-		modules, tokens = append(modules, m), tokens[end+1:]
+		modules, tokens = append(modules, LoginModule{unquoteJAAS(tokens[0]), options}), tokens[end+1:]
 	}
 	return modules, nil
 }

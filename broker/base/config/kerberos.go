@@ -79,9 +79,9 @@ func (b *Broker) kerberosWarnings(listener string, o *sasl.KerberosOptions) (war
 	}
 	name, _, _ := strings.Cut(o.Principal, "@")
 	service, host, hasHost := strings.Cut(name, "/")
-	if i := slices.IndexFunc(b.Listeners, func(l Listener) bool { return l.Name == listener }); i >= 0 && hasHost && !strings.EqualFold(host, b.Listeners[i].AdvertisedHost) {
+	if l := b.listener(listener); l != nil && hasHost && !strings.EqualFold(host, l.AdvertisedHost) {
 		warnings = append(warnings, warn("the Kerberos principal does not name the advertised host, so only clients that map the one to the other can log in",
-			"listener", listener, "principal", o.Principal, "host", b.Listeners[i].AdvertisedHost))
+			"listener", listener, "principal", o.Principal, "host", l.AdvertisedHost))
 	}
 	if configured, _ := b.OnListener(listener).WithMechanism(sasl.GSSAPI).kerberosService(o.Principal); hasHost && configured != service {
 		warnings = append(warnings, warn("the Kerberos service name differs from the principal's, which clients must use",

@@ -31,37 +31,37 @@ func (l *Listener) AdvertisedLocally() bool {
 	return isUnspecified(l.AdvertisedHost) || isLoopback(l.AdvertisedHost)
 }
 
+// listener returns the named one of Listeners, or nil.
+func (b *Broker) listener(name string) *Listener {
+	if i := slices.IndexFunc(b.Listeners, func(l Listener) bool { return l.Name == name }); i >= 0 {
+		return &b.Listeners[i]
+	}
+	return nil
+}
+
 // InterBrokerEndpoint returns where other nodes reach the inter-broker listener. The host is empty and the port 0 if not known.
 func (b *Broker) InterBrokerEndpoint() (host string, port int32) {
-	for _, l := range b.Listeners {
-		if l.Name == b.Cluster.InterBrokerListener {
-			return l.AdvertisedHost, cmp.Or(l.AdvertisedPort, l.Port)
-		}
+	if l := b.listener(b.Cluster.InterBrokerListener); l != nil {
+		return l.AdvertisedHost, cmp.Or(l.AdvertisedPort, l.Port)
 	}
 	return "", 0
 }
 
 // AdvertisedHost returns the host at which others reach one of this node's listeners, or "" if that is not known.
 func (b *Broker) AdvertisedHost(listener string) string {
-	for _, l := range b.Listeners {
-		if l.Name == listener {
-			return l.AdvertisedHost
-		}
+	if l := b.listener(listener); l != nil {
+		return l.AdvertisedHost
 	}
 	for _, v := range b.Cluster.Voters {
 		if v.ID == b.NodeID && listener == b.Cluster.ControllerListenerName {
-			host, _, _ := net.SplitHostPort(v.Address) // checked by Load
-			return host
+			return hostOf(v.Address)
 		}
 	}
 	return ""
 }
 
 // HTTPLoopback reports whether only this machine can reach the HTTP port.
-func (b *Broker) HTTPLoopback() bool {
-	host, _, _ := splitHostPort(b.HTTPAddr)
-	return isLoopback(host)
-}
+func (b *Broker) HTTPLoopback() bool { return IsLoopback(b.HTTPAddr) }
 
 func isLoopback(host string) bool {
 	if host == "localhost" {
@@ -100,23 +100,15 @@ func parseEndpoint(s string) (endpoint, error) {
 // listeners parses listeners, advertised.listeners and the protocol map. Of the controller listeners only the first
 // is used, and it is returned separately.
 func (b *Broker) listeners() (found []Listener, controller *Listener, warnings []Warning, err error) {
-	protocols, err := parseProtocolMap(b.str("listener.security.protocol.map"))
-	if err != nil {
+	protocols, mapErr := parseProtocolMap(b.str("listener.security.protocol.map"))
+	advertised, advertisedErr := b.endpoints("advertised.listeners")
+	bound, boundErr := b.endpoints("listeners")
+	if err := cmp.Or(mapErr, advertisedErr, boundErr); err != nil {
 		return nil, nil, nil, err
 	}
-	advertised, err := b.endpoints("advertised.listeners")
-	if err != nil {
-		return nil, nil, nil, err
-	}
-	bound, err := b.endpoints("listeners")
-	if err != nil {
-		return nil, nil, nil, err
-	}
-	isController := func(name string) bool {
-		return slices.ContainsFunc(b.list("controller.listener.names"), func(c string) bool { return strings.EqualFold(c, name) })
-	}
+	controllerNames := b.ControllerListenerNames()
 	for _, e := range bound {
-		if isController(e.name) {
+		if slices.Contains(controllerNames, e.name) {
 			if controller == nil {
 				controller = &Listener{Name: e.name, Protocol: cmp.Or(protocols[e.name], Plaintext), Host: e.host, Port: e.port}
 				controller.advertise(advertised, b.membership.defaultHost) // fillCluster has its own warning
@@ -137,7 +129,7 @@ func (b *Broker) listeners() (found []Listener, controller *Listener, warnings [
 		return nil, nil, nil, b.Invalid("listeners", "a node without the broker role can have only the listeners of controller.listener.names")
 	}
 	for _, a := range advertised {
-		if !isController(a.name) && !slices.ContainsFunc(bound, func(e endpoint) bool { return e.name == a.name }) {
+		if !slices.Contains(controllerNames, a.name) && !slices.ContainsFunc(bound, func(e endpoint) bool { return e.name == a.name }) {
 			return nil, nil, nil, b.Invalid("advertised.listeners", "there is no listener "+a.name)
 		}
 	}
@@ -179,10 +171,7 @@ func (l *Listener) advertise(advertised []endpoint, defaultHost string) (warning
 		}
 		l.AdvertisedHost = cmp.Or(defaultHost, name)
 	}
-	if l.Loopback() {
-		return nil
-	}
-	if l.AdvertisedLocally() {
+	if !l.Loopback() && l.AdvertisedLocally() {
 		warnings = append(warnings, warn("clients on other machines cannot reach the advertised host: set advertised.listeners",
 			"listener", l.Name, "address", l.Address(), "advertised", l.AdvertisedHost))
 	}

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -41,10 +42,7 @@ func parseProtocolMap(s string) (map[string]SecurityProtocol, error) {
 // listener.security.protocol.map lacks, as only that of a controller listener may, has PLAINTEXT.
 func (b *Broker) ProtocolOf(listener string) SecurityProtocol {
 	protocols, _ := parseProtocolMap(b.str("listener.security.protocol.map")) // checked by Load
-	if p, ok := protocols[strings.ToUpper(listener)]; ok {
-		return p
-	}
-	return Plaintext
+	return cmp.Or(protocols[strings.ToUpper(listener)], Plaintext)
 }
 
 // ControllerListenerNames returns controller.listener.names in upper case. Nodes connect to the first.

@@ -1,5 +1,7 @@
 package config
 
+import "slices"
+
 // logTable holds the configs for topic defaults, log dirs, the write path and replication.
 var logTable = []Option{
 	{Name: "num.partitions", Type: Int, Default: "1", Bounds: AtLeast(1),
@@ -11,23 +13,16 @@ var logTable = []Option{
 		Doc: "Whether a topic is created automatically when a client first uses it."},
 	{Name: "delete.topic.enable", Type: Boolean, Default: "true",
 		Doc: "Whether topics may be deleted."},
-	{Name: "message.max.bytes", Type: Int, Default: "1048588", Bounds: AtLeast(0), Dynamic: ClusterWide,
-		Doc: "The default of the topic config max.message.bytes."},
-	{Name: "max.decompressed.message.bytes", Type: Int, Default: "2147483639", Bounds: Between(1, maxArray), Dynamic: ClusterWide,
-		Doc: "The default of the topic config max.decompressed.message.bytes."},
+	defaultOf("max.message.bytes"),
+	defaultOf("max.decompressed.message.bytes"),
 	{Name: "min.insync.replicas", Type: Int, Default: "1", Bounds: AtLeast(1), Dynamic: ClusterWide,
 		Doc: "The default of the topic config min.insync.replicas. If it is not set, it is 2 with three or more brokers " +
 			"or voters. A cluster records it once as a cluster-wide dynamic config; change it with millrace config set."},
-	{Name: "unclean.leader.election.enable", Type: Boolean, Default: "false", Dynamic: ClusterWide,
-		Doc: "The default of the topic config unclean.leader.election.enable."},
-	{Name: "compression.type", Type: String, Default: "producer", Bounds: OneOf("uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"), Dynamic: ClusterWide,
-		Doc: "The default of the topic config compression.type."},
-	{Name: "compression.gzip.level", Type: Int, Default: "-1", Bounds: MinusOneOr(1, 9), Dynamic: ClusterWide,
-		Doc: "The default of the topic config compression.gzip.level."},
-	{Name: "compression.lz4.level", Type: Int, Default: "9", Bounds: Between(1, 17), Dynamic: ClusterWide,
-		Doc: "The default of the topic config compression.lz4.level."},
-	{Name: "compression.zstd.level", Type: Int, Default: "3", Bounds: Between(-131072, 22), Dynamic: ClusterWide,
-		Doc: "The default of the topic config compression.zstd.level."},
+	defaultOf("unclean.leader.election.enable"),
+	defaultOf("compression.type"),
+	defaultOf("compression.gzip.level"),
+	defaultOf("compression.lz4.level"),
+	defaultOf("compression.zstd.level"),
 
 	{Name: "log.dirs", Type: List, Null: true, Bounds: notEmpty,
 		Doc: "The directories that store the data, usually one per disk. Defaults to log.dir."},
@@ -66,8 +61,7 @@ var logTable = []Option{
 	{Name: "log.durability", Type: String, Default: "flush", Bounds: OneOf("flush", "replicated", "async"), Dynamic: ClusterWide,
 		Doc: "The default of the topic config durability. A cluster records it once as a cluster-wide dynamic config; " +
 			"change it with millrace config set. Millrace only."},
-	{Name: "log.segment.bytes", Type: Int, Default: "1073741824", Bounds: AtLeast(1 << 20), Dynamic: ClusterWide,
-		Doc: "The default of the topic config segment.bytes."},
+	defaultOf("segment.bytes"),
 	{Name: "log.roll.ms", Type: Long, Null: true, Bounds: AtLeast(1), Dynamic: ClusterWide,
 		Doc: "The default of the topic config segment.ms. If not set, log.roll.hours applies."},
 	{Name: "log.roll.hours", Type: Int, Default: "168", Bounds: AtLeast(1),
@@ -82,20 +76,14 @@ var logTable = []Option{
 		Doc: "The default of the topic config retention.ms, in minutes. If not set, log.retention.hours applies."},
 	{Name: "log.retention.hours", Type: Int, Default: "168",
 		Doc: "The default of the topic config retention.ms, in hours. -1 means no limit."},
-	{Name: "log.retention.bytes", Type: Long, Default: "-1", Dynamic: ClusterWide,
-		Doc: "The default of the topic config retention.bytes."},
+	defaultOf("retention.bytes"),
 	{Name: "log.retention.check.interval.ms", Type: Long, Default: "300000", Bounds: AtLeast(1),
 		Doc: "The interval between checks for segments that have passed their retention."},
-	{Name: "log.segment.delete.delay.ms", Type: Long, Default: "60000", Bounds: AtLeast(0), Dynamic: ClusterWide,
-		Doc: "The default of the topic config file.delete.delay.ms."},
-	{Name: "log.index.interval.bytes", Type: Int, Default: "4096", Bounds: AtLeast(0), Dynamic: ClusterWide,
-		Doc: "The default of the topic config index.interval.bytes."},
-	{Name: "log.index.size.max.bytes", Type: Int, Default: "10485760", Bounds: AtLeast(4), Dynamic: ClusterWide,
-		Doc: "The default of the topic config segment.index.bytes."},
-	{Name: "log.preallocate", Type: Boolean, Default: "false", Dynamic: ClusterWide,
-		Doc: "The default of the topic config preallocate."},
-	{Name: "log.flush.interval.messages", Type: Long, Default: maxLong, Bounds: AtLeast(1), Dynamic: ClusterWide,
-		Doc: "The default of the topic config flush.messages."},
+	defaultOf("file.delete.delay.ms"),
+	defaultOf("index.interval.bytes"),
+	defaultOf("segment.index.bytes"),
+	defaultOf("preallocate"),
+	defaultOf("flush.messages"),
 	{Name: "log.flush.interval.ms", Type: Long, Null: true, Bounds: AtLeast(0), Dynamic: ClusterWide, Unused: true,
 		Doc: "The default of the topic config flush.ms."},
 	{Name: "log.flush.scheduler.interval.ms", Type: Long, Default: maxLong, Bounds: AtLeast(0), Unused: true,
@@ -108,15 +96,11 @@ var logTable = []Option{
 		Doc: "The number of partitions per log dir that are recovered concurrently at startup."},
 	{Name: "log.dir.failure.timeout.ms", Type: Long, Default: "30000", Bounds: AtLeast(1), Unused: true,
 		Doc: "How long Kafka tries to report a failed log dir to the controller."},
-	{Name: "log.message.timestamp.type", Type: String, Default: "CreateTime", Bounds: OneOf("CreateTime", "LogAppendTime"), Dynamic: ClusterWide,
-		Doc: "The default of the topic config message.timestamp.type."},
-	{Name: "log.message.timestamp.before.max.ms", Type: Long, Default: maxLong, Bounds: AtLeast(0), Dynamic: ClusterWide,
-		Doc: "The default of the topic config message.timestamp.before.max.ms."},
-	{Name: "log.message.timestamp.after.max.ms", Type: Long, Default: "3600000", Bounds: AtLeast(0), Dynamic: ClusterWide,
-		Doc: "The default of the topic config message.timestamp.after.max.ms."},
+	defaultOf("message.timestamp.type"),
+	defaultOf("message.timestamp.before.max.ms"),
+	defaultOf("message.timestamp.after.max.ms"),
 
-	{Name: "log.cleanup.policy", Type: List, Default: "delete", Bounds: ListOf("compact", "delete"), Dynamic: ClusterWide,
-		Doc: "The default of the topic config cleanup.policy."},
+	defaultOf("cleanup.policy"),
 	{Name: "log.cleaner.enable", Type: Boolean, Default: "true",
 		Doc: "Whether topics with cleanup.policy=compact are compacted."},
 	{Name: "log.cleaner.threads", Type: Int, Default: "1", Bounds: AtLeast(0), Dynamic: ClusterWide,
@@ -131,14 +115,10 @@ var logTable = []Option{
 		Doc: "The maximum combined rate of compaction's reads and writes."},
 	{Name: "log.cleaner.backoff.ms", Type: Long, Default: "15000", Bounds: AtLeast(0), Dynamic: ClusterWide,
 		Doc: "How long compaction sleeps when no partition needs it."},
-	{Name: "log.cleaner.min.cleanable.ratio", Type: Double, Default: "0.5", Bounds: ratio, Dynamic: ClusterWide,
-		Doc: "The default of the topic config min.cleanable.dirty.ratio."},
-	{Name: "log.cleaner.delete.retention.ms", Type: Long, Default: "86400000", Bounds: AtLeast(0), Dynamic: ClusterWide,
-		Doc: "The default of the topic config delete.retention.ms."},
-	{Name: "log.cleaner.min.compaction.lag.ms", Type: Long, Default: "0", Bounds: AtLeast(0), Dynamic: ClusterWide,
-		Doc: "The default of the topic config min.compaction.lag.ms."},
-	{Name: "log.cleaner.max.compaction.lag.ms", Type: Long, Default: maxLong, Bounds: AtLeast(1), Dynamic: ClusterWide,
-		Doc: "The default of the topic config max.compaction.lag.ms."},
+	defaultOf("min.cleanable.dirty.ratio"),
+	defaultOf("delete.retention.ms"),
+	defaultOf("min.compaction.lag.ms"),
+	defaultOf("max.compaction.lag.ms"),
 
 	{Name: "replica.lag.time.max.ms", Type: Long, Default: "30000", Bounds: AtLeast(1),
 		Doc: "How long a follower may lag before it is removed from the in-sync replicas. It is removed sooner if enough others keep up."},
@@ -166,4 +146,11 @@ var logTable = []Option{
 		Doc: "By default a consumer with client.rack reads from an in-sync replica in that rack. With org.apache.kafka.common.replica.LeaderSelector all consumers read from the leader."},
 	{Name: "controlled.shutdown.enable", Type: Boolean, Default: "true",
 		Doc: "Whether a broker transfers leadership before it stops."},
+}
+
+// defaultOf returns the broker config that is the only synonym of a topic config.
+func defaultOf(name string) Option {
+	o := topicTable[slices.IndexFunc(topicTable, func(o Option) bool { return o.Name == name })]
+	return Option{Name: o.Synonyms[0].Name, Type: o.Type, Default: o.Default, Bounds: o.Bounds, Dynamic: ClusterWide,
+		Doc: "The default of the topic config " + name + "."}
 }

@@ -2,12 +2,15 @@ package config
 
 import (
 	"bufio"
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"strconv"
 	"strings"
-	"unicode/utf8"
+	"unicode/utf16"
 
 	"millrace/net/textfile"
 )
@@ -61,15 +64,13 @@ func scanProperties(r io.Reader, found func(line int, key, value string) error) 
 	flush := func() error {
 		key, value := splitProperty(logical.String())
 		logical.Reset()
-		k, err := unescape(key)
-		if err != nil {
-			return fmt.Errorf("line %d: %w", start, err)
+		key, keyErr := unescape(key)
+		value, valueErr := unescape(value)
+		err := cmp.Or(keyErr, valueErr)
+		if err == nil {
+			err = found(start, key, value)
 		}
-		v, err := unescape(value)
 		if err != nil {
-			return fmt.Errorf("line %d: %w", start, err)
-		}
-		if err := found(start, k, v); err != nil {
 			return fmt.Errorf("line %d: %w", start, err)
 		}
 		return nil
@@ -101,36 +102,17 @@ func scanProperties(r io.Reader, found func(line int, key, value string) error) 
 		return fmt.Errorf("line %d: %w", number+1, err)
 	}
 	if continued && logical.Len() > 0 {
-		if err := flush(); err != nil {
-			return err
-		}
+		return flush()
 	}
 	return nil
 }
 
 // splitAnyNewline ends lines at \n, \r and \r\n, as Java does.
 func splitAnyNewline(data []byte, atEOF bool) (advance int, token []byte, err error) {
-	for i, c := range data {
-		if c == '\n' {
-			return i + 1, data[:i], nil
-		}
-		if c == '\r' {
-			if i+1 < len(data) {
-				if data[i+1] == '\n' {
-					return i + 2, data[:i], nil
-				}
-				return i + 1, data[:i], nil
-			}
-			if atEOF {
-				return i + 1, data[:i], nil
-			}
-			return 0, nil, nil // a \n may follow
-		}
+	if i := bytes.IndexAny(data, "\r\n"); i >= 0 && i+1 < len(data) && data[i] == '\r' && data[i+1] != '\n' {
+		return i + 1, data[:i], nil
 	}
-	if atEOF && len(data) > 0 {
-		return len(data), data, nil
-	}
-	return 0, nil, nil
+	return bufio.ScanLines(data, atEOF)
 }
 
 // endsInBackslash reports whether a line ends in an odd number of backslashes.
@@ -156,65 +138,26 @@ func splitProperty(line string) (key, value string) {
 	return key, rest
 }
 
-func unescape(s string) (string, error) {
-	if !strings.Contains(s, `\`) {
-		return s, nil
-	}
-	var b strings.Builder
-	for i := 0; i < len(s); i++ {
-		if s[i] != '\\' {
-			b.WriteByte(s[i])
-			continue
-		}
-		if i++; i == len(s) {
-			break
-		}
-		switch c := s[i]; c {
-		case 't':
-			b.WriteByte('\t')
-		case 'n':
-			b.WriteByte('\n')
-		case 'r':
-			b.WriteByte('\r')
-		case 'f':
-			b.WriteByte('\f')
-		case 'u':
-			r, used, err := unicodeEscape(s[i+1:])
-			if err != nil {
-				return "", err
-			}
-			b.WriteRune(r)
-			i += used
-		default:
-			b.WriteByte(c)
-		}
-	}
-	return b.String(), nil
-}
+// propertyEscape matches one escape, or a run of \uXXXX, in which two may form a surrogate pair.
+var propertyEscape = regexp.MustCompile(`(?s)(?:\\u[[:xdigit:]]{4})+|\\.?`)
 
-// unicodeEscape parses the four hexadecimal digits after \u, and the following escape if the two form a surrogate pair.
-func unicodeEscape(s string) (r rune, used int, err error) {
-	unit := func(s string) (uint64, error) {
-		if len(s) < 4 {
-			return 0, errUnicodeEscape
+var controlEscapes = map[string]string{`\t`: "\t", `\n`: "\n", `\r`: "\r", `\f`: "\f"}
+
+func unescape(s string) (plain string, err error) {
+	plain = propertyEscape.ReplaceAllStringFunc(s, func(escape string) string {
+		run, isUnicode := strings.CutPrefix(escape, `\u`)
+		if !isUnicode {
+			return cmp.Or(controlEscapes[escape], escape[1:])
 		}
-		n, err := strconv.ParseUint(s[:4], 16, 16)
-		if err != nil {
-			return 0, errUnicodeEscape
+		var units []uint16
+		for digits := range strings.SplitSeq(run, `\u`) {
+			unit, invalid := strconv.ParseUint(digits, 16, 16)
+			if invalid != nil {
+				err = errUnicodeEscape
+			}
+			units = append(units, uint16(unit))
 		}
-		return n, nil
-	}
-	high, err := unit(s)
-	if err != nil {
-		return 0, 0, err
-	}
-	if high >= 0xd800 && high < 0xdc00 && strings.HasPrefix(s[4:], `\u`) {
-		if low, err := unit(s[6:]); err == nil && low >= 0xdc00 && low < 0xe000 {
-			return rune(0x10000 + (high-0xd800)<<10 + (low - 0xdc00)), 10, nil
-		}
-	}
-	if high >= 0xd800 && high < 0xe000 {
-		return utf8.RuneError, 4, nil
-	}
-	return rune(high), 4, nil
+		return string(utf16.Decode(units))
+	})
+	return plain, err
 }

@@ -102,12 +102,12 @@ func (l ListenerConfigs) hasJAASOption(prefix string) bool {
 // isOpenBeside reports whether a listener is advertised only to this machine, and whoever reaches its address has all
 // rights on a PLAINTEXT port.
 func (b *Broker) isOpenBeside(listener string) bool {
-	i := slices.IndexFunc(b.Listeners, func(l Listener) bool { return l.Name == listener })
-	if i < 0 || !isLoopback(b.Listeners[i].AdvertisedHost) || b.Authorization.Enabled {
+	l := b.listener(listener)
+	if l == nil || !isLoopback(l.AdvertisedHost) || b.Authorization.Enabled {
 		return false
 	}
 	return slices.ContainsFunc(b.Listeners, func(other Listener) bool {
-		return !other.Protocol.UsesSASL() && !other.Protocol.UsesTLS() && (isUnspecified(other.Host) || other.Host == b.Listeners[i].Host)
+		return !other.Protocol.UsesSASL() && !other.Protocol.UsesTLS() && (isUnspecified(other.Host) || other.Host == l.Host)
 	})
 }
 
@@ -265,6 +265,5 @@ func (b *Broker) checkSASL() (warnings []Warning, err error) {
 func (b *Broker) isForAbsentListener(key string) bool {
 	rest, prefixed := strings.CutPrefix(key, listenerPrefix)
 	name, _, _ := strings.Cut(strings.ToUpper(rest), ".")
-	return prefixed && !slices.Contains(b.ControllerListenerNames(), name) &&
-		!slices.ContainsFunc(b.Listeners, func(l Listener) bool { return l.Name == name })
+	return prefixed && !slices.Contains(b.ControllerListenerNames(), name) && b.listener(name) == nil
 }

@@ -12,9 +12,9 @@ type machine struct {
 
 	position int   // counts the positions in all names so far
 	visited  []int // by instruction: the position of its last visit
-	// current and next hold the instructions that read a character or accept.
-	current, next []uint32
-	stack         []uint32
+	// next holds the instructions that read a character or accept.
+	next  []uint32
+	stack []uint32
 }
 
 func newMachine(prog *syntax.Prog, steps int) *machine {
@@ -27,8 +27,7 @@ func (m *machine) match(name string) bool {
 	m.stack = append(m.stack[:0], uint32(m.prog.Start))
 	m.follow(-1, r)
 	for size > 0 && len(m.next) > 0 && m.stepsLeft >= 0 {
-		m.current, m.next = m.next, m.current
-		for _, pc := range m.current {
+		for _, pc := range m.next {
 			if inst := &m.prog.Inst[pc]; inst.Op != syntax.InstMatch && inst.MatchRune(r) {
 				m.stack = append(m.stack, inst.Out)
 			}
