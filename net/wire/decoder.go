@@ -3,6 +3,7 @@ package wire
 import (
 	"encoding/binary"
 	"errors"
+	"math"
 )
 
 var (
@@ -34,75 +35,45 @@ func (d *decoder) fail(err error) {
 	d.b = nil
 }
 
-func (d *decoder) int8() int8 {
-	if len(d.b) < 1 {
+// zeros is what a decoder reads after the end of its input.
+var zeros [16]byte
+
+// fixed returns a slice that begins with the next n bytes, where n is at most len(zeros).
+func (d *decoder) fixed(n int) []byte {
+	b := d.b
+	if len(b) < n {
 		d.fail(ErrTruncated)
-		return 0
+		return zeros[:]
 	}
-	v := int8(d.b[0])
-	d.b = d.b[1:]
-	return v
+	d.b = b[n:]
+	return b
 }
 
-func (d *decoder) int16() int16 {
-	if len(d.b) < 2 {
-		d.fail(ErrTruncated)
-		return 0
-	}
-	v := int16(binary.BigEndian.Uint16(d.b))
-	d.b = d.b[2:]
-	return v
-}
+func (d *decoder) int8() int8     { return int8(d.fixed(1)[0]) }
+func (d *decoder) int16() int16   { return int16(binary.BigEndian.Uint16(d.fixed(2))) }
+func (d *decoder) int32() int32   { return int32(binary.BigEndian.Uint32(d.fixed(4))) }
+func (d *decoder) int64() int64   { return int64(binary.BigEndian.Uint64(d.fixed(8))) }
+func (d *decoder) uuid() [16]byte { return [16]byte(d.fixed(16)) }
 
-func (d *decoder) int32() int32 {
-	if len(d.b) < 4 {
-		d.fail(ErrTruncated)
-		return 0
+// topic reads what identifies a topic in Produce and Fetch: the name up to v12, and the ID from v13.
+func (d *decoder) topic(version int16, flexible bool) (name []byte, id [16]byte) {
+	if version >= 13 {
+		return nil, d.uuid()
 	}
-	v := int32(binary.BigEndian.Uint32(d.b))
-	d.b = d.b[4:]
-	return v
-}
-
-func (d *decoder) int64() int64 {
-	if len(d.b) < 8 {
-		d.fail(ErrTruncated)
-		return 0
-	}
-	v := int64(binary.BigEndian.Uint64(d.b))
-	d.b = d.b[8:]
-	return v
-}
-
-func (d *decoder) uuid() (id [16]byte) {
-	if len(d.b) < 16 {
-		d.fail(ErrTruncated)
-		return id
-	}
-	copy(id[:], d.b)
-	d.b = d.b[16:]
-	return id
+	return d.string(flexible), id
 }
 
 // uvarint reads an unsigned varint of at most five bytes and 32 bits.
 func (d *decoder) uvarint() uint32 {
-	var v uint64
-	for i := range 5 {
-		if i >= len(d.b) {
-			d.fail(ErrTruncated)
-			return 0
-		}
-		c := d.b[i]
-		v |= uint64(c&0x7f) << (7 * i)
-		if c < 0x80 {
-			if v > 1<<32-1 {
-				break
-			}
-			d.b = d.b[i+1:]
-			return uint32(v)
-		}
+	switch v, n := binary.Uvarint(d.b[:min(len(d.b), binary.MaxVarintLen32)]); {
+	case n > 0 && v <= math.MaxUint32:
+		d.b = d.b[n:]
+		return uint32(v)
+	case len(d.b) < binary.MaxVarintLen32:
+		d.fail(ErrTruncated)
+	default:
+		d.fail(errVarint)
 	}
-	d.fail(errVarint)
 	return 0
 }
 
@@ -171,25 +142,12 @@ func (d *decoder) nullableBytes(flexible bool) []byte {
 // count reads the number of elements of an array, each of which takes at least
 // least bytes. A null array counts as empty.
 func (d *decoder) count(flexible bool, least int) int {
-	var n int64
-	if flexible {
-		n = int64(d.uvarint()) - 1
-	} else {
-		n = int64(d.int32())
-	}
-	switch {
-	case d.err != nil:
-		return 0
-	case n < -1:
-		d.fail(errNegativeLength)
-		return 0
-	case n > int64(len(d.b)/least):
+	n := max(d.length(flexible, 4), 0)
+	if n > len(d.b)/least {
 		d.fail(errLength)
 		return 0
-	case n == -1:
-		return 0
 	}
-	return int(n)
+	return n
 }
 
 // structCount is count for an array of structs. It enforces the struct budget before any memory is allocated.

@@ -2,7 +2,7 @@ package wire
 
 import (
 	"encoding/binary"
-	"math/bits"
+	"slices"
 )
 
 func appendInt16(b []byte, v int16) []byte { return binary.BigEndian.AppendUint16(b, uint16(v)) }
@@ -10,9 +10,6 @@ func appendInt32(b []byte, v int32) []byte { return binary.BigEndian.AppendUint3
 func appendInt64(b []byte, v int64) []byte { return binary.BigEndian.AppendUint64(b, uint64(v)) }
 
 func appendUvarint(b []byte, v uint32) []byte { return binary.AppendUvarint(b, uint64(v)) }
-
-// uvarintLen is the number of bytes that appendUvarint appends.
-func uvarintLen(v uint32) int { return (bits.Len32(v|1) + 6) / 7 }
 
 // appendCount appends the number of elements of an array; -1 is null.
 func appendCount(b []byte, n int, flexible bool) []byte {
@@ -44,15 +41,6 @@ func appendNullableString(b []byte, s *string, flexible bool) []byte {
 	return appendInt16(b, -1)
 }
 
-func compactStringLen(s string) int { return uvarintLen(uint32(len(s)+1)) + len(s) }
-
-func compactNullableStringLen(s *string) int {
-	if s == nil {
-		return 1
-	}
-	return compactStringLen(*s)
-}
-
 // LeaderHint tells a client that asked the wrong broker who leads a partition, which saves it a Metadata request
 // (KIP-951).
 type LeaderHint struct {
@@ -74,17 +62,14 @@ func appendEndpointsTag(b []byte, nodes []NodeEndpoint, served bool) []byte {
 	if len(nodes) == 0 || !served {
 		return append(b, 0)
 	}
-	size := uvarintLen(uint32(len(nodes) + 1))
-	for i := range nodes {
-		size += 4 + compactStringLen(nodes[i].Host) + 4 + compactNullableStringLen(nodes[i].Rack) + 1
-	}
 	b = append(b, 1, 0)
-	b = appendUvarint(b, uint32(size))
+	start := len(b)
 	b = appendCount(b, len(nodes), true)
 	for i := range nodes {
 		b = appendEndpoint(b, &nodes[i])
 	}
-	return b
+	var size [binary.MaxVarintLen32]byte
+	return slices.Insert(b, start, appendUvarint(size[:0], uint32(len(b)-start))...)
 }
 
 func appendEndpoint(b []byte, n *NodeEndpoint) []byte {

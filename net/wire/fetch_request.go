@@ -105,11 +105,7 @@ func (r *FetchRequest) decodeTopics(d *decoder, version int16, flexible bool) {
 	r.Topics = resize(r.Topics, d.structCount(flexible, topicLeast))
 	for i := range r.Topics {
 		t := &r.Topics[i]
-		if version >= 13 {
-			t.Name, t.TopicID = nil, d.uuid()
-		} else {
-			t.Name, t.TopicID = d.string(flexible), [16]byte{}
-		}
+		t.Name, t.TopicID = d.topic(version, flexible)
 		t.Partitions = resize(t.Partitions, d.structCount(flexible, partitionLeast))
 		d.chargeName(t.Name, len(t.Partitions))
 		for j := range t.Partitions {
@@ -167,11 +163,7 @@ func (r *FetchRequest) decodeForgotten(d *decoder, version int16, flexible bool)
 	r.Forgotten = resize(r.Forgotten, d.structCount(flexible, topicLeast))
 	for i := range r.Forgotten {
 		t := &r.Forgotten[i]
-		if version >= 13 {
-			t.Name, t.TopicID = nil, d.uuid()
-		} else {
-			t.Name, t.TopicID = d.string(flexible), [16]byte{}
-		}
+		t.Name, t.TopicID = d.topic(version, flexible)
 		t.Partitions = resize(t.Partitions, d.countItems(d.count(flexible, 4)))
 		d.chargeName(t.Name, len(t.Partitions))
 		for j := range t.Partitions {

@@ -51,11 +51,7 @@ func (r *ProduceRequest) Decode(version int16, body []byte) error {
 	r.Topics = resize(r.Topics, d.structCount(flexible, topicLeast))
 	for i := range r.Topics {
 		t := &r.Topics[i]
-		if version >= 13 {
-			t.Name, t.TopicID = nil, d.uuid()
-		} else {
-			t.Name, t.TopicID = d.string(flexible), [16]byte{}
-		}
+		t.Name, t.TopicID = d.topic(version, flexible)
 		t.Partitions = resize(t.Partitions, d.structCount(flexible, partitionLeast))
 		d.chargeName(t.Name, len(t.Partitions))
 		for j := range t.Partitions {

@@ -99,11 +99,7 @@ func (s *ProduceShortener) element(frame []byte) ([]byte, error) {
 		s.at = len(frame) - len(d.b)
 		return frame, d.err
 	case s.partitions == 0:
-		if s.version >= 13 {
-			d.uuid()
-		} else {
-			d.string(flexible)
-		}
+		d.topic(s.version, flexible)
 		s.topics, s.partitions = s.topics-1, length()
 		s.at = len(frame) - len(d.b)
 	default:

@@ -1,8 +1,9 @@
 package cost
 
 import (
-	"encoding/binary"
 	"errors"
+
+	"github.com/twmb/franz-go/pkg/kbin"
 )
 
 // Size is what a request contains. The counts are incomplete if Items is above every limit.
@@ -46,9 +47,9 @@ func MeasureResponse(key, version int16, body []byte, maxItems int) (Size, error
 
 func measure(v apiVersion, body []byte, maxItems int) (Size, error) {
 	l := layoutOf(v)
-	s := scanner{rest: body, flexible: l.flexible, maxItems: maxItems, Size: Size{Bytes: len(body)}}
+	s := scanner{Reader: kbin.Reader{Src: body}, flexible: l.flexible, maxItems: maxItems, Size: Size{Bytes: len(body)}}
 	s.scan(l.layout)
-	if s.truncated {
+	if !s.Ok() {
 		return Size{}, errTruncated
 	}
 	return s.Size, nil
@@ -57,35 +58,33 @@ func measure(v apiVersion, body []byte, maxItems int) (Size, error) {
 // scanner passes over an encoded request. After the end of the input it reads zeros.
 type scanner struct {
 	Size
-	rest      []byte
-	flexible  bool
-	maxItems  int
-	truncated bool
+	kbin.Reader
+	flexible bool
+	maxItems int
 }
 
-func (s *scanner) stopped() bool { return s.truncated || s.Items > s.maxItems }
+func (s *scanner) stopped() bool { return !s.Ok() || s.Items > s.maxItems }
 
 // scan passes over one value. It returns the length of a name, and 0 for any other value.
 func (s *scanner) scan(l *layout) (nameBytes int) {
 	switch l.shape {
 	case fixedShape:
-		s.skip(l.size)
+		s.Span(l.size)
 	case nameShape:
 		nameBytes = s.length(2)
-		s.skip(nameBytes)
+		s.Span(nameBytes)
 		s.LongestName = max(s.LongestName, nameBytes)
 		s.NameUse += nameBytes
 	case textShape:
-		s.skip(s.length(2))
+		s.Span(s.length(2))
 	case bytesShape:
-		s.skip(s.length(4))
+		s.Span(s.length(4))
 	case arrayShape:
 		s.scanArray(l.elem)
 	case structShape:
 		s.scanStruct(l)
 	case nullableShape:
-		present := s.skip(1)
-		if len(present) == 1 && int8(present[0]) != -1 {
+		if s.Int8() != -1 {
 			s.scan(l.elem)
 		}
 	}
@@ -94,7 +93,9 @@ func (s *scanner) scan(l *layout) (nameBytes int) {
 
 func (s *scanner) scanArray(elem *layout) {
 	n := s.length(4)
-	s.truncated = s.truncated || n > len(s.rest)
+	if n > len(s.Src) {
+		s.Span(n) // fails, because each element takes at least a byte
+	}
 	s.Items += n
 	for ; n > 0 && !s.stopped(); n-- {
 		s.scan(elem)
@@ -115,43 +116,20 @@ func (s *scanner) scanStruct(l *layout) {
 	if !s.flexible || s.stopped() {
 		return
 	}
-	for n := s.uvarint(); n > 0 && !s.stopped(); n-- {
+	for n := s.Uvarint(); n > 0 && !s.stopped(); n-- {
 		s.Items += itemsPerTag
-		s.uvarint()
-		s.skip(int(s.uvarint()))
+		s.Uvarint()
+		s.Span(int(s.Uvarint()))
 	}
 }
 
 // length reads a length that has size bytes unless the version is flexible. Null counts as 0.
 func (s *scanner) length(size int) int {
-	if s.flexible {
-		return max(int(int32(s.uvarint())-1), 0)
+	switch {
+	case s.flexible:
+		return max(int(int32(s.Uvarint())-1), 0)
+	case size == 2:
+		return max(int(s.Int16()), 0)
 	}
-	switch b := s.skip(size); len(b) {
-	case 2:
-		return max(int(int16(binary.BigEndian.Uint16(b))), 0)
-	case 4:
-		return max(int(int32(binary.BigEndian.Uint32(b))), 0)
-	}
-	return 0
-}
-
-func (s *scanner) uvarint() uint32 {
-	v, n := binary.Uvarint(s.rest)
-	if n <= 0 {
-		s.rest, s.truncated = nil, true
-		return 0
-	}
-	s.rest = s.rest[n:]
-	return uint32(v)
-}
-
-// skip returns the next n bytes, or nil if there are fewer.
-func (s *scanner) skip(n int) (skipped []byte) {
-	if n > len(s.rest) {
-		s.rest, s.truncated = nil, true
-		return nil
-	}
-	skipped, s.rest = s.rest[:n], s.rest[n:]
-	return skipped
+	return max(int(s.Int32()), 0)
 }
