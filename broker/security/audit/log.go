@@ -40,7 +40,7 @@ type Log struct {
 	mu       sync.Mutex
 	backlog  backlog
 	running  map[fair.User]int64 // the bytes that Admit expects from requests in progress
-	released chan struct{}       // closed and replaced when a user may have fallen below admitBelowBytes
+	released wait.Event          // signaled when a user may have fallen below admitBelowBytes
 
 	reported chan struct{} // wakes the writer
 	closing  chan struct{}
@@ -58,7 +58,7 @@ type Stats struct{ Written, Dropped, WriteErrors int64 }
 func New(node int32, configs *config.Table, extensions extension.Table, logger *slog.Logger) *Log {
 	l := &Log{node: node, configs: configs, extensions: extensions, log: logger, backlog: newBacklog()}
 	l.reported, l.closing = make(chan struct{}, 1), make(chan struct{})
-	l.running, l.released = map[fair.User]int64{}, make(chan struct{})
+	l.running = map[fair.User]int64{}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	return l
 }
@@ -78,10 +78,8 @@ func (l *Log) Close(ctx context.Context) {
 		l.writer.Wait()
 		close(done)
 	}()
-	select {
-	case <-done:
+	if wait.Receive(ctx.Done(), done) {
 		return
-	case <-ctx.Done():
 	}
 	l.log.Error("failed to write the last audit events; writing them to this log instead")
 	l.cancel()
@@ -132,7 +130,7 @@ func (l *Log) Admit(ctx context.Context, u fair.User, requestBytes int) (done fu
 	expected := int64(requestBytes) * eventBytesPerRequestByte
 	l.mu.Lock()
 	for l.backlog.changes.bytes.Held(u)+l.running[u] >= admitBelowBytes {
-		released := l.released
+		released := l.released.Next()
 		l.mu.Unlock()
 		select {
 		case <-released:
@@ -152,14 +150,8 @@ func (l *Log) Admit(ctx context.Context, u fair.User, requestBytes int) (done fu
 		if l.running[u] == 0 {
 			delete(l.running, u)
 		}
-		l.notifyReleased()
+		l.released.Signal()
 	}, true
-}
-
-// notifyReleased wakes the callers of Admit. l.mu must be held.
-func (l *Log) notifyReleased() {
-	close(l.released)
-	l.released = make(chan struct{})
 }
 
 func (l *Log) fail(c server.Client, f failure) {
@@ -221,7 +213,7 @@ func (l *Log) flush(d Destination, endWindow bool) {
 	defer l.mu.Unlock()
 	l.backlog.changes.release(changes)
 	l.backlog.failures.release(failures)
-	l.notifyReleased()
+	l.released.Signal()
 }
 
 func (l *Log) write(d Destination, events [][]byte) {

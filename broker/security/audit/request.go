@@ -3,6 +3,7 @@ package audit
 import (
 	"cmp"
 	"fmt"
+	"reflect"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -95,21 +96,8 @@ func (l *Log) extensionAnswered(c server.Client, resp *kmsg.DescribeConfigsRespo
 }
 
 func validatesOnly(req kmsg.Request) bool {
-	switch req := req.(type) {
-	case *kmsg.CreateTopicsRequest:
-		return req.ValidateOnly
-	case *kmsg.CreatePartitionsRequest:
-		return req.ValidateOnly
-	case *kmsg.AlterConfigsRequest:
-		return req.ValidateOnly
-	case *kmsg.IncrementalAlterConfigsRequest:
-		return req.ValidateOnly
-	case *kmsg.AlterClientQuotasRequest:
-		return req.ValidateOnly
-	case *kmsg.UpdateFeaturesRequest:
-		return req.ValidateOnly
-	}
-	return false
+	flag := reflect.ValueOf(req).Elem().FieldByName("ValidateOnly")
+	return flag.IsValid() && flag.Bool()
 }
 
 // The types of resources. Those that ACLs know have the same names there.

@@ -9,12 +9,10 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/twmb/franz-go/pkg/sasl/plain"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
-
 	"millrace/broker/base/config"
 	"millrace/broker/security/audit"
 	"millrace/broker/security/auth"
+	"millrace/broker/security/clientlogin"
 	"millrace/net/fair"
 	"millrace/net/kerberos"
 	"millrace/net/peer"
@@ -94,17 +92,14 @@ func (r *route) setLogin(l config.NodeLogin, o Options) (err error) {
 		l.Kerberos.Logger = o.Logger
 		return r.setKerberosLogin(*l.Kerberos)
 	}
-	own := sasl.Options{Mechanisms: []string{l.Mechanism}, Limiter: o.Limiter}
-	switch l.Mechanism {
-	case sasl.Plain:
-		r.credentials.Login = plain.Auth{User: l.User, Pass: l.Password}.AsMechanism()
-		own.Passwords = map[string]string{l.User: l.Password}
-	case sasl.ScramSHA256:
-		r.credentials.Login = scram.Auth{User: l.User, Pass: l.Password}.AsSha256Mechanism()
-	case sasl.ScramSHA512:
-		r.credentials.Login = scram.Auth{User: l.User, Pass: l.Password}.AsSha512Mechanism()
+	r.credentials.Login, err = clientlogin.Login{Mechanism: l.Mechanism, User: l.User, Password: l.Password}.SASL()
+	if err != nil {
+		return err
 	}
-	if l.Mechanism != sasl.Plain {
+	own := sasl.Options{Mechanisms: []string{l.Mechanism}, Limiter: o.Limiter}
+	if l.Mechanism == sasl.Plain {
+		own.Passwords = map[string]string{l.User: l.Password}
+	} else {
 		credential, err := sasl.NewCredential(l.Mechanism, l.Password, sasl.MinIterations)
 		if err != nil {
 			return err

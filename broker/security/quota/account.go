@@ -58,11 +58,6 @@ func (a *Account) ProduceDebt(now time.Time) time.Duration {
 	return a.charge(Produce, a.produce, now, 0)
 }
 
-// Searched charges n bytes that the broker has examined for the client as if it had fetched them, and returns the wait.
-func (a *Account) Searched(now time.Time, n int64) time.Duration {
-	return a.limiter.impose(Consume, a.consume, a.charge(Consume, a.consume, now, float64(n)))
-}
-
 // LimitsFetches reports whether the client has a consumer_byte_rate. Only then may MaxBytes and Charge be called.
 func (a *Account) LimitsFetches() bool { return a.consume.exists() }
 
@@ -103,11 +98,6 @@ func (a *Account) Worked(start, end time.Time) {
 	a.charge(RequestTime, a.requestTime, end, 100*min(end.Sub(start), maxRequestTime).Seconds())
 }
 
-// Computed charges processor time in full.
-func (a *Account) Computed(now time.Time, d time.Duration) {
-	a.charge(RequestTime, a.requestTime, now, 100*d.Seconds())
-}
-
 // RequestWait returns the wait for the time that the client's earlier requests have taken.
 func (a *Account) RequestWait(now time.Time) time.Duration {
 	return a.limiter.impose(RequestTime, a.requestTime, min(a.charge(RequestTime, a.requestTime, now, 0), maxRequestWait))
@@ -117,7 +107,8 @@ func (a *Account) RequestWait(now time.Time) time.Duration {
 // the time between the two totals, it leaves out what Worked charges.
 func (l *Limiter) ChargeDecompression(c server.Client, before, after time.Duration) {
 	if n := after - max(before, maxRequestTime); n > 0 && l.Enabled() {
-		l.Account(nil, c.Principal.User(), c.ID).Computed(time.Now(), n)
+		a := l.Account(nil, c.Principal.User(), c.ID)
+		a.charge(RequestTime, a.requestTime, time.Now(), 100*n.Seconds())
 	}
 }
 
@@ -126,7 +117,8 @@ func (l *Limiter) ChargeSearch(c server.Client, n int64) time.Duration {
 	if !l.Enabled() {
 		return 0
 	}
-	return l.Account(nil, c.Principal.User(), c.ID).Searched(time.Now(), n)
+	a := l.Account(nil, c.Principal.User(), c.ID)
+	return l.impose(Consume, a.consume, a.charge(Consume, a.consume, time.Now(), float64(n)))
 }
 
 // ChargeRepeats charges n bytes of a topic's schedules to producer_byte_rate, and returns the wait. The log does not tell

@@ -105,21 +105,3 @@ func (l *Limiter) ConnectTo(now time.Time, listener string) time.Duration {
 	q := limit{float64(max(rate, 1)), owner{listener: listener}} // as for the broker's rate, 0 means 1
 	return l.impose(BrokerConnects, q, l.ledgers[BrokerConnects].charge(q, now, 1))
 }
-
-// Stats holds the statistics of one kind of quota.
-type Stats struct {
-	Kind      Kind
-	Buckets   int
-	Throttles int64         // waits and refusals since startup
-	Waited    time.Duration // the sum of their waits
-}
-
-// Stats returns the statistics of every kind.
-func (l *Limiter) Stats() []Stats {
-	var stats []Stats
-	for kind := range numKinds {
-		n := &l.counters[kind]
-		stats = append(stats, Stats{kind, l.ledgers[kind].len(), n.throttles.Load(), time.Duration(n.waited.Load())})
-	}
-	return stats
-}

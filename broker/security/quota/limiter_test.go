@@ -186,13 +186,13 @@ func TestAFloodOfClientIDsTakesBoundedMemoryAndKeepsActiveClientsThrottled(t *te
 			wantWait(t, "the active client", active.Produced(start, 0), 10*time.Second)
 		}
 	}
-	if n := b.Stats()[Produce].Buckets; n != maxBuckets {
+	if n := b.ledgers[Produce].len(); n != maxBuckets {
 		t.Errorf("%d buckets after the flood", n)
 	}
 	for i := range maxBuckets {
 		b.Account(nil, "u", fmt.Sprint("later", i)).Produced(start.Add(time.Minute+time.Duration(i)*time.Second), 1)
 	}
-	if n := b.Stats()[Produce].Buckets; n > 2 {
+	if n := b.ledgers[Produce].len(); n > 2 {
 		t.Errorf("%d buckets for one client at a time", n)
 	}
 }
