@@ -41,12 +41,7 @@ func (o *outbox) add(id uint64, m message) error {
 // writeTo writes the queued frames until ctx ends or a write fails.
 func (o *outbox) writeTo(ctx context.Context, w io.Writer) error {
 	var frames []byte
-	for {
-		select {
-		case <-o.queued:
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
+	for wait.Receive(ctx.Done(), o.queued) {
 		o.mu.Lock()
 		frames, o.frames = o.frames, frames[:0]
 		o.mu.Unlock()
@@ -60,4 +55,5 @@ func (o *outbox) writeTo(ctx context.Context, w io.Writer) error {
 			frames = nil
 		}
 	}
+	return context.Cause(ctx)
 }

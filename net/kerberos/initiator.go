@@ -20,6 +20,8 @@ import (
 	"github.com/jcmturner/gokrb5/v8/messages"
 	"github.com/jcmturner/gokrb5/v8/types"
 	"github.com/twmb/franz-go/pkg/sasl"
+
+	"millrace/net/wait"
 )
 
 // Mechanism is the name of the SASL mechanism.
@@ -138,10 +140,7 @@ func (i *Initiator) ticketFor(ctx context.Context, host string) (t *ticket, acce
 	}
 	if done := h.fetching; !valid() && done != nil {
 		i.mu.Unlock()
-		select {
-		case <-done:
-		case <-ctx.Done():
-		}
+		wait.Receive(ctx.Done(), done)
 		i.mu.Lock()
 	}
 	if !valid() {

@@ -11,16 +11,12 @@ import (
 	"net"
 	"runtime"
 	"sync"
-	"time"
 
 	"golang.org/x/sys/unix"
 
 	"millrace/net/fair"
 	"millrace/net/tlsconf"
 )
-
-// alertGrace is how long a refused connection stays open, so that the other end can read why.
-const alertGrace = time.Second
 
 // acceptTLS performs the TLS handshake on an accepted connection, and returns the number of bytes that it has received.
 func (a Acceptor) acceptTLS(nc *net.TCPConn) (_ *tls.Conn, received int, err error) {
@@ -40,17 +36,9 @@ func (a Acceptor) acceptTLS(nc *net.TCPConn) (_ *tls.Conn, received int, err err
 		if a.TLSRefused != nil {
 			a.TLSRefused(nc.RemoteAddr(), err)
 		}
-		awaitClose(nc)
+		tlsconf.AwaitClose(nc)
 	}
 	return nil, 0, fmt.Errorf("%w: TLS handshake: %w", ErrAuthentication, err)
-}
-
-// awaitClose lets the other end read the alert. With TLS 1.3 that end has already sent its first message, so closing at
-// once would reset the connection.
-func awaitClose(nc *net.TCPConn) {
-	if nc.CloseWrite() == nil && nc.SetReadDeadline(time.Now().Add(alertGrace)) == nil {
-		_, _ = io.Copy(io.Discard, io.LimitReader(nc, tlsconf.MaxHandshakeBytes))
-	}
 }
 
 // tlsHandshake is the transport of an accepted connection during its TLS handshake. It bounds the input, and takes a turn

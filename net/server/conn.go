@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -166,15 +167,7 @@ func (c *Conn) OnClose(f func()) (cancel func()) {
 func (c *Conn) cancelClose(id uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for i := range c.closers {
-		if c.closers[i].id == id {
-			last := len(c.closers) - 1
-			c.closers[i] = c.closers[last]
-			c.closers[last] = closer{}
-			c.closers = c.closers[:last]
-			return
-		}
-	}
+	c.closers = slices.DeleteFunc(c.closers, func(cl closer) bool { return cl.id == id })
 }
 
 // runClosers marks the connection as closed and runs the OnClose callbacks.

@@ -87,7 +87,7 @@ func socketPair() (ours *os.File, theirs net.Conn, err error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("socketpair: %w", err)
 	}
-	ours = os.NewFile(uintptr(fds[0]), "wakeup socket")
+	ours = os.NewFile(uintptr(fds[0]), "socket pair")
 	if theirs, err = fdConn(fds[1]); err != nil {
 		_ = ours.Close()
 		return nil, nil, err

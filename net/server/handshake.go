@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"io"
 	"net"
 	"sync/atomic"
 	"time"
@@ -90,7 +89,9 @@ func (s *Server) handshake(nc net.Conn, c *Conn) (ok bool) {
 		err = context.Cause(ctx)
 	}
 	h.report(c, err)
-	h.awaitClose()
+	if h.sawHello {
+		tlsconf.AwaitClose(nc.(*net.TCPConn))
+	}
 	return false
 }
 
@@ -205,13 +206,4 @@ func (s *Server) reportRefusedHandshake(c *Conn, err error) {
 	if s.o.HandshakeRefused != nil {
 		s.o.HandshakeRefused(Client{Host: c.host, Port: c.remote.Port(), Listener: c.listener, ConnID: c.id, Principal: Anonymous}, err)
 	}
-}
-
-// awaitClose gives the client time to read the alert that says why it was refused. A TLS 1.3 client has already sent its
-// first request, so closing at once would reset the connection.
-func (h *handshake) awaitClose() {
-	if !h.sawHello || h.Conn.(*net.TCPConn).CloseWrite() != nil || h.SetReadDeadline(time.Now().Add(maxCloseGrace)) != nil {
-		return
-	}
-	_, _ = io.Copy(io.Discard, io.LimitReader(h.Conn, tlsconf.MaxHandshakeBytes))
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 	"time"
+
+	"millrace/net/wait"
 )
 
 // inspectBatch is the number of connections that a loop describes before it serves its sockets again.
@@ -70,15 +72,8 @@ func (s *Server) Disconnect(ctx context.Context, id uint64, closed func(ConnInfo
 }
 
 // onLoop runs f on a loop and waits for the result. If ctx ends first, f may still run.
-func onLoop[T any](ctx context.Context, l *loop, f func() T) (result T, err error) {
-	done := make(chan T, 1)
-	l.post(taskFunc(func() { done <- f() }))
-	select {
-	case result = <-done:
-		return result, nil
-	case <-ctx.Done():
-		return result, ctx.Err()
-	}
+func onLoop[T any](ctx context.Context, l *loop, f func() T) (T, error) {
+	return wait.Result(ctx, func(done func(T, error)) { l.post(taskFunc(func() { done(f(), nil) })) })
 }
 
 // copyConns returns a list that, unlike conns, keeps its order while connections close.
