@@ -215,3 +215,11 @@ func TestWhichNodesMayReplaceAMember(t *testing.T) {
 		}
 	}
 }
+
+func TestNamesOnlyItselfToleratesInvalidValues(t *testing.T) {
+	for key, value := range map[string]string{"listeners": "PLAINTEXT://:9092,", "process.roles": "${env:ROLES}", JoinKey: "a:1,,b:1"} {
+		if NamesOnlyItself(map[string]string{key: value}) {
+			t.Errorf("%s=%s names the node", key, value)
+		}
+	}
+}

@@ -46,7 +46,8 @@ func (l *Listener) isAll(addresses []string) bool {
 
 // NamesOnlyItself reports whether JoinKey in props names nothing but the controller listener in props.
 func NamesOnlyItself(props map[string]string) bool {
-	b := &Broker{static: props}
+	// Load has not checked props yet, so the invalid values are left out.
+	b := Described{StaticBroker: props}.broker(core)
 	_, own, _, _ := b.listeners() // after an error there is none
 	addresses, _ := b.joinAddresses()
 	return own.isAll(addresses)
