@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"millrace/net/latency"
+	"millrace/net/wait"
 	"millrace/segment/slab"
 )
 
@@ -43,7 +43,7 @@ type DirStats struct {
 	ScrubPasses     atomic.Int64 // completed passes over all sealed segments
 	ScrubPassEndMs  atomic.Int64 // when the last pass ended, in ms since the epoch; 0 if none has
 
-	latency     latency.Counters
+	latency     wait.HistogramCounters
 	lastNoSpace atomic.Pointer[time.Time] // see Dir.Full
 	spaceSince  atomic.Pointer[time.Time] // lastNoSpace, if space was seen since then
 }
@@ -55,8 +55,8 @@ func (d *Dir) Stats() *DirStats { return &d.stats }
 func (d *Dir) SlabStats() slab.Stats { return d.pool.Stats() }
 
 // WriteLatency returns the durations of the writes so far.
-func (d *Dir) WriteLatency() latency.Histogram {
-	h := latency.Histogram{FirstBound: firstLatencyBound}
+func (d *Dir) WriteLatency() wait.Histogram {
+	h := wait.Histogram{FirstBound: firstLatencyBound}
 	d.stats.latency.AddTo(&h)
 	return h
 }

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"millrace/net/fair"
-	"millrace/net/identity"
 	"millrace/net/kerberos"
+	"millrace/net/wire"
 )
 
 // The names of the mechanisms.
@@ -106,12 +106,12 @@ func (a *Authenticator) Start(mechanism string) (Exchange, error) {
 
 // Login is the result of a successful exchange.
 type Login struct {
-	Principal identity.Principal
+	Principal wire.Principal
 	Expires   time.Time // when the credential expires; zero if it does not
 }
 
 func userLogin(user, mechanism string) *Login {
-	return &Login{Principal: identity.Principal{Name: identity.UserType + user, Mechanism: mechanism}}
+	return &Login{Principal: wire.Principal{Name: wire.UserType + user, Mechanism: mechanism}}
 }
 
 // Failure says why a login has failed. It is meant for the operator, and must not be sent to the client.

@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/net/identity"
 	"millrace/net/wire"
 )
 
@@ -47,15 +46,15 @@ type Session struct {
 	mechanism string
 	exchange  Exchange
 	unframed  bool
-	principal identity.Principal // zero until the first login
-	expires   time.Time          // zero if the session does not expire
+	principal wire.Principal // zero until the first login
+	expires   time.Time      // zero if the session does not expire
 }
 
 // NewSession returns the state of a new connection.
 func (a *Authenticator) NewSession() *Session { return &Session{a: a} }
 
 // Principal returns the identity of the latest login, or the zero Principal.
-func (s *Session) Principal() identity.Principal { return s.principal }
+func (s *Session) Principal() wire.Principal { return s.principal }
 
 // Mechanism returns the mechanism that the client has chosen, or "" if it has not chosen an enabled one.
 func (s *Session) Mechanism() string { return s.mechanism }

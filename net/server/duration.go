@@ -4,7 +4,7 @@ import (
 	"iter"
 	"time"
 
-	"millrace/net/latency"
+	"millrace/net/wait"
 )
 
 // firstDurationBound is the bound of the first bucket of a latency histogram. The bounds double up to 16.8 s.
@@ -22,10 +22,10 @@ func (l *loop) recordDuration(apiKey int16, d time.Duration) {
 
 // Durations yields the latency histogram of each API key that has had a request since the server started. Latency
 // is measured from a request's last byte until its response is ready.
-func (s *Server) Durations() iter.Seq2[int16, latency.Histogram] {
-	return func(yield func(int16, latency.Histogram) bool) {
+func (s *Server) Durations() iter.Seq2[int16, wait.Histogram] {
+	return func(yield func(int16, wait.Histogram) bool) {
 		for key := range int16(apiKeys) {
-			sum, any := s.sumDurations(func(l *loop) *latency.Counters { return &l.durations[key] })
+			sum, any := s.sumDurations(func(l *loop) *wait.HistogramCounters { return &l.durations[key] })
 			if any && !yield(key, sum) {
 				return
 			}
@@ -35,7 +35,7 @@ func (s *Server) Durations() iter.Seq2[int16, latency.Histogram] {
 
 // sumDurations adds up one histogram of each loop, which has its own so that loops do not share cache lines.
 // any is false if they are all empty.
-func (s *Server) sumDurations(of func(*loop) *latency.Counters) (sum latency.Histogram, any bool) {
+func (s *Server) sumDurations(of func(*loop) *wait.HistogramCounters) (sum wait.Histogram, any bool) {
 	sum.FirstBound = firstDurationBound
 	for _, l := range s.loops {
 		of(l).AddTo(&sum)

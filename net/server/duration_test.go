@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/net/latency"
+	"millrace/net/wait"
 )
 
 func TestRequestsAreCountedByDuration(t *testing.T) {
@@ -17,7 +17,7 @@ func TestRequestsAreCountedByDuration(t *testing.T) {
 	n := 0
 	for key, d := range s.Durations() {
 		n++
-		if key != 3 || d.Buckets[0] != 3 || d.Buckets[1] != 1 || d.Buckets[latency.Buckets-1] != 1 {
+		if key != 3 || d.Buckets[0] != 3 || d.Buckets[1] != 1 || d.Buckets[wait.HistogramBuckets-1] != 1 {
 			t.Errorf("API %d: %v", key, d.Buckets)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/panjf2000/gnet/v2"
 
-	"millrace/net/latency"
+	"millrace/net/wait"
 )
 
 // Reasons for which a connection wakes its loop.
@@ -46,8 +46,8 @@ type loop struct {
 	runningAfterStop atomic.Bool               // a goroutine is in runAfterStop
 
 	n         counters
-	durations [apiKeys]latency.Counters
-	phases    [timedAPIs][PhaseIdle]latency.Counters
+	durations [apiKeys]wait.HistogramCounters
+	phases    [timedAPIs][PhaseIdle]wait.HistogramCounters
 
 	// Loop only.
 	now           time.Time

@@ -4,7 +4,7 @@ import (
 	"iter"
 	"time"
 
-	"millrace/net/latency"
+	"millrace/net/wait"
 	"millrace/net/wire"
 )
 
@@ -84,11 +84,11 @@ type PhaseKey struct {
 }
 
 // Phases yields the histogram of each phase of Produce and Fetch, once the API has had a request.
-func (s *Server) Phases() iter.Seq2[PhaseKey, latency.Histogram] {
-	return func(yield func(PhaseKey, latency.Histogram) bool) {
+func (s *Server) Phases() iter.Seq2[PhaseKey, wait.Histogram] {
+	return func(yield func(PhaseKey, wait.Histogram) bool) {
 		for key := range int16(timedAPIs) {
 			for p := range PhaseIdle {
-				sum, any := s.sumDurations(func(l *loop) *latency.Counters { return &l.phases[key][p] })
+				sum, any := s.sumDurations(func(l *loop) *wait.HistogramCounters { return &l.phases[key][p] })
 				if any && !yield(PhaseKey{key, p}, sum) {
 					return
 				}

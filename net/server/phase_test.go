@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"millrace/net/latency"
 	"millrace/net/runtest"
+	"millrace/net/wait"
 	"millrace/net/wire"
 )
 
@@ -40,7 +40,7 @@ func TestAResponseBehindALongPollIsNotCountedAsSlowToSend(t *testing.T) {
 	l := new(loop)
 	l.endSend(first)
 	l.endSend(first.next)
-	var sent latency.Histogram
+	var sent wait.Histogram
 	l.phases[wire.KeyFetch][PhaseSend].AddTo(&sent)
 	if sent.Sum > time.Minute {
 		t.Errorf("sending took %v", sent.Sum)

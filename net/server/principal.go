@@ -4,18 +4,18 @@ import (
 	"crypto/tls"
 
 	"millrace/net/fair"
-	"millrace/net/identity"
 	"millrace/net/tlsconf"
+	"millrace/net/wire"
 )
 
 // Principal is the authenticated identity of a client.
-type Principal = identity.Principal
+type Principal = wire.Principal
 
 // MutualTLS is the Mechanism of a principal that comes from a client certificate.
 const MutualTLS = "SSL"
 
 // UserType is the prefix of a user's principal name.
-const UserType = identity.UserType
+const UserType = wire.UserType
 
 // Anonymous is the principal of a client that has not authenticated.
 var Anonymous = Principal{Name: UserType + "ANONYMOUS"}

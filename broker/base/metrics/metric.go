@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 
 	"millrace/broker/base/metrics/condition"
-	"millrace/net/latency"
+	"millrace/net/wait"
 )
 
 // Kind is the Prometheus type of a metric.
@@ -73,11 +73,11 @@ func OncePerScrape[S any](read func() S, build func(read func() S) []Metric) []M
 }
 
 // NewHistogram converts per-bucket counts to the cumulative counts that Prometheus expects.
-func NewHistogram(l latency.Histogram) Histogram {
+func NewHistogram(l wait.Histogram) Histogram {
 	h := Histogram{Sum: l.Sum.Seconds(), Buckets: map[float64]uint64{}}
 	for i, n := range l.Buckets {
 		h.Count += uint64(n)
-		if i < latency.Buckets-1 {
+		if i < wait.HistogramBuckets-1 {
 			h.Buckets[(l.FirstBound << i).Seconds()] = h.Count
 		}
 	}

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/net/identity"
 	"millrace/net/textfile"
+	"millrace/net/wire"
 )
 
 // TwoPhaseCommit is the operation of KIP-939, which kmsg does not name. It is the highest operation.
@@ -51,7 +51,7 @@ func (d Denial) MatchesNoClient() string {
 	switch {
 	case d.Host != "*" && notRange != nil && (notAddress != nil || address.Unmap().IsUnspecified()):
 		return fmt.Sprintf("no client has the host %+.100q; give an IP address, a range such as 10.0.0.0/8, or *", d.Host)
-	case !strings.HasPrefix(d.Principal, identity.UserType) && !strings.HasPrefix(d.Principal, RolePrefix):
+	case !strings.HasPrefix(d.Principal, wire.UserType) && !strings.HasPrefix(d.Principal, RolePrefix):
 		return fmt.Sprintf("no client has the principal %+.100q; write it as User:NAME or Role:NAME", d.Principal)
 	}
 	return ""
@@ -68,7 +68,7 @@ func (d Denial) Warning() string {
 	switch {
 	case d.Operation != kmsg.ACLOperationAll && !slices.Contains(OperationsOn[d.ResourceType], d.Operation):
 		return "this type of resource does not have the operation"
-	case strings.Contains(who, "*") && d.Principal != identity.UserType+"*":
+	case strings.Contains(who, "*") && d.Principal != wire.UserType+"*":
 		return "the * in the principal is no wildcard; only User:* is one"
 	case who == "" || who != strings.TrimSpace(who) || textfile.CheckVisible(who) != nil:
 		return "the principal's name is empty, begins or ends with a space, or has an invisible character"

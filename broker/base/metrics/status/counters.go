@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"millrace/net/latency"
+	"millrace/net/wait"
 )
 
 // Counters is one reading of a node's metrics. Except for Connections and CacheBytes, they are totals since the start.
@@ -19,22 +19,22 @@ type Counters struct {
 // APICounters are the durations of one API's requests.
 type APICounters struct {
 	// Total is empty for Fetch, whose whole duration includes the wait for new records.
-	Total                          latency.Histogram
-	Queue, Disk, Replication, Send latency.Histogram
+	Total                          wait.Histogram
+	Queue, Disk, Replication, Send wait.Histogram
 }
 
 // DiskCounters are the writes to one log dir.
 type DiskCounters struct {
 	WrittenBytes int64
-	Writes       latency.Histogram
+	Writes       wait.Histogram
 }
 
-func meanMs(h latency.Histogram) float64 {
+func meanMs(h wait.Histogram) float64 {
 	return round(milliseconds(h.Sum) / max(float64(h.Count()), 1))
 }
 
 // quantileMs interpolates within a bucket, as Prometheus does. It returns 0 for an empty histogram.
-func quantileMs(h latency.Histogram, q float64) float64 {
+func quantileMs(h wait.Histogram, q float64) float64 {
 	rank, lower := q*float64(h.Count()), 0.0
 	for i, n := range h.Buckets {
 		upper := milliseconds(h.FirstBound << i)
@@ -52,9 +52,9 @@ func (c APICounters) latencySince(earlier APICounters, seconds float64) Latency 
 	queue, disk := c.Queue.Since(earlier.Queue), c.Disk.Since(earlier.Disk)
 	replication, send := c.Replication.Since(earlier.Replication), c.Send.Since(earlier.Send)
 	l := Latency{Queue: meanMs(queue), Disk: meanMs(disk), Replication: meanMs(replication), Send: meanMs(send)}
-	whole := []latency.Histogram{c.Total.Since(earlier.Total)}
+	whole := []wait.Histogram{c.Total.Since(earlier.Total)}
 	if c.Total.FirstBound == 0 {
-		whole = []latency.Histogram{queue, disk, replication, send}
+		whole = []wait.Histogram{queue, disk, replication, send}
 	}
 	for _, h := range whole {
 		l.Requests = max(l.Requests, round(float64(h.Count())/seconds))

@@ -6,8 +6,8 @@ import (
 	"syscall"
 	"time"
 
-	"millrace/net/latency"
 	"millrace/net/server"
+	"millrace/net/wait"
 	"millrace/net/wire"
 	"millrace/segment"
 )
@@ -43,7 +43,7 @@ func ReadCounters(srv *server.Server, dirs []*segment.Dir) Counters {
 		if key.APIKey == wire.KeyFetch {
 			api = &c.Fetch
 		}
-		phases := [...]*latency.Histogram{
+		phases := [...]*wait.Histogram{
 			server.PhaseQueue: &api.Queue, server.PhaseDisk: &api.Disk, server.PhaseReplication: &api.Replication, server.PhaseSend: &api.Send,
 		}
 		*phases[key.Phase] = d

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/net/latency"
+	"millrace/net/wait"
 )
 
 var start = time.Unix(1_800_000_000, 0)
@@ -30,8 +30,8 @@ func (h *history) ask(q Query) (n Node) {
 }
 
 func TestASampleDescribesOnlyItsInterval(t *testing.T) {
-	histogram := func(sum time.Duration, buckets ...int64) latency.Histogram {
-		h := latency.Histogram{FirstBound: time.Millisecond, Sum: sum}
+	histogram := func(sum time.Duration, buckets ...int64) wait.Histogram {
+		h := wait.Histogram{FirstBound: time.Millisecond, Sum: sum}
 		copy(h.Buckets[:], buckets)
 		return h
 	}

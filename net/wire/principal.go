@@ -1,11 +1,10 @@
-// Package identity says who a client is. It is apart from package server, which runs only on Linux, because the client commands
-// use package sasl too. Its values are immutable.
-package identity
+package wire
 
 import "strings"
 
 // Principal is the authenticated identity of a client. It is immutable: holders share Roles and must not change it.
-// The zero Principal has no name, so no ACL names it.
+// The zero Principal has no name, so no ACL names it. It is not in package server, which runs only on Linux, because the
+// client commands use package sasl too.
 type Principal struct {
 	Name      string   // type and name, such as "User:alice"
 	Roles     []string // the role names in the claim of an OAuth token, without a type

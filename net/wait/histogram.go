@@ -1,4 +1,4 @@
-package latency
+package wait
 
 import (
 	"math/bits"
@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// Buckets is the number of buckets of a Histogram.
-const Buckets = 20
+// HistogramBuckets is the number of buckets of a Histogram.
+const HistogramBuckets = 20
 
-// Histogram is a reading of Counters. Bucket i has the durations below FirstBound<<i that no earlier bucket has, and
+// Histogram is a reading of HistogramCounters. Bucket i has the durations below FirstBound<<i that no earlier bucket has, and
 // the last bucket has no upper bound.
 type Histogram struct {
 	FirstBound time.Duration
-	Buckets    [Buckets]int64
+	Buckets    [HistogramBuckets]int64
 	Sum        time.Duration
 }
 
@@ -34,20 +34,21 @@ func (h Histogram) Since(earlier Histogram) Histogram {
 	return h
 }
 
-// Counters are the buckets of a Histogram while it is counted. Any goroutine may use them.
-type Counters struct {
-	buckets [Buckets]atomic.Int64
+// HistogramCounters are the buckets of a Histogram while it is counted. Any goroutine may use them. They take no locks and do
+// not allocate.
+type HistogramCounters struct {
+	buckets [HistogramBuckets]atomic.Int64
 	sum     atomic.Int64
 }
 
 // Record counts d. firstBound must be the same in every call.
-func (c *Counters) Record(d, firstBound time.Duration) {
-	c.buckets[min(bits.Len64(uint64(max(d, 0)/firstBound)), Buckets-1)].Add(1)
+func (c *HistogramCounters) Record(d, firstBound time.Duration) {
+	c.buckets[min(bits.Len64(uint64(max(d, 0)/firstBound)), HistogramBuckets-1)].Add(1)
 	c.sum.Add(int64(d))
 }
 
 // AddTo adds the counts to h.
-func (c *Counters) AddTo(h *Histogram) {
+func (c *HistogramCounters) AddTo(h *Histogram) {
 	for i := range c.buckets {
 		h.Buckets[i] += c.buckets[i].Load()
 	}
