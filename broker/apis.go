@@ -131,11 +131,11 @@ func ControllerAPIs() (keys []int16) {
 var newRequest = kmsg.RequestForKey
 
 // newDispatcher returns a dispatcher with the node's logins, authorizer, audit log and quotas.
-func (b *Broker) newDispatcher(image *meta.Image, servesNodes func(*server.Listener) bool, disconnected func(uint64)) *dispatch.Dispatcher {
+func (b *Broker) newDispatcher(image *meta.Image, servesNodes func(*server.Listener) bool) *dispatch.Dispatcher {
 	return dispatch.New(dispatch.Options{
 		ClusterID: image.ClusterID, NodeID: image.Config.NodeID, Budget: b.memory.Requests, DecodeBytes: b.memory.Decode,
 		BadRequests: b.badRequests, Logins: b.logins, Audit: b.audit, Guard: b.guard, Quotas: b.quotas,
-		ServesNodes: servesNodes, Disconnected: disconnected, NewRequest: newRequest,
+		ServesNodes: servesNodes, NewRequest: newRequest,
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/api/admin/connadmin"
+	"millrace/broker/api/coordinator"
 	"millrace/broker/api/coordinator/storage"
 	"millrace/broker/api/data"
 	"millrace/broker/api/dispatch"
@@ -19,7 +20,6 @@ import (
 	"millrace/broker/api/share/sharestate"
 	"millrace/broker/api/telemetry"
 	"millrace/broker/api/txn"
-	"millrace/broker/base/cost"
 	"millrace/broker/base/extension"
 	"millrace/broker/base/metrics/status"
 	"millrace/broker/cluster"
@@ -149,12 +149,12 @@ func (b *Broker) listen(image *meta.Image, o Options) (d *dispatch.Dispatcher, e
 	servesNodes := func(l *server.Listener) bool {
 		return l.Name == b.config.Cluster.InterBrokerListener && !b.meta.Alone()
 	}
-	d = b.newDispatcher(image, servesNodes, func(conn uint64) { b.groups.Disconnected(conn) })
+	d = b.newDispatcher(image, servesNodes)
 	b.quotas.Update(image)
 	b.telemetry = telemetry.New(b.meta)
 	b.callHandlers = d.CallHandler
 	b.prepareShareState(cfg)
-	b.router = txn.NewRouter(b.meta, b.calls, txn.MarkerEpochsOf(b.replicas))
+	b.router = &txn.Router{Image: b.meta.Image, Caller: b.calls, MarkerEpoch: txn.MarkerEpochsOf(b.replicas)}
 	var dataGuard data.Guard // nil without an authorizer, so that Produce and Fetch skip their checks
 	if b.guard != nil {
 		dataGuard = b.guard
@@ -178,7 +178,6 @@ func (b *Broker) listen(image *meta.Image, o Options) (d *dispatch.Dispatcher, e
 		BadRequests:      b.badRequests,
 		Slots:            b.decompressionSlots,
 		Filter:           b.seams.fetchFilter,
-		AddToResponse:    addToResponse,
 		SessionBytes:     b.memory.State.FetchSessions,
 		Now:              time.Now,
 		ClusterTime:      b.clock.Now,
@@ -186,28 +185,20 @@ func (b *Broker) listen(image *meta.Image, o Options) (d *dispatch.Dispatcher, e
 	b.transactions = txn.New(txn.Options{
 		Config:            cfg.Transactions,
 		OffsetsPartitions: func() int32 { return int32(b.meta.Image().ForNewTopic(cfg.NodeID, "offsets.topic.num.partitions")) },
-		NodeID:            cfg.NodeID,
+		Host:              b.coordinatorHost(b.internalTopics()),
 		Listener:          cfg.Cluster.InterBrokerListener,
-		Topics:            b.internalTopics(),
 		Caller:            b.calls,
 		ProducerIDs:       txn.NewProducerIDs(b.client, b.replicas.LargestProducerID, b.log),
 		Version:           func() int16 { return b.meta.Image().TransactionVersion() },
-		Logger:            b.log,
-		Now:               time.Now,
-		ClusterTime:       b.clock.Now,
 		ExpiryMs:          b.dirs.ExpiryMs,
 		RewrittenMs:       b.seams.rewrittenMs,
 	})
 	b.groups = group.New(group.Options{
-		Topics:   b.internalTopics().ForGroups(),
+		Host:     b.coordinatorHost(b.internalTopics().ForGroups()),
 		Image:    b.meta.Image,
 		Config:   cfg.GroupCoordinator,
-		NodeID:   cfg.NodeID,
-		Logger:   b.log,
-		Now:      time.Now,
 		ExpiryMs: b.dirs.ExpiryMs,
 
-		ClusterTime:      b.clock.Now,
 		AddToTransaction: b.router.AddToTransaction,
 		CreateTopics:     b.forwarder.Create,
 		MayCreate:        b.guard.MayCreate,
@@ -373,9 +364,6 @@ func (b *Broker) startLagMonitor() {
 	})
 }
 
-// addToResponse is cost.Ticket.Add for the request of a client.
-func addToResponse(c server.Client, part any) bool { return cost.TicketOf(c.Context()).Add(part) }
-
 // inSyncHighWatermark is group.Options.HighWatermark. Any other replica may have records that an unclean election has given up.
 func (b *Broker) inSyncHighWatermark(t *meta.Topic, partition int32) int64 {
 	p, err := b.replicas.Lookup(t.Name, partition)
@@ -397,6 +385,10 @@ func (b *Broker) watchLeaderships() {
 			b.shareCoordinator.LeadershipChanged()
 		}
 	})
+}
+
+func (b *Broker) coordinatorHost(topics coordinator.Topics) coordinator.Host {
+	return coordinator.Host{Topics: topics, NodeID: b.config.NodeID, Logger: b.log, Now: time.Now, ClusterTime: b.clock.Now}
 }
 
 func (b *Broker) internalTopics() storage.Topics {

@@ -67,7 +67,7 @@ func (b *Broker) serveControllerClients() {
 		return
 	}
 	// Waiting before a connection is served would keep it among the handshakes of nodes.
-	d := b.newDispatcher(image, func(*server.Listener) bool { return true }, func(uint64) {})
+	d := b.newDispatcher(image, func(*server.Listener) bool { return true })
 	d.Serve(b.controllerTable(d), func(r *server.Request) { r.Fail("a node's hello follows a client's request") })
 	d.Open()
 

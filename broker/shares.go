@@ -1,8 +1,6 @@
 package broker
 
 import (
-	"time"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -20,7 +18,7 @@ import (
 func (b *Broker) prepareShareState(cfg *config.Broker) {
 	topics := b.internalTopics()
 	b.shareCoordinator = sharestate.New(sharestate.Options{
-		Config: cfg.ShareState, NodeID: cfg.NodeID, Topics: topics, Logger: b.log, Now: time.Now, ClusterTime: b.clock.Now,
+		Config: cfg.ShareState, Host: b.coordinatorHost(topics),
 		Replica: func(partition int32) sharestate.Replica {
 			p, _ := topics.Partition(sharestate.StateTopic, partition).(sharestate.Replica) // nil unless this broker leads it
 			return p

@@ -14,11 +14,16 @@ import (
 
 // Options configures a Runtime.
 type Options struct {
+	Host
 	Topic      string            // the internal topic
 	Partitions int32             // of the topic, if the Runtime has to create it
 	Overrides  map[string]string // likewise
 	// NoOp is a record that changes no state and that compaction removes. Shard.Confirm writes it.
-	NoOp   Record
+	NoOp Record
+}
+
+// Host is what every coordinator needs of its broker. All fields are required.
+type Host struct {
 	Topics Topics
 	NodeID int32
 	Logger *slog.Logger
@@ -83,12 +88,8 @@ func (r *Runtime[M]) Start() {
 }
 
 func (r *Runtime[M]) runOnSignal(c <-chan struct{}, f func()) {
-	for !r.stopping() {
-		select {
-		case <-c:
-			f()
-		case <-r.stop:
-		}
+	for !r.stopping() && wait.Receive(r.stop, c) {
+		f()
 	}
 }
 

@@ -1,12 +1,13 @@
 package data
 
 import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/base/cost"
 	"millrace/broker/meta"
 	"millrace/net/server"
 	"millrace/net/wire"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // DescribeProducers lists the active producers of partitions (KIP-664).
@@ -42,7 +43,7 @@ func (s *Service) DescribeProducers(c server.Client, req *kmsg.DescribeProducers
 				}
 			}
 			rp.ErrorCode = ErrorCode(err)
-			if len(rp.ActiveProducers) > 0 && s.opts.AddToResponse != nil && !s.opts.AddToResponse(c, &rp) {
+			if len(rp.ActiveProducers) > 0 && !cost.TicketOf(c.Context()).Add(&rp) {
 				return resp
 			}
 			rt.Partitions = append(rt.Partitions, rp)

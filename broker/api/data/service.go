@@ -70,8 +70,6 @@ type Options struct {
 	SessionBytes int64 // their memory; 0 means no limit
 	// RaiseHold, if not nil, raises the hold of a leader's log as far towards offset as it can. It blocks.
 	RaiseHold func(ctx context.Context, p *replication.Partition, offset int64) error
-	// AddToResponse, if not nil, counts a part of a response towards its limit, and reports whether it fits.
-	AddToResponse func(c server.Client, part any) bool
 	// Slots bound the batches that Fetch and ListOffsets decompress. nil means no limit.
 	Slots  *decompress.Slots
 	Filter Filter // nil hides nothing
@@ -81,15 +79,12 @@ type Options struct {
 	CopyBudgetBytes int64
 	BadRequests     BadRequestLog
 	Now             func() time.Time
-	// ClusterTime returns the time that is stored in batches, and by which records expire. If nil, Now is used.
+	// ClusterTime returns the time that is stored in batches, and by which records expire.
 	ClusterTime func() time.Time
 }
 
 // New returns a Service that is ready for requests.
 func New(o Options) *Service {
-	if o.ClusterTime == nil {
-		o.ClusterTime = o.Now
-	}
 	o.Filter = cmp.Or[Filter](o.Filter, noFilter{})
 	s := &Service{
 		opts:          o,

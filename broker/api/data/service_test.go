@@ -100,8 +100,8 @@ func openFixture(t testing.TB, im *meta.Image, disk segment.Disk) *fixture {
 	}
 	checker := &BatchChecker{Now: time.Now}
 	f.Service = New(Options{
-		Checker: checker,
-		Filter:  shardFilter{}, Replicas: replicas, Metadata: f, BadRequests: f, Traffic: noTraffic{}, LogDirs: 1, Now: time.Now,
+		Checker: checker, ClusterTime: time.Now,
+		Filter: shardFilter{}, Replicas: replicas, Metadata: f, BadRequests: f, Traffic: noTraffic{}, LogDirs: 1, Now: time.Now,
 	})
 	t.Cleanup(f.Close)
 

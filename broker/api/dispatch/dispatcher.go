@@ -34,8 +34,6 @@ type Options struct {
 	// ServesNodes reports whether other nodes connect to a listener. Only the first request tells their connections from
 	// those of clients, so connection rates are then applied to that request.
 	ServesNodes func(*server.Listener) bool
-	// Disconnected is called on the event loop when a connection that has sent a request closes.
-	Disconnected func(connID uint64)
 	// NewRequest returns an empty request for an API key.
 	NewRequest func(key int16) kmsg.Request
 }
@@ -144,8 +142,6 @@ func (d *Dispatcher) connection(conn *server.Conn) *connection {
 	}
 	c := &connection{login: newLoginGate(d.Logins, conn), control: serial{budget: conn}, opened: time.Now()}
 	conn.State = c
-	id := conn.ID()
-	conn.OnClose(func() { d.Disconnected(id) })
 	if !wait.IsClosed(d.opened) {
 		c.control.push(func() { <-d.opened })
 	}

@@ -159,7 +159,7 @@ func TestDeleteGroupThatFailsLeavesItAsItWas(t *testing.T) {
 
 func TestTheFirstFindCreatesTheOffsetsTopic(t *testing.T) {
 	d := newDisk()
-	s := New(Options{Topics: d, Config: defaultConfig(), NodeID: 7})
+	s := newService(d, defaultConfig())
 	if node, ok := s.Find("g", ""); ok {
 		t.Fatalf("before there is an offsets topic: %+v", node)
 	}

@@ -108,7 +108,7 @@ func (g *consumerGroup) joinClassic(j *joinOp) {
 			return
 		}
 		j.resp.MemberID, j.resp.Generation, j.resp.ProtocolType, j.resp.Protocol = id, epoch, kmsg.StringPtr(consumerProtocol), &name
-		g.sh.AfterUnlock(func() { j.reply(j.resp) })
+		j.send(g.sh)
 	})
 }
 
@@ -178,7 +178,7 @@ func (g *consumerGroup) syncClassic(req *kmsg.SyncGroupRequest, y *parkedSync) *
 		} else {
 			y.resp.ProtocolType, y.resp.Protocol, y.resp.MemberAssignment = req.ProtocolType, req.Protocol, assignment
 		}
-		g.sh.AfterUnlock(func() { y.reply(y.resp) })
+		y.send(g.sh)
 	})
 	return nil
 }

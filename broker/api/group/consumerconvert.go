@@ -13,7 +13,7 @@ import (
 
 // upgrade converts a classic group because the member of h joins with the consumer protocol.
 func (g *classicGroup) upgrade(h *heartbeat) *refusal {
-	im := g.sh.svc.opts.Image()
+	im := g.image()
 	next := newConsumerGroup(g.group)
 	cannot := func(reason string) *refusal {
 		return refuse(kerr.GroupIDNotFound, "Cannot upgrade classic group %s to consumer group because %s.", g.id, reason)

@@ -111,7 +111,7 @@ func (sh *shard) appendListed(b []byte, l Listing) ([]byte, *kerr.Error) {
 }
 
 func (g *group) listed(selects func(*meta.Topic) bool) ListedGroup {
-	im := g.sh.svc.opts.Image()
+	im := g.image()
 	share, isShare := g.membership.(*shareGroup)
 	out := ListedGroup{Group: g.id, Share: isShare, HasMembers: !g.isUnused()}
 	for name, partitions := range g.offsets {

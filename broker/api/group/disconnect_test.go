@@ -1,8 +1,11 @@
 package group
 
 import (
+	"context"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 func TestDisconnectOfAWaitingJoinDoesNotHoldTheGroup(t *testing.T) {
@@ -12,7 +15,7 @@ func TestDisconnectOfAWaitingJoinDoesNotHoldTheGroup(t *testing.T) {
 	gone := b.joinAsync(joinRequest("g", ids[1]))
 	b.conn = 2
 	f0 := b.joinAsync(joinRequest("g", ids[0]))
-	b.s.Disconnected(1)
+	b.disconnect(1)
 	b.settle()
 	if !gone.done() || f0.done() {
 		t.Fatal("the request of the lost connection must end, the rebalance must wait")
@@ -34,11 +37,11 @@ func TestMemberThatComesBackOnAnotherConnectionStays(t *testing.T) {
 	ids, generation := b.stable("g", 2)
 	b.conn = 1
 	b.joinAsync(joinRequest("g", ids[0]))
-	b.s.Disconnected(1)
+	b.disconnect(1)
 	b.advance(5 * time.Second)
 	b.conn = 2
 	f := b.joinAsync(joinRequest("g", ids[0]))
-	b.s.Disconnected(1) // of what it does not have any more
+	b.disconnect(1) // of what it does not have any more
 	b.join(joinRequest("g", ids[1]))
 	if r := f.get(); r.Generation != generation+1 || len(r.Members) != 2 {
 		t.Fatalf("response %+v", r)
@@ -52,7 +55,7 @@ func TestDisconnectOfAMemberThatDoesNotKnowItsID(t *testing.T) {
 	old := joinRequest("g", "")
 	old.Version = 3
 	f := b.joinAsync(old)
-	b.s.Disconnected(1)
+	b.disconnect(1)
 	b.settle()
 	f.get()
 	if st := b.s.Stats(); st.Members != 0 {
@@ -68,14 +71,14 @@ func TestDisconnectOfAWaitingSync(t *testing.T) {
 	generation := f.get().Generation
 	b.conn = 5
 	sync := b.syncAsync("g", ids[1], generation, nil)
-	b.s.Disconnected(5)
+	b.disconnect(5)
 	b.settle()
 	sync.get()
 	b.advance(5 * time.Second)
 	wantCode(t, "leader", b.heartbeat("g", ids[0], generation), 0)
 	b.advance(6 * time.Second)
 	wantCode(t, "leader after the session of the lost one", b.heartbeat("g", ids[0], generation), 27)
-	if n := len(b.s.parked.conns); n != 0 {
+	if n := len(b.watches); n != 0 {
 		t.Fatalf("%d connections remembered", n)
 	}
 }
@@ -86,10 +89,24 @@ func TestStaticMemberRestartDoesNotDelayTheFirstGeneration(t *testing.T) {
 	b := newBench(t)
 	b.conn = 1
 	b.joinAsync(staticJoin("g", "i"))
-	b.s.Disconnected(1)
+	b.disconnect(1)
 	b.advance(4 * time.Second) // the initial delay
 	b.conn = 2
 	if r := b.joinAsync(staticJoin("g", "i")).get(); r.ErrorCode != 0 || r.Generation != 1 {
 		t.Fatalf("response %+v", r)
+	}
+}
+
+func TestAJoinThatArrivesAfterItsConnectionHasClosedLeavesNoMember(t *testing.T) {
+	b := newBench(t)
+	b.s.whenGone = newService(b.disk, b.cfg).whenGone
+	connected, disconnect := context.WithCancel(t.Context())
+	disconnect()
+	req, answered := joinRequest("g", ""), make(chan int16, 1)
+	req.Version = 3 // joins without asking for a member ID first
+	b.s.JoinGroup(b.client().WithContext(connected), req, func(r *kmsg.JoinGroupResponse) { answered <- r.ErrorCode })
+	wantCode(t, "JoinGroup", <-answered, 27)
+	if n := b.s.Stats().Members; n != 0 {
+		t.Fatalf("%d members", n)
 	}
 }

@@ -8,7 +8,7 @@
 // that partition is the group's coordinator. A shard holds the groups of one partition under one mutex. Package
 // coordinator loads and unloads it as the leadership moves, and writes its records. Nothing blocks under that mutex:
 // replies are sent after it is released, and the callbacks of writes take it again. The lock order is
-// one shard, then the writer, timers or parked.
+// one shard, then the writer or the timers.
 //
 // A group is an ID, its offsets and a membership, which is the part that depends on the protocol:
 //

@@ -11,10 +11,7 @@ import (
 )
 
 // isExclusive reports whether the group has the config exclusive.
-func (g *group) isExclusive() bool {
-	image := g.sh.svc.opts.Image
-	return image != nil && image().GroupConfig(g.id).Exclusive
-}
+func (g *group) isExclusive() bool { return g.image().GroupConfig(g.id).Exclusive }
 
 // standbyPromoted reports that a standby has become the active member.
 func (g *group) standbyPromoted(member string) {

@@ -1,6 +1,10 @@
 package group
 
-import "github.com/twmb/franz-go/pkg/kerr"
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/broker/meta"
+)
 
 // group is one group: an ID, committed offsets and the members of one protocol. All fields of a group and of its
 // membership are guarded by the shard's lock.
@@ -39,6 +43,8 @@ func (sh *shard) ensureGroup(id string) *group {
 	}
 	return g
 }
+
+func (g *group) image() *meta.Image { return g.sh.svc.opts.Image() }
 
 func (g *group) isEmpty() bool { return g.membership.summary().state == Empty }
 

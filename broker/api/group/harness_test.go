@@ -31,6 +31,23 @@ func defaultConfig() Config {
 	}
 }
 
+func emptyImage() *meta.Image {
+	im := &meta.Image{Config: &config.Broker{}}
+	im.Config.Groups.Defaults = &config.Group{}
+	return im
+}
+
+func testHost(topics coordinator.Topics, now func() time.Time) coordinator.Host {
+	return coordinator.Host{Topics: topics, NodeID: 7, Logger: slog.New(slog.NewTextHandler(io.Discard, nil)), Now: now, ClusterTime: now}
+}
+
+// newService returns a Service on the real clock.
+func newService(topics coordinator.Topics, cfg Config) *Service {
+	im := emptyImage()
+	return New(Options{Host: testHost(topics, time.Now), Config: cfg, Image: func() *meta.Image { return im },
+		ExpiryMs: func() int64 { return time.Now().UnixMilli() }})
+}
+
 // bench is a Service on a disk, with a clock and threads that the test moves.
 type bench struct {
 	t     testing.TB
@@ -41,9 +58,10 @@ type bench struct {
 	clock time.Time
 	conn  uint64
 
-	user    string      // the principal of the next requests; "" without authentication
-	image   *meta.Image // see newImageBench
-	spawned []func()    // see runSpawned
+	user    string             // the principal of the next requests; "" without authentication
+	image   *meta.Image        // see newImageBench
+	spawned []func()           // see runSpawned
+	watches map[*func()]uint64 // the connection for which each function waits; see disconnect
 }
 
 func newBench(t testing.TB, change ...func(*Config)) *bench {
@@ -53,23 +71,37 @@ func newBench(t testing.TB, change ...func(*Config)) *bench {
 		f(&cfg)
 	}
 	b := &bench{t: t, disk: newDisk(), cfg: cfg, clock: time.UnixMilli(1_700_000_000_000)}
-	b.image = &meta.Image{Config: &config.Broker{}}
-	b.image.Config.Groups.Defaults = &config.Group{}
+	b.image = emptyImage()
 	b.start()
 	return b
 }
 
 // start makes a Service, without its goroutines, on the bench's disk.
 func (b *bench) start() {
-	b.s = New(Options{Topics: b.disk, Config: b.cfg, NodeID: 7, AddToTransaction: b.txn.AddToTransaction,
-		Logger: slog.New(slog.NewTextHandler(io.Discard, nil)), Now: func() time.Time { return b.clock },
-		Image: func() *meta.Image { return b.image }, HighWatermark: func(*meta.Topic, int32) int64 { return 1 << 62 }})
+	b.s = New(Options{Host: testHost(b.disk, func() time.Time { return b.clock }), Config: b.cfg, AddToTransaction: b.txn.AddToTransaction,
+		ExpiryMs: func() int64 { return b.clock.UnixMilli() },
+		Image:    func() *meta.Image { return b.image }, HighWatermark: func(*meta.Topic, int32) int64 { return 1 << 62 }})
 	b.s.spawn = func(f func()) { b.spawned = append(b.spawned, f) }
+	b.watches = map[*func()]uint64{}
+	b.s.whenGone = func(c server.Client, f func()) func() bool {
+		b.watches[&f] = c.ConnID
+		return func() bool { delete(b.watches, &f); return true }
+	}
 	if _, err := b.disk.EnsureInternal(OffsetsTopic, b.cfg.OffsetsTopicPartitions, nil); err != nil {
 		b.t.Fatal(err)
 	}
 	b.s.Refresh()
 	b.settle()
+}
+
+// disconnect closes a connection.
+func (b *bench) disconnect(conn uint64) {
+	for f, watched := range b.watches {
+		if watched == conn {
+			delete(b.watches, f)
+			(*f)()
+		}
+	}
 }
 
 // elect begins a new leader epoch, on this broker or on another, and tells the Service.

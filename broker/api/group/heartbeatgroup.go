@@ -78,8 +78,6 @@ func (g *heartbeatGroup[M]) init(base *group, t Type, rules heartbeatRules[M]) {
 	}
 }
 
-func (g *heartbeatGroup[M]) image() *meta.Image { return g.sh.svc.opts.Image() }
-
 func (g *heartbeatGroup[M]) timeouts() config.Heartbeats {
 	timeouts, _ := g.rules.limits(g.image())
 	return timeouts

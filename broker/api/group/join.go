@@ -18,8 +18,7 @@ const newMemberJoinTimeout = 5 * time.Minute
 // JoinGroup handles the JoinGroup request (key 11, versions 0-9). It calls reply once, either before it returns or much
 // later on another goroutine. It retains the request's strings and copies its byte slices.
 func (s *Service) JoinGroup(c server.Client, req *kmsg.JoinGroupRequest, reply func(*kmsg.JoinGroupResponse)) {
-	j := &joinOp{client: c, req: req,
-		parkedJoin: &parkedJoin{resp: req.ResponseKind().(*kmsg.JoinGroupResponse), reply: reply, conn: c.ConnID}}
+	j := &joinOp{&parkedJoin{client: c, resp: req.ResponseKind().(*kmsg.JoinGroupResponse), reply: reply}, req}
 	j.resp.Generation = -1
 	var sh *shard
 	var err *kerr.Error
@@ -94,14 +93,13 @@ func fitsGroupRecord(req *kmsg.JoinGroupRequest) bool {
 // joinOp is a JoinGroup request in progress.
 type joinOp struct {
 	*parkedJoin
-	client server.Client
-	req    *kmsg.JoinGroupRequest
+	req *kmsg.JoinGroupRequest
 }
 
 // reject answers with an error. sh is the locked shard.
 func (j *joinOp) reject(sh *shard, memberID string, err *kerr.Error) {
 	j.resp.ErrorCode, j.resp.MemberID = err.Code, memberID
-	sh.AfterUnlock(func() { j.reply(j.resp) })
+	j.send(sh)
 }
 
 func (g *classicGroup) joinClassic(j *joinOp) {
@@ -190,7 +188,7 @@ func (j *joinOp) joinKnown(g *classicGroup) {
 			j.resp.Members = g.joinMembers()
 		}
 		g.resetSession(m)
-		g.sh.AfterUnlock(func() { j.reply(j.resp) })
+		j.send(g.sh)
 	case g.state == Empty || g.state == Dead:
 		j.reject(g.sh, req.MemberID, kerr.UnknownMemberID)
 	default:

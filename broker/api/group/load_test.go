@@ -79,7 +79,7 @@ func TestCodesWhileLoadingAndWhenNotCoordinator(t *testing.T) {
 }
 
 func TestBrokerWithoutTheOffsetsTopicIsNoCoordinator(t *testing.T) {
-	s := New(Options{Topics: newDisk(), Config: defaultConfig()})
+	s := newService(newDisk(), defaultConfig())
 	f := &future[*kmsg.JoinGroupResponse]{t: t, what: "JoinGroup"}
 	b := &bench{t: t, s: s}
 	s.JoinGroup(b.client(), joinRequest("g", ""), f.set)
@@ -341,7 +341,7 @@ func TestAStopWaitsForNoLoad(t *testing.T) {
 	for _, p := range b.disk.partitions {
 		p.endless = len(p.batches) > 0
 	}
-	s := New(Options{Topics: b.disk, Config: b.cfg, NodeID: 7, Logger: slog.New(slog.DiscardHandler)})
+	s := newService(b.disk, b.cfg)
 	s.Start()
 	closed := make(chan struct{})
 	go func() {

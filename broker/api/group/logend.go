@@ -6,9 +6,11 @@ package group
 // The end is the high watermark. No consumer has read further, and a failover can replace the records above it.
 
 import (
+	"context"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"millrace/broker/api/coordinator"
+	"millrace/broker/meta"
 )
 
 // logEndWait is short, because the heartbeats of a connection wait behind its commits.
@@ -26,12 +28,11 @@ const (
 // compareWithLogEnds sets the placements of c. If a local replica does not have an offset, it blocks until the leader has answered.
 // Waiting on the caller's goroutine keeps the requests of a connection in order.
 func (s *Service) compareWithLogEnds(c *commit) {
-	if c.raises || c.copy != nil || s.opts.Image == nil { // leaders and copiers choose offsets in the log
+	if c.raises || c.copy != nil { // leaders and copiers choose offsets in the log
 		return
 	}
-	const latest = -1
 	im := s.opts.Image()
-	requests, asked := map[int32]*kmsg.ListOffsetsRequest{}, map[topicPartition]bool{}
+	requests, asked := coordinator.OffsetQueries{}, map[topicPartition]bool{}
 	for i := range c.offsets {
 		o := &c.offsets[i]
 		t := im.TopicByID(o.topicID)
@@ -43,60 +44,22 @@ func (s *Service) compareWithLogEnds(c *commit) {
 			o.placement = withinLog
 		case p.Leader >= 0 && !asked[o.topicPartition]:
 			asked[o.topicPartition] = true
-			requests[p.Leader] = addOffsetQuery(requests[p.Leader], o.topicPartition, p.LeaderEpoch, latest)
+			requests.Add(meta.TopicPartition{Topic: t.Name, Partition: o.partition}, p.Leader, p.LeaderEpoch, coordinator.LatestTimestamp)
 		}
 	}
 	if len(requests) == 0 {
 		return
 	}
-	ends := s.listOffsets(requests)
+	ctx, cancel := context.WithTimeout(context.Background(), logEndWait)
+	defer cancel()
+	ends := requests.Ask(ctx, s.opts.Call)
 	for i := range c.offsets {
 		o := &c.offsets[i]
-		if end, known := ends[o.topicPartition]; known && o.offset.offset > end {
+		end, answered := ends[meta.TopicPartition{Topic: o.topicPartition.topic, Partition: o.partition}]
+		if known := answered && end.ErrorCode == 0; known && o.offset.offset > end.Offset {
 			o.placement = beyondLog
 		} else if known {
 			o.placement = withinLog
 		}
 	}
-}
-
-// addOffsetQuery adds a partition to req, which may be nil.
-func addOffsetQuery(req *kmsg.ListOffsetsRequest, tp topicPartition, leaderEpoch int32, timestamp int64) *kmsg.ListOffsetsRequest {
-	if req == nil {
-		req = &kmsg.ListOffsetsRequest{Version: 7, ReplicaID: -1}
-	}
-	partitions := []kmsg.ListOffsetsRequestTopicPartition{{Partition: tp.partition, CurrentLeaderEpoch: leaderEpoch, Timestamp: timestamp}}
-	req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: tp.topic, Partitions: partitions})
-	return req
-}
-
-// listOffsets sends each request to its broker, and returns the offsets that arrive within logEndWait.
-func (s *Service) listOffsets(requests map[int32]*kmsg.ListOffsetsRequest) map[topicPartition]int64 {
-	answers := make(chan []kmsg.ListOffsetsResponseTopic, len(requests))
-	for node, req := range requests {
-		s.opts.Call(node, req, func(resp kmsg.Response, err error) {
-			if err != nil {
-				answers <- nil
-				return
-			}
-			answers <- resp.(*kmsg.ListOffsetsResponse).Topics
-		})
-	}
-	found, timeout := map[topicPartition]int64{}, time.After(logEndWait)
-	for range len(requests) {
-		var topics []kmsg.ListOffsetsResponseTopic
-		select {
-		case topics = <-answers:
-		case <-timeout:
-			return found
-		}
-		for _, t := range topics {
-			for _, p := range t.Partitions {
-				if p.ErrorCode == 0 {
-					found[topicPartition{t.Topic, p.Partition}] = p.Offset
-				}
-			}
-		}
-	}
-	return found
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"millrace/broker/api/coordinator"
-	"millrace/net/fair"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -43,21 +42,6 @@ type member struct {
 	join    *parkedJoin // the JoinGroup that waits, nil if none
 	sync    *parkedSync // the SyncGroup that waits, nil if none
 	session coordinator.Timer
-}
-
-// parkedJoin is a JoinGroup that waits for the rebalance.
-type parkedJoin struct {
-	resp  *kmsg.JoinGroupResponse
-	reply func(*kmsg.JoinGroupResponse)
-	conn  uint64
-}
-
-// parkedSync is a SyncGroup that waits for the leader's assignment.
-type parkedSync struct {
-	resp  *kmsg.SyncGroupResponse
-	reply func(*kmsg.SyncGroupResponse)
-	user  fair.User
-	conn  uint64
 }
 
 // metadata returns m's metadata for the protocol, or nil if m does not support it.

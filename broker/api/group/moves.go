@@ -114,5 +114,5 @@ func (g *group) moved(topic string) {
 
 // isNamedBy reports whether a topic has the group in retention.consumed.groups.
 func (g *group) isNamedBy(topic string) bool {
-	return g.sh.svc.opts.Image != nil && g.sh.svc.opts.Image().Topic(topic).KeepsFor(g.id)
+	return g.image().Topic(topic).KeepsFor(g.id)
 }

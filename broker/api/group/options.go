@@ -1,9 +1,6 @@
 package group
 
 import (
-	"log/slog"
-	"time"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/api/coordinator"
@@ -20,9 +17,8 @@ type Config = config.GroupCoordinator
 
 // Options configures a Service.
 type Options struct {
-	Topics coordinator.Topics
-	// Image returns the current metadata, from which the heartbeat protocols take topics, configs and features. If
-	// it is nil, only classic groups can be served, and none is exclusive.
+	coordinator.Host
+	// Image returns the current metadata, from which the heartbeat protocols take topics, configs and features.
 	Image func() *meta.Image
 	// AddToTransaction asks a transaction's coordinator to add or to verify partitions. It must not block, and calls done
 	// once.
@@ -39,11 +35,6 @@ type Options struct {
 	// Call sends a request to a broker. It must not block, and calls done once.
 	Call   func(node int32, req kmsg.Request, done func(kmsg.Response, error))
 	Config Config
-	NodeID int32
-	Logger *slog.Logger     // nil: slog.Default()
-	Now    func() time.Time // nil: time.Now; needs a monotonic reading, or clock changes disturb timers
-	// ClusterTime returns the time that is stored in records. If nil, Now is used.
-	ClusterTime func() time.Time
-	// ExpiryMs returns the time, in Unix milliseconds, that is used to expire offsets. If nil, Now is used.
+	// ExpiryMs returns the time, in Unix milliseconds, that is used to expire offsets.
 	ExpiryMs func() int64
 }

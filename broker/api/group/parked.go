@@ -1,51 +1,27 @@
 package group
 
 import (
-	"sync"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/net/server"
 )
 
-// parked tracks the waiting JoinGroup and SyncGroup requests of each connection, so that they can be cancelled when the
-// connection closes.
-type parked struct {
-	mu    sync.Mutex
-	conns map[uint64]map[any]func() // connection -> *parkedJoin or *parkedSync -> disconnect handler
+// parked is a JoinGroup that waits for the rebalance, or a SyncGroup that waits for the leader's assignment.
+type parked[Response any] struct {
+	client       server.Client
+	resp         *Response
+	reply        func(*Response)
+	stopWatching func() bool // the result of Service.whenGone, while a member of a classic group waits
 }
 
-// add registers gone to run if the connection closes before drop is called.
-func (p *parked) add(conn uint64, request any, gone func()) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.conns[conn] == nil {
-		p.conns[conn] = map[any]func(){}
-	}
-	p.conns[conn][request] = gone
-}
+type (
+	parkedJoin = parked[kmsg.JoinGroupResponse]
+	parkedSync = parked[kmsg.SyncGroupResponse]
+)
 
-// drop unregisters a request that has been answered.
-func (p *parked) drop(conn uint64, request any) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	delete(p.conns[conn], request)
-	if len(p.conns[conn]) == 0 {
-		delete(p.conns, conn)
-	}
-}
-
-// Disconnected tells the service that a connection has closed. A member whose JoinGroup waited on that connection no
-// longer counts as joined. If the client does not know its member ID yet, the member is removed at once. Otherwise it
-// has one session timeout to rejoin. Kafka keeps such members until one session timeout after the rebalance.
-func (s *Service) Disconnected(connID uint64) {
-	s.parked.mu.Lock()
-	gone := s.parked.conns[connID]
-	delete(s.parked.conns, connID)
-	s.parked.mu.Unlock()
-	for _, f := range gone {
-		f()
-	}
-}
+// send replies once the lock of sh is released.
+func (p *parked[Response]) send(sh *shard) { sh.AfterUnlock(func() { p.reply(p.resp) }) }
 
 // parkJoin makes a JoinGroup wait for the rebalance. It first answers any earlier JoinGroup of the member, which this
 // one supersedes.
@@ -54,12 +30,12 @@ func (g *classicGroup) parkJoin(m *member, j *parkedJoin) {
 	m.join = j
 	g.awaitingJoin++
 	g.resetSession(m)
-	if j.conn != 0 {
-		g.sh.svc.parked.add(j.conn, j, func() { g.joinDisconnected(m, j) })
-	}
+	j.stopWatching = g.sh.svc.whenGone(j.client, func() { g.joinDisconnected(m, j) })
 }
 
-// joinDisconnected is called when the connection of a waiting JoinGroup closes.
+// joinDisconnected is called when the connection of a waiting JoinGroup closes. The member no longer counts as joined. If the
+// client does not know its member ID yet, the member is removed at once. Otherwise it has one session timeout to rejoin. Kafka
+// keeps such members until one session timeout after the rebalance.
 func (g *classicGroup) joinDisconnected(m *member, j *parkedJoin) {
 	g.sh.Lock()
 	defer g.sh.Unlock()
@@ -83,10 +59,10 @@ func (g *classicGroup) answerJoin(m *member, fill func(*kmsg.JoinGroupResponse))
 	}
 	m.join = nil
 	g.awaitingJoin--
-	g.sh.svc.parked.drop(j.conn, j)
+	j.stopWatching()
 	g.resetSession(m)
 	fill(j.resp)
-	g.sh.AfterUnlock(func() { j.reply(j.resp) })
+	j.send(g.sh)
 }
 
 func (g *classicGroup) answerJoinError(m *member, err *kerr.Error) {
@@ -102,9 +78,7 @@ func (g *classicGroup) answerJoinError(m *member, err *kerr.Error) {
 func (g *classicGroup) parkSync(m *member, y *parkedSync) {
 	g.answerSyncError(m, kerr.RebalanceInProgress)
 	m.sync = y
-	if y.conn != 0 {
-		g.sh.svc.parked.add(y.conn, y, func() { g.syncDisconnected(m, y) })
-	}
+	y.stopWatching = g.sh.svc.whenGone(y.client, func() { g.syncDisconnected(m, y) })
 }
 
 // syncDisconnected is called when the connection of a waiting SyncGroup closes. The member's session timeout, which did
@@ -124,10 +98,10 @@ func (g *classicGroup) answerSync(m *member, fill func(*kmsg.SyncGroupResponse))
 		return
 	}
 	m.sync = nil
-	g.sh.svc.parked.drop(y.conn, y)
+	y.stopWatching()
 	g.resetSession(m)
 	fill(y.resp)
-	g.sh.AfterUnlock(func() { y.reply(y.resp) })
+	y.send(g.sh)
 }
 
 func (g *classicGroup) answerSyncError(m *member, err *kerr.Error) {

@@ -348,7 +348,7 @@ func TestGroupProperties(t *testing.T) {
 			},
 			"connection lost": func(t *rapid.T) {
 				c := client(t)
-				w.s.Disconnected(c.conn)
+				w.disconnect(c.conn)
 				c.join, c.sync = nil, nil
 			},
 			"crash": func(t *rapid.T) {

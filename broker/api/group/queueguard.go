@@ -5,6 +5,7 @@ package group
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/api/coordinator"
 	"millrace/broker/api/share/sharestate"
 	"millrace/broker/base/naming"
 	"millrace/broker/meta"
@@ -23,13 +25,13 @@ func isRedriveGroup(id string) bool { return strings.HasPrefix(id, naming.Redriv
 
 // isQueueGroup reports whether id is the name of a queue, and has the configs of its share group.
 func (s *Service) isQueueGroup(id string) bool {
-	return s.opts.Image != nil && s.opts.Image().Topic(id).KeepsFor(id) && s.opts.Image().GroupConfig(id).Share.DeadLetterTopic != ""
+	return s.opts.Image().Topic(id).KeepsFor(id) && s.opts.Image().GroupConfig(id).Share.DeadLetterTopic != ""
 }
 
 // isRedriveOfQueue reports whether a group stores the redrive progress of a queue that exists. Deleting its offsets would bring back
 // dead letters that have been sent or discarded.
 func (s *Service) isRedriveOfQueue(id string) bool {
-	if !isRedriveGroup(id) || s.opts.Image == nil {
+	if !isRedriveGroup(id) {
 		return false
 	}
 	queue, ok := strings.CutPrefix(id, naming.RedrivePrefix+s.opts.Image().Config.Groups.DeadLetterPrefix)
@@ -77,21 +79,12 @@ func (sh *shard) deletesUnread(g *group, c *commit) bool {
 
 // logStart asks the leader of a partition for its log start offset. It blocks.
 func (s *Service) logStart(t *meta.Topic, partition int32) (int64, *kerr.Error) {
-	const earliest = -2
-	leader := t.Partitions[partition].Leader
-	if leader < 0 || s.opts.Call == nil {
-		return 0, kerr.LeaderNotAvailable
+	tp, queries := meta.TopicPartition{Topic: t.Name, Partition: partition}, coordinator.OffsetQueries{}
+	if leader := t.Partitions[partition].Leader; leader >= 0 && s.opts.Call != nil {
+		queries.Add(tp, leader, -1, coordinator.EarliestTimestamp)
 	}
-	req := addOffsetQuery(nil, topicPartition{t.Name, partition}, -1, earliest)
-	answer := make(chan []kmsg.ListOffsetsResponseTopic, 1)
-	s.opts.Call(leader, req, func(resp kmsg.Response, err error) {
-		if err == nil {
-			answer <- resp.(*kmsg.ListOffsetsResponse).Topics
-		}
-		close(answer)
-	})
-	if topics := <-answer; len(topics) == 1 && len(topics[0].Partitions) == 1 && topics[0].Partitions[0].ErrorCode == 0 {
-		return topics[0].Partitions[0].Offset, nil
+	if start, answered := queries.Ask(context.Background(), s.opts.Call)[tp]; answered && start.ErrorCode == 0 {
+		return start.Offset, nil
 	}
 	return 0, kerr.LeaderNotAvailable
 }

@@ -198,7 +198,7 @@ func TestSessionTimeoutEmptiesTheGroup(t *testing.T) {
 func TestClockChangesDoNotExpireMembers(t *testing.T) {
 	// time.Now carries a monotonic reading, which Sub uses; a Service must never
 	// compare wall-clock times for a session.
-	s := New(Options{Topics: newDisk(), Config: defaultConfig()})
+	s := newService(newDisk(), defaultConfig())
 	before := s.Timers().Now()
 	if after := s.Timers().Now(); after < before || after-before > time.Minute {
 		t.Fatalf("clock went from %v to %v", before, after)

@@ -7,23 +7,23 @@ import (
 	"math"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/api/coordinator"
 	"millrace/net/fair"
+	"millrace/net/server"
 )
 
 // Service is the group coordinator of one broker. See the package documentation.
 type Service struct {
 	*coordinator.Runtime[*shard]
-	opts   Options
-	log    *slog.Logger
-	now    func() time.Time
-	parked parked
-	moves  moveLog
-	spawn  func(func()) // runs a function on a new goroutine; tests replace it
+	opts  Options
+	log   *slog.Logger
+	moves moveLog
+	spawn func(func()) // runs a function on a new goroutine; tests replace it
+	// whenGone runs a function, without a lock, once a client's connection has closed. Tests replace it too.
+	whenGone func(server.Client, func()) (stop func() bool)
 
 	groups, bytes fair.Ledger // the number and the memory of the groups of all shards
 	queued        fair.Ledger // see maxQueuedBytes
@@ -40,22 +40,12 @@ type Service struct {
 
 // New returns a Service. It coordinates no groups until Start is called.
 func New(o Options) *Service {
-	o.Logger = cmp.Or(o.Logger, slog.Default())
-	if o.Now == nil {
-		o.Now = time.Now
-	}
-	if o.ClusterTime == nil {
-		o.ClusterTime = o.Now
-	}
-	if o.ExpiryMs == nil {
-		o.ExpiryMs = func() int64 { return o.Now().UnixMilli() }
-	}
-	s := &Service{opts: o, log: o.Logger, now: o.Now, spawn: func(f func()) { go f() }}
+	s := &Service{opts: o, log: o.Logger, spawn: func(f func()) { go f() }}
 	s.open, s.stop = context.WithCancel(context.Background())
 	s.groups = fair.Ledger{Name: "group.max.groups", Size: int64(o.Config.MaxGroups), Logger: o.Logger}
 	s.bytes = fair.Ledger{Name: "group.coordinator.max.bytes", Size: cmp.Or(o.Config.MaxBytes, math.MaxInt64), Logger: o.Logger}
 	s.queued = fair.Ledger{Name: "the group coordinator's write queue", Size: maxQueuedBytes, Logger: o.Logger}
-	s.parked.conns = map[uint64]map[any]func(){}
+	s.whenGone = func(c server.Client, f func()) func() bool { return context.AfterFunc(c.Context(), f) }
 	s.Runtime = coordinator.NewRuntime(coordinator.Options{
 		Topic:      OffsetsTopic,
 		Partitions: o.Config.OffsetsTopicPartitions,
@@ -63,8 +53,8 @@ func New(o Options) *Service {
 			"cleanup.policy":   "compact",
 			"compression.type": "producer",
 		},
-		NoOp:   offsetTombstone("", "", -1), // no such offset can be committed
-		Topics: o.Topics, NodeID: o.NodeID, Logger: o.Logger, Now: o.Now, ClusterTime: o.ClusterTime,
+		NoOp: offsetTombstone("", "", -1), // no such offset can be committed
+		Host: o.Host,
 	}, s.newShard)
 	return s
 }

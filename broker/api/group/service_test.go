@@ -1,17 +1,16 @@
 package group
 
 import (
+	"context"
 	"fmt"
-	"io"
-	"log/slog"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"millrace/net/server"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/net/server"
 )
 
 // A Service with its own goroutines and real time, many clients at once: mostly
@@ -34,7 +33,7 @@ func TestManyClientsAtOnce(t *testing.T) {
 	})
 	cfg := defaultConfig()
 	cfg.InitialRebalanceDelayMs, cfg.RetentionCheckMs = 10, 5
-	s := New(Options{Topics: d, Config: cfg, NodeID: 7, Logger: slog.New(slog.NewTextHandler(io.Discard, nil))})
+	s := newService(d, cfg)
 	s.Start()
 	for _, ok := s.Find("g", ""); !ok; _, ok = s.Find("g", "") {
 		time.Sleep(time.Millisecond)
@@ -85,7 +84,9 @@ func wait[T any](c *liveClient, send func(reply func(T))) (resp T, err error) {
 }
 
 func (c *liveClient) work(commits int) error {
-	client := server.Client{ID: "c", Host: "h", ConnID: c.conn}
+	connected, disconnect := context.WithCancel(context.Background())
+	defer disconnect()
+	client := server.Client{ID: "c", Host: "h", ConnID: c.conn}.WithContext(connected)
 	id, deadline := "", time.Now().Add(15*time.Second)
 	for commits > 0 && time.Now().Before(deadline) {
 		join, err := wait(c, func(reply func(*kmsg.JoinGroupResponse)) { c.s.JoinGroup(client, joinRequest(c.group, id), reply) })
@@ -124,7 +125,7 @@ func (c *liveClient) work(commits int) error {
 		return fmt.Errorf("group %s: %d commits left", c.group, commits)
 	}
 	if c.conn%3 == 0 {
-		c.s.Disconnected(c.conn) // a crash: the others must not hang
+		disconnect() // a crash: the others must not hang
 	}
 	leave := kmsg.NewPtrLeaveGroupRequest()
 	leave.Group, leave.MemberID = c.group, id

@@ -158,7 +158,7 @@ func (g *shareGroup) confirmCoordinator(done func(*kerr.Error)) {
 
 // initializeSubscribed starts to create the state of the subscribed partitions that have none.
 func (g *shareGroup) initializeSubscribed() {
-	if g.checkedEpoch == g.epoch || g.operation != noOperation || g.sh.svc.now().UnixMilli() < g.retryAtMs {
+	if g.checkedEpoch == g.epoch || g.operation != noOperation || g.sh.svc.opts.Now().UnixMilli() < g.retryAtMs {
 		return
 	}
 	g.checkedEpoch = g.epoch // a change of subscriptions or topics raises the epoch
@@ -191,7 +191,7 @@ func (g *shareGroup) uninitialized(names iter.Seq[string]) (topics []*topicCalls
 		switch {
 		case len(t.calls) == 0:
 		case !g.growAsOwner(g.newStatesBytes(topic)):
-			g.checkedEpoch, g.retryAtMs = 0, g.sh.svc.now().Add(initializeBackoff).UnixMilli()
+			g.checkedEpoch, g.retryAtMs = 0, g.sh.svc.opts.Now().Add(initializeBackoff).UnixMilli()
 		case g.stored.reserve(topic, &room):
 			topics = append(topics, t)
 		default:
@@ -225,7 +225,7 @@ func (g *shareGroup) initialized(topics []*topicCalls, err *kerr.Error) {
 		if g.retryAtMs == 0 { // once for each run of failures
 			g.sh.svc.log.Warn("failed to initialize share partitions; retrying", "group", coordinator.TruncateForLog(g.id), "err", failure)
 		}
-		g.checkedEpoch, g.retryAtMs = 0, g.sh.svc.now().Add(initializeBackoff).UnixMilli()
+		g.checkedEpoch, g.retryAtMs = 0, g.sh.svc.opts.Now().Add(initializeBackoff).UnixMilli()
 	} else {
 		g.retryAtMs = 0
 	}

@@ -86,7 +86,7 @@ func TestStaticLeaderComesBackAsLeader(t *testing.T) {
 func TestStaticMemberKeepsItsPlaceWhileAway(t *testing.T) {
 	b := newBench(t)
 	ids, generation := b.staticGroup("g", "i0", "i1")
-	b.s.Disconnected(b.conn)
+	b.disconnect(b.conn)
 	b.advance(9 * time.Second)
 	if r := b.leave("g", instanceMember("", "i0")); r.Members[0].ErrorCode != 0 {
 		t.Fatalf("leave by instance: %+v", r)

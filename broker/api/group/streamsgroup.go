@@ -115,7 +115,7 @@ func (g *streamsGroup) refreshStreams(im *meta.Image) *streams.Status {
 		g.invalidate()
 	}
 	g.refreshEpoch(im)
-	if g.sh.svc.now().Before(g.delayedUntil) {
+	if g.sh.svc.opts.Now().Before(g.delayedUntil) {
 		return streams.NewStatus(streams.AssignmentDelayed, "The assignment waits for the initial rebalance delay.")
 	}
 	g.refreshTarget(im)

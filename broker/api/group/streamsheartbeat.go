@@ -138,7 +138,7 @@ func (g *streamsGroup) serve(h *streamsHeartbeat) *refusal {
 		g.write(g.record(extraPart, "", h.encoded))
 	}
 	if first {
-		g.delayedUntil = g.sh.svc.now().Add(conf.InitialRebalanceDelay)
+		g.delayedUntil = g.sh.svc.opts.Now().Add(conf.InitialRebalanceDelay)
 	}
 	g.updateInstance(m, h.req)
 	g.noteShutdown(h)

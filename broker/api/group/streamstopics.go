@@ -34,7 +34,7 @@ func (g *streamsGroup) topicProblem(c server.Client) *streams.Status {
 	if denied := g.layout.Denied(func(topic string) bool { return g.sh.svc.mayCreate(c, topic) }); denied != nil {
 		return denied
 	}
-	if !creation.inFlight && !g.sh.svc.now().Before(creation.retryAt) {
+	if !creation.inFlight && !g.sh.svc.opts.Now().Before(creation.retryAt) {
 		g.createTopics(c, g.layout.Missing)
 	}
 	if creation.failure != "" {
@@ -58,7 +58,7 @@ func (g *streamsGroup) createTopics(c server.Client, topics []kmsg.CreateTopicsR
 		if failure != "" && failure != g.creation.failure {
 			svc.log.Warn("failed to create an internal topic of a streams group", "group", coordinator.TruncateForLog(g.id), "err", failure)
 		}
-		g.creation = topicCreation{retryAt: svc.now().Add(creationRetryDelay), failure: failure}
+		g.creation = topicCreation{retryAt: svc.opts.Now().Add(creationRetryDelay), failure: failure}
 	})
 }
 

@@ -12,7 +12,7 @@ import (
 
 // SyncGroup handles the SyncGroup request (key 14, versions 0-5). It calls reply once, as JoinGroup does.
 func (s *Service) SyncGroup(c server.Client, req *kmsg.SyncGroupRequest, reply func(*kmsg.SyncGroupResponse)) {
-	y := &parkedSync{resp: req.ResponseKind().(*kmsg.SyncGroupResponse), reply: reply, conn: c.ConnID, user: c.User()}
+	y := &parkedSync{resp: req.ResponseKind().(*kmsg.SyncGroupResponse), reply: reply, client: c}
 	refuse := func(err *kerr.Error) {
 		y.resp.ErrorCode = err.Code
 		reply(y.resp)
@@ -48,7 +48,7 @@ func (g *classicGroup) syncClassic(req *kmsg.SyncGroupRequest, y *parkedSync) *k
 	if g.state == Stable {
 		g.synced(m)
 		g.fillSync(y.resp, m)
-		g.sh.AfterUnlock(func() { y.reply(y.resp) })
+		y.send(g.sh)
 		return nil
 	}
 	assigns := g.leader == m.id && !g.writingAssignment
@@ -57,7 +57,7 @@ func (g *classicGroup) syncClassic(req *kmsg.SyncGroupRequest, y *parkedSync) *k
 		for _, a := range req.GroupAssignment {
 			size += int64(len(a.MemberAssignment))
 		}
-		r := g.grow(y.user, size-g.assignmentRoom, 0)
+		r := g.grow(y.client.User(), size-g.assignmentRoom, 0)
 		if r != nil {
 			return r.err
 		}

@@ -91,10 +91,10 @@ func (g *group) hideUnconfirmed(im *meta.Image, out *kmsg.OffsetFetchResponseGro
 // setLineages completes the offsets of a commit, except those of a leader, which checkRaise completes. It fails the offsets that would
 // have records deleted, and that could not be compared with their logs.
 func (g *group) setLineages(c *commit) {
-	if c.raises || g.sh.svc.opts.Image == nil {
+	if c.raises {
 		return
 	}
-	im, kept := g.sh.svc.opts.Image(), c.offsets[:0]
+	im, kept := g.image(), c.offsets[:0]
 	for _, o := range c.offsets {
 		switch t := im.Topic(o.topicPartition.topic); {
 		case t == nil || !hasPartition(t, o.partition):

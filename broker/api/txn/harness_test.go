@@ -59,13 +59,14 @@ func newWorld(t testing.TB, version int16) *world {
 		leaderless: map[meta.TopicPartition]bool{}, data: map[meta.TopicPartition]*dataPartition{},
 	}
 	w.leadership = &leadership{world: w}
+	now := func() time.Time { return w.clock }
 	w.s = New(Options{
+		Host: coordinator.Host{Topics: w, Logger: slog.New(slog.DiscardHandler), Now: now, ClusterTime: now},
 		Config: config.Transactions{
 			MaxTimeoutMs: 900_000, IDExpirationMs: 7 * 24 * 3600_000, ExpirationCheckInterval: time.Hour, MaxIDBytes: 1 << 28,
 		},
-		OffsetsPartitions: func() int32 { return 50 }, Topics: w, Caller: w, ProducerIDs: &ProducerIDs{next: 100, end: math.MaxInt64},
-		Version: func() int16 { return version }, Logger: slog.New(slog.DiscardHandler),
-		Now: func() time.Time { return w.clock }, ExpiryMs: func() int64 { return w.clock.UnixMilli() },
+		OffsetsPartitions: func() int32 { return 50 }, Caller: w, ProducerIDs: &ProducerIDs{next: 100, end: math.MaxInt64},
+		Version: func() int16 { return version }, ExpiryMs: func() int64 { return w.clock.UnixMilli() },
 	})
 	w.s.markers.after = func(_ time.Duration, f func()) { w.scheduled = append(w.scheduled, f) }
 	w.s.Refresh()

@@ -71,7 +71,7 @@ type delivery struct {
 type markerSender struct {
 	topics   coordinator.Topics
 	listener string
-	caller   Caller
+	caller   coordinator.Caller
 	log      *slog.Logger
 	// after runs f on another goroutine after a delay.
 	after func(delay time.Duration, f func())

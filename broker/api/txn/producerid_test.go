@@ -7,14 +7,15 @@ import (
 	"testing/synctest"
 	"time"
 
-	"millrace/net/server"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/api/coordinator"
+	"millrace/net/server"
 )
 
 func initIdempotent(p *ProducerIDs) (resp *kmsg.InitProducerIDResponse) {
-	s := New(Options{ProducerIDs: p, Now: time.Now})
+	s := New(Options{ProducerIDs: p, Host: coordinator.Host{Now: time.Now}})
 	s.InitProducerID(server.Client{}, kmsg.NewPtrInitProducerIDRequest(), func(r *kmsg.InitProducerIDResponse) { resp = r })
 	return resp
 }

@@ -10,27 +10,12 @@ import (
 	"millrace/broker/meta"
 )
 
-// Caller sends requests to brokers, including this one. Call does not block, and calls done once on another goroutine.
-type Caller interface {
-	Call(node int32, req kmsg.Request, done func(kmsg.Response, error))
-}
-
-// Images provides the current metadata.
-type Images interface{ Image() *meta.Image }
-
-// MarkerEpochs returns the coordinator epoch of a producer's last marker in a partition on this broker, or -1.
-type MarkerEpochs func(topic string, partition int32, producerID int64) int32
-
 // Router lets the leader of a partition reach the coordinator of a transaction.
 type Router struct {
-	images      Images
-	caller      Caller
-	markerEpoch MarkerEpochs
-}
-
-// NewRouter returns a Router.
-func NewRouter(images Images, caller Caller, markerEpoch MarkerEpochs) *Router {
-	return &Router{images, caller, markerEpoch}
+	Image  func() *meta.Image
+	Caller coordinator.Caller
+	// MarkerEpoch returns the coordinator epoch of a producer's last marker in a partition on this broker, or -1.
+	MarkerEpoch func(topic string, partition int32, producerID int64) int32
 }
 
 // AddToTransaction asks the coordinator to add the partitions of t to its transaction, or with VerifyOnly whether they
@@ -38,7 +23,7 @@ func NewRouter(images Images, caller Caller, markerEpoch MarkerEpochs) *Router {
 // the coordinator's error code, COORDINATOR_NOT_AVAILABLE if no current coordinator is known, or NETWORK_EXCEPTION if
 // the coordinator has not answered. With transaction.partition.verification.enable=false, every verification succeeds.
 func (r *Router) AddToTransaction(t kmsg.AddPartitionsToTxnRequestTransaction, done func(kmsg.AddPartitionsToTxnResponseTransaction)) {
-	im := r.images.Image()
+	im := r.Image()
 	if t.VerifyOnly && !im.Config.VerifyTransactions {
 		go done(withCode(t, 0))
 		return
@@ -49,7 +34,7 @@ func (r *Router) AddToTransaction(t kmsg.AddPartitionsToTxnRequestTransaction, d
 		return
 	}
 	req := &kmsg.AddPartitionsToTxnRequest{Version: 5, Transactions: []kmsg.AddPartitionsToTxnRequestTransaction{withTopicIDs(im, t)}}
-	r.caller.Call(node, req, func(response kmsg.Response, err error) {
+	r.Caller.Call(node, req, func(response kmsg.Response, err error) {
 		resp, _ := response.(*kmsg.AddPartitionsToTxnResponse)
 		switch {
 		case err == nil && resp.ErrorCode != 0:
@@ -72,7 +57,7 @@ func (r *Router) coordinatorOf(im *meta.Image, t kmsg.AddPartitionsToTxnRequestT
 	p := &state.Partitions[coordinator.PartitionFor(t.TransactionalID, int32(len(state.Partitions)))]
 	for _, topic := range t.Topics {
 		for _, partition := range topic.Partitions {
-			if r.markerEpoch(topic.Topic, partition, t.ProducerID) > p.LeaderEpoch {
+			if r.MarkerEpoch(topic.Topic, partition, t.ProducerID) > p.LeaderEpoch {
 				return -1, false
 			}
 		}

@@ -57,7 +57,8 @@ func TestEveryPartitionGetsACodeIfTheCoordinatorGivesNone(t *testing.T) {
 		}
 		results := make(chan kmsg.AddPartitionsToTxnResponseTransaction)
 		markerEpoch := func(string, int32, int64) int32 { return c.markerEpoch }
-		txn.NewRouter(store, c.caller, markerEpoch).AddToTransaction(kmsg.AddPartitionsToTxnRequestTransaction{
+		router := txn.Router{Image: store.Image, Caller: c.caller, MarkerEpoch: markerEpoch}
+		router.AddToTransaction(kmsg.AddPartitionsToTxnRequestTransaction{
 			TransactionalID: "id", VerifyOnly: c.verifyOnly,
 			Topics: []kmsg.AddPartitionsToTxnRequestTransactionTopic{{Topic: "t", Partitions: []int32{3, 5}}},
 		}, func(r kmsg.AddPartitionsToTxnResponseTransaction) { results <- r })

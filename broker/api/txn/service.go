@@ -19,19 +19,14 @@ const StateTopic = meta.TransactionState
 
 // Options configures a Service. All fields are required.
 type Options struct {
+	coordinator.Host
 	Config            config.Transactions
 	OffsetsPartitions func() int32 // returns the partition count with which __consumer_offsets would be created
-	NodeID            int32
-	Listener          string // the listener on which brokers reach each other
-	Topics            coordinator.Topics
-	Caller            Caller
+	Listener          string       // the listener on which brokers reach each other
+	Caller            coordinator.Caller
 	ProducerIDs       *ProducerIDs
 	Version           func() int16 // returns the cluster's transaction.version
-	Logger            *slog.Logger
-	Now               func() time.Time // needs a monotonic reading, or clock changes disturb timers
-	ExpiryMs          func() int64     // returns the time, in Unix milliseconds, that is used to expire IDs
-	// ClusterTime returns the time that is stored in records. If nil, Now is used.
-	ClusterTime func() time.Time
+	ExpiryMs          func() int64 // returns the time, in Unix milliseconds, that is used to expire IDs
 	// RewrittenMs, if not nil, returns the cluster's time at which a topic last became a copy of another log, or 0.
 	RewrittenMs func(topic string) int64
 }
@@ -51,17 +46,14 @@ type Service struct {
 
 // New returns a Service. It coordinates no transactions until Start is called.
 func New(o Options) *Service {
-	if o.ClusterTime == nil {
-		o.ClusterTime = o.Now
-	}
 	s := &Service{opts: o, log: o.Logger}
 	s.idBytes = fair.Ledger{Name: config.TransactionalIDsMaxBytes, Size: o.Config.MaxIDBytes, Logger: o.Logger}
 	s.openBytes = fair.Ledger{Name: "the memory for open transactions", Size: max(o.Config.MaxIDBytes, minOpenBytes), Logger: o.Logger}
 	s.markers = markerSender{topics: o.Topics, listener: o.Listener, caller: o.Caller, log: o.Logger, after: runAfter, id: rand.Uint64()}
 	s.Runtime = coordinator.NewRuntime(coordinator.Options{
 		Topic: StateTopic, Partitions: o.Config.TopicPartitions, Overrides: o.Config.TopicOverrides(),
-		NoOp:   encodeRecord("", &absent, 0), // the empty ID cannot exist
-		Topics: o.Topics, NodeID: o.NodeID, Logger: o.Logger, Now: o.Now, ClusterTime: o.ClusterTime,
+		NoOp: encodeRecord("", &absent, 0), // the empty ID cannot exist
+		Host: o.Host,
 	}, s.newShard)
 	return s
 }

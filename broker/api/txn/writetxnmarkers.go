@@ -67,7 +67,7 @@ func (h *MarkerHandler) WriteTxnMarkers(_ server.Client, req *kmsg.WriteTxnMarke
 }
 
 // MarkerEpochsOf reads the epochs from the logs of a broker's replicas.
-func MarkerEpochsOf(replicas *replica.Manager) MarkerEpochs {
+func MarkerEpochsOf(replicas *replica.Manager) func(topic string, partition int32, producerID int64) int32 {
 	return func(topic string, partition int32, producerID int64) int32 {
 		if p := replicas.Partition(topic, partition); p != nil {
 			return p.Log().CoordinatorEpoch(producerID)

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/api/coordinator"
 	"millrace/broker/api/group"
 	"millrace/broker/api/share/sharestate"
 	"millrace/broker/meta"
@@ -19,12 +20,6 @@ const (
 	maxPending = 256
 	// maxPartitionsPerRequest bounds the size of a ListOffsets request.
 	maxPartitionsPerRequest = 10_000
-)
-
-// The timestamps by which ListOffsets asks for the high watermark and the log start offset.
-const (
-	latestTimestamp   = -1
-	earliestTimestamp = -2
 )
 
 // round is one measurement of all groups.
@@ -48,7 +43,7 @@ func (r *round) measure(ctx context.Context) {
 	for _, g := range r.opts.Progress() {
 		r.addGroup(g)
 	}
-	ask(ctx, append(r.listOffsets(earliestTimestamp), r.listOffsets(latestTimestamp)...))
+	ask(ctx, append(r.listOffsets(coordinator.EarliestTimestamp), r.listOffsets(coordinator.LatestTimestamp)...))
 	for _, t := range r.offsets {
 		for i := 0; t.source != nil && i < len(t.partitions); i++ {
 			t.partitions[i].start, t.partitions[i].end = t.source.partitions[i].start, t.source.partitions[i].end
@@ -209,7 +204,7 @@ func (r *round) storeOffsets(resp *kmsg.ListOffsetsResponse, timestamp int64) {
 		for _, p := range t.Partitions {
 			switch {
 			case p.ErrorCode != 0 || offsets == nil || p.Partition < 0 || int(p.Partition) >= len(offsets.partitions):
-			case timestamp == latestTimestamp:
+			case timestamp == coordinator.LatestTimestamp:
 				offsets.partitions[p.Partition].end = p.Offset
 			default:
 				offsets.partitions[p.Partition].start = p.Offset

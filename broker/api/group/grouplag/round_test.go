@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/api/coordinator"
 	"millrace/broker/api/group"
 	"millrace/broker/api/share/sharestate"
 	"millrace/broker/base/config"
@@ -56,7 +57,7 @@ func (c *cluster) call(node int32, req kmsg.Request, done func(kmsg.Response, er
 		return
 	}
 	asked := req.(*kmsg.ListOffsetsRequest).Topics[0].Partitions[0]
-	offset := map[int64]int64{earliestTimestamp: 10, latestTimestamp: 100}[asked.Timestamp]
+	offset := map[int64]int64{coordinator.EarliestTimestamp: 10, coordinator.LatestTimestamp: 100}[asked.Timestamp]
 	done(listed(kmsg.ListOffsetsResponseTopicPartition{Partition: asked.Partition, Offset: offset}), nil)
 }
 

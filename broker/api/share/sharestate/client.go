@@ -26,18 +26,13 @@ const (
 // The backoff between the attempts doubles within these bounds.
 var backoff = wait.Backoff{First: 5 * time.Millisecond, Max: 250 * time.Millisecond}
 
-// Caller sends requests to brokers, including this one. Call does not block, and calls done once on another goroutine.
-type Caller interface {
-	Call(node int32, req kmsg.Request, done func(kmsg.Response, error))
-}
-
 // ClientOptions configures a Client. All fields but CountLag are required.
 type ClientOptions struct {
 	// Find returns the broker that coordinates a key, and reports false if there is none at present.
 	Find     func(Key) (node int32, ok bool)
 	Topics   coordinator.Topics
 	Listener string // the listener on which brokers reach each other
-	Caller   Caller
+	Caller   coordinator.Caller
 	Logger   *slog.Logger
 	// CountLag asks the partitions' leaders for the unfinished records that are not hidden, and waits. A lag is -1 if unknown.
 	CountLag func([]Key) []int64

@@ -1,11 +1,12 @@
 package sharestate
 
 import (
+	"context"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/api/coordinator"
 	"millrace/broker/meta"
 )
 
@@ -50,7 +51,7 @@ func (c *Client) Positions(keys []Key, withLag bool, done func([]Position)) {
 // addLag sets the lag or the error of each position that has a start offset. It blocks.
 func (c *Client) addLag(keys []Key, positions []Position) {
 	waiting := map[meta.TopicPartition][]*Position{}
-	requests := map[int32]*kmsg.ListOffsetsRequest{}
+	requests := coordinator.OffsetQueries{}
 	for i, k := range keys {
 		if positions[i].StartOffset == NoOffset {
 			continue
@@ -60,26 +61,13 @@ func (c *Client) addLag(keys []Key, positions []Position) {
 		tp := meta.TopicPartition{Topic: topic, Partition: k.Partition}
 		waiting[tp] = append(waiting[tp], &positions[i])
 		if leader, ok := c.opts.Topics.Leader(topic, k.Partition, c.opts.Listener); ok && len(waiting[tp]) == 1 {
-			requests[leader.ID] = withLatestOffset(requests[leader.ID], topic, k.Partition)
+			requests.Add(tp, leader.ID, -1, coordinator.LatestTimestamp)
 		}
 	}
-	responses := make(chan *kmsg.ListOffsetsResponse, len(requests))
-	for leader, req := range requests {
-		c.opts.Caller.Call(leader, req, func(resp kmsg.Response, err error) {
-			if err != nil {
-				resp = &kmsg.ListOffsetsResponse{}
-			}
-			responses <- resp.(*kmsg.ListOffsetsResponse)
-		})
-	}
-	for range requests {
-		for _, t := range (<-responses).Topics {
-			for _, answer := range t.Partitions {
-				for _, p := range waiting[meta.TopicPartition{Topic: t.Topic, Partition: answer.Partition}] {
-					if p.Err = kerr.TypedErrorForCode(answer.ErrorCode); p.Err == nil {
-						p.Lag = max(answer.Offset-p.StartOffset-p.finished, 0)
-					}
-				}
+	for tp, answer := range requests.Ask(context.Background(), c.opts.Caller.Call) {
+		for _, p := range waiting[tp] {
+			if p.Err = kerr.TypedErrorForCode(answer.ErrorCode); p.Err == nil {
+				p.Lag = max(answer.Offset-p.StartOffset-p.finished, 0)
 			}
 		}
 	}
@@ -103,15 +91,4 @@ func (c *Client) applyCountedLag(keys []Key, positions []Position) {
 			positions[i].Lag = min(positions[i].Lag, lags[j])
 		}
 	}
-}
-
-// withLatestOffset adds the high watermark of a partition to req, which may be nil.
-func withLatestOffset(req *kmsg.ListOffsetsRequest, topic string, partition int32) *kmsg.ListOffsetsRequest {
-	if req == nil {
-		req = &kmsg.ListOffsetsRequest{Version: 7, ReplicaID: -1}
-	}
-	req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{
-		Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: partition, CurrentLeaderEpoch: -1, Timestamp: -1}},
-	})
-	return req
 }

@@ -1,11 +1,9 @@
 package sharestate
 
 import (
-	"log/slog"
 	"math"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -18,16 +16,11 @@ import (
 // StateTopic is the internal topic that stores the state of share partitions.
 const StateTopic = meta.ShareGroupState
 
-// Options configures a Service. All fields but ClusterTime, Remind and Invalidate are required.
+// Options configures a Service. All fields but LeaderEpoch, Remind and Invalidate are required.
 type Options struct {
+	coordinator.Host
 	Config  config.ShareState
-	NodeID  int32
-	Topics  coordinator.Topics
 	Replica func(partition int32) Replica // returns a partition of StateTopic, or nil if this broker does not lead it
-	Logger  *slog.Logger
-	Now     func() time.Time // needs a monotonic reading, or clock changes disturb timers
-	// ClusterTime returns the time that is stored in records. If nil, Now is used.
-	ClusterTime func() time.Time
 	// LeaderEpoch, if set, returns the present leader epoch of a key's partition, or 0.
 	LeaderEpoch func(Key) int32
 	// Remind is called every remindInterval with the share partitions that have archiving records. It must not block.
@@ -50,14 +43,11 @@ type Service struct {
 
 // New returns a Service. It coordinates nothing until Start is called.
 func New(o Options) *Service {
-	if o.ClusterTime == nil {
-		o.ClusterTime = o.Now
-	}
 	s := &Service{opts: o, bytes: fair.Ledger{Name: "share.coordinator.state.max.bytes", Size: o.Config.MaxBytes, Logger: o.Logger}}
 	s.Runtime = coordinator.NewRuntime(coordinator.Options{
 		Topic: StateTopic, Partitions: o.Config.TopicPartitions, Overrides: o.Config.TopicOverrides(),
-		NoOp:   tombstone(Key{}), // the empty group ID cannot exist
-		Topics: o.Topics, NodeID: o.NodeID, Logger: o.Logger, Now: o.Now, ClusterTime: o.ClusterTime,
+		NoOp: tombstone(Key{}), // the empty group ID cannot exist
+		Host: o.Host,
 	}, s.newShard)
 	return s
 }

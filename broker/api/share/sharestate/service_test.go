@@ -46,7 +46,8 @@ func newWorld(t *testing.T, configure func(*config.ShareState)) *world {
 		configure(&cfg)
 	}
 	log := slog.New(slog.DiscardHandler)
-	w.s = New(Options{Config: cfg, Topics: w, Replica: func(int32) Replica { return w }, Logger: log, Now: time.Now})
+	host := coordinator.Host{Topics: w, Logger: log, Now: time.Now, ClusterTime: time.Now}
+	w.s = New(Options{Host: host, Config: cfg, Replica: func(int32) Replica { return w }})
 	w.client = NewClient(ClientOptions{Find: func(Key) (int32, bool) { return 0, true }, Topics: w, Caller: w, Logger: log})
 	w.s.Start()
 	t.Cleanup(w.s.Close)
