@@ -24,8 +24,8 @@ func (b *Broker) prepareShareState(cfg *config.Broker) {
 			return p
 		},
 		LeaderEpoch: func(k sharestate.Key) int32 {
-			if t := b.meta.Image().TopicByID(k.TopicID); t != nil && k.Partition >= 0 && int(k.Partition) < len(t.Partitions) {
-				return t.Partitions[k.Partition].LeaderEpoch
+			if p := b.meta.Image().TopicByID(k.TopicID).Partition(k.Partition); p != nil {
+				return p.LeaderEpoch
 			}
 			return 0
 		},

@@ -95,6 +95,14 @@ type Topic struct {
 	Config     *config.Topic
 }
 
+// Partition returns nil if t is nil or has no such partition.
+func (t *Topic) Partition(index int32) *Partition {
+	if t == nil || index < 0 || int(index) >= len(t.Partitions) {
+		return nil
+	}
+	return &t.Partitions[index]
+}
+
 // Partition is the state of one partition. Partitions with equal Replicas or ISR share those slices.
 type Partition struct {
 	Leader         int32 // -1: none

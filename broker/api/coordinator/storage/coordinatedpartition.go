@@ -18,7 +18,7 @@ type coordinatedPartition struct {
 }
 
 func (p coordinatedPartition) replaced() bool {
-	m := partitionOf(p.meta.Image(), p.Topic, p.Index)
+	m := p.meta.Image().Topic(p.Topic).Partition(p.Index)
 	return m == nil || m.LeaderEpoch > p.epoch
 }
 

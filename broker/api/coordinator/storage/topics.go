@@ -43,17 +43,9 @@ func (t Topics) Partition(topic string, index int32) coordinator.Partition {
 	return coordinatedPartition{internalPartition{p, epoch, t.log, t.backlog}, t.meta}
 }
 
-// partitionOf returns the metadata of a partition, or nil.
-func partitionOf(im *meta.Image, topic string, index int32) *meta.Partition {
-	if m := im.Topic(topic); m != nil && int(index) < len(m.Partitions) {
-		return &m.Partitions[index]
-	}
-	return nil
-}
-
 func (t Topics) Leader(topic string, index int32, listener string) (coordinator.Node, bool) {
 	im := t.meta.Image()
-	p := partitionOf(im, topic, index)
+	p := im.Topic(topic).Partition(index)
 	if p == nil || p.Leader < 0 || im.ReplicaOffline(p, p.Leader) {
 		return coordinator.Node{}, false
 	}
@@ -63,7 +55,7 @@ func (t Topics) Leader(topic string, index int32, listener string) (coordinator.
 
 func (t Topics) IsOnlyReplica(topic string, index int32) bool {
 	im := t.meta.Image()
-	p := partitionOf(im, topic, index)
+	p := im.Topic(topic).Partition(index)
 	return p != nil && len(p.Replicas) == 1 && p.Replicas[0] == im.NodeID
 }
 
