@@ -3,7 +3,6 @@ package group
 import (
 	"slices"
 
-	"millrace/broker/meta"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -98,7 +97,7 @@ func (g *shareGroup) planAlteration(req *kmsg.AlterShareGroupOffsetsRequest, res
 			entry := &out.Partitions[i]
 			entry.Partition = p.Partition
 			switch {
-			case !hasPartition(t.topic, p.Partition):
+			case t.topic.Partition(p.Partition) == nil:
 				entry.ErrorCode, entry.ErrorMessage = kerr.UnknownTopicOrPartition.Code, &kerr.UnknownTopicOrPartition.Description
 			case !fits:
 				entry.ErrorCode, entry.ErrorMessage = kerr.PolicyViolation.Code, &kerr.PolicyViolation.Description
@@ -112,9 +111,4 @@ func (g *shareGroup) planAlteration(req *kmsg.AlterShareGroupOffsetsRequest, res
 		resp.Topics = append(resp.Topics, out)
 	}
 	return topics, results
-}
-
-// hasPartition reports whether a partition exists. t may be nil.
-func hasPartition(t *meta.Topic, partition int32) bool {
-	return t != nil && partition >= 0 && int(partition) < len(t.Partitions)
 }

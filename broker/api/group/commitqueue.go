@@ -41,9 +41,7 @@ func (sh *shard) expireCommits() {
 	q := &sh.commits
 	now := sh.svc.Timers().Now()
 	for len(q.waiting) > 0 && q.waiting[0].deadline <= now {
-		q.waiting[0].finish(sh, kerr.CoordinatorNotAvailable)
-		q.waiting[0] = nil
-		q.waiting = q.waiting[1:]
+		sh.endCommit(q.waiting[0], kerr.CoordinatorNotAvailable)
 	}
 	if len(q.waiting) > 0 {
 		sh.Arm(&q.timer, q.waiting[0].deadline-now)

@@ -117,13 +117,7 @@ func (g *consumerGroup) isSubscribed(im *meta.Image, m *consumerMember, id assig
 // assignorName returns the assignor that most members ask for. A tie goes to the first in group.consumer.assignors.
 func (g *consumerGroup) assignorName(im *meta.Image) string {
 	names := im.Config.Groups.ConsumerAssignors
-	best := names[0]
-	for _, name := range names {
-		if g.assignors[name] > g.assignors[best] {
-			best = name
-		}
-	}
-	return best
+	return slices.MaxFunc(names, func(a, b string) int { return g.assignors[a] - g.assignors[b] })
 }
 
 func (g *consumerGroup) computeTarget(im *meta.Image) {
@@ -154,7 +148,7 @@ func (g *consumerGroup) computeTarget(im *meta.Image) {
 			topics = append(topics, spec)
 		}
 	}
-	for i, target := range assign.ByName(g.assignorName(im))(specs, topics) {
+	for i, target := range assign.ByName[g.assignorName(im)](specs, topics) {
 		g.setTarget(members[i], target)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"bytes"
 
 	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/replication/election"
 )
@@ -27,7 +28,7 @@ func (g *consumerGroup) encode(b []byte, part recordPart, m *consumerMember) []b
 func (g *consumerGroup) decode(r *kbin.Reader, part recordPart, m *consumerMember) {
 	switch {
 	case part == groupPart:
-		g.epoch, g.metadataHash = r.Int32(), readInt64Tag(r)
+		g.epoch, g.metadataHash = r.Int32(), readTag(r).Int64()
 	case part == memberPart:
 		g.readMetadata(r, m)
 	case part == targetPart && r == nil:
@@ -74,12 +75,13 @@ func (g *consumerGroup) readMetadata(r *kbin.Reader, m *consumerMember) {
 	m.rack, m.clientID, m.clientHost = r.CompactNullableString(), r.CompactString(), r.CompactString()
 	s.topics, s.regex = sortedSet(readArray(r, (*kbin.Reader).CompactString)), orEmpty(r.CompactNullableString())
 	m.rebalanceMs, s.assignor, m.classicSession = r.Int32(), r.CompactNullableString(), 0
-	var classic *kbin.Reader
-	if classic, m.rank = readMemberTags(r); classic != nil && classic.Int8() > 0 {
+	tags := kmsg.ReadTags(r)
+	m.rank = tagReader(tags, rankTag).Int64()
+	if classic := tagReader(tags, 0); classic.Int8() > 0 {
 		m.classicSession = ms(classic.Int32())
 		s.protocols = readArray(classic, func(r *kbin.Reader) protocol {
 			p := protocol{r.CompactString(), bytes.Clone(r.CompactBytes())}
-			readTag(r)
+			kmsg.SkipTags(r)
 			return p
 		})
 	}
@@ -97,10 +99,7 @@ func appendHoldings(b []byte, hs holdings) []byte {
 func readHoldings(r *kbin.Reader, memberEpoch int32) (hs holdings) {
 	for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
 		topic, partitions := r.Uuid(), readArray(r, (*kbin.Reader).Int32)
-		var epochs []int32
-		if field := readTag(r); field != nil {
-			epochs = readArray(field, (*kbin.Reader).Int32)
-		}
+		epochs := readArray(readTag(r), (*kbin.Reader).Int32)
 		for i, p := range partitions {
 			h := holding{election.PartitionID{Topic: topic, Index: p}, max(memberEpoch, 0)}
 			if len(epochs) == len(partitions) {

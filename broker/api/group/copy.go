@@ -1,8 +1,6 @@
 package group
 
 import (
-	"hash/fnv"
-
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -113,9 +111,7 @@ func hashMetadata(metadata string) uint64 {
 	if metadata == "" {
 		return 0
 	}
-	h := fnv.New64a()
-	h.Write([]byte(metadata))
-	return h.Sum64()
+	return hash64([]byte(metadata))
 }
 
 // Equals reports whether p already has the values of c.

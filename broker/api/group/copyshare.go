@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/api/share/sharestate"
 	"millrace/broker/meta"
@@ -47,11 +48,9 @@ func (t *storedTopic) appendMarks(b []byte) []byte {
 }
 
 func (t *storedTopic) readMarks(r *kbin.Reader) {
-	for tags := r.Uvarint(); tags > 0 && r.Ok(); tags-- {
-		tag, field := r.Uvarint(), kbin.Reader{Src: r.Span(int(r.Uvarint()))}
-		for n := field.CompactArrayLen(); tag == copyTag && n > 0 && field.Ok(); n-- {
-			t.setMark(field.Int32(), startMark{field.Bool(), field.Int64(), field.Int64()})
-		}
+	field := tagReader(kmsg.ReadTags(r), copyTag)
+	for n := field.CompactArrayLen(); n > 0 && field.Ok(); n-- {
+		t.setMark(field.Int32(), startMark{field.Bool(), field.Int64(), field.Int64()})
 	}
 }
 
@@ -140,7 +139,7 @@ func (g *shareGroup) applyStarts(c *commit, starts map[sharestate.Key]int64, end
 	for _, t := range topics {
 		g.stored.begin(t.topic, t.succeeded())
 	}
-	g.callInitialize(topics, func(err *kerr.Error) {
+	g.callInitialize(topics, g.epoch, func(err *kerr.Error) {
 		for _, t := range topics {
 			if err == nil {
 				g.stored.complete(t.topic.ID, t.succeeded())

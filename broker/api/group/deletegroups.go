@@ -82,7 +82,7 @@ func (g *group) delete(done func(*kerr.Error)) {
 			done(kerr.NotCoordinator)
 			return
 		}
-		records := g.offsetTombstones(slices.Collect(g.storedPartitions()))
+		records := g.offsetTombstones(slices.Collect(g.storedPartitions))
 		g.appendAfterChanges(append(records, g.membership.tombstones()...), func(err *kerr.Error) {
 			g.deleting = false
 			if err == nil {
@@ -95,7 +95,6 @@ func (g *group) delete(done func(*kerr.Error)) {
 
 // drop removes an empty group from memory.
 func (g *group) drop() {
-	g.sh.offsets -= g.offsetCount()
 	for tp := range g.pendingOffsets {
 		g.dropPendingOffsets(tp)
 	}

@@ -51,7 +51,7 @@ func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeS
 		for _, t := range out.Topics {
 			topic := s.opts.Image().TopicByID(t.TopicID)
 			for i, p := range t.Partitions {
-				if !hasPartition(topic, p.Partition) {
+				if topic.Partition(p.Partition) == nil {
 					continue
 				}
 				key := sharestate.Key{Group: asked.GroupID, TopicID: t.TopicID, Partition: p.Partition}

@@ -3,26 +3,17 @@ package group
 import (
 	"time"
 
-	"millrace/broker/api/coordinator"
-
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/broker/api/coordinator"
+	"millrace/net/wait"
 )
 
 // runExpiry is the goroutine that expires offsets every offsets.retention.check.interval.ms.
 func (s *Service) runExpiry() {
 	interval := time.Duration(s.opts.Config.RetentionCheckMs) * time.Millisecond
-	if interval <= 0 {
-		return
-	}
-	tick := time.NewTicker(interval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			s.expireOffsets()
-		case <-s.open.Done():
-			return
-		}
+	for interval > 0 && wait.Sleep(s.open.Done(), interval) {
+		s.expireOffsets()
 	}
 }
 
@@ -101,6 +92,5 @@ func (g *group) expired(nowMs int64) (gone []topicPartition, all bool) {
 
 func (sh *shard) isCopied(topic string) bool {
 	im := sh.svc.opts.Image()
-	t := im.Source(im.Topic(topic))
-	return t != nil && t.Config.CopiedBy != ""
+	return isCopy(im.Source(im.Topic(topic)))
 }

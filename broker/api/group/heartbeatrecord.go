@@ -146,7 +146,7 @@ func (g *heartbeatGroup[M]) replay(k recordKey, value []byte) error {
 			var none M
 			g.rules.decode(r, k.part, none)
 		case assignmentPart:
-			g.assignmentEpoch, g.assignedAtMs = r.Int32(), readInt64Tag(r)
+			g.assignmentEpoch, g.assignedAtMs = r.Int32(), readTag(r).Int64()
 		case memberPart, targetPart, currentPart:
 			if !known {
 				m = g.add(k.name)

@@ -73,19 +73,15 @@ func serveHeartbeat[G membership](s *Service, t Type, h *heartbeat, handle func(
 	}
 	defer sh.Unlock()
 	g := sh.groups[h.group]
+	var r *refusal
 	if h.epoch == joinEpoch {
-		var r *refusal
 		if g, r = sh.admitAs(h.client.User(), h.group, t); r == nil {
 			defer g.removeIfUnused()
 			r = g.prepareJoin(t, h)
 		}
-		if r != nil {
-			sh.AfterUnlock(func() { done(r) })
-			return
-		}
 	}
-	m, r := membershipAs[G](g, h.group, t)
-	if r != nil {
+	m, notFound := membershipAs[G](g, h.group, t)
+	if r = cmp.Or(r, notFound); r != nil {
 		sh.AfterUnlock(func() { done(r) })
 		return
 	}

@@ -184,9 +184,6 @@ func (j *joinOp) joinKnown(g *classicGroup) {
 		g.state == Stable && same && g.leader != m.id:
 		// The member missed the last response, or has nothing new to report.
 		g.fillGeneration(j.resp, m)
-		if g.leader == m.id {
-			j.resp.Members = g.joinMembers()
-		}
 		g.resetSession(m)
 		j.send(g.sh)
 	case g.state == Empty || g.state == Dead:

@@ -36,7 +36,7 @@ func (s *Service) compareWithLogEnds(c *commit) {
 	for i := range c.offsets {
 		o := &c.offsets[i]
 		t := im.TopicByID(o.topicID)
-		if !t.KeepsFor(c.req.Group) || !hasPartition(t, o.partition) {
+		if !t.KeepsFor(c.req.Group) || t.Partition(o.partition) == nil {
 			continue
 		}
 		switch p := &t.Partitions[o.partition]; {

@@ -2,7 +2,6 @@ package group
 
 import (
 	"encoding/binary"
-	"hash/fnv"
 	"math/rand/v2"
 	"sync"
 
@@ -18,11 +17,7 @@ const maxMoves = 1 << 16
 type MoveKey uint64
 
 // MoveKeyOf returns the key of a group in a topic.
-func MoveKeyOf(group, topic string) MoveKey {
-	h := fnv.New64a()
-	h.Write([]byte(topic + "/" + group))
-	return MoveKey(h.Sum64())
-}
+func MoveKeyOf(group, topic string) MoveKey { return MoveKey(hash64([]byte(topic + "/" + group))) }
 
 // MoveCursor marks how far a caller has read the moves of one coordinator. A move is a change of a group's position in a
 // topic. The zero value has read none.

@@ -148,7 +148,7 @@ func (g *group) deleteOrphanedOffsets(deleted map[string]struct{}) {
 //
 // A tombstone deletes the committed and the pending offsets of a partition, so all of them must be for a replaced topic.
 func (g *group) orphanedOffsets(deleted map[string]struct{}) (missing, replaced []topicPartition) {
-	for tp := range g.storedPartitions() {
+	for tp := range g.storedPartitions {
 		id, exists := g.sh.svc.opts.Topics.TopicID(tp.topic)
 		if !exists {
 			missing = append(missing, tp)

@@ -1,7 +1,5 @@
 package group
 
-import "iter"
-
 // offset is one committed offset.
 type offset struct {
 	offset      int64
@@ -30,7 +28,6 @@ func (g *group) setOffset(topic string, partition int32, o offset) {
 	if stored == nil {
 		stored = new(offset)
 		t[partition] = stored
-		g.sh.offsets++
 		g.resized()
 	} else if len(stored.metadata) != len(o.metadata) {
 		g.resized()
@@ -63,28 +60,24 @@ func (g *group) dropOffset(topic string, partition int32) {
 	g.resized()
 	g.moved(topic)
 	t := g.offsets[topic]
-	before := len(t)
 	delete(t, partition)
-	g.sh.offsets -= before - len(t)
 	if len(t) == 0 {
 		delete(g.offsets, topic)
 	}
 }
 
 // storedPartitions yields once each partition that has a committed or a pending offset.
-func (g *group) storedPartitions() iter.Seq[topicPartition] {
-	return func(yield func(topicPartition) bool) {
-		for topic, partitions := range g.offsets {
-			for p := range partitions {
-				if !yield(topicPartition{topic, p}) {
-					return
-				}
-			}
-		}
-		for tp := range g.pendingOffsets {
-			if _, committed := g.offsets[tp.topic][tp.partition]; !committed && !yield(tp) {
+func (g *group) storedPartitions(yield func(topicPartition) bool) {
+	for topic, partitions := range g.offsets {
+		for p := range partitions {
+			if !yield(topicPartition{topic, p}) {
 				return
 			}
+		}
+	}
+	for tp := range g.pendingOffsets {
+		if _, committed := g.offsets[tp.topic][tp.partition]; !committed && !yield(tp) {
+			return
 		}
 	}
 }

@@ -231,8 +231,8 @@ func checkGroup(t *rapid.T, g *classicGroup) {
 		t.Fatalf("Empty with %d members", len(g.members))
 	case g.state == PreparingRebalance && !g.joinTimer.Armed():
 		t.Fatal("PreparingRebalance without a timer")
-	case offsets > g.sh.offsets:
-		t.Fatalf("shard counts %d offsets, a group has %d", g.sh.offsets, offsets)
+	case offsets != g.offsetCount():
+		t.Fatalf("the group counts %d offsets, and has %d", g.offsetCount(), offsets)
 	}
 }
 

@@ -101,7 +101,7 @@ func (s *Service) addLogStarts(out *kmsg.OffsetFetchResponseGroup) {
 			continue
 		}
 		for i, p := range asked.Partitions {
-			if p.Offset >= 0 || p.ErrorCode != 0 || !hasPartition(t, p.Partition) {
+			if p.Offset >= 0 || p.ErrorCode != 0 || t.Partition(p.Partition) == nil {
 				continue
 			}
 			tp := topicPartition{t.Name, p.Partition}
@@ -128,7 +128,7 @@ func keptTargets(im *meta.Image, req *kmsg.AlterShareGroupOffsetsRequest) map[sh
 		}
 		for _, p := range asked.Partitions {
 			k := sharestate.Key{Group: req.GroupID, TopicID: t.ID, Partition: p.Partition}
-			if p.StartOffset > targets[k] && hasPartition(t, p.Partition) {
+			if p.StartOffset > targets[k] && t.Partition(p.Partition) != nil {
 				targets[k] = p.StartOffset
 			}
 		}

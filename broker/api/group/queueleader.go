@@ -112,12 +112,10 @@ func (g *shareGroup) recreate(topic *meta.Topic, p kmsg.AlterShareGroupOffsetsRe
 		done(kerr.GroupIDNotFound)
 		return
 	}
-	t, owner := &topicCalls{topic: topic}, g.usage.bytes.User
+	t := &topicCalls{topic: topic}
 	t.add(g.id, p.Partition, p.StartOffset)
 	g.operation = initializing
-	g.callShareState([]*topicCalls{t}, func(c *stateCall, done func(*kerr.Error)) {
-		g.sh.svc.opts.ShareState.Initialize(c.key, owner, 0, c.startOffset, done)
-	}, func(err *kerr.Error) {
+	g.callInitialize([]*topicCalls{t}, 0, func(err *kerr.Error) {
 		g.endOperation()
 		done(cmp.Or(err, t.err()))
 	})

@@ -189,27 +189,20 @@ func (g *classicGroup) beginGeneration(err *kerr.Error) {
 // answerJoinGeneration answers a waiting JoinGroup with the current generation.
 func (g *classicGroup) answerJoinGeneration(m *member) {
 	m.isNew, m.unknownToClient = false, false
-	g.answerJoin(m, func(r *kmsg.JoinGroupResponse) {
-		g.fillGeneration(r, m)
-		if g.leader == m.id {
-			r.Members = g.joinMembers()
-		}
-	})
+	g.answerJoin(m, func(r *kmsg.JoinGroupResponse) { g.fillGeneration(r, m) })
 }
 
-// fillGeneration fills in the fields that all successful JoinGroup responses have.
+// fillGeneration fills in a successful JoinGroup response. Only the leader gets the member list.
 func (g *classicGroup) fillGeneration(r *kmsg.JoinGroupResponse, m *member) {
 	r.Generation, r.ProtocolType, r.Protocol = g.generation, new(g.protocolType), new(g.protocol)
 	r.LeaderID, r.MemberID = g.leader, m.id
-}
-
-// joinMembers returns the member list for the leader's JoinGroup response.
-func (g *classicGroup) joinMembers() []kmsg.JoinGroupResponseMember {
-	out := make([]kmsg.JoinGroupResponseMember, 0, len(g.members))
-	for _, m := range g.assignable() {
-		out = append(out, kmsg.JoinGroupResponseMember{MemberID: m.id, InstanceID: m.instance, ProtocolMetadata: m.metadata(g.protocol)})
+	if g.leader != m.id {
+		return
 	}
-	return out
+	for _, x := range g.assignable() {
+		listed := kmsg.JoinGroupResponseMember{MemberID: x.id, InstanceID: x.instance, ProtocolMetadata: x.metadata(g.protocol)}
+		r.Members = append(r.Members, listed)
+	}
 }
 
 // expireSync removes the members that joined but did not send SyncGroup within the rebalance timeout.

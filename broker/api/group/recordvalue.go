@@ -9,9 +9,11 @@ import (
 	"maps"
 	"slices"
 
-	"millrace/broker/api/group/assign"
-
 	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/api/group/assign"
+	"millrace/net/wire"
 )
 
 // newValue returns the beginning of a value, which is its version.
@@ -56,24 +58,13 @@ func appendMemberTags(b, first []byte, rank int64) []byte {
 	return kbin.AppendInt64(append(kbin.AppendUvarint(b, rankTag), 8), rank)
 }
 
-// readTag reads tagged fields and returns that of tag 0, or nil. It skips the others.
-func readTag(r *kbin.Reader) (field *kbin.Reader) {
-	field, _ = readMemberTags(r)
-	return field
+// tagReader returns a reader of one tagged field. If the field is absent, it yields zeros and empty arrays.
+func tagReader(tags kmsg.Tags, tag uint32) *kbin.Reader {
+	return &kbin.Reader{Src: wire.TaggedField(&tags, tag)}
 }
 
-// readMemberTags is like readTag, but also returns the rank, or 0.
-func readMemberTags(r *kbin.Reader) (first *kbin.Reader, rank int64) {
-	for n := r.Uvarint(); n > 0 && r.Ok(); n-- {
-		switch tag, b := r.Uvarint(), r.Span(int(r.Uvarint())); tag {
-		case 0:
-			first = &kbin.Reader{Src: b}
-		case rankTag:
-			rank = (&kbin.Reader{Src: b}).Int64()
-		}
-	}
-	return first, rank
-}
+// readTag reads tagged fields and returns the tagReader of tag 0.
+func readTag(r *kbin.Reader) *kbin.Reader { return tagReader(kmsg.ReadTags(r), 0) }
 
 // appendInt64Tag appends tagged fields that consist of an integer with tag 0 and default 0.
 func appendInt64Tag(b []byte, v int64) []byte {
@@ -81,13 +72,6 @@ func appendInt64Tag(b []byte, v int64) []byte {
 		return append(b, noTags)
 	}
 	return appendTag(b, kbin.AppendInt64(nil, v))
-}
-
-func readInt64Tag(r *kbin.Reader) int64 {
-	if field := readTag(r); field != nil {
-		return field.Int64()
-	}
-	return 0
 }
 
 // appendArray appends an array, with one call of appendOne for each element.
@@ -122,7 +106,7 @@ func appendAssignment(b []byte, a assign.Assignment) []byte {
 func readAssignment(r *kbin.Reader) (a assign.Assignment) {
 	for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
 		id, partitions := r.Uuid(), readArray(r, (*kbin.Reader).Int32)
-		readTag(r)
+		kmsg.SkipTags(r)
 		if len(partitions) == 0 {
 			continue
 		}

@@ -71,7 +71,7 @@ type liveClient struct {
 	requests *atomic.Int64
 }
 
-func wait[T any](c *liveClient, send func(reply func(T))) (resp T, err error) {
+func await[T any](c *liveClient, send func(reply func(T))) (resp T, err error) {
 	ch := make(chan T, 2)
 	send(func(r T) { ch <- r })
 	c.requests.Add(1)
@@ -89,7 +89,7 @@ func (c *liveClient) work(commits int) error {
 	client := server.Client{ID: "c", Host: "h", ConnID: c.conn}.WithContext(connected)
 	id, deadline := "", time.Now().Add(15*time.Second)
 	for commits > 0 && time.Now().Before(deadline) {
-		join, err := wait(c, func(reply func(*kmsg.JoinGroupResponse)) { c.s.JoinGroup(client, joinRequest(c.group, id), reply) })
+		join, err := await(c, func(reply func(*kmsg.JoinGroupResponse)) { c.s.JoinGroup(client, joinRequest(c.group, id), reply) })
 		if err != nil {
 			return err
 		}
@@ -99,12 +99,12 @@ func (c *liveClient) work(commits int) error {
 		}
 		sync := kmsg.NewPtrSyncGroupRequest()
 		sync.Version, sync.Group, sync.MemberID, sync.Generation = 3, c.group, id, join.Generation
-		synced, err := wait(c, func(reply func(*kmsg.SyncGroupResponse)) { c.s.SyncGroup(client, sync, reply) })
+		synced, err := await(c, func(reply func(*kmsg.SyncGroupResponse)) { c.s.SyncGroup(client, sync, reply) })
 		if err != nil {
 			return err
 		}
 		for synced.ErrorCode == 0 && commits > 0 {
-			r, err := wait(c, func(reply func(*kmsg.OffsetCommitResponse)) {
+			r, err := await(c, func(reply func(*kmsg.OffsetCommitResponse)) {
 				c.s.OffsetCommit(client, commitRequest(c.group, id, join.Generation, "t2", 0, int64(commits)), reply)
 			})
 			if err != nil {
@@ -129,6 +129,6 @@ func (c *liveClient) work(commits int) error {
 	}
 	leave := kmsg.NewPtrLeaveGroupRequest()
 	leave.Group, leave.MemberID = c.group, id
-	_, err := wait(c, func(reply func(*kmsg.LeaveGroupResponse)) { c.s.LeaveGroup(client, leave, reply) })
+	_, err := await(c, func(reply func(*kmsg.LeaveGroupResponse)) { c.s.LeaveGroup(client, leave, reply) })
 	return err
 }

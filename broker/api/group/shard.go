@@ -16,7 +16,6 @@ type shard struct {
 	svc *Service
 
 	groups     map[string]*group
-	offsets    int // number of committed offsets of all groups
 	unreadable int // number of records that the load could not decode
 	misplaced  int // number of loaded records that belong to another partition
 
@@ -57,7 +56,7 @@ func (s *Service) newShard(base *coordinator.Shard) *shard {
 // reset discards the shard's groups.
 func (sh *shard) reset() {
 	sh.groups = map[string]*group{}
-	sh.offsets, sh.unreadable, sh.misplaced = 0, 0, 0
+	sh.unreadable, sh.misplaced = 0, 0
 	sh.transactions, sh.verifying = map[int64]map[groupPartition]struct{}{}, map[int64][]*verification{}
 	sh.pendingByAge = map[fair.User]*list.List{}
 	sh.loadedOwners, sh.resized = map[string]fair.User{}, map[*group]struct{}{}

@@ -5,9 +5,10 @@ import (
 	"maps"
 	"slices"
 
-	"millrace/broker/meta"
-
 	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/meta"
 )
 
 func (g *shareGroup) encode(b []byte, part recordPart, m *shareMember) []byte {
@@ -40,14 +41,14 @@ func (g *shareGroup) decode(r *kbin.Reader, part recordPart, m *shareMember) {
 	case part == memberPart:
 		m.rack, m.clientID, m.clientHost = r.CompactNullableString(), r.CompactString(), r.CompactString()
 		g.subscribe(m, sortedSet(readArray(r, (*kbin.Reader).CompactString)))
-		_, m.rank = readMemberTags(r)
+		m.rank = tagReader(kmsg.ReadTags(r), rankTag).Int64()
 		return
 	case part == targetPart:
 		m.target = readAssignment(r)
 	case part == currentPart:
 		m.epoch, m.previousEpoch, m.state, m.assigned = r.Int32(), r.Int32(), memberState(r.Int8()), readAssignment(r)
 	}
-	readTag(r)
+	kmsg.SkipTags(r)
 }
 
 func (g *shareGroup) replay(k recordKey, value []byte) error {
@@ -202,7 +203,7 @@ func (s storedTopics) decode(r *kbin.Reader) {
 	}
 	for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
 		s.ensure(r.Uuid(), r.CompactString()).deleting = true
-		readTag(r)
+		kmsg.SkipTags(r)
 	}
-	readTag(r)
+	kmsg.SkipTags(r)
 }

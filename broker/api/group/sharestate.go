@@ -109,11 +109,11 @@ func (g *shareGroup) setState(topics []*topicCalls, done func(*kerr.Error)) {
 		g.stored.begin(t.topic, t.succeeded())
 		g.markLocal(t)
 	}
-	g.callInitialize(topics, done)
+	g.callInitialize(topics, g.epoch, done)
 }
 
-func (g *shareGroup) callInitialize(topics []*topicCalls, done func(*kerr.Error)) {
-	epoch, owner := g.epoch, g.usage.bytes.User
+func (g *shareGroup) callInitialize(topics []*topicCalls, epoch int32, done func(*kerr.Error)) {
+	owner := g.usage.bytes.User
 	g.callShareState(topics, func(c *stateCall, done func(*kerr.Error)) {
 		g.sh.svc.opts.ShareState.Initialize(c.key, owner, epoch, c.startOffset, done)
 	}, done)

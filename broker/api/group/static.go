@@ -70,17 +70,14 @@ func (j *joinOp) persistReplacement(g *classicGroup, old, m *member, oldLeader s
 			return
 		}
 		m.isNew, m.unknownToClient = false, false
-		leads := g.leader == m.id
-		skips := j.req.Version >= 9
 		g.answerJoin(m, func(r *kmsg.JoinGroupResponse) {
 			g.fillGeneration(r, m)
-			switch {
-			case skips && leads:
+			if j.req.Version >= 9 {
 				// The leader gets the member list and is told to skip the assignment.
-				r.Members, r.SkipAssignment = g.joinMembers(), true
-			case !skips:
+				r.SkipAssignment = g.leader == m.id
+			} else {
 				// A client that cannot skip the assignment must not see itself as the leader.
-				r.LeaderID = oldLeader
+				r.LeaderID, r.Members = oldLeader, nil
 			}
 		})
 	})

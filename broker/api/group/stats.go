@@ -18,7 +18,6 @@ type Stats struct {
 	Offsets      int                  // committed offsets
 	Transactions int                  // open transactions with pending offsets, counted once for each partition of the offsets topic
 	Partitions   int                  // partitions of the offsets topic that are being served
-	Loading      int                  // partitions of the offsets topic that are being loaded
 }
 
 // Stats returns the current counts. It visits every group, so it is meant for metrics and not for requests.
@@ -27,17 +26,14 @@ func (s *Service) Stats() Stats {
 	st.Bytes = s.bytes.Total()
 	st.Assignments, st.Promotions = s.assignments.Load(), s.promotions.Load()
 	for sh := range s.EachLocked {
-		switch state := sh.State(); {
-		case state.InProgress():
-			st.Loading++
-		case state == coordinator.Active:
+		if sh.State() == coordinator.Active {
 			st.Partitions++
-			st.Offsets += sh.offsets
 			st.Transactions += len(sh.transactions)
 			for _, g := range sh.groups {
 				sum := g.membership.summary()
 				st.Groups[sum.state]++
 				st.Types[g.membership.kind()]++
+				st.Offsets += g.offsetCount()
 				st.Members += sum.members
 				st.Pending += sum.pending
 			}

@@ -65,7 +65,7 @@ func (g *streamsGroup) decode(r *kbin.Reader, part recordPart, m *streamsMember)
 		m.epoch, m.previousEpoch, m.state = r.Int32(), r.Int32(), memberState(r.Int8()-streamsStateShift)
 		g.holders.Set(&m.Member, readTasks(r, max(m.epoch, 0)), readTasks(r, max(m.epoch, 0)))
 	}
-	readTag(r)
+	kmsg.SkipTags(r)
 }
 
 func (g *streamsGroup) replay(k recordKey, value []byte) error {
@@ -100,15 +100,11 @@ func (g *streamsGroup) appendGroup(b []byte) []byte {
 
 func (g *streamsGroup) readGroup(r *kbin.Reader) {
 	g.epoch, g.metadataHash = r.Int32(), r.Int64()
-	g.validatedEpoch, g.settings = notValidated, assignorSettings{}
-	for n := r.Uvarint(); n > 0 && r.Ok(); n-- {
-		switch tag, field := r.Uvarint(), (&kbin.Reader{Src: r.Span(int(r.Uvarint()))}); tag {
-		case validatedEpochTag:
-			g.validatedEpoch = field.Int32()
-		case settingsTag:
-			settings := readStringMap(field)
-			g.settings = assignorSettings{settings[standbyReplicasKey], settings[rackAwareTagsKey]}
-		}
+	tags := kmsg.ReadTags(r)
+	settings := readStringMap(tagReader(tags, settingsTag))
+	g.validatedEpoch, g.settings = notValidated, assignorSettings{settings[standbyReplicasKey], settings[rackAwareTagsKey]}
+	if field := tagReader(tags, validatedEpochTag); field.Src != nil {
+		g.validatedEpoch = field.Int32()
 	}
 }
 
@@ -126,7 +122,7 @@ func readInstance(r *kbin.Reader) streams.Instance {
 	in := streams.Instance{TopologyEpoch: r.Int32(), ProcessID: r.CompactString()}
 	if r.Int8() >= 0 {
 		in.Endpoint = &kmsg.Endpoint{Host: r.CompactString(), Port: r.Uint16()}
-		readTag(r)
+		kmsg.SkipTags(r)
 	}
 	in.Tags = readStringMap(r)
 	return in
@@ -137,7 +133,7 @@ func appendKeyValue(b []byte, kv kmsg.TopicInfoConfig) []byte {
 }
 
 func readKeyValue(r *kbin.Reader) kmsg.TopicInfoConfig {
-	defer readTag(r)
+	defer kmsg.SkipTags(r)
 	return kmsg.TopicInfoConfig{Key: r.CompactString(), Value: r.CompactString()}
 }
 
@@ -177,10 +173,7 @@ func readTasks(r *kbin.Reader, defaultEpoch int32) streams.Tasks {
 	for role := range streams.NumRoles {
 		for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
 			subtopology, partitions := r.CompactString(), readArray(r, (*kbin.Reader).Int32)
-			var epochs []int32
-			if field := readTag(r); field != nil {
-				epochs = readArray(field, (*kbin.Reader).Int32)
-			}
+			epochs := readArray(readTag(r), (*kbin.Reader).Int32)
 			for i, p := range partitions {
 				grant := streams.Grant{Role: role}
 				if i < len(epochs) {
@@ -207,10 +200,10 @@ func appendTopology(b []byte, t *streams.Topology) []byte {
 }
 
 func readTopology(r *kbin.Reader) *streams.Topology {
-	defer readTag(r)
+	defer kmsg.SkipTags(r)
 	names := func() []string { return readArray(r, (*kbin.Reader).CompactString) }
 	return streams.NewTopology(r.Int32(), readArray(r, func(r *kbin.Reader) streams.Subtopology {
-		defer readTag(r)
+		defer kmsg.SkipTags(r)
 		return streams.Subtopology{
 			SubtopologyID: r.CompactString(), SourceTopics: names(), SourceTopicRegex: names(),
 			StateChangelogTopics: readArray(r, readTopicInfo), RepartitionSinkTopics: names(),
@@ -225,7 +218,7 @@ func appendTopicInfo(b []byte, t kmsg.TopicInfo) []byte {
 }
 
 func readTopicInfo(r *kbin.Reader) kmsg.TopicInfo {
-	defer readTag(r)
+	defer kmsg.SkipTags(r)
 	return kmsg.TopicInfo{Topic: r.CompactString(), NumPartitions: r.Int32(), ReplicationFactor: r.Int16(), Configs: readArray(r, readKeyValue)}
 }
 
@@ -237,7 +230,7 @@ func appendCopartitionGroup(b []byte, g streams.CopartitionGroup) []byte {
 }
 
 func readCopartitionGroup(r *kbin.Reader) streams.CopartitionGroup {
-	defer readTag(r)
+	defer kmsg.SkipTags(r)
 	indexes := func() []int16 { return readArray(r, (*kbin.Reader).Int16) }
 	return streams.CopartitionGroup{SourceTopics: indexes(), SourceTopicRegex: indexes(), RepartitionSourceTopics: indexes()}
 }

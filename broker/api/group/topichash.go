@@ -44,9 +44,14 @@ func hashTopic(im *meta.Image, t *meta.Topic) int64 {
 	for _, racks := range partitionRacks(im, t) {
 		b = appendArray(b, racks, kbin.AppendCompactString)
 	}
+	return int64(hash64(b))
+}
+
+// hash64 must not change, because its results are stored and are sent between nodes.
+func hash64(b []byte) uint64 {
 	h := fnv.New64a()
 	h.Write(b)
-	return int64(h.Sum64())
+	return h.Sum64()
 }
 
 // partitionRacks returns the sorted racks of the replicas of each partition, or nil if no broker has a rack.

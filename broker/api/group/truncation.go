@@ -81,7 +81,7 @@ func (g *group) hideUnconfirmed(im *meta.Image, out *kmsg.OffsetFetchResponseGro
 		}
 		for i, p := range listed.Partitions {
 			o, exists := g.committed(t.Name, t.ID, p.Partition)
-			if exists && hasPartition(t, p.Partition) && o.logEpoch < t.Partitions[p.Partition].UncleanEpoch {
+			if exists && t.Partition(p.Partition) != nil && o.logEpoch < t.Partitions[p.Partition].UncleanEpoch {
 				listed.Partitions[i] = notFetched(p.Partition, p.ErrorCode)
 			}
 		}
@@ -97,7 +97,7 @@ func (g *group) setLineages(c *commit) {
 	im, kept := g.image(), c.offsets[:0]
 	for _, o := range c.offsets {
 		switch t := im.Topic(o.topicPartition.topic); {
-		case t == nil || !hasPartition(t, o.partition):
+		case t.Partition(o.partition) == nil:
 		case t.KeepsFor(g.id):
 			var known bool
 			if o.lineage, known = g.nextLineage(c, &o, &t.Partitions[o.partition]); !known {

@@ -36,16 +36,8 @@ type Member struct {
 // Func is an assignor. It returns the assignment of members[i] at index i, and does not modify its arguments.
 type Func func(members []Member, topics []Topic) []Assignment
 
-// ByName returns the assignor of consumer groups that clients know by name, or nil.
-func ByName(name string) Func {
-	switch name {
-	case "uniform":
-		return Uniform
-	case "range":
-		return Range
-	}
-	return nil
-}
+// ByName holds the assignors of consumer groups, under the names that clients know.
+var ByName = map[string]Func{"uniform": Uniform, "range": Range}
 
 // group is an assignor's input in a canonical order, and the result so far. It refers to topics by their index.
 type group struct {

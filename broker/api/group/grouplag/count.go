@@ -49,7 +49,7 @@ func (r *round) subtractHidden(ctx context.Context) {
 			if a.Lag() == a.DeadLettering { // the leader names no record
 				first = head{offset: math.MaxInt64, acceptRate: a.AcceptRate}
 			}
-			*targets[i].hidden = hidden{targets[i].offsets - a.Lag(), true, &first}
+			*targets[i].hidden = hidden{targets[i].offsets - a.Lag(), &first}
 		}
 	}
 }

@@ -1,8 +1,6 @@
 package grouplag
 
 import (
-	"iter"
-
 	"millrace/broker/base/extension/lagtime"
 )
 
@@ -22,8 +20,7 @@ type Position struct {
 // hidden is the difference between the lag in offsets and the lag that the leader has counted.
 type hidden struct {
 	offsets int64
-	counted bool
-	head    *head // nil unless counted
+	head    *head // nil unless the leader has counted
 }
 
 // head is what a leader has told about the first unfinished record; see counts.Count.
@@ -73,13 +70,10 @@ func (t Topic) allPositions() []Position {
 }
 
 // Partitions yields each partition whose lag is known, with that lag.
-func (t Topic) Partitions() iter.Seq2[int32, int64] {
-	return func(yield func(int32, int64) bool) {
-		positions := t.allPositions()
-		for i, o := range t.offsets.partitions {
-			if lag := o.lag(positions[i]); lag != Unknown && !yield(int32(i), lag) {
-				return
-			}
+func (t Topic) Partitions(yield func(partition int32, lag int64) bool) {
+	for i, p := range t.allPositions() {
+		if lag := t.offsets.partitions[i].lag(p); lag != Unknown && !yield(int32(i), lag) {
+			return
 		}
 	}
 }

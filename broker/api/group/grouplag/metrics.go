@@ -30,7 +30,7 @@ func (m *Monitor) Metrics() []metrics.Metric {
 type scrape struct {
 	groups []Group
 	lags   []lagSeries
-	timed  []timedSeries
+	timed  []lagSeries
 }
 
 func metricRows(read func() scrape) []metrics.Metric {
@@ -49,7 +49,7 @@ func metricRows(read func() scrape) []metrics.Metric {
 			"for its 10,000 largest values. Absent while unknown.",
 		Read: func(emit func(float64, ...string)) {
 			for _, s := range read().lags {
-				emit(float64(s.lag), s.group, s.topic)
+				emit(float64(s.Lag), s.group, s.Name)
 			}
 		},
 	}, metrics.Value("groups_with_unknown_lag", "Groups whose lag is unknown, because a partition's leader or a share coordinator did not answer.",
@@ -79,17 +79,17 @@ func metricRows(read func() scrape) []metrics.Metric {
 }
 
 type lagSeries struct {
-	group, topic string
-	lag          int64
+	group string
+	*Topic
 }
 
-// largestLags returns at most limit of the known lags.
-func largestLags(groups []Group, limit int) (series []lagSeries) {
+// firstSeries returns the topics that are included, or as many as limit allows in the given order.
+func firstSeries(groups []Group, limit int, included func(*Topic) bool, order func(a, b *Topic) int) (series []lagSeries) {
 	for _, g := range groups {
 		label := wire.Identifier(g.Name)
-		for _, t := range g.Topics {
-			if t.Lag != Unknown {
-				series = append(series, lagSeries{label, t.Name, t.Lag})
+		for i := range g.Topics {
+			if t := &g.Topics[i]; included(t) {
+				series = append(series, lagSeries{label, t})
 			}
 		}
 	}
@@ -98,34 +98,23 @@ func largestLags(groups []Group, limit int) (series []lagSeries) {
 	}
 	// Names break ties, so that the same series stay from one scrape to the next.
 	slices.SortFunc(series, func(a, b lagSeries) int {
-		return cmp.Or(cmp.Compare(b.lag, a.lag), cmp.Compare(a.group, b.group), cmp.Compare(a.topic, b.topic))
+		return cmp.Or(order(a.Topic, b.Topic), cmp.Compare(a.group, b.group), cmp.Compare(a.Name, b.Name))
 	})
 	return series[:limit]
 }
 
-type timedSeries struct {
-	group string
-	*Topic
+// largestLags returns at most limit of the known lags.
+func largestLags(groups []Group, limit int) []lagSeries {
+	isKnown := func(t *Topic) bool { return t.Lag != Unknown }
+	return firstSeries(groups, limit, isKnown, func(a, b *Topic) int { return cmp.Compare(b.Lag, a.Lag) })
 }
 
 // longestLags returns at most limit of the timed topics. It prefers those that are stuck, and then those that are most behind.
-func longestLags(groups []Group, limit int) (series []timedSeries) {
-	for _, g := range groups {
-		label := wire.Identifier(g.Name)
-		for i := range g.Topics {
-			if len(g.Topics[i].timed) > 0 {
-				series = append(series, timedSeries{label, &g.Topics[i]})
-			}
-		}
-	}
-	if len(series) <= limit {
-		return series
-	}
-	slices.SortFunc(series, func(a, b timedSeries) int { // whole minutes and names keep the choice stable
+func longestLags(groups []Group, limit int) []lagSeries {
+	return firstSeries(groups, limit, func(t *Topic) bool { return len(t.timed) > 0 }, func(a, b *Topic) int {
 		return cmp.Or(cmp.Compare(min(b.timing.StuckPartitions, 1), min(a.timing.StuckPartitions, 1)),
-			cmp.Compare(b.timing.LagSeconds/60, a.timing.LagSeconds/60), cmp.Compare(a.group, b.group), cmp.Compare(a.Name, b.Name))
+			cmp.Compare(b.timing.LagSeconds/60, a.timing.LagSeconds/60)) // whole minutes keep the choice stable
 	})
-	return series[:limit]
 }
 
 // smallestGroups returns as many groups as have at most limit partitions in all.
@@ -152,7 +141,7 @@ func (m *Monitor) PartitionMetric() metrics.Metric {
 			for _, g := range smallestGroups(m.Groups(), maxPartitionLagSeries) {
 				label := wire.Identifier(g.Name)
 				for _, t := range g.Topics {
-					for partition, lag := range t.Partitions() {
+					for partition, lag := range t.Partitions {
 						emit(float64(lag), label, t.Name, strconv.Itoa(int(partition)))
 					}
 				}

@@ -12,7 +12,7 @@ func TestOnlyTheLargestKnownLagsAreExported(t *testing.T) {
 		{Name: "b", Topics: []Topic{{Name: "t", Lag: 5}, {Name: "u", Lag: Unknown}}},
 		{Name: "a", Topics: []Topic{{Name: "t", Lag: 5}, {Name: "u", Lag: 9}}},
 	}
-	if got := largestLags(groups, 2); !slices.Equal(got, []lagSeries{{"a", "u", 9}, {"a", "t", 5}}) {
+	if got := largestLags(groups, 2); !slices.Equal(got, []lagSeries{{"a", &groups[1].Topics[1]}, {"a", &groups[1].Topics[0]}}) {
 		t.Errorf("series %v", got)
 	}
 	if got := largestLags(groups, 4); len(got) != 3 {

@@ -82,10 +82,7 @@ func (m *Monitor) Groups() []Group {
 
 func (m *Monitor) run(ctx context.Context) {
 	times := timer{started: time.Now()}
-	for pause := minPause; ; {
-		if !wait.Sleep(ctx.Done(), wait.RoundUp(pause)) {
-			return
-		}
+	for pause := minPause; wait.Sleep(ctx.Done(), wait.RoundUp(pause)); {
 		r := newRound(m.opts)
 		r.measure(ctx)
 		times.measure(r)

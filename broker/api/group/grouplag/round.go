@@ -132,7 +132,7 @@ func (r *round) peeks() (questions []question) {
 	for _, g := range r.groups {
 		for _, t := range g.Topics {
 			for i := 0; g.share && i < len(t.positions); i++ {
-				if p := &t.positions[i]; !p.hidden.counted && t.offsets.partitions[p.Partition].lag(Position{}) > 0 {
+				if p := &t.positions[i]; p.hidden.head == nil && t.offsets.partitions[p.Partition].lag(Position{}) > 0 {
 					questions = append(questions, r.peek(sharestate.Key{Group: g.Name, TopicID: r.image.Topic(t.Name).ID, Partition: p.Partition}, p))
 				}
 			}

@@ -101,7 +101,7 @@ func (c *cluster) want(t *testing.T, total int64, partitions map[int32]int64) {
 	if len(g.Topics) != 1 || g.Lag != total || g.Topics[0].Lag != total {
 		t.Fatalf("%+v, want a lag of %d in one topic", g, total)
 	}
-	if got := maps.Collect(g.Topics[0].Partitions()); !maps.Equal(got, partitions) {
+	if got := maps.Collect(g.Topics[0].Partitions); !maps.Equal(got, partitions) {
 		t.Errorf("partitions %v, want %v", got, partitions)
 	}
 }

@@ -49,11 +49,11 @@ func (t *timer) measure(r *round) {
 					nowMs: nowMs, committed: Unknown, end: partitions[j].end, lag: partitions[j].lag(p), share: g.share,
 					present: topic.subscribed || p.commitMs > 0 && clusterMs-p.commitMs < lagtime.RecentCommit.Milliseconds(),
 				}
-				if o.lag == Unknown || o.lag > 0 && !p.hidden.counted { // an offset may be only a transaction marker
+				if o.lag == Unknown || o.lag > 0 && p.hidden.head == nil { // an offset may be only a transaction marker
 					topic.complete, needed[id][j] = false, 0
 					continue
 				}
-				if p.hidden.counted {
+				if p.hidden.head != nil {
 					o.head = *p.hidden.head
 				}
 				if p.stored && !g.share {

@@ -126,17 +126,11 @@ func (t *Topology) sizeRepartitionTopics(sourcePartitions func(topic string) int
 		}
 		return true
 	}
-	for waiting := t.Subtopologies; ; {
-		var still []Subtopology
-		for _, s := range waiting {
-			if !sizeSinks(s) {
-				still = append(still, s)
-			}
-		}
-		if len(still) == len(waiting) {
+	for waiting := slices.Clone(t.Subtopologies); ; {
+		before := len(waiting)
+		if waiting = slices.DeleteFunc(waiting, sizeSinks); len(waiting) == before {
 			return sizes
 		}
-		waiting = still
 	}
 }
 

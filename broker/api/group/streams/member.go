@@ -1,7 +1,6 @@
 package streams
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
@@ -91,11 +90,8 @@ func (t *Topology) UpdatedOffsets(old Offsets, reported []kmsg.TaskOffset) Offse
 
 // List returns the offsets in the order of their tasks.
 func (os Offsets) List() (list []kmsg.TaskOffset) {
-	for t, offset := range os {
-		list = append(list, kmsg.TaskOffset{SubtopologyID: t.Subtopology, Partition: t.Partition, Offset: offset})
+	for _, t := range slices.SortedFunc(maps.Keys(os), compareTasks) {
+		list = append(list, kmsg.TaskOffset{SubtopologyID: t.Subtopology, Partition: t.Partition, Offset: os[t]})
 	}
-	slices.SortFunc(list, func(a, b kmsg.TaskOffset) int {
-		return cmp.Or(cmp.Compare(a.SubtopologyID, b.SubtopologyID), cmp.Compare(a.Partition, b.Partition))
-	})
 	return list
 }

@@ -92,8 +92,9 @@ func (c *Client) Close() { c.closed.Store(true) }
 // Retries returns the number of attempts that have been repeated.
 func (c *Client) Retries() int64 { return c.retries.Load() }
 
-func (c *Client) start(a *api, k Key, s State, done func(State, *kerr.Error)) {
-	c.enqueue(&operation{api: a, key: k, state: s, done: done, started: time.Now()})
+func (c *Client) start(op operation) {
+	op.started = time.Now()
+	c.enqueue(&op)
 }
 
 func withoutState(done func(*kerr.Error)) func(State, *kerr.Error) {

@@ -1,8 +1,6 @@
 package sharestate
 
 import (
-	"time"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -14,7 +12,7 @@ import (
 // state that was created since. Delete therefore calls confirm before each retry, and fails with the error that confirm
 // reports. confirm must not block.
 func (c *Client) Delete(k Key, confirm func(done func(*kerr.Error)), done func(*kerr.Error)) {
-	c.enqueue(&operation{api: &deleteAPI, key: k, confirm: confirm, done: withoutState(done), started: time.Now()})
+	c.start(operation{api: &deleteAPI, key: k, confirm: confirm, done: withoutState(done)})
 }
 
 var deleteAPI = api{

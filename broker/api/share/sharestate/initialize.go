@@ -2,7 +2,6 @@ package sharestate
 
 import (
 	"cmp"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,7 +17,7 @@ import (
 // state that does not fit fails with POLICY_VIOLATION.
 func (c *Client) Initialize(k Key, owner fair.User, stateEpoch int32, startOffset int64, done func(*kerr.Error)) {
 	state := State{StateEpoch: stateEpoch, StartOffset: startOffset}
-	c.enqueue(&operation{api: &initializeAPI, key: k, state: state, owner: owner, done: withoutState(done), started: time.Now()})
+	c.start(operation{api: &initializeAPI, key: k, state: state, owner: owner, done: withoutState(done)})
 }
 
 var initializeAPI = api{

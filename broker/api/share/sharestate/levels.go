@@ -110,7 +110,8 @@ func encodeLevels(levels []State) []byte {
 	return b
 }
 
-func decodeLevels(field []byte) (levels []State, err error) {
+func levelsOf(tags *kmsg.Tags) (levels []State, err error) {
+	field := wire.TaggedField(tags, levelsTag)
 	if field == nil {
 		return nil, nil
 	}
@@ -132,8 +133,4 @@ func setLevels(tags *kmsg.Tags, levels []State) {
 	if len(levels) > 0 {
 		tags.Set(levelsTag, encodeLevels(levels))
 	}
-}
-
-func levelsOf(tags *kmsg.Tags) ([]State, error) {
-	return decodeLevels(wire.TaggedField(tags, levelsTag))
 }

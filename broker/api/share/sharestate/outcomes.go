@@ -9,10 +9,10 @@ import (
 	"millrace/net/wire"
 )
 
-// decodeOutcomes does not fail, because the progress in the same record must not be lost with its outcomes. A field that
+// outcomesOf does not fail, because the progress in the same record must not be lost with its outcomes. A field that
 // cannot be decoded makes all outcomes that are not in a range unknown.
-func decodeOutcomes(field []byte) *outcome.History {
-	h, err := outcome.Decode(field)
+func outcomesOf(tags *kmsg.Tags) *outcome.History {
+	h, err := outcome.Decode(wire.TaggedField(tags, outcomesTag))
 	if err != nil {
 		return outcome.Since(math.MaxInt64)
 	}
@@ -23,10 +23,6 @@ func setOutcomes(tags *kmsg.Tags, h *outcome.History) {
 	if h != nil {
 		tags.Set(outcomesTag, h.Encode())
 	}
-}
-
-func outcomesOf(tags *kmsg.Tags) *outcome.History {
-	return decodeOutcomes(wire.TaggedField(tags, outcomesTag))
 }
 
 // admitOutcomes reports whether next may replace the outcomes of p. The owner's share must keep room for half as much memory

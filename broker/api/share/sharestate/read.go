@@ -11,7 +11,7 @@ import (
 // leaders fail. Read fails with FENCED_LEADER_EPOCH if a later leader has read the state, and with INVALID_REQUEST if
 // there is no state.
 func (c *Client) Read(k Key, leaderEpoch int32, done func(State, *kerr.Error)) {
-	c.start(&readAPI, k, State{LeaderEpoch: leaderEpoch}, done)
+	c.ReadTruncated(k, leaderEpoch, Truncation{}, done)
 }
 
 var readAPI = api{

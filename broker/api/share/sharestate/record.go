@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/api/coordinator"
 	"millrace/net/fair"
@@ -65,23 +66,21 @@ func encodeRecord(recordType int16, k Key, v *value) coordinator.Record {
 	b = appendBatches(b, v.Batches)
 	tagCount := len(b)
 	b = append(b, 0)
+	addTag := func(tag uint32, field []byte) {
+		if field != nil {
+			b[tagCount]++
+			b = append(kbin.AppendUvarint(kbin.AppendUvarint(b, tag), uint32(len(field))), field...)
+		}
+	}
 	if v.DeliveryCompleteCount != -1 {
 		b[tagCount]++
 		b = kbin.AppendInt32(append(b, completeCountTag, 4), v.DeliveryCompleteCount)
 	}
-	if levels := encodeLevels(v.Levels); levels != nil {
-		b[tagCount]++
-		b = append(kbin.AppendUvarint(kbin.AppendUvarint(b, levelsTag), uint32(len(levels))), levels...)
-	}
+	addTag(levelsTag, encodeLevels(v.Levels))
 	if v.owner != fair.Node {
-		owner := coordinator.EncodeUser(v.owner)
-		b[tagCount]++
-		b = append(kbin.AppendUvarint(kbin.AppendUvarint(b, ownerTag), uint32(len(owner))), owner...)
+		addTag(ownerTag, coordinator.EncodeUser(v.owner))
 	}
-	if outcomes := v.Outcomes.Encode(); outcomes != nil {
-		b[tagCount]++
-		b = append(kbin.AppendUvarint(kbin.AppendUvarint(b, outcomesTag), uint32(len(outcomes))), outcomes...)
-	}
+	addTag(outcomesTag, v.Outcomes.Encode())
 	return coordinator.Record{Key: encodeKey(recordType, k), Value: b}
 }
 
@@ -123,11 +122,9 @@ func decodeValue(recordType int16, data []byte) (v value, err error) {
 	if v.Batches, err = readBatches(&r); err != nil {
 		return v, err
 	}
-	tags := r // a copy, to read the section twice
-	v.owner = coordinator.DecodeUser(taggedField(&tags, ownerTag))
-	tags = r
-	v.Outcomes = decodeOutcomes(taggedField(&tags, outcomesTag))
-	if v.Levels, err = decodeLevels(taggedField(&r, levelsTag)); err != nil {
+	tags := kmsg.ReadTags(&r)
+	v.owner, v.Outcomes = ownerOf(&tags), outcomesOf(&tags)
+	if v.Levels, err = levelsOf(&tags); err != nil {
 		return v, err
 	}
 	return v, r.Complete()
@@ -136,21 +133,11 @@ func decodeValue(recordType int16, data []byte) (v value, err error) {
 func readBatches(r *kbin.Reader) (batches []Batch, err error) {
 	for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
 		b := Batch{r.Int64(), r.Int64(), DeliveryState(r.Int8()), r.Int16()}
-		taggedField(r, 0)
+		kmsg.SkipTags(r)
 		if !b.valid() {
 			return nil, fmt.Errorf("invalid batch %+v", b)
 		}
 		batches = append(batches, b)
 	}
 	return batches, nil
-}
-
-// taggedField reads a section of tagged fields, and returns the field with the given tag or nil.
-func taggedField(r *kbin.Reader, tag uint32) (field []byte) {
-	for n := r.Uvarint(); n > 0 && r.Ok(); n-- {
-		if t, data := r.Uvarint(), r.Span(int(r.Uvarint())); t == tag {
-			field = data
-		}
-	}
-	return field
 }

@@ -14,13 +14,13 @@ import (
 // Summary returns the committed state of a share partition without its batches. If there is no state, the start offset
 // is NoOffset.
 func (c *Client) Summary(k Key, done func(State, *kerr.Error)) {
-	c.start(&summaryAPI, k, State{}, done)
+	c.start(operation{api: &summaryAPI, key: k, done: done})
 }
 
 // Peek is Summary for metrics. It makes one attempt and writes nothing, so the state may be uncommitted, or come from a
 // coordinator that has just been replaced.
 func (c *Client) Peek(k Key, done func(State, *kerr.Error)) {
-	c.start(&peekAPI, k, State{}, done)
+	c.start(operation{api: &peekAPI, key: k, done: done})
 }
 
 // peekTag is the tagged field that marks a request of Peek. A coordinator that does not know it answers as for Summary.
@@ -38,7 +38,7 @@ var peekAPI = api{
 
 // Inspect is Peek with the batches and the levels. If the coordinator has left them out, the state is Abridged.
 func (c *Client) Inspect(k Key, done func(State, *kerr.Error)) {
-	c.start(&inspectAPI, k, State{}, done)
+	c.start(operation{api: &inspectAPI, key: k, done: done})
 }
 
 const (

@@ -1,8 +1,6 @@
 package sharestate
 
 import (
-	"time"
-
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -23,7 +21,7 @@ const truncationTag = 10003
 // ReadTruncated is Read, but first applies t to the stored state. The same record stores the leader epoch, so that no failure can
 // leave state that has the new epoch and describes the old records.
 func (c *Client) ReadTruncated(k Key, leaderEpoch int32, t Truncation, done func(State, *kerr.Error)) {
-	c.enqueue(&operation{api: &readAPI, key: k, state: State{LeaderEpoch: leaderEpoch}, truncation: t, done: done, started: time.Now()})
+	c.start(operation{api: &readAPI, key: k, state: State{LeaderEpoch: leaderEpoch}, truncation: t, done: done})
 }
 
 func setTruncation(tags *kmsg.Tags, t Truncation) {

@@ -15,7 +15,7 @@ import (
 // the caller's copy of the state is out of date. After POLICY_VIOLATION it is too: the owner's share of the memory is
 // used up, and only the start offset and the first offsets from there have been stored.
 func (c *Client) Write(k Key, change State, done func(*kerr.Error)) {
-	c.start(&writeAPI, k, change, withoutState(done))
+	c.start(operation{api: &writeAPI, key: k, state: change, done: withoutState(done)})
 }
 
 var writeAPI = api{

@@ -157,9 +157,7 @@ func (s *Set) Acknowledge(owner Owner, acks []Ack, now time.Time) error {
 // Archive finishes the archiving records from first to last, whose dead letters have been written.
 func (s *Set) Archive(first, last int64) {
 	for _, w := range s.windows {
-		if w.Count(Archiving) > 0 {
-			w.Archive(first, last)
-		}
+		w.Archive(first, last)
 	}
 }
 

@@ -262,11 +262,4 @@ func (w *Window) Skip(first, last int64) {
 }
 
 // Archive finishes the archiving records from first to last, whose dead letters have been written.
-func (w *Window) Archive(first, last int64) {
-	w.transition(span{first, last}, func(s status) status {
-		if s.state == Archiving {
-			return finished
-		}
-		return s
-	})
-}
+func (w *Window) Archive(first, last int64) { w.replace(span{first, last}, Archiving, Archived) }
