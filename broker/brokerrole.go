@@ -151,7 +151,7 @@ func (b *Broker) listen(image *meta.Image, o Options) (d *dispatch.Dispatcher, e
 	}
 	d = b.newDispatcher(image, servesNodes)
 	b.quotas.Update(image)
-	b.telemetry = telemetry.New(b.meta)
+	b.telemetry = telemetry.New(b.meta.Image)
 	b.callHandlers = d.CallHandler
 	b.prepareShareState(cfg)
 	b.router = &txn.Router{Image: b.meta.Image, Caller: b.calls, MarkerEpoch: txn.MarkerEpochsOf(b.replicas)}

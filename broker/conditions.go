@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"time"
 
-	"millrace/broker/api/coordinator"
 	"millrace/broker/base/metrics"
 	"millrace/broker/base/metrics/condition"
 )
@@ -42,9 +41,9 @@ func (b *Broker) conditions() condition.List {
 		condition.CheckStateLimits(&l, b.groups.Refusals(), b.transactions.Refusals(), b.shares.Refusals(), b.shareCoordinator.Refusals())
 		b.lifecycle.CheckLinks(&l)
 		b.replicas.Check(&l, b.clock.Now().Add(-metrics.LateTransactionMargin).UnixMilli()-int64(b.config.Transactions.MaxTimeoutMs))
-		coordinator.CheckOutages(&l, "groups", b.groups.Outages())
-		coordinator.CheckOutages(&l, "transactions", b.transactions.Outages())
-		coordinator.CheckOutages(&l, "share groups", b.shareCoordinator.Outages())
+		b.groups.CheckOutages(&l, "groups")
+		b.transactions.CheckOutages(&l, "transactions")
+		b.shareCoordinator.CheckOutages(&l, "share groups")
 		b.transactions.CheckOverdue(&l)
 		b.lag.Check(&l)
 		b.shares.Check(&l)

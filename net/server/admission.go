@@ -281,7 +281,7 @@ func (c *Conn) closeSoon(reason error) {
 	if !c.opened.Load() {
 		return
 	}
-	c.Post(taskFunc(func() {
+	c.Post(TaskFunc(func() {
 		if !c.Closed() {
 			c.loop.close(c, reason)
 		}

@@ -16,7 +16,7 @@ func TestTheTasksOfOneUserDoNotDelayThoseOfAnother(t *testing.T) {
 	s := startServer(t, Options{Loops: 1, Handler: handlerFunc(func(r *Request) {
 		if string(r.Body) == "flood" {
 			for range slowTasks {
-				r.Conn.Post(taskFunc(func() {
+				r.Conn.Post(TaskFunc(func() {
 					ran.Add(1)
 					if !over.Load() {
 						time.Sleep(100 * time.Microsecond)
@@ -24,7 +24,7 @@ func TestTheTasksOfOneUserDoNotDelayThoseOfAnother(t *testing.T) {
 				}))
 			}
 		}
-		r.Conn.Post(taskFunc(func() { respond(r, nil) }))
+		r.Conn.Post(TaskFunc(func() { respond(r, nil) }))
 	})})
 	flood := dial(t, s)
 	flood.send(requestFrame(0, 1, []byte("flood")))

@@ -154,7 +154,7 @@ func (c *Conn) OnClose(f func()) (cancel func()) {
 	c.mu.Lock()
 	if c.closed.Load() {
 		c.mu.Unlock()
-		c.Post(taskFunc(f))
+		c.Post(TaskFunc(f))
 		return func() {}
 	}
 	c.closerID++

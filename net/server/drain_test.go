@@ -14,7 +14,7 @@ import (
 func on(s *Server, f func(l *loop, c *Conn)) {
 	done := make(chan struct{})
 	for _, l := range s.loops {
-		l.post(taskFunc(func() {
+		l.post(TaskFunc(func() {
 			if len(l.conns) == 1 {
 				f(l, l.conns[0])
 				close(done)

@@ -61,9 +61,10 @@ func (p *Part) release() {
 // Task is work that runs on a connection's event loop. It must not block.
 type Task interface{ Run() }
 
-type taskFunc func()
+// TaskFunc makes a function a Task.
+type TaskFunc func()
 
-func (f taskFunc) Run() { f() }
+func (f TaskFunc) Run() { f() }
 
 // ReleaseFunc adapts a function to Ref without allocating. A part with such a Ref counts against the output budget.
 type ReleaseFunc func()

@@ -73,7 +73,7 @@ func (s *Server) Disconnect(ctx context.Context, id uint64, closed func(ConnInfo
 
 // onLoop runs f on a loop and waits for the result. If ctx ends first, f may still run.
 func onLoop[T any](ctx context.Context, l *loop, f func() T) (T, error) {
-	return wait.Result(ctx, func(done func(T, error)) { l.post(taskFunc(func() { done(f(), nil) })) })
+	return wait.Result(ctx, func(done func(T, error)) { l.post(TaskFunc(func() { done(f(), nil) })) })
 }
 
 // copyConns returns a list that, unlike conns, keeps its order while connections close.

@@ -87,7 +87,7 @@ func TestAListingDoesNotWaitForAStuckLoop(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, Options{Handler: echo, Loops: 1})
 	ctx, cancel := context.WithCancel(t.Context())
-	s.loops[0].post(taskFunc(func() {
+	s.loops[0].post(TaskFunc(func() {
 		cancel()
 		<-t.Context().Done()
 	}))

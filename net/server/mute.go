@@ -69,7 +69,7 @@ func (l *loop) muted(c *Conn) bool {
 // Unmute ends the mutes of all connections soon.
 func (s *Server) Unmute() {
 	for _, l := range s.loops {
-		l.post(taskFunc(func() {
+		l.post(TaskFunc(func() {
 			for _, c := range l.conns {
 				c.mute.total.Add(-int64(c.mute.left(l.now)))
 				if c.mute.until.Swap(0) != 0 {

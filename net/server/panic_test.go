@@ -18,7 +18,7 @@ func TestAPanicOnAnEventLoopEndsTheProcess(t *testing.T) {
 	const childEnv = "SERVER_TEST_CHILD"
 	for name, handler := range map[string]handlerFunc{
 		"handler": func(*Request) { panic("injected") },
-		"task":    func(r *Request) { r.Conn.Post(taskFunc(func() { panic("injected") })) },
+		"task":    func(r *Request) { r.Conn.Post(TaskFunc(func() { panic("injected") })) },
 		"release": func(r *Request) { r.Reply(Part{Bytes: frameOf(1, nil), Ref: panicOnRelease{}}) },
 		"close": func(r *Request) {
 			r.Conn.OnClose(func() { panic("injected") })

@@ -114,7 +114,7 @@ func TestAConnectionPaysForItsTasks(t *testing.T) {
 	meter := make(taskMeter, 1)
 	s := startServer(t, Options{Handler: handlerFunc(func(r *Request) {
 		r.Conn.TaskMeter = meter
-		r.Conn.Post(taskFunc(func() { respond(r, nil) }))
+		r.Conn.Post(TaskFunc(func() { respond(r, nil) }))
 	})})
 	c := dial(t, s)
 	c.send(requestFrame(0, 1, nil))

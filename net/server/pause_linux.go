@@ -105,7 +105,7 @@ func (l *loop) checkPause() error {
 		return err
 	}
 	woken := make(chan struct{})
-	l.post(taskFunc(func() { close(woken) }))
+	l.post(TaskFunc(func() { close(woken) }))
 	for range 2 { // the wakeup could follow the canary within one poll, but not within two
 		if err := w.ping(); err != nil {
 			return err

@@ -8,7 +8,7 @@ func (s *Server) Ping() (answered []bool) {
 	for _, l := range s.loops {
 		pending := l.pinged.Swap(true)
 		if !pending {
-			l.post(taskFunc(func() { l.pinged.Store(false) }))
+			l.post(TaskFunc(func() { l.pinged.Store(false) }))
 		}
 		answered = append(answered, !pending)
 	}
@@ -30,7 +30,7 @@ func (s *Server) StuckLoops(limit time.Duration) (n int) {
 		if !l.check.CompareAndSwap(nil, c) {
 			c = l.check.Load()
 		} else {
-			l.post(taskFunc(func() { close(l.check.Swap(nil).done) }))
+			l.post(TaskFunc(func() { close(l.check.Swap(nil).done) }))
 		}
 		if c != nil {
 			checks = append(checks, c)

@@ -159,7 +159,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	s.acceptors.Wait()
 	s.closeGrace = closeGrace(ctx)
 	for _, l := range s.loops {
-		l.post(taskFunc(l.drain))
+		l.post(TaskFunc(l.drain))
 	}
 	err := s.awaitDrained(ctx)
 	s.wg.Wait()

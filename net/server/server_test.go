@@ -106,7 +106,7 @@ func TestOnCloseRunsOnceOnTheLoop(t *testing.T) {
 	conn.OnClose(func() { close(late) })
 	<-late
 	posted := make(chan struct{})
-	conn.Post(taskFunc(func() { close(posted) }))
+	conn.Post(TaskFunc(func() { close(posted) }))
 	<-posted
 	if kept.Load() != 2 || cancelled.Load() != 0 {
 		t.Errorf("%d kept and %d cancelled callbacks", kept.Load(), cancelled.Load())
@@ -142,7 +142,7 @@ func TestShutdownAnswersRequestsInFlight(t *testing.T) {
 	}
 	runtest.Until(t, 10*time.Second, "the loop of the busy connection drains too", func() bool {
 		draining := make(chan bool)
-		r.Conn.Post(taskFunc(func() { draining <- r.Conn.loop.draining }))
+		r.Conn.Post(TaskFunc(func() { draining <- r.Conn.loop.draining }))
 		return <-draining
 	})
 	busy.send(requestFrame(0, 2, nil)) // too late
@@ -224,7 +224,7 @@ func TestAForcedShutdownDropsLateReplies(t *testing.T) {
 	reply(rs[n/2:]) // after they have
 	late := make(chan struct{})
 	rs[0] = nil
-	s.loops[0].post(taskFunc(func() { close(late) }))
+	s.loops[0].post(TaskFunc(func() { close(late) }))
 	<-late
 	if got := ref.n.Load(); got != n {
 		t.Errorf("%d of %d references released", got, n)

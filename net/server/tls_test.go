@@ -99,7 +99,7 @@ func stallOverTLS(t *testing.T, level, option, value int) (held, charged int) {
 	c := <-conns
 	runtest.Until(t, 10*time.Second, "the socket is full", func() bool {
 		full := make(chan bool)
-		c.Post(taskFunc(func() {
+		c.Post(TaskFunc(func() {
 			before := socketMemoryInfo(c.fd)
 			c.loop.measureSocket(c)
 			held, charged = c.tls.heldBytes(), int(c.socket.bytes)-int(before[unix.SK_MEMINFO_WMEM_QUEUED]+before[unix.SK_MEMINFO_RMEM_ALLOC])

@@ -11,9 +11,6 @@ import (
 	"millrace/replication/election"
 )
 
-// Images provides the current state of the cluster.
-type Images interface{ Image() *meta.Image }
-
 // TopicCreator creates topics on demand.
 type TopicCreator interface {
 	// AutoCreate starts to create the topics. The returned channel is closed when the attempt is over.
@@ -22,7 +19,7 @@ type TopicCreator interface {
 
 // Admin serves the requests that read the cluster's state.
 type Admin struct {
-	images  Images
+	image   func() *meta.Image
 	creator TopicCreator
 	dirs    LogDirs
 	// unreachable returns the active brokers that do not answer this one.
@@ -36,8 +33,8 @@ type Admin struct {
 }
 
 // New returns an Admin. unreachable returns the active brokers that do not answer this one, and must not block.
-func New(images Images, creator TopicCreator, dirs LogDirs, unreachable func() []int32) *Admin {
-	a := &Admin{images: images, creator: creator, dirs: dirs, unreachable: unreachable}
+func New(image func() *meta.Image, creator TopicCreator, dirs LogDirs, unreachable func() []int32) *Admin {
+	a := &Admin{image: image, creator: creator, dirs: dirs, unreachable: unreachable}
 	a.recent.Store(&recentBrokers{})
 	return a
 }
@@ -134,7 +131,7 @@ type state struct {
 	onlineDirs []meta.ID // this node's log dirs that are online
 }
 
-func (a *Admin) state() state { return state{a.images.Image(), a.dirs.OnlineDirs()} }
+func (a *Admin) state() state { return state{a.image(), a.dirs.OnlineDirs()} }
 
 // serves reports whether a replica is online: its broker is unfenced and its log dir has not failed. This node knows of
 // its own log dirs before the metadata does.

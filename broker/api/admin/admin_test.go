@@ -35,7 +35,7 @@ func open(t *testing.T, props map[string]string) *bench {
 	t.Helper()
 	store, _ := metatest.Open(t, props)
 	b := &bench{t: t, store: store}
-	b.Admin = admin.New(store, b, b, func() []int32 { return nil })
+	b.Admin = admin.New(store.Image, b, b, func() []int32 { return nil })
 	b.commit(createTopic("b.b", 1)...)
 	b.commit(createTopic("a", 3)...)
 	b.commit(createTopic("__consumer_offsets", 2)...)

@@ -42,7 +42,7 @@ func newClusterResponse(req *kmsg.DescribeClusterRequest, endpoint int8) *kmsg.D
 // DescribeCluster handles the DescribeCluster request (key 60, versions 0-2). Version 2 can ask for fenced
 // brokers too (KIP-1073).
 func (a *Admin) DescribeCluster(c server.Client, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
-	im := a.images.Image()
+	im := a.image()
 	resp := newClusterResponse(req, endpointBrokers)
 	if resp.ErrorCode != 0 {
 		return resp

@@ -19,26 +19,20 @@ var listed = []meta.ResourceType{
 // ListConfigResources handles the ListConfigResources request (key 74, versions 0-1), which lists the resources that
 // have configs. Version 0 lists only client metrics subscriptions.
 func (a *Admin) ListConfigResources(_ server.Client, req *kmsg.ListConfigResourcesRequest) *kmsg.ListConfigResourcesResponse {
-	im := a.images.Image()
+	im := a.image()
 	resp := req.ResponseKind().(*kmsg.ListConfigResourcesResponse)
-	wanted := listed
+	wanted := req.ResourceTypes // all, if empty
 	if req.Version == 0 {
-		wanted = []meta.ResourceType{meta.ClientMetricsResource}
-	} else if len(req.ResourceTypes) > 0 {
-		wanted = nil
-		for _, t := range req.ResourceTypes {
-			if !slices.Contains(listed, meta.ResourceType(t)) {
-				resp.ErrorCode = kerr.UnsupportedVersion.Code
-				return resp
-			}
-		}
-		for _, t := range listed {
-			if slices.Contains(req.ResourceTypes, int8(t)) {
-				wanted = append(wanted, t)
-			}
-		}
+		wanted = []int8{int8(meta.ClientMetricsResource)}
 	}
-	for _, t := range wanted {
+	if slices.ContainsFunc(wanted, func(t int8) bool { return !slices.Contains(listed, meta.ResourceType(t)) }) {
+		resp.ErrorCode = kerr.UnsupportedVersion.Code
+		return resp
+	}
+	for _, t := range listed {
+		if len(wanted) > 0 && !slices.Contains(wanted, int8(t)) {
+			continue
+		}
 		for _, name := range resourceNames(im, t) {
 			out := kmsg.NewListConfigResourcesResponseConfigResource()
 			out.Name, out.Type = name, int8(t)

@@ -45,12 +45,6 @@ func DescribeControllers(req *kmsg.DescribeClusterRequest, im *meta.Image, voter
 // isBrokerEndPoint reports whether a node has registered an address as a broker. A voter without a controller listener
 // has the address of its inter-broker listener.
 func isBrokerEndPoint(im *meta.Image, node int32, host string, port uint16) bool {
-	for _, n := range im.Brokers {
-		for _, e := range n.EndPoints {
-			if n.ID == node && e.Host == host && e.Port == port {
-				return true
-			}
-		}
-	}
-	return false
+	n, _ := im.Broker(node)
+	return slices.ContainsFunc(n.EndPoints, func(e meta.BrokerEndPoint) bool { return e.Host == host && e.Port == port })
 }

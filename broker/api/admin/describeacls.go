@@ -11,7 +11,7 @@ import (
 // DescribeACLs handles the DescribeAcls request (key 29, versions 1-3).
 func (a *Admin) DescribeACLs(_ server.Client, req *kmsg.DescribeACLsRequest) *kmsg.DescribeACLsResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeACLsResponse)
-	im := a.images.Image()
+	im := a.image()
 	if !im.Config.Authorization.Enabled {
 		resp.ErrorCode, resp.ErrorMessage = kerr.SecurityDisabled.Code, new("No Authorizer is configured on the broker")
 		return resp

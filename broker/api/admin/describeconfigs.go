@@ -22,7 +22,7 @@ const fewResources = 8
 
 // DescribeConfigs handles the DescribeConfigs request (key 32, versions 1-4).
 func (a *Admin) DescribeConfigs(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
-	im := a.images.Image()
+	im := a.image()
 	resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
 	type resource struct {
 		kind kmsg.ConfigResourceType

@@ -12,7 +12,7 @@ import (
 // It leaves out the finalized level of a feature that this broker does not support. A metadata log adopted from Kafka
 // has eligible.leader.replicas.version, for example.
 func (a *Admin) AddFeatures(resp *kmsg.ApiVersionsResponse) {
-	im := a.images.Image()
+	im := a.image()
 	resp.FinalizedFeaturesEpoch = im.Version // as in Kafka: it only has to rise with each change
 	for _, f := range meta.LocalBrokerInfo(im.Config).Features {
 		if f.Min > 0 || resp.Version >= 4 { // older clients cannot parse a minimum of 0 (KAFKA-17011)

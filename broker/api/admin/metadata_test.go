@@ -223,7 +223,7 @@ func BenchmarkMetadataOfAllTopics(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	a := admin.New(store, nil, &bench{}, func() []int32 { return nil })
+	a := admin.New(store.Image, nil, &bench{}, func() []int32 { return nil })
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version = 13
 	var buf []byte

@@ -10,7 +10,7 @@ import (
 
 // DescribeUserScramCredentials handles the DescribeUserScramCredentials request (key 50, version 0).
 func (a *Admin) DescribeUserScramCredentials(_ server.Client, req *kmsg.DescribeUserSCRAMCredentialsRequest) *kmsg.DescribeUserSCRAMCredentialsResponse {
-	im := a.images.Image()
+	im := a.image()
 	var users []string
 	mentions := map[string]int{}
 	for _, u := range req.Users {

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -26,26 +27,17 @@ func (a *Admin) DescribeTopicPartitions(c server.Client, req *kmsg.DescribeTopic
 		return resp
 	}
 	p := page{im: im, resp: resp, unlisted: withoutListener(im.Image, c.Listener), left: int(max(min(im.Config.MaxRequestPartitionSize, req.ResponsePartitionLimit), 1))}
-	from, partition := "", int32(0)
-	if req.Cursor != nil {
-		from, partition = req.Cursor.Topic, req.Cursor.Partition
-	}
-	start := func(name string) int32 {
-		if name == from {
-			return partition
-		}
-		return 0
-	}
+	p.cursor = cmp.Or(req.Cursor, new(kmsg.DescribeTopicPartitionsRequestCursor))
 	if len(req.Topics) == 0 {
-		for _, t := range im.TopicsFrom(from) {
-			if !p.add(t.Name, start(t.Name)) {
+		for _, t := range im.TopicsFrom(p.cursor.Topic) {
+			if !p.add(t.Name) {
 				break
 			}
 		}
 		return resp
 	}
-	for _, name := range namesFrom(req, from) {
-		if !p.add(name, start(name)) {
+	for _, name := range namesFrom(req, p.cursor.Topic) {
+		if !p.add(name) {
 			break
 		}
 	}
@@ -78,13 +70,14 @@ func namesFrom(req *kmsg.DescribeTopicPartitionsRequest, from string) []string {
 // page is a response that is being filled.
 type page struct {
 	im       state
+	cursor   *kmsg.DescribeTopicPartitionsRequestCursor // where the page begins
 	resp     *kmsg.DescribeTopicPartitionsResponse
 	unlisted []int32 // the brokers that lack the client's listener
 	left     int     // partitions that still fit
 }
 
-// add adds a topic's partitions, starting at from. If the page is full, it sets the cursor and returns false.
-func (p *page) add(name string, from int32) bool {
+// add adds a topic's partitions. If the page is full, it sets the next cursor and returns false.
+func (p *page) add(name string) bool {
 	if p.left <= 0 {
 		p.next(name, 0)
 		return false
@@ -102,7 +95,10 @@ func (p *page) add(name string, from int32) bool {
 	}
 	out.TopicID = t.ID
 	t = p.im.Source(t)
-	first := min(int(from), len(t.Partitions))
+	first := 0
+	if name == p.cursor.Topic {
+		first = min(int(p.cursor.Partition), len(t.Partitions))
+	}
 	end := min(first+p.left, len(t.Partitions))
 	for i := first; i < end; i++ {
 		out.Partitions = append(out.Partitions, p.partition(int32(i), &t.Partitions[i]))

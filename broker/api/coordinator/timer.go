@@ -86,20 +86,19 @@ func (sh *Shard) Disarm(t *Timer) {
 }
 
 // pop removes and returns the earliest timer if it is due at now. Otherwise it returns the time until that timer is
-// due. any reports whether there was a timer at all.
-func (ts *Timers) pop(now time.Duration) (t *Timer, wait time.Duration, any bool) {
+// due, or 0 if there is no timer.
+func (ts *Timers) pop(now time.Duration) (t *Timer, wait time.Duration) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
-	t, wait = ts.heap.PopDue(func() time.Duration { return now })
-	return t, wait, t != nil || wait > 0
+	return ts.heap.PopDue(func() time.Duration { return now })
 }
 
 // Fire fires all due timers and returns the time until the next one. any reports whether there is a next one.
 func (ts *Timers) Fire() (wait time.Duration, any bool) {
 	for {
-		t, wait, any := ts.pop(ts.Now())
+		t, wait := ts.pop(ts.Now())
 		if t == nil || t.sh.env.stopping() {
-			return wait, any
+			return wait, t != nil || wait > 0
 		}
 		t.sh.Lock()
 		switch {

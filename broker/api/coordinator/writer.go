@@ -90,11 +90,6 @@ func (w *Writer) Append(records []Record, done func(error)) {
 	w.push(&write{records: records, done: done})
 }
 
-// AppendMarker is like Append for the marker that ends a transaction.
-func (w *Writer) AppendMarker(m Marker, done func(error)) {
-	w.push(&write{marker: &m, done: done})
-}
-
 // Confirm is like an Append without records, but succeeds only if a batch that is submitted after the call is
 // committed. It shares that batch with other writes if there are any, and otherwise writes noOp.
 func (w *Writer) Confirm(noOp Record, done func(error)) {

@@ -286,7 +286,7 @@ func TestTransactionsThatWaitAreSubmittedTogether(t *testing.T) {
 	w.AppendTransactional(Producer{8, 2}, records(1, 10), done(1))
 	w.Append(records(1, 10), done(2))
 	w.Append(records(2, 10), done(3))
-	w.AppendMarker(Marker{Marker: batch.Marker{ProducerID: 7, ProducerEpoch: 1, Commit: true}}, done(4))
+	w.push(&write{marker: &Marker{Marker: batch.Marker{ProducerID: 7, ProducerEpoch: 1, Commit: true}}, done: done(4)})
 	w.Flush()
 	if len(l.waiting) != 4 {
 		t.Fatalf("%d batches in flight, want 4", len(l.waiting))

@@ -157,7 +157,7 @@ func (s *Service) BeginFetch(r *server.Request, wait bool) bool {
 	case large:
 		s.beginLargeFetch(r)
 	case wait:
-		r.Conn.Post(beginFetchTask{s, r, 0})
+		r.Conn.Post(server.TaskFunc(func() { s.beginFetch(r, 0) }))
 	default:
 		s.beginFetch(r, 0)
 	}
@@ -176,7 +176,7 @@ func (s *Service) beginLargeFetch(r *server.Request) {
 		r.Fail("the client has gone")
 		return
 	}
-	r.Conn.Post(beginFetchTask{s, r, n})
+	r.Conn.Post(server.TaskFunc(func() { s.beginFetch(r, n) }))
 }
 
 func (s *Service) beginFetch(r *server.Request, budget int64) {
@@ -256,18 +256,6 @@ func (op *fetchOp) releaseRequest() {
 	default:
 		op.r.Hold(len(op.entries) * int(unsafe.Sizeof(fetchEntry{})))
 	}
-}
-
-// beginFetchTask starts a fetch that has waited behind other requests of its connection, or for the fetch budget.
-type beginFetchTask struct {
-	s      *Service
-	r      *server.Request
-	budget int64
-}
-
-// Run implements server.Task.
-func (t beginFetchTask) Run() {
-	t.s.beginFetch(t.r, t.budget)
 }
 
 // resumeSessionTask starts a fetch that has waited for earlier fetches of its session.

@@ -75,7 +75,7 @@ func (op *fetchOp) readCold() {
 	}
 	op.release()
 	op.wasCold = true
-	op.r.Conn.Post(parkTask{op})
+	op.r.Conn.Post(server.TaskFunc(op.parkAfterColdRead))
 }
 
 // readLog appends the ranges of an entry to op.ranges. If the partition needs a disk that does not respond, readLog
@@ -133,13 +133,10 @@ func (op *fetchOp) readRanges(e *fetchEntry, limit int, minOne, block bool) (err
 	return err
 }
 
-// parkTask parks a fetch whose cold read found too little data.
-type parkTask struct{ op *fetchOp }
-
-// Run implements server.Task.
-func (t parkTask) Run() {
-	if t.op.r.Conn.Closed() || !t.op.park() {
-		t.op.deadline = time.Time{} // respond with whatever is available
-		t.op.step()
+// parkAfterColdRead runs on the event loop, for a fetch whose cold read found too little data.
+func (op *fetchOp) parkAfterColdRead() {
+	if op.r.Conn.Closed() || !op.park() {
+		op.deadline = time.Time{} // respond with whatever is available
+		op.step()
 	}
 }

@@ -47,7 +47,7 @@ func (op *fetchOp) finish() {
 	buf := bytebufferpool.Get()
 	op.resp.Reset(buf.B, op.r.Header.APIVersion, op.r.Header.CorrelationID, op.throttleMs(), 0, sessionID)
 	op.resp.BeginTopics(op.countTopics())
-	var hints leaderHints
+	var hints LeaderHints
 	for i := 0; i < len(op.entries); {
 		n, included := op.topicRun(i)
 		if included > 0 {
@@ -62,7 +62,7 @@ func (op *fetchOp) finish() {
 		}
 		i += n
 	}
-	op.resp.End(hints.nodes)
+	op.resp.End(hints.Nodes)
 	buf.B = op.resp.B
 	op.interleave(buf)
 	r := op.r
@@ -107,7 +107,7 @@ func (op *fetchOp) countTopics() (topics int) {
 	return topics
 }
 
-func (op *fetchOp) encode(e *fetchEntry, hints *leaderHints) {
+func (op *fetchOp) encode(e *fetchEntry, hints *LeaderHints) {
 	p := wire.FetchPartitionResponse{
 		Index:                e.key.index,
 		ErrorCode:            e.err,
@@ -153,16 +153,16 @@ func (op *fetchOp) listsAborted(e *fetchEntry) bool {
 }
 
 // leaderHint returns the leader of an entry's partition if its epoch is newer than the client's, and otherwise nil.
-func (op *fetchOp) leaderHint(hints *leaderHints, e *fetchEntry) *wire.LeaderHint {
+func (op *fetchOp) leaderHint(hints *LeaderHints, e *fetchEntry) *wire.LeaderHint {
 	if op.r.Header.APIVersion < fetchHintSince {
 		return nil
 	}
 	im := op.s.opts.Metadata.Image()
-	p := partitionOf(im.Source(im.TopicByID(e.key.id)), e.key.index)
+	p := im.Source(im.TopicByID(e.key.id)).Partition(e.key.index)
 	if p == nil || p.LeaderEpoch <= e.fetch.currentLeaderEpoch {
 		return nil
 	}
-	return hints.add(im, p, op.r.Conn.Listener())
+	return hints.Add(im, p, op.r.Conn.Listener())
 }
 
 // interleave builds the parts of the response: the buffer, cut at each split, with the ranges of the corresponding

@@ -17,17 +17,17 @@ const (
 	fetchHintSince   = 16
 )
 
-// leaderHints collects the addresses of the leaders that one response names. The zero value is empty.
-type leaderHints struct{ nodes []wire.NodeEndpoint }
+// LeaderHints collects the addresses of the leaders that one response names. The zero value is empty.
+type LeaderHints struct{ Nodes []wire.NodeEndpoint }
 
-// add returns the hint for a partition, or nil if it has no leader that a client of the listener can reach.
-func (h *leaderHints) add(im *meta.Image, p *meta.Partition, l *server.Listener) *wire.LeaderHint {
-	if !slices.ContainsFunc(h.nodes, func(n wire.NodeEndpoint) bool { return n.NodeID == p.Leader }) {
+// Add returns the hint for a partition, or nil if it has no leader that a client of the listener can reach.
+func (h *LeaderHints) Add(im *meta.Image, p *meta.Partition, l *server.Listener) *wire.LeaderHint {
+	if !slices.ContainsFunc(h.Nodes, func(n wire.NodeEndpoint) bool { return n.NodeID == p.Leader }) {
 		node, ok := endpoint(im, p.Leader, l)
 		if !ok {
 			return nil
 		}
-		h.nodes = append(h.nodes, node)
+		h.Nodes = append(h.Nodes, node)
 	}
 	return &wire.LeaderHint{LeaderID: p.Leader, LeaderEpoch: p.LeaderEpoch}
 }
@@ -50,14 +50,6 @@ func endpoint(im *meta.Image, id int32, l *server.Listener) (node wire.NodeEndpo
 	return node, ok
 }
 
-// partitionOf returns nil if t is nil or has no such partition.
-func partitionOf(t *meta.Topic, index int32) *meta.Partition {
-	if t == nil || index < 0 || int(index) >= len(t.Partitions) {
-		return nil
-	}
-	return &t.Partitions[index]
-}
-
 // Leader returns a partition that this broker leads. Its errors are for ErrorCode.
 func (s *Service) Leader(topicID [16]byte, index int32) (*replication.Partition, error) {
 	t := s.opts.Replicas.TopicByID(topicID)
@@ -72,16 +64,4 @@ func (s *Service) Leader(topicID [16]byte, index int32) (*replication.Partition,
 		return nil, err
 	}
 	return p, p.CheckLeaderEpoch(-1)
-}
-
-// CurrentLeader returns the leader of a partition and its address for a client of the listener, or false if there is
-// none that the client can reach.
-func (s *Service) CurrentLeader(topicID [16]byte, index int32, l *server.Listener) (epoch int32, node wire.NodeEndpoint, ok bool) {
-	im := s.opts.Metadata.Image()
-	p := partitionOf(im.TopicByID(topicID), index)
-	if p == nil {
-		return -1, node, false
-	}
-	node, ok = endpoint(im, p.Leader, l)
-	return p.LeaderEpoch, node, ok
 }

@@ -8,19 +8,7 @@ import (
 
 // Metrics returns the metrics of Produce and Fetch.
 func (s *Service) Metrics() []metrics.Metric {
-	return append(slices.Concat(s.metricRows(), s.visible.Metrics()), metrics.Metric{
-		Name: "rejected_batches_total", Kind: metrics.Counter, Labels: []string{"reason"},
-		Help: "Produced record batches that were not appended, by reason.",
-		Read: func(emit func(float64, ...string)) {
-			for reason, n := range s.Rejections() {
-				emit(float64(n), reason)
-			}
-		},
-	})
-}
-
-func (s *Service) metricRows() []metrics.Metric {
-	return []metrics.Metric{
+	own := []metrics.Metric{
 		metrics.Value("partitions", "Open partitions.", metrics.Gauge, s.opts.Replicas.OnlinePartitions),
 		metrics.Value("produce_requests_total", "Produce requests received.", metrics.Counter, s.produced.requests.Load),
 		metrics.Value("produced_batches_total", "Record batches appended by producers.", metrics.Counter, s.produced.batches.Load),
@@ -36,4 +24,9 @@ func (s *Service) metricRows() []metrics.Metric {
 			metrics.Counter, s.fetched.cold.Load),
 		metrics.Value("fetch_sessions", "Cached fetch sessions.", metrics.Gauge, func() int64 { return int64(s.sessions.len()) }),
 	}
+	return append(slices.Concat(own, s.visible.Metrics()), metrics.Metric{
+		Name: "rejected_batches_total", Kind: metrics.Counter, Labels: []string{"reason"},
+		Help: "Produced record batches that were not appended, by reason.",
+		Read: s.produced.rejected.emit,
+	})
 }

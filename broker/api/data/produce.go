@@ -277,9 +277,9 @@ func (op *produceOp) findTopic(requested *wire.ProduceTopic) (t *replica.Topic, 
 // partitionIn returns the metadata of a requested partition, or nil.
 func (op *produceOp) partitionIn(im *meta.Image, requested *wire.ProduceTopic, index int32) *meta.Partition {
 	if op.r.Header.APIVersion >= 13 {
-		return partitionOf(im.TopicByID(requested.TopicID), index)
+		return im.TopicByID(requested.TopicID).Partition(index)
 	}
-	return partitionOf(im.TopicBytes(requested.Name), index)
+	return im.TopicBytes(requested.Name).Partition(index)
 }
 
 // acks returns the acknowledgement that the request's batches wait for. A request with acks=0 also stays open until the

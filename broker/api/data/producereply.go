@@ -23,7 +23,7 @@ func (op *produceOp) encode() server.Part {
 	w.Reset(buf.B, op.r.Header.APIVersion, op.r.Header.CorrelationID)
 	op.req.Topics = slices.DeleteFunc(op.req.Topics, func(t wire.ProduceTopic) bool { return len(t.Partitions) == 0 }) // as in Kafka
 	w.BeginTopics(len(op.req.Topics))
-	var hints leaderHints
+	var hints LeaderHints
 	k := 0
 	for i := range op.req.Topics {
 		t := &op.req.Topics[i]
@@ -48,18 +48,18 @@ func (op *produceOp) encode() server.Part {
 		}
 		w.EndTopic()
 	}
-	buf.B = w.End(op.r.ThrottleMs(op.r.Header.APIVersion >= produceWaitsSince), hints.nodes)
+	buf.B = w.End(op.r.ThrottleMs(op.r.Header.APIVersion >= produceWaitsSince), hints.Nodes)
 	return server.PooledPart(buf, 0)
 }
 
 // leaderHint returns the leader of a partition if that is another broker, and otherwise nil.
-func (op *produceOp) leaderHint(hints *leaderHints, requested *wire.ProduceTopic, index int32) *wire.LeaderHint {
+func (op *produceOp) leaderHint(hints *LeaderHints, requested *wire.ProduceTopic, index int32) *wire.LeaderHint {
 	im := op.s.opts.Metadata.Image()
 	p := op.partitionIn(im, requested, index)
 	if p == nil || p.Leader == im.NodeID {
 		return nil
 	}
-	return hints.add(im, p, op.r.Conn.Listener())
+	return hints.Add(im, p, op.r.Conn.Listener())
 }
 
 // refuse records that a batch for p was not appended. As in Kafka, the response includes the log start offset only for

@@ -24,12 +24,9 @@ func ProduceTo(ctx context.Context, call Caller, t *meta.Topic, partition int32,
 	if err != nil {
 		return err
 	}
-	return produceError(resp.(*kmsg.ProduceResponse))
-}
-
-func produceError(resp *kmsg.ProduceResponse) error {
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+	topics := resp.(*kmsg.ProduceResponse).Topics
+	if len(topics) != 1 || len(topics[0].Partitions) != 1 {
 		return kerr.UnknownServerError
 	}
-	return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+	return kerr.ErrorForCode(topics[0].Partitions[0].ErrorCode)
 }

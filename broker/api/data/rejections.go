@@ -2,7 +2,6 @@ package data
 
 import (
 	"errors"
-	"iter"
 	"slices"
 	"sync/atomic"
 
@@ -55,13 +54,9 @@ func (c *rejectionCounts) add(code int16, cause error) {
 	c[i].Add(1)
 }
 
-// Rejections yields each reason for which a produced batch can be rejected, with the number of such batches since startup.
-func (s *Service) Rejections() iter.Seq2[string, int64] {
-	return func(yield func(string, int64) bool) {
-		for i := range rejectionReasons {
-			if !yield(rejectionReasons[i].name, s.produced.rejected[i].Load()) {
-				return
-			}
-		}
+// emit reports each reason for which a produced batch can be rejected, with the number of such batches since startup.
+func (c *rejectionCounts) emit(emit func(float64, ...string)) {
+	for i := range c {
+		emit(float64(c[i].Load()), rejectionReasons[i].name)
 	}
 }

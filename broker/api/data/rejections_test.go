@@ -2,7 +2,6 @@ package data
 
 import (
 	"fmt"
-	"maps"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -21,7 +20,9 @@ func TestRejectionsWithOneErrorCodeAreDistinguished(t *testing.T) {
 	} {
 		s := new(Service)
 		s.produced.rejected.add(ErrorCode(cause), fmt.Errorf("append: %w", cause))
-		if got := maps.Collect(s.Rejections()); got[reason] != 1 {
+		got := map[string]float64{}
+		s.produced.rejected.emit(func(n float64, labels ...string) { got[labels[0]] = n })
+		if got[reason] != 1 {
 			t.Errorf("%v does not count as %q: %v", cause, reason, got)
 		}
 	}

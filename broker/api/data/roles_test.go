@@ -221,20 +221,20 @@ func TestAConsumerIsSentToAnInSyncFollowerInItsRack(t *testing.T) {
 
 func TestLeaderHintsNameEachReachableLeaderOnce(t *testing.T) {
 	im := newFixture(t, nil).Image()
-	var hints leaderHints
+	var hints LeaderHints
 	listener := &server.Listener{Name: "CLIENT"}
 	for range 2 {
-		if h := hints.add(im, &meta.Partition{Leader: 2, LeaderEpoch: 7}, listener); h == nil || *h != (wire.LeaderHint{LeaderID: 2, LeaderEpoch: 7}) {
+		if h := hints.Add(im, &meta.Partition{Leader: 2, LeaderEpoch: 7}, listener); h == nil || *h != (wire.LeaderHint{LeaderID: 2, LeaderEpoch: 7}) {
 			t.Fatalf("hint %v", h)
 		}
 	}
-	if h := hints.add(im, &meta.Partition{Leader: -1}, listener); h != nil {
+	if h := hints.Add(im, &meta.Partition{Leader: -1}, listener); h != nil {
 		t.Errorf("without a leader: %v", h)
 	}
-	if h := hints.add(im, &meta.Partition{Leader: 3}, &server.Listener{Name: "OTHER"}); h != nil {
+	if h := hints.Add(im, &meta.Partition{Leader: 3}, &server.Listener{Name: "OTHER"}); h != nil {
 		t.Errorf("a leader without the listener: %v", h)
 	}
-	if n := hints.nodes; len(n) != 1 || n[0].NodeID != 2 || n[0].Host != "host2" || n[0].Port != 9092 || *n[0].Rack != "rack2" {
+	if n := hints.Nodes; len(n) != 1 || n[0].NodeID != 2 || n[0].Host != "host2" || n[0].Port != 9092 || *n[0].Rack != "rack2" {
 		t.Errorf("nodes %+v", n)
 	}
 }

@@ -93,12 +93,7 @@ func (c *sessionCache) leave(s *session) {
 }
 
 // nextEpoch wraps from 2^31-1 to 1: 0 opens a session and -1 closes it.
-func nextEpoch(e int32) int32 {
-	if e == 1<<31-1 {
-		return 1
-	}
-	return e + 1
-}
+func nextEpoch(e int32) int32 { return e%math.MaxInt32 + 1 }
 
 // minEvictionAge is how long a session must have been unused before a new one may
 // take its slot (min.incremental.fetch.session.eviction.ms of Kafka).
@@ -138,11 +133,8 @@ func (c *sessionCache) open(owner sessionOwner, byID bool, now time.Time) *sessi
 		}
 	}
 	s := &session{owner: owner, epoch: 1, byID: byID, busy: true, partitions: fetchSet{byKey: map[partitionKey]*fetchEntry{}}, lastUsed: now}
-	for {
+	for s.id == 0 || c.byID[s.id] != nil {
 		s.id = rand.Int32N(1<<31-2) + 1
-		if _, taken := c.byID[s.id]; !taken {
-			break
-		}
 	}
 	c.byID[s.id] = s
 	s.lruEntry = c.lru.PushBack(s)

@@ -185,7 +185,12 @@ func appendResponse(b []byte, r *server.Request, resp kmsg.Response) []byte {
 	resp.SetVersion(r.Header.APIVersion)
 	setThrottle(r, resp)
 	r.CountErrors(resp)
-	b = wire.BeginResponse(b, r.Header.CorrelationID, resp.IsFlexible() && r.Header.APIKey != kmsg.ApiVersions.Int16())
+	return appendFrame(b, &r.Header, resp)
+}
+
+func appendFrame(b []byte, h *wire.RequestHeader, resp kmsg.Response) []byte {
+	resp.SetVersion(h.APIVersion)
+	b = wire.BeginResponse(b, h.CorrelationID, resp.IsFlexible() && h.APIKey != kmsg.ApiVersions.Int16())
 	b = resp.AppendTo(b)
 	wire.FinishResponse(b, 0)
 	return b

@@ -104,13 +104,9 @@ func (g *loginGate) verify(r *server.Request) {
 		outcome := g.session.Verify(ctx, message)
 		forget()
 		cancel()
-		r.Conn.Post(loopTask(func() { g.conclude(r, outcome) }))
+		r.Conn.Post(server.TaskFunc(func() { g.conclude(r, outcome) }))
 	}()
 }
-
-type loopTask func()
-
-func (t loopTask) Run() { t() }
 
 func (g *loginGate) conclude(r *server.Request, outcome sasl.Outcome) {
 	unframed, repeated := r.Header.APIVersion == server.UnframedVersion, g.session.Principal().Authenticated()
@@ -149,9 +145,7 @@ func (g *loginGate) refuse(r *server.Request, resp kmsg.Response) {
 	var frame []byte
 	if resp != nil {
 		r.CountErrors(resp)
-		resp.SetVersion(r.Header.APIVersion)
-		frame = resp.AppendTo(wire.BeginResponse(nil, r.Header.CorrelationID, resp.IsFlexible() && r.Header.APIKey != kmsg.ApiVersions.Int16()))
-		wire.FinishResponse(frame, 0)
+		frame = appendFrame(nil, &r.Header, resp)
 	}
 	r.FreeFrame()
 	time.AfterFunc(g.logins.FailureDelay, func() { r.ReplyAndClose(frame, "authentication failed") })

@@ -54,10 +54,7 @@ func (d *Dispatcher) ServeAsk(running context.Context, c *peer.Conn) error {
 	<-d.opened
 	answered := make(chan kmsg.Response, 1)
 	a.async(server.Client{ID: "millrace-controller"}, req, func(resp kmsg.Response) { answered <- resp })
-	resp := <-answered
-	resp.SetVersion(header.APIVersion)
-	out := resp.AppendTo(wire.BeginResponse(nil, header.CorrelationID, resp.IsFlexible()))
-	wire.FinishResponse(out, 0)
+	out := appendFrame(nil, &header, <-answered)
 	_ = c.SetDeadline(time.Now().Add(askTimeout))
 	_, err = c.Write(out)
 	return err

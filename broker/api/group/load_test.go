@@ -8,10 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/api/coordinator"
-	"millrace/segment/batch"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/api/coordinator"
+	"millrace/broker/base/metrics/condition"
+	"millrace/segment/batch"
 )
 
 // While loading 14, except heartbeats; without the partition 16.
@@ -209,16 +210,18 @@ func TestFailedLoadIsTriedAgain(t *testing.T) {
 	}
 	b.restart()
 	wantCode(t, "DescribeGroups", b.describe(5, "g").ErrorCode, 16)
-	outages := b.s.Outages()
-	if len(outages) != len(b.disk.partitions) || outages[0].Err == nil {
+	var outages, after condition.List
+	b.s.CheckOutages(&outages, "groups")
+	if len(outages) != len(b.disk.partitions) || !strings.Contains(outages[0].Message, "failed to load") {
 		t.Errorf("outages %v", outages)
 	}
 	for _, p := range b.disk.partitions {
 		p.readErr = nil
 	}
 	b.advance(2 * time.Second)
-	if len(b.s.Outages()) > 0 {
-		t.Errorf("outages %v after the retry", b.s.Outages())
+	b.s.CheckOutages(&after, "groups")
+	if len(after) > 0 {
+		t.Errorf("outages %v after the retry", after)
 	}
 	if got := b.committed("g", "t1", 0); got != 5 {
 		t.Fatalf("offset %d", got)

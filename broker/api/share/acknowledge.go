@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/api/data"
 	"millrace/broker/base/extension/sessionless"
 	"millrace/net/server"
 	"millrace/net/wire"
@@ -62,7 +63,7 @@ func (s *Service) beginAcknowledge(c server.Client, req *kmsg.ShareAcknowledgeRe
 
 // completeAcknowledge waits for the results, which are in the order of the partitions of resp, and enters them.
 func (s *Service) completeAcknowledge(resp *kmsg.ShareAcknowledgeResponse, results []ackResult, l *server.Listener) {
-	hints := leaderHints{leaders: s.opts.Data, listener: l}
+	var hints data.LeaderHints
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			p, r := &t.Partitions[i], &results[0]
@@ -70,10 +71,11 @@ func (s *Service) completeAcknowledge(resp *kmsg.ShareAcknowledgeResponse, resul
 			s.await(r)
 			p.ErrorCode, p.ErrorMessage = r.code, r.message
 			sessionless.SetNotHeld(p, r.notHeld)
-			p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = hints.add(election.PartitionID{Topic: t.TopicID, Index: p.Partition}, r.failure)
+			id := election.PartitionID{Topic: t.TopicID, Index: p.Partition}
+			p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = s.leaderHint(&hints, l, id, r.failure)
 		}
 	}
-	for _, n := range hints.nodes {
+	for _, n := range hints.Nodes {
 		resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareAcknowledgeResponseNodeEndpoint{NodeID: n.NodeID, Host: n.Host, Port: n.Port, Rack: n.Rack})
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/valyala/bytebufferpool"
 
+	"millrace/broker/api/data"
 	"millrace/net/server"
 	"millrace/net/wire"
 )
@@ -19,7 +20,7 @@ func (f *fetch) refuse(refusal failure) {
 // respond sends the partitions about which the member has something to learn.
 func (f *fetch) respond() {
 	resp := &kmsg.ShareFetchResponse{AcquisitionLockTimeoutMillis: f.s.lockDurationMs(f.session.group)}
-	hints := leaderHints{leaders: f.s.opts.Data, listener: f.r.Conn.Listener()}
+	var hints data.LeaderHints
 	var sizes []int
 	entries := slices.SortedFunc(maps.Values(f.entries), func(a, b *fetchEntry) int { return a.id.Compare(b.id) })
 	for _, e := range entries {
@@ -38,9 +39,9 @@ func (f *fetch) respond() {
 			resp.Topics = append(resp.Topics, kmsg.ShareFetchResponseTopic{TopicID: e.id.Topic})
 		}
 		t := &resp.Topics[len(resp.Topics)-1]
-		t.Partitions, sizes = append(t.Partitions, e.response(&hints)), append(sizes, e.bytes)
+		t.Partitions, sizes = append(t.Partitions, f.describe(e, &hints)), append(sizes, e.bytes)
 	}
-	for _, n := range hints.nodes {
+	for _, n := range hints.Nodes {
 		resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareFetchResponseNodeEndpoint{NodeID: n.NodeID, Host: n.Host, Port: n.Port, Rack: n.Rack})
 	}
 	f.s.counters.acquired.Add(f.want.Records)
@@ -48,12 +49,12 @@ func (f *fetch) respond() {
 	f.send(resp, entries, sizes)
 }
 
-func (e *fetchEntry) response(hints *leaderHints) kmsg.ShareFetchResponseTopicPartition {
+func (f *fetch) describe(e *fetchEntry, hints *data.LeaderHints) kmsg.ShareFetchResponseTopicPartition {
 	p := kmsg.ShareFetchResponseTopicPartition{
 		Partition: e.id.Index, ErrorCode: e.failure.code, ErrorMessage: e.failure.message,
 		AcknowledgeErrorCode: e.ack.code, AcknowledgeErrorMessage: e.ack.message,
 	}
-	p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = hints.add(e.id, e.failure, e.ack.failure)
+	p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = f.s.leaderHint(hints, f.r.Conn.Listener(), e.id, e.failure, e.ack.failure)
 	for _, d := range e.deliveries {
 		p.AcquiredRecords = append(p.AcquiredRecords, kmsg.ShareFetchResponseTopicPartitionAcquiredRecord{
 			FirstOffset: d.First, LastOffset: d.Last, DeliveryCount: d.Count,

@@ -11,7 +11,6 @@ import (
 	"millrace/broker/api/share/window"
 	"millrace/net/server"
 	"millrace/net/wait"
-	"millrace/net/wire"
 	"millrace/replication/election"
 )
 
@@ -169,24 +168,14 @@ func (s *Service) await(r *ackResult) {
 	}
 }
 
-// leaderHints collects the leaders that one response names (KIP-951).
-type leaderHints struct {
-	leaders  *data.Service
-	listener *server.Listener
-	nodes    []wire.NodeEndpoint
-}
-
-// add returns the leader of a partition if one of the failures says that this broker is not the leader.
-func (h *leaderHints) add(id election.PartitionID, failures ...failure) (leader, epoch int32) {
+// leaderHint returns the leader of a partition if one of the failures says that this broker is not the leader (KIP-951).
+func (s *Service) leaderHint(h *data.LeaderHints, l *server.Listener, id election.PartitionID, failures ...failure) (leader, epoch int32) {
 	if !slices.ContainsFunc(failures, func(f failure) bool { return f.code == kerr.NotLeaderForPartition.Code }) {
 		return 0, 0 // the defaults of the fields, which Kafka sends too
 	}
-	epoch, node, ok := h.leaders.CurrentLeader(id.Topic, id.Index, h.listener)
-	if !ok {
-		return -1, -1
+	im := s.opts.Image()
+	if p := im.TopicByID(id.Topic).Partition(id.Index); p != nil && h.Add(im, p, l) != nil {
+		return p.Leader, p.LeaderEpoch
 	}
-	if !slices.ContainsFunc(h.nodes, func(n wire.NodeEndpoint) bool { return n.NodeID == node.NodeID }) {
-		h.nodes = append(h.nodes, node)
-	}
-	return node.NodeID, epoch
+	return -1, -1
 }

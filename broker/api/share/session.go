@@ -238,7 +238,7 @@ func (s *Service) updateSession(x *session, req *kmsg.ShareFetchRequest) (added 
 func (s *Service) countUnknown(ids []election.PartitionID) (n int) {
 	im := s.opts.Image()
 	for _, id := range ids {
-		if t := im.TopicByID(id.Topic); t == nil || id.Index < 0 || int(id.Index) >= len(t.Partitions) {
+		if im.TopicByID(id.Topic).Partition(id.Index) == nil {
 			n++
 		}
 	}

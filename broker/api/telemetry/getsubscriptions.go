@@ -24,7 +24,7 @@ func (s *Service) GetTelemetrySubscriptions(c server.Client, req *kmsg.GetTeleme
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	im, now := s.images.Image(), time.Now()
+	im, now := s.image(), time.Now()
 	in := s.instances.touch(id, c, s.subscriptions.of(im, id, c), now)
 	if !in.admitGet(now) {
 		resp.ErrorCode = kerr.ThrottlingQuotaExceeded.Code

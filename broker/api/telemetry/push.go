@@ -33,7 +33,7 @@ func (s *Service) push(c server.Client, req *kmsg.PushTelemetryRequest) *kerr.Er
 		return kerr.InvalidRequest
 	}
 	s.mu.Lock()
-	im, now := s.images.Image(), time.Now()
+	im, now := s.image(), time.Now()
 	subscription := s.subscriptions.of(im, id, c)
 	in := s.instances.touch(id, c, subscription, now)
 	refusal := in.admitPush(req, int(im.Config.TelemetryMaxBytes), now)

@@ -9,12 +9,9 @@ import (
 	"millrace/net/fair"
 )
 
-// Images provides the latest metadata.
-type Images interface{ Image() *meta.Image }
-
 // Service handles the telemetry requests of one broker.
 type Service struct {
-	images Images
+	image func() *meta.Image
 
 	// decoding admits one push at a time. A decoded message can be a hundred times larger than its bytes.
 	decoding *fair.Semaphore
@@ -26,8 +23,8 @@ type Service struct {
 }
 
 // New returns a Service without clients.
-func New(images Images) *Service {
-	return &Service{images: images, decoding: fair.NewSemaphore(1, 1), instances: instances{byID: map[meta.ID]*instance{}, byAge: map[fair.User]*list.List{}}}
+func New(image func() *meta.Image) *Service {
+	return &Service{image: image, decoding: fair.NewSemaphore(1, 1), instances: instances{byID: map[meta.ID]*instance{}, byAge: map[fair.User]*list.List{}}}
 }
 
 // Stats describes the telemetry that a broker has received.

@@ -38,7 +38,7 @@ func newFixture(t *testing.T, props map[string]string) *fixture {
 		t.Fatal(err)
 	}
 	f := &fixture{t: t, image: meta.NewImage(cfg, "cluster")}
-	f.Service = New(f)
+	f.Service = New(f.Image)
 	return f
 }
 
@@ -171,7 +171,7 @@ func TestRequestsArePacedAndFollowChanges(t *testing.T) {
 		c.get(nil)
 		c.send(kerr.UnsupportedCompressionType, kmsg.PushTelemetryRequest{CompressionType: 9})
 		c.get(nil)
-		f.Service = New(f) // another broker
+		f.Service = New(f.Image) // another broker
 		c.pushOnTime()
 		c.send(nil, kmsg.PushTelemetryRequest{Terminating: true})
 		c.send(kerr.InvalidRequest, kmsg.PushTelemetryRequest{Terminating: true})

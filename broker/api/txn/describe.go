@@ -25,7 +25,7 @@ func (s *Service) DescribeTransactions(c server.Client, req *kmsg.DescribeTransa
 		default:
 			out.State, out.TimeoutMillis, out.StartTimestamp = m.state.String(), m.timeoutMs, m.startMs
 			out.ProducerID, out.ProducerEpoch = m.producerID, m.epoch
-			for topic, partitions := range m.partitions.byTopic() {
+			for topic, partitions := range m.partitions.byTopic {
 				out.Topics = append(out.Topics, kmsg.DescribeTransactionsResponseTransactionStateTopic{Topic: topic, Partitions: partitions})
 			}
 		}

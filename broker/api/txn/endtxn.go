@@ -36,7 +36,7 @@ func (s *Service) hasLostRecords(m metadata) bool {
 	if s.opts.RewrittenMs == nil {
 		return false
 	}
-	for topic := range m.partitions.byTopic() {
+	for topic := range m.partitions.byTopic {
 		if s.opts.RewrittenMs(topic) >= m.startMs {
 			return true
 		}

@@ -168,7 +168,7 @@ func (s *markerSender) request(deliveries []delivery) *kmsg.WriteTxnMarkersReque
 	req := &kmsg.WriteTxnMarkersRequest{Version: writeTxnMarkersVersion}
 	for _, d := range deliveries {
 		m, epochs := d.job.marker, d.leaderEpochs
-		for topic, partitions := range d.partitions.byTopic() {
+		for topic, partitions := range d.partitions.byTopic {
 			t := kmsg.WriteTxnMarkersRequestMarkerTopic{Topic: topic, Partitions: partitions}
 			id, _ := s.topics.TopicID(topic)
 			t.UnknownTags.Set(topicIDTag, id[:])

@@ -1,7 +1,6 @@
 package txn
 
 import (
-	"iter"
 	"slices"
 
 	"millrace/broker/api/coordinator"
@@ -50,19 +49,17 @@ func (s partitionSet) union(other partitionSet) partitionSet {
 }
 
 // byTopic yields each topic with a new slice of its partitions.
-func (s partitionSet) byTopic() iter.Seq2[string, []int32] {
-	return func(yield func(string, []int32) bool) {
-		var partitions []int32
-		for i, p := range s {
-			partitions = append(partitions, p.Partition)
-			if i+1 < len(s) && s[i+1].Topic == p.Topic {
-				continue
-			}
-			if !yield(p.Topic, partitions) {
-				return
-			}
-			partitions = nil
+func (s partitionSet) byTopic(yield func(string, []int32) bool) {
+	var partitions []int32
+	for i, p := range s {
+		partitions = append(partitions, p.Partition)
+		if i+1 < len(s) && s[i+1].Topic == p.Topic {
+			continue
 		}
+		if !yield(p.Topic, partitions) {
+			return
+		}
+		partitions = nil
 	}
 }
 

@@ -44,7 +44,7 @@ func encodeRecord(id string, m *metadata, clusterVersion int8) coordinator.Recor
 	if m.state != empty {
 		v.Topics = []kmsg.TxnMetadataValueTopic{} // as in Kafka, the list is null only in the state Empty
 	}
-	for topic, partitions := range m.partitions.byTopic() {
+	for topic, partitions := range m.partitions.byTopic {
 		v.Topics = append(v.Topics, kmsg.TxnMetadataValueTopic{Topic: topic, Partitions: partitions})
 	}
 	if m.lastEpoch >= 0 {

@@ -14,6 +14,6 @@ func RecordFields(key, value []byte) (keyFields, valueFields map[string]any, err
 	}
 	return keyFields, map[string]any{
 		"producer_id": m.producerID, "producer_epoch": m.epoch, "state": m.state.String(), "timeout_ms": m.timeoutMs,
-		"start_timestamp": m.startMs, "update_timestamp": m.updatedMs, "partitions": maps.Collect(m.partitions.byTopic()),
+		"start_timestamp": m.startMs, "update_timestamp": m.updatedMs, "partitions": maps.Collect(m.partitions.byTopic),
 	}, nil
 }

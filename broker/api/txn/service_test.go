@@ -11,14 +11,15 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"millrace/broker/api/coordinator"
+	"millrace/broker/base/metrics/condition"
 	"millrace/broker/meta"
 	"millrace/net/server"
 	"millrace/replication/isr"
 	"millrace/segment/batch"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // batches returns the states in each batch of the state partition.
@@ -261,7 +262,9 @@ func TestATransactionWhoseLatestStateIsUnreadableIsNotAborted(t *testing.T) {
 	w.adopt(coordinator.Record{Key: key.AppendTo(nil), Value: []byte("\x00\x09 a commit in a newer format")})
 	w.pass(2 * testTimeout)
 	w.wantOutcome("open", record)
-	if outages := w.s.Outages(); len(outages) != 1 || !strings.Contains(fmt.Sprint(outages[0].Err), `transactional ID "a"`) {
+	var outages condition.List
+	w.s.CheckOutages(&outages, "transactions")
+	if len(outages) != 1 || !strings.Contains(outages[0].Message, `transactional ID "a"`) {
 		t.Errorf("the status reports %v", outages)
 	}
 }
