@@ -107,10 +107,10 @@ install:
 dist:
 	tools/release/packages/dist.sh
 
-## image: build the container image millrace (CONTAINER=podman uses Podman)
+## image: build the container image millrace, tagged with the version and as latest (CONTAINER=podman uses Podman)
 image: build
 	$(image-files)
-	BUILDAH_FORMAT=docker $(CONTAINER) build -f Containerfile -t millrace .
+	BUILDAH_FORMAT=docker $(CONTAINER) build -f Containerfile -t millrace -t millrace:$$(tools/release/packages/version.sh) .
 
 ## check: run what CI runs: lint, test, long, external, clients, short forms of crash, diskfull, hostile and cluster, and race SUITE=server
 # The suites often wait, so lint runs beside them in the idle time.
