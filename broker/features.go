@@ -33,6 +33,7 @@ func newFeatures(b *Broker) []feature {
 		&tierFeature{b: b},
 		&queueFeature{b: b},
 		&mirrorFeature{b: b},
+		&selfTestFeature{b: b},
 	}
 }
 

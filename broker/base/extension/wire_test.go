@@ -7,6 +7,7 @@ import (
 	"millrace/broker/base/extension/connections"
 	"millrace/broker/base/extension/counts"
 	"millrace/broker/base/extension/extensiontest"
+	"millrace/broker/base/extension/hardware"
 	"millrace/broker/base/extension/lagtime"
 	"millrace/broker/base/metrics/status"
 	"millrace/net/wire/wiretest"
@@ -19,6 +20,9 @@ func TestMessagesMatchTheGoldenBytes(t *testing.T) {
 	extensiontest.Check(g, "topic traffic", status.TopicCall)
 	extensiontest.Check(g, "list connections", connections.ListCall)
 	extensiontest.Check(g, "close connection", connections.CloseCall)
+	extensiontest.Check(g, "self-test", hardware.RunCall)
+	extensiontest.Check(g, "last self-test", hardware.LastCall)
+	extensiontest.Check(g, "self-test load", hardware.PeerCall)
 
 	g.Bytes("status resource type", []byte{byte(status.NodeRequest.Type)})
 	wiretest.CheckJSON(g, "status query", wiretest.Filled[status.Query]())

@@ -29,7 +29,7 @@ func ListConnections(ctx context.Context, client *kgo.Client, q connections.Quer
 		return connections.Listing{}, err
 	}
 	answers, errs := AskEach(brokers, func(b describedBroker) (connections.Listing, error) {
-		return askBroker(ctx, client, b, connections.ListCall, q)
+		return AskBroker(ctx, client, b, connections.ListCall, q)
 	})
 	// A broker that does not know the request takes it for one about configs, and may deny it although the others answer.
 	if !slices.Contains(errs, nil) && errors.Is(errors.Join(errs...), kerr.ClusterAuthorizationFailed) {
@@ -71,7 +71,7 @@ func CloseConnection(ctx context.Context, client *kgo.Client, id string) (closed
 	if err != nil {
 		return closed, err
 	}
-	return askBroker(ctx, client, brokers[0], connections.CloseCall, connections.CloseQuery{ID: id})
+	return AskBroker(ctx, client, brokers[0], connections.CloseCall, connections.CloseQuery{ID: id})
 }
 
 // findBrokers returns all registered brokers in the order of their IDs, or only one.
@@ -89,7 +89,8 @@ func findBrokers(ctx context.Context, client *kgo.Client, only *int32) ([]descri
 	return brokers, nil
 }
 
-func askBroker[Q, A any](ctx context.Context, client *kgo.Client, b describedBroker, call extension.Call[Q, A], q Q) (none A, _ error) {
+// AskBroker sends a query to one broker, once, unless that broker is fenced.
+func AskBroker[Q, A any](ctx context.Context, client *kgo.Client, b describedBroker, call extension.Call[Q, A], q Q) (none A, _ error) {
 	if b.IsFenced {
 		return none, WithMessage(kerr.BrokerNotAvailable, "the broker is down or fenced")
 	}

@@ -15,5 +15,6 @@ func clusterCommand() *cobra.Command {
 		clusterMoveCommand(),
 		clusterMovesCommand(),
 		clusterUpgradeCommand(),
+		clusterSelfTestCommand(),
 	)
 }

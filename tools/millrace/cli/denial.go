@@ -64,6 +64,7 @@ var verbNeeds = map[string]needs{
 	"config get":           {topicResource: "describe,describe-configs", groupResource: "describe-configs", clusterResource: "describe-configs"},
 	"config set":           {topicResource: "describe,alter-configs", groupResource: "alter-configs", clusterResource: "alter-configs"},
 	"cluster":              {clusterResource: "alter,alter-configs"},
+	"cluster self-test":    {clusterResource: "alter"},
 	"cluster status":       {},
 	"cluster voter list":   {},
 	"mirror":               {clusterResource: "alter"},

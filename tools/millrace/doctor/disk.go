@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/broker/base/speed"
 	"millrace/segment/pagecache"
 	"millrace/segment/space"
 )
@@ -161,8 +162,8 @@ const slowFlush = 5 * time.Millisecond
 
 func (d disk) checkFlushLatency() Finding {
 	const check = "flush latency"
-	times := slices.Sorted(slices.Values(d.writes.flushes))
-	median, p99 := times[len(times)/2], times[len(times)*99/100]
+	times := d.writes.flushes
+	median, p99 := speed.Percentiles(times)
 	detail := fmt.Sprintf("median %.2f ms, p99 %.2f ms in %d writes of 4 KiB", median.Seconds()*1e3, p99.Seconds()*1e3, len(times))
 	if median > slowFlush {
 		return warning(check, detail+"; every acknowledgement waits that long",

@@ -6,8 +6,7 @@ import (
 	"context"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"millrace/broker/base/speed"
 	"millrace/segment/vfs"
 )
 
@@ -18,43 +17,18 @@ type writeTest struct {
 	flushes                        []time.Duration // the time of each durable write; empty unless measured
 }
 
-// Bounds of the measurement.
-const (
-	maxFlushes   = 500
-	maxFlushTime = time.Second
-)
-
-// testWrites appends blocks to a preallocated file in dir: one block, or many if measure is set. The file has no name,
-// so a running broker never sees it, and nothing remains if the process is killed.
-func testWrites(ctx context.Context, dir string, measure bool) (t writeTest) {
-	fd, err := vfs.Open(dir, unix.O_TMPFILE|unix.O_RDWR|unix.O_DIRECT)
-	if t.direct = err == nil; !t.direct {
-		if fd, t.openErr = vfs.Open(dir, unix.O_TMPFILE|unix.O_RDWR); t.openErr != nil {
-			return t
-		}
-	}
-	defer unix.Close(fd)
-	t.allocateErr = unix.Fallocate(fd, 0, 0, maxFlushes*vfs.BlockSize)
-	// Direct I/O needs aligned memory.
-	block, err := unix.Mmap(-1, 0, vfs.BlockSize, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
+// testWrites writes one block in dir, or blocks for up to a second if measure is set.
+func testWrites(ctx context.Context, dir string, measure bool) writeTest {
+	f, err := speed.Create(dir, vfs.BlockSize, speed.MaxSamples)
 	if err != nil {
 		return writeTest{openErr: err}
 	}
-	defer unix.Munmap(block)
-	for i := range block {
-		block[i] = byte(i) // some disks skip blocks of zeros
-	}
-	ctx, cancel := context.WithTimeout(ctx, maxFlushTime)
-	defer cancel()
-	for i := range int64(maxFlushes) {
-		began := time.Now()
-		if _, t.writeErr = unix.Pwritev2(fd, [][]byte{block}, i*vfs.BlockSize, unix.RWF_DSYNC); t.writeErr != nil || !measure {
-			break
-		}
-		t.flushes = append(t.flushes, time.Since(began))
-		if ctx.Err() != nil {
-			break
-		}
+	defer f.Close()
+	t := writeTest{direct: f.Direct, allocateErr: f.AllocateErr, writeErr: f.WriteBlock()}
+	if measure && t.writeErr == nil {
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		t.flushes, t.writeErr = speed.Latencies(ctx, f.WriteBlock)
 	}
 	return t
 }

@@ -13,6 +13,29 @@ import (
 // LastCall returns a broker's last result since its start, or the zero Node.
 var LastCall = extension.Call[struct{}, Node]{Type: 114, Needs: extension.DescribeCluster}
 
+// RunCall runs the test on one broker. The test ends if the connection closes.
+var RunCall = extension.Call[Query, Node]{
+	Type: 113, Needs: extension.AlterCluster, AuditedAs: "SelfTest",
+	Audit: func(x extension.Exchange[Query, Node]) *extension.Change {
+		return &extension.Change{Type: "CLUSTER", Name: "kafka-cluster", Code: x.Code}
+	},
+}
+
+// PeerCall is the load on a link. The receiver discards its attachment.
+var PeerCall = extension.Call[struct{}, struct{}]{Type: 115, Needs: extension.OnlyBrokers}
+
+// The times of a test.
+const (
+	Duration = 10 * time.Second // the usual and the longest
+	Timeout  = 2 * Duration     // until a broker responds although a write hangs
+)
+
+// Query starts a test. All brokers must get the same one at the same time.
+type Query struct {
+	StartedMs int64         `json:"started_ms"`
+	Duration  time.Duration `json:"duration_ns"`
+}
+
 // Node is the result of one broker.
 type Node struct {
 	ID        int32  `json:"node"`

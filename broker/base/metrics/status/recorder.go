@@ -103,6 +103,9 @@ func (r *Recorder) Answer(req *kmsg.DescribeConfigsRequest, visible func(kmsg.AC
 	return resp
 }
 
+// Current returns the status without its history.
+func (r *Recorder) Current() Node { return r.report(Query{}) }
+
 func (r *Recorder) report(q Query) Node {
 	n := Node{ID: r.id, Disks: r.source.Disks()}
 	r.mu.Lock()

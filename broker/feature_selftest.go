@@ -1,0 +1,50 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"millrace/broker/base/extension"
+	"millrace/broker/base/extension/hardware"
+	"millrace/broker/feature/selftest"
+	"millrace/net/peer"
+	"millrace/replication/election"
+)
+
+// selfTestFeature wires the self-test of disks and network.
+type selfTestFeature struct {
+	noSteps
+	b       *Broker
+	service selftest.Service
+	cancel  context.CancelFunc
+}
+
+func (*selfTestFeature) calls() []extension.Kind {
+	return []extension.Kind{hardware.RunCall.Kind(), hardware.LastCall.Kind(), hardware.PeerCall.Kind()}
+}
+
+func (f *selfTestFeature) open(Options) error {
+	f.service = selftest.Service{Brokers: f.healthyBrokers, Call: f.b.addCallChannel(peer.SelfTestCall, nil).Call, Logger: f.b.log}
+	f.service.Running, f.cancel = context.WithCancel(f.b.running)
+	return nil
+}
+
+func (f *selfTestFeature) connect(Options)               { f.service.Status = f.b.status.Current }
+func (f *selfTestFeature) handlers() []extension.Handler { return f.service.Handlers() }
+
+func (f *selfTestFeature) stop() {
+	if f.cancel != nil {
+		f.cancel()
+	}
+}
+
+func (f *selfTestFeature) healthyBrokers() (ids []int32, _ error) {
+	for _, n := range f.b.meta.Image().Brokers {
+		if n.Status == election.Fenced || slices.Contains(f.b.client.Unreachable(), n.ID) {
+			return nil, fmt.Errorf("broker %d is down or unreachable", n.ID)
+		}
+		ids = append(ids, n.ID)
+	}
+	return ids, f.b.checkInSync()
+}
