@@ -67,7 +67,8 @@ func TestARunningTestExcludesOthersUntilItIsAborted(t *testing.T) {
 				}
 			}()
 			wantFailure(client, t, s, cause)
-			if synctest.Wait(); s.busy.Load() {
+			synctest.Wait()
+			if s.busy.Load() {
 				t.Errorf("%s: the test still runs", cause)
 			}
 		})
