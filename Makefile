@@ -103,7 +103,7 @@ install:
 	stage=$$(mktemp -d) && trap 'rm -rf $$stage' EXIT && tools/release/packages/stage.sh bin/millrace $$stage && \
 		PREFIX=$(PREFIX) DESTDIR=$(DESTDIR) $$stage/install.sh
 
-## dist: build tarballs, debs, rpms and the client commands for macOS and Windows in dist/ (VERSION=1.2.0 overrides git; ARCHES=amd64 CLIENTS= builds one)
+## dist: build tarballs, debs, rpms and the client commands for macOS and Windows in dist/ (ARCHES=amd64 CLIENTS= builds one)
 dist:
 	tools/release/packages/dist.sh
 

@@ -12,6 +12,7 @@ import (
 	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/http"
 	"millrace/tools/millrace/doctor"
+	"millrace/tools/release"
 )
 
 // durabilities describes what each durability policy guarantees.
@@ -25,7 +26,7 @@ var durabilities = map[string]string{
 // that are too low.
 func printBanner(w io.Writer, cfg *config.Broker, r broker.Report) {
 	line := func(name, value string) { fmt.Fprintf(w, "  %-11s %s\n", name, value) }
-	fmt.Fprintf(w, "millrace %s, node %d, ready in %d ms\n", versionString(), cfg.NodeID, r.StartMs)
+	fmt.Fprintf(w, "millrace %s, node %d, ready in %d ms\n", release.Version(), cfg.NodeID, r.StartMs)
 	if r.Cluster != "" {
 		line("cluster", r.Cluster)
 	}

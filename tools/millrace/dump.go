@@ -12,16 +12,19 @@ import (
 func dumpCommand() *cobra.Command {
 	var records bool
 	cmd := &cobra.Command{
-		Use:   "dump PATH...",
+		Use:   "dump [PATH...]",
 		Short: "Print the files of a log dir",
 		Long: "Print .log, .index, .timeindex, .txnindex and .snapshot files, checkpoints, meta.properties and\n" +
-			"partition.metadata. For a directory, print all files in it. No file is modified.",
+			"partition.metadata. For a directory, print all files in it. No file is modified.\n\n" + defaultPathsHelp,
 		Example: "  millrace dump --records data/events-0/00000000000000000000.log\n  millrace dump data/__cluster_metadata-0",
-		Args:    requirePaths,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			paths, err := pathsOrLogDirs(args)
+			if err != nil {
+				return err
+			}
 			w := bufio.NewWriter(cmd.OutOrStdout())
 			defer w.Flush()
-			for _, path := range args {
+			for _, path := range paths {
 				warnIfUnclean(cmd.ErrOrStderr(), path)
 				if err := inspect.Dump(w, path, records); err != nil {
 					return err
@@ -34,10 +37,19 @@ func dumpCommand() *cobra.Command {
 	return cmd
 }
 
-// requirePaths checks the arguments of dump and verify.
-func requirePaths(_ *cobra.Command, args []string) error {
-	if len(args) == 0 {
-		return errors.New("missing PATH: give a file, a partition directory or a log dir")
+const defaultPathsHelp = "Without PATH, the command reads the log dirs of the node on this machine."
+
+func pathsOrLogDirs(args []string) ([]string, error) {
+	if len(args) > 0 {
+		return args, nil
 	}
-	return nil
+	i, found := findInstallation(settings{})
+	if !found {
+		return nil, errors.New("missing PATH: give a file, a partition directory or a log dir")
+	}
+	node, err := i.node()
+	if err != nil {
+		return nil, err
+	}
+	return node.LogDirs(), nil
 }

@@ -45,7 +45,7 @@ func runHealthCheck(c healthCheck) error {
 	if !c.Ready || !conn.LocalAddr().(*net.TCPAddr).IP.Equal(conn.RemoteAddr().(*net.TCPAddr).IP) {
 		return nil
 	}
-	if err := checkOwnNodeReady(readyPath); !errors.Is(err, syscall.ECONNREFUSED) {
+	if err := checkOwnNodeReady(readyPath); !errors.Is(err, syscall.ECONNREFUSED) && !errors.Is(err, cli.ErrNoHTTPPort) {
 		return err
 	}
 	return nil

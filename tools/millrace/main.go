@@ -30,6 +30,7 @@ func rootCommand() *cobra.Command {
 	root.AddCommand(serveCommand(), readyCommand(), localClusterCommand(), recoverQuorumCommand(), dumpCommand(), verifyCommand(), versionCommand())
 	root.AddCommand(doctorCommand())
 	root.AddCommand(manualCommand())
+	cli.SetNodeFinder(root, findOwnNode)
 	return root
 }
 

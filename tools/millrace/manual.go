@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 
 	"millrace/tools/millrace/reference"
+	"millrace/tools/release"
 
 	"github.com/spf13/cobra"
 )
@@ -17,7 +18,7 @@ func manualCommand() *cobra.Command {
 		Hidden: true,
 		Args:   cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			for name, page := range reference.ManPages(cmd.Root(), versionString()) {
+			for name, page := range reference.ManPages(cmd.Root(), release.Version()) {
 				path := filepath.Join(args[0], name)
 				if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 					return err

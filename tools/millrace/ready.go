@@ -3,11 +3,9 @@ package main
 import (
 	"bytes"
 	"cmp"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"strings"
@@ -15,8 +13,7 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/base/config"
-	"millrace/net/tlsconf"
-	"millrace/tools/millrace/environment"
+	"millrace/tools/millrace/cli"
 
 	"github.com/spf13/cobra"
 )
@@ -35,8 +32,8 @@ func readyCommand() *cobra.Command {
 		Use:   "ready [ADDRESS]",
 		Short: "Check that a node is ready, for the health check of a container",
 		Long: "Ask /readyz of a node. The exit status is 0 if the node is ready, and 1 otherwise.\n\n" +
-			"Without ADDRESS, ask the node on this machine, following http.listen and http.ssl.enable in the environment or in the\n" +
-			"image's mounted properties file. For HTTPS at an ADDRESS, give a URL, and set SSL_CERT_FILE to the authority's certificate.",
+			"Without ADDRESS, ask the node on this machine.\n" +
+			"For HTTPS at an ADDRESS, give a URL, and set SSL_CERT_FILE to the authority's certificate.",
 		Example: "  millrace ready\n  millrace ready https://node1.example.org:9644",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -65,55 +62,25 @@ func checkReady(address, path string) error {
 	return askReady(http.DefaultTransport, strings.TrimSuffix(address, "/")+path)
 }
 
-// checkOwnNodeReady asks the node that this environment configures. It does not verify the node's certificate, which rarely
-// names the bound address; the request stays on this machine and has no secret.
+// checkOwnNodeReady asks the node on this machine. If there is none, or its configuration cannot be read, the environment names the port.
 func checkOwnNodeReady(path string) error {
-	address, scheme := broker.Configs().BrokerOption("http.listen").Default, "http://"
-	transport := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}
-	props := ownProperties()
-	cfg, _, err := broker.Configs().Load(props)
-	if err != nil { // the node may have flags that complete its configuration
-		address = cmp.Or(props["http.listen"], address)
-	} else {
-		address = cmp.Or(cfg.HTTPAddr, address)
+	node, nodeErr := findOwnNode()
+	if node == nil && nodeErr == nil {
+		node, nodeErr = installation{settings: settings{dev: true}}.node()
 	}
-	if err == nil && cfg.HTTPUsesTLS() {
-		scheme = "https://"
-		if transport.TLSClientConfig.Certificates, err = ownCertificates(cfg); err != nil {
-			return err
-		}
+	if node == nil {
+		address := cmp.Or(os.Getenv(config.EnvironmentPrefix+"HTTP_LISTEN"), broker.Configs().BrokerOption("http.listen").Default)
+		node = &cli.OwnNode{Config: &config.Broker{HTTPAddr: address}}
 	}
-	if host, port, err := net.SplitHostPort(address); err == nil && host == "" { // a node that is bound to loopback needs a host
-		address = net.JoinHostPort("127.0.0.1", port)
+	port, err := node.HTTPPort()
+	if err != nil {
+		return err
 	}
-	err = askReady(transport, scheme+address+path)
+	err = askReady(port.Client.Transport, port.URL+path)
 	if errors.Is(err, errNeedsTLS) { // a flag or --config has switched it on
-		return askReady(transport, "https://"+address+path)
+		err = askReady(port.Client.Transport, strings.Replace(port.URL, "http:", "https:", 1)+path)
 	}
-	return err
-}
-
-// ownProperties returns the configs that serve would have without flags, as far as they can be read.
-func ownProperties() map[string]string {
-	workDir, _ := os.Getwd() // without it, a file with a relative path is reported as missing
-	resolved, err := environment.Resolve(environment.Sources{Environ: os.Environ(), Root: os.DirFS("/"), WorkDir: workDir})
-	if err != nil {
-		return map[string]string{"http.listen": os.Getenv(config.EnvironmentPrefix + "HTTP_LISTEN")}
-	}
-	return resolved.Properties
-}
-
-// ownCertificates returns the node's certificates if its HTTP port requires one of each client.
-func ownCertificates(cfg *config.Broker) ([]tls.Certificate, error) {
-	settings := cfg.OnListener(config.HTTPListener).TLS()
-	if !strings.EqualFold(settings.ClientAuth, "required") {
-		return nil, nil
-	}
-	stores, err := tlsconf.Load(settings)
-	if err != nil {
-		return nil, err
-	}
-	return stores.Client("").Certificates, nil
+	return cli.ExplainNoNode(err, nodeErr)
 }
 
 func askReady(transport http.RoundTripper, url string) error {

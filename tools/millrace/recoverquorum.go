@@ -24,11 +24,14 @@ func recoverQuorumCommand() *cobra.Command {
 		Short: "Make a stopped node the only voter, after most voters are lost for good",
 		Long: "Make a stopped node the only voter of its cluster, after a majority of the voters has lost its disks. Changes of\n" +
 			"the metadata that this node lacks are lost, and replicated partitions stay offline until an unclean election.\n\n" +
-			"Stop all nodes, and give the same configuration as to serve. Without --yes, the command only shows how recent the\n" +
-			"node's metadata is. Follow the steps in docs/cluster.md.",
-		Example: "  millrace recover-quorum --data-dir data\n  millrace recover-quorum --config /etc/millrace/millrace.properties --yes",
+			"Stop all nodes. Unless the node is this machine's service, give the same configuration as to serve. Without --yes, the\n" +
+			"command only shows how recent the node's metadata is. Follow the steps in docs/cluster.md.",
+		Example: "  sudo millrace recover-quorum\n  millrace recover-quorum --data-dir data --yes",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := s.becomeOwnNode(cmd); err != nil {
+				return err
+			}
 			cfg, _, err := s.load(os.Environ())
 			if err != nil {
 				return err

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"millrace/broker/base/memory"
 	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/service"
+	"millrace/tools/release"
 	"millrace/tools/web"
 
 	"github.com/spf13/cobra"
@@ -52,6 +54,9 @@ func serveCommand() *cobra.Command {
 				return err
 			}
 			if check {
+				if err := s.becomeOwnNode(cmd); err != nil {
+					return err
+				}
 				return s.check(cmd.Context(), os.Environ(), cmd.OutOrStdout())
 			}
 			cfg, warnings, err := s.load(os.Environ())
@@ -63,6 +68,9 @@ func serveCommand() *cobra.Command {
 				return err
 			}
 			defer flush()
+			if !strings.Contains(engines, "ring") {
+				log.Warn("this build lacks the io_uring engine; `make build` builds the full program")
+			}
 			for _, w := range warnings {
 				log.Warn(w.Message, w.Attrs...)
 			}
@@ -107,7 +115,7 @@ func serve(ctx context.Context, cfg *config.Broker, file *startFile, log *slog.L
 		}()
 	})
 	b, err := broker.Start(starting, broker.Options{
-		Config: cfg, Logger: log, Version: versionString(), Cores: raiseMaxProcs(cfg), Memory: memory.Limit(),
+		Config: cfg, Logger: log, Version: release.Version(), Cores: raiseMaxProcs(cfg), Memory: memory.Limit(),
 		Starting:  systemd.Starting,
 		InCluster: cancelOnSignal,
 		Pending:   file.pending,

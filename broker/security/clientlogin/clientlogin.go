@@ -63,7 +63,7 @@ type Login struct {
 }
 
 // Kerberos holds the options of Krb5LoginModule. Its zero value logs in with the ticket of kinit.
-type Kerberos struct{ Principal, Keytab, TicketCache, Service string }
+type Kerberos struct{ Principal, Keytab, TicketCache, Service, ConfigFile string }
 
 // ServiceName returns the primary of the brokers' principals.
 func (k Kerberos) ServiceName() string { return cmp.Or(k.Service, "kafka") }
@@ -98,7 +98,7 @@ func parseLogin(props map[string]string) (l Login, err error) {
 		return l, fmt.Errorf("sasl.jaas.config: %w", err)
 	}
 	l.User, l.Password, l.Delegated = jaas["username"], jaas["password"], jaas["tokenauth"] == "true"
-	l.Kerberos = Kerberos{jaas["principal"], jaas["keyTab"], jaas["ticketCache"], cmp.Or(jaas["serviceName"], props[ServiceNameKey])}
+	l.Kerberos = Kerberos{jaas["principal"], jaas["keyTab"], jaas["ticketCache"], cmp.Or(jaas["serviceName"], props[ServiceNameKey]), ""}
 	return l, nil
 }
 
@@ -130,7 +130,7 @@ func (l Login) SASL() (sasl.Mechanism, error) {
 
 func (k Kerberos) sasl() (sasl.Mechanism, error) {
 	initiator, err := kerberos.NewInitiator(kerberos.InitiatorOptions{
-		Identity:    kerberos.Identity{Principal: k.Principal, Keytab: k.Keytab, Logger: slog.New(slog.DiscardHandler)},
+		Identity:    kerberos.Identity{Principal: k.Principal, Keytab: k.Keytab, ConfigFile: k.ConfigFile, Logger: slog.New(slog.DiscardHandler)},
 		TicketCache: k.TicketCache, Service: k.ServiceName(),
 	})
 	if err != nil {

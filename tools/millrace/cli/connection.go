@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -40,10 +41,18 @@ type connection struct {
 	login   clientlogin.Login
 	// defaultName is the name of the profile if `connection use` has chosen it, and so the command line does not show it.
 	defaultName string
+	// node is the node on this machine, if the user has named no cluster. nodeErr says why the connection does not lead to it.
+	node    *OwnNode
+	nodeErr error
 }
 
+const (
+	truststoreLocation     = "ssl.truststore.location"
+	truststoreCertificates = "ssl.truststore.certificates"
+)
+
 // tlsFlags maps each flag that names a file to its key.
-var tlsFlags = map[string]string{"tls-ca": "ssl.truststore.location", "tls-cert": "ssl.keystore.location", "tls-key": "ssl.keystore.key.location"}
+var tlsFlags = map[string]string{"tls-ca": truststoreLocation, "tls-cert": "ssl.keystore.location", "tls-key": "ssl.keystore.key.location"}
 
 // securityFlags returns the flags that choose a profile, TLS and a login. No flag takes a secret, because other users
 // can see the arguments of a process.
@@ -70,8 +79,18 @@ func flagText(cmd *cobra.Command, name string) string {
 	return ""
 }
 
-// readConnection merges the profile, the environment and the flags.
+// namesConnection reports whether the user has said anything about where to connect, or as whom.
+func namesConnection(cmd *cobra.Command) (named bool) {
+	securityFlags().VisitAll(func(f *pflag.Flag) { named = named || cmd.Flags().Changed(f.Name) })
+	address := cmp.Or(flagText(cmd, "brokers"), flagText(cmd, controllerFlag), os.Getenv(brokersVariable))
+	return named || address != "" || os.Getenv(profileVariable) != "" || defaultProfile() != ""
+}
+
+// readConnection merges the profile, the environment and the flags. A node's own credentials are merged with none of them.
 func (s *session) readConnection(cmd *cobra.Command) (c connection, err error) {
+	if !namesConnection(cmd) {
+		return ownConnection(cmd), nil
+	}
 	profile, brokers := flagText(cmd, "profile"), flagText(cmd, "brokers")
 	if name := cmp.Or(profile, os.Getenv(profileVariable)); name != "" {
 		c, err = loadProfile(name)
@@ -129,6 +148,18 @@ func (c *connection) applyTLSFlags(cmd *cobra.Command) error {
 // dropCertificate removes the client's own certificate and key.
 func (c *connection) dropCertificate() {
 	maps.DeleteFunc(c.tls, func(key, _ string) bool { return strings.HasPrefix(key, "ssl.key") })
+}
+
+// pemCertificate matches no key, which the file of the authorities may hold too.
+var pemCertificate = regexp.MustCompile(`-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\s*`)
+
+// embedAuthorities replaces the path of a trust store in PEM with its certificates, so that a profile works on another machine.
+func (c *connection) embedAuthorities() {
+	text, _ := os.ReadFile(c.tls[truststoreLocation]) // the path stays then
+	if found := pemCertificate.FindAllString(c.tls[truststoreCertificates]+string(text), -1); found != nil {
+		delete(c.tls, truststoreLocation)
+		c.tls["ssl.truststore.type"], c.tls[truststoreCertificates] = "PEM", strings.Join(found, "")
+	}
 }
 
 func applyLoginFlags(l *clientlogin.Login, cmd *cobra.Command) (err error) {

@@ -25,7 +25,7 @@ func connectionUseCommand() *cobra.Command {
 		Args:              arguments(0, 1),
 		ValidArgsFunction: completeProfiles,
 	}
-	cmd.Flags().BoolVar(&none, "none", false, "have no default, and so connect to "+defaultBrokers)
+	cmd.Flags().BoolVar(&none, "none", false, "have no default, and so connect to this machine's node or to "+defaultBrokers)
 	return offline(cmd, func(s *session, args []string) error {
 		if none == (len(args) == 1) {
 			return errors.New("name one saved profile, or give --none")

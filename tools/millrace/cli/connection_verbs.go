@@ -29,7 +29,8 @@ func connectionCommand() *cobra.Command {
 		Use:   "save NAME",
 		Short: "Check the addresses and the login, and save them as a profile",
 		Long: "Connect with the given flags, and save them with the password as a profile in ~/.config/millrace, readable only by you.\n" +
-			"A NAME with a slash or a dot is a file. Use the profile with --profile NAME, or choose it as the default with `millrace connection use`.",
+			"A NAME with a slash or a dot is a file, and - is standard output.\n" +
+			"Use the profile with --profile NAME, or choose it as the default with `millrace connection use`.",
 		Example: "  millrace connection save prod --brokers 10.0.0.1:9092 --tls-ca ca.pem --user alice\n" +
 			"  millrace connection save admin --profile secure/admin.properties",
 		Args: arguments(1, 1),
@@ -56,11 +57,14 @@ func completeProfiles(*cobra.Command, []string, string) ([]string, cobra.ShellCo
 }
 
 func saveProfile(s *session, args []string) error {
+	if s.connection.actsAsNode() && s.connection.protocol() != "PLAINTEXT" {
+		return errors.New("a node's own credentials are not saved; give --brokers and a login, or run `millrace user create USER --save NAME`")
+	}
 	path, err := profilePath(args[0])
 	if err == nil {
-		err = createFile(path, s.connection.profile(), secretFile)
+		err = s.saveSecret(path, s.connection.profile())
 	}
-	if err != nil {
+	if err != nil || path == standardOutput {
 		return err
 	}
 	return s.showLine(s.connection.listed(args[0]), "Saved %s. Use it with --profile %s.", path, display.ShellWord(args[0]))

@@ -2,9 +2,11 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -42,56 +44,49 @@ type profileResult struct {
 
 func profileCommand() *cobra.Command {
 	v := profileVerb{duration: duration(10 * time.Second)}
-	cmd := online(&cobra.Command{
+	cmd := &cobra.Command{
 		Use:   "profile",
 		Short: "Collect a node's CPU, memory and lock profiles into one archive",
 		Long: "Collect the CPU, heap, goroutine, mutex and block profiles and an execution trace of a running node into one .tar.gz,\n" +
 			"and print the functions that use most CPU. On the node's machine, `perf record` runs too if it is installed.\n\n" +
 			"Run it on the node's machine. From another, the node's HTTP port must have TLS, and you need Alter on the cluster.\n" +
 			"To save a profile for the flag --profile, see `millrace connection save`.",
-		Example: "  millrace profile\n  millrace profile --node 2 --bundle\n  millrace profile --http 127.0.0.1:9644 --duration 30s",
-	}, func(s *session, _ []string) error {
-		node, err := s.findNode(v.node)
-		if err != nil {
-			return err
-		}
-		return v.run(s, node, nil)
-	})
-	cmd.PreRunE = func(*cobra.Command, []string) error { return v.check() }
-	throughBroker := cmd.RunE
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if v.url == "" {
-			return throughBroker(cmd, args)
-		}
-		return v.runDirectly(cmd)
+		Example:           "  sudo millrace profile\n  millrace profile --node 2 --bundle -o - > node2.tar.gz\n  millrace profile --http 127.0.0.1:9644 --duration 30s",
+		Args:              arguments(0, 0),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE:              v.connectAndRun,
 	}
+	AddConnectionFlags(cmd)
 	f := cmd.Flags()
 	f.Int32Var(&v.node, "node", -1, "profile the broker with this `ID`")
-	f.Lookup("node").DefValue = "the one of --brokers"
+	f.Lookup("node").DefValue = "this machine's, or the one of --brokers"
 	f.StringVar(&v.url, "http", "", "profile the node with this HTTP `ADDRESS`, such as a controller or a broker that hangs")
 	f.Var(&v.duration, "duration", "how long to measure the CPU, and then the locks")
-	f.StringVarP(&v.output, "output", "o", "", "write the archive to `FILE` (default millrace-nodeID-TIME.tar.gz)")
+	f.StringVarP(&v.output, "output", "o", "", "write the archive to `FILE`, or to standard output for - (default millrace-nodeID-TIME.tar.gz)")
 	f.BoolVar(&v.bundle, "bundle", false, "for a bug report, add configs without secrets, metrics, health, recent logs and the findings of doctor")
 	f.BoolVar(&v.noPerf, "no-perf", false, "do not run perf")
 	return cmd
 }
 
-func (v *profileVerb) check() error {
+func (v *profileVerb) check(out io.Writer) error {
 	if d := time.Duration(v.duration); d < time.Second || d > maxProfileDuration || d%time.Second != 0 {
 		return fmt.Errorf("--duration must be whole seconds from 1s to %s", maxProfileDuration)
 	}
 	if v.url != "" && v.node >= 0 {
 		return errors.New("give either --node or --http")
 	}
-	if _, err := os.Lstat(v.output); err == nil {
+	if v.output == standardOutput && isTerminal(out) {
+		return errors.New("the archive is not text; redirect the output to a file, and leave out -t of kubectl exec")
+	}
+	if _, err := os.Lstat(v.output); err == nil && v.output != standardOutput {
 		return existsError(v.output)
 	}
 	return nil
 }
 
-// runDirectly needs no broker. A bundle has the parts that come from a broker only if one answers.
-func (v *profileVerb) runDirectly(cmd *cobra.Command) error {
-	if err := refuseEmptyFlags(cmd); err != nil {
+// connectAndRun needs no broker if it knows the HTTP port. A bundle then has the parts that come from a broker only if one answers.
+func (v *profileVerb) connectAndRun(cmd *cobra.Command, _ []string) error {
+	if err := cmp.Or(v.check(cmd.OutOrStdout()), refuseEmptyFlags(cmd)); err != nil {
 		return err
 	}
 	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
@@ -100,7 +95,19 @@ func (v *profileVerb) runDirectly(cmd *cobra.Command) error {
 	if err := s.configure(cmd); err != nil {
 		return err
 	}
-	node, err := s.reachNode(v.url, "")
+	own := s.connection.node
+	if isOwn := own != nil && (v.node < 0 || v.node == own.Config.NodeID); v.url == "" && !isOwn {
+		if err := s.dial(); err != nil {
+			return s.explain(err)
+		}
+		defer s.client.Close()
+		node, err := s.findNode(v.node)
+		if err == nil {
+			err = v.run(s, node, nil)
+		}
+		return s.explain(s.explainDenial(operands{}, cmd, nil, err))
+	}
+	node, err := s.reachPort(v.url)
 	if err != nil {
 		return err
 	}
@@ -123,18 +130,19 @@ func (v *profileVerb) run(s *session, node *profile.Node, noBroker error) error 
 		return err
 	}
 	r := profileResult{Archive: v.output}
-	if r.Archive == "" {
+	if v.output == "" || v.output == standardOutput {
 		r.Archive = fmt.Sprintf("millrace-node%d-%s.tar.gz", node.NodeID, archive.Taken.Format("20060102-150405"))
 	}
 	dir := strings.TrimSuffix(strings.TrimSuffix(filepath.Base(r.Archive), ".tar.gz"), ".tgz")
 	if dir == filepath.Base(r.Archive) { // unpacking must not replace the archive
 		dir += "-files"
 	}
+	r.Archive = cmp.Or(v.output, r.Archive)
 	var content bytes.Buffer
 	if err := archive.Write(&content, dir); err != nil {
 		return err
 	}
-	if err := createFile(r.Archive, content.Bytes(), secretFile); err != nil {
+	if err := s.saveSecret(r.Archive, content.Bytes()); err != nil {
 		return err
 	}
 	r.Files, r.Missing = archive.Contents()
@@ -146,6 +154,9 @@ func (v *profileVerb) run(s *session, node *profile.Node, noBroker error) error 
 	}
 	return s.show(r, func() {
 		s.printCPU(r.CPU)
+		if r.Archive == standardOutput {
+			return
+		}
 		s.printf("\nWrote %s (%s). Its README.txt explains each file. For a flame graph:", r.Archive, display.Size(content.Len()))
 		s.printf("  tar xzf %s && go tool pprof -http :8080 %s", display.ShellWord(r.Archive), display.ShellWord(dir+"/cpu.pprof"))
 	})

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"millrace/broker/base/config"
 	"millrace/broker/base/metrics/status"
 	"millrace/broker/security/clientlogin"
 	"millrace/net/textfile"
@@ -47,7 +49,7 @@ func (s *session) findNode(id int32) (*profile.Node, error) {
 	}
 	host, _, _ := net.SplitHostPort(broker.Address)
 	address := reachableURL(broker.HTTPURL, host)
-	node, err := s.reachNode(address, host)
+	node, err := s.connection.reachNode(s.ctx, address, host)
 	if err == nil && (node.NodeID != id || node.ClusterID != cluster.ID) { // every machine has its own loopback address
 		err = fmt.Errorf("%s is another node", address)
 	}
@@ -70,9 +72,32 @@ func reachableURL(bound, advertisedHost string) string {
 	return scheme + "://" + net.JoinHostPort(advertisedHost, fmt.Sprint(at.Port()))
 }
 
-// reachNode uses the session's TLS settings and login for an HTTP port. The node's certificate must be for serverName, or if
+// reachPort reaches the node at an address that the user has given, or for "" the node on this machine. That node's credentials go only
+// to its configured address, which is also tried if the user's address fails and seems to mean it.
+func (s *session) reachPort(address string) (*profile.Node, error) {
+	own := s.connection.node
+	if own == nil {
+		node, err := s.connection.reachNode(s.ctx, address, "")
+		return node, ExplainNoNode(err, s.connection.nodeErr)
+	}
+	if address != "" {
+		_, port, _ := net.SplitHostPort(own.Config.HTTPAddr)
+		bare := strings.TrimPrefix(strings.TrimPrefix(address, "http://"), "https://")
+		meansOwn := bare == own.Config.HTTPAddr || config.IsLoopback(bare) && strings.HasSuffix(bare, ":"+port)
+		if node, err := (connection{}).reachNode(s.ctx, address, ""); err == nil || !meansOwn {
+			return node, err
+		}
+	}
+	port, err := own.HTTPPort()
+	if err != nil {
+		return nil, err
+	}
+	return port.Reach(s.ctx)
+}
+
+// reachNode uses the connection's TLS settings and login for an HTTP port. The node's certificate must be for serverName, or if
 // that is empty for the host of address.
-func (s *session) reachNode(address, serverName string) (*profile.Node, error) {
+func (c connection) reachNode(ctx context.Context, address, serverName string) (*profile.Node, error) {
 	if !strings.Contains(address, "://") {
 		address = "http://" + address
 	}
@@ -80,7 +105,7 @@ func (s *session) reachNode(address, serverName string) (*profile.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	loaded, err := s.connection.tls.Load()
+	loaded, err := c.tls.Load()
 	if err != nil {
 		return nil, err
 	}
@@ -88,10 +113,10 @@ func (s *session) reachNode(address, serverName string) (*profile.Node, error) {
 		Transport:     &http.Transport{TLSClientConfig: loaded.Client(cmp.Or(serverName, parsed.Hostname())), DisableKeepAlives: true},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
-	if port.Authorization, err = httpAuthorization(s.connection.login); err != nil {
+	if port.Authorization, err = httpAuthorization(c.login); err != nil {
 		return nil, err
 	}
-	return port.Reach(s.ctx)
+	return port.Reach(ctx)
 }
 
 // httpAuthorization returns the login as the value of an Authorization header, or "".

@@ -26,7 +26,7 @@ func profileDir() (string, error) {
 
 // profilePath takes anything with a slash or a dot for a file, and anything else for the name of a saved profile.
 func profilePath(nameOrFile string) (string, error) {
-	if strings.ContainsAny(nameOrFile, "/."+string(filepath.Separator)) {
+	if nameOrFile == standardOutput || strings.ContainsAny(nameOrFile, "/."+string(filepath.Separator)) {
 		return nameOrFile, nil
 	}
 	dir, err := profileDir()

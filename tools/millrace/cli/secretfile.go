@@ -36,6 +36,19 @@ func createFile(path string, content []byte, mode fs.FileMode) error {
 	return err
 }
 
+// standardOutput, as the name of a file, lets the content leave a container.
+const standardOutput = "-"
+
+// saveSecret writes a new file that only this user can read. If that is standard output, the verb's further output goes to standard error.
+func (s *session) saveSecret(path string, content []byte) error {
+	if path != standardOutput {
+		return createFile(path, content, secretFile)
+	}
+	err := s.printFile(content)
+	s.out = s.errOut
+	return err
+}
+
 func existsError(path string) error {
 	return fmt.Errorf("%s exists, and is never overwritten; choose another name or directory", path)
 }

@@ -87,7 +87,7 @@ func offline(cmd *cobra.Command, verb func(s *session, args []string) error) *co
 // AddConnectionFlags adds the flags of every verb that talks to a broker.
 func AddConnectionFlags(cmd *cobra.Command) {
 	timeout := duration(defaultTimeout)
-	cmd.Flags().StringP("brokers", "b", "", "comma-separated `HOST:PORT` list (default $MILLRACE_BROKERS, or "+defaultBrokers+")")
+	cmd.Flags().StringP("brokers", "b", "", "comma-separated `HOST:PORT` list (default $MILLRACE_BROKERS, this machine's node, or "+defaultBrokers+")")
 	cmd.Flags().Var(&timeout, "timeout", "how long to retry a request")
 	cmd.Flags().Bool("json", false, "print JSON")
 	cmd.Flags().AddFlagSet(securityFlags())
@@ -191,7 +191,7 @@ func (s *session) dial() (err error) {
 		}
 	}
 	if best.err != nil {
-		return s.diagnose(best.broker, best.err)
+		return ExplainNoNode(s.diagnose(best.broker, best.err), s.connection.nodeErr)
 	}
 	s.brokers = slices.DeleteFunc(s.brokers, func(b string) bool { return b != best.broker && slices.Contains(down, b) })
 	i := slices.Index(s.brokers, best.broker)

@@ -51,7 +51,7 @@ func userPasswordCommand() *cobra.Command {
 func (v *setPassword) command(cmd *cobra.Command) *cobra.Command {
 	cmd.Args = arguments(1, 1)
 	cmd.Flags().StringVar(&v.file, "new-password-file", "", "read the user's password from the first line of `FILE`, or of standard input for -")
-	cmd.Flags().StringVar(&v.profile, "save", "", "write a new profile for the user to `FILE`, or under a name; Kafka's clients can read it too")
+	cmd.Flags().StringVar(&v.profile, "save", "", "write a new profile for the user to `FILE`, under a name, or to standard output for -; Kafka's clients can read it too")
 	return online(cmd, v.run)
 }
 
@@ -69,8 +69,9 @@ func (v *setPassword) run(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
+	isFile := path != "" && path != standardOutput
 	if err := s.manage.SetPassword(s.ctx, user, password); err != nil {
-		if (isDenial(err) || errors.Is(err, admin.ErrRefused)) && path != "" {
+		if (isDenial(err) || errors.Is(err, admin.ErrRefused)) && isFile {
 			os.Remove(path)
 		}
 		return err
@@ -81,7 +82,7 @@ func (v *setPassword) run(s *session, args []string) error {
 		} else {
 			s.printf("Changed the password of user %s.", user)
 		}
-		if path != "" {
+		if isFile {
 			s.printf("Saved the login in %s.", path)
 		}
 	})
@@ -127,13 +128,17 @@ func (v *setPassword) saveProfile(s *session, user, password string) (path strin
 		return "", nil
 	}
 	login := clientlogin.Login{Mechanism: clientlogin.ScramSHA512, User: user, Password: password}
-	c := connection{brokers: s.connection.brokers, tls: maps.Clone(s.connection.tls), login: login}
+	app := s.connection.forApplications()
+	c := connection{brokers: app.brokers, tls: maps.Clone(app.tls), login: login}
 	c.dropCertificate()
-	if s.connection.login.Mechanism == clientlogin.ScramSHA256 {
+	if v.profile == standardOutput || s.connection.actsAsNode() {
+		c.embedAuthorities()
+	}
+	if app.login.Mechanism == clientlogin.ScramSHA256 {
 		c.login.Mechanism = clientlogin.ScramSHA256
 	}
 	if path, err = profilePath(v.profile); err != nil {
 		return "", err
 	}
-	return path, createFile(path, c.profile(), secretFile)
+	return path, s.saveSecret(path, c.profile())
 }

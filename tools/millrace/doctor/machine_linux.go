@@ -2,6 +2,10 @@ package doctor
 
 import (
 	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
 )
 
@@ -9,6 +13,17 @@ import (
 func Run(ctx context.Context, o Options) []Finding {
 	findings := about("machine", readHost("/").check())
 	for _, dir := range o.LogDirs {
+		if absolute, err := filepath.Abs(dir); err == nil {
+			dir = absolute
+		}
+		if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
+			missing := warning("directory", "it does not exist, so these checks are of "+nearestExisting(dir),
+				"# mount its disk or correct log.dirs; a new node creates the directory at its first start")
+			if o.MustExist {
+				missing.Severity = Problem
+			}
+			findings = append(findings, about(dir, []Finding{missing})...)
+		}
 		findings = append(findings, about(dir, readDisk(ctx, dir, o.Measure).check())...)
 	}
 	return findings

@@ -9,10 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"millrace/tools/millrace/cli"
+	"millrace/tools/release"
 )
-
-// version is set by the linker for a release (-X main.version=1.2.3).
-var version = "devel"
 
 func main() {
 	os.Exit(cli.Execute(rootCommand()))
@@ -20,7 +18,7 @@ func main() {
 
 func rootCommand() *cobra.Command {
 	root := cli.Root("The client commands of Millrace, a log broker that speaks Kafka's protocol",
-		fmt.Sprintf("millrace %s, %s %s/%s, client commands only", version, runtime.Version(), runtime.GOOS, runtime.GOARCH))
+		fmt.Sprintf("millrace %s, %s %s/%s, client commands only", release.Version(), runtime.Version(), runtime.GOOS, runtime.GOARCH))
 	root.AddCommand(&cobra.Command{
 		Use:   "version",
 		Short: "Print the version and the Go release of this build",

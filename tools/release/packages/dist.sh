@@ -8,10 +8,9 @@ cd "$(dirname "$0")/../../.."
 nfpm=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 # Catches a large dependency that was added by accident. Version 1.0.0 has 62 MB on amd64.
 max_program_bytes=65000000
-VERSION=${VERSION:-$(tools/release/packages/version.sh)}
-VERSION=${VERSION#v}
+VERSION=$(tools/release/packages/version.sh)
 if [[ ! $VERSION =~ ^[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.]+)?(\+[0-9A-Za-z.]+)?$ ]]; then
-	echo "$0: VERSION must look like 1.2.0 or 1.2.0-rc.1, not $VERSION" >&2
+	echo "$0: tools/release/VERSION must look like 1.2.0 or 1.2.0-rc.1, not $VERSION" >&2
 	exit 1
 fi
 # With fixed times in the archives, a commit always gives the same checksums.
@@ -27,7 +26,7 @@ trap 'rm -rf "$work"' EXIT
 build() {
 	local program=$work/millrace-$1
 	if [ -e "$program" ]; then return; fi
-	CGO_ENABLED=0 GOOS=linux GOARCH=$1 go build -trimpath -ldflags="-checklinkname=0 -w -X main.version=$VERSION" -o "$program" ./tools/millrace
+	CGO_ENABLED=0 GOOS=linux GOARCH=$1 go build -trimpath -ldflags="-checklinkname=0 -w" -o "$program" ./tools/millrace
 	if [ "$(stat -c %s "$program")" -ge $max_program_bytes ]; then
 		echo "$0: the program for $1 has $(stat -c %s "$program") bytes; the limit is $max_program_bytes" >&2
 		exit 1
@@ -59,7 +58,7 @@ client() {
 	local name=millrace-$VERSION-$1-$2 program=millrace
 	if [ "$1" = windows ]; then program=millrace.exe; fi
 	mkdir "$work/$name"
-	CGO_ENABLED=0 GOOS=$1 GOARCH=$2 go build -trimpath -ldflags="-s -w -X main.version=$VERSION" -o "$work/$name/$program" ./tools/millrace/portable
+	CGO_ENABLED=0 GOOS=$1 GOARCH=$2 go build -trimpath -ldflags="-s -w" -o "$work/$name/$program" ./tools/millrace/portable
 	cp LICENSE "$work/$name"
 	GOOS=$1 GOARCH=$2 tools/release/packages/notices.sh ./tools/millrace/portable >"$work/$name/THIRD-PARTY-NOTICES"
 	archive "$name"

@@ -1,0 +1,189 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"millrace/broker/base/config"
+	"millrace/broker/security/clientlogin"
+	"millrace/net/tlsconf"
+	"millrace/tools/millrace/profile"
+)
+
+// OwnNode is the node on this machine. A verb that is told of no cluster connects to it as other nodes do. Whoever can read the
+// node's files has those credentials anyway.
+type OwnNode struct {
+	Config *config.Broker
+	Dir    string // where the relative paths of Config begin
+}
+
+// NodeFinder returns nil and no error if this machine has no node.
+type NodeFinder func() (*OwnNode, error)
+
+type nodeFinderKey struct{}
+
+// SetNodeFinder lets the verbs of root use the node on this machine.
+func SetNodeFinder(root *cobra.Command, find NodeFinder) {
+	root.SetContext(context.WithValue(context.Background(), nodeFinderKey{}, find))
+}
+
+// ownConnection returns the connection to the node on this machine, or else to defaultBrokers.
+func ownConnection(cmd *cobra.Command) connection {
+	c := connection{brokers: []string{defaultBrokers}}
+	if find, ok := cmd.Root().Context().Value(nodeFinderKey{}).(NodeFinder); ok {
+		c.node, c.nodeErr = find()
+	}
+	if c.node != nil {
+		c.nodeErr = c.actAsNode()
+	}
+	return c
+}
+
+// actAsNode changes nothing if it fails.
+func (c *connection) actAsNode() error {
+	cfg := c.node.Config
+	i := slices.IndexFunc(cfg.Listeners, func(l config.Listener) bool { return l.Name == cfg.Cluster.InterBrokerListener })
+	if i < 0 {
+		return errors.New("it is only a controller, so run this command on a broker")
+	}
+	l := cfg.Listeners[i]
+	if l.Protocol.UsesSASL() {
+		login, err := cfg.NodeLogin(l.Name, false)
+		if err != nil {
+			return errors.New("it has no login of its own, so give --profile")
+		}
+		c.login = clientlogin.Login{Mechanism: login.Mechanism, User: login.User, Password: login.Password}
+		if k := login.Kerberos; k != nil {
+			c.login.Kerberos = clientlogin.Kerberos{
+				Principal: k.Principal, Keytab: c.node.path(k.Keytab), Service: k.Service, ConfigFile: c.node.path(k.ConfigFile),
+			}
+		}
+	}
+	if l.Protocol.UsesTLS() {
+		c.tls = c.node.tlsOf(l.Name)
+	}
+	c.brokers = []string{advertisedAddress(l)} // certificates and tickets name this host
+	if l.Protocol == config.Plaintext {
+		c.brokers = []string{localAddress(l.Address())} // a container may not reach the address that it advertises
+	}
+	return nil
+}
+
+// actsAsNode reports whether the address and the credentials are those of the node on this machine.
+func (c connection) actsAsNode() bool { return c.node != nil && c.nodeErr == nil }
+
+// forApplications returns the addresses, the authorities and the mechanism that applications use, and none of a node's secrets.
+// Of a node's listeners, it prefers one for clients that takes passwords.
+func (c connection) forApplications() connection {
+	if !c.actsAsNode() {
+		return c
+	}
+	cfg := c.node.Config
+	isForClients := func(l config.Listener) bool { return l.Name != cfg.Cluster.InterBrokerListener }
+	i := slices.IndexFunc(cfg.Listeners, func(l config.Listener) bool { return l.Protocol.UsesSASL() && !cfg.IsOnlyForNodes(l.Name) })
+	if i < 0 {
+		i = max(0, slices.IndexFunc(cfg.Listeners, isForClients))
+	}
+	l := cfg.Listeners[i]
+	app := connection{brokers: []string{advertisedAddress(l)}}
+	if l.Protocol.UsesTLS() {
+		app.tls = c.node.tlsOf(l.Name)
+		maps.DeleteFunc(app.tls, func(key, _ string) bool {
+			return !slices.Contains([]string{truststoreLocation, truststoreCertificates, "ssl.endpoint.identification.algorithm"}, key)
+		})
+	}
+	if offered := cfg.OnListener(l.Name).List("sasl.enabled.mechanisms"); !slices.Contains(offered, clientlogin.ScramSHA512) {
+		app.login.Mechanism = clientlogin.ScramSHA256
+	}
+	return app
+}
+
+func advertisedAddress(l config.Listener) string {
+	return localAddress(net.JoinHostPort(l.AdvertisedHost, fmt.Sprint(cmp.Or(l.AdvertisedPort, l.Port))))
+}
+
+// localAddress returns where this machine reaches a port that may be bound to all addresses.
+func localAddress(bound string) string {
+	if host, port, _ := net.SplitHostPort(bound); host == "" || net.ParseIP(host).IsUnspecified() {
+		return net.JoinHostPort("127.0.0.1", port)
+	}
+	return bound
+}
+
+// ExplainNoNode adds to the failure of a default address why the node on this machine was not asked instead. nodeErr may be nil.
+func ExplainNoNode(err, nodeErr error) error {
+	if err == nil || nodeErr == nil {
+		return err
+	}
+	return fmt.Errorf("%w; the node on this machine was not used: %v", err, nodeErr)
+}
+
+func (n *OwnNode) path(name string) string {
+	if name == "" || filepath.IsAbs(name) {
+		return name
+	}
+	return filepath.Join(n.Dir, name)
+}
+
+// LogDirs returns absolute paths.
+func (n *OwnNode) LogDirs() []string { return convert(n.Config.LogDirs, n.path) }
+
+// tlsOf returns those configs of a listener that package tlsconf reads.
+func (n *OwnNode) tlsOf(listener string) clientlogin.TLS {
+	keys := clientlogin.TLS{}
+	tlsconf.FromProperties(func(key string) (string, bool) {
+		value, isSet := n.Config.Static(n.Config.OnListener(listener).Key(key))
+		if strings.HasSuffix(key, ".location") {
+			value = n.path(strings.TrimSpace(value))
+		}
+		if isSet && key != "ssl.client.auth" {
+			keys[key] = value
+		}
+		return value, isSet
+	})
+	return keys
+}
+
+// ErrNoHTTPPort is an error of HTTPPort.
+var ErrNoHTTPPort = errors.New("the node has no HTTP port; set http.listen")
+
+// HTTPPort returns the node's HTTP port. Its client connects from loopback, so a request cannot leave this machine, and needs no
+// password. It does not verify the node's certificate, which rarely names the bound address.
+func (n *OwnNode) HTTPPort() (p profile.Port, err error) {
+	if n.Config.HTTPAddr == "" {
+		return p, ErrNoHTTPPort
+	}
+	to, err := net.ResolveTCPAddr("tcp", localAddress(n.Config.HTTPAddr))
+	if err != nil {
+		return p, err
+	}
+	from := net.IPv6loopback
+	if to.IP.To4() != nil {
+		from = net.IPv4(127, 0, 0, 1)
+	}
+	secure := &tls.Config{InsecureSkipVerify: true}
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: from}}
+	p.Client = &http.Client{Transport: &http.Transport{DialContext: dialer.DialContext, TLSClientConfig: secure, DisableKeepAlives: true}}
+	if p.URL = "http://" + to.String(); n.Config.HTTPUsesTLS() {
+		p.URL = "https://" + to.String()
+	}
+	if n.Config.HTTPUsesTLS() && strings.EqualFold(n.Config.OnListener(config.HTTPListener).TLS().ClientAuth, "required") {
+		stores, err := n.tlsOf(config.HTTPListener).Load()
+		if err != nil {
+			return p, err
+		}
+		secure.Certificates = stores.Client("").Certificates
+	}
+	return p, nil
+}

@@ -1,0 +1,143 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/user"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"millrace/tools/millrace/cli"
+	"millrace/tools/millrace/environment"
+	"millrace/tools/millrace/service"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// serviceConfigFile is the configuration that the systemd unit and the Helm chart use.
+const serviceConfigFile = "/etc/millrace/millrace.properties"
+
+// readUnit is replaced in tests, which must not find the service of their machine.
+var readUnit = service.ReadUnit
+
+// installation says how a node is started. Without a Dir, the node has the directory and the variables of this process.
+type installation struct {
+	service.Unit
+	settings
+	program string // "" if it is not known
+}
+
+// findInstallation returns the node on this machine: the service, or that of the container. If there is none, or if the given flags
+// describe another node, it returns those flags and false. Neither the caller's variables nor its directory affect a service.
+func findInstallation(given settings) (i installation, found bool) {
+	if i.Unit, found = readUnit(); !found && os.Getenv(environment.ImageVariable) == "true" {
+		command, _ := os.ReadFile("/proc/1/cmdline") // without it, the node is taken to have the usual flags
+		i.Command, found = strings.Split(string(command), "\x00"), true
+	}
+	if verb := slices.Index(i.Command, "serve"); verb > 0 { // a program such as numactl may come first
+		flags := pflag.NewFlagSet("serve", pflag.ContinueOnError)
+		flags.ParseErrorsAllowlist.UnknownFlags = true
+		i.register(flags)
+		_ = flags.Parse(i.Command[verb:]) // serve reports its own mistakes
+		i.program = i.Command[verb-1]
+	} else if _, err := os.Stat(serviceConfigFile); !errors.Is(err, fs.ErrNotExist) {
+		i.file = serviceConfigFile
+		if !found { // the package is installed, but systemd does not run
+			i.Unit, found = service.Unit{Dir: "/var/lib/millrace", User: "millrace"}, true
+		}
+	}
+	hasOtherFlags := !reflect.DeepEqual(given, settings{file: given.file})
+	if !found || hasOtherFlags || given.file != "" && !isSameFile(given.file, i.file) {
+		return installation{settings: given}, false
+	}
+	return i, true
+}
+
+func isSameFile(a, b string) bool {
+	first, _ := os.Stat(a) // SameFile is false for nil
+	second, _ := os.Stat(b)
+	return a == b || os.SameFile(first, second)
+}
+
+// enter gives this process the directory and the variables of a unit. If the directory fails, no relative path leads to a user's file.
+func enter(u service.Unit) error {
+	os.Clearenv()
+	for _, entry := range u.Environ {
+		name, value, _ := strings.Cut(entry, "=")
+		_ = os.Setenv(name, value) // systemd skips an invalid variable too
+	}
+	if err := cmp.Or(os.Chdir("/"), os.Chdir(u.Dir)); !errors.Is(err, fs.ErrNotExist) { // the first start creates the directory
+		return err
+	}
+	return nil
+}
+
+// node reads the configuration as the node does, whose placeholders may name variables and relative paths. It does so in the node's
+// directory, so call it before starting goroutines.
+func (i installation) node() (n *cli.OwnNode, err error) {
+	here, _ := os.Getwd() // without it, relative paths fail in any case
+	n = &cli.OwnNode{Dir: cmp.Or(i.Dir, here)}
+	if i.Dir != "" {
+		defer enter(service.Unit{Dir: here, Environ: os.Environ()})
+		err = enter(i.Unit)
+	}
+	if err == nil {
+		n.Config, _, err = i.load(os.Environ())
+	}
+	if err != nil {
+		return nil, suggestSudo(err)
+	}
+	return n, nil
+}
+
+func suggestSudo(err error) error {
+	if errors.Is(err, fs.ErrPermission) {
+		return fmt.Errorf("%w; use sudo", err)
+	}
+	return err
+}
+
+// findOwnNode is the cli.NodeFinder of this program. Only the installed program connects to the service, so that the commands of a
+// clone reach the node of `make run`, and not a production cluster.
+func findOwnNode() (*cli.OwnNode, error) {
+	i, found := findInstallation(settings{})
+	if !found {
+		return nil, nil
+	}
+	if i.Dir != "" && filepath.IsAbs(i.program) && !isSameFile(i.program, "/proc/self/exe") {
+		return nil, fmt.Errorf("run its own program, %s, with sudo", i.program)
+	}
+	return i.node()
+}
+
+// becomeOwnNode gives this process the flags, the variables, the directory and the user of the node on this machine, unless s describes
+// another. Root would pass checks that the node fails, and would leave files that the node cannot open.
+func (s *settings) becomeOwnNode(cmd *cobra.Command) error {
+	i, _ := findInstallation(*s)
+	if *s = i.settings; i.Dir == "" {
+		return nil
+	}
+	cmd.PrintErrf("Using the configuration of the service millrace, in %s.\n", i.Dir)
+	if err := enter(i.Unit); err != nil || os.Geteuid() != 0 || i.User == "" {
+		return suggestSudo(err)
+	}
+	account, err := user.Lookup(i.User)
+	if err != nil {
+		return fmt.Errorf("%w; use sudo -u %s", err, i.User)
+	}
+	groups, err := account.GroupIds()
+	var ids []int
+	for _, text := range append([]string{account.Uid, account.Gid}, groups...) {
+		id, _ := strconv.Atoi(text) // they are numbers on Linux
+		ids = append(ids, id)
+	}
+	return cmp.Or(err, syscall.Setgroups(ids[1:]), syscall.Setgid(ids[1]), syscall.Setuid(ids[0]))
+}
