@@ -11,6 +11,7 @@ import (
 	"millrace/broker/base/extension/connections"
 	"millrace/broker/base/extension/lagtime"
 	"millrace/broker/base/metrics/status"
+	"millrace/net/coll"
 	"millrace/net/server"
 )
 
@@ -38,10 +39,7 @@ func (b *Broker) collectHandlers() {
 	for _, f := range b.features {
 		all = append(all, f.handlers()...)
 	}
-	b.handlers = map[kmsg.ConfigResourceType]extension.Handler{}
-	for _, h := range all {
-		b.handlers[h.Type] = h
-	}
+	b.handlers = coll.IndexBy(all, func(h extension.Handler) kmsg.ConfigResourceType { return h.Type })
 	sameTypes := maps.EqualFunc(b.handlers, b.extensions, func(extension.Handler, extension.Kind) bool { return true })
 	if !sameTypes || len(all) != len(b.handlers) {
 		panic("the handlers of the features do not match their calls")

@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/net/coll"
 )
 
 // minEntries is the smallest capacity of an index.
@@ -272,10 +274,7 @@ func (x *file) fail(err error) {
 // Err returns the first error that kept a lookup from using the index, or nil. After an error the index should be
 // rebuilt from the log.
 func (x *file) Err() error {
-	if p := x.failure.Load(); p != nil {
-		return *p
-	}
-	return nil
+	return coll.OrZero(x.failure.Load())
 }
 
 // Entries returns the number of entries.

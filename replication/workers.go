@@ -3,6 +3,7 @@ package replication
 import (
 	"sync"
 
+	"millrace/net/coll"
 	"millrace/segment"
 )
 
@@ -27,11 +28,7 @@ type workQueue struct {
 func (w *workers) submit(dir *segment.Dir, job func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	q := w.queues[dir]
-	if q == nil {
-		q = &workQueue{}
-		w.queues[dir] = q
-	}
+	q := coll.Entry(w.queues, dir)
 	if q.running == maxWorkersPerDir {
 		q.jobs = append(q.jobs, job)
 		return

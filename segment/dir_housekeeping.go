@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"millrace/net/coll"
 	"millrace/net/wait"
 )
 
@@ -219,10 +220,7 @@ type recheck struct{ next, end time.Time }
 func (r *retentionRechecks) add(l *Log, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.logs == nil {
-		r.logs = map[*Log]recheck{}
-	}
-	r.logs[l] = recheck{next: now, end: now.Add(recheckPeriod)}
+	coll.MakeIfNil(&r.logs)[l] = recheck{next: now, end: now.Add(recheckPeriod)}
 }
 
 // takeDue returns the logs that must be checked now, and schedules their next checks.

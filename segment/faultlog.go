@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/net/coll"
 	"millrace/net/fair"
 )
 
@@ -81,10 +82,5 @@ func faultIn(r slog.Record) error {
 			err, _ = a.Value.Any().(error)
 		}
 	}
-	for _, fault := range diskFaults {
-		if errors.Is(err, fault) {
-			return fault
-		}
-	}
-	return nil
+	return coll.FindOrZero(diskFaults, func(fault error) bool { return errors.Is(err, fault) })
 }

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/index"
+	"millrace/net/coll"
 	"millrace/segment/dirmeta"
 	"millrace/segment/filecache"
 	"millrace/segment/producer"
@@ -329,11 +330,7 @@ func offsetsIn(entries []os.DirEntry, suffix string) (offsets []int64) {
 }
 
 func namesIn(entries []os.DirEntry) map[string]bool {
-	names := make(map[string]bool, len(entries))
-	for _, e := range entries {
-		names[e.Name()] = true
-	}
-	return names
+	return coll.SetBy(entries, os.DirEntry.Name)
 }
 
 func splitName(name string) (stem, suffix string) {

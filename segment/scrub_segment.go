@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/net/coll"
 	"millrace/segment/scan"
 	"millrace/segment/vfs"
 )
@@ -58,15 +59,10 @@ func (p *segmentScrub) open(wait func(int64) bool) (bool, error) {
 }
 
 // sealedSegments returns the sealed segments that are not empty.
-func (l *Log) sealedSegments() (out []*segment) {
+func (l *Log) sealedSegments() []*segment {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, seg := range l.segments {
-		if seg.sealed() && seg.size > 0 {
-			out = append(out, seg)
-		}
-	}
-	return out
+	return coll.Filter(l.segments, func(seg *segment) bool { return seg.sealed() && seg.size > 0 })
 }
 
 // segmentExtent returns the file of a segment, and the position and offset at which it ends.

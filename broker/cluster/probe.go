@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"millrace/broker/base/metrics/condition"
+	"millrace/net/coll"
 	"millrace/net/peer"
 	"millrace/net/wait"
 	"millrace/replication/election"
@@ -44,10 +45,7 @@ type probedBroker struct {
 // Unreachable returns the active brokers that do not answer this broker, in ascending order. The caller must not modify
 // the slice.
 func (c *Client) Unreachable() []int32 {
-	if ids := c.unreachable.Load(); ids != nil {
-		return *ids
-	}
-	return nil
+	return coll.OrZero(c.unreachable.Load())
 }
 
 // probeBrokers runs until Close. It sleeps while there is no other active broker.

@@ -11,6 +11,7 @@ import (
 
 	"millrace/broker/cluster/transport"
 	"millrace/broker/meta"
+	"millrace/net/coll"
 	"millrace/replication/election"
 	"millrace/replication/isr"
 )
@@ -305,10 +306,7 @@ func (q *autoCreateRequest) serve(ctx context.Context, s *service, _ *reply) err
 	if len(q.Names) == 0 {
 		return nil
 	}
-	origin := int32(-1)
-	if q.Origin != nil {
-		origin = *q.Origin
-	}
+	origin := coll.Deref(q.Origin, int32(-1))
 	select {
 	case <-s.Controller.AutoCreate(origin, q.Names):
 		return nil

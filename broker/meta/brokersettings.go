@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"millrace/broker/base/config"
+	"millrace/net/coll"
 )
 
 // brokerSettings holds BrokerInfo.Settings of the brokers and voters of a cluster, under the keys ID/CONFIG. Type 0 is Kafka's
@@ -24,14 +25,11 @@ func (im *Image) BrokerSetting(broker int32, key string) (value string, set bool
 
 // NodeIDs returns the registered brokers and the voters, in ascending order.
 func (im *Image) NodeIDs() (ids []int32) {
-	for _, b := range im.Brokers {
-		ids = append(ids, b.ID)
-	}
+	ids = coll.Map(im.Brokers, func(b Node) int32 { return b.ID })
 	for _, v := range im.Voters() {
 		ids = append(ids, int32(v.ID))
 	}
-	slices.Sort(ids)
-	return slices.Compact(ids)
+	return coll.SortUnique(ids)
 }
 
 // SettingChanges returns the changes that replace the settings of a node, and drop those of nodes that have left.

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"millrace/net/coll"
 	"millrace/net/fair"
 )
 
@@ -35,9 +36,7 @@ func (s *accounts) join(u fair.User) *account {
 	defer s.mu.Unlock()
 	a := s.byUser[u]
 	if a == nil {
-		if s.byUser == nil {
-			s.byUser = map[fair.User]*account{}
-		}
+		coll.MakeIfNil(&s.byUser)
 		a = &account{user: u}
 		s.byUser[u] = a
 	}

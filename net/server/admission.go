@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/net/coll"
 	"millrace/net/fair"
 	"millrace/net/wait"
 )
@@ -250,10 +251,7 @@ func (m *limits) release(c *Conn) {
 	switch a, address := &c.admission, c.remote.Addr(); a.place {
 	case clientPlace:
 		m.byListener[c.listener]--
-		m.byAddress[address]--
-		if m.byAddress[address] == 0 {
-			delete(m.byAddress, address)
-		}
+		coll.AddCount(m.byAddress, address, -1)
 		m.count.Release(a.user, 1)
 		m.memory.Release(a.user, a.bytes)
 	case reservePlace:

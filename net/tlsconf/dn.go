@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"millrace/net/coll"
 )
 
 // keywords holds the attribute types that RFC 2253 names. Any other type is written as its number.
@@ -33,10 +35,7 @@ func formatName(der []byte) (string, error) {
 	}
 	var names []string
 	for _, rdn := range slices.Backward(rdns) {
-		var attributes []string
-		for _, a := range rdn {
-			attributes = append(attributes, a.format())
-		}
+		attributes := coll.Map(rdn, attribute.format)
 		names = append(names, strings.Join(attributes, "+"))
 	}
 	return strings.Join(names, ","), nil

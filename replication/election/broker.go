@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"millrace/net/coll"
 	"millrace/replication/isr"
 )
 
@@ -69,10 +70,7 @@ func (c *Controller) Register(st State, now time.Duration, r Registration) (isr.
 		b.Status = Active
 	}
 	d.brokers = append(d.brokers, b)
-	damaged := make(map[PartitionID]bool, len(r.Damaged))
-	for _, id := range r.Damaged {
-		damaged[id] = true
-	}
+	damaged := coll.Set(r.Damaged)
 	clean := known && r.CleanShutdownEpoch == old.Epoch
 	for p := range d.affected() {
 		e := newEdit(p, reasonRegistered)

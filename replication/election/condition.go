@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"millrace/net/coll"
 	"millrace/replication/isr"
 )
 
@@ -35,8 +36,7 @@ func endsOf(links map[link]bool) (ends []isr.BrokerID) {
 	for l := range links {
 		ends = append(ends, l[:]...)
 	}
-	slices.Sort(ends)
-	return slices.Compact(ends)
+	return coll.SortUnique(ends)
 }
 
 // connectivity is what the controller knows about the links between the active brokers.
@@ -60,10 +60,7 @@ func (d *draft) reportedLinks() map[link]bool {
 			if b.Status != Active || id == b.ID || d.broker(id).Status != Active || s.nextOffset < d.session(id).changedBefore {
 				continue
 			}
-			if reported == nil {
-				reported = map[link]bool{}
-			}
-			reported[linkBetween(b.ID, id)] = true
+			coll.MakeIfNil(&reported)[linkBetween(b.ID, id)] = true
 		}
 	}
 	return reported

@@ -4,6 +4,7 @@ import (
 	"iter"
 	"slices"
 
+	"millrace/net/coll"
 	"millrace/replication/isr"
 	"millrace/segment/invariant"
 )
@@ -106,19 +107,9 @@ func replace[T any](field *[]T, value []T) {
 }
 
 func (im *Image) broker(id isr.BrokerID) *Broker {
-	for i := range im.brokers {
-		if im.brokers[i].ID == id {
-			return &im.brokers[i]
-		}
-	}
-	return nil
+	return coll.Find(im.brokers, func(b Broker) bool { return b.ID == id })
 }
 
 func (im *Image) partition(id PartitionID) *Partition {
-	for i := range im.partitions {
-		if im.partitions[i].ID == id {
-			return &im.partitions[i]
-		}
-	}
-	return nil
+	return coll.Find(im.partitions, func(p Partition) bool { return p.ID == id })
 }

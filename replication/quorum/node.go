@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/net/coll"
 	"millrace/net/wait"
 	"millrace/segment"
 	"millrace/segment/batch"
@@ -321,10 +322,7 @@ func (n *Node) Status() (s Status) {
 
 // NoSpace returns an error that matches segment.ErrNoSpace while a write waits for disk space, and otherwise nil.
 func (n *Node) NoSpace() error {
-	if err := n.disk.shortage.Load(); err != nil {
-		return *err
-	}
-	return nil
+	return coll.OrZero(n.disk.shortage.Load())
 }
 
 // Done returns a channel that is closed when the node has stopped, because of Close or a failure.

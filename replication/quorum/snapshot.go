@@ -8,6 +8,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 
+	"millrace/net/coll"
 	"millrace/segment/invariant"
 )
 
@@ -62,12 +63,7 @@ type transfer struct {
 }
 
 func (l *leaderState) transferTo(id raftID) *transfer {
-	for _, t := range l.transfers {
-		if t.to == id {
-			return t
-		}
-	}
-	return nil
+	return coll.FindOrZero(l.transfers, func(t *transfer) bool { return t.to == id })
 }
 
 func (c *Core) beginTransfer(to raftID) {

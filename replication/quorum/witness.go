@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kbin"
+
+	"millrace/net/coll"
 )
 
 // witnessed is what a voter has seen of another voter's promises. It is stored, so that a voter whose disk was rolled back
@@ -18,11 +20,7 @@ type witnessed struct {
 
 // storedMarks returns the marks that storage has of a peer.
 func (c *Core) storedMarks(id raftID) [2]runMark {
-	i := slices.IndexFunc(c.witnessed, func(w witnessed) bool { return w.id == id })
-	if i < 0 {
-		return [2]runMark{}
-	}
-	return c.witnessed[i].marks
+	return coll.FindOrZero(c.witnessed, func(w witnessed) bool { return w.id == id }).marks
 }
 
 // marksAgainst returns the stored marks with which to confront the sender of a frame. It is too late for them once the

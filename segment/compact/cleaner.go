@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/net/coll"
 	"millrace/net/wait"
 	"millrace/segment"
 )
@@ -184,10 +185,5 @@ func (c *Cleaner) recordResult(m *history, err error) {
 
 // historyOf returns the history of l, creating it if necessary. c.mu must be held.
 func (c *Cleaner) historyOf(l *segment.Log) *history {
-	m := c.histories[l]
-	if m == nil {
-		m = &history{}
-		c.histories[l] = m
-	}
-	return m
+	return coll.Entry(c.histories, l)
 }

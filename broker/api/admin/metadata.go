@@ -9,6 +9,7 @@ import (
 
 	"millrace/broker/base/cost"
 	"millrace/broker/meta"
+	"millrace/net/coll"
 	"millrace/net/server"
 	"millrace/net/wait"
 )
@@ -75,10 +76,7 @@ const metadataEntryBytes = 128
 func metadataBytes(im state, req *kmsg.MetadataRequest) (n int) {
 	bytesOf := func(t *meta.Topic) int { return len(t.Name) + metadataEntryBytes*(1+len(im.Source(t).Partitions)) }
 	if asksForAllTopics(req) {
-		for _, t := range im.Topics() {
-			n += bytesOf(t)
-		}
-		return n
+		return n + coll.Sum(im.Topics(), bytesOf)
 	}
 	seen := map[*meta.Topic]bool{nil: true}
 	for _, asked := range req.Topics {

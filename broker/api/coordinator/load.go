@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"millrace/net/coll"
 	"millrace/segment/batch"
 )
 
@@ -86,10 +87,7 @@ func (l *loader) hold(r OpenRecord) {
 			return
 		}
 	}
-	if l.byProducer[r.ProducerID] == nil {
-		l.byProducer[r.ProducerID] = map[*OpenRecord]struct{}{}
-	}
-	l.byProducer[r.ProducerID][&r] = struct{}{}
+	coll.Inner(l.byProducer, r.ProducerID)[&r] = struct{}{}
 	l.byKey[string(r.Key)] = append(l.byKey[string(r.Key)], &r)
 }
 

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"millrace/net/coll"
 	"millrace/net/fair"
 	"millrace/net/server"
 	"millrace/replication"
@@ -36,10 +37,7 @@ func (c *coldReads) slotsOf(d *segment.Dir) *fair.Semaphore {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.slots[d] == nil {
-		if c.slots == nil {
-			c.slots = map[*segment.Dir]*fair.Semaphore{}
-		}
-		c.slots[d] = fair.NewSemaphore(coldReadsPerDir, coldReadsPerUser)
+		coll.MakeIfNil(&c.slots)[d] = fair.NewSemaphore(coldReadsPerDir, coldReadsPerUser)
 	}
 	return c.slots[d]
 }

@@ -3,6 +3,7 @@ package data
 import (
 	"sync"
 
+	"millrace/net/coll"
 	"millrace/net/server"
 )
 
@@ -47,7 +48,5 @@ func (b *CopyBudget) Add(c *server.Conn, n int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.total += n
-	if b.byConn[c] += n; b.byConn[c] == 0 {
-		delete(b.byConn, c)
-	}
+	coll.AddCount(b.byConn, c, n)
 }

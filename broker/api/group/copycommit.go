@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/net/coll"
 	"millrace/net/fair"
 )
 
@@ -110,9 +111,6 @@ func (g *group) selectCopied(c *commit) {
 }
 
 func (g *group) deleteCopied(c *commit) {
-	gone := make([]topicPartition, len(c.offsets))
-	for i, o := range c.offsets {
-		gone[i] = o.topicPartition
-	}
+	gone := coll.Map(c.offsets, func(o commitOffset) topicPartition { return o.topicPartition })
 	g.deleteOffsets(gone, func(err *kerr.Error) { g.sh.endCommit(c, err) })
 }

@@ -2,6 +2,7 @@ package group
 
 import (
 	"millrace/broker/meta"
+	"millrace/net/coll"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -11,10 +12,7 @@ import (
 // DeleteShareGroupOffsets handles the DeleteShareGroupOffsets request (key 92, version 0).
 func (s *Service) DeleteShareGroupOffsets(c server.Client, req *kmsg.DeleteShareGroupOffsetsRequest, reply func(*kmsg.DeleteShareGroupOffsetsResponse)) {
 	resp := req.ResponseKind().(*kmsg.DeleteShareGroupOffsetsResponse)
-	var names []string
-	for _, t := range req.Topics {
-		names = append(names, t.Topic)
-	}
+	names := coll.Map(req.Topics, func(t kmsg.DeleteShareGroupOffsetsRequestTopic) string { return t.Topic })
 	administerShareGroup(s, c.User(), req.GroupID, false, func(g *shareGroup, end func(*kerr.Error)) {
 		g.deleteShareOffsets(unique(names), resp, end)
 	}, func(r *refusal) {

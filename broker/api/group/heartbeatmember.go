@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"millrace/broker/api/coordinator"
+	"millrace/net/coll"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -193,10 +194,7 @@ func (g *heartbeatGroup[M]) setInstance(m M, instance *string) {
 	if instance == nil {
 		return
 	}
-	if g.static == nil {
-		g.static = map[string]M{}
-	}
-	g.static[*instance] = m
+	coll.MakeIfNil(&g.static)[*instance] = m
 }
 
 // advance records a step of a member's reconciliation, after the protocol has changed its assignment. A member that

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"millrace/net/coll"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -212,10 +213,7 @@ func (j *joinOp) addMember(g *classicGroup, id string) {
 
 // reason returns the client's reason for joining, for the log.
 func (j *joinOp) reason() string {
-	if j.req.Reason == nil {
-		return "no reason given"
-	}
-	return *j.req.Reason
+	return coll.Deref(j.req.Reason, "no reason given")
 }
 
 // updateMember updates m from the request and parks the request.

@@ -6,6 +6,7 @@ import (
 	"unicode/utf16"
 
 	"millrace/broker/api/coordinator"
+	"millrace/net/coll"
 	"millrace/net/fair"
 	"millrace/net/server"
 
@@ -129,7 +130,7 @@ func (c *commit) resolve(topics coordinator.Topics) {
 			if c.req.Version >= 6 {
 				o.leaderEpoch = p.LeaderEpoch
 			}
-			o.metadata = orEmpty(p.Metadata)
+			o.metadata = coll.OrZero(p.Metadata)
 			c.offsets = append(c.offsets, o)
 		}
 		c.resp.Topics = append(c.resp.Topics, rt)

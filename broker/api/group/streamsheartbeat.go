@@ -9,6 +9,7 @@ import (
 	"millrace/broker/api/group/streams"
 	"millrace/broker/base/config"
 	"millrace/broker/meta"
+	"millrace/net/coll"
 	"millrace/net/server"
 	"millrace/net/wire"
 
@@ -104,7 +105,7 @@ func repeatsTask(offsets []kmsg.TaskOffset) bool {
 }
 
 func instanceBytes(req *kmsg.StreamsGroupHeartbeatRequest) (n int) {
-	n = len(orEmpty(req.ProcessID))
+	n = len(coll.OrZero(req.ProcessID))
 	if req.UserEndpoint != nil {
 		n += len(req.UserEndpoint.Host)
 	}

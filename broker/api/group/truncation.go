@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
+	"millrace/net/coll"
 	"millrace/net/wire"
 )
 
@@ -117,10 +118,7 @@ func (g *group) setLineages(c *commit) {
 func (g *group) countMarked(c *commit, delta int) {
 	for i := range c.offsets {
 		if o := &c.offsets[i]; o.logEpoch == NoLogEpoch {
-			if g.writingMarked == nil {
-				g.writingMarked = map[topicPartition]int{}
-			}
-			g.writingMarked[o.topicPartition] += delta
+			coll.MakeIfNil(&g.writingMarked)[o.topicPartition] += delta
 		}
 	}
 }

@@ -2,6 +2,7 @@ package group
 
 import (
 	"millrace/broker/api/coordinator"
+	"millrace/net/coll"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -113,10 +114,7 @@ func (sh *shard) markerEnded(m *kmsg.WriteTxnMarkersRequestMarker) {
 	if m.TransactionVersion >= 2 {
 		return
 	}
-	sh.queuedMarkers[m.ProducerID]--
-	if sh.queuedMarkers[m.ProducerID] == 0 {
-		delete(sh.queuedMarkers, m.ProducerID)
-	}
+	coll.AddCount(sh.queuedMarkers, m.ProducerID, -1)
 	for _, v := range sh.verifying[m.ProducerID] {
 		if v.state == deferred {
 			sh.askCoordinator(v)

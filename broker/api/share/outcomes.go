@@ -11,6 +11,7 @@ import (
 	"millrace/broker/api/coordinator"
 	"millrace/broker/api/share/outcome"
 	"millrace/broker/base/metrics/condition"
+	"millrace/net/coll"
 	"millrace/net/fair"
 )
 
@@ -108,9 +109,7 @@ type loss struct {
 func (r *recentLosses) add(k lossKey, reason outcome.Outcome, records int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.latest == nil {
-		r.latest = map[lossKey]loss{}
-	}
+	coll.MakeIfNil(&r.latest)
 	if earlier := r.latest[k]; time.Since(earlier.at) < lossWarningTime {
 		records += earlier.records
 	}

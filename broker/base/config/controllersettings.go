@@ -3,6 +3,8 @@ package config
 import (
 	"slices"
 	"strings"
+
+	"millrace/net/coll"
 )
 
 // Names of broker configs that other packages look up.
@@ -75,11 +77,7 @@ func (b *Broker) SettingsForController() map[string]string {
 		}
 	}
 	join := func(dirs []string) string {
-		paths := make([]string, len(dirs))
-		for i, dir := range dirs {
-			paths[i] = absolute(dir)
-		}
-		return strings.Join(paths, ",")
+		return strings.Join(coll.Map(dirs, absolute), ",")
 	}
 	settings[LogDirs], settings[WorkDirSetting] = join(b.logDirs()), absolute(".")
 	if value := strings.TrimSpace(b.static[CordonedLogDirs]); value == "*" {

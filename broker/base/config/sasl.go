@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"millrace/net/coll"
 	"millrace/net/kerberos"
 	"millrace/net/sasl"
 	"millrace/net/tlsconf"
@@ -23,10 +24,7 @@ const (
 
 // SASLListeners returns the names of the node's own listeners that use SASL.
 func (b *Broker) SASLListeners() []string {
-	var names []string
-	for _, l := range b.Listeners {
-		names = append(names, l.Name)
-	}
+	names := coll.Map(b.Listeners, func(l Listener) string { return l.Name })
 	if b.Cluster.ControllerListenerName != "" {
 		names = append(names, b.Cluster.ControllerListenerName)
 	}

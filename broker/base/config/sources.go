@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"maps"
 	"strings"
+
+	"millrace/net/coll"
 )
 
 // EnvironmentPrefix is the prefix of the environment variables that set a config.
@@ -59,9 +61,6 @@ func (t *Table) synonymsOf(name string) []string {
 	return []string{name}
 }
 
-func (o *Option) synonymNames() (names []string) {
-	for _, s := range o.Synonyms {
-		names = append(names, s.Name)
-	}
-	return names
+func (o *Option) synonymNames() []string {
+	return coll.Map(o.Synonyms, func(s Synonym) string { return s.Name })
 }

@@ -14,6 +14,7 @@ import (
 	"millrace/broker/base/config"
 	"millrace/broker/meta"
 	"millrace/broker/security/quota"
+	"millrace/net/coll"
 	"millrace/net/fair"
 	"millrace/net/server"
 )
@@ -157,9 +158,7 @@ func readNewTopic(t *kmsg.CreateTopicsRequestTopic) *newTopic {
 		n.err = errorf(kerr.InvalidConfig, "Null value not supported for topic configs: %s", strings.Join(nulls, ","))
 	}
 	for _, a := range t.ReplicaAssignment {
-		if n.assignments == nil {
-			n.assignments = make(map[int32][]int32)
-		}
+		coll.MakeIfNil(&n.assignments)
 		if _, twice := n.assignments[a.Partition]; twice {
 			n.err = errorf(kerr.InvalidReplicaAssignment, "Found multiple manual partition assignments for partition %d", a.Partition)
 		}

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"millrace/net/coll"
 	"millrace/replication/election"
 	"millrace/replication/isr"
 )
@@ -33,9 +34,7 @@ type arrival struct {
 func (h *heartbeats) arrive(heartbeat election.Heartbeat, now time.Duration, waiting int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.latest == nil {
-		h.latest = map[isr.BrokerID]arrival{}
-	}
+	coll.MakeIfNil(&h.latest)
 	old, known := h.latest[heartbeat.ID]
 	if known && old.heartbeat.Epoch > heartbeat.Epoch {
 		heartbeat, now = old.heartbeat, old.at
@@ -79,13 +78,8 @@ func (h *heartbeats) addQueries(queries []election.LogQuery) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, q := range queries {
-		if h.queries == nil {
-			h.queries = map[isr.BrokerID]map[election.PartitionID]election.LogQuery{}
-		}
-		if h.queries[q.Broker] == nil {
-			h.queries[q.Broker] = map[election.PartitionID]election.LogQuery{}
-		}
-		h.queries[q.Broker][q.Partition] = q
+		coll.MakeIfNil(&h.queries)
+		coll.Inner(h.queries, q.Broker)[q.Partition] = q
 	}
 }
 

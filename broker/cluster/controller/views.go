@@ -10,6 +10,7 @@ import (
 
 	"millrace/broker/base/config"
 	"millrace/broker/meta"
+	"millrace/net/coll"
 	"millrace/net/fair"
 )
 
@@ -170,11 +171,7 @@ func partitionsOfViewError(view *meta.Topic) *apiError {
 }
 
 func viewsBySource(im *meta.Image) map[string][]*meta.Topic {
-	views := make(map[string][]*meta.Topic)
-	for _, view := range im.Views() {
-		views[view.Config.ViewSource] = append(views[view.Config.ViewSource], view)
-	}
-	return views
+	return coll.GroupBy(im.Views(), func(view *meta.Topic) string { return view.Config.ViewSource })
 }
 
 // maxViewsListed bounds the IDs in the error of checkNoViews.

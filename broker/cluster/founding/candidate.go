@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"millrace/broker/base/config"
+	"millrace/net/coll"
 )
 
 // NoNodeID is the ID of a node that has no node.id.
@@ -106,8 +107,7 @@ func (c *Candidate) Remember(cluster Cluster) {
 // Questions returns the addresses to ask in the next round.
 func (c *Candidate) Questions() []string {
 	addresses := slices.AppendSeq(c.Listed(), maps.Keys(c.remembered))
-	slices.Sort(addresses)
-	return slices.Compact(addresses)
+	return coll.SortUnique(addresses)
 }
 
 // FollowUps returns the further addresses to ask in a round: those that other nodes have for this one.
@@ -188,18 +188,11 @@ func (c *Candidate) voters(answers map[string]Answer) (voters []config.Voter) {
 }
 
 func addressOf(voters []config.Voter, node int32) string {
-	for _, v := range voters {
-		if v.ID == node {
-			return v.Address
-		}
-	}
-	return ""
+	return coll.FindOrZero(voters, func(v config.Voter) bool { return v.ID == node }).Address
 }
 
 func nodeIDs(voters []config.Voter) (ids []int32) {
-	for _, v := range voters {
-		ids = append(ids, v.ID)
-	}
+	ids = coll.Map(voters, func(v config.Voter) int32 { return v.ID })
 	slices.Sort(ids)
 	return ids
 }

@@ -11,6 +11,7 @@ import (
 
 	"millrace/broker/feature/mirror/source"
 	"millrace/broker/meta"
+	"millrace/net/coll"
 )
 
 // checkWriters notes the recent writes to a source that cannot be made read-only. It goes by what the leaders have seen, so a command
@@ -114,10 +115,7 @@ func addWriters(writers map[string]map[int64]bool, topic string, producers []kms
 		if x.CurrentTxnStartOffset < 0 && x.LastTimestamp < latest-recentWriteMs || len(writers[topic]) == maxInspected {
 			continue
 		}
-		if writers[topic] == nil {
-			writers[topic] = map[int64]bool{}
-		}
-		writers[topic][x.ProducerID] = true
+		coll.Inner(writers, topic)[x.ProducerID] = true
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"millrace/broker/meta"
+	"millrace/net/coll"
 	"millrace/net/wait"
 	"millrace/replication"
 )
@@ -92,10 +93,7 @@ func (r *Runner[T]) Advance(image *meta.Image) {
 	r.update(image, func(id meta.ID) { changed[id] = true })
 	for id := range changed {
 		now := r.openReplicas(id)
-		remains := make(map[*replication.Partition]bool, len(now))
-		for _, p := range now {
-			remains[p] = true
-		}
+		remains := coll.Set(now)
 		for _, p := range r.known[id] {
 			if !remains[p] {
 				r.tasks.Stop(r.remove(p))

@@ -10,6 +10,7 @@ import (
 	"millrace/broker/base/config"
 	"millrace/broker/base/metrics/status"
 	"millrace/broker/meta"
+	"millrace/net/coll"
 	"millrace/replication"
 	"millrace/replication/election"
 	"millrace/replication/isr"
@@ -98,10 +99,7 @@ func (t *Topic) noteRemoval(r *localReplica) {
 	if r.loadState() != opening {
 		return
 	}
-	if t.abandoned == nil {
-		t.abandoned = map[int32]*segment.Dir{}
-	}
-	t.abandoned[r.index] = r.location.dir
+	coll.MakeIfNil(&t.abandoned)[r.index] = r.location.dir
 }
 
 // replicaState is the state of a localReplica. The package comment lists the transitions.

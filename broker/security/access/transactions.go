@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
+	"millrace/net/coll"
 )
 
 // InitProducerID needs Write on the transactional ID. Without one, it needs Write on any topic (KIP-679) or
@@ -31,7 +32,7 @@ var AddPartitionsToTxn = rule(func(c caller, req *kmsg.AddPartitionsToTxnRequest
 		return refuseIf(c.need(clusterAction, cluster), setCode)
 	}
 	refusal := c.need(write, transaction(req.TransactionalID))
-	errs := convert(req.Topics, func(t kmsg.AddPartitionsToTxnRequestTopic) *kerr.Error {
+	errs := coll.Map(req.Topics, func(t kmsg.AddPartitionsToTxnRequestTopic) *kerr.Error {
 		switch {
 		case refusal != nil:
 			return refusal

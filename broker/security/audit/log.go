@@ -10,6 +10,7 @@ import (
 
 	"millrace/broker/base/config"
 	"millrace/broker/base/extension"
+	"millrace/net/coll"
 	"millrace/net/fair"
 	"millrace/net/server"
 	"millrace/net/wait"
@@ -73,11 +74,7 @@ func (l *Log) Close(ctx context.Context) {
 	}
 	defer l.cancel()
 	close(l.closing)
-	done := make(chan struct{})
-	go func() {
-		l.writer.Wait()
-		close(done)
-	}()
+	done := wait.Go(l.writer.Wait)
 	if wait.Receive(ctx.Done(), done) {
 		return
 	}
@@ -146,10 +143,7 @@ func (l *Log) Admit(ctx context.Context, u fair.User, requestBytes int) (done fu
 	return func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.running[u] -= expected
-		if l.running[u] == 0 {
-			delete(l.running, u)
-		}
+		coll.AddCount(l.running, u, -expected)
 		l.released.Signal()
 	}, true
 }

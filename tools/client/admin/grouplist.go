@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/base/naming"
+	"millrace/net/coll"
 	"millrace/tools/client/display"
 )
 
@@ -41,11 +42,8 @@ func ListGroups(ctx context.Context, client *kgo.Client) ([]ListedGroup, error) 
 }
 
 // GroupNames returns the names of groups.
-func GroupNames(rows []ListedGroup) (names []string) {
-	for _, g := range rows {
-		names = append(names, g.Name)
-	}
-	return names
+func GroupNames(rows []ListedGroup) []string {
+	return coll.Map(rows, func(g ListedGroup) string { return g.Name })
 }
 
 // AddDetails completes rows. A group that cannot be read does not affect the others.

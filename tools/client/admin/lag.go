@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/base/extension/counts"
+	"millrace/net/coll"
 	"millrace/tools/client/display"
 )
 
@@ -83,10 +84,7 @@ func (g *Group) addPosition(topic string, partition int32, p position, err error
 	if err != nil || p.offset < 0 {
 		return
 	}
-	if g.positions[topic] == nil {
-		g.positions[topic] = map[int32]position{}
-	}
-	g.positions[topic][partition] = p
+	coll.Inner(g.positions, topic)[partition] = p
 	g.subscribed.Add(topic, partition)
 }
 
@@ -175,8 +173,7 @@ func (g *Group) listPartitions() {
 				return !t.has(p) && !positioned
 			})
 		}
-		slices.Sort(partitions)
-		for _, partition := range slices.Compact(partitions) {
+		for _, partition := range coll.SortUnique(partitions) {
 			p := g.partition(topic, partition)
 			for _, m := range g.Members {
 				if m.Assigned.Lookup(topic, partition) {

@@ -9,6 +9,7 @@ import (
 
 	"millrace/broker/base/config"
 	"millrace/broker/feature/queue/selector"
+	"millrace/net/coll"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/queues"
 	"millrace/tools/client/records"
@@ -82,11 +83,8 @@ func (p *planner) planTopic(name string, wanted topic) {
 	}
 }
 
-func assignments(values map[string]string) (all []string) {
-	for _, key := range sorted(values) {
-		all = append(all, key+"="+values[key])
-	}
-	return all
+func assignments(values map[string]string) []string {
+	return coll.Map(sorted(values), func(key string) string { return key + "=" + values[key] })
 }
 
 func (p *planner) planNewTopic(name string, wanted topic, when phase) {

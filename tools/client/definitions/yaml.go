@@ -18,6 +18,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"millrace/broker/base/config"
+	"millrace/net/coll"
 	"millrace/net/textfile"
 )
 
@@ -271,8 +272,6 @@ func (m mapping) addAny(key string, value *yaml.Node) {
 
 func listNode(texts []string) *yaml.Node {
 	n := &yaml.Node{Kind: yaml.SequenceNode, Style: yaml.FlowStyle}
-	for _, text := range texts {
-		n.Content = append(n.Content, textNode(text))
-	}
+	n.Content = coll.Map(texts, textNode)
 	return n
 }

@@ -17,6 +17,7 @@ import (
 	"millrace/broker/base/config"
 	"millrace/broker/base/metrics/condition"
 	"millrace/broker/cluster/controller/balance"
+	"millrace/net/coll"
 	"millrace/tools/client/admin"
 )
 
@@ -154,10 +155,7 @@ func (o *observation) dropViewPartitions(ctx context.Context, broker kmsg.Reques
 	for _, b := range o.brokers {
 		dirs = append(dirs, b.dirs...)
 	}
-	topics := map[string]bool{}
-	for _, t := range o.metadata.Topics {
-		topics[*t.Topic] = true
-	}
+	topics := coll.SetBy(o.metadata.Topics, func(t kmsg.MetadataResponseTopic) string { return *t.Topic })
 	views := Views(ctx, broker, topics, dirs)
 	for i, t := range o.metadata.Topics {
 		if views[*t.Topic] {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/net/coll"
 	"millrace/tools/client/display"
 )
 
@@ -71,9 +72,6 @@ func (h *Report) spreadOfPreferredLeaders(m *kmsg.MetadataResponse) int {
 			}
 		}
 	}
-	var counts []int
-	for _, b := range h.Brokers {
-		counts = append(counts, preferred[b.ID])
-	}
+	counts := coll.Map(h.Brokers, func(b Broker) int { return preferred[b.ID] })
 	return slices.Max(counts) - slices.Min(counts)
 }

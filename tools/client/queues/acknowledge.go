@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/base/extension/sessionless"
+	"millrace/net/wait"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/records"
 )
@@ -124,22 +125,18 @@ func (v ack) sendOnce(ctx context.Context, client *kgo.Client, topic *records.To
 		}
 	}
 	var mu sync.Mutex
-	var sending sync.WaitGroup
-	for to, receipts := range requests {
-		sending.Go(func() {
-			sent := time.Now()
-			resp, err := exchange(ctx, client, to.leader, v.request(topic, receipts))
-			mu.Lock()
-			defer mu.Unlock()
-			for _, r := range receipts {
-				results[r] = Outcome{Err: err}
-				if err == nil {
-					results[r] = v.outcome(resp.(*kmsg.ShareAcknowledgeResponse), r, sent)
-				}
+	wait.ParallelByKey(requests, func(to destination, receipts []receipt) {
+		sent := time.Now()
+		resp, err := exchange(ctx, client, to.leader, v.request(topic, receipts))
+		mu.Lock()
+		defer mu.Unlock()
+		for _, r := range receipts {
+			results[r] = Outcome{Err: err}
+			if err == nil {
+				results[r] = v.outcome(resp.(*kmsg.ShareAcknowledgeResponse), r, sent)
 			}
-		})
-	}
-	sending.Wait()
+		}
+	})
 }
 
 // request returns the request for sorted receipts that have the same token.

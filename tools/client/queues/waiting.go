@@ -14,6 +14,7 @@ import (
 
 	"millrace/broker/base/extension"
 	"millrace/broker/feature/queue/waiting"
+	"millrace/net/coll"
 	"millrace/tools/client/content"
 	"millrace/tools/client/display"
 	"millrace/tools/client/records"
@@ -82,9 +83,7 @@ func ListWaiting(ctx context.Context, client *kgo.Client, q WaitingQuery) (Waiti
 			break
 		}
 		r := &kgo.Record{Topic: q.Topic, Partition: m.Partition, Offset: m.Offset, Timestamp: time.UnixMilli(m.DueMs), Key: m.Key, Value: m.Value}
-		for _, h := range m.Headers {
-			r.Headers = append(r.Headers, kgo.RecordHeader(h))
-		}
+		r.Headers = coll.Map(m.Headers, func(h waiting.Header) kgo.RecordHeader { return kgo.RecordHeader(h) })
 		e := Excerpt{Record: r, ValueBytes: m.ValueBytes, Truncated: len(m.Key) < m.KeyBytes || len(m.Value) < m.ValueBytes}
 		page.Messages = append(page.Messages, Waiting{e, m.Cron})
 	}

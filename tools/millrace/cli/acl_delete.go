@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/net/coll"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 )
@@ -53,10 +54,7 @@ func (s *session) findACLs(flags *aclFlags, args []string) (acls []admin.ACL, er
 	if err != nil {
 		return nil, err
 	}
-	existing := map[admin.Resource]bool{}
-	for _, a := range acls {
-		existing[a.Resource] = true
-	}
+	existing := coll.SetBy(acls, func(a admin.ACL) admin.Resource { return a.Resource })
 	sameResource := func(ofACL, named admin.Resource) bool {
 		literal := admin.Resource{Type: named.Type, Pattern: kmsg.ACLResourcePatternTypeLiteral, Name: named.Name + "*"}
 		if named.Pattern == kmsg.ACLResourcePatternTypePrefixed && existing[literal] {

@@ -12,6 +12,7 @@ import (
 
 	"millrace/broker/base/naming"
 	"millrace/broker/cluster/controller/balance"
+	"millrace/net/coll"
 	"millrace/tools/client/placement"
 )
 
@@ -243,10 +244,7 @@ func namedIDs(noun string, ids []int32) string {
 }
 
 func among(offline []placement.Offline) placement.Selection {
-	ids := map[balance.PartitionID]bool{}
-	for _, o := range offline {
-		ids[o.ID()] = true
-	}
+	ids := coll.SetBy(offline, placement.Offline.ID)
 	return func(q *balance.Partition) bool { return ids[q.PartitionID] }
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"millrace/net/coll"
 	"millrace/tools/client/health"
 	"millrace/tools/client/placement"
 )
@@ -40,10 +41,7 @@ func (s *session) printMoves(moves []placement.Move) {
 		return
 	}
 	for t, m := range tableOf(s, moves, "TOPIC", "PARTITION", "SIZE", "TO-COPY", "FROM", "TO", "LOG-DIRS") {
-		var dirs []string
-		for _, d := range m.Dirs {
-			dirs = append(dirs, fmt.Sprintf("%d:%s->%s", d.Broker, d.From, d.To))
-		}
+		dirs := coll.Map(m.Dirs, func(d placement.DirMove) string { return fmt.Sprintf("%d:%s->%s", d.Broker, d.From, d.To) })
 		t.row(m.Topic, m.Partition, m.Bytes, m.Remaining, m.From, m.To, strings.Join(dirs, ","))
 	}
 }

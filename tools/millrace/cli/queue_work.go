@@ -122,13 +122,11 @@ func (w *queueWorker) run(s *session, args []string) error {
 	platform.PreventSuspension(suspensions)
 	defer signal.Stop(suspensions)
 
-	finished := make(chan struct{})
-	go func() {
-		defer close(finished)
+	finished := wait.Go(func() {
 		var running sync.WaitGroup
 		w.takeJobs(queues.NewWatcher(waiting), &running)
 		running.Wait()
-	}()
+	})
 	w.explainSignals(suspensions, finished)
 	err = w.awaitOutput(w.report)
 	switch cause := context.Cause(w.taking); {

@@ -26,11 +26,7 @@ func (w *queueWorker) notef(format string, args ...any) {
 // signal it abandons a write that is blocked.
 func (w *queueWorker) awaitOutput(write func() error) error {
 	var err error
-	written := make(chan struct{})
-	go func() {
-		defer close(written)
-		err = write()
-	}()
+	written := wait.Go(func() { err = write() })
 	select {
 	case <-written:
 	case <-w.signalled:

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"millrace/net/coll"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 	"millrace/tools/client/records"
@@ -43,9 +44,7 @@ func (s *session) unansweringBrokers(err error, partitions kadm.TopicsSet) (ids 
 	if !ok || !records.IsTemporary(err) {
 		return nil
 	}
-	for _, shard := range shards.Errs {
-		ids = append(ids, shard.Broker.NodeID)
-	}
+	ids = coll.Map(shards.Errs, func(shard kadm.ShardError) int32 { return shard.Broker.NodeID })
 	if slices.Contains(ids, -1) { // franz-go leaves out the ID of a broker that the metadata does not list
 		s, cancel := s.briefly()
 		defer cancel()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"millrace/net/coll"
 	"millrace/segment/batch"
 	"millrace/tools/client/display"
 )
@@ -114,12 +115,7 @@ func (c *comparison) compare(at batch.Batch, copies []replicaBatch) {
 	var right replicaBatch
 	most := 0
 	for _, x := range copies {
-		n := 0
-		for _, y := range copies {
-			if c.same(x.batch, y.batch) {
-				n++
-			}
-		}
+		n := coll.Count(copies, func(y replicaBatch) bool { return c.same(x.batch, y.batch) })
 		if n > most {
 			right, most = x, n
 		}

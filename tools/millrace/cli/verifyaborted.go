@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/net/coll"
 	"millrace/segment/batch"
 )
 
@@ -30,9 +31,7 @@ func (c *abortCheck) beginResponse(listed []kmsg.FetchResponseTopicPartitionAbor
 		return cmp.Compare(a.FirstOffset, b.FirstOffset)
 	})
 	c.listed, c.aborting = listed, map[int64]bool{}
-	if c.open == nil {
-		c.open = map[int64]checkedTxn{}
-	}
+	coll.MakeIfNil(&c.open)
 }
 
 // add follows a consumer through the next batch of the response.

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"millrace/net/coll"
 	"millrace/tools/web/pool"
 )
 
@@ -26,9 +27,7 @@ func (t *throttles) note(r *request, throttle time.Duration) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.until == nil {
-		t.until = map[string]time.Time{}
-	}
+	coll.MakeIfNil(&t.until)
 	now := time.Now()
 	maps.DeleteFunc(t.until, func(_ string, until time.Time) bool { return until.Before(now) })
 	t.until[pool.CallerOf(r.ctx).Principal.Name] = now.Add(throttle)

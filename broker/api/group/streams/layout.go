@@ -5,9 +5,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/net/coll"
 )
 
 // Layout is a topology applied to the topics that exist: the number of tasks of each subtopology and the partition
@@ -94,8 +95,7 @@ func (l *Layout) missingSourceTopics() []string {
 			}
 		}
 	}
-	slices.Sort(missing)
-	return slices.Compact(missing)
+	return coll.SortUnique(missing)
 }
 
 // sizeRepartitionTopics returns the partition counts of the repartition topics. A topic without a fixed count gets as
@@ -223,10 +223,7 @@ func creatable(info kmsg.TopicInfo) kmsg.CreateTopicsRequestTopic {
 // summarize lists the first few topics, because a status is repeated in every heartbeat response.
 func summarize(topics []string) string {
 	const shown = 3
-	if len(topics) <= shown {
-		return strings.Join(topics, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(topics[:shown], ", "), len(topics)-shown)
+	return coll.JoinFirst(topics, ", ", shown)
 }
 
 // CheckOwned returns an error, worded for the client, if a member reports a task that the application does not have.

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"container/heap"
 	"slices"
+
+	"millrace/net/coll"
 )
 
 // AssignorName is the name of the only assignor.
@@ -51,11 +53,7 @@ func (l *Layout) listTasks() (all, stateful []Task) {
 		}
 	}
 	slices.SortFunc(all, func(a, b Task) int { return cmp.Or(cmp.Compare(a.Partition, b.Partition), compareTasks(a, b)) })
-	for _, t := range all {
-		if len(l.Topology.byID[t.Subtopology].StateChangelogTopics) > 0 {
-			stateful = append(stateful, t)
-		}
-	}
+	stateful = coll.Filter(all, func(t Task) bool { return len(l.Topology.byID[t.Subtopology].StateChangelogTopics) > 0 })
 	return all, stateful
 }
 

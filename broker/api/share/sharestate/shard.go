@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/api/coordinator"
+	"millrace/net/coll"
 	"millrace/net/fair"
 )
 
@@ -134,11 +135,8 @@ func (sh *shard) append(records []coordinator.Record, done func(*kerr.Error)) {
 	sh.countWritten(recordBytes(records))
 }
 
-func recordBytes(records []coordinator.Record) (n int64) {
-	for _, r := range records {
-		n += int64(len(r.Key) + len(r.Value))
-	}
-	return n
+func recordBytes(records []coordinator.Record) int64 {
+	return coll.Sum(records, func(r coordinator.Record) int64 { return int64(len(r.Key) + len(r.Value)) })
 }
 
 // removeDeletedTopics deletes the state of the partitions that no longer exist. If a tombstone is lost, the next pruning

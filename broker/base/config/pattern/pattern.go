@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"millrace/net/coll"
 )
 
 // The limits of a pattern.
@@ -103,10 +105,7 @@ func wideRanges(text string) (n int) {
 
 // instructions returns an upper bound of the size of re's program, or any number above MaxInstructions.
 func instructions(re *syntax.Regexp) int {
-	n := 0
-	for _, sub := range re.Sub {
-		n += instructions(sub)
-	}
+	n := coll.Sum(re.Sub, instructions)
 	switch re.Op {
 	case syntax.OpLiteral:
 		n = len(re.Rune)

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"millrace/net/coll"
 )
 
 // Severity says what a condition means for clients. The values are sent to other nodes, so they must not change.
@@ -177,10 +179,7 @@ const LongWait = 5 * time.Second
 
 // Err returns an error with one line for each message, or nil if the list is empty.
 func (l List) Err() error {
-	var messages []string
-	for _, c := range l {
-		messages = append(messages, c.Message)
-	}
+	messages := coll.Map(l, func(c Condition) string { return c.Message })
 	if len(messages) == 0 {
 		return nil
 	}

@@ -12,6 +12,7 @@ import (
 	"millrace/broker/feature/mirror/link"
 	"millrace/broker/feature/mirror/source"
 	"millrace/broker/meta"
+	"millrace/net/coll"
 	"millrace/net/wait"
 	"millrace/segment"
 	"millrace/segment/batch"
@@ -128,10 +129,7 @@ func (l *lane) adopt() {
 	if assigned == l.adopted {
 		return
 	}
-	old := make(map[assignment]*entry, len(l.entries))
-	for _, e := range l.entries {
-		old[e.assignment] = e
-	}
+	old := coll.IndexBy(l.entries, func(e *entry) assignment { return e.assignment })
 	l.adopted, l.entries = assigned, make([]*entry, len(*assigned))
 	for i, a := range *assigned {
 		l.entries[i] = old[a]

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/feature/mirror/source"
+	"millrace/net/coll"
 	"millrace/net/wait"
 )
 
@@ -78,10 +79,7 @@ func (r *router) place(terms []*term) (complete bool) {
 		r.setLanes(nil)
 		r.source = current
 	}
-	names := map[string]bool{}
-	for _, t := range terms {
-		names[t.replica.Topic] = true
-	}
+	names := coll.SetBy(terms, func(t *term) string { return t.replica.Topic })
 	metadata, err := r.source.Metadata(r.ctx, slices.Collect(maps.Keys(names)))
 	if err != nil {
 		r.failUnplaced(terms, err)

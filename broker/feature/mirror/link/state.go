@@ -9,6 +9,7 @@ import (
 
 	"millrace/broker/feature/mirror/mirrors"
 	"millrace/broker/meta"
+	"millrace/net/coll"
 )
 
 // Link is one mirror.
@@ -146,12 +147,9 @@ func Get(im *meta.Image, name string) (Link, bool) {
 }
 
 // All returns the links, sorted by name.
-func All(im *meta.Image) (all []Link) {
+func All(im *meta.Image) []Link {
 	stored := im.Overrides(links)
-	for _, name := range slices.Sorted(maps.Keys(stored)) {
-		all = append(all, decode[Link](stored[name]))
-	}
-	return all
+	return coll.Map(slices.Sorted(maps.Keys(stored)), func(name string) Link { return decode[Link](stored[name]) })
 }
 
 // Changed reports whether All differs between two images. prev may be nil.

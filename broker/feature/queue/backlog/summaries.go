@@ -5,6 +5,7 @@ import (
 	"weak"
 
 	"millrace/broker/feature/queue/visible"
+	"millrace/net/coll"
 	"millrace/replication"
 	"millrace/segment"
 )
@@ -68,9 +69,7 @@ func (s *summaries) get(k summaryKey, nowMs int64) []*chunk {
 
 func (s *summaries) put(k summaryKey, chunks []*chunk) {
 	bytes := summaryBytes + int64(len(k.filter))
-	for _, c := range chunks {
-		bytes += c.memoryBytes()
-	}
+	bytes += coll.Sum(chunks, (*chunk).memoryBytes)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.recent == nil || s.recentBytes >= s.generationBytes {

@@ -10,6 +10,7 @@ import (
 
 	"millrace/broker/base/rawjson"
 	"millrace/broker/feature/schema"
+	"millrace/net/coll"
 )
 
 // Encode reads the forms that the package comment describes.
@@ -116,10 +117,7 @@ func (e *encoder) value(n *node, v *value, depth int) bool {
 // list describes the first few items in a message.
 func list[T any](items []T, describe func(T) string) string {
 	const limit = 8
-	var texts []string
-	for _, item := range items[:min(len(items), limit)] {
-		texts = append(texts, clip(describe(item)))
-	}
+	texts := coll.Map(items[:min(len(items), limit)], func(item T) string { return clip(describe(item)) })
 	if len(items) > limit {
 		texts = append(texts, "...")
 	}

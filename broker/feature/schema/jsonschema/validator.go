@@ -9,6 +9,7 @@ import (
 
 	"millrace/broker/base/config/pattern"
 	"millrace/broker/feature/schema"
+	"millrace/net/coll"
 )
 
 const (
@@ -80,10 +81,7 @@ func describe(x value) string {
 
 func describeFirst(values []value) string {
 	const shown = 5
-	var texts []string
-	for _, x := range values[:min(len(values), shown)] {
-		texts = append(texts, describe(x))
-	}
+	texts := coll.Map(values[:min(len(values), shown)], describe)
 	if len(values) > shown {
 		texts = append(texts, fmt.Sprintf("and %d more", len(values)-shown))
 	}

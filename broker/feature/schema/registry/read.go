@@ -12,6 +12,7 @@ import (
 	"millrace/broker/feature/schema/protobuf"
 	"millrace/broker/feature/schema/registry/catalog"
 	"millrace/broker/feature/schema/schemas"
+	"millrace/net/coll"
 )
 
 // latest is the number that stands for the highest version of a subject.
@@ -156,10 +157,7 @@ func (r *request) getSubjectsOfSchema() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var names []string
-	for _, u := range uses {
-		names = append(names, u.Subject)
-	}
+	names := coll.Map(uses, func(u subjectVersion) string { return u.Subject })
 	return page(r, slices.Compact(names))
 }
 
@@ -239,11 +237,8 @@ func (r *request) listedVersions() ([]*catalog.Version, error) {
 	})
 }
 
-func numbersOf(versions []*catalog.Version) (numbers []int32) {
-	for _, v := range versions {
-		numbers = append(numbers, v.Number)
-	}
-	return numbers
+func numbersOf(versions []*catalog.Version) []int32 {
+	return coll.Map(versions, func(v *catalog.Version) int32 { return v.Number })
 }
 
 func (r *request) listVersions() (any, error) {
@@ -341,8 +336,7 @@ func (r *request) listReferrers() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	slices.Sort(ids)
-	return page(r, slices.Compact(ids))
+	return page(r, coll.SortUnique(ids))
 }
 
 // getByMetadata returns the latest version whose metadata has the properties in the parameters key and value.

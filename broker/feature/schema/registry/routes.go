@@ -20,6 +20,7 @@ import (
 	"millrace/broker/feature/schema/registry/catalog"
 	"millrace/broker/feature/schema/schemas"
 	"millrace/broker/security/audit"
+	"millrace/net/coll"
 )
 
 // request is one request in progress.
@@ -113,11 +114,8 @@ var routes = []route{
 }
 
 // Routes returns the method and the path of each operation, for tests that must cover all of them.
-func Routes() (patterns []string) {
-	for _, x := range routes {
-		patterns = append(patterns, x.method+" /"+strings.Join(x.path, "/"))
-	}
-	return patterns
+func Routes() []string {
+	return coll.Map(routes, func(x route) string { return x.method + " /" + strings.Join(x.path, "/") })
 }
 
 func (x *route) matches(path []string) bool {

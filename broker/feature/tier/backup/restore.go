@@ -20,6 +20,7 @@ import (
 	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/feature/tier/tiers"
 	"millrace/broker/meta"
+	"millrace/net/coll"
 	"millrace/net/wire"
 )
 
@@ -185,11 +186,8 @@ func (s *Service) choose(ctx context.Context, c tiers.Command) (chosen string, _
 	return s.choose(ctx, c)
 }
 
-func offsetsOf(t state.SavedTopic) (n int64) {
-	for _, p := range t.Partitions {
-		n += max(p.End, p.TailEnd) - p.Start
-	}
-	return n
+func offsetsOf(t state.SavedTopic) int64 {
+	return coll.Sum(t.Partitions, func(p state.Pointer) int64 { return max(p.End, p.TailEnd) - p.Start })
 }
 
 // readChosen is read with errors for an operator.

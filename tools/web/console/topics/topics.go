@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"millrace/broker/meta"
+	"millrace/net/coll"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/queues"
 	"millrace/tools/client/registry"
@@ -83,10 +84,7 @@ func isOutdated(r *ui.Request) bool { return len(r.Caller().Unready()) > 0 }
 
 // addSettings ignores errors, because a page is useful without its badges.
 func addSettings(r *ui.Request, topics ...*topic) {
-	var names []string
-	for _, t := range topics {
-		names = append(names, t.Name)
-	}
+	names := coll.Map(topics, func(t *topic) string { return t.Name })
 	all, _ := queues.DescribeTopics(r.Context(), r.Client(), names...)
 	for _, t := range topics {
 		t.TopicSettings = all[t.Name]

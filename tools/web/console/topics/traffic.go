@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"millrace/broker/base/metrics/status"
+	"millrace/net/coll"
 	"millrace/tools/client/admin"
 	clusterhealth "millrace/tools/client/health"
 	"millrace/tools/web/console/ui"
@@ -32,11 +33,7 @@ func readTraffic(r *ui.Request, t topic, q status.TopicQuery) (points []status.T
 			}
 		}
 	}
-	slices.Sort(traffic.Missing)
-	var names []string
-	for _, id := range slices.Compact(traffic.Missing) {
-		names = append(names, fmt.Sprint("broker ", id))
-	}
+	names := coll.Map(coll.SortUnique(traffic.Missing), func(id int32) string { return fmt.Sprint("broker ", id) })
 	return traffic.Points, strings.Join(names, ", "), err
 }
 
@@ -46,11 +43,7 @@ func readBusiest(r *ui.Request) map[string]status.Topic {
 	if err != nil {
 		return nil
 	}
-	busiest := map[string]status.Topic{}
-	for _, t := range nodes.Topics() {
-		busiest[t.Name] = t
-	}
-	return busiest
+	return coll.IndexBy(nodes.Topics(), func(t status.Topic) string { return t.Name })
 }
 
 func showTraffic(r *ui.Request, t topic) (ui.Response, error) {

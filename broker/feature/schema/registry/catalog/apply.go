@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"millrace/broker/feature/schema"
+	"millrace/net/coll"
 	"millrace/net/fair"
 )
 
@@ -84,18 +85,11 @@ func (c *Catalog) Apply(r Record) error {
 	if err := json.Unmarshal(r.Key, &k); err != nil {
 		return fmt.Errorf("decode the key: %w", err)
 	}
-	name := Global
-	if k.Subject != nil {
-		name = *k.Subject
-	}
+	name := coll.Deref(k.Subject, Global)
 	if InOtherContext(name) {
 		return ErrOtherContext
 	}
-	s := c.subjects[name]
-	if s == nil {
-		s = &subject{}
-		c.subjects[name] = s
-	}
+	s := coll.Entry(c.subjects, name)
 	c.revision++
 	s.revision = c.revision
 	err := c.applyTo(s, k, name, r)
@@ -172,10 +166,7 @@ func (c *Catalog) applySchema(s *subject, n Name, r Record) error {
 	c.ledger.Set(&v.stored.holding, fair.Holding{User: r.Owner, Amount: v.Bytes(n.Subject)})
 	for _, ref := range v.References {
 		target := Name{ref.Subject, ref.Version}
-		if c.referrers[target] == nil {
-			c.referrers[target] = map[Name]struct{}{}
-		}
-		c.referrers[target][n] = struct{}{}
+		coll.Inner(c.referrers, target)[n] = struct{}{}
 	}
 	i, _ := search(s.versions, n.Number)
 	s.versions = slices.Insert(s.versions, i, v)
@@ -294,9 +285,7 @@ func (c *Catalog) applySettings(s *subject, kind Kind, r Record) error {
 	maps.DeleteFunc(values, func(name string, value json.RawMessage) bool {
 		return name == "subject" || name == "offset" || name == "ts" || string(value) == "null"
 	})
-	if s.settings == nil {
-		s.settings = map[Kind]*setting{}
-	}
+	coll.MakeIfNil(&s.settings)
 	if x == nil {
 		x = &setting{}
 		s.settings[kind] = x
