@@ -65,3 +65,12 @@ func AddCount[K comparable, N integer](counts map[K]N, key K, n N) {
 		delete(counts, key)
 	}
 }
+
+// CountBy returns how often each key occurs among the items.
+func CountBy[T any, K comparable](items []T, key func(T) K) map[K]int {
+	counts := map[K]int{}
+	for _, item := range items {
+		counts[key(item)]++
+	}
+	return counts
+}

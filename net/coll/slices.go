@@ -77,3 +77,20 @@ func SortUnique[S ~[]T, T cmp.Ordered](s S) S {
 	slices.Sort(s)
 	return slices.Compact(s)
 }
+
+// LastOfEach returns the last item with each key, in the order in which the keys first occur.
+func LastOfEach[T any, K comparable](items []T, key func(T) K) []T {
+	if len(items) < 2 {
+		return items
+	}
+	var kept []T
+	positions := map[K]int{}
+	for _, item := range items {
+		if i, repeated := positions[key(item)]; repeated {
+			kept[i] = item
+		} else {
+			positions[key(item)], kept = len(kept), append(kept, item)
+		}
+	}
+	return kept
+}

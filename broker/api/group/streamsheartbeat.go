@@ -11,7 +11,6 @@ import (
 	"millrace/broker/meta"
 	"millrace/net/coll"
 	"millrace/net/server"
-	"millrace/net/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -101,7 +100,7 @@ func (h *streamsHeartbeat) validateStreams() *refusal {
 
 func repeatsTask(offsets []kmsg.TaskOffset) bool {
 	task := func(o kmsg.TaskOffset) topicPartition { return topicPartition{o.SubtopologyID, o.Partition} }
-	return len(wire.LastOfEach(offsets, task)) < len(offsets)
+	return len(coll.LastOfEach(offsets, task)) < len(offsets)
 }
 
 func instanceBytes(req *kmsg.StreamsGroupHeartbeatRequest) (n int) {

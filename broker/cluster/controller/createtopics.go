@@ -128,7 +128,7 @@ func (t *newTopic) change(im *meta.Image) *ConfigChange {
 
 // newTopics reads the topics of a request. A name that occurs more than once gets a single entry, with an error.
 func newTopics(topics []kmsg.CreateTopicsRequestTopic) []*newTopic {
-	seen := countBy(topics, func(t kmsg.CreateTopicsRequestTopic) string { return t.Topic })
+	seen := coll.CountBy(topics, func(t kmsg.CreateTopicsRequestTopic) string { return t.Topic })
 	var out []*newTopic
 	for i := range topics {
 		t := &topics[i]
