@@ -16,6 +16,7 @@ import (
 	"millrace/broker"
 	"millrace/broker/base/config"
 	"millrace/broker/base/memory"
+	"millrace/broker/feature/tier/tierconfig"
 	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/service"
 	"millrace/tools/release"
@@ -59,11 +60,16 @@ func serveCommand() *cobra.Command {
 				}
 				return s.check(cmd.Context(), os.Environ(), cmd.OutOrStdout())
 			}
+			sandbox := service.ReadSandbox()
 			cfg, warnings, err := s.load(os.Environ())
 			if err != nil {
+				return sandbox.Explain(err)
+			}
+			store := strings.TrimPrefix(tierconfig.StoreOf(cfg).URL, "file://")
+			if err := sandbox.CheckPaths(append([]string{store, cfg.Audit.File}, cfg.LogDirs...)...); err != nil {
 				return err
 			}
-			log, flush, err := newLogger(logLevel, cfg.LogsJSON())
+			log, flush, err := newLogger(logLevel, cfg.LogsJSON(), sandbox.Explain)
 			if err != nil {
 				return err
 			}
@@ -74,7 +80,7 @@ func serveCommand() *cobra.Command {
 			for _, w := range warnings {
 				log.Warn(w.Message, w.Attrs...)
 			}
-			return serve(cmd.Context(), cfg, &file, log, flush, drain, readyLine)
+			return sandbox.Explain(serve(cmd.Context(), cfg, &file, log, flush, drain, readyLine))
 		},
 	}
 	s.register(cmd.Flags())

@@ -13,7 +13,8 @@ import (
 // because its partitions have moved to other nodes and the rest are served.
 func (s *Dirs) CheckDirs(l *condition.List) {
 	offline := func(path string, err error) {
-		l.Add(condition.New(condition.Problem, condition.DirOffline, "log dir %s is offline (%v); repair or replace its disk, and restart the node", path, err).About(path))
+		l.Add(condition.New(condition.Problem, condition.DirOffline, "log dir %s is offline (%v); "+
+			"check its mount, its owner, the unit's ReadWritePaths= and the disk, and restart the node", path, err).About(path))
 	}
 	for _, d := range s.Opened {
 		left, hasSpace := d.HasSpaceAgain()

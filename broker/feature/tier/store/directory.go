@@ -51,6 +51,9 @@ func call[T any](ctx context.Context, d *directory, name string, f func(root *os
 	}()
 	select {
 	case err := <-done:
+		if errors.Is(err, syscall.EROFS) { // this text reaches the cluster's status
+			err = fmt.Errorf("%w; under systemd, add the directory to the unit's ReadWritePaths=", err)
+		}
 		if err != nil {
 			err = fmt.Errorf("%s: %w", d.root, err)
 		}
