@@ -62,6 +62,7 @@ type Options struct {
 // Broker is a running Millrace node. Depending on process.roles it is a broker, a controller or both.
 type Broker struct {
 	config        *config.Broker
+	version       string
 	clusterID     string
 	log           *slog.Logger
 	recentLog     status.RecentLog // has the lines of log from level info on
@@ -158,7 +159,7 @@ func newBroker(o *Options) *Broker {
 	*o = o.withDefaults()
 	budget := memory.NewBudget(o.Config, o.Memory)
 	o.Config = o.Config.WithCeilings(budget.Ceilings(o.Config, clientConnections()))
-	b := &Broker{config: o.Config, memory: budget, startup: status.NewStartup(), failed: make(chan error, 1)}
+	b := &Broker{config: o.Config, version: o.Version, memory: budget, startup: status.NewStartup(), failed: make(chan error, 1)}
 	o.Logger = slog.New(slog.NewMultiHandler(o.Logger.Handler(), slog.NewTextHandler(&b.recentLog, nil), b.startup))
 	o.Logger = segment.LimitDiskFaults(o.Logger)
 	b.log, b.pending = o.Logger, o.Pending
@@ -252,7 +253,7 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	b.member.SettleVoters(b.running, b.audit.Answered)
 	b.started.Store(true)
 	b.memoryWatch.WatchServer(b.server)
-	return b.serveHTTP(o.Version, o.Web, secureHTTP)
+	return b.serveHTTP(o.Web, secureHTTP)
 }
 
 // resolveMembership gives the node its ID and its cluster's, if it joins a cluster now or has joined one before.

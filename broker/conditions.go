@@ -83,7 +83,7 @@ func (b *Broker) checkInSync() error {
 func (b *Broker) conditionReport(scope condition.Scope) condition.Report {
 	r := condition.Report{Node: b.config.NodeID}
 	if scope == condition.Node {
-		r.Conditions = b.conditions()
+		r.Conditions, r.Version = b.conditions(), b.version
 	} else if scope != condition.Controllers {
 		r.Conditions = b.unready()
 	}

@@ -61,7 +61,7 @@ func (b *Broker) openHTTP() (secure *tls.Config, err error) {
 }
 
 // serveHTTP serves all paths of the HTTP port and starts the features' ports, if their addresses are configured.
-func (b *Broker) serveHTTP(version string, web Web, secure *tls.Config) error {
+func (b *Broker) serveHTTP(web Web, secure *tls.Config) error {
 	if !b.servesHTTP() {
 		return nil
 	}
@@ -81,9 +81,9 @@ func (b *Broker) serveHTTP(version string, web Web, secure *tls.Config) error {
 		return err
 	}
 	o.Addr, o.Remote = b.config.HTTPAddr, !b.config.HTTPLoopback() // package config has already warned about a remote address
-	o.Metrics, o.Partitions = append(b.metrics(version), b.gatewayMetrics()...), b.partitionMetrics()
+	o.Metrics, o.Partitions = append(b.metrics(b.version), b.gatewayMetrics()...), b.partitionMetrics()
 	o.Live, o.Ready, o.InSync = b.dirs.Live, b.checkReady, b.checkInSync
-	o.Node, o.RecentLog = b.identity(version), b.recentLog.Lines
+	o.Node, o.RecentLog = b.identity(b.version), b.recentLog.Lines
 	o.MayAdminister = func(id gateway.Identity) bool { return callers.MayAdminister(id.Client()) }
 	o.WriteLogin = web.WriteLogin
 	o.Logins.Cluster = &login.Cluster{
@@ -97,7 +97,7 @@ func (b *Broker) serveHTTP(version string, web Web, secure *tls.Config) error {
 	if b.config.HTTPAdmitsVisitors() {
 		o.VisitorPassword = rand.Text()
 	}
-	node := WebNode{Logger: b.log, Version: version, ID: b.config.NodeID}
+	node := WebNode{Logger: b.log, Version: b.version, ID: b.config.NodeID}
 	if b.config.HTTPServesAPI() && web.API != nil {
 		o.API = func() nethttp.Handler { return web.API(node) }
 	}

@@ -140,6 +140,7 @@ func (o *observation) report() *Report {
 	h.addPartitions(o)
 	h.addWaits(o)
 	h.addWarnings(o)
+	h.warnOfMixedVersions(o)
 	h.Healthy = len(h.Problems) == 0
 	return h
 }

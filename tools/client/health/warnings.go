@@ -3,10 +3,13 @@ package health
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/base/metrics/condition"
 	"millrace/net/coll"
 	"millrace/tools/client/display"
 )
@@ -26,6 +29,33 @@ func (h *Report) addWarnings(o *observation) {
 
 func (h *Report) warnf(format string, args ...any) {
 	h.Warnings = append(h.Warnings, fmt.Sprintf(format, args...))
+}
+
+// warnOfMixedVersions lists the versions of the nodes that have answered, if they differ.
+func (h *Report) warnOfMixedVersions(o *observation) {
+	nodes, mayBeDropped := map[string][]string{}, false
+	add := func(r condition.Report) {
+		version := cmp.Or(r.Version, "1.0.0")
+		nodes[version] = append(nodes[version], fmt.Sprint(r.Node))
+	}
+	for _, b := range h.Brokers {
+		if r := o.brokers[b.ID].last.Report; r != nil {
+			add(*r)
+			mayBeDropped = mayBeDropped || r.Version == "" // by a broker that passes on the controllers' reports
+		}
+	}
+	for _, r := range o.controllers {
+		if r.Version != "" || !mayBeDropped {
+			add(r)
+		}
+	}
+	var parts []string
+	for _, version := range slices.Sorted(maps.Keys(nodes)) {
+		parts = append(parts, fmt.Sprintf("%s (node %s)", version, strings.Join(nodes[version], ", ")))
+	}
+	if len(parts) > 1 {
+		h.warnf("the nodes run different versions: %s; finish the rolling upgrade", strings.Join(parts, " and "))
+	}
 }
 
 func (h *Report) warnOfSingleReplicas(m *kmsg.MetadataResponse) {

@@ -30,6 +30,8 @@ const (
 // Report is the answer of one node.
 type Report struct {
 	Node int32 `json:"node"`
+	// Version is that of the program, for the scope Node. Version 1.0.0 neither sends it nor passes it on.
+	Version string `json:"version,omitempty"`
 	// MetadataVersion is the offset of the last metadata record on which the node acts.
 	MetadataVersion int64    `json:"metadata_version"`
 	Conditions      List     `json:"conditions,omitempty"`

@@ -57,6 +57,8 @@ func TestMessagesMatchTheGoldenBytes(t *testing.T) {
 	}}
 	wiretest.Check(g, "response", report, encodeResponse, decodeResponse)
 	wiretest.Check(g, "response, zero", &Report{}, encodeResponse, decodeResponse)
-	wiretest.RequireFieldsSet(t, []any{report})
+	withVersion := &Report{Version: "1.1.0"}
+	wiretest.Check(g, "response with a version", withVersion, encodeResponse, decodeResponse)
+	wiretest.RequireFieldsSet(t, []any{report, withVersion})
 	wiretest.RequireTags(t, report)
 }

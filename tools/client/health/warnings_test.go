@@ -1,0 +1,27 @@
+package health
+
+import (
+	"strings"
+	"testing"
+
+	"millrace/broker/base/metrics/condition"
+)
+
+func TestVersionsAreListedOnlyIfTheyDiffer(t *testing.T) {
+	for versions, want := range map[[3]string]string{ // of two brokers and a controller
+		{"1.1.0", "1.1.0", "1.1.0"}: "",
+		{"", "", ""}:                "",
+		{"1.1.0", "1.1.0", ""}:      "1.0.0 (node 2) and 1.1.0 (node 0, 1);",
+		{"", "1.1.0", ""}:           "1.0.0 (node 0) and 1.1.0 (node 1);",
+	} {
+		h := &Report{Brokers: []Broker{{ID: 0}, {ID: 1}, {ID: 9}}} // 9 is down
+		o := &observation{brokers: map[int32]*brokerAnswer{0: {}, 1: {}, 9: {}}, controllers: []condition.Report{{Node: 2, Version: versions[2]}}}
+		for id := range int32(2) {
+			o.brokers[id].last.Report = &condition.Report{Node: id, Version: versions[id]}
+		}
+		h.warnOfMixedVersions(o)
+		if got := strings.Join(h.Warnings, ""); !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%q: got %q, want %q", versions, got, want)
+		}
+	}
+}
