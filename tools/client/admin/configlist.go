@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -17,6 +18,13 @@ type ConfigQuery = kmsg.DescribeConfigsRequestResource
 type ConfigAnswer struct {
 	Configs []kmsg.DescribeConfigsResponseResourceConfig
 	Err     error
+}
+
+// Has reports whether a config has a value, which may be a secret.
+func (a ConfigAnswer) Has(name string) bool {
+	return a.Value(name) != "" || slices.ContainsFunc(a.Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
+		return c.Name == name && c.IsSensitive && c.Source != kmsg.ConfigSourceDefaultConfig
+	})
 }
 
 // Value returns "" for a config that is absent or null.

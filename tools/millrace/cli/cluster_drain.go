@@ -1,11 +1,18 @@
 package cli
 
 import (
+	"context"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/cluster/controller/balance"
+	"millrace/broker/feature/schema/schemaconfig"
+	"millrace/broker/feature/tier/tierconfig"
+	"millrace/tools/client/admin"
 	"millrace/tools/client/placement"
 )
 
@@ -63,6 +70,7 @@ func (s *session) drain(p *placement.State, b *balance.Broker) error {
 		return fmt.Errorf("cannot drain broker %d: %w", b.ID, err)
 	}
 	s.printPlan(report, s.dryRun)
+	s.warnOfLostServices(p, b.ID)
 	if s.dryRun {
 		return s.finish(report, "planned", dryRunResult)
 	}
@@ -92,6 +100,39 @@ func (s *session) drain(p *placement.State, b *balance.Broker) error {
 		return err
 	}
 	return s.finish(report, "finished", "Moved the replicas off broker %d. Stop it, and then run `millrace cluster replace %[1]d`, which unregisters it.", b.ID)
+}
+
+// brokerServices maps a config to what a cluster has only while one of its brokers has that config.
+var brokerServices = map[string]string{
+	schemaconfig.RegistryListener: "the schema registry",
+	schemaconfig.RegistryURL:      "the external schema registry",
+	tierconfig.StoreURL:           "remote storage",
+	"http.listen":                 "the console and the HTTP API",
+}
+
+// warnOfLostServices names what the cluster loses with a broker. Brokers that are down or leave too count as having no service.
+func (s *session) warnOfLostServices(p *placement.State, leaving int32) {
+	ctx, cancel := context.WithTimeout(s.ctx, min(connectTimeout, s.timeout))
+	defer cancel()
+	names := slices.Sorted(maps.Keys(brokerServices))
+	answers, _ := admin.AskEach(p.Brokers, func(b balance.Broker) ([]admin.ConfigAnswer, error) {
+		if b.Status != balance.Up || b.Mode == balance.Draining && b.ID != leaving {
+			return nil, nil
+		}
+		query := admin.ConfigQuery{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: fmt.Sprint(b.ID), ConfigNames: names}
+		return admin.ReadConfigs(ctx, s.client.Broker(int(b.ID)), query)
+	})
+	for _, name := range names {
+		var providers []int32
+		for i, b := range p.Brokers {
+			if answers[i] != nil && answers[i][0].Has(name) {
+				providers = append(providers, b.ID)
+			}
+		}
+		if slices.Equal(providers, []int32{leaving}) {
+			s.notef("WARNING: with broker %d, the cluster loses %s; first restart another broker with %s.", leaving, brokerServices[name], name)
+		}
+	}
 }
 
 func (s *session) awaitDrain(id int32) error {

@@ -31,6 +31,23 @@ func TestClusterBalance(t *testing.T) {
 	tr.run("cluster balance --cancel")
 }
 
+func TestADrainNamesTheServiceThatLeaves(t *testing.T) {
+	t.Parallel()
+	for name, value := range map[string]string{"schema.registry.listener": "127.0.0.1:0", "schema.registry.url": "http://127.0.0.1:1"} {
+		c := clustertest.New(t, clustertest.Options{Controllers: 1})
+		c.Node(3).Props[name] = value
+		c.Start(c.Nodes...)
+		tr := newTranscript(t, c.Node(1).Addr)
+		for id, want := range map[int]bool{2: false, 3: true} {
+			var out strings.Builder
+			tr.execute(t.Context(), strings.NewReader(""), &out, &out, fmt.Sprint("cluster drain --dry-run ", id))
+			if strings.Contains(out.String(), name) != want {
+				t.Errorf("broker 3 has %s, and the drain of broker %d says: %s", name, id, &out)
+			}
+		}
+	}
+}
+
 func TestClusterDrain(t *testing.T) {
 	tr, c := threeBrokers(t, [][]int32{{1, 3}, {3, 2}})
 	tr.run("cluster drain 7")

@@ -43,7 +43,7 @@ func readScript() (s script, err error) {
 		}
 		free[a] = new("")
 		unset = append(unset, free[a])
-		if !strings.Contains(section, "--http "+a) {
+		if !strings.Contains(section, "--http "+a) && !strings.Contains(section, "listener="+a) {
 			brokers = append(brokers, free[a])
 		}
 	}
