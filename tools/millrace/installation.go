@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"os/user"
 	"path/filepath"
 	"reflect"
@@ -52,6 +53,8 @@ func findInstallation(given settings) (i installation, found bool) {
 		i.file = serviceConfigFile
 		if !found { // the package is installed, but systemd does not run
 			i.Unit, found = service.Unit{Dir: "/var/lib/millrace", User: "millrace"}, true
+			inPath, _ := exec.LookPath("millrace")
+			i.program = cmp.Or(inPath, "/usr/bin/millrace")
 		}
 	}
 	hasOtherFlags := !reflect.DeepEqual(given, settings{file: given.file})

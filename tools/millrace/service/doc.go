@@ -1,5 +1,5 @@
 // Package service connects a node to systemd: it reports the start and the stop, feeds the watchdog, and gives log lines
-// their journal priority. It also explains the errors that the unit's restrictions cause (sandbox.go).
+// their journal priority. It also reads the unit (unit.go), and explains the errors that its restrictions cause (sandbox.go).
 //
 // The watchdog is fed only while the node's event loops and writers answer pings (monitor.go). A restart is the remedy
 // for a deadlock, but not for a slow, full or hung disk, so a writer that waits for its disk counts as alive.

@@ -1,0 +1,32 @@
+package service
+
+import (
+	"os"
+	"path/filepath"
+	"reflect"
+	"testing"
+)
+
+func TestAUnitIsReadWithItsEnvironmentFiles(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "node.env")
+	if err := os.WriteFile(file, []byte("# C=0\nC = a b \nD=\"x\n\\\"y\\\"\"\nE='\\$'\nF=1\\\n2\nG=\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	got, found := parseUnit(`ExecStart={ path=/usr/bin/millrace ; argv[]=/usr/bin/millrace serve -c /a ; ignore_errors=no ; pid=0 }
+Environment=A=1 "B=user=\"x\" y"
+EnvironmentFiles=/missing (ignore_errors=yes)
+EnvironmentFiles=` + file + ` (ignore_errors=no)
+WorkingDirectory=!/srv
+User=kafka
+`)
+	want := Unit{
+		Command: []string{"/usr/bin/millrace", "serve", "-c", "/a"}, Dir: "/srv", User: "kafka",
+		Environ: []string{"A=1", `B=user="x" y`, "C=a b", "D=x\n\"y\"", `E=\$`, "F=12", "G="},
+	}
+	if !found || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if _, found := parseUnit("Environment=\nWorkingDirectory=\nUser=\n"); found {
+		t.Error("found a unit that is not installed")
+	}
+}

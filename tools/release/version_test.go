@@ -1,0 +1,14 @@
+package release
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+func TestTheChartHasTheVersion(t *testing.T) {
+	chart, err := os.ReadFile("helm/millrace/Chart.yaml")
+	if want := "\nversion: " + file + "appVersion: " + file; err != nil || !strings.Contains(string(chart), want) {
+		t.Errorf("Chart.yaml lacks %q (%v)", want, err)
+	}
+}
