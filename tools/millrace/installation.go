@@ -125,7 +125,8 @@ func findOwnNode() (*cli.OwnNode, error) {
 // another. Root would pass checks that the node fails, and would leave files that the node cannot open.
 func (s *settings) becomeOwnNode(cmd *cobra.Command) error {
 	i, _ := findInstallation(*s)
-	if *s = i.settings; i.Dir == "" {
+	*s = i.settings
+	if i.Dir == "" {
 		return nil
 	}
 	cmd.PrintErrf("Using the configuration of the service millrace, in %s.\n", i.Dir)

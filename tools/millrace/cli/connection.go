@@ -81,7 +81,7 @@ func flagText(cmd *cobra.Command, name string) string {
 
 // namesConnection reports whether the user has said anything about where to connect, or as whom.
 func namesConnection(cmd *cobra.Command) (named bool) {
-	securityFlags().VisitAll(func(f *pflag.Flag) { named = named || cmd.Flags().Changed(f.Name) })
+	securityFlags().VisitAll(func(f *pflag.Flag) { named = named || cmd.Flags().Changed(f.Name) || flagText(cmd, f.Name) != "" })
 	address := cmp.Or(flagText(cmd, "brokers"), flagText(cmd, controllerFlag), os.Getenv(brokersVariable))
 	return named || address != "" || os.Getenv(profileVariable) != "" || defaultProfile() != ""
 }

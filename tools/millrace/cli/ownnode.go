@@ -175,7 +175,8 @@ func (n *OwnNode) HTTPPort() (p profile.Port, err error) {
 	secure := &tls.Config{InsecureSkipVerify: true}
 	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: from}}
 	p.Client = &http.Client{Transport: &http.Transport{DialContext: dialer.DialContext, TLSClientConfig: secure, DisableKeepAlives: true}}
-	if p.URL = "http://" + to.String(); n.Config.HTTPUsesTLS() {
+	p.URL = "http://" + to.String()
+	if n.Config.HTTPUsesTLS() {
 		p.URL = "https://" + to.String()
 	}
 	if n.Config.HTTPUsesTLS() && strings.EqualFold(n.Config.OnListener(config.HTTPListener).TLS().ClientAuth, "required") {
