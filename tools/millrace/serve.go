@@ -3,9 +3,13 @@ package main
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"os"
 	"os/signal"
 	"strings"
@@ -61,7 +65,8 @@ func serveCommand() *cobra.Command {
 				return s.check(cmd.Context(), os.Environ(), cmd.OutOrStdout())
 			}
 			sandbox := service.ReadSandbox()
-			cfg, warnings, err := s.load(os.Environ())
+			zone, zoneErr := zoneVariable("https://kubernetes.default.svc", "/var/run/secrets/kubernetes.io/serviceaccount")
+			cfg, warnings, err := s.load(append(zone, os.Environ()...))
 			if err != nil {
 				return sandbox.Explain(err)
 			}
@@ -76,6 +81,9 @@ func serveCommand() *cobra.Command {
 			defer flush()
 			if !strings.Contains(engines, "ring") {
 				log.Warn("this build lacks the io_uring engine; `make build` builds the full program")
+			}
+			if zoneErr != nil { // an outage of the API server must not keep a node down
+				log.Warn("failed to read the zone from Kubernetes; the node has no broker.rack until it restarts", "err", zoneErr)
 			}
 			for _, w := range warnings {
 				log.Warn(w.Message, w.Attrs...)
@@ -92,6 +100,37 @@ func serveCommand() *cobra.Command {
 	cmd.Flags().StringVar(&readyLine, "ready-line", "", "print `TEXT` when the node serves")
 	cmd.Flags().Lookup("ready-line").Hidden = true
 	return cmd
+}
+
+// zoneVariable returns the variable that sets broker.rack to the zone of the machine that the Helm chart names, if it names one.
+// Before version 1.35, Kubernetes tells a pod its zone only through the API. account is the directory of the pod's credentials.
+func zoneVariable(api, account string) ([]string, error) {
+	machine := os.Getenv("RACK_FROM_KUBERNETES_NODE")
+	if machine == "" {
+		return nil, nil
+	}
+	token, tokenErr := os.ReadFile(account + "/token")
+	authority, authorityErr := os.ReadFile(account + "/ca.crt")
+	req, err := http.NewRequest(http.MethodGet, api+"/api/v1/nodes/"+machine, nil)
+	if err := errors.Join(tokenErr, authorityErr, err); err != nil {
+		return nil, err
+	}
+	req.Header.Set("Authorization", "Bearer "+string(token))
+	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: x509.NewCertPool()}, DisableKeepAlives: true}
+	transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(authority)
+	resp, err := (&http.Client{Transport: transport, Timeout: 20 * time.Second}).Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("get %s: %s", req.URL, resp.Status)
+	}
+	var node struct {
+		Metadata struct{ Labels map[string]string }
+	}
+	err = json.NewDecoder(resp.Body).Decode(&node)
+	return []string{"MILLRACE_BROKER_RACK=" + node.Metadata.Labels["topology.kubernetes.io/zone"]}, err
 }
 
 // refuseArguments is cobra.NoArgs without the argument in the error, because it may be the rest of a secret.
