@@ -203,8 +203,8 @@ test.http-api = tools/test/httpapi/run.sh $(ARGS)
 test.monitoring = $(call need,prometheus) && $(RUN_SUITE) monitoring $(ARGS)
 ##   bench: run a light millrace bench against Millrace and Apache Kafka, and open its report in Chromium
 test.bench = tools/test/bench/run.sh
-##   helm: check the Helm chart, and run its pods as processes through an upgrade, failures and scaling; needs root
-test.helm = tools/test/helm/run.sh $(ARGS)
+##   helm: run the Helm chart on a real Kubernetes through an upgrade, failures and scaling; needs root (one: ARGS=secured)
+test.helm = $(image-files) && OLD_BIN=$(OLD_BIN) tools/test/helm/run.sh $(ARGS)
 ##   packages: install the packages under a real systemd, and run compose.yaml and Testcontainers, in a sandbox; needs root
 test.packages = CLIENTS= tools/release/packages/dist.sh && $(image-files) && tools/test/packages/run.sh $(ARGS)
 

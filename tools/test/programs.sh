@@ -15,7 +15,7 @@ wrap() {
 	local lib dirs program
 	lib=lib/$(uname -m)-linux-gnu
 	# usr/bin comes late, because its chromium and psql are scripts with absolute paths.
-	dirs=$(printf %s: "$1"/usr/lib/{chromium,jvm/*/bin,postgresql/*/bin} "$1"/{usr/share/maven/bin,usr/bin,usr/sbin,bin,sbin})
+	dirs=$(printf %s: "$1"/usr/lib/{chromium,cni,jvm/*/bin,postgresql/*/bin} "$1"/{usr/share/maven/bin,usr/bin,usr/sbin,bin,sbin})
 	program=$(PATH=${dirs%:} type -P "$2") || die "$1 has no $2"
 	mkdir -p "$1/wrappers"
 	printf '[dbmodules]\ndb_module_dir = %s\n' "$1/usr/$lib/krb5/plugins/kdb" >"$1/krb5.conf"
@@ -114,6 +114,16 @@ for name; do
 		;;
 	npm) have npm || conda_forge nodejs 22 ;; # Debian's Node reads parts of itself from /usr/share
 	helm) have helm || conda_forge kubernetes-helm 4.2.0 ;;
+	kubernetes)
+		conda_forge etcd 3.4.16
+		conda_forge coredns 1.8.4
+		conda_forge kubernetes-server 1.34.3
+		conda_forge kubernetes-client 1.34.3
+		need openssl openssl
+		# Never the machine's: the suite's configs are for these versions.
+		fetch 'containerd containerd-shim-runc-v2 ctr runc ptp host-local loopback nft buildah' \
+			containerd runc containernetworking-plugins nftables buildah catatonit
+		;;
 	weed) have weed || conda_forge seaweedfs 4.18 ;;
 	rabbitmq) conda_forge rabbitmq-server 4.2.5 ;; # never the machine's: a comparison needs a current release
 	cc) have cc || die "please install a C compiler (on Debian: gcc libc6-dev)" ;; # it expects its headers in /usr

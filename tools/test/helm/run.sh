@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Checks the Helm chart, and runs what it renders as processes in network namespaces. Needs root and bin/millrace, and leaves the
-# machine as it was.
-#   tools/test/helm/run.sh [templates|operate|secured|grow]...
+# Runs the Helm chart on a Kubernetes of four machines, which are namespaces of this one. Needs root and the files of the image, and
+# leaves the machine as it was. With OLD_BIN=PATH, the upgrades begin at that program.
+#   tools/test/helm/run.sh [templates|plain|secured|grow]...
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 if [ "$(id -u)" -ne 0 ]; then
@@ -9,11 +9,9 @@ if [ "$(id -u)" -ne 0 ]; then
 	exit 1
 fi
 
-PATH=$(tools/test/programs.sh helm ip)
-. tools/test/cache.sh helm
-python_packages python tools/test/helm/requirements.txt
-exec 9>&-
-
-# When the first process of the PID namespace ends, so do all others.
-PATH=$PWD/bin:$cache/python/bin:$PATH \
-	exec unshare --net --mount --pid --fork --kill-child --mount-proc python -B -u tools/test/helm/suite.py "$@"
+PATH=$PWD/bin:$(tools/test/programs.sh helm ip kubernetes)
+work=$(mktemp -d -t millrace-helm-XXXXXX)
+echo "if a scenario fails, the logs stay in $work"
+env -i PATH="$PATH" OLD_BIN="${OLD_BIN:-}" tools/test/helm/isolate.sh "$work" python3 -B -u tools/test/helm/suite.py "$@"
+rm -rf "$work"
+echo "all passed"

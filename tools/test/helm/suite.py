@@ -1,23 +1,31 @@
 """The scenarios of the suite helm, which follow docs/kubernetes.md. run.sh starts this in new namespaces."""
+import base64
+import http.client
+import io
+import json
 import os
 import re
 import shutil
+import socket
+import ssl
 import subprocess
 import sys
-import tempfile
+import tarfile
 import threading
-import time
 from pathlib import Path
 
-import yaml
+import kubernetes
+from kubernetes import ADDRESSES, NAMESPACE, REPOSITORY, TIMEOUT, WORK, ZONES, create, eventually, get, kubectl, run, write
 
-from chart import Chart
-from pods import DOMAIN, Cluster, create_network, get, run
-
-BROKERS = f"millrace.{DOMAIN}:9092"
-# A Go program reads /etc/hosts again after 5 s, which stands for the time to live of a DNS record.
-VALUES = {"dnsCacheSeconds": 6}
-DNS_DELAY = 1
+CHART = "tools/release/helm/millrace"
+VERSION = run("tools/release/packages/version.sh").strip()
+DOMAIN = f"{NAMESPACE}.svc.cluster.local"
+PODS = "--selector=app.kubernetes.io/name=millrace"
+# CoreDNS has no cache here, and learns a new address within seconds.
+VALUES = {"image": {"repository": REPOSITORY}, "dnsCacheSeconds": 5,
+          "resources": {"requests": {"memory": "1Gi"}, "limits": {"memory": "1Gi"}}}
+ANONYMOUS = {"type": "NodePort", "allowAnonymous": True}
+MONITORING = {"podMonitor": True, "alerts": True, "dashboard": True, "labels": {"release": "prometheus"}}
 MAX_RECORDS = 2_000_000
 
 
@@ -35,55 +43,65 @@ def error_of(action):
     return ""
 
 
-def eventually(what, holds):
-    deadline = time.monotonic() + 120
-    while not holds():
-        if time.monotonic() > deadline:
-            raise AssertionError(what)
-        time.sleep(0.3)
-    print("ok:", what)
+def helm(*args, chart=CHART, **values):
+    return run("helm", *args, "millrace", chart, "--values=-", input=json.dumps(values))
 
 
-def millrace(*args, **options):
-    return run("millrace", *args, "--brokers", BROKERS, **options)
+def upgrade(**values):
+    helm("upgrade", "--reset-then-reuse-values", **values)
 
 
-def await_ready(cluster):
-    eventually(f"the pods {sorted(cluster.pods)} are ready", lambda: all(pod.ready for pod in cluster.pods.values()))
+def inside(*args, **options):
+    return kubectl("exec", "millrace-0", "--", "millrace", *args, **options)
 
 
-def await_healthy(cluster):
-    await_ready(cluster)
-    eventually("the cluster is healthy", lambda: not error_of(lambda: cluster.pods[0].exec("millrace", "cluster", "status")))
+def pods():
+    return get("pods", PODS)["items"]
 
 
-def start_all(cluster):
-    for index in set(range(cluster.set["spec"]["replicas"])) - set(cluster.pods):
-        cluster.start(index, DNS_DELAY)
+def pod_ids():
+    return {pod["metadata"]["uid"] for pod in pods()}
 
 
-def roll(cluster):
-    """Replaces the outdated pods as the StatefulSet's controller does."""
-    for index in sorted(cluster.pods, reverse=True):
-        if cluster.pods[index].template == cluster.set["spec"]["template"]:
-            continue
-        old = cluster.delete(index)
-        check(f"{old.name} has stopped cleanly, and was never restarted", (old.process.returncode, old.restarts, old.liveness_failures) == (0, 0, 0))
-        new = cluster.start(index, DNS_DELAY)
-        eventually(f"it is ready again at {new.address}", lambda: new.ready)
+def container(index):
+    return get(f"pod/millrace-{index}")["status"].get("containerStatuses", [{}])[0]
+
+
+def events(index):
+    return kubectl("get", "events", "--field-selector=involvedObject.uid=" + get(f"pod/millrace-{index}")["metadata"]["uid"])
+
+
+def await_rollout():
+    kubectl("rollout", "status", "statefulset/millrace")
+
+
+def await_healthy():
+    await_rollout()
+    eventually("the cluster is healthy", lambda: inside("cluster", "status"))
+
+
+def fetch(pod, path, authority, server_name):
+    """Returns the status and the body from a pod's HTTPS port, whose certificate it verifies."""
+    connection = http.client.HTTPConnection(pod["status"]["podIP"], 9644)
+    plain_socket = socket.create_connection((connection.host, connection.port), TIMEOUT)
+    with ssl.create_default_context(cadata=authority).wrap_socket(plain_socket, server_hostname=server_name) as connection.sock:
+        connection.request("GET", path)
+        response = connection.getresponse()
+        return response.status, response.read().decode()
 
 
 class Load:
-    """Produces consecutive numbers through the clients' service."""
+    """Produces consecutive numbers from outside Kubernetes."""
 
-    def __init__(self):
-        self.sent, self.stopped = 0, threading.Event()
-        self.producer = subprocess.Popen(["millrace", "produce", "events", "--brokers", BROKERS, "--timeout", "60s"], stdin=subprocess.PIPE, text=True)
+    def __init__(self, flags=(f"--brokers={ADDRESSES['machine1']}:30010",)):
+        self.sent, self.stopped, self.flags = 0, threading.Event(), flags
+        run("millrace", "topic", "create", "events", "--partitions=6", *flags)
+        self.producer = subprocess.Popen(["millrace", "produce", "events", "--timeout=120s", *flags], stdin=subprocess.PIPE, text=True)
         self.feeder = threading.Thread(target=self.feed, daemon=True)
         self.feeder.start()
 
     def feed(self):
-        while self.sent < MAX_RECORDS and not self.stopped.wait(0.05):
+        while self.sent < MAX_RECORDS and not self.stopped.wait(0.2):
             self.producer.stdin.write("".join(f"{n}\n" for n in range(self.sent, self.sent + 100)))
             self.producer.stdin.flush()
             self.sent += 100
@@ -91,147 +109,237 @@ class Load:
     def stop(self):
         self.stopped.set()
         self.feeder.join()
-        self.producer.communicate(timeout=120)
+        self.producer.communicate(timeout=TIMEOUT)
         check(f"the producer has written {self.sent} records without an error", self.producer.returncode == 0)
 
     def verify(self):
-        check("each record is there once", sorted(map(int, re.findall(r"(?m)^\d+$", millrace("consume", "events")))) == list(range(self.sent)))
+        records = run("millrace", "consume", "events", *self.flags).split()
+        check("each record is there once", sorted(map(int, records)) == list(range(self.sent)))
 
 
-def templates(chart, cluster):
-    check("helm lint passes", "0 chart(s) failed" in run("helm", "lint", "--strict", "tools/release/helm/millrace", chart.path))
+def install(**values):
+    """Installs the old image, at first with room for only one pod."""
+    others = list(ZONES)[1:]
+    kubectl("cordon", *others)
+    helm("install", **VALUES | values | {"image": {"repository": REPOSITORY, "tag": "old"}})
+    eventually("a pod without peers says why it waits", lambda: any("waiting to found or join" in events(n) for n in range(3)))
+    kubectl("uncordon", *others)
+    await_rollout()
+    check("the pods are in three zones", len({ZONES[pod["spec"]["nodeName"]] for pod in pods()}) == 3)
+
+
+def upgrade_image():
+    old = pod_ids()
+    upgrade(image={"tag": VERSION})
+    await_healthy()
+    check("a new tag has replaced every pod", not old & pod_ids())
+    check("no container has failed", all(container(n)["restartCount"] == 0 for n in range(3)))
+    inside("cluster", "upgrade", "--yes")
+
+
+def racks():
+    return [node.get("rack") for node in json.loads(inside("cluster", "status", "--json"))["nodes"]]
+
+
+def use_tools():
+    check("each node's rack is its machine's zone", racks() == [ZONES[pod["spec"]["nodeName"]] for pod in pods()])
+    check("ready works in a pod", "ok" in inside("ready"))
+    check("so does top", "events" in inside("top"))
+    check("doctor checks the volume", "/var/lib/millrace/data" in inside("doctor"))
+    inside("profile")
+    archive = inside("profile", "--bundle", "--duration=1s", "-o", "-", text=False)
+    check("a profile leaves the pod", any("cpu" in name for name in tarfile.open(fileobj=io.BytesIO(archive)).getnames()))
+
+
+def lose_volume():
+    # The throttle keeps the empty node from catching up.
+    inside("config", "set", "leader.replication.throttled.rate=1")
+    inside("topic", "alter", "events", "--set", "leader.replication.throttled.replicas=*")
+    kubectl("delete", "pvc/data-millrace-0", "pod/millrace-0")
+    eventually("a pod that has lost its volume is not ready while it copies", lambda: "not in sync" in events(0) and not container(0)["ready"])
+    eviction = json.dumps({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "millrace-1"}})
+    refusal = error_of(lambda: kubectl("create", f"--raw=/api/v1/namespaces/{NAMESPACE}/pods/millrace-1/eviction", "-f-", input=eviction))
+    check("meanwhile no other pod can be evicted", "disruption budget" in refusal)
+    inside("config", "set", "leader.replication.throttled.rate=1000000000")
+    await_healthy()
+
+
+def scale(load):
+    old = pod_ids()
+    upgrade(replicas=4)
+    await_healthy()
+    inside("cluster", "balance")
+    volume = get("pv", get("pvc/data-millrace-3")["spec"]["volumeName"])["spec"]["local"]["path"]
+    check("a balance gives a fourth node replicas", any(Path(volume).glob("data/events-*")))
+    check("its port leads to it from outside", "events" in run("millrace", "topic", "list", *(
+        flag.replace(":30010", ":30014").replace(ADDRESSES["machine1"], pods()[3]["status"]["hostIP"]) for flag in load.flags)))
+    for values, reason in [
+        ({"replicas": 3}, "remove the nodes [3]"),
+        ({"replicas": 3, "drainedDownTo": 4}, "remove the nodes [3]"),
+        ({"replicas": 1, "drainedDownTo": 1}, "at least voters"),
+    ]:
+        check(f"{values} is refused", reason in error_of(lambda: upgrade(**values)))
+
+    inside("cluster", "drain", "3", "--yes")
+    eventually("the drained pod is restarted, and joins again", lambda: container(3)["restartCount"] > 0 and container(3)["ready"])
+    upgrade(replicas=3, drainedDownTo=3)
+    kubectl("wait", "--for=delete", "pod/millrace-3", f"--timeout={TIMEOUT}s")
+    inside("cluster", "drain", "3", "--yes")
+    kubectl("delete", "pvc/data-millrace-3")
+    await_healthy()
+    check("scaling has restarted no other pod", pod_ids() == old)
+
+
+def operate(load):
+    upgrade_image()
+    use_tools()
+    lose_volume()
+    scale(load)
+    load.stop()
+    load.verify()
+
+
+def templates():
+    run("tools/release/helm/package.sh", "1.2.3", WORK)
+    packaged = WORK / "millrace-1.2.3.tgz"
+    check("helm lint passes", "0 chart(s) failed" in run("helm", "lint", "--strict", CHART, packaged))
+    check("the source's image has the repository's version", f'"millrace:{VERSION}"' in helm("template"))
     everything = {
         "replicas": 6, "voters": 5, "security": {"secret": "keys"}, "antiAffinity": "preferred", "storage": {"className": "fast"},
-        "image": {"pullSecrets": [{"name": "registry"}]}, "config": {"log.retention.ms": 604800000, "auto.create.topics.enable": False},
-        "env": [{"name": "A", "value": "1"}], "volumes": [{"name": "v", "emptyDir": {}}], "volumeMounts": [{"name": "v", "mountPath": "/v"}],
+        "image": {"pullSecrets": [{"name": "registry"}]}, "monitoring": MONITORING, "env": [{"name": "A", "value": "1"}],
+        "config": {"log.retention.ms": 604800000, "auto.create.topics.enable": False, "config.providers": "env",
+                   "schema.registry.listener": ":8081"},
+        "external": {"type": "LoadBalancer", "domain": "a.org", "annotations": {"a": "1"}, "loadBalancerSourceRanges": ["10.0.0.0/8"]},
+        "volumes": [{"name": "v", "emptyDir": {}}], "volumeMounts": [{"name": "v", "mountPath": "/v"}],
         "podAnnotations": {"a": "1"}, "podLabels": {"b": "2"}, "nodeSelector": {"c": "3"}, "tolerations": [{"operator": "Exists"}],
     }
-    manifest = cluster.work / "manifest.yaml"
-    manifest.write_text(yaml.safe_dump_all(chart.render({}) + chart.render(everything)))
-    for version in "1.28", "1.37":
-        report = run("kubernetes-validate", "--strict", "--kubernetes-version", version, manifest)
-        check(f"all objects fit the schemas of Kubernetes {version}", report.count("passed for resource") == 10)
-    cluster.apply(chart.render(everything))
-    properties = next(o for o in cluster.objects if o["kind"] == "ConfigMap")["data"]["millrace.properties"]
-    check("numbers and false keep their form", {"log.retention.ms=604800000", "auto.create.topics.enable=false"} <= set(properties.split("\n")))
-    check("the image has the chart's version", cluster.set["spec"]["template"]["spec"]["containers"][0]["image"] == "millrace:1.2.3")
-    for values, running, reason in [
-        ({"replica": 3}, None, "replica"),
-        ({"replicas": 2}, None, "at least voters"),
-        ({"resources": {"limits": {"memory": None}}}, None, "memory"),
-        ({"config": {"listeners": "PLAINTEXT://:1"}}, None, "sets listeners itself"),
-        ({"replicas": 3}, 5, "remove the nodes [3 4]"),
-        ({"replicas": 3, "drainedDownTo": 4}, 5, "remove the nodes [3 4]"),
-        ({"replicas": 1, "drainedDownTo": 1}, 3, "at least voters"),
+    manifest = helm("template", "--kube-version=1.35.0", chart=packaged, **everything)
+    check("the API server accepts the objects of all values", kubectl("create", "--dry-run=server", "--filename=-", input=manifest))
+    for text in ("log.retention.ms=604800000\n", "auto.create.topics.enable=false\n", "config.providers=env,file\n", '"millrace:1.2.3"',
+                 "alert: MillraceNodeDown", "port: 8081", "labels['topology.kubernetes.io/zone']"):
+        check(f"the package renders {text.strip()}", text in manifest)
+    check("Kubernetes 1.35 needs no ClusterRole", "ClusterRole" not in manifest)
+    for values, reason in [
+        ({"replica": 3}, "replica"),
+        ({"replicas": 2}, "at least voters"),
+        ({"resources": {"limits": {"memory": None}}}, "memory"),
+        ({"config": {"listeners": "PLAINTEXT://:1"}}, "sets listeners itself"),
+        ({"external": {"type": "NodePort"}}, "external.allowAnonymous"),
+        ({"external": ANONYMOUS | {"type": "LoadBalancer"}}, "needs external.domain"),
+        ({"external": ANONYMOUS | {"loadBalancerSourceRanges": ["10.0.0.0/8"]}}, "does not restrict"),
     ]:
-        check(f"{values} is refused", reason in error_of(lambda: chart.render(values, running)).partition("Error")[2])
+        check(f"{values} is refused", reason in error_of(lambda: helm("template", **values)).partition("Error")[2])
 
 
-def operate(chart, cluster):
-    cluster.apply(chart.render(VALUES))
-    first = cluster.start(0)
-    eventually("a pod whose peers have no names yet is alive", lambda: first.passes("livenessProbe"))
-    eventually("its startup probe says why it waits", lambda: "waiting to found or join a cluster" in first.event)
-    check("so does its status page", "waiting to found" in get(first.url("/"), Accept="text/html")[1])
-    start_all(cluster)
-    await_healthy(cluster)
-
-    millrace("topic", "create", "events", "--partitions", "6")
-    load, values = Load(), VALUES | {"config": {"log.retention.ms": 604800001}}
-    cluster.apply(chart.render(values))
-    roll(cluster)
-    check("the new config is in effect", "604800001" in millrace("config", "get", "log.retention.ms", "--json"))
-
-    # The throttle keeps the empty node from catching up.
-    millrace("config", "set", "leader.replication.throttled.rate=1")
-    millrace("topic", "alter", "events", "--set", "leader.replication.throttled.replicas=*")
-    cluster.delete(0, kill=True)
-    shutil.rmtree(cluster.volume(0))
-    empty = cluster.start(0, DNS_DELAY)
-    eventually("a pod that has lost its volume is not ready while it copies", lambda: "not in sync" in empty.event and not empty.ready)
-    millrace("config", "set", "leader.replication.throttled.rate=1000000000")
-    await_healthy(cluster)
-    load.stop()
-    load.verify()
-
-    for index in list(cluster.pods):
-        cluster.delete(index, kill=True)
-    for index in 1, 2:
-        cluster.start(index, DNS_DELAY)
-    eventually("after a full outage, two of three pods get ready without the third", lambda: all(pod.ready for pod in cluster.pods.values()))
-    start_all(cluster)
-    await_healthy(cluster)
-    load.verify()
-
-    cluster.apply(chart.render(values | {"replicas": 4}, running=3))
-    check("a fourth node restarts no other", cluster.pods[0].template == cluster.set["spec"]["template"])
-    start_all(cluster)
-    await_healthy(cluster)
-    cluster.pods[0].exec("millrace", "cluster", "balance")
-    check("a balance gives it replicas", any(cluster.volume(3).glob("data/events-*")))
-
-    cluster.pods[0].exec("millrace", "cluster", "drain", "3", "--yes")
-    eventually("the drained pod is restarted, and joins again", lambda: cluster.pods[3].restarts > 0 and cluster.pods[3].ready)
-    cluster.apply(chart.render(values | {"replicas": 3, "drainedDownTo": 3}, running=4))
-    cluster.delete(3)
-    cluster.pods[0].exec("millrace", "cluster", "drain", "3", "--yes")
-    await_healthy(cluster)
-    load.verify()
-
-
-def secured(chart, cluster):
-    keys = cluster.work / "secure"
-    run("millrace", "security", "init", f"millrace.{DOMAIN}", "--alias", f"*.millrace-nodes.{DOMAIN}", "--dir", keys)
-    cluster.secrets["millrace"] = {file.name: file.read_text() for file in (keys / "node1").iterdir()}
-    cluster.apply(chart.render(VALUES | {"security": {"secret": "millrace"}}))
-    first = cluster.start(0)
-    eventually("a secured pod says why it waits", lambda: "waiting to found or join a cluster" in first.event)
-    check("it is alive, and names no address", first.passes("livenessProbe") and "millrace-" not in get(first.url("/"))[1])
-    start_all(cluster)
-    await_healthy(cluster)
-
-    admin = os.environ | {"MILLRACE_PROFILE": str(keys / "admin.properties")}
-    run("millrace", "topic", "create", "events", env=admin)
-    run("millrace", "produce", "events", env=admin, input="hello\n")
-    check("the administrator's profile works", "hello" in run("millrace", "consume", "events", env=admin))
-    check("a client without a login is refused", error_of(lambda: millrace("topic", "list", "--timeout", "3s", "--profile", keys / "client.properties")))
-    check("the API asks for a login", get(f"https://millrace.{DOMAIN}:9644/v1/topics")[0] == 401)
-
-
-def grow(chart, cluster):
-    cluster.apply(chart.render(VALUES | {"replicas": 1}))
-    start_all(cluster)
-    await_healthy(cluster)
-    millrace("topic", "create", "events")
+def plain():
+    install(external=ANONYMOUS)
     load = Load()
-    cluster.apply(chart.render(VALUES, running=1))
-    start_all(cluster)
-    await_ready(cluster)
-    roll(cluster)
-    cluster.pods[0].exec("millrace", "cluster", "voter", "add", "1", "2")
-    cluster.pods[0].exec("millrace", "topic", "alter", "--all", "--replicas", "3")
-    await_healthy(cluster)
-    cluster.delete(0, kill=True)
-    load.stop()
-    await_ready(cluster)
+    operate(load)
+
+    machine = pods()[0]["spec"]["nodeName"]
+    kubectl("cordon", machine)
+    kubectl("delete", "pods", PODS, "--grace-period=1")
+    eventually("after a full outage, two of three pods get ready without the third", lambda: all(container(n).get("ready") for n in (1, 2)))
+    kubectl("uncordon", machine)
+    await_healthy()
     load.verify()
+
+
+def secured():
+    keys, domain = WORK / "secure", "kafka.example.org"
+    shutil.rmtree(keys, ignore_errors=True)
+    run("millrace", "security", "init", f"millrace.{DOMAIN}", f"--alias=*.millrace-nodes.{DOMAIN}", f"--alias=*.{domain}", "--dir", keys)
+    kubectl("create", "secret", "generic", "millrace", "--from-file", keys / "node1")
+    with (WORK / "hosts").open("a") as hosts:
+        print(ADDRESSES["machine1"], f"millrace.{domain}", *(f"millrace-{n}.{domain}" for n in range(4)), file=hosts)
+    install(security={"secret": "millrace"}, external={"type": "NodePort", "domain": domain}, monitoring=MONITORING)
+    brokers = f"--brokers=millrace.{domain}:30010"
+    operate(Load([brokers, f"--profile={keys}/admin.properties"]))
+
+    refusal = error_of(lambda: run("millrace", "topic", "list", "--timeout=10s", brokers, "--tls-ca", keys / "ca.pem"))
+    check("a client without a login is refused", "login" in refusal)
+    check("the API asks for a login", fetch(pods()[0], "/v1/topics", (keys / "ca.pem").read_text(), f"millrace.{DOMAIN}")[0] == 401)
+    run_application()
+    scrape()
+
+    run("millrace", "security", "renew", keys / "node1/node.pem", "--dir", keys)
+    secret = kubectl("create", "secret", "generic", "millrace", "--from-file", keys / "node1", "--dry-run=client", "-o", "yaml")
+    kubectl("replace", "--filename=-", input=secret)
+    eventually("a node loads a renewed Secret", lambda: "reloaded TLS certificates" in kubectl("logs", "millrace-0"))
+
+
+def run_application():
+    """Runs the guide's commands for an application's Secret, and a pod that has only that Secret."""
+    inside("topic", "create", "orders")
+    kubectl("exec", "--stdin", "millrace-0", "--", "millrace", "produce", "orders", input="hello\n")
+    commands = re.search(r"(?s)## Give an application.*?```sh\n(.*?)```", Path("docs/kubernetes.md").read_text())[1]
+    run("bash", "-ec", commands, cwd=WORK)
+    node = pods()[0]["spec"]
+    create({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "billing"}, "spec": {
+        "restartPolicy": "Never", "securityContext": node["securityContext"],
+        "volumes": [{"name": "login", "secret": {"secretName": "billing"}}],
+        "containers": [{"name": "billing", "image": f"{REPOSITORY}:{VERSION}", "securityContext": node["containers"][0]["securityContext"],
+                        "args": ["consume", "orders", "--group=billing", "--profile=/login/billing.properties"],
+                        "volumeMounts": [{"name": "login", "mountPath": "/login"}]}]}})
+    eventually("an application reads with its Secret", lambda: "hello" in kubectl("logs", "billing"))
+
+
+def scrape():
+    """Makes the requests that the PodMonitor describes."""
+    monitor = get("podmonitor/millrace")["spec"]
+    targets = get("pods", "--selector", ",".join(map("=".join, monitor["selector"]["matchLabels"].items())))["items"]
+    for endpoint in monitor["podMetricsEndpoints"]:
+        tls = endpoint["tlsConfig"]
+        authority = base64.b64decode(get("secret", tls["ca"]["secret"]["name"])["data"][tls["ca"]["secret"]["key"]]).decode()
+        pages = [fetch(pod, endpoint["path"], authority, tls["serverName"])[1] for pod in targets]
+        check("the PodMonitor leads to the metrics of three nodes", sum("\nmillrace_" in page for page in pages) == 3)
+    check("the alerts are installed", get("prometheusrule/millrace")["spec"]["groups"])
+    check("so is the dashboard", json.loads(get("configmaps", "-l", "grafana_dashboard=1")["items"][0]["data"]["millrace.json"])["panels"])
+
+
+def grow():
+    helm("install", **VALUES, replicas=1, external=ANONYMOUS, rackFromZone=False)
+    await_healthy()
+    load = Load()
+    upgrade(replicas=3, config={"log.retention.ms": 604800001})
+    await_rollout()
+    check("a new config is in effect", "604800001" in inside("config", "get", "log.retention.ms", "--json"))
+    inside("cluster", "voter", "add", "1", "2")
+    inside("topic", "alter", "--all", "--replicas", "3")
+    await_healthy()
+    kubectl("drain", pods()[0]["spec"]["nodeName"])
+    load.stop()
+    load.verify()
+    kubectl("uncordon", *ZONES)
+
+
+def monitoring_kind(kind):
+    """Defines a kind of the Prometheus Operator, without its schema."""
+    plural, group = kind.lower() + "s", "monitoring.coreos.com"
+    schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+    return {"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": f"{plural}.{group}"},
+            "spec": {"group": group, "scope": "Namespaced", "names": {"kind": kind, "plural": plural},
+                     "versions": [{"name": "v1", "served": True, "storage": True, "schema": schema}]}}
+
+
+def uninstall():
+    run("helm", "uninstall", "millrace", "--ignore-not-found")
+    kubectl("delete", "pods,pvc,secrets", "--all", "--grace-period=1")
 
 
 def main():
-    scenarios = {s.__name__: s for s in (templates, operate, secured, grow)}
-    work = Path(tempfile.mkdtemp(prefix="millrace-helm-"))
-    print("if a scenario fails, the nodes' logs stay in", work)
-    create_network(work)
-    chart = Chart(work)
-    for name in sys.argv[1:] or scenarios:
-        print("==", name)
-        (work / name).mkdir()
-        cluster = Cluster(work / name)
-        scenarios[name](chart, cluster)
-        for index in list(cluster.pods):
-            cluster.delete(index)
-    shutil.rmtree(work)
-    print("all passed")
+    scenarios = {s.__name__: s for s in (templates, plain, secured, grow)}
+    chosen = [scenarios[name] for name in sys.argv[1:] or scenarios]
+    kubernetes.start({"old": os.environ["OLD_BIN"] or "bin/millrace", VERSION: "bin/millrace"})
+    create(monitoring_kind("PodMonitor"), monitoring_kind("PrometheusRule"))
+    for scenario in chosen:
+        print("==", scenario.__name__)
+        try:
+            scenario()
+        finally:
+            write(WORK / "pods.log", kubectl("describe", "pods"))
+        uninstall()
 
 
-main()
+if __name__ == "__main__":
+    main()

@@ -2,7 +2,7 @@
 
 image:
   repository: millrace
-  # The default is the chart's appVersion.
+  # The default is the chart's appVersion. Pods restart only if the tag changes, so give each build its own.
   tag: ""
   pullPolicy: IfNotPresent
   pullSecrets: []
@@ -21,6 +21,32 @@ security:
   # A Secret with node.pem, ca.pem and server.properties from `millrace security init`. It turns on TLS, logins and ACLs.
   # Without it, every pod that reaches a node has full access.
   secret: ""
+
+# Access from outside Kubernetes.
+external:
+  # NodePort or LoadBalancer. Each node gets a service of this type, and one more service takes the first connections.
+  type: ""
+  # The port for first connections. Node N has this port + 1 + N. Kubernetes assigns the node ports up to 30085 last.
+  port: 30010
+  # Clients reach a node at POD.DOMAIN. Without a domain, they use the IP address of its machine, which needs NodePort.
+  domain: ""
+  # Without security.secret, this must confirm that everyone who reaches these ports has full access.
+  allowAnonymous: false
+  # For the services, such as a cloud's annotation for an internal load balancer.
+  annotations: {}
+  loadBalancerSourceRanges: []
+
+# Sets broker.rack to the zone of the pod's machine. Before Kubernetes 1.35, this adds a ClusterRole that reads Node objects.
+rackFromZone: true
+
+monitoring:
+  # A PodMonitor for the Prometheus Operator. Without it, the pods have prometheus.io annotations.
+  podMonitor: false
+  # A PrometheusRule with the alerts, and a ConfigMap for Grafana's sidecar. Each covers all releases, so turn it on in only one.
+  alerts: false
+  dashboard: false
+  # The labels by which your Prometheus selects these objects.
+  labels: {}
 
 # Kubernetes does not let an upgrade change these.
 storage:
@@ -48,7 +74,7 @@ podSecurityContext:
   runAsGroup: 1000
   fsGroup: 1000
   fsGroupChangePolicy: OnRootMismatch
-  # This profile forbids io_uring, so the node writes with pwritev2.
+  # In current runtimes, this profile forbids io_uring, so the node writes with pwritev2.
   seccompProfile: {type: RuntimeDefault}
 
 # These have the form that they have in a Pod.

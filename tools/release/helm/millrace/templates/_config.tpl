@@ -15,6 +15,7 @@
 }}
 {{- $name := include "millrace.name" . }}
 {{- $defaults := dict
+  "config.providers.file.class" "org.apache.kafka.common.config.provider.FileConfigProvider"
   "http.allowed.hosts" (printf "%s,%s.%s,%s.%s.svc,%s" $name $name .Release.Namespace $name .Release.Namespace (include "millrace.serviceHost" .))
 }}
 {{- if .Values.security.secret }}
@@ -31,11 +32,17 @@
     "listener.name.client.ssl.client.auth" "none"
     "sasl.enabled.mechanisms" "SCRAM-SHA-512,SCRAM-SHA-256,PLAIN"
     "authorizer.class.name" "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
-    "config.providers" "file"
-    "config.providers.file.class" "org.apache.kafka.common.config.provider.FileConfigProvider"
     "super.users" "${file:/etc/millrace-secret/server.properties:super.users}"
     "sasl.scram.initial.credentials" "${file:/etc/millrace-secret/server.properties:sasl.scram.initial.credentials}"
   ) }}
+{{- end }}
+{{- if (.Values.external).type }}
+  {{- $protocol := ternary "PLAINTEXT" "SASL_SSL" (empty .Values.security.secret) }}
+  {{- $_ := set $fixed "listeners" (print $fixed.listeners ",EXTERNAL://:9096") }}
+  {{- $_ := set $fixed "listener.security.protocol.map" (print (get $fixed "listener.security.protocol.map") ",EXTERNAL:" $protocol) }}
+  {{- if .Values.security.secret }}
+    {{- $_ := set $defaults "listener.name.external.ssl.client.auth" "none" }}
+  {{- end }}
 {{- end }}
 {{- $ofPod := list "node.id" "broker.id" "advertised.listeners" "controller.quorum.voters" "http.listen" "http.ssl.enable" "listener.name.http.ssl.client.auth" }}
 {{- range $key, $value := .Values.config }}
@@ -45,8 +52,28 @@
   {{- /* Helm reads every number as a float, and would print 604800000 as 6.048e+08. */}}
   {{- $_ := set $defaults $key (ternary (toJson $value) (toString $value) (kindIs "float64" $value)) }}
 {{- end }}
+{{- $providers := append (get $defaults "config.providers" | nospace | splitList ",") "file" }}
+{{- $_ := set $defaults "config.providers" ($providers | compact | uniq | join ",") }}
 {{- range $key, $value := merge $fixed $defaults }}
 {{ $key }}={{ $value | replace "\\" "\\\\" | replace "\n" "\\n" }}
+{{- end }}
+{{- end }}
+
+{{/* A node's advertised.listeners. Kubernetes fills in $(NAME), and the node fills in ${file:...}. */}}
+{{- define "millrace.advertisedListeners" -}}
+{{- $host := printf "$(POD_NAME).%s" (include "millrace.nodeDomain" .) -}}
+CLIENT://{{ $host }}:9092,CONTROLLER://{{ $host }}:9093,INTERNAL://{{ $host }}:9094
+{{- if .Values.security.secret }},CERTIFICATE://{{ $host }}:9095{{ end }}
+{{- if (.Values.external).type -}}
+,EXTERNAL://{{ with .Values.external.domain }}$(POD_NAME).{{ . }}{{ else }}[$(HOST_IP)]{{ end -}}
+:${file:/etc/millrace/external-ports.properties:$(POD_NAME)}
+{{- end }}
+{{- end }}
+
+{{/* Where a node finds its zone: "pod" for its pod's label, which exists from 1.35 on, "api" for the API server, or nothing. */}}
+{{- define "millrace.zoneSource" -}}
+{{- if and .Values.rackFromZone (not (hasKey .Values.config "broker.rack")) }}
+  {{- ternary "pod" "api" (semverCompare ">=1.35.0-0" .Capabilities.KubeVersion.Version) }}
 {{- end }}
 {{- end }}
 

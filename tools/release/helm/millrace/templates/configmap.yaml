@@ -6,12 +6,10 @@ metadata:
 data:
   millrace.properties: |
     {{- include "millrace.properties" . | trim | nindent 4 }}
-  {{- if .Values.security.secret }}
-  # For `kubectl exec POD -- millrace ...`. Whoever may do that can read the node's key anyway.
-  node-profile.properties: |
-    security.protocol=SSL
-    ssl.keystore.type=PEM
-    ssl.keystore.location=/etc/millrace-secret/node.pem
-    ssl.truststore.type=PEM
-    ssl.truststore.location=/etc/millrace-secret/ca.pem
+  {{- if (.Values.external).type }}
+  # A pod's template cannot add numbers, and a list in it would restart all pods when one is added.
+  external-ports.properties: |
+    {{- range until (int .Values.replicas) }}
+    {{ include "millrace.name" $ }}-{{ . }}={{ add $.Values.external.port 1 . }}
+    {{- end }}
   {{- end }}

@@ -30,3 +30,6 @@ spec:
     - {name: certificate, port: 9095, targetPort: certificate}
     {{- end }}
     - {name: http, port: 9644, targetPort: http}
+    {{- with get .Values.config "schema.registry.listener" }}
+    - {name: schemas, port: {{ splitList ":" . | last }}}
+    {{- end }}

@@ -1,6 +1,6 @@
 {{- include "millrace.checkReplicas" . }}
 {{- $secured := not (empty .Values.security.secret) }}
-{{- $host := printf "$(POD_NAME).%s" (include "millrace.nodeDomain" .) }}
+{{- $zoneSource := include "millrace.zoneSource" . }}
 {{- $scheme := ternary "HTTPS" "HTTP" $secured -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -21,9 +21,18 @@ spec:
       labels:
         {{- merge (include "millrace.selector" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
       annotations:
-        {{- merge (dict "checksum/config" (include "millrace.properties" . | sha256sum)) .Values.podAnnotations | toYaml | nindent 8 }}
+        {{- $annotations := merge (dict "checksum/config" (include "millrace.properties" . | sha256sum)) .Values.podAnnotations }}
+        {{- if (.Values.external).type }}
+          {{- $_ := set $annotations "checksum/external-port" (toString .Values.external.port) }}
+        {{- end }}
+        {{- if not (.Values.monitoring).podMonitor }}
+          {{- $scrape := dict "prometheus.io/scrape" "true" "prometheus.io/port" "9644" "prometheus.io/scheme" (lower $scheme) }}
+          {{- $annotations = merge $annotations $scrape }}
+        {{- end }}
+        {{- toYaml $annotations | nindent 8 }}
     spec:
-      automountServiceAccountToken: false
+      serviceAccountName: {{ include "millrace.name" . }}
+      automountServiceAccountToken: {{ eq $zoneSource "api" }}
       enableServiceLinks: false
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
       securityContext: {{ toJson .Values.podSecurityContext }}
@@ -49,17 +58,24 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: HOST_IP
+              valueFrom: {fieldRef: {fieldPath: status.hostIP}}
             - name: MILLRACE_NODE_ID
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
             - name: MILLRACE_ADVERTISED_LISTENERS
-              value: CLIENT://{{ $host }}:9092,CONTROLLER://{{ $host }}:9093,INTERNAL://{{ $host }}:9094{{ if $secured }},CERTIFICATE://{{ $host }}:9095{{ end }}
-            # `millrace ready` reads the HTTP configs too, and the other commands read the brokers and the profile.
+              value: {{ include "millrace.advertisedListeners" . | quote }}
+            {{- if eq $zoneSource "pod" }}
+            - name: MILLRACE_BROKER_RACK
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+            {{- else if eq $zoneSource "api" }}
+            - name: RACK_FROM_KUBERNETES_NODE
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            {{- end }}
+            # These are variables, because the `millrace ready` of version 1.0.0 does not read the file.
             - {name: MILLRACE_HTTP_LISTEN, value: ":9644"}
-            - {name: MILLRACE_BROKERS, value: "{{ $host }}:{{ ternary 9095 9092 $secured }}"}
             {{- if $secured }}
             - {name: MILLRACE_HTTP_SSL_ENABLE, value: "true"}
             - {name: MILLRACE_LISTENER_NAME_HTTP_SSL_CLIENT_AUTH, value: none}
-            - {name: MILLRACE_PROFILE, value: /etc/millrace/node-profile.properties}
             {{- end }}
             {{- range .Values.env }}
             - {{ toJson . }}
@@ -70,6 +86,9 @@ spec:
             - {name: internal, containerPort: 9094}
             {{- if $secured }}
             - {name: certificate, containerPort: 9095}
+            {{- end }}
+            {{- if (.Values.external).type }}
+            - {name: external, containerPort: 9096}
             {{- end }}
             - {name: http, containerPort: 9644}
           # An update and the disruption budget wait for this probe. It is not the readiness probe, because a replica that falls
