@@ -138,7 +138,7 @@ def upgrade_image():
 
 
 def racks():
-    return [node.get("rack") for node in json.loads(inside("cluster", "status", "--json"))["nodes"]]
+    return [node.get("rack") for node in json.loads(inside("cluster", "status", "--json"))["brokers"]]
 
 
 def use_tools():
