@@ -60,6 +60,8 @@ while read -r target type options; do
 	mkdir "$cgroup"
 	cgroups+=("$cgroup")
 	trap cleanup EXIT
+	# On a busy machine, all processes together would otherwise get the CPU time of one, and probes would time out.
+	if [ -e "$cgroup/cpu.shares" ]; then echo 8192 >"$cgroup/cpu.shares"; fi
 	if [[ $options == *cpuset* ]]; then
 		for name in cpuset.cpus cpuset.mems; do cat "$parent/$name" >"$cgroup/$name"; done
 	fi

@@ -1,17 +1,20 @@
 """The scenarios of the suite helm, which follow docs/kubernetes.md. run.sh starts this in new namespaces."""
 import base64
+import contextlib
 import http.client
 import io
 import json
 import os
 import re
 import shutil
+import signal
 import socket
 import ssl
 import subprocess
 import sys
 import tarfile
 import threading
+import urllib.request
 from pathlib import Path
 
 import kubernetes
@@ -90,6 +93,15 @@ def fetch(pod, path, authority, server_name):
         return response.status, response.read().decode()
 
 
+def status_page(url):
+    """Returns what a browser shows, whatever the status and the certificate are."""
+    request = urllib.request.Request(url, headers={"Accept": "text/html"})
+    try:
+        return urllib.request.urlopen(request, timeout=TIMEOUT, context=ssl._create_unverified_context()).read().decode()
+    except urllib.error.HTTPError as refusal:
+        return refusal.read().decode()
+
+
 class Load:
     """Produces consecutive numbers from outside Kubernetes."""
 
@@ -123,6 +135,11 @@ def install(**values):
     kubectl("cordon", *others)
     helm("install", **VALUES | values | {"image": {"repository": REPOSITORY, "tag": "old"}})
     eventually("a pod without peers says why it waits", lambda: any("waiting to found or join" in events(n) for n in range(3)))
+    address = next(pod["status"]["podIP"] for pod in pods() if "podIP" in pod["status"])
+    if "security" in values:
+        check("its status page names no address", "millrace-" not in status_page(f"https://{address}:9644/"))
+    else:
+        check("so does its status page", "waiting to found" in status_page(f"http://{address}:9644/"))
     kubectl("uncordon", *others)
     await_rollout()
     check("the pods are in three zones", len({ZONES[pod["spec"]["nodeName"]] for pod in pods()}) == 3)
@@ -156,7 +173,7 @@ def lose_volume():
     inside("config", "set", "leader.replication.throttled.rate=1")
     inside("topic", "alter", "events", "--set", "leader.replication.throttled.replicas=*")
     kubectl("delete", "pvc/data-millrace-0", "pod/millrace-0")
-    eventually("a pod that has lost its volume is not ready while it copies", lambda: "not in sync" in events(0) and not container(0)["ready"])
+    eventually("a pod with a new volume is not ready while it copies", lambda: "not in sync" in events(0) and not container(0)["ready"])
     eviction = json.dumps({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "millrace-1"}})
     refusal = error_of(lambda: kubectl("create", f"--raw=/api/v1/namespaces/{NAMESPACE}/pods/millrace-1/eviction", "-f-", input=eviction))
     check("meanwhile no other pod can be evicted", "disruption budget" in refusal)
@@ -188,6 +205,15 @@ def scale(load):
     kubectl("delete", "pvc/data-millrace-3")
     await_healthy()
     check("scaling has restarted no other pod", pod_ids() == old)
+
+
+def kill_pods():
+    """Stops the nodes first, so that they cannot shut down cleanly. /proc has only the suite's processes."""
+    for path in Path("/proc").glob("[0-9]*/cmdline"):
+        with contextlib.suppress(OSError):
+            if path.read_bytes().startswith(b"/usr/bin/millrace\0serve"):
+                os.kill(int(path.parent.name), signal.SIGSTOP)
+    kubectl("delete", "pods", PODS, "--grace-period=1")
 
 
 def operate(load):
@@ -238,7 +264,7 @@ def plain():
 
     machine = pods()[0]["spec"]["nodeName"]
     kubectl("cordon", machine)
-    kubectl("delete", "pods", PODS, "--grace-period=1")
+    kill_pods()
     eventually("after a full outage, two of three pods get ready without the third", lambda: all(container(n).get("ready") for n in (1, 2)))
     kubectl("uncordon", machine)
     await_healthy()
