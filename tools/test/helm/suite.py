@@ -168,10 +168,12 @@ def use_tools():
     check("a profile leaves the pod", any("cpu" in name for name in tarfile.open(fileobj=io.BytesIO(archive)).getnames()))
 
 
-def lose_volume():
-    # The throttle keeps the empty node from catching up.
+def lose_volume(load):
+    # The throttle keeps the empty node from catching up. It lets the first frame pass, so the topic must be larger than that.
+    inside("topic", "create", "large", "--partitions=1")
+    run("millrace", "produce", "large", *load.flags, input=base64.encodebytes(os.urandom(8 << 20)).decode())
     inside("config", "set", "leader.replication.throttled.rate=1")
-    inside("topic", "alter", "events", "--set", "leader.replication.throttled.replicas=*")
+    inside("topic", "alter", "large", "--set", "leader.replication.throttled.replicas=*")
     kubectl("delete", "pvc/data-millrace-0", "pod/millrace-0")
     eventually("a pod with a new volume is not ready while it copies", lambda: "not in sync" in events(0) and not container(0)["ready"])
     eviction = json.dumps({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "millrace-1"}})
@@ -219,7 +221,7 @@ def kill_pods():
 def operate(load):
     upgrade_image()
     use_tools()
-    lose_volume()
+    lose_volume(load)
     scale(load)
     load.stop()
     load.verify()
