@@ -103,18 +103,19 @@ def status_page(url):
 
 
 class Load:
-    """Produces consecutive numbers from outside Kubernetes."""
+    """Produces consecutive numbers from outside Kubernetes. Their keys spread them over all nodes."""
 
     def __init__(self, flags=(f"--brokers={ADDRESSES['machine1']}:30010",)):
         self.sent, self.stopped, self.flags = 0, threading.Event(), flags
         run("millrace", "topic", "create", "events", "--partitions=6", *flags)
-        self.producer = subprocess.Popen(["millrace", "produce", "events", "--timeout=120s", *flags], stdin=subprocess.PIPE, text=True)
+        command = ["millrace", "produce", "events", "--key-separator=:", "--timeout=120s", *flags]
+        self.producer = subprocess.Popen(command, stdin=subprocess.PIPE, text=True)
         self.feeder = threading.Thread(target=self.feed, daemon=True)
         self.feeder.start()
 
     def feed(self):
         while self.sent < MAX_RECORDS and not self.stopped.wait(0.2):
-            self.producer.stdin.write("".join(f"{n}\n" for n in range(self.sent, self.sent + 100)))
+            self.producer.stdin.write("".join(f"{n}:{n}\n" for n in range(self.sent, self.sent + 100)))
             self.producer.stdin.flush()
             self.sent += 100
 
