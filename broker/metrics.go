@@ -104,6 +104,7 @@ func (b *Broker) identity(version string) status.Identity {
 type statusSource struct{ *Broker }
 
 func (b statusSource) Counters() status.Counters { return status.ReadCounters(b.server, b.dirs.Opened) }
+func (b statusSource) Engine() string            { return b.dirs.Describe((*segment.Dir).Engine) }
 func (b statusSource) Disks() []status.Disk      { return b.dirs.Disks() }
 
 func (b statusSource) HasTopic(name string) bool { return b.meta.Image().Topic(name) != nil }

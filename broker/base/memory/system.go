@@ -2,14 +2,14 @@ package memory
 
 import (
 	"math"
-	"os"
-	"path"
 	"path/filepath"
 	"runtime/debug"
 	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/broker/base/process"
 )
 
 // Limit returns the number of bytes that the process may use: the smallest of the machine's memory, the limits of the
@@ -49,29 +49,14 @@ type cgroup struct {
 // tests replace.
 func findSystem(root string) system {
 	s := system{meminfo: filepath.Join(root, "proc/meminfo")}
-	for line := range strings.Lines(readFile(root, "proc/self/cgroup")) {
-		fields := strings.SplitN(strings.TrimSpace(line), ":", 3) // ID:CONTROLLERS:PATH
-		if len(fields) != 3 || fields[1] != "" && fields[1] != "memory" {
-			continue
-		}
-		mounts := []string{"sys/fs/cgroup", "sys/fs/cgroup/unified"}
-		limits := []cgroup{{limitFile: "memory.max", usageFile: "memory.current"}, {limitFile: "memory.high", usageFile: "memory.current"}}
-		if fields[1] != "" {
-			mounts = []string{"sys/fs/cgroup/memory"}
-			limits = []cgroup{{limitFile: "memory.limit_in_bytes", usageFile: "memory.usage_in_bytes", hierarchicalStatsPrefix: "total_"}}
-		}
-		// Walk up to the root. In a container the path may be the host's, while the container's own cgroup is mounted
-		// as the root.
-		for group := path.Join("/", fields[2]); ; group = path.Dir(group) {
-			for _, mount := range mounts {
-				for _, c := range limits {
-					if c.dir = filepath.Join(root, mount, group); readFile(c.dir, c.limitFile) != "" {
-						s.cgroups = append(s.cgroups, c)
-					}
-				}
-			}
-			if group == "/" {
-				break
+	for _, dir := range process.Cgroups(root, "memory") {
+		for _, c := range []cgroup{
+			{dir, "memory.max", "memory.current", ""},
+			{dir, "memory.high", "memory.current", ""},
+			{dir, "memory.limit_in_bytes", "memory.usage_in_bytes", "total_"}, // v1
+		} {
+			if process.ReadFile(dir, c.limitFile) != "" {
+				s.cgroups = append(s.cgroups, c)
 			}
 		}
 	}
@@ -83,12 +68,12 @@ const noLimit = math.MaxInt64 / 2
 
 // supplies reads the current state of the machine, and of each cgroup that has a limit.
 func (s system) supplies() (all []supply) {
-	meminfo := readFile(s.meminfo)
+	meminfo := process.ReadFile(s.meminfo)
 	if total := statValue(meminfo, "MemTotal:"); total > 0 {
 		all = append(all, supply{total << 10, statValue(meminfo, "MemAvailable:") << 10})
 	}
 	for _, c := range s.cgroups {
-		limit, err := strconv.ParseInt(readFile(c.dir, c.limitFile), 10, 64)
+		limit, err := strconv.ParseInt(process.ReadFile(c.dir, c.limitFile), 10, 64)
 		if err == nil && limit > 0 && limit < noLimit { // not "max"
 			all = append(all, supply{limit, c.available(limit)})
 		}
@@ -98,18 +83,12 @@ func (s system) supplies() (all []supply) {
 
 // available returns 0 if the usage cannot be read.
 func (c cgroup) available(limit int64) int64 {
-	usage, err := strconv.ParseInt(readFile(c.dir, c.usageFile), 10, 64)
+	usage, err := strconv.ParseInt(process.ReadFile(c.dir, c.usageFile), 10, 64)
 	if err != nil {
 		return 0
 	}
-	stat := readFile(c.dir, "memory.stat")
+	stat := process.ReadFile(c.dir, "memory.stat")
 	return limit - usage + statValue(stat, c.hierarchicalStatsPrefix+"active_file") + statValue(stat, c.hierarchicalStatsPrefix+"inactive_file")
-}
-
-// readFile returns "" if the file cannot be read.
-func readFile(elements ...string) string {
-	b, _ := os.ReadFile(filepath.Join(elements...))
-	return strings.TrimSpace(string(b))
 }
 
 // statValue returns the number on the line that begins with name, or 0.

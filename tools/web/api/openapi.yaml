@@ -1838,6 +1838,9 @@ components:
         version: {type: string}
         uptime_seconds: {type: integer}
         cores: {type: integer}
+        cpu_limit_cores: {type: number, description: "The cores, or the quota of a cgroup if that is less."}
+        cpu_wait_ns: {type: integer, description: The total time that the threads have waited for a CPU.}
+        engine: {type: string}
         http_url: {type: string}
         now: {$ref: "#/components/schemas/Sample"}
         history: {type: array, items: {$ref: "#/components/schemas/Sample"}}

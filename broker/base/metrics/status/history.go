@@ -123,7 +123,7 @@ func mergeSteps(samples []Sample, step int64) (merged []Sample) {
 			break
 		}
 		rest := after(samples, end)
-		s := mean(samples[:len(samples)-len(rest)])
+		s := Mean(samples[:len(samples)-len(rest)])
 		s.Time, samples = end, rest
 		merged = append(merged, s)
 	}

@@ -32,8 +32,8 @@ func (l *Latency) add(o Latency) {
 	l.Send += (o.Send - l.Send) * weight
 }
 
-// mean merges consecutive samples of one node.
-func mean(samples []Sample) (s Sample) {
+// Mean merges consecutive samples of one node.
+func Mean(samples []Sample) (s Sample) {
 	for _, x := range samples {
 		s.add(x)
 	}

@@ -1,6 +1,9 @@
 package status
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 const (
 	// Interval is the time between two samples. All nodes take them at the same multiples of it.
@@ -40,9 +43,16 @@ type Process struct {
 	Version       string `json:"version,omitempty"`
 	UptimeSeconds int64  `json:"uptime_seconds"`
 	Cores         int    `json:"cores"`
+	// CPULimit is Cores, or the quota of a cgroup if that is less. Version 1.0 reports neither it nor the next two.
+	CPULimit float64       `json:"cpu_limit_cores,omitempty"`
+	CPUWait  time.Duration `json:"cpu_wait_ns,omitempty"` // see process.CPUWait
+	Engine   string        `json:"engine,omitempty"`
 	// HTTPURL is the root of the HTTP port as it is bound, so its host may be unspecified. It is empty without that port.
 	HTTPURL string `json:"http_url,omitempty"`
 }
+
+// UsableCores returns the number of cores that the node may keep busy.
+func (p Process) UsableCores() float64 { return cmp.Or(p.CPULimit, float64(p.Cores), 1) }
 
 // Sample describes the interval that ends at Time.
 type Sample struct {

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/base/extension"
+	"millrace/broker/base/process"
 	"millrace/net/wait"
 )
 
@@ -25,6 +26,8 @@ type Source interface {
 	Lag() []Group
 	// Disks returns the path, state and size of each log dir. It begins with those of Counters, in their order.
 	Disks() []Disk
+	// Engine names the I/O engines of the log dirs.
+	Engine() string
 	// HasTopic reports whether a topic exists. It must not block.
 	HasTopic(name string) bool
 }
@@ -108,9 +111,13 @@ func (r *Recorder) Current() Node { return r.report(Query{}) }
 
 func (r *Recorder) report(q Query) Node {
 	n := Node{ID: r.id, Disks: r.source.Disks()}
+	n.Process = Process{
+		Version: r.version, UptimeSeconds: int64(time.Since(r.started).Seconds()), Engine: r.source.Engine(),
+		Cores: runtime.NumCPU(), CPULimit: process.CPULimit("/"), CPUWait: process.CPUWait("/"),
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	n.Process = Process{Version: r.version, UptimeSeconds: int64(time.Since(r.started).Seconds()), Cores: runtime.NumCPU(), HTTPURL: r.httpURL}
+	n.HTTPURL = r.httpURL
 	r.history.report(&n, q)
 	return n
 }

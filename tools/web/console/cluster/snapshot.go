@@ -47,7 +47,7 @@ func (b broker) Data() display.Size {
 }
 
 // CPUPercent returns how busy the broker keeps the cores that it can use.
-func (b broker) CPUPercent() float64 { return 100 * b.Node.Now.CPU / float64(max(b.Node.Cores, 1)) }
+func (b broker) CPUPercent() float64 { return 100 * b.Node.Now.CPU / b.Node.UsableCores() }
 
 func newSnapshot(report *health.Report, nodes *status.Cluster) *snapshot {
 	s := &snapshot{Report: report, Status: nodes}
