@@ -54,7 +54,7 @@ need-external = $(call need,kerberos systemd-analyze curl jq)
 need-clients  = $(call need,kerberos kcat java) && tools/test/clients/install.sh
 
 # Privileges are checked while make reads this file, so that nothing is built or fetched in vain.
-NEED_ROOT := everything helm packages $(addprefix cluster,--everything --secure --busy --benchmark)
+NEED_ROOT := bench everything helm packages $(addprefix cluster,--everything --secure --busy --benchmark)
 ifneq ($(shell id -u),0)
 ifneq ($(filter $(NEED_ROOT),$(SUITE) $(addprefix $(SUITE),$(ARGS))),)
 $(error the suite $(strip $(SUITE) $(ARGS)) needs root)
@@ -201,8 +201,8 @@ endef
 test.http-api = tools/test/httpapi/run.sh $(ARGS)
 ##   monitoring: check the alerts and the dashboard with a real Prometheus that scrapes three nodes (ARGS=--hold keeps them)
 test.monitoring = $(call need,prometheus) && $(RUN_SUITE) monitoring $(ARGS)
-##   bench: run a light millrace bench against Millrace and Apache Kafka, and open its report in Chromium
-test.bench = tools/test/bench/run.sh
+##   bench: check that millrace bench names arranged limits, compares with Apache Kafka and draws its plots (needs root)
+test.bench = tools/test/bench/limits.sh && tools/test/bench/run.sh
 ##   helm: run the Helm chart on a real Kubernetes through an upgrade, failures and scaling; needs root (one: ARGS=secured)
 test.helm = $(image-files) && OLD_BIN=$(OLD_BIN) tools/test/helm/run.sh $(ARGS)
 ##   packages: install the packages under a real systemd, and run compose.yaml and Testcontainers, in a sandbox; needs root

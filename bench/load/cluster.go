@@ -23,6 +23,9 @@ const diskQueryTime = 5 * time.Second
 // Kafka is the Kind of Apache Kafka and of the products that are built on it.
 const Kafka = "Kafka"
 
+// Millrace is the Kind of this broker.
+const Millrace = "Millrace"
+
 // Cluster is what the Kafka protocol reveals about the brokers.
 type Cluster struct {
 	Kind string `json:"kind"`
@@ -71,7 +74,7 @@ func identify(clusterID string, versions *kmsg.ApiVersionsResponse) (kind, versi
 	}
 	switch {
 	case supports(naming.LevelFeature):
-		return "Millrace", ""
+		return Millrace, ""
 	case strings.HasPrefix(clusterID, "redpanda."):
 		return "Redpanda", ""
 	case supports("metadata.version"):

@@ -76,6 +76,9 @@ func (o *Options) endToEnd(ctx context.Context, emit func(Result) error) error {
 		stop()
 	}
 	wait.Sleep(finished, arrival)
+	if o.Cut {
+		<-finished // consumers that are behind have as long as the acknowledgements
+	}
 	if n := got.Load(); n < sent.Load() {
 		ph.Fail(fmt.Errorf("received only %d of %d records", n, sent.Load()))
 	}

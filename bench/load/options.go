@@ -17,7 +17,9 @@ type Options struct {
 	Seeds []string
 	// Login holds further options for every client, such as TLS and SASL. Raw ignores it.
 	Login []kgo.Opt
-	Mode  string
+	// Hook observes all clients except those of Tail. It may be nil.
+	Hook kgo.Hook
+	Mode string
 
 	Topic       string
 	Topics      int
@@ -29,8 +31,10 @@ type Options struct {
 
 	Producers int
 	Consumers int
-	Keys      int
-	InARow    int
+	// Tail makes the consumers read the new records during a produce phase.
+	Tail   bool
+	Keys   int
+	InARow int
 
 	Size    int
 	Records int64
@@ -147,6 +151,9 @@ func (o *Options) topicNames() []string {
 func (o *Options) clientOptions() []kgo.Opt {
 	opts := []kgo.Opt{kgo.SeedBrokers(o.Seeds...), kgo.MetadataMinAge(250 * time.Millisecond)}
 	opts = append(opts, o.Login...)
+	if o.Hook != nil {
+		opts = append(opts, kgo.WithHooks(o.Hook))
+	}
 	if o.Backoff > 0 {
 		opts = append(opts, kgo.MetadataMinAge(o.Backoff), kgo.RetryBackoffFn(func(int) time.Duration { return o.Backoff }))
 	}

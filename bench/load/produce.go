@@ -78,6 +78,15 @@ func (o *Options) produce(ctx context.Context, emit func(Result) error) error {
 	if err != nil {
 		return err
 	}
+	var tail consumers
+	if o.Tail {
+		unobserved := *o
+		unobserved.Hook = nil
+		if tail, err = unobserved.newTailConsumers(ctx); err != nil {
+			return err
+		}
+		defer tail.close()
+	}
 	sending, ctx, cancel := o.phaseTime(ctx)
 	defer cancel()
 	if o.Rate > 0 {
@@ -89,6 +98,10 @@ func (o *Options) produce(ctx context.Context, emit func(Result) error) error {
 	}
 	publish := new(histogram.Histogram)
 	s := sender{o: o, values: values, keys: makeKeys(o.Keys), ph: ph, publish: publish}
+	go tail.poll(ctx, func(fetches kgo.Fetches) {
+		countErrors(ctx, ph, fetches)
+		s.tailed.Add(int64(fetches.NumRecords()))
+	})
 	s.run(sending, ctx, producers)
 	return s.end(ctx, emit, "produce", nil)
 }

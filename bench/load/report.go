@@ -13,6 +13,8 @@ type Result struct {
 	result.Phase
 	// Publish and EndToEnd hold all latencies. Each is nil if the phase does not measure it.
 	Publish, EndToEnd *histogram.Histogram
+	// Tailed is the number of records that the consumers of Options.Tail had when the phase ended.
+	Tailed int64
 }
 
 // begin starts the clock of a phase.
@@ -39,6 +41,7 @@ func (s *sender) end(ctx context.Context, emit func(Result) error, name string, 
 	if err != nil {
 		return err
 	}
+	x.Tailed = s.tailed.Load()
 	if s.o.Verify && x.Errors == 0 {
 		x.LongestGapMs = s.acknowledged.longestGap.Seconds() * 1000
 		if err := s.o.readBack(context.WithoutCancel(ctx), s.acknowledged.digest); err != nil {
@@ -53,5 +56,5 @@ func (o *Options) result(ph *measure.Stretch, name string, publish, endToEnd *hi
 		Label: o.Label, Phase: name, Topics: o.Topics, Partitions: o.Partitions, Producers: o.Producers, Consumers: o.Consumers, Keys: o.Keys,
 		Size: o.Size, Acks: o.Acks, Compression: o.Compression, Idempotent: o.Idempotent, Rate: o.Rate,
 	}, o.Records, publish, endToEnd)
-	return Result{x, publish, endToEnd}, err
+	return Result{Phase: x, Publish: publish, EndToEnd: endToEnd}, err
 }

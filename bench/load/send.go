@@ -33,6 +33,7 @@ type sender struct {
 	topics []string
 	pace   pace.Pace
 	next   atomic.Int64
+	tailed atomic.Int64
 	// pending counts records that are neither acknowledged nor failed.
 	pending sync.WaitGroup
 }

@@ -105,7 +105,7 @@ for name; do
 			need mkfs.ext4 e2fsprogs
 		fi
 		;;
-	ip) need ip iproute2 ;;
+	ip | tc) need "$name" iproute2 ;;
 	java) need 'java javac' "$(versioned default-jdk-headless)" "$(versioned default-jre-headless)" ;;
 	mvn) need mvn maven ;;
 	postgresql)

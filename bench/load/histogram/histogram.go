@@ -50,6 +50,18 @@ func (h *Histogram) Count() int64 {
 	return total
 }
 
+// Mean returns the mean of the recorded durations, each rounded up as for Quantile. It returns 0 if h is nil or empty.
+func (h *Histogram) Mean() time.Duration {
+	if h == nil {
+		return 0
+	}
+	var sum float64
+	for i := range h.counts {
+		sum += float64(h.counts[i].Load()) * float64(upper(i))
+	}
+	return time.Duration(sum / float64(max(h.Count(), 1)))
+}
+
 // Quantile returns the q-quantile (0 to 1) of the recorded durations, rounded up to the end of its bucket. It returns 0
 // if the histogram is empty.
 func (h *Histogram) Quantile(q float64) time.Duration {

@@ -21,6 +21,8 @@ const (
 	usualReplicas = 3
 	// diskShare limits a run to a quarter of the free space of the fullest log dir.
 	diskShare = 4
+	// cautiousBytes replaces the default of --max-bytes if a cluster does not tell its free space.
+	cautiousBytes = 4 << 30
 	// lineInterval is the time between lines of progress when there is no terminal.
 	lineInterval = 5 * time.Second
 )
@@ -29,7 +31,7 @@ type bench struct {
 	cmd                   *cobra.Command
 	plan                  suite.Plan
 	recordBytes, maxBytes size
-	length                duration
+	length, p99           duration
 	set, labels           []string
 	against, output       string
 }
@@ -39,7 +41,7 @@ func benchCommand() *cobra.Command {
 	v := bench{plan: p, recordBytes: size(p.RecordBytes), maxBytes: size(p.MaxBytes), length: duration(p.Duration)}
 	v.cmd = &cobra.Command{
 		Use:   "bench",
-		Short: "Measure the throughput and latency of a cluster, and write a report",
+		Short: "Measure the throughput and latency of a cluster, and name the limit",
 		Long: "Measure end-to-end latency, produce throughput and consume throughput of any cluster that speaks the Kafka protocol.\n" +
 			"The command creates one topic named " + suite.TopicPrefix + "*, and deletes it at the end. It writes an HTML report and JSON results.",
 		Example: "  millrace bench\n  millrace bench --record-size 100 --clients 4 --compression zstd\n  millrace bench --brokers node1:9092 --against kafka1:9092",
@@ -54,6 +56,9 @@ func benchCommand() *cobra.Command {
 	f.StringVar(&v.plan.Acks, "acks", p.Acks, "wait for `ACKS`: all, 1 or 0")
 	f.StringVar(&v.plan.Compression, "compression", p.Compression, "compress with `CODEC`: none, gzip, snappy, lz4 or zstd")
 	f.IntVar(&v.plan.Clients, "clients", p.Clients, "number of producers, and of consumers")
+	f.IntVar(&v.plan.Keys, "keys", p.Keys, "number of different keys; 0 for records without keys")
+	f.BoolVar(&v.plan.Consumers, "consumers", p.Consumers, "run the consumers during the produce test too")
+	f.Var(&v.p99, "p99", "also search for the greatest rate that keeps this end-to-end p99")
 	f.IntVar(&v.plan.Rate, "rate", p.Rate, "records per second in the latency test")
 	f.IntVar(&v.plan.ProduceRate, "produce-rate", 0, "records per second in the produce test (default unlimited)")
 	f.Var(&v.length, "duration", "time limit of each test")
@@ -73,6 +78,7 @@ func benchCommand() *cobra.Command {
 // completePlan adds the flags that need conversion.
 func (v *bench) completePlan() (err error) {
 	v.plan.RecordBytes, v.plan.MaxBytes, v.plan.Duration = int(v.recordBytes), int64(v.maxBytes), time.Duration(v.length)
+	v.plan.P99 = time.Duration(v.p99)
 	if !v.cmd.Flags().Changed("replicas") {
 		v.plan.Replicas = usualReplicas
 	}
@@ -114,6 +120,9 @@ func (v *bench) run(s *session, _ []string) error {
 	for i, t := range targets {
 		r, err := v.measure(sessions[i], t)
 		if err != nil {
+			if results != nil && name == "-" {
+				return errors.Join(err, s.report(name, results))
+			}
 			if results != nil {
 				s.notef("The results of %s are in %s.json.", results[0].Label, name)
 			}
@@ -124,7 +133,7 @@ func (v *bench) run(s *session, _ []string) error {
 			return err
 		}
 	}
-	if err := s.report(name, results); err != nil {
+	if err := s.report(name, results); err != nil || name == "-" {
 		return err
 	}
 	s.notef("Results: %s.json", name)
@@ -168,6 +177,9 @@ func (v *bench) prepare(sessions []*session) (targets []suite.Target, err error)
 		targets = append(targets, t)
 		if !v.cmd.Flags().Changed("replicas") {
 			v.plan.Replicas = min(v.plan.Replicas, c.Brokers)
+		}
+		if c.FreeBytes == 0 && !v.cmd.Flags().Changed("max-bytes") {
+			v.plan.MaxBytes = min(v.plan.MaxBytes, cautiousBytes)
 		}
 		room := c.FreeBytes / diskShare
 		if c.Local {
@@ -227,15 +239,14 @@ type benchProgress struct {
 	recordBytes int
 
 	bar     *progress
-	step    string
 	printed time.Duration
 }
 
 func (p *benchProgress) update(x suite.Progress) {
 	title := p.label + ", " + x.Step
-	if x.Step != p.step {
+	if x.Elapsed == 0 {
 		p.clear()
-		p.bar, p.step, p.printed = p.s.progress(x.Step), x.Step, 0
+		p.bar, p.printed = p.s.progress(x.Step), 0
 		p.s.notef("%s: started", title)
 		return
 	}

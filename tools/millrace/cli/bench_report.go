@@ -53,7 +53,8 @@ func benchReportCommand() *cobra.Command {
 
 func addReportFlags(cmd *cobra.Command, labels *[]string, output *string) {
 	cmd.Flags().StringArrayVar(labels, "label", nil, "`NAME` of a cluster in the report; repeat it for the next one")
-	cmd.Flags().StringVarP(output, "output", "o", "", "`PATH` of the files to write, without .html or .json (default millrace-bench-TIME)")
+	cmd.Flags().StringVarP(output, "output", "o", "",
+		"`PATH` of the files to write, without .html or .json, or - for standard output (default millrace-bench-TIME)")
 }
 
 // reportName returns the path of the report and of the results, without their extensions.
@@ -64,25 +65,31 @@ func reportName(output string) string {
 
 // checkWritable lets a run fail before it measures instead of afterwards.
 func checkWritable(name string) error {
-	if err := platform.CheckWritable(filepath.Dir(name)); err != nil {
-		return fmt.Errorf("cannot write the report to the directory %s: %w; give another --output", filepath.Dir(name), err)
+	if err := platform.CheckWritable(filepath.Dir(name)); err != nil && name != "-" {
+		return fmt.Errorf("cannot write the report to the directory %s: %w; give another --output, or - for standard output", filepath.Dir(name), err)
 	}
 	return nil
 }
 
 func saveResults(name string, results []suite.Result) error {
 	text, err := json.Marshal(results)
-	if err != nil {
+	if err != nil || name == "-" {
 		return err
 	}
 	return os.WriteFile(name+".json", append(text, '\n'), 0o644)
 }
 
-// report prints the summary and writes the HTML file.
+// report prints the summary and writes the HTML file. With the name "-", standard output gets only the HTML, or with --json the results.
 func (s *session) report(name string, results []suite.Result) error {
 	var page bytes.Buffer
 	if err := report.WriteHTML(&page, results); err != nil {
 		return err
+	}
+	if name == "-" && !s.json {
+		if _, err := page.WriteTo(s.out); err != nil {
+			return err
+		}
+		s.out = s.errOut
 	}
 	err := s.show(results, func() {
 		t := s.table()
@@ -94,8 +101,15 @@ func (s *session) report(name string, results []suite.Result) error {
 			t.row(cells...)
 		}
 		t.flush()
+		for _, f := range report.Findings(results) {
+			s.printLines("\n" + f.Title)
+			s.printEach("  %s", f.Lines)
+		}
 		s.printLines("\n" + strings.Join(report.Notes(results), "\n"))
 	})
+	if name == "-" {
+		return err
+	}
 	if err := cmp.Or(os.WriteFile(name+".html", page.Bytes(), 0o644), err); err != nil {
 		return err
 	}

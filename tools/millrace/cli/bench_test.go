@@ -31,6 +31,7 @@ func TestBenchComparesTwoClustersAndLeavesThemAsTheyWere(t *testing.T) {
 	for _, want := range []string{
 		"writing up to 200KiB", "Millrace, produce: started", `FIGURE +<b>one +Millrace\n`, `\nConsume, MB/s +[\d.]+ +[\d.]+\n`,
 		`\nEnd-to-end p50, ms +[\d.,]+ +[\d.,]+\n`, "<b>one flushes before", "Millrace may acknowledge before a flush",
+		`Millrace, produce limit: \w`,
 	} {
 		if !regexp.MustCompile(want).MatchString(output) {
 			t.Errorf("the output lacks %s:\n%s", want, output)
@@ -62,6 +63,17 @@ func TestBenchComparesTwoClustersAndLeavesThemAsTheyWere(t *testing.T) {
 	tr.write("changed.json", strings.ReplaceAll(string(tr.read("run.json")), `"acks":"all"`, `"acks":"1"`))
 	if output := tr.must("", "bench report DIR/run.json DIR/changed.json --output DIR/again"); !strings.Contains(output, "They differ in: acks.") {
 		t.Errorf("different loads are compared without a note:\n%s", output)
+	}
+}
+
+func TestBenchWritesOnlyItsReportToStandardOutput(t *testing.T) {
+	tr := singleNode(t).inDirectory()
+	for flags, want := range map[string]string{"-o -": `(?s)^<!doctype.*produce limit: .*</html>\n$`, "-o - --json": `(?s)^\[.*"limit".*]\n$`} {
+		var out strings.Builder
+		status := tr.execute(t.Context(), nil, &out, io.Discard, lightBench+flags)
+		if files, _ := filepath.Glob("-.*"); status != 0 || files != nil || !regexp.MustCompile(want).MatchString(out.String()) {
+			t.Errorf("%s: exit status %d, files %v, output %.200s", flags, status, files, &out)
+		}
 	}
 }
 

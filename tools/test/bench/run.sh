@@ -28,12 +28,14 @@ for broker in $ours $kafka; do
 	done
 done
 
-$millrace bench --brokers $ours --against $kafka --duration 3s --max-bytes 64MiB --produce-rate 15000 --output "$dir/report" | tee "$dir/report.txt"
+$millrace bench --brokers $ours --against $kafka --duration 3s --max-bytes 256MiB --p99 100ms --produce-rate 15000 --output "$dir/report" | tee "$dir/report.txt"
 expect '^FIGURE +Millrace +Kafka 4\.4$' report.txt
 for figure in 'Produce, MB/s' 'Consume, MB/s' 'End-to-end p99, ms'; do
 	expect "^$figure( +[0-9.,]*[1-9][0-9.,]*){2}$" report.txt
 done
 expect 'Millrace flushes before it acknowledges.*Kafka 4\.4 acknowledges without a flush' report.txt
+expect '^Kafka 4\.4, greatest rate with a p99 of 100ms' report.txt
+expect 'too short to trust' report.txt
 for broker in $ours $kafka; do
 	topics=$($millrace topic list --brokers $broker | awk 'NR > 1 { print $1 }')
 	[ "$topics" = orders ] || fail "$broker has the topics $topics"
@@ -41,5 +43,5 @@ done
 
 chromium --headless --no-sandbox --disable-gpu --user-data-dir="$dir/chromium" --dump-dom "file://$dir/report.html" >"$dir/report.dom" 2>"$dir/report.log"
 plots=$(grep -o '<canvas width' "$dir/report.dom" | wc -l) || true
-[ "$plots" = 4 ] || fail "Chromium drew $plots of 4 plots; see $dir/report.log"
+[ "$plots" = 5 ] || fail "Chromium drew $plots of 5 plots; see $dir/report.log"
 echo "PASS: $dir/report.html"

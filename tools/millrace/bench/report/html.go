@@ -33,6 +33,7 @@ type page struct {
 	Load       string
 	Headlines  []headline
 	Notes      []string
+	Findings   []Finding
 	Plots      []plot
 	Figures    []Row
 	Conditions []Row
@@ -56,6 +57,7 @@ type plot struct {
 	Title       string    `json:"title"`
 	Caption     string    `json:"-"`
 	Percentiles bool      `json:"percentiles"`
+	Rates       bool      `json:"rates"`
 	Series      []*series `json:"series"`
 }
 
@@ -78,7 +80,7 @@ func WriteHTML(w io.Writer, results []suite.Result) error {
 	return t.Execute(w, page{
 		Labels: Labels(results), Load: describeLoad(results), Date: results[len(results)-1].Time.Format("2 January 2006"),
 		Headlines: headlines(results), Notes: Notes(results), Plots: plots(results), Figures: Figures(results), Conditions: conditions(results),
-		Style: template.CSS(string(style) + pageStyle), Script: template.JS(string(script) + "\n" + pageScript),
+		Findings: Findings(results), Style: template.CSS(string(style) + pageStyle), Script: template.JS(string(script) + "\n" + pageScript),
 	})
 }
 
@@ -138,6 +140,7 @@ func plots(results []suite.Result) (out []plot) {
 		func(r suite.Result) *series { return byPercentile(r.Test(suite.Latency).EndToEnd) })
 	add(plot{Title: "Acknowledgement latency", Caption: "From sending a record until the broker acknowledges it, in the same test.", Percentiles: true},
 		func(r suite.Result) *series { return byPercentile(r.Test(suite.Latency).Acknowledged) })
+	add(plot{Title: "Latency against rate", Caption: "End-to-end p99 at each rate of the search, in records per second.", Rates: true}, overRate)
 	return out
 }
 
@@ -162,6 +165,17 @@ func overTime(r suite.Result, test string) *series {
 		return nil
 	}
 	return &series{slices.Insert(s.X, 0, 0), slices.Insert(s.Y, 0, s.Y[0])}
+}
+
+func overRate(r suite.Result) *series {
+	var s series
+	for _, t := range byRate(r) {
+		s.X, s.Y = append(s.X, t.Rate), append(s.Y, t.P99Ms)
+	}
+	if s.X == nil {
+		return nil
+	}
+	return &s
 }
 
 // byPercentile leaves out the maximum, which has no place on the logarithmic axis.

@@ -1,22 +1,70 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
 	"millrace/bench/load"
+	"millrace/tools/millrace/bench/limit"
 	"millrace/tools/millrace/bench/suite"
 )
 
-const (
-	// busyClient is the share of its machine's CPU time above which the client may be the limit.
-	busyClient = 0.8
-	// shortSeconds is the length below which a throughput test mostly measures buffers and caches.
-	shortSeconds = 2
-	// keptRate is the share of the requested rate that counts as keeping up.
-	keptRate = 0.9
-)
+// Finding is the limit of one test, or the outcome of a search, with its evidence.
+type Finding struct {
+	Title string
+	Lines []string
+}
+
+// Findings returns what limited each result.
+func Findings(results []suite.Result) (all []Finding) {
+	for i, label := range Labels(results) {
+		r := results[i]
+		for _, t := range r.Tests {
+			if t.Limit.Name != "" {
+				all = append(all, Finding{fmt.Sprintf("%s, %s limit: %s", label, t.Name, t.Limit.Name), explain(r, t)})
+			}
+		}
+		if r.Plan.P99 == 0 {
+			continue
+		}
+		best := "none found"
+		if r.GreatestRate > 0 {
+			best = rateText(int(r.GreatestRate))
+		}
+		f := Finding{Title: fmt.Sprintf("%s, greatest rate with a p99 of %v: %s", label, r.Plan.P99, best)}
+		for _, t := range byRate(r) {
+			f.Lines = append(f.Lines, fmt.Sprintf("%s: %s ms", rateText(int(t.Rate)), format(t.P99Ms)))
+		}
+		all = append(all, f)
+	}
+	return all
+}
+
+// byRate returns the trials that have a p99.
+func byRate(r suite.Result) []suite.Trial {
+	trials := slices.SortedFunc(slices.Values(r.Search), func(a, b suite.Trial) int { return cmp.Compare(a.Rate, b.Rate) })
+	return slices.DeleteFunc(trials, func(t suite.Trial) bool { return t.P99Ms == 0 })
+}
+
+func explain(r suite.Result, t suite.Test) []string {
+	lines := []string{strings.TrimSpace(t.Limit.Reason + " " + t.Limit.Advice)}
+	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
+	e := t.Evidence
+	if t.Seconds >= limit.LeastSeconds {
+		add("Client: %v.", e.CPU)
+	}
+	for _, b := range e.Brokers {
+		p := b.Phases
+		add("Broker %d: %v. Engine: %s.", b.ID, b.CPU, b.Engine)
+		add("Broker %d, ms per request: queue %.1f, disk %.1f, replicas %.1f, send %.1f.", b.ID, p.Queue, p.Disk, p.Replication, p.Send)
+	}
+	if estimate := r.Estimate.BytesPerSecond / 1e6; estimate > 0 && t.Name == suite.Produce {
+		add("Self-test: %s allows %s MB/s. This test reached %.0f%% of that.", r.Estimate.Bound, format(estimate), 100*e.WireMBPerS/estimate)
+	}
+	return lines
+}
 
 // Notes returns what a reader must know before trusting or comparing the figures.
 func Notes(results []suite.Result) (notes []string) {
@@ -38,28 +86,30 @@ func Notes(results []suite.Result) (notes []string) {
 	if slices.ContainsFunc(results, func(r suite.Result) bool { return r.Cluster.Local }) {
 		notes = append(notes, "The client and the brokers shared a machine, so they competed for CPUs and no network was measured.")
 	}
-	if slices.ContainsFunc(results, func(r suite.Result) bool { return r.Plan.ProduceRate > 0 && r.Test(suite.Produce).Name != "" }) {
-		notes = append(notes, "The produce test was limited by --produce-rate, so it does not show the highest throughput.")
-	}
 	if slices.ContainsFunc(results, func(r suite.Result) bool { return r.Cluster.Kind == load.Kafka }) {
 		notes = append(notes, "Kafka is slow until its JVM has warmed up. If the brokers had just started, run the benchmark again.")
 	}
 	for i, r := range results {
+		add := func(format string, args ...any) { notes = append(notes, labels[i]+": "+fmt.Sprintf(format, args...)) }
 		var short []string
 		for _, t := range r.Tests {
 			switch {
-			case t.Name == suite.Latency && t.RecordsPerS < keptRate*float64(r.Plan.Rate):
-				notes = append(notes, fmt.Sprintf("%s: the latency test reached only %.0f of %d records/s, so its latencies are mostly time in a queue. Lower --rate.",
-					labels[i], t.RecordsPerS, r.Plan.Rate))
-			case t.ClientCPUS > busyClient*t.Seconds*float64(r.Client.CPUs):
-				notes = append(notes, fmt.Sprintf("%s: the client used nearly all CPUs of its machine in the %s test, and may have been the limit.", labels[i], t.Name))
-			}
-			if t.Name != suite.Latency && t.Seconds < shortSeconds {
+			case t.Seconds < limit.LeastSeconds:
 				short = append(short, t.Name)
+			case t.Name == suite.Latency && t.RecordsPerS < limit.KeptRate*float64(r.Plan.Rate):
+				add("the latency test reached only %.0f of %d records/s, so it measured a queue. Lower --rate.", t.RecordsPerS, r.Plan.Rate)
+			case t.Name == suite.Produce && r.Plan.Consumers && float64(t.Consumed) < limit.KeptRate*float64(t.Records):
+				add("the consumers fell behind in the produce test, and read %d of %d records.", t.Consumed, t.Records)
 			}
 		}
+		if slices.ContainsFunc(r.Search, func(t suite.Trial) bool { return t.Seconds < limit.LeastSeconds }) {
+			short = append(short, "steps of the search")
+		}
 		if short != nil {
-			notes = append(notes, fmt.Sprintf("%s: %s took less than %d s. Raise --max-bytes and --duration for a steady figure.", labels[i], strings.Join(short, " and "), shortSeconds))
+			add("too short to trust, at less than %d s: %s. Raise --duration and --max-bytes.", limit.LeastSeconds, strings.Join(short, ", "))
+		}
+		if r.Unsteady {
+			add("the warm-up reached --duration or its part of --max-bytes before the rate was steady.")
 		}
 	}
 	return notes

@@ -16,15 +16,16 @@
   const size = (element) => ({ width: element.clientWidth, height: 250 });
 
   function draw(plot, element) {
-    const unit = plot.percentiles ? " ms" : " MB/s";
-    const xText = plot.percentiles ? percentile : (v) => number(v) + " s";
+    const latencies = plot.percentiles || plot.rates;
+    const unit = latencies ? " ms" : " MB/s";
+    const xText = plot.percentiles ? percentile : (v) => number(v) + (plot.rates ? "/s" : " s");
     const lines = plot.series.flatMap((s, i) => (s ? [{ ...s, label: labels[i], color: color("--result", "result-" + i) }] : []));
     const axis = { stroke: color("--muted"), font: "12px system-ui, sans-serif", grid: { stroke: color("--line"), width: 1 }, ticks: { show: false } };
-    const x = { ...axis, size: 28, values: (_, splits) => splits.map(xText) };
-    const y = { ...axis, size: plot.percentiles ? 66 : 84, values: (_, splits) => splits.map((v) => (v == null ? "" : number(v) + unit)) };
+    const x = { ...axis, size: 28, space: 80, values: (_, splits) => splits.map(xText) };
+    const y = { ...axis, size: latencies ? 72 : 84, values: (_, splits) => splits.map((v) => (v == null ? "" : number(v) + unit)) };
     let yScale = { range: (_, __, most) => [0, 1.08 * most || 1] };
-    if (plot.percentiles) {
-      x.splits = (_, __, ___, most) => [nines(50), 1, 2, 3, 4, 5].filter((v) => v <= most);
+    if (plot.percentiles) x.splits = (_, __, ___, most) => [nines(50), 1, 2, 3, 4, 5].filter((v) => v <= most);
+    if (latencies) {
       y.splits = (_, __, least, most) => [-3, -2, -1, 0, 1, 2, 3, 4, 5].flatMap((e) => [10 ** e, 3 * 10 ** e]).filter((v) => v >= least && v <= most);
       y.filter = (_, splits) => splits;
       yScale = { distr: 3, range: (_, least, most) => [least / 2, most * 2] };
@@ -37,8 +38,8 @@
       cursor: { y: false },
       legend: { markers: { width: 0, fill: (_, i) => lines[i - 1]?.color } },
       series: [
-        { label: plot.percentiles ? "Percentile" : "Time", value: (_, v) => (v == null ? "–" : xText(v)) },
-        ...lines.map((l) => ({ label: l.label, stroke: l.color, width: 2, spanGaps: true, points: { show: false }, value: (_, v) => (v == null ? "–" : number(v) + unit) })),
+        { label: plot.percentiles ? "Percentile" : plot.rates ? "Rate" : "Time", value: (_, v) => (v == null ? "–" : xText(v)) },
+        ...lines.map((l) => ({ label: l.label, stroke: l.color, width: 2, spanGaps: true, points: { show: plot.rates, size: 7 }, value: (_, v) => (v == null ? "–" : number(v) + unit) })),
       ],
     };
     // Each result has its own sample times, so the cursor takes the nearest sample of each line.

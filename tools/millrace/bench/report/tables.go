@@ -121,6 +121,8 @@ func loadRows(results []suite.Result) []Row {
 	}
 	return []Row{
 		of("Records", func(p suite.Plan) string { return fmt.Sprintf("%v, %s", display.Size(p.RecordBytes), p.Payload) }),
+		of("Keys", func(p suite.Plan) string { return withCommas(strconv.Itoa(p.Keys)) }),
+		of("Consumers while producing", func(p suite.Plan) string { return strconv.FormatBool(p.Consumers) }),
 		of("Partitions", func(p suite.Plan) string { return strconv.Itoa(p.Partitions) }),
 		of("Replicas", func(p suite.Plan) string { return strconv.Itoa(p.Replicas) }),
 		of("Acks", func(p suite.Plan) string { return p.Acks }),

@@ -24,11 +24,15 @@ var Tests = []string{Latency, Produce, Consume}
 const (
 	// maxRecordBytes stays clear of the brokers' default limit on a batch, and bounds the memory for the values.
 	maxRecordBytes = 512 << 10
+	// maxKeys bounds the memory for the keys.
+	maxKeys = 10_000_000
 	// leastRecords is the smallest MaxBytes in records. It leaves every step some.
 	leastRecords = 100
 	// bufferBytes bounds the unacknowledged values of all producers, at twice the Java producer's default.
 	bufferBytes = 64 << 20
-	// warmUpDivisor makes a warm-up a fifth of its test, in time and in records.
+	// trials is the length of the search, and trialDivisor makes each trial a third as long as a test.
+	trials, trialDivisor = 8, 3
+	// warmUpDivisor makes the warm-up of a latency test a fifth of that test.
 	warmUpDivisor = 5
 )
 
@@ -44,6 +48,12 @@ type Plan struct {
 	Compression string            `json:"compression"`
 	// Clients is the number of producers, and also of consumers.
 	Clients int `json:"clients"`
+	// Keys is the number of different keys. With 0, records have none.
+	Keys int `json:"keys"`
+	// Consumers makes the consumers read during the produce test.
+	Consumers bool `json:"consumers"`
+	// P99, if positive, adds a search for the greatest rate that keeps this end-to-end latency.
+	P99 time.Duration `json:"p99_ns,omitempty"`
 	// Rate and ProduceRate are the records per second of the latency and the produce test. A ProduceRate of 0 is unlimited.
 	Rate        int `json:"rate"`
 	ProduceRate int `json:"produce_rate"`
@@ -53,11 +63,11 @@ type Plan struct {
 	MaxBytes int64 `json:"max_bytes"`
 }
 
-// DefaultPlan takes about a minute at most.
+// DefaultPlan takes 90 s at most.
 func DefaultPlan() Plan {
 	return Plan{
 		Tests: Tests, RecordBytes: 1024, Payload: "text", Partitions: 6, Replicas: 1, Acks: "all", Compression: "none",
-		Clients: 1, Rate: 1000, Duration: 20 * time.Second, MaxBytes: 4 << 30,
+		Clients: 1, Keys: 10_000, Consumers: true, Rate: 1000, Duration: 20 * time.Second, MaxBytes: 32 << 30,
 	}
 }
 
@@ -71,12 +81,16 @@ func (p Plan) Check() error {
 	switch {
 	case p.has(Consume) && !p.has(Produce):
 		return errors.New("the consume test reads the records of the produce test; use --tests produce,consume")
+	case p.P99 > 0 && !p.has(Produce):
+		return errors.New("--p99 searches below the rate of the produce test; add produce to --tests")
 	case p.RecordBytes < payload.StampBytes || p.RecordBytes > maxRecordBytes:
 		return fmt.Errorf("--record-size must be between %dB and %dKiB", payload.StampBytes, maxRecordBytes>>10)
 	case min(p.Partitions, p.Replicas, p.Clients, p.Rate) < 1 || p.Duration <= 0:
 		return errors.New("--partitions, --replicas, --clients, --rate and --duration must be positive")
-	case p.ProduceRate < 0:
-		return errors.New("--produce-rate must not be negative")
+	case p.ProduceRate < 0 || p.P99 < 0:
+		return errors.New("--produce-rate and --p99 must not be negative")
+	case p.Keys < 0 || p.Keys > maxKeys:
+		return fmt.Errorf("--keys must be between 0 and %d", maxKeys)
 	case p.MaxBytes/int64(p.RecordBytes) < leastRecords:
 		return fmt.Errorf("--max-bytes must hold at least %d records", leastRecords)
 	}
@@ -94,11 +108,15 @@ func (p Plan) options() load.Options {
 	o.Create, o.Cut, o.BufferBytes = false, true, bufferBytes
 	o.Size, o.Payload, o.Partitions, o.Replicas = p.RecordBytes, p.Payload, p.Partitions, p.Replicas
 	o.Acks, o.Compression, o.Producers, o.Consumers = p.Acks, p.Compression, p.Clients, p.Clients
+	o.Keys, o.Tail = p.Keys, p.Consumers
 	return o
 }
 
-// warmUp names the step before the produce test, which has no result.
-const warmUp = "warm-up"
+// The steps that are not tests.
+const (
+	warmUp = "warm-up"
+	trial  = "search"
+)
 
 // step is one phase of the load client.
 type step struct {
@@ -106,36 +124,53 @@ type step struct {
 	load.Options
 }
 
-// steps divides MaxBytes among the tests. The latency test gets at most half, unless it is the only one.
+// steps divides MaxBytes among the tests. The latency test gets at most half, unless it is the only one. Of the rest, a search gets half.
 func (p Plan) steps() (steps []step) {
 	left := p.MaxBytes / int64(p.RecordBytes)
-	add := func(name, mode string, rate int, length time.Duration, most int64) *step {
+	add := func(name, mode string, rate int, length time.Duration, most int64) {
 		s := step{name, p.options()}
-		s.Mode, s.Rate, s.MaxTime, s.Records = mode, float64(rate), length, most
-		if rate > 0 {
-			s.Records = int64(min(max(s.Rate*length.Seconds(), 1), float64(most)))
+		s.Mode, s.MaxTime, s.Records = mode, length, most
+		s.setRate(float64(rate))
+		if name != Consume {
+			left -= s.Records
 		}
-		left -= s.Records
 		steps = append(steps, s)
-		return &steps[len(steps)-1]
 	}
 	if p.has(Latency) {
 		most := left
 		if p.has(Produce) {
 			most /= 2
 		}
-		s := add(Latency, "e2e", p.Rate, p.Duration+p.Duration/warmUpDivisor, most)
+		add(Latency, "e2e", p.Rate, p.Duration+p.Duration/warmUpDivisor, most)
+	}
+	var perTrial int64
+	if p.P99 > 0 {
+		perTrial = left / 2 / trials
+		left -= trials * perTrial
+	}
+	if p.has(Produce) {
+		add(warmUp, "produce", p.ProduceRate, p.Duration, left/3)
+		add(Produce, "produce", p.ProduceRate, p.Duration, left)
+	}
+	if p.has(Consume) {
+		add(Consume, "consume", 0, p.Duration, 1) // Run sets the records
+	}
+	for i := 0; p.P99 > 0 && i < trials; i++ {
+		add(trial, "e2e", 0, p.Duration/trialDivisor, perTrial) // Run sets the rate
+	}
+	return steps
+}
+
+// setRate paces a step, unless rate is 0. It never adds records.
+func (s *step) setRate(rate float64) {
+	if rate == 0 {
+		return
+	}
+	s.Rate, s.Records = rate, int64(min(max(rate*s.MaxTime.Seconds(), 1), float64(s.Records)))
+	if s.Mode == "e2e" {
 		s.WarmUp = s.expectedTime() / (warmUpDivisor + 1)
 		s.MaxTime += time.Second // the last record is due just before the end
 	}
-	if p.has(Produce) {
-		add(warmUp, "produce", p.ProduceRate, p.Duration/warmUpDivisor, left/(warmUpDivisor+1))
-		produced := add(Produce, "produce", p.ProduceRate, p.Duration, left).Records
-		if p.has(Consume) {
-			add(Consume, "consume", 0, p.Duration, produced)
-		}
-	}
-	return steps
 }
 
 // expectedTime is how long a step takes at most if the cluster keeps up with its rate.

@@ -15,6 +15,7 @@ func TestNoPlanWritesMoreThanItsLimit(t *testing.T) {
 		"long":          func(p *Plan) { p.Duration = 1000 * time.Hour },
 		"short":         func(p *Plan) { p.Duration, p.Rate, p.ProduceRate = time.Millisecond, 1, 1 },
 		"large records": func(p *Plan) { p.RecordBytes, p.MaxBytes = maxRecordBytes, leastRecords*maxRecordBytes },
+		"search":        func(p *Plan) { p.P99, p.MaxBytes = time.Second, leastRecords<<10 },
 		"latency only":  func(p *Plan) { p.Tests, p.MaxBytes = []string{Latency}, 1<<20 },
 	} {
 		p := DefaultPlan()

@@ -11,6 +11,8 @@ import (
 
 	"millrace/bench/load"
 	"millrace/bench/load/histogram"
+	"millrace/tools/client/selftest"
+	"millrace/tools/millrace/bench/limit"
 )
 
 // format is the version of Result's JSON.
@@ -25,6 +27,13 @@ type Result struct {
 	Cluster load.Cluster `json:"cluster"`
 	Client  Client       `json:"client"`
 	Tests   []Test       `json:"tests"`
+	// Unsteady is set if the warm-up ran out of time or bytes before its rate was steady.
+	Unsteady bool `json:"unsteady,omitempty"`
+	// Estimate is from the cluster's last self-test, if it has one.
+	Estimate selftest.Estimate `json:"estimate,omitzero"`
+	Search   []Trial           `json:"search,omitempty"`
+	// GreatestRate is that of the best trial that was kept, or 0.
+	GreatestRate float64 `json:"greatest_records_per_s,omitempty"`
 }
 
 // Client describes the side that made the load.
@@ -46,6 +55,14 @@ type Test struct {
 	Acknowledged Percentiles `json:"acknowledged,omitempty"`
 	EndToEnd     Percentiles `json:"end_to_end,omitempty"`
 	Timeline     []Sample    `json:"timeline"`
+	// Consumed is the number of records that consumers read during the produce test.
+	Consumed int64 `json:"consumed,omitempty"`
+	// Only the throughput tests have a limit.
+	Limit    limit.Verdict  `json:"limit,omitzero"`
+	Evidence limit.Evidence `json:"evidence,omitzero"`
+
+	steady   bool          // of a warm-up
+	meanWait time.Duration // for an acknowledgement
 }
 
 // Sample is the number of records that a test had completed some seconds after its start.

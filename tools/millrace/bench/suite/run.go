@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"runtime"
 	"slices"
 	"time"
@@ -15,12 +16,16 @@ import (
 	"millrace/bench/load"
 	"millrace/bench/load/measure"
 	"millrace/bench/load/proc"
+	"millrace/net/wait"
+	"millrace/tools/client/selftest"
 )
 
 const (
 	leastSampleInterval = 100 * time.Millisecond
 	// maxSamples bounds the timeline of a long test.
 	maxSamples = 1000
+	// A rate is steady if it differs by less than steadyChange between two periods of steadySeconds.
+	steadyChange, steadySeconds = 0.1, 2
 )
 
 // Progress is the state of the running step.
@@ -41,6 +46,8 @@ type Target struct {
 	// Seeds and Login connect the producers and consumers.
 	Seeds []string
 	Login []kgo.Opt
+
+	selfTest selftest.Result
 }
 
 // Run carries out a plan that Check has accepted. It calls progress on the caller's goroutine. The first record that
@@ -72,23 +79,62 @@ func Run(ctx context.Context, t Target, p Plan, progress func(Progress)) (r Resu
 	if err := topic.checkRights(ctx); err != nil {
 		return r, err
 	}
+	if last, err := selftest.Last(ctx, t.Client); err == nil {
+		t.selfTest, r.Estimate = last, last.Estimate(p.Replicas)
+	}
 	for _, s := range p.steps() {
 		s.Seeds, s.Login, s.Topic = t.Seeds, t.Login, topic.name
-		if s.name == Consume {
-			s.Records = r.Test(Produce).Records
-		}
-		test, err := s.run(ctx, progress)
-		if err != nil {
+		if err := r.runStep(ctx, t, s, progress); err != nil {
 			return r, fmt.Errorf("%s test: %w", s.name, err)
-		}
-		if s.name != warmUp {
-			r.Tests = append(r.Tests, test)
 		}
 	}
 	return r, nil
 }
 
-// run runs the load on another goroutine, and samples its counters meanwhile.
+// runStep completes a step from the results so far, runs it, and adds its outcome.
+func (r *Result) runStep(ctx context.Context, t Target, s step, progress func(Progress)) error {
+	switch s.name {
+	case Consume:
+		s.Records = r.Test(Produce).Records
+	case trial:
+		s.setRate(r.nextRate())
+		if s.Records < 2*leastRecords { // too few for a p99
+			return nil
+		}
+	}
+	evidence := t.observe(ctx, &s)
+	test, err := s.run(ctx, progress)
+	if err != nil {
+		return err
+	}
+	switch s.name {
+	case warmUp:
+		r.Unsteady = !test.steady
+	case trial:
+		r.addTrial(s.Rate, test)
+	case Latency:
+		r.Tests = append(r.Tests, test)
+	default:
+		test.Evidence = evidence(test)
+		test.Limit = test.Evidence.Judge()
+		r.Tests = append(r.Tests, test)
+	}
+	return nil
+}
+
+// isSteady compares the rates of the last two periods of a timeline.
+func isSteady(timeline []Sample) bool {
+	var rates []float64
+	end := timeline[len(timeline)-1]
+	for _, s := range slices.Backward(timeline) {
+		if seconds := end.Seconds - s.Seconds; seconds >= steadySeconds {
+			rates, end = append(rates, float64(end.Records-s.Records)/seconds), s
+		}
+	}
+	return len(rates) >= 2 && math.Abs(rates[0]-rates[1]) < steadyChange*rates[0]
+}
+
+// run runs the load on another goroutine, and samples its counters meanwhile. It ends a warm-up when the rate is steady.
 func (s step) run(ctx context.Context, progress func(Progress)) (Test, error) {
 	if err := s.Check(); err != nil {
 		return Test{}, err
@@ -97,6 +143,8 @@ func (s step) run(ctx context.Context, progress func(Progress)) (Test, error) {
 	defer cancel()
 	began, ended := make(chan *measure.Stretch, 1), make(chan error, 1)
 	s.OnBegin = func(counters *measure.Stretch) { began <- counters }
+	steady := make(chan struct{})
+	s.Stop = steady
 	var x load.Result
 	go func() {
 		err := s.Run(loading, func(r load.Result) error { x = r; return nil })
@@ -128,6 +176,9 @@ func (s step) run(ctx context.Context, progress func(Progress)) (Test, error) {
 		if elapsed >= next {
 			timeline, next = append(timeline, Sample{elapsed.Round(time.Millisecond).Seconds(), records}), next+s.MaxTime/maxSamples
 		}
+		if s.name == warmUp && !wait.IsClosed(steady) && isSteady(timeline) {
+			close(steady)
+		}
 		fraction := max(float64(records)/float64(s.Records), elapsed.Seconds()/s.MaxTime.Seconds())
 		progress(Progress{s.name, elapsed, min(fraction, 1), records})
 	}
@@ -142,5 +193,6 @@ func (s step) test(x load.Result, timeline []Sample) (Test, error) {
 	return Test{
 		Name: s.name, Records: x.Records, Seconds: x.Seconds, RecordsPerS: x.RecordsPerS, MBPerS: x.MBPerS, ClientCPUS: x.ClientCPUS,
 		Acknowledged: percentilesOf(x.Publish), EndToEnd: percentilesOf(x.EndToEnd), Timeline: append(timeline, Sample{x.Seconds, x.Records}),
+		Consumed: x.Tailed, steady: wait.IsClosed(s.Stop), meanWait: x.Publish.Mean(),
 	}, nil
 }

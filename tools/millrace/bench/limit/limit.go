@@ -1,0 +1,167 @@
+// Package limit names what limited a throughput test of `millrace bench`. It has no clock and no I/O.
+//
+// A lack of CPU lengthens every wait, so it is ruled out first. Otherwise the limit is where the records wait. The share of time
+// that a disk is busy would mislead: with group commit, a disk is always busy long before it is the limit.
+package limit
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"millrace/broker/base/metrics/status"
+)
+
+const (
+	// LeastSeconds is the length below which a test mostly measures buffers, and may contain no whole sample of the brokers.
+	LeastSeconds = 5
+	// KeptRate is the share of the requested rate that counts as keeping up.
+	KeptRate = 0.9
+
+	// The shares of a resource or of the time that the rules compare with.
+	nearlyAll = 0.8
+	half      = 0.5
+	much      = 0.25
+)
+
+// Evidence is what the client and the brokers measured during one test.
+type Evidence struct {
+	Seconds float64 `json:"-"`
+	// AtRateCap is set if the test reached the rate that the user asked for.
+	AtRateCap bool `json:"-"`
+	// Producers is 0 in a test of consumers.
+	Producers int `json:"-"`
+
+	CPU        CPU     `json:"client_cpu"`
+	BufferUsed float64 `json:"buffer_used"`   // the mean share of the producers' buffers that unacknowledged records took
+	Throttled  float64 `json:"throttled"`     // the delays for quotas, as a share of the time
+	WireMBPerS float64 `json:"wire_mb_per_s"` // after compression
+
+	Brokers []Broker `json:"brokers,omitempty"`
+	// Missing says why Brokers is incomplete.
+	Missing string `json:"missing,omitempty"`
+}
+
+// CPU describes one process.
+type CPU struct {
+	Used    float64 `json:"used_cores"`
+	Limit   float64 `json:"limit_cores"`
+	Waiting float64 `json:"waiting_threads"` // the mean number that were ready to run, but got no CPU
+}
+
+func (c CPU) String() string {
+	return fmt.Sprintf("%.2f of %.3g cores, with %.1f threads waiting for a CPU", c.Used, c.Limit, c.Waiting)
+}
+
+func (c CPU) exhausted() bool { return c.Used >= nearlyAll*c.Limit }
+
+// contended reports whether other processes took CPU time that this one needed.
+func (c CPU) contended() bool { return c.Waiting >= max(nearlyAll, half*c.Used) }
+
+// Broker has the means of one broker. Except for InFlight, they include the load of other clients.
+type Broker struct {
+	ID     int32  `json:"id"`
+	Engine string `json:"engine"`
+	CPU    CPU    `json:"cpu"`
+	// InFlight is the number of requests that the client had begun to send, and had no response to.
+	InFlight   float64        `json:"in_flight"`
+	Phases     status.Latency `json:"phases"` // of Produce or of Fetch
+	FlushP99Ms float64        `json:"flush_p99_ms"`
+	SentMBPerS float64        `json:"sent_mb_per_s"`           // to consumers and followers
+	LinkMBPerS float64        `json:"link_mb_per_s,omitempty"` // what the broker could send in the self-test
+}
+
+// waiting returns the mean number of requests in a phase, by Little's law.
+func (b Broker) waiting(phaseMs float64) float64 { return b.Phases.Requests * phaseMs / 1000 }
+
+// diskMs also has a value for a broker that leads no partition.
+func (b Broker) diskMs() float64 { return cmp.Or(b.Phases.Disk, b.FlushP99Ms) }
+
+// Verdict names a limit.
+type Verdict struct {
+	Name   string `json:"name"`
+	Reason string `json:"reason"`
+	Advice string `json:"advice,omitempty"`
+}
+
+var (
+	rateCap      = Verdict{Name: "rate cap", Advice: "Raise --produce-rate, or leave it out."}
+	quota        = Verdict{Name: "quota", Advice: "See `millrace quota list`, and raise the quota."}
+	clientCPU    = Verdict{Name: "client", Advice: "Run the client on a machine of its own with more CPUs, or on several machines."}
+	clientThread = Verdict{Name: "client", Advice: "Raise --clients."}
+	brokerCPU    = Verdict{Name: "broker CPU", Advice: "Give the broker more CPUs of its own, or add brokers. See `millrace profile`."}
+	brokerThread = Verdict{Name: "broker CPU", Advice: "Raise --clients, because one thread serves each connection."}
+	disk         = Verdict{Name: "disk", Advice: "Use faster or more disks, or --compression. If only flushes are slow, raise --clients."}
+	network      = Verdict{Name: "network", Advice: "Use a faster network, or --compression. Over a long distance, raise --clients."}
+	tooShort     = Verdict{Name: "unknown", Advice: "Raise --duration and --max-bytes."}
+	unclear      = Verdict{Name: "unknown", Advice: "Run `millrace cluster self-test`, and raise --clients."}
+)
+
+func (v Verdict) because(format string, args ...any) Verdict {
+	v.Reason = fmt.Sprintf(format, args...)
+	return v
+}
+
+// Judge names the limit, or says why the evidence is not enough.
+func (e Evidence) Judge() Verdict {
+	switch {
+	case e.AtRateCap:
+		return rateCap.because("The cluster kept up with --produce-rate.")
+	case e.Throttled >= much:
+		return quota.because("The brokers told the client to wait for %.0f%% of the time.", 100*e.Throttled)
+	case e.Seconds < LeastSeconds:
+		return tooShort.because("The test took only %.1f s, which is too short to mean anything.", e.Seconds)
+	case e.CPU.exhausted():
+		return clientCPU.because("The client used %v.", e.CPU)
+	case e.Missing != "":
+		return Verdict{Name: "unknown", Reason: e.Missing}
+	}
+	busiest := e.highest(func(b Broker) float64 { return b.CPU.Used / b.CPU.Limit })
+	delayed := e.highest(func(b Broker) float64 { return b.CPU.Waiting })
+	switch {
+	case busiest.CPU.exhausted():
+		return brokerCPU.because("Broker %d used %v.", busiest.ID, busiest.CPU)
+	case delayed.CPU.contended() && delayed.CPU.Waiting > e.CPU.Waiting:
+		return brokerCPU.because("Broker %d competed with other processes, and got %v.", delayed.ID, delayed.CPU)
+	case e.CPU.contended():
+		return clientCPU.because("The client competed with other processes, and got %v.", e.CPU)
+	case e.Producers > 0 && e.BufferUsed < half:
+		return clientThread.because("The producers made records too slowly to fill their buffers.")
+	}
+	return e.judgeWaits(e.highest(func(b Broker) float64 { return b.InFlight }))
+}
+
+func (e Evidence) highest(value func(Broker) float64) Broker {
+	return slices.MaxFunc(e.Brokers, func(a, b Broker) int { return cmp.Compare(value(a), value(b)) })
+}
+
+// judgeWaits follows the requests to the broker for which the client waited most.
+func (e Evidence) judgeWaits(b Broker) Verdict {
+	p, connections := b.Phases, float64(max(e.Producers, 1))
+	// A phase that always holds a request of each connection also delays the requests behind that one.
+	dominates := func(phaseMs float64) bool { return b.waiting(phaseMs) >= min(half*b.InFlight, nearlyAll*connections) }
+	replicating := p.Replication > p.Disk && dominates(p.Replication)
+	inTransit := 1 - b.waiting(p.Queue+p.Disk+p.Replication)/b.InFlight
+	traffic := max(b.SentMBPerS, e.WireMBPerS)
+	linkFull := b.LinkMBPerS > 0 && traffic >= nearlyAll*b.LinkMBPerS
+	slowest := e.highest(Broker.diskMs)
+	switch {
+	case b.InFlight < half*connections:
+		return clientThread.because("Most of the time, the client had no request in flight.")
+	case linkFull && (replicating || inTransit >= half):
+		return network.because("It carried %.1f MB/s, and broker %d reached %.1f MB/s in the self-test.", traffic, b.ID, b.LinkMBPerS)
+	case replicating && slowest.diskMs() >= half*p.Replication:
+		return disk.because("Requests waited %.1f ms for replicas, and broker %d's disk took %.1f ms.", p.Replication, slowest.ID, slowest.diskMs())
+	case !replicating && dominates(p.Disk):
+		return disk.because("Requests waited %.1f ms for the disk of broker %d.", p.Disk, b.ID)
+	case !replicating && dominates(p.Queue) && b.CPU.Used >= nearlyAll:
+		return brokerThread.because("Requests waited %.1f ms for a thread of broker %d.", p.Queue, b.ID)
+	case max(e.CPU.Used, b.CPU.Used) >= nearlyAll*connections:
+		return unclear.because("Either the network or one busy thread delayed the requests to broker %d.", b.ID)
+	case replicating:
+		return network.because("Requests to broker %d waited %.1f ms for replicas, whose disks and CPUs kept up.", b.ID, p.Replication)
+	case inTransit >= half:
+		return network.because("Requests spent %.0f%% of their time between the client and broker %d.", 100*inTransit, b.ID)
+	}
+	return unclear.because("Nothing was used up, and no wait stood out.")
+}

@@ -1,0 +1,113 @@
+package suite
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/bench/load"
+	"millrace/broker/base/extension/hardware"
+	"millrace/broker/base/metrics/status"
+	"millrace/broker/base/process"
+	"millrace/tools/client/health"
+	"millrace/tools/millrace/bench/limit"
+)
+
+// requestWaits is a hook that adds up how long the measured clients waited for the brokers.
+type requestWaits struct {
+	mu        sync.Mutex
+	byBroker  map[int32]time.Duration
+	throttled time.Duration
+	bytes     int
+}
+
+func (w *requestWaits) OnBrokerE2E(b kgo.BrokerMetadata, key int16, request kgo.BrokerE2E) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if key == kmsg.Produce.Int16() || key == kmsg.Fetch.Int16() {
+		w.byBroker[b.NodeID] += request.DurationE2E()
+		w.bytes += request.BytesWritten + request.BytesRead
+	}
+}
+
+func (w *requestWaits) OnBrokerThrottle(_ kgo.BrokerMetadata, delay time.Duration, _ bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.throttled += delay
+}
+
+// observe begins to collect the evidence of a step that is about to run. The caller calls finish as soon as the step has ended.
+func (t Target) observe(ctx context.Context, s *step) (finish func(Test) limit.Evidence) {
+	w := &requestWaits{byBroker: map[int32]time.Duration{}}
+	s.Hook = w
+	before, beforeErr := health.FetchStatus(ctx, t.Client, status.Query{})
+	start, cpuWait := time.Now(), process.CPUWait("/")
+	return func(x Test) limit.Evidence {
+		elapsed := time.Since(start)
+		share := func(d time.Duration) float64 { return max(d.Seconds(), 0) / elapsed.Seconds() }
+		after, afterErr := health.FetchStatus(ctx, t.Client, status.Query{History: elapsed})
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		e := limit.Evidence{
+			Seconds: x.Seconds, AtRateCap: s.Rate > 0 && x.RecordsPerS >= limit.KeptRate*s.Rate,
+			CPU:       limit.CPU{Used: x.ClientCPUS / elapsed.Seconds(), Limit: process.CPULimit("/"), Waiting: share(process.CPUWait("/") - cpuWait)},
+			Throttled: min(share(w.throttled), 1), WireMBPerS: float64(w.bytes) / 1e6 / elapsed.Seconds(),
+		}
+		if s.name == Produce {
+			capacity := min(s.Buffer*s.Producers, s.BufferBytes/s.Size)
+			e.Producers, e.BufferUsed = s.Producers, min(x.RecordsPerS*x.meanWait.Seconds()/float64(capacity), 1)
+		}
+		switch err := cmp.Or(beforeErr, afterErr); {
+		case t.Cluster.Kind != load.Millrace:
+			e.Missing = "Only Millrace's brokers report their CPU and disk time."
+		case errors.Is(err, kerr.ClusterAuthorizationFailed):
+			e.Missing = "The user needs Describe on the cluster to read the brokers' CPU and disk time."
+		case err != nil:
+			e.Missing = fmt.Sprintf("Failed to read the brokers' status: %v.", err)
+		case len(after.Nodes) == 0 || len(after.Nodes) != len(before.Nodes):
+			e.Missing = "The number of brokers changed."
+		default:
+			for i, n := range after.Nodes {
+				b, ok := t.brokerEvidence(s, before.Nodes[i], n)
+				if !ok {
+					e.Missing = fmt.Sprintf("Broker %d has no figures for the test. It may be down, or run version 1.0.", n.ID)
+					continue
+				}
+				b.InFlight, b.CPU.Waiting = share(w.byBroker[n.ID]), share(n.CPUWait-before.Nodes[i].CPUWait)
+				e.Brokers = append(e.Brokers, b)
+			}
+		}
+		return e
+	}
+}
+
+// brokerEvidence takes the mean of the samples that lie wholly within the step, by the broker's own clock.
+func (t Target) brokerEvidence(s *step, before, after status.Node) (b limit.Broker, ok bool) {
+	partial := before.Now.Time + int64(status.Interval.Seconds())
+	samples := slices.DeleteFunc(after.History, func(s status.Sample) bool { return s.Time <= partial })
+	if len(samples) == 0 || min(before.CPULimit, after.CPULimit) <= 0 {
+		return b, false
+	}
+	mean := status.Mean(samples)
+	b = limit.Broker{
+		ID: after.ID, Engine: after.Engine, CPU: limit.CPU{Used: mean.CPU, Limit: after.CPULimit}, Phases: mean.Produce,
+		FlushP99Ms: mean.FlushP99, SentMBPerS: (mean.BytesOut + mean.BytesIn*float64(s.Replicas-1)) / 1e6,
+	}
+	if s.name == Consume {
+		b.Phases = mean.Fetch
+	}
+	if i := slices.IndexFunc(t.selfTest.Nodes, func(n hardware.Node) bool { return n.ID == b.ID }); i >= 0 {
+		for _, link := range t.selfTest.Nodes[i].Links {
+			b.LinkMBPerS += link.BytesPerSecond / 1e6
+		}
+	}
+	return b, true
+}
