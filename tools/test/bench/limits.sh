@@ -40,8 +40,10 @@ stop() {
 trap stop EXIT
 
 # expect PATTERN FLAGS... matches the limit and its reason.
+# Small records keep the queues short. With queues of seconds, a slow broker would give up its partitions.
 expect() {
-	(exec_in client bench --tests produce --duration 8s --max-bytes 900MiB --output "$out/$case" "${@:2}") >"$out/$case.txt" 2>&1 || true
+	(exec_in client bench --tests produce --duration 8s --record-size 256 --max-bytes 900MiB --output "$out/$case" "${@:2}") \
+		>"$out/$case.txt" 2>&1 || true
 	if grep -A1 'produce limit:' "$out/$case.txt" | tr -d '\n' | grep -E "limit: $1"; then
 		echo "PASS: $case"
 	else
@@ -52,13 +54,13 @@ expect() {
 }
 
 slow_disk() {
-	write_rate 2 3000000
+	write_rate 2 4000000
 	expect 'disk .*broker 2'
 	write_rate 2
 }
 little_cpu() {
-	cpu 3 3000
-	expect 'broker CPU .*Broker 3 used .* of 0.03 cores'
+	cpu 3 8000
+	expect 'broker CPU .*Broker 3 used .* of 0.08 cores'
 	cpu 3
 }
 slow_client() {
@@ -80,7 +82,7 @@ quota() {
 no_rights() {
 	"$millrace" user create alice --save "$dir/alice.properties"
 	"$millrace" acl allow alice create,write,read,delete,describe-configs --topic 'millrace-bench-*'
-	write_rate 2 3000000
+	write_rate 2 4000000
 	expect 'unknown .*Describe on the cluster' --profile "$dir/alice.properties"
 	write_rate 2
 }

@@ -96,7 +96,8 @@ func TestOnlyTheGroupsWithMostLagAreKept(t *testing.T) {
 
 type noDisks struct{ Source }
 
-func (noDisks) Disks() []Disk { return nil }
+func (noDisks) Engine() string { return "" }
+func (noDisks) Disks() []Disk  { return nil }
 
 func TestAnAnswerOmitsWhatTheClientMayNotDescribe(t *testing.T) {
 	r := NewRecorder(1, "test", noDisks{})

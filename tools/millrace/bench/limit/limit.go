@@ -18,6 +18,9 @@ const (
 	// KeptRate is the share of the requested rate that counts as keeping up.
 	KeptRate = 0.9
 
+	// manyWaiting is above the 0.8 threads that were seen to wait for a CPU on a busy machine whose disk was the limit.
+	manyWaiting = 1.5
+
 	// The shares of a resource or of the time that the rules compare with.
 	nearlyAll = 0.8
 	half      = 0.5
@@ -56,7 +59,7 @@ func (c CPU) String() string {
 func (c CPU) exhausted() bool { return c.Used >= nearlyAll*c.Limit }
 
 // contended reports whether other processes took CPU time that this one needed.
-func (c CPU) contended() bool { return c.Waiting >= max(nearlyAll, half*c.Used) }
+func (c CPU) contended() bool { return c.Waiting >= max(manyWaiting, half*c.Used) }
 
 // Broker has the means of one broker. Except for InFlight, they include the load of other clients.
 type Broker struct {
@@ -151,7 +154,7 @@ func (e Evidence) judgeWaits(b Broker) Verdict {
 	case linkFull && (replicating || inTransit >= half):
 		return network.because("It carried %.1f MB/s, and broker %d reached %.1f MB/s in the self-test.", traffic, b.ID, b.LinkMBPerS)
 	case replicating && slowest.diskMs() >= half*p.Replication:
-		return disk.because("Requests waited %.1f ms for replicas, and broker %d's disk took %.1f ms.", p.Replication, slowest.ID, slowest.diskMs())
+		return disk.because("Replication took %.1f ms, and broker %d's disk %.1f ms.", p.Replication, slowest.ID, slowest.diskMs())
 	case !replicating && dominates(p.Disk):
 		return disk.because("Requests waited %.1f ms for the disk of broker %d.", p.Disk, b.ID)
 	case !replicating && dominates(p.Queue) && b.CPU.Used >= nearlyAll:

@@ -140,7 +140,7 @@ func plots(results []suite.Result) (out []plot) {
 		func(r suite.Result) *series { return byPercentile(r.Test(suite.Latency).EndToEnd) })
 	add(plot{Title: "Acknowledgement latency", Caption: "From sending a record until the broker acknowledges it, in the same test.", Percentiles: true},
 		func(r suite.Result) *series { return byPercentile(r.Test(suite.Latency).Acknowledged) })
-	add(plot{Title: "Latency against rate", Caption: "End-to-end p99 at each rate of the search, in records per second.", Rates: true}, overRate)
+	add(plot{Title: "Latency against rate", Caption: "End-to-end p99 by records per second, in the search.", Rates: true}, overRate)
 	return out
 }
 

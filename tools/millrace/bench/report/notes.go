@@ -58,6 +58,10 @@ func explain(r suite.Result, t suite.Test) []string {
 	for _, b := range e.Brokers {
 		p := b.Phases
 		add("Broker %d: %v. Engine: %s.", b.ID, b.CPU, b.Engine)
+		if p.Requests == 0 {
+			add("Broker %d led no partition. A very slow broker gives up its partitions; see its log.", b.ID)
+			continue
+		}
 		add("Broker %d, ms per request: queue %.1f, disk %.1f, replicas %.1f, send %.1f.", b.ID, p.Queue, p.Disk, p.Replication, p.Send)
 	}
 	if estimate := r.Estimate.BytesPerSecond / 1e6; estimate > 0 && t.Name == suite.Produce {

@@ -53,13 +53,13 @@ func (t Target) observe(ctx context.Context, s *step) (finish func(Test) limit.E
 	return func(x Test) limit.Evidence {
 		elapsed := time.Since(start)
 		share := func(d time.Duration) float64 { return max(d.Seconds(), 0) / elapsed.Seconds() }
+		cpu := limit.CPU{Used: x.ClientCPUS / elapsed.Seconds(), Limit: process.CPULimit("/"), Waiting: share(process.CPUWait("/") - cpuWait)}
 		after, afterErr := health.FetchStatus(ctx, t.Client, status.Query{History: elapsed})
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		e := limit.Evidence{
 			Seconds: x.Seconds, AtRateCap: s.Rate > 0 && x.RecordsPerS >= limit.KeptRate*s.Rate,
-			CPU:       limit.CPU{Used: x.ClientCPUS / elapsed.Seconds(), Limit: process.CPULimit("/"), Waiting: share(process.CPUWait("/") - cpuWait)},
-			Throttled: min(share(w.throttled), 1), WireMBPerS: float64(w.bytes) / 1e6 / elapsed.Seconds(),
+			CPU: cpu, Throttled: min(share(w.throttled), 1), WireMBPerS: float64(w.bytes) / 1e6 / elapsed.Seconds(),
 		}
 		if s.name == Produce {
 			capacity := min(s.Buffer*s.Producers, s.BufferBytes/s.Size)
