@@ -120,7 +120,7 @@ func (v *bench) run(s *session, _ []string) error {
 	for i, t := range targets {
 		r, err := v.measure(sessions[i], t)
 		if err != nil {
-			if results != nil && name == "-" {
+			if results != nil && name == standardOutput {
 				return errors.Join(err, s.report(name, results))
 			}
 			if results != nil {
@@ -133,7 +133,7 @@ func (v *bench) run(s *session, _ []string) error {
 			return err
 		}
 	}
-	if err := s.report(name, results); err != nil || name == "-" {
+	if err := s.report(name, results); err != nil || name == standardOutput {
 		return err
 	}
 	s.notef("Results: %s.json", name)

@@ -65,15 +65,15 @@ func reportName(output string) string {
 
 // checkWritable lets a run fail before it measures instead of afterwards.
 func checkWritable(name string) error {
-	if err := platform.CheckWritable(filepath.Dir(name)); err != nil && name != "-" {
-		return fmt.Errorf("cannot write the report to the directory %s: %w; give another --output, or - for standard output", filepath.Dir(name), err)
+	if err := platform.CheckWritable(filepath.Dir(name)); err != nil && name != standardOutput {
+		return fmt.Errorf("cannot write the report to the directory %s: %w; give another --output, or -o -", filepath.Dir(name), err)
 	}
 	return nil
 }
 
 func saveResults(name string, results []suite.Result) error {
 	text, err := json.Marshal(results)
-	if err != nil || name == "-" {
+	if err != nil || name == standardOutput {
 		return err
 	}
 	return os.WriteFile(name+".json", append(text, '\n'), 0o644)
@@ -85,7 +85,7 @@ func (s *session) report(name string, results []suite.Result) error {
 	if err := report.WriteHTML(&page, results); err != nil {
 		return err
 	}
-	if name == "-" && !s.json {
+	if name == standardOutput && !s.json {
 		if _, err := page.WriteTo(s.out); err != nil {
 			return err
 		}
@@ -107,7 +107,7 @@ func (s *session) report(name string, results []suite.Result) error {
 		}
 		s.printLines("\n" + strings.Join(report.Notes(results), "\n"))
 	})
-	if name == "-" {
+	if name == standardOutput {
 		return err
 	}
 	if err := cmp.Or(os.WriteFile(name+".html", page.Bytes(), 0o644), err); err != nil {

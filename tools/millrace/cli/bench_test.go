@@ -68,7 +68,10 @@ func TestBenchComparesTwoClustersAndLeavesThemAsTheyWere(t *testing.T) {
 
 func TestBenchWritesOnlyItsReportToStandardOutput(t *testing.T) {
 	tr := singleNode(t).inDirectory()
-	for flags, want := range map[string]string{"-o -": `(?s)^<!doctype.*produce limit: .*</html>\n$`, "-o - --json": `(?s)^\[.*"limit".*]\n$`} {
+	for flags, want := range map[string]string{
+		"-o -":        `(?s)^<!doctype.*produce limit: .*</html>\n$`,
+		"-o - --json": `(?s)^\[.*"limit".*]\n$`,
+	} {
 		var out strings.Builder
 		status := tr.execute(t.Context(), nil, &out, io.Discard, lightBench+flags)
 		if files, _ := filepath.Glob("-.*"); status != 0 || files != nil || !regexp.MustCompile(want).MatchString(out.String()) {

@@ -70,7 +70,12 @@ slow_client() {
 }
 slow_network() {
 	tc qdisc add dev lo root tbf rate 100mbit burst 256k latency 50ms
+	for _ in {1..10}; do # it refuses until the brokers have recovered from the last case
+		"$millrace" cluster self-test && break
+		sleep 2
+	done
 	expect network
+	grep 'Self-test: .* This test reached' "$out/$case.txt"
 	tc qdisc del dev lo root
 }
 rate_cap() { expect 'rate cap' --produce-rate 1000; }

@@ -146,7 +146,8 @@ func (e Evidence) judgeWaits(b Broker) Verdict {
 	replicating := p.Replication > p.Disk && dominates(p.Replication)
 	inTransit := 1 - b.waiting(p.Queue+p.Disk+p.Replication)/b.InFlight
 	traffic := max(b.SentMBPerS, e.WireMBPerS)
-	linkFull := b.LinkMBPerS > 0 && traffic >= nearlyAll*b.LinkMBPerS
+	// Much more traffic than in the self-test shows that the self-test did not fill the link.
+	linkFull := min(traffic, b.LinkMBPerS) > nearlyAll*max(traffic, b.LinkMBPerS)
 	slowest := e.highest(Broker.diskMs)
 	switch {
 	case b.InFlight < half*connections:

@@ -34,6 +34,7 @@ func TestTheLimitIsNamed(t *testing.T) {
 		{"slow link to a follower", func(_ *Evidence, b *Broker) { b.Phases.Replication = 45 }, network, "replicas"},
 		{"link or thread", func(e *Evidence, _ *Broker) { e.CPU.Used = 2 }, unclear, "Either"},
 		{"the self-test decides", func(e *Evidence, b *Broker) { e.CPU.Used, b.LinkMBPerS = 2, 110 }, network, "110.0 MB/s"},
+		{"the self-test was too low", func(e *Evidence, b *Broker) { e.CPU.Used, b.LinkMBPerS = 2, 50 }, unclear, "Either"},
 		{"unexplained queue", func(_ *Evidence, b *Broker) { b.Phases.Queue = 40 }, unclear, "Nothing"},
 	} {
 		idle, phases := CPU{Used: 0.2, Limit: 8}, status.Latency{Requests: 100, Queue: 1, Disk: 1, Replication: 1}

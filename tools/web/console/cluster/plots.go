@@ -95,7 +95,8 @@ func brokerPlots(r *ui.Request) (ui.Response, error) {
 	plots["requests"] = plot(node.History, ui.PerSecond,
 		line{"Requests", func(s *status.Sample) float64 { return s.Requests }},
 		line{"Errors", func(s *status.Sample) float64 { return s.Errors }})
-	plots["cpu"] = plot(node.History, ui.Percent, line{"Of all cores", func(s *status.Sample) float64 { return 100 * s.CPU / node.UsableCores() }})
+	used := func(s *status.Sample) float64 { return 100 * s.CPU / node.UsableCores() }
+	plots["cpu"] = plot(node.History, ui.Percent, line{"Of all cores", used})
 	plots["memory"] = plot(node.History, ui.Bytes,
 		line{"Resident", func(s *status.Sample) float64 { return float64(s.RSSBytes) }},
 		line{"Of that, cached records", func(s *status.Sample) float64 { return float64(s.CacheBytes) }})
