@@ -12,7 +12,7 @@
 // So on a full disk transactions can still end, groups can still commit offsets, and topics can still be deleted.
 //
 // Another program can take the released space at once. A node's log dirs therefore have an emergency reserve of the same
-// size, with the same shares. It is never released as a whole: a write that finds no block truncates it by about as much
+// size, or more on XFS, with the same shares. It is never released as a whole: a write that finds no block truncates it by about as much
 // as it needs. That lets a node start many times, and delete topics and records, on a disk without a free block.
 //
 // Some logs must write before they can delete: their oldest record is finished only when a copy, such as a dead letter,

@@ -13,17 +13,26 @@ const (
 
 	// firstDraw is what a write of unknown size takes from the emergency reserve at first. Each retry doubles it.
 	firstDraw = 16 << 10
+
+	// xfsScale enlarges the emergency reserve and its shares on XFS, which creates a file only while some 250 KiB are free.
+	// Another program can take what the file leaves of those, so the reserve is used up much sooner.
+	xfsScale = 4
 )
 
 // KeepEmergencyReserve adds the emergency reserve. Call it after CreateReserve, before any other method.
 func (m *Manager) KeepEmergencyReserve() {
-	m.missing.Store(reserveBytes)
-	if fi, err := os.Stat(filepath.Join(m.dir, EmergencyFile)); err == nil {
-		m.emergencyBytes = min(fi.Size(), reserveBytes)
-		m.missing.Store(reserveBytes - m.emergencyBytes)
+	var st unix.Statfs_t
+	if m.fs.Statfs(m.dir, &st) == nil && st.Type == unix.XFS_SUPER_MAGIC {
+		m.emergencyScale = xfsScale
 	}
+	if fi, err := os.Stat(filepath.Join(m.dir, EmergencyFile)); err == nil {
+		m.emergencyBytes = min(fi.Size(), m.fullEmergencyBytes())
+	}
+	m.missing.Store(m.fullEmergencyBytes() - m.emergencyBytes)
 	m.refill()
 }
+
+func (m *Manager) fullEmergencyBytes() int64 { return m.emergencyScale * reserveBytes }
 
 // refill brings the emergency reserve back to its size, if there is plenty of room. After an error, the next call tries
 // again.
@@ -38,8 +47,8 @@ func (m *Manager) refill() {
 		return
 	}
 	defer unix.Close(fd)
-	if m.fs.Fallocate(fd, 0, reserveBytes) == nil {
-		m.emergencyBytes = reserveBytes
+	if m.fs.Fallocate(fd, 0, m.fullEmergencyBytes()) == nil {
+		m.emergencyBytes = m.fullEmergencyBytes()
 		m.missing.Store(0)
 	}
 }
@@ -52,7 +61,7 @@ func (m *Manager) draw(p Priority, n int64) bool {
 	}
 	m.emergencyMu.Lock()
 	defer m.emergencyMu.Unlock()
-	size := max(m.emergencyBytes-n, mustLeave[p])
+	size := max(m.emergencyBytes-n, m.emergencyScale*mustLeave[p])
 	if size >= m.emergencyBytes {
 		return false
 	}
@@ -64,7 +73,7 @@ func (m *Manager) draw(p Priority, n int64) bool {
 	if m.fs.Truncate(fd, size) != nil {
 		return false
 	}
-	if m.missing.Swap(reserveBytes-size) == 0 {
+	if m.missing.Swap(m.fullEmergencyBytes()-size) == 0 {
 		m.log.Warn("disk is full and the space reserve is used up; using the emergency reserve", "dir", m.dir)
 	}
 	m.emergencyBytes = size
@@ -73,5 +82,5 @@ func (m *Manager) draw(p Priority, n int64) bool {
 
 // drawAll is draw for exactly n bytes.
 func (m *Manager) drawAll(p Priority, n int64) bool {
-	return m.missing.Load()+n <= reserveBytes-mustLeave[p] && m.draw(p, n)
+	return m.missing.Load()+n <= m.emergencyScale*(reserveBytes-mustLeave[p]) && m.draw(p, n)
 }

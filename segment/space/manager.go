@@ -60,6 +60,7 @@ type Manager struct {
 	mu         sync.RWMutex
 	releasedAt time.Time
 
+	emergencyScale int64 // the full size of the emergency reserve, in multiples of the reserve
 	emergencyMu    sync.Mutex
 	emergencyBytes int64        // the size of the emergency reserve
 	missing        atomic.Int64 // what it lacks of its full size; written under emergencyMu
@@ -67,7 +68,7 @@ type Manager struct {
 
 // NewManager returns the Manager of the log dir at path dir. It does not touch the disk.
 func NewManager(fs vfs.FS, dir string, log *slog.Logger) *Manager {
-	return &Manager{fs: fs, dir: dir, log: log}
+	return &Manager{fs: fs, dir: dir, log: log, emergencyScale: 1}
 }
 
 // CreateReserve creates the reserve at startup, unless it exists. On a full disk the reserve counts as released.

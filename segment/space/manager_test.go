@@ -102,3 +102,37 @@ func TestFreedSpaceGoesFirstToABrokerWriteThatWasRefused(t *testing.T) {
 		t.Errorf("the retry: %v", err)
 	}
 }
+
+// fullXFS is an XFS whose free blocks another program takes, once full is set.
+type fullXFS struct {
+	vfs.OS
+	full bool
+}
+
+func (d *fullXFS) Statfs(_ string, st *unix.Statfs_t) error {
+	*st = unix.Statfs_t{Type: unix.XFS_SUPER_MAGIC, Bsize: 4096, Blocks: 1 << 20}
+	if !d.full {
+		st.Bfree, st.Bavail = st.Blocks, st.Blocks
+	}
+	return nil
+}
+
+func TestTheEmergencyReserveLastsForManyNewFilesOnXFS(t *testing.T) {
+	fs := &fullXFS{}
+	m := newManager(t, fs)
+	m.KeepEmergencyReserve()
+	fs.full = true
+	m.Release()
+	for _, c := range []struct {
+		priority Priority
+		want     int
+	}{{Internal, 48}, {Metadata, 16}} {
+		files := 0
+		for m.drawAll(c.priority, 256<<10) {
+			files++
+		}
+		if files != c.want {
+			t.Errorf("priority %d had room for %d files, want %d", c.priority, files, c.want)
+		}
+	}
+}

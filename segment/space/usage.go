@@ -8,3 +8,10 @@ func Usage(st *unix.Statfs_t) (totalBytes, usableBytes int64) {
 	used := st.Blocks - min(st.Bfree, st.Blocks)
 	return int64(used+st.Bavail) * st.Bsize, int64(st.Bavail) * st.Bsize
 }
+
+// LimitsInodes reports whether the count of free inodes is a limit of its own. XFS makes inodes from free blocks, so when it is
+// nearly full, the count only says that space is short.
+func LimitsInodes(st *unix.Statfs_t) bool {
+	followsSpace := st.Type == unix.XFS_SUPER_MAGIC && st.Ffree >= st.Bfree
+	return st.Files != 0 && !followsSpace
+}

@@ -15,3 +15,16 @@ func TestBlocksSetAsideForRootDoNotCountAsUsed(t *testing.T) {
 		t.Errorf("%d of %d bytes are usable, want 90 of 360 blocks", usable, total)
 	}
 }
+
+func TestAFullXFSIsNotShortOfInodes(t *testing.T) {
+	for st, want := range map[unix.Statfs_t]bool{
+		{Type: unix.EXT4_SUPER_MAGIC, Files: 104, Ffree: 94}:              true,
+		{Type: unix.XFS_SUPER_MAGIC, Files: 104, Ffree: 94, Bfree: 5}:     false,
+		{Type: unix.XFS_SUPER_MAGIC, Files: 9000, Ffree: 94, Bfree: 5000}: true, // inodes have reached imaxpct
+		{Type: unix.BTRFS_SUPER_MAGIC}:                                    false,
+	} {
+		if got := space.LimitsInodes(&st); got != want {
+			t.Errorf("file system %#x: got %v, want %v", st.Type, got, want)
+		}
+	}
+}

@@ -8,6 +8,7 @@ import (
 
 	"millrace/broker/meta"
 	"millrace/segment"
+	"millrace/segment/space"
 )
 
 const (
@@ -38,7 +39,7 @@ func (s *Dirs) PartitionCapacity(im *meta.Image) (partitions int, limit string) 
 		if d.Err() != nil || unix.Statfs(d.Path(), &st) != nil {
 			continue
 		}
-		if st.Files == 0 { // the file system allocates inodes dynamically
+		if !space.LimitsInodes(&st) {
 			return partitions, limit
 		}
 		inodes, counted = inodes+st.Ffree, true
