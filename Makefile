@@ -52,9 +52,12 @@ suite = $(if $(SUITE),$(or $($@.$(SUITE)),$(error make $@ has no suite $(SUITE);
 need = PATH=$$(tools/test/programs.sh $1)
 need-external = $(call need,kerberos systemd-analyze curl jq)
 need-clients  = $(call need,kerberos kcat java) && tools/test/clients/install.sh
+file-system   = $(filter ext4 xfs,$(subst =, ,$(ARGS)))
+need-mkfs     = $(if $(file-system),$(call need,$(file-system)) &&)
 
 # Privileges are checked while make reads this file, so that nothing is built or fetched in vain.
 NEED_ROOT := bench everything helm packages $(addprefix cluster,--everything --secure --busy --benchmark)
+NEED_ROOT += $(foreach s,crash diskfull,$sext4 $sxfs)
 ifneq ($(shell id -u),0)
 ifneq ($(filter $(NEED_ROOT),$(SUITE) $(addprefix $(SUITE),$(ARGS))),)
 $(error the suite $(strip $(SUITE) $(ARGS)) needs root)
@@ -145,12 +148,12 @@ $(NO_URING) go test -count=1 ./segment/uring ./segment/vfs
 endef
 ##   external: the Go tests that need a Kerberos KDC, systemd-analyze, curl or jq
 test.external = $(need-external) && tests=$$(tools/test/external.sh) && $(GO_TEST) $(ALL_TAGS) $$tests $(ARGS)
-##   crash: kill -9 the broker under load 100 times; check for lost, duplicate or reordered records
-test.crash = $(RUN_SUITE) crash $(BIN:%=--bin %) $(ARGS)
+##   crash: kill -9 the broker under load 100 times; check for lost, duplicate or reordered records (with power losses, as root: ARGS="--fs xfs", or ext4)
+test.crash = $(need-mkfs) $(RUN_SUITE) crash $(BIN:%=--bin %) $(ARGS)
 ##   crash-images: simulate 100,000 power failures and the failure of every flush (fewer: ARGS="-images 1000 -seed 2")
 test.crash-images = go test ./segment/crashimages -count=1 -v -timeout 3h -run 'TestCrashImages$$|TestAFlushThatFailsOnceLosesNothing$$' -images 100000 -seed 1 -flush-stride 1 $(ARGS)
-##   diskfull: fill and free a 64 MB disk 20 times, with restarts in between; needs root or user namespaces
-test.diskfull = $(RUN_SUITE) diskfull $(ARGS)
+##   diskfull: fill and free a 64 MB disk 20 times, with restarts in between; needs root or user namespaces (as root: ARGS="--fs xfs", or ext4)
+test.diskfull = $(need-mkfs) $(RUN_SUITE) diskfull $(ARGS)
 ##   simulate: run the replication protocol through 10,000 fault schedules (trace one: ARGS="-seed 42 -seeds 1")
 test.simulate = $(GO_TEST) ./replication/replicationtest -v -timeout 3h -run 'TestSimulation$$' -seeds 10000 -seed 1 $(ARGS)
 ##   explore: visit every state of the replication protocol in small scopes, also those that are too long for CI

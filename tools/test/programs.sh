@@ -106,6 +106,8 @@ for name; do
 		fi
 		;;
 	ip | tc) need "$name" iproute2 ;;
+	ext4) need mkfs.ext4 e2fsprogs ;;
+	xfs) need mkfs.xfs xfsprogs ;;
 	java) need 'java javac' "$(versioned default-jdk-headless)" "$(versioned default-jre-headless)" ;;
 	mvn) need mvn maven ;;
 	postgresql)

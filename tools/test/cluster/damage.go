@@ -129,7 +129,7 @@ func flipBitIn(path string, last int, rng *rand.Rand) (what string, err error) {
 	return fmt.Sprintf("flipped bit %d of byte %d of %d in %s", bit, at, len(content), path), errors.Join(err, f.Sync(), evict())
 }
 
-func (d *disk) oldCopy() string { return d.root + ".copy" }
+func (d *disk) oldCopy() string { return d.Root + ".copy" }
 
 // takeCopy copies the log dir while its node runs.
 func (d *disk) takeCopy() error {

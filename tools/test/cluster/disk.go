@@ -19,19 +19,10 @@ import (
 // diskSizes are given to the nodes in turn, in MiB.
 var diskSizes = []int64{1024, 640, 1536}
 
-const (
-	// The ioctls FIFREEZE, FITHAW and EXT4_IOC_SHUTDOWN, and the flag of the last that discards unwritten data.
-	ioctlFreeze    = 0xc0045877
-	ioctlThaw      = 0xc0045878
-	ioctlShutDown  = 0x8004587d
-	withoutFlushes = 2
-)
-
 // A disk holds one log dir. With an image it is a file system on a loop device. Otherwise it is a plain directory, and
 // only its files can be damaged.
 type disk struct {
-	root  string
-	image string
+	rig.Disk
 	bytes int64
 }
 
@@ -54,68 +45,26 @@ func imagePrefix(jobDir string) string {
 }
 
 func newDisk(j job, name string, mib int64) (*disk, error) {
-	d := &disk{root: filepath.Join(j.Dir, name), bytes: mib << 20}
-	if err := os.Mkdir(d.root, 0o755); err != nil || !j.Disks {
+	d := &disk{Disk: rig.Disk{FileSystem: "ext4", Root: filepath.Join(j.Dir, name)}, bytes: mib << 20}
+	if err := os.Mkdir(d.Root, 0o755); err != nil || !j.Disks {
 		return d, err
 	}
-	d.image = filepath.Join(j.Dir, "images", imagePrefix(j.Dir)+name)
-	if err := shell(fmt.Sprintf("mkfs.ext4 -q -m 0 -E lazy_journal_init=1 %s %dM", d.image, mib)); err != nil {
-		return nil, err
-	}
-	return d, d.mount()
+	d.Image = filepath.Join(j.Dir, "images", imagePrefix(j.Dir)+name)
+	return d, d.Create(mib)
 }
 
-func (d *disk) logDir() string { return filepath.Join(d.root, "logs") }
-
-func (d *disk) mount() error {
-	return shell(fmt.Sprintf("mount -o loop,noatime,noinit_itable %s %s", d.image, d.root))
-}
-
-func (d *disk) ioctl(name string, request uint, arg int) error {
-	root, err := os.Open(d.root)
-	if err != nil {
-		return err
-	}
-	defer root.Close()
-	if err := unix.IoctlSetPointerInt(int(root.Fd()), request, arg); err != nil {
-		return fmt.Errorf("%s %s: %w", name, d.root, err)
-	}
-	return nil
-}
-
-// freeze makes every write wait until thaw.
-func (d *disk) freeze() error { return d.ioctl("freeze", ioctlFreeze, 0) }
-func (d *disk) thaw() error   { return d.ioctl("thaw", ioctlThaw, 0) }
+func (d *disk) logDir() string { return filepath.Join(d.Root, "logs") }
 
 // stall freezes the disk for a while.
 func (d *disk) stall(ctx context.Context, duration time.Duration) error {
-	if err := d.freeze(); err != nil {
+	if err := d.Freeze(); err != nil {
 		return err
 	}
 	_ = rig.Sleep(ctx, duration) // the end of ctx only shortens the stall
-	return d.thaw()
+	return d.Thaw()
 }
 
-// fail makes every operation fail until remount. Data that has not been flushed is lost, as in a power failure.
-func (d *disk) fail() error { return d.ioctl("shut down", ioctlShutDown, withoutFlushes) }
-
-// remount repairs a disk that has failed. Its node must be down.
-func (d *disk) remount(ctx context.Context) error {
-	// The files of a killed process stay open until the kernel has torn down its io_uring.
-	if err := retry(ctx, func() error { return unix.Unmount(d.root, 0) }); err != nil {
-		return fmt.Errorf("unmount %s: %w", d.root, err)
-	}
-	return retry(ctx, d.mount) // the old loop device is detached in the background
-}
-
-// retry calls f until it succeeds, for a few seconds at most.
-func retry(ctx context.Context, f func() error) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	return rig.Retry(ctx, 20*time.Millisecond, f)
-}
-
-func (d *disk) filler() string { return filepath.Join(d.root, "filler") }
+func (d *disk) filler() string { return filepath.Join(d.Root, "filler") }
 
 // fill gives the free blocks to a file outside the log dir, except for the given percentage of the disk.
 func (d *disk) fill(leftPercent int64) error {
@@ -137,15 +86,15 @@ func (d *disk) fill(leftPercent int64) error {
 	if errors.Is(err, unix.ENOSPC) {
 		return nil
 	}
-	return fmt.Errorf("fill %s: got %v, want ENOSPC", d.root, err)
+	return fmt.Errorf("fill %s: got %v, want ENOSPC", d.Root, err)
 }
 
 func (d *disk) free() error { return os.Remove(d.filler()) }
 
 // keep copies the log dir out of a file system that is about to disappear.
 func (d *disk) keep() {
-	if d.image != "" {
-		_ = exec.Command("cp", "-a", "--sparse=always", d.logDir(), d.root+".kept").Run() // a failed disk cannot be read
+	if d.Image != "" {
+		_ = exec.Command("cp", "-a", "--sparse=always", d.logDir(), d.Root+".kept").Run() // a failed disk cannot be read
 	}
 }
 

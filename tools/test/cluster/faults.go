@@ -130,7 +130,7 @@ func (in injector) hold(ctx context.Context, f fault, links []link, rng *rand.Ra
 		limit := []int{3, open / 2, open}[rng.IntN(3)]
 		return between(errors.Join(err, n.limitDescriptors(uint64(limit))), func() error { return n.limitDescriptors(math.MaxUint64) })
 	case frozenDisk:
-		return between(d.freeze(), d.thaw)
+		return between(d.Freeze(), d.Thaw)
 	case slowDisk:
 		return every(ctx, 50*time.Millisecond, func(ctx context.Context) error {
 			return d.stall(ctx, time.Duration(100+rng.IntN(1400))*time.Millisecond)
@@ -144,7 +144,7 @@ func (in injector) hold(ctx context.Context, f fault, links []link, rng *rand.Ra
 		return errors.Join(d.fill(left), every(ctx, pollInterval, func(context.Context) error { return d.fill(left) }), d.free())
 	case failingDisk:
 		n.diskFailing.Store(true)
-		return between(d.fail(), func() error { return nil })
+		return between(d.Fail(), func() error { return nil })
 	}
 	return fmt.Errorf("unknown kind of fault %q", f.kind)
 }
@@ -154,7 +154,7 @@ func (in injector) repairDisk(ctx context.Context, n *node, choice diskChoice) e
 	if err := n.kill(); err != nil {
 		return err
 	}
-	if err := n.chosenDisks(choice)[0].remount(ctx); err != nil {
+	if err := n.chosenDisks(choice)[0].Remount(ctx); err != nil {
 		return err
 	}
 	n.diskFailing.Store(false)
@@ -203,10 +203,10 @@ func endProcess(ctx context.Context, n *node, k kind) error {
 	case kill:
 		return n.kill()
 	}
-	if err := errors.Join(forEach(n.disks, (*disk).fail), n.kill()); err != nil {
+	if err := errors.Join(forEach(n.disks, (*disk).Fail), n.kill()); err != nil {
 		return err
 	}
-	return forEach(n.disks, func(d *disk) error { return d.remount(ctx) })
+	return forEach(n.disks, func(d *disk) error { return d.Remount(ctx) })
 }
 
 func (in injector) damage(f fault, rng *rand.Rand) error {

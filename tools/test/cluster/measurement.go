@@ -167,7 +167,7 @@ func (f benchmarkFault) inject(c *cluster, controller int32) (undo func() error,
 	victim, third := nodeAfter(controller, 1), nodeAfter(controller, 2)
 	if f == frozenVictim {
 		d := c.node(victim).disks[0]
-		return d.thaw, d.freeze()
+		return d.Thaw, d.Freeze()
 	}
 	cuts := []cut{{link: link{victim, third}}, {link: link{third, victim}}}
 	if f == isolatedVictim {

@@ -15,5 +15,8 @@
 // The seed for the kill times is printed, and --seed reuses it. The requests in flight at each kill still vary from run
 // to run.
 //
+// With --fs, the rounds run on ext4 or XFS on a loop device. In every other round, the file system is shut down after each kill
+// without flushing anything, and is mounted again.
+//
 // --command runs the same rounds against any other Kafka-compatible broker.
 package crash

@@ -17,6 +17,11 @@ func Main() { rig.Main(parseOptions, run) }
 // run performs the selected checks. It fails if acknowledged data was lost or a restart took too long. The data of a
 // failed run is kept for inspection.
 func run(ctx context.Context, o *options) error {
+	if o.fileSystem != "" {
+		if err := rig.EnterMountNamespace(ctx); err != nil {
+			return err
+		}
+	}
 	return o.InDir(func(dir string) error {
 		fmt.Printf("seed %d, data in %s\n", o.Seed, dir)
 		return errors.Join(runKills(ctx, o, filepath.Join(dir, "rounds")), runBigLogs(ctx, o, dir))

@@ -12,7 +12,8 @@ import (
 // options holds the command-line flags.
 type options struct {
 	rig.BrokerRun
-	command string
+	command    string
+	fileSystem string
 
 	rounds     int
 	producers  int
@@ -28,6 +29,7 @@ func parseOptions(args []string) (*options, error) {
 	o := options{BrokerRun: rig.BrokerRun{Run: rig.Run{Name: "crash", Binary: rig.BuiltBinary, Seed: rand.Uint64()}}}
 	f := o.Flags()
 	f.StringVar(&o.command, "command", "", "command line of another broker, split at spaces, instead of --bin")
+	f.StringVar(&o.fileSystem, "fs", "", "run the rounds on a new ext4 or xfs, and simulate a power loss with half of the kills; needs root")
 	f.IntVar(&o.rounds, "rounds", 100, "number of times to kill the broker")
 	f.IntVar(&o.producers, "producers", 4, "idempotent producers")
 	f.IntVar(&o.partitions, "partitions", 4, "partitions of the topic")
@@ -41,8 +43,8 @@ func parseOptions(args []string) (*options, error) {
 	if o.rounds < 0 || o.producers < 1 || o.partitions < 1 || o.minAlive < 0 || o.maxAlive < o.minAlive {
 		return nil, errors.New("need --rounds >= 0, --producers >= 1, --partitions >= 1 and 0 <= --min-alive <= --max-alive")
 	}
-	if o.command != "" && o.Listen == "" {
-		return nil, errors.New("--command needs --listen")
+	if o.command != "" && (o.Listen == "" || o.fileSystem != "") {
+		return nil, errors.New("--command needs --listen, and excludes --fs")
 	}
 	return &o, rig.FindPorts(&o.Listen, &o.HTTP)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"path/filepath"
 	"sync"
 	"time"
 
@@ -25,6 +26,9 @@ const (
 	killedAgain   = 4
 	recoveringMax = 150 * time.Millisecond
 
+	// diskMiB is the size of the disk of --fs, whose image is sparse.
+	diskMiB = 16 << 10
+
 	// settle bounds each wait for the broker or the clients to catch up.
 	settle = time.Minute
 )
@@ -33,6 +37,7 @@ const (
 type rounds struct {
 	o         *options
 	broker    *rig.Broker
+	disk      *rig.Disk // nil without --fs
 	rng       *rand.Rand
 	history   *history.History
 	found     *rig.Findings
@@ -46,6 +51,13 @@ func runRounds(ctx context.Context, o *options, dir string) (*rounds, error) {
 	r := &rounds{
 		o: o, broker: o.broker(dir), rng: rand.New(rand.NewPCG(o.Seed, 0)),
 		history: history.New(), found: &rig.Findings{},
+	}
+	if o.fileSystem != "" {
+		r.disk = &rig.Disk{FileSystem: o.fileSystem, Root: filepath.Join(dir, "data"), Image: filepath.Join(dir, "image")}
+		if err := r.disk.Create(diskMiB); err != nil {
+			return r, err
+		}
+		defer r.disk.Unmount(ctx)
 	}
 	defer r.broker.Kill()
 	if _, err := r.broker.StartServing(ctx, "", 0); err != nil {
@@ -103,14 +115,18 @@ func (r *rounds) round(ctx context.Context, n int) error {
 	if err := r.broker.StayAlive(ctx, alive); err != nil {
 		return err
 	}
-	if err := r.broker.Kill(); err != nil {
+	powerLoss := r.disk != nil && n%2 == 0
+	if err := r.kill(ctx, powerLoss); err != nil {
 		return err
 	}
-	again := ""
+	details := ""
+	if powerLoss {
+		details = " with a power loss"
+	}
 	if r.rng.IntN(killedAgain) == 0 {
 		recovering := time.Duration(r.rng.Int64N(int64(recoveringMax)))
-		again = fmt.Sprintf(", killed again %v into the start", recovering.Round(time.Millisecond))
-		if err := r.killWhileStarting(ctx, recovering); err != nil {
+		details += fmt.Sprintf(", killed again %v into the start", recovering.Round(time.Millisecond))
+		if err := r.killWhileStarting(ctx, recovering, powerLoss); err != nil {
 			return err
 		}
 	}
@@ -123,18 +139,25 @@ func (r *rounds) round(ctx context.Context, n int) error {
 		return err
 	}
 	r.restarts = append(r.restarts, took)
-	fmt.Printf("round %d: killed after %v%s, serving again after %v\n", n, alive.Round(time.Millisecond), again, took.Round(time.Millisecond))
+	fmt.Printf("round %d: killed after %v%s, serving again after %v\n", n, alive.Round(time.Millisecond), details, took.Round(time.Millisecond))
 	return r.checkAfterRestart(ctx, acked)
 }
 
-func (r *rounds) killWhileStarting(ctx context.Context, after time.Duration) error {
+func (r *rounds) killWhileStarting(ctx context.Context, after time.Duration, powerLoss bool) error {
 	if err := r.broker.Start(); err != nil {
 		return err
 	}
 	if err := r.broker.StayAlive(ctx, after); err != nil {
 		return err
 	}
-	return r.broker.Kill()
+	return r.kill(ctx, powerLoss)
+}
+
+func (r *rounds) kill(ctx context.Context, powerLoss bool) error {
+	if err := r.broker.Kill(); err != nil || !powerLoss {
+		return err
+	}
+	return errors.Join(r.disk.Fail(), r.disk.Remount(ctx))
 }
 
 // checkAfterRestart checks end offsets, committed offsets and that no producer has failed.

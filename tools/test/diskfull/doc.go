@@ -2,7 +2,7 @@
 //
 // The log dir is a 64 MB tmpfs in a private mount namespace, so the mount never outlives the program. Without
 // permission to mount, the program also creates a user namespace. If the system allows neither, the program fails: it
-// never passes without having filled a disk.
+// never passes without having filled a disk. With --fs, root can use ext4 or XFS on a loop device instead.
 //
 // Each round produces records until even the smallest is rejected. In some rounds an unrelated file takes the remaining
 // space. Every rejection must be retriable, and no rejected record may appear in the log. While the disk is full, all

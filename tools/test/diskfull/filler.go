@@ -2,6 +2,7 @@ package diskfull
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"time"
@@ -103,24 +104,25 @@ func (f *filler) close() {
 // fill produces until every partition rejects even one small record. Each rejection must be retriable. It returns the
 // number of value bytes acknowledged.
 func (f *filler) fill(ctx context.Context) (bytes int64, err error) {
-	for _, c := range []struct{ records, size int }{{64, 4096}, {16, 4096}, {1, 4096}, {1, history.MinValueBytes}} {
+	batches := []struct{ records, size int }{{64, 4096}, {16, 4096}, {1, 4096}, {1, history.MinValueBytes}}
+	for i := 0; i < len(batches); {
+		accepted := 0
 		for p := range f.partitions {
-			for {
-				if err := ctx.Err(); err != nil {
-					return bytes, err
-				}
-				refused, err := f.send(p, c.records, c.size)
-				if err != nil {
-					return bytes, err
-				}
-				if refused != nil {
-					if !refused.Retriable {
-						return bytes, fmt.Errorf("produce on a full disk failed with non-retriable error %s", refused.Message)
-					}
-					break
-				}
-				bytes += int64(c.records * c.size)
+			refused, err := f.send(p, batches[i].records, batches[i].size)
+			switch {
+			case err != nil || ctx.Err() != nil:
+				return bytes, errors.Join(err, ctx.Err())
+			case refused == nil:
+				accepted += batches[i].records * batches[i].size
+			case !refused.Retriable:
+				return bytes, fmt.Errorf("produce on a full disk failed with non-retriable error %s", refused.Message)
 			}
+		}
+		bytes += int64(accepted)
+		if accepted == 0 {
+			i++
+		} else if i > 0 {
+			i-- // deleted files may have given back their space, which small records would take hours to fill
 		}
 	}
 	return bytes, nil

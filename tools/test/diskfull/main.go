@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 
 	"millrace/tools/test/rig"
@@ -14,17 +13,17 @@ import (
 // options holds the command-line flags.
 type options struct {
 	rig.BrokerRun
-	rounds int
-	disk   string
-	mb     int
+	rounds     int
+	fileSystem string
+	mb         int64
 }
 
 func parseOptions(args []string) (*options, error) {
 	o := options{BrokerRun: rig.BrokerRun{Run: rig.Run{Name: "diskfull", Binary: rig.BuiltBinary, Seed: rand.Uint64()}}}
 	f := o.Flags()
 	f.IntVar(&o.rounds, "rounds", 20, "number of times to fill the disk; 20 covers every combination of restart and way to free space")
-	f.StringVar(&o.disk, "disk", "", "empty directory on a small file system to fill instead of a private tmpfs")
-	f.IntVar(&o.mb, "mb", 64, "size of the disk, MiB")
+	f.StringVar(&o.fileSystem, "fs", "tmpfs", "file system of the disk: tmpfs, or as root ext4 or xfs")
+	f.Int64Var(&o.mb, "mb", 64, "size of the disk, MiB")
 	if err := f.Parse(args); err != nil {
 		return nil, err
 	}
@@ -36,36 +35,25 @@ func parseOptions(args []string) (*options, error) {
 
 // Main runs the suite in a private mount namespace.
 func Main() {
-	if err := inNamespace(); err != nil {
-		if exit, ok := errors.AsType[*exitError](err); ok {
-			os.Exit(exit.code)
-		}
-		fmt.Fprintln(os.Stderr, "diskfull:", err)
-		os.Exit(1)
-	}
 	rig.Main(parseOptions, func(ctx context.Context, o *options) error {
+		if err := rig.EnterMountNamespace(ctx); err != nil {
+			return err
+		}
 		return o.InDir(func(dir string) error { return run(ctx, o, dir) })
 	})
 }
 
 // run mounts the disk, runs the rounds and returns all failures.
 func run(ctx context.Context, o *options, dir string) error {
-	disk := o.disk
-	if disk == "" {
-		disk = filepath.Join(dir, "disk")
-		if err := os.MkdirAll(disk, 0o755); err != nil {
-			return err
-		}
-		if err := mount(disk, o.mb); err != nil {
-			return err
-		}
-	}
-	free, err := freeBytes(disk)
-	if err != nil {
+	disk := rig.Disk{FileSystem: o.fileSystem, Root: filepath.Join(dir, "disk"), Image: filepath.Join(dir, "image")}
+	if err := disk.Create(o.mb); err != nil {
 		return err
 	}
-	fmt.Printf("seed %d, %d MB free at %s, output of the broker in %s\n", o.Seed, free>>20, disk, dir)
-	r, err := newRounds(o, dir, disk)
+	if err := limitFreeSpace(disk.Root, o.mb<<20); err != nil {
+		return err
+	}
+	fmt.Printf("seed %d, %d MiB of %s, output of the broker in %s\n", o.Seed, o.mb, o.fileSystem, dir)
+	r, err := newRounds(o, dir, disk.Root)
 	if err == nil {
 		err = r.run(ctx)
 		for _, v := range r.found.List() {
@@ -76,8 +64,5 @@ func run(ctx context.Context, o *options, dir string) error {
 		return err
 	}
 	r.report()
-	if o.disk == "" {
-		return unmount(disk)
-	}
-	return nil
+	return disk.Unmount(ctx)
 }

@@ -31,6 +31,9 @@ func (r *rounds) runWithoutABlock(ctx context.Context, free way, reserves bool) 
 	if err := r.filler.awaitWritable(ctx); err != nil {
 		return err
 	}
+	if err := os.WriteFile(r.ballast.path, nil, 0o644); err != nil { // a full XFS creates no file
+		return err
+	}
 	if _, err := r.filler.fill(ctx); err != nil {
 		return err
 	}

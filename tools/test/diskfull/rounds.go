@@ -191,13 +191,15 @@ func (r *rounds) onFullDisk(ctx context.Context, n int, when string) error {
 	}{
 		{"produce", func() error { return r.refusesToFill(ctx) }},
 		{"read everything", func() error { return r.filler.check(ctx, r.found) }},
+		{"create a topic of many partitions", func() error { return rig.CreateTopic(ctx, r.o.Listen, "wide", 100, nil) }},
+		{"delete that topic", func() error { return deleteTopic(ctx, r.o.Listen, "wide") }},
 		{"commit an offset", func() error { return r.commit(ctx, group, int64(n+1)) }},
 		{"create a topic", func() error { return r.createLate(ctx, fmt.Sprintf("late-%d", n)) }},
 		{"delete it", func() error { return r.deleteLate(ctx) }},
 		{"create it again", func() error { return r.createLate(ctx, fmt.Sprintf("late-%d", n)) }},
 	}
 	if r.late != nil {
-		steps[3].do = func() error { return nil } // before the restart
+		steps[5].do = func() error { return nil } // before the restart
 	}
 	for _, s := range steps {
 		if err := s.do(); err != nil {
