@@ -3,6 +3,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,15 +23,17 @@ import (
 
 // disk holds the facts about one log dir.
 type disk struct {
-	mount     mount
-	stat      unix.Statfs_t
-	readAhead pagecache.ReadAhead
-	writes    writeTest
+	mount      mount
+	stat       unix.Statfs_t
+	readAhead  pagecache.ReadAhead
+	writes     writeTest
+	writeCache string // as sysfs names it; empty if unknown
 }
 
 // mount is a line of /proc/self/mountinfo.
 type mount struct {
 	point, fileSystem string
+	device            string // MAJOR:MINOR
 	options           []string
 }
 
@@ -38,7 +41,17 @@ func readDisk(ctx context.Context, dir string, measure bool) disk {
 	dir = nearestExisting(dir)
 	d := disk{mount: mountOf(dir, readText("/proc/self/mountinfo")), readAhead: readAheadOf(dir), writes: testWrites(ctx, dir, measure)}
 	_ = unix.Statfs(dir, &d.stat)
+	d.writeCache = readWriteCache("/", d.mount.device)
 	return d
+}
+
+// readWriteCache returns the cache mode of a block device. A partition has that of its parent.
+func readWriteCache(root, device string) string {
+	dir, err := filepath.EvalSymlinks(filepath.Join(root, "sys/dev/block", device))
+	if err != nil {
+		return ""
+	}
+	return cmp.Or(readText(dir, "queue/write_cache"), readText(dir, "../queue/write_cache"))
 }
 
 // nearestExisting returns the real path of dir, or of its nearest parent that this user can see.
@@ -70,14 +83,14 @@ func mountOf(dir, mountinfo string) (m mount) {
 		}
 		point := strings.ReplaceAll(before[4], `\040`, " ")
 		if len(point) >= len(m.point) && strings.HasPrefix(dir+"/", strings.TrimSuffix(point, "/")+"/") {
-			m = mount{point, after[0], strings.Split(before[5]+","+after[2], ",")}
+			m = mount{point, after[0], before[2], strings.Split(before[5]+","+after[2], ",")}
 		}
 	}
 	return m
 }
 
 func (d disk) check() []Finding {
-	findings := []Finding{d.checkFileSystem(), d.checkSpace(), checkReadAhead(d.readAhead), d.checkWrites()}
+	findings := []Finding{d.checkFileSystem(), d.mount.check(), d.checkSpace(), checkReadAhead(d.readAhead), d.checkWrites()}
 	if len(d.writes.flushes) > 0 {
 		findings = append(findings, d.checkFlushLatency())
 	}
@@ -92,20 +105,35 @@ func (d disk) checkFileSystem() Finding {
 	switch m.fileSystem {
 	case "":
 		return passed(check, "unknown")
+	case "ext4", "xfs":
+		return passed(check, m.fileSystem)
 	case "tmpfs", "ramfs":
 		return problem(check, m.fileSystem+" keeps data in memory, so a reboot loses every record", useLocalDisk)
 	case "overlay":
 		return problem(check, "overlay is a container's own layer, so removing the container loses every record", "# Mount a volume at this directory.")
-	case "nfs", "nfs4", "cifs", "smb3", "9p", "ceph", "fuse.glusterfs", "fuse.sshfs":
-		return warning(check, m.fileSystem+" is a network file system, on which Millrace is not tested", useLocalDisk)
 	case "btrfs", "zfs", "bcachefs":
 		return warning(check, m.fileSystem+" copies on write, so space cannot be reserved and a full disk can take the log dir offline", useLocalDisk)
 	}
+	return warning(check, "Millrace is not tested on "+m.fileSystem, useLocalDisk)
+}
+
+func (m mount) check() Finding {
+	const check = "mount"
 	if slices.Contains(m.options, "nobarrier") || slices.Contains(m.options, "barrier=0") {
 		return problem(check, m.point+" is mounted without barriers, so a power failure can lose acknowledged records",
 			"sudo mount -o remount,barrier "+m.point+"  # and remove the option from /etc/fstab")
 	}
-	return passed(check, m.fileSystem+" at "+m.point)
+	for _, option := range []string{"sync", "dirsync", "wsync", "data=journal"} {
+		if slices.Contains(m.options, option) {
+			return warning(check, "the option "+option+" slows writes, and Millrace flushes by itself",
+				"# Remove the option from /etc/fstab, stop the node, and mount "+m.point+" again.")
+		}
+	}
+	if m.point == "/" {
+		return warning(check, "on the root file system, other programs can delay flushes and fill the disk",
+			"# Give the log dir a disk of its own; see docs/bare-metal.md.")
+	}
+	return passed(check, cmp.Or(m.point, "unknown"))
 }
 
 func (d disk) checkSpace() Finding {
@@ -165,7 +193,12 @@ func (d disk) checkFlushLatency() Finding {
 	times := d.writes.flushes
 	median, p99 := speed.Percentiles(times)
 	detail := fmt.Sprintf("median %.2f ms, p99 %.2f ms in %d writes of 4 KiB", median.Seconds()*1e3, p99.Seconds()*1e3, len(times))
-	if median > slowFlush {
+	limit := slowFlush
+	if d.writeCache == "write back" { // some protected SSDs say so too, but they flush quickly
+		limit = time.Millisecond
+		detail += ", with a volatile write cache"
+	}
+	if median > limit {
 		return warning(check, detail+"; every acknowledgement waits that long",
 			"# Use an SSD with power-loss protection, and keep other programs off it.",
 			"millrace topic alter TOPIC --set durability=replicated  # on a cluster; read docs/durability.md first")

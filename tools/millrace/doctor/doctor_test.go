@@ -2,9 +2,11 @@ package doctor
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -46,6 +48,8 @@ func TestEachMachineFaultGetsItsFix(t *testing.T) {
 		"echo madvise":               {hugePages: "always"},
 		"echo tsc":                   {clockSource: "hpet", clockSources: []string{"hpet", "tsc"}},
 		"dmesg":                      {clockSource: "hpet", clockSources: []string{"hpet", "acpi_pm"}},
+		"echo performance":           {governors: []string{"performance", "powersave"}},
+		"irqbalance":                 {oneCPUCards: []string{"eth0"}},
 		"set-ntp true":               {unsynchronized: true},
 	} {
 		t.Run(fix, func(t *testing.T) { checkOnly(t, h.check(), Warning, fix) })
@@ -61,6 +65,12 @@ func TestEachDiskFaultGetsItsFix(t *testing.T) {
 		{"ext4 or XFS", Problem, func(d *disk) { d.mount.fileSystem = "tmpfs" }},
 		{"ext4 or XFS", Warning, func(d *disk) { d.mount.fileSystem = "nfs4" }},
 		{"remount,barrier /srv", Problem, func(d *disk) { d.mount.options = []string{"rw", "nobarrier"} }},
+		{"ext4 or XFS", Warning, func(d *disk) { d.mount.fileSystem = "f2fs" }},
+		{"Remove the option", Warning, func(d *disk) { d.mount.options = []string{"rw", "data=journal"} }},
+		{"a disk of its own", Warning, func(d *disk) { d.mount.point = "/" }},
+		{"power-loss protection", Warning, func(d *disk) {
+			d.writeCache, d.writes.flushes = "write back", []time.Duration{2 * time.Millisecond}
+		}},
 		{"retention.bytes", Warning, func(d *disk) { d.stat = unix.Statfs_t{Blocks: 100, Bfree: 5, Bavail: 5, Bsize: 4096} }},
 		{"--inodes", Warning, func(d *disk) { d.stat = unix.Statfs_t{Files: 100, Ffree: 5} }},
 		{`KERNEL=="sdb"`, Warning, func(d *disk) {
@@ -84,20 +94,92 @@ func TestUnknownFactsCauseNoWarning(t *testing.T) {
 	}
 }
 
-func TestFactsComeFromTheKernelsFilesAndTheUnit(t *testing.T) {
+// fakeRoot returns a directory that has the given files.
+func fakeRoot(t *testing.T, files map[string]string) string {
 	root := t.TempDir()
-	for path, content := range map[string]string{
-		"proc/swaps":             "Filename Type Size\n/swapfile file 1024\n",
-		"proc/sys/vm/swappiness": "60\n",
-		hugePagesFile:            "always madvise [never]\n",
-		"usr/lib/systemd/system/millrace.service":             "[Service]\nLimitNOFILE=1048576\n",
-		"etc/systemd/system/millrace.service.d/override.conf": "[Service]\nLimitNOFILE=1024:4096\n",
-	} {
+	for path, content := range files {
 		path = filepath.Join(root, path)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(content), 0o644)); err != nil {
 			t.Fatal(err)
 		}
 	}
+	return root
+}
+
+func TestTheGovernorOfEveryCPUIsChecked(t *testing.T) {
+	for second, want := range map[string]Severity{"performance\n": OK, "schedutil\n": Warning, "": OK} {
+		root := fakeRoot(t, map[string]string{
+			"sys/devices/system/cpu/cpufreq/policy0/scaling_governor": "performance\n",
+			"sys/devices/system/cpu/cpufreq/policy1/scaling_governor": second,
+		})
+		if f := readHost(root).checkGovernor(); f.Severity != want {
+			t.Errorf("%q: %+v", second, f)
+		}
+	}
+}
+
+func TestInterruptsOnOneCPUMatterOnlyIfTheyCanBeSpread(t *testing.T) {
+	for _, c := range []struct {
+		state string
+		cpus  []string // of each queue
+		want  Severity
+	}{
+		{"up", []string{"0", "0"}, Warning},
+		{"up", []string{"0", "1"}, OK},
+		{"up", []string{"0-3", "0-3"}, OK},
+		{"up", []string{"", ""}, OK},
+		{"up", []string{"0"}, OK},
+		{"down", []string{"0", "0"}, OK},
+	} {
+		files := map[string]string{"sys/class/net/eth0/operstate": c.state}
+		for i, cpus := range c.cpus {
+			files[fmt.Sprintf("sys/class/net/eth0/queues/rx-%d/rps_cpus", i)] = "0"
+			files[fmt.Sprintf("sys/class/net/eth0/device/msi_irqs/%d", 40+i)] = "msix"
+			files[fmt.Sprintf("proc/irq/%d/effective_affinity_list", 40+i)] = cpus
+		}
+		if f := readHost(fakeRoot(t, files)).checkInterrupts(); f.Severity != c.want {
+			t.Errorf("%+v: %+v", c, f)
+		}
+	}
+}
+
+func TestAPartitionHasTheWriteCacheOfItsDisk(t *testing.T) {
+	root := fakeRoot(t, map[string]string{"sys/dev/block/8:0/queue/write_cache": "write back\n", "sys/dev/block/8:0/sda1/partition": "1"})
+	if err := os.Symlink("8:0/sda1", filepath.Join(root, "sys/dev/block/8:1")); err != nil {
+		t.Fatal(err)
+	}
+	for device, want := range map[string]string{"8:0": "write back", "8:1": "write back", "0:30": ""} {
+		m := mountOf("/srv", "22 1 "+device+" / /srv rw - xfs none rw")
+		if got := readWriteCache(root, m.device); got != want {
+			t.Errorf("%s: got %q, want %q", device, got, want)
+		}
+	}
+}
+
+func TestThePageOnBareMetalAndDoctorHaveTheSameChecks(t *testing.T) {
+	advised := map[string]bool{}
+	for _, row := range regexp.MustCompile("(?m)^\\| `(.+?)` ").FindAllStringSubmatch(readText("../../../docs/bare-metal.md"), -1) {
+		advised[row[1]] = true
+	}
+	for _, f := range append(host{}.check(), disk{writes: writeTest{flushes: []time.Duration{0}}}.check()...) {
+		if !advised[f.Check] {
+			t.Errorf("the page lacks the check %q", f.Check)
+		}
+		delete(advised, f.Check)
+	}
+	if len(advised) > 0 {
+		t.Errorf("doctor does not check %v", advised)
+	}
+}
+
+func TestFactsComeFromTheKernelsFilesAndTheUnit(t *testing.T) {
+	root := fakeRoot(t, map[string]string{
+		"proc/swaps":             "Filename Type Size\n/swapfile file 1024\n",
+		"proc/sys/vm/swappiness": "60\n",
+		hugePagesFile:            "always madvise [never]\n",
+		"usr/lib/systemd/system/millrace.service":             "[Service]\nLimitNOFILE=1048576\n",
+		"etc/systemd/system/millrace.service.d/override.conf": "[Service]\nLimitNOFILE=1024:4096\n",
+	})
 	if h := readHost(root); !h.swap || h.sysctls["vm.swappiness"] != 60 || h.hugePages != "never" || h.serviceFiles != 4096 {
 		t.Errorf("%+v", h)
 	}

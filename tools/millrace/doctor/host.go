@@ -3,6 +3,7 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -26,12 +27,15 @@ type host struct {
 	clockSource    string
 	clockSources   []string // those available, best first
 	unsynchronized bool     // no NTP client steers the clock
+	governors      []string // the distinct CPU frequency governors
+	oneCPUCards    []string // see readOneCPUCards
 }
 
 var sysctlNames = []string{"vm.max_map_count", "vm.swappiness", "vm.overcommit_memory", "net.core.somaxconn", "kernel.io_uring_disabled"}
 
 const (
 	hugePagesFile  = "/sys/kernel/mm/transparent_hugepage/enabled"
+	governorFiles  = "/sys/devices/system/cpu/cpufreq/policy*/scaling_governor"
 	clockSourceDir = "/sys/devices/system/clocksource/clocksource0/"
 )
 
@@ -45,6 +49,8 @@ func readHost(root string) host {
 		ringErr:      uring.Probe(),
 		clockSource:  readText(root, clockSourceDir, "current_clocksource"),
 		clockSources: strings.Fields(readText(root, clockSourceDir, "available_clocksource")),
+		governors:    readDistinct(glob(root, governorFiles)),
+		oneCPUCards:  readOneCPUCards(root),
 	}
 	_, mode, _ := strings.Cut(readText(root, hugePagesFile), "[") // "always [madvise] never"
 	h.hugePages, _, _ = strings.Cut(mode, "]")
@@ -57,6 +63,37 @@ func readHost(root string) host {
 func readText(path ...string) string {
 	b, _ := os.ReadFile(filepath.Join(path...))
 	return strings.TrimSpace(string(b))
+}
+
+func glob(pattern ...string) []string {
+	paths, _ := filepath.Glob(filepath.Join(pattern...))
+	return paths
+}
+
+// readDistinct returns the different contents of the files that can be read.
+func readDistinct(files []string) (texts []string) {
+	for _, file := range files {
+		if text := readText(file); text != "" && !slices.Contains(texts, text) {
+			texts = append(texts, text)
+		}
+	}
+	return texts
+}
+
+// readOneCPUCards returns the network cards in use that have several receive queues, but send all interrupts to one CPU.
+func readOneCPUCards(root string) (names []string) {
+	for _, card := range glob(root, "sys/class/net/*") {
+		var affinities []string
+		for _, irq := range glob(card, "device/msi_irqs/*") {
+			affinities = append(affinities, filepath.Join(root, "proc/irq", filepath.Base(irq), "effective_affinity_list"))
+		}
+		cpus := readDistinct(affinities)
+		oneCPU := len(cpus) == 1 && !strings.ContainsAny(cpus[0], ",-")
+		if oneCPU && readText(card, "operstate") == "up" && len(glob(card, "queues/rx-*")) > 1 {
+			names = append(names, filepath.Base(card))
+		}
+	}
+	return names
 }
 
 func readSysctls(root string) map[string]int64 {
@@ -81,7 +118,7 @@ func serviceOpenFileLimit(root string) (limit uint64) {
 	for _, dir := range []string{"lib", "usr/lib", "usr/local/lib", "etc"} {
 		files = append(files, filepath.Join(root, dir, "systemd/system/millrace.service"))
 	}
-	overrides, _ := filepath.Glob(filepath.Join(root, "etc/systemd/system/millrace.service.d/*.conf"))
+	overrides := glob(root, "etc/systemd/system/millrace.service.d/*.conf")
 	for _, file := range append(files, overrides...) {
 		for line := range strings.Lines(readText(file)) {
 			if value, ok := strings.CutPrefix(strings.TrimSpace(line), "LimitNOFILE="); ok {
@@ -95,7 +132,7 @@ func serviceOpenFileLimit(root string) (limit uint64) {
 func (h host) check() []Finding {
 	return []Finding{
 		h.checkOpenFiles(), h.checkMemoryMaps(), h.checkBacklog(), h.checkSwap(), h.checkOvercommit(),
-		h.checkRing(), h.checkHugePages(), h.checkClockSource(), h.checkClockSync(),
+		h.checkRing(), h.checkHugePages(), h.checkGovernor(), h.checkInterrupts(), h.checkClockSource(), h.checkClockSync(),
 	}
 }
 
@@ -198,6 +235,27 @@ func (h host) checkHugePages() Finding {
 		return passed(check, "the kernel has none")
 	}
 	return passed(check, "the mode is "+h.hugePages)
+}
+
+func (h host) checkGovernor() Finding {
+	const check = "CPU governor"
+	for _, governor := range h.governors {
+		if governor != "performance" {
+			return warning(check, governor+" lowers the frequency between requests, which adds latency",
+				"echo performance | sudo tee "+governorFiles,
+				"echo 'w "+governorFiles+" - - - - performance' | sudo tee /etc/tmpfiles.d/millrace-governor.conf")
+		}
+	}
+	return passed(check, cmp.Or(strings.Join(h.governors, ", "), "the kernel does not control the frequency"))
+}
+
+func (h host) checkInterrupts() Finding {
+	const check = "interrupts"
+	if len(h.oneCPUCards) > 0 {
+		return warning(check, "one CPU handles all queues of "+strings.Join(h.oneCPUCards, ", ")+", which can limit the network",
+			"sudo systemctl enable --now irqbalance  # from the package of that name")
+	}
+	return passed(check, "found no network card with all its queues on one CPU")
 }
 
 // slowClockSources need a system call or a device access for each reading of the time.
