@@ -15,7 +15,7 @@ func doctorCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "doctor [DIR...]",
 		Short: "Check this machine's settings and disks, and print the fixes",
-		Long: "Check limits, sysctls, io_uring, huge pages and the clock. For each log dir, check the file system, free space\n" +
+		Long: "Check limits, sysctls, io_uring, huge pages, CPUs and the clock. For each log dir, check the mount, free space\n" +
 			"and read-ahead, and measure flush latency for about a second. Nothing is changed, and the broker may be running.\n\n" +
 			"Without DIR, the log dirs are those of --config, or of the node on this machine, or else ./data.\n\n" +
 			"With --cluster, check a running cluster's remote store instead. Every broker writes, reads, lists and deletes an object,\n" +
