@@ -107,6 +107,7 @@ class Load:
 
     def __init__(self, flags=(f"--brokers={ADDRESSES['machine1']}:30010",)):
         self.sent, self.stopped, self.flags = 0, threading.Event(), flags
+        eventually("kube-proxy forwards the outside ports", lambda: run("millrace", "cluster", "status", *flags))
         run("millrace", "topic", "create", "events", "--partitions=6", *flags)
         command = ["millrace", "produce", "events", "--key-separator=:", "--timeout=120s", *flags]
         self.producer = subprocess.Popen(command, stdin=subprocess.PIPE, text=True)
