@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"fmt"
+	"net"
 	"slices"
 
 	"millrace/broker/base/extension"
@@ -21,12 +22,16 @@ type selfTestFeature struct {
 }
 
 func (*selfTestFeature) calls() []extension.Kind {
-	return []extension.Kind{hardware.RunCall.Kind(), hardware.LastCall.Kind(), hardware.PeerCall.Kind()}
+	return []extension.Kind{hardware.RunCall.Kind(), hardware.LastCall.Kind()}
 }
 
 func (f *selfTestFeature) open(Options) error {
-	f.service = selftest.Service{Brokers: f.healthyBrokers, Call: f.b.addCallChannel(peer.SelfTestCall, nil).Call, Logger: f.b.log}
+	dial := func(ctx context.Context, id int32) (net.Conn, error) {
+		return f.b.client.DialBroker(ctx, id, peer.SelfTest)
+	}
+	f.service = selftest.Service{Brokers: f.healthyBrokers, Dial: dial, Logger: f.b.log}
 	f.service.Running, f.cancel = context.WithCancel(f.b.running)
+	f.b.seams.serveTestLink = f.service.ServeLink
 	return nil
 }
 

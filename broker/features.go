@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"net"
 	"sync"
 
 	"millrace/broker/api/data"
@@ -138,6 +139,7 @@ type seams struct {
 
 	// Answer a request; see also the steps calls and handlers.
 	countLag      func(context.Context, []counts.Question) []counts.Answer
+	serveTestLink func(net.Conn)
 	countShareLag func([]sharestate.Key) []int64
 
 	// Tell the transaction coordinator when a topic was rewritten; see txn.Options.RewrittenMs.

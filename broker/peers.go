@@ -68,6 +68,8 @@ func (b *Broker) acceptPeer(d *dispatch.Dispatcher, r *server.Request) {
 			c.Close()
 		case c.Purpose == peer.Probe:
 			b.client.AnswerProbes(c)
+		case c.Purpose == peer.SelfTest && b.seams.serveTestLink != nil:
+			b.seams.serveTestLink(c)
 		case b.callChannels[c.Purpose] != nil:
 			b.callChannels[c.Purpose].server.Serve(b.running, c.Remote.NodeID, c)
 		default:

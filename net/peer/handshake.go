@@ -44,7 +44,7 @@ const (
 	RegistryCall                      // as Call, for the schema registry, whose requests may be large and slow
 	Relay                             // asks the node to pass a connection on to a broker; see package cluster
 	Relayed                           // from such a node; the handshake of the caller follows
-	SelfTestCall                      // as Call, for the load of the self-test
+	SelfTest                          // frames that measure the network; see package selftest
 )
 
 // AnyNode, as the node to be dialed, accepts whichever node answers. It is only for Identify and Inquiry.
@@ -119,7 +119,7 @@ func parseHello(apiVersion int16, body []byte) (hello, error) {
 		return hello{}, ErrNotPeer
 	}
 	h := hello{purpose: Purpose(body[0]), to: int32(binary.BigEndian.Uint32(body[1:])), from: parseIdentity(body[5:]), version: apiVersion}
-	if h.purpose < Identify || h.purpose > SelfTestCall || h.from.NodeID < 0 {
+	if h.purpose < Identify || h.purpose > SelfTest || h.from.NodeID < 0 {
 		return hello{}, ErrNotPeer
 	}
 	return h, nil

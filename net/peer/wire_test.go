@@ -26,7 +26,7 @@ func TestHandshakesMatchTheGoldenBytes(t *testing.T) {
 	purposes := map[string]Purpose{
 		"identify": Identify, "control": Control, "watch": Watch, "replica tail": ReplicaTail, "replica catch-up": ReplicaCatchUp,
 		"inquiry": Inquiry, "repair": Repair, "call": Call, "ask": Ask, "gateway": Gateway, "probe": Probe, "registry call": RegistryCall,
-		"relay": Relay, "relayed": Relayed, "self-test call": SelfTestCall,
+		"relay": Relay, "relayed": Relayed, "self-test": SelfTest,
 	}
 	for _, name := range slices.Sorted(maps.Keys(purposes)) {
 		wiretest.Check(g, "hello: "+name, hello{purpose: purposes[name], to: accepting.NodeID, from: dialing}, hello.frame, decodeHello)

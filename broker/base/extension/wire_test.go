@@ -22,7 +22,6 @@ func TestMessagesMatchTheGoldenBytes(t *testing.T) {
 	extensiontest.Check(g, "close connection", connections.CloseCall)
 	extensiontest.Check(g, "self-test", hardware.RunCall)
 	extensiontest.Check(g, "last self-test", hardware.LastCall)
-	extensiontest.Check(g, "self-test load", hardware.PeerCall)
 
 	g.Bytes("status resource type", []byte{byte(status.NodeRequest.Type)})
 	wiretest.CheckJSON(g, "status query", wiretest.Filled[status.Query]())

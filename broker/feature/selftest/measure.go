@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
 	"millrace/broker/base/extension/hardware"
@@ -17,8 +16,7 @@ import (
 )
 
 const (
-	writeBytes    = 1 << 20
-	requestBytes  = 256 << 10
+	blockBytes    = 1 << 20
 	maxFileBytes  = 256 << 20
 	maxTotalBytes = 32 << 30              // for each log dir and each link
 	maxLinks      = 2                     // as many as a leader usually has followers
@@ -38,7 +36,7 @@ var (
 
 // schedule has the times of one test.
 type schedule struct {
-	ctx   context.Context // ends if the test is aborted
+	ctx   context.Context // ends with the test
 	began time.Time
 	tenth time.Duration
 }
@@ -63,23 +61,13 @@ func (s *Service) measure(ctx context.Context, q hardware.Query, node status.Nod
 		l := &n.Links[i]
 		l.To = brokers[(slices.Index(brokers, n.ID)+1+i)%len(brokers)]
 		tests.Go(func() error {
-			if err := t.latency(linkLatency, &l.Speed, s.sender(ctx, l.To, 0)); err != nil {
-				return err
+			if err := s.testLink(t, l); err != nil {
+				return fmt.Errorf("send to broker %d: %w", l.To, err)
 			}
-			return t.rate(linkRate, &l.Speed, requestBytes, maxTotalBytes, s.sender(ctx, l.To, requestBytes))
+			return nil
 		})
 	}
 	return n, tests.Wait()
-}
-
-// sender returns a function that sends n bytes to a broker and waits for the response.
-func (s *Service) sender(ctx context.Context, broker int32, n int) func() error {
-	req := hardware.PeerCall.Request("", struct{}{})
-	req.Resources[0].ConfigNames = []string{string(make([]byte, n))}
-	return func() error {
-		_, err := hardware.PeerCall.Read(wait.Result(ctx, func(done func(kmsg.Response, error)) { s.Call(broker, req, done) }))
-		return err
-	}
 }
 
 func (t schedule) testDisk(d *hardware.Disk, freeBytes int64) error {
@@ -89,7 +77,7 @@ func (t schedule) testDisk(d *hardware.Disk, freeBytes int64) error {
 	}
 	defer small.Close()
 	// Other brokers may be testing the same file system, so the file takes only a small part of the free space.
-	large, err := speed.Create(d.Dir, writeBytes, max(1, min(freeBytes/64, maxFileBytes)/writeBytes))
+	large, err := speed.Create(d.Dir, blockBytes, max(1, min(freeBytes/64, maxFileBytes)/blockBytes))
 	if err != nil {
 		return err
 	}
@@ -98,7 +86,7 @@ func (t schedule) testDisk(d *hardware.Disk, freeBytes int64) error {
 		return err
 	}
 	// A file system that copies on write takes new space even for an overwrite, and frees the old space later.
-	return t.rate(diskRate, &d.Speed, writeBytes, min(freeBytes/8, maxTotalBytes), large.WriteBlock)
+	return t.rate(diskRate, &d.Speed, min(freeBytes/8, maxTotalBytes), large.WriteBlock)
 }
 
 func (t schedule) latency(p phase, s *hardware.Speed, op func() error) error {
@@ -111,10 +99,10 @@ func (t schedule) latency(p phase, s *hardware.Speed, op func() error) error {
 	})
 }
 
-func (t schedule) rate(p phase, s *hardware.Speed, opBytes, totalBytes int64, op func() error) error {
+func (t schedule) rate(p phase, s *hardware.Speed, totalBytes int64, op func() error) error {
 	return t.during(p, func(ctx context.Context) error {
-		rate, err := speed.Rate(ctx, totalBytes/opBytes, s.Median+maxQueueTime, op)
-		s.BytesPerSecond = rate * float64(opBytes)
+		rate, err := speed.Rate(ctx, totalBytes/blockBytes, s.Median+maxQueueTime, op)
+		s.BytesPerSecond = rate * blockBytes
 		return err
 	})
 }

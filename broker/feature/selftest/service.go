@@ -1,7 +1,7 @@
 // Package selftest runs a broker's part of millrace cluster self-test; package hardware declares its requests.
 //
-// The test does not use the storage engine, so its errors never take a log dir offline. It calls other brokers on connections of its
-// own, so no other call waits behind it.
+// The test does not use the storage engine, so its errors never take a log dir offline. It has its own connections to
+// other brokers, so no call or heartbeat waits behind it.
 package selftest
 
 import (
@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"sync/atomic"
 	"time"
 
@@ -33,11 +34,12 @@ type Service struct {
 	Running context.Context
 	Status  func() status.Node
 	Brokers func() ([]int32, error) // returns the IDs of all brokers, or what is wrong with the cluster
-	Call    extension.Sender
+	Dial    func(ctx context.Context, broker int32) (net.Conn, error)
 	Logger  *slog.Logger
 
-	busy atomic.Bool
-	last atomic.Pointer[hardware.Node]
+	busy   atomic.Bool
+	served atomic.Int32 // calls of ServeLink
+	last   atomic.Pointer[hardware.Node]
 }
 
 // Handlers returns a handler for each call of package hardware.
@@ -48,7 +50,6 @@ func (s *Service) Handlers() []extension.Handler {
 		hardware.LastCall.Serve(explain, func(*extension.Request, struct{}) (hardware.Node, error) {
 			return *cmp.Or(s.last.Load(), &hardware.Node{}), nil
 		}),
-		hardware.PeerCall.Serve(explain, func(*extension.Request, struct{}) (struct{}, error) { return struct{}{}, nil }),
 	}
 }
 
@@ -64,7 +65,7 @@ func (s *Service) run(r *extension.Request, q hardware.Query) (hardware.Node, er
 	ctx, abort := context.WithCancelCause(r.Context())
 	defer abort(nil)
 	defer context.AfterFunc(s.Running, func() { abort(errors.New("the broker is shutting down")) })()
-	defer time.AfterFunc(hardware.Timeout, func() { abort(errors.New("a disk has not completed a write in time")) }).Stop()
+	defer time.AfterFunc(hardware.Timeout, func() { abort(errors.New("a disk or another broker has not responded in time")) }).Stop()
 	go func() {
 		for range wait.Ticks(ctx.Done(), time.Second) {
 			if _, _, err := s.check(); err != nil {

@@ -4,12 +4,11 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/base/extension"
 	"millrace/broker/base/extension/hardware"
@@ -22,7 +21,10 @@ func newService(running context.Context, node func() status.Node) *Service {
 	return &Service{
 		Running: running, Status: node, Logger: slog.New(slog.DiscardHandler),
 		Brokers: func() ([]int32, error) { return []int32{0, 1}, nil },
-		Call:    func(int32, kmsg.Request, func(kmsg.Response, error)) {},
+		Dial: func(context.Context, int32) (net.Conn, error) {
+			c, _ := net.Pipe()
+			return c, nil
+		},
 	}
 }
 

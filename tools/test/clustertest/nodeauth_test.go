@@ -88,7 +88,7 @@ func (c *Cluster) wantRefused(who string, credentials peer.Credentials) {
 	for ports, purposes := range map[int32][]peer.Purpose{
 		controllerPorts: {peer.Identify, peer.Control, peer.Inquiry, peer.Relay},
 		internalPorts: {peer.Watch, peer.ReplicaTail, peer.ReplicaCatchUp, peer.Inquiry, peer.Repair, peer.Call, peer.RegistryCall, peer.Ask,
-			peer.Relay, peer.Relayed, peer.SelfTestCall},
+			peer.Relay, peer.Relayed, peer.SelfTest},
 	} {
 		for _, purpose := range purposes {
 			if c.pose(credentials, ports, purpose) == nil {

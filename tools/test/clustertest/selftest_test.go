@@ -5,7 +5,6 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/base/extension/hardware"
@@ -29,9 +28,6 @@ func TestSelfTestMeasuresAllBrokersOfAHealthyCluster(t *testing.T) {
 	}
 	if last, err := selftest.Last(t.Context(), client); err != nil || !reflect.DeepEqual(last, result) {
 		t.Errorf("the last result is %+v, %v", last, err)
-	}
-	if _, err := hardware.PeerCall.Ask(t.Context(), client.Broker(1), "", struct{}{}); !errors.Is(err, kerr.ClusterAuthorizationFailed) {
-		t.Errorf("a client that poses as a broker gets %v", err)
 	}
 
 	c.Crash(c.Node(3))

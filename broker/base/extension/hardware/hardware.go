@@ -21,9 +21,6 @@ var RunCall = extension.Call[Query, Node]{
 	},
 }
 
-// PeerCall is the load on a link. The receiver discards its attachment.
-var PeerCall = extension.Call[struct{}, struct{}]{Type: 115, Needs: extension.OnlyBrokers}
-
 // The times of a test.
 const (
 	Duration = 10 * time.Second // the usual and the longest
