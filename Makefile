@@ -202,8 +202,8 @@ cd tools/test/browser && go vet . && $(STATICCHECK) .
 endef
 ##   http-api: test the HTTP API against its OpenAPI description with schemathesis (longer: ARGS="--max-examples 500")
 test.http-api = tools/test/httpapi/run.sh $(ARGS)
-##   monitoring: check the alerts and the dashboard with a real Prometheus that scrapes three nodes (ARGS=--hold keeps them)
-test.monitoring = $(call need,prometheus) && $(RUN_SUITE) monitoring $(ARGS)
+##   monitoring: check the alerts and the dashboard with a real Prometheus that scrapes three secured nodes; needs root or user namespaces (ARGS=--hold keeps them)
+test.monitoring = tools/test/monitoring/run.sh $(ARGS)
 ##   bench: check that millrace bench names arranged limits, compares with Apache Kafka and draws its plots (needs root)
 test.bench = tools/test/bench/limits.sh && tools/test/bench/run.sh
 ##   helm: run the Helm chart on a real Kubernetes through an upgrade, failures and scaling; needs root (one: ARGS=secured)

@@ -22,7 +22,6 @@ import (
 	"millrace/tools/test/grow"
 	"millrace/tools/test/hostile"
 	"millrace/tools/test/mirror"
-	"millrace/tools/test/monitoring"
 	"millrace/tools/test/scale"
 	"millrace/tools/test/schemas"
 	"millrace/tools/test/siteloss"
@@ -31,7 +30,7 @@ import (
 
 var suites = map[string]func(){
 	"crash": crash.Main, "diskfull": diskfull.Main,
-	"cluster": cluster.Main, "grow": grow.Main, "hostile": hostile.Main, "monitoring": monitoring.Main,
+	"cluster": cluster.Main, "grow": grow.Main, "hostile": hostile.Main,
 	"clients": matrix.Main, "conformance": conformance.Main, "ecosystem": ecosystem.Main,
 	"scale":     scale.Main,
 	"site-loss": siteloss.Main,

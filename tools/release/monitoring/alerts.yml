@@ -265,6 +265,67 @@ groups:
           summary: "A replica of a draining broker has nowhere to go."
           runbook_url: OPERATIONS.md#partitions-lack-replicas
 
+      - alert: MillraceReplicaNotRepaired
+        expr: millrace_replication_corrupt_replicas > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has not repaired {{ $value }} corrupt replicas."
+          runbook_url: OPERATIONS.md#records-are-corrupt
+
+      - alert: MillraceUncleanElection
+        expr: increase(millrace_controller_unclean_elections_total[1h]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "An unclean election may have lost acknowledged records."
+          runbook_url: OPERATIONS.md#records-are-missing
+
+      - alert: MillraceISRUnstable
+        expr: increase(millrace_replication_isr_shrinks_total[10m]) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Followers of {{ $labels.instance }} keep dropping out of sync."
+          runbook_url: OPERATIONS.md#the-cluster-is-unstable
+
+      - alert: MillraceControllerUnstable
+        expr: max by (cluster) (changes(millrace_quorum_epoch[10m])) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster keeps electing controllers."
+          runbook_url: OPERATIONS.md#the-cluster-is-unstable
+
+  - name: millrace-queues
+    rules:
+      # Workers of the HTTP API are not members of the group, so this looks for work instead of members.
+      - alert: MillraceQueueHasNoWorkers
+        expr: |
+          sum by (cluster, queue) (millrace_queue_jobs{state="ready"}) > 0
+          unless on (cluster, queue) millrace_queue_jobs{state="locked"} > 0
+          unless on (cluster, queue) rate(millrace_queue_deliveries_total[5m]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "No worker takes the {{ $value }} ready jobs of queue {{ $labels.queue }}."
+          runbook_url: OPERATIONS.md#a-job-is-not-done
+
+      # The second part finds the dead letters before a counter's first sample, as in a new queue or on a new leader.
+      - alert: MillraceNewDeadLetters
+        expr: |
+          sum by (cluster, queue) (
+            increase(millrace_queue_dead_letters_total[1h]) > 0
+            or (
+              millrace_queue_dead_letters_total > 0
+              unless last_over_time(millrace_queue_dead_letters_total[1h] offset 1h)
+              and on (job, instance) up offset 1h
+            )
+          )
+        labels: {severity: warning}
+        annotations:
+          summary: "Jobs of queue {{ $labels.queue }} have become dead letters in the last hour."
+          runbook_url: OPERATIONS.md#jobs-become-dead-letters
+
       - alert: MillraceDelayedMessagesOverdue
         expr: millrace_delay_overdue_seconds > 60
         for: 5m
@@ -303,37 +364,6 @@ groups:
         annotations:
           summary: "A queue on {{ $labels.instance }} grows behind a record that is not finished."
           runbook_url: OPERATIONS.md#a-queue-keeps-finished-records
-
-      - alert: MillraceReplicaNotRepaired
-        expr: millrace_replication_corrupt_replicas > 0
-        for: 10m
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.instance }} has not repaired {{ $value }} corrupt replicas."
-          runbook_url: OPERATIONS.md#records-are-corrupt
-
-      - alert: MillraceUncleanElection
-        expr: increase(millrace_controller_unclean_elections_total[1h]) > 0
-        labels: {severity: critical}
-        annotations:
-          summary: "An unclean election may have lost acknowledged records."
-          runbook_url: OPERATIONS.md#records-are-missing
-
-      - alert: MillraceISRUnstable
-        expr: increase(millrace_replication_isr_shrinks_total[10m]) > 0
-        for: 1h
-        labels: {severity: warning}
-        annotations:
-          summary: "Followers of {{ $labels.instance }} keep dropping out of sync."
-          runbook_url: OPERATIONS.md#the-cluster-is-unstable
-
-      - alert: MillraceControllerUnstable
-        expr: max by (cluster) (changes(millrace_quorum_epoch[10m])) > 0
-        for: 1h
-        labels: {severity: warning}
-        annotations:
-          summary: "The cluster keeps electing controllers."
-          runbook_url: OPERATIONS.md#the-cluster-is-unstable
 
   - name: millrace-mirrors
     rules:

@@ -649,6 +649,60 @@ tests:
               summary: "a:9644 cannot write dead letters."
               runbook_url: OPERATIONS.md#dead-letters-wait
 
+  - name: MillraceQueueHasNoWorkers
+    interval: 1m
+    input_series:
+      - series: 'millrace_queue_jobs{job="millrace", cluster="main", instance="a:9644", queue="jobs", state="ready"}'
+        values: 3x30
+      - series: 'millrace_queue_jobs{job="millrace", cluster="main", instance="a:9644", queue="jobs", state="locked"}'
+        values: 0x30
+      - series: 'millrace_queue_deliveries_total{job="millrace", cluster="main", instance="a:9644", queue="jobs"}'
+        values: 0+1x10 10x20
+      - series: 'millrace_queue_jobs{job="millrace", cluster="main", instance="a:9644", queue="slow", state="ready"}'
+        values: 3x30
+      - series: 'millrace_queue_jobs{job="millrace", cluster="main", instance="b:9644", queue="slow", state="locked"}'
+        values: 1x30
+      - series: 'millrace_queue_jobs{job="millrace", cluster="main", instance="a:9644", queue="later", state="ready"}'
+        values: 0x30
+      - series: 'millrace_queue_jobs{job="millrace", cluster="main", instance="a:9644", queue="later", state="delayed"}'
+        values: 3x30
+    alert_rule_test:
+      - alertname: MillraceQueueHasNoWorkers
+        eval_time: 15m
+      - alertname: MillraceQueueHasNoWorkers
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: main, queue: jobs}
+            exp_annotations:
+              summary: "No worker takes the 3 ready jobs of queue jobs."
+              runbook_url: OPERATIONS.md#a-job-is-not-done
+
+  - name: MillraceNewDeadLetters
+    interval: 1m
+    input_series:
+      - series: 'up{job="millrace", cluster="main", instance="a:9644"}'
+        values: 1x150
+      - series: 'millrace_queue_dead_letters_total{job="millrace", cluster="main", instance="a:9644", queue="jobs"}'
+        values: 4x70 5x80
+      - series: 'millrace_queue_dead_letters_total{job="millrace", cluster="main", instance="a:9644", queue="new"}'
+        values: _x70 1x80
+    alert_rule_test:
+      - alertname: MillraceNewDeadLetters
+        eval_time: 30m
+      - alertname: MillraceNewDeadLetters
+        eval_time: 75m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: main, queue: jobs}
+            exp_annotations:
+              summary: "Jobs of queue jobs have become dead letters in the last hour."
+              runbook_url: OPERATIONS.md#jobs-become-dead-letters
+          - exp_labels: {severity: warning, cluster: main, queue: new}
+            exp_annotations:
+              summary: "Jobs of queue new have become dead letters in the last hour."
+              runbook_url: OPERATIONS.md#jobs-become-dead-letters
+      - alertname: MillraceNewDeadLetters
+        eval_time: 140m
+
   - name: MillraceJobTooOld
     interval: 1m
     input_series:
