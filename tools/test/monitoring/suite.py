@@ -71,11 +71,14 @@ def start_node(number, host):
     with open(f"secure/node{number}/server.properties", "a") as config:
         config.write(f"http.listen={host}:9644\nhttp.ssl.enable=true\nschema.registry.listener={host}:8081\n"
                      f"remote.storage.url=file://{WORK}/store\naudit.log.topic.enable=true\n")
+        for topic in "offsets.topic", "transaction.state.log", "share.coordinator.state.topic":
+            config.write(f"{topic}.num.partitions=3\n")
     return start(f"node{number}", f"cd secure/node{number} && exec millrace serve --config server.properties")
 
 
 def start_load():
-    run("""millrace topic create orders --partitions 6 --set max.message.bytes=10000
+    run("""millrace topic create orders --partitions 6
+        millrace topic create prices --set cleanup.policy=compact
         millrace queue create jobs --attempts 2
         millrace queue create unattended
         millrace queue create blocked
@@ -86,11 +89,12 @@ def start_load():
         millrace mirror create dr --source 127.0.0.1:9092
         millrace backup --every 30s""")
     for topic in "orders", "jobs":
-        start(topic, f"while echo resize; do sleep 0.5; done | millrace produce {topic}")
-    start("rejected", "printf %20000s | millrace produce orders")  # gives the dashboard an error to show
+        start(topic, f"while echo resize; do sleep 2; done | millrace produce {topic}")
+    start("rejected", "echo no key | millrace produce prices")  # gives the dashboard an error to show
     start("billing", "millrace consume orders --group billing --follow")
     start("packers", "millrace consume orders --share packers --follow")
     start("worker", f"{AS_WORKER} {WORKER}")
+    eventually("the consumers get records", run, "for name in billing packers worker; do grep resize $name.log; done")
 
 
 def check_targets():
