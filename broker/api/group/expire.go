@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/api/coordinator"
+	"millrace/broker/base/naming"
 	"millrace/net/wait"
 )
 
@@ -71,7 +72,7 @@ func (g *group) expired(nowMs int64) (gone []topicPartition, all bool) {
 	}
 	all = len(g.pendingOffsets) == 0
 	for topic, partitions := range g.offsets {
-		if g.membership.subscribes(topic) || g.isNamedBy(topic) || isRedriveGroup(g.id) {
+		if g.membership.subscribes(topic) || g.isNamedBy(topic) || naming.IsRedriveGroup(g.id) {
 			all = false
 			continue
 		}

@@ -3,6 +3,8 @@ package group
 import (
 	"iter"
 	"maps"
+
+	"millrace/broker/base/naming"
 )
 
 // Progress is a copy of what a coordinator knows about how far a group has consumed.
@@ -29,7 +31,7 @@ func (s *Service) Progress() (all []Progress) {
 	for sh := range s.EachLocked {
 		if len(sh.groups) > 0 && sh.Ready() == nil {
 			for _, g := range sh.groups {
-				if !isRedriveGroup(g.id) { // dead letters are no lag
+				if !naming.IsRedriveGroup(g.id) { // dead letters are no lag
 					all = append(all, g.progress())
 				}
 			}

@@ -21,8 +21,6 @@ import (
 	"millrace/net/wire"
 )
 
-func isRedriveGroup(id string) bool { return strings.HasPrefix(id, naming.RedrivePrefix) }
-
 // isQueueGroup reports whether id is the name of a queue, and has the configs of its share group.
 func (s *Service) isQueueGroup(id string) bool {
 	return s.opts.Image().Topic(id).KeepsFor(id) && s.opts.Image().GroupConfig(id).Share.DeadLetterTopic != ""
@@ -31,7 +29,7 @@ func (s *Service) isQueueGroup(id string) bool {
 // isRedriveOfQueue reports whether a group stores the redrive progress of a queue that exists. Deleting its offsets would bring back
 // dead letters that have been sent or discarded.
 func (s *Service) isRedriveOfQueue(id string) bool {
-	if !isRedriveGroup(id) {
+	if !naming.IsRedriveGroup(id) {
 		return false
 	}
 	queue, ok := strings.CutPrefix(id, naming.RedrivePrefix+s.opts.Image().Config.Groups.DeadLetterPrefix)
@@ -41,7 +39,7 @@ func (s *Service) isRedriveOfQueue(id string) bool {
 // admitAs is admitGroup for a group that is to have members of the type t.
 func (sh *shard) admitAs(u fair.User, id string, t Type) (*group, *refusal) {
 	switch {
-	case isRedriveGroup(id):
+	case naming.IsRedriveGroup(id):
 		return nil, refuse(kerr.InvalidGroupID, "The group stores the progress of a redrive, and cannot consume.")
 	case t != ShareType && sh.groups[id] == nil && sh.svc.isQueueGroup(id):
 		return nil, refuse(kerr.InvalidGroupID, "%s is the name of a queue, whose workers must be share consumers.", id)
@@ -62,7 +60,7 @@ func (sh *shard) deletesUnread(g *group, c *commit) bool {
 		return true
 	case c.isChecked():
 		return false
-	case isRedriveGroup(c.req.Group):
+	case naming.IsRedriveGroup(c.req.Group):
 		return true
 	case g == nil:
 		return false

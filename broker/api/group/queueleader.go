@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/base/naming"
 	"millrace/broker/meta"
 	"millrace/net/fair"
 	"millrace/net/server"
@@ -89,7 +90,7 @@ func NewRecreateRequest(group, topic string, partition int32, startOffset int64)
 // startShareGroup serves NewStartRequest and NewRecreateRequest, given the tagged field.
 func (s *Service) startShareGroup(req *kmsg.AlterShareGroupOffsetsRequest, field []byte, done func(*kerr.Error)) {
 	id, create, topic := req.GroupID, field[0] != 0, string(field[1:])
-	if ShareType.checkEnabled(s.opts.Image()) != nil || isRedriveGroup(id) {
+	if ShareType.checkEnabled(s.opts.Image()) != nil || naming.IsRedriveGroup(id) {
 		done(kerr.GroupIDNotFound)
 		return
 	}

@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"millrace/broker/api/coordinator"
+	"millrace/broker/base/naming"
 )
 
 // Stats is a snapshot of a Service's counts.
@@ -31,8 +32,10 @@ func (s *Service) Stats() Stats {
 			st.Transactions += len(sh.transactions)
 			for _, g := range sh.groups {
 				sum := g.membership.summary()
-				st.Groups[sum.state]++
-				st.Types[g.membership.kind()]++
+				if !naming.IsRedriveGroup(g.id) {
+					st.Groups[sum.state]++
+					st.Types[g.membership.kind()]++
+				}
 				st.Offsets += g.offsetCount()
 				st.Members += sum.members
 				st.Pending += sum.pending

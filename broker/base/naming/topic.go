@@ -1,6 +1,9 @@
 package naming
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // The internal topics.
 const (
@@ -21,6 +24,10 @@ func IsInternal(name string) bool {
 // Schemas is the topic of a schema registry. It is an ordinary topic unless the cluster has its own registry, because users may run
 // another one on it.
 const Schemas = "_schemas"
+
+// IsUserTopic reports whether a topic holds the records of applications. Counts, plans and rankings leave the others out or sum them up,
+// because their many partitions would hide the user's. Reports of ill health name every topic.
+func IsUserTopic(name string) bool { return !IsInternal(name) && name != Schemas }
 
 // MaxTopicName is the maximum length of a topic name, in bytes. It leaves room for the partition number in a directory
 // name of 255 bytes.
@@ -53,3 +60,6 @@ func isTopicChar(c byte) bool {
 // RedrivePrefix, followed by the name of a dead-letter topic, names the group whose offsets say which of its dead letters have been
 // sent back or discarded.
 const RedrivePrefix = "millrace-redrive."
+
+// IsRedriveGroup reports whether a group is part of a dead-letter topic. Lists, counts and lag leave such groups out.
+func IsRedriveGroup(id string) bool { return strings.HasPrefix(id, RedrivePrefix) }

@@ -67,7 +67,7 @@ func addRedriveGroup(c *controller.ConfigChange) error {
 }
 
 func checkRedriveGroup(c *controller.ConfigChange) error {
-	if len(c.Next) > 0 && strings.HasPrefix(c.Name, naming.RedrivePrefix) {
+	if len(c.Next) > 0 && naming.IsRedriveGroup(c.Name) {
 		return controller.InvalidConfig("A group that stores the progress of a redrive cannot have configs.")
 	}
 	return nil

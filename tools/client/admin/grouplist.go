@@ -34,7 +34,7 @@ func ListGroups(ctx context.Context, client *kgo.Client) ([]ListedGroup, error) 
 	listed, err := kadm.NewClient(client).ListGroups(ctx)
 	rows := []ListedGroup{}
 	for _, g := range listed.Sorted() {
-		if !strings.HasPrefix(g.Group, naming.RedrivePrefix) {
+		if !naming.IsRedriveGroup(g.Group) {
 			rows = append(rows, ListedGroup{g.Group, strings.ToLower(g.GroupType), g.State, display.None, display.None, nil, []string{}, 0, nil})
 		}
 	}

@@ -152,7 +152,7 @@ func (s *state) groupFault(group string, cluster stored) string {
 	name := s.groups[group].own[letterTopicConfig]
 	its := "its dead-letter topic " + name
 	switch t := s.topics[name]; {
-	case strings.HasPrefix(group, naming.RedrivePrefix):
+	case naming.IsRedriveGroup(group):
 		return "the group of a redrive takes no configs"
 	case name == "":
 	case !strings.HasPrefix(name, letterPrefix(cluster)):

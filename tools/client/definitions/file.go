@@ -168,13 +168,10 @@ func (r *reader) configs(n *yaml.Node, scope admin.Scope, line int, reserved map
 	return c
 }
 
-// isInternal reports whether a topic belongs to the brokers.
-func isInternal(topic string) bool { return naming.IsInternal(topic) || topic == naming.Schemas }
-
 func (r *reader) checkTopicName(key *yaml.Node) {
 	if err := naming.ValidateTopicName(key.Value); err != nil {
 		r.fail(key.Line, "%v", err)
-	} else if isInternal(key.Value) {
+	} else if !naming.IsUserTopic(key.Value) {
 		r.fail(key.Line, "topic %s belongs to the brokers", key.Value)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/base/config"
+	"millrace/broker/base/naming"
 	"millrace/tools/client/queues"
 	"millrace/tools/client/records"
 )
@@ -26,7 +27,7 @@ func (p *planner) names() map[string]bool {
 		named[g.values[letterTopicConfig]] = true
 	}
 	for name := range p.topics { // an internal one has been read if a subject has its name
-		named[name] = named[name] || isInternal(name) || p.file.omits("topics", name) || p.file.omits("queues", name)
+		named[name] = named[name] || !naming.IsUserTopic(name) || p.file.omits("topics", name) || p.file.omits("queues", name)
 	}
 	for name, g := range p.groups {
 		if p.file.omits("groups", name) || p.file.omits("queues", name) {

@@ -68,7 +68,7 @@ func (s *state) readAll() error {
 	for _, r := range listed {
 		if r.Type == int8(kmsg.ConfigResourceTypeGroupConfig) {
 			groups = append(groups, r.Name)
-		} else if !isInternal(r.Name) {
+		} else if naming.IsUserTopic(r.Name) {
 			topics = append(topics, r.Name)
 		}
 	}
@@ -218,7 +218,7 @@ func (s *state) regularQueue(name, prefix string) (queues.Settings, bool) {
 	}
 	settings, ok := queues.SettingsOf(name, t.own, s.groups[name].own)
 	settings.Partitions, settings.Replicas = t.partitions, t.replicas
-	ok = ok && !strings.HasPrefix(name, "__") && !strings.HasPrefix(name, naming.RedrivePrefix)
+	ok = ok && !strings.HasPrefix(name, "__") && !naming.IsRedriveGroup(name)
 	for _, f := range queues.Fields { // the configs allow values that the flags cannot express
 		read := settings
 		ok = ok && f.Set(&read, f.Text(settings)) == nil && read == settings

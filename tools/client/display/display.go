@@ -82,3 +82,11 @@ func NetworkCause(err error) string {
 	}
 	return err.Error()
 }
+
+// AndInternal follows a count that leaves out n internal topics or partitions.
+func AndInternal(n int) string {
+	if n == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" (and %d internal)", n)
+}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/base/metrics/condition"
+	"millrace/broker/base/naming"
 	"millrace/tools/client/display"
 )
 
@@ -48,14 +49,12 @@ func FindOffline(ctx context.Context, broker kmsg.Requestor) (found Offline) {
 	return found
 }
 
-func isInternal(topic string) bool { return strings.HasPrefix(topic, "__") }
-
 // compareTopics puts the internal topics last, because their many partitions would hide the others.
 func compareTopics(a, b string) int {
 	switch {
-	case isInternal(a) == isInternal(b):
+	case naming.IsUserTopic(a) == naming.IsUserTopic(b):
 		return cmp.Compare(a, b)
-	case isInternal(a):
+	case naming.IsUserTopic(b):
 		return 1
 	}
 	return -1
@@ -63,7 +62,8 @@ func compareTopics(a, b string) int {
 
 // Affecting returns the partitions of the given topics, and those of the internal topics, on which all groups and transactions depend.
 func (o Offline) Affecting(topics ...string) Offline {
-	return slices.DeleteFunc(slices.Clone(o), func(p OfflinePartition) bool { return !isInternal(p.Topic) && !slices.Contains(topics, p.Topic) })
+	unrelated := func(p OfflinePartition) bool { return !naming.IsInternal(p.Topic) && !slices.Contains(topics, p.Topic) }
+	return slices.DeleteFunc(slices.Clone(o), unrelated)
 }
 
 // String returns a clause such as "partition orders-2 is offline, because broker 3 is down", or "" if o is empty.

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/base/metrics/condition"
+	"millrace/broker/base/naming"
 	"millrace/broker/cluster/controller/balance"
 	"millrace/tools/client/display"
 )
@@ -43,6 +44,8 @@ type Report struct {
 	Voters     []Voter          `json:"voters"`
 	Disks      []Disk           `json:"disks"`
 	Attention  []Partition      `json:"partitions_needing_attention"`
+	// UserTopics and UserPartitions are Topics and Partitions without the internal ones.
+	UserTopics, UserPartitions int `json:"-"`
 }
 
 // Freshness says how far the topics and partitions of a Report can be trusted.
@@ -318,6 +321,10 @@ func (h *Report) addPartitions(o *observation) {
 	counts := map[PartitionState]int{}
 	for _, t := range o.metadata.Topics {
 		h.Partitions += len(t.Partitions)
+		if naming.IsUserTopic(*t.Topic) {
+			h.UserTopics++
+			h.UserPartitions += len(t.Partitions)
+		}
 		for _, p := range t.Partitions {
 			if state, ok := o.stateOf(*t.Topic, p); ok {
 				counts[state]++

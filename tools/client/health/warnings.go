@@ -70,7 +70,8 @@ func (h *Report) warnOfSingleReplicas(m *kmsg.MetadataResponse) {
 	case len(names) == 1:
 		h.warnf("topic %s has one replica, so it fails with one broker; run `millrace topic alter %[1]s --replicas %d`", names[0], replicas)
 	case len(names) > 1:
-		h.warnf("%d topics, such as %s, have one replica, so they fail with one broker; run `millrace topic alter --all --replicas %d`", len(names), slices.Min(names), replicas)
+		h.warnf("%d topics, such as %s, have one replica, so they fail with one broker; run `millrace topic alter --all --replicas %d`",
+			len(names), slices.MinFunc(names, compareTopics), replicas)
 	}
 }
 

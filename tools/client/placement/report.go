@@ -1,8 +1,10 @@
 package placement
 
 import (
+	"fmt"
 	"slices"
 
+	"millrace/broker/base/naming"
 	"millrace/broker/cluster/controller/balance"
 	"millrace/tools/client/display"
 	"millrace/tools/client/health"
@@ -42,6 +44,17 @@ type PlannedMove struct {
 	From      []int32          `json:"from"`
 	To        []int32          `json:"to"`
 	LogDirs   map[int32]string `json:"log_dirs,omitempty"` // of the copies on brokers that have several
+}
+
+// UserMoves is Moves without those of internal topics.
+func (r *Report) UserMoves() []PlannedMove {
+	return slices.DeleteFunc(slices.Clone(r.Moves), func(m PlannedMove) bool { return !naming.IsUserTopic(m.Topic) })
+}
+
+// Summary returns a sentence that covers all moves.
+func (r *Report) Summary() string {
+	n := len(r.UserMoves())
+	return fmt.Sprintf("The plan changes %s%s and copies %s.", display.Plural(n, "partition"), display.AndInternal(len(r.Moves)-n), r.Bytes)
 }
 
 // NewReport describes a plan, after which the elected partitions get their preferred leaders. A partition that is moving

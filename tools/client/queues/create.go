@@ -52,7 +52,7 @@ func Create(ctx context.Context, client *kgo.Client, name string, s Settings, o 
 	if strings.HasPrefix(name, "__") || naming.IsInternal(name) {
 		return "", invalidSetting("name", "names that begin with __ are for internal topics")
 	}
-	if strings.HasPrefix(name, naming.RedrivePrefix) {
+	if naming.IsRedriveGroup(name) {
 		return "", invalidSetting("name", "names that begin with %s are for the groups that send dead letters back", naming.RedrivePrefix)
 	}
 	// Of several calls, only one can create a topic. The others start again, and compare their settings with its result.

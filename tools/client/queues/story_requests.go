@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/base/extension"
@@ -59,8 +58,8 @@ type tracer struct {
 
 func (t tracer) addGroups(ctx context.Context) {
 	s := t.story
-	listed, err := kadm.NewClient(t.client).ListGroups(ctx)
-	groups, describeErr := admin.DescribeGroups(ctx, t.client, listed.Groups()...)
+	listed, err := admin.ListGroups(ctx, t.client)
+	groups, describeErr := admin.DescribeGroups(ctx, t.client, admin.GroupNames(listed)...)
 	if err := cmp.Or(err, describeErr); err != nil {
 		s.Notes = append(s.Notes, "groups may be missing: "+err.Error())
 	}

@@ -48,7 +48,7 @@ func (s *session) cancelBalance(p *placement.State) error {
 
 func (s *session) balance(p *placement.State) error {
 	report := p.PlanBalance()
-	s.printPlan(report, s.dryRun)
+	s.printPlan(report, false)
 	for _, b := range p.Brokers {
 		if !b.TakesReplicas() {
 			s.notef("Broker %d is left out, because its state is %s.", b.ID, placement.StateOf(&b))

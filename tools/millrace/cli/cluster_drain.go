@@ -69,7 +69,7 @@ func (s *session) drain(p *placement.State, b *balance.Broker) error {
 	if err != nil && !inProgress { // otherwise awaitDrain reports what the drain waits for
 		return fmt.Errorf("cannot drain broker %d: %w", b.ID, err)
 	}
-	s.printPlan(report, s.dryRun)
+	s.printPlan(report, false)
 	s.warnOfLostServices(p, b.ID)
 	if s.dryRun {
 		return s.finish(report, "planned", dryRunResult)

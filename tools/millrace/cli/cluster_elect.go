@@ -174,7 +174,7 @@ func (s *session) printOffline(offline []placement.Offline) {
 func summarizeInternal(offline []placement.Offline) (listed []placement.Offline, summaries []string) {
 	internal := map[string][]placement.Offline{}
 	for _, o := range offline {
-		if naming.IsInternal(o.Topic) && o.Leader != none {
+		if !naming.IsUserTopic(o.Topic) && o.Leader != none {
 			internal[o.Topic] = append(internal[o.Topic], o)
 		}
 	}

@@ -66,7 +66,7 @@ func (v *clusterMove) run(s *session, args []string) error {
 		return err
 	}
 	report := p.NewReport(moves, elected)
-	s.printPlan(report, true)
+	s.printPlan(report, !v.all)
 	if s.dryRun {
 		return s.finish(report, "planned", dryRunResult)
 	}
@@ -149,7 +149,7 @@ func (s *session) cancelMoves(p *placement.State, chosen placement.Selection) er
 		}
 	}
 	return s.show(moves, func() {
-		s.printMoves(moves)
+		s.printMoves(moves, false)
 		if len(moves) > 0 {
 			s.printf("\n%s %s.", s.tense("Cancelled", "cancel"), plural(len(moves), "move"))
 		}

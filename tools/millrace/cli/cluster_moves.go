@@ -2,10 +2,12 @@ package cli
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"millrace/broker/base/naming"
 	"millrace/net/coll"
 	"millrace/tools/client/health"
 	"millrace/tools/client/placement"
@@ -24,7 +26,7 @@ func clusterMovesCommand() *cobra.Command {
 		}
 		moves := p.Moves(chosen)
 		return s.show(moves, func() {
-			s.printMoves(moves)
+			s.printMoves(moves, len(args) > 0)
 			if h, err := health.Check(s.ctx, s.client); err == nil { // the list is useful without the reasons
 				s.printList("Moves are waiting:", h.Waits)
 			}
@@ -35,13 +37,18 @@ func clusterMovesCommand() *cobra.Command {
 	})
 }
 
-func (s *session) printMoves(moves []placement.Move) {
+// printMoves sums up the moves of internal topics, unless the user has named the topic.
+func (s *session) printMoves(moves []placement.Move, named bool) {
 	if len(moves) == 0 {
 		s.printf("No move is in progress.")
 		return
 	}
-	for t, m := range tableOf(s, moves, "TOPIC", "PARTITION", "SIZE", "TO-COPY", "FROM", "TO", "LOG-DIRS") {
+	listed := slices.DeleteFunc(slices.Clone(moves), func(m placement.Move) bool { return !named && !naming.IsUserTopic(m.Topic) })
+	for t, m := range tableOf(s, listed, "TOPIC", "PARTITION", "SIZE", "TO-COPY", "FROM", "TO", "LOG-DIRS") {
 		dirs := coll.Map(m.Dirs, func(d placement.DirMove) string { return fmt.Sprintf("%d:%s->%s", d.Broker, d.From, d.To) })
 		t.row(m.Topic, m.Partition, m.Bytes, m.Remaining, m.From, m.To, strings.Join(dirs, ","))
+	}
+	if n := len(moves) - len(listed); n > 0 {
+		s.printf("%s of internal topics, which --json lists", plural(n, "partition"))
 	}
 }

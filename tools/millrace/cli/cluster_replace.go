@@ -199,7 +199,7 @@ func (v *clusterReplace) planVoters(r *replacement, dead []int32) error {
 }
 
 func (r *replacement) print(s *session) {
-	s.printPlan(r.Report, s.dryRun)
+	s.printPlan(r.Report, false)
 	if len(r.RemoveVoters) > 0 {
 		voters := slices.Clone(r.AddVoters)
 		for id, m := range r.members {

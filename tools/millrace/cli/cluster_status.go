@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"millrace/tools/client/display"
 	"millrace/tools/client/health"
 )
 
@@ -48,7 +49,8 @@ func (s *session) printHealth(h *health.Report) {
 	if h.Metadata == health.Unknown {
 		s.printf("Cluster %s has %s. Its topics are unknown.\n", h.ClusterID, plural(len(h.Brokers), "broker"))
 	} else {
-		s.printf("Cluster %s has %s, %s and %s.\n", h.ClusterID, plural(len(h.Brokers), "broker"), plural(h.Topics, "topic"), plural(h.Partitions, "partition"))
+		s.printf("Cluster %s has %s, %s and %s%s.\n", h.ClusterID, plural(len(h.Brokers), "broker"), plural(h.UserTopics, "topic"),
+			plural(h.UserPartitions, "partition"), display.AndInternal(h.Partitions-h.UserPartitions))
 	}
 	for t, b := range tableOf(s, h.Brokers, "BROKER", "ADDRESS", "RACK", "STATE", "LEADERS", "REPLICAS") {
 		t.row(b.ID, b.Address, b.Rack, b.State, b.Leaders, b.Replicas)

@@ -9,6 +9,7 @@ import (
 
 	"millrace/tools/client/admin"
 	"millrace/tools/client/records"
+	"millrace/tools/client/registry"
 )
 
 // retryInterval is the pause before a verb repeats a request.
@@ -35,10 +36,17 @@ func (s *session) topicAs(noun, name string) (admin.Topic, error) {
 	return t, err
 }
 
+// userTopics returns the names that `topic list` shows.
+func (s *session) userTopics() ([]string, error) {
+	topics, err := admin.Topics(s.ctx, s.client)
+	registry.MarkStorage(s.ctx, s.client, topics)
+	return admin.TopicNames(slices.DeleteFunc(topics, func(t admin.Topic) bool { return t.Internal })), err
+}
+
 // topicNames is for suggestions, so it returns nothing after an error.
 func (s *session) topicNames() []string {
-	topics, _ := admin.Topics(s.ctx, s.client)
-	return admin.TopicNames(topics)
+	names, _ := s.userTopics()
+	return names
 }
 
 // groupNames is for suggestions, so it returns nothing after an error.

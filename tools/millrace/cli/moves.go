@@ -20,10 +20,15 @@ func addMoveFlags(cmd *cobra.Command) {
 	cmd.Flags().Bool("no-wait", false, "start the moves and return at once")
 }
 
-// printPlan prints the plan as text, unless the result is to be JSON.
-func (s *session) printPlan(r *placement.Report, listMoves bool) {
-	if listMoves && len(r.Moves) > 0 {
-		for t, m := range tableOf(s, r.Moves, "TOPIC", "PARTITION", "SIZE", "FROM", "TO", "LOG-DIRS") {
+// printPlan prints the plan as text, unless the result is to be JSON. It lists the moves if the user has named their partitions.
+// Otherwise only a dry run does, without those of internal topics.
+func (s *session) printPlan(r *placement.Report, named bool) {
+	moves := r.UserMoves()
+	if named {
+		moves = r.Moves
+	}
+	if (named || s.dryRun) && len(moves) > 0 {
+		for t, m := range tableOf(s, moves, "TOPIC", "PARTITION", "SIZE", "FROM", "TO", "LOG-DIRS") {
 			var dirs []string
 			for _, id := range m.To {
 				if dir, ok := m.LogDirs[id]; ok {
@@ -38,7 +43,7 @@ func (s *session) printPlan(r *placement.Report, listMoves bool) {
 		t.row(b.ID, b.Rack, b.State, change(b.Before.Bytes, b.After.Bytes), change(b.Before.Replicas, b.After.Replicas), change(b.Before.Leaders, b.After.Leaders))
 	}
 	if len(r.Moves) > 0 {
-		s.printf("\nThe plan changes %s and copies %s.", plural(len(r.Moves), "partition"), r.Bytes)
+		s.printf("\n%s", r.Summary())
 	} else {
 		s.printf("")
 	}

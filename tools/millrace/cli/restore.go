@@ -14,6 +14,7 @@ import (
 	"millrace/broker/base/naming"
 	"millrace/broker/feature/tier/tiers"
 	"millrace/tools/client/admin"
+	"millrace/tools/client/display"
 	"millrace/tools/client/tiering"
 )
 
@@ -95,10 +96,12 @@ func restore(s *session, c tiers.Command) error {
 		return err
 	}
 	return s.showWithProblems(r, r.Problems, func() {
-		for t, topic := range tableOf(s, r.Topics, "TOPIC", "PARTITIONS", "OFFSETS", "SIZE", "TIERED") {
+		isSummed := func(t tiers.RestoredTopic) bool { return c.Topic == "" && !naming.IsUserTopic(t.Name) }
+		listed := slices.DeleteFunc(slices.Clone(r.Topics), isSummed)
+		for t, topic := range tableOf(s, listed, "TOPIC", "PARTITIONS", "OFFSETS", "SIZE", "TIERED") {
 			t.row(topic.Name, topic.Partitions, topic.Offsets, size(topic.Bytes), topic.Tiered)
 		}
-		what := plural(len(r.Topics), "topic")
+		what := plural(len(listed), "topic") + display.AndInternal(len(r.Topics)-len(listed))
 		if c.Topic == "" {
 			what = fmt.Sprintf("%s, %s and %s", what, plural(r.Users, "user"), plural(r.ACLs, "ACL"))
 		}

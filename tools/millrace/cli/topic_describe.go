@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"millrace/broker/base/config"
-	"millrace/broker/base/naming"
 	"millrace/broker/feature/tier/tiers"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
@@ -48,10 +47,7 @@ func topicDescribeCommand() *cobra.Command {
 			patternHelp + " With a pattern or several names, --json prints an array.",
 		Example: "  millrace topic describe orders\n  millrace topic describe payments 'orders*'",
 	}, func(s *session, args []string) error {
-		return s.describeEach("topic", args, func() ([]string, error) {
-			topics, err := admin.Topics(s.ctx, s.client)
-			return slices.DeleteFunc(admin.TopicNames(topics), naming.IsInternal), err
-		}, describeTopic)
+		return s.describeEach("topic", args, s.userTopics, describeTopic)
 	})
 }
 
@@ -69,7 +65,8 @@ func describeTopic(s *session, args []string) error {
 		d.addTier(s)
 	}
 	d.Configs = slices.DeleteFunc(configs, func(c admin.Config) bool { return c.Source != admin.SourceTopic })
-	settings := s.queueSettings(s.topicNames())
+	all, _ := admin.Topics(s.ctx, s.client) // the description is useful without the views
+	settings := s.queueSettings(admin.TopicNames(all))
 	brief, cancel := s.briefly()
 	defer cancel()
 	d.topicQueue, d.Views = brief.topicQueue(t.Name, settings[t.Name]), queues.Views(settings, t.Name)

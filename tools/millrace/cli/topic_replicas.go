@@ -24,7 +24,7 @@ func (s *session) setReplicas(topic string, n int) error {
 	if err != nil {
 		return err
 	}
-	s.printPlan(report, s.dryRun)
+	s.printPlan(report, false)
 	if s.dryRun {
 		return s.finish(report, "planned", dryRunResult)
 	}

@@ -34,7 +34,7 @@ type screen struct {
 }
 
 func newScreen(t *testing.T, width, height int) screen {
-	s := screen{&model{Snapshot: Snapshot{&health.Report{Topics: 2}, cluster()}, checked: time.Now(), askHealth: tea.Quit}, t}
+	s := screen{&model{Snapshot: Snapshot{&health.Report{Topics: 3, UserTopics: 2}, cluster()}, checked: time.Now(), askHealth: tea.Quit}, t}
 	s.Update(tea.WindowSizeMsg{Width: width, Height: height})
 	return s
 }

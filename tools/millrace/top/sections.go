@@ -62,7 +62,7 @@ func slowestPhase(l status.Latency) cell {
 
 func topics(c *status.Cluster) table {
 	t := table{headings: []string{"TOPIC", "IN/s", "OUT/s", "REC/s"}, empty: "no topic is being written or read now"}
-	for _, topic := range c.Topics() {
+	for _, topic := range c.UserTopics() {
 		t.add(name(topic.Name), bytes(topic.BytesIn), bytes(topic.BytesOut), count(topic.RecordsIn))
 	}
 	return t

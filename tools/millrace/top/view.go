@@ -92,7 +92,7 @@ func (s Snapshot) headline(most int) []string {
 	if len(problems) > 0 {
 		state = bad.Styled(display.Plural(len(problems), "problem"))
 	}
-	topics := display.Plural(h.Topics, "topic") + ", " + display.Plural(h.Partitions, "partition")
+	topics := display.Plural(h.UserTopics, "topic") + ", " + display.Plural(h.UserPartitions, "partition")
 	if h.Metadata == health.Unknown {
 		topics = "topics unknown"
 	}

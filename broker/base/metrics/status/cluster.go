@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+
+	"millrace/broker/base/naming"
 )
 
 // Cluster is the status of every registered broker.
@@ -49,6 +51,11 @@ func (c *Cluster) Topics() []Topic {
 		}
 	}
 	return slices.SortedFunc(maps.Values(sums), busiestFirst)
+}
+
+// UserTopics is Topics without the internal ones.
+func (c *Cluster) UserTopics() []Topic {
+	return slices.DeleteFunc(c.Topics(), func(t Topic) bool { return !naming.IsUserTopic(t.Name) })
 }
 
 func busiestFirst(a, b Topic) int {

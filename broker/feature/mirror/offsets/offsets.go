@@ -14,6 +14,7 @@ import (
 
 	"millrace/broker/api/data"
 	"millrace/broker/api/group"
+	"millrace/broker/base/naming"
 	"millrace/broker/feature/mirror/link"
 	"millrace/broker/feature/mirror/mirrors"
 	"millrace/broker/feature/mirror/source"
@@ -204,7 +205,11 @@ func (a *attempt) failed(what string, err error, groups ...string) {
 
 func (a *attempt) report() Report {
 	r := a.notes
-	r.Groups = len(a.found)
+	for id := range a.found {
+		if !naming.IsRedriveGroup(id) {
+			r.Groups++
+		}
+	}
 	for _, id := range slices.Sorted(maps.Keys(a.found)) {
 		if a.found[id].active {
 			r.Active = append(r.Active, source.Quote(id))

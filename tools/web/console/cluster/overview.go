@@ -2,8 +2,6 @@ package cluster
 
 import (
 	"errors"
-	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -61,8 +59,7 @@ func home(page func(*ui.Request) (ui.Response, error)) func(*ui.Request) (ui.Res
 
 func showOverview(r *ui.Request, s *snapshot) (ui.Response, error) {
 	o := overview{snapshot: s, Period: r.Period(), Now: s.Status.Now(), BrokerRows: brokerTable.Sort(r, s.Brokers)}
-	topics := slices.DeleteFunc(s.Status.Topics(), func(t status.Topic) bool { return strings.HasPrefix(t.Name, "__") })
-	o.Busiest, o.Behind = busiestTable.Sort(r, first(topics)), behindTable.Sort(r, first(s.Status.Groups()))
+	o.Busiest, o.Behind = busiestTable.Sort(r, first(s.Status.UserTopics())), behindTable.Sort(r, first(s.Status.Groups()))
 	o.Unhealthy = partitionTable.Sort(r, first(s.Attention))
 	for _, g := range o.Behind.Rows {
 		o.MostLag = max(o.MostLag, g.Lag)

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/base/naming"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/health"
 	"millrace/tools/web/console/ui"
@@ -26,9 +27,10 @@ type reassignment struct {
 func (m reassignment) Percent() int64 { return 100 * m.Copied / m.Total }
 
 type reassignmentList struct {
-	Rows  []reassignment
-	List  ui.List
-	Waits []string // why moves, a balance or a drain make no progress
+	Rows     []reassignment
+	List     ui.List
+	Waits    []string // why moves, a balance or a drain make no progress
+	Internal int      // moves of internal topics, which only a search lists
 }
 
 var reassignmentTable = ui.Table[reassignment]{
@@ -54,7 +56,10 @@ func (c *reportCache) listReassignments(r *ui.Request) (ui.Response, error) {
 	var l reassignmentList
 	table := reassignmentTable
 	table.Load = func(rows []reassignment) { addProgress(r, rows) }
-	l.Rows, l.List = table.Page(r, all)
+	searching := r.URL.Query().Get("q") != ""
+	listed := slices.DeleteFunc(all, func(m reassignment) bool { return !searching && !naming.IsUserTopic(m.Topic) })
+	l.Internal = len(all) - len(listed)
+	l.Rows, l.List = table.Page(r, listed)
 	s, err := c.snapshot(r)
 	if err == nil { // the page is useful without the reasons
 		l.explain(s.Report)

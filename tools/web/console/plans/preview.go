@@ -130,7 +130,7 @@ func serve(r *ui.Request, planning *fair.Semaphore, propose func(call) (*proposa
 		}
 	}
 	if p.Report != nil {
-		v.Moves, v.List = moveTable.Page(r, p.Report.Moves)
+		v.Moves, v.List = moveTable.Page(r, p.Report.UserMoves())
 	}
 	page := ui.Page{Title: p.Title, Breadcrumbs: []ui.Link{p.parent}, View: views.View("preview.html"), Data: v}
 	if r.Method == http.MethodPost || r.URL.RawQuery != "" { // following a link is no mistake, even if the action is not possible
