@@ -208,7 +208,7 @@ test.monitoring = tools/test/monitoring/run.sh $(ARGS)
 test.bench = tools/test/bench/limits.sh && tools/test/bench/run.sh
 ##   helm: run the Helm chart on a real Kubernetes through an upgrade, failures and scaling; needs root (one: ARGS=secured)
 test.helm = $(image-files) && OLD_BIN=$(OLD_BIN) tools/test/helm/run.sh $(ARGS)
-##   packages: install the packages under a real systemd, and run compose.yaml and Testcontainers, in a sandbox; needs root
+##   packages: install the packages under a real systemd in sandboxes; run the operating guides, compose.yaml and Testcontainers; needs root
 test.packages = CLIENTS= tools/release/packages/dist.sh && $(image-files) && tools/test/packages/run.sh $(ARGS)
 
 ## race: run the Go tests with the race detector and the invariant checks

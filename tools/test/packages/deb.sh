@@ -56,18 +56,3 @@ check "the program, the config and the unit are gone" test -z "$(find /usr/bin /
 check "the deb installs again" prints "not started" dpkg -i "$deb"
 check "the service starts" systemctl start millrace
 check "it has the records" has_records
-
-# The steps of OPERATIONS.md for a secured cluster, with one node.
-systemctl stop millrace
-rm -r /var/lib/millrace
-cd /tmp
-millrace security init 127.0.0.1 >/dev/null
-cd secure/node1
-install -d -o millrace -g millrace -m 0700 /var/lib/millrace
-install -o millrace -g millrace -m 0600 ./*.pem /var/lib/millrace
-install -g millrace -m 0640 server.properties $config
-printf '%s\n' http.ssl.enable=true listener.name.http.ssl.client.auth=none >>$config
-check "a secured node starts" systemctl start millrace
-export MILLRACE_PROFILE=/tmp/secure/admin.properties
-check "it takes records" write_records
-check "it is ready over HTTPS" env SSL_CERT_FILE=/tmp/secure/ca.pem millrace ready https://127.0.0.1:9644

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Tests what `make dist` has built, and the container image. Needs root, and leaves the machine as it was: everything
 # is installed in a sandbox with its own systemd.
-#   tools/test/packages/run.sh [archives|deb|migration|containers|testcontainers]...
+#   tools/test/packages/run.sh [archives|deb|migration|containers|testcontainers|guides[:PART,...]]...
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 if [ "$(id -u)" -ne 0 ]; then
@@ -17,12 +17,16 @@ if ! fresh debs tools/test/packages/run.sh /var/lib/dpkg/status; then
 fi
 # The podman-compose of Debian 12 cannot use the host's network.
 python_packages compose tools/test/packages/requirements.txt
-if [ $# -eq 0 ]; then set -- archives deb migration containers testcontainers; fi
+if [ $# -eq 0 ]; then set -- archives deb migration containers testcontainers guides; fi
 if [[ " $* " == *" testcontainers "* ]]; then . tools/test/packages/testcontainers-install.sh; fi
+if [[ " $*" == *" guides"* ]]; then . tools/test/packages/guides/install.sh; fi
 exec 9>&-
 
 for scenario; do
 	echo "== $scenario"
-	tools/test/packages/sandbox.sh "$cache/debs" "tools/test/packages/$scenario.sh" "$cache"
+	case $scenario in
+	guides*) PATH=$(tools/test/programs.sh ip) unshare --net python3 -B -u tools/test/packages/guides/main.py "$cache" "$scenario" ;;
+	*) tools/test/packages/sandbox.sh "$cache/debs" "tools/test/packages/$scenario.sh" "$cache" ;;
+	esac
 done
 echo "all passed"
