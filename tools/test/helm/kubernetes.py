@@ -124,6 +124,7 @@ def start_machine(name, images):
     enter = ["nsenter", "--all", f"--target={first}", "bash", "-c", join, "-"]
     run("ip", "link", "add", name, "master", "machines", "up", "type", "veth", "peer", "eth0", "netns", first)
     run("ip", "route", "add", pods, "via", ADDRESSES[name])
+    run(*enter, "tee", "/proc/sys/net/ipv4/ip_forward", input="1")
     run(*enter, "ip", "-batch", "-", input=f"link set eth0 up\naddress add {ADDRESSES[name]}/24 dev eth0\nroute add default via {ROUTER}\n")
 
     write(home / "cni/pods.conflist", {"cniVersion": "1.0.0", "name": "pods", "plugins": [
