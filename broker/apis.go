@@ -12,7 +12,6 @@ import (
 	"millrace/broker/meta"
 	"millrace/broker/security/access"
 	"millrace/broker/security/quota"
-	"millrace/net/coll"
 	"millrace/net/sasl"
 	"millrace/net/server"
 )
@@ -120,9 +119,12 @@ func APIBounds() map[int16]cost.Bound {
 }
 
 // ControllerAPIs returns the keys of the APIs that the controller listener serves, for the same test.
-func ControllerAPIs() []int16 {
+func ControllerAPIs() (keys []int16) {
 	b := &Broker{config: &config.Broker{Cluster: config.Cluster{IsBroker: true}}}
-	return coll.Map(b.controllerTable(nil), func(a *dispatch.API) int16 { return a.Key })
+	for _, a := range b.controllerTable(nil) {
+		keys = append(keys, a.Key)
+	}
+	return keys
 }
 
 // newRequest returns an empty request for an API key. Tests replace it to inject a faulty decoder.

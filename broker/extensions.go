@@ -11,7 +11,6 @@ import (
 	"millrace/broker/base/extension/connections"
 	"millrace/broker/base/extension/lagtime"
 	"millrace/broker/base/metrics/status"
-	"millrace/net/coll"
 	"millrace/net/server"
 )
 
@@ -39,7 +38,10 @@ func (b *Broker) collectHandlers() {
 	for _, f := range b.features {
 		all = append(all, f.handlers()...)
 	}
-	b.handlers = coll.IndexBy(all, func(h extension.Handler) kmsg.ConfigResourceType { return h.Type })
+	b.handlers = map[kmsg.ConfigResourceType]extension.Handler{}
+	for _, h := range all {
+		b.handlers[h.Type] = h
+	}
 	sameTypes := maps.EqualFunc(b.handlers, b.extensions, func(extension.Handler, extension.Kind) bool { return true })
 	if !sameTypes || len(all) != len(b.handlers) {
 		panic("the handlers of the features do not match their calls")

@@ -22,7 +22,6 @@ import (
 	"millrace/broker/meta"
 	"millrace/broker/node/replica"
 	"millrace/broker/security/access"
-	"millrace/net/coll"
 	"millrace/replication"
 	"millrace/segment/batch"
 )
@@ -43,7 +42,11 @@ func newFeatures(b *Broker) []feature {
 func Configs() *config.Table { return configTable() }
 
 var configTable = sync.OnceValue(func() *config.Table {
-	return config.NewTable(coll.Map(newFeatures(nil), feature.configs)...)
+	var extensions []config.Extension
+	for _, f := range newFeatures(nil) {
+		extensions = append(extensions, f.configs())
+	}
+	return config.NewTable(extensions...)
 })
 
 // A feature connects one folder of feature/ to the node. It embeds noSteps, and implements the steps that it needs.

@@ -10,8 +10,6 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/sys/unix"
-
-	"millrace/net/coll"
 )
 
 // minEntries is the smallest capacity of an index.
@@ -274,7 +272,10 @@ func (x *file) fail(err error) {
 // Err returns the first error that kept a lookup from using the index, or nil. After an error the index should be
 // rebuilt from the log.
 func (x *file) Err() error {
-	return coll.OrZero(x.failure.Load())
+	if p := x.failure.Load(); p != nil {
+		return *p
+	}
+	return nil
 }
 
 // Entries returns the number of entries.

@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"millrace/net/coll"
 	"millrace/net/wait"
 	"millrace/replication/election"
 	"millrace/replication/isr"
@@ -125,7 +124,10 @@ func Delete(ps []*Partition) []error {
 	for _, p := range ps {
 		p.Stop()
 	}
-	logs := coll.Map(ps, (*Partition).finalLog)
+	logs := make([]*segment.Log, len(ps))
+	for i, p := range ps {
+		logs[i] = p.finalLog()
+	}
 	// The logs are closed first, because a truncation or an append may be waiting for the space that the deletion frees.
 	finish := segment.BeginDelete(logs)
 	for _, p := range ps {

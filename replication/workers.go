@@ -3,7 +3,6 @@ package replication
 import (
 	"sync"
 
-	"millrace/net/coll"
 	"millrace/segment"
 )
 
@@ -28,7 +27,11 @@ type workQueue struct {
 func (w *workers) submit(dir *segment.Dir, job func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	q := coll.Entry(w.queues, dir)
+	q := w.queues[dir]
+	if q == nil {
+		q = &workQueue{}
+		w.queues[dir] = q
+	}
 	if q.running == maxWorkersPerDir {
 		q.jobs = append(q.jobs, job)
 		return

@@ -8,7 +8,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/net/coll"
 	"millrace/segment/producer"
 	"millrace/segment/vfs"
 )
@@ -105,7 +104,10 @@ func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
 	if d.offline() != nil {
 		return false // a failed flush is reported only once, so a later success proves nothing
 	}
-	logs := coll.Map(points, func(c *checkpoint) *Log { return c.log })
+	logs := make([]*Log, len(points))
+	for i, c := range points {
+		logs[i] = c.log
+	}
 	d.replaceStaleEpochFiles(logs)
 	if err := d.flushWritten(points); outOfFiles(err) {
 		d.log.Warn("checkpoint failed because too many files are open; retrying", "dir", d.opts.Path, "err", err)

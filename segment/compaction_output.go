@@ -9,7 +9,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/index"
-	"millrace/net/coll"
 	"millrace/segment/batch"
 	"millrace/segment/vfs"
 )
@@ -72,7 +71,9 @@ func (c *Cleaned) open(bufferBytes int) (err error) {
 	if c.fd, err = l.dir.disk.Open(path+logSuffix+cleanedSuffix, unix.O_RDWR|unix.O_CREAT|unix.O_TRUNC|l.dir.directFlag); err != nil {
 		return err
 	}
-	c.groupBytes += coll.Sum(c.group, func(s Sealed) int64 { return s.Size })
+	for _, s := range c.group {
+		c.groupBytes += s.Size
+	}
 	entries := c.groupBytes/c.cfg.IndexStride() + 2
 	indexBytes := int(min(entries*8, int64(max(c.cfg.SegmentIndexBytes, 8))))
 	if c.x, err = createIndexes(path, cleanedSuffix, c.seg.baseOffset, indexBytes); err != nil {

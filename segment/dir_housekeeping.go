@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"millrace/net/coll"
 	"millrace/net/wait"
 )
 
@@ -220,7 +219,10 @@ type recheck struct{ next, end time.Time }
 func (r *retentionRechecks) add(l *Log, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	coll.MakeIfNil(&r.logs)[l] = recheck{next: now, end: now.Add(recheckPeriod)}
+	if r.logs == nil {
+		r.logs = map[*Log]recheck{}
+	}
+	r.logs[l] = recheck{next: now, end: now.Add(recheckPeriod)}
 }
 
 // takeDue returns the logs that must be checked now, and schedules their next checks.

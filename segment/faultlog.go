@@ -9,7 +9,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/net/coll"
 	"millrace/net/fair"
 )
 
@@ -82,5 +81,10 @@ func faultIn(r slog.Record) error {
 			err, _ = a.Value.Any().(error)
 		}
 	}
-	return coll.FindOrZero(diskFaults, func(fault error) bool { return errors.Is(err, fault) })
+	for _, fault := range diskFaults {
+		if errors.Is(err, fault) {
+			return fault
+		}
+	}
+	return nil
 }

@@ -13,7 +13,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/index"
-	"millrace/net/coll"
 	"millrace/segment/dirmeta"
 	"millrace/segment/filecache"
 	"millrace/segment/producer"
@@ -330,7 +329,11 @@ func offsetsIn(entries []os.DirEntry, suffix string) (offsets []int64) {
 }
 
 func namesIn(entries []os.DirEntry) map[string]bool {
-	return coll.SetBy(entries, os.DirEntry.Name)
+	names := make(map[string]bool, len(entries))
+	for _, e := range entries {
+		names[e.Name()] = true
+	}
+	return names
 }
 
 func splitName(name string) (stem, suffix string) {

@@ -14,7 +14,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/net/coll"
 	"millrace/segment/batch"
 	"millrace/segment/checkpointfile"
 	"millrace/segment/dirmeta"
@@ -126,7 +125,10 @@ func (d *Dir) journalSize() (bytes int64, files int) {
 
 // replay writes the entries to their segment files and flushes those.
 func (d *Dir) replay(entries []journal.Entry) error {
-	byName := coll.GroupBy(entries, func(e journal.Entry) string { return e.Name })
+	byName := map[string][]journal.Entry{}
+	for _, e := range entries {
+		byName[e.Name] = append(byName[e.Name], e)
+	}
 	names := slices.Collect(maps.Keys(byName))
 	flush, together := d.disk.Fsync, vfs.PreferSyncfs(d.disk, len(names))
 	if together {

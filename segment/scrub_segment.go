@@ -6,7 +6,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/net/coll"
 	"millrace/segment/scan"
 	"millrace/segment/vfs"
 )
@@ -59,10 +58,15 @@ func (p *segmentScrub) open(wait func(int64) bool) (bool, error) {
 }
 
 // sealedSegments returns the sealed segments that are not empty.
-func (l *Log) sealedSegments() []*segment {
+func (l *Log) sealedSegments() (out []*segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return coll.Filter(l.segments, func(seg *segment) bool { return seg.sealed() && seg.size > 0 })
+	for _, seg := range l.segments {
+		if seg.sealed() && seg.size > 0 {
+			out = append(out, seg)
+		}
+	}
+	return out
 }
 
 // segmentExtent returns the file of a segment, and the position and offset at which it ends.

@@ -9,9 +9,7 @@ import (
 
 	"millrace/broker/cluster/founding"
 	"millrace/broker/cluster/transport"
-	"millrace/net/coll"
 	"millrace/net/peer"
-	"millrace/net/wait"
 )
 
 // FounderClaimWait is how long a node listens before it agrees to found a cluster. It exceeds the longest pause between
@@ -143,7 +141,11 @@ func (c *Candidacy) askAll(ctx context.Context, addresses []string, answers map[
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 	results := make([]founding.Answer, len(addresses))
-	wait.Parallel(addresses, func(i int, address string) { results[i] = c.ask(ctx, address) })
+	var asked sync.WaitGroup
+	for i, address := range addresses {
+		asked.Go(func() { results[i] = c.ask(ctx, address) })
+	}
+	asked.Wait()
 	for i, address := range addresses {
 		answers[address] = results[i]
 	}
@@ -164,6 +166,8 @@ func (c *Candidacy) ask(ctx context.Context, address string) founding.Answer {
 		return founding.Answer{Err: fmt.Errorf("the node says: %s", r.Error)}
 	}
 	existing := &founding.Cluster{ID: r.ClusterID}
-	existing.Members = coll.Map(r.Members, func(m Member) string { return m.Address })
+	for _, m := range r.Members {
+		existing.Members = append(existing.Members, m.Address)
+	}
 	return founding.Answer{Member: existing}
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"millrace/broker/meta"
-	"millrace/net/coll"
 	"millrace/net/wait"
 	"millrace/replication/quorum"
 )
@@ -79,7 +78,10 @@ func (c *Client) refusal(status quorum.Status) error {
 	if voters := len(c.opts.Store.Members().Contacts); len(status.Refusals) == 0 || voters-len(status.Refusals) > voters/2 {
 		return nil
 	}
-	refusing := coll.Map(status.Refusals, func(r quorum.Refusal) quorum.NodeID { return r.Voter })
+	var refusing []quorum.NodeID
+	for _, r := range status.Refusals {
+		refusing = append(refusing, r.Voter)
+	}
 	return fmt.Errorf("voters %v refuse node %d: %s", refusing, c.opts.NodeID, status.Refusals[0].Reason)
 }
 
@@ -116,8 +118,11 @@ func (c *Client) voterAddresses(nodes []quorum.NodeID) (addresses []string) {
 }
 
 // voterIDs returns the voters according to the metadata log, which overrides the configuration.
-func voterIDs(status quorum.Status) []quorum.NodeID {
-	return coll.Map(status.Voters, func(v quorum.Replica) quorum.NodeID { return v.NodeID })
+func voterIDs(status quorum.Status) (ids []quorum.NodeID) {
+	for _, v := range status.Voters {
+		ids = append(ids, v.NodeID)
+	}
+	return ids
 }
 
 // checkCanJoin rejects a node without metadata that the other nodes know as the only voter. Nobody could admit it.

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"time"
 
 	"millrace/broker/cluster/founding"
 	"millrace/broker/cluster/transport"
-	"millrace/net/coll"
 	"millrace/net/peer"
 	"millrace/net/wait"
 	"millrace/replication/quorum"
@@ -178,16 +178,20 @@ func (c *Client) searchQuorum() {
 }
 
 func (c *Client) askForVoters() {
-	wait.Parallel(c.knownAddresses(), func(_ int, address string) {
-		d, err := c.exchangeHistory(c.ctx, address)
-		if err != nil || d.ClusterID != c.opts.ClusterID {
-			return
-		}
-		// A list that is not recorded is only the other node's configuration, which does not override this node's.
-		if len(d.Voters) > 0 && (d.Recorded || len(c.opts.Transport.Config().Voters) == 0) {
-			c.opts.Store.Quorum().Suggest(convertAll(d.Voters, func(v Voter) quorum.Voter { return quorum.Voter(v) }), d.Offset)
-		}
-	})
+	var asked sync.WaitGroup
+	for _, address := range c.knownAddresses() {
+		asked.Go(func() {
+			d, err := c.exchangeHistory(c.ctx, address)
+			if err != nil || d.ClusterID != c.opts.ClusterID {
+				return
+			}
+			// A list that is not recorded is only the other node's configuration, which does not override this node's.
+			if len(d.Voters) > 0 && (d.Recorded || len(c.opts.Transport.Config().Voters) == 0) {
+				c.opts.Store.Quorum().Suggest(convertAll(d.Voters, func(v Voter) quorum.Voter { return quorum.Voter(v) }), d.Offset)
+			}
+		})
+	}
+	asked.Wait()
 }
 
 // knownAddresses returns the configured addresses, those of the voters, and those of some brokers.
@@ -206,5 +210,6 @@ func (c *Client) knownAddresses() []string {
 			addresses = append(addresses, n.EndPoints[0].Address())
 		}
 	}
-	return slices.DeleteFunc(coll.SortUnique(addresses), func(a string) bool { return a == "" })
+	slices.Sort(addresses)
+	return slices.DeleteFunc(slices.Compact(addresses), func(a string) bool { return a == "" })
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"millrace/broker/base/metrics/condition"
-	"millrace/net/coll"
 	"millrace/net/peer"
 	"millrace/net/wait"
 	"millrace/replication/election"
@@ -45,7 +44,10 @@ type probedBroker struct {
 // Unreachable returns the active brokers that do not answer this broker, in ascending order. The caller must not modify
 // the slice.
 func (c *Client) Unreachable() []int32 {
-	return coll.OrZero(c.unreachable.Load())
+	if ids := c.unreachable.Load(); ids != nil {
+		return *ids
+	}
+	return nil
 }
 
 // probeBrokers runs until Close. It sleeps while there is no other active broker.

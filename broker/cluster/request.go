@@ -11,7 +11,6 @@ import (
 
 	"millrace/broker/cluster/transport"
 	"millrace/broker/meta"
-	"millrace/net/coll"
 	"millrace/replication/election"
 	"millrace/replication/isr"
 )
@@ -306,7 +305,10 @@ func (q *autoCreateRequest) serve(ctx context.Context, s *service, _ *reply) err
 	if len(q.Names) == 0 {
 		return nil
 	}
-	origin := coll.Deref(q.Origin, int32(-1))
+	origin := int32(-1)
+	if q.Origin != nil {
+		origin = *q.Origin
+	}
 	select {
 	case <-s.Controller.AutoCreate(origin, q.Names):
 		return nil

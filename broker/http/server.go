@@ -28,7 +28,6 @@ import (
 	"millrace/broker/http/proxy"
 	"millrace/net/fair"
 	"millrace/net/tlsconf"
-	"millrace/net/wait"
 )
 
 const (
@@ -260,7 +259,12 @@ func handler(o Options) (*router, error) {
 // runUnrecovered calls f on a new goroutine and waits for it, so that a panic in f ends the process. net/http and the
 // Prometheus client recover panics, which could leave one of the broker's mutexes locked.
 func runUnrecovered(f func()) {
-	<-wait.Go(f)
+	done := make(chan struct{})
+	go func() {
+		f()
+		close(done)
+	}()
+	<-done
 }
 
 // probeHandler serves a health probe: 200 if check passes, otherwise 503 with the error. The users of a proxy do not get

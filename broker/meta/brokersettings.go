@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"millrace/broker/base/config"
-	"millrace/net/coll"
 )
 
 // brokerSettings holds BrokerInfo.Settings of the brokers and voters of a cluster, under the keys ID/CONFIG. Type 0 is Kafka's
@@ -25,11 +24,14 @@ func (im *Image) BrokerSetting(broker int32, key string) (value string, set bool
 
 // NodeIDs returns the registered brokers and the voters, in ascending order.
 func (im *Image) NodeIDs() (ids []int32) {
-	ids = coll.Map(im.Brokers, func(b Node) int32 { return b.ID })
+	for _, b := range im.Brokers {
+		ids = append(ids, b.ID)
+	}
 	for _, v := range im.Voters() {
 		ids = append(ids, int32(v.ID))
 	}
-	return coll.SortUnique(ids)
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }
 
 // SettingChanges returns the changes that replace the settings of a node, and drop those of nodes that have left.

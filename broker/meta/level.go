@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"millrace/broker/base/naming"
-	"millrace/net/coll"
 	"millrace/replication/quorum"
 )
 
@@ -70,7 +69,12 @@ func (im *Image) IsSingleNode() bool {
 
 // HighestLevel returns the highest feature level that the broker supports, or 0 if it names none.
 func (info BrokerInfo) HighestLevel() int16 {
-	return coll.FindOrZero(info.Features, func(f BrokerFeature) bool { return f.Name == LevelFeature }).Max
+	for _, f := range info.Features {
+		if f.Name == LevelFeature {
+			return f.Max
+		}
+	}
+	return 0
 }
 
 // CheckLevel returns an error if a node that supports the levels up to highest is too old for a cluster.

@@ -1,7 +1,5 @@
 package meta
 
-import "millrace/net/coll"
-
 // IsView reports whether t shows the records of another topic. A view has no Partitions of its own, so it has no replicas
 // and no elections. Code that describes or reads topics for clients uses the partitions of Image.Source instead.
 func (t *Topic) IsView() bool { return t.Config != nil && t.Config.ViewSource != "" }
@@ -17,9 +15,14 @@ func (im *Image) Source(t *Topic) *Topic {
 }
 
 // Views returns all views in name order, in a new slice.
-func (im *Image) Views() []*Topic {
+func (im *Image) Views() (views []*Topic) {
 	if im.viewCount == 0 {
 		return nil
 	}
-	return coll.Filter(im.Topics(), (*Topic).IsView)
+	for _, t := range im.Topics() {
+		if t.IsView() {
+			views = append(views, t)
+		}
+	}
+	return views
 }

@@ -5,7 +5,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"millrace/net/coll"
 	"millrace/net/fair"
 )
 
@@ -36,7 +35,9 @@ func (s *accounts) join(u fair.User) *account {
 	defer s.mu.Unlock()
 	a := s.byUser[u]
 	if a == nil {
-		coll.MakeIfNil(&s.byUser)
+		if s.byUser == nil {
+			s.byUser = map[fair.User]*account{}
+		}
 		a = &account{user: u}
 		s.byUser[u] = a
 	}

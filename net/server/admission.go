@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"millrace/net/coll"
 	"millrace/net/fair"
 	"millrace/net/wait"
 )
@@ -251,7 +250,10 @@ func (m *limits) release(c *Conn) {
 	switch a, address := &c.admission, c.remote.Addr(); a.place {
 	case clientPlace:
 		m.byListener[c.listener]--
-		coll.AddCount(m.byAddress, address, -1)
+		m.byAddress[address]--
+		if m.byAddress[address] == 0 {
+			delete(m.byAddress, address)
+		}
 		m.count.Release(a.user, 1)
 		m.memory.Release(a.user, a.bytes)
 	case reservePlace:

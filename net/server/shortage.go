@@ -4,7 +4,6 @@ import (
 	"sync"
 	"time"
 
-	"millrace/net/coll"
 	"millrace/net/fair"
 )
 
@@ -65,6 +64,9 @@ func (s *Server) Shortage() Shortage {
 }
 
 // memoryWaiters returns the number of connections that are paused for request memory.
-func (s *Server) memoryWaiters() int64 {
-	return coll.Sum(s.loops, func(l *loop) int64 { return l.numMemoryWaiters.Load() })
+func (s *Server) memoryWaiters() (n int64) {
+	for _, l := range s.loops {
+		n += l.numMemoryWaiters.Load()
+	}
+	return n
 }

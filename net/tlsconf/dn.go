@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
-
-	"millrace/net/coll"
 )
 
 // keywords holds the attribute types that RFC 2253 names. Any other type is written as its number.
@@ -35,7 +33,10 @@ func formatName(der []byte) (string, error) {
 	}
 	var names []string
 	for _, rdn := range slices.Backward(rdns) {
-		attributes := coll.Map(rdn, attribute.format)
+		var attributes []string
+		for _, a := range rdn {
+			attributes = append(attributes, a.format())
+		}
 		names = append(names, strings.Join(attributes, "+"))
 	}
 	return strings.Join(names, ","), nil

@@ -1,6 +1,21 @@
 package wire
 
-import "millrace/net/coll"
+// LastOfEach returns the last item with each key, in the order in which the keys first occur.
+func LastOfEach[T any, K comparable](items []T, key func(T) K) []T {
+	if len(items) < 2 {
+		return items
+	}
+	var kept []T
+	positions := map[K]int{}
+	for _, item := range items {
+		if i, repeated := positions[key(item)]; repeated {
+			kept[i] = item
+		} else {
+			positions[key(item)], kept = len(kept), append(kept, item)
+		}
+	}
+	return kept
+}
 
 // MergeTopics returns topics as Kafka sees them where it puts their partitions in a map. Each topic and partition occurs once, the
 // last entry of a partition counts, and a topic without partitions is left out. The argument is not changed.
@@ -15,7 +30,7 @@ func MergeTopics[T, P any, K comparable](topics []T, fields func(*T) (key K, par
 	}
 	for i := range merged {
 		key, partitions := fields(&merged[i])
-		*partitions = coll.LastOfEach(all[key], index)
+		*partitions = LastOfEach(all[key], index)
 	}
 	return merged
 }

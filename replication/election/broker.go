@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"millrace/net/coll"
 	"millrace/replication/isr"
 )
 
@@ -70,7 +69,10 @@ func (c *Controller) Register(st State, now time.Duration, r Registration) (isr.
 		b.Status = Active
 	}
 	d.brokers = append(d.brokers, b)
-	damaged := coll.Set(r.Damaged)
+	damaged := make(map[PartitionID]bool, len(r.Damaged))
+	for _, id := range r.Damaged {
+		damaged[id] = true
+	}
 	clean := known && r.CleanShutdownEpoch == old.Epoch
 	for p := range d.affected() {
 		e := newEdit(p, reasonRegistered)

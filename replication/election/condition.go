@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"millrace/net/coll"
 	"millrace/replication/isr"
 )
 
@@ -36,7 +35,8 @@ func endsOf(links map[link]bool) (ends []isr.BrokerID) {
 	for l := range links {
 		ends = append(ends, l[:]...)
 	}
-	return coll.SortUnique(ends)
+	slices.Sort(ends)
+	return slices.Compact(ends)
 }
 
 // connectivity is what the controller knows about the links between the active brokers.
@@ -60,7 +60,10 @@ func (d *draft) reportedLinks() map[link]bool {
 			if b.Status != Active || id == b.ID || d.broker(id).Status != Active || s.nextOffset < d.session(id).changedBefore {
 				continue
 			}
-			coll.MakeIfNil(&reported)[linkBetween(b.ID, id)] = true
+			if reported == nil {
+				reported = map[link]bool{}
+			}
+			reported[linkBetween(b.ID, id)] = true
 		}
 	}
 	return reported

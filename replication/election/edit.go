@@ -4,7 +4,6 @@ import (
 	"iter"
 	"slices"
 
-	"millrace/net/coll"
 	"millrace/replication/isr"
 	"millrace/segment/invariant"
 )
@@ -67,7 +66,10 @@ func (d *draft) available(p *Partition, id isr.BrokerID) bool {
 
 // affected iterates over the partitions that have a replica on a broker that the draft has changed.
 func (d *draft) affected() iter.Seq[Partition] {
-	ids := coll.Map(d.brokers, func(b Broker) isr.BrokerID { return b.ID })
+	ids := make([]isr.BrokerID, len(d.brokers))
+	for i, b := range d.brokers {
+		ids[i] = b.ID
+	}
 	return d.st.PartitionsWhere(onBrokers(ids...))
 }
 

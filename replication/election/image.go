@@ -4,7 +4,6 @@ import (
 	"iter"
 	"slices"
 
-	"millrace/net/coll"
 	"millrace/replication/isr"
 	"millrace/segment/invariant"
 )
@@ -107,9 +106,19 @@ func replace[T any](field *[]T, value []T) {
 }
 
 func (im *Image) broker(id isr.BrokerID) *Broker {
-	return coll.Find(im.brokers, func(b Broker) bool { return b.ID == id })
+	for i := range im.brokers {
+		if im.brokers[i].ID == id {
+			return &im.brokers[i]
+		}
+	}
+	return nil
 }
 
 func (im *Image) partition(id PartitionID) *Partition {
-	return coll.Find(im.partitions, func(p Partition) bool { return p.ID == id })
+	for i := range im.partitions {
+		if im.partitions[i].ID == id {
+			return &im.partitions[i]
+		}
+	}
+	return nil
 }

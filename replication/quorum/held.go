@@ -5,8 +5,6 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
-
-	"millrace/net/coll"
 )
 
 // A node that has no other member cannot start without writing, and cannot free space before it has started. So it may
@@ -71,7 +69,11 @@ func (h *heldWrites) retry() <-chan time.Time {
 // Held returns nil if all committed batches are durable, and otherwise a channel that is closed once they are. See
 // Options.OnHeld.
 func (n *Node) Held() <-chan struct{} {
-	return coll.OrZero(n.disk.held.stored.Load())
+	stored := n.disk.held.stored.Load()
+	if stored == nil {
+		return nil
+	}
+	return *stored
 }
 
 // ForbidHolding makes all writes wait for space until the returned function is called. Calls must not overlap.

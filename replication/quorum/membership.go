@@ -7,8 +7,6 @@ import (
 	"slices"
 
 	pb "go.etcd.io/raft/v3/raftpb"
-
-	"millrace/net/coll"
 )
 
 // raftID identifies one life of one node's storage. The high half is the node ID, so that a message can be routed
@@ -92,7 +90,12 @@ func (m membership) isOnlyVoter(id raftID) bool { return len(m.voters) == 1 && m
 
 // memberOn returns the member on a node, or 0.
 func (m membership) memberOn(node NodeID) raftID {
-	return coll.FindOrZero(m.all(), func(id raftID) bool { return id.node() == node })
+	for _, id := range m.all() {
+		if id.node() == node {
+			return id
+		}
+	}
+	return 0
 }
 
 // with returns the membership after c. ok is false if c is not possible; the raft library panics on some such changes.
@@ -131,7 +134,11 @@ func (m membership) valid() bool {
 
 func (m membership) confState() *pb.ConfState {
 	cs := &pb.ConfState{}
-	cs.Voters = coll.Map(m.voters, func(id raftID) uint64 { return uint64(id) })
-	cs.Learners = coll.Map(m.learners, func(id raftID) uint64 { return uint64(id) })
+	for _, id := range m.voters {
+		cs.Voters = append(cs.Voters, uint64(id))
+	}
+	for _, id := range m.learners {
+		cs.Learners = append(cs.Learners, uint64(id))
+	}
 	return pb.EnsureConfState(cs)
 }

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"millrace/net/coll"
 	"millrace/net/wait"
 	"millrace/segment"
 	"millrace/segment/batch"
@@ -322,7 +321,10 @@ func (n *Node) Status() (s Status) {
 
 // NoSpace returns an error that matches segment.ErrNoSpace while a write waits for disk space, and otherwise nil.
 func (n *Node) NoSpace() error {
-	return coll.OrZero(n.disk.shortage.Load())
+	if err := n.disk.shortage.Load(); err != nil {
+		return *err
+	}
+	return nil
 }
 
 // Done returns a channel that is closed when the node has stopped, because of Close or a failure.

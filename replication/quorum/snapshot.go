@@ -8,7 +8,6 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 
-	"millrace/net/coll"
 	"millrace/segment/invariant"
 )
 
@@ -63,7 +62,12 @@ type transfer struct {
 }
 
 func (l *leaderState) transferTo(id raftID) *transfer {
-	return coll.FindOrZero(l.transfers, func(t *transfer) bool { return t.to == id })
+	for _, t := range l.transfers {
+		if t.to == id {
+			return t
+		}
+	}
+	return nil
 }
 
 func (c *Core) beginTransfer(to raftID) {

@@ -7,8 +7,6 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kbin"
-
-	"millrace/net/coll"
 )
 
 // witnessed is what a voter has seen of another voter's promises. It is stored, so that a voter whose disk was rolled back
@@ -20,7 +18,11 @@ type witnessed struct {
 
 // storedMarks returns the marks that storage has of a peer.
 func (c *Core) storedMarks(id raftID) [2]runMark {
-	return coll.FindOrZero(c.witnessed, func(w witnessed) bool { return w.id == id }).marks
+	i := slices.IndexFunc(c.witnessed, func(w witnessed) bool { return w.id == id })
+	if i < 0 {
+		return [2]runMark{}
+	}
+	return c.witnessed[i].marks
 }
 
 // marksAgainst returns the stored marks with which to confront the sender of a frame. It is too late for them once the

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"millrace/net/coll"
 	"millrace/net/wait"
 	"millrace/segment"
 )
@@ -185,5 +184,10 @@ func (c *Cleaner) recordResult(m *history, err error) {
 
 // historyOf returns the history of l, creating it if necessary. c.mu must be held.
 func (c *Cleaner) historyOf(l *segment.Log) *history {
-	return coll.Entry(c.histories, l)
+	m := c.histories[l]
+	if m == nil {
+		m = &history{}
+		c.histories[l] = m
+	}
+	return m
 }

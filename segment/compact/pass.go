@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 
-	"millrace/net/coll"
 	"millrace/segment"
 	"millrace/segment/batch"
 )
@@ -43,7 +42,10 @@ func (p *pass) run() (more bool, err error) {
 		return false, err
 	}
 	p.horizonMs = segment.NoHorizon
-	p.producers = coll.IndexBy(p.log.LastRecords(nil), func(r segment.LastRecord) int64 { return r.ProducerID })
+	p.producers = map[int64]segment.LastRecord{}
+	for _, r := range p.log.LastRecords(nil) {
+		p.producers[r.ProducerID] = r
+	}
 	end := p.offsets.latest + 1
 	// All groups share one tracker, because a transaction may span groups.
 	txns := newTransactions()

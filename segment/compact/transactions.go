@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"millrace/net/coll"
 	"millrace/segment"
 	"millrace/segment/batch"
 )
@@ -75,7 +74,10 @@ func (t *transactions) read(b batch.Batch) (verdict, error) {
 		a.seen = true
 		return discardable, nil
 	}
-	x := coll.Entry(t.others, id)
+	if t.others[id] == nil {
+		t.others[id] = &transaction{}
+	}
+	x := t.others[id]
 	x.seen, x.records = true, x.records || b.Count() > 0
 	return needed, nil
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/meta"
-	"millrace/net/coll"
 	"millrace/net/server"
 	"millrace/replication/election"
 )
@@ -158,5 +157,11 @@ func (s state) leader(p *meta.Partition) (id int32, errorCode int16) {
 
 // offline returns the partition's offline replicas.
 func (s state) offline(p *meta.Partition) []int32 {
-	return coll.Filter(p.Replicas, func(id int32) bool { return !s.serves(p, id) })
+	var out []int32
+	for _, id := range p.Replicas {
+		if !s.serves(p, id) {
+			out = append(out, id)
+		}
+	}
+	return out
 }

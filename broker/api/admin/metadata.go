@@ -9,7 +9,6 @@ import (
 
 	"millrace/broker/base/cost"
 	"millrace/broker/meta"
-	"millrace/net/coll"
 	"millrace/net/server"
 	"millrace/net/wait"
 )
@@ -76,7 +75,10 @@ const metadataEntryBytes = 128
 func metadataBytes(im state, req *kmsg.MetadataRequest) (n int) {
 	bytesOf := func(t *meta.Topic) int { return len(t.Name) + metadataEntryBytes*(1+len(im.Source(t).Partitions)) }
 	if asksForAllTopics(req) {
-		return n + coll.Sum(im.Topics(), bytesOf)
+		for _, t := range im.Topics() {
+			n += bytesOf(t)
+		}
+		return n
 	}
 	seen := map[*meta.Topic]bool{nil: true}
 	for _, asked := range req.Topics {

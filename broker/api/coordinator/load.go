@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 
-	"millrace/net/coll"
 	"millrace/segment/batch"
 )
 
@@ -87,7 +86,10 @@ func (l *loader) hold(r OpenRecord) {
 			return
 		}
 	}
-	coll.Inner(l.byProducer, r.ProducerID)[&r] = struct{}{}
+	if l.byProducer[r.ProducerID] == nil {
+		l.byProducer[r.ProducerID] = map[*OpenRecord]struct{}{}
+	}
+	l.byProducer[r.ProducerID][&r] = struct{}{}
 	l.byKey[string(r.Key)] = append(l.byKey[string(r.Key)], &r)
 }
 

@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"millrace/net/coll"
 	"millrace/net/fair"
 	"millrace/net/server"
 	"millrace/replication"
@@ -37,7 +36,10 @@ func (c *coldReads) slotsOf(d *segment.Dir) *fair.Semaphore {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.slots[d] == nil {
-		coll.MakeIfNil(&c.slots)[d] = fair.NewSemaphore(coldReadsPerDir, coldReadsPerUser)
+		if c.slots == nil {
+			c.slots = map[*segment.Dir]*fair.Semaphore{}
+		}
+		c.slots[d] = fair.NewSemaphore(coldReadsPerDir, coldReadsPerUser)
 	}
 	return c.slots[d]
 }

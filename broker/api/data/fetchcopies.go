@@ -3,7 +3,6 @@ package data
 import (
 	"sync"
 
-	"millrace/net/coll"
 	"millrace/net/server"
 )
 
@@ -48,5 +47,7 @@ func (b *CopyBudget) Add(c *server.Conn, n int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.total += n
-	coll.AddCount(b.byConn, c, n)
+	if b.byConn[c] += n; b.byConn[c] == 0 {
+		delete(b.byConn, c)
+	}
 }

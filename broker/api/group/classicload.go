@@ -5,14 +5,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"millrace/net/coll"
 )
 
 // install sets a new group to the state in a metadata record.
 func (g *classicGroup) install(v *kmsg.GroupMetadataValue) {
 	g.persisted = true
-	g.generation, g.protocolType, g.protocol = v.Generation, v.ProtocolType, coll.OrZero(v.Protocol)
+	g.generation, g.protocolType, g.protocol = v.Generation, v.ProtocolType, orEmpty(v.Protocol)
 	for _, x := range v.Members {
 		m := &member{
 			id: x.MemberID, instance: x.InstanceID, clientID: x.ClientID, clientHost: x.ClientHost,
@@ -30,7 +28,7 @@ func (g *classicGroup) install(v *kmsg.GroupMetadataValue) {
 	g.state = Empty
 	if len(g.members) > 0 {
 		g.state = Stable
-		g.leader = coll.OrZero(v.Leader)
+		g.leader = orEmpty(v.Leader)
 	}
 	g.stateSinceMs = v.CurrentStateTimestamp
 }

@@ -10,7 +10,6 @@ import (
 	"slices"
 
 	"millrace/broker/meta"
-	"millrace/net/coll"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -31,8 +30,8 @@ func decodeClassicSubscription(im *meta.Image, protocols []protocol) (s classicS
 	if len(protocols) == 0 || v.ReadFrom(protocols[0].metadata) != nil || v.Version < 0 {
 		return s, false
 	}
-	s.subscription, s.claimed = subscription{topics: coll.SortUnique(v.Topics), protocols: protocols}, claim{}
-	if rack := coll.OrZero(v.Rack); rack != "" {
+	s.subscription, s.claimed = subscription{topics: sortedSet(v.Topics), protocols: protocols}, claim{}
+	if rack := orEmpty(v.Rack); rack != "" {
 		s.rack = &rack
 	}
 	for _, owned := range v.OwnedPartitions {
@@ -50,7 +49,10 @@ func (c claim) with(im *meta.Image, topic string, partitions []int32) claim {
 }
 
 func (s classicSubscription) checkSize() *refusal {
-	size := coll.Sum(s.protocols, func(p protocol) int { return len(p.name) + len(p.metadata) + 7 })
+	size := 0
+	for _, p := range s.protocols {
+		size += len(p.name) + len(p.metadata) + 7
+	}
 	return checkSubscription(s.topics, size)
 }
 
@@ -221,7 +223,7 @@ func (g *consumerGroup) heartbeatClassic(req *kmsg.HeartbeatRequest) *kerr.Error
 
 // leaveClassic removes a member of either protocol, because LeaveGroup is also the request of administrators.
 func (g *consumerGroup) leaveClassic(memberID string, instance *string) *kerr.Error {
-	if m := g.static[coll.OrZero(instance)]; m != nil && instance != nil && memberID == "" {
+	if m := g.static[orEmpty(instance)]; m != nil && instance != nil && memberID == "" {
 		memberID = m.id
 	}
 	m, r := g.find(memberID, instance)

@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
-	"millrace/net/coll"
 	"millrace/replication/election"
 )
 
@@ -19,7 +18,7 @@ func (g *classicGroup) upgrade(h *heartbeat) *refusal {
 	cannot := func(reason string) *refusal {
 		return refuse(kerr.GroupIDNotFound, "Cannot upgrade classic group %s to consumer group because %s.", g.id, reason)
 	}
-	_, replaces := g.static[coll.OrZero(h.instance)]
+	_, replaces := g.static[orEmpty(h.instance)]
 	switch maxSize := int(im.Config.Groups.ConsumerMaxSize); {
 	case !im.Config.Groups.MigrationUpgrade:
 		return cannot("online upgrade is disabled")

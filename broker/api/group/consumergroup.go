@@ -9,7 +9,6 @@ import (
 	"millrace/broker/api/group/assign"
 	"millrace/broker/base/config"
 	"millrace/broker/meta"
-	"millrace/net/coll"
 	"millrace/replication/election"
 )
 
@@ -133,13 +132,11 @@ func (g *consumerGroup) computeTarget(im *meta.Image) {
 			continue
 		}
 		if previous == nil || m.regex != previous.regex || !slices.Equal(m.topics, previous.topics) { // usually all are equal
-			ids = appendTopicIDs(nil, im, coll.SortUnique(slices.Concat(m.topics, g.regexes.topics(m.regex))))
+			ids = appendTopicIDs(nil, im, sortedSet(slices.Concat(m.topics, g.regexes.topics(m.regex))))
 		}
 		previous, racks = m, racks || m.rack != nil
 		members = append(members, m)
-		specs = append(specs, assign.Member{
-			ID: m.id, InstanceID: coll.OrZero(m.instance), Rack: coll.OrZero(m.rack), Topics: ids, Current: m.target,
-		})
+		specs = append(specs, assign.Member{ID: m.id, InstanceID: orEmpty(m.instance), Rack: orEmpty(m.rack), Topics: ids, Current: m.target})
 	}
 	var topics []assign.Topic
 	for name := range g.topics {
@@ -171,6 +168,13 @@ func appendTopicIDs(ids []assign.TopicID, im *meta.Image, names []string) []assi
 		}
 	}
 	return ids
+}
+
+func orEmpty(s *string) string {
+	if s == nil {
+		return ""
+	}
+	return *s
 }
 
 func (g *consumerGroup) checkCommit(c *commit) *kerr.Error {

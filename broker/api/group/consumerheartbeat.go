@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
-	"millrace/net/coll"
 	"millrace/net/server"
 	"millrace/replication/election"
 )
@@ -39,7 +38,7 @@ func (s *Service) ConsumerGroupHeartbeat(c server.Client, req *kmsg.ConsumerGrou
 		if h.epoch < 0 {
 			return g.leave(h, g.suspend)
 		}
-		req.SubscribedTopicNames = coll.SortUnique(req.SubscribedTopicNames)
+		req.SubscribedTopicNames = sortedSet(req.SubscribedTopicNames)
 		return g.heartbeat(h, req, resp)
 	}, done)
 }
@@ -64,7 +63,7 @@ func validateConsumerHeartbeat(im *meta.Image, h *heartbeat, req *kmsg.ConsumerG
 	if r := checkSubscription(req.SubscribedTopicNames, 0); r != nil {
 		return r
 	}
-	return checkRegex(coll.OrZero(req.SubscribedTopicRegex))
+	return checkRegex(orEmpty(req.SubscribedTopicRegex))
 }
 
 // heartbeat handles a heartbeat of a member that joins or stays.

@@ -6,7 +6,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/api/group/assign"
-	"millrace/net/coll"
 	"millrace/replication/election"
 )
 
@@ -101,7 +100,9 @@ func (g *consumerGroup) hold(m *consumerMember, assigned, revoking holdings) {
 	}
 	for _, hs := range [...]holdings{m.assigned, m.revoking} {
 		for _, h := range hs {
-			coll.AddCount(g.owners, h.PartitionID, -1)
+			if g.owners[h.PartitionID]--; g.owners[h.PartitionID] == 0 {
+				delete(g.owners, h.PartitionID)
+			}
 		}
 	}
 	m.assigned, m.revoking = assigned, revoking

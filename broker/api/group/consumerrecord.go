@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/net/coll"
 	"millrace/replication/election"
 )
 
@@ -74,7 +73,7 @@ func (g *consumerGroup) readMetadata(r *kbin.Reader, m *consumerMember) {
 	var s subscription
 	g.setInstance(m, r.CompactNullableString())
 	m.rack, m.clientID, m.clientHost = r.CompactNullableString(), r.CompactString(), r.CompactString()
-	s.topics, s.regex = coll.SortUnique(readArray(r, (*kbin.Reader).CompactString)), coll.OrZero(r.CompactNullableString())
+	s.topics, s.regex = sortedSet(readArray(r, (*kbin.Reader).CompactString)), orEmpty(r.CompactNullableString())
 	m.rebalanceMs, s.assignor, m.classicSession = r.Int32(), r.CompactNullableString(), 0
 	tags := kmsg.ReadTags(r)
 	m.rank = tagReader(tags, rankTag).Int64()

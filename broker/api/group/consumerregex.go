@@ -9,7 +9,6 @@ import (
 	"millrace/broker/api/coordinator"
 	"millrace/broker/base/config/pattern"
 	"millrace/broker/meta"
-	"millrace/net/coll"
 	"millrace/net/fair"
 	"millrace/net/server"
 
@@ -60,7 +59,9 @@ func (rs *regexes) topics(text string) []string {
 }
 
 func (rs *regexes) ensure(text string) *regex {
-	coll.MakeIfNil(&rs.byText)
+	if rs.byText == nil {
+		rs.byText = map[string]*regex{}
+	}
 	if rs.byText[text] == nil {
 		rs.byText[text], rs.upToDate = &regex{}, false
 	}
@@ -211,5 +212,5 @@ func (g *consumerGroup) replayRegex(text string, value []byte) error {
 		g.countRegex(text, 0)
 		return nil
 	}
-	return readValue(value, func(b *kbin.Reader) { g.setMatches(r, coll.SortUnique(readArray(b, (*kbin.Reader).CompactString))) })
+	return readValue(value, func(b *kbin.Reader) { g.setMatches(r, sortedSet(readArray(b, (*kbin.Reader).CompactString))) })
 }

@@ -6,7 +6,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/net/coll"
 	"millrace/net/fair"
 )
 
@@ -111,6 +110,9 @@ func (g *group) selectCopied(c *commit) {
 }
 
 func (g *group) deleteCopied(c *commit) {
-	gone := coll.Map(c.offsets, func(o commitOffset) topicPartition { return o.topicPartition })
+	gone := make([]topicPartition, len(c.offsets))
+	for i, o := range c.offsets {
+		gone[i] = o.topicPartition
+	}
 	g.deleteOffsets(gone, func(err *kerr.Error) { g.sh.endCommit(c, err) })
 }

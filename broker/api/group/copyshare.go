@@ -11,7 +11,6 @@ import (
 
 	"millrace/broker/api/share/sharestate"
 	"millrace/broker/meta"
-	"millrace/net/coll"
 )
 
 // startMark says who has last set the start offset of a share partition in a copier's topic. A start offset that differs from
@@ -30,7 +29,10 @@ func (m startMark) position(topic meta.ID, partition int32) StoredPosition {
 }
 
 func (t *storedTopic) setMark(partition int32, m startMark) {
-	coll.MakeIfNil(&t.marks)[partition] = m
+	if t.marks == nil {
+		t.marks = map[int32]startMark{}
+	}
+	t.marks[partition] = m
 }
 
 // appendMarks appends the tagged fields of a stored topic.

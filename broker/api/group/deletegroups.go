@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/api/coordinator"
-	"millrace/net/coll"
 	"millrace/net/server"
+	"millrace/net/wire"
 )
 
 // DeleteGroups handles the DeleteGroups request (key 42, versions 0-3). It calls reply once, when the deletion of every
@@ -30,7 +30,7 @@ func (s *Service) DeleteGroups(_ server.Client, req *kmsg.DeleteGroupsRequest, r
 
 // unique returns names in order, without duplicates.
 func unique(names []string) []string {
-	return coll.LastOfEach(names, func(name string) string { return name })
+	return wire.LastOfEach(names, func(name string) string { return name })
 }
 
 // deleteGroup deletes one group. It calls done once, with no lock held.

@@ -2,7 +2,6 @@ package group
 
 import (
 	"millrace/broker/meta"
-	"millrace/net/coll"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,7 +11,10 @@ import (
 // DeleteShareGroupOffsets handles the DeleteShareGroupOffsets request (key 92, version 0).
 func (s *Service) DeleteShareGroupOffsets(c server.Client, req *kmsg.DeleteShareGroupOffsetsRequest, reply func(*kmsg.DeleteShareGroupOffsetsResponse)) {
 	resp := req.ResponseKind().(*kmsg.DeleteShareGroupOffsetsResponse)
-	names := coll.Map(req.Topics, func(t kmsg.DeleteShareGroupOffsetsRequestTopic) string { return t.Topic })
+	var names []string
+	for _, t := range req.Topics {
+		names = append(names, t.Topic)
+	}
 	administerShareGroup(s, c.User(), req.GroupID, false, func(g *shareGroup, end func(*kerr.Error)) {
 		g.deleteShareOffsets(unique(names), resp, end)
 	}, func(r *refusal) {

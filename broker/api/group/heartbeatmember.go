@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"millrace/broker/api/coordinator"
-	"millrace/net/coll"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -194,7 +193,10 @@ func (g *heartbeatGroup[M]) setInstance(m M, instance *string) {
 	if instance == nil {
 		return
 	}
-	coll.MakeIfNil(&g.static)[*instance] = m
+	if g.static == nil {
+		g.static = map[string]M{}
+	}
+	g.static[*instance] = m
 }
 
 // advance records a step of a member's reconciliation, after the protocol has changed its assignment. A member that

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"millrace/net/coll"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -213,7 +212,10 @@ func (j *joinOp) addMember(g *classicGroup, id string) {
 
 // reason returns the client's reason for joining, for the log.
 func (j *joinOp) reason() string {
-	return coll.Deref(j.req.Reason, "no reason given")
+	if j.req.Reason == nil {
+		return "no reason given"
+	}
+	return *j.req.Reason
 }
 
 // updateMember updates m from the request and parks the request.

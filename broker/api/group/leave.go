@@ -1,7 +1,6 @@
 package group
 
 import (
-	"millrace/net/coll"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -55,7 +54,7 @@ func leaveAll(g classicServer, members []kmsg.LeaveGroupRequestMember) (results 
 		if g != nil {
 			err = g.leaveClassic(m.MemberID, m.InstanceID)
 		}
-		ids := [2]string{m.MemberID, coll.OrZero(m.InstanceID)}
+		ids := [2]string{m.MemberID, orEmpty(m.InstanceID)}
 		if err == nil {
 			removed[ids] = true
 		} else if classic || !removed[ids] { // as in Kafka, a consumer group confirms each repetition

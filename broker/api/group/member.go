@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"millrace/broker/api/coordinator"
-	"millrace/net/coll"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -47,7 +46,12 @@ type member struct {
 
 // metadata returns m's metadata for the protocol, or nil if m does not support it.
 func (m *member) metadata(name string) []byte {
-	return coll.FindOrZero(m.protocols, func(p protocol) bool { return p.name == name }).metadata
+	for _, p := range m.protocols {
+		if p.name == name {
+			return p.metadata
+		}
+	}
+	return nil
 }
 
 // matches reports whether the protocols of a JoinGroup equal those that m already has.
@@ -101,7 +105,10 @@ const maxIDPrefix = 256
 
 // newMemberID returns a member ID in Kafka's format: the instance ID or client ID, followed by a random UUID.
 func newMemberID(clientID string, instance *string) string {
-	prefix := coll.Deref(instance, clientID)
+	prefix := clientID
+	if instance != nil {
+		prefix = *instance
+	}
 	prefix = prefix[:min(len(prefix), maxIDPrefix)]
 	prefix = strings.ToValidUTF8(prefix, "") // a client would send half a character back as a different one
 	var u [16]byte

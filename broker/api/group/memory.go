@@ -6,7 +6,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/api/coordinator"
-	"millrace/net/coll"
 	"millrace/net/fair"
 )
 
@@ -206,7 +205,7 @@ func stringGrowth(sent, stored *string) int64 {
 	if sent == nil {
 		return 0
 	}
-	return int64(len(*sent) - len(coll.OrZero(stored)))
+	return int64(len(*sent) - len(orEmpty(stored)))
 }
 
 // reserveJoin takes the memory for a JoinGroup.
@@ -224,7 +223,7 @@ func (g *classicGroup) reserveJoin(j *joinOp) *refusal {
 	case req.MemberID == "" && req.InstanceID == nil && req.Version >= 4:
 		return g.grow(j.client.User(), pendingMemberBytes, max(n, 0))
 	case req.MemberID == "" || g.pending[req.MemberID] != nil:
-		n += memberBytes + int64(len(coll.OrZero(req.InstanceID)))
+		n += memberBytes + int64(len(orEmpty(req.InstanceID)))
 	default:
 		return nil // the member ID is unknown
 	}

@@ -6,7 +6,6 @@ import (
 	"unicode/utf16"
 
 	"millrace/broker/api/coordinator"
-	"millrace/net/coll"
 	"millrace/net/fair"
 	"millrace/net/server"
 
@@ -130,7 +129,7 @@ func (c *commit) resolve(topics coordinator.Topics) {
 			if c.req.Version >= 6 {
 				o.leaderEpoch = p.LeaderEpoch
 			}
-			o.metadata = coll.OrZero(p.Metadata)
+			o.metadata = orEmpty(p.Metadata)
 			c.offsets = append(c.offsets, o)
 		}
 		c.resp.Topics = append(c.resp.Topics, rt)

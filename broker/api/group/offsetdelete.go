@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"millrace/broker/api/coordinator"
-	"millrace/net/coll"
 	"millrace/net/fair"
 	"millrace/net/server"
 
@@ -39,7 +38,10 @@ func (s *Service) OffsetDelete(c server.Client, req *kmsg.OffsetDeleteRequest, r
 		return
 	}
 	gone := g.fillOffsetDelete(resp, req)
-	size := coll.Sum(gone, func(tp topicPartition) int64 { return offsetRecordBytes(g.id, tp.topic) })
+	var size int64
+	for _, tp := range gone {
+		size += offsetRecordBytes(g.id, tp.topic)
+	}
 	var held fair.Holding
 	err = s.enqueue(&held, c.User(), size)
 	if err != nil {
@@ -91,8 +93,11 @@ func (g *group) deleteOffsets(gone []topicPartition, done func(*kerr.Error)) {
 	})
 }
 
-func (g *group) offsetTombstones(gone []topicPartition) []coordinator.Record {
-	return coll.Map(gone, func(tp topicPartition) coordinator.Record { return offsetTombstone(g.id, tp.topic, tp.partition) })
+func (g *group) offsetTombstones(gone []topicPartition) (records []coordinator.Record) {
+	for _, tp := range gone {
+		records = append(records, offsetTombstone(g.id, tp.topic, tp.partition))
+	}
+	return records
 }
 
 // TopicsDeleted deletes the offsets committed for topics that were deleted. It does not wait for the tombstones to be

@@ -1,7 +1,5 @@
 package group
 
-import "millrace/net/coll"
-
 // offset is one committed offset.
 type offset struct {
 	offset      int64
@@ -21,7 +19,11 @@ type offsetTable map[string]map[int32]*offset
 // setOffset applies a commit that is in the log.
 func (g *group) setOffset(topic string, partition int32, o offset) {
 	g.persisted = true
-	t := coll.Inner(g.offsets, topic)
+	t := g.offsets[topic]
+	if t == nil {
+		t = map[int32]*offset{}
+		g.offsets[topic] = t
+	}
 	stored := t[partition]
 	if stored == nil {
 		stored = new(offset)
@@ -38,7 +40,10 @@ func (g *group) setOffset(topic string, partition int32, o offset) {
 func (g *group) addPendingOffset(tp topicPartition, o pendingOffset) {
 	g.persisted = true
 	g.pendingOffsets.add(tp, o)
-	coll.Inner(g.sh.transactions, o.producerID)[groupPartition{g.id, tp}] = struct{}{}
+	if g.sh.transactions[o.producerID] == nil {
+		g.sh.transactions[o.producerID] = map[groupPartition]struct{}{}
+	}
+	g.sh.transactions[o.producerID][groupPartition{g.id, tp}] = struct{}{}
 	g.resized()
 }
 

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/api/group/assign"
-	"millrace/net/coll"
 	"millrace/net/wire"
 )
 
@@ -114,7 +113,7 @@ func readAssignment(r *kbin.Reader) (a assign.Assignment) {
 		if a == nil {
 			a = assign.Assignment{}
 		}
-		a[id] = coll.SortUnique(partitions) // Kafka writes them in the order of a hash set
+		a[id] = sortedSet(partitions) // Kafka writes them in the order of a hash set
 	}
 	return a
 }

@@ -4,7 +4,6 @@ import (
 	"container/list"
 
 	"millrace/broker/api/coordinator"
-	"millrace/net/coll"
 	"millrace/net/fair"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -89,7 +88,11 @@ func (sh *shard) Unload(cause *kerr.Error) {
 
 // trackPending counts a pending member towards maxPendingMembers. The caller must hold the lock.
 func (sh *shard) trackPending(p *pendingMember) {
-	own := coll.Entry(sh.pendingByAge, p.user)
+	own := sh.pendingByAge[p.user]
+	if own == nil {
+		own = list.New()
+		sh.pendingByAge[p.user] = own
+	}
 	p.element = own.PushBack(p)
 	if own.Len() > maxPendingMembers {
 		own.Front().Value.(*pendingMember).session.Fire()

@@ -3,7 +3,6 @@ package group
 import (
 	"slices"
 
-	"millrace/net/coll"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -31,7 +30,7 @@ func (s *Service) ShareGroupHeartbeat(c server.Client, req *kmsg.ShareGroupHeart
 		done(r)
 		return
 	}
-	topics := coll.SortUnique(req.SubscribedTopicNames)
+	topics := sortedSet(req.SubscribedTopicNames)
 	resp.MemberID, resp.MemberEpoch = &req.MemberID, req.MemberEpoch
 	serveHeartbeat(s, ShareType, h, func(g *shareGroup) *refusal { return g.heartbeat(h, topics, resp) }, done)
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
-	"millrace/net/coll"
 )
 
 func (g *shareGroup) encode(b []byte, part recordPart, m *shareMember) []byte {
@@ -41,7 +40,7 @@ func (g *shareGroup) decode(r *kbin.Reader, part recordPart, m *shareMember) {
 		g.epoch, g.metadataHash = r.Int32(), r.Int64()
 	case part == memberPart:
 		m.rack, m.clientID, m.clientHost = r.CompactNullableString(), r.CompactString(), r.CompactString()
-		g.subscribe(m, coll.SortUnique(readArray(r, (*kbin.Reader).CompactString)))
+		g.subscribe(m, sortedSet(readArray(r, (*kbin.Reader).CompactString)))
 		m.rank = tagReader(kmsg.ReadTags(r), rankTag).Int64()
 		return
 	case part == targetPart:
@@ -114,13 +113,13 @@ func (s storedTopics) ensure(id meta.ID, name string) *storedTopic {
 func (s storedTopics) begin(topic *meta.Topic, partitions []int32) {
 	t := s.ensure(topic.ID, topic.Name)
 	t.deleting = false
-	t.initializing = slices.DeleteFunc(coll.SortUnique(append(t.initializing, partitions...)), t.has)
+	t.initializing = slices.DeleteFunc(sortedSet(append(t.initializing, partitions...)), t.has)
 }
 
 // complete notes that partitions have state.
 func (s storedTopics) complete(id meta.ID, partitions []int32) {
 	if t := s[id]; t != nil { // nil if the topic was deleted meanwhile
-		t.initialized = coll.SortUnique(append(t.initialized, partitions...))
+		t.initialized = sortedSet(append(t.initialized, partitions...))
 		t.initializing = slices.DeleteFunc(t.initializing, t.has)
 	}
 }
@@ -198,7 +197,7 @@ func (s storedTopics) decode(r *kbin.Reader) {
 	for _, list := range partitionLists {
 		for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
 			t := s.ensure(r.Uuid(), r.CompactString())
-			*list(t) = coll.SortUnique(readArray(r, (*kbin.Reader).Int32))
+			*list(t) = sortedSet(readArray(r, (*kbin.Reader).Int32))
 			t.readMarks(r)
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"millrace/broker/api/group/assign"
 	"millrace/broker/api/group/streams"
 	"millrace/broker/meta"
-	"millrace/net/coll"
 )
 
 // This file estimates the memory of a group. Where each of many records repeats the group's ID, the ID counts each
@@ -67,7 +66,7 @@ func (offsetsOnly) size() int64 { return 0 }
 func (g *classicGroup) size() int64 {
 	n := listedBytes(g.protocolType) + int64(len(g.pending)*pendingMemberBytes) + g.assignmentRoom
 	for _, m := range g.members {
-		n += memberBytes + int64(len(m.clientID)+len(coll.OrZero(m.instance))) + protocolsBytes(g.protocolType, m.protocols)
+		n += memberBytes + int64(len(m.clientID)+len(orEmpty(m.instance))) + protocolsBytes(g.protocolType, m.protocols)
 	}
 	return n
 }
@@ -125,7 +124,7 @@ func (g *heartbeatGroup[M]) membersBytes(sizes func(M) (own, target, current int
 	for _, m := range g.members {
 		b := m.base()
 		own, target, current := sizes(m)
-		n += g.emptyMemberBytes() + own + int64(len(b.id)+len(b.clientID)+len(coll.OrZero(b.instance))+len(coll.OrZero(b.rack)))
+		n += g.emptyMemberBytes() + own + int64(len(b.id)+len(b.clientID)+len(orEmpty(b.instance))+len(orEmpty(b.rack)))
 		targets, currents = targets+target, currents+current
 	}
 	g.assignmentBytes = max(targets, currents)

@@ -9,8 +9,8 @@ import (
 	"millrace/broker/api/group/streams"
 	"millrace/broker/base/config"
 	"millrace/broker/meta"
-	"millrace/net/coll"
 	"millrace/net/server"
+	"millrace/net/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -100,11 +100,11 @@ func (h *streamsHeartbeat) validateStreams() *refusal {
 
 func repeatsTask(offsets []kmsg.TaskOffset) bool {
 	task := func(o kmsg.TaskOffset) topicPartition { return topicPartition{o.SubtopologyID, o.Partition} }
-	return len(coll.LastOfEach(offsets, task)) < len(offsets)
+	return len(wire.LastOfEach(offsets, task)) < len(offsets)
 }
 
 func instanceBytes(req *kmsg.StreamsGroupHeartbeatRequest) (n int) {
-	n = len(coll.OrZero(req.ProcessID))
+	n = len(orEmpty(req.ProcessID))
 	if req.UserEndpoint != nil {
 		n += len(req.UserEndpoint.Host)
 	}

@@ -20,7 +20,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
-	"millrace/net/coll"
 	"millrace/net/wire"
 )
 
@@ -118,7 +117,10 @@ func (g *group) setLineages(c *commit) {
 func (g *group) countMarked(c *commit, delta int) {
 	for i := range c.offsets {
 		if o := &c.offsets[i]; o.logEpoch == NoLogEpoch {
-			coll.MakeIfNil(&g.writingMarked)[o.topicPartition] += delta
+			if g.writingMarked == nil {
+				g.writingMarked = map[topicPartition]int{}
+			}
+			g.writingMarked[o.topicPartition] += delta
 		}
 	}
 }

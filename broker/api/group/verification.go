@@ -2,7 +2,6 @@ package group
 
 import (
 	"millrace/broker/api/coordinator"
-	"millrace/net/coll"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -114,7 +113,10 @@ func (sh *shard) markerEnded(m *kmsg.WriteTxnMarkersRequestMarker) {
 	if m.TransactionVersion >= 2 {
 		return
 	}
-	coll.AddCount(sh.queuedMarkers, m.ProducerID, -1)
+	sh.queuedMarkers[m.ProducerID]--
+	if sh.queuedMarkers[m.ProducerID] == 0 {
+		delete(sh.queuedMarkers, m.ProducerID)
+	}
 	for _, v := range sh.verifying[m.ProducerID] {
 		if v.state == deferred {
 			sh.askCoordinator(v)

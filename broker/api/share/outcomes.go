@@ -11,7 +11,6 @@ import (
 	"millrace/broker/api/coordinator"
 	"millrace/broker/api/share/outcome"
 	"millrace/broker/base/metrics/condition"
-	"millrace/net/coll"
 	"millrace/net/fair"
 )
 
@@ -109,7 +108,9 @@ type loss struct {
 func (r *recentLosses) add(k lossKey, reason outcome.Outcome, records int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	coll.MakeIfNil(&r.latest)
+	if r.latest == nil {
+		r.latest = map[lossKey]loss{}
+	}
 	if earlier := r.latest[k]; time.Since(earlier.at) < lossWarningTime {
 		records += earlier.records
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/api/share/window"
-	"millrace/net/coll"
 	"millrace/net/fair"
 	"millrace/net/server"
 	"millrace/net/wait"
@@ -236,7 +235,12 @@ func (s *Service) updateSession(x *session, req *kmsg.ShareFetchRequest) (added 
 	return added, failure{}
 }
 
-func (s *Service) countUnknown(ids []election.PartitionID) int {
+func (s *Service) countUnknown(ids []election.PartitionID) (n int) {
 	im := s.opts.Image()
-	return coll.Count(ids, func(id election.PartitionID) bool { return im.TopicByID(id.Topic).Partition(id.Index) == nil })
+	for _, id := range ids {
+		if im.TopicByID(id.Topic).Partition(id.Index) == nil {
+			n++
+		}
+	}
+	return n
 }

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"millrace/broker/base/config/pattern"
-	"millrace/net/coll"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -42,7 +41,7 @@ func (s *Service) refusePattern(c server.Client, req *kmsg.ListTransactionsReque
 
 func (s *Service) list(req *kmsg.ListTransactionsRequest, matchesID func(string) bool) *kmsg.ListTransactionsResponse {
 	resp := req.ResponseKind().(*kmsg.ListTransactionsResponse)
-	states, producers := coll.Set(req.StateFilters), coll.Set(req.ProducerIDFilters)
+	states, producers := setOf(req.StateFilters), setOf(req.ProducerIDFilters)
 	nowMs := s.opts.ClusterTime().UnixMilli()
 	var listed []listedTransaction
 	for sh := range s.EachLocked {
@@ -65,6 +64,14 @@ func (s *Service) list(req *kmsg.ListTransactionsRequest, matchesID func(string)
 	}
 	resp.UnknownStateFilters = slices.Sorted(maps.Keys(states))
 	return resp
+}
+
+func setOf[T comparable](values []T) map[T]bool {
+	set := map[T]bool{}
+	for _, v := range values {
+		set[v] = true
+	}
+	return set
 }
 
 // Committing returns the producers of one partition of the transaction log whose commit is decided, but may still lack markers. It

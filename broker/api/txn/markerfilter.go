@@ -5,8 +5,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"millrace/net/coll"
 )
 
 // maxWrittenMarkers is the number of distinct pairs of producer and partition after which a MarkerFilter may forget one.
@@ -82,7 +80,10 @@ func (f *MarkerFilter) begin(k markerKey, sequence uint64) (code int16, begun bo
 	if _, busy := f.writing[k]; busy {
 		return kerr.RequestTimedOut.Code, false
 	}
-	coll.MakeIfNil(&f.writing)[k] = struct{}{}
+	if f.writing == nil {
+		f.writing = map[markerKey]struct{}{}
+	}
+	f.writing[k] = struct{}{}
 	return 0, true
 }
 

@@ -4,8 +4,6 @@ import (
 	"maps"
 	"slices"
 	"time"
-
-	"millrace/net/coll"
 )
 
 // Report is what a broker tells the active controller about its clock.
@@ -63,8 +61,12 @@ func (p *poll) verdict(upMs int64, e Electorate) Verdict {
 			kept = append(kept, v.kept)
 		}
 	}
-	middle := lowerMedian(walls)
-	agreeing := coll.Count(walls, func(wall int64) bool { return distance(wall, middle) <= toleranceMs })
+	middle, agreeing := lowerMedian(walls), 0
+	for _, wall := range walls {
+		if distance(wall, middle) <= toleranceMs {
+			agreeing++
+		}
+	}
 	switch {
 	case agreeing >= 2 && 2*agreeing > max(e.Size, len(walls)):
 		return Verdict{Basis: majority, TimeMs: middle + upMs}

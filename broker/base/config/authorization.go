@@ -4,8 +4,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"millrace/net/coll"
 )
 
 // StandardAuthorizer is the value of authorizer.class.name that turns authorization on.
@@ -57,8 +55,13 @@ func principalList(o *Option, v any) error {
 }
 
 // splitPrincipals splits at semicolons, because a certificate's name has commas.
-func splitPrincipals(list string) []string {
-	return coll.SplitTrimmed(list, ";")
+func splitPrincipals(list string) (principals []string) {
+	for p := range strings.SplitSeq(list, ";") {
+		if p = strings.TrimSpace(p); p != "" {
+			principals = append(principals, p)
+		}
+	}
+	return principals
 }
 
 func (b *Broker) fillAuthorization() error {

@@ -3,8 +3,6 @@ package config
 import (
 	"slices"
 	"strings"
-
-	"millrace/net/coll"
 )
 
 // Names of broker configs that other packages look up.
@@ -77,7 +75,11 @@ func (b *Broker) SettingsForController() map[string]string {
 		}
 	}
 	join := func(dirs []string) string {
-		return strings.Join(coll.Map(dirs, absolute), ",")
+		paths := make([]string, len(dirs))
+		for i, dir := range dirs {
+			paths[i] = absolute(dir)
+		}
+		return strings.Join(paths, ",")
 	}
 	settings[LogDirs], settings[WorkDirSetting] = join(b.logDirs()), absolute(".")
 	if value := strings.TrimSpace(b.static[CordonedLogDirs]); value == "*" {

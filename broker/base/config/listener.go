@@ -8,8 +8,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-
-	"millrace/net/coll"
 )
 
 // Listener is one parsed entry of listeners with its advertised address.
@@ -35,7 +33,10 @@ func (l *Listener) AdvertisedLocally() bool {
 
 // listener returns the named one of Listeners, or nil.
 func (b *Broker) listener(name string) *Listener {
-	return coll.Find(b.Listeners, func(l Listener) bool { return l.Name == name })
+	if i := slices.IndexFunc(b.Listeners, func(l Listener) bool { return l.Name == name }); i >= 0 {
+		return &b.Listeners[i]
+	}
+	return nil
 }
 
 // InterBrokerEndpoint returns where other nodes reach the inter-broker listener. The host is empty and the port 0 if not known.

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"millrace/net/coll"
 	"millrace/net/kerberos"
 	"millrace/net/sasl"
 	"millrace/net/tlsconf"
@@ -24,7 +23,10 @@ const (
 
 // SASLListeners returns the names of the node's own listeners that use SASL.
 func (b *Broker) SASLListeners() []string {
-	names := coll.Map(b.Listeners, func(l Listener) string { return l.Name })
+	var names []string
+	for _, l := range b.Listeners {
+		names = append(names, l.Name)
+	}
 	if b.Cluster.ControllerListenerName != "" {
 		names = append(names, b.Cluster.ControllerListenerName)
 	}

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"strings"
-
-	"millrace/net/coll"
 )
 
 // EnvironmentPrefix is the prefix of the environment variables that set a config.
@@ -61,6 +59,9 @@ func (t *Table) synonymsOf(name string) []string {
 	return []string{name}
 }
 
-func (o *Option) synonymNames() []string {
-	return coll.Map(o.Synonyms, func(s Synonym) string { return s.Name })
+func (o *Option) synonymNames() (names []string) {
+	for _, s := range o.Synonyms {
+		names = append(names, s.Name)
+	}
+	return names
 }

@@ -10,8 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"millrace/net/coll"
 )
 
 // unit is a suffix of a size or a duration, with its value in bytes or milliseconds.
@@ -149,7 +147,10 @@ func (m measure) parse(text, expected string) (int64, error) {
 func (m measure) convert(number, suffix string, typ Type) (string, error) {
 	i := slices.IndexFunc(m.units, func(u unit) bool { return strings.EqualFold(u.suffix, suffix) })
 	if i < 0 {
-		suffixes := coll.Map(m.units, func(u unit) string { return u.suffix })
+		var suffixes []string
+		for _, u := range m.units {
+			suffixes = append(suffixes, u.suffix)
+		}
 		return "", fmt.Errorf("the unit must be one of %s", strings.Join(suffixes, ", "))
 	}
 	n, _ := new(big.Rat).SetString(number) // numberWithUnit has checked the syntax

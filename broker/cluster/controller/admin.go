@@ -97,3 +97,12 @@ func (c *Controller) overLimit(user fair.User, format string, args ...any) *apiE
 // partitionItems returns the items that n partitions of a topic count as. The name is hashed and quoted for each, so
 // one that is too long for a topic counts more.
 func partitionItems(topic string, n int) int { return max(n, 1) * (1 + len(topic)/256) }
+
+// countBy returns how often each key occurs among the items of a request.
+func countBy[T any, K comparable](items []T, key func(T) K) map[K]int {
+	counts := map[K]int{}
+	for _, item := range items {
+		counts[key(item)]++
+	}
+	return counts
+}

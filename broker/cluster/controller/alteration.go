@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
-	"millrace/net/coll"
 	"millrace/net/server"
 )
 
@@ -38,7 +37,7 @@ type configOp struct {
 
 // alter validates and commits alterations, and sets the result of each.
 func (c *Controller) alter(client server.Client, alterations []*alteration, validateOnly bool) {
-	mentions := coll.CountBy(alterations, func(a *alteration) meta.Resource { return a.resource })
+	mentions := countBy(alterations, func(a *alteration) meta.Resource { return a.resource })
 	for _, a := range alterations {
 		if mentions[a.resource] > 1 {
 			a.err = errorf(kerr.InvalidRequest, "Each resource must appear at most once.")

@@ -8,15 +8,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
-	"millrace/net/coll"
 	"millrace/net/server"
+	"millrace/net/wire"
 )
 
 // CreatePartitions handles the CreatePartitions request (key 37, versions 0-3).
 func (c *Controller) CreatePartitions(client server.Client, req *kmsg.CreatePartitionsRequest) *kmsg.CreatePartitionsResponse {
 	resp := req.ResponseKind().(*kmsg.CreatePartitionsResponse)
 	seen := make(map[string]int)
-	topics := coll.LastOfEach(req.Topics, func(t kmsg.CreatePartitionsRequestTopic) string { return t.Topic })
+	topics := wire.LastOfEach(req.Topics, func(t kmsg.CreatePartitionsRequestTopic) string { return t.Topic })
 	items := 0
 	for _, t := range req.Topics {
 		items += partitionItems(t.Topic, 1)

@@ -14,7 +14,6 @@ import (
 	"millrace/broker/base/config"
 	"millrace/broker/meta"
 	"millrace/broker/security/quota"
-	"millrace/net/coll"
 	"millrace/net/fair"
 	"millrace/net/server"
 )
@@ -128,7 +127,7 @@ func (t *newTopic) change(im *meta.Image) *ConfigChange {
 
 // newTopics reads the topics of a request. A name that occurs more than once gets a single entry, with an error.
 func newTopics(topics []kmsg.CreateTopicsRequestTopic) []*newTopic {
-	seen := coll.CountBy(topics, func(t kmsg.CreateTopicsRequestTopic) string { return t.Topic })
+	seen := countBy(topics, func(t kmsg.CreateTopicsRequestTopic) string { return t.Topic })
 	var out []*newTopic
 	for i := range topics {
 		t := &topics[i]
@@ -158,7 +157,9 @@ func readNewTopic(t *kmsg.CreateTopicsRequestTopic) *newTopic {
 		n.err = errorf(kerr.InvalidConfig, "Null value not supported for topic configs: %s", strings.Join(nulls, ","))
 	}
 	for _, a := range t.ReplicaAssignment {
-		coll.MakeIfNil(&n.assignments)
+		if n.assignments == nil {
+			n.assignments = make(map[int32][]int32)
+		}
 		if _, twice := n.assignments[a.Partition]; twice {
 			n.err = errorf(kerr.InvalidReplicaAssignment, "Found multiple manual partition assignments for partition %d", a.Partition)
 		}

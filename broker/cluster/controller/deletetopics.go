@@ -9,8 +9,8 @@ import (
 
 	"millrace/broker/meta"
 	"millrace/broker/security/quota"
-	"millrace/net/coll"
 	"millrace/net/server"
+	"millrace/net/wire"
 )
 
 // topicToDelete is a topic to delete, identified by name or ID, together with its result.
@@ -37,7 +37,7 @@ func (c *Controller) DeleteTopics(client server.Client, req *kmsg.DeleteTopicsRe
 		c.deleteTopics(client, topics, m)
 		resp.ThrottleMillis = m.ThrottleMs(time.Now())
 	}
-	for _, t := range coll.LastOfEach(topics, (*topicToDelete).key) { // a name and an ID may stand for the same topic
+	for _, t := range wire.LastOfEach(topics, (*topicToDelete).key) { // a name and an ID may stand for the same topic
 		out := kmsg.DeleteTopicsResponseTopic{Topic: t.name, TopicID: t.id}
 		out.ErrorCode, out.ErrorMessage = t.err.result()
 		resp.Topics = append(resp.Topics, out)
@@ -62,7 +62,7 @@ func topicsToDelete(req *kmsg.DeleteTopicsRequest) []*topicToDelete {
 // rejectAmbiguous sets an error on topics that have neither or both of a name and an ID. A topic that occurs more than
 // once is reduced to a single entry, with an error.
 func rejectAmbiguous(topics []*topicToDelete) []*topicToDelete {
-	mentions := coll.CountBy(topics, (*topicToDelete).key)
+	mentions := countBy(topics, (*topicToDelete).key)
 	for _, t := range topics {
 		switch repeated := mentions[t.key()] > 1; {
 		case t.name != nil && !t.id.IsZero():
@@ -75,7 +75,7 @@ func rejectAmbiguous(topics []*topicToDelete) []*topicToDelete {
 			t.err = errorf(kerr.InvalidRequest, "Duplicate topic id.")
 		}
 	}
-	return coll.LastOfEach(topics, (*topicToDelete).key)
+	return wire.LastOfEach(topics, (*topicToDelete).key)
 }
 
 type topicKey struct {

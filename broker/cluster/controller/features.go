@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
-	"millrace/net/coll"
 	"millrace/net/server"
+	"millrace/net/wire"
 )
 
 // The upgrade types of an UpdateFeatures request.
@@ -47,7 +47,7 @@ func (c *Controller) UpdateFeatures(client server.Client, req *kmsg.UpdateFeatur
 
 // lastUpdates returns the update that counts for each feature.
 func lastUpdates(req *kmsg.UpdateFeaturesRequest) []kmsg.UpdateFeaturesRequestFeatureUpdate {
-	return coll.LastOfEach(req.FeatureUpdates, func(u kmsg.UpdateFeaturesRequestFeatureUpdate) string { return u.Feature })
+	return wire.LastOfEach(req.FeatureUpdates, func(u kmsg.UpdateFeaturesRequestFeatureUpdate) string { return u.Feature })
 }
 
 func featureChanges(im *meta.Image, req *kmsg.UpdateFeaturesRequest, byVoters string) (changes []meta.Change, _ *apiError) {

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"millrace/net/coll"
 	"millrace/replication/election"
 	"millrace/replication/isr"
 )
@@ -34,7 +33,9 @@ type arrival struct {
 func (h *heartbeats) arrive(heartbeat election.Heartbeat, now time.Duration, waiting int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	coll.MakeIfNil(&h.latest)
+	if h.latest == nil {
+		h.latest = map[isr.BrokerID]arrival{}
+	}
 	old, known := h.latest[heartbeat.ID]
 	if known && old.heartbeat.Epoch > heartbeat.Epoch {
 		heartbeat, now = old.heartbeat, old.at
@@ -78,8 +79,13 @@ func (h *heartbeats) addQueries(queries []election.LogQuery) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, q := range queries {
-		coll.MakeIfNil(&h.queries)
-		coll.Inner(h.queries, q.Broker)[q.Partition] = q
+		if h.queries == nil {
+			h.queries = map[isr.BrokerID]map[election.PartitionID]election.LogQuery{}
+		}
+		if h.queries[q.Broker] == nil {
+			h.queries[q.Broker] = map[election.PartitionID]election.LogQuery{}
+		}
+		h.queries[q.Broker][q.Partition] = q
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 
 	"millrace/broker/meta"
 	"millrace/broker/security/quota"
-	"millrace/net/coll"
 	"millrace/net/fair"
 )
 
@@ -72,7 +71,12 @@ func hasRoom(placer Placer, im *meta.Image) bool {
 
 // create returns the records that create partitions numbered from first.
 func (p *partitionPlan) create(topic string, id meta.ID, first int, assignments [][]int32) ([]meta.Change, *apiError) {
-	local := coll.Count(assignments, func(replicas []int32) bool { return slices.Contains(replicas, p.im.NodeID) })
+	local := 0
+	for _, replicas := range assignments {
+		if slices.Contains(replicas, p.im.NodeID) {
+			local++
+		}
+	}
 	if r := p.checkLimits(topic, len(assignments), local); r != nil {
 		return nil, r
 	}

@@ -6,7 +6,6 @@ import (
 
 	"millrace/broker/base/config"
 	"millrace/broker/meta"
-	"millrace/net/coll"
 	"millrace/replication/election"
 )
 
@@ -17,7 +16,10 @@ func (d *draft) clearThrottles() {
 	ended := map[string]map[int32]bool{}
 	add := func(id election.PartitionID) {
 		if t := d.im.TopicByID(id.Topic); t != nil {
-			coll.Inner(ended, t.Name)[id.Index] = true
+			if ended[t.Name] == nil {
+				ended[t.Name] = map[int32]bool{}
+			}
+			ended[t.Name][id.Index] = true
 		}
 	}
 	for _, id := range d.alreadyAssigned {

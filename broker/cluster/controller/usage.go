@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"millrace/broker/meta"
-	"millrace/net/coll"
 	"millrace/net/fair"
 )
 
@@ -89,7 +88,10 @@ func (u *usage) change(r meta.Resource, old, now amounts, user *fair.User) {
 }
 
 func (u *usage) owner(r meta.Resource, m measure) fair.User {
-	return coll.Deref(u.owners[r][m], fair.Node)
+	if user := u.owners[r][m]; user != nil {
+		return *user
+	}
+	return fair.Node
 }
 
 // autoCreation owns the topics that brokers create for clients, such as dead letter topics, on a cluster with ACLs. The

@@ -10,7 +10,6 @@ import (
 
 	"millrace/broker/base/config"
 	"millrace/broker/meta"
-	"millrace/net/coll"
 	"millrace/net/fair"
 )
 
@@ -171,7 +170,11 @@ func partitionsOfViewError(view *meta.Topic) *apiError {
 }
 
 func viewsBySource(im *meta.Image) map[string][]*meta.Topic {
-	return coll.GroupBy(im.Views(), func(view *meta.Topic) string { return view.Config.ViewSource })
+	views := make(map[string][]*meta.Topic)
+	for _, view := range im.Views() {
+		views[view.Config.ViewSource] = append(views[view.Config.ViewSource], view)
+	}
+	return views
 }
 
 // maxViewsListed bounds the IDs in the error of checkNoViews.

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"millrace/broker/base/config"
-	"millrace/net/coll"
 )
 
 // NoNodeID is the ID of a node that has no node.id.
@@ -107,7 +106,8 @@ func (c *Candidate) Remember(cluster Cluster) {
 // Questions returns the addresses to ask in the next round.
 func (c *Candidate) Questions() []string {
 	addresses := slices.AppendSeq(c.Listed(), maps.Keys(c.remembered))
-	return coll.SortUnique(addresses)
+	slices.Sort(addresses)
+	return slices.Compact(addresses)
 }
 
 // FollowUps returns the further addresses to ask in a round: those that other nodes have for this one.
@@ -188,11 +188,18 @@ func (c *Candidate) voters(answers map[string]Answer) (voters []config.Voter) {
 }
 
 func addressOf(voters []config.Voter, node int32) string {
-	return coll.FindOrZero(voters, func(v config.Voter) bool { return v.ID == node }).Address
+	for _, v := range voters {
+		if v.ID == node {
+			return v.Address
+		}
+	}
+	return ""
 }
 
 func nodeIDs(voters []config.Voter) (ids []int32) {
-	ids = coll.Map(voters, func(v config.Voter) int32 { return v.ID })
+	for _, v := range voters {
+		ids = append(ids, v.ID)
+	}
 	slices.Sort(ids)
 	return ids
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"millrace/broker/meta"
-	"millrace/net/coll"
 	"millrace/net/peer"
 	"millrace/net/wait"
 )
@@ -52,7 +51,10 @@ func (t *Transport) reportWait(absent []int32) {
 		t.log.Info("waiting for the voter with the lowest node.id to create the cluster")
 		return
 	}
-	addresses := coll.Map(absent, func(id int32) string { return t.voters[id].Address })
+	var addresses []string
+	for _, id := range absent {
+		addresses = append(addresses, t.voters[id].Address)
+	}
 	t.log.Info("waiting for voters to learn the cluster ID; a new cluster needs all of them", "nodes", absent, "addresses", addresses)
 }
 

@@ -14,7 +14,6 @@ import (
 	"millrace/broker/feature/mirror/rights"
 	"millrace/broker/feature/mirror/source"
 	"millrace/broker/meta"
-	"millrace/net/coll"
 	"millrace/net/wait"
 )
 
@@ -107,7 +106,10 @@ func (c *command) askPromoted(src *source.Cluster, hasCopiedIt bool) (theirs mir
 
 func (c *command) planHandovers(theirs mirrors.Mirror, found *survey) (handovers []link.Handover) {
 	im := c.service.Image()
-	described := coll.IndexBy(found.topics, func(t link.SourceTopic) string { return t.Name })
+	described := map[string]link.SourceTopic{}
+	for _, t := range found.topics {
+		described[t.Name] = t
+	}
 	seen := map[string]bool{}
 	for _, t := range theirs.Topics {
 		local := im.Topic(t.Name)
@@ -137,7 +139,10 @@ func (c *command) planHandovers(theirs mirrors.Mirror, found *survey) (handovers
 
 // noteUncopied names the local topics that the failover has missed altogether.
 func (c *command) noteUncopied(metadata *source.Metadata, theirs mirrors.Mirror) {
-	copied := coll.SetBy(theirs.Topics, func(t mirrors.Topic) string { return t.Name })
+	copied := map[string]bool{}
+	for _, t := range theirs.Topics {
+		copied[t.Name] = true
+	}
 	for _, t := range c.service.Image().Topics() {
 		switch {
 		case t.Internal || t.IsView() || t.Config.CopiedBy != "" || copied[t.Name] || !c.link.Settings.Topics.Matches(t.Name) ||

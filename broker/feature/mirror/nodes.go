@@ -17,7 +17,6 @@ import (
 	"millrace/broker/feature/mirror/mirrors"
 	"millrace/broker/feature/mirror/source"
 	"millrace/broker/meta"
-	"millrace/net/wait"
 )
 
 // NodeCall is the request between brokers.
@@ -101,19 +100,23 @@ func (s *Service) probe(name string, p probe) error {
 // askBrokers sends a query to each active broker, and calls answered with one result at a time.
 func (s *Service) askBrokers(ctx context.Context, name string, q nodeQuery, answered func(broker int32, a nodeAnswer, err error)) {
 	var mu sync.Mutex
+	var asking sync.WaitGroup
 	im := s.Image()
-	wait.Parallel(im.ActiveBrokers(), func(_ int, broker int32) {
-		var a nodeAnswer
-		var err error
-		if broker == im.NodeID && q.Probe == nil {
-			a = s.localAnswer(name)
-		} else {
-			a, _, err = NodeCall.AskPeer(ctx, s.Call, broker, name, q)
-		}
-		mu.Lock()
-		defer mu.Unlock()
-		answered(broker, a, err)
-	})
+	for _, broker := range im.ActiveBrokers() {
+		asking.Go(func() {
+			var a nodeAnswer
+			var err error
+			if broker == im.NodeID && q.Probe == nil {
+				a = s.localAnswer(name)
+			} else {
+				a, _, err = NodeCall.AskPeer(ctx, s.Call, broker, name, q)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			answered(broker, a, err)
+		})
+	}
+	asking.Wait()
 }
 
 // gathered is what all brokers know of a mirror.

@@ -11,7 +11,6 @@ import (
 
 	"millrace/broker/feature/mirror/source"
 	"millrace/broker/meta"
-	"millrace/net/coll"
 )
 
 // checkWriters notes the recent writes to a source that cannot be made read-only. It goes by what the leaders have seen, so a command
@@ -115,7 +114,10 @@ func addWriters(writers map[string]map[int64]bool, topic string, producers []kms
 		if x.CurrentTxnStartOffset < 0 && x.LastTimestamp < latest-recentWriteMs || len(writers[topic]) == maxInspected {
 			continue
 		}
-		coll.Inner(writers, topic)[x.ProducerID] = true
+		if writers[topic] == nil {
+			writers[topic] = map[int64]bool{}
+		}
+		writers[topic][x.ProducerID] = true
 	}
 }
 

@@ -145,12 +145,16 @@ func (s *Service) ask(ctx context.Context, broker int32, q nodeQuery) (a nodeAns
 // askBrokers sends a query to each active broker, and calls answered with one result at a time.
 func (s *Service) askBrokers(ctx context.Context, q nodeQuery, answered func(broker int32, a nodeAnswer, err error)) {
 	var mu sync.Mutex
-	wait.Parallel(s.opts.Image().ActiveBrokers(), func(_ int, broker int32) {
-		a, err := s.ask(ctx, broker, q)
-		mu.Lock()
-		defer mu.Unlock()
-		answered(broker, a, err)
-	})
+	var asking sync.WaitGroup
+	for _, broker := range s.opts.Image().ActiveBrokers() {
+		asking.Go(func() {
+			a, err := s.ask(ctx, broker, q)
+			mu.Lock()
+			defer mu.Unlock()
+			answered(broker, a, err)
+		})
+	}
+	asking.Wait()
 }
 
 func (s *Service) flushOn(ctx context.Context, broker int32, q backup.FlushRequest) (backup.FlushAnswer, error) {

@@ -58,7 +58,12 @@ func (c *Class) Drain(ctx context.Context) {
 	c.mu.Lock()
 	c.draining = true
 	c.mu.Unlock()
-	wait.Receive(ctx.Done(), wait.Go(c.ordinary.Wait))
+	ended := make(chan struct{})
+	go func() {
+		c.ordinary.Wait()
+		close(ended)
+	}()
+	wait.Receive(ctx.Done(), ended)
 }
 
 // admit takes a slot for an ordinary request, and reports false if there was none within queueTimeout.

@@ -15,7 +15,6 @@ import (
 	"millrace/broker/cluster"
 	"millrace/broker/meta"
 	"millrace/broker/node/replica"
-	"millrace/net/coll"
 	"millrace/segment"
 	"millrace/segment/vfs"
 )
@@ -64,8 +63,11 @@ type Lost struct {
 func New(o Options) *Dirs { return &Dirs{opts: o, log: o.Logger} }
 
 // LostPaths returns the paths of Lost.
-func (s *Dirs) LostPaths() []string {
-	return coll.Map(s.Lost, func(l Lost) string { return l.Path })
+func (s *Dirs) LostPaths() (paths []string) {
+	for _, l := range s.Lost {
+		paths = append(paths, l.Path)
+	}
+	return paths
 }
 
 // onOffline is called when a log dir fails, and stops the node if that was the last one. Package broker handles

@@ -5,7 +5,6 @@ import (
 
 	"millrace/broker/meta"
 	"millrace/broker/node/replica"
-	"millrace/net/coll"
 	"millrace/segment/dirmeta"
 )
 
@@ -65,7 +64,10 @@ func (s *Dirs) setOrphansAside(image *meta.Image, removed map[meta.ID]string, do
 // replaced disk from one that is not mounted.
 func (s *Dirs) WarnIfEmptied(im *meta.Image) {
 	self, _ := im.Broker(im.NodeID)
-	missing := coll.Set(self.LogDirs)
+	missing := map[meta.ID]bool{}
+	for _, id := range self.LogDirs {
+		missing[id] = true
+	}
 	for _, t := range im.Topics() { // a log dir that has failed is no longer in the registration
 		for i := range t.Partitions {
 			missing[t.Partitions[i].Directory(im.NodeID)] = true

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"millrace/broker/meta"
-	"millrace/net/coll"
 	"millrace/segment"
 )
 
@@ -98,7 +97,9 @@ func (s *Dirs) startWitnesses(im *meta.Image) (witnesses []startWitness) {
 	}
 	if self, ok := im.Broker(s.config.NodeID); ok {
 		w := startWitness{name: "the cluster's metadata", start: startOf(self.Incarnation)}
-		w.dirs = coll.Map(self.LogDirs, meta.ID.String)
+		for _, id := range self.LogDirs {
+			w.dirs = append(w.dirs, id.String())
+		}
 		witnesses = append(witnesses, w)
 	}
 	return witnesses
@@ -126,8 +127,11 @@ func (s *Dirs) recordStart(dirs []*segment.Dir, number int64, present []string) 
 	return written
 }
 
-func dirIDs(dirs []*segment.Dir) []string {
-	return coll.Map(dirs, (*segment.Dir).ID)
+func dirIDs(dirs []*segment.Dir) (ids []string) {
+	for _, d := range dirs {
+		ids = append(ids, d.ID())
+	}
+	return ids
 }
 
 // customUUID is the version of a UUID with a layout of its own (RFC 9562). Kafka's incarnation IDs have version 4.

@@ -19,7 +19,6 @@ import (
 	"millrace/broker/cluster/founding"
 	"millrace/broker/cluster/transport"
 	"millrace/broker/meta"
-	"millrace/net/coll"
 	"millrace/net/server"
 	"millrace/net/wait"
 	"millrace/replication/quorum"
@@ -73,8 +72,11 @@ func (n *Node) listFormattedVoters() error {
 	return nil
 }
 
-func voterAddresses(voters []config.Voter) []string {
-	return coll.Map(voters, func(v config.Voter) string { return v.Address })
+func voterAddresses(voters []config.Voter) (addresses []string) {
+	for _, v := range voters {
+		addresses = append(addresses, v.Address)
+	}
+	return addresses
 }
 
 // holdsNothing reports whether the log dirs have neither metadata nor partitions.
@@ -221,7 +223,9 @@ func (n *Node) FirstVoterStatement() *founding.Statement {
 // recordAgreement makes the node a founder, durably.
 func (n *Node) recordAgreement(ownEntry string, voters []config.Voter) error {
 	f := admission{nodeID: n.config.NodeID, ownEntry: ownEntry}
-	f.members = coll.Map(voters, config.Voter.String)
+	for _, v := range voters {
+		f.members = append(f.members, v.String())
+	}
 	n.log.Info("the listed controllers have agreed to found a cluster", "voters", strings.Join(f.members, ","))
 	return n.becomeFounder(f)
 }

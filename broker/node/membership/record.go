@@ -7,12 +7,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"millrace/broker/base/config"
 	"millrace/broker/cluster"
 	"millrace/broker/node/logdirs"
-	"millrace/net/wait"
 )
 
 // memberRecord is a copy of membersFile in the state dir. It outlasts the log dirs, so a node whose log dirs were
@@ -85,13 +85,17 @@ func (n *Node) recallMembership(ctx context.Context) (a admission, found bool, e
 	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
 	defer cancel()
 	var confirmed atomic.Bool
-	wait.Parallel(a.members, func(_ int, address string) {
-		d, err := cluster.Describe(ctx, n.nodes.Inquirer(), address)
-		if err == nil && d.ClusterID == a.clusterID && slices.ContainsFunc(d.Members, func(m cluster.Member) bool { return m.ID == a.nodeID }) {
-			confirmed.Store(true)
-			cancel()
-		}
-	})
+	var asked sync.WaitGroup
+	for _, address := range a.members {
+		asked.Go(func() {
+			d, err := cluster.Describe(ctx, n.nodes.Inquirer(), address)
+			if err == nil && d.ClusterID == a.clusterID && slices.ContainsFunc(d.Members, func(m cluster.Member) bool { return m.ID == a.nodeID }) {
+				confirmed.Store(true)
+				cancel()
+			}
+		})
+	}
+	asked.Wait()
 	if !confirmed.Load() || n.config.HasNodeID() && n.config.NodeID != a.nodeID {
 		return a, false, n.record.refusal(a, "they are empty, and no other node confirms that this node is still that member")
 	}

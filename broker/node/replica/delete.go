@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io/fs"
 
-	"millrace/net/coll"
 	"millrace/replication"
 	"millrace/segment"
 )
@@ -30,7 +29,12 @@ type pendingSwap struct {
 // replicas. The caller holds m.mu.
 func (m *Manager) queueDeletions(removed []*localReplica) {
 	work := map[*segment.Dir]*deletion{}
-	in := func(d *segment.Dir) *deletion { return coll.Entry(work, d) }
+	in := func(d *segment.Dir) *deletion {
+		if work[d] == nil {
+			work[d] = &deletion{}
+		}
+		return work[d]
+	}
 	for _, r := range removed {
 		dir, failed := r.location.dir, r.loadState() == offline
 		candidates := []*segment.Dir{dir}

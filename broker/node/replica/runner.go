@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"millrace/broker/meta"
-	"millrace/net/coll"
 	"millrace/net/wait"
 	"millrace/replication"
 )
@@ -93,7 +92,10 @@ func (r *Runner[T]) Advance(image *meta.Image) {
 	r.update(image, func(id meta.ID) { changed[id] = true })
 	for id := range changed {
 		now := r.openReplicas(id)
-		remains := coll.Set(now)
+		remains := make(map[*replication.Partition]bool, len(now))
+		for _, p := range now {
+			remains[p] = true
+		}
 		for _, p := range r.known[id] {
 			if !remains[p] {
 				r.tasks.Stop(r.remove(p))

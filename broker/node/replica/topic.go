@@ -10,7 +10,6 @@ import (
 	"millrace/broker/base/config"
 	"millrace/broker/base/metrics/status"
 	"millrace/broker/meta"
-	"millrace/net/coll"
 	"millrace/replication"
 	"millrace/replication/election"
 	"millrace/replication/isr"
@@ -99,7 +98,10 @@ func (t *Topic) noteRemoval(r *localReplica) {
 	if r.loadState() != opening {
 		return
 	}
-	coll.MakeIfNil(&t.abandoned)[r.index] = r.location.dir
+	if t.abandoned == nil {
+		t.abandoned = map[int32]*segment.Dir{}
+	}
+	t.abandoned[r.index] = r.location.dir
 }
 
 // replicaState is the state of a localReplica. The package comment lists the transitions.

@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
-	"millrace/net/coll"
 )
 
 // ConfigRule asks for further rights for the configs of a feature. The Guard calls it once for each request that creates topics or
@@ -41,7 +40,7 @@ type configChecks struct {
 }
 
 func (c caller) configChecks() configChecks {
-	return configChecks{coll.Map(c.configRules, func(r ConfigRule) ConfigCheck { return r(Caller{c}) }), map[int16]*string{}}
+	return configChecks{convert(c.configRules, func(r ConfigRule) ConfigCheck { return r(Caller{c}) }), map[int16]*string{}}
 }
 
 func (x configChecks) need(r meta.Resource, current *meta.Topic, changes []Setting) *kerr.Error {

@@ -10,7 +10,6 @@ import (
 	"millrace/broker/base/config"
 	"millrace/broker/base/extension"
 	"millrace/broker/meta"
-	"millrace/net/coll"
 )
 
 // owner returns the resource whose ACLs apply to the configs of r. Any other type than a topic or a group belongs to the
@@ -70,7 +69,7 @@ var AlterConfigs = rule(func(c caller, req *kmsg.AlterConfigsRequest) decision {
 	checks := c.configChecks()
 	return eachItem(&req.Resources, func(r kmsg.AlterConfigsRequestResource) *kerr.Error {
 		target := configResource(r.ResourceType, r.ResourceName)
-		settings := coll.Map(r.Configs, func(x kmsg.AlterConfigsRequestResourceConfig) Setting { return Setting{x.Name, x.Value} })
+		settings := convert(r.Configs, func(x kmsg.AlterConfigsRequestResourceConfig) Setting { return Setting{x.Name, x.Value} })
 		return c.needAlterConfigs(target, changesOf(c.image().Overrides(target), settings), checks)
 	}, func(resp *kmsg.AlterConfigsResponse, r kmsg.AlterConfigsRequestResource, code int16) {
 		resp.Resources = append(resp.Resources, kmsg.AlterConfigsResponseResource{
@@ -83,7 +82,7 @@ var AlterConfigs = rule(func(c caller, req *kmsg.AlterConfigsRequest) decision {
 var IncrementalAlterConfigs = rule(func(c caller, req *kmsg.IncrementalAlterConfigsRequest) decision {
 	checks := c.configChecks()
 	return eachItem(&req.Resources, func(r kmsg.IncrementalAlterConfigsRequestResource) *kerr.Error {
-		changes := coll.Map(r.Configs, func(x kmsg.IncrementalAlterConfigsRequestResourceConfig) Setting {
+		changes := convert(r.Configs, func(x kmsg.IncrementalAlterConfigsRequestResourceConfig) Setting {
 			if x.Op == kmsg.IncrementalAlterConfigOpDelete || x.Op == kmsg.IncrementalAlterConfigOpSubtract {
 				return Setting{Key: x.Name}
 			}
@@ -104,7 +103,7 @@ type Setting struct {
 }
 
 // Text returns the value, or "" for nil.
-func (s Setting) Text() string { return coll.OrZero(s.Value) }
+func (s Setting) Text() string { return orEmpty(s.Value) }
 
 // changesOf returns the settings that differ from the current overrides which they replace, and the removed keys.
 func changesOf(current map[string]string, settings []Setting) (changes []Setting) {

@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
-	"millrace/net/coll"
 )
 
 // OffsetCommit needs Read on the group and on each topic.
@@ -63,7 +62,7 @@ var OffsetFetch = rule(func(c caller, req *kmsg.OffsetFetchRequest) decision {
 			}
 			for _, x := range denied[i] {
 				g.Topics = append(g.Topics, kmsg.OffsetFetchResponseGroupTopic{
-					Topic: x.item.Topic, TopicID: x.item.TopicID, Partitions: coll.Map(x.item.Partitions, notFetched(x.code)),
+					Topic: x.item.Topic, TopicID: x.item.TopicID, Partitions: convert(x.item.Partitions, notFetched(x.code)),
 				})
 			}
 		}

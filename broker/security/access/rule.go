@@ -177,5 +177,14 @@ func after[Resp kmsg.Response](d decision, edit func(Resp)) decision {
 	return d
 }
 
+// convert returns f of each item.
+func convert[T, R any](items []T, f func(T) R) []R {
+	out := make([]R, len(items))
+	for i, item := range items {
+		out[i] = f(item)
+	}
+	return out
+}
+
 // message returns the text for an error code, as a nullable field.
 func message(code int16) *string { return &kerr.TypedErrorForCode(code).Description }

@@ -4,8 +4,6 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"millrace/net/coll"
 )
 
 // The rules of the APIs for ACLs, SCRAM credentials and quotas.
@@ -16,11 +14,12 @@ var (
 	DescribeUserSCRAMCredentials = itemsOnCluster(kmsg.DescribeUserSCRAMCredentials, describe)
 	AlterUserSCRAMCredentials    = rule(func(c caller, req *kmsg.AlterUserSCRAMCredentialsRequest) decision {
 		return refuseIf(c.need(alter, cluster), func(resp *kmsg.AlterUserSCRAMCredentialsResponse, code int16) {
-			users := coll.Map(req.Deletions, func(d kmsg.AlterUserSCRAMCredentialsRequestDeletion) string { return d.Name })
+			users := convert(req.Deletions, func(d kmsg.AlterUserSCRAMCredentialsRequestDeletion) string { return d.Name })
 			for _, u := range req.Upsertions {
 				users = append(users, u.Name)
 			}
-			for _, name := range coll.SortUnique(users) {
+			slices.Sort(users)
+			for _, name := range slices.Compact(users) {
 				resp.Results = append(resp.Results, kmsg.AlterUserSCRAMCredentialsResponseResult{User: name, ErrorCode: code})
 			}
 		})
@@ -31,16 +30,16 @@ var (
 
 // CreateDelegationToken needs CreateTokens on the owner, unless that is the client.
 var CreateDelegationToken = rule(func(c caller, req *kmsg.CreateDelegationTokenRequest) decision {
-	if coll.OrZero(req.OwnerPrincipalName) == "" {
+	if orEmpty(req.OwnerPrincipalName) == "" {
 		req.OwnerPrincipalType, req.OwnerPrincipalName = nil, nil
 		return serve
 	}
-	owner := principal(coll.OrZero(req.OwnerPrincipalType), *req.OwnerPrincipalName)
+	owner := principal(orEmpty(req.OwnerPrincipalType), *req.OwnerPrincipalName)
 	if owner == c.client.Principal.Name {
 		return serve
 	}
 	return refuseIf(c.need(createTokens, user(owner)), func(resp *kmsg.CreateDelegationTokenResponse, code int16) {
-		resp.ErrorCode, resp.PrincipalType, resp.PrincipalName = code, coll.OrZero(req.OwnerPrincipalType), *req.OwnerPrincipalName
+		resp.ErrorCode, resp.PrincipalType, resp.PrincipalName = code, orEmpty(req.OwnerPrincipalType), *req.OwnerPrincipalName
 		resp.IssueTimestamp, resp.ExpiryTimestamp, resp.MaxTimestamp = -1, -1, -1
 	})
 })
@@ -61,3 +60,10 @@ var DescribeDelegationToken = rule(func(c caller, _ *kmsg.DescribeDelegationToke
 })
 
 func principal(kind, name string) string { return kind + ":" + name }
+
+func orEmpty(s *string) string {
+	if s == nil {
+		return ""
+	}
+	return *s
+}

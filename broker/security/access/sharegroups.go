@@ -5,8 +5,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"millrace/net/coll"
 )
 
 // ShareGroupHeartbeat needs Read on the group and Describe on the subscribed topics.
@@ -17,10 +15,10 @@ var ShareGroupHeartbeat = rule(func(c caller, req *kmsg.ShareGroupHeartbeatReque
 // ShareFetch and ShareAcknowledge need Read on the group. Their handlers check each topic of the session with MayConsume.
 var (
 	ShareFetch = rule(func(c caller, req *kmsg.ShareFetchRequest) decision {
-		return refuseIf(c.need(read, group(coll.OrZero(req.GroupID))), setCode)
+		return refuseIf(c.need(read, group(orEmpty(req.GroupID))), setCode)
 	})
 	ShareAcknowledge = rule(func(c caller, req *kmsg.ShareAcknowledgeRequest) decision {
-		return refuseIf(c.need(read, group(coll.OrZero(req.GroupID))), setCode)
+		return refuseIf(c.need(read, group(orEmpty(req.GroupID))), setCode)
 	})
 )
 

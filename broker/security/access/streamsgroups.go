@@ -4,8 +4,6 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"millrace/net/coll"
 )
 
 // StreamsGroupHeartbeat needs Read on the group and Describe on all topics of the topology. The coordinator creates
@@ -25,7 +23,7 @@ var StreamsGroupHeartbeat = rule(func(c caller, req *kmsg.StreamsGroupHeartbeatR
 // topicsOf returns the topics of a subtopology.
 func topicsOf(sources, sinks []string, repartitions, changelogs []kmsg.TopicInfo) []string {
 	name := func(t kmsg.TopicInfo) string { return t.Topic }
-	return slices.Concat(sources, sinks, coll.Map(repartitions, name), coll.Map(changelogs, name))
+	return slices.Concat(sources, sinks, convert(repartitions, name), convert(changelogs, name))
 }
 
 // StreamsGroupTopologyDescriptionUpdate needs Read on the group.

@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
-	"millrace/net/coll"
 )
 
 // needCreate checks for Create on the cluster or on the topic.
@@ -26,7 +25,7 @@ var CreateTopics = rule(func(c caller, req *kmsg.CreateTopicsRequest) decision {
 		if err := c.needCreate(t.Topic); err != nil {
 			return err
 		}
-		settings := coll.Map(t.Configs, func(x kmsg.CreateTopicsRequestTopicConfig) Setting { return Setting{x.Name, x.Value} })
+		settings := convert(t.Configs, func(x kmsg.CreateTopicsRequestTopicConfig) Setting { return Setting{x.Name, x.Value} })
 		return checks.need(meta.Resource{Type: meta.TopicResource, Name: t.Topic}, nil, settings)
 	}, func(resp *kmsg.CreateTopicsResponse, t kmsg.CreateTopicsRequestTopic, code int16) {
 		out := kmsg.NewCreateTopicsResponseTopic()

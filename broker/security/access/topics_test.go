@@ -11,7 +11,6 @@ import (
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
 	"millrace/broker/security/auth"
-	"millrace/net/coll"
 	"millrace/net/server"
 )
 
@@ -36,7 +35,7 @@ func TestADeletionReachesOnlyAllowedTopicsAndRevealsNoHiddenOnes(t *testing.T) {
 			if byID {
 				asked = kmsg.DeleteTopicsRequestTopic{TopicID: id}
 			}
-			r := result{coll.OrZero(asked.Topic), asked.TopicID, kerr.TopicAuthorizationFailed.Code}
+			r := result{orEmpty(asked.Topic), asked.TopicID, kerr.TopicAuthorizationFailed.Code}
 			switch {
 			case byID && !exists:
 				r.code = kerr.UnknownTopicID.Code
@@ -58,7 +57,7 @@ func TestADeletionReachesOnlyAllowedTopicsAndRevealsNoHiddenOnes(t *testing.T) {
 			reply(resp)
 		}
 		for _, got := range resp.Topics {
-			delete(want, result{coll.OrZero(got.Topic), got.TopicID, got.ErrorCode})
+			delete(want, result{orEmpty(got.Topic), got.TopicID, got.ErrorCode})
 		}
 		if len(resp.Topics) != 3 || len(want) > 0 {
 			t.Fatalf("the response %+v lacks %+v", resp.Topics, want)

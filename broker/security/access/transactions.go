@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
-	"millrace/net/coll"
 )
 
 // InitProducerID needs Write on the transactional ID. Without one, it needs Write on any topic (KIP-679) or
@@ -32,7 +31,7 @@ var AddPartitionsToTxn = rule(func(c caller, req *kmsg.AddPartitionsToTxnRequest
 		return refuseIf(c.need(clusterAction, cluster), setCode)
 	}
 	refusal := c.need(write, transaction(req.TransactionalID))
-	errs := coll.Map(req.Topics, func(t kmsg.AddPartitionsToTxnRequestTopic) *kerr.Error {
+	errs := convert(req.Topics, func(t kmsg.AddPartitionsToTxnRequestTopic) *kerr.Error {
 		switch {
 		case refusal != nil:
 			return refusal

@@ -10,7 +10,6 @@ import (
 
 	"millrace/broker/base/config"
 	"millrace/broker/base/extension"
-	"millrace/net/coll"
 	"millrace/net/fair"
 	"millrace/net/server"
 	"millrace/net/wait"
@@ -74,7 +73,11 @@ func (l *Log) Close(ctx context.Context) {
 	}
 	defer l.cancel()
 	close(l.closing)
-	done := wait.Go(l.writer.Wait)
+	done := make(chan struct{})
+	go func() {
+		l.writer.Wait()
+		close(done)
+	}()
 	if wait.Receive(ctx.Done(), done) {
 		return
 	}
@@ -143,7 +146,10 @@ func (l *Log) Admit(ctx context.Context, u fair.User, requestBytes int) (done fu
 	return func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		coll.AddCount(l.running, u, -expected)
+		l.running[u] -= expected
+		if l.running[u] == 0 {
+			delete(l.running, u)
+		}
 		l.released.Signal()
 	}, true
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
-	"millrace/net/coll"
+	"millrace/net/wire"
 )
 
 func aclResult(a meta.ACL, code int16) Resource {
@@ -69,7 +69,7 @@ func quotaEntity[Part kmsg.AlterClientQuotasRequestEntryEntity | kmsg.AlterClien
 // quotaKey identifies an entity by its last part of each type, including the types that make it invalid.
 func quotaKey[Part kmsg.AlterClientQuotasRequestEntryEntity | kmsg.AlterClientQuotasResponseEntryEntity](parts []Part) string {
 	var names []string
-	for _, part := range coll.LastOfEach(parts, func(p Part) string { return kmsg.AlterClientQuotasRequestEntryEntity(p).Type }) {
+	for _, part := range wire.LastOfEach(parts, func(p Part) string { return kmsg.AlterClientQuotasRequestEntryEntity(p).Type }) {
 		p := kmsg.AlterClientQuotasRequestEntryEntity(part)
 		names = append(names, fmt.Sprintf("%q %t %q", p.Type, p.Name == nil, *cmp.Or(p.Name, new(""))))
 	}

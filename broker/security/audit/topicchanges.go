@@ -2,13 +2,13 @@ package audit
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/base/config"
 	"millrace/broker/meta"
-	"millrace/net/coll"
 )
 
 // partitionOf cuts the name, which may have megabytes and is hashed for each partition.
@@ -109,7 +109,8 @@ func alterLogDirs(req *kmsg.AlterReplicaLogDirsRequest, resp *kmsg.AlterReplicaL
 			asked := dirs[key]
 			if tookEffect(p.ErrorCode) {
 				delete(dirs, key)
-				asked = coll.SortUnique(asked)
+				slices.Sort(asked)
+				asked = slices.Compact(asked)
 			} else {
 				asked = asked[:min(len(asked), 1)]
 			}

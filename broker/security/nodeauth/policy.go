@@ -13,7 +13,6 @@ import (
 	"millrace/broker/security/audit"
 	"millrace/broker/security/auth"
 	"millrace/broker/security/clientlogin"
-	"millrace/net/coll"
 	"millrace/net/fair"
 	"millrace/net/kerberos"
 	"millrace/net/peer"
@@ -176,7 +175,9 @@ func (p *Policy) BrokerDialer(plaintext bool) peer.Dialer {
 // dialer tries the routes in order, because each attempt that does not suit the listener is logged as a refusal. During a
 // migration it tries plaintext last.
 func (p *Policy) dialer(routes ...*route) (d peer.Dialer) {
-	d = coll.Map(routes, func(r *route) peer.Credentials { return r.credentials })
+	for _, r := range routes {
+		d = append(d, r.credentials)
+	}
 	plaintext := func(c peer.Credentials) bool { return c.TLS == nil && c.Login == nil }
 	if p.opts.Config.Cluster.SecurityMigration {
 		return append(slices.DeleteFunc(d, plaintext), peer.Credentials{})

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
-	"millrace/net/coll"
+	"millrace/net/wire"
 )
 
 // maxNameBytes is the longest name that version 0 of DescribeClientQuotas can return.
@@ -29,7 +29,7 @@ func Alter(set *meta.QuotaSet, entries []kmsg.AlterClientQuotasRequestEntry) []A
 	index := make(map[meta.QuotaEntity]int)
 	for _, entry := range entries {
 		var a Alteration
-		entry.Entity = coll.LastOfEach(entry.Entity, func(p kmsg.AlterClientQuotasRequestEntryEntity) string { return p.Type })
+		entry.Entity = wire.LastOfEach(entry.Entity, func(p kmsg.AlterClientQuotasRequestEntryEntity) string { return p.Type })
 		for _, part := range entry.Entity {
 			a.Entity = append(a.Entity, kmsg.AlterClientQuotasResponseEntryEntity(part))
 		}

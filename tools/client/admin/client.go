@@ -3,13 +3,13 @@ package admin
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/net/wait"
 	"millrace/tools/client/records"
 )
 
@@ -93,6 +93,10 @@ func (c *Client) awaitBrokers(ctx context.Context, applied func(ctx context.Cont
 // AskEach calls ask for all brokers at once, and returns the results in their order.
 func AskEach[Broker, A any](brokers []Broker, ask func(Broker) (A, error)) ([]A, []error) {
 	answers, errs := make([]A, len(brokers)), make([]error, len(brokers))
-	wait.Parallel(brokers, func(i int, b Broker) { answers[i], errs[i] = ask(b) })
+	var asking sync.WaitGroup
+	for i, b := range brokers {
+		asking.Go(func() { answers[i], errs[i] = ask(b) })
+	}
+	asking.Wait()
 	return answers, errs
 }

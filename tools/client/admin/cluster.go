@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/net/coll"
 	"millrace/net/wire"
 	"millrace/tools/client/records"
 )
@@ -102,7 +101,10 @@ func LiveBrokers(ctx context.Context, from kmsg.Requestor) (clusterID string, _ 
 // BrokerIDs returns the IDs of LiveBrokers.
 func BrokerIDs(ctx context.Context, from kmsg.Requestor) (ids []int32, _ error) {
 	_, brokers, err := LiveBrokers(ctx, from)
-	return coll.Map(brokers, func(b kmsg.MetadataResponseBroker) int32 { return b.NodeID }), err
+	for _, b := range brokers {
+		ids = append(ids, b.NodeID)
+	}
+	return ids, err
 }
 
 // UnregisterBroker removes a broker of Apache Kafka, which has no drain.

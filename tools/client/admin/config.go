@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/base/config"
-	"millrace/net/coll"
 	"millrace/tools/client/configtable"
 )
 
@@ -199,7 +198,10 @@ func (c *Client) liveBroker(ctx context.Context, wanted string) (string, error) 
 	if err != nil {
 		return "", fmt.Errorf("list brokers: %w", err)
 	}
-	ids := coll.Map(live, func(id int32) string { return strconv.Itoa(int(id)) })
+	var ids []string
+	for _, id := range live {
+		ids = append(ids, strconv.Itoa(int(id)))
+	}
 	if i := slices.IndexFunc(ids, func(id string) bool { return wanted == "" || wanted == id }); i >= 0 {
 		return ids[i], nil
 	}
@@ -230,7 +232,9 @@ type Alteration struct {
 // it refuses another one.
 func (c *Client) AlterScopes(ctx context.Context, dryRun bool, alterations ...Alteration) error {
 	req := &kmsg.IncrementalAlterConfigsRequest{ValidateOnly: dryRun}
-	req.Resources = coll.Map(alterations, Alteration.resource)
+	for _, a := range alterations {
+		req.Resources = append(req.Resources, a.resource())
+	}
 	resp, err := req.RequestWith(ctx, c.configRequestor())
 	for _, a := range alterations {
 		if err == nil {

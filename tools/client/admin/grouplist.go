@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/base/naming"
-	"millrace/net/coll"
 	"millrace/tools/client/display"
 )
 
@@ -42,8 +41,11 @@ func ListGroups(ctx context.Context, client *kgo.Client) ([]ListedGroup, error) 
 }
 
 // GroupNames returns the names of groups.
-func GroupNames(rows []ListedGroup) []string {
-	return coll.Map(rows, func(g ListedGroup) string { return g.Name })
+func GroupNames(rows []ListedGroup) (names []string) {
+	for _, g := range rows {
+		names = append(names, g.Name)
+	}
+	return names
 }
 
 // AddDetails completes rows. A group that cannot be read does not affect the others.

@@ -6,13 +6,12 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/base/extension/lagtime"
-	"millrace/net/coll"
-	"millrace/net/wait"
 	"millrace/tools/client/display"
 )
 
@@ -60,21 +59,28 @@ func AddTiming(ctx context.Context, client *kgo.Client, groups iter.Seq[*Group])
 		if g.Err != nil || g.Coordinator < 0 {
 			continue
 		}
-		coll.Inner(byCoordinator, g.Coordinator)[ShortID(g.Group)] = g
+		if byCoordinator[g.Coordinator] == nil {
+			byCoordinator[g.Coordinator] = map[string]*Group{}
+		}
+		byCoordinator[g.Coordinator][ShortID(g.Group)] = g
 	}
-	wait.ParallelByKey(byCoordinator, func(id int32, named map[string]*Group) {
-		for _, q := range timingQueries(named) {
-			answer, err := lagtime.Call.Ask(ctx, client.Broker(int(id)), "", q)
-			if err != nil {
-				return
-			}
-			for _, measured := range answer {
-				if g := named[measured.Name]; g != nil {
-					g.setTiming(measured)
+	var asking sync.WaitGroup
+	for id, named := range byCoordinator {
+		asking.Go(func() {
+			for _, q := range timingQueries(named) {
+				answer, err := lagtime.Call.Ask(ctx, client.Broker(int(id)), "", q)
+				if err != nil {
+					return
+				}
+				for _, measured := range answer {
+					if g := named[measured.Name]; g != nil {
+						g.setTiming(measured)
+					}
 				}
 			}
-		}
-	})
+		})
+	}
+	asking.Wait()
 }
 
 func timingQueries(groups map[string]*Group) (queries []lagtime.Query) {
@@ -96,7 +102,10 @@ func (g *Group) setTiming(measured lagtime.Group) {
 		topic     string
 		partition int32
 	}
-	byPartition := coll.IndexBy(measured.Partitions, func(m lagtime.Partition) key { return key{m.Topic, m.Partition} })
+	byPartition := map[key]lagtime.Partition{}
+	for _, m := range measured.Partitions {
+		byPartition[key{m.Topic, m.Partition}] = m
+	}
 	for i := range g.Partitions {
 		p := &g.Partitions[i]
 		m, ok := byPartition[key{p.Topic, p.Partition}]

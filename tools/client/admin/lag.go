@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/base/extension/counts"
-	"millrace/net/coll"
 	"millrace/tools/client/display"
 )
 
@@ -84,7 +83,10 @@ func (g *Group) addPosition(topic string, partition int32, p position, err error
 	if err != nil || p.offset < 0 {
 		return
 	}
-	coll.Inner(g.positions, topic)[partition] = p
+	if g.positions[topic] == nil {
+		g.positions[topic] = map[int32]position{}
+	}
+	g.positions[topic][partition] = p
 	g.subscribed.Add(topic, partition)
 }
 
@@ -173,7 +175,8 @@ func (g *Group) listPartitions() {
 				return !t.has(p) && !positioned
 			})
 		}
-		for _, partition := range coll.SortUnique(partitions) {
+		slices.Sort(partitions)
+		for _, partition := range slices.Compact(partitions) {
 			p := g.partition(topic, partition)
 			for _, m := range g.Members {
 				if m.Assigned.Lookup(topic, partition) {

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/net/coll"
 	"millrace/tools/client/display"
 	"millrace/tools/client/records"
 )
@@ -39,8 +38,11 @@ func (t Topic) Replicas() (n int) {
 }
 
 // Indexes returns the numbers of all partitions.
-func (t Topic) Indexes() []int32 {
-	return coll.Map(t.Partitions, func(p Partition) int32 { return p.Partition })
+func (t Topic) Indexes() (all []int32) {
+	for _, p := range t.Partitions {
+		all = append(all, p.Partition)
+	}
+	return all
 }
 
 // Topics returns the named topics, or else all that the caller may describe, sorted by name. It avoids kadm and the client's
@@ -78,8 +80,11 @@ func IsMissingTopic(err error) bool {
 }
 
 // TopicNames returns the names of topics.
-func TopicNames(topics []Topic) []string {
-	return coll.Map(topics, func(t Topic) string { return t.Name })
+func TopicNames(topics []Topic) (names []string) {
+	for _, t := range topics {
+		names = append(names, t.Name)
+	}
+	return names
 }
 
 // PartitionState is one partition in the description of a topic, with the JSON form of the command line and the HTTP API.

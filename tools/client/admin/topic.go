@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/base/naming"
-	"millrace/net/coll"
 )
 
 // BrokerDefault leaves the number of partitions or replicas to the broker.
@@ -140,8 +139,10 @@ func (c *Client) Sizes(ctx context.Context, partitions kadm.TopicsSet) (Sizes, e
 	sizes := Sizes{}
 	dirs.Each(func(d kadm.DescribedLogDir) {
 		d.Topics.Each(func(p kadm.DescribedLogDirPartition) {
-			ofTopic := coll.Inner(sizes, p.Topic)
-			ofTopic[p.Partition] = max(ofTopic[p.Partition], p.Size)
+			if sizes[p.Topic] == nil {
+				sizes[p.Topic] = map[int32]int64{}
+			}
+			sizes[p.Topic][p.Partition] = max(sizes[p.Topic][p.Partition], p.Size)
 		})
 	})
 	return sizes, err

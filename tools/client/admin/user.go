@@ -10,8 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"millrace/net/coll"
 )
 
 // ScramIterations is Kafka's default, which every client accepts.
@@ -26,8 +24,11 @@ type Users map[string][]kadm.ScramMechanism
 func (u Users) Names() []string { return slices.Sorted(maps.Keys(u)) }
 
 // Mechanisms returns the names of a user's mechanisms.
-func (u Users) Mechanisms(user string) []string {
-	return coll.Map(u[user], kadm.ScramMechanism.String)
+func (u Users) Mechanisms(user string) (names []string) {
+	for _, m := range u[user] {
+		names = append(names, m.String())
+	}
+	return names
 }
 
 // Users returns the users that have a SCRAM password.

@@ -14,7 +14,6 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"millrace/broker/base/naming"
-	"millrace/net/coll"
 	"millrace/tools/client/admin"
 )
 
@@ -59,7 +58,9 @@ func (r *reader) acls(section *yaml.Node, all map[admin.ACL]int) {
 			permission = "deny"
 		}
 		rule := aclRule{r.text(f["principal"]), permission, r.text(f["host"]), r.choice(f["pattern"], "literal", "prefixed"), nil, map[string][]string{}}
-		rule.operations = coll.Map(words, func(word *yaml.Node) string { return r.choice(word, admin.Operations()...) })
+		for _, word := range words {
+			rule.operations = append(rule.operations, r.choice(word, admin.Operations()...))
+		}
 		for _, key := range resourceKeys {
 			for _, name := range r.items(f[key]) {
 				if key != "cluster" {
@@ -158,7 +159,9 @@ func ruleNode(acls []admin.ACL) *yaml.Node {
 		name, pattern = l.Name+"*", "prefixed"
 	}
 	rule := aclRule{l.Principal, l.Permission, l.Host, "", nil, map[string][]string{l.Resource: {name}}}
-	rule.operations = coll.Map(acls, func(a admin.ACL) string { return a.Listed().Operation })
+	for _, a := range acls {
+		rule.operations = append(rule.operations, a.Listed().Operation)
+	}
 	if short, _ := rule.expand(); !slices.Equal(short, acls) || l.Resource == "cluster" && l.Prefix {
 		name, rule.pattern = l.Name, pattern
 	}
@@ -247,7 +250,9 @@ func (p *planner) planACLs() error {
 func (p *planner) addACLs(action Action, line int, acls []admin.ACL, risk []string, send func(context.Context, []admin.ACL) error) {
 	for some := range slices.Chunk(acls, aclsPerRequest) {
 		c := Change{Action: action, Kind: "ACLs", Line: line, Losses: risk, phase: phaseRights, apply: func(ctx context.Context) error { return send(ctx, some) }}
-		c.Details = coll.Map(some, describeACL)
+		for _, a := range some {
+			c.Details = append(c.Details, describeACL(a))
+		}
 		p.add(c)
 	}
 }

@@ -14,7 +14,6 @@ import (
 	"millrace/broker/base/config"
 	"millrace/broker/feature/queue/queueconfig"
 	"millrace/broker/feature/tier/tiers"
-	"millrace/net/coll"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/configtable"
 	"millrace/tools/client/display"
@@ -48,8 +47,11 @@ func AtRisk(losses []Loss) bool {
 }
 
 // Texts returns the text of each loss.
-func Texts(losses []Loss) []string {
-	return coll.Map(losses, func(l Loss) string { return l.Text })
+func Texts(losses []Loss) (all []string) {
+	for _, l := range losses {
+		all = append(all, l.Text)
+	}
+	return all
 }
 
 // Losses returns what alterations can cost, as a plan would show it. It leaves a group's filter to queues.FilterApproval. If a single

@@ -20,7 +20,6 @@ import (
 	"millrace/broker/feature/schema"
 	"millrace/broker/feature/schema/formats"
 	"millrace/broker/feature/schema/schemas"
-	"millrace/net/coll"
 	"millrace/tools/client/registry"
 )
 
@@ -94,7 +93,10 @@ func (r *reader) version(n *yaml.Node, subject string) *version {
 	if f["type"] == nil || f["schema"] == nil {
 		r.fail(n.Line, "a version needs a type and a schema")
 	}
-	texts := coll.Map(r.items(f["references"]), r.text)
+	var texts []string
+	for _, item := range r.items(f["references"]) {
+		texts = append(texts, r.text(item))
+	}
 	var err error
 	if d.References, err = registry.ParseReferences(texts); err != nil {
 		r.fail(f["references"].Line, "%v", err)

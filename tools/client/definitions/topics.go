@@ -9,7 +9,6 @@ import (
 
 	"millrace/broker/base/config"
 	"millrace/broker/feature/queue/selector"
-	"millrace/net/coll"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/queues"
 	"millrace/tools/client/records"
@@ -83,8 +82,11 @@ func (p *planner) planTopic(name string, wanted topic) {
 	}
 }
 
-func assignments(values map[string]string) []string {
-	return coll.Map(sorted(values), func(key string) string { return key + "=" + values[key] })
+func assignments(values map[string]string) (all []string) {
+	for _, key := range sorted(values) {
+		all = append(all, key+"="+values[key])
+	}
+	return all
 }
 
 func (p *planner) planNewTopic(name string, wanted topic, when phase) {

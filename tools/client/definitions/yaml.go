@@ -18,7 +18,6 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"millrace/broker/base/config"
-	"millrace/net/coll"
 	"millrace/net/textfile"
 )
 
@@ -272,6 +271,8 @@ func (m mapping) addAny(key string, value *yaml.Node) {
 
 func listNode(texts []string) *yaml.Node {
 	n := &yaml.Node{Kind: yaml.SequenceNode, Style: yaml.FlowStyle}
-	n.Content = coll.Map(texts, textNode)
+	for _, text := range texts {
+		n.Content = append(n.Content, textNode(text))
+	}
 	return n
 }

@@ -17,7 +17,6 @@ import (
 	"millrace/broker/base/config"
 	"millrace/broker/base/metrics/condition"
 	"millrace/broker/cluster/controller/balance"
-	"millrace/net/coll"
 	"millrace/tools/client/admin"
 )
 
@@ -155,7 +154,10 @@ func (o *observation) dropViewPartitions(ctx context.Context, broker kmsg.Reques
 	for _, b := range o.brokers {
 		dirs = append(dirs, b.dirs...)
 	}
-	topics := coll.SetBy(o.metadata.Topics, func(t kmsg.MetadataResponseTopic) string { return *t.Topic })
+	topics := map[string]bool{}
+	for _, t := range o.metadata.Topics {
+		topics[*t.Topic] = true
+	}
 	views := Views(ctx, broker, topics, dirs)
 	for i, t := range o.metadata.Topics {
 		if views[*t.Topic] {

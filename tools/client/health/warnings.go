@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/base/metrics/condition"
-	"millrace/net/coll"
 	"millrace/tools/client/display"
 )
 
@@ -103,6 +102,9 @@ func (h *Report) spreadOfPreferredLeaders(m *kmsg.MetadataResponse) int {
 			}
 		}
 	}
-	counts := coll.Map(h.Brokers, func(b Broker) int { return preferred[b.ID] })
+	var counts []int
+	for _, b := range h.Brokers {
+		counts = append(counts, preferred[b.ID])
+	}
 	return slices.Max(counts) - slices.Min(counts)
 }

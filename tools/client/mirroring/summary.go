@@ -3,9 +3,9 @@ package mirroring
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"millrace/broker/feature/mirror/mirrors"
-	"millrace/net/coll"
 	"millrace/tools/client/display"
 )
 
@@ -114,7 +114,10 @@ const maxNames = 10
 
 // Names lists the first names, and counts the others.
 func Names(names []string) string {
-	return coll.JoinFirst(names, ", ", maxNames)
+	if len(names) > maxNames {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames], ", "), len(names)-maxNames)
+	}
+	return strings.Join(names, ", ")
 }
 
 // Reasons returns a line for each distinct reason why partitions are in a state.

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/base/config"
-	"millrace/net/coll"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/health"
 )
@@ -36,7 +35,10 @@ func SetMaintenance(ctx context.Context, client *kgo.Client, on bool, broker int
 }
 
 func alterList(ctx context.Context, client *kgo.Client, key string, add bool, brokers ...int32) error {
-	ids := coll.Map(brokers, func(id int32) string { return fmt.Sprint(id) })
+	var ids []string
+	for _, id := range brokers {
+		ids = append(ids, fmt.Sprint(id))
+	}
 	op := kadm.SubtractConfig
 	if add {
 		op = kadm.AppendConfig

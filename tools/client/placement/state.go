@@ -15,7 +15,6 @@ import (
 
 	"millrace/broker/base/config"
 	"millrace/broker/cluster/controller/balance"
-	"millrace/net/coll"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/health"
 )
@@ -128,7 +127,10 @@ func (p *State) BrokerNamed(arg string) (*balance.Broker, error) {
 			return b, nil
 		}
 	}
-	ids := coll.Map(p.Brokers, func(b balance.Broker) string { return fmt.Sprint(b.ID) })
+	var ids []string
+	for _, b := range p.Brokers {
+		ids = append(ids, fmt.Sprint(b.ID))
+	}
 	return nil, fmt.Errorf("unknown broker %q; use one of the IDs %s", arg, strings.Join(ids, ","))
 }
 
@@ -143,7 +145,10 @@ func (p *State) dropViews(ctx context.Context, client *kgo.Client) {
 	for _, resp := range p.logDirs {
 		dirs = append(dirs, resp.Dirs...)
 	}
-	topics := coll.SetBy(p.Partitions, func(partition balance.Partition) string { return partition.Topic })
+	topics := map[string]bool{}
+	for _, partition := range p.Partitions {
+		topics[partition.Topic] = true
+	}
 	views := health.Views(ctx, client, topics, dirs)
 	p.Partitions = slices.DeleteFunc(p.Partitions, func(partition balance.Partition) bool { return views[partition.Topic] })
 }
@@ -177,7 +182,10 @@ func (p *State) Selected(chosen Selection) (partitions []*balance.Partition) {
 // CheckComplete returns TOPIC_AUTHORIZATION_FAILED if the brokers store a topic that the client may not describe.
 func (p *State) CheckComplete(ctx context.Context, client *kgo.Client) error {
 	const maxTopics = 1000
-	seen := coll.SetBy(p.Partitions, func(q balance.Partition) string { return q.Topic })
+	seen := map[string]bool{}
+	for _, q := range p.Partitions {
+		seen[q.Topic] = true
+	}
 	var missing []string
 	for _, resp := range p.logDirs {
 		for _, dir := range resp.Dirs {

@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/base/extension/sessionless"
-	"millrace/net/wait"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/records"
 )
@@ -125,18 +124,22 @@ func (v ack) sendOnce(ctx context.Context, client *kgo.Client, topic *records.To
 		}
 	}
 	var mu sync.Mutex
-	wait.ParallelByKey(requests, func(to destination, receipts []receipt) {
-		sent := time.Now()
-		resp, err := exchange(ctx, client, to.leader, v.request(topic, receipts))
-		mu.Lock()
-		defer mu.Unlock()
-		for _, r := range receipts {
-			results[r] = Outcome{Err: err}
-			if err == nil {
-				results[r] = v.outcome(resp.(*kmsg.ShareAcknowledgeResponse), r, sent)
+	var sending sync.WaitGroup
+	for to, receipts := range requests {
+		sending.Go(func() {
+			sent := time.Now()
+			resp, err := exchange(ctx, client, to.leader, v.request(topic, receipts))
+			mu.Lock()
+			defer mu.Unlock()
+			for _, r := range receipts {
+				results[r] = Outcome{Err: err}
+				if err == nil {
+					results[r] = v.outcome(resp.(*kmsg.ShareAcknowledgeResponse), r, sent)
+				}
 			}
-		}
-	})
+		})
+	}
+	sending.Wait()
 }
 
 // request returns the request for sorted receipts that have the same token.

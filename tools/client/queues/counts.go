@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/base/extension/counts"
-	"millrace/net/coll"
 	"millrace/tools/client/records"
 )
 
@@ -61,7 +60,10 @@ func countJobs(ctx context.Context, client *kgo.Client, subscriptions []Subscrip
 
 // countOnce sets the jobs of the subscriptions with the given indexes, and returns those that have a temporary error.
 func countOnce(ctx context.Context, client *kgo.Client, subscriptions []Subscription, indexes []int, all []Jobs) (again []int, err error) {
-	names := coll.Map(indexes, func(i int) string { return subscriptions[i].Topic })
+	var names []string
+	for _, i := range indexes {
+		names = append(names, subscriptions[i].Topic)
+	}
 	topics, err := records.LookUpAll(ctx, client, names)
 	if err != nil {
 		return nil, err

@@ -5,7 +5,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/net/coll"
 	"millrace/tools/client/admin"
 )
 
@@ -21,7 +20,10 @@ func FindWaitingDeadLetters(ctx context.Context, client *kgo.Client, g *admin.Gr
 	if g.Type != admin.ShareGroup || g.Lag == 0 {
 		return nil
 	}
-	subscriptions := coll.Map(g.Topics(), func(topic string) Subscription { return Subscription{topic, g.Group} })
+	var subscriptions []Subscription
+	for _, topic := range g.Topics() {
+		subscriptions = append(subscriptions, Subscription{topic, g.Group})
+	}
 	all, _ := CountAll(ctx, client, subscriptions)
 	for i, jobs := range all {
 		if jobs.DeadLetterObstacle != "" {

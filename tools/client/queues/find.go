@@ -16,7 +16,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"millrace/broker/feature/queue/trace"
-	"millrace/net/coll"
 	"millrace/tools/client/content"
 )
 
@@ -57,7 +56,9 @@ type Found struct {
 func newFound(topic string, r *trace.Record) Found {
 	k := &kgo.Record{Topic: topic, Partition: r.Partition, Offset: r.Offset, Timestamp: time.UnixMilli(r.TimestampMs)}
 	k.Key, k.Value = r.Key, r.Value
-	k.Headers = coll.Map(r.Headers, func(h trace.Header) kgo.RecordHeader { return kgo.RecordHeader(h) })
+	for _, h := range r.Headers {
+		k.Headers = append(k.Headers, kgo.RecordHeader(h))
+	}
 	return Found{Excerpt{Record: k, ValueBytes: r.ValueBytes, Truncated: r.Truncated}, string(r.State), r.Original}
 }
 

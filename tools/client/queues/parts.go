@@ -16,7 +16,6 @@ import (
 	"millrace/broker/base/config"
 	"millrace/broker/base/naming"
 	"millrace/broker/feature/queue/queueconfig"
-	"millrace/net/coll"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/configtable"
 )
@@ -41,8 +40,13 @@ func (c storedConfigs) number(name string) int64 {
 func (c storedConfigs) list(name string) []string { return SplitList(c.text(name)) }
 
 // SplitList returns the items of a config that is a list.
-func SplitList(text string) []string {
-	return coll.SplitTrimmed(text, ",")
+func SplitList(text string) (items []string) {
+	for item := range strings.SplitSeq(text, ",") {
+		if item = strings.TrimSpace(item); item != "" {
+			items = append(items, item)
+		}
+	}
+	return items
 }
 
 // overrides returns the configs that are set on the topic or the group itself.

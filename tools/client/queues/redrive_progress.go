@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/base/naming"
-	"millrace/net/coll"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/records"
 )
@@ -176,7 +175,10 @@ func (p progress) advance(selection Source, next int64) progress {
 }
 
 func (p progress) metadata() string {
-	stored := coll.Map(p.selected, func(s selectedProgress) storedProgress { return storedProgress{selectedProgress: s} })
+	var stored []storedProgress
+	for _, s := range p.selected {
+		stored = append(stored, storedProgress{selectedProgress: s})
+	}
 	for _, s := range p.spans {
 		stored = append(stored, storedProgress{selectedProgress: selectedProgress{Source: s.Source}, Span: []int64{s.From, s.End}})
 	}

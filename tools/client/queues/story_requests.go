@@ -13,7 +13,6 @@ import (
 
 	"millrace/broker/base/extension"
 	"millrace/broker/feature/queue/trace"
-	"millrace/net/coll"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 )
@@ -97,7 +96,9 @@ func (t tracer) addGroups(ctx context.Context) {
 // askShareGroups completes the states of share groups, which the partition's leader has.
 func (t tracer) askShareGroups(ctx context.Context, groups []trace.GroupState) []trace.GroupState {
 	q := trace.RecordQuery{Partition: t.story.Partition, Offset: t.offset}
-	q.ShareGroups = coll.Map(groups, func(g trace.GroupState) string { return g.Group })
+	for _, g := range groups {
+		q.ShareGroups = append(q.ShareGroups, g.Group)
+	}
 	a, err := AskLeader(ctx, t.topic, q.Partition, trace.RecordCall, q)
 	if err == nil && len(a.Groups) != len(groups) {
 		err = extension.ErrUnsupported

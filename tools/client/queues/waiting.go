@@ -14,7 +14,6 @@ import (
 
 	"millrace/broker/base/extension"
 	"millrace/broker/feature/queue/waiting"
-	"millrace/net/coll"
 	"millrace/tools/client/content"
 	"millrace/tools/client/display"
 	"millrace/tools/client/records"
@@ -83,7 +82,9 @@ func ListWaiting(ctx context.Context, client *kgo.Client, q WaitingQuery) (Waiti
 			break
 		}
 		r := &kgo.Record{Topic: q.Topic, Partition: m.Partition, Offset: m.Offset, Timestamp: time.UnixMilli(m.DueMs), Key: m.Key, Value: m.Value}
-		r.Headers = coll.Map(m.Headers, func(h waiting.Header) kgo.RecordHeader { return kgo.RecordHeader(h) })
+		for _, h := range m.Headers {
+			r.Headers = append(r.Headers, kgo.RecordHeader(h))
+		}
 		e := Excerpt{Record: r, ValueBytes: m.ValueBytes, Truncated: len(m.Key) < m.KeyBytes || len(m.Value) < m.ValueBytes}
 		page.Messages = append(page.Messages, Waiting{e, m.Cron})
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/net/coll"
 	"millrace/net/wait"
 	"millrace/net/wire"
 	"millrace/segment/batch"
@@ -95,10 +94,16 @@ func (c *produceCall) round(ctx context.Context) error {
 		if q.batch == nil {
 			c.build(q)
 		}
-		e := coll.Entry(byLeader, leader)
-		e.queues = append(e.queues, q)
+		if byLeader[leader] == nil {
+			byLeader[leader] = &exchange{}
+		}
+		byLeader[leader].queues = append(byLeader[leader].queues, q)
 	}
-	wait.ParallelByKey(byLeader, func(leader int32, e *exchange) { e.send(ctx, c.client.Broker(int(leader)), c.topic) })
+	var exchanges sync.WaitGroup
+	for leader, e := range byLeader {
+		exchanges.Go(func() { e.send(ctx, c.client.Broker(int(leader)), c.topic) })
+	}
+	exchanges.Wait()
 	for _, e := range byLeader {
 		c.receive(e)
 	}

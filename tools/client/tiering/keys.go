@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"millrace/broker/feature/tier/tiers"
-	"millrace/net/coll"
 	"millrace/tools/client/display"
 )
 
@@ -17,7 +16,10 @@ func (w KeyWarning) String() string { return w.Risk + ". " + w.Advice }
 
 // KeyWarnings compares the keys of the backups with those of the brokers and of the cluster.
 func KeyWarnings(s tiers.Status) (all []KeyWarning) {
-	byKey := coll.GroupBy(s.Backups, func(b tiers.Backup) string { return b.Key })
+	byKey := map[string][]tiers.Backup{}
+	for _, b := range s.Backups {
+		byKey[b.Key] = append(byKey[b.Key], b)
+	}
 	if plain := byKey[""]; s.Key != "" && len(plain) > 0 {
 		all = append(all, KeyWarning{
 			"The store has unencrypted data for " + nameBackups(plain),
@@ -51,6 +53,9 @@ func nameBackups(backups []tiers.Backup) string {
 }
 
 // KeyWarningLines returns the KeyWarnings, one line for each.
-func KeyWarningLines(s tiers.Status) []string {
-	return coll.Map(KeyWarnings(s), KeyWarning.String)
+func KeyWarningLines(s tiers.Status) (lines []string) {
+	for _, w := range KeyWarnings(s) {
+		lines = append(lines, w.String())
+	}
+	return lines
 }

@@ -7,7 +7,6 @@ import (
 
 	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/feature/tier/tiers"
-	"millrace/net/coll"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 )
@@ -69,8 +68,11 @@ func Warnings(s tiers.Status) (lines []string) {
 }
 
 // AwaitLost returns the number of partitions whose restore waits for a missing or corrupt object.
-func AwaitLost(s tiers.Status) int {
-	return coll.Sum(s.Nodes, func(node tiers.Node) int { return node.AwaitLost })
+func AwaitLost(s tiers.Status) (n int) {
+	for _, node := range s.Nodes {
+		n += node.AwaitLost
+	}
+	return n
 }
 
 // Activities returns the work that goes on in the background, one line for each.

@@ -7,7 +7,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/net/coll"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 )
@@ -54,7 +53,10 @@ func (s *session) findACLs(flags *aclFlags, args []string) (acls []admin.ACL, er
 	if err != nil {
 		return nil, err
 	}
-	existing := coll.SetBy(acls, func(a admin.ACL) admin.Resource { return a.Resource })
+	existing := map[admin.Resource]bool{}
+	for _, a := range acls {
+		existing[a.Resource] = true
+	}
 	sameResource := func(ofACL, named admin.Resource) bool {
 		literal := admin.Resource{Type: named.Type, Pattern: kmsg.ACLResourcePatternTypeLiteral, Name: named.Name + "*"}
 		if named.Pattern == kmsg.ACLResourcePatternTypePrefixed && existing[literal] {

@@ -12,7 +12,6 @@ import (
 
 	"millrace/broker/base/naming"
 	"millrace/broker/cluster/controller/balance"
-	"millrace/net/coll"
 	"millrace/tools/client/placement"
 )
 
@@ -244,7 +243,10 @@ func namedIDs(noun string, ids []int32) string {
 }
 
 func among(offline []placement.Offline) placement.Selection {
-	ids := coll.SetBy(offline, placement.Offline.ID)
+	ids := map[balance.PartitionID]bool{}
+	for _, o := range offline {
+		ids[o.ID()] = true
+	}
 	return func(q *balance.Partition) bool { return ids[q.PartitionID] }
 }
 

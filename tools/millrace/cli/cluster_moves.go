@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"millrace/broker/base/naming"
-	"millrace/net/coll"
 	"millrace/tools/client/health"
 	"millrace/tools/client/placement"
 )
@@ -45,7 +44,7 @@ func (s *session) printMoves(moves []placement.Move, named bool) {
 	}
 	listed := slices.DeleteFunc(slices.Clone(moves), func(m placement.Move) bool { return !named && !naming.IsUserTopic(m.Topic) })
 	for t, m := range tableOf(s, listed, "TOPIC", "PARTITION", "SIZE", "TO-COPY", "FROM", "TO", "LOG-DIRS") {
-		dirs := coll.Map(m.Dirs, func(d placement.DirMove) string { return fmt.Sprintf("%d:%s->%s", d.Broker, d.From, d.To) })
+		dirs := convert(m.Dirs, func(d placement.DirMove) string { return fmt.Sprintf("%d:%s->%s", d.Broker, d.From, d.To) })
 		t.row(m.Topic, m.Partition, m.Bytes, m.Remaining, m.From, m.To, strings.Join(dirs, ","))
 	}
 	if n := len(moves) - len(listed); n > 0 {

@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"millrace/broker/cluster/controller/balance"
-	"millrace/net/coll"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/placement"
 )
@@ -150,7 +149,11 @@ func (v *clusterReplace) plan(s *session, p *placement.State, r *replacement, de
 
 func (s *session) quorumMembersByID() (map[int32]admin.QuorumMember, error) {
 	members, err := s.manage.QuorumMembers(s.ctx)
-	return coll.IndexBy(members, func(m admin.QuorumMember) int32 { return m.Node }), err
+	byID := map[int32]admin.QuorumMember{}
+	for _, m := range members {
+		byID[m.Node] = m
+	}
+	return byID, err
 }
 
 // checkDead fails if a node runs. m is the zero value unless the node is a member of the quorum.

@@ -15,7 +15,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/net/coll"
 	"millrace/tools/client/display"
 	"millrace/tools/millrace/platform"
 )
@@ -181,7 +180,10 @@ const maxCellNames = 5
 
 // joinFirst returns a cell with the first names, and the number of the others.
 func joinFirst(names []string) string {
-	return coll.JoinFirst(names, ",", maxCellNames)
+	if len(names) <= maxCellNames {
+		return strings.Join(names, ",")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxCellNames], ","), len(names)-maxCellNames)
 }
 
 // convert returns f of each item, as a list that is never null in JSON.

@@ -122,11 +122,13 @@ func (w *queueWorker) run(s *session, args []string) error {
 	platform.PreventSuspension(suspensions)
 	defer signal.Stop(suspensions)
 
-	finished := wait.Go(func() {
+	finished := make(chan struct{})
+	go func() {
+		defer close(finished)
 		var running sync.WaitGroup
 		w.takeJobs(queues.NewWatcher(waiting), &running)
 		running.Wait()
-	})
+	}()
 	w.explainSignals(suspensions, finished)
 	err = w.awaitOutput(w.report)
 	switch cause := context.Cause(w.taking); {

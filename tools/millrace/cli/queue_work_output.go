@@ -26,7 +26,11 @@ func (w *queueWorker) notef(format string, args ...any) {
 // signal it abandons a write that is blocked.
 func (w *queueWorker) awaitOutput(write func() error) error {
 	var err error
-	written := wait.Go(func() { err = write() })
+	written := make(chan struct{})
+	go func() {
+		defer close(written)
+		err = write()
+	}()
 	select {
 	case <-written:
 	case <-w.signalled:

@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"millrace/net/coll"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 	"millrace/tools/client/records"
@@ -44,7 +43,9 @@ func (s *session) unansweringBrokers(err error, partitions kadm.TopicsSet) (ids 
 	if !ok || !records.IsTemporary(err) {
 		return nil
 	}
-	ids = coll.Map(shards.Errs, func(shard kadm.ShardError) int32 { return shard.Broker.NodeID })
+	for _, shard := range shards.Errs {
+		ids = append(ids, shard.Broker.NodeID)
+	}
 	if slices.Contains(ids, -1) { // franz-go leaves out the ID of a broker that the metadata does not list
 		s, cancel := s.briefly()
 		defer cancel()

@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/net/coll"
 	"millrace/segment/batch"
 	"millrace/tools/client/display"
 )
@@ -115,7 +114,12 @@ func (c *comparison) compare(at batch.Batch, copies []replicaBatch) {
 	var right replicaBatch
 	most := 0
 	for _, x := range copies {
-		n := coll.Count(copies, func(y replicaBatch) bool { return c.same(x.batch, y.batch) })
+		n := 0
+		for _, y := range copies {
+			if c.same(x.batch, y.batch) {
+				n++
+			}
+		}
 		if n > most {
 			right, most = x, n
 		}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/net/coll"
 	"millrace/segment/batch"
 )
 
@@ -31,7 +30,9 @@ func (c *abortCheck) beginResponse(listed []kmsg.FetchResponseTopicPartitionAbor
 		return cmp.Compare(a.FirstOffset, b.FirstOffset)
 	})
 	c.listed, c.aborting = listed, map[int64]bool{}
-	coll.MakeIfNil(&c.open)
+	if c.open == nil {
+		c.open = map[int64]checkedTxn{}
+	}
 }
 
 // add follows a consumer through the next batch of the response.

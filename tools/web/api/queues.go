@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/net/coll"
 	"millrace/tools/client/queues"
 	"millrace/tools/client/records"
 )
@@ -65,7 +64,9 @@ func (a *api) lookUp(r *request) (any, error) {
 	if r.values.Has("key") {
 		q.Key = []byte(r.text("key"))
 	}
-	q.Headers = coll.Map(r.values["header"], func(header string) string { return r.checkText("header", header) })
+	for _, header := range r.values["header"] {
+		q.Headers = append(q.Headers, r.checkText("header", header))
+	}
 	form := r.recordForm()
 	client, err := r.ownClient()
 	if err != nil {

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"millrace/broker/http/limits"
-	"millrace/net/coll"
 	"millrace/net/fair"
 	"millrace/tools/client/content"
 	"millrace/tools/client/queues"
@@ -85,7 +84,10 @@ func (r *request) undo(name string, jobs []queues.Job) {
 	if err != nil {
 		return
 	}
-	receipts := coll.Map(jobs, func(job queues.Job) string { return job.Receipt })
+	receipts := make([]string, len(jobs))
+	for i, job := range jobs {
+		receipts[i] = job.Receipt
+	}
 	queues.Undo(ctx, queue, receipts...)
 }
 

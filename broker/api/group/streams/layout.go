@@ -5,10 +5,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"millrace/net/coll"
 )
 
 // Layout is a topology applied to the topics that exist: the number of tasks of each subtopology and the partition
@@ -95,7 +94,8 @@ func (l *Layout) missingSourceTopics() []string {
 			}
 		}
 	}
-	return coll.SortUnique(missing)
+	slices.Sort(missing)
+	return slices.Compact(missing)
 }
 
 // sizeRepartitionTopics returns the partition counts of the repartition topics. A topic without a fixed count gets as
@@ -223,7 +223,10 @@ func creatable(info kmsg.TopicInfo) kmsg.CreateTopicsRequestTopic {
 // summarize lists the first few topics, because a status is repeated in every heartbeat response.
 func summarize(topics []string) string {
 	const shown = 3
-	return coll.JoinFirst(topics, ", ", shown)
+	if len(topics) <= shown {
+		return strings.Join(topics, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(topics[:shown], ", "), len(topics)-shown)
 }
 
 // CheckOwned returns an error, worded for the client, if a member reports a task that the application does not have.

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"container/heap"
 	"slices"
-
-	"millrace/net/coll"
 )
 
 // AssignorName is the name of the only assignor.
@@ -53,7 +51,11 @@ func (l *Layout) listTasks() (all, stateful []Task) {
 		}
 	}
 	slices.SortFunc(all, func(a, b Task) int { return cmp.Or(cmp.Compare(a.Partition, b.Partition), compareTasks(a, b)) })
-	stateful = coll.Filter(all, func(t Task) bool { return len(l.Topology.byID[t.Subtopology].StateChangelogTopics) > 0 })
+	for _, t := range all {
+		if len(l.Topology.byID[t.Subtopology].StateChangelogTopics) > 0 {
+			stateful = append(stateful, t)
+		}
+	}
 	return all, stateful
 }
 

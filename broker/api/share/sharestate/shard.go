@@ -6,7 +6,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/api/coordinator"
-	"millrace/net/coll"
 	"millrace/net/fair"
 )
 
@@ -135,8 +134,11 @@ func (sh *shard) append(records []coordinator.Record, done func(*kerr.Error)) {
 	sh.countWritten(recordBytes(records))
 }
 
-func recordBytes(records []coordinator.Record) int64 {
-	return coll.Sum(records, func(r coordinator.Record) int64 { return int64(len(r.Key) + len(r.Value)) })
+func recordBytes(records []coordinator.Record) (n int64) {
+	for _, r := range records {
+		n += int64(len(r.Key) + len(r.Value))
+	}
+	return n
 }
 
 // removeDeletedTopics deletes the state of the partitions that no longer exist. If a tombstone is lost, the next pruning

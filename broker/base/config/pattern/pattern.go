@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
-
-	"millrace/net/coll"
 )
 
 // The limits of a pattern.
@@ -105,7 +103,10 @@ func wideRanges(text string) (n int) {
 
 // instructions returns an upper bound of the size of re's program, or any number above MaxInstructions.
 func instructions(re *syntax.Regexp) int {
-	n := coll.Sum(re.Sub, instructions)
+	n := 0
+	for _, sub := range re.Sub {
+		n += instructions(sub)
+	}
 	switch re.Op {
 	case syntax.OpLiteral:
 		n = len(re.Rune)

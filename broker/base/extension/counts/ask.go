@@ -3,13 +3,12 @@ package counts
 import (
 	"cmp"
 	"encoding/json"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/base/extension"
-	"millrace/net/coll"
-	"millrace/net/wait"
 )
 
 // Route says how questions reach their leaders.
@@ -41,17 +40,21 @@ func (r Route) Ask(q Query) []Answer {
 			byLeader[leader] = withQuestion(byLeader[leader], i, len(text)+len(","))
 		}
 	}
-	wait.ParallelByKey(byLeader, func(leader int32, parts []part) {
-		var err error // a leader that has failed is not asked again
-		for _, p := range parts {
-			if err == nil {
-				err = r.askLeader(leader, q, p.indexes, answers)
+	var asking sync.WaitGroup
+	for leader, parts := range byLeader {
+		asking.Go(func() {
+			var err error // a leader that has failed is not asked again
+			for _, p := range parts {
+				if err == nil {
+					err = r.askLeader(leader, q, p.indexes, answers)
+				}
+				for _, i := range p.indexes {
+					answers[i].Err = cmp.Or(err, answers[i].Err)
+				}
 			}
-			for _, i := range p.indexes {
-				answers[i].Err = cmp.Or(err, answers[i].Err)
-			}
-		}
-	})
+		})
+	}
+	asking.Wait()
 	return answers
 }
 
@@ -76,7 +79,9 @@ func withQuestion(parts []part, index, bytes int) []part {
 // askLeader sets the answers to the questions of q that have the given indexes.
 func (r Route) askLeader(leader int32, q Query, indexes []int, answers []Answer) error {
 	some := Query{LagOnly: q.LagOnly}
-	some.Questions = coll.Map(indexes, func(i int) Question { return q.Questions[i] })
+	for _, i := range indexes {
+		some.Questions = append(some.Questions, q.Questions[i])
+	}
 	counted, err := Call.Read(r.Send(leader, Call.Request("", some)))
 	if err != nil {
 		return err

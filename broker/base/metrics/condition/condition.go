@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"millrace/net/coll"
 )
 
 // Severity says what a condition means for clients. The values are sent to other nodes, so they must not change.
@@ -179,7 +177,10 @@ const LongWait = 5 * time.Second
 
 // Err returns an error with one line for each message, or nil if the list is empty.
 func (l List) Err() error {
-	messages := coll.Map(l, func(c Condition) string { return c.Message })
+	var messages []string
+	for _, c := range l {
+		messages = append(messages, c.Message)
+	}
 	if len(messages) == 0 {
 		return nil
 	}

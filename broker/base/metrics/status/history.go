@@ -3,8 +3,6 @@ package status
 import (
 	"slices"
 	"time"
-
-	"millrace/net/coll"
 )
 
 const (
@@ -61,7 +59,10 @@ func (h *history) record(r reading, topics []Topic) {
 // recordLag adds a point to the history of the groups with most lag, and forgets all others. A negative lag is unknown: such a
 // group keeps its last lag, and gets no point.
 func (h *history) recordLag(at time.Time, groups []Group) {
-	known := coll.IndexBy(h.groups, func(g Group) string { return g.Name })
+	known := make(map[string]Group, len(h.groups))
+	for _, g := range h.groups {
+		known[g.Name] = g
+	}
 	h.groups = h.groups[:0]
 	for _, g := range groups {
 		if old, ok := known[g.Name]; ok && g.Lag < 0 {

@@ -4,8 +4,6 @@ import (
 	"iter"
 	"slices"
 	"sort"
-
-	"millrace/net/coll"
 )
 
 // Tolerance says how uneven a cluster may be before Balance moves anything.
@@ -162,7 +160,12 @@ func (l *layout) nearest(ranks []int32, weight int64) iter.Seq[*partition] {
 // exchange swaps the smallest pair of replicas that narrows the gap in bytes substantially.
 func (s binSet) exchange(from, to *bin, b band) bool {
 	least := max(1, min(b.shortfall(from.load(), to.load()), (from.load()-to.load())/4))
-	returnable := coll.Filter(to.ranks, func(rank int32) bool { return s.bySize[rank].canMove(to, from) })
+	var returnable []int32
+	for _, rank := range to.ranks {
+		if s.bySize[rank].canMove(to, from) {
+			returnable = append(returnable, rank)
+		}
+	}
 	if len(returnable) == 0 {
 		return false
 	}

@@ -3,8 +3,6 @@ package balance
 import (
 	"slices"
 	"strconv"
-
-	"millrace/net/coll"
 )
 
 // Cluster is the input of the planner.
@@ -128,7 +126,10 @@ func NewPartition(id PartitionID, leader int32, replicas, isr, adding, removing 
 
 // Broker returns the broker with an ID, or nil.
 func (c *Cluster) Broker(id int32) *Broker {
-	return coll.Find(c.Brokers, func(b Broker) bool { return b.ID == id })
+	if i := slices.IndexFunc(c.Brokers, func(b Broker) bool { return b.ID == id }); i >= 0 {
+		return &c.Brokers[i]
+	}
+	return nil
 }
 
 // SetMode sets the mode of brokers, and lists those that are missing as Unregistered.
@@ -144,7 +145,9 @@ func (c *Cluster) SetMode(mode Mode, ids ...int32) {
 // disk returns the disk of a replica, or nil if it is unknown or takes no new replicas.
 func (c *Cluster) disk(r Replica) *Disk {
 	if b := c.Broker(r.Broker); b != nil {
-		return coll.Find(b.Disks, func(d Disk) bool { return d.Dir == r.Dir })
+		if i := slices.IndexFunc(b.Disks, func(d Disk) bool { return d.Dir == r.Dir }); i >= 0 {
+			return &b.Disks[i]
+		}
 	}
 	return nil
 }

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"hash/crc32"
 	"slices"
-
-	"millrace/net/coll"
 )
 
 // layout is the planner's working copy of a cluster.
@@ -161,8 +159,13 @@ func (p *partition) placeOn(b *broker) int {
 }
 
 // inRack counts the replicas in a rack, apart from the one on except.
-func (p *partition) inRack(rack int, except *broker) int {
-	return coll.Count(p.places, func(at place) bool { return at.broker.rack == rack && at.broker != except })
+func (p *partition) inRack(rack int, except *broker) (n int) {
+	for _, at := range p.places {
+		if at.broker.rack == rack && at.broker != except {
+			n++
+		}
+	}
+	return n
 }
 
 // diskFor returns the disk that a new replica of p should go to, or nil if none has room.
@@ -233,7 +236,10 @@ func (p *partition) changed() bool {
 func (l *layout) plan() (plan Plan) {
 	for i := range l.partitions {
 		if p := &l.partitions[i]; p.changed() {
-			to := coll.Map(p.places, func(at place) Replica { return Replica{at.broker.ID, at.dir} })
+			to := make([]Replica, len(p.places))
+			for j, at := range p.places {
+				to[j] = Replica{at.broker.ID, at.dir}
+			}
 			plan = append(plan, Move{p.PartitionID, p.Bytes, p.Replicas, to})
 		}
 	}

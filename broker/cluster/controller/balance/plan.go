@@ -1,10 +1,6 @@
 package balance
 
-import (
-	"slices"
-
-	"millrace/net/coll"
-)
+import "slices"
 
 // Plan is a list of moves, at most one for each partition. They are independent, except that a move may need the disk
 // space that another one frees.
@@ -18,8 +14,13 @@ type Move struct {
 }
 
 // Copies returns the places to which the move copies the partition.
-func (m *Move) Copies() []Replica {
-	return coll.Filter(m.To, func(r Replica) bool { return !slices.Contains(m.From, r) })
+func (m *Move) Copies() (to []Replica) {
+	for _, r := range m.To {
+		if !slices.Contains(m.From, r) {
+			to = append(to, r)
+		}
+	}
+	return to
 }
 
 // Reassigns reports whether the move changes the brokers or their order, and not only log dirs.

@@ -12,7 +12,6 @@ import (
 	"millrace/broker/feature/mirror/link"
 	"millrace/broker/feature/mirror/source"
 	"millrace/broker/meta"
-	"millrace/net/coll"
 	"millrace/net/wait"
 	"millrace/segment"
 	"millrace/segment/batch"
@@ -129,7 +128,10 @@ func (l *lane) adopt() {
 	if assigned == l.adopted {
 		return
 	}
-	old := coll.IndexBy(l.entries, func(e *entry) assignment { return e.assignment })
+	old := make(map[assignment]*entry, len(l.entries))
+	for _, e := range l.entries {
+		old[e.assignment] = e
+	}
 	l.adopted, l.entries = assigned, make([]*entry, len(*assigned))
 	for i, a := range *assigned {
 		l.entries[i] = old[a]

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/feature/mirror/source"
-	"millrace/net/coll"
 )
 
 // errRetentionUnread means that a response has a gap, and that the source's delete.retention.ms has not been read since it arrived.
@@ -30,7 +29,10 @@ const (
 // readDeleteRetention sets deleteRetentionMs of the entries and returns them, except those that have failed. An error concerns the
 // connection.
 func (l *lane) readDeleteRetention(entries []*entry) (read []*entry, _ error) {
-	byTopic := coll.GroupBy(entries, func(e *entry) string { return e.term.replica.Topic })
+	byTopic := map[string][]*entry{}
+	for _, e := range entries {
+		byTopic[e.term.replica.Topic] = append(byTopic[e.term.replica.Topic], e)
+	}
 	for names := range slices.Chunk(slices.Collect(maps.Keys(byTopic)), retentionsPerRequest) {
 		req := source.NewDescribeConfigs(kmsg.ConfigResourceTypeTopic, names, "delete.retention.ms")
 		ctx, cancel := context.WithTimeout(l.ctx, retentionTimeout)

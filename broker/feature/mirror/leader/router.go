@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/feature/mirror/source"
-	"millrace/net/coll"
 	"millrace/net/wait"
 )
 
@@ -79,7 +78,10 @@ func (r *router) place(terms []*term) (complete bool) {
 		r.setLanes(nil)
 		r.source = current
 	}
-	names := coll.SetBy(terms, func(t *term) string { return t.replica.Topic })
+	names := map[string]bool{}
+	for _, t := range terms {
+		names[t.replica.Topic] = true
+	}
 	metadata, err := r.source.Metadata(r.ctx, slices.Collect(maps.Keys(names)))
 	if err != nil {
 		r.failUnplaced(terms, err)

@@ -8,7 +8,6 @@ import (
 
 	"millrace/broker/base/config"
 	"millrace/broker/meta"
-	"millrace/net/coll"
 )
 
 // Promotion begins to make topics writable.
@@ -23,7 +22,10 @@ func (e *edit) promote(p *Promotion) error {
 	if p.Lease != "" && p.Lease != e.currentLease().Token {
 		return errLeaseLost
 	}
-	named := coll.Set(p.Topics)
+	named := map[string]bool{}
+	for _, name := range p.Topics {
+		named[name] = true
+	}
 	for _, t := range e.link.TopicsIn(e.im, Copying) {
 		switch {
 		case !named[t.Name] && !p.Close:
@@ -77,7 +79,10 @@ func (e *edit) updatePartitions(updates []PartitionUpdate) {
 			local.Partitions[u.Index].LeaderEpoch != u.LeaderEpoch || old.Version != u.State.Version {
 			continue
 		}
-		coll.Inner(updated, u.Topic)[u.Index] = u.State.Step
+		if updated[u.Topic] == nil {
+			updated[u.Topic] = map[int32]Step{}
+		}
+		updated[u.Topic][u.Index] = u.State.Step
 		e.cutTier(local, old, &u)
 		e.add(e.link.putPartition(u.Topic, u.Index, u.State))
 		e.orderCut(local, old.Step, u)

@@ -9,7 +9,6 @@ import (
 
 	"millrace/broker/feature/mirror/mirrors"
 	"millrace/broker/meta"
-	"millrace/net/coll"
 )
 
 // Link is one mirror.
@@ -147,9 +146,12 @@ func Get(im *meta.Image, name string) (Link, bool) {
 }
 
 // All returns the links, sorted by name.
-func All(im *meta.Image) []Link {
+func All(im *meta.Image) (all []Link) {
 	stored := im.Overrides(links)
-	return coll.Map(slices.Sorted(maps.Keys(stored)), func(name string) Link { return decode[Link](stored[name]) })
+	for _, name := range slices.Sorted(maps.Keys(stored)) {
+		all = append(all, decode[Link](stored[name]))
+	}
+	return all
 }
 
 // Changed reports whether All differs between two images. prev may be nil.

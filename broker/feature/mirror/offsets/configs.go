@@ -16,7 +16,6 @@ import (
 	"millrace/broker/feature/mirror/link"
 	"millrace/broker/feature/mirror/source"
 	"millrace/broker/meta"
-	"millrace/net/coll"
 )
 
 const (
@@ -159,7 +158,10 @@ func (a *attempt) overridesOf(id string, entries []kmsg.DescribeConfigsResponseR
 
 // storeConfigs leaves out the groups that are in use here. The source can claim that any group consumes its topics.
 func (a *attempt) storeConfigs(changes []link.GroupConfigs) {
-	ids := coll.Map(changes, func(c link.GroupConfigs) string { return c.Group })
+	var ids []string
+	for _, c := range changes {
+		ids = append(ids, c.Group)
+	}
 	local, err := a.list(ids)
 	if err != nil {
 		a.failed("list this cluster's groups", err)

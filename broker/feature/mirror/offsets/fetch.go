@@ -11,7 +11,6 @@ import (
 
 	"millrace/broker/api/group"
 	"millrace/broker/feature/mirror/source"
-	"millrace/net/coll"
 )
 
 // groupsPerRequest keeps most responses below a megabyte. A batch whose response is too large is divided.
@@ -79,7 +78,10 @@ func (a *attempt) readGroups(broker int32, groups []sourceGroup) error {
 
 // readBatch reports whether the broker is worth further requests. It has total groups.
 func (a *attempt) readBatch(broker int32, batch []sourceGroup, total int) bool {
-	ids := coll.Map(batch, func(g sourceGroup) string { return g.id })
+	var ids []string
+	for _, g := range batch {
+		ids = append(ids, g.id)
+	}
 	var all answers
 	var err error
 	if batch[0].share {
@@ -112,7 +114,10 @@ const (
 // fetchCommitted reads all offsets of groups. That answer omits a partition whose first offset is pending in a transaction, so a
 // final round then names the partitions without an offset. If those are too many, it keeps to the topics that a group consumes.
 func (a *attempt) fetchCommitted(broker int32, ids []string, total int) (answers, error) {
-	asked := coll.Map(ids, func(id string) kmsg.OffsetFetchRequestGroup { return kmsg.OffsetFetchRequestGroup{Group: id} })
+	var asked []kmsg.OffsetFetchRequestGroup
+	for _, id := range ids {
+		asked = append(asked, kmsg.OffsetFetchRequestGroup{Group: id})
+	}
 	all, err := a.fetchOffsets(broker, asked)
 	if err != nil || a.Mode != Final {
 		return all, err
@@ -189,7 +194,7 @@ func (a *attempt) fetchOffsets(broker int32, groups []kmsg.OffsetFetchRequestGro
 			g := all.begin(r.Group, r.ErrorCode)
 			for _, t := range r.Topics {
 				for _, p := range t.Partitions {
-					a.add(g, topicPartition{t.Topic, p.Partition}, position{offset: p.Offset, metadata: coll.OrZero(p.Metadata)}, p.ErrorCode, 0)
+					a.add(g, topicPartition{t.Topic, p.Partition}, position{offset: p.Offset, metadata: orEmpty(p.Metadata)}, p.ErrorCode, 0)
 				}
 			}
 		}
@@ -219,8 +224,8 @@ func (a *attempt) fetchSingly(conn *source.Conn, groups []kmsg.OffsetFetchReques
 		g := all.begin(asked.Group, r.ErrorCode)
 		for _, t := range r.Topics {
 			for _, p := range t.Partitions {
-				a.add(g, topicPartition{t.Topic, p.Partition}, position{offset: p.Offset, metadata: coll.OrZero(p.Metadata)}, p.ErrorCode, 0)
-				size += 64 + len(coll.OrZero(p.Metadata))
+				a.add(g, topicPartition{t.Topic, p.Partition}, position{offset: p.Offset, metadata: orEmpty(p.Metadata)}, p.ErrorCode, 0)
+				size += 64 + len(orEmpty(p.Metadata))
 			}
 		}
 	}
@@ -252,4 +257,11 @@ func (a *attempt) fetchStarts(broker int32, ids []string) (answers, error) {
 		}
 	}
 	return all, nil
+}
+
+func orEmpty(s *string) string {
+	if s == nil {
+		return ""
+	}
+	return *s
 }

@@ -13,7 +13,6 @@ import (
 	"millrace/broker/feature/mirror/mirrors"
 	"millrace/broker/feature/mirror/source"
 	"millrace/broker/meta"
-	"millrace/net/coll"
 )
 
 func describeACLs(ctx context.Context, src *source.Cluster) (acls []meta.ACL, err error) {
@@ -67,7 +66,8 @@ func newSelection(l link.Link, im *meta.Image, topics []string) *selection {
 			}
 		}
 	}
-	s.mirrored = coll.SortUnique(s.mirrored)
+	slices.Sort(s.mirrored)
+	s.mirrored = slices.Compact(s.mirrored)
 	return s
 }
 
@@ -123,7 +123,10 @@ func (s *selection) noteRevoked(p *Plan, acls []meta.ACL) {
 	if !slices.ContainsFunc(s.link.TopicsIn(s.im, link.Copying), func(t link.Topic) bool { return t.Origin != "" }) {
 		return
 	}
-	theirs := coll.Set(acls)
+	theirs := map[meta.ACL]bool{}
+	for _, a := range acls {
+		theirs[a] = true
+	}
 	var only []meta.ACL
 	s.im.ACLs().Each(func(r *meta.AccessControlEntryRecord) {
 		applies := r.IsMembership() || r.ResourceType == kmsg.ACLResourceTypeTransactionalId || r.ResourceType == kmsg.ACLResourceTypeCluster ||
@@ -142,8 +145,12 @@ func (s *selection) noteRevoked(p *Plan, acls []meta.ACL) {
 // describeSome names the principals and resources of the first ACLs.
 func describeSome(acls []meta.ACL) string {
 	const most = 5
-	texts := coll.Map(acls, func(a meta.ACL) string { return source.Quote(a.Principal + " on " + a.ResourceName) })
-	return source.List(coll.SortUnique(texts), most)
+	var texts []string
+	for _, a := range acls {
+		texts = append(texts, source.Quote(a.Principal+" on "+a.ResourceName))
+	}
+	slices.Sort(texts)
+	return source.List(slices.Compact(texts), most)
 }
 
 func (s *selection) explain(p *Plan) {
@@ -276,7 +283,8 @@ func (s *selection) extendDenials() {
 			prefixes = append(prefixes, a.ResourceName)
 		}
 	}
-	prefixes = slices.DeleteFunc(coll.SortUnique(prefixes), func(prefix string) bool {
+	slices.Sort(prefixes)
+	prefixes = slices.DeleteFunc(slices.Compact(prefixes), func(prefix string) bool {
 		return len(covered(s.foreign, meta.Pattern{PatternType: kmsg.ACLResourcePatternTypePrefixed, ResourceName: prefix})) > 0
 	})
 	for i := 0; i < len(s.narrowedDenials) && len(s.wanted) <= maxACLs; i++ {

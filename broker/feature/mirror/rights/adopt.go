@@ -10,7 +10,6 @@ import (
 	"millrace/broker/feature/mirror/mirrors"
 	"millrace/broker/feature/mirror/source"
 	"millrace/broker/meta"
-	"millrace/net/coll"
 )
 
 // Adopt returns the plan by which a failback makes the mirror the owner of the local ACLs and quotas that concern only its topics.
@@ -38,7 +37,10 @@ func Adopt(ctx context.Context, src *source.Cluster, l link.Link, im *meta.Image
 
 // adoptACLs leaves out what the source lacks if its removal could allow more.
 func (p *Plan) adoptACLs(s *selection, theirs []meta.ACL, exact bool) {
-	has := coll.Set(theirs)
+	has := map[meta.ACL]bool{}
+	for _, a := range theirs {
+		has[a] = true
+	}
 	var revoked []meta.ACL
 	s.im.ACLs().Each(func(r *meta.AccessControlEntryRecord) {
 		if s.own[r.ACL] || !has[r.ACL] && (!exact || s.denies(r.ACL)) || !s.concernsOnlyMirror(r.ACL) {

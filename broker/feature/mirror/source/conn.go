@@ -23,7 +23,6 @@ import (
 
 	"millrace/broker/base/cost"
 	"millrace/broker/meta"
-	"millrace/net/coll"
 	"millrace/net/fair"
 	"millrace/net/wire"
 )
@@ -335,7 +334,10 @@ func Quote(text string) string {
 
 // List joins the first names for a message, and counts the others.
 func List(names []string, most int) string {
-	return coll.JoinFirst(names, ", ", most)
+	if len(names) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+	}
+	return strings.Join(names, ", ")
 }
 
 // CodeError returns the error of a code in a response, or nil for 0. It matches the *kerr.Error, and has only its name as text.

@@ -14,7 +14,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"millrace/broker/meta"
-	"millrace/net/coll"
 )
 
 // Metadata describes the source.
@@ -165,8 +164,10 @@ func ByLeader(topics []*Topic) map[int32]map[*Topic][]int32 {
 	groups := map[int32]map[*Topic][]int32{}
 	for _, t := range topics {
 		for i, l := range t.Leaders {
-			led := coll.Inner(groups, l.Broker)
-			led[t] = append(led[t], int32(i))
+			if groups[l.Broker] == nil {
+				groups[l.Broker] = map[*Topic][]int32{}
+			}
+			groups[l.Broker][t] = append(groups[l.Broker][t], int32(i))
 		}
 	}
 	delete(groups, -1)
@@ -188,7 +189,11 @@ func EachBroker[V any](work map[int32]V, f func(broker int32, v V) error) error 
 
 // EachOf is EachBroker for a list.
 func EachOf(brokers []int32, f func(broker int32) error) error {
-	return EachBroker(coll.Set(brokers), func(broker int32, _ bool) error { return f(broker) })
+	work := map[int32]bool{}
+	for _, id := range brokers {
+		work[id] = true
+	}
+	return EachBroker(work, func(broker int32, _ bool) error { return f(broker) })
 }
 
 // Offsets asks the leaders of the topics. The error is the reason for one of the offsets that are missing.

@@ -5,7 +5,6 @@ import (
 	"weak"
 
 	"millrace/broker/feature/queue/visible"
-	"millrace/net/coll"
 	"millrace/replication"
 	"millrace/segment"
 )
@@ -69,7 +68,9 @@ func (s *summaries) get(k summaryKey, nowMs int64) []*chunk {
 
 func (s *summaries) put(k summaryKey, chunks []*chunk) {
 	bytes := summaryBytes + int64(len(k.filter))
-	bytes += coll.Sum(chunks, (*chunk).memoryBytes)
+	for _, c := range chunks {
+		bytes += c.memoryBytes()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.recent == nil || s.recentBytes >= s.generationBytes {

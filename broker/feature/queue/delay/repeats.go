@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"millrace/broker/feature/queue/queueconfig"
-	"millrace/net/coll"
 )
 
 // A repeat is an occurrence of a schedule that follows another. Nobody has sent it, so the limits of producers do not apply
@@ -38,7 +37,9 @@ func (b *repeatBudget) allows(topic string) bool {
 func (b *repeatBudget) charge(topic string, n int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	coll.MakeIfNil(&b.byTopic)
+	if b.byTopic == nil {
+		b.byTopic = map[string]int64{}
+	}
 	b.debt += n
 	b.byTopic[topic] += n
 }

@@ -11,7 +11,6 @@ import (
 	"millrace/broker/feature/queue/lookup/keyindex"
 	"millrace/broker/feature/queue/queueconfig"
 	"millrace/broker/feature/queue/trace"
-	"millrace/net/coll"
 	"millrace/net/server"
 	"millrace/segment/batch"
 )
@@ -39,7 +38,9 @@ func (s *Service) Find(c server.Client, topic string, q trace.FindQuery) (trace.
 		return trace.FindAnswer{}, err
 	}
 	a := trace.FindAnswer{Next: search.next(), Indexed: search.indexed, ScannedBytes: search.scannedBytes}
-	a.Records = coll.Map(search.found, func(h hit) trace.Record { return h.Record })
+	for _, h := range search.found {
+		a.Records = append(a.Records, h.Record)
+	}
 	return a, nil
 }
 

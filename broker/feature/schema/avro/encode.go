@@ -10,7 +10,6 @@ import (
 
 	"millrace/broker/base/rawjson"
 	"millrace/broker/feature/schema"
-	"millrace/net/coll"
 )
 
 // Encode reads the forms that the package comment describes.
@@ -117,7 +116,10 @@ func (e *encoder) value(n *node, v *value, depth int) bool {
 // list describes the first few items in a message.
 func list[T any](items []T, describe func(T) string) string {
 	const limit = 8
-	texts := coll.Map(items[:min(len(items), limit)], func(item T) string { return clip(describe(item)) })
+	var texts []string
+	for _, item := range items[:min(len(items), limit)] {
+		texts = append(texts, clip(describe(item)))
+	}
 	if len(items) > limit {
 		texts = append(texts, "...")
 	}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"millrace/broker/feature/schema"
-	"millrace/net/coll"
 )
 
 // DescribeField implements schema.FieldDescriber.
@@ -70,7 +69,10 @@ func (n *node) whyTagged(branch *node, names []string) string {
 	case branch.kind == kindMap && len(names) > 0 && n.tagged(names[0]) >= 0:
 		return "(only key)"
 	case branch.kind == kindMap && len(names) == 0:
-		labels := coll.Map(n.children, func(other *node) string { return other.label().String() })
+		var labels []string
+		for _, other := range n.children {
+			labels = append(labels, other.label().String())
+		}
 		return fmt.Sprint(labels)
 	case mayBeUnusual && (len(n.children) > 2 || len(n.children) == 2 && n.unique&shapeNull == 0):
 		return "(unusual value)"

@@ -7,7 +7,6 @@ import (
 
 	"millrace/broker/base/rawjson"
 	"millrace/broker/feature/schema"
-	"millrace/net/coll"
 )
 
 // maxNameBytes bounds the cost of comparing and printing a name, a namespace or a symbol.
@@ -132,7 +131,12 @@ func (p *parser) printList(key string, texts []string) {
 
 // printProperties prints the members that Avro leaves to applications, and reports whether there were any.
 func (p *parser) printProperties(v *value, reserved []string) bool {
-	properties := coll.Filter(v.items, func(member value) bool { return !slices.Contains(reserved, member.key) })
+	var properties []value
+	for _, member := range v.items {
+		if !slices.Contains(reserved, member.key) {
+			properties = append(properties, member)
+		}
+	}
 	for _, member := range distinct(properties) {
 		p.out = appendJSON(append(rawjson.AppendJavaString(append(p.out, ','), member.key), ':'), &member)
 	}

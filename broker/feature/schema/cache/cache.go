@@ -12,7 +12,6 @@ import (
 	"millrace/broker/base/framing"
 	"millrace/broker/feature/schema"
 	"millrace/broker/feature/schema/schemas"
-	"millrace/net/coll"
 	"millrace/net/fair"
 )
 
@@ -277,7 +276,10 @@ func (c *Cache) add(e *entry) {
 		delete(c.entries, oldest.key)
 		c.bytes -= oldest.bytes
 	}
-	e.element = coll.Entry(c.recent, e.owner).PushBack(e)
+	if c.recent[e.owner] == nil {
+		c.recent[e.owner] = list.New()
+	}
+	e.element = c.recent[e.owner].PushBack(e)
 }
 
 // weight is what e counts towards MaxBytes. The schemas of a key and a value fit whatever their size, and leave room for other owners.

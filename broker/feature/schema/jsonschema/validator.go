@@ -9,7 +9,6 @@ import (
 
 	"millrace/broker/base/config/pattern"
 	"millrace/broker/feature/schema"
-	"millrace/net/coll"
 )
 
 const (
@@ -81,7 +80,10 @@ func describe(x value) string {
 
 func describeFirst(values []value) string {
 	const shown = 5
-	texts := coll.Map(values[:min(len(values), shown)], describe)
+	var texts []string
+	for _, x := range values[:min(len(values), shown)] {
+		texts = append(texts, describe(x))
+	}
 	if len(values) > shown {
 		texts = append(texts, fmt.Sprintf("and %d more", len(values)-shown))
 	}

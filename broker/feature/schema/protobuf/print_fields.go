@@ -6,8 +6,6 @@ import (
 	"strings"
 
 	"google.golang.org/protobuf/types/descriptorpb"
-
-	"millrace/net/coll"
 )
 
 // scope is a message or a file that is being printed. A map or a group declares a nested message at the place of its field, so
@@ -40,7 +38,10 @@ func (p *printer) newScope(name string, m *descriptorpb.DescriptorProto) *scope 
 func (s *scope) findImplied(syntax string) {
 	s.implied = map[*descriptorpb.FieldDescriptorProto]*descriptorpb.DescriptorProto{}
 	s.declaredBy = map[*descriptorpb.DescriptorProto]*descriptorpb.FieldDescriptorProto{}
-	byName := coll.IndexBy(s.nested, (*descriptorpb.DescriptorProto).GetName)
+	byName := map[string]*descriptorpb.DescriptorProto{}
+	for _, nested := range s.nested {
+		byName[nested.GetName()] = nested
+	}
 	for _, f := range slices.Concat(s.message.Field, s.extensions) {
 		typeName := f.GetTypeName()
 		nested := byName[typeName[strings.LastIndexByte(typeName, '.')+1:]]

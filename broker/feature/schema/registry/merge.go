@@ -9,7 +9,6 @@ import (
 
 	"millrace/broker/feature/schema/registry/catalog"
 	"millrace/broker/feature/schema/schemas"
-	"millrace/net/coll"
 )
 
 // isGiven reports whether a request has metadata or rules. An empty object counts, so that a new version can drop them.
@@ -62,7 +61,10 @@ func mergeMember(old, next any) any {
 			return old
 		}
 	case []any:
-		replaced := coll.SetBy(next, nameOf)
+		replaced := map[string]bool{}
+		for _, item := range next {
+			replaced[nameOf(item)] = true
+		}
 		if old, ok := old.([]any); ok {
 			return append(slices.DeleteFunc(old, func(item any) bool { return replaced[nameOf(item)] }), next...)
 		}

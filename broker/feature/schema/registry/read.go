@@ -12,7 +12,6 @@ import (
 	"millrace/broker/feature/schema/protobuf"
 	"millrace/broker/feature/schema/registry/catalog"
 	"millrace/broker/feature/schema/schemas"
-	"millrace/net/coll"
 )
 
 // latest is the number that stands for the highest version of a subject.
@@ -157,7 +156,10 @@ func (r *request) getSubjectsOfSchema() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	names := coll.Map(uses, func(u subjectVersion) string { return u.Subject })
+	var names []string
+	for _, u := range uses {
+		names = append(names, u.Subject)
+	}
 	return page(r, slices.Compact(names))
 }
 
@@ -237,8 +239,11 @@ func (r *request) listedVersions() ([]*catalog.Version, error) {
 	})
 }
 
-func numbersOf(versions []*catalog.Version) []int32 {
-	return coll.Map(versions, func(v *catalog.Version) int32 { return v.Number })
+func numbersOf(versions []*catalog.Version) (numbers []int32) {
+	for _, v := range versions {
+		numbers = append(numbers, v.Number)
+	}
+	return numbers
 }
 
 func (r *request) listVersions() (any, error) {
@@ -336,7 +341,8 @@ func (r *request) listReferrers() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return page(r, coll.SortUnique(ids))
+	slices.Sort(ids)
+	return page(r, slices.Compact(ids))
 }
 
 // getByMetadata returns the latest version whose metadata has the properties in the parameters key and value.

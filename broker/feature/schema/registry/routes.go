@@ -20,7 +20,6 @@ import (
 	"millrace/broker/feature/schema/registry/catalog"
 	"millrace/broker/feature/schema/schemas"
 	"millrace/broker/security/audit"
-	"millrace/net/coll"
 )
 
 // request is one request in progress.
@@ -114,8 +113,11 @@ var routes = []route{
 }
 
 // Routes returns the method and the path of each operation, for tests that must cover all of them.
-func Routes() []string {
-	return coll.Map(routes, func(x route) string { return x.method + " /" + strings.Join(x.path, "/") })
+func Routes() (patterns []string) {
+	for _, x := range routes {
+		patterns = append(patterns, x.method+" /"+strings.Join(x.path, "/"))
+	}
+	return patterns
 }
 
 func (x *route) matches(path []string) bool {

@@ -18,7 +18,6 @@ import (
 	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/feature/tier/tiers"
 	"millrace/broker/meta"
-	"millrace/net/coll"
 	"millrace/net/wait"
 )
 
@@ -148,7 +147,9 @@ func (a *attempt) run(ctx context.Context) error {
 		return err
 	}
 	registry := topicsWhere(a.Image(), holdsSchemas) // last, so that the backup has the schema of every record
-	a.total += coll.Sum(registry, func(t *meta.Topic) int { return len(t.Partitions) })
+	for _, t := range registry {
+		a.total += len(t.Partitions)
+	}
 	if err := a.flush(ctx, registry); err != nil {
 		return err
 	}
@@ -236,20 +237,24 @@ func (a *attempt) flush(ctx context.Context, topics []*meta.Topic) error {
 
 // ask sends one request to each leader, and returns one of their problems.
 func (a *attempt) ask(ctx context.Context, byLeader map[int32][]Partition) (problem string) {
-	wait.ParallelByKey(byLeader, func(broker int32, partitions []Partition) {
-		answer, err := a.Flush(ctx, broker, FlushRequest{Number: a.number, Attempt: a.id, Partitions: partitions[:min(len(partitions), maxPerFlush)]})
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		for _, f := range answer.Flushed {
-			a.flushed[f.Partition] = f
-		}
-		if err != nil {
-			answer.Problem = err.Error()
-		}
-		if answer.Problem != "" {
-			problem = fmt.Sprintf("broker %d: %.1000s", broker, answer.Problem)
-		}
-	})
+	var asking sync.WaitGroup
+	for broker, partitions := range byLeader {
+		asking.Go(func() {
+			answer, err := a.Flush(ctx, broker, FlushRequest{Number: a.number, Attempt: a.id, Partitions: partitions[:min(len(partitions), maxPerFlush)]})
+			a.mu.Lock()
+			defer a.mu.Unlock()
+			for _, f := range answer.Flushed {
+				a.flushed[f.Partition] = f
+			}
+			if err != nil {
+				answer.Problem = err.Error()
+			}
+			if answer.Problem != "" {
+				problem = fmt.Sprintf("broker %d: %.1000s", broker, answer.Problem)
+			}
+		})
+	}
+	asking.Wait()
 	return problem
 }
 

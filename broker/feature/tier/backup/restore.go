@@ -20,7 +20,6 @@ import (
 	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/feature/tier/tiers"
 	"millrace/broker/meta"
-	"millrace/net/coll"
 	"millrace/net/wire"
 )
 
@@ -186,8 +185,11 @@ func (s *Service) choose(ctx context.Context, c tiers.Command) (chosen string, _
 	return s.choose(ctx, c)
 }
 
-func offsetsOf(t state.SavedTopic) int64 {
-	return coll.Sum(t.Partitions, func(p state.Pointer) int64 { return max(p.End, p.TailEnd) - p.Start })
+func offsetsOf(t state.SavedTopic) (n int64) {
+	for _, p := range t.Partitions {
+		n += max(p.End, p.TailEnd) - p.Start
+	}
+	return n
 }
 
 // readChosen is read with errors for an operator.

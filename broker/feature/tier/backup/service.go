@@ -24,7 +24,6 @@ import (
 	"millrace/broker/feature/tier/store"
 	"millrace/broker/feature/tier/tiers"
 	"millrace/broker/meta"
-	"millrace/net/coll"
 	"millrace/net/wire"
 )
 
@@ -127,7 +126,9 @@ func Describe(name string) (b tiers.Backup) {
 // from newer ones: those were made before its disks were set back, or by a copy of it.
 func (s *Service) list(ctx context.Context) (all []string, _ error) {
 	im := s.Image()
-	all = coll.Map(state.Backups(im), func(b state.Backup) string { return b.Name })
+	for _, b := range state.Backups(im) {
+		all = append(all, b.Name)
+	}
 	dirs, err := s.Bucket.Store.List(ctx, "")
 	size := 0
 	for _, dir := range dirs {
@@ -165,10 +166,13 @@ func (s *Service) candidates(ctx context.Context, c tiers.Command) ([]string, er
 	case len(others) < len(names):
 		sel.Cluster = own
 	}
+	var clusters []string
 	names = slices.DeleteFunc(names, func(name string) bool {
 		return sel.Cluster != "" && clusterOf(name) != sel.Cluster && !strings.HasPrefix(name, sel.Cluster+".")
 	})
-	clusters := coll.Map(names, clusterOf)
+	for _, name := range names {
+		clusters = append(clusters, clusterOf(name))
+	}
 	switch clusters = slices.Compact(clusters); {
 	case len(clusters) == 0:
 		return nil, refuse(kerr.ResourceNotFound, "the store has no backup of %.100s; see `millrace backup list`", cmp.Or(sel.Cluster, "any cluster"))

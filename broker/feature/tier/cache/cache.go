@@ -15,7 +15,6 @@ import (
 
 	"millrace/broker/feature/tier/archive"
 	"millrace/broker/feature/tier/store"
-	"millrace/net/coll"
 	"millrace/net/fair"
 	"millrace/replication"
 )
@@ -125,7 +124,9 @@ func (s *shares) allows(u fair.User, n, size int64) bool {
 
 func (s *shares) add(u fair.User, n int64) {
 	s.total += n
-	coll.AddCount(s.byUser, u, n)
+	if s.byUser[u] += n; s.byUser[u] == 0 {
+		delete(s.byUser, u)
+	}
 }
 
 // New returns a cache of size bytes. The caller must Close it.

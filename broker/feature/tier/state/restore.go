@@ -14,7 +14,6 @@ import (
 	"millrace/broker/base/config"
 	"millrace/broker/feature/tier/format"
 	"millrace/broker/meta"
-	"millrace/net/coll"
 )
 
 // Snapshot is the content of a backup.
@@ -79,8 +78,13 @@ type Restoration struct {
 }
 
 // UserTopics counts the topics that are not internal.
-func UserTopics(im *meta.Image) int {
-	return coll.Count(im.Topics(), func(t *meta.Topic) bool { return !meta.IsInternal(t.Name) })
+func UserTopics(im *meta.Image) (n int) {
+	for _, t := range im.Topics() {
+		if !meta.IsInternal(t.Name) {
+			n++
+		}
+	}
+	return n
 }
 
 // Replaceable reports whether the cluster has a topic of positions that may give way to the saved one. Any question about a group

@@ -8,7 +8,6 @@ import (
 	"millrace/broker/base/config"
 	"millrace/broker/feature/schema/schemas"
 	"millrace/broker/http/gateway"
-	"millrace/net/coll"
 	"millrace/tools/web/console/ui"
 )
 
@@ -22,7 +21,10 @@ type clientSettings struct {
 func showClientSettings(r *ui.Request) (ui.Response, error) {
 	var all []clientSettings
 	for _, l := range r.Caller().Listeners() {
-		addresses := coll.Map(slices.Sorted(maps.Keys(l.Addresses)), func(id int32) string { return l.Addresses[id] })
+		var addresses []string
+		for _, id := range slices.Sorted(maps.Keys(l.Addresses)) {
+			addresses = append(addresses, l.Addresses[id])
+		}
 		protocol := config.SecurityProtocol(l.Protocol)
 		s := clientSettings{ClientListener: l, TLS: protocol.UsesTLS(), Login: protocol.UsesSASL()}
 		s.Properties = []string{"bootstrap.servers=" + strings.Join(addresses, ","), "security.protocol=" + l.Protocol}

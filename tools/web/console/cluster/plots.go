@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"millrace/broker/base/metrics/status"
-	"millrace/net/coll"
 	"millrace/tools/client/health"
 	"millrace/tools/web/console/ui"
 )
@@ -20,7 +19,9 @@ type line struct {
 
 func plot(samples []status.Sample, unit ui.Unit, lines ...line) ui.Plot {
 	p := ui.Plot{Unit: unit}
-	p.Times = coll.Map(samples, func(s status.Sample) int64 { return s.Time })
+	for _, s := range samples {
+		p.Times = append(p.Times, s.Time)
+	}
 	for _, l := range lines {
 		values := make(ui.Values, len(samples))
 		for i := range samples {

@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/base/metrics/status"
-	"millrace/net/coll"
 	"millrace/tools/client/display"
 	"millrace/tools/client/health"
 	"millrace/tools/web/console/ui"
@@ -42,8 +41,11 @@ func (d disk) Used() display.Size { return d.Total - d.Free }
 func (b broker) Running() bool { return b.State != "down" && b.State != "unreachable" }
 
 // Data returns the size of the broker's replicas.
-func (b broker) Data() display.Size {
-	return coll.Sum(b.Disks, func(d disk) display.Size { return max(d.Data, 0) })
+func (b broker) Data() (sum display.Size) {
+	for _, d := range b.Disks {
+		sum += max(d.Data, 0)
+	}
+	return sum
 }
 
 // CPUPercent returns how busy the broker keeps the cores that it can use.

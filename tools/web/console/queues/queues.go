@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"time"
 
-	"millrace/net/coll"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 	"millrace/tools/client/queues"
@@ -126,10 +125,15 @@ func list(r *ui.Request) (ui.Response, error) {
 		return nil, err
 	}
 	var l ui.Sorted[queues.Summary]
-	l.Rows = coll.Map(names, func(name string) queues.Summary { return queues.Summary{Name: name} })
+	for _, name := range names {
+		l.Rows = append(l.Rows, queues.Summary{Name: name})
+	}
 	table := queueTable
 	table.Load = func(rows []queues.Summary) {
-		names := coll.Map(rows, func(q queues.Summary) string { return q.Name })
+		var names []string
+		for _, q := range rows {
+			names = append(names, q.Name)
+		}
 		copy(rows, queues.List(r.Briefly(), r.Client(), names))
 	}
 	l.Rows, l.List = table.Page(r, l.Rows)

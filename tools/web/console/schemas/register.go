@@ -9,7 +9,6 @@ import (
 
 	"millrace/broker/feature/schema"
 	"millrace/broker/feature/schema/schemas"
-	"millrace/net/coll"
 	"millrace/tools/client/registry"
 	"millrace/tools/web/console/ui"
 )
@@ -36,7 +35,10 @@ func showRegister(c call) (ui.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	references := coll.Map(v.References, registry.FormatReference)
+	var references []string
+	for _, r := range v.References {
+		references = append(references, registry.FormatReference(r))
+	}
 	form := ui.NewForm("type", string(v.Language()), "schema", registry.Pretty(v.Definition, schema.MaxBytes), "references", strings.Join(references, "\n"))
 	return s.page("New version", "register.html", 0, registerPage{Form: form}), nil
 }

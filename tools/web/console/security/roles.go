@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/net/coll"
 	"millrace/tools/client/admin"
 	"millrace/tools/web/console/ui"
 )
@@ -28,7 +27,10 @@ var roleTable = ui.Table[role]{
 
 func readRoles(c *call) (any, error) {
 	all, err := c.client.Roles(c.Context())
-	rows := coll.Map(all.Names(), func(name string) role { return role{all[name], name} })
+	var rows []role
+	for _, name := range all.Names() {
+		rows = append(rows, role{all[name], name})
+	}
 	return newTable(c, rows, roleTable), err
 }
 

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"slices"
 
-	"millrace/net/coll"
 	"millrace/tools/client/admin"
 	"millrace/tools/web/console/ui"
 )
@@ -53,7 +52,10 @@ func showGroups(r *ui.Request, t topic) (ui.Response, error) {
 		}
 	}
 	data.Rows, data.List = groupTable.Page(r, data.Rows)
-	shown := coll.Map(data.Rows, func(row groupRow) *admin.Group { return row.Group })
+	var shown []*admin.Group
+	for _, row := range data.Rows {
+		shown = append(shown, row.Group)
+	}
 	admin.AddTiming(r.Context(), r.Client(), slices.Values(shown))
 	return t.page("Groups", "groups.html", http.StatusOK, data), nil
 }

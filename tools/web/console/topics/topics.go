@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"millrace/broker/meta"
-	"millrace/net/coll"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/queues"
 	"millrace/tools/client/registry"
@@ -84,7 +83,10 @@ func isOutdated(r *ui.Request) bool { return len(r.Caller().Unready()) > 0 }
 
 // addSettings ignores errors, because a page is useful without its badges.
 func addSettings(r *ui.Request, topics ...*topic) {
-	names := coll.Map(topics, func(t *topic) string { return t.Name })
+	var names []string
+	for _, t := range topics {
+		names = append(names, t.Name)
+	}
 	all, _ := queues.DescribeTopics(r.Context(), r.Client(), names...)
 	for _, t := range topics {
 		t.TopicSettings = all[t.Name]

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"millrace/broker/base/metrics/status"
-	"millrace/net/coll"
 	"millrace/tools/client/admin"
 	clusterhealth "millrace/tools/client/health"
 	"millrace/tools/web/console/ui"
@@ -33,7 +32,11 @@ func readTraffic(r *ui.Request, t topic, q status.TopicQuery) (points []status.T
 			}
 		}
 	}
-	names := coll.Map(coll.SortUnique(traffic.Missing), func(id int32) string { return fmt.Sprint("broker ", id) })
+	slices.Sort(traffic.Missing)
+	var names []string
+	for _, id := range slices.Compact(traffic.Missing) {
+		names = append(names, fmt.Sprint("broker ", id))
+	}
 	return traffic.Points, strings.Join(names, ", "), err
 }
 
@@ -43,7 +46,11 @@ func readBusiest(r *ui.Request) map[string]status.Topic {
 	if err != nil {
 		return nil
 	}
-	return coll.IndexBy(nodes.Topics(), func(t status.Topic) string { return t.Name })
+	busiest := map[string]status.Topic{}
+	for _, t := range nodes.Topics() {
+		busiest[t.Name] = t
+	}
+	return busiest
 }
 
 func showTraffic(r *ui.Request, t topic) (ui.Response, error) {

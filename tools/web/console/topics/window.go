@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/net/coll"
 	"millrace/net/fair"
 	"millrace/tools/client/content"
 	"millrace/tools/client/records"
@@ -94,7 +93,9 @@ func (l logList[Entry]) readBeginning(r *ui.Request, memory *fair.Hold) (all []E
 		if err != nil {
 			return nil, false, err
 		}
-		size += coll.Sum(entries, func(e Entry) int { return records.SizeOf(e.Preview().Record) })
+		for _, e := range entries {
+			size += records.SizeOf(e.Preview().Record)
+		}
 		all, cursor = append(all, entries...), next
 		if next == "" || len(all) >= maxSortedRows || size >= maxSortedBytes || time.Now().After(until) || !memory.TryGrow(int64(size)) {
 			return all, next != "", nil

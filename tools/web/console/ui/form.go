@@ -5,8 +5,6 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-
-	"millrace/net/coll"
 )
 
 // Form is what a user has entered, and what is wrong with it.
@@ -33,8 +31,13 @@ func (r *Request) Submitted() *Form { return &Form{Values: r.Form, Errors: map[s
 func (f *Form) Get(name string) string { return f.Values.Get(name) }
 
 // Lines returns the lines of a text area that are not blank.
-func (f *Form) Lines(name string) []string {
-	return coll.SplitTrimmed(f.Get(name), "\n")
+func (f *Form) Lines(name string) (all []string) {
+	for line := range strings.Lines(f.Get(name)) {
+		if line = strings.TrimSpace(line); line != "" {
+			all = append(all, line)
+		}
+	}
+	return all
 }
 
 // Fail records a message to show below a field.

@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/base/metrics/condition"
-	"millrace/net/coll"
 	"millrace/tools/client/admin"
 	"millrace/tools/web/pool"
 )
@@ -102,7 +101,12 @@ func (r *Request) handle(route Route) (_ Response, err error) {
 
 // section returns the URL of the sidebar's link that a path belongs to.
 func (s *Site) section(path string) string {
-	return coll.FindOrZero(s.Navigation, func(l Link) bool { return path == l.URL || strings.HasPrefix(path, l.URL+"/") }).URL
+	for _, l := range s.Navigation {
+		if path == l.URL || strings.HasPrefix(path, l.URL+"/") {
+			return l.URL
+		}
+	}
+	return ""
 }
 
 // Request is a request to a route.

@@ -3,8 +3,6 @@ package due
 import (
 	"iter"
 	"slices"
-
-	"millrace/net/coll"
 )
 
 // Position says how much of a log an index reflects.
@@ -55,7 +53,10 @@ func (x *Index) AddInTransaction(producerID int64, e Entry) {
 	set := x.uncommitted[producerID]
 	if set == nil {
 		set = new(offsetSet)
-		coll.MakeIfNil(&x.uncommitted)[producerID] = set
+		if x.uncommitted == nil {
+			x.uncommitted = map[int64]*offsetSet{}
+		}
+		x.uncommitted[producerID] = set
 	}
 	set.add(e.Source)
 	x.added = append(x.added, e)

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"millrace/broker/feature/schema"
-	"millrace/net/coll"
 	"millrace/net/fair"
 )
 
@@ -85,11 +84,18 @@ func (c *Catalog) Apply(r Record) error {
 	if err := json.Unmarshal(r.Key, &k); err != nil {
 		return fmt.Errorf("decode the key: %w", err)
 	}
-	name := coll.Deref(k.Subject, Global)
+	name := Global
+	if k.Subject != nil {
+		name = *k.Subject
+	}
 	if InOtherContext(name) {
 		return ErrOtherContext
 	}
-	s := coll.Entry(c.subjects, name)
+	s := c.subjects[name]
+	if s == nil {
+		s = &subject{}
+		c.subjects[name] = s
+	}
 	c.revision++
 	s.revision = c.revision
 	err := c.applyTo(s, k, name, r)
@@ -166,7 +172,10 @@ func (c *Catalog) applySchema(s *subject, n Name, r Record) error {
 	c.ledger.Set(&v.stored.holding, fair.Holding{User: r.Owner, Amount: v.Bytes(n.Subject)})
 	for _, ref := range v.References {
 		target := Name{ref.Subject, ref.Version}
-		coll.Inner(c.referrers, target)[n] = struct{}{}
+		if c.referrers[target] == nil {
+			c.referrers[target] = map[Name]struct{}{}
+		}
+		c.referrers[target][n] = struct{}{}
 	}
 	i, _ := search(s.versions, n.Number)
 	s.versions = slices.Insert(s.versions, i, v)
@@ -285,7 +294,9 @@ func (c *Catalog) applySettings(s *subject, kind Kind, r Record) error {
 	maps.DeleteFunc(values, func(name string, value json.RawMessage) bool {
 		return name == "subject" || name == "offset" || name == "ts" || string(value) == "null"
 	})
-	coll.MakeIfNil(&s.settings)
+	if s.settings == nil {
+		s.settings = map[Kind]*setting{}
+	}
 	if x == nil {
 		x = &setting{}
 		s.settings[kind] = x
