@@ -5,18 +5,27 @@ import (
 	"fmt"
 	"hash/crc32"
 	"net/http"
+	"sync"
 	"time"
 
 	"millrace/tools/web/console/assets"
 )
 
+// assetURLs has the result of assetURL for each file name.
+var assetURLs sync.Map
+
 // assetURL returns an address that changes with the file's content, so that browsers can keep the file indefinitely.
 func assetURL(file string) (string, error) {
+	if url, ok := assetURLs.Load(file); ok {
+		return url.(string), nil
+	}
 	content, err := assets.FS.ReadFile(file)
 	if err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("/static/%08x/%s", crc32.ChecksumIEEE(content), file), nil
+	url := fmt.Sprintf("/static/%08x/%s", crc32.ChecksumIEEE(content), file)
+	assetURLs.Store(file, url)
+	return url, nil
 }
 
 func serveAsset(w http.ResponseWriter, r *http.Request) {
