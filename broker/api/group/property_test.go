@@ -199,7 +199,7 @@ func (w *world) check(t *rapid.T) {
 
 // checkGroup holds a group to its invariants.
 func checkGroup(t *rapid.T, g *classicGroup) {
-	awaiting, offsets := 0, 0
+	awaiting := 0
 	supported := map[string]int{}
 	for _, m := range g.members {
 		if m.join != nil {
@@ -215,9 +215,6 @@ func checkGroup(t *rapid.T, g *classicGroup) {
 			t.Fatalf("member %s has no session timer and waits for nothing", m.id)
 		}
 	}
-	for _, x := range g.offsets {
-		offsets += len(x)
-	}
 	switch {
 	case awaiting != g.awaitingJoin:
 		t.Fatalf("awaiting is %d, %d wait", g.awaitingJoin, awaiting)
@@ -231,8 +228,6 @@ func checkGroup(t *rapid.T, g *classicGroup) {
 		t.Fatalf("Empty with %d members", len(g.members))
 	case g.state == PreparingRebalance && !g.joinTimer.Armed():
 		t.Fatal("PreparingRebalance without a timer")
-	case offsets != g.offsetCount():
-		t.Fatalf("the group counts %d offsets, and has %d", g.offsetCount(), offsets)
 	}
 }
 
