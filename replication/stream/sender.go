@@ -80,7 +80,8 @@ func (s *Sender) enter(state senderState, list *senderList) {
 	if s.list != nil {
 		s.list.Remove(s)
 	}
-	if s.list = list; list != nil {
+	s.list = list
+	if list != nil {
 		list.Push(s)
 	}
 }
