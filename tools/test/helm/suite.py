@@ -204,6 +204,7 @@ def scale(load):
     inside("cluster", "drain", "3", "--yes")
     eventually("the drained pod is restarted, and joins again", lambda: container(3)["restartCount"] > 0 and container(3)["ready"])
     upgrade(replicas=3, drainedDownTo=3)
+    check("an old drain does not cover new nodes", "drainedDownTo=0" in error_of(lambda: upgrade(replicas=5)))
     kubectl("wait", "--for=delete", "pod/millrace-3", f"--timeout={TIMEOUT}s")
     inside("cluster", "drain", "3", "--yes")
     kubectl("delete", "pvc/data-millrace-3")

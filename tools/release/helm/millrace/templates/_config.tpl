@@ -84,6 +84,9 @@ CLIENT://{{ $host }}:9092,CONTROLLER://{{ $host }}:9093,INTERNAL://{{ $host }}:9
 {{- if and (lt $replicas (int .Values.voters)) (or (gt $replicas 1) (gt $running 1)) }}
   {{- fail (printf "replicas must be at least voters, which is %v; only a new cluster may have a single node" .Values.voters) }}
 {{- end }}
+{{- if and .Values.drainedDownTo (gt $replicas (int .Values.drainedDownTo)) (ge $replicas $running) }}
+  {{- fail "set drainedDownTo=0; the old value would later let you remove the added nodes without a drain" }}
+{{- end }}
 {{- if and (lt $replicas $running) (ne $replicas (int .Values.drainedDownTo)) }}
   {{- $remedy := printf "run `millrace cluster drain ID` for each, and then set drainedDownTo=%d; see docs/kubernetes.md" $replicas }}
   {{- fail (printf "this would remove the nodes %v with their replicas; %s" (untilStep $replicas $running 1) $remedy) }}

@@ -6,6 +6,15 @@ metadata:
 data:
   millrace.properties: |
     {{- include "millrace.properties" . | trim | nindent 4 }}
+  {{- if .Values.security.secret }}
+  # Commands in the pods of version 1.0 need this during an upgrade.
+  node-profile.properties: |
+    security.protocol=SSL
+    ssl.keystore.type=PEM
+    ssl.keystore.location=/etc/millrace-secret/node.pem
+    ssl.truststore.type=PEM
+    ssl.truststore.location=/etc/millrace-secret/ca.pem
+  {{- end }}
   {{- if (.Values.external).type }}
   # A pod's template cannot add numbers, and a list in it would restart all pods when one is added.
   external-ports.properties: |
