@@ -217,7 +217,7 @@ func (v *bench) measure(s *session, t suite.Target) (suite.Result, error) {
 	p.clear()
 	r.Client.Version = cmp.Or(v.cmd.Root().Version, "millrace")
 	if left, ok := errors.AsType[*suite.LeftTopicError](err); ok {
-		s.notef("Failed to delete the topic: %v\nDelete it with `millrace topic delete %s --brokers %s`.", left.Cause, left.Topic, t.Cluster.Address)
+		s.notef("Failed to delete the topic: %v\nDelete it from %s with `millrace topic delete %s`.", left.Cause, t.Cluster.Address, left.Topic)
 		if err = left.RunError; err == nil {
 			return r, nil
 		}

@@ -57,9 +57,10 @@ func (t Target) observe(ctx context.Context, s *step) (finish func(Test) limit.E
 		after, afterErr := health.FetchStatus(ctx, t.Client, status.Query{History: elapsed})
 		w.mu.Lock()
 		defer w.mu.Unlock()
+		throttled := share(w.throttled) / float64(max(s.Producers, s.Consumers, 1)) // of one client
 		e := limit.Evidence{
 			Seconds: x.Seconds, AtRateCap: s.Rate > 0 && x.RecordsPerS >= limit.KeptRate*s.Rate,
-			CPU: cpu, Throttled: min(share(w.throttled), 1), WireMBPerS: float64(w.bytes) / 1e6 / elapsed.Seconds(),
+			CPU: cpu, Throttled: min(throttled, 1), WireMBPerS: float64(w.bytes) / 1e6 / elapsed.Seconds(),
 		}
 		if s.name == Produce {
 			capacity := min(s.Buffer*s.Producers, s.BufferBytes/s.Size)
