@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"os/user"
@@ -15,6 +16,7 @@ import (
 	"strings"
 	"syscall"
 
+	"millrace/broker"
 	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/environment"
 	"millrace/tools/millrace/service"
@@ -23,17 +25,17 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// serviceConfigFile is the configuration that the systemd unit and the Helm chart use.
-const serviceConfigFile = "/etc/millrace/millrace.properties"
-
-// readUnit is replaced in tests, which must not find the service of their machine.
-var readUnit = service.ReadUnit
+// Tests replace these, because they must not find the service of their machine.
+var (
+	serviceConfigFile = "/etc/millrace/millrace.properties" // of the systemd unit and the Helm chart
+	readUnit          = service.ReadUnit
+)
 
 // installation says how a node is started. Without a Dir, the node has the directory and the variables of this process.
 type installation struct {
 	service.Unit
 	settings
-	program string // "" if it is not known
+	program string
 }
 
 // findInstallation returns the node on this machine: the service, or that of the container. If there is none, or if the given flags
@@ -53,15 +55,28 @@ func findInstallation(given settings) (i installation, found bool) {
 		i.file = serviceConfigFile
 		if !found { // the package is installed, but systemd does not run
 			i.Unit, found = service.Unit{Dir: "/var/lib/millrace", User: "millrace"}, true
-			inPath, _ := exec.LookPath("millrace")
-			i.program = cmp.Or(inPath, "/usr/bin/millrace")
 		}
+	}
+	if !filepath.IsAbs(i.program) { // systemd's search path applies, and not the caller's
+		local, _ := exec.LookPath("/usr/local/bin/millrace")
+		i.program = cmp.Or(local, "/usr/bin/millrace")
 	}
 	hasOtherFlags := !reflect.DeepEqual(given, settings{file: given.file})
 	if !found || hasOtherFlags || given.file != "" && !isSameFile(given.file, i.file) {
 		return installation{settings: given}, false
 	}
 	return i, true
+}
+
+func (i installation) runsOtherProgram() bool {
+	return i.Dir != "" && !isSameFile(i.program, "/proc/self/exe")
+}
+
+// hasConfigVariables reports whether the variables of this process may configure a node.
+func hasConfigVariables() bool {
+	props, err := new(settings).properties(os.Environ())
+	maps.DeleteFunc(props, func(key, _ string) bool { return broker.Configs().BrokerOption(key) == nil })
+	return err != nil || len(props) > 0
 }
 
 func isSameFile(a, b string) bool {
@@ -115,16 +130,19 @@ func findOwnNode() (*cli.OwnNode, error) {
 	if !found {
 		return nil, nil
 	}
-	if i.Dir != "" && filepath.IsAbs(i.program) && !isSameFile(i.program, "/proc/self/exe") {
+	if i.runsOtherProgram() {
 		return nil, fmt.Errorf("run its own program, %s, with sudo", i.program)
 	}
 	return i.node()
 }
 
-// becomeOwnNode gives this process the flags, the variables, the directory and the user of the node on this machine, unless s describes
-// another. Root would pass checks that the node fails, and would leave files that the node cannot open.
+// becomeOwnNode gives this process the flags, the variables, the directory and the user of the node on this machine, unless the caller
+// may mean another. Root would pass checks that the node fails, and would leave files that the node cannot open.
 func (s *settings) becomeOwnNode(cmd *cobra.Command) error {
 	i, _ := findInstallation(*s)
+	if s.file == "" && i.runsOtherProgram() || i.Dir != "" && hasConfigVariables() {
+		return nil
+	}
 	*s = i.settings
 	if i.Dir == "" {
 		return nil

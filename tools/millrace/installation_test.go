@@ -40,7 +40,7 @@ func startService(t *testing.T, environ ...string) (*secureCluster, service.Unit
 	c.env = append(c.env, "XDG_CONFIG_HOME="+t.TempDir())
 	c.run("millrace security init " + c.network + "1:29092")
 	u := service.Unit{
-		Command: strings.Fields("millrace serve --log-level warn --config server.properties --http " + c.network + "1:29644"),
+		Command: strings.Fields(c.dir + "/bin/millrace serve --log-level warn --config server.properties --http " + c.network + "1:29644"),
 		Environ: append(environ, "MILLRACE_HTTP_SSL_ENABLE=true", "MILLRACE_LOG_SLAB_BYTES=16777216"),
 		Dir:     filepath.Join(c.dir, "secure", "node1"),
 	}
@@ -75,6 +75,7 @@ func TestCommandsNeedNoFlagsOnASecuredNode(t *testing.T) {
 
 	c.expectRefusal("millrace topic list --brokers "+c.network+"1:29094", "TLS")
 	c.expectRefusal("MILLRACE_BROKERS="+c.network+"1:29094 millrace topic list", "TLS")
+	c.expectRefusal("millrace topic delete events", "cluster of this machine")
 	c.expectRefusal("millrace connection save -", "not saved")
 
 	u.Environ = append(u.Environ, "MILLRACE_LOG_DIRS=unmounted")
@@ -116,5 +117,18 @@ func TestAnotherProgramDoesNotConnectToTheService(t *testing.T) {
 		if _, found := findInstallation(given); found {
 			t.Errorf("%+v was taken for the service", given)
 		}
+	}
+}
+
+func TestACommandThatMayMeanAnotherNodeLeavesTheServiceAlone(t *testing.T) {
+	for program, variable := range map[string]string{"/proc/self/exe": "MILLRACE_LOG_DIRS", "millrace": "UNRELATED"} {
+		t.Run(variable, func(t *testing.T) {
+			t.Setenv("TEST_UNIT", `{"Command": ["`+program+`", "serve", "--data-dir", "service"], "Dir": "/"}`)
+			t.Setenv(variable, "/copy")
+			var s settings
+			if err := s.becomeOwnNode(rootCommand()); err != nil || s.dataDir != "" {
+				t.Errorf("got the log dir %q, and %v", s.dataDir, err)
+			}
+		})
 	}
 }

@@ -28,7 +28,7 @@ import (
 
 // TestMain is the program itself when the tests start it, so that they run the real thing in a process of its own.
 func TestMain(m *testing.M) {
-	readUnit = readTestUnit
+	readUnit, serviceConfigFile = readTestUnit, "/nonexistent/millrace.properties"
 	if os.Getenv("MILLRACE_TEST_PROGRAM") == "" {
 		os.Exit(runWithOwnStateDir(m))
 	}

@@ -60,6 +60,8 @@ func (s *session) confirm(action string) error {
 	}
 	if name := s.connection.defaultName; name != "" {
 		action += " (profile " + name + ")"
+	} else if s.connection.actsAsNode() { // sudo drops a variable that named another cluster
+		action += " (in the cluster of this machine)"
 	}
 	if !isTerminal(s.in) {
 		return fmt.Errorf("this would %s; add --yes to confirm", action)
