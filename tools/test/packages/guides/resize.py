@@ -32,7 +32,8 @@ def grow_and_shrink(c):
         a.follow("millrace cluster maintenance *")
 
         a.run("millrace config set reassignment.throttled.rate=10000")  # so that the move lasts until it is canceled
-        a.follow("millrace cluster move orders * --to *", "continues with the moves", form="timeout -s INT 8 {}", status=(124,))
+        a.follow("millrace cluster move orders * --to *", "continues with the moves",
+                 form="timeout --foreground -s INT 8 {}", status=(124,))
         a.follow("millrace cluster moves", "orders")
         a.follow("millrace cluster move orders * --cancel")
 
