@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -38,7 +39,7 @@ func parseUnit(shown string) (u Unit, found bool) {
 	if command == nil {
 		return u, false
 	}
-	u.Command, u.Dir = strings.Fields(command[1]), "/"
+	u.Dir = "/"
 	for line := range strings.Lines(shown) {
 		switch name, value, _ := strings.Cut(strings.TrimSpace(line), "="); name {
 		case "User":
@@ -57,7 +58,18 @@ func parseUnit(shown string) (u Unit, found bool) {
 			}
 		}
 	}
+	u.Command = strings.Fields(os.Expand(command[1], u.variable))
 	return u, true
+}
+
+// variable returns the last value of name.
+func (u Unit) variable(name string) string {
+	for _, entry := range slices.Backward(u.Environ) {
+		if value, ok := strings.CutPrefix(entry, name+"="); ok {
+			return value
+		}
+	}
+	return ""
 }
 
 func unquote(value string) string {

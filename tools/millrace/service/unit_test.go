@@ -30,3 +30,10 @@ User=kafka
 		t.Error("found a unit that is not installed")
 	}
 }
+
+func TestVariablesInTheCommandAreExpanded(t *testing.T) {
+	u, _ := parseUnit("ExecStart={ argv[]=millrace serve $FLAGS -c ${FILE} ; }\nEnvironment=FILE=a FILE=b \"FLAGS=--data-dir /d\"\n")
+	if want := []string{"millrace", "serve", "--data-dir", "/d", "-c", "b"}; !reflect.DeepEqual(u.Command, want) {
+		t.Errorf("got %q", u.Command)
+	}
+}
