@@ -1,6 +1,7 @@
 package api
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -27,7 +28,9 @@ func TestAValueOfTheWrongTypeIsExplainedInTermsOfJSON(t *testing.T) {
 			queueChange
 			Configs map[string]*string `json:"configs"`
 		}
-		if err := decodeDocument([]byte(text), &body); err == nil || !strings.HasSuffix(err.Error(), "invalid body: "+want) {
+		err := decodeDocument([]byte(text), &body)
+		got := strings.Replace(fmt.Sprint(err), "configs.retention.ms", "configs", 1) // Go 1.27 also tells the key of a map
+		if !strings.HasSuffix(got, "invalid body: "+want) {
 			t.Errorf("%s: %v", text, err)
 		}
 	}

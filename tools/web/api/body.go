@@ -10,6 +10,7 @@ import (
 	"mime"
 	"net/http"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -139,9 +140,12 @@ func explainJSON(err error) string {
 	case kind == reflect.Map || kind == reflect.Struct:
 		want = "an object"
 	}
-	field := wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:] // the path also has the names of embedded structs
-	return fmt.Sprintf("%s has a JSON %.50s where it needs %s", cmp.Or(field, "it"), wrong.Value, want)
+	field := embeddedStructs.ReplaceAllString(wrong.Field, "")
+	return fmt.Sprintf("%.200s has a JSON %.50s where it needs %s", cmp.Or(field, "it"), wrong.Value, want)
 }
+
+// embeddedStructs matches the Go names at the start of a field's path. The API's own names have no capitals.
+var embeddedStructs = regexp.MustCompile(`^(\w*[A-Z]\w*\.)+`)
 
 // mediaType returns the type of the body, if it is one of those accepted.
 func (r *request) mediaType(accepted ...string) (string, error) {
