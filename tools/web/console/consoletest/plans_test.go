@@ -60,17 +60,17 @@ func TestBalanceAndDrainStartInTheConsole(t *testing.T) {
 }
 
 func TestMovesOfInternalTopicsAreSummedUp(t *testing.T) {
-t.Parallel()
-c := clustertest.Start(t, clustertest.Options{Controllers: 1})
-c.CreateTopic("_schemas", [][]int32{{1}})
-c.Stop(c.Node(3))
-moves := kadm.AlterPartitionAssignmentsReq{"_schemas": {0: {3}}}
-if _, err := kadm.NewClient(c.Client()).AlterPartitionAssignments(t.Context(), moves); err != nil {
-t.Fatal(err)
-}
-v := consoletest.Visit(t, c.Node(1).Broker, "User:ANONYMOUS")
-v.Await("/reassignments", "1 partition of internal topics").Without("_schemas 0 1 3", "No replicas are moving")
-v.Await("/reassignments?q=_", "_schemas 0 1 3")
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{Controllers: 1})
+	c.CreateTopic("_schemas", [][]int32{{1}})
+	c.Stop(c.Node(3))
+	moves := kadm.AlterPartitionAssignmentsReq{"_schemas": {0: {3}}}
+	if _, err := kadm.NewClient(c.Client()).AlterPartitionAssignments(t.Context(), moves); err != nil {
+		t.Fatal(err)
+	}
+	v := consoletest.Visit(t, c.Node(1).Broker, "User:ANONYMOUS")
+	v.Await("/reassignments", "1 partition of internal topics").Without("_schemas 0 1 3", "No replicas are moving")
+	v.Await("/reassignments?q=_", "_schemas 0 1 3")
 }
 
 func TestAMoveIsCancelledInTheConsole(t *testing.T) {
