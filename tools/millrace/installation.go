@@ -136,8 +136,9 @@ func findOwnNode() (*cli.OwnNode, error) {
 	return i.node()
 }
 
-// becomeOwnNode gives this process the flags, the variables, the directory and the user of the node on this machine, unless the caller
-// may mean another. Root would pass checks that the node fails, and would leave files that the node cannot open.
+// becomeOwnNode gives this process the flags, the variables, the directory and the user of the node on this machine. It does nothing
+// if the caller's flags, variables or program suggest another node. It changes the user because root would pass checks that the
+// node fails, and would leave files that the node cannot open.
 func (s *settings) becomeOwnNode(cmd *cobra.Command) error {
 	i, _ := findInstallation(*s)
 	if s.file == "" && i.runsOtherProgram() || i.Dir != "" && hasConfigVariables() {

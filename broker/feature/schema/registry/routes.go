@@ -261,7 +261,7 @@ func respond(answer any, err error) schemas.Response {
 
 var errBusy = refuse(schemas.Timeout, "the registry is busy")
 
-// inSlot calls f when it is the user's turn to use a processor for a while. f computes on schemas that users wrote, and does
+// inSlot calls f when it is the user's turn to use a processor for a while. f works on untrusted schemas, and must
 // not change the catalog. So a panic in it fails only the request, on the Kafka port as on the HTTP port.
 func inSlot[T any](r *request, f func() (T, error)) (none T, err error) {
 	u := r.from.user()
