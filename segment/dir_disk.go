@@ -3,7 +3,6 @@ package segment
 import (
 	"errors"
 	"fmt"
-	"path/filepath"
 
 	"millrace/segment/space"
 	"millrace/segment/vfs"
@@ -22,7 +21,7 @@ func IsTransient(err error) bool {
 
 // chooseIO decides between direct and buffered I/O.
 func (d *Dir) chooseIO() error {
-	mode, err := vfs.ProbeIO(d.opts.IO, d.opts.Path, filepath.Join(d.opts.Path, space.ReserveFile))
+	mode, err := vfs.ProbeIO(d.opts.IO, d.opts.Path, d.lock.Name()) // it always exists, and its content is unused
 	d.directFlag, d.align, d.ioName = mode.Flag, mode.Align, mode.Name
 	return err
 }
