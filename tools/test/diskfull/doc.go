@@ -14,7 +14,8 @@
 // After the rounds, the unrelated file takes every block that the broker frees. The broker must still start several times,
 // serve a new consumer group, and let each of the other ways free space.
 //
-// One step is known to fail on XFS: without the reserves, retention cannot create the file that replaces a log's only segment.
+// A full XFS does not even create an empty file, so without the reserves, retention cannot replace a log's only segment.
+// There it must report that, and deleting the topic must still work.
 //
 // Throughout the run, an idempotent producer and a consumer group use a separate topic. At the end, package history
 // checks that topic's contents.

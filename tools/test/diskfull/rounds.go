@@ -111,7 +111,11 @@ func (r *rounds) run(ctx context.Context) error {
 			return r.broker.Explain(fmt.Errorf("without a free block: %w", err))
 		}
 	}
-	for _, free := range freeing[:2] { // DeleteRecords needs a block
+	withoutReserves := []way{freeing[0], freeing[1]} // DeleteRecords needs a block
+	if r.o.fileSystem == "xfs" {
+		withoutReserves[0] = way{"deletion after retention has failed", (*rounds).freeAfterRetentionFails}
+	}
+	for _, free := range withoutReserves {
 		if err := r.runWithoutABlock(ctx, free, false); err != nil {
 			return r.broker.Explain(fmt.Errorf("without a free block and without reserves: %w", err))
 		}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"regexp"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -89,6 +91,21 @@ func (r *rounds) freeByRetention(ctx context.Context) error {
 		}
 		return wrap("shorten the retention", err)
 	})
+}
+
+// freeAfterRetentionFails checks that retention reports its failure and keeps the records, and then deletes the topic.
+func (r *rounds) freeAfterRetentionFails(ctx context.Context) error {
+	if err := r.freeByRetention(ctx); err != nil {
+		return err
+	}
+	report := regexp.MustCompile(`failed to apply retention.*` + r.filler.topic + ` .*no space`)
+	err := rig.Retry(ctx, 100*time.Millisecond, func() error {
+		if log, err := os.ReadFile(r.broker.Log); err != nil || report.Match(log) {
+			return err
+		}
+		return errors.New("the broker does not report that retention has failed")
+	})
+	return errors.Join(err, r.filler.check(ctx, r.found), r.freeByDeletion(ctx))
 }
 
 func (r *rounds) freeByDeletion(ctx context.Context) error {
