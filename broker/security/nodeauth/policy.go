@@ -107,6 +107,10 @@ func (r *route) setLogin(l config.NodeLogin, o Options) (err error) {
 		own.Credentials = sasl.NewUserList([]sasl.User{{Name: l.User, Mechanism: l.Mechanism, Credential: credential}})
 	}
 	r.credentials.User, r.longPassword = l.User, len(l.Password) >= longPasswordBytes
+	if !r.longPassword && o.Logger != nil {
+		o.Logger.Warn("the nodes' password is short, so their logins are rate-limited; use a longer, random one",
+			"listener", r.listener, "min_length", longPasswordBytes)
+	}
 	r.ownLogin, err = sasl.NewAuthenticator(own)
 	return err
 }
