@@ -98,7 +98,9 @@ func TestALogOnADiskThatReturnsIsKeptUnlessItsReplacementHasCaughtUp(t *testing.
 			b.awaitValues("a", "b")
 			c.brokers[1].stop()
 			if !caughtUp {
-				c.check(b.partition().Log().Truncate(1))
+				log := b.partition().Log()
+				b.node.Close() // a running replica must be the only one to change its log
+				c.check(log.Truncate(1))
 			}
 			b.stop()
 			b.paths = []string{replacement, returning}

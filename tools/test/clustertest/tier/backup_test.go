@@ -97,7 +97,13 @@ func TestADeletedTopicIsRestoredAtAnEarlierTimeUntilItsBackupsExpire_Long(t *tes
 	})
 	ct.Must(t, err)
 	c.awaitNoObjects()
-	c.wantRefusal(tiers.Command{Verb: tiers.Restore, Topic: "t"}, "no backup")
+	c.Await("no backup has the topic", func() bool { // the error differs if a backup expires while it is read
+		_, err := c.tryCommand(tiers.Command{Verb: tiers.Restore, Topic: "t"})
+		if err == nil {
+			t.Fatal("the topic is restored without its records")
+		}
+		return strings.Contains(err.Error(), "no backup")
+	})
 }
 
 func TestABackupBehindAnOpenTransactionHasAllThatWasCommitted(t *testing.T) {
