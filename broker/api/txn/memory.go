@@ -14,6 +14,9 @@ import (
 const (
 	// idOverheadBytes is an idle ID apart from its name and its owner's: the metadata and a slot of the map.
 	idOverheadBytes = 160
+	// listedBytes is an entry of ListTransactions apart from its ID. An ID counts as at least listedFactor times its entry, because
+	// that response has no pages. The default of 256 MiB then keeps it below the 100 MiB that clients read.
+	listedBytes, listedFactor = 32, 3
 	// transactionBytes is an open transaction without partitions.
 	transactionBytes = 512
 	// partitionBytes is a partition of an open transaction, with its copies while the markers are sent.
@@ -28,7 +31,7 @@ func idHolding(id string, m metadata) fair.Holding {
 	if m.state == dead {
 		return fair.Holding{}
 	}
-	return fair.Holding{User: m.owner, Amount: int64(idOverheadBytes + len(id) + len(m.owner.Name))}
+	return fair.Holding{User: m.owner, Amount: int64(max(idOverheadBytes+len(id)+len(m.owner.Name), listedFactor*(listedBytes+len(id))))}
 }
 
 // openHolding returns what an ID in the state m holds of Service.openBytes.

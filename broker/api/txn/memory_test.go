@@ -71,3 +71,22 @@ func TestAUserWithANewIDForEveryTransactionIsNotRefused(t *testing.T) {
 	}
 	w.want(w.write("idle", idle, 0), nil)
 }
+
+// The IDs may have 256 MiB, but clients read responses of at most 100 MiB.
+func TestLongIDsCannotMakeTheListOfTransactionsTooLarge(t *testing.T) {
+	const maxBytes = 64 << 10
+	for _, length := range []int{40, 400, 4000} {
+		w := newWorld(t, 2)
+		w.s.idBytes.Size = maxBytes
+		var last *result
+		for i := range maxBytes / idOverheadBytes {
+			last = w.initAs("mallory", fmt.Sprint(i, strings.Repeat("x", length)))
+		}
+		w.want(last, kerr.PolicyViolation)
+		w.settle()
+		resp := w.s.ListTransactions(server.Client{}, kmsg.NewPtrListTransactionsRequest())
+		if n := len(resp.AppendTo(nil)); len(resp.TransactionStates) == 0 || n > maxBytes*100/256 {
+			t.Errorf("%d IDs of %d bytes take %d bytes in the list", len(resp.TransactionStates), length, n)
+		}
+	}
+}

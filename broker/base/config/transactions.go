@@ -23,7 +23,7 @@ var transactionTable = []Option{
 	{Name: "transaction.remove.expired.transaction.cleanup.interval.ms", Type: Int, Default: "3600000", Bounds: AtLeast(1),
 		Doc: "The interval between checks for expired transactional IDs."},
 	{Name: TransactionalIDsMaxBytes, Type: Long, Default: "268435456", Bounds: AtLeast(0),
-		Doc: "The memory for the transactional IDs that one broker coordinates. Each takes its length plus about 180 bytes. " +
+		Doc: "The memory for one broker's transactional IDs. Each takes about 200 bytes, a long one three times its length. " +
 			"It is at most 1/64 of the process's memory limit. One user gets three quarters of what the others leave. " +
 			"Beyond it, a new ID gets POLICY_VIOLATION. Millrace only."},
 	{Name: "transaction.partition.verification.enable", Type: Boolean, Default: "true", Dynamic: ClusterWide,
