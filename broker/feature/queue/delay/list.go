@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 
+	"millrace/broker/base/cost"
 	"millrace/broker/feature/queue/delay/due"
 	"millrace/broker/feature/queue/waiting"
 	"millrace/net/server"
@@ -12,8 +13,18 @@ import (
 	"millrace/segment"
 )
 
+const (
+	// minHeaderBytes is the least that a header takes of waiting.PreviewBytes, so that empty headers are bounded too.
+	minHeaderBytes = 16
+	// listedBytes is the most memory for a listed message, with two copies of its JSON.
+	listedBytes = 32 * waiting.PreviewBytes
+)
+
 // List returns the messages that a query asks for. It waits for the disk.
 func (s *Service) List(c server.Client, replica *replication.Partition, q waiting.ListQuery) (a waiting.ListAnswer, err error) {
+	if !cost.TicketOf(c.Context()).Expect(min(q.Limit, waiting.MaxListed) * listedBytes) {
+		return a, context.Canceled
+	}
 	err = s.serve(c.Context(), replica, func(ctx context.Context, p *partition) error {
 		var sources []int64
 		place := map[int64]int{}
@@ -65,7 +76,7 @@ func preview(out *waiting.Message, m *message) {
 	out.Value, out.ValueBytes = prefix(m.content.Value), len(m.content.Value)
 	size := 0
 	for key, value := range m.content.AllHeaders() {
-		if size += len(key) + len(value) + 1; size > waiting.PreviewBytes {
+		if size += max(len(key)+len(value)+1, minHeaderBytes); size > waiting.PreviewBytes {
 			break
 		}
 		out.Headers = append(out.Headers, waiting.Header{Key: string(key), Value: bytes.Clone(value)})

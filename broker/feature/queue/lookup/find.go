@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"millrace/broker/base/cost"
 	"millrace/broker/feature/queue/lookup/keyindex"
 	"millrace/broker/feature/queue/queueconfig"
 	"millrace/broker/feature/queue/trace"
@@ -17,6 +18,10 @@ import (
 
 // Find answers a FindQuery. It leaves out the hidden marks of delayed delivery.
 func (s *Service) Find(c server.Client, topic string, q trace.FindQuery) (trace.FindAnswer, error) {
+	const recordBytes = 24 * trace.PreviewBytes // with two copies of its JSON
+	if !cost.TicketOf(c.Context()).Expect(min(q.Limit, trace.MaxRecords) * recordBytes) {
+		return trace.FindAnswer{}, context.Canceled
+	}
 	ctx, cancel := context.WithTimeout(c.Context(), requestTimeout)
 	defer cancel()
 	s.stats.finds.Add(1)
