@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"millrace/broker/base/cost"
 	"millrace/broker/base/extension"
 	"millrace/broker/feature/tier/backup"
 	"millrace/broker/feature/tier/format"
@@ -165,6 +166,10 @@ func (s *Service) flushOn(ctx context.Context, broker int32, q backup.FlushReque
 // inTurn serves a client's call within the client's share of the requests in progress.
 func inTurn[Q, A any](s *Service, call extension.Call[Q, A], answer func(*extension.Request, Q) (A, error)) extension.Handler {
 	return call.Serve(explain, func(r *extension.Request, q Q) (none A, _ error) {
+		const partitionBytes = 1 << 10 // in the answer about a topic, with two copies of its JSON
+		if t := s.opts.Image().Topic(r.Name); t != nil && !cost.TicketOf(r.Context()).Expect(len(t.Partitions)*partitionBytes) {
+			return none, context.Canceled
+		}
 		if err := r.AwaitTurn(r.Context(), s.queries); err != nil {
 			return none, err
 		}
