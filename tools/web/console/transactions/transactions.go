@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"millrace/net/fair"
 	"millrace/tools/client/admin"
 	"millrace/tools/web/console/ui"
 )
@@ -24,12 +25,25 @@ var views = ui.NewViews(templates, template.FuncMap{"since": since})
 
 // Routes returns the section's routes. A transactional ID may be any text, so it is not part of a path.
 func Routes() []ui.Route {
+	listing := fair.NewSemaphore(2, 1)
 	return []ui.Route{
-		{Pattern: "GET /transactions", Handle: list},
+		{Pattern: "GET /transactions", Handle: inTurn(listing, list)},
 		{Pattern: "GET /transactions/view", Handle: show, Needs: ui.Needs{Topic: "read"}},
 		{Pattern: "POST /transactions/abort", Handle: abort, Needs: ui.Needs{TransactionalID: "write"}},
-		{Pattern: "GET /transactions/hanging", Handle: listHanging, Needs: ui.Needs{Topic: "read"}},
+		{Pattern: "GET /transactions/hanging", Handle: inTurn(listing, listHanging), Needs: ui.Needs{Topic: "read"}},
 		{Pattern: "POST /transactions/hanging/abort", Handle: abortHanging, Needs: ui.Needs{Topic: "read", Cluster: "alter"}},
+	}
+}
+
+// inTurn bounds the requests that hold all transactional IDs or producers in memory, because users choose how many those are.
+func inTurn(turns *fair.Semaphore, handle func(*ui.Request) (ui.Response, error)) func(*ui.Request) (ui.Response, error) {
+	return func(r *ui.Request) (ui.Response, error) {
+		user := fair.UserOf(r.Context())
+		if err := turns.Acquire(r.Context(), user, 1); err != nil {
+			return nil, err
+		}
+		defer turns.Release(user, 1)
+		return handle(r)
 	}
 }
 
