@@ -85,7 +85,7 @@ func (c *command) commitFailback(src *source.Cluster, handovers []link.Handover,
 }
 
 func (c *command) askPromoted(src *source.Cluster, hasCopiedIt bool) (theirs mirrors.Mirror) {
-	found, err := askMirrors(c.ctx, src, c.link.Name, mirrors.WithPartitions)
+	found, err := askMirrors(c.ctx, src, c.link.Name, mirrors.Query{Detail: mirrors.WithPartitions, Topics: c.Topics})
 	switch {
 	case !c.link.SourceIsMillrace:
 		c.problem("", "the source is not Millrace; a failback runs on the old cluster, with --source naming the one that has taken over")
@@ -94,6 +94,8 @@ func (c *command) askPromoted(src *source.Cluster, hasCopiedIt bool) (theirs mir
 	case errors.Is(err, kerr.ResourceNotFound):
 		c.problem("", "the other cluster has no mirror %s; check the name with `millrace mirror list` there, and that this is the old cluster. "+
 			"If that mirror was deleted, nothing knows where the logs part, and only a new mirror on an empty cluster can copy them", c.link.Name)
+	case errors.Is(err, source.ErrTooLarge):
+		c.problem("", "the mirror has too many partitions for one failback; run it in parts, with --topics")
 	case err != nil || len(found) != 1:
 		c.problem("", "failed to ask the other cluster for its mirror: %v", err)
 	case found[0].SourceClusterID != c.service.Image().ClusterID:

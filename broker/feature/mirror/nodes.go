@@ -192,7 +192,7 @@ func checkAnswerSize(resp *kmsg.DescribeConfigsResponse, detail mirrors.Detail) 
 		}
 		for _, c := range r.Configs {
 			if c.Value != nil && strings.Count(*c.Value, ",") > maxValues {
-				return errors.New("the source's description of its mirrors is too large")
+				return fmt.Errorf("describe the source's mirrors: %w", source.ErrTooLarge)
 			}
 		}
 	}

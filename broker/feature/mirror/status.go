@@ -2,8 +2,10 @@ package mirror
 
 import (
 	"slices"
+	"strings"
 	"time"
 
+	"millrace/broker/base/cost"
 	"millrace/broker/base/extension"
 	"millrace/broker/base/metrics/condition"
 	"millrace/broker/feature/mirror/link"
@@ -14,6 +16,13 @@ import (
 func (s *Service) answerStatus(r *extension.Request, q mirrors.Query) ([]mirrors.Mirror, error) {
 	if r.Name == "" && q.Detail >= mirrors.WithPartitions {
 		return nil, invalid("partitions can be listed for only one mirror at a time")
+	}
+	if len(strings.Join(slices.Concat(q.Topics.Include, q.Topics.Exclude), ",")) > mirrors.MaxQueryFilterBytes {
+		q.Topics = mirrors.Filter{}
+	}
+	const partitionBytes = 2 << 10 // with the report of its leader, and two copies of its JSON
+	if q.Detail >= mirrors.WithTopics && !cost.TicketOf(r.Context()).Expect(s.Image().PartitionCount*partitionBytes) {
+		return nil, extension.ErrBusy
 	}
 	if err := r.AwaitTurn(r.Context(), s.queries); err != nil {
 		return nil, err
@@ -27,7 +36,7 @@ func (s *Service) answerStatus(r *extension.Request, q mirrors.Query) ([]mirrors
 		if q.Detail > mirrors.OnlySettings {
 			g = s.gather(r.Context(), l.Name)
 		}
-		visible := func(topic string) bool { return s.opts.MayDescribe(r.Client, topic) }
+		visible := func(topic string) bool { return q.Topics.Matches(topic) && s.opts.MayDescribe(r.Client, topic) }
 		answer = append(answer, describeMirror(s.Image(), l, g, q.Detail, visible))
 	}
 	if r.Name != "" && len(answer) == 0 {
@@ -42,6 +51,21 @@ var attention = []mirrors.State{mirrors.Promoted, mirrors.Copying, mirrors.Pause
 // maxReasons bounds the stopped and failing partitions that a description WithTopics lists.
 const maxReasons = 1000
 
+// maxAborts bounds the aborted transactions that a description lists, because producers choose their number.
+const maxAborts = 1000
+
+// limitAborts returns the room that is left. Each partition keeps its first aborted transaction, which a failback needs.
+func limitAborts(partitions []mirrors.Partition, room int) int {
+	for i, p := range partitions {
+		if p.Promotion != nil {
+			end := *p.Promotion
+			end.Aborted = end.Aborted[:min(len(end.Aborted), max(room, 1))]
+			partitions[i].Promotion, room = &end, room-len(end.Aborted)
+		}
+	}
+	return room
+}
+
 func describeMirror(im *meta.Image, l link.Link, g *gathered, detail mirrors.Detail, visible func(topic string) bool) mirrors.Mirror {
 	m := mirrors.Mirror{
 		Name: l.Name, ID: l.ID, Settings: l.Settings, State: mirrorState(im, l), CreatedMs: l.CreatedMs,
@@ -52,7 +76,7 @@ func describeMirror(im *meta.Image, l link.Link, g *gathered, detail mirrors.Det
 	}
 	var n notes
 	m.Counts, m.Others = map[mirrors.State]int{}, g.Others
-	reasons := maxReasons
+	reasons, aborts := maxReasons, maxAborts
 	for _, own := range l.Topics(im) {
 		if own.Local(im) == nil || !visible(own.Name) {
 			continue
@@ -75,6 +99,7 @@ func describeMirror(im *meta.Image, l link.Link, g *gathered, detail mirrors.Det
 			reasons -= len(t.Partitions)
 		}
 		if detail >= mirrors.WithTopics {
+			aborts = limitAborts(t.Partitions, aborts)
 			m.Topics = append(m.Topics, t)
 		}
 	}

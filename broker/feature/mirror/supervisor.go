@@ -341,7 +341,7 @@ func (v *supervisor) askFailedBack(ctx context.Context, src *source.Cluster) (ma
 	if len(v.link.TopicsIn(im, link.Promoted)) == 0 {
 		return nil, nil
 	}
-	theirs, err := askMirrors(ctx, src, v.link.Name, mirrors.WithTopics)
+	theirs, err := askMirrors(ctx, src, v.link.Name, mirrors.Query{Detail: mirrors.WithTopics})
 	if errors.Is(err, kerr.ResourceNotFound) {
 		return nil, nil
 	}
@@ -376,21 +376,21 @@ func (v *supervisor) noteMissed(ctx context.Context, n *notes, metadata *source.
 }
 
 // askMirrors returns the mirrors of a source to which the caller has connected. Only Millrace has any.
-func askMirrors(ctx context.Context, src *source.Cluster, name string, detail mirrors.Detail) (found []mirrors.Mirror, err error) {
+func askMirrors(ctx context.Context, src *source.Cluster, name string, q mirrors.Query) (found []mirrors.Mirror, err error) {
 	if _, millrace := src.Identity(); !millrace {
 		return nil, nil
 	}
-	req := mirrors.StatusCall.Request(name, mirrors.Query{Detail: detail})
+	req := mirrors.StatusCall.Request(name, q)
 	resp, err := source.Do[*kmsg.DescribeConfigsResponse](ctx, src, source.AnyBroker, req)
 	if err != nil {
 		return nil, err
 	}
-	return mirrors.StatusCall.Read(resp, checkAnswerSize(resp, detail))
+	return mirrors.StatusCall.Read(resp, checkAnswerSize(resp, q.Detail))
 }
 
 // askUpstream returns the sorted IDs of the clusters from which a source copies.
 func askUpstream(ctx context.Context, src *source.Cluster) ([]string, error) {
-	theirs, err := askMirrors(ctx, src, "", mirrors.OnlySettings)
+	theirs, err := askMirrors(ctx, src, "", mirrors.Query{Detail: mirrors.OnlySettings})
 	ids := []string{}
 	for _, m := range theirs {
 		for _, id := range append(m.Upstream, m.SourceClusterID) {

@@ -4,7 +4,11 @@ package mirrors
 // out the topics that the client may not describe.
 type Query struct {
 	Detail Detail `json:"detail,omitempty"`
+	Topics Filter `json:"topics,omitzero"` // shortens the answer; version 1.0.0 ignores it
 }
+
+// MaxQueryFilterBytes bounds the time for matching. A broker ignores a longer Query.Topics.
+const MaxQueryFilterBytes = 2 << 10
 
 // Detail says how much an answer has. Each level includes those before it.
 type Detail int

@@ -83,6 +83,12 @@ func TestAFailbackSavesWhatTheFailoverHasLeftBehind(t *testing.T) {
 	if end.End != 23 || end.AbortedCount != 1 || end.Aborted[0].FirstOffset != 20 {
 		t.Fatalf("the failover reported %+v", end)
 	}
+	for pattern, want := range map[string]int{"ord*": 1, "other": 0} { // as a failback in parts asks
+		q := mirrors.Query{Detail: mirrors.WithTopics, Topics: mirrors.Filter{Include: []string{pattern}}}
+		if found, err := ct.AskFirst(b, mirrors.StatusCall, "", q); err != nil || len(found[0].Topics) != want {
+			t.Fatalf("the status of the topics %s is %+v, %v", pattern, found, err)
+		}
+	}
 	later := ct.SendValues(t, b.Client(), "orders", 0, "later", 30)
 
 	a.Start(a.Nodes...)
