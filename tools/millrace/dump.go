@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"errors"
 
+	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/inspect"
 
 	"github.com/spf13/cobra"
@@ -25,8 +26,10 @@ func dumpCommand() *cobra.Command {
 			w := bufio.NewWriter(cmd.OutOrStdout())
 			defer w.Flush()
 			for _, path := range paths {
-				warnIfUnclean(cmd.ErrOrStderr(), path)
-				if err := inspect.Dump(w, path, records); err != nil {
+				if err := cli.AsOwner(path, func() error {
+					warnIfUnclean(cmd.ErrOrStderr(), path)
+					return inspect.Dump(w, path, records)
+				}); err != nil {
 					return err
 				}
 			}

@@ -8,11 +8,9 @@ import (
 	"maps"
 	"os"
 	"os/exec"
-	"os/user"
 	"path/filepath"
 	"reflect"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 
@@ -102,13 +100,16 @@ func enter(u service.Unit) error {
 // directory, so call it before starting goroutines.
 func (i installation) node() (n *cli.OwnNode, err error) {
 	here, _ := os.Getwd() // without it, relative paths fail in any case
-	n = &cli.OwnNode{Dir: cmp.Or(i.Dir, here)}
+	n = &cli.OwnNode{Dir: cmp.Or(i.Dir, here), AsUser: i.AsUser}
 	if i.Dir != "" {
 		defer enter(service.Unit{Dir: here, Environ: os.Environ()})
 		err = enter(i.Unit)
 	}
 	if err == nil {
-		n.Config, _, err = i.load(os.Environ())
+		err = i.AsUser(func() (err error) {
+			n.Config, _, err = i.load(os.Environ())
+			return err
+		})
 	}
 	if err != nil {
 		return nil, suggestSudo(err)
@@ -117,7 +118,7 @@ func (i installation) node() (n *cli.OwnNode, err error) {
 }
 
 func suggestSudo(err error) error {
-	if errors.Is(err, fs.ErrPermission) {
+	if errors.Is(err, fs.ErrPermission) && os.Geteuid() != 0 {
 		return fmt.Errorf("%w; use sudo", err)
 	}
 	return err
@@ -149,18 +150,12 @@ func (s *settings) becomeOwnNode(cmd *cobra.Command) error {
 		return nil
 	}
 	cmd.PrintErrf("Using the configuration of the service millrace, in %s.\n", i.Dir)
-	if err := enter(i.Unit); err != nil || os.Geteuid() != 0 || i.User == "" {
-		return suggestSudo(err)
+	return suggestSudo(cmp.Or(enter(i.Unit), i.BecomeUser(syscall.Setuid)))
+}
+
+func init() {
+	cli.AsOwner = func(path string, do func() error) error {
+		i, _ := findInstallation(settings{})
+		return i.AsOwner(path, do)
 	}
-	account, err := user.Lookup(i.User)
-	if err != nil {
-		return fmt.Errorf("%w; use sudo -u %s", err, i.User)
-	}
-	groups, err := account.GroupIds()
-	var ids []int
-	for _, text := range append([]string{account.Uid, account.Gid}, groups...) {
-		id, _ := strconv.Atoi(text) // they are numbers on Linux
-		ids = append(ids, id)
-	}
-	return cmp.Or(err, syscall.Setgroups(ids[1:]), syscall.Setgid(ids[1]), syscall.Setuid(ids[0]))
 }

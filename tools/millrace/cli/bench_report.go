@@ -76,7 +76,11 @@ func saveResults(name string, results []suite.Result) error {
 	if err != nil || name == standardOutput {
 		return err
 	}
-	return os.WriteFile(name+".json", append(text, '\n'), 0o644)
+	return writeReport(name+".json", append(text, '\n'))
+}
+
+func writeReport(path string, content []byte) error {
+	return AsOwner(path, func() error { return os.WriteFile(path, content, publicFile) })
 }
 
 // report prints the summary and writes the HTML file. With the name "-", standard output gets only the HTML, or with --json the results.
@@ -110,7 +114,7 @@ func (s *session) report(name string, results []suite.Result) error {
 	if name == standardOutput {
 		return err
 	}
-	if err := cmp.Or(os.WriteFile(name+".html", page.Bytes(), 0o644), err); err != nil {
+	if err := cmp.Or(writeReport(name+".html", page.Bytes()), err); err != nil {
 		return err
 	}
 	s.notef("\nReport:  %s.html", name)

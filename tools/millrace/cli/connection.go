@@ -213,7 +213,7 @@ func (c connection) transport() ([]kgo.Opt, error) {
 	if c.tls == nil {
 		return nil, nil
 	}
-	loaded, err := c.tls.Load()
+	loaded, err := readCredentials(c, c.tls.Load)
 	if err != nil {
 		return nil, err
 	}
@@ -230,7 +230,7 @@ func (c connection) options() ([]kgo.Opt, error) {
 	if err != nil || c.login.Mechanism == "" {
 		return opts, err
 	}
-	mechanism, err := c.login.SASL()
+	mechanism, err := readCredentials(c, c.login.SASL)
 	if c.login.Mechanism == clientlogin.GSSAPI {
 		mechanism = markedInitiator{mechanism}
 	}

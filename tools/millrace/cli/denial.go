@@ -165,7 +165,7 @@ func (c connection) principal() string {
 	if c.login.Mechanism != "" {
 		return "PRINCIPAL"
 	}
-	if loaded, err := c.tls.Load(); err == nil && loaded.ClientCertificate() != nil {
+	if loaded, err := readCredentials(c, c.tls.Load); err == nil && loaded.ClientCertificate() != nil {
 		// This is the default mapping. The broker may have rules of its own.
 		name, _ := loaded.Principal(tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{loaded.ClientCertificate()}}})
 		return cmp.Or(name, "PRINCIPAL")

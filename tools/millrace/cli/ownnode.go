@@ -25,7 +25,23 @@ import (
 // node's files has those credentials anyway.
 type OwnNode struct {
 	Config *config.Broker
-	Dir    string // where the relative paths of Config begin
+	Dir    string                      // where the relative paths of Config begin
+	AsUser func(do func() error) error // calls do, which reads the node's files, with no more rights than the node has
+}
+
+// AsOwner calls do, which uses path. A program with a service replaces it, so that root follows no link of the service's user.
+var AsOwner = func(path string, do func() error) error { return do() }
+
+// readCredentials calls read, which opens files that c names, as the node's user if they are the node's.
+func readCredentials[T any](c connection, read func() (T, error)) (result T, err error) {
+	if !c.actsAsNode() {
+		return read()
+	}
+	err = c.node.AsUser(func() (err error) {
+		result, err = read()
+		return err
+	})
+	return result, err
 }
 
 // NodeFinder returns nil and no error if this machine has no node.
@@ -55,7 +71,7 @@ func (c *connection) actAsNode() error {
 	cfg := c.node.Config
 	i := slices.IndexFunc(cfg.Listeners, func(l config.Listener) bool { return l.Name == cfg.Cluster.InterBrokerListener })
 	if i < 0 {
-		return errors.New("it is only a controller, so run this command on a broker")
+		return errors.New("it is only a controller, so run this command on a broker, or give --profile")
 	}
 	l := cfg.Listeners[i]
 	if l.Protocol.UsesSASL() {
@@ -180,7 +196,7 @@ func (n *OwnNode) HTTPPort() (p profile.Port, err error) {
 		p.URL = "https://" + to.String()
 	}
 	if n.Config.HTTPUsesTLS() && strings.EqualFold(n.Config.OnListener(config.HTTPListener).TLS().ClientAuth, "required") {
-		stores, err := n.tlsOf(config.HTTPListener).Load()
+		stores, err := readCredentials(connection{node: n}, n.tlsOf(config.HTTPListener).Load)
 		if err != nil {
 			return p, err
 		}

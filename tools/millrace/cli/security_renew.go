@@ -43,7 +43,7 @@ func (i *issuer) renew(s *session, paths []string) error {
 		return errors.New("there is nothing to renew; name the files, such as secure/node1/node.pem")
 	}
 	for _, f := range files {
-		if err := replaceSecret(f.Path, f.content); err != nil {
+		if err := AsOwner(f.Path, func() error { return replaceSecret(f.Path, f.content) }); err != nil {
 			return fmt.Errorf("renew %s: %w", f.Path, err)
 		}
 	}
@@ -52,7 +52,11 @@ func (i *issuer) renew(s *session, paths []string) error {
 
 // successor refuses a foreign certificate, whose names the authority has never approved.
 func (i *issuer) successor(path string) (certs.Pair, error) {
-	bundle, err := os.ReadFile(path)
+	var bundle []byte
+	err := AsOwner(path, func() (err error) {
+		bundle, err = os.ReadFile(path)
+		return err
+	})
 	if err != nil {
 		return certs.Pair{}, err
 	}

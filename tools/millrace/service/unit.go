@@ -11,9 +11,12 @@ import (
 
 // Unit says how systemd starts the node.
 type Unit struct {
-	Command   []string
-	Environ   []string // NAME=value; a later entry overrides an earlier one
-	Dir, User string
+	Command []string
+	Environ []string // NAME=value; a later entry overrides an earlier one
+	Dir     string
+
+	User, Group         string
+	SupplementaryGroups []string
 }
 
 // quotedValue matches a value in systemd's quotes.
@@ -28,7 +31,8 @@ var (
 
 // ReadUnit asks systemd for the service millrace with its drop-ins, whether it runs or not. It reports whether there is one.
 func ReadUnit() (Unit, bool) {
-	show := exec.Command("/bin/systemctl", "show", "millrace.service", "--property=ExecStart,Environment,EnvironmentFiles,WorkingDirectory,User")
+	show := exec.Command("/bin/systemctl", "show", "millrace.service",
+		"--property=ExecStart,Environment,EnvironmentFiles,WorkingDirectory,User,Group,SupplementaryGroups")
 	show.Env = []string{}    // a variable could name another bus
 	text, _ := show.Output() // empty without systemd
 	return parseUnit(string(text))
@@ -44,6 +48,10 @@ func parseUnit(shown string) (u Unit, found bool) {
 		switch name, value, _ := strings.Cut(strings.TrimSpace(line), "="); name {
 		case "User":
 			u.User = value
+		case "Group":
+			u.Group = value
+		case "SupplementaryGroups":
+			u.SupplementaryGroups = strings.Fields(value)
 		case "WorkingDirectory":
 			u.Dir = cmp.Or(strings.TrimPrefix(value, "!"), u.Dir) // the prefix marks an optional one
 		case "Environment":

@@ -18,9 +18,12 @@ EnvironmentFiles=/missing (ignore_errors=yes)
 EnvironmentFiles=` + file + ` (ignore_errors=no)
 WorkingDirectory=!/srv
 User=kafka
+Group=data
+SupplementaryGroups=ssl-cert 44
 `)
 	want := Unit{
 		Command: []string{"/usr/bin/millrace", "serve", "-c", "/a"}, Dir: "/srv", User: "kafka",
+		Group: "data", SupplementaryGroups: []string{"ssl-cert", "44"},
 		Environ: []string{"A=1", `B=user="x" y`, "C=a b", "D=x\n\"y\"", `E=\$`, "F=12", "G="},
 	}
 	if !found || !reflect.DeepEqual(got, want) {

@@ -1,0 +1,84 @@
+package service
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+)
+
+// getent returns the fields of an entry, or one empty field. Without cgo, os/user would miss the users of LDAP.
+func getent(database, key string) []string {
+	lookUp := exec.Command("/usr/bin/getent", database, key)
+	lookUp.Env = []string{} // the unit's variables must not affect a program of root
+	entry, _ := lookUp.Output()
+	return regexp.MustCompile(`:| +`).Split(strings.TrimSpace(string(entry)), -1)
+}
+
+// ids returns the IDs that systemd gives the service. The first group is the primary one.
+func (u Unit) ids(lookUp func(database, key string) []string) (uid int, gids []int, err error) {
+	number := func(database, key string, field int) int {
+		entry := lookUp(database, key)
+		if field >= len(entry) {
+			err = fmt.Errorf("the service's unit names %s, which `getent %s` does not find", key, database)
+			return -1
+		}
+		id, _ := strconv.Atoi(entry[field]) // getent has formatted it
+		return id
+	}
+	uid, gids = number("passwd", u.User, 2), []int{number("passwd", u.User, 3)}
+	if u.Group != "" {
+		gids[0] = number("group", u.Group, 2)
+	}
+	for _, group := range append(lookUp("initgroups", u.User)[1:], u.SupplementaryGroups...) {
+		gids = append(gids, number("group", group, 2))
+	}
+	return uid, gids, err
+}
+
+// BecomeUser gives a process of root the service's groups and user. setUser is syscall.Setuid, or Seteuid if root must return.
+func (u Unit) BecomeUser(setUser func(int) error) error {
+	if os.Geteuid() != 0 || u.User == "" {
+		return nil
+	}
+	uid, gids, err := u.ids(getent)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(syscall.Setgroups(gids), syscall.Setgid(gids[0]), setUser(uid))
+}
+
+// AsUser calls do with the rights of the service's user instead of root's, because that user can replace its files with links to
+// those of root. It affects all goroutines, so calls must not overlap.
+func (u Unit) AsUser(do func() error) (err error) {
+	if os.Geteuid() != 0 || u.User == "" {
+		return do()
+	}
+	gid := os.Getgid()
+	groups, err := os.Getgroups()
+	defer func() { err = cmp.Or(err, syscall.Seteuid(0), syscall.Setgid(gid), syscall.Setgroups(groups)) }()
+	if err := cmp.Or(err, u.BecomeUser(syscall.Seteuid)); err != nil {
+		return err
+	}
+	if err := do(); err != nil {
+		return fmt.Errorf("as user %s: %w", u.User, err)
+	}
+	return nil
+}
+
+// AsOwner is AsUser if the service's user owns path or a directory above it. Otherwise it only calls do.
+func (u Unit) AsOwner(path string, do func() error) error {
+	uid, _, _ := u.ids(getent) // an unknown user owns nothing
+	for path, _ = filepath.Abs(path); u.User != "" && path != filepath.Dir(path); path = filepath.Dir(path) {
+		var stat syscall.Stat_t
+		if syscall.Stat(path, &stat) == nil && int(stat.Uid) == uid {
+			return u.AsUser(do)
+		}
+	}
+	return do()
+}
