@@ -110,27 +110,39 @@ var brokerServices = map[string]string{
 	"http.listen":                 "the console and the HTTP API",
 }
 
-// warnOfLostServices names what the cluster loses with a broker. Brokers that are down or leave too count as having no service.
-func (s *session) warnOfLostServices(p *placement.State, leaving int32) {
+// brokerConfigs returns no configs if the broker does not answer soon.
+func (s *session) brokerConfigs(id int32, names ...string) admin.ConfigAnswer {
 	ctx, cancel := context.WithTimeout(s.ctx, min(connectTimeout, s.timeout))
 	defer cancel()
+	query := admin.ConfigQuery{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: fmt.Sprint(id), ConfigNames: names}
+	if answers, _ := admin.ReadConfigs(ctx, s.client.Broker(int(id)), query); len(answers) > 0 {
+		return answers[0]
+	}
+	return admin.ConfigAnswer{}
+}
+
+// warnOfLostServices names what the cluster loses with a broker. Brokers that are down or leave too count as having no service.
+// The configs of a dead broker are unknown, so it may have had any service that the others lack.
+func (s *session) warnOfLostServices(p *placement.State, leaving int32) {
 	names := slices.Sorted(maps.Keys(brokerServices))
-	answers, _ := admin.AskEach(p.Brokers, func(b balance.Broker) ([]admin.ConfigAnswer, error) {
+	answers, _ := admin.AskEach(p.Brokers, func(b balance.Broker) (admin.ConfigAnswer, error) {
 		if b.Status != balance.Up || b.Mode == balance.Draining && b.ID != leaving {
-			return nil, nil
+			return admin.ConfigAnswer{}, nil
 		}
-		query := admin.ConfigQuery{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: fmt.Sprint(b.ID), ConfigNames: names}
-		return admin.ReadConfigs(ctx, s.client.Broker(int(b.ID)), query)
+		return s.brokerConfigs(b.ID, names...), nil
 	})
+	isDead := p.Broker(leaving) == nil || p.Broker(leaving).Status != balance.Up
 	for _, name := range names {
 		var providers []int32
 		for i, b := range p.Brokers {
-			if answers[i] != nil && answers[i][0].Has(name) {
+			if answers[i].Has(name) {
 				providers = append(providers, b.ID)
 			}
 		}
 		if slices.Equal(providers, []int32{leaving}) {
 			s.notef("WARNING: with broker %d, the cluster loses %s; first restart another broker with %s.", leaving, brokerServices[name], name)
+		} else if providers == nil && isDead && p.HasBalancer {
+			s.notef("No running broker reports %s. If a dead one had %s, set that on another.", brokerServices[name], name)
 		}
 	}
 }

@@ -75,6 +75,9 @@ func (v *clusterReplace) run(s *session, args []string) error {
 		return finish("finished", "The cluster has no %s, so there is nothing to do.", nodes)
 	}
 	r.print(s)
+	if len(r.Drain) > 0 {
+		s.warnOfLostServices(p, r.Drain[0]) // the result is the same for each dead broker
+	}
 	s.checkStores()
 	if s.dryRun {
 		return finish("planned", dryRunResult)

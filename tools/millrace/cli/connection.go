@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"maps"
 	"net"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -150,16 +150,18 @@ func (c *connection) dropCertificate() {
 	maps.DeleteFunc(c.tls, func(key, _ string) bool { return strings.HasPrefix(key, "ssl.key") })
 }
 
-// pemCertificate matches no key, which the file of the authorities may hold too.
-var pemCertificate = regexp.MustCompile(`-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\s*`)
-
-// embedAuthorities replaces the path of a trust store in PEM with its certificates, so that a profile works on another machine.
-func (c *connection) embedAuthorities() {
-	text, _ := os.ReadFile(c.tls[truststoreLocation]) // the path stays then
-	if found := pemCertificate.FindAllString(c.tls[truststoreCertificates]+string(text), -1); found != nil {
-		delete(c.tls, truststoreLocation)
-		c.tls["ssl.truststore.type"], c.tls[truststoreCertificates] = "PEM", strings.Join(found, "")
+// embedAuthorities replaces a trust store of any format with its certificates, so that a profile works on another machine.
+func (c *connection) embedAuthorities() error {
+	loaded, err := readCredentials(*c, c.tls.Load)
+	if err != nil {
+		return err
 	}
+	maps.DeleteFunc(c.tls, func(key, _ string) bool { return strings.HasPrefix(key, "ssl.truststore.") })
+	for _, authority := range loaded.Authorities() {
+		c.tls["ssl.truststore.type"] = "PEM"
+		c.tls[truststoreCertificates] += string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: authority.Raw}))
+	}
+	return nil
 }
 
 func applyLoginFlags(l *clientlogin.Login, cmd *cobra.Command) (err error) {

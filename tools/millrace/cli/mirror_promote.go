@@ -104,6 +104,6 @@ func (s *session) printPromotion(r mirrorResult) {
 }
 
 func (s *session) printRestartAdvice() {
-	s.printf("Now restart their producers and consumers with bootstrap.servers=%s.", strings.Join(s.connection.forApplications().brokers, ","))
+	s.printf("Now restart their producers and consumers with bootstrap.servers=%s.", strings.Join(s.forApplications().brokers, ","))
 	s.printf("A client that keeps running cannot change clusters, even if you move a DNS name.")
 }

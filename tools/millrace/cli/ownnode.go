@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -18,6 +19,7 @@ import (
 	"millrace/broker/base/config"
 	"millrace/broker/security/clientlogin"
 	"millrace/net/tlsconf"
+	"millrace/tools/client/admin"
 	"millrace/tools/millrace/profile"
 )
 
@@ -99,9 +101,10 @@ func (c *connection) actAsNode() error {
 // actsAsNode reports whether the address and the credentials are those of the node on this machine.
 func (c connection) actsAsNode() bool { return c.node != nil && c.nodeErr == nil }
 
-// forApplications returns the addresses, the authorities and the mechanism that applications use, and none of a node's secrets.
+// forApplications returns the addresses, the authorities and the mechanism that applications use, and none of a node's keys.
 // Of a node's listeners, it prefers one for clients that takes passwords.
-func (c connection) forApplications() connection {
+func (s *session) forApplications() connection {
+	c := s.connection
 	if !c.actsAsNode() {
 		return c
 	}
@@ -112,17 +115,36 @@ func (c connection) forApplications() connection {
 		i = max(0, slices.IndexFunc(cfg.Listeners, isForClients))
 	}
 	l := cfg.Listeners[i]
-	app := connection{brokers: []string{advertisedAddress(l)}}
+	app := connection{node: c.node, brokers: append([]string{advertisedAddress(l)}, s.otherAddresses(l.Name)...)}
 	if l.Protocol.UsesTLS() {
 		app.tls = c.node.tlsOf(l.Name)
 		maps.DeleteFunc(app.tls, func(key, _ string) bool {
-			return !slices.Contains([]string{truststoreLocation, truststoreCertificates, "ssl.endpoint.identification.algorithm"}, key)
+			return !strings.HasPrefix(key, "ssl.truststore.") && key != "ssl.endpoint.identification.algorithm"
 		})
 	}
 	if offered := cfg.OnListener(l.Name).List("sasl.enabled.mechanisms"); !slices.Contains(offered, clientlogin.ScramSHA512) {
 		app.login.Mechanism = clientlogin.ScramSHA256
 	}
 	return app
+}
+
+// otherAddresses returns a listener's addresses on the other brokers that answer. Metadata has only those of the session's listener.
+func (s *session) otherAddresses(listener string) (addresses []string) {
+	cluster, err := admin.DescribeCluster(s.ctx, s.client)
+	if err != nil {
+		return nil
+	}
+	entry := regexp.MustCompile(`(?i),\s*` + regexp.QuoteMeta(listener) + `://(?:0\.0\.0\.0|\[::\])?\[?([^,\]]*)\]?:(\d+)`)
+	for _, b := range cluster.Brokers {
+		if b.IsFenced || b.NodeID == s.connection.node.Config.NodeID {
+			continue
+		}
+		configs := s.brokerConfigs(b.NodeID, "advertised.listeners", "listeners")
+		if m := entry.FindStringSubmatch("," + configs.Value("advertised.listeners") + "," + configs.Value("listeners")); m != nil {
+			addresses = append(addresses, net.JoinHostPort(cmp.Or(m[1], b.Host), m[2]))
+		}
+	}
+	return addresses
 }
 
 func advertisedAddress(l config.Listener) string {

@@ -13,3 +13,17 @@ func TestAControllerSaysWhereToRunACommand(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestATrustStoreOfAnyFormatIsEmbeddedWithoutItsPassword(t *testing.T) {
+	for _, file := range []string{"ca.pem", "trust.jks", "trust.p12"} {
+		c := connection{tls: map[string]string{
+			truststoreLocation: "../../../net/tlsconf/testdata/" + file, "ssl.truststore.password": "store-secret",
+		}}
+		if err := c.embedAuthorities(); err != nil || len(c.tls) != 2 || c.tls["ssl.truststore.type"] != "PEM" {
+			t.Errorf("%s: got %v, %v", file, c.tls, err)
+		}
+		if loaded, err := c.tls.Load(); err != nil || len(loaded.Authorities()) != 1 {
+			t.Errorf("%s: the authority is missing: %v", file, err)
+		}
+	}
+}

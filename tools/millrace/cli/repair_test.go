@@ -126,6 +126,7 @@ func TestClusterReplace(t *testing.T) {
 	tr.run("cluster replace 3 --with 4")
 	c.Start(c.Join(c.Node(1)))
 	tr.awaitEverywhere(c, "cluster replace 3 --with 4 --dry-run", "The voters will be 1,2,4.")
+	tr.wantOutput("", "cluster replace 3 --with 4 --dry-run", 0, "No running broker reports the schema registry")
 	tr.wantOutput("", "cluster replace 3 --with 4 --yes", 1, "loses all its records", "single-0", "add --accept-loss")
 	tr.must("", "cluster voter add 4") // as an interrupted command would have
 	tr.wantOutput("", "cluster replace 3 --with 4 --yes --accept-loss", 0, "Replaced node 3.")

@@ -128,14 +128,16 @@ func (v *setPassword) saveProfile(s *session, user, password string) (path strin
 		return "", nil
 	}
 	login := clientlogin.Login{Mechanism: clientlogin.ScramSHA512, User: user, Password: password}
-	app := s.connection.forApplications()
-	c := connection{brokers: app.brokers, tls: maps.Clone(app.tls), login: login}
-	c.dropCertificate()
-	if v.profile == standardOutput || s.connection.actsAsNode() {
-		c.embedAuthorities()
+	c := s.forApplications()
+	if c.login.Mechanism == clientlogin.ScramSHA256 {
+		login.Mechanism = clientlogin.ScramSHA256
 	}
-	if app.login.Mechanism == clientlogin.ScramSHA256 {
-		c.login.Mechanism = clientlogin.ScramSHA256
+	c.tls, c.login = maps.Clone(c.tls), login
+	c.dropCertificate()
+	if v.profile == standardOutput || c.actsAsNode() {
+		if err := c.embedAuthorities(); err != nil {
+			return "", err
+		}
 	}
 	if path, err = profilePath(v.profile); err != nil {
 		return "", err

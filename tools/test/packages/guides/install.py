@@ -80,6 +80,7 @@ def tools_need_no_flags(node):
     node.run("sudo -u millrace millrace cluster status", "10.0.0.3")
     node.run("sudo millrace top", "MOSTLY")
     node.run("sudo millrace profile", r"\.tar\.gz")
+    node.run("sudo millrace user create saved-$RANDOM --save -", r"^bootstrap.servers=(10\.0\.0\.\d:9092,?){3}$")
     # The exit status depends on how the machine is tuned.
     node.follow("sudo millrace doctor", "/var/lib/millrace/data", status=(0, 1))
     node.run("millrace cluster status", "sudo", status=(1,))
