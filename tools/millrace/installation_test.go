@@ -152,3 +152,10 @@ func TestRootFollowsNoLinkOfTheServicesUser(t *testing.T) {
 	c.run("ln -sf $PWD/secret node/server.properties")
 	c.expectRefusal("millrace doctor", "server.properties: permission denied")
 }
+
+func TestTheBundleOfASecuredServiceHasItsJournal(t *testing.T) {
+	t.Parallel()
+	c, _ := startService(t)
+	c.run(`printf '#!/bin/sh\necho "$@"' >bin/journalctl; chmod +x bin/journalctl`)
+	c.expectOutput("millrace profile --bundle --no-perf --duration 1s -o b.tgz; tar xzOf b.tgz b/log.txt", "millrace.service _PID=")
+}

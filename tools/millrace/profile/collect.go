@@ -5,6 +5,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"os/exec"
 	"sync"
 	"time"
 
@@ -60,7 +62,7 @@ func (n *Node) Collect(ctx context.Context, o Options) (*Archive, error) {
 	if o.Bundle {
 		a.add(ctx, append([]Part{
 			n.served("metrics.txt", "/metrics", 0, "The node's metrics."),
-			n.served("log.txt", "/debug/logs", 0, "The last lines of the node's log."),
+			{"log.txt", "The last lines of the node's log.", n.readLog},
 			{"doctor.txt", "The machine's settings, as `millrace doctor` judges them.", n.runDoctor},
 		}, o.FromCluster...)...)
 	}
@@ -94,6 +96,18 @@ func (a *Archive) add(ctx context.Context, parts ...Part) {
 	}
 	reading.Wait()
 	a.files = append(a.files, files...)
+}
+
+// readLog falls back to the journal, because a secured node serves its log only to an administrator who has logged in.
+func (n *Node) readLog(ctx context.Context) ([]byte, error) {
+	log, err := n.get(ctx, "/debug/logs", 0)
+	if err != nil && n.isLocal() {
+		journal := exec.CommandContext(ctx, "journalctl", "-q", "--lines=2000", "_SYSTEMD_UNIT=millrace.service", fmt.Sprint("_PID=", n.PID))
+		if lines, _ := journal.Output(); len(lines) > 0 {
+			return lines, nil
+		}
+	}
+	return log, err
 }
 
 var errNotLocal = errors.New("the node runs on another machine or in a container; run this command there")

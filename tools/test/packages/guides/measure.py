@@ -20,6 +20,7 @@ def profile(c):
     node = c.nodes[0]
     c.admin.follow("millrace top", "MOSTLY")
     node.follow("sudo millrace profile --bundle", r"\.tar\.gz")
+    node.run("sudo millrace profile --bundle --duration 1s -o - | tar xzO --wildcards '*/log.txt'", r"millrace\[\d+\]")
     with checked_load(c, "during-profile"):
         node.follow("sudo millrace profile -o *", form="{} && test -s cpu.pprof")
     node.follow("sudo perf script *", form="{} && grep -q eventloop perf.svg")
