@@ -131,3 +131,14 @@ func TestTheSecureSetUpOfTheReadmeWorks(t *testing.T) {
 	c.run("millrace cluster voter add 4; millrace topic list --brokers " + c.network + "4:29092")
 	c.run(strings.Join(c.steps("docs/cli.md", "## Manage users, rights and quotas"), ""))
 }
+
+func TestSecurityCommandsWriteToStandardOutput(t *testing.T) {
+	t.Parallel()
+	newShell(t).run(`millrace security init 10.0.0.1 -o - >all.tar; test ! -e secure; tar xf all.tar
+		test $(stat -c %a secure/ca.key) = 600
+		for verb in "add-node 2 10.0.0.2" "add-client shop" "renew secure/node1/node.pem"; do
+			millrace security $verb -o - | tar xO | grep -c "PRIVATE KEY"
+		done
+		test ! -e secure/node2; test ! -e secure/clients
+		test "$(tar xOf all.tar secure/node1/node.pem)" = "$(cat secure/node1/node.pem)"`)
+}

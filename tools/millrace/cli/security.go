@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"archive/tar"
+	"bytes"
 	"cmp"
 	"crypto/x509/pkix"
 	"errors"
@@ -37,6 +39,7 @@ const (
 // issuer is the directory that holds a cluster's authority.
 type issuer struct {
 	dir       string
+	archive   string   // if set, it gets the files instead of dir
 	lifetime  duration // of the certificates that it issues
 	authority certs.Authority
 	aliases   []string // further names in the certificates of nodes
@@ -45,6 +48,7 @@ type issuer struct {
 func addIssuerFlags(cmd *cobra.Command) *issuer {
 	i := &issuer{lifetime: duration(defaultLifetime)}
 	cmd.Flags().StringVar(&i.dir, "dir", "secure", "the `DIR` of the authority and of the files that it issues")
+	cmd.Flags().StringVarP(&i.archive, "output", "o", "", "write the files only to the tar archive `FILE`, or to standard output for -")
 	cmd.Flags().Var(&i.lifetime, "valid", "how long a certificate is valid")
 	cmd.Flags().Lookup("valid").DefValue = fmt.Sprintf("%dd", defaultLifetime/day)
 	return i
@@ -103,7 +107,10 @@ type issuedFile struct {
 }
 
 // createFiles writes all files or none, and then shows them as showFiles does.
-func (s *session) createFiles(files []issuedFile, next string) error {
+func (i *issuer) createFiles(s *session, files []issuedFile, next string) error {
+	if i.archive != "" {
+		return i.archiveFiles(s, files, next)
+	}
 	for _, f := range files {
 		if _, err := os.Lstat(f.Path); err == nil {
 			return existsError(f.Path)
@@ -116,6 +123,22 @@ func (s *session) createFiles(files []issuedFile, next string) error {
 			}
 			return err
 		}
+	}
+	return s.showFiles(files, next)
+}
+
+func (i *issuer) archiveFiles(s *session, files []issuedFile, next string) error {
+	var content bytes.Buffer
+	w := tar.NewWriter(&content)
+	now := time.Now().Truncate(time.Second) // package tar would round it into the future
+	for _, f := range files {
+		err := w.WriteHeader(&tar.Header{Name: filepath.ToSlash(f.Path), Mode: int64(f.mode), Size: int64(len(f.content)), ModTime: now})
+		if _, writeErr := w.Write(f.content); err != nil || writeErr != nil {
+			return cmp.Or(err, writeErr)
+		}
+	}
+	if err := cmp.Or(w.Close(), s.saveSecret(i.archive, content.Bytes())); err != nil {
+		return err
 	}
 	return s.showFiles(files, next)
 }

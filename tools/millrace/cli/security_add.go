@@ -42,7 +42,7 @@ func (i *issuer) addNode(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	return s.createFiles(files, "Add the configs that you have added on the other nodes, such as "+tierconfig.StoreURL+
+	return i.createFiles(s, files, "Add the configs that you have added on the other nodes, such as "+tierconfig.StoreURL+
 		", to server.properties.\n"+
 		"Copy "+i.path(nodeDir(int(id)))+" to the node's machine, and run this in it:\n  millrace serve --config server.properties\n"+
 		"If it replaces a node, update bootstrap.servers in all profiles and clients.")
@@ -84,5 +84,5 @@ func (i *issuer) addClient(s *session, args []string) error {
 		return err
 	}
 	files := []issuedFile{keyStore, {i.path("clients", name+profileSuffix), "profile that uses them", nil, c.profile(), secretFile}}
-	return s.createFiles(files, "Give the client its rights with `millrace acl allow CN="+name+"`.")
+	return i.createFiles(s, files, "Give the client its rights with `millrace acl allow CN="+name+"`.")
 }

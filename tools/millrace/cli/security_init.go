@@ -43,7 +43,7 @@ func securityInitCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return s.createFiles(files, "Copy each node's directory to its machine, and run this in it:\n"+
+		return i.createFiles(s, files, "Copy each node's directory to its machine, and run this in it:\n"+
 			"  millrace serve --config server.properties\n"+
 			"Then administer the cluster:\n"+
 			"  export "+profileVariable+"="+display.ShellWord(i.path(adminProfile))+"\n"+

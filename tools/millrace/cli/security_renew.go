@@ -37,17 +37,21 @@ func (i *issuer) renew(s *session, paths []string) error {
 		if err != nil {
 			return fmt.Errorf("renew %s: %w", path, err)
 		}
-		files = append(files, issuedFile{Path: path, Holds: "key and certificate", Expires: &pair.TLS.Leaf.NotAfter, content: pair.Bundle()})
+		files = append(files, issuedFile{path, "key and certificate", &pair.TLS.Leaf.NotAfter, pair.Bundle(), secretFile})
 	}
 	if len(files) == 0 {
 		return errors.New("there is nothing to renew; name the files, such as secure/node1/node.pem")
+	}
+	const next = "Copy each file over the old one on its machine. A node needs no restart."
+	if i.archive != "" {
+		return i.archiveFiles(s, files, next)
 	}
 	for _, f := range files {
 		if err := AsOwner(f.Path, func() error { return replaceSecret(f.Path, f.content) }); err != nil {
 			return fmt.Errorf("renew %s: %w", f.Path, err)
 		}
 	}
-	return s.showFiles(files, "Copy each file over the old one on its machine. A node needs no restart.")
+	return s.showFiles(files, next)
 }
 
 // successor refuses a foreign certificate, whose names the authority has never approved.
