@@ -156,3 +156,10 @@ func TestBenchMistakes(t *testing.T) {
 		tr.run(line)
 	}
 }
+
+func TestATrialThatFailsKeepsTheOtherResults(t *testing.T) {
+	t.Parallel()
+	tr := singleNode(t).withFiles()
+	tr.wantOutput("", "bench --tests produce --p99 1s --max-bytes 200KiB --partitions 1 -o DIR/run", 0,
+		"The search ended early", "too few records", "run.json")
+}

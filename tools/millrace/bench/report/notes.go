@@ -37,6 +37,9 @@ func Findings(results []suite.Result) (all []Finding) {
 		for _, t := range byRate(r) {
 			f.Lines = append(f.Lines, fmt.Sprintf("%s: %s ms", rateText(int(t.Rate)), format(t.P99Ms)))
 		}
+		if r.SearchError != "" {
+			f.Lines = append(f.Lines, r.SearchError)
+		}
 		all = append(all, f)
 	}
 	return all

@@ -30,8 +30,9 @@ type Result struct {
 	// Unsteady is set if the warm-up ran out of time or bytes before its rate was steady.
 	Unsteady bool `json:"unsteady,omitempty"`
 	// Estimate is from the cluster's last self-test, if it has one.
-	Estimate selftest.Estimate `json:"estimate,omitzero"`
-	Search   []Trial           `json:"search,omitempty"`
+	Estimate    selftest.Estimate `json:"estimate,omitzero"`
+	Search      []Trial           `json:"search,omitempty"`
+	SearchError string            `json:"search_error,omitempty"` // why trials are missing
 	// GreatestRate is that of the best trial that was kept, or 0.
 	GreatestRate float64 `json:"greatest_records_per_s,omitempty"`
 }

@@ -51,7 +51,7 @@ type Target struct {
 }
 
 // Run carries out a plan that Check has accepted. It calls progress on the caller's goroutine. The first record that
-// fails ends the run. If the topic could not be deleted, the error is a LeftTopicError.
+// fails ends the run, or in a trial only the search. If the topic could not be deleted, the error is a LeftTopicError.
 func Run(ctx context.Context, t Target, p Plan, progress func(Progress)) (r Result, err error) {
 	measure.SpareCollector()
 	r = Result{
@@ -84,7 +84,12 @@ func Run(ctx context.Context, t Target, p Plan, progress func(Progress)) (r Resu
 	}
 	for _, s := range p.steps() {
 		s.Seeds, s.Login, s.Topic = t.Seeds, t.Login, topic.name
-		if err := r.runStep(ctx, t, s, progress); err != nil {
+		err := r.runStep(ctx, t, s, progress)
+		if err != nil && s.name == trial && ctx.Err() == nil {
+			r.SearchError = fmt.Sprintf("The search ended early, at %.0f records/s: %v.", r.nextRate(), err)
+			break // only trials follow
+		}
+		if err != nil {
 			return r, fmt.Errorf("%s test: %w", s.name, err)
 		}
 	}
@@ -98,8 +103,8 @@ func (r *Result) runStep(ctx context.Context, t Target, s step, progress func(Pr
 		s.Records = r.Test(Produce).Records
 	case trial:
 		s.setRate(r.nextRate())
-		if s.Records < 2*leastRecords { // too few for a p99
-			return nil
+		if s.Records < 2*leastRecords {
+			return errors.New("too few records for a p99; raise --duration and --max-bytes")
 		}
 	}
 	evidence := t.observe(ctx, &s)
