@@ -54,6 +54,9 @@ func (s *Service) Handlers() []extension.Handler {
 }
 
 func (s *Service) run(r *extension.Request, q hardware.Query) (hardware.Node, error) {
+	if q.Duration <= 0 {
+		return hardware.Node{}, errors.New("the duration of a self-test must be positive")
+	}
 	node, brokers, err := s.check()
 	if err != nil {
 		return hardware.Node{}, err

@@ -76,3 +76,11 @@ func TestARunningTestExcludesOthersUntilItIsAborted(t *testing.T) {
 		})
 	}
 }
+
+func TestATestWithoutADurationIsRefused(t *testing.T) {
+	for _, q := range []hardware.Query{{}, {Duration: -1}} {
+		if _, err := new(Service).run(nil, q); err == nil {
+			t.Errorf("%v was accepted", q.Duration)
+		}
+	}
+}

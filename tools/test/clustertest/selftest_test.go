@@ -4,6 +4,7 @@ import (
 	"errors"
 	"reflect"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -19,7 +20,7 @@ func TestSelfTestMeasuresAllBrokersOfAHealthyCluster(t *testing.T) {
 	var result selftest.Result
 	c.Await("the self-test completes", func() bool {
 		var err error
-		result, err = selftest.Run(t.Context(), []kgo.Opt{seed}, 0)
+		result, err = selftest.Run(t.Context(), []kgo.Opt{seed}, time.Nanosecond)
 		t.Log(err)
 		return err == nil && len(result.Nodes) == 3
 	})
@@ -31,7 +32,7 @@ func TestSelfTestMeasuresAllBrokersOfAHealthyCluster(t *testing.T) {
 	}
 
 	c.Crash(c.Node(3))
-	if _, err := hardware.RunCall.Ask(t.Context(), client.Broker(1), "", hardware.Query{}); err == nil {
+	if _, err := hardware.RunCall.Ask(t.Context(), client.Broker(1), "", hardware.Query{Duration: time.Nanosecond}); err == nil {
 		t.Error("the test has completed without broker 3")
 	}
 	c.Start(c.Node(3))
