@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/base/naming"
 	"millrace/tools/client/display"
 )
 
@@ -60,6 +61,7 @@ func (c *Client) Transactions(ctx context.Context, states []string) (found []kad
 			case errors.Is(d.Err, kerr.TransactionalIDNotFound): // it has just expired
 			case d.Err != nil:
 				return d.Err
+			case naming.IsRedriveGroup(d.TxnID) && !slices.Contains(OpenStates, d.State): // internal, unless it holds consumers back
 			case len(states) == 0 || slices.Contains(states, d.State):
 				found = append(found, d)
 			}
@@ -136,7 +138,7 @@ func (c *Client) TxnPartitions(ctx context.Context, txn kadm.DescribedTransactio
 // TransactionalIDs is for suggestions, so it does not retry, and returns nothing after an error.
 func (c *Client) TransactionalIDs(ctx context.Context) []string {
 	listed, _ := c.admin.ListTransactions(ctx, nil, nil)
-	return listed.TransactionalIDs()
+	return slices.DeleteFunc(listed.TransactionalIDs(), naming.IsRedriveGroup)
 }
 
 // ErrTxnEnded means that a producer has moved on since the user saw its transaction, and must not be fenced.

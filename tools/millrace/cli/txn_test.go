@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -101,4 +102,18 @@ func TestTxnAbortHanging(t *testing.T) {
 	tr.run("txn abort --hanging")
 	tr.run("consume orders --partition 1")
 	tr.run("txn list")
+}
+
+func TestARedrivesTransactionIsListedOnlyWhileItIsOpen(t *testing.T) {
+	tr, _ := withTransactions(t)
+	const id = "millrace-redrive.dlq.jobs"
+	redrive := tr.beginTransaction(id, "job")
+	tr.wantOutput("", "txn list --all", 0, id)
+	if err := redrive.EndTransaction(t.Context(), kgo.TryCommit); err != nil {
+		t.Fatal(err)
+	}
+	tr.await("txn describe "+id, "CompleteCommit")
+	if out, _ := tr.try("", "txn list --all"); strings.Contains(out, id) || !strings.Contains(out, "billing-1") {
+		t.Errorf("got:\n%s", out)
+	}
 }
