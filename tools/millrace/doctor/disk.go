@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/broker/base/process"
 	"millrace/broker/base/speed"
 	"millrace/segment/pagecache"
 	"millrace/segment/space"
@@ -39,7 +40,8 @@ type mount struct {
 
 func readDisk(ctx context.Context, dir string, measure bool) disk {
 	dir = nearestExisting(dir)
-	d := disk{mount: mountOf(dir, readText("/proc/self/mountinfo")), readAhead: readAheadOf(dir), writes: testWrites(ctx, dir, measure)}
+	d := disk{readAhead: readAheadOf(dir), writes: testWrites(ctx, dir, measure)}
+	d.mount = mountOf(dir, process.ReadFile("/proc/self/mountinfo"))
 	_ = unix.Statfs(dir, &d.stat)
 	d.writeCache = readWriteCache("/", d.mount.device)
 	return d
@@ -51,12 +53,11 @@ func readWriteCache(root, device string) string {
 	if err != nil {
 		return ""
 	}
-	return cmp.Or(readText(dir, "queue/write_cache"), readText(dir, "../queue/write_cache"))
+	return cmp.Or(process.ReadFile(dir, "queue/write_cache"), process.ReadFile(dir, "../queue/write_cache"))
 }
 
-// nearestExisting returns the real path of dir, or of its nearest parent that this user can see.
+// nearestExisting returns the real path of an absolute dir, or of its nearest parent that this user can see.
 func nearestExisting(dir string) string {
-	dir, _ = filepath.Abs(dir)
 	for ; dir != "/" && dir != "."; dir = filepath.Dir(dir) {
 		if resolved, err := filepath.EvalSymlinks(dir); err == nil {
 			return resolved

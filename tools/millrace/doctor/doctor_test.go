@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/broker/base/process"
 	"millrace/broker/feature/tier/tiers"
 	"millrace/segment/pagecache"
 )
@@ -158,7 +159,7 @@ func TestAPartitionHasTheWriteCacheOfItsDisk(t *testing.T) {
 
 func TestThePageOnBareMetalAndDoctorHaveTheSameChecks(t *testing.T) {
 	advised := map[string]bool{}
-	for _, row := range regexp.MustCompile("(?m)^\\| `(.+?)` ").FindAllStringSubmatch(readText("../../../docs/bare-metal.md"), -1) {
+	for _, row := range regexp.MustCompile("(?m)^\\| `(.+?)` ").FindAllStringSubmatch(process.ReadFile("../../../docs/bare-metal.md"), -1) {
 		advised[row[1]] = true
 	}
 	for _, f := range append(host{}.check(), disk{writes: writeTest{flushes: []time.Duration{0}}}.check()...) {

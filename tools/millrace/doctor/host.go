@@ -5,7 +5,6 @@ package doctor
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -13,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/broker/base/process"
 	"millrace/segment/uring"
 )
 
@@ -45,24 +45,18 @@ func readHost(root string) host {
 		openFiles:    ownOpenFileLimit(),
 		serviceFiles: serviceOpenFileLimit(root),
 		sysctls:      readSysctls(root),
-		swap:         strings.Contains(readText(root, "proc/swaps"), "\n"), // the first line is a heading
+		swap:         strings.Contains(process.ReadFile(root, "proc/swaps"), "\n"), // the first line is a heading
 		ringErr:      uring.Probe(),
-		clockSource:  readText(root, clockSourceDir, "current_clocksource"),
-		clockSources: strings.Fields(readText(root, clockSourceDir, "available_clocksource")),
+		clockSource:  process.ReadFile(root, clockSourceDir, "current_clocksource"),
+		clockSources: strings.Fields(process.ReadFile(root, clockSourceDir, "available_clocksource")),
 		governors:    readDistinct(glob(root, governorFiles)),
 		oneCPUCards:  readOneCPUCards(root),
 	}
-	_, mode, _ := strings.Cut(readText(root, hugePagesFile), "[") // "always [madvise] never"
+	_, mode, _ := strings.Cut(process.ReadFile(root, hugePagesFile), "[") // "always [madvise] never"
 	h.hugePages, _, _ = strings.Cut(mode, "]")
 	state, err := unix.Adjtimex(&unix.Timex{})
 	h.unsynchronized = err == nil && state == unix.TIME_ERROR
 	return h
-}
-
-// readText returns the content of a file without surrounding space, or "" if the file cannot be read.
-func readText(path ...string) string {
-	b, _ := os.ReadFile(filepath.Join(path...))
-	return strings.TrimSpace(string(b))
 }
 
 func glob(pattern ...string) []string {
@@ -73,7 +67,7 @@ func glob(pattern ...string) []string {
 // readDistinct returns the different contents of the files that can be read.
 func readDistinct(files []string) (texts []string) {
 	for _, file := range files {
-		if text := readText(file); text != "" && !slices.Contains(texts, text) {
+		if text := process.ReadFile(file); text != "" && !slices.Contains(texts, text) {
 			texts = append(texts, text)
 		}
 	}
@@ -89,7 +83,7 @@ func readOneCPUCards(root string) (names []string) {
 		}
 		cpus := readDistinct(affinities)
 		oneCPU := len(cpus) == 1 && !strings.ContainsAny(cpus[0], ",-")
-		if oneCPU && readText(card, "operstate") == "up" && len(glob(card, "queues/rx-*")) > 1 {
+		if oneCPU && process.ReadFile(card, "operstate") == "up" && len(glob(card, "queues/rx-*")) > 1 {
 			names = append(names, filepath.Base(card))
 		}
 	}
@@ -99,7 +93,7 @@ func readOneCPUCards(root string) (names []string) {
 func readSysctls(root string) map[string]int64 {
 	values := map[string]int64{}
 	for _, name := range sysctlNames {
-		if n, err := strconv.ParseInt(readText(root, "proc/sys", strings.ReplaceAll(name, ".", "/")), 10, 64); err == nil {
+		if n, err := strconv.ParseInt(process.ReadFile(root, "proc/sys", strings.ReplaceAll(name, ".", "/")), 10, 64); err == nil {
 			values[name] = n
 		}
 	}
@@ -120,7 +114,7 @@ func serviceOpenFileLimit(root string) (limit uint64) {
 	}
 	overrides := glob(root, "etc/systemd/system/millrace.service.d/*.conf")
 	for _, file := range append(files, overrides...) {
-		for line := range strings.Lines(readText(file)) {
+		for line := range strings.Lines(process.ReadFile(file)) {
 			if value, ok := strings.CutPrefix(strings.TrimSpace(line), "LimitNOFILE="); ok {
 				limit, _ = strconv.ParseUint(value[strings.IndexByte(value, ':')+1:], 10, 64) // SOFT:HARD, or one number
 			}
