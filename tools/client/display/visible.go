@@ -2,6 +2,7 @@ package display
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf16"
@@ -45,4 +46,26 @@ func VisibleJSON(text []byte) []byte {
 		}
 	}
 	return out
+}
+
+// Unescape returns the bytes of a text in which \t, \x00 and Go's other escapes stand for bytes. The empty text does not give nil.
+func Unescape(text string) ([]byte, error) {
+	data := []byte{}
+	for {
+		at := strings.IndexByte(text, '\\')
+		if at < 0 {
+			return append(data, text...), nil
+		}
+		data = append(data, text[:at]...)
+		r, multibyte, rest, err := strconv.UnquoteChar(text[at:], 0)
+		switch {
+		case err != nil:
+			return nil, fmt.Errorf(`the escape at “%.6s” is unknown; write a backslash as \\`, text[at:])
+		case multibyte:
+			data = utf8.AppendRune(data, r)
+		default:
+			data = append(data, byte(r))
+		}
+		text = rest
+	}
 }

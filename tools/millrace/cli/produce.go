@@ -387,23 +387,7 @@ func (e *escaped) String() string {
 	return quoted[1 : len(quoted)-1]
 }
 
-func (e *escaped) Set(text string) error {
-	*e = escaped{}
-	for text != "" {
-		if text[0] != '\\' {
-			*e, text = append(*e, text[0]), text[1:]
-			continue
-		}
-		value, multibyte, rest, err := strconv.UnquoteChar(text, 0)
-		switch {
-		case err != nil:
-			return errors.New(`a backslash must begin an escape such as \t, \x00 or \\`)
-		case multibyte:
-			*e = append(*e, string(value)...)
-		default:
-			*e = append(*e, byte(value))
-		}
-		text = rest
-	}
-	return nil
+func (e *escaped) Set(text string) (err error) {
+	*e, err = display.Unescape(text)
+	return err
 }

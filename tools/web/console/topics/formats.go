@@ -17,6 +17,7 @@ import (
 
 	"millrace/broker/base/framing"
 	"millrace/tools/client/content"
+	"millrace/tools/client/display"
 )
 
 // The formats in which a key or a value can be entered.
@@ -165,7 +166,7 @@ func parseText(p content.Part, format, text string) (data []byte, err error) {
 	case inJSON:
 		return []byte(text), checkJSON(text)
 	case inEscaped:
-		data, err = unescape(text)
+		data, err = display.Unescape(text)
 	case inHex:
 		data, err = hex.DecodeString(digits)
 	case inBase64:

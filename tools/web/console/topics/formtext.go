@@ -1,7 +1,6 @@
 package topics
 
 import (
-	"errors"
 	"strconv"
 	"strings"
 
@@ -21,22 +20,6 @@ func escape(data string) string {
 		all[i] = strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`)
 	}
 	return strings.Join(all, "\n")
-}
-
-func unescape(text string) (data []byte, _ error) {
-	for text != "" {
-		r, multibyte, rest, err := strconv.UnquoteChar(text, 0)
-		switch {
-		case err != nil:
-			return nil, errors.New("the escape at “" + string(prefix([]byte(text), 6)) + `” is unknown; write a backslash as \\`)
-		case multibyte:
-			data = append(data, string(r)...)
-		default:
-			data = append(data, byte(r))
-		}
-		text = rest
-	}
-	return data, nil
 }
 
 // formatHeaders returns a line for each header. One that NAME=VALUE cannot express is written as "NAME"="VALUE" or "NAME"=null.

@@ -20,7 +20,7 @@ func FuzzFormText(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, name string, value []byte, null bool) {
 		text := escape(string(value))
-		if got, err := unescape(text); err != nil || !bytes.Equal(got, value) || display.Visible(text) != text {
+		if got, err := display.Unescape(text); err != nil || !bytes.Equal(got, value) || display.Visible(text) != text {
 			t.Errorf("%q became %q, and then %q, %v", value, text, got, err)
 		}
 		want := kgo.RecordHeader{Key: name, Value: append([]byte{}, value...)}
@@ -31,7 +31,7 @@ func FuzzFormText(f *testing.F) {
 		if got, ok := parseHeader(all[0]); !ok || len(all) != 1 || !reflect.DeepEqual(got, want) {
 			t.Errorf("%q became %q, and then %q", want, all, got)
 		}
-		unescape(name)
+		display.Unescape(name)
 		for _, line := range ui.NewForm("headers", name).Lines("headers") {
 			parseHeader(line)
 		}
