@@ -1,6 +1,10 @@
 package batch
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+)
 
 // Marker is a transaction marker: the single record of a control batch that ends a producer's transaction in one
 // partition.
@@ -45,13 +49,13 @@ func (b Batch) Marker() (Marker, bool) {
 	if !b.IsControl() || b.Codec() != None {
 		return Marker{}, false
 	}
-	r := fieldReader{b.Records()}
-	r.varint() // length
-	r.take(1)  // attributes
-	r.varint() // timestamp delta
-	r.varint() // offset delta
-	key := r.take(int(r.varint()))
-	value := r.take(int(r.varint()))
+	r := kbin.Reader{Src: b.Records()}
+	r.Varlong() // length
+	r.Int8()    // attributes
+	r.Varlong() // timestamp delta
+	r.Varlong() // offset delta
+	key := r.Span(int(r.Varlong()))
+	value := r.Span(int(r.Varlong()))
 	if len(key) < 4 || len(value) < 6 {
 		return Marker{}, false
 	}
@@ -60,29 +64,6 @@ func (b Batch) Marker() (Marker, bool) {
 		return Marker{}, false
 	}
 	return Marker{b.ProducerID(), b.ProducerEpoch(), int32(binary.BigEndian.Uint32(value[2:])), kind == controlCommit}, true
-}
-
-// fieldReader reads fields from the front of b. After a missing field it returns only zero values.
-type fieldReader struct{ b []byte }
-
-func (r *fieldReader) varint() int64 {
-	v, n := binary.Varint(r.b)
-	if n <= 0 {
-		r.b = nil
-		return 0
-	}
-	r.b = r.b[n:]
-	return v
-}
-
-func (r *fieldReader) take(n int) []byte {
-	if n < 0 || n > len(r.b) {
-		r.b = nil
-		return nil
-	}
-	field := r.b[:n]
-	r.b = r.b[n:]
-	return field
 }
 
 // ResetMarker returns the marker at which a log forgets all its producers. It follows batches that were copied from another

@@ -20,6 +20,8 @@ import (
 	"hash/crc32"
 	"os"
 
+	"github.com/twmb/franz-go/pkg/kbin"
+
 	"millrace/segment/epoch"
 )
 
@@ -131,61 +133,25 @@ func decode(b []byte) (logs []*Entry, err error) {
 	return logs, nil
 }
 
-// varintReader decodes the output of Entry.append. It sets bad if the input is malformed.
-type varintReader struct {
-	b   []byte
-	bad bool
-}
-
-func (r *varintReader) next() int64 {
-	v, n := binary.Varint(r.b)
-	if n <= 0 {
-		r.bad, r.b = true, nil
-		return 0
-	}
-	r.b = r.b[n:]
-	return v
-}
-
-// count reads the length of a list whose elements take at least size bytes each.
-func (r *varintReader) count(size int) int {
-	n := r.next()
-	if n < 0 || n > int64(len(r.b)/size) {
-		r.bad = true
-		return 0
-	}
-	return int(n)
-}
-
-func (r *varintReader) take(n int) []byte {
-	if n > len(r.b) {
-		r.bad = true
-		return make([]byte, n)
-	}
-	out := r.b[:n]
-	r.b = r.b[n:]
-	return out
-}
-
 func decodeEntry(b []byte) (*Entry, bool) {
-	r := &varintReader{b: b}
+	r := kbin.Reader{Src: b}
 	s := &Entry{}
-	s.Topic = string(r.take(r.count(1)))
-	s.Partition = int32(r.next())
-	copy(s.TopicID[:], r.take(16))
-	s.DirMtimeNs, s.MetadataMtimeNs, s.NextOffset = r.next(), r.next(), r.next()
-	s.FirstTimestamp, s.MaxTimestamp, s.MaxTimestampAt, s.BaseEpoch = r.next(), r.next(), r.next(), int32(r.next())
-	for range r.count(2) {
-		s.Epochs = append(s.Epochs, epoch.Entry{Epoch: int32(r.next()), StartOffset: r.next()})
+	s.Topic = string(r.Span(int(r.Varlong())))
+	s.Partition = int32(r.Varlong())
+	s.TopicID = r.Uuid()
+	s.DirMtimeNs, s.MetadataMtimeNs, s.NextOffset = r.Varlong(), r.Varlong(), r.Varlong()
+	s.FirstTimestamp, s.MaxTimestamp, s.MaxTimestampAt, s.BaseEpoch = r.Varlong(), r.Varlong(), r.Varlong(), int32(r.Varlong())
+	for range r.VarintArrayLen() {
+		s.Epochs = append(s.Epochs, epoch.Entry{Epoch: int32(r.Varlong()), StartOffset: r.Varlong()})
 	}
-	for range r.count(2) {
-		s.Segments = append(s.Segments, Segment{r.next(), r.next()})
+	for range r.VarintArrayLen() {
+		s.Segments = append(s.Segments, Segment{r.Varlong(), r.Varlong()})
 	}
-	s.Producers, s.PlainFrom = r.take(r.count(1)), s.NextOffset
-	if len(r.b) > 0 {
-		s.PlainFrom = r.next()
+	s.Producers, s.PlainFrom = r.Span(int(r.Varlong())), s.NextOffset
+	if len(r.Src) > 0 {
+		s.PlainFrom = r.Varlong()
 	}
-	ok := !r.bad && len(r.b) == 0 && len(s.Segments) > 0
+	ok := r.Ok() && len(r.Src) == 0 && len(s.Segments) > 0
 	for i, seg := range s.Segments {
 		ok = ok && seg.BaseOffset >= 0 && seg.Size >= 0 && (i == 0 || seg.BaseOffset > s.Segments[i-1].BaseOffset)
 	}
