@@ -46,9 +46,6 @@ func FormattedUsers(dir string) (users []*UserScramCredentialRecord, err error) 
 	return users, nil
 }
 
-// votersRecordKey is the key of the control record that lists Kafka's voters: version 0 and type 6.
-const votersRecordKey = "\x00\x00\x00\x06"
-
 // FormattedVoters returns the voters that `kafka-storage format` has written to a log dir for --standalone or
 // --initial-controllers, if any. Each has the address of its listener with the given name, or else of its first one.
 func FormattedVoters(dir, listener string) ([]config.Voter, error) {
@@ -57,27 +54,24 @@ func FormattedVoters(dir, listener string) ([]config.Voter, error) {
 	if err != nil {
 		return nil, nil // there is none, or OpenDir will report the failed disk
 	}
-	for at := 0; at < len(data); at += batch.Batch(data[at:]).Size() {
+	var r replayer
+	for at := 0; at < len(data) && r.kraftVoters == nil; at += batch.Batch(data[at:]).Size() {
 		b, err := firstBatch(data[at:])
+		if err == nil && b.IsControl() {
+			err = batch.ForEach(b, maxBatchBytes, r.control)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("read %s at %d: %w", path, at, err)
 		}
-		for r := (kbin.Reader{Src: b.Records()}); b.IsControl() && len(r.Src) > 0; {
-			key, value, ok := readRecord(&r)
-			if !ok {
-				return nil, fmt.Errorf("read %s at %d: a control record is malformed", path, at)
-			}
-			if string(key) != votersRecordKey {
-				continue
-			}
-			voters, ok := decodeVoters(value, listener)
-			if !ok {
-				return nil, fmt.Errorf("read %s at %d: the list of voters is malformed, or of an unknown version", path, at)
-			}
-			return voters, nil
-		}
 	}
-	return nil, nil
+	if r.kraftVoters == nil {
+		return nil, nil
+	}
+	voters, ok := decodeVoters(r.kraftVoters, listener)
+	if !ok {
+		return nil, fmt.Errorf("read %s: the list of voters is malformed, or of an unknown version", path)
+	}
+	return voters, nil
 }
 
 // decodeVoters reads version 0 of Kafka's VotersRecord.

@@ -3,8 +3,6 @@ package meta
 import (
 	"fmt"
 
-	"github.com/twmb/franz-go/pkg/kbin"
-
 	"millrace/segment/batch"
 )
 
@@ -72,20 +70,15 @@ func EachRecord(b batch.Batch, f func(value []byte) error) error {
 	if b.LastOffsetDelta() != b.Count()-1 {
 		return fmt.Errorf("batch of %d records has last offset delta %d", b.Count(), b.LastOffsetDelta())
 	}
-	r := kbin.Reader{Src: b.Records()}
-	for i := range b.Count() {
-		_, value, ok := readRecord(&r)
-		if !ok {
-			return fmt.Errorf("record %d of %d is malformed", i, b.Count())
+	return batch.ForEach(b, maxBatchBytes, func(r *batch.Record) error {
+		if r.Value == nil {
+			return fmt.Errorf("record %d of %d has no value", r.OffsetDelta, b.Count())
 		}
-		if err := f(value); err != nil {
-			return fmt.Errorf("record %d: %w", i, err)
+		if err := f(r.Value); err != nil {
+			return fmt.Errorf("record %d: %w", r.OffsetDelta, err)
 		}
-	}
-	if len(r.Src) > 0 {
-		return fmt.Errorf("%d trailing bytes after the last of %d records", len(r.Src), b.Count())
-	}
-	return nil
+		return nil
+	})
 }
 
 // firstBatch returns the batch at the start of b, if it is intact.
@@ -101,18 +94,4 @@ func firstBatch(b batch.Batch) (batch.Batch, error) {
 		return nil, fmt.Errorf("batch has CRC %#08x, computed %#08x", b.CRC(), got)
 	}
 	return b, nil
-}
-
-// readRecord reads one record, which must have a value.
-func readRecord(r *kbin.Reader) (key, value []byte, ok bool) {
-	size := r.Varint()
-	if size < 0 || !r.Ok() {
-		return nil, nil, false
-	}
-	body := kbin.Reader{Src: r.Span(int(size))}
-	body.Int8()    // attributes
-	body.Varlong() // timestamp delta
-	body.Varint()  // offset delta
-	key, value = body.VarintBytes(), body.VarintBytes()
-	return key, value, r.Ok() && body.Ok() && value != nil
 }
