@@ -7,6 +7,7 @@ import (
 	"millrace/broker/meta"
 	"millrace/broker/node/replica"
 	"millrace/net/server"
+	"millrace/net/wait"
 	"millrace/net/wire"
 	"millrace/replication"
 	"millrace/segment"
@@ -24,6 +25,8 @@ type produceCounters struct {
 // produceOp is one Produce request in progress. It is pooled, and belongs to the request until finish has encoded the
 // response.
 type produceOp struct {
+	wait.Links[produceOp] // in ackWait.list, under its lock
+
 	s         *Service
 	r         *server.Request
 	req       wire.ProduceRequest

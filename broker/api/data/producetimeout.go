@@ -125,9 +125,9 @@ type ackWaits struct {
 }
 
 type ackWaitList struct {
-	mu    sync.Mutex
-	first *produceOp
-	_     [48]byte // fills the cache line
+	mu  sync.Mutex
+	ops wait.List[produceOp, *produceOp]
+	_   [40]byte // fills the cache line
 }
 
 // ackWait is the entry of a produceOp in ackWaits.
@@ -135,19 +135,15 @@ type ackWait struct {
 	list *ackWaitList // nil unless listed; written only by add and remove, which produceOp.pending orders
 
 	// Guarded by the list's lock.
-	prev, next *produceOp
-	firstSeen  time.Time // by scan; stands in for the start of the wait
+	firstSeen time.Time // by scan; stands in for the start of the wait
 }
 
 // add starts the timeout of an op whose batches have all been appended or refused. The caller holds a count of pending.
 func (w *ackWaits) add(op *produceOp) {
 	l := &w.lists[op.r.Conn.ID()%uint64(len(w.lists))]
 	l.mu.Lock()
-	op.ackWait = ackWait{list: l, next: l.first}
-	if l.first != nil {
-		l.first.ackWait.prev = op
-	}
-	l.first = op
+	op.ackWait = ackWait{list: l}
+	l.ops.Push(op)
 	l.mu.Unlock()
 	w.schedule()
 }
@@ -160,37 +156,28 @@ func (w *ackWaits) schedule() {
 }
 
 func (w *ackWaits) remove(op *produceOp) {
-	e := &op.ackWait
-	l := e.list
+	l := op.ackWait.list
 	if l == nil {
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if e.prev != nil {
-		e.prev.ackWait.next = e.next
-	} else {
-		l.first = e.next
-	}
-	if e.next != nil {
-		e.next.ackWait.prev = e.prev
-	}
-	*e = ackWait{}
+	l.ops.Remove(op)
+	op.ackWait = ackWait{}
 }
 
 // scan times out the acknowledgements that are overdue, in the order of each connection's requests.
 func (w *ackWaits) scan() {
 	now := time.Now()
-	due := w.collect(now)
-	for i := len(due) - 1; i >= 0; i-- {
-		op := due[i].op
+	for _, due := range w.collect(now) {
+		op := due.op
 		expired := now.After(op.deadline())
 		for slot := range op.results {
 			p := op.results[slot].partition
 			if p == nil {
 				continue
 			}
-			if dir := p.Log().Dir(); expired && (due[i].waited >= minWait || dir.Stalled()) || op.shouldShed(dir) {
+			if dir := p.Log().Dir(); expired && (due.waited >= minWait || dir.Stalled()) || op.shouldShed(dir) {
 				p.TimeOutAck(op, slot)
 			}
 		}
@@ -204,13 +191,13 @@ type dueOp struct {
 }
 
 // collect returns the ops that may have to be timed out, with a count of pending held for each. Those of one connection
-// are newest first.
+// are oldest first.
 func (w *ackWaits) collect(now time.Time) (due []dueOp) {
 	w.scanning.Store(false) // first, so that an op that is added behind the scan sets the timer
 	for i := range w.lists {
 		l := &w.lists[i]
 		l.mu.Lock()
-		for op := l.first; op != nil; op = op.ackWait.next {
+		for op := l.ops.First; op != nil; op = op.Next {
 			if op.ackWait.firstSeen.IsZero() {
 				op.ackWait.firstSeen = now
 			}
