@@ -13,6 +13,7 @@ import (
 	"millrace/net/peer"
 	"millrace/replication/election"
 	"millrace/replication/isr"
+	"millrace/replication/replicationtest"
 	"millrace/segment"
 )
 
@@ -28,7 +29,7 @@ type cluster struct {
 
 	mu         sync.Mutex
 	controller *election.Controller
-	image      election.Image
+	image      replicationtest.Image
 	starts     byte
 }
 

@@ -11,13 +11,14 @@ import (
 	"millrace/broker/meta/metatest"
 	"millrace/replication/election"
 	"millrace/replication/isr"
+	"millrace/replication/replicationtest"
 )
 
 func describe(st election.State) string {
 	return fmt.Sprintf("%+v %+v", slices.Collect(st.Brokers()), slices.Collect(st.Partitions()))
 }
 
-// election.Image defines what the records of a decision mean.
+// replicationtest.Image defines what the records of a decision mean.
 func TestCommittedDecisionsMeanWhatTheElectionsExpect(t *testing.T) {
 	s, _ := metatest.OpenCluster(t, 3, map[string]string{"min.insync.replicas": "2", "log.durability": "replicated"})
 	id, all := meta.NewID(), []int32{1, 2, 3}
@@ -25,7 +26,7 @@ func TestCommittedDecisionsMeanWhatTheElectionsExpect(t *testing.T) {
 		TopicID: id, Replicas: all, ISR: all, Leader: 1, Directories: []meta.ID{metatest.LogDir(1), metatest.LogDir(2), {}},
 	})
 	state := func() election.State { return s.Image().ElectionState() }
-	var model election.Image
+	var model replicationtest.Image
 	for b := range state().Brokers() {
 		model.Apply(election.RegisterBroker{Broker: b})
 	}

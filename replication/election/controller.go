@@ -187,7 +187,9 @@ func (d *draft) broker(id isr.BrokerID) Broker {
 // changeBroker records the new state of a broker. logDirs is nil if they are unchanged.
 func (d *draft) changeBroker(b Broker, status Status, logDirs []UUID, reason string) {
 	b.Status = status
-	replace(&b.LogDirs, logDirs)
+	if logDirs != nil {
+		b.LogDirs = logDirs
+	}
 	d.brokers = append(d.brokers, b)
 	record := BrokerChange{ID: b.ID, Epoch: b.Epoch, Status: status, LogDirs: logDirs, Reason: reason}
 	if status == Active && logDirs == nil {

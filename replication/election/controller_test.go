@@ -1,4 +1,4 @@
-package election
+package election_test
 
 import (
 	"fmt"
@@ -7,14 +7,16 @@ import (
 	"testing"
 	"time"
 
+	. "millrace/replication/election"
 	"millrace/replication/isr"
+	"millrace/replication/replicationtest"
 )
 
 // fixture is a controller with active brokers 1, 2 and 3 and one partition, which broker 1 leads.
 type fixture struct {
 	*Controller
 	t          *testing.T
-	image      *Image
+	image      *replicationtest.Image
 	now        time.Duration
 	last       Decision
 	started    byte
@@ -26,7 +28,7 @@ var id = PartitionID{Index: 7}
 func dirOf(broker isr.BrokerID) UUID { return UUID{byte(broker)} }
 
 func newFixture(t *testing.T, d isr.Durability, replicas ...isr.BrokerID) *fixture {
-	f := &fixture{t: t, image: &Image{}, conditions: map[isr.BrokerID]Condition{}}
+	f := &fixture{t: t, image: &replicationtest.Image{}, conditions: map[isr.BrokerID]Condition{}}
 	f.Controller, _ = New(f.image, 0, DefaultTimeouts())
 	p := Partition{ID: id, PartitionState: isr.PartitionState{Leader: 1, Replicas: replicas, ISR: replicas, MinISR: 2, Durability: d}}
 	for _, b := range replicas {
@@ -91,7 +93,7 @@ func (f *fixture) restart(broker isr.BrokerID) {
 
 func (f *fixture) kill(brokers ...isr.BrokerID) {
 	for _, b := range brokers {
-		for range refusalsToFence {
+		for range RefusalsToFence {
 			f.commit(f.ConnectionRefused(f.image, f.now, b, f.member(b).Epoch))
 		}
 	}
@@ -399,11 +401,11 @@ func TestAnUncleanElectionNeedsARequestOrTheConfig(t *testing.T) {
 		if byRequest {
 			equal(t, f.try(f.ElectUnclean(f.image, f.now, id)), nil)
 		} else {
-			f.image.partition(id).UncleanElection = true
+			f.image.EditPartition(id).UncleanElection = true
 			f.commit(f.ConfigChanged(f.image, f.now, id))
 		}
 		f.report(1, 0, 1)
-		f.wait(f.timeouts.CandidateWait, 1)
+		f.wait(DefaultTimeouts().CandidateWait, 1)
 		f.want("leader=1 isr=[1] elr=[]")
 		equal(t, f.last.Records[0].(PartitionChange).Unclean, true)
 	}
@@ -416,7 +418,7 @@ func TestALowerMinimumClearsTheELROnlyIfTheHighWatermarkCanAdvance(t *testing.T)
 	} {
 		f := newFixture(t, isr.Flush, 1, 2, 3)
 		f.kill(killed...)
-		f.image.partition(id).MinISR = 1
+		f.image.EditPartition(id).MinISR = 1
 		f.commit(f.ConfigChanged(f.image, f.now, id))
 		f.want(want)
 	}

@@ -1,35 +1,37 @@
-package election
+package election_test
 
 import (
 	"iter"
 	"testing"
 
+	. "millrace/replication/election"
 	"millrace/replication/isr"
+	"millrace/replication/replicationtest"
 )
 
 // numbered is a State whose partitions are in the order of their indexes. It counts those that it hands out.
 type numbered struct {
-	*Image
+	*replicationtest.Image
 	visited int
 }
 
 // number replaces the fixture's partition by one for each list of replicas.
 func (f *fixture) number(replicas ...[]isr.BrokerID) *numbered {
-	f.image.partitions = nil
+	f.image.AllPartitions = nil
 	for i, r := range replicas {
 		state := isr.PartitionState{Leader: r[0], Replicas: r, ISR: r, MinISR: 2}
-		f.image.partitions = append(f.image.partitions, Partition{ID: PartitionID{Index: int32(i)}, PartitionState: state})
+		f.image.AllPartitions = append(f.image.AllPartitions, Partition{ID: PartitionID{Index: int32(i)}, PartitionState: state})
 	}
 	return &numbered{Image: f.image}
 }
 
 func (n *numbered) Partition(id PartitionID) (Partition, bool) {
 	n.visited++
-	return n.partitions[id.Index], true
+	return n.AllPartitions[id.Index], true
 }
 
 func (n *numbered) Partitions() iter.Seq[Partition] {
-	n.visited += len(n.partitions)
+	n.visited += len(n.AllPartitions)
 	return n.Image.Partitions()
 }
 
@@ -43,7 +45,7 @@ func (n *numbered) PartitionsWhere(match Filter) iter.Seq[Partition] {
 func TestAChangeToABrokerReviewsOnlyItsPartitions(t *testing.T) {
 	f := newFixture(t, isr.Flush, 1, 2, 3)
 	st := f.number([]isr.BrokerID{1, 2}, []isr.BrokerID{2, 3}, []isr.BrokerID{3, 2}, []isr.BrokerID{3, 1})
-	for range refusalsToFence {
+	for range RefusalsToFence {
 		f.commit(f.ConnectionRefused(st, f.now, 1, f.member(1).Epoch))
 	}
 	equal(t, st.visited, 2)
@@ -55,13 +57,13 @@ func TestAChangeToABrokerReviewsOnlyItsPartitions(t *testing.T) {
 
 func TestTicksReviewManyPendingElectionsInTurn(t *testing.T) {
 	f := newFixture(t, isr.Flush, 1, 2)
-	replicas := make([][]isr.BrokerID, maxPendingPerTick+10)
+	replicas := make([][]isr.BrokerID, MaxPendingPerTick+10)
 	for i := range replicas {
 		replicas[i] = []isr.BrokerID{1, 2}
 	}
 	st := f.number(replicas...)
-	for i := range st.partitions {
-		p := &st.partitions[i]
+	for i := range st.AllPartitions {
+		p := &st.AllPartitions[i]
 		p.Leader, p.ISR, p.ELR = isr.NoLeader, nil, p.Replicas
 	}
 	f.Controller, _ = New(st, f.now, DefaultTimeouts())
@@ -73,7 +75,7 @@ func TestTicksReviewManyPendingElectionsInTurn(t *testing.T) {
 			for _, q := range f.Tick(st, f.now).Queries {
 				repeated[q] = true
 			}
-			equal(t, st.visited, maxPendingPerTick)
+			equal(t, st.visited, MaxPendingPerTick)
 		}
 		equal(t, len(repeated), 2*len(replicas))
 	}

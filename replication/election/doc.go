@@ -4,7 +4,7 @@
 // A [Controller] is a state machine. It has no goroutine, clock, disk or socket. Each event takes the metadata as a
 // [State] and returns a [Decision], whose records correspond one to one to KRaft records. The caller commits them, and
 // passes a State that includes them to the next event. If the outcome of a commit is unknown, the caller must discard
-// the Controller. [Image] shows what the records mean.
+// the Controller. replicationtest.Image shows what the records mean.
 //
 // The caller creates partitions itself. A new partition's ISR must consist of active brokers, and include its leader.
 //

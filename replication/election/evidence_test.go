@@ -1,10 +1,11 @@
-package election
+package election_test
 
 import (
 	"strings"
 	"testing"
 	"time"
 
+	. "millrace/replication/election"
 	"millrace/replication/isr"
 )
 
@@ -20,7 +21,7 @@ func TestACrashedReplicaIsNotElectedOnItsOwnLogReportAlone(t *testing.T) {
 	f.restart(2)
 	f.report(1, 0, 3)
 	f.report(2, 0, 3)
-	f.wait(f.timeouts.CandidateWait, 1, 2)
+	f.wait(DefaultTimeouts().CandidateWait, 1, 2)
 	equal(t, len(f.last.Blocked), 1)
 	f.wait(time.Minute, 1, 2)
 	f.want("leader=-1 isr=[] elr=[1 3]")
@@ -35,7 +36,7 @@ func TestAnyTwoReplicasSufficeAfterAllHaveFailedTogether(t *testing.T) {
 	for down := isr.BrokerID(1); down <= 3; down++ {
 		f := newFixture(t, isr.Flush, 1, 2, 3)
 		f.Controller, _ = New(f.image, f.now, DefaultTimeouts())
-		up := without([]isr.BrokerID{1, 2, 3}, down)
+		up := Without([]isr.BrokerID{1, 2, 3}, down)
 		equal(t, f.register(f.registration(up[0])), ErrAwaitingBrokers)
 		f.kill(down)
 		f.restart(up[1])
@@ -43,7 +44,7 @@ func TestAnyTwoReplicasSufficeAfterAllHaveFailedTogether(t *testing.T) {
 		f.want("leader=-1 isr=[] elr=[1 2 3]")
 		f.report(up[0], 0, 4)
 		f.report(up[1], 0, 5)
-		f.wait(f.timeouts.CandidateWait, up...)
+		f.wait(DefaultTimeouts().CandidateWait, up...)
 		equal(t, f.partition().Leader, up[1])
 	}
 }
@@ -61,7 +62,7 @@ func TestTheLogOfAReplicaOutsideTheELRCountsInAnElection(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t, isr.Flush, 1, 2, 3)
-			f.image.partition(id).MinISR = 1
+			f.image.EditPartition(id).MinISR = 1
 			f.kill(1, 2, 3)
 			f.restart(1)
 			f.restart(3)
@@ -78,7 +79,7 @@ func TestAnEmptiedLogOutranksOneThatMayHaveDiverged(t *testing.T) {
 	emptied := &LogReport{LogQuery{Broker: 1}, 0, isr.Summary{LastEpoch: isr.NoLeaderEpoch, EndOffset: 10, StoredOffset: 10, HighWatermark: 10}}
 	for highWatermark, candidates := range map[int64]int{6: 1, 10: 2} {
 		longer := &LogReport{LogQuery{Broker: 2}, 0, isr.Summary{LastEpoch: 2, EndOffset: 15, StoredOffset: 15, HighWatermark: highWatermark}}
-		safe := evidence{emptied, longer}.safeLeaders(p)
+		safe := SafeLeaders([]*LogReport{emptied, longer}, p)
 		equal(t, len(safe), candidates)
 		equal(t, safe[0], emptied)
 	}

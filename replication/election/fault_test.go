@@ -1,8 +1,9 @@
-package election
+package election_test
 
 import (
 	"testing"
 
+	. "millrace/replication/election"
 	"millrace/replication/isr"
 )
 

@@ -1,15 +1,16 @@
-package election
+package election_test
 
 import (
 	"testing"
 	"time"
 
+	. "millrace/replication/election"
 	"millrace/replication/isr"
 )
 
 func TestLeadershipLeavesABrokerThatAvoidsIt(t *testing.T) {
 	f := newFixture(t, isr.Flush, 1, 2, 3)
-	f.image.broker(1).AvoidsLeadership = true
+	f.image.EditBroker(1).AvoidsLeadership = true
 	f.conditions[2], f.conditions[3] = Condition{UnwritableDirs: []UUID{dirOf(2)}}, Condition{UnwritableDirs: []UUID{dirOf(3)}}
 	f.wait(time.Second, 1, 2, 3)
 	f.want("leader=1 isr=[1 2 3] elr=[]")
@@ -55,7 +56,7 @@ func TestALeaderThatIsAloneInTheISRAndCutOffGivesWayToAnEligibleReplica(t *testi
 
 func TestABrokerWithStaleMetadataIsFencedUnlessMostAreStale(t *testing.T) {
 	f := newFixture(t, isr.Flush, 1, 2, 3)
-	stuck := Condition{MetadataLag: f.timeouts.maxMetadataLag()}
+	stuck := Condition{MetadataLag: MaxMetadataLag(DefaultTimeouts())}
 	f.conditions[1], f.conditions[2] = stuck, stuck
 	f.wait(time.Second, 1, 2, 3)
 	f.want("leader=1 isr=[1 2 3] elr=[]")

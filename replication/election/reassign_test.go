@@ -1,9 +1,10 @@
-package election
+package election_test
 
 import (
 	"fmt"
 	"testing"
 
+	. "millrace/replication/election"
 	"millrace/replication/isr"
 )
 

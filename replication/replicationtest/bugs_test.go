@@ -46,7 +46,7 @@ var plantedBugs = []plantedBug{
 	}}, dataLoss},
 	{"unflushed records count", hooks{log: func(l *memoryLog) isr.Log { return unflushedLog{l} }}, []error{ErrUnsafeCandidate}},
 	{"high watermark advances below the minimum ISR", hooks{state: func(s *isr.PartitionState) { s.MinISR = 1 }}, []error{ErrUnsafeCandidate}},
-	{"ignored partition epoch", hooks{proposal: func(im *election.Image, id election.PartitionID, r *isr.AlterPartition) {
+	{"ignored partition epoch", hooks{proposal: func(im *Image, id election.PartitionID, r *isr.AlterPartition) {
 		p, _ := im.Partition(id)
 		r.PartitionEpoch = p.PartitionEpoch
 	}}, []error{ErrUnsafeCandidate}},

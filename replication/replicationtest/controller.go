@@ -14,7 +14,7 @@ type entry struct {
 	records   []election.Record
 }
 
-func (e entry) applyTo(im *election.Image) {
+func (e entry) applyTo(im *Image) {
 	if e.partition != nil {
 		im.SetPartition(*e.partition)
 	}
@@ -29,7 +29,7 @@ type controller struct {
 	world  *world
 	active *election.Controller // nil during a failover
 	log    []entry
-	image  election.Image
+	image  Image
 }
 
 func (c *controller) start() {

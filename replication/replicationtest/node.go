@@ -133,7 +133,7 @@ type process struct {
 	wantShutdown bool
 	failedDirs   []election.UUID
 
-	image   election.Image
+	image   Image
 	applied int // entries of the metadata log
 
 	replicas      []*replica // by partition; nil where the broker has none

@@ -56,7 +56,7 @@ type hooks struct {
 	state        func(*isr.PartitionState)
 	message      func(receiver *replica, m *isr.Message)
 	action       func(*isr.Action)
-	proposal     func(*election.Image, election.PartitionID, *isr.AlterPartition)
+	proposal     func(*Image, election.PartitionID, *isr.AlterPartition)
 	registration func(*election.Registration)
 	condition    func(*election.Condition)
 	standing     func(*isr.Standing)
