@@ -64,6 +64,7 @@ func wantRefusal(t *testing.T, req kmsg.Request, resp kmsg.Response) {
 	decoded, codes := req.ResponseKind(), map[error]int{}
 	if resp != nil && decoded.ReadFrom(resp.AppendTo(nil)) == nil {
 		wire.EachErrorCode(decoded, func(code int16) { codes[kerr.ErrorForCode(code)]++ })
+		delete(codes, nil)
 	}
 	if len(codes) != 1 || codes[kerr.InvalidRequest]+codes[kerr.InvalidCommitOffsetSize] == 0 {
 		t.Errorf("%s v%d is refused with the errors %v", kmsg.NameForKey(req.Key()), req.GetVersion(), codes)

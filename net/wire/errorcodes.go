@@ -17,7 +17,7 @@ type Error struct {
 func (e *Error) Error() string { return e.Message }
 func (e *Error) Unwrap() error { return e.Code }
 
-// EachErrorCode calls f with each error code of resp that is not 0: its own, and those of its topics, partitions, groups and
+// EachErrorCode calls f with each error code of resp in order, also 0: its own, and those of its topics, partitions, groups and
 // other items. It does not allocate after the first response of a type.
 func EachErrorCode(resp kmsg.Response, f func(code int16)) {
 	v := reflect.ValueOf(resp)
@@ -80,9 +80,7 @@ func (l *errorLayout) visit(v reflect.Value, f func(int16)) {
 		}
 	case reflect.Struct:
 		for _, i := range l.codes {
-			if code := int16(v.Field(i).Int()); code != 0 {
-				f(code)
-			}
+			f(int16(v.Field(i).Int()))
 		}
 		for _, n := range l.nested {
 			n.visit(v.Field(n.field), f)

@@ -13,6 +13,7 @@ import (
 	"millrace/broker/api/coordinator"
 	"millrace/net/fair"
 	"millrace/net/wait"
+	"millrace/net/wire"
 )
 
 const (
@@ -81,6 +82,12 @@ type api struct {
 type result struct {
 	state State
 	code  int16
+}
+
+// codesOf returns the results of a response that has only an error code for each partition.
+func codesOf(resp kmsg.Response) (results []result) {
+	wire.EachErrorCode(resp, func(code int16) { results = append(results, result{code: code}) })
+	return results
 }
 
 // NewClient returns a Client.

@@ -26,14 +26,7 @@ var deleteAPI = api{
 		}
 		return req
 	},
-	results: func(resp kmsg.Response) (results []result) {
-		for _, t := range resp.(*kmsg.DeleteShareGroupStateResponse).Topics {
-			for _, p := range t.Partitions {
-				results = append(results, result{code: p.ErrorCode})
-			}
-		}
-		return results
-	},
+	results: codesOf,
 }
 
 // DeleteShareGroupState handles the request with key 86 (version 0).

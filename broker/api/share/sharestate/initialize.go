@@ -34,14 +34,7 @@ var initializeAPI = api{
 		}
 		return req
 	},
-	results: func(resp kmsg.Response) (results []result) {
-		for _, t := range resp.(*kmsg.InitializeShareGroupStateResponse).Topics {
-			for _, p := range t.Partitions {
-				results = append(results, result{code: p.ErrorCode})
-			}
-		}
-		return results
-	},
+	results: codesOf,
 }
 
 // InitializeShareGroupState handles the request with key 83 (version 0).

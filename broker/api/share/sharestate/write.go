@@ -39,14 +39,7 @@ var writeAPI = api{
 		}
 		return req
 	},
-	results: func(resp kmsg.Response) (results []result) {
-		for _, t := range resp.(*kmsg.WriteShareGroupStateResponse).Topics {
-			for _, p := range t.Partitions {
-				results = append(results, result{code: p.ErrorCode})
-			}
-		}
-		return results
-	},
+	results: codesOf,
 }
 
 // WriteShareGroupState handles the request with key 85 (versions 0-1).
