@@ -138,12 +138,18 @@ func (im *Image) OnController(key string) (value string, dynamic bool) {
 
 // BrokerEntries describes this node's configs. Where the cluster decides a value, it asks the function that the controller asks.
 func (im *Image) BrokerEntries() []config.Entry {
-	entries := im.Config.Entries(nil)
+	entries, listener := im.Config.Entries(nil), im.Config.Cluster.InterBrokerListener
 	for i, e := range entries {
 		var value any
 		switch key := e.Name; {
 		case key == config.MessageMaxBytes:
 			value = min(im.Config.Configured(key), im.MaxBatchBytes())
+		case key == "replica.selector.class" && !im.Config.Cluster.RackAwareReads:
+			value = config.LeaderSelector
+		case key == "inter.broker.listener.name" && listener != "" && e.Value != nil:
+			value = listener
+		case key == "security.inter.broker.protocol" && listener != "":
+			value = im.Config.ProtocolOf(listener)
 		case slices.Contains(config.OnlyOnController, key):
 			value, _ = im.OnController(key)
 		case !slices.Contains(config.AdoptedByController, key), key == config.MinInSyncReplicas, key == config.AuthorizerClass:
@@ -166,9 +172,15 @@ func (im *Image) BrokerEntries() []config.Entry {
 // values that were set. replicas is the highest replication factor of its partitions.
 func (im *Image) TopicEntries(name string, overrides map[string]string, replicas int) []config.Entry {
 	overrides = Requirements(im.Config, name).Apply(im.Config, overrides)
-	entries := config.TopicEntries(im.Config, overrides)
+	entries, tiered := config.TopicEntries(im.Config, overrides), config.Values{}
+	if slices.ContainsFunc(entries, func(e config.Entry) bool { return e.Name == config.RemoteStorageEnable && *e.Value == "true" }) {
+		_, _ = im.Config.ResolveTopicInto(tiered, overrides) // an invalid stored override is described as it is
+	}
 	for i := range entries {
 		e := &entries[i]
+		if v := tiered[e.Name]; v != nil {
+			e.Value = new(config.Format(v))
+		}
 		_, own := overrides[e.Name]
 		switch {
 		case e.Name == config.TopicMaxMessageBytes:
@@ -177,16 +189,14 @@ func (im *Image) TopicEntries(name string, overrides map[string]string, replicas
 			if most, bounded := im.Config.Ceiling(e.Name); bounded {
 				lowerEntry(e, most)
 			}
+		case e.Name == config.RemoteStorageEnable && IsInternal(name) && name != AuditLog: // coordinators read only local records
+			e.Value = new("false")
 		case own:
 		case e.Name == config.MinInSyncReplicas && im.LowersMinISR(replicas):
 			e.Value, e.Source, e.Synonyms = new("1"), config.Default, nil
 		case e.Name == config.UncleanElection && len(e.Synonyms) > 0: // a queue does not inherit it, and has none
 			value, _ := im.OnController(e.Name)
 			e.Value = new(strings.ToLower(strings.TrimSpace(value)))
-		case e.Name == config.RemoteStorageEnable && *e.Value == "true":
-			if c, err := im.Config.ResolveTopic(overrides); err == nil && !c.RemoteStorage {
-				e.Value = new("false")
-			}
 		}
 	}
 	return entries

@@ -160,12 +160,12 @@ func describe(im *meta.Image, r *kmsg.DescribeConfigsRequestResource) ([]config.
 }
 
 // withStored adds the broker's stored overrides that have no effect because they are invalid. Tools can delete only the
-// configs that they see.
+// configs that they see. The stored value is the first synonym, and the entry keeps the value in effect.
 func withStored(entries []config.Entry, stored map[string]string) []config.Entry {
 	for i := range entries {
 		e := &entries[i]
 		if v, ok := stored[e.Name]; ok && e.Source != config.DynamicBroker && !e.Sensitive {
-			e.Value, e.Source = &v, config.DynamicBroker
+			e.Source = config.DynamicBroker
 			e.Synonyms = append([]config.SynonymEntry{{Name: e.Name, Value: &v, Source: config.DynamicBroker}}, e.Synonyms...)
 		}
 	}

@@ -1,5 +1,10 @@
 package config
 
+import (
+	"math"
+	"slices"
+)
+
 // The limits on the size of what producers send.
 const (
 	RequestMaxBytes      = "socket.request.max.bytes"
@@ -32,6 +37,8 @@ func (b *Broker) Configured(name string) int64 { n, _ := b.configured(name).(int
 // their values through it, so no other code may clamp a broker config. Package meta has the values that depend on the cluster.
 func (b *Broker) adjust(name string, v any) any {
 	switch most, bounded := b.ceilings[name]; {
+	case bounded && name == "log.cache.bytes" && b.str("log.io") == "buffered": // the page cache takes its place
+		return int64(0)
 	case bounded && name == "log.cache.bytes": // -1 asks for the ceiling
 		return most
 	case bounded:
@@ -48,7 +55,19 @@ func (b *Broker) adjust(name string, v any) any {
 		return min(max(v.(float64), 0.01), 1)
 	case "offsets.topic.segment.bytes", "transaction.state.log.segment.bytes", "share.coordinator.state.topic.segment.bytes":
 		return max(v.(int64), minSegmentBytes) // with less, the topic could not be created
-	case "num.recovery.threads.per.data.dir": // the log dirs are opened before the dynamic configs are known
+	case "log.cleaner.backoff.ms", "log.scrub.interval.ms": // less would be a busy loop, and more would overflow
+		return max(saturatedMs(v.(int64)).Milliseconds(), 50)
+	case "replica.high.watermark.checkpoint.interval.ms": // a log dir looks once a second
+		return max(v.(int64), 1000)
+	case connectionRateKey: // as in Kafka, which delays a connection by at most a second
+		return max(v.(int64), 1)
+	case "offset.metadata.max.bytes": // the longest string of a stored commit
+		return min(v.(int64), math.MaxInt16)
+	case "http.oidc.scopes":
+		if !slices.Contains(v.([]string), "openid") {
+			return append([]string{"openid"}, v.([]string)...)
+		}
+	case "num.recovery.threads.per.data.dir", providersKey: // these are used before the dynamic configs are known
 		return (&Broker{static: b.static}).configured(name)
 	}
 	return v

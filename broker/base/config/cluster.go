@@ -65,7 +65,7 @@ func (c *Cluster) SharesListener() bool { return c.IsController && c.ControllerL
 // The values of replica.selector.class that Kafka ships.
 const (
 	rackAwareSelector = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
-	leaderSelector    = "org.apache.kafka.common.replica.LeaderSelector"
+	LeaderSelector    = "org.apache.kafka.common.replica.LeaderSelector"
 )
 
 // IsSet reports whether the operator has set a broker config, statically or dynamically.
@@ -96,7 +96,7 @@ func (b *Broker) fillCluster(controllerListener *Listener) (warnings []Warning, 
 		ReplicaFetchCompression:         b.str("replica.fetch.compression"),
 	}
 	c := &b.Cluster
-	if !c.RackAwareReads && selector != leaderSelector {
+	if !c.RackAwareReads && selector != LeaderSelector {
 		warnings = append(warnings, warn("ignoring unknown replica selector; consumers read from the leader", "class", selector))
 	}
 	if !c.IsBroker && !c.IsController {

@@ -12,7 +12,7 @@ type Extension struct {
 	Name                 string
 	Broker, Topic, Group Rows
 
-	// ResolveTopic checks the valid values of a topic against each other, and keeps what the feature needs with t.Attach.
+	// ResolveTopic checks a topic's values against each other, corrects in v those it replaces, and keeps what it needs with t.Attach.
 	ResolveTopic func(t *Topic, v Values, overrides map[string]string) error
 	// TopicDefault returns what replaces the broker's default of any topic config, in a topic with the given overrides.
 	TopicDefault func(b *Broker, o *Option, overrides map[string]string) (value any, ok bool)

@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"net/url"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
@@ -80,9 +79,6 @@ func (b *Broker) HTTPUsesOIDC() bool { return b.str(oidcIssuerKey) != "" }
 func (b *Broker) OIDC() OIDC {
 	const prefix = "sasl.oauthbearer."
 	l, scopes := b.OnListener(HTTPListener), b.list("http.oidc.scopes")
-	if !slices.Contains(scopes, "openid") {
-		scopes = append([]string{"openid"}, scopes...)
-	}
 	return OIDC{ClientID: b.str("http.oidc.client.id"), ClientSecret: b.str("http.oidc.client.secret"), Scopes: scopes, Token: sasl.OAuthOptions{
 		Issuer: b.str(oidcIssuerKey), SubjectClaim: l.String(prefix + "sub.claim.name"), RolesClaim: l.String(prefix + "roles.claim.name"),
 		ClockSkew: time.Duration(l.Int(prefix+"clock.skew.seconds")) * time.Second,

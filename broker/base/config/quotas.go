@@ -24,6 +24,6 @@ func (b *Broker) fillQuotas() {
 		MutationBurst:   window("controller.quota.window"),
 	}
 	if rate := b.num("max.connection.creation.rate"); rate < math.MaxInt32 {
-		b.Quotas.ConnectionRate = int32(max(rate, 1)) // as in Kafka, which delays a connection by at most a second
+		b.Quotas.ConnectionRate = int32(rate)
 	}
 }

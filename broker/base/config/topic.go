@@ -86,12 +86,16 @@ func ValidateTopic(b *Broker, overrides map[string]string) error {
 
 // ResolveTopic returns the typed configuration of a topic with the given overrides, using b for the defaults.
 func (b *Broker) ResolveTopic(overrides map[string]string) (*Topic, error) {
+	return b.ResolveTopicInto(make(Values, len(b.Table().Topic.Options)), overrides)
+}
+
+// ResolveTopicInto is like ResolveTopic, and also fills v with the values that the extensions apply.
+func (b *Broker) ResolveTopicInto(v Values, overrides map[string]string) (*Topic, error) {
 	for _, name := range slices.Sorted(maps.Keys(overrides)) {
 		if b.Table().TopicOption(name) == nil {
 			return nil, Refusal("Unknown topic config name: " + name + didYouMean(name, b.Table().Topic.Options))
 		}
 	}
-	v := make(Values, len(b.Table().Topic.Options))
 	for _, o := range b.Table().Topic.Options {
 		var err error
 		if v[o.Name], err = b.TopicValue(o, overrides); err != nil {

@@ -12,8 +12,7 @@ import (
 const (
 	maxObjectBytes = 64 << 20
 	// The records of a partition are uploaded when they are this old, unless its configs say otherwise.
-	defaultLagMs, minLagMs = 5 * 60_000, 1000
-	minLagBytes            = 64 << 10
+	defaultLagMs = 5 * 60_000
 )
 
 // view is what a leader knows when it decides. It has no clock.
@@ -130,9 +129,9 @@ func (v view) uploadDue() bool {
 func (v view) maxLagMs() int64 {
 	switch c := tierconfig.Of(v.config); {
 	case c.CopyLagMs > 0:
-		return max(c.CopyLagMs, minLagMs)
+		return c.CopyLagMs
 	case c.LocalRetentionMs >= 0:
-		return min(max(c.LocalRetentionMs, minLagMs), defaultLagMs)
+		return min(max(c.LocalRetentionMs, tierconfig.MinLagMs), defaultLagMs)
 	}
 	return defaultLagMs
 }
@@ -140,7 +139,7 @@ func (v view) maxLagMs() int64 {
 func (v view) maxLagBytes() int64 {
 	switch c := tierconfig.Of(v.config); {
 	case c.CopyLagBytes > 0:
-		return min(max(c.CopyLagBytes, minLagBytes), v.maxObjectBytes())
+		return min(c.CopyLagBytes, v.maxObjectBytes())
 	case c.LocalRetentionBytes >= 0:
 		return min(max(c.LocalRetentionBytes, format.ChunkBytes), v.maxObjectBytes())
 	}

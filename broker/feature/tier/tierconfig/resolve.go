@@ -43,10 +43,19 @@ func StoreOf(b *config.Broker) Store {
 	}
 }
 
+// MinLagMs is the least age of a record that starts an upload. It bounds the number of objects.
+const MinLagMs = 1000
+
 // resolveTier sets t.RemoteStorage, and attaches a Topic.
 func resolveTier(t *config.Topic, v config.Values, overrides map[string]string) error {
 	_, chosen := overrides[config.RemoteStorageEnable]
 	t.RemoteStorage = v[config.RemoteStorageEnable].(bool) && (chosen || !t.Compact) && t.ViewSource == ""
+	v[config.RemoteStorageEnable] = t.RemoteStorage
+	for name, least := range map[string]int64{"remote.copy.lag.ms": MinLagMs, "remote.copy.lag.bytes": 64 << 10} {
+		if lag := v[name].(int64); lag > 0 {
+			v[name] = max(lag, least)
+		}
+	}
 	own := &Topic{
 		CopyDisabled: v["remote.log.copy.disable"].(bool), DeleteOnDisable: v["remote.log.delete.on.disable"].(bool),
 		CopyLagMs: v["remote.copy.lag.ms"].(int64), CopyLagBytes: v["remote.copy.lag.bytes"].(int64),
@@ -65,6 +74,9 @@ func resolveTier(t *config.Topic, v config.Values, overrides map[string]string) 
 		if _, set := overrides["local."+x.name]; set && exceeds && t.RemoteStorage && chosen {
 			return config.Refusal(fmt.Sprintf("Invalid value %d for configuration local.%s: "+
 				"Value must not be more than %[2]s property value: %d", value, x.name, x.total))
+		}
+		if exceeds {
+			v["local."+x.name] = x.total
 		}
 		*x.local = value
 		if value == -2 || exceeds {
